@@ -40,7 +40,7 @@ func TestAddresses(t *testing.T) {
 
 // TestDefaultPartitions checks that a topic has four partitions unless Options.Partitions is set, regardless of the
 // binary's default.
-func TestPartitionsWithoutANumber(t *testing.T) {
+func TestDefaultPartitions(t *testing.T) {
 	for wanted, want := range map[int]int32{0: 4, 2: 2} {
 		client, err := kgo.NewClient(kgo.SeedBrokers(duolog.Start(t, duolog.Options{Partitions: wanted}).Kafka()))
 		if err != nil {

@@ -14,15 +14,15 @@ func (c *Client) ACLs(ctx context.Context, f controller.ACLFilter) ([]image.ACL,
 	r := kmsg.NewPtrDescribeACLsRequest()
 	r.ResourceType, r.ResourcePatternType, r.ResourceName = kmsg.ACLResourceType(f.Type), kmsg.ACLResourcePatternType(f.Match), f.Name
 	r.Principal, r.Host, r.Operation, r.PermissionType = f.Principal, f.Host, kmsg.ACLOperation(f.Operation), kmsg.ACLPermissionType(f.Permission)
-	answer, err := r.RequestWith(ctx, c.kafka)
+	response, err := r.RequestWith(ctx, c.kafka)
 	if err == nil {
-		err = refusedCode(answer.ErrorCode, answer.ErrorMessage)
+		err = responseCodeError(response.ErrorCode, response.ErrorMessage)
 	}
 	if err != nil {
 		return nil, err
 	}
 	acls := []image.ACL{}
-	for _, about := range answer.Resources {
+	for _, about := range response.Resources {
 		for _, a := range about.ACLs {
 			acls = append(acls, aclOf(about.ResourceType, about.ResourcePatternType, about.ResourceName, a.Principal, a.Host, a.Operation, a.PermissionType))
 		}
@@ -46,12 +46,12 @@ func (c *Client) CreateACLs(ctx context.Context, acls []image.ACL) error {
 			Principal: a.Principal, Host: a.Host, Operation: kmsg.ACLOperation(a.Operation), PermissionType: kmsg.ACLPermissionType(a.Permission),
 		})
 	}
-	answer, err := r.RequestWith(ctx, c.kafka)
+	response, err := r.RequestWith(ctx, c.kafka)
 	if err != nil {
 		return err
 	}
-	for _, result := range answer.Results {
-		if err := refusedCode(result.ErrorCode, result.ErrorMessage); err != nil {
+	for _, result := range response.Results {
+		if err := responseCodeError(result.ErrorCode, result.ErrorMessage); err != nil {
 			return err
 		}
 	}
@@ -65,13 +65,13 @@ func (c *Client) DeleteACLs(ctx context.Context, f controller.ACLFilter) ([]imag
 		ResourceType: kmsg.ACLResourceType(f.Type), ResourcePatternType: kmsg.ACLResourcePatternType(f.Match), ResourceName: f.Name,
 		Principal: f.Principal, Host: f.Host, Operation: kmsg.ACLOperation(f.Operation), PermissionType: kmsg.ACLPermissionType(f.Permission),
 	}}
-	answer, err := r.RequestWith(ctx, c.kafka)
+	response, err := r.RequestWith(ctx, c.kafka)
 	if err != nil {
 		return nil, err
 	}
 	acls := []image.ACL{}
-	for _, result := range answer.Results {
-		if err := refusedCode(result.ErrorCode, result.ErrorMessage); err != nil {
+	for _, result := range response.Results {
+		if err := responseCodeError(result.ErrorCode, result.ErrorMessage); err != nil {
 			return nil, err
 		}
 		for _, a := range result.MatchingACLs {

@@ -14,13 +14,13 @@ import (
 
 // A group may consume many partitions, so record ages are fetched in bounded requests.
 const (
-	agesAsked = 1_000
+	agePartitionsPerFetch = 1_000
 	// ageBytes is the fetch limit per partition: one small batch. Larger batches are fetched one at a time.
 	ageBytes = 4 << 10
 )
 
 // addAges sets the time lag of each partition from the timestamp of its first unconsumed record.
-func (c *Client) addAges(ctx context.Context, behind []unread) error {
+func (c *Client) addAges(ctx context.Context, behind []backlog) error {
 	if len(behind) == 0 {
 		return nil
 	}
@@ -32,14 +32,14 @@ func (c *Client) addAges(ctx context.Context, behind []unread) error {
 	if err != nil {
 		return err
 	}
-	byLeader := map[int32][]unread{}
+	byLeader := map[int32][]backlog{}
 	for _, p := range behind {
 		leader := known.Topics[p.Topic].Partitions[p.Partition].Leader
 		byLeader[leader] = append(byLeader[leader], p)
 	}
 	for leader, led := range byLeader {
-		var large []unread
-		for part := range slices.Chunk(led, agesAsked) {
+		var large []backlog
+		for part := range slices.Chunk(led, agePartitionsPerFetch) {
 			more, err := c.firstBatches(ctx, leader, known.Topics, part)
 			if err != nil {
 				return err
@@ -57,12 +57,12 @@ func (c *Client) addAges(ctx context.Context, behind []unread) error {
 
 // firstBatches fetches the first unconsumed batch of each partition and sets LagMs from its timestamp. It returns the
 // partitions that yielded no data because others used up the response size limit.
-func (c *Client) firstBatches(ctx context.Context, leader int32, topics kadm.TopicDetails, behind []unread) (large []unread, err error) {
-	type place struct {
+func (c *Client) firstBatches(ctx context.Context, leader int32, topics kadm.TopicDetails, behind []backlog) (large []backlog, err error) {
+	type topicPartition struct {
 		topic     kadm.TopicID
 		partition int32
 	}
-	r, asked := kmsg.NewPtrFetchRequest(), map[place]unread{}
+	r, requested := kmsg.NewPtrFetchRequest(), map[topicPartition]backlog{}
 	r.MaxBytes = int32(ageBytes * len(behind)) // the first batch is returned regardless of size
 	for _, p := range behind {
 		if last := len(r.Topics) - 1; last < 0 || r.Topics[last].Topic != p.Topic {
@@ -72,24 +72,24 @@ func (c *Client) firstBatches(ctx context.Context, leader int32, topics kadm.Top
 		one.Partition, one.FetchOffset, one.PartitionMaxBytes = p.Partition, p.from, ageBytes
 		t := &r.Topics[len(r.Topics)-1]
 		t.Partitions = append(t.Partitions, one)
-		asked[place{topics[p.Topic].ID, p.Partition}] = p
+		requested[topicPartition{topics[p.Topic].ID, p.Partition}] = p
 	}
-	answer, err := r.RequestWith(ctx, c.kafka.Broker(int(leader)))
+	response, err := r.RequestWith(ctx, c.kafka.Broker(int(leader)))
 	if err == nil {
-		err = kerr.ErrorForCode(answer.ErrorCode)
+		err = kerr.ErrorForCode(response.ErrorCode)
 	}
 	if err != nil {
 		return nil, err
 	}
 	now := time.Now().UnixMilli()
-	for _, t := range answer.Topics {
+	for _, t := range response.Topics {
 		id := kadm.TopicID(t.TopicID)
 		if t.Topic != "" { // brokers before Kafka 3.1 identify topics by name
 			id = topics[t.Topic].ID
 		}
 		for i := range t.Partitions {
 			got := &t.Partitions[i]
-			p, ok := asked[place{id, got.Partition}]
+			p, ok := requested[topicPartition{id, got.Partition}]
 			switch err := kerr.ErrorForCode(got.ErrorCode); {
 			case !ok:
 				return nil, fmt.Errorf("%w: fetch response contains a partition that was not requested", ErrProtocol)

@@ -44,7 +44,7 @@ const (
 	// electionTimeout is the time allowed for an election. Read-only operations wait no longer than this.
 	electionTimeout = 4 * time.Second
 	// responseTimeout is the time allowed for a request that does not block on the broker.
-	answerTimeout = 5 * time.Second
+	responseTimeout = 5 * time.Second
 	// changeTimeout is the time allowed for a topic change.
 	changeTimeout = 30 * time.Second
 )
@@ -59,17 +59,17 @@ type Client struct {
 
 // Dial connects to a broker without TLS. clientID is shown in the broker's logs.
 func Dial(ctx context.Context, address, clientID string) (*Client, error) {
-	return DialBy(ctx, nil, address, clientID)
+	return DialWith(ctx, nil, address, clientID)
 }
 
 // DialWith is like Dial but uses the given security settings.
-func DialBy(ctx context.Context, security *Security, address, clientID string) (*Client, error) {
+func DialWith(ctx context.Context, security *Security, address, clientID string) (*Client, error) {
 	if _, _, err := net.SplitHostPort(address); err != nil {
 		return nil, fmt.Errorf("cannot connect to %s: %w", address, err)
 	}
-	way := &way{bootstrap: address, security: security}
+	d := &dialer{bootstrap: address, security: security}
 	kafka, err := kgo.NewClient(append(security.Options(),
-		kgo.SeedBrokers(address), kgo.ClientID(clientID), kgo.Dialer(way.dial), kgo.DisableClientMetrics(), kgo.RequestTimeoutOverhead(answerTimeout),
+		kgo.SeedBrokers(address), kgo.ClientID(clientID), kgo.Dialer(d.dial), kgo.DisableClientMetrics(), kgo.RequestTimeoutOverhead(responseTimeout),
 		kgo.RetryBackoffFn(func(int) time.Duration { return retryPause }), kgo.RetryTimeout(electionTimeout), kgo.MetadataMinAge(retryPause),
 	)...)
 	if err != nil {
@@ -78,13 +78,13 @@ func DialBy(ctx context.Context, security *Security, address, clientID string) (
 	seed := kafka.SeedBrokers()[0]
 	c := &Client{Cluster: Cluster{seed}, kafka: kafka, admin: kadm.NewClient(kafka)}
 	c.admin.SetTimeoutMillis(int32(changeTimeout.Milliseconds()))
-	known, err := way.ask(ctx, c.metadata)
+	known, err := d.firstRequest(ctx, c.metadata)
 	if err != nil {
 		kafka.Close()
 		return nil, err
 	}
 	c.node = known.ControllerID
-	way.meet(known)
+	d.learnBootstrapNode(known)
 	return c, nil
 }
 
@@ -94,16 +94,16 @@ func (c *Client) Close() { c.kafka.Close() }
 // dialer connects to nodes at their advertised addresses. For the bootstrap node it falls back to the bootstrap
 // address, so that the command line still works, and can correct the addresses, when the advertised ones are
 // unreachable.
-type way struct {
-	bootstrap string
-	security  *Security
-	connected atomic.Bool
-	own       atomic.Pointer[string] // advertised address of the bootstrap node
+type dialer struct {
+	bootstrap  string
+	security   *Security
+	connected  atomic.Bool
+	advertised atomic.Pointer[string] // advertised address of the bootstrap node
 }
 
-func (w *way) dial(ctx context.Context, network, address string) (net.Conn, error) {
+func (w *dialer) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	socket, err := w.security.Dial(ctx, network, address)
-	if own := w.own.Load(); err != nil && own != nil && *own == address && ctx.Err() == nil {
+	if own := w.advertised.Load(); err != nil && own != nil && *own == address && ctx.Err() == nil {
 		socket, err = w.security.Dial(ctx, network, w.bootstrap)
 	}
 	if err == nil {
@@ -115,30 +115,30 @@ func (w *way) dial(ctx context.Context, network, address string) (net.Conn, erro
 // learnBootstrapNode identifies the bootstrap node as the controller named in its metadata: every duolog node accepts
 // admin requests and reports itself as controller. Other brokers may name a different node; a request that reaches the
 // wrong node is then rejected.
-func (w *way) meet(known *kmsg.MetadataResponse) {
+func (w *dialer) learnBootstrapNode(known *kmsg.MetadataResponse) {
 	for _, b := range known.Brokers {
 		if b.NodeID == known.ControllerID {
 			address := addressOf(b.Host, b.Port)
-			w.own.Store(&address)
+			w.advertised.Store(&address)
 		}
 	}
 }
 
 // probeTimeout is how long to wait for the first response before checking whether the peer is a Kafka broker at all.
-const silence = 2 * time.Second
+const probeTimeout = 2 * time.Second
 
 // firstRequest sends the first request and diagnoses its failure. An HTTP server may wait forever for a line ending, so
 // an unresponsive peer is probed with an HTTP request.
-func (w *way) ask(ctx context.Context, question func(context.Context, ...string) (*kmsg.MetadataResponse, error)) (*kmsg.MetadataResponse, error) {
-	asking, stop := context.WithCancelCause(ctx)
+func (w *dialer) firstRequest(ctx context.Context, request func(context.Context, ...string) (*kmsg.MetadataResponse, error)) (*kmsg.MetadataResponse, error) {
+	requestCtx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	probe := time.AfterFunc(silence, func() {
-		if w.connected.Load() && (w.security == nil || w.security.Connect == nil) && speaksHTTP(asking, w.bootstrap) {
+	probe := time.AfterFunc(probeTimeout, func() {
+		if w.connected.Load() && (w.security == nil || w.security.Connect == nil) && speaksHTTP(requestCtx, w.bootstrap) {
 			stop(ErrHTTP)
 		}
 	})
 	defer probe.Stop()
-	known, err := question(asking)
+	known, err := request(requestCtx)
 	switch {
 	case err == nil:
 		return known, nil
@@ -146,7 +146,7 @@ func (w *way) ask(ctx context.Context, question func(context.Context, ...string)
 		return nil, fmt.Errorf("cannot connect to %s: %w", w.bootstrap, err)
 	case ctx.Err() != nil:
 		return nil, fmt.Errorf("%s: %w", w.bootstrap, ctx.Err())
-	case context.Cause(asking) == ErrHTTP, strings.Contains(err.Error(), "HTTP"): // kgo detects HTTP but has no sentinel error for it
+	case context.Cause(requestCtx) == ErrHTTP, strings.Contains(err.Error(), "HTTP"): // kgo detects HTTP but has no sentinel error for it
 		return nil, fmt.Errorf("%s: %w", w.bootstrap, ErrHTTP)
 	}
 	switch {
@@ -154,7 +154,7 @@ func (w *way) ask(ctx context.Context, question func(context.Context, ...string)
 		return nil, fmt.Errorf("%s: %w", w.bootstrap, explainTLS(err))
 	case errors.Is(err, kerr.SaslAuthenticationFailed), errors.Is(err, kerr.UnsupportedSaslMechanism), errors.Is(err, kerr.IllegalSaslState):
 		return nil, fmt.Errorf("%s: %w: %w", w.bootstrap, ErrLogin, err)
-	case w.security.mechanism() == nil && wantsLogin(ctx, w.security, w.bootstrap):
+	case w.security.mechanism() == nil && requiresSASL(ctx, w.security, w.bootstrap):
 		return nil, fmt.Errorf("%s: %w (--login, --login-password-file)", w.bootstrap, ErrLogin)
 	}
 	return nil, fmt.Errorf("%s: %w: %w", w.bootstrap, ErrProtocol, err)
@@ -162,17 +162,17 @@ func (w *way) ask(ctx context.Context, question func(context.Context, ...string)
 
 // speaksHTTP reports whether an HTTP server is listening at address.
 func speaksHTTP(ctx context.Context, address string) bool {
-	ctx, cancel := context.WithTimeout(ctx, silence)
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, http.MethodHead, "http://"+address, nil)
 	if err != nil {
 		return false
 	}
-	answer, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Do(r)
+	response, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Do(r)
 	if err != nil {
 		return false
 	}
-	_ = answer.Body.Close() // a HEAD response has no body
+	_ = response.Body.Close() // a HEAD response has no body
 	return true
 }
 
@@ -181,37 +181,37 @@ func addressOf(host string, port int32) string {
 }
 
 // messageError wraps an error with a readable message, the broker's if it sent one.
-type answered struct {
+type messageError struct {
 	error
-	sentence string
+	message string
 }
 
-func (a *answered) Error() string { return a.sentence }
-func (a *answered) Unwrap() error { return a.error }
+func (a *messageError) Error() string { return a.message }
+func (a *messageError) Unwrap() error { return a.error }
 
 // defaultMessages holds readable messages for error codes that arrive without one.
-var sentences = map[error]string{
+var defaultMessages = map[error]string{
 	kerr.UnknownTopicOrPartition: "the topic does not exist",
 	kerr.TopicAlreadyExists:      "the topic already exists",
 	kerr.GroupIDNotFound:         "the group does not exist",
 }
 
 // responseError returns the error of a broker response, or nil.
-func refused(err error, sentence string) error {
-	if sentence == "" {
-		sentence = sentences[err]
+func responseError(err error, message string) error {
+	if message == "" {
+		message = defaultMessages[err]
 	}
-	if err == nil || sentence == "" {
+	if err == nil || message == "" {
 		return err
 	}
-	return &answered{err, sentence}
+	return &messageError{err, message}
 }
 
-func refusedCode(code int16, sentence *string) error {
-	if sentence == nil {
-		return refused(kerr.ErrorForCode(code), "")
+func responseCodeError(code int16, message *string) error {
+	if message == nil {
+		return responseError(kerr.ErrorForCode(code), "")
 	}
-	return refused(kerr.ErrorForCode(code), *sentence)
+	return responseError(kerr.ErrorForCode(code), *message)
 }
 
 // leaderless reports whether err means that a leader is unreachable or has changed.
@@ -221,7 +221,7 @@ func leaderless(err error) bool {
 }
 
 // withNodeID rewrites a kadm.ShardErrors into an error that names the failed node.
-func silent(err error) error {
+func withNodeID(err error) error {
 	var parts *kadm.ShardErrors
 	if !errors.As(err, &parts) || len(parts.Errs) == 0 {
 		return err
@@ -232,16 +232,16 @@ func silent(err error) error {
 	case first.Broker.NodeID < 0: // the target node was unknown
 		return first.Err
 	case errors.Is(first.Err, context.DeadlineExceeded), errors.As(first.Err, &network) && network.Timeout():
-		return &answered{first.Err, fmt.Sprintf("node %d is not responding", first.Broker.NodeID)}
+		return &messageError{first.Err, fmt.Sprintf("node %d is not responding", first.Broker.NodeID)}
 	}
 	return fmt.Errorf("node %d: %w", first.Broker.NodeID, first.Err)
 }
 
 // retryOnLeaderChange retries request until the leaders respond or the timeout expires.
-func whileLeadersChange(ctx context.Context, patience time.Duration, ask func() error) error {
+func retryOnLeaderChange(ctx context.Context, timeout time.Duration, request func() error) error {
 	for began := time.Now(); ; {
-		err := silent(ask())
-		if !leaderless(err) || err == errNoTopic || time.Since(began) > patience {
+		err := withNodeID(request())
+		if !leaderless(err) || err == errNoTopic || time.Since(began) > timeout {
 			return err
 		}
 		select {

@@ -19,14 +19,14 @@ import (
 )
 
 // fakeBroker serves requests with respond until the test ends. It advertises itself as node 1.
-func fakeBroker(t *testing.T, answer func(r kmsg.Request) kmsg.Response) string {
+func fakeBroker(t *testing.T, respond func(r kmsg.Request) kmsg.Response) string {
 	t.Helper()
 	var one sync.Mutex // serializes calls to respond
 	return loopback.Serve(t, func(socket net.Conn) {
 		serveFake(socket, func(r kmsg.Request) kmsg.Response {
 			one.Lock()
 			defer one.Unlock()
-			response := answer(r)
+			response := respond(r)
 			if metadata, ok := response.(*kmsg.MetadataResponse); ok {
 				address := socket.LocalAddr().(*net.TCPAddr)
 				metadata.ControllerID = 1
@@ -37,7 +37,7 @@ func fakeBroker(t *testing.T, answer func(r kmsg.Request) kmsg.Response) string 
 	})
 }
 
-func serveFake(socket net.Conn, answer func(r kmsg.Request) kmsg.Response) {
+func serveFake(socket net.Conn, respond func(r kmsg.Request) kmsg.Response) {
 	for {
 		var size [4]byte
 		if _, err := io.ReadFull(socket, size[:]); err != nil {
@@ -60,7 +60,7 @@ func serveFake(socket net.Conn, answer func(r kmsg.Request) kmsg.Response) {
 		if err := r.ReadFrom(body); err != nil {
 			return
 		}
-		response := answer(r)
+		response := respond(r)
 		if response == nil {
 			return
 		}
@@ -99,7 +99,7 @@ func dialTest(t *testing.T, address string) *Client {
 	return c
 }
 
-func TestVerbs(t *testing.T) {
+func TestOperations(t *testing.T) {
 	c := dialTest(t, fakeBroker(t, func(r kmsg.Request) kmsg.Response {
 		switch r := r.(type) {
 		case *kmsg.ApiVersionsRequest:
@@ -115,8 +115,8 @@ func TestVerbs(t *testing.T) {
 			return response
 		case *kmsg.MetadataRequest:
 			response := kmsg.NewPtrMetadataResponse()
-			for _, asked := range r.Topics {
-				response.Topics = append(response.Topics, kmsg.MetadataResponseTopic{Topic: asked.Topic, ErrorCode: kerr.UnknownTopicOrPartition.Code})
+			for _, requested := range r.Topics {
+				response.Topics = append(response.Topics, kmsg.MetadataResponseTopic{Topic: requested.Topic, ErrorCode: kerr.UnknownTopicOrPartition.Code})
 			}
 			return response
 		}
@@ -135,7 +135,7 @@ func TestVerbs(t *testing.T) {
 }
 
 // TestNonKafkaPeer checks that a non-Kafka peer causes a clear error and no allocation of the claimed frame size.
-func TestForeignBytes(t *testing.T) {
+func TestNonKafkaPeer(t *testing.T) {
 	for _, test := range []struct {
 		bytes string
 		want  error
@@ -156,7 +156,7 @@ func TestForeignBytes(t *testing.T) {
 	}
 }
 
-func TestNothingListens(t *testing.T) {
+func TestConnectionRefused(t *testing.T) {
 	const address = "127.0.0.1:1" // no program listens on this port
 	if _, err := Dial(t.Context(), address, "test"); err == nil || !strings.Contains(err.Error(), address) || errors.Is(err, ErrProtocol) {
 		t.Errorf("got %v", err)
@@ -165,7 +165,7 @@ func TestNothingListens(t *testing.T) {
 
 // TestLeadersChange checks that an operation retries while there is no leader and then finds the new one.
 func TestLeadersChange(t *testing.T) {
-	answers := 0
+	responses := 0
 	c := dialTest(t, fakeBroker(t, func(r kmsg.Request) kmsg.Response {
 		switch r.(type) {
 		case *kmsg.ApiVersionsRequest:
@@ -173,10 +173,10 @@ func TestLeadersChange(t *testing.T) {
 		case *kmsg.MetadataRequest:
 			return kmsg.NewPtrMetadataResponse()
 		case *kmsg.DescribeQuorumRequest:
-			answers++
+			responses++
 			response := kmsg.NewPtrDescribeQuorumResponse()
 			p := kmsg.NewDescribeQuorumResponseTopicPartition()
-			if p.LeaderID = 7; answers == 1 {
+			if p.LeaderID = 7; responses == 1 {
 				p.ErrorCode, p.ErrorMessage = kerr.NotLeaderForPartition.Code, kmsg.StringPtr("there is no leader")
 			}
 			response.Topics = []kmsg.DescribeQuorumResponseTopic{{Partitions: []kmsg.DescribeQuorumResponseTopicPartition{p}}}
@@ -184,13 +184,13 @@ func TestLeadersChange(t *testing.T) {
 		}
 		return nil
 	}))
-	if q, err := c.Quorum(t.Context()); err != nil || q.Leader != 7 || answers != 2 {
-		t.Errorf("after %d answers: %+v, %v", answers, q, err)
+	if q, err := c.Quorum(t.Context()); err != nil || q.Leader != 7 || responses != 2 {
+		t.Errorf("after %d answers: %+v, %v", responses, q, err)
 	}
 	// When the context is done, the last error is returned.
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	err := whileLeadersChange(ctx, time.Hour, func() error { return refused(kerr.NotLeaderForPartition, "there is no leader") })
+	err := retryOnLeaderChange(ctx, time.Hour, func() error { return responseError(kerr.NotLeaderForPartition, "there is no leader") })
 	if !errors.Is(err, kerr.NotLeaderForPartition) || err.Error() != "there is no leader" {
 		t.Errorf("got %v", err)
 	}

@@ -85,7 +85,7 @@ func (c Cluster) metadata(ctx context.Context, topics ...string) (*kmsg.Metadata
 // Quorum describes the metadata quorum, retrying during an election. If the quorum has no leader, it returns an error
 // together with the voters and their reachability from this node.
 func (c Cluster) Quorum(ctx context.Context) (q Quorum, err error) {
-	err = whileLeadersChange(ctx, electionTimeout, func() error {
+	err = retryOnLeaderChange(ctx, electionTimeout, func() error {
 		q, err = c.quorum(ctx)
 		return err
 	})
@@ -96,17 +96,17 @@ func (c Cluster) quorum(ctx context.Context) (Quorum, error) {
 	const topic = "__cluster_metadata"
 	r := kmsg.NewPtrDescribeQuorumRequest()
 	r.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: topic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}
-	answer, err := r.RequestWith(ctx, c)
+	response, err := r.RequestWith(ctx, c)
 	if err == nil {
-		err = refusedCode(answer.ErrorCode, answer.ErrorMessage)
+		err = responseCodeError(response.ErrorCode, response.ErrorMessage)
 	}
 	if err != nil {
 		return Quorum{}, err
 	}
-	if len(answer.Topics) != 1 || len(answer.Topics[0].Partitions) != 1 {
+	if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
 		return Quorum{}, errors.New("response contains no metadata quorum")
 	}
-	p := &answer.Topics[0].Partitions[0]
+	p := &response.Topics[0].Partitions[0]
 	nodes := func(from []kmsg.DescribeQuorumResponseTopicPartitionReplicaState) []QuorumNode {
 		all := []QuorumNode{}
 		for _, r := range from {
@@ -116,7 +116,7 @@ func (c Cluster) quorum(ctx context.Context) (Quorum, error) {
 	}
 	q := Quorum{Leader: p.LeaderID, Epoch: p.LeaderEpoch, Committed: p.HighWatermark, Voters: nodes(p.CurrentVoters), Observers: nodes(p.Observers)}
 	q.mergeRejoining()
-	return q, refusedCode(p.ErrorCode, p.ErrorMessage)
+	return q, responseCodeError(p.ErrorCode, p.ErrorMessage)
 }
 
 // mergeRejoining merges the two DescribeQuorum entries of a rejoining node: its lost replica (a voter) and its new
@@ -140,7 +140,7 @@ func (c Cluster) SetVoter(ctx context.Context, id int32, voter bool) error {
 		if err != nil || resp.ErrorCode == kerr.DuplicateVoter.Code {
 			return err
 		}
-		return refusedCode(resp.ErrorCode, resp.ErrorMessage)
+		return responseCodeError(resp.ErrorCode, resp.ErrorMessage)
 	}
 	r := kmsg.NewPtrRemoveRaftVoterRequest()
 	r.VoterID = id
@@ -154,22 +154,22 @@ func (c Cluster) SetVoter(ctx context.Context, id int32, voter bool) error {
 			return nil
 		}
 	}
-	return refusedCode(resp.ErrorCode, resp.ErrorMessage)
+	return responseCodeError(resp.ErrorCode, resp.ErrorMessage)
 }
 
 // Nodes lists all nodes, including fenced nodes and controllers.
 func (c Cluster) Nodes(ctx context.Context) ([]Node, error) {
 	r := kmsg.NewPtrDescribeClusterRequest()
 	r.EndpointType, r.IncludeFencedBrokers = 1, true
-	answer, err := r.RequestWith(ctx, c)
+	response, err := r.RequestWith(ctx, c)
 	if err == nil {
-		err = refusedCode(answer.ErrorCode, answer.ErrorMessage)
+		err = responseCodeError(response.ErrorCode, response.ErrorMessage)
 	}
 	if err != nil {
 		return nil, err
 	}
 	nodes := []Node{}
-	for _, b := range answer.Brokers {
+	for _, b := range response.Brokers {
 		n := Node{ID: b.NodeID, Host: b.Host, Port: b.Port, Hidden: b.IsFenced}
 		if b.Rack != nil {
 			n.Rack = *b.Rack
@@ -203,9 +203,9 @@ func withRoles(nodes []Node, q *Quorum) []Node {
 func (c Cluster) RemoveNode(ctx context.Context, id int32) error {
 	r := kmsg.NewPtrUnregisterBrokerRequest()
 	r.BrokerID = id
-	answer, err := r.RequestWith(ctx, c)
+	response, err := r.RequestWith(ctx, c)
 	if err != nil {
 		return err
 	}
-	return refusedCode(answer.ErrorCode, answer.ErrorMessage)
+	return responseCodeError(response.ErrorCode, response.ErrorMessage)
 }

@@ -49,15 +49,15 @@ func (c *Client) configs(ctx context.Context, kind kmsg.ConfigResourceType, name
 	r := kmsg.NewPtrDescribeConfigsRequest()
 	r.IncludeSynonyms, r.IncludeDocumentation = true, true
 	r.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: name, ConfigNames: names}}
-	answer, err := r.RequestWith(ctx, c.kafka)
+	response, err := r.RequestWith(ctx, c.kafka)
 	if err != nil {
 		return nil, err
 	}
-	if len(answer.Resources) != 1 {
-		return nil, fmt.Errorf("%w: %d results when describing the configs of one %v", ErrProtocol, len(answer.Resources), kind)
+	if len(response.Resources) != 1 {
+		return nil, fmt.Errorf("%w: %d results when describing the configs of one %v", ErrProtocol, len(response.Resources), kind)
 	}
-	found := &answer.Resources[0]
-	if err := refusedCode(found.ErrorCode, found.ErrorMessage); err != nil {
+	found := &response.Resources[0]
+	if err := responseCodeError(found.ErrorCode, found.ErrorMessage); err != nil {
 		return nil, err
 	}
 	configs := make([]Config, len(found.Configs))
@@ -132,14 +132,14 @@ func (c *Client) alter(ctx context.Context, kind kmsg.ConfigResourceType, name s
 		resource.Configs = append(resource.Configs, one)
 	}
 	r.Resources = append(r.Resources, resource)
-	answer, err := r.RequestWith(ctx, c.kafka)
+	response, err := r.RequestWith(ctx, c.kafka)
 	if err != nil {
 		return err
 	}
-	if len(answer.Resources) != 1 {
-		return fmt.Errorf("%w: %d results for one config change", ErrProtocol, len(answer.Resources))
+	if len(response.Resources) != 1 {
+		return fmt.Errorf("%w: %d results for one config change", ErrProtocol, len(response.Resources))
 	}
-	return refusedCode(answer.Resources[0].ErrorCode, answer.Resources[0].ErrorMessage)
+	return responseCodeError(response.Resources[0].ErrorCode, response.Resources[0].ErrorMessage)
 }
 
 // AtNode returns a client whose NodeConfigs and AlterNode address node id. It shares c's connections.

@@ -17,15 +17,15 @@ import (
 )
 
 // deadLetterRange is the offset range of a group's dead letters in one queue.
-type letters struct {
+type deadLetterRange struct {
 	queue      client.Queue
 	first, end int64
 }
 
 // deadLetterRanges returns the queues and offset ranges of a group's dead letters.
-func lettersOf(ctx context.Context, c *client.Client, group string) (all []letters, sum int64, err error) {
+func deadLetterRanges(ctx context.Context, c *client.Client, group string) (all []deadLetterRange, sum int64, err error) {
 	queues, err := c.Queues(ctx, image.DeadLetterTopic(group))
-	if refused := new(client.Refused); errors.As(err, &refused) && refused.Code == remoting.TopicNotExist {
+	if rejection := new(client.ResponseError); errors.As(err, &rejection) && rejection.Code == remoting.TopicNotExist {
 		return nil, 0, nil
 	}
 	for _, q := range queues {
@@ -33,13 +33,13 @@ func lettersOf(ctx context.Context, c *client.Client, group string) (all []lette
 		if err != nil {
 			return nil, 0, err
 		}
-		all, sum = append(all, letters{q, first, end}), sum+end-first
+		all, sum = append(all, deadLetterRange{q, first, end}), sum+end-first
 	}
 	return all, sum, err
 }
 
 // each calls do for the dead letters between from and l.end, oldest first.
-func (l *letters) each(ctx context.Context, c *client.Client, from int64, do func(client.Message) error) error {
+func (l *deadLetterRange) each(ctx context.Context, c *client.Client, from int64, do func(client.Message) error) error {
 	for at := max(from, l.first); at < l.end; {
 		page, err := c.Pull(ctx, l.queue, client.PullOptions{Offset: at, Max: pullMessages})
 		if err != nil {
@@ -80,7 +80,7 @@ func DeadGroups(ctx context.Context, c *client.Client) ([]DeadGroup, error) {
 		if !ok {
 			continue
 		}
-		all, sum, err := lettersOf(ctx, c, name)
+		all, sum, err := deadLetterRanges(ctx, c, name)
 		if err != nil {
 			return nil, fmt.Errorf("group %q: %w", name, err)
 		}
@@ -113,14 +113,14 @@ func OriginTopic(m *client.Message) string {
 }
 
 // DeadLetters returns a group's newest dead letters, newest first, and their total count.
-func DeadLetters(ctx context.Context, c *client.Client, group string, most int) ([]client.Message, int64, error) {
-	all, sum, err := lettersOf(ctx, c, group)
+func DeadLetters(ctx context.Context, c *client.Client, group string, limit int) ([]client.Message, int64, error) {
+	all, sum, err := deadLetterRanges(ctx, c, group)
 	if err != nil {
 		return nil, 0, err
 	}
 	var found []client.Message
 	for i := range all {
-		err := all[i].each(ctx, c, all[i].end-int64(most), func(m client.Message) error {
+		err := all[i].each(ctx, c, all[i].end-int64(limit), func(m client.Message) error {
 			found = append(found, m)
 			return nil
 		})
@@ -129,12 +129,12 @@ func DeadLetters(ctx context.Context, c *client.Client, group string, most int) 
 		}
 	}
 	slices.SortStableFunc(found, func(a, b client.Message) int { return b.Stored.Compare(a.Stored) })
-	return found[:min(len(found), most)], sum, nil
+	return found[:min(len(found), limit)], sum, nil
 }
 
 // PurgeDeadLetters deletes a group's dead letters and returns their count.
 func PurgeDeadLetters(ctx context.Context, c *client.Client, group string) (int64, error) {
-	all, sum, err := lettersOf(ctx, c, group)
+	all, sum, err := deadLetterRanges(ctx, c, group)
 	if err != nil {
 		return 0, err
 	}
@@ -148,10 +148,10 @@ func PurgeDeadLetters(ctx context.Context, c *client.Client, group string) (int6
 
 // ResendDeadLetters sends the dead letters at the given locations to a topic, or to the group's retry topic. If no
 // location is given, it sends all dead letters and deletes them.
-func ResendDeadLetters(ctx context.Context, c *client.Client, group, to string, places []string) (sent int, topic string, err error) {
-	r := &resending{client: c, group: group, to: to, places: map[string]bool{}}
-	for _, place := range places {
-		r.places[place] = true
+func ResendDeadLetters(ctx context.Context, c *client.Client, group, to string, locations []string) (sent int, topic string, err error) {
+	r := &resender{client: c, group: group, to: to, locations: map[string]bool{}}
+	for _, location := range locations {
+		r.locations[location] = true
 	}
 	if err := r.run(ctx); err != nil {
 		return r.sent, "", fmt.Errorf("%w (%s sent)", err, text.Count(r.sent, "message"))
@@ -160,23 +160,23 @@ func ResendDeadLetters(ctx context.Context, c *client.Client, group, to string, 
 }
 
 // resender holds the state of one ResendDeadLetters call.
-type resending struct {
+type resender struct {
 	client    *client.Client
 	group, to string
-	places    map[string]bool // empty means all
+	locations map[string]bool // empty means all
 	sent      int
 	queues    []client.Queue // queues of the target topic
 }
 
-func (r *resending) target() string {
+func (r *resender) target() string {
 	if r.to != "" {
 		return r.to
 	}
 	return image.RetryPrefix + r.group
 }
 
-func (r *resending) run(ctx context.Context) error {
-	all, sum, err := lettersOf(ctx, r.client, r.group)
+func (r *resender) run(ctx context.Context) error {
+	all, sum, err := deadLetterRanges(ctx, r.client, r.group)
 	if err != nil {
 		return err
 	}
@@ -188,15 +188,15 @@ func (r *resending) run(ctx context.Context) error {
 			return err
 		}
 	}
-	some := len(r.places) > 0
+	some := len(r.locations) > 0
 	for i := range all {
 		l := &all[i]
 		err := l.each(ctx, r.client, l.first, func(m client.Message) error {
-			place := m.Broker + "/" + m.Place()
-			if some && !r.places[place] {
+			location := m.Broker + "/" + m.Location()
+			if some && !r.locations[location] {
 				return nil
 			}
-			delete(r.places, place)
+			delete(r.locations, location)
 			return r.send(ctx, l.queue, &m)
 		})
 		if err == nil && !some {
@@ -206,15 +206,15 @@ func (r *resending) run(ctx context.Context) error {
 			return err
 		}
 	}
-	if len(r.places) > 0 {
-		return notFound("group %q has no dead letter at %s", r.group, strings.Join(slices.Sorted(maps.Keys(r.places)), ", "))
+	if len(r.locations) > 0 {
+		return notFound("group %q has no dead letter at %s", r.group, strings.Join(slices.Sorted(maps.Keys(r.locations)), ", "))
 	}
 	return nil
 }
 
 // originalMessage returns m as first produced, without the properties added by retries. The headers of a Kafka record
 // are kept regardless of their names; broker-added properties follow them, starting at ORIGIN_MESSAGE_ID.
-func atFirst(m *client.Message) *client.Outgoing {
+func originalMessage(m *client.Message) *client.Outgoing {
 	out := &client.Outgoing{Body: m.Body, Flag: m.Flag, FromKafka: m.ID == ""}
 	for _, p := range m.Ordered {
 		if out.FromKafka && p.Name == "ORIGIN_MESSAGE_ID" {
@@ -229,8 +229,8 @@ func atFirst(m *client.Message) *client.Outgoing {
 }
 
 // send resends one message.
-func (r *resending) send(ctx context.Context, from client.Queue, m *client.Message) error {
-	out := atFirst(m)
+func (r *resender) send(ctx context.Context, from client.Queue, m *client.Message) error {
+	out := originalMessage(m)
 	at := from.Beside(r.target())
 	if r.to != "" {
 		at = r.queues[r.sent%len(r.queues)]

@@ -43,13 +43,13 @@ func delayedAt(ctx context.Context, c *client.Client, b client.Broker, topic, ke
 		if key != "" {
 			wanted = searchedDelayed
 		}
-		answer, err := c.AskBroker(ctx, b, remoting.NewRequest(remoting.ListDelayed).Field("topic", topic).Field("after", next).
+		response, err := c.CallBroker(ctx, b, remoting.NewRequest(remoting.ListDelayed).Field("topic", topic).Field("after", next).
 			IntField("limit", int64(wanted)))
 		if err != nil {
 			return all, err
 		}
 		var page remoting.DelayedList
-		if err := json.Unmarshal(answer.Body, &page); err != nil {
+		if err := json.Unmarshal(response.Body, &page); err != nil {
 			return all, fmt.Errorf("decoding delayed message list: %w", err)
 		}
 		if key != "" {
@@ -94,19 +94,19 @@ func readHandle(ctx context.Context, c *client.Client, handle string) (topic str
 
 // DeliverNow delivers delayed messages immediately: those named by handles, and all of topic if it is not empty.
 func DeliverNow(ctx context.Context, c *client.Client, topic string, handles []string) (sum int64, err error) {
-	ask := func(b client.Broker, topic, handle string) error {
-		answer, err := c.AskBroker(ctx, b, remoting.NewRequest(remoting.DeliverDelayed).Field("topic", topic).Field("handle", handle))
+	deliver := func(b client.Broker, topic, handle string) error {
+		response, err := c.CallBroker(ctx, b, remoting.NewRequest(remoting.DeliverDelayed).Field("topic", topic).Field("handle", handle))
 		if err != nil {
 			return err
 		}
-		r := answer.Reader()
+		r := response.Reader()
 		sum += r.Int64("delivered")
 		return r.Err()
 	}
 	for _, handle := range handles {
 		topic, broker, err := readHandle(ctx, c, handle)
 		if err == nil {
-			err = ask(broker, topic, handle)
+			err = deliver(broker, topic, handle)
 		}
 		if err != nil {
 			return sum, err
@@ -120,7 +120,7 @@ func DeliverNow(ctx context.Context, c *client.Client, topic string, handles []s
 		return sum, err
 	}
 	for _, b := range brokers {
-		if err := ask(b, topic, ""); err != nil {
+		if err := deliver(b, topic, ""); err != nil {
 			return sum, err
 		}
 	}
@@ -133,11 +133,11 @@ func Recall(ctx context.Context, c *client.Client, handle string) (id, topic str
 	if err != nil {
 		return "", "", err
 	}
-	answer, err := c.AskBroker(ctx, broker, remoting.NewRequest(remoting.RecallMessage).Field("producerGroup", "duolog").
+	response, err := c.CallBroker(ctx, broker, remoting.NewRequest(remoting.RecallMessage).Field("producerGroup", "duolog").
 		Field("topic", topic).Field("recallHandle", handle))
 	if err != nil {
 		return "", "", err
 	}
-	id, _ = answer.Fields.Get("msgId")
+	id, _ = response.Fields.Get("msgId")
 	return id, topic, nil
 }

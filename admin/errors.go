@@ -24,11 +24,11 @@ var (
 )
 
 func notFound(format string, args ...any) error {
-	return &answered{ErrNotFound, fmt.Sprintf(format, args...)}
+	return &messageError{ErrNotFound, fmt.Sprintf(format, args...)}
 }
 
 func conflict(format string, args ...any) error {
-	return &answered{ErrConflict, fmt.Sprintf(format, args...)}
+	return &messageError{ErrConflict, fmt.Sprintf(format, args...)}
 }
 
 var kinds = []struct {
@@ -38,9 +38,9 @@ var kinds = []struct {
 }{
 	{ErrForbidden, []error{kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed},
 		[]remoting.ResponseCode{remoting.NoPermission}},
-	{ErrNotFound, []error{kerr.UnknownTopicOrPartition, kerr.GroupIDNotFound, kerr.TransactionalIDNotFound, kerr.BrokerIDNotRegistered, ErrNoUser, client.ErrNoStory},
+	{ErrNotFound, []error{kerr.UnknownTopicOrPartition, kerr.GroupIDNotFound, kerr.TransactionalIDNotFound, kerr.BrokerIDNotRegistered, ErrNoUser, client.ErrNoTrace},
 		[]remoting.ResponseCode{remoting.TopicNotExist}},
-	{ErrConflict, []error{kerr.TopicAlreadyExists, kerr.NonEmptyGroup, kerr.UnknownMemberID, kerr.SecurityDisabled, ErrNowhereToGo}, nil},
+	{ErrConflict, []error{kerr.TopicAlreadyExists, kerr.NonEmptyGroup, kerr.UnknownMemberID, kerr.SecurityDisabled, ErrNoTargetNode}, nil},
 	{ErrUsage, []error{kerr.InvalidTopicException, kerr.InvalidConfig, kerr.InvalidPartitions, kerr.InvalidRequest, kerr.OffsetOutOfRange},
 		[]remoting.ResponseCode{remoting.InvalidParameter, remoting.MessageIllegal, remoting.SubscriptionParseFailed}},
 	{ErrUnavailable, []error{ErrProtocol, client.ErrProtocol, io.EOF, io.ErrClosedPipe, context.Canceled},
@@ -50,18 +50,18 @@ var kinds = []struct {
 // Kind classifies the error of an operation over either protocol. It returns nil for unclassified errors.
 func Kind(err error) error {
 	for _, k := range kinds {
-		if errors.Is(err, k.kind) || slices.ContainsFunc(k.errors, func(e error) bool { return errors.Is(err, e) }) || refusedWith(err, k.codes...) {
+		if errors.Is(err, k.kind) || slices.ContainsFunc(k.errors, func(e error) bool { return errors.Is(err, e) }) || hasResponseCode(err, k.codes...) {
 			return k.kind
 		}
 	}
 	// RocketMQ has no dedicated response code for a shard without a quorum.
-	if leaderless(silent(err)) || refusedWith(err, remoting.SystemError) && strings.Contains(err.Error(), "in-sync replicas not enough") {
+	if leaderless(withNodeID(err)) || hasResponseCode(err, remoting.SystemError) && strings.Contains(err.Error(), "in-sync replicas not enough") {
 		return ErrUnavailable
 	}
 	return nil
 }
 
-func refusedWith(err error, codes ...remoting.ResponseCode) bool {
-	r, ok := errors.AsType[*client.Refused](err)
+func hasResponseCode(err error, codes ...remoting.ResponseCode) bool {
+	r, ok := errors.AsType[*client.ResponseError](err)
 	return ok && slices.Contains(codes, r.Code)
 }

@@ -48,9 +48,9 @@ func FindByID(ctx context.Context, c *client.Client, topic string, q client.Quer
 		return nil, notFound("topic %q has no message with the unique id %q%s", topic, q.Key, within(q))
 	}
 	m, err := c.View(ctx, q.Key)
-	var refused *client.Refused
-	if errors.As(err, &refused) && refused.Code != remoting.NoPermission {
-		err = notFound("message with id %q not found: %s", q.Key, refused.Remark)
+	var rejection *client.ResponseError
+	if errors.As(err, &rejection) && rejection.Code != remoting.NoPermission {
+		err = notFound("message with id %q not found: %s", q.Key, rejection.Remark)
 	}
 	if err != nil {
 		return nil, err

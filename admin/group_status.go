@@ -18,8 +18,8 @@ import (
 // GroupStatus is a group description plus state that the Kafka protocol does not expose.
 type GroupStatus struct {
 	GroupDescription
-	Paused bool                 `json:"paused,omitempty"`
-	Lent   []remoting.LentQueue `json:"lent,omitempty"`
+	Paused   bool                   `json:"paused,omitempty"`
+	InFlight []remoting.LeasedQueue `json:"lent,omitempty"`
 }
 
 // GroupStatus describes a group. InFlight is omitted if the user is not authorized to describe the cluster.
@@ -30,7 +30,7 @@ func (c *Client) GroupStatus(ctx context.Context, rocket RocketDialer, name stri
 	// A broker without group configs cannot pause groups.
 	configs, err := c.GroupConfigs(ctx, name, controller.ConsumeEnable)
 	s.Paused = err == nil && len(configs) == 1 && configs[0].Value != nil && *configs[0].Value == "false"
-	if s.Lent, err = lentTo(ctx, rocket, &s.GroupDescription); Kind(err) == ErrForbidden {
+	if s.InFlight, err = inFlightQueues(ctx, rocket, &s.GroupDescription); Kind(err) == ErrForbidden {
 		err = nil
 	}
 	return s, err
@@ -38,8 +38,8 @@ func (c *Client) GroupStatus(ctx context.Context, rocket RocketDialer, name stri
 
 // inFlightQueues lists the partitions in which a group has unacknowledged messages. Only share groups and POP groups
 // have any.
-func lentTo(ctx context.Context, rocket RocketDialer, g *GroupDescription) ([]remoting.LentQueue, error) {
-	if !slices.ContainsFunc(g.Offsets, func(p Progress) bool { return p.Metadata == rocketcore.LentMetadata }) {
+func inFlightQueues(ctx context.Context, rocket RocketDialer, g *GroupDescription) ([]remoting.LeasedQueue, error) {
+	if !slices.ContainsFunc(g.Offsets, func(p Progress) bool { return p.Metadata == rocketcore.LeaseMetadata }) {
 		return nil, nil
 	}
 	c, err := rocket(ctx)
@@ -51,19 +51,19 @@ func lentTo(ctx context.Context, rocket RocketDialer, g *GroupDescription) ([]re
 	if err != nil {
 		return nil, err
 	}
-	var all []remoting.LentQueue
+	var all []remoting.LeasedQueue
 	for _, b := range brokers {
-		answer, err := c.AskBroker(ctx, b, remoting.NewRequest(remoting.ListLent).Field("group", g.Name))
+		response, err := c.CallBroker(ctx, b, remoting.NewRequest(remoting.ListLeases).Field("group", g.Name))
 		if err != nil {
 			return nil, err
 		}
-		var list remoting.LentList
-		if err := json.Unmarshal(answer.Body, &list); err != nil {
+		var list remoting.LeaseList
+		if err := json.Unmarshal(response.Body, &list); err != nil {
 			return nil, fmt.Errorf("decoding in-flight message list: %w", err)
 		}
 		all = append(all, list.Queues...)
 	}
-	slices.SortFunc(all, func(a, b remoting.LentQueue) int {
+	slices.SortFunc(all, func(a, b remoting.LeasedQueue) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	return all, nil

@@ -68,7 +68,7 @@ func (c *Client) Groups(ctx context.Context, states ...string) (groups []Group, 
 // GroupsOf is like Groups but also filters by protocol (classic, consumer, share), if any is given.
 func (c *Client) GroupsOf(ctx context.Context, protocols []string, states ...string) (groups []Group, err error) {
 	var listed kadm.ListedGroups
-	err = whileLeadersChange(ctx, electionTimeout, func() error {
+	err = retryOnLeaderChange(ctx, electionTimeout, func() error {
 		listed, err = c.admin.ListGroupsByType(ctx, protocols, states...)
 		return err
 	})
@@ -92,7 +92,7 @@ func (c *Client) GroupLag(ctx context.Context, name string) (GroupDescription, e
 // describeGroup returns a partial description if some partitions stay leaderless for longer than electionTimeout.
 func (c *Client) describeGroup(ctx context.Context, name string, aged bool) (d GroupDescription, err error) {
 	found := false
-	err = whileLeadersChange(ctx, electionTimeout, func() error {
+	err = retryOnLeaderChange(ctx, electionTimeout, func() error {
 		var reads map[string]bool
 		d, reads, err = c.group(ctx, name)
 		if err != nil {
@@ -103,7 +103,7 @@ func (c *Client) describeGroup(ctx context.Context, name string, aged bool) (d G
 		committed, err := c.admin.FetchOffsets(ctx, name)
 		err = cmp.Or(err, committed.Error())
 		if d.Protocol == shareGroup && errors.Is(err, kerr.GroupIDNotFound) { // Apache Kafka stores share offsets separately
-			committed, err = c.sharedOffsets(ctx, name)
+			committed, err = c.shareStartOffsets(ctx, name)
 		}
 		if err != nil {
 			return err
@@ -113,7 +113,7 @@ func (c *Client) describeGroup(ctx context.Context, name string, aged bool) (d G
 				reads[t] = false
 			}
 		}
-		var behind []unread
+		var behind []backlog
 		d.Offsets, behind, err = c.progress(ctx, committed, reads)
 		if err == nil && aged {
 			err = c.addAges(ctx, behind)
@@ -138,11 +138,11 @@ func (c *Client) group(ctx context.Context, name string) (d GroupDescription, re
 	if g.State == "Dead" && g.Err == nil {
 		g.Err = kerr.GroupIDNotFound
 	}
-	if errors.Is(g.Err, kerr.GroupIDNotFound) && (c.addConsumers(ctx, &d) || c.addSharers(ctx, &d)) {
+	if errors.Is(g.Err, kerr.GroupIDNotFound) && (c.addConsumers(ctx, &d) || c.addShareMembers(ctx, &d)) {
 		return d, d.reads(), nil
 	}
 	if g.Err != nil {
-		return d, nil, refused(g.Err, g.ErrMessage)
+		return d, nil, responseError(g.Err, g.ErrMessage)
 	}
 	d.Kind, d.State = g.ProtocolType, g.State
 	for i := range g.Members {
@@ -182,7 +182,7 @@ const shareGroup = "share"
 
 // addShareMembers describes a share group (KIP-932). It returns false if the group is of another type or the brokers do
 // not support share groups.
-func (c *Client) addSharers(ctx context.Context, d *GroupDescription) bool {
+func (c *Client) addShareMembers(ctx context.Context, d *GroupDescription) bool {
 	groups, err := c.admin.DescribeShareGroups(ctx, d.Name)
 	g, ok := groups[d.Name]
 	if err != nil || !ok || g.Err != nil {
@@ -198,7 +198,7 @@ func (c *Client) addSharers(ctx context.Context, d *GroupDescription) bool {
 }
 
 // shareStartOffsets returns a share group's start offsets, below which all records are acknowledged.
-func (c *Client) sharedOffsets(ctx context.Context, name string) (kadm.OffsetResponses, error) {
+func (c *Client) shareStartOffsets(ctx context.Context, name string) (kadm.OffsetResponses, error) {
 	groups, err := c.admin.DescribeShareGroupOffsets(ctx, name)
 	if err = cmp.Or(err, groups.Error()); err != nil {
 		return nil, err
@@ -274,13 +274,13 @@ func subscription(protocolType string, joined *kadm.GroupMemberMetadata) (topics
 }
 
 // backlog is a partition with unconsumed records, starting at offset from.
-type unread struct {
+type backlog struct {
 	*Progress
 	from int64
 }
 
 // progress returns a group's position in each partition of topics, sorted, and the partitions that have a backlog.
-func (c *Client) progress(ctx context.Context, committed kadm.OffsetResponses, topics map[string]bool) (all []Progress, behind []unread, err error) {
+func (c *Client) progress(ctx context.Context, committed kadm.OffsetResponses, topics map[string]bool) (all []Progress, behind []backlog, err error) {
 	all = []Progress{}
 	if len(topics) == 0 {
 		return all, nil, nil
@@ -305,7 +305,7 @@ func (c *Client) progress(ctx context.Context, committed kadm.OffsetResponses, t
 			start, end := offsetIn(starts, topic, n), offsetIn(ends, topic, n)
 			begin := p.Committed
 			if begin < 0 && start >= 0 && end >= 0 {
-				begin = kafka.BeginsAt(start, end, topics[topic])
+				begin = kafka.InitialOffset(start, end, topics[topic])
 			}
 			if begin < 0 {
 				continue // leaderless or deleted
@@ -318,7 +318,7 @@ func (c *Client) progress(ctx context.Context, committed kadm.OffsetResponses, t
 	}
 	for i := range all {
 		if all[i].Lag > 0 && begins[i] < all[i].End {
-			behind = append(behind, unread{&all[i], begins[i]})
+			behind = append(behind, backlog{&all[i], begins[i]})
 		}
 	}
 	return all, behind, cmp.Or(errStarts, errEnds, retriable(starts), retriable(ends))
@@ -350,13 +350,13 @@ func (c *Client) CommitOffsets(ctx context.Context, group string, offsets map[st
 			all.AddOffset(topic, number, offset, -1)
 		}
 	}
-	return whileLeadersChange(ctx, changeTimeout, func() error { return refused(c.admin.CommitAllOffsets(ctx, group, all), "") })
+	return retryOnLeaderChange(ctx, changeTimeout, func() error { return responseError(c.admin.CommitAllOffsets(ctx, group, all), "") })
 }
 
 // DeleteGroup deletes a group that has no members, with its offsets.
 func (c *Client) DeleteGroup(ctx context.Context, name string) error {
-	answer, err := c.admin.DeleteGroup(ctx, name)
-	return refused(err, answer.ErrMessage)
+	response, err := c.admin.DeleteGroup(ctx, name)
+	return responseError(err, response.ErrMessage)
 }
 
 // Committed returns a group's committed offsets in a topic.

@@ -12,7 +12,7 @@ import (
 // TestLagTakesFewRequests checks that time lag is fetched for many partitions per request, including when batches are
 // too large to share a response and when retention has passed the committed offset.
 func TestLagTakesFewRequests(t *testing.T) {
-	const topics, large, start, committed, end = 2 * agesAsked, 3, 50, 40, 100
+	const topics, large, start, committed, end = 2 * agePartitionsPerFetch, 3, 50, 40, 100
 	written := time.Now().Add(-time.Hour).UnixMilli()
 	batch := kmsg.RecordBatch{Length: 49, Magic: 2, FirstTimestamp: written}
 	names, ids := make([]string, topics), map[[16]byte]int{}
@@ -20,9 +20,9 @@ func TestLagTakesFewRequests(t *testing.T) {
 		names[i] = fmt.Sprintf("topic-%04d", i)
 		ids[[16]byte{byte(i), byte(i >> 8), 1}] = i
 	}
-	asked := map[string]int{}
+	requested := map[string]int{}
 	c := dialTest(t, fakeBroker(t, func(r kmsg.Request) kmsg.Response {
-		asked[kmsg.NameForKey(r.Key())]++
+		requested[kmsg.NameForKey(r.Key())]++
 		switch r := r.(type) {
 		case *kmsg.ApiVersionsRequest:
 			return versions()
@@ -91,7 +91,7 @@ func TestLagTakesFewRequests(t *testing.T) {
 			t.Fatalf("got %+v", p)
 		}
 	}
-	if asked["Metadata"] > topics/50 || asked["ListOffsets"] != 2 || asked["Fetch"] > topics/agesAsked+large {
-		t.Errorf("%d partitions took %v", topics, asked)
+	if requested["Metadata"] > topics/50 || requested["ListOffsets"] != 2 || requested["Fetch"] > topics/agePartitionsPerFetch+large {
+		t.Errorf("%d partitions took %v", topics, requested)
 	}
 }

@@ -20,7 +20,7 @@ type HalfMessage struct {
 }
 
 // Location identifies the message across all brokers.
-func (h *HalfMessage) Place() string { return h.Broker + "/" + h.Position }
+func (h *HalfMessage) Location() string { return h.Broker + "/" + h.Position }
 
 // HalfMessages lists the oldest half messages of a producer group, or of all groups.
 func HalfMessages(ctx context.Context, c *client.Client, group string, limit int) ([]HalfMessage, error) {
@@ -54,7 +54,7 @@ func Resolve(ctx context.Context, c *client.Client, position string, commit bool
 	if commit {
 		decision = int64(remoting.SysTransactionCommit)
 	}
-	_, err = c.AskBroker(ctx, found.at, remoting.NewRequest(remoting.EndTransaction).Field("producerGroup", found.Group).
+	_, err = c.CallBroker(ctx, found.at, remoting.NewRequest(remoting.EndTransaction).Field("producerGroup", found.Group).
 		IntField("tranStateTableOffset", found.TranStateTableOffset).IntField("commitLogOffset", found.CommitLogOffset).
 		IntField("commitOrRollback", decision))
 	if err != nil {
@@ -66,12 +66,12 @@ func Resolve(ctx context.Context, c *client.Client, position string, commit bool
 // eachPrepared pages through a broker's half messages until do returns false.
 func eachPrepared(ctx context.Context, c *client.Client, b client.Broker, group string, do func(HalfMessage) bool) error {
 	for next := ""; ; {
-		answer, err := c.AskBroker(ctx, b, remoting.NewRequest(remoting.ListHalfMessages).Field("group", group).Field("after", next))
+		response, err := c.CallBroker(ctx, b, remoting.NewRequest(remoting.ListHalfMessages).Field("group", group).Field("after", next))
 		if err != nil {
 			return err
 		}
 		var page remoting.PreparedList
-		if err := json.Unmarshal(answer.Body, &page); err != nil {
+		if err := json.Unmarshal(response.Body, &page); err != nil {
 			return fmt.Errorf("decoding transactional message list: %w", err)
 		}
 		for _, h := range page.Messages {
@@ -91,11 +91,11 @@ func findPrepared(ctx context.Context, c *client.Client, position string) (found
 	if err != nil {
 		return found, err
 	}
-	places := []string{}
+	locations := []string{}
 	for _, b := range brokers {
 		err := eachPrepared(ctx, c, b, "", func(h HalfMessage) bool {
-			if h.Position == position || h.Place() == position {
-				found, places = h, append(places, h.Place())
+			if h.Position == position || h.Location() == position {
+				found, locations = h, append(locations, h.Location())
 				return false
 			}
 			return true
@@ -104,11 +104,11 @@ func findPrepared(ctx context.Context, c *client.Client, position string) (found
 			return found, err
 		}
 	}
-	switch len(places) {
+	switch len(locations) {
 	case 1:
 		return found, nil
 	case 0:
 		return found, notFound("no pending transactional message at %q; see duolog txn list", position)
 	}
-	return found, fmt.Errorf("ambiguous position: matches %s; specify one of them", strings.Join(places, " and "))
+	return found, fmt.Errorf("ambiguous position: matches %s; specify one of them", strings.Join(locations, " and "))
 }

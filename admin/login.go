@@ -47,24 +47,24 @@ func (s *Security) Options() []kgo.Opt {
 }
 
 // DialAuthenticated connects to a Kafka listener and authenticates, for callers that do not use franz-go.
-func (s *Security) DialIn(ctx context.Context, network, address string) (net.Conn, error) {
+func (s *Security) DialAuthenticated(ctx context.Context, network, address string) (net.Conn, error) {
 	c, err := s.Dial(ctx, network, address)
 	if m := s.mechanism(); err == nil && m != nil {
-		if err = logIn(ctx, c, address, m); err != nil {
+		if err = authenticate(ctx, c, address, m); err != nil {
 			return nil, errors.Join(err, c.Close())
 		}
 	}
 	return c, err
 }
 
-func logIn(ctx context.Context, c net.Conn, address string, m sasl.Mechanism) error {
+func authenticate(ctx context.Context, c net.Conn, address string, m sasl.Mechanism) error {
 	if err := c.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return err
 	}
 	handshake := kmsg.NewPtrSASLHandshakeRequest()
 	handshake.Version, handshake.Mechanism = 1, m.Name()
 	var begun kmsg.SASLHandshakeResponse
-	if err := ask(c, handshake, &begun); err != nil {
+	if err := roundTrip(c, handshake, &begun); err != nil {
 		return err
 	}
 	if err := kerr.ErrorForCode(begun.ErrorCode); err != nil {
@@ -74,12 +74,12 @@ func logIn(ctx context.Context, c net.Conn, address string, m sasl.Mechanism) er
 	for done := false; err == nil && !done; {
 		next := kmsg.NewPtrSASLAuthenticateRequest()
 		next.Version, next.SASLAuthBytes = 1, message
-		var answer kmsg.SASLAuthenticateResponse
-		if err = ask(c, next, &answer); err == nil {
-			err = refusedCode(answer.ErrorCode, answer.ErrorMessage)
+		var response kmsg.SASLAuthenticateResponse
+		if err = roundTrip(c, next, &response); err == nil {
+			err = responseCodeError(response.ErrorCode, response.ErrorMessage)
 		}
 		if err == nil {
-			done, message, err = session.Challenge(answer.SASLAuthBytes)
+			done, message, err = session.Challenge(response.SASLAuthBytes)
 		}
 	}
 	return errors.Join(err, c.SetDeadline(time.Time{}))
@@ -87,18 +87,18 @@ func logIn(ctx context.Context, c net.Conn, address string, m sasl.Mechanism) er
 
 // requiresSASL reports whether a broker that rejects other requests still serves ApiVersions, as it does before
 // authentication.
-func wantsLogin(ctx context.Context, s *Security, address string) bool {
+func requiresSASL(ctx context.Context, s *Security, address string) bool {
 	c, err := s.Dial(ctx, "tcp", address)
 	if err != nil {
 		return false
 	}
 	defer func() { _ = c.Close() }() // probe connection
-	return c.SetDeadline(time.Now().Add(silence)) == nil && ask(c, kmsg.NewPtrApiVersionsRequest(), new(kmsg.ApiVersionsResponse)) == nil
+	return c.SetDeadline(time.Now().Add(probeTimeout)) == nil && roundTrip(c, kmsg.NewPtrApiVersionsRequest(), new(kmsg.ApiVersionsResponse)) == nil
 }
 
 // roundTrip sends a request of a version without tagged fields and reads the response.
-func ask(c net.Conn, r kmsg.Request, answer kmsg.Response) error {
-	const most = 1 << 20
+func roundTrip(c net.Conn, r kmsg.Request, response kmsg.Response) error {
+	const maxSize = 1 << 20
 	if _, err := c.Write(kmsg.NewRequestFormatter().AppendRequest(nil, r, 1)); err != nil {
 		return err
 	}
@@ -107,13 +107,13 @@ func ask(c net.Conn, r kmsg.Request, answer kmsg.Response) error {
 		return err
 	}
 	size := binary.BigEndian.Uint32(head[:])
-	if size < 4 || size > most {
+	if size < 4 || size > maxSize {
 		return fmt.Errorf("%w: invalid response size %d", ErrProtocol, size)
 	}
 	body := make([]byte, size-4)
 	if _, err := io.ReadFull(c, body); err != nil {
 		return err
 	}
-	answer.SetVersion(r.GetVersion())
-	return answer.ReadFrom(body)
+	response.SetVersion(r.GetVersion())
+	return response.ReadFrom(body)
 }

@@ -48,16 +48,16 @@ func (m *Message) Cut(size int) {
 }
 
 // Trace is the JSON form of a message trace.
-type Story struct {
+type Trace struct {
 	Message *Message `json:"message,omitempty"`
-	client.Story
+	client.Trace
 }
 
 // ShowTraces converts traces to their JSON form.
-func ShowStories(stories []client.Story) []Story {
-	out := make([]Story, len(stories))
-	for i, s := range stories {
-		if out[i].Story = s; s.Message != nil {
+func ShowTraces(traces []client.Trace) []Trace {
+	out := make([]Trace, len(traces))
+	for i, s := range traces {
+		if out[i].Trace = s; s.Message != nil {
 			out[i].Message = new(Show(*s.Message))
 		}
 	}

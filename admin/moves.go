@@ -22,7 +22,7 @@ func (c *Client) addMoves(ctx context.Context, topics ...Topic) {
 	candidates := map[key]*Partition{}
 	for _, t := range topics {
 		for i := range t.Partitions {
-			if p := &t.Partitions[i]; p.Leader >= 0 && !p.TakesWrites() {
+			if p := &t.Partitions[i]; p.Leader >= 0 && !p.Writable() {
 				candidates[key{t.Name, p.Number}] = p
 			}
 		}

@@ -15,7 +15,7 @@ import (
 
 var (
 	// ErrNoTargetNode means that no other node can take a replica.
-	ErrNowhereToGo = errors.New("no other node can take the replicas")
+	ErrNoTargetNode = errors.New("no other node can take the replicas")
 	// ErrNoPlacement means that the broker does not support duolog's placement requests.
 	ErrNoPlacement = errors.New("the broker does not support placement requests: use an upgraded node, " +
 		"or the command line of the node's own version")
@@ -51,9 +51,9 @@ func (c Cluster) ChangePlacement(ctx context.Context, change placement.Request) 
 }
 
 func readReport(code int16, message *string, tags *kmsg.Tags) (*placement.Report, error) {
-	err := refusedCode(code, message)
+	err := responseCodeError(code, message)
 	if errors.Is(err, kerr.InvalidReplicaAssignment) {
-		return nil, &answered{ErrNowhereToGo, err.Error()}
+		return nil, &messageError{ErrNoTargetNode, err.Error()}
 	}
 	if err != nil {
 		return nil, err

@@ -33,7 +33,7 @@ var partitioners = map[string]kgo.Partitioner{
 // create. If those span several brokers, it creates the topic first, because only then are partitions numbered.
 func QueuesFor(ctx context.Context, c *client.Client, topic string) ([]client.Queue, error) {
 	queues, err := c.Queues(ctx, topic)
-	if refused := new(client.Refused); !errors.As(err, &refused) || refused.Code != remoting.TopicNotExist {
+	if rejection := new(client.ResponseError); !errors.As(err, &rejection) || rejection.Code != remoting.TopicNotExist {
 		return queues, err
 	}
 	queues, err = c.NewQueues(ctx, topic)
@@ -137,7 +137,7 @@ func (p *Producer) Resend(ctx context.Context, m *client.Message) (Sent, error) 
 	if err != nil {
 		return Sent{}, err
 	}
-	return p.send(ctx, q, atFirst(m))
+	return p.send(ctx, q, originalMessage(m))
 }
 
 func (p *Producer) send(ctx context.Context, q client.Queue, m *client.Outgoing) (Sent, error) {

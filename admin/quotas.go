@@ -38,7 +38,7 @@ func (c *Client) Quotas(ctx context.Context) ([]Quota, error) {
 }
 
 // SetQuota sets the limits of one entity and deletes the limits named in remove.
-func (c *Client) SetQuota(ctx context.Context, q Quota, gone ...string) error {
+func (c *Client) SetQuota(ctx context.Context, q Quota, remove ...string) error {
 	e := kadm.AlterClientQuotaEntry{}
 	for kind, name := range q.Entity {
 		part := kadm.ClientQuotaEntityComponent{Type: kind}
@@ -51,12 +51,12 @@ func (c *Client) SetQuota(ctx context.Context, q Quota, gone ...string) error {
 	for key, value := range q.Limits {
 		e.Ops = append(e.Ops, kadm.AlterClientQuotaOp{Key: key, Value: value})
 	}
-	for _, key := range gone {
+	for _, key := range remove {
 		e.Ops = append(e.Ops, kadm.AlterClientQuotaOp{Key: key, Remove: true})
 	}
 	altered, err := c.admin.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{e})
 	if err != nil {
 		return err
 	}
-	return refused(altered[0].Err, altered[0].ErrMessage)
+	return responseError(altered[0].Err, altered[0].ErrMessage)
 }

@@ -52,7 +52,7 @@ const (
 	// filteredStep limits the offsets per step when the broker filters, and so reads more than it returns.
 	filteredStep = 4096
 	// seekConcurrency limits the number of concurrent offset lookups.
-	askedAtOnce = 16
+	seekConcurrency = 16
 )
 
 // scan merges the partitions of a topic by store time.
@@ -130,7 +130,7 @@ func (s *scan) open(ctx context.Context, topic string) error {
 		}
 	}
 	var all errgroup.Group
-	all.SetLimit(askedAtOnce)
+	all.SetLimit(seekConcurrency)
 	for _, q := range queues {
 		p := &partitionScan{queue: q, step: int64(min(s.Limit/len(queues)+1, pullMessages))}
 		s.parts = append(s.parts, p)

@@ -42,7 +42,7 @@ func (c *Client) AddRules(ctx context.Context, user, actions, about, host string
 		acls = append(acls, a)
 	}
 	if err := c.CreateACLs(ctx, acls); err != nil {
-		return nil, permissionsOff(err)
+		return nil, withAuthorizerHint(err)
 	}
 	return rulesOf(acls), nil
 }
@@ -62,7 +62,7 @@ func (c *Client) Rules(ctx context.Context, user, about string) ([]Rule, error) 
 	}
 	acls, err := c.ACLs(ctx, filter)
 	if err != nil {
-		return nil, permissionsOff(err)
+		return nil, withAuthorizerHint(err)
 	}
 	return rulesOf(acls), nil
 }
@@ -101,7 +101,7 @@ func (c *Client) RemoveRules(ctx context.Context, like Rule) ([]Rule, error) {
 		filter.Operation = o
 		acls, err := c.DeleteACLs(ctx, filter)
 		if err != nil {
-			return nil, permissionsOff(err)
+			return nil, withAuthorizerHint(err)
 		}
 		removed = append(removed, acls...)
 	}
@@ -117,7 +117,7 @@ type Decision struct {
 	Operation string `json:"operation"`
 	Principal string `json:"principal"`
 	Resource  string `json:"resource"`
-	Why       string `json:"why"`
+	Reason    string `json:"why"`
 }
 
 // Explain evaluates an authorization check as the node would. from is the client's address and may be empty.
@@ -133,18 +133,18 @@ func (c *Client) Explain(ctx context.Context, user, action, about, from string) 
 	if resource.Match != image.Literal || len(operations) != 1 {
 		return Decision{}, fmt.Errorf("%w: explain takes one action and one resource", ErrUsage)
 	}
-	who := authorizer.Client{Principal: principalOf(user)}
+	principal := authorizer.Client{Principal: principalOf(user)}
 	if from != "" {
-		if who.Address, err = netip.ParseAddr(from); err != nil {
+		if principal.Address, err = netip.ParseAddr(from); err != nil {
 			return Decision{}, fmt.Errorf("%w: --from: %w", ErrUsage, err)
 		}
 	}
-	settings, img, err := permissionsOf(ctx, c)
+	settings, img, err := loadAuthorizer(ctx, c)
 	if err != nil {
 		return Decision{}, err
 	}
-	decision := settings.Decide(img, who, operations[0], resource.Type, resource.Name)
-	return Decision{decision.Allowed, operations[0].String(), who.Principal, resourceName(resource), decision.String()}, nil
+	decision := settings.Decide(img, principal, operations[0], resource.Type, resource.Name)
+	return Decision{decision.Allowed, operations[0].String(), principal.Principal, resourceName(resource), decision.String()}, nil
 }
 
 func rulesOf(acls []image.ACL) []Rule {
@@ -208,7 +208,7 @@ func parseActions(list string) (operations []image.Operation, err error) {
 }
 
 // withAuthorizerHint adds a hint to the error returned when authorization is disabled.
-func permissionsOff(err error) error {
+func withAuthorizerHint(err error) error {
 	if errors.Is(err, kerr.SecurityDisabled) {
 		return fmt.Errorf("%w; start all nodes with authorizer.class.name (duolog config explain authorizer.class.name)", err)
 	}
@@ -221,7 +221,7 @@ func anyACL() controller.ACLFilter {
 }
 
 // loadAuthorizer reads a node's authorization settings and the ACLs.
-func permissionsOf(ctx context.Context, c *Client) (*authorizer.Settings, *image.Image, error) {
+func loadAuthorizer(ctx context.Context, c *Client) (*authorizer.Settings, *image.Image, error) {
 	settings, img := &authorizer.Settings{}, new(image.Image)
 	configs, err := c.NodeConfigs(ctx, "authorizer.class.name", "super.users", "allow.everyone.if.no.acl.found")
 	if err != nil {

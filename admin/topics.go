@@ -43,7 +43,7 @@ type Partition struct {
 }
 
 // Writable reports whether enough replicas are in sync to acknowledge writes.
-func (p *Partition) TakesWrites() bool {
+func (p *Partition) Writable() bool {
 	return len(p.InSync) > len(p.Replicas)/2 || p.movingWithMajority
 }
 
@@ -60,17 +60,17 @@ func (c *Client) CreateTopic(ctx context.Context, t NewTopic) error {
 	for name, value := range t.Configs {
 		configs[name] = &value
 	}
-	answer, err := c.admin.CreateTopic(ctx, cmp.Or(t.Partitions, -1), -1, configs, t.Name)
-	return refused(err, answer.ErrMessage)
+	response, err := c.admin.CreateTopic(ctx, cmp.Or(t.Partitions, -1), -1, configs, t.Name)
+	return responseError(err, response.ErrMessage)
 }
 
 // GrowTopic increases a topic's partition count to partitions.
 func (c *Client) GrowTopic(ctx context.Context, name string, partitions int32) error {
-	answers, err := c.admin.UpdatePartitions(ctx, int(partitions), name)
+	responses, err := c.admin.UpdatePartitions(ctx, int(partitions), name)
 	if err != nil {
 		return err
 	}
-	return refused(answers[name].Err, answers[name].ErrMessage)
+	return responseError(responses[name].Err, responses[name].ErrMessage)
 }
 
 // ChangeTopic changes configs, grows the topic unless partitions is 0, and describes it. Configs are changed first
@@ -91,8 +91,8 @@ func (c *Client) ChangeTopic(ctx context.Context, name string, partitions int32,
 
 // DeleteTopic deletes a topic and its records.
 func (c *Client) DeleteTopic(ctx context.Context, name string) error {
-	answer, err := c.admin.DeleteTopic(ctx, name)
-	return refused(err, answer.ErrMessage)
+	response, err := c.admin.DeleteTopic(ctx, name)
+	return responseError(err, response.ErrMessage)
 }
 
 // Topics returns all topics sorted by name, without offsets.
@@ -120,7 +120,7 @@ func topicOf(t *kadm.TopicDetail) Topic {
 }
 
 // errNoTopic means that the metadata has no such topic. Unlike the same code from a lagging leader, it is not retried.
-var errNoTopic = refused(kerr.UnknownTopicOrPartition, "")
+var errNoTopic = responseError(kerr.UnknownTopicOrPartition, "")
 
 // topic returns a topic's metadata. It does not auto-create the topic.
 func (c *Client) topic(ctx context.Context, name string) (kadm.TopicDetail, error) {
@@ -135,12 +135,12 @@ func (c *Client) topic(ctx context.Context, name string) (kadm.TopicDetail, erro
 		}
 		return kadm.TopicDetail{}, errNoTopic
 	}
-	return known.Topics[name], refused(known.Topics[name].Err, "")
+	return known.Topics[name], responseError(known.Topics[name].Err, "")
 }
 
 // Describe returns a topic with the offsets of all partitions whose leaders respond.
 func (c *Client) Describe(ctx context.Context, name string) (topic Topic, err error) {
-	err = whileLeadersChange(ctx, electionTimeout, func() error {
+	err = retryOnLeaderChange(ctx, electionTimeout, func() error {
 		found, err := c.topic(ctx, name)
 		if err != nil {
 			return err
@@ -186,11 +186,11 @@ func (c *Client) addSizes(ctx context.Context, topic *Topic) {
 		r.Topics[0].Partitions = append(r.Topics[0].Partitions, p.Number)
 	}
 	for _, shard := range c.kafka.RequestSharded(ctx, r) {
-		answer, ok := shard.Resp.(*kmsg.DescribeLogDirsResponse)
+		response, ok := shard.Resp.(*kmsg.DescribeLogDirsResponse)
 		if shard.Err != nil || !ok {
 			continue
 		}
-		for _, dir := range answer.Dirs {
+		for _, dir := range response.Dirs {
 			for _, t := range dir.Topics {
 				for i := range t.Partitions {
 					topic.noteSize(shard.Meta.NodeID, &t.Partitions[i])
@@ -201,10 +201,10 @@ func (c *Client) addSizes(ctx context.Context, topic *Topic) {
 }
 
 // noteSize records a partition's size as reported by node, if node is its leader.
-func (t *Topic) noteSize(node int32, said *kmsg.DescribeLogDirsResponseDirTopicPartition) {
+func (t *Topic) noteSize(node int32, reported *kmsg.DescribeLogDirsResponseDirTopicPartition) {
 	for i := range t.Partitions {
-		if p := &t.Partitions[i]; p.Number == said.Partition && p.Leader == node {
-			p.Bytes, p.Compaction = said.Size, kafka.CompactionIn(&said.UnknownTags)
+		if p := &t.Partitions[i]; p.Number == reported.Partition && p.Leader == node {
+			p.Bytes, p.Compaction = reported.Size, kafka.CompactionIn(&reported.UnknownTags)
 		}
 	}
 }
@@ -222,7 +222,7 @@ func (c *Client) OffsetsAt(ctx context.Context, topic string, at int64) (map[int
 		return nil, err
 	}
 	offsets := map[int32]int64{}
-	err := whileLeadersChange(ctx, changeTimeout, func() error {
+	err := retryOnLeaderChange(ctx, changeTimeout, func() error {
 		var listed kadm.ListedOffsets
 		var err error
 		switch at {
@@ -236,7 +236,7 @@ func (c *Client) OffsetsAt(ctx context.Context, topic string, at int64) (map[int
 		for _, p := range listed[topic] {
 			offsets[p.Partition] = p.Offset
 		}
-		return cmp.Or(err, refused(listed.Error(), ""))
+		return cmp.Or(err, responseError(listed.Error(), ""))
 	})
 	return offsets, err
 }
@@ -250,7 +250,7 @@ func (c *Client) PurgeTopic(ctx context.Context, name string, partition int32, b
 	if before != Latest && (partition == AllPartitions || before < 0) {
 		return fmt.Errorf("%w: a purge offset requires a partition and must not be negative", ErrUsage)
 	}
-	return whileLeadersChange(ctx, changeTimeout, func() error {
+	return retryOnLeaderChange(ctx, changeTimeout, func() error {
 		topic, err := c.topic(ctx, name)
 		if err != nil {
 			return err
@@ -284,13 +284,13 @@ func (c *Client) Write(ctx context.Context, topic string, partition int32, batch
 	r.Topics = []kmsg.ProduceRequestTopic{{
 		Topic: topic, TopicID: known.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}},
 	}}
-	answer, err := r.RequestWith(ctx, c.kafka.Broker(int(p.Leader)))
+	response, err := r.RequestWith(ctx, c.kafka.Broker(int(p.Leader)))
 	if err != nil {
 		return err
 	}
-	for _, t := range answer.Topics {
+	for _, t := range response.Topics {
 		for _, p := range t.Partitions {
-			return refusedCode(p.ErrorCode, p.ErrorMessage)
+			return responseCodeError(p.ErrorCode, p.ErrorMessage)
 		}
 	}
 	return fmt.Errorf("%w: produce response contains no partition", ErrProtocol)

@@ -32,7 +32,7 @@ type TransactionPartition struct {
 }
 
 // InProgress reports whether the transaction has started and is not yet complete.
-func (t *Transaction) UnderWay() bool {
+func (t *Transaction) InProgress() bool {
 	return t.State == "Ongoing" || t.State == "PrepareCommit" || t.State == "PrepareAbort"
 }
 
@@ -58,7 +58,7 @@ func (c *Client) Transactions(ctx context.Context, ids ...string) ([]Transaction
 	for _, id := range ids {
 		d := described[id]
 		if d.Err != nil {
-			return nil, refused(d.Err, "transactional id "+id+": "+d.Err.Error())
+			return nil, responseError(d.Err, "transactional id "+id+": "+d.Err.Error())
 		}
 		all = append(all, transactionOf(&d))
 	}
@@ -68,11 +68,11 @@ func (c *Client) Transactions(ctx context.Context, ids ...string) ([]Transaction
 
 // OpenTransactions lists the transactions in progress.
 func (c *Client) OpenTransactions(ctx context.Context) (all []Transaction, err error) {
-	err = whileLeadersChange(ctx, electionTimeout, func() error {
+	err = retryOnLeaderChange(ctx, electionTimeout, func() error {
 		all, err = c.Transactions(ctx)
 		return err
 	})
-	return slices.DeleteFunc(all, func(t Transaction) bool { return !t.UnderWay() }), err
+	return slices.DeleteFunc(all, func(t Transaction) bool { return !t.InProgress() }), err
 }
 
 func transactionOf(d *kadm.DescribedTransaction) Transaction {

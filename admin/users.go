@@ -35,7 +35,7 @@ func (c *Client) Users(ctx context.Context) ([]User, error) {
 	all := []User{}
 	for _, u := range described.Sorted() {
 		if u.Err != nil {
-			return nil, fmt.Errorf("user %q: %w", u.User, refused(u.Err, u.ErrMessage))
+			return nil, fmt.Errorf("user %q: %w", u.User, responseError(u.Err, u.ErrMessage))
 		}
 		user := User{Name: u.User}
 		for _, info := range u.CredInfos {
@@ -51,7 +51,7 @@ func (c *Client) SetPassword(ctx context.Context, user, password string, iterati
 	for _, m := range mechanisms {
 		altered, err := c.admin.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: user, Mechanism: m, Iterations: iterations, Password: password}})
 		if err == nil {
-			err = refused(altered[user].Err, altered[user].ErrMessage)
+			err = responseError(altered[user].Err, altered[user].ErrMessage)
 		}
 		if err != nil {
 			return err
@@ -75,7 +75,7 @@ func (c *Client) RemoveUser(ctx context.Context, user string) error {
 		case err == nil:
 			removed = true
 		case !errors.Is(err, kerr.ResourceNotFound):
-			return refused(err, altered[user].ErrMessage)
+			return responseError(err, altered[user].ErrMessage)
 		}
 	}
 	if !removed {
@@ -85,13 +85,13 @@ func (c *Client) RemoveUser(ctx context.Context, user string) error {
 }
 
 // StoreSigningPassword stores a user's password so that RocketMQ request signatures can be verified.
-func KeepPassword(ctx context.Context, rocket RocketDialer, name, password string) error {
+func StoreSigningPassword(ctx context.Context, rocket RocketDialer, name, password string) error {
 	c, err := rocket(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = c.Close() }() // all responses have been read
-	there, err := c.Ask(ctx, remoting.NewRequest(remoting.AuthGetUser).Field("username", name))
+	there, err := c.Call(ctx, remoting.NewRequest(remoting.AuthGetUser).Field("username", name))
 	if err != nil {
 		return err
 	}
@@ -101,6 +101,6 @@ func KeepPassword(ctx context.Context, rocket RocketDialer, name, password strin
 	}
 	request := remoting.NewRequest(code).Field("username", name)
 	request.Body = remoting.EncodeBody(remoting.AccessUser{Name: name, Password: password})
-	_, err = c.Ask(ctx, request)
+	_, err = c.Call(ctx, request)
 	return err
 }

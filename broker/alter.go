@@ -20,8 +20,8 @@ func (s *settings) AlterSettings(ctx context.Context, on image.NodeID, change co
 			return err
 		}
 	}
-	change.Ops = withoutRepetitions(change.Ops)
-	if err := s.try(on, change); err != nil || dry {
+	change.Ops = dedupeOps(change.Ops)
+	if err := s.validateChange(on, change); err != nil || dry {
 		return err
 	}
 	change.Name = ""
@@ -35,12 +35,12 @@ func (s *settings) AlterSettings(ctx context.Context, on image.NodeID, change co
 	if err := result.Outcomes[0].Err; err != nil {
 		return err
 	}
-	return s.settle(ctx)
+	return s.apply(ctx)
 }
 
 // dedupeOps drops operations that repeat an earlier one under an alias of the setting, as Kafka's tools do when they
 // throttle a reassignment.
-func withoutRepetitions(ops []controller.ConfigOp) (kept []controller.ConfigOp) {
+func dedupeOps(ops []controller.ConfigOp) (kept []controller.ConfigOp) {
 	for _, op := range ops {
 		if !slices.ContainsFunc(kept, func(k controller.ConfigOp) bool {
 			return k.Name == op.Name && k.Op == op.Op && (k.Value == nil || op.Value != nil && *k.Value == *op.Value)
@@ -57,22 +57,22 @@ func (s *settings) resolve(op *controller.ConfigOp, on image.NodeID) error {
 	setting, alias, ok := FindSetting(op.Name)
 	switch {
 	case !ok:
-		return refusal(controller.ErrInvalidRequest, "unknown node setting %.100q%s", op.Name, insteadSentence(op.Name))
+		return rejection(controller.ErrInvalidRequest, "unknown node setting %.100q%s", op.Name, unknownSettingHint(op.Name))
 	case op.Op == controller.OpDelete:
 		op.Name = setting.Name
 		return nil
 	case setting.Static:
 		return errStatic(setting)
-	case on == image.NoNode && setting.Single:
-		return refusal(controller.ErrInvalidRequest, "%s is a per-node setting and cannot be set cluster-wide", setting.Name)
+	case on == image.NoNode && setting.PerNode:
+		return rejection(controller.ErrInvalidRequest, "%s is a per-node setting and cannot be set cluster-wide", setting.Name)
 	case op.Value == nil:
-		return refusal(controller.ErrInvalidRequest, "%s cannot be set to null; delete it instead", setting.Name)
+		return rejection(controller.ErrInvalidRequest, "%s cannot be set to null; delete it instead", setting.Name)
 	case op.Op != controller.OpSet && setting.Type() != controller.TypeList:
-		return refusal(controller.ErrInvalidRequest, "%s is not a list and does not support append or subtract", setting.Name)
+		return rejection(controller.ErrInvalidRequest, "%s is not a list and does not support append or subtract", setting.Name)
 	}
 	value, err := setting.Check(*op.Value, alias)
 	if err != nil {
-		return refusal(controller.ErrInvalidConfig, "%s: %v", op.Name, err)
+		return rejection(controller.ErrInvalidConfig, "%s: %v", op.Name, err)
 	}
 	if op.Op != controller.OpSet {
 		value = editList(setting.Of(s.b.now()), value, op.Op == controller.OpAppend)
@@ -82,8 +82,8 @@ func (s *settings) resolve(op *controller.ConfigOp, on image.NodeID) error {
 }
 
 // unknownSettingHint describes duolog's equivalent of an unsupported setting, or suggests the closest known name.
-func insteadSentence(name string) string {
-	if f, known := FindForeign(name); known {
+func unknownSettingHint(name string) string {
+	if f, known := FindCompatSetting(name); known {
 		return ". " + f.Doc
 	}
 	if n := NearestSetting(name); n != "" {
@@ -106,7 +106,7 @@ func editList(list, items string, add bool) string {
 }
 
 // validateChange checks that a change, whose operations are individually valid, gives this node a valid configuration.
-func (s *settings) try(on image.NodeID, change controller.ConfigChange) error {
+func (s *settings) validateChange(on image.NodeID, change controller.ConfigChange) error {
 	now := s.now.Load()
 	onAll, onNode := maps.Clone(now.onAll), maps.Clone(now.onNode)
 	target := &onNode
@@ -123,6 +123,6 @@ func (s *settings) try(on image.NodeID, change controller.ConfigChange) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_, err := s.started.over(onAll, onNode)
+	_, err := s.started.withOverrides(onAll, onNode)
 	return err
 }

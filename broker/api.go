@@ -14,11 +14,11 @@ import (
 // API is the node's interface to package httpapi: it authenticates callers, connects them to the fronts, and collects
 // statistics from all nodes. Call Admit first: the other methods require a ready node. See docs/decisions/http-api.md.
 type API struct {
-	b        *Broker
-	listener *wire.Listener // image.APIListener
-	ready    atomic.Bool
-	history  history
-	surveys  surveyCache
+	b          *Broker
+	listener   *wire.Listener // image.APIListener
+	ready      atomic.Bool
+	history    history
+	statsCache statsCaches
 }
 
 // Errors for rejected HTTP API requests.
@@ -32,8 +32,8 @@ var (
 )
 
 func newAPI(b *Broker) (*API, error) {
-	o := wire.Options{Name: image.APIListener, Speaks: wire.Kafka, Logger: b.log, Metrics: b.metrics}
-	allowance(b.opts.MemoryBytes).wire(&o, b.opts.messageRoom())
+	o := wire.Options{Name: image.APIListener, Protocol: wire.Kafka, Logger: b.log, Metrics: b.metrics}
+	memoryBudget(b.opts.MemoryBytes).wire(&o, b.opts.maxMessageCapacity())
 	l, err := wire.NewListener(noSocket{}, o)
 	return &API{b: b, listener: l}, err
 }
@@ -41,10 +41,10 @@ func newAPI(b *Broker) (*API, error) {
 // open starts serving callers, including those whose requests other nodes relay.
 func (a *API) open() {
 	if a.b.peers != nil {
-		a.b.peers.mesh.Handle(serviceSurvey, a.answerSurvey)
-		a.b.peers.mesh.Handle(serviceRelay, a.answerRelay)
+		a.b.peers.mesh.Handle(serviceStats, a.handleStats)
+		a.b.peers.mesh.Handle(serviceRelay, a.handleRelay)
 	}
-	if a.b.serves() {
+	if a.b.isBroker() {
 		a.b.run(a.sample)
 	}
 	a.ready.Store(true)
@@ -74,19 +74,19 @@ func (a *API) Addresses() []Address { return a.b.Addresses() }
 func (a *API) TopicDefaults() image.Settings { return a.b.now().topicDefaults() }
 
 // HasQuorum reports whether this node can reach the leader of the metadata quorum.
-func (a *API) HasQuorum() bool { return a.b.meta.InTouch() }
+func (a *API) HasQuorum() bool { return a.b.meta.QuorumReachable() }
 
 // AuthorizerEnabled reports whether authorization is enabled.
-func (a *API) HasPermissions() bool { return a.b.authorizer.Settings().On }
+func (a *API) AuthorizerEnabled() bool { return a.b.authorizer.Settings().On }
 
 // canDescribe reports whether a listing may include a topic or group for the caller.
-func (a *API) sees(c Caller, img *image.Image, t image.ResourceType, name string) bool {
-	return a.b.authorizer.Sees(img, c.client(), image.DescribeOp, t, name)
+func (a *API) canDescribe(c Caller, img *image.Image, t image.ResourceType, name string) bool {
+	return a.b.authorizer.AuthorizeSilently(img, c.client(), image.DescribeOp, t, name)
 }
 
 // authorizeCluster returns an error unless the caller is authorized for an operation on the cluster.
-func (a *API) mayOnCluster(c Caller, o image.Operation) error {
-	if !a.b.authorizer.May(a.Image(), c.client(), o, image.ClusterResource, image.ClusterName) {
+func (a *API) authorizeCluster(c Caller, o image.Operation) error {
+	if !a.b.authorizer.Authorize(a.Image(), c.client(), o, image.ClusterResource, image.ClusterName) {
 		return fmt.Errorf("%q is not authorized to %v the cluster; %w", c.Principal, o, ErrForbidden)
 	}
 	return nil
@@ -95,12 +95,12 @@ func (a *API) mayOnCluster(c Caller, o image.Operation) error {
 // ConsoleURL returns the URL of the web console, or "" if the node does not serve it.
 func (b *Broker) ConsoleURL() string {
 	d, access := b.listener(HTTP), b.now().APIAccess
-	if d == nil || b.api == nil || !b.serves() || access == accessOff {
+	if d == nil || b.api == nil || !b.isBroker() || access == accessOff {
 		return ""
 	}
 	l, port := d.Listener, d.port()
 	if l.AdvertisedHost != "" && access != accessLocal {
-		l.Host, port = b.now().told(l, port)
+		l.Host, port = b.now().advertised(l, port)
 	}
 	if l.TLS {
 		return l.LocalURL(port) + "/"

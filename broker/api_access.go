@@ -26,7 +26,7 @@ func (a *API) Admit(r *http.Request) (Caller, error) {
 		return Caller{}, fmt.Errorf("%w: the node is starting or stopping", ErrNotReady)
 	case o.APIAccess == accessOff:
 		return Caller{}, fmt.Errorf("%w: http.api.access is off", ErrAPIClosed)
-	case !o.apiReaches(r):
+	case !o.apiAllowsSource(r):
 		advice := "run duolog config set http.api.access=login to allow authenticated users"
 		if !o.Permissions.On && len(o.logins()) == 0 && !o.Signatures.Required {
 			advice += ", or set http.api.access=open to allow any client that can reach this port"
@@ -34,14 +34,14 @@ func (a *API) Admit(r *http.Request) (Caller, error) {
 		return Caller{}, fmt.Errorf("%w to remote clients, including a container's host: %s", ErrAPIClosed, advice)
 	case r.TLS == nil && !o.knowsHost(r.Host): // with TLS, the browser verifies the host name
 		return Caller{}, fmt.Errorf("%w %.100q: add it to http.api.hosts, or use the IP address", ErrUnknownHost, r.Host)
-	case !a.b.serves():
+	case !a.b.isBroker():
 		return Caller{}, fmt.Errorf("%w: this node is only a controller; send the request to a broker", ErrNotReady)
 	}
 	return a.b.identify(r)
 }
 
 // apiAllowsSource reports whether http.api.access allows the request's source address.
-func (o *Options) apiReaches(r *http.Request) bool {
+func (o *Options) apiAllowsSource(r *http.Request) bool {
 	return o.APIAccess != accessOff && (o.APIAccess != accessLocal || isLocal(r))
 }
 
@@ -55,7 +55,7 @@ func (a *API) LoginRequired(r *http.Request) bool {
 // matters because a local proxy can make remote clients appear local.
 func (o *Options) loginRequired(at Listener) bool {
 	return !slices.ContainsFunc(o.Listeners, func(l Listener) bool {
-		return o.takesAnonymous(l) && (isThisMachine(at.Host) || !isThisMachine(l.Host))
+		return o.acceptsAnonymous(l) && (isLoopback(at.Host) || !isLoopback(l.Host))
 	})
 }
 

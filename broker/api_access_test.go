@@ -7,7 +7,7 @@ import (
 )
 
 // By default, the HTTP listener is at least as protected as the client listeners.
-func TestWhereTheAPINeedsALogin(t *testing.T) {
+func TestAPIRequiresAuthentication(t *testing.T) {
 	for listeners, want := range map[string]bool{
 		"HTTP://127.0.0.1:1,PLAINTEXT://127.0.0.1:2,SASL_PLAINTEXT://:3": false,
 		"HTTP://:1,PLAINTEXT://:2":                                       false,

@@ -42,7 +42,7 @@ func (a *API) Dial(c Caller, address string) (net.Conn, error) {
 	if a.b.peers == nil {
 		return nil, fmt.Errorf("node %d %w", id, ErrNotFound)
 	}
-	if err := a.b.peers.mesh.Reached(int32(id)); err != nil {
+	if err := a.b.peers.mesh.ConnError(int32(id)); err != nil {
 		return nil, &net.OpError{Op: "dial", Net: address, Err: err}
 	}
 	near, far := net.Pipe()
@@ -64,7 +64,7 @@ func (a *API) connect(c Caller) net.Conn {
 
 // relayRequest is a Kafka request for another node. Nodes trust the caller identity that a peer reports, as with
 // forwarded RocketMQ requests.
-type relayed struct {
+type relayRequest struct {
 	Caller Caller
 	Frame  []byte
 }
@@ -77,7 +77,7 @@ func (a *API) relay(c Caller, to image.NodeID, conn net.Conn) {
 	for {
 		frame, err := readFrame(conn)
 		if err == nil {
-			frame, err = json.Marshal(relayed{c, frame})
+			frame, err = json.Marshal(relayRequest{c, frame})
 		}
 		if err == nil {
 			frame, err = a.b.peers.mesh.Call(ctx, int32(to), serviceRelay, true, frame)
@@ -91,9 +91,9 @@ func (a *API) relay(c Caller, to image.NodeID, conn net.Conn) {
 	}
 }
 
-func (a *API) answerRelay(ctx context.Context, _ peer.Identity, body []byte) ([]byte, error) {
-	var r relayed
-	if err := json.Unmarshal(body, &r); err != nil || !a.b.serves() {
+func (a *API) handleRelay(ctx context.Context, _ peer.Identity, body []byte) ([]byte, error) {
+	var r relayRequest
+	if err := json.Unmarshal(body, &r); err != nil || !a.b.isBroker() {
 		return nil, cmp.Or(err, ErrNotReady)
 	}
 	conn := a.connect(r.Caller)

@@ -45,11 +45,11 @@ type task struct {
 
 // reconcile brings the open shards in sync with img. It returns false without an error if shards led by other nodes
 // still have pending work.
-func (a *assigner) reconcile(ctx context.Context, img *image.Image) (inStep bool, err error) {
+func (a *assigner) reconcile(ctx context.Context, img *image.Image) (inSync bool, err error) {
 	a.work.Lock()
 	defer a.work.Unlock()
-	a.note(img)
-	inStep = true
+	a.addChanges(img)
+	inSync = true
 	var working sync.WaitGroup
 	errs := make([]error, len(a.tasks))
 	left, awaited := make([]bool, len(a.tasks)), make([]bool, len(a.tasks))
@@ -87,7 +87,7 @@ func (a *assigner) lags(img *image.Image, id image.ShardID) bool {
 }
 
 // addChanges adds the changes in img to the shards' tasks.
-func (a *assigner) note(img *image.Image) {
+func (a *assigner) addChanges(img *image.Image) {
 	at := func(id image.ShardID) *task {
 		if t := a.tasks[id]; t != nil {
 			return t
@@ -237,7 +237,7 @@ func (a *assigner) reached(version uint64) {
 }
 
 // awaitVersion waits until the queues of an image version, or of a newer one, are open.
-func (a *assigner) settled(ctx context.Context, version uint64) error {
+func (a *assigner) awaitVersion(ctx context.Context, version uint64) error {
 	for {
 		moved := a.moved.Next()
 		a.mu.Lock()

@@ -12,7 +12,7 @@ import (
 )
 
 // The cost of a new topic does not depend on the number of existing topics.
-func TestATopicCostsNothingForTheOthers(t *testing.T) {
+func TestNewTopicCostIsConstant(t *testing.T) {
 	img := new(image.Image)
 	topic := func(i int) *image.Topic {
 		topic := &image.Topic{Name: fmt.Sprint("t", i), Queues: []image.Placement{{Shard: 7}}}
@@ -31,7 +31,7 @@ func TestATopicCostsNothingForTheOthers(t *testing.T) {
 		}
 	}
 	add(0, many)
-	a.note(img)
+	a.addChanges(img)
 	images := []*image.Image{}
 	for i := range some {
 		add(many+i, many+i+1)
@@ -40,7 +40,7 @@ func TestATopicCostsNothingForTheOthers(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	for _, img := range images {
-		a.note(img)
+		a.addChanges(img)
 	}
 	runtime.ReadMemStats(&after)
 	if each := (after.TotalAlloc - before.TotalAlloc) / some; each > many {

@@ -49,14 +49,14 @@ type backupRequest struct {
 	Bytes  int    `json:"bytes,omitempty"` // 0: the file failed verification
 }
 
-func (r *backupRequest) ends() bool { return r.Copy != "" && r.File == "" }
+func (r *backupRequest) isRelease() bool { return r.Copy != "" && r.File == "" }
 
 // copySource is a log that can be copied.
-type copied interface {
+type copySource interface {
 	Copy(ctx context.Context) (*raftlog.Copy, error)
 	ReadCopy(id, file string, off int64, buf []byte) (int, error)
 	SuspectCopy(id, file string) error
-	EndCopy(id string)
+	ReleaseCopy(id string)
 }
 
 // OfferBackup creates copies of all logs and returns their description as JSON.
@@ -80,7 +80,7 @@ func (b *Broker) OfferBackup(ctx context.Context) ([]byte, error) {
 			backup.Logs = append(backup.Logs, last)
 			return json.Marshal(backup)
 		}
-		b.meta.EndCopy(metadata.ID) // a shard was created in the meantime
+		b.meta.ReleaseCopy(metadata.ID) // a shard was created in the meantime
 	}
 }
 
@@ -105,9 +105,9 @@ func (b *Broker) copyShards(ctx context.Context, done []BackupLog) (copies []Bac
 		}
 		copying.Go(func() {
 			c := BackupLog{Log: log, Name: shard.Name}
-			answer, err := b.backup(ctx, &backupRequest{Log: log})
+			response, err := b.backup(ctx, &backupRequest{Log: log})
 			if err == nil {
-				err = json.Unmarshal(answer, &c)
+				err = json.Unmarshal(response, &c)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -135,7 +135,7 @@ func (b *Broker) ReadBackup(ctx context.Context, log, id, file string, off int64
 // backup handles a request for a local log, or forwards it to a node that has a replica.
 func (b *Broker) backup(ctx context.Context, r *backupRequest) ([]byte, error) {
 	if r.Log == kraft.MetadataDir {
-		return b.answerBackup(ctx, b.meta, r)
+		return b.handleBackup(ctx, b.meta, r)
 	}
 	number, err := strconv.ParseInt(strings.TrimPrefix(r.Log, kraft.ShardsDir+"/"), 10, 32)
 	shard, known := b.meta.Image().Shard(image.ShardID(number))
@@ -146,9 +146,9 @@ func (b *Broker) backup(ctx context.Context, r *backupRequest) ([]byte, error) {
 	// created it.
 	var failed error
 	if store, here := b.shards.store(shard.ID); here {
-		answer, err := b.answerBackup(ctx, store.Log(), r)
-		if err == nil && !r.ends() || r.File != "" && !errors.Is(err, raftlog.ErrCopyEnded) {
-			return answer, err
+		response, err := b.handleBackup(ctx, store.Log(), r)
+		if err == nil && !r.isRelease() || r.File != "" && !errors.Is(err, raftlog.ErrCopyExpired) {
+			return response, err
 		}
 		failed = err
 	}
@@ -161,22 +161,22 @@ func (b *Broker) backup(ctx context.Context, r *backupRequest) ([]byte, error) {
 		if !ok || node.Fenced || b.peers == nil || int32(node.ID) == b.opts.NodeID {
 			continue
 		}
-		answer, err := b.peers.mesh.Call(ctx, int32(replica.Node), serviceBackup, true, body)
-		if err == nil && !r.ends() {
-			return answer, nil
+		response, err := b.peers.mesh.Call(ctx, int32(replica.Node), serviceBackup, true, body)
+		if err == nil && !r.isRelease() {
+			return response, nil
 		}
-		if err != nil && (failed == nil || strings.Contains(failed.Error(), raftlog.ErrCopyEnded.Error())) {
+		if err != nil && (failed == nil || strings.Contains(failed.Error(), raftlog.ErrCopyExpired.Error())) {
 			failed = err
 		}
 	}
-	if r.ends() {
+	if r.isRelease() {
 		return nil, nil // the release was sent to every replica
 	}
 	return nil, cmp.Or(failed, errors.New("no replica available"))
 }
 
 // handleBackup serves backup requests from other nodes.
-func (p *peers) answerBackup(ctx context.Context, _ peer.Identity, body []byte) ([]byte, error) {
+func (p *peers) handleBackup(ctx context.Context, _ peer.Identity, body []byte) ([]byte, error) {
 	r := &backupRequest{}
 	if err := json.Unmarshal(body, r); err != nil {
 		return nil, err
@@ -189,10 +189,10 @@ func (p *peers) answerBackup(ctx context.Context, _ peer.Identity, body []byte) 
 	if !here {
 		return nil, fmt.Errorf("log %q not found on this node", r.Log)
 	}
-	return p.b.answerBackup(ctx, store.Log(), r)
+	return p.b.handleBackup(ctx, store.Log(), r)
 }
 
-func (b *Broker) answerBackup(ctx context.Context, log copied, r *backupRequest) ([]byte, error) {
+func (b *Broker) handleBackup(ctx context.Context, log copySource, r *backupRequest) ([]byte, error) {
 	switch {
 	case r.Copy == "":
 		c, err := log.Copy(ctx)
@@ -204,7 +204,7 @@ func (b *Broker) answerBackup(ctx context.Context, log copied, r *backupRequest)
 			*raftlog.Copy
 		}{b.opts.NodeID, c})
 	case r.File == "":
-		log.EndCopy(r.Copy)
+		log.ReleaseCopy(r.Copy)
 		return nil, nil
 	case r.Bytes == 0:
 		return nil, log.SuspectCopy(r.Copy, r.File)

@@ -79,30 +79,30 @@ func (b *Broker) discovery() func(context.Context) (kraft.Discovery, error) {
 }
 
 // probeResult is the identity of the node at an address.
-type found struct {
+type probeResult struct {
 	address string
 	peer.Identity
 	err error
 }
 
 // probe queries the identity at every bootstrap address and records each node's address.
-func (p *peers) look(ctx context.Context) []found {
-	all := make([]found, len(p.b.opts.Bootstrap))
-	var asking sync.WaitGroup
+func (p *peers) probe(ctx context.Context) []probeResult {
+	all := make([]probeResult, len(p.b.opts.Bootstrap))
+	var wg sync.WaitGroup
 	for i, address := range p.b.opts.Bootstrap {
-		asking.Go(func() {
-			who, err := p.mesh.WhoIs(ctx, address)
-			all[i] = found{address, who, err}
+		wg.Go(func() {
+			identity, err := p.mesh.Identify(ctx, address)
+			all[i] = probeResult{address, identity, err}
 		})
 	}
-	asking.Wait()
+	wg.Wait()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.looked = time.Now()
+	p.lastProbe = time.Now()
 	for _, f := range all {
 		if f.err == nil {
-			maps.DeleteFunc(p.places, func(_ int32, address string) bool { return address == f.address })
-			p.places[f.Node] = f.address
+			maps.DeleteFunc(p.bootstrapAddrs, func(_ int32, address string) bool { return address == f.address })
+			p.bootstrapAddrs[f.Node] = f.address
 		}
 	}
 	return all
@@ -110,14 +110,14 @@ func (p *peers) look(ctx context.Context) []found {
 
 // singleNodeGrace is how long a node waits for connections from an existing cluster before it bootstraps a single-node
 // cluster. Peers reconnect twice a second.
-const lonely = 1500 * time.Millisecond
+const singleNodeGrace = 1500 * time.Millisecond
 
 // discover looks for an existing cluster, or for the nodes with which to bootstrap one.
 func (p *peers) discover(ctx context.Context) (d kraft.Discovery, err error) {
 	self := p.mesh.Identity()
 	var missing []string
-	at := map[int32]found{}
-	for _, f := range p.look(ctx) {
+	at := map[int32]probeResult{}
+	for _, f := range p.probe(ctx) {
 		other, twice := at[f.Node]
 		switch {
 		case f.err != nil:
@@ -136,7 +136,7 @@ func (p *peers) discover(ctx context.Context) (d kraft.Discovery, err error) {
 	if _, listed := at[self.Node]; listed && p.b.opts.Role == image.BrokerRole {
 		missing = append(missing, fmt.Sprintf("node %d has process.roles=broker and cannot vote: list only controllers", self.Node))
 	} else if listed && len(p.b.opts.Bootstrap) == 1 {
-		missing = append(missing, p.company()...)
+		missing = append(missing, p.singleNodeBlockers()...)
 	}
 	d.Missing = strings.Join(missing, "; ")
 	return d, nil
@@ -144,7 +144,7 @@ func (p *peers) discover(ctx context.Context) (d kraft.Discovery, err error) {
 
 // singleNodeBlockers returns the reasons not to bootstrap a single-node cluster although the only bootstrap address
 // resolves to this node.
-func (p *peers) company() []string {
+func (p *peers) singleNodeBlockers() []string {
 	p.mu.RLock()
 	caller := p.caller
 	p.mu.RUnlock()
@@ -154,7 +154,7 @@ func (p *peers) company() []string {
 		return []string{fmt.Sprintf("node %d of cluster %s expects node %d at this address: add that node's address to controller.quorum.bootstrap.servers so that this node rejoins its cluster", caller.Node, caller.Cluster, p.b.opts.NodeID)}
 	case !p.b.opts.isOwnAddress(address):
 		return []string{fmt.Sprintf("%s resolves to this node but may also resolve to others: list each node by its own address, or set controller.quorum.voters=%d@%s for a single-node cluster", address, p.b.opts.NodeID, address)}
-	case time.Since(p.began) < lonely:
+	case time.Since(p.began) < singleNodeGrace:
 		return []string{"waiting for connections from an existing cluster"}
 	}
 	return nil
@@ -194,24 +194,24 @@ const compareInterval = 10 * time.Second
 
 // checkClusterIDs warns about nodes in controller.quorum.bootstrap.servers that belong to another cluster. Clusters
 // cannot be merged.
-func (p *peers) compare(ctx context.Context) {
-	answered := map[string]bool{}
-	p.warnOfOthers(ctx, answered)
+func (p *peers) checkClusterIDs(ctx context.Context) {
+	responded := map[string]bool{}
+	p.warnOtherClusters(ctx, responded)
 	for range ticks.Every(ctx, compareInterval) {
-		if len(answered) == len(p.b.opts.Bootstrap) {
+		if len(responded) == len(p.b.opts.Bootstrap) {
 			return
 		}
-		p.warnOfOthers(ctx, answered)
+		p.warnOtherClusters(ctx, responded)
 	}
 }
 
 // warnOtherClusters probes all addresses, and records those that responded with a cluster id.
-func (p *peers) warnOfOthers(ctx context.Context, answered map[string]bool) {
-	for _, f := range p.look(ctx) {
-		if f.err != nil || answered[f.address] || f.Cluster == "" {
+func (p *peers) warnOtherClusters(ctx context.Context, responded map[string]bool) {
+	for _, f := range p.probe(ctx) {
+		if f.err != nil || responded[f.address] || f.Cluster == "" {
 			continue
 		}
-		answered[f.address] = true
+		responded[f.address] = true
 		if own := p.b.ClusterID(); f.Cluster != own {
 			p.b.log.Warn("controller.quorum.bootstrap.servers lists a node of another cluster; to form one cluster, restart one of the nodes with an empty data directory", "address", f.address, "node", f.Node, "its_cluster", f.Cluster, "this_cluster", own)
 		}
@@ -220,26 +220,26 @@ func (p *peers) warnOfOthers(ctx context.Context, answered map[string]bool) {
 
 // probeInterval is the minimum interval between probes for disconnected nodes, and probeTimeout limits one probe.
 const (
-	lookInterval = 10 * time.Second
-	lookTime     = 500 * time.Millisecond
+	probeInterval = 10 * time.Second
+	probeTimeout  = 500 * time.Millisecond
 )
 
 // bootstrapAddress returns a node's address in controller.quorum.bootstrap.servers. This address is still valid when a
 // whole cluster restarts at addresses other than the registered ones.
-func (p *peers) place(node int32) (address string, known bool) {
+func (p *peers) bootstrapAddress(node int32) (address string, known bool) {
 	p.mu.Lock()
-	again := len(p.b.opts.Bootstrap) > 0 && time.Since(p.looked) > lookInterval
+	again := len(p.b.opts.Bootstrap) > 0 && time.Since(p.lastProbe) > probeInterval
 	if again {
-		p.looked = time.Now()
+		p.lastProbe = time.Now()
 	}
 	p.mu.Unlock()
 	if again {
-		ctx, cancel := context.WithTimeout(p.b.ctx, lookTime)
+		ctx, cancel := context.WithTimeout(p.b.ctx, probeTimeout)
 		defer cancel()
-		p.look(ctx)
+		p.probe(ctx)
 	}
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	address, known = p.places[node]
+	address, known = p.bootstrapAddrs[node]
 	return address, known
 }

@@ -35,7 +35,7 @@ func withoutVoters(all []Options) {
 
 // Nodes bootstrap one cluster regardless of list order. A new node joins through a single address, and so does a node
 // that has lost its disk.
-func TestNodesThatKnowAddresses(t *testing.T) {
+func TestBootstrapByAddress(t *testing.T) {
 	all := someNodes(t, 4)
 	byAddress(all, 2, 0, 1)
 	all[1].Bootstrap = []string{all[0].Voters[0].Address, all[1].Voters[1].Address, all[2].Voters[2].Address}
@@ -57,7 +57,7 @@ func TestNodesThatKnowAddresses(t *testing.T) {
 }
 
 // A node that an existing cluster expects does not bootstrap its own, even if it lists only itself.
-func TestANodeThatItsClusterMisses(t *testing.T) {
+func TestExpectedNodeDoesNotBootstrapAlone(t *testing.T) {
 	all := someNodes(t, 2)
 	byAddress(all, 0)
 	withoutVoters(all)
@@ -68,12 +68,12 @@ func TestANodeThatItsClusterMisses(t *testing.T) {
 	}
 	must.OK(t, first.Close())
 	all[0].FS = vfs.NewMemory()
-	awaitSentence(t, all[0], "node 2 of cluster "+second.ClusterID()+" expects node 1 at this address")
+	awaitLogMessage(t, all[0], "node 2 of cluster "+second.ClusterID()+" expects node 1 at this address")
 }
 
 // Nodes that formed separate clusters before they were configured with each other's addresses keep running and log a
 // warning.
-func TestClustersThatShouldBeOne(t *testing.T) {
+func TestSeparateClustersAreReported(t *testing.T) {
 	all := someNodes(t, 2)
 	for i := range all {
 		all[i].Voters = all[i].Voters[i : i+1]
@@ -88,7 +88,7 @@ func TestClustersThatShouldBeOne(t *testing.T) {
 	}
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
-	for ctx := patience(t); !strings.Contains(text.String(), "lists a node of another cluster"); <-tick.C {
+	for ctx := testContext(t); !strings.Contains(text.String(), "lists a node of another cluster"); <-tick.C {
 		if ctx.Err() != nil {
 			t.Fatal(text)
 		}
@@ -96,9 +96,9 @@ func TestClustersThatShouldBeOne(t *testing.T) {
 }
 
 // awaitLogMessage opens a node that cannot finish starting, and waits until it logs the reason.
-func awaitSentence(t *testing.T, o Options, sentence string) {
+func awaitLogMessage(t *testing.T, o Options, msg string) {
 	t.Helper()
-	ctx, cancel := context.WithCancel(patience(t))
+	ctx, cancel := context.WithCancel(testContext(t))
 	defer cancel()
 	text := &logtext.Text{}
 	o.Logger = slog.New(slog.NewTextHandler(text, nil))
@@ -112,7 +112,7 @@ func awaitSentence(t *testing.T, o Options, sentence string) {
 	}()
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
-	for !strings.Contains(text.String(), sentence) {
+	for !strings.Contains(text.String(), msg) {
 		select {
 		case err := <-opened:
 			t.Fatalf("the node did not wait: %v\n%s", err, text)
@@ -126,16 +126,16 @@ func awaitSentence(t *testing.T, o Options, sentence string) {
 }
 
 // A message explains what blocks the bootstrap, and no cluster is created.
-func TestWhyAddressesFoundNoCluster(t *testing.T) {
+func TestBlockedBootstrapIsExplained(t *testing.T) {
 	all := someNodes(t, 2)
 	byAddress(all, 0, 1)
 	own, other := all[0].Voters[0], all[1].Voters[1].Address
-	waits := func(sentence string, change func(o *Options)) {
+	waits := func(msg string, change func(o *Options)) {
 		t.Helper()
 		o := all[0]
 		o.FS, o.Voters = vfs.NewMemory(), nil
 		change(&o)
-		awaitSentence(t, o, sentence)
+		awaitLogMessage(t, o, msg)
 	}
 	waits("waiting for all voters to bootstrap a new cluster", func(*Options) {})
 	waits(other+" does not respond", func(*Options) {})
@@ -143,16 +143,16 @@ func TestWhyAddressesFoundNoCluster(t *testing.T) {
 	must.OK(t, err)
 	waits("both resolve to node 1: list each node once", func(o *Options) { o.Bootstrap = []string{own.Address, "localhost:" + port} })
 	waits("cannot vote: list only controllers", func(o *Options) { o.Role, o.Bootstrap = image.BrokerRole, []string{own.Address} })
-	fails := func(sentence string, change func(o *Options)) {
+	fails := func(msg string, change func(o *Options)) {
 		t.Helper()
 		o := all[0]
 		o.FS = vfs.NewMemory()
 		change(&o)
-		b, err := Open(patience(t), o)
+		b, err := Open(testContext(t), o)
 		if err == nil {
-			t.Errorf("a node starts that should say %q: %v", sentence, b.Close())
-		} else if !strings.Contains(err.Error(), sentence) {
-			t.Errorf("%v, want %q", err, sentence)
+			t.Errorf("a node starts that should say %q: %v", msg, b.Close())
+		} else if !strings.Contains(err.Error(), msg) {
+			t.Errorf("%v, want %q", err, msg)
 		}
 	}
 	fails("but controller.quorum.voters does not", func(o *Options) { o.Voters, o.Bootstrap = []Voter{own}, []string{other} })
@@ -164,14 +164,14 @@ func TestWhyAddressesFoundNoCluster(t *testing.T) {
 }
 
 // If both lists agree, the voter ids apply and a single node starts immediately.
-func TestBothListsOfNodes(t *testing.T) {
+func TestVotersAndBootstrapServersTogether(t *testing.T) {
 	all := someNodes(t, 1)
 	byAddress(all, 0)
 	open(t, all[0])
 }
 
 // An address bootstraps a single-node cluster only if it cannot resolve to another node.
-func TestNamesThatAreANodesOwn(t *testing.T) {
+func TestIsOwnAddress(t *testing.T) {
 	o := Options{Listeners: []Listener{{Host: "10.9.8.7"}, {AdvertisedHost: "Broker.example"}, {AdvertisedHost: "duolog-0.duolog.shop.svc"}}}
 	var owned []string
 	for _, host := range []string{"localhost", "127.0.0.1", "::1", "10.9.8.7", "broker.example", "broker", "duolog-0", "duolog-0.duolog",

@@ -60,11 +60,11 @@ type Broker struct {
 	metadata current[kraft.Node] // meta, for peer requests, which can arrive before it is open
 	serving  current[fronts]     // fronts, for the same reason
 
-	mu             sync.Mutex // guards the following three fields
-	shardListeners []*boundListener
-	givenUp        map[int]bool // shard ports for old clients that must not be bound again
-	unknown        bool         // some ports are not registered in the metadata yet
-	accepting      bool
+	mu                sync.Mutex // guards the following three fields
+	shardListeners    []*boundListener
+	releasedPorts     map[int]bool // shard ports for old clients that must not be bound again
+	portsUnregistered bool         // some ports are not registered in the metadata yet
+	accepting         bool
 
 	shardPorts current[map[string]image.ShardID] // by RocketMQ listener name
 
@@ -87,7 +87,7 @@ func Open(ctx context.Context, o Options) (*Broker, error) {
 	if err := o.validate(); err != nil {
 		return nil, err
 	}
-	sayNotes(o.Logger, o.Notes, nil)
+	logNotes(o.Logger, o.Notes, nil)
 	for pause := time.Second; ; pause = min(2*pause, 10*time.Second) {
 		b, err := openOnce(ctx, o)
 		if !errors.Is(err, vfs.ErrNoSpace) || ctx.Err() != nil {
@@ -104,7 +104,7 @@ func Open(ctx context.Context, o Options) (*Broker, error) {
 
 func openOnce(ctx context.Context, o Options) (*Broker, error) {
 	b := &Broker{opts: o, log: o.Logger, metrics: metrics.New(), health: newHealth(), failed: make(chan struct{})}
-	b.opts.room = b.opts.messageRoom()
+	b.opts.messageCapacity = b.opts.maxMessageCapacity()
 	b.integrity, b.scrubber = newIntegrity(&b.opts, b.metrics), newScrubber(b)
 	b.settings = newSettings(b)
 	b.authorizer = newAuthorizer(b)
@@ -147,7 +147,7 @@ func (b *Broker) open(ctx context.Context) error {
 	if err := b.bindListeners(); err != nil {
 		return err
 	}
-	b.keepSelfSigned()
+	b.loadSelfSigned()
 	b.warnIfOpen()
 	if b.opts.Web != nil {
 		if b.api, err = newAPI(b); err != nil {
@@ -155,48 +155,48 @@ func (b *Broker) open(ctx context.Context) error {
 		}
 	}
 	b.serveHTTP()
-	b.noteHTTP()
+	b.writeHTTPFile()
 	// A start that waits for disk space must end when it is cancelled.
 	waits, stopWaits := context.WithCancel(b.ctx)
 	defer context.AfterFunc(ctx, stopWaits)()
 	b.disk = newDiskWatch(waits, b.opts, b.now, b.metrics)
 	b.run(b.disk.watch)
 
-	if _, any := b.certificateEnds(); any {
+	if _, any := b.certificateExpiry(); any {
 		b.metrics.GaugeFunc("duolog_certificate_end_timestamp_seconds", "Earliest expiry time of the certificates that this node presents to peers and clients.",
 			func() float64 {
-				ends, _ := b.certificateEnds()
+				ends, _ := b.certificateExpiry()
 				return float64(ends.Unix())
 			})
 	}
 	if b.peers = newPeers(b); b.peers != nil {
 		b.peers.open(b.listener(Controller))
 	}
-	b.health.without(b.lacksQuorum)
+	b.health.setDegradedCheck(b.quorumProblem)
 	if b.peers != nil {
 		b.run(b.watchQuorum)
 	}
-	b.health.say("opening the metadata log")
+	b.health.setPhase("opening the metadata log")
 	meta, err := kraft.Open(ctx, b.withPlacement(b.quorum()))
 	if err != nil {
-		return b.oldDirectory(err)
+		return b.explainStaleDirectory(err)
 	}
 	b.meta = meta
 	b.metadata.Store(meta)
-	showStatus(b.metrics, "metadata", meta.Status)
+	registerLogStatus(b.metrics, "metadata", meta.Status)
 	b.metrics.GaugeFunc("duolog_metadata_quorum_reached", "1 if this node can reach the leader of the metadata quorum.", func() float64 {
-		if meta.InTouch() {
+		if meta.QuorumReachable() {
 			return 1
 		}
 		return 0
 	})
-	b.failWith(meta.Failed(), "metadata log", func() error { return b.oldDirectory(meta.Status().Failed) })
+	b.failWith(meta.Failed(), "metadata log", func() error { return b.explainStaleDirectory(meta.Status().Failed) })
 	b.run(func(ctx context.Context) {
 		if err := meta.Forked(ctx); err != nil {
 			b.fail(err)
 		}
 	})
-	if err := b.settings.settle(ctx); err != nil {
+	if err := b.settings.apply(ctx); err != nil {
 		return err
 	}
 	if err := meta.Register(ctx, b.addresses(b.now())); err != nil {
@@ -207,10 +207,10 @@ func (b *Broker) open(ctx context.Context) error {
 	}
 	b.shards = newShards(b)
 	if b.peers != nil {
-		b.peers.mesh.Handle(serviceShard, b.shards.answerForward)
+		b.peers.mesh.Handle(serviceShard, b.shards.handleForward)
 	}
 	b.run(func(ctx context.Context) { b.disk.relieve(ctx, b.shards.relieve) }) // catching up may need space
-	b.metrics.Rows(b.shards.showUsage)
+	b.metrics.Rows(b.shards.reportUsage)
 	if err := b.shards.start(ctx, meta.Image()); err != nil {
 		return err
 	}
@@ -221,21 +221,21 @@ func (b *Broker) open(ctx context.Context) error {
 	close(b.shards.ready)
 	b.run(b.shards.watchOutage)
 	b.run(b.scrubber.run)
-	b.health.without(b.lacks)
+	b.health.setDegradedCheck(b.degradedReason)
 	if b.peers != nil {
 		b.run(b.shards.observe)
-		b.run(b.shards.leaveForks)
+		b.run(b.shards.discardDiverged)
 		if len(b.opts.Bootstrap) > 0 {
-			b.run(b.peers.compare)
+			b.run(b.peers.checkClusterIDs)
 		}
 	}
 
-	if b.serves() {
-		b.health.say("opening the fronts")
+	if b.isBroker() {
+		b.health.setPhase("opening the fronts")
 		if b.fronts, err = newFronts(b); err != nil {
 			return err
 		}
-		if err := b.settleRestored(ctx); err != nil {
+		if err := b.finishRestore(ctx); err != nil {
 			return err
 		}
 	}
@@ -243,26 +243,26 @@ func (b *Broker) open(ctx context.Context) error {
 	if err := meta.Show(ctx); err != nil {
 		return err
 	}
-	if b.serves() {
-		showTopics(b)
-		showToBoards(b)
+	if b.isBroker() {
+		registerTopicMetrics(b)
+		registerDashboardMetrics(b)
 		b.openListeners()
 	}
 	if b.api != nil {
 		b.api.open()
 	}
-	b.health.until(b.shards.unsafe)
+	b.health.setReadinessCheck(b.shards.stopBlocker)
 	b.health.ready()
 	return nil
 }
 
 // isBroker reports whether the node serves clients and hosts shard replicas.
-func (b *Broker) serves() bool { return b.opts.Role != image.ControllerRole }
+func (b *Broker) isBroker() bool { return b.opts.Role != image.ControllerRole }
 
 // awaitShards waits for the first shards of a cluster that dedicated controllers bootstrapped.
 func (b *Broker) awaitShards(ctx context.Context) error {
-	for b.serves() && !b.meta.HasShards() {
-		b.health.say("waiting for other brokers before creating the first shards")
+	for b.isBroker() && !b.meta.HasShards() {
+		b.health.setPhase("waiting for other brokers before creating the first shards")
 		select {
 		case <-b.meta.Changed(b.meta.Image().Version()):
 		case <-ctx.Done():
@@ -285,7 +285,7 @@ func (b *Broker) quorum() kraft.Config {
 	c.Options.Log.Space, c.Options.Log.UseReserve = b.disk.monitor, true
 	if b.peers != nil {
 		d := b.listener(Controller)
-		host, port := b.opts.told(d.Listener, d.port())
+		host, port := b.opts.advertised(d.Listener, d.port())
 		c.Network, c.Address = b.peers, net.JoinHostPort(host, strconv.Itoa(port))
 	}
 	for _, v := range b.opts.Voters {
@@ -300,7 +300,7 @@ func (b *Broker) quorum() kraft.Config {
 func (b *Broker) lockDirectory() error {
 	dir := b.opts.DataDir
 	if err := b.opts.FS.MkdirAll(dir); err != nil {
-		return fmt.Errorf("cannot create data directory %s as user %d: %w%s", dir, os.Getuid(), err, giveRights(dir, err))
+		return fmt.Errorf("cannot create data directory %s as user %d: %w%s", dir, os.Getuid(), err, permissionHint(dir, err))
 	}
 	note := fmt.Sprintf("pid %d since %s", os.Getpid(), time.Now().Format("2006-01-02 15:04:05"))
 	lock, err := b.opts.FS.Lock(path.Join(dir, lockFile), note)
@@ -308,7 +308,7 @@ func (b *Broker) lockDirectory() error {
 		return fmt.Errorf("data directory %s is in use: %w", dir, err)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot write to data directory %s as user %d: %w%s", dir, os.Getuid(), err, giveRights(dir, err))
+		return fmt.Errorf("cannot write to data directory %s as user %d: %w%s", dir, os.Getuid(), err, permissionHint(dir, err))
 	}
 	b.lock = lock
 	return nil
@@ -316,7 +316,7 @@ func (b *Broker) lockDirectory() error {
 
 // permissionHint returns advice for a data directory that the node's user cannot write, which is common for volumes
 // created by a container engine.
-func giveRights(dir string, err error) string {
+func permissionHint(dir string, err error) string {
 	if !errors.Is(err, fs.ErrPermission) {
 		return ""
 	}
@@ -329,13 +329,13 @@ func (b *Broker) run(f func(ctx context.Context)) {
 }
 
 // failWith fails the node when a log stops unexpectedly.
-func (b *Broker) failWith(stopped <-chan struct{}, what string, why func() error) {
+func (b *Broker) failWith(stopped <-chan struct{}, description string, reason func() error) {
 	b.run(func(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 		case <-stopped:
-			if err := why(); err != nil && ctx.Err() == nil {
-				b.fail(fmt.Errorf("%s stopped: %w", what, err))
+			if err := reason(); err != nil && ctx.Err() == nil {
+				b.fail(fmt.Errorf("%s stopped: %w", description, err))
 			}
 		}
 	})
@@ -385,7 +385,7 @@ func (b *Broker) Close() error {
 
 func (b *Broker) close() error {
 	var errs []error
-	b.health.say("stopping")
+	b.health.setPhase("stopping")
 	ctx, cancel := context.WithTimeout(context.Background(), b.opts.DrainTimeout)
 	defer cancel()
 	if b.meta != nil && b.Err() == nil {
@@ -418,7 +418,7 @@ func (b *Broker) close() error {
 		b.peers.close()
 	}
 	if b.http != nil {
-		b.forgetHTTP()
+		b.removeHTTPFile()
 		errs = append(errs, b.http.close())
 	}
 	if b.lock != nil {

@@ -34,13 +34,13 @@ func testOptions(fs vfs.FS) Options {
 
 func open(t *testing.T, o Options) *Broker {
 	t.Helper()
-	b, err := Open(patience(t), o)
+	b, err := Open(testContext(t), o)
 	must.OK(t, err)
 	t.Cleanup(func() { _ = b.Close() }) // tests that check the error call Close themselves
 	return b
 }
 
-func patience(t *testing.T) context.Context {
+func testContext(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute) // stops hung tests; generous for busy machines
 	t.Cleanup(cancel)
 	return ctx
@@ -54,13 +54,13 @@ func put(t *testing.T, b *Broker, topic *image.Topic, number int) error {
 		t.Fatal("the topic's shard is not open")
 	}
 	batch := message.Build([]message.Record{{Value: []byte("v"), Timestamp: 1}}, message.BuildOptions{})
-	_, err := store.Append(rocketcore.Append{Queue: queue(topic, number), Batch: batch}).Wait(patience(t))
+	_, err := store.Append(rocketcore.Append{Queue: queue(topic, number), Batch: batch}).Wait(testContext(t))
 	return err
 }
 
 func ensure(t *testing.T, b *Broker, name string, queues int32) *image.Topic {
 	t.Helper()
-	topic, err := controller.EnsureTopic(patience(t), node{b}, controller.NewTopic{Name: name, Queues: queues, Replicas: -1, ID: b.meta.NewID()}, image.ByRocketMQ)
+	topic, err := controller.EnsureTopic(testContext(t), node{b}, controller.NewTopic{Name: name, Queues: queues, Replicas: -1, ID: b.meta.NewID()}, image.ByRocketMQ)
 	must.OK(t, err)
 	return topic
 }
@@ -78,7 +78,7 @@ func TestQueuesFollowTheMetadata(t *testing.T) {
 	if err := put(t, b, topic, 1); err != nil {
 		t.Error(err)
 	}
-	grown, err := controller.GrowTopic(patience(t), n, controller.Growth{Name: "orders", Queues: 3})
+	grown, err := controller.GrowTopic(testContext(t), n, controller.Growth{Name: "orders", Queues: 3})
 	if err != nil || len(grown.Queues) != 3 {
 		t.Fatalf("grown to %+v, %v", grown, err)
 	}
@@ -89,12 +89,12 @@ func TestQueuesFollowTheMetadata(t *testing.T) {
 	if len(other.Queues) != int(b.opts.Partitions) {
 		t.Errorf("a topic without a number has %d queues", len(other.Queues))
 	}
-	must.OK(t, controller.DeleteTopic(patience(t), n, "payments", ""))
-	must.OK(t, n.settled(patience(t)))
+	must.OK(t, controller.DeleteTopic(testContext(t), n, "payments", ""))
+	must.OK(t, n.awaitQueues(testContext(t)))
 	if err := put(t, b, other, 0); !errors.Is(err, rocketcore.ErrUnknownQueue) {
 		t.Errorf("an append to a deleted topic gives %v", err)
 	}
-	if err := controller.DeleteTopic(patience(t), n, "payments", ""); !errors.Is(err, controller.ErrUnknownTopic) {
+	if err := controller.DeleteTopic(testContext(t), n, "payments", ""); !errors.Is(err, controller.ErrUnknownTopic) {
 		t.Errorf("deleted twice: %v", err)
 	}
 	must.OK(t, b.Close())
@@ -113,16 +113,16 @@ func TestQueuesFollowTheMetadata(t *testing.T) {
 }
 
 // Startup completes the queue changes that a crash left unapplied to a shard.
-func TestAShardThatFellBehind(t *testing.T) {
+func TestStartupReconcilesQueues(t *testing.T) {
 	fs := vfs.NewMemory()
 	b := open(t, testOptions(fs))
 	gone, kept := ensure(t, b, "gone", 2), ensure(t, b, "kept", 2)
 	store, _ := node{b}.Store(0)
 	// Simulate a crash after the metadata changed and before the shard applied the change.
-	must.OK(t, store.DeleteQueues(patience(t), []message.Queue{queue(kept, 0)}))
+	must.OK(t, store.DeleteQueues(testContext(t), []message.Queue{queue(kept, 0)}))
 	stray := message.Queue{Topic: message.TopicID{9}, Number: 7}
-	must.OK(t, store.OpenQueues(patience(t), []message.Queue{stray}))
-	must.OK(t, controller.DeleteTopic(patience(t), node{b}, gone.Name, ""))
+	must.OK(t, store.OpenQueues(testContext(t), []message.Queue{stray}))
+	must.OK(t, controller.DeleteTopic(testContext(t), node{b}, gone.Name, ""))
 	must.OK(t, b.Close())
 	b = open(t, testOptions(fs))
 	store, _ = node{b}.Store(0)
@@ -136,12 +136,12 @@ func TestAShardThatFellBehind(t *testing.T) {
 }
 
 // A new shard leader with stale metadata does not delete the queues of topics that it does not know yet.
-func TestALeaderThatKnowsLess(t *testing.T) {
+func TestStaleLeaderKeepsQueues(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))
 	before := b.meta.Image()
 	topic := ensure(t, b, "orders", 1)
 	must.OK(t, put(t, b, topic, 0))
-	if _, err := newAssigner(b.shards).reconcile(patience(t), before); err != nil {
+	if _, err := newAssigner(b.shards).reconcile(testContext(t), before); err != nil {
 		t.Fatal(err)
 	}
 	store, _ := node{b}.Store(0)
@@ -152,7 +152,7 @@ func TestALeaderThatKnowsLess(t *testing.T) {
 
 // A failed write is not retried: the node reports the error and can be closed, and a restart finds all acknowledged
 // records.
-func TestAFailedDiskEndsTheNode(t *testing.T) {
+func TestDiskFailureFailsNode(t *testing.T) {
 	fs := vfs.NewFault(1)
 	b := open(t, testOptions(fs))
 	topic := ensure(t, b, "orders", 1)
@@ -164,7 +164,7 @@ func TestAFailedDiskEndsTheNode(t *testing.T) {
 	}
 	select {
 	case <-b.Failed():
-	case <-patience(t).Done():
+	case <-testContext(t).Done():
 		t.Fatal("the node does not say that it failed")
 	}
 	if err := b.Err(); !errors.Is(err, broken) || !strings.Contains(err.Error(), " stopped: ") {
@@ -180,17 +180,17 @@ func TestAFailedDiskEndsTheNode(t *testing.T) {
 }
 
 // The error for a full disk includes the usage and the name of the setting.
-func TestWritesAreRefusedOnAFullDisk(t *testing.T) {
+func TestFullDiskRejectsWrites(t *testing.T) {
 	fs := &spaceFS{FS: vfs.NewMemory(), free: 50}
 	b := open(t, testOptions(fs))
 	topic := ensure(t, b, "orders", 1)
 	fs.set(3, nil)
-	b.disk.look()
+	b.disk.measure()
 	if err := put(t, b, topic, 0); !errors.Is(err, rocketcore.ErrDiskFull) || !strings.Contains(err.Error(), "97 % full") {
 		t.Errorf("an append on a full disk gives %v", err)
 	}
 	fs.set(50, nil)
-	b.disk.look()
+	b.disk.measure()
 	if err := put(t, b, topic, 0); err != nil {
 		t.Error(err)
 	}
@@ -220,7 +220,7 @@ func TestRetentionFollowsTheImage(t *testing.T) {
 		{image.RetentionBytes, "0", rocketcore.RetentionPolicy{MaxAge: time.Millisecond, KeepNothing: true, SegmentBytes: 2000, SegmentAge: 3 * time.Second}},
 	} {
 		change := controller.ConfigChange{Name: "orders", Ops: []controller.ConfigOp{{Name: step.name, Op: controller.OpSet, Value: &step.value}}}
-		must.OK(t, controller.AlterTopic(patience(t), node{b}, change))
+		must.OK(t, controller.AlterTopic(testContext(t), node{b}, change))
 		if p := policy(); p != step.want {
 			t.Errorf("%s=%s: %+v, want %+v", step.name, step.value, p, step.want)
 		}
@@ -231,11 +231,11 @@ func TestRetentionFollowsTheImage(t *testing.T) {
 }
 
 // The error names the process that holds the lock, and since when.
-func TestADirectoryInUseSaysByWhom(t *testing.T) {
+func TestLockedDirectoryNamesOwner(t *testing.T) {
 	o := testOptions(vfs.Disk{})
 	o.DataDir = t.TempDir()
 	open(t, o)
-	_, err := Open(patience(t), o)
+	_, err := Open(testContext(t), o)
 	if want := regexp.MustCompile(`^data directory \S+ is in use: .*pid \d+ since \d{4}-`); err == nil || !want.MatchString(err.Error()) {
 		t.Errorf("%v, want %s", err, want)
 	}

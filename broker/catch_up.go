@@ -25,7 +25,7 @@ func (s *shards) catchUp(ctx context.Context) error {
 		waiting.Go(func() {
 			err := awaitLeader(ctx, store)
 			open, _ := s.store(id)
-			if why := store.Log().Failed(); s.canRenew(why) || s.canRepair(why) || open != store {
+			if reason := store.Log().Failed(); s.canRecreate(reason) || s.canRepair(reason) || open != store {
 				return // handled by follow
 			}
 			if err != nil && ctx.Err() != nil {

@@ -22,9 +22,9 @@ type rocketClient struct {
 	id     string
 	pushes chan *remoting.Command // requests from the node; the client responds to liveness checks itself
 
-	mu      sync.Mutex // guards the fields below, and writes
-	opaque  int32
-	answers map[int32]chan *remoting.Command
+	mu        sync.Mutex // guards the fields below, and writes
+	opaque    int32
+	responses map[int32]chan *remoting.Command
 }
 
 func dialRocket(t *testing.T, b *Broker, id string) *rocketClient {
@@ -35,7 +35,7 @@ func dialRocket(t *testing.T, b *Broker, id string) *rocketClient {
 		}
 		conn, err := net.Dial("tcp", a.Bound)
 		must.OK(t, err)
-		c := &rocketClient{t: t, conn: conn, id: id, pushes: make(chan *remoting.Command, 1024), answers: map[int32]chan *remoting.Command{}}
+		c := &rocketClient{t: t, conn: conn, id: id, pushes: make(chan *remoting.Command, 1024), responses: map[int32]chan *remoting.Command{}}
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
@@ -61,9 +61,9 @@ func (c *rocketClient) read() {
 		}
 		if !got.IsResponse() {
 			if remoting.RequestCode(got.Code) == remoting.GetConsumerRunningInfo {
-				answer := got.Answer(remoting.Success, "")
-				answer.Body = []byte("I am " + c.id)
-				c.write(answer)
+				response := got.Response(remoting.Success, "")
+				response.Body = []byte("I am " + c.id)
+				c.write(response)
 				continue
 			}
 			select {
@@ -73,8 +73,8 @@ func (c *rocketClient) read() {
 			continue
 		}
 		c.mu.Lock()
-		waiting := c.answers[got.Opaque]
-		delete(c.answers, got.Opaque)
+		waiting := c.responses[got.Opaque]
+		delete(c.responses, got.Opaque)
 		c.mu.Unlock()
 		if waiting != nil {
 			waiting <- got
@@ -94,19 +94,19 @@ func (c *rocketClient) write(command *remoting.Command) {
 }
 
 // call sends a request and returns the response, whatever its code.
-func (c *rocketClient) ask(request *remoting.Command) *remoting.Command {
+func (c *rocketClient) call(request *remoting.Command) *remoting.Command {
 	c.t.Helper()
-	answer := make(chan *remoting.Command, 1)
+	response := make(chan *remoting.Command, 1)
 	c.mu.Lock()
 	c.opaque++
 	request.Opaque = c.opaque
-	c.answers[request.Opaque] = answer
+	c.responses[request.Opaque] = response
 	c.mu.Unlock()
 	c.write(request)
 	select {
-	case got := <-answer:
+	case got := <-response:
 		return got
-	case <-patience(c.t).Done():
+	case <-testContext(c.t).Done():
 		c.t.Fatalf("%s gets no answer to %v", c.id, remoting.RequestCode(request.Code))
 		return nil
 	}
@@ -115,22 +115,22 @@ func (c *rocketClient) ask(request *remoting.Command) *remoting.Command {
 // must retries a request until it succeeds, as clients do: on a busy machine a node can be briefly unreachable.
 func (c *rocketClient) must(request *remoting.Command) *remoting.Command {
 	c.t.Helper()
-	ctx := patience(c.t)
+	ctx := testContext(c.t)
 	for {
-		answer := c.ask(request)
-		if answer.Code == int32(remoting.Success) {
-			return answer
+		response := c.call(request)
+		if response.Code == int32(remoting.Success) {
+			return response
 		}
 		select {
 		case <-time.After(10 * time.Millisecond):
 		case <-ctx.Done():
-			c.t.Fatalf("%v of %s is answered with %v %q", remoting.RequestCode(request.Code), c.id, remoting.ResponseCode(answer.Code), answer.Remark)
+			c.t.Fatalf("%v of %s is answered with %v %q", remoting.RequestCode(request.Code), c.id, remoting.ResponseCode(response.Code), response.Remark)
 		}
 	}
 }
 
 // heartbeat registers the client as a producer and a consumer.
-func (c *rocketClient) beats(producers, consumers, topic string) {
+func (c *rocketClient) heartbeat(producers, consumers, topic string) {
 	c.t.Helper()
 	r := remoting.NewRequest(remoting.HeartBeat)
 	r.Body = fmt.Appendf(nil, `{"clientID":%q,"producerDataSet":[{"groupName":%q}],"consumerDataSet":[{"groupName":%q,"consumeType":"CONSUME_PASSIVELY",
@@ -140,9 +140,9 @@ func (c *rocketClient) beats(producers, consumers, topic string) {
 }
 
 // awaitPush returns the next request from the node with the given code.
-func (c *rocketClient) awaits(code remoting.RequestCode) *remoting.Command {
+func (c *rocketClient) awaitPush(code remoting.RequestCode) *remoting.Command {
 	c.t.Helper()
-	ctx := patience(c.t)
+	ctx := testContext(c.t)
 	for {
 		select {
 		case got := <-c.pushes:
@@ -158,10 +158,10 @@ func (c *rocketClient) awaits(code remoting.RequestCode) *remoting.Command {
 // members waits until the node reports the expected members of a group.
 func (c *rocketClient) members(group string, want string) {
 	c.t.Helper()
-	ctx, got := patience(c.t), ""
+	ctx, got := testContext(c.t), ""
 	for {
-		answer := c.ask(remoting.NewRequest(remoting.GetConsumerListByGroup).Field("consumerGroup", group))
-		if got = string(answer.Body); strings.Contains(got, want) {
+		response := c.call(remoting.NewRequest(remoting.GetConsumerListByGroup).Field("consumerGroup", group))
+		if got = string(response.Body); strings.Contains(got, want) {
 			return
 		}
 		select {
@@ -190,7 +190,7 @@ func TestClientsOfSeveralNodes(t *testing.T) {
 		}
 	}
 	for i, b := range nodes { // every node leads its own shard
-		ctx := patience(t)
+		ctx := testContext(t)
 		for s, _ := b.meta.Image().ShardByName(brokers[i]); s.Leader != b.id(); s, _ = b.meta.Image().ShardByName(brokers[i]) {
 			select {
 			case <-b.meta.Changed(b.meta.Image().Version()):
@@ -200,9 +200,9 @@ func TestClientsOfSeveralNodes(t *testing.T) {
 		}
 	}
 	a, b, c := dialRocket(t, nodes[0], "a"), dialRocket(t, nodes[1], "b"), dialRocket(t, nodes[2], "c")
-	a.beats("sellers", "billing", "orders")
-	b.beats("others", "billing", "orders")
-	a.awaits(remoting.NotifyConsumerIDsChanged)
+	a.heartbeat("sellers", "billing", "orders")
+	b.heartbeat("others", "billing", "orders")
+	a.awaitPush(remoting.NotifyConsumerIDsChanged)
 	for _, at := range []*rocketClient{a, b, c} {
 		at.members("billing", `["a","b"]`)
 	}
@@ -225,21 +225,21 @@ func TestClientsOfSeveralNodes(t *testing.T) {
 		}
 	})
 	t.Run("questions", func(t *testing.T) {
-		ask := remoting.NewRequest(remoting.GetConsumerRunningInfo).Field("consumerGroup", "billing").Field("clientId", "a")
-		if got := string(c.must(ask).Body); got != "I am a" {
+		request := remoting.NewRequest(remoting.GetConsumerRunningInfo).Field("consumerGroup", "billing").Field("clientId", "a")
+		if got := string(c.must(request).Body); got != "I am a" {
 			t.Errorf("the client answers %q", got)
 		}
 	})
 	t.Run("transactions", func(t *testing.T) { testProducerElsewhere(t, a, c, brokers[2]) })
 
 	_ = b.conn.Close()
-	a.awaits(remoting.NotifyConsumerIDsChanged)
+	a.awaitPush(remoting.NotifyConsumerIDsChanged)
 	c.members("billing", `["a"]`)
 	a.members("billing", `["a"]`)
 	if err := nodes[0].Close(); err != nil { // this disconnects client a
 		t.Fatal(err)
 	}
-	c.beats("others", "billing", "orders")
+	c.heartbeat("others", "billing", "orders")
 	c.members("billing", `["c"]`)
 }
 
@@ -253,7 +253,7 @@ func sendTo(broker, properties, body string) *remoting.Command {
 }
 
 // pull reads a broker's first queue as a member whose subscription comes from its heartbeats.
-func (c *rocketClient) pulled(broker string) string {
+func (c *rocketClient) pull(broker string) string {
 	c.t.Helper()
 	r := remoting.NewRequest(remoting.PullMessage).Field("consumerGroup", "billing").Field("topic", "orders").Field("queueId", "0").
 		Field("queueOffset", "0").Field("maxMsgNums", "32").Field("sysFlag", "2").Field("commitOffset", "0").Field("suspendTimeoutMillis", "15000").
@@ -271,7 +271,7 @@ func (c *rocketClient) pulled(broker string) string {
 func testWrongNode(t *testing.T, b, c *rocketClient, broker string) {
 	c.must(sendTo(broker, "TAGS\x01open\x02", "not wanted"))
 	c.must(sendTo(broker, "TAGS\x01paid\x02", "wanted"))
-	if got := b.pulled(broker); got != "[wanted]" {
+	if got := b.pull(broker); got != "[wanted]" {
 		t.Errorf("the queue shows %s", got)
 	}
 	queue := func(code remoting.RequestCode) *remoting.Command {
@@ -289,15 +289,15 @@ func testWrongNode(t *testing.T, b, c *rocketClient, broker string) {
 // transaction there.
 func testProducerElsewhere(t *testing.T, a, c *rocketClient, broker string) {
 	c.must(sendTo(broker, "TRAN_MSG\x01true\x02PGROUP\x01sellers\x02UNIQ_KEY\x01U1\x02TAGS\x01paid\x02", "half"))
-	asked := a.awaits(remoting.CheckTransactionState)
+	check := a.awaitPush(remoting.CheckTransactionState)
 	decide := remoting.NewRequest(remoting.EndTransaction).Field("producerGroup", "sellers").IntField("commitOrRollback", int64(remoting.SysTransactionCommit)).
 		Field("fromTransactionCheck", "true").Field("msgId", "U1")
 	for _, name := range []string{"tranStateTableOffset", "commitLogOffset"} { // an old client does not name the broker
-		value, _ := asked.Fields.Get(name)
+		value, _ := check.Fields.Get(name)
 		decide.Field(name, value)
 	}
 	a.must(decide)
-	if got := c.pulled(broker); got != "[half]" {
+	if got := c.pull(broker); got != "[half]" {
 		t.Errorf("the queue shows %s", got)
 	}
 }

@@ -50,7 +50,7 @@ func openTogether(t *testing.T, all []Options) []*Broker {
 	nodes, errs := make([]*Broker, len(all)), make([]error, len(all))
 	var opening sync.WaitGroup
 	for i, o := range all {
-		opening.Go(func() { nodes[i], errs[i] = Open(patience(t), o) })
+		opening.Go(func() { nodes[i], errs[i] = Open(testContext(t), o) })
 	}
 	opening.Wait()
 	for _, b := range nodes {
@@ -65,7 +65,7 @@ func openTogether(t *testing.T, all []Options) []*Broker {
 // putAnywhere appends one record on the node that leads the queue.
 func putAnywhere(t *testing.T, nodes []*Broker, topic *image.Topic, number int) {
 	t.Helper()
-	ctx := patience(t)
+	ctx := testContext(t)
 	for {
 		for _, b := range nodes {
 			store, ok := node{b}.Store(topic.Queues[number].Shard)
@@ -107,10 +107,10 @@ func TestThreeNodes(t *testing.T) {
 		img := b.meta.Image()
 		store, _ := node{b}.Store(img.Slot("billing"))
 		progress := rocketcore.CommittedOffset{Queue: queue(topic, i), Offset: 1, LeaderEpoch: -1}
-		if err := store.CommitOffsets(patience(t), "billing", []rocketcore.CommittedOffset{progress}); err != nil {
+		if err := store.CommitOffsets(testContext(t), "billing", []rocketcore.CommittedOffset{progress}); err != nil {
 			t.Errorf("node %d: %v", i+1, err)
 		}
-		if err := store.Barrier(patience(t)); err != nil {
+		if err := store.Barrier(testContext(t)); err != nil {
 			t.Error(err)
 		}
 		if got := store.GroupOffsets("billing"); len(got) != i+1 {
@@ -122,8 +122,8 @@ func TestThreeNodes(t *testing.T) {
 		putAnywhere(t, nodes[1:], topic, number)
 	}
 	must.OK(t, nodes[1].Close())
-	ctx := patience(t)
-	for nodes[2].lacksQuorum() == "" {
+	ctx := testContext(t)
+	for nodes[2].quorumProblem() == "" {
 		select {
 		case <-time.After(10 * time.Millisecond):
 		case <-ctx.Done():
@@ -146,7 +146,7 @@ func TestThreeNodes(t *testing.T) {
 
 // A power failure loses a node's unsynced entries. The replica must not rejoin as if it still had them: it is recreated
 // from the other replicas.
-func TestAReplicaThatLostItsEnd(t *testing.T) {
+func TestReplicaWithLostTailIsRecreated(t *testing.T) {
 	options := threeNodes(t)
 	disk := vfs.NewFault(3)
 	for i := range options {
@@ -166,7 +166,7 @@ func TestAReplicaThatLostItsEnd(t *testing.T) {
 	}
 	back := openTogether(t, options[2:])[0]
 	for number := range topic.Queues {
-		ctx := patience(t)
+		ctx := testContext(t)
 		for {
 			if store, ok := (node{back}).Store(topic.Queues[number].Shard); ok { // otherwise it is being reopened
 				if bounds, err := store.Bounds(queue(topic, number)); err == nil && bounds.End >= 2 {
@@ -188,7 +188,7 @@ func TestAReplicaThatLostItsEnd(t *testing.T) {
 
 // A power failure loses all unsynced data. On the first run, that includes the new directory entries on the path to a
 // shard's log.
-func TestPowerFailureInTheFirstLife(t *testing.T) {
+func TestPowerFailureAfterFirstStart(t *testing.T) {
 	disk := vfs.NewFault(1)
 	b := open(t, testOptions(disk))
 	topic := ensure(t, b, "orders", 1)
@@ -213,7 +213,7 @@ func TestDiskFailureDuringStart(t *testing.T) {
 		disk = disk.Reboot(vfs.ProcessCrash)
 		disk.Inject(vfs.Rule{Kind: vfs.OpSync, Name: "*.log", Nth: nth})
 		options[2].FS = disk
-		ctx := patience(t)
+		ctx := testContext(t)
 		b, err := Open(ctx, options[2])
 		if b != nil {
 			_ = b.Close() // it may have failed in the meantime

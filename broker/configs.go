@@ -15,33 +15,33 @@ import (
 const SetBy = " Set by "
 
 // sanitizeUTF8 replaces invalid UTF-8 in a value that was stored before values were validated.
-func legible(value string) string { return strings.ToValidUTF8(value, "\ufffd") }
+func sanitizeUTF8(value string) string { return strings.ToValidUTF8(value, "\ufffd") }
 
 // describeSettings returns every setting under the names that tools use, with the value from each source.
-func (b *Broker) describeSettings(h *holding) map[string]kafkacompat.NodeConfig {
+func (b *Broker) describeSettings(h *configSnapshot) map[string]kafkacompat.NodeConfig {
 	all := map[string]kafkacompat.NodeConfig{}
 	started := &b.settings.started
-	shown, unset := b.shown(started), Options{}.withDefaults()
+	shown, unset := b.effectiveOptions(started), Options{}.withDefaults()
 	for s := range allSettings {
 		c := kafkacompat.NodeConfig{Name: s.Name, Type: s.Type(), Live: !s.Static}
 		by := "default"
-		give := func(value string, origin kafkacompat.Origin, who string) {
+		give := func(value string, origin kafkacompat.Origin, source string) {
 			c.Values = append([]kafkacompat.NodeValue{{Value: value, Origin: origin}}, c.Values...)
-			by = who
+			by = source
 		}
-		if place := started.Given[s.Name]; place != "" || s.Of(started) != s.Of(&unset) {
+		if where := started.Given[s.Name]; where != "" || s.Of(started) != s.Of(&unset) {
 			give(s.Of(&unset), kafkacompat.ByDefault, "")
-			give(s.Of(&shown), kafkacompat.AtStart, cmp.Or(place, "the embedding program"))
+			give(s.Of(&shown), kafkacompat.AtStart, cmp.Or(where, "the embedding program"))
 		} else {
 			give(s.Of(&shown), kafkacompat.ByDefault, by)
 		}
 		if value, set := h.onAll[s.Name]; set {
-			give(legible(value), kafkacompat.OnAllNodes, "an administrator, dynamically for all nodes")
+			give(sanitizeUTF8(value), kafkacompat.OnAllNodes, "an administrator, dynamically for all nodes")
 		}
 		if value, set := h.onNode[s.Name]; set {
-			give(legible(value), kafkacompat.OnThisNode, "an administrator, dynamically for this node")
+			give(sanitizeUTF8(value), kafkacompat.OnThisNode, "an administrator, dynamically for this node")
 		}
-		c.Doc = fmt.Sprintf("%s Allowed: %s. A change takes effect %s."+SetBy+"%s.", s.Doc, s.Range(), s.Holds(), by)
+		c.Doc = fmt.Sprintf("%s Allowed: %s. A change takes effect %s."+SetBy+"%s.", s.Doc, s.Range(), s.TakesEffect(), by)
 		all[s.Name] = c
 		for _, name := range kafkaNames[s.Name] {
 			c.Name = name
@@ -65,13 +65,13 @@ var kafkaNames = map[string][]string{
 
 // effectiveOptions returns o with resolved values: the bound ports, the advertised addresses and the absolute path of
 // the data directory.
-func (b *Broker) shown(o *Options) Options {
+func (b *Broker) effectiveOptions(o *Options) Options {
 	shown := *o
 	shown.DataDir, _, _ = node{b}.DataDir()
 	shown.Listeners = nil
-	for i, told := range b.addresses(o) {
+	for i, advertised := range b.addresses(o) {
 		l := o.Listeners[i]
-		l.Port, l.AdvertisedHost, l.AdvertisedPort = b.listeners[i].port(), told.Host, told.Port
+		l.Port, l.AdvertisedHost, l.AdvertisedPort = b.listeners[i].port(), advertised.Host, advertised.Port
 		shown.Listeners = append(shown.Listeners, l)
 	}
 	return shown

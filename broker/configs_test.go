@@ -20,7 +20,7 @@ import (
 
 // A node describes its startup settings, distinguishing explicit values from defaults, and topics without overrides
 // inherit them.
-func TestSettingsAreShown(t *testing.T) {
+func TestDescribeSettings(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
 	o.NodeID, o.SegmentBytes, o.Groups = 7, 16<<20, group.Options{MaxMembers: 12}
 	o.RetentionBytes, o.MaxOffsetMetadata, o.NoDeleteTopics = 1<<30, 5000, true
@@ -31,7 +31,7 @@ func TestSettingsAreShown(t *testing.T) {
 	must.OK(t, err)
 	defer client.Close()
 	adm := kadm.NewClient(client)
-	brokers, err := adm.DescribeBrokerConfigs(patience(t), 7)
+	brokers, err := adm.DescribeBrokerConfigs(testContext(t), 7)
 	if err != nil || brokers[0].Err != nil {
 		t.Fatalf("%+v, %v", brokers, err)
 	}
@@ -53,7 +53,7 @@ func TestSettingsAreShown(t *testing.T) {
 	if !strings.Contains(got["listeners"], "PLAINTEXT://"+address.Bound) {
 		t.Errorf("listeners are %s", got["listeners"])
 	}
-	topics, err := adm.DescribeTopicConfigs(patience(t), "orders")
+	topics, err := adm.DescribeTopicConfigs(testContext(t), "orders")
 	must.OK(t, err)
 	for _, c := range topics[0].Configs {
 		if c.Key == "retention.bytes" && (c.MaybeValue() != "1073741824" || c.Source.String() != "STATIC_BROKER_CONFIG") {
@@ -63,7 +63,7 @@ func TestSettingsAreShown(t *testing.T) {
 }
 
 // A config change on an existing topic applies from the next record or retention run.
-func TestTopicConfigsAct(t *testing.T) {
+func TestTopicConfigsTakeEffect(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))
 	topic := ensure(t, b, "orders", 1)
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses()[0].Bound), kgo.DefaultProduceTopic("orders"), kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -76,18 +76,18 @@ func TestTopicConfigsAct(t *testing.T) {
 		if value == "" {
 			change.Op, change.Value = kadm.DeleteConfig, nil
 		}
-		if altered, err := adm.AlterTopicConfigs(patience(t), []kadm.AlterConfig{change}, "orders"); err != nil || altered[0].Err != nil {
+		if altered, err := adm.AlterTopicConfigs(testContext(t), []kadm.AlterConfig{change}, "orders"); err != nil || altered[0].Err != nil {
 			t.Fatalf("%+v, %v", altered, err)
 		}
 	}
 	hour := time.Now().Add(-time.Hour)
 	produce := func(value string) error {
-		return client.ProduceSync(patience(t), &kgo.Record{Value: []byte(value), Timestamp: hour}).FirstErr()
+		return client.ProduceSync(testContext(t), &kgo.Record{Value: []byte(value), Timestamp: hour}).FirstErr()
 	}
 	bounds := func() rocketcore.Bounds {
 		t.Helper()
 		store, _ := node{b}.Store(topic.Queues[0].Shard)
-		must.OK(t, store.Retain(patience(t)))
+		must.OK(t, store.Retain(testContext(t)))
 		bounds, err := store.Bounds(queue(topic, 0))
 		must.OK(t, err)
 		return bounds

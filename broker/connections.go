@@ -22,13 +22,13 @@ func (d *boundListener) limit(o *Options) {
 	case d.Protocol == Controller:
 		d.wire.SetMaxConnections(o.MaxConnections, o.MaxConnections, nil)
 	default:
-		own, _ := connectionsOf(o.MaxConnectionsOf) // validated when it was set
+		own, _ := parseConnectionOverrides(o.MaxConnectionsOf) // validated when it was set
 		d.wire.SetMaxConnections(o.MaxConnections, o.MaxConnectionsPerIP, own)
 	}
 }
 
 // parseConnectionOverrides parses per-address connection limits.
-func connectionsOf(list string) (map[netip.Addr]int, error) {
+func parseConnectionOverrides(list string) (map[netip.Addr]int, error) {
 	limits := map[netip.Addr]int{}
 	for _, item := range split(list) {
 		colon := max(strings.LastIndexByte(item, ':'), 0)
@@ -53,13 +53,13 @@ func (connectionsField) kind() controller.ConfigType { return controller.TypeLis
 func (connectionsField) get(o *Options) string       { return o.MaxConnectionsOf }
 
 func (connectionsField) set(o *Options, text string) error {
-	_, err := connectionsOf(text)
+	_, err := parseConnectionOverrides(text)
 	o.MaxConnectionsOf = text
 	return err
 }
 
 // infiniteIfNegative maps a negative duration to a practically infinite one.
-func endless(d time.Duration) time.Duration {
+func infiniteIfNegative(d time.Duration) time.Duration {
 	if d < 0 {
 		return math.MaxInt64 / 4 // about 70 years; safe to add to a time
 	}

@@ -36,9 +36,9 @@ type diskWatch struct {
 	pressure    notify.Signal // the disk is nearly full or worse
 	reclaimable atomic.Int64  // bytes that retention has dropped and that are still on the disk; -1: unknown
 
-	mu     sync.Mutex // guards logged and usageUnknown
-	logged diskspace.Level
-	blind  bool
+	mu           sync.Mutex // guards logged and usageUnknown
+	logged       diskspace.Level
+	usageUnknown bool
 }
 
 // newDiskWatch measures the disk for the first time. Writes stop waiting for space when ctx is done.
@@ -75,15 +75,15 @@ func newDiskWatch(ctx context.Context, o Options, now func() *Options, m *metric
 		return 0
 	})
 	m.GaugeFunc("duolog_disk_used_ratio", "Used fraction of the data directory's disk, from 0 to 1.", func() float64 {
-		space := d.room()
+		space := d.space()
 		return space.Used()
 	})
-	d.look()
+	d.measure()
 	return d
 }
 
 // space returns the disk's size and free space; both are 0 if they are unknown.
-func (d *diskWatch) room() rocketcompat.DiskSpace {
+func (d *diskWatch) space() rocketcompat.DiskSpace {
 	if s := d.monitor.State(); s.Total > 0 {
 		return rocketcompat.DiskSpace{Free: s.Free, Total: s.Total}
 	}
@@ -114,19 +114,19 @@ func (d *diskWatch) watch(ctx context.Context) {
 		case <-ticker.C:
 		case <-d.monitor.LevelRose():
 		}
-		d.look()
+		d.measure()
 	}
 }
 
 // measure reads the disk usage and logs changes of its level.
-func (d *diskWatch) look() {
+func (d *diskWatch) measure() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	err := d.monitor.Measure()
-	if err != nil && !d.blind {
+	if err != nil && !d.usageUnknown {
 		d.log.Warn("cannot read disk usage", "dir", d.dir, "err", err)
 	}
-	d.blind = err != nil
+	d.usageUnknown = err != nil
 	s, before := d.monitor.State(), d.logged
 	if d.logged = s.Level; s.Level > diskspace.Normal {
 		d.pressure.Notify()

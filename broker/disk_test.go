@@ -68,7 +68,7 @@ func TestWritesStopAtTheWatermark(t *testing.T) {
 	for i, step := range steps {
 		text.Reset()
 		fs.set(step.free, step.err)
-		d.look()
+		d.measure()
 		if got := d.full(); (got != nil) != step.rejects || got != nil && !errors.Is(got, rocketcore.ErrDiskFull) {
 			t.Errorf("step %d: refused with %v, wanted to be refused: %v", i, got, step.rejects)
 		}
@@ -77,7 +77,7 @@ func TestWritesStopAtTheWatermark(t *testing.T) {
 		}
 	}
 	fs.set(4, nil)
-	d.look()
+	d.measure()
 	if text := d.full().Error(); !strings.Contains(text, "96 % full, limit 95 % (log.disk.high.watermark)") {
 		t.Error(text)
 	}
@@ -85,7 +85,7 @@ func TestWritesStopAtTheWatermark(t *testing.T) {
 
 // On a nearly full disk, expired data is deleted immediately instead of at the next retention check, and a rejected
 // write reports the reclaimable bytes.
-func TestANearlyFullDiskIsCleaned(t *testing.T) {
+func TestNearlyFullDiskIsCleaned(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		fs := &spaceFS{free: 50}
 		d := newDiskWatch(t.Context(), Options{FS: fs, DataDir: "d", Logger: slog.New(slog.DiscardHandler)}, func() *Options { return &Options{DiskWatermark: 95} }, nil)
@@ -141,7 +141,7 @@ func TestDiskUsageByTopic(t *testing.T) {
 		{"prices", []controller.Config{{Name: "cleanup.policy", Value: new("compact")}}, 0},
 	} {
 		spec := controller.NewTopic{Name: topic.name, Queues: 1, Replicas: -1, ID: b.meta.NewID(), Configs: topic.configs}
-		created, err := controller.EnsureTopic(patience(t), node{b}, spec, image.ByRocketMQ)
+		created, err := controller.EnsureTopic(testContext(t), node{b}, spec, image.ByRocketMQ)
 		must.OK(t, err)
 		store, _ := node{b}.Store(created.Queues[0].Shard)
 		record := message.Record{Key: []byte("k"), Value: make([]byte, (i+1)<<10)}
@@ -149,7 +149,7 @@ func TestDiskUsageByTopic(t *testing.T) {
 		if topic.delay > 0 {
 			a.Due = store.Now() + topic.delay.Milliseconds()
 		}
-		_, err = store.Append(a).Wait(patience(t))
+		_, err = store.Append(a).Wait(testContext(t))
 		must.OK(t, err)
 	}
 	var got []string

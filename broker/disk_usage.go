@@ -38,7 +38,7 @@ type topicUsage struct {
 }
 
 // reportUsage reports disk usage by topic. Unlike other topic metrics, it includes follower replicas.
-func (s *shards) showUsage(show metrics.Show) {
+func (s *shards) reportUsage(show metrics.Show) {
 	disk := s.b.disk.monitor.State()
 	if disk.Level == diskspace.Normal && disk.UsedPercent < disk.HighPercent-DiskAdvicePercent {
 		return

@@ -21,8 +21,8 @@ var (
 	topicReadBytes = counter("duolog_topic_read_bytes_total", "Bytes of a topic delivered to consumers since the node started.", "topic")
 	groupMembers   = gauge("duolog_group_members", "Members of a consumer group, of both protocols.", "group")
 	groupLag       = gauge("duolog_group_lag_records", "Records of a topic that a group has not consumed yet.", "group", "topic")
-	groupLate      = gauge("duolog_group_lag_seconds", "Age of the oldest record that a group has not consumed; 0 without lag.", "group", "topic")
-	leftOut        = gauge("duolog_metrics_left_out", "Topics, queues and groups omitted from the metrics because of metrics.max.topics.", "what")
+	groupLagTime   = gauge("duolog_group_lag_seconds", "Age of the oldest record that a group has not consumed; 0 without lag.", "group", "topic")
+	omittedRows    = gauge("duolog_metrics_left_out", "Topics, queues and groups omitted from the metrics because of metrics.max.topics.", "what")
 )
 
 // Metrics of kafka_exporter, for dashboards built on it.
@@ -49,7 +49,7 @@ var (
 	kafkaBytesOut     = counter("kafka_server_brokertopicmetrics_bytesout_total", "Bytes of a topic delivered to consumers.", "topic")
 	logSize           = gauge("kafka_log_log_size", "Size of a partition's records in bytes.", "topic", "partition")
 	dirtiestPercent   = gauge("kafka_log_logcleanermanager_max_dirty_percent", "Uncompacted percentage of the dirtiest compacted partition.")
-	cleanerAway       = gauge("kafka_log_logcleanermanager_time_since_last_run_ms", "Time since the node last checked for partitions to compact.")
+	cleanerIdleTime   = gauge("kafka_log_logcleanermanager_time_since_last_run_ms", "Time since the node last checked for partitions to compact.")
 	uncleanable       = gauge("kafka_log_logcleanermanager_uncleanable_partitions_count", "Partitions whose last compaction failed.")
 	heldPartitions    = gauge("kafka_server_replicamanager_partitioncount", "Partitions with a replica on this node.")
 	ledPartitions     = gauge("kafka_server_replicamanager_leadercount", "Partitions that this node leads.")
@@ -68,7 +68,7 @@ var (
 	rocketMessagesOut = counter("rocketmq_messages_out_total", "Messages of a topic delivered to a group.", rocketLabels("topic", "consumer_group")...)
 	rocketBytesOut    = counter("rocketmq_throughput_out_total", "Bytes of a topic delivered to a group.", rocketLabels("topic", "consumer_group")...)
 	rocketLag         = gauge("rocketmq_consumer_lag_messages", "Messages of a topic that a group has not consumed yet.", rocketLabels("topic", "consumer_group")...)
-	rocketLate        = gauge("rocketmq_consumer_lag_latency_milliseconds", "Age of the oldest message that a group has not consumed.", rocketLabels("topic", "consumer_group")...)
+	rocketLagTime     = gauge("rocketmq_consumer_lag_latency_milliseconds", "Age of the oldest message that a group has not consumed.", rocketLabels("topic", "consumer_group")...)
 )
 
 // rocketLabels returns the labels of a RocketMQ metric: the node's labels, followed by own.

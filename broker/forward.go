@@ -16,10 +16,10 @@ import (
 const forwardHead = 4 + 1 + 1
 
 const (
-	forwardStored  = 0
-	forwardNotLed  = 1 // not stored: this node does not lead the shard
-	forwardUnknown = 2 // the outcome is unknown
-	forwardRefused = 3
+	forwardStored    = 0
+	forwardNotLeader = 1 // not stored: this node does not lead the shard
+	forwardUnknown   = 2 // the outcome is unknown
+	forwardRejected  = 3
 )
 
 // forward returns the function with which a local replica forwards commands to its shard's leader.
@@ -30,45 +30,45 @@ func (s *shards) forward(id image.ShardID) rocketcore.Forward {
 			return rocketcore.ErrClosed
 		}
 		replica, _ := store.Log().Leader()
-		leader := s.home(id, replica)
+		leader := s.nodeOf(id, replica)
 		if leader == image.NoNode || leader == image.NodeID(s.b.opts.NodeID) {
 			return rocketcore.ErrNotLeader // leadership is changing
 		}
 		request := append(binary.LittleEndian.AppendUint32(nil, uint32(id)), kind, version)
-		answer, err := s.b.peers.mesh.Call(ctx, int32(leader), serviceShard, false, append(request, body...))
+		response, err := s.b.peers.mesh.Call(ctx, int32(leader), serviceShard, false, append(request, body...))
 		switch {
 		case errors.Is(err, peer.ErrUnreachable), errors.Is(err, peer.ErrBusy):
 			return fmt.Errorf("%w: %w", rocketcore.ErrNotLeader, err)
 		case err != nil:
 			return fmt.Errorf("%w: %w", rocketcore.ErrUnknownOutcome, err)
-		case len(answer) == 0 || answer[0] == forwardUnknown:
+		case len(response) == 0 || response[0] == forwardUnknown:
 			return rocketcore.ErrUnknownOutcome
-		case answer[0] == forwardNotLed:
+		case response[0] == forwardNotLeader:
 			return rocketcore.ErrNotLeader
-		case answer[0] == forwardRefused:
-			return fmt.Errorf("shard leader rejected the command: %s", answer[1:])
+		case response[0] == forwardRejected:
+			return fmt.Errorf("shard leader rejected the command: %s", response[1:])
 		}
 		return nil
 	}
 }
 
 // handleForward stores a command forwarded by another node's replica.
-func (s *shards) answerForward(ctx context.Context, _ peer.Identity, body []byte) ([]byte, error) {
+func (s *shards) handleForward(ctx context.Context, _ peer.Identity, body []byte) ([]byte, error) {
 	if len(body) < forwardHead {
 		return nil, errors.New("forwarded command is truncated")
 	}
 	store, ok := s.store(image.ShardID(binary.LittleEndian.Uint32(body)))
 	if !ok {
-		return []byte{forwardNotLed}, nil
+		return []byte{forwardNotLeader}, nil
 	}
 	err := store.Accept(ctx, body[4], body[5], body[forwardHead:])
 	switch {
 	case err == nil:
 		return []byte{forwardStored}, nil
 	case errors.Is(err, rocketcore.ErrNotLeader), errors.Is(err, rocketcore.ErrBusy):
-		return []byte{forwardNotLed}, nil
+		return []byte{forwardNotLeader}, nil
 	case errors.Is(err, rocketcore.ErrUnknownOutcome), errors.Is(err, rocketcore.ErrClosed):
 		return []byte{forwardUnknown}, nil
 	}
-	return append([]byte{forwardRefused}, err.Error()...), nil
+	return append([]byte{forwardRejected}, err.Error()...), nil
 }

@@ -31,7 +31,7 @@ func (o Options) kafka() kafkacompat.Options {
 		ParseFilter: func(expression string) (kafkacompat.Filter, error) { return rocketcompat.ParseRecordFilter(expression) },
 	}
 	k.DelayLevels, _ = o.delayLevels() // already validated
-	allowance(o.MemoryBytes).kafka(&k)
+	memoryBudget(o.MemoryBytes).kafka(&k)
 	k.MaxFetchBytes = min(k.MaxFetchBytes, o.FetchBytes)
 	return k
 }
@@ -54,7 +54,7 @@ func (o Options) rocket() rocketcompat.Options {
 // kafkaOptions returns the Kafka front's options, including this node's dependencies.
 func (b *Broker) kafkaOptions(clients *clientLists, leaders *leader.Services) kafkacompat.Options {
 	o := b.now().kafka()
-	o.Settings, o.Nodes, o.Lending, o.Leaders, o.Logger, o.Metrics = b.settings, clients.nodes, clients.rocket, leaders, b.log, b.metrics
+	o.Settings, o.Nodes, o.LeaseManager, o.Leaders, o.Logger, o.Metrics = b.settings, clients.nodes, clients.rocket, leaders, b.log, b.metrics
 	o.Authorizer, o.Quotas, o.Placement = b.authorizer, &b.quotas, b.meta
 	for _, l := range b.opts.Listeners {
 		if login, ok := o.Logins[l.Name]; ok {
@@ -73,7 +73,7 @@ func (f *fronts) configure(b *Broker) error {
 // newFronts creates both fronts. They access the rest of the broker through node.
 func newFronts(b *Broker) (*fronts, error) {
 	leaders := newLeaders(b)
-	locks := newLockKeeper(b, leaders)
+	locks := newLockRouter(b, leaders)
 	keys, err := b.opts.Signatures.keys(b.opts.FS)
 	if err != nil {
 		return nil, err
@@ -81,7 +81,7 @@ func newFronts(b *Broker) (*fronts, error) {
 	rocket, err := rocketcompat.New(rocketcompat.Config{
 		Cluster: node{b}, Shard: b.shardOf, Settings: b.settings, Options: b.now().rocket(), Logger: b.log, Metrics: b.metrics,
 		Elections: node{b}, Export: (&exporter{b: b}).write,
-		Disk: b.disk.room, GiveUpPort: b.GiveUpPort, Backups: b, Leaders: leaders, Locks: locks, Authorizer: b.authorizer, Quotas: &b.quotas, Passwords: keys, MustSign: b.opts.mustSign,
+		Disk: b.disk.space, ReleasePort: b.GiveUpPort, Backups: b, Leaders: leaders, Locks: locks, Authorizer: b.authorizer, Quotas: &b.quotas, Passwords: keys, MustSign: b.opts.mustSign,
 	})
 	if err != nil {
 		return nil, err
@@ -109,7 +109,7 @@ func newFronts(b *Broker) (*fronts, error) {
 		return nil, err
 	}
 	calls := grpcapi.NewServer(rocket, grpcapi.Options{
-		MaxRequestBytes: b.opts.MaxMessageBytes + aroundMessage, IdleTimeout: endless(b.opts.RocketMQIdle), Logger: b.log, Metrics: b.metrics,
+		MaxRequestBytes: b.opts.MaxMessageBytes + messageOverhead, IdleTimeout: infiniteIfNegative(b.opts.RocketMQIdle), Logger: b.log, Metrics: b.metrics,
 	})
 	f := &fronts{kafka: kafka.Serve, remoting: server.Serve, groups: kafka, rocket: rocket, grpc: calls, clients: clients, leaders: leaders}
 	b.serving.Store(f)

@@ -20,8 +20,8 @@ import (
 type listRequest struct {
 	Shard image.ShardID `json:"shard"`
 	// Gathered requests the coordinator's merged list instead of the receiving node's own clients.
-	Gathered bool        `json:"gathered,omitempty"`
-	After    group.Place `json:"after"`
+	Gathered bool         `json:"gathered,omitempty"`
+	After    group.Cursor `json:"after"`
 }
 
 // clientLists fetches client lists from any node.
@@ -32,7 +32,7 @@ type clientLists struct {
 }
 
 // handleLocal handles a request from this node's state.
-func (l *clientLists) here(ctx context.Context, r *listRequest) (group.Changes, error) {
+func (l *clientLists) handleLocal(ctx context.Context, r *listRequest) (group.Changes, error) {
 	if !r.Gathered {
 		return l.rocket.ListedClients(ctx, r.Shard, r.After)
 	}
@@ -47,11 +47,11 @@ func (l *clientLists) here(ctx context.Context, r *listRequest) (group.Changes, 
 }
 
 // fetch sends a request to a node, which may be this one.
-func (l *clientLists) ask(ctx context.Context, to image.NodeID, r *listRequest) (changes group.Changes, err error) {
+func (l *clientLists) fetch(ctx context.Context, to image.NodeID, r *listRequest) (changes group.Changes, err error) {
 	ctx, cancel := context.WithTimeout(ctx, group.FollowTimeout)
 	defer cancel()
 	if to == l.b.id() {
-		return l.here(ctx, r)
+		return l.handleLocal(ctx, r)
 	}
 	if l.b.peers == nil {
 		return changes, fmt.Errorf("cannot reach node %d: this node has no peers", to)
@@ -60,11 +60,11 @@ func (l *clientLists) ask(ctx context.Context, to image.NodeID, r *listRequest) 
 	if err != nil {
 		return changes, err
 	}
-	answer, err := l.b.peers.mesh.Call(ctx, int32(to), serviceClientLists, false, request)
+	response, err := l.b.peers.mesh.Call(ctx, int32(to), serviceClientLists, false, request)
 	if err != nil {
 		return changes, err
 	}
-	return changes, json.Unmarshal(answer, &changes)
+	return changes, json.Unmarshal(response, &changes)
 }
 
 // serve handles requests from other nodes.
@@ -73,7 +73,7 @@ func (l *clientLists) serve(ctx context.Context, _ peer.Identity, body []byte) (
 	if err := json.Unmarshal(body, &r); err != nil {
 		return nil, err
 	}
-	changes, err := l.here(ctx, &r)
+	changes, err := l.handleLocal(ctx, &r)
 	if err != nil {
 		return nil, err
 	}
@@ -87,23 +87,23 @@ type rocketPeers struct {
 }
 
 // Clients queries a shard's coordinator, which runs on the shard's leader.
-func (r rocketPeers) Clients(ctx context.Context, shard image.ShardID, after group.Place) (group.Changes, error) {
+func (r rocketPeers) Clients(ctx context.Context, shard image.ShardID, after group.Cursor) (group.Changes, error) {
 	s, ok := node{r.b}.Image().Shard(shard)
 	if !ok || s.Leader == image.NoNode {
 		return group.Changes{}, fmt.Errorf("%w: shard %d has no leader", group.ErrNotCoordinator, shard)
 	}
-	return r.lists.ask(ctx, s.Leader, &listRequest{Shard: shard, Gathered: true, After: after})
+	return r.lists.fetch(ctx, s.Leader, &listRequest{Shard: shard, Gathered: true, After: after})
 }
 
 // nodes returns the nodes whose clients a shard's coordinator collects.
-func (l *clientLists) nodes(shard image.ShardID) group.Nodes { return coordinated{l, shard} }
+func (l *clientLists) nodes(shard image.ShardID) group.Nodes { return coordinatorNodes{l, shard} }
 
-type coordinated struct {
+type coordinatorNodes struct {
 	*clientLists
 	shard image.ShardID
 }
 
-func (c coordinated) Serving() []int32 {
+func (c coordinatorNodes) Serving() []int32 {
 	serving := c.rocket.Serving()
 	nodes := make([]int32, len(serving))
 	for i, node := range serving {
@@ -112,6 +112,6 @@ func (c coordinated) Serving() []int32 {
 	return nodes
 }
 
-func (c coordinated) Clients(ctx context.Context, node int32, after group.Place) (group.Changes, error) {
-	return c.ask(ctx, image.NodeID(node), &listRequest{Shard: c.shard, After: after})
+func (c coordinatorNodes) Clients(ctx context.Context, node int32, after group.Cursor) (group.Changes, error) {
+	return c.fetch(ctx, image.NodeID(node), &listRequest{Shard: c.shard, After: after})
 }

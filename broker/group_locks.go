@@ -16,15 +16,15 @@ import (
 )
 
 // lockRouter routes the RocketMQ front's queue lock requests to the group coordinators, which store the locks.
-type lockKeeper struct {
+type lockRouter struct {
 	b       *Broker
-	service *leader.Service[lockRequest, lockAnswer]
+	service *leader.Service[lockRequest, lockResponse]
 	kafka   atomic.Pointer[kafkacompat.Front] // hosts the coordinators
 }
 
-func newLockKeeper(b *Broker, leaders *leader.Services) *lockKeeper {
-	k := &lockKeeper{b: b}
-	k.service = leader.Provide(leaders, "queue locks", k.here)
+func newLockRouter(b *Broker, leaders *leader.Services) *lockRouter {
+	k := &lockRouter{b: b}
+	k.service = leader.Provide(leaders, "queue locks", k.handleLocal)
 	return k
 }
 
@@ -36,34 +36,34 @@ type lockRequest struct {
 }
 
 // lockResponse contains the locks, or the reason why the coordinator rejected the request permanently.
-type lockAnswer struct {
-	Locks   []byte `json:"locks,omitempty"`
-	Refused string `json:"refused,omitempty"`
+type lockResponse struct {
+	Locks    []byte `json:"locks,omitempty"`
+	Rejected string `json:"refused,omitempty"`
 }
 
 const (
 	// lockTimeout limits the wait for one coordinator; a hung coordinator is soon replaced.
 	lockTimeout = time.Second
 	// lockRetryDelay is the delay between attempts to reach a coordinator.
-	lockPause = 100 * time.Millisecond
+	lockRetryDelay = 100 * time.Millisecond
 )
 
-// AskLocks sends a request to the leader of the shard that coordinates a group, and retries across leader changes until
+// RequestLocks sends a request to the leader of the shard that coordinates a group, and retries across leader changes until
 // ctx is done. Duplicate delivery is safe, because a request has a sequence number.
-func (k *lockKeeper) AskLocks(ctx context.Context, name string, r *group.LockRequest) ([]group.QueueLock, error) {
+func (k *lockRouter) RequestLocks(ctx context.Context, name string, r *group.LockRequest) ([]group.QueueLock, error) {
 	request := &lockRequest{Group: name, Read: r.Read, Locks: r.Encode()}
 	for {
 		short, cancel := context.WithTimeout(ctx, lockTimeout)
-		answer, err := k.service.Ask(short, node{k.b}.Image().Slot(name), request)
+		response, err := k.service.Call(short, node{k.b}.Image().Slot(name), request)
 		cancel()
 		switch {
-		case err == nil && answer.Refused != "":
-			return nil, &rocketcompat.Refusal{Code: remoting.SystemBusy, Sentence: answer.Refused}
+		case err == nil && response.Rejected != "":
+			return nil, &rocketcompat.Rejection{Code: remoting.SystemBusy, Remark: response.Rejected}
 		case err == nil:
-			return group.ReadLocks(answer.Locks)
+			return group.ReadLocks(response.Locks)
 		}
 		select {
-		case <-time.After(lockPause):
+		case <-time.After(lockRetryDelay):
 		case <-ctx.Done():
 			return nil, fmt.Errorf("coordinator of group %.100q: %w", name, err)
 		}
@@ -71,28 +71,28 @@ func (k *lockKeeper) AskLocks(ctx context.Context, name string, r *group.LockReq
 }
 
 // handleLocal passes a request to the local coordinator. The request can be retried after an error.
-func (k *lockKeeper) here(ctx context.Context, coordinator image.ShardID, r *lockRequest) (answer lockAnswer, err error) {
+func (k *lockRouter) handleLocal(ctx context.Context, coordinator image.ShardID, r *lockRequest) (response lockResponse, err error) {
 	front := k.kafka.Load()
 	if front == nil {
-		return answer, group.ErrLoading
+		return response, group.ErrLoading
 	}
 	host, err := front.Coordinator(coordinator)
 	if err != nil {
-		return answer, err
+		return response, err
 	}
 	locks, err := group.DecodeShardLocks(r.Locks)
 	if err != nil {
-		return answer, err
+		return response, err
 	}
-	kept, ok := host.AskLocks(r.Group, &group.LockRequest{ShardLocks: *locks, Read: r.Read}).Wait(ctx, nil)
+	kept, ok := host.SyncLocks(r.Group, &group.LockRequest{ShardLocks: *locks, Read: r.Read}).Wait(ctx, nil)
 	switch {
 	case !ok:
-		return answer, ctx.Err()
+		return response, ctx.Err()
 	case errors.Is(kept.Err, group.ErrLateLocks), errors.Is(kept.Err, group.ErrTooManyLocks), errors.Is(kept.Err, group.ErrTooLarge),
 		errors.Is(kept.Err, group.ErrInvalidGroup):
-		return lockAnswer{Refused: kept.Err.Error()}, nil
+		return lockResponse{Rejected: kept.Err.Error()}, nil
 	case kept.Err != nil:
-		return answer, kept.Err
+		return response, kept.Err
 	}
-	return lockAnswer{Locks: group.AppendLocks(nil, kept.Locks)}, nil
+	return lockResponse{Locks: group.AppendLocks(nil, kept.Locks)}, nil
 }

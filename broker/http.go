@@ -35,50 +35,50 @@ const (
 type health struct {
 	began time.Time
 
-	mu      sync.Mutex    // guards the fields below
-	doing   string        // the current startup or shutdown phase; empty: ready
-	far     func() string // describes the progress of the phase; may be nil
-	failure error
-	lacks   func() string // describes why the serving node is degraded; may be nil
-	awaits  func() string // describes why other nodes cannot rely on the serving node yet; may be nil
+	mu       sync.Mutex    // guards the fields below
+	phase    string        // the current startup or shutdown phase; empty: ready
+	progress func() string // describes the progress of the phase; may be nil
+	failure  error
+	degraded func() string // describes why the serving node is degraded; may be nil
+	unready  func() string // describes why other nodes cannot rely on the serving node yet; may be nil
 }
 
-func newHealth() *health { return &health{began: time.Now(), doing: "starting"} }
+func newHealth() *health { return &health{began: time.Now(), phase: "starting"} }
 
 // setPhase records the phase that keeps the node from being ready.
-func (h *health) say(doing string) {
+func (h *health) setPhase(phase string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.doing, h.far = doing, nil
+	h.phase, h.progress = phase, nil
 }
 
 // setRecovering records that a shard's log is being opened.
-func (h *health) recovers(shard string, progress func() raftlog.Recovery) {
+func (h *health) setRecovering(shard string, progress func() raftlog.Recovery) {
 	began := time.Now()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.doing = "opening shard " + shard
-	h.far = func() string { return recovered(progress(), time.Since(began)) }
+	h.phase = "opening shard " + shard
+	h.progress = func() string { return recoveryProgress(progress(), time.Since(began)) }
 }
 
 // recoveryProgress describes the progress of a log's recovery and the estimated time left, or returns "" if there is
 // nothing to recover.
-func recovered(p raftlog.Recovery, took time.Duration) string {
-	done, all, what := p.Checked, p.Bytes, fmt.Sprintf("%.1f GiB checked", float64(p.Bytes)/(1<<30))
+func recoveryProgress(p raftlog.Recovery, took time.Duration) string {
+	done, all, description := p.Checked, p.Bytes, fmt.Sprintf("%.1f GiB checked", float64(p.Bytes)/(1<<30))
 	if p.Entries > 0 {
-		done, all, what = p.Applied, p.Entries, fmt.Sprintf("%d entries applied", p.Entries)
+		done, all, description = p.Applied, p.Entries, fmt.Sprintf("%d entries applied", p.Entries)
 	}
 	if all == 0 {
 		return ""
 	}
-	text := fmt.Sprintf("node is recovering, %d %% of %s", 100*done/all, what)
+	text := fmt.Sprintf("node is recovering, %d %% of %s", 100*done/all, description)
 	if done > 0 && done < all {
 		text += fmt.Sprintf(", about %v left", (time.Duration(float64(took) * float64(all-done) / float64(done))).Round(time.Second))
 	}
 	return text
 }
 
-func (h *health) ready() { h.say("") }
+func (h *health) ready() { h.setPhase("") }
 
 func (h *health) fail(err error) {
 	h.mu.Lock()
@@ -86,54 +86,54 @@ func (h *health) fail(err error) {
 	h.failure = err
 }
 
-func (h *health) state() (doing string, failure error) {
+func (h *health) state() (phase string, failure error) {
 	h.mu.Lock()
-	doing, far, failure := h.doing, h.far, h.failure
+	phase, describe, failure := h.phase, h.progress, h.failure
 	h.mu.Unlock()
-	if far != nil {
-		if progress := far(); progress != "" {
-			doing += ": " + progress
+	if describe != nil {
+		if progress := describe(); progress != "" {
+			phase += ": " + progress
 		}
 	}
-	return doing, failure
+	return phase, failure
 }
 
 // setDegradedCheck sets the function that describes why a serving node is degraded.
-func (h *health) without(lacks func() string) {
+func (h *health) setDegradedCheck(lacks func() string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.lacks = lacks
+	h.degraded = lacks
 }
 
 // setReadinessCheck sets the function that describes why a serving node cannot be relied on yet.
-func (h *health) until(awaits func() string) {
+func (h *health) setReadinessCheck(awaits func() string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.awaits = awaits
+	h.unready = awaits
 }
 
 // runCheck calls one of the check functions. It returns "" if the function is not set yet.
-func (h *health) told(which *func() string) string {
+func (h *health) runCheck(which *func() string) string {
 	h.mu.Lock()
-	tell := *which
+	check := *which
 	h.mu.Unlock()
-	if tell == nil {
+	if check == nil {
 		return ""
 	}
-	return tell()
+	return check()
 }
 
 // serveHealthz reports whether the process is alive and has not failed. A supervisor should restart it otherwise.
 func (h *health) serveHealthz(w http.ResponseWriter, _ *http.Request) {
 	if _, failure := h.state(); failure != nil {
-		answer(w, http.StatusServiceUnavailable, "failed: "+failure.Error())
+		writeText(w, http.StatusServiceUnavailable, "failed: "+failure.Error())
 		return
 	}
 	text := "ok"
-	if what := h.told(&h.lacks); what != "" {
-		text += ", but " + what
+	if description := h.runCheck(&h.degraded); description != "" {
+		text += ", but " + description
 	}
-	answer(w, http.StatusOK, text)
+	writeText(w, http.StatusOK, text)
 }
 
 // servesClients is the query parameter that makes /readyz report only whether this node serves clients. A supervisor
@@ -143,30 +143,30 @@ const servesClients = "clients"
 // serveReadyz reports whether the node serves clients and, as far as this node is concerned, another node can safely be
 // stopped.
 func (h *health) serveReadyz(w http.ResponseWriter, r *http.Request) {
-	doing, failure := h.state()
+	phase, failure := h.state()
 	switch {
 	case failure != nil:
-		answer(w, http.StatusServiceUnavailable, "failed: "+failure.Error())
-	case doing != "":
-		text := fmt.Sprintf("not ready: %s, for %v so far", doing, time.Since(h.began).Round(time.Millisecond))
-		if what := h.told(&h.lacks); what != "" {
-			text += "; " + what
+		writeText(w, http.StatusServiceUnavailable, "failed: "+failure.Error())
+	case phase != "":
+		text := fmt.Sprintf("not ready: %s, for %v so far", phase, time.Since(h.began).Round(time.Millisecond))
+		if description := h.runCheck(&h.degraded); description != "" {
+			text += "; " + description
 		}
-		answer(w, http.StatusServiceUnavailable, text)
+		writeText(w, http.StatusServiceUnavailable, text)
 	default:
-		awaits, lacks := h.told(&h.awaits), h.told(&h.lacks)
+		awaits, lacks := h.runCheck(&h.unready), h.runCheck(&h.degraded)
 		switch {
 		case awaits != "" && !r.URL.Query().Has(servesClients):
-			answer(w, http.StatusServiceUnavailable, "not ready: "+awaits)
+			writeText(w, http.StatusServiceUnavailable, "not ready: "+awaits)
 		case cmp.Or(lacks, awaits) != "":
-			answer(w, http.StatusOK, "ready, but "+cmp.Or(lacks, awaits))
+			writeText(w, http.StatusOK, "ready, but "+cmp.Or(lacks, awaits))
 		default:
-			answer(w, http.StatusOK, "ready")
+			writeText(w, http.StatusOK, "ready")
 		}
 	}
 }
 
-func answer(w http.ResponseWriter, code int, text string) {
+func writeText(w http.ResponseWriter, code int, text string) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.WriteHeader(code)
 	_, _ = fmt.Fprintln(w, text) // a disconnected client needs no response
@@ -183,7 +183,7 @@ func (b *Broker) serveHTTP() {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", b.health.serveHealthz)
 	mux.HandleFunc("GET /readyz", b.health.serveReadyz)
-	mux.Handle("GET /metrics", b.permitted(image.DescribeOp, b.metrics.Handler()))
+	mux.Handle("GET /metrics", b.requireClusterOp(image.DescribeOp, b.metrics.Handler()))
 	mux.HandleFunc("GET /rocketmq/{name}", b.serveNameServers)
 	if b.api != nil {
 		web := b.opts.Web(b.api)
@@ -192,21 +192,21 @@ func (b *Broker) serveHTTP() {
 		}
 	} else {
 		mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
-			answer(w, http.StatusOK, "duolog "+b.opts.Version+": /healthz /readyz /metrics")
+			writeText(w, http.StatusOK, "duolog "+b.opts.Version+": /healthz /readyz /metrics")
 		})
 	}
-	mux.Handle("GET "+profiles, b.permitted(image.ClusterAction, b.profiling(pprof.Index)))
-	mux.Handle("GET "+profiles+"profile", b.permitted(image.ClusterAction, b.profiling(pprof.Profile)))
-	mux.Handle("GET "+profiles+"trace", b.permitted(image.ClusterAction, b.profiling(pprof.Trace)))
+	mux.Handle("GET "+profiles, b.requireClusterOp(image.ClusterAction, b.profiling(pprof.Index)))
+	mux.Handle("GET "+profiles+"profile", b.requireClusterOp(image.ClusterAction, b.profiling(pprof.Profile)))
+	mux.Handle("GET "+profiles+"trace", b.requireClusterOp(image.ClusterAction, b.profiling(pprof.Trace)))
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
 	protocols.SetUnencryptedHTTP2(true) // so that gRPC clients can be sent an error
 	s := &httpServer{server: &http.Server{
 		Protocols: protocols, HTTP2: &http.HTTP2Config{MaxConcurrentStreams: maxHTTPStreams},
-		Handler:  wire.RefuseGRPC(wire.GRPCAdvice(b.ports()), limitAnswers(mux)),
-		ErrorLog: log.New(&httpComplaints{log: b.log}, "", 0),
+		Handler:  wire.RejectGRPC(wire.GRPCAdvice(b.ports()), withWriteTimeout(mux)),
+		ErrorLog: log.New(&httpErrorLog{log: b.log}, "", 0),
 		BaseContext: func(l net.Listener) context.Context {
-			return context.WithValue(context.Background(), cameIn{}, l.(*httpAccepting).of)
+			return context.WithValue(context.Background(), listenerKey{}, l.(*httpListener).of)
 		},
 		ReadTimeout: httpTimeout, WriteTimeout: profileTimeout, IdleTimeout: httpIdleTimeout, MaxHeaderBytes: maxHTTPHeaderBytes,
 	}}
@@ -214,8 +214,8 @@ func (b *Broker) serveHTTP() {
 		if d.Protocol != HTTP {
 			continue
 		}
-		bounded := &boundedListener{Listener: d.socket, room: make(chan struct{}, maxHTTPConnections), closed: make(chan struct{})}
-		accepting := &httpAccepting{Listener: bounded, of: d}
+		bounded := &boundedListener{Listener: d.socket, slots: make(chan struct{}, maxHTTPConnections), closed: make(chan struct{})}
+		accepting := &httpListener{Listener: bounded, of: d}
 		if d.tls != nil {
 			accepting.Listener = tls.NewListener(bounded, &tls.Config{GetConfigForClient: d.tls.config})
 		}
@@ -229,20 +229,20 @@ func (b *Broker) serveHTTP() {
 }
 
 // httpListener identifies the listener that accepted a request. The request's context holds it under listenerKey.
-type httpAccepting struct {
+type httpListener struct {
 	net.Listener
 	of *boundListener
 }
 
-type cameIn struct{}
+type listenerKey struct{}
 
 // httpErrorLog writes the HTTP server's connection errors to the node's log.
-type httpComplaints struct {
+type httpErrorLog struct {
 	log   *slog.Logger
 	limit loglimit.Limit
 }
 
-func (c *httpComplaints) Write(line []byte) (int, error) {
+func (c *httpErrorLog) Write(line []byte) (int, error) {
 	if skipped, ok := c.limit.Allow(time.Now()); ok {
 		c.log.Warn("HTTP connection failed", "reason", strings.TrimSpace(string(line)), "failed_since_last_line", skipped)
 	}
@@ -256,7 +256,7 @@ const profiles = "/debug/pprof/"
 func (b *Broker) profiling(serve http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if !b.now().Profiles {
-			answer(w, http.StatusNotFound, "profiling is disabled; enable it with duolog config set http.profile.enable=true")
+			writeText(w, http.StatusNotFound, "profiling is disabled; enable it with duolog config set http.profile.enable=true")
 			return
 		}
 		serve(w, r)
@@ -265,7 +265,7 @@ func (b *Broker) profiling(serve http.HandlerFunc) http.HandlerFunc {
 
 // withWriteTimeout sets a shorter write deadline for all responses except profiles, which take as long as the client
 // requests.
-func limitAnswers(next http.Handler) http.Handler {
+func withWriteTimeout(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !strings.HasPrefix(r.URL.Path, profiles) {
 			_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(httpTimeout)) // on error, the server's timeout applies
@@ -289,23 +289,23 @@ func (s *httpServer) close() error {
 // boundedListener limits the number of open connections to the capacity of slots.
 type boundedListener struct {
 	net.Listener
-	room   chan struct{}
+	slots  chan struct{}
 	closed chan struct{}
 	once   sync.Once
 }
 
 func (l *boundedListener) Accept() (net.Conn, error) {
 	select {
-	case l.room <- struct{}{}:
+	case l.slots <- struct{}{}:
 	case <-l.closed:
 		return nil, net.ErrClosed
 	}
 	c, err := l.Listener.Accept()
 	if err != nil {
-		<-l.room
+		<-l.slots
 		return nil, err
 	}
-	return &boundedConn{Conn: c, leave: sync.OnceFunc(func() { <-l.room })}, nil
+	return &boundedConn{Conn: c, release: sync.OnceFunc(func() { <-l.slots })}, nil
 }
 
 func (l *boundedListener) Close() error {
@@ -315,11 +315,11 @@ func (l *boundedListener) Close() error {
 
 type boundedConn struct {
 	net.Conn
-	leave func()
+	release func()
 }
 
 func (c *boundedConn) Close() error {
 	err := c.Conn.Close()
-	c.leave()
+	c.release()
 	return err
 }

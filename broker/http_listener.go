@@ -18,13 +18,13 @@ import (
 func isHTTP(l Listener) bool { return l.Protocol == HTTP }
 
 // resolveHTTPListener adds the default HTTP listener if none is configured, or removes it if http.enable is false.
-func (o *Options) settleHTTP(given []GivenSetting, chosen map[*Setting]GivenSetting) error {
+func (o *Options) resolveHTTPListener(given []GivenSetting, chosen map[*Setting]GivenSetting) error {
 	listeners, _, _ := FindSetting("listeners")
 	named, isNamed := chosen[listeners]
 	isNamed = isNamed && !named.Fallback && slices.ContainsFunc(o.Listeners, isHTTP)
 	switch {
 	case isNamed && o.NoHTTP:
-		return fmt.Errorf("http.enable is false (%s), but listeners (%s) includes an HTTP listener: remove one of the two", o.Given["http.enable"], named.Place)
+		return fmt.Errorf("http.enable is false (%s), but listeners (%s) includes an HTTP listener: remove one of the two", o.Given["http.enable"], named.Source)
 	case isNamed:
 		return nil
 	}
@@ -47,7 +47,7 @@ func defaultHTTP(given []GivenSetting) (Listener, bool) {
 	if i < 0 {
 		return Listener{}, false
 	}
-	o.Listeners[i].Spare = true
+	o.Listeners[i].Implicit = true
 	return o.Listeners[i], true
 }
 
@@ -59,10 +59,10 @@ const httpFile = "http.address"
 const maxAddressBytes = 512
 
 // writeHTTPFile writes httpFile, or removes a stale one. A failure is not fatal.
-func (b *Broker) noteHTTP() {
+func (b *Broker) writeHTTPFile() {
 	d := b.listener(HTTP)
 	if d == nil {
-		b.forgetHTTP()
+		b.removeHTTPFile()
 		return
 	}
 	f, err := b.opts.FS.Create(path.Join(b.opts.DataDir, httpFile))
@@ -90,7 +90,7 @@ func (l Listener) LocalURL(port int) string {
 
 const https = "https://"
 
-func (b *Broker) forgetHTTP() {
+func (b *Broker) removeHTTPFile() {
 	_ = b.opts.FS.Remove(path.Join(b.opts.DataDir, httpFile)) // a stale file is harmless
 }
 

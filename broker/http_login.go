@@ -31,7 +31,7 @@ func (c Caller) client() authorizer.Client {
 // Login is a session authenticated by a password or a token.
 type Login struct {
 	Principal string
-	ends      time.Time
+	expires   time.Time
 	user      string            // set for password authentication
 	password  [sha256.Size]byte // see passwordOf
 }
@@ -39,7 +39,9 @@ type Login struct {
 // maxLogin is the maximum lifetime of a Login.
 const maxLogin = 12 * time.Hour
 
-func listenerOf(r *http.Request) *boundListener { return r.Context().Value(cameIn{}).(*boundListener) }
+func listenerOf(r *http.Request) *boundListener {
+	return r.Context().Value(listenerKey{}).(*boundListener)
+}
 
 func anonymous(r *http.Request) Caller {
 	parse := func(address string) netip.AddrPort {
@@ -53,7 +55,7 @@ func anonymous(r *http.Request) Caller {
 // ignored for sources that the API does not serve, so that they cannot guess passwords at /metrics.
 func (b *Broker) identify(r *http.Request) (c Caller, err error) {
 	c = anonymous(r)
-	if header := r.Header.Get("Authorization"); header != "" && b.now().apiReaches(r) {
+	if header := r.Header.Get("Authorization"); header != "" && b.now().apiAllowsSource(r) {
 		user, password, _ := r.BasicAuth()
 		scheme, token, _ := strings.Cut(header, " ")
 		if !strings.EqualFold(scheme, "Bearer") {
@@ -78,21 +80,21 @@ func (a *API) LogIn(r *http.Request, user, password, token string) (Login, error
 
 // SessionValid reports whether a session is still valid. It becomes invalid when it or its token expires, its user is
 // deleted, or the password changes.
-func (a *API) Holds(l *Login) bool {
-	return time.Now().Before(l.ends) && (l.user == "" || a.b.passwordOf(l.user) == l.password)
+func (a *API) SessionValid(l *Login) bool {
+	return time.Now().Before(l.expires) && (l.user == "" || a.b.passwordOf(l.user) == l.password)
 }
 
 // logIn authenticates a client. The reason for a failure is logged but not returned to the client.
 func (b *Broker) logIn(r *http.Request, user, password, token string) (l Login, err error) {
 	o := b.now()
-	l.ends = time.Now().Add(min(cmp.Or(max(o.Logins.Session, 0), maxLogin), maxLogin))
+	l.expires = time.Now().Add(min(cmp.Or(max(o.Logins.Session, 0), maxLogin), maxLogin))
 	if token == "" {
 		l.user, l.password = user, b.passwordOf(user)
 		err = b.checkPassword(o, user, password)
 	} else {
-		var ends time.Time
-		if user, ends, err = b.checkToken(o, token); ends.Before(l.ends) {
-			l.ends = ends
+		var expires time.Time
+		if user, expires, err = b.checkToken(o, token); expires.Before(l.expires) {
+			l.expires = expires
 		}
 	}
 	if err == nil {
@@ -110,7 +112,7 @@ func (b *Broker) logIn(r *http.Request, user, password, token string) (l Login, 
 }
 
 func (b *Broker) checkPassword(o *Options, user, password string) error {
-	if !o.takesPasswords() {
+	if !o.acceptsPasswords() {
 		return errors.New("password authentication is disabled because all other listeners require a certificate or token; set http.api.access=login to allow it")
 	}
 	b.hashing.Lock()
@@ -121,22 +123,22 @@ func (b *Broker) checkPassword(o *Options, user, password string) error {
 
 // acceptsPasswords is false if a password would be weaker than the authentication of every other listener, unless the
 // operator has opened the API.
-func (o *Options) takesPasswords() bool {
+func (o *Options) acceptsPasswords() bool {
 	return o.APIAccess == accessLogin || o.APIAccess == accessOpen || slices.ContainsFunc(o.Listeners, func(l Listener) bool {
-		byPassword := l.SASL && o.loginsOf(l).Mechanisms != sasl.OAuthBearer && (!l.TLS || o.tlsOf(l).ClientAuth != ownCertificate)
-		return o.takesAnonymous(l) || byPassword || l.forRocketMQ() && o.Signatures.Required
+		byPassword := l.SASL && o.loginsOf(l).Mechanisms != sasl.OAuthBearer && (!l.TLS || o.tlsOf(l).ClientAuth != clientAuthRequired)
+		return o.acceptsAnonymous(l) || byPassword || l.forRocketMQ() && o.Signatures.Required
 	})
 }
 
 // checkToken accepts a token that any listener would accept.
-func (b *Broker) checkToken(o *Options, token string) (user string, ends time.Time, err error) {
+func (b *Broker) checkToken(o *Options, token string) (user string, expires time.Time, err error) {
 	err = errors.New("no listener accepts tokens (sasl.enabled.mechanisms)")
 	for _, l := range o.Listeners {
 		if with := o.loginsOf(l); err != nil && l.SASL && slices.Contains(split(with.Mechanisms), sasl.OAuthBearer) {
-			user, ends, err = b.checker(with.Tokens).User(token)
+			user, expires, err = b.checker(with.Tokens).User(token)
 		}
 	}
-	return user, ends, err
+	return user, expires, err
 }
 
 func (b *Broker) credential(user string, m scram.Mechanism) (scram.Credential, bool) {

@@ -30,11 +30,11 @@ func TestProbes(t *testing.T) {
 		says            string
 	}{
 		{"new", func() {}, 200, 503, "starting"},
-		{"busy", func() { h.say("opening shard broker-0") }, 200, 503, "opening shard broker-0"},
-		{"checking", func() { h.recovers("broker-0", halfChecked) }, 200, 503, "node is recovering, 62 % of 8.1 GiB checked, about "},
-		{"applying", func() { h.recovers("broker-0", halfApplied) }, 200, 503, "node is recovering, 50 % of 900 entries applied"},
+		{"busy", func() { h.setPhase("opening shard broker-0") }, 200, 503, "opening shard broker-0"},
+		{"checking", func() { h.setRecovering("broker-0", halfChecked) }, 200, 503, "node is recovering, 62 % of 8.1 GiB checked, about "},
+		{"applying", func() { h.setRecovering("broker-0", halfApplied) }, 200, 503, "node is recovering, 50 % of 900 entries applied"},
 		{"ready", h.ready, 200, 200, "ready"},
-		{"stopping", func() { h.say("stopping") }, 200, 503, "stopping"},
+		{"stopping", func() { h.setPhase("stopping") }, 200, 503, "stopping"},
 		{"failed", func() { h.fail(errors.New("no disk")) }, 503, 503, "no disk"},
 	}
 	for _, step := range steps {
@@ -56,7 +56,7 @@ func halfChecked() raftlog.Recovery {
 func halfApplied() raftlog.Recovery { return raftlog.Recovery{Applied: 450, Entries: 900} }
 
 // A log that must be verified and replayed reports its progress and its completion.
-func TestRecoveryIsTold(t *testing.T) {
+func TestRecoveryProgressIsReported(t *testing.T) {
 	fs := vfs.NewFault(1)
 	b := open(t, testOptions(fs))
 	topic := ensure(t, b, "orders", 1)
@@ -66,9 +66,9 @@ func TestRecoveryIsTold(t *testing.T) {
 	killed := fs.Copy(vfs.Loss{}) // a clean stop would leave nothing to apply
 	must.OK(t, b.Close())
 	b = open(t, testOptions(killed))
-	told := b.shards.opening.Recovery()
-	if told.Checked == 0 || told.Checked != told.Bytes || told.Entries < 20 || told.Applied != told.Entries {
-		t.Errorf("an opened log tells %+v", told)
+	recovery := b.shards.opening.Recovery()
+	if recovery.Checked == 0 || recovery.Checked != recovery.Bytes || recovery.Entries < 20 || recovery.Applied != recovery.Entries {
+		t.Errorf("an opened log tells %+v", recovery)
 	}
 }
 
@@ -89,11 +89,11 @@ func TestGRPCOnTheHTTPListener(t *testing.T) {
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, address+"/healthz", nil)
 		must.OK(t, err)
 		request.Header.Set("Content-Type", kind)
-		answer, err := transport.RoundTrip(request)
+		response, err := transport.RoundTrip(request)
 		must.OK(t, err)
-		_ = answer.Body.Close()
-		if got := answer.Header.Get("Grpc-Message"); answer.StatusCode != http.StatusOK || !strings.HasPrefix(got, want) || (got == "") != (want == "") {
-			t.Errorf("%q is answered %d, %q", kind, answer.StatusCode, got)
+		_ = response.Body.Close()
+		if got := response.Header.Get("Grpc-Message"); response.StatusCode != http.StatusOK || !strings.HasPrefix(got, want) || (got == "") != (want == "") {
+			t.Errorf("%q is answered %d, %q", kind, response.StatusCode, got)
 		}
 	}
 }

@@ -40,7 +40,7 @@ func (l *leadership) reportInSync(ctx context.Context) {
 			continue
 		}
 		if err := l.reportBehind(ctx, shard, behind); err != nil && ctx.Err() == nil {
-			l.notReported("failed to report in-sync replicas", l.id, err)
+			l.logReportFailure("failed to report in-sync replicas", l.id, err)
 		}
 	}
 }
@@ -78,9 +78,9 @@ type followers struct {
 
 // follower is the progress of one replica.
 type follower struct {
-	had    time.Time     // the replica has every entry committed at this time; zero: unknown
-	wanted raftlog.Index // the commit index at targetAt
-	asked  time.Time
+	caughtUpAt time.Time     // the replica has every entry committed at this time; zero: unknown
+	target     raftlog.Index // the commit index at targetAt
+	targetAt   time.Time
 }
 
 // newFollowers starts from the previous leader's report: replicas that were in sync get inSyncLag to prove that they
@@ -89,7 +89,7 @@ func newFollowers(shard *image.Shard, now time.Time) *followers {
 	f := &followers{by: map[uint64]*follower{}}
 	for _, r := range shard.Replicas {
 		if !shard.Lags(r) {
-			f.by[r.ID] = &follower{had: now}
+			f.by[r.ID] = &follower{caughtUpAt: now}
 		}
 	}
 	return f
@@ -98,7 +98,7 @@ func newFollowers(shard *image.Shard, now time.Time) *followers {
 // behind returns the raft ids of the out-of-sync followers, in the order of the shard's replicas.
 func (f *followers) behind(shard *image.Shard, store *rocketcore.Store, now time.Time) []uint64 {
 	status, progress := store.Log().Status(), store.Log().Progress()
-	return f.judge(shard, status.Commit, func(id uint64) (raftlog.Index, bool) {
+	return f.evaluate(shard, status.Commit, func(id uint64) (raftlog.Index, bool) {
 		if raftlog.ReplicaID(id) == status.Replica {
 			return status.Commit, true
 		}
@@ -109,23 +109,23 @@ func (f *followers) behind(shard *image.Shard, store *rocketcore.Store, now time
 
 // evaluate implements behind, given the commit index and a function that returns a replica's match index and whether it
 // is actively replicating.
-func (f *followers) judge(shard *image.Shard, commit raftlog.Index, has func(id uint64) (raftlog.Index, bool), now time.Time) (behind []uint64) {
+func (f *followers) evaluate(shard *image.Shard, commit raftlog.Index, has func(id uint64) (raftlog.Index, bool), now time.Time) (behind []uint64) {
 	for _, r := range shard.Replicas {
 		one := f.by[r.ID]
 		if one == nil {
-			one = &follower{wanted: commit, asked: now}
+			one = &follower{target: commit, targetAt: now}
 			f.by[r.ID] = one
 		}
-		if match, follows := has(r.ID); follows && match >= one.wanted {
-			if !one.asked.IsZero() {
-				one.had = one.asked
+		if match, follows := has(r.ID); follows && match >= one.target {
+			if !one.targetAt.IsZero() {
+				one.caughtUpAt = one.targetAt
 			}
 			if match >= commit {
-				one.had = now
+				one.caughtUpAt = now
 			}
-			one.wanted, one.asked = commit, now
+			one.target, one.targetAt = commit, now
 		}
-		if now.Sub(one.had) > inSyncLag {
+		if now.Sub(one.caughtUpAt) > inSyncLag {
 			behind = append(behind, r.ID)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 
 // A follower is in sync while its missing entries are recent, however many are written, and returns to the in-sync set
 // when it has caught up.
-func TestWhoIsInSync(t *testing.T) {
+func TestInSyncFollowers(t *testing.T) {
 	shard := &image.Shard{Replicas: []image.Replica{{Node: 1, ID: 1}, {Node: 2, ID: 2}, {Node: 3, ID: 7}}, Behind: []uint64{7}}
 	now := time.Now()
 	f := newFollowers(shard, now)
@@ -46,7 +46,7 @@ func TestWhoIsInSync(t *testing.T) {
 		{500 * time.Millisecond, 20000, follower{20000, true}, follower{20000, true}, nil},                    // no writes
 	} {
 		now = now.Add(step.after)
-		got := f.judge(shard, step.commit, func(id uint64) (raftlog.Index, bool) {
+		got := f.evaluate(shard, step.commit, func(id uint64) (raftlog.Index, bool) {
 			switch id {
 			case 2:
 				return step.two.match, step.two.follows
@@ -62,7 +62,7 @@ func TestWhoIsInSync(t *testing.T) {
 }
 
 // A node with a replaced disk is not ready, and no node reports it as in sync, until its replicas have been copied.
-func TestAReplicaThatIsCopied(t *testing.T) {
+func TestCopyingReplicaIsNotInSync(t *testing.T) {
 	options := threeNodes(t)
 	nodes := openTogether(t, options)
 	topic := ensure(t, nodes[0], "orders", 3)
@@ -119,7 +119,7 @@ func putBytes(t *testing.T, nodes []*Broker, topic *image.Topic, number, size in
 			if !ok {
 				return false
 			}
-			_, err := store.Append(rocketcore.Append{Queue: queue(topic, number), Batch: batch}).Wait(patience(t))
+			_, err := store.Append(rocketcore.Append{Queue: queue(topic, number), Batch: batch}).Wait(testContext(t))
 			return err == nil
 		})
 	})

@@ -54,7 +54,7 @@ func (l *leadership) report(ctx context.Context) {
 		changed := l.b.meta.Changed(l.b.meta.Image().Version())
 		var again <-chan time.Time
 		if err := l.reportOnce(ctx); err != nil && ctx.Err() == nil {
-			l.notReported("failed to report shard leader", l.id, err)
+			l.logReportFailure("failed to report shard leader", l.id, err)
 			again = time.After(reportRetry)
 		}
 		select {
@@ -95,10 +95,10 @@ func (s *shards) reportAll(ctx context.Context) error {
 
 // logReportFailure logs a failed report. While the quorum is unreachable it logs at debug level, because every report
 // fails and watchQuorum has logged the cause.
-func (s *shards) notReported(what string, id image.ShardID, err error) {
+func (s *shards) logReportFailure(msg string, id image.ShardID, err error) {
 	level := slog.LevelWarn
-	if !s.b.meta.InTouch() {
+	if !s.b.meta.QuorumReachable() {
 		level = slog.LevelDebug
 	}
-	s.b.log.Log(s.b.ctx, level, what, "shard", id, "err", err)
+	s.b.log.Log(s.b.ctx, level, msg, "shard", id, "err", err)
 }

@@ -13,42 +13,42 @@ import (
 
 // Protocol names in listener.security.protocol.map. protocolSSL also marks a controller listener that uses TLS.
 const (
-	tlsWord   = "SSL"
-	httpsWord = "HTTPS"
+	protocolSSL   = "SSL"
+	protocolHTTPS = "HTTPS"
 
-	saslWord    = "SASL_PLAINTEXT" // Kafka with SASL authentication
-	saslTLSWord = "SASL_SSL"
+	protocolSASLPlaintext = "SASL_PLAINTEXT" // Kafka with SASL authentication
+	protocolSASLSSL       = "SASL_SSL"
 )
 
 // protocolNames are the listener names that imply their protocol and need no entry in listener.security.protocol.map.
-var protocolNames = []string{string(Kafka), tlsWord, saslWord, saslTLSWord, string(RocketMQ), string(NameServer), string(GRPC), string(HTTP), httpsWord, string(Controller)}
+var protocolNames = []string{string(Kafka), protocolSSL, protocolSASLPlaintext, protocolSASLSSL, string(RocketMQ), string(NameServer), string(GRPC), string(HTTP), protocolHTTPS, string(Controller)}
 
 // setProtocol sets a listener's protocol from its name in listener.security.protocol.map.
-func (l *Listener) speak(word string) {
-	l.Protocol, l.TLS, l.SASL = Protocol(word), false, false
-	switch word {
-	case tlsWord:
+func (l *Listener) setProtocol(name string) {
+	l.Protocol, l.TLS, l.SASL = Protocol(name), false, false
+	switch name {
+	case protocolSSL:
 		l.Protocol, l.TLS = Kafka, true
-	case saslWord:
+	case protocolSASLPlaintext:
 		l.Protocol, l.SASL = Kafka, true
-	case saslTLSWord:
+	case protocolSASLSSL:
 		l.Protocol, l.TLS, l.SASL = Kafka, true, true
-	case httpsWord:
+	case protocolHTTPS:
 		l.Protocol, l.TLS = HTTP, true
 	}
 }
 
 // SecurityProtocol returns the listener's protocol as named in listener.security.protocol.map.
-func (l Listener) Speaks() string {
+func (l Listener) SecurityProtocol() string {
 	switch {
 	case l.TLS && l.SASL:
-		return saslTLSWord
+		return protocolSASLSSL
 	case l.SASL:
-		return saslWord
+		return protocolSASLPlaintext
 	case l.TLS && l.Protocol == HTTP:
-		return httpsWord
+		return protocolHTTPS
 	case l.TLS:
-		return tlsWord
+		return protocolSSL
 	}
 	return string(l.Protocol)
 }
@@ -141,7 +141,7 @@ func (listenersField) set(o *Options, text string) error {
 	for _, e := range bound {
 		l := Listener{Name: e.name, Host: e.host, Port: e.port}
 		if slices.Contains(protocolNames, e.name) {
-			l.speak(e.name)
+			l.setProtocol(e.name)
 		}
 		o.Listeners = append(o.Listeners, l)
 	}
@@ -177,17 +177,17 @@ func (controllerNamesField) set(o *Options, text string) error {
 // advertisedListeners derives listeners from advertised.listeners when only the latter is set, as Kafka's container
 // images do. It returns "" if every advertised listener already exists.
 func advertisedListeners(o *Options, advertised string) string {
-	told, err := parseEndpoints(advertised)
-	if err != nil || !slices.ContainsFunc(told, func(e endpoint) bool { return o.listener(e.name) < 0 }) {
+	advertisedEndpoints, err := parseEndpoints(advertised)
+	if err != nil || !slices.ContainsFunc(advertisedEndpoints, func(e endpoint) bool { return o.listener(e.name) < 0 }) {
 		return ""
 	}
-	all := make([]string, 0, len(told)+len(o.Listeners))
-	for _, e := range told {
+	all := make([]string, 0, len(advertisedEndpoints)+len(o.Listeners))
+	for _, e := range advertisedEndpoints {
 		all = append(all, endpoint{e.name, "", e.port}.String())
 	}
 	for _, l := range o.Listeners {
-		isTold := slices.ContainsFunc(told, func(e endpoint) bool { return e.name == l.Name })
-		if !isTold && l.Protocol != Kafka && !l.Spare {
+		isAdvertised := slices.ContainsFunc(advertisedEndpoints, func(e endpoint) bool { return e.name == l.Name })
+		if !isAdvertised && l.Protocol != Kafka && !l.Implicit {
 			all = append(all, endpoint{l.Name, l.Host, l.Port}.String())
 		}
 	}
@@ -203,7 +203,7 @@ func (protocolsField) kind() controller.ConfigType { return controller.TypeStrin
 func (protocolsField) get(o *Options) string {
 	var all []string
 	for _, l := range o.Listeners {
-		if speaks := l.Speaks(); l.Name != speaks {
+		if speaks := l.SecurityProtocol(); l.Name != speaks {
 			all = append(all, l.Name+":"+speaks)
 		}
 	}
@@ -222,14 +222,14 @@ func (protocolsField) set(o *Options, text string) error {
 			switch l := &o.Listeners[i]; {
 			case l.Name != name:
 			case l.Protocol == Controller: // Kafka configs say PLAINTEXT or SSL here, although the peer protocol is not Kafka's
-				if protocol != tlsWord && protocol != string(Kafka) && protocol != string(Controller) {
-					return fmt.Errorf("%q: the controller listener must use %s, or %s with a certificate for each node", item, Kafka, tlsWord)
+				if protocol != protocolSSL && protocol != string(Kafka) && protocol != string(Controller) {
+					return fmt.Errorf("%q: the controller listener must use %s, or %s with a certificate for each node", item, Kafka, protocolSSL)
 				}
-				l.TLS = protocol == tlsWord
+				l.TLS = protocol == protocolSSL
 			case !slices.Contains(protocolNames, protocol):
 				return fmt.Errorf("%q: protocol %s is not supported%s", item, protocol, nearestProtocol(protocol))
 			default:
-				l.speak(protocol)
+				l.setProtocol(protocol)
 			}
 		}
 	}
@@ -259,7 +259,7 @@ func (advertisedField) get(o *Options) string {
 }
 
 func (advertisedField) set(o *Options, text string) error {
-	told, err := parseEndpoints(text)
+	advertisedEndpoints, err := parseEndpoints(text)
 	if err != nil {
 		return err
 	}
@@ -267,7 +267,7 @@ func (advertisedField) set(o *Options, text string) error {
 	for i := range o.Listeners {
 		o.Listeners[i].AdvertisedHost, o.Listeners[i].AdvertisedPort = "", 0
 	}
-	for _, e := range told {
+	for _, e := range advertisedEndpoints {
 		i := slices.IndexFunc(o.Listeners, func(l Listener) bool { return l.Name == e.name })
 		if i < 0 {
 			return fmt.Errorf("unknown listener %s%s", e.name, o.listenerNames())
@@ -309,8 +309,8 @@ func (rocketPortField) set(o *Options, text string) error {
 	if i < 0 {
 		return fmt.Errorf("unknown listener %s%s", RocketMQ, o.listenerNames())
 	}
-	if place := o.Given["listeners"]; place != "" && o.Listeners[i].Port != port {
-		return fmt.Errorf("listeners (%s) sets the port of listener %s to %d, which conflicts with %d: set it only once", place, RocketMQ, o.Listeners[i].Port, port)
+	if source := o.Given["listeners"]; source != "" && o.Listeners[i].Port != port {
+		return fmt.Errorf("listeners (%s) sets the port of listener %s to %d, which conflicts with %d: set it only once", source, RocketMQ, o.Listeners[i].Port, port)
 	}
 	o.Listeners = slices.Clone(o.Listeners)
 	o.Listeners[i].Port = port
@@ -344,9 +344,9 @@ func (f rocketHostField) set(o *Options, host string) error {
 	if !isHost(host) {
 		return fmt.Errorf("%q is not a valid address", host)
 	}
-	if place := o.Given["listeners"]; place != "" {
+	if source := o.Given["listeners"]; source != "" {
 		if given := f.get(o); given != host && !(isWildcard(given) && isWildcard(host)) {
-			return fmt.Errorf("listeners (%s) binds listener %s to %q, which conflicts with %q: set it only once", place, RocketMQ, given, host)
+			return fmt.Errorf("listeners (%s) binds listener %s to %q, which conflicts with %q: set it only once", source, RocketMQ, given, host)
 		}
 		return nil
 	}

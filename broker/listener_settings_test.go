@@ -43,7 +43,7 @@ func TestListeners(t *testing.T) {
 func TestAdvertisedWithoutAHost(t *testing.T) {
 	o, err := MergeSettings([]GivenSetting{{Name: "listeners", Value: "PLAINTEXT://127.0.0.1:1"}, {Name: "advertised.listeners", Value: "PLAINTEXT://:9092"}})
 	must.OK(t, err)
-	if host, port := o.told(o.Listeners[0], 1); host != "127.0.0.1" || port != 9092 {
+	if host, port := o.advertised(o.Listeners[0], 1); host != "127.0.0.1" || port != 9092 {
 		t.Errorf("clients are told %s:%d", host, port)
 	}
 	if got := (advertisedField{}).get(&o); got != "PLAINTEXT://:9092" {
@@ -53,7 +53,7 @@ func TestAdvertisedWithoutAHost(t *testing.T) {
 
 // As in Kafka configs, a controller listener can have any name, and a node with only advertised addresses listens on
 // their ports.
-func TestListenersOfKafkasFiles(t *testing.T) {
+func TestListenersFromKafkaConfigs(t *testing.T) {
 	const protocols = "KRAFT:PLAINTEXT,PLAINTEXT:PLAINTEXT,HOST:PLAINTEXT"
 	for name, test := range map[string]struct {
 		given []GivenSetting
@@ -93,15 +93,15 @@ func TestListenersOfKafkasFiles(t *testing.T) {
 }
 
 // An explicit HTTP listener conflicts with http.enable=false.
-func TestHTTPIsGivenOnce(t *testing.T) {
-	_, err := MergeSettings([]GivenSetting{{Name: "listeners", Value: "PLAINTEXT://:1,HTTP://:2", Place: "a file"}, {Name: "http.enable", Value: "false", Place: "a flag"}})
+func TestHTTPListenerConflictsWithDisable(t *testing.T) {
+	_, err := MergeSettings([]GivenSetting{{Name: "listeners", Value: "PLAINTEXT://:1,HTTP://:2", Source: "a file"}, {Name: "http.enable", Value: "false", Source: "a flag"}})
 	if err == nil || !strings.Contains(err.Error(), "a file") || !strings.Contains(err.Error(), "a flag") {
 		t.Error(err)
 	}
 }
 
 // Brackets around an IPv6 address are optional where it is unambiguous.
-func TestAddressesOfIPv6(t *testing.T) {
+func TestIPv6Addresses(t *testing.T) {
 	for _, written := range []string{"[2001:db8::1]", "2001:db8::1"} {
 		o, err := MergeSettings([]GivenSetting{
 			{Name: "listeners", Value: "PLAINTEXT://" + written + ":9092,ROCKETMQ://" + written + ":10911,CONTROLLER://:9093"},
@@ -122,7 +122,7 @@ func TestAddressesOfIPv6(t *testing.T) {
 	}
 }
 
-func TestWrongListeners(t *testing.T) {
+func TestInvalidListeners(t *testing.T) {
 	tests := []struct{ listeners, advertised, protocols, want string }{
 		{"", "", "", "empty"},
 		{"127.0.0.1:9092", "", "", "NAME://host:port"},

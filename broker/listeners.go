@@ -81,7 +81,7 @@ func (b *Broker) bindListeners() error {
 
 // bind binds a listener's address.
 func (b *Broker) bind(l Listener) (net.Listener, error) {
-	if !l.Spare {
+	if !l.Implicit {
 		return b.listen(l.Host, l.Port)
 	}
 	address := net.JoinHostPort(l.Host, strconv.Itoa(l.Port))
@@ -122,24 +122,24 @@ func (b *Broker) ports() map[wire.Protocol]int {
 
 func (b *Broker) wireOptions(d *boundListener, ports map[wire.Protocol]int) wire.Options {
 	o := wire.Options{
-		Name: d.Name, Ports: ports, Logger: b.log, Metrics: b.metrics, TLS: d.tls.wire(), TLSAdvice: b.tlsAdvice(d), LogIn: d.SASL,
+		Name: d.Name, Ports: ports, Logger: b.log, Metrics: b.metrics, TLS: d.tls.wire(), TLSAdvice: b.tlsAdvice(d), RequireAuth: d.SASL,
 	}
 	switch d.Protocol {
 	case Kafka:
-		o.Speaks, o.IdleTimeout, o.MaxFrameBytes = wire.Kafka, endless(b.opts.KafkaIdle), b.opts.RequestBytes
+		o.Protocol, o.IdleTimeout, o.MaxFrameBytes = wire.Kafka, infiniteIfNegative(b.opts.KafkaIdle), b.opts.RequestBytes
 	case RocketMQ, NameServer:
-		o.IdleTimeout = endless(b.opts.RocketMQIdle)
+		o.IdleTimeout = infiniteIfNegative(b.opts.RocketMQIdle)
 		o = remoting.ListenerOptions(o)
-		o.MaxFrameBytes = max(o.MaxFrameBytes, b.opts.MaxMessageBytes+aroundMessage)
+		o.MaxFrameBytes = max(o.MaxFrameBytes, b.opts.MaxMessageBytes+messageOverhead)
 	case GRPC:
-		o.Speaks, o.IdleTimeout = wire.GRPC, endless(b.opts.RocketMQIdle)
+		o.Protocol, o.IdleTimeout = wire.GRPC, infiniteIfNegative(b.opts.RocketMQIdle)
 	case Controller:
-		o.Speaks = wire.Nodes
-		allowance(b.opts.MemoryBytes).peers(&o)
+		o.Protocol = wire.Nodes
+		memoryBudget(b.opts.MemoryBytes).peers(&o)
 		return o
 	}
 	o.Delay = b.delay
-	allowance(b.opts.MemoryBytes).wire(&o, b.opts.messageRoom())
+	memoryBudget(b.opts.MemoryBytes).wire(&o, b.opts.maxMessageCapacity())
 	return o
 }
 
@@ -188,7 +188,7 @@ func portOf(socket net.Listener) int {
 }
 
 // advertised returns the host and port advertised to the clients of a listener that is bound to the given port.
-func (o *Options) told(l Listener, bound int) (host string, port int) {
+func (o *Options) advertised(l Listener, bound int) (host string, port int) {
 	host, port = l.AdvertisedHost, l.AdvertisedPort
 	if host == "" && l.forRocketMQ() {
 		host = o.RocketMQHost
@@ -235,7 +235,7 @@ func bestAddress(all []net.Addr) string {
 func (b *Broker) addresses(o *Options) []image.Listener {
 	var all []image.Listener
 	for i, d := range b.listeners {
-		host, port := o.told(o.Listeners[i], d.port())
+		host, port := o.advertised(o.Listeners[i], d.port())
 		all = append(all, image.Listener{Name: d.Name, Protocol: string(d.Protocol), Host: host, Port: port})
 	}
 	return all
@@ -253,7 +253,7 @@ func (b *Broker) registered(o *Options) []image.Listener {
 		} else if l.AdvertisedPort != 0 {
 			l.AdvertisedPort += int(d.shard)
 		}
-		host, port := o.told(l, d.port())
+		host, port := o.advertised(l, d.port())
 		all = append(all, image.Listener{Name: d.Name, Protocol: string(d.Protocol), Host: host, Port: port})
 	}
 	return b.addVIP(all)
@@ -263,7 +263,7 @@ func (b *Broker) registered(o *Options) []image.Listener {
 func (b *Broker) Addresses() []Address {
 	var all []Address
 	for i, d := range b.listeners {
-		host, port := b.now().told(b.now().Listeners[i], d.port())
+		host, port := b.now().advertised(b.now().Listeners[i], d.port())
 		all = append(all, Address{
 			Name: d.Name, Protocol: d.Protocol, TLS: d.TLS, SASL: d.SASL, Bound: d.socket.Addr().String(), Advertised: net.JoinHostPort(host, strconv.Itoa(port)),
 		})
@@ -276,7 +276,7 @@ func (b *Broker) openListeners() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.accepting = true
-	b.notePorts()
+	b.publishPorts()
 	for _, d := range slices.Concat(b.listeners, b.shardListeners) {
 		if d.wire != nil && d.Protocol != Controller {
 			b.serve(d)

@@ -9,7 +9,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-func TestWhatClientsAreTold(t *testing.T) {
+func TestAdvertisedAddress(t *testing.T) {
 	const bound = 4711
 	tests := []struct {
 		l    Listener
@@ -27,7 +27,7 @@ func TestWhatClientsAreTold(t *testing.T) {
 	}
 	o := Options{RocketMQHost: "rocket.example"}
 	for _, test := range tests {
-		if host, port := o.told(test.l, bound); host != test.host || port != test.port {
+		if host, port := o.advertised(test.l, bound); host != test.host || port != test.port {
 			t.Errorf("%+v tells %s:%s", test.l, host, strconv.Itoa(port))
 		}
 	}
@@ -54,7 +54,7 @@ func TestOwnAddress(t *testing.T) {
 	}
 }
 
-func TestOptionsThatMakeNoSense(t *testing.T) {
+func TestInvalidOptions(t *testing.T) {
 	tests := []struct {
 		change func(*Options)
 		want   string

@@ -21,7 +21,7 @@ func (l *leadership) reconfigure(ctx context.Context) {
 		changed := l.b.meta.Changed(img.Version())
 		if shard, ok := img.Shard(l.id); ok && (shard.Moving() || !l.store.Log().HasMembers(members(shard))) {
 			if err := l.reconfigureOnce(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, raftlog.ErrNotLeader) {
-				l.notReported("shard membership change failed; retrying", l.id, err)
+				l.logReportFailure("shard membership change failed; retrying", l.id, err)
 			}
 			changed = nil
 		}

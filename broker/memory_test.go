@@ -10,14 +10,14 @@ import (
 )
 
 // For any memory budget, every component accepts its limits and a message of the maximum size fits.
-func TestBoundsFitTogether(t *testing.T) {
+func TestMemoryLimitsAreConsistent(t *testing.T) {
 	for _, bytes := range []int64{16 << 20, 64 << 20, 512 << 20, 4 << 30, 1 << 40} {
 		for _, message := range []int{1 << 10, 4 << 20, 32 << 20} {
 			o := Options{MemoryBytes: bytes, MaxMessageBytes: message}.withDefaults()
 			must.OK(t, o.validate())
 			for _, w := range []wire.Options{{}, remoting.ListenerOptions(wire.Options{})} {
 				limit := w.MaxFrameBytes
-				allowance(bytes).wire(&w, message)
+				memoryBudget(bytes).wire(&w, message)
 				if err := w.Validate(); err != nil {
 					t.Errorf("%d bytes, messages of %d: %v", bytes, message, err)
 				}
@@ -26,7 +26,7 @@ func TestBoundsFitTogether(t *testing.T) {
 				}
 			}
 			var k kafkacompat.Options
-			allowance(bytes).kafka(&k)
+			memoryBudget(bytes).kafka(&k)
 			if err := k.Validate(); err != nil {
 				t.Errorf("%d bytes, messages of %d: %v", bytes, message, err)
 			}
@@ -38,9 +38,9 @@ func TestBoundsFitTogether(t *testing.T) {
 	}
 }
 
-func TestProposalsFollowTheMachine(t *testing.T) {
+func TestProposalLimitScalesWithMachine(t *testing.T) {
 	for _, c := range []struct {
-		memory     allowance
+		memory     memoryBudget
 		processors int
 		want       int64
 	}{{24 << 30, 1, 16 << 20}, {24 << 30, 2, 16 << 20}, {24 << 30, 8, 64 << 20}, {24 << 30, 96, 128 << 20}, {256 << 20, 8, 8 << 20}, {16 << 20, 8, 2 << 20}} {

@@ -14,7 +14,7 @@ import (
 // GivenSetting is a setting's value from a configuration file, the environment or a flag.
 type GivenSetting struct {
 	Name, Value string
-	Place       string // "server.properties (line 7)"
+	Source      string // "server.properties (line 7)"
 	// Fallback marks a value that applies only if no other source sets the setting. It is meant for container images.
 	Fallback bool
 }
@@ -38,33 +38,33 @@ func MergeSettings(given []GivenSetting) (o Options, err error) {
 			continue
 		}
 		if err := s.field.set(&o, a.Value); err != nil {
-			return o, fmt.Errorf("%s, %s: %w", a.Name, a.Place, err)
+			return o, fmt.Errorf("%s, %s: %w", a.Name, a.Source, err)
 		}
-		o.Given[s.Name] = a.Place
+		o.Given[s.Name] = a.Source
 	}
 	if listeners, _, _ := FindSetting("listeners"); chosen[listeners].Fallback { // set by the container image, not by the user
 		for i := range o.Listeners {
-			o.Listeners[i].Spare = o.Listeners[i].Protocol == GRPC
+			o.Listeners[i].Implicit = o.Listeners[i].Protocol == GRPC
 		}
 	}
-	if err := o.settleHTTP(given, chosen); err != nil {
+	if err := o.resolveHTTPListener(given, chosen); err != nil {
 		return o, err
 	}
 	if o.Role == image.BrokerRole && !slices.ContainsFunc(o.Listeners, func(l Listener) bool { return l.Protocol == Controller }) {
-		if err := o.listenToNodes(given, chosen); err != nil {
+		if err := o.addControllerListener(given, chosen); err != nil {
 			return o, err
 		}
 	}
-	if err := o.setOwn(byListener); err != nil {
+	if err := o.applyListenerOverrides(byListener); err != nil {
 		return o, err
 	}
-	notes, err := judge(others, &o)
+	notes, err := checkCompatSettings(others, &o)
 	if err != nil {
 		return o, err
 	}
-	o.Notes = slices.Concat(o.Notes, notes, o.clearPasswords(), o.unmetReplicationFactor(given))
-	if place := o.Given["log.retention.ms"]; place != "" && o.RetentionTime == 0 && !o.KeepAll { // Kafka rejects this value
-		o.Notes = append(o.Notes, Note{slog.LevelWarn, fmt.Sprintf("retention is 0 (%s): records are deleted soon after they are stored; use -1 to keep them forever", place)})
+	o.Notes = slices.Concat(o.Notes, notes, o.cleartextPasswordNotes(), o.unmetReplicationFactor(given))
+	if source := o.Given["log.retention.ms"]; source != "" && o.RetentionTime == 0 && !o.KeepAll { // Kafka rejects this value
+		o.Notes = append(o.Notes, Note{slog.LevelWarn, fmt.Sprintf("retention is 0 (%s): records are deleted soon after they are stored; use -1 to keep them forever", source)})
 	}
 	return o, o.validate()
 }
@@ -76,7 +76,7 @@ func choose(o *Options, given []GivenSetting) (byListener map[string]map[*Settin
 	for _, a := range given {
 		s, alias, ok := FindSetting(a.Name)
 		if !ok {
-			if _, known := FindForeign(a.Name); !known {
+			if _, known := FindCompatSetting(a.Name); !known {
 				return nil, nil, unknownSetting(a)
 			}
 			others = append(others, a)
@@ -93,10 +93,10 @@ func choose(o *Options, given []GivenSetting) (byListener map[string]map[*Settin
 			err = fmt.Errorf("%w; a comment must be on its own line", err)
 		}
 		if err != nil {
-			return nil, nil, fmt.Errorf("%s, %s: %w", a.Name, a.Place, err)
+			return nil, nil, fmt.Errorf("%s, %s: %w", a.Name, a.Source, err)
 		}
-		if s.cut(text, a.Value) {
-			o.Notes = append(o.Notes, Note{slog.LevelWarn, fmt.Sprintf("%s is %s (%s), which exceeds the maximum; using %s", a.Name, text, a.Place, a.Value)})
+		if s.wasCapped(text, a.Value) {
+			o.Notes = append(o.Notes, Note{slog.LevelWarn, fmt.Sprintf("%s is %s (%s), which exceeds the maximum; using %s", a.Name, text, a.Source, a.Value)})
 		}
 		listener := alias.listener(a.Name)
 		if byListener[listener] == nil {
@@ -110,7 +110,7 @@ func choose(o *Options, given []GivenSetting) (byListener map[string]map[*Settin
 		case s.yields(a.Name, before.Name):
 		case !a.Fallback && a.Value != before.Value:
 			return nil, nil, fmt.Errorf("%s is %s in %s, but %s is %s in %s: conflicting values for the same setting, set it only once",
-				before.Name, s.shown(before.Value), before.Place, a.Name, s.shown(a.Value), a.Place)
+				before.Name, s.redact(before.Value), before.Source, a.Name, s.redact(a.Value), a.Source)
 		}
 	}
 	return byListener, others, nil
@@ -121,22 +121,22 @@ func choose(o *Options, given []GivenSetting) (byListener map[string]map[*Settin
 func listenWhereAdvertised(o Options, chosen map[*Setting]GivenSetting) {
 	listeners, _, _ := FindSetting("listeners")
 	advertised, _, _ := FindSetting("advertised.listeners")
-	given, told := chosen[listeners], chosen[advertised]
+	given, advertisedValue := chosen[listeners], chosen[advertised]
 	if given.Value != "" && !given.Fallback {
 		return
 	}
 	if given.Value != "" {
 		_ = listeners.field.set(&o, given.Value) // errors are reported when the setting is applied
 	}
-	if value := advertisedListeners(&o, told.Value); value != "" {
-		chosen[listeners] = GivenSetting{Name: listeners.Name, Value: value, Place: told.Place, Fallback: true}
+	if value := advertisedListeners(&o, advertisedValue.Value); value != "" {
+		chosen[listeners] = GivenSetting{Name: listeners.Name, Value: value, Source: advertisedValue.Source, Fallback: true}
 	}
 }
 
 // wasCapped reports whether a number was reduced to the setting's maximum, unless the number conventionally means
 // unlimited.
-func (s *Setting) cut(text, value string) bool {
-	return s.Capped && value == strconv.FormatInt(s.Most, 10) && len(text) >= len(value) && text != value &&
+func (s *Setting) wasCapped(text, value string) bool {
+	return s.Capped && value == strconv.FormatInt(s.Max, 10) && len(text) >= len(value) && text != value &&
 		text != strconv.Itoa(math.MaxInt32) && text != strconv.Itoa(math.MaxInt64)
 }
 
@@ -148,7 +148,7 @@ func (s *Setting) yields(name, to string) bool {
 
 func unknownSetting(a GivenSetting) error {
 	if n := NearestSetting(a.Name); n != "" {
-		return fmt.Errorf("unknown key %q; nearest %q: %s", a.Name, n, a.Place)
+		return fmt.Errorf("unknown key %q; nearest %q: %s", a.Name, n, a.Source)
 	}
-	return fmt.Errorf("unknown key %q: %s", a.Name, a.Place)
+	return fmt.Errorf("unknown key %q: %s", a.Name, a.Source)
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // registerLogStatus registers gauges for a log's status, labelled with its name.
-func showStatus(r *metrics.Registry, name string, status func() raftlog.Status) {
+func registerLogStatus(r *metrics.Registry, name string, status func() raftlog.Status) {
 	r = r.Labeled("log", name)
 	gauge := func(name, help string, of func(raftlog.Status) float64) {
 		r.GaugeFunc("duolog_log_"+name, help, func() float64 { return of(status()) })
@@ -24,7 +24,7 @@ func showStatus(r *metrics.Registry, name string, status func() raftlog.Status) 
 }
 
 // registerLogCounters registers a log's counters, labelled with its name.
-func showCounts(r *metrics.Registry, name string, count func() raftlog.Metrics) {
+func registerLogCounters(r *metrics.Registry, name string, count func() raftlog.Metrics) {
 	r = r.Labeled("log", name)
 	counter := func(name, help string, of func(raftlog.Metrics) float64) {
 		r.CounterFunc("duolog_log_"+name, help, func() float64 { return of(count()) })

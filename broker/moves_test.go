@@ -18,7 +18,7 @@ import (
 )
 
 // joiningNode returns the options of a node that joins a cluster.
-func another(t *testing.T, first Options, id int32) Options {
+func joiningNode(t *testing.T, first Options, id int32) Options {
 	t.Helper()
 	addresses, err := loopback.FreeAddresses(1)
 	must.OK(t, err)
@@ -32,25 +32,25 @@ func another(t *testing.T, first Options, id int32) Options {
 }
 
 // await polls until a condition is true.
-func await(t *testing.T, what string, is func() bool) {
+func await(t *testing.T, description string, is func() bool) {
 	t.Helper()
-	ctx := patience(t)
+	ctx := testContext(t)
 	for !is() {
 		select {
 		case <-time.After(10 * time.Millisecond):
 		case <-ctx.Done():
-			t.Fatalf("%s: that did not come about", what)
+			t.Fatalf("%s: that did not come about", description)
 		}
 	}
 }
 
 // While a shard moves to an unreachable node, the source node keeps its replica across a restart, and resumes it when
 // the move is cancelled. The shard then moves there and back, which creates new replicas.
-func TestReplicasThatMove(t *testing.T) {
+func TestReplicaMoves(t *testing.T) {
 	options := threeNodes(t)
 	nodes := openTogether(t, options)
-	fourth := another(t, options[0], 4)
-	guest, err := Open(patience(t), fourth)
+	fourth := joiningNode(t, options[0], 4)
+	guest, err := Open(testContext(t), fourth)
 	must.OK(t, err)
 	topic := ensure(t, nodes[1], "orders", 4)
 	number := slices.IndexFunc(topic.Queues, func(h image.Placement) bool { // a queue whose preferred leader is node 1
@@ -70,9 +70,9 @@ func TestReplicasThatMove(t *testing.T) {
 	for i, r := range from.Replicas {
 		ids[i] = r.Node
 	}
-	place := func(ids ...image.NodeID) {
+	reassign := func(ids ...image.NodeID) {
 		t.Helper()
-		ctx, cancel := context.WithTimeout(patience(t), reportTimeout*5)
+		ctx, cancel := context.WithTimeout(testContext(t), reportTimeout*5)
 		defer cancel()
 		if _, err := nodes[1].meta.Propose(ctx, &controller.PlaceReplicas{Shard: home, Nodes: ids}); err != nil {
 			t.Fatal(err)
@@ -84,9 +84,9 @@ func TestReplicasThatMove(t *testing.T) {
 
 	// The target node is down, so the move stays in progress.
 	must.OK(t, guest.Close())
-	place(elsewhere...)
+	reassign(elsewhere...)
 	must.OK(t, nodes[0].Close())
-	if nodes[0], err = Open(patience(t), options[0]); err != nil {
+	if nodes[0], err = Open(testContext(t), options[0]); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = nodes[0].Close() })
@@ -98,25 +98,25 @@ func TestReplicasThatMove(t *testing.T) {
 	if !holds(nodes[0], old.ID) {
 		t.Fatal("after a restart the node does without the replica that its shard still counts on")
 	}
-	place() // cancel the move
+	reassign() // cancel the move
 	await(t, "the shard stays where it was", settled)
 	if r, _ := shard(nodes[1]).ReplicaOn(1); r != old {
 		t.Errorf("the replica is %+v, it was %+v", r, old)
 	}
 	putAnywhere(t, nodes, topic, number)
 
-	if guest, err = Open(patience(t), fourth); err != nil {
+	if guest, err = Open(testContext(t), fourth); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = guest.Close() })
 	shards := func() int { return len(slices.Collect(nodes[1].meta.Image().Shards())) }
 	await(t, "each node has a shard to lead", func() bool { return shards() == len(nodes)+1 })
-	place(elsewhere...)
+	reassign(elsewhere...)
 	await(t, "the shard moves", settled)
 	if n := shards(); n != len(nodes)+1 {
 		t.Errorf("there are %d shards for %d nodes: the one that was emptied got another to lead", n, len(nodes)+1)
 	}
-	place(ids...)
+	reassign(ids...)
 	await(t, "the shard moves back", settled)
 	again, _ := shard(nodes[1]).ReplicaOn(1)
 	if again.ID <= old.ID {
@@ -128,18 +128,18 @@ func TestReplicasThatMove(t *testing.T) {
 
 // While a node is down, another node joins and becomes the metadata leader. The first node knows it neither from its
 // configuration nor from its log, but must still respond to it.
-func TestComingBackToAnUnknownLeader(t *testing.T) {
+func TestRejoinUnderUnknownLeader(t *testing.T) {
 	options := threeNodes(t)
 	nodes := openTogether(t, options)
 	must.OK(t, nodes[2].Close())
-	fourth := openTogether(t, []Options{another(t, options[0], 4)})[0]
-	if _, err := fourth.meta.Propose(patience(t), &controller.SetVoter{Node: 4, Voter: true}); err != nil {
+	fourth := openTogether(t, []Options{joiningNode(t, options[0], 4)})[0]
+	if _, err := fourth.meta.Propose(testContext(t), &controller.SetVoter{Node: 4, Voter: true}); err != nil {
 		t.Fatal(err)
 	}
 	await(t, "node 4 votes", func() bool { return len(nodes[0].meta.Status().Voters) == 4 })
 	await(t, "node 4 leads the quorum", func() bool {
 		for _, b := range nodes[:2] {
-			_ = b.meta.HandOver(patience(t)) // hand over from the current leader; may take several rounds
+			_ = b.meta.HandOver(testContext(t)) // hand over from the current leader; may take several rounds
 		}
 		return fourth.meta.QuorumLeader() == 4
 	})
@@ -151,7 +151,7 @@ func TestShardsPerNode(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
 	for _, count := range []int{2, 3, 1} {
 		o.ShardsPerNode = count
-		b, err := Open(patience(t), o)
+		b, err := Open(testContext(t), o)
 		must.OK(t, err)
 		want := max(count, len(slices.Collect(b.meta.Image().Shards()))) // shards are never removed
 		await(t, "the shards are there", func() bool { return len(*b.shards.open.Load()) == want })

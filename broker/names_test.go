@@ -16,17 +16,17 @@ import (
 
 // A group whose name is invalid UTF-8 only loses its metrics row, and such a setting value is rejected with an error
 // message.
-func TestNamesThatAreNoText(t *testing.T) {
+func TestInvalidUTF8Names(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))
 	ensure(t, b, "orders", 1)
 	admin := operate(t, b)
 	for _, group := range []string{"caf\xe9", "a\nb\x1b[2J", "plain"} {
 		offsets := kadm.Offsets{}
 		offsets.AddOffset("orders", 0, 0, -1)
-		if answers, err := admin.CommitOffsets(patience(t), group, offsets); err != nil || answers.Error() != nil {
-			t.Fatalf("group %q: %v, %v", group, err, answers.Error())
+		if responses, err := admin.CommitOffsets(testContext(t), group, offsets); err != nil || responses.Error() != nil {
+			t.Fatalf("group %q: %v, %v", group, err, responses.Error())
 		}
-		if had, err := admin.FetchOffsets(patience(t), group); err != nil || had["orders"][0].At != 0 {
+		if had, err := admin.FetchOffsets(testContext(t), group); err != nil || had["orders"][0].At != 0 {
 			t.Errorf("group %q has committed %+v, %v", group, had, err)
 		}
 	}
@@ -42,18 +42,18 @@ func TestNamesThatAreNoText(t *testing.T) {
 }
 
 // Builds before 0.1.0 stored client-supplied names unvalidated. A node with such names starts and serves its metrics.
-func TestStoredNamesThatAreNoText(t *testing.T) {
+func TestStoredInvalidUTF8Names(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
 	b := open(t, o)
 	topic := ensure(t, b, "orders", 1)
 	store, _ := node{b}.Store(topic.Queues[0].Shard)
 	for i, group := range []string{"caf\xe9", "caf\xe8"} {
 		committed := []rocketcore.CommittedOffset{{Queue: queue(topic, 0), Offset: message.Offset(5 - i), LeaderEpoch: -1}}
-		must.OK(t, store.CommitOffsets(patience(t), group, committed))
+		must.OK(t, store.CommitOffsets(testContext(t), group, committed))
 	}
 	name := "caf\xe9"
 	change := &controller.AlterNodeSettings{Nodes: []controller.ConfigChange{{Ops: []controller.ConfigOp{{Name: "cluster.name", Value: &name}}}}}
-	if _, err := b.meta.Propose(patience(t), change); err != nil {
+	if _, err := b.meta.Propose(testContext(t), change); err != nil {
 		t.Fatal(err)
 	}
 	must.OK(t, b.Close())
@@ -70,12 +70,12 @@ func TestStoredNamesThatAreNoText(t *testing.T) {
 		t.Errorf("the cluster is called %q", got)
 	}
 	admin := operate(t, b)
-	if shown := admin.shown("cluster.name"); !strings.HasPrefix(shown, "caf� ") {
+	if shown := admin.describe("cluster.name"); !strings.HasPrefix(shown, "caf� ") {
 		t.Errorf("cluster.name is shown as %q", shown)
 	}
 	// The group keeps its offsets and can be deleted.
 	offsetOf := func() int64 {
-		had, err := admin.FetchOffsets(patience(t), "caf\xe9")
+		had, err := admin.FetchOffsets(testContext(t), "caf\xe9")
 		must.OK(t, err)
 		if at, ok := had.Lookup("orders", 0); ok {
 			return at.At
@@ -87,13 +87,13 @@ func TestStoredNamesThatAreNoText(t *testing.T) {
 	}
 	offsets := kadm.Offsets{}
 	offsets.AddOffset("orders", 0, 2, -1)
-	if answers, err := admin.CommitOffsets(patience(t), "caf\xe9", offsets); err != nil || answers.Error() != nil {
-		t.Fatal(err, answers.Error())
+	if responses, err := admin.CommitOffsets(testContext(t), "caf\xe9", offsets); err != nil || responses.Error() != nil {
+		t.Fatal(err, responses.Error())
 	}
 	if at := offsetOf(); at != 2 {
 		t.Errorf("the group has committed 2 and is at %d", at)
 	}
-	if deleted, err := admin.DeleteGroups(patience(t), "caf\xe9"); err != nil || deleted.Error() != nil {
+	if deleted, err := admin.DeleteGroups(testContext(t), "caf\xe9"); err != nil || deleted.Error() != nil {
 		t.Fatal(err, deleted.Error())
 	}
 	if at := offsetOf(); at != -1 {

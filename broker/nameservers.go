@@ -11,7 +11,7 @@ import (
 // request http://DOMAIN/rocketmq/nsaddr, where rocketmq.namesrv.domain sets the domain and a suffix names a unit.
 func (b *Broker) serveNameServers(w http.ResponseWriter, r *http.Request) {
 	if doing, failure := b.health.state(); doing != "" || failure != nil {
-		answer(w, http.StatusServiceUnavailable, "not ready")
+		writeText(w, http.StatusServiceUnavailable, "not ready")
 		return
 	}
 	var local netip.Addr
@@ -22,8 +22,8 @@ func (b *Broker) serveNameServers(w http.ResponseWriter, r *http.Request) {
 	}
 	list := b.fronts.rocket.NameServers(local)
 	if len(list) == 0 {
-		answer(w, http.StatusNotFound, "no node has a NAMESRV or ROCKETMQ listener")
+		writeText(w, http.StatusNotFound, "no node has a NAMESRV or ROCKETMQ listener")
 		return
 	}
-	answer(w, http.StatusOK, strings.Join(list, ";"))
+	writeText(w, http.StatusOK, strings.Join(list, ";"))
 }

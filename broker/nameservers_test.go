@@ -22,13 +22,13 @@ func TestNameServersByHTTP(t *testing.T) {
 	for path, want := range map[string]string{
 		"/rocketmq/nsaddr": listeners["NAMESRV"], "/rocketmq/nsaddr-unit?nofix=1": listeners["NAMESRV"],
 	} {
-		answer, err := http.Get("http://" + listeners["HTTP"] + path)
+		response, err := http.Get("http://" + listeners["HTTP"] + path)
 		must.OK(t, err)
-		text, err := io.ReadAll(answer.Body)
-		_ = answer.Body.Close()
+		text, err := io.ReadAll(response.Body)
+		_ = response.Body.Close()
 		got, _ := netip.ParseAddrPort(strings.TrimSpace(string(text)))
-		if err != nil || answer.StatusCode != http.StatusOK || !strings.HasSuffix(want, ":"+strconv.Itoa(int(got.Port()))) {
-			t.Errorf("%s answers %d %q, %v; want %s", path, answer.StatusCode, text, err, want)
+		if err != nil || response.StatusCode != http.StatusOK || !strings.HasSuffix(want, ":"+strconv.Itoa(int(got.Port()))) {
+			t.Errorf("%s answers %d %q, %v; want %s", path, response.StatusCode, text, err, want)
 		}
 	}
 	http.DefaultClient.CloseIdleConnections()

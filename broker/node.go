@@ -42,8 +42,8 @@ func (n node) Changed(after uint64) <-chan struct{} { return n.b.meta.Changed(af
 func (n node) Store(id image.ShardID) (*rocketcore.Store, bool) { return n.b.shards.store(id) }
 
 // awaitQueues waits until the local shards are in sync with the current image.
-func (n node) settled(ctx context.Context) error {
-	return n.b.shards.assign.settled(ctx, n.Image().Version())
+func (n node) awaitQueues(ctx context.Context) error {
+	return n.b.shards.assign.awaitVersion(ctx, n.Image().Version())
 }
 
 // Propose appends a command to the metadata log. When it returns, the local image includes the change and new queues
@@ -59,13 +59,13 @@ func (n node) Propose(ctx context.Context, cmd controller.Command) (any, error) 
 	case *controller.GrowTopics:
 		opensQueues = true
 	case *controller.RemoveNode:
-		if err := n.b.shards.mayForget(ctx, cmd.Node); err != nil {
+		if err := n.b.shards.checkRemovable(ctx, cmd.Node); err != nil {
 			return nil, err
 		}
 	}
 	result, err := n.b.meta.Propose(ctx, cmd)
 	if err == nil && opensQueues {
-		err = n.settled(ctx)
+		err = n.awaitQueues(ctx)
 	}
 	return result, err
 }
@@ -96,7 +96,7 @@ func (n node) Quorum() kafkacompat.Quorum {
 	for _, m := range known.Members {
 		member := kafkacompat.QuorumMember{Node: m.Node, LogEnd: int64(m.Last) + 1, LastFetch: -1, LastCaughtUp: -1}
 		if known.Leader == image.NoNode && m.Node != n.ID() && n.b.peers != nil {
-			m.Active = n.b.peers.mesh.Reached(int32(m.Node)) == nil // there is no leader to report this
+			m.Active = n.b.peers.mesh.ConnError(int32(m.Node)) == nil // there is no leader to report this
 		}
 		if m.Active {
 			member.LastFetch = now
@@ -126,5 +126,5 @@ func (b *Broker) topicMessageBytes() int32 {
 	if !controller.LargeMessages(b.meta.Image()) {
 		return int32(o.MaxMessageBytes)
 	}
-	return int32(o.messageRoom())
+	return int32(o.maxMessageCapacity())
 }

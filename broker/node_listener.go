@@ -12,7 +12,7 @@ const defaultNodePort = 9093
 // addControllerListener adds a listener for peer connections to a broker-only node that has none. Kafka brokers use a
 // client listener for that, so their configurations list no other. The new listener advertises the host of the
 // inter-broker listener.
-func (o *Options) listenToNodes(given []GivenSetting, chosen map[*Setting]GivenSetting) error {
+func (o *Options) addControllerListener(given []GivenSetting, chosen map[*Setting]GivenSetting) error {
 	name := string(Controller)
 	valueOf := func(setting string) (value string) {
 		for _, a := range given {
@@ -32,7 +32,7 @@ func (o *Options) listenToNodes(given []GivenSetting, chosen map[*Setting]GivenS
 	if beside < 0 {
 		beside = slices.IndexFunc(o.Listeners, func(l Listener) bool { return l.Protocol == Kafka })
 	}
-	l := Listener{Name: name, Protocol: Controller, Port: defaultNodePort, Spare: true}
+	l := Listener{Name: name, Protocol: Controller, Port: defaultNodePort, Implicit: true}
 	if beside >= 0 {
 		l.Host, l.AdvertisedHost = o.Listeners[beside].Host, o.Listeners[beside].AdvertisedHost
 	}

@@ -25,7 +25,7 @@ type observedImage struct {
 const observeInterval = 500 * time.Millisecond
 
 // watchLeaders wakes observe whenever a local replica sees a new leader, until ctx is done or the replica stops.
-func (s *shards) noteLeaders(ctx context.Context, log *raftlog.Log) {
+func (s *shards) watchLeaders(ctx context.Context, log *raftlog.Log) {
 	for {
 		changed := log.LeaderChanged()
 		s.leaderChanged.Notify()
@@ -41,8 +41,8 @@ func (s *shards) noteLeaders(ctx context.Context, log *raftlog.Log) {
 
 // observe keeps the fronts' image up to date until ctx is done.
 func (s *shards) observe(ctx context.Context) {
-	look := time.NewTicker(observeInterval)
-	defer look.Stop()
+	ticker := time.NewTicker(observeInterval)
+	defer ticker.Stop()
 	for {
 		img := s.b.meta.Image()
 		s.observeOnce(img)
@@ -51,14 +51,14 @@ func (s *shards) observe(ctx context.Context) {
 			return
 		case <-s.b.meta.Changed(img.Version()):
 		case <-s.leaderChanged:
-		case <-look.C:
+		case <-ticker.C:
 		}
 	}
 }
 
 func (s *shards) observeOnce(img *image.Image) {
-	changed := s.known(img)
-	if now := s.observed.Load(); now != nil && now.of == img && slices.EqualFunc(now.changed, changed, alike) {
+	changed := s.overrides(img)
+	if now := s.observed.Load(); now != nil && now.of == img && slices.EqualFunc(now.changed, changed, sameLeadership) {
 		return
 	}
 	if len(changed) == 0 {
@@ -75,12 +75,12 @@ func (s *shards) observeOnce(img *image.Image) {
 }
 
 // sameLeadership reports whether two versions of a shard look the same to the fronts.
-func alike(a, b *image.Shard) bool {
+func sameLeadership(a, b *image.Shard) bool {
 	return a.ID == b.ID && a.Leader == b.Leader && a.Term == b.Term && slices.Equal(a.Behind, b.Behind)
 }
 
 // overrides returns the shards for which this node has better leader information than the image.
-func (s *shards) known(img *image.Image) (changed []*image.Shard) {
+func (s *shards) overrides(img *image.Image) (changed []*image.Shard) {
 	lost := s.outage.Load()
 	for shard := range img.Shards() {
 		var next *image.Shard
@@ -90,12 +90,12 @@ func (s *shards) known(img *image.Image) (changed []*image.Shard) {
 		}
 		switch {
 		case next != nil:
-		case here && store.Log().NoMajority() && !s.b.meta.InTouch():
-			next = s.inTurn(img, shard, store.Log().Leaderless())
-		case lost != nil && lost.shards[shard.ID] && s.b.meta.InTouch():
-			next = survivor(shard, s.b.away(img))
+		case here && store.Log().NoMajority() && !s.b.meta.QuorumReachable():
+			next = s.rotateLeader(img, shard, store.Log().Leaderless())
+		case lost != nil && lost.shards[shard.ID] && s.b.meta.QuorumReachable():
+			next = survivor(shard, s.b.unreachableNodes(img))
 		}
-		if next != nil && !alike(next, shard) {
+		if next != nil && !sameLeadership(next, shard) {
 			changed = append(changed, next)
 		}
 	}
@@ -108,7 +108,7 @@ func (s *shards) newerLeader(known *image.Shard, store *rocketcore.Store) *image
 	if leader == 0 || int64(term) <= known.Term {
 		return nil
 	}
-	node := s.home(known.ID, leader)
+	node := s.nodeOf(known.ID, leader)
 	if node == image.NoNode || node == s.b.id() && !store.Log().Serving() {
 		return nil
 	}
@@ -146,8 +146,8 @@ const (
 
 // rotateLeader returns a leaderless shard with the node to advertise at this point of the rotation. Only reachable
 // replicas are shown as in sync.
-func (s *shards) inTurn(img *image.Image, known *image.Shard, leaderless time.Duration) *image.Shard {
-	away := s.b.away(img)
+func (s *shards) rotateLeader(img *image.Image, known *image.Shard, leaderless time.Duration) *image.Shard {
+	away := s.b.unreachableNodes(img)
 	next := *known
 	next.Leader, next.Behind = s.b.id(), nil
 	var others []image.NodeID

@@ -53,11 +53,11 @@ type Listener struct {
 	TLS    bool // use TLS, configured by Options.TLS. For RocketMQ listeners, see Options.RocketMQTLS
 	OwnTLS *TLS // if set, overrides Options.TLS for this listener
 
-	SASL      bool    // Kafka clients must authenticate, as configured by Options.Logins
-	OwnLogins *Logins // if set, overrides Options.Logins for this listener
+	SASL      bool         // Kafka clients must authenticate, as configured by Options.Logins
+	OwnLogins *SASLOptions // if set, overrides Options.Logins for this listener
 
 	// Implicit marks a listener that was added by default. If its port is in use, it binds any free port.
-	Spare bool
+	Implicit bool
 }
 
 // DefaultListeners returns a listener for each protocol on its conventional port of 127.0.0.1.
@@ -67,7 +67,7 @@ func DefaultListeners() []Listener {
 		{Name: "PLAINTEXT", Protocol: Kafka, Host: local, Port: 9092},
 		{Name: "ROCKETMQ", Protocol: RocketMQ, Host: local, Port: 10911},
 		{Name: "NAMESRV", Protocol: NameServer, Host: local, Port: 9876},
-		{Name: "GRPC", Protocol: GRPC, Host: local, Port: 8081, Spare: true}, // also the port of Confluent Schema Registry
+		{Name: "GRPC", Protocol: GRPC, Host: local, Port: 8081, Implicit: true}, // also the port of Confluent Schema Registry
 		{Name: "HTTP", Protocol: HTTP, Host: local, Port: 8080},
 	}
 }
@@ -92,7 +92,7 @@ type Options struct {
 	// TLS configures TLS for peer and client connections.
 	TLS         TLS
 	RocketMQTLS RocketMQTLS
-	Logins      Logins
+	Logins      SASLOptions
 
 	Role        image.Role // default image.BothRoles
 	Rack        string     // the node's rack, for Kafka's fetch from follower
@@ -151,9 +151,9 @@ type Options struct {
 	DelayLevels        string                   // RocketMQ delay levels, starting at level 1, as "1s 5m 2h". Default: Apache RocketMQ's 18
 	FetchSessions      int                      // maximum Kafka fetch sessions. Default 1000; negative: none
 
-	Transactions Transactions // RocketMQ's transactional messages
-	Permissions  Permissions  // client authorization
-	Signatures   Signatures   // authentication of RocketMQ clients
+	Transactions Transactions      // RocketMQ's transactional messages
+	Permissions  AuthorizerOptions // client authorization
+	Signatures   Signatures        // authentication of RocketMQ clients
 
 	MetricsTopics  int           // maximum topics, and group-topic pairs, in /metrics. Default 1000; negative: none
 	SlowRequest    time.Duration // slower requests are logged. Default 1 s; negative: none
@@ -210,7 +210,7 @@ type Options struct {
 	// complete means that zero values are intended and are not replaced by defaults.
 	complete bool
 	// messageCapacity is the largest message for which the running node sized its buffers; 0 before it starts.
-	room int
+	messageCapacity int
 }
 
 // Transactions configures half messages: RocketMQ transactional messages that are not yet committed or rolled back.
@@ -335,8 +335,8 @@ func (o Options) validate() error {
 	if o.MaxMessageBytes > maxMessageBytes {
 		return fmt.Errorf("message.max.bytes is %d, but a shard's index supports messages of at most %d bytes", o.MaxMessageBytes, maxMessageBytes)
 	}
-	if o.room > 0 && o.MaxMessageBytes > o.room {
-		return fmt.Errorf("message.max.bytes is %d, but this node sized its buffers at startup for messages of %d bytes; set it in the node's startup configuration and restart the node", o.MaxMessageBytes, o.room)
+	if o.messageCapacity > 0 && o.MaxMessageBytes > o.messageCapacity {
+		return fmt.Errorf("message.max.bytes is %d, but this node sized its buffers at startup for messages of %d bytes; set it in the node's startup configuration and restart the node", o.MaxMessageBytes, o.messageCapacity)
 	}
 	if c := &o.Compaction; c.MinLagMs > c.MaxLagMs {
 		return fmt.Errorf("log.cleaner.min.compaction.lag.ms is %d, more than log.cleaner.max.compaction.lag.ms, which is %d", c.MinLagMs, c.MaxLagMs)

@@ -27,8 +27,8 @@ type outage struct {
 	partitions []string // the names of the first few partitions
 	count, all int
 	held       int            // affected partitions with a local replica
-	here       bool           // this node has a replica of one of the shards
-	away       []image.NodeID // the nodes that must come back
+	local      bool           // this node has a replica of one of the shards
+	down       []image.NodeID // the nodes that must come back
 }
 
 // maxNamedPartitions limits how many partitions an outage message lists.
@@ -66,7 +66,7 @@ func (c *condition) update(reason string, after int) (raised, cleared bool) {
 func (h *health) stopping() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.doing == "stopping"
+	return h.phase == "stopping"
 }
 
 // watchOutage checks for unavailable partitions until ctx is done.
@@ -90,36 +90,36 @@ func (s *shards) watchOutage(ctx context.Context) {
 // findOutage returns nil if all shards are available.
 func (s *shards) findOutage() *outage {
 	img := s.b.meta.Image()
-	away := s.b.away(img)
+	down := s.b.unreachableNodes(img)
 	o := &outage{shards: map[image.ShardID]bool{}}
 	for shard := range img.Shards() {
-		if s.takesWrites(shard, away) {
+		if s.acceptsWrites(shard, down) {
 			continue
 		}
 		o.shards[shard.ID], o.names = true, append(o.names, shard.Name)
 		if _, here := s.store(shard.ID); here {
-			o.here = true
+			o.local = true
 		}
 		for _, r := range shard.Replicas {
-			if slices.Contains(away, r.Node) && !slices.Contains(o.away, r.Node) {
-				o.away = append(o.away, r.Node)
+			if slices.Contains(down, r.Node) && !slices.Contains(o.down, r.Node) {
+				o.down = append(o.down, r.Node)
 			}
 		}
 	}
 	if len(o.shards) == 0 {
 		return nil
 	}
-	slices.Sort(o.away)
+	slices.Sort(o.down)
 	o.countPartitions(img, s)
 	return o
 }
 
 // unreachableNodes returns the nodes that do not respond. Normally these are the nodes that the quorum leader has
 // fenced; without a reachable quorum leader, this node uses its own connections.
-func (b *Broker) away(img *image.Image) (nodes []image.NodeID) {
-	alone := b.peers != nil && !b.meta.InTouch()
+func (b *Broker) unreachableNodes(img *image.Image) (nodes []image.NodeID) {
+	alone := b.peers != nil && !b.meta.QuorumReachable()
 	for n := range img.Nodes() {
-		if n.ID != b.id() && (n.Fenced || alone && b.peers.mesh.Reached(int32(n.ID)) != nil) {
+		if n.ID != b.id() && (n.Fenced || alone && b.peers.mesh.ConnError(int32(n.ID)) != nil) {
 			nodes = append(nodes, n.ID)
 		}
 	}
@@ -129,32 +129,32 @@ func (b *Broker) away(img *image.Image) (nodes []image.NodeID) {
 // acceptsWrites reports whether a shard has a leader with a majority. A local replica that hears from a leader proves
 // that it has. A replica that does not may be partitioned, or not a member yet, while the others continue; the metadata
 // then decides, as for remote shards.
-func (s *shards) takesWrites(shard *image.Shard, away []image.NodeID) bool {
+func (s *shards) acceptsWrites(shard *image.Shard, down []image.NodeID) bool {
 	if store, here := s.store(shard.ID); here {
 		own, member := shard.ReplicaOn(s.b.id())
 		switch {
 		case !store.Log().NoMajority():
 			return true
-		case !s.b.meta.InTouch() || member && !shard.Lags(own):
+		case !s.b.meta.QuorumReachable() || member && !shard.Lags(own):
 			return false
 		}
 	}
-	return hasMajority(shard, away)
+	return hasMajority(shard, down)
 }
 
 // hasMajority reports whether the metadata show a live leader and a majority in sync. While a shard moves, the new
 // replicas do not vote until they have caught up, so a majority of the previous ones is sufficient.
-func hasMajority(shard *image.Shard, away []image.NodeID) bool {
+func hasMajority(shard *image.Shard, down []image.NodeID) bool {
 	majority := func(nodes []image.NodeID) bool {
 		inSync := 0
 		for _, node := range nodes {
-			if r, kept := shard.KeptOn(node); kept && !slices.Contains(away, node) && !shard.Lags(r) {
+			if r, kept := shard.KeptOn(node); kept && !slices.Contains(down, node) && !shard.Lags(r) {
 				inSync++
 			}
 		}
 		return inSync > len(nodes)/2
 	}
-	return !slices.Contains(away, shard.Leader) && (majority(shard.Nodes()) || majority(shard.Before))
+	return !slices.Contains(down, shard.Leader) && (majority(shard.Nodes()) || majority(shard.Before))
 }
 
 func (o *outage) countPartitions(img *image.Image, s *shards) {
@@ -184,29 +184,29 @@ func (o *outage) String() string {
 	if o == nil {
 		return ""
 	}
-	what := "no partition accepts writes"
+	description := "no partition accepts writes"
 	switch {
 	case o.count == 0 && len(o.names) == 1: // a shard without partitions may still coordinate groups and transactions
-		what = fmt.Sprintf("shard %s is unavailable (it has no partitions)", o.names[0])
+		description = fmt.Sprintf("shard %s is unavailable (it has no partitions)", o.names[0])
 	case o.count == 0:
-		what = fmt.Sprintf("shards %s are unavailable (they have no partitions)", strings.Join(o.names, ", "))
+		description = fmt.Sprintf("shards %s are unavailable (they have no partitions)", strings.Join(o.names, ", "))
 	case o.count < o.all:
-		what = fmt.Sprintf("%d of %d partitions are unavailable for writes (%s", o.count, o.all, strings.Join(o.partitions, ", "))
+		description = fmt.Sprintf("%d of %d partitions are unavailable for writes (%s", o.count, o.all, strings.Join(o.partitions, ", "))
 		if o.count > len(o.partitions) {
-			what += ", …"
+			description += ", …"
 		}
-		what += ")"
+		description += ")"
 	}
-	if len(o.away) == 0 {
-		return what + ": the replicas have not elected a leader; check the logs of their nodes"
+	if len(o.down) == 0 {
+		return description + ": the replicas have not elected a leader; check the logs of their nodes"
 	}
-	return what + ": " + missing(o.away)
+	return description + ": " + describeUnreachable(o.down)
 }
 
 // stopBlocker returns the reason why no other node can safely be stopped, or "": local replicas are lagging, or too few
 // other replicas are left.
-func (s *shards) unsafe() string {
-	if o := s.outage.Load(); o != nil && o.here {
+func (s *shards) stopBlocker() string {
+	if o := s.outage.Load(); o != nil && o.local {
 		return o.String()
 	}
 	return s.catchingUp()
@@ -215,15 +215,15 @@ func (s *shards) unsafe() string {
 // shutdownLevel returns the log level for a failed shutdown step that needs other nodes. Such a failure is expected
 // when the whole cluster shuts down.
 func (b *Broker) shutdownLevel() slog.Level {
-	if b.meta.InTouch() {
+	if b.meta.QuorumReachable() {
 		return slog.LevelWarn
 	}
 	return slog.LevelInfo
 }
 
 // degradedReason describes what is unavailable although this node is running.
-func (b *Broker) lacks() string {
-	partitions, quorum := b.shards.outage.Load().String(), b.lacksQuorum()
+func (b *Broker) degradedReason() string {
+	partitions, quorum := b.shards.outage.Load().String(), b.quorumProblem()
 	if partitions == "" || quorum == "" {
 		return partitions + quorum
 	}
@@ -233,30 +233,30 @@ func (b *Broker) lacks() string {
 const leaderlessQuorum = "the metadata quorum has no reachable leader: topics, group settings and nodes cannot be changed, and no node can start"
 
 // quorumProblem describes why the metadata quorum is unreachable, or returns "". Shards are still served without it.
-func (b *Broker) lacksQuorum() string {
+func (b *Broker) quorumProblem() string {
 	if b.peers == nil {
 		return ""
 	}
 	meta := b.metadata.Load()
-	if meta != nil && meta.InTouch() {
+	if meta != nil && meta.QuorumReachable() {
 		return ""
 	}
-	var away []image.NodeID
+	var down []image.NodeID
 	for _, v := range b.quorumVoters() {
 		if v == b.id() {
 			continue
 		}
-		err := b.peers.mesh.Reached(int32(v))
-		if refused := (*peer.RefusedError)(nil); errors.As(err, &refused) {
-			return fmt.Sprintf("node %d rejects this node: %s", v, b.withCommand(refused.Sentence))
+		err := b.peers.mesh.ConnError(int32(v))
+		if rejected := (*peer.RejectedError)(nil); errors.As(err, &rejected) {
+			return fmt.Sprintf("node %d rejects this node: %s", v, b.withCommand(rejected.Message))
 		}
 		if err != nil {
-			away = append(away, v)
+			down = append(down, v)
 		}
 	}
 	switch {
-	case len(away) > 0:
-		return leaderlessQuorum + ": " + missing(away)
+	case len(down) > 0:
+		return leaderlessQuorum + ": " + describeUnreachable(down)
 	case meta == nil:
 		return "" // startup is still looking for the quorum
 	}
@@ -286,7 +286,7 @@ func (b *Broker) watchQuorum(ctx context.Context) {
 	var unavailable condition
 	previous := ""
 	for range ticks.Every(ctx, outageInterval) {
-		reason := b.lacksQuorum()
+		reason := b.quorumProblem()
 		if reason == leaderlessQuorum && previous != reason {
 			unavailable.checks = 0 // the last voter just became reachable, so the election is only starting
 		}
@@ -301,7 +301,7 @@ func (b *Broker) watchQuorum(ctx context.Context) {
 }
 
 // describeUnreachable names the nodes that do not respond, with the remedy.
-func missing(nodes []image.NodeID) string {
+func describeUnreachable(nodes []image.NodeID) string {
 	if len(nodes) == 1 {
 		return fmt.Sprintf("node %d does not respond; start it, or check the network", nodes[0])
 	}

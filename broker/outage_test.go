@@ -75,13 +75,13 @@ func TestTwoOfThreeNodesAreDown(t *testing.T) {
 			return shard.Leader == 3 && len(node{left}.Image().InSync(shard)) == 1
 		})
 		store, _ := node{left}.Store(home.Shard)
-		if _, err := store.Append(rocketcore.Append{Queue: queue(topic, number), Batch: batch}).Wait(patience(t)); !errors.Is(err, rocketcore.ErrNoMajority) {
+		if _, err := store.Append(rocketcore.Append{Queue: queue(topic, number), Batch: batch}).Wait(testContext(t)); !errors.Is(err, rocketcore.ErrNoMajority) {
 			t.Errorf("a write to queue %d: %v", number, err)
 		}
 		if got, err := store.Read(queue(topic, number), 0, rocketcore.ReadOptions{}); err != nil || got.End != 2 {
 			t.Errorf("queue %d ends at %d: %v", number, got.End, err)
 		}
-		if _, err := store.ReadVerified(patience(t), queue(topic, number), 3, rocketcore.ReadOptions{}); !errors.Is(err, rocketcore.ErrNotLeader) {
+		if _, err := store.ReadVerified(testContext(t), queue(topic, number), 3, rocketcore.ReadOptions{}); !errors.Is(err, rocketcore.ErrNotLeader) {
 			t.Errorf("an offset that others may have: %v", err)
 		}
 	}
@@ -94,7 +94,7 @@ func TestTwoOfThreeNodesAreDown(t *testing.T) {
 
 // Two of five nodes are down, and one shard loses its majority. The other nodes name its partitions, and route clients
 // to its last replica.
-func TestAShardsMajorityIsDown(t *testing.T) {
+func TestShardMajorityDown(t *testing.T) {
 	options := someNodes(t, 5)
 	nodes := openTogether(t, options)
 	topic := ensure(t, nodes[0], "orders", 5)
@@ -133,23 +133,23 @@ func TestAShardsMajorityIsDown(t *testing.T) {
 		}
 	}
 	// Removing a node now would prevent the shard from regaining its majority.
-	_, err := node{nodes[2]}.Propose(patience(t), &controller.RemoveNode{Node: 1})
+	_, err := node{nodes[2]}.Propose(testContext(t), &controller.RemoveNode{Node: 1})
 	if !errors.Is(err, controller.ErrNodeInUse) || !strings.Contains(err.Error(), "restart node 1") {
 		t.Errorf("node 1 is removed while a shard needs it: %v", err)
 	}
 }
 
 // A node that starts without a majority reports which nodes it is waiting for.
-func TestAStartWithoutAMajority(t *testing.T) {
+func TestStartWithoutMajority(t *testing.T) {
 	options := threeNodes(t)
 	for _, b := range openTogether(t, options) {
 		must.OK(t, b.Close())
 	}
-	awaitSentence(t, options[0], "nodes 2 and 3 do not respond; start them")
+	awaitLogMessage(t, options[0], "nodes 2 and 3 do not respond; start them")
 }
 
 // A removed node that restarts waits, and reports the cause and the remedy.
-func TestARemovedNodeReturns(t *testing.T) {
+func TestRemovedNodeRestarts(t *testing.T) {
 	options := someNodes(t, 4)
 	for i := range options {
 		options[i].Voters = options[i].Voters[:3]
@@ -157,28 +157,28 @@ func TestARemovedNodeReturns(t *testing.T) {
 	nodes := openTogether(t, options[:3])
 	must.OK(t, openTogether(t, options[3:])[0].Close())
 	await(t, "node 4 can be removed", func() bool {
-		_, err := node{nodes[0]}.Propose(patience(t), &controller.RemoveNode{Node: 4})
+		_, err := node{nodes[0]}.Propose(testContext(t), &controller.RemoveNode{Node: 4})
 		return err == nil
 	})
-	awaitSentence(t, options[3], "node 4 was removed from the cluster; to rejoin, stop it and start it with an empty data directory (mv ")
+	awaitLogMessage(t, options[3], "node 4 was removed from the cluster; to rejoin, stop it and start it with an empty data directory (mv ")
 	options[3].FS = vfs.NewMemory()
 	openTogether(t, options[3:])
 }
 
 // A node restarted from a stale copy of its data gets an error with the remedy.
-func TestAnOldMetadataLog(t *testing.T) {
+func TestStaleMetadataLogAdvice(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))
-	err := b.oldDirectory(fmt.Errorf("metadata log: %w", raftlog.ErrUnclean))
+	err := b.explainStaleDirectory(fmt.Errorf("metadata log: %w", raftlog.ErrUnclean))
 	if !errors.Is(err, raftlog.ErrUnclean) || !strings.Contains(err.Error(), "while the other nodes are running, start it with an empty data directory (mv ") {
 		t.Error(err)
 	}
-	if err := b.oldDirectory(io.EOF); err != io.EOF {
+	if err := b.explainStaleDirectory(io.EOF); err != io.EOF {
 		t.Error(err)
 	}
 }
 
 // A node that recovers its replicas onto a new disk logs its progress without warnings.
-func TestANewDiskIsNoAlarm(t *testing.T) {
+func TestNewDiskLogsNoWarnings(t *testing.T) {
 	options := threeNodes(t)
 	nodes := openTogether(t, options)
 	topic := ensure(t, nodes[0], "orders", 3)
@@ -226,7 +226,7 @@ func TestMajorityOfMovingShard(t *testing.T) {
 
 func TestOutageWithoutPartitionsNamesShards(t *testing.T) {
 	for _, all := range []int{0, 4} {
-		o := &outage{names: []string{"broker-1"}, all: all, away: []image.NodeID{2}}
+		o := &outage{names: []string{"broker-1"}, all: all, down: []image.NodeID{2}}
 		if got := o.String(); !strings.HasPrefix(got, "shard broker-1 is unavailable (it has no partitions): node 2 ") {
 			t.Errorf("with %d partitions elsewhere: %s", all, got)
 		}

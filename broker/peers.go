@@ -24,19 +24,19 @@ import (
 
 // Peer services, in addition to peer.Introductions.
 const (
-	serviceMetadata peer.Service = 1 // metadata quorum requests
-	serviceFiles    peer.Service = 2 // files of a log's snapshot
-	serviceShard    peer.Service = 3 // commands for a shard's leader
-	serviceRoom     peer.Service = 4 // whether a node has disk space for writes
-	serviceClients  peer.Service = 5 // requests between RocketMQ fronts
-	serviceWhere    peer.Service = 6 // address lookup of a node
-	serviceBackup   peer.Service = 7 // copies of a shard's log
-	serviceUnread   peer.Service = 8 // consumer lag in queues
+	serviceMetadata  peer.Service = 1 // metadata quorum requests
+	serviceFiles     peer.Service = 2 // files of a log's snapshot
+	serviceShard     peer.Service = 3 // commands for a shard's leader
+	serviceDiskSpace peer.Service = 4 // whether a node has disk space for writes
+	serviceClients   peer.Service = 5 // requests between RocketMQ fronts
+	serviceAddress   peer.Service = 6 // address lookup of a node
+	serviceBackup    peer.Service = 7 // copies of a shard's log
+	serviceLag       peer.Service = 8 // consumer lag in queues
 
 	serviceClientLists peer.Service = 9  // RocketMQ client lists of nodes and coordinators
 	serviceLeaders     peer.Service = 10 // requests to shard leaders (package leader)
 	serviceRelay       peer.Service = 11 // Kafka requests of HTTP API callers
-	serviceSurvey      peer.Service = 12 // statistics for the HTTP API
+	serviceStats       peer.Service = 12 // statistics for the HTTP API
 	serviceRepair      peer.Service = 13 // repair of corrupt files (raftlog.RepairPeer)
 )
 
@@ -54,18 +54,18 @@ type peers struct {
 
 	serving sync.WaitGroup // the listener's goroutine
 
-	mu    sync.RWMutex
-	logs  map[raftlog.UID]*raftlog.Log // guarded by mu
-	heard map[heard]image.NodeID       // guarded by mu; the nodes of replicas, learned from their messages
+	mu           sync.RWMutex
+	logs         map[raftlog.UID]*raftlog.Log // guarded by mu
+	replicaNodes map[replicaKey]image.NodeID  // guarded by mu; the nodes of replicas, learned from their messages
 
 	// Discovery through controller.quorum.bootstrap.servers.
-	began  time.Time
-	places map[int32]string // guarded by mu; each node's bootstrap address
-	looked time.Time        // guarded by mu; when the addresses were last probed
-	caller peer.Identity    // guarded by mu; a cluster member that connected while this node had no cluster
+	began          time.Time
+	bootstrapAddrs map[int32]string // guarded by mu; each node's bootstrap address
+	lastProbe      time.Time        // guarded by mu; when the addresses were last probed
+	caller         peer.Identity    // guarded by mu; a cluster member that connected while this node had no cluster
 }
 
-type heard struct {
+type replicaKey struct {
 	log     raftlog.UID
 	replica raftlog.ReplicaID
 }
@@ -77,19 +77,19 @@ func newPeers(b *Broker) *peers {
 	if b.listener(Controller) == nil {
 		return nil
 	}
-	p := &peers{b: b, logs: map[raftlog.UID]*raftlog.Log{}, heard: map[heard]image.NodeID{}, places: map[int32]string{}, began: time.Now()}
+	p := &peers{b: b, logs: map[raftlog.UID]*raftlog.Log{}, replicaNodes: map[replicaKey]image.NodeID{}, bootstrapAddrs: map[int32]string{}, began: time.Now()}
 	p.mesh = peer.New(peer.Config{
 		Identity: peer.Identity{Node: b.opts.NodeID}, Address: p.address, Dial: b.opts.Network.Dial, TLS: b.tls,
-		Deliver: p.deliver, Accept: p.accept, Gone: p.gone,
-		Options: peer.Options{BulkBytes: allowance(b.opts.MemoryBytes).share(64, int64(b.opts.commandBytes()), 64<<20)},
+		Deliver: p.deliver, Accept: p.accept, Gone: p.peerExited,
+		Options: peer.Options{BulkBytes: memoryBudget(b.opts.MemoryBytes).share(64, int64(b.opts.commandBytes()), 64<<20)},
 		Logger:  b.log, Metrics: b.metrics,
 	})
-	p.mesh.Handle(serviceFiles, p.answerFile)
+	p.mesh.Handle(serviceFiles, p.handleFileRead)
 	p.mesh.Handle(serviceRepair, p.serveRepair)
-	p.mesh.Handle(serviceRoom, p.answerRoom)
-	p.mesh.Handle(serviceWhere, p.answerWhere)
-	p.mesh.Handle(serviceBackup, p.answerBackup)
-	p.mesh.Handle(serviceUnread, p.answerUnread)
+	p.mesh.Handle(serviceDiskSpace, p.handleDiskSpace)
+	p.mesh.Handle(serviceAddress, p.handleAddress)
+	p.mesh.Handle(serviceBackup, p.handleBackup)
+	p.mesh.Handle(serviceLag, p.handleLag)
 	return p
 }
 
@@ -97,15 +97,15 @@ func newPeers(b *Broker) *peers {
 func (p *peers) Locate(meta *kraft.Node) { p.b.metadata.Store(meta) }
 
 // addressLookupTimeout limits one address lookup at another node.
-const whereTimeout = time.Second
+const addressLookupTimeout = time.Second
 
 // address resolves a node's address, querying other nodes if necessary. The node may have joined while this one was
 // down, and if it now leads the quorum, this node must respond to it before it can receive any metadata.
 func (p *peers) address(node int32) (string, error) {
-	if address, ok := p.place(node); ok {
+	if address, ok := p.bootstrapAddress(node); ok {
 		return address, nil
 	}
-	address, err := p.known(node)
+	address, err := p.knownAddress(node)
 	if err == nil {
 		return address, nil
 	}
@@ -113,11 +113,11 @@ func (p *peers) address(node int32) (string, error) {
 		if other == node {
 			continue
 		}
-		ctx, cancel := context.WithTimeout(p.b.ctx, whereTimeout)
-		answer, failed := p.mesh.Call(ctx, other, serviceWhere, false, binary.BigEndian.AppendUint32(nil, uint32(node)))
+		ctx, cancel := context.WithTimeout(p.b.ctx, addressLookupTimeout)
+		response, failed := p.mesh.Call(ctx, other, serviceAddress, false, binary.BigEndian.AppendUint32(nil, uint32(node)))
 		cancel()
 		if failed == nil {
-			return string(answer), nil
+			return string(response), nil
 		}
 	}
 	return "", err
@@ -134,24 +134,24 @@ func (p *peers) others() (nodes []int32) {
 		}
 	}
 	p.mu.RLock()
-	nodes = slices.AppendSeq(nodes, maps.Keys(p.places))
+	nodes = slices.AppendSeq(nodes, maps.Keys(p.bootstrapAddrs))
 	p.mu.RUnlock()
 	slices.Sort(nodes)
 	return slices.DeleteFunc(slices.Compact(nodes), func(n int32) bool { return n == p.b.opts.NodeID })
 }
 
 // handleAddress serves another node's address lookup.
-func (p *peers) answerWhere(_ context.Context, _ peer.Identity, body []byte) ([]byte, error) {
+func (p *peers) handleAddress(_ context.Context, _ peer.Identity, body []byte) ([]byte, error) {
 	if len(body) != 4 {
 		return nil, errors.New("address request has no node id")
 	}
-	address, err := p.known(int32(binary.BigEndian.Uint32(body)))
+	address, err := p.knownAddress(int32(binary.BigEndian.Uint32(body)))
 	return []byte(address), err
 }
 
 // knownAddress returns a node's address from controller.quorum.voters, its registration, or its admission to the
 // quorum.
-func (p *peers) known(node int32) (string, error) {
+func (p *peers) knownAddress(node int32) (string, error) {
 	for _, v := range p.b.opts.Voters {
 		if v.NodeID == node {
 			return v.Address, nil
@@ -177,29 +177,29 @@ func (p *peers) known(node int32) (string, error) {
 // accept rejects a node whose data directory is not the one that the cluster knows, so that the node learns why it gets
 // no responses. Only the quorum leader can decide this: another node may have stale metadata, and must accept a leader
 // that it does not know yet.
-func (p *peers) accept(who peer.Identity) error {
-	if who.Cluster != "" && p.mesh.Identity().Cluster == "" {
+func (p *peers) accept(remote peer.Identity) error {
+	if remote.Cluster != "" && p.mesh.Identity().Cluster == "" {
 		p.mu.Lock()
-		p.caller = who
+		p.caller = remote
 		p.mu.Unlock()
 	}
 	meta := p.b.metadata.Load()
-	if meta == nil || who.Cluster == "" || meta.QuorumLeader() != p.b.id() {
+	if meta == nil || remote.Cluster == "" || meta.QuorumLeader() != p.b.id() {
 		return nil
 	}
-	known := who.Directory
-	if n, ok := meta.Image().Node(image.NodeID(who.Node)); ok {
+	known := remote.Directory
+	if n, ok := meta.Image().Node(image.NodeID(remote.Node)); ok {
 		known = n.Directory
 	} else if q, ok := meta.Image().Quorum(); ok {
-		m, member := q.Member(image.NodeID(who.Node))
+		m, member := q.Member(image.NodeID(remote.Node))
 		if !member {
-			return fmt.Errorf("node %d was removed from the cluster; to rejoin, stop it and %s", who.Node, beginAnew)
+			return fmt.Errorf("node %d was removed from the cluster; to rejoin, stop it and %s", remote.Node, emptyDirAdvice)
 		}
 		known = m.Directory
 	}
-	if known != who.Directory {
+	if known != remote.Directory {
 		return fmt.Errorf("node %d has data directory %s, but is registered with %s: either two nodes share this node.id, or the disk is stale; if it is, stop the node and %s",
-			who.Node, image.FormatUUID(who.Directory), image.FormatUUID(known), beginAnew)
+			remote.Node, image.FormatUUID(remote.Directory), image.FormatUUID(known), emptyDirAdvice)
 	}
 	return nil
 }
@@ -207,7 +207,7 @@ func (p *peers) accept(who peer.Identity) error {
 // deliver passes a raft message to its log, if the log is open.
 func (p *peers) deliver(from peer.Identity, log [16]byte, message []byte, where *memory.Block) {
 	if l := p.log(log); l != nil {
-		p.hear(from, log, message)
+		p.recordSender(from, log, message)
 		if err := l.Step(message, where); err != nil && !errors.Is(err, raftlog.ErrOtherReplica) {
 			p.b.log.Warn("rejected raft message from peer", "node", from.Node, "err", err)
 		}
@@ -216,33 +216,33 @@ func (p *peers) deliver(from peer.Identity, log [16]byte, message []byte, where 
 
 // peerExited notifies the logs with a replica on a node that its process has exited, so that they elect a new leader
 // immediately if it led.
-func (p *peers) gone(node int32) {
+func (p *peers) peerExited(node int32) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	for who, home := range p.heard {
-		if log := p.logs[who.log]; log != nil && home == image.NodeID(node) {
-			log.PeerExited(who.replica)
+	for key, host := range p.replicaNodes {
+		if log := p.logs[key.log]; log != nil && host == image.NodeID(node) {
+			log.PeerExited(key.replica)
 		}
 	}
 }
 
 // recordSender records which node hosts a replica. A new replica has no metadata in which to look this up, but must
 // still respond.
-func (p *peers) hear(from peer.Identity, log raftlog.UID, message []byte) {
+func (p *peers) recordSender(from peer.Identity, log raftlog.UID, message []byte) {
 	replica, ok := raftlog.Sender(message)
-	who, node := heard{log, replica}, image.NodeID(from.Node)
-	if !ok || p.whereHeard(who) == node {
+	key, node := replicaKey{log, replica}, image.NodeID(from.Node)
+	if !ok || p.senderNode(key) == node {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.heard[who] = node
+	p.replicaNodes[key] = node
 }
 
-func (p *peers) whereHeard(who heard) image.NodeID {
+func (p *peers) senderNode(key replicaKey) image.NodeID {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	if node, ok := p.heard[who]; ok {
+	if node, ok := p.replicaNodes[key]; ok {
 		return node
 	}
 	return image.NoNode
@@ -274,50 +274,50 @@ func (p *peers) Identify(id kraft.Identity) {
 }
 
 // Serve registers the metadata quorum's request handlers.
-func (p *peers) Serve(introduce, answer func(context.Context, []byte) ([]byte, error)) {
+func (p *peers) Serve(introduce, handle func(context.Context, []byte) ([]byte, error)) {
 	handler := func(f func(context.Context, []byte) ([]byte, error)) peer.Handler {
 		return func(ctx context.Context, _ peer.Identity, body []byte) ([]byte, error) { return f(ctx, body) }
 	}
-	p.mesh.Handle(peer.Introductions, handler(introduce))
-	p.mesh.Handle(serviceMetadata, handler(answer))
+	p.mesh.Handle(peer.JoinService, handler(introduce))
+	p.mesh.Handle(serviceMetadata, handler(handle))
 }
 
 // Introduce sends a request to a node that may not belong to a cluster yet.
 func (p *peers) Introduce(ctx context.Context, to image.NodeID, body []byte) ([]byte, error) {
-	return p.mesh.Call(ctx, int32(to), peer.Introductions, false, body)
+	return p.mesh.Call(ctx, int32(to), peer.JoinService, false, body)
 }
 
 // Call sends a request to a member of the metadata quorum.
 func (p *peers) Call(ctx context.Context, to image.NodeID, body []byte) ([]byte, error) {
-	answer, err := p.mesh.Call(ctx, int32(to), serviceMetadata, false, body)
+	response, err := p.mesh.Call(ctx, int32(to), serviceMetadata, false, body)
 	if errors.Is(err, peer.ErrUnreachable) || errors.Is(err, peer.ErrBusy) {
 		err = fmt.Errorf("%w: %w", kraft.ErrNotSent, err)
 	}
-	return answer, err
+	return response, err
 }
 
-// Ask sends a request to the RocketMQ front of another node.
-func (p *peers) Ask(ctx context.Context, node image.NodeID, bulk bool, message []byte) ([]byte, error) {
-	return p.ask(ctx, node, serviceClients, bulk, message)
+// Request sends a request to the RocketMQ front of another node.
+func (p *peers) Request(ctx context.Context, node image.NodeID, bulk bool, message []byte) ([]byte, error) {
+	return p.call(ctx, node, serviceClients, bulk, message)
 }
 
 // call sends a request to another node. Its errors distinguish a request that was not sent from one with an unknown
 // outcome.
-func (p *peers) ask(ctx context.Context, node image.NodeID, service peer.Service, bulk bool, message []byte) ([]byte, error) {
-	answer, err := p.mesh.Call(ctx, int32(node), service, bulk, message)
+func (p *peers) call(ctx context.Context, node image.NodeID, service peer.Service, bulk bool, message []byte) ([]byte, error) {
+	response, err := p.mesh.Call(ctx, int32(node), service, bulk, message)
 	switch {
 	case errors.Is(err, peer.ErrUnreachable), errors.Is(err, peer.ErrBusy):
 		err = fmt.Errorf("%w: %w", rocketcore.ErrNotLeader, err)
 	case err != nil:
 		err = fmt.Errorf("%w: %w", rocketcore.ErrUnknownOutcome, err)
 	}
-	return answer, err
+	return response, err
 }
 
 // serveClients registers the RocketMQ front's handlers for peer requests.
 func (p *peers) serveClients(l *clientLists) {
 	p.mesh.Handle(serviceClients, func(ctx context.Context, from peer.Identity, message []byte) ([]byte, error) {
-		return l.rocket.Answer(ctx, image.NodeID(from.Node), message)
+		return l.rocket.ServePeer(ctx, image.NodeID(from.Node), message)
 	})
 	p.mesh.Handle(serviceClientLists, l.serve)
 }
@@ -328,7 +328,7 @@ func newLeaders(b *Broker) *leader.Services {
 		return leader.New(b.id(), node{b}.Image, nil)
 	}
 	return leader.New(b.id(), node{b}.Image, func(ctx context.Context, to image.NodeID, message []byte) ([]byte, error) {
-		return b.peers.ask(ctx, to, serviceLeaders, false, message)
+		return b.peers.call(ctx, to, serviceLeaders, false, message)
 	})
 }
 
@@ -339,25 +339,25 @@ func (p *peers) serveLeaders(all *leader.Services) {
 }
 
 // Transport returns the raft transport of a log.
-func (p *peers) Transport(uid raftlog.UID, home func(raftlog.ReplicaID) image.NodeID) raftlog.Transport {
-	return &transport{p: p, uid: uid, home: home}
+func (p *peers) Transport(uid raftlog.UID, nodeOf func(raftlog.ReplicaID) image.NodeID) raftlog.Transport {
+	return &transport{p: p, uid: uid, nodeOf: nodeOf}
 }
 
 // transport connects one log to its other replicas.
 type transport struct {
-	p    *peers
-	uid  raftlog.UID
-	home func(raftlog.ReplicaID) image.NodeID
+	p      *peers
+	uid    raftlog.UID
+	nodeOf func(raftlog.ReplicaID) image.NodeID
 }
 
 var _ raftlog.Fetcher = (*transport)(nil)
 
 // node returns the node that hosts a replica.
 func (t *transport) node(replica raftlog.ReplicaID) image.NodeID {
-	if node := t.home(replica); node != image.NoNode {
+	if node := t.nodeOf(replica); node != image.NoNode {
 		return node
 	}
-	return t.p.whereHeard(heard{t.uid, replica})
+	return t.p.senderNode(replicaKey{t.uid, replica})
 }
 
 func (t *transport) Send(to raftlog.ReplicaID, m raftlog.Message) {
@@ -401,7 +401,7 @@ func (t *transport) FetchFile(from raftlog.ReplicaID, file string, off int64, bu
 }
 
 // handleFileRead reads a chunk of a snapshot file for another node.
-func (p *peers) answerFile(_ context.Context, _ peer.Identity, body []byte) ([]byte, error) {
+func (p *peers) handleFileRead(_ context.Context, _ peer.Identity, body []byte) ([]byte, error) {
 	if len(body) < fileHead {
 		return nil, errors.New("file request is truncated")
 	}

@@ -14,9 +14,9 @@ import (
 type principalRules []principalRule
 
 type principalRule struct {
-	pattern *regexp.Regexp // matches the whole name; nil matches every name and leaves it unchanged
-	becomes string         // a regexp.Expand template
-	spelled func(string) string
+	pattern     *regexp.Regexp // matches the whole name; nil matches every name and leaves it unchanged
+	replacement string         // a regexp.Expand template
+	changeCase  func(string) string
 }
 
 // ruleText matches one rule in the syntax of Kafka's SslPrincipalMapper, including the trailing comma.
@@ -29,12 +29,12 @@ func parsePrincipalRules(text string) (rules principalRules, err error) {
 			return nil, fmt.Errorf("%q does not start with a rule of the form RULE:pattern/replacement/ or DEFAULT", rest)
 		}
 		rest = rest[len(found[0]):]
-		rule := principalRule{spelled: map[string]func(string) string{"L": strings.ToLower, "U": strings.ToUpper}[found[4]]}
+		rule := principalRule{changeCase: map[string]func(string) string{"L": strings.ToLower, "U": strings.ToUpper}[found[4]]}
 		if found[1] == "" {
 			if rule.pattern, err = regexp.Compile(`^(?:` + found[2] + `)$`); err != nil {
 				return nil, fmt.Errorf("rule %q: %w", found[2], err)
 			}
-			rule.becomes = template(found[3], rule.pattern.NumSubexp())
+			rule.replacement = template(found[3], rule.pattern.NumSubexp())
 		}
 		rules = append(rules, rule)
 	}
@@ -47,13 +47,13 @@ func (r principalRules) apply(name string) (string, error) {
 		if rule.pattern == nil {
 			return name, nil
 		}
-		fits := rule.pattern.FindStringSubmatchIndex(name)
-		if fits == nil {
+		match := rule.pattern.FindStringSubmatchIndex(name)
+		if match == nil {
 			continue
 		}
-		user := string(rule.pattern.ExpandString(nil, rule.becomes, name, fits))
-		if rule.spelled != nil {
-			user = rule.spelled(user)
+		user := string(rule.pattern.ExpandString(nil, rule.replacement, name, match))
+		if rule.changeCase != nil {
+			user = rule.changeCase(user)
 		}
 		return user, nil
 	}
@@ -104,7 +104,7 @@ type namePart struct {
 type namePartsSET []namePart
 
 // attributeKeywords are the attribute keywords of RFC 2253.
-var nameWords = map[string]string{
+var attributeKeywords = map[string]string{
 	"2.5.4.3": "CN", "2.5.4.6": "C", "2.5.4.7": "L", "2.5.4.8": "ST", "2.5.4.9": "STREET", "2.5.4.10": "O", "2.5.4.11": "OU",
 	"0.9.2342.19200300.100.1.1": "UID", "0.9.2342.19200300.100.1.25": "DC",
 }
@@ -129,7 +129,7 @@ func distinguishedName(der []byte) (string, error) {
 }
 
 func (p namePart) String() string {
-	word, known := nameWords[p.Type.String()]
+	word, known := attributeKeywords[p.Type.String()]
 	var value string
 	if _, err := asn1.Unmarshal(p.Value.FullBytes, &value); !known || err != nil {
 		if !known {

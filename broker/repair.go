@@ -50,7 +50,7 @@ var _ raftlog.RepairTransport = (*transport)(nil)
 // RepairPeers returns all other nodes: a node whose metadata log is corrupt cannot look up which of them has a replica.
 func (t *transport) RepairPeers() (peers []raftlog.RepairPeer) {
 	if t.p.b.metadata.Load() == nil && len(t.p.b.opts.Bootstrap) > 0 {
-		t.p.place(t.p.b.opts.NodeID) // discovers the nodes at the bootstrap addresses
+		t.p.bootstrapAddress(t.p.b.opts.NodeID) // discovers the nodes at the bootstrap addresses
 	}
 	for _, node := range t.p.others() {
 		peers = append(peers, func(ctx context.Context, request []byte) ([]byte, error) {
@@ -77,7 +77,7 @@ var errCorruptReplica = errors.New("the replica has a corrupt file")
 
 // checkReplica returns an error if the replica of the log with this uid is corrupt. Builds before 0.1.0 send no uid;
 // then any corrupt replica counts.
-func (p *peers) soundReplica(uid []byte) error {
+func (p *peers) checkReplica(uid []byte) error {
 	corrupt := len(p.b.integrity.Corruptions()) > 0
 	if len(uid) == len(raftlog.UID{}) {
 		log := p.log(raftlog.UID(uid))
@@ -154,7 +154,7 @@ func (s *shards) repairClosed(ctx context.Context, shard *image.Shard, replica u
 	options.Integrity = s.b.integrity
 	err := raftlog.Repair(ctx, raftlog.Config{
 		FS: s.b.opts.FS, Dir: dir, UID: uid, Replica: raftlog.ReplicaID(replica), Options: options,
-		Transport: s.b.peers.Transport(uid, func(id raftlog.ReplicaID) image.NodeID { return s.home(shard.ID, id) }),
+		Transport: s.b.peers.Transport(uid, func(id raftlog.ReplicaID) image.NodeID { return s.nodeOf(shard.ID, id) }),
 		Logger:    s.b.log.With("shard", shard.Name),
 	}, cause)
 	if err != nil && !s.keeps(shard.ID, replica) {

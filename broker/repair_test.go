@@ -41,7 +41,7 @@ func newStoredTopic(t *testing.T, nodes []*Broker, dir string) *storedTopic {
 	s := &storedTopic{t: t, nodes: nodes, dir: dir}
 	create := func(name, broker string, configs ...controller.Config) *image.Topic {
 		b := nodes[0]
-		topic, err := controller.EnsureTopic(patience(t), node{b},
+		topic, err := controller.EnsureTopic(testContext(t), node{b},
 			controller.NewTopic{Name: name, Queues: 1, Replicas: -1, ID: b.meta.NewID(), Broker: broker, Configs: configs}, image.ByRocketMQ)
 		must.OK(t, err)
 		return topic
@@ -58,7 +58,7 @@ func newStoredTopic(t *testing.T, nodes []*Broker, dir string) *storedTopic {
 	write := func(value []byte) {
 		batch := message.Build([]message.Record{{Key: value[:10], Value: value, Timestamp: time.Now().UnixMilli()}}, message.BuildOptions{})
 		s.onLeader("append", func(store *rocketcore.Store) error {
-			_, err := store.Append(rocketcore.Append{Queue: queue(s.topic, 0), Batch: batch}).Wait(patience(t))
+			_, err := store.Append(rocketcore.Append{Queue: queue(s.topic, 0), Batch: batch}).Wait(testContext(t))
 			return err
 		})
 	}
@@ -74,7 +74,7 @@ func newStoredTopic(t *testing.T, nodes []*Broker, dir string) *storedTopic {
 	}
 	if dir == "merged" {
 		s.onLeader("trim", func(store *rocketcore.Store) error {
-			_, err := store.Trim(patience(t), queue(filler, 0), fillers)
+			_, err := store.Trim(testContext(t), queue(filler, 0), fillers)
 			return err
 		})
 	}
@@ -82,7 +82,7 @@ func newStoredTopic(t *testing.T, nodes []*Broker, dir string) *storedTopic {
 		await(t, "the records move to "+dir, func() bool {
 			write([]byte("a later record")) // the newest batch is not compacted, and packing needs two newer checkpoints
 			store, _ := b.shards.store(s.shard())
-			must.OK(t, errors.Join(store.Log().Checkpoint(), store.Compact(patience(t)), store.Retain(patience(t))))
+			must.OK(t, errors.Join(store.Log().Checkpoint(), store.Compact(testContext(t)), store.Retain(testContext(t))))
 			file, _ := s.find(b, storedRecords-1)
 			return file != "" && (dir == "files" || store.Log().Segments()[0].Packed)
 		})
@@ -93,9 +93,9 @@ func newStoredTopic(t *testing.T, nodes []*Broker, dir string) *storedTopic {
 func (s *storedTopic) shard() image.ShardID { return s.topic.Queues[0].Shard }
 
 // onLeader retries until do succeeds on the leader, as a client does, and returns that node.
-func (s *storedTopic) onLeader(what string, do func(*rocketcore.Store) error) (leader *Broker) {
+func (s *storedTopic) onLeader(description string, do func(*rocketcore.Store) error) (leader *Broker) {
 	s.t.Helper()
-	await(s.t, what, func() bool {
+	await(s.t, description, func() bool {
 		return slices.ContainsFunc(s.nodes, func(b *Broker) bool {
 			store, open := b.shards.store(s.shard())
 			leader = b
@@ -154,7 +154,7 @@ func (s *storedTopic) read(store *rocketcore.Store, from message.Offset) error {
 	return nil
 }
 
-func (s *storedTopic) awaitSound(b *Broker) {
+func (s *storedTopic) awaitRepaired(b *Broker) {
 	s.t.Helper()
 	await(s.t, fmt.Sprintf("node %d is repaired", b.id()), func() bool {
 		store, open := b.shards.store(s.shard())
@@ -188,7 +188,7 @@ func TestCorruptReplicasAreRepaired(t *testing.T) {
 
 			s.onLeader("read all records", func(store *rocketcore.Store) error { return s.read(store, 0) })
 			for b, file := range files {
-				s.awaitSound(b)
+				s.awaitRepaired(b)
 				if got := metric(b, "duolog_corruptions_repaired_total"); got != "1" {
 					t.Errorf("node %d has repaired %s files, want 1", b.id(), got)
 				}
@@ -213,10 +213,10 @@ func TestCorruptReplicaRejectsLeadership(t *testing.T) {
 	await(t, "the corruption is recorded", func() bool { return s.read(store, 0) != nil && store.Log().Corrupt() })
 	for id, other := range *s.nodes[0].shards.open.Load() {
 		await(t, fmt.Sprintf("node 1 accepts shard %d only if it is sound", id), func() bool {
-			return s.nodes[1].peers.hasRoom(patience(t), 1, other.Log().UID()) == (other != store)
+			return s.nodes[1].peers.hasDiskSpace(testContext(t), 1, other.Log().UID()) == (other != store)
 		})
 	}
-	if s.nodes[0].peers.soundReplica(nil) == nil {
+	if s.nodes[0].peers.checkReplica(nil) == nil {
 		t.Error("a leader of an earlier release would hand the shard back")
 	}
 }
@@ -227,7 +227,7 @@ func TestStartRepairsCorruptLogs(t *testing.T) {
 	smallSegments(options)
 	s := newStoredTopic(t, openTogether(t, options), "log")
 	for _, b := range s.nodes {
-		s.awaitSound(b)
+		s.awaitRepaired(b)
 	}
 	for i, b := range s.nodes {
 		must.OK(t, b.Close())
@@ -241,7 +241,7 @@ func TestStartRepairsCorruptLogs(t *testing.T) {
 	}
 	s.nodes = openTogether(t, options)
 	for _, b := range s.nodes {
-		s.awaitSound(b)
+		s.awaitRepaired(b)
 	}
 }
 
@@ -279,7 +279,7 @@ func TestScrubberRepairsUnreadFiles(t *testing.T) {
 	if _, ok := s.nodes[0].meta.Image().Topic("other"); !ok {
 		t.Error("the rewritten metadata checkpoint lacks a topic")
 	}
-	s.awaitSound(s.nodes[0])
+	s.awaitRepaired(s.nodes[0])
 }
 
 // Intact data is still served, and errors name the file, the position and the repair command.

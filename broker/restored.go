@@ -20,10 +20,10 @@ func (b *Broker) reconcileRestored(ctx context.Context) error {
 		return nil
 	}
 	lowered := 0
-	for _, keeper := range *b.shards.open.Load() {
-		for _, group := range keeper.Groups() {
+	for _, store := range *b.shards.open.Load() {
+		for _, group := range store.Groups() {
 			var beyond []rocketcore.CommittedOffset
-			for _, p := range keeper.GroupOffsets(group) {
+			for _, p := range store.GroupOffsets(group) {
 				if end, known := b.endOf(p); known && p.Offset > end {
 					p.Offset, p.LeaderEpoch, p.Rewind = end, -1, true
 					beyond = append(beyond, p)
@@ -32,7 +32,7 @@ func (b *Broker) reconcileRestored(ctx context.Context) error {
 			if len(beyond) == 0 {
 				continue
 			}
-			if err := keeper.CommitOffsets(ctx, group, beyond); err != nil {
+			if err := store.CommitOffsets(ctx, group, beyond); err != nil {
 				return fmt.Errorf("committed offsets of group %q after a restore: %w", group, err)
 			}
 			lowered += len(beyond)
@@ -51,14 +51,14 @@ func (b *Broker) restored() bool {
 func (b *Broker) restoredFile() string { return path.Join(b.opts.DataDir, kraft.RestoredFile) }
 
 // restoredTxnTimeout is how long startup waits for the transactions that were open at backup time to complete.
-const settleTimeout = time.Minute
+const restoredTxnTimeout = time.Minute
 
 // finishRestore completes those transactions once their coordinators are loaded, and removes the restore marker.
-func (b *Broker) settleRestored(ctx context.Context) error {
+func (b *Broker) finishRestore(ctx context.Context) error {
 	if !b.restored() {
 		return nil
 	}
-	limited, cancel := context.WithTimeout(ctx, settleTimeout)
+	limited, cancel := context.WithTimeout(ctx, restoredTxnTimeout)
 	defer cancel()
 	if ended, err := b.fronts.groups.SettleTransactions(limited); err != nil {
 		b.log.Warn("transactions from the backup are still open and block read_committed consumers; list them with kafka-transactions.sh find-hanging", "error", err)

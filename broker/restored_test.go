@@ -11,7 +11,7 @@ import (
 
 // Only the first start after a restore rewinds committed offsets to the end of their queue, so that consumers do not
 // skip the next records.
-func TestOffsetsBeyondTheEnd(t *testing.T) {
+func TestRestoreRewindsOffsetsBeyondEnd(t *testing.T) {
 	fs := vfs.NewMemory()
 	b := open(t, testOptions(fs))
 	topic := ensure(t, b, "orders", 2)
@@ -26,7 +26,7 @@ func TestOffsetsBeyondTheEnd(t *testing.T) {
 	commit := func(b *Broker) {
 		t.Helper()
 		store, _ := node{b}.Store(0)
-		err := store.CommitOffsets(patience(t), "billing", []rocketcore.CommittedOffset{{Queue: queue(topic, 0), Offset: 5}, {Queue: queue(topic, 1), Offset: 0}})
+		err := store.CommitOffsets(testContext(t), "billing", []rocketcore.CommittedOffset{{Queue: queue(topic, 0), Offset: 5}, {Queue: queue(topic, 1), Offset: 0}})
 		must.OK(t, err)
 	}
 	commit(b)

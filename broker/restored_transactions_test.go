@@ -30,16 +30,16 @@ func connectKafka(t *testing.T, b *Broker, options ...kgo.Opt) *kgo.Client {
 }
 
 // writeOrphan writes a transactional record to a queue that no coordinator has registered in the transaction.
-func leave(t *testing.T, b *Broker, topic *image.Topic, number int, producer int64, epoch int16, value string) {
+func writeOrphan(t *testing.T, b *Broker, topic *image.Topic, number int, producer int64, epoch int16, value string) {
 	t.Helper()
 	store, _ := node{b}.Store(topic.Queues[number].Shard)
 	q := queue(topic, number)
-	_, asked, err := store.InTransaction(patience(t), q, producer, epoch)
+	_, ticket, err := store.InTransaction(testContext(t), q, producer, epoch)
 	must.OK(t, err)
 	batch := message.Build([]message.Record{{Value: []byte(value), Timestamp: 1}}, message.BuildOptions{
 		Producer: &message.Producer{ID: producer, Epoch: epoch}, Transactional: true,
 	})
-	if _, err := store.Append(rocketcore.Append{Queue: q, Batch: batch, Keyless: true, Verified: rocketcore.Verification{Asked: asked}}).Wait(patience(t)); err != nil {
+	if _, err := store.Append(rocketcore.Append{Queue: q, Batch: batch, Keyless: true, Verified: rocketcore.Verification{CheckedAt: ticket}}).Wait(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -47,8 +47,8 @@ func leave(t *testing.T, b *Broker, topic *image.Topic, number int, producer int
 // Shards are copied at different times, so queues and groups can hold transactions that their coordinators have not
 // begun or have already completed. The first start after a restore completes them all according to the coordinators'
 // state.
-func TestTransactionsOfABackup(t *testing.T) {
-	ctx := patience(t)
+func TestRestoreCompletesTransactions(t *testing.T) {
+	ctx := testContext(t)
 	fs := vfs.NewMemory()
 	b := open(t, testOptions(fs))
 	topic := ensure(t, b, "orders", 4)
@@ -59,8 +59,8 @@ func TestTransactionsOfABackup(t *testing.T) {
 	id, epoch, err := ended.ProducerID(ctx)
 	must.OK(t, err)
 	must.OK(t, ended.EndTransaction(ctx, kgo.TryCommit))
-	leave(t, b, topic, 1, id, epoch, "committed, too") // as if this queue had been copied before the commit
-	leave(t, b, topic, 2, id+1000, 0, "unknown")
+	writeOrphan(t, b, topic, 1, id, epoch, "committed, too") // as if this queue had been copied before the commit
+	writeOrphan(t, b, topic, 2, id+1000, 0, "unknown")
 
 	ongoing := connectKafka(t, b, kgo.TransactionalID("ongoing"), kgo.TransactionTimeout(10*time.Minute))
 	must.OK(t, ongoing.BeginTransaction())

@@ -39,11 +39,11 @@ func (o *Options) secureRocketMQ(l Listener) (*clientTLS, error) {
 		t.Keystore, t.KeystorePassword, t.KeyPassword, t.Key, t.Chain = all.Keystore, all.KeystorePassword, all.KeyPassword, all.Key, all.Chain
 	}
 	t.Versions, t.Ciphers, t.Principals = all.Versions, all.Ciphers, all.Principals
-	asks := map[string]tls.ClientAuthType{anyCertificate: tls.RequestClientCert, ownCertificate: tls.RequireAnyClientCert}[t.ClientAuth]
+	clientAuth := map[string]tls.ClientAuthType{clientAuthRequested: tls.RequestClientCert, clientAuthRequired: tls.RequireAnyClientCert}[t.ClientAuth]
 	if r.CheckClients {
-		asks = map[string]tls.ClientAuthType{anyCertificate: tls.VerifyClientCertIfGiven, ownCertificate: tls.RequireAndVerifyClientCert}[t.ClientAuth]
+		clientAuth = map[string]tls.ClientAuthType{clientAuthRequested: tls.VerifyClientCertIfGiven, clientAuthRequired: tls.RequireAndVerifyClientCert}[t.ClientAuth]
 	}
-	secured, err := o.secureBy(l, &t, asks)
+	secured, err := o.newClientTLS(l, &t, clientAuth)
 	if err != nil {
 		return nil, err
 	}

@@ -17,24 +17,24 @@ import (
 )
 
 // call sends a request with a body and field pairs to the name server. It returns the response, or the error as text.
-func (a *admin) ask(code remoting.RequestCode, body string, fields ...string) (*remoting.Command, string) {
+func (a *admin) call(code remoting.RequestCode, body string, fields ...string) (*remoting.Command, string) {
 	r := remoting.NewRequest(code)
 	r.Body = []byte(body)
 	for pair := range slices.Chunk(fields, 2) {
 		r.Field(pair[0], pair[1])
 	}
-	answer, err := a.client.Ask(patience(a.t), r)
-	return answer, errorText(err)
+	response, err := a.client.Call(testContext(a.t), r)
+	return response, errorText(err)
 }
 
 // body is like call for a request that must succeed.
 func (a *admin) body(code remoting.RequestCode, body string, fields ...string) string {
 	a.t.Helper()
-	answer, refusal := a.ask(code, body, fields...)
-	if refusal != "" {
-		a.t.Fatalf("%v: %s", code, refusal)
+	response, errText := a.call(code, body, fields...)
+	if errText != "" {
+		a.t.Fatalf("%v: %s", code, errText)
 	}
-	return string(answer.Body)
+	return string(response.Body)
 }
 
 func (a *admin) syncStateSet(broker string) remoting.SyncStateSet {
@@ -55,11 +55,11 @@ func TestElectMasterAndCleanReplica(t *testing.T) {
 		return s
 	}
 	await(t, "the controller has three voters", func() bool {
-		answer, refusal := a.ask(remoting.ControllerGetMetadataInfo, "")
-		if refusal != "" {
+		response, errText := a.call(remoting.ControllerGetMetadataInfo, "")
+		if errText != "" {
 			return false
 		}
-		voters, _ := answer.Fields.Get("peers")
+		voters, _ := response.Fields.Get("peers")
 		return strings.Count(voters, ":127.0.0.1:") == 3
 	})
 	var to image.NodeID
@@ -67,30 +67,30 @@ func TestElectMasterAndCleanReplica(t *testing.T) {
 	await(t, "a follower is elected", func() bool {
 		s := shard()
 		to = slices.DeleteFunc(s.Nodes()[1:], func(id image.NodeID) bool { return id == s.Leader })[0]
-		answer, refusal := a.ask(remoting.ControllerElectMaster, "", "brokerName", name, "brokerId", fmt.Sprint(to))
-		if refusal == "" {
-			epoch, _ = answer.Fields.Get("masterEpoch")
+		response, errText := a.call(remoting.ControllerElectMaster, "", "brokerName", name, "brokerId", fmt.Sprint(to))
+		if errText == "" {
+			epoch, _ = response.Fields.Get("masterEpoch")
 		}
-		return refusal == ""
+		return errText == ""
 	})
 	await(t, "it is the master, and preferred", func() bool {
 		set := a.syncStateSet(name)
 		return set.Master == int64(to) && len(set.InSync) == 3 && shard().Replicas[0].Node == to
 	})
 	await(t, "the commitlog has its epoch", func() bool {
-		answer, refusal := a.ask(remoting.GetBrokerEpochCache, "", "bname", name)
-		if refusal != "" {
+		response, errText := a.call(remoting.GetBrokerEpochCache, "", "bname", name)
+		if errText != "" {
 			return false
 		}
 		var shown remoting.BrokerEpochs
-		must.OK(t, json.Unmarshal(answer.Body, &shown))
+		must.OK(t, json.Unmarshal(response.Body, &shown))
 		elected, err := strconv.Atoi(epoch)
 		must.OK(t, err)
 		i := slices.IndexFunc(shown.Epochs, func(e remoting.BrokerEpoch) bool { return int(e.Epoch) >= elected })
 		return i > 0 && shown.Epochs[i-1].Start < shown.Epochs[i].Start && shown.Epochs[i-1].End == shown.Epochs[i].Start
 	})
 
-	open(t, another(t, options[0], 4))
+	open(t, joiningNode(t, options[0], 4))
 	await(t, "the new node has a shard", func() bool {
 		return slices.ContainsFunc(slices.Collect(a.nodes[0].meta.Image().Shards()), func(s *image.Shard) bool { return s.Replicas[0].Node == 4 })
 	})
@@ -103,12 +103,12 @@ func TestElectMasterAndCleanReplica(t *testing.T) {
 		return slices.Contains(a.syncStateSet(name).NotInSync, remoting.BrokerReplica{Broker: name, ID: int64(gone)})
 	})
 	await(t, "node 4 has its place", func() bool {
-		a.ask(remoting.CleanBrokerData, "", "brokerName", name, "brokerControllerIdsToClean", fmt.Sprint(gone))
+		a.call(remoting.CleanBrokerData, "", "brokerName", name, "brokerControllerIdsToClean", fmt.Sprint(gone))
 		return !slices.Contains(shard().Nodes(), gone) && slices.Contains(shard().Nodes(), 4)
 	})
 }
 
-func TestRefusalsOfTools(t *testing.T) {
+func TestRejectedToolRequests(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))
 	a := newAdmin(t, []*Broker{b})
 	self := fmt.Sprint(b.id())
@@ -130,13 +130,13 @@ func TestRefusalsOfTools(t *testing.T) {
 		{remoting.SetCommitLogReadMode, "", []string{"READ_AHEAD_MODE", "2"}, "must be 0"},
 		{remoting.ExportRocksDBConfig, "", []string{"configType", "topics;users"}, "must name"},
 	} {
-		if _, got := a.ask(tt.code, tt.body, append([]string{"brokerName", a.brokers[0].Name}, tt.fields...)...); !strings.Contains(got, tt.want) {
+		if _, got := a.call(tt.code, tt.body, append([]string{"brokerName", a.brokers[0].Name}, tt.fields...)...); !strings.Contains(got, tt.want) {
 			t.Errorf("%v %v: %q, want %q", tt.code, tt.fields, got, tt.want)
 		}
 	}
 }
 
-func TestConfigsOfNameServerAndController(t *testing.T) {
+func TestNameServerAndControllerConfigs(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))
 	a := newAdmin(t, []*Broker{b})
 	ensure(t, b, "T", 1)
@@ -205,11 +205,11 @@ func TestReadAheadMode(t *testing.T) {
 	a := newAdmin(t, []*Broker{b})
 	must.OK(t, put(t, b, ensure(t, b, "T", 1), 0))
 	store, _ := b.shards.store(0)
-	place, err := store.Log().Locate(store.Log().Applied())
+	location, err := store.Log().Locate(store.Log().Applied())
 	must.OK(t, err)
 	for _, mode := range []string{"1", "0"} {
 		a.body(remoting.SetCommitLogReadMode, "", "READ_AHEAD_MODE", mode)
-		must.OK(t, store.Log().ReadAt(place, 0, nil))
+		must.OK(t, store.Log().ReadAt(location, 0, nil))
 		if fs.random.Load() != (mode == "1") {
 			t.Errorf("mode %s has not reached the segment's file", mode)
 		}
@@ -218,46 +218,46 @@ func TestReadAheadMode(t *testing.T) {
 
 // Tools configure one broker at a time. A value set on all brokers is stored once, but must still be removable from one
 // broker at a time.
-func TestGroupSettingsGoBrokerByBroker(t *testing.T) {
+func TestGroupSettingsRemovedPerBroker(t *testing.T) {
 	a := newAdmin(t, openTogether(t, threeNodes(t)))
-	tell := func(broker int, code remoting.RequestCode, body string) (answer *remoting.Command) {
+	send := func(broker int, code remoting.RequestCode, body string) (response *remoting.Command) {
 		await(t, code.String(), func() bool {
 			r := remoting.NewRequest(code).Field("groupName", "g")
 			r.Body = []byte(body)
 			var err error
-			answer, err = a.client.AskBroker(patience(t), a.brokers[broker], r)
+			response, err = a.client.CallBroker(testContext(t), a.brokers[broker], r)
 			return err == nil
 		})
 		a.catchUp()
-		return answer
+		return response
 	}
 	ensure(t, a.nodes[0], "T", 3)
-	tell(0, remoting.SetMessageRequestMode, `{"topic":"T","consumerGroup":"g","mode":"POP"}`)
+	send(0, remoting.SetMessageRequestMode, `{"topic":"T","consumerGroup":"g","mode":"POP"}`)
 	for i := range a.brokers {
-		tell(i, remoting.UpdateColdDataFlowConfig, "g=7")
+		send(i, remoting.UpdateColdDataFlowConfig, "g=7")
 	}
 	for removed := range a.brokers {
-		tell(removed, remoting.RemoveColdDataFlowConfig, "g")
+		send(removed, remoting.RemoveColdDataFlowConfig, "g")
 		for i := range a.brokers {
-			if shown := tell(i, remoting.GetColdDataFlowInfo, "").Body; strings.Contains(string(shown), `"g":7`) != (i > removed) {
+			if shown := send(i, remoting.GetColdDataFlowInfo, "").Body; strings.Contains(string(shown), `"g":7`) != (i > removed) {
 				t.Errorf("after the removal on broker %d, broker %d shows %s", removed, i, shown)
 			}
 		}
 	}
-	tell(0, remoting.DeleteSubscriptionGroup, "")
-	if shown := tell(0, remoting.GetAllSubscriptionGroupConfig, "").Body; strings.Contains(string(shown), `"g"`) {
+	send(0, remoting.DeleteSubscriptionGroup, "")
+	if shown := send(0, remoting.GetAllSubscriptionGroupConfig, "").Body; strings.Contains(string(shown), `"g"`) {
 		t.Errorf("a deleted group that popped is still listed: %s", shown)
 	}
 }
 
-func TestOperatorsMakeTopicsOfGroups(t *testing.T) {
+func TestCreateRetryAndDeadLetterTopics(t *testing.T) {
 	a := newAdmin(t, []*Broker{open(t, testOptions(vfs.NewMemory()))})
 	for _, name := range []string{"%RETRY%shop%g", "%DLQ%g"} {
 		if a.must(0, setTopic(name, 2, 6)); a.route(name) != "0:2/2/6" {
 			t.Errorf("%s has the route %s", name, a.route(name))
 		}
 	}
-	if code := a.tell(0, setTopic("%DLQ%", 1, 6)); code != remoting.InvalidParameter {
+	if code := a.send(0, setTopic("%DLQ%", 1, 6)); code != remoting.InvalidParameter {
 		t.Errorf("dead letters of no group: %v", code)
 	}
 }

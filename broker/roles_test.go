@@ -12,7 +12,7 @@ import (
 
 // Brokers that lose the metadata quorum report it and keep serving, even across a shard leader change that they cannot
 // report.
-func TestBrokersWithoutTheirController(t *testing.T) {
+func TestBrokersServeWithoutController(t *testing.T) {
 	options := someNodes(t, 4)
 	for i := range options {
 		options[i].Voters, options[i].Role = options[i].Voters[:1], image.BrokerRole
@@ -35,13 +35,13 @@ func TestBrokersWithoutTheirController(t *testing.T) {
 	}
 
 	must.OK(t, nodes[0].Close())
-	until := func(what string, is func() bool) {
+	until := func(description string, is func() bool) {
 		t.Helper()
-		for ctx := patience(t); !is(); {
+		for ctx := testContext(t); !is(); {
 			select {
 			case <-time.After(10 * time.Millisecond):
 			case <-ctx.Done():
-				t.Fatalf("%s: that did not come about", what)
+				t.Fatalf("%s: that did not come about", description)
 			}
 		}
 	}
@@ -51,13 +51,13 @@ func TestBrokersWithoutTheirController(t *testing.T) {
 		return s.Leader
 	}
 	for _, b := range brokers {
-		until("a broker says what it lacks", func() bool { return strings.Contains(b.lacksQuorum(), "no reachable leader") })
+		until("a broker says what it lacks", func() bool { return strings.Contains(b.quorumProblem(), "no reachable leader") })
 	}
 	before := leader(brokers[0])
 	for _, b := range brokers {
 		if b.id() == before {
 			store, _ := node{b}.Store(id)
-			must.OK(t, store.Log().Transfer(patience(t), 0))
+			must.OK(t, store.Log().Transfer(testContext(t), 0))
 		}
 	}
 	until("all brokers know the shard's new leader", func() bool {

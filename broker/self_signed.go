@@ -23,24 +23,24 @@ const (
 
 // loadSelfSigned gives the stored self-signed certificate to the listeners without a certificate, if one of them serves
 // gRPC. If that fails, they present a temporary certificate until the node stops.
-func (b *Broker) keepSelfSigned() {
+func (b *Broker) loadSelfSigned() {
 	without := slices.DeleteFunc(slices.Clone(b.listeners), func(d *boundListener) bool { return d.tls == nil || d.tls.store != nil })
 	if !slices.ContainsFunc(without, func(d *boundListener) bool { return d.Protocol == GRPC }) {
 		return
 	}
-	shown, err := b.readSelfSigned()
+	cert, err := b.readSelfSigned()
 	if err != nil {
 		if !errors.Is(err, vfs.ErrNotExist) {
 			b.log.Info("replacing the self-signed certificate; clients that trust the old one need the new one", "file", selfSignedFile, "reason", err)
 		}
-		shown, err = b.writeSelfSigned()
+		cert, err = b.writeSelfSigned()
 	}
 	if err != nil {
 		b.log.Warn("cannot store the self-signed certificate; it will change at the next restart", "err", err)
 		return
 	}
 	for _, d := range without {
-		d.tls.selfSigned = func() (tls.Certificate, error) { return shown, nil }
+		d.tls.selfSigned = func() (tls.Certificate, error) { return cert, nil }
 	}
 }
 
@@ -50,11 +50,11 @@ func (b *Broker) readSelfSigned() (tls.Certificate, error) {
 	if err = errors.Join(err, keyErr); err != nil {
 		return tls.Certificate{}, err
 	}
-	shown, err := tls.X509KeyPair(certificate, key)
-	if err == nil && time.Now().After(shown.Leaf.NotAfter) {
+	cert, err := tls.X509KeyPair(certificate, key)
+	if err == nil && time.Now().After(cert.Leaf.NotAfter) {
 		err = errors.New("certificate expired")
 	}
-	return shown, err
+	return cert, err
 }
 
 // writeSelfSigned replaces both files. After a crash between the two writes they do not match, and the next start

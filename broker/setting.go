@@ -18,26 +18,26 @@ import (
 // unless it is static, at runtime. The table in settings_table.go lists all settings and drives their parsing,
 // validation, display and documentation.
 type Setting struct {
-	Name    string // Kafka's name, if Kafka has the setting
-	Doc     string // description
-	Unit    string // of a number: ms, min, bytes, %
-	Choices []string
-	Least   int64 // range of a number
-	Most    int64
-	Endless bool // -1 means unlimited, and lower values are treated as -1, as in Kafka
-	Capped  bool // values above Max are capped: Kafka configs use them to mean unlimited
-	Static  bool // read at startup: a change takes effect after a restart instead of immediately
-	Single  bool // differs from node to node
-	Aliases []Alias
+	Name           string // Kafka's name, if Kafka has the setting
+	Doc            string // description
+	Unit           string // of a number: ms, min, bytes, %
+	Choices        []string
+	Min            int64 // range of a number
+	Max            int64
+	AllowUnlimited bool // -1 means unlimited, and lower values are treated as -1, as in Kafka
+	Capped         bool // values above Max are capped: Kafka configs use them to mean unlimited
+	Static         bool // read at startup: a change takes effect after a restart instead of immediately
+	PerNode        bool // differs from node to node
+	Aliases        []Alias
 
 	field field
 }
 
 // Alias is another name of a setting: an older Kafka name, or RocketMQ's.
 type Alias struct {
-	Name  string
-	Scale int64             // setting units per alias unit; 0 means 1
-	Words map[string]string // maps the alias's values to the setting's choices
+	Name        string
+	Scale       int64             // setting units per alias unit; 0 means 1
+	ChoiceNames map[string]string // maps the alias's values to the setting's choices
 	// Yields lists the names that take precedence if both are set to different values, as in Kafka: finer units and
 	// newer names.
 	Yields []string
@@ -46,7 +46,7 @@ type Alias struct {
 }
 
 // matches reports whether name is this alias. A * in the alias is a wildcard.
-func (a *Alias) is(name string) bool {
+func (a *Alias) matches(name string) bool {
 	before, behind, any := strings.Cut(strings.ToLower(a.Name), "*")
 	if !any {
 		return strings.EqualFold(a.Name, name)
@@ -57,8 +57,8 @@ func (a *Alias) is(name string) bool {
 
 // format converts a value of the setting to the alias's form. It returns false if the alias cannot express the value,
 // such as 90 minutes in hours.
-func (a *Alias) of(value string) (string, bool) {
-	for word, choice := range a.Words {
+func (a *Alias) format(value string) (string, bool) {
+	for word, choice := range a.ChoiceNames {
 		if choice == value {
 			return word, true
 		}
@@ -105,7 +105,7 @@ func FindSetting(name string) (*Setting, *Alias, bool) {
 			return s, nil, true
 		}
 		for i := range s.Aliases {
-			if s.Aliases[i].is(name) {
+			if s.Aliases[i].matches(name) {
 				return s, &s.Aliases[i], true
 			}
 		}
@@ -142,7 +142,7 @@ func Nearest(name string, candidates []string) string {
 
 // Type is the type of the setting's value.
 func (s *Setting) Type() controller.ConfigType {
-	if t := s.field.kind(); t != controller.TypeLong || s.Most > math.MaxInt32 {
+	if t := s.field.kind(); t != controller.TypeLong || s.Max > math.MaxInt32 {
 		return t
 	}
 	return controller.TypeInt
@@ -152,7 +152,7 @@ func (s *Setting) Type() controller.ConfigType {
 func (s *Setting) Of(o *Options) string { return s.field.get(o) }
 
 // redact hides the value of a password setting.
-func (s *Setting) shown(value string) string {
+func (s *Setting) redact(value string) string {
 	if value != "" && s.Type() == controller.TypePassword {
 		return "[hidden]"
 	}
@@ -171,8 +171,8 @@ func (s *Setting) Range() string {
 	case controller.TypeBoolean:
 		return "true, false"
 	case controller.TypeInt, controller.TypeLong:
-		numbers := s.numbers() + unitWord(s.Unit)
-		if s.Capped && s.Most < maxRetentionMs {
+		numbers := s.numbers() + unitSuffix(s.Unit)
+		if s.Capped && s.Max < maxRetentionMs {
 			numbers += "; larger values are capped"
 		}
 		return numbers
@@ -186,13 +186,13 @@ func (s *Setting) Range() string {
 }
 
 func (s *Setting) numbers() string {
-	if s.Most >= maxRetentionMs {
-		return fmt.Sprintf("at least %d", s.Least)
+	if s.Max >= maxRetentionMs {
+		return fmt.Sprintf("at least %d", s.Min)
 	}
-	return fmt.Sprintf("%d to %d", s.Least, s.Most)
+	return fmt.Sprintf("%d to %d", s.Min, s.Max)
 }
 
-func unitWord(unit string) string {
+func unitSuffix(unit string) string {
 	if unit == "" {
 		return ""
 	}
@@ -200,7 +200,7 @@ func unitWord(unit string) string {
 }
 
 // TakesEffect describes when a change takes effect.
-func (s *Setting) Holds() string {
+func (s *Setting) TakesEffect() string {
 	if s.Static {
 		return "after a restart"
 	}
@@ -223,7 +223,7 @@ func (s *Setting) Check(text string, by *Alias) (string, error) {
 	}
 	switch s.Type() {
 	case controller.TypeBoolean:
-		return checkTruth(text)
+		return checkBool(text)
 	case controller.TypeInt, controller.TypeLong:
 		return s.checkNumber(text, by)
 	case controller.TypeDouble:
@@ -233,8 +233,8 @@ func (s *Setting) Check(text string, by *Alias) (string, error) {
 			text = sortedList(text)
 		}
 	}
-	if by != nil && by.Words[strings.ToUpper(text)] != "" {
-		text = by.Words[strings.ToUpper(text)]
+	if by != nil && by.ChoiceNames[strings.ToUpper(text)] != "" {
+		text = by.ChoiceNames[strings.ToUpper(text)]
 	}
 	if len(s.Choices) == 0 {
 		return text, nil
@@ -252,7 +252,7 @@ func isText(value string) bool {
 }
 
 // checkBool also accepts the common YAML spellings of true and false.
-func checkTruth(text string) (string, error) {
+func checkBool(text string) (string, error) {
 	switch text = strings.ToLower(text); text {
 	case "yes", "y", "on", "enable", "enabled":
 		return "true", nil
@@ -268,7 +268,7 @@ func checkTruth(text string) (string, error) {
 
 // parseInteger accepts 604800000, 604_800_000, and 6.048e+08 from tools that have only floating-point numbers. Such
 // tools cannot represent MaxInt64 and write 2^63 instead.
-func wholeNumber(text string) (int64, error) {
+func parseInteger(text string) (int64, error) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err == nil {
 		return n, nil
@@ -304,7 +304,7 @@ func sortedList(text string) string {
 }
 
 func (s *Setting) checkNumber(text string, by *Alias) (string, error) {
-	n, err := wholeNumber(text)
+	n, err := parseInteger(text)
 	if err != nil {
 		return "", err
 	}
@@ -314,7 +314,7 @@ func (s *Setting) checkNumber(text string, by *Alias) (string, error) {
 	}
 	if n > math.MaxInt64/scale {
 		if s.Capped {
-			return strconv.FormatInt(s.Most, 10), nil
+			return strconv.FormatInt(s.Max, 10), nil
 		}
 		return "", fmt.Errorf("%q is too large", text)
 	}
@@ -322,12 +322,12 @@ func (s *Setting) checkNumber(text string, by *Alias) (string, error) {
 		n *= scale // negative values are markers and are not scaled
 	}
 	if s.Capped {
-		n = min(n, s.Most)
+		n = min(n, s.Max)
 	}
-	if s.Endless {
+	if s.AllowUnlimited {
 		n = max(n, -1)
 	}
-	if n < s.Least || n > s.Most {
+	if n < s.Min || n > s.Max {
 		return "", fmt.Errorf("%d is not allowed; allowed values: %s", n, s.Range())
 	}
 	return strconv.FormatInt(n, 10), nil
@@ -335,7 +335,7 @@ func (s *Setting) checkNumber(text string, by *Alias) (string, error) {
 
 // readBrokerID parses broker.id. The value -1, used by container images for Kafka with ZooKeeper, selects the default
 // id.
-func chosenID(_ *Options, text string) (string, error) {
+func readBrokerID(_ *Options, text string) (string, error) {
 	if strings.TrimSpace(text) == "-1" {
 		return strconv.Itoa(int(Options{}.withDefaults().NodeID)), nil
 	}
@@ -344,10 +344,10 @@ func chosenID(_ *Options, text string) (string, error) {
 
 // boolField binds a boolean setting.
 
-func truth(at func(o *Options) *bool) field { return words{"false", "true", at} }
+func boolField(at func(o *Options) *bool) field { return choiceField{"false", "true", at} }
 
 // negatedField binds a setting to a field that stores its negation, so that the zero value is the default.
-func denial(at func(o *Options) *bool) field { return words{"true", "false", at} }
+func negatedField(at func(o *Options) *bool) field { return choiceField{"true", "false", at} }
 
 type text func(o *Options) *string
 
@@ -412,21 +412,21 @@ func (partitionsField) set(o *Options, text string) error {
 }
 
 // durationField is a duration in a given unit. A negative value means infinite.
-type span struct {
+type durationField struct {
 	unit time.Duration
 	at   func(o *Options) *time.Duration
 }
 
-func (span) kind() controller.ConfigType { return controller.TypeLong }
+func (durationField) kind() controller.ConfigType { return controller.TypeLong }
 
-func (f span) get(o *Options) string {
+func (f durationField) get(o *Options) string {
 	if d := *f.at(o); d >= 0 {
 		return strconv.FormatInt(int64(d/f.unit), 10)
 	}
 	return "-1"
 }
 
-func (f span) set(o *Options, text string) error {
+func (f durationField) set(o *Options, text string) error {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if *f.at(o) = -1; n >= 0 {
 		*f.at(o) = time.Duration(min(n, math.MaxInt64/int64(f.unit))) * f.unit
@@ -452,26 +452,26 @@ func (f orNone) set(o *Options, text string) error {
 }
 
 // choiceField is a setting with two choices. The first is the field's zero value.
-type words struct {
+type choiceField struct {
 	zero, other string
 	at          func(o *Options) *bool
 }
 
-func (f words) kind() controller.ConfigType {
+func (f choiceField) kind() controller.ConfigType {
 	if f.zero == "true" || f.other == "true" {
 		return controller.TypeBoolean
 	}
 	return controller.TypeString
 }
 
-func (f words) get(o *Options) string {
+func (f choiceField) get(o *Options) string {
 	if *f.at(o) {
 		return f.other
 	}
 	return f.zero
 }
 
-func (f words) set(o *Options, text string) error {
+func (f choiceField) set(o *Options, text string) error {
 	*f.at(o) = text == f.other
 	return nil
 }

@@ -28,7 +28,7 @@ func settingsDocument() string {
 		for i := range section.Settings {
 			s := &section.Settings[i]
 			normal := strings.ReplaceAll(s.Default(), ",", "<br>")
-			fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s | %s |\n", s.Name, s.Doc, normal, s.Range(), s.Holds(), strings.Join(s.OtherNames(), ", "))
+			fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s | %s |\n", s.Name, s.Doc, normal, s.Range(), s.TakesEffect(), strings.Join(s.OtherNames(), ", "))
 		}
 	}
 	return b.String()
@@ -36,17 +36,17 @@ func settingsDocument() string {
 
 func migrationSettingsDocument() string {
 	var b strings.Builder
-	for _, section := range ForeignSettings() {
+	for _, section := range CompatSettings() {
 		fmt.Fprintf(&b, "\n## %s\n\n| Setting | In duolog | If it is set |\n|---|---|---|\n", section.Title)
 		for _, f := range section.Settings {
-			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", strings.Join(strings.Fields(f.Names), "`, `"), f.Doc, f.Then())
+			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", strings.Join(strings.Fields(f.Names), "`, `"), f.Doc, f.Handling())
 		}
 	}
 	return b.String()
 }
 
 // Each setting has a description and a valid default, and no name is used twice.
-func TestTheTableIsSound(t *testing.T) {
+func TestSettingsTableIsValid(t *testing.T) {
 	seen := map[string]bool{}
 	for s := range allSettings {
 		normal, err := s.Check(s.Default(), nil)
@@ -80,7 +80,7 @@ func TestEveryNameIsKnown(t *testing.T) {
 			if _, _, ok := FindSetting(name); ok || strings.HasPrefix(name, "#") {
 				continue
 			}
-			if f, ok := FindForeign(name); !ok || strings.HasPrefix(f.Names, "controller.* ") {
+			if f, ok := FindCompatSetting(name); !ok || strings.HasPrefix(f.Names, "controller.* ") {
 				t.Errorf("%s: the table of foreign settings lacks %s", file, name)
 			}
 		}
@@ -88,9 +88,9 @@ func TestEveryNameIsKnown(t *testing.T) {
 }
 
 // Each entry has a description and valid patterns, and no exact name is listed twice or is also a setting.
-func TestTheForeignTableIsSound(t *testing.T) {
+func TestCompatTableIsValid(t *testing.T) {
 	seen := map[string]bool{}
-	for _, section := range ForeignSettings() {
+	for _, section := range CompatSettings() {
 		for _, f := range section.Settings {
 			if !strings.HasSuffix(f.Doc, ".") {
 				t.Errorf("%s: %q is no sentence", f.Names, f.Doc)
@@ -110,7 +110,7 @@ func TestTheForeignTableIsSound(t *testing.T) {
 
 // Irrelevant settings are ignored, settings that would change visible behavior cause a warning, and settings that are
 // unsafe to ignore are rejected.
-func TestForeignSettings(t *testing.T) {
+func TestCompatSettings(t *testing.T) {
 	const cluster = " controller.quorum.voters=1@a:1,2@b:1,3@c:1 listeners=PLAINTEXT://:0,CONTROLLER://:1"
 	for _, test := range []struct{ settings, warning, wantErr string }{
 		{settings: "num.io.threads=8 offsets.topic.replication.factor=1 sendThreadPoolNums=16 mapedFileSizeCommitLog=1 KAFKA_HEAP_OPTS=-Xmx1g"},
@@ -155,7 +155,7 @@ func TestForeignSettings(t *testing.T) {
 		var given []GivenSetting
 		for _, s := range strings.Fields(test.settings) {
 			name, value, _ := strings.Cut(s, "=")
-			given = append(given, GivenSetting{Name: name, Value: value, Place: "p (line 1)"})
+			given = append(given, GivenSetting{Name: name, Value: value, Source: "p (line 1)"})
 		}
 		o, err := MergeSettings(given)
 		if test.wantErr != "" {
@@ -175,7 +175,7 @@ func TestForeignSettings(t *testing.T) {
 }
 
 // Among Kafka's names for one setting, the finer unit and the newer name take precedence, as in Kafka.
-func TestNamesThatYield(t *testing.T) {
+func TestAliasPrecedence(t *testing.T) {
 	for _, test := range []struct{ setting, want, given string }{
 		{"log.retention.ms", "5", "log.retention.hours=168 log.retention.ms=5"},
 		{"log.retention.ms", "5", "log.retention.ms=5 log.retention.minutes=7 log.retention.hours=168"},
@@ -191,7 +191,7 @@ func TestNamesThatYield(t *testing.T) {
 		var given []GivenSetting
 		for _, s := range strings.Fields(test.given) {
 			name, value, _ := strings.Cut(s, "=")
-			given = append(given, GivenSetting{Name: name, Value: value, Place: "p"})
+			given = append(given, GivenSetting{Name: name, Value: value, Source: "p"})
 		}
 		for range 2 {
 			o, err := MergeSettings(given)
@@ -208,9 +208,9 @@ func TestNamesThatYield(t *testing.T) {
 }
 
 // A list in log.dirs is rejected, unless it is the name of an existing data directory.
-func TestDirectoriesOfKafka(t *testing.T) {
+func TestLogDirsList(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "a,b")
-	given := []GivenSetting{{Name: "log.dirs", Value: name, Place: "p"}}
+	given := []GivenSetting{{Name: "log.dirs", Value: name, Source: "p"}}
 	if _, err := MergeSettings(given); err == nil || !strings.Contains(err.Error(), "a node uses a single data directory, but 2 are listed") {
 		t.Errorf("%v", err)
 	}
@@ -223,12 +223,12 @@ func TestDirectoriesOfKafka(t *testing.T) {
 
 // The protocol name enables TLS, each listener can have its own settings, and TLS settings without a TLS listener are
 // rejected.
-func TestSettingsOfTLS(t *testing.T) {
+func TestTLSSettings(t *testing.T) {
 	assemble := func(settings ...string) (Options, error) {
-		given := []GivenSetting{{Name: "listeners", Value: "PLAINTEXT://:0,CONTROLLER://:0,SPARE://:0", Place: "p"}}
+		given := []GivenSetting{{Name: "listeners", Value: "PLAINTEXT://:0,CONTROLLER://:0,SPARE://:0", Source: "p"}}
 		for _, s := range settings {
 			name, value, _ := strings.Cut(s, "=")
-			given = append(given, GivenSetting{Name: name, Value: value, Place: "p"})
+			given = append(given, GivenSetting{Name: name, Value: value, Source: "p"})
 		}
 		o, err := MergeSettings(given)
 		return o, err
@@ -281,7 +281,7 @@ func TestSecurityIsNotIgnored(t *testing.T) {
 		"authorizer.class.name=x": "not supported", "sasl.enabled.mechanisms=x": "not supported", "ssl.keystore.location=x": "TLS", "tlsEnable=x": "TLS",
 	} {
 		name, value, _ := strings.Cut(name, "=")
-		if _, err := MergeSettings([]GivenSetting{{Name: name, Value: value, Place: "p (line 1)"}}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := MergeSettings([]GivenSetting{{Name: name, Value: value, Source: "p (line 1)"}}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -40,23 +40,23 @@ func (b *Broker) openShardListeners(ctx context.Context) error {
 	b.mu.Lock()
 	b.shardListeners = append(b.shardListeners, added...)
 	b.openVIPPorts()
-	b.unknown = b.unknown || len(added) > 0
-	if !b.unknown {
+	b.portsUnregistered = b.portsUnregistered || len(added) > 0
+	if !b.portsUnregistered {
 		b.mu.Unlock()
 		return nil
 	}
-	b.notePorts()
+	b.publishPorts()
 	if b.accepting { // otherwise openListeners starts them
 		for _, d := range added {
 			b.serve(d)
 		}
 	}
-	b.unknown = false
+	b.portsUnregistered = false
 	b.mu.Unlock()
 	err := b.meta.Register(ctx, b.registered(b.now()))
 	if err != nil {
 		b.mu.Lock()
-		b.unknown = true
+		b.portsUnregistered = true
 		b.mu.Unlock()
 	}
 	return err
@@ -68,7 +68,7 @@ func (b *Broker) shardsWithListeners() []image.ShardID {
 	open, img := *b.shards.open.Load(), b.meta.Image()
 	all := slices.Sorted(maps.Keys(open))
 	for s := range img.Shards() {
-		if _, isOpen := open[s.ID]; !isOpen && rocketcompat.Homeless(img, s) {
+		if _, isOpen := open[s.ID]; !isOpen && rocketcompat.NeedsProxy(img, s) {
 			all = append(all, s.ID)
 		}
 	}
@@ -113,7 +113,7 @@ func (b *Broker) shardOf(listener string) image.ShardID {
 }
 
 // publishPorts updates the port map that shardOf reads. The caller holds mu.
-func (b *Broker) notePorts() {
+func (b *Broker) publishPorts() {
 	ports := map[string]image.ShardID{}
 	for _, d := range slices.Concat(b.listeners, b.shardListeners) {
 		if d.Protocol == RocketMQ {

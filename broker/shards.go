@@ -22,24 +22,24 @@ import (
 )
 
 // messageOverhead is the maximum overhead around a batch in a shard command or a frame.
-const aroundMessage = 1 << 20
+const messageOverhead = 1 << 20
 
 // maxMessageBytes is the largest batch that can be stored: a shard's index has 26 bits for the length of a command.
-const maxMessageBytes = 1<<26 - 1 - aroundMessage
+const maxMessageBytes = 1<<26 - 1 - messageOverhead
 
 // maxMessageCapacity returns the largest message for which a node sizes its buffers at startup. It exceeds
 // message.max.bytes where that is cheap, so that topics can allow larger messages and the setting can be raised at
 // runtime.
-func (o *Options) messageRoom() int {
-	if o.room > 0 {
-		return o.room
+func (o *Options) maxMessageCapacity() int {
+	if o.messageCapacity > 0 {
+		return o.messageCapacity
 	}
-	affordable := min(maxMessageBytes, o.MemoryBytes/32-aroundMessage)
+	affordable := min(maxMessageBytes, o.MemoryBytes/32-messageOverhead)
 	return max(o.MaxMessageBytes, int(affordable))
 }
 
 // commandBytes returns the maximum size of a shard command: the largest batch plus its overhead.
-func (o *Options) commandBytes() int { return o.messageRoom() + aroundMessage }
+func (o *Options) commandBytes() int { return o.maxMessageCapacity() + messageOverhead }
 
 // shards holds this node's shard replicas and keeps them in sync with the image: it opens the shards assigned to this
 // node, opens the queues of their topics, and deletes the queues of deleted topics.
@@ -83,7 +83,7 @@ func newShards(b *Broker) *shards {
 }
 
 func (b *Broker) cleanerOptions(o *Options) rocketcore.CleanerOptions {
-	c := allowance(b.opts.MemoryBytes).cleaner(o.Cleaner)
+	c := memoryBudget(b.opts.MemoryBytes).cleaner(o.Cleaner)
 	c.IdleProcessors = b.opts.IdleProcessors
 	return c
 }
@@ -107,8 +107,8 @@ func (s *shards) openAll(img *image.Image) error {
 		}
 		s.stored[shard.ID] = true
 		open := s.openOne
-		if why := s.lost(shard.ID, replica); why != nil {
-			open = func(shard *image.Shard, replica image.Replica) error { return s.renew(shard, replica, why) }
+		if reason := s.lost(shard.ID, replica); reason != nil {
+			open = func(shard *image.Shard, replica image.Replica) error { return s.recreate(shard, replica, reason) }
 		}
 		if err := open(shard, replica); err != nil {
 			return fmt.Errorf("shard %s: %w", shard.Name, err)
@@ -166,13 +166,13 @@ func (s *shards) dir(id image.ShardID) string {
 }
 
 // createShardsDir creates the parent directory of the shards and syncs its entry. Each shard syncs only its own entry.
-func (s *shards) makeHome() error {
+func (s *shards) createShardsDir() error {
 	return errors.Join(s.b.opts.FS.MkdirAll(path.Join(s.b.opts.DataDir, kraft.ShardsDir)), s.b.opts.FS.SyncDir(s.b.opts.DataDir))
 }
 
 // start opens the shards and their queues, and waits until this node's replicas are up to date.
 func (s *shards) start(ctx context.Context, img *image.Image) error {
-	if err := s.makeHome(); err != nil {
+	if err := s.createShardsDir(); err != nil {
 		return err
 	}
 	if err := s.findStored(); err != nil {
@@ -187,7 +187,7 @@ func (s *shards) start(ctx context.Context, img *image.Image) error {
 	if err := s.b.openShardListeners(ctx); err != nil {
 		return err
 	}
-	s.b.health.say("catching up with the shard leaders")
+	s.b.health.setPhase("catching up with the shard leaders")
 	if err := s.catchUp(ctx); err != nil {
 		return err
 	}
@@ -201,20 +201,20 @@ func (s *shards) start(ctx context.Context, img *image.Image) error {
 
 // openOne opens a shard.
 func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
-	var founders []raftlog.ReplicaID
+	var initial []raftlog.ReplicaID
 	for id := uint64(1); id <= shard.Founders; id++ {
-		founders = append(founders, raftlog.ReplicaID(id))
+		initial = append(initial, raftlog.ReplicaID(id))
 	}
 	if replica.ID > shard.Founders {
-		founders = nil // a later replica learns the membership from the others
+		initial = nil // a later replica learns the membership from the others
 	}
 	s.opening = &raftlog.Opening{}
 	if !s.started {
-		s.b.health.recovers(shard.Name, s.opening.Recovery)
+		s.b.health.setRecovering(shard.Name, s.opening.Recovery)
 	}
 	config := rocketcore.Config{
 		FS: s.b.opts.FS, Dir: s.dir(shard.ID),
-		UID: raftlog.UID(shard.UID), Replica: raftlog.ReplicaID(replica.ID), Bootstrap: founders,
+		UID: raftlog.UID(shard.UID), Replica: raftlog.ReplicaID(replica.ID), Bootstrap: initial,
 		Options: s.b.now().store(), Retention: s.retention, Disk: s.b.disk.full, Cleaner: s.cleaner,
 		MergePacks:    func() bool { return controller.MergedPacks(s.b.meta.Image()) },
 		NumberChanges: func() bool { return controller.NumberedChanges(s.b.meta.Image()) },
@@ -224,7 +224,7 @@ func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
 	config.Options.Log.Integrity = s.b.integrity
 	config.Options.Log.Space = s.b.disk.monitor
 	if s.b.peers != nil {
-		config.Transport = s.b.peers.Transport(config.UID, func(id raftlog.ReplicaID) image.NodeID { return s.home(shard.ID, id) })
+		config.Transport = s.b.peers.Transport(config.UID, func(id raftlog.ReplicaID) image.NodeID { return s.nodeOf(shard.ID, id) })
 		config.Forward = s.forward(shard.ID)
 	}
 	store, err := rocketcore.Open(config)
@@ -233,8 +233,8 @@ func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
 			store, err = rocketcore.Open(config)
 		}
 	}
-	if s.canRenew(err) {
-		return s.renew(shard, replica, err)
+	if s.canRecreate(err) {
+		return s.recreate(shard, replica, err)
 	}
 	if s.canRepair(err) {
 		s.repairInBackground(shard, replica, err)
@@ -250,18 +250,18 @@ func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
 	if err := store.SetLimits(s.b.now().limits()); err != nil { // the limits may have changed in the meantime
 		return err
 	}
-	showStatus(s.b.metrics, shard.Name, store.Log().Status)
-	showCounts(s.b.metrics, shard.Name, store.Log().Metrics)
+	registerLogStatus(s.b.metrics, shard.Name, store.Log().Status)
+	registerLogCounters(s.b.metrics, shard.Name, store.Log().Metrics)
 	s.b.run(func(ctx context.Context) { s.watch(ctx, shard, store) })
 	s.b.run(func(ctx context.Context) { s.leadOne(ctx, shard.ID, store) })
 	if s.b.peers != nil {
-		s.b.run(func(ctx context.Context) { s.noteLeaders(ctx, store.Log()) })
+		s.b.run(func(ctx context.Context) { s.watchLeaders(ctx, store.Log()) })
 	}
 	return nil
 }
 
 // nodeOf returns the node that hosts a shard's replica.
-func (s *shards) home(id image.ShardID, replica raftlog.ReplicaID) image.NodeID {
+func (s *shards) nodeOf(id image.ShardID, replica raftlog.ReplicaID) image.NodeID {
 	if shard, ok := s.b.meta.Image().Shard(id); ok {
 		for _, r := range slices.Concat(shard.Replicas, shard.Retiring) {
 			if r.ID == uint64(replica) {
@@ -299,19 +299,19 @@ func (s *shards) follow(ctx context.Context) {
 	for {
 		img := s.b.meta.Image()
 		changed := s.b.meta.Changed(img.Version())
-		inStep, err := false, s.openAll(img)
+		inSync, err := false, s.openAll(img)
 		if err == nil {
 			err = s.b.openShardListeners(ctx)
 		}
 		if err == nil {
-			inStep, err = s.assign.reconcile(ctx, img)
+			inSync, err = s.assign.reconcile(ctx, img)
 		}
 		again := time.NewTimer(assignInterval)
 		switch {
 		case err != nil && ctx.Err() == nil:
 			s.b.log.Warn("failed to apply metadata to shards; retrying", "err", err)
 			again.Reset(time.Second)
-		case inStep:
+		case inSync:
 			again.Stop()
 		}
 		select {
@@ -371,7 +371,7 @@ func (o *Options) store() rocketcore.Options {
 	s := rocketcore.Options{}.With(o.limits())
 	s.Log.CommandBytes, s.ProducerExpiry = o.commandBytes(), o.ProducerExpiry
 	s.Log.Now, s.Log.HashInterval = o.Now, o.HashInterval
-	allowance(o.MemoryBytes).store(&s)
+	memoryBudget(o.MemoryBytes).store(&s)
 	return s
 }
 

@@ -10,16 +10,16 @@ import (
 // shareSettings returns the settings of Kafka share groups (KIP-932). Groups can override most of them within limits.
 func shareSettings() []Setting {
 	ms := func(name string, at func(*group.ShareOptions) *time.Duration, doc string) Setting {
-		return Setting{Name: name, Unit: "ms", Least: 1, Most: maxSetting, field: groups(func(g *group.Options) *time.Duration { return at(&g.Share) }), Doc: doc}
+		return Setting{Name: name, Unit: "ms", Min: 1, Max: maxSetting, field: groups(func(g *group.Options) *time.Duration { return at(&g.Share) }), Doc: doc}
 	}
 	lock := func(name string, at func(*kafkacompat.ShareOptions) *time.Duration, doc string) Setting {
 		return Setting{
-			Name: name, Unit: "ms", Least: 1000, Most: int64(time.Hour / time.Millisecond), Capped: true,
-			field: span{time.Millisecond, func(o *Options) *time.Duration { return at(&o.Share) }}, Doc: doc,
+			Name: name, Unit: "ms", Min: 1000, Max: int64(time.Hour / time.Millisecond), Capped: true,
+			field: durationField{time.Millisecond, func(o *Options) *time.Duration { return at(&o.Share) }}, Doc: doc,
 		}
 	}
-	count := func(name string, most int64, at func(*kafkacompat.ShareOptions) *int, doc string) Setting {
-		return Setting{Name: name, Least: 1, Most: most, Capped: true, field: number[int](func(o *Options) *int { return at(&o.Share) }), Doc: doc}
+	count := func(name string, limit int64, at func(*kafkacompat.ShareOptions) *int, doc string) Setting {
+		return Setting{Name: name, Min: 1, Max: limit, Capped: true, field: number[int](func(o *Options) *int { return at(&o.Share) }), Doc: doc}
 	}
 	return []Setting{
 		ms("group.share.session.timeout.ms", func(s *group.ShareOptions) *time.Duration { return &s.Session },
@@ -31,7 +31,7 @@ func shareSettings() []Setting {
 		ms("group.share.min.heartbeat.interval.ms", func(s *group.ShareOptions) *time.Duration { return &s.MinInterval }, "The minimum heartbeat interval that a share group can set."),
 		ms("group.share.max.heartbeat.interval.ms", func(s *group.ShareOptions) *time.Duration { return &s.MaxInterval }, "The maximum heartbeat interval that a share group can set."),
 		{
-			Name: "group.share.max.size", Least: 1, Most: 1000, Capped: true, field: number[int](func(o *Options) *int { return &o.Groups.Share.MaxMembers }),
+			Name: "group.share.max.size", Min: 1, Max: 1000, Capped: true, field: number[int](func(o *Options) *int { return &o.Groups.Share.MaxMembers }),
 			Doc: "The maximum number of members of a share group.",
 		},
 		lock("group.share.record.lock.duration.ms", func(s *kafkacompat.ShareOptions) *time.Duration { return &s.Lock },

@@ -39,9 +39,9 @@ type TLS struct {
 
 // Values of ssl.client.auth.
 const (
-	noCertificate  = "none"
-	anyCertificate = "requested" // clients without a certificate are accepted too
-	ownCertificate = "required"
+	clientAuthNone      = "none"
+	clientAuthRequested = "requested" // clients without a certificate are accepted too
+	clientAuthRequired  = "required"
 )
 
 // sslSettings is the prefix of all TLS settings.
@@ -72,32 +72,32 @@ func (o *Options) validateTLS() error {
 			return fmt.Errorf("ssl.principal.mapping.rules: %w", err)
 		}
 		if l.OwnTLS != nil && !l.TLS && !(l.forRocketMQ() && o.RocketMQTLS.Mode != disabled) {
-			return fmt.Errorf("listener %s has TLS settings (listener.name.%s.ssl.…) but would serve plaintext: set listener.security.protocol.map=%[1]s:%[3]s", l.Name, strings.ToLower(l.Name), tlsWord)
+			return fmt.Errorf("listener %s has TLS settings (listener.name.%s.ssl.…) but would serve plaintext: set listener.security.protocol.map=%[1]s:%[3]s", l.Name, strings.ToLower(l.Name), protocolSSL)
 		}
 	}
 	if slices.ContainsFunc(o.Listeners, func(l Listener) bool { return l.TLS }) || o.Given["tls.server.mode"] != "" && o.RocketMQTLS.Mode != disabled {
 		return nil
 	}
 	for s := range allSettings {
-		if place, given := o.Given[s.Name]; given && strings.HasPrefix(s.Name, sslSettings) {
-			return fmt.Errorf("%s, %s: no listener uses TLS, so the setting has no effect; use listeners=%s://:9093 for Kafka clients, or listener.security.protocol.map=%[4]s:%[3]s between nodes", s.Name, place, tlsWord, Controller)
+		if source, given := o.Given[s.Name]; given && strings.HasPrefix(s.Name, sslSettings) {
+			return fmt.Errorf("%s, %s: no listener uses TLS, so the setting has no effect; use listeners=%s://:9093 for Kafka clients, or listener.security.protocol.map=%[4]s:%[3]s between nodes", s.Name, source, protocolSSL, Controller)
 		}
 	}
 	return nil
 }
 
 // checkComplete returns an error if a listener's TLS settings are incomplete or ambiguous.
-func (t *TLS) incomplete(l Listener, asks bool) error {
+func (t *TLS) checkComplete(l Listener, verifiesPeers bool) error {
 	for _, missing := range []struct {
 		is    bool
 		names string
 	}{
 		{t.Keystore == "" && (t.Key == "" || t.Chain == ""), "needs this node's key and certificate: set ssl.keystore.location, or ssl.keystore.key and ssl.keystore.certificate.chain"},
-		{asks && t.Truststore == "" && t.Authorities == "", "needs a CA to verify remote certificates: set ssl.truststore.location or ssl.truststore.certificates"},
+		{verifiesPeers && t.Truststore == "" && t.Authorities == "", "needs a CA to verify remote certificates: set ssl.truststore.location or ssl.truststore.certificates"},
 		{t.Keystore != "" && t.Key+t.Chain != "" || t.Truststore != "" && t.Authorities != "", "has both a file and an inline value for the same store (ssl.*): set only one"},
 	} {
 		if missing.is {
-			return fmt.Errorf("listener %s uses %s and %s", l.Name, tlsWord, missing.names)
+			return fmt.Errorf("listener %s uses %s and %s", l.Name, protocolSSL, missing.names)
 		}
 	}
 	return nil
@@ -110,35 +110,35 @@ func (o *Options) secureNodes() (*peer.TLS, error) {
 		return nil, nil
 	}
 	t := o.tlsOf(o.Listeners[i])
-	if err := t.incomplete(o.Listeners[i], true); err != nil {
+	if err := t.checkComplete(o.Listeners[i], true); err != nil {
 		return nil, err
 	}
 	secured, err := peer.NewTLS(peer.TLSConfig{
-		Read: func() (certificates.Credentials, error) { return o.credentials(&t) }, AnyClient: t.ClientAuth == noCertificate || t.ClientAuth == anyCertificate,
+		Read: func() (certificates.Credentials, error) { return o.credentials(&t) }, AnyClient: t.ClientAuth == clientAuthNone || t.ClientAuth == clientAuthRequested,
 		AnyHost: t.AnyHost, Logger: o.Logger,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("listener %s: %w", o.Listeners[i].Name, err)
 	}
 	for _, l := range o.Listeners {
-		if other := o.tlsOf(l); l.TLS && l.Protocol != Controller && other.asksForCertificates() && other.Truststore == t.Truststore && other.Authorities == t.Authorities {
+		if other := o.tlsOf(l); l.TLS && l.Protocol != Controller && other.requestsCertificates() && other.Truststore == t.Truststore && other.Authorities == t.Authorities {
 			o.Logger.Warn("clients and nodes share the same CAs, so any client that can reach the controller listener can join as a node; set listener.name.controller.ssl.truststore.location to separate CAs for nodes", "listener", l.Name)
 		}
 	}
 	return secured, nil
 }
 
-func (t *TLS) asksForCertificates() bool {
-	return t.ClientAuth == anyCertificate || t.ClientAuth == ownCertificate
+func (t *TLS) requestsCertificates() bool {
+	return t.ClientAuth == clientAuthRequested || t.ClientAuth == clientAuthRequired
 }
 
 // clientTLS is the TLS configuration of a client listener.
 type clientTLS struct {
 	store      *certificates.Store             // nil: use a self-signed certificate
 	selfSigned func() (tls.Certificate, error) // returns the self-signed certificate
-	asks       tls.ClientAuthType
-	oldest     uint16 // TLS version
-	newest     uint16
+	clientAuth tls.ClientAuthType
+	minVersion uint16 // TLS version
+	maxVersion uint16
 	ciphers    []uint16
 	rules      principalRules
 	optional   bool // plaintext clients are accepted too
@@ -153,23 +153,23 @@ func (o *Options) secureClients(l Listener) (*clientTLS, error) {
 		return nil, nil
 	}
 	t := o.tlsOf(l)
-	if l.SASL && t.ClientAuth == "" && o.TLS.ClientAuth == ownCertificate {
+	if l.SASL && t.ClientAuth == "" && o.TLS.ClientAuth == clientAuthRequired {
 		o.Logger.Warn("ssl.client.auth does not apply to SASL listeners; set listener.name."+strings.ToLower(l.Name)+".ssl.client.auth to require client certificates", "listener", l.Name)
 	}
-	asks := map[string]tls.ClientAuthType{anyCertificate: tls.VerifyClientCertIfGiven, ownCertificate: tls.RequireAndVerifyClientCert}[t.ClientAuth]
-	if err := t.incomplete(l, asks != tls.NoClientCert); err != nil {
+	clientAuth := map[string]tls.ClientAuthType{clientAuthRequested: tls.VerifyClientCertIfGiven, clientAuthRequired: tls.RequireAndVerifyClientCert}[t.ClientAuth]
+	if err := t.checkComplete(l, clientAuth != tls.NoClientCert); err != nil {
 		return nil, err
 	}
-	return o.secureBy(l, &t, asks)
+	return o.newClientTLS(l, &t, clientAuth)
 }
 
-func (o *Options) secureBy(l Listener, t *TLS, asks tls.ClientAuthType) (c *clientTLS, err error) {
-	c = &clientTLS{asks: asks, selfSigned: wire.OwnCertificate}
-	if c.oldest, c.newest, err = t.versions(); err != nil {
+func (o *Options) newClientTLS(l Listener, t *TLS, clientAuth tls.ClientAuthType) (c *clientTLS, err error) {
+	c = &clientTLS{clientAuth: clientAuth, selfSigned: wire.SelfSignedCertificate}
+	if c.minVersion, c.maxVersion, err = t.versions(); err != nil {
 		return nil, fmt.Errorf("listener %s: %w", l.Name, err)
 	}
 	if c.ciphers = t.ciphers(); t.Ciphers != "" && len(c.ciphers) == 0 {
-		c.oldest = tls.VersionTLS13
+		c.minVersion = tls.VersionTLS13
 	}
 	if c.rules, err = parsePrincipalRules(t.Principals); err != nil {
 		return nil, fmt.Errorf("listener %s: %w", l.Name, err)
@@ -178,7 +178,7 @@ func (o *Options) secureBy(l Listener, t *TLS, asks tls.ClientAuthType) (c *clie
 		return c, nil
 	}
 	c.store, err = certificates.Open(certificates.Config{
-		Read: func() (certificates.Credentials, error) { return o.credentials(t) }, For: certificates.Servers, Shown: "clients", Stale: true,
+		Read: func() (certificates.Credentials, error) { return o.credentials(t) }, For: certificates.Servers, Peers: "clients", AllowExpired: true,
 		Logger: o.Logger.With("listener", l.Name),
 	})
 	if err != nil {
@@ -190,7 +190,7 @@ func (o *Options) secureBy(l Listener, t *TLS, asks tls.ClientAuthType) (c *clie
 // config returns the TLS configuration for a new connection.
 func (c *clientTLS) config(*tls.ClientHelloInfo) (*tls.Config, error) {
 	config := &tls.Config{
-		MinVersion: c.oldest, MaxVersion: c.newest, CipherSuites: c.ciphers, ClientAuth: c.asks, DynamicRecordSizingDisabled: true,
+		MinVersion: c.minVersion, MaxVersion: c.maxVersion, CipherSuites: c.ciphers, ClientAuth: c.clientAuth, DynamicRecordSizingDisabled: true,
 		SessionTicketsDisabled: true, // every connection is verified against the current certificates
 	}
 	if c.store == nil {
@@ -212,15 +212,15 @@ func (c *clientTLS) wire() *wire.TLSOptions {
 		return nil
 	}
 	t := &wire.TLSOptions{Config: c.config, Optional: c.optional}
-	if c.asks >= tls.VerifyClientCertIfGiven { // an unverified certificate proves no identity
+	if c.clientAuth >= tls.VerifyClientCertIfGiven { // an unverified certificate proves no identity
 		t.Principal = c.principal
 	}
 	return t
 }
 
 // principal returns the principal of a client certificate.
-func (c *clientTLS) principal(shown *x509.Certificate) (string, error) {
-	name, err := distinguishedName(shown.RawSubject)
+func (c *clientTLS) principal(cert *x509.Certificate) (string, error) {
+	name, err := distinguishedName(cert.RawSubject)
 	if err == nil {
 		name, err = c.rules.apply(name)
 	}
@@ -229,18 +229,18 @@ func (c *clientTLS) principal(shown *x509.Certificate) (string, error) {
 
 // certificateExpiry returns the earliest expiry of the certificates that this node presents, or false if none is
 // configured.
-func (b *Broker) certificateEnds() (first time.Time, any bool) {
-	note := func(ends time.Time) {
-		if !any || ends.Before(first) {
-			first, any = ends, true
+func (b *Broker) certificateExpiry() (first time.Time, any bool) {
+	note := func(expiry time.Time) {
+		if !any || expiry.Before(first) {
+			first, any = expiry, true
 		}
 	}
 	if b.tls != nil {
-		note(b.tls.Ends())
+		note(b.tls.Expiry())
 	}
 	for _, d := range b.listeners {
 		if d.tls != nil && d.tls.store != nil {
-			note(d.tls.store.Ends())
+			note(d.tls.store.Expiry())
 		}
 	}
 	return first, any
@@ -248,12 +248,12 @@ func (b *Broker) certificateEnds() (first time.Time, any bool) {
 
 // credentials reads the keys and certificates that the settings refer to.
 func (o *Options) credentials(t *TLS) (c certificates.Credentials, err error) {
-	const most = 1 << 20
+	const maxFileBytes = 1 << 20
 	read := func(file, setting, text string) certificates.Text {
 		if file == "" {
 			return certificates.Text{Source: setting, Text: pemLines(text)}
 		}
-		b, failure := vfs.ReadFile(o.FS, file, most)
+		b, failure := vfs.ReadFile(o.FS, file, maxFileBytes)
 		if err == nil {
 			err = failure
 		}

@@ -23,7 +23,7 @@ func (a *Alias) listener(name string) string {
 }
 
 // applyListenerOverrides applies per-listener settings on top of the global ones. chosen is keyed by listener name.
-func (o *Options) setOwn(chosen map[string]map[*Setting]GivenSetting) error {
+func (o *Options) applyListenerOverrides(chosen map[string]map[*Setting]GivenSetting) error {
 	for _, name := range slices.Sorted(maps.Keys(chosen)) {
 		i := o.listener(strings.ToUpper(name))
 		if i < 0 && strings.EqualFold(name, string(Controller)) {
@@ -44,7 +44,7 @@ func (o *Options) setOwn(chosen map[string]map[*Setting]GivenSetting) error {
 				err = s.field.set(&own, a.Value)
 			}
 			if err != nil {
-				return fmt.Errorf("%s, %s: %w", a.Name, a.Place, err)
+				return fmt.Errorf("%s, %s: %w", a.Name, a.Source, err)
 			}
 			isTLS := strings.HasPrefix(s.Name, sslSettings)
 			secures, logsIn = secures || isTLS, logsIn || !isTLS
@@ -82,13 +82,15 @@ func (secret) kind() controller.ConfigType { return controller.TypePassword }
 type clientAuthField struct{}
 
 // rocketClientAuthValues maps ssl.client.auth values to RocketMQ's.
-var clientAuthWords = map[string]string{"": noCertificate, anyCertificate: "optional", ownCertificate: "require"}
+var rocketClientAuthValues = map[string]string{"": clientAuthNone, clientAuthRequested: "optional", clientAuthRequired: "require"}
 
 func (clientAuthField) kind() controller.ConfigType { return controller.TypeString }
-func (clientAuthField) get(o *Options) string       { return clientAuthWords[o.RocketMQTLS.ClientAuth] }
+func (clientAuthField) get(o *Options) string {
+	return rocketClientAuthValues[o.RocketMQTLS.ClientAuth]
+}
 
 func (clientAuthField) set(o *Options, text string) error {
-	for ours, theirs := range clientAuthWords {
+	for ours, theirs := range rocketClientAuthValues {
 		if theirs == text {
 			o.RocketMQTLS.ClientAuth = ours
 		}

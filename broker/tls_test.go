@@ -23,7 +23,7 @@ import (
 )
 
 // PEM is accepted in the forms that editors, shells and configuration files produce.
-func TestKeysAsTheyAreSaved(t *testing.T) {
+func TestPEMEncodings(t *testing.T) {
 	ca, err := authority.New("nodes")
 	must.OK(t, err)
 	certificate, key, err := ca.Issue("one", "127.0.0.1", time.Now().Add(time.Hour))
@@ -75,7 +75,7 @@ func mustSecure(t *testing.T, o *Options) {
 
 // Clients of all protocols connect with TLS, Kafka clients with mutual TLS, and the node's certificate can be rotated
 // at runtime.
-func TestClientsByTLS(t *testing.T) {
+func TestClientTLS(t *testing.T) {
 	fs := vfs.NewMemory()
 	clients, err := authority.New("clients")
 	must.OK(t, err)
@@ -104,7 +104,7 @@ func TestClientsByTLS(t *testing.T) {
 		{Name: "SSL", Protocol: Kafka, TLS: true, Host: local}, {Name: "ROCKETMQ", Protocol: RocketMQ, Host: local},
 		{Name: "NAMESRV", Protocol: NameServer, Host: local}, {Name: "HTTPS", Protocol: HTTP, TLS: true, Host: local, OwnTLS: &TLS{Keystore: "node.pem"}},
 	}
-	o.TLS = TLS{Keystore: "node.pem", Truststore: "clients.pem", ClientAuth: ownCertificate}
+	o.TLS = TLS{Keystore: "node.pem", Truststore: "clients.pem", ClientAuth: clientAuthRequired}
 	b := open(t, o)
 	address := map[string]string{}
 	for _, a := range b.Addresses() {
@@ -118,20 +118,20 @@ func TestClientsByTLS(t *testing.T) {
 		return c
 	}
 	old := kafka(config)
-	must.OK(t, old.ProduceSync(patience(t), &kgo.Record{Topic: "orders", Value: []byte("one")}).FirstErr())
+	must.OK(t, old.ProduceSync(testContext(t), &kgo.Record{Topic: "orders", Value: []byte("one")}).FirstErr())
 	renewed := issue()
-	must.OK(t, old.ProduceSync(patience(t), &kgo.Record{Topic: "orders", Value: []byte("two")}).FirstErr()) // on its existing connection
-	if got := kafka(renewed).PollFetches(patience(t)).Records(); len(got) == 0 || string(got[0].Value) != "one" {
+	must.OK(t, old.ProduceSync(testContext(t), &kgo.Record{Topic: "orders", Value: []byte("two")}).FirstErr()) // on its existing connection
+	if got := kafka(renewed).PollFetches(testContext(t)).Records(); len(got) == 0 || string(got[0].Value) != "one" {
 		t.Errorf("got %v", got)
 	}
 
 	web := &http.Client{Transport: &http.Transport{TLSClientConfig: renewed}}
 	defer web.CloseIdleConnections()
-	answer, err := web.Get("https://" + address["HTTPS"] + "/healthz")
+	response, err := web.Get("https://" + address["HTTPS"] + "/healthz")
 	must.OK(t, err)
-	text, err := io.ReadAll(answer.Body)
+	text, err := io.ReadAll(response.Body)
 	must.OK(t, err)
-	must.OK(t, answer.Body.Close())
+	must.OK(t, response.Body.Close())
 	if !strings.HasPrefix(string(text), "ok") {
 		t.Errorf("/healthz says %s", text)
 	}
@@ -147,7 +147,7 @@ func TestClientsByTLS(t *testing.T) {
 		for _, listener := range []string{"ROCKETMQ", "NAMESRV"} {
 			c, err := client.DialBy(t.Context(), dial, address[listener])
 			must.OK(t, err)
-			if _, err := c.Ask(patience(t), remoting.NewRequest(remoting.GetBrokerClusterInfo)); err != nil {
+			if _, err := c.Call(testContext(t), remoting.NewRequest(remoting.GetBrokerClusterInfo)); err != nil {
 				t.Errorf("%s at %s: %v", name, listener, err)
 			}
 			must.OK(t, c.Close())

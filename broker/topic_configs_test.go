@@ -18,7 +18,7 @@ import (
 )
 
 // Topic configs override the node's settings, within the node's limits.
-func TestATopicSaysHowItIs(t *testing.T) {
+func TestTopicConfigsOverrideNode(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
 	o.MemoryBytes = 4 << 30
 	b := open(t, o)
@@ -29,7 +29,7 @@ func TestATopicSaysHowItIs(t *testing.T) {
 			key, value, _ := strings.Cut(c, "=")
 			own[key] = kadm.StringPtr(value)
 		}
-		created, err := admin.CreateTopic(patience(t), 1, -1, own, name)
+		created, err := admin.CreateTopic(testContext(t), 1, -1, own, name)
 		if err != nil && created.Err == nil {
 			t.Fatal(err)
 		}
@@ -44,7 +44,7 @@ func TestATopicSaysHowItIs(t *testing.T) {
 		}
 	}
 	large := func(topic string) error {
-		return admin.client.ProduceSync(patience(t), &kgo.Record{Topic: topic, Value: make([]byte, 9_000_000)}).FirstErr()
+		return admin.client.ProduceSync(testContext(t), &kgo.Record{Topic: topic, Value: make([]byte, 9_000_000)}).FirstErr()
 	}
 	if err := large("large"); err != nil {
 		t.Errorf("a message as large as its topic takes: %v", err)
@@ -62,7 +62,7 @@ func TestATopicSaysHowItIs(t *testing.T) {
 }
 
 // A topic's cleanup policy overrides the node's, and an empty policy deletes nothing.
-func TestOldRecordsGoByBothPolicies(t *testing.T) {
+func TestCleanupPolicyOverride(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))
 	admin := operate(t, b)
 	policies := func() (all []rocketcore.RetentionPolicy) {
@@ -75,7 +75,7 @@ func TestOldRecordsGoByBothPolicies(t *testing.T) {
 	for name, configs := range map[string]map[string]*string{
 		"own": {"retention.ms": kadm.StringPtr("5000")}, "kept": {"cleanup.policy": kadm.StringPtr("")}, "delete": {"cleanup.policy": kadm.StringPtr("delete"), "retention.bytes": kadm.StringPtr("-7")},
 	} {
-		if created, err := admin.CreateTopic(patience(t), 1, -1, configs, name); err != nil {
+		if created, err := admin.CreateTopic(testContext(t), 1, -1, configs, name); err != nil {
 			t.Fatalf("%s: %+v, %v", name, created, err)
 		}
 	}
@@ -106,7 +106,7 @@ func TestLargeMessagesReachEveryReplica(t *testing.T) {
 	store, _ := node{nodes[0]}.Store(home)
 	shard, _ := nodes[0].meta.Image().Shard(home)
 	replica, _ := shard.ReplicaOn(nodes[0].id())
-	for ctx := patience(t); !store.Log().IsLeader(); {
+	for ctx := testContext(t); !store.Log().IsLeader(); {
 		for _, b := range nodes[1:] {
 			if led, _ := (node{b}).Store(home); led.Log().IsLeader() {
 				_ = led.Log().Transfer(ctx, raftlog.ReplicaID(replica.ID)) // retried on failure
@@ -119,7 +119,7 @@ func TestLargeMessagesReachEveryReplica(t *testing.T) {
 		}
 	}
 	batch := message.Build([]message.Record{{Value: make([]byte, 40<<20), Timestamp: 1}}, message.BuildOptions{})
-	if _, err := store.Append(rocketcore.Append{Queue: queue(topic, 0), Batch: batch}).Wait(patience(t)); err != nil {
+	if _, err := store.Append(rocketcore.Append{Queue: queue(topic, 0), Batch: batch}).Wait(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -24,27 +24,27 @@ const queuesPerTopic = 4
 
 // scrape holds the data of one scrape. It is first collected into tables of bounded size, and then emitted one metric
 // at a time.
-type census struct {
+type scrape struct {
 	b    *Broker
 	img  *image.Image
 	show metrics.Show
 	now  int64
 	sync map[image.ShardID]int // number of in-sync replicas of each shard that this node leads
 
-	topics    []topicFacts
-	queues    []queueFacts
-	given     []givenFacts
-	groups    []groupFacts
-	lags      []lagFacts
-	committed []committedFacts
-	far       []farProgress // group offsets in queues whose lag only other nodes know
-	farLeft   int           // entries that did not fit in remote
-	left      []leftFacts
+	topics        []topicRow
+	queues        []queueRow
+	deliveries    []deliveryRow
+	groups        []groupRow
+	lags          []lagRow
+	committed     []offsetRow
+	remote        []remoteProgress // group offsets in queues whose lag only other nodes know
+	remoteOmitted int              // entries that did not fit in remote
+	omitted       []omittedRow
 }
 
 // Rows of the tables.
 type (
-	topicFacts struct {
+	topicRow struct {
 		name                    string
 		partitions              int
 		led                     bool // this node leads some of the partitions
@@ -54,7 +54,7 @@ type (
 		dirty                   int64
 		dirtiest                float64
 	}
-	queueFacts struct {
+	queueRow struct {
 		topic      string
 		number     int
 		start, end message.Offset
@@ -62,42 +62,42 @@ type (
 		replicas   int
 		inSync     int
 	}
-	givenFacts struct {
+	deliveryRow struct {
 		topic, group   string
 		records, bytes int64
 	}
-	groupFacts struct {
+	groupRow struct {
 		name    string
 		members int
 	}
-	lagFacts struct {
+	lagRow struct {
 		group, topic       string
 		committed, records int64
 		since              int64 // store time of the oldest unconsumed record, in ms; 0: no lag
 	}
-	committedFacts struct {
+	offsetRow struct {
 		group, topic   string
 		number         int
 		offset, behind int64
 	}
-	leftFacts struct {
-		what string
+	omittedRow struct {
+		name string
 		n    int
 	}
 )
 
 // registerTopicMetrics adds topic and group metrics to every scrape.
-func showTopics(b *Broker) {
-	b.metrics.Rows(func(show metrics.Show) { b.census(show) })
+func registerTopicMetrics(b *Broker) {
+	b.metrics.Rows(func(show metrics.Show) { b.collectTopicMetrics(show) })
 }
 
-func (b *Broker) census(show metrics.Show) {
-	c := census{b: b, img: b.meta.Image(), show: show, now: time.Now().UnixMilli()}
+func (b *Broker) collectTopicMetrics(show metrics.Show) {
+	c := scrape{b: b, img: b.meta.Image(), show: show, now: time.Now().UnixMilli()}
 	c.cluster()
-	most := max(b.now().MetricsTopics, 0)
-	c.countTopics(most)
-	c.countGroups(most)
-	c.showTables()
+	limit := max(b.now().MetricsTopics, 0)
+	c.countTopics(limit)
+	c.countGroups(limit)
+	c.emitTables()
 }
 
 // rocketNode returns the label values that identify a node in RocketMQ's metrics.
@@ -106,7 +106,7 @@ func (b *Broker) rocketNode() []string {
 }
 
 // cluster emits the metrics without labels.
-func (c *census) cluster() {
+func (c *scrape) cluster() {
 	c.sync = map[image.ShardID]int{}
 	led, held, under := 0, 0, 0
 	for s := range c.img.Shards() {
@@ -143,49 +143,49 @@ func (c *census) cluster() {
 }
 
 // compaction emits this node's compaction backlog, for leaders and followers.
-func (c *census) compaction() {
-	all := rocketcore.Backlogs{Looked: time.Now()}
+func (c *scrape) compaction() {
+	all := rocketcore.Backlogs{LastCheck: time.Now()}
 	for _, store := range *c.b.shards.open.Load() {
 		one := store.Backlogs()
 		all.Ratio, all.Failed = max(all.Ratio, one.Ratio), all.Failed+one.Failed
-		if one.Looked.Before(all.Looked) {
-			all.Looked = one.Looked
+		if one.LastCheck.Before(all.LastCheck) {
+			all.LastCheck = one.LastCheck
 		}
 	}
 	c.show(dirtiestPercent, math.Floor(100*all.Ratio))
 	c.show(uncleanable, float64(all.Failed))
-	c.show(cleanerAway, float64(time.Since(all.Looked).Milliseconds()))
+	c.show(cleanerIdleTime, float64(time.Since(all.LastCheck).Milliseconds()))
 }
 
 // led returns the store of a shard if this node leads it. Only leaders report a shard, so that cluster-wide sums are
 // correct.
-func (c *census) led(id image.ShardID) (*rocketcore.Store, bool) {
+func (c *scrape) led(id image.ShardID) (*rocketcore.Store, bool) {
 	store, _ := c.b.shards.store(id)
 	_, leads := c.sync[id]
 	return store, leads
 }
 
 // countTopics collects the first topics in name order.
-func (c *census) countTopics(most int) {
+func (c *scrape) countTopics(limit int) {
 	shown := map[message.TopicID]string{}
 	leftQueues := 0
 	for t := range c.img.Topics() {
-		if len(shown) == most {
+		if len(shown) == limit {
 			break
 		}
 		shown[message.TopicID(t.ID)] = t.Name
-		leftQueues += c.countTopic(t, queuesPerTopic*most)
+		leftQueues += c.countTopic(t, queuesPerTopic*limit)
 	}
-	c.left = append(c.left, leftFacts{"topics", c.img.TopicCount() - len(shown)}, leftFacts{"queues", leftQueues})
-	c.countGiven(shown, most)
+	c.omitted = append(c.omitted, omittedRow{"topics", c.img.TopicCount() - len(shown)}, omittedRow{"queues", leftQueues})
+	c.countDeliveries(shown, limit)
 }
 
 // countTopic collects one topic, and returns the number of its queues that exceeded the limit.
-func (c *census) countTopic(t *image.Topic, most int) (left int) {
-	sum := topicFacts{name: t.Name, partitions: len(t.Queues)}
+func (c *scrape) countTopic(t *image.Topic, limit int) (left int) {
+	sum := topicRow{name: t.Name, partitions: len(t.Queues)}
 	for number := range t.Queues {
-		home := t.Queues[number].Shard
-		store, ok := c.led(home)
+		shardID := t.Queues[number].Shard
+		store, ok := c.led(shardID)
 		if !ok {
 			continue
 		}
@@ -198,19 +198,19 @@ func (c *census) countTopic(t *image.Topic, most int) (left int) {
 		if dirty, ok := store.Backlog(queue(t, number)); ok {
 			sum.compacted, sum.dirty, sum.dirtiest = true, sum.dirty+dirty.Bytes, max(sum.dirtiest, dirty.Ratio)
 		}
-		if len(c.queues) == most {
+		if len(c.queues) == limit {
 			left++
 			continue
 		}
-		shard, _ := c.img.Shard(home) // exists, because this node leads it
-		c.queues = append(c.queues, queueFacts{t.Name, number, b.Start, b.End, b.Bytes, len(shard.Replicas), c.sync[home]})
+		shard, _ := c.img.Shard(shardID) // exists, because this node leads it
+		c.queues = append(c.queues, queueRow{t.Name, number, b.Start, b.End, b.Bytes, len(shard.Replicas), c.sync[shardID]})
 	}
 	c.topics = append(c.topics, sum)
 	return left
 }
 
 // countDeliveries collects the delivery counters of the exported topics. Several shards can report the same group.
-func (c *census) countGiven(shown map[message.TopicID]string, most int) {
+func (c *scrape) countDeliveries(shown map[message.TopicID]string, limit int) {
 	type pair struct{ topic, group string }
 	pairs, topics := map[pair]rocketcore.Delivery{}, map[string]rocketcore.Delivery{}
 	for _, store := range *c.b.shards.open.Load() {
@@ -230,71 +230,71 @@ func (c *census) countGiven(shown map[message.TopicID]string, most int) {
 		c.topics[i].recordsRead, c.topics[i].writtenOut = sum.Records, sum.Bytes
 	}
 	for p, d := range pairs {
-		c.given = append(c.given, givenFacts{p.topic, p.group, d.Records, d.Bytes})
+		c.deliveries = append(c.deliveries, deliveryRow{p.topic, p.group, d.Records, d.Bytes})
 	}
-	slices.SortFunc(c.given, func(a, b givenFacts) int {
+	slices.SortFunc(c.deliveries, func(a, b deliveryRow) int {
 		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.group, b.group))
 	})
-	c.given = c.given[:min(len(c.given), most)]
+	c.deliveries = c.deliveries[:min(len(c.deliveries), limit)]
 }
 
 // countGroups collects the first groups in name order.
-func (c *census) countGroups(most int) {
+func (c *scrape) countGroups(limit int) {
 	sizes := c.b.fronts.groups.GroupSizes()
 	names := slices.Sorted(maps.Keys(sizes))
 	for _, name := range names {
-		if len(c.groups) == most || len(c.lags) == most {
+		if len(c.groups) == limit || len(c.lags) == limit {
 			break
 		}
-		c.groups = append(c.groups, groupFacts{name, sizes[name]})
-		c.countGroup(name, most)
+		c.groups = append(c.groups, groupRow{name, sizes[name]})
+		c.countGroup(name, limit)
 	}
-	c.countFar(queuesPerTopic * most)
-	c.left = append(c.left, leftFacts{"groups", len(names) - len(c.groups)})
-	if c.farLeft > 0 {
-		c.left = append(c.left, leftFacts{"unread", c.farLeft})
+	c.countRemote(queuesPerTopic * limit)
+	c.omitted = append(c.omitted, omittedRow{"groups", len(names) - len(c.groups)})
+	if c.remoteOmitted > 0 {
+		c.omitted = append(c.omitted, omittedRow{"unread", c.remoteOmitted})
 	}
 }
 
 // countGroup collects a group's lag in each topic that it consumes.
-func (c *census) countGroup(group string, most int) {
-	home, ok := c.led(c.img.Slot(group))
+func (c *scrape) countGroup(group string, limit int) {
+	store, ok := c.led(c.img.Slot(group))
 	if !ok {
 		return
 	}
 	at := map[*image.Topic]int{} // index in c.lags
-	for _, p := range c.b.groupProgress(c.img, home, group) {
+	for _, p := range c.b.groupProgress(c.img, store, group) {
 		t, _ := c.img.TopicByID(image.UUID(p.Queue.Topic)) // groupProgress has checked that it exists
 		i, known := at[t]
 		if !known {
-			if len(c.lags) == most {
+			if len(c.lags) == limit {
 				continue
 			}
 			i = len(c.lags)
-			at[t], c.lags = i, append(c.lags, lagFacts{group: group, topic: t.Name})
+			at[t], c.lags = i, append(c.lags, lagRow{group: group, topic: t.Name})
 		}
 		shard := t.Queues[p.Queue.Number].Shard
 		if _, here := c.b.shards.store(shard); here {
-			if u, ok := c.b.unreadHere(shard, p); ok {
-				c.addUnread(t.Name, p.Queue.Number, u, &c.lags[i], queuesPerTopic*most)
+			if u, ok := c.b.localLag(shard, p); ok {
+				c.addLag(t.Name, p.Queue.Number, u, &c.lags[i], queuesPerTopic*limit)
 			}
 			continue
 		}
-		if len(c.far) == mostFar {
-			c.farLeft++
+		if len(c.remote) == maxRemoteQueues {
+			c.remoteOmitted++
 			continue
 		}
-		c.far = append(c.far, farProgress{shard, p, i, t.Name})
+		c.remote = append(c.remote, remoteProgress{shard, p, i, t.Name})
 	}
 }
 
 // addLag adds a queue's lag to a group's total.
-func (c *census) addUnread(topic string, number int32, u unread, sum *lagFacts, most int) {
+func (c *scrape) addLag(topic string, number int32, u queueLag, sum *lagRow, limit int) {
 	sum.committed, sum.records = sum.committed+max(int64(u.Offset), 0), sum.records+u.Behind
 	if u.Since != 0 && (sum.since == 0 || u.Since < sum.since) {
 		sum.since = u.Since
 	}
-	if len(c.committed) < most {
-		c.committed = append(c.committed, committedFacts{sum.group, topic, int(number), int64(u.Offset), u.Behind})
+	if len(c.committed) < limit {
+		c.committed = append(c.committed, offsetRow{sum.group, topic, int(number), int64(u.Offset), u.Behind})
 	}
 }

@@ -26,18 +26,18 @@ func rowsOf(b *Broker, name string) (rows []string) {
 }
 
 // A group's lag is exported in records and in time, and accounts for records that retention has deleted.
-func TestLagIsShown(t *testing.T) {
+func TestLagMetrics(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))
 	topic := ensure(t, b, "orders", 2)
 	for range 5 {
 		must.OK(t, put(t, b, topic, 1))
 	}
 	store, _ := node{b}.Store(topic.Queues[1].Shard)
-	if _, err := store.Trim(patience(t), queue(topic, 1), 2); err != nil {
+	if _, err := store.Trim(testContext(t), queue(topic, 1), 2); err != nil {
 		t.Fatal(err)
 	}
 	progress := []rocketcore.CommittedOffset{{Queue: queue(topic, 0), LeaderEpoch: -1}, {Queue: queue(topic, 1), Offset: 1, LeaderEpoch: -1}}
-	must.OK(t, store.CommitOffsets(patience(t), "billing", progress))
+	must.OK(t, store.CommitOffsets(testContext(t), "billing", progress))
 	store.Delivered(queue(topic, 1), "billing", 1, 70)
 	for name, want := range map[string]string{
 		"duolog_topic_records_total":            `{topic="orders"} 5`,
@@ -78,13 +78,13 @@ func TestScrapesAreBounded(t *testing.T) {
 }
 
 // The series of a metric are contiguous, because parsers reject a metric that appears twice.
-func TestAMetricStandsInOnePlace(t *testing.T) {
+func TestMetricSeriesAreContiguous(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))
 	for _, name := range []string{"a", "b"} {
 		topic := ensure(t, b, name, 2)
 		store, _ := node{b}.Store(topic.Queues[0].Shard)
 		store.Delivered(queue(topic, 0), "billing", 1, 70)
-		must.OK(t, store.CommitOffsets(patience(t), "billing", []rocketcore.CommittedOffset{{Queue: queue(topic, 0), LeaderEpoch: -1}}))
+		must.OK(t, store.CommitOffsets(testContext(t), "billing", []rocketcore.CommittedOffset{{Queue: queue(topic, 0), LeaderEpoch: -1}}))
 	}
 	w := httptest.NewRecorder()
 	b.metrics.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))

@@ -34,35 +34,35 @@ const (
 	// handBackLag is the maximum lag, in entries, of a transfer target.
 	handBackLag = 100
 	// diskCheckTimeout limits the query of a node's free disk space.
-	roomTimeout = 500 * time.Millisecond
+	diskCheckTimeout = 500 * time.Millisecond
 )
 
 // transfer moves the shard's leadership whenever another node should lead.
 func (l *leadership) transfer(ctx context.Context) {
-	var well time.Time // zero while the preferred leader cannot lead
-	told := false      // the warning that Kafka clients cannot reach the shard was logged
+	var healthySince time.Time // zero while the preferred leader cannot lead
+	warned := false            // the warning that Kafka clients cannot reach the shard was logged
 	for range ticks.Every(ctx, transferInterval) {
 		shard, ok := l.b.meta.Image().Shard(l.id)
 		if !ok {
 			continue
 		}
 		if l.b.disk.full() != nil {
-			l.giveAway(ctx, shard, shard.Replicas, "disk full")
+			l.transferToAny(ctx, shard, shard.Replicas, "disk full")
 		}
-		if !l.meetsKafka(l.b.id()) {
-			met := slices.DeleteFunc(slices.Clone(shard.Replicas), func(r image.Replica) bool { return !l.meetsKafka(r.Node) })
-			l.giveAway(ctx, shard, met, "this node has no Kafka listener")
-			if len(met) == 0 && !told && l.anyMeetsKafka() {
-				told = true
+		if !l.hasKafkaListener(l.b.id()) {
+			candidates := slices.DeleteFunc(slices.Clone(shard.Replicas), func(r image.Replica) bool { return !l.hasKafkaListener(r.Node) })
+			l.transferToAny(ctx, shard, candidates, "this node has no Kafka listener")
+			if len(candidates) == 0 && !warned && l.anyKafkaListener() {
+				warned = true
 				l.b.log.Warn("Kafka clients cannot reach shard: none of the nodes with a Kafka listener has a replica", "shard", shard.Name)
 			}
 		}
-		well = l.handBack(ctx, shard, well)
+		healthySince = l.handBack(ctx, shard, healthySince)
 	}
 }
 
 // transferToAny transfers leadership to the first of the replicas that can lead.
-func (l *leadership) giveAway(ctx context.Context, shard *image.Shard, replicas []image.Replica, why string) {
+func (l *leadership) transferToAny(ctx context.Context, shard *image.Shard, replicas []image.Replica, reason string) {
 	for _, r := range replicas {
 		if !l.couldLead(ctx, r, l.store) {
 			continue
@@ -70,23 +70,23 @@ func (l *leadership) giveAway(ctx context.Context, shard *image.Shard, replicas 
 		ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 		defer cancel()
 		err := l.store.Log().Transfer(ctx, raftlog.ReplicaID(r.ID))
-		l.b.log.Warn(why+": transferring shard leadership", "shard", shard.Name, "node", r.Node, "err", err)
+		l.b.log.Warn(reason+": transferring shard leadership", "shard", shard.Name, "node", r.Node, "err", err)
 		return
 	}
 }
 
 // handBack transfers leadership to the preferred leader once that has been healthy for handBackAfter. It returns the
 // time since which it has been healthy.
-func (l *leadership) handBack(ctx context.Context, shard *image.Shard, well time.Time) time.Time {
+func (l *leadership) handBack(ctx context.Context, shard *image.Shard, healthySince time.Time) time.Time {
 	preferred := shard.Replicas[0]
 	node, ok := l.b.meta.Image().Node(preferred.Node)
 	switch {
 	case !ok || node.Fenced || node.ID == l.b.id() || l.b.now().KeepLeaders:
 		return time.Time{}
-	case well.IsZero():
+	case healthySince.IsZero():
 		return time.Now()
-	case time.Since(well) < handBackAfter:
-		return well
+	case time.Since(healthySince) < handBackAfter:
+		return healthySince
 	}
 	if !l.couldLead(ctx, preferred, l.store) {
 		return time.Time{}
@@ -103,16 +103,16 @@ func (l *leadership) handBack(ctx context.Context, shard *image.Shard, well time
 // space.
 func (s *shards) couldLead(ctx context.Context, r image.Replica, store *rocketcore.Store) bool {
 	node, ok := s.b.meta.Image().Node(r.Node)
-	if !ok || node.Fenced || r.Node == s.b.id() || s.meetsKafka(s.b.id()) && !s.meetsKafka(r.Node) {
+	if !ok || node.Fenced || r.Node == s.b.id() || s.hasKafkaListener(s.b.id()) && !s.hasKafkaListener(r.Node) {
 		return false
 	}
 	p := store.Log().Progress()[raftlog.ReplicaID(r.ID)]
-	return p.Active && !p.Learner && p.Match+handBackLag >= store.Log().Status().Last && s.b.peers.hasRoom(ctx, r.Node, store.Log().UID())
+	return p.Active && !p.Learner && p.Match+handBackLag >= store.Log().Status().Last && s.b.peers.hasDiskSpace(ctx, r.Node, store.Log().UID())
 }
 
-func (s *shards) anyMeetsKafka() bool {
+func (s *shards) anyKafkaListener() bool {
 	for node := range s.b.meta.Image().Nodes() {
-		if s.meetsKafka(node.ID) {
+		if s.hasKafkaListener(node.ID) {
 			return true
 		}
 	}
@@ -120,22 +120,22 @@ func (s *shards) anyMeetsKafka() bool {
 }
 
 // hasKafkaListener reports whether a node has a Kafka listener.
-func (s *shards) meetsKafka(id image.NodeID) bool {
+func (s *shards) hasKafkaListener(id image.NodeID) bool {
 	node, ok := s.b.meta.Image().Node(id)
 	return ok && slices.ContainsFunc(node.Listeners, func(l image.Listener) bool { return l.Protocol == string(Kafka) })
 }
 
 // hasDiskSpace reports whether a node has free disk space and its replica of a log has no corrupt file.
-func (p *peers) hasRoom(ctx context.Context, node image.NodeID, log raftlog.UID) bool {
-	ctx, cancel := context.WithTimeout(ctx, roomTimeout)
+func (p *peers) hasDiskSpace(ctx context.Context, node image.NodeID, log raftlog.UID) bool {
+	ctx, cancel := context.WithTimeout(ctx, diskCheckTimeout)
 	defer cancel()
-	_, err := p.mesh.Call(ctx, int32(node), serviceRoom, false, log[:])
+	_, err := p.mesh.Call(ctx, int32(node), serviceDiskSpace, false, log[:])
 	return err == nil
 }
 
 // handleDiskSpace serves hasDiskSpace.
-func (p *peers) answerRoom(_ context.Context, _ peer.Identity, log []byte) ([]byte, error) {
-	if err := p.soundReplica(log); err != nil {
+func (p *peers) handleDiskSpace(_ context.Context, _ peer.Identity, log []byte) ([]byte, error) {
+	if err := p.checkReplica(log); err != nil {
 		return nil, err
 	}
 	return nil, p.b.disk.full()
@@ -167,9 +167,9 @@ func (s *shards) handOver(ctx context.Context) {
 	if moved.Load() {
 		// Keep serving briefly, so that clients are redirected to the new leaders. A client whose connection closed
 		// without a response would reconnect, and some clients treat a second closed connection as a rejection.
-		<-time.After(s.b.opts.DrainTimeout / farewellShare)
+		<-time.After(s.b.opts.DrainTimeout / redirectShare)
 	}
 }
 
 // redirectShare gives a tenth of the drain timeout to redirecting clients after the leadership transfers.
-const farewellShare = 10
+const redirectShare = 10

@@ -27,8 +27,8 @@ const vipAttempts = 16
 
 // vip holds the VIP channel of a RocketMQ port.
 type vip struct {
-	told    int                  // the port advertised to old clients; 0: no suitable port
-	sockets map[int]net.Listener // by port
+	advertised int                  // the port advertised to old clients; 0: no suitable port
+	sockets    map[int]net.Listener // by port
 }
 
 // openVIPPorts opens a VIP channel for every RocketMQ port that has none yet. Ephemeral ports get none, and a failure
@@ -40,13 +40,13 @@ func (b *Broker) openVIPPorts() {
 		}
 		d.vip = b.bindVIP(d)
 		at := []any{"listener", d.Name, "port", d.port()}
-		switch d.vip.told {
+		switch d.vip.advertised {
 		case d.port():
 		case 0:
 			b.log.Warn("no free VIP channel port; RocketMQ Java clients up to 4.5.0 need vipChannelEnabled=false", at...)
 		default:
-			b.unknown = true
-			b.log.Info("VIP channel port is in use; advertising another port to RocketMQ Java clients up to 4.5.0", append(at, "advertised_port", d.vip.told)...)
+			b.portsUnregistered = true
+			b.log.Info("VIP channel port is in use; advertising another port to RocketMQ Java clients up to 4.5.0", append(at, "advertised_port", d.vip.advertised)...)
 		}
 	}
 }
@@ -54,8 +54,8 @@ func (b *Broker) openVIPPorts() {
 // bindVIP finds a port whose VIP port is also available. It tries the listener's own port, then the port two above
 // (whose VIP port is the listener's own), then any free port.
 func (b *Broker) bindVIP(d *boundListener) *vip {
-	for _, told := range [...]int{d.port(), d.port() + vipBelow} {
-		if v := b.bindTold(d, told); v != nil {
+	for _, advertised := range [...]int{d.port(), d.port() + vipBelow} {
+		if v := b.bindVIPPair(d, advertised); v != nil {
 			return v
 		}
 	}
@@ -64,9 +64,9 @@ func (b *Broker) bindVIP(d *boundListener) *vip {
 		if err != nil {
 			break
 		}
-		told := portOf(any)
+		advertised := portOf(any)
 		_ = any.Close() // never used
-		if v := b.bindTold(d, told); v != nil {
+		if v := b.bindVIPPair(d, advertised); v != nil {
 			return v
 		}
 	}
@@ -75,13 +75,13 @@ func (b *Broker) bindVIP(d *boundListener) *vip {
 
 // bindVIPPair binds a port to advertise and its VIP port, except for the listener's own port. It returns nil if either
 // is in use.
-func (b *Broker) bindTold(d *boundListener, told int) *vip {
-	v := &vip{told: told, sockets: map[int]net.Listener{}}
-	for _, port := range [...]int{told - vipBelow, told} {
+func (b *Broker) bindVIPPair(d *boundListener, advertised int) *vip {
+	v := &vip{advertised: advertised, sockets: map[int]net.Listener{}}
+	for _, port := range [...]int{advertised - vipBelow, advertised} {
 		if port == d.port() {
 			continue
 		}
-		if port < 1 || port > 65535 || b.givenUp[port] {
+		if port < 1 || port > 65535 || b.releasedPorts[port] {
 			v.close()
 			return nil
 		}
@@ -106,7 +106,7 @@ func (v *vip) close() {
 
 // releaseVIPPort closes a VIP channel port because a regular listener needs it. It returns false if the port is not a
 // VIP channel port. Old clients are then advertised another port.
-func (b *Broker) giveUpPort(port int) bool {
+func (b *Broker) releaseVIPPort(port int) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, d := range slices.Concat(b.listeners, b.shardListeners) {
@@ -114,11 +114,11 @@ func (b *Broker) giveUpPort(port int) bool {
 			continue
 		}
 		d.vip.close()
-		d.vip, b.unknown = nil, true
-		if b.givenUp == nil {
-			b.givenUp = map[int]bool{}
+		d.vip, b.portsUnregistered = nil, true
+		if b.releasedPorts == nil {
+			b.releasedPorts = map[int]bool{}
 		}
-		b.givenUp[port] = true
+		b.releasedPorts[port] = true
 		b.log.Info("released VIP channel port (RocketMQ Java clients up to 4.5.0) because another listener needs it", "listener", d.Name, "port", port)
 		return true
 	}
@@ -128,7 +128,7 @@ func (b *Broker) giveUpPort(port int) bool {
 // GiveUpPort releases a VIP channel port for another node on this machine. When it returns, a replacement port is
 // advertised, if one is available.
 func (b *Broker) GiveUpPort(ctx context.Context, port int) bool {
-	if !b.giveUpPort(port) {
+	if !b.releaseVIPPort(port) {
 		return false
 	}
 	if err := b.openShardListeners(ctx); err != nil {
@@ -138,7 +138,7 @@ func (b *Broker) GiveUpPort(ctx context.Context, port int) bool {
 }
 
 // portReleaseTimeout is how long a listener waits for a node on this machine to release a VIP channel port.
-const portPatience = 2 * time.Second
+const portReleaseTimeout = 2 * time.Second
 
 // listen binds a listener's socket. If the port is in use, it requests its release, which succeeds if a node uses it
 // only as a VIP channel.
@@ -148,9 +148,9 @@ func (b *Broker) listen(host string, port int) (net.Listener, error) {
 	if !errors.Is(err, syscall.EADDRINUSE) {
 		return socket, err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), portPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), portReleaseTimeout)
 	defer cancel()
-	if !b.giveUpPort(port) && !b.askForPort(ctx, host, port) {
+	if !b.releaseVIPPort(port) && !b.requestPort(ctx, host, port) {
 		return nil, err
 	}
 	again := time.NewTicker(10 * time.Millisecond)
@@ -169,7 +169,7 @@ func (b *Broker) listen(host string, port int) (net.Listener, error) {
 
 // requestPort requests the release of a local port from the process that listens on it. It returns false if that
 // process is not a node, or needs the port.
-func (b *Broker) askForPort(ctx context.Context, host string, port int) bool {
+func (b *Broker) requestPort(ctx context.Context, host string, port int) bool {
 	if isWildcard(host) {
 		host = "127.0.0.1"
 	}
@@ -178,20 +178,20 @@ func (b *Broker) askForPort(ctx context.Context, host string, port int) bool {
 		return false
 	}
 	defer func() { _ = c.Close() }() // nothing is pending on the connection
-	_, err = c.Ask(ctx, remoting.NewRequest(remoting.GiveUpPort))
+	_, err = c.Call(ctx, remoting.NewRequest(remoting.ReleasePort))
 	return err == nil
 }
 
 // addVIP appends the ports advertised to old clients, where they differ from the listeners' own. The caller holds mu.
 func (b *Broker) addVIP(all []image.Listener) []image.Listener {
 	for _, d := range slices.Concat(b.listeners, b.shardListeners) {
-		if d.vip == nil || d.vip.told == 0 || d.vip.told == d.port() {
+		if d.vip == nil || d.vip.advertised == 0 || d.vip.advertised == d.port() {
 			continue
 		}
 		name := image.VIPListener(d.Name)
 		for _, l := range all {
 			if l.Name == d.Name {
-				all = append(all, image.Listener{Name: name, Protocol: l.Protocol, Host: l.Host, Port: l.Port + d.vip.told - d.port()})
+				all = append(all, image.Listener{Name: name, Protocol: l.Protocol, Host: l.Host, Port: l.Port + d.vip.advertised - d.port()})
 				break
 			}
 		}
@@ -201,23 +201,23 @@ func (b *Broker) addVIP(all []image.Listener) []image.Listener {
 
 // VIPAddresses returns the bound and advertised addresses for RocketMQ Java clients up to 4.5.0, by listener name.
 func (b *Broker) VIPAddresses() map[string]Address {
-	told := map[string]image.Listener{}
+	advertised := map[string]image.Listener{}
 	for _, l := range b.registered(b.now()) {
-		told[l.Name] = l
+		advertised[l.Name] = l
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	all := map[string]Address{}
 	for _, d := range b.listeners {
-		if d.vip == nil || d.vip.told == 0 {
+		if d.vip == nil || d.vip.advertised == 0 {
 			continue
 		}
-		l, moved := told[image.VIPListener(d.Name)]
+		l, moved := advertised[image.VIPListener(d.Name)]
 		if !moved {
-			l = told[d.Name]
+			l = advertised[d.Name]
 		}
 		all[d.Name] = Address{
-			Name: d.Name, Protocol: d.Protocol, Bound: net.JoinHostPort(boundHost(d), strconv.Itoa(d.vip.told-vipBelow)),
+			Name: d.Name, Protocol: d.Protocol, Bound: net.JoinHostPort(boundHost(d), strconv.Itoa(d.vip.advertised-vipBelow)),
 			Advertised: net.JoinHostPort(l.Host, strconv.Itoa(l.Port)),
 		}
 	}

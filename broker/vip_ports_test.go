@@ -54,7 +54,7 @@ func (l *boundPort) Close() error              { delete(l.ports.taken, l.port); 
 func (l *boundPort) Accept() (net.Conn, error) { return nil, net.ErrClosed }
 
 // The port advertised to Java clients up to 4.5.0 has a VIP port that belongs to the same listener.
-func TestPortsForOldClients(t *testing.T) {
+func TestVIPPortSelection(t *testing.T) {
 	tests := []struct {
 		port  int
 		taken []int
@@ -81,8 +81,8 @@ func TestPortsForOldClients(t *testing.T) {
 		before := len(ports.taken)
 		b := &Broker{opts: Options{Network: ports}}
 		v := b.bindVIP(newBoundListener(Listener{Protocol: RocketMQ, Port: test.port}, socket))
-		if v.told != test.told || len(v.sockets) != len(test.bound) || len(ports.taken) != before+len(test.bound) {
-			t.Errorf("port %d beside %v: told %d with %v, %d ports are taken", test.port, test.taken, v.told, v.sockets, len(ports.taken)-before)
+		if v.advertised != test.told || len(v.sockets) != len(test.bound) || len(ports.taken) != before+len(test.bound) {
+			t.Errorf("port %d beside %v: told %d with %v, %d ports are taken", test.port, test.taken, v.advertised, v.sockets, len(ports.taken)-before)
 		}
 		for _, p := range test.bound {
 			if v.sockets[p] == nil {
@@ -107,18 +107,18 @@ func onPort(t *testing.T, port int, log *logtext.Text) *Broker {
 
 // oldClient looks up a node's brokers as RocketMQ client 4.3.1, and checks that each responds on both the advertised
 // and the VIP port.
-func oldClient(t *testing.T, b *Broker) (told map[string]int) {
+func oldClient(t *testing.T, b *Broker) (advertised map[string]int) {
 	t.Helper()
-	ask := func(address string, code remoting.RequestCode) []byte {
+	call := func(address string, code remoting.RequestCode) []byte {
 		t.Helper()
-		c, err := client.Dial(patience(t), address)
+		c, err := client.Dial(testContext(t), address)
 		must.OK(t, err)
 		defer func() { _ = c.Close() }() // nothing is pending on the connection
 		r := remoting.NewRequest(code)
 		r.Version = 275
-		answer, err := c.Ask(patience(t), r)
+		response, err := c.Call(testContext(t), r)
 		must.OK(t, err)
-		return answer.Body
+		return response.Body
 	}
 	var info struct {
 		Brokers map[string]struct {
@@ -127,30 +127,30 @@ func oldClient(t *testing.T, b *Broker) (told map[string]int) {
 	}
 	for _, a := range b.Addresses() {
 		if a.Protocol == NameServer {
-			must.OK(t, json.Unmarshal(bytes.ReplaceAll(ask(a.Bound, remoting.GetBrokerClusterInfo), []byte("{0:"), []byte(`{"0":`)), &info))
+			must.OK(t, json.Unmarshal(bytes.ReplaceAll(call(a.Bound, remoting.GetBrokerClusterInfo), []byte("{0:"), []byte(`{"0":`)), &info))
 		}
 	}
-	told = map[string]int{}
+	advertised = map[string]int{}
 	for name, broker := range info.Brokers {
 		host, text, err := net.SplitHostPort(broker.Addresses["0"])
 		must.OK(t, err)
-		told[name], _ = strconv.Atoi(text)
-		for _, port := range []int{told[name], told[name] - vipBelow} {
-			config := string(ask(net.JoinHostPort(host, strconv.Itoa(port)), remoting.GetBrokerConfig))
-			if !strings.Contains(config, "brokerName="+name+"\n") || !strings.Contains(config, fmt.Sprintf("listenPort=%d\n", told[name])) {
-				t.Errorf("%s is told at port %d, and at %d is %s", name, told[name], port, config)
+		advertised[name], _ = strconv.Atoi(text)
+		for _, port := range []int{advertised[name], advertised[name] - vipBelow} {
+			config := string(call(net.JoinHostPort(host, strconv.Itoa(port)), remoting.GetBrokerConfig))
+			if !strings.Contains(config, "brokerName="+name+"\n") || !strings.Contains(config, fmt.Sprintf("listenPort=%d\n", advertised[name])) {
+				t.Errorf("%s is told at port %d, and at %d is %s", name, advertised[name], port, config)
 			}
 		}
 	}
-	return told
+	return advertised
 }
 
 // On a node with three shards, the third shard's VIP port is the first shard's port.
 func TestOldClientsFindEachBroker(t *testing.T) {
 	port := freePort(t)
-	told := oldClient(t, onPort(t, port, &logtext.Text{}))
-	if len(told) != 3 || told["broker-0"] != port || told["broker-2"] == port+2 {
-		t.Errorf("told %v, the listener has %d", told, port)
+	advertised := oldClient(t, onPort(t, port, &logtext.Text{}))
+	if len(advertised) != 3 || advertised["broker-0"] != port || advertised["broker-2"] == port+2 {
+		t.Errorf("told %v, the listener has %d", advertised, port)
 	}
 }
 
@@ -166,22 +166,22 @@ func freePort(t *testing.T) int {
 
 // A VIP port never displaces another listener: a program that holds the port keeps it, and a node that starts later
 // gets it.
-func TestAPortForOldClientsIsInNobodysWay(t *testing.T) {
+func TestVIPPortYieldsToOtherListeners(t *testing.T) {
 	port := freePort(t)
 	other, err := wire.Listen(net.JoinHostPort("127.0.0.1", strconv.Itoa(port)), remoting.ListenerOptions(wire.Options{Name: "OTHER"}))
 	must.OK(t, err)
 	log := &logtext.Text{}
 	first := onPort(t, port+2, log)
-	told := oldClient(t, first)
-	if told["broker-0"] == port+2 || !strings.Contains(log.String(), "advertising another port") {
-		t.Errorf("told %v, the log says %s", told, log)
+	advertised := oldClient(t, first)
+	if advertised["broker-0"] == port+2 || !strings.Contains(log.String(), "advertising another port") {
+		t.Errorf("told %v, the log says %s", advertised, log)
 	}
-	must.OK(t, other.Close(patience(t)))
+	must.OK(t, other.Close(testContext(t)))
 	for range 2 {
-		second := onPort(t, told["broker-0"]-vipBelow, &logtext.Text{})
+		second := onPort(t, advertised["broker-0"]-vipBelow, &logtext.Text{})
 		oldClient(t, second)
-		if told = oldClient(t, first); len(told) != 3 {
-			t.Errorf("the first node tells %v", told)
+		if advertised = oldClient(t, first); len(advertised) != 3 {
+			t.Errorf("the first node tells %v", advertised)
 		}
 	}
 }

@@ -42,16 +42,16 @@ func TestConfigsCanBeWrittenBack(t *testing.T) {
 			own := map[string]*string{"retention.ms": kmsg.StringPtr("7000"), "rocketmq.perm/" + shard.Name: kmsg.StringPtr("4"), "rocketmq.alias": kmsg.StringPtr("orders-eu")}
 			admin := kadm.NewClient(client)
 			for topic, configs := range map[string]map[string]*string{"orders": nil, "orders.eu": own} {
-				if made, err := admin.CreateTopic(patience(t), 2, 1, configs, topic); err != nil {
+				if made, err := admin.CreateTopic(testContext(t), 2, 1, configs, topic); err != nil {
 					t.Fatal(err, made.ErrMessage)
 				}
 			}
-			for _, of := range []described{
+			for _, of := range []configResource{
 				{kmsg.ConfigResourceTypeTopic, "orders"}, {kmsg.ConfigResourceTypeTopic, "orders.eu"}, {kmsg.ConfigResourceTypeGroupConfig, "billing"},
 				{kmsg.ConfigResourceTypeBroker, "1"}, {kmsg.ConfigResourceTypeBroker, ""},
 			} {
 				before := w.describe(of)
-				for _, write := range []func(described, map[string]*string) string{w.change, w.replace, w.change} {
+				for _, write := range []func(configResource, map[string]*string) string{w.change, w.replace, w.change} {
 					if wrong := write(of, before); wrong != "" {
 						t.Errorf("%v %q: %s", of.kind, of.name, wrong)
 					}
@@ -65,7 +65,7 @@ func TestConfigsCanBeWrittenBack(t *testing.T) {
 }
 
 // configResource is a resource that has configs.
-type described struct {
+type configResource struct {
 	kind kmsg.ConfigResourceType
 	name string
 }
@@ -75,11 +75,11 @@ type writer struct {
 	client *kgo.Client
 }
 
-func (w writer) describe(of described) map[string]*string {
+func (w writer) describe(of configResource) map[string]*string {
 	w.t.Helper()
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: of.kind, ResourceName: of.name}}
-	resp, err := req.RequestWith(patience(w.t), w.client)
+	resp, err := req.RequestWith(testContext(w.t), w.client)
 	if err != nil || resp.Resources[0].ErrorCode != 0 {
 		w.t.Fatalf("%+v, %v", resp, err)
 	}
@@ -91,7 +91,7 @@ func (w writer) describe(of described) map[string]*string {
 }
 
 // change writes with IncrementalAlterConfigs and returns the error text.
-func (w writer) change(of described, values map[string]*string) string {
+func (w writer) change(of configResource, values map[string]*string) string {
 	w.t.Helper()
 	r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: of.kind, ResourceName: of.name}
 	for name, value := range values {
@@ -99,13 +99,13 @@ func (w writer) change(of described, values map[string]*string) string {
 	}
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Resources = append(req.Resources, r)
-	resp, err := req.RequestWith(patience(w.t), w.client)
+	resp, err := req.RequestWith(testContext(w.t), w.client)
 	must.OK(w.t, err)
 	return wrong(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
 }
 
 // replace writes with AlterConfigs.
-func (w writer) replace(of described, values map[string]*string) string {
+func (w writer) replace(of configResource, values map[string]*string) string {
 	w.t.Helper()
 	r := kmsg.AlterConfigsRequestResource{ResourceType: of.kind, ResourceName: of.name}
 	for name, value := range values {
@@ -113,7 +113,7 @@ func (w writer) replace(of described, values map[string]*string) string {
 	}
 	req := kmsg.NewPtrAlterConfigsRequest()
 	req.Resources = append(req.Resources, r)
-	resp, err := req.RequestWith(patience(w.t), w.client)
+	resp, err := req.RequestWith(testContext(w.t), w.client)
 	must.OK(w.t, err)
 	return wrong(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
 }

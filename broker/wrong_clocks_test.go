@@ -19,7 +19,7 @@ import (
 
 // The test opens a data directory written by build e718a58. Clients with wrong clocks or without timestamps had just
 // written to it; that build dropped such messages at its next retention check.
-func TestMessagesOfWrongClocksOutliveAnUpgrade(t *testing.T) {
+func TestSkewedTimestampsSurviveUpgrade(t *testing.T) {
 	const written = 1797853539064
 	var clock atomic.Int64 // offset of the node's clock from the machine's
 	set := func(since time.Duration) { clock.Store(int64(time.Until(time.UnixMilli(written).Add(since)))) }
@@ -62,11 +62,11 @@ func kept(t *testing.T, b *Broker, name string, had int) (values []string) {
 		defer cancel()
 		select {
 		case <-arrived:
-		case <-patience(t).Done():
+		case <-testContext(t).Done():
 			t.Fatalf("topic %s gets no record", name)
 		}
 	}
-	must.OK(t, store.Retain(patience(t)))
+	must.OK(t, store.Retain(testContext(t)))
 	bounds, err := store.Bounds(q)
 	must.OK(t, err)
 	for at := bounds.Start; at < bounds.End; {

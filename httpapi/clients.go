@@ -7,14 +7,14 @@ import (
 )
 
 func listClients(c *call, in paging) (page[broker.Client], error) {
-	all, silent, err := c.node.Clients(c.ctx, c.caller)
+	all, unreachable, err := c.node.Clients(c.ctx, c.caller)
 	if err != nil {
 		return page[broker.Client]{}, err
 	}
 	name := func(r broker.Client) string {
 		return r.ClientID + " " + r.Address + " " + r.Principal + " " + r.Software
 	}
-	return pageOf(in, all, silent, name, orders[broker.Client]{
+	return pageOf(in, all, unreachable, name, orders[broker.Client]{
 		"address": by(func(r broker.Client) string { return r.Address }),
 		"since":   by(func(r broker.Client) int64 { return r.Since }),
 	})

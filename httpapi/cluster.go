@@ -53,12 +53,12 @@ type shard struct {
 }
 
 func getCluster(c *call, k *admin.Client, _ none) (cluster, error) {
-	figures, err := c.node.Nodes(c.ctx, c.caller)
+	stats, err := c.node.Nodes(c.ctx, c.caller)
 	if err != nil {
 		return cluster{}, err
 	}
 	img := c.node.Image()
-	out := cluster{ID: img.ClusterID(), FeatureLevel: img.FeatureLevel(), Nodes: nodesOf(img, figures), Shards: shardsOf(img)}
+	out := cluster{ID: img.ClusterID(), FeatureLevel: img.FeatureLevel(), Nodes: nodesOf(img, stats), Shards: shardsOf(img)}
 	for s := range img.Shards() {
 		if s.Before != nil {
 			out.Moving += img.QueuesOn(s.ID)
@@ -73,13 +73,13 @@ func getCluster(c *call, k *admin.Client, _ none) (cluster, error) {
 	return out, err
 }
 
-func nodesOf(img *image.Image, figures []broker.NodeFigures) []node {
-	all, answered := []node{}, map[int32]broker.NodeFigures{}
-	for _, f := range figures {
-		answered[f.ID] = f
+func nodesOf(img *image.Image, stats []broker.NodeStats) []node {
+	all, byID := []node{}, map[int32]broker.NodeStats{}
+	for _, f := range stats {
+		byID[f.ID] = f
 	}
 	for n := range img.Nodes() {
-		f, up := answered[int32(n.ID)]
+		f, up := byID[int32(n.ID)]
 		out := node{
 			ID: int32(n.ID), Roles: []string{}, Rack: n.Rack, Up: up, Drained: n.Drained, Listeners: []listener{}, Started: n.Registered,
 			Version: f.Version, DataDir: f.DataDir, DiskFree: f.DiskFree, DiskTotal: f.DiskTotal, DiskDaysLeft: f.DiskDaysLeft, Clients: f.Clients,

@@ -22,7 +22,7 @@ type deadLetterRow struct {
 }
 
 func listDeadLetterGroups(c *call, in paging) (page[deadLetterRow], error) {
-	topics, silent := c.node.Topics(c.caller)
+	topics, unreachable := c.node.Topics(c.caller)
 	groups, _ := c.node.Groups(c.caller)
 	// The retry topics of a POP group have longer names, so their owner is identified by the group that consumes them.
 	owners, unread := map[string]string{}, map[string]int64{}
@@ -50,7 +50,7 @@ func listDeadLetterGroups(c *call, in paging) (page[deadLetterRow], error) {
 		}
 	}
 	rows := slices.DeleteFunc(slices.Collect(maps.Values(byGroup)), func(r deadLetterRow) bool { return r.Messages+r.Retries == 0 })
-	return pageOf(in, rows, silent, func(r deadLetterRow) string { return r.Group }, orders[deadLetterRow]{
+	return pageOf(in, rows, unreachable, func(r deadLetterRow) string { return r.Group }, orders[deadLetterRow]{
 		"messages": by(func(r deadLetterRow) int64 { return r.Messages }),
 		"retries":  by(func(r deadLetterRow) int64 { return r.Retries }),
 		"last":     by(func(r deadLetterRow) int64 { return r.Last }),
@@ -58,8 +58,8 @@ func listDeadLetterGroups(c *call, in paging) (page[deadLetterRow], error) {
 }
 
 type redrive struct {
-	Places []string `json:"places,omitempty"`
-	To     string   `json:"to,omitempty"`
+	Locations []string `json:"places,omitempty"`
+	To        string   `json:"to,omitempty"`
 }
 
 type resent struct {
@@ -67,12 +67,12 @@ type resent struct {
 }
 
 func resendDeadLetters(c *call, r *client.Client, in toGroup[redrive]) (resent, error) {
-	if in.Body.Places != nil && len(in.Body.Places) == 0 {
+	if in.Body.Locations != nil && len(in.Body.Locations) == 0 {
 		return resent{}, invalid("places is empty; omit it to resend all")
 	}
 	// A resend may take long, and an interrupted one causes duplicates, so it runs for as long as the caller waits.
 	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Time{}) // respond sets a new deadline
-	n, _, err := admin.ResendDeadLetters(c.r.Context(), r, in.Group, c.rocketName(in.Body.To), in.Body.Places)
+	n, _, err := admin.ResendDeadLetters(c.r.Context(), r, in.Group, c.rocketName(in.Body.To), in.Body.Locations)
 	return resent{n}, err
 }
 

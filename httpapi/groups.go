@@ -25,7 +25,7 @@ type groupsQuery struct {
 }
 
 func listGroups(c *call, in groupsQuery) (page[groupRow], error) {
-	groups, silent := c.node.Groups(c.caller)
+	groups, unreachable := c.node.Groups(c.caller)
 	img, now := c.node.Image(), time.Now().UnixMilli()
 	if t, ok := img.Resolve(in.Topic); ok {
 		in.Topic = t.Name
@@ -48,7 +48,7 @@ func listGroups(c *call, in groupsQuery) (page[groupRow], error) {
 			rows = append(rows, row)
 		}
 	}
-	return pageOf(in.paging, rows, silent, func(r groupRow) string { return r.Group }, orders[groupRow]{
+	return pageOf(in.paging, rows, unreachable, func(r groupRow) string { return r.Group }, orders[groupRow]{
 		"members": by(func(r groupRow) int { return r.Members }),
 		"lag":     by(func(r groupRow) int64 { return r.Lag }),
 		"lagMs":   by(func(r groupRow) int64 { return r.LagMs }),

@@ -144,7 +144,7 @@ func (q *messagesQuery) options(c *call) (o admin.ReadOptions, err error) {
 	case q.Offset != nil:
 		o.From = admin.Cursor{*q.Partition: *q.Offset}
 	case q.Group != "":
-		o.From, err = byKafka(committed)(c, q)
+		o.From, err = withKafka(committed)(c, q)
 	case q.From == "latest":
 		o.Backward, o.Limit = true, 0
 	case q.From == "" && q.Time.IsZero():
@@ -210,20 +210,20 @@ type traceQuery struct {
 
 const tracedBodyBytes = 4 << 10
 
-func trace(c *call, r *client.Client, in traceQuery) ([]admin.Story, error) {
+func trace(c *call, r *client.Client, in traceQuery) ([]admin.Trace, error) {
 	if err := c.reserve(); err != nil {
 		return nil, err
 	}
 	narrow := func(topics []string, key string) []string { return c.node.WithKey(c.ctx, topics, key) }
-	found, err := r.Stories(c.ctx, in.Key, client.StoryOptions{Topic: c.rocketName(in.Topic), Max: in.Limit, Narrow: narrow})
-	if errors.Is(err, client.ErrNoStory) {
+	found, err := r.Traces(c.ctx, in.Key, client.TraceOptions{Topic: c.rocketName(in.Topic), Max: in.Limit, Narrow: narrow})
+	if errors.Is(err, client.ErrNoTrace) {
 		err = nil
 	}
-	stories := admin.ShowStories(found)
-	for _, s := range stories {
+	traces := admin.ShowTraces(found)
+	for _, s := range traces {
 		if s.Message != nil {
 			s.Message.Cut(tracedBodyBytes)
 		}
 	}
-	return stories, err
+	return traces, err
 }

@@ -53,7 +53,7 @@ func TestWaitingForMessages(t *testing.T) {
 	reader.Wait()
 }
 
-func TestStoredDataStaysData(t *testing.T) {
+func TestStoredDataIsNeverRendered(t *testing.T) {
 	c := withOrders(t)
 	const page = "<script>你好</script>"
 	k := c.kafka()

@@ -47,7 +47,7 @@ func open(t *testing.T, settings ...string) (c caller, err error) {
 	var given []broker.GivenSetting
 	for _, s := range settings {
 		name, value, _ := strings.Cut(s, "=")
-		given = append(given, broker.GivenSetting{Name: name, Value: value, Place: "the test"})
+		given = append(given, broker.GivenSetting{Name: name, Value: value, Source: "the test"})
 	}
 	o, err := broker.MergeSettings(given)
 	if err != nil {
@@ -82,14 +82,14 @@ func (c caller) as(user, password string) caller {
 	return c.with("Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(user+":"+password)))
 }
 
-type answer struct {
+type testResponse struct {
 	status int
 	header http.Header
 	body   string
 }
 
 // send sends a request of the form "METHOD path [body]".
-func (c caller) send(request string) answer {
+func (c caller) send(request string) testResponse {
 	c.t.Helper()
 	words := append(strings.SplitN(request, " ", 3), "")
 	r, err := http.NewRequestWithContext(c.t.Context(), words[0], c.url+words[1], strings.NewReader(words[2]))
@@ -100,19 +100,19 @@ func (c caller) send(request string) answer {
 	defer func() { _ = response.Body.Close() }() // read-only
 	body, err := io.ReadAll(response.Body)
 	must.OK(c.t, err)
-	checkAnswer(c.t, r, response.StatusCode, body)
-	return answer{response.StatusCode, response.Header, string(body)}
+	checkResponse(c.t, r, response.StatusCode, body)
+	return testResponse{response.StatusCode, response.Header, string(body)}
 }
 
 // is reports whether a response has the status and contains all parts. Parts that begin with "!" must be absent.
-func (a answer) is(status int, parts []string) bool {
+func (a testResponse) is(status int, parts []string) bool {
 	return a.status == status && !slices.ContainsFunc(parts, func(part string) bool {
 		part, absent := strings.CutPrefix(part, "!")
 		return strings.Contains(a.body, part) == absent
 	})
 }
 
-func (c caller) want(status int, request string, parts ...string) answer {
+func (c caller) want(status int, request string, parts ...string) testResponse {
 	c.t.Helper()
 	a := c.send(request)
 	if !a.is(status, parts) {
@@ -122,7 +122,7 @@ func (c caller) want(status int, request string, parts ...string) answer {
 }
 
 // await repeats a request until the response matches.
-func (c caller) await(status int, request string, parts ...string) (a answer) {
+func (c caller) await(status int, request string, parts ...string) (a testResponse) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), 2*time.Minute)
 	defer cancel()
@@ -153,6 +153,6 @@ func (c caller) rocketMQ(r *remoting.Command) {
 	rocket, err := client.Dial(c.t.Context(), c.address(broker.RocketMQ))
 	must.OK(c.t, err)
 	defer func() { _ = rocket.Close() }() // the response has been read
-	_, err = rocket.Ask(c.t.Context(), r)
+	_, err = rocket.Call(c.t.Context(), r)
 	must.OK(c.t, err)
 }

@@ -192,7 +192,7 @@ var patterns = sync.OnceValue(func() *http.ServeMux {
 })
 
 // checkResponse validates a response against the OpenAPI file. All tests call it for every response.
-func checkAnswer(t *testing.T, r *http.Request, status int, body []byte) {
+func checkResponse(t *testing.T, r *http.Request, status int, body []byte) {
 	t.Helper()
 	_, path := patterns().Handler(r)
 	s := spec().Paths[strings.TrimPrefix(path, prefix)][strings.ToLower(r.Method)].Responses[strconv.Itoa(status)].json()

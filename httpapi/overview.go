@@ -35,14 +35,14 @@ type problem struct {
 const worstGroups = 5
 
 func getOverview(c *call, _ none) (overview, error) {
-	figures, err := c.node.Nodes(c.ctx, c.caller)
+	stats, err := c.node.Nodes(c.ctx, c.caller)
 	if err != nil {
 		return overview{}, err
 	}
 	img := c.node.Image()
-	o := overview{Nodes: nodesOf(img, figures), Rates: sumRates(figures)}
-	o.judge(c.node.HasQuorum(), shardsOf(img), figures)
-	for _, n := range figures {
+	o := overview{Nodes: nodesOf(img, stats), Rates: sumRates(stats)}
+	o.evaluate(c.node.HasQuorum(), shardsOf(img), stats)
+	for _, n := range stats {
 		o.Clients, o.Delayed, o.HalfMessages = o.Clients+n.Clients, o.Delayed+n.Delayed, o.HalfMessages+n.HalfMessages
 	}
 	sizes, _ := c.node.Topics(c.caller)
@@ -51,7 +51,7 @@ func getOverview(c *call, _ none) (overview, error) {
 		if strings.HasPrefix(t.Name, image.DeadLetterPrefix) {
 			o.DeadLetters += sizes[t.Name].Records
 		}
-		if !isInternal(t) && c.node.SeesTopic(c.caller, img, t.Name) {
+		if !isInternal(t) && c.node.CanDescribeTopic(c.caller, img, t.Name) {
 			o.Topics, o.Partitions = o.Topics+1, o.Partitions+len(t.Queues)
 		}
 	}
@@ -61,7 +61,7 @@ func getOverview(c *call, _ none) (overview, error) {
 }
 
 // evaluate sets Problems and Health. Problems that block writes are critical and come first.
-func (o *overview) judge(quorum bool, shards []shard, figures []broker.NodeFigures) {
+func (o *overview) evaluate(quorum bool, shards []shard, stats []broker.NodeStats) {
 	var critical, warnings []problem
 	if !quorum {
 		critical = append(critical, problem{Code: "no_quorum"})
@@ -87,7 +87,7 @@ func (o *overview) judge(quorum bool, shards []shard, figures []broker.NodeFigur
 	if under > 0 {
 		warnings = append(warnings, problem{Code: "under_replicated", Count: under})
 	}
-	for _, n := range figures {
+	for _, n := range stats {
 		if n.DiskFull {
 			critical = append(critical, problem{Code: "disk_full", Node: &n.ID})
 		} else if n.DiskNearlyFull {
@@ -104,9 +104,9 @@ func (o *overview) judge(quorum bool, shards []shard, figures []broker.NodeFigur
 	}
 }
 
-func sumRates(figures []broker.NodeFigures) []broker.Rate {
+func sumRates(stats []broker.NodeStats) []broker.Rate {
 	sums := map[int64]broker.Rate{}
-	for _, n := range figures {
+	for _, n := range stats {
 		for _, r := range n.Rates {
 			s := sums[r.Time]
 			r.KafkaIn, r.KafkaOut = r.KafkaIn+s.KafkaIn, r.KafkaOut+s.KafkaOut

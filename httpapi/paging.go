@@ -38,7 +38,7 @@ func by[T any, K cmp.Ordered](key func(T) K) func(a, b T) int {
 }
 
 // pageOf filters, sorts and pages rows. Ties are broken by name, so that pages do not overlap.
-func pageOf[T any](p paging, rows []T, silent []int32, name func(T) string, others orders[T]) (page[T], error) {
+func pageOf[T any](p paging, rows []T, unreachable []int32, name func(T) string, others orders[T]) (page[T], error) {
 	others["name"] = by(name)
 	order, ok := others[cmp.Or(p.Sort, "name")]
 	if !ok {
@@ -53,5 +53,5 @@ func pageOf[T any](p paging, rows []T, silent []int32, name func(T) string, othe
 	}
 	slices.SortFunc(rows, func(a, b T) int { return cmp.Or(sign*order(a, b), strings.Compare(name(a), name(b))) })
 	rest := rows[min(p.Offset, len(rows)):]
-	return page[T]{array(rest[:min(p.limit(), len(rest))]), len(rows), silent}, nil
+	return page[T]{array(rest[:min(p.limit(), len(rest))]), len(rows), unreachable}, nil
 }

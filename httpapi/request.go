@@ -65,7 +65,7 @@ func (c *call) decode(in reflect.Value) error {
 }
 
 // parse sets a field from text. Its error describes the expected value.
-func parse(text string, field reflect.Value, most string) (err error) {
+func parse(text string, field reflect.Value, maxTag string) (err error) {
 	if field.Kind() == reflect.Pointer {
 		field.Set(reflect.New(field.Type().Elem()))
 		field = field.Elem()
@@ -84,7 +84,7 @@ func parse(text string, field reflect.Value, most string) (err error) {
 			return errors.New("a time since 1970, such as 2026-01-31T09:00:00Z")
 		}
 	default:
-		limit, err := strconv.ParseInt(most, 10, 64)
+		limit, err := strconv.ParseInt(maxTag, 10, 64)
 		if err != nil {
 			limit = math.MaxInt64 >> (64 - field.Type().Bits())
 		}

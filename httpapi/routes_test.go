@@ -135,7 +135,7 @@ func TestOneProtocolIsEnough(t *testing.T) {
 	}
 }
 
-func TestWrongRequestsChangeNothing(t *testing.T) {
+func TestInvalidRequestsChangeNothing(t *testing.T) {
 	c := withOrders(t)
 	const read, write = "GET /topics/orders/messages", "POST /topics/orders/messages "
 	for _, test := range []struct {

@@ -28,7 +28,7 @@ func setUser(c *call, k *admin.Client, in struct{ Body newUser }) (userPassword,
 		out.Password = password
 	}
 	if in.Body.RocketMQ {
-		return out, admin.KeepPassword(c.ctx, c.dialRocketMQ, out.User, password)
+		return out, admin.StoreSigningPassword(c.ctx, c.dialRocketMQ, out.User, password)
 	}
 	return out, k.SetPassword(c.ctx, out.User, password, scram.MinIterations)
 }

@@ -25,7 +25,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-const withPermissions = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+const withAuthorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
 // eachRoute makes a well-formed request for every route that is not public.
 func eachRoute(do func(r route, request string)) {
@@ -54,7 +54,7 @@ func eachRoute(do func(r route, request string)) {
 
 // secured starts a node with authentication and authorization. Alice has no ACLs.
 func secured(t *testing.T) (anonymous, root, alice caller) {
-	c := start(t, plainListeners, withPermissions, "super.users=User:admin;User:ANONYMOUS")
+	c := start(t, plainListeners, withAuthorizer, "super.users=User:admin;User:ANONYMOUS")
 	c.want(200, `POST /users {"user":"admin","password":"secret"}`, "!secret")
 	c.want(200, `POST /users {"user":"alice","password":"pencil"}`)
 	c.want(200, `POST /topics {"name":"orders"}`)
@@ -84,7 +84,7 @@ func TestEveryRouteIsGuarded(t *testing.T) {
 	root.want(200, "GET /topics", `"records":1`, `"total":1`)
 }
 
-func TestRulesDecide(t *testing.T) {
+func TestACLsAreEnforced(t *testing.T) {
 	_, root, alice := secured(t)
 	root.want(200, `POST /acls {"user":"alice","action":"read","resource":"group:g"}`)
 	alice.want(200, "GET /groups", `"topics":0,"lag":0`)

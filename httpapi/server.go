@@ -141,7 +141,7 @@ func (c *call) connect(_ context.Context, address string) (net.Conn, error) {
 }
 
 func (c *call) dialKafka() (*admin.Client, error) {
-	return admin.DialBy(c.ctx, &admin.Security{Connect: c.connect}, c.node.Address(), "duolog-http")
+	return admin.DialWith(c.ctx, &admin.Security{Connect: c.connect}, c.node.Address(), "duolog-http")
 }
 
 func (c *call) dialRocketMQ(ctx context.Context) (*client.Client, error) {
@@ -149,7 +149,7 @@ func (c *call) dialRocketMQ(ctx context.Context) (*client.Client, error) {
 }
 
 // withKafka passes a Kafka admin client to a handler. Each request gets its own, so callers share nothing.
-func byKafka[In, Out any](handle func(*call, *admin.Client, In) (Out, error)) func(*call, In) (Out, error) {
+func withKafka[In, Out any](handle func(*call, *admin.Client, In) (Out, error)) func(*call, In) (Out, error) {
 	return func(c *call, in In) (out Out, err error) {
 		k, err := c.dialKafka()
 		if err != nil {
@@ -161,7 +161,7 @@ func byKafka[In, Out any](handle func(*call, *admin.Client, In) (Out, error)) fu
 }
 
 // withRocketMQ is like withKafka for a RocketMQ client.
-func byRocketMQ[In, Out any](handle func(*call, *client.Client, In) (Out, error)) func(*call, In) (Out, error) {
+func withRocketMQ[In, Out any](handle func(*call, *client.Client, In) (Out, error)) func(*call, In) (Out, error) {
 	return func(c *call, in In) (out Out, err error) {
 		r, err := c.dialRocketMQ(c.ctx)
 		if err != nil {

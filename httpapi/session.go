@@ -57,7 +57,7 @@ func (c *call) cookie(secret string) *http.Cookie {
 
 func (c *call) resumeSession() {
 	c.withLogin(func(l *broker.Login) {
-		if c.r.Header.Get("Authorization") == "" && c.node.Holds(l) {
+		if c.r.Header.Get("Authorization") == "" && c.node.SessionValid(l) {
 			c.caller.Principal = l.Principal
 		}
 	})
@@ -82,7 +82,7 @@ type session struct {
 func getSession(c *call, _ none) (session, error) {
 	s := session{
 		Principal: c.caller.Principal, LoggedIn: c.caller.Principal != wire.Anonymous, LoginRequired: c.mustLogIn(),
-		Permissions: c.node.HasPermissions(), Version: c.node.Version(), Node: c.node.NodeID(),
+		Permissions: c.node.AuthorizerEnabled(), Version: c.node.Version(), Node: c.node.NodeID(),
 	}
 	if s.LoginRequired {
 		return s, nil

@@ -26,15 +26,15 @@ type topicsQuery struct {
 func isInternal(t *image.Topic) bool { return t.Internal || t.Name == image.OffsetsTopic }
 
 func listTopics(c *call, in topicsQuery) (page[topicRow], error) {
-	figures, silent := c.node.Topics(c.caller)
+	stats, unreachable := c.node.Topics(c.caller)
 	img := c.node.Image()
 	rows := make([]topicRow, 0, img.TopicCount())
 	for t := range img.Topics() {
-		if f := figures[t.Name]; (in.Internal || !isInternal(t)) && c.node.SeesTopic(c.caller, img, t.Name) {
+		if f := stats[t.Name]; (in.Internal || !isInternal(t)) && c.node.CanDescribeTopic(c.caller, img, t.Name) {
 			rows = append(rows, topicRow{Name: t.Name, Alias: t.Alias, Internal: isInternal(t), Partitions: len(t.Queues), Records: f.Records, Bytes: f.Bytes, Rate: f.Rate})
 		}
 	}
-	p, err := pageOf(in.paging, rows, silent, func(r topicRow) string { return r.Name }, orders[topicRow]{
+	p, err := pageOf(in.paging, rows, unreachable, func(r topicRow) string { return r.Name }, orders[topicRow]{
 		"partitions": by(func(r topicRow) int { return r.Partitions }),
 		"records":    by(func(r topicRow) int64 { return r.Records }),
 		"bytes":      by(func(r topicRow) int64 { return r.Bytes }),
@@ -42,7 +42,7 @@ func listTopics(c *call, in topicsQuery) (page[topicRow], error) {
 	})
 	for i := range p.Items {
 		row := &p.Items[i]
-		if !c.node.SeesConfigs(c.caller, img, row.Name) {
+		if !c.node.CanDescribeConfigs(c.caller, img, row.Name) {
 			continue
 		}
 		t, _ := img.Topic(row.Name)

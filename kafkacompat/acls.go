@@ -17,7 +17,7 @@ import (
 // With authorization disabled the response is SECURITY_DISABLED, as from Apache Kafka without an authorizer.
 // MirrorMaker and other tools recognize that code and continue without ACLs.
 
-func (f *Front) noPermissions() error {
+func (f *Front) checkAuthorizerEnabled() error {
 	if f.authorizer != nil && f.authorizer.Settings().On {
 		return nil
 	}
@@ -27,11 +27,11 @@ func (f *Front) noPermissions() error {
 func (f *Front) describeACLs(r *kafka.Request) kafka.Reply {
 	req, resp := r.Body.(*kmsg.DescribeACLsRequest), kmsg.NewPtrDescribeACLsResponse()
 	filter, err := aclFilter(int8(req.ResourceType), int8(req.ResourcePatternType), int8(req.Operation), int8(req.PermissionType), req.ResourceName, req.Principal, req.Host)
-	if off := f.noPermissions(); off != nil {
+	if off := f.checkAuthorizerEnabled(); off != nil {
 		err = off
 	}
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = codeOf(err), sentence(err)
+		resp.ErrorCode, resp.ErrorMessage = codeOf(err), errorMessage(err)
 		return kafka.Now(resp)
 	}
 	for rules := range f.node.Image().AllRules() {
@@ -62,38 +62,38 @@ func aclFilter(kind, match, operation, permission int8, name, principal, host *s
 }
 
 func (f *Front) createACLs(r *kafka.Request) kafka.Reply {
-	asked := r.Body.(*kmsg.CreateACLsRequest).Creations
-	if len(asked) > maxRefused {
-		return kafka.Close(tooManyRefused(len(asked)))
+	requested := r.Body.(*kmsg.CreateACLsRequest).Creations
+	if len(requested) > maxRejectedEntries {
+		return kafka.Close(tooManyEntries(len(requested)))
 	}
-	cmd := &controller.CreateACLs{ACLs: make([]image.ACL, len(asked))}
-	for i := range asked {
-		a, out := &asked[i], &cmd.ACLs[i]
+	cmd := &controller.CreateACLs{ACLs: make([]image.ACL, len(requested))}
+	for i := range requested {
+		a, out := &requested[i], &cmd.ACLs[i]
 		out.Type, out.Match, out.Name = image.ResourceType(max(a.ResourceType, 0)), image.PatternType(max(a.ResourcePatternType, 0)), a.ResourceName
 		out.Principal, out.Host = a.Principal, a.Host
 		out.Operation, out.Permission = image.Operation(max(a.Operation, 0)), image.Permission(max(a.PermissionType, 0))
 	}
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		resp := kmsg.NewPtrCreateACLsResponse()
-		result, err := changeACLs(ctx, f, cmd, len(asked), controller.MaxACLsPerCommand)
-		for i := range asked {
-			why := err
+		result, err := changeACLs(ctx, f, cmd, len(requested), controller.MaxACLsPerCommand)
+		for i := range requested {
+			cause := err
 			if err == nil {
-				why = result.Outcomes[i].Err
+				cause = result.Outcomes[i].Err
 			}
-			resp.Results = append(resp.Results, kmsg.CreateACLsResponseResult{ErrorCode: codeOf(why), ErrorMessage: sentence(why)})
+			resp.Results = append(resp.Results, kmsg.CreateACLsResponseResult{ErrorCode: codeOf(cause), ErrorMessage: errorMessage(cause)})
 		}
 		return resp, nil
 	})
 }
 
 // changeACLs proposes an ACL change if authorization is enabled.
-func changeACLs[R any](ctx context.Context, f *Front, cmd controller.Answered[R], parts, most int) (*R, error) {
-	if err := f.noPermissions(); err != nil {
+func changeACLs[R any](ctx context.Context, f *Front, cmd controller.CommandWithResult[R], parts, limit int) (*R, error) {
+	if err := f.checkAuthorizerEnabled(); err != nil {
 		return nil, err
 	}
-	if parts > most {
-		return nil, faultf(invalidRequest, "request has %d entries, the limit is %d", parts, most)
+	if parts > limit {
+		return nil, faultf(invalidRequest, "request has %d entries, the limit is %d", parts, limit)
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.options().RequestTimeout)
 	defer cancel()
@@ -101,22 +101,22 @@ func changeACLs[R any](ctx context.Context, f *Front, cmd controller.Answered[R]
 }
 
 func (f *Front) deleteACLs(r *kafka.Request) kafka.Reply {
-	asked := r.Body.(*kmsg.DeleteACLsRequest).Filters
-	if len(asked) > maxRefused {
-		return kafka.Close(tooManyRefused(len(asked)))
+	requested := r.Body.(*kmsg.DeleteACLsRequest).Filters
+	if len(requested) > maxRejectedEntries {
+		return kafka.Close(tooManyEntries(len(requested)))
 	}
 	cmd := &controller.DeleteACLs{}
-	for i := range asked {
-		a := &asked[i]
+	for i := range requested {
+		a := &requested[i]
 		filter, _ := aclFilter(int8(a.ResourceType), int8(a.ResourcePatternType), int8(a.Operation), int8(a.PermissionType), a.ResourceName, a.Principal, a.Host)
 		cmd.Filters = append(cmd.Filters, filter) // the controller validates the filter
 	}
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		resp := kmsg.NewPtrDeleteACLsResponse()
-		result, err := changeACLs(ctx, f, cmd, len(asked), controller.MaxFiltersPerCommand)
-		for i := range asked {
+		result, err := changeACLs(ctx, f, cmd, len(requested), controller.MaxFiltersPerCommand)
+		for i := range requested {
 			if err != nil {
-				resp.Results = append(resp.Results, kmsg.DeleteACLsResponseResult{ErrorCode: codeOf(err), ErrorMessage: sentence(err)})
+				resp.Results = append(resp.Results, kmsg.DeleteACLsResponseResult{ErrorCode: codeOf(err), ErrorMessage: errorMessage(err)})
 				continue
 			}
 			resp.Results = append(resp.Results, deletedACLs(&result.Filters[i]))
@@ -126,7 +126,7 @@ func (f *Front) deleteACLs(r *kafka.Request) kafka.Reply {
 }
 
 func deletedACLs(d *controller.DeletedACLs) kmsg.DeleteACLsResponseResult {
-	out := kmsg.DeleteACLsResponseResult{ErrorCode: codeOf(d.Err), ErrorMessage: sentence(d.Err)}
+	out := kmsg.DeleteACLsResponseResult{ErrorCode: codeOf(d.Err), ErrorMessage: errorMessage(d.Err)}
 	for _, a := range d.ACLs {
 		m := kmsg.NewDeleteACLsResponseResultMatchingACL()
 		m.ResourceType, m.ResourceName, m.ResourcePatternType = kmsg.ACLResourceType(a.Type), a.Name, kmsg.ACLResourcePatternType(a.Match)
@@ -138,8 +138,8 @@ func deletedACLs(d *controller.DeletedACLs) kmsg.DeleteACLsResponseResult {
 
 // maxRejectedEntries limits the entries of a request that may each get an error message, which can be longer than the
 // entry itself. A request with more entries closes its connection.
-const maxRefused = 100_000
+const maxRejectedEntries = 100_000
 
-func tooManyRefused(n int) error {
-	return faultf(invalidRequest, "request has %d entries, the limit is %d", n, maxRefused)
+func tooManyEntries(n int) error {
+	return faultf(invalidRequest, "request has %d entries, the limit is %d", n, maxRejectedEntries)
 }

@@ -32,8 +32,8 @@ func (f *Front) addPartitionsToTxn(r *kafka.Request) kafka.Reply {
 			n += len(t.Partitions)
 		}
 	}
-	if n > maxPartitionsAsked {
-		return kafka.Close(faultf(invalidRequest, "request has %d partitions, the limit is %d", n, maxPartitionsAsked))
+	if n > maxRequestPartitions {
+		return kafka.Close(faultf(invalidRequest, "request has %d partitions, the limit is %d", n, maxRequestPartitions))
 	}
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		resp := kmsg.NewPtrAddPartitionsToTxnResponse()
@@ -55,23 +55,23 @@ func (f *Front) addPartitionsToTxn(r *kafka.Request) kafka.Reply {
 	})
 }
 
-func (f *Front) addPartitions(ctx context.Context, version int16, asked *kmsg.AddPartitionsToTxnRequestTransaction) kmsg.AddPartitionsToTxnResponseTransaction {
-	queues, codes := f.queuesNamed(asked.Topics)
-	host, err := f.transactions(asked.TransactionalID)
-	p := txn.Producer{ID: asked.ProducerID, Epoch: asked.ProducerEpoch}
+func (f *Front) addPartitions(ctx context.Context, version int16, requested *kmsg.AddPartitionsToTxnRequestTransaction) kmsg.AddPartitionsToTxnResponseTransaction {
+	queues, codes := f.queuesNamed(requested.Topics)
+	host, err := f.transactions(requested.TransactionalID)
+	p := txn.Producer{ID: requested.ProducerID, Epoch: requested.ProducerEpoch}
 	switch {
 	case queues == nil: // codes already holds the errors
 	case err != nil:
-	case asked.VerifyOnly:
+	case requested.VerifyOnly:
 		var has []bool
-		has, _, err = host.Verify(ctx, asked.TransactionalID, p, members(queues))
+		has, _, err = host.Verify(ctx, requested.TransactionalID, p, members(queues))
 		for i := range has {
 			if !has[i] {
 				codes[i] = transactionAbortable
 			}
 		}
 	default:
-		_, err = host.Add(ctx, asked.TransactionalID, p, members(queues))
+		_, err = host.Add(ctx, requested.TransactionalID, p, members(queues))
 	}
 	if queues != nil && err != nil {
 		for i := range codes {
@@ -79,8 +79,8 @@ func (f *Front) addPartitions(ctx context.Context, version int16, asked *kmsg.Ad
 		}
 	}
 	out := kmsg.NewAddPartitionsToTxnResponseTransaction()
-	out.TransactionalID = asked.TransactionalID
-	for _, t := range asked.Topics {
+	out.TransactionalID = requested.TransactionalID
+	for _, t := range requested.Topics {
 		topic := kmsg.AddPartitionsToTxnResponseTransactionTopic{Topic: t.Topic}
 		for _, number := range t.Partitions {
 			topic.Partitions = append(topic.Partitions, kmsg.AddPartitionsToTxnResponseTransactionTopicPartition{Partition: number, ErrorCode: codes[0]})
@@ -94,7 +94,7 @@ func (f *Front) addPartitions(ctx context.Context, version int16, asked *kmsg.Ad
 // queuesNamed resolves partitions to queues. If any partition is invalid, queues is nil and codes has an error for
 // each.
 func (f *Front) queuesNamed(topics []kmsg.AddPartitionsToTxnRequestTransactionTopic) (queues []message.Queue, codes []Code) {
-	img, refused := f.node.Image(), false
+	img, rejected := f.node.Image(), false
 	queues = []message.Queue{}
 	for _, t := range topics {
 		topic, err := f.topicNamed(img, t.Topic)
@@ -103,11 +103,11 @@ func (f *Front) queuesNamed(topics []kmsg.AddPartitionsToTxnRequestTransactionTo
 			if code = queueCode(topic, err, number); code == none {
 				queues = append(queues, message.Queue{Topic: topic.ID, Number: number})
 			}
-			refused = refused || code != none
+			rejected = rejected || code != none
 			codes = append(codes, code)
 		}
 	}
-	if !refused {
+	if !rejected {
 		return queues, codes
 	}
 	for i := range codes {
@@ -124,7 +124,7 @@ func queueCode(topic *image.Topic, err error, number int32) Code {
 		return codeOf(err)
 	case number < 0 || int(number) >= len(topic.Queues):
 		return unknownTopicOrPartition
-	case takesRecords(topic) != nil:
+	case checkWritable(topic) != nil:
 		return invalidTopic
 	}
 	return none

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-func kadmClient(t *testing.T, d *door) (*kadm.Client, *kgo.Client, context.Context) {
+func kadmClient(t *testing.T, d *testServer) (*kadm.Client, *kgo.Client, context.Context) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	t.Cleanup(cancel)
@@ -23,7 +23,7 @@ func kadmClient(t *testing.T, d *door) (*kadm.Client, *kgo.Client, context.Conte
 }
 
 // TestFranzAdminAltersTopic: franz-go's admin client adds partitions, alters configs and deletes records.
-func TestFranzAlters(t *testing.T) {
+func TestFranzAdminAltersTopic(t *testing.T) {
 	d := openNode(t, Options{Partitions: 4})
 	adm, client, ctx := kadmClient(t, d)
 	created, err := adm.CreateTopic(ctx, -1, -1, map[string]*string{"retention.ms": kadm.StringPtr("60000")}, "orders")
@@ -94,8 +94,8 @@ func TestFranzAlters(t *testing.T) {
 	if err != nil || len(brokers) != 1 || brokers[0].Err != nil || len(brokers[0].Configs) != len(nodeConstants) {
 		t.Errorf("broker configs %+v, %v", brokers, err)
 	}
-	if refused, err := adm.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "num.partitions", Value: kadm.StringPtr("7")}}, 1); err != nil ||
-		!errors.Is(refused[0].Err, kerr.InvalidRequest) {
-		t.Errorf("%+v, %v", refused, err)
+	if rejected, err := adm.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "num.partitions", Value: kadm.StringPtr("7")}}, 1); err != nil ||
+		!errors.Is(rejected[0].Err, kerr.InvalidRequest) {
+		t.Errorf("%+v, %v", rejected, err)
 	}
 }

@@ -20,7 +20,7 @@ func TestCreatePartitions(t *testing.T) {
 		t.Helper()
 		req := kmsg.NewPtrCreatePartitionsRequest()
 		req.Topics, req.ValidateOnly = topics, dry
-		got := ask(t, c, req, version, kmsg.NewPtrCreatePartitionsResponse()).Topics
+		got := roundTrip(t, c, req, version, kmsg.NewPtrCreatePartitionsResponse()).Topics
 		if len(got) != len(topics) {
 			t.Fatalf("%d answers to %d questions", len(got), len(topics))
 		}
@@ -68,7 +68,7 @@ func TestCreatePartitions(t *testing.T) {
 }
 
 // TestManualAssignments: partitions are placed on a shard that has exactly the requested replicas.
-func TestAssignmentsByHand(t *testing.T) {
+func TestManualAssignments(t *testing.T) {
 	d := openNode(t, Options{})
 	c := d.dial(t)
 	create := func(version int16, partitions int32, replicas int16, by map[int32][]int32) kmsg.CreateTopicsResponseTopic {
@@ -80,7 +80,7 @@ func TestAssignmentsByHand(t *testing.T) {
 		}
 		req := kmsg.NewPtrCreateTopicsRequest()
 		req.Topics = append(req.Topics, topic)
-		return ask(t, c, req, version, kmsg.NewPtrCreateTopicsResponse()).Topics[0]
+		return roundTrip(t, c, req, version, kmsg.NewPtrCreateTopicsResponse()).Topics[0]
 	}
 	on1 := []int32{1}
 	for version := int16(2); version <= 7; version++ {
@@ -112,7 +112,7 @@ func TestAssignmentsByHand(t *testing.T) {
 		}
 		req := kmsg.NewPtrCreatePartitionsRequest()
 		req.Topics = append(req.Topics, topic)
-		return ask(t, c, req, 3, kmsg.NewPtrCreatePartitionsResponse()).Topics[0].ErrorCode
+		return roundTrip(t, c, req, 3, kmsg.NewPtrCreatePartitionsResponse()).Topics[0].ErrorCode
 	}
 	for _, got := range []int16{grow(5, on1), grow(4), grow(4, []int32{3}), grow(5, on1, []int32{})} {
 		if got != invalidReplicaAssignment {
@@ -141,7 +141,7 @@ func TestDeleteRecords(t *testing.T) {
 		req := kmsg.NewPtrDeleteRecordsRequest()
 		req.TimeoutMillis = 30_000
 		req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: partition, Offset: offset}}}}
-		return ask(t, c, req, version, kmsg.NewPtrDeleteRecordsResponse()).Topics[0].Partitions[0]
+		return roundTrip(t, c, req, version, kmsg.NewPtrDeleteRecordsResponse()).Topics[0].Partitions[0]
 	}
 	for i, tc := range []struct {
 		version   int16
@@ -189,7 +189,7 @@ func TestDescribeLogDirs(t *testing.T) {
 		t.Helper()
 		req := kmsg.NewPtrDescribeLogDirsRequest()
 		req.Topics = topics
-		resp := ask(t, c, req, version, kmsg.NewPtrDescribeLogDirsResponse())
+		resp := roundTrip(t, c, req, version, kmsg.NewPtrDescribeLogDirsResponse())
 		if len(resp.Dirs) != 1 || resp.ErrorCode != 0 || resp.Dirs[0].ErrorCode != 0 {
 			t.Fatalf("v%d: %+v", version, resp)
 		}
@@ -221,14 +221,14 @@ func TestDescribeLogDirs(t *testing.T) {
 	before := sizes["orders"][1]
 	req := kmsg.NewPtrDeleteRecordsRequest()
 	req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: "orders", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: 1, Offset: 1}}}}
-	ask(t, c, req, 2, kmsg.NewPtrDeleteRecordsResponse())
+	roundTrip(t, c, req, 2, kmsg.NewPtrDeleteRecordsResponse())
 	if _, sizes = dirs(4); sizes["orders"][1] != before/2 {
 		t.Errorf("after one record of two was deleted: %d, before %d", sizes["orders"][1], before)
 	}
 }
 
 func TestDescribeCluster(t *testing.T) {
-	d := openDoor(t, Options{})
+	d := openServer(t, Options{})
 	d.node.decide(&controller.RegisterNode{ClusterID: "a-test-cluster", Node: 2, Incarnation: d.node.id(), Directory: d.node.id(),
 		Listeners: []image.Listener{{Name: testListener, Protocol: "PLAINTEXT", Host: "elsewhere", Port: 9}}})
 	c := d.dial(t)
@@ -236,7 +236,7 @@ func TestDescribeCluster(t *testing.T) {
 		t.Helper()
 		req := kmsg.NewPtrDescribeClusterRequest()
 		req.EndpointType, req.IncludeFencedBrokers, req.IncludeClusterAuthorizedOperations = endpoint, fenced, true
-		return ask(t, c, req, version, kmsg.NewPtrDescribeClusterResponse())
+		return roundTrip(t, c, req, version, kmsg.NewPtrDescribeClusterResponse())
 	}
 	for version := int16(0); version <= 2; version++ {
 		got := cluster(version, 1, false)

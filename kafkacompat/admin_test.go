@@ -10,7 +10,7 @@ import (
 )
 
 func TestApiVersionsFollowsTheTable(t *testing.T) {
-	d := openDoor(t, Options{})
+	d := openServer(t, Options{})
 	for version := int16(0); version <= 5; version++ {
 		c := d.dial(t)
 		req := kmsg.NewPtrApiVersionsRequest()
@@ -41,7 +41,7 @@ func TestApiVersionsFollowsTheTable(t *testing.T) {
 	}
 }
 
-func metadata(t *testing.T, d *door, version int16, auto bool, topics ...string) *kmsg.MetadataResponse {
+func metadata(t *testing.T, d *testServer, version int16, auto bool, topics ...string) *kmsg.MetadataResponse {
 	t.Helper()
 	c := d.dial(t)
 	req := kmsg.NewPtrMetadataRequest()
@@ -61,7 +61,7 @@ func names(resp *kmsg.MetadataResponse) (names []string) {
 }
 
 func TestMetadataInEveryVersion(t *testing.T) {
-	d := openDoor(t, Options{})
+	d := openServer(t, Options{})
 	orders := d.node.create("orders", 3)
 	d.node.create("%RETRY%billing", 1)
 	for version := int16(0); version <= 13; version++ {
@@ -93,7 +93,7 @@ func TestMetadataInEveryVersion(t *testing.T) {
 }
 
 func TestMetadataOfNoTopics(t *testing.T) {
-	d := openDoor(t, Options{})
+	d := openServer(t, Options{})
 	d.node.create("orders", 1)
 	for _, version := range []int16{1, 4, 9, 13} {
 		c := d.dial(t)
@@ -107,7 +107,7 @@ func TestMetadataOfNoTopics(t *testing.T) {
 }
 
 func TestMetadataByID(t *testing.T) {
-	d := openDoor(t, Options{})
+	d := openServer(t, Options{})
 	orders := d.node.create("orders", 1)
 	for name, tc := range map[string]struct {
 		version int16
@@ -155,7 +155,7 @@ func TestAutoCreate(t *testing.T) {
 		"name that collides": {false, 9, true, "orders.v1", unknownTopicOrPartition},
 	} {
 		t.Run(name, func(t *testing.T) {
-			d := openDoor(t, Options{NoAutoCreate: tc.off, Partitions: 5})
+			d := openServer(t, Options{NoAutoCreate: tc.off, Partitions: 5})
 			d.node.create("orders_v1", 1)
 			got := metadata(t, d, tc.version, tc.ask, tc.topic, tc.topic).Topics
 			for _, topic := range got {
@@ -171,7 +171,7 @@ func TestAutoCreate(t *testing.T) {
 }
 
 func TestCreateAndDeleteTopics(t *testing.T) {
-	d := openDoor(t, Options{Partitions: 2})
+	d := openServer(t, Options{Partitions: 2})
 	d.node.create("orders", 1)
 	c := d.dial(t)
 	create := func(version int16, dry bool, topics ...kmsg.CreateTopicsRequestTopic) []kmsg.CreateTopicsResponseTopic {
@@ -259,7 +259,7 @@ func TestCreateAndDeleteTopics(t *testing.T) {
 }
 
 func TestDeletionDisabled(t *testing.T) {
-	d := openDoor(t, Options{NoDeleteTopics: true})
+	d := openServer(t, Options{NoDeleteTopics: true})
 	d.node.create("orders", 1)
 	c := d.dial(t)
 	for version, want := range map[int16]int16{1: invalidRequest, 3: topicDeletionDisabled, 6: topicDeletionDisabled} {
@@ -274,7 +274,7 @@ func TestDeletionDisabled(t *testing.T) {
 }
 
 func TestFindCoordinator(t *testing.T) {
-	d := openDoor(t, Options{})
+	d := openServer(t, Options{})
 	c := d.dial(t)
 	for version := int16(0); version <= 6; version++ {
 		req := kmsg.NewPtrFindCoordinatorRequest()
@@ -304,7 +304,7 @@ func TestFindCoordinator(t *testing.T) {
 	for version := int16(1); version <= 6; version++ {
 		send(t, c, req, version)
 		resp := receive(t, c, version, kmsg.NewPtrFindCoordinatorResponse())
-		got, want := kmsg.FindCoordinatorResponseCoordinator{ErrorCode: resp.ErrorCode, ErrorMessage: resp.ErrorMessage, NodeID: resp.NodeID, Port: resp.Port}, transactionalIDRefused
+		got, want := kmsg.FindCoordinatorResponseCoordinator{ErrorCode: resp.ErrorCode, ErrorMessage: resp.ErrorMessage, NodeID: resp.NodeID, Port: resp.Port}, transactionalIDAuthorizationFailed
 		if version >= 4 {
 			got, want = resp.Coordinators[0], unsupportedVersion
 		}
@@ -320,7 +320,7 @@ func TestFindCoordinator(t *testing.T) {
 }
 
 func TestInitProducerID(t *testing.T) {
-	d := openDoor(t, Options{})
+	d := openServer(t, Options{})
 	c := d.dial(t)
 	seen := map[int64]bool{}
 	for i := range 2500 { // more than two blocks
@@ -335,7 +335,7 @@ func TestInitProducerID(t *testing.T) {
 		seen[got.ProducerID] = true
 	}
 	d.node.image.Store(newOldTestNode(t, d.Port(), 3).Image())
-	for id, want := range map[string]int16{"": invalidRequest, "tx": transactionalIDRefused} {
+	for id, want := range map[string]int16{"": invalidRequest, "tx": transactionalIDAuthorizationFailed} {
 		req := kmsg.NewPtrInitProducerIDRequest()
 		req.TransactionalID = &id
 		send(t, c, req, 4)

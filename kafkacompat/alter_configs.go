@@ -23,10 +23,10 @@ func (f *Front) alterConfigs(r *kafka.Request) kafka.Reply {
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		resources := make([]alteration, len(req.Resources))
 		for i := range req.Resources {
-			asked := &req.Resources[i]
-			resources[i] = alteration{kind: asked.ResourceType, name: asked.ResourceName}
+			requested := &req.Resources[i]
+			resources[i] = alteration{kind: requested.ResourceType, name: requested.ResourceName}
 			resources[i].change.Replace = true
-			for _, c := range asked.Configs {
+			for _, c := range requested.Configs {
 				resources[i].change.Ops = append(resources[i].change.Ops, controller.ConfigOp{Name: c.Name, Value: c.Value})
 			}
 		}
@@ -35,7 +35,7 @@ func (f *Front) alterConfigs(r *kafka.Request) kafka.Reply {
 		for i := range resources {
 			out := kmsg.NewAlterConfigsResponseResource()
 			out.ResourceType, out.ResourceName = resources[i].kind, resources[i].name
-			out.ErrorCode, out.ErrorMessage = codeOf(resources[i].err), sentence(resources[i].err)
+			out.ErrorCode, out.ErrorMessage = codeOf(resources[i].err), errorMessage(resources[i].err)
 			resp.Resources = append(resp.Resources, out)
 		}
 		return resp, nil
@@ -94,9 +94,9 @@ func (f *Front) checkAlterations(resources []alteration) {
 		name string
 	}
 	img := f.node.Image()
-	times := map[key]int{}
+	counts := map[key]int{}
 	for i := range resources {
-		times[key{resources[i].kind, resources[i].name}]++
+		counts[key{resources[i].kind, resources[i].name}]++
 	}
 	for i := range resources {
 		a := &resources[i]
@@ -104,14 +104,14 @@ func (f *Front) checkAlterations(resources []alteration) {
 		switch {
 		case len(resources) > controller.MaxTopicsPerCommand:
 			a.err = faultf(invalidRequest, "request has %d resources, the limit is %d", len(resources), controller.MaxTopicsPerCommand)
-		case times[key{a.kind, a.name}] > 1:
+		case counts[key{a.kind, a.name}] > 1:
 			a.err = faultf(invalidRequest, "duplicate resource %.100q in request", a.name)
 		case a.kind == kmsg.ConfigResourceTypeTopic && a.name == "":
 			a.err = faultf(invalidRequest, "topic name is empty; defaults for all topics are set in the broker configs")
 		case a.kind == kmsg.ConfigResourceTypeTopic:
 			topic, err := f.topicNamed(img, a.name)
 			if a.err = err; err == nil {
-				a.change.Name, a.err = topic.Name, changeable(topic.Name, a.change.Ops)
+				a.change.Name, a.err = topic.Name, checkTopicAlterable(topic.Name, a.change.Ops)
 			}
 		case a.kind == kmsg.ConfigResourceTypeGroupConfig:
 			if a.err = f.checkGroupBounds(a.change.Ops); a.err == nil {
@@ -130,29 +130,29 @@ func (f *Front) checkGroupBounds(ops []controller.ConfigOp) error {
 	o := f.options()
 	for _, op := range ops {
 		shortest, longest := o.Groups.Bounds(op.Name)
-		least, most := shortest.Milliseconds(), longest.Milliseconds()
+		lower, upper := shortest.Milliseconds(), longest.Milliseconds()
 		for _, l := range o.Share.limits() {
 			if l.config == op.Name {
-				least, most = l.least, l.most
+				lower, upper = l.lower, l.upper
 			}
 		}
-		if most == 0 || op.Value == nil {
+		if upper == 0 || op.Value == nil {
 			continue
 		}
-		if n, err := strconv.ParseInt(*op.Value, 10, 32); err == nil && (n < least || n > most) {
+		if n, err := strconv.ParseInt(*op.Value, 10, 32); err == nil && (n < lower || n > upper) {
 			kind, _, _ := strings.Cut(op.Name, ".")
-			return faultf(invalidConfig, "%s is %d, must be from %d to %d (group.%s.min and max settings)", op.Name, n, least, most, kind)
+			return faultf(invalidConfig, "%s is %d, must be from %d to %d (group.%s.min and max settings)", op.Name, n, lower, upper, kind)
 		}
 	}
 	return nil
 }
 
 // checkTopicAlterable rejects changes to the internal topic, except the throttle configs that reassignment tools set.
-func changeable(topic string, ops []controller.ConfigOp) error {
+func checkTopicAlterable(topic string, ops []controller.ConfigOp) error {
 	if slices.ContainsFunc(ops, func(op controller.ConfigOp) bool {
 		return !strings.HasSuffix(op.Name, ".replication.throttled.replicas")
 	}) {
-		return keptByNode(topic)
+		return checkNotInternal(topic)
 	}
 	return nil
 }

@@ -14,14 +14,14 @@ import (
 
 func (f *Front) alterReplicaLogDirs(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.AlterReplicaLogDirsRequest)
-	asked := 0
+	requested := 0
 	for i := range req.Dirs {
 		for _, t := range req.Dirs[i].Topics {
-			asked += len(t.Partitions)
+			requested += len(t.Partitions)
 		}
 	}
-	if asked > maxRefused {
-		return kafka.Close(tooManyRefused(asked))
+	if requested > maxRejectedEntries {
+		return kafka.Close(tooManyEntries(requested))
 	}
 	here, _, _ := f.node.DataDir()
 	img := f.node.Image()
@@ -32,7 +32,7 @@ func (f *Front) alterReplicaLogDirs(r *kafka.Request) kafka.Reply {
 			for _, number := range t.Partitions {
 				code := logDirNotFound
 				if filepath.Clean(dir.Dir) == filepath.Clean(here) {
-					code = codeOf(f.liesHere(img, t.Topic, number))
+					code = codeOf(f.checkLocalReplica(img, t.Topic, number))
 				}
 				out.Partitions = append(out.Partitions, kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: number, ErrorCode: code})
 			}
@@ -43,7 +43,7 @@ func (f *Front) alterReplicaLogDirs(r *kafka.Request) kafka.Reply {
 }
 
 // checkLocalReplica returns an error unless this node has a replica of the partition.
-func (f *Front) liesHere(img *image.Image, name string, number int32) error {
+func (f *Front) checkLocalReplica(img *image.Image, name string, number int32) error {
 	topic, err := f.topicNamed(img, name)
 	if err != nil {
 		return err

@@ -19,14 +19,14 @@ import (
 
 func (f *Front) alterShareGroupOffsets(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.AlterShareGroupOffsetsRequest)
-	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) { return f.alterShared(ctx, req) })
+	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) { return f.alterShareOffsets(ctx, req) })
 }
 
-func (f *Front) alterShared(ctx context.Context, req *kmsg.AlterShareGroupOffsetsRequest) (kafka.Response, error) {
+func (f *Front) alterShareOffsets(ctx context.Context, req *kmsg.AlterShareGroupOffsetsRequest) (kafka.Response, error) {
 	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()
 	host, _, err := f.emptyShareGroup(ctx, req.GroupID) // the commit creates an unknown group
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = coordinatorCode(err), sentence(err)
+		resp.ErrorCode, resp.ErrorMessage = coordinatorCode(err), errorMessage(err)
 		return resp, ctx.Err()
 	}
 	img := f.node.Image()
@@ -40,30 +40,30 @@ func (f *Front) alterShared(ctx context.Context, req *kmsg.AlterShareGroupOffset
 		}
 		for _, p := range t.Partitions {
 			done := kmsg.AlterShareGroupOffsetsResponseTopicPartition{Partition: p.Partition}
-			wrong := err
+			partitionErr := err
 			switch {
 			case err != nil:
 			case p.Partition < 0 || int(p.Partition) >= len(topic.Queues):
-				wrong = faultf(unknownTopicOrPartition, "topic %q has %d partitions, partition %d does not exist", t.Topic, len(topic.Queues), p.Partition)
+				partitionErr = faultf(unknownTopicOrPartition, "topic %q has %d partitions, partition %d does not exist", t.Topic, len(topic.Queues), p.Partition)
 			case p.StartOffset < 0:
-				wrong = faultf(invalidRequest, "offset %d is negative", p.StartOffset)
+				partitionErr = faultf(invalidRequest, "offset %d is negative", p.StartOffset)
 			default:
 				offsets = append(offsets, group.Progress{
 					Queue: message.Queue{Topic: topic.ID, Number: p.Partition}, Offset: message.Offset(p.StartOffset), LeaderEpoch: -1, Expires: group.ByGroup,
 				})
 			}
-			done.ErrorCode, done.ErrorMessage = codeOf(wrong), sentence(wrong)
+			done.ErrorCode, done.ErrorMessage = codeOf(partitionErr), errorMessage(partitionErr)
 			out.Partitions = append(out.Partitions, done)
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	answer := host.Commit(&group.Commit{Group: req.GroupID, Generation: -1}, offsets)
-	err, ok := answer.Wait(ctx, nil)
+	future := host.Commit(&group.Commit{Group: req.GroupID, Generation: -1}, offsets)
+	err, ok := future.Wait(ctx, nil)
 	if !ok {
 		return nil, ctx.Err()
 	}
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage, resp.Topics = coordinatorCode(err), sentence(err), nil
+		resp.ErrorCode, resp.ErrorMessage, resp.Topics = coordinatorCode(err), errorMessage(err), nil
 	}
 	return resp, nil
 }

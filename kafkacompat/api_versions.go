@@ -26,7 +26,7 @@ func (f *Front) apiVersions(r *kafka.Request) kafka.Reply {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	if req.Version >= 3 {
 		if !softwareName.MatchString(req.ClientSoftwareName) || !softwareName.MatchString(req.ClientSoftwareVersion) {
-			f.complaints.about(r.Conn, "invalid client software name or version (KIP-511)", "version", r.Version,
+			f.clientErrors.warn(r.Conn, "invalid client software name or version (KIP-511)", "version", r.Version,
 				"software", fmt.Sprintf("%.64q", req.ClientSoftwareName), "software_version", fmt.Sprintf("%.64q", req.ClientSoftwareVersion))
 			resp.ErrorCode = invalidRequest
 			return kafka.Now(resp)
@@ -34,7 +34,7 @@ func (f *Front) apiVersions(r *kafka.Request) kafka.Reply {
 		r.Conn.SetSoftware(req.ClientSoftwareName, req.ClientSoftwareVersion)
 	}
 	img := f.node.Image()
-	if err := f.checkMeant(img, req); err != nil {
+	if err := f.checkExpectedNode(img, req); err != nil {
 		resp.ErrorCode = codeOf(err)
 		return kafka.Now(resp)
 	}
@@ -58,7 +58,7 @@ func (f *Front) apiVersions(r *kafka.Request) kafka.Reply {
 
 // checkExpectedNode detects a client that reached a different cluster or node than it expected. The client then
 // bootstraps again.
-func (f *Front) checkMeant(img *image.Image, req *kmsg.ApiVersionsRequest) error {
+func (f *Front) checkExpectedNode(img *image.Image, req *kmsg.ApiVersionsRequest) error {
 	switch {
 	case req.Version < 5 || req.ClusterID == nil && req.NodeID == -1:
 		return nil

@@ -12,7 +12,7 @@ import (
 // The minimum versions are those that old clients test for exactly: librdkafka up to 2.11 and kafka-python 2.0 disable
 // features when one particular version is outside the range.
 func (f *Front) apis() []kafka.API {
-	return append(f.apisWithoutFeature(), []kafka.API{
+	return append(f.optionalAPIs(), []kafka.API{
 		{Key: kmsg.Produce, Min: 0, Max: 13, Handle: f.produce, ReuseRequest: true,
 			Note: "record batches v2 in all five codecs; message sets of format 0 and 1 (before version 3) are converted to batches; idempotent and transactional producers"},
 		{Key: kmsg.Fetch, Min: 0, Max: 18, Handle: f.fetch,
@@ -115,7 +115,7 @@ func (f *Front) apis() []kafka.API {
 // optionalAPIs returns the APIs of features that may be disabled or are unsupported. They respond as Apache Kafka does
 // with the feature disabled, because clients and tools understand those responses, whereas a closed connection looks
 // like a network failure.
-func (f *Front) apisWithoutFeature() []kafka.API {
+func (f *Front) optionalAPIs() []kafka.API {
 	const (
 		noACLs   = "with authorization disabled: SECURITY_DISABLED"
 		noTokens = "delegation tokens are not supported: DELEGATION_TOKEN_AUTH_DISABLED, or DELEGATION_TOKEN_REQUEST_NOT_ALLOWED for anonymous clients"

@@ -9,7 +9,7 @@ import (
 )
 
 // TestAuditResourceNames: the audit log names a request's resources and contains no secrets.
-func TestNamesOfChanges(t *testing.T) {
+func TestAuditResourceNames(t *testing.T) {
 	topic := "orders"
 	for _, test := range []struct {
 		request kmsg.Request
@@ -23,7 +23,7 @@ func TestNamesOfChanges(t *testing.T) {
 			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.ms", Value: new("5")}}}}}, "orders,retention.ms"},
 		{&kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{Name: "alice", Salt: []byte("salt"), SaltedPassword: []byte("secret")}}}, "alice"},
 	} {
-		if got := strings.Join(subjects(reflect.ValueOf(test.request).Elem()), ","); got != test.want {
+		if got := strings.Join(resourceNames(reflect.ValueOf(test.request).Elem()), ","); got != test.want {
 			t.Errorf("%T: %s, want %s", test.request, got, test.want)
 		}
 	}

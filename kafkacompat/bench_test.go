@@ -92,7 +92,7 @@ func benchSession(b *testing.B, wait time.Duration) {
 	for i := range numbers {
 		numbers[i] = int32(i)
 	}
-	s.fetch(asking(orders, 0, numbers...))
+	s.fetch(fetchTopics(orders, 0, numbers...))
 	batch := aBatchNow(message.BuildOptions{}, strings.Repeat("x", 200))
 	ends := make([]int64, partitions)
 	b.ReportAllocs()
@@ -103,7 +103,7 @@ func benchSession(b *testing.B, wait time.Duration) {
 		req.MinBytes, req.MaxWaitMillis, req.SessionID, req.SessionEpoch = 1, int32(wait.Milliseconds()), s.id, s.epoch
 		if i > 0 {
 			before := int32((i - 1) % partitions)
-			req.Topics = asking(orders, ends[before], before)
+			req.Topics = fetchTopics(orders, ends[before], before)
 		}
 		if wait == 0 {
 			ends[part] = mustProduce(b, producer, orders, part, batch) + 1

@@ -112,7 +112,7 @@ func TestCheckBatchNamesRecords(t *testing.T) {
 }
 
 // Records that contradict the batch header are rejected, whether compressed or not.
-func TestCheckBatchLooksInside(t *testing.T) {
+func TestCheckBatchValidatesRecords(t *testing.T) {
 	f := bareFront(Options{Now: func() time.Time { return testTime }})
 	lie := aBatch(message.BuildOptions{}, "a", "b", "c")
 	lie[len(lie)-1] ^= 0x7f // the last record's header count
@@ -145,7 +145,7 @@ func TestCheckBatchLooksInside(t *testing.T) {
 }
 
 // A wrong max timestamp is corrected, as in Kafka's LogValidator.
-func TestCheckBatchCorrectsTheTime(t *testing.T) {
+func TestCheckBatchCorrectsMaxTimestamp(t *testing.T) {
 	f := bareFront(Options{Now: func() time.Time { return testTime }})
 	sent := aBatch(message.BuildOptions{}, "a", "b")
 	sent.SetMaxTimestamp(testTime.UnixMilli() - 77)

@@ -24,7 +24,7 @@ const (
 )
 
 // entityField returns the field of e for an entity type, or nil if the type is unknown.
-func part(e *image.QuotaEntity, kind string) *image.QuotaName {
+func entityField(e *image.QuotaEntity, kind string) *image.QuotaName {
 	switch kind {
 	case quotaUser:
 		return &e.User
@@ -38,7 +38,7 @@ func part(e *image.QuotaEntity, kind string) *image.QuotaName {
 
 func quotaName(name *string) image.QuotaName {
 	if name == nil {
-		return image.AllOthers
+		return image.DefaultQuota
 	}
 	return image.QuotaOf(*name)
 }
@@ -46,7 +46,7 @@ func quotaName(name *string) image.QuotaName {
 func (f *Front) describeClientQuotas(r *kafka.Request) kafka.Reply {
 	req, resp := r.Body.(*kmsg.DescribeClientQuotasRequest), kmsg.NewPtrDescribeClientQuotasResponse()
 	if err := checkQuotaFilter(req); err != nil {
-		resp.ErrorCode, resp.ErrorMessage = codeOf(err), sentence(err)
+		resp.ErrorCode, resp.ErrorMessage = codeOf(err), errorMessage(err)
 		return kafka.Now(resp)
 	}
 	resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{}
@@ -56,12 +56,12 @@ func (f *Front) describeClientQuotas(r *kafka.Request) kafka.Reply {
 		}
 		out := kmsg.NewDescribeClientQuotasResponseEntry()
 		for _, kind := range []string{quotaUser, quotaClientID, quotaAddress} {
-			n := *part(&q.Entity, kind)
+			n := *entityField(&q.Entity, kind)
 			if n == "" {
 				continue
 			}
 			entity := kmsg.NewDescribeClientQuotasResponseEntryEntity()
-			if entity.Type = kind; n != image.AllOthers {
+			if entity.Type = kind; n != image.DefaultQuota {
 				name, _ := n.Name()
 				entity.Name = &name
 			}
@@ -79,9 +79,9 @@ func (f *Front) describeClientQuotas(r *kafka.Request) kafka.Reply {
 
 // Match types of a filter component.
 const (
-	exactly    = 0
-	theDefault = 1
-	whichever  = 2
+	quotaMatchExact   = 0
+	quotaMatchDefault = 1
+	quotaMatchAny     = 2
 )
 
 func checkQuotaFilter(req *kmsg.DescribeClientQuotasRequest) error {
@@ -89,11 +89,11 @@ func checkQuotaFilter(req *kmsg.DescribeClientQuotasRequest) error {
 	for i := range req.Components {
 		c := &req.Components[i]
 		switch {
-		case part(new(image.QuotaEntity), c.EntityType) == nil:
+		case entityField(new(image.QuotaEntity), c.EntityType) == nil:
 			return faultf(unsupportedVersion, "entity type must be user, client-id or ip, not %.64q", c.EntityType)
 		case seen[c.EntityType]:
 			return faultf(invalidRequest, "duplicate entity type %s in filter", c.EntityType)
-		case int(c.MatchType) > whichever || c.MatchType == exactly && c.Match == nil || c.MatchType != exactly && c.Match != nil:
+		case int(c.MatchType) > quotaMatchAny || c.MatchType == quotaMatchExact && c.Match == nil || c.MatchType != quotaMatchExact && c.Match != nil:
 			return faultf(invalidRequest, "invalid match type or value for entity type %s", c.EntityType)
 		}
 		seen[c.EntityType] = true
@@ -113,8 +113,8 @@ func quotaMatches(e image.QuotaEntity, req *kmsg.DescribeClientQuotasRequest) bo
 	}
 	for i := range req.Components {
 		c := &req.Components[i]
-		n := *part(&e, c.EntityType)
-		if n == "" || c.MatchType != whichever && n != quotaName(c.Match) {
+		n := *entityField(&e, c.EntityType)
+		if n == "" || c.MatchType != quotaMatchAny && n != quotaName(c.Match) {
 			return false
 		}
 	}
@@ -123,14 +123,14 @@ func quotaMatches(e image.QuotaEntity, req *kmsg.DescribeClientQuotasRequest) bo
 
 func (f *Front) alterClientQuotas(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.AlterClientQuotasRequest)
-	if len(req.Entries) > maxRefused {
-		return kafka.Close(tooManyRefused(len(req.Entries)))
+	if len(req.Entries) > maxRejectedEntries {
+		return kafka.Close(tooManyEntries(len(req.Entries)))
 	}
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		errs := f.alterQuotas(ctx, req)
 		resp := kmsg.NewPtrAlterClientQuotasResponse()
 		for i := range req.Entries {
-			out := kmsg.AlterClientQuotasResponseEntry{ErrorCode: codeOf(errs[i]), ErrorMessage: sentence(errs[i])}
+			out := kmsg.AlterClientQuotasResponseEntry{ErrorCode: codeOf(errs[i]), ErrorMessage: errorMessage(errs[i])}
 			for _, entity := range req.Entries[i].Entity {
 				out.Entity = append(out.Entity, kmsg.AlterClientQuotasResponseEntryEntity{Type: entity.Type, Name: entity.Name})
 			}
@@ -142,27 +142,27 @@ func (f *Front) alterClientQuotas(r *kafka.Request) kafka.Reply {
 
 // alterQuotas applies the valid entries and returns one error, or nil, per entry.
 func (f *Front) alterQuotas(ctx context.Context, req *kmsg.AlterClientQuotasRequest) []error {
-	errs, cmd, places := make([]error, len(req.Entries)), &controller.AlterQuotas{}, []int{}
+	errs, cmd, indexes := make([]error, len(req.Entries)), &controller.AlterQuotas{}, []int{}
 	for i := range req.Entries {
 		change, err := quotaChange(&req.Entries[i])
 		if err == nil {
 			err = change.Check()
 		}
 		if errs[i] = err; err == nil {
-			cmd.Changes, places = append(cmd.Changes, change), append(places, i)
+			cmd.Changes, indexes = append(cmd.Changes, change), append(indexes, i)
 		}
 	}
-	if len(places) == 0 || req.ValidateOnly {
+	if len(indexes) == 0 || req.ValidateOnly {
 		return errs
 	}
 	var result *controller.AlterConfigsResult
-	err := error(faultf(invalidRequest, "request has %d quota changes, the limit is %d", len(places), controller.MaxQuotasPerCommand))
-	if len(places) <= controller.MaxQuotasPerCommand {
+	err := error(faultf(invalidRequest, "request has %d quota changes, the limit is %d", len(indexes), controller.MaxQuotasPerCommand))
+	if len(indexes) <= controller.MaxQuotasPerCommand {
 		ctx, cancel := context.WithTimeout(ctx, f.options().RequestTimeout)
 		defer cancel()
 		result, err = controller.Propose(ctx, f.node, cmd)
 	}
-	for n, i := range places {
+	for n, i := range indexes {
 		if errs[i] = err; err == nil {
 			errs[i] = result.Outcomes[n].Err
 		}
@@ -172,7 +172,7 @@ func (f *Front) alterQuotas(ctx context.Context, req *kmsg.AlterClientQuotasRequ
 
 func quotaChange(e *kmsg.AlterClientQuotasRequestEntry) (c controller.QuotaChange, err error) {
 	for _, entity := range e.Entity {
-		switch n := part(&c.Entity, entity.Type); {
+		switch n := entityField(&c.Entity, entity.Type); {
 		case n == nil:
 			return c, faultf(invalidRequest, "entity type must be user, client-id or ip, not %.64q", entity.Type)
 		case *n != "":

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-func franz(t *testing.T, d *door, opts ...kgo.Opt) *kgo.Client {
+func franz(t *testing.T, d *testServer, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(d.Addr().String())}, opts...)...)
 	if err != nil {
@@ -34,7 +34,7 @@ func values(records []*kgo.Record) []string {
 }
 
 // consume reads n records from the start of all partitions of a topic.
-func consume(t *testing.T, d *door, topic string, n int) []*kgo.Record {
+func consume(t *testing.T, d *testServer, topic string, n int) []*kgo.Record {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
@@ -134,7 +134,7 @@ func TestFranzAdmin(t *testing.T) {
 
 // TestTransactionsRejectedWithOlderNodes: until all nodes support transactions, a transactional producer fails
 // immediately with the reason, instead of timing out.
-func TestTransactionsAreRefused(t *testing.T) {
+func TestTransactionsRejectedWithOlderNodes(t *testing.T) {
 	d := openNode(t, Options{})
 	d.node.image.Store(newOldTestNode(t, d.Port(), 3).Image())
 	client := franz(t, d, kgo.TransactionalID("tx"))
@@ -145,7 +145,7 @@ func TestTransactionsAreRefused(t *testing.T) {
 }
 
 // TestTooLargeErrorReachesClient: a client that supports error messages passes the message on to its user.
-func TestTooLargeIsSaidToClients(t *testing.T) {
+func TestTooLargeErrorReachesClient(t *testing.T) {
 	d := openNode(t, Options{})
 	d.node.create("orders", 1, "max.message.bytes", "1000")
 	client := franz(t, d, kgo.ProducerBatchCompression(kgo.NoCompression()))

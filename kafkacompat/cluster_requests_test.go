@@ -20,7 +20,7 @@ import (
 
 // TestDescribeTopicPartitions walks all pages, for every page size.
 func TestDescribeTopicPartitions(t *testing.T) {
-	d := openDoor(t, Options{})
+	d := openServer(t, Options{})
 	d.node.create("b", 4)
 	d.node.create("%RETRY%a", 2) // Kafka name: retry.a
 	d.node.create("a", 1)
@@ -32,7 +32,7 @@ func TestDescribeTopicPartitions(t *testing.T) {
 		for _, name := range topics {
 			req.Topics = append(req.Topics, kmsg.DescribeTopicPartitionsRequestTopic{Topic: name})
 		}
-		return ask(t, c, req, 0, kmsg.NewPtrDescribeTopicPartitionsResponse())
+		return roundTrip(t, c, req, 0, kmsg.NewPtrDescribeTopicPartitionsResponse())
 	}
 	walk := func(limit int32, topics ...string) string {
 		var seen []string
@@ -112,7 +112,7 @@ func TestDescribeProducers(t *testing.T) {
 	}
 	req := kmsg.NewPtrDescribeProducersRequest()
 	req.Topics = []kmsg.DescribeProducersRequestTopic{{Topic: "orders", Partitions: []int32{0, 1, 2, 1}}, {Topic: "nowhere", Partitions: []int32{0}}}
-	got := ask(t, c, req, 0, kmsg.NewPtrDescribeProducersResponse()).Topics
+	got := roundTrip(t, c, req, 0, kmsg.NewPtrDescribeProducersResponse()).Topics
 	for i, want := range []int16{0, 0, unknownTopicOrPartition, invalidRequest} {
 		if got[0].Partitions[i].ErrorCode != want {
 			t.Errorf("#%d: %+v", i, got[0].Partitions[i])
@@ -137,14 +137,14 @@ func TestDescribeProducers(t *testing.T) {
 }
 
 func TestElectLeaders(t *testing.T) {
-	d := openDoor(t, Options{})
+	d := openServer(t, Options{})
 	d.node.create("orders", 2)
 	c := d.dial(t)
 	elect := func(version int16, kind int8, topics []kmsg.ElectLeadersRequestTopic) *kmsg.ElectLeadersResponse {
 		t.Helper()
 		req := kmsg.NewPtrElectLeadersRequest()
 		req.ElectionType, req.Topics = kind, topics
-		return ask(t, c, req, version, kmsg.NewPtrElectLeadersResponse())
+		return roundTrip(t, c, req, version, kmsg.NewPtrElectLeadersResponse())
 	}
 	some := []kmsg.ElectLeadersRequestTopic{{Topic: "orders", Partitions: []int32{0, 2}}, {Topic: "nowhere", Partitions: []int32{0}}}
 	for version := int16(0); version <= 2; version++ {
@@ -172,7 +172,7 @@ func TestElectLeaders(t *testing.T) {
 }
 
 func TestPartitionReassignments(t *testing.T) {
-	d := openDoor(t, Options{})
+	d := openServer(t, Options{})
 	d.node.create("orders", 1)
 	d.node.decide(&controller.RegisterNode{ClusterID: "a-test-cluster", Node: 2, Incarnation: d.node.id(), Directory: d.node.id(),
 		Listeners: []image.Listener{{Name: testListener, Protocol: "PLAINTEXT", Host: "elsewhere", Port: 9}}})
@@ -199,7 +199,7 @@ func TestPartitionReassignments(t *testing.T) {
 		req.AllowReplicationFactorChange = !tc.keeps
 		req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: tc.topic,
 			Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: tc.partition, Replicas: tc.replicas}}}}
-		resp := ask(t, c, req, tc.version, kmsg.NewPtrAlterPartitionAssignmentsResponse())
+		resp := roundTrip(t, c, req, tc.version, kmsg.NewPtrAlterPartitionAssignmentsResponse())
 		if got := resp.Topics[0].Partitions[0]; resp.ErrorCode != 0 || got.ErrorCode != tc.code || (got.ErrorMessage == nil) != (tc.code == 0) {
 			t.Errorf("%s: %+v", name, resp)
 		}
@@ -208,24 +208,24 @@ func TestPartitionReassignments(t *testing.T) {
 
 // TestReassignmentsAreListedAndCanceled: a reassignment is listed with its adding and removing replicas until it
 // completes or is canceled.
-func TestMovesAreListedAndCalledBack(t *testing.T) {
-	d := openDoor(t, Options{})
+func TestReassignmentsAreListedAndCanceled(t *testing.T) {
+	d := openServer(t, Options{})
 	d.node.create("orders", 1)
 	d.node.decide(&controller.RegisterNode{ClusterID: "a-test-cluster", Node: 2, Incarnation: d.node.id(), Directory: d.node.id(),
 		Listeners: []image.Listener{{Name: testListener, Protocol: "PLAINTEXT", Host: "elsewhere", Port: 9}}})
 	c := d.dial(t)
-	place := func(replicas []int32, code int16) {
+	placement := func(replicas []int32, code int16) {
 		t.Helper()
 		req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 		req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: "orders",
 			Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: replicas}}}}
-		if got := ask(t, c, req, 0, kmsg.NewPtrAlterPartitionAssignmentsResponse()).Topics[0].Partitions[0]; got.ErrorCode != code {
+		if got := roundTrip(t, c, req, 0, kmsg.NewPtrAlterPartitionAssignmentsResponse()).Topics[0].Partitions[0]; got.ErrorCode != code {
 			t.Fatalf("replicas %v: %+v", replicas, got)
 		}
 	}
 	moving := func(want ...[]int32) {
 		t.Helper()
-		got := ask(t, c, kmsg.NewPtrListPartitionReassignmentsRequest(), 0, kmsg.NewPtrListPartitionReassignmentsResponse()).Topics
+		got := roundTrip(t, c, kmsg.NewPtrListPartitionReassignmentsRequest(), 0, kmsg.NewPtrListPartitionReassignmentsResponse()).Topics
 		if len(want) == 0 {
 			if len(got) != 0 {
 				t.Errorf("%+v are listed as moving", got)
@@ -241,12 +241,12 @@ func TestMovesAreListedAndCalledBack(t *testing.T) {
 		}
 	}
 	moving()
-	place(nil, noReassignmentInProgress)
-	place([]int32{2}, 0)
+	placement(nil, noReassignmentInProgress)
+	placement([]int32{2}, 0)
 	moving([]int32{2, 1}, []int32{2}, []int32{1})
-	place(nil, 0)
+	placement(nil, 0)
 	moving()
-	place([]int32{2}, 0)
+	placement([]int32{2}, 0)
 	shard, _ := d.node.image.Load().Shard(0)
 	d.node.decide(&controller.SettleReplicas{Shard: 0, Version: shard.Version})
 	moving()
@@ -257,13 +257,13 @@ func TestMovesAreListedAndCalledBack(t *testing.T) {
 }
 
 func TestDescribeQuorum(t *testing.T) {
-	d := openDoor(t, Options{})
+	d := openServer(t, Options{})
 	c := d.dial(t)
 	quorum := func(version int16, topic string, partition int32) *kmsg.DescribeQuorumResponse {
 		t.Helper()
 		req := kmsg.NewPtrDescribeQuorumRequest()
 		req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: topic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{Partition: partition}}}}
-		return ask(t, c, req, version, kmsg.NewPtrDescribeQuorumResponse())
+		return roundTrip(t, c, req, version, kmsg.NewPtrDescribeQuorumResponse())
 	}
 	node, _ := d.node.Image().Node(1)
 	for version := int16(0); version <= 2; version++ {
@@ -288,7 +288,7 @@ func TestDescribeQuorum(t *testing.T) {
 }
 
 func TestFeatures(t *testing.T) {
-	d := openDoor(t, Options{})
+	d := openServer(t, Options{})
 	c := d.dial(t)
 	update := func(version int16, kind int8, down bool, level int16, names ...string) *kmsg.UpdateFeaturesResponse {
 		t.Helper()
@@ -297,7 +297,7 @@ func TestFeatures(t *testing.T) {
 			req.FeatureUpdates = append(req.FeatureUpdates, kmsg.UpdateFeaturesRequestFeatureUpdate{
 				Feature: name, MaxVersionLevel: level, UpgradeType: kind, AllowDowngrade: down})
 		}
-		return ask(t, c, req, version, kmsg.NewPtrUpdateFeaturesResponse())
+		return roundTrip(t, c, req, version, kmsg.NewPtrUpdateFeaturesResponse())
 	}
 	for name, tc := range map[string]struct {
 		kind  int8
@@ -332,7 +332,7 @@ func TestFeatures(t *testing.T) {
 }
 
 func TestApiVersionsForAnotherCluster(t *testing.T) {
-	d := openDoor(t, Options{})
+	d := openServer(t, Options{})
 	c := d.dial(t)
 	for name, tc := range map[string]struct {
 		cluster *string
@@ -348,14 +348,14 @@ func TestApiVersionsForAnotherCluster(t *testing.T) {
 	} {
 		req := kmsg.NewPtrApiVersionsRequest()
 		req.ClientSoftwareName, req.ClientSoftwareVersion, req.ClusterID, req.NodeID = "kgo", "1", tc.cluster, tc.node
-		if got := ask(t, c, req, 5, kmsg.NewPtrApiVersionsResponse()); got.ErrorCode != tc.code || (len(got.ApiKeys) > 0) != (tc.code == 0) {
+		if got := roundTrip(t, c, req, 5, kmsg.NewPtrApiVersionsResponse()); got.ErrorCode != tc.code || (len(got.ApiKeys) > 0) != (tc.code == 0) {
 			t.Errorf("%s: error %d, %d keys", name, got.ErrorCode, len(got.ApiKeys))
 		}
 	}
 }
 
 func TestListConfigResources(t *testing.T) {
-	d := openDoor(t, Options{})
+	d := openServer(t, Options{})
 	d.node.create("orders", 1)
 	value := "false"
 	d.node.decide(&controller.AlterGroupConfigs{Groups: []controller.ConfigChange{{Name: "billing", Ops: []controller.ConfigOp{{Name: "consume.enable", Value: &value}}}}})
@@ -371,7 +371,7 @@ func TestListConfigResources(t *testing.T) {
 	} {
 		req := kmsg.NewPtrListConfigResourcesRequest()
 		req.ResourceTypes = tc.types
-		resp := ask(t, c, req, tc.version, kmsg.NewPtrListConfigResourcesResponse())
+		resp := roundTrip(t, c, req, tc.version, kmsg.NewPtrListConfigResourcesResponse())
 		var got []string
 		for _, r := range resp.ConfigResources {
 			got = append(got, fmt.Sprintf("%d:%s", r.Type, r.Name))
@@ -384,19 +384,19 @@ func TestListConfigResources(t *testing.T) {
 
 // TestTooManyPartitions: a request that exceeds the partition limit closes its connection.
 func TestTooManyPartitions(t *testing.T) {
-	d := openDoor(t, Options{})
+	d := openServer(t, Options{})
 	d.node.create("orders", 1)
 	c := d.dial(t)
 	req := kmsg.NewPtrElectLeadersRequest()
-	req.Topics = []kmsg.ElectLeadersRequestTopic{{Topic: "orders", Partitions: make([]int32, maxPartitionsAsked+1)}}
-	if answers(t, c, req) {
+	req.Topics = []kmsg.ElectLeadersRequestTopic{{Topic: "orders", Partitions: make([]int32, maxRequestPartitions+1)}}
+	if responds(t, c, req) {
 		t.Error("it was answered")
 	}
 	bubble.Eventually(t, func() bool { return strings.Contains(d.log.String(), "the limit is 100000") })
 }
 
 // TestFranzAdminDescribesCluster: franz-go's admin client queries leaders, replicas, features and producers.
-func TestFranzLooks(t *testing.T) {
+func TestFranzAdminDescribesCluster(t *testing.T) {
 	d := openNode(t, Options{})
 	adm, client, ctx := kadmClient(t, d)
 	if _, err := adm.CreateTopic(ctx, 2, 1, nil, "orders"); err != nil {

@@ -65,7 +65,7 @@ func withoutKey(magic int8, timestamp int64) []byte {
 }
 
 // TestDeleteRecordsRequiresDeletePolicy: clients may delete records only if the cleanup policy includes delete.
-func TestRecordsOfCompactedTopicsStay(t *testing.T) {
+func TestDeleteRecordsRequiresDeletePolicy(t *testing.T) {
 	d := openNode(t, compacted())
 	c := d.dial(t)
 	for name, want := range map[string]Code{"compact": policyViolation, "delete": none, "": none} {
@@ -77,7 +77,7 @@ func TestRecordsOfCompactedTopicsStay(t *testing.T) {
 		req := kmsg.NewPtrDeleteRecordsRequest()
 		req.TimeoutMillis = 60_000
 		req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: topic.Name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: 1}}}}
-		if got := ask(t, c, req, 2, kmsg.NewPtrDeleteRecordsResponse()).Topics[0].Partitions[0]; got.ErrorCode != want {
+		if got := roundTrip(t, c, req, 2, kmsg.NewPtrDeleteRecordsResponse()).Topics[0].Partitions[0]; got.ErrorCode != want {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}

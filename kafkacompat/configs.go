@@ -187,13 +187,13 @@ func (f *Front) nodeConfig(settings map[string]NodeConfig, name string) (NodeCon
 		return c, false
 	}
 	if c.Values[0].Value == fromShards {
-		c.Values = []NodeValue{{Value: decimal(fewestReplicas(f.node.Image()))}}
+		c.Values = []NodeValue{{Value: decimal(minReplicas(f.node.Image()))}}
 	}
 	return c, true
 }
 
 // minReplicas returns the smallest replica count of any shard.
-func fewestReplicas(img *image.Image) int {
+func minReplicas(img *image.Image) int {
 	fewest := 0
 	for shard := range img.Shards() {
 		if n := len(shard.Replicas); fewest == 0 || n < fewest {

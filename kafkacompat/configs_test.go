@@ -20,7 +20,7 @@ func describeResources(t *testing.T, c net.Conn, version int16, resources ...kms
 	t.Helper()
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources, req.IncludeSynonyms, req.IncludeDocumentation = resources, true, true
-	got := ask(t, c, req, version, kmsg.NewPtrDescribeConfigsResponse()).Resources
+	got := roundTrip(t, c, req, version, kmsg.NewPtrDescribeConfigsResponse()).Resources
 	if len(got) != len(resources) {
 		t.Fatalf("%d answers to %d questions", len(got), len(resources))
 	}
@@ -57,9 +57,9 @@ func synonymText(c kmsg.DescribeConfigsResponseResourceConfig) string {
 
 // knownSettings is a fake of fixed node settings that records the requested changes.
 type knownSettings struct {
-	configs map[string]NodeConfig
-	mu      sync.Mutex
-	asked   []string
+	configs   map[string]NodeConfig
+	mu        sync.Mutex
+	requested []string
 }
 
 func (s *knownSettings) NodeConfigs() map[string]NodeConfig { return s.configs }
@@ -69,24 +69,24 @@ func (s *knownSettings) AlterSettings(_ context.Context, on image.NodeID, change
 	defer s.mu.Unlock()
 	for _, op := range change.Ops {
 		if op.Value != nil && *op.Value == "bad" {
-			return &controller.Refusal{Sentence: op.Name + " is bad", Cause: controller.ErrInvalidConfig}
+			return &controller.Rejection{Message: op.Name + " is bad", Cause: controller.ErrInvalidConfig}
 		}
-		s.asked = append(s.asked, fmt.Sprintf("%d %s %d dry=%v", on, op.Name, op.Op, dry))
+		s.requested = append(s.requested, fmt.Sprintf("%d %s %d dry=%v", on, op.Name, op.Op, dry))
 	}
 	return nil
 }
 
 // requests returns the recorded changes. A response over a socket does not order the front's writes before the test's
 // reads; the lock does.
-func (s *knownSettings) askedFor() []string {
+func (s *knownSettings) requests() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.Clone(s.asked)
+	return slices.Clone(s.requested)
 }
 
 // customOptions returns the options of a node with a retention setting and a batch size default that differs from
 // Kafka's.
-func settledOptions() Options {
+func customOptions() Options {
 	o := Options{Topics: image.DefaultSettings(), Partitions: 4}
 	o.Topics.MaxMessageBytes, o.Topics.RetentionMs = 4<<20, 3_600_000
 	setting := func(name string, kind controller.ConfigType, values ...NodeValue) NodeConfig {
@@ -104,7 +104,7 @@ func settledOptions() Options {
 }
 
 func TestDescribeTopicConfigs(t *testing.T) {
-	d := openDoor(t, settledOptions())
+	d := openServer(t, customOptions())
 	d.node.create("orders", 1, "retention.ms", "60000", "message.timestamp.type", "LogAppendTime")
 	c := d.dial(t)
 	for version := int16(0); version <= 4; version++ {
@@ -147,7 +147,7 @@ func TestDescribeTopicConfigs(t *testing.T) {
 
 // An override for one RocketMQ broker is listed next to the topic-wide value, and can be written back.
 func TestDescribeConfigsOfOneBroker(t *testing.T) {
-	d := openDoor(t, settledOptions())
+	d := openServer(t, customOptions())
 	d.node.create("orders", 1, "rocketmq.perm", "4", "rocketmq.perm/broker-a", "2")
 	got := describeResources(t, d.dial(t), 4, resource(ofTopic, "orders"))[0]
 	own := configOf(t, got, "rocketmq.perm/broker-a")
@@ -158,7 +158,7 @@ func TestDescribeConfigsOfOneBroker(t *testing.T) {
 }
 
 func TestDescribeNodeConfigs(t *testing.T) {
-	d := openDoor(t, settledOptions())
+	d := openServer(t, customOptions())
 	c := d.dial(t)
 	got := describeResources(t, c, 4, resource(ofBroker, "1"), resource(ofBroker, ""))
 	for name, want := range map[string]string{
@@ -183,8 +183,8 @@ func TestDescribeNodeConfigs(t *testing.T) {
 	}
 }
 
-func TestDescribeConfigsOfWhat(t *testing.T) {
-	d := openDoor(t, Options{})
+func TestDescribeConfigsResourceTypes(t *testing.T) {
+	d := openServer(t, Options{})
 	d.node.create("orders", 1)
 	c := d.dial(t)
 	for name, tc := range map[string]struct {
@@ -220,7 +220,7 @@ func TestDescribeConfigsOfWhat(t *testing.T) {
 // TestLargeDescriptions: a response many times larger than its request waits for memory, releases it once written, and
 // is rejected if it can never fit.
 func TestLargeDescriptions(t *testing.T) {
-	d := openDoor(t, Options{MaxFetchBytes: 1 << 20, FetchMemoryBytes: 2 << 20})
+	d := openServer(t, Options{MaxFetchBytes: 1 << 20, FetchMemoryBytes: 2 << 20})
 	d.node.create("orders", 1)
 	var names []string
 	for _, def := range controller.TopicConfigs() {
@@ -235,11 +235,11 @@ func TestLargeDescriptions(t *testing.T) {
 		return req
 	}
 	cost := describeCost(many(50), nil)
-	if cost < smallAnswer || cost > d.front.large.limit {
+	if cost < smallResponseBytes || cost > d.front.large.limit {
 		t.Fatalf("the answer would take %d bytes", cost)
 	}
 	for range 2 {
-		got := ask(t, d.dial(t), many(50), 4, kmsg.NewPtrDescribeConfigsResponse())
+		got := roundTrip(t, d.dial(t), many(50), 4, kmsg.NewPtrDescribeConfigsResponse())
 		if len(got.Resources) != 50 || len(got.Resources[49].Configs) != len(controller.TopicConfigs()) {
 			t.Errorf("%d answers", len(got.Resources))
 		}
@@ -260,7 +260,7 @@ func TestLargeDescriptions(t *testing.T) {
 	}
 	c := d.dial(t)
 	send(t, c, many(50), 4)
-	if got := ask(t, d.dial(t), many(1), 4, kmsg.NewPtrDescribeConfigsResponse()); len(got.Resources) != 1 {
+	if got := roundTrip(t, d.dial(t), many(1), 4, kmsg.NewPtrDescribeConfigsResponse()); len(got.Resources) != 1 {
 		t.Errorf("a small answer waited for room: %+v", got)
 	}
 	d.front.large.free.Release(d.front.large.limit)
@@ -268,7 +268,7 @@ func TestLargeDescriptions(t *testing.T) {
 		t.Errorf("%d answers", len(got.Resources))
 	}
 	bubble.Eventually(t, whole)
-	if answers(t, d.dial(t), many(500)) {
+	if responds(t, d.dial(t), many(500)) {
 		t.Error("an answer that can't fit was given")
 	}
 	bubble.Eventually(t, func() bool { return strings.Contains(d.log.String(), "request fewer at a time") })
@@ -276,7 +276,7 @@ func TestLargeDescriptions(t *testing.T) {
 
 // TestPlainTopicsShareTheirConfigs: tools can request the configs of any number of topics at once.
 func TestPlainTopicsShareTheirConfigs(t *testing.T) {
-	d := openDoor(t, Options{MaxFetchBytes: 1 << 20, FetchMemoryBytes: 2 << 20})
+	d := openServer(t, Options{MaxFetchBytes: 1 << 20, FetchMemoryBytes: 2 << 20})
 	d.node.create("orders", 1)
 	for version := range int16(5) {
 		for _, n := range []int{1, 5000} {
@@ -288,7 +288,7 @@ func TestPlainTopicsShareTheirConfigs(t *testing.T) {
 					req.Resources = req.Resources[:len(req.Resources)-1]
 				}
 			}
-			got := ask(t, d.dial(t), req, version, kmsg.NewPtrDescribeConfigsResponse()).Resources
+			got := roundTrip(t, d.dial(t), req, version, kmsg.NewPtrDescribeConfigsResponse()).Resources
 			if len(got) != len(req.Resources) {
 				t.Fatalf("version %d: %d answers about %d", version, len(got), len(req.Resources))
 			}
@@ -331,7 +331,7 @@ func change(kind kmsg.ConfigResourceType, name string, ops ...string) kmsg.Incre
 
 func TestIncrementalAlterConfigs(t *testing.T) {
 	settings := &knownSettings{}
-	d := openDoor(t, Options{Settings: settings})
+	d := openServer(t, Options{Settings: settings})
 	d.node.largest = 1 << 20
 	d.node.create("orders", 1, "retention.ms", "60000")
 	c := d.dial(t)
@@ -339,7 +339,7 @@ func TestIncrementalAlterConfigs(t *testing.T) {
 		t.Helper()
 		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 		req.Resources, req.ValidateOnly = resources, dry
-		return ask(t, c, req, version, kmsg.NewPtrIncrementalAlterConfigsResponse()).Resources
+		return roundTrip(t, c, req, version, kmsg.NewPtrIncrementalAlterConfigsResponse()).Resources
 	}
 	for name, tc := range map[string]struct {
 		input kmsg.IncrementalAlterConfigsRequestResource
@@ -380,7 +380,7 @@ func TestIncrementalAlterConfigs(t *testing.T) {
 			}
 		})
 	}
-	if got := settings.askedFor(); len(got) != 4 || got[0] != "1 log.retention.ms 0 dry=true" && got[0] != "-1 log.retention.ms 0 dry=true" {
+	if got := settings.requests(); len(got) != 4 || got[0] != "1 log.retention.ms 0 dry=true" && got[0] != "-1 log.retention.ms 0 dry=true" {
 		t.Errorf("asked for settings: %q", got)
 	}
 	orders := func() string {
@@ -409,7 +409,7 @@ func TestIncrementalAlterConfigs(t *testing.T) {
 
 // TestAlterConfigs: the non-incremental request replaces all overrides.
 func TestAlterConfigs(t *testing.T) {
-	d := openDoor(t, Options{Settings: &knownSettings{}})
+	d := openServer(t, Options{Settings: &knownSettings{}})
 	d.node.create("orders", 1, "retention.ms", "60000", "retention.bytes", "5")
 	c := d.dial(t)
 	for version := int16(0); version <= 2; version++ {
@@ -424,7 +424,7 @@ func TestAlterConfigs(t *testing.T) {
 				{ResourceType: ofBroker, ResourceName: "1", Configs: set},
 				{ResourceType: ofBroker, ResourceName: ""},
 			}
-			got := ask(t, c, req, version, kmsg.NewPtrAlterConfigsResponse()).Resources
+			got := roundTrip(t, c, req, version, kmsg.NewPtrAlterConfigsResponse()).Resources
 			for i, want := range []int16{0, unknownTopicOrPartition, 0, 0} {
 				if got[i].ErrorCode != want {
 					t.Errorf("v%d #%d: error %d %v", version, i, got[i].ErrorCode, got[i].ErrorMessage)

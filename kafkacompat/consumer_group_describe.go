@@ -59,7 +59,7 @@ func (f *Front) describeConsumerGroup(name string, kind groupKind, topics *topic
 		err = faultf(groupIDNotFound, "Group %s is not a %s group.", name, kind)
 	}
 	if err != nil {
-		out.ErrorCode, out.ErrorMessage = coordinatorCode(err), sentence(err)
+		out.ErrorCode, out.ErrorMessage = coordinatorCode(err), errorMessage(err)
 		return out
 	}
 	out.State, out.Epoch, out.AssignmentEpoch, out.AssignorName = d.State.String(), d.Generation, d.Assigned, d.Protocol

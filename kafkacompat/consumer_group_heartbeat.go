@@ -28,26 +28,26 @@ func (f *Front) consumerGroupHeartbeat(r *kafka.Request) kafka.Reply {
 	completeRejoin(req)
 	host, err := f.consumerCoordinator(req)
 	if err != nil {
-		f.complaints.about(r.Conn, "consumer heartbeat rejected", "group", req.Group, "err", err)
-		return kafka.Now(heardResponse(group.Heard{Err: err}))
+		f.clientErrors.warn(r.Conn, "consumer heartbeat rejected", "group", req.Group, "err", err)
+		return kafka.Now(consumerHeartbeatResponse(group.HeartbeatResult{Err: err}))
 	}
 	beat := consumerHeartbeatOf(req)
-	if a := f.rightsOf(r.Conn); a != nil {
-		beat.Viewer = viewer{f, a.who}
+	if a := f.accessCheckerFor(r.Conn); a != nil {
+		beat.Viewer = viewer{f, a.client}
 	}
-	return awaitHeard(r, host, beat, heardResponse)
+	return awaitHeartbeat(r, host, beat, consumerHeartbeatResponse)
 }
 
 // awaitHeartbeat passes a consumer group or share group heartbeat to the coordinator and responds with the result.
-func awaitHeard[R kafka.Response](r *kafka.Request, host *group.Host, h *group.ConsumerHeartbeat, respond func(group.Heard) R) kafka.Reply {
+func awaitHeartbeat[R kafka.Response](r *kafka.Request, host *group.Host, h *group.ConsumerHeartbeat, respond func(group.HeartbeatResult) R) kafka.Reply {
 	h.ClientID, h.ClientHost, h.Subscribes = deref(r.ClientID), "/"+r.Conn.RemoteAddr().Addr().String(), h.Topics != nil
-	answer := host.ConsumerHeartbeat(h)
+	future := host.ConsumerHeartbeat(h)
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
-		heard, ok := answer.Wait(ctx, r.Conn.Draining())
+		result, ok := future.Wait(ctx, r.Conn.Draining())
 		if !ok {
-			heard = group.Heard{Err: group.ErrUnavailable}
+			result = group.HeartbeatResult{Err: group.ErrUnavailable}
 		}
-		return respond(heard), ctx.Err()
+		return respond(result), ctx.Err()
 	})
 }
 
@@ -68,14 +68,14 @@ func (f *Front) consumerCoordinator(req *kmsg.ConsumerGroupHeartbeatRequest) (*g
 	if !controller.ConsumerGroups(f.node.Image()) {
 		return nil, faultf(unsupportedVersion, "not all nodes support the consumer group protocol (KIP-848) yet; upgrade them, or set group.protocol=classic in the client")
 	}
-	if wrong := wrongHeartbeat(req); wrong != "" {
-		return nil, faultf(invalidRequest, "%s", wrong)
+	if reason := validateHeartbeat(req); reason != "" {
+		return nil, faultf(invalidRequest, "%s", reason)
 	}
 	return f.coordinator(req.Group)
 }
 
 // validateHeartbeat returns Kafka's error message for an invalid request, or "" for a valid one.
-func wrongHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) string {
+func validateHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) string {
 	empty := func(s *string) bool { return s != nil && *s == "" }
 	switch epoch := req.MemberEpoch; {
 	case req.Group == "":
@@ -118,10 +118,10 @@ func consumerHeartbeatOf(req *kmsg.ConsumerGroupHeartbeatRequest) *group.Consume
 	return h
 }
 
-func heardResponse(h group.Heard) *kmsg.ConsumerGroupHeartbeatResponse {
+func consumerHeartbeatResponse(h group.HeartbeatResult) *kmsg.ConsumerGroupHeartbeatResponse {
 	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
 	if h.Err != nil {
-		resp.ErrorCode, resp.ErrorMessage = coordinatorCode(h.Err), sentence(h.Err)
+		resp.ErrorCode, resp.ErrorMessage = coordinatorCode(h.Err), errorMessage(h.Err)
 		return resp
 	}
 	resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = &h.Member, h.Epoch, int32(h.Interval.Milliseconds())

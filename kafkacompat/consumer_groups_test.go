@@ -29,7 +29,7 @@ func consumerHeartbeat(member string, epoch int32, change func(*kmsg.ConsumerGro
 
 func beat(t *testing.T, c net.Conn, req *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.ConsumerGroupHeartbeatResponse {
 	t.Helper()
-	return ask(t, c, req, 1, kmsg.NewPtrConsumerGroupHeartbeatResponse())
+	return roundTrip(t, c, req, 1, kmsg.NewPtrConsumerGroupHeartbeatResponse())
 }
 
 // assigned formats a response's partitions as "0 1", or "-" if the assignment is unchanged.
@@ -117,7 +117,7 @@ func TestConsumerGroupHeartbeat(t *testing.T) {
 }
 
 // librdkafka joins with only a subscription after it has unsubscribed during a revocation.
-func TestAJoinWithASubscriptionAloneIsTaken(t *testing.T) {
+func TestJoinWithOnlySubscriptionIsAccepted(t *testing.T) {
 	t.Parallel()
 	n := openGroupNode(t, Options{Groups: quickGroups()})
 	n.node.create("orders", 4)
@@ -139,7 +139,7 @@ func TestConsumerGroupsAreDescribed(t *testing.T) {
 	if r := beat(t, c, consumerHeartbeat("a", 0, nil)); r.ErrorCode != none {
 		t.Fatalf("%+v", r)
 	}
-	described := ask(t, c, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{"billing", "nobody"}}, 1, kmsg.NewPtrConsumerGroupDescribeResponse()).Groups
+	described := roundTrip(t, c, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{"billing", "nobody"}}, 1, kmsg.NewPtrConsumerGroupDescribeResponse()).Groups
 	g := described[0]
 	if g.ErrorCode != none || g.State != "Stable" || g.Epoch != 1 || g.AssignmentEpoch != 1 || g.AssignorName != "uniform" || len(g.Members) != 1 {
 		t.Fatalf("%+v", g)
@@ -151,7 +151,7 @@ func TestConsumerGroupsAreDescribed(t *testing.T) {
 	if described[1].ErrorCode != groupIDNotFound {
 		t.Errorf("%+v", described[1])
 	}
-	old := ask(t, c, &kmsg.DescribeGroupsRequest{Groups: []string{"billing"}}, 6, kmsg.NewPtrDescribeGroupsResponse()).Groups[0]
+	old := roundTrip(t, c, &kmsg.DescribeGroupsRequest{Groups: []string{"billing"}}, 6, kmsg.NewPtrDescribeGroupsResponse()).Groups[0]
 	if old.ErrorCode != groupIDNotFound || deref(old.ErrorMessage) != "Group billing is not a classic group." {
 		t.Errorf("%+v", old)
 	}
@@ -163,7 +163,7 @@ func TestConsumerGroupsAreDescribed(t *testing.T) {
 		if filter[1] != "" {
 			req.StatesFilter = []string{filter[1]}
 		}
-		if listed := ask(t, c, req, 5, kmsg.NewPtrListGroupsResponse()).Groups; len(listed) != want || want > 0 && listed[0].GroupType != consumerType {
+		if listed := roundTrip(t, c, req, 5, kmsg.NewPtrListGroupsResponse()).Groups; len(listed) != want || want > 0 && listed[0].GroupType != consumerType {
 			t.Errorf("%v: %+v", filter, listed)
 		}
 	}
@@ -200,12 +200,12 @@ func TestOffsetsOfConsumerGroups(t *testing.T) {
 		commit := kmsg.NewPtrOffsetCommitRequest()
 		commit.Group, commit.MemberID, commit.Generation = "billing", tc.member, tc.epoch
 		commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: tc.number, Offset: 5}}}}
-		if got := ask(t, c, commit, 9, kmsg.NewPtrOffsetCommitResponse()).Topics[0].Partitions[0].ErrorCode; got != tc.commit {
+		if got := roundTrip(t, c, commit, 9, kmsg.NewPtrOffsetCommitResponse()).Topics[0].Partitions[0].ErrorCode; got != tc.commit {
 			t.Errorf("%+v: commit %d", tc, got)
 		}
 		fetch := kmsg.NewPtrOffsetFetchRequest()
 		fetch.Groups = []kmsg.OffsetFetchRequestGroup{{Group: "billing", MemberID: orNull(tc.member), MemberEpoch: tc.epoch}}
-		if got := ask(t, c, fetch, 9, kmsg.NewPtrOffsetFetchResponse()).Groups[0].ErrorCode; got != tc.fetch {
+		if got := roundTrip(t, c, fetch, 9, kmsg.NewPtrOffsetFetchResponse()).Groups[0].ErrorCode; got != tc.fetch {
 			t.Errorf("%+v: fetch %d", tc, got)
 		}
 	}
@@ -259,7 +259,7 @@ func TestSubscribable(t *testing.T) {
 
 // TestConsumerProtocolRejectedWithOlderNodes: older nodes cannot read the stored state of such groups, so the requests
 // are rejected.
-func TestOldNodesKnowNoConsumerGroups(t *testing.T) {
+func TestConsumerProtocolRejectedWithOlderNodes(t *testing.T) {
 	t.Parallel()
 	n := openGroupNode(t, Options{Groups: quickGroups()})
 	n.loaded()
@@ -279,7 +279,7 @@ func TestOldNodesKnowNoConsumerGroups(t *testing.T) {
 }
 
 // TestGroupTimeoutOverrides: a group's overrides apply to its members, within the node's bounds.
-func TestTimesOfAGroup(t *testing.T) {
+func TestGroupTimeoutOverrides(t *testing.T) {
 	t.Parallel()
 	n := openGroupNode(t, Options{Groups: quickGroups()})
 	n.node.create("orders", 1)
@@ -291,7 +291,7 @@ func TestTimesOfAGroup(t *testing.T) {
 			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "billing",
 			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Op: kmsg.IncrementalAlterConfigOpSet, Value: &value}},
 		}}
-		return ask(t, c, req, 1, kmsg.NewPtrIncrementalAlterConfigsResponse()).Resources[0].ErrorCode
+		return roundTrip(t, c, req, 1, kmsg.NewPtrIncrementalAlterConfigsResponse()).Resources[0].ErrorCode
 	}
 	if r := beat(t, c, consumerHeartbeat("a", 0, nil)); r.HeartbeatIntervalMillis != 5000 {
 		t.Errorf("%+v", r)
@@ -317,7 +317,7 @@ func TestTimesOfAGroup(t *testing.T) {
 
 // TestRocketMQMembersInConsumerGroups: RocketMQ consumers assign queues on the client side. They are listed with the
 // group's members, get no partitions from the coordinator, and prevent the group's deletion.
-func TestOtherMembersOfConsumerGroups(t *testing.T) {
+func TestRocketMQMembersInConsumerGroups(t *testing.T) {
 	t.Parallel()
 	clients := group.NewClients(1)
 	clients.Set(consumer(1, "10.0.0.7", "billing"))
@@ -330,7 +330,7 @@ func TestOtherMembersOfConsumerGroups(t *testing.T) {
 	}
 	var g kmsg.ConsumerGroupDescribeResponseGroup
 	bubble.Eventually(t, func() bool { // the coordinator learns of RocketMQ clients asynchronously
-		g = ask(t, c, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{"billing"}}, 1, kmsg.NewPtrConsumerGroupDescribeResponse()).Groups[0]
+		g = roundTrip(t, c, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{"billing"}}, 1, kmsg.NewPtrConsumerGroupDescribeResponse()).Groups[0]
 		return len(g.Members) == 2
 	})
 	if a, other := g.Members[0], g.Members[1]; a.MemberType != consumerMember || other.MemberType != otherMember ||
@@ -340,7 +340,7 @@ func TestOtherMembersOfConsumerGroups(t *testing.T) {
 	if r := beat(t, c, consumerHeartbeat("a", -1, nil)); r.ErrorCode != none {
 		t.Errorf("%+v", r)
 	}
-	deleted := ask(t, c, &kmsg.DeleteGroupsRequest{Groups: []string{"billing"}}, 2, kmsg.NewPtrDeleteGroupsResponse()).Groups[0]
+	deleted := roundTrip(t, c, &kmsg.DeleteGroupsRequest{Groups: []string{"billing"}}, 2, kmsg.NewPtrDeleteGroupsResponse()).Groups[0]
 	if deleted.ErrorCode != nonEmptyGroup {
 		t.Errorf("deleted with a member of RocketMQ: error %d", deleted.ErrorCode)
 	}

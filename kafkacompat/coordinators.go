@@ -44,7 +44,7 @@ func newCoordinators(f *Front) *coordinators {
 // start begins coordinating. The front must be fully initialized: a coordinator that finds decided transactions
 // immediately writes their markers to local shards.
 func (c *coordinators) start() {
-	c.look()
+	c.reconcile()
 	go c.follow()
 }
 
@@ -54,12 +54,12 @@ const shardsInterval = 5 * time.Second
 func (c *coordinators) follow() {
 	defer close(c.done)
 	for range ticks.Every(c.ctx, shardsInterval) {
-		c.look()
+		c.reconcile()
 	}
 }
 
 // reconcile opens and closes hosts to match the local replicas.
-func (c *coordinators) look() {
+func (c *coordinators) reconcile() {
 	for shard := range c.f.node.Image().Shards() {
 		if _, err := c.of(shard.ID); err != nil {
 			c.drop(shard.ID)
@@ -82,21 +82,21 @@ func (c *coordinators) find(shard image.ShardID) (*coordinator, error) {
 		return nil, group.ErrNotCoordinator
 	}
 	c.mu.Lock()
-	had := c.hosts[shard]
+	previous := c.hosts[shard]
 	if c.closed {
 		c.mu.Unlock()
 		return nil, group.ErrNotCoordinator
 	}
-	if had != nil && had.store == store {
+	if previous != nil && previous.store == store {
 		c.mu.Unlock()
-		return had, nil
+		return previous, nil
 	}
 	var nodes group.Nodes
 	if of := c.f.options().Nodes; of != nil {
 		nodes = of(shard)
 	}
 	host, err := group.Open(group.Config{
-		Keeper: shardKeeper{c.f.node, shard, store}, Nodes: nodes, Options: c.f.options().Groups, Topic: c.topic, Topics: c.f.topics, Setting: c.f.groupSetting, Now: c.f.options().Now, Logger: c.f.log.With("shard", shard),
+		Storage: groupStorage{c.f.node, shard, store}, Nodes: nodes, Options: c.f.options().Groups, Topic: c.topic, Topics: c.f.topics, Setting: c.f.groupSetting, Now: c.f.options().Now, Logger: c.f.log.With("shard", shard),
 		Metrics: c.f.options().Metrics,
 	})
 	var transactions *txn.Host
@@ -109,8 +109,8 @@ func (c *coordinators) find(shard image.ShardID) (*coordinator, error) {
 		c.hosts[shard] = found
 	}
 	c.mu.Unlock()
-	if had != nil {
-		had.close() // its store is closed
+	if previous != nil {
+		previous.close() // its store is closed
 	}
 	return found, err
 }
@@ -118,7 +118,7 @@ func (c *coordinators) find(shard image.ShardID) (*coordinator, error) {
 func (c *coordinators) openTransactions(shard image.ShardID, store *rocketcore.Store) (*txn.Host, error) {
 	o := c.f.options()
 	return txn.Open(txn.Config{
-		Keeper: transactionKeeper{store}, Options: o.Transactions, NewProducerID: c.f.producerIDs.take, Tell: c.f.tellMembers, Now: o.Now,
+		Storage: transactionStorage{store}, Options: o.Transactions, NewProducerID: c.f.producerIDs.take, SendMarkers: c.f.sendMarkers, Now: o.Now,
 		Logger: c.f.log.With("shard", shard), Metrics: o.Metrics,
 	})
 }
@@ -132,11 +132,11 @@ func (c *coordinator) close() {
 // drop stops the hosts of a shard whose local replica is closed.
 func (c *coordinators) drop(shard image.ShardID) {
 	c.mu.Lock()
-	had := c.hosts[shard]
+	previous := c.hosts[shard]
 	delete(c.hosts, shard)
 	c.mu.Unlock()
-	if had != nil {
-		had.close()
+	if previous != nil {
+		previous.close()
 	}
 }
 
@@ -154,7 +154,7 @@ func (c *coordinators) topic(id message.TopicID) (string, bool) {
 
 // all returns the group hosts of all local shards.
 func (c *coordinators) all() []*group.Host {
-	c.look()
+	c.reconcile()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	hosts := make([]*group.Host, 0, len(c.hosts))
@@ -166,7 +166,7 @@ func (c *coordinators) all() []*group.Host {
 
 // transactionHosts returns the transaction hosts of all local shards.
 func (c *coordinators) transactionHosts() []*txn.Host {
-	c.look()
+	c.reconcile()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	hosts := make([]*txn.Host, 0, len(c.hosts))

@@ -23,37 +23,37 @@ func (f *Front) createPartitions(r *kafka.Request) kafka.Reply {
 		resp.Topics = make([]kmsg.CreatePartitionsResponseTopic, len(req.Topics))
 		img := f.node.Image()
 		cmd := &controller.GrowTopics{ValidateOnly: req.ValidateOnly}
-		var place []int // response index of each topic in the command
-		answer := func(i int, err error) {
-			resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage = codeOf(err), sentence(err)
+		var indexes []int // response index of each topic in the command
+		setResult := func(i int, err error) {
+			resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage = codeOf(err), errorMessage(err)
 		}
 		for i := range req.Topics {
-			asked := &req.Topics[i]
-			resp.Topics[i].Topic = asked.Topic
+			requested := &req.Topics[i]
+			resp.Topics[i].Topic = requested.Topic
 			if len(req.Topics) > controller.MaxTopicsPerCommand {
-				answer(i, faultf(invalidRequest, "request has %d topics, the limit is %d", len(req.Topics), controller.MaxTopicsPerCommand))
+				setResult(i, faultf(invalidRequest, "request has %d topics, the limit is %d", len(req.Topics), controller.MaxTopicsPerCommand))
 				continue
 			}
-			topic, err := f.topicNamed(img, asked.Topic)
+			topic, err := f.topicNamed(img, requested.Topic)
 			if err == nil {
-				err = keptByNode(topic.Name)
+				err = checkNotInternal(topic.Name)
 			}
 			if err != nil {
-				answer(i, err)
+				setResult(i, err)
 				continue
 			}
-			growth := controller.Growth{Name: topic.Name, Queues: asked.Count, Assigned: asked.Assignment != nil}
-			for n, a := range asked.Assignment {
+			growth := controller.Growth{Name: topic.Name, Queues: requested.Count, Assigned: requested.Assignment != nil}
+			for n, a := range requested.Assignment {
 				growth.Assignments = append(growth.Assignments, assignment(int32(len(topic.Queues)+n), a.Replicas))
 			}
 			cmd.Topics = append(cmd.Topics, growth)
-			place = append(place, i)
+			indexes = append(indexes, i)
 		}
-		if len(place) > 0 {
+		if len(indexes) > 0 {
 			result, err := controller.Propose(ctx, f.node, cmd)
-			for n, i := range place {
-				if answer(i, err); err == nil {
-					answer(i, result.Topics[n].Err)
+			for n, i := range indexes {
+				if setResult(i, err); err == nil {
+					setResult(i, result.Topics[n].Err)
 				}
 			}
 		}

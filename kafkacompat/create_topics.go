@@ -73,7 +73,7 @@ func assignment(partition int32, nodes []int32) controller.Assignment {
 
 func notCreated(name string, err error) kmsg.CreateTopicsResponseTopic {
 	out := kmsg.NewCreateTopicsResponseTopic()
-	out.Topic, out.ErrorCode, out.ErrorMessage = name, codeOf(err), sentence(err)
+	out.Topic, out.ErrorCode, out.ErrorMessage = name, codeOf(err), errorMessage(err)
 	if errors.Is(err, controller.ErrTopicExists) {
 		out.ErrorMessage = kmsg.StringPtr("Topic '" + name + "' already exists.") // Kafka's wording: scripts match it
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // maxSplitBytes limits the decompressed size of a batch that is split, because all its records are in memory at once.
-const maxCutBytes = 16 << 20
+const maxSplitBytes = 16 << 20
 
 // delay sets an append's due times from its records' headers, with RocketMQ's semantics: DELAY (a level),
 // TIMER_DELAY_SEC, TIMER_DELAY_MS and TIMER_DELIVER_MS. Applications also use headers named DELAY, so a value that is
@@ -24,10 +24,10 @@ func (f *Front) delay(a *rocketcore.Append, now int64) error {
 	}
 	ends := runs(dues)
 	if len(ends) == 1 {
-		a.Due, a.Mark = dues[0].due, dues[0].mark
+		a.Due, a.IDHash = dues[0].due, dues[0].mark
 		return nil
 	}
-	records, err := a.Batch.Records(message.Limits{MaxExpandedBytes: maxCutBytes})
+	records, err := a.Batch.Records(message.Limits{MaxExpandedBytes: maxSplitBytes})
 	if err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func (f *Front) delay(a *rocketcore.Append, now int64) error {
 			}
 		}
 		a.Parts = append(a.Parts, rocketcore.Part{
-			Batch: message.Build(records[begin:end], o), Due: dues[begin].due, Mark: dues[begin].mark,
+			Batch: message.Build(records[begin:end], o), Due: dues[begin].due, IDHash: dues[begin].mark,
 		})
 		begin = end
 	}
@@ -69,7 +69,7 @@ func (f *Front) dues(topic message.TopicID, batch message.Batch, now int64) ([]r
 		due, _, err := levels.Due(func(name string) (string, bool) {
 			value, ok := headerNamed(headers, name)
 			if ok && name == message.PropertyDelay && !isLevel(value, levels) {
-				f.ownDelays.tell(f, topic, value)
+				f.delayHeaders.logOnce(f, topic, value)
 				return "", false
 			}
 			return value, ok
@@ -78,7 +78,7 @@ func (f *Front) dues(topic message.TopicID, batch message.Batch, now int64) ([]r
 			bad.Records = append(bad.Records, message.RecordError{Index: len(all), Reason: "header " + err.Error()})
 		}
 		id, _ := headerNamed(headers, message.PropertyUniqKey)
-		all = append(all, recordDue{due, message.Mark(id)})
+		all = append(all, recordDue{due, message.IDHash(id)})
 		delayed = delayed || due != 0
 	}
 	switch {
@@ -102,22 +102,22 @@ func isLevel(value string, levels message.DelayLevels) bool {
 var usualLevels = len(message.DefaultDelayLevels())
 
 // delayHeaderLog tracks topics whose DELAY headers are application data, so that each is logged once.
-type ownDelays struct {
-	mu   sync.Mutex // guards the fields below
-	told map[message.TopicID]bool
+type delayHeaderLog struct {
+	mu     sync.Mutex // guards the fields below
+	logged map[message.TopicID]bool
 }
 
 // maxDelayHeaderTopics limits the number of topics logged.
-const maxOwnDelays = 100
+const maxDelayHeaderTopics = 100
 
-func (o *ownDelays) tell(f *Front, topic message.TopicID, value string) {
+func (o *delayHeaderLog) logOnce(f *Front, topic message.TopicID, value string) {
 	o.mu.Lock()
-	known := o.told[topic] || len(o.told) >= maxOwnDelays
+	known := o.logged[topic] || len(o.logged) >= maxDelayHeaderTopics
 	if !known {
-		if o.told == nil {
-			o.told = map[message.TopicID]bool{}
+		if o.logged == nil {
+			o.logged = map[message.TopicID]bool{}
 		}
-		o.told[topic] = true
+		o.logged[topic] = true
 	}
 	o.mu.Unlock()
 	if known {

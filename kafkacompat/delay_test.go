@@ -69,7 +69,7 @@ func TestDelayByHeader(t *testing.T) {
 
 // TestApplicationHeadersDoNotDelay: a DELAY header that is not a delay level is application data, as is every header in
 // a topic with message type NORMAL. Such records are stored immediately, in order and unchanged.
-func TestOwnHeadersAreData(t *testing.T) {
+func TestApplicationHeadersDoNotDelay(t *testing.T) {
 	d := openNode(t, Options{Partitions: 1})
 	d.node.create("flights", 1)
 	d.node.create("plain", 1, "message.type", "NORMAL")
@@ -102,7 +102,7 @@ func TestOwnHeadersAreData(t *testing.T) {
 	}
 }
 
-func TestDelayRefusals(t *testing.T) {
+func TestInvalidDelaysAreRejected(t *testing.T) {
 	d := openNode(t, Options{Partitions: 1})
 	client := franz(t, d, kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("late"))
 	for _, value := range []string{"soon", "7776000000"} { // the second value is 90 days
@@ -119,7 +119,7 @@ func TestDelayRefusals(t *testing.T) {
 }
 
 // TestSplitBatches checks the parts of a split batch against its records: timestamps, sequences and due times.
-func TestCutBatches(t *testing.T) {
+func TestSplitBatches(t *testing.T) {
 	front := bareFront(Options{})
 	const now = 1_000_000
 	var records []message.Record

@@ -12,7 +12,7 @@ import (
 // CreateDelegationToken and DescribeDelegationToken, v0-v3, RenewDelegationToken and ExpireDelegationToken, v0-v2: all
 // are rejected, as by Apache Kafka without delegation.token.secret.key.
 
-func noTokensFor(r *kafka.Request) Code {
+func delegationTokenCode(r *kafka.Request) Code {
 	if r.Conn.Principal() == wire.Anonymous {
 		return tokenRequestNotAllowed
 	}
@@ -21,7 +21,7 @@ func noTokensFor(r *kafka.Request) Code {
 
 func (f *Front) createDelegationToken(r *kafka.Request) kafka.Reply {
 	resp := kmsg.NewPtrCreateDelegationTokenResponse()
-	resp.ErrorCode, resp.IssueTimestamp, resp.ExpiryTimestamp, resp.MaxTimestamp = noTokensFor(r), -1, -1, -1
+	resp.ErrorCode, resp.IssueTimestamp, resp.ExpiryTimestamp, resp.MaxTimestamp = delegationTokenCode(r), -1, -1, -1
 	resp.PrincipalType, resp.PrincipalName, _ = strings.Cut(r.Conn.Principal(), ":")
 	resp.TokenRequesterPrincipalType, resp.TokenRequesterPrincipalName = resp.PrincipalType, resp.PrincipalName
 	return kafka.Now(resp)
@@ -29,18 +29,18 @@ func (f *Front) createDelegationToken(r *kafka.Request) kafka.Reply {
 
 func (f *Front) renewDelegationToken(r *kafka.Request) kafka.Reply {
 	resp := kmsg.NewPtrRenewDelegationTokenResponse()
-	resp.ErrorCode, resp.ExpiryTimestamp = noTokensFor(r), -1
+	resp.ErrorCode, resp.ExpiryTimestamp = delegationTokenCode(r), -1
 	return kafka.Now(resp)
 }
 
 func (f *Front) expireDelegationToken(r *kafka.Request) kafka.Reply {
 	resp := kmsg.NewPtrExpireDelegationTokenResponse()
-	resp.ErrorCode, resp.ExpiryTimestamp = noTokensFor(r), -1
+	resp.ErrorCode, resp.ExpiryTimestamp = delegationTokenCode(r), -1
 	return kafka.Now(resp)
 }
 
 func (f *Front) describeDelegationToken(r *kafka.Request) kafka.Reply {
 	resp := kmsg.NewPtrDescribeDelegationTokenResponse()
-	resp.ErrorCode = noTokensFor(r)
+	resp.ErrorCode = delegationTokenCode(r)
 	return kafka.Now(resp)
 }

@@ -28,25 +28,25 @@ func (f *Front) deleteGroups(r *kafka.Request) kafka.Reply {
 		resp.Groups = append(resp.Groups, kmsg.DeleteGroupsResponseGroup{Group: name})
 		host, err := f.coordinator(name)
 		if err == nil {
-			err = withoutConsumers(host, name)
+			err = checkNoRocketMQConsumers(host, name)
 		}
 		if err != nil {
-			answerGroupDeleted(&resp.Groups[len(resp.Groups)-1], err)
+			setGroupDeleteResult(&resp.Groups[len(resp.Groups)-1], err)
 			continue
 		}
 		deletions = addDeletion(deletions, host, name, len(resp.Groups)-1)
 	}
 	for _, d := range deletions {
-		d.answer = d.host.Delete(d.names)
+		d.future = d.host.Delete(d.names)
 	}
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		for _, d := range deletions {
-			errs, ok := d.answer.Wait(ctx, nil)
+			errs, ok := d.future.Wait(ctx, nil)
 			if !ok {
 				return nil, ctx.Err()
 			}
-			for i, at := range d.places {
-				answerGroupDeleted(&resp.Groups[at], errs[i])
+			for i, at := range d.indexes {
+				setGroupDeleteResult(&resp.Groups[at], errs[i])
 			}
 		}
 		return resp, nil
@@ -54,7 +54,7 @@ func (f *Front) deleteGroups(r *kafka.Request) kafka.Reply {
 }
 
 // checkNoRocketMQConsumers rejects a group that has RocketMQ members.
-func withoutConsumers(host *group.Host, name string) error {
+func checkNoRocketMQConsumers(host *group.Host, name string) error {
 	if d, _ := host.Describe(name); len(d.Consumers) > 0 {
 		return fmt.Errorf("%w: %d RocketMQ consumers", group.ErrNonEmptyGroup, len(d.Consumers))
 	}
@@ -63,22 +63,22 @@ func withoutConsumers(host *group.Host, name string) error {
 
 // deletion holds the groups that one coordinator must delete.
 type deletion struct {
-	host   *group.Host
-	names  []string
-	places []int // response index of each group
-	answer group.Answer[[]error]
+	host    *group.Host
+	names   []string
+	indexes []int // response index of each group
+	future  group.Future[[]error]
 }
 
-func addDeletion(all []*deletion, host *group.Host, name string, place int) []*deletion {
+func addDeletion(all []*deletion, host *group.Host, name string, index int) []*deletion {
 	for _, d := range all {
 		if d.host == host {
-			d.names, d.places = append(d.names, name), append(d.places, place)
+			d.names, d.indexes = append(d.names, name), append(d.indexes, index)
 			return all
 		}
 	}
-	return append(all, &deletion{host: host, names: []string{name}, places: []int{place}})
+	return append(all, &deletion{host: host, names: []string{name}, indexes: []int{index}})
 }
 
-func answerGroupDeleted(out *kmsg.DeleteGroupsResponseGroup, err error) {
-	out.ErrorCode, out.ErrorMessage = coordinatorCode(err), sentence(err)
+func setGroupDeleteResult(out *kmsg.DeleteGroupsResponseGroup, err error) {
+	out.ErrorCode, out.ErrorMessage = coordinatorCode(err), errorMessage(err)
 }

@@ -29,13 +29,13 @@ func (f *Front) deleteRecords(r *kafka.Request) kafka.Reply {
 		trims := map[*rocketcore.Store]*trims{}
 		img := f.node.Image()
 		for i := range req.Topics {
-			asked, out := &req.Topics[i], &resp.Topics[i]
-			out.Topic = asked.Topic
-			out.Partitions = make([]kmsg.DeleteRecordsResponseTopicPartition, len(asked.Partitions))
-			topic, err := f.topicNamed(img, asked.Topic)
-			for j := range asked.Partitions {
-				out.Partitions[j].Partition = asked.Partitions[j].Partition
-				f.planTrim(img, topic, err, &asked.Partitions[j], &out.Partitions[j], trims)
+			requested, out := &req.Topics[i], &resp.Topics[i]
+			out.Topic = requested.Topic
+			out.Partitions = make([]kmsg.DeleteRecordsResponseTopicPartition, len(requested.Partitions))
+			topic, err := f.topicNamed(img, requested.Topic)
+			for j := range requested.Partitions {
+				out.Partitions[j].Partition = requested.Partitions[j].Partition
+				f.planTrim(img, topic, err, &requested.Partitions[j], &out.Partitions[j], trims)
 			}
 		}
 		for store, t := range trims {
@@ -47,28 +47,28 @@ func (f *Front) deleteRecords(r *kafka.Request) kafka.Reply {
 
 // trims holds a request's trims for one shard.
 type trims struct {
-	wanted  []rocketcore.Trimming
-	answers []*kmsg.DeleteRecordsResponseTopicPartition
+	requests []rocketcore.TrimRequest
+	results  []*kmsg.DeleteRecordsResponseTopicPartition
 }
 
 // planTrim adds a partition's trim to its shard's batch, or sets the partition's error in the response.
-func (f *Front) planTrim(img *image.Image, topic *image.Topic, err error, asked *kmsg.DeleteRecordsRequestTopicPartition,
+func (f *Front) planTrim(img *image.Image, topic *image.Topic, err error, requested *kmsg.DeleteRecordsRequestTopicPartition,
 	out *kmsg.DeleteRecordsResponseTopicPartition, all map[*rocketcore.Store]*trims) {
 	var p partition
 	if err == nil {
-		err = f.losesRecords(topic)
+		err = f.checkRecordsDeletable(topic)
 	}
 	if err == nil {
-		p, err = f.partitionOf(img, topic, asked.Partition)
+		p, err = f.partitionOf(img, topic, requested.Partition)
 	}
-	to := asked.Offset
+	to := requested.Offset
 	if err == nil && to == -1 {
 		var bounds rocketcore.Bounds
 		bounds, err = p.store.Bounds(p.queue)
 		to = int64(bounds.End)
 	}
 	if err != nil {
-		answerTrim(out, rocketcore.Trimmed{Err: err})
+		setTrimResult(out, rocketcore.TrimResult{Err: err})
 		return
 	}
 	t := all[p.store]
@@ -76,17 +76,17 @@ func (f *Front) planTrim(img *image.Image, topic *image.Topic, err error, asked 
 		t = &trims{}
 		all[p.store] = t
 	}
-	t.wanted = append(t.wanted, rocketcore.Trimming{Queue: p.queue, To: message.Offset(to)})
-	t.answers = append(t.answers, out)
+	t.requests = append(t.requests, rocketcore.TrimRequest{Queue: p.queue, To: message.Offset(to)})
+	t.results = append(t.results, out)
 }
 
 func (t *trims) run(ctx context.Context, store *rocketcore.Store) {
-	for i, trimmed := range store.TrimAll(ctx, t.wanted) {
-		answerTrim(t.answers[i], trimmed)
+	for i, trimmed := range store.TrimAll(ctx, t.requests) {
+		setTrimResult(t.results[i], trimmed)
 	}
 }
 
-func answerTrim(out *kmsg.DeleteRecordsResponseTopicPartition, t rocketcore.Trimmed) {
+func setTrimResult(out *kmsg.DeleteRecordsResponseTopicPartition, t rocketcore.TrimResult) {
 	if out.ErrorCode = codeOf(t.Err); t.Err != nil {
 		out.LowWatermark = -1
 		return
@@ -96,7 +96,7 @@ func answerTrim(out *kmsg.DeleteRecordsResponseTopicPartition, t rocketcore.Trim
 
 // checkRecordsDeletable rejects topics whose records clients may not delete (ReplicaManager.deleteRecords,
 // Partition.deleteRecordsOnLeader).
-func (f *Front) losesRecords(topic *image.Topic) error {
+func (f *Front) checkRecordsDeletable(topic *image.Topic) error {
 	if topic.Name == offsetsTopic {
 		return faultf(invalidTopic, "cannot delete records of internal topic %q", topic.Name)
 	}

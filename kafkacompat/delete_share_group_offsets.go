@@ -13,10 +13,10 @@ import (
 
 func (f *Front) deleteShareGroupOffsets(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.DeleteShareGroupOffsetsRequest)
-	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) { return f.deleteShared(ctx, req) })
+	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) { return f.deleteShareOffsets(ctx, req) })
 }
 
-func (f *Front) deleteShared(ctx context.Context, req *kmsg.DeleteShareGroupOffsetsRequest) (kafka.Response, error) {
+func (f *Front) deleteShareOffsets(ctx context.Context, req *kmsg.DeleteShareGroupOffsetsRequest) (kafka.Response, error) {
 	resp := kmsg.NewPtrDeleteShareGroupOffsetsResponse()
 	host, d, err := f.emptyShareGroup(ctx, req.GroupID)
 	switch {
@@ -27,7 +27,7 @@ func (f *Front) deleteShared(ctx context.Context, req *kmsg.DeleteShareGroupOffs
 		err = faultf(groupIDNotFound, "Group %s is not a share group.", req.GroupID)
 	}
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = coordinatorCode(err), sentence(err)
+		resp.ErrorCode, resp.ErrorMessage = coordinatorCode(err), errorMessage(err)
 		return resp, ctx.Err()
 	}
 	img := f.node.Image()
@@ -39,25 +39,25 @@ func (f *Front) deleteShared(ctx context.Context, req *kmsg.DeleteShareGroupOffs
 		if err == nil {
 			out.TopicID = topic.ID
 			d := group.OffsetDelete{Topic: t.Topic}
-			for _, had := range host.Keeper().GroupOffsets(req.GroupID) {
-				if had.Queue.Topic == topic.ID {
-					d.Queues = append(d.Queues, had.Queue)
+			for _, stored := range host.Storage().GroupOffsets(req.GroupID) {
+				if stored.Queue.Topic == topic.ID {
+					d.Queues = append(d.Queues, stored.Queue)
 				}
 			}
 			if deletes = append(deletes, d); len(d.Queues) == 0 {
 				err = faultf(unknownTopicOrPartition, "There is no offset information to delete.")
 			}
 		}
-		out.ErrorCode, out.ErrorMessage = codeOf(err), sentence(err)
+		out.ErrorCode, out.ErrorMessage = codeOf(err), errorMessage(err)
 		resp.Topics = append(resp.Topics, out)
 	}
-	answer := host.DeleteOffsets(req.GroupID, deletes)
-	deleted, ok := answer.Wait(ctx, nil)
+	future := host.DeleteOffsets(req.GroupID, deletes)
+	deleted, ok := future.Wait(ctx, nil)
 	if !ok {
 		return nil, ctx.Err()
 	}
 	if deleted.Err != nil {
-		resp.ErrorCode, resp.ErrorMessage, resp.Topics = coordinatorCode(deleted.Err), sentence(deleted.Err), nil
+		resp.ErrorCode, resp.ErrorMessage, resp.Topics = coordinatorCode(deleted.Err), errorMessage(deleted.Err), nil
 	}
 	return resp, nil
 }

@@ -19,36 +19,36 @@ func (f *Front) deleteTopics(r *kafka.Request) kafka.Reply {
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		ctx, cancel := context.WithTimeout(ctx, f.timeout(req.TimeoutMillis))
 		defer cancel()
-		asked := topicsToDelete(req)
-		answers := make([]kmsg.DeleteTopicsResponseTopic, len(asked))
+		requested := topicsToDelete(req)
+		results := make([]kmsg.DeleteTopicsResponseTopic, len(requested))
 		var refs []controller.TopicRef
-		var place []int // response index of each entry in refs
-		again := repeated(asked)
-		for i, t := range asked {
-			answers[i] = kmsg.NewDeleteTopicsResponseTopic()
-			answers[i].Topic, answers[i].TopicID = t.Topic, t.TopicID
-			ref, err := f.refToDelete(req.Version, len(asked), t)
-			if again[topicKey(t)] {
+		var indexes []int // response index of each entry in refs
+		duplicates := duplicateTopics(requested)
+		for i, t := range requested {
+			results[i] = kmsg.NewDeleteTopicsResponseTopic()
+			results[i].Topic, results[i].TopicID = t.Topic, t.TopicID
+			ref, err := f.refToDelete(req.Version, len(requested), t)
+			if duplicates[topicKey(t)] {
 				err = faultf(invalidRequest, "duplicate topic in request")
 			}
 			if err != nil {
-				answers[i].ErrorCode, answers[i].ErrorMessage = codeOf(err), sentence(err)
+				results[i].ErrorCode, results[i].ErrorMessage = codeOf(err), errorMessage(err)
 				continue
 			}
-			refs, place = append(refs, ref), append(place, i)
+			refs, indexes = append(refs, ref), append(indexes, i)
 		}
 		if len(refs) > 0 {
 			result, err := controller.Propose(ctx, f.node, &controller.DeleteTopics{Topics: refs})
-			for i, at := range place {
+			for i, at := range indexes {
 				if err == nil {
-					answerDeleted(&answers[at], &result.Topics[i])
+					setTopicDeleteResult(&results[at], &result.Topics[i])
 				} else {
-					answers[at].ErrorCode, answers[at].ErrorMessage = codeOf(err), sentence(err)
+					results[at].ErrorCode, results[at].ErrorMessage = codeOf(err), errorMessage(err)
 				}
 			}
 		}
 		resp := kmsg.NewPtrDeleteTopicsResponse()
-		resp.Topics = answers
+		resp.Topics = results
 		return resp, nil
 	})
 }
@@ -74,30 +74,30 @@ func topicKey(t kmsg.DeleteTopicsRequestTopic) string {
 }
 
 // duplicateTopics returns the topics that appear more than once in a request. They are not deleted.
-func repeated(topics []kmsg.DeleteTopicsRequestTopic) map[string]bool {
-	seen, again := map[string]bool{}, map[string]bool{}
+func duplicateTopics(topics []kmsg.DeleteTopicsRequestTopic) map[string]bool {
+	seen, duplicates := map[string]bool{}, map[string]bool{}
 	for _, t := range topics {
 		key := topicKey(t)
-		again[key] = again[key] || seen[key]
+		duplicates[key] = duplicates[key] || seen[key]
 		seen[key] = true
 	}
-	return again
+	return duplicates
 }
 
-func (f *Front) refToDelete(version int16, asked int, t kmsg.DeleteTopicsRequestTopic) (controller.TopicRef, error) {
+func (f *Front) refToDelete(version int16, requested int, t kmsg.DeleteTopicsRequestTopic) (controller.TopicRef, error) {
 	byID := t.TopicID != (image.UUID{})
 	switch {
 	case f.options().NoDeleteTopics && version >= 3:
 		return controller.TopicRef{}, faultf(topicDeletionDisabled, "topic deletion is disabled (delete.topic.enable)")
 	case f.options().NoDeleteTopics:
 		return controller.TopicRef{}, faultf(invalidRequest, "topic deletion is disabled (delete.topic.enable)")
-	case asked > controller.MaxTopicsPerCommand:
-		return controller.TopicRef{}, faultf(invalidRequest, "request has %d topics, the limit is %d", asked, controller.MaxTopicsPerCommand)
+	case requested > controller.MaxTopicsPerCommand:
+		return controller.TopicRef{}, faultf(invalidRequest, "request has %d topics, the limit is %d", requested, controller.MaxTopicsPerCommand)
 	case byID == (t.Topic != nil):
 		return controller.TopicRef{}, faultf(invalidRequest, "specify either the topic name or the topic id")
 	case byID:
-		if topic, ok := f.node.Image().TopicByID(t.TopicID); ok && keptByNode(topic.Name) != nil {
-			return controller.TopicRef{}, keptByNode(topic.Name)
+		if topic, ok := f.node.Image().TopicByID(t.TopicID); ok && checkNotInternal(topic.Name) != nil {
+			return controller.TopicRef{}, checkNotInternal(topic.Name)
 		}
 		return controller.TopicRef{ID: t.TopicID}, nil
 	}
@@ -106,12 +106,12 @@ func (f *Front) refToDelete(version int16, asked int, t kmsg.DeleteTopicsRequest
 	if err != nil {
 		return controller.TopicRef{}, err
 	}
-	return controller.TopicRef{Name: topic.Name}, keptByNode(topic.Name)
+	return controller.TopicRef{Name: topic.Name}, checkNotInternal(topic.Name)
 }
 
 // setTopicDeleteResult sets the result in a response entry and, on success, the topic's id and name.
-func answerDeleted(out *kmsg.DeleteTopicsResponseTopic, t *controller.DeletedTopic) {
-	out.ErrorCode, out.ErrorMessage = codeOf(t.Err), sentence(t.Err)
+func setTopicDeleteResult(out *kmsg.DeleteTopicsResponseTopic, t *controller.DeletedTopic) {
+	out.ErrorCode, out.ErrorMessage = codeOf(t.Err), errorMessage(t.Err)
 	if t.Err == nil {
 		out.TopicID = t.ID
 		if out.Topic == nil {

@@ -33,7 +33,7 @@ func (f *Front) describeCluster(r *kafka.Request) kafka.Reply {
 			err = faultf(unsupportedEndpointType, "unsupported endpoint type %d", req.EndpointType)
 		}
 		if err != nil {
-			resp.ErrorCode, resp.ErrorMessage = codeOf(err), sentence(err)
+			resp.ErrorCode, resp.ErrorMessage = codeOf(err), errorMessage(err)
 			return resp, nil
 		}
 		if f.clusterBrokers(req, resp, r.Conn.Listener()); len(resp.Brokers) == 0 {

@@ -71,18 +71,18 @@ func (f *Front) describeResources(req *kmsg.DescribeConfigsRequest, plain []bool
 	resp := kmsg.NewPtrDescribeConfigsResponse()
 	resp.Resources = make([]kmsg.DescribeConfigsResponseResource, len(req.Resources))
 	for i := range req.Resources {
-		asked, out := &req.Resources[i], &resp.Resources[i]
-		out.ResourceType, out.ResourceName = asked.ResourceType, asked.ResourceName
+		requested, out := &req.Resources[i], &resp.Resources[i]
+		out.ResourceType, out.ResourceName = requested.ResourceType, requested.ResourceName
 		if plain[i] {
 			continue
 		}
 		out.Configs = []kmsg.DescribeConfigsResponseResourceConfig{}
-		configs, err := f.configsOf(asked.ResourceType, asked.ResourceName)
+		configs, err := f.configsOf(requested.ResourceType, requested.ResourceName)
 		if err != nil {
-			out.ErrorCode, out.ErrorMessage = codeOf(err), sentence(err)
+			out.ErrorCode, out.ErrorMessage = codeOf(err), errorMessage(err)
 			continue
 		}
-		out.Configs = append(out.Configs, describeAll(req, configs, asked.ConfigNames)...)
+		out.Configs = append(out.Configs, describeAll(req, configs, requested.ConfigNames)...)
 	}
 	if !slices.Contains(plain, true) {
 		return resp
@@ -108,8 +108,8 @@ func (f *Front) configsOf(kind kmsg.ConfigResourceType, name string) ([]config, 
 	case kmsg.ConfigResourceTypeTopic:
 		topic, err := f.topicNamed(img, name)
 		if err != nil {
-			if wrong := controller.CheckTopicName(name, image.ByKafka, false); errors.Is(wrong, controller.ErrInvalidTopicName) {
-				err = wrong // no topic can have this name
+			if nameErr := controller.CheckTopicName(name, image.ByKafka, false); errors.Is(nameErr, controller.ErrInvalidTopicName) {
+				err = nameErr // no topic can have this name
 			}
 			return nil, err
 		}

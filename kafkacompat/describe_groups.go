@@ -41,20 +41,20 @@ func (f *Front) describeGroup(name string, req *kmsg.DescribeGroupsRequest) kmsg
 	if err == nil {
 		d, err = host.Describe(name)
 	}
-	why := "Group " + name + " not found." // Kafka's wording: its tools print it, then try ConsumerGroupDescribe
+	reason := "Group " + name + " not found." // Kafka's wording: its tools print it, then try ConsumerGroupDescribe
 	if err == nil && (d.Consumer || d.Share) {
-		err, why = group.ErrUnknownGroup, "Group "+name+" is not a classic group."
+		err, reason = group.ErrUnknownGroup, "Group "+name+" is not a classic group."
 	}
 	switch {
 	case errors.Is(err, group.ErrUnknownGroup):
 		out.State = group.Dead.String()
 		if req.Version >= 6 {
 			out.ErrorCode = coordinatorCode(err)
-			out.ErrorMessage = &why
+			out.ErrorMessage = &reason
 		}
 		return out
 	case err != nil:
-		out.ErrorCode, out.ErrorMessage = coordinatorCode(err), sentence(err)
+		out.ErrorCode, out.ErrorMessage = coordinatorCode(err), errorMessage(err)
 		return out
 	}
 	out.State, out.ProtocolType, out.Protocol = d.State.String(), d.ProtocolType, d.Protocol
@@ -71,7 +71,7 @@ func (f *Front) describeGroup(name string, req *kmsg.DescribeGroupsRequest) kmsg
 	}
 	for _, n := range d.Consumers {
 		out.Members = append(out.Members, kmsg.DescribeGroupsResponseGroupMember{
-			MemberID: n.ID, ClientID: n.ID, ClientHost: "/" + n.Host, ProtocolMetadata: subscription(&n), MemberAssignment: locked(&n, topics),
+			MemberID: n.ID, ClientID: n.ID, ClientHost: "/" + n.Host, ProtocolMetadata: subscription(&n), MemberAssignment: lockedAssignment(&n, topics),
 		})
 	}
 	return out

@@ -27,7 +27,7 @@ func (f *Front) describeLogDirs(r *kafka.Request) kafka.Reply {
 			f.addSizes(&dir, topic, nil)
 		}
 	}
-	for topic, wanted := range f.askedSizes(img, req) {
+	for topic, wanted := range f.requestedPartitions(img, req) {
 		f.addSizes(&dir, topic, wanted)
 	}
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
@@ -36,23 +36,23 @@ func (f *Front) describeLogDirs(r *kafka.Request) kafka.Reply {
 }
 
 // requestedPartitions returns the requested partitions by topic. Unknown ones are omitted, as in Kafka.
-func (f *Front) askedSizes(img *image.Image, req *kmsg.DescribeLogDirsRequest) map[*image.Topic][]bool {
-	asked := map[*image.Topic][]bool{}
+func (f *Front) requestedPartitions(img *image.Image, req *kmsg.DescribeLogDirsRequest) map[*image.Topic][]bool {
+	requested := map[*image.Topic][]bool{}
 	for i := range req.Topics {
 		topic, err := f.topicNamed(img, req.Topics[i].Topic)
 		if err != nil {
 			continue
 		}
-		if asked[topic] == nil {
-			asked[topic] = make([]bool, len(topic.Queues))
+		if requested[topic] == nil {
+			requested[topic] = make([]bool, len(topic.Queues))
 		}
 		for _, number := range req.Topics[i].Partitions {
 			if number >= 0 && int(number) < len(topic.Queues) {
-				asked[topic][number] = true
+				requested[topic][number] = true
 			}
 		}
 	}
-	return asked
+	return requested
 }
 
 // addSizes adds a topic's wanted partitions (nil: all) that have a replica on this node.
@@ -62,11 +62,11 @@ func (f *Front) addSizes(dir *kmsg.DescribeLogDirsResponseDir, topic *image.Topi
 		return
 	}
 	out, compacted := kmsg.DescribeLogDirsResponseDirTopic{Topic: name}, topic.Settings(f.options().Topics).Compact
-	for number, home := range topic.Queues {
+	for number, placement := range topic.Queues {
 		if wanted != nil && !wanted[number] {
 			continue
 		}
-		store, here := f.node.Store(home.Shard)
+		store, here := f.node.Store(placement.Shard)
 		if !here {
 			continue
 		}
@@ -91,5 +91,5 @@ func addCompaction(p *kmsg.DescribeLogDirsResponseDirTopicPartition, store *rock
 	if err != nil {
 		return // the partition is being deleted
 	}
-	(&kafka.Compaction{Until: int64(c.Until), Written: c.Written, Left: c.Left, Dirty: c.Dirty, Last: c.Last, Failed: c.Failed}).AddTo(&p.UnknownTags)
+	(&kafka.Compaction{Until: int64(c.Until), BytesBefore: c.Written, BytesAfter: c.Left, Dirty: c.Dirty, LastRound: c.Last, Failed: c.Failed}).AddTo(&p.UnknownTags)
 }

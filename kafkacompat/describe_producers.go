@@ -22,7 +22,7 @@ func (f *Front) describeProducers(r *kafka.Request) kafka.Reply {
 		img := f.node.Image()
 		resp := kmsg.NewPtrDescribeProducersResponse()
 		resp.Topics = make([]kmsg.DescribeProducersResponseTopic, len(req.Topics))
-		asked := map[*rocketcore.Store]map[message.Queue]*kmsg.DescribeProducersResponseTopicPartition{}
+		requested := map[*rocketcore.Store]map[message.Queue]*kmsg.DescribeProducersResponseTopicPartition{}
 		for i := range req.Topics {
 			out := &resp.Topics[i]
 			out.Topic, out.Partitions = req.Topics[i].Topic, make([]kmsg.DescribeProducersResponseTopicPartition, len(req.Topics[i].Partitions))
@@ -35,20 +35,20 @@ func (f *Front) describeProducers(r *kafka.Request) kafka.Reply {
 				if err == nil {
 					p, err = f.partitionOf(img, topic, number)
 				}
-				if err == nil && asked[p.store][p.queue] != nil {
+				if err == nil && requested[p.store][p.queue] != nil {
 					err = faultf(invalidRequest, "duplicate partition %d in request", number)
 				}
 				if err != nil {
-					part.ErrorCode, part.ErrorMessage = codeOf(err), sentence(err)
+					part.ErrorCode, part.ErrorMessage = codeOf(err), errorMessage(err)
 					continue
 				}
-				if asked[p.store] == nil {
-					asked[p.store] = map[message.Queue]*kmsg.DescribeProducersResponseTopicPartition{}
+				if requested[p.store] == nil {
+					requested[p.store] = map[message.Queue]*kmsg.DescribeProducersResponseTopicPartition{}
 				}
-				asked[p.store][p.queue] = part
+				requested[p.store][p.queue] = part
 			}
 		}
-		for store, parts := range asked {
+		for store, parts := range requested {
 			fillProducers(store, parts)
 		}
 		return resp, nil

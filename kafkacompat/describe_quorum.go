@@ -41,8 +41,8 @@ func (f *Front) describeQuorum(r *kafka.Request) kafka.Reply {
 		for i := range req.Topics {
 			out := kmsg.NewDescribeQuorumResponseTopic()
 			out.Topic = req.Topics[i].Topic
-			for _, asked := range req.Topics[i].Partitions {
-				out.Partitions = append(out.Partitions, quorumPartition(img, &quorum, out.Topic, asked.Partition))
+			for _, requested := range req.Topics[i].Partitions {
+				out.Partitions = append(out.Partitions, quorumPartition(img, &quorum, out.Topic, requested.Partition))
 			}
 			resp.Topics = append(resp.Topics, out)
 		}
@@ -69,7 +69,7 @@ func quorumPartition(img *image.Image, q *Quorum, topic string, number int32) km
 		out.LeaderID, out.LeaderEpoch, out.HighWatermark = int32(q.Leader), q.Epoch, q.HighWatermark
 		out.CurrentVoters, out.Observers = quorumStates(img, q.Voters), quorumStates(img, q.Observers)
 	}
-	out.ErrorCode, out.ErrorMessage = codeOf(err), sentence(err)
+	out.ErrorCode, out.ErrorMessage = codeOf(err), errorMessage(err)
 	return out
 }
 

@@ -22,22 +22,22 @@ func (f *Front) describeShareGroupOffsets(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.DescribeShareGroupOffsetsRequest)
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		resp := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
-		x := offsetFetching{front: f, img: f.node.Image(), settled: map[*group.Host]error{}}
+		x := offsetLookup{front: f, img: f.node.Image(), barriers: map[*group.Host]error{}}
 		for i := range req.Groups {
-			asked, out := &req.Groups[i], kmsg.NewDescribeShareGroupOffsetsResponseGroup()
-			out.GroupID = asked.GroupID
-			host, err := f.coordinator(asked.GroupID)
+			requested, out := &req.Groups[i], kmsg.NewDescribeShareGroupOffsetsResponseGroup()
+			out.GroupID = requested.GroupID
+			host, err := f.coordinator(requested.GroupID)
 			if err == nil {
-				err = x.settle(ctx, host)
+				err = x.barrier(ctx, host)
 			}
 			switch {
 			case err != nil:
-				out.ErrorCode, out.ErrorMessage = coordinatorCode(err), sentence(err)
-			case asked.Topics == nil:
-				out.Topics = f.allShared(x.img, asked.GroupID, host.Keeper().GroupOffsets(asked.GroupID))
+				out.ErrorCode, out.ErrorMessage = coordinatorCode(err), errorMessage(err)
+			case requested.Topics == nil:
+				out.Topics = f.describeAllShareOffsets(x.img, requested.GroupID, host.Storage().GroupOffsets(requested.GroupID))
 			default:
-				for _, t := range asked.Topics {
-					out.Topics = append(out.Topics, f.sharedTopic(x.img, host, asked.GroupID, &t))
+				for _, t := range requested.Topics {
+					out.Topics = append(out.Topics, f.describeShareTopic(x.img, host, requested.GroupID, &t))
 				}
 			}
 			resp.Groups = append(resp.Groups, out)
@@ -46,7 +46,7 @@ func (f *Front) describeShareGroupOffsets(r *kafka.Request) kafka.Reply {
 	})
 }
 
-func (f *Front) allShared(img *image.Image, group string, offsets []group.Progress) []kmsg.DescribeShareGroupOffsetsResponseGroupTopic {
+func (f *Front) describeAllShareOffsets(img *image.Image, group string, offsets []group.Progress) []kmsg.DescribeShareGroupOffsetsResponseGroupTopic {
 	topics := []kmsg.DescribeShareGroupOffsetsResponseGroupTopic{}
 	for i := range offsets {
 		q := offsets[i].Queue
@@ -58,26 +58,26 @@ func (f *Front) allShared(img *image.Image, group string, offsets []group.Progre
 			topics = append(topics, kmsg.DescribeShareGroupOffsetsResponseGroupTopic{Topic: name, TopicID: q.Topic})
 		}
 		last := &topics[len(topics)-1]
-		last.Partitions = append(last.Partitions, f.sharedOffset(img, group, &offsets[i]))
+		last.Partitions = append(last.Partitions, f.describeShareOffset(img, group, &offsets[i]))
 	}
 	return topics
 }
 
-func (f *Front) sharedTopic(
-	img *image.Image, host *group.Host, group string, asked *kmsg.DescribeShareGroupOffsetsRequestGroupTopic,
+func (f *Front) describeShareTopic(
+	img *image.Image, host *group.Host, group string, requested *kmsg.DescribeShareGroupOffsetsRequestGroupTopic,
 ) kmsg.DescribeShareGroupOffsetsResponseGroupTopic {
 	out := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopic()
-	out.Topic = asked.Topic
-	topic, err := f.topicNamed(img, asked.Topic)
+	out.Topic = requested.Topic
+	topic, err := f.topicNamed(img, requested.Topic)
 	if err == nil {
 		out.TopicID = topic.ID
 	}
-	for _, n := range asked.Partitions {
+	for _, n := range requested.Partitions {
 		p := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopicPartition()
 		p.Partition, p.StartOffset, p.Lag = n, -1, -1
 		if err == nil {
-			if had, ok := host.Keeper().Progress(group, message.Queue{Topic: topic.ID, Number: n}); ok {
-				p = f.sharedOffset(img, group, &had)
+			if stored, ok := host.Storage().Progress(group, message.Queue{Topic: topic.ID, Number: n}); ok {
+				p = f.describeShareOffset(img, group, &stored)
 			}
 		}
 		out.Partitions = append(out.Partitions, p)
@@ -86,27 +86,27 @@ func (f *Front) sharedTopic(
 }
 
 // describeShareOffset describes one partition. The lag is known only if this node has a replica of it.
-func (f *Front) sharedOffset(img *image.Image, group string, had *group.Progress) kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition {
+func (f *Front) describeShareOffset(img *image.Image, group string, stored *group.Progress) kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition {
 	p := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopicPartition()
-	p.Partition, p.StartOffset, p.Lag = had.Queue.Number, int64(had.Offset), -1
-	topic, ok := img.TopicByID(image.UUID(had.Queue.Topic))
-	if !ok || int(had.Queue.Number) >= len(topic.Queues) {
+	p.Partition, p.StartOffset, p.Lag = stored.Queue.Number, int64(stored.Offset), -1
+	topic, ok := img.TopicByID(image.UUID(stored.Queue.Topic))
+	if !ok || int(stored.Queue.Number) >= len(topic.Queues) {
 		return p
 	}
-	home := topic.Queues[had.Queue.Number]
-	if shard, ok := img.Shard(home.Shard); ok {
-		p.LeaderEpoch = home.LeaderEpoch(shard.Term)
+	placement := topic.Queues[stored.Queue.Number]
+	if shard, ok := img.Shard(placement.Shard); ok {
+		p.LeaderEpoch = placement.LeaderEpoch(shard.Term)
 	}
-	store, ok := f.node.Store(home.Shard)
+	store, ok := f.node.Store(placement.Shard)
 	if !ok {
 		return p
 	}
-	b, err := store.Bounds(had.Queue)
+	b, err := store.Bounds(stored.Queue)
 	if err != nil {
 		return p
 	}
-	if lent, ok := store.LentQueue(group, had.Queue); ok && had.Metadata == rocketcore.LentMetadata {
-		p.StartOffset = max(p.StartOffset, int64(lent.Settled)) // the committed offset catches up within a second
+	if leased, ok := store.LeaseProgress(group, stored.Queue); ok && stored.Metadata == rocketcore.LeaseMetadata {
+		p.StartOffset = max(p.StartOffset, int64(leased.Acknowledged)) // the committed offset catches up within a second
 	}
 	p.StartOffset = max(p.StartOffset, int64(b.Start))
 	p.Lag = max(int64(b.End)-p.StartOffset, 0)

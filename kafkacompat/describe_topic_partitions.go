@@ -35,7 +35,7 @@ func (f *Front) describeTopicPartitions(r *kafka.Request) kafka.Reply {
 		}
 		p := page{
 			front: f, img: img, build: metadataBuilder{front: f, img: img, listener: r.Conn.Listener(), version: 12},
-			room: min(max(int(req.ResponsePartitionLimit), 1), maxPagePartitions), resp: resp,
+			remaining: min(max(int(req.ResponsePartitionLimit), 1), maxPagePartitions), resp: resp,
 		}
 		from := int32(0)
 		if req.Cursor != nil {
@@ -88,11 +88,11 @@ func checkCursor(req *kmsg.DescribeTopicPartitionsRequest) error {
 
 // page builds one response.
 type page struct {
-	front *Front
-	img   *image.Image
-	build metadataBuilder
-	room  int // partitions that still fit in the page
-	resp  *kmsg.DescribeTopicPartitionsResponse
+	front     *Front
+	img       *image.Image
+	build     metadataBuilder
+	remaining int // partitions that still fit in the page
+	resp      *kmsg.DescribeTopicPartitionsResponse
 }
 
 // add appends a topic's partitions, starting at from. It reports whether the page is full, in which case it has set the
@@ -100,22 +100,22 @@ type page struct {
 func (p *page) add(name string, from int32) (full bool) {
 	topic, err := p.front.topicNamed(p.img, name)
 	if err != nil {
-		if wrong := controller.CheckTopicName(name, image.ByKafka, false); errors.Is(wrong, controller.ErrInvalidTopicName) {
-			err = wrong
+		if nameErr := controller.CheckTopicName(name, image.ByKafka, false); errors.Is(nameErr, controller.ErrInvalidTopicName) {
+			err = nameErr
 		}
 		p.resp.Topics = append(p.resp.Topics, notDescribed(name, err))
 		return false
 	}
-	if p.room == 0 {
+	if p.remaining == 0 {
 		p.next(name, from)
 		return true
 	}
 	out := kmsg.NewDescribeTopicPartitionsResponseTopic()
 	out.Topic, out.TopicID, out.IsInternal, out.AuthorizedOperations = &name, topic.ID, topic.Internal, topicOperations
 	number := from
-	for ; int(number) < len(topic.Queues) && p.room > 0; number++ {
+	for ; int(number) < len(topic.Queues) && p.remaining > 0; number++ {
 		out.Partitions = append(out.Partitions, p.partition(number, topic.Queues[number]))
-		p.room--
+		p.remaining--
 	}
 	p.resp.Topics = append(p.resp.Topics, out)
 	if int(number) < len(topic.Queues) {
@@ -130,9 +130,9 @@ func (p *page) next(name string, partition int32) {
 }
 
 // partition describes a partition as Metadata does. Replicas outside the ISR are never eligible leaders.
-func (p *page) partition(number int32, home image.Placement) kmsg.DescribeTopicPartitionsResponseTopicPartition {
+func (p *page) partition(number int32, placement image.Placement) kmsg.DescribeTopicPartitionsResponseTopicPartition {
 	var m kmsg.MetadataResponseTopicPartition
-	p.build.partition(&m, number, home)
+	p.build.partition(&m, number, placement)
 	out := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
 	out.ErrorCode, out.Partition, out.LeaderID, out.LeaderEpoch = m.ErrorCode, m.Partition, m.Leader, m.LeaderEpoch
 	out.Replicas, out.ISR, out.OfflineReplicas = m.Replicas, m.ISR, m.OfflineReplicas

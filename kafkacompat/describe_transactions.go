@@ -12,8 +12,8 @@ import (
 
 func (f *Front) describeTransactions(r *kafka.Request) kafka.Reply {
 	ids := r.Body.(*kmsg.DescribeTransactionsRequest).TransactionalIDs
-	if len(ids) > maxRefused {
-		return kafka.Close(tooManyRefused(len(ids)))
+	if len(ids) > maxRejectedEntries {
+		return kafka.Close(tooManyEntries(len(ids)))
 	}
 	resp := kmsg.NewPtrDescribeTransactionsResponse()
 	for _, id := range ids {
@@ -42,7 +42,7 @@ func (f *Front) describeTransaction(id string) kmsg.DescribeTransactionsResponse
 
 // topicsOf lists a transaction's partitions. Each group appears as its partition of __consumer_offsets.
 func topicsOf(img *image.Image, members []txn.Member) (topics []kmsg.DescribeTransactionsResponseTransactionStateTopic) {
-	places, seen := map[string]int{}, map[string]map[int32]bool{}
+	indexes, seen := map[string]int{}, map[string]map[int32]bool{}
 	for _, m := range members {
 		name, number := offsetsTopic, m.Queue.Number
 		if m.Group != "" {
@@ -56,10 +56,10 @@ func topicsOf(img *image.Image, members []txn.Member) (topics []kmsg.DescribeTra
 		} else {
 			continue
 		}
-		at, ok := places[name]
+		at, ok := indexes[name]
 		if !ok {
 			at = len(topics)
-			places[name], seen[name] = at, map[int32]bool{}
+			indexes[name], seen[name] = at, map[int32]bool{}
 			topics = append(topics, kmsg.DescribeTransactionsResponseTransactionStateTopic{Topic: name})
 		}
 		if !seen[name][number] {

@@ -51,11 +51,11 @@ func (f *Front) electLeaders(r *kafka.Request) kafka.Reply {
 			topic, err := f.topicNamed(img, req.Topics[i].Topic)
 			var parts []kmsg.ElectLeadersResponseTopicPartition
 			for _, number := range req.Topics[i].Partitions {
-				why := err
+				cause := err
 				if err == nil {
-					why = electionOf(img, topic, number, kind)
+					cause = electionError(img, topic, number, kind)
 				}
-				parts = append(parts, kmsg.ElectLeadersResponseTopicPartition{Partition: number, ErrorCode: codeOf(why), ErrorMessage: sentence(why)})
+				parts = append(parts, kmsg.ElectLeadersResponseTopicPartition{Partition: number, ErrorCode: codeOf(cause), ErrorMessage: errorMessage(cause)})
 			}
 			addElections(resp, req.Topics[i].Topic, parts)
 		}
@@ -72,15 +72,15 @@ func addElections(resp *kmsg.ElectLeadersResponse, name string, parts []kmsg.Ele
 // electionsNeeded returns the results for a topic's partitions that need an election.
 func electionsNeeded(img *image.Image, topic *image.Topic, kind int8) (parts []kmsg.ElectLeadersResponseTopicPartition) {
 	for number := range topic.Queues {
-		if why := electionOf(img, topic, int32(number), kind); codeOf(why) != electionNotNeeded {
-			parts = append(parts, kmsg.ElectLeadersResponseTopicPartition{Partition: int32(number), ErrorCode: codeOf(why), ErrorMessage: sentence(why)})
+		if cause := electionError(img, topic, int32(number), kind); codeOf(cause) != electionNotNeeded {
+			parts = append(parts, kmsg.ElectLeadersResponseTopicPartition{Partition: int32(number), ErrorCode: codeOf(cause), ErrorMessage: errorMessage(cause)})
 		}
 	}
 	return parts
 }
 
 // electionError returns the reason why no election is performed for a partition.
-func electionOf(img *image.Image, topic *image.Topic, number int32, kind int8) error {
+func electionError(img *image.Image, topic *image.Topic, number int32, kind int8) error {
 	name, _ := topic.KafkaName()
 	if number < 0 || int(number) >= len(topic.Queues) {
 		return faultf(unknownTopicOrPartition, "topic %q has %d partitions, partition %d does not exist", name, len(topic.Queues), number)

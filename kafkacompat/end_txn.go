@@ -22,7 +22,7 @@ func (f *Front) endTxn(r *kafka.Request) kafka.Reply {
 		next := txn.NoProducer
 		host, err := f.transactions(req.TransactionalID)
 		if err == nil {
-			next, err = host.End(ctx, &txn.Ending{
+			next, err = host.End(ctx, &txn.EndRequest{
 				ID: req.TransactionalID, Producer: txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}, Commit: req.Commit, Bumps: req.Version >= 5,
 			})
 		}

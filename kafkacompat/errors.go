@@ -20,105 +20,105 @@ type Code = int16
 
 // The error codes that this front returns.
 const (
-	none                        Code = 0
-	offsetOutOfRange            Code = 1
-	corruptMessage              Code = 2
-	unknownTopicOrPartition     Code = 3
-	leaderNotAvailable          Code = 5
-	notLeaderOrFollower         Code = 6
-	requestTimedOut             Code = 7
-	messageTooLarge             Code = 10
-	offsetMetadataTooLarge      Code = 12
-	coordinatorLoading          Code = 14
-	coordinatorNotAvailable     Code = 15
-	notCoordinator              Code = 16
-	invalidTopic                Code = 17
-	notEnoughReplicas           Code = 19
-	notEnoughReplicasAfter      Code = 20
-	invalidRequiredAcks         Code = 21
-	illegalGeneration           Code = 22
-	inconsistentProtocol        Code = 23
-	invalidGroupID              Code = 24
-	unknownMemberID             Code = 25
-	invalidSessionTimeout       Code = 26
-	rebalanceInProgress         Code = 27
-	topicRefused                Code = 29 // TOPIC_AUTHORIZATION_FAILED
-	groupRefused                Code = 30 // GROUP_AUTHORIZATION_FAILED
-	clusterRefused              Code = 31 // CLUSTER_AUTHORIZATION_FAILED
-	invalidTimestamp            Code = 32
-	unsupportedSASLMechanism    Code = 33
-	illegalSASLState            Code = 34
-	unsupportedVersion          Code = 35
-	topicAlreadyExists          Code = 36
-	invalidPartitions           Code = 37
-	invalidReplicationFactor    Code = 38
-	invalidReplicaAssignment    Code = 39
-	invalidConfig               Code = 40
-	invalidRequest              Code = 42
-	policyViolation             Code = 44
-	outOfOrderSequence          Code = 45
-	invalidProducerEpoch        Code = 47
-	invalidTxnState             Code = 48
-	invalidProducerIDMapping    Code = 49
-	invalidTransactionTimeout   Code = 50
-	concurrentTransactions      Code = 51
-	coordinatorFenced           Code = 52 // TRANSACTION_COORDINATOR_FENCED
-	transactionalIDRefused      Code = 53 // TRANSACTIONAL_ID_AUTHORIZATION_FAILED
-	securityDisabled            Code = 54
-	operationNotAttempted       Code = 55
-	storageError                Code = 56
-	logDirNotFound              Code = 57
-	unknownProducerID           Code = 59
-	tokensDisabled              Code = 61 // DELEGATION_TOKEN_AUTH_DISABLED
-	tokenRequestNotAllowed      Code = 64 // DELEGATION_TOKEN_REQUEST_NOT_ALLOWED
-	nonEmptyGroup               Code = 68
-	groupIDNotFound             Code = 69
-	fetchSessionIDNotFound      Code = 70
-	invalidFetchSessionEpoch    Code = 71
-	fetchSessionTopicIDError    Code = 106
-	inconsistentTopicID         Code = 103
-	listenerNotFound            Code = 72
-	topicDeletionDisabled       Code = 73
-	fencedLeaderEpoch           Code = 74
-	throttlingQuotaExceeded     Code = 89
-	unknownLeaderEpoch          Code = 75
-	unsupportedCompression      Code = 76
-	memberIDRequired            Code = 79
-	preferredLeaderNotAvailable Code = 80
-	groupMaxSizeReached         Code = 81
-	fencedInstanceID            Code = 82
-	eligibleLeadersNotAvailable Code = 83
-	electionNotNeeded           Code = 84
-	noReassignmentInProgress    Code = 85
-	groupSubscribedToTopic      Code = 86
-	invalidRecord               Code = 87
-	unstableOffsetCommit        Code = 88
-	producerFenced              Code = 90
-	resourceNotFound            Code = 91
-	duplicateResource           Code = 92
-	unacceptableCredential      Code = 93
-	invalidUpdateVersion        Code = 95
-	unknownTopicID              Code = 100
-	brokerIDNotRegistered       Code = 102
-	staleBrokerEpoch            Code = 77
-	inconsistentClusterID       Code = 104
-	transactionalIDNotFound     Code = 105
-	fencedMemberEpoch           Code = 110
-	unreleasedInstanceID        Code = 111
-	unsupportedAssignor         Code = 112
-	staleMemberEpoch            Code = 113
-	mismatchedEndpointType      Code = 114
-	unsupportedEndpointType     Code = 115
-	transactionAbortable        Code = 120
-	invalidRecordState          Code = 121
-	shareSessionNotFound        Code = 122
-	invalidShareSessionEpoch    Code = 123
-	invalidVoterKey             Code = 125
-	duplicateVoter              Code = 126
-	voterNotFound               Code = 127
-	invalidRegularExpression    Code = 128
-	rebootstrapRequired         Code = 129
-	shareSessionLimitReached    Code = 133
+	none                               Code = 0
+	offsetOutOfRange                   Code = 1
+	corruptMessage                     Code = 2
+	unknownTopicOrPartition            Code = 3
+	leaderNotAvailable                 Code = 5
+	notLeaderOrFollower                Code = 6
+	requestTimedOut                    Code = 7
+	messageTooLarge                    Code = 10
+	offsetMetadataTooLarge             Code = 12
+	coordinatorLoading                 Code = 14
+	coordinatorNotAvailable            Code = 15
+	notCoordinator                     Code = 16
+	invalidTopic                       Code = 17
+	notEnoughReplicas                  Code = 19
+	notEnoughReplicasAfter             Code = 20
+	invalidRequiredAcks                Code = 21
+	illegalGeneration                  Code = 22
+	inconsistentProtocol               Code = 23
+	invalidGroupID                     Code = 24
+	unknownMemberID                    Code = 25
+	invalidSessionTimeout              Code = 26
+	rebalanceInProgress                Code = 27
+	topicAuthorizationFailed           Code = 29 // TOPIC_AUTHORIZATION_FAILED
+	groupAuthorizationFailed           Code = 30 // GROUP_AUTHORIZATION_FAILED
+	clusterAuthorizationFailed         Code = 31 // CLUSTER_AUTHORIZATION_FAILED
+	invalidTimestamp                   Code = 32
+	unsupportedSASLMechanism           Code = 33
+	illegalSASLState                   Code = 34
+	unsupportedVersion                 Code = 35
+	topicAlreadyExists                 Code = 36
+	invalidPartitions                  Code = 37
+	invalidReplicationFactor           Code = 38
+	invalidReplicaAssignment           Code = 39
+	invalidConfig                      Code = 40
+	invalidRequest                     Code = 42
+	policyViolation                    Code = 44
+	outOfOrderSequence                 Code = 45
+	invalidProducerEpoch               Code = 47
+	invalidTxnState                    Code = 48
+	invalidProducerIDMapping           Code = 49
+	invalidTransactionTimeout          Code = 50
+	concurrentTransactions             Code = 51
+	coordinatorFenced                  Code = 52 // TRANSACTION_COORDINATOR_FENCED
+	transactionalIDAuthorizationFailed Code = 53 // TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+	securityDisabled                   Code = 54
+	operationNotAttempted              Code = 55
+	storageError                       Code = 56
+	logDirNotFound                     Code = 57
+	unknownProducerID                  Code = 59
+	tokensDisabled                     Code = 61 // DELEGATION_TOKEN_AUTH_DISABLED
+	tokenRequestNotAllowed             Code = 64 // DELEGATION_TOKEN_REQUEST_NOT_ALLOWED
+	nonEmptyGroup                      Code = 68
+	groupIDNotFound                    Code = 69
+	fetchSessionIDNotFound             Code = 70
+	invalidFetchSessionEpoch           Code = 71
+	fetchSessionTopicIDError           Code = 106
+	inconsistentTopicID                Code = 103
+	listenerNotFound                   Code = 72
+	topicDeletionDisabled              Code = 73
+	fencedLeaderEpoch                  Code = 74
+	throttlingQuotaExceeded            Code = 89
+	unknownLeaderEpoch                 Code = 75
+	unsupportedCompression             Code = 76
+	memberIDRequired                   Code = 79
+	preferredLeaderNotAvailable        Code = 80
+	groupMaxSizeReached                Code = 81
+	fencedInstanceID                   Code = 82
+	eligibleLeadersNotAvailable        Code = 83
+	electionNotNeeded                  Code = 84
+	noReassignmentInProgress           Code = 85
+	groupSubscribedToTopic             Code = 86
+	invalidRecord                      Code = 87
+	unstableOffsetCommit               Code = 88
+	producerFenced                     Code = 90
+	resourceNotFound                   Code = 91
+	duplicateResource                  Code = 92
+	unacceptableCredential             Code = 93
+	invalidUpdateVersion               Code = 95
+	unknownTopicID                     Code = 100
+	brokerIDNotRegistered              Code = 102
+	staleBrokerEpoch                   Code = 77
+	inconsistentClusterID              Code = 104
+	transactionalIDNotFound            Code = 105
+	fencedMemberEpoch                  Code = 110
+	unreleasedInstanceID               Code = 111
+	unsupportedAssignor                Code = 112
+	staleMemberEpoch                   Code = 113
+	mismatchedEndpointType             Code = 114
+	unsupportedEndpointType            Code = 115
+	transactionAbortable               Code = 120
+	invalidRecordState                 Code = 121
+	shareSessionNotFound               Code = 122
+	invalidShareSessionEpoch           Code = 123
+	invalidVoterKey                    Code = 125
+	duplicateVoter                     Code = 126
+	voterNotFound                      Code = 127
+	invalidRegularExpression           Code = 128
+	rebootstrapRequired                Code = 129
+	shareSessionLimitReached           Code = 133
 )
 
 // fault is an error that originates in this front: a Kafka error code and a message.
@@ -204,8 +204,8 @@ var errorCodes = []struct {
 	{rocketcore.ErrOutOfOrderSequence, outOfOrderSequence},
 	{rocketcore.ErrInvalidProducerEpoch, invalidProducerEpoch},
 	{rocketcore.ErrUnknownProducerID, unknownProducerID},
-	{rocketcore.ErrNotLent, invalidRecordState},
-	{rocketcore.ErrSettled, invalidRecordState},
+	{rocketcore.ErrNotLeased, invalidRecordState},
+	{rocketcore.ErrAcknowledged, invalidRecordState},
 	{rocketcore.ErrNoTransaction, invalidTxnState},
 	{rocketcore.ErrOpenTransaction, invalidTxnState},
 	{rocketcore.ErrFencedCoordinator, coordinatorFenced},
@@ -230,7 +230,7 @@ var errorCodes = []struct {
 	{controller.ErrTooManyQueues, policyViolation},
 	{controller.ErrInvalidReplicas, invalidReplicationFactor},
 	{controller.ErrInvalidAssignment, invalidReplicaAssignment},
-	{controller.ErrNothingMoves, noReassignmentInProgress},
+	{controller.ErrNoReassignment, noReassignmentInProgress},
 	{controller.ErrInvalidConfig, invalidConfig},
 	{controller.ErrDuplicateConfig, invalidRequest},
 	{controller.ErrInvalidRequest, invalidRequest},
@@ -287,7 +287,7 @@ const (
 
 // codeForVersion maps KAFKA_STORAGE_ERROR to NOT_LEADER_OR_FOLLOWER for old clients, which treat unknown codes as
 // fatal. Both codes make a client find the leader and retry.
-func knownTo(version, since int16, code Code) Code {
+func codeForVersion(version, since int16, code Code) Code {
 	if code == storageError && version < since {
 		return notLeaderOrFollower
 	}
@@ -308,9 +308,9 @@ func coordinatorCode(err error) Code {
 }
 
 // errorMessage returns the error_message field of a response, or nil on success.
-func sentence(err error) *string {
+func errorMessage(err error) *string {
 	if err == nil {
 		return nil
 	}
-	return new(text.Sentence(err.Error()))
+	return new(text.Message(err.Error()))
 }

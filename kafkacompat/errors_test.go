@@ -42,13 +42,13 @@ func TestCodeOf(t *testing.T) {
 			t.Errorf("%v: code %d when reading, want %d", tc.err, got, tc.read)
 		}
 	}
-	if sentence(nil) != nil {
+	if errorMessage(nil) != nil {
 		t.Error("success has a sentence")
 	}
 }
 
 // A transient error must never map to a non-retriable code.
-func TestCodesOfPassingErrorsAreRetriable(t *testing.T) {
+func TestTransientErrorsAreRetriable(t *testing.T) {
 	retriable := map[Code]bool{notLeaderOrFollower: true, requestTimedOut: true, storageError: true, coordinatorNotAvailable: true, leaderNotAvailable: true}
 	for _, err := range []error{
 		rocketcore.ErrNotLeader, rocketcore.ErrClosed, rocketcore.ErrBusy, rocketcore.ErrUnknownOutcome, rocketcore.ErrFailed,

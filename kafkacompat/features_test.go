@@ -13,7 +13,7 @@ import (
 
 // With SASL, ACLs and quotas unconfigured, their requests get the same responses as from Apache Kafka, in every
 // version.
-func TestWhatIsNotSetUpIsRefused(t *testing.T) {
+func TestDisabledFeaturesAreRejected(t *testing.T) {
 	const noPermission = "authorization is disabled; set authorizer.class.name to use ACLs"
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 1)
@@ -90,7 +90,7 @@ func TestWhatIsNotSetUpIsRefused(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := served[kmsg.Key(tc.request.Key())]
 			for version := r[0]; version <= r[1]; version++ {
-				code, text := tc.outcome(ask(t, c, tc.request, version, tc.request.ResponseKind()))
+				code, text := tc.outcome(roundTrip(t, c, tc.request, version, tc.request.ResponseKind()))
 				if code != tc.code || !strings.Contains(deref(text), tc.text) || tc.text == "" && text != nil {
 					t.Errorf("v%d: error %d, %q", version, code, deref(text))
 				}
@@ -100,7 +100,7 @@ func TestWhatIsNotSetUpIsRefused(t *testing.T) {
 }
 
 // TestAdminClientWithAuthorizationDisabled checks how franz-go's admin client handles SECURITY_DISABLED.
-func TestAdministratorWithoutPermissions(t *testing.T) {
+func TestAdminClientWithAuthorizationDisabled(t *testing.T) {
 	d := openNode(t, Options{})
 	admin := kadm.NewClient(franz(t, d))
 	acls := kadm.NewACLs().Allow("User:alice").Topics("orders").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral)

@@ -31,31 +31,31 @@ import (
 // fetch is the state of one Fetch request. It comes from the Front.fetches pool and returns there after the response is
 // written.
 type fetch struct {
-	throttled int32 // quota throttle time in ms
-	front     *Front
-	version   int16
-	listener  string
-	rack      string // the consumer's rack; "" if not given
-	maxBytes  int
-	minBytes  int
-	until     time.Time // response deadline
-	waited    time.Duration
-	isolation rocketcore.Isolation
-	wants     Filter // nil: no filter
+	throttled    int32 // quota throttle time in ms
+	front        *Front
+	version      int16
+	listener     string
+	rack         string // the consumer's rack; "" if not given
+	maxBytes     int
+	minBytes     int
+	deadline     time.Time // response deadline
+	waited       time.Duration
+	isolation    rocketcore.Isolation
+	recordFilter Filter // nil: no filter
 
-	rights *rights // authorizes reads; nil: allow all
+	access *accessChecker // authorizes reads; nil: allow all
 
 	session *fetchsession.Session // nil for a sessionless fetch
 	epoch   int32                 // session epoch
 	full    bool                  // the response lists all partitions
 
-	parts    []fetching // in read order
-	bytes    int        // total size of the batches read
-	urgent   bool       // a partition requires an immediate response
-	answered bool       // the fetch ran to completion
-	reserved int64      // bytes reserved from Front.fetchMemory
-	hints    leaderHints
-	notify   notify.Signal // signals partitions with new records
+	parts     []fetchPartition // in read order
+	bytes     int              // total size of the batches read
+	urgent    bool             // a partition requires an immediate response
+	completed bool             // the fetch ran to completion
+	reserved  int64            // bytes reserved from Front.fetchMemory
+	hints     leaderHints
+	notify    notify.Signal // signals partitions with new records
 
 	// Buffers for encoding the response. They are reused by the next fetch, as are parts and notify.
 	cuts   []cut
@@ -63,33 +63,33 @@ type fetch struct {
 }
 
 // fetchPartition is one partition of a fetch.
-type fetching struct {
-	member *fetchsession.Member // nil without a session
-	name   string               // topic name; id is used since version 13
-	id     image.UUID
-	known  string // the topic name that the session recorded for id
-	told   Code   // the error that the session last reported, unless the client has requested the partition again
+type fetchPartition struct {
+	member      *fetchsession.Member // nil without a session
+	name        string               // topic name; id is used since version 13
+	id          image.UUID
+	sessionName string // the topic name that the session recorded for id
+	reported    Code   // the error that the session last reported, unless the client has requested the partition again
 
-	place  partition
-	number int32
-	from   message.Offset
-	epoch  int32 // the client's current leader epoch; -1 if unknown
-	last   int32 // leader epoch of the client's last batch; -1 if not given
-	max    int
+	partition partition
+	number    int32
+	from      message.Offset
+	epoch     int32 // the client's current leader epoch; -1 if unknown
+	last      int32 // leader epoch of the client's last batch; -1 if not given
+	max       int
 
-	err        error
-	found      rocketcore.ReadResult
-	old        []byte         // the batches down-converted to message sets, for versions below 4
-	start, end message.Offset // the queue's bounds; -1 on error
-	stable     message.Offset // last stable offset
-	diverged   *divergence
-	leader     int32 // leader hint for a client that reached the wrong node; -1 if none
-	leadEpoch  int32
-	preferred  int32 // preferred read replica (fetch_follower.go); -1 for this node
+	err         error
+	found       rocketcore.ReadResult
+	messageSets []byte         // the batches down-converted to message sets, for versions below 4
+	start, end  message.Offset // the queue's bounds; -1 on error
+	stable      message.Offset // last stable offset
+	diverged    *divergence
+	leader      int32 // leader hint for a client that reached the wrong node; -1 if none
+	leadEpoch   int32
+	preferred   int32 // preferred read replica (fetch_follower.go); -1 for this node
 
 	records, bytes int // totals of found
 
-	silent bool // omitted from the response
+	omitted bool // omitted from the response
 
 	// State of a waiting fetch.
 	watch   rocketcore.Watch
@@ -106,7 +106,7 @@ type divergence struct {
 }
 
 func (f *Front) fetch(r *kafka.Request) kafka.Reply {
-	rights := f.rightsOf(r.Conn)
+	access := f.accessCheckerFor(r.Conn)
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		req := r.Body.(*kmsg.FetchRequest)
 		r.Body = nil // the fetch copies the fields it needs; the request is larger, and the wait may be long
@@ -116,14 +116,14 @@ func (f *Front) fetch(r *kafka.Request) kafka.Reply {
 			resp.ErrorCode = codeOf(err)
 			return resp, nil
 		}
-		x.rights = rights
+		x.access = access
 		if err := x.run(ctx, r.Conn.Draining()); err != nil {
 			x.Release()
 			return nil, err
 		}
-		r.Asked = x.waited
+		r.RequestedWait = x.waited
 		x.delivered()
-		x.answered = true
+		x.completed = true
 		return x, nil
 	})
 }
@@ -134,7 +134,7 @@ func (x *fetch) delivered() {
 		p := &x.parts[i]
 		if p.records > 0 {
 			x.front.read.Add(int64(p.records))
-			p.place.store.Delivered(p.place.queue, "", p.records, p.bytes)
+			p.partition.store.Delivered(p.partition.queue, "", p.records, p.bytes)
 		}
 		x.front.followerReads.count(p)
 	}
@@ -155,12 +155,12 @@ func (f *Front) newFetch(r *kafka.Request, req *kmsg.FetchRequest) (*fetch, erro
 	*x = fetch{
 		front: f, version: req.Version, listener: r.Conn.Listener(), rack: req.Rack,
 		maxBytes: min(int(req.MaxBytes), f.options().MaxFetchBytes), minBytes: int(req.MinBytes),
-		until: r.Received.Add(wait), isolation: isolationOf(req.IsolationLevel), full: true, parts: x.parts[:0], notify: x.notify,
+		deadline: r.Received.Add(wait), isolation: isolationOf(req.IsolationLevel), full: true, parts: x.parts[:0], notify: x.notify,
 		cuts: x.cuts, pieces: x.pieces,
 	}
 	if req.Version >= batchesSince { // older clients cannot advance past filtered records
 		var err error
-		if x.wants, err = f.filterOf(f.node.Image(), r.ClientID); err != nil {
+		if x.recordFilter, err = f.filterOf(f.node.Image(), r.ClientID); err != nil {
 			x.Release()
 			return nil, err
 		}
@@ -194,7 +194,7 @@ func (x *fetch) takeTopics(req *kmsg.FetchRequest) {
 		t := &req.Topics[i]
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			x.parts = append(x.parts, fetching{
+			x.parts = append(x.parts, fetchPartition{
 				name: t.Topic, id: t.TopicID, number: p.Partition, from: message.Offset(p.FetchOffset),
 				epoch: p.CurrentLeaderEpoch, last: p.LastFetchedEpoch, max: int(p.PartitionMaxBytes),
 			})
@@ -214,12 +214,12 @@ func (x *fetch) pass(ctx context.Context) {
 		p := &x.parts[i]
 		if i == 0 || err != nil || !p.sameTopic(&x.parts[i-1]) {
 			topic, err = x.topicOf(img, p)
-			err = x.mayRead(img, topic, p, err)
+			err = x.authorizeRead(img, topic, p, err)
 		}
 		p.reset(err)
 		if err == nil {
 			if p.member != nil && x.version >= 13 {
-				p.known = topic.Name
+				p.sessionName = topic.Name
 			}
 			p.err = x.readPartition(ctx, img, topic, p)
 		}
@@ -230,32 +230,34 @@ func (x *fetch) pass(ctx context.Context) {
 	x.urgent = x.urgent || x.onlyMissing()
 }
 
-func (p *fetching) sameTopic(other *fetching) bool { return p.id == other.id && p.name == other.name }
+func (p *fetchPartition) sameTopic(other *fetchPartition) bool {
+	return p.id == other.id && p.name == other.name
+}
 
 // topicOf resolves a partition's topic. If the session has recorded a name for an id that is now unknown, the error is
 // UNKNOWN_TOPIC_OR_PARTITION for a deleted topic and INCONSISTENT_TOPIC_ID for a recreated one.
-func (x *fetch) topicOf(img *image.Image, p *fetching) (*image.Topic, error) {
+func (x *fetch) topicOf(img *image.Image, p *fetchPartition) (*image.Topic, error) {
 	topic, err := x.front.topicOf(img, p.name, p.id, x.version >= 13)
-	if err == nil || p.known == "" {
+	if err == nil || p.sessionName == "" {
 		return topic, err
 	}
-	if now, ok := img.Topic(p.known); ok && p.number >= 0 && int(p.number) < len(now.Queues) {
-		return nil, faultf(inconsistentTopicID, "topic %q has id %s, not %s", p.known, image.FormatUUID(now.ID), image.FormatUUID(p.id))
+	if now, ok := img.Topic(p.sessionName); ok && p.number >= 0 && int(p.number) < len(now.Queues) {
+		return nil, faultf(inconsistentTopicID, "topic %q has id %s, not %s", p.sessionName, image.FormatUUID(now.ID), image.FormatUUID(p.id))
 	}
-	return nil, faultf(unknownTopicOrPartition, "partition %d of topic %q was deleted", p.number, p.known)
+	return nil, faultf(unknownTopicOrPartition, "partition %d of topic %q was deleted", p.number, p.sessionName)
 }
 
-func (p *fetching) reset(err error) {
-	p.err, p.old, p.diverged = err, nil, nil
+func (p *fetchPartition) reset(err error) {
+	p.err, p.messageSets, p.diverged = err, nil, nil
 	p.records, p.bytes = 0, 0
 	p.start, p.end, p.stable, p.leader, p.leadEpoch, p.preferred = -1, -1, -1, -1, -1, -1
 }
 
 // fail records a partition error and adds a leader hint if the client reached the wrong node or has a stale epoch.
-func (x *fetch) fail(p *fetching) {
+func (x *fetch) fail(p *fetchPartition) {
 	x.urgent = x.urgent || !p.missing() && p.isNew()
 	if code := readCode(p.err); x.version >= 12 && (code == notLeaderOrFollower || code == fencedLeaderEpoch) {
-		p.leader, p.leadEpoch = x.hints.of(&p.place)
+		p.leader, p.leadEpoch = x.hints.of(&p.partition)
 	}
 }
 
@@ -263,20 +265,20 @@ func (x *fetch) fail(p *fetching) {
 const zstdSince = 10
 
 // readPartition resolves a partition and reads it within the remaining limits.
-func (x *fetch) readPartition(ctx context.Context, img *image.Image, topic *image.Topic, p *fetching) (err error) {
-	if p.place, err = x.place(img, topic, p.number); err != nil {
+func (x *fetch) readPartition(ctx context.Context, img *image.Image, topic *image.Topic, p *fetchPartition) (err error) {
+	if p.partition, err = x.readablePartition(img, topic, p.number); err != nil {
 		return err
 	}
-	if err := p.place.checkEpoch(p.epoch); err != nil {
+	if err := p.partition.checkEpoch(p.epoch); err != nil {
 		return err
 	}
-	if p.place.groups != nil {
+	if p.partition.groups != nil {
 		return x.readGroups(ctx, p)
 	}
 	if x.version < zstdSince && topic.Settings(x.front.options().Topics).Compression == message.CodecZstd.String() {
-		return faultf(unsupportedCompression, "topic %q is stored with zstd compression, which Fetch version %d does not support", p.place.name, x.version)
+		return faultf(unsupportedCompression, "topic %q is stored with zstd compression, which Fetch version %d does not support", p.partition.name, x.version)
 	}
-	if p.place.followed {
+	if p.partition.followed {
 		if wait, err := p.await(); wait || err != nil {
 			return err
 		}
@@ -285,7 +287,7 @@ func (x *fetch) readPartition(ctx context.Context, img *image.Image, topic *imag
 		x.urgent = x.urgent || p.diverged != nil
 		return err
 	}
-	if sent, err := x.nearer(img, p); sent || err != nil {
+	if sent, err := x.selectReadReplica(img, p); sent || err != nil {
 		x.urgent = x.urgent || sent
 		return err
 	}
@@ -293,7 +295,7 @@ func (x *fetch) readPartition(ctx context.Context, img *image.Image, topic *imag
 	want := max(min(p.max, x.maxBytes-x.bytes), 0)
 	limit := x.reserve(ctx, want, first)
 	first = first && (limit > 0 || want == 0) // without memory, return only the bounds and no batch
-	got, err := x.front.ahead.read(ctx, aheadKey{p.place.store, p.place.queue, p.from, x.isolation}, limit, first)
+	got, err := x.front.ahead.read(ctx, aheadKey{p.partition.store, p.partition.queue, p.from, x.isolation}, limit, first)
 	p.start, p.end, p.stable, p.stored = got.Start, got.End, got.Stable, got.Bytes
 	if err != nil {
 		x.unreserve(limit)
@@ -302,7 +304,7 @@ func (x *fetch) readPartition(ctx context.Context, img *image.Image, topic *imag
 		}
 		return err
 	}
-	if x.wants != nil && len(got.Batches) > 0 {
+	if x.recordFilter != nil && len(got.Batches) > 0 {
 		if got.Batches, err = x.filter(ctx, p, got.Batches); err != nil {
 			got.Release()
 			x.unreserve(limit)
@@ -324,11 +326,11 @@ func (x *fetch) readPartition(ctx context.Context, img *image.Image, topic *imag
 }
 
 // stamp sets the base offset and leader epoch of each batch and returns their total size.
-func (p *fetching) stamp() (bytes int) {
+func (p *fetchPartition) stamp() (bytes int) {
 	for i := range p.found.Batches {
 		b := &p.found.Batches[i]
 		b.Batch.SetBaseOffset(b.BaseOffset)
-		b.Batch.SetLeaderEpoch(p.place.home.LeaderEpoch(int64(b.Term)))
+		b.Batch.SetLeaderEpoch(p.partition.placement.LeaderEpoch(int64(b.Term)))
 		bytes += len(b.Batch)
 	}
 	return bytes
@@ -337,24 +339,24 @@ func (p *fetching) stamp() (bytes int) {
 // verifiedDivergence compares the client's log with this one, using the last fetched epoch (v12). The newest epoch
 // cannot diverge, because only its leader wrote it. A client resets its position on divergence, so this replica first
 // runs a barrier to make sure that it is not merely lagging.
-func (p *fetching) verifiedDivergence(ctx context.Context) (*divergence, error) {
-	if p.last < 0 || p.last == p.place.epoch() {
+func (p *fetchPartition) verifiedDivergence(ctx context.Context) (*divergence, error) {
+	if p.last < 0 || p.last == p.partition.epoch() {
 		return nil, nil
 	}
 	if found, err := p.divergence(); found == nil && err == nil {
 		return nil, nil
 	}
-	if err := p.place.store.Barrier(ctx); err != nil {
+	if err := p.partition.store.Barrier(ctx); err != nil {
 		return nil, err
 	}
 	return p.divergence()
 }
 
-func (p *fetching) divergence() (*divergence, error) {
-	if newest := p.place.newestEpoch(); p.last > newest {
+func (p *fetchPartition) divergence() (*divergence, error) {
+	if newest := p.partition.newestEpoch(); p.last > newest {
 		return nil, faultf(offsetOutOfRange, "last fetched epoch %d is newer than the latest known leader epoch %d", p.last, newest)
 	}
-	epoch, end, err := p.place.endOfEpoch(p.last)
+	epoch, end, err := p.partition.endOfEpoch(p.last)
 	if err != nil || epoch == p.last && end >= p.from {
 		return nil, err
 	}
@@ -369,7 +371,7 @@ func (x *fetch) reserve(ctx context.Context, want int, wait bool) int {
 	}
 	granted := x.front.fetchMemory.take(int64(want))
 	if granted == 0 && wait {
-		ctx, cancel := context.WithDeadline(ctx, x.until)
+		ctx, cancel := context.WithDeadline(ctx, x.deadline)
 		defer cancel()
 		granted = x.front.fetchMemory.await(ctx, int64(want))
 	}
@@ -390,7 +392,7 @@ func (x *fetch) unreserve(bytes int) {
 func (x *fetch) drop() {
 	for i := range x.parts {
 		x.parts[i].found.Release()
-		x.parts[i].found, x.parts[i].old = rocketcore.ReadResult{}, nil
+		x.parts[i].found, x.parts[i].messageSets = rocketcore.ReadResult{}, nil
 	}
 	x.front.fetchMemory.give(x.reserved)
 	x.reserved = 0
@@ -398,7 +400,7 @@ func (x *fetch) drop() {
 
 // Release ends the fetch after its response has been written or abandoned.
 func (x *fetch) Release() {
-	if x.answered {
+	if x.completed {
 		x.readAhead()
 	}
 	x.drop()
@@ -406,7 +408,7 @@ func (x *fetch) Release() {
 	clear(x.parts)
 	clear(x.cuts)
 	clear(x.pieces)
-	if cap(x.parts) > keptParts || cap(x.cuts) > keptParts {
+	if cap(x.parts) > maxPooledParts || cap(x.cuts) > maxPooledParts {
 		x.parts, x.cuts, x.pieces = nil, nil, nil
 	}
 	*x = fetch{parts: x.parts[:0], notify: x.notify, cuts: x.cuts[:0], pieces: x.pieces[:0]}
@@ -414,4 +416,4 @@ func (x *fetch) Release() {
 }
 
 // maxPooledParts limits the slice capacity that a pooled fetch retains.
-const keptParts = 4096
+const maxPooledParts = 4096

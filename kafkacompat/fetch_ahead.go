@@ -16,15 +16,15 @@ import (
 
 const (
 	// readAheadMinBytes is the minimum size of a partition's response that triggers a read-ahead.
-	aheadFrom = 128 << 10
+	readAheadMinBytes = 128 << 10
 	// readAheadTTL is how long a read-ahead result waits for its fetch.
-	aheadKept = time.Second
+	readAheadTTL = time.Second
 )
 
 // readAheadCache holds the results of reads for fetches that have not arrived yet.
-type readsAhead struct {
+type readAheadCache struct {
 	used, wasted metrics.Counter // counts of reads
-	kept         time.Duration   // readAheadTTL
+	ttl          time.Duration   // readAheadTTL
 	running      sync.WaitGroup
 
 	mu    sync.Mutex // guards the fields below
@@ -47,9 +47,9 @@ type readAhead struct {
 	found   rocketcore.ReadResult
 }
 
-func newReadsAhead(bytes int64, r *metrics.Registry) *readsAhead {
+func newReadAheadCache(bytes int64, r *metrics.Registry) *readAheadCache {
 	reads := r.Counters("duolog_kafka_reads_ahead_total", "Read-aheads for a consumer's next fetch, by whether the fetch used them.", "result")
-	return &readsAhead{used: reads.With("used"), wasted: reads.With("wasted"), kept: aheadKept, free: int(bytes), reads: map[aheadKey]*readAhead{}}
+	return &readAheadCache{used: reads.With("used"), wasted: reads.With("wasted"), ttl: readAheadTTL, free: int(bytes), reads: map[aheadKey]*readAhead{}}
 }
 
 // readAhead starts reading the next range of each partition that has at least as many records left as were just
@@ -61,15 +61,15 @@ func (x *fetch) readAhead() {
 		if x.isolation != rocketcore.ReadUncommitted {
 			end = p.stable
 		}
-		if next := p.found.Next; p.bytes >= aheadFrom && len(p.found.Batches) > 0 && p.place.groups == nil && end-next >= next-p.from {
+		if next := p.found.Next; p.bytes >= readAheadMinBytes && len(p.found.Batches) > 0 && p.partition.groups == nil && end-next >= next-p.from {
 			p.found.Release() // the next read reuses its memory
-			x.front.ahead.begin(aheadKey{p.place.store, p.place.queue, next, x.isolation}, min(p.max, x.maxBytes))
+			x.front.ahead.begin(aheadKey{p.partition.store, p.partition.queue, next, x.isolation}, min(p.max, x.maxBytes))
 		}
 	}
 }
 
 // begin starts a read of up to limit bytes, if the memory is available.
-func (a *readsAhead) begin(key aheadKey, limit int) {
+func (a *readAheadCache) begin(key aheadKey, limit int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.reads == nil || a.reads[key] != nil || limit > a.free {
@@ -77,7 +77,7 @@ func (a *readsAhead) begin(key aheadKey, limit int) {
 	}
 	r := &readAhead{limit: limit, done: make(chan struct{})}
 	a.reads[key], a.free = r, a.free-limit
-	r.expires = time.AfterFunc(a.kept, func() {
+	r.expires = time.AfterFunc(a.ttl, func() {
 		if a.remove(key, func(there *readAhead) bool { return there == r }) != nil {
 			a.waste(r)
 		}
@@ -92,7 +92,7 @@ func (a *readsAhead) begin(key aheadKey, limit int) {
 }
 
 // remove transfers ownership of a read to the caller. It returns nil if no read fits.
-func (a *readsAhead) remove(key aheadKey, fits func(*readAhead) bool) *readAhead {
+func (a *readAheadCache) remove(key aheadKey, fits func(*readAhead) bool) *readAhead {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	r := a.reads[key]
@@ -105,14 +105,14 @@ func (a *readsAhead) remove(key aheadKey, fits func(*readAhead) bool) *readAhead
 	return r
 }
 
-func (a *readsAhead) waste(r *readAhead) {
+func (a *readAheadCache) waste(r *readAhead) {
 	<-r.done
 	r.found.Release()
 	a.wasted.Inc()
 }
 
 // read is Store.ReadVerified, using a read-ahead result where possible.
-func (a *readsAhead) read(ctx context.Context, key aheadKey, limit int, minOne bool) (rocketcore.ReadResult, error) {
+func (a *readAheadCache) read(ctx context.Context, key aheadKey, limit int, minOne bool) (rocketcore.ReadResult, error) {
 	if r := a.remove(key, func(r *readAhead) bool { return r.limit <= limit }); r != nil {
 		<-r.done
 		if now, err := key.store.Bounds(key.queue); err == nil && len(r.found.Batches) > 0 && now.Start <= key.from {
@@ -126,7 +126,7 @@ func (a *readsAhead) read(ctx context.Context, key aheadKey, limit int, minOne b
 }
 
 // close prevents new reads and waits for running ones.
-func (a *readsAhead) close() {
+func (a *readAheadCache) close() {
 	a.mu.Lock()
 	for _, r := range a.reads {
 		r.expires.Stop()

@@ -25,17 +25,17 @@ func (c *tally) Inc() { c.n.Add(1) }
 
 // backlog is a partition of ten batches, of which one fetch returns three.
 type backlog struct {
-	*door
+	*testServer
 	c            net.Conn
 	topic        *image.Topic
 	used, wasted tally
 }
 
 func newBacklog(t *testing.T, o Options, kept time.Duration) *backlog {
-	b := &backlog{door: openNode(t, o)}
+	b := &backlog{testServer: openNode(t, o)}
 	a := b.front.ahead
 	a.mu.Lock()
-	a.used, a.wasted, a.kept = &b.used, &b.wasted, kept
+	a.used, a.wasted, a.ttl = &b.used, &b.wasted, kept
 	a.mu.Unlock()
 	b.topic, b.c = b.node.create("orders", 1), b.dial(t)
 	for range 10 {
@@ -53,7 +53,7 @@ func (b *backlog) fetch(t *testing.T, from int64, bytes int32) string {
 	req := fetchRequest(b.topic, 0, from, 0)
 	req.Topics[0].Partitions[0].PartitionMaxBytes = bytes
 	got := fetchOne(t, b.c, 12, req)
-	ask(t, b.c, kmsg.NewPtrApiVersionsRequest(), 0, kmsg.NewPtrApiVersionsResponse()) // responses are ordered, so the fetch has been released
+	roundTrip(t, b.c, kmsg.NewPtrApiVersionsRequest(), 0, kmsg.NewPtrApiVersionsResponse()) // responses are ordered, so the fetch has been released
 	return fmt.Sprintf("error %d, %v of %d to %d", got.ErrorCode, offsets(t, got.RecordBatches), got.LogStartOffset, got.HighWatermark)
 }
 
@@ -65,13 +65,13 @@ func (b *backlog) waiting() int {
 }
 
 // A read-ahead does not change the next response, regardless of what happened in between.
-func TestReadAheadChangesNoAnswer(t *testing.T) {
+func TestReadAheadDoesNotChangeResponse(t *testing.T) {
 	deleteUpTo := func(offset int64) func(*testing.T, *backlog) {
 		return func(t *testing.T, b *backlog) {
 			req := kmsg.NewPtrDeleteRecordsRequest()
 			req.TimeoutMillis = 60_000
 			req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: "orders", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: offset}}}}
-			ask(t, b.c, req, 2, kmsg.NewPtrDeleteRecordsResponse())
+			roundTrip(t, b.c, req, 2, kmsg.NewPtrDeleteRecordsResponse())
 		}
 	}
 	for name, c := range map[string]struct {

@@ -16,18 +16,18 @@ import "github.com/duolog/duolog/kraft/image"
 // The creation of a missing partition ends the wait.
 
 // missing reports whether the topic or partition is unknown to this node.
-func (p *fetching) missing() bool {
+func (p *fetchPartition) missing() bool {
 	code := codeOf(p.err)
 	return code == unknownTopicOrPartition || code == unknownTopicID
 }
 
 // isNew reports whether the partition's error must still be reported to the client.
-func (p *fetching) isNew() bool {
+func (p *fetchPartition) isNew() bool {
 	switch code := readCode(p.err); code {
 	case notLeaderOrFollower, fencedLeaderEpoch, unknownLeaderEpoch:
 		return true
 	default:
-		return code != p.told
+		return code != p.reported
 	}
 }
 

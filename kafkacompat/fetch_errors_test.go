@@ -13,7 +13,7 @@ import (
 
 // A fetch of an unknown partition together with valid ones keeps waiting; otherwise the client would retry in a busy
 // loop.
-func TestFetchWaitsBesideWhatIsMissing(t *testing.T) {
+func TestFetchWaitsDespiteUnknownPartition(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 1)
 	deleted := d.node.create("deleted", 1)
@@ -31,7 +31,7 @@ func TestFetchWaitsBesideWhatIsMissing(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := d.dial(t)
-			ask := func(wait time.Duration, from int64) (code Code, records int, took time.Duration) {
+			request := func(wait time.Duration, from int64) (code Code, records int, took time.Duration) {
 				req := fetchRequest(orders, 0, from, wait)
 				req.Topics = append(req.Topics, fetchRequest(tc.topic, tc.part, 0, 0).Topics...)
 				begun := time.Now()
@@ -47,10 +47,10 @@ func TestFetchWaitsBesideWhatIsMissing(t *testing.T) {
 				return parts[1].ErrorCode, len(offsets(t, parts[0].RecordBatches)), time.Since(begun)
 			}
 			end := mustProduce(t, c, orders, 0, aBatchNow(message.BuildOptions{}, "x")) + 1
-			if code, _, took := ask(50*time.Millisecond, end); code != tc.code || took < 50*time.Millisecond {
+			if code, _, took := request(50*time.Millisecond, end); code != tc.code || took < 50*time.Millisecond {
 				t.Errorf("error %d after %v, want %d after 50 ms", code, took, tc.code)
 			}
-			if code, records, _ := ask(time.Hour, end-1); code != tc.code || records != 1 {
+			if code, records, _ := request(time.Hour, end-1); code != tc.code || records != 1 {
 				t.Errorf("error %d and %d records, want %d beside one", code, records, tc.code)
 			}
 		})
@@ -59,7 +59,7 @@ func TestFetchWaitsBesideWhatIsMissing(t *testing.T) {
 
 // A session reports an error immediately once, then only along with other results, until the client requests the
 // partition again.
-func TestFetchSessionTellsAnErrorOnce(t *testing.T) {
+func TestFetchSessionReportsErrorOnce(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 1)
 	deleted := d.node.create("deleted", 1)
@@ -75,7 +75,7 @@ func TestFetchSessionTellsAnErrorOnce(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := d.dial(t)
 			id, epoch := int32(0), int32(0)
-			ask := func(wait time.Duration, topics ...kmsg.FetchRequestTopic) time.Duration {
+			request := func(wait time.Duration, topics ...kmsg.FetchRequestTopic) time.Duration {
 				t.Helper()
 				req := kmsg.NewPtrFetchRequest()
 				req.MaxWaitMillis, req.MinBytes, req.SessionID, req.SessionEpoch, req.Topics = int32(wait.Milliseconds()), 1, id, epoch, topics
@@ -88,18 +88,18 @@ func TestFetchSessionTellsAnErrorOnce(t *testing.T) {
 				id, epoch = resp.SessionID, epoch+1
 				return time.Since(begun)
 			}
-			asked := asking(tc.topic, tc.offset, 0)
-			ask(time.Hour, asked...)
-			if took := ask(50 * time.Millisecond); took < 50*time.Millisecond {
+			requested := fetchTopics(tc.topic, tc.offset, 0)
+			request(time.Hour, requested...)
+			if took := request(50 * time.Millisecond); took < 50*time.Millisecond {
 				t.Errorf("told again after %v", took)
 			}
-			ask(time.Hour, asked...)
+			request(time.Hour, requested...)
 		})
 	}
 }
 
 // A fetch that waits for an unknown topic completes when the topic is created.
-func TestFetchHearsOfANewTopic(t *testing.T) {
+func TestFetchCompletesOnTopicCreation(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 1)
 	c := d.dial(t)

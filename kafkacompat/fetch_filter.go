@@ -51,7 +51,7 @@ func groupNamedBy(clientID string) string {
 
 // filter removes the records that do not match the client's filter. The last batch is always kept, empty if necessary,
 // so that the client advances past it. Control batches and undecodable batches are kept too.
-func (x *fetch) filter(ctx context.Context, p *fetching, batches []rocketcore.Found) ([]rocketcore.Found, error) {
+func (x *fetch) filter(ctx context.Context, p *fetchPartition, batches []rocketcore.Found) ([]rocketcore.Found, error) {
 	kept := batches[:0]
 	for i := range batches {
 		b := &batches[i]
@@ -60,18 +60,18 @@ func (x *fetch) filter(ctx context.Context, p *fetching, batches []rocketcore.Fo
 			continue
 		}
 		before := b.Batch.Count()
-		filtered, err := x.filterBatch(ctx, p.place.store, b)
+		filtered, err := x.filterBatch(ctx, p.partition.store, b)
 		if err != nil {
 			return nil, err
 		}
 		if filtered == nil {
-			x.front.declined.Add(float64(before))
+			x.front.filtered.Add(float64(before))
 			if i < len(batches)-1 {
 				continue
 			}
 			filtered = b.Batch.WithoutRecords()
 		} else {
-			x.front.declined.Add(float64(before - filtered.Count()))
+			x.front.filtered.Add(float64(before - filtered.Count()))
 		}
 		b.Batch = filtered
 		kept = append(kept, *b)
@@ -83,7 +83,7 @@ func (x *fetch) filter(ctx context.Context, p *fetching, batches []rocketcore.Fo
 func (x *fetch) filterBatch(ctx context.Context, store *rocketcore.Store, b *rocketcore.Found) (message.Batch, error) {
 	wanted, any := make([]bool, 0, b.Batch.Count()), false
 	err := store.EachMessage(ctx, b, 0, func(r *message.Record, a *message.Attributes) bool {
-		yes := x.wants.Wants(r, a)
+		yes := x.recordFilter.Wants(r, a)
 		wanted, any = append(wanted, yes), any || yes
 		return true
 	})

@@ -72,7 +72,7 @@ func TestGroupsHaveFilters(t *testing.T) {
 
 // If no record matches, the response has the offsets but no records. Clients that predate record batches are not
 // filtered.
-func TestNothingIsWanted(t *testing.T) {
+func TestFilterMatchesNoRecords(t *testing.T) {
 	d := openNode(t, Options{ParseFilter: parseBeginsWith})
 	orders := d.node.create("orders", 1)
 	c := d.dial(t)
@@ -91,12 +91,12 @@ func TestNothingIsWanted(t *testing.T) {
 	}
 }
 
-func TestAWrongFilterIsRefused(t *testing.T) {
+func TestInvalidFilterIsRejected(t *testing.T) {
 	f := bareFront(Options{ParseFilter: parseBeginsWith})
 	for value, want := range map[string]string{"eu": "", "": "", "bad": `consumer.filter: at character 1: "bad" is no prefix`} {
 		got := ""
 		if err := f.checkGroupFilter([]controller.ConfigOp{{Name: controller.ConsumerFilter, Value: &value}, {Name: controller.ConsumerFilter, Op: controller.OpDelete}}); err != nil {
-			got = *sentence(err)
+			got = *errorMessage(err)
 		}
 		if got != want {
 			t.Errorf("%q: %s", value, got)

@@ -17,7 +17,7 @@ import (
 // other than Fetch (kafka.md 4.6; ReplicaManager.readFromLog, Partition.readRecords).
 
 // readablePartition resolves a partition that this node may serve, as leader or follower.
-func (x *fetch) place(img *image.Image, topic *image.Topic, number int32) (partition, error) {
+func (x *fetch) readablePartition(img *image.Image, topic *image.Topic, number int32) (partition, error) {
 	p, err := x.front.partitionOf(img, topic, number)
 	if codeOf(err) != notLeaderOrFollower || x.rack == "" || p.shard == nil {
 		return p, err
@@ -33,23 +33,23 @@ func (x *fetch) place(img *image.Image, topic *image.Topic, number int32) (parti
 
 // await reports whether a fetch from a follower must wait for the requested offset. If so, the caller skips the
 // divergence check, because this replica may not have the client's last epoch either.
-func (p *fetching) await() (bool, error) {
-	b, err := p.place.store.Bounds(p.place.queue)
+func (p *fetchPartition) await() (bool, error) {
+	b, err := p.partition.store.Bounds(p.partition.queue)
 	if err != nil || p.from <= b.End {
 		return false, err
 	}
 	p.start, p.end, p.stable, p.stored = b.Start, b.End, b.Stable, b.Bytes
-	if p.place.store.CatchesUp() {
+	if p.partition.store.CatchesUp() {
 		return true, nil
 	}
 	return false, fmt.Errorf("follower replica of partition %d of %q ends at offset %d, before the requested offset %d: %w",
-		p.number, p.place.name, b.End, p.from, rocketcore.ErrOffsetOutOfRange)
+		p.number, p.partition.name, b.End, p.from, rocketcore.ErrOffsetOutOfRange)
 }
 
 // selectReadReplica picks a replica in the consumer's rack if this node leads the partition from another rack. It
 // returns false if no such replica can serve the fetch.
-func (x *fetch) nearer(img *image.Image, p *fetching) (bool, error) {
-	if x.rack == "" || p.place.followed || x.front.options().ReadLeaders {
+func (x *fetch) selectReadReplica(img *image.Image, p *fetchPartition) (bool, error) {
+	if x.rack == "" || p.partition.followed || x.front.options().ReadLeaders {
 		return false, nil
 	}
 	inRack := func(id image.NodeID) bool {
@@ -57,7 +57,7 @@ func (x *fetch) nearer(img *image.Image, p *fetching) (bool, error) {
 		return ok && n.Rack == x.rack
 	}
 	near := map[uint64]image.NodeID{} // by raft id
-	for _, r := range p.place.shard.Replicas {
+	for _, r := range p.partition.shard.Replicas {
 		if _, reached := endpoint(img, r.Node, x.listener); reached && inRack(r.Node) {
 			near[r.ID] = r.Node
 		}
@@ -65,11 +65,11 @@ func (x *fetch) nearer(img *image.Image, p *fetching) (bool, error) {
 	if len(near) == 0 || inRack(x.front.node.ID()) {
 		return false, nil
 	}
-	b, err := p.place.store.Bounds(p.place.queue)
+	b, err := p.partition.store.Bounds(p.partition.queue)
 	if err != nil || p.from < b.Start || p.from > b.End {
 		return false, err // the leader reports the error itself
 	}
-	holders, err := p.place.store.Holders(p.place.queue, p.from)
+	holders, err := p.partition.store.Holders(p.partition.queue, p.from)
 	for _, id := range holders {
 		if node, ok := near[id]; ok {
 			p.start, p.end, p.stable, p.preferred = b.Start, b.End, b.Stable, int32(node)
@@ -89,11 +89,11 @@ func newFollowerReads(r *metrics.Registry) followerReads {
 	}
 }
 
-func (c *followerReads) count(p *fetching) {
+func (c *followerReads) count(p *fetchPartition) {
 	switch {
 	case p.preferred >= 0:
 		c.sent.Inc()
-	case p.place.followed:
+	case p.partition.followed:
 		c.bytes.Add(float64(p.bytes))
 	}
 }

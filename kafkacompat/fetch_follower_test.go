@@ -29,17 +29,17 @@ func TestFetchFromAFollower(t *testing.T) {
 		}
 	}
 	put()
-	ask := func(version int16, rack string, offset int64, wait time.Duration) kmsg.FetchResponseTopicPartition {
+	request := func(version int16, rack string, offset int64, wait time.Duration) kmsg.FetchResponseTopicPartition {
 		t.Helper()
 		req := fetchRequest(topic, part, offset, wait)
 		req.Rack = rack
 		return fetchOne(t, d.dial(t), version, req)
 	}
 	for version := int16(10); version <= 18; version++ {
-		if got := ask(version, "", 0, time.Minute); got.ErrorCode != notLeaderOrFollower {
+		if got := request(version, "", 0, time.Minute); got.ErrorCode != notLeaderOrFollower {
 			t.Errorf("v%d without a rack: %+v", version, got)
 		}
-		got := ask(version, "west", 0, time.Minute)
+		got := request(version, "west", 0, time.Minute)
 		if version < 11 { // these versions have no rack field
 			if got.ErrorCode != notLeaderOrFollower {
 				t.Errorf("v%d: %+v", version, got)
@@ -50,13 +50,13 @@ func TestFetchFromAFollower(t *testing.T) {
 			t.Errorf("v%d: batches %v of %+v", version, bases, got)
 		}
 	}
-	if got := ask(12, "west", 4, time.Minute); got.ErrorCode != offsetOutOfRange || got.HighWatermark != 3 || got.LogStartOffset != 0 {
+	if got := request(12, "west", 4, time.Minute); got.ErrorCode != offsetOutOfRange || got.HighWatermark != 3 || got.LogStartOffset != 0 {
 		t.Errorf("beyond what the follower has: %+v", got)
 	}
 
 	arrived, began := make(chan kmsg.FetchResponseTopicPartition), time.Now()
 	const most = 5 * time.Minute
-	go func() { arrived <- ask(12, "west", 3, most) }()
+	go func() { arrived <- request(12, "west", 3, most) }()
 	put()
 	if got := <-arrived; got.ErrorCode != none || got.HighWatermark != 6 || len(got.RecordBatches) == 0 {
 		t.Errorf("a fetch that waited for the follower: %+v", got)
@@ -67,7 +67,7 @@ func TestFetchFromAFollower(t *testing.T) {
 
 	self, _ := d.node.Image().Node(1)
 	d.node.decide(&controller.FenceNode{Node: 1, Incarnation: self.Incarnation, Fenced: true})
-	if got := ask(12, "west", 0, time.Minute); got.ErrorCode != notLeaderOrFollower || got.CurrentLeader.LeaderID != 2 {
+	if got := request(12, "west", 0, time.Minute); got.ErrorCode != notLeaderOrFollower || got.CurrentLeader.LeaderID != 2 {
 		t.Errorf("of a hidden node: %+v", got)
 	}
 }

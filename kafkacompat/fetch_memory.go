@@ -18,7 +18,7 @@ type fetchMemory struct {
 }
 
 // minGrant is the smallest partial grant; a smaller one is not worth a read.
-const leastGrant = 64 << 10
+const minGrant = 64 << 10
 
 func newFetchMemory(limit int64) *fetchMemory { return &fetchMemory{limit: limit, free: limit} }
 
@@ -34,7 +34,7 @@ func (m *fetchMemory) grant(want int64) int64 {
 	if m.free < m.limit/2 {
 		granted = min(want, m.free/4)
 	}
-	if granted < want && granted < leastGrant {
+	if granted < want && granted < minGrant {
 		return 0
 	}
 	m.free -= granted

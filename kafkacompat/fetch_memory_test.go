@@ -9,7 +9,7 @@ import (
 	"github.com/duolog/duolog/internal/bubble"
 )
 
-func TestFetchMemoryLeavesSomethingForOthers(t *testing.T) {
+func TestFetchMemoryPreventsStarvation(t *testing.T) {
 	const mib = 1 << 20
 	m := newFetchMemory(256 * mib)
 	taken := []int64{m.take(50 * mib), m.take(90 * mib)}
@@ -27,7 +27,7 @@ func TestFetchMemoryLeavesSomethingForOthers(t *testing.T) {
 	}
 	for m.take(55*mib) > 0 {
 	}
-	if m.free <= 0 || m.free > 4*leastGrant {
+	if m.free <= 0 || m.free > 4*minGrant {
 		t.Errorf("%d are left", m.free)
 	}
 	if got := m.take(100); got != 100 {

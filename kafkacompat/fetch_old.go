@@ -18,7 +18,7 @@ const batchesSince = 4
 
 // convert down-converts a partition's batches to message sets of up to limit bytes, and returns their size. The first
 // batch is converted regardless of the limit.
-func (x *fetch) convert(ctx context.Context, p *fetching, batches []rocketcore.Found, limit int) (int, error) {
+func (x *fetch) convert(ctx context.Context, p *fetchPartition, batches []rocketcore.Found, limit int) (int, error) {
 	w := message.NewOldWriter(x.oldFormat())
 	for i := range batches {
 		done := w.Len()
@@ -34,8 +34,8 @@ func (x *fetch) convert(ctx context.Context, p *fetching, batches []rocketcore.F
 			break
 		}
 	}
-	p.old = w.Bytes()
-	return len(p.old), nil
+	p.messageSets = w.Bytes()
+	return len(p.messageSets), nil
 }
 
 // oldFormat returns the message format of a Fetch version below batchesSince.
@@ -47,7 +47,7 @@ func (x *fetch) oldFormat() int8 {
 }
 
 // convertBatch appends one batch. If it is uncompressed, records before the fetch offset are skipped.
-func (x *fetch) convertBatch(ctx context.Context, p *fetching, w *message.OldWriter, b *rocketcore.Found) error {
+func (x *fetch) convertBatch(ctx context.Context, p *fetchPartition, w *message.OldWriter, b *rocketcore.Found) error {
 	if b.Batch.IsControl() {
 		return nil
 	}
@@ -59,7 +59,7 @@ func (x *fetch) convertBatch(ctx context.Context, p *fetching, w *message.OldWri
 	if b.Batch.Codec() == message.CodecNone {
 		from = p.from
 	}
-	err := p.place.store.EachRecord(ctx, b, from, func(r *message.Record, _ bool) bool {
+	err := p.partition.store.EachRecord(ctx, b, from, func(r *message.Record, _ bool) bool {
 		w.Add(b.BaseOffset+message.Offset(r.OffsetDelta), r)
 		return true
 	})

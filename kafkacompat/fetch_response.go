@@ -36,8 +36,8 @@ func (x *fetch) AppendTo(dst []byte) []byte {
 
 // Gather returns the response as buffers: protocol fields, appended to head, interleaved with the batches.
 func (x *fetch) Gather(head []byte) net.Buffers {
-	x.tell()
-	g := gathering{bytes: head, compact: x.IsFlexible(), cuts: x.cuts[:0]}
+	x.updateSession()
+	g := gatherWriter{bytes: head, compact: x.IsFlexible(), cuts: x.cuts[:0]}
 	if x.version >= 1 {
 		g.int32(x.throttled)
 	}
@@ -63,29 +63,29 @@ func (x *fetch) sessionID() int32 {
 
 // run returns the length of the leading run of partitions that belong to one topic, and how many of them the response
 // includes. Omitted partitions of any topic count as part of the run.
-func run(parts []fetching) (all, told int) {
+func run(parts []fetchPartition) (all, included int) {
 	first := -1
 	for i := range parts {
 		p := &parts[i]
-		if p.silent {
+		if p.omitted {
 			continue
 		}
 		if first < 0 {
 			first = i
 		}
 		if !p.sameTopic(&parts[first]) {
-			return i, told
+			return i, included
 		}
-		told++
+		included++
 	}
-	return len(parts), told
+	return len(parts), included
 }
 
 // countRuns counts the response's topic entries. A topic has several if its partitions are not adjacent.
 func (x *fetch) countRuns() (n int) {
 	for parts := x.parts; len(parts) > 0; {
-		all, told := run(parts)
-		if told > 0 {
+		all, included := run(parts)
+		if included > 0 {
 			n++
 		}
 		parts = parts[all:]
@@ -94,12 +94,12 @@ func (x *fetch) countRuns() (n int) {
 }
 
 // gatherRun writes one topic entry and returns the number of partitions that it consumed.
-func (x *fetch) gatherRun(g *gathering, parts []fetching) int {
-	all, told := run(parts)
+func (x *fetch) gatherRun(g *gatherWriter, parts []fetchPartition) int {
+	all, included := run(parts)
 	written := false
 	for i := range parts[:all] {
 		p := &parts[i]
-		if p.silent {
+		if p.omitted {
 			continue
 		}
 		if !written {
@@ -109,7 +109,7 @@ func (x *fetch) gatherRun(g *gathering, parts []fetching) int {
 			} else {
 				g.string(p.name)
 			}
-			g.arrayLen(told)
+			g.arrayLen(included)
 		}
 		x.gatherPartition(g, p)
 	}
@@ -119,9 +119,9 @@ func (x *fetch) gatherRun(g *gathering, parts []fetching) int {
 	return all
 }
 
-func (x *fetch) gatherPartition(g *gathering, p *fetching) {
+func (x *fetch) gatherPartition(g *gatherWriter, p *fetchPartition) {
 	g.int32(p.number)
-	g.int16(knownTo(x.version, storageErrorInFetch, readCode(p.err)))
+	g.int16(codeForVersion(x.version, storageErrorInFetch, readCode(p.err)))
 	g.int64(int64(p.end)) // high watermark
 	if x.version >= 4 {
 		x.gatherStable(g, p)
@@ -129,13 +129,13 @@ func (x *fetch) gatherPartition(g *gathering, p *fetching) {
 	if x.version >= 11 {
 		g.int32(p.preferred)
 	}
-	size := len(p.old)
+	size := len(p.messageSets)
 	for i := range p.found.Batches {
 		size += len(p.found.Batches[i].Batch)
 	}
 	g.bytesLen(size)
-	if len(p.old) > 0 {
-		g.cut(p.old)
+	if len(p.messageSets) > 0 {
+		g.cut(p.messageSets)
 	}
 	for i := range p.found.Batches {
 		g.cut(p.found.Batches[i].Batch)
@@ -144,7 +144,7 @@ func (x *fetch) gatherPartition(g *gathering, p *fetching) {
 }
 
 // gatherStable writes the last stable offset, the log start offset and the aborted transactions.
-func (x *fetch) gatherStable(g *gathering, p *fetching) {
+func (x *fetch) gatherStable(g *gatherWriter, p *fetchPartition) {
 	g.int64(int64(p.stable))
 	if x.version >= 5 {
 		g.int64(int64(p.start))
@@ -162,7 +162,7 @@ func (x *fetch) gatherStable(g *gathering, p *fetching) {
 }
 
 // gatherTags writes a partition's tagged fields: the diverging epoch and the current leader.
-func (p *fetching) gatherTags(g *gathering) {
+func (p *fetchPartition) gatherTags(g *gatherWriter) {
 	if !g.compact {
 		return
 	}
@@ -192,12 +192,12 @@ func (p *fetching) gatherTags(g *gathering) {
 }
 
 // gatherEndpoints writes the top-level tagged fields: the addresses of hinted leaders, since v16.
-func (x *fetch) gatherEndpoints(g *gathering) {
+func (x *fetch) gatherEndpoints(g *gatherWriter) {
 	if x.version < 16 || len(x.hints.nodes) == 0 {
 		g.noTags()
 		return
 	}
-	var list gathering
+	var list gatherWriter
 	list.compact = true
 	list.arrayLen(len(x.hints.nodes))
 	for _, n := range x.hints.nodes {
@@ -218,7 +218,7 @@ func (x *fetch) gatherEndpoints(g *gathering) {
 }
 
 // gatherWriter encodes protocol primitives into one slice and records where external buffers are inserted.
-type gathering struct {
+type gatherWriter struct {
 	bytes   []byte
 	compact bool
 	cuts    []cut
@@ -229,14 +229,14 @@ type cut struct {
 	bytes []byte
 }
 
-func (g *gathering) int16(v int16)    { g.bytes = binary.BigEndian.AppendUint16(g.bytes, uint16(v)) }
-func (g *gathering) int32(v int32)    { g.bytes = binary.BigEndian.AppendUint32(g.bytes, uint32(v)) }
-func (g *gathering) int64(v int64)    { g.bytes = binary.BigEndian.AppendUint64(g.bytes, uint64(v)) }
-func (g *gathering) uvarint(v uint32) { g.bytes = binary.AppendUvarint(g.bytes, uint64(v)) }
-func (g *gathering) cut(bytes []byte) { g.cuts = append(g.cuts, cut{len(g.bytes), bytes}) }
+func (g *gatherWriter) int16(v int16)    { g.bytes = binary.BigEndian.AppendUint16(g.bytes, uint16(v)) }
+func (g *gatherWriter) int32(v int32)    { g.bytes = binary.BigEndian.AppendUint32(g.bytes, uint32(v)) }
+func (g *gatherWriter) int64(v int64)    { g.bytes = binary.BigEndian.AppendUint64(g.bytes, uint64(v)) }
+func (g *gatherWriter) uvarint(v uint32) { g.bytes = binary.AppendUvarint(g.bytes, uint64(v)) }
+func (g *gatherWriter) cut(bytes []byte) { g.cuts = append(g.cuts, cut{len(g.bytes), bytes}) }
 
 // arrayLen and bytesLen have the same encoding; neither writes null.
-func (g *gathering) arrayLen(n int) {
+func (g *gatherWriter) arrayLen(n int) {
 	if g.compact {
 		g.uvarint(uint32(n) + 1)
 	} else {
@@ -244,9 +244,9 @@ func (g *gathering) arrayLen(n int) {
 	}
 }
 
-func (g *gathering) bytesLen(n int) { g.arrayLen(n) }
+func (g *gatherWriter) bytesLen(n int) { g.arrayLen(n) }
 
-func (g *gathering) nullArray() {
+func (g *gatherWriter) nullArray() {
 	if g.compact {
 		g.uvarint(0)
 	} else {
@@ -254,7 +254,7 @@ func (g *gathering) nullArray() {
 	}
 }
 
-func (g *gathering) string(s string) {
+func (g *gatherWriter) string(s string) {
 	if g.compact {
 		g.uvarint(uint32(len(s)) + 1)
 	} else {
@@ -263,7 +263,7 @@ func (g *gathering) string(s string) {
 	g.bytes = append(g.bytes, s...)
 }
 
-func (g *gathering) noTags() {
+func (g *gatherWriter) noTags() {
 	if g.compact {
 		g.bytes = append(g.bytes, 0)
 	}
@@ -271,7 +271,7 @@ func (g *gathering) noTags() {
 
 // pieces splits the encoded bytes at the cuts and appends the buffers to pieces. It must run last, because appending
 // may reallocate the slice.
-func (g *gathering) pieces(pieces net.Buffers) net.Buffers {
+func (g *gatherWriter) pieces(pieces net.Buffers) net.Buffers {
 	pieces = slices.Grow(pieces, 2*len(g.cuts)+1)
 	from := 0
 	for _, c := range g.cuts {

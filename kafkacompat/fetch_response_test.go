@@ -22,16 +22,16 @@ func TestFetchResponseLayout(t *testing.T) {
 	for version := int16(0); version <= 18; version++ {
 		x := &fetch{
 			version: version, isolation: rocketcore.ReadCommitted,
-			parts: []fetching{
-				{name: "left out", number: 3, silent: true},
+			parts: []fetchPartition{
+				{name: "left out", number: 3, omitted: true},
 				{name: "orders", id: id, number: 0, start: 3, end: 1 << 40, found: found("first batch", "second"), leader: -1, leadEpoch: -1},
-				{name: "left out", number: 4, silent: true},
+				{name: "left out", number: 4, omitted: true},
 				{name: "orders", id: id, number: 7, start: 0, end: 0, leader: -1, leadEpoch: -1},
 				{name: "orders", id: id, number: 1, start: 5, end: 9, diverged: &divergence{epoch: 4, end: 7}, leader: -1, leadEpoch: -1},
 				{name: "x", number: 2, start: -1, end: -1, err: faultf(notLeaderOrFollower, ""), leader: -1, leadEpoch: -1},
-				{name: "x", number: 3, silent: true},
+				{name: "x", number: 3, omitted: true},
 				{name: "orders", id: id, number: 2, start: 1, end: 1, leader: -1, leadEpoch: -1},
-				{name: "left out", number: 5, silent: true},
+				{name: "left out", number: 5, omitted: true},
 			},
 		}
 		for i := range x.parts {

@@ -25,10 +25,10 @@ type sessionClient struct {
 
 // fetch sends the session's next fetch, with partitions to add or update and partitions to forget. It returns a summary
 // of the response: "orders/0@2+1" is partition 0 with high watermark 2 and one batch, and "!3" is error code 3.
-func (s *sessionClient) fetch(asked []kmsg.FetchRequestTopic, forgotten ...kmsg.FetchRequestForgottenTopic) string {
+func (s *sessionClient) fetch(topics []kmsg.FetchRequestTopic, forgotten ...kmsg.FetchRequestForgottenTopic) string {
 	s.t.Helper()
 	req := kmsg.NewPtrFetchRequest()
-	req.MinBytes, req.SessionID, req.SessionEpoch, req.Topics, req.ForgottenTopics = 0, s.id, s.epoch, asked, forgotten
+	req.MinBytes, req.SessionID, req.SessionEpoch, req.Topics, req.ForgottenTopics = 0, s.id, s.epoch, topics, forgotten
 	send(s.t, s.c, req, s.version)
 	resp := receive(s.t, s.c, s.version, kmsg.NewPtrFetchResponse())
 	if resp.ErrorCode != 0 {
@@ -43,7 +43,7 @@ func (s *sessionClient) fetch(asked []kmsg.FetchRequestTopic, forgotten ...kmsg.
 		s.t.Errorf("session %d was answered as %d", s.id, resp.SessionID)
 	}
 	s.epoch++
-	var told []string
+	var reported []string
 	for _, topic := range resp.Topics {
 		name := topic.Topic
 		if s.version >= 13 {
@@ -57,13 +57,13 @@ func (s *sessionClient) fetch(asked []kmsg.FetchRequestTopic, forgotten ...kmsg.
 			if p.ErrorCode != 0 {
 				one += fmt.Sprintf("!%d", p.ErrorCode)
 			}
-			told = append(told, one)
+			reported = append(reported, one)
 		}
 	}
-	return strings.Join(told, " ")
+	return strings.Join(reported, " ")
 }
 
-func asking(topic *image.Topic, offset int64, numbers ...int32) []kmsg.FetchRequestTopic {
+func fetchTopics(topic *image.Topic, offset int64, numbers ...int32) []kmsg.FetchRequestTopic {
 	out := kmsg.FetchRequestTopic{Topic: topic.Name, TopicID: topic.ID}
 	for _, n := range numbers {
 		p := kmsg.NewFetchRequestTopicPartition()
@@ -92,7 +92,7 @@ func TestFetchSessions(t *testing.T) {
 				name = fmt.Sprintf("%x", orders.ID[0])
 			}
 			s := &sessionClient{t: t, c: d.dial(t), version: version}
-			s.want(s.fetch(asking(orders, 0, 0, 1, 2)), name+"/0@0 "+name+"/1@0 "+name+"/2@0")
+			s.want(s.fetch(fetchTopics(orders, 0, 0, 1, 2)), name+"/0@0 "+name+"/1@0 "+name+"/2@0")
 			if s.id <= 0 {
 				t.Fatalf("session %d", s.id)
 			}
@@ -100,17 +100,17 @@ func TestFetchSessions(t *testing.T) {
 			produced(1)
 			s.want(s.fetch(nil), name+"/1@1+1")
 			s.want(s.fetch(nil), name+"/1@1+1") // the client has not advanced its offset
-			s.want(s.fetch(asking(orders, 1, 1)), "")
+			s.want(s.fetch(fetchTopics(orders, 1, 1)), "")
 			produced(2)
 			produced(1)
 			s.want(s.fetch(nil), name+"/2@1+1 "+name+"/1@2+1") // a partition that returned records moves to the end
 			forgotten := kmsg.FetchRequestForgottenTopic{Topic: orders.Name, TopicID: orders.ID, Partitions: []int32{2, 9}}
-			s.want(s.fetch(asking(orders, 2, 1), forgotten), "")
+			s.want(s.fetch(fetchTopics(orders, 2, 1), forgotten), "")
 			produced(2)
 			produced(0)
-			s.want(s.fetch(asking(orders, 7, 1)), name+"/0@1+1 "+name+"/1@2!1")
-			s.want(s.fetch(asking(orders, 1, 0)), name+"/1@2!1") // an error is reported each time
-			s.want(s.fetch(asking(orders, 2, 1)), name+"/1@2")   // the partition is reported once more when the error clears
+			s.want(s.fetch(fetchTopics(orders, 7, 1)), name+"/0@1+1 "+name+"/1@2!1")
+			s.want(s.fetch(fetchTopics(orders, 1, 0)), name+"/1@2!1") // an error is reported each time
+			s.want(s.fetch(fetchTopics(orders, 2, 1)), name+"/1@2")   // the partition is reported once more when the error clears
 			s.want(s.fetch(nil), "")
 
 			stale := &sessionClient{t: t, c: d.dial(t), version: version, id: s.id, epoch: s.epoch - 1}
@@ -123,7 +123,7 @@ func TestFetchSessions(t *testing.T) {
 			s.want(s.fetch(nil), "")
 
 			s.epoch = -1 // final fetch of the session
-			s.want(s.fetch(asking(orders, 1, 0)), name+"/0@1")
+			s.want(s.fetch(fetchTopics(orders, 1, 0)), name+"/0@1")
 			if n, parts := d.front.sessions.Len(); n != 0 || parts != 0 {
 				t.Errorf("%d sessions, %d partitions are left", n, parts)
 			}
@@ -137,22 +137,22 @@ func TestFetchSessionOfRecreatedTopic(t *testing.T) {
 	orders := d.node.create("orders", 2)
 	s := &sessionClient{t: t, c: d.dial(t), version: 13}
 	name := fmt.Sprintf("%x", orders.ID[0])
-	s.want(s.fetch(asking(orders, 0, 0, 1)), name+"/0@0 "+name+"/1@0")
+	s.want(s.fetch(fetchTopics(orders, 0, 0, 1)), name+"/0@0 "+name+"/1@0")
 	adminDelete(t, d, "orders")
 	gone := fmt.Sprintf("%s/0@-1!%d %[1]s/1@-1!%[2]d", name, unknownTopicOrPartition)
 	s.want(s.fetch(nil), gone)
-	s.want(s.fetch(asking(orders, 0, 0)), gone) // the session keeps the id's name, even if the client requests it again
+	s.want(s.fetch(fetchTopics(orders, 0, 0)), gone) // the session keeps the id's name, even if the client requests it again
 	fresh := &sessionClient{t: t, c: s.c, version: 13}
-	fresh.want(fresh.fetch(asking(orders, 0, 0)), fmt.Sprintf("%s/0@-1!%d", name, unknownTopicID))
+	fresh.want(fresh.fetch(fetchTopics(orders, 0, 0)), fmt.Sprintf("%s/0@-1!%d", name, unknownTopicID))
 	again := d.node.create("orders", 1)
 	s.want(s.fetch(nil), fmt.Sprintf("%s/0@-1!%d %[1]s/1@-1!%[3]d", name, inconsistentTopicID, unknownTopicOrPartition))
-	s.want(s.fetch(asking(again, 0, 0), kmsg.FetchRequestForgottenTopic{TopicID: orders.ID, Partitions: []int32{0, 1}}),
+	s.want(s.fetch(fetchTopics(again, 0, 0), kmsg.FetchRequestForgottenTopic{TopicID: orders.ID, Partitions: []int32{0, 1}}),
 		fmt.Sprintf("%x/0@0", again.ID[0]))
 	byName := &sessionClient{t: t, c: s.c, version: 12}
-	byName.want(byName.fetch(asking(again, 0, 0)), "orders/0@0")
+	byName.want(byName.fetch(fetchTopics(again, 0, 0)), "orders/0@0")
 }
 
-func adminDelete(t *testing.T, d *door, name string) {
+func adminDelete(t *testing.T, d *testServer, name string) {
 	t.Helper()
 	req := kmsg.NewPtrDeleteTopicsRequest()
 	req.TopicNames = []string{name}
@@ -168,7 +168,7 @@ func TestFetchSessionsOff(t *testing.T) {
 	d := openNode(t, Options{FetchSessions: -1})
 	orders := d.node.create("orders", 1)
 	s := &sessionClient{t: t, c: d.dial(t), version: 12}
-	s.want(s.fetch(asking(orders, 0, 0)), "orders/0@0")
+	s.want(s.fetch(fetchTopics(orders, 0, 0)), "orders/0@0")
 	if s.id != 0 {
 		t.Errorf("session %d", s.id)
 	}
@@ -182,7 +182,7 @@ func TestFetchSessionWaits(t *testing.T) {
 	orders := d.node.create("orders", 2)
 	c := d.dial(t)
 	s := &sessionClient{t: t, c: d.dial(t), version: 12}
-	s.fetch(asking(orders, 0, 0, 1))
+	s.fetch(fetchTopics(orders, 0, 0, 1))
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxWaitMillis, req.MinBytes, req.SessionID, req.SessionEpoch = 60_000, 1, s.id, s.epoch
 	send(t, s.c, req, 12)
@@ -239,9 +239,9 @@ func TestFranzUsesSessions(t *testing.T) {
 	round("orders")
 	consumer.ResumeFetchPartitions(map[string][]int32{"orders": {0, 1, 2}})
 	poll(sent)
-	for place, n := range got {
+	for key, n := range got {
 		if n != 1 {
-			t.Errorf("%s came %d times", place, n)
+			t.Errorf("%s came %d times", key, n)
 		}
 	}
 }

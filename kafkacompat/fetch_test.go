@@ -342,10 +342,10 @@ func TestOffsetForLeaderEpoch(t *testing.T) {
 	mustProduce(t, c, orders, 0, aBatchNow(message.BuildOptions{}, "a", "b"))
 	epoch := metadata(t, d, 9, false, "orders").Topics[0].Partitions[0].LeaderEpoch
 	for version := int16(0); version <= 4; version++ {
-		for asked, want := range map[int32][2]int64{epoch: {int64(epoch), 2}, epoch + 1: {-1, -1}, -1: {-1, -1}, 0: {0, 0}} {
+		for requested, want := range map[int32][2]int64{epoch: {int64(epoch), 2}, epoch + 1: {-1, -1}, -1: {-1, -1}, 0: {0, 0}} {
 			req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 			part := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
-			part.LeaderEpoch = asked
+			part.LeaderEpoch = requested
 			req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: "orders", Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{part}}}
 			send(t, c, req, version)
 			got := receive(t, c, version, kmsg.NewPtrOffsetForLeaderEpochResponse()).Topics[0].Partitions[0]
@@ -353,14 +353,14 @@ func TestOffsetForLeaderEpoch(t *testing.T) {
 				got.LeaderEpoch = int32(want[0]) // not in this version's response
 			}
 			if got.ErrorCode != 0 || int64(got.LeaderEpoch) != want[0] || got.EndOffset != want[1] {
-				t.Errorf("v%d epoch %d: %+v, want %v", version, asked, got, want)
+				t.Errorf("v%d epoch %d: %+v, want %v", version, requested, got, want)
 			}
 		}
 	}
 }
 
 // Garbage or another protocol closes only the connection that sent it.
-func TestAbuse(t *testing.T) {
+func TestGarbageClosesOnlyItsConnection(t *testing.T) {
 	d := openNode(t, Options{})
 	good := d.dial(t)
 	for name, bytes := range map[string]string{
@@ -389,14 +389,14 @@ func TestAbuse(t *testing.T) {
 }
 
 // A record appended between a fetch's first pass and its wait wakes the fetch.
-func TestFetchHearsWhatCameMeanwhile(t *testing.T) {
+func TestFetchSeesAppendBeforeWait(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 2)
 	c := d.dial(t)
 	mustProduce(t, c, orders, 1, aBatchNow(message.BuildOptions{}, "old"))
 	x := d.front.fetches.Get().(*fetch)
-	*x = fetch{front: d.front, version: 12, maxBytes: 1 << 20, minBytes: 1, full: true, until: time.Now().Add(time.Minute), notify: x.notify}
-	x.takeTopics(&kmsg.FetchRequest{Topics: append(asking(orders, 0, 0), asking(orders, 1, 1)...)})
+	*x = fetch{front: d.front, version: 12, maxBytes: 1 << 20, minBytes: 1, full: true, deadline: time.Now().Add(time.Minute), notify: x.notify}
+	x.takeTopics(&kmsg.FetchRequest{Topics: append(fetchTopics(orders, 0, 0), fetchTopics(orders, 1, 1)...)})
 	x.pass(t.Context())
 	mustProduce(t, c, orders, 1, aBatchNow(message.BuildOptions{}, "news"))
 	for i := range x.parts {

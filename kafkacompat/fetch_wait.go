@@ -17,7 +17,7 @@ import (
 // worthwhile, so a large MinBytes does not cost one read per append.
 func (x *fetch) run(ctx context.Context, draining <-chan struct{}) error {
 	x.pass(ctx)
-	left := time.Until(x.until)
+	left := time.Until(x.deadline)
 	if x.urgent || len(x.parts) == 0 || x.bytes >= x.minBytes || left <= 0 {
 		return ctx.Err()
 	}
@@ -65,8 +65,8 @@ func (x *fetch) run(ctx context.Context, draining <-chan struct{}) error {
 }
 
 // waitFor sets the offset from which records count as new: the end of the range that was readable in the first pass.
-func (p *fetching) waitFor(i rocketcore.Isolation) {
-	if p.watched = false; p.place.groups != nil { // for __consumer_offsets, the read has set seen
+func (p *fetchPartition) waitFor(i rocketcore.Isolation) {
+	if p.watched = false; p.partition.groups != nil { // for __consumer_offsets, the read has set seen
 		return
 	}
 	if p.seen = max(p.end, p.from); i == rocketcore.ReadCommitted {
@@ -81,10 +81,10 @@ func (x *fetch) watch() {
 		if p.err != nil || p.watched && !p.watch.Notified() {
 			continue
 		}
-		if p.watched = true; p.place.groups != nil {
-			p.place.store.WatchGroups(&p.watch, x.notify, int64(p.seen))
+		if p.watched = true; p.partition.groups != nil {
+			p.partition.store.WatchGroups(&p.watch, x.notify, int64(p.seen))
 		} else {
-			p.place.store.Watch(&p.watch, x.notify, p.place.queue, p.seen, x.isolation)
+			p.partition.store.Watch(&p.watch, x.notify, p.partition.queue, p.seen, x.isolation)
 		}
 	}
 }
@@ -107,10 +107,10 @@ func (x *fetch) grown() (bytes int, gone bool) {
 	for i := range x.parts {
 		p := &x.parts[i]
 		if p.watched && p.watch.Notified() {
-			if p.place.groups != nil {
+			if p.partition.groups != nil {
 				return 0, true // only a read can determine the size
 			}
-			b, err := p.place.store.Bounds(p.place.queue)
+			b, err := p.partition.store.Bounds(p.partition.queue)
 			if err != nil || b.Start > p.from {
 				return 0, true
 			}

@@ -29,7 +29,7 @@ func (f *Front) findCoordinator(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.FindCoordinatorRequest)
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		if req.CoordinatorType == groupCoordinator {
-			f.showOffsetsTopic(ctx)
+			f.ensureOffsetsTopic(ctx)
 		}
 		return f.findCoordinators(req, r.Conn.Listener()), ctx.Err()
 	})
@@ -41,7 +41,7 @@ func (f *Front) findCoordinators(req *kmsg.FindCoordinatorRequest, listener stri
 	if req.Version < 4 {
 		c := f.coordinatorOf(img, req.CoordinatorType, req.CoordinatorKey, listener)
 		if req.CoordinatorType == transactionCoordinator && c.ErrorCode == unsupportedVersion {
-			c.ErrorCode = transactionalIDRefused
+			c.ErrorCode = transactionalIDAuthorizationFailed
 		}
 		resp.ErrorCode, resp.ErrorMessage = c.ErrorCode, c.ErrorMessage
 		resp.NodeID, resp.Host, resp.Port = c.NodeID, c.Host, c.Port
@@ -58,7 +58,7 @@ func (f *Front) coordinatorOf(img *image.Image, kind int8, key, listener string)
 	out.Key, out.NodeID, out.Port = key, -1, -1
 	node, address, err := f.findCoordinatorOf(img, kind, key, listener)
 	if err != nil {
-		out.ErrorCode, out.ErrorMessage = codeOf(err), sentence(err)
+		out.ErrorCode, out.ErrorMessage = codeOf(err), errorMessage(err)
 		return out
 	}
 	out.NodeID, out.Host, out.Port = int32(node), address.Host, int32(address.Port)
@@ -66,11 +66,11 @@ func (f *Front) coordinatorOf(img *image.Image, kind int8, key, listener string)
 }
 
 func (f *Front) findCoordinatorOf(img *image.Image, kind int8, key, listener string) (image.NodeID, image.Listener, error) {
-	what := "group"
+	keyType := "group"
 	switch kind {
 	case groupCoordinator:
 	case transactionCoordinator:
-		if what = "transactional id"; !f.servesTransactions(img) {
+		if keyType = "transactional id"; !f.servesTransactions(img) {
 			return 0, image.Listener{}, faultf(unsupportedVersion, "%s: transactional id %.100q", noTransactionsYet, key)
 		}
 	default:
@@ -78,12 +78,12 @@ func (f *Front) findCoordinatorOf(img *image.Image, kind int8, key, listener str
 	}
 	shard, ok := img.Shard(img.Slot(key))
 	if !ok || shard.Leader == image.NoNode {
-		return 0, image.Listener{}, faultf(coordinatorNotAvailable, "the coordinator shard of %s %.100q has no leader", what, key)
+		return 0, image.Listener{}, faultf(coordinatorNotAvailable, "the coordinator shard of %s %.100q has no leader", keyType, key)
 	}
 	address, ok := endpoint(img, shard.Leader, listener)
 	if !ok {
 		return 0, image.Listener{}, faultf(coordinatorNotAvailable,
-			"node %d coordinates %s %.100q but has no listener %s", shard.Leader, what, key, listener)
+			"node %d coordinates %s %.100q but has no listener %s", shard.Leader, keyType, key, listener)
 	}
 	return shard.Leader, address, nil
 }

@@ -52,26 +52,26 @@ type Front struct {
 	table  *kafka.Table
 	server *kafka.Server
 
-	complaints   complaints
-	ownDelays    ownDelays
+	clientErrors clientErrorLog
+	delayHeaders delayHeaderLog
 	producerIDs  producerIDs
 	fetchMemory  *fetchMemory
 	fetches      *sync.Pool // of *fetch
-	ahead        *readsAhead
+	ahead        *readAheadCache
 	sessions     *fetchsession.Cache
 	groups       *coordinators
 	shares       *sharesession.Sessions
 	subscribable subscribable
-	large        *largeAnswers
+	large        *responseBudget
 	verify       verifier // nil: transactions are disabled
-	shards       *leader.Service[transactionMessage, transactionAnswer]
+	shards       *leader.Service[transactionRequest, transactionResponse]
 
 	authorizer *authorizer.Authorizer // nil: no authorization
 	quotas     *quota.Limits
 
 	followerReads followerReads
 	written, read atomic.Int64    // record counts
-	declined      metrics.Counter // records removed by group filters
+	filtered      metrics.Counter // records removed by group filters
 }
 
 // New returns a front for node.
@@ -81,18 +81,18 @@ func New(node Node, o Options) (*Front, error) {
 	}
 	o = o.withDefaults()
 	f := &Front{node: node, log: o.Logger, fetchMemory: newFetchMemory(o.FetchMemoryBytes), followerReads: newFollowerReads(o.Metrics), authorizer: o.Authorizer, quotas: o.Quotas}
-	f.declined = o.Metrics.Counter("duolog_kafka_declined_records_total", "Records withheld from Kafka consumer groups by their filters (consumer.filter).")
+	f.filtered = o.Metrics.Counter("duolog_kafka_declined_records_total", "Records withheld from Kafka consumer groups by their filters (consumer.filter).")
 	f.opts.Store(&o)
 	if o.Leaders == nil {
 		o.Leaders = leader.New(node.ID(), node.Image, nil)
 	}
-	f.shards = leader.Provide(o.Leaders, "transactions", f.answerTransaction)
+	f.shards = leader.Provide(o.Leaders, "transactions", f.serveTransactionRequest)
 	f.fetches = &sync.Pool{New: func() any { return &fetch{notify: make(chan struct{}, 1)} }}
-	f.ahead = newReadsAhead(o.FetchMemoryBytes/8, o.Metrics)
-	f.large = newLargeAnswers(o.FetchMemoryBytes / 2)
+	f.ahead = newReadAheadCache(o.FetchMemoryBytes/8, o.Metrics)
+	f.large = newResponseBudget(o.FetchMemoryBytes / 2)
 	f.sessions = fetchsession.New(fetchsession.Options{Slots: o.FetchSessions, Metrics: o.Metrics})
 	f.shares = sharesession.New(o.Share.Sessions, o.Metrics)
-	f.complaints.log, f.complaints.now = o.Logger, o.Now
+	f.clientErrors.log, f.clientErrors.now = o.Logger, o.Now
 	f.producerIDs.allocate = node.AllocateProducerIDs
 	apis, err := f.guarded(f.apis())
 	if err != nil {
@@ -102,7 +102,7 @@ func New(node Node, o Options) (*Front, error) {
 	if err != nil {
 		return nil, fmt.Errorf("kafka front: %w", err)
 	}
-	server, err := kafka.NewServer(table, kafka.Options{Logins: f.loginsOf, SlowAfter: func() time.Duration { return f.options().SlowAfter }, Logger: o.Logger, Metrics: o.Metrics})
+	server, err := kafka.NewServer(table, kafka.Options{SASL: f.loginsOf, SlowAfter: func() time.Duration { return f.options().SlowAfter }, Logger: o.Logger, Metrics: o.Metrics})
 	if err != nil {
 		return nil, fmt.Errorf("kafka front: %w", err)
 	}
@@ -125,7 +125,7 @@ func (f *Front) Configure(o Options) error {
 	o = o.withDefaults()
 	f.opts.Store(&o)
 	f.sessions.SetSlots(o.FetchSessions)
-	f.shares.SetMost(o.Share.Sessions)
+	f.shares.SetLimit(o.Share.Sessions)
 	f.groups.configure(&o)
 	return nil
 }

@@ -125,7 +125,7 @@ func someChoices(seed uint64, n int) []byte {
 const maxRequests = 40
 
 // openTarget starts an in-memory node with short timeouts and two topics.
-func openTarget(t *testing.T) (*door, []*image.Topic) {
+func openTarget(t *testing.T) (*testServer, []*image.Topic) {
 	t.Helper()
 	d := openNode(t, Options{RequestTimeout: time.Second, MaxFetchWait: 10 * time.Millisecond, Groups: hastyGroups()})
 	t.Cleanup(func() {
@@ -147,7 +147,7 @@ func TestEveryRequest(t *testing.T) {
 		c := d.dial(t)
 		served(d.front, func(_ kafka.API, _ int16, request kmsg.Request) {
 			fill.fill(reflect.ValueOf(request).Elem(), 0)
-			if !answers(t, c, request) {
+			if !responds(t, c, request) {
 				c = d.dial(t)
 			}
 		})
@@ -169,7 +169,7 @@ func FuzzRequests(f *testing.F) {
 			request := kmsg.RequestForKey(int16(row.Key))
 			request.SetVersion(row.Min + int16(fill.rng.IntN(int(row.Max-row.Min)+1)))
 			fill.fill(reflect.ValueOf(request).Elem(), 0)
-			if !answers(t, c, request) {
+			if !responds(t, c, request) {
 				c = d.dial(t)
 			}
 		}
@@ -199,7 +199,7 @@ func FuzzRequestBytes(f *testing.F) {
 		d, _ := openTarget(t)
 		c := d.dial(t)
 		for _, body := range [][]byte{body, body[:len(body)/2]} {
-			if !answers(t, c, rawRequest{request, body}) {
+			if !responds(t, c, rawRequest{request, body}) {
 				c = d.dial(t)
 			}
 		}
@@ -226,7 +226,7 @@ func maxAllocated(n int) int64 { return 8<<20 + 128*int64(n) }
 
 // responds sends a request followed by ApiVersions, and reports whether ApiVersions got a response. The first request
 // may have none (acks=0). The test fails if the connection neither responds nor closes.
-func answers(t *testing.T, c net.Conn, request kmsg.Request) bool {
+func responds(t *testing.T, c net.Conn, request kmsg.Request) bool {
 	formatter := kmsg.NewRequestFormatter()
 	versions := kmsg.NewPtrApiVersionsRequest()
 	if err := c.SetDeadline(time.Now().Add(5 * time.Minute)); err != nil {
@@ -256,12 +256,12 @@ func answers(t *testing.T, c net.Conn, request kmsg.Request) bool {
 		if binary.BigEndian.Uint32(head[4:]) == 2 {
 			return true
 		}
-		checkAnswer(t, request, body)
+		checkResponse(t, request, body)
 	}
 }
 
 // checkResponse decodes a response as a client would.
-func checkAnswer(t *testing.T, request kmsg.Request, body []byte) {
+func checkResponse(t *testing.T, request kmsg.Request, body []byte) {
 	response := request.ResponseKind()
 	response.SetVersion(request.GetVersion())
 	if response.IsFlexible() && response.Key() != int16(kmsg.ApiVersions) {

@@ -89,7 +89,7 @@ func FuzzGroupRequests(f *testing.F) {
 			request := kmsg.RequestForKey(int16(groupKeys[fill.rng.IntN(len(groupKeys))]))
 			request.SetVersion(int16(fill.rng.IntN(int(request.MaxVersion()) + 1)))
 			fill.plausible(request)
-			if !answers(t, c, request) {
+			if !responds(t, c, request) {
 				c = d.dial(t)
 			}
 			fill.learn(d)
@@ -98,7 +98,7 @@ func FuzzGroupRequests(f *testing.F) {
 }
 
 // learn records the group's current members.
-func (f *groupFiller) learn(d *door) {
+func (f *groupFiller) learn(d *testServer) {
 	host, err := d.front.coordinator("g")
 	if err != nil {
 		return

@@ -22,16 +22,16 @@ import (
 
 // groupNode is a node with one in-memory shard that can be restarted on the same port.
 type groupNode struct {
-	t      *testing.T
-	fs     *vfs.Memory
-	opts   Options
-	node   *testNode
-	port   int
-	front  *Front
-	store  *rocketcore.Store
-	door   *wire.Listener
-	served chan error
-	log    *logtext.Text
+	t        *testing.T
+	fs       *vfs.Memory
+	opts     Options
+	node     *testNode
+	port     int
+	front    *Front
+	store    *rocketcore.Store
+	listener *wire.Listener
+	served   chan error
+	log      *logtext.Text
 }
 
 // quickGroups returns options for fast rebalances and expirations.
@@ -48,7 +48,7 @@ func openGroupNode(t *testing.T, o Options) *groupNode {
 		t.Fatal(err)
 	}
 	n.listen(address[0])
-	n.port = n.door.Port()
+	n.port = n.listener.Port()
 	n.node = newTestNode(t, n.port)
 	n.node.opens = func(topic *image.Topic) {
 		var queues []message.Queue
@@ -67,7 +67,7 @@ func openGroupNode(t *testing.T, o Options) *groupNode {
 func (n *groupNode) listen(address string) {
 	n.t.Helper()
 	var err error
-	n.door, err = wire.Listen(address, wire.Options{Name: testListener, Speaks: wire.Kafka, Logger: n.opts.Logger})
+	n.listener, err = wire.Listen(address, wire.Options{Name: testListener, Protocol: wire.Kafka, Logger: n.opts.Logger})
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -89,28 +89,28 @@ func (n *groupNode) serve() {
 		n.t.Fatal(err)
 	}
 	n.served = make(chan error, 1)
-	go func() { n.served <- n.door.Serve(n.front.Serve) }()
+	go func() { n.served <- n.listener.Serve(n.front.Serve) }()
 }
 
 // closeListener closes the listener. It is idempotent.
-func (n *groupNode) closeDoor() {
-	if n.door == nil {
+func (n *groupNode) closeListener() {
+	if n.listener == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
-	if err := n.door.Close(ctx); err != nil {
+	if err := n.listener.Close(ctx); err != nil {
 		n.t.Errorf("close: %v", err)
 	}
 	if err := <-n.served; err != nil {
 		n.t.Errorf("serve: %v", err)
 	}
-	n.door = nil
+	n.listener = nil
 }
 
 // stop closes all components, in the same order as a broker.
 func (n *groupNode) stop() {
-	n.closeDoor()
+	n.closeListener()
 	n.front.Close()
 	n.node.store.Store(nil)
 	if err := n.store.Close(); err != nil {

@@ -18,7 +18,7 @@ import (
 )
 
 // roundTrip sends a request in the given version and returns the response.
-func ask[R kmsg.Response](t *testing.T, c net.Conn, request kmsg.Request, version int16, response R) R {
+func roundTrip[R kmsg.Response](t *testing.T, c net.Conn, request kmsg.Request, version int16, response R) R {
 	t.Helper()
 	send(t, c, request, version)
 	return receive(t, c, version, response)
@@ -40,13 +40,13 @@ func joinRequest(groupID, member string, protocols ...string) *kmsg.JoinGroupReq
 // mustJoin joins as a new member, in one or two steps, and returns the response.
 func mustJoin(t *testing.T, c net.Conn, version int16, req *kmsg.JoinGroupRequest) *kmsg.JoinGroupResponse {
 	t.Helper()
-	resp := ask(t, c, req, version, kmsg.NewPtrJoinGroupResponse())
+	resp := roundTrip(t, c, req, version, kmsg.NewPtrJoinGroupResponse())
 	if resp.ErrorCode == memberIDRequired {
 		if version < 4 {
 			t.Fatalf("v%d: asked to come again", version)
 		}
 		req.MemberID = resp.MemberID
-		resp = ask(t, c, req, version, kmsg.NewPtrJoinGroupResponse())
+		resp = roundTrip(t, c, req, version, kmsg.NewPtrJoinGroupResponse())
 	}
 	if resp.ErrorCode != none {
 		t.Fatalf("v%d: join: error %d", version, resp.ErrorCode)
@@ -82,13 +82,13 @@ func TestGroupRequestsInEveryVersion(t *testing.T) {
 			if v(kmsg.JoinGroup) >= 7 && (joined.ProtocolType == nil || *joined.ProtocolType != "consumer") {
 				t.Errorf("protocol type %v", joined.ProtocolType)
 			}
-			synced := ask(t, c, syncRequest(joined, name), v(kmsg.SyncGroup), kmsg.NewPtrSyncGroupResponse())
+			synced := roundTrip(t, c, syncRequest(joined, name), v(kmsg.SyncGroup), kmsg.NewPtrSyncGroupResponse())
 			if synced.ErrorCode != none || string(synced.MemberAssignment) != "for "+joined.MemberID {
 				t.Fatalf("sync: %+v", synced)
 			}
 			beat := kmsg.NewPtrHeartbeatRequest()
 			beat.Group, beat.Generation, beat.MemberID = name, 1, joined.MemberID
-			if got := ask(t, c, beat, v(kmsg.Heartbeat), kmsg.NewPtrHeartbeatResponse()); got.ErrorCode != none {
+			if got := roundTrip(t, c, beat, v(kmsg.Heartbeat), kmsg.NewPtrHeartbeatResponse()); got.ErrorCode != none {
 				t.Errorf("heartbeat: %+v", got)
 			}
 			commitInVersion(t, c, v(kmsg.OffsetCommit), name, joined.MemberID, orders)
@@ -99,14 +99,14 @@ func TestGroupRequestsInEveryVersion(t *testing.T) {
 			leave := kmsg.NewPtrLeaveGroupRequest()
 			leave.Group, leave.MemberID = name, joined.MemberID
 			leave.Members = []kmsg.LeaveGroupRequestMember{{MemberID: joined.MemberID, Reason: ptr("enough")}, {MemberID: "nobody"}}
-			left := ask(t, c, leave, v(kmsg.LeaveGroup), kmsg.NewPtrLeaveGroupResponse())
+			left := roundTrip(t, c, leave, v(kmsg.LeaveGroup), kmsg.NewPtrLeaveGroupResponse())
 			if left.ErrorCode != none || v(kmsg.LeaveGroup) >= 3 && (len(left.Members) != 2 || left.Members[0].ErrorCode != none ||
 				left.Members[1].ErrorCode != unknownMemberID) {
 				t.Errorf("leave: %+v", left)
 			}
 			del := kmsg.NewPtrDeleteGroupsRequest()
 			del.Groups = []string{name, name, "nobody"}
-			deleted := ask(t, c, del, v(kmsg.DeleteGroups), kmsg.NewPtrDeleteGroupsResponse())
+			deleted := roundTrip(t, c, del, v(kmsg.DeleteGroups), kmsg.NewPtrDeleteGroupsResponse())
 			if len(deleted.Groups) != 2 || deleted.Groups[0].ErrorCode != none || deleted.Groups[1].ErrorCode != groupIDNotFound {
 				t.Errorf("delete: %+v", deleted)
 			}
@@ -132,7 +132,7 @@ func commitInVersion(t *testing.T, c net.Conn, version int16, name, member strin
 		}},
 		{Topic: "nowhere", TopicID: image.UUID{99}, Partitions: []kmsg.OffsetCommitRequestTopicPartition{part(0, 1, nil)}},
 	}
-	resp := ask(t, c, req, version, kmsg.NewPtrOffsetCommitResponse())
+	resp := roundTrip(t, c, req, version, kmsg.NewPtrOffsetCommitResponse())
 	var codes []Code
 	for _, topic := range resp.Topics {
 		for _, p := range topic.Partitions {
@@ -147,7 +147,7 @@ func commitInVersion(t *testing.T, c net.Conn, version int16, name, member strin
 		t.Errorf("v%d: commit: codes %v, want %v", version, codes, want)
 	}
 	req.Topics = req.Topics[1:]
-	if resp := ask(t, c, req, version, kmsg.NewPtrOffsetCommitResponse()); len(resp.Topics) != 1 || resp.Topics[0].Partitions[0].ErrorCode != unknown {
+	if resp := roundTrip(t, c, req, version, kmsg.NewPtrOffsetCommitResponse()); len(resp.Topics) != 1 || resp.Topics[0].Partitions[0].ErrorCode != unknown {
 		t.Errorf("v%d: commit to nowhere: %+v", version, resp)
 	}
 }
@@ -175,12 +175,12 @@ func TestOffsetMetadataIsMeasuredInCharacters(t *testing.T) {
 			p := kmsg.NewOffsetCommitRequestTopicPartition()
 			p.Offset, p.Metadata = 3, &tc.metadata
 			req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: orders.Name, Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}}}
-			if got := ask(t, c, req, 8, kmsg.NewPtrOffsetCommitResponse()).Topics[0].Partitions[0]; got.ErrorCode != tc.code {
+			if got := roundTrip(t, c, req, 8, kmsg.NewPtrOffsetCommitResponse()).Topics[0].Partitions[0]; got.ErrorCode != tc.code {
 				t.Fatalf("error %d, want %d", got.ErrorCode, tc.code)
 			}
 			fetch := kmsg.NewPtrOffsetFetchRequest()
 			fetch.Group, fetch.Topics = name, []kmsg.OffsetFetchRequestTopic{{Topic: orders.Name, Partitions: []int32{0}}}
-			kept := ask(t, c, fetch, 7, kmsg.NewPtrOffsetFetchResponse()).Topics[0].Partitions[0]
+			kept := roundTrip(t, c, fetch, 7, kmsg.NewPtrOffsetFetchResponse()).Topics[0].Partitions[0]
 			if tc.code == none && deref(kept.Metadata) != tc.metadata {
 				t.Errorf("%d bytes of %d came back", len(deref(kept.Metadata)), len(tc.metadata))
 			}
@@ -210,7 +210,7 @@ func fetchInVersion(t *testing.T, c net.Conn, version int16, name string, topic 
 			}
 			req.Groups = append(req.Groups, one)
 		}
-		return ask(t, c, req, version, kmsg.NewPtrOffsetFetchResponse())
+		return roundTrip(t, c, req, version, kmsg.NewPtrOffsetFetchResponse())
 	}
 	absent, unknown := none, none
 	if version == 0 {
@@ -269,7 +269,7 @@ func describeInVersion(t *testing.T, c net.Conn, version int16, name string) {
 	t.Helper()
 	req := kmsg.NewPtrDescribeGroupsRequest()
 	req.Groups, req.IncludeAuthorizedOperations = []string{name, "nobody"}, true
-	resp := ask(t, c, req, version, kmsg.NewPtrDescribeGroupsResponse())
+	resp := roundTrip(t, c, req, version, kmsg.NewPtrDescribeGroupsResponse())
 	known, unknown := resp.Groups[0], resp.Groups[1]
 	if known.ErrorCode != none || known.State != "Stable" || known.ProtocolType != "consumer" || known.Protocol != "range" || len(known.Members) != 1 {
 		t.Errorf("v%d: %+v", version, known)
@@ -280,11 +280,11 @@ func describeInVersion(t *testing.T, c net.Conn, version int16, name string) {
 	if version >= 3 && known.AuthorizedOperations != groupOperations {
 		t.Errorf("v%d: operations %d", version, known.AuthorizedOperations)
 	}
-	code, sentence := none, false
+	code, hasMessage := none, false
 	if version >= 6 {
-		code, sentence = groupIDNotFound, true
+		code, hasMessage = groupIDNotFound, true
 	}
-	if unknown.State != "Dead" || unknown.ErrorCode != code || (unknown.ErrorMessage != nil) != sentence {
+	if unknown.State != "Dead" || unknown.ErrorCode != code || (unknown.ErrorMessage != nil) != hasMessage {
 		t.Errorf("v%d: %+v", version, unknown)
 	}
 }
@@ -294,7 +294,7 @@ func listInVersion(t *testing.T, c net.Conn, version int16, name string) {
 	list := func(states, types []string) []string {
 		req := kmsg.NewPtrListGroupsRequest()
 		req.StatesFilter, req.TypesFilter = states, types
-		resp := ask(t, c, req, version, kmsg.NewPtrListGroupsResponse())
+		resp := roundTrip(t, c, req, version, kmsg.NewPtrListGroupsResponse())
 		var names []string
 		for _, g := range resp.Groups {
 			names = append(names, g.Group)
@@ -327,37 +327,37 @@ func TestGroupErrors(t *testing.T) {
 	c := n.dial()
 	for _, version := range []int16{0, 6, 7, 9} {
 		req := joinRequest("", "")
-		if got := ask(t, c, req, version, kmsg.NewPtrJoinGroupResponse()); got.ErrorCode != invalidGroupID || got.Generation != -1 || (got.Protocol == nil) != (version >= 7) {
+		if got := roundTrip(t, c, req, version, kmsg.NewPtrJoinGroupResponse()); got.ErrorCode != invalidGroupID || got.Generation != -1 || (got.Protocol == nil) != (version >= 7) {
 			t.Errorf("v%d: %+v", version, got)
 		}
 		req = joinRequest("g", "known?")
-		if got := ask(t, c, req, version, kmsg.NewPtrJoinGroupResponse()); got.ErrorCode != unknownMemberID || got.MemberID != "known?" {
+		if got := roundTrip(t, c, req, version, kmsg.NewPtrJoinGroupResponse()); got.ErrorCode != unknownMemberID || got.MemberID != "known?" {
 			t.Errorf("v%d: %+v", version, got)
 		}
 		req = joinRequest("g", "")
 		req.SessionTimeoutMillis = 5
-		if got := ask(t, c, req, version, kmsg.NewPtrJoinGroupResponse()); got.ErrorCode != invalidSessionTimeout {
+		if got := roundTrip(t, c, req, version, kmsg.NewPtrJoinGroupResponse()); got.ErrorCode != invalidSessionTimeout {
 			t.Errorf("v%d: %+v", version, got)
 		}
 		req = joinRequest("g", "")
 		req.Protocols = nil
-		if got := ask(t, c, req, version, kmsg.NewPtrJoinGroupResponse()); got.ErrorCode != inconsistentProtocol {
+		if got := roundTrip(t, c, req, version, kmsg.NewPtrJoinGroupResponse()); got.ErrorCode != inconsistentProtocol {
 			t.Errorf("v%d: %+v", version, got)
 		}
 	}
 	sync := kmsg.NewPtrSyncGroupRequest()
 	sync.Group, sync.MemberID = "g", "x"
 	for version, want := range map[int16]Code{4: unknownMemberID, 5: inconsistentProtocol} { // v5 requires protocol type and name
-		if got := ask(t, c, sync, version, kmsg.NewPtrSyncGroupResponse()); got.ErrorCode != want || got.MemberAssignment == nil {
+		if got := roundTrip(t, c, sync, version, kmsg.NewPtrSyncGroupResponse()); got.ErrorCode != want || got.MemberAssignment == nil {
 			t.Errorf("v%d: %+v", version, got)
 		}
 	}
 	leave := kmsg.NewPtrLeaveGroupRequest()
 	leave.Group, leave.MemberID, leave.Members = "g", "x", []kmsg.LeaveGroupRequestMember{{MemberID: "x"}, {InstanceID: ptr("i")}}
-	if got := ask(t, c, leave, 2, kmsg.NewPtrLeaveGroupResponse()); got.ErrorCode != unknownMemberID {
+	if got := roundTrip(t, c, leave, 2, kmsg.NewPtrLeaveGroupResponse()); got.ErrorCode != unknownMemberID {
 		t.Errorf("%+v", got)
 	}
-	if got := ask(t, c, leave, 3, kmsg.NewPtrLeaveGroupResponse()); got.ErrorCode != none || len(got.Members) != 2 || got.Members[0].ErrorCode != unknownMemberID ||
+	if got := roundTrip(t, c, leave, 3, kmsg.NewPtrLeaveGroupResponse()); got.ErrorCode != none || len(got.Members) != 2 || got.Members[0].ErrorCode != unknownMemberID ||
 		got.Members[1].ErrorCode != unknownMemberID || *got.Members[1].InstanceID != "i" {
 		t.Errorf("%+v", got)
 	}
@@ -365,17 +365,17 @@ func TestGroupErrors(t *testing.T) {
 	commit.Group, commit.Generation, commit.MemberID = "g", 4, "x"
 	commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1}}}}
 	for version, want := range map[int16]Code{8: illegalGeneration, 9: groupIDNotFound} {
-		if got := ask(t, c, commit, version, kmsg.NewPtrOffsetCommitResponse()); got.Topics[0].Partitions[0].ErrorCode != want {
+		if got := roundTrip(t, c, commit, version, kmsg.NewPtrOffsetCommitResponse()); got.Topics[0].Partitions[0].ErrorCode != want {
 			t.Errorf("v%d: %+v", version, got)
 		}
 	}
 	del := kmsg.NewPtrOffsetDeleteRequest()
 	del.Topics = []kmsg.OffsetDeleteRequestTopic{{Topic: "orders", Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{Partition: 0}}}}
-	if got := ask(t, c, del, 0, kmsg.NewPtrOffsetDeleteResponse()); got.ErrorCode != invalidGroupID {
+	if got := roundTrip(t, c, del, 0, kmsg.NewPtrOffsetDeleteResponse()); got.ErrorCode != invalidGroupID {
 		t.Errorf("%+v", got)
 	}
 	del.Group = "nobody"
-	if got := ask(t, c, del, 0, kmsg.NewPtrOffsetDeleteResponse()); got.ErrorCode != groupIDNotFound || len(got.Topics) > 0 {
+	if got := roundTrip(t, c, del, 0, kmsg.NewPtrOffsetDeleteResponse()); got.ErrorCode != groupIDNotFound || len(got.Topics) > 0 {
 		t.Errorf("%+v", got)
 	}
 }
@@ -389,14 +389,14 @@ func TestOffsetDelete(t *testing.T) {
 	commit := kmsg.NewPtrOffsetCommitRequest()
 	commit.Group, commit.Generation = "g", -1
 	commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: 0, Offset: 1}, {Partition: 1, Offset: 1}}}}
-	ask(t, c, commit, 8, kmsg.NewPtrOffsetCommitResponse())
+	roundTrip(t, c, commit, 8, kmsg.NewPtrOffsetCommitResponse())
 	req := kmsg.NewPtrOffsetDeleteRequest()
 	req.Group = "g"
 	req.Topics = []kmsg.OffsetDeleteRequestTopic{
 		{Topic: "orders", Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{Partition: 1}, {Partition: 9}}},
 		{Topic: "nowhere", Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{Partition: 0}}},
 	}
-	got := ask(t, c, req, 0, kmsg.NewPtrOffsetDeleteResponse())
+	got := roundTrip(t, c, req, 0, kmsg.NewPtrOffsetDeleteResponse())
 	if got.ErrorCode != none || got.Topics[0].Partitions[0].ErrorCode != none || got.Topics[0].Partitions[1].ErrorCode != unknownTopicOrPartition ||
 		got.Topics[1].Partitions[0].ErrorCode != unknownTopicOrPartition {
 		t.Errorf("%+v", got)
@@ -417,7 +417,7 @@ func TestOldRetention(t *testing.T) {
 		req := kmsg.NewPtrOffsetCommitRequest()
 		req.Group, req.Generation, req.RetentionTimeMillis = fmt.Sprint("g", version), -1, 5000
 		req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1}}}}
-		ask(t, c, req, version, kmsg.NewPtrOffsetCommitResponse())
+		roundTrip(t, c, req, version, kmsg.NewPtrOffsetCommitResponse())
 		if p, ok := n.store.CommittedOffset(req.Group, message.Queue{Topic: message.TopicID(orders.ID)}); !ok || p.Expires != want {
 			t.Errorf("v%d: %+v, %v", version, p, ok)
 		}
@@ -434,7 +434,7 @@ func TestHungMember(t *testing.T) {
 	req := joinRequest("g", "")
 	req.SessionTimeoutMillis = 10_000
 	joined := mustJoin(t, c, 9, req)
-	ask(t, c, syncRequest(joined, "g"), 5, kmsg.NewPtrSyncGroupResponse())
+	roundTrip(t, c, syncRequest(joined, "g"), 5, kmsg.NewPtrSyncGroupResponse())
 	send(t, late, joinRequest("g", ""), 3)
 	bubble.Eventually(t, func() bool { return n.stateOf("g") == group.PreparingRebalance }) // the new member waits for the hung one
 	passed.Add(int64(11 * time.Second))
@@ -444,7 +444,7 @@ func TestHungMember(t *testing.T) {
 	}
 	beat := kmsg.NewPtrHeartbeatRequest()
 	beat.Group, beat.Generation, beat.MemberID = "g", joined.Generation, joined.MemberID
-	if got := ask(t, c, beat, 4, kmsg.NewPtrHeartbeatResponse()); got.ErrorCode != unknownMemberID {
+	if got := roundTrip(t, c, beat, 4, kmsg.NewPtrHeartbeatResponse()); got.ErrorCode != unknownMemberID {
 		t.Errorf("%+v", got)
 	}
 }
@@ -456,12 +456,12 @@ func TestRestartMidRebalance(t *testing.T) {
 	n.loaded()
 	leader, follower := n.dial(), n.dial()
 	a := mustJoin(t, leader, 9, joinRequest("g", ""))
-	ask(t, leader, syncRequest(a, "g"), 5, kmsg.NewPtrSyncGroupResponse())
+	roundTrip(t, leader, syncRequest(a, "g"), 5, kmsg.NewPtrSyncGroupResponse())
 	req := joinRequest("g", "")
-	req.MemberID = ask(t, follower, req, 9, kmsg.NewPtrJoinGroupResponse()).MemberID
+	req.MemberID = roundTrip(t, follower, req, 9, kmsg.NewPtrJoinGroupResponse()).MemberID
 	send(t, follower, req, 9)
 	bubble.Eventually(t, func() bool { return n.stateOf("g") == group.PreparingRebalance })
-	a = ask(t, leader, joinRequest("g", a.MemberID), 9, kmsg.NewPtrJoinGroupResponse())
+	a = roundTrip(t, leader, joinRequest("g", a.MemberID), 9, kmsg.NewPtrJoinGroupResponse())
 	b := receive(t, follower, 9, kmsg.NewPtrJoinGroupResponse())
 	if a.Generation != 2 || b.Generation != 2 || len(a.Members) != 2 {
 		t.Fatalf("%+v, %+v", a, b)
@@ -471,7 +471,7 @@ func TestRestartMidRebalance(t *testing.T) {
 	n.loaded()
 	leader, follower = n.dial(), n.dial()
 	send(t, follower, syncRequest(b, "g"), 5)
-	synced := ask(t, leader, syncRequest(a, "g"), 5, kmsg.NewPtrSyncGroupResponse())
+	synced := roundTrip(t, leader, syncRequest(a, "g"), 5, kmsg.NewPtrSyncGroupResponse())
 	if synced.ErrorCode != none || string(synced.MemberAssignment) != "for "+a.MemberID {
 		t.Errorf("the leader: %+v", synced)
 	}
@@ -487,7 +487,7 @@ func TestRestartMidRebalance(t *testing.T) {
 	leader, follower = n.dial(), n.dial()
 	send(t, leader, joinRequest("g", a.MemberID), 9)
 	bubble.Eventually(t, func() bool { return n.stateOf("g") == group.PreparingRebalance })
-	b = ask(t, follower, joinRequest("g", b.MemberID), 9, kmsg.NewPtrJoinGroupResponse())
+	b = roundTrip(t, follower, joinRequest("g", b.MemberID), 9, kmsg.NewPtrJoinGroupResponse())
 	a = receive(t, leader, 9, kmsg.NewPtrJoinGroupResponse())
 	if a.ErrorCode != none || a.Generation != 3 || b.Generation != 3 || len(a.Members) != 2 {
 		t.Errorf("%+v, %+v", a, b)
@@ -516,7 +516,7 @@ func TestStopWhileMembersWait(t *testing.T) {
 	req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = 3_600_000, 3_600_000
 	send(t, c, req, 3)
 	bubble.Eventually(t, func() bool { return n.stateOf("g") == group.PreparingRebalance })
-	n.closeDoor() // the rebalance would take an hour
+	n.closeListener() // the rebalance would take an hour
 	if got := receive(t, c, 3, kmsg.NewPtrJoinGroupResponse()); got.ErrorCode != coordinatorNotAvailable {
 		t.Errorf("%+v", got)
 	}
@@ -524,38 +524,38 @@ func TestStopWhileMembersWait(t *testing.T) {
 
 // TestNotCoordinator: a node without the group's shard returns NOT_COORDINATOR for every request.
 func TestNotCoordinator(t *testing.T) {
-	d := openDoor(t, Options{})
+	d := openServer(t, Options{})
 	d.node.create("orders", 1)
 	c := d.dial(t)
-	if got := ask(t, c, joinRequest("g", ""), 9, kmsg.NewPtrJoinGroupResponse()); got.ErrorCode != notCoordinator {
+	if got := roundTrip(t, c, joinRequest("g", ""), 9, kmsg.NewPtrJoinGroupResponse()); got.ErrorCode != notCoordinator {
 		t.Errorf("join: %+v", got)
 	}
 	sync := kmsg.NewPtrSyncGroupRequest()
 	sync.Group = "g"
-	if got := ask(t, c, sync, 4, kmsg.NewPtrSyncGroupResponse()); got.ErrorCode != notCoordinator {
+	if got := roundTrip(t, c, sync, 4, kmsg.NewPtrSyncGroupResponse()); got.ErrorCode != notCoordinator {
 		t.Errorf("sync: %+v", got)
 	}
 	beat := kmsg.NewPtrHeartbeatRequest()
 	beat.Group = "g"
-	if got := ask(t, c, beat, 4, kmsg.NewPtrHeartbeatResponse()); got.ErrorCode != notCoordinator {
+	if got := roundTrip(t, c, beat, 4, kmsg.NewPtrHeartbeatResponse()); got.ErrorCode != notCoordinator {
 		t.Errorf("heartbeat: %+v", got)
 	}
 	leave := kmsg.NewPtrLeaveGroupRequest()
 	leave.Group = "g"
-	if got := ask(t, c, leave, 4, kmsg.NewPtrLeaveGroupResponse()); got.ErrorCode != notCoordinator {
+	if got := roundTrip(t, c, leave, 4, kmsg.NewPtrLeaveGroupResponse()); got.ErrorCode != notCoordinator {
 		t.Errorf("leave: %+v", got)
 	}
 	commit := kmsg.NewPtrOffsetCommitRequest()
 	commit.Group, commit.Generation = "g", -1
 	commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1}}}}
-	if got := ask(t, c, commit, 8, kmsg.NewPtrOffsetCommitResponse()); got.Topics[0].Partitions[0].ErrorCode != notCoordinator {
+	if got := roundTrip(t, c, commit, 8, kmsg.NewPtrOffsetCommitResponse()); got.Topics[0].Partitions[0].ErrorCode != notCoordinator {
 		t.Errorf("commit: %+v", got)
 	}
 	for _, version := range []int16{1, 2, 8} {
 		fetch := kmsg.NewPtrOffsetFetchRequest()
 		fetch.Group, fetch.Topics = "g", []kmsg.OffsetFetchRequestTopic{{Topic: "orders", Partitions: []int32{0}}}
 		fetch.Groups = []kmsg.OffsetFetchRequestGroup{{Group: "g"}}
-		got := ask(t, c, fetch, version, kmsg.NewPtrOffsetFetchResponse())
+		got := roundTrip(t, c, fetch, version, kmsg.NewPtrOffsetFetchResponse())
 		code := got.ErrorCode
 		switch version {
 		case 1:
@@ -569,20 +569,20 @@ func TestNotCoordinator(t *testing.T) {
 	}
 	describe := kmsg.NewPtrDescribeGroupsRequest()
 	describe.Groups = []string{"g"}
-	if got := ask(t, c, describe, 5, kmsg.NewPtrDescribeGroupsResponse()); got.Groups[0].ErrorCode != notCoordinator {
+	if got := roundTrip(t, c, describe, 5, kmsg.NewPtrDescribeGroupsResponse()); got.Groups[0].ErrorCode != notCoordinator {
 		t.Errorf("describe: %+v", got)
 	}
 	del := kmsg.NewPtrDeleteGroupsRequest()
 	del.Groups = []string{"g"}
-	if got := ask(t, c, del, 2, kmsg.NewPtrDeleteGroupsResponse()); got.Groups[0].ErrorCode != notCoordinator {
+	if got := roundTrip(t, c, del, 2, kmsg.NewPtrDeleteGroupsResponse()); got.Groups[0].ErrorCode != notCoordinator {
 		t.Errorf("delete: %+v", got)
 	}
 	offsets := kmsg.NewPtrOffsetDeleteRequest()
 	offsets.Group = "g"
-	if got := ask(t, c, offsets, 0, kmsg.NewPtrOffsetDeleteResponse()); got.ErrorCode != notCoordinator {
+	if got := roundTrip(t, c, offsets, 0, kmsg.NewPtrOffsetDeleteResponse()); got.ErrorCode != notCoordinator {
 		t.Errorf("offset delete: %+v", got)
 	}
-	if got := ask(t, c, kmsg.NewPtrListGroupsRequest(), 4, kmsg.NewPtrListGroupsResponse()); got.ErrorCode != none || len(got.Groups) != 0 {
+	if got := roundTrip(t, c, kmsg.NewPtrListGroupsRequest(), 4, kmsg.NewPtrListGroupsResponse()); got.ErrorCode != none || len(got.Groups) != 0 {
 		t.Errorf("list: %+v", got)
 	}
 }

@@ -10,20 +10,20 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-func guardDescribeCluster(a *rights, r *kafka.Request) ruling {
+func guardDescribeCluster(a *accessChecker, r *kafka.Request) ruling {
 	if !r.Body.(*kmsg.DescribeClusterRequest).IncludeClusterAuthorizedOperations {
 		return ruling{}
 	}
 	operations := a.clusterOperations()
-	return ruling{amends: func(answer kafka.Response) {
-		if resp := answer.(*kmsg.DescribeClusterResponse); resp.ErrorCode == none {
+	return ruling{amend: func(response kafka.Response) {
+		if resp := response.(*kmsg.DescribeClusterResponse); resp.ErrorCode == none {
 			resp.ClusterAuthorizedOperations = operations
 		}
 	}}
 }
 
-func guardAlterUsers(a *rights, r *kafka.Request) ruling {
-	if a.cluster(image.Alter) {
+func guardAlterUsers(a *accessChecker, r *kafka.Request) ruling {
+	if a.authorizeCluster(image.Alter) {
 		return ruling{}
 	}
 	req, users := r.Body.(*kmsg.AlterUserSCRAMCredentialsRequest), map[string]bool{}
@@ -35,14 +35,14 @@ func guardAlterUsers(a *rights, r *kafka.Request) ruling {
 	}
 	resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
 	for _, name := range slices.Sorted(maps.Keys(users)) {
-		resp.Results = append(resp.Results, kmsg.AlterUserSCRAMCredentialsResponseResult{User: name, ErrorCode: clusterRefused, ErrorMessage: new(notAllowed)})
+		resp.Results = append(resp.Results, kmsg.AlterUserSCRAMCredentialsResponseResult{User: name, ErrorCode: clusterAuthorizationFailed, ErrorMessage: new(notAllowed)})
 	}
-	return ruling{answer: resp}
+	return ruling{response: resp}
 }
 
 // guardAlterLogDirs returns the denied topics of all directories in one list.
-func guardAlterLogDirs(a *rights, r *kafka.Request) ruling {
-	if a.cluster(image.Alter) {
+func guardAlterLogDirs(a *accessChecker, r *kafka.Request) ruling {
+	if a.authorizeCluster(image.Alter) {
 		return ruling{}
 	}
 	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
@@ -50,10 +50,10 @@ func guardAlterLogDirs(a *rights, r *kafka.Request) ruling {
 		for _, t := range dir.Topics {
 			out := kmsg.AlterReplicaLogDirsResponseTopic{Topic: t.Topic}
 			for _, number := range t.Partitions {
-				out.Partitions = append(out.Partitions, kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: number, ErrorCode: clusterRefused})
+				out.Partitions = append(out.Partitions, kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: number, ErrorCode: clusterAuthorizationFailed})
 			}
 			resp.Topics = append(resp.Topics, out)
 		}
 	}
-	return ruling{answer: resp}
+	return ruling{response: resp}
 }

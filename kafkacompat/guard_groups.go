@@ -12,163 +12,163 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 )
 
-func guardFindCoordinator(a *rights, r *kafka.Request) ruling {
+func guardFindCoordinator(a *accessChecker, r *kafka.Request) ruling {
 	req := r.Body.(*kmsg.FindCoordinatorRequest)
-	kind, code := image.GroupResource, groupRefused
+	kind, code := image.GroupResource, groupAuthorizationFailed
 	switch req.CoordinatorType {
 	case groupCoordinator:
 	case transactionCoordinator:
-		kind, code = image.TransactionalIDResource, transactionalIDRefused
+		kind, code = image.TransactionalIDResource, transactionalIDAuthorizationFailed
 	default:
 		return ruling{} // the handler rejects other types
 	}
 	if req.Version >= 4 {
-		return onEach("", "CoordinatorKeys", code, named(image.DescribeOp, kind)).ask(a, r)
+		return onEach("", "CoordinatorKeys", code, named(image.DescribeOp, kind)).check(a, r)
 	}
-	if a.may(image.DescribeOp, kind, req.CoordinatorKey) {
+	if a.authorize(image.DescribeOp, kind, req.CoordinatorKey) {
 		return ruling{}
 	}
-	return ruling{answer: refusal{code: code, top: true}.answer(req)}
+	return ruling{response: rejection{code: code, top: true}.response(req)}
 }
 
-func guardJoinGroup(a *rights, r *kafka.Request) ruling {
+func guardJoinGroup(a *accessChecker, r *kafka.Request) ruling {
 	req := r.Body.(*kmsg.JoinGroupRequest)
-	if a.may(image.Read, image.GroupResource, req.Group) {
+	if a.authorize(image.Read, image.GroupResource, req.Group) {
 		return ruling{}
 	}
-	return ruling{answer: joinGroupResponse(req.Version, group.Joined{Err: faultf(groupRefused, "group %.100q: %s", req.Group, notAllowed)})}
+	return ruling{response: joinGroupResponse(req.Version, group.Joined{Err: faultf(groupAuthorizationFailed, "group %.100q: %s", req.Group, notAllowed)})}
 }
 
 // guardOffsetFetch omits unauthorized topics from the response if the request names no topics.
-func guardOffsetFetch(a *rights, r *kafka.Request) ruling {
+func guardOffsetFetch(a *accessChecker, r *kafka.Request) ruling {
 	req := r.Body.(*kmsg.OffsetFetchRequest)
 	if req.Version < 8 {
-		if !a.may(image.DescribeOp, image.GroupResource, req.Group) {
-			return ruling{answer: oneGroup(req, kmsg.OffsetFetchResponseGroup{ErrorCode: groupRefused})}
+		if !a.authorize(image.DescribeOp, image.GroupResource, req.Group) {
+			return ruling{response: oneGroup(req, kmsg.OffsetFetchResponseGroup{ErrorCode: groupAuthorizationFailed})}
 		}
 		if req.Topics != nil || req.Version < 2 {
 			return inTopics(image.DescribeOp)(a, r)
 		}
-		return ruling{amends: func(answer kafka.Response) {
-			resp := answer.(*kmsg.OffsetFetchResponse)
+		return ruling{amend: func(response kafka.Response) {
+			resp := response.(*kmsg.OffsetFetchResponse)
 			resp.Topics = slices.DeleteFunc(resp.Topics, func(t kmsg.OffsetFetchResponseTopic) bool {
-				return !a.sees(image.DescribeOp, image.TopicResource, a.topic(t.Topic))
+				return !a.authorizeSilently(image.DescribeOp, image.TopicResource, a.topic(t.Topic))
 			})
 		}}
 	}
 	var groups []kmsg.OffsetFetchResponseGroup
-	refused := a.take(req, "Groups", func(a *rights, e reflect.Value) bool {
-		return a.may(image.DescribeOp, image.GroupResource, e.FieldByName("Group").String())
+	denied := a.removeDenied(req, "Groups", func(a *accessChecker, e reflect.Value) bool {
+		return a.authorize(image.DescribeOp, image.GroupResource, e.FieldByName("Group").String())
 	})
-	for i := range refused.Len() {
+	for i := range denied.Len() {
 		out := kmsg.NewOffsetFetchResponseGroup()
-		out.Group, out.ErrorCode = refused.Index(i).FieldByName("Group").String(), groupRefused
+		out.Group, out.ErrorCode = denied.Index(i).FieldByName("Group").String(), groupAuthorizationFailed
 		groups = append(groups, out)
 	}
-	unseen := make([]reflect.Value, len(req.Groups))
+	deniedTopics := make([]reflect.Value, len(req.Groups))
 	for i := range req.Groups {
-		unseen[i] = a.take(&req.Groups[i], "Topics", onTopic(image.DescribeOp))
+		deniedTopics[i] = a.removeDenied(&req.Groups[i], "Topics", onTopic(image.DescribeOp))
 	}
-	return ruling{amends: func(answer kafka.Response) {
-		resp := answer.(*kmsg.OffsetFetchResponse)
+	return ruling{amend: func(response kafka.Response) {
+		resp := response.(*kmsg.OffsetFetchResponse)
 		for i := range resp.Groups {
 			g := &resp.Groups[i]
 			if req.Groups[i].Topics == nil {
 				g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.OffsetFetchResponseGroupTopic) bool {
-					return !a.sees(image.DescribeOp, image.TopicResource, a.topic(t.Topic))
+					return !a.authorizeSilently(image.DescribeOp, image.TopicResource, a.topic(t.Topic))
 				})
 			} else if g.ErrorCode == none {
-				refusal{code: topicRefused}.add(g, "Topics", unseen[i])
+				rejection{code: topicAuthorizationFailed}.add(g, "Topics", deniedTopics[i])
 			}
 		}
 		resp.Groups = append(resp.Groups, groups...)
 	}}
 }
 
-func guardListGroups(a *rights, _ *kafka.Request) ruling {
-	if a.seesCluster(image.DescribeOp) {
+func guardListGroups(a *accessChecker, _ *kafka.Request) ruling {
+	if a.authorizeClusterSilently(image.DescribeOp) {
 		return ruling{}
 	}
-	return ruling{amends: func(answer kafka.Response) {
-		resp := answer.(*kmsg.ListGroupsResponse)
+	return ruling{amend: func(response kafka.Response) {
+		resp := response.(*kmsg.ListGroupsResponse)
 		resp.Groups = slices.DeleteFunc(resp.Groups, func(g kmsg.ListGroupsResponseGroup) bool {
-			return !a.sees(image.DescribeOp, image.GroupResource, g.Group)
+			return !a.authorizeSilently(image.DescribeOp, image.GroupResource, g.Group)
 		})
 	}}
 }
 
-func guardDescribeGroups(a *rights, r *kafka.Request) ruling {
-	return all("", onEach("", "Groups", groupRefused, named(image.DescribeOp, image.GroupResource)).ask, func(a *rights, r *kafka.Request) ruling {
+func guardDescribeGroups(a *accessChecker, r *kafka.Request) ruling {
+	return all("", onEach("", "Groups", groupAuthorizationFailed, named(image.DescribeOp, image.GroupResource)).check, func(a *accessChecker, r *kafka.Request) ruling {
 		if !r.Body.(*kmsg.DescribeGroupsRequest).IncludeAuthorizedOperations {
 			return ruling{}
 		}
-		return ruling{amends: func(answer kafka.Response) {
-			resp := answer.(*kmsg.DescribeGroupsResponse)
+		return ruling{amend: func(response kafka.Response) {
+			resp := response.(*kmsg.DescribeGroupsResponse)
 			for i := range resp.Groups {
 				if g := &resp.Groups[i]; g.ErrorCode == none {
 					g.AuthorizedOperations = a.operations(image.GroupResource, g.Group)
 				}
 			}
 		}}
-	}).ask(a, r)
+	}).check(a, r)
 }
 
-func guardConsumerHeartbeat(a *rights, r *kafka.Request) ruling {
+func guardConsumerHeartbeat(a *accessChecker, r *kafka.Request) ruling {
 	req := r.Body.(*kmsg.ConsumerGroupHeartbeatRequest)
-	return a.subscribes(req, req.Group, req.SubscribedTopicNames)
+	return a.authorizeSubscription(req, req.Group, req.SubscribedTopicNames)
 }
 
 // viewer represents a client in a group: its regular expression matches only topics that it may describe.
 type viewer struct {
-	front *Front
-	who   authorizer.Client
+	front  *Front
+	client authorizer.Client
 }
 
 func (v viewer) Sees(topic string) bool {
-	a := rights{to: v.front.authorizer, img: v.front.node.Image(), who: v.who}
-	return a.seesTopic(topic)
+	a := accessChecker{authorizer: v.front.authorizer, img: v.front.node.Image(), client: v.client}
+	return a.canDescribeTopic(topic)
 }
 
 // authorizeSubscription authorizes a group member and the topics that it subscribes to by name.
-func (a *rights) subscribes(req kmsg.Request, group string, topics []string) ruling {
-	if !a.may(image.Read, image.GroupResource, group) {
-		return ruling{answer: refusal{code: groupRefused, top: true}.answer(req)}
+func (a *accessChecker) authorizeSubscription(req kmsg.Request, group string, topics []string) ruling {
+	if !a.authorize(image.Read, image.GroupResource, group) {
+		return ruling{response: rejection{code: groupAuthorizationFailed, top: true}.response(req)}
 	}
 	for _, name := range topics {
-		if !a.may(image.DescribeOp, image.TopicResource, a.topic(name)) {
-			return ruling{answer: refusal{code: topicRefused, top: true}.answer(req)}
+		if !a.authorize(image.DescribeOp, image.TopicResource, a.topic(name)) {
+			return ruling{response: rejection{code: topicAuthorizationFailed, top: true}.response(req)}
 		}
 	}
 	return ruling{}
 }
 
 // guardConsumerGroupDescribe denies a group that has topics which the client may not describe.
-func guardConsumerGroupDescribe(a *rights, r *kafka.Request) ruling {
-	return all("", onEach("", "Groups", groupRefused, named(image.DescribeOp, image.GroupResource)).ask, func(a *rights, r *kafka.Request) ruling {
-		tells := r.Body.(*kmsg.ConsumerGroupDescribeRequest).IncludeAuthorizedOperations
-		return ruling{amends: func(answer kafka.Response) {
-			resp := answer.(*kmsg.ConsumerGroupDescribeResponse)
+func guardConsumerGroupDescribe(a *accessChecker, r *kafka.Request) ruling {
+	return all("", onEach("", "Groups", groupAuthorizationFailed, named(image.DescribeOp, image.GroupResource)).check, func(a *accessChecker, r *kafka.Request) ruling {
+		includeOperations := r.Body.(*kmsg.ConsumerGroupDescribeRequest).IncludeAuthorizedOperations
+		return ruling{amend: func(response kafka.Response) {
+			resp := response.(*kmsg.ConsumerGroupDescribeResponse)
 			for i := range resp.Groups {
 				g := &resp.Groups[i]
-				if g.ErrorCode == none && !a.seesMembers(g.Members) {
+				if g.ErrorCode == none && !a.canDescribeAssignments(g.Members) {
 					name := g.Group
 					*g = kmsg.NewConsumerGroupDescribeResponseGroup()
-					g.Group, g.ErrorCode, g.Members = name, topicRefused, []kmsg.ConsumerGroupDescribeResponseGroupMember{}
+					g.Group, g.ErrorCode, g.Members = name, topicAuthorizationFailed, []kmsg.ConsumerGroupDescribeResponseGroupMember{}
 					g.ErrorMessage = new(hasHiddenTopics)
 				}
-				if tells && g.ErrorCode == none {
+				if includeOperations && g.ErrorCode == none {
 					g.AuthorizedOperations = a.operations(image.GroupResource, g.Group)
 				}
 			}
 		}}
-	}).ask(a, r)
+	}).check(a, r)
 }
 
-func (a *rights) seesMembers(members []kmsg.ConsumerGroupDescribeResponseGroupMember) bool {
+func (a *accessChecker) canDescribeAssignments(members []kmsg.ConsumerGroupDescribeResponseGroupMember) bool {
 	for i := range members {
 		for _, has := range [][]kmsg.AssignmentTopicPartition{members[i].Assignment.TopicPartitions, members[i].TargetAssignment.TopicPartitions} {
 			for _, t := range has {
-				if !a.seesTopic(t.Topic) {
+				if !a.canDescribeTopic(t.Topic) {
 					return false
 				}
 			}
@@ -177,8 +177,8 @@ func (a *rights) seesMembers(members []kmsg.ConsumerGroupDescribeResponseGroupMe
 	return true
 }
 
-func (a *rights) seesTopic(name string) bool {
-	return a.sees(image.DescribeOp, image.TopicResource, a.topic(name))
+func (a *accessChecker) canDescribeTopic(name string) bool {
+	return a.authorizeSilently(image.DescribeOp, image.TopicResource, a.topic(name))
 }
 
 // hasHiddenTopics is Kafka's wording.

@@ -12,80 +12,80 @@ import (
 
 // authorizeShareGroup checks that the client may be a member of a share group. The handlers call it, because a
 // session's partitions are not in the request.
-func (a *rights) mayShare(group *string) error {
-	if a == nil || a.may(image.Read, image.GroupResource, deref(group)) {
+func (a *accessChecker) authorizeShareGroup(group *string) error {
+	if a == nil || a.authorize(image.Read, image.GroupResource, deref(group)) {
 		return nil
 	}
-	return faultf(groupRefused, "group %.100q: %s", deref(group), notAllowed)
+	return faultf(groupAuthorizationFailed, "group %.100q: %s", deref(group), notAllowed)
 }
 
 // authorizeShareTopic is topicWithID plus a check that the client may read the topic.
-func (a *rights) mayShareFrom(img *image.Image, id image.UUID) (*image.Topic, error) {
+func (a *accessChecker) authorizeShareTopic(img *image.Image, id image.UUID) (*image.Topic, error) {
 	topic, err := topicWithID(img, id)
 	if a == nil || err != nil {
 		return topic, err
 	}
-	if a.img = img; !a.may(image.Read, image.TopicResource, topic.Name) {
-		return nil, faultf(topicRefused, "topic %.100q: %s", topic.Name, notAllowed)
+	if a.img = img; !a.authorize(image.Read, image.TopicResource, topic.Name) {
+		return nil, faultf(topicAuthorizationFailed, "topic %.100q: %s", topic.Name, notAllowed)
 	}
 	return topic, nil
 }
 
-func guardShareHeartbeat(a *rights, r *kafka.Request) ruling {
+func guardShareHeartbeat(a *accessChecker, r *kafka.Request) ruling {
 	req := r.Body.(*kmsg.ShareGroupHeartbeatRequest)
-	return a.subscribes(req, req.GroupID, req.SubscribedTopicNames)
+	return a.authorizeSubscription(req, req.GroupID, req.SubscribedTopicNames)
 }
 
 // guardShareGroupDescribe denies a group that has topics which the client may not describe.
-func guardShareGroupDescribe(a *rights, r *kafka.Request) ruling {
-	return all("", onEach("", "GroupIDs", groupRefused, named(image.DescribeOp, image.GroupResource)).ask, func(a *rights, r *kafka.Request) ruling {
-		tells := r.Body.(*kmsg.ShareGroupDescribeRequest).IncludeAuthorizedOperations
-		return ruling{amends: func(answer kafka.Response) {
-			resp := answer.(*kmsg.ShareGroupDescribeResponse)
+func guardShareGroupDescribe(a *accessChecker, r *kafka.Request) ruling {
+	return all("", onEach("", "GroupIDs", groupAuthorizationFailed, named(image.DescribeOp, image.GroupResource)).check, func(a *accessChecker, r *kafka.Request) ruling {
+		includeOperations := r.Body.(*kmsg.ShareGroupDescribeRequest).IncludeAuthorizedOperations
+		return ruling{amend: func(response kafka.Response) {
+			resp := response.(*kmsg.ShareGroupDescribeResponse)
 			for i := range resp.Groups {
 				g := &resp.Groups[i]
 				hidden := func(m kmsg.ShareGroupDescribeResponseGroupMember) bool {
 					return slices.ContainsFunc(m.Assignment.TopicPartitions, func(t kmsg.ShareGroupDescribeResponseGroupMemberAssignmentTopicPartition) bool {
-						return !a.seesTopic(t.Topic)
+						return !a.canDescribeTopic(t.Topic)
 					})
 				}
 				if g.ErrorCode == none && slices.ContainsFunc(g.Members, hidden) {
 					name := g.GroupID
 					*g = kmsg.NewShareGroupDescribeResponseGroup()
-					g.GroupID, g.ErrorCode, g.ErrorMessage, g.Members = name, topicRefused, new(hasHiddenTopics), []kmsg.ShareGroupDescribeResponseGroupMember{}
+					g.GroupID, g.ErrorCode, g.ErrorMessage, g.Members = name, topicAuthorizationFailed, new(hasHiddenTopics), []kmsg.ShareGroupDescribeResponseGroupMember{}
 				}
-				if tells && g.ErrorCode == none {
+				if includeOperations && g.ErrorCode == none {
 					g.AuthorizedOperations = a.operations(image.GroupResource, g.GroupID)
 				}
 			}
 		}}
-	}).ask(a, r)
+	}).check(a, r)
 }
 
 // guardShareOffsets omits unauthorized topics from the response if the request names no topics.
-func guardShareOffsets(a *rights, r *kafka.Request) ruling {
-	return all("", onEach("", "Groups", groupRefused, func(a *rights, e reflect.Value) bool {
-		return a.may(image.DescribeOp, image.GroupResource, e.FieldByName("GroupID").String())
-	}).ask, func(a *rights, r *kafka.Request) ruling {
+func guardShareOffsets(a *accessChecker, r *kafka.Request) ruling {
+	return all("", onEach("", "Groups", groupAuthorizationFailed, func(a *accessChecker, e reflect.Value) bool {
+		return a.authorize(image.DescribeOp, image.GroupResource, e.FieldByName("GroupID").String())
+	}).check, func(a *accessChecker, r *kafka.Request) ruling {
 		req := r.Body.(*kmsg.DescribeShareGroupOffsetsRequest)
-		names, unseen := map[string]bool{}, map[string]reflect.Value{}
+		names, deniedTopics := map[string]bool{}, map[string]reflect.Value{}
 		for i := range req.Groups {
 			g := &req.Groups[i]
-			names[g.GroupID], unseen[g.GroupID] = g.Topics != nil, a.take(g, "Topics", onTopic(image.DescribeOp))
+			names[g.GroupID], deniedTopics[g.GroupID] = g.Topics != nil, a.removeDenied(g, "Topics", onTopic(image.DescribeOp))
 		}
-		return ruling{amends: func(answer kafka.Response) {
-			resp := answer.(*kmsg.DescribeShareGroupOffsetsResponse)
+		return ruling{amend: func(response kafka.Response) {
+			resp := response.(*kmsg.DescribeShareGroupOffsetsResponse)
 			for i := range resp.Groups {
 				switch g := &resp.Groups[i]; {
 				case g.ErrorCode != none:
 				case names[g.GroupID]:
-					refusal{code: topicRefused}.add(g, "Topics", unseen[g.GroupID])
+					rejection{code: topicAuthorizationFailed}.add(g, "Topics", deniedTopics[g.GroupID])
 				default:
 					g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.DescribeShareGroupOffsetsResponseGroupTopic) bool {
-						return !a.sees(image.DescribeOp, image.TopicResource, a.topic(t.Topic))
+						return !a.authorizeSilently(image.DescribeOp, image.TopicResource, a.topic(t.Topic))
 					})
 				}
 			}
 		}}
-	}).ask(a, r)
+	}).check(a, r)
 }

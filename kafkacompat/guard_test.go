@@ -29,35 +29,35 @@ import (
 )
 
 // openGuarded starts a node with authorization enabled and User:root as the only super user.
-func openGuarded(t *testing.T) *door {
+func openGuarded(t *testing.T) *testServer {
 	t.Helper()
 	a := authorizer.New(authorizer.Options{})
 	a.Configure(authorizer.Settings{On: true, SuperUsers: []string{"User:root"}})
-	return openNode(t, Options{Authorizer: a, Lending: &lender{}, RequestTimeout: time.Second, MaxFetchWait: 10 * time.Millisecond, Groups: hastyGroups()})
+	return openNode(t, Options{Authorizer: a, LeaseManager: &fakeLeaseManager{}, RequestTimeout: time.Second, MaxFetchWait: 10 * time.Millisecond, Groups: hastyGroups()})
 }
 
 // dialAs connects with the given principal.
-func (d *door) dialAs(who string) (net.Conn, error) {
+func (d *testServer) dialAs(principal string) (net.Conn, error) {
 	d.dialing.Lock()
 	defer d.dialing.Unlock()
-	d.who.Store(&who)
+	d.principal.Store(&principal)
 	c, err := net.Dial("tcp", d.Addr().String())
 	if err == nil {
-		<-d.came
+		<-d.accepted
 	}
 	return c, err
 }
 
-func (d *door) as(t *testing.T, who string) net.Conn {
+func (d *testServer) as(t *testing.T, principal string) net.Conn {
 	t.Helper()
-	c, err := d.dialAs(who)
+	c, err := d.dialAs(principal)
 	must.OK(t, err)
 	t.Cleanup(func() { _ = c.Close() })
 	return c
 }
 
 // allow adds ACLs, each in the form "alice Read Topic orders".
-func (d *door) allow(rules ...string) { d.node.allow(rules...) }
+func (d *testServer) allow(rules ...string) { d.node.allow(rules...) }
 
 func (n *testNode) allow(rules ...string) {
 	for _, rule := range rules {
@@ -77,7 +77,7 @@ func (n *testNode) allow(rules ...string) {
 }
 
 // authorizationCodes are the error codes of authorization failures.
-var refusals = []Code{topicRefused, groupRefused, clusterRefused, transactionalIDRefused}
+var authorizationCodes = []Code{topicAuthorizationFailed, groupAuthorizationFailed, clusterAuthorizationFailed, transactionalIDAuthorizationFailed}
 
 // name fills a request so that each of its lists has one entry that names an existing resource.
 func name(v reflect.Value, field string, topic *image.Topic) {
@@ -165,24 +165,24 @@ var openToAll = []kmsg.Key{kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthen
 	kmsg.ExpireDelegationToken, kmsg.DescribeDelegationToken, kmsg.DescribeCluster, kmsg.ListGroups, kmsg.ListTransactions}
 
 // TestEveryAPIIsAuthorized: in every version of every API, a client without ACLs is denied and a super user is not.
-func TestEveryHandlerAsks(t *testing.T) {
+func TestEveryAPIIsAuthorized(t *testing.T) {
 	d := openGuarded(t)
 	topic := d.node.create("orders", 1)
-	nobody, root := d.as(t, "User:nobody"), d.as(t, "User:root")
+	unauthorized, root := d.as(t, "User:nobody"), d.as(t, "User:root")
 	served(d.front, func(row kafka.API, version int16, request kmsg.Request) {
 		if row.Key == kmsg.DescribeLogDirs && version < 3 {
 			return // the response is empty and has no error code field
 		}
 		name(reflect.ValueOf(request).Elem(), "", topic)
-		found, open := exchange(t, nobody, request)
-		refused := slices.ContainsFunc(found, func(c Code) bool { return slices.Contains(refusals, c) })
-		if refused == slices.Contains(openToAll, row.Key) || !open {
+		found, open := exchange(t, unauthorized, request)
+		denied := slices.ContainsFunc(found, func(c Code) bool { return slices.Contains(authorizationCodes, c) })
+		if denied == slices.Contains(openToAll, row.Key) || !open {
 			t.Errorf("%s v%d: codes %v without permission, open %v", row.Key.Name(), version, found, open)
-			nobody = d.as(t, "User:nobody")
+			unauthorized = d.as(t, "User:nobody")
 		}
 		if found, open := exchange(t, root, request); !open {
 			root = d.as(t, "User:root") // the request failed for another reason
-		} else if slices.ContainsFunc(found, func(c Code) bool { return slices.Contains(refusals, c) }) {
+		} else if slices.ContainsFunc(found, func(c Code) bool { return slices.Contains(authorizationCodes, c) }) {
 			t.Errorf("%s v%d: codes %v for a super user", row.Key.Name(), version, found)
 		}
 		if _, there := d.node.Image().Topic("orders"); !there {
@@ -192,7 +192,7 @@ func TestEveryHandlerAsks(t *testing.T) {
 }
 
 // TestEveryRequestWithACLs is TestEveryRequest for a partially authorized client.
-func TestEveryRequestWithPermissions(t *testing.T) {
+func TestEveryRequestWithACLs(t *testing.T) {
 	for seed := range uint64(4) {
 		d := openGuarded(t)
 		topics := []*image.Topic{d.node.create("orders", 2), d.node.create("audit", 1)}
@@ -201,7 +201,7 @@ func TestEveryRequestWithPermissions(t *testing.T) {
 		c := d.as(t, "User:some")
 		served(d.front, func(_ kafka.API, _ int16, request kmsg.Request) {
 			fill.fill(reflect.ValueOf(request).Elem(), 0)
-			if !answers(t, c, request) {
+			if !responds(t, c, request) {
 				c = d.as(t, "User:some")
 			}
 		})
@@ -212,13 +212,13 @@ func TestEveryRequestWithPermissions(t *testing.T) {
 }
 
 // franzAs returns an unmodified franz-go client with the given principal.
-func franzAs(t *testing.T, d *door, who string, opts ...kgo.Opt) *kgo.Client {
+func franzAs(t *testing.T, d *testServer, principal string, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	return franz(t, d, append(opts, kgo.DisableClientMetrics(), kgo.Dialer(func(context.Context, string, string) (net.Conn, error) { return d.dialAs(who) }))...)
+	return franz(t, d, append(opts, kgo.DisableClientMetrics(), kgo.Dialer(func(context.Context, string, string) (net.Conn, error) { return d.dialAs(principal) }))...)
 }
 
 // TestAdminClientManagesACLs: ACLs that franz-go's admin client creates or deletes take effect immediately.
-func TestRulesOfAnAdministrator(t *testing.T) {
+func TestAdminClientManagesACLs(t *testing.T) {
 	d := openGuarded(t)
 	d.node.create("orders", 1)
 	root := kadm.NewClient(franzAs(t, d, "User:root"))
@@ -250,7 +250,7 @@ func TestRulesOfAnAdministrator(t *testing.T) {
 }
 
 // TestPartialAuthorization: each entry of a request is authorized independently.
-func TestPartialAnswers(t *testing.T) {
+func TestPartialAuthorization(t *testing.T) {
 	d := openGuarded(t)
 	d.node.create("orders", 1)
 	d.node.create("hidden", 1)
@@ -258,7 +258,7 @@ func TestPartialAnswers(t *testing.T) {
 	d.allow("alice Read Topic orders", "alice Describe Group billing", "alice Read Topic %RETRY%billing")
 	alice := d.as(t, "User:alice")
 
-	all := ask(t, alice, &kmsg.MetadataRequest{IncludeTopicAuthorizedOperations: true, IncludeClusterAuthorizedOperations: true}, 9, kmsg.NewPtrMetadataResponse())
+	all := roundTrip(t, alice, &kmsg.MetadataRequest{IncludeTopicAuthorizedOperations: true, IncludeClusterAuthorizedOperations: true}, 9, kmsg.NewPtrMetadataResponse())
 	var names []string
 	for _, topic := range all.Topics {
 		names = append(names, deref(topic.Topic))
@@ -270,7 +270,7 @@ func TestPartialAnswers(t *testing.T) {
 		t.Errorf("alice sees %v, and may do %b", names, all.AuthorizedOperations)
 	}
 
-	some := ask(t, alice, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: ptr("hidden")}, {Topic: ptr("orders")}, {Topic: ptr("nowhere")}}}, 12, kmsg.NewPtrMetadataResponse())
+	some := roundTrip(t, alice, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: ptr("hidden")}, {Topic: ptr("orders")}, {Topic: ptr("nowhere")}}}, 12, kmsg.NewPtrMetadataResponse())
 	got := map[string]Code{}
 	for _, topic := range some.Topics {
 		got[deref(topic.Topic)] = topic.ErrorCode
@@ -278,16 +278,16 @@ func TestPartialAnswers(t *testing.T) {
 			t.Errorf("%s: its id is told", deref(topic.Topic))
 		}
 	}
-	if len(got) != 3 || got["hidden"] != topicRefused || got["orders"] != none || got["nowhere"] != topicRefused {
+	if len(got) != 3 || got["hidden"] != topicAuthorizationFailed || got["orders"] != none || got["nowhere"] != topicAuthorizationFailed {
 		t.Errorf("%v", got)
 	}
 
-	first := ask(t, alice, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: ptr("hidden")}}}, 0, kmsg.NewPtrMetadataResponse())
-	if len(first.Topics) != 1 || first.Topics[0].ErrorCode != topicRefused || len(first.Brokers) != 1 {
+	first := roundTrip(t, alice, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: ptr("hidden")}}}, 0, kmsg.NewPtrMetadataResponse())
+	if len(first.Topics) != 1 || first.Topics[0].ErrorCode != topicAuthorizationFailed || len(first.Brokers) != 1 {
 		t.Errorf("version 0: %+v", first)
 	}
 
-	page := ask(t, alice, &kmsg.DescribeTopicPartitionsRequest{ResponsePartitionLimit: 1}, 0, kmsg.NewPtrDescribeTopicPartitionsResponse())
+	page := roundTrip(t, alice, &kmsg.DescribeTopicPartitionsRequest{ResponsePartitionLimit: 1}, 0, kmsg.NewPtrDescribeTopicPartitionsResponse())
 	if len(page.Topics) != 1 || deref(page.Topics[0].Topic) != "orders" || page.NextCursor == nil || page.NextCursor.Topic != "retry.billing" {
 		t.Errorf("a page: %+v", page)
 	}
@@ -295,19 +295,19 @@ func TestPartialAnswers(t *testing.T) {
 
 // TestDeniedTopicsAreNotDescribed covers a request from which the guard removes all topics, and a name combined with
 // another topic's id.
-func TestRefusedTopicsAreNotDescribed(t *testing.T) {
+func TestDeniedTopicsAreNotDescribed(t *testing.T) {
 	d := openGuarded(t)
 	mine := d.node.create("mine", 1)
 	d.node.create("orders", 1)
 	d.allow("alice Read Topic mine")
 	c := d.as(t, "User:alice")
 	pages := &kmsg.DescribeTopicPartitionsRequest{Topics: []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: "orders"}}, ResponsePartitionLimit: 10}
-	if got := ask(t, c, pages, 0, kmsg.NewPtrDescribeTopicPartitionsResponse()).Topics; len(got) != 1 || got[0].ErrorCode != topicRefused {
+	if got := roundTrip(t, c, pages, 0, kmsg.NewPtrDescribeTopicPartitionsResponse()).Topics; len(got) != 1 || got[0].ErrorCode != topicAuthorizationFailed {
 		t.Errorf("DescribeTopicPartitions: %+v", got)
 	}
 	for _, id := range []image.UUID{mine.ID, {7}} {
 		both := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("orders"), TopicID: id}}}
-		if got := ask(t, c, both, 12, kmsg.NewPtrMetadataResponse()).Topics; len(got) != 1 || got[0].ErrorCode != topicRefused {
+		if got := roundTrip(t, c, both, 12, kmsg.NewPtrMetadataResponse()).Topics; len(got) != 1 || got[0].ErrorCode != topicAuthorizationFailed {
 			t.Errorf("Metadata: %+v", got)
 		}
 	}
@@ -315,7 +315,7 @@ func TestRefusedTopicsAreNotDescribed(t *testing.T) {
 
 // TestRegexMatchesOnlyAuthorizedTopics: a member is assigned only topics that it may describe, and a new ACL applies
 // from its next heartbeat.
-func TestExpressionsMatchWhatMayBeSeen(t *testing.T) {
+func TestRegexMatchesOnlyAuthorizedTopics(t *testing.T) {
 	a := authorizer.New(authorizer.Options{})
 	a.Configure(authorizer.Settings{On: true, SuperUsers: []string{"User:ANONYMOUS"}})
 	n := openGroupNode(t, Options{Groups: quickGroups(), Authorizer: a})
@@ -342,17 +342,17 @@ func TestExpressionsMatchWhatMayBeSeen(t *testing.T) {
 // TestDelegationTokensAreDisabled: an authenticated user gets DELEGATION_TOKEN_AUTH_DISABLED.
 func TestDelegationTokensAreDisabled(t *testing.T) {
 	c := openGuarded(t).as(t, "User:alice")
-	r := ask(t, c, kmsg.NewPtrCreateDelegationTokenRequest(), 3, kmsg.NewPtrCreateDelegationTokenResponse())
+	r := roundTrip(t, c, kmsg.NewPtrCreateDelegationTokenRequest(), 3, kmsg.NewPtrCreateDelegationTokenResponse())
 	if r.ErrorCode != kerr.DelegationTokenAuthDisabled.Code || r.PrincipalName != "alice" {
 		t.Errorf("%+v", r)
 	}
 }
 
 // TestShareSessionsEnforceACLsAndQuotas includes session partitions that a request does not list.
-func TestShareSessionsGoByRulesAndQuotas(t *testing.T) {
+func TestShareSessionsEnforceACLsAndQuotas(t *testing.T) {
 	a, limits := authorizer.New(authorizer.Options{}), stoppedLimits()
-	d := openNode(t, Options{Authorizer: a, Quotas: limits, Lending: &lender{}})
-	s := &sharer{t: t, c: d.as(t, "User:alice"), topic: d.node.create("orders", 1)}
+	d := openNode(t, Options{Authorizer: a, Quotas: limits, LeaseManager: &fakeLeaseManager{}})
+	s := &shareClient{t: t, c: d.as(t, "User:alice"), topic: d.node.create("orders", 1)}
 	fetch := func(epoch int32, want string) {
 		t.Helper()
 		if got := s.fetch("a", epoch, "", nil); got != want {
@@ -370,5 +370,5 @@ func TestShareSessionsGoByRulesAndQuotas(t *testing.T) {
 	}
 	d.allow("alice Read Group billing")
 	a.Configure(authorizer.Settings{On: true})
-	fetch(2, fmt.Sprint("!", topicRefused))
+	fetch(2, fmt.Sprint("!", topicAuthorizationFailed))
 }

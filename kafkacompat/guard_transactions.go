@@ -10,71 +10,71 @@ import (
 )
 
 // guardInitProducerID accepts Write on any topic for an idempotent producer, whose topics are not known yet.
-func guardInitProducerID(a *rights, r *kafka.Request) ruling {
+func guardInitProducerID(a *accessChecker, r *kafka.Request) ruling {
 	req := r.Body.(*kmsg.InitProducerIDRequest)
 	switch id := req.TransactionalID; {
-	case id != nil && !a.may(image.Write, image.TransactionalIDResource, *id):
-		return ruling{answer: refusal{code: transactionalIDRefused, top: true}.answer(req)}
-	case id == nil && !a.seesCluster(image.IdempotentWrite) && !a.to.MayAny(a.img, a.who, image.Write, image.TopicResource):
-		return ruling{answer: refusal{code: clusterRefused, top: true}.answer(req)}
+	case id != nil && !a.authorize(image.Write, image.TransactionalIDResource, *id):
+		return ruling{response: rejection{code: transactionalIDAuthorizationFailed, top: true}.response(req)}
+	case id == nil && !a.authorizeClusterSilently(image.IdempotentWrite) && !a.authorizer.AuthorizeAny(a.img, a.client, image.Write, image.TopicResource):
+		return ruling{response: rejection{code: clusterAuthorizationFailed, top: true}.response(req)}
 	}
 	return ruling{}
 }
 
 // guardAddPartitions rejects all partitions if one is denied. Since version 4, brokers send the request on behalf of
 // producers.
-func guardAddPartitions(a *rights, r *kafka.Request) ruling {
+func guardAddPartitions(a *accessChecker, r *kafka.Request) ruling {
 	req := r.Body.(*kmsg.AddPartitionsToTxnRequest)
 	if req.Version >= 4 {
-		return onCluster(true, image.ClusterAction).ask(a, r)
+		return onCluster(true, image.ClusterAction).check(a, r)
 	}
-	if next := onTransactionalID(false)(a, r); next.answer != nil {
+	if next := onTransactionalID(false)(a, r); next.response != nil {
 		return next
 	}
-	refused := map[string]bool{}
+	denied := map[string]bool{}
 	for _, t := range req.Topics {
-		if !a.may(image.Write, image.TopicResource, a.topic(t.Topic)) {
-			refused[t.Topic] = true
+		if !a.authorize(image.Write, image.TopicResource, a.topic(t.Topic)) {
+			denied[t.Topic] = true
 		}
 	}
-	if len(refused) == 0 {
+	if len(denied) == 0 {
 		return ruling{}
 	}
-	resp := refusal{code: operationNotAttempted}.answer(req).(*kmsg.AddPartitionsToTxnResponse)
+	resp := rejection{code: operationNotAttempted}.response(req).(*kmsg.AddPartitionsToTxnResponse)
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		topic, err := a.front.topicNamed(a.img, t.Topic)
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			if refused[t.Topic] {
-				p.ErrorCode = topicRefused
+			if denied[t.Topic] {
+				p.ErrorCode = topicAuthorizationFailed
 			} else if code := queueCode(topic, err, p.Partition); code != none {
 				p.ErrorCode = code
 			}
 		}
 	}
-	return ruling{answer: resp}
+	return ruling{response: resp}
 }
 
-func guardDescribeTransactions(a *rights, r *kafka.Request) ruling {
-	return all("", onEach("", "TransactionalIDs", transactionalIDRefused, named(image.DescribeOp, image.TransactionalIDResource)).ask, func(a *rights, _ *kafka.Request) ruling {
-		return ruling{amends: func(answer kafka.Response) {
-			resp := answer.(*kmsg.DescribeTransactionsResponse)
+func guardDescribeTransactions(a *accessChecker, r *kafka.Request) ruling {
+	return all("", onEach("", "TransactionalIDs", transactionalIDAuthorizationFailed, named(image.DescribeOp, image.TransactionalIDResource)).check, func(a *accessChecker, _ *kafka.Request) ruling {
+		return ruling{amend: func(response kafka.Response) {
+			resp := response.(*kmsg.DescribeTransactionsResponse)
 			for i := range resp.TransactionStates {
 				t := &resp.TransactionStates[i]
 				t.Topics = slices.DeleteFunc(t.Topics, func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
-					return !a.sees(image.DescribeOp, image.TopicResource, a.topic(t.Topic))
+					return !a.authorizeSilently(image.DescribeOp, image.TopicResource, a.topic(t.Topic))
 				})
 			}
 		}}
-	}).ask(a, r)
+	}).check(a, r)
 }
 
-func guardListTransactions(a *rights, _ *kafka.Request) ruling {
-	return ruling{amends: func(answer kafka.Response) {
-		resp := answer.(*kmsg.ListTransactionsResponse)
+func guardListTransactions(a *accessChecker, _ *kafka.Request) ruling {
+	return ruling{amend: func(response kafka.Response) {
+		resp := response.(*kmsg.ListTransactionsResponse)
 		resp.TransactionStates = slices.DeleteFunc(resp.TransactionStates, func(t kmsg.ListTransactionsResponseTransactionState) bool {
-			return !a.sees(image.DescribeOp, image.TransactionalIDResource, t.TransactionalID)
+			return !a.authorizeSilently(image.DescribeOp, image.TransactionalIDResource, t.TransactionalID)
 		})
 	}}
 }

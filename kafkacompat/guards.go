@@ -12,19 +12,19 @@ import (
 
 // guards lists the authorization that each API requires. docs/security.md is derived from it.
 var guards = map[kmsg.Key]guard{
-	kmsg.ApiVersions:      nobody("none: sent before authentication"),
-	kmsg.SASLHandshake:    nobody("none: starts authentication"),
-	kmsg.SASLAuthenticate: nobody("none: performs authentication"),
+	kmsg.ApiVersions:      unguarded("none: sent before authentication"),
+	kmsg.SASLHandshake:    unguarded("none: starts authentication"),
+	kmsg.SASLAuthenticate: unguarded("none: performs authentication"),
 
 	kmsg.Produce:                 {"Write on the topics; Write on the transactional id", guardProduce},
-	kmsg.Fetch:                   nobody("Read on the topics"), // checked in fetch.go: the session's partitions are not in the request
-	kmsg.ListOffsets:             onEach("Describe on the topics", "Topics", topicRefused, onTopic(image.DescribeOp)),
+	kmsg.Fetch:                   unguarded("Read on the topics"), // checked in fetch.go: the session's partitions are not in the request
+	kmsg.ListOffsets:             onEach("Describe on the topics", "Topics", topicAuthorizationFailed, onTopic(image.DescribeOp)),
 	kmsg.Metadata:                {"Describe on the topics; to auto-create topics, Create on the cluster or on those topics", guardMetadata},
 	kmsg.CreateTopics:            {"Create on the cluster or on the topics; DescribeConfigs on the topics to see their configs", guardCreateTopics},
 	kmsg.DeleteTopics:            {"Delete on the cluster or on the topics", guardDeleteTopics},
-	kmsg.DeleteRecords:           onEach("Delete on the topics", "Topics", topicRefused, onTopic(image.Delete)),
-	kmsg.CreatePartitions:        onEach("Alter on the topics", "Topics", topicRefused, onTopic(image.Alter)),
-	kmsg.DescribeProducers:       onEach("Read on the topics", "Topics", topicRefused, onTopic(image.Read)),
+	kmsg.DeleteRecords:           onEach("Delete on the topics", "Topics", topicAuthorizationFailed, onTopic(image.Delete)),
+	kmsg.CreatePartitions:        onEach("Alter on the topics", "Topics", topicAuthorizationFailed, onTopic(image.Alter)),
+	kmsg.DescribeProducers:       onEach("Read on the topics", "Topics", topicAuthorizationFailed, onTopic(image.Read)),
 	kmsg.OffsetForLeaderEpoch:    {"ClusterAction on the cluster, or Describe on the topics", guardLeaderEpochs},
 	kmsg.DescribeTopicPartitions: {"Describe on the topics", guardTopicPartitions},
 
@@ -38,14 +38,14 @@ var guards = map[kmsg.Key]guard{
 	kmsg.OffsetDelete:           all("Delete on the group, Read on the topics", onGroup(image.Delete, true), inTopics(image.Read)),
 	kmsg.ListGroups:             {"Describe on the cluster, or on each listed group", guardListGroups},
 	kmsg.DescribeGroups:         {"Describe on the groups", guardDescribeGroups},
-	kmsg.DeleteGroups:           onEach("Delete on the groups", "Groups", groupRefused, named(image.Delete, image.GroupResource)),
+	kmsg.DeleteGroups:           onEach("Delete on the groups", "Groups", groupAuthorizationFailed, named(image.Delete, image.GroupResource)),
 	kmsg.ConsumerGroupHeartbeat: {"Read on the group, Describe on the topics subscribed to by name", guardConsumerHeartbeat},
 	kmsg.ConsumerGroupDescribe:  {"Describe on the groups and on their topics", guardConsumerGroupDescribe},
 
 	kmsg.ShareGroupHeartbeat:       {"Read on the group, Describe on the topics subscribed to by name", guardShareHeartbeat},
 	kmsg.ShareGroupDescribe:        {"Describe on the groups and on their topics", guardShareGroupDescribe},
-	kmsg.ShareFetch:                nobody("Read on the group and on the topics"), // checked in share_fetch.go: the session's partitions are not in the request
-	kmsg.ShareAcknowledge:          nobody("Read on the group and on the topics"), // checked in share_acknowledge.go, which ShareFetch also uses
+	kmsg.ShareFetch:                unguarded("Read on the group and on the topics"), // checked in share_fetch.go: the session's partitions are not in the request
+	kmsg.ShareAcknowledge:          unguarded("Read on the group and on the topics"), // checked in share_acknowledge.go, which ShareFetch also uses
 	kmsg.DescribeShareGroupOffsets: {"Describe on the groups and on the topics", guardShareOffsets},
 	kmsg.AlterShareGroupOffsets:    all("Read on the group and on the topics", onGroup(image.Read, true), inTopics(image.Read)),
 	kmsg.DeleteShareGroupOffsets:   all("Delete on the group, Read on the topics", onGroup(image.Delete, true), inTopics(image.Read)),
@@ -72,10 +72,10 @@ var guards = map[kmsg.Key]guard{
 	kmsg.DeleteACLs:                   onCluster(false, image.Alter),
 	kmsg.DescribeUserSCRAMCredentials: onCluster(true, image.DescribeOp),
 	kmsg.AlterUserSCRAMCredentials:    {"Alter on the cluster", guardAlterUsers},
-	kmsg.CreateDelegationToken:        nobody("none: always rejected"),
-	kmsg.RenewDelegationToken:         nobody("none: always rejected"),
-	kmsg.ExpireDelegationToken:        nobody("none: always rejected"),
-	kmsg.DescribeDelegationToken:      nobody("none: always rejected"),
+	kmsg.CreateDelegationToken:        unguarded("none: always rejected"),
+	kmsg.RenewDelegationToken:         unguarded("none: always rejected"),
+	kmsg.ExpireDelegationToken:        unguarded("none: always rejected"),
+	kmsg.DescribeDelegationToken:      unguarded("none: always rejected"),
 
 	kmsg.DescribeCluster:            {"none; Describe on the cluster to see the authorized operations", guardDescribeCluster},
 	kmsg.DescribeQuorum:             onCluster(true, image.DescribeOp),
@@ -91,33 +91,33 @@ var guards = map[kmsg.Key]guard{
 }
 
 // guardStep is one authorization check of a guard.
-type asker func(a *rights, r *kafka.Request) ruling
+type guardStep func(a *accessChecker, r *kafka.Request) ruling
 
 // all runs the steps in order, until one denies the whole request.
-func all(needs string, asks ...asker) guard {
-	return guard{needs, func(a *rights, r *kafka.Request) ruling {
+func all(needs string, steps ...guardStep) guard {
+	return guard{needs, func(a *accessChecker, r *kafka.Request) ruling {
 		var amends []func(kafka.Response)
-		for _, ask := range asks {
-			next := ask(a, r)
-			if next.closes != nil {
+		for _, step := range steps {
+			next := step(a, r)
+			if next.closeErr != nil {
 				return next
 			}
-			if next.answer != nil {
+			if next.response != nil {
 				for _, amend := range amends {
-					amend(next.answer)
+					amend(next.response)
 				}
 				return next
 			}
-			if next.amends != nil {
-				amends = append(amends, next.amends)
+			if next.amend != nil {
+				amends = append(amends, next.amend)
 			}
 		}
 		if len(amends) == 0 {
 			return ruling{}
 		}
-		return ruling{amends: func(answer kafka.Response) {
+		return ruling{amend: func(response kafka.Response) {
 			for _, amend := range amends {
-				amend(answer)
+				amend(response)
 			}
 		}}
 	}}
@@ -129,52 +129,54 @@ func onCluster(top bool, operations ...image.Operation) guard {
 	for _, o := range operations {
 		names = append(names, o.String())
 	}
-	return guard{strings.Join(names, " or ") + " on the cluster", func(a *rights, r *kafka.Request) ruling {
+	return guard{strings.Join(names, " or ") + " on the cluster", func(a *accessChecker, r *kafka.Request) ruling {
 		last := len(operations) - 1
 		for _, o := range operations[:last] {
-			if a.seesCluster(o) {
+			if a.authorizeClusterSilently(o) {
 				return ruling{}
 			}
 		}
-		if a.cluster(operations[last]) {
+		if a.authorizeCluster(operations[last]) {
 			return ruling{}
 		}
-		return ruling{answer: refusal{code: clusterRefused, top: top}.answer(r.Body)}
+		return ruling{response: rejection{code: clusterAuthorizationFailed, top: top}.response(r.Body)}
 	}}
 }
 
 // onGroup authorizes the single group of a request.
-func onGroup(o image.Operation, top bool) asker {
-	return func(a *rights, r *kafka.Request) ruling {
+func onGroup(o image.Operation, top bool) guardStep {
+	return func(a *accessChecker, r *kafka.Request) ruling {
 		name := reflect.ValueOf(r.Body).Elem().FieldByName("Group")
 		if !name.IsValid() {
 			name = reflect.ValueOf(r.Body).Elem().FieldByName("GroupID")
 		}
-		if a.may(o, image.GroupResource, name.String()) {
+		if a.authorize(o, image.GroupResource, name.String()) {
 			return ruling{}
 		}
-		return ruling{answer: refusal{code: groupRefused, top: top}.answer(r.Body)}
+		return ruling{response: rejection{code: groupAuthorizationFailed, top: top}.response(r.Body)}
 	}
 }
 
 // onTransactionalID authorizes the single transactional id of a request.
-func onTransactionalID(top bool) asker {
-	return func(a *rights, r *kafka.Request) ruling {
-		if a.may(image.Write, image.TransactionalIDResource, reflect.ValueOf(r.Body).Elem().FieldByName("TransactionalID").String()) {
+func onTransactionalID(top bool) guardStep {
+	return func(a *accessChecker, r *kafka.Request) ruling {
+		if a.authorize(image.Write, image.TransactionalIDResource, reflect.ValueOf(r.Body).Elem().FieldByName("TransactionalID").String()) {
 			return ruling{}
 		}
-		return ruling{answer: refusal{code: transactionalIDRefused, top: top}.answer(r.Body)}
+		return ruling{response: rejection{code: transactionalIDAuthorizationFailed, top: top}.response(r.Body)}
 	}
 }
 
 // inTopics removes unauthorized topics from a request and adds their errors to the response.
-func inTopics(o image.Operation) asker { return onEach("", "Topics", topicRefused, onTopic(o)).ask }
+func inTopics(o image.Operation) guardStep {
+	return onEach("", "Topics", topicAuthorizationFailed, onTopic(o)).check
+}
 
 // onResources guards config requests. Topic and group configs are authorized on that resource, all others on the
 // cluster.
 func onResources(operation string, o image.Operation) guard {
-	of := func(code Code, t image.ResourceType, kinds ...kmsg.ConfigResourceType) asker {
-		return onEach("", "Resources", code, func(a *rights, e reflect.Value) bool {
+	of := func(code Code, t image.ResourceType, kinds ...kmsg.ConfigResourceType) guardStep {
+		return onEach("", "Resources", code, func(a *accessChecker, e reflect.Value) bool {
 			kind, name := e.FieldByName("ResourceType").Int(), e.FieldByName("ResourceName").String()
 			for _, k := range kinds {
 				if int64(k) != kind {
@@ -182,17 +184,17 @@ func onResources(operation string, o image.Operation) guard {
 				}
 				switch t {
 				case image.TopicResource:
-					return a.may(o, t, a.topic(name))
+					return a.authorize(o, t, a.topic(name))
 				case image.ClusterResource:
-					return a.cluster(o)
+					return a.authorizeCluster(o)
 				}
-				return a.may(o, t, name)
+				return a.authorize(o, t, name)
 			}
 			return true // the handler rejects unknown types
-		}).ask
+		}).check
 	}
 	return all(operation+" on the topics or groups, or on the cluster for broker configs",
-		of(topicRefused, image.TopicResource, kmsg.ConfigResourceTypeTopic),
-		of(groupRefused, image.GroupResource, kmsg.ConfigResourceTypeGroupConfig),
-		of(clusterRefused, image.ClusterResource, kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeBrokerLogger, kmsg.ConfigResourceTypeClientMetrics))
+		of(topicAuthorizationFailed, image.TopicResource, kmsg.ConfigResourceTypeTopic),
+		of(groupAuthorizationFailed, image.GroupResource, kmsg.ConfigResourceTypeGroupConfig),
+		of(clusterAuthorizationFailed, image.ClusterResource, kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeBrokerLogger, kmsg.ConfigResourceTypeClientMetrics))
 }

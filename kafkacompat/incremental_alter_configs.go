@@ -19,9 +19,9 @@ func (f *Front) incrementalAlterConfigs(r *kafka.Request) kafka.Reply {
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		resources := make([]alteration, len(req.Resources))
 		for i := range req.Resources {
-			asked := &req.Resources[i]
-			resources[i] = alteration{kind: asked.ResourceType, name: asked.ResourceName}
-			for _, c := range asked.Configs {
+			requested := &req.Resources[i]
+			resources[i] = alteration{kind: requested.ResourceType, name: requested.ResourceName}
+			for _, c := range requested.Configs {
 				resources[i].change.Ops = append(resources[i].change.Ops, controller.ConfigOp{Name: c.Name, Op: controller.Op(c.Op), Value: c.Value})
 			}
 		}
@@ -30,7 +30,7 @@ func (f *Front) incrementalAlterConfigs(r *kafka.Request) kafka.Reply {
 		for i := range resources {
 			out := kmsg.NewIncrementalAlterConfigsResponseResource()
 			out.ResourceType, out.ResourceName = resources[i].kind, resources[i].name
-			out.ErrorCode, out.ErrorMessage = codeOf(resources[i].err), sentence(resources[i].err)
+			out.ErrorCode, out.ErrorMessage = codeOf(resources[i].err), errorMessage(resources[i].err)
 			resp.Resources = append(resp.Resources, out)
 		}
 		return resp, nil

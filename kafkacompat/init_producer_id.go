@@ -50,17 +50,17 @@ func (f *Front) initProducer(ctx context.Context, req *kmsg.InitProducerIDReques
 	case id != nil && *id == "":
 		return txn.NoProducer, txn.ErrNoID
 	case id != nil && !f.servesTransactions(f.node.Image()):
-		return txn.NoProducer, faultf(transactionalIDRefused, "%s: transactional id %.100q", noTransactionsYet, *id)
+		return txn.NoProducer, faultf(transactionalIDAuthorizationFailed, "%s: transactional id %.100q", noTransactionsYet, *id)
 	case id != nil:
 		host, err := f.transactions(*id)
 		if err != nil {
 			return txn.NoProducer, err
 		}
-		had := txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}
+		current := txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}
 		if req.Version < 3 {
-			had = txn.NoProducer
+			current = txn.NoProducer
 		}
-		return host.Init(ctx, &txn.Init{ID: *id, Timeout: time.Duration(req.TransactionTimeoutMillis) * time.Millisecond, Had: had})
+		return host.Init(ctx, &txn.Init{ID: *id, Timeout: time.Duration(req.TransactionTimeoutMillis) * time.Millisecond, Had: current})
 	}
 	id, err := f.producerIDs.take(ctx)
 	return txn.Producer{ID: id}, err

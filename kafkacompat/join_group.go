@@ -24,13 +24,13 @@ func (f *Front) joinGroup(r *kafka.Request) kafka.Reply {
 	if err != nil {
 		return kafka.Now(joinGroupResponse(req.Version, group.Joined{Err: err, Member: req.MemberID}))
 	}
-	answer := host.Join(joinOf(r, req))
+	future := host.Join(joinOf(r, req))
 	version, member, draining := req.Version, req.MemberID, r.Conn.Draining()
 	r.Body = nil // the wait may be long
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		began := time.Now()
-		joined, ok := answer.Wait(ctx, draining)
-		r.Asked = time.Since(began) // a rebalance waits for other members
+		joined, ok := future.Wait(ctx, draining)
+		r.RequestedWait = time.Since(began) // a rebalance waits for other members
 		if !ok {
 			joined = group.Joined{Err: group.ErrUnavailable, Member: member}
 		}

@@ -29,7 +29,7 @@ func (h *leaderHints) of(p *partition) (leader, epoch int32) {
 	if !ok {
 		return -1, -1
 	}
-	leader, epoch = int32(shard.Leader), p.home.LeaderEpoch(shard.Term)
+	leader, epoch = int32(shard.Leader), p.placement.LeaderEpoch(shard.Term)
 	for _, n := range h.nodes {
 		if n.id == leader {
 			return leader, epoch

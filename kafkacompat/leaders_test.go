@@ -14,7 +14,7 @@ import (
 
 // ledElsewhere adds two nodes to the server's cluster, and a topic on a shard that spans all three and is led by node
 // 2.
-func ledElsewhere(t *testing.T, d *door) *image.Topic {
+func ledElsewhere(t *testing.T, d *testServer) *image.Topic {
 	t.Helper()
 	for id := image.NodeID(2); id <= 3; id++ {
 		incarnation := d.node.id()
@@ -38,7 +38,7 @@ func ledElsewhere(t *testing.T, d *door) *image.Topic {
 
 // A client that reaches the wrong node gets a leader hint, in the versions that support it (KIP-951).
 func TestWrongNode(t *testing.T) {
-	d := openDoor(t, Options{})
+	d := openServer(t, Options{})
 	topic := ledElsewhere(t, d)
 	part := int32(slices.IndexFunc(topic.Queues, func(h image.Placement) bool { return h.Shard == 1 }))
 	c := d.dial(t)
@@ -71,7 +71,7 @@ func TestWrongNode(t *testing.T) {
 }
 
 // A consumer with a stale leader epoch gets the current one with the error.
-func TestFencedConsumerIsToldTheLeader(t *testing.T) {
+func TestFencedConsumerGetsLeaderHint(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 1)
 	epoch := metadata(t, d, 9, false, "orders").Topics[0].Partitions[0].LeaderEpoch
@@ -95,23 +95,23 @@ func TestFencedConsumerIsToldTheLeader(t *testing.T) {
 }
 
 // A producer whose batch is rejected long after its partition was resolved gets the current leader.
-func TestHintsNameTheLeaderOfNow(t *testing.T) {
-	d := openDoor(t, Options{})
+func TestHintsNameCurrentLeader(t *testing.T) {
+	d := openServer(t, Options{})
 	topic := ledElsewhere(t, d)
 	img := d.node.Image()
 	at := slices.IndexFunc(topic.Queues, func(h image.Placement) bool { return h.Shard == 0 })
 	shard, _ := img.Shard(0)
-	place := partition{topic: topic, home: topic.Queues[at], shard: shard}
+	placement := partition{topic: topic, placement: topic.Queues[at], shard: shard}
 	d.node.decide(&controller.PlaceReplicas{Shard: 0, Nodes: []image.NodeID{1, 2, 3}})
 	d.node.decide(&controller.ReportLeader{Shard: 0, Node: 2, Term: 9})
 	hints := leaderHints{img: d.node.Image(), listener: testListener}
-	if leader, epoch := hints.of(&place); leader != 2 || epoch != place.home.LeaderEpoch(9) {
+	if leader, epoch := hints.of(&placement); leader != 2 || epoch != placement.placement.LeaderEpoch(9) {
 		t.Errorf("leader %d, epoch %d", leader, epoch)
 	}
 }
 
 func TestMetadataOfManyNodes(t *testing.T) {
-	d := openDoor(t, Options{})
+	d := openServer(t, Options{})
 	topic := ledElsewhere(t, d)
 	part := slices.IndexFunc(topic.Queues, func(h image.Placement) bool { return h.Shard == 1 })
 	look := func(version int16) (*kmsg.MetadataResponse, kmsg.MetadataResponseTopicPartition) {

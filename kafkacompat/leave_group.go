@@ -23,13 +23,13 @@ func (f *Front) leaveGroup(r *kafka.Request) kafka.Reply {
 	if err != nil {
 		return kafka.Now(leaveGroupResponse(req, group.Left{Err: err}))
 	}
-	l := &group.Leave{Group: req.Group, Members: make([]group.Leaving, len(req.Members))}
+	l := &group.Leave{Group: req.Group, Members: make([]group.LeavingMember, len(req.Members))}
 	for i, m := range req.Members {
-		l.Members[i] = group.Leaving{Member: m.MemberID, Instance: deref(m.InstanceID), Reason: deref(m.Reason)}
+		l.Members[i] = group.LeavingMember{Member: m.MemberID, Instance: deref(m.InstanceID), Reason: deref(m.Reason)}
 	}
-	answer := host.Leave(l)
+	future := host.Leave(l)
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
-		left, ok := answer.Wait(ctx, r.Conn.Draining())
+		left, ok := future.Wait(ctx, r.Conn.Draining())
 		if !ok {
 			left = group.Left{Err: group.ErrUnavailable}
 		}

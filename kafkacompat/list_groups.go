@@ -50,7 +50,7 @@ func (f *Front) listGroups(r *kafka.Request) kafka.Reply {
 			break
 		}
 		for _, l := range listed {
-			if !wants(req.TypesFilter, typeOf(&l)) {
+			if !matchesType(req.TypesFilter, typeOf(&l)) {
 				continue
 			}
 			resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{
@@ -73,7 +73,7 @@ func statesNamed(names []string) (states []group.State) {
 }
 
 // matchesType reports whether a type filter accepts kind. An empty filter accepts all types.
-func wants(types []string, kind string) bool {
+func matchesType(types []string, kind string) bool {
 	return len(types) == 0 || slices.ContainsFunc(types, func(t string) bool { return strings.EqualFold(t, kind) })
 }
 

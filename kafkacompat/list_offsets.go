@@ -52,19 +52,19 @@ func (f *Front) listOffsetsResponse(ctx context.Context, req *kmsg.ListOffsetsRe
 	img := f.node.Image()
 	resp := kmsg.NewPtrListOffsetsResponse()
 	barriers := barriers{ctx: ctx}
-	twice := askedTwice(req)
+	twice := duplicatePartitions(req)
 	for i := range req.Topics {
-		asked := &req.Topics[i]
-		topic, topicErr := f.topicNamed(img, asked.Topic)
+		requested := &req.Topics[i]
+		topic, topicErr := f.topicNamed(img, requested.Topic)
 		out := kmsg.NewListOffsetsResponseTopic()
-		out.Topic = asked.Topic
-		for j := range asked.Partitions {
-			p := &asked.Partitions[j]
+		out.Topic = requested.Topic
+		for j := range requested.Partitions {
+			p := &requested.Partitions[j]
 			part := kmsg.NewListOffsetsResponseTopicPartition()
 			part.Partition, part.Offset, part.Timestamp, part.LeaderEpoch = p.Partition, -1, -1, -1
 			err := topicErr
-			if err == nil && twice[topicPartition{asked.Topic, p.Partition}] {
-				err = faultf(invalidRequest, "duplicate partition %d of %q in request", p.Partition, asked.Topic)
+			if err == nil && twice[topicPartition{requested.Topic, p.Partition}] {
+				err = faultf(invalidRequest, "duplicate partition %d of %q in request", p.Partition, requested.Topic)
 			}
 			if err == nil {
 				err = f.listOffset(img, topic, req, p, &part, &barriers)
@@ -82,7 +82,7 @@ type topicPartition struct {
 	part  int32
 }
 
-func askedTwice(req *kmsg.ListOffsetsRequest) map[topicPartition]bool {
+func duplicatePartitions(req *kmsg.ListOffsetsRequest) map[topicPartition]bool {
 	seen, twice := map[topicPartition]bool{}, map[topicPartition]bool{}
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {
@@ -97,35 +97,35 @@ func askedTwice(req *kmsg.ListOffsetsRequest) map[topicPartition]bool {
 }
 
 // listOffset looks up the offset of one partition.
-func (f *Front) listOffset(img *image.Image, topic *image.Topic, req *kmsg.ListOffsetsRequest, asked *kmsg.ListOffsetsRequestTopicPartition,
+func (f *Front) listOffset(img *image.Image, topic *image.Topic, req *kmsg.ListOffsetsRequest, requested *kmsg.ListOffsetsRequestTopicPartition,
 	out *kmsg.ListOffsetsResponseTopicPartition, b *barriers) error {
 	version := req.Version
-	if since, special := sinceVersion[asked.Timestamp]; asked.Timestamp < 0 && (!special || version < since) {
-		return faultf(unsupportedVersion, "ListOffsets version %d does not support timestamp %d", version, asked.Timestamp)
+	if since, special := sinceVersion[requested.Timestamp]; requested.Timestamp < 0 && (!special || version < since) {
+		return faultf(unsupportedVersion, "ListOffsets version %d does not support timestamp %d", version, requested.Timestamp)
 	}
-	p, err := f.partitionOf(img, topic, asked.Partition)
+	p, err := f.partitionOf(img, topic, requested.Partition)
 	if err != nil {
 		return err
 	}
-	if err := p.checkEpoch(asked.CurrentLeaderEpoch); err != nil {
+	if err := p.checkEpoch(requested.CurrentLeaderEpoch); err != nil {
 		return err
 	}
-	if asked.Timestamp != earliestOffset && asked.Timestamp != earliestLocal {
+	if requested.Timestamp != earliestOffset && requested.Timestamp != earliestLocal {
 		if err := b.pass(&p); err != nil {
 			return err
 		}
 	}
 	if version == 0 {
-		out.OldStyleOffsets, err = p.offsetsBefore(asked.Timestamp, int(asked.MaxNumOffsets))
+		out.OldStyleOffsets, err = p.offsetsBefore(requested.Timestamp, int(requested.MaxNumOffsets))
 		return err
 	}
-	offset, timestamp, err := p.offsetFor(asked.Timestamp, isolationOf(req.IsolationLevel))
+	offset, timestamp, err := p.offsetFor(requested.Timestamp, isolationOf(req.IsolationLevel))
 	if err != nil || offset < 0 {
 		return err
 	}
 	out.Offset, out.Timestamp = int64(offset), timestamp
 	out.LeaderEpoch = p.epoch()
-	if asked.Timestamp != latestOffset {
+	if requested.Timestamp != latestOffset {
 		out.LeaderEpoch = p.epochOf(offset)
 	}
 	return nil
@@ -175,7 +175,7 @@ func (p *partition) epochOf(offset message.Offset) int32 {
 	if err != nil || len(got.Batches) == 0 {
 		return p.epoch()
 	}
-	return p.home.LeaderEpoch(int64(got.Batches[0].Term))
+	return p.placement.LeaderEpoch(int64(got.Batches[0].Term))
 }
 
 // barriers runs each shard's barrier at most once per request.

@@ -47,7 +47,7 @@ func (f *Front) metadata(r *kafka.Request) kafka.Reply {
 		}
 		resp.Topics = make([]kmsg.MetadataResponseTopic, 0, len(req.Topics))
 		for i := range req.Topics {
-			resp.Topics = append(resp.Topics, b.asked(&req.Topics[i]))
+			resp.Topics = append(resp.Topics, b.requestedTopic(&req.Topics[i]))
 		}
 		return resp, nil
 	})
@@ -86,7 +86,7 @@ func rackOf(n *image.Node) *string {
 // the image for the response. A failure shows up in the response as an unknown topic.
 func (f *Front) createMissing(ctx context.Context, req *kmsg.MetadataRequest) *image.Image {
 	if slices.ContainsFunc(req.Topics, func(t kmsg.MetadataRequestTopic) bool { return t.Topic != nil && *t.Topic == offsetsTopic }) {
-		f.showOffsetsTopic(ctx)
+		f.ensureOffsetsTopic(ctx)
 	}
 	img := f.node.Image()
 	if f.options().NoAutoCreate || req.Version >= 4 && !req.AllowAutoTopicCreation {
@@ -145,18 +145,18 @@ type metadataBuilder struct {
 }
 
 // requestedTopic builds the entry for one topic that is requested by name or by id.
-func (b *metadataBuilder) asked(asked *kmsg.MetadataRequestTopic) kmsg.MetadataResponseTopic {
+func (b *metadataBuilder) requestedTopic(requested *kmsg.MetadataRequestTopic) kmsg.MetadataResponseTopic {
 	var topic *image.Topic
 	var err error
-	switch byID := asked.TopicID != (image.UUID{}); {
-	case byID && (b.version < 12 || asked.Topic != nil), !byID && asked.Topic == nil:
+	switch byID := requested.TopicID != (image.UUID{}); {
+	case byID && (b.version < 12 || requested.Topic != nil), !byID && requested.Topic == nil:
 		err = faultf(invalidRequest, "specify a topic by name or, since version 12, by id")
 	case byID:
-		topic, err = topicWithID(b.img, asked.TopicID)
+		topic, err = topicWithID(b.img, requested.TopicID)
 	default:
-		if topic, err = b.front.topicNamed(b.img, *asked.Topic); err != nil {
-			if wrong := controller.CheckTopicName(*asked.Topic, image.ByKafka, false); errors.Is(wrong, controller.ErrInvalidTopicName) {
-				err = wrong
+		if topic, err = b.front.topicNamed(b.img, *requested.Topic); err != nil {
+			if nameErr := controller.CheckTopicName(*requested.Topic, image.ByKafka, false); errors.Is(nameErr, controller.ErrInvalidTopicName) {
+				err = nameErr
 			}
 		}
 	}
@@ -167,7 +167,7 @@ func (b *metadataBuilder) asked(asked *kmsg.MetadataRequestTopic) kmsg.MetadataR
 		err = faultf(unknownTopicID, "topic %q has no valid Kafka name", topic.Name)
 	}
 	out := kmsg.NewMetadataResponseTopic()
-	out.ErrorCode, out.Topic, out.TopicID = codeOf(err), asked.Topic, asked.TopicID
+	out.ErrorCode, out.Topic, out.TopicID = codeOf(err), requested.Topic, requested.TopicID
 	if out.Topic == nil && b.version < 12 {
 		out.Topic = new(string) // not nullable before version 12
 	}
@@ -181,21 +181,21 @@ func (b *metadataBuilder) topic(t *image.Topic, name string) kmsg.MetadataRespon
 		out.AuthorizedOperations = topicOperations
 	}
 	out.Partitions = make([]kmsg.MetadataResponseTopicPartition, len(t.Queues))
-	for i, home := range t.Queues {
-		b.partition(&out.Partitions[i], int32(i), home)
+	for i, placement := range t.Queues {
+		b.partition(&out.Partitions[i], int32(i), placement)
 	}
 	return out
 }
 
 // partition fills in one partition entry.
-func (b *metadataBuilder) partition(out *kmsg.MetadataResponseTopicPartition, number int32, home image.Placement) {
+func (b *metadataBuilder) partition(out *kmsg.MetadataResponseTopicPartition, number int32, placement image.Placement) {
 	out.Default()
 	out.Partition, out.Leader, out.ErrorCode = number, -1, leaderNotAvailable
-	shard, ok := b.img.Shard(home.Shard)
+	shard, ok := b.img.Shard(placement.Shard)
 	if !ok {
 		return
 	}
-	out.LeaderEpoch = home.LeaderEpoch(shard.Term)
+	out.LeaderEpoch = placement.LeaderEpoch(shard.Term)
 	for _, r := range shard.Replicas {
 		out.Replicas = append(out.Replicas, int32(r.Node))
 		if n, ok := b.img.Node(r.Node); !ok || n.Fenced {

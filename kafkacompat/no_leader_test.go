@@ -13,7 +13,7 @@ import (
 
 // loseMajority adds a nonexistent second voter to the shard, runs meanwhile before the shard notices, and waits until
 // it does.
-func (d *door) loseMajority(t *testing.T, meanwhile func()) {
+func (d *testServer) loseMajority(t *testing.T, meanwhile func()) {
 	t.Helper()
 	store, _ := d.node.Store(0)
 	if err := store.Log().AddLearner(t.Context(), 2); err != nil {
@@ -36,7 +36,7 @@ func (d *door) loseMajority(t *testing.T, meanwhile func()) {
 
 // TestLeaderlessReplicaDoesNotResetConsumers: a replica without a leader may be lagging. A consumer positioned past its
 // end must not get OFFSET_OUT_OF_RANGE or a diverging epoch, which would reset its position.
-func TestNothingIsLostWithoutALeader(t *testing.T) {
+func TestLeaderlessReplicaDoesNotResetConsumers(t *testing.T) {
 	d := openNode(t, Options{})
 	topic, c := d.node.create("orders", 1), d.dial(t)
 	mustProduce(t, c, topic, 0, aBatchNow(message.BuildOptions{}, "a", "b", "c"))
@@ -45,7 +45,7 @@ func TestNothingIsLostWithoutALeader(t *testing.T) {
 	epoch := topic.Queues[0].LeaderEpoch(shard.Term)
 
 	for _, test := range []struct {
-		what          string
+		name          string
 		offset        int64
 		current, last int32
 		want          Code
@@ -60,18 +60,18 @@ func TestNothingIsLostWithoutALeader(t *testing.T) {
 		part := &req.Topics[0].Partitions[0]
 		part.CurrentLeaderEpoch, part.LastFetchedEpoch = test.current, test.last
 		if got := fetchOne(t, c, 12, req); got.ErrorCode != test.want || got.DivergingEpoch.EndOffset != -1 {
-			t.Errorf("fetch of %s: %+v", test.what, got)
+			t.Errorf("fetch of %s: %+v", test.name, got)
 		}
 	}
 
-	for asked := epoch - 1; asked < epoch+3; asked++ {
+	for requested := epoch - 1; requested < epoch+3; requested++ {
 		req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 		part := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
-		part.LeaderEpoch, part.CurrentLeaderEpoch = asked, -1
+		part.LeaderEpoch, part.CurrentLeaderEpoch = requested, -1
 		req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: "orders", Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{part}}}
 		send(t, c, req, 3)
 		if got := receive(t, c, 3, kmsg.NewPtrOffsetForLeaderEpochResponse()).Topics[0].Partitions[0]; got.ErrorCode != notLeaderOrFollower {
-			t.Errorf("the end of epoch %d: %+v", asked, got)
+			t.Errorf("the end of epoch %d: %+v", requested, got)
 		}
 	}
 

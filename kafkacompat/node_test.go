@@ -78,7 +78,7 @@ func (n *testNode) decide(cmd controller.Command) any {
 	defer n.mu.Unlock()
 	img := n.image.Load()
 	records, result := controller.Decide(img, cmd, 1_700_000_000_000)
-	if _, refused := result.(error); refused {
+	if _, rejected := result.(error); rejected {
 		return result
 	}
 	next, err := img.Apply(records...)
@@ -141,7 +141,7 @@ func (n *testNode) Propose(ctx context.Context, cmd controller.Command) (any, er
 			n.open(t.Name, t.Err == nil && !cmd.ValidateOnly)
 		}
 	}
-	if err, refused := result.(error); refused {
+	if err, rejected := result.(error); rejected {
 		return nil, err
 	}
 	return result, nil
@@ -182,25 +182,25 @@ func (n *testNode) create(name string, queues int32, configs ...string) *image.T
 }
 
 // testServer is a listener served by a front.
-type door struct {
+type testServer struct {
 	*wire.Listener
 	node  *testNode
 	front *Front
 	log   *logtext.Text
 
-	dialing sync.Mutex             // serializes dialAs
-	who     atomic.Pointer[string] // principal of the next connection; nil: the default
-	came    chan struct{}          // receives a value once the connection has its principal
+	dialing   sync.Mutex             // serializes dialAs
+	principal atomic.Pointer[string] // principal of the next connection; nil: the default
+	accepted  chan struct{}          // receives a value once the connection has its principal
 }
 
 // openServer serves a front on 127.0.0.1 until the test ends.
-func openDoor(t testing.TB, o Options) *door {
+func openServer(t testing.TB, o Options) *testServer {
 	t.Helper()
-	d := &door{log: &logtext.Text{}, came: make(chan struct{}, 1)}
+	d := &testServer{log: &logtext.Text{}, accepted: make(chan struct{}, 1)}
 	log := slog.New(slog.NewTextHandler(d.log, nil))
 	o.Logger = log
 	var err error
-	if d.Listener, err = wire.Listen("127.0.0.1:0", wire.Options{Name: testListener, Speaks: wire.Kafka, Logger: log}); err != nil {
+	if d.Listener, err = wire.Listen("127.0.0.1:0", wire.Options{Name: testListener, Protocol: wire.Kafka, Logger: log}); err != nil {
 		t.Fatal(err)
 	}
 	d.node = newTestNode(t, d.Port())
@@ -210,9 +210,9 @@ func openDoor(t testing.TB, o Options) *door {
 	served := make(chan error, 1)
 	go func() {
 		served <- d.Serve(func(c *wire.Conn) error {
-			if who := d.who.Swap(nil); who != nil {
-				c.SetPrincipal(*who)
-				d.came <- struct{}{}
+			if principal := d.principal.Swap(nil); principal != nil {
+				c.SetPrincipal(*principal)
+				d.accepted <- struct{}{}
 			}
 			return d.front.Serve(c)
 		})
@@ -231,7 +231,7 @@ func openDoor(t testing.TB, o Options) *door {
 	return d
 }
 
-func (d *door) dial(t testing.TB) net.Conn {
+func (d *testServer) dial(t testing.TB) net.Conn {
 	t.Helper()
 	c, err := net.Dial("tcp", d.Addr().String())
 	if err != nil {

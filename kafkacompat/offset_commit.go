@@ -24,7 +24,7 @@ import (
 
 func (f *Front) offsetCommit(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.OffsetCommitRequest)
-	c := f.newCommitting(r, req)
+	c := f.newOffsetCommitBatch(r, req)
 	if len(c.offsets) == 0 {
 		return kafka.Now(c.response(nil))
 	}
@@ -32,16 +32,16 @@ func (f *Front) offsetCommit(r *kafka.Request) kafka.Reply {
 	if err != nil {
 		return kafka.Now(c.response(err))
 	}
-	who := &group.Commit{
+	commit := &group.Commit{
 		Group: req.Group, Member: req.MemberID, Instance: deref(req.InstanceID), Generation: req.Generation,
 		KnowsUnknownGroup: req.Version >= 9,
 	}
 	if req.Version == 0 {
-		who.Generation = -1
+		commit.Generation = -1
 	}
-	answer := host.Commit(who, c.offsets)
+	future := host.Commit(commit, c.offsets)
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
-		err, ok := answer.Wait(ctx, nil)
+		err, ok := future.Wait(ctx, nil)
 		if !ok {
 			return nil, ctx.Err()
 		}
@@ -50,7 +50,7 @@ func (f *Front) offsetCommit(r *kafka.Request) kafka.Reply {
 }
 
 // offsetCommitBatch holds one request's valid offsets and the errors of the invalid ones.
-type committing struct {
+type offsetCommitBatch struct {
 	req     *kmsg.OffsetCommitRequest
 	offsets []group.Progress
 	codes   [][]Code // by topic and partition; committed if the partition has an entry in offsets
@@ -59,8 +59,8 @@ type committing struct {
 // committed marks a partition whose result is that of the whole commit.
 const committed Code = -2
 
-func (f *Front) newCommitting(r *kafka.Request, req *kmsg.OffsetCommitRequest) *committing {
-	c := &committing{req: req, codes: make([][]Code, len(req.Topics))}
+func (f *Front) newOffsetCommitBatch(r *kafka.Request, req *kmsg.OffsetCommitRequest) *offsetCommitBatch {
+	c := &offsetCommitBatch{req: req, codes: make([][]Code, len(req.Topics))}
 	img, expires := f.node.Image(), int64(group.ByGroup)
 	if req.Version >= 2 && req.Version <= 4 && req.RetentionTimeMillis >= 0 {
 		expires = f.options().Now().Add(time.Duration(min(req.RetentionTimeMillis, maxRetentionMillis)) * time.Millisecond).UnixMilli()
@@ -99,7 +99,7 @@ const maxStoredMetadata = math.MaxUint16
 
 // fitsOffset checks the length of an offset's metadata in UTF-16 code units, like Java's String.length. Despite its
 // name, Apache Kafka's offset.metadata.max.bytes counts those.
-func fitsOffset(metadata string, most int) bool {
+func fitsOffset(metadata string, limit int) bool {
 	if len(metadata) > maxStoredMetadata {
 		return false
 	}
@@ -107,7 +107,7 @@ func fitsOffset(metadata string, most int) bool {
 	for _, r := range metadata {
 		units += utf16.RuneLen(r)
 	}
-	return units <= most
+	return units <= limit
 }
 
 func progressOf(topic *image.Topic, p *kmsg.OffsetCommitRequestTopicPartition, version int16, expires int64) group.Progress {
@@ -122,7 +122,7 @@ func progressOf(topic *image.Topic, p *kmsg.OffsetCommitRequestTopicPartition, v
 }
 
 // response builds the response. err is the result for the partitions that passed validation.
-func (c *committing) response(err error) *kmsg.OffsetCommitResponse {
+func (c *offsetCommitBatch) response(err error) *kmsg.OffsetCommitResponse {
 	resp := kmsg.NewPtrOffsetCommitResponse()
 	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(c.req.Topics))
 	outcome := coordinatorCode(err)

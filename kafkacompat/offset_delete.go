@@ -30,11 +30,11 @@ func (f *Front) offsetDelete(r *kafka.Request) kafka.Reply {
 	resp.Topics = make([]kmsg.OffsetDeleteResponseTopic, len(req.Topics))
 	for i := range req.Topics {
 		deletes[i].Topic = req.Topics[i].Topic
-		deletes[i].Queues = f.queuesToForget(img, &req.Topics[i], &resp.Topics[i])
+		deletes[i].Queues = f.queuesToDelete(img, &req.Topics[i], &resp.Topics[i])
 	}
-	answer := host.DeleteOffsets(req.Group, deletes)
+	future := host.DeleteOffsets(req.Group, deletes)
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
-		deleted, ok := answer.Wait(ctx, nil)
+		deleted, ok := future.Wait(ctx, nil)
 		if !ok {
 			return nil, ctx.Err()
 		}
@@ -54,11 +54,11 @@ func (f *Front) offsetDelete(r *kafka.Request) kafka.Reply {
 }
 
 // queuesToDelete resolves the requested partitions, and sets an error for those that do not exist.
-func (f *Front) queuesToForget(img *image.Image, asked *kmsg.OffsetDeleteRequestTopic, out *kmsg.OffsetDeleteResponseTopic) (queues []message.Queue) {
-	topic, err := f.topicNamed(img, asked.Topic)
-	out.Topic = asked.Topic
-	out.Partitions = make([]kmsg.OffsetDeleteResponseTopicPartition, len(asked.Partitions))
-	for i, p := range asked.Partitions {
+func (f *Front) queuesToDelete(img *image.Image, requested *kmsg.OffsetDeleteRequestTopic, out *kmsg.OffsetDeleteResponseTopic) (queues []message.Queue) {
+	topic, err := f.topicNamed(img, requested.Topic)
+	out.Topic = requested.Topic
+	out.Partitions = make([]kmsg.OffsetDeleteResponseTopicPartition, len(requested.Partitions))
+	for i, p := range requested.Partitions {
 		out.Partitions[i].Partition = p.Partition
 		switch {
 		case err != nil:

@@ -25,9 +25,9 @@ func (f *Front) offsetFetch(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.OffsetFetchRequest)
 	groups := req.Groups
 	if req.Version < 8 {
-		groups = []kmsg.OffsetFetchRequestGroup{theGroup(req)}
+		groups = []kmsg.OffsetFetchRequestGroup{requestGroup(req)}
 	}
-	x := offsetFetching{front: f, version: req.Version, stable: req.RequireStable, settled: map[*group.Host]error{}}
+	x := offsetLookup{front: f, version: req.Version, stable: req.RequireStable, barriers: map[*group.Host]error{}}
 	hosts, errs := make([]*group.Host, len(groups)), make([]error, len(groups))
 	for i := range groups {
 		hosts[i], errs[i] = f.coordinator(groups[i].Group)
@@ -38,7 +38,7 @@ func (f *Front) offsetFetch(r *kafka.Request) kafka.Reply {
 		resp.Groups = make([]kmsg.OffsetFetchResponseGroup, len(groups))
 		for i := range groups {
 			if errs[i] == nil {
-				errs[i] = x.settle(ctx, hosts[i])
+				errs[i] = x.barrier(ctx, hosts[i])
 			}
 			if errs[i] == nil && req.Version >= 9 {
 				errs[i] = hosts[i].CheckFetch(groups[i].Group, deref(groups[i].MemberID), groups[i].MemberEpoch)
@@ -53,7 +53,7 @@ func (f *Front) offsetFetch(r *kafka.Request) kafka.Reply {
 }
 
 // requestGroup converts a request below version 8 to the batched form.
-func theGroup(req *kmsg.OffsetFetchRequest) kmsg.OffsetFetchRequestGroup {
+func requestGroup(req *kmsg.OffsetFetchRequest) kmsg.OffsetFetchRequestGroup {
 	g := kmsg.OffsetFetchRequestGroup{Group: req.Group}
 	if req.Topics != nil || req.Version < 2 {
 		g.Topics = make([]kmsg.OffsetFetchRequestGroupTopic, len(req.Topics)) // non-nil, because null means all topics
@@ -88,42 +88,42 @@ func oneGroup(req *kmsg.OffsetFetchRequest, g kmsg.OffsetFetchResponseGroup) *km
 }
 
 // offsetLookup is the state of one offset fetch request.
-type offsetFetching struct {
-	front   *Front
-	img     *image.Image
-	version int16
-	stable  bool                  // reject offsets with a pending transactional commit
-	settled map[*group.Host]error // barrier result per coordinator
+type offsetLookup struct {
+	front    *Front
+	img      *image.Image
+	version  int16
+	stable   bool                  // reject offsets with a pending transactional commit
+	barriers map[*group.Host]error // barrier result per coordinator
 }
 
 // barrier waits until a coordinator's offsets are current, once for all groups of the request.
-func (x *offsetFetching) settle(ctx context.Context, host *group.Host) error {
-	err, ok := x.settled[host]
+func (x *offsetLookup) barrier(ctx context.Context, host *group.Host) error {
+	err, ok := x.barriers[host]
 	if !ok {
 		ctx, cancel := context.WithTimeout(ctx, x.front.options().RequestTimeout)
-		err = host.Settle(ctx)
+		err = host.Barrier(ctx)
 		cancel()
-		x.settled[host] = err
+		x.barriers[host] = err
 	}
 	return err
 }
 
-func (x *offsetFetching) group(host *group.Host, err error, asked *kmsg.OffsetFetchRequestGroup) kmsg.OffsetFetchResponseGroup {
+func (x *offsetLookup) group(host *group.Host, err error, requested *kmsg.OffsetFetchRequestGroup) kmsg.OffsetFetchResponseGroup {
 	out := kmsg.NewOffsetFetchResponseGroup()
-	out.Group, out.ErrorCode = asked.Group, coordinatorCode(err)
+	out.Group, out.ErrorCode = requested.Group, coordinatorCode(err)
 	var unstable map[message.Queue]bool
 	if err == nil && x.stable {
-		unstable, err = host.Unstable(asked.Group) // must precede reading the offsets
+		unstable, err = host.Unstable(requested.Group) // must precede reading the offsets
 		out.ErrorCode = coordinatorCode(err)
 	}
 	switch {
 	case err != nil:
-	case asked.Topics == nil:
-		out.Topics = allOffsets(x.img, host.Keeper().GroupOffsets(asked.Group), unstable)
+	case requested.Topics == nil:
+		out.Topics = allOffsets(x.img, host.Storage().GroupOffsets(requested.Group), unstable)
 	default:
-		out.Topics = make([]kmsg.OffsetFetchResponseGroupTopic, len(asked.Topics))
-		for i := range asked.Topics {
-			x.topic(&out.Topics[i], host, asked.Group, &asked.Topics[i], unstable)
+		out.Topics = make([]kmsg.OffsetFetchResponseGroupTopic, len(requested.Topics))
+		for i := range requested.Topics {
+			x.topic(&out.Topics[i], host, requested.Group, &requested.Topics[i], unstable)
 		}
 	}
 	return out
@@ -131,11 +131,11 @@ func (x *offsetFetching) group(host *group.Host, err error, asked *kmsg.OffsetFe
 
 // topic looks up the partitions of one topic. An unknown topic has no offsets; that is an error only if it was
 // requested by id.
-func (x *offsetFetching) topic(out *kmsg.OffsetFetchResponseGroupTopic, host *group.Host, name string, asked *kmsg.OffsetFetchRequestGroupTopic,
+func (x *offsetLookup) topic(out *kmsg.OffsetFetchResponseGroupTopic, host *group.Host, name string, requested *kmsg.OffsetFetchRequestGroupTopic,
 	unstable map[message.Queue]bool) {
-	out.Topic, out.TopicID = asked.Topic, asked.TopicID
-	out.Partitions = make([]kmsg.OffsetFetchResponseGroupTopicPartition, len(asked.Partitions))
-	topic, err := x.front.topicOf(x.img, asked.Topic, asked.TopicID, x.version >= 10)
+	out.Topic, out.TopicID = requested.Topic, requested.TopicID
+	out.Partitions = make([]kmsg.OffsetFetchResponseGroupTopicPartition, len(requested.Partitions))
+	topic, err := x.front.topicOf(x.img, requested.Topic, requested.TopicID, x.version >= 10)
 	absent := none
 	switch {
 	case x.version == 0:
@@ -143,7 +143,7 @@ func (x *offsetFetching) topic(out *kmsg.OffsetFetchResponseGroupTopic, host *gr
 	case err != nil && x.version >= 10:
 		absent = codeOf(err)
 	}
-	for i, number := range asked.Partitions {
+	for i, number := range requested.Partitions {
 		out.Partitions[i] = noOffset(number, absent)
 		if err != nil {
 			continue
@@ -151,7 +151,7 @@ func (x *offsetFetching) topic(out *kmsg.OffsetFetchResponseGroupTopic, host *gr
 		q := message.Queue{Topic: topic.ID, Number: number}
 		if unstable[q] {
 			out.Partitions[i] = noOffset(number, unstableOffsetCommit)
-		} else if p, ok := host.Keeper().Progress(name, q); ok {
+		} else if p, ok := host.Storage().Progress(name, q); ok {
 			out.Partitions[i] = offsetOf(p)
 		}
 	}

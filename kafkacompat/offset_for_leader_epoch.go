@@ -30,12 +30,12 @@ func (f *Front) endsOfEpochs(ctx context.Context, req *kmsg.OffsetForLeaderEpoch
 		out := kmsg.NewOffsetForLeaderEpochResponseTopic()
 		out.Topic = req.Topics[i].Topic
 		for j := range req.Topics[i].Partitions {
-			asked := &req.Topics[i].Partitions[j]
+			requested := &req.Topics[i].Partitions[j]
 			part := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
-			part.Partition, part.LeaderEpoch, part.EndOffset = asked.Partition, -1, -1
+			part.Partition, part.LeaderEpoch, part.EndOffset = requested.Partition, -1, -1
 			err := topicErr
 			if err == nil {
-				err = f.answerEndOfEpoch(img, topic, asked, &part, &barriers)
+				err = f.fillEndOfEpoch(img, topic, requested, &part, &barriers)
 			}
 			part.ErrorCode = readCode(err)
 			out.Partitions = append(out.Partitions, part)
@@ -45,29 +45,29 @@ func (f *Front) endsOfEpochs(ctx context.Context, req *kmsg.OffsetForLeaderEpoch
 	return resp
 }
 
-func (f *Front) answerEndOfEpoch(img *image.Image, topic *image.Topic, asked *kmsg.OffsetForLeaderEpochRequestTopicPartition,
+func (f *Front) fillEndOfEpoch(img *image.Image, topic *image.Topic, requested *kmsg.OffsetForLeaderEpochRequestTopicPartition,
 	out *kmsg.OffsetForLeaderEpochResponseTopicPartition, b *barriers) error {
-	p, err := f.partitionOf(img, topic, asked.Partition)
+	p, err := f.partitionOf(img, topic, requested.Partition)
 	if err != nil {
 		return err
 	}
-	if err := p.checkEpoch(asked.CurrentLeaderEpoch); err != nil {
+	if err := p.checkEpoch(requested.CurrentLeaderEpoch); err != nil {
 		return err
 	}
-	if asked.LeaderEpoch == -1 {
+	if requested.LeaderEpoch == -1 {
 		return nil
 	}
 	if err := b.pass(&p); err != nil { // clients interpret a stale end offset as log truncation
 		return err
 	}
-	if asked.LeaderEpoch > p.newestEpoch() {
+	if requested.LeaderEpoch > p.newestEpoch() {
 		return nil
 	}
 	if p.groups != nil { // offsets of __consumer_offsets are valid in every epoch
-		out.LeaderEpoch, out.EndOffset = asked.LeaderEpoch, beyondGroups(&p)
+		out.LeaderEpoch, out.EndOffset = requested.LeaderEpoch, maxGroupLogOffset(&p)
 		return nil
 	}
-	epoch, end, err := p.endOfEpoch(asked.LeaderEpoch)
+	epoch, end, err := p.endOfEpoch(requested.LeaderEpoch)
 	if err != nil {
 		return err
 	}

@@ -23,7 +23,7 @@ const offsetsTopicTimeout = 3 * time.Second
 
 // ensureOffsetsTopic creates the topic if it is missing and adds a partition for each new shard, even if the client
 // disconnects meanwhile. A failure is logged, and the next FindCoordinator retries.
-func (f *Front) showOffsetsTopic(ctx context.Context) {
+func (f *Front) ensureOffsetsTopic(ctx context.Context) {
 	img := f.node.Image()
 	t, ok := img.Topic(offsetsTopic)
 	lacking := shardsWithout(img, t)
@@ -74,7 +74,7 @@ func shardsWithout(img *image.Image, t *image.Topic) (n int) {
 }
 
 // checkNotInternal rejects changes to the offsets topic.
-func keptByNode(topic string) error {
+func checkNotInternal(topic string) error {
 	if topic == offsetsTopic {
 		return faultf(invalidTopic, "cannot alter or delete internal topic %q", offsetsTopic)
 	}
@@ -82,7 +82,7 @@ func keptByNode(topic string) error {
 }
 
 // checkWritable rejects topics that Kafka clients may not produce to.
-func takesRecords(topic *image.Topic) error {
+func checkWritable(topic *image.Topic) error {
 	if topic.Name == offsetsTopic {
 		return faultf(invalidTopic, "cannot produce to internal topic %q; use OffsetCommit", offsetsTopic)
 	}
@@ -90,8 +90,8 @@ func takesRecords(topic *image.Topic) error {
 }
 
 // attachGroupLog attaches a shard's group log to the offsets topic's first partition on that shard.
-func (f *Front) showGroups(p *partition) error {
-	if p.home.LocalID != 0 {
+func (f *Front) attachGroupLog(p *partition) error {
+	if p.placement.LocalID != 0 {
 		return nil
 	}
 	c, err := f.groups.find(p.shard.ID)
@@ -104,11 +104,11 @@ func (f *Front) showGroups(p *partition) error {
 
 // readGroups is readPartition for the offsets topic. An offset past the end can be valid: the last changes before a
 // restart may have been deletions, which leave no records. The reader waits at that offset for the next change.
-func (x *fetch) readGroups(ctx context.Context, p *fetching) error {
-	log := p.place.groups
+func (x *fetch) readGroups(ctx context.Context, p *fetchPartition) error {
+	log := p.partition.groups
 	end, seen := log.End()
 	p.start, p.end, p.seen = 0, message.Offset(end), message.Offset(seen)
-	if p.from < 0 || int64(p.from) > beyondGroups(&p.place) {
+	if p.from < 0 || int64(p.from) > maxGroupLogOffset(&p.partition) {
 		return fmt.Errorf("offset %d of topic %q is outside the range 0 to %d: %w", p.from, offsetsTopic, p.end, rocketcore.ErrOffsetOutOfRange)
 	}
 	p.end = max(p.end, p.from)
@@ -119,7 +119,7 @@ func (x *fetch) readGroups(ctx context.Context, p *fetching) error {
 		return nil
 	}
 	records := log.Read(int64(p.from), limit)
-	batches := batchesOf(records, p.place.shard.Term)
+	batches := batchesOf(records, p.partition.shard.Term)
 	size := 0
 	for i := range batches {
 		size += len(batches[i].Batch)
@@ -129,8 +129,8 @@ func (x *fetch) readGroups(ctx context.Context, p *fetching) error {
 		return nil
 	}
 	if p.records, p.bytes = len(records), size; x.version < batchesSince {
-		p.old = x.messageSet(records, batches)
-		size = len(p.old)
+		p.messageSets = x.messageSet(records, batches)
+		size = len(p.messageSets)
 	} else {
 		p.found = rocketcore.ReadResult{Batches: batches}
 		p.stamp()
@@ -199,7 +199,7 @@ func offsetInGroups(log *grouplog.Log, timestamp int64) (offset, at int64) {
 }
 
 // maxGroupLogOffset returns an upper bound for all offsets that the partition has ever served.
-func beyondGroups(p *partition) int64 {
+func maxGroupLogOffset(p *partition) int64 {
 	end, _ := p.groups.End()
 	return max(end, rocketcore.FirstNumber(p.store.Now()+time.Second.Milliseconds()))
 }

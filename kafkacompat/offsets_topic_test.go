@@ -95,7 +95,7 @@ func commitOffset(t *testing.T, c net.Conn, name, member string, generation int3
 	p := kmsg.NewOffsetCommitRequestTopicPartition()
 	p.Partition, p.Offset = partition, offset
 	req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: topic.Name, Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}}}
-	if got := ask(t, c, req, 8, kmsg.NewPtrOffsetCommitResponse()).Topics[0].Partitions[0]; got.ErrorCode != none {
+	if got := roundTrip(t, c, req, 8, kmsg.NewPtrOffsetCommitResponse()).Topics[0].Partitions[0]; got.ErrorCode != none {
 		t.Fatalf("commit: %+v", got)
 	}
 }
@@ -110,7 +110,7 @@ func TestMonitorsReadGroups(t *testing.T) {
 	follower := watchGroups(t, n)
 
 	joined := mustJoin(t, c, 5, joinRequest("billing", ""))
-	ask(t, c, syncRequest(joined, "billing"), 3, kmsg.NewPtrSyncGroupResponse())
+	roundTrip(t, c, syncRequest(joined, "billing"), 3, kmsg.NewPtrSyncGroupResponse())
 	stable := `billing: consumer, generation 1, tester with "for "`
 	follower.wants(stable)
 	commitOffset(t, c, "billing", joined.MemberID, 1, orders, 0, 5)
@@ -124,7 +124,7 @@ func TestMonitorsReadGroups(t *testing.T) {
 	follower.wants("CID_shipping orders/1=7", "old orders/0=1")
 	del := kmsg.NewPtrDeleteGroupsRequest()
 	del.Groups = []string{"old"}
-	ask(t, c, del, 1, kmsg.NewPtrDeleteGroupsResponse())
+	roundTrip(t, c, del, 1, kmsg.NewPtrDeleteGroupsResponse())
 	follower.wants("old orders/0 is gone")
 
 	n.restart()
@@ -153,7 +153,7 @@ func TestEveryVersionReadsGroups(t *testing.T) {
 	n := openGroupNode(t, Options{Groups: quickGroups()})
 	n.loaded()
 	orders := n.node.create("orders", 1)
-	n.front.showOffsetsTopic(t.Context())
+	n.front.ensureOffsetsTopic(t.Context())
 	topic, _ := n.node.Image().Topic(offsetsTopic)
 	c := n.dial()
 	list := func(timestamp int64, version int16) kmsg.ListOffsetsResponseTopicPartition {
@@ -162,7 +162,7 @@ func TestEveryVersionReadsGroups(t *testing.T) {
 		p := kmsg.NewListOffsetsRequestTopicPartition()
 		p.Timestamp, p.MaxNumOffsets = timestamp, 1
 		req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: offsetsTopic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
-		got := ask(t, c, req, version, kmsg.NewPtrListOffsetsResponse()).Topics[0].Partitions[0]
+		got := roundTrip(t, c, req, version, kmsg.NewPtrListOffsetsResponse()).Topics[0].Partitions[0]
 		if got.ErrorCode != none {
 			t.Errorf("list offsets at %d, version %d: %+v", timestamp, version, got)
 		}
@@ -205,15 +205,15 @@ func TestEveryVersionReadsGroups(t *testing.T) {
 	epoch := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
 	epoch.CurrentLeaderEpoch, epoch.LeaderEpoch = -1, 0
 	epochs.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: offsetsTopic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{epoch}}}
-	if got := ask(t, c, epochs, 4, kmsg.NewPtrOffsetForLeaderEpochResponse()).Topics[0].Partitions[0]; got.ErrorCode != none || got.EndOffset < end {
+	if got := roundTrip(t, c, epochs, 4, kmsg.NewPtrOffsetForLeaderEpochResponse()).Topics[0].Partitions[0]; got.ErrorCode != none || got.EndOffset < end {
 		t.Errorf("a reader would take records for lost: %+v, the end is %d", got, end)
 	}
 }
 
 // TestOffsetsTopicIsReadOnly: its records, configs and partitions cannot be changed, and it cannot be deleted.
-func TestNobodyChangesTheOffsetsTopic(t *testing.T) {
+func TestOffsetsTopicIsReadOnly(t *testing.T) {
 	d := openNode(t, Options{})
-	d.front.showOffsetsTopic(t.Context())
+	d.front.ensureOffsetsTopic(t.Context())
 	topic, _ := d.node.Image().Topic(offsetsTopic)
 	c := d.dial(t)
 	if got := produceOne(t, c, 9, topic, 0, -1, aBatchNow(message.BuildOptions{}, "x")); got.ErrorCode != invalidTopic {
@@ -223,7 +223,7 @@ func TestNobodyChangesTheOffsetsTopic(t *testing.T) {
 	for version := int16(1); version <= 6; version++ {
 		del := kmsg.NewPtrDeleteTopicsRequest()
 		del.TopicNames, del.Topics = []string{name}, []kmsg.DeleteTopicsRequestTopic{{Topic: &name}, {TopicID: topic.ID}}
-		for _, got := range ask(t, c, del, version, kmsg.NewPtrDeleteTopicsResponse()).Topics {
+		for _, got := range roundTrip(t, c, del, version, kmsg.NewPtrDeleteTopicsResponse()).Topics {
 			if got.ErrorCode != invalidTopic {
 				t.Errorf("delete, version %d: %+v", version, got)
 			}
@@ -231,7 +231,7 @@ func TestNobodyChangesTheOffsetsTopic(t *testing.T) {
 	}
 	grow := kmsg.NewPtrCreatePartitionsRequest()
 	grow.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: 5}}
-	if got := ask(t, c, grow, 3, kmsg.NewPtrCreatePartitionsResponse()).Topics[0]; got.ErrorCode != invalidTopic {
+	if got := roundTrip(t, c, grow, 3, kmsg.NewPtrCreatePartitionsResponse()).Topics[0]; got.ErrorCode != invalidTopic {
 		t.Errorf("partitions: %+v", got)
 	}
 	for config, want := range map[string]Code{"retention.ms": invalidTopic, "leader.replication.throttled.replicas": none} {
@@ -239,13 +239,13 @@ func TestNobodyChangesTheOffsetsTopic(t *testing.T) {
 		value := map[string]string{"retention.ms": "1000"}[config]
 		alter.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name,
 			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: config, Value: &value}}}}
-		if got := ask(t, c, alter, 1, kmsg.NewPtrIncrementalAlterConfigsResponse()).Resources[0]; got.ErrorCode != want {
+		if got := roundTrip(t, c, alter, 1, kmsg.NewPtrIncrementalAlterConfigsResponse()).Resources[0]; got.ErrorCode != want {
 			t.Errorf("%s: %+v", config, got)
 		}
 	}
 	records := kmsg.NewPtrDeleteRecordsRequest()
 	records.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: -1}}}}
-	if got := ask(t, c, records, 2, kmsg.NewPtrDeleteRecordsResponse()).Topics[0].Partitions[0]; got.ErrorCode != invalidTopic {
+	if got := roundTrip(t, c, records, 2, kmsg.NewPtrDeleteRecordsResponse()).Topics[0].Partitions[0]; got.ErrorCode != invalidTopic {
 		t.Errorf("delete records: %+v", got)
 	}
 }

@@ -209,7 +209,7 @@ func TestOldFranz(t *testing.T) {
 
 // KAFKA_STORAGE_ERROR was added in Produce 4 and Fetch 6. Older clients treat unknown codes as fatal, so they get the
 // retriable NOT_LEADER_OR_FOLLOWER.
-func TestOldClientsKnowTheirErrors(t *testing.T) {
+func TestOldClientsGetSupportedErrorCodes(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 1)
 	c := d.dial(t)
@@ -224,7 +224,7 @@ func TestOldClientsKnowTheirErrors(t *testing.T) {
 		}
 	}
 	for version := int16(0); version <= 18; version++ {
-		x := &fetch{version: version, parts: []fetching{{err: rocketcore.ErrCorrupt}}}
+		x := &fetch{version: version, parts: []fetchPartition{{err: rocketcore.ErrCorrupt}}}
 		resp := kmsg.NewPtrFetchResponse()
 		resp.Version = version
 		if err := resp.ReadFrom(x.AppendTo(nil)); err != nil {

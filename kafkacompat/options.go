@@ -51,7 +51,7 @@ type Options struct {
 	Logins map[string]Login
 
 	// LeaseManager keeps share group leases consistent with committed offsets; nil disables share groups.
-	Lending Lending
+	LeaseManager LeaseManager
 
 	// Settings are the node's settings; nil: none can be described or altered.
 	Settings Settings

@@ -10,12 +10,12 @@ import (
 
 // partition is a resolved partition with its shard and store. This node normally leads it.
 type partition struct {
-	topic *image.Topic
-	name  string // the topic's Kafka name
-	home  image.Placement
-	shard *image.Shard
-	queue message.Queue
-	store *rocketcore.Store
+	topic     *image.Topic
+	name      string // the topic's Kafka name
+	placement image.Placement
+	shard     *image.Shard
+	queue     message.Queue
+	store     *rocketcore.Store
 
 	groups *grouplog.Log // set only for __consumer_offsets
 
@@ -23,17 +23,17 @@ type partition struct {
 }
 
 // epoch returns the partition's leader epoch, as Metadata reports it.
-func (p *partition) epoch() int32 { return p.home.LeaderEpoch(p.shard.Term) }
+func (p *partition) epoch() int32 { return p.placement.LeaderEpoch(p.shard.Term) }
 
 // newestEpoch returns epoch, or a newer epoch that the local replica has learned before the metadata.
 func (p *partition) newestEpoch() int32 {
 	_, term := p.store.Log().Leader()
-	return max(p.epoch(), p.home.LeaderEpoch(int64(term)))
+	return max(p.epoch(), p.placement.LeaderEpoch(int64(term)))
 }
 
 // maxRequestPartitions limits the partitions in one request, because a response is dozens of times larger than its
 // request and costs even more work.
-const maxPartitionsAsked = 100_000
+const maxRequestPartitions = 100_000
 
 // tooManyPartitions returns an error if a request has too many partitions. The caller closes the connection.
 func tooManyPartitions[T any](topics []T, partitions func(*T) int) error {
@@ -41,8 +41,8 @@ func tooManyPartitions[T any](topics []T, partitions func(*T) int) error {
 	for i := range topics {
 		n += partitions(&topics[i])
 	}
-	if n > maxPartitionsAsked {
-		return faultf(invalidRequest, "request has %d partitions, the limit is %d", n, maxPartitionsAsked)
+	if n > maxRequestPartitions {
+		return faultf(invalidRequest, "request has %d partitions, the limit is %d", n, maxRequestPartitions)
 	}
 	return nil
 }
@@ -56,19 +56,19 @@ func (f *Front) topicNamed(img *image.Image, name string) (*image.Topic, error) 
 	}
 	err := controller.UnknownTopic(img, name)
 	if f.options().NoAutoCreate {
-		return nil, notMade{err}
+		return nil, autoCreateDisabledError{err}
 	}
 	return nil, err
 }
 
 // autoCreateDisabledError annotates an unknown topic error when auto-creation is disabled.
-type notMade struct{ error }
+type autoCreateDisabledError struct{ error }
 
-func (n notMade) Error() string {
+func (n autoCreateDisabledError) Error() string {
 	return n.error.Error() + "; auto-create is off (auto.create.topics.enable)"
 }
 
-func (n notMade) Unwrap() error { return n.error }
+func (n autoCreateDisabledError) Unwrap() error { return n.error }
 
 // topicWithID finds a topic by id.
 func topicWithID(img *image.Image, id image.UUID) (*image.Topic, error) {
@@ -96,8 +96,8 @@ func (f *Front) partitionOf(img *image.Image, topic *image.Topic, number int32) 
 	if number < 0 || int(number) >= len(topic.Queues) {
 		return p, faultf(unknownTopicOrPartition, "topic %q has %d partitions, partition %d does not exist", name, len(topic.Queues), number)
 	}
-	p.home = topic.Queues[number]
-	shard, ok := img.Shard(p.home.Shard)
+	p.placement = topic.Queues[number]
+	shard, ok := img.Shard(p.placement.Shard)
 	if !ok {
 		return p, faultf(notLeaderOrFollower, "partition %d of %q has no shard", number, name)
 	}
@@ -110,7 +110,7 @@ func (f *Front) partitionOf(img *image.Image, topic *image.Topic, number int32) 
 		return p, faultf(notLeaderOrFollower, "partition %d of %q is not open on this node", number, name)
 	}
 	if topic.Internal && topic.Name == offsetsTopic {
-		return p, f.showGroups(&p)
+		return p, f.attachGroupLog(&p)
 	}
 	return p, nil
 }
@@ -132,10 +132,10 @@ func (p *partition) checkEpoch(known int32) error {
 // The same holds for an epoch of a deleted topic with the same name: its consumers continue at the start of the new
 // topic.
 func (p *partition) endOfEpoch(epoch int32) (int32, message.Offset, error) {
-	if epoch >= p.home.EpochBase {
-		term, end, ok, err := atTerm(p.store.OffsetAtTerm, p.queue, int64(epoch-p.home.EpochBase))
+	if epoch >= p.placement.EpochBase {
+		term, end, ok, err := atTerm(p.store.OffsetAtTerm, p.queue, int64(epoch-p.placement.EpochBase))
 		if err != nil || ok {
-			return p.home.LeaderEpoch(term), end, err
+			return p.placement.LeaderEpoch(term), end, err
 		}
 	}
 	bounds, err := p.store.Bounds(p.queue)

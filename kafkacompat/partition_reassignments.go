@@ -31,15 +31,15 @@ func (f *Front) alterPartitionReassignments(r *kafka.Request) kafka.Reply {
 		ctx, cancel := context.WithTimeout(ctx, time.Duration(max(req.TimeoutMillis, 1))*time.Millisecond)
 		defer cancel()
 		if served, err := f.servePlacement(ctx, &req.UnknownTags, &resp.UnknownTags, true); served {
-			resp.ErrorCode, resp.ErrorMessage = codeOf(err), sentence(err)
+			resp.ErrorCode, resp.ErrorMessage = codeOf(err), errorMessage(err)
 			return resp, nil
 		}
 		moves := moves{}
 		for i := range req.Topics {
 			topic, unknown := f.topicNamed(img, req.Topics[i].Topic)
 			for j := range req.Topics[i].Partitions {
-				if asked := &req.Topics[i].Partitions[j]; unknown == nil && reassign(img, topic, asked, req.Version >= 1 && !req.AllowReplicationFactorChange) == nil {
-					moves.add(topic.Queues[asked.Partition].Shard, asked.Replicas)
+				if requested := &req.Topics[i].Partitions[j]; unknown == nil && checkReassignment(img, topic, requested, req.Version >= 1 && !req.AllowReplicationFactorChange) == nil {
+					moves.add(topic.Queues[requested.Partition].Shard, requested.Replicas)
 				}
 			}
 		}
@@ -49,16 +49,16 @@ func (f *Front) alterPartitionReassignments(r *kafka.Request) kafka.Reply {
 			out.Topic = req.Topics[i].Topic
 			topic, unknown := f.topicNamed(img, out.Topic)
 			for j := range req.Topics[i].Partitions {
-				asked := &req.Topics[i].Partitions[j]
+				requested := &req.Topics[i].Partitions[j]
 				err := unknown
 				if err == nil {
-					err = reassign(img, topic, asked, req.Version >= 1 && !req.AllowReplicationFactorChange)
+					err = checkReassignment(img, topic, requested, req.Version >= 1 && !req.AllowReplicationFactorChange)
 				}
 				if err == nil {
-					err = moves[topic.Queues[asked.Partition].Shard].err
+					err = moves[topic.Queues[requested.Partition].Shard].err
 				}
 				out.Partitions = append(out.Partitions, kmsg.AlterPartitionAssignmentsResponseTopicPartition{
-					Partition: asked.Partition, ErrorCode: codeOf(err), ErrorMessage: sentence(err),
+					Partition: requested.Partition, ErrorCode: codeOf(err), ErrorMessage: errorMessage(err),
 				})
 			}
 			resp.Topics = append(resp.Topics, out)
@@ -76,12 +76,12 @@ type move struct {
 }
 
 func (m moves) add(shard image.ShardID, nodes []int32) {
-	had := m[shard]
+	existing := m[shard]
 	switch {
-	case had == nil:
+	case existing == nil:
 		m[shard] = &move{nodes: nodes}
-	case !slices.Equal(had.nodes, nodes):
-		had.err = faultf(invalidReplicaAssignment, "partitions of one shard move together, but were assigned to nodes %v and %v", had.nodes, nodes)
+	case !slices.Equal(existing.nodes, nodes):
+		existing.err = faultf(invalidReplicaAssignment, "partitions of one shard move together, but were assigned to nodes %v and %v", existing.nodes, nodes)
 	}
 }
 
@@ -102,34 +102,34 @@ func (m moves) begin(ctx context.Context, node Node, img *image.Image) {
 }
 
 // checkReassignment validates a partition's target replicas, or the cancellation of its reassignment.
-func reassign(img *image.Image, topic *image.Topic, asked *kmsg.AlterPartitionAssignmentsRequestTopicPartition, keepsFactor bool) error {
+func checkReassignment(img *image.Image, topic *image.Topic, requested *kmsg.AlterPartitionAssignmentsRequestTopicPartition, keepsFactor bool) error {
 	name, _ := topic.KafkaName()
-	if asked.Partition < 0 || int(asked.Partition) >= len(topic.Queues) {
-		return faultf(unknownTopicOrPartition, "topic %q has %d partitions, partition %d does not exist", name, len(topic.Queues), asked.Partition)
+	if requested.Partition < 0 || int(requested.Partition) >= len(topic.Queues) {
+		return faultf(unknownTopicOrPartition, "topic %q has %d partitions, partition %d does not exist", name, len(topic.Queues), requested.Partition)
 	}
-	shard, ok := img.Shard(topic.Queues[asked.Partition].Shard)
+	shard, ok := img.Shard(topic.Queues[requested.Partition].Shard)
 	if !ok {
-		return faultf(unknownTopicOrPartition, "partition %d of %q has no shard", asked.Partition, name)
+		return faultf(unknownTopicOrPartition, "partition %d of %q has no shard", requested.Partition, name)
 	}
-	if asked.Replicas == nil {
+	if requested.Replicas == nil {
 		if shard.Before == nil {
-			return faultf(noReassignmentInProgress, "partition %d of %q has no reassignment in progress", asked.Partition, name)
+			return faultf(noReassignmentInProgress, "partition %d of %q has no reassignment in progress", requested.Partition, name)
 		}
 		return nil
 	}
-	if len(asked.Replicas) == 0 {
-		return faultf(invalidReplicaAssignment, "partition %d of %q: replica list is empty", asked.Partition, name)
+	if len(requested.Replicas) == 0 {
+		return faultf(invalidReplicaAssignment, "partition %d of %q: replica list is empty", requested.Partition, name)
 	}
 	seen := map[int32]bool{}
-	for _, node := range asked.Replicas {
+	for _, node := range requested.Replicas {
 		if _, known := img.Node(image.NodeID(node)); !known || seen[node] {
-			return faultf(invalidReplicaAssignment, "partition %d of %q: node %d is unknown or listed twice", asked.Partition, name, node)
+			return faultf(invalidReplicaAssignment, "partition %d of %q: node %d is unknown or listed twice", requested.Partition, name, node)
 		}
 		seen[node] = true
 	}
-	if keepsFactor && len(asked.Replicas) != len(shard.Replicas) {
+	if keepsFactor && len(requested.Replicas) != len(shard.Replicas) {
 		return faultf(invalidReplicationFactor, "partition %d of %q has %d replicas, and the request forbids changing the replication factor",
-			asked.Partition, name, len(shard.Replicas))
+			requested.Partition, name, len(shard.Replicas))
 	}
 	return nil
 }
@@ -169,7 +169,7 @@ func (f *Front) listPartitionReassignments(r *kafka.Request) kafka.Reply {
 			err = f.node.Barrier(ctx)
 		}
 		if served || err != nil {
-			resp.ErrorCode, resp.ErrorMessage = codeOf(err), sentence(err)
+			resp.ErrorCode, resp.ErrorMessage = codeOf(err), errorMessage(err)
 			return resp, nil
 		}
 		return f.reassignments(req), nil
@@ -182,8 +182,8 @@ func (f *Front) reassignments(req *kmsg.ListPartitionReassignmentsRequest) kafka
 	list := func(topic *image.Topic, wanted func(int32) bool) {
 		out := kmsg.NewListPartitionReassignmentsResponseTopic()
 		out.Topic, _ = topic.KafkaName()
-		for number, home := range topic.Queues {
-			shard, ok := img.Shard(home.Shard)
+		for number, placement := range topic.Queues {
+			shard, ok := img.Shard(placement.Shard)
 			if !ok || shard.Before == nil || !wanted(int32(number)) {
 				continue
 			}

@@ -27,35 +27,35 @@ import (
 // acks=0 has no response; if a partition fails, the connection is closed, which is the only way to signal the error.
 
 // partitionAppend is the in-flight append to one partition of a request.
-type appending struct {
-	place   partition
-	pending *rocketcore.Pending // nil if err is set
-	err     error               // set if the batch was rejected before it was proposed
-	logTime bool                // the topic uses LogAppendTime
-	bytes   int                 // batch size
+type partitionAppend struct {
+	partition partition
+	pending   *rocketcore.Pending // nil if err is set
+	err       error               // set if the batch was rejected before it was proposed
+	logTime   bool                // the topic uses LogAppendTime
+	bytes     int                 // batch size
 }
 
 func (f *Front) produce(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.ProduceRequest)
 	img := f.node.Image()
-	refusal := f.refuseProduce(img, req)
-	answer := &producing{}
-	appends := answer.appends[:0]
-	if n := countPartitions(req); n > len(answer.appends) {
-		appends = make([]appending, 0, n)
+	requestErr := f.checkProduce(img, req)
+	buffers := &produceBuffers{}
+	appends := buffers.appends[:0]
+	if n := countPartitions(req); n > len(buffers.appends) {
+		appends = make([]partitionAppend, 0, n)
 	}
 	var held []heldAppend
 	for i := range req.Topics {
-		topic, err := (*image.Topic)(nil), refusal
+		topic, err := (*image.Topic)(nil), requestErr
 		if err == nil {
 			topic, err = f.topicOf(img, req.Topics[i].Topic, req.Topics[i].TopicID, req.Version >= 13)
 			if err == nil {
-				err = takesRecords(topic)
+				err = checkWritable(topic)
 			}
 		}
 		for j := range req.Topics[i].Partitions {
 			if err != nil {
-				appends = append(appends, appending{err: err})
+				appends = append(appends, partitionAppend{err: err})
 				continue
 			}
 			started, waits := f.startAppend(img, topic, r, &req.Topics[i].Partitions[j])
@@ -77,19 +77,19 @@ func (f *Front) produce(r *kafka.Request) kafka.Reply {
 		if req.Acks == 0 {
 			return nil, firstFailure(ctx, appends)
 		}
-		return f.produceResponse(ctx, r, req, appends, answer), nil
+		return f.produceResponse(ctx, r, req, appends, buffers), nil
 	})
 }
 
 // produceBuffers holds the memory of a single-partition request in one allocation.
-type producing struct {
-	appends    [1]appending
+type produceBuffers struct {
+	appends    [1]partitionAppend
 	response   kmsg.ProduceResponse
 	topics     [1]kmsg.ProduceResponseTopic
 	partitions [1]kmsg.ProduceResponseTopicPartition
 }
 
-func allDone(appends []appending) bool {
+func allDone(appends []partitionAppend) bool {
 	for i := range appends {
 		if appends[i].err != nil {
 			continue
@@ -104,12 +104,12 @@ func allDone(appends []appending) bool {
 }
 
 // checkProduce validates the request-level fields.
-func (f *Front) refuseProduce(img *image.Image, req *kmsg.ProduceRequest) error {
+func (f *Front) checkProduce(img *image.Image, req *kmsg.ProduceRequest) error {
 	switch {
 	case req.Acks < -1 || req.Acks > 1:
 		return faultf(invalidRequiredAcks, "acks is %d, must be -1, 0 or 1", req.Acks)
 	case req.TransactionID != nil:
-		return f.refuseTransaction(img, *req.TransactionID)
+		return f.checkTransactionsEnabled(img, *req.TransactionID)
 	}
 	return nil
 }
@@ -131,30 +131,30 @@ func (f *Front) timeout(millis int32) time.Duration {
 
 // startAppend validates and proposes one partition's batch. A transactional batch is returned instead, to be proposed
 // after verification.
-func (f *Front) startAppend(img *image.Image, topic *image.Topic, r *kafka.Request, part *kmsg.ProduceRequestTopicPartition) (appending, *rocketcore.Append) {
-	place, err := f.partitionOf(img, topic, part.Partition)
+func (f *Front) startAppend(img *image.Image, topic *image.Topic, r *kafka.Request, part *kmsg.ProduceRequestTopicPartition) (partitionAppend, *rocketcore.Append) {
+	target, err := f.partitionOf(img, topic, part.Partition)
 	if err != nil {
-		return appending{place: place, err: err}, nil
+		return partitionAppend{partition: target, err: err}, nil
 	}
 	settings := topic.Settings(f.options().Topics)
-	batch, err := f.checkBatch(place.name, part.Records, settings, r.Version)
+	batch, err := f.checkBatch(target.name, part.Records, settings, r.Version)
 	if err != nil {
-		return appending{place: place, err: err}, nil
+		return partitionAppend{partition: target, err: err}, nil
 	}
-	a := rocketcore.Append{Queue: place.queue, Batch: batch.Batch, Keyless: batch.keyless, LogAppendTime: settings.LogAppendTime, Memory: r.Memory}
-	a.HasTagHash = !batch.steers // no record has a tag, so RocketMQ tag filters can skip the batch
-	if batch.steers && !topic.HeadersAreData() {
-		if err := f.delay(&a, place.store.Now()); err != nil {
-			return appending{place: place, err: fmt.Errorf("topic %q: %w", place.name, err)}, nil
+	a := rocketcore.Append{Queue: target.queue, Batch: batch.Batch, Keyless: batch.keyless, LogAppendTime: settings.LogAppendTime, Memory: r.Memory}
+	a.HasTagHash = !batch.hasSystemHeaders // no record has a tag, so RocketMQ tag filters can skip the batch
+	if batch.hasSystemHeaders && !topic.HeadersAreData() {
+		if err := f.delay(&a, target.store.Now()); err != nil {
+			return partitionAppend{partition: target, err: fmt.Errorf("topic %q: %w", target.name, err)}, nil
 		}
 	}
 	f.written.Add(int64(batch.Count()))
-	out := appending{place: place, logTime: settings.LogAppendTime, bytes: len(batch.Batch)}
+	out := partitionAppend{partition: target, logTime: settings.LogAppendTime, bytes: len(batch.Batch)}
 	switch {
 	case !batch.IsTransactional():
-		out.pending = place.store.Append(a)
+		out.pending = target.store.Append(a)
 	case a.Due != 0 || a.Parts != nil:
-		out.err = faultf(invalidRecord, "topic %q: transactional records cannot be delayed", place.name)
+		out.err = faultf(invalidRecord, "topic %q: transactional records cannot be delayed", target.name)
 	default:
 		held := a
 		return out, &held
@@ -163,7 +163,7 @@ func (f *Front) startAppend(img *image.Image, topic *image.Topic, r *kafka.Reque
 }
 
 // firstFailure waits for all partitions of an acks=0 request.
-func firstFailure(ctx context.Context, appends []appending) error {
+func firstFailure(ctx context.Context, appends []partitionAppend) error {
 	for i := range appends {
 		err := appends[i].err
 		if err == nil {
@@ -176,10 +176,10 @@ func firstFailure(ctx context.Context, appends []appending) error {
 	return nil
 }
 
-func (f *Front) produceResponse(ctx context.Context, r *kafka.Request, req *kmsg.ProduceRequest, appends []appending, answer *producing) *kmsg.ProduceResponse {
-	resp := &answer.response
+func (f *Front) produceResponse(ctx context.Context, r *kafka.Request, req *kmsg.ProduceRequest, appends []partitionAppend, buffers *produceBuffers) *kmsg.ProduceResponse {
+	resp := &buffers.response
 	resp.Default()
-	resp.Topics = answer.topics[:]
+	resp.Topics = buffers.topics[:]
 	if len(req.Topics) != 1 {
 		resp.Topics = make([]kmsg.ProduceResponseTopic, len(req.Topics))
 	}
@@ -188,7 +188,7 @@ func (f *Front) produceResponse(ctx context.Context, r *kafka.Request, req *kmsg
 	for i := range req.Topics {
 		topic := &resp.Topics[i]
 		topic.Topic, topic.TopicID = req.Topics[i].Topic, req.Topics[i].TopicID
-		topic.Partitions = answer.partitions[:]
+		topic.Partitions = buffers.partitions[:]
 		if len(req.Topics) != 1 || len(req.Topics[i].Partitions) != 1 {
 			topic.Partitions = make([]kmsg.ProduceResponseTopicPartition, len(req.Topics[i].Partitions))
 		}
@@ -198,7 +198,7 @@ func (f *Front) produceResponse(ctx context.Context, r *kafka.Request, req *kmsg
 			part.Partition = req.Topics[i].Partitions[j].Partition
 			f.finishAppend(ctx, r, &appends[next], part)
 			if part.ErrorCode == notLeaderOrFollower && req.Version >= 10 {
-				part.CurrentLeader.LeaderID, part.CurrentLeader.LeaderEpoch = leaders.of(&appends[next].place)
+				part.CurrentLeader.LeaderID, part.CurrentLeader.LeaderEpoch = leaders.of(&appends[next].partition)
 			}
 			next++
 		}
@@ -212,13 +212,13 @@ func (f *Front) produceResponse(ctx context.Context, r *kafka.Request, req *kmsg
 }
 
 // finishAppend waits for one partition's append and fills in its response.
-func (f *Front) finishAppend(ctx context.Context, r *kafka.Request, a *appending, part *kmsg.ProduceResponseTopicPartition) {
+func (f *Front) finishAppend(ctx context.Context, r *kafka.Request, a *partitionAppend, part *kmsg.ProduceResponseTopicPartition) {
 	err := a.err
 	if err == nil {
 		var at rocketcore.Appended
 		if at, err = a.pending.Wait(ctx); err == nil {
 			queued, stored := a.pending.Times()
-			r.Appended(wire.Append{Topic: a.place.name, Bytes: a.bytes, Queued: queued, Stored: stored})
+			r.RecordAppend(wire.Append{Topic: a.partition.name, Bytes: a.bytes, Queued: queued, Stored: stored})
 			part.BaseOffset, part.LogStartOffset = int64(at.BaseOffset), int64(at.StartOffset)
 			if a.logTime {
 				part.LogAppendTime = at.Time
@@ -226,9 +226,9 @@ func (f *Front) finishAppend(ctx context.Context, r *kafka.Request, a *appending
 			return
 		}
 	}
-	f.complainOf(r, a, part.Partition, err)
-	part.ErrorCode, part.ErrorMessage = knownTo(r.Version, storageErrorInProduce, codeOf(err)), sentence(err)
-	part.BaseOffset, part.LogAppendTime, part.LogStartOffset = -1, -1, a.startBeside(err)
+	f.logAppendError(r, a, part.Partition, err)
+	part.ErrorCode, part.ErrorMessage = codeForVersion(r.Version, storageErrorInProduce, codeOf(err)), errorMessage(err)
+	part.BaseOffset, part.LogAppendTime, part.LogStartOffset = -1, -1, a.logStartForError(err)
 	if records := (*message.RecordsError)(nil); errors.As(err, &records) {
 		for _, bad := range records.Records {
 			e := kmsg.NewProduceResponseTopicPartitionErrorRecord()
@@ -240,15 +240,15 @@ func (f *Front) finishAppend(ctx context.Context, r *kafka.Request, a *appending
 
 // logStartForError returns the log start offset to send with a record validation error, and -1 for other errors
 // (ReplicaManager.appendRecordsToLeader).
-func (a *appending) startBeside(err error) int64 {
+func (a *partitionAppend) logStartForError(err error) int64 {
 	switch codeOf(err) {
 	case notLeaderOrFollower, messageTooLarge, corruptMessage, storageError:
 		return -1
 	}
-	if form := (*formError)(nil); errors.As(err, &form) || a.place.store == nil {
+	if form := (*formError)(nil); errors.As(err, &form) || a.partition.store == nil {
 		return -1
 	}
-	bounds, err := a.place.store.Bounds(a.place.queue)
+	bounds, err := a.partition.store.Bounds(a.partition.queue)
 	if err != nil {
 		return -1
 	}
@@ -257,11 +257,11 @@ func (a *appending) startBeside(err error) int64 {
 
 // logAppendError logs why records were not stored. Routine errors get only debug level: clients with stale metadata
 // find the leader by themselves, and the node logs a lost majority elsewhere.
-func (f *Front) complainOf(r *kafka.Request, a *appending, partition int32, err error) {
+func (f *Front) logAppendError(r *kafka.Request, a *partitionAppend, partition int32, err error) {
 	switch codeOf(err) {
 	case notLeaderOrFollower, unknownTopicOrPartition, unknownTopicID, notEnoughReplicas, notEnoughReplicasAfter:
-		f.log.Debug("produce failed", "queue", a.place.queue, "err", err)
+		f.log.Debug("produce failed", "queue", a.partition.queue, "err", err)
 		return
 	}
-	f.complaints.about(r.Conn, "produce failed", "topic", a.place.name, "partition", partition, "version", r.Version, "err", err)
+	f.clientErrors.warn(r.Conn, "produce failed", "topic", a.partition.name, "partition", partition, "version", r.Version, "err", err)
 }

@@ -33,8 +33,8 @@ func (f *Front) checkBatch(topic string, records []byte, s image.Settings, versi
 // checkedBatch is a validated batch.
 type checkedBatch struct {
 	message.Batch
-	steers  bool // a record has a header named like a RocketMQ system property
-	keyless bool // no record has a key or a header that carries one
+	hasSystemHeaders bool // a record has a header named like a RocketMQ system property
+	keyless          bool // no record has a key or a header that carries one
 }
 
 // takeBatch parses a partition's records as a single batch, and validates everything except the individual records.

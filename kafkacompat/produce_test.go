@@ -90,7 +90,7 @@ func TestIdempotentRetry(t *testing.T) {
 	}
 }
 
-func TestProduceRefusals(t *testing.T) {
+func TestProduceRejections(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 1, "max.message.bytes", "4194304")
 	fine := aBatchNow(message.BuildOptions{}, "x")
@@ -136,7 +136,7 @@ func TestProduceRefusals(t *testing.T) {
 }
 
 // A failure in one partition does not affect the others.
-func TestProduceIsPartitionByPartition(t *testing.T) {
+func TestProducePartitionsFailIndependently(t *testing.T) {
 	d := openNode(t, Options{})
 	orders, audit := d.node.create("orders", 2), d.node.create("audit", 1)
 	c := d.dial(t)
@@ -276,7 +276,7 @@ func TestCompressionLevel(t *testing.T) {
 }
 
 // Producer errors are logged with the client's address and software, at most once per second.
-func TestRefusedProducersAreNamed(t *testing.T) {
+func TestRejectedProducersAreLogged(t *testing.T) {
 	begun := time.Now()
 	var passed atomic.Int64
 	d := openNode(t, Options{Now: func() time.Time { return begun.Add(time.Duration(passed.Load())) }})
@@ -287,16 +287,16 @@ func TestRefusedProducersAreNamed(t *testing.T) {
 	hello.ClientSoftwareName, hello.ClientSoftwareVersion = "sarama", "1.2.3"
 	send(t, c, hello, 3)
 	receive(t, c, 3, kmsg.NewPtrApiVersionsResponse())
-	refused := func() { produceOne(t, c, 9, orders, 0, -1, []byte("not a batch")) }
+	rejected := func() { produceOne(t, c, 9, orders, 0, -1, []byte("not a batch")) }
 	for range 5 {
-		refused()
+		rejected()
 	}
 	if log := d.log.String(); strings.Count(log, "produce failed") != 1 || !strings.Contains(log, "sarama") ||
 		!strings.Contains(log, c.LocalAddr().String()) || !strings.Contains(log, "orders") {
 		t.Errorf("%s", log)
 	}
 	wait()
-	refused()
+	rejected()
 	if log := d.log.String(); !strings.Contains(log, "suppressed=4") {
 		t.Errorf("%s", log)
 	}
@@ -315,7 +315,7 @@ func TestRefusedProducersAreNamed(t *testing.T) {
 }
 
 // The index records that a batch has no tags; a batch with tags must be scanned.
-func TestProduceTellsOfTags(t *testing.T) {
+func TestProduceIndexesAbsenceOfTags(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 1)
 	c := d.dial(t)
@@ -330,7 +330,7 @@ func TestProduceTellsOfTags(t *testing.T) {
 }
 
 // A batch without keys is marked, so that the key index skips it.
-func TestBatchesWithoutKeysAreKnown(t *testing.T) {
+func TestKeylessBatchesAreMarked(t *testing.T) {
 	d := openNode(t, Options{})
 	settings := (&image.Topic{}).Settings(d.front.options().Topics)
 	for name, c := range map[string]struct {

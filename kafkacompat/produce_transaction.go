@@ -37,63 +37,63 @@ type heldAppend struct {
 }
 
 // checkTransactionsEnabled returns an error if the cluster cannot accept transactional records.
-func (f *Front) refuseTransaction(img *image.Image, id string) error {
+func (f *Front) checkTransactionsEnabled(img *image.Image, id string) error {
 	switch {
 	case f.verify == nil:
 		return faultf(invalidTxnState, "transactions are not supported: transactional id %.100q", id)
 	case !controller.Transactions(img):
-		return faultf(transactionalIDRefused, "transactions require all nodes to be upgraded: transactional id %.100q", id)
+		return faultf(transactionalIDAuthorizationFailed, "transactions require all nodes to be upgraded: transactional id %.100q", id)
 	}
 	return nil
 }
 
 // appendHeld verifies the held appends with the coordinator where necessary, and proposes them in order.
-func (f *Front) appendHeld(r *kafka.Request, req *kmsg.ProduceRequest, appends []appending, held []heldAppend) {
+func (f *Front) appendHeld(r *kafka.Request, req *kmsg.ProduceRequest, appends []partitionAppend, held []heldAppend) {
 	ctx, cancel := context.WithTimeout(r.Conn.Context(), f.timeout(req.TimeoutMillis))
 	defer cancel()
 	producer, epoch := held[0].Batch.ProducerID(), held[0].Batch.ProducerEpoch()
-	var asked []int // indexes into held
+	var toVerify []int // indexes into held
 	var queues []message.Queue
 	var store *rocketcore.Store // the shard of all queues to verify; nil if there are several
 	for i := range held {
 		h := &held[i]
 		a := &appends[h.at]
 		if req.TransactionID == nil {
-			a.err = faultf(transactionalIDRefused, "transactional batch in a request without a transactional id")
+			a.err = faultf(transactionalIDAuthorizationFailed, "transactional batch in a request without a transactional id")
 			continue
 		}
 		if h.Batch.ProducerID() != producer {
 			a.err = faultf(invalidProducerIDMapping, "transactional batches have different producer ids: %d and %d", producer, h.Batch.ProducerID())
 			continue
 		}
-		open, applied, err := a.place.store.InTransaction(ctx, h.Queue, producer, h.Batch.ProducerEpoch())
+		open, applied, err := a.partition.store.InTransaction(ctx, h.Queue, producer, h.Batch.ProducerEpoch())
 		if a.err = err; err == nil && !open {
-			h.Verified = rocketcore.Verification{Asked: applied, Strict: req.Version >= addPartitionSince}
-			if len(asked) == 0 {
-				store = a.place.store
-			} else if store != a.place.store {
+			h.Verified = rocketcore.Verification{CheckedAt: applied, Strict: req.Version >= addPartitionSince}
+			if len(toVerify) == 0 {
+				store = a.partition.store
+			} else if store != a.partition.store {
 				store = nil
 			}
-			asked, queues = append(asked, i), append(queues, h.Queue)
+			toVerify, queues = append(toVerify, i), append(queues, h.Queue)
 		}
 	}
-	if len(asked) > 0 {
-		term, answers := f.verify(ctx, *req.TransactionID, txn.Producer{ID: producer, Epoch: epoch}, queues, req.Version >= addPartitionSince, store)
-		for i, err := range answers {
-			held[asked[i]].Verified.Term = term
-			appends[held[asked[i]].at].err = unverified(err, req.Version)
+	if len(toVerify) > 0 {
+		term, errs := f.verify(ctx, *req.TransactionID, txn.Producer{ID: producer, Epoch: epoch}, queues, req.Version >= addPartitionSince, store)
+		for i, err := range errs {
+			held[toVerify[i]].Verified.Term = term
+			appends[held[toVerify[i]].at].err = verificationError(err, req.Version)
 		}
 	}
 	for i := range held {
 		if a := &appends[held[i].at]; a.err == nil {
-			a.pending = a.place.store.Append(held[i].Append)
+			a.pending = a.partition.store.Append(held[i].Append)
 		}
 	}
 }
 
 // verificationError maps a coordinator error to a code that the Produce version supports. Transient errors must make
 // the producer retry the batch (ReplicaManager.handleProduceAppend, AddPartitionsToTxnManager).
-func unverified(err error, version int16) error {
+func verificationError(err error, version int16) error {
 	switch code := codeOf(err); code {
 	case none:
 		return nil

@@ -22,7 +22,7 @@ func (f *Front) addRaftVoter(r *kafka.Request) kafka.Reply {
 		defer cancel()
 		err := f.changeVoter(ctx, req.ClusterID, req.VoterID, req.VoterDirectoryID, true)
 		resp := kmsg.NewPtrAddRaftVoterResponse()
-		resp.ErrorCode, resp.ErrorMessage = codeOf(err), sentence(err)
+		resp.ErrorCode, resp.ErrorMessage = codeOf(err), errorMessage(err)
 		return resp, nil
 	})
 }
@@ -38,7 +38,7 @@ func (f *Front) removeRaftVoter(r *kafka.Request) kafka.Reply {
 		defer cancel()
 		err := f.changeVoter(ctx, req.ClusterID, req.VoterID, req.VoterDirectoryID, false)
 		resp := kmsg.NewPtrRemoveRaftVoterResponse()
-		resp.ErrorCode, resp.ErrorMessage = codeOf(err), sentence(err)
+		resp.ErrorCode, resp.ErrorMessage = codeOf(err), errorMessage(err)
 		return resp, nil
 	})
 }
@@ -74,7 +74,7 @@ func (f *Front) unregisterBroker(r *kafka.Request) kafka.Reply {
 		defer cancel()
 		_, err := f.node.Propose(ctx, &controller.RemoveNode{Node: image.NodeID(req.BrokerID)})
 		resp := kmsg.NewPtrUnregisterBrokerResponse()
-		resp.ErrorCode, resp.ErrorMessage = codeOf(err), sentence(err)
+		resp.ErrorCode, resp.ErrorMessage = codeOf(err), errorMessage(err)
 		return resp, nil
 	})
 }

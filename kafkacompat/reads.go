@@ -62,7 +62,7 @@ func subscription(n *group.Consumer) []byte {
 }
 
 // lockedAssignment encodes the partitions that an orderly RocketMQ consumer has locked as a Kafka assignment.
-func locked(n *group.Consumer, topics *topicSnapshot) []byte {
+func lockedAssignment(n *group.Consumer, topics *topicSnapshot) []byte {
 	if len(n.Locked) == 0 {
 		return []byte{}
 	}

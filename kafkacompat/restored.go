@@ -30,14 +30,14 @@ type restoredTransaction struct {
 // aborted. This node must lead every shard and must not accept clients yet.
 func (f *Front) SettleTransactions(ctx context.Context) (ended int, err error) {
 	committed := map[txn.Producer]bool{}
-	ongoing := map[string]txn.Standing{}
+	ongoing := map[string]txn.RecordSummary{}
 	var open []restoredTransaction
 	for shard := range f.node.Image().Shards() {
 		store, here := f.node.Store(shard.ID)
 		if !here {
 			continue
 		}
-		err := transactionKeeper{store}.Records(func(id string, record []byte) error {
+		err := transactionStorage{store}.Records(func(id string, record []byte) error {
 			s, err := txn.ReadRecord(id, record)
 			if s.Ongoing {
 				ongoing[id] = s
@@ -59,8 +59,8 @@ func (f *Front) SettleTransactions(ctx context.Context) (ended int, err error) {
 	}
 	for _, t := range open {
 		end := &txn.End{Producer: t.producer, Commit: committed[t.producer], Members: []txn.Member{t.member}}
-		err := persist(ctx, func() error {
-			left, err := f.tellMembers(ctx, t.coordinatorEpoch, end)
+		err := retryTransient(ctx, func() error {
+			left, err := f.sendMarkers(ctx, t.coordinatorEpoch, end)
 			if len(left) > 0 {
 				err = errors.Join(txn.ErrUnavailable, err)
 			}
@@ -88,7 +88,7 @@ func (f *Front) openIn(open []restoredTransaction, shard image.ShardID, store *r
 			}
 		}
 	}
-	err := shardKeeper{f.node, shard, store}.Pending(func(name string, producerID int64, record []byte) error {
+	err := groupStorage{f.node, shard, store}.Pending(func(name string, producerID int64, record []byte) error {
 		epoch, coordinatorEpoch, err := group.PendingEpochs(record)
 		open = append(open, restoredTransaction{txn.Member{Group: name}, txn.Producer{ID: producerID, Epoch: epoch}, coordinatorEpoch})
 		return err
@@ -98,7 +98,7 @@ func (f *Front) openIn(open []restoredTransaction, shard image.ShardID, store *r
 
 // abortRestored aborts a transactional id's ongoing transaction and fences its producer, as InitProducerId would.
 func (f *Front) abortRestored(ctx context.Context, id string, timeout time.Duration) error {
-	return persist(ctx, func() error {
+	return retryTransient(ctx, func() error {
 		host, err := f.transactions(id)
 		if err == nil {
 			_, err = host.Init(ctx, &txn.Init{ID: id, Timeout: min(timeout, f.options().Transactions.MaxTimeout), Had: txn.NoProducer})
@@ -108,13 +108,13 @@ func (f *Front) abortRestored(ctx context.Context, id string, timeout time.Durat
 }
 
 // loadRetryInterval is the retry interval while coordinators load.
-const settleInterval = 20 * time.Millisecond
+const loadRetryInterval = 20 * time.Millisecond
 
 // retryTransient retries call until it succeeds or fails with a non-retriable error.
-func persist(ctx context.Context, call func() error) error {
+func retryTransient(ctx context.Context, call func() error) error {
 	err := call()
-	for range ticks.Every(ctx, settleInterval) {
-		if !comesAgain(err) {
+	for range ticks.Every(ctx, loadRetryInterval) {
+		if !isTransient(err) {
 			return err
 		}
 		err = call()
@@ -122,7 +122,7 @@ func persist(ctx context.Context, call func() error) error {
 	return errors.Join(err, ctx.Err())
 }
 
-func comesAgain(err error) bool {
+func isTransient(err error) bool {
 	for _, passing := range []error{txn.ErrLoading, txn.ErrNotCoordinator, txn.ErrConcurrent, txn.ErrUnavailable, group.ErrLoading, group.ErrNotCoordinator} {
 		if errors.Is(err, passing) {
 			return true

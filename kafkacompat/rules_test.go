@@ -49,21 +49,21 @@ func TestNullClientID(t *testing.T) {
 			*join = *joinRequest("g", "")
 			join.Version = version
 		}
-		if !answers(t, c, request) {
+		if !responds(t, c, request) {
 			t.Fatalf("%s version %d closes the connection: %s", row.Key.Name(), version, d.log)
 		}
 	})
 }
 
 // TestApiVersionsNeedsNoMetadata: it works without shards, topics or a registered node (I-3).
-func TestApiVersionsNeedsNothing(t *testing.T) {
-	d := openDoor(t, Options{})
+func TestApiVersionsNeedsNoMetadata(t *testing.T) {
+	d := openServer(t, Options{})
 	d.node.image.Store(&image.Image{})
 	c := d.dial(t)
 	if err := c.SetDeadline(time.Now().Add(5 * time.Minute)); err != nil {
 		t.Fatal(err)
 	}
-	got := ask(t, c, kmsg.NewPtrApiVersionsRequest(), 0, kmsg.NewPtrApiVersionsResponse())
+	got := roundTrip(t, c, kmsg.NewPtrApiVersionsRequest(), 0, kmsg.NewPtrApiVersionsResponse())
 	if got.ErrorCode != none || len(got.ApiKeys) != len(d.front.Table().Rows()) {
 		t.Errorf("%+v", got)
 	}
@@ -86,7 +86,7 @@ func ranges(t *testing.T, o Options) map[kmsg.Key][2]int16 {
 
 // TestVersionsProbedByClients covers the exact versions from which librdkafka up to 2.11 (rdkafka_feature.c) and
 // kafka-python 2.0 infer a broker's features (I-5).
-func TestVersionsThatClientsLookFor(t *testing.T) {
+func TestVersionsProbedByClients(t *testing.T) {
 	all := ranges(t, Options{})
 	for key, versions := range map[kmsg.Key][]int16{
 		kmsg.Produce: {0, 3, 7, 8}, kmsg.Fetch: {4, 7, 8, 10, 11}, kmsg.ListOffsets: {1, 5}, kmsg.Metadata: {0, 1, 2, 4, 5},
@@ -110,14 +110,14 @@ func TestRangesDoNotDependOnOptions(t *testing.T) {
 }
 
 // TestAutoCreatedTopicsAcceptRecords sends Produce immediately after Metadata, as kafka-go does (I-7).
-func TestAutoCreatedTopicsTakeRecords(t *testing.T) {
+func TestAutoCreatedTopicsAcceptRecords(t *testing.T) {
 	d := openNode(t, Options{Partitions: 3})
 	c := d.dial(t)
 	for i := range 20 {
 		name := fmt.Sprint("fresh-", i)
 		req := kmsg.NewPtrMetadataRequest()
 		req.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
-		got := ask(t, c, req, 1, kmsg.NewPtrMetadataResponse()).Topics[0]
+		got := roundTrip(t, c, req, 1, kmsg.NewPtrMetadataResponse()).Topics[0]
 		if got.ErrorCode != none || len(got.Partitions) != 3 || got.Partitions[2].Leader != 1 {
 			t.Fatalf("%+v", got)
 		}
@@ -136,7 +136,7 @@ func TestCreatedTopicsAreReady(t *testing.T) {
 		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = fmt.Sprint("fresh-", i), 2, 1
 		req := kmsg.NewPtrCreateTopicsRequest()
 		req.Topics = append(req.Topics, topic)
-		made := ask(t, c, req, 7, kmsg.NewPtrCreateTopicsResponse()).Topics[0]
+		made := roundTrip(t, c, req, 7, kmsg.NewPtrCreateTopicsResponse()).Topics[0]
 		seen := metadata(t, d, 12, false, topic.Topic).Topics[0]
 		if made.ErrorCode != none || seen.ErrorCode != none || seen.TopicID != made.TopicID || seen.Partitions[1].Leader != 1 {
 			t.Fatalf("created %+v, seen %+v", made, seen)
@@ -149,7 +149,7 @@ func TestCreatedTopicsAreReady(t *testing.T) {
 var betweenNodes = []int16{4, 5, 6, 7, 52, 53, 54, 56, 58, 59, 62, 63, 67, 70, 73, 82, 83, 84, 85, 86, 87}
 
 // TestInterBrokerAPIsAreNotListed: librdkafka treats an API list without Produce as a controller's (I-10).
-func TestKeysOfBrokersAreNotListed(t *testing.T) {
+func TestInterBrokerAPIsAreNotListed(t *testing.T) {
 	all := ranges(t, Options{})
 	for _, key := range betweenNodes {
 		if _, ok := all[kmsg.Key(key)]; ok {
@@ -164,7 +164,7 @@ func TestKeysOfBrokersAreNotListed(t *testing.T) {
 }
 
 // TestFetchReturnsEveryPartition: in request order, regardless of each partition's result (I-11).
-func TestFetchAnswersEveryPartition(t *testing.T) {
+func TestFetchReturnsEveryPartition(t *testing.T) {
 	d := openNode(t, Options{})
 	orders, audit := d.node.create("orders", 4), d.node.create("audit", 1)
 	nowhere := &image.Topic{Name: "nowhere", ID: image.UUID{77}}
@@ -175,15 +175,15 @@ func TestFetchAnswersEveryPartition(t *testing.T) {
 		req := fetchRequest(nowhere, 0, 0, 0)
 		req.MaxBytes = 2000 // smaller than the first batch
 		for _, topic := range []*image.Topic{orders, audit} {
-			asked := fetchRequest(topic, 0, 0, 0).Topics[0]
+			requested := fetchRequest(topic, 0, 0, 0).Topics[0]
 			for _, p := range []int32{9, 3, 2, 1} {
 				if topic == orders {
-					asked.Partitions = append(asked.Partitions, fetchRequest(topic, p, 0, 0).Topics[0].Partitions...)
+					requested.Partitions = append(requested.Partitions, fetchRequest(topic, p, 0, 0).Topics[0].Partitions...)
 				}
 			}
-			req.Topics = append(req.Topics, asked)
+			req.Topics = append(req.Topics, requested)
 		}
-		resp := ask(t, c, req, version, kmsg.NewPtrFetchResponse())
+		resp := roundTrip(t, c, req, version, kmsg.NewPtrFetchResponse())
 		var got []string
 		for _, topic := range resp.Topics {
 			for _, p := range topic.Partitions {
@@ -202,14 +202,14 @@ func TestFetchAnswersEveryPartition(t *testing.T) {
 }
 
 // TestNoThrottlingWithoutQuotas: the throttle time is always zero (I-13).
-func TestNothingIsThrottled(t *testing.T) {
+func TestNoThrottlingWithoutQuotas(t *testing.T) {
 	d := openNode(t, Options{RequestTimeout: time.Second, Groups: hastyGroups()})
 	c := d.dial(t)
 	served(d.front, func(row kafka.API, version int16, request kmsg.Request) {
 		if row.Key == kmsg.Produce {
 			request.(*kmsg.ProduceRequest).Acks = 1
 		}
-		resp := ask(t, c, request, version, request.ResponseKind())
+		resp := roundTrip(t, c, request, version, request.ResponseKind())
 		if throttled := reflect.ValueOf(resp).Elem().FieldByName("ThrottleMillis"); throttled.IsValid() && throttled.Int() != 0 {
 			t.Errorf("%s version %d: %v ms", row.Key.Name(), version, throttled)
 		}
@@ -218,7 +218,7 @@ func TestNothingIsThrottled(t *testing.T) {
 
 // TestCompactedTopicsAreCreated: Connect creates compacted topics, and stops if they are described with another policy
 // (I-50).
-func TestCompactedTopicsAreMade(t *testing.T) {
+func TestCompactedTopicsAreCreated(t *testing.T) {
 	d := openNode(t, Options{})
 	c := d.dial(t)
 	for i, policy := range []string{"compact", "compact,delete", "delete,compact"} {
@@ -227,12 +227,12 @@ func TestCompactedTopicsAreMade(t *testing.T) {
 		topic.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "cleanup.policy", Value: &policy}}
 		req := kmsg.NewPtrCreateTopicsRequest()
 		req.Topics = append(req.Topics, topic)
-		if got := ask(t, c, req, 7, kmsg.NewPtrCreateTopicsResponse()).Topics[0]; got.ErrorCode != none {
+		if got := roundTrip(t, c, req, 7, kmsg.NewPtrCreateTopicsResponse()).Topics[0]; got.ErrorCode != none {
 			t.Errorf("%s: %d %v", policy, got.ErrorCode, *got.ErrorMessage)
 		}
 		describe := kmsg.NewPtrDescribeConfigsRequest()
 		describe.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic.Topic, ConfigNames: []string{"cleanup.policy"}}}
-		if got := ask(t, c, describe, 4, kmsg.NewPtrDescribeConfigsResponse()).Resources[0].Configs; len(got) != 1 || *got[0].Value != policy {
+		if got := roundTrip(t, c, describe, 4, kmsg.NewPtrDescribeConfigsResponse()).Resources[0].Configs; len(got) != 1 || *got[0].Value != policy {
 			t.Errorf("%s is described as %+v", policy, got)
 		}
 		table, _ := d.node.Image().Topic(topic.Topic)
@@ -243,18 +243,18 @@ func TestCompactedTopicsAreMade(t *testing.T) {
 }
 
 // TestReadsBeforeShardIsOpen: the topic exists, but its shard is not open yet (I-22, I-58).
-func TestReadsOfWhatIsNotOpen(t *testing.T) {
-	d := openDoor(t, Options{}) // no shard is open
+func TestReadsBeforeShardIsOpen(t *testing.T) {
+	d := openServer(t, Options{}) // no shard is open
 	orders := d.node.create("orders", 1)
 	c := d.dial(t)
 	if got := fetchOne(t, c, 12, fetchRequest(orders, 0, 0, time.Minute)); got.ErrorCode != notLeaderOrFollower {
 		t.Errorf("fetch: %+v", got)
 	}
 	list := kmsg.NewPtrListOffsetsRequest()
-	asked := kmsg.NewListOffsetsRequestTopicPartition()
-	asked.Timestamp = latestOffset
-	list.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "orders", Partitions: []kmsg.ListOffsetsRequestTopicPartition{asked}}}
-	if got := ask(t, c, list, 7, kmsg.NewPtrListOffsetsResponse()).Topics[0].Partitions[0]; got.ErrorCode != notLeaderOrFollower {
+	requested := kmsg.NewListOffsetsRequestTopicPartition()
+	requested.Timestamp = latestOffset
+	list.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "orders", Partitions: []kmsg.ListOffsetsRequestTopicPartition{requested}}}
+	if got := roundTrip(t, c, list, 7, kmsg.NewPtrListOffsetsResponse()).Topics[0].Partitions[0]; got.ErrorCode != notLeaderOrFollower {
 		t.Errorf("list offsets: %+v", got)
 	}
 	if got := produceOne(t, c, 9, orders, 0, -1, aBatchNow(message.BuildOptions{}, "x")); got.ErrorCode != notLeaderOrFollower {
@@ -266,7 +266,7 @@ func TestReadsOfWhatIsNotOpen(t *testing.T) {
 }
 
 // TestControlBatchesAreRejected: only the end of a transaction writes a control batch (I-24).
-func TestControlBatchesAreRefused(t *testing.T) {
+func TestControlBatchesAreRejected(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 1)
 	c := d.dial(t)
@@ -281,7 +281,7 @@ func TestControlBatchesAreRefused(t *testing.T) {
 }
 
 // TestEmptyBatchesAreRejected: consumers fail on empty batches (I-56).
-func TestEmptyBatchesAreRefused(t *testing.T) {
+func TestEmptyBatchesAreRejected(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 1)
 	c := d.dial(t)
@@ -295,7 +295,7 @@ func TestEmptyBatchesAreRefused(t *testing.T) {
 }
 
 // TestOffsetMetadataRoundTrips: any metadata text is returned unchanged (I-31).
-func TestOffsetMetadataComesBack(t *testing.T) {
+func TestOffsetMetadataRoundTrips(t *testing.T) {
 	n := openGroupNode(t, Options{Groups: quickGroups()})
 	n.loaded()
 	orders := n.node.create("orders", 1)
@@ -305,12 +305,12 @@ func TestOffsetMetadataComesBack(t *testing.T) {
 		commit.Group, commit.Generation = "g", -1
 		commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: orders.Name, Partitions: []kmsg.OffsetCommitRequestTopicPartition{
 			{Offset: 5, LeaderEpoch: -1, Metadata: &text}}}}
-		if got := ask(t, c, commit, 8, kmsg.NewPtrOffsetCommitResponse()).Topics[0].Partitions[0]; got.ErrorCode != none {
+		if got := roundTrip(t, c, commit, 8, kmsg.NewPtrOffsetCommitResponse()).Topics[0].Partitions[0]; got.ErrorCode != none {
 			t.Fatalf("%d bytes: %+v", len(text), got)
 		}
 		fetch := kmsg.NewPtrOffsetFetchRequest()
 		fetch.Group, fetch.Topics = "g", []kmsg.OffsetFetchRequestTopic{{Topic: orders.Name, Partitions: []int32{0}}}
-		if got := ask(t, c, fetch, 7, kmsg.NewPtrOffsetFetchResponse()).Topics[0].Partitions[0]; got.Metadata == nil || *got.Metadata != text {
+		if got := roundTrip(t, c, fetch, 7, kmsg.NewPtrOffsetFetchResponse()).Topics[0].Partitions[0]; got.Metadata == nil || *got.Metadata != text {
 			t.Errorf("%.20q comes back as %+v", text, got)
 		}
 	}
@@ -323,7 +323,7 @@ func joinTwo(t *testing.T, n *groupNode, name string) (a, b net.Conn, first, sec
 	alone := mustJoin(t, a, 3, joinRequest(name, ""))
 	send(t, b, joinRequest(name, ""), 3) // this version has no MEMBER_ID_REQUIRED
 	bubble.Eventually(t, func() bool { return n.stateOf(name) == group.PreparingRebalance })
-	first = ask(t, a, joinRequest(name, alone.MemberID), 3, kmsg.NewPtrJoinGroupResponse())
+	first = roundTrip(t, a, joinRequest(name, alone.MemberID), 3, kmsg.NewPtrJoinGroupResponse())
 	second = receive(t, b, 3, kmsg.NewPtrJoinGroupResponse())
 	if first.ErrorCode != none || second.ErrorCode != none || len(first.Members)+len(second.Members) != 2 || second.Generation != first.Generation {
 		t.Fatalf("%+v and %+v", first, second)
@@ -345,12 +345,12 @@ func TestAssignmentsAreUntouched(t *testing.T) {
 			a, b, first, second := joinTwo(t, n, name)
 			sync := syncRequest(first, name)
 			sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: second.MemberID, MemberAssignment: given}} // the leader assigns nothing to itself
-			if got := ask(t, a, sync, 5, kmsg.NewPtrSyncGroupResponse()); got.ErrorCode != none || got.MemberAssignment == nil || len(got.MemberAssignment) != 0 {
+			if got := roundTrip(t, a, sync, 5, kmsg.NewPtrSyncGroupResponse()); got.ErrorCode != none || got.MemberAssignment == nil || len(got.MemberAssignment) != 0 {
 				t.Errorf("the leader, left out, gets %+v", got)
 			}
 			sync = syncRequest(second, name)
 			sync.GroupAssignment = nil
-			if got := ask(t, b, sync, 5, kmsg.NewPtrSyncGroupResponse()); got.ErrorCode != none || got.MemberAssignment == nil || !bytes.Equal(got.MemberAssignment, given) {
+			if got := roundTrip(t, b, sync, 5, kmsg.NewPtrSyncGroupResponse()); got.ErrorCode != none || got.MemberAssignment == nil || !bytes.Equal(got.MemberAssignment, given) {
 				t.Errorf("error %d, %d bytes of %d", got.ErrorCode, len(got.MemberAssignment), len(given))
 			}
 		})
@@ -359,7 +359,7 @@ func TestAssignmentsAreUntouched(t *testing.T) {
 
 // TestSubscriptionsAreNotValidated: segmentio/kafka-go once sent a version 1 subscription without its last field
 // (I-36).
-func TestSubscriptionsAreNotJudged(t *testing.T) {
+func TestSubscriptionsAreNotValidated(t *testing.T) {
 	n := openGroupNode(t, Options{Groups: quickGroups()})
 	n.loaded()
 	c := n.dial()
@@ -373,12 +373,12 @@ func TestSubscriptionsAreNotJudged(t *testing.T) {
 		if !bytes.Equal(joined.Members[0].ProtocolMetadata, metadata) {
 			t.Errorf("% x comes back as % x", metadata, joined.Members[0].ProtocolMetadata)
 		}
-		if got := ask(t, c, syncRequest(joined, name), 5, kmsg.NewPtrSyncGroupResponse()); got.ErrorCode != none {
+		if got := roundTrip(t, c, syncRequest(joined, name), 5, kmsg.NewPtrSyncGroupResponse()); got.ErrorCode != none {
 			t.Errorf("% x: %+v", metadata, got)
 		}
 		describe := kmsg.NewPtrDescribeGroupsRequest()
 		describe.Groups = []string{name}
-		if got := ask(t, c, describe, 5, kmsg.NewPtrDescribeGroupsResponse()).Groups[0]; got.ErrorCode != none || got.State != "Stable" {
+		if got := roundTrip(t, c, describe, 5, kmsg.NewPtrDescribeGroupsResponse()).Groups[0]; got.ErrorCode != none || got.State != "Stable" {
 			t.Errorf("% x: %+v", metadata, got)
 		}
 	}
@@ -393,7 +393,7 @@ func TestLeaderEpochsRise(t *testing.T) {
 		t.Helper()
 		req := kmsg.NewPtrMetadataRequest()
 		req.Topics = []kmsg.MetadataRequestTopic{{Topic: &orders.Name}}
-		return ask(t, c, req, 9, kmsg.NewPtrMetadataResponse()).Topics[0].Partitions[0].LeaderEpoch
+		return roundTrip(t, c, req, 9, kmsg.NewPtrMetadataResponse()).Topics[0].Partitions[0].LeaderEpoch
 	}
 	endOf := func(c net.Conn, epoch, current int32) kmsg.OffsetForLeaderEpochResponseTopicPartition {
 		t.Helper()
@@ -401,7 +401,7 @@ func TestLeaderEpochsRise(t *testing.T) {
 		part := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
 		part.LeaderEpoch, part.CurrentLeaderEpoch = epoch, current
 		req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: orders.Name, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{part}}}
-		return ask(t, c, req, 3, kmsg.NewPtrOffsetForLeaderEpochResponse()).Topics[0].Partitions[0]
+		return roundTrip(t, c, req, 3, kmsg.NewPtrOffsetForLeaderEpochResponse()).Topics[0].Partitions[0]
 	}
 	last, end := int32(-1), int64(0)
 	for life := range 3 {
@@ -445,7 +445,7 @@ func TestRecreatedTopic(t *testing.T) {
 	known := metadata(t, d, 12, false, "orders").Topics[0].Partitions[0].LeaderEpoch
 	del := kmsg.NewPtrDeleteTopicsRequest()
 	del.TopicNames = []string{"orders"}
-	if got := ask(t, c, del, 5, kmsg.NewPtrDeleteTopicsResponse()).Topics[0]; got.ErrorCode != none {
+	if got := roundTrip(t, c, del, 5, kmsg.NewPtrDeleteTopicsResponse()).Topics[0]; got.ErrorCode != none {
 		t.Fatalf("%+v", got)
 	}
 	after := d.node.create("orders", 1)
@@ -471,7 +471,7 @@ func TestRecreatedTopic(t *testing.T) {
 	part := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
 	part.LeaderEpoch, part.CurrentLeaderEpoch = known, epoch
 	validate.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: "orders", Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{part}}}
-	if got := ask(t, c, validate, 2, kmsg.NewPtrOffsetForLeaderEpochResponse()).Topics[0].Partitions[0]; got.ErrorCode != none || got.LeaderEpoch < 0 ||
+	if got := roundTrip(t, c, validate, 2, kmsg.NewPtrOffsetForLeaderEpochResponse()).Topics[0].Partitions[0]; got.ErrorCode != none || got.LeaderEpoch < 0 ||
 		got.LeaderEpoch > known || got.EndOffset != 0 {
 		t.Errorf("epoch %d, of the old topic: %+v", known, got)
 	}
@@ -484,7 +484,7 @@ func TestRecreatedTopic(t *testing.T) {
 
 // TestMetadataWithoutNodesCloses: clients forget a cluster that has no nodes (I-45).
 func TestMetadataWithoutNodesCloses(t *testing.T) {
-	d := openDoor(t, Options{})
+	d := openServer(t, Options{})
 	one, _ := d.node.Image().Node(1)
 	d.node.decide(&controller.FenceNode{Node: 1, Incarnation: one.Incarnation, Fenced: true})
 	c := d.dial(t)
@@ -499,7 +499,7 @@ func TestMetadataWithoutNodesCloses(t *testing.T) {
 
 // TestOffsetsTopicIsCreatedOnDemand: the internal topic exists after the first FindCoordinator (I-52), or once it is
 // requested by name.
-func TestConsumerOffsetsIsShown(t *testing.T) {
+func TestOffsetsTopicIsCreatedOnDemand(t *testing.T) {
 	d := openNode(t, Options{})
 	c := d.dial(t)
 	if got := metadata(t, d, 9, false); len(got.Topics) > 0 {
@@ -511,7 +511,7 @@ func TestConsumerOffsetsIsShown(t *testing.T) {
 	for version := int16(0); version <= 6; version++ {
 		find := kmsg.NewPtrFindCoordinatorRequest()
 		find.CoordinatorKey, find.CoordinatorKeys = "billing", []string{"billing"}
-		ask(t, c, find, version, kmsg.NewPtrFindCoordinatorResponse())
+		roundTrip(t, c, find, version, kmsg.NewPtrFindCoordinatorResponse())
 	}
 	all := metadata(t, d, 9, false)
 	if len(all.Topics) != 1 || *all.Topics[0].Topic != offsetsTopic || !all.Topics[0].IsInternal || len(all.Topics[0].Partitions) != 1 ||
@@ -529,17 +529,17 @@ func TestConsumerOffsetsIsShown(t *testing.T) {
 	create.Topic, create.NumPartitions, create.ReplicationFactor = offsetsTopic, 1, 1
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Topics = append(req.Topics, create)
-	if got := ask(t, c, req, 7, kmsg.NewPtrCreateTopicsResponse()).Topics[0]; got.ErrorCode != topicAlreadyExists || got.ErrorMessage == nil {
+	if got := roundTrip(t, c, req, 7, kmsg.NewPtrCreateTopicsResponse()).Topics[0]; got.ErrorCode != topicAlreadyExists || got.ErrorMessage == nil {
 		t.Errorf("create: %+v", got)
 	}
 }
 
 // TestOffsetsTopicIsCreatedDespiteDisconnect: the client disconnects before FindCoordinator completes.
-func TestAHastyClientMakesTheOffsetsTopic(t *testing.T) {
+func TestOffsetsTopicIsCreatedDespiteDisconnect(t *testing.T) {
 	d := openNode(t, Options{})
 	gone, leave := context.WithCancel(t.Context())
 	leave()
-	d.front.showOffsetsTopic(gone)
+	d.front.ensureOffsetsTopic(gone)
 	if _, ok := d.node.Image().Topic(offsetsTopic); !ok {
 		t.Error("it is not there")
 	}
@@ -547,12 +547,12 @@ func TestAHastyClientMakesTheOffsetsTopic(t *testing.T) {
 
 // disconnectReason identifies a client with ApiVersions, sends frame, and returns the log line that explains why the
 // connection was closed.
-func refused(t *testing.T, d *door, frame []byte) string {
+func disconnectReason(t *testing.T, d *testServer, frame []byte) string {
 	t.Helper()
 	c := d.dial(t)
 	hello := kmsg.NewPtrApiVersionsRequest()
 	hello.ClientSoftwareName, hello.ClientSoftwareVersion = "testware", "1.2"
-	ask(t, c, hello, 3, kmsg.NewPtrApiVersionsResponse())
+	roundTrip(t, c, hello, 3, kmsg.NewPtrApiVersionsResponse())
 	if _, err := c.Write(frame); err != nil {
 		t.Fatal(err)
 	}
@@ -579,7 +579,7 @@ func refused(t *testing.T, d *door, frame []byte) string {
 // TestUnservedRequestsClose: an unsupported request, such as one for streams groups, closes the connection, as in
 // Kafka. The log names the client and the request (U4).
 func TestUnservedRequestsClose(t *testing.T) {
-	d := openDoor(t, Options{})
+	d := openServer(t, Options{})
 	all := ranges(t, Options{})
 	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID("tester"))
 	var unserved []string
@@ -610,7 +610,7 @@ func TestUnservedRequestsClose(t *testing.T) {
 		if ok {
 			want = fmt.Sprintf("unsupported request: %s version %d, supported versions are", kmsg.NameForKey(key), version)
 		}
-		if line := refused(t, d, formatter.AppendRequest(nil, request, 7)); !strings.Contains(line, want) {
+		if line := disconnectReason(t, d, formatter.AppendRequest(nil, request, 7)); !strings.Contains(line, want) {
 			t.Errorf("the log line lacks %q: %s", want, line)
 		}
 	}
@@ -621,7 +621,7 @@ func TestUnservedRequestsClose(t *testing.T) {
 
 // TestGarbageIsNamedInTheLog: the log has the client's software, id and address, and the error (U4).
 func TestGarbageIsNamedInTheLog(t *testing.T) {
-	d := openDoor(t, Options{})
+	d := openServer(t, Options{})
 	framed := func(bytes string) []byte {
 		return append(binary.BigEndian.AppendUint32(nil, uint32(len(bytes))), bytes...)
 	}
@@ -638,7 +638,7 @@ func TestGarbageIsNamedInTheLog(t *testing.T) {
 		"negative length":  {[]byte("\xff\xff\xff\xff"), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if line := refused(t, d, tc.frame); !strings.Contains(line, tc.says) {
+			if line := disconnectReason(t, d, tc.frame); !strings.Contains(line, tc.says) {
 				t.Errorf("the log line lacks %q: %s", tc.says, line)
 			}
 		})

@@ -14,7 +14,7 @@ import (
 // handles all others.
 
 func (f *Front) saslHandshake(r *kafka.Request) kafka.Reply {
-	f.complaints.about(r.Conn, "unexpected SASL handshake: listener has no SASL, or client is already authenticated", "listener", r.Conn.Listener(), "mechanism", r.Body.(*kmsg.SASLHandshakeRequest).Mechanism)
+	f.clientErrors.warn(r.Conn, "unexpected SASL handshake: listener has no SASL, or client is already authenticated", "listener", r.Conn.Listener(), "mechanism", r.Body.(*kmsg.SASLHandshakeRequest).Mechanism)
 	resp := kmsg.NewPtrSASLHandshakeResponse()
 	resp.ErrorCode = illegalSASLState
 	return kafka.Now(resp)
@@ -22,9 +22,9 @@ func (f *Front) saslHandshake(r *kafka.Request) kafka.Reply {
 
 func (f *Front) saslAuthenticate(r *kafka.Request) kafka.Reply {
 	resp, err := kmsg.NewPtrSASLAuthenticateResponse(), faultf(illegalSASLState, "SASL is not enabled on this listener; set the client's security protocol to PLAINTEXT")
-	if r.Conn.LogsIn() {
+	if r.Conn.RequiresAuth() {
 		err = faultf(illegalSASLState, "client is already authenticated")
 	}
-	resp.ErrorCode, resp.ErrorMessage = codeOf(err), sentence(err)
+	resp.ErrorCode, resp.ErrorMessage = codeOf(err), errorMessage(err)
 	return kafka.Now(resp)
 }

@@ -18,31 +18,31 @@ import (
 // send one request per mechanism.
 
 func (f *Front) describeUserSCRAMCredentials(r *kafka.Request) kafka.Reply {
-	asked := r.Body.(*kmsg.DescribeUserSCRAMCredentialsRequest).Users
-	if len(asked) > maxRefused {
-		return kafka.Close(tooManyRefused(len(asked)))
+	requested := r.Body.(*kmsg.DescribeUserSCRAMCredentialsRequest).Users
+	if len(requested) > maxRejectedEntries {
+		return kafka.Close(tooManyEntries(len(requested)))
 	}
 	img, resp := f.node.Image(), kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
-	if len(asked) == 0 {
+	if len(requested) == 0 {
 		for u := range img.Users() {
 			resp.Results = append(resp.Results, describeUser(u))
 		}
 		return kafka.Now(resp)
 	}
-	times := map[string]int{}
-	for _, u := range asked {
-		times[u.Name]++
+	counts := map[string]int{}
+	for _, u := range requested {
+		counts[u.Name]++
 	}
-	for _, u := range asked {
-		named := times[u.Name]
-		times[u.Name] = 0
+	for _, u := range requested {
+		named := counts[u.Name]
+		counts[u.Name] = 0
 		user, known := img.User(u.Name)
 		switch {
 		case named == 0: // duplicate, already reported
 		case named > 1:
-			resp.Results = append(resp.Results, refuseUser(u.Name, faultf(duplicateResource, "user %.100q appears %d times in the request", u.Name, named)))
+			resp.Results = append(resp.Results, userError(u.Name, faultf(duplicateResource, "user %.100q appears %d times in the request", u.Name, named)))
 		case !known:
-			resp.Results = append(resp.Results, refuseUser(u.Name, faultf(resourceNotFound, "user %.100q has no credentials", u.Name)))
+			resp.Results = append(resp.Results, userError(u.Name, faultf(resourceNotFound, "user %.100q has no credentials", u.Name)))
 		default:
 			resp.Results = append(resp.Results, describeUser(user))
 		}
@@ -60,14 +60,14 @@ func describeUser(u *image.User) kmsg.DescribeUserSCRAMCredentialsResponseResult
 	return result
 }
 
-func refuseUser(name string, err error) kmsg.DescribeUserSCRAMCredentialsResponseResult {
-	return kmsg.DescribeUserSCRAMCredentialsResponseResult{User: name, ErrorCode: codeOf(err), ErrorMessage: sentence(err)}
+func userError(name string, err error) kmsg.DescribeUserSCRAMCredentialsResponseResult {
+	return kmsg.DescribeUserSCRAMCredentialsResponseResult{User: name, ErrorCode: codeOf(err), ErrorMessage: errorMessage(err)}
 }
 
 func (f *Front) alterUserSCRAMCredentials(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.AlterUserSCRAMCredentialsRequest)
-	if n := len(req.Deletions) + len(req.Upsertions); n > maxRefused {
-		return kafka.Close(tooManyRefused(n))
+	if n := len(req.Deletions) + len(req.Upsertions); n > maxRejectedEntries {
+		return kafka.Close(tooManyEntries(n))
 	}
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		ctx, cancel := context.WithTimeout(ctx, f.options().RequestTimeout)
@@ -76,7 +76,7 @@ func (f *Front) alterUserSCRAMCredentials(r *kafka.Request) kafka.Reply {
 		resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
 		for _, name := range users {
 			err := outcomes[name]
-			resp.Results = append(resp.Results, kmsg.AlterUserSCRAMCredentialsResponseResult{User: name, ErrorCode: codeOf(err), ErrorMessage: sentence(err)})
+			resp.Results = append(resp.Results, kmsg.AlterUserSCRAMCredentialsResponseResult{User: name, ErrorCode: codeOf(err), ErrorMessage: errorMessage(err)})
 		}
 		return resp, nil
 	})
@@ -84,9 +84,9 @@ func (f *Front) alterUserSCRAMCredentials(r *kafka.Request) kafka.Reply {
 
 // alterUsers changes credentials and returns the users in request order, with the result for each.
 func (f *Front) alterUsers(ctx context.Context, req *kmsg.AlterUserSCRAMCredentialsRequest) (users []string, outcomes map[string]error) {
-	times, changes := map[string]int{}, make([]controller.CredentialChange, 0, len(req.Deletions)+len(req.Upsertions))
+	counts, changes := map[string]int{}, make([]controller.CredentialChange, 0, len(req.Deletions)+len(req.Upsertions))
 	add := func(c controller.CredentialChange) {
-		if times[c.User]++; times[c.User] == 1 {
+		if counts[c.User]++; counts[c.User] == 1 {
 			users = append(users, c.User)
 		}
 		changes = append(changes, c)
@@ -107,8 +107,8 @@ func (f *Front) alterUsers(ctx context.Context, req *kmsg.AlterUserSCRAMCredenti
 	outcomes = map[string]error{}
 	cmd := &controller.AlterUsers{}
 	for _, c := range changes {
-		if times[c.User] > 1 {
-			outcomes[c.User] = faultf(duplicateResource, "user %.100q is changed %d times in one request; send one for each mechanism", c.User, times[c.User])
+		if counts[c.User] > 1 {
+			outcomes[c.User] = faultf(duplicateResource, "user %.100q is changed %d times in one request; send one for each mechanism", c.User, counts[c.User])
 			continue
 		}
 		cmd.Changes = append(cmd.Changes, c)

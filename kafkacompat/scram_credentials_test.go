@@ -15,7 +15,7 @@ import (
 )
 
 // Credentials set by franz-go's admin client authenticate the user and are never returned.
-func TestUsersOfAnAdministrator(t *testing.T) {
+func TestAdminClientManagesCredentials(t *testing.T) {
 	d := openNode(t, Options{})
 	admin := kadm.NewClient(franz(t, d))
 	set := func(user string, m kadm.ScramMechanism, password string) {
@@ -50,7 +50,7 @@ func TestUsersOfAnAdministrator(t *testing.T) {
 }
 
 // Invalid changes get Apache Kafka's error codes (ScramControlManager, ScramImage) and leave the user unchanged.
-func TestRefusedCredentials(t *testing.T) {
+func TestInvalidCredentialsAreRejected(t *testing.T) {
 	d := openNode(t, Options{})
 	d.node.decide(&controller.AlterUsers{Changes: []controller.CredentialChange{{User: "alice", Credential: scram.New(scram.SHA256, []byte("s"), []byte("p"), 4096)}}})
 	c := d.dial(t)
@@ -75,7 +75,7 @@ func TestRefusedCredentials(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			before := d.node.Image()
-			results := ask(t, c, &kmsg.AlterUserSCRAMCredentialsRequest{Deletions: tc.removals, Upsertions: tc.upserts}, 0, kmsg.NewPtrAlterUserSCRAMCredentialsResponse()).Results
+			results := roundTrip(t, c, &kmsg.AlterUserSCRAMCredentialsRequest{Deletions: tc.removals, Upsertions: tc.upserts}, 0, kmsg.NewPtrAlterUserSCRAMCredentialsResponse()).Results
 			if len(results) != 1 || results[0].ErrorCode != tc.code || !strings.Contains(deref(results[0].ErrorMessage), tc.text) {
 				t.Errorf("%+v %s", results, deref(results[0].ErrorMessage))
 			}
@@ -84,7 +84,7 @@ func TestRefusedCredentials(t *testing.T) {
 			}
 		})
 	}
-	results := ask(t, c, &kmsg.DescribeUserSCRAMCredentialsRequest{Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: "alice"}, {Name: "bob"}, {Name: "alice"}}},
+	results := roundTrip(t, c, &kmsg.DescribeUserSCRAMCredentialsRequest{Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: "alice"}, {Name: "bob"}, {Name: "alice"}}},
 		0, kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()).Results
 	if len(results) != 2 || results[0].ErrorCode != duplicateResource || results[1].ErrorCode != resourceNotFound {
 		t.Errorf("%+v", results)

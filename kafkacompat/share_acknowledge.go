@@ -23,31 +23,31 @@ import (
 
 // Acknowledgement types.
 const (
-	acknowledgesGap = 0 // no record at this offset
-	acknowledges    = 1
-	releases        = 2
-	rejects         = 3
-	renews          = 4
+	ackGap     = 0 // no record at this offset
+	ackAccept  = 1
+	ackRelease = 2
+	ackReject  = 3
+	ackRenew   = 4
 )
 
 // partitionAcks holds a member's acknowledgements for one partition, and their result.
-type acknowledged struct {
+type partitionAcks struct {
 	topic   image.UUID
 	number  int32
 	batches []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch
 
-	place partition
-	err   error
+	partition partition
+	err       error
 }
 
 func (f *Front) shareAcknowledge(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.ShareAcknowledgeRequest)
 	resp := kmsg.NewPtrShareAcknowledgeResponse()
 	key := sharesession.Key{Group: deref(req.GroupID), Member: deref(req.MemberID)}
-	rights := f.rightsOf(r.Conn)
-	err := rights.mayShare(req.GroupID)
+	access := f.accessCheckerFor(r.Conn)
+	err := access.authorizeShareGroup(req.GroupID)
 	if err == nil {
-		err = f.checkSharing(req.GroupID, req.MemberID)
+		err = f.checkShareRequest(req.GroupID, req.MemberID)
 	}
 	if err == nil {
 		err = tooManyPartitions(req.Topics, func(t *kmsg.ShareAcknowledgeRequestTopic) int { return len(t.Partitions) })
@@ -56,19 +56,19 @@ func (f *Front) shareAcknowledge(r *kafka.Request) kafka.Reply {
 		err = f.shares.Acknowledge(key, req.ShareSessionEpoch)
 	}
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = codeOf(err), sentence(err)
+		resp.ErrorCode, resp.ErrorMessage = codeOf(err), errorMessage(err)
 		return kafka.Now(resp)
 	}
-	var all []acknowledged
+	var all []partitionAcks
 	for i := range req.Topics {
 		for _, p := range req.Topics[i].Partitions {
-			all = append(all, acknowledged{topic: req.Topics[i].TopicID, number: p.Partition, batches: p.AcknowledgementBatches})
+			all = append(all, partitionAcks{topic: req.Topics[i].TopicID, number: p.Partition, batches: p.AcknowledgementBatches})
 		}
 	}
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
-		f.settleShared(ctx, rights, key, all, req.Version >= 2 && req.IsRenewAck)
+		f.applyAcks(ctx, access, key, all, req.Version >= 2 && req.IsRenewAck)
 		if req.ShareSessionEpoch == sharesession.Last {
-			f.leaveShares(ctx, key, 0)
+			f.closeShareSession(ctx, key, 0)
 		}
 		rules := f.shareRules(key.Group)
 		resp.AcquisitionLockTimeoutMillis = int32(rules.lock.Milliseconds())
@@ -79,9 +79,9 @@ func (f *Front) shareAcknowledge(r *kafka.Request) kafka.Reply {
 				resp.Topics = append(resp.Topics, kmsg.ShareAcknowledgeResponseTopic{TopicID: a.topic})
 			}
 			out := kmsg.NewShareAcknowledgeResponseTopicPartition()
-			out.Partition, out.ErrorCode, out.ErrorMessage = a.number, readCode(a.err), sentence(a.err)
+			out.Partition, out.ErrorCode, out.ErrorMessage = a.number, readCode(a.err), errorMessage(a.err)
 			if out.ErrorCode == notLeaderOrFollower {
-				out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = hints.of(&a.place)
+				out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = hints.of(&a.partition)
 			}
 			t := &resp.Topics[len(resp.Topics)-1]
 			t.Partitions = append(t.Partitions, out)
@@ -97,7 +97,7 @@ func (f *Front) shareAcknowledge(r *kafka.Request) kafka.Reply {
 const maxMemberID = 36
 
 // checkShareRequest runs the checks that ShareFetch and ShareAcknowledge have in common.
-func (f *Front) checkSharing(group, member *string) error {
+func (f *Front) checkShareRequest(group, member *string) error {
 	switch {
 	case !f.servesShares(f.node.Image()):
 		return faultf(unsupportedVersion, noSharesYet)
@@ -117,27 +117,27 @@ func shareHolder(member string) uint64 {
 }
 
 // maxConcurrentAcks limits how many partitions of a request are acknowledged concurrently.
-const settlingAtOnce = 64
+const maxConcurrentAcks = 64
 
 // applyAcks applies a member's acknowledgements on the partitions' shards.
-func (f *Front) settleShared(ctx context.Context, rights *rights, key sharesession.Key, all []acknowledged, renewing bool) {
+func (f *Front) applyAcks(ctx context.Context, access *accessChecker, key sharesession.Key, all []partitionAcks, renewing bool) {
 	img, rules := f.node.Image(), f.shareRules(key.Group)
 	var g errgroup.Group
-	g.SetLimit(settlingAtOnce)
+	g.SetLimit(maxConcurrentAcks)
 	for i := range all {
 		a := &all[i]
 		if a.err = checkAcknowledgements(a.batches, renewing); a.err != nil {
 			continue
 		}
-		topic, err := rights.mayShareFrom(img, a.topic)
+		topic, err := access.authorizeShareTopic(img, a.topic)
 		if err == nil {
-			a.place, err = f.partitionOf(img, topic, a.number)
+			a.partition, err = f.partitionOf(img, topic, a.number)
 		}
 		if a.err = err; err != nil || len(a.batches) == 0 {
 			continue
 		}
 		g.Go(func() error {
-			a.err = f.settlePartition(ctx, key, a, &rules)
+			a.err = f.applyPartitionAcks(ctx, key, a, &rules)
 			return nil
 		})
 	}
@@ -156,7 +156,7 @@ func checkAcknowledgements(batches []kmsg.ShareAcknowledgeRequestTopicPartitionA
 			return faultf(invalidRequest, "invalid number of acknowledgement types (%d) for offsets %d to %d", n, b.FirstOffset, b.LastOffset)
 		}
 		for _, t := range b.AcknowledgeTypes {
-			if t < acknowledgesGap || t > renews || t == renews && !renewing {
+			if t < ackGap || t > ackRenew || t == ackRenew && !renewing {
 				return faultf(invalidRequest, "invalid acknowledgement type %d", t)
 			}
 		}
@@ -165,21 +165,21 @@ func checkAcknowledgements(batches []kmsg.ShareAcknowledgeRequestTopicPartitionA
 	return nil
 }
 
-func (f *Front) settlePartition(ctx context.Context, key sharesession.Key, a *acknowledged, rules *shareRules) error {
-	var items []rocketcore.Settlement
-	var spent []rocketcore.SpentRecord
-	lent, _ := a.place.store.LentQueue(key.Group, a.place.queue)
+func (f *Front) applyPartitionAcks(ctx context.Context, key sharesession.Key, a *partitionAcks, rules *shareRules) error {
+	var items []rocketcore.Acknowledgement
+	var exhausted []rocketcore.ExhaustedRecord
+	leased, _ := a.partition.store.LeaseProgress(key.Group, a.partition.queue)
 	holder := shareHolder(key.Member)
 	for i := range a.batches {
 		b := &a.batches[i]
-		first, last := max(message.Offset(b.FirstOffset), lent.Settled), message.Offset(b.LastOffset)
+		first, last := max(message.Offset(b.FirstOffset), leased.Acknowledged), message.Offset(b.LastOffset)
 		switch {
-		case last < lent.Settled:
+		case last < leased.Acknowledged:
 			continue // the whole batch is already acknowledged
-		case last >= lent.Next:
+		case last >= leased.Next:
 			return faultf(invalidRequest, "offset %d has not been acquired", last)
 		}
-		next, leases := first, a.place.store.OpenLeases(key.Group, a.place.queue, first, last)
+		next, leases := first, a.partition.store.OpenLeases(key.Group, a.partition.queue, first, last)
 		items = slices.Grow(items, len(leases))
 		for _, open := range leases {
 			if err := onlyGaps(b, next, open.Offset); err != nil {
@@ -195,8 +195,8 @@ func (f *Front) settlePartition(ctx context.Context, key sharesession.Key, a *ac
 			}
 			do.Offset, do.Holder = open.Offset, holder
 			items = append(items, do)
-			if rejected := do.Do == rocketcore.Reject; rejected || do.Do == rocketcore.Release && open.Times >= rules.deliveries {
-				spent = append(spent, rocketcore.SpentRecord{Offset: open.Offset, Times: open.Times, Rejected: rejected})
+			if rejected := do.Do == rocketcore.Reject; rejected || do.Do == rocketcore.Release && open.DeliveryCount >= rules.deliveries {
+				exhausted = append(exhausted, rocketcore.ExhaustedRecord{Offset: open.Offset, DeliveryCount: open.DeliveryCount, Rejected: rejected})
 			}
 		}
 		if err := onlyGaps(b, next, last+1); err != nil {
@@ -206,14 +206,14 @@ func (f *Front) settlePartition(ctx context.Context, key sharesession.Key, a *ac
 	if len(items) == 0 {
 		return nil
 	}
-	errs, _, err := a.place.store.Settle(ctx, key.Group, a.place.queue, items)
+	errs, _, err := a.partition.store.Acknowledge(ctx, key.Group, a.partition.queue, items)
 	for i := 0; i < len(errs) && err == nil; i++ {
 		err = errs[i]
 	}
 	if err == nil { // do it now, because there may be no further fetch
-		f.options().Lending.MoveSpent(ctx, key.Group, a.place.queue, spent)
+		f.options().LeaseManager.DeadLetter(ctx, key.Group, a.partition.queue, exhausted)
 	}
-	f.options().Lending.CommitLent(key.Group, a.place.queue)
+	f.options().LeaseManager.CommitAcknowledged(key.Group, a.partition.queue)
 	return err
 }
 
@@ -228,7 +228,7 @@ func typeAt(b *kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch, a
 // onlyGaps requires the gap type for the offsets in [from, to), which are already acknowledged or never had a record.
 func onlyGaps(b *kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch, from, to message.Offset) error {
 	for at := from; at < to; at++ {
-		if typeAt(b, at) != acknowledgesGap {
+		if typeAt(b, at) != ackGap {
 			return faultf(invalidRecordState, "record at offset %d is not in flight: it is already acknowledged or does not exist", at)
 		}
 		if len(b.AcknowledgeTypes) == 1 {
@@ -239,25 +239,25 @@ func onlyGaps(b *kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch,
 }
 
 // settlement converts an acknowledgement type to the engine's operation.
-func settlement(kind int8, rules *shareRules) (rocketcore.Settlement, error) {
+func settlement(kind int8, rules *shareRules) (rocketcore.Acknowledgement, error) {
 	switch kind {
-	case releases:
-		return rocketcore.Settlement{Do: rocketcore.Release}, nil
-	case rejects:
-		return rocketcore.Settlement{Do: rocketcore.Reject}, nil
-	case renews:
+	case ackRelease:
+		return rocketcore.Acknowledgement{Do: rocketcore.Release}, nil
+	case ackReject:
+		return rocketcore.Acknowledgement{Do: rocketcore.Reject}, nil
+	case ackRenew:
 		if !rules.renews {
-			return rocketcore.Settlement{}, faultf(invalidRecordState, "lock renewal is disabled for this group (share.renew.acknowledge.enable)")
+			return rocketcore.Acknowledgement{}, faultf(invalidRecordState, "lock renewal is disabled for this group (share.renew.acknowledge.enable)")
 		}
-		return rocketcore.Settlement{Do: rocketcore.Extend, For: rules.lock.Milliseconds()}, nil
+		return rocketcore.Acknowledgement{Do: rocketcore.Extend, For: rules.lock.Milliseconds()}, nil
 	}
-	return rocketcore.Settlement{Do: rocketcore.Accept}, nil
+	return rocketcore.Acknowledgement{Do: rocketcore.Accept}, nil
 }
 
 // closeShareSession closes a member's session and releases its unacknowledged records. opened identifies a session
 // whose connection was lost; it is 0 if the member closes the session. Only a lost connection counts as a delivery
 // attempt, so that a record that crashes its consumers becomes a dead letter.
-func (f *Front) leaveShares(ctx context.Context, key sharesession.Key, opened uint64) {
+func (f *Front) closeShareSession(ctx context.Context, key sharesession.Key, opened uint64) {
 	img, holder := f.node.Image(), shareHolder(key.Member)
 	back := rocketcore.Return
 	if opened != 0 {
@@ -272,16 +272,16 @@ func (f *Front) leaveShares(ctx context.Context, key sharesession.Key, opened ui
 		if err != nil {
 			continue // the partition's leader releases the records when their locks expire
 		}
-		var items []rocketcore.Settlement
+		var items []rocketcore.Acknowledgement
 		for _, open := range p.store.OpenLeases(key.Group, q, 0, math.MaxInt64-1) {
 			if open.Holder == holder {
-				items = append(items, rocketcore.Settlement{Offset: open.Offset, Holder: holder, Do: back})
+				items = append(items, rocketcore.Acknowledgement{Offset: open.Offset, Holder: holder, Do: back})
 			}
 		}
 		if len(items) == 0 {
 			continue
 		}
-		if _, _, err := p.store.Settle(ctx, key.Group, q, items); err != nil && ctx.Err() == nil {
+		if _, _, err := p.store.Acknowledge(ctx, key.Group, q, items); err != nil && ctx.Err() == nil {
 			f.log.Warn("cannot release records of departed share group member; they stay locked until the lock expires", "group", key.Group, "topic", p.name,
 				"partition", q.Number, "reason", err)
 		}

@@ -23,51 +23,51 @@ import (
 // stored; AcquiredRecords lists the records that the member has acquired. See share_acquire.go.
 
 // shareFetch is the state of one ShareFetch request.
-type sharing struct {
+type shareFetch struct {
 	front    *Front
 	key      sharesession.Key
 	rules    shareRules
 	listener string
-	rights   *rights // nil: no authorization
+	access   *accessChecker // nil: no authorization
 	epoch    int32
 
 	maxRecords, maxBytes int
 	exact                bool      // maxRecords is a strict limit
-	until                time.Time // response deadline
+	deadline             time.Time // response deadline
 
-	acks  []acknowledged
+	acks  []partitionAcks
 	renew bool // the request only acknowledges and renews
-	parts []shared
+	parts []sharePartition
 
 	records, bytes int   // acquired so far
 	reserved       int64 // bytes reserved from Front.fetchMemory
 }
 
 // sharePartition is one partition of a share fetch.
-type shared struct {
-	queue message.Queue
-	place partition
-	begin message.Offset // the group's start offset if it has no lease state here
-	err   error
+type sharePartition struct {
+	queue     message.Queue
+	partition partition
+	begin     message.Offset // the group's start offset if it has no lease state here
+	err       error
 
-	batches []byte
-	memory  *memory.Block  // backs batches
-	last    message.Offset // base offset of the last batch
-	lent    []kmsg.ShareFetchResponseTopicPartitionAcquiredRecord
+	batches  []byte
+	memory   *memory.Block  // backs batches
+	last     message.Offset // base offset of the last batch
+	acquired []kmsg.ShareFetchResponseTopicPartitionAcquiredRecord
 }
 
 func (f *Front) shareFetch(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.ShareFetchRequest)
-	x, err := f.newSharing(r, req)
+	x, err := f.newShareFetch(r, req)
 	if err != nil {
 		resp := kmsg.NewPtrShareFetchResponse()
-		resp.ErrorCode, resp.ErrorMessage = codeOf(err), sentence(err)
+		resp.ErrorCode, resp.ErrorMessage = codeOf(err), errorMessage(err)
 		if resp.ErrorCode != shareSessionLimitReached {
 			return kafka.Now(resp)
 		}
 		return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) { // delay the error, or the client would retry immediately
 			select {
-			case <-time.After(time.Until(x.until)):
+			case <-time.After(time.Until(x.deadline)):
 			case <-r.Conn.Draining():
 			case <-ctx.Done():
 			}
@@ -76,28 +76,28 @@ func (f *Front) shareFetch(r *kafka.Request) kafka.Reply {
 	}
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		began := time.Now()
-		answer := x.run(ctx, r.Conn.Draining())
-		r.Asked = time.Since(began)
+		result := x.run(ctx, r.Conn.Draining())
+		r.RequestedWait = time.Since(began)
 		if err := ctx.Err(); err != nil {
-			answer.Release()
+			result.Release()
 			return nil, err
 		}
-		return answer, nil
+		return result, nil
 	})
 }
 
 // newShareFetch builds a share fetch from a request and updates the member's session.
-func (f *Front) newSharing(r *kafka.Request, req *kmsg.ShareFetchRequest) (*sharing, error) {
+func (f *Front) newShareFetch(r *kafka.Request, req *kmsg.ShareFetchRequest) (*shareFetch, error) {
 	o := f.options()
-	x := &sharing{
-		front: f, listener: r.Conn.Listener(), rights: f.rightsOf(r.Conn), epoch: req.ShareSessionEpoch, maxRecords: int(req.MaxRecords), maxBytes: min(int(req.MaxBytes), o.MaxFetchBytes),
-		exact: req.ShareAcquireMode == 1, until: r.Received.Add(min(time.Duration(req.MaxWaitMillis)*time.Millisecond, o.MaxFetchWait)),
+	x := &shareFetch{
+		front: f, listener: r.Conn.Listener(), access: f.accessCheckerFor(r.Conn), epoch: req.ShareSessionEpoch, maxRecords: int(req.MaxRecords), maxBytes: min(int(req.MaxBytes), o.MaxFetchBytes),
+		exact: req.ShareAcquireMode == 1, deadline: r.Received.Add(min(time.Duration(req.MaxWaitMillis)*time.Millisecond, o.MaxFetchWait)),
 		renew: req.Version >= 2 && req.IsRenewAck,
 	}
-	if err := x.rights.mayShare(req.GroupID); err != nil {
+	if err := x.access.authorizeShareGroup(req.GroupID); err != nil {
 		return x, err
 	}
-	if err := f.checkSharing(req.GroupID, req.MemberID); err != nil {
+	if err := f.checkShareRequest(req.GroupID, req.MemberID); err != nil {
 		return x, err
 	}
 	if err := tooManyPartitions(req.Topics, func(t *kmsg.ShareFetchRequestTopic) int { return len(t.Partitions) }); err != nil {
@@ -107,15 +107,15 @@ func (f *Front) newSharing(r *kafka.Request, req *kmsg.ShareFetchRequest) (*shar
 		return x, faultf(invalidRequest, "MaxBytes, MinBytes, MaxRecords and MaxWaitMs must be 0 in a request with renew acknowledgements")
 	}
 	x.key = sharesession.Key{Group: *req.GroupID, Member: *req.MemberID}
-	asked := x.takeTopics(req)
-	asked.Conn, asked.Lost = r.Conn.Context(), func(opened uint64) { f.leaveShares(f.groups.ctx, asked.Key, opened) }
-	partitions, err := f.shares.Fetch(asked)
+	sessionReq := x.takeTopics(req)
+	sessionReq.Conn, sessionReq.Lost = r.Conn.Context(), func(opened uint64) { f.closeShareSession(f.groups.ctx, sessionReq.Key, opened) }
+	partitions, err := f.shares.Fetch(sessionReq)
 	if err != nil {
 		return x, err
 	}
 	x.rules = f.shareRules(x.key.Group)
 	if n := len(partitions); n > 0 && !x.renew {
-		x.parts = make([]shared, n) // rotate the first partition on each request
+		x.parts = make([]sharePartition, n) // rotate the first partition on each request
 		for i := range x.parts {
 			x.parts[i].queue = partitions[(i+int(x.epoch))%n]
 		}
@@ -124,7 +124,7 @@ func (f *Front) newSharing(r *kafka.Request, req *kmsg.ShareFetchRequest) (*shar
 }
 
 // takeTopics copies the partitions and acknowledgements out of the request.
-func (x *sharing) takeTopics(req *kmsg.ShareFetchRequest) *sharesession.Request {
+func (x *shareFetch) takeTopics(req *kmsg.ShareFetchRequest) *sharesession.Request {
 	r := &sharesession.Request{Key: x.key, Epoch: req.ShareSessionEpoch}
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -134,7 +134,7 @@ func (x *sharing) takeTopics(req *kmsg.ShareFetchRequest) *sharesession.Request 
 			if len(p.AcknowledgementBatches) == 0 {
 				continue
 			}
-			a := acknowledged{topic: t.TopicID, number: p.Partition}
+			a := partitionAcks{topic: t.TopicID, number: p.Partition}
 			for _, b := range p.AcknowledgementBatches {
 				a.batches = append(a.batches, kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch(b))
 			}
@@ -151,56 +151,56 @@ func (x *sharing) takeTopics(req *kmsg.ShareFetchRequest) *sharesession.Request 
 }
 
 // run applies the member's acknowledgements and acquires records for it.
-func (x *sharing) run(ctx context.Context, draining <-chan struct{}) *sharedAnswer {
-	x.front.settleShared(ctx, x.rights, x.key, x.acks, x.renew)
+func (x *shareFetch) run(ctx context.Context, draining <-chan struct{}) *shareFetchResponse {
+	x.front.applyAcks(ctx, x.access, x.key, x.acks, x.renew)
 	if x.epoch == sharesession.Last {
-		x.front.leaveShares(ctx, x.key, 0)
+		x.front.closeShareSession(ctx, x.key, 0)
 	} else if len(x.parts) > 0 && x.maxRecords > 0 && x.maxBytes > 0 {
 		x.acquire(ctx, draining)
 	}
-	return &sharedAnswer{ShareFetchResponse: x.response(), sharing: x}
+	return &shareFetchResponse{ShareFetchResponse: x.response(), shareFetch: x}
 }
 
-func (x *sharing) response() *kmsg.ShareFetchResponse {
+func (x *shareFetch) response() *kmsg.ShareFetchResponse {
 	resp := kmsg.NewPtrShareFetchResponse()
 	resp.AcquisitionLockTimeoutMillis = int32(x.rules.lock.Milliseconds())
 	hints := leaderHints{img: x.front.node.Image(), listener: x.listener}
-	told := map[message.Queue]*kmsg.ShareFetchResponseTopicPartition{}
-	tell := func(topic image.UUID, number int32) *kmsg.ShareFetchResponseTopicPartition {
+	entries := map[message.Queue]*kmsg.ShareFetchResponseTopicPartition{}
+	entryFor := func(topic image.UUID, number int32) *kmsg.ShareFetchResponseTopicPartition {
 		q := message.Queue{Topic: message.TopicID(topic), Number: number}
-		if told[q] == nil {
+		if entries[q] == nil {
 			out := kmsg.NewShareFetchResponseTopicPartition()
 			out.Partition, out.Records = number, []byte{}
-			told[q] = &out
+			entries[q] = &out
 		}
-		return told[q]
+		return entries[q]
 	}
 	var order []message.Queue
 	for i := range x.parts {
 		p := &x.parts[i]
-		if len(p.lent) == 0 && p.err == nil {
+		if len(p.acquired) == 0 && p.err == nil {
 			continue
 		}
-		out := tell(image.UUID(p.queue.Topic), p.queue.Number)
+		out := entryFor(image.UUID(p.queue.Topic), p.queue.Number)
 		order = append(order, p.queue)
-		if out.ErrorCode, out.ErrorMessage = readCode(p.err), sentence(p.err); p.err != nil {
+		if out.ErrorCode, out.ErrorMessage = readCode(p.err), errorMessage(p.err); p.err != nil {
 			if out.ErrorCode == notLeaderOrFollower {
-				out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = hints.of(&p.place)
+				out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = hints.of(&p.partition)
 			}
 			continue
 		}
-		out.Records, out.AcquiredRecords = p.batches, p.lent
+		out.Records, out.AcquiredRecords = p.batches, p.acquired
 	}
 	for i := range x.acks {
 		a := &x.acks[i]
 		q := message.Queue{Topic: message.TopicID(a.topic), Number: a.number}
-		if told[q] == nil {
+		if entries[q] == nil {
 			order = append(order, q)
 		}
-		out := tell(a.topic, a.number)
-		out.AcknowledgeErrorCode, out.AcknowledgeErrorMessage = readCode(a.err), sentence(a.err)
+		out := entryFor(a.topic, a.number)
+		out.AcknowledgeErrorCode, out.AcknowledgeErrorMessage = readCode(a.err), errorMessage(a.err)
 		if out.AcknowledgeErrorCode == notLeaderOrFollower {
-			out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = hints.of(&a.place)
+			out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = hints.of(&a.partition)
 		}
 	}
 	topics := map[message.TopicID]int{}
@@ -211,7 +211,7 @@ func (x *sharing) response() *kmsg.ShareFetchResponse {
 			topics[q.Topic] = at
 			resp.Topics = append(resp.Topics, kmsg.ShareFetchResponseTopic{TopicID: q.Topic})
 		}
-		resp.Topics[at].Partitions = append(resp.Topics[at].Partitions, *told[q])
+		resp.Topics[at].Partitions = append(resp.Topics[at].Partitions, *entries[q])
 	}
 	for _, n := range hints.nodes {
 		resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareFetchResponseNodeEndpoint{NodeID: n.id, Host: n.address.Host, Port: int32(n.address.Port), Rack: n.rack})
@@ -220,23 +220,23 @@ func (x *sharing) response() *kmsg.ShareFetchResponse {
 }
 
 // shareFetchResponse is a response that releases its memory after it is written.
-type sharedAnswer struct {
+type shareFetchResponse struct {
 	*kmsg.ShareFetchResponse
-	*sharing
+	*shareFetch
 	encoded *memory.Block
 }
 
-var _ kafka.Gatherer = (*sharedAnswer)(nil)
+var _ kafka.Gatherer = (*shareFetchResponse)(nil)
 
 // foundBytes returns the bytes that count against the consumer's quota.
-func (a *sharedAnswer) foundBytes() int { return a.bytes }
+func (a *shareFetchResponse) foundBytes() int { return a.bytes }
 
 // Gather encodes the response.
-func (a *sharedAnswer) Gather(head []byte) net.Buffers {
+func (a *shareFetchResponse) Gather(head []byte) net.Buffers {
 	const perPartition, perRun = 128, 19 // estimated overhead; append grows the buffer if necessary
 	size := a.bytes + perPartition*(1+len(a.acks))
 	for i := range a.parts {
-		if runs := len(a.parts[i].lent); runs > 0 {
+		if runs := len(a.parts[i].acquired); runs > 0 {
 			size += perPartition + perRun*runs
 		}
 	}
@@ -245,7 +245,7 @@ func (a *sharedAnswer) Gather(head []byte) net.Buffers {
 }
 
 // Release frees the response's memory.
-func (a *sharedAnswer) Release() {
+func (a *shareFetchResponse) Release() {
 	a.front.fetchMemory.give(a.reserved)
 	a.encoded.Release()
 	for i := range a.parts {

@@ -16,13 +16,13 @@ func (f *Front) shareGroupHeartbeat(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.ShareGroupHeartbeatRequest)
 	host, err := f.shareCoordinator(req)
 	if err != nil {
-		f.complaints.about(r.Conn, "share group heartbeat rejected", "group", req.GroupID, "err", err)
-		return kafka.Now(sharingResponse(group.Heard{Err: err}))
+		f.clientErrors.warn(r.Conn, "share group heartbeat rejected", "group", req.GroupID, "err", err)
+		return kafka.Now(shareHeartbeatResponse(group.HeartbeatResult{Err: err}))
 	}
-	return awaitHeard(r, host, &group.ConsumerHeartbeat{
+	return awaitHeartbeat(r, host, &group.ConsumerHeartbeat{
 		Share: true, Group: req.GroupID, Member: req.MemberID, Epoch: req.MemberEpoch, Rack: deref(req.RackID), Topics: req.SubscribedTopicNames,
 		Owned: group.Owned{Known: true},
-	}, sharingResponse)
+	}, shareHeartbeatResponse)
 }
 
 // noSharesYet is the error message for share group requests while the cluster has older nodes.
@@ -32,27 +32,27 @@ func (f *Front) shareCoordinator(req *kmsg.ShareGroupHeartbeatRequest) (*group.H
 	if !f.servesShares(f.node.Image()) {
 		return nil, faultf(unsupportedVersion, noSharesYet)
 	}
-	wrong := "" // Kafka's wording
+	reason := "" // Kafka's wording
 	switch {
 	case req.MemberID == "":
-		wrong = "MemberId can't be empty."
+		reason = "MemberId can't be empty."
 	case req.GroupID == "":
-		wrong = "GroupId can't be empty."
+		reason = "GroupId can't be empty."
 	case req.RackID != nil && *req.RackID == "":
-		wrong = "RackId can't be empty."
+		reason = "RackId can't be empty."
 	case req.MemberEpoch == 0 && len(req.SubscribedTopicNames) == 0:
-		wrong = "SubscribedTopicNames must be set in first request."
+		reason = "SubscribedTopicNames must be set in first request."
 	case req.MemberEpoch < -1:
-		wrong = "MemberEpoch is invalid."
+		reason = "MemberEpoch is invalid."
 	default:
 		return f.coordinator(req.GroupID)
 	}
-	return nil, faultf(invalidRequest, "%s", wrong)
+	return nil, faultf(invalidRequest, "%s", reason)
 }
 
 // shareHeartbeatResponse converts a heartbeat result to the share group response type.
-func sharingResponse(h group.Heard) *kmsg.ShareGroupHeartbeatResponse {
-	from, resp := heardResponse(h), kmsg.NewPtrShareGroupHeartbeatResponse()
+func shareHeartbeatResponse(h group.HeartbeatResult) *kmsg.ShareGroupHeartbeatResponse {
+	from, resp := consumerHeartbeatResponse(h), kmsg.NewPtrShareGroupHeartbeatResponse()
 	resp.ErrorCode, resp.ErrorMessage = from.ErrorCode, from.ErrorMessage
 	resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = from.MemberID, from.MemberEpoch, from.HeartbeatIntervalMillis
 	if from.Assignment != nil {

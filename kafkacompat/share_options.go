@@ -43,8 +43,8 @@ const maxLocks = 10_000
 func (o ShareOptions) Validate() error {
 	var errs []error
 	for _, l := range o.limits() {
-		if l.least <= 0 || l.value < l.least || l.value > l.most {
-			errs = append(errs, fmt.Errorf("group.%s is %d, must be from %d to %d (the bounds for group overrides)", l.config, l.value, l.least, l.most))
+		if l.lower <= 0 || l.value < l.lower || l.value > l.upper {
+			errs = append(errs, fmt.Errorf("group.%s is %d, must be from %d to %d (the bounds for group overrides)", l.config, l.value, l.lower, l.upper))
 		}
 	}
 	if o.MaxLocks > maxLocks {
@@ -55,14 +55,14 @@ func (o ShareOptions) Validate() error {
 
 // shareLimit is a numeric setting that groups may override, with its bounds.
 type shareLimit struct {
-	config             string
-	least, value, most int64
+	config              string
+	lower, value, upper int64
 }
 
 // of returns a group's effective value, clamped to the bounds.
 func (l *shareLimit) of(configs map[string]string) int64 {
 	if n, err := strconv.ParseInt(configs[l.config], 10, 64); err == nil {
-		return min(max(n, l.least), l.most)
+		return min(max(n, l.lower), l.upper)
 	}
 	return l.value
 }

@@ -16,13 +16,13 @@ import (
 )
 
 // fakeLeaseManager keeps the first start offset that it resolves for each queue, and records dead letters.
-type lender struct {
-	mu    sync.Mutex
-	begin map[message.Queue]message.Offset
-	spent []rocketcore.SpentRecord
+type fakeLeaseManager struct {
+	mu        sync.Mutex
+	begin     map[message.Queue]message.Offset
+	exhausted []rocketcore.ExhaustedRecord
 }
 
-func (l *lender) LentFrom(_ context.Context, _ string, queues []message.Queue, first func(message.Queue) (int64, error)) (map[message.Queue]message.Offset, error) {
+func (l *fakeLeaseManager) LeaseStartOffsets(_ context.Context, _ string, queues []message.Queue, first func(message.Queue) (int64, error)) (map[message.Queue]message.Offset, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, q := range queues {
@@ -40,12 +40,12 @@ func (l *lender) LentFrom(_ context.Context, _ string, queues []message.Queue, f
 	return l.begin, nil
 }
 
-func (l *lender) CommitLent(string, message.Queue) {}
+func (l *fakeLeaseManager) CommitAcknowledged(string, message.Queue) {}
 
-func (l *lender) MoveSpent(_ context.Context, _ string, _ message.Queue, spent []rocketcore.SpentRecord) {
+func (l *fakeLeaseManager) DeadLetter(_ context.Context, _ string, _ message.Queue, exhausted []rocketcore.ExhaustedRecord) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.spent = append(l.spent, spent...)
+	l.exhausted = append(l.exhausted, exhausted...)
 }
 
 func shareHeartbeat(member string, epoch int32, topics ...string) *kmsg.ShareGroupHeartbeatRequest {
@@ -57,7 +57,7 @@ func shareHeartbeat(member string, epoch int32, topics ...string) *kmsg.ShareGro
 // TestShareGroupHeartbeat covers a share group's life cycle. The expected responses are those of Apache Kafka 4.3.1.
 func TestShareGroupHeartbeat(t *testing.T) {
 	t.Parallel()
-	n := openGroupNode(t, Options{Groups: quickGroups(), Lending: &lender{}})
+	n := openGroupNode(t, Options{Groups: quickGroups(), LeaseManager: &fakeLeaseManager{}})
 	n.node.create("orders", 4)
 	n.loaded()
 	c := n.dial()
@@ -88,7 +88,7 @@ func TestShareGroupHeartbeat(t *testing.T) {
 		if step.topics != "" {
 			req.SubscribedTopicNames = []string{step.topics}
 		}
-		r := ask(t, c, req, 1, kmsg.NewPtrShareGroupHeartbeatResponse())
+		r := roundTrip(t, c, req, 1, kmsg.NewPtrShareGroupHeartbeatResponse())
 		got := ""
 		if r.ErrorCode == none {
 			got = fmt.Sprintf("%d: -", r.MemberEpoch)
@@ -111,13 +111,13 @@ func TestShareGroupHeartbeat(t *testing.T) {
 	}
 	n.restart() // acknowledged state is durable
 	n.loaded()
-	if r := ask(t, n.dial(), shareHeartbeat("a", 2), 1, kmsg.NewPtrShareGroupHeartbeatResponse()); r.ErrorCode != none || r.MemberEpoch != 4 {
+	if r := roundTrip(t, n.dial(), shareHeartbeat("a", 2), 1, kmsg.NewPtrShareGroupHeartbeatResponse()); r.ErrorCode != none || r.MemberEpoch != 4 {
 		t.Errorf("after a restart: %+v", r)
 	}
 }
 
 // shareClient sends requests for share group members that consume one topic.
-type sharer struct {
+type shareClient struct {
 	t     *testing.T
 	c     net.Conn
 	topic *image.Topic
@@ -145,7 +145,7 @@ func acknowledgementBatches(t testing.TB, text string) (all []kmsg.ShareAcknowle
 
 // fetch returns the acquired records as "0-2×1": offsets and delivery count. "!3" is an error code, and "ack!3" an
 // acknowledgement error code.
-func (s *sharer) fetch(member string, epoch int32, acks string, change func(*kmsg.ShareFetchRequest)) string {
+func (s *shareClient) fetch(member string, epoch int32, acks string, change func(*kmsg.ShareFetchRequest)) string {
 	s.t.Helper()
 	req := kmsg.NewPtrShareFetchRequest()
 	group := "billing"
@@ -160,31 +160,31 @@ func (s *sharer) fetch(member string, epoch int32, acks string, change func(*kms
 	if change != nil {
 		change(req)
 	}
-	resp := ask(s.t, s.c, req, 2, kmsg.NewPtrShareFetchResponse())
+	resp := roundTrip(s.t, s.c, req, 2, kmsg.NewPtrShareFetchResponse())
 	if resp.ErrorCode != none {
 		return fmt.Sprintf("!%d", resp.ErrorCode)
 	}
-	var told []string
+	var reported []string
 	for _, topic := range resp.Topics {
 		for _, p := range topic.Partitions {
 			if p.ErrorCode != none {
-				told = append(told, fmt.Sprintf("!%d", p.ErrorCode))
+				reported = append(reported, fmt.Sprintf("!%d", p.ErrorCode))
 			}
 			if p.AcknowledgeErrorCode != none {
-				told = append(told, fmt.Sprintf("ack!%d", p.AcknowledgeErrorCode))
+				reported = append(reported, fmt.Sprintf("ack!%d", p.AcknowledgeErrorCode))
 			}
 			for _, a := range p.AcquiredRecords {
-				told = append(told, fmt.Sprintf("%d-%d×%d", a.FirstOffset, a.LastOffset, a.DeliveryCount))
+				reported = append(reported, fmt.Sprintf("%d-%d×%d", a.FirstOffset, a.LastOffset, a.DeliveryCount))
 			}
 			if len(p.AcquiredRecords) > 0 && len(offsets(s.t, p.Records)) == 0 {
 				s.t.Errorf("records %v without a batch", p.AcquiredRecords)
 			}
 		}
 	}
-	return strings.Join(told, " ")
+	return strings.Join(reported, " ")
 }
 
-func (s *sharer) acknowledge(member string, epoch int32, acks string) string {
+func (s *shareClient) acknowledge(member string, epoch int32, acks string) string {
 	s.t.Helper()
 	req := kmsg.NewPtrShareAcknowledgeRequest()
 	group := "billing"
@@ -192,7 +192,7 @@ func (s *sharer) acknowledge(member string, epoch int32, acks string) string {
 	p := kmsg.NewShareAcknowledgeRequestTopicPartition()
 	p.AcknowledgementBatches = acknowledgementBatches(s.t, acks)
 	req.Topics = []kmsg.ShareAcknowledgeRequestTopic{{TopicID: s.topic.ID, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{p}}}
-	resp := ask(s.t, s.c, req, 2, kmsg.NewPtrShareAcknowledgeResponse())
+	resp := roundTrip(s.t, s.c, req, 2, kmsg.NewPtrShareAcknowledgeResponse())
 	if resp.ErrorCode != none {
 		return fmt.Sprintf("!%d", resp.ErrorCode)
 	}
@@ -204,12 +204,12 @@ func (s *sharer) acknowledge(member string, epoch int32, acks string) string {
 
 // TestShareFetchAndAcknowledge covers sessions, acknowledgements and their errors. The expected responses are those of
 // Apache Kafka 4.3.1.
-func TestSharing(t *testing.T) {
+func TestShareFetchAndAcknowledge(t *testing.T) {
 	t.Parallel()
-	d := openNode(t, Options{Lending: &lender{}})
-	s := &sharer{t: t, c: d.dial(t), topic: d.node.create("orders", 1)}
-	other := &sharer{t: t, c: d.dial(t), topic: s.topic}
-	fetch := func(s *sharer, member string, epoch int32, acks string) func() string {
+	d := openNode(t, Options{LeaseManager: &fakeLeaseManager{}})
+	s := &shareClient{t: t, c: d.dial(t), topic: d.node.create("orders", 1)}
+	other := &shareClient{t: t, c: d.dial(t), topic: s.topic}
+	fetch := func(s *shareClient, member string, epoch int32, acks string) func() string {
 		return func() string { return s.fetch(member, epoch, acks, nil) }
 	}
 	ack := func(member string, epoch int32, acks string) func() string {
@@ -220,7 +220,7 @@ func TestSharing(t *testing.T) {
 		return ""
 	}
 	for i, step := range []struct {
-		what string
+		name string
 		do   func() string
 		want string
 	}{
@@ -253,7 +253,7 @@ func TestSharing(t *testing.T) {
 		{"no session any more", fetch(s, "a", 15, ""), "!122"},
 	} {
 		if got := step.do(); got != step.want {
-			t.Errorf("step %d, %s: got %q, want %q", i, step.what, got, step.want)
+			t.Errorf("step %d, %s: got %q, want %q", i, step.name, got, step.want)
 		}
 	}
 	renew := func(r *kmsg.ShareFetchRequest) { r.IsRenewAck = true }
@@ -270,11 +270,11 @@ func TestSharing(t *testing.T) {
 
 // TestDisconnectReleasesRecords: a member's records are released as soon as its connection is lost, and the delivery
 // attempt counts.
-func TestLostSharer(t *testing.T) {
+func TestDisconnectReleasesRecords(t *testing.T) {
 	t.Parallel()
-	d := openNode(t, Options{Lending: &lender{}})
-	lost := &sharer{t: t, c: d.dial(t), topic: d.node.create("orders", 1)}
-	stays := &sharer{t: t, c: d.dial(t), topic: lost.topic}
+	d := openNode(t, Options{LeaseManager: &fakeLeaseManager{}})
+	lost := &shareClient{t: t, c: d.dial(t), topic: d.node.create("orders", 1)}
+	stays := &shareClient{t: t, c: d.dial(t), topic: lost.topic}
 	if got := lost.fetch("a", 0, "", nil); got != "" {
 		t.Fatal(got)
 	}

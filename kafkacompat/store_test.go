@@ -16,9 +16,9 @@ import (
 )
 
 // openNode is openServer with an in-memory shard.
-func openNode(t testing.TB, o Options) *door {
+func openNode(t testing.TB, o Options) *testServer {
 	t.Helper()
-	d := openDoor(t, o)
+	d := openServer(t, o)
 	cfg := rocketcore.Config{FS: vfs.NewMemory(), Dir: "shard", UID: d.node.id(), Replica: 1}
 	cfg.Bootstrap = append(cfg.Bootstrap, 1)
 	cfg.Options.Log.NoMajorityAfter = 100 * time.Millisecond

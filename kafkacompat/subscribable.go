@@ -43,8 +43,8 @@ type topicSnapshot struct {
 // expressions caches the matches of regular expressions for one snapshot version.
 type expressions struct {
 	mu    sync.Mutex
-	known map[string]*matching // guarded by mu, including the values
-	size  int                  // total number of matched topics
+	known map[string]*regexMatches // guarded by mu, including the values
+	size  int                      // total number of matched topics
 }
 
 // Limits of the expression cache. Exceeding one clears the cache.
@@ -54,10 +54,10 @@ const (
 )
 
 // regexMatches holds the topics that a regular expression matches, ordered by name.
-type matching struct {
+type regexMatches struct {
 	regex  *regexp.Regexp
 	topics []group.Topic
-	asked  bool // used with this snapshot
+	used   bool // used with this snapshot
 }
 
 var _ group.Topics = (*topicSnapshot)(nil)
@@ -77,16 +77,16 @@ func (s *topicSnapshot) after(img *image.Image) *topicSnapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for text, m := range s.known {
-		if m.asked { // likely to be used again
+		if m.used { // likely to be used again
 			next.remember(text, m.after(changes))
 		}
 	}
 	return next
 }
 
-func newExpressions() *expressions { return &expressions{known: map[string]*matching{}} }
+func newExpressions() *expressions { return &expressions{known: map[string]*regexMatches{}} }
 
-func (e *expressions) remember(text string, m *matching) {
+func (e *expressions) remember(text string, m *regexMatches) {
 	if len(e.known) >= maxExpressions || e.size+len(m.topics) > maxMatching {
 		clear(e.known)
 		e.size = 0
@@ -95,8 +95,8 @@ func (e *expressions) remember(text string, m *matching) {
 	e.size += len(m.topics)
 }
 
-func (m *matching) after(changes [][2]*image.Topic) *matching {
-	next := &matching{regex: m.regex, topics: slices.Clone(m.topics)}
+func (m *regexMatches) after(changes [][2]*image.Topic) *regexMatches {
+	next := &regexMatches{regex: m.regex, topics: slices.Clone(m.topics)}
 	for _, c := range changes {
 		if c[0] != nil {
 			next.topics = slices.DeleteFunc(next.topics, func(t group.Topic) bool { return t.ID == message.TopicID(c[0].ID) })
@@ -109,7 +109,7 @@ func (m *matching) after(changes [][2]*image.Topic) *matching {
 	return next
 }
 
-func (m *matching) add(t *image.Topic) {
+func (m *regexMatches) add(t *image.Topic) {
 	if name, ok := t.KafkaName(); ok && m.regex.MatchString(name) {
 		m.topics = append(m.topics, subscribed(name, t))
 	}
@@ -136,7 +136,7 @@ func (s *topicSnapshot) Matching(text string) ([]group.Topic, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if m := s.known[text]; m != nil {
-		m.asked = true
+		m.used = true
 		return m.topics, nil
 	}
 	_, err := regexp.Compile(text) // compile it alone too: unbalanced parentheses could escape the anchors below
@@ -144,7 +144,7 @@ func (s *topicSnapshot) Matching(text string) ([]group.Topic, error) {
 	if err = cmp.Or(err, also); err != nil {
 		return nil, fmt.Errorf("%w: %w", group.ErrInvalidRegex, err)
 	}
-	m := &matching{regex: regex, asked: true}
+	m := &regexMatches{regex: regex, used: true}
 	for t := range s.img.Topics() {
 		m.add(t)
 	}

@@ -34,12 +34,12 @@ func (f *Front) syncGroup(r *kafka.Request) kafka.Reply {
 		// Copy the bytes: the group outlives the request's frame.
 		s.Assignments[i] = group.Assignment{Member: a.MemberID, Bytes: bytes.Clone(a.MemberAssignment)}
 	}
-	answer, draining := host.Sync(s), r.Conn.Draining()
+	future, draining := host.Sync(s), r.Conn.Draining()
 	r.Body = nil // the wait may be long
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		began := time.Now()
-		synced, ok := answer.Wait(ctx, draining)
-		r.Asked = time.Since(began) // a rebalance waits for other members
+		synced, ok := future.Wait(ctx, draining)
+		r.RequestedWait = time.Since(began) // a rebalance waits for other members
 		if !ok {
 			synced = group.Synced{Err: group.ErrUnavailable}
 		}

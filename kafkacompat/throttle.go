@@ -29,18 +29,18 @@ func (f *Front) limit(handle kafka.Handler) kafka.Handler {
 		if f.quotas == nil || !img.HasQuotas() {
 			return handle(r)
 		}
-		who := quota.Client{User: strings.TrimPrefix(r.Conn.Principal(), "User:"), ID: deref(r.ClientID)}
-		take := func(limit string, amount float64) time.Duration { return f.quotas.Take(img, who, limit, amount) }
+		client := quota.Client{User: strings.TrimPrefix(r.Conn.Principal(), "User:"), ID: deref(r.ClientID)}
+		take := func(limit string, amount float64) time.Duration { return f.quotas.Take(img, client, limit, amount) }
 		wait := time.Duration(0)
 		if created := f.mutations(img, r); created > 0 {
-			knows := knowsRefusals(r.Body)
-			if wait = take(controller.MutationRate, 0); wait > 0 && knows {
+			strict := supportsQuotaError(r.Body)
+			if wait = take(controller.MutationRate, 0); wait > 0 && strict {
 				r.Conn.Pause(wait)
-				answer := refusal{code: throttlingQuotaExceeded}.answer(r.Body)
-				answer.(kmsg.SetThrottleResponse).SetThrottle(int32(wait.Milliseconds()))
-				return kafka.Now(answer)
+				response := rejection{code: throttlingQuotaExceeded}.response(r.Body)
+				response.(kmsg.SetThrottleResponse).SetThrottle(int32(wait.Milliseconds()))
+				return kafka.Now(response)
 			}
-			if wait = take(controller.MutationRate, float64(created)); knows {
+			if wait = take(controller.MutationRate, float64(created)); strict {
 				wait = 0 // the next request is rejected instead
 			}
 		}
@@ -51,17 +51,17 @@ func (f *Front) limit(handle kafka.Handler) kafka.Handler {
 		reply := handle(r)
 		wait = max(wait, take(controller.RequestPercentage, 100*time.Since(began).Seconds()))
 		r.Conn.Pause(wait)
-		return reply.Then(func(answer kafka.Response) (kafka.Response, error) {
-			if x, ok := answer.(interface{ foundBytes() int }); ok {
+		return reply.Then(func(response kafka.Response) (kafka.Response, error) {
+			if x, ok := response.(interface{ foundBytes() int }); ok {
 				if longer := take(controller.ConsumerByteRate, float64(x.foundBytes())); longer > wait {
 					wait = longer
 					r.Conn.Pause(wait)
 				}
 			}
-			if told, ok := answer.(kmsg.SetThrottleResponse); ok && wait > 0 {
-				told.SetThrottle(int32(wait.Milliseconds()))
+			if throttled, ok := response.(kmsg.SetThrottleResponse); ok && wait > 0 {
+				throttled.SetThrottle(int32(wait.Milliseconds()))
 			}
-			return answer, nil
+			return response, nil
 		})
 	}
 }
@@ -78,7 +78,7 @@ func recordBytes(r *kmsg.ProduceRequest) (bytes int) {
 // foundBytes returns the size of the response's batches.
 func (x *fetch) foundBytes() (bytes int) {
 	for i := range x.parts {
-		bytes += len(x.parts[i].old)
+		bytes += len(x.parts[i].messageSets)
 		for j := range x.parts[i].found.Batches {
 			bytes += len(x.parts[i].found.Batches[j].Batch)
 		}
@@ -123,7 +123,7 @@ func (f *Front) mutations(img *image.Image, r *kafka.Request) (partitions int) {
 }
 
 // supportsQuotaError reports whether the request version supports THROTTLING_QUOTA_EXCEEDED.
-func knowsRefusals(r kmsg.Request) bool {
+func supportsQuotaError(r kmsg.Request) bool {
 	switch r.(type) {
 	case *kmsg.CreateTopicsRequest:
 		return r.GetVersion() >= 6

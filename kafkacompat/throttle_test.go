@@ -16,22 +16,22 @@ import (
 )
 
 // throttleHook records the longest throttle time that a client receives.
-type throttled struct {
+type throttleHook struct {
 	mu   sync.Mutex
-	most time.Duration
+	peak time.Duration
 }
 
-func (h *throttled) OnBrokerThrottle(_ kgo.BrokerMetadata, wait time.Duration, _ bool) {
+func (h *throttleHook) OnBrokerThrottle(_ kgo.BrokerMetadata, wait time.Duration, _ bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.most = max(h.most, wait)
+	h.peak = max(h.peak, wait)
 }
 
-func (h *throttled) longest() time.Duration {
+func (h *throttleHook) longest() time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	defer func() { h.most = 0 }()
-	return h.most
+	defer func() { h.peak = 0 }()
+	return h.peak
 }
 
 func quotaFor(remove bool, value float64, key string, entity ...string) kadm.AlterClientQuotaEntry {
@@ -55,7 +55,7 @@ func stoppedLimits() *quota.Limits {
 func TestQuotas(t *testing.T) {
 	d := openNode(t, Options{Quotas: stoppedLimits()})
 	d.node.create("orders", 1)
-	hook := &throttled{}
+	hook := &throttleHook{}
 	client := franz(t, d, kgo.ClientID("billing"), kgo.WithHooks(hook), kgo.DefaultProduceTopic("orders"), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	admin := kadm.NewClient(franz(t, d))
 	set := func(entries ...kadm.AlterClientQuotaEntry) []error {
@@ -110,7 +110,7 @@ func TestQuotas(t *testing.T) {
 
 // TestControllerMutationQuota: clients that support THROTTLING_QUOTA_EXCEEDED get that error, and older ones are
 // throttled.
-func TestQuotaOfCreations(t *testing.T) {
+func TestControllerMutationQuota(t *testing.T) {
 	d := openNode(t, Options{Quotas: stoppedLimits()})
 	admin := kadm.NewClient(franz(t, d, kgo.RetryTimeout(0), kgo.RequestRetries(0)))
 	altered, err := admin.AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{quotaFor(false, 1, "controller_mutation_rate", "user", "")})

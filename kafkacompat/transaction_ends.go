@@ -14,7 +14,7 @@ import (
 
 // sendMarkers ends a transaction in its queues and groups, on all shards concurrently. It returns the members that
 // still need the marker.
-func (f *Front) tellMembers(ctx context.Context, coordinatorEpoch int32, e *txn.End) (left []txn.Member, err error) {
+func (f *Front) sendMarkers(ctx context.Context, coordinatorEpoch int32, e *txn.End) (left []txn.Member, err error) {
 	shards, gone := f.shardsOf(e.Members)
 	if gone {
 		// A newly started coordinator may not know the newest topics yet.
@@ -24,25 +24,25 @@ func (f *Front) tellMembers(ctx context.Context, coordinatorEpoch int32, e *txn.
 		shards, _ = f.shardsOf(e.Members)
 	}
 	var mu sync.Mutex // guards left and err
-	var asking sync.WaitGroup
+	var wg sync.WaitGroup
 	for id, members := range shards {
-		asking.Go(func() {
-			answer, failed := f.askShard(ctx, id, &transactionMessage{
+		wg.Go(func() {
+			resp, failed := f.callShard(ctx, id, &transactionRequest{
 				Producer: e.Producer, Members: encodeMembers(members), Ends: true, Bumped: e.Bumped, Commit: e.Commit, Epoch: coordinatorEpoch,
 			})
 			mu.Lock()
 			defer mu.Unlock()
 			for i, m := range members {
-				if failed != nil || i >= len(answer.Codes) || answer.Codes[i] != none {
+				if failed != nil || i >= len(resp.Codes) || resp.Codes[i] != none {
 					left = append(left, m)
 				}
 			}
-			if err = errors.Join(err, failed); failed == nil && answer.Text != "" {
-				err = errors.Join(err, errors.New(answer.Text))
+			if err = errors.Join(err, failed); failed == nil && resp.Text != "" {
+				err = errors.Join(err, errors.New(resp.Text))
 			}
 		})
 	}
-	asking.Wait()
+	wg.Wait()
 	return left, err
 }
 
@@ -67,19 +67,19 @@ func (f *Front) shardsOf(members []txn.Member) (shards map[image.ShardID][]txn.M
 }
 
 // endLocally ends a transaction in the queues and groups of a shard that this node leads.
-func (f *Front) endHere(ctx context.Context, shard image.ShardID, m *transactionMessage) (answer transactionAnswer) {
+func (f *Front) endLocally(ctx context.Context, shard image.ShardID, m *transactionRequest) (resp transactionResponse) {
 	members, err := m.members()
-	answer.Codes = make([]Code, len(members))
+	resp.Codes = make([]Code, len(members))
 	found, unknown := f.groups.find(shard)
 	err = errors.Join(err, unknown)
 	fail := func(from, to int, err error) {
 		for i := from; i < to; i++ {
-			answer.Codes[i], answer.Text = codeOf(err), err.Error()
+			resp.Codes[i], resp.Text = codeOf(err), err.Error()
 		}
 	}
 	if err != nil {
 		fail(0, len(members), err)
-		return answer
+		return resp
 	}
 	var queues []message.Queue
 	var groups []string
@@ -90,7 +90,7 @@ func (f *Front) endHere(ctx context.Context, shard image.ShardID, m *transaction
 			groups = append(groups, member.Group)
 		}
 	}
-	var ended group.Answer[error]
+	var ended group.Future[error]
 	if len(groups) > 0 {
 		ended = found.EndTransaction(&group.TransactionEnd{
 			ProducerID: m.Producer.ID, ProducerEpoch: m.Producer.Epoch, Bumped: m.Bumped, CoordinatorEpoch: m.Epoch, Commit: m.Commit, Groups: groups,
@@ -118,5 +118,5 @@ func (f *Front) endHere(ctx context.Context, shard image.ShardID, m *transaction
 			fail(len(queues), len(members), err)
 		}
 	}
-	return answer
+	return resp
 }

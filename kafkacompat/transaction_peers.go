@@ -12,7 +12,7 @@ import (
 
 // transactionRequest is an inter-node request to a shard's leader. With Ends, it ends a transaction in the shard's
 // queues and groups; otherwise it verifies that queues and groups belong to a transaction.
-type transactionMessage struct {
+type transactionRequest struct {
 	// Metadata is the sender's metadata version. The receiver waits until it has reached that version.
 	Metadata uint64       `json:"metadata"`
 	ID       string       `json:"id,omitempty"`
@@ -27,7 +27,7 @@ type transactionMessage struct {
 }
 
 // transactionResponse has one error code per member.
-type transactionAnswer struct {
+type transactionResponse struct {
 	Codes []Code `json:"codes"`
 	Text  string `json:"text,omitempty"` // message of one of the errors
 	Epoch int32  `json:"epoch,omitempty"`
@@ -55,7 +55,7 @@ func encodeMembers(members []txn.Member) []byte {
 }
 
 // members decodes the output of encodeMembers: the queues in order, then the groups.
-func (m *transactionMessage) members() (out []txn.Member, err error) {
+func (m *transactionRequest) members() (out []txn.Member, err error) {
 	r := fields.Reader{Rest: m.Members}
 	for range r.Count(20) {
 		var member txn.Member
@@ -73,24 +73,24 @@ func (m *transactionMessage) members() (out []txn.Member, err error) {
 }
 
 // callShard sends a request to a shard's leader, which may be this node.
-func (f *Front) askShard(ctx context.Context, id image.ShardID, m *transactionMessage) (transactionAnswer, error) {
+func (f *Front) callShard(ctx context.Context, id image.ShardID, m *transactionRequest) (transactionResponse, error) {
 	m.Metadata = f.node.Image().Version()
-	answer, err := f.shards.Ask(ctx, id, m)
+	resp, err := f.shards.Call(ctx, id, m)
 	if err != nil {
 		err = faultf(coordinatorNotAvailable, "%v", err)
 	}
-	return answer, err
+	return resp, err
 }
 
 // serveTransactionRequest handles a request for a shard that this node leads.
-func (f *Front) answerTransaction(ctx context.Context, shard image.ShardID, m *transactionMessage) (transactionAnswer, error) {
+func (f *Front) serveTransactionRequest(ctx context.Context, shard image.ShardID, m *transactionRequest) (transactionResponse, error) {
 	if err := f.awaitMetadata(ctx, m.Metadata); err != nil {
-		return transactionAnswer{}, err
+		return transactionResponse{}, err
 	}
 	if m.Ends {
-		return f.endHere(ctx, shard, m), nil
+		return f.endLocally(ctx, shard, m), nil
 	}
-	return f.checkHere(ctx, m), nil
+	return f.checkLocally(ctx, m), nil
 }
 
 // awaitMetadata waits until this node's metadata reaches version.

@@ -21,25 +21,25 @@ import (
 )
 
 // fakeCoordinator records verification requests and returns a preset result.
-type coordinated struct {
-	asked  []string
-	answer error
+type fakeCoordinator struct {
+	requests []string
+	result   error
 }
 
-func (c *coordinated) verify(_ context.Context, id string, p txn.Producer, queues []message.Queue, add bool, _ *rocketcore.Store) (uint64, []error) {
-	c.asked = append(c.asked, fmt.Sprint(id, " ", p.ID, " ", p.Epoch, " ", len(queues), " ", add))
-	return 0, slices.Repeat([]error{c.answer}, len(queues))
+func (c *fakeCoordinator) verify(_ context.Context, id string, p txn.Producer, queues []message.Queue, add bool, _ *rocketcore.Store) (uint64, []error) {
+	c.requests = append(c.requests, fmt.Sprint(id, " ", p.ID, " ", p.Epoch, " ", len(queues), " ", add))
+	return 0, slices.Repeat([]error{c.result}, len(queues))
 }
 
 // txnProducer sends transactional batches as a client would.
-type transacting struct {
+type txnProducer struct {
 	t     *testing.T
 	conn  net.Conn
 	topic *image.Topic
 	next  map[int64]int32
 }
 
-func (x *transacting) send(version int16, producer int64, values ...string) kmsg.ProduceResponseTopicPartition {
+func (x *txnProducer) send(version int16, producer int64, values ...string) kmsg.ProduceResponseTopicPartition {
 	x.t.Helper()
 	o := message.BuildOptions{Transactional: true, Producer: &message.Producer{ID: producer, Sequence: x.next[producer]}}
 	req := produceRequest(x.topic, 0, -1, aBatchNow(o, values...))
@@ -52,14 +52,14 @@ func (x *transacting) send(version int16, producer int64, values ...string) kmsg
 	return got
 }
 
-func (x *transacting) must(producer int64, values ...string) {
+func (x *txnProducer) must(producer int64, values ...string) {
 	x.t.Helper()
 	if got := x.send(9, producer, values...); got.ErrorCode != none {
 		x.t.Fatalf("producer %d: error %d %v", producer, got.ErrorCode, got.ErrorMessage)
 	}
 }
 
-func (x *transacting) end(producer int64, commit bool) int16 {
+func (x *txnProducer) end(producer int64, commit bool) int16 {
 	x.t.Helper()
 	req := kmsg.NewPtrWriteTxnMarkersRequest()
 	req.Markers = []kmsg.WriteTxnMarkersRequestMarker{{
@@ -69,23 +69,23 @@ func (x *transacting) end(producer int64, commit bool) int16 {
 	return receive(x.t, x.conn, 1, kmsg.NewPtrWriteTxnMarkersResponse()).Markers[0].Topics[0].Partitions[0].ErrorCode
 }
 
-func transactOn(t *testing.T, d *door, c *coordinated) *transacting {
+func newTxnProducer(t *testing.T, d *testServer, c *fakeCoordinator) *txnProducer {
 	d.front.verify = c.verify
-	return &transacting{t: t, conn: d.dial(t), topic: d.node.create("orders", 1), next: map[int64]int32{}}
+	return &txnProducer{t: t, conn: d.dial(t), topic: d.node.create("orders", 1), next: map[int64]int32{}}
 }
 
 // TestIsolation runs consumers of both isolation levels, including a third-party client, against open, committed and
 // aborted transactions.
 func TestIsolation(t *testing.T) {
 	d := openNode(t, Options{})
-	c := &coordinated{}
-	x := transactOn(t, d, c)
+	c := &fakeCoordinator{}
+	x := newTxnProducer(t, d, c)
 	x.must(7, "a0", "a1")                                                          // 0, 1
 	x.must(8, "b0")                                                                // 2
 	mustProduce(t, x.conn, x.topic, 0, aBatchNow(message.BuildOptions{}, "plain")) // 3
 	x.must(7, "a2")                                                                // 4
-	if want := []string{"tx 7 0 1 false", "tx 8 0 1 false"}; !slices.Equal(c.asked, want) {
-		t.Errorf("the coordinator was asked %q, want %q", c.asked, want)
+	if want := []string{"tx 7 0 1 false", "tx 8 0 1 false"}; !slices.Equal(c.requests, want) {
+		t.Errorf("the coordinator was asked %q, want %q", c.requests, want)
 	}
 	listed := func(isolation int8, timestamp int64) int64 {
 		req := kmsg.NewPtrListOffsetsRequest()
@@ -96,7 +96,7 @@ func TestIsolation(t *testing.T) {
 		send(t, x.conn, req, 7)
 		return receive(t, x.conn, 7, kmsg.NewPtrListOffsetsResponse()).Topics[0].Partitions[0].Offset
 	}
-	check := func(why string, high, stable int64, records int, aborted ...kmsg.FetchResponseTopicPartitionAbortedTransaction) {
+	check := func(reason string, high, stable int64, records int, aborted ...kmsg.FetchResponseTopicPartitionAbortedTransaction) {
 		t.Helper()
 		for isolation, want := range []int{int(high), records} {
 			req := fetchRequest(x.topic, 0, 0, 0)
@@ -104,16 +104,16 @@ func TestIsolation(t *testing.T) {
 			got := fetchOne(t, x.conn, 12, req)
 			bases := offsets(t, got.RecordBatches)
 			if got.HighWatermark != high || got.LastStableOffset != stable || (len(bases) == 0) != (want == 0) || (got.AbortedTransactions == nil) != (isolation == 0) {
-				t.Errorf("%s, isolation %d: %+v", why, isolation, got)
+				t.Errorf("%s, isolation %d: %+v", reason, isolation, got)
 			}
 			if isolation == 1 && !slices.EqualFunc(got.AbortedTransactions, aborted, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) bool {
 				return a.ProducerID == b.ProducerID && a.FirstOffset == b.FirstOffset
 			}) {
-				t.Errorf("%s: aborted are %+v, want %+v", why, got.AbortedTransactions, aborted)
+				t.Errorf("%s: aborted are %+v, want %+v", reason, got.AbortedTransactions, aborted)
 			}
 		}
 		if got := [...]int64{listed(0, latestOffset), listed(1, latestOffset), listed(1, earliestOffset)}; got != [...]int64{high, stable, 0} {
-			t.Errorf("%s: listed offsets are %d", why, got)
+			t.Errorf("%s: listed offsets are %d", reason, got)
 		}
 	}
 	check("two are open", 5, 0, 0)
@@ -154,10 +154,10 @@ func TestIsolation(t *testing.T) {
 
 // TestProduceVerifiesTransaction checks the error in each Produce version when the coordinator does not know the
 // transaction.
-func TestProduceAsksTheCoordinator(t *testing.T) {
+func TestProduceVerifiesTransaction(t *testing.T) {
 	d := openNode(t, Options{})
-	c := &coordinated{}
-	x := transactOn(t, d, c)
+	c := &fakeCoordinator{}
+	x := newTxnProducer(t, d, c)
 	for _, tc := range []struct {
 		result  Code
 		version int16
@@ -167,22 +167,22 @@ func TestProduceAsksTheCoordinator(t *testing.T) {
 		{concurrentTransactions, 11, notEnoughReplicas}, {concurrentTransactions, 12, concurrentTransactions}, {notCoordinator, 12, notEnoughReplicas},
 		{coordinatorLoading, 9, notEnoughReplicas}, {invalidTxnState, 9, invalidTxnState}, {invalidProducerIDMapping, 9, invalidProducerIDMapping},
 	} {
-		c.answer = faultf(tc.result, "as the coordinator says")
+		c.result = faultf(tc.result, "as the coordinator says")
 		if got := x.send(tc.version, 7, "x"); got.ErrorCode != tc.want || got.ErrorMessage == nil {
 			t.Errorf("%d in version %d: %d, want %d", tc.result, tc.version, got.ErrorCode, tc.want)
 		}
 	}
-	c.answer = nil
-	c.asked = nil
-	if got := x.send(12, 7, "x"); got.ErrorCode != none || !slices.Equal(c.asked, []string{"tx 7 0 1 true"}) {
-		t.Errorf("%+v, the coordinator was asked %q", got, c.asked)
+	c.result = nil
+	c.requests = nil
+	if got := x.send(12, 7, "x"); got.ErrorCode != none || !slices.Equal(c.requests, []string{"tx 7 0 1 true"}) {
+		t.Errorf("%+v, the coordinator was asked %q", got, c.requests)
 	}
 	plain := aBatchNow(message.BuildOptions{Producer: &message.Producer{ID: 7, Sequence: 1}}, "not part of it")
 	if got := produceOne(t, x.conn, 9, x.topic, 0, -1, plain); got.ErrorCode != invalidTxnState {
 		t.Errorf("a batch that is not part of the open transaction: %+v", got)
 	}
 	without := aBatchNow(message.BuildOptions{Transactional: true, Producer: &message.Producer{ID: 9}}, "x")
-	if got := produceOne(t, x.conn, 9, x.topic, 0, -1, without); got.ErrorCode != transactionalIDRefused {
+	if got := produceOne(t, x.conn, 9, x.topic, 0, -1, without); got.ErrorCode != transactionalIDAuthorizationFailed {
 		t.Errorf("a transaction without an id: %+v", got)
 	}
 }
@@ -190,7 +190,7 @@ func TestProduceAsksTheCoordinator(t *testing.T) {
 // TestHangingTransaction finds and aborts a transaction with franz-go's admin client, as kafka-transactions does.
 func TestHangingTransaction(t *testing.T) {
 	d := openNode(t, Options{})
-	x := transactOn(t, d, &coordinated{})
+	x := newTxnProducer(t, d, &fakeCoordinator{})
 	x.must(7, "hangs", "for ever")
 	adm := kadm.NewClient(franz(t, d))
 	var set kadm.TopicsSet
@@ -226,7 +226,7 @@ func TestHangingTransaction(t *testing.T) {
 // TestTransactionsWaitForTheUpgrade: no transactional data is written to a log that older nodes also read.
 func TestTransactionsWaitForTheUpgrade(t *testing.T) {
 	d := openNode(t, Options{})
-	x := transactOn(t, d, &coordinated{})
+	x := newTxnProducer(t, d, &fakeCoordinator{})
 	img := d.node.Image()
 	cluster, _ := img.Cluster()
 	older := *cluster
@@ -236,7 +236,7 @@ func TestTransactionsWaitForTheUpgrade(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.node.image.Store(next.At(img.Version() + 1))
-	if got := x.send(9, 7, "too soon"); got.ErrorCode != transactionalIDRefused {
+	if got := x.send(9, 7, "too soon"); got.ErrorCode != transactionalIDAuthorizationFailed {
 		t.Errorf("a transaction among older nodes: %+v", got)
 	}
 	if code := x.end(7, true); code != unknownTopicOrPartition {

@@ -59,48 +59,48 @@ func (f *Front) verifyTransaction(ctx context.Context, id string, p txn.Producer
 }
 
 // checkTransaction is verifyTransaction for any members. It also returns the coordinator epoch.
-func (f *Front) checkTransaction(ctx context.Context, id string, p txn.Producer, asked []txn.Member, add bool) (int32, []error) {
+func (f *Front) checkTransaction(ctx context.Context, id string, p txn.Producer, requested []txn.Member, add bool) (int32, []error) {
 	shard := f.node.Image().Slot(id)
-	errs := make([]error, len(asked))
-	answer, err := f.askShard(ctx, shard, &transactionMessage{ID: id, Producer: p, Add: add, Members: encodeMembers(asked)})
-	if err == nil && len(answer.Codes) != len(errs) {
-		err = faultf(coordinatorNotAvailable, "coordinator of transactional id %.100q returned %d results for %d partitions", id, len(answer.Codes), len(errs))
+	errs := make([]error, len(requested))
+	resp, err := f.callShard(ctx, shard, &transactionRequest{ID: id, Producer: p, Add: add, Members: encodeMembers(requested)})
+	if err == nil && len(resp.Codes) != len(errs) {
+		err = faultf(coordinatorNotAvailable, "coordinator of transactional id %.100q returned %d results for %d partitions", id, len(resp.Codes), len(errs))
 	}
 	for i := range errs {
 		switch {
 		case err != nil:
 			errs[i] = err
-		case answer.Codes[i] != none:
-			errs[i] = faultf(answer.Codes[i], "transactional id %.100q: %s", id, answer.Text)
+		case resp.Codes[i] != none:
+			errs[i] = faultf(resp.Codes[i], "transactional id %.100q: %s", id, resp.Text)
 		}
 	}
-	return answer.Epoch, errs
+	return resp.Epoch, errs
 }
 
 // checkLocally is checkTransaction for an id that this node coordinates.
-func (f *Front) checkHere(ctx context.Context, m *transactionMessage) (answer transactionAnswer) {
-	asked, err := m.members()
-	answer.Codes = make([]Code, len(asked))
+func (f *Front) checkLocally(ctx context.Context, m *transactionRequest) (resp transactionResponse) {
+	requested, err := m.members()
+	resp.Codes = make([]Code, len(requested))
 	var host *txn.Host
 	if err == nil {
 		host, err = f.transactions(m.ID)
 	}
 	if err == nil && m.Add {
-		answer.Epoch, err = host.Add(ctx, m.ID, m.Producer, asked)
+		resp.Epoch, err = host.Add(ctx, m.ID, m.Producer, requested)
 	} else if err == nil {
 		var has []bool
-		has, answer.Epoch, err = host.Verify(ctx, m.ID, m.Producer, asked)
+		has, resp.Epoch, err = host.Verify(ctx, m.ID, m.Producer, requested)
 		for i := range has {
 			if !has[i] {
-				answer.Codes[i], answer.Text = transactionAbortable, txn.ErrNotInTransaction.Error()
+				resp.Codes[i], resp.Text = transactionAbortable, txn.ErrNotInTransaction.Error()
 			}
 		}
 	}
 	if err != nil {
-		for i := range answer.Codes {
-			answer.Codes[i] = coordinatorCode(err)
+		for i := range resp.Codes {
+			resp.Codes[i] = coordinatorCode(err)
 		}
-		answer.Text = err.Error()
+		resp.Text = err.Error()
 	}
-	return answer
+	return resp
 }

@@ -23,7 +23,7 @@ func initTransactional(t *testing.T, c net.Conn, id string, timeout int32, versi
 	for {
 		req := kmsg.NewPtrInitProducerIDRequest()
 		req.TransactionalID, req.TransactionTimeoutMillis = &id, timeout
-		got := ask(t, c, req, version, kmsg.NewPtrInitProducerIDResponse())
+		got := roundTrip(t, c, req, version, kmsg.NewPtrInitProducerIDResponse())
 		if got.ErrorCode != coordinatorLoading && got.ErrorCode != notCoordinator {
 			return got
 		}
@@ -33,7 +33,7 @@ func initTransactional(t *testing.T, c net.Conn, id string, timeout int32, versi
 func endTransaction(t *testing.T, c net.Conn, id string, p *kmsg.InitProducerIDResponse, commit bool, version int16) *kmsg.EndTxnResponse {
 	t.Helper()
 	req := &kmsg.EndTxnRequest{TransactionalID: id, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Commit: commit}
-	return ask(t, c, req, version, kmsg.NewPtrEndTxnResponse())
+	return roundTrip(t, c, req, version, kmsg.NewPtrEndTxnResponse())
 }
 
 // TestTransactionRequestsInEveryVersion runs one transaction in every request version. `make conformance-peers`
@@ -51,21 +51,21 @@ func TestTransactionRequestsInEveryVersion(t *testing.T) {
 		}
 		add := &kmsg.AddPartitionsToTxnRequest{TransactionalID: id, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch,
 			Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "orders", Partitions: []int32{0, 1}}}}
-		if got := ask(t, c, add, upTo(3), kmsg.NewPtrAddPartitionsToTxnResponse()); got.Topics[0].Partitions[1].ErrorCode != none {
+		if got := roundTrip(t, c, add, upTo(3), kmsg.NewPtrAddPartitionsToTxnResponse()); got.Topics[0].Partitions[1].ErrorCode != none {
 			t.Fatalf("v%d: %+v", version, got)
 		}
 		offsets := &kmsg.AddOffsetsToTxnRequest{TransactionalID: id, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Group: name}
-		if got := ask(t, c, offsets, upTo(4), kmsg.NewPtrAddOffsetsToTxnResponse()); got.ErrorCode != none {
+		if got := roundTrip(t, c, offsets, upTo(4), kmsg.NewPtrAddOffsetsToTxnResponse()); got.ErrorCode != none {
 			t.Fatalf("v%d: %+v", version, got)
 		}
 		topic, _ := n.node.Image().Topic("orders")
 		commit := kmsg.NewPtrTxnOffsetCommitRequest()
 		commit.TransactionalID, commit.Group, commit.ProducerID, commit.ProducerEpoch = id, name, p.ProducerID, p.ProducerEpoch
 		commit.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "orders", TopicID: topic.ID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 10 + int64(version), LeaderEpoch: -1}}}}
-		if got := ask(t, c, commit, version, kmsg.NewPtrTxnOffsetCommitResponse()); got.Topics[0].Partitions[0].ErrorCode != none {
+		if got := roundTrip(t, c, commit, version, kmsg.NewPtrTxnOffsetCommitResponse()); got.Topics[0].Partitions[0].ErrorCode != none {
 			t.Fatalf("v%d: %+v", version, got)
 		}
-		d := ask(t, c, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}}, 0, kmsg.NewPtrDescribeTransactionsResponse()).TransactionStates[0]
+		d := roundTrip(t, c, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}}, 0, kmsg.NewPtrDescribeTransactionsResponse()).TransactionStates[0]
 		if d.State != "Ongoing" || d.ProducerID != p.ProducerID || d.TimeoutMillis != 60000 || !slices.Equal(d.Topics[0].Partitions, []int32{0, 1}) {
 			t.Errorf("v%d: %+v", version, d)
 		}
@@ -90,7 +90,7 @@ func fetchStable(t *testing.T, c net.Conn, name string) kmsg.OffsetFetchResponse
 	t.Helper()
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.Group, req.RequireStable, req.Topics = name, true, []kmsg.OffsetFetchRequestTopic{{Topic: "orders", Partitions: []int32{0}}}
-	return ask(t, c, req, 7, kmsg.NewPtrOffsetFetchResponse()).Topics[0].Partitions[0]
+	return roundTrip(t, c, req, 7, kmsg.NewPtrOffsetFetchResponse()).Topics[0].Partitions[0]
 }
 
 // TestListTransactions exercises every filter.
@@ -103,7 +103,7 @@ func TestListTransactions(t *testing.T) {
 	busy := initTransactional(t, c, "busy-1", 60000, 5)
 	add := &kmsg.AddPartitionsToTxnRequest{TransactionalID: "busy-1", ProducerID: busy.ProducerID, ProducerEpoch: busy.ProducerEpoch,
 		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "orders", Partitions: []int32{0}}}}
-	ask(t, c, add, 3, kmsg.NewPtrAddPartitionsToTxnResponse())
+	roundTrip(t, c, add, 3, kmsg.NewPtrAddPartitionsToTxnResponse())
 	for name, tc := range map[string]struct {
 		change  func(*kmsg.ListTransactionsRequest)
 		want    []string
@@ -123,7 +123,7 @@ func TestListTransactions(t *testing.T) {
 	} {
 		req := kmsg.NewPtrListTransactionsRequest()
 		tc.change(req)
-		got := ask(t, c, req, 2, kmsg.NewPtrListTransactionsResponse())
+		got := roundTrip(t, c, req, 2, kmsg.NewPtrListTransactionsResponse())
 		var ids []string
 		for _, s := range got.TransactionStates {
 			ids = append(ids, s.TransactionalID)
@@ -155,7 +155,7 @@ func TestTransactionTimeouts(t *testing.T) {
 		t.Fatal(err)
 	}
 	for {
-		d := ask(t, c, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{"tx"}}, 0, kmsg.NewPtrDescribeTransactionsResponse()).TransactionStates[0]
+		d := roundTrip(t, c, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{"tx"}}, 0, kmsg.NewPtrDescribeTransactionsResponse()).TransactionStates[0]
 		if d.State == "CompleteAbort" {
 			break
 		}
@@ -173,7 +173,7 @@ func TestTransactionsSurviveRestarts(t *testing.T) {
 	p := initTransactional(t, c, "tx", 60000, 5)
 	add := &kmsg.AddPartitionsToTxnRequest{TransactionalID: "tx", ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch,
 		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "orders", Partitions: []int32{0}}}}
-	ask(t, c, add, 3, kmsg.NewPtrAddPartitionsToTxnResponse())
+	roundTrip(t, c, add, 3, kmsg.NewPtrAddPartitionsToTxnResponse())
 	n.restart()
 	c = n.dial()
 	first := &kmsg.EndTxnResponse{ErrorCode: coordinatorLoading}
@@ -191,13 +191,13 @@ func TestTransactionsSurviveRestarts(t *testing.T) {
 
 // TestRestartSendsPendingMarkers: a starting node finds a decided transaction and writes its marker to a shard that the
 // node has since become leader of.
-func TestRestartTellsOfDecisions(t *testing.T) {
+func TestRestartSendsPendingMarkers(t *testing.T) {
 	n := openGroupNode(t, Options{})
-	topic := ledElsewhere(t, &door{node: n.node})
+	topic := ledElsewhere(t, &testServer{node: n.node})
 	part := int32(slices.IndexFunc(topic.Queues, func(h image.Placement) bool { return h.Shard == 1 }))
 	c := n.dial()
 	p := initTransactional(t, c, "tx", 60000, 5)
-	ask(t, c, &kmsg.AddPartitionsToTxnRequest{TransactionalID: "tx", ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch,
+	roundTrip(t, c, &kmsg.AddPartitionsToTxnRequest{TransactionalID: "tx", ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch,
 		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: topic.Name, Partitions: []int32{part}}}}, 3, kmsg.NewPtrAddPartitionsToTxnResponse())
 	if ended := endTransaction(t, c, "tx", p, true, 5); ended.ErrorCode != none {
 		t.Fatalf("%+v", ended)
@@ -208,7 +208,7 @@ func TestRestartTellsOfDecisions(t *testing.T) {
 	n.serve()
 	c = n.dial()
 	for {
-		got := ask(t, c, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{"tx"}}, 0, kmsg.NewPtrDescribeTransactionsResponse()).TransactionStates[0]
+		got := roundTrip(t, c, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{"tx"}}, 0, kmsg.NewPtrDescribeTransactionsResponse()).TransactionStates[0]
 		if got.ErrorCode == none && got.State == "CompleteCommit" {
 			return
 		}
@@ -236,7 +236,7 @@ func TestTransactionOfOneShard(t *testing.T) {
 	for range count {
 		req := produceRequest(topic, 0, -1, aBatchNow(message.BuildOptions{Transactional: true, Producer: &message.Producer{ID: p.ProducerID, Epoch: p.ProducerEpoch}}, "x"))
 		req.TransactionID = new("tx")
-		if got := ask(t, c, req, 12, kmsg.NewPtrProduceResponse()).Topics[0].Partitions[0]; got.ErrorCode != none {
+		if got := roundTrip(t, c, req, 12, kmsg.NewPtrProduceResponse()).Topics[0].Partitions[0]; got.ErrorCode != none {
 			t.Fatalf("%+v", got)
 		}
 		ended := endTransaction(t, c, "tx", p, true, 5)

@@ -19,7 +19,7 @@ import (
 
 func (f *Front) txnOffsetCommit(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.TxnOffsetCommitRequest)
-	c := f.newCommitting(r, plainCommit(req))
+	c := f.newOffsetCommitBatch(r, plainCommit(req))
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		var err error
 		if len(c.offsets) > 0 {
@@ -67,17 +67,17 @@ func (f *Front) commitInTransaction(ctx context.Context, req *kmsg.TxnOffsetComm
 	epoch, errs := f.checkTransaction(ctx, req.TransactionalID, txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
 		[]txn.Member{{Group: req.Group}}, req.Version >= 5)
 	if errs[0] != nil {
-		return inGroup(req.Version, errs[0])
+		return txnCommitError(req.Version, errs[0])
 	}
 	generation := req.Generation
 	if req.Version < 3 {
 		generation = -1
 	}
-	answer := host.Commit(&group.Commit{
+	future := host.Commit(&group.Commit{
 		Group: req.Group, Member: req.MemberID, Instance: deref(req.InstanceID), Generation: generation,
 		Transaction: &group.Transaction{ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch, CoordinatorEpoch: epoch, Check: check},
 	}, offsets)
-	err, ok := answer.Wait(ctx, nil)
+	err, ok := future.Wait(ctx, nil)
 	switch {
 	case !ok:
 		return ctx.Err()
@@ -89,7 +89,7 @@ func (f *Front) commitInTransaction(ctx context.Context, req *kmsg.TxnOffsetComm
 
 // txnCommitError maps an error of the transaction coordinator to one that the group coordinator can return. A transient
 // error must not make the client look for another coordinator, because this node is the right one for the group.
-func inGroup(version int16, err error) error {
+func txnCommitError(version int16, err error) error {
 	switch code := codeOf(err); {
 	case code == concurrentTransactions, code == coordinatorNotAvailable, code == notCoordinator, code == coordinatorLoading, code == requestTimedOut:
 		return faultf(coordinatorLoading, "%v", err)

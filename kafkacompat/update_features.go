@@ -43,7 +43,7 @@ func (f *Front) features(img *image.Image) []feature {
 
 // knownFeatures are Kafka's other features. Unless finalized, they are at level 0, and an update to level 0 succeeds.
 // Any other name is unknown.
-var atRest = map[string]bool{"kraft.version": true, "transaction.version": true, "group.version": true, "eligible.leader.replicas.version": true,
+var knownFeatures = map[string]bool{"kraft.version": true, "transaction.version": true, "group.version": true, "eligible.leader.replicas.version": true,
 	"share.version": true, "streams.version": true}
 
 // Upgrade types.
@@ -65,7 +65,7 @@ func (f *Front) updateFeatures(r *kafka.Request) kafka.Reply {
 		}
 		if err != nil {
 			resp.Results = nil
-			resp.ErrorCode, resp.ErrorMessage = codeOf(err), sentence(fmt.Errorf("no feature was changed: %w", err))
+			resp.ErrorCode, resp.ErrorMessage = codeOf(err), errorMessage(fmt.Errorf("no feature was changed: %w", err))
 			break
 		}
 		seen[u.Feature] = true
@@ -97,7 +97,7 @@ func updateFeature(features []feature, version int16, u *kmsg.UpdateFeaturesRequ
 		return faultf(invalidUpdateVersion, "feature %s does not support level %d, only level %d",
 			known.name, u.MaxVersionLevel, known.level)
 	}
-	if u.MaxVersionLevel == 0 && atRest[u.Feature] {
+	if u.MaxVersionLevel == 0 && knownFeatures[u.Feature] {
 		return nil
 	}
 	return faultf(invalidUpdateVersion, "feature %.100q is not supported", u.Feature)

@@ -44,7 +44,7 @@ func (f *Front) writeTxnMarkers(r *kafka.Request) kafka.Reply {
 }
 
 // shardMarkers holds a marker's partitions in one shard, with their response entries.
-type marking struct {
+type shardMarkers struct {
 	queues []message.Queue
 	out    []*kmsg.WriteTxnMarkersResponseMarkerTopicPartition
 }
@@ -52,21 +52,21 @@ type marking struct {
 func (f *Front) writeMarker(ctx context.Context, m *kmsg.WriteTxnMarkersRequestMarker, out *kmsg.WriteTxnMarkersResponseMarker) {
 	img := f.node.Image()
 	out.ProducerID, out.Topics = m.ProducerID, make([]kmsg.WriteTxnMarkersResponseMarkerTopic, len(m.Topics))
-	shards := map[*rocketcore.Store]*marking{}
+	shards := map[*rocketcore.Store]*shardMarkers{}
 	for i := range m.Topics {
 		topic := &out.Topics[i]
 		topic.Topic, topic.Partitions = m.Topics[i].Topic, make([]kmsg.WriteTxnMarkersResponseMarkerTopicPartition, len(m.Topics[i].Partitions))
 		for j, number := range m.Topics[i].Partitions {
 			part := &topic.Partitions[j]
 			part.Partition = number
-			p, err := f.markable(img, topic.Topic, number)
+			p, err := f.markerPartition(img, topic.Topic, number)
 			if err != nil {
 				part.ErrorCode = codeOf(err)
 				continue
 			}
 			s := shards[p.store]
 			if s == nil {
-				s = &marking{}
+				s = &shardMarkers{}
 				shards[p.store] = s
 			}
 			s.queues, s.out = append(s.queues, p.queue), append(s.out, part)
@@ -86,7 +86,7 @@ func (f *Front) writeMarker(ctx context.Context, m *kmsg.WriteTxnMarkersRequestM
 }
 
 // markerPartition resolves a partition that can have transactions.
-func (f *Front) markable(img *image.Image, topic string, number int32) (partition, error) {
+func (f *Front) markerPartition(img *image.Image, topic string, number int32) (partition, error) {
 	t, err := f.topicNamed(img, topic)
 	if err != nil {
 		return partition{}, err

@@ -17,5 +17,5 @@ func (n *Node) ReadCopy(id, file string, off int64, buf []byte) (int, error) {
 // SuspectCopy reports a file of a copy that appears corrupt.
 func (n *Node) SuspectCopy(id, file string) error { return n.log.SuspectCopy(id, file) }
 
-// EndCopy releases a copy.
-func (n *Node) EndCopy(id string) { n.log.EndCopy(id) }
+// ReleaseCopy releases a copy.
+func (n *Node) ReleaseCopy(id string) { n.log.ReleaseCopy(id) }

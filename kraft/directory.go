@@ -36,11 +36,11 @@ func openDirectory(cfg *Config) (Identity, error) {
 		return id, err
 	}
 	if _, err := cfg.FS.Size(path.Join(cfg.Dir, BackupFile)); err == nil {
-		return id, refuse(ErrBackup, "%s is a backup, not a data directory; restore it with duolog restore %s --data-dir DIR", cfg.Dir, cfg.Dir)
+		return id, reject(ErrBackup, "%s is a backup, not a data directory; restore it with duolog restore %s --data-dir DIR", cfg.Dir, cfg.Dir)
 	}
 	if !found {
 		if hasLog || hasShards {
-			return id, refuse(ErrIdentityMissing, "%s holds logs but no %s; restore that file or start with an empty directory",
+			return id, reject(ErrIdentityMissing, "%s holds logs but no %s; restore that file or start with an empty directory",
 				cfg.Dir, IdentityFile)
 		}
 		return makeDirectory(cfg)
@@ -49,16 +49,16 @@ func openDirectory(cfg *Config) (Identity, error) {
 		return makeDirectory(cfg)
 	}
 	if cfg.NodeID != id.NodeID {
-		return id, refuse(ErrOtherNode, "%s is the data directory of node %d, but node.id is %d",
+		return id, reject(ErrOtherNode, "%s is the data directory of node %d, but node.id is %d",
 			cfg.Dir, id.NodeID, cfg.NodeID)
 	}
 	switch {
 	case id.ClusterID == "": // still waiting for its cluster to bootstrap
 	case cfg.ClusterID != "" && cfg.ClusterID != id.ClusterID:
-		return id, refuse(ErrOtherCluster, "%s is a data directory of cluster %q, but cluster.id is %q",
+		return id, reject(ErrOtherCluster, "%s is a data directory of cluster %q, but cluster.id is %q",
 			cfg.Dir, id.ClusterID, cfg.ClusterID)
 	case id.registered() && !hasLog:
-		return id, refuse(ErrMetadataMissing, "%s has no %s directory, although node %d has run from it before",
+		return id, reject(ErrMetadataMissing, "%s has no %s directory, although node %d has run from it before",
 			cfg.Dir, MetadataDir, id.NodeID)
 	}
 	return id, nil
@@ -111,20 +111,20 @@ func syncParents(files vfs.FS, dir string) error {
 // assembled from several others, and a copy whose twin has been started since.
 func checkDirectory(dir string, id Identity, img *image.Image) error {
 	if img.ClusterID() != id.ClusterID {
-		return refuse(ErrCopiedDirectory, "%s has cluster id %q in %s, but %q in its metadata log",
+		return reject(ErrCopiedDirectory, "%s has cluster id %q in %s, but %q in its metadata log",
 			dir, id.ClusterID, IdentityFile, img.ClusterID())
 	}
 	node, ok := img.Node(id.NodeID)
 	switch {
 	case !ok && id.Previous != image.UUID{}:
-		return refuse(ErrCopiedDirectory, "%s has registered node %d before, but the node is missing from its metadata log", dir, id.NodeID)
+		return reject(ErrCopiedDirectory, "%s has registered node %d before, but the node is missing from its metadata log", dir, id.NodeID)
 	case !ok:
 		return nil
 	case node.Directory != id.Directory:
-		return refuse(ErrCopiedDirectory, "%s has directory id %s, but node %d is registered with %s",
+		return reject(ErrCopiedDirectory, "%s has directory id %s, but node %d is registered with %s",
 			dir, image.FormatUUID(id.Directory), id.NodeID, image.FormatUUID(node.Directory))
 	case node.Incarnation != id.Incarnation && node.Incarnation != id.Previous:
-		return refuse(ErrCopiedDirectory, "%s: node %d has since been started from another copy of this directory", dir, id.NodeID)
+		return reject(ErrCopiedDirectory, "%s: node %d has since been started from another copy of this directory", dir, id.NodeID)
 	}
 	return nil
 }

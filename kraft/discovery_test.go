@@ -15,7 +15,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-func TestFoundersAmongThoseFound(t *testing.T) {
+func TestInitialVoters(t *testing.T) {
 	for _, test := range []struct {
 		found   []image.NodeID
 		founder []image.NodeID
@@ -24,11 +24,11 @@ func TestFoundersAmongThoseFound(t *testing.T) {
 		{[]image.NodeID{4, 3, 1, 2}, []image.NodeID{1, 2, 3}}, {[]image.NodeID{4, 3, 1, 2, 5}, []image.NodeID{1, 2, 3, 4, 5}},
 		{[]image.NodeID{9, 8, 7, 4, 3, 1, 2, 5}, []image.NodeID{1, 2, 3, 4, 5}},
 	} {
-		if f := foundedBy(Discovery{Nodes: test.found}); !slices.Equal(f.voters, test.founder) || (f.missing == "") != (len(f.voters) > 0) {
+		if f := initialVoters(Discovery{Nodes: test.found}); !slices.Equal(f.voters, test.founder) || (f.missing == "") != (len(f.voters) > 0) {
 			t.Errorf("%v: %+v", test.found, f)
 		}
 	}
-	if f := foundedBy(Discovery{Nodes: []image.NodeID{1, 2}, Missing: "c"}); f.voters != nil || f.missing != "c" {
+	if f := initialVoters(Discovery{Nodes: []image.NodeID{1, 2}, Missing: "c"}); f.voters != nil || f.missing != "c" {
 		t.Errorf("%+v", f)
 	}
 }
@@ -60,7 +60,7 @@ func started(ctx context.Context, cfg Config) (*Node, error) {
 
 // Nodes that know only each other's addresses start, crash, and lose unsynced data or a whole disk at any point of the
 // bootstrap. They must end up as one cluster.
-func TestOneClusterWhateverHappens(t *testing.T) {
+func TestBootstrapUnderFaultsFormsOneCluster(t *testing.T) {
 	for seed := range uint64(40) {
 		bubble.Test(t, func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 1))
@@ -89,7 +89,7 @@ func TestOneClusterWhateverHappens(t *testing.T) {
 						n, _ := started(ctx, cfg) // it may be killed before it starts
 						<-ctx.Done()
 						cancel()
-						cfg.Network.(*end).pull()
+						cfg.Network.(*endpoint).disconnect()
 						disk.Crash()
 						if n != nil {
 							_ = n.Close() // its disk is gone
@@ -121,7 +121,7 @@ func TestOneClusterWhateverHappens(t *testing.T) {
 }
 
 // A directory that never joined a cluster can be reused with another node id, or as a single node.
-func TestADirectoryThatWaitsIsAnybodys(t *testing.T) {
+func TestUnjoinedDirectoryIsReusable(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster()
 		cfg := c.config(1)

@@ -20,8 +20,8 @@ import (
 var errForked = errors.New("the metadata log has diverged from the quorum leader's")
 
 const (
-	forkInterval = 200 * time.Millisecond // interval between checks
-	forkPatience = 5 * time.Second        // for a running node, because another leader may be elected
+	forkInterval    = 200 * time.Millisecond // interval between checks
+	forkGracePeriod = 5 * time.Second        // for a running node, because another leader may be elected
 )
 
 // unlessForked runs f with a context that is cancelled if the log turns out to have diverged.
@@ -54,7 +54,7 @@ func (n *Node) rejoin(ctx context.Context) error {
 		return nil // the leader has changed
 	}
 	id := n.Identity()
-	replica, err := n.askAdmission(ctx, n.home(fork.Leader), id.MetadataReplica)
+	replica, err := n.requestAdmission(ctx, n.nodeOf(fork.Leader), id.MetadataReplica)
 	if err != nil {
 		n.cfg.Logger.Warn("metadata log has diverged and cannot be replaced yet", "why", fork.String(), "err", err)
 		select {
@@ -85,12 +85,12 @@ func (n *Node) replaceLost(ctx context.Context, cmd *controller.AdmitNode) (*con
 	if err := controller.Allowed(n.Image(), kind, version); err != nil {
 		return nil, err
 	}
-	result, err := n.proposeHere(ctx, raftlog.Command{Kind: kind, Version: version, Body: data})
+	result, err := n.proposeLocal(ctx, raftlog.Command{Kind: kind, Version: version, Body: data})
 	if err != nil {
 		return nil, err
 	}
-	if refused, ok := result.(error); ok {
-		return nil, refused
+	if rejected, ok := result.(error); ok {
+		return nil, rejected
 	}
 	return result.(*controller.AdmitNodeResult), nil
 }
@@ -106,7 +106,7 @@ func (n *Node) Forked(ctx context.Context) error {
 			since = time.Time{}
 		case since.IsZero():
 			since = time.Now()
-		case time.Since(since) > forkPatience:
+		case time.Since(since) > forkGracePeriod:
 			return fmt.Errorf("%w: %v; restart the node to replicate the leader's log", errForked, fork)
 		}
 	}

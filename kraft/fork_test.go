@@ -13,7 +13,7 @@ import (
 
 // Directories copied at different times form one quorum that tolerates the loss of any node. The replica with the
 // latest copy adopts the log of the majority that continued without it.
-func TestCopiesOfDifferentMoments(t *testing.T) {
+func TestDivergedCopiesConverge(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster()
 		defer c.stop(t)

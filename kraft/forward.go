@@ -25,11 +25,11 @@ const markBytes = 16
 
 // Request types between the nodes of a cluster: the first byte of a request.
 const (
-	askPropose = 1
-	askBeat    = 2
-	askQuorum  = 3
-	askLevel   = 4
-	askUsage   = 5
+	requestPropose   = 1
+	requestHeartbeat = 2
+	requestQuorum    = 3
+	requestLevel     = 4
+	requestUsage     = 5
 )
 
 // The leader's status for a proposal: the first byte of a response.
@@ -40,21 +40,21 @@ const (
 )
 
 // handleRequest serves requests from the other nodes of the cluster.
-func (n *Node) answer(ctx context.Context, body []byte) ([]byte, error) {
+func (n *Node) handleRequest(ctx context.Context, body []byte) ([]byte, error) {
 	if len(body) == 0 {
 		return nil, errors.New("empty request")
 	}
 	switch body[0] {
-	case askPropose:
-		return n.answerProposal(ctx, body[1:])
-	case askBeat:
-		return n.answerBeat(body[1:])
-	case askQuorum:
+	case requestPropose:
+		return n.handleProposal(ctx, body[1:])
+	case requestHeartbeat:
+		return n.handleHeartbeat(body[1:])
+	case requestQuorum:
 		q := n.ownView()
 		return q.encode(), nil
-	case askLevel:
+	case requestLevel:
 		return n.ownLevel(), nil
-	case askUsage:
+	case requestUsage:
 		return json.Marshal(n.ownUsage())
 	default:
 		return nil, fmt.Errorf("unknown request type %d", body[0])
@@ -65,8 +65,8 @@ func (n *Node) answer(ctx context.Context, body []byte) ([]byte, error) {
 var errNotStored = errors.New("the command was not stored")
 
 const (
-	forwardTimeout = 5 * time.Second
-	forwardPause   = 50 * time.Millisecond // delay before a retry at the same leader
+	forwardTimeout    = 5 * time.Second
+	forwardRetryDelay = 50 * time.Millisecond // delay before a retry at the same leader
 )
 
 // forward sends a command to the quorum leader and waits for the result from the local state machine.
@@ -75,16 +75,16 @@ func (n *Node) forward(ctx context.Context, leader image.NodeID, kind, version u
 	mark := binary.BigEndian.AppendUint64(append([]byte{}, n.process[:]...), n.proposals.Add(1))
 	result := n.machine.expect(string(mark))
 	defer n.machine.forget(string(mark))
-	body := append([]byte{askPropose, kind, version}, mark...)
+	body := append([]byte{requestPropose, kind, version}, mark...)
 	call, cancel := context.WithTimeout(ctx, forwardTimeout)
 	defer cancel()
-	go n.untilOvertaken(call, term, cancel)
+	go n.cancelOnNewTerm(call, term, cancel)
 	reply, err := n.cfg.Network.Call(call, leader, append(body, data...))
 	switch {
 	case errors.Is(err, ErrNotSent), err == nil && len(reply) > 0 && reply[0] == proposalNotStored:
 		return nil, errNotStored
 	case err != nil, len(reply) == 0 || reply[0] != proposalApplied:
-		if n.overtaken(ctx, term, result) {
+		if n.superseded(ctx, term, result) {
 			return nil, errNotStored
 		}
 	}
@@ -100,11 +100,11 @@ func (n *Node) forward(ctx context.Context, leader image.NodeID, kind, version u
 
 // cancelOnNewTerm cancels a call to the leader of a term once a later term has a leader, because a hung leader never
 // responds.
-func (n *Node) untilOvertaken(call context.Context, term raftlog.Term, giveUp context.CancelFunc) {
+func (n *Node) cancelOnNewTerm(call context.Context, term raftlog.Term, cancel context.CancelFunc) {
 	for {
 		changed := n.log.LeaderChanged()
 		if leader, now := n.log.Leader(); leader != 0 && now > term {
-			giveUp()
+			cancel()
 			return
 		}
 		select {
@@ -117,7 +117,7 @@ func (n *Node) untilOvertaken(call context.Context, term raftlog.Term, giveUp co
 
 // superseded reports whether a command sent to the leader of a term can no longer be committed: this node has caught up
 // with a later leader's log, and no result has arrived.
-func (n *Node) overtaken(ctx context.Context, term raftlog.Term, result <-chan any) bool {
+func (n *Node) superseded(ctx context.Context, term raftlog.Term, result <-chan any) bool {
 	for {
 		changed, now := n.log.LeaderChanged(), raftlog.Term(0)
 		if leader, t := n.log.Leader(); leader != 0 {
@@ -132,7 +132,7 @@ func (n *Node) overtaken(ctx context.Context, term raftlog.Term, result <-chan a
 		case <-n.ctx.Done():
 			return false
 		case <-changed:
-		case <-time.After(forwardPause):
+		case <-time.After(forwardRetryDelay):
 		}
 		if len(result) > 0 {
 			return false
@@ -141,7 +141,7 @@ func (n *Node) overtaken(ctx context.Context, term raftlog.Term, result <-chan a
 }
 
 // handleProposal proposes a command forwarded by another node.
-func (n *Node) answerProposal(ctx context.Context, b []byte) ([]byte, error) {
+func (n *Node) handleProposal(ctx context.Context, b []byte) ([]byte, error) {
 	if len(b) < 2+markBytes {
 		return nil, errors.New("truncated proposal")
 	}
@@ -149,7 +149,7 @@ func (n *Node) answerProposal(ctx context.Context, b []byte) ([]byte, error) {
 	if _, err := controller.DecodeCommand(kind, version, data); err != nil {
 		return nil, err
 	}
-	_, err := n.proposeHere(ctx, raftlog.Command{Kind: kind, Version: version, Head: mark, Body: data})
+	_, err := n.proposeLocal(ctx, raftlog.Command{Kind: kind, Version: version, Head: mark, Body: data})
 	switch {
 	case errors.Is(err, raftlog.ErrUnknownOutcome):
 		return []byte{proposalUnknown}, nil
@@ -160,23 +160,23 @@ func (n *Node) answerProposal(ctx context.Context, b []byte) ([]byte, error) {
 }
 
 // heartbeatRequest is the wire form of a heartbeat.
-type beat struct {
+type heartbeatRequest struct {
 	Node        image.NodeID
 	Incarnation image.UUID
 	Shown       bool // the node wants to be unfenced
 }
 
-func (b *beat) encode() []byte {
+func (b *heartbeatRequest) encode() []byte {
 	var w enc.Writer
-	w.Uint(askBeat)
+	w.Uint(requestHeartbeat)
 	w.Int(int64(b.Node))
 	w.UUID(b.Incarnation)
 	w.Bool(b.Shown)
 	return w.Bytes()
 }
 
-func decodeBeat(data []byte) (beat, error) {
+func decodeHeartbeat(data []byte) (heartbeatRequest, error) {
 	r := enc.NewReader(data)
-	b := beat{Node: image.NodeID(r.Int(0, math.MaxInt32)), Incarnation: r.UUID(), Shown: r.Bool()}
+	b := heartbeatRequest{Node: image.NodeID(r.Int(0, math.MaxInt32)), Incarnation: r.UUID(), Shown: r.Bool()}
 	return b, r.Close()
 }

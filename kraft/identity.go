@@ -25,7 +25,7 @@ var (
 	ErrCopiedDirectory  = controller.ErrCopiedDirectory
 	ErrMetadataMissing  = errors.New("the data directory has lost its metadata log")
 	ErrIdentityMissing  = errors.New("the data directory has a metadata log or shards but no identity")
-	ErrIdentityDamaged  = errors.New("the identity file of the data directory is corrupt")
+	ErrIdentityCorrupt  = errors.New("the identity file of the data directory is corrupt")
 	ErrIdentityNotSaved = errors.New("the identity file of the data directory cannot be written")
 )
 
@@ -69,8 +69,8 @@ func (id *Identity) bootstrap() []raftlog.ReplicaID {
 }
 
 // reject returns an error with a user-facing message that wraps the sentinel cause.
-func refuse(cause error, format string, args ...any) error {
-	return &controller.Refusal{Sentence: fmt.Sprintf(format, args...), Cause: cause}
+func reject(cause error, format string, args ...any) error {
+	return &controller.Rejection{Message: fmt.Sprintf(format, args...), Cause: cause}
 }
 
 // registered reports whether the directory has ever attempted to register its node. By then its metadata log contains
@@ -93,7 +93,7 @@ func (id *Identity) registration(listeners []image.Listener) *controller.Registe
 // has exactly one predecessor, and the file names a new incarnation only when the image holds that predecessor.
 // Regardless of crashes and late commits, the image holds one of the two incarnations in the file. Only another copy of
 // the directory can register a different one.
-func (id Identity) succeed(incarnation image.UUID, img *image.Image, register func(Identity) error) (Identity, error) {
+func (id Identity) nextIncarnation(incarnation image.UUID, img *image.Image, register func(Identity) error) (Identity, error) {
 	node, ok := img.Node(id.NodeID)
 	if id.registered() && (!ok || node.Incarnation != id.Incarnation) {
 		if err := register(id); err != nil {
@@ -112,7 +112,7 @@ func readIdentity(fs vfs.FS, dir string) (Identity, bool, error) {
 	case errors.Is(err, vfs.ErrNotExist):
 		return Identity{}, false, nil
 	case errors.Is(err, vfs.ErrTooLarge):
-		return Identity{}, false, fmt.Errorf("%w: %w", err, ErrIdentityDamaged)
+		return Identity{}, false, fmt.Errorf("%w: %w", err, ErrIdentityCorrupt)
 	case err != nil:
 		return Identity{}, false, fmt.Errorf("reading %s: %w", name, err)
 	}
@@ -178,17 +178,17 @@ func parseIdentity(text string) (id Identity, err error) {
 		}
 		key, value, ok := strings.Cut(line, "=")
 		if !ok {
-			return id, fmt.Errorf("line %q is not key=value: %w", line, ErrIdentityDamaged)
+			return id, fmt.Errorf("line %q is not key=value: %w", line, ErrIdentityCorrupt)
 		}
 		values[strings.TrimSpace(key)] = strings.TrimSpace(value)
 	}
 	if v := values["version"]; v != "1" {
-		return id, fmt.Errorf("version=%q, but this build supports only version 1: %w", v, ErrIdentityDamaged)
+		return id, fmt.Errorf("version=%q, but this build supports only version 1: %w", v, ErrIdentityCorrupt)
 	}
 	var errs []error
 	read := func(key string, parse func(string) error) {
 		if err := parse(values[key]); err != nil {
-			errs = append(errs, fmt.Errorf("%s=%q: %w", key, values[key], ErrIdentityDamaged))
+			errs = append(errs, fmt.Errorf("%s=%q: %w", key, values[key], ErrIdentityCorrupt))
 		}
 	}
 	uuid := func(into *image.UUID) func(string) error {
@@ -197,7 +197,7 @@ func parseIdentity(text string) (id Identity, err error) {
 	read("cluster.id", func(v string) error {
 		id.ClusterID = v
 		if v == "" && values["metadata.replica.id"] != "0" { // both are unknown until the cluster is bootstrapped
-			return ErrIdentityDamaged
+			return ErrIdentityCorrupt
 		}
 		return nil
 	})
@@ -211,7 +211,7 @@ func parseIdentity(text string) (id Identity, err error) {
 		n, err := strconv.ParseUint(v, 10, 64)
 		id.MetadataReplica = raftlog.ReplicaID(n)
 		if n == 0 && id.ClusterID != "" {
-			return ErrIdentityDamaged
+			return ErrIdentityCorrupt
 		}
 		return err
 	})

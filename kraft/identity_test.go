@@ -38,11 +38,11 @@ func TestIdentityText(t *testing.T) {
 		{"founders=2@", "founders=2,"},
 	} {
 		text := strings.Replace(formatIdentity(want), damage.from, damage.to, 1)
-		if got, err := parseIdentity(text); !errors.Is(err, ErrIdentityDamaged) {
+		if got, err := parseIdentity(text); !errors.Is(err, ErrIdentityCorrupt) {
 			t.Errorf("%q for %q is read as %+v, %v", damage.to, damage.from, got, err)
 		}
 	}
-	if _, err := parseIdentity(""); !errors.Is(err, ErrIdentityDamaged) {
+	if _, err := parseIdentity(""); !errors.Is(err, ErrIdentityCorrupt) {
 		t.Errorf("an empty file: %v", err)
 	}
 }
@@ -101,7 +101,7 @@ func newConfig(fs vfs.FS) Config {
 	return Config{FS: fs, Dir: "data", NodeID: 1, Rand: rand.Reader}
 }
 
-func TestOpenDirectoryRefuses(t *testing.T) {
+func TestOpenDirectoryRejects(t *testing.T) {
 	write := func(name string) func(vfs.FS) error {
 		return func(fs vfs.FS) error {
 			f, err := fs.Create(name)
@@ -130,7 +130,7 @@ func TestOpenDirectoryRefuses(t *testing.T) {
 			says: `data holds logs but no meta.properties; restore that file or start with an empty directory`},
 		{name: "identity lost, shards there", prepare: []func(vfs.FS) error{mkdir("data/shards/0")}, want: ErrIdentityMissing,
 			says: `data holds logs but no meta.properties; restore that file or start with an empty directory`},
-		{name: "identity emptied", prepare: []func(vfs.FS) error{mkdir("data"), write("data/meta.properties")}, want: ErrIdentityDamaged,
+		{name: "identity emptied", prepare: []func(vfs.FS) error{mkdir("data"), write("data/meta.properties")}, want: ErrIdentityCorrupt,
 			says: `data/meta.properties: version="", but this build supports only version 1`},
 	}
 	for _, test := range tests {

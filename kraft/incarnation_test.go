@@ -16,10 +16,10 @@ var errKilled = errors.New("killed")
 // history is a node's state after a series of kills: its identity file, the quorum's image, and the registrations that
 // were sent. Any of those registrations can arrive, or arrive again, at any time.
 type history struct {
-	file Identity
-	img  *image.Image
-	sent []*controller.RegisterNode
-	told string // readable trace for failure messages
+	file  Identity
+	img   *image.Image
+	sent  []*controller.RegisterNode
+	trace string // readable trace for failure messages
 }
 
 func newHistory(t *testing.T) *history {
@@ -34,7 +34,7 @@ func (h *history) clone() *history {
 	return &c
 }
 
-func (h *history) tell(format string, args ...any) { h.told += fmt.Sprintf(format, args...) + "; " }
+func (h *history) record(format string, args ...any) { h.trace += fmt.Sprintf(format, args...) + "; " }
 
 // key identifies a state.
 func (h *history) key() string {
@@ -65,7 +65,7 @@ func (h *history) arrive(choose func(int) int) {
 	}
 	if i := choose(len(reached)); i > 0 {
 		h.img = reached[i]
-		h.tell("late arrivals make the image's %d", incarnationIn(h.img))
+		h.record("late arrivals make the image's %d", incarnationIn(h.img))
 	}
 }
 
@@ -75,10 +75,10 @@ func (h *history) start(incarnation byte, opened *image.Image, choose func(int) 
 		if choose(2) == 0 {
 			return nil
 		}
-		h.tell("killed %s", when)
+		h.record("killed %s", when)
 		return errKilled
 	}
-	h.tell("start %d", incarnation)
+	h.record("start %d", incarnation)
 	if err := checkDirectory("data", h.file, opened); err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (h *history) start(incarnation byte, opened *image.Image, choose func(int) 
 		return err
 	}
 	seen := []*image.Image{h.img, opened}[choose(2)] // a follower's image may be stale
-	next, err := h.file.succeed(image.UUID{incarnation}, seen, register)
+	next, err := h.file.nextIncarnation(image.UUID{incarnation}, seen, register)
 	if err != nil {
 		return err
 	}
@@ -142,7 +142,7 @@ func histories(t *testing.T, starts byte) []*history {
 				h := before.clone()
 				h.arrive(choose)
 				if err := h.start(incarnation, h.img, choose); err != nil && !errors.Is(err, errKilled) {
-					t.Fatalf("%s%v", h.told, err)
+					t.Fatalf("%s%v", h.trace, err)
 				}
 				if key := h.key(); !known[key] {
 					known[key] = true
@@ -165,21 +165,21 @@ func TestKilledStartsKeepTheirDirectory(t *testing.T) {
 
 // The directory is copied after each history. Once one copy has started, the other is rejected, whether it was opened
 // before or after.
-func TestCopiesAreRefused(t *testing.T) {
+func TestCopiesAreRejected(t *testing.T) {
 	never := func(int) int { return 0 }
 	for _, before := range histories(t, 3) {
 		first := before.clone()
 		if err := first.start(100, first.img, never); err != nil {
-			t.Fatalf("%s%v", first.told, err)
+			t.Fatalf("%s%v", first.trace, err)
 		}
 		for _, opened := range []*image.Image{before.img, first.img} {
 			explore(func(choose func(int) int) {
 				second := first.clone()
 				second.file = before.file
-				second.tell("start of a copy")
+				second.record("start of a copy")
 				err := second.start(200, opened, choose)
 				if !errors.Is(err, controller.ErrCopiedDirectory) && !errors.Is(err, errKilled) {
-					t.Fatalf("%s%v", second.told, err)
+					t.Fatalf("%s%v", second.trace, err)
 				}
 			})
 		}

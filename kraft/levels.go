@@ -17,9 +17,9 @@ var ErrTooOld = errors.New("this version is too old for the cluster")
 // level immediately.
 func (n *Node) checkLevel(ctx context.Context) error {
 	img := n.Image()
-	if level := img.FeatureLevel(); level > n.cfg.knows {
+	if level := img.FeatureLevel(); level > n.cfg.maxLevel {
 		return fmt.Errorf("%w: its metadata has feature level %d, but this version supports up to %d; start the node with its previous version",
-			ErrTooOld, level, n.cfg.knows)
+			ErrTooOld, level, n.cfg.maxLevel)
 	}
 	if others, all := n.others(img); all && len(others) == 0 {
 		return n.raiseLevel(ctx)
@@ -31,21 +31,21 @@ func (n *Node) checkLevel(ctx context.Context) error {
 // implement the level request supports only the first level.
 func (n *Node) raiseLevel(ctx context.Context) error {
 	img := n.Image()
-	if img.FeatureLevel() >= n.cfg.knows {
+	if img.FeatureLevel() >= n.cfg.maxLevel {
 		return nil
 	}
 	others, all := n.others(img)
 	if !all {
 		return nil
 	}
-	level := n.cfg.knows
+	level := n.cfg.maxLevel
 	for _, other := range others {
-		answer, err := n.cfg.Network.Call(ctx, other, []byte{askLevel})
+		response, err := n.cfg.Network.Call(ctx, other, []byte{requestLevel})
 		if err != nil {
 			n.cfg.Logger.Debug("node did not report its feature level", "node", other, "err", err)
 			return nil
 		}
-		r := enc.NewReader(answer)
+		r := enc.NewReader(response)
 		level = min(level, r.Int32())
 		if err := r.Close(); err != nil {
 			return err
@@ -83,6 +83,6 @@ func (n *Node) others(img *image.Image) (nodes []image.NodeID, all bool) {
 
 func (n *Node) ownLevel() []byte {
 	var w enc.Writer
-	w.Int(int64(n.cfg.knows))
+	w.Int(int64(n.cfg.maxLevel))
 	return w.Bytes()
 }

@@ -17,7 +17,7 @@ func TestRollingUpgrade(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster()
 		defer c.stop(t)
-		old := func(cfg *Config) { cfg.knows = 1 }
+		old := func(cfg *Config) { cfg.maxLevel = 1 }
 		c.adapt = old
 		c.start(t, 1, 2, 3)
 		c.adapt = nil
@@ -58,12 +58,12 @@ func TestRollingUpgrade(t *testing.T) {
 }
 
 // A single node raises its feature level without waiting.
-func TestALoneNodeIsUpgraded(t *testing.T) {
+func TestSingleNodeUpgrade(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cfg := config(vfs.NewFault(1))
-		cfg.knows = 1
+		cfg.maxLevel = 1
 		stop(t, start(t, cfg))
-		cfg.knows, cfg.Rack = 0, "west"
+		cfg.maxLevel, cfg.Rack = 0, "west"
 		n := start(t, cfg)
 		defer stop(t, n)
 		if level := n.Image().FeatureLevel(); level != controller.FeatureLevel {

@@ -108,7 +108,7 @@ func (m *machine) publish() {
 func (m *machine) changed(after uint64) <-chan struct{} {
 	next := m.next.Next()
 	if m.published.Load().Version() > after {
-		return notify.Over
+		return notify.Closed
 	}
 	return next
 }

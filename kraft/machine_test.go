@@ -78,7 +78,7 @@ func dump(img *image.Image) string {
 
 // The test runs random histories with checkpoints at random points, some of them abandoned. A machine restored from a
 // checkpoint plus the log tail, and one replayed from the whole log, must equal the live machine.
-func TestRestoredIsReplayed(t *testing.T) {
+func TestRestoreEqualsReplay(t *testing.T) {
 	for seed := range uint64(20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 77))
@@ -219,7 +219,7 @@ func TestUndecodableCommand(t *testing.T) {
 	}
 }
 
-func TestChangedWaitsForANewerImage(t *testing.T) {
+func TestChangedWaitsForNewerImage(t *testing.T) {
 	m := newMachine()
 	waiting := m.changed(0)
 	select {
@@ -246,7 +246,7 @@ func TestChangedWaitsForANewerImage(t *testing.T) {
 	}
 }
 
-func TestRestoreRefusesBadRecords(t *testing.T) {
+func TestRestoreRejectsBadRecords(t *testing.T) {
 	for name, records := range map[string]map[string]string{
 		"unknown kind":  {"\x63x": "\x01"},
 		"cut record":    {"\x05orders": "\x01"},

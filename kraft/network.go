@@ -16,7 +16,7 @@ type Network interface {
 	Identify(Identity)
 	// Serve registers the request handlers: introduce for nodes that may have no cluster yet, handle for members of
 	// this cluster.
-	Serve(introduce, answer func(ctx context.Context, body []byte) ([]byte, error))
+	Serve(introduce, handle func(ctx context.Context, body []byte) ([]byte, error))
 	// Introduce sends a request to a node that may not belong to a cluster yet.
 	Introduce(ctx context.Context, to image.NodeID, body []byte) ([]byte, error)
 	// Call sends a request to a member of this cluster. An error that wraps ErrNotSent means that the node did not
@@ -40,7 +40,7 @@ func (c *Config) alone() bool {
 }
 
 // nodeOf returns the node that hosts a replica of the metadata log.
-func (n *Node) home(replica raftlog.ReplicaID) image.NodeID {
+func (n *Node) nodeOf(replica raftlog.ReplicaID) image.NodeID {
 	if q, ok := n.Image().Quorum(); ok {
 		for _, m := range q.Members {
 			if m.Replica == uint64(replica) {
@@ -56,26 +56,26 @@ func (n *Node) home(replica raftlog.ReplicaID) image.NodeID {
 }
 
 // reconcileInterval is the interval between reconciliation rounds.
-const tendInterval = 500 * time.Millisecond
+const reconcileInterval = 500 * time.Millisecond
 
 // runReconciler runs while this node leads the quorum. It converges the metadata log's membership on the image, and
 // assigns missing shards and replicas to nodes.
-func (n *Node) tend(ctx context.Context) {
+func (n *Node) runReconciler(ctx context.Context) {
 	var b balancer
 	for ctx.Err() == nil {
 		once, cancel := context.WithTimeout(ctx, forwardTimeout)
-		if err := n.tendOnce(once, &b); err != nil && ctx.Err() == nil && !errors.Is(err, raftlog.ErrNotLeader) {
+		if err := n.reconcileCluster(once, &b); err != nil && ctx.Err() == nil && !errors.Is(err, raftlog.ErrNotLeader) {
 			n.cfg.Logger.Warn("cluster reconciliation failed; retrying", "err", err)
 		}
 		cancel()
 		select {
-		case <-time.After(tendInterval):
+		case <-time.After(reconcileInterval):
 		case <-ctx.Done():
 		}
 	}
 }
 
-func (n *Node) tendOnce(ctx context.Context, b *balancer) error {
+func (n *Node) reconcileCluster(ctx context.Context, b *balancer) error {
 	q, known := n.Image().Quorum()
 	if !known {
 		_, err := n.Propose(ctx, &controller.FoundQuorum{Members: n.founders()})
@@ -87,7 +87,7 @@ func (n *Node) tendOnce(ctx context.Context, b *balancer) error {
 	}
 	// A failed change of the quorum's membership must not hold up the shards.
 	_, err := n.log.Reconfigure(ctx, members)
-	return errors.Join(err, n.raiseLevel(ctx), n.provide(ctx), n.balance(ctx, b))
+	return errors.Join(err, n.raiseLevel(ctx), n.applyRequiredMoves(ctx), n.balance(ctx, b))
 }
 
 // founders returns the initial members of the quorum.
@@ -108,5 +108,5 @@ func (n *Node) QuorumLeader() image.NodeID {
 	if replica == n.Identity().MetadataReplica {
 		return n.cfg.NodeID
 	}
-	return n.home(replica)
+	return n.nodeOf(replica)
 }

@@ -23,26 +23,26 @@ type Node struct {
 	machine *machine
 	log     *raftlog.Log
 
-	began     time.Time
-	opened    atomic.Bool // the log is open
-	founding  atomic.Pointer[founding]
-	process   [8]byte       // random prefix of this process's proposal marks
-	proposals atomic.Uint64 // counter for proposal marks
-	answered  atomic.Int64  // uptime at the last heartbeat response from a remote quorum leader
+	began            time.Time
+	opened           atomic.Bool // the log is open
+	initial          atomic.Pointer[bootstrapState]
+	process          [8]byte       // random prefix of this process's proposal marks
+	proposals        atomic.Uint64 // counter for proposal marks
+	lastHeartbeatAck atomic.Int64  // uptime at the last heartbeat response from a remote quorum leader
 
-	watching sync.Mutex
-	watch    sessions // guarded by watching; the other nodes' heartbeats, while this one leads the quorum
+	watchMu sync.Mutex
+	watch   sessions // guarded by watching; the other nodes' heartbeats, while this one leads the quorum
 
-	turn chan struct{} // semaphore that serializes registration changes
+	registerLock chan struct{} // semaphore that serializes registration changes
 
 	mu       sync.Mutex
 	identity Identity // guarded by mu; changed only while holding registerLock
 	presence presence // guarded by mu; changed only while holding registerLock
 
-	stop    context.CancelFunc
-	ctx     context.Context
-	beating sync.WaitGroup
-	closed  sync.Once
+	stop       context.CancelFunc
+	ctx        context.Context
+	heartbeats sync.WaitGroup
+	closed     sync.Once
 }
 
 // Open opens the data directory's metadata log and waits until all committed entries are applied. A new directory
@@ -57,10 +57,10 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{cfg: cfg, machine: newMachine(), turn: make(chan struct{}, 1), identity: identity}
+	n := &Node{cfg: cfg, machine: newMachine(), registerLock: make(chan struct{}, 1), identity: identity}
 	n.watch.timeout, n.began = cfg.Options.Session, time.Now()
 	n.watch.lead(0)
-	n.founding.Store(&founding{voters: cfg.Voters})
+	n.initial.Store(&bootstrapState{voters: cfg.Voters})
 	if _, err := io.ReadFull(cfg.Rand, n.process[:]); err != nil {
 		return nil, err
 	}
@@ -78,7 +78,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, errors.Join(err, n.Close())
 	}
-	n.answered.Store(int64(n.uptime()))
+	n.lastHeartbeatAck.Store(int64(n.uptime()))
 	return n, nil
 }
 
@@ -101,7 +101,7 @@ func (n *Node) openLog(ctx context.Context) (err error) {
 		Metrics: n.cfg.Metrics,
 	}
 	if n.cfg.Network != nil {
-		config.Transport = n.cfg.Network.Transport(config.UID, n.home)
+		config.Transport = n.cfg.Network.Transport(config.UID, n.nodeOf)
 	}
 	n.log, err = openRepaired(ctx, config)
 	if errors.Is(err, raftlog.ErrReplaced) { // the directory has been assigned a new replica id
@@ -116,7 +116,7 @@ func (n *Node) openLog(ctx context.Context) (err error) {
 	if n.cfg.Network != nil {
 		n.cfg.Network.Locate(n)
 		n.cfg.Network.Attach(config.UID, n.log)
-		n.cfg.Network.Serve(n.introduce, n.answer)
+		n.cfg.Network.Serve(n.introduce, n.handleRequest)
 	}
 	return nil
 }
@@ -159,7 +159,7 @@ func (n *Node) awaitQuorum(ctx context.Context) error {
 // a crash before the commit, the next start proposes it again.
 func (n *Node) bootstrap(ctx context.Context) error {
 	cmd := &controller.Bootstrap{
-		ClusterID: n.identity.ClusterID, FeatureLevel: n.cfg.knows, Slots: int32(n.cfg.Options.Slots),
+		ClusterID: n.identity.ClusterID, FeatureLevel: n.cfg.maxLevel, Slots: int32(n.cfg.Options.Slots),
 	}
 	if n.Identity().Bare {
 		_, err := n.Propose(ctx, cmd) // the reconciler creates the shards later
@@ -242,8 +242,8 @@ func (n *Node) Close() error {
 	var err error
 	n.closed.Do(func() {
 		n.stop()
-		n.turn <- struct{}{} // waits for a running registration and blocks new ones
-		n.beating.Wait()
+		n.registerLock <- struct{}{} // waits for a running registration and blocks new ones
+		n.heartbeats.Wait()
 		err = n.log.Close()
 	})
 	return err

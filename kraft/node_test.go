@@ -295,7 +295,7 @@ func TestMixedDirectories(t *testing.T) {
 	foreign := newest
 	foreign.ClusterID = "another"
 	must.OK(t, writeIdentity(fs, "data", foreign))
-	if _, err := Open(t.Context(), config(fs)); !errors.Is(err, raftlog.ErrForeign) {
+	if _, err := Open(t.Context(), config(fs)); !errors.Is(err, raftlog.ErrWrongLog) {
 		t.Errorf("log of another cluster: %v", err)
 	}
 	must.OK(t, errors.Join(writeIdentity(fs, "data", newest), fs.RemoveAll(path.Join("data", MetadataDir))))
@@ -304,7 +304,7 @@ func TestMixedDirectories(t *testing.T) {
 	}
 }
 
-func TestOpenRefusesBadOptions(t *testing.T) {
+func TestOpenRejectsBadOptions(t *testing.T) {
 	for name, change := range map[string]func(*Config){
 		"node id":   func(c *Config) { c.NodeID = -1 },
 		"shards":    func(c *Config) { c.Options.ShardsPerNode = 2000 },
@@ -370,7 +370,7 @@ func TestFencing(t *testing.T) {
 
 // The test fills several segments and waits for a heartbeat. Checkpointed entries are removed from the log, and a
 // restart still recovers everything.
-func TestLogIsShortened(t *testing.T) {
+func TestLogIsTruncated(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cfg := config(vfs.NewMemory())
 		cfg.Options.Log.CheckpointBytes = 64 << 10

@@ -54,7 +54,7 @@ type Config struct {
 	Metrics *metrics.Registry // registry for the log's metrics; may be nil
 	Rand    io.Reader         // for ids; default crypto/rand
 
-	knows int32 // the highest supported feature level, controller.FeatureLevel; tests lower it to simulate older nodes
+	maxLevel int32 // the highest supported feature level, controller.FeatureLevel; tests lower it to simulate older nodes
 }
 
 // Discovery is the result of probing the addresses in controller.quorum.bootstrap.servers.
@@ -145,7 +145,7 @@ func (c Config) withDefaults() Config {
 	if c.Rand == nil {
 		c.Rand = rand.Reader
 	}
-	c.knows = cmp.Or(c.knows, controller.FeatureLevel)
+	c.maxLevel = cmp.Or(c.maxLevel, controller.FeatureLevel)
 	if c.Policy == nil {
 		c.Policy = defaultPolicy
 	}

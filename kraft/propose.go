@@ -29,12 +29,12 @@ func (n *Node) Propose(ctx context.Context, cmd controller.Command) (any, error)
 	}
 	for {
 		changed := n.log.LeaderChanged()
-		result, err := n.proposeSomewhere(ctx, kind, version, data)
+		result, err := n.proposeOrForward(ctx, kind, version, data)
 		if errors.Is(err, raftlog.ErrNotLeader) || errors.Is(err, errNotStored) {
 			select {
 			case <-changed:
 				continue
-			case <-time.After(forwardPause):
+			case <-time.After(forwardRetryDelay):
 				continue
 			case <-n.ctx.Done():
 				err = raftlog.ErrClosed
@@ -54,10 +54,10 @@ func (n *Node) Propose(ctx context.Context, cmd controller.Command) (any, error)
 
 // proposeOrForward proposes a command locally or forwards it to the quorum leader. An error from the state machine is
 // returned as the result.
-func (n *Node) proposeSomewhere(ctx context.Context, kind, version uint8, data []byte) (any, error) {
+func (n *Node) proposeOrForward(ctx context.Context, kind, version uint8, data []byte) (any, error) {
 	leader := n.QuorumLeader()
 	if leader == n.cfg.NodeID || n.cfg.Network == nil {
-		return n.proposeHere(ctx, raftlog.Command{Kind: kind, Version: version, Body: data})
+		return n.proposeLocal(ctx, raftlog.Command{Kind: kind, Version: version, Body: data})
 	}
 	if leader == image.NoNode {
 		return nil, errNotStored
@@ -66,12 +66,12 @@ func (n *Node) proposeSomewhere(ctx context.Context, kind, version uint8, data [
 }
 
 // proposeLocal appends a command to the log if this node leads the quorum.
-func (n *Node) proposeHere(ctx context.Context, c raftlog.Command) (any, error) {
+func (n *Node) proposeLocal(ctx context.Context, c raftlog.Command) (any, error) {
 	for {
 		result, err := n.log.Propose(c).Wait(ctx)
 		switch {
 		case errors.Is(err, raftlog.ErrFull): // not stored: wait for capacity and retry
-			if err = n.log.WaitRoom(ctx); err == nil {
+			if err = n.log.WaitCapacity(ctx); err == nil {
 				continue
 			}
 			return nil, err

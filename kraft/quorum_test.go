@@ -20,33 +20,33 @@ import (
 )
 
 // testNetwork connects the nodes of a test in one process.
-type wires struct {
+type testNetwork struct {
 	mu    sync.Mutex
-	ends  map[image.NodeID]*end
+	ends  map[image.NodeID]*endpoint
 	tasks sync.WaitGroup
 }
 
 // endpoint is one node's Network.
-type end struct {
-	w                 *wires
+type endpoint struct {
+	w                 *testNetwork
 	node              image.NodeID
 	identity          Identity
-	introduce, answer func(context.Context, []byte) ([]byte, error)
+	introduce, handle func(context.Context, []byte) ([]byte, error)
 	log               *raftlog.Log
 	cut               bool
 	hung              bool // accepts calls but never responds
 }
 
-func (w *wires) plug(node image.NodeID) *end {
+func (w *testNetwork) plug(node image.NodeID) *endpoint {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	e := &end{w: w, node: node}
+	e := &endpoint{w: w, node: node}
 	w.ends[node] = e
 	return e
 }
 
 // reach returns the other endpoint, or nil if either is disconnected.
-func (e *end) reach(to image.NodeID) *end {
+func (e *endpoint) reach(to image.NodeID) *endpoint {
 	e.w.mu.Lock()
 	defer e.w.mu.Unlock()
 	if other := e.w.ends[to]; other != nil && !other.cut && !e.cut && !other.hung && !e.hung {
@@ -55,51 +55,51 @@ func (e *end) reach(to image.NodeID) *end {
 	return nil
 }
 
-func (e *end) pull() {
+func (e *endpoint) disconnect() {
 	e.w.mu.Lock()
 	defer e.w.mu.Unlock()
 	e.cut = true
 }
 
 // hang makes a node appear to its peers as if stopped by SIGSTOP.
-func (e *end) hang(hung bool) {
+func (e *endpoint) hang(hung bool) {
 	e.w.mu.Lock()
 	defer e.w.mu.Unlock()
 	e.hung = hung
 }
 
-func (e *end) hangs() bool {
+func (e *endpoint) hangs() bool {
 	e.w.mu.Lock()
 	defer e.w.mu.Unlock()
 	return e.hung
 }
 
-func (e *end) Identify(i Identity) {
+func (e *endpoint) Identify(i Identity) {
 	e.w.mu.Lock()
 	defer e.w.mu.Unlock()
 	e.identity = i
 }
 
-func (e *end) Locate(*Node) {}
+func (e *endpoint) Locate(*Node) {}
 
-func (e *end) Serve(introduce, answer func(context.Context, []byte) ([]byte, error)) {
+func (e *endpoint) Serve(introduce, handle func(context.Context, []byte) ([]byte, error)) {
 	e.w.mu.Lock()
 	defer e.w.mu.Unlock()
-	e.introduce, e.answer = introduce, answer
+	e.introduce, e.handle = introduce, handle
 }
 
 // serves returns a node's handlers, or nil if it is unreachable.
-func (e *end) serves(to image.NodeID) (introduce, answer func(context.Context, []byte) ([]byte, error)) {
+func (e *endpoint) serves(to image.NodeID) (introduce, handle func(context.Context, []byte) ([]byte, error)) {
 	other := e.reach(to)
 	if other == nil {
 		return nil, nil
 	}
 	e.w.mu.Lock()
 	defer e.w.mu.Unlock()
-	return other.introduce, other.answer
+	return other.introduce, other.handle
 }
 
-func (e *end) Introduce(ctx context.Context, to image.NodeID, body []byte) ([]byte, error) {
+func (e *endpoint) Introduce(ctx context.Context, to image.NodeID, body []byte) ([]byte, error) {
 	introduce, _ := e.serves(to)
 	if introduce == nil {
 		return nil, ErrNotSent
@@ -107,7 +107,7 @@ func (e *end) Introduce(ctx context.Context, to image.NodeID, body []byte) ([]by
 	return introduce(ctx, body)
 }
 
-func (e *end) Call(ctx context.Context, to image.NodeID, body []byte) ([]byte, error) {
+func (e *endpoint) Call(ctx context.Context, to image.NodeID, body []byte) ([]byte, error) {
 	e.w.mu.Lock()
 	callee := e.w.ends[to]
 	e.w.mu.Unlock()
@@ -115,36 +115,36 @@ func (e *end) Call(ctx context.Context, to image.NodeID, body []byte) ([]byte, e
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
-	_, answer := e.serves(to)
-	if answer == nil {
+	_, handle := e.serves(to)
+	if handle == nil {
 		return nil, ErrNotSent
 	}
-	body, err := answer(ctx, bytes.Clone(body))
+	body, err := handle(ctx, bytes.Clone(body))
 	if e.reach(to) == nil {
 		return nil, errors.New("the connection broke")
 	}
 	return body, err
 }
 
-func (e *end) Attach(_ raftlog.UID, log *raftlog.Log) {
+func (e *endpoint) Attach(_ raftlog.UID, log *raftlog.Log) {
 	e.w.mu.Lock()
 	defer e.w.mu.Unlock()
 	e.log = log
 }
 
-func (e *end) Transport(_ raftlog.UID, home func(raftlog.ReplicaID) image.NodeID) raftlog.Transport {
-	return lane{e, home}
+func (e *endpoint) Transport(_ raftlog.UID, home func(raftlog.ReplicaID) image.NodeID) raftlog.Transport {
+	return testTransport{e, home}
 }
 
-type lane struct {
-	*end
-	home func(raftlog.ReplicaID) image.NodeID
+type testTransport struct {
+	*endpoint
+	nodeOf func(raftlog.ReplicaID) image.NodeID
 }
 
-func (l lane) Send(to raftlog.ReplicaID, m raftlog.Message) {
+func (l testTransport) Send(to raftlog.ReplicaID, m raftlog.Message) {
 	frame := bytes.Join(m.Buffers(), nil)
 	m.Release()
-	other := l.reach(l.home(to))
+	other := l.reach(l.nodeOf(to))
 	if other == nil {
 		return
 	}
@@ -156,8 +156,8 @@ func (l lane) Send(to raftlog.ReplicaID, m raftlog.Message) {
 	}
 }
 
-func (l lane) FetchFile(from raftlog.ReplicaID, file string, off int64, buf []byte) (int, error) {
-	other := l.reach(l.home(from))
+func (l testTransport) FetchFile(from raftlog.ReplicaID, file string, off int64, buf []byte) (int, error) {
+	other := l.reach(l.nodeOf(from))
 	if other == nil {
 		return 0, ErrNotSent
 	}
@@ -169,7 +169,7 @@ func (l lane) FetchFile(from raftlog.ReplicaID, file string, off int64, buf []by
 
 // cluster is a quorum of three on virtual time.
 type cluster struct {
-	*wires
+	*testNetwork
 	disks map[image.NodeID]*vfs.Fault
 	nodes map[image.NodeID]*Node
 
@@ -178,7 +178,7 @@ type cluster struct {
 
 func newCluster() *cluster {
 	return &cluster{
-		wires: &wires{ends: map[image.NodeID]*end{}}, nodes: map[image.NodeID]*Node{}, disks: map[image.NodeID]*vfs.Fault{},
+		testNetwork: &testNetwork{ends: map[image.NodeID]*endpoint{}}, nodes: map[image.NodeID]*Node{}, disks: map[image.NodeID]*vfs.Fault{},
 	}
 }
 
@@ -221,7 +221,7 @@ func (c *cluster) start(t *testing.T, ids ...image.NodeID) {
 // kill disconnects a node before closing it, so that it cannot notify its peers.
 func (c *cluster) kill(t *testing.T, id image.NodeID) {
 	t.Helper()
-	c.ends[id].pull()
+	c.ends[id].disconnect()
 	stop(t, c.nodes[id])
 	delete(c.nodes, id)
 }
@@ -306,7 +306,7 @@ func TestQuorumOfThree(t *testing.T) {
 }
 
 // A command forwarded to a hung leader is sent to the next leader without waiting for a response.
-func TestTheLeaderHangs(t *testing.T) {
+func TestProposalSurvivesHungLeader(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster()
 		defer c.stop(t)
@@ -324,7 +324,7 @@ func TestTheLeaderHangs(t *testing.T) {
 }
 
 // After a power failure on all nodes, they restart without repeating the introductions.
-func TestQuorumStartsAgain(t *testing.T) {
+func TestQuorumRestarts(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster()
 		defer c.stop(t)
@@ -336,7 +336,7 @@ func TestQuorumStartsAgain(t *testing.T) {
 			for id, n := range c.nodes {
 				c.disks[id].Crash()
 				next := c.disks[id].Reboot(vfs.DropUnsynced)
-				c.ends[id].pull()
+				c.ends[id].disconnect()
 				_ = n.Close() // the machine is off; this only stops its goroutines
 				c.disks[id] = next
 				delete(c.nodes, id)
@@ -352,7 +352,7 @@ func TestQuorumStartsAgain(t *testing.T) {
 
 // A voter returns with an empty disk, and a fourth node joins. Both replicate the log, and the new node can become a
 // voter.
-func TestANewDiskAndANewNode(t *testing.T) {
+func TestAdmitNewDiskAndNewNode(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster()
 		defer c.stop(t)
@@ -407,7 +407,7 @@ func TestANewDiskAndANewNode(t *testing.T) {
 	})
 }
 
-func TestWhoFoundsACluster(t *testing.T) {
+func TestResolveCluster(t *testing.T) {
 	voters := []image.NodeID{1, 2, 3}
 	at := func(node image.NodeID) introduction {
 		return introduction{Node: node, Directory: image.UUID{byte(node)}, Voters: voters}
@@ -441,7 +441,7 @@ func TestWhoFoundsACluster(t *testing.T) {
 		{"two clusters", at(3), []introduction{member, elsewhere}, false, "", `node 2 belongs to cluster "c" and node 1 to cluster "d"`},
 		{"they do not agree", at(1), []introduction{stranger}, false, "", "lists nodes [1 2 3] here and [1] on node 3"},
 	} {
-		got, stranger, err := settle(c.self, c.responses)
+		got, stranger, err := resolveCluster(c.self, c.responses)
 		if stranger {
 			got.Cluster += " as a stranger"
 		}

@@ -30,7 +30,7 @@ func defaultPolicy() Policy { return Policy{ReplicationFactor: 3} }
 
 // brokerWait is how long a cluster bootstrapped by dedicated controllers waits, after its first broker registers, for
 // enough brokers to meet the replication factor.
-const gathering = 3 * time.Second
+const brokerWait = 3 * time.Second
 
 // bare reports whether a cluster has no coordinator slots yet, and possibly no shards.
 func bare(img *image.Image) bool { return img.SlotShard(0) == image.NoShard }
@@ -50,11 +50,11 @@ func (n *Node) withPolicy(c placement.Cluster) placement.Cluster {
 
 // applyRequiredMoves creates shards for new nodes, adds missing replicas, and evacuates drained and removed nodes. It
 // also creates the first shards and the coordinator slots of a cluster bootstrapped by dedicated controllers.
-func (n *Node) provide(ctx context.Context) error {
+func (n *Node) applyRequiredMoves(ctx context.Context) error {
 	img := n.Image()
 	c := n.cluster(img)
 	if bare(img) {
-		if c.Nodes = n.gathered(img); len(c.Nodes) == 0 {
+		if c.Nodes = n.initialBrokers(img); len(c.Nodes) == 0 {
 			return nil
 		}
 		c = n.withPolicy(c)
@@ -77,7 +77,7 @@ func (n *Node) provide(ctx context.Context) error {
 	if err := errors.Join(errs...); err != nil || !bare(img) || n.Image().ShardCount() == 0 {
 		return err
 	}
-	_, err := n.Propose(ctx, dealSlots(n.Image()))
+	_, err := n.Propose(ctx, distributeSlots(n.Image()))
 	return err
 }
 
@@ -110,7 +110,7 @@ func (n *Node) move(ctx context.Context, img *image.Image, m placement.Move) err
 	return nil
 }
 
-func dealSlots(img *image.Image) *controller.AssignSlots {
+func distributeSlots(img *image.Image) *controller.AssignSlots {
 	shards := slices.Collect(img.Shards())
 	cmd := &controller.AssignSlots{}
 	for slot := range img.SlotCount() {
@@ -120,9 +120,9 @@ func dealSlots(img *image.Image) *controller.AssignSlots {
 }
 
 // initialBrokers returns the brokers that get the first shards, or none while more may still register.
-func (n *Node) gathered(img *image.Image) (nodes []placement.Node) {
-	n.watching.Lock()
-	defer n.watching.Unlock()
+func (n *Node) initialBrokers(img *image.Image) (nodes []placement.Node) {
+	n.watchMu.Lock()
+	defer n.watchMu.Unlock()
 	first := int64(0)
 	for node := range img.Nodes() {
 		if node.Role == image.ControllerRole || !n.watch.alive(node, n.uptime()) {
@@ -133,7 +133,7 @@ func (n *Node) gathered(img *image.Image) (nodes []placement.Node) {
 			first = node.Registered
 		}
 	}
-	if len(nodes) < n.cfg.Policy().ReplicationFactor && n.log.LogTime()-first < gathering.Milliseconds() {
+	if len(nodes) < n.cfg.Policy().ReplicationFactor && n.log.LogTime()-first < brokerWait.Milliseconds() {
 		return nil
 	}
 	return nodes

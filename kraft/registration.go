@@ -28,7 +28,7 @@ const (
 // Register registers this incarnation of the node, fenced, with its listener addresses, and starts its heartbeats. A
 // later call replaces the addresses.
 func (n *Node) Register(ctx context.Context, listeners []image.Listener) error {
-	ctx, done, err := n.takeTurn(ctx)
+	ctx, done, err := n.lockRegistration(ctx)
 	if err != nil {
 		return err
 	}
@@ -42,7 +42,7 @@ func (n *Node) Register(ctx context.Context, listeners []image.Listener) error {
 		}
 		return nil
 	}
-	identity, presence := n.standing()
+	identity, presence := n.registrationState()
 	if presence == unregistered {
 		if identity, err = n.newIncarnation(identity, register); err != nil {
 			return err
@@ -52,9 +52,9 @@ func (n *Node) Register(ctx context.Context, listeners []image.Listener) error {
 		return err
 	}
 	if presence == unregistered {
-		n.setStanding(identity, hidden)
-		n.beating.Go(n.beat)
-		n.beating.Go(func() { n.log.Lead(n.ctx, n.lead) })
+		n.setRegistrationState(identity, hidden)
+		n.heartbeats.Go(n.runHeartbeats)
+		n.heartbeats.Go(func() { n.log.Lead(n.ctx, n.lead) })
 	}
 	return nil
 }
@@ -66,7 +66,7 @@ func (n *Node) newIncarnation(id Identity, register func(Identity) error) (Ident
 	if err != nil {
 		return id, err
 	}
-	if id, err = id.succeed(incarnation, n.Image(), register); err != nil {
+	if id, err = id.nextIncarnation(incarnation, n.Image(), register); err != nil {
 		return id, err
 	}
 	if err := writeIdentity(n.cfg.FS, n.cfg.Dir, id); err != nil {
@@ -81,34 +81,34 @@ func (n *Node) Show(ctx context.Context) error {
 	if err := n.setPresence(ctx, shown); err != nil || n.cfg.Network != nil {
 		return err
 	}
-	return n.provide(ctx) // a node without peers runs no reconciler
+	return n.applyRequiredMoves(ctx) // a node without peers runs no reconciler
 }
 
 // Hide fences the node before a clean stop.
 func (n *Node) Hide(ctx context.Context) error { return n.setPresence(ctx, hidden) }
 
 func (n *Node) setPresence(ctx context.Context, wanted presence) error {
-	ctx, done, err := n.takeTurn(ctx)
+	ctx, done, err := n.lockRegistration(ctx)
 	if err != nil {
 		return err
 	}
 	defer done()
-	identity, presence := n.standing()
+	identity, presence := n.registrationState()
 	if presence == unregistered {
 		return ErrNotRegistered
 	}
-	n.setStanding(identity, wanted)
+	n.setRegistrationState(identity, wanted)
 	if wanted == shown {
-		n.showUp() // otherwise the leader, without a heartbeat from this incarnation, would fence it at its next check
+		n.sendHeartbeat() // otherwise the leader, without a heartbeat from this incarnation, would fence it at its next check
 	}
 	return n.fence(ctx, identity.Incarnation, wanted == hidden)
 }
 
 // lockRegistration waits for exclusive access to the registration. The returned context is also cancelled when the node
 // closes.
-func (n *Node) takeTurn(ctx context.Context) (_ context.Context, done func(), err error) {
+func (n *Node) lockRegistration(ctx context.Context) (_ context.Context, done func(), err error) {
 	select {
-	case n.turn <- struct{}{}:
+	case n.registerLock <- struct{}{}:
 	case <-ctx.Done():
 		return nil, nil, context.Cause(ctx)
 	case <-n.ctx.Done():
@@ -119,11 +119,11 @@ func (n *Node) takeTurn(ctx context.Context) (_ context.Context, done func(), er
 	return ctx, func() {
 		unhook()
 		cancel()
-		<-n.turn
+		<-n.registerLock
 	}, nil
 }
 
-func (n *Node) standing() (Identity, presence) {
+func (n *Node) registrationState() (Identity, presence) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.identity, n.presence
@@ -135,7 +135,7 @@ func (n *Node) setIdentity(id Identity) {
 	n.identity = id
 }
 
-func (n *Node) setStanding(id Identity, p presence) {
+func (n *Node) setRegistrationState(id Identity, p presence) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.identity, n.presence = id, p
@@ -147,7 +147,7 @@ func (n *Node) fence(ctx context.Context, incarnation image.UUID, fenced bool) e
 }
 
 // runHeartbeats sends heartbeats to the quorum leader and truncates the log, until the node closes.
-func (n *Node) beat() {
+func (n *Node) runHeartbeats() {
 	ticker := time.NewTicker(n.cfg.Options.Heartbeat)
 	defer ticker.Stop()
 	for {
@@ -156,11 +156,11 @@ func (n *Node) beat() {
 		case <-n.ctx.Done():
 			return
 		case <-changed: // notify the new leader immediately
-			n.showUp()
+			n.sendHeartbeat()
 			continue
 		case <-ticker.C:
 		}
-		n.showUp()
+		n.sendHeartbeat()
 		if err := n.log.Compact(n.log.Status().Checkpoint); err != nil {
 			n.cfg.Logger.Warn("failed to truncate the metadata log", "err", err)
 		}
@@ -172,7 +172,7 @@ func (n *Node) lead(ctx context.Context, _ raftlog.Term) {
 	var tasks sync.WaitGroup
 	tasks.Go(func() { n.watchNodes(ctx) })
 	if n.cfg.Network != nil {
-		tasks.Go(func() { n.tend(ctx) })
+		tasks.Go(func() { n.runReconciler(ctx) })
 	}
 	tasks.Wait()
 }
@@ -181,8 +181,8 @@ func (n *Node) lead(ctx context.Context, _ raftlog.Term) {
 // recent heartbeats, so it restarts all sessions.
 func (n *Node) watchNodes(ctx context.Context) {
 	startOver := func() {
-		n.watching.Lock()
-		defer n.watching.Unlock()
+		n.watchMu.Lock()
+		defer n.watchMu.Unlock()
 		n.watch.lead(n.uptime())
 	}
 	startOver()
@@ -192,7 +192,7 @@ func (n *Node) watchNodes(ctx context.Context) {
 			startOver()
 		}
 		last = n.uptime()
-		n.mind(ctx)
+		n.checkSessions(ctx)
 	}
 }
 
@@ -200,43 +200,43 @@ func (n *Node) watchNodes(ctx context.Context) {
 func (n *Node) uptime() time.Duration { return time.Since(n.began) }
 
 // ownHeartbeat returns this node's heartbeat.
-func (n *Node) ownBeat() beat {
-	identity, wanted := n.standing()
-	return beat{Node: n.cfg.NodeID, Incarnation: identity.Incarnation, Shown: wanted == shown}
+func (n *Node) ownHeartbeat() heartbeatRequest {
+	identity, wanted := n.registrationState()
+	return heartbeatRequest{Node: n.cfg.NodeID, Incarnation: identity.Incarnation, Shown: wanted == shown}
 }
 
 // sendHeartbeat sends one heartbeat to the quorum leader. A lost heartbeat is not retried.
-func (n *Node) showUp() {
+func (n *Node) sendHeartbeat() {
 	leader := n.QuorumLeader()
 	if leader == image.NoNode || leader == n.cfg.NodeID {
 		return
 	}
 	ctx, cancel := context.WithTimeout(n.ctx, n.cfg.Options.Session/2)
 	defer cancel()
-	own := n.ownBeat()
+	own := n.ownHeartbeat()
 	if _, err := n.cfg.Network.Call(ctx, leader, own.encode()); err != nil {
 		n.cfg.Logger.Debug("heartbeat to quorum leader failed", "leader", leader, "err", err)
 		return
 	}
-	n.answered.Store(int64(n.uptime()))
+	n.lastHeartbeatAck.Store(int64(n.uptime()))
 }
 
 // QuorumReachable reports whether this node leads the metadata quorum or gets responses from its leader. A non-voter
 // has no other way to detect a lost leader, because it never starts an election.
-func (n *Node) InTouch() bool {
+func (n *Node) QuorumReachable() bool {
 	switch n.QuorumLeader() {
 	case image.NoNode:
 		return false
 	case n.cfg.NodeID:
 		return true
 	default:
-		return n.uptime()-time.Duration(n.answered.Load()) < n.cfg.Options.Session
+		return n.uptime()-time.Duration(n.lastHeartbeatAck.Load()) < n.cfg.Options.Session
 	}
 }
 
 // handleHeartbeat handles another node's heartbeat.
-func (n *Node) answerBeat(data []byte) ([]byte, error) {
-	b, err := decodeBeat(data)
+func (n *Node) handleHeartbeat(data []byte) ([]byte, error) {
+	b, err := decodeHeartbeat(data)
 	if err != nil {
 		return nil, err
 	}
@@ -247,15 +247,15 @@ func (n *Node) answerBeat(data []byte) ([]byte, error) {
 	if !ok || known.Incarnation != b.Incarnation {
 		return nil, fmt.Errorf("this incarnation of node %d is not registered, or has been superseded", b.Node)
 	}
-	n.watching.Lock()
+	n.watchMu.Lock()
 	n.watch.touch(b.Node, b.Incarnation, n.uptime())
-	n.watching.Unlock()
+	n.watchMu.Unlock()
 	n.unfence(n.ctx, &b)
 	return nil, nil
 }
 
 // unfence unfences a serving node that was fenced because its session expired.
-func (n *Node) unfence(ctx context.Context, b *beat) {
+func (n *Node) unfence(ctx context.Context, b *heartbeatRequest) {
 	if known, ok := n.Image().Node(b.Node); !b.Shown || !ok || !known.Fenced || known.Incarnation != b.Incarnation {
 		return
 	}
@@ -267,15 +267,15 @@ func (n *Node) unfence(ctx context.Context, b *beat) {
 }
 
 // checkSessions renews the quorum leader's own session and fences the nodes whose sessions have expired.
-func (n *Node) mind(ctx context.Context) {
+func (n *Node) checkSessions(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.Options.Session)
 	defer cancel()
-	own := n.ownBeat()
+	own := n.ownHeartbeat()
 	n.unfence(ctx, &own)
-	n.watching.Lock()
+	n.watchMu.Lock()
 	n.watch.touch(own.Node, own.Incarnation, n.uptime())
-	lapsed := n.watch.lapsed(n.Image(), n.uptime())
-	n.watching.Unlock()
+	lapsed := n.watch.expired(n.Image(), n.uptime())
+	n.watchMu.Unlock()
 	for _, fence := range lapsed {
 		n.cfg.Logger.Warn("fencing node: no heartbeat within the session timeout", "node", fence.Node, "session", n.cfg.Options.Session)
 		if err := n.proposeFence(ctx, fence); err != nil {
@@ -288,9 +288,9 @@ func (n *Node) mind(ctx context.Context) {
 // received, and a new leader has better information.
 func (n *Node) proposeFence(ctx context.Context, f *controller.FenceNode) error {
 	kind, version, data := controller.EncodeCommand(f)
-	result, err := n.proposeHere(ctx, raftlog.Command{Kind: kind, Version: version, Body: data})
-	if refused, ok := result.(error); err == nil && ok {
-		err = refused
+	result, err := n.proposeLocal(ctx, raftlog.Command{Kind: kind, Version: version, Body: data})
+	if rejected, ok := result.(error); err == nil && ok {
+		err = rejected
 	}
 	return err
 }

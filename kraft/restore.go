@@ -61,7 +61,7 @@ func (r *Restoration) Read() ([]RestoredShard, error) {
 	if r.identity, err = r.identify(m.img); err != nil {
 		return nil, err
 	}
-	changes := r.alone(m.img)
+	changes := r.singleNodeRecords(m.img)
 	if r.identity.ClusterID != cluster.ID {
 		next := *cluster
 		next.ID = r.identity.ClusterID
@@ -101,7 +101,7 @@ func (r *Restoration) identify(img *image.Image) (id Identity, err error) {
 
 // singleNodeRecords removes all nodes and their per-node settings, such as addresses, and makes this node the only
 // voter.
-func (r *Restoration) alone(img *image.Image) (changes []image.Record) {
+func (r *Restoration) singleNodeRecords(img *image.Image) (changes []image.Record) {
 	for n := range img.Nodes() {
 		changes = append(changes, image.RemoveNode(n.ID), image.RemoveSettings(n.ID))
 	}
@@ -118,7 +118,7 @@ func (r *Restoration) Write() error {
 	}
 	state := m.Freeze()
 	r.state.Hash, r.state.Records = m.Hash(), state.Records
-	err := raftlog.Found(raftlog.Config{
+	err := raftlog.Create(raftlog.Config{
 		FS: r.FS, Dir: path.Join(r.Dir, MetadataDir), UID: metadataUID(r.identity.ClusterID), Replica: r.identity.MetadataReplica,
 	}, r.state)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 // It is not safe for concurrent use.
 type sessions struct {
 	timeout time.Duration
-	heard   map[image.NodeID]contact
+	last    map[image.NodeID]contact
 	since   time.Duration // when this replica became leader; counts as the last heartbeat of nodes without one
 }
 
@@ -25,16 +25,16 @@ type contact struct {
 
 // lead resets all sessions at the start of a leadership.
 func (s *sessions) lead(now time.Duration) {
-	s.heard, s.since = map[image.NodeID]contact{}, now
+	s.last, s.since = map[image.NodeID]contact{}, now
 }
 
 // touch records a heartbeat. The caller must drop heartbeats of incarnations older than the registered one.
 func (s *sessions) touch(id image.NodeID, incarnation image.UUID, now time.Duration) {
-	s.heard[id] = contact{incarnation, now}
+	s.last[id] = contact{incarnation, now}
 }
 
 // expired returns the commands that fence the nodes whose sessions have expired.
-func (s *sessions) lapsed(img *image.Image, now time.Duration) (fence []*controller.FenceNode) {
+func (s *sessions) expired(img *image.Image, now time.Duration) (fence []*controller.FenceNode) {
 	for n := range img.Nodes() {
 		if !n.Fenced && !s.alive(n, now) {
 			fence = append(fence, &controller.FenceNode{Node: n.ID, Incarnation: n.Incarnation, Fenced: true})
@@ -46,7 +46,7 @@ func (s *sessions) lapsed(img *image.Image, now time.Duration) (fence []*control
 // alive reports whether this incarnation of a node sent a heartbeat within the session timeout.
 func (s *sessions) alive(n *image.Node, now time.Duration) bool {
 	last := s.since
-	if c, ok := s.heard[n.ID]; ok && c.incarnation == n.Incarnation {
+	if c, ok := s.last[n.ID]; ok && c.incarnation == n.Incarnation {
 		last = max(last, c.at)
 	}
 	return now-last < s.timeout

@@ -16,7 +16,7 @@ func TestSessions(t *testing.T) {
 	must.OK(t, err)
 	s := sessions{timeout: 9 * time.Second}
 	lapsed := func(now time.Duration) (ids []image.NodeID) {
-		for _, f := range s.lapsed(img, now) {
+		for _, f := range s.expired(img, now) {
 			if n, _ := img.Node(f.Node); !f.Fenced || f.Incarnation != n.Incarnation {
 				t.Errorf("fence %+v", f)
 			}

@@ -37,7 +37,7 @@ func (n *Node) Quorum(ctx context.Context) Quorum {
 	if leader == image.NoNode || leader == n.cfg.NodeID || n.cfg.Network == nil {
 		return n.ownView()
 	}
-	body, err := n.cfg.Network.Call(ctx, leader, []byte{askQuorum})
+	body, err := n.cfg.Network.Call(ctx, leader, []byte{requestQuorum})
 	if err == nil {
 		var q Quorum
 		// An older version that has just lost leadership responds with a follower's view.
@@ -142,8 +142,8 @@ func membersOf(replicas []replica) (members []Member) {
 // session has not expired yet.
 func (n *Node) hasSession(id image.NodeID) bool {
 	known, ok := n.Image().Node(id)
-	n.watching.Lock()
-	defer n.watching.Unlock()
+	n.watchMu.Lock()
+	defer n.watchMu.Unlock()
 	return ok && !known.Fenced && n.watch.alive(known, n.uptime())
 }
 
@@ -152,7 +152,7 @@ func (n *Node) replicaNode(id raftlog.ReplicaID) image.NodeID {
 	if id == n.Identity().MetadataReplica {
 		return n.cfg.NodeID
 	}
-	return n.home(id)
+	return n.nodeOf(id)
 }
 
 func (q *Quorum) encode() []byte {

@@ -48,7 +48,7 @@ func (n *Node) usage(ctx context.Context, img *image.Image) usages {
 		}
 		requests.Go(func() {
 			var u Usage
-			body, err := n.cfg.Network.Call(ctx, node.ID, []byte{askUsage})
+			body, err := n.cfg.Network.Call(ctx, node.ID, []byte{requestUsage})
 			if err == nil {
 				err = json.Unmarshal(body, &u)
 			}

@@ -15,7 +15,7 @@ import (
 )
 
 // committedEntry is a committed entry that is waiting to be applied.
-type committed struct {
+type committedEntry struct {
 	index, term uint64
 	confChange  bool
 	payload     payload // contiguous, or prefix and body
@@ -23,7 +23,7 @@ type committed struct {
 }
 
 type applyWork struct {
-	entries   []committed
+	entries   []committedEntry
 	responses []*raftpb.Message
 	call      func() // if set, runs between entries instead
 }
@@ -39,34 +39,34 @@ type applier struct {
 	wake  notify.Signal
 
 	// Owned by the goroutine in run.
-	index, term uint64
-	time        int64
-	conf        *raftpb.ConfState
-	top         uint64 // highest replica id that was ever a member
-	commands    []Applied
-	results     []any
-	hashes      hashRing
-	sinceFreeze int64 // bytes applied since the last checkpoint began
-	lastClosed  uint64
+	index, term  uint64
+	time         int64
+	conf         *raftpb.ConfState
+	maxReplicaID uint64 // highest replica id that was ever a member
+	commands     []Applied
+	results      []any
+	hashes       hashRing
+	sinceFreeze  int64 // bytes applied since the last checkpoint began
+	lastClosed   uint64
 
-	busy        atomic.Int32 // work items queued or being applied
-	unpublished atomic.Int64 // bytes applied since the newest published checkpoint was frozen
-	servedTerm  atomic.Uint64
-	logTime     atomic.Int64
-	saver       saver
+	busy         atomic.Int32 // work items queued or being applied
+	unpublished  atomic.Int64 // bytes applied since the newest published checkpoint was frozen
+	servedTerm   atomic.Uint64
+	logTime      atomic.Int64
+	checkpointer checkpointer
 }
 
 func newApplier(l *Log, newest *checkpoint.Snapshot, conf *raftpb.ConfState) *applier {
 	a := &applier{
 		l: l, wake: notify.NewSignal(), index: newest.Index, term: newest.Term, time: newest.Time,
-		conf: proto.Clone(conf).(*raftpb.ConfState), top: newest.Top,
+		conf: proto.Clone(conf).(*raftpb.ConfState), maxReplicaID: newest.Top,
 	}
 	for _, s := range l.seg().Segments() {
 		if s.Closed && s.Last <= newest.Index {
 			a.lastClosed = s.Sequence
 		}
 	}
-	a.saver.l = l
+	a.checkpointer.l = l
 	a.logTime.Store(newest.Time)
 	return a
 }
@@ -99,48 +99,48 @@ func (a *applier) close() {
 func (a *applier) run() {
 	for {
 		a.mu.Lock()
-		works, done := a.queue, a.done
+		items, done := a.queue, a.done
 		a.queue = nil
 		a.mu.Unlock()
 		if done {
-			a.end(works)
+			a.end(items)
 			return
 		}
-		for i, w := range works {
+		for i, w := range items {
 			err := a.perform(w)
 			a.busy.Add(-1)
 			if err != nil {
 				a.l.fail(err)
-				a.end(works[i:])
+				a.end(items[i:])
 				return
 			}
 		}
-		if len(works) > 0 {
+		if len(items) > 0 {
 			a.l.inbox.wake.Notify() // the host may be waiting for the results to trigger new proposals
 		}
-		if len(works) == 0 {
+		if len(items) == 0 {
 			<-a.wake
 		}
 	}
 }
 
 // end abandons the given work items, the queued ones, and all later ones.
-func (a *applier) end(works []*applyWork) {
+func (a *applier) end(items []*applyWork) {
 	a.mu.Lock()
-	works = append(works, a.queue...)
+	items = append(items, a.queue...)
 	a.queue, a.ended = nil, true
 	a.mu.Unlock()
-	a.abandon(works)
+	a.abandon(items)
 }
 
 // abandon fails the tickets of entries that this replica will not apply.
-func (a *applier) abandon(works []*applyWork) {
+func (a *applier) abandon(items []*applyWork) {
 	err := a.l.Failed()
 	if err == nil {
 		err = ErrClosed
 	}
 	err = fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
-	for _, w := range works {
+	for _, w := range items {
 		for i := range w.entries {
 			if b := w.entries[i].bundle; b != nil {
 				for _, t := range b.tickets {
@@ -168,11 +168,11 @@ func (a *applier) perform(w *applyWork) error {
 	}
 	a.l.waiters.advance(a.index)
 	a.l.inbox.addWritten(0, w.responses)
-	a.closedSegments()
-	return a.saver.consider(a)
+	a.notifyClosedSegments()
+	return a.checkpointer.maybeStart(a)
 }
 
-func (a *applier) applyOne(c *committed) error {
+func (a *applier) applyOne(c *committedEntry) error {
 	if c.index != a.index+1 {
 		return fmt.Errorf("cannot apply entry %d: last applied entry is %d", c.index, a.index)
 	}
@@ -193,7 +193,7 @@ func (a *applier) applyOne(c *committed) error {
 	a.index, a.term = c.index, c.term
 	a.sinceFreeze += int64(size) + frameOverhead
 	a.unpublished.Add(int64(size) + frameOverhead)
-	a.hashes.note(a.l, a.index)
+	a.hashes.record(a.l, a.index)
 	a.l.applied.Store(a.index)
 	if a.servedTerm.Load() != a.term {
 		a.servedTerm.Store(a.term)
@@ -205,8 +205,8 @@ func (a *applier) applyOne(c *committed) error {
 // frameOverhead is the replay cost of an entry in addition to its payload.
 const frameOverhead = 64
 
-func (a *applier) applyCommands(c *committed) error {
-	place, err := a.l.seg().Locate(c.index)
+func (a *applier) applyCommands(c *committedEntry) error {
+	location, err := a.l.seg().Locate(c.index)
 	if err != nil {
 		return fmt.Errorf("locating entry %d: %w", c.index, err)
 	}
@@ -217,18 +217,18 @@ func (a *applier) applyCommands(c *committed) error {
 	e.Time = max(e.Time, a.time) // a leader's clock may be behind its predecessor's entries
 	a.time = e.Time
 	a.logTime.Store(e.Time)
-	a.commands, err = c.payload.parse(a.commands[:0], place)
+	a.commands, err = c.payload.parse(a.commands[:0], location)
 	if err != nil {
 		// The entry was written malformed, so every replica fails in the same way. None of its commands is applied.
 		a.l.logger.Error("failed to decode entry", "index", c.index, "err", err)
-		a.answer(c.bundle, nil, err)
+		a.resolveBundle(c.bundle, nil, err)
 		return nil
 	}
 	if len(a.commands) == 0 {
 		return nil // only a timestamp; duolog never writes such an entry
 	}
-	if a.commands[0].Kind >= firstOwnKind {
-		return a.applyOwn(&a.commands[0])
+	if a.commands[0].Kind >= firstInternalKind {
+		return a.applyInternal(&a.commands[0])
 	}
 	e.Commands = a.commands
 	if cap(a.results) < len(a.commands) {
@@ -237,14 +237,14 @@ func (a *applier) applyCommands(c *committed) error {
 	results := a.results[:len(a.commands)]
 	clear(results)
 	a.l.cfg.Machine.Apply(&e, results)
-	a.answer(c.bundle, results, nil)
+	a.resolveBundle(c.bundle, results, nil)
 	clear(a.commands)
 	return nil
 }
 
 // resolveBundle resolves the tickets of an applied bundle and releases its memory. On all other paths the memory may
 // still have readers, and is left to the garbage collector.
-func (a *applier) answer(b *bundle, results []any, err error) {
+func (a *applier) resolveBundle(b *bundle, results []any, err error) {
 	if b == nil {
 		return
 	}
@@ -278,7 +278,7 @@ func resultAt(results []any, i int, err error) any {
 }
 
 // notifyClosedSegments notifies the state machine of segments that are closed and fully applied.
-func (a *applier) closedSegments() {
+func (a *applier) notifyClosedSegments() {
 	if a.l.seg().OpenSequence() <= a.lastClosed+1 {
 		return
 	}
@@ -300,4 +300,4 @@ func segmentInfo(s segment.Info) SegmentInfo {
 // behind reports whether checkpoints lag so far that appends must wait, because a restart would replay too much.
 func (a *applier) behind() bool { return a.unpublished.Load() > 4*a.l.opt.CheckpointBytes }
 
-func (a *applier) awaitCheckpoint() { a.saver.wait() }
+func (a *applier) awaitCheckpoint() { a.checkpointer.wait() }

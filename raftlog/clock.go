@@ -73,7 +73,7 @@ func (c *clock) observe(peer uint64, wallMs int64) {
 }
 
 // setVoters sets the replicas whose clocks count.
-func (c *clock) members(voters []uint64) {
+func (c *clock) setVoters(voters []uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.voters = slices.Clone(voters)
@@ -99,7 +99,7 @@ func (c *clock) read() (int64, string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	wall := c.wall()
-	target, known := c.believable(wall)
+	target, known := c.trustedTime(wall)
 	if !known {
 		// This replica cannot have been elected yet, so no entry gets this time. It must not become the floor of later
 		// times, because a node may start with a wrong clock.
@@ -124,7 +124,7 @@ func (c *clock) read() (int64, string) {
 // more than maxStep ahead of that. Voters without a reading count as not having reached it. known is false until a
 // majority has been read, and on a non-voter. The majority's time is used immediately; the alarm waits for
 // confirmation.
-func (c *clock) believable(wall time.Time) (t time.Time, known bool) {
+func (c *clock) trustedTime(wall time.Time) (t time.Time, known bool) {
 	c.alarm = ""
 	offsets, confirmed := []time.Duration{0}, false
 	for _, id := range c.voters {

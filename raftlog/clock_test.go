@@ -13,7 +13,7 @@ func TestClockFollowsTheMajority(t *testing.T) {
 		var skew time.Duration
 		wall := func() time.Time { return time.Now().Add(skew) }
 		c := newClock(1, wall, 5*time.Second, 0)
-		c.members([]uint64{1, 2, 3})
+		c.setVoters([]uint64{1, 2, 3})
 		start, _ := c.read()
 		at := func(want time.Duration, wantAlarm bool) {
 			t.Helper()
@@ -60,11 +60,11 @@ func TestClockFollowsTheMajority(t *testing.T) {
 	})
 }
 
-func TestClockNeverFalls(t *testing.T) {
+func TestClockNeverDecreases(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var skew time.Duration
 		c := newClock(1, func() time.Time { return time.Now().Add(skew) }, 5*time.Second, 0)
-		c.members([]uint64{1})
+		c.setVoters([]uint64{1})
 		c.floor(time.Now().Add(time.Minute).UnixMilli())
 		first, _ := c.read()
 		if want := time.Now().Add(time.Minute).UnixMilli(); first != want {
@@ -87,10 +87,10 @@ func TestClockNeverFalls(t *testing.T) {
 
 // TestTimeAdvancesAfterClockCorrection uses a log with entries dated a year ahead by a clock that was corrected before
 // the restart. Delays and expirations must not stall for a year.
-func TestTimeGoesOnAfterAWrongClock(t *testing.T) {
+func TestTimeAdvancesAfterClockCorrection(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newClock(1, time.Now, 5*time.Second, time.Now().AddDate(1, 0, 0).UnixMilli())
-		c.members([]uint64{1})
+		c.setVoters([]uint64{1})
 		first, _ := c.read()
 		for range 10 {
 			time.Sleep(time.Hour)
@@ -107,7 +107,7 @@ func TestLoneVoterTakesItsOwnWallClock(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var skew time.Duration
 		c := newClock(1, func() time.Time { return time.Now().Add(skew) }, 5*time.Second, 0)
-		c.members([]uint64{1})
+		c.setVoters([]uint64{1})
 		c.read()
 		skew = time.Hour
 		time.Sleep(time.Second)
@@ -119,11 +119,11 @@ func TestLoneVoterTakesItsOwnWallClock(t *testing.T) {
 
 // TestClockStepDetectedBeforeNextReading checks that between a local clock step and the next peer message, the clock
 // returns no time that the majority disagrees with.
-func TestStepShowsBeforePeersAreHeardAgain(t *testing.T) {
+func TestClockStepDetectedBeforeNextReading(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var skew time.Duration
 		c := newClock(1, func() time.Time { return time.Now().Add(skew) }, 5*time.Second, 0)
-		c.members([]uint64{1, 2, 3})
+		c.setVoters([]uint64{1, 2, 3})
 		c.observe(2, time.Now().UnixMilli())
 		c.observe(3, time.Now().UnixMilli())
 		c.read()
@@ -154,7 +154,7 @@ func TestWrongClocksOfAMinority(t *testing.T) {
 	} {
 		bubble.Test(t, func(t *testing.T) {
 			clock := newClock(1, func() time.Time { return time.Now().Add(time.Minute) }, 5*time.Second, 0)
-			clock.members(c.voters)
+			clock.setVoters(c.voters)
 			for range skewConfirmAfter/time.Second + 1 {
 				time.Sleep(time.Second)
 				for _, id := range c.ahead {
@@ -177,7 +177,7 @@ func TestWrongClocksOfAMinority(t *testing.T) {
 func TestStartWithAWrongClock(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newClock(1, func() time.Time { return time.Now().Add(time.Hour) }, 5*time.Second, 0)
-		c.members([]uint64{1, 2, 3})
+		c.setVoters([]uint64{1, 2, 3})
 		c.read()
 		time.Sleep(time.Second)
 		c.observe(2, time.Now().UnixMilli())
@@ -188,12 +188,12 @@ func TestStartWithAWrongClock(t *testing.T) {
 }
 
 // TestNonVoterClock checks that a time read as a non-voter does not become the floor of the times issued as leader.
-func TestClockOfNoVoter(t *testing.T) {
+func TestNonVoterClock(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newClock(9, func() time.Time { return time.Now().Add(time.Hour) }, 5*time.Second, 0)
 		for _, members := range [][]uint64{nil, {1, 2, 3}, {1, 2, 3, 9}} {
 			c.read()
-			c.members(members)
+			c.setVoters(members)
 			for _, id := range members[:max(0, len(members)-1)] {
 				c.observe(id, time.Now().UnixMilli())
 			}
@@ -234,7 +234,7 @@ func TestPauseRaisesNoClockAlarm(t *testing.T) {
 				var skew time.Duration
 				wall := func() time.Time { return time.Now().Add(skew) }
 				c := newClock(1, wall, 5*time.Second, 0)
-				c.members([]uint64{1, 2, 3, 4, 5})
+				c.setVoters([]uint64{1, 2, 3, 4, 5})
 				for peer := uint64(2); peer <= 5; peer++ {
 					c.observe(peer, wall().UnixMilli())
 				}

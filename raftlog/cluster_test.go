@@ -22,7 +22,7 @@ import (
 func quietProfile(voters int) *simProfile {
 	p := newSimProfile(1)
 	p.voters, p.diskTime = voters, 0
-	p.weather = simWeather{minDelay: 200 * time.Microsecond, maxDelay: time.Millisecond}
+	p.conditions = simConditions{minDelay: 200 * time.Microsecond, maxDelay: time.Millisecond}
 	p.options = Options{
 		SegmentBytes: 64 << 10, CommandBytes: 40 << 10, BundleBytes: 4 << 10, ProposalBytes: 1 << 20, CheckpointBytes: 16 << 10,
 		HashInterval: 8, SnapshotBytesPerSecond: -1, Foreground: true,
@@ -96,7 +96,7 @@ func (w *simWorld) agree(t *testing.T) {
 			t.Fatalf("%s has %+v, others %+v", n, got, *want)
 		}
 	}
-	w.ledger.settle()
+	w.ledger.recheck()
 }
 
 // followers returns the running replicas other than the leader.
@@ -156,7 +156,7 @@ func TestPowerLossOfTheLeaderLosesNothing(t *testing.T) {
 
 // TestEarlyElectionAfterLeaderExit checks that followers do not wait for an election timeout, and that a false exit
 // report does no harm.
-func TestFollowersOfADeadLeader(t *testing.T) {
+func TestEarlyElectionAfterLeaderExit(t *testing.T) {
 	runCluster(t, quietProfile(3), func(t *testing.T, w *simWorld) {
 		for round := range 10 {
 			for _, n := range w.allNodes() {
@@ -290,7 +290,7 @@ func TestReplicaIDsAreUsedOnce(t *testing.T) {
 		_, l := w.awaitLeader(t)
 		gone := w.followers()[0]
 		for _, c := range []struct {
-			what string
+			name string
 			err  error
 		}{
 			{"adding a voter", l.AddLearner(t.Context(), gone.id)},
@@ -299,7 +299,7 @@ func TestReplicaIDsAreUsedOnce(t *testing.T) {
 			{"removing a stranger", l.Remove(t.Context(), 99)},
 		} {
 			if !errors.Is(c.err, ErrMembership) {
-				t.Errorf("%s: %v", c.what, c.err)
+				t.Errorf("%s: %v", c.name, c.err)
 			}
 		}
 		must.OK(t, l.Remove(t.Context(), gone.id))
@@ -319,7 +319,7 @@ func TestReplicaIDsAreUsedOnce(t *testing.T) {
 
 // TestConcurrentMembershipChangeFails checks that a second change gets an error. The raft library replaces it with an
 // empty entry while the first is unapplied.
-func TestSecondMembershipChangeIsAnswered(t *testing.T) {
+func TestConcurrentMembershipChangeFails(t *testing.T) {
 	runCluster(t, quietProfile(3), func(t *testing.T, w *simWorld) {
 		_, l := w.awaitLeader(t)
 		done := []chan error{make(chan error, 1), make(chan error, 1)}
@@ -388,26 +388,26 @@ func TestTransferAtAnyMoment(t *testing.T) {
 
 // TestTransferToUnreachableVoter checks that a voter whose messages are lost does not take over. The leader continues,
 // reports the failure in time, and can transfer once the network recovers.
-func TestTransferThatLeadsNowhere(t *testing.T) {
+func TestTransferToUnreachableVoter(t *testing.T) {
 	runCluster(t, quietProfile(3), func(t *testing.T, w *simWorld) {
 		_, l := w.awaitLeader(t)
 		w.write(t, l, 10, 10)
 		to := w.followers()[0]
-		var mend []func()
+		var heals []func()
 		for _, host := range w.hosts() {
 			if host != to.host {
-				mend = append(mend, w.net.sever(to.host, host))
+				heals = append(heals, w.net.sever(to.host, host))
 			}
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if err := l.Transfer(ctx, to.id); !errors.Is(err, errNotTaken) {
+		if err := l.Transfer(ctx, to.id); !errors.Is(err, errTransferTimeout) {
 			t.Fatalf("a voter without a voice: %v", err)
 		}
 		w.write(t, l, 10, 10)
 		handed := make(chan error, 1)
 		w.spawn(func() { handed <- l.HandOver(ctx) })
-		for _, f := range mend {
+		for _, f := range heals {
 			f()
 		}
 		must.OK(t, <-handed)
@@ -458,7 +458,7 @@ func TestOneWrongClockRaisesAnAlarm(t *testing.T) {
 	})
 }
 
-func TestDivergedStateIsNoticed(t *testing.T) {
+func TestDivergedStateIsDetected(t *testing.T) {
 	runCluster(t, quietProfile(3), func(t *testing.T, w *simWorld) {
 		_, l := w.awaitLeader(t)
 		bad, good := w.followers()[0], w.followers()[1]
@@ -467,7 +467,7 @@ func TestDivergedStateIsNoticed(t *testing.T) {
 		m.diverge = func(e *Entry) bool { return e.Index == 20 }
 		m.mu.Unlock()
 		bad.mu.Lock()
-		bad.excuse = ErrDiverged
+		bad.injectedErr = ErrDiverged
 		bad.mu.Unlock()
 		w.write(t, l, 10, 10)
 		for range 30 {
@@ -487,7 +487,7 @@ func TestDivergedStateIsNoticed(t *testing.T) {
 
 // TestUncleanReplicaStaysRejected checks that in async mode a replica whose machine crashed cannot rejoin under its id,
 // however often it is restarted. (Found by simulation seed 17.)
-func TestUncleanReplicaIsRefusedAgain(t *testing.T) {
+func TestUncleanReplicaStaysRejected(t *testing.T) {
 	p := quietProfile(3)
 	p.options.Flush = FlushAsync
 	runCluster(t, p, func(t *testing.T, w *simWorld) {
@@ -507,7 +507,7 @@ func TestUncleanReplicaIsRefusedAgain(t *testing.T) {
 
 // TestUncleanLoneVoterWithNewPeersIsRejected checks that a single voter may continue after a machine crash, unless
 // peers have been added.
-func TestLoneVoterThatGotPeersIsRefused(t *testing.T) {
+func TestUncleanLoneVoterWithNewPeersIsRejected(t *testing.T) {
 	for _, peers := range []bool{false, true} {
 		p := quietProfile(1)
 		p.options.Flush, p.options.CheckpointBytes = FlushAsync, 1<<20

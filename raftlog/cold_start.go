@@ -11,32 +11,32 @@ import (
 // lost. A replica that has seen no leader since it was opened therefore waits briefly for all pre-vote responses, and
 // yields to a replica with a longer log.
 const (
-	hearingTicks = 2               // delay between the first pre-vote and counting it
-	hearingTime  = 5 * time.Second // time after opening during which longer logs are preferred
+	voteDelayTicks  = 2               // delay between the first pre-vote and counting it
+	coldStartWindow = 5 * time.Second // time after opening during which longer logs are preferred
 )
 
 // coldStart tracks pre-vote responses before the first leader is known. The host owns it.
 type coldStart struct {
-	opened    time.Time
-	over      bool
-	surpassed time.Time // when another replica last reported a longer log
-	votes     []*raftpb.Message
-	wait      int // ticks until the votes are counted
+	opened     time.Time
+	over       bool
+	rejectedAt time.Time // when another replica last reported a longer log
+	votes      []*raftpb.Message
+	wait       int // ticks until the votes are counted
 }
 
 // deferVote holds back a pre-vote and reports whether it did.
-func (h *host) holds(m *raftpb.Message) bool {
+func (h *host) deferVote(m *raftpb.Message) bool {
 	c := &h.cold
 	if c.over || m.GetType() != raftpb.MsgPreVoteResp {
 		return false
 	}
 	if m.GetReject() {
-		c.surpassed, c.votes = time.Now(), nil
+		c.rejectedAt, c.votes = time.Now(), nil
 		return false
 	}
-	if time.Since(c.surpassed) > 2*time.Duration(h.l.opt.ElectionTicks)*h.l.opt.Tick {
+	if time.Since(c.rejectedAt) > 2*time.Duration(h.l.opt.ElectionTicks)*h.l.opt.Tick {
 		if len(c.votes) == 0 {
-			c.wait = hearingTicks
+			c.wait = voteDelayTicks
 		}
 		c.votes = append(c.votes, m)
 	}
@@ -49,7 +49,7 @@ func (h *host) countVotes() {
 	if c.over {
 		return
 	}
-	c.over = h.leader != 0 || time.Since(c.opened) > hearingTime
+	c.over = h.leader != 0 || time.Since(c.opened) > coldStartWindow
 	if c.wait--; c.wait > 0 && !c.over {
 		return
 	}

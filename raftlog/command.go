@@ -19,8 +19,8 @@ const (
 
 // Command kinds from firstInternalKind up are reserved for the log itself.
 const (
-	firstOwnKind  = 128
-	kindHashCheck = 128
+	firstInternalKind = 128
+	kindHashCheck     = 128
 )
 
 // payload is an entry's bytes: prefix, then body. Only an entry with a single large command has a body.
@@ -58,15 +58,15 @@ func putCommandHeader(b []byte, c *Command) []byte {
 
 // bundle is the commands of one entry, with their tickets.
 type bundle struct {
-	term    uint64 // the entry's term; set once raft has assigned an index
-	serial  uint64 // proposal order
-	tickets []*Ticket
-	own     bool // an internal command of the log; it has no tickets
-	payload payload
+	term     uint64 // the entry's term; set once raft has assigned an index
+	serial   uint64 // proposal order
+	tickets  []*Ticket
+	internal bool // an internal command of the log; it has no tickets
+	payload  payload
 }
 
 // bundleLarge builds an entry from one large command without copying its body.
-func single(t *Ticket, now int64) *bundle {
+func bundleLarge(t *Ticket, now int64) *bundle {
 	t.command.Memory.Hold()
 	c := &t.command
 	prefix := make([]byte, 0, timeBytes+commandHeader+len(c.Head))
@@ -80,7 +80,7 @@ func single(t *Ticket, now int64) *bundle {
 }
 
 // bundleSmall builds an entry from small commands.
-func pack(tickets []*Ticket, bytes int, now int64) *bundle {
+func bundleSmall(tickets []*Ticket, bytes int, now int64) *bundle {
 	block := &memory.Block{}
 	buf := block.Allocate(timeBytes + bytes)[:0]
 	buf = binary.LittleEndian.AppendUint64(buf, uint64(now))
@@ -101,7 +101,7 @@ func payloadTime(b []byte) int64 {
 }
 
 // parseCommands splits a contiguous payload, stored at location, into commands and appends them to into.
-func parseCommands(into []Applied, b []byte, place Place) ([]Applied, error) {
+func parseCommands(into []Applied, b []byte, location Location) ([]Applied, error) {
 	if len(b) < timeBytes {
 		return into, fmt.Errorf("payload of %d bytes is too short for its timestamp: %w", len(b), ErrUndecodable)
 	}
@@ -119,7 +119,7 @@ func parseCommands(into []Applied, b []byte, place Place) ([]Applied, error) {
 		into = append(into, Applied{
 			Kind: kind, Version: version,
 			Head: b[at : at+head : at+head], Body: b[at+head : at+length : at+length],
-			Place: Place{Segment: place.Segment, Offset: place.Offset + uint32(at), Length: uint32(length)},
+			Location: Location{Segment: location.Segment, Offset: location.Offset + uint32(at), Length: uint32(length)},
 		})
 		at += length
 	}
@@ -127,22 +127,22 @@ func parseCommands(into []Applied, b []byte, place Place) ([]Applied, error) {
 }
 
 // parse splits a payload, contiguous or not, into commands.
-func (p *payload) parse(into []Applied, place Place) ([]Applied, error) {
+func (p *payload) parse(into []Applied, location Location) ([]Applied, error) {
 	if p.body == nil {
-		return parseCommands(into, p.prefix, place)
+		return parseCommands(into, p.prefix, location)
 	}
 	head := p.prefix[timeBytes+commandHeader:]
 	return append(into, Applied{
 		Kind: p.prefix[timeBytes], Version: p.prefix[timeBytes+1], Head: head, Body: p.body,
-		Place: Place{
-			Segment: place.Segment, Offset: place.Offset + timeBytes + commandHeader, Length: uint32(len(head) + len(p.body)),
+		Location: Location{
+			Segment: location.Segment, Offset: location.Offset + timeBytes + commandHeader, Length: uint32(len(head) + len(p.body)),
 		},
 	}), nil
 }
 
 // decodeEntry parses the payload of e, stored at location, into an Entry that aliases its bytes; the commands are
 // appended to into. Inspection tools use it to see the same Entry as Apply.
-func decodeEntry(e *segment.Entry, place Place, into []Applied) (Entry, error) {
+func decodeEntry(e *segment.Entry, location Location, into []Applied) (Entry, error) {
 	out := Entry{Index: Index(e.Index), Term: Term(e.Term), Time: e.Time}
 	var p payload
 	switch len(e.Payload) {
@@ -157,6 +157,6 @@ func decodeEntry(e *segment.Entry, place Place, into []Applied) (Entry, error) {
 		return out, fmt.Errorf("payload has %d parts: %w", len(e.Payload), ErrUndecodable)
 	}
 	var err error
-	out.Commands, err = p.parse(into, place)
+	out.Commands, err = p.parse(into, location)
 	return out, err
 }

@@ -49,10 +49,10 @@ func TestBundlesKeepOrderAndBounds(t *testing.T) {
 			if payloadTime(whole) != 77 {
 				t.Fatal("payload time is wrong")
 			}
-			place := Place{Segment: 5, Offset: 100, Length: uint32(len(whole))}
-			parts, err := b.payload.parse(nil, place)
+			location := Location{Segment: 5, Offset: 100, Length: uint32(len(whole))}
+			parts, err := b.payload.parse(nil, location)
 			must.OK(t, err)
-			joined, err := parseCommands(nil, whole, place)
+			joined, err := parseCommands(nil, whole, location)
 			if err != nil || len(joined) != len(b.tickets) || len(parts) != len(joined) {
 				t.Fatalf("%d and %d commands of %d: %v", len(parts), len(joined), len(b.tickets), err)
 			}
@@ -65,14 +65,14 @@ func TestBundlesKeepOrderAndBounds(t *testing.T) {
 				if c.Kind != in.Kind || c.Version != in.Version || !bytes.Equal(c.Head, in.Head) || !bytes.Equal(c.Body, in.Body) {
 					t.Fatalf("command differs: %+v", c)
 				}
-				at := c.Place.Offset - 100
-				if stored := whole[at : at+c.Place.Length]; !bytes.Equal(stored, append(bytes.Clone(in.Head), in.Body...)) {
+				at := c.Location.Offset - 100
+				if stored := whole[at : at+c.Location.Length]; !bytes.Equal(stored, append(bytes.Clone(in.Head), in.Body...)) {
 					t.Fatal("place does not hold the command")
 				}
-				if parts[i].Place != c.Place || !bytes.Equal(parts[i].Body, c.Body) {
+				if parts[i].Location != c.Location || !bytes.Equal(parts[i].Body, c.Body) {
 					t.Fatal("the two forms of a payload differ")
 				}
-				if b := c.BodyPlace(); int(b.Length) != len(in.Body) || b.Offset != c.Place.Offset+uint32(len(in.Head)) {
+				if b := c.BodyLocation(); int(b.Length) != len(in.Body) || b.Offset != c.Location.Offset+uint32(len(in.Head)) {
 					t.Fatalf("body place %+v", b)
 				}
 			}
@@ -89,7 +89,7 @@ func TestBundlesKeepOrderAndBounds(t *testing.T) {
 	}
 }
 
-func TestProposeRefuses(t *testing.T) {
+func TestProposeRejectsInvalidCommands(t *testing.T) {
 	l := testLog(Options{CommandBytes: 1 << 20, ProposalBytes: 1 << 20})
 	for _, c := range []struct {
 		name    string
@@ -97,7 +97,7 @@ func TestProposeRefuses(t *testing.T) {
 		want    error
 	}{
 		{"no kind", Command{}, ErrUndecodable},
-		{"the log's kind", Command{Kind: firstOwnKind}, ErrUndecodable},
+		{"the log's kind", Command{Kind: firstInternalKind}, ErrUndecodable},
 		{"too large", Command{Kind: 1, Body: make([]byte, 1<<20+1)}, ErrTooLarge},
 		{"head too large", Command{Kind: 1, Head: make([]byte, MaxHead+1)}, ErrTooLarge},
 	} {
@@ -112,9 +112,9 @@ func TestProposeRefuses(t *testing.T) {
 }
 
 func FuzzParseCommands(f *testing.F) {
-	f.Add(slices.Concat(pack([]*Ticket{{command: Command{Kind: 1, Head: []byte("h"), Body: []byte("b")}}}, 10, 5).payload.gather()...))
+	f.Add(slices.Concat(bundleSmall([]*Ticket{{command: Command{Kind: 1, Head: []byte("h"), Body: []byte("b")}}}, 10, 5).payload.gather()...))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		commands, err := parseCommands(nil, b, Place{Length: uint32(len(b))})
+		commands, err := parseCommands(nil, b, Location{Length: uint32(len(b))})
 		if err != nil {
 			if !errors.Is(err, ErrUndecodable) {
 				t.Fatal(err)
@@ -131,7 +131,7 @@ func FuzzParseCommands(f *testing.F) {
 	})
 }
 
-func TestKnownPartOfABodyIsNotReadAgain(t *testing.T) {
+func TestBodyCRCReusesKnownChecksum(t *testing.T) {
 	body := []byte("a head without a known checksum, and a body with one")
 	for from := range len(body) + 1 {
 		c := Command{Body: body, Checked: Checked{From: from, CRC: crc32c.Sum(body[from:])}}
@@ -144,7 +144,7 @@ func TestKnownPartOfABodyIsNotReadAgain(t *testing.T) {
 	}
 }
 
-func TestLanesLieSideBySide(t *testing.T) {
+func TestLanesAreContiguous(t *testing.T) {
 	// Each command is written as its lane and a letter. Lane 0 means no lane, and a capital letter means a large
 	// command.
 	for proposed, want := range map[string]string{
@@ -165,7 +165,7 @@ func TestLanesLieSideBySide(t *testing.T) {
 		bundles, _ := l.bundles(queue, 1)
 		var entries []string
 		for _, b := range bundles {
-			commands, err := b.payload.parse(nil, Place{})
+			commands, err := b.payload.parse(nil, Location{})
 			must.OK(t, err)
 			var words []string
 			for i, c := range commands {

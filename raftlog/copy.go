@@ -99,7 +99,7 @@ func (l *Log) Copy(ctx context.Context) (*Copy, error) {
 }
 
 // ErrCopyExpired means that a copy's files are no longer retained.
-var ErrCopyEnded = errors.New("log copy expired: it was idle for too long or evicted by newer copies")
+var ErrCopyExpired = errors.New("log copy expired: it was idle for too long or evicted by newer copies")
 
 // ReadCopy reads from a file of a copy. A short read means end of file.
 func (l *Log) ReadCopy(id, name string, off int64, buf []byte) (int, error) {
@@ -107,7 +107,7 @@ func (l *Log) ReadCopy(id, name string, off int64, buf []byte) (int, error) {
 	o := l.snaps.copies[id]
 	if o == nil {
 		l.snaps.mu.Unlock()
-		return 0, ErrCopyEnded
+		return 0, ErrCopyExpired
 	}
 	o.used = time.Now()
 	read := o.files[strings.TrimPrefix(name, strconv.Itoa(firstGeneration)+"/")]
@@ -124,7 +124,7 @@ func (l *Log) SuspectCopy(id, name string) error {
 	o := l.snaps.copies[id]
 	l.snaps.mu.Unlock()
 	if o == nil {
-		return ErrCopyEnded
+		return ErrCopyExpired
 	}
 	if o.files[strings.TrimPrefix(name, strconv.Itoa(firstGeneration)+"/")] == nil {
 		return fmt.Errorf("log copy has no file %q: %w", name, vfs.ErrNotExist)
@@ -134,7 +134,7 @@ func (l *Log) SuspectCopy(id, name string) error {
 }
 
 // ReleaseCopy releases a copy's files.
-func (l *Log) EndCopy(id string) {
+func (l *Log) ReleaseCopy(id string) {
 	l.snaps.mu.Lock()
 	defer l.snaps.mu.Unlock()
 	if o := l.snaps.copies[id]; o != nil {
@@ -144,7 +144,7 @@ func (l *Log) EndCopy(id string) {
 }
 
 // offlineLog returns a Log without goroutines, for building a directory.
-func restorer(cfg Config) *Log {
+func offlineLog(cfg Config) *Log {
 	l := &Log{cfg: cfg, opt: cfg.Options.WithDefaults(), logger: cfg.Logger}
 	if l.opt.BootID == "" {
 		l.opt.BootID = hostBootID(cfg.FS)
@@ -156,7 +156,7 @@ func restorer(cfg Config) *Log {
 // Restore turns a copy, whose files are in cfg.Dir, into the directory of cfg.Replica, which becomes the log's only
 // member. The next leader's term is above term. Every byte is verified.
 func Restore(cfg Config, term Term) error {
-	l := restorer(cfg)
+	l := offlineLog(cfg)
 	dir := l.generationDir(firstGeneration)
 	for _, sub := range append([]string{logPrefix, packPrefix}, sealedPrefixes...) {
 		names, err := cfg.FS.List(path.Join(dir, sub))
@@ -177,7 +177,7 @@ func Restore(cfg Config, term Term) error {
 	}
 	newest := ckpt.Newest()
 	if newest == nil {
-		return errors.Join(append(ckpt.Damaged(), fmt.Errorf("%s: %w", dir, checkpoint.ErrDamaged))...)
+		return errors.Join(append(ckpt.Corruptions(), fmt.Errorf("%s: %w", dir, checkpoint.ErrCorrupt))...)
 	}
 	members, err := proto.Marshal(&raftpb.ConfState{Voters: []uint64{uint64(cfg.Replica)}})
 	if err != nil {
@@ -209,8 +209,8 @@ type State struct {
 }
 
 // Create creates the directory of a log that starts from a state, with cfg.Replica as its only member.
-func Found(cfg Config, s State) error {
-	l := restorer(cfg)
+func Create(cfg Config, s State) error {
+	l := offlineLog(cfg)
 	if err := cfg.FS.MkdirAll(cfg.Dir); err != nil {
 		return err
 	}

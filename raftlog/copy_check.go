@@ -85,7 +85,7 @@ func (c *CopyChecker) Finish() error {
 		return err
 	}
 	if id.UID != c.meta.UID {
-		return fmt.Errorf("%w: checkpoint of log %s in the directory of %s", ErrForeign, UID(c.meta.UID), id.UID)
+		return fmt.Errorf("%w: checkpoint of log %s in the directory of %s", ErrWrongLog, UID(c.meta.UID), id.UID)
 	}
 	generation := path.Join(c.dir, strconv.Itoa(firstGeneration))
 	ckpt, err := checkpoint.Open(c.fs, path.Join(generation, ckptPrefix), checkpoint.KeepAll)
@@ -93,7 +93,7 @@ func (c *CopyChecker) Finish() error {
 		return err
 	}
 	if ckpt.Newest() == nil {
-		return errors.Join(append(ckpt.Damaged(), checkpoint.ErrDamaged)...)
+		return errors.Join(append(ckpt.Corruptions(), checkpoint.ErrCorrupt)...)
 	}
 	return c.segments.Chain(path.Join(generation, logPrefix), c.meta.Index)
 }

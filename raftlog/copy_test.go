@@ -47,8 +47,8 @@ func TestCopy(t *testing.T) {
 	must.OK(t, errors.Join(l.Checkpoint(), l.Checkpoint(), l.Compact(l.Applied())))
 	fs := vfs.NewMemory()
 	fetch(t, l, c, fs)
-	l.EndCopy(c.ID)
-	if _, err := l.ReadCopy(c.ID, c.Files[len(c.Files)-1].Name, 0, make([]byte, 1)); !errors.Is(err, ErrCopyEnded) {
+	l.ReleaseCopy(c.ID)
+	if _, err := l.ReadCopy(c.ID, c.Files[len(c.Files)-1].Name, 0, make([]byte, 1)); !errors.Is(err, ErrCopyExpired) {
 		t.Errorf("a copy that has ended answers %v", err)
 	}
 	if r, err := Verify(fs, "shard"); err != nil || len(r.Problems) > 0 || r.Last != c.Index {

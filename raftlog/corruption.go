@@ -25,8 +25,8 @@ import (
 
 // IsCorrupt reports whether err means that a segment, pack, checkpoint or sealed file is corrupt.
 func IsCorrupt(err error) bool {
-	return errors.Is(err, ErrCorrupt) || errors.Is(err, packs.ErrDamaged) || errors.Is(err, sealed.ErrDamaged) ||
-		errors.Is(err, checkpoint.ErrDamaged)
+	return errors.Is(err, ErrCorrupt) || errors.Is(err, packs.ErrCorrupt) || errors.Is(err, sealed.ErrCorrupt) ||
+		errors.Is(err, checkpoint.ErrCorrupt)
 }
 
 // suspects are the files awaiting verification, by name within a generation.
@@ -97,7 +97,7 @@ func (l *Log) reportSegment(err error) error {
 
 // reportPack is reportSegment for a read from the pack of a segment.
 func (l *Log) reportPack(from *packs.Set, sequence uint64, err error) error {
-	if !errors.Is(err, packs.ErrDamaged) && !errors.Is(err, sealed.ErrDamaged) {
+	if !errors.Is(err, packs.ErrCorrupt) && !errors.Is(err, sealed.ErrCorrupt) {
 		return err
 	}
 	return l.ReportCorruption(from.File(sequence), fmt.Errorf("%w: %w", ErrCorrupt, err))

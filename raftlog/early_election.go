@@ -33,11 +33,11 @@ func (h *host) peerGone(id uint64) {
 		}
 	}
 	h.early.gone, h.early.wait = true, before*earlyElectionTicks
-	h.standEarly()
+	h.campaignEarly()
 }
 
 // campaignEarly campaigns when it is this replica's turn.
-func (h *host) standEarly() {
+func (h *host) campaignEarly() {
 	switch {
 	case !h.early.gone:
 	case h.role != raft.StateFollower:

@@ -33,9 +33,9 @@ var (
 	// ErrUnclean means that the replica may have lost acknowledged entries. It must not rejoin under the same id.
 	ErrUnclean = errors.New("log is missing entries that this node acknowledged: its directory was restored from a copy, or its disk lost writes")
 	// ErrWrongLog means that the directory belongs to another log or replica.
-	ErrForeign = errors.New("directory belongs to another log")
+	ErrWrongLog = errors.New("directory belongs to another log")
 	// ErrReplaced means that the directory belongs to an older replica of the same log. It also matches ErrWrongLog.
-	ErrReplaced = fmt.Errorf("%w: the replica has been replaced", ErrForeign)
+	ErrReplaced = fmt.Errorf("%w: the replica has been replaced", ErrWrongLog)
 	// ErrUndecodable is the result of a command that cannot be decoded. All replicas get the same result.
 	ErrUndecodable = errors.New("cannot decode command")
 	// ErrCorrupt means that durable data is corrupt or missing. The error names the file and position.

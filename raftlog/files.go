@@ -73,7 +73,7 @@ func (l *Log) segmentOptions(generation int) segment.Options {
 		Space: l.opt.Space, AwaitSpace: l.awaitSpace,
 	}
 	if l.cfg.Opening != nil {
-		o.Checking = &l.cfg.Opening.checking
+		o.Progress = &l.cfg.Opening.checking
 	}
 	return o
 }
@@ -94,7 +94,7 @@ func (l *Log) openFiles() error {
 	}
 	n, err := l.readCurrent()
 	if errors.Is(err, vfs.ErrNotExist) {
-		if err := l.noteFlush(l.opt.Flush); err != nil {
+		if err := l.persistFlushMode(l.opt.Flush); err != nil {
 			return err
 		}
 		return l.create()
@@ -111,11 +111,11 @@ func (l *Log) openFiles() error {
 	if err != nil {
 		return err
 	}
-	l.dropGenerationsBut(n) // not earlier: the number has no checksum, and a wrong one would delete the replica
+	l.dropGenerationsExcept(n) // not earlier: the number has no checksum, and a wrong one would delete the replica
 	if err := l.reopen(n, ckpt); err != nil {
 		return err
 	}
-	return l.noteFlush(l.opt.Flush) // all recovered data is durable at this point
+	return l.persistFlushMode(l.opt.Flush) // all recovered data is durable at this point
 }
 
 // readCurrent returns the generation in use. It rejects the directory of another log or replica.
@@ -125,12 +125,12 @@ func (l *Log) readCurrent() (int, error) {
 		return 0, err
 	}
 	if id.UID != l.cfg.UID || id.Replica != l.cfg.Replica {
-		why := ErrForeign
+		cause := ErrWrongLog
 		if id.UID == l.cfg.UID && id.Replica < l.cfg.Replica {
-			why = ErrReplaced
+			cause = ErrReplaced
 		}
 		return 0, fmt.Errorf("%w: found log %s replica %d, expected log %s replica %d",
-			why, id.UID, id.Replica, l.cfg.UID, l.cfg.Replica)
+			cause, id.UID, id.Replica, l.cfg.UID, l.cfg.Replica)
 	}
 	return id.Generation, nil
 }
@@ -162,7 +162,7 @@ func (l *Log) switchTo(generation int) error {
 }
 
 // dropGenerationsExcept removes the leftovers of an interrupted creation or snapshot. A failure only wastes space.
-func (l *Log) dropGenerationsBut(keep int) {
+func (l *Log) dropGenerationsExcept(keep int) {
 	names, err := l.cfg.FS.List(l.cfg.Dir)
 	if err != nil {
 		return
@@ -223,7 +223,7 @@ func (l *Log) createWith(meta checkpoint.Meta, conf *raftpb.ConfState, records f
 	if err := errors.Join(l.cfg.FS.SyncDir(dir), l.switchTo(firstGeneration)); err != nil {
 		return errors.Join(err, seg.Close())
 	}
-	opened, err := l.openKept(firstGeneration, seg, ckpt)
+	opened, err := l.openAuxiliary(firstGeneration, seg, ckpt)
 	if err != nil {
 		return errors.Join(err, seg.Close())
 	}
@@ -232,13 +232,13 @@ func (l *Log) createWith(meta checkpoint.Meta, conf *raftpb.ConfState, records f
 }
 
 // openAuxiliary opens a generation's packs and sealed files.
-func (l *Log) openKept(generation int, seg *segment.Log, ckpt *checkpoint.Store) (*files, error) {
+func (l *Log) openAuxiliary(generation int, seg *segment.Log, ckpt *checkpoint.Store) (*files, error) {
 	f := &files{generation: generation, seg: seg, ckpt: ckpt}
 	for _, dir := range []struct {
 		name  string
 		to    **sealed.Dir
 		reach func(entry uint64) error
-	}{{mergedDir, &f.merged, nil}, {filesDir, &f.machine, l.checkpointed}} {
+	}{{mergedDir, &f.merged, nil}, {filesDir, &f.machine, l.ensureCheckpoint}} {
 		var err error
 		*dir.to, err = sealed.Open(sealed.Config{
 			FS: l.opt.Space.Workspace(l.cfg.FS), Dir: path.Join(l.generationDir(generation), dir.name),
@@ -260,23 +260,23 @@ func openCheckpoints(l *Log, generation int) (*checkpoint.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, damage := range ckpt.Damaged() {
+	for _, corruption := range ckpt.Corruptions() {
 		l.filesNeed = 1 // reopen sets the actual index
-		l.logger.Error("checkpoint is corrupt; using the previous one", "err", damage)
+		l.logger.Error("checkpoint is corrupt; using the previous one", "err", corruption)
 	}
-	damage := append(ckpt.Damaged(), checkpoint.ErrDamaged)
+	corruption := append(ckpt.Corruptions(), checkpoint.ErrCorrupt)
 	for n := ckpt.Newest(); n != nil; n = ckpt.Newest() {
 		err := n.Verify()
 		if err == nil {
-			l.opt.Integrity.recovered(len(damage) - 1)
+			l.opt.Integrity.recovered(len(corruption) - 1)
 			return ckpt, nil
 		}
-		damage = append(damage, err)
+		corruption = append(corruption, err)
 		l.logger.Error("checkpoint is corrupt; using the previous one", "index", n.Index, "err", err)
 		ckpt.DropNewest()
 		l.filesNeed = 1
 	}
-	return nil, fmt.Errorf("no readable checkpoint: %w", errors.Join(damage...))
+	return nil, fmt.Errorf("no readable checkpoint: %w", errors.Join(corruption...))
 }
 
 // reopen recovers a generation's segments.
@@ -287,12 +287,12 @@ func (l *Log) reopen(generation int, ckpt *checkpoint.Store) error {
 		floor.Older = older.Index
 	}
 	options := l.segmentOptions(generation)
-	options.Accept = func(rec segment.Recovered) error { return l.mayServe(newest, rec) }
+	options.Accept = func(rec segment.Recovered) error { return l.checkUnclean(newest, rec) }
 	seg, _, err := segment.Open(options, floor)
 	if err != nil {
 		return err
 	}
-	opened, err := l.openKept(generation, seg, ckpt)
+	opened, err := l.openAuxiliary(generation, seg, ckpt)
 	if err != nil {
 		seg.Abandon()
 		return err
@@ -307,8 +307,8 @@ func (l *Log) reopen(generation int, ckpt *checkpoint.Store) error {
 // checkUnclean rejects a log that may have lost acknowledged entries: in async mode, a machine crash can lose the tail.
 // A single voter has no peers that depend on it. With peers, rejoining under the same id would let them commit entries
 // that this replica has lost. Nothing on disk has been modified yet, so the next start reaches the same decision.
-func (l *Log) mayServe(newest *checkpoint.Snapshot, rec segment.Recovered) error {
-	if async, err := l.notedAsync(); !async || rec.Whole(l.opt.BootID) {
+func (l *Log) checkUnclean(newest *checkpoint.Snapshot, rec segment.Recovered) error {
+	if async, err := l.hasAsyncFile(); !async || rec.Complete(l.opt.BootID) {
 		return err
 	}
 	conf, err := confOf(newest)

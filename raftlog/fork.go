@@ -46,12 +46,12 @@ func (l *Log) Fork() *Fork {
 
 // rejectsForked checks a peer's message for a fork, and reports whether it must be dropped because the sender's log has
 // forked.
-func (h *host) refuses(in *incoming) bool {
+func (h *host) rejectsForked(in *incoming) bool {
 	m := in.message
 	if at := h.forkedAt(in); at > 0 {
-		h.forked(m, at)
+		h.recordFork(m, at)
 	}
-	if !h.strangers[m.GetFrom()] {
+	if !h.forkedPeers[m.GetFrom()] {
 		return false
 	}
 	switch m.GetType() {
@@ -62,21 +62,21 @@ func (h *host) refuses(in *incoming) bool {
 }
 
 // recordFork records that the sender of m is a leader whose log differs from this one.
-func (h *host) forked(m *raftpb.Message, at uint64) {
-	f := &Fork{Leader: ReplicaID(m.GetFrom()), Term: Term(m.GetTerm()), At: Index(at), Last: Index(h.settledUpTo())}
+func (h *host) recordFork(m *raftpb.Message, at uint64) {
+	f := &Fork{Leader: ReplicaID(m.GetFrom()), Term: Term(m.GetTerm()), At: Index(at), Last: Index(h.durableCommit())}
 	h.l.fork.Store(f)
-	if !h.strangers[m.GetFrom()] {
-		h.strangers[m.GetFrom()] = true
+	if !h.forkedPeers[m.GetFrom()] {
+		h.forkedPeers[m.GetFrom()] = true
 		h.l.logger.Error("log has forked; not following this leader", "reason", f.String())
 	}
 }
 
 // durableCommit returns the last entry known to be committed and durable on this replica.
-func (h *host) settledUpTo() uint64 { return max(h.l.applied.Load(), h.recovered) }
+func (h *host) durableCommit() uint64 { return max(h.l.applied.Load(), h.recovered) }
 
 // forkedAt returns the first entry in a leader's message that differs from a committed local entry, or 0.
 func (h *host) forkedAt(in *incoming) uint64 {
-	m, settled := in.message, h.settledUpTo()
+	m, commit := in.message, h.durableCommit()
 	index, term := m.GetIndex(), m.GetLogTerm()
 	switch {
 	case m.GetType() == raftpb.MsgSnap:
@@ -84,14 +84,14 @@ func (h *host) forkedAt(in *incoming) uint64 {
 	case m.GetType() != raftpb.MsgApp:
 		return 0
 	}
-	if index > settled || m.GetTerm() < h.l.view.Load().term { // a late message from an earlier leader proves nothing
+	if index > commit || m.GetTerm() < h.l.view.Load().term { // a late message from an earlier leader proves nothing
 		return 0
 	}
 	if own, err := h.l.seg().Term(index); err == nil && own != term {
 		return index
 	}
 	for i, e := range m.Entries {
-		if e.GetIndex() > settled {
+		if e.GetIndex() > commit {
 			break
 		}
 		if own, err := h.l.seg().ReadEntry(e.GetIndex()); err == nil && (own.Term != e.GetTerm() || own.CRC != in.sums[i]) {
@@ -103,14 +103,14 @@ func (h *host) forkedAt(in *incoming) uint64 {
 
 // snapshotForkedAt returns the last committed local index if the snapshot in dir has a different entry there. It
 // returns 0 if the entries match or the snapshot does not reach back that far.
-func (l *Log) forkedBehind(dir string) uint64 {
-	settled := l.applied.Load()
-	own, err := l.seg().Term(settled)
+func (l *Log) snapshotForkedAt(dir string) uint64 {
+	commit := l.applied.Load()
+	own, err := l.seg().Term(commit)
 	if err != nil {
 		return 0
 	}
-	if theirs, err := segment.CopiedTerm(l.cfg.FS, [16]byte(l.cfg.UID), path.Join(dir, "log"), settled); err == nil && theirs != own {
-		return settled
+	if theirs, err := segment.CopiedTerm(l.cfg.FS, [16]byte(l.cfg.UID), path.Join(dir, "log"), commit); err == nil && theirs != own {
+		return commit
 	}
 	return 0
 }

@@ -26,7 +26,7 @@ func (w *simWorld) restore(t *testing.T, between func(n *simNode)) (older []*sim
 	for _, n := range nodes {
 		n.crash(vfs.DropUnsynced)
 	}
-	w.ledger = w.ledger.afresh()
+	w.ledger = w.ledger.withoutOutcomes()
 	for i, n := range nodes {
 		n.mu.Lock()
 		n.disk, n.floor = copies[i], 0
@@ -37,7 +37,7 @@ func (w *simWorld) restore(t *testing.T, between func(n *simNode)) (older []*sim
 
 // withoutOutcomes returns a ledger with the same proposals but none of their outcomes, because everything after a copy
 // is lost.
-func (l *simLedger) afresh() *simLedger {
+func (l *simLedger) withoutOutcomes() *simLedger {
 	next := newSimLedger(l.violated)
 	next.attempts, next.serial = l.attempts, l.serial
 	return next
@@ -45,7 +45,7 @@ func (l *simLedger) afresh() *simLedger {
 
 // TestForkIsDetected lets the replicas with older copies continue without the entries of the newest copy. The replica
 // with that copy must neither count towards the quorum for their replacements nor become the leader.
-func TestForkIsNoticed(t *testing.T) {
+func TestForkIsDetected(t *testing.T) {
 	for name, between := range map[string]func(t *testing.T, w *simWorld, n *simNode){
 		"one leader": func(*testing.T, *simWorld, *simNode) {},
 		"a new leader before each copy": func(t *testing.T, w *simWorld, n *simNode) {
@@ -68,7 +68,7 @@ func TestForkIsNoticed(t *testing.T) {
 					}
 					_, l := w.awaitLeader(t)
 					w.write(t, l, later, 100)
-					youngest.apart.Store(newSimLedger(func(string) {})) // it will apply entries that the others lack
+					youngest.ownLedger.Store(newSimLedger(func(string) {})) // it will apply entries that the others lack
 					youngest.start()
 					w.sleep(10 * time.Second)
 					if odd, _ := youngest.running(); odd.Fork() == nil { // it may have crashed during startup
@@ -89,7 +89,7 @@ func TestForkIsNoticed(t *testing.T) {
 }
 
 // TestNewestCopyLeads checks that replicas that start together lose no entry that any of them has.
-func TestTheYoungestCopyLeads(t *testing.T) {
+func TestNewestCopyLeads(t *testing.T) {
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			cryptotest.SetGlobalRandom(t, seed) // seeds the raft library's election timeouts

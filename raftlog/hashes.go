@@ -14,26 +14,26 @@ import (
 
 // hashRing holds the hashes of the last few compared indexes. It is owned by the applier.
 type hashRing struct {
-	noted   [16]struct{ index, hash uint64 }
-	checked atomic.Uint64 // number of matching comparisons, for Status
+	recorded [16]struct{ index, hash uint64 }
+	checked  atomic.Uint64 // number of matching comparisons, for Status
 }
 
 func (r *hashRing) slot(l *Log, index uint64) int {
-	return int(index / uint64(l.opt.HashInterval) % uint64(len(r.noted)))
+	return int(index / uint64(l.opt.HashInterval) % uint64(len(r.recorded)))
 }
 
 // record stores the hash at index if that index is compared, and has the leader propose it.
-func (r *hashRing) note(l *Log, index uint64) {
+func (r *hashRing) record(l *Log, index uint64) {
 	if l.opt.HashInterval < 0 || index%uint64(l.opt.HashInterval) != 0 {
 		return
 	}
 	hash := l.cfg.Machine.Hash()
-	r.noted[r.slot(l, index)] = struct{ index, hash uint64 }{index, hash}
+	r.recorded[r.slot(l, index)] = struct{ index, hash uint64 }{index, hash}
 	l.inbox.call(func() { l.host.announce(index, hash) })
 }
 
 // reset drops the hashes of a state that a snapshot has replaced.
-func (r *hashRing) forget() { clear(r.noted[:]) }
+func (r *hashRing) reset() { clear(r.recorded[:]) }
 
 // announce proposes the leader's hash.
 func (h *host) announce(index, hash uint64) {
@@ -42,9 +42,9 @@ func (h *host) announce(index, hash uint64) {
 	}
 	head := binary.LittleEndian.AppendUint64(nil, index)
 	head = binary.LittleEndian.AppendUint64(head, hash)
-	b := pack([]*Ticket{{command: Command{Kind: kindHashCheck, Version: 1, Head: head}}}, len(head)+commandHeader, 0)
-	b.tickets, b.own = nil, true
-	h.own = append(h.own, b)
+	b := bundleSmall([]*Ticket{{command: Command{Kind: kindHashCheck, Version: 1, Head: head}}}, len(head)+commandHeader, 0)
+	b.tickets, b.internal = nil, true
+	h.internal = append(h.internal, b)
 }
 
 // setTime sets the log time of a payload that was built before its round.
@@ -54,7 +54,7 @@ func (p *payload) setTime(now int64) {
 }
 
 // applyInternal applies one of the log's internal commands.
-func (a *applier) applyOwn(c *Applied) error {
+func (a *applier) applyInternal(c *Applied) error {
 	if c.Kind != kindHashCheck || c.Version != 1 || len(c.Head) != 16 {
 		a.l.logger.Error("unknown internal log command", "kind", c.Kind, "version", c.Version)
 		return nil
@@ -63,7 +63,7 @@ func (a *applier) applyOwn(c *Applied) error {
 	if a.l.opt.HashInterval < 0 {
 		return nil
 	}
-	noted := a.hashes.noted[a.hashes.slot(a.l, index)]
+	noted := a.hashes.recorded[a.hashes.slot(a.l, index)]
 	if noted.index != index {
 		return nil // this replica started from a later checkpoint
 	}

@@ -38,44 +38,44 @@ type host struct {
 	placing     map[uint64]*bundle // by serial: proposed, not yet seen in a Ready
 	serial      uint64             // last serial number
 	waiting     map[uint64][]*bundle
-	again       []*bundle             // definitely not stored; proposed again before anything else
+	retries     []*bundle             // definitely not stored; proposed again before anything else
 	swept       uint64                // term of the newest entry handed to the applier
 	incarnation uint64                // random; distinguishes this host's marks in entries and messages from those of earlier hosts
 	pending     map[entryKey]*payload // entries proposed or received here, until they are handed to the applier
 	received    uint64                // upper bound on the indexes of received entries in pending
-	borrowed    borrowed
+	buffers     raftBuffers
 	serves      bool      // followers read recent entries from this leader's cache
 	inFlight    int       // append work items at the writer that carry entries, hard state or responses
 	appendAt    time.Time // when the oldest of them was handed over
 
-	role       raft.StateType
-	leader     uint64
-	hard       raftpb.HardState // last one handed to the writer or held back
-	reads      readQueue
-	own        []*bundle                 // internal commands to be proposed
-	transfer   bool                      // a leadership transfer is in progress
-	handing    []context.CancelCauseFunc // callers waiting for the transfer
-	changes    map[uint64]chan<- error   // callers waiting for a membership change, by serial
-	proposed   uint64                    // serial of the change not yet seen in a Ready; 0 if none
-	settled    []settledChange
-	noMajority bool           // see Log.NoMajority, as of the last tick
-	snapping   map[uint64]int // ticks that each member has been waiting for a snapshot
-	early      earlyElection
+	role            raft.StateType
+	leader          uint64
+	hard            raftpb.HardState // last one handed to the writer or held back
+	reads           readQueue
+	internal        []*bundle                 // internal commands to be proposed
+	transfer        bool                      // a leadership transfer is in progress
+	transferWaiters []context.CancelCauseFunc // callers waiting for the transfer
+	changes         map[uint64]chan<- error   // callers waiting for a membership change, by serial
+	proposed        uint64                    // serial of the change not yet seen in a Ready; 0 if none
+	appliedChanges  []appliedChange
+	noMajority      bool           // see Log.NoMajority, as of the last tick
+	snapshotWait    map[uint64]int // ticks that each member has been waiting for a snapshot
+	early           earlyElection
 
 	cold coldStart
 	flow flow
 
-	recovered uint64          // last entry known to be committed when the log was opened
-	strangers map[uint64]bool // replicas that have led with a log that differs from this one
+	recovered   uint64          // last entry known to be committed when the log was opened
+	forkedPeers map[uint64]bool // replicas that have led with a log that differs from this one
 }
 
 func newHost(l *Log, newest *checkpoint.Snapshot, conf *raftpb.ConfState) (*host, error) {
 	h := &host{
-		l: l, placing: map[uint64]*bundle{}, waiting: map[uint64][]*bundle{}, pending: map[entryKey]*payload{}, borrowed: borrowed{},
+		l: l, placing: map[uint64]*bundle{}, waiting: map[uint64][]*bundle{}, pending: map[entryKey]*payload{}, buffers: raftBuffers{},
 		changes: map[uint64]chan<- error{}, flow: flow{peers: map[uint64]peerSpace{}},
 		clock: newClock(uint64(l.cfg.Replica), l.opt.Now, l.opt.MaxClockStep, newest.Time), swept: newest.Term, incarnation: newIncarnation(),
 	}
-	h.clock.members(conf.Voters)
+	h.clock.setVoters(conf.Voters)
 	segs := l.seg().Segments()
 	h.clock.floor(segs[len(segs)-1].LastTime) // covers entries after the checkpoint
 	h.reads.h = h
@@ -83,7 +83,7 @@ func newHost(l *Log, newest *checkpoint.Snapshot, conf *raftpb.ConfState) (*host
 	l.host = h // storage reads pending
 	hard := l.seg().Hard()
 	h.cold.opened = time.Now()
-	h.recovered, h.strangers = hard.Commit, map[uint64]bool{}
+	h.recovered, h.forkedPeers = hard.Commit, map[uint64]bool{}
 	h.hard = raftpb.HardState{Term: &hard.Term, Vote: &hard.Vote, Commit: &hard.Commit}
 	rn, err := raft.NewRawNode(&raft.Config{
 		ID: uint64(l.cfg.Replica), ElectionTick: l.opt.ElectionTicks, HeartbeatTick: l.opt.HeartbeatTicks,
@@ -132,7 +132,7 @@ func (h *host) run() {
 
 // campaign starts an election, which a single voter wins immediately.
 func (h *host) campaign() {
-	defer h.survive()
+	defer h.recoverPanic()
 	if err := h.rn.Campaign(); err != nil {
 		h.l.logger.Warn("failed to start election", "err", err)
 	}
@@ -140,7 +140,7 @@ func (h *host) campaign() {
 
 // recoverPanic is deferred around every use of the raft library, which panics when corruption or a peer that lost
 // entries violates its invariants. The panic stops this replica, not the node.
-func (h *host) survive() {
+func (h *host) recoverPanic() {
 	if r := recover(); r != nil {
 		h.l.fail(fmt.Errorf("raft: %v", r))
 	}
@@ -148,7 +148,7 @@ func (h *host) survive() {
 
 // turn runs one iteration of the host loop: it drains the inbox and processes the resulting Readys.
 func (h *host) turn(tick bool) {
-	defer h.survive()
+	defer h.recoverPanic()
 	in := h.l.inbox.take()
 	if in.written > 0 {
 		h.inFlight -= in.written
@@ -163,7 +163,7 @@ func (h *host) turn(tick bool) {
 	for _, f := range in.calls {
 		f()
 	}
-	h.answerChanges()
+	h.completeChanges()
 	if h.flow.own != h.l.dataSpace().State() {
 		h.updateFlow()
 	}
@@ -172,20 +172,20 @@ func (h *host) turn(tick bool) {
 	}
 	for {
 		h.propose(in.written > 0)
-		h.reads.ask()
+		h.reads.send()
 		if !h.rn.HasReady() || h.l.ctx.Err() != nil {
 			break
 		}
 		h.ready(h.rn.Ready())
 	}
-	h.l.inbox.expect(h.inFlight == 0 && h.l.applier.busy.Load() == 0, len(h.backlog) == 0)
+	h.l.inbox.setHostIdle(h.inFlight == 0 && h.l.applier.busy.Load() == 0, len(h.backlog) == 0)
 }
 
 func (h *host) tick() {
 	h.rn.Tick()
-	h.l.inbox.press(math.MaxUint64) // flush lazy commands
+	h.l.inbox.flushLazy(math.MaxUint64) // flush lazy commands
 	h.countVotes()
-	h.standEarly()
+	h.campaignEarly()
 	h.checkMajority()
 	h.tickFlow()
 	if h.inFlight > 0 && h.role == raft.StateLeader && time.Since(h.appendAt) > h.l.opt.SlowAppend {
@@ -218,7 +218,7 @@ func (h *host) step(m *raftpb.Message) {
 // entries that it acknowledged; continuing would lose them for the cluster.
 func (h *host) stepPeer(in *incoming) {
 	m := in.message
-	if h.refuses(in) || !h.admitsPeer(m) {
+	if h.rejectsForked(in) || !h.admitsPeer(m) {
 		return
 	}
 	if m.GetType() == raftpb.MsgHeartbeat && m.GetTerm() >= h.rn.BasicStatus().HardState.GetTerm() {
@@ -236,18 +236,18 @@ func (h *host) stepPeer(in *incoming) {
 	if m.GetReject() && m.GetType() == raftpb.MsgAppResp && m.GetIndex() <= h.matched(m.GetFrom()) {
 		return
 	}
-	if h.holds(m) {
+	if h.deferVote(m) {
 		return
 	}
 	if m.GetType() == raftpb.MsgApp {
-		h.borrow(in)
+		h.trackEntries(in)
 	}
 	h.step(m)
 }
 
 // trackEntries registers the memory of a message's entries for reuse. The raft library may retain other messages and
 // membership changes indefinitely, so their memory is not reused.
-func (h *host) borrow(in *incoming) {
+func (h *host) trackEntries(in *incoming) {
 	for _, e := range in.message.Entries {
 		if e.GetType() != raftpb.EntryNormal {
 			return
@@ -256,7 +256,7 @@ func (h *host) borrow(in *incoming) {
 	for i, e := range in.message.Entries {
 		if len(e.Data) > 0 {
 			in.memory.Hold()
-			h.borrowed.give(e.Data, in.sums[i], in.memory)
+			h.buffers.add(e.Data, in.sums[i], in.memory)
 		}
 	}
 	in.memory.Release()
@@ -284,8 +284,8 @@ func (h *host) lastIndex() uint64 { return max(h.l.seg().Last(), h.l.writer.hand
 // A round that follows a write does not linger: its commands have accumulated during the write, and the written
 // commands need this turn to complete.
 func (h *host) propose(afterWrite bool) {
-	h.takeAgain()
-	if !h.paced() {
+	h.requeueRetries()
+	if !h.canStartRound() {
 		return
 	}
 	urgent := h.l.inbox.takeUrgent()
@@ -298,11 +298,11 @@ func (h *host) propose(afterWrite bool) {
 	if len(urgent) > 0 {
 		h.backlog = append(urgent, h.backlog...)
 	}
-	if len(h.backlog) == 0 && len(h.own) == 0 {
+	if len(h.backlog) == 0 && len(h.internal) == 0 {
 		return
 	}
 	if h.role != raft.StateLeader {
-		h.refuseAll()
+		h.rejectBacklog()
 		return
 	}
 	if h.transfer || !h.serving() || h.l.applier.behind() {
@@ -310,7 +310,7 @@ func (h *host) propose(afterWrite bool) {
 	}
 	now, _ := h.clock.read()
 	bundles, rest := h.l.bundles(h.backlog, now)
-	bundles = append(bundles, h.takeOwn(now)...)
+	bundles = append(bundles, h.takeInternal(now)...)
 	entries := make([]*raftpb.Entry, len(bundles))
 	for i, b := range bundles {
 		h.serial++
@@ -323,21 +323,21 @@ func (h *host) propose(afterWrite bool) {
 		for i := range bundles {
 			delete(h.placing, h.serial-uint64(i))
 		}
-		h.keepOwn(bundles)
+		h.requeueInternal(bundles)
 		return
 	}
 	h.backlog = rest
-	h.took(bundles)
+	h.observeQueueTime(bundles)
 }
 
 // observeQueueTime records how long the commands of a round were queued.
-func (h *host) took(bundles []*bundle) {
+func (h *host) observeQueueTime(bundles []*bundle) {
 	now := time.Now()
 	for _, b := range bundles {
 		for _, t := range b.tickets {
 			t.queued = now.Sub(t.began)
 		}
-		if !b.own {
+		if !b.internal {
 			h.l.times.queued.Observe(b.tickets[0].queued.Seconds())
 		}
 	}
@@ -345,7 +345,7 @@ func (h *host) took(bundles []*bundle) {
 
 // canStartRound reports whether a new round may start: either the previous one is complete, or enough is queued to
 // justify a separate sync, in which case its write overlaps the previous sync.
-func (h *host) paced() bool {
+func (h *host) canStartRound() bool {
 	if h.inFlight == 0 && h.l.applier.busy.Load() == 0 {
 		return true
 	}
@@ -360,32 +360,32 @@ func (h *host) paced() bool {
 }
 
 // takeInternal returns the pending internal commands as bundles with this round's time.
-func (h *host) takeOwn(now int64) []*bundle {
-	own := h.own
-	h.own = nil
+func (h *host) takeInternal(now int64) []*bundle {
+	own := h.internal
+	h.internal = nil
 	for _, b := range own {
 		b.payload.setTime(now)
 	}
 	return own
 }
 
-func (h *host) keepOwn(bundles []*bundle) {
+func (h *host) requeueInternal(bundles []*bundle) {
 	for _, b := range bundles {
-		if b.own {
-			h.own = append(h.own, b)
+		if b.internal {
+			h.internal = append(h.internal, b)
 		}
 	}
 }
 
 // rejectBacklog fails the commands that this replica cannot propose. They were definitely not stored.
-func (h *host) refuseAll() {
-	h.own = nil
+func (h *host) rejectBacklog() {
+	h.internal = nil
 	queue := h.backlog
 	h.backlog = nil
-	h.answerAll(queue, h.notLeading())
+	h.failTickets(queue, h.notLeaderError())
 }
 
-func (h *host) answerAll(tickets []*Ticket, err error) {
+func (h *host) failTickets(tickets []*Ticket, err error) {
 	var cost int64
 	for _, t := range tickets {
 		cost += t.cost()
@@ -398,27 +398,27 @@ func (h *host) answerAll(tickets []*Ticket, err error) {
 
 // requeueRetries puts commands that were not stored at the front of the backlog, in their original order. If this
 // replica is not the leader, it fails them.
-func (h *host) takeAgain() {
-	if len(h.again) == 0 {
+func (h *host) requeueRetries() {
+	if len(h.retries) == 0 {
 		return
 	}
-	slices.SortFunc(h.again, func(a, b *bundle) int { return cmp.Compare(a.serial, b.serial) })
+	slices.SortFunc(h.retries, func(a, b *bundle) int { return cmp.Compare(a.serial, b.serial) })
 	var tickets []*Ticket
-	for _, b := range h.again {
+	for _, b := range h.retries {
 		tickets = append(tickets, b.tickets...)
 	}
-	h.again = nil
+	h.retries = nil
 	if h.role == raft.StateLeader {
 		h.backlog = append(tickets, h.backlog...)
 		return
 	}
-	h.answerAll(tickets, h.notLeading())
+	h.failTickets(tickets, h.notLeaderError())
 }
 
 // resolveWaiting removes the waiting bundles whose outcome is decided by the commit of entry (index, term), and returns
 // that entry's bundle, if any. Terms never decrease along a log, so a bundle at or after index with a lower term was
 // not stored.
-func (h *host) settle(index, term uint64) (stored *bundle) {
+func (h *host) resolveWaiting(index, term uint64) (stored *bundle) {
 	for _, b := range h.waiting[index] {
 		if b.term == term {
 			stored = b
@@ -452,7 +452,7 @@ func (h *host) settle(index, term uint64) (stored *bundle) {
 
 func (h *host) notStored(index uint64, b *bundle) {
 	delete(h.pending, entryKey{index, b.term})
-	h.again = append(h.again, b)
+	h.retries = append(h.retries, b)
 }
 
 // end fails all pending operations.
@@ -462,17 +462,17 @@ func (h *host) end() {
 		err = ErrClosed
 	}
 	queued := h.l.inbox.close(err)
-	for _, b := range h.again {
-		h.answerAll(b.tickets, err)
+	for _, b := range h.retries {
+		h.failTickets(b.tickets, err)
 	}
-	h.answerAll(append(h.backlog, queued...), err)
+	h.failTickets(append(h.backlog, queued...), err)
 	unknown := fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
 	for _, b := range h.placing {
-		h.answerAll(b.tickets, unknown)
+		h.failTickets(b.tickets, unknown)
 	}
 	for _, list := range h.waiting {
 		for _, b := range list {
-			h.answerAll(b.tickets, unknown)
+			h.failTickets(b.tickets, unknown)
 		}
 	}
 	h.reads.failAll(err)

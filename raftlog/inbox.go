@@ -15,25 +15,25 @@ import (
 // inbox holds the input from other goroutines to the host goroutine. It is guarded by mu; the host drains it all at
 // once.
 type inbox struct {
-	mu        sync.Mutex
-	proposals []*Ticket
-	urgent    []*Ticket    // proposed before proposals
-	queued    atomic.Int64 // total cost of proposals
-	added     uint64       // number of proposals ever added
-	taken     uint64       // number of those that the host has taken
-	pressing  atomic.Bool  // a proposal is not lazy, or a caller is waiting for a lazy one
-	hungry    atomic.Bool  // the host is waiting for proposals; otherwise it checks when the current round ends
-	bytes     int64        // cost of all unresolved tickets, including taken ones
-	window    int64        // lowers the proposal budget while disk space is low
-	messages  []*incoming
-	msgBytes  int
-	responses []*raftpb.Message // from the storage goroutines to this replica
-	written   int               // completed append work items
-	calls     []func()
-	closed    error
-	room      notify.Broadcast // notified when bytes falls below the budget
-	wake      notify.Signal
-	overlap   int64 // Options.OverlapBytes: this many queued bytes always wake the host
+	mu            sync.Mutex
+	proposals     []*Ticket
+	urgent        []*Ticket    // proposed before proposals
+	queued        atomic.Int64 // total cost of proposals
+	added         uint64       // number of proposals ever added
+	taken         uint64       // number of those that the host has taken
+	flushNeeded   atomic.Bool  // a proposal is not lazy, or a caller is waiting for a lazy one
+	hostIdle      atomic.Bool  // the host is waiting for proposals; otherwise it checks when the current round ends
+	bytes         int64        // cost of all unresolved tickets, including taken ones
+	window        int64        // lowers the proposal budget while disk space is low
+	messages      []*incoming
+	msgBytes      int
+	responses     []*raftpb.Message // from the storage goroutines to this replica
+	written       int               // completed append work items
+	calls         []func()
+	closed        error
+	capacityFreed notify.Broadcast // notified when bytes falls below the budget
+	wake          notify.Signal
+	overlap       int64 // Options.OverlapBytes: this many queued bytes always wake the host
 }
 
 func newInbox(overlap int) *inbox {
@@ -66,31 +66,31 @@ func (in *inbox) addProposal(t *Ticket, budget int64) error {
 		t.number = in.added
 		return nil
 	}
-	in.pressing.Store(true)
-	if in.hungry.Load() || queued >= in.overlap {
+	in.flushNeeded.Store(true)
+	if in.hostIdle.Load() || queued >= in.overlap {
 		in.wake.Notify()
 	}
 	return nil
 }
 
 // flushLazy requests a round for a lazy proposal, unless the host has already taken it.
-func (in *inbox) press(number uint64) {
+func (in *inbox) flushLazy(number uint64) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	if number <= in.taken || len(in.proposals) == 0 || in.pressing.Load() {
+	if number <= in.taken || len(in.proposals) == 0 || in.flushNeeded.Load() {
 		return
 	}
-	in.pressing.Store(true)
-	if in.hungry.Load() {
+	in.flushNeeded.Store(true)
+	if in.hostIdle.Load() {
 		in.wake.Notify()
 	}
 }
 
 // setHostIdle sets whether new proposals wake the host. If proposals are already queued and the host can take them, it
 // is woken immediately.
-func (in *inbox) expect(hungry, canTake bool) {
-	in.hungry.Store(hungry)
-	if hungry && canTake && in.pressing.Load() {
+func (in *inbox) setHostIdle(idle, canTake bool) {
+	in.hostIdle.Store(idle)
+	if idle && canTake && in.flushNeeded.Load() {
 		in.wake.Notify()
 	}
 }
@@ -102,7 +102,7 @@ func (in *inbox) release(bytes, budget int64) {
 	full := in.full(budget)
 	in.bytes -= bytes
 	if full && !in.full(budget) && in.closed == nil {
-		in.room.Notify()
+		in.capacityFreed.Notify()
 	}
 }
 
@@ -114,14 +114,14 @@ func (in *inbox) setWindow(window, budget int64) {
 	defer in.mu.Unlock()
 	full := in.full(budget)
 	if in.window = window; full && !in.full(budget) {
-		in.room.Notify()
+		in.capacityFreed.Notify()
 	}
 }
 
-func (in *inbox) waitRoom(ctx context.Context, budget int64) error {
+func (in *inbox) waitCapacity(ctx context.Context, budget int64) error {
 	for {
 		in.mu.Lock()
-		room, full, closed := in.room.Next(), in.full(budget), in.closed
+		freed, full, closed := in.capacityFreed.Next(), in.full(budget), in.closed
 		in.mu.Unlock()
 		if closed != nil {
 			return closed
@@ -130,7 +130,7 @@ func (in *inbox) waitRoom(ctx context.Context, budget int64) error {
 			return nil
 		}
 		select {
-		case <-room:
+		case <-freed:
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
@@ -150,10 +150,10 @@ func (in *inbox) addMessage(m *incoming, size, limit int) {
 }
 
 // addWritten reports completed append work items and the responses that they release.
-func (in *inbox) addWritten(works int, responses []*raftpb.Message) {
+func (in *inbox) addWritten(items int, responses []*raftpb.Message) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.written += works
+	in.written += items
 	in.responses = append(in.responses, responses...)
 	in.wake.Notify()
 }
@@ -190,7 +190,7 @@ func (in *inbox) take() batch {
 // yields the CPU, up to a few times, while that brings more. A round costs a sync; a yield costs almost nothing.
 func (in *inbox) linger() {
 	const yields = 10
-	for have, i := 0, 0; i < yields && in.pressing.Load(); i++ {
+	for have, i := 0, 0; i < yields && in.flushNeeded.Load(); i++ {
 		in.mu.Lock()
 		n := len(in.proposals)
 		in.mu.Unlock()
@@ -204,7 +204,7 @@ func (in *inbox) linger() {
 
 // gather takes the queued proposals, unless all of them are lazy.
 func (in *inbox) gather() []*Ticket {
-	if !in.pressing.Load() {
+	if !in.flushNeeded.Load() {
 		return nil
 	}
 	in.mu.Lock()
@@ -216,7 +216,7 @@ func (in *inbox) gather() []*Ticket {
 	}
 	in.queued.Store(0)
 	in.taken = in.added
-	in.pressing.Store(false)
+	in.flushNeeded.Store(false)
 	return p
 }
 
@@ -235,7 +235,7 @@ func (in *inbox) close(err error) []*Ticket {
 	defer in.mu.Unlock()
 	if in.closed == nil {
 		in.closed = err
-		in.room.Notify()
+		in.capacityFreed.Notify()
 	}
 	p := append(in.urgent, in.proposals...)
 	in.proposals, in.urgent = nil, nil

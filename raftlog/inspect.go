@@ -100,12 +100,12 @@ func sealedFiles(fs vfs.FS, dir, sub string) ([]string, error) {
 
 // inspectPacks returns corruption as an error that names the file.
 func inspectPacks(fs vfs.FS, generation string, uid UID, in Inspector) error {
-	left, damaged, err := packs.List(fs, path.Join(generation, "packs"), path.Join(generation, mergedDir), uid)
-	if err = errors.Join(append(damaged, err)...); err != nil {
+	packed, corrupt, err := packs.List(fs, path.Join(generation, "packs"), path.Join(generation, mergedDir), uid)
+	if err = errors.Join(append(corrupt, err)...); err != nil {
 		return err
 	}
-	for i := range left {
-		p := &left[i]
+	for i := range packed {
+		p := &packed[i]
 		if in.Pack != nil {
 			in.Pack(p.File, packedInfo(p.Info))
 		}
@@ -133,7 +133,7 @@ func inspectSegment(fs vfs.FS, file string, in Inspector) error {
 		if in.Frame == nil {
 			return nil
 		}
-		return in.Frame(explain(file, f))
+		return in.Frame(decodeFrame(file, f))
 	})
 	if err != nil {
 		return err
@@ -146,15 +146,15 @@ func inspectSegment(fs vfs.FS, file string, in Inspector) error {
 }
 
 // decodeFrame decodes an entry's payload.
-func explain(file string, f segment.Frame) InspectedFrame {
+func decodeFrame(file string, f segment.Frame) InspectedFrame {
 	out := InspectedFrame{Frame: f, File: file}
 	switch {
 	case f.Kind != segment.KindEntry || len(f.Payload) == 0:
 	case f.Type == frameConfChange:
 		out.Change = describeChange(f.Payload)
 	default:
-		place := Place{Offset: uint32(f.PayloadOffset()), Length: uint32(len(f.Payload))}
-		out.Commands, out.Undecodable = parseCommands(nil, f.Payload, place)
+		location := Location{Offset: uint32(f.PayloadOffset()), Length: uint32(len(f.Payload))}
+		out.Commands, out.Undecodable = parseCommands(nil, f.Payload, location)
 	}
 	return out
 }
@@ -194,18 +194,18 @@ func Verify(fs vfs.FS, dir string) (VerifyReport, error) {
 		Commit: Index(r.Hard.Commit), Clean: r.Clean, TornBytes: r.Torn.Torn, TornOffset: r.Torn.Offset, Problems: r.Problems,
 	}
 	if UID(r.UID) != id.UID {
-		out.Problems = append(out.Problems, fmt.Errorf("%w: segments of log %s in the directory of %s", ErrForeign, UID(r.UID), id.UID))
+		out.Problems = append(out.Problems, fmt.Errorf("%w: segments of log %s in the directory of %s", ErrWrongLog, UID(r.UID), id.UID))
 	}
-	left, damaged, err := packs.List(fs, path.Join(gen, "packs"), path.Join(gen, mergedDir), id.UID)
+	packed, corrupt, err := packs.List(fs, path.Join(gen, "packs"), path.Join(gen, mergedDir), id.UID)
 	if err != nil {
 		return VerifyReport{}, err
 	}
-	out.Problems = append(out.Problems, damaged...)
-	for i := range left {
-		if err := left[i].Check(fs, id.UID, nil); err != nil {
+	out.Problems = append(out.Problems, corrupt...)
+	for i := range packed {
+		if err := packed[i].Check(fs, id.UID, nil); err != nil {
 			out.Problems = append(out.Problems, err)
 		}
-		out.Segments = append(out.Segments, packedInfo(left[i].Info))
+		out.Segments = append(out.Segments, packedInfo(packed[i].Info))
 	}
 	for _, s := range r.Segments {
 		out.Segments = append(out.Segments, segmentInfo(s))
@@ -215,7 +215,7 @@ func Verify(fs vfs.FS, dir string) (VerifyReport, error) {
 	if err != nil {
 		return VerifyReport{}, err
 	}
-	out.Problems = append(out.Problems, ckpt.Damaged()...)
+	out.Problems = append(out.Problems, ckpt.Corruptions()...)
 	for _, c := range []*checkpoint.Snapshot{ckpt.Newest(), ckpt.Older()} {
 		if c == nil {
 			continue
@@ -288,5 +288,5 @@ func ReadCheckpoint(fs vfs.FS, dir string, yield func(key, value []byte) error) 
 		}
 		ckpt.DropNewest()
 	}
-	return CheckpointInfo{}, checkpoint.ErrDamaged
+	return CheckpointInfo{}, checkpoint.ErrCorrupt
 }

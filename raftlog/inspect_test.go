@@ -64,7 +64,7 @@ func TestInspectShowsEveryCommand(t *testing.T) {
 		},
 		End: func(_ string, stop FrameStop) {
 			ends++
-			if stop.Torn != 0 || stop.Damaged {
+			if stop.Torn != 0 || stop.Corrupt {
 				t.Errorf("end %+v", stop)
 			}
 		},
@@ -89,7 +89,7 @@ func TestInspectShowsEveryCommand(t *testing.T) {
 
 // TestCommittedCorruptionIsReported checks that corruption in committed entries is found by Verify, fails Open if Open
 // reads it, and is never served.
-func TestCorruptionBelowTheCommitIsNamed(t *testing.T) {
+func TestCommittedCorruptionIsReported(t *testing.T) {
 	fs := vfs.NewMemory()
 	inspectedLog(t, fs)
 	r, err := Verify(fs, "shard")
@@ -124,7 +124,7 @@ func TestCorruptionBelowTheCommitIsNamed(t *testing.T) {
 }
 
 // The location of an inspected command points to its data in the file.
-func TestInspectedPlaces(t *testing.T) {
+func TestInspectedLocations(t *testing.T) {
 	fs := vfs.NewMemory()
 	l, _ := openLone(t, fs)
 	for i := range 5 {
@@ -138,13 +138,13 @@ func TestInspectedPlaces(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			got := make([]byte, c.Place.Length)
-			_, err = file.ReadAt(got, int64(c.Place.Offset))
+			got := make([]byte, c.Location.Length)
+			_, err = file.ReadAt(got, int64(c.Location.Offset))
 			if err := errors.Join(err, file.Close()); err != nil {
 				return err
 			}
 			if want := append(bytes.Clone(c.Head), c.Body...); !bytes.Equal(got, want) {
-				t.Errorf("entry %d: the file has %q at %d, the command is %q", f.Index, got, c.Place.Offset, want)
+				t.Errorf("entry %d: the file has %q at %d, the command is %q", f.Index, got, c.Location.Offset, want)
 			}
 			seen++
 		}
@@ -159,7 +159,7 @@ func TestInspectedPlaces(t *testing.T) {
 func firstCommand(t *testing.T, fs vfs.FS, file string) (at int64, index Index) {
 	t.Helper()
 	_, _, err := segment.Inspect(fs, file, func(f segment.Frame) error {
-		if at == 0 && len(explain(file, f).Commands) > 0 {
+		if at == 0 && len(decodeFrame(file, f).Commands) > 0 {
 			at, index = f.Offset+56+30, Index(f.Index)
 		}
 		return nil

@@ -54,7 +54,7 @@ func TestLazyCommands(t *testing.T) {
 }
 
 // TestLazyCommandsBypassBudget checks that a lazy command is accepted while the proposal budget is exhausted.
-func TestLazyCommandsNeedNoRoom(t *testing.T) {
+func TestLazyCommandsBypassBudget(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		disk := vfs.NewFault(1)
 		l, err := Open(loneConfig(disk, newListMachine()))

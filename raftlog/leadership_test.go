@@ -13,7 +13,7 @@ import (
 )
 
 // termRecorder records the terms for which Lead called a replica's callback.
-type terms struct {
+type termRecorder struct {
 	mu      sync.Mutex
 	began   []Term
 	leading bool
@@ -21,7 +21,7 @@ type terms struct {
 	wrong   []string
 }
 
-func (s *terms) lead(ctx context.Context, term Term) {
+func (s *termRecorder) lead(ctx context.Context, term Term) {
 	s.mu.Lock()
 	if s.began = append(s.began, term); s.leading {
 		s.wrong = append(s.wrong, "two terms at a time")
@@ -40,7 +40,7 @@ func (s *terms) lead(ctx context.Context, term Term) {
 	}
 }
 
-func (s *terms) now() (began []Term, leading bool) {
+func (s *termRecorder) now() (began []Term, leading bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.began), s.leading
@@ -49,12 +49,12 @@ func (s *terms) now() (began []Term, leading bool) {
 // TestLeadFollowsTheLeadership checks that Lead reports a change of the serving leader without delay.
 func TestLeadFollowsTheLeadership(t *testing.T) {
 	runCluster(t, quietProfile(3), func(t *testing.T, w *simWorld) {
-		all := map[*simNode]*terms{}
+		all := map[*simNode]*termRecorder{}
 		var running sync.WaitGroup
 		ctx, cancel := context.WithCancel(t.Context())
 		for _, n := range w.allNodes() {
 			l, _ := n.running()
-			s := &terms{log: l}
+			s := &termRecorder{log: l}
 			all[n] = s
 			running.Go(func() { l.Lead(ctx, s.lead) })
 		}

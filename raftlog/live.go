@@ -69,7 +69,7 @@ func (l *Log) setFlush(f Flush) error {
 		return nil
 	}
 	if f == FlushAsync {
-		if err := l.noteFlush(f); err != nil {
+		if err := l.persistFlushMode(f); err != nil {
 			return err
 		}
 		w.async.Store(true)
@@ -85,7 +85,7 @@ func (l *Log) setFlush(f Flush) error {
 		l.fail(err)
 		return err
 	}
-	return l.noteFlush(f)
+	return l.persistFlushMode(f)
 }
 
 // asyncFile exists in a replica's directory while acknowledgements do not wait for a sync. After a power failure it
@@ -93,8 +93,8 @@ func (l *Log) setFlush(f Flush) error {
 const asyncFile = "async"
 
 // persistFlushMode creates or removes asyncFile.
-func (l *Log) noteFlush(f Flush) error {
-	noted, err := l.notedAsync()
+func (l *Log) persistFlushMode(f Flush) error {
+	noted, err := l.hasAsyncFile()
 	if err != nil || noted == (f == FlushAsync) {
 		return err
 	}
@@ -110,7 +110,7 @@ func (l *Log) noteFlush(f Flush) error {
 	return nil
 }
 
-func (l *Log) notedAsync() (bool, error) {
+func (l *Log) hasAsyncFile() (bool, error) {
 	_, err := l.cfg.FS.Size(path.Join(l.cfg.Dir, asyncFile))
 	if errors.Is(err, vfs.ErrNotExist) {
 		return false, nil

@@ -14,7 +14,7 @@ import (
 
 // TestFlushModeChangesAtRunTime checks that whether a replica is unclean after a machine crash depends on its flush
 // mode at the time of the crash, not on the options of the next start.
-func TestFlushChangesWhileALogWorks(t *testing.T) {
+func TestFlushModeChangesAtRunTime(t *testing.T) {
 	for _, last := range []Flush{FlushAsync, FlushSync} {
 		runCluster(t, quietProfile(3), func(t *testing.T, w *simWorld) {
 			_, l := w.awaitLeader(t)
@@ -42,7 +42,7 @@ func TestFlushChangesWhileALogWorks(t *testing.T) {
 
 // TestSegmentSizeChangesAtRunTime checks that a new size applies from the next segment on, even if spare files have
 // already been prepared.
-func TestSegmentsChangeTheirSize(t *testing.T) {
+func TestSegmentSizeChangesAtRunTime(t *testing.T) {
 	fs := vfs.NewMemory()
 	l, _ := openLone(t, fs)
 	defer closeLog(t, l)
@@ -67,7 +67,7 @@ func TestSegmentsChangeTheirSize(t *testing.T) {
 }
 
 // TestSnapshotRateChangesAtRunTime checks that a new rate limit applies to downloads in progress.
-func TestCopiesChangeTheirPace(t *testing.T) {
+func TestSnapshotRateChangesAtRunTime(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		l, _ := openLone(t, vfs.NewMemory())
 		defer closeLog(t, l)

@@ -36,7 +36,7 @@ type Log struct {
 	applier *applier
 
 	counters counters
-	times    times
+	times    latencies
 	snaps    snapshots
 	space    spaceState
 	suspects suspects
@@ -47,14 +47,14 @@ type Log struct {
 	waiters applyWaiters
 
 	leaderChanged notify.Broadcast
-	switching     turn          // see HoldGeneration
+	switching     chanMutex     // see HoldGeneration
 	replacement   chan struct{} // see ReplacementReady
 
 	segmentBytes atomic.Int64 // current Options.SegmentBytes
 	noReadAhead  atomic.Bool  // current Options.NoReadAhead
 	noDirect     atomic.Bool  // current Options.NoDirect
 	pullRate     atomic.Int64 // current Options.SnapshotBytesPerSecond
-	configuring  turn         // serializes Configure
+	configuring  chanMutex    // serializes Configure
 
 	// filesNeed is set by Open if a checkpoint was corrupt: the state machine's files may reflect entries up to this
 	// index.
@@ -90,7 +90,7 @@ func Open(cfg Config) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.Opening.checked(l)
+	cfg.Opening.markVerified(l)
 	l.start()
 	if l.loneVoter() {
 		if err := l.awaitSelf(); err != nil {
@@ -116,7 +116,7 @@ func prepare(cfg Config) (*Log, error) {
 		cfg.Options.BootID = hostBootID(cfg.FS)
 	}
 	l := &Log{
-		cfg: cfg, opt: cfg.Options, configuring: newTurn(), switching: newTurn(),
+		cfg: cfg, opt: cfg.Options, configuring: newChanMutex(), switching: newChanMutex(),
 		logger: cfg.Logger.With("log_uid", cfg.UID.String()[:8], "replica", uint64(cfg.Replica)),
 	}
 	l.segmentBytes.Store(l.opt.SegmentBytes)
@@ -125,7 +125,7 @@ func prepare(cfg Config) (*Log, error) {
 	l.pullRate.Store(l.opt.SnapshotBytesPerSecond)
 	l.suspects.wake, l.replacement = notify.NewSignal(), make(chan struct{})
 	l.inbox = newInbox(l.opt.OverlapBytes)
-	l.times = newTimes(cfg.Metrics)
+	l.times = newLatencies(cfg.Metrics)
 	l.counters.direct = cfg.Metrics.Counter("duolog_log_direct_bytes_total", "Bytes written with direct I/O, bypassing the page cache.")
 	l.counters.hugePages = cfg.Metrics.Counter("duolog_log_huge_page_bytes_total", "Bytes read from disk into huge pages for lagging readers.")
 	l.ctx, l.stop = context.WithCancelCause(context.Background())
@@ -145,7 +145,7 @@ func (l *Log) openState() error {
 	if err != nil {
 		return err
 	}
-	if err := l.cfg.Machine.Restore(restored{newest}); err != nil {
+	if err := l.cfg.Machine.Restore(restoredCheckpoint{newest}); err != nil {
 		return fmt.Errorf("checkpoint %d: %w", newest.Index, err)
 	}
 	if got := l.cfg.Machine.Hash(); newest.Index > genesis && got != newest.Hash {
@@ -164,9 +164,9 @@ func (l *Log) openState() error {
 }
 
 // restoredCheckpoint is the Checkpoint passed to the state machine.
-type restored struct{ *checkpoint.Snapshot }
+type restoredCheckpoint struct{ *checkpoint.Snapshot }
 
-func (r restored) Index() Index { return Index(r.Snapshot.Index) }
+func (r restoredCheckpoint) Index() Index { return Index(r.Snapshot.Index) }
 
 func (l *Log) start() {
 	l.dataSpace().AddLogs(1)

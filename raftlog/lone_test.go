@@ -42,7 +42,7 @@ func mustPropose(t *testing.T, l *Log, c Command) any {
 	return result
 }
 
-func TestResultsComeOutOfApply(t *testing.T) {
+func TestTicketReturnsApplyResult(t *testing.T) {
 	l, m := openLone(t, vfs.NewMemory())
 	defer closeLog(t, l)
 	applied := func() Index { // results are delivered just before the applied index advances
@@ -54,7 +54,7 @@ func TestResultsComeOutOfApply(t *testing.T) {
 	if m.value("a") != "1" || Index(index) != applied() {
 		t.Fatalf("a=%q at %d, applied %d", m.value("a"), index, l.Applied())
 	}
-	if _, err := l.Propose(Command{Kind: 2}).Wait(t.Context()); err != errRefused {
+	if _, err := l.Propose(Command{Kind: 2}).Wait(t.Context()); err != errRejected {
 		t.Fatalf("got %v, want the machine's error", err)
 	}
 	big := bytes.Repeat([]byte("x"), 30<<10)
@@ -66,7 +66,7 @@ func TestResultsComeOutOfApply(t *testing.T) {
 		t.Fatalf("entry read back: %v", err)
 	}
 	buf := make([]byte, len(big))
-	if err := l.ReadAt(e.Commands[0].BodyPlace(), 0, buf); err != nil || !bytes.Equal(buf, big) {
+	if err := l.ReadAt(e.Commands[0].BodyLocation(), 0, buf); err != nil || !bytes.Equal(buf, big) {
 		t.Fatalf("body read back from its place: %v", err)
 	}
 }
@@ -76,7 +76,7 @@ func closeLog(t *testing.T, l *Log) {
 	must.OK(t, l.Close())
 }
 
-func TestOrderOfCallsIsOrderInTheLog(t *testing.T) {
+func TestProposalOrderIsLogOrder(t *testing.T) {
 	l, m := openLone(t, vfs.NewMemory())
 	defer closeLog(t, l)
 	var group sync.WaitGroup
@@ -108,7 +108,7 @@ func TestOrderOfCallsIsOrderInTheLog(t *testing.T) {
 	}
 }
 
-func TestRestartReplaysLittleAndRestoresTheRest(t *testing.T) {
+func TestRestartReplaysOnlyAfterCheckpoint(t *testing.T) {
 	fs := vfs.NewMemory()
 	want := map[string]string{}
 	for round := range 6 {
@@ -137,7 +137,7 @@ func TestRestartReplaysLittleAndRestoresTheRest(t *testing.T) {
 		if replay := len(m2.order); replay > 160 { // proposals block once four times CheckpointBytes are not checkpointed
 			t.Fatalf("round %d: %d commands were replayed", round, replay)
 		}
-		if m2.fell || m.fell {
+		if m2.timeDecreased || m.timeDecreased {
 			t.Fatal("log time went back")
 		}
 		closeLog(t, l2)
@@ -172,7 +172,7 @@ func TestCompactReclaimsSegments(t *testing.T) {
 	mustPropose(t, l, set("after", "1"))
 }
 
-func TestForeignDirectoryIsRefused(t *testing.T) {
+func TestDirectoryOfAnotherLogIsRejected(t *testing.T) {
 	fs := vfs.NewMemory()
 	l, _ := openLone(t, fs)
 	closeLog(t, l)
@@ -182,7 +182,7 @@ func TestForeignDirectoryIsRefused(t *testing.T) {
 	} {
 		cfg := loneConfig(fs, newListMachine())
 		change(&cfg)
-		if l, err := Open(cfg); !errors.Is(err, ErrForeign) {
+		if l, err := Open(cfg); !errors.Is(err, ErrWrongLog) {
 			t.Errorf("%s: %v", name, err)
 			if l != nil {
 				closeLog(t, l)
@@ -191,7 +191,7 @@ func TestForeignDirectoryIsRefused(t *testing.T) {
 	}
 }
 
-func TestCloseAnswersEverybody(t *testing.T) {
+func TestCloseResolvesAllTickets(t *testing.T) {
 	l, _ := openLone(t, vfs.NewMemory())
 	var tickets []*Ticket
 	for i := range 500 {

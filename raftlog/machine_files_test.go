@@ -16,7 +16,7 @@ import (
 )
 
 // createMachineFile creates a state machine file that reflects the entries applied so far.
-func keep(l *Log, text string) (string, error) {
+func createMachineFile(l *Log, text string) (string, error) {
 	w, err := l.Files().Create("TESTTEST")
 	if err != nil {
 		return "", err
@@ -28,7 +28,7 @@ func keep(l *Log, text string) (string, error) {
 	return c.Name, nil
 }
 
-func kept(t *testing.T, l *Log) (texts []string) {
+func readMachineFiles(t *testing.T, l *Log) (texts []string) {
 	t.Helper()
 	for _, name := range l.Files().Names() {
 		c, err := l.Files().Content(name, "TESTTEST")
@@ -52,7 +52,7 @@ func TestMachineFilesInSnapshots(t *testing.T) {
 				must.OK(t, l.Files().Remove(name))
 			}
 			var err error
-			if name, err = keep(l, fmt.Sprint("file ", i)); err != nil {
+			if name, err = createMachineFile(l, fmt.Sprint("file ", i)); err != nil {
 				t.Fatal(err)
 			}
 			if made := l.ckpt().Newest().Index; made < uint64(l.Applied()) {
@@ -70,10 +70,10 @@ func TestMachineFilesInSnapshots(t *testing.T) {
 			follower, _ = lagging.running()
 		}
 		w.agree(t)
-		if got := kept(t, follower); !slices.Equal(got, []string{"file 19"}) {
+		if got := readMachineFiles(t, follower); !slices.Equal(got, []string{"file 19"}) {
 			t.Errorf("it has %q", got)
 		}
-		if _, err := keep(follower, "its own"); err != nil {
+		if _, err := createMachineFile(follower, "its own"); err != nil {
 			t.Error(err)
 		}
 	})
@@ -85,13 +85,13 @@ func TestMachineFilesInCopies(t *testing.T) {
 	l, _ := openLone(t, vfs.NewMemory())
 	defer closeLog(t, l)
 	mustPropose(t, l, set("a", "1"))
-	name, err := keep(l, "some file")
+	name, err := createMachineFile(l, "some file")
 	must.OK(t, err)
 	c, err := l.Copy(t.Context())
 	must.OK(t, errors.Join(err, l.Files().Remove(name), l.Compact(0)))
 	fs := vfs.NewMemory()
 	fetch(t, l, c, fs)
-	l.EndCopy(c.ID)
+	l.ReleaseCopy(c.ID)
 	must.OK(t, l.Compact(0))
 	if _, err := l.cfg.FS.Size(l.Files().Path(name)); !errors.Is(err, vfs.ErrNotExist) {
 		t.Errorf("the file stays when nobody copies it any more: %v", err)
@@ -111,27 +111,27 @@ func TestMachineFilesInCopies(t *testing.T) {
 	if r, err := Verify(fs, "shard"); err != nil || len(r.Problems) != 1 {
 		t.Errorf("a damaged file: %+v, %v", r, err)
 	}
-	if err := Restore(config, 1); !errors.Is(err, sealed.ErrDamaged) {
+	if err := Restore(config, 1); !errors.Is(err, sealed.ErrCorrupt) {
 		t.Errorf("a damaged file is restored: %v", err)
 	}
 	must.OK(t, errors.Join(vfs.WriteFile(fs, files[0], whole), Restore(config, 1)))
 	back, err := Open(config)
 	must.OK(t, err)
 	defer closeLog(t, back)
-	if got := kept(t, back); !slices.Equal(got, []string{"some file"}) {
+	if got := readMachineFiles(t, back); !slices.Equal(got, []string{"some file"}) {
 		t.Errorf("restored are %q", got)
 	}
 }
 
 // TestOfferAfterCorruptCheckpoint checks that if the newest checkpoint is corrupt, the previous one is not offered with
 // files built from later entries.
-func TestOfferAfterADamagedCheckpoint(t *testing.T) {
+func TestOfferAfterCorruptCheckpoint(t *testing.T) {
 	fs := vfs.NewMemory()
 	l, _ := openLone(t, fs)
 	mustPropose(t, l, set("a", "1"))
 	must.OK(t, l.Checkpoint())
 	mustPropose(t, l, set("b", "2"))
-	if _, err := keep(l, "made of both"); err != nil {
+	if _, err := createMachineFile(l, "made of both"); err != nil {
 		t.Fatal(err)
 	}
 	newest := l.ckpt().Newest().Index
@@ -171,17 +171,17 @@ func TestMachineFilesChangeWhileOffered(t *testing.T) {
 	l, _ := openLone(t, fs)
 	defer closeLog(t, l)
 	mustPropose(t, l, set("a", "1"))
-	old, err := keep(l, "old")
+	old, err := createMachineFile(l, "old")
 	must.OK(t, err)
 	newest := ""
 	fs.before = func() {
-		if newest, err = keep(l, "new"); err == nil {
+		if newest, err = createMachineFile(l, "new"); err == nil {
 			err = l.Files().Remove(old)
 		}
 	}
 	c, failed := l.Copy(t.Context())
 	must.OK(t, errors.Join(err, failed))
-	defer l.EndCopy(c.ID)
+	defer l.ReleaseCopy(c.ID)
 	copied := vfs.NewMemory()
 	fetch(t, l, c, copied)
 	if files, err := MachineFiles(copied, "shard"); err != nil || len(files) != 1 || path.Base(files[0]) != newest {

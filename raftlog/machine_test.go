@@ -14,20 +14,20 @@ import (
 // listMachine records the applied commands in order, and a map that "key=value" commands set. Kind 1 sets a key, kind 2
 // fails with errRejected, and kind 3 is large and only counted.
 type listMachine struct {
-	mu       sync.Mutex
-	order    []string // index:body
-	values   map[string]string
-	dirty    map[string]bool
-	hash     uint64
-	restored Index
-	closed   []SegmentInfo
-	lastTime int64
-	fell     bool // log time decreased
+	mu            sync.Mutex
+	order         []string // index:body
+	values        map[string]string
+	dirty         map[string]bool
+	hash          uint64
+	restored      Index
+	closed        []SegmentInfo
+	lastTime      int64
+	timeDecreased bool // log time decreased
 }
 
 var (
-	errRefused = errors.New("rejected by the state machine")
-	hashSeed   = maphash.MakeSeed()
+	errRejected = errors.New("rejected by the state machine")
+	hashSeed    = maphash.MakeSeed()
 )
 
 func newListMachine() *listMachine {
@@ -37,7 +37,7 @@ func newListMachine() *listMachine {
 func (m *listMachine) Apply(e *Entry, results []any) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.fell = m.fell || e.Time < m.lastTime
+	m.timeDecreased = m.timeDecreased || e.Time < m.lastTime
 	m.lastTime = e.Time
 	for i, c := range e.Commands {
 		body := string(c.Head) + string(c.Body)
@@ -50,7 +50,7 @@ func (m *listMachine) Apply(e *Entry, results []any) {
 			m.dirty[key] = true
 			results[i] = uint64(e.Index)
 		case 2:
-			results[i] = errRefused
+			results[i] = errRejected
 		default:
 			results[i] = len(body)
 		}

@@ -64,7 +64,7 @@ func (l *Log) changeMember(ctx context.Context, kind raftpb.ConfChangeType, id R
 // complete it.
 func (h *host) proposeChange(kind raftpb.ConfChangeType, id uint64, done chan<- error, more []byte) error {
 	if h.role != raft.StateLeader {
-		return h.notLeading()
+		return h.notLeaderError()
 	}
 	h.serial++
 	change := &raftpb.ConfChangeV2{
@@ -109,7 +109,7 @@ func (h *host) changeMark(serial uint64) []byte {
 }
 
 // abandonChanges fails pending changes after a loss of leadership, because their outcome is unknown.
-func (h *host) forgetChanges() {
+func (h *host) abandonChanges() {
 	for serial, done := range h.changes {
 		done <- ErrUnknownOutcome
 		delete(h.changes, serial)
@@ -118,30 +118,30 @@ func (h *host) forgetChanges() {
 
 // changeMembers applies a committed change. The raft library updates its configuration on the host goroutine; the
 // applier waits for that, so that a checkpoint's membership matches its index.
-func (a *applier) changeMembers(c *committed) error {
+func (a *applier) changeMembers(c *committedEntry) error {
 	change := &raftpb.ConfChangeV2{}
 	if err := proto.Unmarshal(c.payload.prefix, change); err != nil {
 		return fmt.Errorf("membership change at entry %d: %w", c.index, err)
 	}
-	refused := a.refuse(change)
+	rejection := a.validateChange(change)
 	done := make(chan *raftpb.ConfState, 1)
-	ok := a.l.inbox.call(func() { done <- a.l.host.applyChange(c.index, change, refused) })
+	ok := a.l.inbox.call(func() { done <- a.l.host.applyChange(c.index, change, rejection) })
 	if !ok {
 		return ErrClosed
 	}
 	if conf := <-done; conf != nil {
 		a.conf = conf
 		for _, id := range slices.Concat(conf.Voters, conf.Learners) {
-			a.top = max(a.top, id)
+			a.maxReplicaID = max(a.maxReplicaID, id)
 		}
-		a.saver.want() // checkpoint the new membership, for new members and for the next start
+		a.checkpointer.request() // checkpoint the new membership, for new members and for the next start
 	}
 	return nil
 }
 
 // validateChange returns an error if a change must not take effect. The result depends only on the log, so it is the
 // same on every replica.
-func (a *applier) refuse(change *raftpb.ConfChangeV2) error {
+func (a *applier) validateChange(change *raftpb.ConfChangeV2) error {
 	for _, c := range change.Changes {
 		id := c.GetNodeId()
 		voter, learner := slices.Contains(a.conf.Voters, id), slices.Contains(a.conf.Learners, id)
@@ -156,8 +156,8 @@ func (a *applier) refuse(change *raftpb.ConfChangeV2) error {
 			if voter || learner {
 				return fmt.Errorf("%w: replica %d is already a member", ErrMembership, id)
 			}
-			if id <= a.top {
-				return &UsedIDError{Replica: ReplicaID(id), Highest: ReplicaID(a.top)}
+			if id <= a.maxReplicaID {
+				return &UsedIDError{Replica: ReplicaID(id), Highest: ReplicaID(a.maxReplicaID)}
 			}
 		case raftpb.ConfChangeAddNode:
 			if !learner {
@@ -176,25 +176,25 @@ func (a *applier) refuse(change *raftpb.ConfChangeV2) error {
 }
 
 // applyChange runs on the host. It returns the new membership, or nil if the change was rejected.
-func (h *host) applyChange(index uint64, change *raftpb.ConfChangeV2, refused error) *raftpb.ConfState {
+func (h *host) applyChange(index uint64, change *raftpb.ConfChangeV2, rejection error) *raftpb.ConfState {
 	var conf *raftpb.ConfState
-	if refused == nil {
+	if rejection == nil {
 		conf = proto.Clone(h.rn.ApplyConfChange(change)).(*raftpb.ConfState)
-		h.clock.members(conf.Voters)
+		h.clock.setVoters(conf.Voters)
 		h.publish(conf)
 		h.l.logger.Info("membership changed", "voters", conf.Voters, "learners", conf.Learners)
 	}
 	for serial, done := range h.changes {
 		if bytes.HasPrefix(change.Context, h.changeMark(serial)) {
 			delete(h.changes, serial)
-			h.settled = append(h.settled, settledChange{index, refused, done})
+			h.appliedChanges = append(h.appliedChanges, appliedChange{index, rejection, done})
 		}
 	}
 	return conf
 }
 
 // appliedChange is an applied change whose proposer has not been notified yet.
-type settledChange struct {
+type appliedChange struct {
 	index   uint64
 	outcome error
 	done    chan<- error
@@ -202,12 +202,12 @@ type settledChange struct {
 
 // completeChanges notifies the proposers of changes that the raft library has seen applied. Only then does it accept
 // the next change.
-func (h *host) answerChanges() {
-	if len(h.settled) == 0 {
+func (h *host) completeChanges() {
+	if len(h.appliedChanges) == 0 {
 		return
 	}
 	applied := h.rn.BasicStatus().Applied
-	h.settled = slices.DeleteFunc(h.settled, func(s settledChange) bool {
+	h.appliedChanges = slices.DeleteFunc(h.appliedChanges, func(s appliedChange) bool {
 		if s.index <= applied {
 			s.done <- s.outcome
 		}
@@ -222,18 +222,18 @@ func (l *Log) Transfer(ctx context.Context, id ReplicaID) error {
 	ctx, missed := context.WithCancelCause(ctx)
 	defer missed(nil)
 	// After each quorum check, the leader marks all followers inactive until they respond to the next heartbeat.
-	patience := time.After(time.Duration(l.opt.ElectionTicks) * l.opt.Tick)
+	timeout := time.After(time.Duration(l.opt.ElectionTicks) * l.opt.Tick)
 	for {
 		err := l.transfer(id, missed)
 		if err == nil {
 			break
 		}
-		if !errors.Is(err, errNobodyInReach) {
+		if !errors.Is(err, errNoReachableVoter) {
 			return err
 		}
 		select {
 		case <-time.After(l.opt.Tick):
-		case <-patience:
+		case <-timeout:
 			return err
 		case <-ctx.Done():
 			return err
@@ -245,7 +245,7 @@ func (l *Log) Transfer(ctx context.Context, id ReplicaID) error {
 // HandOver transfers leadership before a clean shutdown. It retries until another replica leads or ctx is done.
 func (l *Log) HandOver(ctx context.Context) error {
 	for {
-		if err := l.Transfer(ctx, 0); !errors.Is(err, errNotTaken) {
+		if err := l.Transfer(ctx, 0); !errors.Is(err, errTransferTimeout) {
 			return err
 		}
 	}
@@ -257,7 +257,7 @@ func (l *Log) transfer(id ReplicaID, missed context.CancelCauseFunc) error {
 	if !l.inbox.call(func() {
 		err := l.host.transferTo(uint64(id))
 		if err == nil {
-			l.host.handing = append(l.host.handing, missed)
+			l.host.transferWaiters = append(l.host.transferWaiters, missed)
 		}
 		result <- err
 	}) {
@@ -267,27 +267,27 @@ func (l *Log) transfer(id ReplicaID, missed context.CancelCauseFunc) error {
 }
 
 // errNoReachableVoter means that no follower has responded recently.
-var errNobodyInReach = fmt.Errorf("%w: no voter is reachable", ErrMembership)
+var errNoReachableVoter = fmt.Errorf("%w: no voter is reachable", ErrMembership)
 
 // errTransferTimeout means that leadership did not change.
-var errNotTaken = errors.New("leadership transfer timed out")
+var errTransferTimeout = errors.New("leadership transfer timed out")
 
 // transferMissed notifies the callers of Transfer that this replica is still, or again, the leader.
 func (h *host) transferMissed() {
 	h.transfer = false
-	for _, missed := range h.handing {
-		missed(errNotTaken)
+	for _, missed := range h.transferWaiters {
+		missed(errTransferTimeout)
 	}
-	h.handing = nil
+	h.transferWaiters = nil
 }
 
 func (h *host) transferTo(id uint64) error {
 	if h.role != raft.StateLeader {
-		return h.notLeading()
+		return h.notLeaderError()
 	}
 	if id == 0 {
 		if id = h.bestFollower(); id == 0 {
-			return errNobodyInReach
+			return errNoReachableVoter
 		}
 	}
 	h.transfer = true
@@ -307,12 +307,12 @@ func (h *host) bestFollower() (best uint64) {
 }
 
 // yieldLeadership transfers leadership because this replica cannot do the leader's work.
-func (h *host) yieldLeadership(why string) {
+func (h *host) yieldLeadership(reason string) {
 	if h.transfer {
 		return
 	}
 	if id := h.bestFollower(); id != 0 {
-		h.l.logger.Warn("transferring leadership", "to", id, "reason", why)
+		h.l.logger.Warn("transferring leadership", "to", id, "reason", reason)
 		_ = h.transferTo(id)
 	}
 }

@@ -17,16 +17,16 @@ import (
 func init() { memory.Poison(true) }
 
 // uniformMachine checks that every command's body is one repeated byte.
-type evenMachine struct {
+type uniformMachine struct {
 	nullMachine
-	uneven error
+	err error
 }
 
-func (m *evenMachine) Apply(e *Entry, results []any) {
-	m.uneven = errors.Join(m.uneven, uneven(e))
+func (m *uniformMachine) Apply(e *Entry, results []any) {
+	m.err = errors.Join(m.err, checkUniform(e))
 }
 
-func uneven(e *Entry) error {
+func checkUniform(e *Entry) error {
 	for _, c := range e.Commands {
 		if n := bytes.Count(c.Body, c.Body[:1]); n != len(c.Body) || c.Body[0] != c.Head[0] {
 			return fmt.Errorf("entry %d: a command of %x has %d other bytes of %d", e.Index, c.Head, len(c.Body)-n, len(c.Body))
@@ -37,8 +37,8 @@ func uneven(e *Entry) error {
 
 // Proposers reuse their memory as soon as they have their results, and the log reuses its own as soon as an entry
 // leaves its cache. Apply, tailing readers and the disk must still see exactly the proposed bytes.
-func TestMemoryIsUsedAgain(t *testing.T) {
-	m := &evenMachine{}
+func TestMemoryIsReused(t *testing.T) {
+	m := &uniformMachine{}
 	cfg := loneConfig(vfs.NewMemory(), m)
 	cfg.Options.TailBytes, cfg.Options.SegmentBytes = 64<<10, 8<<20
 	l, err := Open(cfg)
@@ -64,7 +64,7 @@ func TestMemoryIsUsedAgain(t *testing.T) {
 	done := make(chan struct{})
 	reader.Go(func() {
 		for next := first; ; {
-			if err := l.ScanTo(next, l.Applied(), uneven); err != nil {
+			if err := l.ScanTo(next, l.Applied(), checkUniform); err != nil {
 				t.Error(err)
 				return
 			}
@@ -79,17 +79,17 @@ func TestMemoryIsUsedAgain(t *testing.T) {
 	proposers.Wait()
 	close(done)
 	reader.Wait()
-	if err := l.Scan(first, uneven); err != nil {
+	if err := l.Scan(first, checkUniform); err != nil {
 		t.Error(err)
 	}
 	closeLog(t, l)
-	if m.uneven != nil {
-		t.Error(m.uneven)
+	if m.err != nil {
+		t.Error(m.err)
 	}
 }
 
 // Leader and followers reuse an entry's memory as soon as it leaves their caches.
-func TestMemoryOfAClusterIsUsedAgain(t *testing.T) {
+func TestClusterMemoryIsReused(t *testing.T) {
 	p := quietProfile(3)
 	p.options.TailBytes = 64 << 10
 	runCluster(t, p, func(t *testing.T, w *simWorld) {
@@ -113,7 +113,7 @@ func TestMemoryOfAClusterIsUsedAgain(t *testing.T) {
 		w.sleep(time.Second)
 		w.net.mu.Lock()
 		defer w.net.mu.Unlock()
-		for who, blocks := range map[string][]*memory.Block{"leader": proposed, "followers": received} {
+		for role, blocks := range map[string][]*memory.Block{"leader": proposed, "followers": received} {
 			held := 0
 			for _, b := range blocks[:len(blocks)/2] {
 				if b.Bytes() != nil {
@@ -121,7 +121,7 @@ func TestMemoryOfAClusterIsUsedAgain(t *testing.T) {
 				}
 			}
 			if held > 0 || len(blocks) < 200 {
-				t.Errorf("of the first half of %d pieces of memory, the %s still hold %d", len(blocks), who, held)
+				t.Errorf("of the first half of %d pieces of memory, the %s still hold %d", len(blocks), role, held)
 			}
 		}
 	})
@@ -129,11 +129,11 @@ func TestMemoryOfAClusterIsUsedAgain(t *testing.T) {
 
 // A single voter that gains peers must not reuse an entry's memory before it has been sent, even if the entry was in
 // flight or cached when the peers were added. The simulated network checks messages on arrival.
-func TestMemoryOfALogThatGetsPeers(t *testing.T) {
+func TestMemoryReuseAfterAddingPeers(t *testing.T) {
 	p := quietProfile(1)
 	p.options.TailBytes = 8 << 10   // less than is written while a message is in flight
 	p.options.InflightMessages = 64 // entries are sent immediately
-	p.weather = simWeather{minDelay: 50 * time.Millisecond, maxDelay: 60 * time.Millisecond}
+	p.conditions = simConditions{minDelay: 50 * time.Millisecond, maxDelay: 60 * time.Millisecond}
 	runCluster(t, p, func(t *testing.T, w *simWorld) {
 		_, l := w.awaitLeader(t)
 		w.write(t, l, 200, 1000)
@@ -162,7 +162,7 @@ func TestMemoryOfALogThatGetsPeers(t *testing.T) {
 }
 
 // A scan of recent entries that stops early releases all entries that it holds.
-func TestAScanThatEndsEarlyReleases(t *testing.T) {
+func TestAbortedScanReleasesMemory(t *testing.T) {
 	cfg := loneConfig(vfs.NewMemory(), &nullMachine{})
 	cfg.Options.TailBytes = 16 * int64(smallOptions.BundleBytes)
 	l, err := Open(cfg)

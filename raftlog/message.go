@@ -99,7 +99,7 @@ func (h *host) encode(m *raftpb.Message) Message {
 		crc := s.CRC
 		if s.HasCRC {
 			s.Memory.Hold()
-		} else if given, ok := h.borrowed.of(e.Data); ok {
+		} else if given, ok := h.buffers.lookup(e.Data); ok {
 			crc, s.Memory = given.crc, given.memory
 		} else {
 			crc = crc32c.Sum(s.Payload...)
@@ -216,7 +216,7 @@ func decodeEntries(b []byte, head, body, count int) ([]*raftpb.Entry, []uint32, 
 // Step receives the bytes of one Message from a peer. The log retains b and holds a reference to block for as long;
 // block is nil if b is garbage-collected. Step never blocks: if the queue is full, the message is dropped, as a network
 // might drop it. Errors: ErrBadMessage.
-func (l *Log) Step(b []byte, where *memory.Block) error {
+func (l *Log) Step(b []byte, block *memory.Block) error {
 	in, err := decodeMessage(b)
 	if err != nil {
 		return err
@@ -234,8 +234,8 @@ func (l *Log) Step(b []byte, where *memory.Block) error {
 		return fmt.Errorf("%w: snapshot message has no snapshot", ErrBadMessage)
 	}
 	l.host.clock.observe(m.GetFrom(), in.sent)
-	where.Hold()
-	in.memory = where
+	block.Hold()
+	in.memory = block
 	l.inbox.addMessage(in, len(b), maxInboxMessage)
 	return nil
 }

@@ -53,7 +53,7 @@ func sampleMessages() []*raftpb.Message {
 	return []*raftpb.Message{app, rejected, beat, snap, vote, base(raftpb.MsgTimeoutNow)}
 }
 
-func TestMessagesComeThrough(t *testing.T) {
+func TestMessageRoundTrip(t *testing.T) {
 	for _, m := range sampleMessages() {
 		b := encodeMessage(m)
 		got, err := decodeMessage(b)
@@ -83,7 +83,7 @@ func withZeros(m *raftpb.Message) *raftpb.Message {
 	return m
 }
 
-func TestEveryDamagedMessageIsRefused(t *testing.T) {
+func TestEveryCorruptMessageIsRejected(t *testing.T) {
 	for _, m := range sampleMessages() {
 		b := encodeMessage(m)
 		for bit := range len(b) * 8 {
@@ -162,9 +162,9 @@ func TestHostilePeer(t *testing.T) {
 				w.net.sever(n.host, h) // keep its responses from affecting the others
 			}
 			victim, m := n.running()
-			n.apart.Store(newSimLedger(func(string) {}))
+			n.ownLedger.Store(newSimLedger(func(string) {}))
 			m.mu.Lock()
-			m.ledger = n.judge()
+			m.ledger = n.ledger()
 			m.mu.Unlock()
 			n.leave(simGone)
 			for range 300 {

@@ -17,10 +17,10 @@ type counters struct {
 }
 
 // latencies are the histograms of the write stages, for Config.Metrics.
-type times struct{ sync, queued, stored metrics.Histogram }
+type latencies struct{ sync, queued, stored metrics.Histogram }
 
-func newTimes(r *metrics.Registry) times {
-	return times{
+func newLatencies(r *metrics.Registry) latencies {
+	return latencies{
 		sync: r.Histogram("duolog_log_sync_seconds", "Duration of one fdatasync.", metrics.Latencies),
 		queued: r.Histogram("duolog_log_queue_seconds",
 			"Time that commands were queued before a write round took them; the longest per entry.", metrics.Latencies),

@@ -29,13 +29,13 @@ func (h *host) checkMajority() {
 	h.l.leaderChanged.Notify()
 	for _, list := range h.waiting {
 		for _, b := range list {
-			h.answerAll(b.tickets, ErrMajorityLost)
+			h.failTickets(b.tickets, ErrMajorityLost)
 			b.tickets = nil
 		}
 	}
 }
 
 // notLeaderError returns the error for a command proposed on a non-leader.
-func (h *host) notLeading() error {
+func (h *host) notLeaderError() error {
 	return &NotLeaderError{Leader: ReplicaID(h.leader), NoMajority: h.noMajority}
 }

@@ -10,7 +10,7 @@ import (
 
 // TestQuorumLoss checks that pending proposals fail within seconds and new ones fail immediately. Entries that commit
 // later are applied everywhere, whatever error their proposer got.
-func TestAMajorityThatIsLost(t *testing.T) {
+func TestQuorumLoss(t *testing.T) {
 	runCluster(t, quietProfile(3), func(t *testing.T, w *simWorld) {
 		for _, size := range []int{10, 30 << 10} { // one bundled command, and one with its own entry
 			old, l := w.awaitLeader(t)

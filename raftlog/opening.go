@@ -9,7 +9,7 @@ import (
 // Opening reports the progress of Open. A log that was not closed cleanly is verified from the newest checkpoint on,
 // and then replayed. The zero value is ready for use as Config.Opening.
 type Opening struct {
-	checking segment.Checking
+	checking segment.VerifyProgress
 	log      atomic.Pointer[Log] // set when verification is complete
 	from     atomic.Uint64       // applied index at the start of the replay
 }
@@ -33,7 +33,7 @@ func (o *Opening) Recovery() (r Recovery) {
 }
 
 // markVerified records that a log's files are open and its state machine is restored from the checkpoint.
-func (o *Opening) checked(l *Log) {
+func (o *Opening) markVerified(l *Log) {
 	if o != nil {
 		o.from.Store(l.applied.Load())
 		o.log.Store(l)

@@ -18,7 +18,7 @@ var ErrPinned = packs.ErrPinned
 // segments are packed again; until then, reads of those segments do not use them.
 func (l *Log) openPacks(generation int, seg *segment.Log, merged *sealed.Dir) (*packs.Set, error) {
 	set, err := packs.Open(l.opt.Space.Workspace(l.cfg.FS), path.Join(l.generationDir(generation), "packs"), [16]byte(l.cfg.UID), merged)
-	if errors.Is(err, packs.ErrDamaged) || errors.Is(err, sealed.ErrDamaged) {
+	if errors.Is(err, packs.ErrCorrupt) || errors.Is(err, sealed.ErrCorrupt) {
 		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	if err != nil {
@@ -40,7 +40,7 @@ const PackOverhead = packs.Overhead
 
 // CompactionLimit returns the last entry of the older of the two checkpoints. Segments up to it can be compacted and
 // packed.
-func (l *Log) Settled() Index { return Index(l.seg().Limit()) }
+func (l *Log) CompactionLimit() Index { return Index(l.seg().Limit()) }
 
 // HoldGeneration delays the installation of snapshots until release is called, and excludes other holders. A snapshot
 // brings its sender's segment numbers and starts a new generation, so a caller that decides by segment numbers must
@@ -63,8 +63,8 @@ func (l *Log) Pack(sequence uint64, choose Chooser, done func() error) error {
 			info = &s
 		}
 	}
-	if info == nil || info.Last > l.Settled() {
-		return fmt.Errorf("cannot pack segment %d: checkpoints cover only entries up to %d", sequence, l.Settled())
+	if info == nil || info.Last > l.CompactionLimit() {
+		return fmt.Errorf("cannot pack segment %d: checkpoints cover only entries up to %d", sequence, l.CompactionLimit())
 	}
 	fill := func(add func(*packs.Command) error) error { return l.fillPack(info, choose, add) }
 	return f.packs.Write(packInfo(info), fill, func() error { return errors.Join(done(), f.seg.Sync()) })
@@ -84,7 +84,7 @@ func (l *Log) fillPack(s *SegmentInfo, choose Chooser, add func(*packs.Command) 
 		choose(e, func(i int, note uint32, order uint64) {
 			c := &e.Commands[i]
 			failed = errors.Join(failed, add(&packs.Command{
-				Segment: s.Sequence, Index: uint64(e.Index), Term: uint64(e.Term), Time: e.Time, Offset: c.Place.Offset, Note: note, Order: order,
+				Segment: s.Sequence, Index: uint64(e.Index), Term: uint64(e.Term), Time: e.Time, Offset: c.Location.Offset, Note: note, Order: order,
 				Kind: c.Kind, Version: c.Version, Head: len(c.Head), Bytes: append(c.Head[:len(c.Head):len(c.Head)], c.Body...),
 			}))
 		})
@@ -98,8 +98,8 @@ func (l *Log) MergePacks(segments []SegmentInfo, choose func(s SegmentInfo) Choo
 	f := l.files.Load()
 	var infos []packs.Info
 	for i := range segments {
-		if segments[i].Last > l.Settled() {
-			return fmt.Errorf("cannot pack segment %d: checkpoints cover only entries up to %d", segments[i].Sequence, l.Settled())
+		if segments[i].Last > l.CompactionLimit() {
+			return fmt.Errorf("cannot pack segment %d: checkpoints cover only entries up to %d", segments[i].Sequence, l.CompactionLimit())
 		}
 		infos = append(infos, packInfo(&segments[i]))
 	}

@@ -36,7 +36,7 @@ func (t *Ticket) Times() (queued, stored time.Duration) { return t.queued, t.sto
 // Done returns a channel that is closed when the outcome is known. Calling Done flushes a lazy command.
 func (t *Ticket) Done() <-chan struct{} {
 	if t.number > 0 {
-		t.inbox.press(t.number)
+		t.inbox.flushLazy(t.number)
 	}
 	return t.done
 }
@@ -52,7 +52,7 @@ func (t *Ticket) Then(f func(stored bool)) {
 
 // Rejected, called right after Propose, returns the error if the log rejected the command. If it returns nil, the
 // command precedes all commands proposed later.
-func (t *Ticket) Refused() error {
+func (t *Ticket) Rejected() error {
 	select {
 	case <-t.done:
 		return t.err
@@ -102,8 +102,8 @@ func failedTicket(err error) *Ticket {
 // Command.Lane. The ticket returns the errors: ErrTooLarge, ErrFull (see WaitCapacity), ErrNotLeader, ErrClosed,
 // ErrFailed.
 func (l *Log) Propose(c Command) *Ticket {
-	if c.Kind == 0 || c.Kind >= firstOwnKind {
-		return failedTicket(fmt.Errorf("command kind %d is outside 1..%d: %w", c.Kind, firstOwnKind-1, ErrUndecodable))
+	if c.Kind == 0 || c.Kind >= firstInternalKind {
+		return failedTicket(fmt.Errorf("command kind %d is outside 1..%d: %w", c.Kind, firstInternalKind-1, ErrUndecodable))
 	}
 	if c.Size() > l.opt.CommandBytes || len(c.Head) > MaxHead {
 		return failedTicket(fmt.Errorf("%w: %d bytes with a head of %d, limits %d and %d",
@@ -135,8 +135,8 @@ func (l *Log) isLarge(c *Command) bool { return len(c.Body) > l.opt.BundleBytes/
 
 // WaitCapacity blocks until the proposals in memory are below the budget. A front that calls it before reading more
 // from its socket applies back-pressure to producers instead of rejecting them.
-func (l *Log) WaitRoom(ctx context.Context) error {
-	return l.inbox.waitRoom(ctx, l.opt.ProposalBytes)
+func (l *Log) WaitCapacity(ctx context.Context) error {
+	return l.inbox.waitCapacity(ctx, l.opt.ProposalBytes)
 }
 
 // bundles groups about RoundBytes of proposals into entries and returns the remaining proposals.
@@ -146,7 +146,7 @@ func (l *Log) bundles(queue []*Ticket, now int64) (out []*bundle, rest []*Ticket
 	flush := func(i int) {
 		if i > first {
 			sortLanes(queue[first:i])
-			out = append(out, pack(queue[first:i:i], bytes, now))
+			out = append(out, bundleSmall(queue[first:i:i], bytes, now))
 			bytes, weight = 0, 0
 		}
 		first = i
@@ -160,7 +160,7 @@ func (l *Log) bundles(queue []*Ticket, now int64) (out []*bundle, rest []*Ticket
 		round += size
 		if l.isLarge(&t.command) {
 			flush(i)
-			out = append(out, single(t, now))
+			out = append(out, bundleLarge(t, now))
 			first = i + 1
 			continue
 		}

@@ -24,13 +24,13 @@ func TestThen(t *testing.T) {
 			command Command
 			stored  bool
 		}{"after": {set("a", "1"), true}, "before": {lazy, true}, "rejected": {Command{}, false}} {
-			var told []bool
+			var reported []bool
 			ticket := l.Propose(c.command)
 			synctest.Wait()
-			ticket.Then(func(stored bool) { told = append(told, stored) })
+			ticket.Then(func(stored bool) { reported = append(reported, stored) })
 			synctest.Wait()
-			if !slices.Equal(told, []bool{c.stored}) {
-				t.Errorf("%s: told %v, want %v once", name, told, c.stored)
+			if !slices.Equal(reported, []bool{c.stored}) {
+				t.Errorf("%s: told %v, want %v once", name, reported, c.stored)
 			}
 		}
 	})

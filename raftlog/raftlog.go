@@ -28,7 +28,7 @@ func (u UID) String() string { return hex.EncodeToString(u[:]) }
 
 // Location is a byte range in a log's segment files. It is valid only on one replica, and only while the segment
 // exists.
-type Place = segment.Place
+type Location = segment.Location
 
 // Command is the unit that a proposer appends to the log: Head followed by Body. A large Body is written without a copy
 // and cached for a while. The log takes permanent ownership of both, unless Memory is set; then it holds a reference
@@ -69,11 +69,11 @@ const MaxHead = 1<<16 - 1
 
 // Applied is a command as Apply sees it. Head and Body are only valid during Apply.
 type Applied struct {
-	Kind    uint8
-	Version uint8
-	Head    []byte
-	Body    []byte
-	Place   Place // covers Head and Body, which are contiguous
+	Kind     uint8
+	Version  uint8
+	Head     []byte
+	Body     []byte
+	Location Location // covers Head and Body, which are contiguous
 	// Packed means that the command was read from a pack, which omits the entry's obsolete commands. Note is the value
 	// given to Pack for it.
 	Packed bool
@@ -81,9 +81,9 @@ type Applied struct {
 }
 
 // BodyLocation returns the location of Body alone.
-func (a *Applied) BodyPlace() Place {
+func (a *Applied) BodyLocation() Location {
 	head := uint32(len(a.Head))
-	return Place{Segment: a.Place.Segment, Offset: a.Place.Offset + head, Length: a.Place.Length - head}
+	return Location{Segment: a.Location.Segment, Offset: a.Location.Offset + head, Length: a.Location.Length - head}
 }
 
 // Entry is one committed entry.

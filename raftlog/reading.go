@@ -44,7 +44,7 @@ func orCompacted(inPack, inLog error) error {
 // ReadAt fills buf from location p, starting off bytes into it. It does not verify checksums; the caller knows those of
 // the data it stored. Reading a deleted segment fails, unless a pack has some of the bytes, in which case the rest are
 // zeros.
-func (l *Log) ReadAt(p Place, off int, buf []byte) error {
+func (l *Log) ReadAt(p Location, off int, buf []byte) error {
 	f := l.files.Load()
 	err := f.seg.ReadAt(p, off, buf)
 	if errors.Is(err, segment.ErrCompacted) {
@@ -58,12 +58,12 @@ func (l *Log) ReadAt(p Place, off int, buf []byte) error {
 }
 
 // Locate returns the location of entry i's commands, starting at the first command's header.
-func (l *Log) Locate(i Index) (Place, error) {
+func (l *Log) Locate(i Index) (Location, error) {
 	p, err := l.seg().Locate(uint64(i))
 	if err != nil || p.Length < timeBytes {
-		return Place{}, err
+		return Location{}, err
 	}
-	return Place{Segment: p.Segment, Offset: p.Offset + timeBytes, Length: p.Length - timeBytes}, nil
+	return Location{Segment: p.Segment, Offset: p.Offset + timeBytes, Length: p.Length - timeBytes}, nil
 }
 
 // ReadEntry reads entry i, which must be applied, from disk and verifies it. It returns ErrCompacted if the entry was
@@ -77,16 +77,16 @@ func (l *Log) ReadEntry(i Index) (Entry, error) {
 	if err != nil {
 		return Entry{}, l.reportSegment(err)
 	}
-	place, err := f.seg.Locate(uint64(i))
+	location, err := f.seg.Locate(uint64(i))
 	if err != nil {
 		return Entry{}, err
 	}
-	return decodeEntry(&e, place, nil)
+	return decodeEntry(&e, location, nil)
 }
 
 func (l *Log) readPacked(from *packs.Set, i Index, gone error) (Entry, error) {
 	var found Entry
-	p, ok := from.Holding(uint64(i))
+	p, ok := from.Containing(uint64(i))
 	if !ok {
 		return found, gone
 	}
@@ -107,7 +107,7 @@ func (l *Log) ScanTo(from, to Index, fn func(e *Entry) error) error {
 	}
 	f := l.files.Load()
 	for next <= to {
-		if p, ok := f.packs.Holding(uint64(next)); ok && p.Last < f.seg.First() {
+		if p, ok := f.packs.Containing(uint64(next)); ok && p.Last < f.seg.First() {
 			if err := l.scanPack(f.packs, p.Sequence, next, min(to, Index(p.Last)), fn); err != nil {
 				return err
 			}
@@ -119,7 +119,7 @@ func (l *Log) ScanTo(from, to Index, fn func(e *Entry) error) error {
 			next = e.Index + 1
 			return err
 		})
-		if p, ok := f.packs.Holding(uint64(next)); ok && errors.Is(err, segment.ErrCompacted) && p.Last < f.seg.First() {
+		if p, ok := f.packs.Containing(uint64(next)); ok && errors.Is(err, segment.ErrCompacted) && p.Last < f.seg.First() {
 			continue // deleted concurrently
 		}
 		return l.reportSegment(err)
@@ -142,12 +142,12 @@ func (l *Log) scanRecent(from, to Index, fn func(e *Entry) error) (next Index, e
 			break
 		}
 		for len(held) > 0 {
-			place, err := seg.Locate(uint64(next))
+			location, err := seg.Locate(uint64(next))
 			if err != nil {
 				return next, nil // deleted concurrently
 			}
 			var ok bool
-			if e, ok = visible(&held[0], place, e.Commands); ok {
+			if e, ok = decodeMachineEntry(&held[0], location, e.Commands); ok {
 				if err := fn(&e); err != nil {
 					return next, err
 				}
@@ -176,7 +176,7 @@ func (l *Log) scanPack(from *packs.Set, sequence uint64, first, last Index, fn f
 // entriesOf groups the commands that scan visits into entries.
 func entriesOf(scan func(visit func(*packs.Command) error) error, fn func(*Entry) error) error {
 	var e Entry
-	hand := func() error {
+	flush := func() error {
 		if len(e.Commands) == 0 {
 			return nil
 		}
@@ -184,7 +184,7 @@ func entriesOf(scan func(visit func(*packs.Command) error) error, fn func(*Entry
 	}
 	err := scan(func(c *packs.Command) error {
 		if Index(c.Index) != e.Index {
-			if err := hand(); err != nil {
+			if err := flush(); err != nil {
 				return err
 			}
 			e = Entry{Index: Index(c.Index), Term: Term(c.Term), Time: c.Time}
@@ -192,14 +192,14 @@ func entriesOf(scan func(visit func(*packs.Command) error) error, fn func(*Entry
 		b := bytes.Clone(c.Bytes)
 		e.Commands = append(e.Commands, Applied{
 			Kind: c.Kind, Version: c.Version, Head: b[:c.Head:c.Head], Body: b[c.Head:], Packed: true, Note: c.Note,
-			Place: Place{Segment: c.Segment, Offset: c.Offset, Length: uint32(len(b))},
+			Location: Location{Segment: c.Segment, Offset: c.Offset, Length: uint32(len(b))},
 		})
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	return hand()
+	return flush()
 }
 
 // SegmentFile returns the path of a segment's file or pack, for error messages.

@@ -12,34 +12,34 @@ import (
 // readQueue coalesces ReadIndex calls: one request to the quorum is in flight, and calls that arrive meanwhile share
 // the next one. The host owns it.
 type readQueue struct {
-	h      *host
-	next   []chan<- readAnswer
-	asked  []chan<- readAnswer
-	serial uint64
-	age    int // ticks since the request was sent
+	h        *host
+	next     []chan<- readResult
+	inFlight []chan<- readResult
+	serial   uint64
+	age      int // ticks since the request was sent
 }
 
-type readAnswer struct {
+type readResult struct {
 	index uint64
 	err   error
 }
 
 // send sends the next request, unless one is in flight.
-func (q *readQueue) ask() {
-	if len(q.next) == 0 || len(q.asked) > 0 {
+func (q *readQueue) send() {
+	if len(q.next) == 0 || len(q.inFlight) > 0 {
 		return
 	}
 	if q.h.leader == raft.None {
 		if q.h.l.loneVoter() {
 			return // about to become the leader
 		}
-		q.failNext(q.h.notLeading())
+		q.failNext(q.h.notLeaderError())
 		return
 	}
 	if q.h.role == raft.StateLeader && !q.h.serving() {
 		return // entries of an earlier term may be committed but not applied; the applier wakes the host
 	}
-	q.asked, q.next = q.next, nil
+	q.inFlight, q.next = q.next, nil
 	q.age = 0
 	q.serial++
 	q.h.rn.ReadIndex(q.mark())
@@ -56,44 +56,44 @@ func (q *readQueue) states(states []raft.ReadState) {
 		if !bytes.Equal(s.RequestCtx, q.mark()) {
 			continue
 		}
-		for _, c := range q.asked {
-			c <- readAnswer{index: s.Index}
+		for _, c := range q.inFlight {
+			c <- readResult{index: s.Index}
 		}
-		q.asked = nil
+		q.inFlight = nil
 	}
 }
 
 // retry resends when the request or its response seems lost. The raft library drops both while there is no leader.
 func (q *readQueue) retry() {
-	if len(q.asked) == 0 {
+	if len(q.inFlight) == 0 {
 		return
 	}
 	if q.age++; q.age > q.h.l.opt.ElectionTicks {
-		q.next = append(q.asked, q.next...)
-		q.asked = nil
+		q.next = append(q.inFlight, q.next...)
+		q.inFlight = nil
 	}
 }
 
 func (q *readQueue) failNext(err error) {
 	for _, c := range q.next {
-		c <- readAnswer{err: err}
+		c <- readResult{err: err}
 	}
 	q.next = nil
 }
 
 func (q *readQueue) failAll(err error) {
-	q.next = append(q.next, q.asked...)
-	q.asked = nil
+	q.next = append(q.next, q.inFlight...)
+	q.inFlight = nil
 	q.failNext(err)
 }
 
 // ReadIndex is a read barrier: when it returns nil, this replica has applied everything that was committed before the
 // call. Concurrent callers share one request to the quorum.
 func (l *Log) ReadIndex(ctx context.Context) error {
-	c := make(chan readAnswer, 1)
+	c := make(chan readResult, 1)
 	ok := l.inbox.call(func() {
 		if l.ctx.Err() != nil {
-			c <- readAnswer{err: l.endReason()}
+			c <- readResult{err: l.endReason()}
 			return
 		}
 		l.host.reads.next = append(l.host.reads.next, c)

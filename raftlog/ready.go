@@ -14,14 +14,14 @@ import (
 
 // ready processes one Ready: it fills in the payloads and dispatches every message.
 func (h *host) ready(rd raft.Ready) {
-	defer h.borrowed.end()
+	defer h.buffers.releaseAll()
 	if !raft.IsEmptySnap(rd.Snapshot) {
-		h.forget(0)
+		h.dropReceived(0)
 	}
 	h.fill(rd.Entries)
 	h.checkChange(rd.Entries)
 	if rd.SoftState != nil {
-		h.leadership(rd.SoftState)
+		h.updateLeadership(rd.SoftState)
 	}
 	if !raft.IsEmptyHardState(rd.HardState) || rd.SoftState != nil {
 		h.publish(nil)
@@ -43,7 +43,7 @@ func (h *host) ready(rd raft.Ready) {
 // entries that this leader has just proposed carry a placeholder, which at eight bytes is shorter than any payload.
 func (h *host) fill(entries []*raftpb.Entry) {
 	if len(entries) > 0 {
-		h.forget(entries[0].GetIndex())
+		h.dropReceived(entries[0].GetIndex())
 	}
 	for _, e := range entries {
 		if e.GetType() != raftpb.EntryNormal {
@@ -73,7 +73,7 @@ func (h *host) receive(e *raftpb.Entry) {
 	if h.pending[key] != nil {
 		return
 	}
-	if given, ok := h.borrowed.of(e.Data); ok {
+	if given, ok := h.buffers.lookup(e.Data); ok {
 		h.pending[key] = &payload{prefix: e.Data, crc: given.crc, time: payloadTime(e.Data), memory: given.memory, received: true}
 		h.received = key.index
 	}
@@ -81,7 +81,7 @@ func (h *host) receive(e *raftpb.Entry) {
 
 // dropReceived drops the received entries from an index on, which have been overwritten. The writer may still use them,
 // so their memory is left to the garbage collector.
-func (h *host) forget(from uint64) {
+func (h *host) dropReceived(from uint64) {
 	if from > h.received {
 		return
 	}
@@ -94,7 +94,7 @@ func (h *host) forget(from uint64) {
 	}
 }
 
-func (h *host) leadership(s *raft.SoftState) {
+func (h *host) updateLeadership(s *raft.SoftState) {
 	level := slog.LevelInfo
 	if s.RaftState == raft.StateCandidate || s.RaftState == raft.StatePreCandidate || s.Lead == h.leader {
 		level = slog.LevelDebug // election in progress
@@ -108,10 +108,10 @@ func (h *host) leadership(s *raft.SoftState) {
 		h.transfer = false
 	}
 	if s.Lead != raft.None && s.Lead != uint64(h.l.cfg.Replica) {
-		h.handing = nil // awaitLeader sees the new leader
+		h.transferWaiters = nil // awaitLeader sees the new leader
 	}
 	if s.RaftState != raft.StateLeader {
-		h.forgetChanges()
+		h.abandonChanges()
 	}
 	h.role, h.leader = s.RaftState, s.Lead
 	if s.Lead != raft.None {
@@ -157,7 +157,7 @@ func (h *host) toWriter(m *raftpb.Message) {
 		return
 	}
 	if m.Snapshot != nil {
-		w.prepared = h.l.snaps.accepted(m.Snapshot)
+		w.prepared = h.l.snaps.takePrepared(m.Snapshot)
 	}
 	w.entries = make([]segment.Entry, len(m.Entries))
 	for i, e := range m.Entries {
@@ -176,18 +176,18 @@ func (h *host) toWriter(m *raftpb.Message) {
 
 // toApplier passes committed entries, with their waiting tickets, to the applier.
 func (h *host) toApplier(m *raftpb.Message) {
-	w := &applyWork{responses: m.Responses, entries: make([]committed, len(m.Entries))}
+	w := &applyWork{responses: m.Responses, entries: make([]committedEntry, len(m.Entries))}
 	for i, e := range m.Entries {
 		key := entryKey{e.GetIndex(), e.GetTerm()}
-		c := committed{index: key.index, term: key.term, confChange: e.GetType() != raftpb.EntryNormal}
+		c := committedEntry{index: key.index, term: key.term, confChange: e.GetType() != raftpb.EntryNormal}
 		if p, ok := h.pending[key]; ok {
 			c.payload = *p
 			delete(h.pending, key)
 		} else {
-			given, _ := h.borrowed.of(e.Data)
+			given, _ := h.buffers.lookup(e.Data)
 			c.payload = payload{prefix: e.Data, memory: given.memory}
 		}
-		c.bundle = h.settle(key.index, key.term)
+		c.bundle = h.resolveWaiting(key.index, key.term)
 		w.entries[i] = c
 	}
 	h.l.applier.put(w)

@@ -35,10 +35,10 @@ func newLateFiller(t *testing.T) *lateFiller {
 	must.OK(t, err)
 	must.OK(t, f.rn.Campaign())
 	f.turn(t, nil)
-	f.answer(t, 2, &raftpb.Message{Type: raftpb.MsgVoteResp.Enum()})
+	f.respond(t, 2, &raftpb.Message{Type: raftpb.MsgVoteResp.Enum()})
 	f.turn(t, nil)
 	for _, peer := range []uint64{2, 3} {
-		f.answer(t, peer, &raftpb.Message{Type: raftpb.MsgAppResp.Enum(), Index: proto.Uint64(2)}) // the no-op
+		f.respond(t, peer, &raftpb.Message{Type: raftpb.MsgAppResp.Enum(), Index: proto.Uint64(2)}) // the no-op
 	}
 	f.turn(t, nil)
 	return f
@@ -73,7 +73,7 @@ func (f *lateFiller) turn(t *testing.T, fill func(*raftpb.Entry)) (messages []*r
 }
 
 // respond steps a message from a peer.
-func (f *lateFiller) answer(t *testing.T, from uint64, m *raftpb.Message) {
+func (f *lateFiller) respond(t *testing.T, from uint64, m *raftpb.Message) {
 	t.Helper()
 	m.From, m.To, m.Term = proto.Uint64(from), proto.Uint64(1), proto.Uint64(f.rn.BasicStatus().HardState.GetTerm())
 	f.step(t, m)
@@ -121,13 +121,13 @@ func TestLateFill(t *testing.T) {
 	if got := count(messages, raftpb.MsgStorageAppend); got != 2 {
 		t.Fatalf("the storage gets %d payloads, want 2", got)
 	}
-	f.answer(t, 2, &raftpb.Message{
+	f.respond(t, 2, &raftpb.Message{
 		Type: raftpb.MsgAppResp.Enum(), Reject: proto.Bool(true), Index: proto.Uint64(4), RejectHint: proto.Uint64(2), LogTerm: proto.Uint64(2),
 	})
 	if got := count(f.turn(t, nil), raftpb.MsgApp); got < 2 {
 		t.Fatalf("a repeated message carries %d payloads, want 2", got)
 	}
-	f.answer(t, 2, &raftpb.Message{Type: raftpb.MsgAppResp.Enum(), Index: proto.Uint64(4)})
+	f.respond(t, 2, &raftpb.Message{Type: raftpb.MsgAppResp.Enum(), Index: proto.Uint64(4)})
 	if got := count(f.turn(t, nil), raftpb.MsgStorageApply); got != 2 {
 		t.Fatalf("%d payloads are applied, want 2", got)
 	}
@@ -135,7 +135,7 @@ func TestLateFill(t *testing.T) {
 
 // TestUnstoredCommandsRetryInOrder checks that commands from a lost leadership that turn out not to be stored, one by
 // one or many at once, are retried before all others and in their original order.
-func TestUnstoredCommandsComeBackInOrder(t *testing.T) {
+func TestUnstoredCommandsRetryInOrder(t *testing.T) {
 	ticket := func(name string) *Ticket {
 		return &Ticket{command: Command{Head: []byte(name)}, done: make(chan struct{})}
 	}
@@ -148,13 +148,13 @@ func TestUnstoredCommandsComeBackInOrder(t *testing.T) {
 		12: {placed(3, 4, "c"), placed(5, 6, "e")},
 	}}
 	h.backlog = []*Ticket{ticket("new")}
-	if got := h.settle(9, 4); got != nil {
+	if got := h.resolveWaiting(9, 4); got != nil {
 		t.Fatal("nobody waits for entry 9")
 	}
-	if got := h.settle(10, 6); got == nil || string(got.tickets[0].command.Head) != "d" {
+	if got := h.resolveWaiting(10, 6); got == nil || string(got.tickets[0].command.Head) != "d" {
 		t.Fatalf("entry 10 of term 6 is %v", got)
 	}
-	h.takeAgain()
+	h.requeueRetries()
 	var order []string
 	for _, t := range h.backlog {
 		order = append(order, string(t.command.Head))
@@ -162,15 +162,15 @@ func TestUnstoredCommandsComeBackInOrder(t *testing.T) {
 	if want := []string{"a", "b", "c", "new"}; !slices.Equal(order, want) {
 		t.Fatalf("proposed again: %v, want %v", order, want)
 	}
-	if got := h.settle(12, 6); got == nil || len(h.waiting) != 0 {
+	if got := h.resolveWaiting(12, 6); got == nil || len(h.waiting) != 0 {
 		t.Fatalf("entry 12 of term 6 is %v, still waiting: %v", got, h.waiting)
 	}
 
 	h.waiting[13] = []*bundle{placed(6, 6, "f")}
 	lost := h.waiting[13][0].tickets[0]
 	h.role, h.leader, h.backlog = raft.StateFollower, 2, nil
-	h.settle(13, 7)
-	h.takeAgain()
+	h.resolveWaiting(13, 7)
+	h.requeueRetries()
 	var hint *NotLeaderError
 	if _, err := lost.Wait(t.Context()); !errors.As(err, &hint) || hint.Leader != 2 {
 		t.Fatalf("a follower answers %v", err)
@@ -178,13 +178,13 @@ func TestUnstoredCommandsComeBackInOrder(t *testing.T) {
 }
 
 // TestStaleReadIndexResponseIsIgnored covers a response that arrives after a restart, for a request sent before it.
-func TestAnswersOfAnEarlierLifeAreIgnored(t *testing.T) {
-	asked := func(incarnation uint64) (*readQueue, chan readAnswer) {
-		c := make(chan readAnswer, 1)
-		return &readQueue{h: &host{incarnation: incarnation}, serial: 1, asked: []chan<- readAnswer{c}}, c
+func TestStaleReadIndexResponseIsIgnored(t *testing.T) {
+	newQueue := func(incarnation uint64) (*readQueue, chan readResult) {
+		c := make(chan readResult, 1)
+		return &readQueue{h: &host{incarnation: incarnation}, serial: 1, inFlight: []chan<- readResult{c}}, c
 	}
-	before, _ := asked(77)
-	now, c := asked(78)
+	before, _ := newQueue(77)
+	now, c := newQueue(78)
 	now.states([]raft.ReadState{{Index: 5, RequestCtx: before.mark()}})
 	if len(c) != 0 {
 		t.Fatal("an old answer is taken")
@@ -196,11 +196,11 @@ func TestAnswersOfAnEarlierLifeAreIgnored(t *testing.T) {
 }
 
 // TestStoppedApplierResolvesTickets covers entries with waiting tickets that the host hands over after a failure.
-func TestWorksOfAnEndedApplierAreAnswered(t *testing.T) {
+func TestStoppedApplierResolvesTickets(t *testing.T) {
 	a := &applier{l: &Log{}, wake: notify.NewSignal()}
 	work := func() (*applyWork, *Ticket) {
 		ticket := &Ticket{done: make(chan struct{})}
-		return &applyWork{entries: []committed{{bundle: &bundle{tickets: []*Ticket{ticket}}}}}, ticket
+		return &applyWork{entries: []committedEntry{{bundle: &bundle{tickets: []*Ticket{ticket}}}}}, ticket
 	}
 	queued, first := work()
 	late, second := work()

@@ -27,8 +27,8 @@ func (l *Log) repair() {
 	if l.reconfirm(); !l.Corrupt() || l.loneVoter() {
 		return
 	}
-	peers := l.survey()
-	l.yieldToSound(peers)
+	peers := l.pollPeers()
+	l.yieldToHealthy(peers)
 	for _, c := range l.opt.Integrity.Of(l.cfg.Dir) {
 		l.patch(c, peers)
 	}
@@ -50,7 +50,7 @@ func (l *Log) repair() {
 const yieldLag = 100
 
 // yieldToHealthy transfers leadership to a voter that is up to date and not known to be corrupt, if there is one.
-func (l *Log) yieldToSound(peers []*remote) {
+func (l *Log) yieldToHealthy(peers []*remote) {
 	progress := l.Progress()
 	for _, id := range l.Status().Voters {
 		corrupt := slices.ContainsFunc(peers, func(p *remote) bool { return p.Replica == id && p.Corrupt })
@@ -70,7 +70,7 @@ func (l *Log) yieldToSound(peers []*remote) {
 
 // avoidLeadership transfers leadership whenever this replica wins an election, until ctx is done.
 func (l *Log) avoidLeadership(ctx context.Context) {
-	l.Lead(ctx, func(context.Context, Term) { l.yieldToSound(l.survey()) })
+	l.Lead(ctx, func(context.Context, Term) { l.yieldToHealthy(l.pollPeers()) })
 }
 
 // patch repairs the frames of a segment one by one, as long as that makes progress.
@@ -119,7 +119,7 @@ func Repair(ctx context.Context, cfg Config, cause error) error {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	l := restorer(cfg)
+	l := offlineLog(cfg)
 	l.ctx = ctx
 	l.pullRate.Store(l.opt.SnapshotBytesPerSecond)
 	file := cfg.Dir
@@ -159,7 +159,7 @@ func (l *Log) repairClosed(cause error) error {
 		return err
 	}
 	l.files.Store(&files{generation: generation})
-	peers := l.survey()
+	peers := l.pollPeers()
 	at, inSegment := errors.AsType[*segment.CorruptError](cause)
 	if !inSegment {
 		return l.replaceClosed(peers, true)

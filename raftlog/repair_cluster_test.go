@@ -60,7 +60,7 @@ func runRepairCluster(t *testing.T, voters int, body func(c *repairCluster)) {
 			must.OK(t, leader.Transfer(t.Context(), 1))
 		}
 		c.write(1)
-		c.awaitSound(founders...)
+		c.awaitHealthy(founders...)
 		body(c)
 	})
 }
@@ -82,9 +82,9 @@ func (c *repairCluster) stop(ids ...ReplicaID) {
 	}
 }
 
-func (n *repairNode) config(founders []ReplicaID) Config {
+func (n *repairNode) config(voters []ReplicaID) Config {
 	return Config{
-		FS: n.disk, Dir: repairDir, UID: UID{7}, Replica: n.id, Bootstrap: founders, Machine: newListMachine(), Transport: n,
+		FS: n.disk, Dir: repairDir, UID: UID{7}, Replica: n.id, Bootstrap: voters, Machine: newListMachine(), Transport: n,
 		Logger: slog.New(slog.NewTextHandler(n.c.t.Output(), nil)),
 		Options: Options{
 			SegmentBytes: 64 << 10, TailBytes: 1 << 10, SnapshotBytesPerSecond: -1, Integrity: &n.integrity,
@@ -92,7 +92,7 @@ func (n *repairNode) config(founders []ReplicaID) Config {
 	}
 }
 
-func (n *repairNode) start(founders []ReplicaID) {
+func (n *repairNode) start(voters []ReplicaID) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	n.stop = func() { cancel(); running.Wait() }
@@ -100,7 +100,7 @@ func (n *repairNode) start(founders []ReplicaID) {
 	running.Go(func() {
 		defer n.set(false, nil, nil)
 		for ctx.Err() == nil && !n.disk.Crashed() {
-			cfg := n.config(founders)
+			cfg := n.config(voters)
 			l, err := Open(cfg)
 			if err == nil {
 				n.set(true, l, cfg.Machine.(*listMachine))
@@ -177,11 +177,11 @@ func (n *repairNode) serveRepair(ctx context.Context, request []byte) ([]byte, e
 }
 
 // await polls for up to five minutes of virtual time.
-func (c *repairCluster) await(what string, done func() bool) {
+func (c *repairCluster) await(description string, done func() bool) {
 	c.t.Helper()
 	for deadline := time.Now().Add(5 * time.Minute); !done(); <-time.After(20 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			c.t.Fatalf("timed out: %s", what)
+			c.t.Fatalf("timed out: %s", description)
 		}
 	}
 }
@@ -214,7 +214,7 @@ func (c *repairCluster) write(records int) {
 
 // awaitHealthy waits until replicas have applied all records and the offline verifier finds no corruption in their
 // files.
-func (c *repairCluster) awaitSound(ids ...ReplicaID) {
+func (c *repairCluster) awaitHealthy(ids ...ReplicaID) {
 	c.t.Helper()
 	for _, id := range ids {
 		n := c.node(id)

@@ -106,7 +106,7 @@ func (l *Log) ServeRepair(ctx context.Context, request []byte) ([]byte, error) {
 		n, err := l.ReadCopy(id, r.File, r.Offset, buf)
 		return buf[:n], err
 	case opRelease:
-		l.EndCopy(id)
+		l.ReleaseCopy(id)
 		return nil, nil
 	case opSuspect:
 		if r.Replica == l.cfg.Replica && slices.Contains(l.storedFiles(), r.File) {
@@ -156,7 +156,7 @@ func (l *Log) offerRepair(ctx context.Context, id string, term uint64) ([]byte, 
 			return nil, ErrNotLeader
 		}
 	}
-	if err := l.checkpointed(l.applied.Load()); err != nil {
+	if err := l.ensureCheckpoint(l.applied.Load()); err != nil {
 		return nil, err
 	}
 	o, _, err := l.makeOffer()
@@ -215,7 +215,7 @@ func (l *Log) repairPeers() []RepairPeer {
 }
 
 // pollPeers returns the other replicas that respond, the most advanced first.
-func (l *Log) survey() []*remote {
+func (l *Log) pollPeers() []*remote {
 	peers := l.repairPeers()
 	all := make([]*remote, len(peers))
 	var calls sync.WaitGroup
@@ -260,7 +260,7 @@ func (l *Log) reportToSource(source ReplicaID, cause error, file string) {
 	if !IsCorrupt(cause) {
 		return
 	}
-	for _, p := range l.survey() {
+	for _, p := range l.pollPeers() {
 		if p.Replica == source { // a lost report is repeated when the next copy fails
 			_, _ = p.call(l.ctx, statusTimeout, repairRequest{Op: opSuspect, Replica: source, File: file})
 		}

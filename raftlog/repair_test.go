@@ -54,9 +54,9 @@ func TestRepair(t *testing.T) {
 						for _, id := range victims {
 							c.node(id).scrub()
 						}
-						c.awaitSound(1, 2, 3)
+						c.awaitHealthy(1, 2, 3)
 						c.write(1)
-						c.awaitSound(1, 2, 3)
+						c.awaitHealthy(1, 2, 3)
 						for _, id := range victims {
 							n := c.node(id)
 							if detected, repaired := n.integrity.Counts(); detected == 0 || repaired != detected {
@@ -73,14 +73,14 @@ func TestRepair(t *testing.T) {
 	}
 }
 
-func TestCorruptLeaderHandsOverToSoundReplica(t *testing.T) {
+func TestCorruptLeaderHandsOverToHealthyReplica(t *testing.T) {
 	runRepairCluster(t, 3, func(c *repairCluster) {
 		c.node(1).flipPayload(5)
 		l := c.node(1).open()
 		if err := l.ScanTo(l.Status().First, l.Applied(), func(*Entry) error { return nil }); !errors.Is(err, ErrCorrupt) {
 			c.t.Fatalf("scan: %v, want ErrCorrupt", err)
 		}
-		c.awaitSound(1)
+		c.awaitHealthy(1)
 		if c.leader() == l {
 			c.t.Error("the corrupt replica kept its leadership")
 		}
@@ -89,7 +89,7 @@ func TestCorruptLeaderHandsOverToSoundReplica(t *testing.T) {
 
 // TestRepairWaitsForHealthyReplica checks that two replicas that need a full copy keep their quorum and their data
 // while the third is down. Its copy lacks the entries they wrote in the meantime.
-func TestRepairWaitsForSoundReplica(t *testing.T) {
+func TestRepairWaitsForHealthyReplica(t *testing.T) {
 	runRepairCluster(t, 3, func(c *repairCluster) {
 		c.stop(3)
 		for _, id := range []ReplicaID{1, 2} {
@@ -102,7 +102,7 @@ func TestRepairWaitsForSoundReplica(t *testing.T) {
 			c.t.Fatal("a replica was repaired without a sound one")
 		}
 		c.start(3)
-		c.awaitSound(1, 2, 3)
+		c.awaitHealthy(1, 2, 3)
 	})
 }
 
@@ -126,7 +126,7 @@ func TestRepairKeepsVoteAndNewerEntries(t *testing.T) {
 			c.t.Errorf("last entry %d, term %d, vote %d; want %d and %+v", report.Last, report.Term, report.Vote, last, hard)
 		}
 		c.start(1)
-		c.awaitSound(1, 3)
+		c.awaitHealthy(1, 3)
 	})
 }
 
@@ -139,11 +139,11 @@ func TestRepairBetweenClosedReplicas(t *testing.T) {
 		c.node(1).flipPayload(52)
 		c.node(2).flipPayload(55)
 		c.start(1, 2)
-		c.awaitSound(1, 2)
+		c.awaitHealthy(1, 2)
 	})
 }
 
-func TestRepairWithoutSoundReplicaKeepsData(t *testing.T) {
+func TestRepairWithoutHealthyReplicaKeepsData(t *testing.T) {
 	runRepairCluster(t, 3, func(c *repairCluster) {
 		for _, n := range c.nodes[:3] {
 			n.zeroFrame(int(n.id))
@@ -181,10 +181,10 @@ func TestRepairOfUnreadableTail(t *testing.T) {
 					c.t.Fatal("the replica rejoined although a voter is down")
 				}
 				c.start(3)
-				c.awaitSound(2)
+				c.awaitHealthy(2)
 				c.stop(1)
 				c.write(1)
-				c.awaitSound(2, 3)
+				c.awaitHealthy(2, 3)
 			})
 		})
 	}
@@ -196,7 +196,7 @@ func TestLaggingFollowerOfCorruptLeader(t *testing.T) {
 		c.write(30)
 		c.node(1).flipPayload(55)
 		c.start(3)
-		c.awaitSound(1, 2, 3)
+		c.awaitHealthy(1, 2, 3)
 	})
 }
 
@@ -206,7 +206,7 @@ func TestNewReplicaOfCorruptLeader(t *testing.T) {
 		c.node(1).flipPayload(5)
 		c.start(4)
 		must.OK(c.t, c.leader().AddLearner(c.t.Context(), 4))
-		c.awaitSound(4, 1)
+		c.awaitHealthy(4, 1)
 	})
 }
 
@@ -218,7 +218,7 @@ func TestRepairSourceFindsOwnCorruption(t *testing.T) {
 		c.node(1).flipPayload(30)
 		c.node(2).zeroFrame(5)
 		c.node(2).scrub()
-		c.awaitSound(2, 1)
+		c.awaitHealthy(2, 1)
 	})
 }
 
@@ -240,7 +240,7 @@ func TestCrashDuringReplacement(t *testing.T) {
 			c.stop(2)
 			n.disk = n.disk.Reboot(vfs.DropUnsynced)
 			c.start(2, 3)
-			c.awaitSound(2)
+			c.awaitHealthy(2)
 			if !crashed && op < 20 {
 				c.t.Errorf("a replacement takes only %d file operations", op)
 			}

@@ -18,7 +18,7 @@ import (
 // and its own entries after that snapshot, and switching generations. It keeps every vote and every entry that it has
 // acknowledged, and therefore its id. A snapshot holds only committed entries, so the peer need not be the leader.
 
-var errNoSoundReplica = errors.New("no healthy replica is reachable")
+var errNoHealthyReplica = errors.New("no healthy replica is reachable")
 
 // ReplacementReady returns a channel that is closed when a verified copy is ready to replace this replica's corrupt
 // files. Close installs the copy, so the owner should close and reopen the log.
@@ -101,11 +101,11 @@ func (l *Log) withSuffix(index uint64, use func(*segment.Log) error) error {
 		return err
 	}
 	defer own.Abandon()
-	async, err := l.notedAsync()
+	async, err := l.hasAsyncFile()
 	if err != nil {
 		return err
 	}
-	if async && !rec.Whole(l.opt.BootID) {
+	if async && !rec.Complete(l.opt.BootID) {
 		return errSuffixLost
 	}
 	return use(own)
@@ -147,11 +147,11 @@ func checkSuffix(own *segment.Log, index uint64) error {
 	if _, err := own.Term(index); err != nil {
 		return fmt.Errorf("the peer's log ends at entry %d: %w", index, err)
 	}
-	return own.Scan(index+1, func(segment.Entry, Place) error { return nil })
+	return own.Scan(index+1, func(segment.Entry, Location) error { return nil })
 }
 
 // pullFromAny downloads a snapshot from the first peer that has no known corruption and whose last entry passes usable.
-func (l *Log) pullFromAny(peers []*remote, usable func(index uint64) error) (*prepared, error) {
+func (l *Log) pullFromAny(peers []*remote, usable func(index uint64) error) (*preparedSnapshot, error) {
 	var errs []error
 	for _, from := range peers {
 		if from.Corrupt {
@@ -164,13 +164,13 @@ func (l *Log) pullFromAny(peers []*remote, usable func(index uint64) error) (*pr
 		errs = append(errs, fmt.Errorf("copy from replica %d: %w", from.Replica, err))
 	}
 	if len(errs) == 0 {
-		return nil, errNoSoundReplica
+		return nil, errNoHealthyReplica
 	}
 	return nil, errors.Join(errs...)
 }
 
 // pullFrom copies and verifies a peer's snapshot into the next generation, if it passes usable.
-func (l *Log) pullFrom(from *remote, term uint64, usable func(*raftpb.SnapshotMetadata) error) (*prepared, error) {
+func (l *Log) pullFrom(from *remote, term uint64, usable func(*raftpb.SnapshotMetadata) error) (*preparedSnapshot, error) {
 	response, err := from.call(l.ctx, requestTimeout, repairRequest{Op: opOffer, Replica: l.cfg.Replica, Term: term})
 	if err != nil {
 		return nil, err
@@ -218,14 +218,14 @@ func (l *Log) checkFreeSpace(snap *raftpb.Snapshot) error {
 
 // replace completes a downloaded generation with a hard state and the suffix of own, which may be nil, and switches to
 // it.
-func (l *Log) replace(p *prepared, hard segment.HardState, own *segment.Log) error {
+func (l *Log) replace(p *preparedSnapshot, hard segment.HardState, own *segment.Log) error {
 	dir := l.generationDir(p.generation)
 	// From here on the files differ from the snapshot, so no later download may resume them.
 	if err := errors.Join(l.cfg.FS.Remove(path.Join(dir, "incoming")), l.cfg.FS.SyncDir(dir)); err != nil {
 		return err
 	}
 	options := l.segmentOptions(p.generation)
-	options.Checking = nil
+	options.Progress = nil
 	seg, _, err := segment.Open(options, segment.Floor{Index: p.index, Term: p.term, Commit: p.index})
 	if err != nil {
 		return err
@@ -251,7 +251,7 @@ func (l *Log) replace(p *prepared, hard segment.HardState, own *segment.Log) err
 
 // copySuffix appends the entries of own that follow a snapshot. Like raft, it drops them if own conflicts with the
 // snapshot's last entry, because they can then never be committed.
-func copySuffix(to, own *segment.Log, p *prepared, commit uint64) error {
+func copySuffix(to, own *segment.Log, p *preparedSnapshot, commit uint64) error {
 	if own.Last() <= p.index {
 		return nil
 	}
@@ -263,7 +263,7 @@ func copySuffix(to, own *segment.Log, p *prepared, commit uint64) error {
 	case term != p.term:
 		return nil
 	}
-	return own.Scan(p.index+1, func(e segment.Entry, _ Place) error {
+	return own.Scan(p.index+1, func(e segment.Entry, _ Location) error {
 		if len(e.Payload) > 0 {
 			e.Payload = [][]byte{bytes.Clone(e.Payload[0])} // Append retains the payload
 		}

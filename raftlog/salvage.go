@@ -42,7 +42,7 @@ type SalvageMachine interface {
 	// cover the entry.
 	Rebuild(sequence uint64, index Index, segment []byte) (e RebuiltEntry, ok bool)
 	// RebuildPack does the same for the commands that a pack has lost.
-	RebuildPack(*DamagedPack) ([]RebuiltEntry, error)
+	RebuildPack(*CorruptPack) ([]RebuiltEntry, error)
 	// Truncate reports that the log will be truncated within a segment. Dropped is called for each intact entry that is
 	// discarded.
 	Truncate(sequence uint64)
@@ -92,9 +92,9 @@ func Salvage(cfg SalvageConfig) (notes []string, err error) {
 		return nil, err
 	}
 	s.generation = path.Join(cfg.Dir, strconv.Itoa(s.id.Generation))
-	survey, err := s.chooseCheckpoint()
+	inventory, err := s.chooseCheckpoint()
 	if err == nil {
-		err = s.salvageFiles(survey)
+		err = s.salvageFiles(inventory)
 	}
 	if err == nil {
 		err = s.check()
@@ -113,18 +113,18 @@ func (s *salvage) sub(name string) string { return path.Join(s.generation, name)
 
 // chooseCheckpoint finds the newest intact checkpoint. If there is none, a log that is still complete can be replayed
 // from its beginning.
-func (s *salvage) chooseCheckpoint() (*checkpoint.Survey, error) {
-	survey, err := checkpoint.TakeSurvey(s.FS, s.sub(ckptPrefix))
+func (s *salvage) chooseCheckpoint() (*checkpoint.Inventory, error) {
+	inventory, err := checkpoint.TakeInventory(s.FS, s.sub(ckptPrefix))
 	if err != nil {
 		return nil, err
 	}
-	none := errors.Join(append([]error{errors.New("no checkpoint is intact")}, survey.Damaged...)...)
+	none := errors.Join(append([]error{errors.New("no checkpoint is intact")}, inventory.Corrupt...)...)
 	conf := &raftpb.ConfState{}
-	if survey.Newest == nil || proto.Unmarshal(survey.Newest.Members, conf) != nil {
+	if inventory.Newest == nil || proto.Unmarshal(inventory.Newest.Members, conf) != nil {
 		return nil, none
 	}
 	s.replicated = !soleVoter(conf, s.id.Replica)
-	if len(survey.Intact) == 0 {
+	if len(inventory.Intact) == 0 {
 		segments, err := segment.Files(s.FS, s.sub(logPrefix))
 		if err != nil {
 			return nil, err
@@ -135,39 +135,39 @@ func (s *salvage) chooseCheckpoint() (*checkpoint.Survey, error) {
 			return nil, errors.Join(none, err)
 		}
 		s.restarted = true
-		err = survey.StageEmpty(s.FS, checkpoint.Meta{
-			UID: s.id.UID, Replica: uint64(s.id.Replica), Top: survey.Newest.Top, Index: genesis, Term: genesis,
-			Members: survey.Newest.Members,
+		err = inventory.StageEmpty(s.FS, checkpoint.Meta{
+			UID: s.id.UID, Replica: uint64(s.id.Replica), Top: inventory.Newest.Top, Index: genesis, Term: genesis,
+			Members: inventory.Newest.Members,
 		})
 		if err != nil {
 			return nil, err
 		}
 	}
-	s.from = survey.Intact[0]
-	if len(survey.Damaged) > 0 {
+	s.from = inventory.Intact[0]
+	if len(inventory.Corrupt) > 0 {
 		s.fellBack = true
 		s.note("a checkpoint is corrupt; the next start replays the log from entry %d", s.from.Index+1)
-		survey.Keep(s.FS, 2)
+		inventory.Keep(s.FS, 2)
 	}
 	if s.Machine == nil {
-		return survey, nil
+		return inventory, nil
 	}
-	return survey, s.Machine.Restore(restored{s.from})
+	return inventory, s.Machine.Restore(restoredCheckpoint{s.from})
 }
 
-func (s *salvage) salvageFiles(survey *checkpoint.Survey) error {
+func (s *salvage) salvageFiles(inventory *checkpoint.Inventory) error {
 	floor := segment.Floor{Index: s.from.Index, Term: s.from.Term}
 	err := segment.Salvage(s.FS, s.id.UID, s.sub(logPrefix), floor, func(h *segment.Hole) ([]byte, error) {
-		payload, err := s.mendEntry(h)
+		payload, err := s.repairEntry(h)
 		if s.rebuilt {
-			survey.Keep(s.FS, 1) // before the segment changes: a start from an older checkpoint would apply the entry
+			inventory.Keep(s.FS, 1) // before the segment changes: a start from an older checkpoint would apply the entry
 		}
 		return payload, err
 	}, func(f Frame) {
-		s.Machine.Dropped(&Entry{Index: Index(f.Index), Time: f.Time, Commands: explain("", f).Commands})
+		s.Machine.Dropped(&Entry{Index: Index(f.Index), Time: f.Time, Commands: decodeFrame("", f).Commands})
 	})
 	if err == nil {
-		err = packs.Salvage(s.FS, s.sub(packPrefix), s.sub(mergedDir), s.id.UID, s.mendPack)
+		err = packs.Salvage(s.FS, s.sub(packPrefix), s.sub(mergedDir), s.id.UID, s.repairPack)
 	}
 	if err != nil {
 		return err
@@ -198,7 +198,7 @@ func (s *salvage) replay() error {
 		return err
 	}
 	show := func(e *Entry) error {
-		if s.Machine == nil || len(e.Commands) == 0 || e.Commands[0].Kind >= firstOwnKind {
+		if s.Machine == nil || len(e.Commands) == 0 || e.Commands[0].Kind >= firstInternalKind {
 			return nil
 		}
 		return s.Machine.Entry(e)
@@ -229,7 +229,7 @@ func (s *salvage) replay() error {
 			e := Entry{Index: Index(f.Index), Term: Term(f.Term), Time: f.Time}
 			if len(f.Commands) > 0 && f.Undecodable == nil {
 				e.Commands, _ = parseCommands(nil, bytes.Clone(f.Payload),
-					Place{Segment: sequence, Offset: uint32(f.PayloadOffset())})
+					Location{Segment: sequence, Offset: uint32(f.PayloadOffset())})
 			}
 			pending = append(slices.DeleteFunc(pending, func(p Entry) bool { return p.Index >= e.Index }), e)
 			return flush(Index(f.Commit))

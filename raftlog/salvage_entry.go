@@ -19,9 +19,9 @@ const KindPadding = 127
 
 // Section is a part of an entry that has its own CRC-32C.
 type Section struct {
-	Place  Place
-	CRC    uint32 // as stored
-	Intact bool
+	Location Location
+	CRC      uint32 // as stored
+	Intact   bool
 	// Header is the number of leading bytes that Salvage may correct. The rest is user data, which is never guessed.
 	Header uint32
 }
@@ -44,10 +44,10 @@ type RebuiltCommand struct {
 }
 
 // CorruptPack is the remaining content of one segment in a corrupt pack.
-type DamagedPack struct {
+type CorruptPack struct {
 	Sequence uint64
 	Intact   []Entry
-	Damaged  []DamagedCommand
+	Corrupt  []CorruptCommand
 	// Incomplete means that commands may be missing from both lists.
 	Incomplete bool
 	// First and Last are the segment's index range. The machine may correct them if Guessed is set.
@@ -56,7 +56,7 @@ type DamagedPack struct {
 }
 
 // CorruptCommand is a command of a pack that fails its checksum.
-type DamagedCommand struct {
+type CorruptCommand struct {
 	Index  Index
 	Offset uint32 // in the segment
 	Bytes  []byte
@@ -67,7 +67,7 @@ type DamagedCommand struct {
 const correctableBytes = 16 << 10
 
 // repairEntry returns the payload that replaces a corrupt one.
-func (s *salvage) mendEntry(h *segment.Hole) ([]byte, error) {
+func (s *salvage) repairEntry(h *segment.Hole) ([]byte, error) {
 	if payload := s.correct(h); payload != nil {
 		s.note("entry %d: corrected one wrong byte outside the records, using the checksum", h.Index)
 		return payload, nil
@@ -125,7 +125,7 @@ func (s *salvage) sections(h *segment.Hole, payload []byte) (e *Entry, sections 
 	if h.Type != frameNormal {
 		return nil, nil, true
 	}
-	commands, err := parseCommands(nil, payload, Place{Segment: h.Sequence, Offset: uint32(h.Offset)})
+	commands, err := parseCommands(nil, payload, Location{Segment: h.Sequence, Offset: uint32(h.Offset)})
 	e = &Entry{Index: Index(h.Index), Term: Term(h.Term), Time: h.Time, Commands: commands}
 	if err == nil && s.Machine != nil {
 		sections = s.Machine.Sections(e)
@@ -139,11 +139,11 @@ func (s *salvage) correct(h *segment.Hole) []byte {
 		payload := bytes.Clone(h.Payload)
 		payload[at] ^= mask
 		_, sections, ok := s.sections(h, payload)
-		candidates, place := len(payload), uint32(h.Offset)+uint32(at)
+		candidates, offset := len(payload), uint32(h.Offset)+uint32(at)
 		for _, c := range sections {
-			data := place >= c.Place.Offset+c.Header && place < c.Place.Offset+c.Place.Length
+			data := offset >= c.Location.Offset+c.Header && offset < c.Location.Offset+c.Location.Length
 			ok = ok && c.Intact && !data
-			candidates -= int(c.Place.Length - c.Header)
+			candidates -= int(c.Location.Length - c.Header)
 		}
 		if ok && candidates <= correctableBytes {
 			return payload
@@ -162,9 +162,9 @@ func (s *salvage) blank(h *segment.Hole) ([]byte, bool) {
 	}
 	sum, at := uint32(0), uint32(0)
 	for _, c := range sections {
-		begin := c.Place.Offset - uint32(h.Offset)
-		sum = crc32c.Combine(crc32c.Update(sum, payload[at:begin]), c.CRC, int(c.Place.Length))
-		at = begin + c.Place.Length
+		begin := c.Location.Offset - uint32(h.Offset)
+		sum = crc32c.Combine(crc32c.Update(sum, payload[at:begin]), c.CRC, int(c.Location.Length))
+		at = begin + c.Location.Length
 	}
 	if crc32c.Update(sum, payload[at:]) != h.Check {
 		return nil, false
@@ -204,15 +204,15 @@ func layOut(h *segment.Hole, commands []RebuiltCommand) ([]byte, error) {
 }
 
 // repairPack adds replacements for the commands that a pack has lost.
-func (s *salvage) mendPack(r *packs.Remains) error {
+func (s *salvage) repairPack(r *packs.Recovered) error {
 	if s.Machine == nil {
 		return errors.New("log has a pack, but its state machine does not use packs")
 	}
-	p := &DamagedPack{
+	p := &CorruptPack{
 		Sequence: r.Sequence, Incomplete: r.Incomplete, First: Index(r.First), Last: Index(r.Last), Guessed: r.Guessed,
 	}
-	for _, c := range r.Damaged {
-		p.Damaged = append(p.Damaged, DamagedCommand{Index(c.Index), c.Offset, c.Bytes})
+	for _, c := range r.Corrupt {
+		p.Corrupt = append(p.Corrupt, CorruptCommand{Index(c.Index), c.Offset, c.Bytes})
 	}
 	_ = entriesOf(func(visit func(*packs.Command) error) error { // neither function fails
 		for i := range r.Commands {

@@ -17,26 +17,26 @@ func (l *Log) Scan(from Index, fn func(e *Entry) error) error {
 }
 
 // errScanDone ends a scan early.
-var errScanned = &scanned{}
+var errScanDone = &scanDoneError{}
 
-type scanned struct{}
+type scanDoneError struct{}
 
-func (*scanned) Error() string { return "scan complete" }
+func (*scanDoneError) Error() string { return "scan complete" }
 
 // scanLog is Scan up to and including entry to.
 func (l *Log) scanLog(from, to Index, fn func(e *Entry) error) error {
 	var e Entry
-	err := l.seg().Scan(uint64(from), func(s segment.Entry, place Place) error {
+	err := l.seg().Scan(uint64(from), func(s segment.Entry, location Location) error {
 		if s.Index > uint64(to) {
-			return errScanned
+			return errScanDone
 		}
 		var ok bool
-		if e, ok = visible(&s, place, e.Commands); ok {
+		if e, ok = decodeMachineEntry(&s, location, e.Commands); ok {
 			return fn(&e)
 		}
 		return nil
 	})
-	if err == errScanned {
+	if err == errScanDone {
 		return nil
 	}
 	return err
@@ -44,12 +44,12 @@ func (l *Log) scanLog(from, to Index, fn func(e *Entry) error) error {
 
 // decodeMachineEntry decodes an entry that carries state machine commands, reusing the slice earlier. It returns false
 // for other entries, which the applier skips too.
-func visible(s *segment.Entry, place Place, earlier []Applied) (Entry, bool) {
+func decodeMachineEntry(s *segment.Entry, location Location, earlier []Applied) (Entry, bool) {
 	if s.Type != frameNormal || s.Len() == 0 {
 		return Entry{Commands: earlier}, false
 	}
-	e, err := decodeEntry(s, place, earlier[:0])
-	return e, err == nil && len(e.Commands) > 0 && e.Commands[0].Kind < firstOwnKind
+	e, err := decodeEntry(s, location, earlier[:0])
+	return e, err == nil && len(e.Commands) > 0 && e.Commands[0].Kind < firstInternalKind
 }
 
 func (l *Log) segmentPath(name string) string {

@@ -10,7 +10,7 @@ import (
 // examine compares the replicas with each other and with the results that clients received. All replicas have applied
 // the same entries.
 func (w *simWorld) examine() {
-	w.ledger.settle()
+	w.ledger.recheck()
 	nodes := w.allNodes()
 	first := nodes[0]
 	_, reference := first.running()
@@ -106,9 +106,9 @@ func (w *simWorld) compareScanned(n *simNode, e *Entry) {
 // readBack reads a body by its location, as consumers do.
 func (w *simWorld) readBack(l *Log, e *Entry) error {
 	for i := range e.Commands {
-		place := e.Commands[i].BodyPlace()
-		buf := make([]byte, place.Length)
-		if err := l.ReadAt(place, 0, buf); err != nil {
+		location := e.Commands[i].BodyLocation()
+		buf := make([]byte, location.Length)
+		if err := l.ReadAt(location, 0, buf); err != nil {
 			return err
 		}
 		if bytesDigest(buf) != bytesDigest(e.Commands[i].Body) {

@@ -88,7 +88,7 @@ func (c *simClient) try(ctx context.Context, batch []simKey) (again []simKey) {
 		default:
 			c.learn(err)
 			if errors.Is(err, ErrFull) {
-				_ = l.WaitRoom(ctx) // the next attempt gets the same error
+				_ = l.WaitCapacity(ctx) // the next attempt gets the same error
 			}
 			if c.rng.Float64() < 0.9 {
 				again = append(again, batch[i])
@@ -117,11 +117,11 @@ func (w *simWorld) propose(l *Log, key simKey, body []byte) (*simAttempt, *Ticke
 		}
 		switch {
 		case t.err == nil:
-			w.ledger.answer(a, simStored, t.result.(simResult), nil)
+			w.ledger.recordVerdict(a, simStored, t.result.(simResult), nil)
 		case errors.Is(t.err, ErrUnknownOutcome):
-			w.ledger.answer(a, simUnknown, simResult{}, t.err)
+			w.ledger.recordVerdict(a, simUnknown, simResult{}, t.err)
 		default:
-			w.ledger.answer(a, simNotStored, simResult{}, t.err)
+			w.ledger.recordVerdict(a, simNotStored, simResult{}, t.err)
 		}
 	})
 	return a, t
@@ -184,8 +184,8 @@ func (w *simWorld) read(ctx context.Context) {
 		if l == nil {
 			continue
 		}
-		patience := time.Duration(rng.Int64N(int64(3 * time.Second)))
-		group.Go(func() { w.readOnce(ctx, n, l, patience) })
+		timeout := time.Duration(rng.Int64N(int64(3 * time.Second)))
+		group.Go(func() { w.readOnce(ctx, n, l, timeout) })
 		if s := l.Status(); s.Applied >= s.First && rng.IntN(3) == 0 {
 			from := s.First + Index(rng.Uint64N(uint64(s.Applied-s.First)+1))
 			group.Go(func() { w.scanSome(n, l, from, min(from+10, s.Applied)) })
@@ -200,13 +200,13 @@ func (w *simWorld) scanSome(n *simNode, l *Log, from, to Index) {
 		w.compareScanned(n, e)
 		return w.readBack(l, e)
 	})
-	if errors.Is(err, segment.ErrCorrupt) && !n.rotten.Load() {
+	if errors.Is(err, segment.ErrCorrupt) && !n.corrupt.Load() {
 		w.violate("%s: scan from %d: %v", n, from, err)
 	}
 }
 
-func (w *simWorld) readOnce(ctx context.Context, n *simNode, l *Log, patience time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func (w *simWorld) readOnce(ctx context.Context, n *simNode, l *Log, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	want := w.ledger.barrier()
 	if err := l.ReadIndex(ctx); err != nil {
@@ -221,7 +221,7 @@ func (w *simWorld) readOnce(ctx context.Context, n *simNode, l *Log, patience ti
 // lastWrites writes enough for every replica to compare its state hash, and reads on every replica.
 func (w *simWorld) lastWrites() {
 	_, l := w.leader()
-	ctx, cancel := context.WithTimeout(w.ctx, w.profile.patience)
+	ctx, cancel := context.WithTimeout(w.ctx, w.profile.convergeTimeout)
 	defer cancel()
 	for i := range uint64(3 * w.profile.options.HashInterval) {
 		_, t := w.propose(l, simKey{0, i + 1}, nil)
@@ -232,7 +232,7 @@ func (w *simWorld) lastWrites() {
 	}
 	for _, n := range w.allNodes() {
 		if l, _ := n.running(); l != nil {
-			w.readOnce(ctx, n, l, w.profile.patience)
+			w.readOnce(ctx, n, l, w.profile.convergeTimeout)
 		}
 	}
 }

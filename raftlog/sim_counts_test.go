@@ -18,7 +18,7 @@ func (w *simWorld) count() simCounts {
 		starts: int(w.starts.Load()), snapshots: int(w.snapshots.Load()), replaced: int(w.replaced.Load()),
 	}
 	for _, a := range l.attempts {
-		switch a.answer {
+		switch a.verdict {
 		case simStored:
 			c.stored++
 			if a.result.Duplicate {

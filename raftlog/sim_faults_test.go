@@ -12,9 +12,9 @@ import (
 
 // simFault is one kind of fault. It returns quickly; its effect ends by itself or with calm.
 type simFault struct {
-	name  string
-	often int
-	do    func(w *simWorld, rng *rand.Rand)
+	name   string
+	weight int
+	do     func(w *simWorld, rng *rand.Rand)
 }
 
 // simFaults lists all faults. A profile gives each a weight.
@@ -43,7 +43,7 @@ var simFaults = []simFault{
 }
 
 // injectFaults injects random faults for the profile's duration.
-func (w *simWorld) hurt() {
+func (w *simWorld) injectFaults() {
 	rng := rand.New(rand.NewPCG(w.seed, 2))
 	end := w.start.Add(w.profile.duration)
 	for time.Now().Before(end) {
@@ -74,13 +74,13 @@ func (w *simWorld) victim(rng *rand.Rand) *simNode {
 func (w *simWorld) kill(rng *rand.Rand) {
 	if n := w.victim(rng); n != nil {
 		n.crash(vfs.ProcessCrash)
-		w.missed(n)
+		w.reportExit(n)
 		w.later(n.start)
 	}
 }
 
 // reportExit reports to the other replicas that a replica's process has exited.
-func (w *simWorld) missed(gone *simNode) {
+func (w *simWorld) reportExit(gone *simNode) {
 	for _, n := range w.allNodes() {
 		if l, _ := n.running(); l != nil && n != gone {
 			l.PeerExited(gone.id)
@@ -143,7 +143,7 @@ func (w *simWorld) failOperation(rng *rand.Rand) {
 		return
 	}
 	rule := faults.Failure(rng)
-	n.excuseFor(vfs.ErrInjected, func(disk *vfs.Fault) { disk.Inject(rule) })
+	n.injectFailure(vfs.ErrInjected, func(disk *vfs.Fault) { disk.Inject(rule) })
 	w.event("%s: operation %d of kind %s is to fail", n, rule.Nth, rule.Kind)
 }
 
@@ -153,7 +153,7 @@ func (w *simWorld) fillDisk(rng *rand.Rand) {
 	if n == nil || w.profile.options.Flush == FlushAsync {
 		return
 	}
-	n.excuseFor(vfs.ErrNoSpace, func(disk *vfs.Fault) {
+	n.injectFailure(vfs.ErrNoSpace, func(disk *vfs.Fault) {
 		free, total, err := disk.Space(".")
 		if err == nil {
 			disk.SetCapacity(int64(total-free) + int64(rng.IntN(96<<10)))
@@ -162,19 +162,19 @@ func (w *simWorld) fillDisk(rng *rand.Rand) {
 	w.event("%s: the disk is nearly full", n)
 }
 
-func (n *simNode) excuseFor(err error, f func(disk *vfs.Fault)) {
+func (n *simNode) injectFailure(err error, f func(disk *vfs.Fault)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.log != nil && n.excuse == nil {
-		n.excuse = err
+	if n.log != nil && n.injectedErr == nil {
+		n.injectedErr = err
 		f(n.disk)
 	}
 }
 
 // cutFor cuts one-way links between machines for a while.
-func (w *simWorld) cutFor(rng *rand.Rand, what string, cuts []faults.Cut[int]) {
+func (w *simWorld) cutFor(rng *rand.Rand, description string, cuts []faults.Cut[int]) {
 	length := time.Duration(rng.Int64N(int64(4 * time.Second)))
-	w.event("%s for %v: %v", what, length.Round(time.Millisecond), cuts)
+	w.event("%s for %v: %v", description, length.Round(time.Millisecond), cuts)
 	var heals []func()
 	for _, c := range cuts {
 		heals = append(heals, w.net.sever(c[0], c[1]))
@@ -213,16 +213,16 @@ func (w *simWorld) split(rng *rand.Rand) {
 
 // storm degrades the network for a while.
 func (w *simWorld) storm(rng *rand.Rand) {
-	bad := simWeather{
-		loss: rng.Float64() * 0.4, double: rng.Float64() * 0.2, damage: rng.Float64() * 0.02, reorder: rng.IntN(3) > 0,
+	bad := simConditions{
+		loss: rng.Float64() * 0.4, duplicate: rng.Float64() * 0.2, corrupt: rng.Float64() * 0.02, reorder: rng.IntN(3) > 0,
 		minDelay: time.Millisecond, maxDelay: 5*time.Millisecond + time.Duration(rng.Int64N(int64(300*time.Millisecond))),
 	}
 	length := time.Duration(rng.Int64N(int64(3 * time.Second)))
 	w.event("storm for %v: %+v", length.Round(time.Millisecond), bad)
-	w.net.setWeather(bad)
+	w.net.setConditions(bad)
 	w.spawn(func() {
 		w.sleep(length)
-		w.net.setWeather(w.profile.weather)
+		w.net.setConditions(w.profile.conditions)
 	})
 }
 
@@ -271,7 +271,7 @@ func (w *simWorld) campaign(rng *rand.Rand) {
 func (w *simWorld) falseAlarm(rng *rand.Rand) {
 	if n := w.victim(rng); n != nil {
 		w.event("%s is taken for gone", n)
-		w.missed(n)
+		w.reportExit(n)
 	}
 }
 

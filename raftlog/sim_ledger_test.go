@@ -41,10 +41,10 @@ type simVote struct {
 }
 
 // simVerdict is the outcome reported to a client.
-type simAnswer uint8
+type simVerdict uint8
 
 const (
-	simPending simAnswer = iota
+	simPending simVerdict = iota
 	simStored
 	simNotStored
 	simUnknown
@@ -53,7 +53,7 @@ const (
 // simAttempt is one Propose.
 type simAttempt struct {
 	command simCommand
-	answer  simAnswer
+	verdict simVerdict
 	result  simResult
 	err     error
 	after   Index // highest index acknowledged to any client before this attempt
@@ -81,21 +81,21 @@ func (l *simLedger) propose(k simKey) *simAttempt {
 }
 
 // recordVerdict records the outcome of an attempt's ticket.
-func (l *simLedger) answer(a *simAttempt, answer simAnswer, result simResult, err error) {
+func (l *simLedger) recordVerdict(a *simAttempt, verdict simVerdict, result simResult, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	a.answer, a.result, a.err = answer, result, err
-	if answer == simStored {
+	a.verdict, a.result, a.err = verdict, result, err
+	if verdict == simStored {
 		l.acked = max(l.acked, result.At)
 	}
-	l.checkAnswer(a)
+	l.checkVerdict(a)
 }
 
 // checkVerdict checks an attempt's outcome against the facts known so far; it runs again at the end of the simulation.
 // The caller must hold mu.
-func (l *simLedger) checkAnswer(a *simAttempt) {
+func (l *simLedger) checkVerdict(a *simAttempt) {
 	at, stored := l.stored[a.command.attempt]
-	switch a.answer {
+	switch a.verdict {
 	case simNotStored:
 		if stored {
 			l.violate("attempt %d of command %v failed with %q but is stored at %d", a.command.attempt, a.command.simKey, a.err, at)
@@ -227,10 +227,10 @@ func (l *simLedger) barrier() Index {
 }
 
 // recheck checks every outcome again once all replicas have applied everything.
-func (l *simLedger) settle() {
+func (l *simLedger) recheck() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := uint64(1); i <= l.serial; i++ {
-		l.checkAnswer(l.attempts[i])
+		l.checkVerdict(l.attempts[i])
 	}
 }

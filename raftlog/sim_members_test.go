@@ -16,7 +16,7 @@ func (w *simWorld) mayLose(count int) bool {
 	busy := len(w.repairs) + w.repairing
 	w.mu.Unlock()
 	for _, n := range w.allNodes() {
-		if n.is(simLost) || n.doomed.Load() || n.rotten.Load() {
+		if n.is(simLost) || n.unclean.Load() || n.corrupt.Load() {
 			return false
 		}
 	}
@@ -58,7 +58,7 @@ func (w *simWorld) replace(old *simNode, rng *simRandom) {
 	next := w.newNode(old.host, nil)
 	w.event("%s is replaced by %s", old, next)
 	steps := []func() bool{func() bool { return w.join(next, rng) }, func() bool { return w.expel(old) }}
-	if rng.chance(0.5) || old.rotten.Load() { // a leader with a corrupt disk cannot send a snapshot
+	if rng.chance(0.5) || old.corrupt.Load() { // a leader with a corrupt disk cannot send a snapshot
 		slices.Reverse(steps)
 	}
 	for _, step := range steps {

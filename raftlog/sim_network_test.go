@@ -20,13 +20,13 @@ import (
 type simNetwork struct {
 	w *simWorld
 
-	mu      sync.Mutex // guards the fields below
-	links   map[simLinkKey]*simLink
-	cut     map[[2]int]int // from → to machine pairs that are cut; counted, because cuts overlap
-	weather simWeather
-	whole   bool // cuts are ignored
-	sent    int
-	seen    func(frame []byte, where *memory.Block) // if not nil, called for each delivered frame
+	mu         sync.Mutex // guards the fields below
+	links      map[simLinkKey]*simLink
+	cut        map[[2]int]int // from → to machine pairs that are cut; counted, because cuts overlap
+	conditions simConditions
+	healed     bool // cuts are ignored
+	sent       int
+	seen       func(frame []byte, block *memory.Block) // if not nil, called for each delivered frame
 }
 
 type simLinkKey struct{ from, to ReplicaID }
@@ -38,20 +38,20 @@ type simLink struct {
 }
 
 // simConditions are the current network conditions.
-type simWeather struct {
-	loss, double, damage float64 // probabilities
-	minDelay, maxDelay   time.Duration
-	reorder              bool
+type simConditions struct {
+	loss, duplicate, corrupt float64 // probabilities
+	minDelay, maxDelay       time.Duration
+	reorder                  bool
 }
 
-func newSimNetwork(w *simWorld, weather simWeather) *simNetwork {
-	return &simNetwork{w: w, links: map[simLinkKey]*simLink{}, cut: map[[2]int]int{}, weather: weather}
+func newSimNetwork(w *simWorld, conditions simConditions) *simNetwork {
+	return &simNetwork{w: w, links: map[simLinkKey]*simLink{}, cut: map[[2]int]int{}, conditions: conditions}
 }
 
-func (n *simNetwork) setWeather(weather simWeather) (before simWeather) {
+func (n *simNetwork) setConditions(conditions simConditions) (before simConditions) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	before, n.weather = n.weather, weather
+	before, n.conditions = n.conditions, conditions
 	return before
 }
 
@@ -71,15 +71,15 @@ func (n *simNetwork) sever(from, to int) (heal func()) {
 func (n *simNetwork) severed(from, to int) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.cut[[2]int{from, to}] > 0 && !n.whole
+	return n.cut[[2]int{from, to}] > 0 && !n.healed
 }
 
 // calm ends all cuts, losses and delays.
 func (n *simNetwork) calm() {
-	n.setWeather(simWeather{minDelay: time.Millisecond, maxDelay: 2 * time.Millisecond})
+	n.setConditions(simConditions{minDelay: time.Millisecond, maxDelay: 2 * time.Millisecond})
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.whole = true
+	n.healed = true
 }
 
 // link returns the link between two replicas. The caller must hold mu.
@@ -98,13 +98,13 @@ func (n *simNetwork) route(from, to ReplicaID, size int) (delays []time.Duration
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.sent++
-	l, w := n.link(from, to), n.weather
+	l, w := n.link(from, to), n.conditions
 	copies := 1
-	if l.rng.Float64() < w.double {
+	if l.rng.Float64() < w.duplicate {
 		copies = 2
 	}
 	flip = -1
-	if l.rng.Float64() < w.damage {
+	if l.rng.Float64() < w.corrupt {
 		flip = l.rng.IntN(size * 8)
 	}
 	now := time.Now()
@@ -148,8 +148,8 @@ func (p *simPort) Send(to ReplicaID, m Message) {
 		m.Release()
 	}
 	for i, delay := range delays {
-		where := new(memory.Block)
-		frame := append(where.Allocate(len(b))[:0], b...)
+		block := new(memory.Block)
+		frame := append(block.Allocate(len(b))[:0], b...)
 		if i == 0 && flip >= 0 {
 			frame[flip/8] ^= 1 << (flip % 8)
 		}
@@ -160,8 +160,8 @@ func (p *simPort) Send(to ReplicaID, m Message) {
 			if underWay.Add(-1) == 0 {
 				m.Release()
 			}
-			n.deliver(p.node, to, frame, where, i == 0 && flip >= 0)
-			where.Release()
+			n.deliver(p.node, to, frame, block, i == 0 && flip >= 0)
+			block.Release()
 		})
 	}
 }
@@ -174,7 +174,7 @@ func (p *simPort) watch(b []byte) {
 		return
 	}
 	m := in.message
-	ledger, from, term := p.node.judge(), ReplicaID(m.GetFrom()), Term(m.GetTerm())
+	ledger, from, term := p.node.ledger(), ReplicaID(m.GetFrom()), Term(m.GetTerm())
 	switch m.GetType() {
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
 		ledger.leads(from, term)
@@ -189,7 +189,7 @@ func (p *simPort) watch(b []byte) {
 }
 
 // deliver passes a frame to the target replica, if it is running.
-func (n *simNetwork) deliver(from *simNode, to ReplicaID, frame []byte, where *memory.Block, damaged bool) {
+func (n *simNetwork) deliver(from *simNode, to ReplicaID, frame []byte, block *memory.Block, corrupt bool) {
 	target := n.w.node(to)
 	if target == nil || n.severed(from.host, target.host) {
 		return
@@ -200,12 +200,12 @@ func (n *simNetwork) deliver(from *simNode, to ReplicaID, frame []byte, where *m
 	}
 	n.mu.Lock()
 	if n.seen != nil {
-		n.seen(frame, where)
+		n.seen(frame, block)
 	}
 	n.mu.Unlock()
-	err := l.Step(frame, where)
-	if (err != nil) != damaged {
-		n.w.violate("replica %d received a message (corrupt: %t) and returned %v", to, damaged, err)
+	err := l.Step(frame, block)
+	if (err != nil) != corrupt {
+		n.w.violate("replica %d received a message (corrupt: %t) and returned %v", to, corrupt, err)
 	}
 }
 

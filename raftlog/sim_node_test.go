@@ -23,21 +23,21 @@ type simNode struct {
 	slow atomic.Int64  // duration of a write or sync, in ns
 	skew atomic.Int64  // offset of its clock from true time, in ns
 
-	apart  atomic.Pointer[simLedger] // separate ledger for a replica that is fed nonsense; nil for the shared one
-	doomed atomic.Bool               // its machine crashed with unsynced acknowledgements, so the id cannot be used again
-	rotten atomic.Bool               // a bit on its disk has flipped: it may fail, but must not serve wrong data
-	queued bool                      // queued for replacement, or replaced; guarded by simWorld.mu
-	chance *simRandom                // random source for this replica's own events
+	ownLedger atomic.Pointer[simLedger] // separate ledger for a replica that is fed nonsense; nil for the shared one
+	unclean   atomic.Bool               // its machine crashed with unsynced acknowledgements, so the id cannot be used again
+	corrupt   atomic.Bool               // a bit on its disk has flipped: it may fail, but must not serve wrong data
+	queued    bool                      // queued for replacement, or replaced; guarded by simWorld.mu
+	chance    *simRandom                // random source for this replica's own events
 
-	mu      sync.Mutex // guards the fields below
-	disk    *vfs.Fault
-	boots   int
-	life    int
-	log     *Log // nil while down
-	machine *simMachine
-	state   simNodeState
-	excuse  error // an injected failure that may end this run
-	floor   Index // index that the next run must know to be committed
+	mu          sync.Mutex // guards the fields below
+	disk        *vfs.Fault
+	boots       int
+	life        int
+	log         *Log // nil while down
+	machine     *simMachine
+	state       simNodeState
+	injectedErr error // an injected failure that may end this run
+	floor       Index // index that the next run must know to be committed
 }
 
 type simNodeState uint8
@@ -85,8 +85,8 @@ func (n *simNode) set(s simNodeState) {
 }
 
 // ledger returns the ledger that checks this replica.
-func (n *simNode) judge() *simLedger {
-	if own := n.apart.Load(); own != nil {
+func (n *simNode) ledger() *simLedger {
+	if own := n.ownLedger.Load(); own != nil {
 		return own
 	}
 	return n.w.ledger
@@ -117,7 +117,7 @@ func (n *simNode) start() {
 	n.mu.Lock()
 	n.life++
 	life, disk := n.life, n.disk
-	n.excuse = nil
+	n.injectedErr = nil
 	n.mu.Unlock()
 	disk.BeforeOp(n.hook)
 	if !n.w.calmed.Load() && n.chance.chance(0.15) {
@@ -130,16 +130,16 @@ func (n *simNode) start() {
 		_, err = prepare(n.config(disk, machine, life)) // a second attempt must fail too
 	}
 	switch unclean := errors.Is(err, ErrUnclean); {
-	case err == nil && n.doomed.Load():
+	case err == nil && n.unclean.Load():
 		l.seg().Abandon()
 		n.w.violate("%s comes back under its id although its machine went down with unsynced acknowledgements", n)
 	case err == nil:
-		n.live(l, machine, life)
+		n.beginRun(l, machine, life)
 	case errors.Is(err, vfs.ErrCrashed):
 		n.w.event("%s crashes while it starts", n)
 		n.reboot(n.w.profile.loss(n.chance.uint64()))
 		n.w.later(n.start)
-	case unclean && n.doomed.Load(), n.rotten.Load():
+	case unclean && n.unclean.Load(), n.corrupt.Load():
 		n.w.event("%s must be replaced: %v", n, err)
 		n.set(simLost)
 		n.w.repair(n)
@@ -158,12 +158,12 @@ func (n *simNode) config(disk *vfs.Fault, machine *simMachine, life int) Config 
 }
 
 // beginRun registers a newly opened log.
-func (n *simNode) live(l *Log, machine *simMachine, life int) {
+func (n *simNode) beginRun(l *Log, machine *simMachine, life int) {
 	hard := l.seg().Hard()
 	n.w.event("%s starts: term %d, commit %d, entries %d to %d, checkpoint %d",
 		n, hard.Term, hard.Commit, l.seg().First(), l.seg().Last(), l.ckpt().Newest().Index)
 	n.w.starts.Add(1)
-	if Index(hard.Commit) < n.floor && !n.rotten.Load() {
+	if Index(hard.Commit) < n.floor && !n.corrupt.Load() {
 		n.w.violate("%s comes back with commit %d, which was %d when it went down", n, hard.Commit, n.floor)
 	}
 	n.w.ledger.reopened(n.id, Term(hard.Term), ReplicaID(hard.Vote))
@@ -172,11 +172,11 @@ func (n *simNode) live(l *Log, machine *simMachine, life int) {
 	n.log, n.machine, n.state = l, machine, simRunning
 	n.mu.Unlock()
 	l.start()
-	n.w.spawn(func() { n.attend(l, life) })
+	n.w.spawn(func() { n.supervise(l, life) })
 }
 
 // supervise waits for an unrequested stop of the log: a scheduled crash, an injected failure, or a bug.
-func (n *simNode) attend(l *Log, life int) {
+func (n *simNode) supervise(l *Log, life int) {
 	n.mu.Lock()
 	disk := n.disk
 	n.mu.Unlock()
@@ -188,7 +188,7 @@ func (n *simNode) attend(l *Log, life int) {
 		return
 	}
 	n.mu.Lock()
-	excuse := n.excuse
+	excuse := n.injectedErr
 	n.mu.Unlock()
 	err := l.Failed()
 	switch {
@@ -197,7 +197,7 @@ func (n *simNode) attend(l *Log, life int) {
 	case excuse != nil && errors.Is(err, excuse):
 		n.w.event("%s stops: %v", n, err)
 		n.crash(n.w.profile.failureLoss(n.chance.uint64()))
-	case n.rotten.Load():
+	case n.corrupt.Load():
 		n.w.event("%s must be replaced: %v", n, err)
 		if n.die(simLost, func() {}) {
 			n.w.repair(n)
@@ -266,7 +266,7 @@ func (n *simNode) stopAs(then simNodeState) {
 		n.floor = max(n.floor, applied)
 	case n.disk.Crashed():
 		n.reboot(n.w.profile.loss(n.chance.uint64()))
-	case n.excuse != nil && errors.Is(err, n.excuse):
+	case n.injectedErr != nil && errors.Is(err, n.injectedErr):
 		n.reboot(n.w.profile.failureLoss(n.chance.uint64()))
 	case err != nil:
 		n.w.violate("%s does not close: %v", n, err)
@@ -295,7 +295,7 @@ func (n *simNode) reboot(loss vfs.Loss) {
 	n.disk = n.disk.Reboot(loss)
 	if !loss.Process {
 		n.boots++
-		n.doomed.Store(n.w.profile.options.Flush == FlushAsync)
+		n.unclean.Store(n.w.profile.options.Flush == FlushAsync)
 	}
 }
 

@@ -12,21 +12,21 @@ import (
 
 // simProfile holds the parameters of a simulation, derived from its seed.
 type simProfile struct {
-	voters   int
-	options  Options
-	weather  simWeather
-	diskTime time.Duration // duration of a sync without faults
-	duration time.Duration // duration of the fault phase
-	pace     time.Duration // maximum time between two faults
-	downtime time.Duration // maximum time before a crashed replica restarts
-	patience time.Duration // time allowed for convergence after the faults
-	clients  int
-	window   int            // commands in flight per client
-	think    time.Duration  // maximum pause between a client's batches
-	body     int            // maximum size of an ordinary command
-	weights  faults.Weights // of simFaults
-	losses   []vfs.Loss     // allowed kinds of data loss in a machine crash; empty allows all
-	logLevel slog.Level
+	voters          int
+	options         Options
+	conditions      simConditions
+	diskTime        time.Duration // duration of a sync without faults
+	duration        time.Duration // duration of the fault phase
+	pace            time.Duration // maximum time between two faults
+	downtime        time.Duration // maximum time before a crashed replica restarts
+	convergeTimeout time.Duration // time allowed for convergence after the faults
+	clients         int
+	window          int            // commands in flight per client
+	think           time.Duration  // maximum pause between a client's batches
+	body            int            // maximum size of an ordinary command
+	weights         faults.Weights // of simFaults
+	losses          []vfs.Loss     // allowed kinds of data loss in a machine crash; empty allows all
+	logLevel        slog.Level
 
 	// Deliberate faults. A simulation with one of them must fail.
 	faults  injectedFaults
@@ -37,19 +37,19 @@ type simProfile struct {
 func newSimProfile(seed uint64) *simProfile {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	p := &simProfile{
-		voters:   faults.Pick(rng, 3, 3, 5),
-		diskTime: faults.Pick(rng, 0, 100*time.Microsecond, 2*time.Millisecond, 10*time.Millisecond),
-		duration: 8*time.Second + time.Duration(rng.Int64N(int64(12*time.Second))),
-		pace:     faults.Pick(rng, 200*time.Millisecond, 600*time.Millisecond, 2*time.Second),
-		downtime: faults.Pick(rng, 200*time.Millisecond, time.Second, 4*time.Second),
-		patience: 90 * time.Second,
-		clients:  2 + rng.IntN(3),
-		window:   faults.Pick(rng, 1, 4, 8),
-		think:    faults.Pick(rng, 20*time.Millisecond, 100*time.Millisecond, 300*time.Millisecond),
-		body:     faults.Pick(rng, 120, 1500, 5000),
-		logLevel: slog.LevelInfo,
-		weather: simWeather{
-			loss: faults.Pick(rng, 0, 0.01, 0.05), double: faults.Pick(rng, 0, 0.02), damage: faults.Pick(rng, 0, 0.002), reorder: rng.IntN(2) == 0,
+		voters:          faults.Pick(rng, 3, 3, 5),
+		diskTime:        faults.Pick(rng, 0, 100*time.Microsecond, 2*time.Millisecond, 10*time.Millisecond),
+		duration:        8*time.Second + time.Duration(rng.Int64N(int64(12*time.Second))),
+		pace:            faults.Pick(rng, 200*time.Millisecond, 600*time.Millisecond, 2*time.Second),
+		downtime:        faults.Pick(rng, 200*time.Millisecond, time.Second, 4*time.Second),
+		convergeTimeout: 90 * time.Second,
+		clients:         2 + rng.IntN(3),
+		window:          faults.Pick(rng, 1, 4, 8),
+		think:           faults.Pick(rng, 20*time.Millisecond, 100*time.Millisecond, 300*time.Millisecond),
+		body:            faults.Pick(rng, 120, 1500, 5000),
+		logLevel:        slog.LevelInfo,
+		conditions: simConditions{
+			loss: faults.Pick(rng, 0, 0.01, 0.05), duplicate: faults.Pick(rng, 0, 0.02), corrupt: faults.Pick(rng, 0, 0.002), reorder: rng.IntN(2) == 0,
 			minDelay: 200 * time.Microsecond, maxDelay: faults.Pick(rng, time.Millisecond, 5*time.Millisecond, 20*time.Millisecond),
 		},
 		options: Options{
@@ -64,7 +64,7 @@ func newSimProfile(seed uint64) *simProfile {
 	}
 	var usual []int
 	for _, f := range simFaults {
-		usual = append(usual, f.often)
+		usual = append(usual, f.weight)
 	}
 	p.weights = faults.Weigh(rng, usual...)
 	return p.withDefaults()
@@ -92,7 +92,7 @@ func (p *simProfile) String() string {
 	return fmt.Sprintf("%d voters, flush %s, disk %v, segments of %d, checkpoints every %d, bundles of %d, hash every %d, "+
 		"%d clients with %d commands, network %+v, faults for %v at most %v apart",
 		p.voters, p.options.Flush, p.diskTime, p.options.SegmentBytes, p.options.CheckpointBytes, p.options.BundleBytes,
-		p.options.HashInterval, p.clients, p.window, p.weather, p.duration, p.pace)
+		p.options.HashInterval, p.clients, p.window, p.conditions, p.duration, p.pace)
 }
 
 // powerLoss picks the data loss of a machine crash.

@@ -30,7 +30,7 @@ func (w *simWorld) rotDisk(rng *rand.Rand) {
 		}
 		at, bit := rng.Int64N(size), uint(rng.IntN(8))
 		w.event("%s: bit %d of byte %d of %s flips: %v", n, bit, at, name, n.disk.FlipBit(name, at, bit))
-		n.rotten.Store(true)
+		n.corrupt.Store(true)
 	})
 	w.later(n.start)
 }
@@ -65,9 +65,9 @@ func segmentSequence(name string) string {
 }
 
 // replaceCorrupt replaces all replicas with corrupt disks once the fault phase is over.
-func (w *simWorld) repairRotten() {
+func (w *simWorld) replaceCorrupt() {
 	for _, n := range w.allNodes() {
-		if n.rotten.Load() {
+		if n.corrupt.Load() {
 			w.repair(n)
 		}
 	}

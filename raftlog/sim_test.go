@@ -39,7 +39,7 @@ func TestSim(t *testing.T) {
 				report.log(t, profile)
 			}
 			if len(report.violations) > 0 {
-				t.Fatalf("%s\nrun it again: go test ./raftlog -run 'TestSim$' -sim.seed=%d -sim.trace", report.story(), seed)
+				t.Fatalf("%s\nrun it again: go test ./raftlog -run 'TestSim$' -sim.seed=%d -sim.trace", report.trace(), seed)
 			}
 		})
 	}
@@ -66,14 +66,14 @@ func (r *simReport) log(t *testing.T, p *simProfile) {
 }
 
 // trace returns the violations and the events that preceded them.
-func (r *simReport) story() string {
+func (r *simReport) trace() string {
 	const tail = 150
 	events := r.events[max(0, len(r.events)-tail):]
 	return strings.Join(events, "\n") + "\n\nviolated:\n" + strings.Join(r.violations[:min(len(r.violations), 20)], "\n")
 }
 
 // simDetect runs seeds with an injected bug until one simulation fails, and logs how many it took.
-func simNotice(t *testing.T, breakIt func(*simProfile)) {
+func simDetect(t *testing.T, breakIt func(*simProfile)) {
 	const seeds = 60
 	for seed := uint64(1); seed <= seeds; seed++ {
 		profile := newSimProfile(seed)
@@ -87,8 +87,8 @@ func simNotice(t *testing.T, breakIt func(*simProfile)) {
 	t.Fatalf("%d simulations did not notice the breakage", seeds)
 }
 
-func TestSimNoticesAcknowledgementBeforeSync(t *testing.T) {
-	simNotice(t, func(p *simProfile) {
+func TestSimDetectsAcknowledgementBeforeSync(t *testing.T) {
+	simDetect(t, func(p *simProfile) {
 		p.faults.ackBeforeSync = true
 		p.options.Flush, p.diskTime, p.losses = FlushSync, 50*time.Millisecond, []vfs.Loss{vfs.DropUnsynced}
 		p.think, p.pace, p.duration = 20*time.Millisecond, 4*time.Second, 15*time.Second
@@ -96,12 +96,12 @@ func TestSimNoticesAcknowledgementBeforeSync(t *testing.T) {
 	})
 }
 
-func TestSimNoticesMissingDedup(t *testing.T) {
-	simNotice(t, func(p *simProfile) { p.noDedup = true })
+func TestSimDetectsMissingDedup(t *testing.T) {
+	simDetect(t, func(p *simProfile) { p.noDedup = true })
 }
 
-func TestSimNoticesForgottenVote(t *testing.T) {
-	simNotice(t, func(p *simProfile) {
+func TestSimDetectsForgottenVote(t *testing.T) {
+	simDetect(t, func(p *simProfile) {
 		p.faults.forgetVote = true
 		p.only("kill", "power all", "isolate", "split", "campaign")
 	})
@@ -110,9 +110,9 @@ func TestSimNoticesForgottenVote(t *testing.T) {
 // TestSimDetectsAmnesia lets a replica with an empty disk rejoin under its old id: once with the guard, so that the
 // replica detects the loss itself, and once without, so that entries are lost or the raft library finds the log too
 // short.
-func TestSimNoticesAmnesiac(t *testing.T) {
+func TestSimDetectsAmnesia(t *testing.T) {
 	for _, guarded := range []bool{true, false} {
-		simNotice(t, func(p *simProfile) {
+		simDetect(t, func(p *simProfile) {
 			p.amnesia, p.faults.trustPeers = true, !guarded
 			p.only("wipe", "isolate", "split", "kill")
 		})

@@ -58,7 +58,7 @@ func newSimWorld(seed uint64, profile *simProfile, echo func(string)) *simWorld 
 	}
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	w.ledger = newSimLedger(func(text string) { w.violate("%s", text) })
-	w.net = newSimNetwork(w, profile.weather)
+	w.net = newSimNetwork(w, profile.conditions)
 	return w
 }
 
@@ -78,7 +78,7 @@ func (w *simWorld) run() simReport {
 	clients := w.startClients()
 	w.spawn(w.observe)
 	w.spawn(w.repairLoop)
-	w.hurt()
+	w.injectFaults()
 	w.calm()
 	w.sleep(time.Second)
 	clients.stop()
@@ -283,7 +283,7 @@ func (w *simWorld) observe() {
 func (w *simWorld) calm() {
 	w.event("calm")
 	w.calmed.Store(true)
-	w.repairRotten()
+	w.replaceCorrupt()
 	w.net.calm()
 	for _, n := range w.allNodes() {
 		n.calm()
@@ -305,14 +305,14 @@ func (w *simWorld) restarting() bool {
 // converge waits until no repair is pending and all members have applied the same entries. It reports whether that
 // happened in time.
 func (w *simWorld) converge(when string) bool {
-	deadline := time.Now().Add(w.profile.patience)
+	deadline := time.Now().Add(w.profile.convergeTimeout)
 	for {
-		why := w.unsettled()
-		if why == "" {
+		reason := w.notConverged()
+		if reason == "" {
 			return w.ctx.Err() == nil
 		}
 		if time.Now().After(deadline) {
-			w.violate("no agreement %s within %v: %s\n%s", when, w.profile.patience, why, strings.Join(w.describe(), "\n"))
+			w.violate("no agreement %s within %v: %s\n%s", when, w.profile.convergeTimeout, reason, strings.Join(w.describe(), "\n"))
 			return false
 		}
 		if !w.sleep(50 * time.Millisecond) {
@@ -322,7 +322,7 @@ func (w *simWorld) converge(when string) bool {
 }
 
 // notConverged describes why the replicas have not converged, or returns "".
-func (w *simWorld) unsettled() string {
+func (w *simWorld) notConverged() string {
 	w.mu.Lock()
 	repairs := len(w.repairs) + w.repairing
 	w.mu.Unlock()

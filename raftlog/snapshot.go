@@ -59,7 +59,7 @@ type snapshots struct {
 	mu       sync.Mutex
 	offers   []*offer
 	copies   map[string]*offer // for backups, by Copy.ID
-	prepared *prepared         // downloaded files of a snapshot that raft has not accepted yet
+	prepared *preparedSnapshot // downloaded files of a snapshot that raft has not accepted yet
 	pulling  bool
 	// installing means that raft has accepted a snapshot that is not installed yet, so the next generation is in use.
 	installing bool
@@ -159,7 +159,7 @@ func (l *Log) tryOffer() (*offer, *checkpoint.Snapshot, error) {
 	kept, err := l.offerFiles(o)
 	c := l.ckpt().Newest()
 	if err == nil && len(kept) > 0 && c.Index < l.filesNeed {
-		l.applier.saver.want()
+		l.applier.checkpointer.request()
 		err = fmt.Errorf("checkpoint %d is older than a corrupt checkpoint", c.Index)
 	}
 	if err == nil {
@@ -317,7 +317,7 @@ func readFileAt(fs vfs.FS, name string, buf []byte, off int64) (int, error) {
 }
 
 // preparedSnapshot is a fully downloaded generation that is waiting for raft to accept the snapshot.
-type prepared struct {
+type preparedSnapshot struct {
 	generation  int
 	index, term uint64
 	ckpt        *checkpoint.Store
@@ -348,8 +348,8 @@ func (l *Log) receiveSnapshot(m *raftpb.Message) bool {
 			l.declineSnapshot(m, err)
 		}
 		if at := uint64(0); err == nil {
-			if at = l.forkedBehind(l.generationDir(p.generation)); at > 0 {
-				l.inbox.call(func() { l.host.forked(m, at) })
+			if at = l.snapshotForkedAt(l.generationDir(p.generation)); at > 0 {
+				l.inbox.call(func() { l.host.recordFork(m, at) })
 				err = errors.New("snapshot belongs to a forked log")
 			}
 		}
@@ -381,7 +381,7 @@ func (h *host) stepSnapshot(m *raftpb.Message) {
 }
 
 // takePrepared returns the files of a snapshot that raft has accepted.
-func (s *snapshots) accepted(snap *raftpb.Snapshot) *prepared {
+func (s *snapshots) takePrepared(snap *raftpb.Snapshot) *preparedSnapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.prepared
@@ -393,12 +393,12 @@ func (s *snapshots) accepted(snap *raftpb.Snapshot) *prepared {
 }
 
 // pull downloads and verifies a snapshot's files into the next generation.
-func (l *Log) pull(from Fetcher, leader ReplicaID, snap *raftpb.Snapshot) (*prepared, error) {
+func (l *Log) pull(from Fetcher, leader ReplicaID, snap *raftpb.Snapshot) (*preparedSnapshot, error) {
 	var m manifest
 	if err := json.Unmarshal(snap.Data, &m); err != nil {
 		return nil, fmt.Errorf("snapshot manifest: %w", err)
 	}
-	p := &prepared{
+	p := &preparedSnapshot{
 		generation: l.files.Load().generation + 1, index: snap.GetMetadata().GetIndex(), term: snap.GetMetadata().GetTerm(),
 	}
 	dir := l.generationDir(p.generation)
@@ -441,7 +441,7 @@ func (l *Log) pull(from Fetcher, leader ReplicaID, snap *raftpb.Snapshot) (*prep
 		return nil, err
 	}
 	if adopted.Index != p.index || adopted.UID != [16]byte(l.cfg.UID) {
-		return nil, errors.Join(ErrForeign, l.cfg.FS.RemoveAll(dir))
+		return nil, errors.Join(ErrWrongLog, l.cfg.FS.RemoveAll(dir))
 	}
 	p.ckpt = ckpt
 	return p, nil
@@ -567,7 +567,7 @@ func (t *throttle) spend(bytes int) {
 
 // installSnapshot switches to the generation prepared for a snapshot that raft has accepted. It runs on the writer,
 // which waits for the applier to restore the state machine.
-func (l *Log) installSnapshot(p *prepared, hard *segment.HardState) error {
+func (l *Log) installSnapshot(p *preparedSnapshot, hard *segment.HardState) error {
 	if p == nil {
 		return fmt.Errorf("raft accepted a snapshot whose files are not downloaded")
 	}
@@ -582,20 +582,20 @@ func (l *Log) installSnapshot(p *prepared, hard *segment.HardState) error {
 		keep = *hard
 	}
 	keep.Commit = max(keep.Commit, p.index)
-	next, err := l.openKept(p.generation, seg, p.ckpt)
+	next, err := l.openAuxiliary(p.generation, seg, p.ckpt)
 	if err == nil {
 		err = errors.Join(seg.Append(&keep, nil), seg.Sync(), l.switchTo(p.generation))
 	}
 	if err != nil {
 		return errors.Join(err, seg.Close())
 	}
-	if err := l.takeOver(next); err != nil {
+	if err := l.swapFiles(next); err != nil {
 		return err
 	}
 	l.counters.snapshots.Add(1)
 	l.logger.Info("snapshot installed", "index", p.index)
 	l.inbox.call(func() { l.host.skipTo(p.index) })
-	l.dropGenerationsBut(p.generation)
+	l.dropGenerationsExcept(p.generation)
 	l.snaps.mu.Lock()
 	l.snaps.installing = false
 	l.snaps.mu.Unlock()
@@ -604,7 +604,7 @@ func (l *Log) installSnapshot(p *prepared, hard *segment.HardState) error {
 
 // swapFiles makes the applier swap the files and restore the state machine from them. The files that end up unused are
 // closed, even if the log stops in the meantime.
-func (l *Log) takeOver(next *files) error {
+func (l *Log) swapFiles(next *files) error {
 	old := l.files.Load()
 	var claimed atomic.Bool
 	done := make(chan error, 1)
@@ -612,7 +612,7 @@ func (l *Log) takeOver(next *files) error {
 		if !claimed.CompareAndSwap(false, true) {
 			return
 		}
-		l.applier.saver.wait() // a checkpoint in progress belongs to the old generation
+		l.applier.checkpointer.wait() // a checkpoint in progress belongs to the old generation
 		l.files.Store(next)
 		done <- l.applier.restore(next.ckpt.Newest())
 	})
@@ -637,13 +637,13 @@ func (a *applier) restore(c *checkpoint.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	if err := a.l.cfg.Machine.Restore(restored{c}); err != nil {
+	if err := a.l.cfg.Machine.Restore(restoredCheckpoint{c}); err != nil {
 		return fmt.Errorf("snapshot %d: %w", c.Index, err)
 	}
 	if got := a.l.cfg.Machine.Hash(); got != c.Hash {
 		return fmt.Errorf("%w: snapshot %d restored to state hash %016x, expected %016x", ErrDiverged, c.Index, got, c.Hash)
 	}
-	a.index, a.term, a.time, a.top, a.conf = c.Index, c.Term, c.Time, c.Top, proto.Clone(conf).(*raftpb.ConfState)
+	a.index, a.term, a.time, a.maxReplicaID, a.conf = c.Index, c.Term, c.Time, c.Top, proto.Clone(conf).(*raftpb.ConfState)
 	a.sinceFreeze = 0
 	a.unpublished.Store(0)
 	a.lastClosed = 0
@@ -652,7 +652,7 @@ func (a *applier) restore(c *checkpoint.Snapshot) error {
 			a.lastClosed = s.Sequence
 		}
 	}
-	a.hashes.forget()
+	a.hashes.reset()
 	a.logTime.Store(a.time)
 	a.l.applied.Store(a.index)
 	a.l.waiters.advance(a.index)
@@ -664,7 +664,7 @@ func (h *host) skipTo(index uint64) {
 	for i, list := range h.waiting {
 		if i <= index {
 			for _, b := range list {
-				h.answerAll(b.tickets, ErrUnknownOutcome)
+				h.failTickets(b.tickets, ErrUnknownOutcome)
 			}
 			delete(h.waiting, i)
 		}
@@ -678,7 +678,7 @@ func (h *host) skipTo(index uint64) {
 	h.clock.floor(newest.Time)
 	conf, err := confOf(newest)
 	if err == nil {
-		h.clock.members(conf.Voters)
+		h.clock.setVoters(conf.Voters)
 		h.publish(conf)
 	}
 }
@@ -689,20 +689,20 @@ func (h *host) skipTo(index uint64) {
 func (h *host) resendSnapshots() {
 	const elections = 6
 	if h.role != raft.StateLeader {
-		h.snapping = nil
+		h.snapshotWait = nil
 		return
 	}
 	var late []uint64
 	h.rn.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		if p.State != tracker.StateSnapshot {
-			delete(h.snapping, id)
+			delete(h.snapshotWait, id)
 			return
 		}
-		if h.snapping == nil {
-			h.snapping = map[uint64]int{}
+		if h.snapshotWait == nil {
+			h.snapshotWait = map[uint64]int{}
 		}
-		if h.snapping[id]++; !h.declinedBy(id) && h.snapping[id] > elections*h.l.opt.ElectionTicks {
-			h.snapping[id] = 0
+		if h.snapshotWait[id]++; !h.declinedBy(id) && h.snapshotWait[id] > elections*h.l.opt.ElectionTicks {
+			h.snapshotWait[id] = 0
 			late = append(late, id)
 		}
 	})

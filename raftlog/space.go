@@ -26,13 +26,13 @@ type spaceState struct {
 	quorumLevel atomic.Uint32 // the diskspace.Level that the leader's quorum has reported
 	stalled     atomic.Int32  // writes that are waiting for space
 	warnedAt    atomic.Int64  // Unix time of the last warning
-	declined    atomic.Pointer[declined]
+	declined    atomic.Pointer[declinedData]
 	starvedAt   atomic.Int64 // Unix time at which a follower last reported that it declines data
 }
 
 // declinedData is data from the leader that did not fit. It is requested again as soon as it fits, and at the deadline
 // in any case, because the leader may have something smaller to send by then.
-type declined struct {
+type declinedData struct {
 	bytes        int64
 	at, deadline time.Time
 }
@@ -134,7 +134,7 @@ func (l *Log) declineSnapshot(offered *raftpb.Message, cause error) {
 
 func (l *Log) decline(bytes int64, atMost time.Duration) {
 	now := time.Now()
-	l.space.declined.Store(&declined{bytes, now, now.Add(atMost)})
+	l.space.declined.Store(&declinedData{bytes, now, now.Add(atMost)})
 }
 
 // declining reports whether data was declined and should not be retried yet.
@@ -185,7 +185,7 @@ const idleOffer = 5 * time.Second
 // a checkpoint so that closed segments can be dropped or packed. If this disk or a follower's is full, it also closes
 // the open segment and drops the older checkpoint, which would otherwise retain segments until more entries are
 // written.
-func (l *Log) Relieve() error {
+func (l *Log) RelievePressure() error {
 	state, seg := l.opt.Space.Refresh(), l.seg()
 	full := state.Level >= diskspace.Full || l.FollowerStarved()
 	l.snaps.dropIdleOffers(idleOffer)
@@ -197,7 +197,7 @@ func (l *Log) Relieve() error {
 		err = seg.RollAbove(max(state.Reserve/256, 64<<10))
 	}
 	if err == nil {
-		err = l.onApplier(func() error { l.applier.closedSegments(); return nil })
+		err = l.onApplier(func() error { l.applier.notifyClosedSegments(); return nil })
 	}
 	var closed uint64 // the last applied entry in a closed segment
 	for _, s := range seg.Segments() {
@@ -216,7 +216,7 @@ func (l *Log) Relieve() error {
 
 // dropOlderCheckpoint runs on the applier, which is the only goroutine that starts checkpoints.
 func (l *Log) dropOlderCheckpoint() error {
-	l.applier.saver.wait()
+	l.applier.checkpointer.wait()
 	if err := l.ckpt().DropOlder(); err != nil {
 		return err
 	}

@@ -34,7 +34,7 @@ func (s *storage) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 }
 
 func (s *storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
-	if out := s.proposed(lo, hi, maxSize); len(out) > 0 {
+	if out := s.pendingEntries(lo, hi, maxSize); len(out) > 0 {
 		return out, nil
 	}
 	got, err := s.l.seg().Entries(lo, hi, maxSize)
@@ -56,7 +56,7 @@ func (s *storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 // pendingEntries returns consecutive entries from lo that were proposed or received here and are not yet applied. They
 // are in memory whether or not the segments still cache them. The raft library requests the remaining entries
 // separately.
-func (s *storage) proposed(lo, hi, maxSize uint64) (out []*raftpb.Entry) {
+func (s *storage) pendingEntries(lo, hi, maxSize uint64) (out []*raftpb.Entry) {
 	for size := uint64(0); lo < hi; lo++ {
 		term, err := s.l.seg().Term(lo)
 		p, ok := s.l.host.pending[entryKey{lo, term}]
@@ -87,7 +87,7 @@ func (s *storage) entry(e *segment.Entry) *raftpb.Entry {
 		out.Data = p.data()
 	case len(e.Payload) == 1:
 		out.Data = e.Payload[0]
-		s.l.host.borrowed.give(out.Data, e.CRC, e.Memory)
+		s.l.host.buffers.add(out.Data, e.CRC, e.Memory)
 		return out
 	case len(e.Payload) > 1:
 		joined := new(memory.Block)
@@ -95,7 +95,7 @@ func (s *storage) entry(e *segment.Entry) *raftpb.Entry {
 		for _, part := range e.Payload {
 			out.Data = append(out.Data, part...)
 		}
-		s.l.host.borrowed.give(out.Data, e.CRC, joined)
+		s.l.host.buffers.add(out.Data, e.CRC, joined)
 	}
 	e.Memory.Release()
 	return out
@@ -114,7 +114,7 @@ func (s *storage) FirstIndex() (uint64, error) { return s.l.seg().First(), nil }
 func (s *storage) Snapshot() (*raftpb.Snapshot, error) {
 	snap := s.l.snapshotManifest()
 	if snap == nil {
-		s.l.applier.saver.want()
+		s.l.applier.checkpointer.request()
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
 	return snap, nil

@@ -18,7 +18,7 @@ type appendWork struct {
 	hard      *segment.HardState
 	voted     bool // term or vote changed: synced in every flush mode
 	snapshot  *raftpb.Snapshot
-	prepared  *prepared // the snapshot's files
+	prepared  *preparedSnapshot // the snapshot's files
 	responses []*raftpb.Message
 }
 
@@ -39,8 +39,8 @@ type writer struct {
 	done  bool
 	wake  notify.Signal
 
-	writing, syncing turn
-	flushing         turn          // held during a sync, and while a snapshot replaces the segments
+	writing, syncing chanMutex
+	flushing         chanMutex     // held during a sync, and while a snapshot replaces the segments
 	async            atomic.Bool   // acknowledgements do not wait for syncs
 	ticker           *time.Ticker  // triggers syncs in async mode; stopped otherwise
 	early            notify.Signal // in async mode, triggers a sync before the next tick
@@ -48,14 +48,14 @@ type writer struct {
 }
 
 // chanMutex is a channel-based lock that may be held across file operations and waits in simulated time.
-type turn chan struct{}
+type chanMutex chan struct{}
 
-func newTurn() turn    { return make(turn, 1) }
-func (t turn) lock()   { t <- struct{}{} }
-func (t turn) unlock() { <-t }
+func newChanMutex() chanMutex { return make(chanMutex, 1) }
+func (t chanMutex) lock()     { t <- struct{}{} }
+func (t chanMutex) unlock()   { <-t }
 
 func newWriter(l *Log) *writer {
-	w := &writer{l: l, wake: notify.NewSignal(), early: notify.NewSignal(), writing: newTurn(), syncing: newTurn(), flushing: newTurn()}
+	w := &writer{l: l, wake: notify.NewSignal(), early: notify.NewSignal(), writing: newChanMutex(), syncing: newChanMutex(), flushing: newChanMutex()}
 	w.handed.Store(l.seg().Last())
 	w.ticker = time.NewTicker(l.opt.FlushInterval)
 	if w.async.Store(l.opt.Flush == FlushAsync); !w.async.Load() {
@@ -87,22 +87,22 @@ func (w *writer) close() {
 // take waits for work. It returns nil when the writer must stop. The caller must hold writing.
 func (w *writer) take() []*appendWork {
 	for {
-		if works, done := w.queued(); done || len(works) > 0 {
-			return works
+		if items, done := w.queued(); done || len(items) > 0 {
+			return items
 		}
 		<-w.wake
 	}
 }
 
 // queued takes the queued work without waiting. done is true if the writer must stop.
-func (w *writer) queued() (works []*appendWork, done bool) {
+func (w *writer) queued() (items []*appendWork, done bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.done {
 		return nil, true
 	}
-	works, w.queue = w.queue, nil
-	return works, false
+	items, w.queue = w.queue, nil
+	return items, false
 }
 
 // run starts the goroutines and returns when all have exited.
@@ -140,28 +140,28 @@ func (w *writer) flushAtIntervals(ended <-chan struct{}) {
 // round writes and syncs one batch of work. It returns false when the writer must stop.
 func (w *writer) round() bool {
 	w.writing.lock()
-	works := w.take()
-	if len(works) == 0 || w.l.Failed() != nil {
+	items := w.take()
+	if len(items) == 0 || w.l.Failed() != nil {
 		w.close() // also stops the other goroutine
 		w.writing.unlock()
 		return false
 	}
-	alone := slices.ContainsFunc(works, (*appendWork).replacesLog)
+	alone := slices.ContainsFunc(items, (*appendWork).replacesLog)
 	if alone {
 		w.syncing.lock()
 	}
-	err := w.writeAll(works)
+	err := w.writeAll(items)
 	if !alone {
 		w.syncing.lock()
 	}
 	if err == nil {
 		later, _ := w.queued() // arrived while the other goroutine was syncing
 		err = w.writeAll(later)
-		works = append(works, later...)
+		items = append(items, later...)
 	}
 	w.writing.unlock()
 	if err == nil {
-		err = w.settle(works)
+		err = w.syncAndRespond(items)
 	}
 	w.syncing.unlock()
 	if err != nil {
@@ -171,8 +171,8 @@ func (w *writer) round() bool {
 }
 
 // writeAll writes work items in order. The caller must hold writing, and also syncing if an item replaces the log.
-func (w *writer) writeAll(works []*appendWork) error {
-	for _, work := range works {
+func (w *writer) writeAll(items []*appendWork) error {
+	for _, work := range items {
 		if work.replacesLog() {
 			w.flushing.lock()
 			err := w.l.installSnapshot(work.prepared, work.hard)
@@ -190,14 +190,14 @@ func (w *writer) writeAll(works []*appendWork) error {
 
 // syncAndRespond syncs if the work requires it, then sends its responses: first to peers, then to this replica. The
 // caller must hold syncing.
-func (w *writer) settle(works []*appendWork) error {
+func (w *writer) syncAndRespond(items []*appendWork) error {
 	mustSync, always := false, false
-	for _, work := range works {
+	for _, work := range items {
 		always = always || work.voted || work.changesMembers()
 		mustSync = mustSync || always || !w.async.Load() && (len(work.entries) > 0 || len(work.responses) > 0)
 	}
 	if mustSync && !always && w.l.faults.ackBeforeSync {
-		w.respond(works, len(works))
+		w.respond(items, len(items))
 		return w.sync()
 	}
 	if mustSync {
@@ -205,14 +205,14 @@ func (w *writer) settle(works []*appendWork) error {
 			return err
 		}
 	}
-	w.respond(works, len(works))
+	w.respond(items, len(items))
 	return nil
 }
 
 // respond sends the responses of the work items and reports the appends as done.
-func (w *writer) respond(works []*appendWork, appends int) {
+func (w *writer) respond(items []*appendWork, appends int) {
 	var own []*raftpb.Message
-	for _, work := range works {
+	for _, work := range items {
 		for _, m := range work.responses {
 			if m.GetTo() == uint64(w.l.cfg.Replica) {
 				own = append(own, m)
@@ -229,11 +229,11 @@ func (w *writer) write(work *appendWork) error {
 	if hard == nil && len(work.entries) == 0 {
 		return nil
 	}
-	if err := w.l.seg().Append(behindEntries(hard, work.entries), work.entries); err != nil {
+	if err := w.l.seg().Append(clampCommit(hard, work.entries), work.entries); err != nil {
 		return err
 	}
 	w.unsynced.Store(true) // not earlier: a sync that begins during the write would clear it without covering the write
-	if w.async.Load() && w.l.seg().RollNears() {
+	if w.async.Load() && w.l.seg().NearRoll() {
 		w.early.Notify()
 	}
 	if hard != nil {
@@ -252,7 +252,7 @@ func (w *appendWork) changesMembers() bool {
 // clampCommit returns the hard state that may precede entries on disk. If the write were torn after the hard state, a
 // commit index that covers some of the entries would refer to the entries that they supersede. Such an index is left to
 // later frames.
-func behindEntries(hard *segment.HardState, entries []segment.Entry) *segment.HardState {
+func clampCommit(hard *segment.HardState, entries []segment.Entry) *segment.HardState {
 	if hard == nil || len(entries) == 0 || hard.Commit < entries[0].Index {
 		return hard
 	}

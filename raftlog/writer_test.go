@@ -69,7 +69,7 @@ func holdNext(fs *vfs.Fault, kind vfs.Kind) (release func()) {
 }
 
 // One writer goroutine syncs while the other writes. That sync does not cover the write, which needs its own.
-func TestSyncBesideAWriteDoesNotCountForIt(t *testing.T) {
+func TestConcurrentSyncDoesNotCoverWrite(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		fs := vfs.NewFault(1)
 		l, _ := openLone(t, fs)
@@ -91,7 +91,7 @@ func TestSyncBesideAWriteDoesNotCountForIt(t *testing.T) {
 
 // With FlushAsync no acknowledgement waits for a sync, and entries acknowledged during one sync are covered by the
 // next.
-func TestAsyncAnswersDoNotWaitForASync(t *testing.T) {
+func TestAsyncAcksDoNotWaitForSync(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		fs := vfs.NewFault(1)
 		l, _ := openLone(t, fs)
@@ -120,7 +120,7 @@ func TestAsyncAnswersDoNotWaitForASync(t *testing.T) {
 }
 
 // Appends block while a roll syncs the tail. With FlushAsync, the tail could hold a whole interval's writes.
-func TestAsyncLeavesARollLittleToSync(t *testing.T) {
+func TestAsyncSyncsBeforeRoll(t *testing.T) {
 	const segmentBytes, commandBytes = 16 << 20, 32 << 10
 	bubble.Test(t, func(t *testing.T) {
 		cfg := loneConfig(vfs.NewMemory(), newListMachine())

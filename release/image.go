@@ -9,7 +9,7 @@ import (
 )
 
 // nonrootUID is the user that runs the node in a container.
-const nobody = 65532
+const nonrootUID = 65532
 
 // image builds a file for `docker load`, which podman and containerd also accept: one static binary and an empty data
 // directory. Deployments written for Apache Kafka's image keep their data in /tmp or /var/lib/kafka/data, and may mount
@@ -18,8 +18,8 @@ func image(name, version, arch string, binary []byte, at time.Time) ([]byte, err
 	var layer bytes.Buffer
 	err := writeTar(&layer, "", []file{
 		executable("duolog", binary),
-		{name: "data/", mode: 0o755, owner: nobody}, // a new volume inherits this owner, so the node can write to it
-		{name: "var/lib/kafka/data/", mode: 0o755, owner: nobody},
+		{name: "data/", mode: 0o755, owner: nonrootUID}, // a new volume inherits this owner, so the node can write to it
+		{name: "var/lib/kafka/data/", mode: 0o755, owner: nonrootUID},
 		{name: "tmp/", mode: 0o1777},
 	}, at)
 	if err != nil {
@@ -28,7 +28,7 @@ func image(name, version, arch string, binary []byte, at time.Time) ([]byte, err
 	config, err := json.Marshal(map[string]any{
 		"architecture": arch, "os": "linux", "created": at.UTC().Format(time.RFC3339),
 		"config": map[string]any{
-			"User":       fmt.Sprintf("%d:%d", nobody, nobody),
+			"User":       fmt.Sprintf("%d:%d", nonrootUID, nonrootUID),
 			"Entrypoint": []string{"/duolog"}, "Cmd": []string{"start"}, "WorkingDir": "/",
 			"Env": []string{
 				"DUOLOG_FALLBACK_DATA_DIR=/data", "DUOLOG_FALLBACK_CONFIG=/mnt/shared/config/server.properties",

@@ -73,7 +73,7 @@ func tryImport() (err error) {
 	}
 	run := func(args ...string) (string, error) {
 		c := exec.Command("go", args...)
-		c.Dir, c.Env = dir, append(os.Environ(), alone)
+		c.Dir, c.Env = dir, append(os.Environ(), noWorkspace)
 		out, err := c.CombinedOutput()
 		if err != nil {
 			err = fmt.Errorf("importing package duolog: go %s: %w\n%s", strings.Join(args, " "), err, out)

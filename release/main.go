@@ -96,14 +96,14 @@ func (r *release) run(platforms []string, imageOnly, try bool) error {
 }
 
 // noWorkspace makes a go command use only this module, with the versions in its go.mod.
-const alone = "GOWORK=off"
+const noWorkspace = "GOWORK=off"
 
 // build compiles the binary for a platform.
 func (r *release) build(system, processor string) ([]byte, error) {
 	name := filepath.Join(r.to, "duolog.building")
 	defer func() { _ = os.Remove(name) }() // the archives contain a copy
 	c := exec.Command("go", "build", "-trimpath", "-pgo", "cmd/duolog/cpu.pprof", "-ldflags", "-s -w -X main.version="+r.version, "-o", name, "./cmd/duolog")
-	c.Env = append(os.Environ(), alone, "CGO_ENABLED=0", "GOOS="+system, "GOARCH="+processor)
+	c.Env = append(os.Environ(), noWorkspace, "CGO_ENABLED=0", "GOOS="+system, "GOARCH="+processor)
 	if out, err := c.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("build for %s/%s: %w\n%s", system, processor, err, out)
 	}
@@ -178,7 +178,7 @@ func (r *release) extras() ([]file, error) {
 	defer func() { _ = os.RemoveAll(dir) }() // a leftover directory is harmless
 	tool := filepath.Join(dir, "duolog")
 	build := exec.Command("go", "build", "-tags", "manual", "-o", tool, "./cmd/duolog")
-	build.Env = append(os.Environ(), alone)
+	build.Env = append(os.Environ(), noWorkspace)
 	if out, err := build.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("build: %w\n%s", err, out)
 	}

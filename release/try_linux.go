@@ -44,7 +44,7 @@ func (r *release) try() (err error) {
 	}
 	node := inside(root, "start", "--config", "/"+configFile)
 	node.Stderr = os.Stderr
-	says, err := node.StdoutPipe()
+	stdout, err := node.StdoutPipe()
 	if err != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ func (r *release) try() (err error) {
 		}
 	}()
 	address := ""
-	for lines := bufio.NewScanner(says); address == "" && lines.Scan(); {
+	for lines := bufio.NewScanner(stdout); address == "" && lines.Scan(); {
 		if found := regexp.MustCompile(`^ready .* PLAINTEXT=(\S+)`).FindStringSubmatch(lines.Text()); found != nil {
 			address = found[1]
 		}

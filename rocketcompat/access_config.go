@@ -32,14 +32,14 @@ func (r *request) setAccessConfig(ctx context.Context) error {
 	case fields.Err() != nil:
 		return fields.Err()
 	case from != "":
-		return refuse(remoting.NoPermission, "whiteRemoteAddress is not supported: an address cannot replace a signature; ACLs can restrict the address of a signed request")
+		return reject(remoting.NoPermission, "whiteRemoteAddress is not supported: an address cannot replace a signature; ACLs can restrict the address of a signed request")
 	case secret == "" && !exists:
-		return refuse(remoting.NoPermission, "user %q does not exist, and creating a user requires a secretKey", clip(name))
+		return reject(remoting.NoPermission, "user %q does not exist, and creating a user requires a secretKey", clip(name))
 	}
 	principal := userPrincipal(name)
 	rules, about := []image.ACL{}, map[image.Pattern]bool{}
 	if admin {
-		rules = everything(principal)
+		rules = superUserACLs(principal)
 	}
 	for _, kind := range configFields {
 		entries := []string{}
@@ -67,8 +67,8 @@ func (r *request) setAccessConfig(ctx context.Context) error {
 			}
 		}
 	}
-	if len(about)+len(rules) > 0 && !r.front.permissionsOn() {
-		return errPermissionsOff
+	if len(about)+len(rules) > 0 && !r.front.authorizationEnabled() {
+		return errAuthorizationDisabled
 	}
 	if secret != "" {
 		if err := r.front.setPassword(ctx, name, secret); err != nil {
@@ -92,7 +92,7 @@ func entryOf(resource, permission string) (remoting.AccessEntry, error) {
 		case "ANY":
 			e.Actions = append(e.Actions, "Pub", "Sub")
 		default:
-			return e, refuse(remoting.NoPermission, "invalid permission for %s: %q; use DENY, PUB, SUB or PUB|SUB", clip(resource), clip(permission))
+			return e, reject(remoting.NoPermission, "invalid permission for %s: %q; use DENY, PUB, SUB or PUB|SUB", clip(resource), clip(permission))
 		}
 	}
 	return e, nil
@@ -101,7 +101,7 @@ func entryOf(resource, permission string) (remoting.AccessEntry, error) {
 func deleteAccessConfig(ctx context.Context, r *request) *remoting.Command {
 	name, _ := r.Fields.Get("accessKey")
 	if _, exists := r.front.cluster.Image().User(name); !exists {
-		return r.failure(refuse(remoting.SystemError, "user %q does not exist", clip(name)))
+		return r.failure(reject(remoting.SystemError, "user %q does not exist", clip(name)))
 	}
 	return r.done(r.front.deleteUser(ctx, name))
 }
@@ -109,11 +109,11 @@ func deleteAccessConfig(ctx context.Context, r *request) *remoting.Command {
 // accessConfigVersion returns the ACL version, which tools use to check that all brokers have the same ACLs. They
 // always do.
 func accessConfigVersion(r *request) *remoting.Command {
-	via, img := r.via(), r.front.cluster.Image()
-	shard, err := r.front.shard(img, via, "")
+	endpoint, img := r.endpoint(), r.front.cluster.Image()
+	shard, err := r.front.shard(img, endpoint, "")
 	if err != nil {
 		return r.failure(err)
 	}
 	return r.ok().Field("version", string(remoting.EncodeBody(r.front.dataVersion(img)))).Field("allAclFileVersion", "{}").Field("brokerName", shard.Name).
-		Field("brokerAddr", via.Local.String()).Field("clusterName", r.front.options().ClusterName)
+		Field("brokerAddr", endpoint.Local.String()).Field("clusterName", r.front.options().ClusterName)
 }

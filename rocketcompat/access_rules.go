@@ -16,13 +16,13 @@ import (
 // RocketMQ's terms. An entry defines a user's access to one resource and replaces all earlier ACLs for that user and
 // resource.
 
-type word struct {
+type aclAction struct {
 	action     string
 	operations []image.Operation
 }
 
 // aclActions maps RocketMQ's actions to ACL operations. An operation is displayed as the first action that includes it.
-var words = []word{
+var aclActions = []aclAction{
 	{"All", []image.Operation{image.All}},
 	{"Pub", []image.Operation{image.Write}},
 	{"Sub", []image.Operation{image.Read}},
@@ -35,7 +35,7 @@ var words = []word{
 
 // actionOf returns the RocketMQ action for an operation, or false if there is none.
 func actionOf(o image.Operation) (string, bool) {
-	for _, w := range words {
+	for _, w := range aclActions {
 		if slices.Contains(w.operations, o) {
 			return w.action, true
 		}
@@ -63,7 +63,7 @@ func patternsOf(resource string) ([]image.Pattern, error) {
 			return []image.Pattern{{Type: t, Match: image.Literal, Name: name}}, nil
 		}
 	}
-	return nil, refuse(remoting.NoPermission, "invalid resource %q: use Topic:NAME, Group:NAME or Cluster:NAME, where NAME may end in *, or * alone", clip(resource))
+	return nil, reject(remoting.NoPermission, "invalid resource %q: use Topic:NAME, Group:NAME or Cluster:NAME, where NAME may end in *, or * alone", clip(resource))
 }
 
 // everyPattern returns patterns that match every topic, every group and the cluster.
@@ -77,7 +77,7 @@ func everyPattern() []image.Pattern {
 func allPatterns(p image.Pattern) bool { return slices.Contains(everyPattern(), p) }
 
 // superUserACLs returns the ACLs that allow a principal every operation on every resource.
-func everything(principal string) (all []image.ACL) {
+func superUserACLs(principal string) (all []image.ACL) {
 	for _, p := range everyPattern() {
 		all = append(all, image.ACL{Pattern: p, Rule: image.Rule{Principal: principal, Host: image.Wildcard, Operation: image.All, Permission: image.Allow}})
 	}
@@ -106,10 +106,10 @@ func rulesOf(principal string, e *remoting.AccessEntry) (rules []image.ACL, err 
 	case strings.EqualFold(e.Decision, image.Deny.String()):
 		permission = image.Deny
 	case !strings.EqualFold(e.Decision, image.Allow.String()):
-		return nil, refuse(remoting.NoPermission, "invalid decision for %s: %q; use Allow or Deny", clip(e.Resource), clip(e.Decision))
+		return nil, reject(remoting.NoPermission, "invalid decision for %s: %q; use Allow or Deny", clip(e.Resource), clip(e.Decision))
 	}
 	if len(e.Actions) == 0 {
-		return nil, refuse(remoting.NoPermission, "the entry for %s has no actions", clip(e.Resource))
+		return nil, reject(remoting.NoPermission, "the entry for %s has no actions", clip(e.Resource))
 	}
 	hosts := e.Sources
 	if len(hosts) == 0 {
@@ -117,14 +117,14 @@ func rulesOf(principal string, e *remoting.AccessEntry) (rules []image.ACL, err 
 	}
 	for _, host := range hosts {
 		if _, ok := image.HostRange(host); !ok && host != image.Wildcard {
-			return nil, refuse(remoting.NoPermission, "invalid source %q: use an IP address or a CIDR range, such as 10.0.0.7 or 10.0.0.0/24", clip(host))
+			return nil, reject(remoting.NoPermission, "invalid source %q: use an IP address or a CIDR range, such as 10.0.0.7 or 10.0.0.0/24", clip(host))
 		}
 		for _, action := range e.Actions {
-			i := slices.IndexFunc(words, func(w word) bool { return strings.EqualFold(w.action, strings.TrimSpace(action)) })
+			i := slices.IndexFunc(aclActions, func(w aclAction) bool { return strings.EqualFold(w.action, strings.TrimSpace(action)) })
 			if i < 0 {
-				return nil, refuse(remoting.NoPermission, "unknown action %q", clip(action))
+				return nil, reject(remoting.NoPermission, "unknown action %q", clip(action))
 			}
-			for _, o := range words[i].operations {
+			for _, o := range aclActions[i].operations {
 				for _, p := range patterns {
 					rules = append(rules, image.ACL{Pattern: p, Rule: image.Rule{Principal: principal, Host: host, Operation: o, Permission: permission}})
 				}
@@ -136,7 +136,7 @@ func rulesOf(principal string, e *remoting.AccessEntry) (rules []image.ACL, err 
 
 // setRules creates the given ACLs and then deletes the principal's other ACLs whose patterns are selected. In this
 // order, a retained ACL is never temporarily missing.
-func (f *Front) setRules(ctx context.Context, principal string, meant func(image.Pattern) bool, rules []image.ACL) error {
+func (f *Front) setRules(ctx context.Context, principal string, selected func(image.Pattern) bool, rules []image.ACL) error {
 	if len(rules) > 0 {
 		if err := f.alter(ctx, &controller.CreateACLs{ACLs: rules}); err != nil {
 			return err
@@ -145,7 +145,7 @@ func (f *Front) setRules(ctx context.Context, principal string, meant func(image
 	var stale []controller.ACLFilter
 	for about := range f.cluster.Image().AllRules() {
 		for _, r := range about.Rules {
-			if r.Principal == principal && meant(about.Pattern) && !slices.Contains(rules, image.ACL{Pattern: about.Pattern, Rule: r}) {
+			if r.Principal == principal && selected(about.Pattern) && !slices.Contains(rules, image.ACL{Pattern: about.Pattern, Rule: r}) {
 				stale = append(stale, controller.ACLFilter{
 					Type: about.Type, Match: about.Match, Name: &about.Name, Principal: &r.Principal, Host: &r.Host, Operation: r.Operation, Permission: r.Permission,
 				})
@@ -168,22 +168,22 @@ func (f *Front) setRules(ctx context.Context, principal string, meant func(image
 	return nil
 }
 
-var errPermissionsOff = refuse(remoting.SystemError, "authorization is disabled (authorizer.class.name): all operations are allowed for every client")
+var errAuthorizationDisabled = reject(remoting.SystemError, "authorization is disabled (authorizer.class.name): all operations are allowed for every client")
 
 // subject returns the principal that an ACL request refers to.
 func (r *request) subject() (principal string, err error) {
 	principal, _ = r.Fields.Get("subject")
 	name, isUser := strings.CutPrefix(principal, "User:")
 	switch {
-	case !r.front.permissionsOn():
-		return "", errPermissionsOff
+	case !r.front.authorizationEnabled():
+		return "", errAuthorizationDisabled
 	case principal == "":
-		return "", refuse(remoting.InvalidParameter, "the request has no subject")
+		return "", reject(remoting.InvalidParameter, "the request has no subject")
 	case !isUser:
-		return "", refuse(remoting.NoPermission, "invalid subject %q: expected the form User:alice", clip(principal))
+		return "", reject(remoting.NoPermission, "invalid subject %q: expected the form User:alice", clip(principal))
 	}
 	if _, exists := r.front.cluster.Image().User(name); !exists {
-		return "", refuse(remoting.NoPermission, "user %q does not exist", clip(name))
+		return "", reject(remoting.NoPermission, "user %q does not exist", clip(name))
 	}
 	return principal, nil
 }
@@ -194,14 +194,14 @@ func setAccess(ctx context.Context, r *request) *remoting.Command {
 	if err != nil {
 		return r.failure(err)
 	}
-	var asked remoting.AccessRules
-	if err := remoting.DecodeBody(r.Body, &asked); err != nil {
+	var req remoting.AccessRules
+	if err := remoting.DecodeBody(r.Body, &req); err != nil {
 		return r.failure(err)
 	}
 	rules, about := []image.ACL{}, map[image.Pattern]bool{}
-	for _, policy := range asked.Policies {
+	for _, policy := range req.Policies {
 		if policy.Type != "" && !strings.EqualFold(policy.Type, customPolicy) {
-			return r.failure(refuse(remoting.NoPermission, "policy type %s is not supported: an ACL for * applies wherever no other ACL allows or denies access", clip(policy.Type)))
+			return r.failure(reject(remoting.NoPermission, "policy type %s is not supported: an ACL for * applies wherever no other ACL allows or denies access", clip(policy.Type)))
 		}
 		for i := range policy.Entries {
 			of, err := rulesOf(principal, &policy.Entries[i])
@@ -215,7 +215,7 @@ func setAccess(ctx context.Context, r *request) *remoting.Command {
 		}
 	}
 	if len(rules) == 0 {
-		return r.failure(refuse(remoting.NoPermission, "the request has no ACL entries"))
+		return r.failure(reject(remoting.NoPermission, "the request has no ACL entries"))
 	}
 	return r.done(r.front.setRules(ctx, principal, func(p image.Pattern) bool { return about[p] }, rules))
 }
@@ -228,15 +228,15 @@ func deleteAccess(ctx context.Context, r *request) *remoting.Command {
 	if err != nil {
 		return r.failure(err)
 	}
-	meant := func(image.Pattern) bool { return true }
+	selected := func(image.Pattern) bool { return true }
 	if resource, ok := r.Fields.Get("resource"); ok && resource != "" {
 		patterns, err := patternsOf(resource)
 		if err != nil {
 			return r.failure(err)
 		}
-		meant = func(p image.Pattern) bool { return slices.Contains(patterns, p) }
+		selected = func(p image.Pattern) bool { return slices.Contains(patterns, p) }
 	}
-	return r.done(r.front.setRules(ctx, principal, meant, nil))
+	return r.done(r.front.setRules(ctx, principal, selected, nil))
 }
 
 func getAccess(r *request) *remoting.Command {
@@ -262,7 +262,7 @@ func listAccess(r *request) *remoting.Command {
 }
 
 // accessOf returns the ACLs of the selected principals, omitting those that RocketMQ cannot express.
-func accessOf(img *image.Image, whose func(principal string) bool, resourceFilter string) (all []remoting.AccessRules) {
+func accessOf(img *image.Image, selected func(principal string) bool, resourceFilter string) (all []remoting.AccessRules) {
 	entries := map[string][]remoting.AccessEntry{}
 	for about := range img.AllRules() {
 		resource, ok := resourceOf(about.Pattern)
@@ -275,7 +275,7 @@ func accessOf(img *image.Image, whose func(principal string) bool, resourceFilte
 		}
 		actions := map[source][]string{}
 		for _, r := range about.Rules {
-			if action, ok := actionOf(r.Operation); ok && whose(r.Principal) {
+			if action, ok := actionOf(r.Operation); ok && selected(r.Principal) {
 				from := source{r.Principal, r.Host, r.Permission}
 				if !slices.Contains(actions[from], action) {
 					actions[from] = append(actions[from], action)

@@ -20,8 +20,8 @@ func access(t *testing.T, c *testClient, code remoting.RequestCode, body string,
 		r.Field(fields[i], fields[i+1])
 	}
 	r.Body = []byte(body)
-	answer := c.call(signed(r, "admin", "password of admin"))
-	return remoting.ResponseCode(answer.Code), answer.Remark + string(answer.Body)
+	response := c.call(signed(r, "admin", "password of admin"))
+	return remoting.ResponseCode(response.Code), response.Remark + string(response.Body)
 }
 
 // TestUsersOfRocketMQ checks that users created by RocketMQ's tools can authenticate over both protocols, and that
@@ -87,16 +87,16 @@ func TestDisabledUsers(t *testing.T) {
 		if _, shown := access(t, c, remoting.AuthGetUser, "", "username", "alice"); !strings.Contains(shown, `"userStatus":"`+step.status) {
 			t.Errorf("after %s the user is %s", step.change, shown)
 		}
-		answer := c.call(signed(remoting.NewRequest(remoting.GetBrokerClusterInfo), "alice", "password of alice"))
+		response := c.call(signed(remoting.NewRequest(remoting.GetBrokerClusterInfo), "alice", "password of alice"))
 		_, logsIn := n.Image().LoginCredential("alice", scram.SHA256)
-		if signs := remoting.ResponseCode(answer.Code) == remoting.Success; signs != step.in || logsIn != step.in {
+		if signs := remoting.ResponseCode(response.Code) == remoting.Success; signs != step.in || logsIn != step.in {
 			t.Errorf("after %s the user signs: %v, and logs in: %v", step.change, signs, logsIn)
 		}
 	}
 }
 
 // TestACLsOfRocketMQ checks that RocketMQ's tools set and list the same ACLs as Kafka's.
-func TestRulesOfRocketMQ(t *testing.T) {
+func TestACLsOfRocketMQ(t *testing.T) {
 	n, c, _ := openSigned(t, "admin", "alice")
 	if code, remark := access(t, c, remoting.AuthGetACL, "", "subject", "User:alice"); code != remoting.SystemError || !strings.Contains(remark, "authorization is disabled") {
 		t.Error(code, remark)
@@ -171,7 +171,7 @@ func TestAccountsOfRocketMQ4(t *testing.T) {
 		}
 	}
 	may := func(o image.Operation, kind image.ResourceType, name string) bool {
-		return n.authorizer.Sees(n.Image(), authorizer.Client{Principal: "User:shop"}, o, kind, name)
+		return n.authorizer.AuthorizeSilently(n.Image(), authorizer.Client{Principal: "User:shop"}, o, kind, name)
 	}
 	if !may(image.Write, image.TopicResource, "a") || !may(image.Read, image.GroupResource, "any") || may(image.Read, image.TopicResource, "b") || may(image.Read, image.TopicResource, "c") {
 		t.Error("the rules are not what the account has")

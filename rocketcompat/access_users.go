@@ -35,7 +35,7 @@ func accessUser(r *request) (remoting.AccessUser, error) {
 	var u remoting.AccessUser
 	name, _ := r.Fields.Get("username")
 	if name == "" {
-		return u, refuse(remoting.InvalidParameter, "the user name is missing")
+		return u, reject(remoting.InvalidParameter, "the user name is missing")
 	}
 	if len(r.Body) > 0 {
 		if err := remoting.DecodeBody(r.Body, &u); err != nil {
@@ -44,7 +44,7 @@ func accessUser(r *request) (remoting.AccessUser, error) {
 	}
 	u.Name = name
 	if u.Status != "" && !strings.EqualFold(u.Status, enabled) && !strings.EqualFold(u.Status, disabled) {
-		return u, refuse(remoting.NoPermission, "invalid status for user %q: %q; use %s or %s", clip(name), clip(u.Status), enabled, disabled)
+		return u, reject(remoting.NoPermission, "invalid status for user %q: %q; use %s or %s", clip(name), clip(u.Status), enabled, disabled)
 	}
 	return u, nil
 }
@@ -58,10 +58,10 @@ func createUser(ctx context.Context, r *request) *remoting.Command {
 		if password, kept := r.front.passwords.Open(user.Name, user.Password); kept && subtle.ConstantTimeCompare([]byte(password), []byte(u.Password)) == 1 {
 			return r.ok() // tools create the user on every broker of a cluster
 		}
-		return r.failure(refuse(remoting.NoPermission, "user %q already exists", clip(u.Name)))
+		return r.failure(reject(remoting.NoPermission, "user %q already exists", clip(u.Name)))
 	}
 	if u.Password == "" {
-		return r.failure(refuse(remoting.NoPermission, "user %q has no password", clip(u.Name)))
+		return r.failure(reject(remoting.NoPermission, "user %q has no password", clip(u.Name)))
 	}
 	return r.done(r.front.setUser(ctx, u))
 }
@@ -72,7 +72,7 @@ func updateUser(ctx context.Context, r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	if _, exists := r.front.cluster.Image().User(u.Name); !exists {
-		return r.failure(refuse(remoting.NoPermission, "user %q does not exist", clip(u.Name)))
+		return r.failure(reject(remoting.NoPermission, "user %q does not exist", clip(u.Name)))
 	}
 	return r.done(r.front.setUser(ctx, u))
 }
@@ -93,31 +93,31 @@ func (f *Front) setUser(ctx context.Context, u remoting.AccessUser) error {
 	case u.Type == "":
 		return nil
 	case strings.EqualFold(u.Type, superUser):
-		return f.setRules(ctx, userPrincipal(u.Name), allPatterns, everything(userPrincipal(u.Name)))
+		return f.setRules(ctx, userPrincipal(u.Name), allPatterns, superUserACLs(userPrincipal(u.Name)))
 	case strings.EqualFold(u.Type, normalUser):
 		if f.userType(u.Name) == normalUser {
 			return nil
 		}
 		return f.setRules(ctx, userPrincipal(u.Name), allPatterns, nil)
 	}
-	return refuse(remoting.NoPermission, "invalid type for user %q: %q; use %s or %s", clip(u.Name), clip(u.Type), superUser, normalUser)
+	return reject(remoting.NoPermission, "invalid type for user %q: %q; use %s or %s", clip(u.Name), clip(u.Type), superUser, normalUser)
 }
 
 // setPassword stores a user's credentials for every authentication mechanism of both protocols.
 func (f *Front) setPassword(ctx context.Context, user, password string) error {
 	if f.passwords == nil {
-		return refuse(remoting.SystemError, "cannot store the password needed to verify signatures: no encryption key is configured (rocketmq.password.key.file)")
+		return reject(remoting.SystemError, "cannot store the password needed to verify signatures: no encryption key is configured (rocketmq.password.key.file)")
 	}
-	if most := image.MaxPasswordBytes / 2; len(password) > most {
-		return refuse(remoting.InvalidParameter, "the password has %d bytes; the limit is %d", len(password), most)
+	if limit := image.MaxPasswordBytes / 2; len(password) > limit {
+		return reject(remoting.InvalidParameter, "the password has %d bytes; the limit is %d", len(password), limit)
 	}
-	cmd := &controller.AlterUsers{Passwords: []controller.KeptPassword{{User: user, Password: f.passwords.Seal(user, password)}}}
+	cmd := &controller.AlterUsers{Passwords: []controller.EncryptedPassword{{User: user, Password: f.passwords.Seal(user, password)}}}
 	for _, m := range []scram.Mechanism{scram.SHA256, scram.SHA512} {
 		salt := make([]byte, saltBytes)
 		_, _ = rand.Read(salt) // it never fails
 		salted, err := scram.Salted(m, password, salt, scram.MinIterations)
 		if err != nil {
-			return refuse(remoting.InvalidParameter, "%v", err)
+			return reject(remoting.InvalidParameter, "%v", err)
 		}
 		cmd.Changes = append(cmd.Changes, controller.CredentialChange{User: user, Credential: scram.New(m, salt, salted, scram.MinIterations)})
 	}
@@ -125,7 +125,7 @@ func (f *Front) setPassword(ctx context.Context, user, password string) error {
 }
 
 // alter proposes a change and returns an error if any part of it is rejected.
-func (f *Front) alter(ctx context.Context, cmd controller.Answered[controller.AlterConfigsResult]) error {
+func (f *Front) alter(ctx context.Context, cmd controller.CommandWithResult[controller.AlterConfigsResult]) error {
 	ctx, cancel := context.WithTimeout(ctx, f.options().MetadataWait)
 	defer cancel()
 	result, err := controller.Propose(ctx, f.cluster, cmd)
@@ -199,7 +199,7 @@ func (f *Front) userType(name string) string {
 		return superUser
 	}
 	img := f.cluster.Image()
-	for _, a := range everything(userPrincipal(name)) {
+	for _, a := range superUserACLs(userPrincipal(name)) {
 		if rules, ok := img.Rules(a.Pattern); !ok || !slices.Contains(rules.Rules, a.Rule) {
 			return normalUser
 		}

@@ -27,18 +27,18 @@ const (
 // the leader.
 //
 // gRPC clients are given only this node, which forwards requests for shards led by other nodes.
-func (f *Front) brokerData(img *image.Image, via Endpoint, s *image.Shard) (remoting.BrokerData, bool) {
-	if f.cameBy(img, via) == protocolGRPC {
+func (f *Front) brokerData(img *image.Image, endpoint Endpoint, s *image.Shard) (remoting.BrokerData, bool) {
+	if f.clientProtocol(img, endpoint) == protocolGRPC {
 		leader, known := img.Node(leaderOf(s))
-		broker, ok := f.brokerAt(img, via, s, f.cluster.NodeID())
+		broker, ok := f.brokerAt(img, endpoint, s, f.cluster.NodeID())
 		return broker, ok && known && !leader.Fenced
 	}
-	broker, ok := f.brokerAt(img, via, s, leaderOf(s))
+	broker, ok := f.brokerAt(img, endpoint, s, leaderOf(s))
 	if leader, known := img.Node(leaderOf(s)); ok || !known || leader.Fenced || speaksRemoting(leader) {
 		return broker, ok
 	}
 	for node := range nodesFor(img, s) {
-		if broker, ok = f.brokerAt(img, via, s, node.ID); ok {
+		if broker, ok = f.brokerAt(img, endpoint, s, node.ID); ok {
 			break
 		}
 	}
@@ -68,16 +68,16 @@ func speaksRemoting(node *image.Node) bool {
 
 // NeedsProxy reports whether no node with a replica of the shard has a RocketMQ listener. Clients then reach the shard
 // through other nodes, which open a port for it and forward requests.
-func Homeless(img *image.Image, s *image.Shard) bool {
+func NeedsProxy(img *image.Image, s *image.Shard) bool {
 	return !slices.ContainsFunc(s.Replicas, func(r image.Replica) bool {
 		node, ok := img.Node(r.Node)
 		return !ok || speaksRemoting(node)
 	})
 }
 
-func (f *Front) brokerAt(img *image.Image, via Endpoint, s *image.Shard, node image.NodeID) (remoting.BrokerData, bool) {
-	via.Listener = image.BaseListener(via.Listener)
-	address, ok := f.address(img, via, node, s.ID)
+func (f *Front) brokerAt(img *image.Image, endpoint Endpoint, s *image.Shard, node image.NodeID) (remoting.BrokerData, bool) {
+	endpoint.Listener = image.BaseListener(endpoint.Listener)
+	address, ok := f.address(img, endpoint, node, s.ID)
 	if !ok {
 		return remoting.BrokerData{}, false
 	}
@@ -88,29 +88,29 @@ func (f *Front) brokerAt(img *image.Image, via Endpoint, s *image.Shard, node im
 
 // address returns the address of a node's remoting port for a shard, as seen by a client connected to the given
 // endpoint.
-func (f *Front) address(img *image.Image, via Endpoint, id image.NodeID, shard image.ShardID) (string, bool) {
+func (f *Front) address(img *image.Image, endpoint Endpoint, id image.NodeID, shard image.ShardID) (string, bool) {
 	node, ok := img.Node(id)
 	if !ok || node.Fenced && id != f.cluster.NodeID() {
 		return "", false
 	}
-	l, ok := listenerBeside(node, via.Listener, f.cameBy(img, via))
+	l, ok := matchingListener(node, endpoint.Listener, f.clientProtocol(img, endpoint))
 	if !ok {
 		return "", false
 	}
 	if own, ok := node.Listener(image.ShardListener(l.Name, shard)); ok {
 		l = own
 	}
-	if own, ok := node.Listener(image.VIPListener(l.Name)); ok && via.VIP {
+	if own, ok := node.Listener(image.VIPListener(l.Name)); ok && endpoint.VIP {
 		l = own
 	}
-	return f.reachable(l, id, via)
+	return f.reachable(l, id, endpoint)
 }
 
 // clientProtocol returns the protocol of the listeners that a client can use. duolog's tools may connect through a
 // Kafka listener, and then use only Kafka listeners.
-func (f *Front) cameBy(img *image.Image, via Endpoint) string {
+func (f *Front) clientProtocol(img *image.Image, endpoint Endpoint) string {
 	if own, ok := img.Node(f.cluster.NodeID()); ok {
-		if l, _ := own.Listener(via.Listener); l.Protocol == protocolKafka || l.Protocol == protocolGRPC {
+		if l, _ := own.Listener(endpoint.Listener); l.Protocol == protocolKafka || l.Protocol == protocolGRPC {
 			return l.Protocol
 		}
 	}
@@ -118,28 +118,28 @@ func (f *Front) cameBy(img *image.Image, via Endpoint) string {
 }
 
 // reachable returns the address of a node's listener that a client connected to the given endpoint can dial.
-func (f *Front) reachable(l image.Listener, id image.NodeID, via Endpoint) (string, bool) {
+func (f *Front) reachable(l image.Listener, id image.NodeID, endpoint Endpoint) (string, bool) {
 	host := l.Host
 	if ip, err := netip.ParseAddr(host); host == "" || err == nil && ip.IsUnspecified() {
-		if id != f.cluster.NodeID() || !via.Local.IsValid() {
+		if id != f.cluster.NodeID() || !endpoint.Local.IsValid() {
 			return "", false
 		}
-		host = via.Local.Addr().WithZone("").String() // the client has already reached this address
+		host = endpoint.Local.Addr().WithZone("").String() // the client has already reached this address
 	}
 	return net.JoinHostPort(host, strconv.Itoa(l.Port)), true
 }
 
 // kafkaAddress returns this node's Kafka address for a client connected to the given endpoint.
-func (f *Front) kafkaAddress(img *image.Image, via Endpoint) (string, bool) {
+func (f *Front) kafkaAddress(img *image.Image, endpoint Endpoint) (string, bool) {
 	node, ok := img.Node(f.cluster.NodeID())
 	if !ok {
 		return "", false
 	}
-	l, ok := listenerBeside(node, via.Listener, protocolKafka)
+	l, ok := matchingListener(node, endpoint.Listener, protocolKafka)
 	if !ok {
 		return "", false
 	}
-	return f.reachable(l, node.ID, via)
+	return f.reachable(l, node.ID, endpoint)
 }
 
 // NameServers returns the name server addresses for clients that discover them over HTTP. local is the address on which
@@ -180,7 +180,7 @@ func nameServerOf(node *image.Node) (found image.Listener, ok bool) {
 // matchingListener finds the node's listener of a protocol that corresponds to the client's listener. In order of
 // preference: the same listener; one whose name differs only in the protocol, as in NAMESRV_HOST and ROCKETMQ_HOST; one
 // with the same advertised host; any.
-func listenerBeside(node *image.Node, name, protocol string) (image.Listener, bool) {
+func matchingListener(node *image.Node, name, protocol string) (image.Listener, bool) {
 	came, _ := node.Listener(name)
 	if came.Protocol == protocol {
 		return came, true
@@ -205,28 +205,30 @@ func listenerBeside(node *image.Node, name, protocol string) (image.Listener, bo
 }
 
 // StoreHost is the address that delivered messages carry as their store host; see storeHost.
-func (f *Front) StoreHost(via Endpoint) netip.AddrPort { return f.storeHost(f.cluster.Image(), via) }
+func (f *Front) StoreHost(endpoint Endpoint) netip.AddrPort {
+	return f.storeHost(f.cluster.Image(), endpoint)
+}
 
 // storeHost returns the store host to put in messages. Clients connect to it to send messages back, so it is the
 // address at which this client reaches this node.
-func (f *Front) storeHost(img *image.Image, via Endpoint) netip.AddrPort {
-	if last := f.host.Load(); last != nil && last.img == img && last.via == via {
+func (f *Front) storeHost(img *image.Image, endpoint Endpoint) netip.AddrPort {
+	if last := f.host.Load(); last != nil && last.img == img && last.endpoint == endpoint {
 		return last.host
 	}
-	host := f.findStoreHost(img, via)
-	f.host.Store(&knownHost{img, via, host})
+	host := f.findStoreHost(img, endpoint)
+	f.host.Store(&knownHost{img, endpoint, host})
 	return host
 }
 
 // knownHost caches the last result of storeHost, which is called for every request and rarely changes.
 type knownHost struct {
-	img  *image.Image
-	via  Endpoint
-	host netip.AddrPort
+	img      *image.Image
+	endpoint Endpoint
+	host     netip.AddrPort
 }
 
-func (f *Front) findStoreHost(img *image.Image, via Endpoint) netip.AddrPort {
-	address, ok := f.address(img, via, f.cluster.NodeID(), 0)
+func (f *Front) findStoreHost(img *image.Image, endpoint Endpoint) netip.AddrPort {
+	address, ok := f.address(img, endpoint, f.cluster.NodeID(), 0)
 	if ok {
 		if host, err := netip.ParseAddrPort(address); err == nil {
 			return host
@@ -235,7 +237,7 @@ func (f *Front) findStoreHost(img *image.Image, via Endpoint) netip.AddrPort {
 	_, portText, _ := net.SplitHostPort(address)
 	port, err := strconv.ParseUint(portText, 10, 16)
 	if err != nil {
-		return via.Local
+		return endpoint.Local
 	}
-	return netip.AddrPortFrom(via.Local.Addr(), uint16(port)) // the advertised host is a name: use the IP that the client reached
+	return netip.AddrPortFrom(endpoint.Local.Addr(), uint16(port)) // the advertised host is a name: use the IP that the client reached
 }

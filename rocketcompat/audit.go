@@ -10,7 +10,7 @@ import (
 
 // auditedRequests are the administrative requests that modify state. Once authorized, they are logged with their
 // principal.
-var changing = map[remoting.RequestCode]bool{
+var auditedRequests = map[remoting.RequestCode]bool{
 	remoting.UpdateAndCreateTopic: true, remoting.UpdateAndCreateTopicList: true, remoting.DeleteTopicInBroker: true,
 	remoting.UpdateAndCreateSubscriptionGroup: true, remoting.UpdateAndCreateSubscriptionGroupList: true, remoting.DeleteSubscriptionGroup: true,
 	remoting.InvokeBrokerToResetOffset: true, remoting.CloneGroupOffset: true, remoting.UpdateAndGetGroupForbidden: true,
@@ -26,14 +26,14 @@ var changing = map[remoting.RequestCode]bool{
 }
 
 // maxAuditNames limits the resource names in one audit log entry.
-const maxNamed = 5
+const maxAuditNames = 5
 
 // audit writes the audit log entry for a modifying request.
-func (r *request) note() {
-	if !changing[remoting.RequestCode(r.Code)] || !r.front.permissionsOn() {
+func (r *request) audit() {
+	if !auditedRequests[remoting.RequestCode(r.Code)] || !r.front.authorizationEnabled() {
 		return
 	}
-	needed := r.needs()
+	needed := r.requirements()
 	if len(needed) == 0 {
 		return // malformed request
 	}
@@ -44,11 +44,11 @@ func (r *request) note() {
 		}
 	}
 	for _, n := range needed { // some requests carry the resource names in the body
-		if n.resource != image.ClusterResource && len(about) < maxNamed && !slices.Contains(about, n.name) {
+		if n.resource != image.ClusterResource && len(about) < maxAuditNames && !slices.Contains(about, n.name) {
 			about = append(about, n.name)
 		}
 	}
 	a, last := r.front.authorizer, needed[len(needed)-1]
-	granted := a.Settings().Decide(r.front.cluster.Image(), r.who(), last.operation, last.resource, last.name)
-	a.Changes(r.who(), remoting.RequestCode(r.Code).String(), strings.Join(about, ","), granted)
+	granted := a.Settings().Decide(r.front.cluster.Image(), r.authClient(), last.operation, last.resource, last.name)
+	a.AuditChange(r.authClient(), remoting.RequestCode(r.Code).String(), strings.Join(about, ","), granted)
 }

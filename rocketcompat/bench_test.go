@@ -100,13 +100,13 @@ func benchmarkPull(b *testing.B, batch int) {
 	b.ResetTimer()
 	next := int64(0)
 	for done := 0; done < b.N; {
-		answer := c.call(pullRequest("T", 0, next))
-		got := len(messages(b, answer))
+		response := c.call(pullRequest("T", 0, next))
+		got := len(messages(b, response))
 		if got == 0 {
-			b.Fatal(fmt.Sprint(answer))
+			b.Fatal(fmt.Sprint(response))
 		}
 		done += got
-		if next = number(b, answer, "nextBeginOffset"); next == stored {
+		if next = number(b, response, "nextBeginOffset"); next == stored {
 			next = 0
 		}
 	}

@@ -17,7 +17,7 @@ import (
 // clean serves CLEAN_EXPIRED_CONSUMEQUEUE, CLEAN_UNUSED_TOPIC and DELETE_EXPIRED_COMMITLOG by running retention
 // immediately. Retention also runs automatically.
 func clean(ctx context.Context, r *request) *remoting.Command {
-	_, store, err := r.front.led(r.front.cluster.Image(), r.via(), "")
+	_, store, err := r.front.led(r.front.cluster.Image(), r.endpoint(), "")
 	if err != nil {
 		return r.failure(err)
 	}
@@ -31,7 +31,7 @@ func delayOffsets(r *request) *remoting.Command {
 
 // timerCheckPoint serves GET_TIMER_CHECK_POINT: the time up to which a broker has delivered delayed messages, in ms.
 func timerCheckPoint(r *request) *remoting.Command {
-	_, store, err := r.front.led(r.front.cluster.Image(), r.via(), "")
+	_, store, err := r.front.led(r.front.cluster.Image(), r.endpoint(), "")
 	if err != nil {
 		return r.failure(err)
 	}
@@ -41,7 +41,7 @@ func timerCheckPoint(r *request) *remoting.Command {
 // timerMetrics serves GET_TIMER_METRICS: the number of pending delayed messages in each topic of a broker.
 func timerMetrics(r *request) *remoting.Command {
 	img := r.front.cluster.Image()
-	_, store, err := r.front.led(img, r.via(), "")
+	_, store, err := r.front.led(img, r.endpoint(), "")
 	if err != nil {
 		return r.failure(err)
 	}
@@ -70,7 +70,7 @@ func eachDelayed(store *rocketcore.Store, visit func(topic image.UUID, waiting i
 // followers serves GET_BROKER_HA_STATUS: the replication progress of a broker's followers (class HARuntimeInfo).
 // Positions refer to log entries.
 func followers(r *request) *remoting.Command {
-	shard, store, err := r.front.led(r.front.cluster.Image(), r.via(), "")
+	shard, store, err := r.front.led(r.front.cluster.Image(), r.endpoint(), "")
 	if err != nil {
 		return r.failure(err)
 	}
@@ -98,10 +98,10 @@ func noUnits(r *request) *remoting.Command {
 
 // releasePort serves DUOLOG_GIVE_UP_PORT for local clients. The node closes the port on which the request arrived, if
 // that port exists only for old clients.
-func giveUpPort(ctx context.Context, r *request) *remoting.Command {
+func releasePort(ctx context.Context, r *request) *remoting.Command {
 	local := r.conn.Local()
-	if r.conn.Remote().Addr().Unmap() != local.Addr().Unmap() || !r.front.giveUp(ctx, int(local.Port())) {
-		return r.Answer(remoting.NoPermission, "this port cannot be released")
+	if r.conn.Remote().Addr().Unmap() != local.Addr().Unmap() || !r.front.releasePort(ctx, int(local.Port())) {
+		return r.Response(remoting.NoPermission, "this port cannot be released")
 	}
 	return r.ok()
 }

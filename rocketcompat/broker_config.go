@@ -21,8 +21,8 @@ import (
 // RocketMQ's tools expect and all that setNodeConfig accepts, but only those that have an effect. The node's Kafka
 // address is added as a duolog extension.
 func brokerConfig(r *request) *remoting.Command {
-	f, img, via := r.front, r.front.cluster.Image(), r.via()
-	s, err := f.shard(img, via, "")
+	f, img, endpoint := r.front, r.front.cluster.Image(), r.endpoint()
+	s, err := f.shard(img, endpoint, "")
 	if err != nil {
 		return r.failure(err)
 	}
@@ -40,12 +40,12 @@ func brokerConfig(r *request) *remoting.Command {
 		"transactionCheckInterval": itoa(o.TransactionInterval.Milliseconds()), "transactionCheckMax": itoa(int64(o.TransactionChecks)),
 		"rejectTransactionMessage": strconv.FormatBool(o.RejectTransactions), "enablePropertyFilter": "true", "timerWheelEnable": "true",
 	}
-	if address, ok := f.address(img, via, f.cluster.NodeID(), s.ID); ok {
+	if address, ok := f.address(img, endpoint, f.cluster.NodeID(), s.ID); ok {
 		if host, port, err := net.SplitHostPort(address); err == nil {
 			settings["brokerIP1"], settings["listenPort"] = host, port
 		}
 	}
-	if address, ok := f.kafkaAddress(img, via); ok {
+	if address, ok := f.kafkaAddress(img, endpoint); ok {
 		settings[remoting.KafkaAddress] = address
 	}
 	if f.settings != nil {
@@ -53,8 +53,8 @@ func brokerConfig(r *request) *remoting.Command {
 		maps.Copy(all, settings) // prefer the addresses that the client can reach to the configured ones
 		settings = all
 	}
-	answer := r.body([]byte(propertyLines(settings)), nil)
-	return answer.Field("version", string(remoting.EncodeBody(remoting.DataVersion{})))
+	response := r.body([]byte(propertyLines(settings)), nil)
+	return response.Field("version", string(remoting.EncodeBody(remoting.DataVersion{})))
 }
 
 // nodeConfig serves GET_NAMESRV_CONFIG and GET_CONTROLLER_CONFIG. A node is broker, name server and controller, with one set of settings.
@@ -93,17 +93,17 @@ func setClusterConfig(ctx context.Context, r *request) *remoting.Command {
 func setReadAhead(ctx context.Context, r *request) *remoting.Command {
 	mode, _ := r.Fields.Get("READ_AHEAD_MODE")
 	if mode != "0" && mode != "1" {
-		return r.failure(refuse(remoting.InvalidParameter, "READ_AHEAD_MODE is %q; it must be 0 (read ahead) or 1 (random reads)", clip(mode)))
+		return r.failure(reject(remoting.InvalidParameter, "READ_AHEAD_MODE is %q; it must be 0 (read ahead) or 1 (random reads)", clip(mode)))
 	}
 	if err := r.front.alterSettings(ctx, r.front.cluster.NodeID(), setConfig("dataReadAheadEnable", strconv.FormatBool(mode == "0"))); err != nil {
 		return r.failure(err)
 	}
-	return r.Answer(remoting.Success, "success, mode: "+mode)
+	return r.Response(remoting.Success, "success, mode: "+mode)
 }
 
 func (f *Front) alterSettings(ctx context.Context, on image.NodeID, ops ...controller.ConfigOp) error {
 	if f.settings == nil {
-		return refuse(remoting.NoPermission, "this broker does not support dynamic configuration")
+		return reject(remoting.NoPermission, "this broker does not support dynamic configuration")
 	}
 	return f.settings.AlterSettings(ctx, on, controller.ConfigChange{Ops: ops}, false)
 }
@@ -113,9 +113,9 @@ func (r *request) settings() (ops []controller.ConfigOp, err error) {
 	all, err := properties.Parse(text.Decode(string(r.Body)))
 	switch {
 	case err != nil:
-		return nil, refuse(remoting.InvalidParameter, "cannot parse settings: %v", err)
+		return nil, reject(remoting.InvalidParameter, "cannot parse settings: %v", err)
 	case len(all) == 0:
-		return nil, refuse(remoting.InvalidParameter, "the request contains no settings")
+		return nil, reject(remoting.InvalidParameter, "the request contains no settings")
 	}
 	for _, p := range all {
 		ops = append(ops, setConfig(p.Key, p.Value))

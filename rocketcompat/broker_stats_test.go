@@ -24,10 +24,10 @@ func TestStatsOfGroups(t *testing.T) {
 	}
 	n.front.sampleTraffic()
 	for name, want := range map[string]int64{"GROUP_GET_SIZE": 15, "SNDBCK_PUT_NUMS": 1} {
-		answer := c.call(remoting.NewRequest(remoting.ViewBrokerStatsData).Field("statsName", name).Field("statsKey", "T@cg"))
-		wantCode(t, answer, remoting.Success)
+		response := c.call(remoting.NewRequest(remoting.ViewBrokerStatsData).Field("statsName", name).Field("statsKey", "T@cg"))
+		wantCode(t, response, remoting.Success)
 		var stats remoting.BrokerStats
-		must.OK(t, remoting.DecodeBody(answer.Body, &stats))
+		must.OK(t, remoting.DecodeBody(response.Body, &stats))
 		if stats.Day.Sum != want {
 			t.Errorf("%s is %d, want %d", name, stats.Day.Sum, want)
 		}

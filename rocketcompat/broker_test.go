@@ -23,7 +23,7 @@ func TestBrokerCodes(t *testing.T) {
 	wantCode(t, c.call(sendV2("T", 0, "later", "TIMER_DELAY_SEC\x013600\x02")), remoting.Success)
 	wantCode(t, c.call(remoting.NewRequest(remoting.UpdateConsumerOffset).Field("consumerGroup", "g").Field("topic", "T").Field("queueId", "0").
 		Field("commitOffset", "2")), remoting.Success)
-	ask := func(code remoting.RequestCode, fields ...string) string {
+	query := func(code remoting.RequestCode, fields ...string) string {
 		t.Helper()
 		r := remoting.NewRequest(code)
 		for i := 0; i < len(fields); i += 2 {
@@ -37,20 +37,20 @@ func TestBrokerCodes(t *testing.T) {
 		response string
 		parts    []string
 	}{
-		{ask(remoting.GetBrokerConfig), []string{"brokerName=broker-a\n", "messageDelayLevel=1s 5s 10s 30s 1m 2m", "20m 30m 1h 2h\n", "transactionCheckMax=15\n"}},
-		{ask(remoting.GetNameServerConfig), []string{"orderMessageEnable=true\n"}},
-		{ask(remoting.QueryConsumeQueue, "topic", "T", "queueId", "0", "index", "1", "count", "2"),
+		{query(remoting.GetBrokerConfig), []string{"brokerName=broker-a\n", "messageDelayLevel=1s 5s 10s 30s 1m 2m", "20m 30m 1h 2h\n", "transactionCheckMax=15\n"}},
+		{query(remoting.GetNameServerConfig), []string{"orderMessageEnable=true\n"}},
+		{query(remoting.QueryConsumeQueue, "topic", "T", "queueId", "0", "index", "1", "count", "2"),
 			[]string{`"maxQueueIndex":5`, `"minQueueIndex":0`, `"tagsCode":98,`, `"tagsCode":97,`, `"subscriptionData":null`}},
-		{ask(remoting.QueryConsumeQueue, "topic", "T", "queueId", "0", "index", "0", "count", "9", "consumerGroup", "g"), []string{"no member"}},
-		{ask(remoting.GetBrokerConsumeStats, "isOrder", "false"),
+		{query(remoting.QueryConsumeQueue, "topic", "T", "queueId", "0", "index", "0", "count", "9", "consumerGroup", "g"), []string{"no member"}},
+		{query(remoting.GetBrokerConsumeStats, "isOrder", "false"),
 			[]string{`"consumeStatsList":[{"g":[{"consumeTps":0.0,"offsetTable":{{"brokerName":"broker-a","queueId":0,"topic":"T"}:{"brokerOffset":5,"consumerOffset":2,`, `"totalDiff":3,`}},
-		{ask(remoting.GetBrokerConsumeStats, "isOrder", "true"), []string{`"consumeStatsList":[],`}},
-		{ask(remoting.GetTimerMetrics), []string{`"timingCount":{"T":{"count":1,`}},
-		{ask(remoting.GetAllDelayOffset), []string{`"offsetTable":{}`}},
-		{ask(remoting.GetBrokerHAStatus), []string{`"haConnectionInfo":[]`, `"master":true`}},
-		{ask(remoting.GetRouteInfoByTopic, "topic", "%RETRY%g"), []string{`"readQueueNums":0`, `"brokerName":"broker-a"`}},
-		{ask(remoting.GetUnitTopicList), []string{`"topicList":[]`}},
-		{ask(remoting.CleanExpiredConsumeQueue) + ask(remoting.CleanUnusedTopic) + ask(remoting.DeleteExpiredCommitLog), nil},
+		{query(remoting.GetBrokerConsumeStats, "isOrder", "true"), []string{`"consumeStatsList":[],`}},
+		{query(remoting.GetTimerMetrics), []string{`"timingCount":{"T":{"count":1,`}},
+		{query(remoting.GetAllDelayOffset), []string{`"offsetTable":{}`}},
+		{query(remoting.GetBrokerHAStatus), []string{`"haConnectionInfo":[]`, `"master":true`}},
+		{query(remoting.GetRouteInfoByTopic, "topic", "%RETRY%g"), []string{`"readQueueNums":0`, `"brokerName":"broker-a"`}},
+		{query(remoting.GetUnitTopicList), []string{`"topicList":[]`}},
+		{query(remoting.CleanExpiredConsumeQueue) + query(remoting.CleanUnusedTopic) + query(remoting.DeleteExpiredCommitLog), nil},
 	} {
 		for _, part := range tt.parts {
 			if !strings.Contains(tt.response, part) {
@@ -58,11 +58,11 @@ func TestBrokerCodes(t *testing.T) {
 			}
 		}
 	}
-	if b := ask(remoting.GetTimerCheckPoint); len(b) != 56 {
+	if b := query(remoting.GetTimerCheckPoint); len(b) != 56 {
 		t.Errorf("a check point of %d bytes", len(b))
 	}
 	var info remoting.KVTable
-	must.OK(t, json.Unmarshal([]byte(ask(remoting.GetBrokerRuntimeInfo)), &info))
+	must.OK(t, json.Unmarshal([]byte(query(remoting.GetBrokerRuntimeInfo)), &info))
 	for _, name := range []string{ // keys that mqadmin and the dashboard read
 		"brokerVersionDesc", "putTps", "getTransferredTps", "getTransferedTps", "getTotalTps", "msgPutTotalTodayNow", "msgPutTotalTodayMorning",
 		"msgPutTotalYesterdayMorning", "msgGetTotalTodayNow", "msgGetTotalTodayMorning", "msgGetTotalYesterdayMorning",

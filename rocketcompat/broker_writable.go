@@ -29,7 +29,7 @@ func setWritable(ctx context.Context, r *request, writable bool, count string) *
 	img := r.front.cluster.Image()
 	s, ok := img.ShardByName(broker)
 	if !ok {
-		return r.failure(refuse(remoting.SystemError, "broker %q does not exist", clip(broker)))
+		return r.failure(reject(remoting.SystemError, "broker %q does not exist", clip(broker)))
 	}
 	store, err := r.front.coordinator(kvSlot)
 	if err != nil {

@@ -67,7 +67,7 @@ func (l *clientLists) end(shard image.ShardID) {
 
 // ListedClients returns the changes after a cursor in the list of this node's clients whose groups a shard coordinates.
 // It returns an empty result if nothing changes before a timeout.
-func (f *Front) ListedClients(ctx context.Context, shard image.ShardID, after group.Place) (group.Changes, error) {
+func (f *Front) ListedClients(ctx context.Context, shard image.ShardID, after group.Cursor) (group.Changes, error) {
 	return f.lists.of(shard).After(ctx, after)
 }
 
@@ -117,7 +117,7 @@ func (c *clients) describe(cl *client, listed *group.Client, number int64, in fu
 			beat.Consumers = append(beat.Consumers, m.data(name))
 			part := group.Consumes{Group: name, FromEnd: m.from == remoting.ConsumeFromLast}
 			if m.model != remoting.Broadcasting {
-				part.Topics = slices.Sorted(maps.Keys(m.wants))
+				part.Topics = slices.Sorted(maps.Keys(m.subscriptions))
 			}
 			listed.Consumes = append(listed.Consumes, part)
 		}
@@ -131,8 +131,8 @@ func (c *clients) describe(cl *client, listed *group.Client, number int64, in fu
 // data returns the member's state in a group as heartbeat data.
 func (m *member) data(name string) remoting.ConsumerData {
 	data := remoting.ConsumerData{Group: name, Type: m.kind, Model: m.model, From: m.from}
-	for _, topic := range slices.Sorted(maps.Keys(m.wants)) {
-		w := m.wants[topic]
+	for _, topic := range slices.Sorted(maps.Keys(m.subscriptions)) {
+		w := m.subscriptions[topic]
 		wanted := w.data
 		wanted.Version = remoting.Number(w.version)
 		data.Subscriptions = append(data.Subscriptions, wanted)

@@ -29,7 +29,7 @@ type Session interface {
 	Call(ctx context.Context, request *remoting.Command) (*remoting.Command, error)
 	// CheckTransaction requests the state of a transaction from a producer. It does not block; the producer responds
 	// with EndTransaction.
-	AskTransaction(q *Question) error
+	CheckTransaction(q *TransactionCheck) error
 }
 
 // clients is the registry of connected clients and their group memberships. It is held only in memory: clients
@@ -41,12 +41,12 @@ type clients struct {
 	now      func() time.Time
 	counters *counters
 
-	mu        sync.Mutex
-	sessions  map[Session]*client
-	consumers map[string]map[Session]*member // by group
-	producers map[string]map[Session]*client // by group
-	ids       map[string]map[Session]*client // by client id
-	elsewhere map[group.ClientKey]*client    // clients connected to other nodes
+	mu            sync.Mutex
+	sessions      map[Session]*client
+	consumers     map[string]map[Session]*member // by group
+	producers     map[string]map[Session]*client // by group
+	ids           map[string]map[Session]*client // by client id
+	remoteClients map[group.ClientKey]*client    // clients connected to other nodes
 
 	// update, if not nil, is called with mu held on every change of a local client.
 	update func(*clients, *client)
@@ -54,31 +54,31 @@ type clients struct {
 
 // client is one session that has sent a heartbeat.
 type client struct {
-	id        string
-	principal string
-	language  string
-	version   int32
-	heard     time.Time
-	print     int64               // fingerprint of its last heartbeat with subscriptions, 0: none
-	consumes  map[string]struct{} // groups
-	produces  map[string]struct{} // groups
-	sessionOf Session
-	remote    bool            // connected to another node
-	key       group.ClientKey // set for remote clients
+	id            string
+	principal     string
+	language      string
+	version       int32
+	lastHeartbeat time.Time
+	fingerprint   int64               // fingerprint of its last heartbeat with subscriptions, 0: none
+	consumes      map[string]struct{} // groups
+	produces      map[string]struct{} // groups
+	sessionOf     Session
+	remote        bool            // connected to another node
+	key           group.ClientKey // set for remote clients
 }
 
 // member is a client's membership in one consumer group.
 type member struct {
 	*client
-	kind  remoting.ConsumeType
-	model remoting.MessageModel
-	from  remoting.ConsumeFrom
-	wants map[string]*wish // by topic
+	kind          remoting.ConsumeType
+	model         remoting.MessageModel
+	from          remoting.ConsumeFrom
+	subscriptions map[string]*subscription // by topic
 }
 
 // subscription is a member's subscription to a topic. One that cannot be parsed is stored with its error, which is
 // returned to every pull that uses it.
-type wish struct {
+type subscription struct {
 	data    remoting.SubscriptionData
 	filter  *filter.Filter
 	err     error
@@ -88,11 +88,11 @@ type wish struct {
 func newClients(log *slog.Logger, now func() time.Time, counted *counters) *clients {
 	return &clients{
 		log: log, now: now, counters: counted,
-		sessions:  map[Session]*client{},
-		consumers: map[string]map[Session]*member{},
-		producers: map[string]map[Session]*client{},
-		ids:       map[string]map[Session]*client{},
-		elsewhere: map[group.ClientKey]*client{},
+		sessions:      map[Session]*client{},
+		consumers:     map[string]map[Session]*member{},
+		producers:     map[string]map[Session]*client{},
+		ids:           map[string]map[Session]*client{},
+		remoteClients: map[group.ClientKey]*client{},
 	}
 }
 
@@ -121,7 +121,7 @@ type ClientInfo struct {
 }
 
 // groupChange is a changed group and the members to notify.
-type changed struct {
+type groupChange struct {
 	group   string
 	members []Session
 }
@@ -129,27 +129,27 @@ type changed struct {
 // heartbeat registers a client's heartbeat. It returns the groups that changed, and whether the client must resend its
 // subscriptions because it omitted them and its fingerprint has changed. Clients that use version 1 heartbeats have no
 // fingerprint and always send their subscriptions.
-func (c *clients) heartbeat(s Session, info ClientInfo, beat *remoting.Heartbeat) (told []changed, again bool) {
+func (c *clients) heartbeat(s Session, info ClientInfo, beat *remoting.Heartbeat) (changes []groupChange, again bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	cl := c.hear(s, info)
+	cl := c.register(s, info)
 	for _, p := range beat.Producers {
 		c.addProducer(cl, p.Group)
 	}
 	for i := range beat.Consumers {
 		if c.addConsumer(cl, &beat.Consumers[i], bool(beat.WithoutSub)) {
-			told = append(told, c.changed(beat.Consumers[i].Group))
+			changes = append(changes, c.changed(beat.Consumers[i].Group))
 		}
 	}
 	if !beat.WithoutSub {
-		cl.print = int64(beat.Fingerprint)
+		cl.fingerprint = int64(beat.Fingerprint)
 	}
 	c.updated(cl)
-	return told, cl.print == 0 || cl.print != int64(beat.Fingerprint)
+	return changes, cl.fingerprint == 0 || cl.fingerprint != int64(beat.Fingerprint)
 }
 
 // register finds or creates the client of a session and records its identity. The caller must hold mu.
-func (c *clients) hear(s Session, info ClientInfo) *client {
+func (c *clients) register(s Session, info ClientInfo) *client {
 	cl := c.sessions[s]
 	if cl == nil {
 		cl = &client{consumes: map[string]struct{}{}, produces: map[string]struct{}{}, sessionOf: s}
@@ -158,7 +158,7 @@ func (c *clients) hear(s Session, info ClientInfo) *client {
 	if cl.id != info.ID {
 		c.rename(cl, info.ID)
 	}
-	cl.id, cl.principal, cl.language, cl.version, cl.heard = info.ID, info.Principal, info.Language, info.Version, c.now()
+	cl.id, cl.principal, cl.language, cl.version, cl.lastHeartbeat = info.ID, info.Principal, info.Language, info.Version, c.now()
 	return cl
 }
 
@@ -183,8 +183,8 @@ func (c *clients) addConsumer(cl *client, data *remoting.ConsumerData, withoutSu
 	}
 	m, known := members[cl.sessionOf]
 	if !known {
-		c.warnOfTwin(cl, data.Group, members)
-		m = &member{client: cl, wants: map[string]*wish{}}
+		c.warnOnDuplicateID(cl, data.Group, members)
+		m = &member{client: cl, subscriptions: map[string]*subscription{}}
 		members[cl.sessionOf] = m
 		cl.consumes[data.Group] = struct{}{}
 	}
@@ -194,19 +194,19 @@ func (c *clients) addConsumer(cl *client, data *remoting.ConsumerData, withoutSu
 		var expressions bool
 		topics, expressions = m.subscribe(data.Subscriptions)
 		if (!known || topics || expressions) && !cl.remote {
-			c.warnOfWrong(data.Group, m)
-			c.warnOfClash(data.Group, m, members)
+			c.warnOnInvalidSubscription(data.Group, m)
+			c.warnOnConflict(data.Group, m, members)
 		}
 	}
-	return (!known || topics) && m.model != remoting.Broadcasting && !m.repeats(members)
+	return (!known || topics) && m.model != remoting.Broadcasting && !m.isRedundant(members)
 }
 
 // warnOnDuplicateID logs members with the same client id: both are assigned the same queues, and other queues are left
 // unconsumed. A client that connects through several listeners counts as one.
-func (c *clients) warnOfTwin(cl *client, group string, members map[Session]*member) {
+func (c *clients) warnOnDuplicateID(cl *client, group string, members map[Session]*member) {
 	for s, other := range members {
-		if other.id == cl.id && !cl.remote && !cl.isAlso(other.client) {
-			c.counters.twins.Inc()
+		if other.id == cl.id && !cl.remote && !cl.isSameClient(other.client) {
+			c.counters.duplicateIDs.Inc()
 			c.log.Warn("duplicate client id in group; both members will consume the same queues and others will not be consumed",
 				"group", group, "client_id", cl.id, "first", s.Remote(), "second", cl.sessionOf.Remote())
 			return
@@ -217,11 +217,11 @@ func (c *clients) warnOfTwin(cl *client, group string, members map[Session]*memb
 // subscribe replaces the member's subscriptions. It reports whether the set of topics changed and whether any
 // expression changed.
 func (m *member) subscribe(subscriptions []remoting.SubscriptionData) (topics, expressions bool) {
-	wants := make(map[string]*wish, len(subscriptions))
+	wants := make(map[string]*subscription, len(subscriptions))
 	for _, data := range subscriptions {
-		had, known := m.wants[data.Topic]
+		had, known := m.subscriptions[data.Topic]
 		topics = topics || !known
-		w := &wish{data: data, version: int64(data.Version)}
+		w := &subscription{data: data, version: int64(data.Version)}
 		if known {
 			w.version = max(w.version, had.version)
 		}
@@ -233,14 +233,14 @@ func (m *member) subscribe(subscriptions []remoting.SubscriptionData) (topics, e
 		}
 		wants[data.Topic] = w
 	}
-	topics = topics || len(wants) != len(m.wants)
-	m.wants = wants
+	topics = topics || len(wants) != len(m.subscriptions)
+	m.subscriptions = wants
 	return topics, expressions
 }
 
 // resubscribe applies a member's subscriptions as a heartbeat would, and returns the group if it must rebalance.
 // Subscriptions older than the last heartbeat's are ignored: that heartbeat overtook the member's response.
-func (c *clients) resubscribe(s Session, group string, subscriptions []remoting.SubscriptionData) []changed {
+func (c *clients) resubscribe(s Session, group string, subscriptions []remoting.SubscriptionData) []groupChange {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	m := c.consumers[group][s]
@@ -248,7 +248,7 @@ func (c *clients) resubscribe(s Session, group string, subscriptions []remoting.
 		return nil
 	}
 	for _, data := range subscriptions {
-		if had := m.wants[data.Topic]; had != nil && int64(data.Version) < had.version {
+		if had := m.subscriptions[data.Topic]; had != nil && int64(data.Version) < had.version {
 			return nil
 		}
 	}
@@ -257,29 +257,29 @@ func (c *clients) resubscribe(s Session, group string, subscriptions []remoting.
 	if !differs {
 		return nil
 	}
-	return []changed{c.changed(group)}
+	return []groupChange{c.changed(group)}
 }
 
 // changed lists the members of a group that take part in rebalancing. The caller must hold mu.
-func (c *clients) changed(group string) changed {
-	told := changed{group: group}
+func (c *clients) changed(group string) groupChange {
+	changes := groupChange{group: group}
 	for s, m := range c.consumers[group] {
 		if m.model != remoting.Broadcasting {
-			told.members = append(told.members, s)
+			changes.members = append(changes.members, s)
 		}
 	}
-	return told
+	return changes
 }
 
 // all returns the members that would be notified if the group changed.
-func (c *clients) all(group string) changed {
+func (c *clients) all(group string) groupChange {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.changed(group)
 }
 
 // leave removes a client from a consumer group, a producer group, or both. Empty names are ignored.
-func (c *clients) leave(s Session, producers, consumers string) []changed {
+func (c *clients) leave(s Session, producers, consumers string) []groupChange {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	cl := c.sessions[s]
@@ -287,17 +287,17 @@ func (c *clients) leave(s Session, producers, consumers string) []changed {
 		return nil
 	}
 	c.dropProducer(cl, producers)
-	told := c.dropConsumer(cl, consumers)
+	changes := c.dropConsumer(cl, consumers)
 	if len(cl.consumes) == 0 && len(cl.produces) == 0 {
 		delete(c.sessions, s)
 		c.rename(cl, "")
 	}
 	c.updated(cl)
-	return told
+	return changes
 }
 
 // removeSession removes the client of a closed session.
-func (c *clients) gone(s Session) []changed {
+func (c *clients) removeSession(s Session) []groupChange {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	cl := c.sessions[s]
@@ -308,19 +308,19 @@ func (c *clients) gone(s Session) []changed {
 }
 
 // forget removes a client from all groups and indexes. The caller must hold mu.
-func (c *clients) forget(cl *client) []changed {
+func (c *clients) forget(cl *client) []groupChange {
 	delete(c.sessions, cl.sessionOf)
-	delete(c.elsewhere, cl.key)
+	delete(c.remoteClients, cl.key)
 	c.rename(cl, "")
 	for group := range cl.produces {
 		c.dropProducer(cl, group)
 	}
-	var told []changed
+	var changes []groupChange
 	for group := range cl.consumes {
-		told = append(told, c.dropConsumer(cl, group)...)
+		changes = append(changes, c.dropConsumer(cl, group)...)
 	}
 	c.updated(cl)
-	return told
+	return changes
 }
 
 // producersOf lists the sessions of the selected members of a producer group, sorted by address.
@@ -330,7 +330,7 @@ func (c *clients) producersOf(group string, wanted func(*client) bool) []Session
 	var sessions []Session
 	members := maps.Clone(c.producers[group])
 	maps.DeleteFunc(members, func(_ Session, cl *client) bool { return !wanted(cl) })
-	for _, cl := range reached(members) {
+	for _, cl := range distinctMembers(members) {
 		sessions = append(sessions, cl.sessionOf)
 	}
 	return sessions
@@ -345,7 +345,7 @@ func (c *clients) dropProducer(cl *client, group string) {
 	}
 }
 
-func (c *clients) dropConsumer(cl *client, group string) []changed {
+func (c *clients) dropConsumer(cl *client, group string) []groupChange {
 	members := c.consumers[group]
 	m, ok := members[cl.sessionOf]
 	if !ok {
@@ -357,31 +357,31 @@ func (c *clients) dropConsumer(cl *client, group string) []changed {
 		delete(c.consumers, group)
 		return nil
 	}
-	if m.model == remoting.Broadcasting || m.repeats(members) {
+	if m.model == remoting.Broadcasting || m.isRedundant(members) {
 		return nil
 	}
-	return []changed{c.changed(group)}
+	return []groupChange{c.changed(group)}
 }
 
 // expire removes clients whose heartbeats have timed out and returns the groups that changed. Remote clients are
 // expired by their own node; if remote is set, they are expired here too, because some nodes do not report expiry.
-func (c *clients) expire(after time.Duration, remote bool) []changed {
+func (c *clients) expire(after time.Duration, remote bool) []groupChange {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var told []changed
+	var changes []groupChange
 	for s, cl := range c.sessions {
-		if c.now().Sub(cl.heard) > after && (remote || !cl.remote) {
+		if c.now().Sub(cl.lastHeartbeat) > after && (remote || !cl.remote) {
 			if !cl.remote {
 				c.log.Warn("client heartbeat timed out", "client", s.Remote(), "limit", after)
 			}
-			told = append(told, c.forget(cl)...)
+			changes = append(changes, c.forget(cl)...)
 		}
 	}
-	return told
+	return changes
 }
 
 // isConnected reports whether a client that has sent a heartbeat is still connected.
-func (c *clients) lives(s Session) bool {
+func (c *clients) isConnected(s Session) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	_, known := c.sessions[s]
@@ -389,8 +389,8 @@ func (c *clients) lives(s Session) bool {
 }
 
 // notifyMembers notifies the members of groups that changed.
-func tell(told []changed) {
-	for _, t := range told {
+func notifyMembers(changes []groupChange) {
+	for _, t := range changes {
 		for _, s := range t.members {
 			s.ConsumersChanged(t.group)
 		}
@@ -423,39 +423,39 @@ func (c *clients) subscription(s Session, group, topic string, version int64) (*
 	defer c.mu.Unlock()
 	members := c.consumers[group]
 	if len(members) == 0 {
-		return nil, refuse(remoting.SubscriptionNotExist, "group %q has no members: no heartbeat has registered its subscription yet", group)
+		return nil, reject(remoting.SubscriptionNotExist, "group %q has no members: no heartbeat has registered its subscription yet", group)
 	}
 	m, ok := members[s]
-	if !ok || len(m.wants) == 0 { // a new connection that has not sent its subscriptions yet
+	if !ok || len(m.subscriptions) == 0 { // a new connection that has not sent its subscriptions yet
 		m = latest(members)
 	}
-	w, ok := m.wants[topic]
+	w, ok := m.subscriptions[topic]
 	switch {
 	case !ok:
-		return nil, refuse(remoting.SubscriptionNotExist, "client %q of group %q is not subscribed to topic %q", m.id, group, clip(topic))
+		return nil, reject(remoting.SubscriptionNotExist, "client %q of group %q is not subscribed to topic %q", m.id, group, clip(topic))
 	case version > w.version:
-		return nil, refuse(remoting.SubscriptionNotLatest, "client %q of group %q uses version %d of its subscription to %q, but the latest registered version is %d", m.id, group, version, clip(topic), w.version)
+		return nil, reject(remoting.SubscriptionNotLatest, "client %q of group %q uses version %d of its subscription to %q, but the latest registered version is %d", m.id, group, version, clip(topic), w.version)
 	}
 	return w.filter, w.err
 }
 
 // subscriptionData returns a member's registered subscription to a topic, unless it is older than version.
-func (c *clients) wanted(s Session, group, topic string, version int64) (remoting.SubscriptionData, bool) {
+func (c *clients) subscriptionData(s Session, group, topic string, version int64) (remoting.SubscriptionData, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	m := c.consumers[group][s]
-	if m == nil || m.wants[topic] == nil || m.wants[topic].version < version {
+	if m == nil || m.subscriptions[topic] == nil || m.subscriptions[topic].version < version {
 		return remoting.SubscriptionData{}, false
 	}
-	return m.wants[topic].data, true
+	return m.subscriptions[topic].data, true
 }
 
 // latest returns the member with the most recent heartbeat, preferring members whose subscriptions are known.
 func latest(members map[Session]*member) *member {
 	var last *member
 	for _, m := range members {
-		says, said := len(m.wants) > 0, last != nil && len(last.wants) > 0
-		if last == nil || says && !said || says == said && m.heard.After(last.heard) {
+		known, lastKnown := len(m.subscriptions) > 0, last != nil && len(last.subscriptions) > 0
+		if last == nil || known && !lastKnown || known == lastKnown && m.lastHeartbeat.After(last.lastHeartbeat) {
 			last = m
 		}
 	}

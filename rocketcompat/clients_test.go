@@ -24,21 +24,21 @@ import (
 // fakeSession counts its notifications.
 type fakeSession struct {
 	name     string
-	entrance string
-	told     atomic.Int64
+	listener string
+	notified atomic.Int64
 }
 
 func (s *fakeSession) Remote() netip.AddrPort       { return netip.AddrPort{} }
-func (s *fakeSession) ListenerName() string         { return s.entrance }
+func (s *fakeSession) ListenerName() string         { return s.listener }
 func (s *fakeSession) Push(*remoting.Command) error { return nil }
 func (s *fakeSession) Call(context.Context, *remoting.Command) (*remoting.Command, error) {
 	return nil, errors.New("nobody answers")
 }
-func (s *fakeSession) ConsumersChanged(string)        { s.told.Add(1) }
-func (s *fakeSession) AskTransaction(*Question) error { return nil }
+func (s *fakeSession) ConsumersChanged(string)                  { s.notified.Add(1) }
+func (s *fakeSession) CheckTransaction(*TransactionCheck) error { return nil }
 
 // takeNotified returns and resets the notification count.
-func (s *fakeSession) takeTold() int { return int(s.told.Swap(0)) }
+func (s *fakeSession) takeNotified() int { return int(s.notified.Swap(0)) }
 
 func beat(id, group string, model remoting.MessageModel, topics ...string) *remoting.Heartbeat {
 	data := remoting.ConsumerData{Group: group, Type: remoting.ConsumePassively, Model: model, From: "CONSUME_FROM_LAST_OFFSET"}
@@ -48,9 +48,9 @@ func beat(id, group string, model remoting.MessageModel, topics ...string) *remo
 	return &remoting.Heartbeat{ClientID: id, Consumers: []remoting.ConsumerData{data}}
 }
 
-func say(c *clients, s *fakeSession, b *remoting.Heartbeat) {
-	told, _ := c.heartbeat(s, ClientInfo{ID: b.ClientID, Language: "GO", Version: 317}, b)
-	tell(told)
+func register(c *clients, s *fakeSession, b *remoting.Heartbeat) {
+	changes, _ := c.heartbeat(s, ClientInfo{ID: b.ClientID, Language: "GO", Version: 317}, b)
+	notifyMembers(changes)
 }
 
 func testClients() (*clients, *time.Time) {
@@ -58,38 +58,38 @@ func testClients() (*clients, *time.Time) {
 	return newClients(slog.New(slog.DiscardHandler), func() time.Time { return now }, newCounters(nil)), &now
 }
 
-func wantTold(t *testing.T, when string, want map[*fakeSession]int) {
+func wantNotified(t *testing.T, when string, want map[*fakeSession]int) {
 	t.Helper()
 	for s, n := range want {
-		if got := s.takeTold(); got != n {
+		if got := s.takeNotified(); got != n {
 			t.Errorf("%s: %s was told %d times, want %d", when, s.name, got, n)
 		}
 	}
 }
 
 // A member that joins, leaves or changes topics triggers a rebalance. An unchanged heartbeat does not.
-func TestMembersAreToldOfChanges(t *testing.T) {
+func TestMembersAreNotifiedOfChanges(t *testing.T) {
 	c, _ := testClients()
 	a, b := &fakeSession{name: "a"}, &fakeSession{name: "b"}
-	say(c, a, beat("a@1", "g", remoting.Clustering, "T"))
-	wantTold(t, "a joins", map[*fakeSession]int{a: 1, b: 0})
-	say(c, b, beat("b@1", "g", remoting.Clustering, "T"))
-	wantTold(t, "b joins", map[*fakeSession]int{a: 1, b: 1})
-	say(c, a, beat("a@1", "g", remoting.Clustering, "T"))
-	wantTold(t, "a lives", map[*fakeSession]int{a: 0, b: 0})
-	say(c, a, beat("a@1", "g", remoting.Clustering, "T", "U"))
-	wantTold(t, "a wants another topic", map[*fakeSession]int{a: 1, b: 1})
-	say(c, a, beat("a@1", "g", remoting.Clustering, "T", "V"))
-	wantTold(t, "a wants one topic for another", map[*fakeSession]int{a: 1, b: 1})
-	say(c, a, &remoting.Heartbeat{ClientID: "a@1", WithoutSub: true})
-	wantTold(t, "a lives and says no more", map[*fakeSession]int{a: 0, b: 0})
+	register(c, a, beat("a@1", "g", remoting.Clustering, "T"))
+	wantNotified(t, "a joins", map[*fakeSession]int{a: 1, b: 0})
+	register(c, b, beat("b@1", "g", remoting.Clustering, "T"))
+	wantNotified(t, "b joins", map[*fakeSession]int{a: 1, b: 1})
+	register(c, a, beat("a@1", "g", remoting.Clustering, "T"))
+	wantNotified(t, "a lives", map[*fakeSession]int{a: 0, b: 0})
+	register(c, a, beat("a@1", "g", remoting.Clustering, "T", "U"))
+	wantNotified(t, "a wants another topic", map[*fakeSession]int{a: 1, b: 1})
+	register(c, a, beat("a@1", "g", remoting.Clustering, "T", "V"))
+	wantNotified(t, "a wants one topic for another", map[*fakeSession]int{a: 1, b: 1})
+	register(c, a, &remoting.Heartbeat{ClientID: "a@1", WithoutSub: true})
+	wantNotified(t, "a lives and says no more", map[*fakeSession]int{a: 0, b: 0})
 	if got := c.memberIDs(a, "g"); !slices.Equal(got, []string{"a@1", "b@1"}) {
 		t.Errorf("members are %q", got)
 	}
-	tell(c.leave(a, "", "g"))
-	wantTold(t, "a leaves", map[*fakeSession]int{a: 0, b: 1})
-	tell(c.gone(b))
-	wantTold(t, "b is gone", map[*fakeSession]int{a: 0, b: 0})
+	notifyMembers(c.leave(a, "", "g"))
+	wantNotified(t, "a leaves", map[*fakeSession]int{a: 0, b: 1})
+	notifyMembers(c.removeSession(b))
+	wantNotified(t, "b is gone", map[*fakeSession]int{a: 0, b: 0})
 	if got := c.memberIDs(a, "g"); len(got) != 0 {
 		t.Errorf("members are %q", got)
 	}
@@ -99,26 +99,26 @@ func TestMembersAreToldOfChanges(t *testing.T) {
 }
 
 // Members of a broadcasting group do not rebalance.
-func TestBroadcastersAreNotTold(t *testing.T) {
+func TestBroadcastMembersAreNotNotified(t *testing.T) {
 	c, _ := testClients()
 	a, b := &fakeSession{name: "a"}, &fakeSession{name: "b"}
-	say(c, a, beat("a@1", "g", remoting.Broadcasting, "T"))
-	say(c, b, beat("b@1", "g", remoting.Broadcasting, "T"))
-	tell(c.gone(a))
-	wantTold(t, "everything", map[*fakeSession]int{a: 0, b: 0})
+	register(c, a, beat("a@1", "g", remoting.Broadcasting, "T"))
+	register(c, b, beat("b@1", "g", remoting.Broadcasting, "T"))
+	notifyMembers(c.removeSession(a))
+	wantNotified(t, "everything", map[*fakeSession]int{a: 0, b: 0})
 }
 
 func TestSilentClientsExpire(t *testing.T) {
 	c, now := testClients()
 	a, b := &fakeSession{name: "a"}, &fakeSession{name: "b"}
-	say(c, a, beat("a@1", "g", remoting.Clustering, "T"))
+	register(c, a, beat("a@1", "g", remoting.Clustering, "T"))
 	*now = now.Add(time.Minute)
-	say(c, b, beat("b@1", "g", remoting.Clustering, "T"))
-	a.takeTold()
-	b.takeTold()
+	register(c, b, beat("b@1", "g", remoting.Clustering, "T"))
+	a.takeNotified()
+	b.takeNotified()
 	*now = now.Add(61 * time.Second)
-	tell(c.expire(120*time.Second, false))
-	wantTold(t, "after two minutes", map[*fakeSession]int{a: 0, b: 1})
+	notifyMembers(c.expire(120*time.Second, false))
+	wantNotified(t, "after two minutes", map[*fakeSession]int{a: 0, b: 1})
 	if got := c.memberIDs(b, "g"); !slices.Equal(got, []string{"b@1"}) {
 		t.Errorf("members are %q", got)
 	}
@@ -126,10 +126,10 @@ func TestSilentClientsExpire(t *testing.T) {
 
 // A client that requests the members of an empty group gets its own id, because rocketmq-client-go would release all
 // its queues on an empty list.
-func TestMemberListFallsBackToTheAsker(t *testing.T) {
+func TestMemberListFallsBackToCaller(t *testing.T) {
 	c, _ := testClients()
 	a := &fakeSession{name: "a"}
-	say(c, a, &remoting.Heartbeat{ClientID: "a@1", Producers: []remoting.ProducerData{{Group: "p"}}})
+	register(c, a, &remoting.Heartbeat{ClientID: "a@1", Producers: []remoting.ProducerData{{Group: "p"}}})
 	if got := c.memberIDs(a, "g"); !slices.Equal(got, []string{"a@1"}) {
 		t.Errorf("members are %q", got)
 	}
@@ -143,9 +143,9 @@ func TestSubscriptionOfAPull(t *testing.T) {
 	a, b, stranger := &fakeSession{name: "a"}, &fakeSession{name: "b"}, &fakeSession{name: "stranger"}
 	code := func(s Session, topic string, version int64) remoting.ResponseCode {
 		_, err := c.subscription(s, "g", topic, version)
-		var refusal *Refusal
-		if errors.As(err, &refusal) {
-			return refusal.Code
+		var rejection *Rejection
+		if errors.As(err, &rejection) {
+			return rejection.Code
 		}
 		must.OK(t, err)
 		return remoting.Success
@@ -156,11 +156,11 @@ func TestSubscriptionOfAPull(t *testing.T) {
 	first := beat("a@1", "g", remoting.Clustering, "T")
 	first.Consumers[0].Subscriptions[0].Expression = "x"
 	first.Consumers[0].Subscriptions[0].Version = 10
-	say(c, a, first)
+	register(c, a, first)
 	second := beat("b@1", "g", remoting.Clustering, "T")
 	second.Consumers[0].Subscriptions[0].Expression = "y"
 	second.Consumers[0].Subscriptions[0].Version = 1_000_000_000_000 // in a different unit
-	say(c, b, second)
+	register(c, b, second)
 	for _, tt := range []struct {
 		name    string
 		session *fakeSession
@@ -187,7 +187,7 @@ func TestSubscriptionOfAPull(t *testing.T) {
 	}
 	bad := beat("a@1", "g", remoting.Clustering, "T")
 	bad.Consumers[0].Subscriptions[0].ExpressionType = "SQL92"
-	say(c, a, bad)
+	register(c, a, bad)
 	if _, err := c.subscription(a, "g", "T", 0); err == nil {
 		t.Error("a wish that can't be parsed was served")
 	}
@@ -197,9 +197,9 @@ func TestSubscriptionOfAPull(t *testing.T) {
 func TestResubscribe(t *testing.T) {
 	c, _ := testClients()
 	a := &fakeSession{name: "a"}
-	said := beat("a@1", "g", remoting.Clustering, "T")
-	said.Consumers[0].Subscriptions[0].Version = 10
-	say(c, a, said)
+	reported := beat("a@1", "g", remoting.Clustering, "T")
+	reported.Consumers[0].Subscriptions[0].Version = 10
+	register(c, a, reported)
 	for _, test := range []struct {
 		topic, expression string
 		version           remoting.Number
@@ -211,23 +211,23 @@ func TestResubscribe(t *testing.T) {
 		{"T", "old", 10, false, "x"},
 		{"U", "y", 12, true, "y"},
 	} {
-		told := c.resubscribe(a, "g", []remoting.SubscriptionData{{Topic: test.topic, Expression: test.expression, Version: test.version}})
-		if got := c.consumers["g"][a].wants[test.topic].data.Expression; got != test.wants || len(told) > 0 != test.shared {
-			t.Errorf("%+v: it wants %q, told are %v", test, got, told)
+		changes := c.resubscribe(a, "g", []remoting.SubscriptionData{{Topic: test.topic, Expression: test.expression, Version: test.version}})
+		if got := c.consumers["g"][a].subscriptions[test.topic].data.Expression; got != test.wants || len(changes) > 0 != test.shared {
+			t.Errorf("%+v: it wants %q, told are %v", test, got, changes)
 		}
 	}
-	if told := c.resubscribe(&fakeSession{name: "stranger"}, "g", nil); told != nil {
-		t.Errorf("a stranger makes others share anew: %v", told)
+	if changes := c.resubscribe(&fakeSession{name: "stranger"}, "g", nil); changes != nil {
+		t.Errorf("a stranger makes others share anew: %v", changes)
 	}
 }
 
-func TestConnectionsShown(t *testing.T) {
+func TestConnectionLists(t *testing.T) {
 	c, _ := testClients()
 	a := &fakeSession{name: "a"}
 	b := beat("a@1", "g", remoting.Clustering, "T")
 	b.Producers = []remoting.ProducerData{{Group: "p"}}
 	b.Consumers[0].Subscriptions[0].Expression = "x || y"
-	say(c, a, b)
+	register(c, a, b)
 	shown, ok := c.consumerConnections("g")
 	if !ok || len(shown.Connections) != 1 || shown.Type != remoting.ConsumePassively || shown.Model != remoting.Clustering {
 		t.Fatalf("shown %+v", shown)
@@ -245,25 +245,25 @@ func TestConnectionsShown(t *testing.T) {
 }
 
 // The front expires a client that stops sending heartbeats on an open connection, and notifies the other members.
-func TestFrontForgetsSilentClients(t *testing.T) {
+func TestFrontExpiresSilentClients(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f, err := New(Config{Cluster: &fakeCluster{new(image.Image)}, Options: DefaultOptions(), Logger: slog.New(slog.DiscardHandler)})
 		must.OK(t, err)
 		defer f.Close()
 		silent, lively := &fakeSession{name: "silent"}, &fakeSession{name: "lively"}
-		say(f.clients, silent, beat("s@1", "g", remoting.Clustering, "T"))
+		register(f.clients, silent, beat("s@1", "g", remoting.Clustering, "T"))
 		for range 5 { // heartbeats come every thirty seconds
-			say(f.clients, lively, beat("l@1", "g", remoting.Clustering, "T"))
+			register(f.clients, lively, beat("l@1", "g", remoting.Clustering, "T"))
 			time.Sleep(30 * time.Second)
 		}
 		synctest.Wait()
 		if ids := f.clients.memberIDs(lively, "g"); !slices.Equal(ids, []string{"l@1"}) {
 			t.Errorf("members are %q", ids)
 		}
-		if lively.takeTold() != 2 { // once for its own join, once for the expired member
+		if lively.takeNotified() != 2 { // once for its own join, once for the expired member
 			t.Error("the other member did not hear of it")
 		}
-		f.Gone(lively)
+		f.Disconnected(lively)
 		if len(f.clients.memberIDs(lively, "g")) > 0 {
 			t.Error("the group still has members")
 		}
@@ -272,13 +272,13 @@ func TestFrontForgetsSilentClients(t *testing.T) {
 
 // TestSubscriptionConflictIsLogged checks that the warning names the group, the members, the topic and both
 // subscriptions.
-func TestAClashOfSubscriptionsIsNamed(t *testing.T) {
+func TestSubscriptionConflictIsLogged(t *testing.T) {
 	var lines bytes.Buffer
 	c := newClients(slog.New(slog.NewJSONHandler(&lines, nil)), time.Now, newCounters(nil))
 	first, second := beat("A", "billing", remoting.Clustering, "orders"), beat("B", "billing", remoting.Clustering, "orders")
 	first.Consumers[0].Subscriptions[0].Expression = "paid"
-	say(c, &fakeSession{name: "a"}, first)
-	say(c, &fakeSession{name: "b"}, second)
+	register(c, &fakeSession{name: "a"}, first)
+	register(c, &fakeSession{name: "b"}, second)
 	var line struct{ Msg, Group, Conflict string }
 	if err := json.Unmarshal(lines.Bytes(), &line); err != nil {
 		t.Fatalf("%v: %s", err, &lines)
@@ -291,12 +291,12 @@ func TestAClashOfSubscriptionsIsNamed(t *testing.T) {
 
 // TestRetryTopicIsNotAConflict checks that a pull consumer, which unlike other members does not subscribe to the retry
 // topic, causes no warning.
-func TestRetriesAreNoClash(t *testing.T) {
+func TestRetryTopicIsNotAConflict(t *testing.T) {
 	var lines bytes.Buffer
 	c := newClients(slog.New(slog.NewJSONHandler(&lines, nil)), time.Now, newCounters(nil))
-	say(c, &fakeSession{name: "a"}, beat("A", "billing", remoting.Clustering, "orders", "%RETRY%billing"))
-	say(c, &fakeSession{name: "b"}, beat("B", "billing", remoting.Clustering, "orders"))
-	say(c, &fakeSession{name: "c"}, beat("C", "billing", remoting.Clustering, "orders", "%RETRY%billing"))
+	register(c, &fakeSession{name: "a"}, beat("A", "billing", remoting.Clustering, "orders", "%RETRY%billing"))
+	register(c, &fakeSession{name: "b"}, beat("B", "billing", remoting.Clustering, "orders"))
+	register(c, &fakeSession{name: "c"}, beat("C", "billing", remoting.Clustering, "orders", "%RETRY%billing"))
 	if lines.Len() > 0 {
 		t.Errorf("the log says %s", &lines)
 	}
@@ -304,19 +304,19 @@ func TestRetriesAreNoClash(t *testing.T) {
 
 // TestSingleConsumerIsNotAConflict checks that a consumer does not conflict with itself while a new subscription
 // reaches its broker connections one at a time. Two processes with the same client id do conflict.
-func TestALoneConsumerIsNoClash(t *testing.T) {
+func TestSingleConsumerIsNotAConflict(t *testing.T) {
 	var lines bytes.Buffer
 	c := newClients(slog.New(slog.NewJSONHandler(&lines, nil)), time.Now, newCounters(nil))
-	ports := []*fakeSession{{name: "0", entrance: "ROCKETMQ"}, {name: "1", entrance: "ROCKETMQ/1"}, {name: "2", entrance: "ROCKETMQ/2"}}
+	ports := []*fakeSession{{name: "0", listener: "ROCKETMQ"}, {name: "1", listener: "ROCKETMQ/1"}, {name: "2", listener: "ROCKETMQ/2"}}
 	for _, topics := range [][]string{{"orders"}, {"orders", "payments"}, {"payments"}} {
 		for _, s := range ports {
-			say(c, s, beat("A", "billing", remoting.Clustering, topics...))
+			register(c, s, beat("A", "billing", remoting.Clustering, topics...))
 		}
 	}
 	if lines.Len() > 0 {
 		t.Errorf("the log says %s", &lines)
 	}
-	say(c, &fakeSession{name: "other", entrance: "ROCKETMQ/1"}, beat("A", "billing", remoting.Clustering, "orders"))
+	register(c, &fakeSession{name: "other", listener: "ROCKETMQ/1"}, beat("A", "billing", remoting.Clustering, "orders"))
 	if !strings.Contains(lines.String(), "inconsistent subscriptions") {
 		t.Errorf("of two processes the log says %s", &lines)
 	}

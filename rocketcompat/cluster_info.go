@@ -6,9 +6,9 @@ import (
 
 // clusterInfo serves GET_BROKER_CLUSTER_INFO.
 func clusterInfo(r *request) *remoting.Command {
-	info := r.front.brokers(r.via())
-	if len(info.AlsoNamed) > 0 && r.searchesByCluster() {
-		r.front.session(r.conn).toldBothNames.Store(true)
+	info := r.front.brokers(r.endpoint())
+	if len(info.Aliases) > 0 && r.searchesByCluster() {
+		r.front.session(r.conn).sawBothNames.Store(true)
 	}
 	return r.body(info.Encode(), nil)
 }
@@ -24,20 +24,20 @@ func (r *request) searchesByCluster() bool {
 // routeAsDefaultCluster reports whether a client's routes must name DefaultCluster. RocketMQ Dashboard lists the
 // clusters, searches the first of the two names, which in Java's order is DefaultCluster, and fails if no route names
 // it. Tools that have not listed the clusters search the name that the user gave.
-func (r *request) routedAsTutorial() bool {
-	return r.searchesByCluster() && r.front.session(r.conn).toldBothNames.Load()
+func (r *request) routeAsDefaultCluster() bool {
+	return r.searchesByCluster() && r.front.session(r.conn).sawBothNames.Load()
 }
 
 // brokers lists every broker that has a reachable replica. Tools use the list to send a request to all brokers, so it
 // must include brokers that currently have no leader. A node with a replica serves the request, forwards it, or reports
 // the leader.
-func (f *Front) brokers(via Endpoint) remoting.ClusterInfo {
+func (f *Front) brokers(endpoint Endpoint) remoting.ClusterInfo {
 	img := f.cluster.Image()
-	info := remoting.ClusterInfo{AlsoNamed: f.options().clusterNames()[1:]}
+	info := remoting.ClusterInfo{Aliases: f.options().clusterNames()[1:]}
 	for s := range img.Shards() {
-		broker, ok := f.brokerData(img, via, s)
+		broker, ok := f.brokerData(img, endpoint, s)
 		for i := 0; !ok && i < len(s.Replicas); i++ {
-			broker, ok = f.brokerAt(img, via, s, s.Replicas[i].Node)
+			broker, ok = f.brokerAt(img, endpoint, s, s.Replicas[i].Node)
 		}
 		if ok {
 			info.Brokers = append(info.Brokers, broker)
@@ -53,12 +53,12 @@ func brokerMembers(r *request) *remoting.Command {
 	if err := fields.Err(); err != nil {
 		return r.failure(err)
 	}
-	var answer remoting.BrokerMemberGroup
-	answer.Members.Name, answer.Members.Cluster, answer.Members.Addresses = broker, cluster, map[int64]string{}
-	for _, b := range r.front.brokers(r.via()).Brokers {
+	var response remoting.BrokerMemberGroup
+	response.Members.Name, response.Members.Cluster, response.Members.Addresses = broker, cluster, map[int64]string{}
+	for _, b := range r.front.brokers(r.endpoint()).Brokers {
 		if b.Name == broker && r.front.IsCluster(cluster) {
-			answer.Members.Addresses = b.Addresses
+			response.Members.Addresses = b.Addresses
 		}
 	}
-	return r.body(remoting.EncodeBody(answer), nil)
+	return r.body(remoting.EncodeBody(response), nil)
 }

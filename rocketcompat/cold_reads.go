@@ -140,8 +140,8 @@ func (p *puller) readLimited(ctx context.Context) (Pulled, error) {
 // showColdReads serves GET_COLD_DATA_FLOW_CTR_INFO.
 func showColdReads(r *request) *remoting.Command {
 	f, img, o := r.front, r.front.cluster.Image(), r.front.options().ColdReads
-	via, broker := named(r)
-	s, store, err := f.led(img, via, broker)
+	endpoint, broker := named(r)
+	s, store, err := f.led(img, endpoint, broker)
 	if err != nil {
 		return r.failure(err)
 	}
@@ -189,7 +189,7 @@ func (r *request) alterColdThreshold(ctx context.Context, group string, op contr
 		return err
 	}
 	img := f.cluster.Image()
-	configs, broker := groupConfigs(img, group), f.addressedName(img, r.via())
+	configs, broker := groupConfigs(img, group), f.addressedName(img, r.endpoint())
 	change := controller.ConfigChange{Name: group, Ops: []controller.ConfigOp{op}}
 	switch common, set := configs[op.Name]; {
 	case broker == "":

@@ -29,9 +29,9 @@ func TestCompactedTopicsNeedKeys(t *testing.T) {
 		"plain": sendV2("table", 0, "x", ""), "blank": sendV2("table", 0, "x", "KEYS\x01 \x02"), "delayed": sendV2("table", 0, "x", "DELAY\x011\x02"),
 		"transactional": sendV2("table", 0, "x", "TRAN_MSG\x01true\x02PGROUP\x01g\x02"), "batch": batch("a", ""),
 	} {
-		answer := c.call(r)
-		if remoting.ResponseCode(answer.Code) != remoting.MessageIllegal || !strings.HasPrefix(answer.Remark, "required message key is missing") {
-			t.Errorf("%s: %v %q", name, remoting.ResponseCode(answer.Code), answer.Remark)
+		response := c.call(r)
+		if remoting.ResponseCode(response.Code) != remoting.MessageIllegal || !strings.HasPrefix(response.Remark, "required message key is missing") {
+			t.Errorf("%s: %v %q", name, remoting.ResponseCode(response.Code), response.Remark)
 		}
 	}
 	if b, err := n.store.Bounds(queueOf(n, "table", 0)); err != nil || b.End != 0 {
@@ -59,9 +59,9 @@ func TestDeletionsInCompactedTopics(t *testing.T) {
 			t.Errorf("compacted %t: Kafka's clients get %+v, %v", compacted, records, err)
 		}
 		got.Release()
-		answer := c.call(pullRequest("table", 0, 0))
-		wantCode(t, answer, remoting.Success)
-		for _, m := range messages(t, answer) {
+		response := c.call(pullRequest("table", 0, 0))
+		wantCode(t, response, remoting.Success)
+		for _, m := range messages(t, response) {
 			if p := m.Properties; len(m.Body) > 0 || !strings.Contains(p, "KEYS\x01a\x02") || !strings.Contains(p, "color\x01red") || strings.Contains(p, "__kafka") {
 				t.Errorf("compacted %t: RocketMQ's clients get %q with %q", compacted, m.Body, p)
 			}

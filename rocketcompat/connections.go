@@ -9,26 +9,26 @@ import (
 )
 
 // consumerList serves GET_CONSUMER_LIST_BY_GROUP (class ConsumerManageProcessor).
-func consumerList(r *request) remoting.Answer {
+func consumerList(r *request) remoting.Result {
 	fields := r.Reader()
 	group := fields.String("consumerGroup")
 	if err := fields.Err(); err != nil {
 		return remoting.Reply(r.failure(err))
 	}
-	answer := func() *remoting.Command {
+	respond := func() *remoting.Command {
 		ids := r.front.clients.memberIDs(r.session(), group)
 		if len(ids) == 0 {
-			return r.failure(refuse(remoting.SystemError, "group %q has no members", clip(group)))
+			return r.failure(reject(remoting.SystemError, "group %q has no members", clip(group)))
 		}
 		return r.body(remoting.EncodeBody(remoting.ConsumerList{IDs: ids}), nil)
 	}
-	if heard := r.front.heardOf(group); heard != nil {
+	if synced := r.front.membersSynced(group); synced != nil {
 		return remoting.Deferred(func(ctx context.Context) *remoting.Command {
-			waitForMembers(ctx, heard)
-			return answer()
+			waitForMembers(ctx, synced)
+			return respond()
 		})
 	}
-	return remoting.Reply(answer())
+	return remoting.Reply(respond())
 }
 
 // consumerConnections serves GET_CONSUMER_CONNECTION_LIST (class AdminBrokerProcessor): the clients of a consumer
@@ -41,7 +41,7 @@ func consumerConnections(r *request) *remoting.Command {
 	}
 	shown, ok := r.front.clients.consumerConnections(group)
 	if !ok {
-		return r.failure(refuse(remoting.ConsumerNotOnline, "group %q has no members online", clip(group)))
+		return r.failure(reject(remoting.ConsumerNotOnline, "group %q has no members online", clip(group)))
 	}
 	return r.body(remoting.EncodeBody(shown), nil)
 }
@@ -55,7 +55,7 @@ func producerConnections(r *request) *remoting.Command {
 	}
 	shown, ok := r.front.clients.producerConnections(group)
 	if !ok {
-		return r.failure(refuse(remoting.SystemError, "producer group %q has no clients online", clip(group)))
+		return r.failure(reject(remoting.SystemError, "producer group %q has no clients online", clip(group)))
 	}
 	return r.body(remoting.EncodeBody(shown), nil)
 }
@@ -106,7 +106,7 @@ func (c *clients) memberSessions(group string) []memberSession {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var list []memberSession
-	for _, m := range reached(c.consumers[group]) {
+	for _, m := range distinctMembers(c.consumers[group]) {
 		list = append(list, memberSession{m.id, m.language, m.version, m.sessionOf})
 	}
 	return list
@@ -134,7 +134,7 @@ func (c *clients) producer(id string) (memberSession, bool) {
 	defer c.mu.Unlock()
 	var last *client
 	for _, cl := range c.ids[id] {
-		if len(cl.produces) > 0 && (last == nil || last.remote && !cl.remote || last.remote == cl.remote && cl.heard.After(last.heard)) {
+		if len(cl.produces) > 0 && (last == nil || last.remote && !cl.remote || last.remote == cl.remote && cl.lastHeartbeat.After(last.lastHeartbeat)) {
 			last = cl
 		}
 	}
@@ -150,7 +150,7 @@ func (c *clients) topicsOf(group string) map[string]bool {
 	defer c.mu.Unlock()
 	topics := map[string]bool{}
 	for _, m := range c.consumers[group] {
-		for topic := range m.wants {
+		for topic := range m.subscriptions {
 			topics[topic] = true
 		}
 	}
@@ -163,9 +163,9 @@ func (c *clients) producerInfos() map[string][]remoting.ProducerInfo {
 	defer c.mu.Unlock()
 	table := map[string][]remoting.ProducerInfo{}
 	for group, members := range c.producers {
-		for _, cl := range reached(members) {
+		for _, cl := range distinctMembers(members) {
 			table[group] = append(table[group], remoting.ProducerInfo{
-				ClientID: cl.id, Language: cl.language, LastUpdate: cl.heard.UnixMilli(),
+				ClientID: cl.id, Language: cl.language, LastUpdate: cl.lastHeartbeat.UnixMilli(),
 				Remote: cl.sessionOf.Remote().String(), Version: cl.version,
 			})
 		}
@@ -208,10 +208,10 @@ func (c *clients) consumerConnections(group string) (remoting.ConsumerConnection
 	shown := remoting.ConsumerConnection{
 		From: last.from, Type: last.kind, Model: last.model, Subscriptions: map[string]remoting.SubscriptionInfo{},
 	}
-	for _, m := range reached(members) {
+	for _, m := range distinctMembers(members) {
 		shown.Connections = append(shown.Connections, c.connection(m.client))
 	}
-	for topic, w := range last.wants {
+	for topic, w := range last.subscriptions {
 		shown.Subscriptions[topic] = w.info()
 	}
 	return shown, true
@@ -222,14 +222,14 @@ func (c *clients) producerConnections(group string) (remoting.ProducerConnection
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var shown remoting.ProducerConnection
-	for _, cl := range reached(c.producers[group]) {
+	for _, cl := range distinctMembers(c.producers[group]) {
 		shown.Connections = append(shown.Connections, c.connection(cl))
 	}
 	return shown, len(shown.Connections) > 0
 }
 
 // info converts a subscription to the form that tools read, with tags and hashes derived from the expression.
-func (w *wish) info() remoting.SubscriptionInfo {
+func (w *subscription) info() remoting.SubscriptionInfo {
 	info := remoting.SubscriptionInfo{
 		Topic: w.data.Topic, Expression: w.data.Expression, ExpressionType: w.data.ExpressionType,
 		Version: int64(w.data.Version), ClassFilterMode: bool(w.data.ClassFilterMode), Tags: []string{}, Codes: []int32{},

@@ -44,7 +44,7 @@ func controllerMetadata(r *request) *remoting.Command {
 	f, img := r.front, r.front.cluster.Image()
 	self, leader := f.cluster.NodeID(), f.elections.QuorumLeader()
 	if leader == image.NoNode {
-		return r.Answer(remoting.ServiceNotAvailable, "the metadata quorum has no leader; duolog quorum status shows its voters")
+		return r.Response(remoting.ServiceNotAvailable, "the metadata quorum has no leader; duolog quorum status shows its voters")
 	}
 	members := []image.Member{{Node: self, Voter: true}}
 	if q, ok := img.Quorum(); ok {
@@ -62,9 +62,9 @@ func controllerMetadata(r *request) *remoting.Command {
 
 // addressOf returns the address at which the client reaches a shard on a node, or "" if there is none.
 func (r *request) addressOf(img *image.Image, node image.NodeID, shard image.ShardID) string {
-	via := r.via()
-	via.Listener = image.BaseListener(via.Listener)
-	address, _ := r.front.address(img, via, node, shard)
+	endpoint := r.endpoint()
+	endpoint.Listener = image.BaseListener(endpoint.Listener)
+	address, _ := r.front.address(img, endpoint, node, shard)
 	return address
 }
 
@@ -104,8 +104,8 @@ func isAlive(img *image.Image, id image.NodeID) bool {
 
 // brokerEpochs serves GET_BROKER_EPOCH_CACHE.
 func brokerEpochs(_ context.Context, r *request) *remoting.Command {
-	via, broker := named(r)
-	s, store, err := r.front.led(r.front.cluster.Image(), via, broker)
+	endpoint, broker := named(r)
+	s, store, err := r.front.led(r.front.cluster.Image(), endpoint, broker)
 	if err != nil {
 		return r.failure(err)
 	}
@@ -125,18 +125,18 @@ func brokerEpochs(_ context.Context, r *request) *remoting.Command {
 // ofController returns the target broker of a controller request.
 func ofController(r *request) (Endpoint, string) {
 	broker, _ := r.Fields.Get("brokerName")
-	return r.via(), broker
+	return r.endpoint(), broker
 }
 
 // controlled returns the target broker's shard, or an error unless this node leads it.
 func (r *request) controlled(img *image.Image) (*image.Shard, error) {
 	if cluster, _ := r.Fields.Get("clusterName"); cluster != "" && !r.front.IsCluster(cluster) {
-		return nil, refuse(remoting.ControllerUnknownBroker, "this is cluster %q, not %q", r.front.options().ClusterName, clip(cluster))
+		return nil, reject(remoting.ControllerUnknownBroker, "this is cluster %q, not %q", r.front.options().ClusterName, clip(cluster))
 	}
 	_, name := ofController(r)
 	s, ok := img.ShardByName(name)
 	if !ok {
-		return nil, refuse(remoting.ControllerUnknownBroker, "broker %q does not exist; mqadmin clusterList lists the brokers", clip(name))
+		return nil, reject(remoting.ControllerUnknownBroker, "broker %q does not exist; mqadmin clusterList lists the brokers", clip(name))
 	}
 	_, err := r.front.storeOf(img, s)
 	return s, err
@@ -147,7 +147,7 @@ func replicaByID(s *image.Shard, id string, code remoting.ResponseCode) (image.R
 	n, err := strconv.ParseInt(strings.TrimSpace(id), 10, 32)
 	replica, ok := s.ReplicaOn(image.NodeID(n))
 	if err != nil || !ok {
-		return replica, refuse(code, "broker %q has no replica %q; its replica ids are the node ids %v", s.Name, clip(id), s.Nodes())
+		return replica, reject(code, "broker %q has no replica %q; its replica ids are the node ids %v", s.Name, clip(id), s.Nodes())
 	}
 	return replica, nil
 }
@@ -165,13 +165,13 @@ func electMaster(ctx context.Context, r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	if to.Node == leaderOf(s) {
-		return r.failure(refuse(remoting.ControllerMasterStillExists, "node %d is already the leader of broker %q", to.Node, s.Name))
+		return r.failure(reject(remoting.ControllerMasterStillExists, "node %d is already the leader of broker %q", to.Node, s.Name))
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.options().MetadataWait)
 	defer cancel()
 	term, err := f.elections.Elect(ctx, s, to)
 	if err != nil {
-		return r.failure(refuse(remoting.ControllerElectionFailed, "cannot make node %d the leader of broker %q: %v", to.Node, s.Name, err))
+		return r.failure(reject(remoting.ControllerElectionFailed, "cannot make node %d the leader of broker %q: %v", to.Node, s.Name, err))
 	}
 	if now, ok := f.cluster.Image().Shard(s.ID); ok {
 		s = now
@@ -195,7 +195,7 @@ func cleanReplicas(ctx context.Context, r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	if len(ids) == 0 {
-		return r.failure(refuse(remoting.ControllerInvalidClean, "cannot remove all of broker %q; select from its replicas %v with -b", s.Name, s.Nodes()))
+		return r.failure(reject(remoting.ControllerInvalidClean, "cannot remove all of broker %q; select from its replicas %v with -b", s.Name, s.Nodes()))
 	}
 	var gone []image.NodeID
 	for _, id := range ids {
@@ -204,13 +204,13 @@ func cleanReplicas(ctx context.Context, r *request) *remoting.Command {
 		case err != nil:
 			return r.failure(err)
 		case isAlive(img, replica.Node) && !living:
-			return r.failure(refuse(remoting.ControllerInvalidClean, "node %d is running; stop it first, or add -l", replica.Node))
+			return r.failure(reject(remoting.ControllerInvalidClean, "node %d is running; stop it first, or add -l", replica.Node))
 		}
 		gone = append(gone, replica.Node)
 	}
 	nodes := placement.Replace(img, s.ID, gone)
 	if nodes == nil {
-		return r.failure(refuse(remoting.ControllerInvalidClean, "no node is available to replace node %d in broker %q; start another node first", gone[len(gone)-1], s.Name))
+		return r.failure(reject(remoting.ControllerInvalidClean, "no node is available to replace node %d in broker %q; start another node first", gone[len(gone)-1], s.Name))
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.options().MetadataWait)
 	defer cancel()

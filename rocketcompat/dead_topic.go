@@ -18,12 +18,12 @@ import (
 
 // Headers of records in a configured dead-letter topic.
 const (
-	deadTopic     = "__dlq.errors.topic"
-	deadPartition = "__dlq.errors.partition"
-	deadOffset    = "__dlq.errors.offset"
-	deadGroup     = "__dlq.errors.group"
-	deadTimes     = "__dlq.errors.delivery.count"
-	deadReason    = "__dlq.errors.message"
+	deadTopic         = "__dlq.errors.topic"
+	deadPartition     = "__dlq.errors.partition"
+	deadOffset        = "__dlq.errors.offset"
+	deadGroup         = "__dlq.errors.group"
+	deadDeliveryCount = "__dlq.errors.delivery.count"
+	deadReason        = "__dlq.errors.message"
 )
 
 // deadLetterTopicOf returns a group's configured dead-letter topic, or false if there is none that accepts dead
@@ -38,7 +38,7 @@ func (f *Front) deadLetterTopicOf(img *image.Image, group string) (*image.Topic,
 }
 
 // moveToNamed stores a record as a dead letter in its group's configured dead-letter topic.
-func (f *Front) moveToNamed(ctx context.Context, img *image.Image, t *image.Topic, q *puller, s *rocketcore.SpentRecord) error {
+func (f *Front) moveToNamed(ctx context.Context, img *image.Image, t *image.Topic, q *puller, s *rocketcore.ExhaustedRecord) error {
 	var record message.Record
 	if groupConfigs(img, q.Group)[controller.DeadLetterCopy] == "true" {
 		original, err := recordAt(ctx, q, s.Offset)
@@ -54,7 +54,7 @@ func (f *Front) moveToNamed(ctx context.Context, img *image.Image, t *image.Topi
 	}
 	for _, h := range [...][2]string{
 		{deadTopic, source}, {deadPartition, strconv.Itoa(int(q.queue.Number))}, {deadOffset, strconv.FormatInt(int64(s.Offset), 10)}, {deadGroup, q.Group},
-		{deadTimes, strconv.Itoa(s.Times)}, {deadReason, reason},
+		{deadDeliveryCount, strconv.Itoa(s.DeliveryCount)}, {deadReason, reason},
 	} {
 		record.Headers = append(record.Headers, message.Header{Key: h[0], Value: []byte(h[1])})
 	}
@@ -73,7 +73,7 @@ func (f *Front) moveToNamed(ctx context.Context, img *image.Image, t *image.Topi
 		}
 	}
 	record.Timestamp = q.store.Now()
-	_, err = q.store.MoveLent(ctx, q.Group, q.queue, s.Offset, &rocketcore.Append{
+	_, err = q.store.MoveLeased(ctx, q.Group, q.queue, s.Offset, &rocketcore.Append{
 		Queue: message.Queue{Topic: message.TopicID(t.ID), Number: to}, Batch: message.Build([]message.Record{record}, message.BuildOptions{}),
 		LogAppendTime: f.settingsOf(t).LogAppendTime,
 	})

@@ -30,7 +30,7 @@ var timerInternals = map[string]bool{
 // REAL_TOPIC and REAL_QID hold the destination. Relative delays are measured by the shard's clock, not the client's.
 func (f *Front) schedule(m *message.Message, topic string, queueID int32, shard *rocketcore.Store) (due int64, err error) {
 	if v, ok := m.Property("TIMER_DEL_UNIQKEY"); ok {
-		return 0, refuse(remoting.MessageIllegal, "TIMER_DEL_UNIQKEY=%s is not supported: recall a delayed message by its handle (RECALL_MESSAGE)", clip(v))
+		return 0, reject(remoting.MessageIllegal, "TIMER_DEL_UNIQKEY=%s is not supported: recall a delayed message by its handle (RECALL_MESSAGE)", clip(v))
 	}
 	m.Properties = without(m.Properties, func(name string) bool { return timerInternals[name] })
 	if !slices.ContainsFunc(m.Properties, func(p message.Property) bool { return message.Delays(p.Name) }) {
@@ -41,7 +41,7 @@ func (f *Front) schedule(m *message.Message, topic string, queueID int32, shard 
 	var bad *message.DelayValueError
 	switch {
 	case errors.As(err, &bad):
-		return 0, refuse(remoting.MessageIllegal, "%v", err)
+		return 0, reject(remoting.MessageIllegal, "%v", err)
 	case due == 0:
 		return 0, nil
 	case level == 0:

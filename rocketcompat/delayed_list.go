@@ -31,7 +31,7 @@ func listDelayed(ctx context.Context, r *request) *remoting.Command {
 		o.Limit = maxDelayedPage
 	}
 	f, img := r.front, r.front.cluster.Image()
-	shard, store, err := f.led(img, r.via(), broker)
+	shard, store, err := f.led(img, r.endpoint(), broker)
 	if err != nil {
 		return r.failure(err)
 	}
@@ -79,7 +79,7 @@ func parseCursor(after string) (rocketcore.Delayed, error) {
 			return rocketcore.Delayed{Due: ms, Position: p}, nil
 		}
 	}
-	return rocketcore.Delayed{}, refuse(remoting.InvalidParameter, "invalid cursor %q for the list of delayed messages", clip(after))
+	return rocketcore.Delayed{}, reject(remoting.InvalidParameter, "invalid cursor %q for the list of delayed messages", clip(after))
 }
 
 // describeDelayed reads and describes a delayed batch. It returns false if the batch has since been delivered or its
@@ -130,7 +130,7 @@ func deliverDelayed(ctx context.Context, r *request) *remoting.Command {
 		}
 		topic, broker = h.topic, h.broker
 	}
-	store, t, shard, err := r.front.delayedIn(r.via(), broker, topic)
+	store, t, shard, err := r.front.delayedIn(r.endpoint(), broker, topic)
 	if err != nil {
 		return r.failure(err)
 	}

@@ -21,11 +21,11 @@ func deleteTopic(ctx context.Context, r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	if name == "" {
-		return r.failure(refuse(remoting.InvalidParameter, "the topic name is missing"))
+		return r.failure(reject(remoting.InvalidParameter, "the topic name is missing"))
 	}
 	f, img := r.front, r.front.cluster.Image()
-	if _, own := f.namesake(img, name); own || closedTopics[name] || name == templateTopic {
-		return r.failure(refuse(remoting.InvalidParameter, "topic %q is a system topic and cannot be deleted", name))
+	if _, own := f.builtinTopic(img, name); own || closedTopics[name] || name == templateTopic {
+		return r.failure(reject(remoting.InvalidParameter, "topic %q is a system topic and cannot be deleted", name))
 	}
 	topic, ok := img.Resolve(name)
 	if !ok {
@@ -33,7 +33,7 @@ func deleteTopic(ctx context.Context, r *request) *remoting.Command {
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.options().MetadataWait)
 	defer cancel()
-	s, broker := f.addressed(img, r.via()), ""
+	s, broker := f.addressed(img, r.endpoint()), ""
 	if s != nil {
 		broker = s.Name
 	}
@@ -52,11 +52,11 @@ func (f *Front) empty(ctx context.Context, t *image.Topic, s *image.Shard) error
 	if err != nil {
 		return err
 	}
-	var all []rocketcore.Trimming
+	var all []rocketcore.TrimRequest
 	for _, number := range t.OnShard(s.ID) {
 		q := message.Queue{Topic: message.TopicID(t.ID), Number: number}
 		if b, err := store.Bounds(q); err == nil {
-			all = append(all, rocketcore.Trimming{Queue: q, To: b.End})
+			all = append(all, rocketcore.TrimRequest{Queue: q, To: b.End})
 		}
 	}
 	for _, trimmed := range store.TrimAll(ctx, all) {
@@ -70,11 +70,11 @@ func (f *Front) empty(ctx context.Context, t *image.Topic, s *image.Shard) error
 // ofDeletion returns the target broker of a deletion, whose leader deletes the messages. While older nodes are running,
 // per-broker deletion is unavailable, and this node reports the error itself.
 func ofDeletion(r *request) (Endpoint, string) {
-	via, broker := named(r)
+	endpoint, broker := named(r)
 	if !r.front.perBrokerServed() {
-		via.Shard = image.NoShard
+		endpoint.Shard = image.NoShard
 	}
-	return via, broker
+	return endpoint, broker
 }
 
 // trimQueue serves DUOLOG_TRIM_QUEUE: it deletes a queue's messages before an offset and responds with the new start
@@ -85,11 +85,11 @@ func trimQueue(ctx context.Context, r *request) *remoting.Command {
 	if err := h.Err(); err != nil {
 		return r.failure(err)
 	}
-	at, err := r.front.find(r.front.cluster.Image(), r.via(), topic, broker, queue)
+	at, err := r.front.find(r.front.cluster.Image(), r.endpoint(), topic, broker, queue)
 	if err != nil {
 		return r.failure(err)
 	}
-	trimmed := at.store.TrimAll(ctx, []rocketcore.Trimming{{Queue: at.queue, To: message.Offset(to)}})[0]
+	trimmed := at.store.TrimAll(ctx, []rocketcore.TrimRequest{{Queue: at.queue, To: message.Offset(to)}})[0]
 	if trimmed.Err != nil {
 		return r.failure(trimmed.Err)
 	}

@@ -22,27 +22,27 @@ type Delivered struct {
 	Offset    message.Offset
 	Position  message.Position
 	StoreTime int64 // ms
-	Together  bool  // sent as part of a batch
+	Batched   bool  // sent as part of a batch
 }
 
 // deliveryProperties are the encoded properties that Apache RocketMQ's broker adds when it stores a message. They are
 // the same for all messages, so duolog adds them on delivery instead of storing them.
 type deliveryProperties struct {
-	alone string // for a message sent individually
+	single string // for a message sent individually
 	// For a message of a batch. Apache RocketMQ adds nothing to these (class MessageExtEncoder), so clients trace them.
-	together string
+	batched string
 }
 
 // DeliveryProperties returns the encoded properties to append to a message's own.
 func (f *Front) DeliveryProperties(d *Delivered) string {
-	if d.Together {
-		return f.delivery.Load().together
+	if d.Batched {
+		return f.delivery.Load().batched
 	}
-	return f.delivery.Load().alone
+	return f.delivery.Load().single
 }
 
 // deliveryBytes returns the maximum length of DeliveryProperties.
-func (f *Front) deliveryBytes() int { return len(f.delivery.Load().alone) }
+func (f *Front) deliveryBytes() int { return len(f.delivery.Load().single) }
 
 // attributesOf decodes RocketMQ's attributes of a batch's messages; nil for a batch that a Kafka client wrote.
 func attributesOf(found *rocketcore.Found) ([]message.Attributes, error) {
@@ -53,7 +53,7 @@ func attributesOf(found *rocketcore.Found) ([]message.Attributes, error) {
 }
 
 // rewritesProperties reports whether the delivered properties differ from the record's, whose encoded length is size.
-func (f *Front) showsMore(found *rocketcore.Found, size int) bool {
+func (f *Front) rewritesProperties(found *rocketcore.Found, size int) bool {
 	return found.Prepared != 0 || found.Due != 0 || size > remoting.MaxPropertiesBytes-f.deliveryBytes()
 }
 
@@ -63,7 +63,7 @@ func (f *Front) deliver(
 	topic string, queueID int32, found *rocketcore.Found, r message.Record, attributes *message.Attributes, offset message.Offset,
 ) Delivered {
 	d := Delivered{Message: message.FromRecord(r, attributes)}
-	d.place(topic, queueID, found, &r, offset)
+	d.setLocation(topic, queueID, found, &r, offset)
 	showPrepared(&d.Message, found, f.cluster.Image())
 	showDequeued(&d.Message, found)
 	d.FitProperties(remoting.MaxPropertiesBytes - f.deliveryBytes())
@@ -71,9 +71,9 @@ func (f *Front) deliver(
 }
 
 // setLocation sets the message's topic, queue, offset and position from its record.
-func (d *Delivered) place(topic string, queueID int32, found *rocketcore.Found, r *message.Record, offset message.Offset) {
+func (d *Delivered) setLocation(topic string, queueID int32, found *rocketcore.Found, r *message.Record, offset message.Offset) {
 	d.Topic, d.QueueID, d.Offset = topic, queueID, offset
-	d.Position, d.StoreTime, d.Together = found.Position+message.Position(r.OffsetDelta), found.Time, found.Count > 1
+	d.Position, d.StoreTime, d.Batched = found.Position+message.Position(r.OffsetDelta), found.Time, found.Count > 1
 }
 
 // maxMessagesBytes limits a response body with messages: the largest frame that clients accept, less the header. Any
@@ -124,7 +124,7 @@ func (f *Front) encodeMessages(messages []Delivered, host netip.AddrPort) ([]byt
 		size += encoded[i].Size()
 	}
 	if size > maxMessagesBytes {
-		return nil, &Refusal{Code: remoting.SystemError, Sentence: fmt.Sprintf(
+		return nil, &Rejection{Code: remoting.SystemError, Remark: fmt.Sprintf(
 			"the message at offset %d is %d bytes with its properties, which exceeds the RocketMQ client frame limit of %d",
 			messages[0].Offset, size, maxMessagesBytes)}
 	}

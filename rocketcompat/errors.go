@@ -14,24 +14,24 @@ import (
 )
 
 // Rejection is an error raised by the front itself, with the response code and remark to send.
-type Refusal struct {
-	Code     remoting.ResponseCode
-	Sentence string
+type Rejection struct {
+	Code   remoting.ResponseCode
+	Remark string
 	// Forbidden is the reason code in a rejected pull's response (class ForbiddenType), or 0.
 	Forbidden int32
 }
 
 // Error returns the remark.
-func (r *Refusal) Error() string { return r.Sentence }
+func (r *Rejection) Error() string { return r.Remark }
 
-func refuse(code remoting.ResponseCode, format string, args ...any) error {
-	return &Refusal{Code: code, Sentence: fmt.Sprintf(format, args...)}
+func reject(code remoting.ResponseCode, format string, args ...any) error {
+	return &Rejection{Code: code, Remark: fmt.Sprintf(format, args...)}
 }
 
 // errorCodes maps errors from lower layers to response codes; the first match wins. Java and Go clients retry a send
 // after codes 1, 14, 16 and 17, and Java clients also after 2. Use these codes only where a retry, immediate or on
 // another broker, can succeed.
-var explanations = []struct {
+var errorCodes = []struct {
 	err  error
 	code remoting.ResponseCode
 }{
@@ -59,7 +59,7 @@ var explanations = []struct {
 	{remoting.ErrField, remoting.InvalidParameter},
 	{remoting.ErrBody, remoting.InvalidParameter},
 	{remoting.ErrHandle, remoting.InvalidParameter},
-	{rocketcore.ErrNotLent, remoting.NoMessage},
+	{rocketcore.ErrNotLeased, remoting.NoMessage},
 	{filter.ErrParse, remoting.SubscriptionParseFailed},
 	{controller.ErrUnknownTopic, remoting.TopicNotExist},
 	{controller.ErrTopicExists, remoting.TopicExistsAlready},
@@ -81,16 +81,16 @@ func Explain(err error) (remoting.ResponseCode, string) {
 	if err == nil {
 		return remoting.Success, ""
 	}
-	var refusal *Refusal
-	if errors.As(err, &refusal) {
-		return refusal.Code, text.Sentence(refusal.Sentence)
+	var rejection *Rejection
+	if errors.As(err, &rejection) {
+		return rejection.Code, text.Message(rejection.Remark)
 	}
 	code := remoting.SystemError
-	for _, e := range explanations {
+	for _, e := range errorCodes {
 		if errors.Is(err, e.err) {
 			code = e.code
 			break
 		}
 	}
-	return code, text.Sentence(err.Error())
+	return code, text.Message(err.Error())
 }

@@ -19,7 +19,7 @@ func TestExplain(t *testing.T) {
 	}{
 		{nil, remoting.Success},
 		{errors.New("anything"), remoting.SystemError},
-		{refuse(remoting.NoPermission, "no"), remoting.NoPermission},
+		{reject(remoting.NoPermission, "no"), remoting.NoPermission},
 		{rocketcore.ErrUnknownQueue, remoting.TopicNotExist},
 		{rocketcore.ErrNotLeader, remoting.ServiceNotAvailable},
 		{rocketcore.ErrNoMajority, remoting.SystemError},
@@ -30,7 +30,7 @@ func TestExplain(t *testing.T) {
 		{&rocketcore.CorruptError{File: "f", Position: 7}, remoting.SystemError},
 		{message.ErrBody, remoting.MessageIllegal},
 		{remoting.ErrField, remoting.InvalidParameter},
-		{&controller.Refusal{Sentence: "no", Cause: controller.ErrUnknownTopic}, remoting.TopicNotExist},
+		{&controller.Rejection{Message: "no", Cause: controller.ErrUnknownTopic}, remoting.TopicNotExist},
 		{context.DeadlineExceeded, remoting.SystemBusy},
 	} {
 		err := tt.err
@@ -45,8 +45,8 @@ func TestExplain(t *testing.T) {
 }
 
 // Every entry of errorCodes is reachable: no earlier entry shadows it.
-func TestExplanationsDoNotHideEachOther(t *testing.T) {
-	for _, e := range explanations {
+func TestErrorCodesAreNotShadowed(t *testing.T) {
+	for _, e := range errorCodes {
 		if code, _ := Explain(e.err); code != e.code {
 			t.Errorf("%v is explained as %v, want %v", e.err, code, e.code)
 		}

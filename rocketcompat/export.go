@@ -24,23 +24,23 @@ var exports = map[string]struct {
 func exportConfigs(ctx context.Context, r *request) *remoting.Command {
 	f, fields := r.front, r.Reader()
 	kinds := splitNames(strings.ToLower(fields.String("configType")), ";")
-	s, _, err := f.led(f.cluster.Image(), r.via(), "")
+	s, _, err := f.led(f.cluster.Image(), r.endpoint(), "")
 	if err = cmp.Or(fields.Err(), err); err != nil {
 		return r.failure(err)
 	}
 	if len(kinds) == 0 || slices.ContainsFunc(kinds, func(kind string) bool { return exports[kind].build == nil }) {
-		return r.Answer(remoting.InvalidParameter, "configType must name topics, subscriptionGroups or consumerOffsets")
+		return r.Response(remoting.InvalidParameter, "configType must name topics, subscriptionGroups or consumerOffsets")
 	}
 	if f.export == nil {
-		return r.Answer(remoting.NoPermission, "this node has no export directory")
+		return r.Response(remoting.NoPermission, "this node has no export directory")
 	}
 	slices.Sort(kinds)
 	for _, kind := range slices.Compact(kinds) {
-		answer := exports[kind].build(ctx, r)
-		if remoting.ResponseCode(answer.Code) != remoting.Success {
-			return answer
+		response := exports[kind].build(ctx, r)
+		if remoting.ResponseCode(response.Code) != remoting.Success {
+			return response
 		}
-		if err := f.export(s.ID, exports[kind].file, answer.Body); err != nil {
+		if err := f.export(s.ID, exports[kind].file, response.Body); err != nil {
 			return r.failure(err)
 		}
 	}

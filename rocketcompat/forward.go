@@ -18,8 +18,8 @@ import (
 
 // forwarded holds the session and endpoint of a request that another node has forwarded.
 type forwarded struct {
-	session Session
-	via     Endpoint
+	session  Session
+	endpoint Endpoint
 }
 
 const (
@@ -30,9 +30,9 @@ const (
 )
 
 // RemoteLeader returns the leader of a request's target broker, and true if that is another node and is not fenced.
-func (f *Front) LedElsewhere(via Endpoint, broker string) (image.NodeID, bool) {
+func (f *Front) RemoteLeader(endpoint Endpoint, broker string) (image.NodeID, bool) {
 	img := f.cluster.Image()
-	s, err := f.shard(img, via, broker)
+	s, err := f.shard(img, endpoint, broker)
 	if err != nil || f.leads(s) {
 		return image.NoNode, false
 	}
@@ -41,13 +41,13 @@ func (f *Front) LedElsewhere(via Endpoint, broker string) (image.NodeID, bool) {
 }
 
 // CountForwarded counts a request that is forwarded to another node.
-func (f *Front) Relayed() { f.counters.relayed.Inc() }
+func (f *Front) CountForwarded() { f.counters.relayed.Inc() }
 
 // forward sends a request to the leader of its target broker.
-func (n *peers) forward(r *request, to image.NodeID) remoting.Answer {
-	n.front.Relayed()
-	s, via := r.front.session(r.conn), r.via()
-	l := &peerMessage{About: aboutRequest, Session: s.number, Client: s.Remote(), Local: via.Local, Listener: via.Listener, Shard: via.Shard, Principal: r.principal, command: r.Command}
+func (n *peers) forward(r *request, to image.NodeID) remoting.Result {
+	n.front.CountForwarded()
+	s, endpoint := r.front.session(r.conn), r.endpoint()
+	l := &peerMessage{About: aboutRequest, Session: s.number, Client: s.Remote(), Local: endpoint.Local, Listener: endpoint.Listener, Shard: endpoint.Shard, Principal: r.principal, command: r.Command}
 	wait := remoting.Deferred
 	switch remoting.RequestCode(r.Code) {
 	case remoting.PullMessage, remoting.LitePullMessage:
@@ -63,11 +63,11 @@ func (n *peers) forward(r *request, to image.NodeID) remoting.Answer {
 	return wait(func(ctx context.Context) *remoting.Command {
 		ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
 		defer cancel()
-		answer, err := n.ask(ctx, to, true, encoded)
+		response, err := n.call(ctx, to, true, encoded)
 		if err != nil {
 			return r.failure(fmt.Errorf("cannot forward to node %d, which leads this broker; refresh routes: %w", to, err))
 		}
-		return answer
+		return response
 	})
 }
 
@@ -78,7 +78,7 @@ func (f *Front) withSubscription(pull *remoting.Command, s Session) *remoting.Co
 	if err != nil || h.SysFlag&remoting.PullSubscription != 0 {
 		return pull // already has a subscription, or is malformed and the leader will reject it
 	}
-	wanted, ok := f.clients.wanted(s, h.Group, h.Topic, h.SubVersion)
+	wanted, ok := f.clients.subscriptionData(s, h.Group, h.Topic, h.SubVersion)
 	if !ok {
 		return pull
 	}
@@ -98,7 +98,7 @@ func (f *Front) serveForwarded(ctx context.Context, from image.NodeID, l *peerMe
 	if !ok || entry.broker == nil {
 		return notSupported(r.Request)
 	}
-	if err := f.refusedTo(r, entry.served); err != nil {
+	if err := f.authorize(r, entry.served); err != nil {
 		return r.failure(err)
 	}
 	return entry.handle(r).Await(ctx)
@@ -106,7 +106,7 @@ func (f *Front) serveForwarded(ctx context.Context, from image.NodeID, l *peerMe
 
 // remoteSession returns the session of a client connected to another node, or a new one if the client is not known yet.
 func (f *Front) remoteSession(node image.NodeID, l *peerMessage) Session {
-	if s, ok := f.clients.sessionElsewhere(group.ClientKey{Node: int32(node), Session: l.Session}); ok {
+	if s, ok := f.clients.remoteSessionOf(group.ClientKey{Node: int32(node), Session: l.Session}); ok {
 		return s
 	}
 	return &remoteSession{f.peers, node, l.Session, l.Client, l.Listener}
@@ -119,25 +119,25 @@ func named(r *request) (Endpoint, string) {
 		name = "n"
 	}
 	broker, _ := r.Fields.Get(name)
-	return r.via(), broker
+	return r.endpoint(), broker
 }
 
 // ofLocks returns the broker of the queues in a lock request. Clients send one request per broker.
 func ofLocks(r *request) (Endpoint, string) {
-	asked, err := remoting.DecodeQueueLocks(r.Body)
-	if err != nil || len(asked.Queues) == 0 {
-		return r.via(), ""
+	req, err := remoting.DecodeQueueLocks(r.Body)
+	if err != nil || len(req.Queues) == 0 {
+		return r.endpoint(), ""
 	}
-	return r.via(), asked.Queues[0].Broker
+	return r.endpoint(), req.Queues[0].Broker
 }
 
 // ofTransaction returns the broker of a half message. Old clients omit it; in a response to a transaction check, it is
 // derived from the check's number.
 func ofTransaction(r *request) (Endpoint, string) {
-	via, broker := named(r)
+	endpoint, broker := named(r)
 	fields := r.Reader()
 	if number := fields.Int64("tranStateTableOffset"); broker == "" && fields.OptionalBool("fromTransactionCheck", false) && fields.Err() == nil {
-		via.Shard = askedShard(number)
+		endpoint.Shard = checkShard(number)
 	}
-	return via, broker
+	return endpoint, broker
 }

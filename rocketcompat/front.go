@@ -41,11 +41,11 @@ type Config struct {
 	Disk func() DiskSpace
 	// ReleasePort closes a port that exists only for old clients, and returns false for any other port. It is nil if
 	// there are no such ports.
-	GiveUpPort func(ctx context.Context, port int) bool
+	ReleasePort func(ctx context.Context, port int) bool
 	// Leaders routes requests for a shard to its leader. It is nil on a standalone node.
 	Leaders *leader.Services
 	// Locks persists the queue locks of orderly groups. If nil, queues cannot be locked.
-	Locks LockKeeper
+	Locks LockCoordinator
 	// Backups serves the command line's backup requests. If nil, backups are unavailable.
 	Backups Backups
 	// Elections transfers shard leadership. It is nil on a standalone node.
@@ -105,27 +105,27 @@ type Settings interface {
 // Front serves RocketMQ's clients and tools. It is a remoting.Handler, and exposes methods for other RocketMQ
 // protocols. Its methods are safe for concurrent use.
 type Front struct {
-	cluster  Cluster
-	settings Settings // may be nil
-	shardOf  func(listener string) image.ShardID
-	opts     atomic.Pointer[Options]
-	log      *slog.Logger
-	now      func() time.Time
-	ids      *remoting.UniqueIDs
-	asking   singleflight.Group // see fetchSubscriptions
-	clients  *clients
-	lists    *clientLists
-	notices  *notices
-	locks    *locks
-	counters *counters
-	resets   resets
-	pops     pops
-	expected *expectedPulls
-	traffic  *traffic
-	started  time.Time
-	disk     func() DiskSpace
-	giveUp   func(ctx context.Context, port int) bool
-	backups  Backups
+	cluster             Cluster
+	settings            Settings // may be nil
+	shardOf             func(listener string) image.ShardID
+	opts                atomic.Pointer[Options]
+	log                 *slog.Logger
+	now                 func() time.Time
+	ids                 *remoting.UniqueIDs
+	subscriptionFetches singleflight.Group // see fetchSubscriptions
+	clients             *clients
+	lists               *clientLists
+	notices             *notices
+	locks               *locks
+	counters            *counters
+	resets              resets
+	pops                pops
+	expected            *expectedPulls
+	traffic             *traffic
+	started             time.Time
+	disk                func() DiskSpace
+	releasePort         func(ctx context.Context, port int) bool
+	backups             Backups
 
 	elections Elections
 	export    func(shard image.ShardID, name string, content []byte) error // may be nil
@@ -138,7 +138,7 @@ type Front struct {
 
 	pulls   sync.Map // image.ShardID → *pulls
 	offsets *leader.Service[offsetsMessage, offsetsMessage]
-	notes   routeNotes
+	notes   routeConfig
 
 	cachedRoutes cachedRoutes
 
@@ -191,31 +191,31 @@ func New(cfg Config) (*Front, error) {
 	if cfg.Locks == nil {
 		cfg.Locks = noLocks{}
 	}
-	if cfg.GiveUpPort == nil {
-		cfg.GiveUpPort = func(context.Context, int) bool { return false }
+	if cfg.ReleasePort == nil {
+		cfg.ReleasePort = func(context.Context, int) bool { return false }
 	}
 	counted := newCounters(cfg.Metrics)
 	f := &Front{
 		cluster: cfg.Cluster, settings: cfg.Settings, shardOf: cfg.Shard, log: cfg.Logger, now: cfg.Now, elections: cfg.Elections, export: cfg.Export,
 		ids:     remoting.NewUniqueIDs(netip.Addr{}, int(cfg.Cluster.NodeID()), rand.Uint32(), cfg.Now),
 		clients: newClients(cfg.Logger, cfg.Now, counted), counters: counted,
-		traffic: newTraffic(), started: cfg.Now(), disk: cfg.Disk, giveUp: cfg.GiveUpPort, backups: cfg.Backups, authorizer: cfg.Authorizer, passwords: cfg.Passwords, quotas: cfg.Quotas, mustSign: cfg.MustSign,
+		traffic: newTraffic(), started: cfg.Now(), disk: cfg.Disk, releasePort: cfg.ReleasePort, backups: cfg.Backups, authorizer: cfg.Authorizer, passwords: cfg.Passwords, quotas: cfg.Quotas, mustSign: cfg.MustSign,
 	}
-	f.offsets = leader.Provide(cfg.Leaders, "offsets", f.answerOffsets)
-	f.notes.service = leader.Provide(cfg.Leaders, "route notes", f.answerRouteNotes)
+	f.offsets = leader.Provide(cfg.Leaders, "offsets", f.serveOffsets)
+	f.notes.service = leader.Provide(cfg.Leaders, "route notes", f.serveRouteConfig)
 	f.ctx, f.stop = context.WithCancel(context.Background())
-	f.take(&cfg.Options)
+	f.setOptions(&cfg.Options)
 	f.lists = newClientLists(cfg.Cluster.NodeID(), func(group string) image.ShardID { return f.cluster.Image().Slot(group) })
 	f.clients.update = f.lists.update
 	f.notices = newNotices(f.notify, f.clients.all)
-	f.locks = newLocks(lockNode{f, cfg.Locks}, f.options, cfg.Now, f.clients.lives, func(group string) { f.notices.tell(f.clients.all(group)) })
+	f.locks = newLocks(lockNode{f, cfg.Locks}, f.options, cfg.Now, f.clients.isConnected, func(group string) { f.notices.notify(f.clients.all(group)) })
 	f.expected = newExpectedPulls()
 	f.expected.startReaders(f.ctx, &f.stopped)
 	f.stopped.Add(4)
-	go f.followRouteNotes()
+	go f.followRouteConfig()
 	go f.watchTraffic()
-	go f.forgetSilentClients()
-	go f.askProducers()
+	go f.expireClients()
+	go f.runTransactionChecks()
 	return f, nil
 }
 
@@ -226,12 +226,12 @@ func (f *Front) options() *Options { return f.opts.Load() }
 func (f *Front) Options() Options { return *f.options() }
 
 // setOptions installs the options.
-func (f *Front) take(o *Options) {
+func (f *Front) setOptions(o *Options) {
 	traces := remoting.AppendProperty(nil, "TRACE_ON", strconv.FormatBool(o.TraceOn))
 	all := remoting.AppendProperty(remoting.AppendProperty(nil, "CLUSTER", o.ClusterName), "MSG_REGION", o.Region)
-	d := &deliveryProperties{alone: string(append(all, traces...))}
+	d := &deliveryProperties{single: string(append(all, traces...))}
 	if !o.TraceOn {
-		d.together = string(traces)
+		d.batched = string(traces)
 	}
 	f.delivery.Store(d)
 	f.opts.Store(o)
@@ -246,7 +246,7 @@ func (f *Front) Configure(o Options) error {
 	was := f.options()
 	o.Region, o.TraceOn = was.Region, was.TraceOn
 	o.MaxExpandedBytes, o.MaxBatch = was.MaxExpandedBytes, was.MaxBatch
-	f.take(&o)
+	f.setOptions(&o)
 	return nil
 }
 
@@ -273,19 +273,19 @@ func (f *Front) sweep() {
 	f.resets.expire(f.now())
 	f.expected.expire(f.now())
 	f.forgetFailures(ctx)
-	f.sweepLent(ctx)
+	f.sweepLeases(ctx)
 }
 
 // expireClients checks, ten times per expiry period, for clients that stopped sending heartbeats without closing their
 // connection.
-func (f *Front) forgetSilentClients() {
+func (f *Front) expireClients() {
 	defer f.stopped.Done()
 	ticker := time.NewTicker(f.options().ClientExpiry / 10)
 	defer ticker.Stop()
 	for {
 		select {
 		case <-ticker.C:
-			f.tell(f.clients.expire(f.options().ClientExpiry, f.HasOldPeers()))
+			f.notifyChanges(f.clients.expire(f.options().ClientExpiry, f.HasOldPeers()))
 			f.sweep()
 		case <-f.ctx.Done():
 			return

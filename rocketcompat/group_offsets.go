@@ -28,7 +28,7 @@ func correctionOffsets(ctx context.Context, r *request) *remoting.Command {
 	if err != nil {
 		return r.failure(err)
 	}
-	s, _, err := f.led(img, r.via(), "")
+	s, _, err := f.led(img, r.endpoint(), "")
 	if err != nil {
 		return r.failure(err)
 	}
@@ -99,7 +99,7 @@ func cloneOffsets(ctx context.Context, r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	maps.DeleteFunc(offsets, func(q message.Queue, _ int64) bool {
-		return topic != "" && image.UUID(q.Topic) != only || !isOn(img, q, f.addressed(img, r.via()))
+		return topic != "" && image.UUID(q.Topic) != only || !isOn(img, q, f.addressed(img, r.endpoint()))
 	})
 	if len(offsets) == 0 {
 		return r.ok()
@@ -120,7 +120,7 @@ func isOn(img *image.Image, q message.Queue, s *image.Shard) bool {
 // allOffsets serves GET_ALL_CONSUMER_OFFSET: the offsets of every group in this broker's queues, by topic@group and queue id.
 func allOffsets(ctx context.Context, r *request) *remoting.Command {
 	f, img := r.front, r.front.cluster.Image()
-	s, _, err := f.led(img, r.via(), "")
+	s, _, err := f.led(img, r.endpoint(), "")
 	if err != nil {
 		return r.failure(err)
 	}

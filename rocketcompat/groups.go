@@ -31,7 +31,7 @@ func groupSettings(img *image.Image, group, broker string) controller.GroupSetti
 }
 
 // configuredOn reports whether a group is configured on a broker, or on any broker if broker is "".
-func setOn(configs map[string]string, broker string) bool {
+func configuredOn(configs map[string]string, broker string) bool {
 	if broker == "" {
 		return len(configs) > 0
 	}
@@ -50,7 +50,7 @@ func setGroup(ctx context.Context, r *request) *remoting.Command {
 	if err != nil {
 		return r.failure(err)
 	}
-	return r.done(r.front.setGroup(ctx, r.via(), group))
+	return r.done(r.front.setGroup(ctx, r.endpoint(), group))
 }
 
 // setGroups serves UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST. It stops at the first group that is rejected.
@@ -60,7 +60,7 @@ func setGroups(ctx context.Context, r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	for _, group := range list.Groups {
-		if err := r.front.setGroup(ctx, r.via(), group); err != nil {
+		if err := r.front.setGroup(ctx, r.endpoint(), group); err != nil {
 			return r.failure(err)
 		}
 	}
@@ -69,16 +69,16 @@ func setGroups(ctx context.Context, r *request) *remoting.Command {
 
 // setGroup creates or updates a consumer group on the target broker, replacing all its settings. It ignores
 // consumeFromMinEnable: Apache RocketMQ's broker never reads it, and mqadmin sends false by default.
-func (f *Front) setGroup(ctx context.Context, via Endpoint, g remoting.SubscriptionGroup) error {
+func (f *Front) setGroup(ctx context.Context, endpoint Endpoint, g remoting.SubscriptionGroup) error {
 	if err := checkGroup(g.Name); err != nil {
 		return err
 	}
-	if err := checkIdleFields(&g); err != nil {
+	if err := checkUnsupportedFields(&g); err != nil {
 		return err
 	}
 	policy, err := policyOf(&g.RetryPolicy)
 	if err != nil {
-		return refuse(remoting.InvalidParameter, "group %q: groupRetryPolicy: %v", g.Name, err)
+		return reject(remoting.InvalidParameter, "group %q: groupRetryPolicy: %v", g.Name, err)
 	}
 	ops := []controller.ConfigOp{
 		setConfig(controller.ConsumeEnable, strconv.FormatBool(g.ConsumeEnable)),
@@ -91,7 +91,7 @@ func (f *Front) setGroup(ctx context.Context, via Endpoint, g remoting.Subscript
 	ctx, cancel := context.WithTimeout(ctx, f.options().MetadataWait)
 	defer cancel()
 	img := f.cluster.Image()
-	broker := f.addressedName(img, via)
+	broker := f.addressedName(img, endpoint)
 	if g.Orderly != groupSettings(img, g.Name, broker).Ordered { // set only on change: older nodes do not support it, and it is rarely used
 		ops = append(ops, setConfig(controller.OrderlyEnable, strconv.FormatBool(g.Orderly)))
 	}
@@ -109,19 +109,19 @@ func setConfig(name, value string) controller.ConfigOp {
 
 // checkUnsupportedFields rejects fields that would have no effect, unless they have their defaults, which tools always
 // send.
-func checkIdleFields(g *remoting.SubscriptionGroup) error {
+func checkUnsupportedFields(g *remoting.SubscriptionGroup) error {
 	plain := remoting.NewSubscriptionGroup(g.Name)
-	what := ""
+	description := ""
 	switch {
 	case len(g.Attributes) > 0:
-		what = "attributes: group attributes are not supported"
+		description = "attributes: group attributes are not supported"
 	case g.BrokerID != plain.BrokerID || g.WhichBrokerIfSlow != plain.WhichBrokerIfSlow && g.WhichBrokerIfSlow != 0:
-		what = "brokerId and whichBrokerWhenConsumeSlowly: only leaders serve consumers"
+		description = "brokerId and whichBrokerWhenConsumeSlowly: only leaders serve consumers"
 	case g.SysFlag != plain.SysFlag:
-		what = "groupSysFlag: units are not supported"
+		description = "groupSysFlag: units are not supported"
 	}
-	if what != "" {
-		return refuse(remoting.InvalidParameter, "group %q: %s; the value would have no effect", g.Name, what)
+	if description != "" {
+		return reject(remoting.InvalidParameter, "group %q: %s; the value would have no effect", g.Name, description)
 	}
 	return nil
 }
@@ -187,7 +187,7 @@ func groupConfig(r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	f, img := r.front, r.front.cluster.Image()
-	broker := f.addressedName(img, r.via())
+	broker := f.addressedName(img, r.endpoint())
 	if !f.groupKnown(img, name, broker) {
 		return r.failure(noGroup(name))
 	}
@@ -195,7 +195,7 @@ func groupConfig(r *request) *remoting.Command {
 }
 
 func noGroup(name string) error {
-	return refuse(remoting.SubscriptionGroupNotExist, "consumer group %q does not exist", clip(name))
+	return reject(remoting.SubscriptionGroupNotExist, "consumer group %q does not exist", clip(name))
 }
 
 // toolGroups are the built-in groups of Apache RocketMQ's tools and proxies (SubscriptionGroupManager.init). They need
@@ -217,14 +217,14 @@ func (f *Front) groupServed(img *image.Image, name string) bool {
 }
 
 // groupNotCreated returns the rejection for consumers of a group that must be created first.
-func notSetUp(name string) error {
-	return refuse(remoting.SubscriptionGroupNotExist, "consumer group %q does not exist, and group auto-creation is disabled (rocketmq.auto.create.groups.enable)", clip(name))
+func groupNotCreated(name string) error {
+	return reject(remoting.SubscriptionGroupNotExist, "consumer group %q does not exist, and group auto-creation is disabled (rocketmq.auto.create.groups.enable)", clip(name))
 }
 
 // groupKnown reports whether a group exists. A group that has only a configuration exists on the brokers where it was
 // configured.
 func (f *Front) groupKnown(img *image.Image, name, broker string) bool {
-	if setOn(groupConfigs(img, name), broker) {
+	if configuredOn(groupConfigs(img, name), broker) {
 		return true
 	}
 	if _, ok := img.Topic(retryTopic(name)); ok || f.clients.has(name) {
@@ -238,7 +238,7 @@ func (f *Front) groupKnown(img *image.Image, name, broker string) bool {
 func (f *Front) groupNames(img *image.Image, broker string) []string {
 	names := map[string]bool{}
 	for g := range img.Groups() {
-		if setOn(g.Configs, broker) {
+		if configuredOn(g.Configs, broker) {
 			names[g.Name] = true
 		}
 	}
@@ -259,7 +259,7 @@ func (f *Front) groupNames(img *image.Image, broker string) []string {
 // response is never paged, so the paging field is omitted.
 func allGroupConfigs(r *request) *remoting.Command {
 	f, img := r.front, r.front.cluster.Image()
-	broker := f.addressedName(img, r.via())
+	broker := f.addressedName(img, r.endpoint())
 	table := remoting.SubscriptionGroupTable{
 		Version: f.dataVersion(img), Forbidden: map[string]map[string]int{}, Groups: map[string]remoting.SubscriptionGroup{},
 	}
@@ -290,19 +290,19 @@ func deleteGroup(ctx context.Context, r *request) *remoting.Command {
 	if err := fields.Err(); err != nil {
 		return r.failure(err)
 	}
-	return r.done(r.front.deleteGroup(ctx, r.via(), group, clean))
+	return r.done(r.front.deleteGroup(ctx, r.endpoint(), group, clean))
 }
 
 // deleteGroup deletes a group's settings on the target broker and, if clean is set, its offsets there. As in Apache
 // RocketMQ, the retry and dead-letter topics remain; tools delete them separately.
-func (f *Front) deleteGroup(ctx context.Context, via Endpoint, name string, clean bool) error {
+func (f *Front) deleteGroup(ctx context.Context, endpoint Endpoint, name string, clean bool) error {
 	if err := checkGroup(name); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.options().MetadataWait)
 	defer cancel()
 	img := f.cluster.Image()
-	broker := f.addressedName(img, via)
+	broker := f.addressedName(img, endpoint)
 	if err := controller.AlterGroup(ctx, f.cluster, controller.ConfigChange{Name: name, Replace: true, Broker: broker}); err != nil || !clean {
 		return err
 	}
@@ -314,7 +314,7 @@ func (f *Front) deleteGroup(ctx context.Context, via Endpoint, name string, clea
 	if err != nil {
 		return err
 	}
-	s := f.addressed(img, via)
+	s := f.addressed(img, endpoint)
 	if s == nil {
 		return store.delete(ctx, name, nil)
 	}
@@ -328,7 +328,7 @@ func (f *Front) deleteGroup(ctx context.Context, via Endpoint, name string, clea
 // groupForbidden serves UPDATE_AND_GET_GROUP_FORBIDDEN; without the field readable it changes nothing.
 func groupForbidden(ctx context.Context, r *request) *remoting.Command {
 	fields := r.Reader()
-	answer := remoting.GroupForbidden{Group: fields.String("group"), Topic: fields.String("topic")}
+	response := remoting.GroupForbidden{Group: fields.String("group"), Topic: fields.String("topic")}
 	var change *bool
 	if _, ok := r.Fields.Get("readable"); ok {
 		readable := fields.OptionalBool("readable", true)
@@ -336,14 +336,14 @@ func groupForbidden(ctx context.Context, r *request) *remoting.Command {
 	}
 	err := fields.Err()
 	if err == nil {
-		answer.Readable, err = r.front.forbidTopic(ctx, r.via(), answer.Group, answer.Topic, change)
+		response.Readable, err = r.front.forbidTopic(ctx, r.endpoint(), response.Group, response.Topic, change)
 	}
-	return r.body(remoting.EncodeBody(answer), err)
+	return r.body(remoting.EncodeBody(response), err)
 }
 
 // forbidTopic reports whether a group may read a topic on the target broker. If readable is not nil, it sets that value
 // first.
-func (f *Front) forbidTopic(ctx context.Context, via Endpoint, group, topic string, readable *bool) (bool, error) {
+func (f *Front) forbidTopic(ctx context.Context, endpoint Endpoint, group, topic string, readable *bool) (bool, error) {
 	if err := checkGroup(group); err != nil {
 		return false, err
 	}
@@ -352,7 +352,7 @@ func (f *Front) forbidTopic(ctx context.Context, via Endpoint, group, topic stri
 	if err != nil {
 		return false, err
 	}
-	broker := f.addressedName(img, via)
+	broker := f.addressedName(img, endpoint)
 	if readable != nil {
 		op := controller.ConfigOp{Name: controller.ForbiddenTopics, Op: controller.OpAppend, Value: &t.Name}
 		if *readable {

@@ -21,14 +21,14 @@ func groupRequest(code remoting.RequestCode, body string) *remoting.Command {
 }
 
 // Tools can create, describe, update and delete groups.
-func TestGroupsMadeByTools(t *testing.T) {
+func TestToolsManageGroups(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
 	show := func(group string) string {
-		answer := c.call(remoting.NewRequest(remoting.GetSubscriptionGroupConfig).Field("group", group))
-		wantCode(t, answer, remoting.Success)
-		return string(answer.Body)
+		response := c.call(remoting.NewRequest(remoting.GetSubscriptionGroupConfig).Field("group", group))
+		wantCode(t, response, remoting.Success)
+		return string(response.Body)
 	}
 	wantCode(t, c.call(remoting.NewRequest(remoting.GetSubscriptionGroupConfig).Field("group", "g")), remoting.SubscriptionGroupNotExist)
 	wantCode(t, c.call(groupRequest(remoting.UpdateAndCreateSubscriptionGroup, `{"groupName":"g"}`)), remoting.Success)
@@ -46,11 +46,11 @@ func TestGroupsMadeByTools(t *testing.T) {
 		changed.RetryMax != 2 || changed.RetryQueues != 3 || changed.RetryPolicy.Exponential.Multiplier != 2 {
 		t.Errorf("group is %+v, %v", changed, err)
 	}
-	for _, refused := range []string{`{}`, `{"groupName":"no group"}`, `{"groupName":"g","brokerId":1}`, `{"groupName":"g","groupSysFlag":1}`,
+	for _, rejected := range []string{`{}`, `{"groupName":"no group"}`, `{"groupName":"g","brokerId":1}`, `{"groupName":"g","groupSysFlag":1}`,
 		`{"groupName":"g","attributes":{"+priority.factor":"3"}}`, `{"groupName":"g","retryMaxTimes":-1}`, `{"groupName":"g","retryQueueNums":1000}`,
 		`{"groupName":"g","groupRetryPolicy":{"type":"EXPONENTIAL","exponentialRetryPolicy":{"initial":0,"max":1,"multiplier":2}}}`, `[`} {
-		answer := c.call(groupRequest(remoting.UpdateAndCreateSubscriptionGroup, refused))
-		wantCode(t, answer, remoting.InvalidParameter)
+		response := c.call(groupRequest(remoting.UpdateAndCreateSubscriptionGroup, rejected))
+		wantCode(t, response, remoting.InvalidParameter)
 	}
 	wantCode(t, c.call(groupRequest(remoting.UpdateAndCreateSubscriptionGroupList, `{groupConfigList:[{"groupName":"a"},{"groupName":"b","retryMaxTimes":5}]}`)), remoting.Success)
 	wantCode(t, c.call(heartbeatRequest("m@1", "online", "*")), remoting.Success)
@@ -59,17 +59,17 @@ func TestGroupsMadeByTools(t *testing.T) {
 	forbid := func(fields ...remoting.Field) string {
 		r := remoting.NewRequest(remoting.UpdateAndGetGroupForbidden).Field("group", "a").Field("topic", "T")
 		r.Fields = append(r.Fields, fields...)
-		answer := c.call(r)
-		wantCode(t, answer, remoting.Success)
-		return string(answer.Body)
+		response := c.call(r)
+		wantCode(t, response, remoting.Success)
+		return string(response.Body)
 	}
 	if got := forbid() + forbid(with("readable", "false")); got != `{"group":"a","readable":true,"topic":"T"}{"group":"a","readable":false,"topic":"T"}` {
 		t.Errorf("forbidden: %s", got)
 	}
-	answer := c.call(remoting.NewRequest(remoting.GetAllSubscriptionGroupConfig))
-	wantCode(t, answer, remoting.Success)
+	response := c.call(remoting.NewRequest(remoting.GetAllSubscriptionGroupConfig))
+	wantCode(t, response, remoting.Success)
 	var table remoting.SubscriptionGroupTable
-	must.OK(t, json.Unmarshal(answer.Body, &table))
+	must.OK(t, json.Unmarshal(response.Body, &table))
 	if got := fmt.Sprint(slices.Sorted(maps.Keys(table.Groups)), table.Groups["b"].RetryMax, table.Forbidden); got != "[a b far g online] 5 map[a:map[T:4]]" {
 		t.Errorf("groups are %s", got)
 	}
@@ -80,7 +80,7 @@ func TestGroupsMadeByTools(t *testing.T) {
 }
 
 // Group settings affect pulls, the start offset of new groups, and member notifications.
-func TestGroupSettingsAct(t *testing.T) {
+func TestGroupSettingsTakeEffect(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
@@ -88,28 +88,28 @@ func TestGroupSettingsAct(t *testing.T) {
 		t.Helper()
 		wantCode(t, c.call(groupRequest(remoting.UpdateAndCreateSubscriptionGroup, `{"groupName":"cg"`+fields+`}`)), remoting.Success)
 	}
-	refused := func(who string) {
+	rejected := func(reason string) {
 		t.Helper()
-		answer := c.call(pullRequest("T", 0, 0))
-		wantCode(t, answer, remoting.NoPermission)
-		if got := field(t, answer, "forbiddenType"); got != who || answer.Remark == "" {
-			t.Errorf("forbidden by %s: %s", got, answer.Remark)
+		response := c.call(pullRequest("T", 0, 0))
+		wantCode(t, response, remoting.NoPermission)
+		if got := field(t, response, "forbiddenType"); got != reason || response.Remark == "" {
+			t.Errorf("forbidden by %s: %s", got, response.Remark)
 		}
 	}
 	wantCode(t, c.call(sendV2("T", 0, "x", "")), remoting.Success)
 	set(`,"consumeEnable":false`)
-	refused("2")
+	rejected("2")
 	set(`,"consumeBroadcastEnable":false`)
 	wantCode(t, c.call(pullRequest("T", 0, 0)), remoting.Success)
 	r := heartbeatRequest("m@1", "cg", "*")
 	r.Body = []byte(strings.Replace(string(r.Body), "CLUSTERING", "BROADCASTING", 1))
 	wantCode(t, c.call(r), remoting.Success)
-	refused("4")
+	rejected("4")
 	set("")
 	wantCode(t, c.call(pullRequest("T", 0, 0)), remoting.Success)
 	forbid := remoting.NewRequest(remoting.UpdateAndGetGroupForbidden).Field("group", "cg").Field("topic", "T")
 	wantCode(t, c.call(forbid.Field("readable", "false")), remoting.Success)
-	refused("5")
+	rejected("5")
 	wantCode(t, c.call(forbid.Field("readable", "true")), remoting.Success)
 	wantCode(t, c.call(pullRequest("T", 0, 0)), remoting.Success)
 
@@ -131,7 +131,7 @@ func TestGroupSettingsAct(t *testing.T) {
 
 // TestGroupAutoCreationDisabled checks that with autoCreateSubscriptionGroup=false, only explicitly created or existing
 // groups can consume.
-func TestGroupsThatNobodySetUp(t *testing.T) {
+func TestGroupAutoCreationDisabled(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), func(o *Options) { o.TraceOn = false })
 	n.topic("T", 1)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
@@ -150,9 +150,9 @@ func TestGroupsThatNobodySetUp(t *testing.T) {
 	pull := func(group string) *remoting.Command {
 		return c.call(pullRequest("T", 0, 0, with("consumerGroup", group)))
 	}
-	refused := pull("new")
-	if wantCode(t, refused, remoting.SubscriptionGroupNotExist); !strings.Contains(refused.Remark, "group auto-creation is disabled (rocketmq.auto.create.groups.enable)") {
-		t.Error(refused.Remark)
+	rejected := pull("new")
+	if wantCode(t, rejected, remoting.SubscriptionGroupNotExist); !strings.Contains(rejected.Remark, "group auto-creation is disabled (rocketmq.auto.create.groups.enable)") {
+		t.Error(rejected.Remark)
 	}
 	wantCode(t, c.call(groupRequest(remoting.UpdateAndCreateSubscriptionGroup, `{"groupName":"new"}`)), remoting.Success)
 	for _, group := range []string{"new", "old", "TOOLS_CONSUMER"} {

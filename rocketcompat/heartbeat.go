@@ -41,8 +41,8 @@ func (f *Front) Heartbeat(ctx context.Context, s Session, info ClientInfo, beat 
 	img := f.cluster.Image()
 	beat.Consumers = slices.DeleteFunc(beat.Consumers, func(c remoting.ConsumerData) bool { return !f.groupServed(img, c.Group) })
 	info.ID = beat.ClientID
-	told, again := f.clients.heartbeat(s, info, beat)
-	f.tell(told)
+	changes, again := f.clients.heartbeat(s, info, beat)
+	f.notifyChanges(changes)
 	ctx, cancel := context.WithTimeout(ctx, f.options().MetadataWait)
 	defer cancel()
 	for _, consumer := range beat.Consumers {
@@ -55,20 +55,20 @@ func (f *Front) Heartbeat(ctx context.Context, s Session, info ClientInfo, beat 
 }
 
 // notifyChanges notifies the members of groups that changed.
-func (f *Front) tell(told []changed) {
-	for _, t := range told {
-		f.notices.tell(t)
+func (f *Front) notifyChanges(changes []groupChange) {
+	for _, t := range changes {
+		f.notices.notify(t)
 	}
 }
 
 // notify notifies a group's members, except on brokers where notifications are disabled.
-func (f *Front) notify(t changed) {
+func (f *Front) notify(t groupChange) {
 	configs := groupConfigs(f.cluster.Image(), t.group)
 	t.members = slices.DeleteFunc(t.members, func(s Session) bool {
 		notify, _ := controller.ConfigOn(configs, controller.MembersNotify, f.brokerOf(s))
 		return notify == "false"
 	})
-	tell([]changed{t})
+	notifyMembers([]groupChange{t})
 }
 
 // brokerOf returns the name of the broker to which a client is connected, or "" if its port is not dedicated to a
@@ -90,9 +90,9 @@ const maxHeartbeatBytes = 256 << 10
 func checkHeartbeat(beat *remoting.Heartbeat) error {
 	switch {
 	case beat.ClientID == "" || len(beat.ClientID) > maxClientID:
-		return refuse(remoting.InvalidParameter, "heartbeat with a client id of %d bytes", len(beat.ClientID))
+		return reject(remoting.InvalidParameter, "heartbeat with a client id of %d bytes", len(beat.ClientID))
 	case len(beat.Producers) > maxGroupsPerClient || len(beat.Consumers) > maxGroupsPerClient:
-		return refuse(remoting.InvalidParameter, "heartbeat of %q names %d producer and %d consumer groups, the limit is %d",
+		return reject(remoting.InvalidParameter, "heartbeat of %q names %d producer and %d consumer groups, the limit is %d",
 			beat.ClientID, len(beat.Producers), len(beat.Consumers), maxGroupsPerClient)
 	}
 	size := 0
@@ -108,7 +108,7 @@ func checkHeartbeat(beat *remoting.Heartbeat) error {
 		}
 	}
 	if size > maxHeartbeatBytes {
-		return refuse(remoting.InvalidParameter, "heartbeat of %q names groups and subscriptions of %d bytes, the limit is %d",
+		return reject(remoting.InvalidParameter, "heartbeat of %q names groups and subscriptions of %d bytes, the limit is %d",
 			beat.ClientID, size, maxHeartbeatBytes)
 	}
 	return nil
@@ -128,8 +128,8 @@ func unregister(r *request) *remoting.Command {
 
 // Unregister removes a client from a producer group and a consumer group (code 35). Empty names are ignored.
 func (f *Front) Unregister(s Session, producers, consumers string) {
-	f.tell(f.clients.leave(s, producers, consumers))
+	f.notifyChanges(f.clients.leave(s, producers, consumers))
 }
 
 // Disconnected removes a client whose connection has closed, and immediately notifies the members of its groups.
-func (f *Front) Gone(s Session) { f.tell(f.clients.gone(s)) }
+func (f *Front) Disconnected(s Session) { f.notifyChanges(f.clients.removeSession(s)) }

@@ -19,12 +19,12 @@ func TestPullsSeeCommittedMessages(t *testing.T) {
 	wantCode(t, c.call(sendV2("T", 0, "first", "")), remoting.Success)
 	write := func(id int64) {
 		t.Helper()
-		_, asked, err := n.store.InTransaction(t.Context(), q, id, 0)
+		_, requested, err := n.store.InTransaction(t.Context(), q, id, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
 		b := message.Build([]message.Record{{Value: []byte("x"), Key: []byte("key")}}, message.BuildOptions{Transactional: true, Producer: &message.Producer{ID: id}})
-		if _, err := n.store.Append(rocketcore.Append{Queue: q, Batch: b, Verified: rocketcore.Verification{Asked: asked}}).Wait(t.Context()); err != nil {
+		if _, err := n.store.Append(rocketcore.Append{Queue: q, Batch: b, Verified: rocketcore.Verification{CheckedAt: requested}}).Wait(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -36,9 +36,9 @@ func TestPullsSeeCommittedMessages(t *testing.T) {
 	}
 	pulled := func(from int64, code remoting.ResponseCode, next, end int64) {
 		t.Helper()
-		answer := c.call(pullRequest("T", 0, from))
-		if got := [...]int64{number(t, answer, "nextBeginOffset"), number(t, answer, "maxOffset")}; remoting.ResponseCode(answer.Code) != code || got != [...]int64{next, end} {
-			t.Errorf("from %d: %v, next and end are %d, want %v, %d, %d", from, remoting.ResponseCode(answer.Code), got, code, next, end)
+		response := c.call(pullRequest("T", 0, from))
+		if got := [...]int64{number(t, response, "nextBeginOffset"), number(t, response, "maxOffset")}; remoting.ResponseCode(response.Code) != code || got != [...]int64{next, end} {
+			t.Errorf("from %d: %v, next and end are %d, want %v, %d, %d", from, remoting.ResponseCode(response.Code), got, code, next, end)
 		}
 	}
 	write(7)                                                          // 1
@@ -51,8 +51,8 @@ func TestPullsSeeCommittedMessages(t *testing.T) {
 	held := waiting.start(pullRequest("T", 0, 1, with("sysFlag", "6"), with("suspendTimeoutMillis", "300000")))
 	end(8, true)  // 4: after an open transaction, so not visible yet
 	end(7, false) // 5
-	if answer := waiting.answer(held); remoting.ResponseCode(answer.Code) != remoting.Success {
-		t.Errorf("a pull that waited for the end: %v %s", remoting.ResponseCode(answer.Code), answer.Remark)
+	if response := waiting.await(held); remoting.ResponseCode(response.Code) != remoting.Success {
+		t.Errorf("a pull that waited for the end: %v %s", remoting.ResponseCode(response.Code), response.Remark)
 	}
 	pulled(1, remoting.Success, 6, 6)
 	pulled(4, remoting.PullRetryImmediately, 6, 6) // only transaction markers, which the consumer skips

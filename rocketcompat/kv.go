@@ -36,7 +36,7 @@ func (k kvKey) record() string { return kvRecords + k.namespace + "\x00" + k.key
 func (k kvKey) check() error {
 	for _, name := range []string{k.namespace, k.key} {
 		if name == "" || len(name) > maxKVName || strings.ContainsRune(name, 0) {
-			return refuse(remoting.InvalidParameter, "invalid KV config %q of namespace %q: names must have 1 to %d bytes and contain no NUL",
+			return reject(remoting.InvalidParameter, "invalid KV config %q of namespace %q: names must have 1 to %d bytes and contain no NUL",
 				clip(k.key), clip(k.namespace), maxKVName)
 		}
 	}
@@ -49,9 +49,9 @@ func kvKeyOf(fields *remoting.FieldReader) kvKey {
 
 // ofKVs returns the broker that stores the name server state.
 func ofKVs(r *request) (Endpoint, string) {
-	via := r.via()
-	via.Shard = r.front.cluster.Image().Slot(kvSlot)
-	return via, ""
+	endpoint := r.endpoint()
+	endpoint.Shard = r.front.cluster.Image().Slot(kvSlot)
+	return endpoint, ""
 }
 
 // putKV serves PUT_KV_CONFIG (the name server's class DefaultRequestProcessor, like the other requests in this file).
@@ -65,7 +65,7 @@ func putKV(ctx context.Context, r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	if value == "" || len(value) > maxKVValue {
-		return r.failure(refuse(remoting.InvalidParameter, "KV config %q: the value has %d bytes; it must have 1 to %d", k.key, len(value), maxKVValue))
+		return r.failure(reject(remoting.InvalidParameter, "KV config %q: the value has %d bytes; it must have 1 to %d", k.key, len(value), maxKVValue))
 	}
 	store, err := r.front.coordinator(kvSlot)
 	if err != nil {
@@ -77,7 +77,7 @@ func putKV(ctx context.Context, r *request) *remoting.Command {
 			return r.failure(err)
 		}
 		if n >= maxKVs {
-			return r.failure(refuse(remoting.SystemBusy, "there are %d KV configs, the limit is %d", n, maxKVs))
+			return r.failure(reject(remoting.SystemBusy, "there are %d KV configs, the limit is %d", n, maxKVs))
 		}
 	}
 	change := rocketcore.NewChange(0)
@@ -98,7 +98,7 @@ func getKV(ctx context.Context, r *request) *remoting.Command {
 	}
 	value, ok := store.State(k.record())
 	if !ok {
-		return r.failure(refuse(remoting.QueryNotFound, "namespace %q has no config %q", clip(k.namespace), clip(k.key)))
+		return r.failure(reject(remoting.QueryNotFound, "namespace %q has no config %q", clip(k.namespace), clip(k.key)))
 	}
 	return r.ok().Field("value", string(value))
 }
@@ -136,7 +136,7 @@ func listKVs(ctx context.Context, r *request) *remoting.Command {
 		return nil
 	})
 	if err == nil && len(table) == 0 {
-		err = refuse(remoting.QueryNotFound, "there are no KV configs of namespace %q", clip(namespace))
+		err = reject(remoting.QueryNotFound, "there are no KV configs of namespace %q", clip(namespace))
 	}
 	return r.body(remoting.EncodeBody(remoting.KVTable{Table: table}), err)
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // resolvedQueue is a queue with its topic, shard and store.
-type place struct {
+type resolvedQueue struct {
 	topic *image.Topic
 	shard *image.Shard
 	store *rocketcore.Store
@@ -23,27 +23,27 @@ func (f *Front) topic(img *image.Image, name string) (*image.Topic, error) {
 	if t, ok := f.resolve(img, name); ok {
 		return t, nil
 	}
-	sentence := controller.UnknownTopic(img, clip(name)).Error()
+	remark := controller.UnknownTopic(img, clip(name)).Error()
 	switch {
 	case f.options().AutoCreate:
-	case strings.HasSuffix(sentence, "?"):
-		sentence += " auto-create is off (auto.create.topics.enable)"
+	case strings.HasSuffix(remark, "?"):
+		remark += " auto-create is off (auto.create.topics.enable)"
 	default:
-		sentence += "; auto-create is off (auto.create.topics.enable)"
+		remark += "; auto-create is off (auto.create.topics.enable)"
 	}
-	return nil, refuse(remoting.TopicNotExist, "%s", sentence)
+	return nil, reject(remoting.TopicNotExist, "%s", remark)
 }
 
 // shard returns a request's target shard: by broker name if the request has a known one, otherwise by the port on which
 // it arrived.
-func (f *Front) shard(img *image.Image, via Endpoint, broker string) (*image.Shard, error) {
+func (f *Front) shard(img *image.Image, endpoint Endpoint, broker string) (*image.Shard, error) {
 	if broker != "" {
 		if s, ok := img.ShardByName(broker); ok {
 			return s, nil
 		}
 	}
-	if via.Shard != image.NoShard {
-		if s, ok := img.Shard(via.Shard); ok {
+	if endpoint.Shard != image.NoShard {
+		if s, ok := img.Shard(endpoint.Shard); ok {
 			return s, nil
 		}
 	}
@@ -52,7 +52,7 @@ func (f *Front) shard(img *image.Image, via Endpoint, broker string) (*image.Sha
 			return s, nil
 		}
 	}
-	return nil, refuse(remoting.ServiceNotAvailable, "this node leads no broker; refresh routes")
+	return nil, reject(remoting.ServiceNotAvailable, "this node leads no broker; refresh routes")
 }
 
 // leads reports whether this node leads a shard. Until a leader is reported, the node of the first replica counts as
@@ -70,7 +70,7 @@ func leaderOf(s *image.Shard) image.NodeID {
 func (f *Front) storeOf(img *image.Image, s *image.Shard) (*rocketcore.Store, error) {
 	store, ok := f.cluster.Store(s.ID)
 	if !ok || !f.leads(s) {
-		return nil, refuse(remoting.ServiceNotAvailable, "broker %q is led by node %d; refresh routes (epoch %d)",
+		return nil, reject(remoting.ServiceNotAvailable, "broker %q is led by node %d; refresh routes (epoch %d)",
 			s.Name, leaderOf(s), img.Version())
 	}
 	return store, nil
@@ -78,8 +78,8 @@ func (f *Front) storeOf(img *image.Image, s *image.Shard) (*rocketcore.Store, er
 
 // led returns a request's target shard and its store, or an error unless this node leads it. broker is "" if the
 // request names none.
-func (f *Front) led(img *image.Image, via Endpoint, broker string) (*image.Shard, *rocketcore.Store, error) {
-	s, err := f.shard(img, via, broker)
+func (f *Front) led(img *image.Image, endpoint Endpoint, broker string) (*image.Shard, *rocketcore.Store, error) {
+	s, err := f.shard(img, endpoint, broker)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -88,32 +88,32 @@ func (f *Front) led(img *image.Image, via Endpoint, broker string) (*image.Shard
 }
 
 // find resolves a queue of a topic on a request's target shard, which this node must lead.
-func (f *Front) find(img *image.Image, via Endpoint, topic, broker string, queueID int32) (place, error) {
+func (f *Front) find(img *image.Image, endpoint Endpoint, topic, broker string, queueID int32) (resolvedQueue, error) {
 	t, err := f.topic(img, topic)
 	if err != nil {
-		return place{}, err
+		return resolvedQueue{}, err
 	}
-	s, err := f.shard(img, via, broker)
+	s, err := f.shard(img, endpoint, broker)
 	if err != nil {
-		return place{}, err
+		return resolvedQueue{}, err
 	}
 	number, ok := t.Partition(s.ID, queueID)
 	if !ok || len(t.Configs) > 0 && int(queueID) >= shapeOf(t, s).named() {
-		return place{}, noQueue(t, s, queueID)
+		return resolvedQueue{}, noQueue(t, s, queueID)
 	}
 	store, err := f.storeOf(img, s)
 	if err != nil {
-		return place{}, err
+		return resolvedQueue{}, err
 	}
-	return place{t, s, store, message.Queue{Topic: message.TopicID(t.ID), Number: number}}, nil
+	return resolvedQueue{t, s, store, message.Queue{Topic: message.TopicID(t.ID), Number: number}}, nil
 }
 
 // noQueue returns the error for an unknown queue id on a broker. If the broker lacks the topic entirely, the code makes
 // producers retry on another broker.
 func noQueue(t *image.Topic, s *image.Shard, queueID int32) error {
 	if !controller.ServedOn(t, s) {
-		return refuse(remoting.TopicNotExist, "topic %q is not on broker %q; refresh routes", t.Name, s.Name)
+		return reject(remoting.TopicNotExist, "topic %q is not on broker %q; refresh routes", t.Name, s.Name)
 	}
-	return refuse(remoting.InvalidParameter, "topic %q has queues 0 to %d on broker %q, there is no queue %d",
+	return reject(remoting.InvalidParameter, "topic %q has queues 0 to %d on broker %q, there is no queue %d",
 		t.Name, shapeOf(t, s).named()-1, s.Name, queueID)
 }

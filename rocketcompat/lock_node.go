@@ -11,7 +11,7 @@ import (
 // lockNode implements lockHost for this node.
 type lockNode struct {
 	*Front
-	LockKeeper
+	LockCoordinator
 }
 
 func (n lockNode) replicas(yield func(image.ShardID, lockStore) bool) {
@@ -27,6 +27,6 @@ func (n lockNode) coordinates(group string) image.ShardID { return n.cluster.Ima
 // noLocks is for a front without coordinators.
 type noLocks struct{}
 
-func (noLocks) AskLocks(context.Context, string, *group.LockRequest) ([]group.QueueLock, error) {
-	return nil, refuse(remoting.SystemError, "queue locks are unavailable: this node has no group coordinators")
+func (noLocks) RequestLocks(context.Context, string, *group.LockRequest) ([]group.QueueLock, error) {
+	return nil, reject(remoting.SystemError, "queue locks are unavailable: this node has no group coordinators")
 }

@@ -18,7 +18,7 @@ const lockWait = 3 * time.Second
 // node are omitted.
 func lockQueues(ctx context.Context, r *request) *remoting.Command {
 	locked := []remoting.MessageQueue{}
-	err := r.eachLocked(ctx, func(ctx context.Context, p *locksAsked) error {
+	err := r.eachLocked(ctx, func(ctx context.Context, p *shardLockRequest) error {
 		granted, err := r.front.locks.lock(ctx, p.locks, p.group, p.ids, p.holder)
 		if err != nil {
 			return err
@@ -39,13 +39,13 @@ func lockQueues(ctx context.Context, r *request) *remoting.Command {
 
 // unlockQueues serves UNLOCK_BATCH_MQ: it releases a client's locks before they expire.
 func unlockQueues(ctx context.Context, r *request) *remoting.Command {
-	return r.done(r.eachLocked(ctx, func(ctx context.Context, p *locksAsked) error {
+	return r.done(r.eachLocked(ctx, func(ctx context.Context, p *shardLockRequest) error {
 		return r.front.locks.unlock(ctx, p.locks, p.group, p.ids, p.holder)
 	}))
 }
 
 // shardLockRequest is the part of a lock request that concerns one shard.
-type locksAsked struct {
+type shardLockRequest struct {
 	store  *rocketcore.Store
 	locks  *shardLocks
 	group  string
@@ -55,30 +55,30 @@ type locksAsked struct {
 }
 
 // eachLocked calls do for each shard that has some of the queues that a request names.
-func (r *request) eachLocked(ctx context.Context, do func(context.Context, *locksAsked) error) error {
-	asked, err := remoting.DecodeQueueLocks(r.Body)
+func (r *request) eachLocked(ctx context.Context, do func(context.Context, *shardLockRequest) error) error {
+	req, err := remoting.DecodeQueueLocks(r.Body)
 	if err != nil {
 		return err
 	}
-	if err := checkGroup(asked.Group); err != nil {
+	if err := checkGroup(req.Group); err != nil {
 		return err
 	}
-	if n := len(asked.ClientID); n == 0 || n > maxClientID {
-		return refuse(remoting.InvalidParameter, "lock request has a client id of %d bytes; it must have 1 to %d", n, maxClientID)
+	if n := len(req.ClientID); n == 0 || n > maxClientID {
+		return reject(remoting.InvalidParameter, "lock request has a client id of %d bytes; it must have 1 to %d", n, maxClientID)
 	}
 	ctx, cancel := context.WithTimeout(ctx, lockWait)
 	defer cancel()
-	by := holder{asked.ClientID, r.holder()}
-	f, img, via := r.front, r.front.cluster.Image(), r.via()
-	shards, order := map[image.ShardID]*locksAsked{}, []image.ShardID(nil)
-	for _, q := range asked.Queues {
-		at, err := f.find(img, via, q.Topic, q.Broker, q.QueueID)
+	by := holder{req.ClientID, r.holder()}
+	f, img, endpoint := r.front, r.front.cluster.Image(), r.endpoint()
+	shards, order := map[image.ShardID]*shardLockRequest{}, []image.ShardID(nil)
+	for _, q := range req.Queues {
+		at, err := f.find(img, endpoint, q.Topic, q.Broker, q.QueueID)
 		if err != nil {
 			continue
 		}
 		p := shards[at.shard.ID]
 		if p == nil {
-			p = &locksAsked{store: at.store, group: asked.Group, holder: by}
+			p = &shardLockRequest{store: at.store, group: req.Group, holder: by}
 			shards[at.shard.ID] = p
 			order = append(order, at.shard.ID)
 		}

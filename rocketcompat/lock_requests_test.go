@@ -25,14 +25,14 @@ func lockRequest(code remoting.RequestCode, client, group string, queues ...int)
 }
 
 // locked returns the queues that a response grants.
-func locked(t *testing.T, answer *remoting.Command) []int {
+func locked(t *testing.T, response *remoting.Command) []int {
 	t.Helper()
-	wantCode(t, answer, remoting.Success)
+	wantCode(t, response, remoting.Success)
 	var granted struct {
 		Queues []remoting.MessageQueue `json:"lockOKMQSet"`
 	}
-	if err := json.Unmarshal(answer.Body, &granted); err != nil || granted.Queues == nil {
-		t.Fatalf("%s: %v", answer.Body, err)
+	if err := json.Unmarshal(response.Body, &granted); err != nil || granted.Queues == nil {
+		t.Fatalf("%s: %v", response.Body, err)
 	}
 	ids := []int{}
 	for _, q := range granted.Queues {
@@ -44,9 +44,9 @@ func locked(t *testing.T, answer *remoting.Command) []int {
 	return ids
 }
 
-func wantLocked(t *testing.T, answer *remoting.Command, want ...int) {
+func wantLocked(t *testing.T, response *remoting.Command, want ...int) {
 	t.Helper()
-	if got := locked(t, answer); !slices.Equal(got, want) {
+	if got := locked(t, response); !slices.Equal(got, want) {
 		t.Errorf("granted %v, want %v", got, want)
 	}
 }
@@ -91,12 +91,12 @@ func TestHeartbeatsWithoutSubscriptions(t *testing.T) {
 		r.Body = fmt.Appendf(nil, `{"clientID":"a@1","consumerDataSet":[{"groupName":"cg","consumeType":"CONSUME_PASSIVELY","messageModel":"CLUSTERING",`+
 			`"consumeFromWhere":"CONSUME_FROM_LAST_OFFSET","subscriptionDataSet":[%s]}],"producerDataSet":[],"heartbeatFingerprint":%d,"withoutSub":%v}`,
 			subscriptions, print, without)
-		answer := c.call(r)
-		wantCode(t, answer, remoting.Success)
-		if field(t, answer, "IS_SUPPORT_HEART_BEAT_V2") != "true" {
+		response := c.call(r)
+		wantCode(t, response, remoting.Success)
+		if field(t, response, "IS_SUPPORT_HEART_BEAT_V2") != "true" {
 			t.Error("version 2 is not announced")
 		}
-		return field(t, answer, "IS_SUB_CHANGE") == "true"
+		return field(t, response, "IS_SUB_CHANGE") == "true"
 	}
 	pullCode := func(c *testClient) remoting.ResponseCode {
 		return remoting.ResponseCode(c.call(pullRequest("T", 0, 0, with("sysFlag", "0"))).Code)

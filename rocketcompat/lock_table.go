@@ -32,7 +32,7 @@ type holder struct {
 }
 
 // free reports whether a queue can be granted to h. connected reports whether a session is still open.
-func (t lockTable) free(q message.Queue, h holder, now time.Time, lives func(Session) bool) bool {
+func (t lockTable) free(q message.Queue, h holder, now time.Time, connected func(Session) bool) bool {
 	l, held := t[q]
 	switch {
 	case !held || !now.Before(l.until):
@@ -40,16 +40,16 @@ func (t lockTable) free(q message.Queue, h holder, now time.Time, lives func(Ses
 	case l.client != h.client:
 		return false
 	}
-	return l.session == nil || l.session == h.session || !lives(l.session)
+	return l.session == nil || l.session == h.session || !connected(l.session)
 }
 
 // take grants h the queues that are free or already its own. It returns them, the resulting table, and whether the
 // persisted part of the table changed.
-func (t lockTable) take(queues []message.Queue, h holder, now time.Time, term time.Duration, lives func(Session) bool) (granted []message.Queue, next lockTable, changed bool) {
+func (t lockTable) take(queues []message.Queue, h holder, now time.Time, term time.Duration, connected func(Session) bool) (granted []message.Queue, next lockTable, changed bool) {
 	next = t.unexpired(now)
 	changed = len(next) != len(t)
 	for _, q := range queues {
-		if !next.free(q, h, now, lives) {
+		if !next.free(q, h, now, connected) {
 			continue
 		}
 		changed = changed || next[q].client != h.client
@@ -60,10 +60,10 @@ func (t lockTable) take(queues []message.Queue, h holder, now time.Time, term ti
 }
 
 // release releases the given queues if h holds them.
-func (t lockTable) release(queues []message.Queue, h holder, now time.Time, lives func(Session) bool) (next lockTable, changed bool) {
+func (t lockTable) release(queues []message.Queue, h holder, now time.Time, connected func(Session) bool) (next lockTable, changed bool) {
 	next = t.unexpired(now)
 	for _, q := range queues {
-		if _, held := next[q]; held && next.free(q, h, now, lives) {
+		if _, held := next[q]; held && next.free(q, h, now, connected) {
 			delete(next, q)
 		}
 	}

@@ -18,7 +18,7 @@ func TestLockTable(t *testing.T) {
 	now, table := time.Unix(1000, 0), lockTable{}
 	a, twin, again, b := holder{"a", one}, holder{"a", two}, holder{"a", &fakeSession{name: "again"}}, holder{"b", other}
 	steps := []struct {
-		what    string
+		name    string
 		after   time.Duration
 		die     Session
 		caller  holder
@@ -27,18 +27,18 @@ func TestLockTable(t *testing.T) {
 		granted []int32 // expected result of a lock step
 		changed bool    // the persisted state changed
 	}{
-		{what: "a takes two", caller: a, queues: []int32{0, 1}, granted: []int32{0, 1}, changed: true},
-		{what: "a renews", caller: a, queues: []int32{0, 1}, granted: []int32{0, 1}},
-		{what: "b gets what is left", caller: b, queues: []int32{1, 2}, granted: []int32{2}, changed: true},
-		{what: "b can't release what is a's", caller: b, release: true, queues: []int32{0, 1}},
-		{what: "who is called like a is not a", caller: twin, queues: []int32{0}},
-		{what: "a reconnects", die: one, caller: again, queues: []int32{0}, granted: []int32{0}},
-		{what: "b waits a's time", after: 59 * time.Second, caller: b, queues: []int32{0, 2}, granted: []int32{2}},
-		{what: "what a did not renew is free", after: time.Second, caller: b, queues: []int32{1}, granted: []int32{1}, changed: true},
-		{what: "so is the rest", caller: b, queues: []int32{0}, granted: []int32{0}, changed: true},
-		{what: "b releases", caller: b, release: true, queues: []int32{0, 1, 2}, changed: true},
-		{what: "a takes over", caller: again, queues: []int32{2}, granted: []int32{2}, changed: true},
-		{what: "time alone changes what is stored", after: time.Hour, caller: b, release: true, changed: true},
+		{name: "a takes two", caller: a, queues: []int32{0, 1}, granted: []int32{0, 1}, changed: true},
+		{name: "a renews", caller: a, queues: []int32{0, 1}, granted: []int32{0, 1}},
+		{name: "b gets what is left", caller: b, queues: []int32{1, 2}, granted: []int32{2}, changed: true},
+		{name: "b can't release what is a's", caller: b, release: true, queues: []int32{0, 1}},
+		{name: "who is called like a is not a", caller: twin, queues: []int32{0}},
+		{name: "a reconnects", die: one, caller: again, queues: []int32{0}, granted: []int32{0}},
+		{name: "b waits a's time", after: 59 * time.Second, caller: b, queues: []int32{0, 2}, granted: []int32{2}},
+		{name: "what a did not renew is free", after: time.Second, caller: b, queues: []int32{1}, granted: []int32{1}, changed: true},
+		{name: "so is the rest", caller: b, queues: []int32{0}, granted: []int32{0}, changed: true},
+		{name: "b releases", caller: b, release: true, queues: []int32{0, 1, 2}, changed: true},
+		{name: "a takes over", caller: again, queues: []int32{2}, granted: []int32{2}, changed: true},
+		{name: "time alone changes what is stored", after: time.Hour, caller: b, release: true, changed: true},
 	}
 	for _, step := range steps {
 		now = now.Add(step.after)
@@ -61,7 +61,7 @@ func TestLockTable(t *testing.T) {
 			}
 		}
 		if !slices.Equal(granted, step.granted) || changed != step.changed {
-			t.Errorf("%s: granted %v, changed %v; want %v, %v", step.what, granted, changed, step.granted, step.changed)
+			t.Errorf("%s: granted %v, changed %v; want %v, %v", step.name, granted, changed, step.granted, step.changed)
 		}
 	}
 	if len(table) != 0 {

@@ -10,24 +10,24 @@ import (
 // at their next rebalance, up to 20 s later. To avoid leaving a queue idle that long, the group is told to rebalance as
 // soon as one of these queues is free: released, or expired because its holder died or dropped it silently, as
 // rocketmq-client-go does.
-type waitForLock struct {
+type lockWaiter struct {
 	queues map[message.Queue]struct{}
 	alarm  *time.Timer // fires when the first of these locks expires
 }
 
 // waitFor adds denied queues to a group's lockWaiter.
-func (l *locks) refused(s *shardLocks, name string, queues []message.Queue) {
+func (l *locks) waitFor(s *shardLocks, name string, queues []message.Queue) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	w := s.waits[name]
 	if w == nil {
-		w = &waitForLock{queues: map[message.Queue]struct{}{}, alarm: time.AfterFunc(l.options().LockExpiry, func() { l.freed(s, name) })}
+		w = &lockWaiter{queues: map[message.Queue]struct{}{}, alarm: time.AfterFunc(l.options().LockExpiry, func() { l.freed(s, name) })}
 		s.waits[name] = w
 	}
 	for _, q := range queues {
 		w.queues[q] = struct{}{}
 	}
-	w.alarm.Reset(s.left(name, w, l.now())) // fires immediately if a lock was released in the meantime
+	w.alarm.Reset(s.untilFirstExpiry(name, w, l.now())) // fires immediately if a lock was released in the meantime
 }
 
 // freed notifies a group if one of the queues that it waits for is free, and otherwise resets the timer.
@@ -35,7 +35,7 @@ func (l *locks) freed(s *shardLocks, name string) {
 	s.mu.Lock()
 	free := false
 	if w := s.waits[name]; w != nil {
-		left := s.left(name, w, l.now())
+		left := s.untilFirstExpiry(name, w, l.now())
 		if free = left <= 0; free {
 			w.alarm.Stop()
 			delete(s.waits, name)
@@ -45,12 +45,12 @@ func (l *locks) freed(s *shardLocks, name string) {
 	}
 	s.mu.Unlock()
 	if free {
-		l.tell(name)
+		l.notify(name)
 	}
 }
 
 // untilFirstExpiry returns the time until the first lock that a group waits for expires. The caller must hold mu.
-func (s *shardLocks) left(name string, w *waitForLock, now time.Time) time.Duration {
+func (s *shardLocks) untilFirstExpiry(name string, w *lockWaiter, now time.Time) time.Duration {
 	table := lockTable{}
 	if g := s.groups[name]; g != nil {
 		table = g.table

@@ -24,20 +24,20 @@ import (
 //   - A new leader gives every lock a full term. No lock is granted unless a majority of the shard's replicas confirmed
 //     this node's leadership less than a third of a term ago.
 type locks struct {
-	home lockHome
+	host lockHost
 	now  func() time.Time
 	// options supplies the lock expiry and the per-shard lock limit.
 	options func() *Options
 	live    func(Session) bool
-	tell    func(group string) // tells the group to rebalance
+	notify  func(group string) // tells the group to rebalance
 
 	mu     sync.Mutex
 	shards map[image.ShardID]*shardLocks // guarded by mu
 }
 
 // lockHost is the node on which locks are granted. Tests use a fake.
-type lockHome interface {
-	LockKeeper
+type lockHost interface {
+	LockCoordinator
 	// replicas yields the replicas of shards that this node has.
 	replicas(yield func(image.ShardID, lockStore) bool)
 	// coordinates returns the shard that coordinates a group.
@@ -49,10 +49,10 @@ type lockHome interface {
 }
 
 // LockCoordinator sends queue lock decisions to group coordinators. Package broker implements it.
-type LockKeeper interface {
+type LockCoordinator interface {
 	// RequestLocks sends a request to a group's coordinator, on any node, and waits for a coordinator until ctx is
 	// done. After an error, the request may have been applied or may still be applied.
-	AskLocks(ctx context.Context, name string, r *group.LockRequest) ([]group.QueueLock, error)
+	RequestLocks(ctx context.Context, name string, r *group.LockRequest) ([]group.QueueLock, error)
 }
 
 // lockStore is a replica of a shard.
@@ -70,12 +70,12 @@ type shardLocks struct {
 	store      lockStore
 	leadership uint64
 
-	mu     sync.Mutex // guards the fields below; acquired before clients.mu
-	proven time.Time  // a majority confirmed leadership at or after this time
-	told   uint64     // sequence number of requests to coordinators
-	groups map[string]*groupLocks
-	waits  map[string]*waitForLock // by group
-	held   int                     // locks in all tables
+	mu        sync.Mutex // guards the fields below; acquired before clients.mu
+	confirmed time.Time  // a majority confirmed leadership at or after this time
+	sequence  uint64     // sequence number of requests to coordinators
+	groups    map[string]*groupLocks
+	waits     map[string]*lockWaiter // by group
+	held      int                    // locks in all tables
 }
 
 // groupLocks holds one group's locks. turn holds a token while no change is in progress; renewals do not take it. All
@@ -86,11 +86,11 @@ type groupLocks struct {
 	table   lockTable // copy-on-write, except for renewals
 	read    bool      // the table has been loaded from the coordinator
 	unsure  bool      // the coordinator may have locks that are not in the table
-	old     bool      // the queues' shard may have a legacy record; see legacy_locks.go
+	legacy  bool      // the queues' shard may have a legacy record; see legacy_locks.go
 }
 
-func newLocks(home lockHome, options func() *Options, now func() time.Time, live func(Session) bool, tell func(group string)) *locks {
-	return &locks{home: home, now: now, options: options, live: live, tell: tell, shards: map[image.ShardID]*shardLocks{}}
+func newLocks(host lockHost, options func() *Options, now func() time.Time, live func(Session) bool, notify func(group string)) *locks {
+	return &locks{host: host, now: now, options: options, live: live, notify: notify, shards: map[image.ShardID]*shardLocks{}}
 }
 
 // of returns the locks of a shard that this node leads.
@@ -105,12 +105,12 @@ func (l *locks) of(ctx context.Context, id image.ShardID, store lockStore) (*sha
 	if s != nil && s.store == store && s.leadership == leadership {
 		return s, nil
 	}
-	begun := &shardLocks{id: id, store: store, leadership: leadership, groups: map[string]*groupLocks{}, waits: map[string]*waitForLock{}}
-	if err := l.prove(ctx, begun, 0); err != nil {
+	begun := &shardLocks{id: id, store: store, leadership: leadership, groups: map[string]*groupLocks{}, waits: map[string]*lockWaiter{}}
+	if err := l.confirmLeadership(ctx, begun, 0); err != nil {
 		return nil, err
 	}
-	if l.home.oldNodes() {
-		if err := l.home.awaitMetadata(ctx); err != nil {
+	if l.host.oldNodes() {
+		if err := l.host.awaitMetadata(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -125,10 +125,10 @@ func (l *locks) of(ctx context.Context, id image.ShardID, store lockStore) (*sha
 
 // confirmLeadership verifies that this node led the shard at some time within the last maxAge or, if maxAge is 0, after
 // the call began.
-func (l *locks) prove(ctx context.Context, s *shardLocks, while time.Duration) error {
+func (l *locks) confirmLeadership(ctx context.Context, s *shardLocks, maxAge time.Duration) error {
 	begin := l.now()
 	s.mu.Lock()
-	proven := begin.Sub(s.proven) < while
+	proven := begin.Sub(s.confirmed) < maxAge
 	s.mu.Unlock()
 	if proven {
 		return nil
@@ -141,8 +141,8 @@ func (l *locks) prove(ctx context.Context, s *shardLocks, while time.Duration) e
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if begin.After(s.proven) {
-		s.proven = begin
+	if begin.After(s.confirmed) {
+		s.confirmed = begin
 	}
 	return nil
 }
@@ -155,7 +155,7 @@ const renewedWait = 500 * time.Millisecond
 // coordinator.
 func (l *locks) lock(ctx context.Context, s *shardLocks, name string, queues []message.Queue, h holder) ([]message.Queue, error) {
 	term := l.options().LockExpiry
-	if err := l.prove(ctx, s, term/3); err != nil {
+	if err := l.confirmLeadership(ctx, s, term/3); err != nil {
 		return nil, err
 	}
 	has, open := s.renew(name, queues, h, l.now(), term, l.live)
@@ -176,7 +176,7 @@ func (l *locks) lock(ctx context.Context, s *shardLocks, name string, queues []m
 		}
 	}
 	if len(has) < len(queues) {
-		l.refused(s, name, slices.DeleteFunc(slices.Clone(queues), func(q message.Queue) bool { return slices.Contains(has, q) }))
+		l.waitFor(s, name, slices.DeleteFunc(slices.Clone(queues), func(q message.Queue) bool { return slices.Contains(has, q) }))
 	}
 	return has, nil
 }
@@ -209,7 +209,7 @@ func (l *locks) take(ctx context.Context, s *shardLocks, name string, queues []m
 		var changed bool
 		granted, next, changed = t.take(queues, h, l.now(), term, l.live)
 		if s.held-len(t)+len(next) > l.options().MaxLocks {
-			return t, false, refuse(remoting.SystemBusy, "the broker holds %d queue locks, the limit is %d", s.held, l.options().MaxLocks)
+			return t, false, reject(remoting.SystemBusy, "the broker holds %d queue locks, the limit is %d", s.held, l.options().MaxLocks)
 		}
 		return next, changed, nil
 	})
@@ -241,7 +241,7 @@ func (l *locks) change(ctx context.Context, s *shardLocks, name string, decide f
 	}
 	s.mu.Lock()
 	next, changed, err := decide(g.table)
-	changed = changed || g.unsure || g.old && !l.home.oldNodes()
+	changed = changed || g.unsure || g.legacy && !l.host.oldNodes()
 	if err == nil && changed {
 		s.replace(g, g.table.common(next))
 		g.unsure = true
@@ -250,10 +250,10 @@ func (l *locks) change(ctx context.Context, s *shardLocks, name string, decide f
 	if err != nil || !changed {
 		return err
 	}
-	if err := l.keep(ctx, s, name, g, next); err != nil {
+	if err := l.persist(ctx, s, name, g, next); err != nil {
 		return err
 	}
-	if err := l.prove(ctx, s, 0); err != nil {
+	if err := l.confirmLeadership(ctx, s, 0); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -303,9 +303,9 @@ func (l *locks) read(ctx context.Context, s *shardLocks, name string, g *groupLo
 	if g.read {
 		return nil
 	}
-	kept, old, err := s.readOld(name, l.home.oldNodes())
+	kept, old, err := s.readLegacy(name, l.host.oldNodes())
 	if err == nil && !old {
-		kept, err = l.ask(ctx, s, name, &group.LockRequest{Read: true})
+		kept, err = l.callCoordinator(ctx, s, name, &group.LockRequest{Read: true})
 	}
 	if err != nil {
 		return err
@@ -314,33 +314,33 @@ func (l *locks) read(ctx context.Context, s *shardLocks, name string, g *groupLo
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.replace(g, t)
-	g.read, g.old = true, old
+	g.read, g.legacy = true, old
 	return nil
 }
 
 // persist stores a group's locks on its coordinator.
-func (l *locks) keep(ctx context.Context, s *shardLocks, name string, g *groupLocks, t lockTable) error {
-	if l.home.oldNodes() {
-		return s.keepOld(ctx, name, t.list())
+func (l *locks) persist(ctx context.Context, s *shardLocks, name string, g *groupLocks, t lockTable) error {
+	if l.host.oldNodes() {
+		return s.persistLegacy(ctx, name, t.list())
 	}
-	if _, err := l.ask(ctx, s, name, &group.LockRequest{ShardLocks: group.ShardLocks{Locks: t.list()}}); err != nil || !g.old {
+	if _, err := l.callCoordinator(ctx, s, name, &group.LockRequest{ShardLocks: group.ShardLocks{Locks: t.list()}}); err != nil || !g.legacy {
 		return err
 	}
-	if err := s.keepOld(ctx, name, nil); err != nil {
+	if err := s.persistLegacy(ctx, name, nil); err != nil {
 		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	g.old = false
+	g.legacy = false
 	return nil
 }
 
-func (l *locks) ask(ctx context.Context, s *shardLocks, name string, r *group.LockRequest) ([]group.QueueLock, error) {
+func (l *locks) callCoordinator(ctx context.Context, s *shardLocks, name string, r *group.LockRequest) ([]group.QueueLock, error) {
 	s.mu.Lock()
-	s.told++
-	r.Shard, r.Term, r.Number = int32(s.id), s.leadership, s.told
+	s.sequence++
+	r.Shard, r.Term, r.Number = int32(s.id), s.leadership, s.sequence
 	s.mu.Unlock()
-	return l.home.AskLocks(ctx, name, r)
+	return l.host.RequestLocks(ctx, name, r)
 }
 
 // busy reports whether a group holds any lock on a shard. If no lock has been requested in this leader term, the local
@@ -353,11 +353,11 @@ func (l *locks) busy(ctx context.Context, id image.ShardID, store lockStore, nam
 	if busy, known := s.busy(name, l.now()); known {
 		return busy, nil
 	}
-	if _, found := store.State(oldLockRecords + name); found {
+	if _, found := store.State(legacyLockRecords + name); found {
 		return true, nil
 	}
-	for shard, replica := range l.home.replicas {
-		if shard == l.home.coordinates(name) {
+	for shard, replica := range l.host.replicas {
+		if shard == l.host.coordinates(name) {
 			_, found := replica.State(group.LocksKey(int32(id), name))
 			return found, nil
 		}

@@ -46,10 +46,10 @@ type lockWorld struct {
 type lockWorldNode struct {
 	w *lockWorld
 	lockShard
-	upgraded bool
-	locks    *locks
-	asking   uint64 // term in which it is waiting for a coordinator while serving other requests; 0 if not waiting
-	hangs    bool
+	upgraded    bool
+	locks       *locks
+	waitingTerm uint64 // term in which it is waiting for a coordinator while serving other requests; 0 if not waiting
+	hangs       bool
 }
 
 type lockWorldCoordinator struct {
@@ -68,7 +68,7 @@ const (
 	worldQueues = 3
 	// memberTerm is how long a member consumes a queue after a lock is granted, and memberTimeout is its request
 	// timeout.
-	memberTerm, memberPatience = 30 * time.Second, 3 * time.Second
+	memberTerm, memberTimeout = 30 * time.Second, 3 * time.Second
 )
 
 func newLockWorld(seed uint64, upgraded bool) *lockWorld {
@@ -145,7 +145,7 @@ func (w *lockWorld) event() {
 	case n < 4:
 		w.elect(w.random.IntN(len(w.nodes)))
 	case n < 5:
-		if i := w.random.IntN(len(w.nodes)); w.nodes[i].asking == 0 && !w.nodes[i].hangs {
+		if i := w.random.IntN(len(w.nodes)); w.nodes[i].waitingTerm == 0 && !w.nodes[i].hangs {
 			w.restart(i)
 		}
 	case n < 8:
@@ -163,7 +163,7 @@ func (w *lockWorld) event() {
 		w.upgraded = w.upgraded || w.random.IntN(4) == 0
 		w.nodes[w.random.IntN(len(w.nodes))].upgraded = w.upgraded
 	case n < 24:
-		if n := w.nodes[w.random.IntN(len(w.nodes))]; !n.lost && n.asking == 0 && !n.hangs {
+		if n := w.nodes[w.random.IntN(len(w.nodes))]; !n.lost && n.waitingTerm == 0 && !n.hangs {
 			n.locks.sweep(context.Background())
 		}
 	case n < 26: // a member restarts with the same client id
@@ -199,12 +199,12 @@ func (m *lockWorldMember) step(w *lockWorld) {
 		m.node = w.random.IntN(len(w.nodes))
 	}
 	n := w.nodes[m.node]
-	if n.hangs || n.lost || n.asking != 0 && n.asking != n.term {
+	if n.hangs || n.lost || n.waitingTerm != 0 && n.waitingTerm != n.term {
 		return
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	if n.asking != 0 { // a request that would wait for the turn times out
+	if n.waitingTerm != 0 { // a request that would wait for the turn times out
 		cancel()
 	}
 	begin, session := w.now(), m.session
@@ -225,7 +225,7 @@ func (m *lockWorldMember) step(w *lockWorld) {
 		}
 	}
 	granted, err := n.locks.lock(ctx, s, "g", queues, m.holder)
-	if err != nil || w.now().Sub(begin) > memberPatience || m.session != session {
+	if err != nil || w.now().Sub(begin) > memberTimeout || m.session != session {
 		return
 	}
 	for _, q := range queues {
@@ -284,17 +284,17 @@ func (n *lockWorldNode) Coordinate(ctx context.Context, c *rocketcore.Change) er
 var errLostMessage = errors.New("the message is lost")
 
 // RequestLocks may or may not reach a coordinator.
-func (n *lockWorldNode) AskLocks(_ context.Context, name string, r *group.LockRequest) ([]group.QueueLock, error) {
-	w, was := n.w, n.asking
-	n.asking = n.term
-	defer func() { n.asking = was }()
+func (n *lockWorldNode) RequestLocks(_ context.Context, name string, r *group.LockRequest) ([]group.QueueLock, error) {
+	w, was := n.w, n.waitingTerm
+	n.waitingTerm = n.term
+	defer func() { n.waitingTerm = was }()
 	w.wait()
 	to := w.coordinating
 	if w.random.IntN(5) == 0 {
 		to = 1 - to
 	}
 	copied := *r
-	late := func() { _, _ = w.answer(to, name, copied) } // the caller has timed out
+	late := func() { _, _ = w.handle(to, name, copied) } // the caller has timed out
 	switch w.random.IntN(12) {
 	case 0:
 		return nil, errLostMessage
@@ -304,7 +304,7 @@ func (n *lockWorldNode) AskLocks(_ context.Context, name string, r *group.LockRe
 	case 2:
 		w.late = append(w.late, late) // duplicate delivery
 	}
-	kept, err := w.answer(to, name, copied)
+	kept, err := w.handle(to, name, copied)
 	w.wait()
 	if w.random.IntN(12) == 0 {
 		return nil, errLostMessage
@@ -313,7 +313,7 @@ func (n *lockWorldNode) AskLocks(_ context.Context, name string, r *group.LockRe
 }
 
 // handle processes a request on a coordinator, which must persist the change before it responds.
-func (w *lockWorld) answer(to int, name string, r group.LockRequest) ([]group.QueueLock, error) {
+func (w *lockWorld) handle(to int, name string, r group.LockRequest) ([]group.QueueLock, error) {
 	c := w.coordinators[to]
 	if c.term == 0 {
 		return nil, group.ErrNotCoordinator
@@ -329,7 +329,7 @@ func (w *lockWorld) answer(to int, name string, r group.LockRequest) ([]group.Qu
 		r.Term, r.Number = 1, w.number
 	}
 	o := group.Options{}.WithDefaults()
-	kept, step, err := c.tables.Ask(name, &r, &o)
+	kept, step, err := c.tables.Apply(name, &r, &o)
 	if err != nil {
 		return nil, err
 	}
@@ -354,7 +354,7 @@ func (w *lockWorld) play(events int) string {
 const lockEvents = 3000
 
 // No queue ever has two consumers, despite leader changes, coordinator changes, stalls and stale state.
-func TestLocksInABadWorld(t *testing.T) {
+func TestLocksAreExclusiveUnderFaults(t *testing.T) {
 	granted := 0
 	for seed := range uint64(100) {
 		w := newLockWorld(seed, seed%2 == 0)
@@ -373,7 +373,7 @@ func TestLocksInABadWorld(t *testing.T) {
 // With either safeguard disabled, two members do consume one queue. This shows that the previous test can detect
 // violations.
 func TestLocksNeedTheirSafeguards(t *testing.T) {
-	for what, remove := range map[string]func(w *lockWorld){
+	for description, remove := range map[string]func(w *lockWorld){
 		"the order of requests":       func(w *lockWorld) { w.noOrder = true },
 		"the proof that a node leads": func(w *lockWorld) { w.noProof = true },
 	} {
@@ -384,9 +384,9 @@ func TestLocksNeedTheirSafeguards(t *testing.T) {
 			bad = w.play(lockEvents)
 		}
 		if bad == "" {
-			t.Errorf("nobody misses %s", what)
+			t.Errorf("nobody misses %s", description)
 		} else {
-			t.Logf("without %s %s", what, bad)
+			t.Logf("without %s %s", description, bad)
 		}
 	}
 }

@@ -71,18 +71,18 @@ func (s *lockShard) do(step group.Step) {
 
 // lockBench is a fake node with a clock. It leads a shard of queues and the shard of the group coordinator.
 type lockBench struct {
-	t      *testing.T
-	shard  *lockShard
-	groups *lockShard
-	tables *group.LockTables // the coordinator's state
-	asked  int               // number of coordinator requests
-	fail   error             // error that the coordinator returns
-	unsure bool              // the coordinator applies the request despite the error
-	mixed  bool              // legacy nodes may be running
-	clock  atomic.Int64      // in ns; also read by the locks' timers
-	dead   map[Session]bool
-	told   chan string // groups that were told to rebalance
-	locks  *locks
+	t        *testing.T
+	shard    *lockShard
+	groups   *lockShard
+	tables   *group.LockTables // the coordinator's state
+	requests int               // number of coordinator requests
+	fail     error             // error that the coordinator returns
+	unsure   bool              // the coordinator applies the request despite the error
+	mixed    bool              // legacy nodes may be running
+	clock    atomic.Int64      // in ns; also read by the locks' timers
+	dead     map[Session]bool
+	notified chan string // groups that were told to rebalance
+	locks    *locks
 }
 
 const (
@@ -92,7 +92,7 @@ const (
 
 func newLockBench(t *testing.T) *lockBench {
 	b := &lockBench{t: t, shard: &lockShard{term: 1, records: map[string]string{}}, groups: &lockShard{term: 1, lost: true, records: map[string]string{}},
-		tables: group.NewLockTables(), dead: map[Session]bool{}, told: make(chan string, 10)}
+		tables: group.NewLockTables(), dead: map[Session]bool{}, notified: make(chan string, 10)}
 	b.pass(5000 * time.Second)
 	b.forget()
 	return b
@@ -106,13 +106,13 @@ func (b *lockBench) coordinates(string) image.ShardID    { return groupShard }
 func (b *lockBench) oldNodes() bool                      { return b.mixed }
 func (b *lockBench) awaitMetadata(context.Context) error { return nil }
 
-func (b *lockBench) AskLocks(_ context.Context, name string, r *group.LockRequest) ([]group.QueueLock, error) {
-	b.asked++
+func (b *lockBench) RequestLocks(_ context.Context, name string, r *group.LockRequest) ([]group.QueueLock, error) {
+	b.requests++
 	if b.fail != nil && !b.unsure {
 		return nil, b.fail
 	}
 	o := group.Options{}.WithDefaults()
-	kept, step, err := b.tables.Ask(name, r, &o)
+	kept, step, err := b.tables.Apply(name, r, &o)
 	if err == nil {
 		b.groups.do(step)
 		err = b.fail
@@ -130,7 +130,7 @@ func (b *lockBench) forget() {
 	b.locks = newLocks(b, func() *Options { return &o }, b.now, func(s Session) bool { return !b.dead[s] },
 		func(group string) {
 			select {
-			case b.told <- group:
+			case b.notified <- group:
 			default: // most tests do not read the channel
 			}
 		})
@@ -153,15 +153,15 @@ func (b *lockBench) unlock(group string, h holder, queues ...message.Queue) erro
 	return b.locks.unlock(context.Background(), s, group, queues, h)
 }
 
-func (b *lockBench) want(what string, got int, err error, want int) {
+func (b *lockBench) want(description string, got int, err error, want int) {
 	b.t.Helper()
 	if err != nil || got != want {
-		b.t.Errorf("%s: %d queues, %v; want %d", what, got, err, want)
+		b.t.Errorf("%s: %d queues, %v; want %d", description, got, err, want)
 	}
 }
 
 // Locks are persisted only when their holder changes, and survive a restart of the node that granted them.
-func TestLocksOutliveARestart(t *testing.T) {
+func TestLocksSurviveRestart(t *testing.T) {
 	b := newLockBench(t)
 	a, other := holder{"a", &fakeSession{name: "a"}}, holder{"b", &fakeSession{name: "b"}}
 	got, err := b.lock("g", a, lockQueue(0), lockQueue(1))
@@ -171,8 +171,8 @@ func TestLocksOutliveARestart(t *testing.T) {
 		got, err = b.lock("g", a, lockQueue(0), lockQueue(1))
 		b.want("a again", got, err, 2)
 	}
-	if b.asked != 2 {
-		t.Errorf("the coordinator was asked %d times, once for what there is and once to keep the locks would do", b.asked)
+	if b.requests != 2 {
+		t.Errorf("the coordinator was asked %d times, once for what there is and once to keep the locks would do", b.requests)
 	}
 	b.forget()
 	b.shard.term++
@@ -204,7 +204,7 @@ func TestLocksWithoutACoordinator(t *testing.T) {
 	got, err := b.lock("g", a, lockQueue(0), lockQueue(1))
 	b.want("a", got, err, 2)
 	b.fail = errors.New("there is no coordinator")
-	asked := b.asked
+	requests := b.requests
 	for range 5 {
 		b.pass(20 * time.Second)
 		got, err = b.lock("g", a, lockQueue(0), lockQueue(1))
@@ -216,8 +216,8 @@ func TestLocksWithoutACoordinator(t *testing.T) {
 	a.session = &fakeSession{name: "a again"}
 	got, err = b.lock("g", a, lockQueue(0), lockQueue(1))
 	b.want("a by another connection", got, err, 2)
-	if b.asked != asked {
-		t.Errorf("the coordinator was asked %d times", b.asked-asked)
+	if b.requests != requests {
+		t.Errorf("the coordinator was asked %d times", b.requests-requests)
 	}
 	got, err = b.lock("g", a, lockQueue(0), lockQueue(1), lockQueue(2))
 	b.want("a asks for more", got, err, 2)
@@ -245,7 +245,7 @@ func TestLocksWithoutACoordinator(t *testing.T) {
 }
 
 // A deposed leader grants no locks, and a lock whose write has an unknown outcome is not granted.
-func TestLocksThatCanNotBeStored(t *testing.T) {
+func TestUnpersistedLocksAreNotGranted(t *testing.T) {
 	b := newLockBench(t)
 	a, other := holder{"a", &fakeSession{}}, holder{"b", &fakeSession{name: "b"}}
 	b.fail, b.unsure = rocketcore.ErrUnknownOutcome, true
@@ -269,7 +269,7 @@ func TestLocksThatCanNotBeStored(t *testing.T) {
 	if _, err := b.lock("g", a, lockQueue(1000)); err == nil || !strings.Contains(err.Error(), "the limit is 100") {
 		t.Errorf("beyond the limit: %v", err)
 	}
-	b.shard.records[oldLockRecords+"bad"] = "?"
+	b.shard.records[legacyLockRecords+"bad"] = "?"
 	if _, err := b.lock("bad", a, lockQueue(0)); !errors.Is(err, group.ErrLockRecord) {
 		t.Errorf("a damaged record: %v", err)
 	}
@@ -284,8 +284,8 @@ func TestLocksMoveToTheCoordinator(t *testing.T) {
 		a, other := holder{"a", &fakeSession{name: "a"}}, holder{"b", &fakeSession{name: "b"}}
 		got, err := b.lock("g", a, lockQueue(0))
 		b.want("a", got, err, 1)
-		if b.asked != 0 || len(b.shard.records) != 1 {
-			t.Errorf("%s: the coordinator was asked %d times, and the shard has %q", next, b.asked, b.shard.records)
+		if b.requests != 0 || len(b.shard.records) != 1 {
+			t.Errorf("%s: the coordinator was asked %d times, and the shard has %q", next, b.requests, b.shard.records)
 		}
 		b.mixed = false
 		if next == "another leader" {
@@ -316,10 +316,10 @@ func TestLocksMoveToTheCoordinator(t *testing.T) {
 // a granted lock.
 type orderlyMember struct {
 	holder
-	alive  bool
-	share  []int32
-	locked map[int32]time.Time // when each lock was last granted
-	asked  time.Time
+	alive     bool
+	share     []int32
+	locked    map[int32]time.Time // when each lock was last granted
+	requested time.Time
 }
 
 // Members of an orderly group join, leave, crash and rejoin, and the node restarts. No queue ever has two consumers,
@@ -338,7 +338,7 @@ func orderlyHistory(t *testing.T, random *rand.Rand) {
 	join := func(id string) {
 		m := &orderlyMember{holder: holder{id, &fakeSession{name: id}}, alive: true, locked: map[int32]time.Time{}}
 		members = append(members, m)
-		say(clients, m.session.(*fakeSession), beat(id, "g", remoting.Clustering, "T"))
+		register(clients, m.session.(*fakeSession), beat(id, "g", remoting.Clustering, "T"))
 	}
 	join("m0")
 	join("m1")
@@ -400,17 +400,17 @@ func orderlyChange(b *lockBench, c *clients, members *[]*orderlyMember, random *
 			for q := range m.locked {
 				must.OK(b.t, b.unlock("g", m.holder, lockQueue(q)))
 			}
-			c.gone(m.session)
+			c.removeSession(m.session)
 			m.locked = map[int32]time.Time{}
 		}
 	case 2: // it loses its connection and keeps consuming until its locks expire
 		b.dead[m.session] = true
-		c.gone(m.session)
+		c.removeSession(m.session)
 		m.alive = false
 	case 3: // it rejoins with the same client id
 		if !m.alive {
 			m.alive, m.session = true, &fakeSession{name: m.client}
-			say(c, m.session.(*fakeSession), beat(m.client, "g", remoting.Clustering, "T"))
+			register(c, m.session.(*fakeSession), beat(m.client, "g", remoting.Clustering, "T"))
 		}
 	case 4:
 		b.forget()
@@ -433,10 +433,10 @@ func (m *orderlyMember) step(b *lockBench, c *clients, queues int32) {
 			must.OK(b.t, b.unlock("g", m.holder, lockQueue(q)))
 		}
 	}
-	if b.now().Sub(m.asked) < 20*time.Second && len(m.locked) == len(m.share) {
+	if b.now().Sub(m.requested) < 20*time.Second && len(m.locked) == len(m.share) {
 		return
 	}
-	m.asked = b.now()
+	m.requested = b.now()
 	for _, q := range m.share {
 		if got, err := b.lock("g", m.holder, lockQueue(q)); err != nil {
 			b.t.Fatal(err)
@@ -466,19 +466,19 @@ func TestLockWait(t *testing.T) {
 		got, err = b.lock("g", other, lockQueue(0), lockQueue(1))
 		b.want("b", got, err, 1)
 		must.OK(t, b.unlock("g", a, lockQueue(0)))
-		if group := <-b.told; group != "g" || time.Since(begin) != 0 {
+		if group := <-b.notified; group != "g" || time.Since(begin) != 0 {
 			t.Errorf("%q was told after %v that a queue is free", group, time.Since(begin))
 		}
 		got, err = b.lock("g", other, lockQueue(0))
 		b.want("b again", got, err, 1)
 		got, err = b.lock("g", a, lockQueue(0))
 		b.want("a while b holds it", got, err, 0)
-		<-b.told // b has died
+		<-b.notified // b has died
 		if waited := time.Since(begin); waited != b.locks.options().LockExpiry {
 			t.Errorf("the group was told after %v, the lock ended after %v", waited, b.locks.options().LockExpiry)
 		}
-		if len(b.told) != 0 {
-			t.Errorf("the group was told %d times more", len(b.told))
+		if len(b.notified) != 0 {
+			t.Errorf("the group was told %d times more", len(b.notified))
 		}
 	})
 }

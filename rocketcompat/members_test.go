@@ -23,9 +23,9 @@ func listedAs(c *clients, s Session) (listed group.Client) {
 func TestMembersAreListed(t *testing.T) {
 	c, _ := testClients()
 	a, b := &fakeSession{name: "a"}, &fakeSession{name: "b"}
-	say(c, b, beat("b@1", "billing", remoting.Clustering, "orders"))
-	say(c, a, beat("a@1", "billing", remoting.Clustering, "orders"))
-	say(c, a, beat("a@1", "audit", remoting.Broadcasting, "orders"))
+	register(c, b, beat("b@1", "billing", remoting.Clustering, "orders"))
+	register(c, a, beat("a@1", "billing", remoting.Clustering, "orders"))
+	register(c, a, beat("a@1", "audit", remoting.Broadcasting, "orders"))
 	ids := func(name string) (ids []string) {
 		for _, m := range c.memberSessions(name) {
 			ids = append(ids, m.id)
@@ -42,7 +42,7 @@ func TestMembersAreListed(t *testing.T) {
 	if got := fmt.Sprint(ids("billing"), ids("audit"), ids("nobody")); got != "[a@1 b@1] [a@1] []" {
 		t.Errorf("members %s", got)
 	}
-	c.gone(a)
+	c.removeSession(a)
 	if got := fmt.Sprint(ids("billing"), ids("audit"), slices.Sorted(slices.Values(c.groups()))); got != "[b@1] [] [billing]" {
 		t.Errorf("after one went: %s", got)
 	}
@@ -55,14 +55,14 @@ func TestMembersOfOtherNodes(t *testing.T) {
 	here, there, other := &fakeSession{name: "a here"}, &fakeSession{name: "a there"}, &fakeSession{name: "b there"}
 	keys := map[*fakeSession]group.ClientKey{there: {Node: 2, Session: 1}, other: {Node: 2, Session: 2}}
 	learn := func(s *fakeSession, b *remoting.Heartbeat) {
-		tell(c.learn(keys[s], func() Session { return s }, &clientState{Beat: b}, anyGroup))
+		notifyMembers(c.learn(keys[s], func() Session { return s }, &clientState{Beat: b}, anyGroup))
 	}
-	say(c, here, beat("a@1", "g", remoting.Clustering, "T"))
-	wantTold(t, "a joins here", map[*fakeSession]int{here: 1})
+	register(c, here, beat("a@1", "g", remoting.Clustering, "T"))
+	wantNotified(t, "a joins here", map[*fakeSession]int{here: 1})
 	learn(there, beat("a@1", "g", remoting.Clustering, "T"))
-	wantTold(t, "a is there, too", map[*fakeSession]int{here: 0})
+	wantNotified(t, "a is there, too", map[*fakeSession]int{here: 0})
 	learn(other, beat("b@1", "g", remoting.Clustering, "T"))
-	wantTold(t, "b joins there", map[*fakeSession]int{here: 1})
+	wantNotified(t, "b joins there", map[*fakeSession]int{here: 1})
 	reach := func() string {
 		names := ""
 		for _, m := range c.memberSessions("g") {
@@ -74,19 +74,19 @@ func TestMembersOfOtherNodes(t *testing.T) {
 		t.Errorf("members are reached by %s", got)
 	}
 	learn(other, &remoting.Heartbeat{ClientID: "b@1", Producers: []remoting.ProducerData{{Group: "p"}}})
-	wantTold(t, "b only produces now", map[*fakeSession]int{here: 1})
+	wantNotified(t, "b only produces now", map[*fakeSession]int{here: 1})
 	if producers := c.producersOf("p", func(*client) bool { return true }); len(producers) != 1 || producers[0] != Session(other) {
 		t.Errorf("the producers are %v", producers)
 	}
-	there.takeTold()
-	tell(c.gone(here))
-	wantTold(t, "a is gone here", map[*fakeSession]int{there: 1})
+	there.takeNotified()
+	notifyMembers(c.removeSession(here))
+	wantNotified(t, "a is gone here", map[*fakeSession]int{there: 1})
 	if got := reach(); got != "a there, " {
 		t.Errorf("members are reached by %s", got)
 	}
-	tell(c.lose(keys[there], anyGroup))
-	tell(c.lose(keys[other], anyGroup))
-	if len(c.sessions)+len(c.elsewhere)+len(c.consumers)+len(c.producers)+len(c.ids) != 0 {
+	notifyMembers(c.lose(keys[there], anyGroup))
+	notifyMembers(c.lose(keys[other], anyGroup))
+	if len(c.sessions)+len(c.remoteClients)+len(c.consumers)+len(c.producers)+len(c.ids) != 0 {
 		t.Errorf("something is left: %v %v %v %v", c.sessions, c.consumers, c.producers, c.ids)
 	}
 }

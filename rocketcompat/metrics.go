@@ -4,8 +4,8 @@ import "github.com/duolog/duolog/internal/metrics"
 
 // counters holds the front's metrics.
 type counters struct {
-	twins   metrics.Counter
-	clashes metrics.Counter
+	duplicateIDs metrics.Counter
+	conflicts    metrics.Counter
 
 	retries, dead, repeated metrics.Counter
 
@@ -13,15 +13,15 @@ type counters struct {
 
 	oversized, relayed, declined, unsigned metrics.Counter
 
-	asked, unheard, undecided metrics.Counter // for half messages; the engine counts stored and decided ones
-	oldestPrepared            metrics.Gauge
+	checks, checksUnsent, undecided metrics.Counter // for half messages; the engine counts stored and decided ones
+	oldestPrepared                  metrics.Gauge
 }
 
 func newCounters(r *metrics.Registry) *counters {
 	return &counters{
-		twins: r.Counter("duolog_rocketmq_client_id_clashes_total",
+		duplicateIDs: r.Counter("duolog_rocketmq_client_id_clashes_total",
 			"Times that a group member registered with the client id of another member."),
-		clashes: r.Counter("duolog_rocketmq_subscription_clashes_total",
+		conflicts: r.Counter("duolog_rocketmq_subscription_clashes_total",
 			"Times that a group member registered subscriptions that differ from another member's."),
 		oversized: r.Counter("duolog_rocketmq_oversized_records_total",
 			"Records skipped for RocketMQ consumers because they exceed the client frame limit."),
@@ -39,9 +39,9 @@ func newCounters(r *metrics.Registry) *counters {
 		dead:    r.Counter("duolog_rocketmq_dead_letters_total", "Messages moved to a dead-letter topic."),
 		repeated: r.Counter("duolog_rocketmq_retries_repeated_total",
 			"Duplicate consumption failure reports for messages already stored for retry."),
-		asked: r.Counter("duolog_rocketmq_transaction_questions_total",
+		checks: r.Counter("duolog_rocketmq_transaction_questions_total",
 			"Transaction checks sent to producers."),
-		unheard: r.Counter("duolog_rocketmq_transaction_questions_unheard_total",
+		checksUnsent: r.Counter("duolog_rocketmq_transaction_questions_unheard_total",
 			"Transaction checks not sent because no producer was connected."),
 		undecided: r.Counter("duolog_rocketmq_transaction_undecided_total",
 			"Times that a producer reported an unknown transaction state."),

@@ -35,11 +35,11 @@ func retryGroup(topic string) (string, bool) { return strings.CutPrefix(topic, i
 func checkGroup(group string) error {
 	switch {
 	case group == "":
-		return refuse(remoting.InvalidParameter, "the group name is missing")
+		return reject(remoting.InvalidParameter, "the group name is missing")
 	case len(group) > maxGroup:
-		return refuse(remoting.InvalidParameter, "group name of %d bytes, the limit is %d", len(group), maxGroup)
+		return reject(remoting.InvalidParameter, "group name of %d bytes, the limit is %d", len(group), maxGroup)
 	case !image.RocketMQLegal(group):
-		return refuse(remoting.InvalidParameter, "group name %q may contain only letters, digits, %%, |, _ and -", group)
+		return reject(remoting.InvalidParameter, "group name %q may contain only letters, digits, %%, |, _ and -", group)
 	}
 	return nil
 }

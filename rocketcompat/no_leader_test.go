@@ -38,17 +38,17 @@ func TestWithoutAMajority(t *testing.T) {
 	n.topic("empty", 1)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
 	wantCode(t, c.call(sendV2("orders", 0, "x", "")), remoting.Success)
-	refused := func(request *remoting.Command, remark string) {
+	rejected := func(request *remoting.Command, remark string) {
 		t.Helper()
-		answer := c.call(request)
-		wantCode(t, answer, remoting.SystemError) // a code that clients retry
-		if !strings.Contains(answer.Remark, "in-sync replicas not enough") || !strings.Contains(answer.Remark, remark) {
-			t.Errorf("the remark is %q, want %q in it", answer.Remark, remark)
+		response := c.call(request)
+		wantCode(t, response, remoting.SystemError) // a code that clients retry
+		if !strings.Contains(response.Remark, "in-sync replicas not enough") || !strings.Contains(response.Remark, remark) {
+			t.Errorf("the remark is %q, want %q in it", response.Remark, remark)
 		}
 	}
-	n.loseMajority(func() { refused(sendV2("orders", 0, "x", ""), "may or may not be stored") })
-	refused(sendV2("orders", 0, "x", ""), "start them")
+	n.loseMajority(func() { rejected(sendV2("orders", 0, "x", ""), "may or may not be stored") })
+	rejected(sendV2("orders", 0, "x", ""), "start them")
 	wantCode(t, c.call(pullRequest("orders", 0, 0)), remoting.Success)
-	refused(pullRequest("orders", 0, 7), "start them")
-	refused(pullRequest("empty", 0, 7), "start them")
+	rejected(pullRequest("orders", 0, 7), "start them")
+	rejected(pullRequest("empty", 0, 7), "start them")
 }

@@ -40,7 +40,7 @@ type testNode struct {
 	closed    bool
 
 	authorizer *authorizer.Authorizer            // disabled by default
-	who        atomic.Pointer[map[string]string] // principals of new connections, by listener; nil: unchanged
+	principals atomic.Pointer[map[string]string] // principals of new connections, by listener; nil: unchanged
 }
 
 // openNode opens a node on a new or previously used file system. The node is closed when the test ends.
@@ -71,8 +71,8 @@ func openNode(t testing.TB, fs vfs.FS, change func(o *Options)) *testNode {
 		advertised = append(advertised, image.Listener{Name: name, Protocol: name, Host: "127.0.0.1", Port: l.Port()})
 		go func() {
 			n.served <- l.Serve(func(c *wire.Conn) error {
-				if who := n.who.Load(); who != nil {
-					c.SetPrincipal((*who)[name])
+				if principals := n.principals.Load(); principals != nil {
+					c.SetPrincipal((*principals)[name])
 				}
 				return n.server.Serve(c)
 			})
@@ -157,12 +157,12 @@ func (n *testNode) Propose(ctx context.Context, cmd controller.Command) (any, er
 func (n *testNode) Barrier(ctx context.Context) error { return n.meta.Barrier(ctx) }
 
 // RequestLocks acts as the coordinator of all groups.
-func (n *testNode) AskLocks(ctx context.Context, name string, r *group.LockRequest) ([]group.QueueLock, error) {
+func (n *testNode) RequestLocks(ctx context.Context, name string, r *group.LockRequest) ([]group.QueueLock, error) {
 	tables, o := group.NewLockTables(), group.Options{}.WithDefaults()
 	if err := group.EachLocks(n.store.States, tables.Load); err != nil {
 		return nil, err
 	}
-	kept, step, err := tables.Ask(name, r, &o)
+	kept, step, err := tables.Apply(name, r, &o)
 	if err != nil {
 		return nil, err
 	}
@@ -215,12 +215,12 @@ func (c *testClient) start(r *remoting.Command) int32 {
 }
 
 // reply responds to a server-initiated request.
-func (c *testClient) reply(answer *remoting.Command) {
+func (c *testClient) reply(response *remoting.Command) {
 	c.t.Helper()
-	answer.Encoding = c.encoding
-	b, err := remoting.AppendFrame(nil, answer)
+	response.Encoding = c.encoding
+	b, err := remoting.AppendFrame(nil, response)
 	must.OK(c.t, err)
-	if _, err := c.conn.Write(append(b, answer.Body...)); err != nil {
+	if _, err := c.conn.Write(append(b, response.Body...)); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -234,7 +234,7 @@ func (c *testClient) next() *remoting.Command {
 }
 
 // await reads until the response to a request arrives.
-func (c *testClient) answer(opaque int32) *remoting.Command {
+func (c *testClient) await(opaque int32) *remoting.Command {
 	c.t.Helper()
 	for {
 		command := c.next()
@@ -254,7 +254,7 @@ func (c *testClient) answer(opaque int32) *remoting.Command {
 
 func (c *testClient) call(r *remoting.Command) *remoting.Command {
 	c.t.Helper()
-	return c.answer(c.start(r))
+	return c.await(c.start(r))
 }
 
 // awaitPush waits for the server's next request.
@@ -272,10 +272,10 @@ func (c *testClient) awaitPush() *remoting.Command {
 	return first
 }
 
-func wantCode(t testing.TB, answer *remoting.Command, want remoting.ResponseCode) {
+func wantCode(t testing.TB, response *remoting.Command, want remoting.ResponseCode) {
 	t.Helper()
-	if got := remoting.ResponseCode(answer.Code); got != want {
-		t.Fatalf("answer is %v %q, want %v", got, answer.Remark, want)
+	if got := remoting.ResponseCode(response.Code); got != want {
+		t.Fatalf("answer is %v %q, want %v", got, response.Remark, want)
 	}
 }
 
@@ -318,10 +318,10 @@ func pullRequest(topic string, queue int32, offset int64, changes ...remoting.Fi
 }
 
 // messages decodes the body of a pull response.
-func messages(t testing.TB, answer *remoting.Command) []remoting.Message {
+func messages(t testing.TB, response *remoting.Command) []remoting.Message {
 	t.Helper()
 	var list []remoting.Message
-	for body := answer.Body; len(body) > 0; {
+	for body := response.Body; len(body) > 0; {
 		m, rest, err := remoting.DecodeMessage(body)
 		must.OK(t, err)
 		list = append(list, m)

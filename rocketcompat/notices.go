@@ -16,20 +16,20 @@ const (
 
 // notices notifies group members of membership changes.
 type notices struct {
-	send func(changed)
-	all  func(group string) changed
+	send func(groupChange)
+	all  func(group string) groupChange
 
 	mu      sync.Mutex
 	pausing map[string]bool // guarded by mu; true if the group has changed since the last notification
 	closed  bool            // guarded by mu
 }
 
-func newNotices(send func(changed), all func(group string) changed) *notices {
+func newNotices(send func(groupChange), all func(group string) groupChange) *notices {
 	return &notices{send: send, all: all, pausing: map[string]bool{}}
 }
 
 // notify notifies the members of a group, immediately or when the pause ends.
-func (n *notices) tell(t changed) {
+func (n *notices) notify(t groupChange) {
 	n.mu.Lock()
 	_, pausing := n.pausing[t.group]
 	if pausing || n.closed {
@@ -43,7 +43,7 @@ func (n *notices) tell(t changed) {
 }
 
 // now notifies the members and starts a pause.
-func (n *notices) now(t changed) {
+func (n *notices) now(t groupChange) {
 	n.send(t)
 	time.AfterFunc(min(time.Duration(len(t.members))*noticePause, maxNoticePause), func() { n.end(t.group) })
 }

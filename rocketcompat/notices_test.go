@@ -12,20 +12,20 @@ import (
 
 // TestMemberNotificationsAreDebounced checks that the number of notifications grows linearly, not quadratically, when
 // members join one after another. The first is notified immediately, and every member is notified after the last join.
-func TestManyMembersAreToldTogether(t *testing.T) {
+func TestMemberNotificationsAreDebounced(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c, _ := testClients()
-		n := newNotices(func(t changed) { tell([]changed{t}) }, c.all)
+		n := newNotices(func(t groupChange) { notifyMembers([]groupChange{t}) }, c.all)
 		const members = 200
 		var sessions []*fakeSession
 		for i := range members {
 			s := &fakeSession{name: fmt.Sprint(i)}
 			sessions = append(sessions, s)
-			told, _ := c.heartbeat(s, ClientInfo{ID: s.name}, beat(s.name, "g", remoting.Clustering, "T"))
-			for _, t := range told {
-				n.tell(t)
+			notified, _ := c.heartbeat(s, ClientInfo{ID: s.name}, beat(s.name, "g", remoting.Clustering, "T"))
+			for _, t := range notified {
+				n.notify(t)
 			}
-			if i == 0 && s.takeTold() != 1 {
+			if i == 0 && s.takeNotified() != 1 {
 				t.Error("the first member is not told at once")
 			}
 			time.Sleep(time.Millisecond)
@@ -33,7 +33,7 @@ func TestManyMembersAreToldTogether(t *testing.T) {
 		}
 		sum := 0
 		for _, s := range sessions {
-			sum += s.takeTold()
+			sum += s.takeNotified()
 		}
 		if sum > 2*members {
 			t.Errorf("%d members that come one after the other are told %d times", members, sum)
@@ -41,8 +41,8 @@ func TestManyMembersAreToldTogether(t *testing.T) {
 		time.Sleep(maxNoticePause)
 		synctest.Wait()
 		for i, s := range sessions {
-			if told := s.takeTold(); told != 1 {
-				t.Fatalf("member %d is told %d times of the last ones", i, told)
+			if notified := s.takeNotified(); notified != 1 {
+				t.Fatalf("member %d is told %d times of the last ones", i, notified)
 			}
 		}
 		time.Sleep(maxNoticePause)

@@ -32,11 +32,11 @@ func (f *Front) offsetsOf(group string) (offsetStore, error) {
 	img := f.cluster.Image()
 	s, ok := img.Shard(img.Slot(group))
 	if !ok {
-		return offsetStore{}, refuse(remoting.ServiceNotAvailable, "no coordinator is available for group %q", group)
+		return offsetStore{}, reject(remoting.ServiceNotAvailable, "no coordinator is available for group %q", group)
 	}
 	store, here := f.cluster.Store(s.ID)
 	if !here && f.peers == nil {
-		return offsetStore{}, refuse(remoting.ServiceNotAvailable, "group %q is coordinated by broker %q, which is led by node %d", group, s.Name, leaderOf(s))
+		return offsetStore{}, reject(remoting.ServiceNotAvailable, "group %q is coordinated by broker %q, which is led by node %d", group, s.Name, leaderOf(s))
 	}
 	// While a shard moves, a follower may be far behind, or be closed at any moment.
 	if here && f.peers != nil && s.Settled != s.Version && !f.leads(s) {
@@ -61,14 +61,14 @@ func (o offsetStore) list(ctx context.Context, group string) (list []queueOffset
 		if err := o.flush(ctx); err != nil {
 			return nil, err
 		}
-		answer, err := o.ask(ctx, &offsetsMessage{Do: listOffsets, Group: group})
-		return answer.Queues, err
+		response, err := o.call(ctx, &offsetsMessage{Do: listOffsets, Group: group})
+		return response.Queues, err
 	}
 	if err := o.catchUp(ctx); err != nil {
 		return nil, err
 	}
 	for _, p := range o.local.GroupOffsets(group) {
-		list = append(list, queueOffset{Topic: p.Queue.Topic[:], Queue: p.Queue.Number, Offset: int64(p.Offset), Lent: p.Lent})
+		list = append(list, queueOffset{Topic: p.Queue.Topic[:], Queue: p.Queue.Number, Offset: int64(p.Offset), Leased: p.FromLeases})
 	}
 	return list, nil
 }
@@ -125,21 +125,21 @@ func (o offsetStore) flush(ctx context.Context) error {
 
 // set stores offsets of a group, whether they are higher or lower than those before.
 func (o offsetStore) set(ctx context.Context, group string, offsets map[message.Queue]int64) error {
-	return o.place(ctx, group, offsets, false)
+	return o.put(ctx, group, offsets, false)
 }
 
 // put is like set. If leased is true, the offsets follow the group's leases from then on.
-func (o offsetStore) place(ctx context.Context, group string, offsets map[message.Queue]int64, lent bool) error {
+func (o offsetStore) put(ctx context.Context, group string, offsets map[message.Queue]int64, leased bool) error {
 	if o.local == nil {
 		if err := o.flush(ctx); err != nil { // otherwise queued commits would be applied afterwards
 			return err
 		}
-		_, err := o.ask(ctx, &offsetsMessage{Do: setOffsets, Group: group, Queues: queueOffsets(offsets), Lent: lent})
+		_, err := o.call(ctx, &offsetsMessage{Do: setOffsets, Group: group, Queues: queueOffsets(offsets), Leased: leased})
 		return err
 	}
 	change := rocketcore.NewChange(0)
 	for q, at := range offsets {
-		change.Commit(group, rocketcore.CommittedOffset{Queue: q, Offset: message.Offset(at), LeaderEpoch: -1, Lent: lent})
+		change.Commit(group, rocketcore.CommittedOffset{Queue: q, Offset: message.Offset(at), LeaderEpoch: -1, FromLeases: leased})
 	}
 	return o.local.Coordinate(ctx, change)
 }
@@ -153,7 +153,7 @@ func (o offsetStore) delete(ctx context.Context, group string, queues []message.
 	for _, q := range queues {
 		m.Queues = append(m.Queues, queueOffset{Topic: q.Topic[:], Queue: q.Number})
 	}
-	_, err := o.ask(ctx, m)
+	_, err := o.call(ctx, m)
 	return err
 }
 
@@ -171,7 +171,7 @@ type offsetsMessage struct {
 	Do     string        `json:"do,omitempty"`
 	Group  string        `json:"group,omitempty"`
 	All    bool          `json:"all,omitempty"`  // for delete: all queues
-	Lent   bool          `json:"lent,omitempty"` // for set
+	Leased bool          `json:"lent,omitempty"` // for set
 	Queues []queueOffset `json:"queues,omitempty"`
 }
 
@@ -181,7 +181,7 @@ type queueOffset struct {
 	Queue  int32  `json:"queue"`
 	Offset int64  `json:"offset,omitempty"`
 	Rewind bool   `json:"rewind,omitempty"`
-	Lent   bool   `json:"lent,omitempty"`
+	Leased bool   `json:"lent,omitempty"`
 }
 
 func (q *queueOffset) queue() message.Queue {
@@ -206,33 +206,33 @@ func (m *offsetsMessage) offsets() map[message.Queue]int64 {
 }
 
 // call sends a request to the shard's leader or, if it is unreachable, to another node with a replica.
-func (o offsetStore) ask(ctx context.Context, m *offsetsMessage) (offsetsMessage, error) {
-	answer, err := o.front.offsets.AskAny(ctx, o.shard.ID, peerTimeout, m)
+func (o offsetStore) call(ctx context.Context, m *offsetsMessage) (offsetsMessage, error) {
+	response, err := o.front.offsets.CallAny(ctx, o.shard.ID, peerTimeout, m)
 	if err != nil {
 		err = fmt.Errorf("cannot reach the offsets stored on broker %q: %w", o.shard.Name, err)
 	}
-	return answer, err
+	return response, err
 }
 
 // serveOffsets serves another node's request from the local replica.
-func (f *Front) answerOffsets(ctx context.Context, shard image.ShardID, m *offsetsMessage) (answer offsetsMessage, err error) {
+func (f *Front) serveOffsets(ctx context.Context, shard image.ShardID, m *offsetsMessage) (response offsetsMessage, err error) {
 	s, ok := f.cluster.Image().Shard(shard)
 	store, here := f.cluster.Store(shard)
 	if !ok || !here {
-		return answer, fmt.Errorf("this node has no replica of shard %d", shard)
+		return response, fmt.Errorf("this node has no replica of shard %d", shard)
 	}
 	o := offsetStore{front: f, shard: s, local: store, forwarded: true}
 	switch m.Do {
 	case listOffsets:
-		answer.Queues, err = o.list(ctx, m.Group)
+		response.Queues, err = o.list(ctx, m.Group)
 	case commitOffsets:
 		for i := range m.Queues {
 			q := &m.Queues[i]
-			o.commitLater(q.Group, rocketcore.CommittedOffset{Queue: q.queue(), Offset: message.Offset(q.Offset), LeaderEpoch: -1, Rewind: q.Rewind, Lent: q.Lent})
+			o.commitLater(q.Group, rocketcore.CommittedOffset{Queue: q.queue(), Offset: message.Offset(q.Offset), LeaderEpoch: -1, Rewind: q.Rewind, FromLeases: q.Leased})
 		}
 		err = o.flush(ctx)
 	case setOffsets:
-		err = o.place(ctx, m.Group, m.offsets(), m.Lent)
+		err = o.put(ctx, m.Group, m.offsets(), m.Leased)
 	case deleteOffsets:
 		var queues []message.Queue
 		if !m.All {
@@ -242,7 +242,7 @@ func (f *Front) answerOffsets(ctx context.Context, shard image.ShardID, m *offse
 	default:
 		err = fmt.Errorf("unknown offsets operation %q", m.Do)
 	}
-	return answer, err
+	return response, err
 }
 
 // remoteCommits buffers the latest offset of each queue, for storage on other nodes.
@@ -270,7 +270,7 @@ func (c *remoteCommits) put(shard image.ShardID, group string, item rocketcore.C
 	before, had := all[key]
 	switch {
 	case had:
-		all[key] = after(before, item)
+		all[key] = mergeCommits(before, item)
 	case c.n < maxRemoteCommits:
 		if all == nil {
 			all = map[remoteCommit]rocketcore.CommittedOffset{}
@@ -282,8 +282,8 @@ func (c *remoteCommits) put(shard image.ShardID, group string, item rocketcore.C
 }
 
 // mergeCommits returns the result of two consecutive commits to a queue.
-func after(before, item rocketcore.CommittedOffset) rocketcore.CommittedOffset {
-	if !item.Rewind && item.Offset < before.Offset || item.Lent && !before.Lent {
+func mergeCommits(before, item rocketcore.CommittedOffset) rocketcore.CommittedOffset {
+	if !item.Rewind && item.Offset < before.Offset || item.FromLeases && !before.FromLeases {
 		return before
 	}
 	item.Rewind = item.Rewind || before.Rewind
@@ -301,13 +301,13 @@ func (c *remoteCommits) take(shard image.ShardID) map[remoteCommit]rocketcore.Co
 }
 
 // requeue restores commits that could not be stored, ordered before any that arrived since.
-func (c *remoteCommits) giveBack(shard image.ShardID, all map[remoteCommit]rocketcore.CommittedOffset) {
+func (c *remoteCommits) requeue(shard image.ShardID, all map[remoteCommit]rocketcore.CommittedOffset) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	since := c.shards[shard]
 	for key, item := range since {
 		if before, had := all[key]; had {
-			item = after(before, item)
+			item = mergeCommits(before, item)
 		}
 		all[key] = item
 	}
@@ -346,11 +346,11 @@ func (n *peers) flushCommits(ctx context.Context, shard image.ShardID) error {
 	}
 	m := &offsetsMessage{Do: commitOffsets}
 	for key, item := range all {
-		m.Queues = append(m.Queues, queueOffset{key.group, key.queue.Topic[:], key.queue.Number, int64(item.Offset), item.Rewind, item.Lent})
+		m.Queues = append(m.Queues, queueOffset{key.group, key.queue.Topic[:], key.queue.Number, int64(item.Offset), item.Rewind, item.FromLeases})
 	}
-	_, err := offsetStore{front: n.front, shard: s}.ask(ctx, m)
+	_, err := offsetStore{front: n.front, shard: s}.call(ctx, m)
 	if err != nil {
-		n.commits.giveBack(shard, all)
+		n.commits.requeue(shard, all)
 	}
 	return err
 }

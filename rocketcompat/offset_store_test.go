@@ -41,7 +41,7 @@ func TestCommitsForOtherNodes(t *testing.T) {
 			put(c.first)
 			taken := commits.take(shard)
 			put(c.later)
-			commits.giveBack(shard, taken)
+			commits.requeue(shard, taken)
 			got := commits.take(shard)
 			if had := got[remoteCommit{"g", q}]; len(got) != 1 || had.Offset != message.Offset(c.want.offset) || had.Rewind != c.want.rewind {
 				t.Errorf("%+v, want %+v", got, c.want)

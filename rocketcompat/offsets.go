@@ -23,7 +23,7 @@ func queryOffset(ctx context.Context, r *request) *remoting.Command {
 
 // updateOffset serves UPDATE_CONSUMER_OFFSET (class ConsumerManageProcessor). Unless the request is one-way, it
 // responds after the offset is stored.
-func updateOffset(r *request) remoting.Answer {
+func updateOffset(r *request) remoting.Result {
 	fields := r.Reader()
 	group, offset := fields.String("consumerGroup"), fields.Int64("commitOffset")
 	q := r.queue(fields)
@@ -47,19 +47,19 @@ func (f *Front) QueryOffset(ctx context.Context, q QueueRef, group string, zeroI
 	if err := checkGroup(group); err != nil {
 		return 0, err
 	}
-	at, err := f.find(f.cluster.Image(), q.Via, q.Topic, q.Broker, q.QueueID)
+	at, err := f.find(f.cluster.Image(), q.Endpoint, q.Topic, q.Broker, q.QueueID)
 	if err != nil {
 		if unknownIsEmpty(err) != nil {
 			return 0, err
 		}
-		return 0, refuse(remoting.QueryNotFound, "group %q has no committed offset in queue %d of topic %q: the queue does not exist",
+		return 0, reject(remoting.QueryNotFound, "group %q has no committed offset in queue %d of topic %q: the queue does not exist",
 			group, q.QueueID, clip(q.Topic))
 	}
 	store, err := f.offsetsOf(group)
 	if err != nil {
 		return 0, err
 	}
-	f.commitLent(&at, group)
+	f.commitAcknowledged(&at, group)
 	had, ok, err := store.one(ctx, group, at.queue)
 	if err != nil {
 		return 0, err
@@ -74,7 +74,7 @@ func (f *Front) QueryOffset(ctx context.Context, q QueueRef, group string, zeroI
 	if zeroIfNone && groupSettings(f.cluster.Image(), group, at.shard.Name).FromMin && b.Start == 0 && b.Bytes <= f.options().YoungQueueBytes {
 		return 0, nil
 	}
-	return 0, refuse(remoting.QueryNotFound, "group %q has no committed offset in queue %d of topic %q", group, q.QueueID, at.topic.Name)
+	return 0, reject(remoting.QueryNotFound, "group %q has no committed offset in queue %d of topic %q", group, q.QueueID, at.topic.Name)
 }
 
 // CommitOffset commits a group's offset in a queue. The offset may be lower than the previous one, which is how clients
@@ -83,12 +83,12 @@ func (f *Front) QueryOffset(ctx context.Context, q QueueRef, group string, zeroI
 // commit cannot lower the offset while other members use POP.
 func (f *Front) CommitOffset(q QueueRef, group string, offset int64, routinely bool) error {
 	if offset < 0 {
-		return refuse(remoting.InvalidParameter, "offset %d is negative", offset)
+		return reject(remoting.InvalidParameter, "offset %d is negative", offset)
 	}
 	if err := checkGroup(group); err != nil {
 		return err
 	}
-	at, err := f.find(f.cluster.Image(), q.Via, q.Topic, q.Broker, q.QueueID)
+	at, err := f.find(f.cluster.Image(), q.Endpoint, q.Topic, q.Broker, q.QueueID)
 	if err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func (f *Front) FlushOffsets(ctx context.Context, group string) error {
 
 // commitLater commits an offset asynchronously. Without rewind it never lowers the offset, because a pull may come from
 // a consumer that has lost the queue and does not know it yet.
-func (f *Front) commitLater(at place, group string, offset int64, rewind bool) error {
+func (f *Front) commitLater(at resolvedQueue, group string, offset int64, rewind bool) error {
 	store, err := f.offsetsOf(group)
 	if err != nil {
 		return err
@@ -120,9 +120,9 @@ func (f *Front) commitLater(at place, group string, offset int64, rewind bool) e
 	if f.resets.voids(resetKey{group, at.queue}, offset) {
 		return nil // the commit predates a reset of the group's offset
 	}
-	item := rocketcore.CommittedOffset{Queue: at.queue, Offset: message.Offset(offset), LeaderEpoch: -1, Rewind: rewind, Lent: !rewind && f.followsPop(&at, group, offset)}
+	item := rocketcore.CommittedOffset{Queue: at.queue, Offset: message.Offset(offset), LeaderEpoch: -1, Rewind: rewind, FromLeases: !rewind && f.followsPop(&at, group, offset)}
 	store.commitLater(group, item)
-	if item.Lent {
+	if item.FromLeases {
 		f.pops.group(popKey{group, at.topic.ID, at.shard.ID}, f.now()).pulledOn.Store(true)
 	}
 	return nil
@@ -134,11 +134,11 @@ func (f *Front) coordinator(group string) (*rocketcore.Store, error) {
 	img := f.cluster.Image()
 	s, ok := img.Shard(img.Slot(group))
 	if !ok {
-		return nil, refuse(remoting.ServiceNotAvailable, "no coordinator is available for group %q", group)
+		return nil, reject(remoting.ServiceNotAvailable, "no coordinator is available for group %q", group)
 	}
 	store, ok := f.cluster.Store(s.ID)
 	if !ok {
-		return nil, refuse(remoting.ServiceNotAvailable, "group %q is coordinated by broker %q, which is led by node %d", group, s.Name, leaderOf(s))
+		return nil, reject(remoting.ServiceNotAvailable, "group %q is coordinated by broker %q, which is led by node %d", group, s.Name, leaderOf(s))
 	}
 	return store, nil
 }
@@ -174,17 +174,17 @@ func searchOffset(_ context.Context, r *request) *remoting.Command {
 	if err := fields.Err(); err != nil {
 		return r.failure(err)
 	}
-	answer := r.offset(r.front.OffsetAt(q, ms, upper))
+	response := r.offset(r.front.OffsetAt(q, ms, upper))
 	if number, ok := r.front.partition(q); ok {
-		answer.IntField(remoting.PartitionField, int64(number))
+		response.IntField(remoting.PartitionField, int64(number))
 	}
-	return answer
+	return response
 }
 
 // MaxOffset returns the offset after the last message, or 0 for an unknown queue. It includes all messages acknowledged
 // before the call.
 func (f *Front) MaxOffset(ctx context.Context, q QueueRef) (int64, error) {
-	at, err := f.find(f.cluster.Image(), q.Via, q.Topic, q.Broker, q.QueueID)
+	at, err := f.find(f.cluster.Image(), q.Endpoint, q.Topic, q.Broker, q.QueueID)
 	if err != nil {
 		return 0, unknownIsEmpty(err)
 	}
@@ -197,7 +197,7 @@ func (f *Front) MaxOffset(ctx context.Context, q QueueRef) (int64, error) {
 
 // MinOffset returns the offset of the first retained message (code 31), or 0 for an unknown queue.
 func (f *Front) MinOffset(q QueueRef) (int64, error) {
-	at, err := f.find(f.cluster.Image(), q.Via, q.Topic, q.Broker, q.QueueID)
+	at, err := f.find(f.cluster.Image(), q.Endpoint, q.Topic, q.Broker, q.QueueID)
 	if err != nil {
 		return 0, unknownIsEmpty(err)
 	}
@@ -209,7 +209,7 @@ func (f *Front) MinOffset(q QueueRef) (int64, error) {
 // end offset. With upper, it returns the last message stored at or before ms, or the start offset. It returns 0 for an
 // unknown queue.
 func (f *Front) OffsetAt(q QueueRef, ms int64, upper bool) (int64, error) {
-	at, err := f.find(f.cluster.Image(), q.Via, q.Topic, q.Broker, q.QueueID)
+	at, err := f.find(f.cluster.Image(), q.Endpoint, q.Topic, q.Broker, q.QueueID)
 	if err != nil {
 		return 0, unknownIsEmpty(err)
 	}
@@ -227,7 +227,7 @@ func (f *Front) OffsetAt(q QueueRef, ms int64, upper bool) (int64, error) {
 
 // partition returns a queue's Kafka partition number.
 func (f *Front) partition(q QueueRef) (int32, bool) {
-	at, err := f.find(f.cluster.Image(), q.Via, q.Topic, q.Broker, q.QueueID)
+	at, err := f.find(f.cluster.Image(), q.Endpoint, q.Topic, q.Broker, q.QueueID)
 	return at.queue.Number, err == nil
 }
 
@@ -246,7 +246,7 @@ func unknownIsEmpty(err error) error {
 // queue reads the fields that name a queue.
 func (r *request) queue(fields *remoting.FieldReader) QueueRef {
 	return QueueRef{
-		Via: r.via(), Topic: fields.String("topic"), QueueID: fields.Int32("queueId"), Broker: fields.OptionalString("bname"),
+		Endpoint: r.endpoint(), Topic: fields.String("topic"), QueueID: fields.Int32("queueId"), Broker: fields.OptionalString("bname"),
 	}
 }
 
@@ -260,8 +260,8 @@ func (r *request) offset(offset int64, err error) *remoting.Command {
 
 // QueueRef is a queue as a request names it.
 type QueueRef struct {
-	Via     Endpoint
-	Topic   string
-	Broker  string // "" from old clients
-	QueueID int32
+	Endpoint Endpoint
+	Topic    string
+	Broker   string // "" from old clients
+	QueueID  int32
 }

@@ -22,17 +22,17 @@ import (
 type Peers interface {
 	// Call sends a message to another node's front and returns the result of its ServePeer. Bulk messages do not block
 	// other messages. The error is rocketcore.ErrUnknownOutcome if the other node may have processed the message.
-	Ask(ctx context.Context, node image.NodeID, bulk bool, message []byte) ([]byte, error)
+	Request(ctx context.Context, node image.NodeID, bulk bool, message []byte) ([]byte, error)
 	// Clients returns the changes after a cursor in the client list of a shard's group coordinator. It returns an empty
 	// result if nothing changes before a timeout.
-	Clients(ctx context.Context, shard image.ShardID, after group.Place) (group.Changes, error)
+	Clients(ctx context.Context, shard image.ShardID, after group.Cursor) (group.Changes, error)
 }
 
 // peers connects the front to the fronts of other nodes. Every node knows and can reach all clients (remote_clients.go,
 // remote_session.go), and forwards requests that arrive at the wrong node (forward.go).
 type peers struct {
-	front *Front
-	way   Peers
+	front     *Front
+	transport Peers
 
 	ctx     context.Context
 	stop    context.CancelFunc
@@ -44,7 +44,7 @@ type peers struct {
 
 	mu       sync.Mutex                           // guards the rest
 	followed map[image.ShardID]context.CancelFunc // shards whose coordinators are followed
-	heard    map[image.ShardID]chan struct{}      // closed once the coordinator's full list has been received
+	synced   map[image.ShardID]chan struct{}      // closed once the coordinator's full list has been received
 	old      announcements
 }
 
@@ -56,28 +56,28 @@ const (
 )
 
 // Join connects the front to the fronts of other nodes until Close. It must be called before the first request.
-func (f *Front) Join(way Peers) {
-	f.peers = newPeers(f, way)
+func (f *Front) Join(transport Peers) {
+	f.peers = newPeers(f, transport)
 	f.peers.running.Go(f.peers.run)
 	f.peers.running.Go(f.peers.sendCommits)
 }
 
-func newPeers(f *Front, way Peers) *peers {
-	n := &peers{front: f, way: way, pushes: make(chan struct{}, maxPushes), flushing: make(chan struct{}, 1),
+func newPeers(f *Front, transport Peers) *peers {
+	n := &peers{front: f, transport: transport, pushes: make(chan struct{}, maxPushes), flushing: make(chan struct{}, 1),
 		commits: remoteCommits{shards: map[image.ShardID]map[remoteCommit]rocketcore.CommittedOffset{}}, followed: map[image.ShardID]context.CancelFunc{},
-		heard: map[image.ShardID]chan struct{}{},
-		old:   announcements{rand.Uint64(), map[image.NodeID]context.CancelFunc{}, map[image.NodeID]announcer{}}}
+		synced: map[image.ShardID]chan struct{}{},
+		old:    announcements{rand.Uint64(), map[image.NodeID]context.CancelFunc{}, map[image.NodeID]announcer{}}}
 	n.ctx, n.stop = context.WithCancel(context.Background())
 	return n
 }
 
 // refreshInterval is how often to check for added or removed shards and nodes.
-const lookInterval = time.Second
+const refreshInterval = time.Second
 
 func (n *peers) run() {
-	n.look()
-	for range ticks.Every(n.ctx, lookInterval) {
-		n.look()
+	n.refresh()
+	for range ticks.Every(n.ctx, refreshInterval) {
+		n.refresh()
 	}
 }
 
@@ -92,7 +92,7 @@ func (n *peers) close() {
 }
 
 // spawn runs f on a goroutine that Close waits for. It returns false after Close.
-func (n *peers) goes(f func()) bool {
+func (n *peers) spawn(f func()) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.ctx.Err() != nil {
@@ -129,9 +129,9 @@ type peerMessage struct {
 	// changes.
 	Start   uint64            `json:"life,omitempty"` // of the sender
 	Number  uint64            `json:"number,omitempty"`
-	Anew    bool              `json:"anew,omitempty"`
+	Full    bool              `json:"anew,omitempty"`
 	Clients []json.RawMessage `json:"clients,omitempty"`
-	Answers bool              `json:"answers,omitempty"` // the sender announces only because legacy nodes do
+	Compat  bool              `json:"answers,omitempty"` // the sender announces only because legacy nodes do
 
 	command *remoting.Command
 }
@@ -189,19 +189,19 @@ func (n *peers) send(ctx context.Context, to image.NodeID, l *peerMessage) (*rem
 	if err != nil {
 		return nil, err
 	}
-	return n.ask(ctx, to, l.About != aboutClients, b)
+	return n.call(ctx, to, l.About != aboutClients, b)
 }
 
-func (n *peers) ask(ctx context.Context, to image.NodeID, bulk bool, encoded []byte) (*remoting.Command, error) {
-	answer, err := n.way.Ask(ctx, to, bulk, encoded)
+func (n *peers) call(ctx context.Context, to image.NodeID, bulk bool, encoded []byte) (*remoting.Command, error) {
+	response, err := n.transport.Request(ctx, to, bulk, encoded)
 	if err != nil {
 		return nil, err
 	}
-	return decodeCommand(answer)
+	return decodeCommand(response)
 }
 
 // ServePeer handles a message from another node's front.
-func (f *Front) Answer(ctx context.Context, from image.NodeID, b []byte) ([]byte, error) {
+func (f *Front) ServePeer(ctx context.Context, from image.NodeID, b []byte) ([]byte, error) {
 	l, err := decodePeerMessage(b)
 	switch {
 	case err != nil:
@@ -209,15 +209,15 @@ func (f *Front) Answer(ctx context.Context, from image.NodeID, b []byte) ([]byte
 	case f.peers == nil:
 		return nil, errors.New("this node has no peers")
 	case l.About == aboutClients:
-		return nil, f.peers.hearAnnounced(from, l)
+		return nil, f.peers.applyAnnouncement(from, l)
 	case l.command == nil:
 		return nil, errPeerMessage
 	case l.About == aboutClient:
-		answer, err := f.reach(ctx, l)
+		response, err := f.reach(ctx, l)
 		if err != nil {
 			return nil, err
 		}
-		return appendCommand(nil, answer)
+		return appendCommand(nil, response)
 	case l.About == aboutRequest:
 		return appendCommand(nil, f.serveForwarded(ctx, from, l))
 	}

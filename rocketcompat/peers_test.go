@@ -15,20 +15,20 @@ import (
 )
 
 // unreachablePeers is a transport on which every call fails.
-type nobody struct{}
+type unreachablePeers struct{}
 
-func (nobody) Ask(context.Context, image.NodeID, bool, []byte) ([]byte, error) {
+func (unreachablePeers) Request(context.Context, image.NodeID, bool, []byte) ([]byte, error) {
 	return nil, errors.New("out of reach")
 }
 
-func (nobody) Clients(context.Context, image.ShardID, group.Place) (group.Changes, error) {
+func (unreachablePeers) Clients(context.Context, image.ShardID, group.Cursor) (group.Changes, error) {
 	return group.Changes{}, errors.New("out of reach")
 }
 
 // clientsMessage announces connected clients of group g. An empty id is a disconnected client.
-func clientsMessage(t *testing.T, start, number uint64, anew bool, ids ...string) []byte {
+func clientsMessage(t *testing.T, start, number uint64, full bool, ids ...string) []byte {
 	t.Helper()
-	l := &peerMessage{About: aboutClients, Start: start, Number: number, Anew: anew}
+	l := &peerMessage{About: aboutClients, Start: start, Number: number, Full: full}
 	for i, id := range ids {
 		m := clientState{Session: int64(i + 1), Entrance: "ROCKETMQ", Language: "JAVA", Version: remoting.Version}
 		if id != "" {
@@ -48,9 +48,9 @@ func clientsMessage(t *testing.T, start, number uint64, anew bool, ids ...string
 // previous clients.
 func TestOldNodesAnnounceClients(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
-	n.front.peers = newPeers(n.front, nobody{}) // without the refresh goroutine
+	n.front.peers = newPeers(n.front, unreachablePeers{}) // without the refresh goroutine
 	for _, step := range []struct {
-		what    string
+		name    string
 		message []byte
 		fails   bool
 		want    string
@@ -62,12 +62,12 @@ func TestOldNodesAnnounceClients(t *testing.T) {
 		{"the node has started anew", clientsMessage(t, 2, 1, true, "c"), false, "[c]"},
 		{"one has another name", clientsMessage(t, 2, 2, false, "d"), false, "[d]"},
 	} {
-		if _, err := n.front.Answer(t.Context(), 2, step.message); (err != nil) != step.fails {
-			t.Errorf("%s: %v", step.what, err)
+		if _, err := n.front.ServePeer(t.Context(), 2, step.message); (err != nil) != step.fails {
+			t.Errorf("%s: %v", step.name, err)
 		}
 		ids := n.front.clients.memberIDs(nil, "g")
 		if got := fmt.Sprint(ids); got != step.want {
-			t.Errorf("%s: members %s, want %s", step.what, got, step.want)
+			t.Errorf("%s: members %s, want %s", step.name, got, step.want)
 		}
 	}
 }
@@ -78,40 +78,40 @@ func TestBadPeerMessages(t *testing.T) {
 	pull := &peerMessage{About: aboutRequest, Session: 1, Listener: "ROCKETMQ", command: pullRequest("T", 0, 0)}
 	whole, err := pull.encode()
 	must.OK(t, err)
-	if _, err := n.front.Answer(t.Context(), 2, whole); err == nil {
+	if _, err := n.front.ServePeer(t.Context(), 2, whole); err == nil {
 		t.Error("a node that is alone answers")
 	}
-	n.front.Join(nobody{})
+	n.front.Join(unreachablePeers{})
 	n.topic("T", 1)
-	answer, err := n.front.Answer(t.Context(), 2, whole)
-	if got, _ := decodeCommand(answer); err != nil || got == nil || got.Code != int32(remoting.PullNotFound) {
+	response, err := n.front.ServePeer(t.Context(), 2, whole)
+	if got, _ := decodeCommand(response); err != nil || got == nil || got.Code != int32(remoting.PullNotFound) {
 		t.Errorf("a pull is answered with %+v, %v", got, err)
 	}
 	for end := range whole {
-		if _, err := n.front.Answer(t.Context(), 2, whole[:end]); err == nil {
+		if _, err := n.front.ServePeer(t.Context(), 2, whole[:end]); err == nil {
 			t.Errorf("%d of %d bytes are understood", end, len(whole))
 		}
 	}
 	beat := &peerMessage{About: aboutRequest, command: remoting.NewRequest(remoting.HeartBeat)}
 	b, _ := beat.encode()
-	answer, err = n.front.Answer(t.Context(), 2, b)
-	if got, _ := decodeCommand(answer); err != nil || got == nil || got.Code != int32(remoting.RequestCodeNotSupported) {
+	response, err = n.front.ServePeer(t.Context(), 2, b)
+	if got, _ := decodeCommand(response); err != nil || got == nil || got.Code != int32(remoting.RequestCodeNotSupported) {
 		t.Errorf("a heartbeat that is no node's to pass on is answered with %+v, %v", got, err)
 	}
 }
 
 // oldNode accepts announcements as a legacy node does, except for the first message.
 type oldNode struct {
-	nobody
-	told chan *peerMessage
+	unreachablePeers
+	received chan *peerMessage
 }
 
-func (o *oldNode) Ask(_ context.Context, _ image.NodeID, _ bool, message []byte) ([]byte, error) {
+func (o *oldNode) Request(_ context.Context, _ image.NodeID, _ bool, message []byte) ([]byte, error) {
 	m, err := decodePeerMessage(message)
 	if err != nil {
 		return nil, err
 	}
-	o.told <- m
+	o.received <- m
 	if m.Number == 1 {
 		return nil, errUnknownPeer
 	}
@@ -120,43 +120,43 @@ func (o *oldNode) Ask(_ context.Context, _ image.NodeID, _ bool, message []byte)
 
 // TestClientsAreAnnouncedToOldNodes checks that once a legacy node announces its clients, this node announces its own,
 // including existing ones, and resends lost announcements.
-func TestOldNodesAreTold(t *testing.T) {
+func TestClientsAreAnnouncedToOldNodes(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
-	old := &oldNode{told: make(chan *peerMessage, 10)}
+	old := &oldNode{received: make(chan *peerMessage, 10)}
 	n.front.peers = newPeers(n.front, old)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
 	wantCode(t, c.call(heartbeatRequest("m@1", "g", "*")), remoting.Success)
 	if n.front.HasOldPeers() {
 		t.Error("a cluster of today has old nodes")
 	}
-	if _, err := n.front.Answer(t.Context(), 2, clientsMessage(t, 1, 1, true, "a")); err != nil || !n.front.HasOldPeers() {
+	if _, err := n.front.ServePeer(t.Context(), 2, clientsMessage(t, 1, 1, true, "a")); err != nil || !n.front.HasOldPeers() {
 		t.Errorf("an old node is not noticed (%v)", err)
 	}
 	clients, _ := n.front.lists.begin(allShards)
 	n.front.clients.updateAll()
-	n.front.peers.goes(func() { n.front.peers.announceTo(n.front.peers.ctx, 2, clients) })
+	n.front.peers.spawn(func() { n.front.peers.announceTo(n.front.peers.ctx, 2, clients) })
 	for number := uint64(1); number <= 2; number++ {
-		m := <-old.told
+		m := <-old.received
 		var state clientState
-		if m.About != aboutClients || m.Number != number || !m.Anew || len(m.Clients) != 1 || json.Unmarshal(m.Clients[0], &state) != nil || state.Beat.ClientID != "m@1" {
+		if m.About != aboutClients || m.Number != number || !m.Full || len(m.Clients) != 1 || json.Unmarshal(m.Clients[0], &state) != nil || state.Beat.ClientID != "m@1" {
 			t.Errorf("message %d is %+v", number, m)
 		}
 	}
 	_ = c.conn.Close()
-	m := <-old.told
+	m := <-old.received
 	var state clientState
-	if m.Anew || len(m.Clients) != 1 || json.Unmarshal(m.Clients[0], &state) != nil || state.Beat != nil {
+	if m.Full || len(m.Clients) != 1 || json.Unmarshal(m.Clients[0], &state) != nil || state.Beat != nil {
 		t.Errorf("of a client that is gone it is told %+v", m)
 	}
 }
 
 // TestForwardedPullsCarrySubscriptions covers a queue leader that does not know a client connected to another node.
-func TestForwardedPullsBringSubscriptions(t *testing.T) {
+func TestForwardedPullsCarrySubscriptions(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	s := &fakeSession{name: "m"}
 	b := beat("m@1", "g", remoting.Clustering, "T")
 	b.Consumers[0].Subscriptions[0].Expression = "red || blue"
-	say(n.front.clients, s, b)
+	register(n.front.clients, s, b)
 	pull := func(topic, version string) remoting.PullHeader {
 		r := pullRequest(topic, 0, 0, with("consumerGroup", "g"), with("subVersion", version), with("sysFlag", "0"))
 		h, err := remoting.DecodePull(n.front.withSubscription(r, s))

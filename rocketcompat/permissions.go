@@ -19,67 +19,67 @@ import (
 // again, because it may have more information.
 
 // requirement is an operation on a resource for which a client must be authorized.
-type need struct {
+type requirement struct {
 	operation image.Operation
 	resource  image.ResourceType
 	name      string
 }
 
 // requirementsFunc returns the requirements of a request.
-type needing func(r *request) []need
+type requirementsFunc func(r *request) []requirement
 
 // permission is an entry of the permissions table.
 type permission struct {
-	says string // description for docs/compatibility-rocketmq.md
-	of   needing
+	description  string // description for docs/compatibility-rocketmq.md
+	requirements requirementsFunc
 }
 
 // authorize returns an error if the client is not authorized for a request. Requests without a table entry are allowed
 // only for super users.
-func (f *Front) refusedTo(r *request, served bool) error {
-	if !served || !f.permissionsOn() {
+func (f *Front) authorize(r *request, served bool) error {
+	if !served || !f.authorizationEnabled() {
 		return nil
 	}
-	return r.allowed(r.needs()...)
+	return r.require(r.requirements()...)
 }
 
-func (r *request) needs() []need {
+func (r *request) requirements() []requirement {
 	if p, known := permissions[remoting.RequestCode(r.Code)]; known {
-		return p.of(r)
+		return p.requirements(r)
 	}
-	return []need{{image.All, image.ClusterResource, image.ClusterName}}
+	return []requirement{{image.All, image.ClusterResource, image.ClusterName}}
 }
 
 // explainHint is the suffix of every authorization error. Unauthorized matches it.
-const askExplain = " (duolog acl explain says why)"
+const explainHint = " (duolog acl explain says why)"
 
 // Unauthorized distinguishes an authorization failure from other errors with the same code, such as a write to a
 // read-only topic.
 func Unauthorized(code remoting.ResponseCode, remark string) bool {
-	return code == remoting.NoPermission && strings.HasSuffix(remark, askExplain)
+	return code == remoting.NoPermission && strings.HasSuffix(remark, explainHint)
 }
 
-func (f *Front) permissionsOn() bool { return f.authorizer != nil && f.authorizer.Settings().On }
+func (f *Front) authorizationEnabled() bool { return f.authorizer != nil && f.authorizer.Settings().On }
 
 // require returns an error unless the client is authorized for all requirements.
-func (r *request) allowed(needed ...need) error {
-	if !r.front.permissionsOn() {
+func (r *request) require(needed ...requirement) error {
+	if !r.front.authorizationEnabled() {
 		return nil
 	}
-	img, who := r.front.cluster.Image(), r.who()
+	img, caller := r.front.cluster.Image(), r.authClient()
 	for _, n := range needed {
-		if !r.front.authorizer.May(img, who, n.operation, n.resource, n.name) {
-			return refuse(remoting.NoPermission, "%s is not authorized to %v %v %q"+askExplain, clip(who.Principal), n.operation, n.resource, clip(n.name))
+		if !r.front.authorizer.Authorize(img, caller, n.operation, n.resource, n.name) {
+			return reject(remoting.NoPermission, "%s is not authorized to %v %v %q"+explainHint, clip(caller.Principal), n.operation, n.resource, clip(n.name))
 		}
 	}
 	return nil
 }
 
 // authClient returns the client of a request, whichever node it is connected to.
-func (r *request) who() authorizer.Client {
+func (r *request) authClient() authorizer.Client {
 	listener := ""
 	if r.forwarded != nil {
-		listener = r.forwarded.via.Listener
+		listener = r.forwarded.endpoint.Listener
 	} else {
 		listener = r.conn.Listener().Name()
 	}
@@ -88,109 +88,109 @@ func (r *request) who() authorizer.Client {
 
 // topicRequirement returns the requirement for an operation on a topic. Retry and dead-letter topics are authorized as
 // their group.
-func (f *Front) topicNeed(o image.Operation, name string) need {
+func (f *Front) topicRequirement(o image.Operation, name string) requirement {
 	for _, prefix := range []string{image.RetryPrefix, image.DeadLetterPrefix} {
 		if group, ok := strings.CutPrefix(name, prefix); ok {
 			if o == image.Write {
 				o = image.Read // consumers send failed messages back to these topics
 			}
-			return need{o, image.GroupResource, group}
+			return requirement{o, image.GroupResource, group}
 		}
 	}
 	if t, ok := f.cluster.Image().Resolve(name); ok {
 		name = t.Name
 	}
-	return need{o, image.TopicResource, name}
+	return requirement{o, image.TopicResource, name}
 }
 
-func nothing(why string) permission {
-	return permission{why, func(*request) []need { return nil }}
+func unrestricted(reason string) permission {
+	return permission{reason, func(*request) []requirement { return nil }}
 }
 
 func onCluster(o image.Operation) permission {
-	return permission{o.String() + " on the cluster", func(*request) []need { return []need{{o, image.ClusterResource, image.ClusterName}} }}
+	return permission{o.String() + " on the cluster", func(*request) []requirement { return []requirement{{o, image.ClusterResource, image.ClusterName}} }}
 }
 
 // onTopic is for requests that name a topic in a field. An empty name can mean all topics, and only a wildcard ACL
 // allows it.
 func onTopic(o image.Operation, field string) permission {
-	return permission{o.String() + " on the topic", func(r *request) []need {
+	return permission{o.String() + " on the topic", func(r *request) []requirement {
 		name, _ := r.Fields.Get(field)
-		return []need{r.front.topicNeed(o, name)}
+		return []requirement{r.front.topicRequirement(o, name)}
 	}}
 }
 
 func onGroup(o image.Operation, field string) permission {
-	return permission{o.String() + " on the group", func(r *request) []need {
+	return permission{o.String() + " on the group", func(r *request) []requirement {
 		name, _ := r.Fields.Get(field)
-		return []need{{o, image.GroupResource, name}}
+		return []requirement{{o, image.GroupResource, name}}
 	}}
 }
 
 // ifNamed makes a permission apply only if its optional field is present.
 func (p permission) ifNamed() permission {
-	return permission{p.says, func(r *request) []need {
-		return slices.DeleteFunc(p.of(r), func(n need) bool { return n.name == "" })
+	return permission{p.description, func(r *request) []requirement {
+		return slices.DeleteFunc(p.requirements(r), func(n requirement) bool { return n.name == "" })
 	}}
 }
 
 // and combines two permissions.
 func (p permission) and(q permission) permission {
-	return permission{p.says + ", " + q.says, func(r *request) []need { return append(p.of(r), q.of(r)...) }}
+	return permission{p.description + ", " + q.description, func(r *request) []requirement { return append(p.requirements(r), q.requirements(r)...) }}
 }
 
 // toolsGroup is the consumer group that tools use to read messages (MixAll.TOOLS_CONSUMER_GROUP).
 const toolsGroup = "TOOLS_CONSUMER"
 
 // pullPermission is the permission for pulls. A tool that commits no offset needs only the permission of a Kafka Fetch.
-var pulling = permission{"Read on the topic, and on the group unless it is " + toolsGroup + " and no offset is committed", func(r *request) []need {
+var pullPermission = permission{"Read on the topic, and on the group unless it is " + toolsGroup + " and no offset is committed", func(r *request) []requirement {
 	fields := r.Reader()
-	group, topic := fields.OptionalString("consumerGroup"), r.front.topicNeed(image.Read, fields.OptionalString("topic"))
+	group, topic := fields.OptionalString("consumerGroup"), r.front.topicRequirement(image.Read, fields.OptionalString("topic"))
 	if group == toolsGroup && fields.OptionalInt32("sysFlag", 0)&remoting.PullCommitOffset == 0 {
-		return []need{topic}
+		return []requirement{topic}
 	}
-	return []need{{image.Read, image.GroupResource, group}, topic}
+	return []requirement{{image.Read, image.GroupResource, group}, topic}
 }}
 
 // sendPermission requires Write on a topic, and Create if the send creates the topic.
-func sending(field string) permission {
-	return permission{"Write on the topic, Create if the send creates the topic", func(r *request) []need {
+func sendPermission(field string) permission {
+	return permission{"Write on the topic, Create if the send creates the topic", func(r *request) []requirement {
 		name, _ := r.Fields.Get(field)
-		n := r.front.topicNeed(image.Write, name)
+		n := r.front.topicRequirement(image.Write, name)
 		if _, exists := r.front.resolve(r.front.cluster.Image(), name); exists || n.resource != image.TopicResource || !r.front.options().AutoCreate {
-			return []need{n}
+			return []requirement{n}
 		}
-		return []need{n, r.creating(n.name)}
+		return []requirement{n, r.createRequirement(n.name)}
 	}}
 }
 
 // createRequirement returns Create on the cluster if the client has it, and otherwise Create on the topic.
-func (r *request) creating(topic string) need {
-	all := need{image.Create, image.ClusterResource, image.ClusterName}
-	if r.front.authorizer.Sees(r.front.cluster.Image(), r.who(), all.operation, all.resource, all.name) {
+func (r *request) createRequirement(topic string) requirement {
+	all := requirement{image.Create, image.ClusterResource, image.ClusterName}
+	if r.front.authorizer.AuthorizeSilently(r.front.cluster.Image(), r.authClient(), all.operation, all.resource, all.name) {
 		return all
 	}
-	return need{image.Create, image.TopicResource, topic}
+	return requirement{image.Create, image.TopicResource, topic}
 }
 
 // setupRequirements returns the requirements for creating or updating topics.
-func (r *request) setup(topics ...string) (needed []need) {
+func (r *request) setupRequirements(topics ...string) (needed []requirement) {
 	for _, name := range topics {
 		if t, exists := r.front.resolve(r.front.cluster.Image(), name); exists {
-			needed = append(needed, need{image.Alter, image.TopicResource, t.Name})
+			needed = append(needed, requirement{image.Alter, image.TopicResource, t.Name})
 		} else {
-			needed = append(needed, r.creating(name))
+			needed = append(needed, r.createRequirement(name))
 		}
 	}
 	return needed
 }
 
-func setsUpTopic(r *request) []need {
+func setTopicRequirements(r *request) []requirement {
 	name, _ := r.Fields.Get("topic")
-	return r.setup(name)
+	return r.setupRequirements(name)
 }
 
-func setsUpTopics(r *request) []need {
+func setTopicsRequirements(r *request) []requirement {
 	var list remoting.TopicConfigList
 	if remoting.DecodeBody(r.Body, &list) != nil {
 		return nil // the handler reports the error
@@ -199,68 +199,68 @@ func setsUpTopics(r *request) []need {
 	for _, t := range list.Topics {
 		names = append(names, t.Name)
 	}
-	return r.setup(names...)
+	return r.setupRequirements(names...)
 }
 
-func setsUpGroup(r *request) []need {
+func setGroupRequirements(r *request) []requirement {
 	g, err := remoting.DecodeSubscriptionGroup(r.Body)
 	if err != nil {
 		return nil
 	}
-	return []need{{image.AlterConfigs, image.GroupResource, g.Name}}
+	return []requirement{{image.AlterConfigs, image.GroupResource, g.Name}}
 }
 
-func setsUpGroups(r *request) (needed []need) {
+func setGroupsRequirements(r *request) (needed []requirement) {
 	var list remoting.SubscriptionGroupList
 	if remoting.DecodeBody(r.Body, &list) != nil {
 		return nil
 	}
 	for _, g := range list.Groups {
-		needed = append(needed, need{image.AlterConfigs, image.GroupResource, g.Name})
+		needed = append(needed, requirement{image.AlterConfigs, image.GroupResource, g.Name})
 	}
 	return needed
 }
 
 // heartbeatRequirements covers the groups and topics of a heartbeat.
-func beats(r *request) (needed []need) {
+func heartbeatRequirements(r *request) (needed []requirement) {
 	beat, err := remoting.DecodeHeartbeat(r.Body)
 	if err != nil {
 		return nil
 	}
 	for _, c := range beat.Consumers {
-		needed = append(needed, need{image.Read, image.GroupResource, c.Group})
+		needed = append(needed, requirement{image.Read, image.GroupResource, c.Group})
 		for _, s := range c.Subscriptions {
-			needed = append(needed, r.front.topicNeed(image.Read, s.Topic))
+			needed = append(needed, r.front.topicRequirement(image.Read, s.Topic))
 		}
 	}
 	return needed
 }
 
 // lockRequirements covers the group and the topics of a lock request.
-func locksQueues(r *request) []need {
-	asked, err := remoting.DecodeQueueLocks(r.Body)
+func lockRequirements(r *request) []requirement {
+	req, err := remoting.DecodeQueueLocks(r.Body)
 	if err != nil {
 		return nil
 	}
-	needed := []need{{image.Read, image.GroupResource, asked.Group}}
+	needed := []requirement{{image.Read, image.GroupResource, req.Group}}
 	seen := map[string]bool{}
-	for _, q := range asked.Queues {
+	for _, q := range req.Queues {
 		if !seen[q.Topic] {
 			seen[q.Topic] = true
-			needed = append(needed, r.front.topicNeed(image.Read, q.Topic))
+			needed = append(needed, r.front.topicRequirement(image.Read, q.Topic))
 		}
 	}
 	return needed
 }
 
-func acknowledges(r *request) (needed []need) {
+func batchAckRequirements(r *request) (needed []requirement) {
 	var batch remoting.BatchAck
 	if remoting.DecodeBody(r.Body, &batch) != nil {
 		return nil
 	}
-	seen := map[need]bool{}
+	seen := map[requirement]bool{}
 	for i := range batch.Acks {
-		for _, n := range []need{{image.Read, image.GroupResource, batch.Acks[i].Group}, r.front.topicNeed(image.Read, batch.Acks[i].Topic)} {
+		for _, n := range []requirement{{image.Read, image.GroupResource, batch.Acks[i].Group}, r.front.topicRequirement(image.Read, batch.Acks[i].Topic)} {
 			if !seen[n] {
 				seen[n] = true
 				needed = append(needed, n)
@@ -270,20 +270,20 @@ func acknowledges(r *request) (needed []need) {
 	return needed
 }
 
-func asksForShare(r *request) []need {
+func assignmentRequirements(r *request) []requirement {
 	var q remoting.AssignmentQuery
 	if remoting.DecodeBody(r.Body, &q) != nil {
 		return nil
 	}
-	return []need{{image.Read, image.GroupResource, q.Group}, r.front.topicNeed(image.Read, q.Topic)}
+	return []requirement{{image.Read, image.GroupResource, q.Group}, r.front.topicRequirement(image.Read, q.Topic)}
 }
 
 // endTransactionRequirements uses the topic of the stored half message. The topic in the request is not trusted.
-func decides(r *request) []need {
+func endTransactionRequirements(r *request) []requirement {
 	fields := r.Reader()
 	e := &EndTransaction{
-		Via: r.via(), Broker: fields.OptionalString("bname"), Number: fields.Int64("tranStateTableOffset"), Position: fields.Int64("commitLogOffset"),
-		Asked: fields.OptionalBool("fromTransactionCheck", false),
+		Endpoint: r.endpoint(), Broker: fields.OptionalString("bname"), Number: fields.Int64("tranStateTableOffset"), Position: fields.Int64("commitLogOffset"),
+		FromCheck: fields.OptionalBool("fromTransactionCheck", false),
 	}
 	if fields.Err() != nil {
 		return nil
@@ -292,16 +292,16 @@ func decides(r *request) []need {
 	if !found { // already decided, or led by another node, which authorizes the request
 		return nil
 	}
-	return []need{{image.Write, image.TopicResource, topic}}
+	return []requirement{{image.Write, image.TopicResource, topic}}
 }
 
 // deliverDelayedRequirements uses the topic in the handle if there is one, as the handler does.
-func deliversEarly(r *request) []need {
+func deliverDelayedRequirements(r *request) []requirement {
 	handle, _ := r.Fields.Get("handle")
 	if h, err := parseRecallHandle(handle); err == nil {
-		return []need{r.front.topicNeed(image.Alter, h.topic)}
+		return []requirement{r.front.topicRequirement(image.Alter, h.topic)}
 	}
-	return onTopic(image.Alter, "topic").of(r)
+	return onTopic(image.Alter, "topic").requirements(r)
 }
 
 // writersOf selects the producers that may receive a transaction check for a topic. Any client can join a producer
@@ -309,10 +309,10 @@ func deliversEarly(r *request) []need {
 func (f *Front) writersOf(img *image.Image, id image.UUID) func(*client) bool {
 	topic, exists := img.TopicByID(id)
 	return func(c *client) bool {
-		if !f.permissionsOn() {
+		if !f.authorizationEnabled() {
 			return true
 		}
-		who := authorizer.Client{Principal: cmp.Or(c.principal, wire.Anonymous), Address: c.sessionOf.Remote().Addr()}
-		return exists && f.authorizer.Sees(img, who, image.Write, image.TopicResource, topic.Name)
+		caller := authorizer.Client{Principal: cmp.Or(c.principal, wire.Anonymous), Address: c.sessionOf.Remote().Addr()}
+		return exists && f.authorizer.AuthorizeSilently(img, caller, image.Write, image.TopicResource, topic.Name)
 	}
 }

@@ -7,32 +7,32 @@ import (
 
 // permissions lists the authorization requirements of every supported code.
 var permissions = map[remoting.RequestCode]permission{
-	remoting.SendMessage:        sending("topic"),
-	remoting.SendMessageV2:      sending("b"),
-	remoting.SendBatchMessage:   sending("b"),
+	remoting.SendMessage:        sendPermission("topic"),
+	remoting.SendMessageV2:      sendPermission("b"),
+	remoting.SendBatchMessage:   sendPermission("b"),
 	remoting.SendReplyMessage:   onTopic(image.Write, "topic"),
 	remoting.SendReplyMessageV2: onTopic(image.Write, "b"),
 	remoting.RecallMessage:      onTopic(image.Write, "topic"),
-	remoting.EndTransaction:     {"Write on the message's topic", decides},
+	remoting.EndTransaction:     {"Write on the message's topic", endTransactionRequirements},
 
-	remoting.PullMessage:                pulling,
-	remoting.LitePullMessage:            pulling,
+	remoting.PullMessage:                pullPermission,
+	remoting.LitePullMessage:            pullPermission,
 	remoting.PopMessage:                 onGroup(image.Read, "consumerGroup").and(onTopic(image.Read, "topic")),
-	remoting.AckMessage:                 settling,
-	remoting.BatchAckMessage:            {"Read on the group and on the topics", acknowledges},
-	remoting.ChangeMessageInvisibleTime: settling,
+	remoting.AckMessage:                 ackPermission,
+	remoting.BatchAckMessage:            {"Read on the group and on the topics", batchAckRequirements},
+	remoting.ChangeMessageInvisibleTime: ackPermission,
 	remoting.Notification:               onGroup(image.Read, "consumerGroup").and(onTopic(image.Read, "topic")),
 	remoting.PollingInfo:                onGroup(image.DescribeOp, "consumerGroup").and(onTopic(image.DescribeOp, "topic")),
-	remoting.QueryAssignment:            {"Read on the group and on the topics", asksForShare},
+	remoting.QueryAssignment:            {"Read on the group and on the topics", assignmentRequirements},
 	remoting.GetAllMessageRequestMode:   onCluster(image.DescribeOp),
-	remoting.ListLent:                   onCluster(image.DescribeOp),
+	remoting.ListLeases:                 onCluster(image.DescribeOp),
 
-	remoting.ConsumerSendMessageBack: {"Read on the group and on the message's topic", onGroup(image.Read, "group").of}, // see SendBack.MayRead
-	remoting.HeartBeat:               {"Read on the groups of consumers and on their topics", beats},
+	remoting.ConsumerSendMessageBack: {"Read on the group and on the message's topic", onGroup(image.Read, "group").requirements}, // see SendBack.MayRead
+	remoting.HeartBeat:               {"Read on the groups of consumers and on their topics", heartbeatRequirements},
 	remoting.UnregisterClient:        onGroup(image.Read, "consumerGroup").ifNamed(),
-	remoting.CheckClientConfig:       nothing("nothing: it only validates an expression"),
-	remoting.LockBatchMQ:             {"Read on the group and on the topics", locksQueues},
-	remoting.UnlockBatchMQ:           {"Read on the group and on the topics", locksQueues},
+	remoting.CheckClientConfig:       unrestricted("nothing: it only validates an expression"),
+	remoting.LockBatchMQ:             {"Read on the group and on the topics", lockRequirements},
+	remoting.UnlockBatchMQ:           {"Read on the group and on the topics", lockRequirements},
 
 	remoting.QueryConsumerOffset:     onGroup(image.DescribeOp, "consumerGroup").and(onTopic(image.DescribeOp, "topic")),
 	remoting.UpdateConsumerOffset:    onGroup(image.Read, "consumerGroup").and(onTopic(image.Read, "topic")),
@@ -44,13 +44,13 @@ var permissions = map[remoting.RequestCode]permission{
 	remoting.ViewMessageByID:   onTopic(image.Read, "topic").ifNamed(), // viewMessage also checks the message's own topic
 	remoting.QueryConsumeQueue: onTopic(image.Read, "topic"),
 
-	remoting.GetRouteInfoByTopic:           {"Describe on the topic", seesRoute},
+	remoting.GetRouteInfoByTopic:           {"Describe on the topic", routeRequirements},
 	remoting.GetBrokerClusterInfo:          onCluster(image.DescribeOp),
 	remoting.GetAllTopicListFromNameServer: onCluster(image.DescribeOp),
 	remoting.GetTopicsByCluster:            onCluster(image.DescribeOp),
 
-	remoting.UpdateAndCreateTopic:     {"Create on the cluster or on a new topic, Alter on one that exists", setsUpTopic},
-	remoting.UpdateAndCreateTopicList: {"Create on the cluster or on new topics, Alter on those that exist", setsUpTopics},
+	remoting.UpdateAndCreateTopic:     {"Create on the cluster or on a new topic, Alter on one that exists", setTopicRequirements},
+	remoting.UpdateAndCreateTopicList: {"Create on the cluster or on new topics, Alter on those that exist", setTopicsRequirements},
 	remoting.DeleteTopicInBroker:      onTopic(image.Delete, "topic"),
 	remoting.DeleteTopicInNameServer:  onTopic(image.Delete, "topic"),
 	remoting.GetTopicConfig:           onTopic(image.DescribeConfigs, "topic"),
@@ -76,8 +76,8 @@ var permissions = map[remoting.RequestCode]permission{
 	remoting.GetConsumerRunningInfo:          onGroup(image.DescribeOp, "consumerGroup"),
 	remoting.ConsumeMessageDirectly:          onGroup(image.Read, "consumerGroup").and(onCluster(image.Alter)), // the message can be from any topic
 
-	remoting.UpdateAndCreateSubscriptionGroup:     {"AlterConfigs on the group", setsUpGroup},
-	remoting.UpdateAndCreateSubscriptionGroupList: {"AlterConfigs on the groups", setsUpGroups},
+	remoting.UpdateAndCreateSubscriptionGroup:     {"AlterConfigs on the group", setGroupRequirements},
+	remoting.UpdateAndCreateSubscriptionGroupList: {"AlterConfigs on the groups", setGroupsRequirements},
 	remoting.GetSubscriptionGroupConfig:           onGroup(image.DescribeConfigs, "group"),
 	remoting.GetAllSubscriptionGroupConfig:        onCluster(image.DescribeConfigs),
 	remoting.DeleteSubscriptionGroup:              onGroup(image.Delete, "groupName"),
@@ -143,18 +143,18 @@ var permissions = map[remoting.RequestCode]permission{
 
 	remoting.ListDelayed:      onCluster(image.DescribeOp),
 	remoting.ListHalfMessages: onCluster(image.DescribeOp),
-	remoting.DeliverDelayed:   {"Alter on the topic", deliversEarly},
+	remoting.DeliverDelayed:   {"Alter on the topic", deliverDelayedRequirements},
 	remoting.TrimQueue:        onTopic(image.Delete, "topic"),
 	remoting.OfferBackup:      onCluster(image.ClusterAction),
 	remoting.ReadBackup:       onCluster(image.ClusterAction),
-	remoting.GiveUpPort:       nothing("nothing: it is accepted only from the local machine"),
+	remoting.ReleasePort:      unrestricted("nothing: it is accepted only from the local machine"),
 }
 
 // routeRequirements exempts the template topic, whose route producers read to learn where a new topic would be created.
-func seesRoute(r *request) []need {
+func routeRequirements(r *request) []requirement {
 	name, _ := r.Fields.Get("topic")
 	if name == templateTopic || name == "" {
 		return nil
 	}
-	return []need{r.front.topicNeed(image.DescribeOp, name)}
+	return []requirement{r.front.topicRequirement(image.DescribeOp, name)}
 }

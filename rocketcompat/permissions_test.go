@@ -14,17 +14,17 @@ import (
 )
 
 // TestEveryCodeHasPermission checks that every supported code has an entry in permissions.
-func TestEveryCodeNamesItsPermission(t *testing.T) {
+func TestEveryCodeHasPermission(t *testing.T) {
 	for code, e := range table {
 		p, known := permissions[code]
-		if known != e.served || known && p.says == "" {
+		if known != e.served || known && p.description == "" {
 			t.Errorf("%v: served %v, in the table of permissions %v", code, e.served, known)
 		}
 	}
 }
 
 // genericRequest builds a request that names a topic and a group in every field that any request uses for them.
-func askAbout(code remoting.RequestCode) *remoting.Command {
+func genericRequest(code remoting.RequestCode) *remoting.Command {
 	r := remoting.NewRequest(code)
 	for _, name := range []string{"topic", "b"} {
 		r.Field(name, "orders")
@@ -40,11 +40,11 @@ func askAbout(code remoting.RequestCode) *remoting.Command {
 }
 
 // openGuarded opens a node with authorization enabled and two clients: one without ACLs and one super user.
-func openGuarded(t *testing.T) (n *testNode, nobody, root *testClient) {
+func openGuarded(t *testing.T) (n *testNode, guest, root *testClient) {
 	t.Helper()
 	n = openNode(t, vfs.NewMemory(), nil)
 	n.authorizer.Configure(authorizer.Settings{On: true, SuperUsers: []string{"User:root"}})
-	n.who.Store(&map[string]string{"ROCKETMQ": "User:nobody", "NAMESRV": "User:root"})
+	n.principals.Store(&map[string]string{"ROCKETMQ": "User:nobody", "NAMESRV": "User:root"})
 	return n, dial(t, n.listeners[0].Addr().String(), remoting.EncodingJSON), dial(t, n.listeners[1].Addr().String(), remoting.EncodingJSON)
 }
 
@@ -56,50 +56,50 @@ func (n *testNode) allow(o image.Operation, kind image.ResourceType, name string
 	must.OK(n.t, n.front.alter(n.t.Context(), &controller.CreateACLs{ACLs: []image.ACL{acl}}))
 }
 
-func codeOf(answer *remoting.Command) remoting.ResponseCode {
-	return remoting.ResponseCode(answer.Code)
+func codeOf(response *remoting.Command) remoting.ResponseCode {
+	return remoting.ResponseCode(response.Code)
 }
 
 // TestEveryCodeIsAuthorized checks that a client without ACLs is denied and a super user is not.
-func TestEveryCodeAsks(t *testing.T) {
-	_, nobody, root := openGuarded(t)
+func TestEveryCodeIsAuthorized(t *testing.T) {
+	_, guest, root := openGuarded(t)
 	// END_TRANSACTION needs an existing message; see TestDecisionsNeedPermission.
-	open := []remoting.RequestCode{remoting.CheckClientConfig, remoting.GiveUpPort, remoting.EndTransaction}
+	open := []remoting.RequestCode{remoting.CheckClientConfig, remoting.ReleasePort, remoting.EndTransaction}
 	for code, e := range table {
 		if !e.served {
 			continue
 		}
-		if got := codeOf(nobody.call(askAbout(code))); (got == remoting.NoPermission) == slices.Contains(open, code) && code != remoting.GiveUpPort {
+		if got := codeOf(guest.call(genericRequest(code))); (got == remoting.NoPermission) == slices.Contains(open, code) && code != remoting.ReleasePort {
 			t.Errorf("%v: %v without permission", code, got)
 		}
-		if slices.Contains([]remoting.RequestCode{remoting.GiveUpPort, remoting.OfferBackup, remoting.ReadBackup, remoting.UpdateBrokerConfig,
+		if slices.Contains([]remoting.RequestCode{remoting.ReleasePort, remoting.OfferBackup, remoting.ReadBackup, remoting.UpdateBrokerConfig,
 			remoting.UpdateNameServerConfig, remoting.UpdateControllerConfig}, code) {
 			continue // rejected for other reasons
 		}
-		if got := codeOf(root.call(askAbout(code))); got == remoting.NoPermission {
+		if got := codeOf(root.call(genericRequest(code))); got == remoting.NoPermission {
 			t.Errorf("%v: %v for a super user", code, got)
 		}
 	}
 }
 
 // TestACLsApplyToBothProtocols checks that an ACL for Kafka clients also authorizes RocketMQ clients.
-func TestRulesHoldForBothProtocols(t *testing.T) {
+func TestACLsApplyToBothProtocols(t *testing.T) {
 	n, alice, root := openGuarded(t)
-	if code := codeOf(root.call(askAbout(remoting.GetTopicConfig))); code != remoting.TopicNotExist {
+	if code := codeOf(root.call(genericRequest(remoting.GetTopicConfig))); code != remoting.TopicNotExist {
 		t.Errorf("%v", code)
 	}
 	route := func() remoting.ResponseCode {
 		return codeOf(alice.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "orders")))
 	}
 	const want = `User:nobody is not authorized to Describe Topic "orders" (duolog acl explain says why)`
-	if answer := alice.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "orders")); codeOf(answer) != remoting.NoPermission || answer.Remark != want {
-		t.Errorf("without a rule: %v %q", codeOf(answer), answer.Remark)
+	if response := alice.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "orders")); codeOf(response) != remoting.NoPermission || response.Remark != want {
+		t.Errorf("without a rule: %v %q", codeOf(response), response.Remark)
 	}
 	n.allow(image.Write, image.TopicResource, "orders")
 	if code := route(); code != remoting.TopicNotExist {
 		t.Errorf("with Write: %v", code)
 	}
-	beat := func() remoting.ResponseCode { return codeOf(alice.call(askAbout(remoting.HeartBeat))) }
+	beat := func() remoting.ResponseCode { return codeOf(alice.call(genericRequest(remoting.HeartBeat))) }
 	if code := beat(); code != remoting.NoPermission {
 		t.Errorf("a consumer without a rule: %v", code)
 	}
@@ -117,49 +117,49 @@ func TestRulesHoldForBothProtocols(t *testing.T) {
 // TestDecisionsNeedPermission checks that END_TRANSACTION is authorized by the message's topic, not by the topic in the
 // request.
 func TestDecisionsNeedPermission(t *testing.T) {
-	n, nobody, root := openGuarded(t)
+	n, guest, root := openGuarded(t)
 	n.topic("T", 1)
-	heard := root.prepare("T", "paid")
+	received := root.prepare("T", "paid")
 	claim := remoting.Field{Name: "topic", Value: "mine"}
-	if code := codeOf(nobody.call(end(t, heard, remoting.SysTransactionCommit, claim))); code != remoting.NoPermission {
+	if code := codeOf(guest.call(end(t, received, remoting.SysTransactionCommit, claim))); code != remoting.NoPermission {
 		t.Errorf("%v", code)
 	}
-	wantCode(t, root.call(end(t, heard, remoting.SysTransactionCommit)), remoting.Success)
+	wantCode(t, root.call(end(t, received, remoting.SysTransactionCommit)), remoting.Success)
 }
 
 // TestMessagesByPositionNeedPermission checks that a lookup by position is authorized by the message's topic.
 func TestMessagesByPositionNeedPermission(t *testing.T) {
-	n, nobody, root := openGuarded(t)
+	n, guest, root := openGuarded(t)
 	n.topic("T", 1)
 	_, at, err := remoting.ParseOffsetMessageID(field(t, root.call(sendV2("T", 0, "secret", "")), "msgId"))
 	must.OK(t, err)
 	view := func() *remoting.Command { return remoting.NewRequest(remoting.ViewMessageByID).IntField("offset", at) }
 	wantCode(t, root.call(view()), remoting.Success)
-	if answer := nobody.call(view()); codeOf(answer) != remoting.NoPermission || len(answer.Body) > 0 {
-		t.Errorf("%+v", answer)
+	if response := guest.call(view()); codeOf(response) != remoting.NoPermission || len(response.Body) > 0 {
+		t.Errorf("%+v", response)
 	}
 }
 
 // TestSendingBackNeedsTheTopic checks that a send-back needs Read on the topic. Otherwise a group could copy any
 // message to its retry topic and read it there.
 func TestSendingBackNeedsTheTopic(t *testing.T) {
-	n, nobody, root := openGuarded(t)
+	n, guest, root := openGuarded(t)
 	n.topic("T", 1)
 	_, at, err := remoting.ParseOffsetMessageID(field(t, root.call(sendV2("T", 0, "secret", "")), "msgId"))
 	must.OK(t, err)
 	n.allow(image.Read, image.GroupResource, "billing")
-	wantCode(t, nobody.call(sendBackRequest("billing", at, 1)), remoting.NoPermission)
+	wantCode(t, guest.call(sendBackRequest("billing", at, 1)), remoting.NoPermission)
 	n.allow(image.Read, image.TopicResource, "T")
-	wantCode(t, nobody.call(sendBackRequest("billing", at, 1)), remoting.Success)
+	wantCode(t, guest.call(sendBackRequest("billing", at, 1)), remoting.Success)
 }
 
 // TestHandlesNeedTheirTopic checks that early delivery of a delayed message needs Alter on the topic in its handle.
 func TestHandlesNeedTheirTopic(t *testing.T) {
-	n, nobody, _ := openGuarded(t)
+	n, guest, _ := openGuarded(t)
 	n.topic("T", 1)
 	n.allow(image.Alter, image.TopicResource, "mine")
 	deliver := func(topic string) *remoting.Command {
-		return nobody.call(remoting.NewRequest(remoting.DeliverDelayed).Field("topic", topic).Field("handle", recallHandle("T", "broker-a", 1, "U1")))
+		return guest.call(remoting.NewRequest(remoting.DeliverDelayed).Field("topic", topic).Field("handle", recallHandle("T", "broker-a", 1, "U1")))
 	}
 	wantCode(t, deliver(""), remoting.NoPermission)
 	wantCode(t, deliver("mine"), remoting.NoPermission)
@@ -169,13 +169,13 @@ func TestHandlesNeedTheirTopic(t *testing.T) {
 
 // TestOnlyWritersGetTransactionChecks checks that the rotation of checks over a producer group skips members without
 // Write permission.
-func TestOnlyWritersAreAskedAboutTransactions(t *testing.T) {
-	n, nobody, root := openGuarded(t)
+func TestOnlyWritersGetTransactionChecks(t *testing.T) {
+	n, guest, root := openGuarded(t)
 	o := n.front.Options()
 	o.TransactionTimeout, o.TransactionInterval, o.TransactionChecks = 10*time.Millisecond, 10*time.Millisecond, 1000
 	must.OK(t, n.front.Configure(o))
 	n.topic("T", 1)
-	nobody.heartbeatOf("stranger")
+	guest.heartbeatOf("stranger")
 	root.heartbeatOf("shop")
 	root.prepare("T", "secret")
 	for _, want := range []string{"1", "2"} {
@@ -189,7 +189,7 @@ func TestOnlyWritersAreAskedAboutTransactions(t *testing.T) {
 
 // TestForwardedRequestsAreAuthorized checks that the serving node authorizes a forwarded request as the original
 // client.
-func TestForwardedRequestsAsk(t *testing.T) {
+func TestForwardedRequestsAreAuthorized(t *testing.T) {
 	n, _, _ := openGuarded(t)
 	n.topic("T", 1)
 	forward := func(principal string, c *remoting.Command) *remoting.Command {
@@ -200,8 +200,8 @@ func TestForwardedRequestsAsk(t *testing.T) {
 			continue
 		}
 		for _, principal := range []string{"User:nobody", ""} {
-			if answer := forward(principal, askAbout(code)); !Unauthorized(codeOf(answer), answer.Remark) {
-				t.Errorf("%v of %q: %v %s", code, principal, codeOf(answer), answer.Remark)
+			if response := forward(principal, genericRequest(code)); !Unauthorized(codeOf(response), response.Remark) {
+				t.Errorf("%v of %q: %v %s", code, principal, codeOf(response), response.Remark)
 			}
 		}
 	}
@@ -214,11 +214,11 @@ func TestForwardedRequestsAsk(t *testing.T) {
 
 // TestToolsReadWithoutAGroup checks that tools need only Read on a topic to browse it.
 func TestToolsReadWithoutAGroup(t *testing.T) {
-	n, nobody, root := openGuarded(t)
+	n, guest, root := openGuarded(t)
 	n.topic("T", 1)
 	wantCode(t, root.call(sendV2("T", 0, "paid", "")), remoting.Success)
 	pull := func(group, flags string) *remoting.Command {
-		return nobody.call(pullRequest("T", 0, 0, with("consumerGroup", group), with("sysFlag", flags)))
+		return guest.call(pullRequest("T", 0, 0, with("consumerGroup", group), with("sysFlag", flags)))
 	}
 	wantCode(t, pull(toolsGroup, "4"), remoting.NoPermission)
 	n.allow(image.Read, image.TopicResource, "T")

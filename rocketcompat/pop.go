@@ -20,13 +20,13 @@ import (
 // are state of the queue's shard (rocketcore.Store.Acquire).
 
 // pop serves POP_MESSAGE (class PopMessageProcessor).
-func pop(r *request) remoting.Answer {
+func pop(r *request) remoting.Result {
 	h, err := remoting.DecodePop(r.Command)
 	if err != nil {
 		return remoting.Reply(r.failure(err))
 	}
 	p := &Pop{
-		Via: r.via(), Session: r.session(), Group: h.Group, Topic: h.Topic, Broker: h.Broker, QueueID: h.QueueID, MaxMessages: int(h.MaxMessages),
+		Endpoint: r.endpoint(), Session: r.session(), Group: h.Group, Topic: h.Topic, Broker: h.Broker, QueueID: h.QueueID, MaxMessages: int(h.MaxMessages),
 		Invisible: milliseconds(h.InvisibleMillis), Suspend: milliseconds(h.PollMillis), FromEnd: h.InitMode == remoting.PopFromMax,
 		Subscription: h.Expression, SubscriptionType: h.ExpressionType, Ordered: h.Order, ByMessageGroup: h.Order && h.ByMessageGroup, Attempt: h.Attempt,
 	}
@@ -36,7 +36,7 @@ func pop(r *request) remoting.Answer {
 		p.Suspend = min(p.Suspend, forwardedPullTimeout)
 	}
 	return remoting.Hold(func(ctx context.Context) *remoting.Command {
-		body := poppedBody{messageBody: messageBody{front: r.front, host: r.front.storeHost(r.front.cluster.Image(), p.Via), expected: p.MaxMessages}}
+		body := poppedBody{messageBody: messageBody{front: r.front, host: r.front.storeHost(r.front.cluster.Image(), p.Endpoint), expected: p.MaxMessages}}
 		p.Take = body.take
 		popped, err := r.front.Pop(ctx, p)
 		if err == nil {
@@ -45,11 +45,11 @@ func pop(r *request) remoting.Answer {
 		if err != nil {
 			return r.failure(err)
 		}
-		r.Asked = popped.Waited
-		answer := r.popped(&popped, p)
+		r.RequestedWait = popped.Waited
+		response := r.popped(&popped, p)
 		body.keep(popped.Messages)
-		answer.Body, answer.Memory = body.bytes, body.memory
-		return answer
+		response.Body, response.Memory = body.bytes, body.memory
+		return response
 	})
 }
 
@@ -76,7 +76,7 @@ func (b *poppedBody) take(d *Delivered) bool {
 func (b *poppedBody) keep(messages []PoppedMessage) {
 	kept, begin := 0, 0
 	for i, end := range b.ends {
-		if messages[i].Got {
+		if messages[i].Acquired {
 			kept += copy(b.bytes[kept:], b.bytes[begin:end])
 		}
 		begin = end
@@ -87,16 +87,16 @@ func (b *poppedBody) keep(messages []PoppedMessage) {
 // popped builds a pop response. Clients read the numeric fields whatever the result, and build handles from the other
 // fields.
 func (r *request) popped(popped *Popped, p *Pop) *remoting.Command {
-	answer := r.Answer(popped.Code, "FOUND")
+	response := r.Response(popped.Code, "FOUND")
 	if popped.Code != remoting.Success {
-		answer.Remark = "NO_MESSAGE_IN_QUEUE"
+		response.Remark = "NO_MESSAGE_IN_QUEUE"
 	}
-	answer.IntField("popTime", popped.Handle.PopTime)
-	answer.IntField("invisibleTime", p.Invisible.Milliseconds())
-	answer.IntField("reviveQid", int64(popped.Handle.ReviveQueue))
-	answer.IntField("restNum", popped.Left)
+	response.IntField("popTime", popped.Handle.PopTime)
+	response.IntField("invisibleTime", p.Invisible.Milliseconds())
+	response.IntField("reviveQid", int64(popped.Handle.ReviveQueue))
+	response.IntField("restNum", popped.Left)
 	if popped.Code != remoting.Success {
-		return answer
+		return response
 	}
 	type source struct {
 		retry string
@@ -104,7 +104,7 @@ func (r *request) popped(popped *Popped, p *Pop) *remoting.Command {
 	}
 	offsets, order := map[source][]int64{}, []source(nil)
 	for _, m := range popped.Messages {
-		if !m.Got {
+		if !m.Acquired {
 			continue
 		}
 		from := source{remoting.PopNormal, m.QueueID}
@@ -121,12 +121,12 @@ func (r *request) popped(popped *Popped, p *Pop) *remoting.Command {
 		starts = remoting.AppendStartOffset(starts, from.retry, from.queue, offsets[from][0])
 		lists = remoting.AppendMessageOffsets(lists, from.retry, from.queue, offsets[from])
 	}
-	return answer.Field("startOffsetInfo", starts).Field("msgOffsetInfo", lists)
+	return response.Field("startOffsetInfo", starts).Field("msgOffsetInfo", lists)
 }
 
 // Pop is a request to lease messages from one queue, or from any queue of a broker.
 type Pop struct {
-	Via         Endpoint
+	Endpoint    Endpoint
 	Session     Session
 	Group       string
 	Topic       string
@@ -164,11 +164,11 @@ type Popped struct {
 
 // PoppedMessage is a message accepted by Take.
 type PoppedMessage struct {
-	QueueID int32
-	Offset  int64
-	Got     bool // leased exclusively to this consumer
-	Retry   bool // from the retry topic
-	size    int
+	QueueID  int32
+	Offset   int64
+	Acquired bool // leased exclusively to this consumer
+	Retry    bool // from the retry topic
+	size     int
 }
 
 // maxPopMessages is Apache RocketMQ's limit.
@@ -177,24 +177,24 @@ const maxPopMessages = 32
 // Pop leases messages to a consumer and, if the client allows it, waits for messages to arrive.
 func (f *Front) Pop(ctx context.Context, p *Pop) (Popped, error) {
 	if p.MaxMessages > maxPopMessages {
-		return Popped{}, refuse(remoting.InvalidParameter, "%d messages requested; at most %d can be popped at once", p.MaxMessages, maxPopMessages)
+		return Popped{}, reject(remoting.InvalidParameter, "%d messages requested; at most %d can be popped at once", p.MaxMessages, maxPopMessages)
 	}
 	popper, err := f.popper(ctx, p)
 	if err != nil {
 		return Popped{}, err
 	}
 	if err := popper.try(ctx); err != nil || popper.found > 0 {
-		return popper.answer(), err
+		return popper.result(), err
 	}
 	if p.Suspend <= 0 {
-		return popper.answer(), nil
+		return popper.result(), nil
 	}
 	began := time.Now()
 	full, err := f.waitToPop(ctx, popper, func() (bool, error) {
 		err := popper.try(ctx)
 		return popper.found > 0, err
 	})
-	popped := popper.answer()
+	popped := popper.result()
 	if popped.Waited = time.Since(began); full {
 		popped.Code = remoting.PollingFull
 	}
@@ -208,7 +208,7 @@ type popper struct {
 	queues   []puller                           // one for each queue
 	begin    []message.Offset                   // start offset in each queue, if the group is new to it
 	first    func(message.Queue) (int64, error) // start offset if the group has no committed offset; nil: use popBegin
-	asked    rocketcore.Acquisition
+	request  rocketcore.Acquisition
 	handle   remoting.PopHandle
 	messages []PoppedMessage // accepted by Take, across all tries
 	tried    int             // number of messages from earlier tries
@@ -221,10 +221,10 @@ type popper struct {
 func (f *Front) popper(ctx context.Context, p *Pop) (*popper, error) {
 	img := f.cluster.Image()
 	if !controller.Leases(img) {
-		return nil, refuse(remoting.ServiceNotAvailable, "POP consumption is unavailable until all nodes of the cluster are upgraded")
+		return nil, reject(remoting.ServiceNotAvailable, "POP consumption is unavailable until all nodes of the cluster are upgraded")
 	}
 	pull := &Pull{
-		Via: p.Via, Session: p.Session, Group: p.Group, Topic: p.Topic, Broker: p.Broker, QueueID: max(p.QueueID, 0), MaxMessages: p.MaxMessages,
+		Endpoint: p.Endpoint, Session: p.Session, Group: p.Group, Topic: p.Topic, Broker: p.Broker, QueueID: max(p.QueueID, 0), MaxMessages: p.MaxMessages,
 		HasSubscription: true, Subscription: p.Subscription, SubscriptionType: p.SubscriptionType,
 	}
 	first, err := f.checkPull(ctx, pull)
@@ -234,13 +234,13 @@ func (f *Front) popper(ctx context.Context, p *Pop) (*popper, error) {
 	queues := []puller{*first}
 	if p.QueueID < 0 {
 		for id := int32(1); int(id) < shapeOf(first.topic, first.shard).read; id++ {
-			at, err := f.find(img, p.Via, p.Topic, p.Broker, id)
+			at, err := f.find(img, p.Endpoint, p.Topic, p.Broker, id)
 			if err != nil {
 				return nil, err
 			}
-			another, asked := *first, *pull
-			asked.QueueID = id
-			another.place, another.Pull = at, &asked
+			another, req := *first, *pull
+			req.QueueID = id
+			another.resolvedQueue, another.Pull = at, &req
 			queues = append(queues, another)
 		}
 	}
@@ -248,9 +248,9 @@ func (f *Front) popper(ctx context.Context, p *Pop) (*popper, error) {
 		queues = append(queues, retries)
 	}
 	settings := groupSettings(img, p.Group, first.shard.Name)
-	popper := &popper{Pop: p, front: f, queues: queues, asked: rocketcore.Acquisition{
+	popper := &popper{Pop: p, front: f, queues: queues, request: rocketcore.Acquisition{
 		Group: p.Group, Member: f.memberName(p.Session, p.Group), For: p.Invisible, Ordered: p.Ordered, ByMessageGroup: p.ByMessageGroup,
-		Attempt: attemptNumber(p.Attempt), Limit: f.options().MaxPopped, Times: max(int(settings.RetryMax), 0) + 1, Drop: settings.RetryQueues <= 0, Want: first.filter.WantsHash,
+		Attempt: attemptNumber(p.Attempt), Limit: f.options().MaxPopped, MaxDeliveries: max(int(settings.RetryMax), 0) + 1, Drop: settings.RetryQueues <= 0, Want: first.filter.WantsHash,
 	}}
 	return popper, nil
 }
@@ -274,11 +274,11 @@ func attemptNumber(name string) uint64 {
 }
 
 // pendingAcquire is an in-progress acquisition from one queue.
-type popping struct {
+type pendingAcquire struct {
 	queue      *puller
-	acquiring  *rocketcore.Acquiring
+	acquiring  *rocketcore.PendingAcquisition
 	first, end int // range of its messages in popper.messages
-	spent      []rocketcore.SpentRecord
+	exhausted  []rocketcore.ExhaustedRecord
 }
 
 // try scans the queues once. Acquisitions from several queues run concurrently.
@@ -289,7 +289,7 @@ func (p *popper) try(ctx context.Context) error {
 	}
 	p.handle = p.front.pops.handle(p.front.now().UnixMilli(), p.Ordered)
 	p.tried, p.bytes, p.left = len(p.messages), 0, 0
-	var under []popping
+	var under []pendingAcquire
 	offset, holding := rand.IntN(len(p.queues)), false
 	byPriority := p.byPriority()
 	for i := range p.queues {
@@ -301,10 +301,10 @@ func (p *popper) try(ctx context.Context) error {
 			n = len(p.queues) - 1 - i
 		}
 		q := &p.queues[n]
-		at := popping{queue: q, first: len(p.messages)}
-		asked := p.acquisition(q, p.begin[n])
-		asked.Try = holding // waiting for one queue while holding another could deadlock
-		at.acquiring, err = q.store.Acquire(ctx, &asked)
+		at := pendingAcquire{queue: q, first: len(p.messages)}
+		req := p.acquisition(q, p.begin[n])
+		req.Try = holding // waiting for one queue while holding another could deadlock
+		at.acquiring, err = q.store.Acquire(ctx, &req)
 		if err == nil {
 			at.end, holding = len(p.messages), holding || at.acquiring.Proposed()
 			under = append(under, at)
@@ -320,9 +320,9 @@ func (p *popper) try(ctx context.Context) error {
 		}
 	}
 	for i := range under { // the queues are released, so other consumers can acquire
-		p.front.moveSpent(ctx, under[i].queue, under[i].spent)
-		if under[i].acquiring.Proposed() || len(under[i].spent) > 0 {
-			p.front.commitLent(&under[i].queue.place, p.Group)
+		p.front.moveExhausted(ctx, under[i].queue, under[i].exhausted)
+		if under[i].acquiring.Proposed() || len(under[i].exhausted) > 0 {
+			p.front.commitAcknowledged(&under[i].queue.resolvedQueue, p.Group)
 		}
 	}
 	if p.found > 0 {
@@ -332,27 +332,27 @@ func (p *popper) try(ctx context.Context) error {
 }
 
 func (p *popper) acquisition(q *puller, begin message.Offset) rocketcore.Acquisition {
-	a := p.asked
+	a := p.request
 	q.compared = 0
 	a.Queue, a.Begin, a.Holder, a.Records = q.queue, begin, holderOf(&p.handle), q.limit-(len(p.messages)-p.tried)
 	a.Take = func(found *rocketcore.Found, r *message.Record, attributes *message.Attributes, at message.Offset, times int) rocketcore.Choice {
 		if !q.wants(r) {
-			return rocketcore.PassOver
+			return rocketcore.Skip
 		}
-		if q.isSpent() {
+		if q.overBudget() {
 			return rocketcore.Full
 		}
 		shown := q.show(found, r, attributes, at)
 		if q.retry && !p.markRetry(q, shown) {
-			return rocketcore.PassOver
+			return rocketcore.Skip
 		}
 		shown.ReconsumeTimes += int32(times)
 		if !q.matches(shown) {
-			return rocketcore.PassOver
+			return rocketcore.Skip
 		}
 		if len(r.Value) > maxBodyBytes {
 			p.front.skip(q, at, len(r.Value))
-			return rocketcore.PassOver
+			return rocketcore.Skip
 		}
 		if len(p.messages) > p.tried && p.bytes+len(r.Value) > q.bytes || !p.Take(shown) {
 			return rocketcore.Full
@@ -365,7 +365,7 @@ func (p *popper) acquisition(q *puller, begin message.Offset) rocketcore.Acquisi
 }
 
 // finish waits for a queue's acquisition and marks the acquired messages.
-func (p *popper) finish(ctx context.Context, at *popping) error {
+func (p *popper) finish(ctx context.Context, at *pendingAcquire) error {
 	acquired, err := at.acquiring.Wait(ctx)
 	if err != nil {
 		return err
@@ -377,7 +377,7 @@ func (p *popper) finish(ctx context.Context, at *popping) error {
 	}
 	for i := at.first; i < at.end; i++ {
 		if m := &p.messages[i]; got[m.Offset] {
-			m.Got = true
+			m.Acquired = true
 			bytes += m.size
 		}
 	}
@@ -387,11 +387,11 @@ func (p *popper) finish(ctx context.Context, at *popping) error {
 		p.front.countDelivered(p.Group, len(got))
 		q.store.Delivered(q.queue, p.Group, len(got), bytes)
 	}
-	at.spent = acquired.Spent
+	at.exhausted = acquired.Exhausted
 	return nil
 }
 
-func (p *popper) answer() Popped {
+func (p *popper) result() Popped {
 	popped := Popped{Code: remoting.Success, Messages: p.messages, Handle: p.handle, Left: p.left}
 	if p.found == 0 {
 		popped.Code = remoting.PollingTimeout

@@ -10,19 +10,19 @@ import (
 
 // moveExhausted dead-letters messages that were rejected or have reached the delivery limit. Failures are retried on
 // the next acquisition.
-func (f *Front) moveSpent(ctx context.Context, q *puller, spent []rocketcore.SpentRecord) {
-	for i := range spent {
-		if err := f.moveOne(ctx, q, &spent[i]); err != nil && !errors.Is(err, rocketcore.ErrNotLent) && ctx.Err() == nil {
+func (f *Front) moveExhausted(ctx context.Context, q *puller, exhausted []rocketcore.ExhaustedRecord) {
+	for i := range exhausted {
+		if err := f.moveOne(ctx, q, &exhausted[i]); err != nil && !errors.Is(err, rocketcore.ErrNotLeased) && ctx.Err() == nil {
 			f.log.Warn("failed to store dead letter; retrying", "group", q.Group, "topic", q.Topic,
-				"queue", q.QueueID, "offset", spent[i].Offset, "reason", err)
+				"queue", q.QueueID, "offset", exhausted[i].Offset, "reason", err)
 		}
 	}
 }
 
 // moveOne dead-letters one record. It reads the record regardless of its transaction's outcome, because share groups
 // receive uncommitted records by default.
-func (f *Front) moveOne(ctx context.Context, q *puller, s *rocketcore.SpentRecord) error {
-	if _, open := q.store.LentTimes(q.Group, q.queue, s.Offset); !open {
+func (f *Front) moveOne(ctx context.Context, q *puller, s *rocketcore.ExhaustedRecord) error {
+	if _, open := q.store.DeliveryCount(q.Group, q.queue, s.Offset); !open {
 		return nil // another request has moved it
 	}
 	img := f.cluster.Image()
@@ -38,15 +38,15 @@ func (f *Front) moveOne(ctx context.Context, q *puller, s *rocketcore.SpentRecor
 		return rocketcore.ErrNotFound
 	}
 	found := &got.Batches[0]
-	c := &failure{group: q.Group, via: q.Via, shard: q.shard, settings: groupSettings(img, q.Group, q.shard.Name), level: -1, limit: -1}
+	c := &failure{group: q.Group, endpoint: q.Endpoint, shard: q.shard, settings: groupSettings(img, q.Group, q.shard.Name), level: -1, limit: -1}
 	if err := f.copyFailed(img, c, q.store, found, int(s.Offset-found.BaseOffset), q.Topic); err != nil {
 		return err
 	}
-	c.message.ReconsumeTimes += int32(s.Times) - 1
-	return f.moveLent(ctx, q, s.Offset, c)
+	c.message.ReconsumeTimes += int32(s.DeliveryCount) - 1
+	return f.moveLeased(ctx, q, s.Offset, c)
 }
 
-func (f *Front) moveLent(ctx context.Context, q *puller, at message.Offset, c *failure) error {
+func (f *Front) moveLeased(ctx context.Context, q *puller, at message.Offset, c *failure) error {
 	topic, err := f.failureTopic(ctx, c)
 	if err != nil {
 		return err
@@ -59,7 +59,7 @@ func (f *Front) moveLent(ctx context.Context, q *puller, at message.Offset, c *f
 	if err != nil {
 		return err
 	}
-	if _, err = to.store.MoveLent(ctx, q.Group, q.queue, at, &a); err == nil {
+	if _, err = to.store.MoveLeased(ctx, q.Group, q.queue, at, &a); err == nil {
 		f.countFailure(c, false)
 	}
 	return err

@@ -32,10 +32,10 @@ type popKey struct {
 }
 
 type popGroup struct {
-	turn   chan struct{} // held while checking offsets and using the fields below; see enter
-	looked map[message.Queue]time.Time
-	begin  map[message.Queue]message.Offset
-	pulled map[message.Queue]pulledQueue
+	turn    chan struct{} // held while checking offsets and using the fields below; see enter
+	checked map[message.Queue]time.Time
+	begin   map[message.Queue]message.Offset
+	pulled  map[message.Queue]pulledQueue
 	// pulledOn is set if pull consumers have committed since the offsets were last checked.
 	pulledOn atomic.Bool
 	touched  time.Time // guarded by pops.mu
@@ -43,12 +43,12 @@ type popGroup struct {
 
 const (
 	// popCheckInterval is how often to check for offsets committed by operators or pull consumers.
-	popLook = time.Second
+	popCheckInterval = time.Second
 	// popMemory is how long a group's in-memory state is retained after its last pop.
 	popMemory = time.Minute
 	// leaseRetention is how long an idle group's lease state is retained, if its committed offset makes that state
 	// redundant.
-	popRest = 24 * time.Hour
+	leaseRetention = 24 * time.Hour
 )
 
 func (p *pops) group(k popKey, now time.Time) *popGroup {
@@ -59,7 +59,7 @@ func (p *pops) group(k popKey, now time.Time) *popGroup {
 		if p.groups == nil {
 			p.groups = map[popKey]*popGroup{}
 		}
-		g = &popGroup{turn: make(chan struct{}, 1), looked: map[message.Queue]time.Time{}, begin: map[message.Queue]message.Offset{}, pulled: map[message.Queue]pulledQueue{}}
+		g = &popGroup{turn: make(chan struct{}, 1), checked: map[message.Queue]time.Time{}, begin: map[message.Queue]message.Offset{}, pulled: map[message.Queue]pulledQueue{}}
 		p.groups[k] = g
 	}
 	g.touched = now
@@ -92,19 +92,19 @@ func (g *popGroup) leave() { <-g.turn }
 // popFrom determines the group's start offset in each queue in which it has no lease state. It first reconciles leases
 // with committed offsets.
 func (f *Front) popFrom(ctx context.Context, p *popper) error {
-	at, now := &p.queues[0].place, f.now()
+	at, now := &p.queues[0].resolvedQueue, f.now()
 	g := f.pops.group(popKey{p.Group, at.topic.ID, at.shard.ID}, now)
 	if err := g.enter(ctx); err != nil {
 		return err
 	}
 	defer g.leave()
-	if !f.looked(g, p, now) {
-		begin, err := f.placeLent(ctx, p)
+	if !f.recentlyChecked(g, p, now) {
+		begin, err := f.reconcileLeases(ctx, p)
 		if err != nil {
 			return err
 		}
 		for q, first := range begin {
-			g.begin[q], g.looked[q] = first, now
+			g.begin[q], g.checked[q] = first, now
 		}
 	}
 	p.begin = make([]message.Offset, len(p.queues))
@@ -116,27 +116,27 @@ func (f *Front) popFrom(ctx context.Context, p *popper) error {
 
 // recentlyChecked reports whether the offsets of all these queues were checked within popCheckInterval and none has
 // been reset since.
-func (f *Front) looked(g *popGroup, p *popper, now time.Time) bool {
+func (f *Front) recentlyChecked(g *popGroup, p *popper, now time.Time) bool {
 	if g.pulledOn.Swap(false) {
 		return false
 	}
 	for i := range p.queues {
 		q := p.queues[i].queue
-		if _, reset := f.resets.pending(resetKey{p.Group, q}, -1); reset || now.Sub(g.looked[q]) >= popLook {
+		if _, reset := f.resets.pending(resetKey{p.Group, q}, -1); reset || now.Sub(g.checked[q]) >= popCheckInterval {
 			return false
 		}
 	}
 	return true
 }
 
-func (f *Front) placeLent(ctx context.Context, p *popper) (map[message.Queue]message.Offset, error) {
+func (f *Front) reconcileLeases(ctx context.Context, p *popper) (map[message.Queue]message.Offset, error) {
 	committed, err := f.committedOffsets(ctx, p.Group)
 	if err != nil {
 		return nil, err
 	}
 	begin, taken := make(map[message.Queue]message.Offset, len(p.queues)), map[message.Queue]int64{}
 	for i := range p.queues {
-		at := &p.queues[i].place
+		at := &p.queues[i].resolvedQueue
 		c := committed[at.queue]
 		if c == nil || c.Offset < 0 { // Kafka's clients may commit -1 for "none"
 			first, err := f.popBegin(at, p)
@@ -145,10 +145,10 @@ func (f *Front) placeLent(ctx context.Context, p *popper) (map[message.Queue]mes
 			}
 			c = &queueOffset{Offset: first}
 		}
-		if !c.Lent {
+		if !c.Leased {
 			taken[at.queue] = c.Offset
 		}
-		if err := f.placeQueue(ctx, at, p.Group, c); err != nil {
+		if err := f.reconcileQueue(ctx, at, p.Group, c); err != nil {
 			return nil, err
 		}
 		begin[at.queue] = message.Offset(c.Offset)
@@ -161,7 +161,7 @@ func (f *Front) placeLent(ctx context.Context, p *popper) (map[message.Queue]mes
 	if err != nil {
 		return nil, err
 	}
-	return begin, offsets.place(ctx, p.Group, taken, true)
+	return begin, offsets.put(ctx, p.Group, taken, true)
 }
 
 func (f *Front) committedOffsets(ctx context.Context, group string) (map[message.Queue]*queueOffset, error) {
@@ -179,23 +179,23 @@ func (f *Front) committedOffsets(ctx context.Context, group string) (map[message
 
 // reconcileQueue moves a queue's leases to the committed offset or, if the commit is merely behind, commits the
 // acknowledged offset.
-func (f *Front) placeQueue(ctx context.Context, at *place, group string, c *queueOffset) error {
-	lent, ok := at.store.LentQueue(group, at.queue)
+func (f *Front) reconcileQueue(ctx context.Context, at *resolvedQueue, group string, c *queueOffset) error {
+	leases, ok := at.store.LeaseProgress(group, at.queue)
 	switch to := message.Offset(c.Offset); {
-	case !ok || to == lent.Settled && (c.Lent || lent.Out == 0):
+	case !ok || to == leases.Acknowledged && (c.Leased || leases.InFlight == 0):
 		return nil
-	case !c.Lent:
-		return at.store.PlaceLeases(ctx, group, at.queue, rocketcore.Restart, to)
-	case to > lent.Settled: // some members still pull
-		return at.store.PlaceLeases(ctx, group, at.queue, rocketcore.Advance, to)
+	case !c.Leased:
+		return at.store.SeekLeases(ctx, group, at.queue, rocketcore.Restart, to)
+	case to > leases.Acknowledged: // some members still pull
+		return at.store.SeekLeases(ctx, group, at.queue, rocketcore.Advance, to)
 	}
-	f.commitLent(at, group)
+	f.commitAcknowledged(at, group)
 	return nil
 }
 
 // popBegin returns the start offset of a group with no committed offset in a queue. It is the same as for a pull,
 // except that starting from the end includes the last message (PopMessageProcessor.getInitOffset).
-func (f *Front) popBegin(at *place, p *popper) (int64, error) {
+func (f *Front) popBegin(at *resolvedQueue, p *popper) (int64, error) {
 	if p.first != nil {
 		return p.first(at.queue)
 	}
@@ -212,36 +212,36 @@ func (f *Front) popBegin(at *place, p *popper) (int64, error) {
 
 // commitAcknowledged commits the offset below which a group has acknowledged all messages of a queue. It does not wait:
 // if the commit is lost in a crash, the queue's next leader repeats it.
-func (f *Front) commitLent(at *place, group string) {
-	lent, ok := at.store.LentQueue(group, at.queue)
+func (f *Front) commitAcknowledged(at *resolvedQueue, group string) {
+	leases, ok := at.store.LeaseProgress(group, at.queue)
 	if !ok {
 		return
 	}
 	if offsets, err := f.offsetsOf(group); err == nil {
-		offsets.commitLater(group, rocketcore.CommittedOffset{Queue: at.queue, Offset: lent.Settled, LeaderEpoch: -1, Lent: true})
+		offsets.commitLater(group, rocketcore.CommittedOffset{Queue: at.queue, Offset: leases.Acknowledged, LeaderEpoch: -1, FromLeases: true})
 	}
 }
 
 // followsPop reports whether a pull consumer's commit counts as an acknowledgement and must not lower the offset. That
 // is the case if other members recently popped from the queue, or if the consumer is pulling their unacknowledged
 // messages.
-func (f *Front) followsPop(at *place, group string, offset int64) bool {
-	lent, ok := at.store.LentQueue(group, at.queue)
+func (f *Front) followsPop(at *resolvedQueue, group string, offset int64) bool {
+	leases, ok := at.store.LeaseProgress(group, at.queue)
 	if !ok {
 		return false
 	}
 	to := message.Offset(offset)
-	return idleSince(at.store, &lent) < popMemory || lent.Out > 0 && lent.Settled <= to && to <= lent.Next
+	return idleSince(at.store, &leases) < popMemory || leases.InFlight > 0 && leases.Acknowledged <= to && to <= leases.Next
 }
 
-func idleSince(s *rocketcore.Store, lent *rocketcore.LentQueue) time.Duration {
-	return time.Duration(s.Now()-lent.Acquired) * time.Millisecond
+func idleSince(s *rocketcore.Store, leases *rocketcore.LeaseProgress) time.Duration {
+	return time.Duration(s.Now()-leases.Acquired) * time.Millisecond
 }
 
 // sweepLeases commits acknowledged offsets that were lost when a leader crashed. It also drops lease state that the
 // committed offset makes redundant: that of groups that have since pulled past it, and of groups that have acknowledged
 // everything and not popped for a day.
-func (f *Front) sweepLent(ctx context.Context) {
+func (f *Front) sweepLeases(ctx context.Context) {
 	f.pops.forget(f.now())
 	img := f.cluster.Image()
 	committed := map[string]map[message.Queue]*queueOffset{}
@@ -250,42 +250,42 @@ func (f *Front) sweepLent(ctx context.Context) {
 		if err != nil {
 			continue
 		}
-		for _, lent := range store.LentQueues("") {
-			at := place{store: store, shard: s, queue: lent.Queue}
-			if err := f.sweepQueue(ctx, &at, &lent, committed); err != nil {
-				f.log.Warn("failed to reconcile leases with committed offsets; retrying", "group", lent.Group, "reason", err)
+		for _, leases := range store.ListLeaseProgress("") {
+			at := resolvedQueue{store: store, shard: s, queue: leases.Queue}
+			if err := f.sweepQueue(ctx, &at, &leases, committed); err != nil {
+				f.log.Warn("failed to reconcile leases with committed offsets; retrying", "group", leases.Group, "reason", err)
 				return
 			}
 		}
 	}
 }
 
-func (f *Front) sweepQueue(ctx context.Context, at *place, lent *rocketcore.LentQueue, committed map[string]map[message.Queue]*queueOffset) (err error) {
-	idle := idleSince(at.store, lent)
+func (f *Front) sweepQueue(ctx context.Context, at *resolvedQueue, leases *rocketcore.LeaseProgress, committed map[string]map[message.Queue]*queueOffset) (err error) {
+	idle := idleSince(at.store, leases)
 	switch {
-	case lent.Out == 0 && idle > popRest:
-		return at.store.PlaceLeases(ctx, lent.Group, lent.Queue, rocketcore.Forget, 0)
-	case lent.Out == 0 || idle < popMemory:
-		f.commitLent(at, lent.Group)
+	case leases.InFlight == 0 && idle > leaseRetention:
+		return at.store.SeekLeases(ctx, leases.Group, leases.Queue, rocketcore.Forget, 0)
+	case leases.InFlight == 0 || idle < popMemory:
+		f.commitAcknowledged(at, leases.Group)
 		return nil
 	}
-	offsets, known := committed[lent.Group]
+	offsets, known := committed[leases.Group]
 	if !known {
-		if offsets, err = f.committedOffsets(ctx, lent.Group); err != nil {
+		if offsets, err = f.committedOffsets(ctx, leases.Group); err != nil {
 			return err
 		}
-		committed[lent.Group] = offsets
+		committed[leases.Group] = offsets
 	}
-	if offsets[lent.Queue] == nil { // an operator deleted the offset; the next pop starts over
-		if idle > popRest {
-			return at.store.PlaceLeases(ctx, lent.Group, lent.Queue, rocketcore.Forget, 0)
+	if offsets[leases.Queue] == nil { // an operator deleted the offset; the next pop starts over
+		if idle > leaseRetention {
+			return at.store.SeekLeases(ctx, leases.Group, leases.Queue, rocketcore.Forget, 0)
 		}
 		return nil
 	}
-	g := f.pops.group(popKey{lent.Group, image.UUID(lent.Queue.Topic), at.shard.ID}, f.now())
+	g := f.pops.group(popKey{leases.Group, image.UUID(leases.Queue.Topic), at.shard.ID}, f.now())
 	if err := g.enter(ctx); err != nil {
 		return err
 	}
 	defer g.leave()
-	return f.placePulled(ctx, g, at, lent.Group, offsets[lent.Queue])
+	return f.reconcilePulled(ctx, g, at, leases.Group, offsets[leases.Queue])
 }

@@ -28,7 +28,7 @@ func popRetryOrigin(group, name string) (topic string, ok bool) {
 
 // ackTopic returns the topic that stores an acknowledged message. Some clients name the retry topic; others indicate it
 // only in the handle.
-func settledTopic(group, named, retryFlag string) string {
+func ackTopic(group, named, retryFlag string) string {
 	if topic, ok := popRetryOrigin(group, named); ok || retryFlag == remoting.PopRetryV1 || retryFlag == remoting.PopRetryV2 {
 		return popRetryTopic(group, topic)
 	}
@@ -42,10 +42,10 @@ func (f *Front) retryQueue(img *image.Image, of *puller) (puller, bool) {
 	if !ok {
 		return puller{}, false
 	}
-	at, err := f.find(img, of.Via, t.Name, of.shard.Name, 0)
-	q, asked := *of, *of.Pull
-	asked.QueueID = 0
-	q.place, q.Pull, q.retry = at, &asked, true
+	at, err := f.find(img, of.Endpoint, t.Name, of.shard.Name, 0)
+	q, req := *of, *of.Pull
+	req.QueueID = 0
+	q.resolvedQueue, q.Pull, q.retry = at, &req, true
 	return q, err == nil
 }
 
@@ -78,21 +78,21 @@ func (f *Front) redirectResent(ctx context.Context, img *image.Image, c *failure
 	if err != nil {
 		return err
 	}
-	lent, shared, popped := false, false, false
+	leased, shared, popped := false, false, false
 	for _, number := range t.OnShard(c.shard.ID) {
-		at, err := f.placeOf(img, message.Queue{Topic: message.TopicID(t.ID), Number: number})
+		at, err := f.resolveQueue(img, message.Queue{Topic: message.TopicID(t.ID), Number: number})
 		if err != nil {
 			return err
 		}
-		if offset := committed[at.queue]; offset != nil && offset.Lent {
-			q, _ := at.store.LentQueue(c.group, at.queue)
-			lent, shared, popped = true, shared || q.Holder >= maxPopHolder, popped || q.Holder > 0 && q.Holder < maxPopHolder
+		if offset := committed[at.queue]; offset != nil && offset.Leased {
+			q, _ := at.store.LeaseProgress(c.group, at.queue)
+			leased, shared, popped = true, shared || q.Holder >= maxPopHolder, popped || q.Holder > 0 && q.Holder < maxPopHolder
 		}
 	}
 	switch {
 	case shared && !popped:
-		return refuse(remoting.NoPermission, "group %q is a share group and does not read a retry topic: send the message to a topic instead (--to %s)", c.group, t.Name)
-	case lent:
+		return reject(remoting.NoPermission, "group %q is a share group and does not read a retry topic: send the message to a topic instead (--to %s)", c.group, t.Name)
+	case leased:
 		c.group, c.settings.RetryQueues = c.group+"_"+name, 1
 	}
 	return nil
@@ -100,9 +100,9 @@ func (f *Front) redirectResent(ctx context.Context, img *image.Image, c *failure
 
 // ackPermission is the permission to acknowledge a popped message. A retry topic message needs the same permission as
 // its pop.
-var settling = onGroup(image.Read, "consumerGroup").and(permission{"Read on the topic", func(r *request) []need {
+var ackPermission = onGroup(image.Read, "consumerGroup").and(permission{"Read on the topic", func(r *request) []requirement {
 	group, _ := r.Fields.Get("consumerGroup")
 	named, _ := r.Fields.Get("topic")
 	topic, _ := popRetryOrigin(group, named)
-	return []need{r.front.topicNeed(image.Read, topic)}
+	return []requirement{r.front.topicRequirement(image.Read, topic)}
 }})

@@ -32,34 +32,34 @@ type poppedOne struct {
 // popAll pops and builds handles from the response as clients do.
 func popAll(t testing.TB, c *testClient, r *remoting.Command) (list []poppedOne) {
 	t.Helper()
-	answer := c.call(r)
-	if answer.Code == int32(remoting.PollingTimeout) {
-		number(t, answer, "popTime") // clients read all of these
-		number(t, answer, "restNum")
+	response := c.call(r)
+	if response.Code == int32(remoting.PollingTimeout) {
+		number(t, response, "popTime") // clients read all of these
+		number(t, response, "restNum")
 		return nil
 	}
-	wantCode(t, answer, remoting.Success)
+	wantCode(t, response, remoting.Success)
 	starts, offsets := map[string]string{}, map[string][]string{}
-	for part := range strings.SplitSeq(field(t, answer, "startOffsetInfo"), ";") {
+	for part := range strings.SplitSeq(field(t, response, "startOffsetInfo"), ";") {
 		f := strings.Fields(part)
 		starts[f[1]] = f[2]
 	}
-	for part := range strings.SplitSeq(field(t, answer, "msgOffsetInfo"), ";") {
+	for part := range strings.SplitSeq(field(t, response, "msgOffsetInfo"), ";") {
 		f := strings.Fields(part)
 		offsets[f[1]] = strings.Split(f[2], ",")
 	}
-	for _, m := range messages(t, answer) {
+	for _, m := range messages(t, response) {
 		queue, at := fmt.Sprint(m.QueueID), fmt.Sprint(m.QueueOffset)
 		if !slices.Contains(offsets[queue], at) {
 			t.Errorf("the answer names %v of queue %s, and brings %s", offsets[queue], queue, at)
 		}
-		list = append(list, poppedOne{m, strings.Join([]string{starts[queue], field(t, answer, "popTime"), field(t, answer, "invisibleTime"),
-			field(t, answer, "reviveQid"), "0", "broker-a", queue, at}, " ")})
+		list = append(list, poppedOne{m, strings.Join([]string{starts[queue], field(t, response, "popTime"), field(t, response, "invisibleTime"),
+			field(t, response, "reviveQid"), "0", "broker-a", queue, at}, " ")})
 	}
 	return list
 }
 
-func settleRequest(code remoting.RequestCode, group, topic string, m *poppedOne) *remoting.Command {
+func ackRequest(code remoting.RequestCode, group, topic string, m *poppedOne) *remoting.Command {
 	return remoting.NewRequest(code).Field("consumerGroup", group).Field("topic", topic).IntField("queueId", int64(m.QueueID)).
 		IntField("offset", m.QueueOffset).Field("extraInfo", m.handle).Field("bname", "broker-a")
 }
@@ -75,9 +75,9 @@ func bodies(list []poppedOne) string {
 
 func committed(t testing.TB, c *testClient, group, topic string, queue int64) int64 {
 	t.Helper()
-	answer := c.call(remoting.NewRequest(remoting.QueryConsumerOffset).Field("consumerGroup", group).Field("topic", topic).IntField("queueId", queue).Field("bname", "broker-a"))
-	wantCode(t, answer, remoting.Success)
-	return number(t, answer, "offset")
+	response := c.call(remoting.NewRequest(remoting.QueryConsumerOffset).Field("consumerGroup", group).Field("topic", topic).IntField("queueId", queue).Field("bname", "broker-a"))
+	wantCode(t, response, remoting.Success)
+	return number(t, response, "offset")
 }
 
 // TestPop checks that consumers share a queue, that acknowledgements advance the group's offset, and that
@@ -108,23 +108,23 @@ func TestPop(t *testing.T) {
 				t.Errorf("one that wants an SQL92 expression got %s", bodies(even))
 			}
 			for i := range second {
-				wantCode(t, c.call(settleRequest(remoting.AckMessage, "g", "T", &second[i])), remoting.Success)
+				wantCode(t, c.call(ackRequest(remoting.AckMessage, "g", "T", &second[i])), remoting.Success)
 			}
-			wantCode(t, c.call(settleRequest(remoting.AckMessage, "g", "T", &second[0])), remoting.Success) // duplicate acknowledgement
+			wantCode(t, c.call(ackRequest(remoting.AckMessage, "g", "T", &second[0])), remoting.Success) // duplicate acknowledgement
 			held := first[0].QueueID
 			if at, other := committed(t, c, "g", "T", int64(held)), committed(t, c, "g", "T", int64(1-held)); at != 0 || other != 3 {
 				t.Errorf("the group has committed %d of the queue of which it has messages, and %d of the other one", at, other)
 			}
 			for i := range first {
-				wantCode(t, c.call(settleRequest(remoting.ChangeMessageInvisibleTime, "g", "T", &first[i]).IntField("invisibleTime", 30)), remoting.Success)
+				wantCode(t, c.call(ackRequest(remoting.ChangeMessageInvisibleTime, "g", "T", &first[i]).IntField("invisibleTime", 30)), remoting.Success)
 			}
 			again := popAll(t, c, popRequest("g", "T", with("pollTime", "20000"), with("maxMsgNums", "1")))
 			again = append(again, popAll(t, c, popRequest("g", "T", with("pollTime", "20000"), with("maxMsgNums", "1")))...)
 			if len(again) != 2 || again[0].ReconsumeTimes != 1 || again[1].ReconsumeTimes != 1 {
 				t.Fatalf("what failed came again as %s", bodies(again))
 			}
-			if answer := c.call(settleRequest(remoting.AckMessage, "g", "T", &first[0])); answer.Code != int32(remoting.NoMessage) || !strings.Contains(answer.Remark, "has expired") {
-				t.Errorf("who has lost a message may acknowledge it: %v %s", remoting.ResponseCode(answer.Code), answer.Remark)
+			if response := c.call(ackRequest(remoting.AckMessage, "g", "T", &first[0])); response.Code != int32(remoting.NoMessage) || !strings.Contains(response.Remark, "has expired") {
+				t.Errorf("who has lost a message may acknowledge it: %v %s", remoting.ResponseCode(response.Code), response.Remark)
 			}
 			n.close()
 			n = openNode(t, fs, nil)
@@ -192,7 +192,7 @@ func TestPopFollowsOffsets(t *testing.T) {
 		t.Fatalf("behind what was pulled comes %s", bodies(list))
 	}
 	for i := range list {
-		wantCode(t, c.call(settleRequest(remoting.AckMessage, "g", "T", &list[i])), remoting.Success)
+		wantCode(t, c.call(ackRequest(remoting.AckMessage, "g", "T", &list[i])), remoting.Success)
 	}
 	reset := remoting.NewRequest(remoting.InvokeBrokerToResetOffset).Field("topic", "T").Field("group", "g").Field("timestamp", "0").Field("isForce", "true").
 		Field("queueId", "0").Field("offset", "1")
@@ -217,7 +217,7 @@ func TestPullAfterPop(t *testing.T) {
 	list := popAll(t, c, popRequest("g", "T", with("maxMsgNums", "5"), with("invisibleTime", "0")))
 	for i := range list {
 		if i%2 == 1 {
-			wantCode(t, c.call(settleRequest(remoting.AckMessage, "g", "T", &list[i])), remoting.Success)
+			wantCode(t, c.call(ackRequest(remoting.AckMessage, "g", "T", &list[i])), remoting.Success)
 		}
 	}
 	pulled := func(from int64) string {
@@ -265,14 +265,14 @@ func TestPopWaits(t *testing.T) {
 		for number(t, c.call(info), "pollingNum") == 0 {
 		}
 		wantCode(t, c.call(sendV2("T", 0, "at last", "")), remoting.Success)
-		answer := waits.answer(opaque)
-		wantCode(t, answer, remoting.Success)
+		response := waits.await(opaque)
+		wantCode(t, response, remoting.Success)
 		if remoting.RequestCode(r.Code) == remoting.Notification {
-			if field(t, answer, "hasMsg") != "true" {
+			if field(t, response, "hasMsg") != "true" {
 				t.Error("there is nothing to pop")
 			}
 			popAll(t, c, popRequest("g", "T"))
-		} else if list := messages(t, answer); len(list) != 1 {
+		} else if list := messages(t, response); len(list) != 1 {
 			t.Errorf("%d messages came", len(list))
 		}
 	}
@@ -297,14 +297,14 @@ func TestPopInOrder(t *testing.T) {
 		t.Errorf("meanwhile another one got %s", bodies(other))
 	}
 	for i := range again {
-		wantCode(t, c.call(settleRequest(remoting.AckMessage, "g", "T", &again[i])), remoting.Success)
+		wantCode(t, c.call(ackRequest(remoting.AckMessage, "g", "T", &again[i])), remoting.Success)
 	}
 	if next := popAll(t, c, popRequest("g", "T", with("order", "true"), with("attemptId", "b"))); bodies(next) != "2/0" {
 		t.Errorf("then comes %s", bodies(next))
 	}
 }
 
-func TestPopRefusals(t *testing.T) {
+func TestPopRejections(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
@@ -313,7 +313,7 @@ func TestPopRefusals(t *testing.T) {
 	broken := func(handle string) *remoting.Command {
 		one := m
 		one.handle = handle
-		return settleRequest(remoting.AckMessage, "g", "T", &one)
+		return ackRequest(remoting.AckMessage, "g", "T", &one)
 	}
 	far := m
 	far.QueueOffset = 7
@@ -330,13 +330,13 @@ func TestPopRefusals(t *testing.T) {
 		"half a handle":    {broken("0 1 2"), remoting.InvalidParameter},
 		"a strange handle": {broken("0 x 2 0 0 b 0 0"), remoting.InvalidParameter},
 		"a forged handle":  {broken("0 -5 2 0 0 b 0 0"), remoting.NoMessage},
-		"behind the end":   {settleRequest(remoting.AckMessage, "g", "T", &far), remoting.NoMessage},
-		"another group":    {settleRequest(remoting.AckMessage, "other", "T", &m), remoting.NoMessage},
-		"no time":          {settleRequest(remoting.ChangeMessageInvisibleTime, "g", "T", &m).IntField("invisibleTime", -1), remoting.InvalidParameter},
+		"behind the end":   {ackRequest(remoting.AckMessage, "g", "T", &far), remoting.NoMessage},
+		"another group":    {ackRequest(remoting.AckMessage, "other", "T", &m), remoting.NoMessage},
+		"no time":          {ackRequest(remoting.ChangeMessageInvisibleTime, "g", "T", &m).IntField("invisibleTime", -1), remoting.InvalidParameter},
 		"nothing acked":    {remoting.NewRequest(remoting.BatchAckMessage), remoting.InvalidParameter},
 	} {
-		if answer := c.call(tt.request); remoting.ResponseCode(answer.Code) != tt.code || answer.Remark == "" {
-			t.Errorf("%s: %v %q, want %v", name, remoting.ResponseCode(answer.Code), answer.Remark, tt.code)
+		if response := c.call(tt.request); remoting.ResponseCode(response.Code) != tt.code || response.Remark == "" {
+			t.Errorf("%s: %v %q, want %v", name, remoting.ResponseCode(response.Code), response.Remark, tt.code)
 		}
 	}
 }
@@ -358,10 +358,10 @@ func TestRequestModes(t *testing.T) {
 	}
 	assigned := func(member int, strategy string) string {
 		t.Helper()
-		answer := clients[member%len(clients)].call(with(remoting.QueryAssignment, fmt.Sprintf(`{"clientId":"c%d","consumerGroup":"g","messageModel":"CLUSTERING","strategyName":%q,"topic":"T"}`, member, strategy)))
-		wantCode(t, answer, remoting.Success)
+		response := clients[member%len(clients)].call(with(remoting.QueryAssignment, fmt.Sprintf(`{"clientId":"c%d","consumerGroup":"g","messageModel":"CLUSTERING","strategyName":%q,"topic":"T"}`, member, strategy)))
+		wantCode(t, response, remoting.Success)
 		var body remoting.Assignments
-		must.OK(t, remoting.DecodeBody(answer.Body, &body))
+		must.OK(t, remoting.DecodeBody(response.Body, &body))
 		var all []string
 		for _, a := range body.Queues {
 			all = append(all, fmt.Sprint(a.Mode, " ", a.Queue.QueueID))
@@ -459,7 +459,7 @@ func TestPopAfterCommitInWindow(t *testing.T) {
 		"member":   {remoting.NewRequest(remoting.UpdateConsumerOffset).Field("consumerGroup", "member").Field("commitOffset", "1"), "1/1 3/1"},
 	} {
 		list := popAll(t, c, popRequest(group, "T", with("invisibleTime", "0")))
-		wantCode(t, c.call(settleRequest(remoting.AckMessage, group, "T", &list[2])), remoting.Success)
+		wantCode(t, c.call(ackRequest(remoting.AckMessage, group, "T", &list[2])), remoting.Success)
 		wantCode(t, c.call(tt.commit.Field("topic", "T").Field("queueId", "0")), remoting.Success)
 		if got := bodies(popAll(t, c, popRequest(group, "T"))); got != tt.want {
 			t.Errorf("after the commit of the %s comes %s, want %s", group, got, tt.want)
@@ -481,7 +481,7 @@ func TestPopRetryTopic(t *testing.T) {
 			t.Fatalf("the group gets %+v", list)
 		}
 		list[0].handle = property(list[0].Properties, remoting.PropertyPopHandle)
-		wantCode(t, c.call(settleRequest(remoting.AckMessage, "g", named, &list[0])), remoting.Success)
+		wantCode(t, c.call(ackRequest(remoting.AckMessage, "g", named, &list[0])), remoting.Success)
 		if at := committed(t, c, "g", "%RETRY%g_T", 0); at != int64(i+1) {
 			t.Errorf("acknowledged as of %s, the group has committed %d", named, at)
 		}

@@ -75,7 +75,7 @@ func (f *Front) waitToPop(ctx context.Context, p *popper, try func() (found bool
 }
 
 func (p *popper) watch() *rocketcore.LeaseWaiter {
-	waiter, a := rocketcore.NewLeaseWaiter(), p.asked
+	waiter, a := rocketcore.NewLeaseWaiter(), p.request
 	for i := range p.queues {
 		a.Queue, a.Begin = p.queues[i].queue, p.begin[i]
 		waiter.Watch(p.queues[i].store, &a)
@@ -84,10 +84,10 @@ func (p *popper) watch() *rocketcore.LeaseWaiter {
 }
 
 // notification serves NOTIFICATION: it waits like a pop, but acquires nothing.
-func notification(r *request) remoting.Answer {
+func notification(r *request) remoting.Result {
 	fields := r.Reader()
 	p := &Pop{
-		Via: r.via(), Session: r.session(), Group: fields.String("consumerGroup"), Topic: fields.String("topic"), Broker: fields.OptionalString("bname"),
+		Endpoint: r.endpoint(), Session: r.session(), Group: fields.String("consumerGroup"), Topic: fields.String("topic"), Broker: fields.OptionalString("bname"),
 		QueueID: fields.Int32("queueId"), Suspend: milliseconds(fields.Int64("pollTime")), Ordered: fields.OptionalBool("order", false),
 		Attempt: fields.OptionalString("attemptId"),
 	}
@@ -135,7 +135,7 @@ func (f *Front) HasToPop(ctx context.Context, p *Pop) (has, full bool, err error
 
 // has scans a queue as a pop would, but stops before acquiring the first message.
 func (p *popper) has(ctx context.Context, i int) (found bool, err error) {
-	a := p.asked
+	a := p.request
 	a.Queue, a.Begin, a.Holder, a.Records = p.queues[i].queue, p.begin[i], 1, 1
 	a.Take = func(*rocketcore.Found, *message.Record, *message.Attributes, message.Offset, int) rocketcore.Choice {
 		found = true

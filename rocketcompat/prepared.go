@@ -50,9 +50,9 @@ func (f *Front) takePrepared(s *Send) error {
 	case image.GroupTopic(s.Topic):
 		s.prepared = nil
 	case prepared && (s.Batch || len(s.Items) > 1):
-		return refuse(remoting.MessageIllegal, "a batch cannot contain transactional messages")
+		return reject(remoting.MessageIllegal, "a batch cannot contain transactional messages")
 	case prepared && f.options().RejectTransactions:
-		return refuse(remoting.NoPermission, "this broker rejects transactional messages (rocketmq.transaction.reject)")
+		return reject(remoting.NoPermission, "this broker rejects transactional messages (rocketmq.transaction.reject)")
 	}
 	return nil
 }
@@ -83,7 +83,7 @@ func (f *Front) readPreparation(s *Send, encoded string) (*preparation, string, 
 		return nil, string(kept), nil
 	}
 	if delayed != "" {
-		return nil, "", refuse(remoting.MessageIllegal, "a transactional message cannot be delayed (%s): it is delivered when it is committed", delayed)
+		return nil, "", reject(remoting.MessageIllegal, "a transactional message cannot be delayed (%s): it is delivered when it is committed", delayed)
 	}
 	if err := checkGroup(p.group); err != nil {
 		return nil, "", err
@@ -115,18 +115,18 @@ func showPrepared(m *message.Message, found *rocketcore.Found, img *image.Image)
 	if id := m.UniqKey(); id != "" {
 		setProperty(m, propertyTransactionID, id)
 	}
-	if found.Home == found.Queue {
+	if found.OriginalQueue == found.Queue {
 		m.SysFlag = m.SysFlag&^remoting.SysTransactional | remoting.SysTransactionCommit
 		m.PreparedPosition = found.Prepared
 		return
 	}
-	t, ok := img.TopicByID(image.UUID(found.Home.Topic))
+	t, ok := img.TopicByID(image.UUID(found.OriginalQueue.Topic))
 	if !ok {
 		return // deleted since
 	}
-	home := t.Queues[min(int(found.Home.Number), len(t.Queues)-1)]
+	owner := t.Queues[min(int(found.OriginalQueue.Number), len(t.Queues)-1)]
 	setProperty(m, propertyRealTopic, t.Name)
-	setProperty(m, propertyRealQueue, strconv.Itoa(slices.Index(t.OnShard(home.Shard), found.Home.Number)))
+	setProperty(m, propertyRealQueue, strconv.Itoa(slices.Index(t.OnShard(owner.Shard), found.OriginalQueue.Number)))
 }
 
 // setProperty sets a property without modifying the existing slice, which may be shared.

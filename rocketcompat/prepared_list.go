@@ -24,14 +24,14 @@ func listPrepared(_ context.Context, r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	f, img := r.front, r.front.cluster.Image()
-	shard, store, err := f.led(img, r.via(), broker)
+	shard, store, err := f.led(img, r.endpoint(), broker)
 	if err != nil {
 		return r.failure(err)
 	}
 	var from message.Position
 	if after != "" {
 		if from, err = message.ParsePosition(after); err != nil {
-			return r.failure(refuse(remoting.InvalidParameter, "invalid cursor %q for the list of transactional messages", clip(after)))
+			return r.failure(reject(remoting.InvalidParameter, "invalid cursor %q for the list of transactional messages", clip(after)))
 		}
 	}
 	if page <= 0 || page > maxPreparedPage {
@@ -72,22 +72,22 @@ func resumeChecks(ctx context.Context, r *request) *remoting.Command {
 	}
 	_, offset, err := remoting.ParseOffsetMessageID(id)
 	if err != nil {
-		return r.Answer(remoting.InvalidParameter, err.Error())
+		return r.Response(remoting.InvalidParameter, err.Error())
 	}
 	at := message.Position(offset)
-	_, store, err := r.front.led(r.front.cluster.Image(), r.via(), "")
+	_, store, err := r.front.led(r.front.cluster.Image(), r.endpoint(), "")
 	if err != nil {
 		return r.failure(err)
 	}
 	found, _, err := store.Resolve(ctx, at)
 	if errors.Is(err, rocketcore.ErrNotFound) {
-		return r.failure(refuse(remoting.SystemError, "there is no message at %s", at))
+		return r.failure(reject(remoting.SystemError, "there is no message at %s", at))
 	}
 	if err != nil {
 		return r.failure(err)
 	}
-	if found.Prepared == 0 || found.Home == found.Queue || found.BaseOffset < 0 {
-		return r.failure(refuse(remoting.SystemError, "the message at %s is not a transactional message that was discarded to %s", at, discardTopic))
+	if found.Prepared == 0 || found.OriginalQueue == found.Queue || found.BaseOffset < 0 {
+		return r.failure(reject(remoting.SystemError, "the message at %s is not a transactional message that was discarded to %s", at, discardTopic))
 	}
 	m, err := firstMessage(store, &found)
 	if err != nil {
@@ -95,7 +95,7 @@ func resumeChecks(ctx context.Context, r *request) *remoting.Command {
 	}
 	group, _ := m.Property(propertyProducerGroup)
 	a := rocketcore.Append{
-		Queue: found.Home, Batch: found.Batch, Attributes: found.Attributes, TagHash: found.TagHash, HasTagHash: found.HasTagHash,
+		Queue: found.OriginalQueue, Batch: found.Batch, Attributes: found.Attributes, TagHash: found.TagHash, HasTagHash: found.HasTagHash,
 		LogAppendTime: found.Batch.IsLogAppendTime(),
 	}
 	_, err = store.Prepare(rocketcore.Preparation{Append: a, Group: group}).Wait(ctx)

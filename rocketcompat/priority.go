@@ -33,7 +33,7 @@ func (s *Send) takePriority() error {
 	for name, value := range remoting.Properties(encoded) {
 		switch {
 		case name == propertyLiteTopic && value != "":
-			return refuse(remoting.MessageIllegal, "the message is for lite topic %q: %s", clip(value), noLiteTopics)
+			return reject(remoting.MessageIllegal, "the message is for lite topic %q: %s", clip(value), noLiteTopics)
 		case name == propertyPriority:
 			if n, err := strconv.ParseInt(value, 10, 32); err == nil {
 				priority = int(n)

@@ -29,16 +29,16 @@ func TestPriority(t *testing.T) {
 		{"_SYS_MSG_PRIORITY_\x012\x02TRAN_MSG\x01true\x02", 1},
 		{"__LITE_TOPIC\x01\x02", 1},
 	} {
-		answer := c.call(sendV2("T", 1, "x", tt.properties))
-		wantCode(t, answer, remoting.Success)
-		if got := number(t, answer, "queueId"); got != tt.queue {
+		response := c.call(sendV2("T", 1, "x", tt.properties))
+		wantCode(t, response, remoting.Success)
+		if got := number(t, response, "queueId"); got != tt.queue {
 			t.Errorf("%q goes to queue %d, want %d", tt.properties, got, tt.queue)
 		}
 	}
-	answer := c.call(sendV2("T", 1, "x", "__LITE_TOPIC\x01chat-7\x02"))
-	wantCode(t, answer, remoting.MessageIllegal)
-	if !strings.Contains(answer.Remark, `"chat-7": lite topics are not supported: use an ordinary topic, and a tag in place of the lite topic's name`) {
-		t.Errorf("the client is told %q", answer.Remark)
+	response := c.call(sendV2("T", 1, "x", "__LITE_TOPIC\x01chat-7\x02"))
+	wantCode(t, response, remoting.MessageIllegal)
+	if !strings.Contains(response.Remark, `"chat-7": lite topics are not supported: use an ordinary topic, and a tag in place of the lite topic's name`) {
+		t.Errorf("the client is told %q", response.Remark)
 	}
 }
 

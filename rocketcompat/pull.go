@@ -14,13 +14,13 @@ import (
 )
 
 // pull serves PULL_MESSAGE and LITE_PULL_MESSAGE (class PullMessageProcessor).
-func pull(r *request) remoting.Answer {
+func pull(r *request) remoting.Result {
 	h, err := remoting.DecodePull(r.Command)
 	if err != nil {
 		return remoting.Reply(r.failure(err))
 	}
 	p := &Pull{
-		Via: r.via(), Session: r.session(), Group: h.Group, Topic: h.Topic, Broker: h.Broker, QueueID: h.QueueID,
+		Endpoint: r.endpoint(), Session: r.session(), Group: h.Group, Topic: h.Topic, Broker: h.Broker, QueueID: h.QueueID,
 		Offset: h.Offset, MaxMessages: int(h.MaxMessages), MaxBytes: int(h.MaxBytes),
 		CommitOffset: -1, Subscription: h.Subscription, SubscriptionType: h.ExpressionType, SubVersion: h.SubVersion,
 		HasSubscription: h.SysFlag&remoting.PullSubscription != 0,
@@ -37,7 +37,7 @@ func pull(r *request) remoting.Answer {
 		p.Suspend = min(p.Suspend, forwardedPullTimeout)
 	}
 	return remoting.Hold(func(ctx context.Context) *remoting.Command {
-		body := messageBody{front: r.front, host: r.front.storeHost(r.front.cluster.Image(), p.Via), expected: p.MaxMessages}
+		body := messageBody{front: r.front, host: r.front.storeHost(r.front.cluster.Image(), p.Endpoint), expected: p.MaxMessages}
 		p.Take, p.body = body.add, &body
 		pulled, err := r.front.Pull(ctx, p)
 		if err == nil {
@@ -46,38 +46,38 @@ func pull(r *request) remoting.Answer {
 		if err != nil {
 			return r.pullFailure(err)
 		}
-		r.Asked = pulled.Waited
-		answer := r.pulled(&pulled)
-		answer.Body, answer.Memory = body.bytes, body.memory
-		return answer
+		r.RequestedWait = pulled.Waited
+		response := r.pulled(&pulled)
+		response.Body, response.Memory = body.bytes, body.memory
+		return response
 	})
 }
 
 func (r *request) pullFailure(err error) *remoting.Command {
-	answer := r.failure(err)
-	var refusal *Refusal
-	if errors.As(err, &refusal) && refusal.Forbidden != 0 {
-		answer.IntField("forbiddenType", int64(refusal.Forbidden))
+	response := r.failure(err)
+	var rejection *Rejection
+	if errors.As(err, &rejection) && rejection.Forbidden != 0 {
+		response.IntField("forbiddenType", int64(rejection.Forbidden))
 	}
-	return answer
+	return response
 }
 
 // pulled builds the response to a pull. Clients read the whole header for every status.
 func (r *request) pulled(pulled *Pulled) *remoting.Command {
-	answer := r.Answer(pulled.Code, string(pulled.Status))
-	answer.Fields = make(remoting.Fields, 0, 6)
-	answer.IntField("suggestWhichBrokerId", 0)
-	answer.IntField("nextBeginOffset", pulled.Next)
-	answer.IntField("minOffset", pulled.Min)
-	answer.IntField("maxOffset", pulled.Max)
-	answer.IntField("topicSysFlag", 0)
-	answer.IntField("groupSysFlag", 0)
-	return answer
+	response := r.Response(pulled.Code, string(pulled.Status))
+	response.Fields = make(remoting.Fields, 0, 6)
+	response.IntField("suggestWhichBrokerId", 0)
+	response.IntField("nextBeginOffset", pulled.Next)
+	response.IntField("minOffset", pulled.Min)
+	response.IntField("maxOffset", pulled.Max)
+	response.IntField("topicSysFlag", 0)
+	response.IntField("groupSysFlag", 0)
+	return response
 }
 
 // Pull is a request for the messages of one queue, starting at an offset.
 type Pull struct {
-	Via         Endpoint
+	Endpoint    Endpoint
 	Session     Session
 	Group       string
 	Topic       string
@@ -153,7 +153,7 @@ func (f *Front) Pull(ctx context.Context, p *Pull) (Pulled, error) {
 		return pull.moved(target)
 	}
 	if p.CommitOffset >= 0 {
-		if err := f.commitLater(pull.place, p.Group, p.CommitOffset, false); err != nil {
+		if err := f.commitLater(pull.resolvedQueue, p.Group, p.CommitOffset, false); err != nil {
 			return Pulled{}, err
 		}
 	}
@@ -180,17 +180,17 @@ func (f *Front) checkPull(ctx context.Context, p *Pull) (*puller, error) {
 		return nil, err
 	}
 	if !f.groupServed(img, p.Group) {
-		return nil, notSetUp(p.Group)
+		return nil, groupNotCreated(p.Group)
 	}
-	s, err := f.shard(img, p.Via, p.Broker)
+	s, err := f.shard(img, p.Endpoint, p.Broker)
 	if err != nil {
 		return nil, err
 	}
 	if enabled, _ := controller.ConfigOn(groupConfigs(img, p.Group), controller.ConsumeEnable, s.Name); enabled == "false" {
-		return nil, &Refusal{Code: remoting.NoPermission, Forbidden: forbiddenByGroup,
-			Sentence: "group \"" + p.Group + "\" may not consume (" + controller.ConsumeEnable + "=false)"}
+		return nil, &Rejection{Code: remoting.NoPermission, Forbidden: forbiddenByGroup,
+			Remark: "group \"" + p.Group + "\" may not consume (" + controller.ConsumeEnable + "=false)"}
 	}
-	at, err := f.find(img, p.Via, p.Topic, p.Broker, p.QueueID)
+	at, err := f.find(img, p.Endpoint, p.Topic, p.Broker, p.QueueID)
 	if err != nil {
 		return nil, err
 	}
@@ -201,10 +201,10 @@ func (f *Front) checkPull(ctx context.Context, p *Pull) (*puller, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := f.mayPull(img, p, at.topic.Name, at.shard.Name); err != nil {
+	if err := f.checkGroupSettings(img, p, at.topic.Name, at.shard.Name); err != nil {
 		return nil, err
 	}
-	pull := &puller{Pull: p, place: at, matcher: matcher{front: f, filter: wanted}, limit: p.MaxMessages, bytes: f.options().PullBytes}
+	pull := &puller{Pull: p, resolvedQueue: at, matcher: matcher{front: f, filter: wanted}, limit: p.MaxMessages, bytes: f.options().PullBytes}
 	if pull.limit <= 0 {
 		pull.limit = defaultPullMessages
 	}
@@ -216,17 +216,17 @@ func (f *Front) checkPull(ctx context.Context, p *Pull) (*puller, error) {
 }
 
 // readable checks a pull against the topic's permission and read queue count.
-func (at *place) readable(p *Pull) error {
+func (at *resolvedQueue) readable(p *Pull) error {
 	if len(at.topic.Configs) == 0 {
 		return nil
 	}
 	shape := shapeOf(at.topic, at.shard)
 	switch {
 	case shape.perm&remoting.PermRead == 0:
-		return &Refusal{Code: remoting.NoPermission, Forbidden: forbiddenByTopic,
-			Sentence: "topic \"" + at.topic.Name + "\" may not be read (" + controller.Perm + ")"}
+		return &Rejection{Code: remoting.NoPermission, Forbidden: forbiddenByTopic,
+			Remark: "topic \"" + at.topic.Name + "\" may not be read (" + controller.Perm + ")"}
 	case int(p.QueueID) >= shape.read:
-		return refuse(remoting.InvalidParameter, "topic %q has %d read queues on broker %q; there is no queue %d",
+		return reject(remoting.InvalidParameter, "topic %q has %d read queues on broker %q; there is no queue %d",
 			at.topic.Name, shape.read, at.shard.Name, p.QueueID)
 	}
 	return nil
@@ -239,24 +239,24 @@ func (f *Front) pullFilter(ctx context.Context, p *Pull) (*filter.Filter, error)
 		return filter.Parse(p.SubscriptionType, p.Subscription)
 	}
 	wanted, err := f.clients.subscription(p.Session, p.Group, p.Topic, p.SubVersion)
-	if refusal := (*Refusal)(nil); errors.As(err, &refusal) && refusal.Code == remoting.SubscriptionNotLatest && f.askSubscriptions(ctx, p.Session, p.Group) {
+	if rejection := (*Rejection)(nil); errors.As(err, &rejection) && rejection.Code == remoting.SubscriptionNotLatest && f.fetchSubscriptions(ctx, p.Session, p.Group) {
 		wanted, err = f.clients.subscription(p.Session, p.Group, p.Topic, p.SubVersion)
 	}
 	if wrong := (*sql92.Error)(nil); errors.As(err, &wrong) {
-		return nil, refuse(remoting.FilterDataNotExist, "%v", err) // as in Apache RocketMQ, which does not store a heartbeat's invalid expression
+		return nil, reject(remoting.FilterDataNotExist, "%v", err) // as in Apache RocketMQ, which does not store a heartbeat's invalid expression
 	}
 	return wanted, err
 }
 
 // checkGroupSettings checks a pull against the group's settings.
-func (f *Front) mayPull(img *image.Image, p *Pull, topic, broker string) error {
+func (f *Front) checkGroupSettings(img *image.Image, p *Pull, topic, broker string) error {
 	configs := groupConfigs(img, p.Group)
 	if configs == nil {
 		return nil
 	}
 	s := controller.SettingsOfGroup(configs, broker)
 	forbidden := func(by int32, format string, args ...any) error {
-		r := refuse(remoting.NoPermission, format, args...).(*Refusal)
+		r := reject(remoting.NoPermission, format, args...).(*Rejection)
 		r.Forbidden = by
 		return r
 	}

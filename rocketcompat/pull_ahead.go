@@ -13,23 +13,23 @@ import (
 // A backlog buffers at most aheadResponses responses. Read-ahead stops once they total aheadBytes, and larger responses
 // are never buffered.
 const (
-	aheadAnswers = 8
-	aheadBytes   = 256 << 10
+	aheadResponses = 8
+	aheadBytes     = 256 << 10
 )
 
 // backlog buffers the responses to one consumer's next pulls from one queue. One pull at a time owns it and takes the
 // first response.
 type backlog struct {
-	answers chan earlyAnswer
-	bytes   atomic.Int64 // total size of the responses
-	queued  atomic.Bool  // waiting for a reader, or being filled
+	responses chan earlyResponse
+	bytes     atomic.Int64 // total size of the responses
+	queued    atomic.Bool  // waiting for a reader, or being filled
 
 	turn   chan struct{} // held by the goroutine that is reading; guards the fields below
 	next   int64         // offset after the last response
 	puller puller
 }
 
-type earlyAnswer struct {
+type earlyResponse struct {
 	pulled Pulled
 	body   messageBody
 }
@@ -45,7 +45,7 @@ func (p *puller) readFirst(ctx context.Context) (pulled Pulled, err error) {
 		defer f.expected.leave()
 	}
 	if b != nil {
-		pulled, err = b.answer(ctx, p)
+		pulled, err = b.respond(ctx, p)
 	} else {
 		pulled, err = p.read(ctx, p.Offset)
 	}
@@ -71,27 +71,27 @@ func newBacklog(p *puller, next int64) *backlog {
 	like := &Pull{Group: p.Group, Topic: p.Topic, QueueID: p.QueueID, body: &messageBody{front: p.front, host: p.body.host, expected: p.body.expected}}
 	like.Take = like.body.add
 	return &backlog{
-		answers: make(chan earlyAnswer, aheadAnswers), turn: make(chan struct{}, 1), next: next,
-		puller: puller{Pull: like, place: p.place, matcher: matcher{front: p.front, filter: p.filter}, limit: p.limit, bytes: p.bytes},
+		responses: make(chan earlyResponse, aheadResponses), turn: make(chan struct{}, 1), next: next,
+		puller: puller{Pull: like, resolvedQueue: p.resolvedQueue, matcher: matcher{front: p.front, filter: p.filter}, limit: p.limit, bytes: p.bytes},
 	}
 }
 
 func (b *backlog) runsLow() bool {
-	return len(b.answers) <= aheadAnswers/2 && b.bytes.Load() <= aheadBytes/2
+	return len(b.responses) <= aheadResponses/2 && b.bytes.Load() <= aheadBytes/2
 }
 
 // respond returns a pull's messages. It waits for a read in progress, or reads them itself if there is none.
-func (b *backlog) answer(ctx context.Context, p *puller) (Pulled, error) {
+func (b *backlog) respond(ctx context.Context, p *puller) (Pulled, error) {
 	select {
-	case early := <-b.answers:
+	case early := <-b.responses:
 		return b.handOver(early, p)
 	case <-ctx.Done():
 		return Pulled{}, ctx.Err()
 	case b.turn <- struct{}{}:
 	}
 	defer func() { <-b.turn }()
-	if len(b.answers) > 0 {
-		return b.handOver(<-b.answers, p)
+	if len(b.responses) > 0 {
+		return b.handOver(<-b.responses, p)
 	}
 	pulled, err := p.read(ctx, p.Offset)
 	b.next = pulled.Next
@@ -99,7 +99,7 @@ func (b *backlog) answer(ctx context.Context, p *puller) (Pulled, error) {
 }
 
 // handOver turns a buffered response into the pull's result, with the queue's current bounds.
-func (b *backlog) handOver(early earlyAnswer, p *puller) (Pulled, error) {
+func (b *backlog) handOver(early earlyResponse, p *puller) (Pulled, error) {
 	b.bytes.Add(-int64(cap(early.body.bytes)))
 	bounds, err := p.store.Bounds(p.queue)
 	if err != nil {
@@ -131,7 +131,7 @@ func (b *backlog) readNext(ctx context.Context) bool {
 	default:
 		return false // the pull has arrived and will trigger more read-ahead
 	}
-	if len(b.answers) == aheadAnswers || b.bytes.Load() >= aheadBytes {
+	if len(b.responses) == aheadResponses || b.bytes.Load() >= aheadBytes {
 		return false
 	}
 	p := &b.puller
@@ -148,6 +148,6 @@ func (b *backlog) readNext(ctx context.Context) bool {
 	}
 	b.next = pulled.Next
 	b.bytes.Add(int64(cap(p.body.bytes)))
-	b.answers <- earlyAnswer{pulled, *p.body}
+	b.responses <- earlyResponse{pulled, *p.body}
 	return p.leavesBacklog(&pulled)
 }

@@ -35,7 +35,7 @@ func backlogNode(t *testing.T, count int, size func(i int) int) (*testNode, *tes
 }
 
 // awaitReadAhead waits until no reader is busy, and returns the number and size of the buffered responses.
-func (n *testNode) awaitReadAhead() (answers int, bytes int64) {
+func (n *testNode) awaitReadAhead() (responses int, bytes int64) {
 	e := n.front.expected
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -44,10 +44,10 @@ func (n *testNode) awaitReadAhead() (answers int, bytes int64) {
 			for b.queued.Load() {
 				runtime.Gosched()
 			}
-			answers, bytes = answers+len(b.answers), bytes+b.bytes.Load()
+			responses, bytes = responses+len(b.responses), bytes+b.bytes.Load()
 		}
 	}
-	return answers, bytes
+	return responses, bytes
 }
 
 // wantAsUnexpected pulls and compares the response with that for a group that has never pulled.
@@ -61,7 +61,7 @@ func wantAsUnexpected(t *testing.T, c *testClient, offset int64, changes ...remo
 	return got
 }
 
-func TestReadingAheadChangesNoAnswer(t *testing.T) {
+func TestReadAheadDoesNotChangeResponses(t *testing.T) {
 	const count = 900
 	for name, changes := range map[string][]remoting.Field{
 		"everything": nil,
@@ -80,9 +80,9 @@ func TestReadingAheadChangesNoAnswer(t *testing.T) {
 			waited := 0
 			for at := int64(0); at < count-3; {
 				if rng.IntN(2) == 0 { // the other pulls race with the reader
-					answers, bytes := n.awaitReadAhead()
-					if waited += answers; answers > aheadAnswers || bytes > 2*aheadBytes {
-						t.Fatalf("%d answers of %d bytes wait", answers, bytes)
+					responses, bytes := n.awaitReadAhead()
+					if waited += responses; responses > aheadResponses || bytes > 2*aheadBytes {
+						t.Fatalf("%d answers of %d bytes wait", responses, bytes)
 					}
 				}
 				at = number(t, wantAsUnexpected(t, c, at, changes...), "nextBeginOffset")
@@ -94,7 +94,7 @@ func TestReadingAheadChangesNoAnswer(t *testing.T) {
 	}
 }
 
-func TestPullSeesWhatChangedSinceItWasReadAhead(t *testing.T) {
+func TestPullSeesChangesAfterReadAhead(t *testing.T) {
 	const next = 2 * defaultPullMessages
 	for name, c := range map[string]struct {
 		meanwhile func(*testNode, *testClient)
@@ -126,8 +126,8 @@ func TestPullSeesWhatChangedSinceItWasReadAhead(t *testing.T) {
 			n.front.counters.readAhead = used
 			client.call(pullRequest("T", 0, 0))
 			client.call(pullRequest("T", 0, defaultPullMessages))
-			if answers, _ := n.awaitReadAhead(); answers != aheadAnswers {
-				t.Fatalf("%d answers wait, want %d", answers, aheadAnswers)
+			if responses, _ := n.awaitReadAhead(); responses != aheadResponses {
+				t.Fatalf("%d answers wait, want %d", responses, aheadResponses)
 			}
 			if c.meanwhile != nil {
 				c.meanwhile(n, client)

@@ -54,7 +54,7 @@ func (m *matcher) matches(d *Delivered) bool {
 }
 
 // overBudget reports whether the read has reached comparedBytes and must end with the current message.
-func (m *matcher) isSpent() bool { return m.compared >= comparedBytes }
+func (m *matcher) overBudget() bool { return m.compared >= comparedBytes }
 
 // candidate exposes a message to a filter, with the properties that its consumer would see.
 type candidate struct {

@@ -59,18 +59,18 @@ func TestPullBySQL(t *testing.T) {
 		{"REAL_TOPIC = 'T'", []int64{6}},
 		{"REAL_TOPIC = 'forged'", nil},
 	} {
-		answer := c.call(pullRequest("T", 0, 0, bySQL(tt.expression), isSQL))
+		response := c.call(pullRequest("T", 0, 0, bySQL(tt.expression), isSQL))
 		want := remoting.Success
 		if tt.offsets == nil {
 			want = remoting.PullRetryImmediately
 		}
-		wantCode(t, answer, want)
+		wantCode(t, response, want)
 		var got []int64
-		for _, m := range messages(t, answer) {
+		for _, m := range messages(t, response) {
 			got = append(got, m.QueueOffset)
 		}
-		if !slices.Equal(got, tt.offsets) || number(t, answer, "nextBeginOffset") != 7 {
-			t.Errorf("%s finds %v, next %d, want %v", tt.expression, got, number(t, answer, "nextBeginOffset"), tt.offsets)
+		if !slices.Equal(got, tt.offsets) || number(t, response, "nextBeginOffset") != 7 {
+			t.Errorf("%s finds %v, next %d, want %v", tt.expression, got, number(t, response, "nextBeginOffset"), tt.offsets)
 		}
 	}
 }
@@ -92,9 +92,9 @@ func TestSubscriptionBySQL(t *testing.T) {
 		wantCode(t, c.call(sendV2("T", 0, "x", fmt.Sprintf("i\x01%d\x02", i))), remoting.Success)
 	}
 	subscribe("i BETWEEN 1 AND 2", 1)
-	answer := c.call(pullRequest("T", 0, 0, with("sysFlag", "0")))
-	wantCode(t, answer, remoting.Success)
-	if list := messages(t, answer); len(list) != 2 || list[0].QueueOffset != 1 || number(t, answer, "nextBeginOffset") != 4 {
+	response := c.call(pullRequest("T", 0, 0, with("sysFlag", "0")))
+	wantCode(t, response, remoting.Success)
+	if list := messages(t, response); len(list) != 2 || list[0].QueueOffset != 1 || number(t, response, "nextBeginOffset") != 4 {
 		t.Errorf("pulled %+v", list)
 	}
 	entries := c.call(remoting.NewRequest(remoting.QueryConsumeQueue).Field("topic", "T").Field("queueId", "0").Field("index", "0").
@@ -104,10 +104,10 @@ func TestSubscriptionBySQL(t *testing.T) {
 		t.Errorf("%d entries match: %s", matched, entries.Body)
 	}
 	subscribe("i BETWEEN 1 UND 2", 2)
-	answer = c.call(pullRequest("T", 0, 0, with("sysFlag", "0")))
-	wantCode(t, answer, remoting.FilterDataNotExist)
-	if !strings.Contains(answer.Remark, "at character 13") {
-		t.Errorf("the consumer is told %q", answer.Remark)
+	response = c.call(pullRequest("T", 0, 0, with("sysFlag", "0")))
+	wantCode(t, response, remoting.FilterDataNotExist)
+	if !strings.Contains(response.Remark, "at character 13") {
+		t.Errorf("the consumer is told %q", response.Remark)
 	}
 }
 
@@ -122,9 +122,9 @@ func TestLongPollBySQL(t *testing.T) {
 	for _, amount := range []string{"5", "many", "10", "11"} {
 		wantCode(t, producer.call(sendV2("T", 0, "x", "amount\x01"+amount+"\x02")), remoting.Success)
 	}
-	answer := consumer.answer(pulling)
-	wantCode(t, answer, remoting.Success)
-	if list := messages(t, answer); len(list) != 1 || list[0].QueueOffset != 3 {
+	response := consumer.await(pulling)
+	wantCode(t, response, remoting.Success)
+	if list := messages(t, response); len(list) != 1 || list[0].QueueOffset != 3 {
 		t.Errorf("pulled %+v", list)
 	}
 }
@@ -149,16 +149,16 @@ func TestSelectiveFilter(t *testing.T) {
 	} {
 		next, pulls, began := int64(0), 0, time.Now()
 		for {
-			answer := c.call(pullRequest("T", 0, next, bySQL(tt.expression), isSQL))
+			response := c.call(pullRequest("T", 0, next, bySQL(tt.expression), isSQL))
 			pulls++
-			if went := number(t, answer, "nextBeginOffset"); went <= next {
+			if went := number(t, response, "nextBeginOffset"); went <= next {
 				t.Fatalf("the consumer stays at offset %d", next)
 			} else {
 				next = went
 			}
-			if remoting.ResponseCode(answer.Code) != remoting.PullRetryImmediately {
-				wantCode(t, answer, remoting.Success)
-				if list := messages(t, answer); len(list) != 1 || list[0].QueueOffset != 4999 {
+			if remoting.ResponseCode(response.Code) != remoting.PullRetryImmediately {
+				wantCode(t, response, remoting.Success)
+				if list := messages(t, response); len(list) != 1 || list[0].QueueOffset != 4999 {
 					t.Errorf("pulled %+v", list)
 				}
 				break

@@ -14,7 +14,7 @@ import (
 // puller is a validated pull in progress.
 type puller struct {
 	*Pull
-	place
+	resolvedQueue
 	matcher
 	limit int // messages
 	bytes int
@@ -118,7 +118,7 @@ func (p *puller) take(ctx context.Context, pulled *Pulled, got rocketcore.ReadRe
 				return true
 			}
 			offset := found.BaseOffset + message.Offset(r.OffsetDelta)
-			times, settled := p.isSettled(offset)
+			times, settled := p.isAcknowledged(offset)
 			if settled {
 				return true
 			}
@@ -139,7 +139,7 @@ func (p *puller) take(ctx context.Context, pulled *Pulled, got rocketcore.ReadRe
 				pulled.Messages++
 				pulled.Bytes += len(r.Value)
 			}
-			if p.isSpent() {
+			if p.overBudget() {
 				pulled.Next, full = int64(offset)+1, true
 			}
 			return !full
@@ -171,10 +171,10 @@ const usualTableBytes = 128
 // show converts a record to the message that a consumer receives. The result is valid until the next call.
 func (p *puller) show(found *rocketcore.Found, r *message.Record, attributes *message.Attributes, offset message.Offset) *Delivered {
 	p.last.Message = message.Bare(r, attributes)
-	p.last.place(p.Topic, p.QueueID, found, r, offset)
+	p.last.setLocation(p.Topic, p.QueueID, found, r, offset)
 	p.table = message.AppendProperties(slices.Grow(p.table[:0], usualTableBytes), r, p.last.Form)
 	p.last.Table = p.table
-	if p.front.showsMore(found, len(p.table)) {
+	if p.front.rewritesProperties(found, len(p.table)) {
 		p.last = p.front.deliver(p.Topic, p.QueueID, found, *r, attributes, offset)
 	}
 	return &p.last

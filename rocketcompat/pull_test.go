@@ -58,16 +58,16 @@ func TestPullStatuses(t *testing.T) {
 		{"trimmed", 1, "*", remoting.PullOffsetMoved, "OFFSET_TOO_SMALL", 2, 2, 3},
 		{"trimmed", 2, "*", remoting.Success, "FOUND", 3, 2, 3},
 	} {
-		answer := c.call(pullRequest(tt.topic, 0, tt.offset, with("subscription", tt.tag)))
-		next, low, high := number(t, answer, "nextBeginOffset"), number(t, answer, "minOffset"), number(t, answer, "maxOffset")
-		if remoting.ResponseCode(answer.Code) != tt.code || answer.Remark != tt.remark || next != tt.next || low != tt.min || high != tt.max {
+		response := c.call(pullRequest(tt.topic, 0, tt.offset, with("subscription", tt.tag)))
+		next, low, high := number(t, response, "nextBeginOffset"), number(t, response, "minOffset"), number(t, response, "maxOffset")
+		if remoting.ResponseCode(response.Code) != tt.code || response.Remark != tt.remark || next != tt.next || low != tt.min || high != tt.max {
 			t.Errorf("%s at %d, %s: %v %s next %d in %d..%d, want %+v", tt.topic, tt.offset, tt.tag,
-				remoting.ResponseCode(answer.Code), answer.Remark, next, low, high, tt)
+				remoting.ResponseCode(response.Code), response.Remark, next, low, high, tt)
 		}
 	}
 }
 
-func TestPullRefusals(t *testing.T) {
+func TestPullRejections(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
 	c := dial(t, n.broker(), remoting.EncodingBinary)
@@ -82,8 +82,8 @@ func TestPullRefusals(t *testing.T) {
 		"SQL":             {pullRequest("T", 0, 0, with("expressionType", "SQL92")), remoting.SubscriptionParseFailed}, // * is not valid SQL92
 		"no subscription": {pullRequest("T", 0, 0, with("sysFlag", "0")), remoting.SubscriptionNotExist},
 	} {
-		if answer := c.call(tt.request); remoting.ResponseCode(answer.Code) != tt.code || answer.Remark == "" {
-			t.Errorf("%s: %v %q, want %v", name, remoting.ResponseCode(answer.Code), answer.Remark, tt.code)
+		if response := c.call(tt.request); remoting.ResponseCode(response.Code) != tt.code || response.Remark == "" {
+			t.Errorf("%s: %v %q, want %v", name, remoting.ResponseCode(response.Code), response.Remark, tt.code)
 		}
 	}
 }
@@ -107,9 +107,9 @@ func TestPullLimits(t *testing.T) {
 		"default":       {with("maxMsgNums", "0"), 32},
 		"too many":      {with("maxMsgNums", "50"), 32},
 	} {
-		answer := c.call(pullRequest("T", 0, 0, tt.field))
-		if got := len(messages(t, answer)); got != tt.want || number(t, answer, "nextBeginOffset") != int64(tt.want) {
-			t.Errorf("%s: %d messages, next %d, want %d", name, got, number(t, answer, "nextBeginOffset"), tt.want)
+		response := c.call(pullRequest("T", 0, 0, tt.field))
+		if got := len(messages(t, response)); got != tt.want || number(t, response, "nextBeginOffset") != int64(tt.want) {
+			t.Errorf("%s: %d messages, next %d, want %d", name, got, number(t, response, "nextBeginOffset"), tt.want)
 		}
 	}
 }
@@ -139,10 +139,10 @@ func TestLongPollWakes(t *testing.T) {
 		n.awaitHeld(1)
 		wantCode(t, producer.call(sendV2("T", 0, "x", "")), remoting.Success)
 		sent := time.Now()
-		answer := consumer.answer(pulling)
+		response := consumer.await(pulling)
 		delays = append(delays, time.Since(sent))
-		wantCode(t, answer, remoting.Success)
-		if list := messages(t, answer); len(list) != 1 || list[0].QueueOffset != offset {
+		wantCode(t, response, remoting.Success)
+		if list := messages(t, response); len(list) != 1 || list[0].QueueOffset != offset {
 			t.Fatalf("pulled %+v", list)
 		}
 		n.awaitHeld(0)
@@ -155,7 +155,7 @@ func TestLongPollWakes(t *testing.T) {
 }
 
 // Messages with other tags do not wake a long poll, and its response skips past them.
-func TestLongPollSleepsThroughOtherTags(t *testing.T) {
+func TestLongPollIgnoresOtherTags(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
 	producer, consumer := dial(t, n.broker(), remoting.EncodingJSON), dial(t, n.broker(), remoting.EncodingJSON)
@@ -166,14 +166,14 @@ func TestLongPollSleepsThroughOtherTags(t *testing.T) {
 		wantCode(t, producer.call(sendV2("T", 0, "x", "TAGS\x01b\x02")), remoting.Success)
 	}
 	wantCode(t, producer.call(sendV2("T", 0, "y", "TAGS\x01a\x02")), remoting.Success)
-	answer := consumer.answer(pulling)
-	wantCode(t, answer, remoting.Success)
-	if list := messages(t, answer); len(list) != 1 || list[0].QueueOffset != 3 {
+	response := consumer.await(pulling)
+	wantCode(t, response, remoting.Success)
+	if list := messages(t, response); len(list) != 1 || list[0].QueueOffset != 3 {
 		t.Errorf("pulled %+v", list)
 	}
 
-	answer = consumer.call(pullRequest("T", 0, 4, with("sysFlag", "6"), with("subscription", "a"), with("suspendTimeoutMillis", "20")))
-	wantCode(t, answer, remoting.PullNotFound)
+	response = consumer.call(pullRequest("T", 0, 4, with("sysFlag", "6"), with("subscription", "a"), with("suspendTimeoutMillis", "20")))
+	wantCode(t, response, remoting.PullNotFound)
 
 	// The same, but no matching message arrives, and closing the listener ends the wait.
 	pulling = consumer.start(pullRequest("T", 0, 4, with("sysFlag", "6"), with("subscription", "a"), with("suspendTimeoutMillis", "60000")))
@@ -182,9 +182,9 @@ func TestLongPollSleepsThroughOtherTags(t *testing.T) {
 	wantCode(t, producer.call(sendV2("T", 0, "x", "TAGS\x01b\x02")), remoting.Success)
 	closed := make(chan error, 1)
 	go func() { closed <- n.listeners[0].Close(context.Background()) }()
-	answer = consumer.answer(pulling)
-	wantCode(t, answer, remoting.PullRetryImmediately)
-	if next := number(t, answer, "nextBeginOffset"); next != 5 {
+	response = consumer.await(pulling)
+	wantCode(t, response, remoting.PullRetryImmediately)
+	if next := number(t, response, "nextBeginOffset"); next != 5 {
 		t.Errorf("next offset is %d", next)
 	}
 	if err := <-closed; err != nil {
@@ -201,7 +201,7 @@ func TestLongPollEndsWithTheListener(t *testing.T) {
 	n.awaitHeld(1)
 	closed := make(chan error, 1)
 	go func() { closed <- n.listeners[0].Close(context.Background()) }()
-	wantCode(t, c.answer(pulling), remoting.PullNotFound)
+	wantCode(t, c.await(pulling), remoting.PullNotFound)
 	if err := <-closed; err != nil {
 		t.Error(err)
 	}
@@ -230,11 +230,11 @@ func TestPullOfKafkaRecords(t *testing.T) {
 	c := dial(t, n.broker(), remoting.EncodingJSON)
 	next, seen := int64(0), 0
 	for next < 300 {
-		answer := c.call(pullRequest("T", 0, next, with("subscription", "odd"), with("maxMsgNums", "7")))
-		if remoting.ResponseCode(answer.Code) != remoting.PullRetryImmediately {
-			wantCode(t, answer, remoting.Success)
+		response := c.call(pullRequest("T", 0, next, with("subscription", "odd"), with("maxMsgNums", "7")))
+		if remoting.ResponseCode(response.Code) != remoting.PullRetryImmediately {
+			wantCode(t, response, remoting.Success)
 		}
-		for _, m := range messages(t, answer) {
+		for _, m := range messages(t, response) {
 			i := m.QueueOffset % 100
 			if i%2 != 1 || string(m.Body) != fmt.Sprintf("value-%d", i) || m.BornTime != 1700000000000+i ||
 				property(m.Properties, "KEYS") != fmt.Sprintf("key-%d", i) || property(m.Properties, "TAGS") != "odd" ||
@@ -243,7 +243,7 @@ func TestPullOfKafkaRecords(t *testing.T) {
 			}
 			seen++
 		}
-		next = number(t, answer, "nextBeginOffset")
+		next = number(t, response, "nextBeginOffset")
 	}
 	if seen != 150 {
 		t.Errorf("%d messages, want 150", seen)
@@ -251,7 +251,7 @@ func TestPullOfKafkaRecords(t *testing.T) {
 }
 
 // A record too large for a RocketMQ frame neither blocks its queue nor breaks the connection.
-func TestPullStepsOverATooLargeRecord(t *testing.T) {
+func TestPullSkipsOversizedRecord(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
 	for _, size := range []int{5, remoting.MaxFrameBytes, 7} {
@@ -264,11 +264,11 @@ func TestPullStepsOverATooLargeRecord(t *testing.T) {
 	c := dial(t, n.broker(), remoting.EncodingJSON)
 	var sizes []int
 	for next := int64(0); next < 3; {
-		answer := c.call(pullRequest("T", 0, next))
-		for _, m := range messages(t, answer) {
+		response := c.call(pullRequest("T", 0, next))
+		for _, m := range messages(t, response) {
 			sizes = append(sizes, len(m.Body))
 		}
-		went := number(t, answer, "nextBeginOffset")
+		went := number(t, response, "nextBeginOffset")
 		if went <= next {
 			t.Fatalf("the consumer stays at offset %d", next)
 		}
@@ -280,7 +280,7 @@ func TestPullStepsOverATooLargeRecord(t *testing.T) {
 }
 
 // An undecodable batch does not block its queue: consumers continue after it.
-func TestPullStepsOverUndecodableBatches(t *testing.T) {
+func TestPullSkipsUndecodableBatches(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("orders", 1)
 	queue := queueOf(n, "orders", 0)
@@ -298,9 +298,9 @@ func TestPullStepsOverUndecodableBatches(t *testing.T) {
 	store(good("behind"))
 	store(bomb)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
-	answer := c.call(pullRequest("orders", 0, 0))
-	wantCode(t, answer, remoting.Success)
-	if next := number(t, answer, "nextBeginOffset"); next != 6 {
+	response := c.call(pullRequest("orders", 0, 0))
+	wantCode(t, response, remoting.Success)
+	if next := number(t, response, "nextBeginOffset"); next != 6 {
 		t.Errorf("the next offset is %d", next)
 	}
 	alone := c.call(pullRequest("orders", 0, 4))

@@ -24,7 +24,7 @@ func queryMessage(ctx context.Context, r *request) *remoting.Command {
 	fields := r.Reader()
 	indexType := fields.OptionalString("indexType")
 	q := Query{
-		Via: r.via(), Topic: fields.String("topic"), Broker: fields.OptionalString("bname"), Key: fields.String("key"),
+		Endpoint: r.endpoint(), Topic: fields.String("topic"), Broker: fields.OptionalString("bname"), Key: fields.String("key"),
 		Max: int(fields.Int32("maxNum")), Begin: fields.Int64("beginTimestamp"), End: fields.Int64("endTimestamp"),
 		Unique: fields.OptionalBool(uniqueQuery, false) || indexType == indexUnique,
 	}
@@ -32,21 +32,21 @@ func queryMessage(ctx context.Context, r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	if indexType == indexTag {
-		return r.Answer(remoting.InvalidParameter, "messages are not indexed by tag; subscribe to the tag, or query by key")
+		return r.Response(remoting.InvalidParameter, "messages are not indexed by tag; subscribe to the tag, or query by key")
 	}
 	found, err := r.front.Query(ctx, &q)
 	if err != nil {
 		return r.queried(r.failure(err), &found)
 	}
-	body, err := r.front.encodeMessages(found.Messages, r.front.StoreHost(q.Via))
+	body, err := r.front.encodeMessages(found.Messages, r.front.StoreHost(q.Endpoint))
 	return r.queried(r.body(body, err), &found)
 }
 
 // queried adds the fields that every query response has, whatever its code.
-func (r *request) queried(answer *remoting.Command, found *Queried) *remoting.Command {
-	answer.IntField("indexLastUpdateTimestamp", found.LastTime)
-	answer.IntField("indexLastUpdatePhyoffset", int64(found.LastPosition))
-	return answer
+func (r *request) queried(response *remoting.Command, found *Queried) *remoting.Command {
+	response.IntField("indexLastUpdateTimestamp", found.LastTime)
+	response.IntField("indexLastUpdatePhyoffset", int64(found.LastPosition))
+	return response
 }
 
 // viewMessage serves VIEW_MESSAGE_BY_ID.
@@ -57,23 +57,23 @@ func viewMessage(ctx context.Context, r *request) *remoting.Command {
 	if err := fields.Err(); err != nil {
 		return r.failure(err)
 	}
-	found, err := r.front.View(ctx, r.via(), broker, topic, at)
+	found, err := r.front.View(ctx, r.endpoint(), broker, topic, at)
 	if err != nil {
 		return r.failure(err)
 	}
-	if err := r.allowed(r.front.topicNeed(image.Read, found.Topic)); err != nil { // the request may have named another topic, or none
+	if err := r.require(r.front.topicRequirement(image.Read, found.Topic)); err != nil { // the request may have named another topic, or none
 		return r.failure(err)
 	}
-	answer := r.body(r.front.encodeMessages([]Delivered{found}, r.front.StoreHost(r.via())))
-	return answer.IntField(remoting.PartitionField, int64(found.Partition))
+	response := r.body(r.front.encodeMessages([]Delivered{found}, r.front.StoreHost(r.endpoint())))
+	return response.IntField(remoting.PartitionField, int64(found.Partition))
 }
 
 // Query is a request for the messages with a given key, in one topic on one broker (code 12, class
 // QueryMessageProcessor).
 type Query struct {
-	Via    Endpoint
-	Topic  string
-	Broker string // "" from old clients
+	Endpoint Endpoint
+	Topic    string
+	Broker   string // "" from old clients
 	// Key is matched exactly against the space-separated parts of KEYS, against UNIQ_KEY, and against the keys of Kafka
 	// records.
 	Key string
@@ -102,14 +102,14 @@ type Queried struct {
 func (f *Front) Query(ctx context.Context, q *Query) (Queried, error) {
 	img := f.cluster.Image()
 	if q.Key == "" {
-		return Queried{}, refuse(remoting.InvalidParameter, "the key is empty")
+		return Queried{}, reject(remoting.InvalidParameter, "the key is empty")
 	}
 	t, err := f.topic(img, q.Topic)
 	if err != nil {
-		_, sentence := Explain(err)
-		return Queried{}, refuse(remoting.QueryNotFound, "%s", sentence)
+		_, remark := Explain(err)
+		return Queried{}, reject(remoting.QueryNotFound, "%s", remark)
 	}
-	s, err := f.shard(img, q.Via, q.Broker)
+	s, err := f.shard(img, q.Endpoint, q.Broker)
 	if err != nil {
 		return Queried{}, err
 	}
@@ -138,17 +138,17 @@ func (f *Front) Query(ctx context.Context, q *Query) (Queried, error) {
 		}
 	}
 	if len(out.Messages) == 0 {
-		return out, refuse(remoting.QueryNotFound, "topic %q has no message with key %q on broker %q that was stored from %d to %d",
+		return out, reject(remoting.QueryNotFound, "topic %q has no message with key %q on broker %q that was stored from %d to %d",
 			t.Name, clip(q.Key), s.Name, q.Begin, q.End)
 	}
 	return out, nil
 }
 
-func (f *Front) queryMax(asked int) int {
-	if asked <= 0 {
+func (f *Front) queryMax(requested int) int {
+	if requested <= 0 {
 		return f.options().QueryMessages
 	}
-	return min(asked, f.options().QueryMessages)
+	return min(requested, f.options().QueryMessages)
 }
 
 func (f *Front) matches(t *image.Topic, name string, found []rocketcore.Match) ([]Delivered, error) {
@@ -170,9 +170,9 @@ func (f *Front) matches(t *image.Topic, name string, found []rocketcore.Match) (
 // View returns the message at a position, as encoded in its offset message id (code 33). A delayed or transactional
 // message has the offset at which it was delivered, or -1 before delivery. The topic is optional; old clients do not
 // send it.
-func (f *Front) View(ctx context.Context, via Endpoint, broker, topic string, at message.Position) (Delivered, error) {
+func (f *Front) View(ctx context.Context, endpoint Endpoint, broker, topic string, at message.Position) (Delivered, error) {
 	img := f.cluster.Image()
-	s, err := f.shard(img, via, broker)
+	s, err := f.shard(img, endpoint, broker)
 	if err != nil {
 		return Delivered{}, err
 	}
@@ -181,7 +181,7 @@ func (f *Front) View(ctx context.Context, via Endpoint, broker, topic string, at
 		return Delivered{}, err
 	}
 	// Apache RocketMQ also returns SYSTEM_ERROR here, with the offset in the remark.
-	missing := refuse(remoting.SystemError, "broker %q has no message at physical offset %d; it may have been deleted", s.Name, int64(at))
+	missing := reject(remoting.SystemError, "broker %q has no message at physical offset %d; it may have been deleted", s.Name, int64(at))
 	found, ordinal, err := store.Resolve(ctx, at)
 	if errors.Is(err, rocketcore.ErrNotFound) {
 		return Delivered{}, missing
@@ -193,8 +193,8 @@ func (f *Front) View(ctx context.Context, via Endpoint, broker, topic string, at
 	if !ok || int(found.Queue.Number) >= len(t.Queues) {
 		return Delivered{}, missing
 	}
-	if asked, ok := f.resolve(img, topic); ok && asked.ID == t.ID {
-		t = asked
+	if requested, ok := f.resolve(img, topic); ok && requested.ID == t.ID {
+		t = requested
 	} else if topic, ok = f.nameOn(t, s); !ok {
 		topic = t.Name
 	}

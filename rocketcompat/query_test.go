@@ -25,9 +25,9 @@ func queryRequest(topic, key string, changes ...remoting.Field) *remoting.Comman
 }
 
 // bodiesIn returns the bodies of a response's messages.
-func bodiesIn(t *testing.T, answer *remoting.Command) (list []string) {
+func bodiesIn(t *testing.T, response *remoting.Command) (list []string) {
 	t.Helper()
-	for _, m := range messages(t, answer) {
+	for _, m := range messages(t, response) {
 		list = append(list, string(m.Body))
 	}
 	return list
@@ -40,9 +40,9 @@ func TestQueryMessage(t *testing.T) {
 	c := dial(t, n.broker(), remoting.EncodingJSON)
 	var sent []*remoting.Command
 	for i, properties := range []string{"KEYS\x01order-1 pay-1\x02UNIQ_KEY\x017F01", "KEYS\x01order-1\x02", "UNIQ_KEY\x01order-1\x02TAGS\x01a\x02", ""} {
-		answer := c.call(sendV2("T", int32(i%2), fmt.Sprint("m", i), properties))
-		wantCode(t, answer, remoting.Success)
-		sent = append(sent, answer)
+		response := c.call(sendV2("T", int32(i%2), fmt.Sprint("m", i), properties))
+		wantCode(t, response, remoting.Success)
+		sent = append(sent, response)
 	}
 	kafka := message.Build([]message.Record{
 		{Timestamp: 5, Key: []byte("order-1"), Value: []byte("k0")},
@@ -64,13 +64,13 @@ func TestQueryMessage(t *testing.T) {
 		{"keys of newer clients", queryRequest("T", "order-1", with("indexType", "K"), with("maxNum", "1")), []string{"k0"}},
 		{"as a key", queryRequest("T", "7F01"), []string{"m0"}},
 	} {
-		answer := c.call(tt.request)
-		wantCode(t, answer, remoting.Success)
-		if got := bodiesIn(t, answer); !slices.Equal(got, tt.want) {
+		response := c.call(tt.request)
+		wantCode(t, response, remoting.Success)
+		if got := bodiesIn(t, response); !slices.Equal(got, tt.want) {
 			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)
 		}
-		if number(t, answer, "indexLastUpdateTimestamp") == 0 || number(t, answer, "indexLastUpdatePhyoffset") == 0 {
-			t.Errorf("%s: %+v", tt.name, answer.Fields)
+		if number(t, response, "indexLastUpdateTimestamp") == 0 || number(t, response, "indexLastUpdatePhyoffset") == 0 {
+			t.Errorf("%s: %+v", tt.name, response.Fields)
 		}
 	}
 	for name, tt := range map[string]struct {
@@ -90,9 +90,9 @@ func TestQueryMessage(t *testing.T) {
 		"no number":        {queryRequest("T", "k", with("maxNum", "x")), remoting.InvalidParameter},
 		"half of a header": {remoting.NewRequest(remoting.QueryMessage).Field("topic", "T"), remoting.InvalidParameter},
 	} {
-		answer := c.call(tt.request)
-		if got := remoting.ResponseCode(answer.Code); got != tt.code || answer.Remark == "" || len(answer.Body) > 0 {
-			t.Errorf("%s: %v %q %d bytes, want %v", name, got, answer.Remark, len(answer.Body), tt.code)
+		response := c.call(tt.request)
+		if got := remoting.ResponseCode(response.Code); got != tt.code || response.Remark == "" || len(response.Body) > 0 {
+			t.Errorf("%s: %v %q %d bytes, want %v", name, got, response.Remark, len(response.Body), tt.code)
 		}
 	}
 	m := messages(t, c.call(queryRequest("T", "7F01")))[0]
@@ -116,9 +116,9 @@ func TestQueryBySendersClock(t *testing.T) {
 		"an end before it": queryRequest("T", "7F01", hour, now, with("_UNIQUE_KEY_QUERY", "true")),
 		"of newer clients": queryRequest("T", "7F01", hour, with("indexType", "U")),
 	} {
-		answer := c.call(r)
-		if wantCode(t, answer, remoting.Success); !slices.Equal(bodiesIn(t, answer), []string{"hello"}) {
-			t.Errorf("%s: found %v", name, bodiesIn(t, answer))
+		response := c.call(r)
+		if wantCode(t, response, remoting.Success); !slices.Equal(bodiesIn(t, response), []string{"hello"}) {
+			t.Errorf("%s: found %v", name, bodiesIn(t, response))
 		}
 	}
 	wantCode(t, c.call(queryRequest("T", "order-1", hour)), remoting.QueryNotFound)
@@ -132,9 +132,9 @@ func TestQueryIsCapped(t *testing.T) {
 	for i := range 5 {
 		wantCode(t, c.call(sendV2("T", 0, fmt.Sprint(i), "KEYS\x01k\x02")), remoting.Success)
 	}
-	for _, most := range []string{"1000", "0", "-1"} {
-		if got := bodiesIn(t, c.call(queryRequest("T", "k", with("maxNum", most)))); !slices.Equal(got, []string{"4", "3", "2"}) {
-			t.Errorf("maxNum %s: %v", most, got)
+	for _, limit := range []string{"1000", "0", "-1"} {
+		if got := bodiesIn(t, c.call(queryRequest("T", "k", with("maxNum", limit)))); !slices.Equal(got, []string{"4", "3", "2"}) {
+			t.Errorf("maxNum %s: %v", limit, got)
 		}
 	}
 	for i := range 5 { // more than fits into one response
@@ -151,9 +151,9 @@ func TestViewMessageByID(t *testing.T) {
 	n.topic("T", 2)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
 	for i := range 3 {
-		answer := c.call(sendV2("T", int32(i%2), fmt.Sprint("m", i), "KEYS\x01k\x02"))
-		wantCode(t, answer, remoting.Success)
-		host, at, err := remoting.ParseOffsetMessageID(field(t, answer, "msgId"))
+		response := c.call(sendV2("T", int32(i%2), fmt.Sprint("m", i), "KEYS\x01k\x02"))
+		wantCode(t, response, remoting.Success)
+		host, at, err := remoting.ParseOffsetMessageID(field(t, response, "msgId"))
 		if err != nil || host != netip.MustParseAddrPort(n.broker()) {
 			t.Fatal(host, err)
 		}
@@ -166,7 +166,7 @@ func TestViewMessageByID(t *testing.T) {
 			wantCode(t, viewed, remoting.Success)
 			m := messages(t, viewed)[0]
 			if string(m.Body) != fmt.Sprint("m", i) || m.Topic != "T" || m.QueueID != int32(i%2) ||
-				remoting.OffsetMessageID(m.StoreHost, m.PhysicalOffset) != field(t, answer, "msgId") {
+				remoting.OffsetMessageID(m.StoreHost, m.PhysicalOffset) != field(t, response, "msgId") {
 				t.Errorf("viewed %+v", m)
 			}
 		}
@@ -176,8 +176,8 @@ func TestViewMessageByID(t *testing.T) {
 		"negative": remoting.NewRequest(remoting.ViewMessageByID).IntField("offset", -1),
 		"0":        remoting.NewRequest(remoting.ViewMessageByID).IntField("offset", 0),
 	} {
-		if answer := c.call(r); answer.Code != int32(remoting.SystemError) || !strings.Contains(answer.Remark, "no message") {
-			t.Errorf("%s: %d %q", name, answer.Code, answer.Remark)
+		if response := c.call(r); response.Code != int32(remoting.SystemError) || !strings.Contains(response.Remark, "no message") {
+			t.Errorf("%s: %d %q", name, response.Code, response.Remark)
 		}
 	}
 	wantCode(t, c.call(remoting.NewRequest(remoting.ViewMessageByID)), remoting.InvalidParameter)
@@ -185,7 +185,7 @@ func TestViewMessageByID(t *testing.T) {
 
 // TestViewDelayedAndTransactionalMessages checks that the ids returned for delayed and transactional sends resolve both
 // before and after delivery.
-func TestViewWhatHadNoOffset(t *testing.T) {
+func TestViewDelayedAndTransactionalMessages(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
@@ -197,9 +197,9 @@ func TestViewWhatHadNoOffset(t *testing.T) {
 	}
 	want := func(sent *remoting.Command, body string, offset int64, transaction int32) {
 		t.Helper()
-		answer := view(sent)
-		wantCode(t, answer, remoting.Success)
-		if m := messages(t, answer)[0]; string(m.Body) != body || m.Topic != "T" || m.QueueOffset != offset || m.SysFlag&remoting.SysTransactional != transaction {
+		response := view(sent)
+		wantCode(t, response, remoting.Success)
+		if m := messages(t, response)[0]; string(m.Body) != body || m.Topic != "T" || m.QueueOffset != offset || m.SysFlag&remoting.SysTransactional != transaction {
 			t.Errorf("%s is shown as %+v", body, m)
 		}
 	}

@@ -22,7 +22,7 @@ func queueEntries(ctx context.Context, r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	out := remoting.QueueEntries{Entries: []remoting.QueueEntry{}}
-	at, err := r.front.find(r.front.cluster.Image(), q.Via, q.Topic, q.Broker, q.QueueID)
+	at, err := r.front.find(r.front.cluster.Image(), q.Endpoint, q.Topic, q.Broker, q.QueueID)
 	if err != nil {
 		return r.failure(err)
 	}
@@ -31,14 +31,14 @@ func queueEntries(ctx context.Context, r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	out.Min, out.Max = int64(bounds.Start), int64(bounds.Stable)
-	asked := matcher{front: r.front}
+	match := matcher{front: r.front}
 	if group != "" {
 		info, ok := r.front.subscription(group, q.Topic)
 		if !ok {
 			out.Filter = "group " + group + " has no member that is subscribed to the topic"
 		} else {
 			out.Subscription = &info
-			if asked.filter, err = filter.Parse(info.ExpressionType, info.Expression); err != nil {
+			if match.filter, err = filter.Parse(info.ExpressionType, info.Expression); err != nil {
 				return r.failure(err)
 			}
 		}
@@ -54,15 +54,15 @@ func queueEntries(ctx context.Context, r *request) *remoting.Command {
 			b := &got.Batches[i]
 			err := at.store.EachMessage(ctx, b, next, func(record *message.Record, attributes *message.Attributes) bool {
 				matched := false
-				if asked.filter != nil && asked.wants(record) {
+				if match.filter != nil && match.wants(record) {
 					m := r.front.deliver(q.Topic, q.QueueID, b, *record, attributes, b.BaseOffset+message.Offset(record.OffsetDelta))
-					matched = asked.matches(&m)
+					matched = match.matches(&m)
 				}
 				out.Entries = append(out.Entries, remoting.QueueEntry{
 					Position: int64(b.Position) + int64(record.OffsetDelta), Bytes: int32(b.Size / b.Count),
 					TagHash: message.TagHash(record.Tag()), Wanted: matched,
 				})
-				if left--; asked.isSpent() {
+				if left--; match.overBudget() {
 					left = 0
 				}
 				return left > 0

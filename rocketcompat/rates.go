@@ -26,7 +26,7 @@ var windows = [3]window{{sampleInterval, 7}, {10 * time.Minute, 7}, {time.Hour, 
 const sampleInterval = 10 * time.Second
 
 // sampledCounter is a monotonic counter with its samples.
-type rated struct {
+type sampledCounter struct {
 	now  sample
 	past [len(windows)][]sample // oldest first
 }
@@ -35,12 +35,14 @@ type rated struct {
 // is not safe for concurrent use.
 type rates[K comparable] struct {
 	limit int // maximum number of counters
-	all   map[K]*rated
+	all   map[K]*sampledCounter
 	last  map[K]amount // values of the last sample
 	at    int64        // time of the last sample, in ms; 0 if none
 }
 
-func newRates[K comparable](limit int) *rates[K] { return &rates[K]{limit: limit, all: map[K]*rated{}} }
+func newRates[K comparable](limit int) *rates[K] {
+	return &rates[K]{limit: limit, all: map[K]*sampledCounter{}}
+}
 
 // sample records the counters' values and takes ownership of the map. Counters missing from it are dropped.
 func (r *rates[K]) sample(now int64, counters map[K]amount) {
@@ -53,13 +55,13 @@ func (r *rates[K]) sample(now int64, counters map[K]amount) {
 			if r.at == 0 || at == before || len(r.all) >= r.limit && r.all[k] == nil {
 				continue
 			}
-			x = &rated{}
+			x = &sampledCounter{}
 			x.add(sample{r.at, before})
 			r.all[k] = x
 		}
 		x.add(sample{now, at})
 	}
-	maps.DeleteFunc(r.all, func(k K, x *rated) bool {
+	maps.DeleteFunc(r.all, func(k K, x *sampledCounter) bool {
 		_, counted := counters[k]
 		day := x.past[len(windows)-1]
 		return !counted || len(day) == windows[len(windows)-1].keep && day[0].amount == x.now.amount
@@ -67,7 +69,7 @@ func (r *rates[K]) sample(now int64, counters map[K]amount) {
 	r.at, r.last = now, counters
 }
 
-func (x *rated) add(s sample) {
+func (x *sampledCounter) add(s sample) {
 	x.now = s
 	for i, w := range windows {
 		past := x.past[i]
@@ -122,7 +124,7 @@ func (r *rates[K]) recent(k K, d time.Duration) rate {
 	return x.since(from)
 }
 
-func (x *rated) since(s sample) rate {
+func (x *sampledCounter) since(s sample) rate {
 	return rate{
 		amount{x.now.messages - s.messages, x.now.bytes - s.bytes}, time.Duration(x.now.at-s.at) * time.Millisecond,
 	}

@@ -21,26 +21,26 @@ func recallMessage(ctx context.Context, r *request) *remoting.Command {
 	if err := h.Err(); err != nil {
 		return r.failure(err)
 	}
-	id, err := r.front.RecallMessage(ctx, r.via(), topic, handle)
+	id, err := r.front.RecallMessage(ctx, r.endpoint(), topic, handle)
 	if err != nil {
 		return r.failure(err)
 	}
-	answer := r.ok()
-	answer.Field("msgId", id)
-	return answer
+	response := r.ok()
+	response.Field("msgId", id)
+	return response
 }
 
 // RecallMessage cancels a delayed message by the handle that its send returned, and returns its UNIQ_KEY. It fails if
 // the message has already been delivered.
-func (f *Front) RecallMessage(ctx context.Context, via Endpoint, topic, handle string) (string, error) {
+func (f *Front) RecallMessage(ctx context.Context, endpoint Endpoint, topic, handle string) (string, error) {
 	h, err := parseRecallHandle(handle)
 	if err != nil {
 		return "", err
 	}
 	if topic != h.topic {
-		return "", refuse(remoting.IllegalOperation, "the recall handle is for topic %q, not %q", clip(h.topic), clip(topic))
+		return "", reject(remoting.IllegalOperation, "the recall handle is for topic %q, not %q", clip(h.topic), clip(topic))
 	}
-	store, t, shard, err := f.delayedIn(via, h.broker, topic)
+	store, t, shard, err := f.delayedIn(endpoint, h.broker, topic)
 	if err != nil {
 		return "", err
 	}
@@ -60,10 +60,10 @@ func (f *Front) RecallMessage(ctx context.Context, via Endpoint, topic, handle s
 	case outcome != rocketcore.RecallTooLate:
 		return h.uniqKey, nil
 	case h.due <= store.Now():
-		return "", refuse(remoting.IllegalOperation, "too late: message %s was due at %s and has been delivered or recalled", clip(h.uniqKey),
+		return "", reject(remoting.IllegalOperation, "too late: message %s was due at %s and has been delivered or recalled", clip(h.uniqKey),
 			time.UnixMilli(h.due).UTC().Format(time.RFC3339Nano))
 	}
-	return "", refuse(remoting.IllegalOperation, "message %s is not pending: it has already been recalled or delivered", clip(h.uniqKey))
+	return "", reject(remoting.IllegalOperation, "message %s is not pending: it has already been recalled or delivered", clip(h.uniqKey))
 }
 
 // recallHandle returns the RECALL_MESSAGE handle of a delayed message (class RecallMessageHandle): five space-separated
@@ -83,7 +83,7 @@ type recall struct {
 const maxHandle = 4 << 10
 
 func parseRecallHandle(handle string) (recall, error) {
-	bad := refuse(remoting.IllegalOperation, "invalid recall handle %q: use the handle returned by the send of a delayed message", clip(handle))
+	bad := reject(remoting.IllegalOperation, "invalid recall handle %q: use the handle returned by the send of a delayed message", clip(handle))
 	if len(handle) > maxHandle {
 		return recall{}, bad
 	}
@@ -109,17 +109,17 @@ func ofRecall(r *request) (Endpoint, string) {
 	if err != nil {
 		return named(r) // the handler reports the error
 	}
-	return r.via(), h.broker
+	return r.endpoint(), h.broker
 }
 
 // delayedIn resolves a topic, the target broker and its store.
-func (f *Front) delayedIn(via Endpoint, broker, topic string) (*rocketcore.Store, *image.Topic, *image.Shard, error) {
+func (f *Front) delayedIn(endpoint Endpoint, broker, topic string) (*rocketcore.Store, *image.Topic, *image.Shard, error) {
 	img := f.cluster.Image()
 	t, err := f.topic(img, topic)
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	shard, err := f.shard(img, via, broker)
+	shard, err := f.shard(img, endpoint, broker)
 	if err != nil {
 		return nil, nil, nil, err
 	}
@@ -138,11 +138,11 @@ func topicQueues(t *image.Topic, shard image.ShardID) []message.Queue {
 
 // findDelayed returns the delayed message that a handle identifies, or nil if it is not pending.
 func findDelayed(ctx context.Context, store *rocketcore.Store, queues []message.Queue, h recall) (*rocketcore.Delayed, error) {
-	mark := message.Mark(h.uniqKey)
-	o := rocketcore.DelayedOptions{From: h.due, Until: h.due, Queues: queues, Mark: &mark}
+	mark := message.IDHash(h.uniqKey)
+	o := rocketcore.DelayedOptions{From: h.due, Until: h.due, Queues: queues, IDHash: &mark}
 	position, byPosition := h.position()
 	if byPosition {
-		o.Mark = nil
+		o.IDHash = nil
 	}
 	for {
 		list, err := store.Delayed(ctx, o)

@@ -30,7 +30,7 @@ func (f *Front) Serving() []image.NodeID {
 }
 
 // refresh starts following the coordinators of all shards or, if there are legacy nodes, announces clients instead.
-func (n *peers) look() {
+func (n *peers) refresh() {
 	if n.findOld() {
 		n.stopFollowing()
 		n.announce()
@@ -62,52 +62,52 @@ func (n *peers) follow(ctx context.Context, shard image.ShardID) {
 	c := n.front.clients
 	in := func(group string) bool { return n.front.lists.shardOf(group) == shard }
 	f := group.NewFollower(c.remote(in)...)
-	f.Follow(ctx, func(ctx context.Context, after group.Place) (group.Changes, error) {
-		return n.way.Clients(ctx, shard, after)
+	f.Follow(ctx, func(ctx context.Context, after group.Cursor) (group.Changes, error) {
+		return n.transport.Clients(ctx, shard, after)
 	}, func(changed []group.Client) {
 		for i := range changed {
 			n.learn(&changed[i], in)
 		}
 		if f.Whole() {
-			n.hear(shard)
+			n.markSynced(shard)
 		}
 	})
 }
 
 // markSynced records that the full client list of a shard's coordinator has been received.
-func (n *peers) hear(shard image.ShardID) {
-	heard := n.hearing(shard)
+func (n *peers) markSynced(shard image.ShardID) {
+	synced := n.syncedChan(shard)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	select {
-	case <-heard:
+	case <-synced:
 	default:
-		close(heard)
+		close(synced)
 	}
 }
 
-func (n *peers) hearing(shard image.ShardID) chan struct{} {
+func (n *peers) syncedChan(shard image.ShardID) chan struct{} {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.heard[shard] == nil {
-		n.heard[shard] = make(chan struct{})
+	if n.synced[shard] == nil {
+		n.synced[shard] = make(chan struct{})
 	}
-	return n.heard[shard]
+	return n.synced[shard]
 }
 
 // membersSynced returns a channel to wait on before this node can list a group's members, or nil if it already can. A
 // node that has just started knows only the members that have reconnected to it, and members that see no others would
 // take over their queues.
-func (f *Front) heardOf(group string) <-chan struct{} {
+func (f *Front) membersSynced(group string) <-chan struct{} {
 	if f.peers == nil || f.HasOldPeers() {
 		return nil
 	}
-	heard := f.peers.hearing(f.lists.shardOf(group))
+	synced := f.peers.syncedChan(f.lists.shardOf(group))
 	select {
-	case <-heard:
+	case <-synced:
 		return nil
 	default:
-		return heard
+		return synced
 	}
 }
 
@@ -115,12 +115,12 @@ func (f *Front) heardOf(group string) <-chan struct{} {
 // seconds.
 const membersWait = 2 * time.Second
 
-func waitForMembers(ctx context.Context, heard <-chan struct{}) {
-	patience := time.NewTimer(membersWait)
-	defer patience.Stop()
+func waitForMembers(ctx context.Context, synced <-chan struct{}) {
+	timeout := time.NewTimer(membersWait)
+	defer timeout.Stop()
 	select {
-	case <-heard:
-	case <-patience.C:
+	case <-synced:
+	case <-timeout.C:
 	case <-ctx.Done():
 	}
 }
@@ -132,7 +132,7 @@ func (n *peers) learn(of *group.Client, in func(group string) bool) {
 		return // this node is authoritative for its own clients
 	}
 	if len(of.Details) == 0 {
-		f.tell(f.clients.lose(of.ClientKey, in))
+		f.notifyChanges(f.clients.lose(of.ClientKey, in))
 		return
 	}
 	var state clientState
@@ -140,56 +140,56 @@ func (n *peers) learn(of *group.Client, in func(group string) bool) {
 		f.log.Warn("failed to decode client state from another node", "node", of.Node, "err", err)
 		return
 	}
-	f.tell(f.clients.learn(of.ClientKey, func() Session {
+	f.notifyChanges(f.clients.learn(of.ClientKey, func() Session {
 		return &remoteSession{n, image.NodeID(of.Node), of.Session, state.Remote, state.Entrance}
 	}, &state, in))
 }
 
 // learn sets a remote client's membership in the selected groups. session creates its session if there is none yet.
-func (c *clients) learn(key group.ClientKey, session func() Session, state *clientState, in func(group string) bool) []changed {
+func (c *clients) learn(key group.ClientKey, session func() Session, state *clientState, in func(group string) bool) []groupChange {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	info := ClientInfo{ID: state.Beat.ClientID, Language: state.Language, Version: state.Version, Principal: state.Principal}
-	cl, before := c.elsewhere[key], (*client)(nil)
+	cl, before := c.remoteClients[key], (*client)(nil)
 	if cl != nil && cl.sessionOf.Remote() != state.Remote {
 		cl, before = nil, cl // its node has restarted and reused the session number
 	}
 	if cl == nil {
-		cl = c.hear(session(), info)
+		cl = c.register(session(), info)
 		cl.remote, cl.key = true, key
 	}
-	c.hear(cl.sessionOf, info)
-	told := c.become(cl, state.Beat, in)
+	c.register(cl.sessionOf, info)
+	changes := c.setMembership(cl, state.Beat, in)
 	if before != nil {
-		told = append(told, c.forget(before)...)
+		changes = append(changes, c.forget(before)...)
 	}
-	c.elsewhere[key] = cl
-	return told
+	c.remoteClients[key] = cl
+	return changes
 }
 
 // lose removes a remote client from the selected groups.
-func (c *clients) lose(key group.ClientKey, in func(group string) bool) []changed {
+func (c *clients) lose(key group.ClientKey, in func(group string) bool) []groupChange {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	cl := c.elsewhere[key]
+	cl := c.remoteClients[key]
 	if cl == nil {
 		return nil
 	}
-	told := c.become(cl, &remoting.Heartbeat{}, in)
+	changes := c.setMembership(cl, &remoting.Heartbeat{}, in)
 	if len(cl.consumes) == 0 && len(cl.produces) == 0 {
 		c.forget(cl)
 	}
-	return told
+	return changes
 }
 
 // setMembership sets a client's membership in the selected groups from a heartbeat. The caller must hold mu.
-func (c *clients) become(cl *client, beat *remoting.Heartbeat, in func(group string) bool) (told []changed) {
+func (c *clients) setMembership(cl *client, beat *remoting.Heartbeat, in func(group string) bool) (changes []groupChange) {
 	for _, p := range beat.Producers {
 		c.addProducer(cl, p.Group)
 	}
 	for i := range beat.Consumers {
 		if c.addConsumer(cl, &beat.Consumers[i], false) {
-			told = append(told, c.changed(beat.Consumers[i].Group))
+			changes = append(changes, c.changed(beat.Consumers[i].Group))
 		}
 	}
 	for _, name := range slices.Collect(maps.Keys(cl.produces)) {
@@ -199,17 +199,17 @@ func (c *clients) become(cl *client, beat *remoting.Heartbeat, in func(group str
 	}
 	for _, name := range slices.Collect(maps.Keys(cl.consumes)) {
 		if in(name) && !slices.ContainsFunc(beat.Consumers, func(d remoting.ConsumerData) bool { return d.Group == name }) {
-			told = append(told, c.dropConsumer(cl, name)...)
+			changes = append(changes, c.dropConsumer(cl, name)...)
 		}
 	}
-	return told
+	return changes
 }
 
 // remoteSessionOf returns the session of a client of another node, if that node has reported it.
-func (c *clients) sessionElsewhere(key group.ClientKey) (Session, bool) {
+func (c *clients) remoteSessionOf(key group.ClientKey) (Session, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	cl := c.elsewhere[key]
+	cl := c.remoteClients[key]
 	if cl == nil {
 		return nil, false
 	}
@@ -220,7 +220,7 @@ func (c *clients) sessionElsewhere(key group.ClientKey) (Session, bool) {
 func (c *clients) remote(in func(group string) bool) (keys []group.ClientKey) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for key, cl := range c.elsewhere {
+	for key, cl := range c.remoteClients {
 		for name := range cl.consumes {
 			if in(name) {
 				keys = append(keys, key)
@@ -239,13 +239,13 @@ func (c *clients) remote(in func(group string) bool) (keys []group.ClientKey) {
 
 // isRedundant reports whether a remote member duplicates another connection of the same client, local or remote, with
 // the same topics.
-func (m *member) repeats(members map[Session]*member) bool {
+func (m *member) isRedundant(members map[Session]*member) bool {
 	if !m.remote {
 		return false
 	}
 	for _, other := range members {
-		if other != m && other.id == m.id && len(other.wants) == len(m.wants) &&
-			!slices.ContainsFunc(slices.Collect(maps.Keys(m.wants)), func(topic string) bool { return other.wants[topic] == nil }) {
+		if other != m && other.id == m.id && len(other.subscriptions) == len(m.subscriptions) &&
+			!slices.ContainsFunc(slices.Collect(maps.Keys(m.subscriptions)), func(topic string) bool { return other.subscriptions[topic] == nil }) {
 			return true
 		}
 	}
@@ -256,7 +256,7 @@ func (cl *client) self() *client { return cl }
 
 // distinctMembers lists a group's members with one connection per client, preferring a local one. Two connections with
 // the same id on the same listener count as two clients. The result is sorted by id and address.
-func reached[M interface{ self() *client }](members map[Session]M) []M {
+func distinctMembers[M interface{ self() *client }](members map[Session]M) []M {
 	order := func(a, b M) int {
 		x, y := a.self(), b.self()
 		return cmp.Or(cmp.Compare(x.id, y.id), cmp.Compare(x.distance(), y.distance()),

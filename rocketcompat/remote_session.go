@@ -14,11 +14,11 @@ type remoteSession struct {
 	node     image.NodeID
 	number   int64 // session number on that node
 	remote   netip.AddrPort
-	entrance string
+	listener string
 }
 
 func (s *remoteSession) Remote() netip.AddrPort { return s.remote }
-func (s *remoteSession) ListenerName() string   { return s.entrance }
+func (s *remoteSession) ListenerName() string   { return s.listener }
 
 // ConsumersChanged does nothing, because the client's own node notifies it.
 func (s *remoteSession) ConsumersChanged(string) {}
@@ -37,7 +37,7 @@ func (s *remoteSession) Push(request *remoting.Command) error {
 		defer cancel()
 		_, _ = s.Call(ctx, request)
 	}
-	if !s.peers.goes(push) {
+	if !s.peers.spawn(push) {
 		<-s.peers.pushes
 		return remoting.ErrConnClosed
 	}
@@ -50,11 +50,11 @@ func (s *remoteSession) Call(ctx context.Context, request *remoting.Command) (*r
 }
 
 // CheckTransaction sends a transaction check to a producer, which responds through its own node.
-func (s *remoteSession) AskTransaction(q *Question) error {
+func (s *remoteSession) CheckTransaction(q *TransactionCheck) error {
 	front := s.peers.front
-	ask, err := front.question(q, front.StoreHost(front.Endpoint(s.entrance, netip.AddrPort{})))
+	check, err := front.checkRequest(q, front.StoreHost(front.Endpoint(s.listener, netip.AddrPort{})))
 	if err != nil {
 		return err
 	}
-	return s.Push(ask)
+	return s.Push(check)
 }

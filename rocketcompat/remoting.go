@@ -36,15 +36,15 @@ type request struct {
 }
 
 // Handle starts a request of the remoting protocol.
-func (f *Front) Handle(r *remoting.Request) remoting.Answer { return f.start(r, r.Conn) }
+func (f *Front) Handle(r *remoting.Request) remoting.Result { return f.start(r, r.Conn) }
 
 // Start starts a gRPC call that has been translated to the equivalent remoting request. Both protocols thus share one
 // set of operations and one forwarding path to leaders.
-func (f *Front) Start(c Connection, command *remoting.Command) remoting.Answer {
+func (f *Front) Start(c Connection, command *remoting.Command) remoting.Result {
 	return f.start(&remoting.Request{Command: command}, c)
 }
 
-func (f *Front) start(r *remoting.Request, c Connection) remoting.Answer {
+func (f *Front) start(r *remoting.Request, c Connection) remoting.Result {
 	entry, ok := table[remoting.RequestCode(r.Code)]
 	if !ok {
 		return remoting.Reply(notSupported(r))
@@ -53,17 +53,17 @@ func (f *Front) start(r *remoting.Request, c Connection) remoting.Answer {
 	if err := f.identify(request); err != nil {
 		return remoting.Reply(request.failure(err))
 	}
-	if err := f.refusedTo(request, entry.served); err != nil {
+	if err := f.authorize(request, entry.served); err != nil {
 		return remoting.Reply(request.failure(err))
 	}
-	request.note()
-	return request.limited(entry)
+	request.audit()
+	return request.throttled(entry)
 }
 
 // dispatch passes a request to its handler, or forwards it to the leader of its target broker.
-func (r *request) dispatch(e entry) remoting.Answer {
+func (r *request) dispatch(e entry) remoting.Result {
 	if f := r.front; f.peers != nil && e.broker != nil {
-		if node, ok := f.LedElsewhere(e.broker(r)); ok {
+		if node, ok := f.RemoteLeader(e.broker(r)); ok {
 			return f.peers.forward(r, node)
 		}
 	}
@@ -71,13 +71,13 @@ func (r *request) dispatch(e entry) remoting.Answer {
 }
 
 // Closed removes the client of a closed remoting connection.
-func (f *Front) Closed(c *remoting.Conn) { f.Left(c) }
+func (f *Front) Closed(c *remoting.Conn) { f.RemoveConnection(c) }
 
 // RemoveConnection removes the client of a closed connection.
-func (f *Front) Left(c Connection) {
+func (f *Front) RemoveConnection(c Connection) {
 	if s, ok := f.sessions.LoadAndDelete(c); ok {
 		f.numbered.Delete(s.(*session).number)
-		f.Gone(s.(*session))
+		f.Disconnected(s.(*session))
 	}
 }
 
@@ -87,7 +87,7 @@ type session struct {
 	front  *Front
 	number int64 // identifies the session to other nodes
 
-	toldBothNames atomic.Bool // the client was sent both cluster names; see routeAsDefaultCluster
+	sawBothNames atomic.Bool // the client was sent both cluster names; see routeAsDefaultCluster
 }
 
 func (s *session) Remote() netip.AddrPort { return s.conn.Remote() }
@@ -128,15 +128,15 @@ func (f *Front) session(c Connection) *session {
 	return s.(*session)
 }
 
-func (r *request) via() Endpoint {
-	var via Endpoint
+func (r *request) endpoint() Endpoint {
+	var endpoint Endpoint
 	if r.forwarded != nil {
-		via = r.forwarded.via
+		endpoint = r.forwarded.endpoint
 	} else {
-		via = r.front.Endpoint(r.conn.Listener().Name(), r.conn.Local())
+		endpoint = r.front.Endpoint(r.conn.Listener().Name(), r.conn.Local())
 	}
-	via.VIP = r.Version <= lastVIPVersion
-	return via
+	endpoint.VIP = r.Version <= lastVIPVersion
+	return endpoint
 }
 
 // lastVIPVersion is the last Java client version, 4.5.0, that by default connects two ports below the port in a route
@@ -152,12 +152,12 @@ func (r *request) client() netip.AddrPort {
 }
 
 // ok returns an empty success response.
-func (r *request) ok() *remoting.Command { return r.Answer(remoting.Success, "") }
+func (r *request) ok() *remoting.Command { return r.Response(remoting.Success, "") }
 
 // failure returns the response for an error.
 func (r *request) failure(err error) *remoting.Command {
 	code, remark := Explain(err)
-	return r.Answer(code, remark)
+	return r.Response(code, remark)
 }
 
 // done returns ok if err is nil, and failure otherwise.
@@ -173,23 +173,23 @@ func (r *request) body(body []byte, err error) *remoting.Command {
 	if err != nil {
 		return r.failure(err)
 	}
-	answer := r.ok()
-	answer.Body = body
-	return answer
+	response := r.ok()
+	response.Body = body
+	return response
 }
 
 func notSupported(r *remoting.Request) *remoting.Command {
-	return r.Answer(remoting.RequestCodeNotSupported, fmt.Sprintf("request code %d (%v) is not supported", r.Code, remoting.RequestCode(r.Code)))
+	return r.Response(remoting.RequestCodeNotSupported, fmt.Sprintf("request code %d (%v) is not supported", r.Code, remoting.RequestCode(r.Code)))
 }
 
 // now adapts a handler that does not block.
 func now(f func(r *request) *remoting.Command) handler {
-	return func(r *request) remoting.Answer { return remoting.Reply(f(r)) }
+	return func(r *request) remoting.Result { return remoting.Reply(f(r)) }
 }
 
 // deferred adapts a handler that may wait for the log or for metadata.
 func deferred(f func(ctx context.Context, r *request) *remoting.Command) handler {
-	return func(r *request) remoting.Answer {
+	return func(r *request) remoting.Result {
 		return remoting.Deferred(func(ctx context.Context) *remoting.Command { return f(ctx, r) })
 	}
 }

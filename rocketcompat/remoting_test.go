@@ -13,7 +13,7 @@ import (
 )
 
 // Both listeners serve all requests, and an unknown request does not close the connection.
-func TestBothListenersAnswerAlike(t *testing.T) {
+func TestBothListenersServeAllRequests(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 3)
 	want := fmt.Sprintf(`{"brokerDatas":[{"brokerAddrs":{"0":"%s"},"brokerName":"broker-a","cluster":"duolog","enableActingMaster":false}],`+
@@ -21,10 +21,10 @@ func TestBothListenersAnswerAlike(t *testing.T) {
 	for _, address := range []string{n.broker(), n.nameServer()} {
 		for _, encoding := range encodings {
 			c := dial(t, address, encoding)
-			answer := c.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "T"))
-			wantCode(t, answer, remoting.Success)
-			if string(answer.Body) != want {
-				t.Errorf("route is %s, want %s", answer.Body, want)
+			response := c.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "T"))
+			wantCode(t, response, remoting.Success)
+			if string(response.Body) != want {
+				t.Errorf("route is %s, want %s", response.Body, want)
 			}
 			wantCode(t, c.call(sendV2("T", 0, "x", "")), remoting.Success)
 			for code, want := range map[remoting.RequestCode]remoting.ResponseCode{
@@ -36,23 +36,23 @@ func TestBothListenersAnswerAlike(t *testing.T) {
 				remoting.RegisterBroker:          remoting.NoPermission,
 				remoting.ConsumerSendMessageBack: remoting.InvalidParameter,
 			} {
-				if answer := c.call(remoting.NewRequest(code)); remoting.ResponseCode(answer.Code) != want || answer.Remark == "" {
-					t.Errorf("%v: %v %q, want %v", code, remoting.ResponseCode(answer.Code), answer.Remark, want)
+				if response := c.call(remoting.NewRequest(code)); remoting.ResponseCode(response.Code) != want || response.Remark == "" {
+					t.Errorf("%v: %v %q, want %v", code, remoting.ResponseCode(response.Code), response.Remark, want)
 				}
 			}
-			answer = c.call(remoting.NewRequest(remoting.GetAllTopicListFromNameServer))
-			if string(answer.Body) != `{"brokerAddr":null,"topicList":["T"]}` {
-				t.Errorf("topics are %s", answer.Body)
+			response = c.call(remoting.NewRequest(remoting.GetAllTopicListFromNameServer))
+			if string(response.Body) != `{"brokerAddr":null,"topicList":["T"]}` {
+				t.Errorf("topics are %s", response.Body)
 			}
-			answer = c.call(remoting.NewRequest(remoting.GetBrokerClusterInfo))
-			if !strings.Contains(string(answer.Body), `"duolog":["broker-a"]`) {
-				t.Errorf("cluster is %s", answer.Body)
+			response = c.call(remoting.NewRequest(remoting.GetBrokerClusterInfo))
+			if !strings.Contains(string(response.Body), `"duolog":["broker-a"]`) {
+				t.Errorf("cluster is %s", response.Body)
 			}
 		}
 	}
 }
 
-func TestTopicsMadeByTools(t *testing.T) {
+func TestToolsManageTopics(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
 	create := func(queues int, changes ...remoting.Field) *remoting.Command {
@@ -69,9 +69,9 @@ func TestTopicsMadeByTools(t *testing.T) {
 	wantCode(t, create(5, with("perm", "8")), remoting.InvalidParameter)
 	wantCode(t, create(5, with("attributes", "+no.such.thing=1")), remoting.InvalidParameter)
 	wantCode(t, create(5, with("topic", "SCHEDULE_TOPIC_XXXX")), remoting.InvalidParameter)
-	answer := c.call(remoting.NewRequest(remoting.GetTopicConfig).Field("topic", "made"))
-	if want := `{"attributes":{"message.type":"FIFO"},"order":false,"perm":6,"readQueueNums":5,"topicFilterType":"SINGLE_TAG","topicName":"made","topicSysFlag":0,"writeQueueNums":5}`; string(answer.Body) != want {
-		t.Errorf("config is %s, want %s", answer.Body, want)
+	response := c.call(remoting.NewRequest(remoting.GetTopicConfig).Field("topic", "made"))
+	if want := `{"attributes":{"message.type":"FIFO"},"order":false,"perm":6,"readQueueNums":5,"topicFilterType":"SINGLE_TAG","topicName":"made","topicSysFlag":0,"writeQueueNums":5}`; string(response.Body) != want {
+		t.Errorf("config is %s, want %s", response.Body, want)
 	}
 	var table remoting.TopicConfigTable
 	if err := json.Unmarshal(c.call(remoting.NewRequest(remoting.GetAllTopicConfig)).Body, &table); err != nil || table.Topics["made"].ReadQueues != 5 {
@@ -93,18 +93,18 @@ func heartbeatRequest(id, group, expression string) *remoting.Command {
 }
 
 // Group members are notified immediately when a member joins, unregisters or disconnects.
-func TestMembersHearOfEachOther(t *testing.T) {
+func TestMembersAreNotifiedImmediately(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
 	first, second := dial(t, n.broker(), remoting.EncodingJSON), dial(t, n.broker(), remoting.EncodingBinary)
 	list := func(c *testClient) string {
 		return string(c.call(remoting.NewRequest(remoting.GetConsumerListByGroup).Field("consumerGroup", "g")).Body)
 	}
-	heard := func(c *testClient, since time.Time) {
+	wantNotice := func(c *testClient, since time.Time) {
 		t.Helper()
-		told := c.awaitPush()
-		if remoting.RequestCode(told.Code) != remoting.NotifyConsumerIDsChanged || field(t, told, "consumerGroup") != "g" || !told.IsOneWay() {
-			t.Errorf("the server asks %+v", told)
+		notice := c.awaitPush()
+		if remoting.RequestCode(notice.Code) != remoting.NotifyConsumerIDsChanged || field(t, notice, "consumerGroup") != "g" || !notice.IsOneWay() {
+			t.Errorf("the server asks %+v", notice)
 		}
 		if took := time.Since(since); took > time.Minute { // otherwise the notification came from heartbeat expiry
 			t.Errorf("members hear of each other after %v", took)
@@ -112,37 +112,37 @@ func TestMembersHearOfEachOther(t *testing.T) {
 	}
 	wantCode(t, first.call(remoting.NewRequest(remoting.GetConsumerListByGroup).Field("consumerGroup", "g")), remoting.SystemError)
 	since := time.Now()
-	answer := first.call(heartbeatRequest("a@1", "g", "*"))
-	wantCode(t, answer, remoting.Success)
-	if answer.Version != remoting.Version {
-		t.Errorf("the broker's version is %d", answer.Version)
+	response := first.call(heartbeatRequest("a@1", "g", "*"))
+	wantCode(t, response, remoting.Success)
+	if response.Version != remoting.Version {
+		t.Errorf("the broker's version is %d", response.Version)
 	}
-	heard(first, since)
+	wantNotice(first, since)
 	if _, ok := n.Image().Topic("%RETRY%g"); !ok {
 		t.Error("the group has no retry topic")
 	}
 	since = time.Now()
 	wantCode(t, second.call(heartbeatRequest("b@1", "g", "*")), remoting.Success)
-	heard(first, since)
-	heard(second, since)
+	wantNotice(first, since)
+	wantNotice(second, since)
 	if got := list(first); got != `{"consumerIdList":["a@1","b@1"]}` || list(second) != got {
 		t.Errorf("members are %s", got)
 	}
 	since = time.Now()
 	wantCode(t, first.call(remoting.NewRequest(remoting.UnregisterClient).Field("clientID", "a@1").Field("consumerGroup", "g")), remoting.Success)
-	heard(second, since)
+	wantNotice(second, since)
 	wantCode(t, first.call(heartbeatRequest("a@1", "g", "*")), remoting.Success)
-	heard(first, since)
-	heard(second, since)
+	wantNotice(first, since)
+	wantNotice(second, since)
 	since = time.Now()
 	_ = second.conn.Close()
-	heard(first, since)
+	wantNotice(first, since)
 	if got := list(first); got != `{"consumerIdList":["a@1"]}` {
 		t.Errorf("members are %s", got)
 	}
-	answer = first.call(remoting.NewRequest(remoting.GetConsumerConnectionList).Field("consumerGroup", "g"))
-	if !strings.Contains(string(answer.Body), `"clientId":"a@1","language":"GO","version":479`) {
-		t.Errorf("connections are %s", answer.Body)
+	response = first.call(remoting.NewRequest(remoting.GetConsumerConnectionList).Field("consumerGroup", "g"))
+	if !strings.Contains(string(response.Body), `"clientId":"a@1","language":"GO","version":479`) {
+		t.Errorf("connections are %s", response.Body)
 	}
 	wantCode(t, first.call(remoting.NewRequest(remoting.GetProducerConnectionList).Field("producerGroup", "pg")), remoting.Success)
 	wantCode(t, first.call(remoting.NewRequest(remoting.GetConsumerConnectionList).Field("consumerGroup", "x")), remoting.ConsumerNotOnline)
@@ -156,9 +156,9 @@ func TestSubscriptionFromHeartbeat(t *testing.T) {
 	wantCode(t, c.call(sendV2("T", 0, "x", "TAGS\x01a\x02")), remoting.Success)
 	wantCode(t, c.call(sendV2("T", 0, "y", "TAGS\x01b\x02")), remoting.Success)
 	wantCode(t, c.call(heartbeatRequest("a@1", "cg", "b || c")), remoting.Success)
-	answer := c.call(pullRequest("T", 0, 0, with("sysFlag", "0"), with("subVersion", "7")))
-	wantCode(t, answer, remoting.Success)
-	if list := messages(t, answer); len(list) != 1 || string(list[0].Body) != "y" {
+	response := c.call(pullRequest("T", 0, 0, with("sysFlag", "0"), with("subVersion", "7")))
+	wantCode(t, response, remoting.Success)
+	if list := messages(t, response); len(list) != 1 || string(list[0].Body) != "y" {
 		t.Errorf("pulled %+v", list)
 	}
 	// The heartbeat with the newer version never arrives, so the broker queries the client.
@@ -174,20 +174,20 @@ func TestSubscriptionFromHeartbeat(t *testing.T) {
 		{"9", `{`, ""},
 	} {
 		pulling := c.start(pullRequest("T", 0, 0, with("sysFlag", "0"), with("subVersion", test.version)))
-		asked := c.awaitPush()
-		if remoting.RequestCode(asked.Code) != remoting.GetConsumerRunningInfo || field(t, asked, "consumerGroup") != "cg" || field(t, asked, "clientId") != "a@1" {
-			t.Fatalf("the client is asked %+v", asked)
+		relayed := c.awaitPush()
+		if remoting.RequestCode(relayed.Code) != remoting.GetConsumerRunningInfo || field(t, relayed, "consumerGroup") != "cg" || field(t, relayed, "clientId") != "a@1" {
+			t.Fatalf("the client is asked %+v", relayed)
 		}
-		reported := asked.Answer(remoting.Success, "")
+		reported := relayed.Response(remoting.Success, "")
 		reported.Body = []byte(test.reported)
 		c.reply(reported)
-		answer = c.answer(pulling)
+		response = c.await(pulling)
 		if test.want == "" {
-			wantCode(t, answer, remoting.SubscriptionNotLatest)
+			wantCode(t, response, remoting.SubscriptionNotLatest)
 			continue
 		}
-		wantCode(t, answer, remoting.Success)
-		if list := messages(t, answer); len(list) != 1 || string(list[0].Body) != test.want {
+		wantCode(t, response, remoting.Success)
+		if list := messages(t, response); len(list) != 1 || string(list[0].Body) != test.want {
 			t.Errorf("pulled %+v", list)
 		}
 	}
@@ -204,8 +204,8 @@ func TestBadHeartbeats(t *testing.T) {
 	} {
 		r := remoting.NewRequest(remoting.HeartBeat)
 		r.Body = []byte(body)
-		if answer := c.call(r); remoting.ResponseCode(answer.Code) != remoting.InvalidParameter {
-			t.Errorf("%s: %v %q", name, remoting.ResponseCode(answer.Code), answer.Remark)
+		if response := c.call(r); remoting.ResponseCode(response.Code) != remoting.InvalidParameter {
+			t.Errorf("%s: %v %q", name, remoting.ResponseCode(response.Code), response.Remark)
 		}
 	}
 }
@@ -221,14 +221,14 @@ func TestOffsets(t *testing.T) {
 	c := dial(t, n.broker(), remoting.EncodingJSON)
 	offset := func(r *remoting.Command) int64 {
 		t.Helper()
-		answer := c.call(r)
-		wantCode(t, answer, remoting.Success)
-		return number(t, answer, "offset")
+		response := c.call(r)
+		wantCode(t, response, remoting.Success)
+		return number(t, response, "offset")
 	}
-	expect := func(what string, got, want int64) {
+	expect := func(description string, got, want int64) {
 		t.Helper()
 		if got != want {
-			t.Errorf("%s is %d, want %d", what, got, want)
+			t.Errorf("%s is %d, want %d", description, got, want)
 		}
 	}
 	for range 3 {
@@ -279,7 +279,7 @@ func TestOffsets(t *testing.T) {
 }
 
 // A malformed frame closes its connection, and the node keeps serving the others.
-func TestRubbishFrames(t *testing.T) {
+func TestMalformedFrames(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
 	good := dial(t, n.broker(), remoting.EncodingJSON)

@@ -22,7 +22,7 @@ func sendReply(ctx context.Context, r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	if s.Batch {
-		return r.Answer(remoting.MessageIllegal, "a reply is one message, not a batch")
+		return r.Response(remoting.MessageIllegal, "a reply is one message, not a batch")
 	}
 	sent, err := r.front.reply(ctx, s, &h)
 	if err != nil {
@@ -38,7 +38,7 @@ const replyTo = "REPLY_TO_CLIENT"
 // send a heartbeat every 30 s, and before a request only if its topic is new to them
 // (DefaultMQProducerImpl.prepareSendRequest), so Apache RocketMQ cannot deliver the reply until then. For a known
 // client the heartbeat is authoritative, because it may be relaying another client's request.
-func (r *request) hearAsker(s *Send) {
+func (r *request) registerRequester(s *Send) {
 	if r.Conn == nil { // forwarded or gRPC: a reply cannot be sent on this path
 		return
 	}
@@ -47,18 +47,18 @@ func (r *request) hearAsker(s *Send) {
 	}
 	for name, value := range remoting.Properties(s.Items[0].Properties) {
 		if name == replyTo && value != "" && len(value) <= maxClientID && len(s.ProducerGroup) <= maxGroup {
-			r.front.clients.hearAsker(r.front.session(r.Conn), ClientInfo{ID: value, Language: r.Language.String(), Version: r.Version, Principal: r.principal}, s.ProducerGroup)
+			r.front.clients.registerRequester(r.front.session(r.Conn), ClientInfo{ID: value, Language: r.Language.String(), Version: r.Version, Principal: r.principal}, s.ProducerGroup)
 		}
 	}
 }
 
-func (c *clients) hearAsker(s Session, info ClientInfo, group string) {
+func (c *clients) registerRequester(s Session, info ClientInfo, group string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.sessions[s] != nil {
 		return
 	}
-	cl := c.hear(s, info)
+	cl := c.register(s, info)
 	c.addProducer(cl, group)
 	c.updated(cl)
 }
@@ -67,7 +67,7 @@ func (c *clients) hearAsker(s Session, info ClientInfo, group string) {
 // storing fails.
 func (f *Front) reply(ctx context.Context, s *Send, h *remoting.SendHeader) (Sent, error) {
 	if !strings.HasSuffix(s.Topic, replySuffix) { // the cluster may have been renamed since the request was delivered
-		return Sent{}, refuse(remoting.InvalidParameter, "replies must be sent to topic %q, not %q", f.replyTopic(), clip(s.Topic))
+		return Sent{}, reject(remoting.InvalidParameter, "replies must be sent to topic %q, not %q", f.replyTopic(), clip(s.Topic))
 	}
 	if err := f.checkSize(s, &image.Topic{Name: s.Topic}); err != nil {
 		return Sent{}, err
@@ -79,13 +79,13 @@ func (f *Front) reply(ctx context.Context, s *Send, h *remoting.SendHeader) (Sen
 		}
 	}
 	if id == "" {
-		return Sent{}, refuse(remoting.SystemError, "the reply does not name the requesting client (property %s)", replyTo)
+		return Sent{}, reject(remoting.SystemError, "the reply does not name the requesting client (property %s)", replyTo)
 	}
 	client, ok := f.clients.producer(id)
 	if !ok {
-		return Sent{}, refuse(remoting.SystemError, "cannot deliver the reply: client %q is not connected", clip(id))
+		return Sent{}, reject(remoting.SystemError, "cannot deliver the reply: client %q is not connected", clip(id))
 	}
-	if _, err := ask(ctx, &client, f.replyRequest(s, h)); err != nil {
+	if _, err := callMember(ctx, &client, f.replyRequest(s, h)); err != nil {
 		return Sent{}, err
 	}
 	sent, err := f.storeReply(ctx, s)
@@ -111,7 +111,7 @@ func (f *Front) replyRequest(s *Send, h *remoting.SendHeader) *remoting.Command 
 	now := f.now().UnixMilli()
 	var properties []byte
 	for name, value := range remoting.Properties(h.Properties) {
-		if !forged(name) {
+		if !isReserved(name) {
 			properties = remoting.AppendProperty(properties, name, value)
 		}
 	}
@@ -121,7 +121,7 @@ func (f *Front) replyRequest(s *Send, h *remoting.SendHeader) *remoting.Command 
 		IntField("defaultTopicQueueNums", int64(h.DefaultQueues)).IntField("queueId", int64(h.QueueID)).
 		IntField("sysFlag", int64(h.SysFlag&^serverFlags)).IntField("bornTimestamp", h.BornTime).IntField("flag", int64(h.Flag)).
 		Field("properties", string(properties)).IntField("reconsumeTimes", int64(h.ReconsumeTimes)).BoolField("unitMode", h.UnitMode).
-		Field("bornHost", s.Client.String()).Field("storeHost", f.storeHost(f.cluster.Image(), s.Via).String()).IntField("storeTimestamp", now)
+		Field("bornHost", s.Client.String()).Field("storeHost", f.storeHost(f.cluster.Image(), s.Endpoint).String()).IntField("storeTimestamp", now)
 	r.Body = s.Items[0].Body
 	return r
 }

@@ -12,11 +12,11 @@ import (
 // disabled.
 func TestReply(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), func(o *Options) { o.AutoCreate = false })
-	asker, answerer := dial(t, n.broker(), remoting.EncodingBinary), dial(t, n.broker(), remoting.EncodingJSON)
-	wantCode(t, asker.call(heartbeatRequest("asker@1", "g", "*")), remoting.Success)
-	asker.awaitPush() // notification of its own join
+	requester, responder := dial(t, n.broker(), remoting.EncodingBinary), dial(t, n.broker(), remoting.EncodingJSON)
+	wantCode(t, requester.call(heartbeatRequest("asker@1", "g", "*")), remoting.Success)
+	requester.awaitPush() // notification of its own join
 	const topic = "duolog_REPLY_TOPIC"
-	wantCode(t, answerer.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", topic)), remoting.Success)
+	wantCode(t, responder.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", topic)), remoting.Success)
 	reply := func(client string) *remoting.Command {
 		r := sendV2(topic, 0, "the answer", "CORRELATION_ID\x01c1\x02MSG_TYPE\x01reply\x02POP_CK\x01forged\x02")
 		r.Code = int32(remoting.SendReplyMessageV2)
@@ -25,58 +25,58 @@ func TestReply(t *testing.T) {
 		}
 		return r
 	}
-	replying := answerer.start(reply("asker@1"))
-	got := asker.awaitPush()
+	replying := responder.start(reply("asker@1"))
+	got := requester.awaitPush()
 	if remoting.RequestCode(got.Code) != remoting.PushReplyMessageToClient || string(got.Body) != "the answer" || field(t, got, "flag") != "7" ||
-		field(t, got, "topic") != topic || field(t, got, "bornHost") != answerer.conn.LocalAddr().String() || number(t, got, "storeTimestamp") == 0 {
+		field(t, got, "topic") != topic || field(t, got, "bornHost") != responder.conn.LocalAddr().String() || number(t, got, "storeTimestamp") == 0 {
 		t.Errorf("the client gets %+v", got)
 	}
 	properties := field(t, got, "properties")
 	if property(properties, "CORRELATION_ID") != "c1" || property(properties, "PUSH_REPLY_TIME") == "" || property(properties, "POP_CK") != "" {
 		t.Errorf("properties are %q", properties)
 	}
-	asker.reply(got.Answer(remoting.Success, ""))
-	answer := answerer.answer(replying)
-	wantCode(t, answer, remoting.Success)
-	if number(t, answer, "queueOffset") != 0 || field(t, answer, "msgId") == "0" {
-		t.Errorf("answer is %+v", answer)
+	requester.reply(got.Response(remoting.Success, ""))
+	response := responder.await(replying)
+	wantCode(t, response, remoting.Success)
+	if number(t, response, "queueOffset") != 0 || field(t, response, "msgId") == "0" {
+		t.Errorf("answer is %+v", response)
 	}
-	if stored := messages(t, answerer.call(pullRequest(topic, 0, 0))); len(stored) != 1 || string(stored[0].Body) != "the answer" {
+	if stored := messages(t, responder.call(pullRequest(topic, 0, 0))); len(stored) != 1 || string(stored[0].Body) != "the answer" {
 		t.Errorf("stored is %+v", stored)
 	}
-	replying = answerer.start(reply("asker@1"))
-	asker.reply(asker.awaitPush().Answer(remoting.SystemError, "too late"))
-	if answer := answerer.answer(replying); remoting.ResponseCode(answer.Code) != remoting.SystemError || !strings.Contains(answer.Remark, "too late") {
-		t.Errorf("answer is %+v", answer)
+	replying = responder.start(reply("asker@1"))
+	requester.reply(requester.awaitPush().Response(remoting.SystemError, "too late"))
+	if response := responder.await(replying); remoting.ResponseCode(response.Code) != remoting.SystemError || !strings.Contains(response.Remark, "too late") {
+		t.Errorf("answer is %+v", response)
 	}
 	for want, r := range map[string]*remoting.Command{"does not name the requesting client": reply(""), "not connected": reply("nobody@1")} {
-		answer := answerer.call(r)
-		wantCode(t, answer, remoting.SystemError)
-		if !strings.Contains(answer.Remark, want) {
-			t.Errorf("remark is %q", answer.Remark)
+		response := responder.call(r)
+		wantCode(t, response, remoting.SystemError)
+		if !strings.Contains(response.Remark, want) {
+			t.Errorf("remark is %q", response.Remark)
 		}
 	}
 }
 
 // A request message registers its client, but does not override a registration from a heartbeat.
-func TestAQuestionNamesItsClient(t *testing.T) {
+func TestRequestMessageRegistersClient(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
-	asker, answerer := dial(t, n.broker(), remoting.EncodingJSON), dial(t, n.broker(), remoting.EncodingJSON)
-	question := "CORRELATION_ID\x01c1\x02REPLY_TO_CLIENT\x01asker@1\x02"
-	wantCode(t, asker.call(sendV2("T", 0, "What time is it?", question)), remoting.Success)
-	wantCode(t, answerer.call(heartbeatRequest("answerer@1", "g", "*")), remoting.Success)
-	answerer.awaitPush()                                                                       // notification of its own join
-	wantCode(t, answerer.call(sendV2("T", 0, "What time is it?", question)), remoting.Success) // relays the request
-	r := sendV2("duolog_REPLY_TOPIC", 0, "noon", question+"MSG_TYPE\x01reply\x02")
+	requester, responder := dial(t, n.broker(), remoting.EncodingJSON), dial(t, n.broker(), remoting.EncodingJSON)
+	requestProps := "CORRELATION_ID\x01c1\x02REPLY_TO_CLIENT\x01asker@1\x02"
+	wantCode(t, requester.call(sendV2("T", 0, "What time is it?", requestProps)), remoting.Success)
+	wantCode(t, responder.call(heartbeatRequest("answerer@1", "g", "*")), remoting.Success)
+	responder.awaitPush()                                                                           // notification of its own join
+	wantCode(t, responder.call(sendV2("T", 0, "What time is it?", requestProps)), remoting.Success) // relays the request
+	r := sendV2("duolog_REPLY_TOPIC", 0, "noon", requestProps+"MSG_TYPE\x01reply\x02")
 	r.Code = int32(remoting.SendReplyMessageV2)
-	replying := answerer.start(r)
-	got := asker.awaitPush()
+	replying := responder.start(r)
+	got := requester.awaitPush()
 	if string(got.Body) != "noon" {
 		t.Errorf("the client gets %+v", got)
 	}
-	asker.reply(got.Answer(remoting.Success, ""))
-	wantCode(t, answerer.answer(replying), remoting.Success)
+	requester.reply(got.Response(remoting.Success, ""))
+	wantCode(t, responder.await(replying), remoting.Success)
 }
 
 // The trace topic is created when a client requests its route.

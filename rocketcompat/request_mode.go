@@ -14,11 +14,11 @@ import (
 // applies to the whole cluster, whichever broker receives the request. It affects consumers that use broker-side
 // assignment (clientRebalance=false).
 func setMode(ctx context.Context, r *request) *remoting.Command {
-	var asked remoting.RequestMode
-	if err := remoting.DecodeBody(r.Body, &asked); err != nil {
+	var req remoting.RequestMode
+	if err := remoting.DecodeBody(r.Body, &req); err != nil {
 		return r.failure(err)
 	}
-	return r.done(r.front.setMode(ctx, &asked))
+	return r.done(r.front.setMode(ctx, &req))
 }
 
 func (f *Front) setMode(ctx context.Context, m *remoting.RequestMode) error {
@@ -29,11 +29,11 @@ func (f *Front) setMode(ctx context.Context, m *remoting.RequestMode) error {
 	t, err := f.topic(img, m.Topic)
 	switch {
 	case strings.HasPrefix(m.Topic, image.RetryPrefix):
-		return refuse(remoting.NoPermission, "retry topics are always consumed by pull")
+		return reject(remoting.NoPermission, "retry topics are always consumed by pull")
 	case err != nil:
 		return err
 	case m.Mode != remoting.ModePull && m.Mode != remoting.ModePop:
-		return refuse(remoting.InvalidParameter, "mode %q is neither %s nor %s", clip(m.Mode), remoting.ModePull, remoting.ModePop)
+		return reject(remoting.InvalidParameter, "mode %q is neither %s nor %s", clip(m.Mode), remoting.ModePull, remoting.ModePop)
 	}
 	value := groupConfigs(img, m.Group)[controller.PopTopics]
 	topics, _ := controller.ParsePopTopics(value) // validated when it was set
@@ -74,7 +74,7 @@ func allModes(r *request) *remoting.Command {
 
 // queryAssignment serves QUERY_ASSIGNMENT (class QueryAssignmentProcessor): a member's queues and request mode. If the
 // assignment cannot be determined, the list is omitted and the member keeps its current one.
-func queryAssignment(r *request) remoting.Answer {
+func queryAssignment(r *request) remoting.Result {
 	var q remoting.AssignmentQuery
 	err := remoting.DecodeBody(r.Body, &q)
 	if err == nil {
@@ -83,16 +83,16 @@ func queryAssignment(r *request) remoting.Answer {
 	if err != nil {
 		return remoting.Reply(r.failure(err))
 	}
-	answer := func() *remoting.Command {
+	respond := func() *remoting.Command {
 		return r.body(remoting.EncodeBody(remoting.Assignments{Queues: r.front.assign(r.session(), &q)}), nil)
 	}
-	if heard := r.front.heardOf(q.Group); heard != nil {
+	if synced := r.front.membersSynced(q.Group); synced != nil {
 		return remoting.Deferred(func(ctx context.Context) *remoting.Command {
-			waitForMembers(ctx, heard)
-			return answer()
+			waitForMembers(ctx, synced)
+			return respond()
 		})
 	}
-	return remoting.Reply(answer())
+	return remoting.Reply(respond())
 }
 
 // assign returns the queues of a topic that are assigned to a member, or nil if they cannot be determined.
@@ -116,17 +116,17 @@ func (f *Front) assign(s Session, q *remoting.AssignmentQuery) []remoting.Assign
 		p, pops := popsOn(img, q.Group, t.Name)
 		pops = pops && controller.Leases(img)
 		members := f.clients.memberIDs(s, q.Group)
-		place := slices.Index(members, q.ClientID)
+		index := slices.Index(members, q.ClientID)
 		divide := strategies[q.Strategy]
 		switch {
 		case pops && p.Share <= 0: // includes members that this node does not know yet
 			mode, share = remoting.ModePop, popShare(queues, 0, 0, 1, divide)
-		case place < 0 || divide == nil:
+		case index < 0 || divide == nil:
 			return nil
 		case pops:
-			mode, share = remoting.ModePop, popShare(queues, int(p.Share), place, len(members), divide)
+			mode, share = remoting.ModePop, popShare(queues, int(p.Share), index, len(members), divide)
 		default:
-			share = divide(queues, place, len(members))
+			share = divide(queues, index, len(members))
 		}
 	}
 	out := make([]remoting.Assignment, len(share))
@@ -139,7 +139,7 @@ func (f *Front) assign(s Session, q *remoting.AssignmentQuery) []remoting.Assign
 // popShare returns the queues that a member pops: all queues or, with limited sharing, its own and those of the next
 // members.
 func popShare(
-	queues []remoting.MessageQueue, with, place, members int, divide func([]remoting.MessageQueue, int, int) []remoting.MessageQueue,
+	queues []remoting.MessageQueue, with, index, members int, divide func([]remoting.MessageQueue, int, int) []remoting.MessageQueue,
 ) (share []remoting.MessageQueue) {
 	switch {
 	case with <= 0 || with >= members-1:
@@ -150,26 +150,26 @@ func popShare(
 		}
 	case members <= len(queues):
 		for i := range with + 1 {
-			share = append(share, divide(queues, (place+i)%members, members)...)
+			share = append(share, divide(queues, (index+i)%members, members)...)
 		}
 	case len(queues) > 0:
-		share = []remoting.MessageQueue{queues[place%len(queues)]}
+		share = []remoting.MessageQueue{queues[index%len(queues)]}
 	}
 	return share
 }
 
 // strategies are the two queue allocation strategies that Apache RocketMQ's broker supports, keyed by their Java names.
-var strategies = map[string]func(queues []remoting.MessageQueue, place, members int) []remoting.MessageQueue{
-	"AVG": func(queues []remoting.MessageQueue, place, members int) []remoting.MessageQueue { // AllocateMessageQueueAveragely
+var strategies = map[string]func(queues []remoting.MessageQueue, index, members int) []remoting.MessageQueue{
+	"AVG": func(queues []remoting.MessageQueue, index, members int) []remoting.MessageQueue { // AllocateMessageQueueAveragely
 		size, more := len(queues)/members, len(queues)%members
-		first := place*size + min(place, more)
-		if place < more {
+		first := index*size + min(index, more)
+		if index < more {
 			size++
 		}
 		return queues[first : first+size]
 	},
-	"AVG_BY_CIRCLE": func(queues []remoting.MessageQueue, place, members int) (share []remoting.MessageQueue) { // AllocateMessageQueueAveragelyByCircle
-		for i := place; i < len(queues); i += members {
+	"AVG_BY_CIRCLE": func(queues []remoting.MessageQueue, index, members int) (share []remoting.MessageQueue) { // AllocateMessageQueueAveragelyByCircle
+		for i := index; i < len(queues); i += members {
 			share = append(share, queues[i])
 		}
 		return share

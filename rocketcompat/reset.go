@@ -34,7 +34,7 @@ func resetOffset(ctx context.Context, r *request) *remoting.Command {
 	if !f.groupKnown(img, reset.group, "") {
 		return r.failure(noGroup(reset.group))
 	}
-	s, store, err := f.led(img, r.via(), "")
+	s, store, err := f.led(img, r.endpoint(), "")
 	if err != nil {
 		return r.failure(err)
 	}
@@ -53,12 +53,12 @@ func resetOffset(ctx context.Context, r *request) *remoting.Command {
 	case wrong != nil:
 		return r.failure(wrong)
 	case len(table) == 0:
-		return r.failure(refuse(remoting.SystemError, "topic %q has no queue %d on broker %q", reset.topic, reset.queueID, s.Name))
+		return r.failure(reject(remoting.SystemError, "topic %q has no queue %d on broker %q", reset.topic, reset.queueID, s.Name))
 	}
 	if err := f.storeReset(ctx, reset.group, queues); err != nil {
 		return r.failure(err)
 	}
-	f.tellReset(reset, table)
+	f.notifyReset(reset, table)
 	return r.body(remoting.AppendQueueOffsets(nil, table), nil)
 }
 
@@ -81,7 +81,7 @@ func (r *offsetReset) target(store *rocketcore.Store, q message.Queue) (int64, e
 		return 0, err
 	case r.queueID >= 0 && r.offset >= 0:
 		if r.offset < int64(b.Start) || r.offset > int64(b.Stable)+1 {
-			return 0, refuse(remoting.SystemError, "offset %d is outside the range %d to %d of queue %d", r.offset, b.Start, b.Stable, r.queueID)
+			return 0, reject(remoting.SystemError, "offset %d is outside the range %d to %d of queue %d", r.offset, b.Start, b.Stable, r.queueID)
 		}
 		return min(r.offset, int64(b.Stable)), nil
 	case r.time < 0:
@@ -113,7 +113,7 @@ const (
 
 // notifyReset sends a group's members the new offsets (code 220). Members that are skipped learn of the reset from
 // their next pull.
-func (f *Front) tellReset(r *offsetReset, table map[remoting.MessageQueue]int64) {
+func (f *Front) notifyReset(r *offsetReset, table map[remoting.MessageQueue]int64) {
 	body := remoting.AppendQueueOffsets(nil, table)
 	for _, m := range f.clients.memberSessions(r.group) {
 		if m.version < resetVersion || m.version >= resetByPull && m.language == remoting.LanguageJava.String() {

@@ -38,7 +38,7 @@ const firstRetryLevel = 3
 // failure is a message that a group failed to consume, to be stored in the group's retry or dead-letter topic.
 type failure struct {
 	group    string
-	via      Endpoint
+	endpoint Endpoint
 	shard    *image.Shard
 	settings controller.GroupSettings
 	message  message.Message // the copy to store
@@ -139,7 +139,7 @@ func (f *Front) storeFailure(ctx context.Context, c *failure) (stored rocketcore
 }
 
 // failureAppend builds the append that stores the copy in a queue.
-func (f *Front) failureAppend(topic *image.Topic, c *failure, at place, queueID int32) (rocketcore.Append, error) {
+func (f *Front) failureAppend(topic *image.Topic, c *failure, at resolvedQueue, queueID int32) (rocketcore.Append, error) {
 	due := f.scheduleRetry(c, queueID, at.store.Now())
 	record, attributes, err := message.ToRecord(c.message)
 	return rocketcore.Append{
@@ -156,7 +156,7 @@ func appendOnce(ctx context.Context, store *rocketcore.Store, a rocketcore.Appen
 		return store.Append(a).Wait(ctx) // the sender did not identify the original message
 	}
 	key := failureKey(c, 0)
-	a.Once = &rocketcore.Once{Key: key, Note: c.origin.note()}
+	a.Idempotency = &rocketcore.IdempotencyKey{Key: key, Note: c.origin.note()}
 	stored, err := store.Append(a).Wait(ctx)
 	if err != nil || !stored.Duplicate || !c.origin.known {
 		return stored, err
@@ -166,7 +166,7 @@ func appendOnce(ctx context.Context, store *rocketcore.Store, a rocketcore.Appen
 	if !ok || !had.known || had.position == c.origin.position {
 		return stored, nil
 	}
-	a.Once.Key = failureKey(c, c.origin.position)
+	a.Idempotency.Key = failureKey(c, c.origin.position)
 	return store.Append(a).Wait(ctx)
 }
 
@@ -194,16 +194,16 @@ func (f *Front) failureTopic(ctx context.Context, c *failure) (*image.Topic, err
 }
 
 // failureQueue chooses a queue of the topic on the shard on which the message failed.
-func (f *Front) failureQueue(t *image.Topic, c *failure) (place, int32, error) {
+func (f *Front) failureQueue(t *image.Topic, c *failure) (resolvedQueue, int32, error) {
 	n := len(t.OnShard(c.shard.ID))
 	if !c.dead {
 		n = min(n, int(c.settings.RetryQueues))
 	}
 	if n == 0 {
-		return place{}, 0, refuse(remoting.ServiceNotAvailable, "topic %q has no queues on broker %q", t.Name, c.shard.Name)
+		return resolvedQueue{}, 0, reject(remoting.ServiceNotAvailable, "topic %q has no queues on broker %q", t.Name, c.shard.Name)
 	}
 	queueID := rand.Int32N(int32(n))
-	at, err := f.find(f.cluster.Image(), c.via, t.Name, c.shard.Name, queueID)
+	at, err := f.find(f.cluster.Image(), c.endpoint, t.Name, c.shard.Name, queueID)
 	return at, queueID, err
 }
 
@@ -229,7 +229,7 @@ func (f *Front) ensureGroupTopic(ctx context.Context, name string, queues int32)
 	}
 	t, ok = f.cluster.Image().Topic(name)
 	if !ok {
-		return nil, refuse(remoting.TopicNotExist, "topic %q was deleted concurrently", name)
+		return nil, reject(remoting.TopicNotExist, "topic %q was deleted concurrently", name)
 	}
 	return t, nil
 }
@@ -333,7 +333,7 @@ func readFailure(record []byte) (origin, bool) {
 // notSent converts a not-found error of a send-back into a rejection.
 func notSent(position int64, err error) error {
 	if errors.Is(err, rocketcore.ErrNotFound) {
-		return refuse(remoting.SystemError, "there is no message at position %d to send back: it was deleted or belongs to another broker", position)
+		return reject(remoting.SystemError, "there is no message at position %d to send back: it was deleted or belongs to another broker", position)
 	}
 	return err
 }

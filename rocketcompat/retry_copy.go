@@ -20,7 +20,7 @@ func (f *Front) storeFailedCopy(ctx context.Context, s *Send, group string) (Sen
 		return Sent{}, err
 	}
 	img := f.cluster.Image()
-	shard, err := f.shard(img, s.Via, s.Broker)
+	shard, err := f.shard(img, s.Endpoint, s.Broker)
 	if err != nil {
 		return Sent{}, err
 	}
@@ -28,10 +28,10 @@ func (f *Front) storeFailedCopy(ctx context.Context, s *Send, group string) (Sen
 	if err != nil {
 		return Sent{}, err
 	}
-	host := f.storeHost(img, s.Via)
-	c := &failure{group: group, via: s.Via, shard: shard, settings: groupSettings(img, group, shard.Name), limit: s.MaxReconsumeTimes,
+	host := f.storeHost(img, s.Endpoint)
+	c := &failure{group: group, endpoint: s.Endpoint, shard: shard, settings: groupSettings(img, group, shard.Name), limit: s.MaxReconsumeTimes,
 		fromKafka: s.FromKafka}
-	if err := f.copied(s, c, host); err != nil {
+	if err := f.buildCopy(s, c, host); err != nil {
 		return Sent{}, err
 	}
 	// An orderly consumer has already retried locally, so there is no further retry.
@@ -57,7 +57,7 @@ func (f *Front) storeFailedCopy(ctx context.Context, s *Send, group string) (Sen
 
 // buildCopy builds the message to store from the client's send. It assigns no new UNIQ_KEY, because deduplication
 // relies on the original's key or its absence.
-func (f *Front) copied(s *Send, c *failure, host netip.AddrPort) error {
+func (f *Front) buildCopy(s *Send, c *failure, host netip.AddrPort) error {
 	if err := f.checkSize(s, &image.Topic{Name: s.Topic}); err != nil {
 		return err
 	}
@@ -74,14 +74,14 @@ func (f *Front) copied(s *Send, c *failure, host netip.AddrPort) error {
 		if name == message.PropertyDelay && !s.FromKafka {
 			level, err := strconv.ParseInt(strings.TrimSpace(value), 10, 32)
 			if err != nil {
-				return refuse(remoting.MessageIllegal, "%s is %q, not a delay level", name, clip(value))
+				return reject(remoting.MessageIllegal, "%s is %q, not a delay level", name, clip(value))
 			}
 			if c.level = int32(level); level == 0 {
 				c.level = noDelay
 			}
 		}
 		// The copy keeps the delay properties of the delivered message.
-		if name == propertyRealTopic || name == propertyRealQueue || !forged(name) && name != "TRAN_MSG" {
+		if name == propertyRealTopic || name == propertyRealQueue || !isReserved(name) && name != "TRAN_MSG" {
 			m.Properties = append(m.Properties, message.Property{Name: name, Value: value})
 			size += remoting.PropertySize(name, value)
 		}

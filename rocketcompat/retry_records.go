@@ -16,7 +16,7 @@ const (
 	// because the group is inactive.
 	oldestFailure = 24 * time.Hour
 	// unknownOffsetFactor multiplies the retention of a record if the offset of the failed message is unknown.
-	unplacedFactor = 10
+	unknownOffsetFactor = 10
 )
 
 // forgetFailures deletes the records of failures that cannot be reported again, because their groups have consumed past
@@ -46,7 +46,7 @@ func (f *Front) forgetFailuresOf(ctx context.Context, store *rocketcore.Store) e
 	}
 	err := store.States(failureRecords, func(key string, record []byte) error {
 		group, _, _ := cutLastSlash(strings.TrimPrefix(key, failureRecords))
-		if !f.failureIsOver(group, record, now) {
+		if !f.failureExpired(group, record, now) {
 			return nil
 		}
 		change.Delete(key)
@@ -70,7 +70,7 @@ func cutLastSlash(s string) (before, after string, found bool) {
 }
 
 // failureExpired reports whether a failure's record can be deleted.
-func (f *Front) failureIsOver(group string, record []byte, now int64) bool {
+func (f *Front) failureExpired(group string, record []byte, now int64) bool {
 	at, _, err := rocketcore.ReadOnce(record)
 	failed, ok := readFailure(record)
 	age := time.Duration(now-at.Time) * time.Millisecond
@@ -78,7 +78,7 @@ func (f *Front) failureIsOver(group string, record []byte, now int64) bool {
 	case err != nil || age > oldestFailure:
 		return true
 	case !ok || !failed.known:
-		return age > unplacedFactor*f.options().FailureMemory
+		return age > unknownOffsetFactor*f.options().FailureMemory
 	case age <= f.options().FailureMemory:
 		return false
 	}

@@ -40,9 +40,9 @@ func pullAll(t testing.TB, c *testClient, topic string, want int) []remoting.Mes
 	t.Helper()
 	var list []remoting.Message
 	for len(list) < want {
-		answer := c.call(pullRequest(topic, 0, int64(len(list)), with("sysFlag", "6"), with("suspendTimeoutMillis", "20000")))
-		wantCode(t, answer, remoting.Success)
-		list = append(list, messages(t, answer)...)
+		response := c.call(pullRequest(topic, 0, int64(len(list)), with("sysFlag", "6"), with("suspendTimeoutMillis", "20000")))
+		wantCode(t, response, remoting.Success)
+		list = append(list, messages(t, response)...)
 	}
 	return list
 }
@@ -50,9 +50,9 @@ func pullAll(t testing.TB, c *testClient, topic string, want int) []remoting.Mes
 // count returns the number of messages in a queue.
 func count(t testing.TB, c *testClient, topic string) int64 {
 	t.Helper()
-	answer := c.call(remoting.NewRequest(remoting.GetMaxOffset).Field("topic", topic).Field("queueId", "0"))
-	wantCode(t, answer, remoting.Success)
-	return number(t, answer, "offset")
+	response := c.call(remoting.NewRequest(remoting.GetMaxOffset).Field("topic", topic).Field("queueId", "0"))
+	wantCode(t, response, remoting.Success)
+	return number(t, response, "offset")
 }
 
 // A sent-back message is redelivered intact, each time with a higher retry count, and is finally dead-lettered.
@@ -96,13 +96,13 @@ func TestSendBack(t *testing.T) {
 }
 
 // The destination of a failed message depends on the client's request and the group's settings.
-func TestSendBackDecides(t *testing.T) {
+func TestSendBackDestination(t *testing.T) {
 	n := openRetryNode(t, vfs.NewMemory())
 	n.topic("T", 1)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
 	const dead, retry, dropped = "%DLQ%", "%RETRY%", ""
 	tests := []struct {
-		what   string
+		name   string
 		group  string // the group's settings other than its name
 		level  int
 		header string // maxReconsumeTimes
@@ -122,7 +122,7 @@ func TestSendBackDecides(t *testing.T) {
 	for i, test := range tests {
 		group := fmt.Sprint("g", i)
 		wantCode(t, c.call(groupRequest(remoting.UpdateAndCreateSubscriptionGroup, `{"groupName":"`+group+`"`+test.group+`}`)), remoting.Success)
-		sent := c.call(sendV2("T", 0, test.what, ""))
+		sent := c.call(sendV2("T", 0, test.name, ""))
 		_, position, _ := remoting.ParseOffsetMessageID(field(t, sent, "msgId"))
 		r := sendBackRequest(group, position, test.level)
 		if test.header != "" {
@@ -130,18 +130,18 @@ func TestSendBackDecides(t *testing.T) {
 		}
 		wantCode(t, c.call(r), remoting.Success)
 		if test.goes != dropped {
-			if m := pullAll(t, c, test.goes+group, 1)[0]; string(m.Body) != test.what {
-				t.Errorf("%s: %+v", test.what, m)
+			if m := pullAll(t, c, test.goes+group, 1)[0]; string(m.Body) != test.name {
+				t.Errorf("%s: %+v", test.name, m)
 			}
 		}
 		if _, ok := n.Image().Topic(dead + group); ok != (test.goes == dead) {
-			t.Errorf("%s: there are dead letters: %v", test.what, ok)
+			t.Errorf("%s: there are dead letters: %v", test.name, ok)
 		}
 		if _, ok := n.Image().Topic(retry + group); ok && test.goes == dropped {
-			t.Errorf("%s: there is a retry topic", test.what)
+			t.Errorf("%s: there is a retry topic", test.name)
 		}
 	}
-	for _, refused := range []struct {
+	for _, rejected := range []struct {
 		request *remoting.Command
 		code    remoting.ResponseCode
 		remark  string
@@ -151,10 +151,10 @@ func TestSendBackDecides(t *testing.T) {
 		{sendBackRequest("no group", 0, 0), remoting.InvalidParameter, "group name"},
 		{remoting.NewRequest(remoting.ConsumerSendMessageBack), remoting.InvalidParameter, "group"},
 	} {
-		answer := c.call(refused.request)
-		wantCode(t, answer, refused.code)
-		if !strings.Contains(answer.Remark, refused.remark) {
-			t.Errorf("remark is %q, want %q in it", answer.Remark, refused.remark)
+		response := c.call(rejected.request)
+		wantCode(t, response, rejected.code)
+		if !strings.Contains(response.Remark, rejected.remark) {
+			t.Errorf("remark is %q, want %q in it", response.Remark, rejected.remark)
 		}
 	}
 }
@@ -268,18 +268,18 @@ func TestOneFailureOneCopy(t *testing.T) {
 	sent := c.call(sendV2("T", 0, "hello", "UNIQ_KEY\x01U\x02"))
 	id := field(t, sent, "msgId")
 	_, position, _ := remoting.ParseOffsetMessageID(id)
-	tell := func(c *testClient) {
+	report := func(c *testClient) {
 		t.Helper()
 		wantCode(t, c.call(sendBackRequest("g", position, 0)), remoting.Success)
 		wantCode(t, c.call(resendRequest("g", 1, 3, "U", "U")), remoting.Success)
 		wantCode(t, c.call(sendBackRequest("g", position, 2)), remoting.Success)
 	}
-	tell(c)
+	report(c)
 	wantCode(t, c.call(sendBackRequest("other", position, 0)), remoting.Success)
 	n.close()
 	n = openRetryNode(t, disk)
 	c = dial(t, n.broker(), remoting.EncodingJSON)
-	tell(c)
+	report(c)
 	pullAll(t, c, "%RETRY%g", 1)
 	pullAll(t, c, "%RETRY%other", 1)
 	wantCode(t, c.call(resendRequest("g", 2, 4, "U", "U")), remoting.Success)
@@ -308,10 +308,10 @@ func TestResend(t *testing.T) {
 	n := openRetryNode(t, vfs.NewMemory())
 	n.topic("T", 1)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
-	answer := c.call(resendRequest("g", 16, 3, "A", "A"))
-	wantCode(t, answer, remoting.Success)
-	if field(t, answer, "msgId") == "" || field(t, answer, "transactionId") != "A" {
-		t.Errorf("answer is %+v", answer)
+	response := c.call(resendRequest("g", 16, 3, "A", "A"))
+	wantCode(t, response, remoting.Success)
+	if field(t, response, "msgId") == "" || field(t, response, "transactionId") != "A" {
+		t.Errorf("answer is %+v", response)
 	}
 	if m := pullAll(t, c, "%RETRY%g", 1)[0]; m.ReconsumeTimes != 16 || property(m.Properties, "DELAY") != "3" ||
 		property(m.Properties, "REAL_TOPIC") != "%RETRY%g" {
@@ -351,8 +351,8 @@ type failingConsumer struct {
 func (f *failingConsumer) run(topic string, queue int) (seen int) {
 	key := fmt.Sprint(topic, "/", queue)
 	for {
-		answer := f.c.call(pullRequest(topic, int32(queue), f.at[key], with("maxMsgNums", "8")))
-		list := messages(f.t, answer)
+		response := f.c.call(pullRequest(topic, int32(queue), f.at[key], with("maxMsgNums", "8")))
+		list := messages(f.t, response)
 		if len(list) == 0 {
 			return seen
 		}
@@ -433,7 +433,7 @@ func TestDeadLettersAreCountedExactly(t *testing.T) {
 }
 
 // Failure records are deleted some time after their group has consumed past them, and not before.
-func TestFailuresAreForgotten(t *testing.T) {
+func TestFailureRecordsExpire(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), func(o *Options) {
 		o.FailureMemory, o.ClientExpiry = time.Millisecond, 50*time.Millisecond // sweeps every 5 ms
 	})

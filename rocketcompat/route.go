@@ -10,30 +10,30 @@ import (
 
 // route serves GET_ROUTEINFO_BY_TOPIC (the name server's class ClientRequestProcessor). A system topic is created when
 // a client first requests its route.
-func route(r *request) remoting.Answer {
+func route(r *request) remoting.Result {
 	fields := r.Reader()
 	topic, numbered := fields.String("topic"), fields.OptionalBool(remoting.PartitionsField, false)
 	if err := fields.Err(); err != nil {
 		return remoting.Reply(r.failure(err))
 	}
-	asTutorial := r.routedAsTutorial()
+	asDefaultCluster := r.routeAsDefaultCluster()
 	show := func() *remoting.Command {
 		before := r.front.cluster.Image()
-		found, err := r.front.Route(r.via(), topic)
+		found, err := r.front.Route(r.endpoint(), topic)
 		// duolog's tools, which request partition numbers, do not cache routes. gRPC clients know only this node.
-		if !numbered && r.front.cameBy(before, r.via()) == protocolRemoting {
-			r.front.noteRoute(before, &found)
+		if !numbered && r.front.clientProtocol(before, r.endpoint()) == protocolRemoting {
+			r.front.recordRoute(before, &found)
 		}
-		if asTutorial {
+		if asDefaultCluster {
 			for i := range found.Brokers {
-				found.Brokers[i].Cluster = tutorialCluster
+				found.Brokers[i].Cluster = apacheDefaultCluster
 			}
 		}
-		answer := r.body(found.Encode(), err)
+		response := r.body(found.Encode(), err)
 		if err == nil && numbered {
-			answer.Field(remoting.PartitionsField, string(remoting.EncodeBody(r.front.partitions(topic))))
+			response.Field(remoting.PartitionsField, string(remoting.EncodeBody(r.front.partitions(topic))))
 		}
-		return answer
+		return response
 	}
 	missing, ensure := r.front.ensureSystemTopic(topic)
 	if !missing {
@@ -49,17 +49,17 @@ func route(r *request) remoting.Answer {
 
 // Route returns the brokers and queues of a topic, with addresses that match the client's listener. A broker whose
 // leader has no such address is omitted.
-func (f *Front) Route(via Endpoint, name string) (remoting.TopicRoute, error) {
+func (f *Front) Route(endpoint Endpoint, name string) (remoting.TopicRoute, error) {
 	img := f.cluster.Image()
 	if name == templateTopic {
-		return f.templateRoute(img, via)
+		return f.templateRoute(img, endpoint)
 	}
-	if n, ok := f.namesake(img, name); ok {
-		return f.namesakeRoute(img, via, n)
+	if n, ok := f.builtinTopic(img, name); ok {
+		return f.builtinTopicRoute(img, endpoint, n)
 	}
 	t, err := f.topic(img, name)
 	if group, ok := retryGroup(name); ok && err != nil && f.knownGroup(img, group) {
-		return f.brokersRoute(img, via, "", 0, remoting.PermRead|remoting.PermWrite)
+		return f.brokersRoute(img, endpoint, "", 0, remoting.PermRead|remoting.PermWrite)
 	}
 	if err != nil {
 		return remoting.TopicRoute{}, err
@@ -70,10 +70,10 @@ func (f *Front) Route(via Endpoint, name string) (remoting.TopicRoute, error) {
 			continue
 		}
 		shape := shapeOf(t, s)
-		if !f.takesMessages(s.Name) {
+		if !f.isWritable(s.Name) {
 			shape.perm &^= remoting.PermWrite
 		}
-		if broker, ok := f.brokerData(img, via, s); ok {
+		if broker, ok := f.brokerData(img, endpoint, s); ok {
 			route.Brokers = append(route.Brokers, broker)
 			route.Queues = append(route.Queues, remoting.QueueData{
 				Broker: s.Name, ReadQueues: shape.read, WriteQueues: shape.write, Perm: shape.perm,
@@ -81,7 +81,7 @@ func (f *Front) Route(via Endpoint, name string) (remoting.TopicRoute, error) {
 		}
 	}
 	if len(route.Brokers) == 0 {
-		return route, refuse(remoting.TopicNotExist, "topic %q: none of its brokers is reachable at the moment", name)
+		return route, reject(remoting.TopicNotExist, "topic %q: none of its brokers is reachable at the moment", name)
 	}
 	return route, nil
 }
@@ -92,7 +92,7 @@ func (f *Front) WriteQueues(name string) (queues []remoting.QueueData) {
 	img := f.cluster.Image()
 	t, ok := img.Resolve(name)
 	for s := range img.Shards() {
-		if ok && controller.ServedOn(t, s) && f.takesMessages(s.Name) {
+		if ok && controller.ServedOn(t, s) && f.isWritable(s.Name) {
 			shape := shapeOf(t, s)
 			queues = append(queues, remoting.QueueData{Broker: s.Name, WriteQueues: shape.write, Perm: shape.perm})
 		}
@@ -102,12 +102,12 @@ func (f *Front) WriteQueues(name string) (queues []remoting.QueueData) {
 
 // templateRoute lists every broker as accepting new topics. If auto-creation is disabled, there is no route and the
 // error names the setting.
-func (f *Front) templateRoute(img *image.Image, via Endpoint) (remoting.TopicRoute, error) {
+func (f *Front) templateRoute(img *image.Image, endpoint Endpoint) (remoting.TopicRoute, error) {
 	if !f.options().AutoCreate {
-		return remoting.TopicRoute{}, refuse(remoting.TopicNotExist,
+		return remoting.TopicRoute{}, reject(remoting.TopicNotExist,
 			"topic %q has no route: topics are not created automatically (auto.create.topics.enable)", templateTopic)
 	}
-	return f.brokersRoute(img, via, "", int(f.options().DefaultQueues), remoting.PermRead|remoting.PermWrite|remoting.PermInherit)
+	return f.brokersRoute(img, endpoint, "", int(f.options().DefaultQueues), remoting.PermRead|remoting.PermWrite|remoting.PermInherit)
 }
 
 // knownGroup reports whether a group has committed offsets or settings. Tools request the route of its retry topic to
@@ -121,19 +121,19 @@ func (f *Front) knownGroup(img *image.Image, group string) bool {
 }
 
 // brokersRoute returns a synthetic route with the given number of queues on every broker, or only on the named one.
-func (f *Front) brokersRoute(img *image.Image, via Endpoint, only string, queues, perm int) (remoting.TopicRoute, error) {
+func (f *Front) brokersRoute(img *image.Image, endpoint Endpoint, only string, queues, perm int) (remoting.TopicRoute, error) {
 	var route remoting.TopicRoute
 	for s := range img.Shards() {
 		if only != "" && s.Name != only {
 			continue
 		}
-		if broker, ok := f.brokerData(img, via, s); ok {
+		if broker, ok := f.brokerData(img, endpoint, s); ok {
 			route.Brokers = append(route.Brokers, broker)
 			route.Queues = append(route.Queues, remoting.QueueData{Broker: s.Name, ReadQueues: queues, WriteQueues: queues, Perm: perm})
 		}
 	}
 	if len(route.Brokers) == 0 {
-		return route, refuse(remoting.TopicNotExist, "no broker is reachable at the moment")
+		return route, reject(remoting.TopicNotExist, "no broker is reachable at the moment")
 	}
 	return route, nil
 }

@@ -20,7 +20,7 @@ type cachedRoutes struct {
 }
 
 // recordRoute records a route that is sent to a remoting client.
-func (f *Front) noteRoute(img *image.Image, route *remoting.TopicRoute) {
+func (f *Front) recordRoute(img *image.Image, route *remoting.TopicRoute) {
 	f.cachedRoutes.mu.Lock()
 	defer f.cachedRoutes.mu.Unlock()
 	if f.cachedRoutes.last == nil {

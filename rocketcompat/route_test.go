@@ -64,7 +64,7 @@ func testFront(t *testing.T, img *image.Image, change func(o *Options)) *Front {
 	return f
 }
 
-func via(listener string) Endpoint {
+func testEndpoint(listener string) Endpoint {
 	return Endpoint{Listener: listener, Local: netip.MustParseAddrPort("192.0.2.1:1"), Shard: image.NoShard}
 }
 
@@ -75,7 +75,7 @@ func TestBrokerConfigNamesAnIPv6Address(t *testing.T) {
 	img, err := twoNodes(t).Apply(node)
 	must.OK(t, err)
 	r := &request{Request: &remoting.Request{Command: remoting.NewRequest(remoting.GetBrokerConfig)}, front: testFront(t, img, nil),
-		forwarded: &forwarded{via: via("ROCKETMQ")}}
+		forwarded: &forwarded{endpoint: testEndpoint("ROCKETMQ")}}
 	config := string(brokerConfig(r).Body)
 	if !strings.Contains(config, "brokerIP1=2001:db8::1\n") || !strings.Contains(config, "listenPort=10911\n") {
 		t.Error(config)
@@ -93,7 +93,7 @@ func TestRouteAddressesFollowTheListener(t *testing.T) {
 		"THIRD":        "10.0.0.1.example:20911 10.0.0.2.example:20911", // the same host
 		"unknown":      "10.0.0.1:10911 10.0.0.2:10911",                 // any
 	} {
-		route, err := f.Route(via(listener), "T")
+		route, err := f.Route(testEndpoint(listener), "T")
 		must.OK(t, err)
 		if got := route.Brokers[0].Addresses[0] + " " + route.Brokers[1].Addresses[0]; got != want {
 			t.Errorf("%s: %s, want %s", listener, got, want)
@@ -101,16 +101,16 @@ func TestRouteAddressesFollowTheListener(t *testing.T) {
 	}
 }
 
-// TestRoutesByAnotherNode checks that a broker whose leader has no RocketMQ listener is routed through a node that has
+// TestRoutesThroughProxyNode checks that a broker whose leader has no RocketMQ listener is routed through a node that has
 // one, using that node's port for the broker if it exists. A broker whose leader is down is omitted.
-func TestRoutesByAnotherNode(t *testing.T) {
+func TestRoutesThroughProxyNode(t *testing.T) {
 	img := twoNodes(t)
 	first, _ := img.Node(1)
 	doors := append(slices.Clone(first.Listeners), image.Listener{Name: image.ShardListener("ROCKETMQ", 1), Protocol: "ROCKETMQ", Host: "10.0.0.1", Port: 10912})
 	apart := &image.Node{ID: 2, Directory: image.UUID{2}, Incarnation: image.UUID{2}, Listeners: []image.Listener{{Name: "PLAINTEXT", Protocol: "PLAINTEXT", Host: "b", Port: 1}}}
 	img, err := img.Apply(&image.Node{ID: 1, Directory: image.UUID{1}, Incarnation: image.UUID{1}, Listeners: doors}, apart)
 	must.OK(t, err)
-	route, err := testFront(t, img, nil).Route(via("NAMESRV"), "T")
+	route, err := testFront(t, img, nil).Route(testEndpoint("NAMESRV"), "T")
 	if err != nil || len(route.Brokers) != 2 || route.Brokers[1].Name != "b-1" || route.Brokers[1].Addresses[0] != "10.0.0.1:10912" {
 		t.Errorf("%+v, %v", route.Brokers, err)
 	}
@@ -119,31 +119,31 @@ func TestRoutesByAnotherNode(t *testing.T) {
 	if img, err = img.Apply(&dead); err != nil {
 		t.Fatal(err)
 	}
-	if route, err = testFront(t, img, nil).Route(via("NAMESRV"), "T"); err != nil || len(route.Brokers) != 1 {
+	if route, err = testFront(t, img, nil).Route(testEndpoint("NAMESRV"), "T"); err != nil || len(route.Brokers) != 1 {
 		t.Errorf("with a dead leader: %+v, %v", route.Brokers, err)
 	}
 }
 
 func TestRouteQueues(t *testing.T) {
 	f := testFront(t, twoNodes(t), nil)
-	route, err := f.Route(via("NAMESRV"), "T")
+	route, err := f.Route(testEndpoint("NAMESRV"), "T")
 	must.OK(t, err)
 	want := []remoting.QueueData{{Broker: "b-0", ReadQueues: 3, WriteQueues: 3, Perm: 6}, {Broker: "b-1", ReadQueues: 1, WriteQueues: 1, Perm: 6}}
 	if len(route.Queues) != 2 || route.Queues[0] != want[0] || route.Queues[1] != want[1] {
 		t.Errorf("queues are %+v", route.Queues)
 	}
-	route, err = f.Route(via("NAMESRV"), "dotted_name")
+	route, err = f.Route(testEndpoint("NAMESRV"), "dotted_name")
 	if err != nil || len(route.Queues) != 1 || route.Queues[0].Broker != "b-1" {
 		t.Errorf("by alias: %+v, %v", route, err)
 	}
-	route, err = f.Route(via("NAMESRV"), templateTopic)
+	route, err = f.Route(testEndpoint("NAMESRV"), templateTopic)
 	if err != nil || len(route.Queues) != 2 || route.Queues[0].Perm != 7 || route.Queues[0].WriteQueues != 8 {
 		t.Errorf("template: %+v, %v", route, err)
 	}
 	if got := f.topicNames(); strings.Join(got, " ") != "T dotted_name" {
 		t.Errorf("topics are %q", got)
 	}
-	if got := f.brokers(via("NAMESRV")); len(got.Brokers) != 2 || got.Brokers[0].Cluster != "duolog" {
+	if got := f.brokers(testEndpoint("NAMESRV")); len(got.Brokers) != 2 || got.Brokers[0].Cluster != "duolog" {
 		t.Errorf("brokers are %+v", got)
 	}
 }
@@ -156,7 +156,7 @@ func TestNoRoute(t *testing.T) {
 		"nothing":     `topic "nothing" does not exist; auto-create is off (auto.create.topics.enable)`,
 		templateTopic: `topic "TBW102" has no route: topics are not created automatically (auto.create.topics.enable)`,
 	} {
-		_, err := f.Route(via("NAMESRV"), topic)
+		_, err := f.Route(testEndpoint("NAMESRV"), topic)
 		if code, remark := Explain(err); code != remoting.TopicNotExist || remark != want {
 			t.Errorf("%s: %v %q, want %q", topic, code, remark, want)
 		}
@@ -164,26 +164,26 @@ func TestNoRoute(t *testing.T) {
 	fenced, err := img.Apply(&image.Node{ID: 2, Directory: image.UUID{2}, Incarnation: image.UUID{2}, Fenced: true})
 	must.OK(t, err)
 	f = testFront(t, fenced, nil)
-	route, err := f.Route(via("NAMESRV"), "T")
+	route, err := f.Route(testEndpoint("NAMESRV"), "T")
 	if err != nil || len(route.Brokers) != 1 || route.Brokers[0].Name != "b-0" {
 		t.Errorf("with one node fenced: %+v, %v", route, err)
 	}
-	if _, err := f.Route(via("NAMESRV"), "dotted_name"); err == nil {
+	if _, err := f.Route(testEndpoint("NAMESRV"), "dotted_name"); err == nil {
 		t.Error("a topic without a reachable broker has a route")
 	}
 }
 
 // A node that advertises an unspecified address returns the address to which the client connected.
-func TestUnspecifiedHostBecomesTheOneReached(t *testing.T) {
+func TestUnspecifiedHostResolvesToLocalAddress(t *testing.T) {
 	img, err := twoNodes(t).Apply(&image.Node{ID: 1, Directory: image.UUID{1}, Incarnation: image.UUID{1},
 		Listeners: []image.Listener{{Name: "ROCKETMQ", Protocol: "ROCKETMQ", Host: "0.0.0.0", Port: 10911}}})
 	must.OK(t, err)
 	f := testFront(t, img, nil)
-	route, err := f.Route(via("ROCKETMQ"), "T")
+	route, err := f.Route(testEndpoint("ROCKETMQ"), "T")
 	if err != nil || route.Brokers[0].Addresses[0] != "192.0.2.1:10911" {
 		t.Errorf("route is %+v, %v", route, err)
 	}
-	if got := f.StoreHost(via("ROCKETMQ")).String(); got != "192.0.2.1:10911" {
+	if got := f.StoreHost(testEndpoint("ROCKETMQ")).String(); got != "192.0.2.1:10911" {
 		t.Errorf("store host is %s", got)
 	}
 }
@@ -192,7 +192,7 @@ func TestUnspecifiedHostBecomesTheOneReached(t *testing.T) {
 func TestStoreHostOfANamedListener(t *testing.T) {
 	f := testFront(t, twoNodes(t), nil)
 	for listener, want := range map[string]string{"ROCKETMQ": "10.0.0.1:10911", "OUT_NAMESRV": "192.0.2.1:20911"} {
-		if got := f.StoreHost(via(listener)).String(); got != want {
+		if got := f.StoreHost(testEndpoint(listener)).String(); got != want {
 			t.Errorf("%s: %s, want %s", listener, got, want)
 		}
 	}
@@ -200,7 +200,7 @@ func TestStoreHostOfANamedListener(t *testing.T) {
 
 // TestWrongNodeReportsLeader checks that a request to the wrong node returns the leader and tells the client to refresh
 // its routes.
-func TestAMovedQueueIsNamed(t *testing.T) {
+func TestWrongNodeReportsLeader(t *testing.T) {
 	img := twoNodes(t)
 	f := testFront(t, img, nil)
 	shard, _ := img.Shard(1)
@@ -213,7 +213,7 @@ func TestAMovedQueueIsNamed(t *testing.T) {
 
 // TestLeaderlessBroker checks that a broker without a leader is in no route, but that tools that contact all brokers
 // get a node with a replica.
-func TestABrokerWithoutALeader(t *testing.T) {
+func TestLeaderlessBroker(t *testing.T) {
 	img := twoNodes(t)
 	node, _ := img.Node(2)
 	gone, shard := *node, &image.Shard{ID: 1, UID: image.UUID{4}, Name: "b-1", Founders: 2, NextReplica: 3, Leader: 2, Term: 1,
@@ -222,11 +222,11 @@ func TestABrokerWithoutALeader(t *testing.T) {
 	img, err := img.Apply(&gone, shard)
 	must.OK(t, err)
 	f := testFront(t, img, nil)
-	route, err := f.Route(via("ROCKETMQ"), "T")
+	route, err := f.Route(testEndpoint("ROCKETMQ"), "T")
 	if err != nil || len(route.Brokers) != 1 {
 		t.Errorf("the route is %+v, %v", route, err)
 	}
-	info := f.brokers(via("ROCKETMQ")).Brokers
+	info := f.brokers(testEndpoint("ROCKETMQ")).Brokers
 	if len(info) != 2 || info[1].Name != "b-1" || info[1].Addresses[0] != "10.0.0.1:10911" {
 		t.Errorf("the brokers are %+v", info)
 	}

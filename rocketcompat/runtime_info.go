@@ -24,7 +24,7 @@ const (
 // pools, page cache lock or buffers in front of the log, so those values are 0.
 func runtimeInfo(ctx context.Context, r *request) *remoting.Command {
 	f := r.front
-	s, store, err := f.led(f.cluster.Image(), r.via(), "")
+	s, store, err := f.led(f.cluster.Image(), r.endpoint(), "")
 	if err != nil {
 		return r.failure(err)
 	}

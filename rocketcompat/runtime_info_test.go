@@ -20,7 +20,7 @@ func TestReadableBytes(t *testing.T) {
 
 // TestPutTimeBucketsAlign checks that the displayed buckets align with the store's, so that every append is counted in
 // the correct one.
-func TestPutTimesPart(t *testing.T) {
+func TestPutTimeBucketsAlign(t *testing.T) {
 	for _, class := range putTimes[:len(putTimes)-1] {
 		found := false
 		for _, bound := range rocketcore.AppendBounds {

@@ -20,25 +20,25 @@ import (
 //
 // The message is submitted to the log before the connection's next request is read, so messages sent to one queue on
 // one connection are stored in order.
-func send(r *request) remoting.Answer {
+func send(r *request) remoting.Result {
 	s, err := r.decodeSend()
 	if err != nil {
 		return remoting.Reply(r.failure(err))
 	}
-	r.hearAsker(s)
+	r.registerRequester(s)
 	sending := r.front.StartSend(s)
-	answer := remoting.Deferred(func(ctx context.Context) *remoting.Command {
+	result := remoting.Deferred(func(ctx context.Context) *remoting.Command {
 		sent, err := sending.Wait(ctx)
 		if err != nil {
 			return r.failure(err)
 		}
-		r.Appended(sent.Append)
+		r.RecordAppend(sent.Append)
 		return r.sent(sent)
 	}).ReuseRequest()
 	if sending.pending != nil {
-		return answer.After(sending.pending)
+		return result.After(sending.pending)
 	}
-	return answer
+	return result
 }
 
 func (r *request) decodeSend() (*Send, error) {
@@ -47,7 +47,7 @@ func (r *request) decodeSend() (*Send, error) {
 		return nil, err
 	}
 	s := &Send{
-		Via: r.via(), Client: r.client(), ProducerGroup: h.ProducerGroup, Topic: h.Topic,
+		Endpoint: r.endpoint(), Client: r.client(), ProducerGroup: h.ProducerGroup, Topic: h.Topic,
 		DefaultTopic: h.DefaultTopic, DefaultQueues: h.DefaultQueues, Broker: h.Broker, QueueID: h.QueueID,
 		SysFlag: h.SysFlag, BornTime: h.BornTime, ReconsumeTimes: h.ReconsumeTimes, MaxReconsumeTimes: -1, FromKafka: h.FromKafka,
 		Batch: h.Batch || remoting.RequestCode(r.Code) == remoting.SendBatchMessage,
@@ -85,25 +85,25 @@ func (r *request) batchItems(s *Send) ([]Item, error) {
 // sent builds the response to a successful send. Java clients read MSG_REGION and TRACE_ON without checking that they
 // are present.
 func (r *request) sent(sent Sent) *remoting.Command {
-	answer, o := r.ok(), r.front.options()
-	answer.Fields = make(remoting.Fields, 0, 7)
-	answer.Field("msgId", sent.MessageID)
-	answer.Field("queueId", strconv.Itoa(int(sent.QueueID)))
-	answer.IntField("queueOffset", sent.QueueOffset)
+	response, o := r.ok(), r.front.options()
+	response.Fields = make(remoting.Fields, 0, 7)
+	response.Field("msgId", sent.MessageID)
+	response.Field("queueId", strconv.Itoa(int(sent.QueueID)))
+	response.IntField("queueOffset", sent.QueueOffset)
 	if sent.TransactionID != "" {
-		answer.Field("transactionId", sent.TransactionID)
+		response.Field("transactionId", sent.TransactionID)
 	}
 	if sent.RecallHandle != "" {
-		answer.Field("recallHandle", sent.RecallHandle)
+		response.Field("recallHandle", sent.RecallHandle)
 	}
-	answer.Field("MSG_REGION", o.Region)
-	answer.BoolField("TRACE_ON", o.TraceOn)
-	return answer
+	response.Field("MSG_REGION", o.Region)
+	response.BoolField("TRACE_ON", o.TraceOn)
+	return response
 }
 
 // Send is a request to store one message, or one batch of messages, in a topic.
 type Send struct {
-	Via            Endpoint
+	Endpoint       Endpoint
 	Client         netip.AddrPort
 	ProducerGroup  string
 	Topic          string
@@ -148,14 +148,14 @@ type Sent struct {
 }
 
 // PendingSend is a Send in progress.
-type Sending struct {
+type PendingSend struct {
 	front *Front
 	send  *Send
 	topic *image.Topic // nil: it has to be created first
 	err   error        // set if the send was rejected
 
 	pending *rocketcore.Pending // nil until submitted to the log
-	to      place
+	to      resolvedQueue
 	queueID int32
 	host    netip.AddrPort // see storeHost
 	batch   batch
@@ -166,9 +166,9 @@ type Sending struct {
 // where order is not preserved.
 //
 // The checks follow the order of SendMessageProcessor: name, system topic, existence, queue, properties, size.
-func (f *Front) StartSend(s *Send) *Sending {
+func (f *Front) StartSend(s *Send) *PendingSend {
 	img := f.cluster.Image()
-	sending := &Sending{front: f, send: s}
+	sending := &PendingSend{front: f, send: s}
 	if sending.err = f.checkSend(img, s); sending.err != nil {
 		return sending
 	}
@@ -189,7 +189,7 @@ func (f *Front) StartSend(s *Send) *Sending {
 }
 
 // Wait blocks until the messages are committed and returns where they were stored.
-func (s *Sending) Wait(ctx context.Context) (Sent, error) {
+func (s *PendingSend) Wait(ctx context.Context) (Sent, error) {
 	group, retry := retryGroup(s.send.Topic)
 	switch {
 	case s.topic == nil && s.err != nil:
@@ -215,7 +215,7 @@ func (s *Sending) Wait(ctx context.Context) (Sent, error) {
 
 // appendAndWait stores the messages of a topic that exists.
 func (f *Front) appendAndWait(ctx context.Context, s *Send) (Sent, error) {
-	sending := &Sending{front: f, send: s}
+	sending := &PendingSend{front: f, send: s}
 	if sending.append(f.cluster.Image()); sending.err != nil {
 		return Sent{}, sending.err
 	}
@@ -223,18 +223,18 @@ func (f *Front) appendAndWait(ctx context.Context, s *Send) (Sent, error) {
 }
 
 // append submits the messages to the log, or sets err.
-func (s *Sending) append(img *image.Image) {
+func (s *PendingSend) append(img *image.Image) {
 	f := s.front
 	if s.queueID, s.to, s.err = f.sendQueue(img, s.send); s.err != nil {
 		return
 	}
-	s.host = f.storeHost(img, s.send.Via)
+	s.host = f.storeHost(img, s.send.Endpoint)
 	if s.batch, s.err = f.buildBatch(s.send, s.to, s.queueID, s.host); s.err != nil {
 		return
 	}
 	a := rocketcore.Append{
 		Queue: s.to.queue, Batch: s.batch.bytes, Memory: s.batch.memory, Attributes: s.batch.attributes,
-		TagHash: s.batch.tagHash, HasTagHash: s.batch.sameTag, Due: s.batch.due, Mark: message.Mark(s.batch.uniqueID),
+		TagHash: s.batch.tagHash, HasTagHash: s.batch.sameTag, Due: s.batch.due, IDHash: message.IDHash(s.batch.uniqueID),
 		LogAppendTime: f.settingsOf(s.to.topic).LogAppendTime,
 	}
 	if p := s.send.prepared; p != nil {
@@ -246,7 +246,7 @@ func (s *Sending) append(img *image.Image) {
 }
 
 // stored waits for the append to complete.
-func (s *Sending) stored(ctx context.Context) (Sent, error) {
+func (s *PendingSend) stored(ctx context.Context) (Sent, error) {
 	if s.err != nil {
 		return Sent{}, s.err
 	}
@@ -278,11 +278,11 @@ func (f *Front) checkSend(img *image.Image, s *Send) error {
 	}
 	switch {
 	case s.Batch && image.GroupTopic(s.Topic):
-		return refuse(remoting.MessageIllegal, "topic %q: a batch cannot be sent to a retry topic", s.Topic)
+		return reject(remoting.MessageIllegal, "topic %q: a batch cannot be sent to a retry topic", s.Topic)
 	case len(s.Items) == 0:
-		return refuse(remoting.MessageIllegal, "the batch is empty")
+		return reject(remoting.MessageIllegal, "the batch is empty")
 	case len(s.Items) > f.options().MaxBatch:
-		return refuse(remoting.MessageIllegal, "the batch has %d messages, the limit is %d", len(s.Items), f.options().MaxBatch)
+		return reject(remoting.MessageIllegal, "the batch has %d messages, the limit is %d", len(s.Items), f.options().MaxBatch)
 	}
 	return nil
 }
@@ -291,10 +291,10 @@ func (f *Front) checkSend(img *image.Image, s *Send) error {
 // Kafka.
 func checkSendName(img *image.Image, name string) error {
 	if name == "" {
-		return refuse(remoting.InvalidParameter, "the topic name is missing")
+		return reject(remoting.InvalidParameter, "the topic name is missing")
 	}
 	if closedTopics[name] {
-		return refuse(remoting.NoPermission, "topic %q is a system topic: clients may not send to it", name)
+		return reject(remoting.NoPermission, "topic %q is a system topic: clients may not send to it", name)
 	}
 	if image.RocketMQLegal(name) {
 		return nil
@@ -302,7 +302,7 @@ func checkSendName(img *image.Image, name string) error {
 	if _, ok := img.Resolve(name); ok {
 		return nil
 	}
-	return refuse(remoting.InvalidParameter, "%v", controller.CheckTopicName(name, image.ByRocketMQ, false))
+	return reject(remoting.InvalidParameter, "%v", controller.CheckTopicName(name, image.ByRocketMQ, false))
 }
 
 // createForSend auto-creates the topic of a send if allowed: system and built-in topics always, and other topics if the
@@ -314,7 +314,7 @@ func (f *Front) createForSend(ctx context.Context, s *Send) error {
 		return ensure(ctx)
 	}
 	img := f.cluster.Image()
-	if n, ok := f.namesake(img, s.Topic); ok {
+	if n, ok := f.builtinTopic(img, s.Topic); ok {
 		return f.ensureStore(ctx, n)
 	}
 	_, unknown := f.topic(img, s.Topic)
@@ -343,16 +343,16 @@ func (f *Front) awaitQueues(ctx context.Context, topic *image.Topic) error {
 }
 
 // sendQueue selects the requested queue, or a random one on the shard. A message's priority takes precedence.
-func (f *Front) sendQueue(img *image.Image, s *Send) (int32, place, error) {
+func (f *Front) sendQueue(img *image.Image, s *Send) (int32, resolvedQueue, error) {
 	queueID := s.QueueID
 	if queueID < 0 || s.priority > 0 {
 		t, err := f.topic(img, s.Topic)
 		if err != nil {
-			return 0, place{}, err
+			return 0, resolvedQueue{}, err
 		}
-		shard, err := f.shard(img, s.Via, s.Broker)
+		shard, err := f.shard(img, s.Endpoint, s.Broker)
 		if err != nil {
-			return 0, place{}, err
+			return 0, resolvedQueue{}, err
 		}
 		switch n := shapeOf(t, shard).write; {
 		case n > 0 && s.priority > 0:
@@ -361,10 +361,10 @@ func (f *Front) sendQueue(img *image.Image, s *Send) (int32, place, error) {
 			queueID = rand.Int32N(int32(n))
 		}
 	}
-	at, err := f.find(img, s.Via, s.Topic, s.Broker, queueID)
-	if err == nil && at.topic.Configs[controller.Order] == "true" && !f.takesMessages(at.shard.Name) {
+	at, err := f.find(img, s.Endpoint, s.Topic, s.Broker, queueID)
+	if err == nil && at.topic.Configs[controller.Order] == "true" && !f.isWritable(at.shard.Name) {
 		// Other topics rely on routes alone. For an ordered topic, one more message could arrive out of order.
-		err = refuse(remoting.NoPermission, "broker %q is closed for writes (WIPE_WRITE_PERM_OF_BROKER), and topic %q is ordered", at.shard.Name, at.topic.Name)
+		err = reject(remoting.NoPermission, "broker %q is closed for writes (WIPE_WRITE_PERM_OF_BROKER), and topic %q is ordered", at.shard.Name, at.topic.Name)
 	}
 	return queueID, at, err
 }

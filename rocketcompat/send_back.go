@@ -14,10 +14,10 @@ import (
 func sendBack(ctx context.Context, r *request) *remoting.Command {
 	fields := r.Reader()
 	b := &SendBack{
-		Via: r.via(), Group: fields.String("group"), Broker: fields.OptionalString("bname"), Position: fields.Int64("offset"),
+		Endpoint: r.endpoint(), Group: fields.String("group"), Broker: fields.OptionalString("bname"), Position: fields.Int64("offset"),
 		Topic: fields.OptionalString("originTopic"),
 		Level: fields.Int32("delayLevel"), MaxReconsumeTimes: fields.OptionalInt32("maxReconsumeTimes", -1),
-		MayRead: func(topic string) error { return r.allowed(r.front.topicNeed(image.Read, topic)) },
+		MayRead: func(topic string) error { return r.require(r.front.topicRequirement(image.Read, topic)) },
 	}
 	if err := fields.Err(); err != nil {
 		return r.failure(err)
@@ -27,7 +27,7 @@ func sendBack(ctx context.Context, r *request) *remoting.Command {
 
 // SendBack reports that a group has failed to consume a message.
 type SendBack struct {
-	Via      Endpoint
+	Endpoint Endpoint
 	Group    string
 	Broker   string
 	Position int64 // the message's physical offset, as delivered to consumers
@@ -50,9 +50,9 @@ func (f *Front) SendBack(ctx context.Context, b *SendBack) error {
 	}
 	img := f.cluster.Image()
 	if !f.groupServed(img, b.Group) {
-		return notSetUp(b.Group)
+		return groupNotCreated(b.Group)
 	}
-	shard, err := f.shard(img, b.Via, b.Broker)
+	shard, err := f.shard(img, b.Endpoint, b.Broker)
 	if err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func (f *Front) SendBack(ctx context.Context, b *SendBack) error {
 		return nil // the group is configured to drop failed messages
 	}
 	c := &failure{
-		group: b.Group, via: b.Via, shard: shard, settings: settings, level: b.Level, limit: b.MaxReconsumeTimes,
+		group: b.Group, endpoint: b.Endpoint, shard: shard, settings: settings, level: b.Level, limit: b.MaxReconsumeTimes,
 	}
 	if err := f.readFailed(img, c, b); err != nil {
 		return err
@@ -103,7 +103,7 @@ func (f *Front) copyFailed(img *image.Image, c *failure, store *rocketcore.Store
 	topic, ok := img.TopicByID(image.UUID(found.Queue.Topic))
 	i := slices.IndexFunc(records, func(r message.Record) bool { return int(r.OffsetDelta) == ordinal })
 	if !ok || i < 0 {
-		return refuse(remoting.SystemError, "there is no message at position %d to send back", position)
+		return reject(remoting.SystemError, "there is no message at position %d to send back", position)
 	}
 	c.message = message.FromRecord(records[i], records[i].Attributes(attributes))
 	// Every RocketMQ message has a UNIQ_KEY. Its absence also identifies a copy of a Kafka record, which the form does
@@ -111,7 +111,7 @@ func (f *Front) copyFailed(img *image.Image, c *failure, store *rocketcore.Store
 	c.fromKafka = c.message.Form != message.FormPlain || c.message.UniqKey() == ""
 	showDequeued(&c.message, found)
 	c.message.ReconsumeTimes++
-	id := remoting.OffsetMessageID(f.storeHost(img, c.via), position)
+	id := remoting.OffsetMessageID(f.storeHost(img, c.endpoint), position)
 	c.origin = origin{
 		id: originOf(&c.message, id), known: true, position: at, queue: found.Queue,
 		offset: found.BaseOffset + message.Offset(records[i].OffsetDelta),

@@ -37,10 +37,10 @@ type draft struct {
 var drafts = sync.Pool{New: func() any { return new(draft) }}
 
 // maxPooledDraft is the largest draft, in messages, that is returned to the pool.
-const keptDraft = 256
+const maxPooledDraft = 256
 
 func (d *draft) release() {
-	if len(d.records) > keptDraft {
+	if len(d.records) > maxPooledDraft {
 		return
 	}
 	clear(d.records)
@@ -51,7 +51,7 @@ func (d *draft) release() {
 }
 
 // buildBatch turns the messages of a send into one record batch.
-func (f *Front) buildBatch(s *Send, to place, queueID int32, host netip.AddrPort) (batch, error) {
+func (f *Front) buildBatch(s *Send, to resolvedQueue, queueID int32, host netip.AddrPort) (batch, error) {
 	if err := f.checkSize(s, to.topic); err != nil {
 		return batch{}, err
 	}
@@ -71,7 +71,7 @@ func (f *Front) buildBatch(s *Send, to place, queueID int32, host netip.AddrPort
 			return batch{}, err
 		}
 		if s.Batch && out.due != 0 {
-			return batch{}, refuse(remoting.MessageIllegal, "message %d of the batch is delayed: send it individually", i+1)
+			return batch{}, reject(remoting.MessageIllegal, "message %d of the batch is delayed: send it individually", i+1)
 		}
 		hash := message.TagHash(m.Tag())
 		if i == 0 {
@@ -118,7 +118,7 @@ func keyMissing(s *Send, i int, topic *image.Topic) error {
 	if s.Batch {
 		which = "message " + strconv.Itoa(i+1) + " of the batch"
 	}
-	return refuse(remoting.MessageIllegal, "required message key is missing: topic %q is compacted and keeps the newest message of each key, but %s has no KEYS",
+	return reject(remoting.MessageIllegal, "required message key is missing: topic %q is compacted and keeps the newest message of each key, but %s has no KEYS",
 		topic.Name, which)
 }
 
@@ -135,7 +135,7 @@ func (f *Front) checkSize(s *Send, topic *image.Topic) error {
 		size += len(s.Items[i].Body)
 	}
 	if size > limit {
-		return refuse(remoting.MessageIllegal, "message is %s bytes, limit for %q is %s (%s)",
+		return reject(remoting.MessageIllegal, "message is %s bytes, limit for %q is %s (%s)",
 			text.Number(size), topic.Name, text.Number(limit), image.MaxMessageBytes)
 	}
 	return nil
@@ -180,7 +180,7 @@ var serverProperties = map[string]bool{
 const transientProperties = "__RMQ.TRANSIENT."
 
 // isReserved reports whether producers are not allowed to set a property.
-func forged(name string) bool {
+func isReserved(name string) bool {
 	return serverProperties[name] || strings.HasPrefix(name, transientProperties)
 }
 
@@ -190,7 +190,7 @@ func (f *Front) incomingProperties(properties []message.Property, encoded string
 	size, unique := f.deliveryBytes(), !withID
 	for name, value := range remoting.Properties(encoded) {
 		unique = unique || name == message.PropertyUniqKey
-		if !forged(name) {
+		if !isReserved(name) {
 			properties = append(properties, message.Property{Name: name, Value: value})
 			size += remoting.PropertySize(name, value)
 		}

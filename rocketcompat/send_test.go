@@ -27,27 +27,27 @@ func TestSendAndPull(t *testing.T) {
 		n.topic(topic, 2)
 		c := dial(t, n.broker(), encoding)
 		properties := "KEYS\x01k1 k2\x02TAGS\x01ä\x02UNIQ_KEY\x01U1\x02color\x01red\x02POP_CK\x01forged\x02"
-		answer := c.call(sendV2(topic, 1, "hello", properties))
-		wantCode(t, answer, remoting.Success)
-		id := field(t, answer, "msgId")
+		response := c.call(sendV2(topic, 1, "hello", properties))
+		wantCode(t, response, remoting.Success)
+		id := field(t, response, "msgId")
 		host, position, err := remoting.ParseOffsetMessageID(id)
 		if err != nil || host.String() != n.broker() {
 			t.Errorf("%s: id %s names %v, %v", name, id, host, err)
 		}
 		for field, want := range map[string]string{"queueId": "1", "queueOffset": "0", "transactionId": "U1",
 			"MSG_REGION": "DefaultRegion", "TRACE_ON": "true"} {
-			if got, _ := answer.Fields.Get(field); got != want {
+			if got, _ := response.Fields.Get(field); got != want {
 				t.Errorf("%s: %s is %q, want %q", name, field, got, want)
 			}
 		}
 
-		answer = c.call(pullRequest(topic, 1, 0))
-		wantCode(t, answer, remoting.Success)
-		if answer.Remark != "FOUND" || number(t, answer, "nextBeginOffset") != 1 || number(t, answer, "minOffset") != 0 ||
-			number(t, answer, "maxOffset") != 1 || number(t, answer, "suggestWhichBrokerId") != 0 {
-			t.Errorf("%s: answer is %+v", name, answer)
+		response = c.call(pullRequest(topic, 1, 0))
+		wantCode(t, response, remoting.Success)
+		if response.Remark != "FOUND" || number(t, response, "nextBeginOffset") != 1 || number(t, response, "minOffset") != 0 ||
+			number(t, response, "maxOffset") != 1 || number(t, response, "suggestWhichBrokerId") != 0 {
+			t.Errorf("%s: answer is %+v", name, response)
 		}
-		list := messages(t, answer)
+		list := messages(t, response)
 		if len(list) != 1 {
 			t.Fatalf("%s: %d messages", name, len(list))
 		}
@@ -74,12 +74,12 @@ func TestSendV1(t *testing.T) {
 	c := dial(t, n.broker(), remoting.EncodingJSON)
 	r := remoting.NewRequest(remoting.SendMessage).Field("producerGroup", "pg").Field("topic", "T").Field("queueId", "-1").
 		Field("sysFlag", "0").Field("bornTimestamp", "5").Field("flag", "0").Field("defaultTopic", "TBW102").Field("defaultTopicQueueNums", "4")
-	answer := c.call(r)
-	wantCode(t, answer, remoting.Success)
-	if id := field(t, answer, "transactionId"); len(id) != 32 {
+	response := c.call(r)
+	wantCode(t, response, remoting.Success)
+	if id := field(t, response, "transactionId"); len(id) != 32 {
 		t.Errorf("unique key is %q", id)
 	}
-	queue := int32(number(t, answer, "queueId"))
+	queue := int32(number(t, response, "queueId"))
 	if got := messages(t, c.call(pullRequest("T", queue, 0))); len(got) != 1 || len(got[0].Body) != 0 {
 		t.Errorf("pulled %+v", got)
 	}
@@ -97,11 +97,11 @@ func TestSendBatch(t *testing.T) {
 	for i, tag := range []string{"a", "b", "a"} {
 		r.Body = remoting.AppendBatchItem(r.Body, remoting.BatchItem{Flag: int32(i), Body: fmt.Append(nil, i), Properties: "TAGS\x01" + tag + "\x02"})
 	}
-	answer := c.call(r)
-	wantCode(t, answer, remoting.Success)
-	ids := strings.Split(field(t, answer, "msgId"), ",")
-	if len(ids) != 3 || number(t, answer, "queueOffset") != 1 {
-		t.Fatalf("answer is %+v", answer.Fields)
+	response := c.call(r)
+	wantCode(t, response, remoting.Success)
+	ids := strings.Split(field(t, response, "msgId"), ",")
+	if len(ids) != 3 || number(t, response, "queueOffset") != 1 {
+		t.Fatalf("answer is %+v", response.Fields)
 	}
 	list := messages(t, c.call(pullRequest("T", 0, 1)))
 	if len(list) != 3 {
@@ -148,9 +148,9 @@ func TestOneWaySend(t *testing.T) {
 	r.Flag = remoting.FlagOneWay
 	c.start(r)
 	// The one-way send gets no response, so the first response belongs to the next send.
-	answer := c.call(sendV2("T", 0, "loud", ""))
-	if number(t, answer, "queueOffset") != 1 {
-		t.Errorf("answer is %+v", answer)
+	response := c.call(sendV2("T", 0, "loud", ""))
+	if number(t, response, "queueOffset") != 1 {
+		t.Errorf("answer is %+v", response)
 	}
 }
 
@@ -174,7 +174,7 @@ func TestCompressedBody(t *testing.T) {
 	}
 }
 
-func TestSendRefusals(t *testing.T) {
+func TestSendRejections(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), func(o *Options) {
 		o.Topics.MaxMessageBytes = 1000
 		o.MaxExpandedBytes = 5000
@@ -214,9 +214,9 @@ func TestSendRefusals(t *testing.T) {
 		"empty batch":   {with(sendV2("T", 0, "", ""), "m", "true"), remoting.MessageIllegal, "empty"},
 		"missing topic": {remoting.NewRequest(remoting.SendMessageV2).Field("a", "g"), remoting.InvalidParameter, `field "b" is missing`},
 	} {
-		answer := c.call(tt.request)
-		if remoting.ResponseCode(answer.Code) != tt.code || !strings.Contains(answer.Remark, tt.remark) {
-			t.Errorf("%s: %v %q, want %v %q", name, remoting.ResponseCode(answer.Code), answer.Remark, tt.code, tt.remark)
+		response := c.call(tt.request)
+		if remoting.ResponseCode(response.Code) != tt.code || !strings.Contains(response.Remark, tt.remark) {
+			t.Errorf("%s: %v %q, want %v %q", name, remoting.ResponseCode(response.Code), response.Remark, tt.code, tt.remark)
 		}
 	}
 	if b, err := n.store.Bounds(queueOf(n, "T", 0)); err != nil || b.End != 0 {
@@ -239,9 +239,9 @@ func TestAutoCreate(t *testing.T) {
 	wantCode(t, c.call(sendV2("%DLQ%cg", 0, "x", "")), remoting.TopicNotExist)
 }
 
-// TestAutoCreateByTheWholeRoute checks that a client that uses the template's full route, ignoring its own requested
+// TestAutoCreateWithFullTemplateRoute checks that a client that uses the template's full route, ignoring its own requested
 // queue count, finds its queue.
-func TestAutoCreateByTheWholeRoute(t *testing.T) {
+func TestAutoCreateWithFullTemplateRoute(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
 	for name, test := range map[string]struct {
@@ -259,16 +259,16 @@ func TestAutoCreateOff(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), func(o *Options) { o.AutoCreate = false })
 	n.topic("orders", 1)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
-	answer := c.call(sendV2("ordrs", 0, "x", ""))
-	wantCode(t, answer, remoting.TopicNotExist)
-	if want := `topic "ordrs" does not exist; did you mean "orders"? auto-create is off (auto.create.topics.enable)`; answer.Remark != want {
-		t.Errorf("remark is %q, want %q", answer.Remark, want)
+	response := c.call(sendV2("ordrs", 0, "x", ""))
+	wantCode(t, response, remoting.TopicNotExist)
+	if want := `topic "ordrs" does not exist; did you mean "orders"? auto-create is off (auto.create.topics.enable)`; response.Remark != want {
+		t.Errorf("remark is %q, want %q", response.Remark, want)
 	}
 	wantCode(t, c.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "TBW102")), remoting.TopicNotExist)
 }
 
 // A send that arrives while another client's send is creating the topic waits for its queues.
-func TestSendToATopicThatIsBeingCreated(t *testing.T) {
+func TestSendDuringTopicCreation(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	_, err := controller.Propose(context.Background(), n.meta, &controller.CreateTopics{
 		Topics: []controller.NewTopic{{Name: "T", Queues: 2, Replicas: -1}}, Origin: image.ByRocketMQ,
@@ -290,15 +290,15 @@ func TestSendIntoACompressedTopic(t *testing.T) {
 	if err != nil || r.Batches[0].Batch.Codec() != message.CodecGzip {
 		t.Errorf("%v, %v", r.Batches, err)
 	}
-	answer := c.call(pullRequest("orders", 0, 0, with("subscription", "a")))
-	if got := messages(t, answer); len(got) != 1 || string(got[0].Body) != "hello" {
+	response := c.call(pullRequest("orders", 0, 0, with("subscription", "a")))
+	if got := messages(t, response); len(got) != 1 || string(got[0].Body) != "hello" {
 		t.Errorf("%+v", got)
 	}
 }
 
 // TestTimestampsForKafkaConsumers sends with a clock that is behind, and checks that record timestamps follow the
 // node's or the topic's timestamp type.
-func TestTimesForKafkasReaders(t *testing.T) {
+func TestTimestampsForKafkaConsumers(t *testing.T) {
 	for _, logTime := range []bool{false, true} {
 		n := openNode(t, vfs.NewMemory(), func(o *Options) { o.Topics.LogAppendTime = logTime })
 		n.topic("T", 1)

@@ -35,12 +35,12 @@ func signed(r *remoting.Command, user, secret string) *remoting.Command {
 func TestSignatures(t *testing.T) {
 	n, broker, nameServer := openSigned(t, "alice", "bob")
 	n.authorizer.Configure(authorizer.Settings{On: true, SuperUsers: []string{"User:alice"}})
-	ask := func() *remoting.Command {
+	newRequest := func() *remoting.Command {
 		return remoting.NewRequest(remoting.GetBrokerClusterInfo).Field("b", "2").Field("a", "1")
 	}
-	changed := signed(ask(), "alice", "password of alice")
+	changed := signed(newRequest(), "alice", "password of alice")
 	changed.Body = []byte("more")
-	old := ask()
+	old := newRequest()
 	old.Version = lastVIPVersion
 	old.Sign("alice", "password of alice")
 	for _, test := range []struct {
@@ -48,36 +48,36 @@ func TestSignatures(t *testing.T) {
 		request *remoting.Command
 		remark  string // "" for success
 	}{
-		{"a super user", signed(ask(), "alice", "password of alice"), ""},
+		{"a super user", signed(newRequest(), "alice", "password of alice"), ""},
 		{"fields that are added after the signature by old clients", old.Field("_UNIQUE_KEY_QUERY", "true"), ""},
-		{"somebody without rules", signed(ask(), "bob", "password of bob"), "User:bob is not authorized"},
-		{"another secret", signed(ask(), "alice", "password of bob"), "signature verification failed"},
-		{"nobody", signed(ask(), "carol", "password of carol"), "signature verification failed"},
-		{"no secret", signed(ask(), "alice", ""), "signature verification failed"},
+		{"somebody without rules", signed(newRequest(), "bob", "password of bob"), "User:bob is not authorized"},
+		{"another secret", signed(newRequest(), "alice", "password of bob"), "signature verification failed"},
+		{"nobody", signed(newRequest(), "carol", "password of carol"), "signature verification failed"},
+		{"no secret", signed(newRequest(), "alice", ""), "signature verification failed"},
 		{"another body", changed, "signature verification failed"},
-		{"another field", signed(ask(), "alice", "password of alice").Field("c", "3"), "signature verification failed"},
-		{"no signature", ask().Field(remoting.AccessKeyField, "alice"), "signature verification failed"},
-		{"nothing", ask(), "not signed"},
+		{"another field", signed(newRequest(), "alice", "password of alice").Field("c", "3"), "signature verification failed"},
+		{"no signature", newRequest().Field(remoting.AccessKeyField, "alice"), "signature verification failed"},
+		{"nothing", newRequest(), "not signed"},
 	} {
-		answer := broker.call(test.request)
-		if code := remoting.ResponseCode(answer.Code); code == remoting.Success != (test.remark == "") || code != remoting.Success && code != remoting.NoPermission ||
-			!strings.Contains(answer.Remark, test.remark) {
-			t.Errorf("%s: %v %s", test.name, code, answer.Remark)
+		response := broker.call(test.request)
+		if code := remoting.ResponseCode(response.Code); code == remoting.Success != (test.remark == "") || code != remoting.Success && code != remoting.NoPermission ||
+			!strings.Contains(response.Remark, test.remark) {
+			t.Errorf("%s: %v %s", test.name, code, response.Remark)
 		}
 	}
 	// Where signatures are optional, an invalid signature leaves the client anonymous, and a valid one authenticates
 	// it.
 	n.authorizer.Configure(authorizer.Settings{On: true, SuperUsers: []string{"User:ANONYMOUS"}})
-	wantCode(t, nameServer.call(signed(ask(), "alice", "guessed")), remoting.Success)
-	wantCode(t, nameServer.call(signed(ask(), "alice", "password of alice")), remoting.NoPermission)
+	wantCode(t, nameServer.call(signed(newRequest(), "alice", "guessed")), remoting.Success)
+	wantCode(t, nameServer.call(signed(newRequest(), "alice", "password of alice")), remoting.NoPermission)
 }
 
 // TestNoCodeIsServedUnsigned checks that where signatures are required, no unsigned request reaches its handler.
 func TestNoCodeIsServedUnsigned(t *testing.T) {
 	_, broker, _ := openSigned(t)
 	for code := range table {
-		if answer := broker.call(askAbout(code)); !strings.Contains(answer.Remark, "not signed") && code != remoting.GiveUpPort {
-			t.Errorf("%v: %v %s", code, codeOf(answer), answer.Remark)
+		if response := broker.call(genericRequest(code)); !strings.Contains(response.Remark, "not signed") && code != remoting.ReleasePort {
+			t.Errorf("%v: %v %s", code, codeOf(response), response.Remark)
 		}
 	}
 }

@@ -29,7 +29,7 @@ func topicStats(r *request) *remoting.Command {
 	if err != nil {
 		return r.failure(err)
 	}
-	s, store, err := f.led(img, r.via(), "")
+	s, store, err := f.led(img, r.endpoint(), "")
 	if err != nil {
 		return r.failure(err)
 	}
@@ -50,7 +50,7 @@ func earliestTime(r *request) *remoting.Command {
 	if err := fields.Err(); err != nil {
 		return r.failure(err)
 	}
-	at, err := r.front.find(r.front.cluster.Image(), q.Via, q.Topic, q.Broker, q.QueueID)
+	at, err := r.front.find(r.front.cluster.Image(), q.Endpoint, q.Topic, q.Broker, q.QueueID)
 	if err != nil {
 		return r.failure(err)
 	}
@@ -75,20 +75,20 @@ func consumeStats(ctx context.Context, r *request) *remoting.Command {
 	if err := fields.Err(); err != nil {
 		return r.failure(err)
 	}
-	table, perSecond, err := r.front.consumeStats(ctx, r.via(), group, append(topics, list...), len(list) > 0)
+	table, perSecond, err := r.front.consumeStats(ctx, r.endpoint(), group, append(topics, list...), len(list) > 0)
 	return r.body(remoting.AppendConsumeStats(nil, table, perSecond), err)
 }
 
 // consumeStats returns a group's offsets and its consume rate in messages per second. If all is set, topics to which no
 // member subscribes are included.
 func (f *Front) consumeStats(
-	ctx context.Context, via Endpoint, group string, names []string, all bool,
+	ctx context.Context, endpoint Endpoint, group string, names []string, all bool,
 ) (map[remoting.MessageQueue]remoting.ConsumeOffset, float64, error) {
 	if err := checkGroup(group); err != nil {
 		return nil, 0, err
 	}
 	img := f.cluster.Image()
-	s, store, err := f.led(img, via, "")
+	s, store, err := f.led(img, endpoint, "")
 	if err != nil {
 		return nil, 0, err
 	}
@@ -134,13 +134,13 @@ func brokerConsumeStats(ctx context.Context, r *request) *remoting.Command {
 	if err := fields.Err(); err != nil {
 		return r.failure(err)
 	}
-	f, img, via := r.front, r.front.cluster.Image(), r.via()
+	f, img, endpoint := r.front, r.front.cluster.Image(), r.endpoint()
 	out := remoting.BrokerConsumeStats{Groups: map[string][]remoting.ConsumeTable{}}
-	s, _, err := f.led(img, via, "")
+	s, _, err := f.led(img, endpoint, "")
 	if err != nil {
 		return r.failure(err)
 	}
-	out.Address, _ = f.address(img, via, f.cluster.NodeID(), s.ID)
+	out.Address, _ = f.address(img, endpoint, f.cluster.NodeID(), s.ID)
 	for group := range f.groupsWithOffsets(img) {
 		if checkGroup(group) != nil {
 			continue // not a valid group name in RocketMQ
@@ -154,7 +154,7 @@ func brokerConsumeStats(ctx context.Context, r *request) *remoting.Command {
 			if !ok || ordered && !shapeOf(t, s).order {
 				continue
 			}
-			table, perSecond, err := f.consumeStats(ctx, via, group, []string{topic}, false)
+			table, perSecond, err := f.consumeStats(ctx, endpoint, group, []string{topic}, false)
 			if err != nil {
 				return r.failure(err)
 			}
@@ -273,7 +273,7 @@ func timeSpans(ctx context.Context, r *request) *remoting.Command {
 	if err := checkGroup(group); err != nil {
 		return r.failure(err)
 	}
-	s, store, err := f.led(img, r.via(), "")
+	s, store, err := f.led(img, r.endpoint(), "")
 	if err != nil {
 		return r.failure(err)
 	}

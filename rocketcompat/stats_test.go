@@ -49,7 +49,7 @@ func TestStats(t *testing.T) {
 	wantCode(t, c.call(heartbeatRequest("a@1", "online", "*")), remoting.Success)
 	const mq = `{"brokerName":"broker-a","queueId":%d,"topic":%q}`
 	q0, q1, u0 := fmt.Sprintf(mq, 0, "T"), fmt.Sprintf(mq, 1, "T"), fmt.Sprintf(mq, 0, "U")
-	ask := func(code remoting.RequestCode, fields ...remoting.Field) *remoting.Command {
+	query := func(code remoting.RequestCode, fields ...remoting.Field) *remoting.Command {
 		r := remoting.NewRequest(code)
 		r.Fields = fields
 		return r
@@ -62,33 +62,33 @@ func TestStats(t *testing.T) {
 		code    remoting.ResponseCode
 		body    string // expected prefix
 	}{
-		{ask(remoting.GetTopicStatsInfo, with("topic", "T")), remoting.Success, fmt.Sprintf(`{"offsetTable":{%s:{"lastUpdateTimestamp":%d,"maxOffset":5,"minOffset":0},`+
+		{query(remoting.GetTopicStatsInfo, with("topic", "T")), remoting.Success, fmt.Sprintf(`{"offsetTable":{%s:{"lastUpdateTimestamp":%d,"maxOffset":5,"minOffset":0},`+
 			`%s:{"lastUpdateTimestamp":0,"maxOffset":0,"minOffset":0}},"topicPutTps":0.0}`, q0, times[4], q1)},
-		{ask(remoting.GetTopicStatsInfo, with("topic", "none")), remoting.TopicNotExist, ""},
-		{ask(remoting.GetConsumeStats, with("consumerGroup", "g")), remoting.Success, `{"consumeTps":0.0,"offsetTable":{` +
+		{query(remoting.GetTopicStatsInfo, with("topic", "none")), remoting.TopicNotExist, ""},
+		{query(remoting.GetConsumeStats, with("consumerGroup", "g")), remoting.Success, `{"consumeTps":0.0,"offsetTable":{` +
 			offset(q0, 5, 3, times[2]) + "," + offset(q1, 0, 0, 0) + "," + offset(u0, 0, 0, 0) + "}}"},
-		{ask(remoting.GetConsumeStats, with("consumerGroup", "g"), with("topicList", "U;V")), remoting.Success,
+		{query(remoting.GetConsumeStats, with("consumerGroup", "g"), with("topicList", "U;V")), remoting.Success,
 			`{"consumeTps":0.0,"offsetTable":{` + offset(u0, 0, 0, 0) + "}}"},
-		{ask(remoting.GetConsumeStats, with("consumerGroup", "nobody")), remoting.Success, `{"consumeTps":0.0,"offsetTable":{}}`},
-		{ask(remoting.GetConsumeStats, with("consumerGroup", "nobody"), with("topic", "T")), remoting.Success,
+		{query(remoting.GetConsumeStats, with("consumerGroup", "nobody")), remoting.Success, `{"consumeTps":0.0,"offsetTable":{}}`},
+		{query(remoting.GetConsumeStats, with("consumerGroup", "nobody"), with("topic", "T")), remoting.Success,
 			`{"consumeTps":0.0,"offsetTable":{` + offset(q0, 5, 0, 0) + "," + offset(q1, 0, 0, 0) + "}}"},
-		{ask(remoting.GetConsumeStats, with("consumerGroup", "online"), with("topic", "U")), remoting.Success, `{"consumeTps":0.0,"offsetTable":{}}`},
-		{ask(remoting.GetConsumeStats, with("consumerGroup", "online"), with("topicList", "U")), remoting.Success,
+		{query(remoting.GetConsumeStats, with("consumerGroup", "online"), with("topic", "U")), remoting.Success, `{"consumeTps":0.0,"offsetTable":{}}`},
+		{query(remoting.GetConsumeStats, with("consumerGroup", "online"), with("topicList", "U")), remoting.Success,
 			`{"consumeTps":0.0,"offsetTable":{` + offset(u0, 0, 0, 0) + "}}"},
-		{ask(remoting.QueryTopicConsumeByWho, with("topic", "T")), remoting.Success, `{"groupList":["g","h","online"]}`},
-		{ask(remoting.QueryTopicsByConsumer, with("group", "g")), remoting.Success, `{"brokerAddr":null,"topicList":["T","U"]}`},
-		{ask(remoting.QuerySubscriptionByConsumer, with("group", "online"), with("topic", "T")), remoting.Success,
+		{query(remoting.QueryTopicConsumeByWho, with("topic", "T")), remoting.Success, `{"groupList":["g","h","online"]}`},
+		{query(remoting.QueryTopicsByConsumer, with("group", "g")), remoting.Success, `{"brokerAddr":null,"topicList":["T","U"]}`},
+		{query(remoting.QuerySubscriptionByConsumer, with("group", "online"), with("topic", "T")), remoting.Success,
 			`{"group":"online","subscriptionData":{"classFilterMode":false,"codeSet":[],"expressionType":"TAG","subString":"*",`},
-		{ask(remoting.QuerySubscriptionByConsumer, with("group", "g"), with("topic", "T")), remoting.Success, `{"group":"g","topic":"T"}`},
-		{ask(remoting.QueryConsumeTimeSpan, with("group", "g"), with("topic", "T")), remoting.Success,
+		{query(remoting.QuerySubscriptionByConsumer, with("group", "g"), with("topic", "T")), remoting.Success, `{"group":"g","topic":"T"}`},
+		{query(remoting.QueryConsumeTimeSpan, with("group", "g"), with("topic", "T")), remoting.Success,
 			fmt.Sprintf(`{"consumeTimeSpanSet":[{"messageQueue":%s,"minTimeStamp":%d,"maxTimeStamp":%d,"consumeTimeStamp":%d,"delayTime":`, q0, times[0], times[4], times[2])},
-		{ask(remoting.QueryCorrectionOffset, with("topic", "T")), remoting.Success, `{"correctionOffsets":{"0":2}}`},
-		{ask(remoting.QueryCorrectionOffset, with("topic", "T"), with("filterGroups", "h")), remoting.Success, `{"correctionOffsets":{"0":3}}`},
-		{ask(remoting.QueryCorrectionOffset, with("topic", "T"), with("compareGroup", "g")), remoting.Success, `{"correctionOffsets":{"0":9223372036854775807}}`},
-		{ask(remoting.CloneGroupOffset, with("srcGroup", "g"), with("destGroup", "clone"), with("topic", "T")), remoting.Success, ``},
-		{ask(remoting.GetAllConsumerOffset), remoting.Success, `{"dataVersion":{"counter":0,"stateVersion":0,"timestamp":0},` +
+		{query(remoting.QueryCorrectionOffset, with("topic", "T")), remoting.Success, `{"correctionOffsets":{"0":2}}`},
+		{query(remoting.QueryCorrectionOffset, with("topic", "T"), with("filterGroups", "h")), remoting.Success, `{"correctionOffsets":{"0":3}}`},
+		{query(remoting.QueryCorrectionOffset, with("topic", "T"), with("compareGroup", "g")), remoting.Success, `{"correctionOffsets":{"0":9223372036854775807}}`},
+		{query(remoting.CloneGroupOffset, with("srcGroup", "g"), with("destGroup", "clone"), with("topic", "T")), remoting.Success, ``},
+		{query(remoting.GetAllConsumerOffset), remoting.Success, `{"dataVersion":{"counter":0,"stateVersion":0,"timestamp":0},` +
 			`"offsetTable":{"T@clone":{"0":3},"T@g":{"0":3},"T@h":{"0":2},"U@g":{"0":0}}}`},
-		{ask(remoting.GetAllProducerInfo), remoting.Success, `{"data":{"pg":[{"clientId":"a@1","language":"GO","lastUpdateTimestamp":`},
+		{query(remoting.GetAllProducerInfo), remoting.Success, `{"data":{"pg":[{"clientId":"a@1","language":"GO","lastUpdateTimestamp":`},
 	} {
 		response := c.call(test.request)
 		code := remoting.RequestCode(test.request.Code)
@@ -102,7 +102,7 @@ func TestStats(t *testing.T) {
 		t.Errorf("the clone is at %d", got)
 	}
 	earliest := func(queue string) int64 {
-		response := c.call(ask(remoting.GetEarliestMessageStoreTime, with("topic", "T"), with("queueId", queue)))
+		response := c.call(query(remoting.GetEarliestMessageStoreTime, with("topic", "T"), with("queueId", queue)))
 		wantCode(t, response, remoting.Success)
 		return number(t, response, "timestamp")
 	}
@@ -130,13 +130,13 @@ func TestResetWhileAPullWaits(t *testing.T) {
 	pulling := member.start(pullRequest("T", 0, 3, with("sysFlag", "6"), with("suspendTimeoutMillis", "60000")))
 	wantCode(t, other.call(remoting.NewRequest(remoting.InvokeBrokerToResetOffset).Field("topic", "T").Field("group", "cg").
 		Field("timestamp", "0").Field("isForce", "true")), remoting.Success)
-	response := member.answer(pulling)
+	response := member.await(pulling)
 	if wantCode(t, response, remoting.PullOffsetMoved); response.Remark != "OFFSET_RESET" || number(t, response, "nextBeginOffset") != 0 {
 		t.Errorf("the pull is answered %+v", response)
 	}
 	wantCode(t, other.call(heartbeatRequest("b@2", "cg", "*")), remoting.Success)
-	if told := member.awaitPush(); remoting.RequestCode(told.Code) != remoting.NotifyConsumerIDsChanged {
-		t.Errorf("the member is told %v", remoting.RequestCode(told.Code))
+	if notice := member.awaitPush(); remoting.RequestCode(notice.Code) != remoting.NotifyConsumerIDsChanged {
+		t.Errorf("the member is told %v", remoting.RequestCode(notice.Code))
 	}
 }
 
@@ -164,9 +164,9 @@ func TestResetOffset(t *testing.T) {
 	if string(response.Body) != want {
 		t.Errorf("offsets are %s", response.Body)
 	}
-	told := c.awaitPush()
-	if remoting.RequestCode(told.Code) != remoting.ResetConsumerClientOffset || field(t, told, "group") != "cg" || string(told.Body) != want {
-		t.Errorf("the member is told %+v", told)
+	notice := c.awaitPush()
+	if remoting.RequestCode(notice.Code) != remoting.ResetConsumerClientOffset || field(t, notice, "group") != "cg" || string(notice.Body) != want {
+		t.Errorf("the member is told %+v", notice)
 	}
 	commitOffset(t, c, "cg", "T", 0, 9)
 	wantCode(t, c.call(pullRequest("T", 0, 9, with("sysFlag", "5"), with("commitOffset", "9"))), remoting.PullOffsetMoved)
@@ -204,7 +204,7 @@ func TestResetOffset(t *testing.T) {
 }
 
 // The broker relays requests for client state to the client, and returns its response unchanged.
-func TestClientsAreAsked(t *testing.T) {
+func TestRequestsAreRelayedToClients(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
 	c, tool := dial(t, n.broker(), remoting.EncodingBinary), dial(t, n.broker(), remoting.EncodingJSON)
@@ -221,15 +221,15 @@ func TestClientsAreAsked(t *testing.T) {
 		{status, remoting.GetConsumerStatusFromClient, `{"messageQueueTable":{{"brokerName":"broker-a","queueId":0,"topic":"T"}:7}}`,
 			`{"consumerTable":{"a@1":{{"brokerName":"broker-a","queueId":0,"topic":"T"}:7}},"messageQueueTable":{}}`},
 	} {
-		asking := tool.start(test.request)
+		pending := tool.start(test.request)
 		relayed := c.awaitPush()
 		if remoting.RequestCode(relayed.Code) != test.relayed || relayed.IsOneWay() {
 			t.Errorf("the client is asked %+v", relayed)
 		}
-		response := relayed.Answer(remoting.Success, "")
+		response := relayed.Response(remoting.Success, "")
 		response.Body = []byte(test.response)
 		c.reply(response)
-		got := tool.answer(asking)
+		got := tool.await(pending)
 		wantCode(t, got, remoting.Success)
 		if string(got.Body) != test.relay {
 			t.Errorf("the answer is %s, want %s", got.Body, test.relay)
@@ -238,30 +238,30 @@ func TestClientsAreAsked(t *testing.T) {
 	sent := tool.call(sendV2("T", 0, "consume me", ""))
 	directly := remoting.NewRequest(remoting.ConsumeMessageDirectly).Field("consumerGroup", "cg").Field("clientId", "a@1").
 		Field("msgId", field(t, sent, "msgId")) // tools omit the message's broker
-	asking := tool.start(directly)
+	pending := tool.start(directly)
 	relayed := c.awaitPush()
 	if m, _, err := remoting.DecodeMessage(relayed.Body); err != nil || string(m.Body) != "consume me" || field(t, relayed, "brokerName") != "broker-a" {
 		t.Errorf("the client is asked %+v", relayed)
 	}
-	verdict := relayed.Answer(remoting.Success, "")
+	verdict := relayed.Response(remoting.Success, "")
 	verdict.Body = []byte(`{"consumeResult":"CR_SUCCESS"}`)
 	c.reply(verdict)
-	if response := tool.answer(asking); string(response.Body) != string(verdict.Body) {
+	if response := tool.await(pending); string(response.Body) != string(verdict.Body) {
 		t.Errorf("the answer is %+v", response)
 	}
 	wantCode(t, tool.call(remoting.NewRequest(remoting.ConsumeMessageDirectly).Field("consumerGroup", "cg").Field("clientId", "a@1").
 		Field("msgId", "no id")), remoting.InvalidParameter)
-	asking = tool.start(info)
-	c.reply(c.awaitPush().Answer(remoting.SystemError, "no time"))
-	got := tool.answer(asking)
+	pending = tool.start(info)
+	c.reply(c.awaitPush().Response(remoting.SystemError, "no time"))
+	got := tool.await(pending)
 	wantCode(t, got, remoting.SystemError)
 	if !strings.Contains(got.Remark, "no time") {
 		t.Errorf("remark is %q", got.Remark)
 	}
 	wantCode(t, tool.call(remoting.NewRequest(remoting.GetConsumerRunningInfo).Field("consumerGroup", "cg").Field("clientId", "b@1")), remoting.SystemError)
 	wantCode(t, tool.call(remoting.NewRequest(remoting.InvokeBrokerToGetConsumerStatus).Field("topic", "T").Field("group", "nobody")), remoting.SystemError)
-	asking = tool.start(info)
+	pending = tool.start(info)
 	c.awaitPush()
 	_ = c.conn.Close()
-	wantCode(t, tool.answer(asking), remoting.SystemError)
+	wantCode(t, tool.await(pending), remoting.SystemError)
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // handler starts one request.
-type handler func(r *request) remoting.Answer
+type handler func(r *request) remoting.Result
 
 // entry is one row of the table. Either the code is served, and note describes any limits, or it is rejected with an
 // explanation.
@@ -29,15 +29,15 @@ func (e entry) of(broker func(r *request) (Endpoint, string)) entry {
 
 // rejects returns an entry that responds with a specific code and remark, for clients or tools that act on them or
 // users who should read them.
-func refuses(code remoting.ResponseCode, sentence string) entry {
-	h := func(r *request) remoting.Answer { return remoting.Reply(r.Answer(code, sentence)) }
-	return entry{handle: h, note: fmt.Sprintf("rejected with %v: %s", code, sentence)}
+func rejects(code remoting.ResponseCode, remark string) entry {
+	h := func(r *request) remoting.Result { return remoting.Reply(r.Response(code, remark)) }
+	return entry{handle: h, note: fmt.Sprintf("rejected with %v: %s", code, remark)}
 }
 
-const foreignBroker = "the brokers of this cluster are registered in its own metadata; an external broker cannot join it"
+const externalBroker = "the brokers of this cluster are registered in its own metadata; an external broker cannot join it"
 
 // table lists every request code that gets more than the generic REQUEST_CODE_NOT_SUPPORTED response.
-var table = withUnserved(map[remoting.RequestCode]entry{
+var table = withUnsupported(map[remoting.RequestCode]entry{
 	remoting.SendMessage:      serves(send, "sync, async and one-way; delayed by level or timer properties").of(named),
 	remoting.SendMessageV2:    serves(send, "as SEND_MESSAGE").of(named),
 	remoting.SendBatchMessage: serves(send, "stored as one batch").of(named),
@@ -49,7 +49,7 @@ var table = withUnserved(map[remoting.RequestCode]entry{
 	remoting.TrimQueue:        serves(deferred(trimQueue), "duolog extension: deletes a queue's messages before an offset").of(named),
 	remoting.OfferBackup:      serves(deferred(offerBackup), "duolog extension: copies every log for a backup"),
 	remoting.ReadBackup:       serves(deferred(readBackup), "duolog extension: reads a file of a backup copy"),
-	remoting.GiveUpPort:       serves(deferred(giveUpPort), "duolog extension: closes a port for old clients that another local node needs"),
+	remoting.ReleasePort:      serves(deferred(releasePort), "duolog extension: closes a port for old clients that another local node needs"),
 	remoting.PullMessage:      serves(pull, "long polling; filters by tag and by SQL92").of(named),
 	remoting.LitePullMessage:  serves(pull, "as PULL_MESSAGE").of(named),
 
@@ -59,7 +59,7 @@ var table = withUnserved(map[remoting.RequestCode]entry{
 	remoting.ChangeMessageInvisibleTime: serves(deferred(changeInvisibleTime), "the handle does not change").of(named),
 	remoting.Notification:               serves(notification, "").of(named),
 	remoting.PollingInfo:                serves(now(pollingInfo), "").of(named),
-	remoting.ListLent:                   serves(now(listLent), "duolog extension: lists popped but unacknowledged messages").of(named),
+	remoting.ListLeases:                 serves(now(listLeases), "duolog extension: lists popped but unacknowledged messages").of(named),
 
 	remoting.QueryConsumerOffset:     serves(deferred(queryOffset), "").of(named),
 	remoting.UpdateConsumerOffset:    serves(updateOffset, "one-way commits are coalesced for up to a second").of(named),
@@ -182,13 +182,13 @@ var table = withUnserved(map[remoting.RequestCode]entry{
 	remoting.SetCommitLogReadMode:     serves(deferred(setReadAhead), "sets log.read.ahead.enable of the node"),
 	remoting.ExportRocksDBConfig:      serves(deferred(exportConfigs), "to export/SHARD in the data directory of the broker's leader").of(named),
 
-	remoting.SwitchTimerEngine: refuses(remoting.RequestCodeNotSupported, "there is only one timer engine; duolog delayed list shows pending messages"),
+	remoting.SwitchTimerEngine: rejects(remoting.RequestCodeNotSupported, "there is only one timer engine; duolog delayed list shows pending messages"),
 
-	remoting.RegisterBroker:            refuses(remoting.NoPermission, foreignBroker),
-	remoting.UnregisterBroker:          refuses(remoting.NoPermission, foreignBroker),
-	remoting.BrokerHeartbeat:           refuses(remoting.NoPermission, foreignBroker),
-	remoting.QueryDataVersion:          refuses(remoting.NoPermission, foreignBroker),
-	remoting.RegisterTopicInNameServer: refuses(remoting.NoPermission, foreignBroker),
+	remoting.RegisterBroker:            rejects(remoting.NoPermission, externalBroker),
+	remoting.UnregisterBroker:          rejects(remoting.NoPermission, externalBroker),
+	remoting.BrokerHeartbeat:           rejects(remoting.NoPermission, externalBroker),
+	remoting.QueryDataVersion:          rejects(remoting.NoPermission, externalBroker),
+	remoting.RegisterTopicInNameServer: rejects(remoting.NoPermission, externalBroker),
 
-	remoting.CheckTransactionState: refuses(remoting.RequestCodeNotSupported, "brokers send this request to producers and do not accept it"),
+	remoting.CheckTransactionState: rejects(remoting.RequestCodeNotSupported, "brokers send this request to producers and do not accept it"),
 })

@@ -41,14 +41,14 @@ func permissionsTable() string {
 	requests := map[string][]string{}
 	for _, code := range remoting.RequestCodes() {
 		if table[code].served {
-			says := permissions[code].says
-			requests[says] = append(requests[says], code.String())
+			description := permissions[code].description
+			requests[description] = append(requests[description], code.String())
 		}
 	}
 	var b strings.Builder
 	b.WriteString("| Permission | Requests |\n|---|---|\n")
-	for _, says := range slices.Sorted(maps.Keys(requests)) {
-		fmt.Fprintf(&b, "| %s | %s |\n", says, strings.Join(requests[says], ", "))
+	for _, description := range slices.Sorted(maps.Keys(requests)) {
+		fmt.Fprintf(&b, "| %s | %s |\n", description, strings.Join(requests[description], ", "))
 	}
 	return b.String()
 }

@@ -19,30 +19,30 @@ import (
 const maxHoldBack = 2 * time.Second
 
 // throttled starts a request under the quotas of its user.
-func (r *request) limited(e entry) remoting.Answer {
+func (r *request) throttled(e entry) remoting.Result {
 	f := r.front
 	if f.quotas == nil || !f.cluster.Image().HasQuotas() {
 		return r.dispatch(e)
 	}
-	code, began, patience := remoting.RequestCode(r.Code), time.Now(), r.patience()
+	code, began, maxDelay := remoting.RequestCode(r.Code), time.Now(), r.maxDelay()
 	if code == remoting.PopMessage {
 		if wait := r.take(controller.ConsumerByteRate, 0); wait > 0 {
-			return r.popNothing(min(wait, patience))
+			return r.popNothing(min(wait, maxDelay))
 		}
 	}
 	wait := r.takeAhead()
-	answer := r.dispatch(e)
+	result := r.dispatch(e)
 	wait = max(wait, r.take(controller.RequestPercentage, 100*time.Since(began).Seconds()))
 	reads := code == remoting.PullMessage || code == remoting.LitePullMessage || code == remoting.PopMessage
 	if wait == 0 && !reads {
-		return answer
+		return result
 	}
-	return answer.Then(func(ctx context.Context, c *remoting.Command) {
+	return result.Then(func(ctx context.Context, c *remoting.Command) {
 		if reads && c != nil {
 			wait = max(wait, r.take(controller.ConsumerByteRate, float64(len(c.Body))))
 		}
 		if code != remoting.PopMessage { // a pop's leases are already running, so the next pop is delayed instead
-			r.holdBack(ctx, min(wait, patience-time.Since(began)))
+			r.holdBack(ctx, min(wait, maxDelay-time.Since(began)))
 		}
 	})
 }
@@ -77,7 +77,7 @@ func (r *request) takeAhead() time.Duration {
 }
 
 // maxDelay returns how long a response can be delayed before the client treats it as an error.
-func (r *request) patience() time.Duration {
+func (r *request) maxDelay() time.Duration {
 	fields, polls := r.Reader(), int64(0)
 	switch remoting.RequestCode(r.Code) {
 	case remoting.PullMessage, remoting.LitePullMessage:
@@ -94,10 +94,10 @@ func (r *request) patience() time.Duration {
 }
 
 // popNothing responds to a pop after a delay, as if there were no messages.
-func (r *request) popNothing(wait time.Duration) remoting.Answer {
+func (r *request) popNothing(wait time.Duration) remoting.Result {
 	return remoting.Hold(func(ctx context.Context) *remoting.Command {
 		r.holdBack(ctx, wait)
-		return r.Answer(remoting.PollingTimeout, "the user has exceeded the consumer_byte_rate quota").
+		return r.Response(remoting.PollingTimeout, "the user has exceeded the consumer_byte_rate quota").
 			IntField("popTime", 0).IntField("invisibleTime", 0).IntField("reviveQid", 0).IntField("restNum", 0)
 	})
 }
@@ -106,7 +106,7 @@ func (r *request) holdBack(ctx context.Context, wait time.Duration) {
 	if wait <= 0 {
 		return
 	}
-	r.Asked += wait // throttling does not count toward the slow request threshold
+	r.RequestedWait += wait // throttling does not count toward the slow request threshold
 	select {
 	case <-time.After(wait):
 	case <-r.conn.Draining():

@@ -22,9 +22,9 @@ type withImage struct {
 func (c withImage) Image() *image.Image { return c.img }
 
 // openConnection is a connection whose listener never drains.
-type lasting struct{ Connection }
+type openConnection struct{ Connection }
 
-func (lasting) Draining() <-chan struct{} { return nil }
+func (openConnection) Draining() <-chan struct{} { return nil }
 
 // TestQuotasSlowClients checks that responses are delayed, but never beyond the client's timeout. Each quota is 100 per
 // second, with a burst of ten seconds.
@@ -53,8 +53,8 @@ func TestQuotasSlowClients(t *testing.T) {
 				f := &Front{cluster: withImage{img: img}, quotas: new(quota.Limits)}
 				found := serves(now(func(r *request) *remoting.Command { return r.body([]byte(strings.Repeat("x", 1500)), nil) }), "")
 				for i, s := range steps {
-					r, began := &request{Request: &remoting.Request{Command: s.request}, front: f, conn: lasting{}, principal: "User:alice"}, time.Now()
-					if code := codeOf(r.limited(found).Await(t.Context())); code != s.code || time.Since(began) != s.late {
+					r, began := &request{Request: &remoting.Request{Command: s.request}, front: f, conn: openConnection{}, principal: "User:alice"}, time.Now()
+					if code := codeOf(r.throttled(found).Await(t.Context())); code != s.code || time.Since(began) != s.late {
 						t.Errorf("request %d: %v after %v, want %v after %v", i+1, code, time.Since(began), s.code, s.late)
 					}
 				}

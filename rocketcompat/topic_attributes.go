@@ -14,9 +14,9 @@ import (
 
 // attribute is a RocketMQ attribute that has no duolog config, or whose values have different names.
 type attribute struct {
-	config string            // the config that it sets; "" if none
-	words  map[string]string // maps each supported value to the config's value; the mapped value is unused without a config
-	others string            // error message for unsupported values
+	config      string            // the config that it sets; "" if none
+	values      map[string]string // maps each supported value to the config's value; the mapped value is unused without a config
+	unsupported string            // error message for unsupported values
 }
 
 var attributes = map[string]attribute{
@@ -36,11 +36,11 @@ var attributes = map[string]attribute{
 func attributeChanges(changes map[string]string) (ops []controller.ConfigOp, configs []controller.Config, err error) {
 	for change, value := range changes {
 		if len(change) < 2 || change[0] != '+' && change[0] != '-' {
-			return nil, nil, refuse(remoting.InvalidParameter, "attribute %q: a change must begin with + or -", clip(change))
+			return nil, nil, reject(remoting.InvalidParameter, "attribute %q: a change must begin with + or -", clip(change))
 		}
 		name, value := change[1:], strings.TrimSpace(value)
 		known, special := attributes[name]
-		word, possible := known.words[value]
+		word, possible := known.values[value]
 		switch {
 		case special && known.config == "" && change[0] == '-':
 			continue // it is never set
@@ -49,7 +49,7 @@ func attributeChanges(changes map[string]string) (ops []controller.ConfigOp, con
 			continue
 		case !special, known.config != "" && value == strings.ToLower(value): // already a value of the duolog config
 		case !possible:
-			return nil, nil, refuse(remoting.InvalidParameter, "attribute %s=%s: %s", name, clip(value), known.others)
+			return nil, nil, reject(remoting.InvalidParameter, "attribute %s=%s: %s", name, clip(value), known.unsupported)
 		case known.config == "":
 			continue // this is the fixed behavior
 		default:

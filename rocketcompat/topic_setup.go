@@ -29,7 +29,7 @@ func createTopic(ctx context.Context, r *request) *remoting.Command {
 	if err := fields.Err(); err != nil {
 		return r.failure(err)
 	}
-	return r.done(r.front.setTopic(ctx, r.via(), setup))
+	return r.done(r.front.setTopic(ctx, r.endpoint(), setup))
 }
 
 // createTopics serves UPDATE_AND_CREATE_TOPIC_LIST. It stops at the first topic that is rejected.
@@ -43,7 +43,7 @@ func createTopics(ctx context.Context, r *request) *remoting.Command {
 			Name: t.Name, ReadQueues: int32(t.ReadQueues), WriteQueues: int32(t.WriteQueues), Perm: int32(t.Perm), Order: t.Order,
 			Attributes: t.Attributes,
 		}
-		if err := r.front.setTopic(ctx, r.via(), setup); err != nil {
+		if err := r.front.setTopic(ctx, r.endpoint(), setup); err != nil {
 			return r.failure(err)
 		}
 	}
@@ -62,8 +62,8 @@ type topicSetup struct {
 }
 
 // addressed returns the broker whose port a tool connected to, or nil if the port is not dedicated to a broker.
-func (f *Front) addressed(img *image.Image, via Endpoint) *image.Shard {
-	s, ok := img.Shard(via.Shard)
+func (f *Front) addressed(img *image.Image, endpoint Endpoint) *image.Shard {
+	s, ok := img.Shard(endpoint.Shard)
 	if !ok || img.ShardCount() == 1 {
 		return nil
 	}
@@ -75,8 +75,8 @@ func (f *Front) perBrokerServed() bool { return controller.PerBroker(f.cluster.I
 
 // addressedName returns the name of the addressed broker, or "" if there is none or older nodes do not support
 // per-broker settings.
-func (f *Front) addressedName(img *image.Image, via Endpoint) string {
-	if s := f.addressed(img, via); s != nil && controller.PerBroker(img) {
+func (f *Front) addressedName(img *image.Image, endpoint Endpoint) string {
+	if s := f.addressed(img, endpoint); s != nil && controller.PerBroker(img) {
 		return s.Name
 	}
 	return ""
@@ -87,7 +87,7 @@ func perBroker(img *image.Image, queues int32) int32 { return queues * int32(max
 
 // missingQueues returns how many queues a topic needs to reach the given count on every shard. Shards may have been
 // added after the topic was created.
-func lacking(img *image.Image, t *image.Topic, queues int32) (n int32) {
+func missingQueues(img *image.Image, t *image.Topic, queues int32) (n int32) {
 	for s := range img.Shards() {
 		n += max(queues-int32(len(t.OnShard(s.ID))), 0)
 	}
@@ -95,7 +95,7 @@ func lacking(img *image.Image, t *image.Topic, queues int32) (n int32) {
 }
 
 // setTopic creates or updates a topic on the target broker. Missing queues are added, and surplus queues are hidden.
-func (f *Front) setTopic(ctx context.Context, via Endpoint, t topicSetup) error {
+func (f *Front) setTopic(ctx context.Context, endpoint Endpoint, t topicSetup) error {
 	if err := t.check(); err != nil {
 		return err
 	}
@@ -106,7 +106,7 @@ func (f *Front) setTopic(ctx context.Context, via Endpoint, t topicSetup) error 
 		return err
 	}
 	img := f.cluster.Image()
-	broker, queues := f.addressedName(img, via), max(t.ReadQueues, t.WriteQueues)
+	broker, queues := f.addressedName(img, endpoint), max(t.ReadQueues, t.WriteQueues)
 	have, ok := img.Resolve(t.Name)
 	if !ok && image.GroupTopic(t.Name) { // operators may create group topics in advance; they must exist on every broker
 		_, group, _ := strings.Cut(t.Name[1:], "%")
@@ -119,7 +119,7 @@ func (f *Front) setTopic(ctx context.Context, via Endpoint, t topicSetup) error 
 		ok = true
 	}
 	if ok && have.Name == image.OffsetsTopic {
-		return refuse(remoting.InvalidParameter, "topic %q is a system topic and cannot be changed", t.Name)
+		return reject(remoting.InvalidParameter, "topic %q is a system topic and cannot be changed", t.Name)
 	}
 	if !ok {
 		wanted := controller.NewTopic{Name: t.Name, Queues: queues, Replicas: -1, Broker: broker, Configs: append(configs, newConfigs(t.shapeConfigs(queues))...)}
@@ -146,13 +146,13 @@ func (f *Front) setTopic(ctx context.Context, via Endpoint, t topicSetup) error 
 }
 
 func (t *topicSetup) check() error {
-	const most = controller.MaxQueuesPerCommand
-	if t.WriteQueues < 0 || t.WriteQueues > most || t.ReadQueues < 0 || t.ReadQueues > most || t.ReadQueues+t.WriteQueues == 0 {
-		return refuse(remoting.InvalidParameter, "topic %q: invalid queue counts (%d read, %d write); each must be 0 to %d, and at least one must be positive",
-			clip(t.Name), t.ReadQueues, t.WriteQueues, most)
+	const limit = controller.MaxQueuesPerCommand
+	if t.WriteQueues < 0 || t.WriteQueues > limit || t.ReadQueues < 0 || t.ReadQueues > limit || t.ReadQueues+t.WriteQueues == 0 {
+		return reject(remoting.InvalidParameter, "topic %q: invalid queue counts (%d read, %d write); each must be 0 to %d, and at least one must be positive",
+			clip(t.Name), t.ReadQueues, t.WriteQueues, limit)
 	}
 	if t.Perm < 0 || t.Perm > remoting.PermRead|remoting.PermWrite|remoting.PermInherit {
-		return refuse(remoting.InvalidParameter, "topic %q: invalid permission %d; use 4 (read), 2 (write) or 6 (both)", clip(t.Name), t.Perm)
+		return reject(remoting.InvalidParameter, "topic %q: invalid permission %d; use 4 (read), 2 (write) or 6 (both)", clip(t.Name), t.Perm)
 	}
 	return nil
 }
@@ -165,7 +165,7 @@ func (f *Front) grow(ctx context.Context, img *image.Image, t *image.Topic, queu
 		}
 		return controller.GrowTopic(ctx, f.cluster, controller.Growth{Name: t.Name, Queues: queues, Broker: broker})
 	}
-	n := lacking(img, t, queues)
+	n := missingQueues(img, t, queues)
 	if n == 0 {
 		return t, nil
 	}

@@ -31,7 +31,7 @@ func topicsByCluster(r *request) *remoting.Command {
 func (f *Front) topicNames() []string {
 	var names []string
 	for t := range f.cluster.Image().Topics() {
-		if name, ok := t.RocketMQName(); ok && !stores(t) {
+		if name, ok := t.RocketMQName(); ok && !isBuiltinStore(t) {
 			names = append(names, name)
 		}
 	}
@@ -41,7 +41,7 @@ func (f *Front) topicNames() []string {
 // systemTopics serves GET_SYSTEM_TOPIC_LIST_FROM_NS. Tools then query the broker whose address is in the response.
 func systemTopics(r *request) *remoting.Command {
 	address := ""
-	if brokers := r.front.brokers(r.via()).Brokers; len(brokers) > 0 {
+	if brokers := r.front.brokers(r.endpoint()).Brokers; len(brokers) > 0 {
 		address = brokers[0].Addresses[0]
 	}
 	return r.body(remoting.EncodeTopicList(r.front.systemTopicNames(true), address), nil)
@@ -84,12 +84,12 @@ func showTopicConfig(r *request) *remoting.Command {
 	if err != nil {
 		return r.failure(err)
 	}
-	s, err := r.front.shard(img, r.via(), "")
+	s, err := r.front.shard(img, r.endpoint(), "")
 	if err != nil {
 		return r.failure(err)
 	}
 	if !controller.ServedOn(t, s) {
-		return r.failure(refuse(remoting.TopicNotExist, "topic %q is not on broker %q", t.Name, s.Name))
+		return r.failure(reject(remoting.TopicNotExist, "topic %q is not on broker %q", t.Name, s.Name))
 	}
 	return r.body(remoting.EncodeBody(topicConfig(t, s, name)), nil)
 }
@@ -98,13 +98,13 @@ func showTopicConfig(r *request) *remoting.Command {
 // paged, so the paging field is omitted.
 func topicConfigs(r *request) *remoting.Command {
 	img := r.front.cluster.Image()
-	s, err := r.front.shard(img, r.via(), "")
+	s, err := r.front.shard(img, r.endpoint(), "")
 	if err != nil {
 		return r.failure(err)
 	}
 	table := remoting.TopicConfigTable{Version: r.front.dataVersion(img), Topics: map[string]remoting.TopicConfig{}}
 	for t := range img.Topics() {
-		if name, ok := t.RocketMQName(); ok && controller.ServedOn(t, s) && !stores(t) {
+		if name, ok := t.RocketMQName(); ok && controller.ServedOn(t, s) && !isBuiltinStore(t) {
 			table.Topics[name] = topicConfig(t, s, name)
 		}
 	}

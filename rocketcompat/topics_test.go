@@ -25,19 +25,19 @@ func TestTopicShapes(t *testing.T) {
 	}
 	route := func(read, write, perm int) {
 		t.Helper()
-		answer := c.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "T"))
-		wantCode(t, answer, remoting.Success)
+		response := c.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "T"))
+		wantCode(t, response, remoting.Success)
 		want := fmt.Sprintf(`"queueDatas":[{"brokerName":"broker-a","perm":%d,"readQueueNums":%d,"topicSysFlag":0,"writeQueueNums":%d}]`, perm, read, write)
-		if !strings.Contains(string(answer.Body), want) {
-			t.Errorf("route is %s, want %s", answer.Body, want)
+		if !strings.Contains(string(response.Body), want) {
+			t.Errorf("route is %s, want %s", response.Body, want)
 		}
 	}
 	set(4, 2)
 	route(4, 2, 6)
 	for range 20 {
-		answer := c.call(sendV2("T", -1, "x", ""))
-		wantCode(t, answer, remoting.Success)
-		if q := number(t, answer, "queueId"); q > 1 {
+		response := c.call(sendV2("T", -1, "x", ""))
+		wantCode(t, response, remoting.Success)
+		if q := number(t, response, "queueId"); q > 1 {
 			t.Errorf("a message went to queue %d", q)
 		}
 	}
@@ -46,17 +46,17 @@ func TestTopicShapes(t *testing.T) {
 	set(2, 2, with("perm", "2"))
 	route(2, 2, 2)
 	wantCode(t, c.call(sendV2("T", 3, "x", "")), remoting.InvalidParameter)
-	answer := c.call(pullRequest("T", 0, 0))
-	wantCode(t, answer, remoting.NoPermission)
-	if field(t, answer, "forbiddenType") != "3" {
+	response := c.call(pullRequest("T", 0, 0))
+	wantCode(t, response, remoting.NoPermission)
+	if field(t, response, "forbiddenType") != "3" {
 		t.Error("it is not the topic that forbids it")
 	}
 	set(2, 4, with("perm", "4"), with("order", "true"))
 	route(2, 4, 4)
 	wantCode(t, c.call(pullRequest("T", 3, 0)), remoting.InvalidParameter)
-	answer = c.call(remoting.NewRequest(remoting.GetTopicConfig).Field("topic", "T"))
-	if want := `{"attributes":{"message.type":"NORMAL"},"order":true,"perm":4,"readQueueNums":2,"topicFilterType":"SINGLE_TAG","topicName":"T","topicSysFlag":0,"writeQueueNums":4}`; string(answer.Body) != want {
-		t.Errorf("config is %s", answer.Body)
+	response = c.call(remoting.NewRequest(remoting.GetTopicConfig).Field("topic", "T"))
+	if want := `{"attributes":{"message.type":"NORMAL"},"order":true,"perm":4,"readQueueNums":2,"topicFilterType":"SINGLE_TAG","topicName":"T","topicSysFlag":0,"writeQueueNums":4}`; string(response.Body) != want {
+		t.Errorf("config is %s", response.Body)
 	}
 	set(6, 6)
 	route(6, 6, 6)
@@ -99,13 +99,13 @@ func TestNameServerConfigs(t *testing.T) {
 	n.close()
 	n = openNode(t, disk, nil)
 	c = dial(t, n.nameServer(), remoting.EncodingJSON)
-	answer := kv(remoting.GetKVConfig, "T", "")
-	wantCode(t, answer, remoting.Success)
-	if field(t, answer, "value") != "broker-a:1" {
-		t.Errorf("answer is %+v", answer)
+	response := kv(remoting.GetKVConfig, "T", "")
+	wantCode(t, response, remoting.Success)
+	if field(t, response, "value") != "broker-a:1" {
+		t.Errorf("answer is %+v", response)
 	}
-	if answer = kv(remoting.GetKVListByNamespace, "", ""); string(answer.Body) != `{"table":{"T":"broker-a:1","U":"broker-a:2"}}` {
-		t.Errorf("configs are %s", answer.Body)
+	if response = kv(remoting.GetKVListByNamespace, "", ""); string(response.Body) != `{"table":{"T":"broker-a:1","U":"broker-a:2"}}` {
+		t.Errorf("configs are %s", response.Body)
 	}
 	route := func() string {
 		return string(c.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "T")).Body)
@@ -114,10 +114,10 @@ func TestNameServerConfigs(t *testing.T) {
 		t.Errorf("route is %s", got)
 	}
 	wantCode(t, kv(remoting.DeleteKVConfig, "T", ""), remoting.Success)
-	answer = c.call(remoting.NewRequest(remoting.WipeWritePermOfBroker).Field("brokerName", "broker-a"))
-	wantCode(t, answer, remoting.Success)
-	if number(t, answer, "wipeTopicCount") != 1 {
-		t.Errorf("answer is %+v", answer)
+	response = c.call(remoting.NewRequest(remoting.WipeWritePermOfBroker).Field("brokerName", "broker-a"))
+	wantCode(t, response, remoting.Success)
+	if number(t, response, "wipeTopicCount") != 1 {
+		t.Errorf("answer is %+v", response)
 	}
 	if got := route(); strings.Contains(got, "orderTopicConf") || !strings.Contains(got, `"perm":4`) {
 		t.Errorf("route is %s", got)
@@ -135,13 +135,13 @@ func TestSystemTopics(t *testing.T) {
 	n.topic("T", 1)
 	c := dial(t, n.nameServer(), remoting.EncodingJSON)
 	list := func(code remoting.RequestCode) (topics []string, address string) {
-		answer := c.call(remoting.NewRequest(code))
-		wantCode(t, answer, remoting.Success)
+		response := c.call(remoting.NewRequest(code))
+		wantCode(t, response, remoting.Success)
 		var body struct {
 			Address string   `json:"brokerAddr"`
 			Topics  []string `json:"topicList"`
 		}
-		must.OK(t, json.Unmarshal(answer.Body, &body))
+		must.OK(t, json.Unmarshal(response.Body, &body))
 		return body.Topics, body.Address
 	}
 	topics, address := list(remoting.GetSystemTopicListFromNameServer)
@@ -156,15 +156,15 @@ func TestSystemTopics(t *testing.T) {
 	if topics, _ := list(remoting.GetSystemTopicListFromBroker); slices.Contains(topics, "T") || !slices.Contains(topics, "TBW102") {
 		t.Errorf("topics are %q", topics)
 	}
-	answer := c.call(remoting.NewRequest(remoting.GetBrokerMemberGroup).Field("clusterName", "duolog").Field("brokerName", "broker-a"))
-	if want := fmt.Sprintf(`{"brokerMemberGroup":{"brokerAddrs":{"0":%q},"brokerName":"broker-a","cluster":"duolog"}}`, n.broker()); string(answer.Body) != want {
-		t.Errorf("members are %s", answer.Body)
+	response := c.call(remoting.NewRequest(remoting.GetBrokerMemberGroup).Field("clusterName", "duolog").Field("brokerName", "broker-a"))
+	if want := fmt.Sprintf(`{"brokerMemberGroup":{"brokerAddrs":{"0":%q},"brokerName":"broker-a","cluster":"duolog"}}`, n.broker()); string(response.Body) != want {
+		t.Errorf("members are %s", response.Body)
 	}
 }
 
 // RocketMQ Dashboard finds a message by id only if routes name the first cluster in the cluster list. Other clients get
 // the configured cluster name.
-func TestRoutesOfWhoListedBothNames(t *testing.T) {
+func TestRouteClusterNameAfterClusterList(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("orders", 1)
 	for _, test := range []struct {
@@ -180,14 +180,14 @@ func TestRoutesOfWhoListedBothNames(t *testing.T) {
 		{"duolog mqadmin", remoting.LanguageGo, 479, true, "duolog"},
 	} {
 		c := dial(t, n.nameServer(), remoting.EncodingJSON)
-		ask := func(r *remoting.Command) string {
+		query := func(r *remoting.Command) string {
 			r.Language, r.Version = test.language, test.version
 			return string(c.call(r).Body)
 		}
 		if test.lists {
-			ask(remoting.NewRequest(remoting.GetBrokerClusterInfo))
+			query(remoting.NewRequest(remoting.GetBrokerClusterInfo))
 		}
-		if route := ask(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "orders")); !strings.Contains(route, `"cluster":"`+test.want+`"`) {
+		if route := query(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "orders")); !strings.Contains(route, `"cluster":"`+test.want+`"`) {
 			t.Errorf("%s gets %s, want cluster %s", test.name, route, test.want)
 		}
 	}
@@ -199,15 +199,15 @@ func TestTopicsNamedAfterTheCluster(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
 	for name, queues := range map[string]int{"duolog": 16, "DefaultCluster": 16, "broker-a": 1} {
-		answer := c.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", name))
-		wantCode(t, answer, remoting.Success)
-		if want := fmt.Sprintf(`"perm":7,"readQueueNums":%d,`, queues); !strings.Contains(string(answer.Body), want) {
-			t.Errorf("the route of %s is %s", name, answer.Body)
+		response := c.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", name))
+		wantCode(t, response, remoting.Success)
+		if want := fmt.Sprintf(`"perm":7,"readQueueNums":%d,`, queues); !strings.Contains(string(response.Body), want) {
+			t.Errorf("the route of %s is %s", name, response.Body)
 		}
-		if answer = c.call(sendV2(name, int32(queues-1), "to "+name, "")); field(t, answer, "queueOffset") == "" {
+		if response = c.call(sendV2(name, int32(queues-1), "to "+name, "")); field(t, response, "queueOffset") == "" {
 			t.Errorf("a message to %s has no offset", name)
 		}
-		_, at, err := remoting.ParseOffsetMessageID(field(t, answer, "msgId"))
+		_, at, err := remoting.ParseOffsetMessageID(field(t, response, "msgId"))
 		must.OK(t, err)
 		got := c.call(remoting.NewRequest(remoting.ViewMessageByID).IntField("offset", at))
 		wantCode(t, got, remoting.Success)
@@ -224,9 +224,9 @@ func TestTopicsNamedAfterTheCluster(t *testing.T) {
 			t.Errorf("after the template %s there is %+v", name, made)
 		}
 	}
-	answer := c.call(remoting.NewRequest(remoting.GetAllTopicListFromNameServer))
-	if want := `{"brokerAddr":null,"topicList":["after-DefaultCluster","after-broker-a","after-duolog"]}`; string(answer.Body) != want {
-		t.Errorf("topics are %s", answer.Body)
+	response := c.call(remoting.NewRequest(remoting.GetAllTopicListFromNameServer))
+	if want := `{"brokerAddr":null,"topicList":["after-DefaultCluster","after-broker-a","after-duolog"]}`; string(response.Body) != want {
+		t.Errorf("topics are %s", response.Body)
 	}
 	for topic := range n.Image().Topics() {
 		if name, ok := topic.KafkaName(); ok && !strings.HasPrefix(name, "after-") {
@@ -238,14 +238,14 @@ func TestTopicsNamedAfterTheCluster(t *testing.T) {
 		t.Errorf("the cluster is %s", info.Body)
 	}
 	n.topic("duolog", 3) // a user topic takes precedence from here on
-	answer = c.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "duolog"))
-	if !strings.Contains(string(answer.Body), `"perm":6,"readQueueNums":3,`) {
-		t.Errorf("the route of a topic with the cluster's name is %s", answer.Body)
+	response = c.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "duolog"))
+	if !strings.Contains(string(response.Body), `"perm":6,"readQueueNums":3,`) {
+		t.Errorf("the route of a topic with the cluster's name is %s", response.Body)
 	}
 }
 
 // Reserved properties and server flags from a client are dropped, and other properties are kept.
-func TestForgedProperties(t *testing.T) {
+func TestReservedPropertiesAreDropped(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
 	c := dial(t, n.broker(), remoting.EncodingJSON)

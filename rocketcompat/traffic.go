@@ -101,12 +101,12 @@ func (f *Front) sampleTraffic() {
 		}
 		for _, group := range store.Groups() {
 			for _, p := range store.GroupOffsets(group) {
-				home, by := s.ID, amount{messages: int64(p.Offset)}
+				owner, by := s.ID, amount{messages: int64(p.Offset)}
 				if t, ok := img.TopicByID(image.UUID(p.Queue.Topic)); ok && int(p.Queue.Number) < len(t.Queues) {
-					home = t.Queues[p.Queue.Number].Shard
+					owner = t.Queues[p.Queue.Number].Shard
 				}
-				add(flow{shard: home, topic: image.UUID(p.Queue.Topic), group: group}, by)
-				add(flow{shard: home, group: everyGroup}, by)
+				add(flow{shard: owner, topic: image.UUID(p.Queue.Topic), group: group}, by)
+				add(flow{shard: owner, group: everyGroup}, by)
 			}
 		}
 	}

@@ -13,12 +13,12 @@ import (
 
 // endTransaction serves END_TRANSACTION (class EndTransactionProcessor). Clients send it one-way. rocketmq-client-go
 // does not set the one-way flag, but discards the response.
-func endTransaction(r *request) remoting.Answer {
+func endTransaction(r *request) remoting.Result {
 	fields := r.Reader()
 	e := &EndTransaction{
-		Via: r.via(), Broker: fields.OptionalString("bname"), Group: fields.String("producerGroup"),
+		Endpoint: r.endpoint(), Broker: fields.OptionalString("bname"), Group: fields.String("producerGroup"),
 		Number: fields.Int64("tranStateTableOffset"), Position: fields.Int64("commitLogOffset"), Decision: fields.Int32("commitOrRollback"),
-		Asked: fields.OptionalBool("fromTransactionCheck", false),
+		FromCheck: fields.OptionalBool("fromTransactionCheck", false),
 	}
 	if err := fields.Err(); err != nil {
 		return remoting.Reply(r.failure(err))
@@ -28,16 +28,16 @@ func endTransaction(r *request) remoting.Answer {
 
 // EndTransaction is a producer's decision about a prepared message.
 type EndTransaction struct {
-	Via    Endpoint
-	Broker string // "" from old clients
-	Group  string
+	Endpoint Endpoint
+	Broker   string // "" from old clients
+	Group    string
 	// Number and Position are the values that the producer received in the send response or in the transaction check.
 	Number   int64
 	Position int64
 	// Decision is a value under the SysTransactional mask, or 0 if the outcome is still unknown.
 	Decision int32
 	// FromCheck is set if the decision responds to a transaction check.
-	Asked bool
+	FromCheck bool
 }
 
 // decisions maps a producer's decisions to outcomes (class MessageSysFlag).
@@ -55,13 +55,13 @@ func (f *Front) EndTransaction(ctx context.Context, e *EndTransaction) error {
 		f.counters.undecided.Inc()
 		return nil
 	case !ok:
-		return refuse(remoting.InvalidParameter, "invalid commitOrRollback %d: use %d to commit, %d to roll back or 0 to wait",
+		return reject(remoting.InvalidParameter, "invalid commitOrRollback %d: use %d to commit, %d to roll back or 0 to wait",
 			e.Decision, remoting.SysTransactionCommit, remoting.SysTransactionRollback)
 	case !message.Position(e.Position).Valid():
-		return refuse(remoting.InvalidParameter, "commitLogOffset %d is not a valid message position", e.Position)
+		return reject(remoting.InvalidParameter, "commitLogOffset %d is not a valid message position", e.Position)
 	}
-	if e.Asked {
-		e.Via.Shard, e.Number = splitQuestionNumber(e.Number)
+	if e.FromCheck {
+		e.Endpoint.Shard, e.Number = splitCheckNumber(e.Number)
 	}
 	stores, err := f.preparedIn(e)
 	if err != nil {
@@ -78,7 +78,7 @@ func (f *Front) EndTransaction(ctx context.Context, e *EndTransaction) error {
 			level = slog.LevelInfo // leadership has moved; the next leader checks the transaction with its producer
 		}
 		f.log.Log(ctx, level, "failed to apply transaction decision", "group", clip(e.Group),
-			"position", message.Position(e.Position), "decision", outcome, "from_check", e.Asked, "reason", err)
+			"position", message.Position(e.Position), "decision", outcome, "from_check", e.FromCheck, "reason", err)
 	}
 	return err
 }
@@ -88,8 +88,8 @@ func (f *Front) EndTransaction(ctx context.Context, e *EndTransaction) error {
 func (f *Front) preparedIn(e *EndTransaction) ([]*rocketcore.Store, error) {
 	img := f.cluster.Image()
 	_, named := img.ShardByName(e.Broker)
-	if named || e.Via.Shard != image.NoShard {
-		shard, err := f.shard(img, e.Via, e.Broker)
+	if named || e.Endpoint.Shard != image.NoShard {
+		shard, err := f.shard(img, e.Endpoint, e.Broker)
 		if err != nil {
 			return nil, err
 		}
@@ -103,7 +103,7 @@ func (f *Front) preparedIn(e *EndTransaction) ([]*rocketcore.Store, error) {
 		}
 	}
 	if len(stores) == 0 {
-		return nil, refuse(remoting.ServiceNotAvailable, "this node leads no broker; refresh routes")
+		return nil, reject(remoting.ServiceNotAvailable, "this node leads no broker; refresh routes")
 	}
 	return stores, nil
 }
@@ -116,9 +116,9 @@ func endIn(ctx context.Context, store *rocketcore.Store, e *EndTransaction, outc
 	switch {
 	case err != nil: // already decided, or not yet applied here; Decide checks again
 	case h.Number != e.Number:
-		return refuse(remoting.SystemError, "tranStateTableOffset is %d, but the transactional message at %s has %d", e.Number, at, h.Number)
+		return reject(remoting.SystemError, "tranStateTableOffset is %d, but the transactional message at %s has %d", e.Number, at, h.Number)
 	case h.Group != e.Group:
-		return refuse(remoting.SystemError, "the transactional message at %s belongs to producer group %q, not %q", at, h.Group, clip(e.Group))
+		return reject(remoting.SystemError, "the transactional message at %s belongs to producer group %q, not %q", at, h.Group, clip(e.Group))
 	}
 	return store.Decide(ctx, at, outcome, message.Queue{})
 }
@@ -129,8 +129,8 @@ func (f *Front) topicOfPrepared(e *EndTransaction) (string, bool) {
 	if !at.Valid() {
 		return "", false
 	}
-	if e.Asked {
-		e.Via.Shard, e.Number = splitQuestionNumber(e.Number)
+	if e.FromCheck {
+		e.Endpoint.Shard, e.Number = splitCheckNumber(e.Number)
 	}
 	stores, err := f.preparedIn(e)
 	if err != nil {

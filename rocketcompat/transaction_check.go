@@ -20,7 +20,7 @@ import (
 const discardTopic = "TRANS_CHECK_MAX_TIME_TOPIC"
 
 // TransactionCheck requests the outcome of a prepared message's transaction from a producer (code 39).
-type Question struct {
+type TransactionCheck struct {
 	Message Delivered // with its destination topic and queue; its offset is its number
 	Broker  string
 	Shard   image.ShardID
@@ -31,25 +31,27 @@ const shardShift = 40
 
 // Number returns the value that the producer must echo: the prepared message's number combined with its shard. Old
 // clients name no broker and respond on the connection that received the check, which may belong to another shard.
-func (q *Question) Number() int64 { return int64(q.Shard)<<shardShift | int64(q.Message.Offset) }
+func (q *TransactionCheck) Number() int64 {
+	return int64(q.Shard)<<shardShift | int64(q.Message.Offset)
+}
 
 // splitCheckNumber splits the result of Number into the shard and the message's number.
-func splitQuestionNumber(number int64) (image.ShardID, int64) {
+func splitCheckNumber(number int64) (image.ShardID, int64) {
 	return image.ShardID(number >> shardShift), number & (1<<shardShift - 1)
 }
 
 // checkShard returns the shard encoded in a check's number.
-func askedShard(number int64) image.ShardID {
-	shard, _ := splitQuestionNumber(number)
+func checkShard(number int64) image.ShardID {
+	shard, _ := splitCheckNumber(number)
 	return shard
 }
 
 // maxChecksPerRound limits the checks per round and shard. The rest are sent in the next round.
-const maxQuestions = 4096
+const maxChecksPerRound = 4096
 
 // runTransactionChecks is the goroutine that checks messages that have been undecided for too long. Timeouts are
 // measured by the shard's clock; the ticker only triggers a scan.
-func (f *Front) askProducers() {
+func (f *Front) runTransactionChecks() {
 	defer f.stopped.Done()
 	ticker := time.NewTicker(f.options().transactionTick())
 	defer ticker.Stop()
@@ -87,7 +89,7 @@ func (f *Front) checkPrepared(ctx context.Context) {
 		if !ok || !f.leads(s) {
 			continue
 		}
-		due, age := store.DueChecks(f.options().TransactionInterval, maxQuestions)
+		due, age := store.DueChecks(f.options().TransactionInterval, maxChecksPerRound)
 		oldest = max(oldest, age)
 		if len(due) == 0 {
 			continue
@@ -112,7 +114,7 @@ func (f *Front) checkDue(ctx context.Context, img *image.Image, s *image.Shard, 
 	}
 	counted, err := store.CheckPrepared(ctx, due)
 	for _, h := range counted {
-		f.ask(img, s, store, h)
+		f.sendCheck(img, s, store, h)
 	}
 	return err
 }
@@ -130,7 +132,7 @@ func (f *Front) discard(ctx context.Context, s *image.Shard, store *rocketcore.S
 	}
 	on := t.OnShard(s.ID)
 	if len(on) == 0 {
-		return refuse(remoting.ServiceNotAvailable, "topic %q has no queue on broker %q", discardTopic, s.Name)
+		return reject(remoting.ServiceNotAvailable, "topic %q has no queue on broker %q", discardTopic, s.Name)
 	}
 	to := message.Queue{Topic: message.TopicID(t.ID), Number: on[0]}
 	for _, h := range due {
@@ -150,10 +152,10 @@ func (f *Front) discard(ctx context.Context, s *image.Shard, store *rocketcore.S
 }
 
 // sendCheck sends a check to one connected producer of the group, rotating among them.
-func (f *Front) ask(img *image.Image, s *image.Shard, store *rocketcore.Store, h rocketcore.PreparedMessage) {
+func (f *Front) sendCheck(img *image.Image, s *image.Shard, store *rocketcore.Store, h rocketcore.PreparedMessage) {
 	sessions := f.clients.producersOf(h.Group, f.writersOf(img, image.UUID(h.Key.Topic)))
 	if len(sessions) == 0 {
-		f.counters.unheard.Inc()
+		f.counters.checksUnsent.Inc()
 		f.log.Debug("transaction check skipped: no producer of the group is connected", "group", h.Group, "position", h.Position)
 		return
 	}
@@ -170,13 +172,13 @@ func (f *Front) ask(img *image.Image, s *image.Shard, store *rocketcore.Store, h
 	setProperty(&d.Message, propertyRealQueue, strconv.Itoa(int(d.QueueID)))
 	d.FitProperties(remoting.MaxPropertiesBytes - f.deliveryBytes())
 	for i := range sessions {
-		err = sessions[(h.Checks-1+i)%len(sessions)].AskTransaction(&Question{Message: d, Broker: s.Name, Shard: s.ID})
+		err = sessions[(h.Checks-1+i)%len(sessions)].CheckTransaction(&TransactionCheck{Message: d, Broker: s.Name, Shard: s.ID})
 		if err == nil {
-			f.counters.asked.Inc()
+			f.counters.checks.Inc()
 			return
 		}
 	}
-	f.counters.unheard.Inc()
+	f.counters.checksUnsent.Inc()
 	f.log.Warn("failed to send transaction check to any producer", "group", h.Group, "position", h.Position, "err", err)
 }
 
@@ -227,28 +229,28 @@ func firstMessage(store *rocketcore.Store, found *rocketcore.Found) (message.Mes
 }
 
 // CheckTransaction sends a check to a producer, which responds with END_TRANSACTION on the same connection.
-func (s *session) AskTransaction(q *Question) error {
-	ask, err := s.front.question(q, s.host())
+func (s *session) CheckTransaction(q *TransactionCheck) error {
+	check, err := s.front.checkRequest(q, s.host())
 	if err != nil {
 		return err
 	}
-	return s.conn.Push(ask)
+	return s.conn.Push(check)
 }
 
 // checkRequest builds CHECK_TRANSACTION_STATE (classes Broker2Client, CheckTransactionStateRequestHeader). host is this
 // node's address as seen by the producer.
-func (f *Front) question(q *Question, host netip.AddrPort) (*remoting.Command, error) {
+func (f *Front) checkRequest(q *TransactionCheck, host netip.AddrPort) (*remoting.Command, error) {
 	body, err := f.encodeMessages([]Delivered{q.Message}, host)
 	if err != nil {
 		return nil, err
 	}
 	id := q.Message.UniqKey()
-	ask := remoting.NewRequest(remoting.CheckTransactionState).Field("topic", q.Message.Topic).
+	check := remoting.NewRequest(remoting.CheckTransactionState).Field("topic", q.Message.Topic).
 		IntField("tranStateTableOffset", q.Number()).IntField("commitLogOffset", int64(q.Message.Position)).
 		Field("msgId", id).Field("transactionId", id).
 		Field("offsetMsgId", remoting.OffsetMessageID(host, int64(q.Message.Position))).Field("bname", q.Broker)
-	ask.Body = body
-	return ask, nil
+	check.Body = body
+	return check, nil
 }
 
 // host returns this node's address as seen by the client.

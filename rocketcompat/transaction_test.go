@@ -19,21 +19,21 @@ const preparedProperties = "TRAN_MSG\x01true\x02PGROUP\x01pg\x02UNIQ_KEY\x01U1\x
 // prepare sends a half message and returns the response.
 func (c *testClient) prepare(topic, body string) *remoting.Command {
 	c.t.Helper()
-	answer := c.call(sendV2(topic, 0, body, preparedProperties))
-	wantCode(c.t, answer, remoting.Success)
-	return answer
+	response := c.call(sendV2(topic, 0, body, preparedProperties))
+	wantCode(c.t, response, remoting.Success)
+	return response
 }
 
 // end builds the END_TRANSACTION request for the half message in a send response or a transaction check.
-func end(t testing.TB, heard *remoting.Command, decision int32, changes ...remoting.Field) *remoting.Command {
+func end(t testing.TB, received *remoting.Command, decision int32, changes ...remoting.Field) *remoting.Command {
 	t.Helper()
 	number, position := "", ""
-	if id, ok := heard.Fields.Get("commitLogOffset"); ok {
-		number, position = field(t, heard, "tranStateTableOffset"), id
+	if id, ok := received.Fields.Get("commitLogOffset"); ok {
+		number, position = field(t, received, "tranStateTableOffset"), id
 	} else {
-		_, at, err := remoting.ParseOffsetMessageID(field(t, heard, "msgId"))
+		_, at, err := remoting.ParseOffsetMessageID(field(t, received, "msgId"))
 		must.OK(t, err)
-		number, position = field(t, heard, "queueOffset"), strconv.FormatInt(at, 10)
+		number, position = field(t, received, "queueOffset"), strconv.FormatInt(at, 10)
 	}
 	r := remoting.NewRequest(remoting.EndTransaction).Field("producerGroup", "pg").Field("tranStateTableOffset", number).
 		Field("commitLogOffset", position).IntField("commitOrRollback", int64(decision)).Field("fromTransactionCheck", "false").
@@ -87,9 +87,9 @@ func TestHalfMessage(t *testing.T) {
 		wantCode(t, c.call(end(t, second, remoting.SysTransactionCommit)), remoting.Success)
 		wantCode(t, c.call(end(t, first, remoting.SysTransactionRollback)), remoting.Success)
 		for decided, other := range map[*remoting.Command]int32{first: remoting.SysTransactionCommit, second: remoting.SysTransactionRollback} {
-			answer := c.call(end(t, decided, other))
-			if wantCode(t, answer, remoting.SystemError); !strings.Contains(answer.Remark, "already decided") {
-				t.Errorf("remark %q", answer.Remark)
+			response := c.call(end(t, decided, other))
+			if wantCode(t, response, remoting.SystemError); !strings.Contains(response.Remark, "already decided") {
+				t.Errorf("remark %q", response.Remark)
 			}
 		}
 		if got := pulledFrom(t, c, "T", 0); len(got) != 2 {
@@ -99,7 +99,7 @@ func TestHalfMessage(t *testing.T) {
 	}
 }
 
-func TestHalfMessageRefusals(t *testing.T) {
+func TestHalfMessageRejections(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
 	c := dial(t, n.broker(), remoting.EncodingBinary)
@@ -127,9 +127,9 @@ func TestHalfMessageRefusals(t *testing.T) {
 		"batch":            {batch, remoting.MessageIllegal, "a batch cannot contain transactional messages"},
 		"asked of us":      {remoting.NewRequest(remoting.CheckTransactionState), remoting.RequestCodeNotSupported, "producers"},
 	} {
-		answer := c.call(c2.request)
-		if wantCode(t, answer, c2.code); !strings.Contains(answer.Remark, c2.remark) {
-			t.Errorf("%s: remark %q", name, answer.Remark)
+		response := c.call(c2.request)
+		if wantCode(t, response, c2.code); !strings.Contains(response.Remark, c2.remark) {
+			t.Errorf("%s: remark %q", name, response.Remark)
 		}
 	}
 	wantCode(t, c.call(pullRequest("T", 0, 0)), remoting.PullNotFound)
@@ -161,7 +161,7 @@ func (c *testClient) heartbeatOf(id string) {
 }
 
 // TestProducerIsChecked checks that transaction checks continue until the producer decides, across a node restart.
-func TestProducerIsAsked(t *testing.T) {
+func TestProducerIsChecked(t *testing.T) {
 	fs := vfs.NewMemory()
 	options := func(o *Options) {
 		o.TransactionTimeout, o.TransactionInterval, o.TransactionChecks = 20*time.Millisecond, 30*time.Millisecond, 1000
@@ -173,18 +173,18 @@ func TestProducerIsAsked(t *testing.T) {
 	c := dial(t, n.broker(), remoting.EncodingJSON)
 	c.heartbeatOf("p@1")
 	for range 2 {
-		ask := c.awaitPush()
-		if remoting.RequestCode(ask.Code) != remoting.CheckTransactionState || !ask.IsOneWay() {
-			t.Fatalf("the server asks %+v", ask)
+		check := c.awaitPush()
+		if remoting.RequestCode(check.Code) != remoting.CheckTransactionState || !check.IsOneWay() {
+			t.Fatalf("the server asks %+v", check)
 		}
 		for name, want := range map[string]string{
 			"topic": "T", "msgId": "U1", "transactionId": "U1", "bname": "broker-a", "offsetMsgId": field(t, half, "msgId"), "tranStateTableOffset": "0",
 		} {
-			if got := field(t, ask, name); got != want {
+			if got := field(t, check, name); got != want {
 				t.Errorf("field %s is %q, want %q", name, got, want)
 			}
 		}
-		m, rest, err := remoting.DecodeMessage(ask.Body)
+		m, rest, err := remoting.DecodeMessage(check.Body)
 		if err != nil || len(rest) != 0 || m.Topic != "T" || m.QueueID != 0 || string(m.Body) != "asked about" || m.SysFlag&remoting.SysTransactional != 0 {
 			t.Fatalf("the question brings %+v, %v", m, err)
 		}
@@ -195,7 +195,7 @@ func TestProducerIsAsked(t *testing.T) {
 		if times, err := strconv.Atoi(property(m.Properties, "TRANSACTION_CHECK_TIMES")); err != nil || times < 1 {
 			t.Errorf("it was asked %d times, %v", times, err)
 		}
-		wantCode(t, c.call(end(t, ask, 0)), remoting.Success) // outcome still unknown
+		wantCode(t, c.call(end(t, check, 0)), remoting.Success) // outcome still unknown
 	}
 	n.close()
 	checks := 0
@@ -203,11 +203,11 @@ func TestProducerIsAsked(t *testing.T) {
 		n = openNode(t, fs, options)
 		c = dial(t, n.broker(), remoting.EncodingJSON)
 		c.heartbeatOf("p@2")
-		ask := c.awaitPush()
-		m, _, err := remoting.DecodeMessage(ask.Body)
+		check := c.awaitPush()
+		m, _, err := remoting.DecodeMessage(check.Body)
 		must.OK(t, err)
 		checks, _ = strconv.Atoi(property(m.Properties, "TRANSACTION_CHECK_TIMES"))
-		wantCode(t, c.call(end(t, ask, remoting.SysTransactionCommit, remoting.Field{Name: "fromTransactionCheck", Value: "true"})), remoting.Success)
+		wantCode(t, c.call(end(t, check, remoting.SysTransactionCommit, remoting.Field{Name: "fromTransactionCheck", Value: "true"})), remoting.Success)
 	}()
 	if checks < 3 {
 		t.Errorf("after the restart this is check %d", checks)
@@ -232,14 +232,14 @@ func TestUndecidedMessageIsDiscarded(t *testing.T) {
 	if p := got.Properties; property(p, "REAL_TOPIC") != "T" || property(p, "REAL_QID") != "0" || property(p, "UNIQ_KEY") != "U1" {
 		t.Errorf("its properties are %q", p)
 	}
-	if answer := c.call(end(t, half, remoting.SysTransactionCommit)); !strings.Contains(answer.Remark, "discard") {
-		t.Errorf("a late commit is answered with %d %q", answer.Code, answer.Remark)
+	if response := c.call(end(t, half, remoting.SysTransactionCommit)); !strings.Contains(response.Remark, "discard") {
+		t.Errorf("a late commit is answered with %d %q", response.Code, response.Remark)
 	}
 	wantCode(t, c.call(pullRequest("T", 0, 0)), remoting.PullNotFound)
 }
 
 // TestDiscardedMessageIsCheckedAgain checks that an operator can resume the checks of a discarded message.
-func TestADiscardedMessageIsAskedAboutAgain(t *testing.T) {
+func TestDiscardedMessageIsCheckedAgain(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), func(o *Options) {
 		o.TransactionTimeout, o.TransactionInterval, o.TransactionChecks = 10*time.Millisecond, 10*time.Millisecond, 1
 	})
@@ -259,18 +259,18 @@ func TestADiscardedMessageIsAskedAboutAgain(t *testing.T) {
 			Field("msgId", remoting.OffsetMessageID(host, position))
 	}
 	wantCode(t, c.call(resume(discarded.PhysicalOffset)), remoting.Success)
-	ask := producer.awaitPush()
-	m, _, err := remoting.DecodeMessage(ask.Body)
-	if err != nil || remoting.RequestCode(ask.Code) != remoting.CheckTransactionState || m.Topic != "T" || string(m.Body) != "forgotten" {
-		t.Fatalf("the producer is asked %+v about %+v, %v", ask, m, err)
+	check := producer.awaitPush()
+	m, _, err := remoting.DecodeMessage(check.Body)
+	if err != nil || remoting.RequestCode(check.Code) != remoting.CheckTransactionState || m.Topic != "T" || string(m.Body) != "forgotten" {
+		t.Fatalf("the producer is asked %+v about %+v, %v", check, m, err)
 	}
-	wantCode(t, producer.call(end(t, ask, remoting.SysTransactionCommit, remoting.Field{Name: "fromTransactionCheck", Value: "true"})), remoting.Success)
+	wantCode(t, producer.call(end(t, check, remoting.SysTransactionCommit, remoting.Field{Name: "fromTransactionCheck", Value: "true"})), remoting.Success)
 	got := pulledFrom(t, c, "T", 0)
 	if len(got) != 1 || string(got[0].Body) != "forgotten" || property(got[0].Properties, "UNIQ_KEY") != "U1" || property(got[0].Properties, "TAGS") != "paid" {
 		t.Errorf("the queue shows %+v", got)
 	}
-	if answer := c.call(resume(got[0].PhysicalOffset)); remoting.ResponseCode(answer.Code) != remoting.SystemError || !strings.Contains(answer.Remark, "discarded") {
-		t.Errorf("a message that was never discarded is answered with %d %q", answer.Code, answer.Remark)
+	if response := c.call(resume(got[0].PhysicalOffset)); remoting.ResponseCode(response.Code) != remoting.SystemError || !strings.Contains(response.Remark, "discarded") {
+		t.Errorf("a message that was never discarded is answered with %d %q", response.Code, response.Remark)
 	}
 }
 
@@ -278,12 +278,12 @@ func TestADiscardedMessageIsAskedAboutAgain(t *testing.T) {
 func (c *testClient) awaitDiscarded() remoting.Message {
 	c.t.Helper()
 	suspend := []remoting.Field{{Name: "sysFlag", Value: "6"}, {Name: "suspendTimeoutMillis", Value: "20000"}}
-	answer := c.call(pullRequest(discardTopic, 0, 0, suspend...))
-	for remoting.ResponseCode(answer.Code) == remoting.TopicNotExist { // the topic is created by the first discard
+	response := c.call(pullRequest(discardTopic, 0, 0, suspend...))
+	for remoting.ResponseCode(response.Code) == remoting.TopicNotExist { // the topic is created by the first discard
 		runtime.Gosched()
-		answer = c.call(pullRequest(discardTopic, 0, 0, suspend...))
+		response = c.call(pullRequest(discardTopic, 0, 0, suspend...))
 	}
-	got := messages(c.t, answer)
+	got := messages(c.t, response)
 	if len(got) != 1 {
 		c.t.Fatalf("the topic shows %+v", got)
 	}
@@ -292,8 +292,8 @@ func (c *testClient) awaitDiscarded() remoting.Message {
 
 // TestTooManyHalfMessages checks the error for a shard that has reached its limit of half messages.
 func TestTooManyHalfMessages(t *testing.T) {
-	code, sentence := Explain(&rocketcore.TooManyPreparedError{Limit: 5})
-	if code != remoting.SystemBusy || !strings.Contains(sentence, "5 undecided transactional messages") || !strings.Contains(sentence, "rocketmq.transaction.pending.max") {
-		t.Errorf("%v %q", code, sentence)
+	code, text := Explain(&rocketcore.TooManyPreparedError{Limit: 5})
+	if code != remoting.SystemBusy || !strings.Contains(text, "5 undecided transactional messages") || !strings.Contains(text, "rocketmq.transaction.pending.max") {
+		t.Errorf("%v %q", code, text)
 	}
 }

@@ -40,8 +40,8 @@ type Acquisition struct {
 	Whole   bool
 	// MaxDeliveries is the delivery limit, at least 1. A record that reaches it is reported in Acquired.Exhausted or,
 	// with Drop, acknowledged.
-	Times int
-	Drop  bool
+	MaxDeliveries int
+	Drop          bool
 	// Limit is the maximum number of the group's in-flight or waiting records in the queue.
 	Limit int
 	// Uncommitted acquires all records, regardless of the outcome of their transactions.
@@ -80,34 +80,34 @@ type Choice uint8
 
 // Values of Choice.
 const (
-	Take     Choice = iota // acquire the record
-	PassOver               // skip the record
-	Full                   // the response is full: stop
+	Take Choice = iota // acquire the record
+	Skip               // skip the record
+	Full               // the response is full: stop
 )
 
 // Acquired is the result of an Acquisition.
 type Acquired struct {
-	Records []state.LentRecord // leased to the member
-	Until   int64              // lease expiry, by Store.Now
+	Records []state.LeasedRecord // leased to the member
+	Until   int64                // lease expiry, by Store.Now
 	// Acknowledged is the offset below which all records are acknowledged: the group's committed offset in the queue.
-	Settled message.Offset
+	Acknowledged message.Offset
 	// Exhausted lists records that reached the delivery limit or were rejected. The caller must move (MoveLeased) or
 	// acknowledge them.
-	Spent []SpentRecord
+	Exhausted []ExhaustedRecord
 	// Left is the approximate number of records after those that were scanned.
 	Left int64
 }
 
 // ExhaustedRecord is a record that must not be delivered again.
-type SpentRecord struct {
-	Offset   message.Offset
-	Times    int // deliveries so far
-	Rejected bool
+type ExhaustedRecord struct {
+	Offset        message.Offset
+	DeliveryCount int // deliveries so far
+	Rejected      bool
 }
 
 // PendingAcquisition is an acquisition in progress. No other acquisition of the group in the queue starts until Wait
 // has returned.
-type Acquiring struct {
+type PendingAcquisition struct {
 	ticket  *raftlog.Ticket // nil if there is nothing to acquire
 	out     Acquired
 	release func()
@@ -116,14 +116,14 @@ type Acquiring struct {
 }
 
 // Acquire starts an acquisition. Errors: ErrBusy, the errors of Read, and ctx's error; Wait returns the log's errors.
-func (s *Store) Acquire(ctx context.Context, a *Acquisition) (*Acquiring, error) {
+func (s *Store) Acquire(ctx context.Context, a *Acquisition) (*PendingAcquisition, error) {
 	release, err := s.acquiring.enter(ctx, state.OffsetKey{Group: a.Group, Queue: a.Queue}, a.Try)
 	if err != nil {
 		return nil, err
 	}
-	g := gathering{store: s, ctx: ctx, Acquisition: a, cmd: state.Acquire{
+	g := collector{store: s, ctx: ctx, Acquisition: a, cmd: state.Acquire{
 		Group: a.Group, Queue: a.Queue, Holder: a.Holder, For: a.For.Milliseconds(), Attempt: a.Attempt, Ordered: a.Ordered,
-		Times: uint32(min(max(a.Times, 1), math.MaxInt32)), Limit: uint32(a.limit()),
+		MaxDeliveries: uint32(min(max(a.MaxDeliveries, 1), math.MaxInt32)), Limit: uint32(a.limit()),
 	}}
 	if err := g.gather(); err != nil {
 		release()
@@ -131,39 +131,39 @@ func (s *Store) Acquire(ctx context.Context, a *Acquisition) (*Acquiring, error)
 	}
 	if g.cmd.To == g.cmd.From && len(g.cmd.Again) == 0 && len(g.cmd.Gone) == 0 {
 		release()
-		return &Acquiring{out: g.out}, nil
+		return &PendingAcquisition{out: g.out}, nil
 	}
 	name := holderName{key: state.OffsetKey{Group: a.Group, Queue: a.Queue}, holder: a.Holder, member: a.Member}
-	return &Acquiring{ticket: s.propose(state.Propose(&g.cmd)), out: g.out, release: release, store: s, name: name}, nil
+	return &PendingAcquisition{ticket: s.propose(state.Propose(&g.cmd)), out: g.out, release: release, store: s, name: name}, nil
 }
 
 // Proposed reports whether any records are to be acquired or skipped. If not, Wait returns immediately.
-func (p *Acquiring) Proposed() bool { return p.ticket != nil }
+func (p *PendingAcquisition) Proposed() bool { return p.ticket != nil }
 
 // Wait returns the result and must be called. If ctx is done first, the records may still be leased until the leases
 // expire.
-func (p *Acquiring) Wait(ctx context.Context) (Acquired, error) {
+func (p *PendingAcquisition) Wait(ctx context.Context) (Acquired, error) {
 	if p.ticket == nil {
 		return p.out, nil
 	}
 	defer p.release()
-	answer, err := p.ticket.Wait(ctx)
+	result, err := p.ticket.Wait(ctx)
 	if err != nil {
 		return Acquired{}, fromLog(err)
 	}
-	lent, ok := answer.(*state.Acquired)
+	acquired, ok := result.(*state.Acquired)
 	if !ok {
-		return Acquired{}, fmt.Errorf("unexpected result type %T: %w", answer, ErrFailed)
+		return Acquired{}, fmt.Errorf("unexpected result type %T: %w", result, ErrFailed)
 	}
-	p.out.Records, p.out.Until, p.out.Settled = lent.Records, lent.Until, lent.Settled
-	if p.name.records = lent.Records; len(lent.Records) > 0 {
+	p.out.Records, p.out.Until, p.out.Acknowledged = acquired.Records, acquired.Until, acquired.Acknowledged
+	if p.name.records = acquired.Records; len(acquired.Records) > 0 {
 		p.store.nameHolder(p.name)
 	}
 	return p.out, nil
 }
 
 // collector selects the records for an acquisition.
-type gathering struct {
+type collector struct {
 	*Acquisition
 	store *Store
 	ctx   context.Context
@@ -181,32 +181,32 @@ const (
 )
 
 // redelivery is a previously delivered record that is available again.
-type lentBefore struct {
-	at       message.Offset
-	times    int
-	spent    bool
-	rejected bool
+type redelivery struct {
+	at            message.Offset
+	deliveryCount int
+	exhausted     bool
+	rejected      bool
 }
 
-func (g *gathering) gather() error {
-	again, fresh := g.lentBefore()
+func (g *collector) gather() error {
+	again, fresh := g.redeliveries()
 	for _, l := range again {
 		if g.full {
 			break
 		}
-		if err := g.look(l); err != nil {
+		if err := g.readAgain(l); err != nil {
 			return err
 		}
 	}
 	if !fresh || g.full || g.taken >= g.Records {
 		return nil
 	}
-	return g.goOn()
+	return g.readNew()
 }
 
 // redeliveries lists the records that are available again, and reports whether new records may be acquired too. It also
 // sets the first offset that was never delivered.
-func (g *gathering) lentBefore() (again []lentBefore, fresh bool) {
+func (g *collector) redeliveries() (again []redelivery, fresh bool) {
 	m := g.store.machine
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -216,14 +216,14 @@ func (g *gathering) lentBefore() (again []lentBefore, fresh bool) {
 		return nil, true
 	}
 	now, leases := g.store.Now(), &m.state.Leases
-	g.cmd.From, g.cmd.To, g.out.Settled = q.Next, q.Next, leases.Settled(q)
+	g.cmd.From, g.cmd.To, g.out.Acknowledged = q.Next, q.Next, leases.Acknowledged(q)
 	add := func(at message.Offset, l *state.Lease) {
-		again = append(again, lentBefore{at, int(l.Count), l.Free(now) && (l.Rejected || l.Count >= g.cmd.Times), l.Rejected})
+		again = append(again, redelivery{at, int(l.Count), l.Free(now) && (l.Rejected || l.Count >= g.cmd.MaxDeliveries), l.Rejected})
 	}
 	if g.Attempt != 0 && (g.Ordered || g.Attempt == q.Attempt) {
 		for at, l := range leases.Of(q) {
-			if l.LentBy(g.Attempt, now) {
-				again = append(again, lentBefore{at: at, times: int(l.Count) - 1}) // a retry is not a new delivery
+			if l.HeldBy(g.Attempt, now) {
+				again = append(again, redelivery{at: at, deliveryCount: int(l.Count) - 1}) // a retry is not a new delivery
 			}
 		}
 		if len(again) > 0 {
@@ -252,7 +252,7 @@ func (g *gathering) lentBefore() (again []lentBefore, fresh bool) {
 }
 
 // readAgain reads a previously delivered record.
-func (g *gathering) look(l lentBefore) error {
+func (g *collector) readAgain(l redelivery) error {
 	got, err := g.store.Read(g.Queue, l.at, ReadOptions{MaxBytes: acquireStepBytes, MinOne: true, MaxRecords: 1, Records: !g.Batches, Isolation: g.isolation()})
 	defer got.Release()
 	if err != nil && !errors.Is(err, ErrOffsetOutOfRange) {
@@ -265,15 +265,15 @@ func (g *gathering) look(l lentBefore) error {
 			if f.offset(r) != l.at {
 				return false
 			}
-			if found = true; l.spent {
-				g.spent(l)
+			if found = true; l.exhausted {
+				g.addExhausted(l)
 				return false
 			}
-			switch g.Take(f, r, attributes, l.at, l.times) {
+			switch g.Take(f, r, attributes, l.at, l.deliveryCount) {
 			case Take:
 				g.cmd.Again = state.AppendOffset(g.cmd.Again, l.at)
-				g.took()
-			case PassOver:
+				g.countTaken()
+			case Skip:
 				g.cmd.Gone = state.AppendOffset(g.cmd.Gone, l.at)
 			case Full:
 				g.full = true
@@ -290,15 +290,15 @@ func (g *gathering) look(l lentBefore) error {
 	return nil
 }
 
-func (g *gathering) spent(l lentBefore) {
+func (g *collector) addExhausted(l redelivery) {
 	if g.Drop {
 		g.cmd.Gone = state.AppendOffset(g.cmd.Gone, l.at)
 		return
 	}
-	g.out.Spent = append(g.out.Spent, SpentRecord{l.at, l.times, l.rejected})
+	g.out.Exhausted = append(g.out.Exhausted, ExhaustedRecord{l.at, l.deliveryCount, l.rejected})
 }
 
-func (g *gathering) took() {
+func (g *collector) countTaken() {
 	g.taken++
 	g.full = g.taken >= state.MaxAcquired || g.taken >= g.Records && !g.Whole
 }
@@ -312,13 +312,13 @@ func (a *Acquisition) isolation() Isolation {
 }
 
 // readNew reads records that were never delivered.
-func (g *gathering) goOn() error {
+func (g *collector) readNew() error {
 	b, err := g.store.Bounds(g.Queue)
 	if err != nil {
 		return err
 	}
 	g.cmd.From = max(g.cmd.From, b.Start)
-	room := g.limit() - g.store.leases(g.Group, g.Queue)
+	capacity := g.limit() - g.store.leases(g.Group, g.Queue)
 	end := b.Stable
 	if g.Uncommitted {
 		end = b.End
@@ -334,7 +334,7 @@ func (g *gathering) goOn() error {
 		if err != nil || got.Next == at {
 			break
 		}
-		at, err = g.takeNew(&got, at, &room)
+		at, err = g.takeNew(&got, at, &capacity)
 		for i := range got.Batches {
 			scanned += got.Batches[i].Size
 		}
@@ -348,7 +348,7 @@ func (g *gathering) goOn() error {
 }
 
 // takeNew takes the matching records of some batches and returns the next offset to read.
-func (g *gathering) takeNew(got *ReadResult, from message.Offset, room *int) (next message.Offset, err error) {
+func (g *collector) takeNew(got *ReadResult, from message.Offset, capacity *int) (next message.Offset, err error) {
 	next = got.Next
 	for i := range got.Batches {
 		f := &got.Batches[i]
@@ -357,14 +357,14 @@ func (g *gathering) takeNew(got *ReadResult, from message.Offset, room *int) (ne
 		}
 		err := g.store.EachMessage(g.ctx, f, from, func(r *message.Record, attributes *message.Attributes) bool {
 			at := f.offset(r)
-			if *room <= 0 {
+			if *capacity <= 0 {
 				next, g.full = at, true
 				return false
 			}
 			key := g.orderKey(r)
 			if g.held.Has(key) {
 				g.addNew(at, state.NewKey{Key: key, Waits: true})
-				*room--
+				*capacity--
 				if g.full = key == 0; g.full { // nothing overtakes a record without a message group
 					next = at + 1
 				}
@@ -373,8 +373,8 @@ func (g *gathering) takeNew(got *ReadResult, from message.Offset, room *int) (ne
 			switch g.Take(f, r, attributes, at, 0) {
 			case Take:
 				g.addNew(at, state.NewKey{Key: key})
-				*room--
-				if g.took(); g.full {
+				*capacity--
+				if g.countTaken(); g.full {
 					next = at + 1
 				}
 			case Full:
@@ -392,7 +392,7 @@ func (g *gathering) takeNew(got *ReadResult, from message.Offset, room *int) (ne
 	return next, nil
 }
 
-func (g *gathering) orderKey(r *message.Record) state.OrderKey {
+func (g *collector) orderKey(r *message.Record) state.OrderKey {
 	if !g.ByMessageGroup {
 		return 0
 	}
@@ -403,7 +403,7 @@ func (g *gathering) orderKey(r *message.Record) state.OrderKey {
 	return state.OrderKey(max(crc32c.Sum(group), 1))
 }
 
-func (g *gathering) addNew(at message.Offset, key state.NewKey) {
+func (g *collector) addNew(at message.Offset, key state.NewKey) {
 	g.cmd.New = state.AppendOffset(g.cmd.New, at)
 	if g.ByMessageGroup {
 		g.cmd.Keys = append(g.cmd.Keys, key)

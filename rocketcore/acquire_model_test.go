@@ -16,41 +16,41 @@ import (
 
 // leaseModel leases records of a queue to group members on three replicas, and tracks the expected state of each
 // record.
-type library struct {
-	t      *testing.T
-	rng    *rand.Rand
-	net    *network
-	disks  map[raftlog.ReplicaID]*vfs.Fault
-	clock  *skipClock
-	queue  message.Queue
-	dead   message.Queue // dead-letter queue
-	end    message.Offset
-	keys   map[message.Offset]string // message groups
-	groups []*readers
-	holder uint64
-	wrong  []string // violations found
-	counts struct{ again, late, dead, repeated, overtook int }
+type leaseModel struct {
+	t          *testing.T
+	rng        *rand.Rand
+	net        *network
+	disks      map[raftlog.ReplicaID]*vfs.Fault
+	clock      *skipClock
+	queue      message.Queue
+	dead       message.Queue // dead-letter queue
+	end        message.Offset
+	keys       map[message.Offset]string // message groups
+	groups     []*modelGroup
+	holder     uint64
+	violations []string // violations found
+	counts     struct{ again, late, dead, repeated, overtook int }
 }
 
 // modelGroup is a group and the expected state of its records.
-type readers struct {
+type modelGroup struct {
 	name    string
 	ordered bool
 	byGroup bool // ordered per message group
-	records map[message.Offset]*lentRecord
+	records map[message.Offset]*modelLease
 	moved   int
 }
 
 // modelLease is the expected state of a leased record.
-type lentRecord struct {
-	holder  uint64 // 0 if not held
-	times   int
-	settled bool
-	spent   bool  // rejected
-	until   int64 // lease expiry, log time
+type modelLease struct {
+	holder     uint64 // 0 if not held
+	deliveries int
+	acked      bool
+	rejected   bool  // rejected
+	until      int64 // lease expiry, log time
 }
 
-const maxTimes = 4 // delivery limit
+const maxModelDeliveries = 4 // delivery limit
 
 // TestLeaseModel runs random histories of consumers that acknowledge, fail, hang and extend leases, with clock jumps,
 // restarts, power losses and leader changes. An acknowledged or held record must not be redelivered. An expired one
@@ -60,10 +60,10 @@ func TestLeaseModel(t *testing.T) {
 	for seed := range uint64(10) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				l := newLibrary(t, seed, InjectedFaults{})
+				l := newLeaseModel(t, seed, InjectedFaults{})
 				l.run(600)
-				if len(l.wrong) > 0 {
-					t.Error(l.wrong[0])
+				if len(l.violations) > 0 {
+					t.Error(l.violations[0])
 				}
 				again, late, dead, repeated = again+l.counts.again, late+l.counts.late, dead+l.counts.dead, repeated+l.counts.repeated
 				overtook += l.counts.overtook
@@ -79,14 +79,14 @@ func TestLeaseModel(t *testing.T) {
 }
 
 // TestLeaseModelDetectsFaults injects faults and expects the model to detect each one.
-func TestLeaseModelNotices(t *testing.T) {
+func TestLeaseModelDetectsFaults(t *testing.T) {
 	for name, breaks := range map[string]InjectedFaults{
-		"lent twice": {LendTwice: true}, "settled and lent": {ForgetAccepted: true}, "not counted": {Uncounted: true}, "dropped": {DropLapsed: true},
+		"lent twice": {LeaseTwice: true}, "settled and lent": {ForgetAccepted: true}, "not counted": {Uncounted: true}, "dropped": {DropLapsed: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				l := newLibrary(t, 1, breaks)
-				if l.run(300); len(l.wrong) == 0 {
+				l := newLeaseModel(t, 1, breaks)
+				if l.run(300); len(l.violations) == 0 {
 					t.Error("the model has noticed nothing")
 				}
 			})
@@ -94,14 +94,14 @@ func TestLeaseModelNotices(t *testing.T) {
 	}
 }
 
-func newLibrary(t *testing.T, seed uint64, breaks InjectedFaults) *library {
-	l := &library{
+func newLeaseModel(t *testing.T, seed uint64, breaks InjectedFaults) *leaseModel {
+	l := &leaseModel{
 		t: t, rng: rand.New(rand.NewPCG(seed, 41)), clock: &skipClock{}, queue: testQueue(1, 0), dead: testQueue(2, 0), disks: map[raftlog.ReplicaID]*vfs.Fault{},
-		groups: []*readers{{name: "free"}, {name: "ordered", ordered: true}, {name: "by message group", ordered: true, byGroup: true}},
+		groups: []*modelGroup{{name: "free"}, {name: "ordered", ordered: true}, {name: "by message group", ordered: true, byGroup: true}},
 		keys:   map[message.Offset]string{},
 	}
 	for _, g := range l.groups {
-		g.records = map[message.Offset]*lentRecord{}
+		g.records = map[message.Offset]*modelLease{}
 	}
 	l.net = &network{stores: map[raftlog.ReplicaID]*Store{}, change: func(cfg *Config) {
 		cfg.Options.Log.Now, cfg.InjectedFaults = l.clock.now, breaks
@@ -117,24 +117,24 @@ func newLibrary(t *testing.T, seed uint64, breaks InjectedFaults) *library {
 	return l
 }
 
-func (l *library) close() {
+func (l *leaseModel) close() {
 	for _, s := range l.net.stores {
 		_ = s.Close()
 	}
 	l.net.wires.Wait()
 }
 
-func (l *library) run(steps int) {
+func (l *leaseModel) run(steps int) {
 	defer l.close()
 	for range steps {
-		if l.step(); len(l.wrong) > 0 || l.t.Failed() {
+		if l.step(); len(l.violations) > 0 || l.t.Failed() {
 			return
 		}
 	}
 	l.finish()
 }
 
-func (l *library) step() {
+func (l *leaseModel) step() {
 	g := l.groups[l.rng.IntN(len(l.groups))]
 	switch n := l.rng.IntN(100); {
 	case n < 15:
@@ -144,7 +144,7 @@ func (l *library) step() {
 	case n < 45:
 		l.acquire(g, 1+l.rng.IntN(6))
 	case n < 85:
-		l.settle(g)
+		l.acknowledge(g)
 	case n < 94:
 		l.pass(time.Duration(l.rng.IntN(20)) * time.Second)
 	default:
@@ -153,7 +153,7 @@ func (l *library) step() {
 }
 
 // lead runs do on the leader, and retries on the next leader if leadership changes.
-func (l *library) lead(do func(*Store) error) {
+func (l *leaseModel) lead(do func(*Store) error) {
 	l.t.Helper()
 	for {
 		err := do(l.net.leader(l.t))
@@ -167,13 +167,13 @@ func (l *library) lead(do func(*Store) error) {
 }
 
 // pass advances the clocks and waits until the log time has followed.
-func (l *library) pass(d time.Duration) {
+func (l *leaseModel) pass(d time.Duration) {
 	l.clock.step(d)
 	<-time.After(5 * time.Second) // virtual time
 }
 
 // write stores a record in one of six message groups, or occasionally in none.
-func (l *library) write() {
+func (l *leaseModel) write() {
 	key := ""
 	if l.rng.IntN(40) > 0 {
 		key = fmt.Sprint("order-", l.rng.IntN(6))
@@ -181,7 +181,7 @@ func (l *library) write() {
 	l.writeOf(key)
 }
 
-func (l *library) writeOf(messageGroup string) {
+func (l *leaseModel) writeOf(messageGroup string) {
 	r := message.Record{Timestamp: int64(l.end), Value: fmt.Appendf(nil, "%300d", l.end)}
 	if messageGroup != "" {
 		r.Headers = []message.Header{{Key: message.PropertyShardingKey, Value: []byte(messageGroup)}}
@@ -195,14 +195,14 @@ func (l *library) writeOf(messageGroup string) {
 	})
 }
 
-func (l *library) report(format string, args ...any) {
-	l.wrong = append(l.wrong, fmt.Sprintf(format, args...))
+func (l *leaseModel) report(format string, args ...any) {
+	l.violations = append(l.violations, fmt.Sprintf(format, args...))
 }
 
 // acquire acquires records for a member, and sometimes retries as if the response was lost.
-func (l *library) acquire(g *readers, n int) (got int) {
+func (l *leaseModel) acquire(g *modelGroup, n int) (got int) {
 	l.holder++
-	a := Acquisition{Group: g.name, Queue: l.queue, Holder: l.holder, For: time.Duration(1+l.rng.IntN(30)) * time.Second, Ordered: g.ordered, Records: n, Times: maxTimes,
+	a := Acquisition{Group: g.name, Queue: l.queue, Holder: l.holder, For: time.Duration(1+l.rng.IntN(30)) * time.Second, Ordered: g.ordered, Records: n, MaxDeliveries: maxModelDeliveries,
 		ByMessageGroup: g.byGroup, Limit: 50, Attempt: l.holder, Take: func(*Found, *message.Record, *message.Attributes, message.Offset, int) Choice { return Take }}
 	first := l.acquireOnce(g, &a)
 	if len(first.Records) > 0 && l.rng.IntN(8) == 0 {
@@ -214,13 +214,13 @@ func (l *library) acquire(g *readers, n int) (got int) {
 			l.report("group %s: %v was lent, and when the answer was lost %v", g.name, first.Records, again.Records)
 		}
 	}
-	for _, s := range first.Spent {
-		l.bury(g, s)
+	for _, s := range first.Exhausted {
+		l.deadLetter(g, s)
 	}
-	return len(first.Records) + len(first.Spent)
+	return len(first.Records) + len(first.Exhausted)
 }
 
-func (l *library) acquireOnce(g *readers, a *Acquisition) (got Acquired) {
+func (l *leaseModel) acquireOnce(g *modelGroup, a *Acquisition) (got Acquired) {
 	l.lead(func(s *Store) error {
 		acquiring, err := s.Acquire(context.Background(), a)
 		if err == nil {
@@ -229,27 +229,27 @@ func (l *library) acquireOnce(g *readers, a *Acquisition) (got Acquired) {
 		return err
 	})
 	now := got.Until - a.For.Milliseconds()
-	for _, lent := range got.Records {
-		r := g.records[lent.Offset]
+	for _, leased := range got.Records {
+		r := g.records[leased.Offset]
 		if r == nil {
-			r = &lentRecord{}
-			g.records[lent.Offset] = r
+			r = &modelLease{}
+			g.records[leased.Offset] = r
 		}
 		repeats := r.holder != 0 && r.holder == a.Attempt && r.until > now
 		if !repeats {
-			r.times++
+			r.deliveries++
 		}
 		switch {
-		case r.settled || r.spent:
-			l.report("group %s: offset %d is lent after it was settled", g.name, lent.Offset)
+		case r.acked || r.rejected:
+			l.report("group %s: offset %d is lent after it was settled", g.name, leased.Offset)
 		case r.until > now && !repeats:
-			l.report("group %s: offset %d is lent at %d, and somebody has it until %d", g.name, lent.Offset, now, r.until)
-		case int(lent.Count) != r.times:
-			l.report("group %s: offset %d is lent for the %dth time, want %d", g.name, lent.Offset, lent.Count, r.times)
+			l.report("group %s: offset %d is lent at %d, and somebody has it until %d", g.name, leased.Offset, now, r.until)
+		case int(leased.Count) != r.deliveries:
+			l.report("group %s: offset %d is lent for the %dth time, want %d", g.name, leased.Offset, leased.Count, r.deliveries)
 		case g.ordered && !repeats:
-			l.inOrder(g, lent.Offset, a.Holder)
+			l.inOrder(g, leased.Offset, a.Holder)
 		}
-		if r.times > 1 {
+		if r.deliveries > 1 {
 			l.counts.again++
 		}
 		r.holder, r.until = a.Holder, got.Until
@@ -259,10 +259,10 @@ func (l *library) acquireOnce(g *readers, a *Acquisition) (got Acquired) {
 
 // inOrder checks that all earlier records are acknowledged or leased to the same holder. Records of other message
 // groups are exempt if the group is ordered per message group.
-func (l *library) inOrder(g *readers, at message.Offset, holder uint64) {
+func (l *leaseModel) inOrder(g *modelGroup, at message.Offset, holder uint64) {
 	overtakes := false
 	for before := range at {
-		if r := g.records[before]; r != nil && (r.settled || r.spent || r.holder == holder || r.times >= maxTimes) {
+		if r := g.records[before]; r != nil && (r.acked || r.rejected || r.holder == holder || r.deliveries >= maxModelDeliveries) {
 			continue
 		}
 		if own, other := l.keys[at], l.keys[before]; !g.byGroup || own == other || own == "" || other == "" {
@@ -277,23 +277,23 @@ func (l *library) inOrder(g *readers, at message.Offset, holder uint64) {
 }
 
 // deadLetter moves an exhausted record to the dead-letter queue.
-func (l *library) bury(g *readers, s SpentRecord) {
+func (l *leaseModel) deadLetter(g *modelGroup, s ExhaustedRecord) {
 	r := g.records[s.Offset]
-	if r == nil || r.settled || r.times < maxTimes && !r.spent {
+	if r == nil || r.acked || r.deliveries < maxModelDeliveries && !r.rejected {
 		l.report("group %s: offset %d, %+v, is called spent", g.name, s.Offset, r)
 		return
 	}
 	l.lead(func(store *Store) error {
-		_, err := store.MoveLent(context.Background(), g.name, l.queue, s.Offset, &Append{Queue: l.dead, Batch: batchOf(1, fmt.Sprint(g.name, s.Offset))})
+		_, err := store.MoveLeased(context.Background(), g.name, l.queue, s.Offset, &Append{Queue: l.dead, Batch: batchOf(1, fmt.Sprint(g.name, s.Offset))})
 		return err
 	})
-	r.settled = true
+	r.acked = true
 	g.moved++
 	l.counts.dead++
 }
 
 // acknowledge sends an acknowledgement for a record, from its holder or from another member.
-func (l *library) settle(g *readers) {
+func (l *leaseModel) acknowledge(g *modelGroup) {
 	if len(g.records) == 0 {
 		return
 	}
@@ -302,7 +302,7 @@ func (l *library) settle(g *readers) {
 	if r == nil {
 		return // the group has skipped no records
 	}
-	item := Settlement{Offset: at, Holder: r.holder, Do: Accept}
+	item := Acknowledgement{Offset: at, Holder: r.holder, Do: Accept}
 	if l.rng.IntN(10) == 0 {
 		item.Holder = 1 + l.rng.Uint64N(l.holder)
 	}
@@ -320,10 +320,10 @@ func (l *library) settle(g *readers) {
 	var errs []error
 	l.lead(func(s *Store) (err error) {
 		before = s.Now()
-		errs, _, err = s.Settle(context.Background(), g.name, l.queue, []Settlement{item})
+		errs, _, err = s.Acknowledge(context.Background(), g.name, l.queue, []Acknowledgement{item})
 		return err
 	})
-	valid := !r.settled && r.holder != 0 && item.Holder == r.holder
+	valid := !r.acked && r.holder != 0 && item.Holder == r.holder
 	if (errs[0] == nil) != valid {
 		l.report("group %s: %+v of %+v is answered %v", g.name, item, r, errs[0])
 		return
@@ -336,21 +336,21 @@ func (l *library) settle(g *readers) {
 	}
 	switch item.Do {
 	case Accept:
-		r.settled = true
+		r.acked = true
 	case Release:
 		r.holder, r.until = 0, before+item.For
 	case Extend:
 		r.until = before + item.For
 	case Reject:
-		r.holder, r.until, r.spent = 0, before, true
+		r.holder, r.until, r.rejected = 0, before, true
 	case Return:
 		r.holder, r.until = 0, before
-		r.times--
+		r.deliveries--
 	}
 }
 
 // restart stops a replica, cleanly or by power loss, and reopens it.
-func (l *library) restart() {
+func (l *leaseModel) restart() {
 	id := raftlog.ReplicaID(1 + l.rng.IntN(3))
 	l.net.mu.Lock()
 	s := l.net.stores[id]
@@ -367,23 +367,23 @@ func (l *library) restart() {
 }
 
 // finish expires all leases until every record is acknowledged or dead-lettered.
-func (l *library) finish() {
+func (l *leaseModel) finish() {
 	for _, g := range l.groups {
-		for idle := 0; idle < 2 && len(l.wrong) == 0; {
+		for idle := 0; idle < 2 && len(l.violations) == 0; {
 			l.pass(time.Minute)
 			if idle++; l.acquire(g, 40) > 0 {
 				idle = 0
 			}
 		}
 		for at := range l.end {
-			if r := g.records[at]; r == nil || !r.settled {
+			if r := g.records[at]; r == nil || !r.acked {
 				l.report("group %s: offset %d, %+v, does not come again", g.name, at, r)
 				return
 			}
 		}
-		lent, ok := l.net.leader(l.t).LentQueue(g.name, l.queue)
-		if l.end > 0 && (!ok || lent.Settled != l.end || lent.Out != 0) {
-			l.report("group %s has settled all, and stands so: %+v", g.name, lent)
+		leased, ok := l.net.leader(l.t).LeaseProgress(g.name, l.queue)
+		if l.end > 0 && (!ok || leased.Acknowledged != l.end || leased.InFlight != 0) {
+			l.report("group %s has settled all, and stands so: %+v", g.name, leased)
 		}
 	}
 	l.lead(func(s *Store) error {

@@ -37,9 +37,9 @@ type Append struct {
 	// shard's clock (Store.Now). A time in the past means immediately.
 	Due int64
 	// IDHash is a number by which Store.Delayed finds the batch while it is delayed.
-	Mark uint32
+	IDHash uint32
 	// Idempotency, if not nil, deduplicates the append by key.
-	Once *Once
+	Idempotency *IdempotencyKey
 	// Verified allows the batch to begin its producer's transaction in the queue; see Store.InTransaction.
 	Verified Verification
 	// Memory is the pooled block, if any, that holds the batches and attributes. The store retains it as long as it
@@ -57,7 +57,7 @@ type Part struct {
 	TagHash    int64
 	HasTagHash bool
 	Due        int64
-	Mark       uint32
+	IDHash     uint32
 }
 
 // Appended is the result of an append: where the batch was stored.
@@ -94,12 +94,12 @@ func (s *Store) Append(a Append) *Pending {
 		return &Pending{queue: a.Queue, err: err}
 	}
 	cmd := a.command(&part[0])
-	if a.Once != nil {
+	if a.Idempotency != nil {
 		inner := cmd
 		return s.appendOnce(&a, &inner)
 	}
 	c := cmd.Propose()
-	if a.Verified.Asked > 0 {
+	if a.Verified.CheckedAt > 0 {
 		c = state.Propose(&state.BeginTransaction{Verification: a.Verified, Append: cmd})
 	} else if !a.Batch.IsTransactional() {
 		c.Lane = laneOf(a.Queue)
@@ -117,16 +117,16 @@ func laneOf(q message.Queue) uint64 {
 func (s *Store) schedule(a *Append) *Pending {
 	parts := a.Parts
 	if parts == nil {
-		parts = []Part{{a.Batch, a.Attributes, a.TagHash, a.HasTagHash, a.Due, a.Mark}}
+		parts = []Part{{a.Batch, a.Attributes, a.TagHash, a.HasTagHash, a.Due, a.IDHash}}
 	}
 	if _, err := s.checkAppend(a, parts, state.ScheduleHead(len(parts))); err != nil {
 		return &Pending{queue: a.Queue, err: err}
 	}
 	cmd := state.Schedule{Parts: make([]state.ScheduledPart, len(parts))}
 	for i := range parts {
-		cmd.Parts[i] = state.ScheduledPart{Due: parts[i].Due, Mark: parts[i].Mark, Append: a.command(&parts[i])}
+		cmd.Parts[i] = state.ScheduledPart{Due: parts[i].Due, IDHash: parts[i].IDHash, Append: a.command(&parts[i])}
 	}
-	if a.Once != nil {
+	if a.Idempotency != nil {
 		return s.appendOnce(a, &cmd)
 	}
 	c := state.Propose(&cmd)
@@ -136,7 +136,7 @@ func (s *Store) schedule(a *Append) *Pending {
 
 // appendOnce proposes a command that has no effect if its idempotency key exists. The batches are copied.
 func (s *Store) appendOnce(a *Append, cmd state.Command) *Pending {
-	return s.pending(s.propose(state.Propose(&state.Once{Key: a.Once.Key, Note: a.Once.Note, Inner: cmd})), a.Queue)
+	return s.pending(s.propose(state.Propose(&state.Once{Key: a.Idempotency.Key, Note: a.Idempotency.Note, Inner: cmd})), a.Queue)
 }
 
 // command returns the log command for one batch of the append.
@@ -152,7 +152,7 @@ func (a *Append) command(p *Part) state.Append {
 // checkAppend runs the checks that are possible before proposing, and returns the number of records. size is the
 // command's overhead in addition to the appends.
 func (s *Store) checkAppend(a *Append, parts []Part, size int) (records int, err error) {
-	size += a.Once.bytes()
+	size += a.Idempotency.bytes()
 	for i := range parts {
 		if err := s.checkPart(&parts[i]); err != nil {
 			return 0, err
@@ -169,7 +169,7 @@ func (s *Store) checkAppend(a *Append, parts []Part, size int) (records int, err
 	if err := s.admit(a.Queue, parts, size); err != nil {
 		return records, err
 	}
-	return records, a.Once.check()
+	return records, a.Idempotency.check()
 }
 
 func (s *Store) checkPart(p *Part) error {
@@ -227,7 +227,7 @@ func (s *Store) proposeIf(c raftlog.Command, check func() error) (*raftlog.Ticke
 	for isFull(t) {
 		s.counters.slowed.Inc()
 		ctx, cancel := context.WithTimeout(s.ctx, s.options.AppendWait)
-		err := s.log.WaitRoom(ctx)
+		err := s.log.WaitCapacity(ctx)
 		cancel()
 		if err != nil {
 			return t, nil
@@ -252,14 +252,14 @@ func isFull(t *raftlog.Ticket) bool {
 
 // run proposes a command and waits for its result.
 func (s *Store) run(ctx context.Context, c state.Command) (any, error) {
-	answer, err := s.propose(state.Propose(c)).Wait(ctx)
-	return answer, fromLog(err)
+	response, err := s.propose(state.Propose(c)).Wait(ctx)
+	return response, fromLog(err)
 }
 
 // Done is closed when the outcome is known.
 func (p *Pending) Done() <-chan struct{} {
 	if p.ticket == nil {
-		return notify.Over
+		return notify.Closed
 	}
 	return p.ticket.Done()
 }
@@ -305,20 +305,20 @@ func (p *Pending) Wait(ctx context.Context) (Appended, error) {
 // IdempotencyKey deduplicates an append: if a coordinator record with the key exists, the batch is not stored and is
 // reported as a duplicate. Storing the batch creates the record atomically. After a Change deletes the record, the key
 // can be used again.
-type Once struct {
+type IdempotencyKey struct {
 	Key  string // at most 1024 bytes
 	Note []byte // stored with the key, at most 1024 bytes
 }
 
 // bytes returns the size that the key adds to the command, or 0 for nil.
-func (o *Once) bytes() int {
+func (o *IdempotencyKey) bytes() int {
 	if o == nil {
 		return 0
 	}
 	return (&state.Once{Key: o.Key, Note: o.Note}).Bytes()
 }
 
-func (o *Once) check() error {
+func (o *IdempotencyKey) check() error {
 	switch {
 	case o == nil:
 		return nil

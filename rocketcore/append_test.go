@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-func TestAppendRefusals(t *testing.T) {
+func TestAppendRejections(t *testing.T) {
 	s, q := openStore(t, testConfig(vfs.NewMemory())), testQueue(1, 0)
 	openQueues(t, s, q)
 	build := func(o message.BuildOptions) message.Batch {
@@ -44,7 +44,7 @@ func TestAppendRefusals(t *testing.T) {
 }
 
 // TestAppendBackpressure stalls the disk and expects appends to wait for capacity, then fail after the timeout.
-func TestAppendSlowsItsCaller(t *testing.T) {
+func TestAppendBackpressure(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		fs := vfs.NewFault(1)
 		cfg := testConfig(fs)
@@ -90,7 +90,7 @@ func TestAppendSlowsItsCaller(t *testing.T) {
 	})
 }
 
-func TestCloseAnswersEverybody(t *testing.T) {
+func TestCloseCompletesPendingAppends(t *testing.T) {
 	s, q := openStore(t, testConfig(vfs.NewMemory())), testQueue(1, 0)
 	openQueues(t, s, q)
 	var pending []*Pending

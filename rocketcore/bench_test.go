@@ -37,23 +37,23 @@ func BenchmarkApply(b *testing.B) {
 				head := a.Head()
 				entry.Commands = append(entry.Commands, raftlog.Applied{
 					Kind: state.KindAppend, Version: state.Version, Head: head, Body: batch,
-					Place: raftlog.Place{Segment: 1, Length: uint32(len(head) + len(batch))},
+					Location: raftlog.Location{Segment: 1, Length: uint32(len(head) + len(batch))},
 				})
 			}
 			results := make([]any, 64)
 			n := 0
 			for b.Loop() {
 				if n%(1<<18) == 0 { // about one segment
-					entry.Commands[0].Place.Segment++
+					entry.Commands[0].Location.Segment++
 				}
-				segment := entry.Commands[0].Place.Segment
+				segment := entry.Commands[0].Location.Segment
 				entry.Index++
 				for i := range entry.Commands {
 					c := &entry.Commands[i]
 					k := keys[(n*7919)%queues]
 					copy(c.Head, k.Topic[:])
 					c.Head[16], c.Head[17] = byte(k.Number), byte(k.Number>>8)
-					c.Place.Segment = segment
+					c.Location.Segment = segment
 					n++
 				}
 				s.machine.Apply(&entry, results)
@@ -273,11 +273,11 @@ func BenchmarkLease(b *testing.B) {
 				}
 			}
 			holder, longest := uint64(0), time.Duration(0)
-			acquire := func() []Settlement {
+			acquire := func() []Acknowledgement {
 				holder++
 				began := time.Now()
 				acquiring, err := s.Acquire(context.Background(), &Acquisition{
-					Group: "g", Queue: keys[0], Holder: holder, Member: "member", For: time.Hour, Records: each, Times: 16, Limit: 2 * out,
+					Group: "g", Queue: keys[0], Holder: holder, Member: "member", For: time.Hour, Records: each, MaxDeliveries: 16, Limit: 2 * out,
 					Take: func(*Found, *message.Record, *message.Attributes, message.Offset, int) Choice { return Take },
 				})
 				if err != nil {
@@ -288,9 +288,9 @@ func BenchmarkLease(b *testing.B) {
 					b.Fatal(len(got.Records), err)
 				}
 				longest = max(longest, time.Since(began))
-				items := make([]Settlement, each)
+				items := make([]Acknowledgement, each)
 				for i, r := range got.Records {
-					items[i] = Settlement{Offset: r.Offset, Holder: holder, Do: Accept}
+					items[i] = Acknowledgement{Offset: r.Offset, Holder: holder, Do: Accept}
 				}
 				return items
 			}
@@ -306,7 +306,7 @@ func BenchmarkLease(b *testing.B) {
 				b.StopTimer()
 				write(each)
 				b.StartTimer()
-				if errs, _, err := s.Settle(context.Background(), "g", keys[0], acquire()); err != nil || errs[0] != nil {
+				if errs, _, err := s.Acknowledge(context.Background(), "g", keys[0], acquire()); err != nil || errs[0] != nil {
 					b.Fatal(err, errs)
 				}
 			}

@@ -44,13 +44,13 @@ type Cleaner struct {
 	threads *semaphore.Weighted
 	reserve float64 // see idleReserve
 
-	mu      sync.Mutex
-	paid    time.Time     // when the I/O so far is paid off at the rate limit
-	running int           // threads
-	debt    int64         // disk space that compaction has taken and not returned; see Store.mayContinue
-	looked  time.Time     // last call of IdleProcessors
-	worked  time.Duration // by all threads, since then
-	share   float64       // duty cycle of a thread
+	mu         sync.Mutex
+	paid       time.Time     // when the I/O so far is paid off at the rate limit
+	running    int           // threads
+	debt       int64         // disk space that compaction has taken and not returned; see Store.mayContinue
+	lastSample time.Time     // last call of IdleProcessors
+	worked     time.Duration // by all threads, since then
+	share      float64       // duty cycle of a thread
 }
 
 type cleanerOptions struct {
@@ -63,7 +63,7 @@ const allThreads = 1 << 20
 
 // NewCleaner returns a Cleaner to pass to a node's shards as Config.Cleaner.
 func NewCleaner(o CleanerOptions) *Cleaner {
-	c := &Cleaner{threads: semaphore.NewWeighted(allThreads), share: leastShare, reserve: idleReserve(runtime.GOMAXPROCS(0))}
+	c := &Cleaner{threads: semaphore.NewWeighted(allThreads), share: minShare, reserve: idleReserve(runtime.GOMAXPROCS(0))}
 	c.options.Store(&cleanerOptions{o.withDefaults(), make(chan struct{})})
 	return c
 }
@@ -117,7 +117,7 @@ func (t *cleanerThread) pay(ctx context.Context, bytes int) error {
 	now := time.Now()
 	worked := now.Sub(t.resumed)
 	wait, share := t.cleaner.charge(now, worked, bytes)
-	share = max(share, leastShare*math.Exp2(float64(min(now.Sub(t.began)/time.Minute, 4))))
+	share = max(share, minShare*math.Exp2(float64(min(now.Sub(t.began)/time.Minute, 4))))
 	if !t.urgent {
 		t.owed += time.Duration(float64(worked) * (1/share - 1))
 	}
@@ -137,8 +137,8 @@ func (t *cleanerThread) pay(ctx context.Context, bytes int) error {
 }
 
 const (
-	lookAtIdle = 250 * time.Millisecond
-	leastShare = 1. / 16
+	idleSampleInterval = 250 * time.Millisecond
+	minShare           = 1. / 16
 )
 
 // idleReserve returns the number of processors to keep idle. Two may share a core, so a busy one slows the other down.
@@ -165,13 +165,13 @@ func (c *Cleaner) charge(now time.Time, worked time.Duration, bytes int) (wait t
 		return wait, 1
 	}
 	c.worked += worked
-	if passed := now.Sub(c.looked); passed >= lookAtIdle {
+	if passed := now.Sub(c.lastSample); passed >= idleSampleInterval {
 		// Count the time used by compaction itself as idle.
 		left := o.IdleProcessors() + c.worked.Seconds()/passed.Seconds()
-		if !c.looked.IsZero() { // the first sample covers an unknown interval
-			c.share = max(min((left-c.reserve)/float64(c.running), 2*c.share, 1), leastShare)
+		if !c.lastSample.IsZero() { // the first sample covers an unknown interval
+			c.share = max(min((left-c.reserve)/float64(c.running), 2*c.share, 1), minShare)
 		}
-		c.looked, c.worked = now, 0
+		c.lastSample, c.worked = now, 0
 	}
 	return wait, c.share
 }

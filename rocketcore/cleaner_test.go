@@ -10,7 +10,7 @@ import (
 
 // While no processor is idle, a cleaner thread is throttled, less with each minute. It speeds up again when a processor
 // is idle.
-func TestClientsComeFirst(t *testing.T) {
+func TestCleanerYieldsToClients(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		left, looked, worked := 0., time.Now(), time.Duration(0) // idle processors; last sample time; work since then
 		c := NewCleaner(CleanerOptions{IdleProcessors: func() float64 {

@@ -158,7 +158,7 @@ func (s *Store) sameAs(t *testing.T, leader *Store) {
 
 // TestReplicasRestart restarts replicas from checkpoints in the middle of segments. Entries after a checkpoint are
 // applied only once the leader is heard from, so the index of a closed segment must wait for them.
-func TestReplicasStartAgain(t *testing.T) {
+func TestReplicasRestart(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ctx := context.Background()
 		n := newNetwork(t)

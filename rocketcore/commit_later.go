@@ -113,7 +113,7 @@ func newCoalesced(limit int) *coalescedCommits {
 func (l *coalescedCommits) put(c state.Commit) bool {
 	k := state.OffsetKey{Group: c.Group, Queue: c.Queue}
 	if old, ok := l.pending[k]; ok {
-		if c.Offset < old.Offset && !c.Rewind || c.Lent && !old.Lent {
+		if c.Offset < old.Offset && !c.Rewind || c.FromLeases && !old.FromLeases {
 			return len(l.pending) >= l.limit
 		}
 		c.Rewind = c.Rewind || old.Rewind

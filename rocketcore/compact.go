@@ -35,14 +35,14 @@ type compaction struct {
 	pausedUntil time.Time          // disk pressure starts no round before this time
 	failed      map[uint64]string  // error of the last attempt, by queue ID
 	backlog     map[uint64]Backlog // by queue ID
-	looked      time.Time          // time of the last check, or of Open
+	lastCheck   time.Time          // time of the last check, or of Open
 }
 
 func (c *compaction) init(shared *Cleaner) {
 	if shared == nil {
 		shared = NewCleaner(CleanerOptions{})
 	}
-	c.cleaner, c.failed, c.looked, c.now = shared, map[uint64]string{}, time.Now(), notify.NewSignal()
+	c.cleaner, c.failed, c.lastCheck, c.now = shared, map[uint64]string{}, time.Now(), notify.NewSignal()
 }
 
 // uncompacted tracks the dirty part of a queue, which is still in the log. Its segments are virtual: they roll where
@@ -73,8 +73,8 @@ func (u *uncompacted) take(e *index.Entry, time int64, maxBytes, maxSpan int64) 
 	u.newest, u.next = message.Offset(e.Base), message.Offset(e.End())
 }
 
-// keepCompact is the compaction goroutine.
-func (s *Store) keepCompact() {
+// compactLoop is the compaction goroutine.
+func (s *Store) compactLoop() {
 	for {
 		o := s.compaction.cleaner.options.Load()
 		pulse := newPulse(o.Backoff)
@@ -122,7 +122,7 @@ func (s *Store) Compact(ctx context.Context) error {
 func (c *compaction) note(compacted map[uint64]*uncompacted, backlog map[uint64]Backlog) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.backlog, c.looked = backlog, time.Now()
+	c.backlog, c.lastCheck = backlog, time.Now()
 	maps.DeleteFunc(c.failed, func(id uint64, _ string) bool { return compacted[id] == nil })
 }
 
@@ -447,7 +447,7 @@ func (s *Store) eachStored(v *view, to message.Offset, last *uint64, want func(c
 	part := *v
 	part.end = to
 	for from := v.logged; from < to; {
-		memory := readings.Get().(*reading)
+		memory := readBufferPool.Get().(*readBuffers)
 		from, err = s.eachLogged(&part, from, memory, &before, last, want, visit)
 		memory.release()
 		if err != nil {
@@ -459,7 +459,7 @@ func (s *Store) eachStored(v *view, to message.Offset, last *uint64, want func(c
 
 // eachLogged visits some batches of the log and returns the next offset. before counts the bytes of all batches ever
 // appended to the queue.
-func (s *Store) eachLogged(v *view, from message.Offset, memory *reading, before *int64, last *uint64, want func(cleaner.Stub) bool,
+func (s *Store) eachLogged(v *view, from message.Offset, memory *readBuffers, before *int64, last *uint64, want func(cleaner.Stub) bool,
 	visit func(*compacted.Batch) error) (message.Offset, error) {
 	p := picker{store: s, view: *v, from: from, options: ReadOptions{MaxBytes: compactionRead, MinOne: true}, next: from, picked: memory.picked[:0]}
 	if err := p.pick(); err != nil {
@@ -520,7 +520,7 @@ func (s *Store) dropUnwanted(v *view, found []Found, last *uint64) error {
 }
 
 // loggedBatch converts a batch of the log to the form of the compacted files.
-func loggedBatch(p *place, f *Found, before int64) *compacted.Batch {
+func loggedBatch(p *batchLocation, f *Found, before int64) *compacted.Batch {
 	if f.Count == 0 {
 		return &compacted.Batch{Base: p.Base, Count: p.Count, Records: p.Count}
 	}

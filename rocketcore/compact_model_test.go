@@ -18,19 +18,19 @@ import (
 
 // table is a compacted queue on three replicas, with a model of everything written to it.
 type table struct {
-	t       *testing.T
-	rng     *rand.Rand
-	net     *network
-	disks   map[raftlog.ReplicaID]*vfs.Fault
-	members []raftlog.ReplicaID
-	clock   *skipClock
-	queue   message.Queue
-	other   message.Queue // an uncompacted queue in the same shard
-	policy  RetentionPolicy
-	written []version
-	start   int
-	gone    map[raftlog.ReplicaID]int // records removed, by replica
-	wrong   []string                  // violations found
+	t          *testing.T
+	rng        *rand.Rand
+	net        *network
+	disks      map[raftlog.ReplicaID]*vfs.Fault
+	members    []raftlog.ReplicaID
+	clock      *skipClock
+	queue      message.Queue
+	other      message.Queue // an uncompacted queue in the same shard
+	policy     RetentionPolicy
+	written    []version
+	start      int
+	gone       map[raftlog.ReplicaID]int // records removed, by replica
+	violations []string                  // violations found
 
 	// The lowest values ever configured.
 	lag, retention time.Duration
@@ -55,8 +55,8 @@ func TestCompactionModel(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				w := newTable(t, seed, InjectedFaults{})
 				gone += w.run(250)
-				for _, what := range w.wrong {
-					t.Error(what)
+				for _, description := range w.violations {
+					t.Error(description)
 				}
 			})
 		})
@@ -67,9 +67,9 @@ func TestCompactionModel(t *testing.T) {
 }
 
 // TestCompactionModelDetectsFaults injects compaction faults and expects the model to detect them.
-func TestCompactionModelNotices(t *testing.T) {
+func TestCompactionModelDetectsFaults(t *testing.T) {
 	for _, c := range []struct {
-		why    string
+		reason string
 		breaks InjectedFaults
 	}{{" early", InjectedFaults{EarlyTombstones: true}}, {", the newest of ", InjectedFaults{ForgetNewest: true}}} {
 		noticed := false
@@ -77,7 +77,7 @@ func TestCompactionModelNotices(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				w := newTable(t, seed, c.breaks)
 				w.run(100)
-				noticed = slices.ContainsFunc(w.wrong, func(what string) bool { return strings.Contains(what, c.why) })
+				noticed = slices.ContainsFunc(w.violations, func(description string) bool { return strings.Contains(description, c.reason) })
 			})
 		}
 		if !noticed {
@@ -87,7 +87,7 @@ func TestCompactionModelNotices(t *testing.T) {
 }
 
 func (w *table) violated(format string, args ...any) {
-	w.wrong = append(w.wrong, fmt.Sprintf(format, args...))
+	w.violations = append(w.violations, fmt.Sprintf(format, args...))
 }
 
 func newTable(t *testing.T, seed uint64, breaks InjectedFaults) *table {
@@ -139,7 +139,7 @@ func (w *table) run(steps int) (gone int) {
 	}()
 	for range steps {
 		w.step()
-		if len(w.wrong) > 0 {
+		if len(w.violations) > 0 {
 			return 0
 		}
 	}

@@ -210,7 +210,7 @@ func TestCompact(t *testing.T) {
 }
 
 // The decode cache holds records from before compaction. Readers must not see the removed ones.
-func TestCompactedRecordsAreNotShownFromMemory(t *testing.T) {
+func TestCacheHidesCompactedRecords(t *testing.T) {
 	cfg, q := testConfig(vfs.NewMemory()), testQueue(1, 0)
 	policy := compacting()
 	cfg.Retention = func(message.Queue) RetentionPolicy { return *policy }
@@ -255,13 +255,13 @@ func TestCompactionBounds(t *testing.T) {
 			mustAppend(t, s, Append{Queue: q, Batch: versions(1000, f)})
 		}
 	}
-	want := func(what, want string) {
+	want := func(description, want string) {
 		t.Helper()
 		if err := s.Compact(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if got := strings.Join(readVersions(t, s, q, 0, ReadOptions{MaxBytes: 1 << 20}), " "); got != want {
-			t.Errorf("%s: %s\nwant %s", what, got, want)
+			t.Errorf("%s: %s\nwant %s", description, got, want)
 		}
 	}
 	write("a=1", "a=2", "a=3")
@@ -296,7 +296,7 @@ func TestCompactionBounds(t *testing.T) {
 // TestSpaceIsFreedBesideCompactedQueue checks that after each retention round an ordinary topic uses no more than its
 // limit, although it is interleaved with a compacted topic. The latter may be compacted, too recent to compact, or
 // below the dirty ratio.
-func TestSpaceComesBackBesideACompactedQueue(t *testing.T) {
+func TestSpaceIsFreedBesideCompactedQueue(t *testing.T) {
 	for name, policy := range map[string]CompactionPolicy{
 		"compacted": {}, "too young": {MinLag: 1 << 40}, "hardly dirty": {MinDirtyRatio: 1.1},
 	} {
@@ -400,7 +400,7 @@ func TestCompactAndDelete(t *testing.T) {
 }
 
 // A new replica receives the compacted files with its snapshot and continues compacting them.
-func TestCompactedFilesTravel(t *testing.T) {
+func TestSnapshotIncludesCompactedFiles(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ctx, q := context.Background(), testQueue(1, 0)
 		n := &network{stores: map[raftlog.ReplicaID]*Store{}, change: func(cfg *Config) {

@@ -68,9 +68,9 @@ func (s *Store) Backlog(q message.Queue) (b Backlog, ok bool) {
 
 // Backlogs summarizes the compaction backlog of all queues.
 type Backlogs struct {
-	Ratio  float64   // the highest dirty ratio
-	Failed int       // queues whose last compaction failed
-	Looked time.Time // time of the last check, or of Open
+	Ratio     float64   // the highest dirty ratio
+	Failed    int       // queues whose last compaction failed
+	LastCheck time.Time // time of the last check, or of Open
 }
 
 // Backlogs returns the compaction backlog of this replica.
@@ -78,7 +78,7 @@ func (s *Store) Backlogs() Backlogs {
 	c := &s.compaction
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	out := Backlogs{Failed: len(c.failed), Looked: c.looked}
+	out := Backlogs{Failed: len(c.failed), LastCheck: c.lastCheck}
 	for _, b := range c.backlog {
 		out.Ratio = max(out.Ratio, b.Ratio)
 	}

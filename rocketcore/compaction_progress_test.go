@@ -18,7 +18,7 @@ func TestBacklog(t *testing.T) {
 	}
 	var written []int64 // after each batch
 	for _, step := range []struct {
-		what             string
+		name             string
 		ratio            float64
 		key              string
 		waiting, written int // batch numbers that bound the expected backlog
@@ -48,10 +48,10 @@ func TestBacklog(t *testing.T) {
 		}
 		got, ok := s.Backlog(q)
 		if want := upTo(step.written) - upTo(step.waiting); !ok || got.Bytes != want || (got.Ratio > 0) != (want > 0) || (got.Ratio > 0 && got.Ratio < 1) != step.left {
-			t.Errorf("%s: %+v, %v; want %d bytes", step.what, got, ok, want)
+			t.Errorf("%s: %+v, %v; want %d bytes", step.name, got, ok, want)
 		}
-		if all := s.Backlogs(); all.Ratio != got.Ratio || all.Failed != 0 || all.Looked.IsZero() {
-			t.Errorf("%s: %+v", step.what, all)
+		if all := s.Backlogs(); all.Ratio != got.Ratio || all.Failed != 0 || all.LastCheck.IsZero() {
+			t.Errorf("%s: %+v", step.name, all)
 		}
 	}
 	policy.Compact = nil

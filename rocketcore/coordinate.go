@@ -53,8 +53,8 @@ func (c *Change) Commit(group string, p CommittedOffset) {
 		c.fail(fmt.Errorf("offset commit with %d bytes of metadata and a group name of %d bytes: %w", len(p.Metadata), len(group), ErrTooLarge))
 		return
 	}
-	if p.Lent {
-		p.Metadata = state.LentMetadata
+	if p.FromLeases {
+		p.Metadata = state.LeaseMetadata
 	}
 	c.commits = append(c.commits, state.OffsetKey{Group: group, Queue: p.Queue})
 	c.step(state.Step{
@@ -126,7 +126,7 @@ func (s *Store) Coordinate(ctx context.Context, c *Change) error {
 	proposal := c.proposal()
 	t, err := s.propose(proposal), error(nil)
 	if c.term == 0 {
-		err = s.settle(ctx, t, proposal)
+		err = s.waitOrForward(ctx, t, proposal)
 	} else { // bound to a term: do not retry
 		_, err = t.Wait(ctx)
 		err = fromLog(err)
@@ -149,7 +149,7 @@ func (s *Store) CoordinateLater(c *Change) (*Coordination, error) {
 	proposal := c.proposal()
 	proposal.Lazy = true
 	t := s.log.Propose(proposal)
-	if err := t.Refused(); err != nil {
+	if err := t.Rejected(); err != nil {
 		return nil, fmt.Errorf("store coordinator change: %w", fromLog(err))
 	}
 	return &Coordination{t}, nil
@@ -168,10 +168,10 @@ func (c *Coordination) Err() error {
 }
 
 // WaitCapacity waits until the log accepts proposals, for at most Options.AppendWait.
-func (s *Store) WaitRoom(ctx context.Context) {
+func (s *Store) WaitCapacity(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, s.options.AppendWait)
 	defer cancel()
-	_ = s.log.WaitRoom(ctx) // the next proposal reports any error
+	_ = s.log.WaitCapacity(ctx) // the next proposal reports any error
 }
 
 // State returns a coordinator's record. The caller must not modify it.

@@ -93,7 +93,7 @@ func TestCoordinateBounds(t *testing.T) {
 
 // TestCoordinateSupersedesBufferedCommits checks that a coordinator's commit supersedes older commits buffered by
 // CommitLater.
-func TestCoordinateVoidsLaterCommits(t *testing.T) {
+func TestCoordinateSupersedesBufferedCommits(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s, err := Open(testConfig(vfs.NewMemory()))
 		if err != nil {

@@ -20,7 +20,7 @@ type Delayed struct {
 	Position message.Position // of the first record; with Due it names the batch
 	Records  int
 	Bytes    int
-	Mark     uint32
+	IDHash   uint32
 	row      wheel.Row
 }
 
@@ -33,7 +33,7 @@ type DelayedOptions struct {
 	// Queues, if not empty, restricts the list to these queues.
 	Queues []message.Queue
 	// IDHash, if not nil, selects batches by Append.IDHash.
-	Mark *uint32
+	IDHash *uint32
 	// Limit is the maximum number of batches. The default and upper limit is 1000.
 	Limit int
 }
@@ -60,7 +60,7 @@ func (s *Store) Delayed(ctx context.Context, o DelayedOptions) ([]Delayed, error
 	}
 	g := wheel.NewGather(o.Limit, state.HiddenKey{Due: o.Until, At: math.MaxUint64})
 	err := s.eachHidden(ctx, after, func(r *index.Hidden) bool {
-		if _, ok := wanted[r.Queue]; !ok || o.Mark != nil && r.Mark != *o.Mark || !s.isPending(r.Key()) {
+		if _, ok := wanted[r.Queue]; !ok || o.IDHash != nil && r.IDHash != *o.IDHash || !s.isPending(r.Key()) {
 			return g.Wants(r)
 		}
 		return g.Add(r)
@@ -72,7 +72,7 @@ func (s *Store) Delayed(ctx context.Context, o DelayedOptions) ([]Delayed, error
 	slices.SortFunc(rows, func(a, b wheel.Row) int { return a.Key().Compare(b.Key()) })
 	out := make([]Delayed, len(rows))
 	for i, r := range rows {
-		out[i] = Delayed{wanted[r.Queue], r.Due, message.Position(r.At), int(r.Count), int(r.Size), r.Mark, r}
+		out[i] = Delayed{wanted[r.Queue], r.Due, message.Position(r.At), int(r.Count), int(r.Size), r.IDHash, r}
 	}
 	return slices.CompactFunc(out, func(a, b Delayed) bool { return a.key() == b.key() }), nil
 }
@@ -127,11 +127,11 @@ func (s *Store) ReadDelayed(d Delayed) (Found, error) {
 	if err != nil {
 		return Found{}, err
 	}
-	home, ok := s.machine.index.LeafAt(d.Position.Index())
+	leaf, ok := s.machine.index.LeafAt(d.Position.Index())
 	if !ok || v.id != d.row.Queue {
 		return Found{}, fmt.Errorf("delayed batch %s: %w", d.Position, ErrNotFound)
 	}
-	p := place{leaf: home, sequence: home.Sequence(), Entry: index.Entry{
+	p := batchLocation{leaf: leaf, sequence: leaf.Sequence(), Entry: index.Entry{
 		Base: -1, Count: d.Records, Offset: d.row.Offset, Size: d.Bytes, Index: d.Position.Index(), Ordinal: d.Position.Ordinal(),
 		MaxTime: d.Due, Tag: d.row.Tag, HasTag: d.row.HasTag,
 	}}

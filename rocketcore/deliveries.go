@@ -20,12 +20,12 @@ type deliveries struct {
 }
 
 // deliveryKey is a topic and, if the protocol provides it, the consuming group.
-type deliveredTo struct {
+type deliveryKey struct {
 	topic message.TopicID
 	group string
 }
 
-type delivered struct{ records, bytes atomic.Int64 }
+type deliveryCounter struct{ records, bytes atomic.Int64 }
 
 // maxDeliveries limits the number of counters, because clients choose group names.
 const maxDeliveries = 10_000
@@ -35,35 +35,35 @@ const sweepInterval = time.Minute
 
 // Delivered counts records of a queue that were sent to a consumer. group may be "".
 func (s *Store) Delivered(q message.Queue, group string, records int, bytes int) {
-	to := deliveredTo{q.Topic, group}
+	to := deliveryKey{q.Topic, group}
 	found, ok := s.deliveries.counts.Load(to)
 	if !ok {
-		found = s.deliveries.add(to, s.holds)
+		found = s.deliveries.add(to, s.localTopics)
 	}
-	d := found.(*delivered)
+	d := found.(*deliveryCounter)
 	d.records.Add(int64(records))
 	d.bytes.Add(int64(bytes))
 }
 
 // add creates a counter, removing those of deleted topics if necessary. At the limit, it returns the counter of the
 // zero key.
-func (d *deliveries) add(to deliveredTo, holds func() map[message.TopicID]bool) any {
+func (d *deliveries) add(to deliveryKey, holds func() map[message.TopicID]bool) any {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.size >= maxDeliveries && time.Since(d.swept) > sweepInterval {
 		d.swept = time.Now()
 		kept := holds()
 		for known := range d.counts.Range {
-			if key := known.(deliveredTo); !kept[key.topic] && key != (deliveredTo{}) {
+			if key := known.(deliveryKey); !kept[key.topic] && key != (deliveryKey{}) {
 				d.counts.Delete(key)
 				d.size--
 			}
 		}
 	}
 	if d.size >= maxDeliveries {
-		to = deliveredTo{}
+		to = deliveryKey{}
 	}
-	found, there := d.counts.LoadOrStore(to, &delivered{})
+	found, there := d.counts.LoadOrStore(to, &deliveryCounter{})
 	if !there {
 		d.size++
 	}
@@ -71,7 +71,7 @@ func (d *deliveries) add(to deliveredTo, holds func() map[message.TopicID]bool) 
 }
 
 // localTopics returns the topics that have queues in this shard.
-func (s *Store) holds() map[message.TopicID]bool {
+func (s *Store) localTopics() map[message.TopicID]bool {
 	topics := map[message.TopicID]bool{}
 	for _, q := range s.machine.queueKeys() {
 		topics[q.Topic] = true
@@ -91,7 +91,7 @@ type Delivery struct {
 func (s *Store) Deliveries() iter.Seq[Delivery] {
 	return func(yield func(Delivery) bool) {
 		for key, value := range s.deliveries.counts.Range {
-			to, d := key.(deliveredTo), value.(*delivered)
+			to, d := key.(deliveryKey), value.(*deliveryCounter)
 			if !yield(Delivery{to.topic, to.group, d.records.Load(), d.bytes.Load()}) {
 				return
 			}

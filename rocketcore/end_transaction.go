@@ -41,38 +41,38 @@ func (s *Store) EndTransaction(ctx context.Context, end TransactionEnd, queues [
 		return nil, ErrNotLeader
 	}
 	out := make([]error, len(queues))
-	places := make([]int, len(queues)) // indexes in out of the remaining queues
-	for i := range places {
-		places[i] = i
+	remaining := make([]int, len(queues)) // indexes in out of the remaining queues
+	for i := range remaining {
+		remaining[i] = i
 	}
-	for len(places) > 0 {
-		n := min(len(places), endsPerCommand)
+	for len(remaining) > 0 {
+		n := min(len(remaining), endsPerCommand)
 		part := make([]message.Queue, n)
-		for i, at := range places[:n] {
+		for i, at := range remaining[:n] {
 			part[i] = queues[at]
 		}
 		ended, err := s.endTransaction(ctx, term, end, part)
 		if err != nil {
 			return nil, fmt.Errorf("end the transaction of producer %d: %w", end.ProducerID, err)
 		}
-		again := places[n:]
-		for i, at := range places[:n] {
+		again := remaining[n:]
+		for i, at := range remaining[:n] {
 			if out[at] = ended[i]; errors.Is(ended[i], state.ErrStaleEnd) { // a batch was still in flight; its first offset is known now
 				again = append(again, at)
 			}
 		}
-		places = again
+		remaining = again
 	}
 	return out, nil
 }
 
 func (s *Store) endTransaction(ctx context.Context, term uint64, end TransactionEnd, queues []message.Queue) (state.Ended, error) {
-	e := Ending{queues, s.propose(s.endCommand(term, end, queues))}
+	e := PendingEnd{queues, s.propose(s.endCommand(term, end, queues))}
 	return e.wait(ctx)
 }
 
 // PendingEnd is a transaction commit or abort in progress.
-type Ending struct {
+type PendingEnd struct {
 	Queues []message.Queue
 	ticket *raftlog.Ticket
 }
@@ -80,7 +80,7 @@ type Ending struct {
 // EndTransactionLater is an asynchronous EndTransaction bound to a term. It covers the given queues that belong to this
 // shard, up to the limit of one command, and returns nil if there are none. Like the CoordinateLater change that
 // precedes it in the log, it is flushed when a caller waits for it.
-func (s *Store) EndTransactionLater(term uint64, end TransactionEnd, queues []message.Queue) *Ending {
+func (s *Store) EndTransactionLater(term uint64, end TransactionEnd, queues []message.Queue) *PendingEnd {
 	var here []message.Queue
 	s.machine.mu.RLock()
 	for _, q := range queues {
@@ -94,11 +94,11 @@ func (s *Store) EndTransactionLater(term uint64, end TransactionEnd, queues []me
 	}
 	c := s.endCommand(term, end, here)
 	c.Lazy = true
-	return &Ending{here, s.log.Propose(c)}
+	return &PendingEnd{here, s.log.Propose(c)}
 }
 
 // Ended waits until the result is durable and returns the queues in which the transaction has ended.
-func (e *Ending) Ended(ctx context.Context) []message.Queue {
+func (e *PendingEnd) Ended(ctx context.Context) []message.Queue {
 	errs, err := e.wait(ctx)
 	if err != nil {
 		return nil
@@ -129,7 +129,7 @@ func (s *Store) endCommand(term uint64, end TransactionEnd, queues []message.Que
 	return state.Propose(&c)
 }
 
-func (e *Ending) wait(ctx context.Context) (state.Ended, error) {
+func (e *PendingEnd) wait(ctx context.Context) (state.Ended, error) {
 	result, err := e.ticket.Wait(ctx)
 	if err != nil {
 		return nil, fromLog(err)
@@ -163,7 +163,7 @@ type Verification = state.Verification
 // belongs. If not, the caller must then query the coordinator and pass the result in Append.Verified, with checkedAt as
 // Verification.CheckedAt. A new leader first applies its log, because an earlier transaction end that was applied
 // afterwards would invalidate the verification. Errors are those of Barrier.
-func (s *Store) InTransaction(ctx context.Context, q message.Queue, producer int64, epoch int16) (open bool, asked uint64, err error) {
+func (s *Store) InTransaction(ctx context.Context, q message.Queue, producer int64, epoch int16) (open bool, checkedAt uint64, err error) {
 	if !s.log.Serving() {
 		if err := s.Barrier(ctx); err != nil {
 			return false, 0, err

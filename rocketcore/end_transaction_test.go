@@ -24,12 +24,12 @@ func transactional(id int64, epoch int16, sequence int32, values ...string) mess
 func appendVerified(t *testing.T, s *Store, q message.Queue, b message.Batch) (Appended, error) {
 	t.Helper()
 	a := Append{Queue: q, Batch: b, Keyless: true}
-	open, asked, err := s.InTransaction(t.Context(), q, b.ProducerID(), b.ProducerEpoch())
+	open, checkedAt, err := s.InTransaction(t.Context(), q, b.ProducerID(), b.ProducerEpoch())
 	if err != nil {
 		return Appended{}, err
 	}
 	if !open {
-		a.Verified.Asked = asked
+		a.Verified.CheckedAt = checkedAt
 	}
 	return s.Append(a).Wait(testContext(t))
 }
@@ -75,22 +75,22 @@ func TestEndTransaction(t *testing.T) {
 
 // TestTransactionInCoordinatorShard checks that for a queue in the coordinator's own shard, each decision shares a log
 // entry with the dependent command, which has no effect in another term.
-func TestTransactionBehindItsCoordinator(t *testing.T) {
+func TestTransactionInCoordinatorShard(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := openStore(t, testConfig(vfs.NewMemory()))
 		q := testQueue(1, 0)
 		openQueues(t, s, q)
 		term, _ := s.Leadership()
-		decide := func(term uint64, what string) *Coordination {
+		decide := func(term uint64, description string) *Coordination {
 			t.Helper()
 			c := NewChange(term)
-			c.Put("tx", []byte(what))
+			c.Put("tx", []byte(description))
 			decided, err := s.CoordinateLater(c)
 			must.OK(t, err)
 			return decided
 		}
 		appended := func(term uint64, epoch int16) (Appended, error) {
-			return s.Append(Append{Queue: q, Batch: transactional(7, epoch, 0, "x"), Keyless: true, Verified: Verification{Asked: 1, Strict: true, Term: term}}).
+			return s.Append(Append{Queue: q, Batch: transactional(7, epoch, 0, "x"), Keyless: true, Verified: Verification{CheckedAt: 1, Strict: true, Term: term}}).
 				Wait(t.Context())
 		}
 		end := TransactionEnd{ProducerID: 7, ProducerEpoch: 1, CoordinatorEpoch: int32(term), Commit: true, Bumped: true}

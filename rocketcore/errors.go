@@ -62,9 +62,9 @@ var (
 	// was stored.
 	ErrDelayTooLong = errors.New("the delay exceeds the shard's limit")
 	// ErrNotLeased means that the acknowledging member does not hold the record's lease.
-	ErrNotLent = state.ErrNotLent
+	ErrNotLeased = state.ErrNotLeased
 	// ErrAcknowledged means that the group has already acknowledged the record.
-	ErrSettled = state.ErrSettled
+	ErrAcknowledged = state.ErrAcknowledged
 	// ErrTooManyPrepared means that the limit of undecided transactional messages is reached. TooManyPreparedError has
 	// the limit. Nothing was stored.
 	ErrTooManyPrepared = state.ErrTooManyPrepared
@@ -90,10 +90,10 @@ type DecidedError = state.DecidedError
 // majorityError wraps one of the errors above with a more specific message.
 type majorityError struct {
 	error
-	sentence string
+	text string
 }
 
-func (e *majorityError) Error() string { return e.sentence }
+func (e *majorityError) Error() string { return e.text }
 func (e *majorityError) Unwrap() error { return e.error }
 
 // CorruptError is ErrCorrupt with the location.

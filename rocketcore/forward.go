@@ -26,12 +26,12 @@ const (
 // runAnywhere stores a command that has no result, forwarding it if this replica is not the leader.
 func (s *Store) runAnywhere(ctx context.Context, cmd state.Command) error {
 	c := state.Propose(cmd)
-	return s.settle(ctx, s.propose(c), c)
+	return s.waitOrForward(ctx, s.propose(c), c)
 }
 
 // waitOrForward waits for a locally proposed command that has no result, and forwards it if this replica is not the
 // leader.
-func (s *Store) settle(ctx context.Context, t *raftlog.Ticket, c raftlog.Command) error {
+func (s *Store) waitOrForward(ctx context.Context, t *raftlog.Ticket, c raftlog.Command) error {
 	_, err := t.Wait(ctx)
 	if !errors.Is(err, raftlog.ErrNotLeader) || s.cfg.Forward == nil {
 		return fromLog(err)

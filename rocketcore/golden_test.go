@@ -110,8 +110,8 @@ func goldenResult(result any) string {
 	case state.Ended:
 		return "ended:" + goldenErrors(r)
 	case *state.Acquired:
-		return fmt.Sprintf("lent %v until %d, settled up to %d", r.Records, r.Until, r.Settled)
-	case *state.Settled:
+		return fmt.Sprintf("lent %v until %d, settled up to %d", r.Records, r.Until, r.Acknowledged)
+	case *state.AcknowledgeResult:
 		return fmt.Sprintf("settled up to %d:%s", r.Until, goldenErrors(r.Errs))
 	}
 	return "done"
@@ -167,7 +167,7 @@ func goldenSteps(s *script) (steps []goldenStep) {
 	}
 	later := do(schedule(
 		state.ScheduledPart{Append: state.Append{Queue: b, Batch: batch(1, &message.Producer{ID: 9})}},
-		state.ScheduledPart{Due: start + 1000, Mark: 77, Append: state.Append{Queue: b, Tag: 4, HasTag: true, Batch: batch(2, &message.Producer{ID: 9, Sequence: 1})}},
+		state.ScheduledPart{Due: start + 1000, IDHash: 77, Append: state.Append{Queue: b, Tag: 4, HasTag: true, Batch: batch(2, &message.Producer{ID: 9, Sequence: 1})}},
 		state.ScheduledPart{Due: start + 2000, Append: state.Append{Queue: b, Batch: batch(1, &message.Producer{ID: 9, Sequence: 3})}},
 	), schedule(state.ScheduledPart{Due: start + 3000, Append: state.Append{Queue: a, Attributes: attributes, Batch: batch(1, nil)}}))
 	do(schedule(state.ScheduledPart{Due: start + 4000, Append: state.Append{Queue: a, Batch: batch(1, nil)}}))
@@ -253,33 +253,33 @@ func leaseSteps(*script) (steps []goldenStep) {
 	a, dead := testQueue(1, 0), testQueue(2, 0)
 	batch := message.Build(make([]message.Record, 9), message.BuildOptions{})
 	acquire := func(holder uint64, from, to message.Offset, c state.Acquire) state.Command {
-		c.Group, c.Queue, c.Holder, c.For, c.Times, c.Limit, c.From, c.To = "g", a, holder, 1000, 2, 6, from, to
+		c.Group, c.Queue, c.Holder, c.For, c.MaxDeliveries, c.Limit, c.From, c.To = "g", a, holder, 1000, 2, 6, from, to
 		return &c
 	}
-	settle := func(items ...state.Settlement) state.Command {
-		return &state.Settle{Group: "g", Queue: a, Items: items}
+	settle := func(items ...state.Acknowledgement) state.Command {
+		return &state.Acknowledge{Group: "g", Queue: a, Items: items}
 	}
 	run := func(first message.Offset, count uint32) []state.OffsetRun {
 		return []state.OffsetRun{{First: first, Count: count}}
 	}
-	do(&state.OpenQueues{Queues: []message.Queue{a, dead}}, &state.Append{Queue: a, Batch: batch}, settle(state.Settlement{Do: state.Accept}))
+	do(&state.OpenQueues{Queues: []message.Queue{a, dead}}, &state.Append{Queue: a, Batch: batch}, settle(state.Acknowledgement{Do: state.Accept}))
 	do(acquire(7, 1, 6, state.Acquire{New: run(1, 4)}), acquire(8, 1, 6, state.Acquire{New: run(1, 4)}), acquire(8, 6, 9, state.Acquire{New: run(6, 3)}))
-	do(settle(state.Settlement{Offset: 1, Holder: 7, Do: state.Accept}, state.Settlement{Offset: 1, Holder: 7, Do: state.Accept}, state.Settlement{Offset: 2, Holder: 8, Do: state.Accept},
-		state.Settlement{Offset: 2, Holder: 7, Do: state.Release}, state.Settlement{Offset: 3, Holder: 7, Do: state.Extend, For: 5000}, state.Settlement{Offset: 4, Holder: 7, Do: state.Reject}))
+	do(settle(state.Acknowledgement{Offset: 1, Holder: 7, Do: state.Accept}, state.Acknowledgement{Offset: 1, Holder: 7, Do: state.Accept}, state.Acknowledgement{Offset: 2, Holder: 8, Do: state.Accept},
+		state.Acknowledgement{Offset: 2, Holder: 7, Do: state.Release}, state.Acknowledgement{Offset: 3, Holder: 7, Do: state.Extend, For: 5000}, state.Acknowledgement{Offset: 4, Holder: 7, Do: state.Reject}))
 	do(acquire(9, 0, 0, state.Acquire{Again: run(2, 3), Attempt: 5}), acquire(10, 0, 0, state.Acquire{Again: run(2, 3), Attempt: 5}), acquire(11, 0, 0, state.Acquire{Again: run(2, 3), Ordered: true}))
 	now += 2000
-	do(acquire(12, 0, 0, state.Acquire{Again: run(2, 1), Gone: run(3, 1)}), &state.MoveLent{Group: "g", Queue: a, Offset: 4, Append: state.Append{Queue: dead, Batch: batchOf(1, "dead")}},
-		&state.MoveLent{Group: "g", Queue: a, Offset: 4, Append: state.Append{Queue: dead, Batch: batchOf(1, "dead")}})
-	do(&state.PlaceLeases{Group: "g", Queue: a, How: state.Advance, To: 3}, acquire(13, 6, 8, state.Acquire{New: run(6, 2)}), &state.Trim{Starts: []state.NewStart{{Queue: a, Start: 7}}},
+	do(acquire(12, 0, 0, state.Acquire{Again: run(2, 1), Gone: run(3, 1)}), &state.MoveLeased{Group: "g", Queue: a, Offset: 4, Append: state.Append{Queue: dead, Batch: batchOf(1, "dead")}},
+		&state.MoveLeased{Group: "g", Queue: a, Offset: 4, Append: state.Append{Queue: dead, Batch: batchOf(1, "dead")}})
+	do(&state.SeekLeases{Group: "g", Queue: a, Mode: state.Advance, To: 3}, acquire(13, 6, 8, state.Acquire{New: run(6, 2)}), &state.Trim{Starts: []state.NewStart{{Queue: a, Start: 7}}},
 		acquire(14, 8, 9, state.Acquire{}))
-	do(&state.PlaceLeases{Group: "none", Queue: a, How: state.Restart}, &state.CommitOffsets{Commits: []state.Commit{
-		{Group: "g", Queue: a, Offset: 5, Metadata: state.LentMetadata, Lent: true}, {Group: "g", Queue: a, Offset: 4, Metadata: state.LentMetadata},
-		{Group: "g", Queue: a, Offset: 6, Metadata: state.LentMetadata, Lent: true}, {Group: "g", Queue: a, Offset: 4, Rewind: true},
-		{Group: "g", Queue: a, Offset: 6, Metadata: state.LentMetadata, Lent: true},
+	do(&state.SeekLeases{Group: "none", Queue: a, Mode: state.Restart}, &state.CommitOffsets{Commits: []state.Commit{
+		{Group: "g", Queue: a, Offset: 5, Metadata: state.LeaseMetadata, FromLeases: true}, {Group: "g", Queue: a, Offset: 4, Metadata: state.LeaseMetadata},
+		{Group: "g", Queue: a, Offset: 6, Metadata: state.LeaseMetadata, FromLeases: true}, {Group: "g", Queue: a, Offset: 4, Rewind: true},
+		{Group: "g", Queue: a, Offset: 6, Metadata: state.LeaseMetadata, FromLeases: true},
 	}})
 	// Ordered per message group: the second acquisition would overtake the first, and the third makes that record wait.
 	inOrder := func(holder uint64, from message.Offset, keys ...state.NewKey) state.Command {
-		return &state.Acquire{Group: "fifo", Queue: a, Holder: holder, For: 1000, Times: 2, Limit: 6, Ordered: true, From: from, To: from + message.Offset(len(keys)),
+		return &state.Acquire{Group: "fifo", Queue: a, Holder: holder, For: 1000, MaxDeliveries: 2, Limit: 6, Ordered: true, From: from, To: from + message.Offset(len(keys)),
 			New: run(from, uint32(len(keys))), Keys: keys}
 	}
 	do(inOrder(15, 7, state.NewKey{Key: 1}), inOrder(16, 8, state.NewKey{Key: 1}, state.NewKey{Key: 2}), inOrder(17, 8, state.NewKey{Key: 1, Waits: true}, state.NewKey{Key: 2}))
@@ -304,9 +304,9 @@ func transactionSteps(*script) (steps []goldenStep) {
 	plain := func(id int64, epoch int16, sequence int32, transactional bool) state.Command {
 		return &state.Append{Queue: a, Batch: batch(id, epoch, sequence, transactional)}
 	}
-	begin := func(asked uint64, strict bool, id int64, epoch int16, sequence int32) state.Command {
+	begin := func(checkedAt uint64, strict bool, id int64, epoch int16, sequence int32) state.Command {
 		return &state.BeginTransaction{
-			Verification: state.Verification{Asked: asked, Strict: strict}, Append: state.Append{Queue: a, Batch: batch(id, epoch, sequence, true)},
+			Verification: state.Verification{CheckedAt: checkedAt, Strict: strict}, Append: state.Append{Queue: a, Batch: batch(id, epoch, sequence, true)},
 		}
 	}
 	end := func(e TransactionEnd, begun ...message.Offset) state.Command {

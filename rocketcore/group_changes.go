@@ -63,11 +63,11 @@ func (r *recentChanges) add(ms int64, changes []state.Change) {
 }
 
 // from returns at most limit changes, starting at a number.
-func (r *recentChanges) from(number int64, most int) (found []GroupChange) {
+func (r *recentChanges) from(number int64, limit int) (found []GroupChange) {
 	number = max(number, FirstNumber(r.since))
 	for _, list := range [][]GroupChange{r.older, r.newer} {
 		first := sort.Search(len(list), func(i int) bool { return list[i].Number >= number })
-		n := min(len(list)-first, most-len(found))
+		n := min(len(list)-first, limit-len(found))
 		found = append(found, list[first:first+n]...)
 	}
 	return found
@@ -75,10 +75,10 @@ func (r *recentChanges) from(number int64, most int) (found []GroupChange) {
 
 // GroupChanges returns at most limit group changes in order, starting at a number. The history is complete from the log
 // time since; for older changes, only the resulting state is available (GroupOffsets, States).
-func (s *Store) GroupChanges(from int64, most int) (changes []GroupChange, since int64) {
+func (s *Store) GroupChanges(from int64, limit int) (changes []GroupChange, since int64) {
 	s.machine.mu.RLock()
 	defer s.machine.mu.RUnlock()
-	return s.machine.recent.from(from, most), s.machine.recent.since
+	return s.machine.recent.from(from, limit), s.machine.recent.since
 }
 
 // groupChanges is the pseudo queue ID under which waiters for group changes are registered.
@@ -90,7 +90,7 @@ func (s *Store) WatchGroups(w *Watch, changed notify.Signal, from int64) {
 	w.w.notify = changed
 	w.w.notified.Store(false)
 	if !s.machine.awaitChanges(&w.w, from) {
-		w.w.tell()
+		w.w.signal()
 	}
 }
 

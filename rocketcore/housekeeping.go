@@ -10,7 +10,7 @@ import (
 )
 
 // housekeepingLoop is the goroutine that runs retention, frees segments and expires idle producers.
-func (s *Store) keepHouse() {
+func (s *Store) housekeepingLoop() {
 	retention := newPulse(s.limits.Load().RetentionInterval)
 	defer func() { retention.stop() }()
 	producers := newPulse(s.options.ProducerInterval)
@@ -25,7 +25,7 @@ func (s *Store) keepHouse() {
 			retention.next()
 		case <-s.retainNow:
 			err = s.trimExpired(s.ctx)
-		case <-s.relimited:
+		case <-s.limitsChanged:
 			if now := s.limits.Load().RetentionInterval; now != retention.interval {
 				retention.stop()
 				retention = newPulse(now)

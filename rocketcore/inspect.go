@@ -64,39 +64,39 @@ func InspectIndex(fs vfs.FS, dir string, show func(Description) error) error {
 
 func inspectIndexFile(fs vfs.FS, dir string, uid raftlog.UID, n index.Name, show func(Description) error) error {
 	var failed error
-	tell := func(name string, fields ...Field) {
+	emit := func(name string, fields ...Field) {
 		failed = errors.Join(failed, show(Description{Name: name, Fields: fields}))
 	}
 	err := index.Inspect(fs, dir, uid, n, index.Inspector{
 		Header: func(h index.Header) { failed = errors.Join(failed, show(describeHeader(dir, h))) },
 		Run: func(r index.Run, children uint16) {
-			tell("run", Field{Name: "queue-id", Value: r.Queue}, Field{Name: "base", Value: r.Base}, Field{Name: "end", Value: r.End}, Field{Name: "entries", Value: r.Count},
+			emit("run", Field{Name: "queue-id", Value: r.Queue}, Field{Name: "base", Value: r.Base}, Field{Name: "end", Value: r.End}, Field{Name: "entries", Value: r.Count},
 				Field{Name: "max-time", Value: r.MaxTime}, Field{Name: "bytes", Value: r.Bytes}, Field{Name: "bytes-before", Value: r.Before},
 				Field{Name: "children", Value: fmt.Sprintf("%016b", children)})
 		},
 		Entry: func(r index.Run, e index.Entry) {
-			tell("entry", Field{Name: "queue-id", Value: r.Queue}, Field{Name: "base", Value: e.Base}, Field{Name: "count", Value: e.Count}, Field{Name: "offset", Value: e.Offset},
+			emit("entry", Field{Name: "queue-id", Value: r.Queue}, Field{Name: "base", Value: e.Base}, Field{Name: "count", Value: e.Count}, Field{Name: "offset", Value: e.Offset},
 				Field{Name: "size", Value: e.Size}, Field{Name: "index", Value: e.Index}, Field{Name: "ordinal", Value: e.Ordinal}, Field{Name: "max-time", Value: e.MaxTime},
 				Field{Name: "rough", Value: e.Rough}, Field{Name: "dated", Value: e.Dated}, Field{Name: "has-tag", Value: e.HasTag}, Field{Name: "tag-hash", Value: e.Tag}, Field{Name: "refers", Value: e.Refers})
 		},
 		Moment: func(m index.Moment) {
-			tell("time", Field{Name: "index", Value: m.Index}, Field{Name: "time", Value: m.Time})
+			emit("time", Field{Name: "index", Value: m.Index}, Field{Name: "time", Value: m.Time})
 		},
 		Hidden: func(p index.Hidden) {
-			tell("parked", append(state.KeyFields("", p.Key()), Field{Name: "queue-id", Value: p.Queue}, Field{Name: "offset", Value: p.Offset}, Field{Name: "size", Value: p.Size},
-				Field{Name: "records", Value: p.Count}, Field{Name: "has-tag", Value: p.HasTag}, Field{Name: "tag-hash", Value: p.Tag}, Field{Name: "mark", Value: p.Mark})...)
+			emit("parked", append(state.KeyFields("", p.Key()), Field{Name: "queue-id", Value: p.Queue}, Field{Name: "offset", Value: p.Offset}, Field{Name: "size", Value: p.Size},
+				Field{Name: "records", Value: p.Count}, Field{Name: "has-tag", Value: p.HasTag}, Field{Name: "tag-hash", Value: p.Tag}, Field{Name: "mark", Value: p.IDHash})...)
 		},
 		Ref: func(r index.Ref) {
-			tell("reference", append(append([]Field{{Name: "position", Value: message.Position(r.At).String()}},
+			emit("reference", append(append([]Field{{Name: "position", Value: message.Position(r.At).String()}},
 				state.KeyFields("to-", state.HiddenKey{Due: r.Due, At: r.Body})...), Field{Name: "queue-id", Value: r.Queue}, Field{Name: "base", Value: r.Base},
 				Field{Name: "records", Value: r.Count})...)
 		},
 		Ending: func(e index.Ending) {
-			tell("transaction", Field{Name: "queue-id", Value: e.Queue}, Field{Name: "producer", Value: e.Producer}, Field{Name: "first", Value: e.First},
+			emit("transaction", Field{Name: "queue-id", Value: e.Queue}, Field{Name: "producer", Value: e.Producer}, Field{Name: "first", Value: e.First},
 				Field{Name: "last", Value: e.Last}, Field{Name: "position", Value: message.Position(e.At).String()}, Field{Name: "aborted", Value: e.Aborted})
 		},
 		Key: func(r index.KeyRow) {
-			tell("key", Field{Name: "hash", Value: fmt.Sprintf("%08x", uint64(r.Key)>>32)}, Field{Name: "queue", Value: r.Queue},
+			emit("key", Field{Name: "hash", Value: fmt.Sprintf("%08x", uint64(r.Key)>>32)}, Field{Name: "queue", Value: r.Queue},
 				Field{Name: "position", Value: message.Position(r.At).String()})
 		},
 	})

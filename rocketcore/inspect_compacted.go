@@ -101,7 +101,7 @@ func verifyCompactedFile(fs vfs.FS, name string, uid raftlog.UID) (parts []compa
 	parts, err := compacted.Check(fs, name, uid, func(_ compacted.Part, b *compacted.Batch) error {
 		a, err := state.ReadAppend(b.Append)
 		if err == nil {
-			if reason := state.Damage(a.Batch, b.Records); reason != "" {
+			if reason := state.Corruption(a.Batch, b.Records); reason != "" {
 				err = &CorruptError{File: name, Reason: reason}
 			}
 		}

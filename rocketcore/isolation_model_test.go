@@ -18,14 +18,14 @@ import (
 
 // transactionModel runs transactional producers over two queues, one ordinary and one compacted, on three replicas. It
 // tracks every record written and its outcome.
-type bank struct {
+type transactionModel struct {
 	t         *testing.T
 	rng       *rand.Rand
 	net       *network
 	disks     map[raftlog.ReplicaID]*vfs.Fault
 	clock     *skipClock
 	queues    []message.Queue
-	written   map[message.Queue][]entryOf // by offset
+	written   map[message.Queue][]modelEntry // by offset
 	start     map[message.Queue]message.Offset
 	producers []*transactor
 	outcomes  [3]int // open, committed and aborted transactions seen by readers
@@ -33,33 +33,33 @@ type bank struct {
 
 // transactor is a transactional producer. Some bump their epoch with each transaction.
 type transactor struct {
-	id       int64
-	bumps    bool
-	epoch    int16
-	sequence map[message.Queue]int32
-	open     *transactionOf // nil if there is none
-	asked    uint64         // applied index at the last verification
+	id        int64
+	bumps     bool
+	epoch     int16
+	sequence  map[message.Queue]int32
+	open      *modelTransaction // nil if there is none
+	checkedAt uint64            // applied index at the last verification
 }
 
 // modelTransaction is a transaction with its first and last offset in each queue.
-type transactionOf struct {
+type modelTransaction struct {
 	producer    int64
 	aborted     bool
 	first, last map[message.Queue]message.Offset
 }
 
 // openAt reports whether the transaction is open on a replica that has applied a queue up to an offset.
-func (x *transactionOf) openAt(q message.Queue, end message.Offset) bool {
+func (x *modelTransaction) openAt(q message.Queue, end message.Offset) bool {
 	first, has := x.first[q]
 	last, ended := x.last[q]
 	return has && first < end && (!ended || last >= end)
 }
 
 // modelEntry is a record or a control batch.
-type entryOf struct {
+type modelEntry struct {
 	key, value string
 	at         message.Position
-	of         *transactionOf // nil if not transactional
+	of         *modelTransaction // nil if not transactional
 	control    bool
 }
 
@@ -71,7 +71,7 @@ func TestTransactionModel(t *testing.T) {
 	for seed := range uint64(12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				for i, n := range newBank(t, seed).run(250) {
+				for i, n := range newTransactionModel(t, seed).run(250) {
 					sum[i] += n
 				}
 			})
@@ -82,10 +82,10 @@ func TestTransactionModel(t *testing.T) {
 	}
 }
 
-func newBank(t *testing.T, seed uint64) *bank {
-	w := &bank{
+func newTransactionModel(t *testing.T, seed uint64) *transactionModel {
+	w := &transactionModel{
 		t: t, rng: rand.New(rand.NewPCG(seed, 23)), clock: &skipClock{}, queues: []message.Queue{testQueue(1, 0), testQueue(2, 0)},
-		disks: map[raftlog.ReplicaID]*vfs.Fault{}, written: map[message.Queue][]entryOf{}, start: map[message.Queue]message.Offset{},
+		disks: map[raftlog.ReplicaID]*vfs.Fault{}, written: map[message.Queue][]modelEntry{}, start: map[message.Queue]message.Offset{},
 	}
 	for id := range int64(4) {
 		w.producers = append(w.producers, &transactor{id: id, bumps: id%2 == 0, sequence: map[message.Queue]int32{}})
@@ -111,7 +111,7 @@ func newBank(t *testing.T, seed uint64) *bank {
 	return w
 }
 
-func (w *bank) run(steps int) [3]int {
+func (w *transactionModel) run(steps int) [3]int {
 	defer func() {
 		for _, s := range w.net.stores {
 			_ = s.Close()
@@ -130,7 +130,7 @@ func (w *bank) run(steps int) [3]int {
 	return w.outcomes
 }
 
-func (w *bank) step() {
+func (w *transactionModel) step() {
 	id := raftlog.ReplicaID(1 + w.rng.IntN(3))
 	s, p := w.net.stores[id], w.producers[w.rng.IntN(len(w.producers))]
 	switch n := w.rng.IntN(100); {
@@ -161,7 +161,7 @@ func (w *bank) step() {
 }
 
 // lead runs do on the leader, and retries on the next leader if leadership changes.
-func (w *bank) lead(do func(*Store) error) {
+func (w *transactionModel) lead(do func(*Store) error) {
 	w.t.Helper()
 	for {
 		err := do(w.net.leader(w.t))
@@ -175,11 +175,11 @@ func (w *bank) lead(do func(*Store) error) {
 }
 
 // batch builds a producer's next batch.
-func (w *bank) batch(p *transactor, q message.Queue) ([]entryOf, message.Batch) {
-	var entries []entryOf
+func (w *transactionModel) batch(p *transactor, q message.Queue) ([]modelEntry, message.Batch) {
+	var entries []modelEntry
 	var records []message.Record
 	for range 1 + w.rng.IntN(3) {
-		e := entryOf{key: fmt.Sprint("k", w.rng.IntN(20)), value: fmt.Sprint(len(w.written[q])+len(entries), " of ", p.id)}
+		e := modelEntry{key: fmt.Sprint("k", w.rng.IntN(20)), value: fmt.Sprint(len(w.written[q])+len(entries), " of ", p.id)}
 		entries = append(entries, e)
 		records = append(records, message.Record{Timestamp: 1000, Key: []byte(e.key), Value: fmt.Append(nil, e.value, " ", string(make([]byte, w.rng.IntN(300))))})
 	}
@@ -189,16 +189,16 @@ func (w *bank) batch(p *transactor, q message.Queue) ([]entryOf, message.Batch) 
 }
 
 // write stores a transactional batch, and sometimes a non-transactional one.
-func (w *bank) write(p *transactor) {
+func (w *transactionModel) write(p *transactor) {
 	q := w.queues[w.rng.IntN(2)]
 	if w.rng.IntN(4) == 0 {
 		value := fmt.Sprint(len(w.written[q]), " of nobody")
 		batch := message.Build([]message.Record{{Timestamp: 1000, Key: []byte("plain"), Value: []byte(value + " ")}}, message.BuildOptions{})
-		w.append(Append{Queue: q, Batch: batch}, []entryOf{{key: "plain", value: value}})
+		w.append(Append{Queue: q, Batch: batch}, []modelEntry{{key: "plain", value: value}})
 	}
 	entries, batch := w.batch(p, q)
 	if p.open == nil {
-		p.open = &transactionOf{producer: p.id, first: map[message.Queue]message.Offset{}, last: map[message.Queue]message.Offset{}}
+		p.open = &modelTransaction{producer: p.id, first: map[message.Queue]message.Offset{}, last: map[message.Queue]message.Offset{}}
 	}
 	for i := range entries {
 		entries[i].of = p.open
@@ -211,17 +211,17 @@ func (w *bank) write(p *transactor) {
 }
 
 // append stores a batch, after verification by the coordinator if necessary.
-func (w *bank) append(a Append, entries []entryOf) (base message.Offset) {
+func (w *transactionModel) append(a Append, entries []modelEntry) (base message.Offset) {
 	w.lead(func(s *Store) error {
 		a := a
 		if a.Batch.IsTransactional() {
-			open, asked, err := s.InTransaction(context.Background(), a.Queue, a.Batch.ProducerID(), a.Batch.ProducerEpoch())
+			open, checkedAt, err := s.InTransaction(context.Background(), a.Queue, a.Batch.ProducerID(), a.Batch.ProducerEpoch())
 			if err != nil {
 				return err
 			}
 			if !open {
-				a.Verified.Asked = asked
-				w.producers[a.Batch.ProducerID()].asked = asked
+				a.Verified.CheckedAt = checkedAt
+				w.producers[a.Batch.ProducerID()].checkedAt = checkedAt
 			}
 		}
 		at, err := s.Append(a).Wait(context.Background())
@@ -241,7 +241,7 @@ func (w *bank) append(a Append, entries []entryOf) (base message.Offset) {
 }
 
 // end ends a transaction in both queues, and usually repeats the request.
-func (w *bank) end(p *transactor) {
+func (w *transactionModel) end(p *transactor) {
 	x := p.open
 	if x == nil {
 		return
@@ -272,21 +272,21 @@ func (w *bank) end(p *transactor) {
 			}
 			if b.End > end {
 				x.last[q] = end
-				w.written[q] = append(w.written[q], entryOf{of: x, control: true})
+				w.written[q] = append(w.written[q], modelEntry{of: x, control: true})
 			}
 		}
 	}
 }
 
 // late sends a batch of an ended transaction, either unverified or verified before the end.
-func (w *bank) late(p *transactor) {
-	if p.open != nil || p.asked == 0 {
+func (w *transactionModel) late(p *transactor) {
+	if p.open != nil || p.checkedAt == 0 {
 		return
 	}
 	q := w.queues[w.rng.IntN(2)]
 	_, batch := w.batch(p, q)
 	w.lead(func(s *Store) error {
-		_, err := s.Append(Append{Queue: q, Batch: batch, Verified: Verification{Asked: p.asked * uint64(w.rng.IntN(2))}}).Wait(context.Background())
+		_, err := s.Append(Append{Queue: q, Batch: batch, Verified: Verification{CheckedAt: p.checkedAt * uint64(w.rng.IntN(2))}}).Wait(context.Background())
 		if errors.Is(err, ErrNoTransaction) {
 			return nil
 		}
@@ -294,7 +294,7 @@ func (w *bank) late(p *transactor) {
 	})
 }
 
-func (w *bank) trim() {
+func (w *transactionModel) trim() {
 	q := w.queues[w.rng.IntN(2)]
 	start := w.start[q]
 	to := start + message.Offset(w.rng.IntN(len(w.written[q])-int(start)+1)/4)
@@ -306,7 +306,7 @@ func (w *bank) trim() {
 }
 
 // restart stops a replica, cleanly or by power loss, and may delete its index. The others may advance without it.
-func (w *bank) restart(id raftlog.ReplicaID, s *Store) {
+func (w *transactionModel) restart(id raftlog.ReplicaID, s *Store) {
 	w.net.mu.Lock()
 	delete(w.net.stores, id)
 	w.net.mu.Unlock()
@@ -333,7 +333,7 @@ func (w *bank) restart(id raftlog.ReplicaID, s *Store) {
 }
 
 // check waits until a replica has caught up, and reads it in every mode.
-func (w *bank) check(s *Store) {
+func (w *transactionModel) check(s *Store) {
 	if err := s.Log().AwaitApplied(context.Background(), w.net.leader(w.t).Log().Applied()); err != nil {
 		w.t.Fatal(err)
 	}
@@ -342,7 +342,7 @@ func (w *bank) check(s *Store) {
 		if err != nil {
 			w.t.Fatal(err)
 		}
-		open := map[*transactionOf]bool{}
+		open := map[*modelTransaction]bool{}
 		stable := b.End
 		for offset := b.End - 1; offset >= 0; offset-- {
 			if x := w.written[q][offset].of; x != nil && x.openAt(q, b.End) {
@@ -361,7 +361,7 @@ func (w *bank) check(s *Store) {
 
 // checkRecords reads committed records as a client does and expects all of them, or the newest of each key in a
 // compacted queue.
-func (w *bank) checkRecords(s *Store, q message.Queue, b Bounds, isolation Isolation, compacted bool) {
+func (w *transactionModel) checkRecords(s *Store, q message.Queue, b Bounds, isolation Isolation, compacted bool) {
 	w.t.Helper()
 	got := map[message.Offset]bool{}
 	for from := b.Start; from < b.Stable; {
@@ -393,7 +393,7 @@ func (w *bank) checkRecords(s *Store, q message.Queue, b Bounds, isolation Isola
 }
 
 // shown returns the offsets that a Kafka client would pass to its application.
-func (w *bank) shown(s *Store, r *ReadResult, from message.Offset) map[message.Offset]bool {
+func (w *transactionModel) shown(s *Store, r *ReadResult, from message.Offset) map[message.Offset]bool {
 	w.t.Helper()
 	out, aborted, left := map[message.Offset]bool{}, map[int64]bool{}, r.Aborted
 	for i := range r.Batches {
@@ -426,7 +426,7 @@ func (w *bank) shown(s *Store, r *ReadResult, from message.Offset) map[message.O
 
 // checkAborted checks that a read lists exactly the aborted transactions that overlap it, with the correct first
 // offsets.
-func (w *bank) checkAborted(q message.Queue, from message.Offset, r *ReadResult) {
+func (w *transactionModel) checkAborted(q message.Queue, from message.Offset, r *ReadResult) {
 	w.t.Helper()
 	want := map[Aborted]bool{}
 	for i := range r.Batches {
@@ -454,7 +454,7 @@ func (w *bank) checkAborted(q message.Queue, from message.Offset, r *ReadResult)
 }
 
 // checkOne looks for one record by its position and by its key.
-func (w *bank) checkOne(s *Store, q message.Queue, b Bounds, compacted bool) {
+func (w *transactionModel) checkOne(s *Store, q message.Queue, b Bounds, compacted bool) {
 	w.t.Helper()
 	if b.End == b.Start {
 		return

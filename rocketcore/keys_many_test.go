@@ -23,7 +23,7 @@ func traces(n int) message.Record {
 
 // TestLegacyKeyFiles opens a shard whose key index files have only the first 128 keys of a record. The files stay in
 // use, are not treated as corrupt, and are complete after they are deleted and rebuilt.
-func TestOldFilesOfKeys(t *testing.T) {
+func TestLegacyKeyFiles(t *testing.T) {
 	fs := vfs.NewFault(1)
 	s, q := openStore(t, testConfig(fs)), testQueue(1, 0)
 	openQueues(t, s, q)

@@ -36,8 +36,8 @@ func (s *Store) HasLeader() bool {
 // exist soon.
 func (s *Store) CatchesUp() bool { return s.log.Last() > s.log.Applied() }
 
-// inStep is the maximum lag, in entries, of a replica that Holders returns.
-const inStep = 100
+// maxInSyncLag is the maximum lag, in entries, of a replica that Holders returns.
+const maxInSyncLag = 100
 
 // Holders returns the raft IDs of the other replicas that are in sync and have all of a queue below an offset, the most
 // advanced first. It returns none if this replica is not the leader.
@@ -56,7 +56,7 @@ func (s *Store) Holders(q message.Queue, below message.Offset) (holders []uint64
 	if err != nil {
 		return nil, err
 	}
-	last = max(last, s.log.Last()-min(s.log.Last(), inStep))
+	last = max(last, s.log.Last()-min(s.log.Last(), maxInSyncLag))
 	progress := s.log.Progress()
 	for id, p := range progress {
 		if id != s.cfg.Replica && p.Active && !p.Snapshot && !p.Learner && p.Match >= last {

@@ -30,7 +30,7 @@ func TestHolders(t *testing.T) {
 				}
 			}
 		}
-		until := func(what string, is func() bool) {
+		until := func(description string, is func() bool) {
 			t.Helper()
 			for range 1000 {
 				if is() {
@@ -38,7 +38,7 @@ func TestHolders(t *testing.T) {
 				}
 				<-time.After(100 * time.Millisecond) // virtual time
 			}
-			t.Fatalf("%s: that did not come about", what)
+			t.Fatalf("%s: that did not come about", description)
 		}
 		holders := func(below message.Offset) string {
 			ids, err := leader.Holders(q, below)
@@ -67,7 +67,7 @@ func TestHolders(t *testing.T) {
 			t.Errorf("replicas %s have record 10", got)
 		}
 		until("a replica that hears nothing has no leader", func() bool { return !follower.HasLeader() })
-		fill(2 * inStep)
+		fill(2 * maxInSyncLag)
 		if got := holders(5); got != fmt.Sprint([]raftlog.ReplicaID{near}) {
 			t.Errorf("replicas %s keep up", got)
 		}
@@ -75,7 +75,7 @@ func TestHolders(t *testing.T) {
 		n.mu.Lock()
 		n.stores[far] = follower
 		n.mu.Unlock()
-		end := message.Offset(11 + 2*inStep)
+		end := message.Offset(11 + 2*maxInSyncLag)
 		until("it is back", func() bool { return follower.HasLeader() && holders(end) == fmt.Sprint(both) })
 		until("it has applied everything", func() bool { b, err := follower.Bounds(q); return err == nil && b.End == end && !follower.CatchesUp() })
 	})

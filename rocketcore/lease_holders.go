@@ -18,7 +18,7 @@ type holderName struct {
 	key     state.OffsetKey
 	holder  uint64
 	member  string
-	records []state.LentRecord // that the member may still hold
+	records []state.LeasedRecord // that the member may still hold
 }
 
 // nameHolder records an acquisition. Each call also checks the two oldest entries, so memory stays proportional to the
@@ -45,11 +45,11 @@ func (s *Store) nameHolder(fresh holderName) {
 
 // LeaseHolder is a group member and the records of a queue that it holds.
 type LeaseHolder struct {
-	Member  string // empty if an earlier leader granted the leases
-	Records int
-	First   message.Offset
-	Since   int64 // start of the oldest lease, ms
-	Times   int   // the highest delivery count of the records
+	Member        string // empty if an earlier leader granted the leases
+	Records       int
+	First         message.Offset
+	Since         int64 // start of the oldest lease, ms
+	DeliveryCount int   // the highest delivery count of the records
 }
 
 // LeaseHolders lists the holders of a group's first maxCounted unacknowledged records in a queue, in offset order.
@@ -69,7 +69,7 @@ func (s *Store) LeaseHolders(group string, queue message.Queue) (holders []Lease
 	if q == nil {
 		return nil
 	}
-	places, seen := map[string]int{}, 0
+	indexes, seen := map[string]int{}, 0
 	for at, l := range m.state.Leases.Of(q) {
 		if seen++; seen > maxCounted {
 			break
@@ -78,11 +78,11 @@ func (s *Store) LeaseHolders(group string, queue message.Queue) (holders []Lease
 			continue
 		}
 		member := names[l.Holder]
-		if _, listed := places[member]; !listed {
-			places[member], holders = len(holders), append(holders, LeaseHolder{Member: member, First: at, Since: l.Since})
+		if _, listed := indexes[member]; !listed {
+			indexes[member], holders = len(holders), append(holders, LeaseHolder{Member: member, First: at, Since: l.Since})
 		}
-		h := &holders[places[member]]
-		h.Records, h.Since, h.Times = h.Records+1, min(h.Since, l.Since), max(h.Times, int(l.Count))
+		h := &holders[indexes[member]]
+		h.Records, h.Since, h.DeliveryCount = h.Records+1, min(h.Since, l.Since), max(h.DeliveryCount, int(l.Count))
 	}
 	return holders
 }

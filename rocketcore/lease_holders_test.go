@@ -14,7 +14,7 @@ import (
 // they are acknowledged.
 func TestLeaseHolders(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		l := newLibrary(t, 1, InjectedFaults{})
+		l := newLeaseModel(t, 1, InjectedFaults{})
 		defer l.close()
 		s := l.net.leader(t)
 		for holder := uint64(1); holder <= 50; holder++ {
@@ -27,11 +27,11 @@ func TestLeaseHolders(t *testing.T) {
 			got, err := acquiring.Wait(t.Context())
 			must.OK(t, err)
 			if holder != 3 {
-				_, _, err = s.Settle(t.Context(), "g", l.queue, []Settlement{{Offset: got.Records[0].Offset, Holder: holder, Do: Accept}})
+				_, _, err = s.Acknowledge(t.Context(), "g", l.queue, []Acknowledgement{{Offset: got.Records[0].Offset, Holder: holder, Do: Accept}})
 				must.OK(t, err)
 			}
 		}
-		if h := s.LeaseHolders("g", l.queue); len(h) != 1 || h[0].Member != "member-3" || h[0].First != 2 || h[0].Records != 1 || h[0].Times != 1 {
+		if h := s.LeaseHolders("g", l.queue); len(h) != 1 || h[0].Member != "member-3" || h[0].First != 2 || h[0].Records != 1 || h[0].DeliveryCount != 1 {
 			t.Errorf("the holders are %+v", h)
 		}
 		if n := len(s.holders.all); n > 2 {

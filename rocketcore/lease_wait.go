@@ -12,9 +12,9 @@ import (
 // LeaseWaiter waits until a group member can acquire records from any of several queues. It serves a single wait of one
 // goroutine.
 type LeaseWaiter struct {
-	changed notify.Signal
-	watches []*leaseWatch
-	lapses  []*time.Timer
+	changed  notify.Signal
+	watches  []*leaseWatch
+	expiries []*time.Timer
 }
 
 // NewLeaseWaiter returns a LeaseWaiter without queues.
@@ -33,7 +33,7 @@ func (w *LeaseWaiter) Watch(s *Store, a *Acquisition) {
 		if left <= 0 {
 			left = acquirePause
 		}
-		w.lapses = append(w.lapses, time.AfterFunc(left, w.changed.Notify))
+		w.expiries = append(w.expiries, time.AfterFunc(left, w.changed.Notify))
 	}
 }
 
@@ -46,7 +46,7 @@ func (w *LeaseWaiter) Stop() {
 		watch.arrivals.Stop()
 		watch.watches.remove(watch)
 	}
-	for _, lapse := range w.lapses {
+	for _, lapse := range w.expiries {
 		lapse.Stop()
 	}
 }
@@ -69,8 +69,8 @@ type leaseWatches struct {
 // watchLeases notifies changed when a retry of an empty acquisition may find records. due is the earliest lease expiry
 // by Store.Now, or 0 if there is none.
 func (s *Store) watchLeases(w *leaseWatch, changed notify.Signal, a *Acquisition) (due int64) {
-	w.key, w.signal, w.watches = state.OffsetKey{Group: a.Group, Queue: a.Queue}, changed, &s.lendable
-	s.lendable.add(w)
+	w.key, w.signal, w.watches = state.OffsetKey{Group: a.Group, Queue: a.Queue}, changed, &s.leaseWatches
+	s.leaseWatches.add(w)
 	next, closed, waits := a.Begin, false, false // closed: no new records; waits: for an acknowledgement
 	m, now := s.machine, s.Now()
 	m.mu.RLock()
@@ -89,7 +89,7 @@ func (s *Store) watchLeases(w *leaseWatch, changed notify.Signal, a *Acquisition
 	m.mu.RUnlock()
 	if !closed {
 		if !waits {
-			s.lendable.unblock(w)
+			s.leaseWatches.unblock(w)
 		}
 		s.Watch(&w.arrivals, changed, a.Queue, next, a.isolation())
 	}

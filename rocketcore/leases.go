@@ -10,43 +10,43 @@ import (
 )
 
 // LeaseProgress is a group's progress in a queue that it consumes through leases.
-type LentQueue struct {
+type LeaseProgress struct {
 	Group string
 	Queue message.Queue
 	// Acknowledged is the offset below which all records are acknowledged, and Next is the first offset never
 	// delivered. InFlight is the number of unacknowledged records between them.
-	Settled, Next message.Offset
-	Out           int
+	Acknowledged, Next message.Offset
+	InFlight           int
 	// Since is the last delivery time of the first unacknowledged record, and DeliveryCount is its delivery count; both
 	// are 0 if there is none. Waiting is the number of records available for redelivery; only ListLeaseProgress sets
 	// it.
-	Since   int64
-	Times   int
-	Waiting int
+	Since         int64
+	DeliveryCount int
+	Waiting       int
 	// Acquired is the time of the last acquisition in ms, and Holder is its holder.
 	Acquired int64
 	Holder   uint64
 }
 
 // LeaseProgress returns a group's progress in a queue, or false if the group has never acquired records there.
-func (s *Store) LentQueue(group string, q message.Queue) (LentQueue, bool) {
+func (s *Store) LeaseProgress(group string, q message.Queue) (LeaseProgress, bool) {
 	m, k := s.machine, state.OffsetKey{Group: group, Queue: q}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	if lent := m.state.LeasedQueues.Get(k); lent != nil {
-		return m.lentQueue(k, lent), true
+	if leased := m.state.LeasedQueues.Get(k); leased != nil {
+		return m.leaseProgress(k, leased), true
 	}
-	return LentQueue{}, false
+	return LeaseProgress{}, false
 }
 
 // DeliveryCount returns the delivery count of an unacknowledged record. open is false if the group has acknowledged or
 // never acquired the record.
-func (s *Store) LentTimes(group string, q message.Queue, at message.Offset) (times int, open bool) {
+func (s *Store) DeliveryCount(group string, q message.Queue, at message.Offset) (count int, open bool) {
 	m := s.machine
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	if lent := m.state.LeasedQueues.Get(state.OffsetKey{Group: group, Queue: q}); lent != nil {
-		if l := m.state.Leases.Get(lent, at); l != nil {
+	if leased := m.state.LeasedQueues.Get(state.OffsetKey{Group: group, Queue: q}); leased != nil {
+		if l := m.state.Leases.Get(leased, at); l != nil {
 			return int(l.Count), true
 		}
 	}
@@ -54,15 +54,15 @@ func (s *Store) LentTimes(group string, q message.Queue, at message.Offset) (tim
 }
 
 // ListLeaseProgress lists the progress of a group, or of all groups if group is "", in no particular order.
-func (s *Store) LentQueues(group string) (all []LentQueue) {
+func (s *Store) ListLeaseProgress(group string) (all []LeaseProgress) {
 	m, now := s.machine, s.Now()
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	for k, q := range m.state.LeasedQueues.All() {
 		if group == "" || k.Group == group {
-			lent := m.lentQueue(k, q)
-			lent.Waiting = len(m.state.Leases.FreeAgain(q, now, maxCounted))
-			all = append(all, lent)
+			leased := m.leaseProgress(k, q)
+			leased.Waiting = len(m.state.Leases.FreeAgain(q, now, maxCounted))
+			all = append(all, leased)
 		}
 	}
 	return all
@@ -71,13 +71,13 @@ func (s *Store) LentQueues(group string) (all []LentQueue) {
 // maxCounted limits one scan of a queue's leases, because the scan blocks apply.
 const maxCounted = 10_000
 
-func (m *machine) lentQueue(k state.OffsetKey, q *state.LeasedQueue) LentQueue {
+func (m *machine) leaseProgress(k state.OffsetKey, q *state.LeasedQueue) LeaseProgress {
 	leases := &m.state.Leases
-	out := LentQueue{
-		Group: k.Group, Queue: k.Queue, Settled: leases.Settled(q), Next: q.Next, Out: leases.Count(q), Acquired: q.Acquired, Holder: q.Holder,
+	out := LeaseProgress{
+		Group: k.Group, Queue: k.Queue, Acknowledged: leases.Acknowledged(q), Next: q.Next, InFlight: leases.Count(q), Acquired: q.Acquired, Holder: q.Holder,
 	}
 	for _, l := range leases.Of(q) {
-		out.Since, out.Times = l.Since, int(l.Count)
+		out.Since, out.DeliveryCount = l.Since, int(l.Count)
 		break
 	}
 	return out
@@ -130,9 +130,9 @@ func (a *acquisitions) enter(ctx context.Context, k state.OffsetKey, try bool) (
 
 // OpenLease is a record that a group has acquired and not acknowledged.
 type OpenLease struct {
-	Offset message.Offset
-	Holder uint64 // current or last holder; 0 if released
-	Times  int    // deliveries so far
+	Offset        message.Offset
+	Holder        uint64 // current or last holder; 0 if released
+	DeliveryCount int    // deliveries so far
 }
 
 // OpenLeases lists a group's unacknowledged records in a queue from offset first to last, in order.
@@ -140,22 +140,22 @@ func (s *Store) OpenLeases(group string, q message.Queue, first, last message.Of
 	m := s.machine
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	lent := m.state.LeasedQueues.Get(state.OffsetKey{Group: group, Queue: q})
-	if lent == nil {
+	leased := m.state.LeasedQueues.Get(state.OffsetKey{Group: group, Queue: q})
+	if leased == nil {
 		return nil
 	}
 	leases := &m.state.Leases
-	first, last = max(first, leases.Settled(lent)), min(last, lent.Next-1)
-	if last-first < message.Offset(leases.Count(lent)) {
+	first, last = max(first, leases.Acknowledged(leased)), min(last, leased.Next-1)
+	if last-first < message.Offset(leases.Count(leased)) {
 		open = make([]OpenLease, 0, max(last-first+1, 0))
 		for at := first; at <= last; at++ {
-			if l := leases.Get(lent, at); l != nil {
+			if l := leases.Get(leased, at); l != nil {
 				open = append(open, OpenLease{at, l.Holder, int(l.Count)})
 			}
 		}
 		return open
 	}
-	for at, l := range leases.Of(lent) {
+	for at, l := range leases.Of(leased) {
 		if at > last {
 			break
 		}

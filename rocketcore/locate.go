@@ -76,40 +76,40 @@ func (s *Store) queueAt(p message.Position) (q message.Queue, segment uint64, ok
 	}
 	for b := range state.Batches(&e) {
 		if b.At <= p && p < b.At+message.Position(b.Count) {
-			return b.Queue, e.Commands[b.Command].Place.Segment, true, nil
+			return b.Queue, e.Commands[b.Command].Location.Segment, true, nil
 		}
 	}
 	return q, 0, false, nil
 }
 
 // entryAt finds the index entry of the batch that holds the record at p, if it was stored.
-func (s *Store) entryAt(v *view, segment uint64, p message.Position) (place, bool, error) {
+func (s *Store) entryAt(v *view, segment uint64, p message.Position) (batchLocation, bool, error) {
 	leaves, err := s.machine.index.Leaf(segment)
 	if err != nil {
-		return place{}, false, nil // dropped meanwhile
+		return batchLocation{}, false, nil // dropped meanwhile
 	}
 	for _, l := range leaves {
 		for after := int64(math.MinInt64); ; {
 			r, ok, err := l.Find(v.id, after)
 			if err != nil {
-				return place{}, false, err
+				return batchLocation{}, false, err
 			}
 			if !ok {
 				break
 			}
 			i, err := l.SearchPosition(r, p.Index(), p.Ordinal())
 			if err != nil {
-				return place{}, false, err
+				return batchLocation{}, false, err
 			}
 			var e [1]index.Entry
 			if n, err := l.Entries(r, i, e[:]); err != nil || n == 1 {
 				match := err == nil && e[0].Index == p.Index() && e[0].Ordinal <= p.Ordinal()
-				return place{Entry: e[0], leaf: l}, match, err
+				return batchLocation{Entry: e[0], leaf: l}, match, err
 			}
 			after = r.End
 		}
 	}
-	return place{}, false, nil
+	return batchLocation{}, false, nil
 }
 
 // Resolve is Lookup for positions returned to producers. It also finds batches that had no offset when they were
@@ -132,7 +132,7 @@ func (s *Store) Resolve(ctx context.Context, p message.Position) (f Found, ordin
 			return f, ordinal, err
 		}
 	} else if s.isPending(row.Key()) {
-		f, err = s.ReadDelayed(Delayed{q, row.Due, message.Position(row.At), int(row.Count), int(row.Size), row.Mark, row})
+		f, err = s.ReadDelayed(Delayed{q, row.Due, message.Position(row.At), int(row.Count), int(row.Size), row.IDHash, row})
 		return f, ordinal, err
 	}
 	at, ok, other := s.deliveredAt(ctx, row.Key())
@@ -151,11 +151,11 @@ func (s *Store) hiddenAt(p message.Position) (q message.Queue, row index.Hidden,
 	if err != nil {
 		return q, row, false, fmt.Errorf("position %s: %w", p, err)
 	}
-	home, stands := s.machine.index.LeafAt(p.Index())
+	leaf, exists := s.machine.index.LeafAt(p.Index())
 	s.machine.leaderships().Correct(&e)
 	for b := range state.Batches(&e) {
-		if stands && b.Waits && b.At <= p && p < b.At+message.Position(b.Count) {
-			row, ok, err = home.Hidden(index.HiddenKey{Due: b.Due, At: uint64(b.At)})
+		if exists && b.Waits && b.At <= p && p < b.At+message.Position(b.Count) {
+			row, ok, err = leaf.Hidden(index.HiddenKey{Due: b.Due, At: uint64(b.At)})
 			return b.Queue, row, ok, err
 		}
 	}

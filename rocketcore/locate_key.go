@@ -30,7 +30,7 @@ type FindOptions struct {
 
 const (
 	defaultFindMax   = 64
-	mostFindMax      = 1024
+	findMaxLimit     = 1024
 	defaultFindBytes = 16 << 20
 	// findBatches limits the batches that one search reads, so that false index hits cannot make it endless.
 	findBatches = 4096
@@ -67,7 +67,7 @@ func (s *Store) find(ctx context.Context, topic message.TopicID, key string, uni
 	if o.Max <= 0 {
 		o.Max = defaultFindMax
 	}
-	o.Max = min(o.Max, mostFindMax)
+	o.Max = min(o.Max, findMaxLimit)
 	if o.MaxBytes <= 0 {
 		o.MaxBytes = defaultFindBytes
 	}
@@ -94,7 +94,7 @@ func (s *Store) find(ctx context.Context, topic message.TopicID, key string, uni
 			continue // a snapshot replaced the log meanwhile
 		}
 		if err == nil && len(f.found) == 0 {
-			err = f.damaged
+			err = f.corruption
 		}
 		if err != nil {
 			return nil, err
@@ -120,11 +120,11 @@ type finder struct {
 	options FindOptions
 	applied uint64
 
-	views   map[int32]*view // nil: there is no such queue
-	found   []Match
-	bytes   int
-	batches int
-	damaged error // first error of a skipped batch
+	views      map[int32]*view // nil: there is no such queue
+	found      []Match
+	bytes      int
+	batches    int
+	corruption error // first error of a skipped batch
 }
 
 // all searches the segments, newest first.
@@ -198,8 +198,8 @@ func (f *finder) visit(sequence uint64, queue int32, p message.Position) (more b
 
 // pass records the error of a skipped batch.
 func (f *finder) pass(err error) {
-	if f.damaged == nil {
-		f.damaged = err
+	if f.corruption == nil {
+		f.corruption = err
 	}
 }
 
@@ -333,17 +333,17 @@ func (s *Store) eachBatch(from, to uint64, visit func(*keyindex.Batch) error) er
 
 // hiddenBatch reads the bytes of a batch that was hidden.
 func (s *Store) hiddenBatch(t *state.HiddenBatch) (message.Batch, error) {
-	p := place{Entry: index.Entry{Count: int(t.Count)}}
+	p := batchLocation{Entry: index.Entry{Count: int(t.Count)}}
 	if err := s.resolveHidden(&p, t.Key()); err != nil {
 		return nil, err
 	}
 	buf := make([]byte, p.Size)
-	err := s.reader.ReadAt(raftlog.Place{Segment: p.sequence, Offset: p.Offset, Length: uint32(p.Size)}, 0, buf)
+	err := s.reader.ReadAt(raftlog.Location{Segment: p.sequence, Offset: p.Offset, Length: uint32(p.Size)}, 0, buf)
 	if err != nil {
 		return nil, err
 	}
 	cmd, err := state.ReadAppend(buf)
-	if err != nil || state.Damage(cmd.Batch, p.Count) != "" {
+	if err != nil || state.Corruption(cmd.Batch, p.Count) != "" {
 		return nil, s.corrupt(&p, "the batch does not match its checksum")
 	}
 	if cmd.Lost {

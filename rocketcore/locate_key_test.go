@@ -176,7 +176,7 @@ func (s *Store) settleKeys(t testing.TB) {
 }
 
 // TestKeyMissReadsOnlyFilters searches many segments for absent keys.
-func TestAMissReadsFiltersAlone(t *testing.T) {
+func TestKeyMissReadsOnlyFilters(t *testing.T) {
 	cfg := testConfig(vfs.NewMemory())
 	cfg.Metrics = metrics.New()
 	s := openStore(t, cfg)
@@ -376,7 +376,7 @@ func (h *keyHistory) append(q message.Queue) {
 		codec := []message.Codec{message.CodecNone, message.CodecNone, message.CodecLZ4}[h.r.IntN(3)]
 		a := Append{Queue: q, Batch: batchWithKeys(codec, records...), Keyless: keyless}
 		if h.r.IntN(4) == 0 {
-			a.Once = &Once{Key: fmt.Sprint("once ", h.n)}
+			a.Idempotency = &IdempotencyKey{Key: fmt.Sprint("once ", h.n)}
 		}
 		pending = append(pending, h.s.Append(a))
 		all = append(all, each)
@@ -420,7 +420,7 @@ func (h *keyHistory) check(times int) {
 
 // TestKeysOnFullDisk fails all writes of key index files. All keys must still be found, and the files must be written
 // once there is space.
-func TestKeysOnAFullDisk(t *testing.T) {
+func TestKeysOnFullDisk(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		fs := vfs.NewFault(1)
 		s := openStore(t, testConfig(fs))
@@ -449,7 +449,7 @@ func TestKeysOnAFullDisk(t *testing.T) {
 
 // TestFindAfterDelivery checks that delayed batches and transactional messages are found only once they are visible,
 // also on a replica that must rebuild its key index.
-func TestFindWhatIsDeliveredLater(t *testing.T) {
+func TestFindAfterDelivery(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		fs, a, b, clock := vfs.NewMemory(), testQueue(1, 0), testQueue(1, 1), &skipClock{}
 		cfg := testConfig(fs)

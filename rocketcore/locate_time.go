@@ -13,7 +13,7 @@ import (
 
 // maxDecodedBatches limits the batches that one search by time decodes. A batch whose header claims a timestamp that
 // none of its records has is skipped, and a client that writes many such batches must not make searches expensive.
-const lookInside = 32
+const maxDecodedBatches = 32
 
 // OffsetAt returns the offset and timestamp of the first record, in offset order, whose timestamp is at or after timeMs
 // (Kafka's ListOffsets). ok is false if there is none. It decodes batches.
@@ -40,7 +40,7 @@ func (s *Store) offsetAt(v *view, timeMs int64) (message.Offset, int64, bool, er
 		if err != nil || !ok {
 			return 0, 0, false, err
 		}
-		if tries == lookInside {
+		if tries == maxDecodedBatches {
 			return max(message.Offset(p.Base), v.start), p.MaxTime, true, nil
 		}
 		offset, time, ok, err := s.recordAt(v, p, timeMs)
@@ -52,7 +52,7 @@ func (s *Store) offsetAt(v *view, timeMs int64) (message.Offset, int64, bool, er
 }
 
 // recordAt finds a batch's first retained record at or after a time.
-func (s *Store) recordAt(v *view, p place, timeMs int64) (message.Offset, int64, bool, error) {
+func (s *Store) recordAt(v *view, p batchLocation, timeMs int64) (message.Offset, int64, bool, error) {
 	f, err := s.load(v, p)
 	if errors.Is(err, errLost) {
 		return 0, 0, false, nil
@@ -115,7 +115,7 @@ func (s *Store) offsetOfMaxTime(v *view) (message.Offset, int64, bool, error) {
 				}
 				time := e.MaxTime
 				if e.Base < int64(v.start) { // the batch's highest timestamp may belong to a trimmed record
-					time, failed = s.maxTimeOf(v, place{Entry: *e, leaf: l})
+					time, failed = s.maxTimeOf(v, batchLocation{Entry: *e, leaf: l})
 				}
 				if !any || time > best {
 					best, any = time, true
@@ -134,7 +134,7 @@ func (s *Store) offsetOfMaxTime(v *view) (message.Offset, int64, bool, error) {
 }
 
 // maxTimeOf returns the highest timestamp of a batch's retained records.
-func (s *Store) maxTimeOf(v *view, p place) (int64, error) {
+func (s *Store) maxTimeOf(v *view, p batchLocation) (int64, error) {
 	f, err := s.load(v, p)
 	if errors.Is(err, errLost) {
 		return math.MinInt64, nil
@@ -184,11 +184,11 @@ func (s *Store) offsetAtStoreTime(v *view, timeMs int64) (message.Offset, bool, 
 }
 
 // logLocation is a log index and a lower bound for the number of its segment.
-type logPlace struct{ segment, index uint64 }
+type logLocation struct{ segment, index uint64 }
 
 // storedSince finds the first log entry stored at or after timeMs. If there is none yet, it returns the location of the
 // next entry and false.
-func (s *Store) storedSince(timeMs int64) (logPlace, bool, error) {
+func (s *Store) storedSince(timeMs int64) (logLocation, bool, error) {
 	s.machine.mu.RLock()
 	leaderships, next := s.machine.state.Leaderships, s.machine.state.Applied+1
 	s.machine.mu.RUnlock()
@@ -206,10 +206,10 @@ func (s *Store) storedSince(timeMs int64) (logPlace, bool, error) {
 		}
 		index, ok, err := s.firstIndexAt(g.Sequence, timeMs)
 		if err != nil || ok {
-			return logPlace{g.Sequence, index}, ok, err
+			return logLocation{g.Sequence, index}, ok, err
 		}
 	}
-	return logPlace{newest, next}, false, nil
+	return logLocation{newest, next}, false, nil
 }
 
 // StoredAt returns the log time in ms at which the record at an offset, or the next retained record, was stored. ok is

@@ -59,37 +59,37 @@ func newMachine(c *counters, cfg *Config) *machine {
 }
 
 // Apply applies one entry. Package state defines the results.
-func (m *machine) Apply(e *raftlog.Entry, answers []any) {
-	for _, w := range m.apply(e, answers) {
+func (m *machine) Apply(e *raftlog.Entry, results []any) {
+	for _, w := range m.apply(e, results) {
 		close(w.ready)
 	}
 }
 
-func (m *machine) apply(e *raftlog.Entry, answers []any) (woken []*waiter) {
+func (m *machine) apply(e *raftlog.Entry, results []any) (woken []*waiter) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.begin(e.Commands[0].Place.Segment)
+	m.begin(e.Commands[0].Location.Segment)
 	m.state.Index.Tick(uint64(e.Index), e.Time)
-	did := m.state.Apply(e, answers)
-	for _, id := range did.Watched {
+	effects := m.state.Apply(e, results)
+	for _, id := range effects.Watched {
 		woken = m.wake(id, woken)
 	}
-	if len(did.Changes) > 0 {
-		m.recent.add(e.Time, did.Changes)
+	if len(effects.Changes) > 0 {
+		m.recent.add(e.Time, effects.Changes)
 		woken = m.wake(groupChanges, woken)
 	}
-	for i := range did.Scheduled {
-		m.scheduled(&did.Scheduled[i])
+	for i := range effects.Scheduled {
+		m.scheduled(&effects.Scheduled[i])
 	}
-	m.space.Freed(did.Freed, did.MayReclaim)
-	m.delayedIn += int64(len(did.Scheduled))
-	m.delayedOut += int64(did.Delivered)
-	m.counters.applied(did)
+	m.space.Freed(effects.Freed, effects.MayReclaim)
+	m.delayedIn += int64(len(effects.Scheduled))
+	m.delayedOut += int64(effects.Delivered)
+	m.counters.applied(effects)
 	m.show(m.sizes())
-	if did.Keyed {
+	if effects.Keyed {
 		m.keyed = m.state.Applied
-		m.keys.Stored(did.Bytes)
-	} else if did.Batches > 0 {
+		m.keys.Stored(effects.Bytes)
+	} else if effects.Batches > 0 {
 		m.keys.Stored(0)
 	}
 	return woken
@@ -156,7 +156,7 @@ func (m *machine) queueKeys() []message.Queue {
 func (m *machine) prune(entry uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.state.Refused.Prune(entry)
+	m.state.Rejected.Prune(entry)
 	m.state.Leaderships.Prune(entry)
 }
 

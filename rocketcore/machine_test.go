@@ -70,17 +70,17 @@ func randomLease(r *rand.Rand, q message.Queue) state.Command {
 	run := []state.OffsetRun{{First: at, Count: 1 + uint32(r.IntN(3))}}
 	switch r.IntN(8) {
 	case 0, 1, 2:
-		c := &state.Acquire{Group: group, Queue: q, Holder: holder, For: r.Int64N(300), Attempt: r.Uint64N(3), Ordered: r.IntN(4) == 0, Times: 5, Limit: 20, From: at, To: at + 5, New: run}
+		c := &state.Acquire{Group: group, Queue: q, Holder: holder, For: r.Int64N(300), Attempt: r.Uint64N(3), Ordered: r.IntN(4) == 0, MaxDeliveries: 5, Limit: 20, From: at, To: at + 5, New: run}
 		if r.IntN(2) == 0 {
 			c.Again, c.New = run, nil
 		}
 		return c
 	case 3, 4, 5:
-		return &state.Settle{Group: group, Queue: q, Items: []state.Settlement{{Offset: at, Holder: holder, Do: state.Verdict(1 + r.IntN(4)), For: r.Int64N(300)}}}
+		return &state.Acknowledge{Group: group, Queue: q, Items: []state.Acknowledgement{{Offset: at, Holder: holder, Do: state.AckType(1 + r.IntN(4)), For: r.Int64N(300)}}}
 	case 6:
-		return &state.MoveLent{Group: group, Queue: q, Offset: at, Append: state.Append{Queue: q, Batch: batchOf(1, "v")}}
+		return &state.MoveLeased{Group: group, Queue: q, Offset: at, Append: state.Append{Queue: q, Batch: batchOf(1, "v")}}
 	default:
-		return &state.PlaceLeases{Group: group, Queue: q, How: state.Placing(1 + r.IntN(3)), To: at}
+		return &state.SeekLeases{Group: group, Queue: q, Mode: state.SeekMode(1 + r.IntN(3)), To: at}
 	}
 }
 
@@ -186,7 +186,7 @@ func (i interrupted) Records(emit func(k, v []byte) error) error {
 }
 
 // TestRestoreRejectsGarbage feeds a machine malformed checkpoint records.
-func TestRestoreRefusesGarbage(t *testing.T) {
+func TestRestoreRejectsGarbage(t *testing.T) {
 	for _, key := range []string{"", "x", "m", "q", "q0123", "p12", "g", "g\x00", "g\xff\xff", "r1", "H", "h", "h1234567", "h\xff2345678", "i123", "i12345678", "i123456781234"} {
 		s := newStore(Config{FS: vfs.NewMemory(), Dir: "shard", UID: testUID, Options: Options{}.WithDefaults()})
 		if err := s.openIndex(); err != nil {

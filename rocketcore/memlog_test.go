@@ -61,7 +61,7 @@ func (l *memLog) add(time int64, commands ...raftlog.Command) *raftlog.Entry {
 		whole := bytes.Clone((*segment)[at:])
 		e.Commands = append(e.Commands, raftlog.Applied{
 			Kind: c.Kind, Version: c.Version, Head: whole[:len(c.Head):len(c.Head)], Body: whole[len(c.Head):],
-			Place: raftlog.Place{Segment: info.Sequence, Offset: uint32(at), Length: uint32(len(whole))},
+			Location: raftlog.Location{Segment: info.Sequence, Offset: uint32(at), Length: uint32(len(whole))},
 		})
 	}
 	info.Bytes = int64(len(*segment))
@@ -71,7 +71,7 @@ func (l *memLog) add(time int64, commands ...raftlog.Command) *raftlog.Entry {
 
 func (l *memLog) Files() *sealed.Dir { return l.files }
 
-func (l *memLog) ReadAt(p raftlog.Place, off int, buf []byte) error {
+func (l *memLog) ReadAt(p raftlog.Location, off int, buf []byte) error {
 	s := l.segments[p.Segment-1]
 	if from := int(p.Offset) + off; from+len(buf) <= len(s) {
 		copy(buf, s[from:])
@@ -160,14 +160,14 @@ func emptyCheckpoint() *memCheckpoint { return &memCheckpoint{index: 1, records:
 func (s *Store) apply(e *raftlog.Entry) []any {
 	results := make([]any, len(e.Commands))
 	// The machine must not retain the entry's memory, so it is overwritten afterwards.
-	lent := *e
-	lent.Commands = slices.Clone(e.Commands)
-	for i := range lent.Commands {
-		c := &lent.Commands[i]
+	borrowed := *e
+	borrowed.Commands = slices.Clone(e.Commands)
+	for i := range borrowed.Commands {
+		c := &borrowed.Commands[i]
 		c.Head, c.Body = bytes.Clone(c.Head), bytes.Clone(c.Body)
 	}
-	s.machine.Apply(&lent, results)
-	for _, c := range lent.Commands {
+	s.machine.Apply(&borrowed, results)
+	for _, c := range borrowed.Commands {
 		for i := range c.Head {
 			c.Head[i] = 0xdd
 		}
@@ -218,7 +218,7 @@ func (m *machine) dump() string {
 		v, _ := now.Records.Get(k)
 		fmt.Fprintf(&b, "record %s %q\n", k, v)
 	}
-	fmt.Fprintf(&b, "producers %d refused %v\n", now.Producers.Len(), slices.Sorted(maps.Keys(now.Refused.Within(0, now.Applied))))
+	fmt.Fprintf(&b, "producers %d refused %v\n", now.Producers.Len(), slices.Sorted(maps.Keys(now.Rejected.Within(0, now.Applied))))
 	prepared, decided := now.Prepared.Counts()
 	fmt.Fprintf(&b, "transactional messages %d decided %d\n", prepared, decided)
 	for at, h := range now.Prepared.All() {
@@ -229,7 +229,7 @@ func (m *machine) dump() string {
 	}) {
 		q := now.LeasedQueues.Get(k)
 		earliest, _ := now.Leases.Earliest(q)
-		fmt.Fprintf(&b, "lent %s %s: %d next %d at %d by %d %d, settled %d, earliest %d\n", k.Group, k.Queue, q.ID, q.Next, q.Acquired, q.Attempt, q.Holder, now.Leases.Settled(q), earliest)
+		fmt.Fprintf(&b, "lent %s %s: %d next %d at %d by %d %d, settled %d, earliest %d\n", k.Group, k.Queue, q.ID, q.Next, q.Acquired, q.Attempt, q.Holder, now.Leases.Acknowledged(q), earliest)
 		for at, l := range now.Leases.Of(q) {
 			fmt.Fprintf(&b, "lease %d until %d since %d by %d, %d times, rejected %t\n", at, l.Until, l.Since, l.Holder, l.Count, l.Rejected)
 		}

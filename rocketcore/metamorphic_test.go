@@ -19,20 +19,20 @@ import (
 
 // world is one run of a history: a store with one configuration, and the model.
 type world struct {
-	t     *testing.T
-	model model
-	rng   *rand.Rand // chooses operations; the same in every run
-	luck  *rand.Rand // chooses failures; differs between runs
-	fs    *vfs.Fault
-	cfg   Config
-	store *Store
-	pace  pace
-	log   []string // result of each step
-	packs int
+	t        *testing.T
+	model    model
+	rng      *rand.Rand // chooses operations; the same in every run
+	faultRNG *rand.Rand // chooses failures; differs between runs
+	fs       *vfs.Fault
+	cfg      Config
+	store    *Store
+	pace     variant
+	log      []string // result of each step
+	packs    int
 }
 
 // variant holds the parameters that differ between runs.
-type pace struct {
+type variant struct {
 	name    string
 	segment int64
 	ckpt    int64
@@ -47,7 +47,7 @@ type pace struct {
 var seeds = []uint64{1, 2}
 
 func TestMetamorphic(t *testing.T) {
-	paces := []pace{
+	paces := []variant{
 		{name: "one segment", segment: 8 << 20, ckpt: 64 << 20},
 		{name: "small segments", segment: 96 << 10, ckpt: 64 << 10},
 		{name: "small segments, restarts", segment: 96 << 10, ckpt: 48 << 10, restart: 60},
@@ -76,9 +76,9 @@ func TestMetamorphic(t *testing.T) {
 	}
 }
 
-func runHistory(t *testing.T, seed uint64, p pace) []string {
+func runHistory(t *testing.T, seed uint64, p variant) []string {
 	w := &world{
-		t: t, rng: rand.New(rand.NewPCG(seed, 7)), luck: rand.New(rand.NewPCG(seed, uint64(p.segment+p.ckpt))), fs: vfs.NewFault(seed), pace: p,
+		t: t, rng: rand.New(rand.NewPCG(seed, 7)), faultRNG: rand.New(rand.NewPCG(seed, uint64(p.segment+p.ckpt))), fs: vfs.NewFault(seed), pace: p,
 		model: model{queues: map[message.Queue]*modelQueue{}, progress: map[state.OffsetKey]CommittedOffset{}},
 	}
 	w.cfg = testConfig(w.fs)
@@ -100,10 +100,10 @@ func runHistory(t *testing.T, seed uint64, p pace) []string {
 	defer func() { _ = w.store.Close() }()
 	for range 450 {
 		w.step()
-		if p.pack && w.luck.IntN(20) == 0 {
+		if p.pack && w.faultRNG.IntN(20) == 0 {
 			w.packs += w.store.packAll(t)
 		}
-		if p.restart > 0 && w.luck.IntN(p.restart) == 0 {
+		if p.restart > 0 && w.faultRNG.IntN(p.restart) == 0 {
 			w.restart()
 		}
 	}
@@ -127,7 +127,7 @@ func (w *world) restart() {
 	if w.pace.crash {
 		w.fs.Crash()
 		_ = w.store.Close() // the disk has failed
-		w.fs = w.fs.Reboot(w.pace.losses[w.luck.IntN(len(w.pace.losses))])
+		w.fs = w.fs.Reboot(w.pace.losses[w.faultRNG.IntN(len(w.pace.losses))])
 	} else if err := w.store.Close(); err != nil {
 		w.t.Fatalf("close: %v", err)
 	}
@@ -135,7 +135,7 @@ func (w *world) restart() {
 		w.damage()
 	}
 	w.open()
-	if w.luck.IntN(3) == 0 {
+	if w.faultRNG.IntN(3) == 0 {
 		w.checkAll()
 	}
 }
@@ -150,16 +150,16 @@ func (w *world) damage() {
 	for _, name := range names {
 		name = "shard/index/" + name
 		size, err := w.fs.Size(name)
-		switch n := w.luck.IntN(8); {
+		switch n := w.faultRNG.IntN(8); {
 		case err != nil || size == 0:
 		case n == 0:
 			err = w.fs.Remove(name)
 		case n == 1:
-			err = w.fs.FlipBit(name, w.luck.Int64N(size), uint(w.luck.IntN(8)))
+			err = w.fs.FlipBit(name, w.faultRNG.Int64N(size), uint(w.faultRNG.IntN(8)))
 		case n == 2:
 			var f vfs.File
 			if f, err = w.fs.OpenReadWrite(name); err == nil {
-				err = errors.Join(f.Truncate(w.luck.Int64N(size)), f.Close())
+				err = errors.Join(f.Truncate(w.faultRNG.Int64N(size)), f.Close())
 			}
 		}
 		if err != nil {
@@ -168,7 +168,7 @@ func (w *world) damage() {
 	}
 }
 
-func (w *world) answer(format string, args ...any) {
+func (w *world) record(format string, args ...any) {
 	w.log = append(w.log, fmt.Sprintf(format, args...))
 }
 
@@ -180,7 +180,7 @@ func (w *world) step() {
 	case n < 6:
 		queues := []message.Queue{w.queue(), w.queue()}
 		err := w.store.OpenQueues(ctx, queues)
-		w.answer("open %v", err)
+		w.record("open %v", err)
 		for _, q := range queues {
 			if w.model.queues[q] == nil {
 				w.model.queues[q] = &modelQueue{producers: map[int64]*modelProducer{}}
@@ -188,7 +188,7 @@ func (w *world) step() {
 		}
 	case n < 8:
 		q := w.queue()
-		w.answer("delete %v", w.store.DeleteQueues(ctx, []message.Queue{q}))
+		w.record("delete %v", w.store.DeleteQueues(ctx, []message.Queue{q}))
 		delete(w.model.queues, q)
 	case n < 62:
 		w.append(false)
@@ -197,13 +197,13 @@ func (w *world) step() {
 	case n < 84:
 		w.trim()
 	case n < 86:
-		w.answer("retain %v", w.store.Retain(ctx))
+		w.record("retain %v", w.store.Retain(ctx))
 		w.model.retain(w.cfg.Retention)
 	case n < 94:
 		w.commit()
 	case n < 95:
 		group := w.group()
-		w.answer("forget %v", w.store.DeleteOffsets(ctx, group, nil))
+		w.record("forget %v", w.store.DeleteOffsets(ctx, group, nil))
 		maps.DeleteFunc(w.model.progress, func(k state.OffsetKey, _ CommittedOffset) bool { return k.Group == group })
 	default:
 		w.check(w.queue())
@@ -232,7 +232,7 @@ func (w *world) append(idempotent bool) {
 		if err == nil && (at.BaseOffset != base || at.Duplicate != dup || at.StartOffset != w.model.queues[q].start) {
 			w.t.Fatalf("append %d of %d to %s: %+v, want base %d, duplicate %t", i, n, q, at, base, dup)
 		}
-		w.answer("append %d %t %v", at.BaseOffset, at.Duplicate, want)
+		w.record("append %d %t %v", at.BaseOffset, at.Duplicate, want)
 	}
 }
 
@@ -293,7 +293,7 @@ func (w *world) trim() {
 	if !errors.Is(err, want) || want == nil && start != m.start {
 		w.t.Fatalf("trim %s to %d: %d %v, want %v", q, to, start, err, want)
 	}
-	w.answer("trim %d %v", start, want)
+	w.record("trim %d %v", start, want)
 }
 
 func (w *world) commit() {
@@ -302,9 +302,9 @@ func (w *world) commit() {
 	p := CommittedOffset{Queue: q, Offset: message.Offset(w.rng.IntN(100)), LeaderEpoch: int32(w.rng.IntN(3)), Metadata: "m", Rewind: w.rng.IntN(3) == 0}
 	if w.rng.IntN(2) == 0 {
 		w.store.CommitLater(group, p)
-		w.answer("flush %v", w.store.FlushOffsets(context.Background()))
+		w.record("flush %v", w.store.FlushOffsets(context.Background()))
 	} else {
-		w.answer("commit %v", w.store.CommitOffsets(context.Background(), group, []CommittedOffset{p}))
+		w.record("commit %v", w.store.CommitOffsets(context.Background(), group, []CommittedOffset{p}))
 	}
 	if old, ok := w.model.progress[k]; !ok || p.Offset >= old.Offset || p.Rewind {
 		p.Rewind = false
@@ -355,7 +355,7 @@ func (w *world) checkBatches(k message.Queue, q *modelQueue) {
 	w.t.Helper()
 	live, from := q.live(), q.start
 	for from < q.end {
-		r, err := w.store.Read(k, from, ReadOptions{MaxBytes: 1 + w.luck.IntN(20<<10), MinOne: true})
+		r, err := w.store.Read(k, from, ReadOptions{MaxBytes: 1 + w.faultRNG.IntN(20<<10), MinOne: true})
 		if err != nil || len(r.Batches) == 0 {
 			w.t.Fatalf("read %s at %d: %d batches, %v", k, from, len(r.Batches), err)
 		}
@@ -405,7 +405,7 @@ func (w *world) checkTimes(k message.Queue, q *modelQueue) {
 		return all[i], true
 	}
 	for range 3 {
-		time := int64(modelNow - w.luck.IntN(3*3600_000))
+		time := int64(modelNow - w.faultRNG.IntN(3*3600_000))
 		want, wantOK := first(time)
 		offset, got, ok, err := w.store.OffsetAt(k, time)
 		if err != nil || ok != wantOK || ok && (offset != want.offset || got != want.time) {
@@ -431,7 +431,7 @@ func (w *world) checkStoreTime(k message.Queue, q *modelQueue) {
 	if len(live) == 0 {
 		return
 	}
-	for _, time := range []int64{live[w.luck.IntN(len(live))].storedAt, live[len(live)-1].storedAt + 1, 0} {
+	for _, time := range []int64{live[w.faultRNG.IntN(len(live))].storedAt, live[len(live)-1].storedAt + 1, 0} {
 		i := slices.IndexFunc(live, func(b modelBatch) bool { return b.storedAt >= time })
 		want := q.end
 		if i >= 0 {
@@ -449,8 +449,8 @@ func (w *world) checkPositions(k message.Queue, q *modelQueue) {
 	if len(q.batches) == 0 {
 		return
 	}
-	b := q.batches[w.luck.IntN(len(q.batches))]
-	i := w.luck.IntN(len(b.times))
+	b := q.batches[w.faultRNG.IntN(len(q.batches))]
+	i := w.faultRNG.IntN(len(b.times))
 	f, ordinal, err := w.store.Lookup(b.position + message.Position(i))
 	if b.base+message.Offset(i) < q.start {
 		if !errors.Is(err, ErrNotFound) {

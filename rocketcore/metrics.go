@@ -11,26 +11,26 @@ import (
 
 // counters holds a store's metrics. All shards of a node add to the same metrics.
 type counters struct {
-	entries, batches, records, bytes, duplicates, refused metrics.Counter // updated by apply
-	queues                                                metrics.Gauge
-	reads, readBytes, corrupt                             metrics.Counter
-	decodeHits, decodeMisses, undecodable                 metrics.Counter
-	slowed, retained                                      metrics.Counter
-	pending                                               metrics.Gauge
-	scheduled, fired, recalled                            metrics.Counter
-	lateness                                              metrics.Histogram
-	undecided                                             metrics.Gauge
-	prepared, checks                                      metrics.Counter
-	decided                                               map[state.Outcome]metrics.Counter
-	open                                                  metrics.Gauge
-	committed, aborted                                    metrics.Counter
-	finds, findReads                                      metrics.Counter
-	leases                                                metrics.Gauge
-	lent, lentAgain, accepted                             metrics.Counter
-	compactions, compactionFailures                       metrics.Counter
-	compactionRead, compactionKept                        metrics.Counter
-	compactionTime                                        metrics.Histogram
-	compactionLast                                        metrics.Gauge
+	entries, batches, records, bytes, duplicates, rejected metrics.Counter // updated by apply
+	queues                                                 metrics.Gauge
+	reads, readBytes, corrupt                              metrics.Counter
+	decodeHits, decodeMisses, undecodable                  metrics.Counter
+	slowed, retained                                       metrics.Counter
+	pending                                                metrics.Gauge
+	scheduled, fired, recalled                             metrics.Counter
+	lateness                                               metrics.Histogram
+	undecided                                              metrics.Gauge
+	prepared, checks                                       metrics.Counter
+	decided                                                map[state.Outcome]metrics.Counter
+	open                                                   metrics.Gauge
+	committed, aborted                                     metrics.Counter
+	finds, findReads                                       metrics.Counter
+	leases                                                 metrics.Gauge
+	acquired, redelivered, accepted                        metrics.Counter
+	compactions, compactionFailures                        metrics.Counter
+	compactionRead, compactionKept                         metrics.Counter
+	compactionTime                                         metrics.Histogram
+	compactionLast                                         metrics.Gauge
 }
 
 func newCounters(r *metrics.Registry) *counters {
@@ -57,7 +57,7 @@ func newCounters(r *metrics.Registry) *counters {
 		records:        r.Counter("duolog_core_records_total", "Records that were stored."),
 		bytes:          r.Counter("duolog_core_bytes_total", "Bytes of append commands that were stored."),
 		duplicates:     r.Counter("duolog_core_duplicates_total", "Duplicate batches from idempotent producers."),
-		refused:        r.Counter("duolog_core_refused_total", "Batches rejected when applied, including duplicates."),
+		rejected:       r.Counter("duolog_core_refused_total", "Batches rejected when applied, including duplicates."),
 		queues:         r.Gauge("duolog_core_queues", "Queues that the shards of this node hold."),
 		reads:          r.Counter("duolog_core_reads_total", "Reads of log files to fetch batches."),
 		readBytes:      r.Counter("duolog_core_read_bytes_total", "Bytes read from log files to fetch batches, including gaps between batches."),
@@ -72,37 +72,37 @@ func newCounters(r *metrics.Registry) *counters {
 		recalled:       r.Counter("duolog_timer_recalled_total", "Delayed batches that were recalled."),
 		lateness: r.Histogram("duolog_timer_lateness_seconds", "How long after its due time a delayed batch became visible.",
 			[]float64{.001, .002, .005, .01, .02, .05, .1, .2, .5, 1, 2, 5, 10, 60}),
-		retained:  r.Counter("duolog_core_retained_total", "Advances of a queue's start offset by retention."),
-		leases:    r.Gauge("duolog_lease_pending", "Records acquired by group members and not yet acknowledged."),
-		lent:      r.Counter("duolog_lease_lent_total", "Records acquired by group members, including redeliveries."),
-		lentAgain: r.Counter("duolog_lease_lent_again_total", "Records acquired again after an unacknowledged delivery."),
-		accepted:  r.Counter("duolog_lease_accepted_total", "Acquired records that consumers acknowledged."),
-		finds:     r.Counter("duolog_core_finds_total", "Searches for records by key or unique ID."),
-		findReads: r.Counter("duolog_core_find_batch_reads_total", "Batches that searches read from the log."),
+		retained:    r.Counter("duolog_core_retained_total", "Advances of a queue's start offset by retention."),
+		leases:      r.Gauge("duolog_lease_pending", "Records acquired by group members and not yet acknowledged."),
+		acquired:    r.Counter("duolog_lease_lent_total", "Records acquired by group members, including redeliveries."),
+		redelivered: r.Counter("duolog_lease_lent_again_total", "Records acquired again after an unacknowledged delivery."),
+		accepted:    r.Counter("duolog_lease_accepted_total", "Acquired records that consumers acknowledged."),
+		finds:       r.Counter("duolog_core_finds_total", "Searches for records by key or unique ID."),
+		findReads:   r.Counter("duolog_core_find_batch_reads_total", "Batches that searches read from the log."),
 	}
 }
 
 // applied counts the effects of an entry.
-func (c *counters) applied(did *state.Effects) {
+func (c *counters) applied(effects *state.Effects) {
 	c.entries.Inc()
-	if did.Batches > 0 {
-		c.batches.Add(float64(did.Batches))
-		c.records.Add(float64(did.Records))
-		c.bytes.Add(float64(did.Bytes))
+	if effects.Batches > 0 {
+		c.batches.Add(float64(effects.Batches))
+		c.records.Add(float64(effects.Records))
+		c.bytes.Add(float64(effects.Bytes))
 	}
 	for _, n := range [...]struct {
 		counter metrics.Counter
 		by      int
 	}{
-		{c.refused, did.Refused}, {c.duplicates, did.Duplicates}, {c.scheduled, len(did.Scheduled)}, {c.fired, did.Fired},
-		{c.recalled, did.Recalled}, {c.prepared, did.Prepared}, {c.checks, did.Checks}, {c.committed, did.Committed}, {c.aborted, did.Aborted},
-		{c.lent, did.Lent}, {c.lentAgain, did.LentAgain}, {c.accepted, did.Accepted},
+		{c.rejected, effects.Rejected}, {c.duplicates, effects.Duplicates}, {c.scheduled, len(effects.Scheduled)}, {c.fired, effects.Fired},
+		{c.recalled, effects.Recalled}, {c.prepared, effects.Prepared}, {c.checks, effects.Checks}, {c.committed, effects.Committed}, {c.aborted, effects.Aborted},
+		{c.acquired, effects.Acquired}, {c.redelivered, effects.Redelivered}, {c.accepted, effects.Accepted},
 	} {
 		if n.by > 0 {
 			n.counter.Add(float64(n.by))
 		}
 	}
-	for outcome, n := range did.Decided {
+	for outcome, n := range effects.Decided {
 		if n > 0 {
 			c.decided[state.Outcome(outcome)].Add(float64(n))
 		}

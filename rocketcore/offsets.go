@@ -27,11 +27,11 @@ type CommittedOffset struct {
 	// FromLeases indicates that the offset is derived from acknowledged leases (Store.Acquire). A Change stores the
 	// first such commit. Later ones are ignored if another kind of commit was stored since, or the group's offset was
 	// deleted.
-	Lent bool
+	FromLeases bool
 }
 
 // LeaseMetadata is the metadata of offsets with FromLeases. It identifies them to readers that see only the metadata.
-const LentMetadata = state.LentMetadata
+const LeaseMetadata = state.LeaseMetadata
 
 // commitsPerCommand limits the number of offset commits in one command.
 const commitsPerCommand = 1024
@@ -51,10 +51,10 @@ func (s *Store) CommitOffsets(ctx context.Context, group string, items []Committ
 
 func commitOf(group string, p *CommittedOffset) state.Commit {
 	c := state.Commit{
-		Group: group, Queue: p.Queue, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Rewind: p.Rewind, Metadata: p.Metadata, Lent: p.Lent,
+		Group: group, Queue: p.Queue, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Rewind: p.Rewind, Metadata: p.Metadata, FromLeases: p.FromLeases,
 	}
-	if p.Lent {
-		c.Metadata = state.LentMetadata
+	if p.FromLeases {
+		c.Metadata = state.LeaseMetadata
 	}
 	return c
 }
@@ -85,7 +85,7 @@ func (s *Store) commit(ctx context.Context, commits []state.Commit) error {
 		}
 		c := state.Propose(&state.CommitOffsets{Commits: commits[:n]})
 		t := s.propose(c)
-		waits = append(waits, func() error { return s.settle(ctx, t, c) })
+		waits = append(waits, func() error { return s.waitOrForward(ctx, t, c) })
 		commits = commits[n:]
 	}
 	var errs []error
@@ -110,7 +110,7 @@ func (s *Store) CommittedOffset(group string, q message.Queue) (CommittedOffset,
 func committedOffset(q message.Queue, item state.Offset) CommittedOffset {
 	return CommittedOffset{
 		Queue: q, Offset: item.Offset, LeaderEpoch: item.LeaderEpoch, CommitTime: item.Time, Number: item.Number(),
-		Expires: item.Expires, Metadata: item.Metadata, Lent: item.Metadata == state.LentMetadata,
+		Expires: item.Expires, Metadata: item.Metadata, FromLeases: item.Metadata == state.LeaseMetadata,
 	}
 }
 

@@ -102,7 +102,7 @@ func TestCommitProgressBounds(t *testing.T) {
 }
 
 // A flush may wait indefinitely for a leader. A concurrent flush returns when its context is done.
-func TestFlushProgressEndsWithItsContext(t *testing.T) {
+func TestFlushOffsetsHonorsContext(t *testing.T) {
 	s := openStore(t, testConfig(vfs.NewMemory()))
 	s.deferred.flush <- struct{}{} // simulate a running flush
 	defer func() { <-s.deferred.flush }()

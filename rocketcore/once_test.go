@@ -22,7 +22,7 @@ func TestAppendOnce(t *testing.T) {
 		s := openStore(t, cfg)
 		openQueues(t, s, q)
 		once := func(key, value string, delay time.Duration) Appended {
-			a := Append{Queue: q, Batch: batchOf(s.Now(), value), Once: &Once{Key: key, Note: []byte("of " + value[:min(len(value), 9)])}}
+			a := Append{Queue: q, Batch: batchOf(s.Now(), value), Idempotency: &IdempotencyKey{Key: key, Note: []byte("of " + value[:min(len(value), 9)])}}
 			if delay > 0 {
 				a.Due = s.Now() + delay.Milliseconds()
 			}
@@ -73,13 +73,13 @@ func TestAppendOnce(t *testing.T) {
 		wantValues(t, s, q, append(want, "61=anew")...)
 
 		// A rejected append does not record its key.
-		if _, err := s.Append(Append{Queue: testQueue(9, 9), Batch: batchOf(0, "x"), Once: &Once{Key: "r"}}).Wait(t.Context()); !errors.Is(err, ErrUnknownQueue) {
+		if _, err := s.Append(Append{Queue: testQueue(9, 9), Batch: batchOf(0, "x"), Idempotency: &IdempotencyKey{Key: "r"}}).Wait(t.Context()); !errors.Is(err, ErrUnknownQueue) {
 			t.Error(err)
 		}
 		if _, ok := s.State("r"); ok {
 			t.Error("what was refused is remembered")
 		}
-		if _, err := s.Append(Append{Queue: q, Batch: batchOf(0, "x"), Once: &Once{}}).Wait(t.Context()); !errors.Is(err, ErrTooLarge) {
+		if _, err := s.Append(Append{Queue: q, Batch: batchOf(0, "x"), Idempotency: &IdempotencyKey{}}).Wait(t.Context()); !errors.Is(err, ErrTooLarge) {
 			t.Error(err)
 		}
 	})
@@ -94,7 +94,7 @@ func TestOnceIsRebuilt(t *testing.T) {
 	openQueues(t, s, q)
 	for i := range 200 {
 		mustAppend(t, s, Append{
-			Queue: q, Batch: batchOf(int64(i), fmt.Sprint(i, strings.Repeat("y", 2000))), Once: &Once{Key: fmt.Sprint(i / 2)},
+			Queue: q, Batch: batchOf(int64(i), fmt.Sprint(i, strings.Repeat("y", 2000))), Idempotency: &IdempotencyKey{Key: fmt.Sprint(i / 2)},
 		})
 	}
 	want := readAll(t, s, q, 0)

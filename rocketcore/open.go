@@ -60,18 +60,18 @@ type Config struct {
 // Store is one replica of a shard: its commitlog and the state derived from it. All methods are safe for concurrent
 // use.
 type Store struct {
-	cfg       Config
-	options   Options
-	limits    atomic.Pointer[Limits]
-	relimited notify.Signal // notifies housekeepingLoop of new limits
-	retainNow notify.Signal // makes housekeepingLoop run retention
-	logger    *slog.Logger
-	machine   *machine
-	log       *raftlog.Log
-	reader    logReader // the log, for reads and index rebuilds
-	readers   chan struct{}
-	decoded   *decodeCache
-	decoding  *semaphore.Weighted // bytes
+	cfg           Config
+	options       Options
+	limits        atomic.Pointer[Limits]
+	limitsChanged notify.Signal // notifies housekeepingLoop of new limits
+	retainNow     notify.Signal // makes housekeepingLoop run retention
+	logger        *slog.Logger
+	machine       *machine
+	log           *raftlog.Log
+	reader        logReader // the log, for reads and index rebuilds
+	readers       chan struct{}
+	decoded       *decodeCache
+	decoding      *semaphore.Weighted // bytes
 	// decodingLarge is held while iterating over a batch that is too large for the decoded cache.
 	decodingLarge chan struct{}
 	counters      *counters
@@ -79,7 +79,7 @@ type Store struct {
 	appendTimes   appendTimes
 	deferred      deferredCommits
 	acquiring     acquisitions
-	lendable      leaseWatches
+	leaseWatches  leaseWatches
 	holders       holderNames
 	timers        timers
 	compaction    compaction
@@ -116,7 +116,7 @@ func newStore(cfg Config) *Store {
 	s := &Store{
 		cfg: cfg, options: cfg.Options, logger: cfg.Logger, readers: make(chan struct{}, cfg.Options.Readers),
 		decoded: newDecodeCache(cfg.Options.DecodeCacheBytes), decoding: semaphore.NewWeighted(cfg.Options.DecodeBytes),
-		decodingLarge: make(chan struct{}, 1), relimited: notify.NewSignal(), retainNow: notify.NewSignal(),
+		decodingLarge: make(chan struct{}, 1), limitsChanged: notify.NewSignal(), retainNow: notify.NewSignal(),
 	}
 	s.limits.Store(cfg.Options.limits())
 	s.counters = newCounters(cfg.Metrics)
@@ -161,8 +161,8 @@ func (s *Store) open() error {
 	if err := s.dropFiles(); err != nil {
 		return err
 	}
-	s.task(s.keepHouse)
-	s.task(s.keepCompact)
+	s.task(s.housekeepingLoop)
+	s.task(s.compactLoop)
 	s.task(func() { s.keys.Follow(s.ctx) })
 	s.task(s.flushDeferred)
 	s.task(func() { s.Lead(s.ctx, s.runTimers) })

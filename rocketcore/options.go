@@ -156,7 +156,7 @@ func (s *Store) SetLimits(l Limits) error {
 		return err
 	}
 	s.limits.Store(o.limits())
-	s.relimited.Notify()
+	s.limitsChanged.Notify()
 	return s.log.Configure(s.limits.Load().Log)
 }
 

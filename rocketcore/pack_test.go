@@ -258,7 +258,7 @@ func TestReadWhilePacking(t *testing.T) {
 // TestSpaceIsFreedInOneRound interleaves a topic with unlimited retention and one whose records expire. One round frees
 // the expired space, the first topic stays readable, and its packs are merged, including packs written while older
 // nodes were in the cluster.
-func TestSpaceComesBackInOneRound(t *testing.T) {
+func TestSpaceIsFreedInOneRound(t *testing.T) {
 	cfg, kept, gone, older := testConfig(vfs.NewMemory()), testQueue(1, 0), testQueue(2, 0), true
 	cfg.Options.Log.SegmentBytes, cfg.Options.Log.CheckpointBytes = 64<<10, 24<<10
 	cfg.MergePacks = func() bool { return !older }
@@ -318,7 +318,7 @@ func TestSpaceComesBackInOneRound(t *testing.T) {
 }
 
 // A new replica receives the packs with its snapshot.
-func TestPacksTravel(t *testing.T) {
+func TestSnapshotIncludesPacks(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ctx, kept, gone := context.Background(), testQueue(1, 0), testQueue(2, 0)
 		n := &network{stores: map[raftlog.ReplicaID]*Store{}}

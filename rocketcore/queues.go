@@ -40,37 +40,37 @@ func (s *Store) DeleteQueues(ctx context.Context, queues []message.Queue) error 
 // Trim deletes a queue's records below offset to (Kafka's DeleteRecords) and returns the start offset, which may
 // already have been higher than to. Errors: ErrUnknownQueue, ErrOffsetOutOfRange if to is beyond the end.
 func (s *Store) Trim(ctx context.Context, q message.Queue, to message.Offset) (message.Offset, error) {
-	t := s.TrimAll(ctx, []Trimming{{q, to}})[0]
+	t := s.TrimAll(ctx, []TrimRequest{{q, to}})[0]
 	return t.Start, t.Err
 }
 
 // TrimRequest is a request to advance the start offset of a queue.
-type Trimming struct {
+type TrimRequest struct {
 	Queue message.Queue
 	To    message.Offset
 }
 
 // TrimResult is the result of a TrimRequest: the queue's start offset, if known, and one of Trim's errors.
-type Trimmed struct {
+type TrimResult struct {
 	Start message.Offset
 	Err   error
 }
 
 // TrimAll trims many queues with few commands. It returns one result per request, in order.
-func (s *Store) TrimAll(ctx context.Context, wanted []Trimming) []Trimmed {
-	out := make([]Trimmed, len(wanted))
+func (s *Store) TrimAll(ctx context.Context, wanted []TrimRequest) []TrimResult {
+	out := make([]TrimResult, len(wanted))
 	var trims []state.NewStart
-	var place []int // index in out of each element of trims
+	var indexes []int // index in out of each element of trims
 	for i, w := range wanted {
 		t, ok, err := s.planTrim(w, &out[i].Start)
 		if out[i].Err = err; ok && err == nil {
-			trims, place = append(trims, t), append(place, i)
+			trims, indexes = append(trims, t), append(indexes, i)
 		}
 	}
 	for len(trims) > 0 {
 		n := min(len(trims), trimsPerCommand)
 		results, err := s.trimAll(ctx, trims[:n])
-		for i, at := range place[:n] {
+		for i, at := range indexes[:n] {
 			if err == nil {
 				out[at].Start, out[at].Err = results[i].Start, results[i].Err
 			} else {
@@ -80,13 +80,13 @@ func (s *Store) TrimAll(ctx context.Context, wanted []Trimming) []Trimmed {
 				out[at].Err = fmt.Errorf("trim queue %s: %w", wanted[at].Queue, out[at].Err)
 			}
 		}
-		trims, place = trims[n:], place[n:]
+		trims, indexes = trims[n:], indexes[n:]
 	}
 	return out
 }
 
 // planTrim prepares a trim. ok is false if the queue already starts at or after the offset.
-func (s *Store) planTrim(w Trimming, start *message.Offset) (t state.NewStart, ok bool, err error) {
+func (s *Store) planTrim(w TrimRequest, start *message.Offset) (t state.NewStart, ok bool, err error) {
 	err = s.withView(w.Queue, func(v *view) (err error) {
 		t, ok, err = s.planTrimOf(v, w, start)
 		return err
@@ -94,7 +94,7 @@ func (s *Store) planTrim(w Trimming, start *message.Offset) (t state.NewStart, o
 	return t, ok, err
 }
 
-func (s *Store) planTrimOf(v *view, w Trimming, start *message.Offset) (state.NewStart, bool, error) {
+func (s *Store) planTrimOf(v *view, w TrimRequest, start *message.Offset) (state.NewStart, bool, error) {
 	*start = v.start
 	if w.To > v.end || w.To < 0 {
 		return state.NewStart{}, false, fmt.Errorf("trim queue %s, which ends at %d, to %d: %w", w.Queue, v.end, w.To, ErrOffsetOutOfRange)
@@ -110,13 +110,13 @@ func (s *Store) planTrimOf(v *view, w Trimming, start *message.Offset) (state.Ne
 }
 
 func (s *Store) trimAll(ctx context.Context, starts []state.NewStart) (state.Trimmed, error) {
-	answer, err := s.run(ctx, &state.Trim{Starts: starts})
+	result, err := s.run(ctx, &state.Trim{Starts: starts})
 	if err != nil {
 		return nil, err
 	}
-	out, ok := answer.(state.Trimmed)
+	out, ok := result.(state.Trimmed)
 	if !ok || len(out) != len(starts) {
-		return nil, fmt.Errorf("unexpected result type %T: %w", answer, ErrFailed)
+		return nil, fmt.Errorf("unexpected result type %T: %w", result, ErrFailed)
 	}
 	return out, nil
 }
@@ -155,7 +155,7 @@ type Size struct {
 }
 
 // sizesPerScan limits the queues visited per lock acquisition, because the lock blocks apply.
-const sizesPerLook = 256
+const sizesPerScan = 256
 
 // EachSize visits all queues in no particular order. visit runs under the store's lock: it must be fast and must not
 // call the store.
@@ -163,7 +163,7 @@ func (s *Store) EachSize(visit func(Size)) {
 	m := s.machine
 	for from, more := uint32(0), true; more; {
 		m.mu.RLock()
-		from, more = m.state.Queues.Some(from, sizesPerLook, func(k message.Queue, q *state.Queue) {
+		from, more = m.state.Queues.Some(from, sizesPerScan, func(k message.Queue, q *state.Queue) {
 			visit(Size{k, int64(q.End), q.Bytes, q.Scheduled})
 		})
 		m.mu.RUnlock()
@@ -183,7 +183,7 @@ type Producer struct {
 }
 
 // producersPerScan limits the producers visited per lock acquisition, because the lock blocks apply.
-const producersPerLook = 16 << 10
+const producersPerScan = 16 << 10
 
 // Producers lists the idempotent producers of each queue, sorted by ID, and omits queues that have none. It scans the
 // shard's producers in chunks, so a producer that is added or removed concurrently may or may not be listed.
@@ -222,5 +222,5 @@ func (m *machine) ids(queues []message.Queue) map[uint64]message.Queue {
 func (m *machine) someProducers(from uint32, yield func(state.ProducerKey, *state.Producer)) (next uint32, more bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.state.Producers.Some(from, producersPerLook, yield)
+	return m.state.Producers.Some(from, producersPerScan, yield)
 }

@@ -54,7 +54,7 @@ type ReadResult struct {
 	// Bytes is the size of the queue's retained records at the time of the read, like Bounds.Bytes.
 	Bytes int64
 
-	memory *reading // nil if empty or released
+	memory *readBuffers // nil if empty or released
 }
 
 // Release returns the memory of Batches to the pool. Calling it is optional. Afterwards, the batches and their
@@ -81,14 +81,14 @@ type Found struct {
 	Position message.Position
 	// Prepared is the position at which the batch was stored as a transactional message, if it was one. OriginalQueue
 	// is the queue for which it was stored; it differs from Queue if the message was discarded without a decision.
-	Prepared   message.Position
-	Home       message.Queue
-	Due        int64        // due time of a delayed batch, ms
-	Time       int64        // log time, ms
-	Term       raftlog.Term // leader term when stored; determines Kafka's leader epoch
-	TagHash    int64
-	HasTagHash bool
-	Size       int // size in the log
+	Prepared      message.Position
+	OriginalQueue message.Queue
+	Due           int64        // due time of a delayed batch, ms
+	Time          int64        // log time, ms
+	Term          raftlog.Term // leader term when stored; determines Kafka's leader epoch
+	TagHash       int64
+	HasTagHash    bool
+	Size          int // size in the log
 
 	lost    bool          // an offline repair has removed its records
 	left    int           // remaining records, if the batch was compacted
@@ -162,7 +162,7 @@ func (s *Store) readView(v view, from message.Offset, o ReadOptions, result *Rea
 		result.Release() // the files have no more batches
 		from = v.logged
 	}
-	memory := readings.Get().(*reading)
+	memory := readBufferPool.Get().(*readBuffers)
 	result.memory = memory
 	p := picker{store: s, view: v, from: from, options: o, next: from, picked: memory.picked[:0]}
 	if err := p.pick(); err != nil {
@@ -200,7 +200,7 @@ type picker struct {
 	from    message.Offset
 	options ReadOptions
 	next    message.Offset
-	picked  []place
+	picked  []batchLocation
 	taken   int // batches
 	bytes   int
 	records int // counted from the offset
@@ -256,7 +256,7 @@ func (p *picker) take(l index.Leaf, e *index.Entry) (bool, error) {
 		return false, nil
 	}
 	if wanted {
-		p.picked = append(p.picked, place{Entry: *e, leaf: l})
+		p.picked = append(p.picked, batchLocation{Entry: *e, leaf: l})
 		p.took(e.Size, int(e.End()-max(e.Base, int64(p.from))))
 	}
 	p.next = message.Offset(e.End())

@@ -16,18 +16,18 @@ import (
 // The files have offset gaps: a read continues with the next remaining batch, and after the last one, with the log.
 
 // copyChunkBytes is the allocation unit for batches copied from compacted files, most of which are small.
-const roomBytes = 64 << 10
+const copyChunkBytes = 64 << 10
 
 // copyOf copies bytes that are valid only during a scan.
 func (l *loader) copyOf(b []byte) []byte {
-	if len(b) > len(l.room) {
-		l.room = l.buffer(len(b))
-		if l.memory != nil && len(b) < roomBytes {
-			l.room = l.buffer(roomBytes)
+	if len(b) > len(l.spare) {
+		l.spare = l.buffer(len(b))
+		if l.memory != nil && len(b) < copyChunkBytes {
+			l.spare = l.buffer(copyChunkBytes)
 		}
 	}
-	own := l.room[:len(b):len(b)]
-	l.room = l.room[len(b):]
+	own := l.spare[:len(b):len(b)]
+	l.spare = l.spare[len(b):]
 	copy(own, b)
 	return own
 }
@@ -43,14 +43,14 @@ func (l *loader) compacted(b *compacted.Batch) (Found, error) {
 	}
 	return Found{
 		Queue: l.view.key, BaseOffset: message.Offset(b.Base), Count: b.Count, Batch: cmd.Batch, Attributes: cmd.Attributes, Position: b.Position,
-		Prepared: b.Prepared, Home: cmd.Queue, Due: b.Due, Time: b.Time, Term: raftlog.Term(b.Term), TagHash: int64(cmd.Tag), HasTagHash: cmd.HasTag,
+		Prepared: b.Prepared, OriginalQueue: cmd.Queue, Due: b.Due, Time: b.Time, Term: raftlog.Term(b.Term), TagHash: int64(cmd.Tag), HasTagHash: cmd.HasTag,
 		Size: len(b.Append), left: b.Records,
 	}, nil
 }
 
 // readFiles is readView for an offset in the compacted files. If no batch remains there, the read continues in the log.
 func (s *Store) readFiles(v *view, from message.Offset, o ReadOptions, result *ReadResult) error {
-	memory := readings.Get().(*reading)
+	memory := readBufferPool.Get().(*readBuffers)
 	result.memory = memory
 	p := picker{store: s, from: from, options: o, next: from}
 	p.bound()
@@ -92,7 +92,7 @@ func (s *Store) readFiles(v *view, from message.Offset, o ReadOptions, result *R
 // fromFiles wraps an error of the compacted files in the corresponding engine error.
 func (s *Store) fromFiles(err error) error {
 	switch {
-	case errors.Is(err, compacted.ErrDamaged):
+	case errors.Is(err, compacted.ErrCorrupt):
 		s.counters.corrupt.Inc()
 		return fmt.Errorf("%w: %w", ErrCorrupt, err)
 	case errors.Is(err, compacted.ErrGone):
@@ -150,7 +150,7 @@ func (s *Store) offsetInFiles(v *view, timeMs int64) (message.Offset, int64, boo
 		if err != nil || !ok {
 			return 0, 0, false, err
 		}
-		if tries == lookInside {
+		if tries == maxDecodedBatches {
 			return max(message.Offset(b.Base), v.start), b.MaxTime, true, nil
 		}
 		f, err := l.compacted(b)

@@ -23,53 +23,53 @@ const (
 type loader struct {
 	store   *Store
 	view    *view
-	records bool     // see ReadOptions
-	whole   bool     // also return the append commands
-	memory  *reading // pooled memory; if nil, buffers are allocated and never reused
+	records bool         // see ReadOptions
+	whole   bool         // also return the append commands
+	memory  *readBuffers // pooled memory; if nil, buffers are allocated and never reused
 
 	// Cached log time of the entries [timeFrom, timeEnd) of a segment. Adjacent batches often share it.
 	time              int64
 	segment           uint64
 	timeFrom, timeEnd uint64
 
-	room []byte // unused buffer space for copyOf
+	spare []byte // unused buffer space for copyOf
 }
 
 // readBuffers is the pooled memory of one read. Zeroing new memory costs a fifth of a large read, and garbage
 // collection costs relatively more for small reads.
-type reading struct {
-	picked  []place
+type readBuffers struct {
+	picked  []batchLocation
 	found   []Found
 	before  []int64 // see eachLogged
 	buffers []memory.Block
 }
 
-var readings = sync.Pool{New: func() any { return new(reading) }}
+var readBufferPool = sync.Pool{New: func() any { return new(readBuffers) }}
 
 // keptBatches limits the slice capacity that a readBuffers keeps for reuse.
 const keptBatches = 1024
 
-func (r *reading) release() {
+func (r *readBuffers) release() {
 	for i := range r.buffers {
 		r.buffers[i].Release()
 	}
 	if cap(r.picked) > keptBatches {
-		*r = reading{buffers: r.buffers}
+		*r = readBuffers{buffers: r.buffers}
 	}
 	clear(r.picked)
 	clear(r.found)
 	r.picked, r.found, r.buffers = r.picked[:0], r.found[:0], r.buffers[:0]
-	readings.Put(r)
+	readBufferPool.Put(r)
 }
 
 // load reads and verifies batches. On an error, it returns the batches before it, or the error if there are none.
-func (l *loader) load(places []place) ([]Found, error) {
-	for i := range places {
-		if err := l.store.resolve(&places[i]); err != nil {
+func (l *loader) load(locations []batchLocation) ([]Found, error) {
+	for i := range locations {
+		if err := l.store.resolve(&locations[i]); err != nil {
 			if i == 0 {
 				return nil, err
 			}
-			places = places[:i]
+			locations = locations[:i]
 			break
 		}
 	}
@@ -77,17 +77,17 @@ func (l *loader) load(places []place) ([]Found, error) {
 	if l.memory != nil {
 		out = l.memory.found[:0]
 	}
-	out = slices.Grow(out, len(places))
-	for len(places) > 0 {
+	out = slices.Grow(out, len(locations))
+	for len(locations) > 0 {
 		var err error
 		n := 1
-		if kept := l.inMemory(&places[0]); kept != nil {
-			if out, err = l.found(&places[0], kept.home, out); err == nil {
+		if kept := l.inMemory(&locations[0]); kept != nil {
+			if out, err = l.found(&locations[0], kept.originalQueue, out); err == nil {
 				out[len(out)-1].kept = kept
 			}
 		} else {
-			n = l.store.together(places)
-			out, err = l.loadTogether(places[:n], out)
+			n = l.store.together(locations)
+			out, err = l.loadTogether(locations[:n], out)
 		}
 		if err != nil {
 			if len(out) > 0 {
@@ -95,13 +95,13 @@ func (l *loader) load(places []place) ([]Found, error) {
 			}
 			return nil, err
 		}
-		places = places[n:]
+		locations = locations[n:]
 	}
 	return out, nil
 }
 
 // inMemory returns a batch's cached records, if the caller needs only records.
-func (l *loader) inMemory(p *place) *decodedBatch {
+func (l *loader) inMemory(p *batchLocation) *decodedBatch {
 	if !l.records || p.Count == 1 && p.Size <= inPlaceBytes {
 		return nil
 	}
@@ -113,9 +113,9 @@ func (l *loader) inMemory(p *place) *decodedBatch {
 }
 
 // load reads one batch.
-func (s *Store) load(v *view, p place) (Found, error) {
+func (s *Store) load(v *view, p batchLocation) (Found, error) {
 	l := loader{store: s, view: v}
-	found, err := l.load([]place{p})
+	found, err := l.load([]batchLocation{p})
 	if err != nil {
 		return Found{}, err
 	}
@@ -126,13 +126,13 @@ func (s *Store) load(v *view, p place) (Found, error) {
 }
 
 // together returns how many of the leading locations to fetch with one read.
-func (s *Store) together(places []place) int {
-	first := &places[0]
+func (s *Store) together(locations []batchLocation) int {
+	first := &locations[0]
 	begin, end := int(first.Offset), int(first.Offset)+first.Size
 	wanted := first.Size
 	n := 1
-	for ; n < len(places); n++ {
-		p := &places[n]
+	for ; n < len(locations); n++ {
+		p := &locations[n]
 		if p.sequence != first.sequence {
 			break
 		}
@@ -159,10 +159,10 @@ func (l *loader) buffer(n int) []byte {
 }
 
 // loadTogether reads adjacent locations and appends their batches to out.
-func (l *loader) loadTogether(places []place, out []Found) ([]Found, error) {
+func (l *loader) loadTogether(locations []batchLocation, out []Found) ([]Found, error) {
 	s := l.store
-	first, last := &places[0], &places[len(places)-1]
-	span := raftlog.Place{
+	first, last := &locations[0], &locations[len(locations)-1]
+	span := raftlog.Location{
 		Segment: first.sequence, Offset: first.Offset, Length: last.Offset + uint32(last.Size) - first.Offset,
 	}
 	buf := l.buffer(int(span.Length))
@@ -174,8 +174,8 @@ func (l *loader) loadTogether(places []place, out []Found) ([]Found, error) {
 	}
 	s.counters.reads.Inc()
 	s.counters.readBytes.Add(float64(span.Length))
-	for i := range places {
-		p := &places[i]
+	for i := range locations {
+		p := &locations[i]
 		at := p.Offset - first.Offset
 		if out, err = l.verify(p, buf[at:at+uint32(p.Size):at+uint32(p.Size)], out); err != nil {
 			return out, err
@@ -185,7 +185,7 @@ func (l *loader) loadTogether(places []place, out []Found) ([]Found, error) {
 }
 
 // verify checks that b is the intact batch that the index describes, and appends it to out.
-func (l *loader) verify(p *place, b []byte, out []Found) ([]Found, error) {
+func (l *loader) verify(p *batchLocation, b []byte, out []Found) ([]Found, error) {
 	s, v := l.store, l.view
 	cmd, err := state.ReadAppend(b)
 	if err != nil {
@@ -194,7 +194,7 @@ func (l *loader) verify(p *place, b []byte, out []Found) ([]Found, error) {
 	if cmd.Queue != v.key && (p.prepared == 0 || p.queue == v.id) {
 		return out, s.corrupt(p, "it holds a batch of queue "+cmd.Queue.String())
 	}
-	if reason := state.Damage(cmd.Batch, p.Count); reason != "" {
+	if reason := state.Corruption(cmd.Batch, p.Count); reason != "" {
 		return out, s.corrupt(p, reason)
 	}
 	if out, err = l.found(p, cmd.Queue, out); err != nil {
@@ -217,14 +217,14 @@ func (l *loader) verify(p *place, b []byte, out []Found) ([]Found, error) {
 
 // found appends a batch's metadata from the index and the view to out. original is the queue for which the batch was
 // stored. A Found is large, so it is filled in place.
-func (l *loader) found(p *place, home message.Queue, out []Found) ([]Found, error) {
+func (l *loader) found(p *batchLocation, original message.Queue, out []Found) ([]Found, error) {
 	time, err := l.timeOf(p)
 	if err != nil {
 		return out, err
 	}
 	out = append(out, Found{})
 	f := &out[len(out)-1]
-	f.Queue, f.Home = l.view.key, home
+	f.Queue, f.OriginalQueue = l.view.key, original
 	f.BaseOffset, f.Count, f.Size = message.Offset(p.Base), p.Count, p.Size
 	f.Position, f.Time, f.Term = message.NewPosition(p.Index, p.Ordinal), time, l.view.leaderships.At(p.Index).Term
 	f.TagHash, f.HasTagHash, f.Prepared, f.Due = int64(p.Tag), p.HasTag, p.prepared, p.due
@@ -232,7 +232,7 @@ func (l *loader) found(p *place, home message.Queue, out []Found) ([]Found, erro
 }
 
 // timeOf is the log time of a batch's entry.
-func (l *loader) timeOf(p *place) (int64, error) {
+func (l *loader) timeOf(p *batchLocation) (int64, error) {
 	if p.leaf.Sequence() == l.segment && l.timeFrom <= p.Index && p.Index < l.timeEnd {
 		return l.time, nil
 	}
@@ -252,7 +252,7 @@ func orCorrupt(err error) error {
 }
 
 // corrupt reports a batch that failed its checksum to the log, which does not verify what ReadAt returns.
-func (s *Store) corrupt(p *place, reason string) error {
+func (s *Store) corrupt(p *batchLocation, reason string) error {
 	s.counters.corrupt.Inc()
 	err := &CorruptError{File: s.reader.SegmentFile(p.sequence), Position: int64(p.Offset), Reason: reason}
 	if s.log == nil {

@@ -22,7 +22,7 @@ func (f *Found) setLost() {
 //
 // Kafka consumers advance only by the batches that they receive. If the queue ends with a gap, they get an empty batch
 // at its last offset, so that they reach the end.
-func (r *ReadResult) skipLost(end message.Offset, o *ReadOptions) (goOn bool) {
+func (r *ReadResult) skipLost(end message.Offset, o *ReadOptions) (more bool) {
 	lost := func(f Found) bool { return f.lost }
 	found := false
 	for i := range r.Batches { // by index: a Found is large, and every read passes here

@@ -90,7 +90,7 @@ func TestReadBounds(t *testing.T) {
 }
 
 // TestReadsAreCoalesced checks that small adjacent batches are fetched with few disk reads.
-func TestReadsAreGathered(t *testing.T) {
+func TestReadsAreCoalesced(t *testing.T) {
 	fs := vfs.NewFault(1)
 	s, q := filled(t, fs)
 	s.settleKeys(t) // key indexing also reads the disk
@@ -114,7 +114,7 @@ func TestReadsAreGathered(t *testing.T) {
 
 // TestCorruptionErrorHasLocation flips bits throughout a segment. Every read must return either the stored data or an
 // error with the file and position.
-func TestCorruptionIsNamed(t *testing.T) {
+func TestCorruptionErrorHasLocation(t *testing.T) {
 	fs := vfs.NewFault(1)
 	s, q := filled(t, fs)
 	want := readAll(t, s, q, 0)

@@ -13,7 +13,7 @@ import (
 
 // logReader is the engine's read interface to its log.
 type logReader interface {
-	ReadAt(p raftlog.Place, off int, buf []byte) error
+	ReadAt(p raftlog.Location, off int, buf []byte) error
 	ReadEntry(i raftlog.Index) (raftlog.Entry, error)
 	ScanTo(from, to raftlog.Index, fn func(*raftlog.Entry) error) error
 	Segments() []raftlog.SegmentInfo
@@ -28,16 +28,16 @@ type rebuilder struct {
 	m           *machine
 	segment     index.Segment
 	until       uint64 // 0: the whole segment
-	refused     map[message.Position]bool
+	rejected    map[message.Position]bool
 	leaderships state.Leaderships
-	queues      map[message.Queue]*rebuilt
+	queues      map[message.Queue]*rebuiltQueue
 	found       []rebuiltEntry
 	times       []index.Moment
 	hidden      []index.Hidden
 	packed      bool // the segment was packed, and some commands are only partly retained
 }
 
-type rebuilt struct {
+type rebuiltQueue struct {
 	gone        bool
 	id, opened  uint64
 	start       int64
@@ -47,7 +47,7 @@ type rebuilt struct {
 }
 
 type rebuiltEntry struct {
-	queue *rebuilt
+	queue *rebuiltQueue
 	index.Entry
 	ref  index.Ref     // set if the entry is a reference; Base is unset
 	ends *index.Ending // set if the entry ends a transaction; Last is unset
@@ -55,13 +55,13 @@ type rebuiltEntry struct {
 
 // rebuild implements index.Config.Rebuild.
 func (m *machine) rebuild(log logReader, s index.Segment, until uint64) (*index.Memory, error) {
-	r := rebuilder{m: m, segment: s, until: until, queues: map[message.Queue]*rebuilt{}}
+	r := rebuilder{m: m, segment: s, until: until, queues: map[message.Queue]*rebuiltQueue{}}
 	last := s.Last
 	if until > 0 {
 		last = min(last, until-1)
 	}
 	m.mu.RLock()
-	r.refused, r.leaderships = m.state.Refused.Within(s.First, last), m.state.Leaderships
+	r.rejected, r.leaderships = m.state.Rejected.Within(s.First, last), m.state.Leaderships
 	m.mu.RUnlock()
 	memory := index.NewMemory(s.Sequence, s.First)
 	if last < s.First {
@@ -81,7 +81,7 @@ func (r *rebuilder) entry(e *raftlog.Entry) error {
 		r.packed = e.Commands[0].Packed
 	}
 	for b := range state.Batches(e) {
-		if r.refused[b.Group] {
+		if r.rejected[b.Group] {
 			continue
 		}
 		q := r.queue(b.Queue)
@@ -98,7 +98,7 @@ func (r *rebuilder) entry(e *raftlog.Entry) error {
 	return nil
 }
 
-func (r *rebuilder) add(q *rebuilt, b *state.Batch, time int64) {
+func (r *rebuilder) add(q *rebuiltQueue, b *state.Batch, time int64) {
 	e := rebuiltEntry{queue: q, Entry: b.Entry(time)}
 	if b.Delivers != nil {
 		e.ref = b.Ref(q.id, 0)
@@ -112,14 +112,14 @@ func (r *rebuilder) add(q *rebuilt, b *state.Batch, time int64) {
 	q.size += int64(e.Size)
 }
 
-func (r *rebuilder) queue(k message.Queue) *rebuilt {
+func (r *rebuilder) queue(k message.Queue) *rebuiltQueue {
 	if q := r.queues[k]; q != nil {
 		return q
 	}
-	q := &rebuilt{gone: true}
+	q := &rebuiltQueue{gone: true}
 	r.m.mu.RLock()
 	if live := r.m.state.Queues.Get(k); live != nil {
-		*q = rebuilt{id: live.ID, opened: live.Opened, start: int64(live.Logged()), end: int64(live.End), total: live.Bytes}
+		*q = rebuiltQueue{id: live.ID, opened: live.Opened, start: int64(live.Logged()), end: int64(live.End), total: live.Bytes}
 	}
 	r.m.mu.RUnlock()
 	r.queues[k] = q
@@ -168,7 +168,7 @@ func (r *rebuilder) fill(m *index.Memory) error {
 }
 
 // follows returns the offset at which a queue continues after the rebuilt range, and the bytes before that offset.
-func (r *rebuilder) follows(q *rebuilt) (offset, before int64, err error) {
+func (r *rebuilder) follows(q *rebuiltQueue) (offset, before int64, err error) {
 	offset, before = q.end, q.total
 	if r.until > 0 { // the rest of the segment is in memory
 		leaves, err := r.m.index.Leaf(r.segment.Sequence)

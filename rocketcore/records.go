@@ -69,7 +69,7 @@ func (s *Store) EachMessage(ctx context.Context, f *Found, from message.Offset, 
 // attributes returns the attributes of a batch's records. They are shared and read-only.
 func (s *Store) attributes(ctx context.Context, f *Found) ([]message.Attributes, error) {
 	if kept, err := s.decode(ctx, f); err == nil {
-		return kept.attributes, kept.noAttributes
+		return kept.attributes, kept.attributesErr
 	}
 	return decodeAttributes(f.Attributes) // not cacheable, or undecodable, which EachRecord reports
 }
@@ -93,7 +93,7 @@ func (s *Store) eachInPlace(f *Found, from message.Offset, do func(*message.Reco
 		}
 	}
 	if err := w.records.Open(f.Batch, message.Limits{}); err != nil {
-		return s.giveUp(f, err)
+		return s.markUndecodable(f, err)
 	}
 	defer w.records.Close()
 	for w.records.Next() {
@@ -103,7 +103,7 @@ func (s *Store) eachInPlace(f *Found, from message.Offset, do func(*message.Reco
 		}
 	}
 	if err := w.records.Err(); err != nil {
-		return s.giveUp(f, err)
+		return s.markUndecodable(f, err)
 	}
 	return nil
 }
@@ -149,14 +149,14 @@ func (s *Store) decode(ctx context.Context, f *Found) (*decodedBatch, error) {
 	}
 	records, err := batch.Records(message.Limits{MaxExpandedBytes: int(s.decoded.limit / 4), MaxHeaders: maxKeptHeaders})
 	if errors.Is(err, message.ErrInvalidRecord) {
-		return nil, s.giveUp(f, err)
+		return nil, s.markUndecodable(f, err)
 	}
 	if err != nil {
 		return nil, err
 	}
-	kept = &decodedBatch{position: f.Position, home: f.Home, control: f.Batch.IsControl(), records: records}
+	kept = &decodedBatch{position: f.Position, originalQueue: f.OriginalQueue, control: f.Batch.IsControl(), records: records}
 	kept.producer, kept.transactional = f.producer()
-	kept.attributes, kept.noAttributes = decodeAttributes(f.Attributes)
+	kept.attributes, kept.attributesErr = decodeAttributes(f.Attributes)
 	kept.bytes = decodedBytes(records, len(batch)) + int64(len(kept.attributes))*attributesStructBytes
 	s.decoded.put(kept)
 	return kept, nil
@@ -181,7 +181,7 @@ func (s *Store) eachOfLarge(ctx context.Context, f *Found, from message.Offset, 
 	}
 	it, err := f.Batch.Iterate(message.Limits{})
 	if err != nil {
-		return s.giveUp(f, err)
+		return s.markUndecodable(f, err)
 	}
 	defer it.Close()
 	for it.Next() {
@@ -190,16 +190,16 @@ func (s *Store) eachOfLarge(ctx context.Context, f *Found, from message.Offset, 
 		}
 	}
 	if err := it.Err(); err != nil {
-		return s.giveUp(f, err)
+		return s.markUndecodable(f, err)
 	}
 	return nil
 }
 
 // markUndecodable records that a batch cannot be decoded.
-func (s *Store) giveUp(f *Found, cause error) error {
+func (s *Store) markUndecodable(f *Found, cause error) error {
 	err := fmt.Errorf("%w: offsets %d to %d of queue %s: %w", ErrUndecodableBatch, f.BaseOffset, f.End()-1, f.Queue, cause)
 	s.counters.undecodable.Inc()
-	if s.decoded.giveUp(f.Position, err) {
+	if s.decoded.markUndecodable(f.Position, err) {
 		s.logger.Warn("skipping undecodable batch", "queue", f.Queue, "first", f.BaseOffset, "records", f.Count, "err", err)
 	}
 	return err
@@ -241,13 +241,13 @@ const maxUndecodable = 1024
 
 type decodedBatch struct {
 	position      message.Position
-	home          message.Queue // queue for which the batch was stored
+	originalQueue message.Queue // queue for which the batch was stored
 	control       bool
 	producer      int64 // producer ID
 	transactional bool
 	records       []message.Record
 	attributes    []message.Attributes
-	noAttributes  error // error from decoding the attributes
+	attributesErr error // error from decoding the attributes
 	bytes         int64
 }
 
@@ -276,7 +276,7 @@ func (c *decodeCache) put(b *decodedBatch) {
 }
 
 // markUndecodable records a batch as undecodable. It returns false if the batch was already recorded.
-func (c *decodeCache) giveUp(p message.Position, err error) bool {
+func (c *decodeCache) markUndecodable(p message.Position, err error) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.undecodable[p] != nil {

@@ -220,7 +220,7 @@ func TestUndecodableBatches(t *testing.T) {
 	}
 	c := newDecodeCache(1)
 	for p := range message.Position(3 * maxUndecodable) {
-		c.giveUp(p, ErrUndecodableBatch)
+		c.markUndecodable(p, ErrUndecodableBatch)
 	}
 	if _, err := c.get(3*maxUndecodable - 1); err == nil || len(c.undecodable) != maxUndecodable || len(c.oldest) != maxUndecodable {
 		t.Errorf("%d broken batches are remembered, the newest: %v", len(c.undecodable), err)

@@ -80,13 +80,13 @@ func (s *Store) keeps(q message.Queue) (age time.Duration, bytes int64) {
 // round is one retention pass over all queues.
 type round struct {
 	store *Store
-	now   int64              // log time, as for appends: the leader's own clock may be wrong
-	since map[int64]logPlace // cache of storedSince, by time
+	now   int64                 // log time, as for appends: the leader's own clock may be wrong
+	since map[int64]logLocation // cache of storedSince, by time
 }
 
 // retainQueues proposes the trims that are due.
 func (s *Store) retainQueues(ctx context.Context) error {
-	r := round{store: s, now: s.log.LogTime(), since: map[int64]logPlace{}}
+	r := round{store: s, now: s.log.LogTime(), since: map[int64]logLocation{}}
 	var trims []state.NewStart
 	for keys := range slices.Chunk(s.machine.queueKeys(), trimsPerCommand) {
 		for _, k := range keys {
@@ -196,7 +196,7 @@ func (r *round) keptByAge(v *view, policy RetentionPolicy) (message.Offset, erro
 		maxBytes: policy.SegmentBytes, maxSpan: policy.SegmentAge.Milliseconds(), cutoff: cutoff, appended: appended, begin: from,
 	}
 	if from == v.start { // otherwise the trim invalidates the hint
-		g.looks = hintLooks
+		g.lookahead = hintLookahead
 	}
 	_, _, err = r.store.firstEntry(v, from, nil, func(e *index.Entry) bool { return !g.take(e) })
 	if err != nil || g.gone() {
@@ -208,7 +208,7 @@ func (r *round) keptByAge(v *view, policy RetentionPolicy) (message.Offset, erro
 
 // hintLookahead is the number of further batches scanned once a segment is known to be retained, to find out for how
 // long.
-const hintLooks = 1024
+const hintLookahead = 1024
 
 // datedSegment is the scanned part of a virtual segment: a range of a queue that expires together by its record
 // timestamps.
@@ -220,7 +220,7 @@ type datedSegment struct {
 	first             int64 // time of the first batch
 	bytes             int64
 	time              int64 // highest timestamp of its batches
-	looks             int
+	lookahead         int
 }
 
 // gone reports whether the whole segment has expired.
@@ -246,14 +246,14 @@ func (g *datedSegment) take(e *index.Entry) bool {
 	g.bytes += int64(e.Size)
 	g.time = max(g.time, time)
 	if !g.gone() {
-		g.looks--
+		g.lookahead--
 	}
-	return g.time < g.appended && g.looks >= 0 // a segment that reaches appended expires by append time
+	return g.time < g.appended && g.lookahead >= 0 // a segment that reaches appended expires by append time
 }
 
 // sinceTime finds the first log entry stored at or after a time. It caches the result, because many queues share a
 // cutoff.
-func (r *round) sinceTime(ms int64) (logPlace, error) {
+func (r *round) sinceTime(ms int64) (logLocation, error) {
 	if at, known := r.since[ms]; known {
 		return at, nil
 	}
@@ -277,7 +277,7 @@ func (m *machine) hint(v *view, time int64) {
 // keptBySize returns the first offset that size-based retention keeps: leading batches are deleted as long as the
 // remainder is at least limit bytes. Compacted data is deleted a file at a time, like Kafka's segments, because the
 // retained size of a partial file is unknown.
-func (s *Store) keptBySize(v *view, most int64) (message.Offset, error) {
+func (s *Store) keptBySize(v *view, limit int64) (message.Offset, error) {
 	to, err := v.start, error(nil)
 	if v.logged > v.start {
 		if v.compacted.Before == 0 {
@@ -289,13 +289,13 @@ func (s *Store) keptBySize(v *view, most int64) (message.Offset, error) {
 			rest += p.Bytes
 		}
 		for _, p := range parts {
-			if rest -= p.Bytes; rest < most {
+			if rest -= p.Bytes; rest < limit {
 				return to, nil
 			}
 			to = min(message.Offset(p.To), v.logged)
 		}
 	}
-	excess := v.total - most // counted over all bytes ever appended
+	excess := v.total - limit // counted over all bytes ever appended
 	err = s.machine.index.Visit(v.id, int64(v.logged), func(r index.Run) bool { return r.Before+r.Bytes > excess },
 		func(l index.Leaf, r index.Run) (bool, error) {
 			sum := r.Before

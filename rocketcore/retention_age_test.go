@@ -117,7 +117,7 @@ func TestRetentionByAge(t *testing.T) {
 
 // TestBackdatedRecordsExpireBySegment stores Kafka batches with timestamps some days old, and expects them to expire as
 // they would in Kafka with the same segments.
-func TestOldRecordsGoBySegment(t *testing.T) {
+func TestBackdatedRecordsExpireBySegment(t *testing.T) {
 	const large = 1 << 30
 	for _, c := range []struct {
 		name    string
@@ -163,7 +163,7 @@ func TestOldRecordsGoBySegment(t *testing.T) {
 }
 
 // TestRetentionIgnoresWrongLeaderClock sets the leader's clock a year ahead of the others.
-func TestRetentionIgnoresALeadersWrongClock(t *testing.T) {
+func TestRetentionIgnoresWrongLeaderClock(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		clocks := map[raftlog.ReplicaID]*skipClock{1: {}, 2: {}, 3: {}}
 		net := newNetwork(t)

@@ -48,7 +48,7 @@ func Salvage(fs *vfs.Staged, dir string, o raftlog.SalvageOptions) (SalvageRepor
 	}
 	notes, err := raftlog.Salvage(raftlog.SalvageConfig{FS: fs, Dir: dir, Machine: s, SalvageOptions: o})
 	if err == nil {
-		err = s.dropDamagedIndex()
+		err = s.dropCorruptIndex()
 	}
 	if err != nil {
 		return SalvageReport{}, err
@@ -62,12 +62,12 @@ type salvager struct {
 	dir string
 	id  raftlog.Identity
 
-	state   *state.State // from the checkpoint; Entry advances it to the end of the log
-	covered uint64       // the checkpoint's entry
-	keys    map[uint64]message.Queue
-	refused map[message.Position]bool
-	pieces  map[uint64]*index.Memory // by segment
-	rows    *segmentRows             // of the last segment loaded
+	state    *state.State // from the checkpoint; Entry advances it to the end of the log
+	covered  uint64       // the checkpoint's entry
+	keys     map[uint64]message.Queue
+	rejected map[message.Position]bool
+	pieces   map[uint64]*index.Memory // by segment
+	rows     *segmentRows             // of the last segment loaded
 
 	removed      map[message.Position]bool // batches that this repair replaces, by stored position
 	tallies      map[uint64]*tally         // by queue ID
@@ -117,7 +117,7 @@ func (s *salvager) Restore(c raftlog.Checkpoint) error {
 		return s.pieces[sequence].Load(value)
 	})
 	s.state.Restored()
-	s.keys, s.refused = s.state.Queues.ByID(), s.state.Refused.Within(0, s.covered)
+	s.keys, s.rejected = s.state.Queues.ByID(), s.state.Rejected.Within(0, s.covered)
 	return err
 }
 
@@ -127,13 +127,13 @@ func (s *salvager) Entry(e *raftlog.Entry) error {
 	s.state.Leaderships.Correct(e)
 	if at > s.covered {
 		e.Time = max(e.Time, s.state.Time)
-		answers := make([]any, len(e.Commands))
+		results := make([]any, len(e.Commands))
 		if s.state.Index == nil || at%1024 == 0 { // its rows are not needed
 			s.state.Index = index.NewMemory(0, at)
 		}
-		s.state.Apply(e, answers)
-		s.refused = s.state.Refused.Within(at, at)
-		if err := s.checkApplied(e, answers); err != nil {
+		s.state.Apply(e, results)
+		s.rejected = s.state.Rejected.Within(at, at)
+		if err := s.checkApplied(e, results); err != nil {
 			return fmt.Errorf("entry %d: %w: %w", at, err, raftlog.ErrUnknownEffect)
 		}
 	}
@@ -143,7 +143,7 @@ func (s *salvager) Entry(e *raftlog.Entry) error {
 			continue
 		}
 		t := s.tallyOf(q.ID)
-		if s.refused[b.Group] {
+		if s.rejected[b.Group] {
 			continue
 		}
 		stored := b.At
@@ -167,16 +167,16 @@ func (s *salvager) Entry(e *raftlog.Entry) error {
 // checkApplied verifies that a replaced entry does not change the outcome of later batches, whose offsets would shift:
 // a lost command may have opened their queue or begun their transaction, and a placeholder may have a wrong sequence.
 // Closed segments are compared with their sidecar. In the last segment, any rejection counts as such a change.
-func (s *salvager) checkApplied(e *raftlog.Entry, answers []any) error {
+func (s *salvager) checkApplied(e *raftlog.Entry, results []any) error {
 	s.changed = s.changed || s.firstRebuilt > 0 && uint64(e.Index) >= s.firstRebuilt
 	for b := range state.Batches(e) {
 		if s.changed = s.changed || s.removed[b.At]; !s.changed {
 			continue
 		}
-		err, rejected := answers[b.Command].(error)
-		if g := s.rowsOf(e.Commands[0].Place.Segment); g != nil && uint64(e.Index) <= g.last {
+		err, rejected := results[b.Command].(error)
+		if g := s.rowsOf(e.Commands[0].Location.Segment); g != nil && uint64(e.Index) <= g.last {
 			was := slices.ContainsFunc(g.entries[uint64(e.Index)], func(r row) bool { return r.At() == uint64(b.At) })
-			if is := s.state.Queues.Get(b.Queue) != nil && !s.refused[b.Group]; is != was {
+			if is := s.state.Queues.Get(b.Queue) != nil && !s.rejected[b.Group]; is != was {
 				return errors.Join(errors.New("the repair would change whether a batch is stored"), err)
 			}
 		} else if rejected {
@@ -320,7 +320,7 @@ func (s *salvager) indexIsCurrent() bool {
 }
 
 // dropCorruptIndex removes corrupt index files. It runs last, because the repair of the log needs the intact ones.
-func (s *salvager) dropDamagedIndex() error {
+func (s *salvager) dropCorruptIndex() error {
 	for _, kind := range []struct {
 		dir  string
 		list func(vfs.FS, string) ([]index.Name, error)

@@ -112,12 +112,12 @@ func (s *salvager) Rebuild(sequence uint64, entry raftlog.Index, segment []byte)
 }
 
 // RebuildPack reconstructs commands for the rows that no intact command of a pack accounts for.
-func (s *salvager) RebuildPack(p *raftlog.DamagedPack) (entries []raftlog.RebuiltEntry, err error) {
+func (s *salvager) RebuildPack(p *raftlog.CorruptPack) (entries []raftlog.RebuiltEntry, err error) {
 	g := s.rowsOf(p.Sequence)
 	if g != nil && p.Guessed && s.pieces[p.Sequence] == nil {
 		p.First, p.Last = raftlog.Index(g.first), raftlog.Index(g.last)
 	}
-	if len(p.Damaged) == 0 && !p.Incomplete {
+	if len(p.Corrupt) == 0 && !p.Incomplete {
 		return nil, nil
 	}
 	if g == nil {
@@ -131,7 +131,7 @@ func (s *salvager) RebuildPack(p *raftlog.DamagedPack) (entries []raftlog.Rebuil
 	}
 	// find returns the corrupt command that a row belongs to.
 	find := func(r *row) int {
-		return slices.IndexFunc(p.Damaged, func(c raftlog.DamagedCommand) bool {
+		return slices.IndexFunc(p.Corrupt, func(c raftlog.CorruptCommand) bool {
 			return uint64(c.Index) == r.Index &&
 				(r.Refers || c.Offset <= r.Offset && r.end() <= c.Offset+uint32(len(c.Bytes)))
 		})
@@ -150,7 +150,7 @@ func (s *salvager) RebuildPack(p *raftlog.DamagedPack) (entries []raftlog.Rebuil
 		p.First, p.Last = min(cmp.Or(p.First, math.MaxUint64), raftlog.Index(entry)), max(p.Last, raftlog.Index(entry))
 		entries = append(entries, s.rebuild(g, rows, true, func(r *row) []byte {
 			if i := find(r); i >= 0 {
-				return p.Damaged[i].Bytes[r.Offset-p.Damaged[i].Offset:][:r.Size]
+				return p.Corrupt[i].Bytes[r.Offset-p.Corrupt[i].Offset:][:r.Size]
 			}
 			return nil
 		}))
@@ -255,7 +255,7 @@ func (s *salvager) storage(rows []row, time int64, stored func(*row) []byte) fun
 	for i := range rows {
 		r := &rows[i]
 		a, err := state.ReadAppend(stored(r))
-		if err != nil || a.Bytes() != r.Size || state.Damage(a.Batch, r.Count) != "" {
+		if err != nil || a.Bytes() != r.Size || state.Corruption(a.Batch, r.Count) != "" {
 			if a = s.replacement(r, s.keys[r.queue], time); a.Lost {
 				a.Batch.SetProducerID(state.UnknownProducer)
 			}
@@ -287,7 +287,7 @@ func (s *salvager) storage(rows []row, time int64, stored func(*row) []byte) fun
 			appends[i].Queue = s.keys[r.queue] // the same for all, even if the queue was deleted
 			c.Parts = append(c.Parts, state.ScheduledPart{Append: appends[i]})
 			if r.hidden != nil {
-				c.Parts[i].Due, c.Parts[i].Mark = r.hidden.Due, r.hidden.Mark
+				c.Parts[i].Due, c.Parts[i].IDHash = r.hidden.Due, r.hidden.IDHash
 			}
 		}
 		return fixed(c)
@@ -323,8 +323,8 @@ func (s *salvager) Sections(e *raftlog.Entry) (sections []raftlog.Section) {
 		_, err := state.ReadAppend(bytesOf(e, b))
 		length := uint32(len(batch) - message.CRCFrom)
 		sections = append(sections, raftlog.Section{
-			Place: raftlog.Place{Offset: b.Place.Offset + b.Place.Length - length, Length: length}, CRC: batch.CRC(),
-			Intact: err == nil && state.Damage(batch,
+			Location: raftlog.Location{Offset: b.Location.Offset + b.Location.Length - length, Length: length}, CRC: batch.CRC(),
+			Intact: err == nil && state.Corruption(batch,
 				b.Count) == "", Header: message.BatchHeaderBytes - message.CRCFrom,
 		})
 	}
@@ -334,14 +334,14 @@ func (s *salvager) Sections(e *raftlog.Entry) (sections []raftlog.Section) {
 // bytesOf returns a copy of a batch's append command.
 func bytesOf(e *raftlog.Entry, b *state.Batch) []byte {
 	c := &e.Commands[b.Command]
-	return slices.Concat(c.Head, c.Body)[b.Place.Offset-c.Place.Offset:][:b.Place.Length]
+	return slices.Concat(c.Head, c.Body)[b.Location.Offset-c.Location.Offset:][:b.Location.Length]
 }
 
 // Blank replaces the corrupt batches of an entry for which the index has no rows. Each placeholder keeps the producer
 // and sequence of its batch, because the entry may be applied again.
 func (s *salvager) Blank(e *raftlog.Entry) error {
 	for b := range state.Batches(e) {
-		if b.Append == nil || state.Damage(b.Append.Batch, b.Count) == "" {
+		if b.Append == nil || state.Corruption(b.Append.Batch, b.Count) == "" {
 			continue
 		}
 		batch := b.Append.Batch
@@ -354,7 +354,7 @@ func (s *salvager) Blank(e *raftlog.Entry) error {
 			a.Batch.TakeProducer(batch)
 		}
 		c, with := &e.Commands[b.Command], append(a.Head(), a.Batch...)
-		at := int(b.Place.Offset - c.Place.Offset)
+		at := int(b.Location.Offset - c.Location.Offset)
 		n := copy(c.Head[min(at, len(c.Head)):], with)
 		copy(c.Body[max(at-len(c.Head), 0):], with[n:])
 	}

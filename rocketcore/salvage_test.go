@@ -231,7 +231,7 @@ func checkCopy(t *testing.T, s *Store, damage func(files) files) error {
 	t.Helper()
 	c, err := s.Log().Copy(t.Context())
 	must.OK(t, err)
-	defer s.Log().EndCopy(c.ID)
+	defer s.Log().ReleaseCopy(c.ID)
 	all, fs := files{}, vfs.NewMemory()
 	for _, f := range c.Files {
 		data := f.Text
@@ -260,7 +260,7 @@ func checkCopy(t *testing.T, s *Store, damage func(files) files) error {
 // usedBytes is the length of a file without the zeros at its end.
 func usedBytes(data []byte) int { return len(bytes.TrimRight(data, "\x00")) }
 
-func TestCopyCheckerFindsDamage(t *testing.T) {
+func TestCopyCheckerFindsCorruption(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		for pattern, merge := range map[string]bool{
 			"log/*": true, "packs/*": false, "merged/*": true, "files/*": true, "ckpt/*.run": true, "ckpt/*.ckpt": true,
@@ -283,7 +283,7 @@ func TestCopyCheckerFindsDamage(t *testing.T) {
 	})
 }
 
-func TestSalvageSeededDamage(t *testing.T) {
+func TestSalvageSeededCorruption(t *testing.T) {
 	for pattern, merge := range map[string]bool{
 		"1/log/*.log": true, "1/packs/*": false, "1/merged/*": true, "1/files/*": true, "1/log/*.tab": true,
 		"index/*.sidecar": true, "keys/*": true,
@@ -353,11 +353,11 @@ func (all files) find(t *testing.T, text string) (string, int) {
 	return "", 0
 }
 
-func TestSalvageBehindCheckpoint(t *testing.T) {
+func TestSalvageAfterCheckpoint(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		shard := newSalvageShard(t, true)
 		name, at := shard.crashed.find(t, "recent-1")
-		for what, c := range map[string]struct {
+		for description, c := range map[string]struct {
 			damage func([]byte)
 			lost   int
 			err    string
@@ -373,12 +373,12 @@ func TestSalvageBehindCheckpoint(t *testing.T) {
 			report, changes, err := runSalvage(fs)
 			if c.err != "" {
 				if err == nil || !strings.Contains(err.Error(), c.err) {
-					t.Errorf("%s: %v, want %q", what, err, c.err)
+					t.Errorf("%s: %v, want %q", description, err, c.err)
 				}
 				continue
 			}
 			if err != nil || changes == 0 || len(report.Lost) != c.lost {
-				t.Fatalf("%s: %d changes, lost %+v, %v", what, changes, report.Lost, err)
+				t.Fatalf("%s: %d changes, lost %+v, %v", description, changes, report.Lost, err)
 			}
 			shard.check(t, fs, report.Lost)
 		}

@@ -59,16 +59,16 @@ func runScript(t *testing.T, file string) {
 			out.WriteString(step + "\n\n")
 			continue
 		}
-		var answer strings.Builder
+		var output strings.Builder
 		for line := range strings.SplitSeq(strings.TrimSpace(input), "\n") {
 			if !strings.HasPrefix(line, "#") {
-				answer.WriteString(s.line(line))
+				output.WriteString(s.line(line))
 			}
 		}
-		if answer.String() != want && !*update {
-			t.Errorf("%s\nanswered\n%s\nwant\n%s", input, answer.String(), want)
+		if output.String() != want && !*update {
+			t.Errorf("%s\nanswered\n%s\nwant\n%s", input, output.String(), want)
 		}
-		out.WriteString(input + "----\n" + answer.String() + "\n")
+		out.WriteString(input + "----\n" + output.String() + "\n")
 	}
 	if *update {
 		if err := os.WriteFile(file, []byte(strings.TrimSuffix(out.String(), "\n")), 0o644); err != nil {

@@ -88,7 +88,7 @@ func (s *Store) Relieve(ctx context.Context) (more bool, err error) {
 func (s *Store) reclaim(ctx context.Context) (more bool, err error) {
 	defer s.space().Refresh()
 	// A checkpoint may fail for lack of space. Segments that earlier checkpoints cover can still be dropped.
-	err = errors.Join(s.log.Relieve(), s.machine.index.Settle(ctx), s.reclaimer.Free())
+	err = errors.Join(s.log.RelievePressure(), s.machine.index.Settle(ctx), s.reclaimer.Free())
 	if s.space().Refresh().Level < diskspace.Full {
 		return false, errors.Join(err, s.reclaimer.Pack(ctx))
 	}
@@ -124,7 +124,7 @@ func (s *Store) Usage(ctx context.Context) (all []Usage) {
 	m := s.machine
 	for from, more := uint32(0), true; more; {
 		m.mu.RLock()
-		from, more = m.state.Queues.Some(from, sizesPerLook, func(k message.Queue, q *state.Queue) {
+		from, more = m.state.Queues.Some(from, sizesPerScan, func(k message.Queue, q *state.Queue) {
 			if u := (Usage{k, q.Kept(), q.Scheduled * bytes / max(sampled, 1)}); u.Kept+u.Delayed > 0 {
 				all = append(all, u)
 			}

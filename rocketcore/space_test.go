@@ -196,7 +196,7 @@ func TestFullDiskRecovers(t *testing.T) {
 }
 
 // Tiny batches of two topics alternate, so packing gains nothing from what compaction copies.
-func TestFruitlessCompactionLeavesWorkspace(t *testing.T) {
+func TestUnproductiveCompactionLeavesWorkspace(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		d, table, kept := newSmallDisk(t, time.Sleep), testQueue(1, 0), testQueue(2, 0)
 		d.write("kept", 600, 600, kept)

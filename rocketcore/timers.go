@@ -224,7 +224,7 @@ func (s *Store) fireAll(from state.HiddenKey, parts [][]wheel.Row) error {
 func (s *Store) hiddenBatches(rows []wheel.Row, all bool) ([]state.QueueID, []state.HiddenBatch) {
 	var queues []state.QueueID
 	batches := make([]state.HiddenBatch, 0, len(rows))
-	places := map[uint64]uint32{}
+	indexes := map[uint64]uint32{}
 	m := s.machine
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -233,14 +233,14 @@ func (s *Store) hiddenBatches(rows []wheel.Row, all bool) ([]state.QueueID, []st
 		if !all && m.state.Scheduled.IsRecalled(r.Key()) {
 			continue
 		}
-		n, ok := places[r.Queue]
+		n, ok := indexes[r.Queue]
 		if !ok {
 			key, known := s.queueOf(r.Queue)
 			if !known && !all {
 				continue
 			}
 			n = uint32(len(queues))
-			places[r.Queue] = n
+			indexes[r.Queue] = n
 			queues = append(queues, state.QueueID{Key: key, ID: r.Queue})
 		}
 		batches = append(batches, state.HiddenBatch{
@@ -276,13 +276,13 @@ func (s *Store) loadTimers() {
 	now := s.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.loading || t.wheel.Horizon().Due > now+window/2 || t.wheel.Room() < s.options.TimerWheel/2 {
+	if t.loading || t.wheel.Horizon().Due > now+window/2 || t.wheel.Free() < s.options.TimerWheel/2 {
 		return
 	}
 	t.loading, t.fresh = true, nil
-	from, room, epoch := t.wheel.Horizon(), t.wheel.Room(), t.epoch
+	from, capacity, epoch := t.wheel.Horizon(), t.wheel.Free(), t.epoch
 	s.task(func() {
-		rows, horizon, err := s.gatherTimers(from, state.HiddenKey{Due: now + window, At: math.MaxUint64}, room)
+		rows, horizon, err := s.gatherTimers(from, state.HiddenKey{Due: now + window, At: math.MaxUint64}, capacity)
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		if t.epoch != epoch || t.wheel.Horizon() != from { // the wheel was reset, or evicted its later half
@@ -303,8 +303,8 @@ func (s *Store) loadTimers() {
 }
 
 // gatherTimers reads the first timers beyond a key from the index.
-func (s *Store) gatherTimers(from, until state.HiddenKey, room int) ([]wheel.Row, state.HiddenKey, error) {
-	g := wheel.NewGather(room, until)
+func (s *Store) gatherTimers(from, until state.HiddenKey, capacity int) ([]wheel.Row, state.HiddenKey, error) {
+	g := wheel.NewGather(capacity, until)
 	if err := s.eachHidden(s.ctx, from, g.Add); err != nil {
 		return nil, from, err
 	}

@@ -138,10 +138,10 @@ func (w *timerModel) send(n int) {
 			value := fmt.Sprintf("%d-%s", w.next, strings.Repeat("x", w.r.IntN(400)))
 			x := &modelTimer{queue: q, due: w.s.Now() + w.delay(), mark: uint32(w.next)}
 			w.timers[value] = x
-			a.Parts = append(a.Parts, Part{Batch: batchOf(w.s.Now(), value), Due: x.due, Mark: x.mark})
+			a.Parts = append(a.Parts, Part{Batch: batchOf(w.s.Now(), value), Due: x.due, IDHash: x.mark})
 		}
 		if len(a.Parts) == 1 {
-			a.Batch, a.Due, a.Mark, a.Parts = a.Parts[0].Batch, a.Parts[0].Due, a.Parts[0].Mark, nil
+			a.Batch, a.Due, a.IDHash, a.Parts = a.Parts[0].Batch, a.Parts[0].Due, a.Parts[0].IDHash, nil
 		}
 		waits = append(waits, w.s.Append(a))
 	}
@@ -160,7 +160,7 @@ func (w *timerModel) takeOut(deliver bool) {
 		return
 	}
 	x := w.timers[keys[w.r.IntN(len(keys))]]
-	found, err := w.s.Delayed(w.t.Context(), DelayedOptions{From: x.due, Until: x.due, Mark: &x.mark, Queues: []message.Queue{x.queue}})
+	found, err := w.s.Delayed(w.t.Context(), DelayedOptions{From: x.due, Until: x.due, IDHash: &x.mark, Queues: []message.Queue{x.queue}})
 	if err != nil || len(found) > 1 {
 		w.t.Fatalf("found %+v, %v", found, err)
 	}

@@ -104,7 +104,7 @@ func (s *Store) ReadPrepared(h PreparedMessage) (Found, error) {
 	if !ok {
 		return Found{}, fmt.Errorf("the segment of the transactional message at %s: %w", h.Position, ErrCorrupt)
 	}
-	p := place{leaf: leaf, Entry: index.Entry{
+	p := batchLocation{leaf: leaf, Entry: index.Entry{
 		Base: -1, Count: int(h.Count), Size: int(h.Size), Index: h.Position.Index(), Ordinal: h.Position.Ordinal(), MaxTime: h.Prepared,
 		Tag: h.Tag, HasTag: h.HasTag,
 	}}
@@ -112,7 +112,7 @@ func (s *Store) ReadPrepared(h PreparedMessage) (Found, error) {
 		return Found{}, fmt.Errorf("the transactional message at %s: %w", h.Position, err)
 	}
 	l := loader{store: s, view: &v}
-	out, err := l.loadTogether([]place{p}, nil)
+	out, err := l.loadTogether([]batchLocation{p}, nil)
 	if err != nil {
 		return Found{}, err
 	}
@@ -143,7 +143,7 @@ func (s *Store) DueChecks(interval time.Duration, limit int) (due []PreparedMess
 // and leader changes. It returns the messages for which the caller should send a status check; the others were decided
 // in the meantime.
 func (s *Store) CheckPrepared(ctx context.Context, messages []PreparedMessage) ([]PreparedMessage, error) {
-	var asked []PreparedMessage
+	var toCheck []PreparedMessage
 	for part := range slices.Chunk(messages, checksPerCommand) {
 		at := make([]message.Position, len(part))
 		for i := range part {
@@ -151,21 +151,21 @@ func (s *Store) CheckPrepared(ctx context.Context, messages []PreparedMessage) (
 		}
 		result, err := s.run(ctx, &state.CheckPrepared{Positions: at})
 		if err != nil {
-			return asked, fmt.Errorf("check %d transactional messages: %w", len(part), err)
+			return toCheck, fmt.Errorf("check %d transactional messages: %w", len(part), err)
 		}
 		counts, ok := result.([]int)
 		if !ok || len(counts) != len(part) {
-			return asked, fmt.Errorf("unexpected result type %T: %w", result, ErrFailed)
+			return toCheck, fmt.Errorf("unexpected result type %T: %w", result, ErrFailed)
 		}
 		for i, n := range counts {
 			if n > 0 {
 				h := part[i]
 				h.Checks = n
-				asked = append(asked, h)
+				toCheck = append(toCheck, h)
 			}
 		}
 	}
-	return asked, nil
+	return toCheck, nil
 }
 
 // Decide resolves a transactional message permanently. A commit appends it to its queue, and a discard appends it to

@@ -32,11 +32,11 @@ type modelHalf struct {
 }
 
 // discardQueue receives the transactional messages that are never decided.
-var deadEnd = testQueue(9, 0)
+var discardQueue = testQueue(9, 0)
 
 func newHalfWorld(t *testing.T, limit int) *halfWorld {
 	w := &halfWorld{script: newScript(t), limit: limit, shown: map[message.Queue][]string{}}
-	w.open(testQueue(1, 0), testQueue(1, 1), deadEnd)
+	w.open(testQueue(1, 0), testQueue(1, 1), discardQueue)
 	return w
 }
 
@@ -117,7 +117,7 @@ func (w *halfWorld) decide(h *modelHalf, o Outcome) {
 	}
 	to := h.queue
 	if o == OutcomeDiscard {
-		to = deadEnd
+		to = discardQueue
 	}
 	id := uint64(0)
 	if v, err := w.store.machine.view(to); err == nil {
@@ -302,9 +302,9 @@ func TestHalfMessagesAtRandom(t *testing.T) {
 				q := testQueue(1, int32(r.IntN(3)))
 				switch n := r.IntN(100); {
 				case n < 5:
-					w.open(q, deadEnd)
+					w.open(q, discardQueue)
 				case n < 7:
-					w.delete([]message.Queue{q, deadEnd}[r.IntN(2)])
+					w.delete([]message.Queue{q, discardQueue}[r.IntN(2)])
 				case n < 20:
 					w.append(q)
 				case n < 55:
@@ -373,7 +373,7 @@ func TestHalfMessageIsWrittenOnce(t *testing.T) {
 func TestDecideTwice(t *testing.T) {
 	ctx, q := context.Background(), testQueue(1, 0)
 	s := openStore(t, testConfig(vfs.NewMemory()))
-	openQueues(t, s, q, deadEnd)
+	openQueues(t, s, q, discardQueue)
 	prepare := func() message.Position {
 		at, err := s.Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(1, "v")}, Group: "g"}).Wait(ctx)
 		if err != nil {
@@ -383,11 +383,11 @@ func TestDecideTwice(t *testing.T) {
 	}
 	for _, first := range []Outcome{OutcomeCommit, OutcomeRollback, OutcomeDiscard} {
 		at := prepare()
-		if err := s.Decide(ctx, at, first, deadEnd); err != nil {
+		if err := s.Decide(ctx, at, first, discardQueue); err != nil {
 			t.Fatal(first, err)
 		}
 		for _, second := range []Outcome{OutcomeCommit, OutcomeRollback, OutcomeDiscard} {
-			if err := s.Decide(ctx, at, second, deadEnd); first == second && err != nil || first != second && !errors.Is(err, ErrDecided) {
+			if err := s.Decide(ctx, at, second, discardQueue); first == second && err != nil || first != second && !errors.Is(err, ErrDecided) {
 				t.Errorf("%s after %s: %v", second, first, err)
 			}
 		}

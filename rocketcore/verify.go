@@ -81,7 +81,7 @@ type indexVerifier struct {
 	sidecar  bool
 	sequence uint64
 	left     map[uint32]indexed // entries not yet matched to a batch, by offset in the segment
-	keysOf   *keysOf            // nil if the segment has no key index file
+	keysOf   *segmentKeys       // nil if the segment has no key index file
 	// references holds the reference entries for which no reference row has been found yet.
 	references map[uint64]indexed
 }
@@ -160,8 +160,8 @@ func (v *indexVerifier) frame(f raftlog.InspectedFrame) error {
 	offset := uint32(f.Offset+f.Bytes) - uint32(len(f.Payload)+7)&^7 + entryTime
 	for i := range f.Commands {
 		c := &f.Commands[i]
-		c.Place.Offset = offset + commandHeader
-		offset = c.Place.Offset + c.Place.Length
+		c.Location.Offset = offset + commandHeader
+		offset = c.Location.Offset + c.Location.Length
 	}
 	v.commands(f.File, f.Index, f.Time, f.Commands)
 	return nil
@@ -171,26 +171,26 @@ func (v *indexVerifier) frame(f raftlog.InspectedFrame) error {
 func (v *indexVerifier) commands(file string, entry uint64, time int64, commands []raftlog.Applied) {
 	for b := range state.Batches(&raftlog.Entry{Index: raftlog.Index(entry), Time: time, Commands: commands}) {
 		if b.Append != nil && b.Due != state.PreparedDue {
-			v.batch(&stored{file: file, entry: entry, time: time}, b)
+			v.batch(&storedEntry{file: file, entry: entry, time: time}, b)
 		}
 	}
 }
 
-// stored identifies the log entry that holds a batch.
-type stored struct {
+// storedEntry identifies the log entry that holds a batch.
+type storedEntry struct {
 	file  string
 	entry uint64
 	time  int64
 }
 
 // batch looks for the index entry of a batch.
-func (v *indexVerifier) batch(f *stored, b *state.Batch) {
-	e, ok := v.left[b.Place.Offset]
+func (v *indexVerifier) batch(f *storedEntry, b *state.Batch) {
+	e, ok := v.left[b.Location.Offset]
 	if !ok {
 		v.report.Unindexed++
 		return
 	}
-	delete(v.left, b.Place.Offset)
+	delete(v.left, b.Location.Offset)
 	v.compare(&e, f, b)
 }
 
@@ -207,10 +207,10 @@ func (v *indexVerifier) reference(n index.Name, r *index.Ref) {
 }
 
 // compare checks an index entry against its batch.
-func (v *indexVerifier) compare(e *indexed, f *stored, b *state.Batch) {
+func (v *indexVerifier) compare(e *indexed, f *storedEntry, b *state.Batch) {
 	cmd := b.Append
 	want := index.Entry{
-		Base: e.Base, Count: b.Count, Offset: b.Place.Offset, Size: int(b.Place.Length), Index: f.entry, Ordinal: b.At.Ordinal(),
+		Base: e.Base, Count: b.Count, Offset: b.Location.Offset, Size: int(b.Location.Length), Index: f.entry, Ordinal: b.At.Ordinal(),
 		MaxTime: cmd.Batch.MaxTimestamp(), HasTag: cmd.HasTag, Rough: e.Rough,
 		Dated: e.Dated && cmd.Dated(), // the flag is optional
 	}
@@ -223,7 +223,7 @@ func (v *indexVerifier) compare(e *indexed, f *stored, b *state.Batch) {
 	key, live := v.keys[e.queue]
 	if e.Entry != want || live && key != cmd.Queue {
 		v.problem(&CorruptError{
-			File: f.file, Position: int64(b.Place.Offset),
+			File: f.file, Position: int64(b.Location.Offset),
 			Reason: fmt.Sprintf("the index has %+v of queue %d for a batch of queue %s with %+v", e.Entry, e.queue, cmd.Queue, want),
 		})
 		return
@@ -247,7 +247,7 @@ func (v *indexVerifier) end() {
 }
 
 // segmentKeys is the content of a segment's key index file.
-type keysOf struct {
+type segmentKeys struct {
 	file string
 	uid  raftlog.UID
 	rows map[keyAt]bool
@@ -264,12 +264,12 @@ type keyAt struct {
 }
 
 // openKeys reads a segment's key index file. If the file is corrupt, it reports a problem and returns nil.
-func (v *indexVerifier) openKeys(sequence uint64) *keysOf {
+func (v *indexVerifier) openKeys(sequence uint64) *segmentKeys {
 	n, dir := index.KeysName(sequence), path.Join(path.Dir(v.dir), "keys")
 	if !v.present[n] {
 		return nil
 	}
-	k := &keysOf{file: n.File(dir), uid: v.uid, rows: map[keyAt]bool{}}
+	k := &segmentKeys{file: n.File(dir), uid: v.uid, rows: map[keyAt]bool{}}
 	err := index.Inspect(v.fs, dir, v.uid, n, index.Inspector{
 		Header: func(h index.Header) { k.bound = int(cmp.Or(h.Origin, oldRecordKeys)) },
 		Key:    func(r index.KeyRow) { k.rows[keyAt{uint32(r.Key >> 32), r.At}] = true },
@@ -284,7 +284,7 @@ func (v *indexVerifier) openKeys(sequence uint64) *keysOf {
 }
 
 // lack returns an error if a key of a stored batch is missing from the file.
-func (k *keysOf) lack(cmd *state.Append, at uint64) (missing error) {
+func (k *segmentKeys) lack(cmd *state.Append, at uint64) (missing error) {
 	if k == nil {
 		return nil
 	}

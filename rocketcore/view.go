@@ -86,8 +86,8 @@ func (s *Store) withView(q message.Queue, do func(v *view) error) error {
 }
 
 // firstEntry returns the queue's first index entry that ends beyond offset after and satisfies match. want prunes runs.
-func (s *Store) firstEntry(v *view, after message.Offset, want func(index.Run) bool, match func(*index.Entry) bool) (place, bool, error) {
-	var found place
+func (s *Store) firstEntry(v *view, after message.Offset, want func(index.Run) bool, match func(*index.Entry) bool) (batchLocation, bool, error) {
+	var found batchLocation
 	ok := false
 	err := s.machine.index.Visit(v.id, int64(after), want, func(l index.Leaf, r index.Run) (bool, error) {
 		at, err := l.SearchOffset(r, int64(after))
@@ -96,7 +96,7 @@ func (s *Store) firstEntry(v *view, after message.Offset, want func(index.Run) b
 		}
 		err = l.EachEntry(r, at, func(e *index.Entry) bool {
 			if e.Base < int64(v.end) && match(e) {
-				found, ok = place{Entry: *e, leaf: l}, true
+				found, ok = batchLocation{Entry: *e, leaf: l}, true
 			}
 			return !ok && e.Base < int64(v.end)
 		})
@@ -106,7 +106,7 @@ func (s *Store) firstEntry(v *view, after message.Offset, want func(index.Run) b
 }
 
 // batchLocation is a batch's index entry and its location in the log.
-type place struct {
+type batchLocation struct {
 	index.Entry
 	leaf index.Leaf
 
@@ -118,7 +118,7 @@ type place struct {
 }
 
 // resolve finds the location of the batch's bytes.
-func (s *Store) resolve(p *place) error {
+func (s *Store) resolve(p *batchLocation) error {
 	if p.sequence = p.leaf.Sequence(); !p.Refers {
 		return nil
 	}
@@ -130,19 +130,19 @@ func (s *Store) resolve(p *place) error {
 }
 
 // resolveHidden finds the location of a hidden batch's bytes.
-func (s *Store) resolveHidden(p *place, k state.HiddenKey) error {
-	missing := func(what string) error {
-		return fmt.Errorf("delayed or transactional batch at offset %d: its %s is not in the index: %w", p.Base, what, ErrCorrupt)
+func (s *Store) resolveHidden(p *batchLocation, k state.HiddenKey) error {
+	missing := func(description string) error {
+		return fmt.Errorf("delayed or transactional batch at offset %d: its %s is not in the index: %w", p.Base, description, ErrCorrupt)
 	}
-	home, ok := s.machine.index.LeafAt(message.Position(k.At).Index())
+	leaf, ok := s.machine.index.LeafAt(message.Position(k.At).Index())
 	if !ok {
 		return missing("segment")
 	}
-	row, ok, err := home.Hidden(k)
+	row, ok, err := leaf.Hidden(k)
 	if err != nil || !ok || int(row.Count) != p.Count {
 		return errors.Join(err, missing("location"))
 	}
-	p.sequence, p.Offset, p.Size, p.queue = home.Sequence(), row.Offset, int(row.Size), row.Queue
+	p.sequence, p.Offset, p.Size, p.queue = leaf.Sequence(), row.Offset, int(row.Size), row.Queue
 	if k.Due == state.PreparedDue {
 		p.prepared = message.Position(k.At)
 	} else {

@@ -24,7 +24,7 @@ type waiter struct {
 
 // signal is called with mu held, so that a waiter is never accessed after its Watch was stopped. It does not block: a
 // pending notification is sufficient.
-func (w *waiter) tell() {
+func (w *waiter) signal() {
 	w.notified.Store(true)
 	w.notify.Notify()
 }
@@ -35,7 +35,7 @@ func (w *waiter) tell() {
 func (s *Store) Arrivals(q message.Queue, from message.Offset, i Isolation) (ready <-chan struct{}, cancel func()) {
 	w := &waiter{from: from, isolation: i, ready: make(chan struct{})}
 	if !s.machine.await(q, w) {
-		return notify.Over, func() {}
+		return notify.Closed, func() {}
 	}
 	return w.ready, func() { s.machine.leave(w) }
 }
@@ -62,7 +62,7 @@ func (s *Store) Watch(w *Watch, changed notify.Signal, q message.Queue, from mes
 	w.w.from, w.w.isolation, w.w.notify = from, i, changed
 	w.w.notified.Store(false)
 	if !s.machine.await(q, &w.w) {
-		w.w.tell()
+		w.w.signal()
 	}
 }
 
@@ -115,7 +115,7 @@ func (m *machine) leave(w *waiter) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if w.queue != 0 {
-		m.takeOut(w)
+		m.unlink(w)
 		m.watch(w.key, w.queue)
 	}
 }
@@ -131,7 +131,7 @@ func (m *machine) watch(key message.Queue, id uint64) *state.Queue {
 }
 
 // unlink removes a waiter from its ring. The caller holds mu.
-func (m *machine) takeOut(w *waiter) {
+func (m *machine) unlink(w *waiter) {
 	switch {
 	case w.next == w:
 		delete(m.waiters, w.queue)
@@ -156,8 +156,8 @@ func (m *machine) wake(id uint64, woken []*waiter) []*waiter {
 		next := w.next
 		last = w == tail
 		if q == nil || m.arrived(q, w) {
-			if m.takeOut(w); w.notify != nil {
-				w.tell()
+			if m.unlink(w); w.notify != nil {
+				w.signal()
 			} else {
 				woken = append(woken, w)
 			}
@@ -177,7 +177,7 @@ func (m *machine) wakeAll() {
 				next = nil
 			}
 			if w.queue, w.prev, w.next = 0, nil, nil; w.notify != nil {
-				w.tell()
+				w.signal()
 			} else {
 				close(w.ready)
 			}

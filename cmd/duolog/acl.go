@@ -136,7 +136,7 @@ func (d *dial) explainACL() *cobra.Command {
 				if !is.Allowed {
 					may = "may not"
 				}
-				return d.say(cmd.OutOrStdout(), is, "%s %s %s %s: %s", is.Principal, may, strings.ToLower(is.Operation), is.Resource, is.Why)
+				return d.printf(cmd.OutOrStdout(), is, "%s %s %s %s: %s", is.Principal, may, strings.ToLower(is.Operation), is.Resource, is.Reason)
 			})
 		},
 	}

@@ -10,11 +10,11 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-const permissionsOn = "--authorizer-class-name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+const authorizerFlag = "--authorizer-class-name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
-func TestRulesAreExplained(t *testing.T) {
-	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts, permissionsOn, "--super-users", "User:ANONYMOUS;User:root")
-	v := verbs{t, n.addresses["PLAINTEXT"]}
+func TestACLCommands(t *testing.T) {
+	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts, authorizerFlag, "--super-users", "User:ANONYMOUS;User:root")
+	v := cliRunner{t, n.addresses["PLAINTEXT"]}
 	if got := fields(v.ok("acl", "add", "billing", "read,describe-configs", "topic:orders*"), "billing"); got != "billing yes Read topic:orders* *" {
 		t.Errorf("%q", got)
 	}
@@ -52,9 +52,9 @@ func TestRulesAreExplained(t *testing.T) {
 	v.fails(2, "one action and one resource", "acl", "explain", "billing", "read", "topic:o*")
 }
 
-func TestRulesWithoutPermissions(t *testing.T) {
+func TestACLsWithoutAuthorizer(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
-	v := verbs{t, n.addresses["PLAINTEXT"]}
+	v := cliRunner{t, n.addresses["PLAINTEXT"]}
 	v.fails(1, "authorizer.class.name", "acl", "list")
 	if got := v.ok("acl", "explain", "billing", "read", "topic:orders"); !strings.Contains(got, "may read topic:orders: authorization is disabled") {
 		t.Errorf("%q", got)
@@ -62,22 +62,22 @@ func TestRulesWithoutPermissions(t *testing.T) {
 }
 
 // TestDenyByDefault checks that every listener denies requests when there are no ACLs and no super users.
-func TestNobodyMayDoAnything(t *testing.T) {
-	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts, permissionsOn)
-	v := verbs{t, n.addresses["PLAINTEXT"]}
+func TestDenyByDefault(t *testing.T) {
+	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts, authorizerFlag)
+	v := cliRunner{t, n.addresses["PLAINTEXT"]}
 	v.fails(1, "authorization denied", "topic", "create", "orders")
 	v.fails(1, "CLUSTER_AUTHORIZATION_FAILED", "user", "add", "alice")
 	if got := v.ok("topic", "list"); strings.Contains(got, "__") {
 		t.Errorf("topics are shown: %s", got)
 	}
-	verbs{t, n.addresses["ROCKETMQ"]}.fails(1, "is not authorized", "delay", "list")
+	cliRunner{t, n.addresses["ROCKETMQ"]}.fails(1, "is not authorized", "delay", "list")
 	for path, want := range map[string]int{"/healthz": 200, "/readyz": 200, "/metrics": 403} {
-		answer, err := http.Get("http://" + n.addresses["HTTP"] + path)
+		response, err := http.Get("http://" + n.addresses["HTTP"] + path)
 		must.OK(t, err)
-		text, _ := io.ReadAll(answer.Body)
-		_ = answer.Body.Close()
-		if answer.StatusCode != want {
-			t.Errorf("%s: %d %s", path, answer.StatusCode, text)
+		text, _ := io.ReadAll(response.Body)
+		_ = response.Body.Close()
+		if response.StatusCode != want {
+			t.Errorf("%s: %d %s", path, response.StatusCode, text)
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 // TestAdvertisedAddressPerListener checks, for both protocols, that a client receives the advertised address of the
 // listener it connected to, such as inside or outside a container network.
-func TestAClientIsToldTheAddressOfItsListener(t *testing.T) {
+func TestAdvertisedAddressPerListener(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(),
 		"--listeners", freePorts+",OUTSIDE://127.0.0.1:0,ROCKETMQ_OUTSIDE://127.0.0.1:0,NAMESRV_OUTSIDE://127.0.0.1:0",
 		"--advertised-listeners", "OUTSIDE://outside.example:1111,ROCKETMQ_OUTSIDE://outside.example:2222",
@@ -54,15 +54,15 @@ func kafkaAddress(t *testing.T, seed string) string {
 // rocketRoute requests a topic's route and returns the response body.
 func rocketRoute(t *testing.T, address, topic string) string {
 	t.Helper()
-	answer := askRocketMQ(t, address, remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", topic))
-	if answer.Code != 0 {
-		t.Fatalf("%+v", answer)
+	response := callRocketMQ(t, address, remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", topic))
+	if response.Code != 0 {
+		t.Fatalf("%+v", response)
 	}
-	return string(answer.Body)
+	return string(response.Body)
 }
 
 // callRocketMQ sends one RocketMQ request and returns the response.
-func askRocketMQ(t *testing.T, address string, request *remoting.Command) *remoting.Command {
+func callRocketMQ(t *testing.T, address string, request *remoting.Command) *remoting.Command {
 	t.Helper()
 	c, err := net.Dial("tcp", address)
 	must.OK(t, err)
@@ -72,7 +72,7 @@ func askRocketMQ(t *testing.T, address string, request *remoting.Command) *remot
 	if _, err := c.Write(append(frame, request.Body...)); err != nil {
 		t.Fatal(err)
 	}
-	answer, err := rocketclient.ReadCommand(c)
+	response, err := rocketclient.ReadCommand(c)
 	must.OK(t, err)
-	return answer
+	return response
 }

@@ -23,15 +23,15 @@ import (
 // reuses its files.
 
 const (
-	backupLayout   = "20060102T150405.000Z"
-	partialSuffix  = ".partial"
-	backupFormat   = 1
-	backupChunk    = 1 << 20
-	maxBackupFacts = 1 << 30
+	backupLayout      = "20060102T150405.000Z"
+	partialSuffix     = ".partial"
+	backupFormat      = 1
+	backupChunk       = 1 << 20
+	maxBackupManifest = 1 << 30
 )
 
 // backupManifest is the JSON content of kraft.BackupFile.
-type backupFacts struct {
+type backupManifest struct {
 	Format  int         `json:"format"`
 	Cluster string      `json:"cluster"`
 	Version string      `json:"version"` // version of the source node
@@ -55,25 +55,25 @@ type backupFile struct {
 
 // backup holds the state of one run of duolog backup.
 type backup struct {
-	delayVerbs
+	delayCommands
 	fs       vfs.Disk
 	dir      string        // parent directory of all backups
-	patience time.Duration // how long to keep trying after every node has failed
+	retryFor time.Duration // how long to keep trying after every node has failed
 	progress backupProgress
 
 	nodes     []string         // addresses, in the order in which they are tried
 	nodeIDs   map[string]int32 // by address, where known
-	earlier   []*earlier
-	mending   bool                   // every node has been tried once; see repair
+	earlier   []*priorBackup
+	repairing bool                   // every node has been tried once; see repair
 	finished  map[string]finishedLog // by backupLog.Log
 	failures  map[string]*backupFailure
 	fallbacks []*backupFailure
 }
 
 // priorBackup is a previous backup, or an attempt at this one, whose files can be reused.
-type earlier struct {
-	dir   string
-	facts backupFacts
+type priorBackup struct {
+	dir      string
+	manifest backupManifest
 }
 
 // finishedLog is a log that is copied and verified.
@@ -83,7 +83,7 @@ type finishedLog struct {
 }
 
 // backupResult is the output of duolog backup.
-type madeBackup struct {
+type backupResult struct {
 	Directory string `json:"directory"`
 	Cluster   string `json:"cluster"`
 	Bytes     int64  `json:"bytes"`
@@ -118,14 +118,14 @@ be deleted in any order. An interrupted backup is resumed. duolog restore create
 			if err != nil {
 				return err
 			}
-			return b.say(cmd.OutOrStdout(), made, "%s: %s, %s of them new",
+			return b.printf(cmd.OutOrStdout(), made, "%s: %s, %s of them new",
 				text.Escape(made.Directory), size(made.Bytes), size(min(made.Copied, made.Bytes)))
 		},
 	}
 	b.flags(cmd)
 	cmd.Flags().Var(&b.progress.limit, "rate-limit", "bytes per second to read from the nodes, such as 50MiB; 0: no limit")
 	cmd.Flags().DurationVar(&b.progress.every, "progress", 5*time.Second, "interval of progress lines on stderr; 0: none")
-	cmd.Flags().DurationVar(&b.patience, "retry-for", 20*time.Second,
+	cmd.Flags().DurationVar(&b.retryFor, "retry-for", 20*time.Second,
 		"how long to retry after every replica of a log has failed, while nodes restart or repair themselves")
 	return cmd
 }
@@ -143,7 +143,7 @@ func size(n int64) string {
 	return count(int(n), "byte")
 }
 
-func (b *backup) make(ctx context.Context) (*madeBackup, error) {
+func (b *backup) make(ctx context.Context) (*backupResult, error) {
 	if err := b.fs.MkdirAll(b.dir); err != nil {
 		return nil, err
 	}
@@ -173,9 +173,9 @@ func (b *backup) findEarlier() error {
 		if _, err := time.Parse(backupLayout, strings.TrimSuffix(name, partialSuffix)); err != nil {
 			continue
 		}
-		e := &earlier{dir: path.Join(b.dir, name)}
-		if e.facts, err = readBackupFacts(b.fs, e.dir); err != nil {
-			e.facts = backupFacts{}
+		e := &priorBackup{dir: path.Join(b.dir, name)}
+		if e.manifest, err = readBackupManifest(b.fs, e.dir); err != nil {
+			e.manifest = backupManifest{}
 			if !strings.HasSuffix(name, partialSuffix) {
 				b.progress.warn("earlier backup cannot be read and is not reused: %v", err)
 			}
@@ -185,9 +185,9 @@ func (b *backup) findEarlier() error {
 	return nil
 }
 
-func readBackupFacts(fs vfs.FS, dir string) (f backupFacts, err error) {
+func readBackupManifest(fs vfs.FS, dir string) (f backupManifest, err error) {
 	name := path.Join(dir, kraft.BackupFile)
-	data, err := vfs.ReadFile(fs, name, maxBackupFacts)
+	data, err := vfs.ReadFile(fs, name, maxBackupManifest)
 	if err != nil {
 		return f, err
 	}
@@ -200,8 +200,8 @@ func readBackupFacts(fs vfs.FS, dir string) (f backupFacts, err error) {
 	return f, nil
 }
 
-func (b *backup) writeFacts(dir string, facts *backupFacts) error {
-	data, err := json.MarshalIndent(facts, "", " ")
+func (b *backup) writeManifest(dir string, manifest *backupManifest) error {
+	data, err := json.MarshalIndent(manifest, "", " ")
 	if err != nil {
 		return err
 	}
@@ -211,7 +211,7 @@ func (b *backup) writeFacts(dir string, facts *backupFacts) error {
 // freeTime returns the current time, moved back by a few milliseconds if a directory already has that name.
 func (b *backup) freeTime() time.Time {
 	at := time.Now().UTC().Truncate(time.Millisecond)
-	for slices.ContainsFunc(b.earlier, func(e *earlier) bool {
+	for slices.ContainsFunc(b.earlier, func(e *priorBackup) bool {
 		return strings.HasPrefix(path.Base(e.dir), at.Format(backupLayout))
 	}) {
 		at = at.Add(-time.Millisecond)
@@ -224,15 +224,15 @@ func (b *backup) freeTime() time.Time {
 //
 // The metadata must be newer than every shard (see broker/backup.go), so it is only taken from the offer that completes
 // the shards.
-func (b *backup) take(ctx context.Context, o *backupOffer, began time.Time) (*earlier, error) {
-	attempt := &earlier{
-		dir:   path.Join(b.dir, b.freeTime().Format(backupLayout)+partialSuffix),
-		facts: backupFacts{Format: backupFormat, Cluster: o.Cluster, Version: o.Version, Time: began},
+func (b *backup) take(ctx context.Context, o *backupOffer, began time.Time) (*priorBackup, error) {
+	attempt := &priorBackup{
+		dir:      path.Join(b.dir, b.freeTime().Format(backupLayout)+partialSuffix),
+		manifest: backupManifest{Format: backupFormat, Cluster: o.Cluster, Version: o.Version, Time: began},
 	}
 	for _, e := range b.earlier {
-		if e.facts.Cluster != "" && e.facts.Cluster != o.Cluster {
+		if e.manifest.Cluster != "" && e.manifest.Cluster != o.Cluster {
 			return nil, fmt.Errorf("%s contains backups of cluster %s, not %s; use a separate directory for each cluster",
-				b.dir, e.facts.Cluster, o.Cluster)
+				b.dir, e.manifest.Cluster, o.Cluster)
 		}
 	}
 	var done, total int64
@@ -247,19 +247,19 @@ func (b *backup) take(ctx context.Context, o *backupOffer, began time.Time) (*ea
 			o.end(ctx, i)
 		}
 		total += log.bytes()
-		attempt.facts.Logs = append(attempt.facts.Logs, log)
+		attempt.manifest.Logs = append(attempt.manifest.Logs, log)
 	}
 	b.progress.begin(done, total)
 	if err := b.fs.MkdirAll(attempt.dir); err != nil {
 		return nil, err
 	}
-	if err := b.writeFacts(attempt.dir, &attempt.facts); err != nil { // so that the next backup can reuse the files
+	if err := b.writeManifest(attempt.dir, &attempt.manifest); err != nil { // so that the next backup can reuse the files
 		return nil, err
 	}
 	defer func() { b.earlier = slices.Insert(b.earlier, 0, attempt) }()
 	complete := true
-	for i := range attempt.facts.Logs {
-		log := &attempt.facts.Logs[i]
+	for i := range attempt.manifest.Logs {
+		log := &attempt.manifest.Logs[i]
 		if _, ok := b.finished[log.Log]; ok || log.Log == kraft.MetadataDir && !complete {
 			continue
 		}
@@ -292,12 +292,12 @@ func (l *backupLog) bytes() (n int64) {
 }
 
 // publish gathers the finished logs in the last attempt's directory and gives it its final name.
-func (b *backup) publish(last *earlier, final string) (*madeBackup, error) {
-	made := &madeBackup{
-		Directory: final, Cluster: last.facts.Cluster, Copied: b.progress.copied, Shards: len(last.facts.Logs) - 1,
+func (b *backup) publish(last *priorBackup, final string) (*backupResult, error) {
+	made := &backupResult{
+		Directory: final, Cluster: last.manifest.Cluster, Copied: b.progress.copied, Shards: len(last.manifest.Logs) - 1,
 		Fallbacks: b.fallbacks,
 	}
-	for _, l := range last.facts.Logs {
+	for _, l := range last.manifest.Logs {
 		made.Bytes += l.bytes()
 		if from := b.finished[l.Log].dir; from != last.dir {
 			to := path.Join(last.dir, l.Log)
@@ -309,10 +309,10 @@ func (b *backup) publish(last *earlier, final string) (*madeBackup, error) {
 			}
 		}
 	}
-	if _, _, err := planRestore(b.fs, last.dir, &last.facts, restoreTarget{}); err != nil {
+	if _, _, err := planRestore(b.fs, last.dir, &last.manifest, restoreTarget{}); err != nil {
 		return nil, fmt.Errorf("backup is not restorable: %w", err)
 	}
-	if err := errors.Join(b.writeFacts(last.dir, &last.facts), b.fs.SyncDir(last.dir)); err != nil {
+	if err := errors.Join(b.writeManifest(last.dir, &last.manifest), b.fs.SyncDir(last.dir)); err != nil {
 		return nil, err
 	}
 	if err := errors.Join(b.fs.Rename(last.dir, final), b.fs.SyncDir(b.dir)); err != nil {

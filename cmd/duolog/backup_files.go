@@ -33,7 +33,7 @@ func (b *backup) takeLog(ctx context.Context, o *backupOffer, i int, dir string,
 	c := &logCopier{backup: b, offer: o, offered: &o.Logs[i], into: path.Join(dir, log.Log)}
 	before := b.progress.done
 	for c.reuse = true; ; c.reuse, c.reused = false, false {
-		b.progress.done, b.progress.what = before, log.Log+" from "+o.nodeOf(c.offered)
+		b.progress.done, b.progress.current = before, log.Log+" from "+o.nodeOf(c.offered)
 		if err := c.takeFiles(ctx, log); err != nil {
 			b.progress.done = before
 			return err
@@ -104,8 +104,8 @@ func (c *logCopier) takeFile(ctx context.Context, f *backupFile, text []byte) er
 	c.offer.suspect(ctx, c.offered, f.Name)
 	failure := c.failure(f.Name, damage)
 	failure.Corrupt = true
-	if c.mending && raftlog.IsSegment(f.Name) {
-		err := c.mend(ctx, f)
+	if c.repairing && raftlog.IsSegment(f.Name) {
+		err := c.repair(ctx, f)
 		if err == nil {
 			c.failed(failure)
 			c.progress.warn("%s: repaired %s with entries from another replica", c.offered.Log, f.Name)
@@ -126,7 +126,7 @@ type earlierFile struct {
 // find searches earlier backups for the file or for its longest prefix.
 func (c *logCopier) find(f *backupFile) (name string, found earlierFile) {
 	for _, e := range c.earlier {
-		for _, l := range e.facts.Logs {
+		for _, l := range e.manifest.Logs {
 			if !c.reuse || l.Log != c.offered.Log || l.Source != c.offered.Source {
 				continue
 			}

@@ -23,9 +23,9 @@ import (
 // another node. This also works with builds before 0.1.0, and when the first node is down.
 
 const (
-	keepEvery    = time.Minute     // a node expires a copy that has not been read for ten minutes
-	offerTimeout = 2 * time.Minute // the node writes a checkpoint of every log
-	retryPause   = 2 * time.Second
+	keepAliveInterval = time.Minute     // a node expires a copy that has not been read for ten minutes
+	offerTimeout      = 2 * time.Minute // the node writes a checkpoint of every log
+	retryPause        = 2 * time.Second
 )
 
 // backupFailure describes why a node could not serve a log.
@@ -58,7 +58,7 @@ func (b *backup) failed(f *backupFailure) {
 }
 
 // takeFromAny takes offers from one node after another until every log is finished, and returns the last attempt.
-func (b *backup) takeFromAny(ctx context.Context, began time.Time) (*earlier, error) {
+func (b *backup) takeFromAny(ctx context.Context, began time.Time) (*priorBackup, error) {
 	b.nodes = hostport.List(b.bootstrap)
 	b.bootstrap = reachable(ctx, b.bootstrap)
 	first, err := b.connectNode(ctx, b.bootstrap)
@@ -68,7 +68,7 @@ func (b *backup) takeFromAny(ctx context.Context, began time.Time) (*earlier, er
 	b.findNodes(ctx, first)
 	_ = first.Close() // read-only
 	var deadline time.Time
-	for ; ; b.mending = true {
+	for ; ; b.repairing = true {
 		finished, offers := len(b.finished), 0
 		for _, address := range b.nodes {
 			o, err := b.requestOffer(ctx, address)
@@ -91,15 +91,15 @@ func (b *backup) takeFromAny(ctx context.Context, began time.Time) (*earlier, er
 			return nil, b.giveUp("no node can serve a backup")
 		}
 		if deadline.IsZero() || len(b.finished) > finished {
-			deadline = time.Now().Add(b.patience)
+			deadline = time.Now().Add(b.retryFor)
 		}
 		if len(b.nodes) == 1 && b.allCorrupt() {
 			return nil, b.giveUp("the only replica is corrupt; see duolog log repair --help")
 		}
-		if b.mending && len(b.finished) == finished && !time.Now().Before(deadline) {
+		if b.repairing && len(b.finished) == finished && !time.Now().Before(deadline) {
 			return nil, b.giveUp("no replica provided an intact copy")
 		}
-		if err := pause(ctx, min(retryPause, b.patience)); err != nil {
+		if err := pause(ctx, min(retryPause, b.retryFor)); err != nil {
 			return nil, err
 		}
 	}
@@ -119,12 +119,12 @@ func (b *backup) allCorrupt() bool {
 	return !slices.ContainsFunc(b.pending(), func(f *backupFailure) bool { return !f.Corrupt })
 }
 
-func (b *backup) giveUp(why string) error {
+func (b *backup) giveUp(reason string) error {
 	var reasons []string
 	for _, f := range b.pending() {
 		reasons = append(reasons, f.Error())
 	}
-	return fmt.Errorf("backup failed: %s: %s", why, strings.Join(reasons, "; "))
+	return fmt.Errorf("backup failed: %s: %s", reason, strings.Join(reasons, "; "))
 }
 
 func (b *backup) connectNode(ctx context.Context, address string) (*rocketclient.Client, error) {
@@ -138,7 +138,7 @@ func (b *backup) connectNode(ctx context.Context, address string) (*rocketclient
 // findNodes lists the addresses to try, the bootstrap node's first. It runs before the backup, while that node is still
 // reachable. If the cluster returns no list, only the --bootstrap addresses are used.
 func (b *backup) findNodes(ctx context.Context, first *rocketclient.Client) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	b.nodeIDs = map[string]int32{}
 	var found []string
@@ -186,8 +186,8 @@ type backupOffer struct {
 	node   string
 	client *rocketclient.Client
 
-	stop    context.CancelFunc
-	keeping sync.WaitGroup
+	stop          context.CancelFunc
+	keepAliveDone sync.WaitGroup
 
 	mu     sync.Mutex
 	ended  map[int]bool // by index in Logs
@@ -211,7 +211,7 @@ func (b *backup) requestOffer(ctx context.Context, address string) (*backupOffer
 		return nil, fmt.Errorf("backup request failed: %w", err)
 	}
 	ctx, o.stop = context.WithCancel(ctx)
-	o.keeping.Go(func() { o.keep(ctx) })
+	o.keepAliveDone.Go(func() { o.keepAlive(ctx) })
 	return o, nil
 }
 
@@ -238,11 +238,11 @@ func (o *backupOffer) decode(body []byte) error {
 func (o *backupOffer) request(ctx context.Context, timeout time.Duration, r *remoting.Command) ([]byte, error) {
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	response, err := o.client.Ask(limited, r)
+	response, err := o.client.Call(limited, r)
 	if err == nil {
 		return response.Body, nil
 	}
-	if !errors.As(err, new(*rocketclient.Refused)) && ctx.Err() == nil {
+	if !errors.As(err, new(*rocketclient.ResponseError)) && ctx.Err() == nil {
 		o.mu.Lock()
 		defer o.mu.Unlock()
 		o.broken = true
@@ -268,12 +268,12 @@ func (o *backupOffer) read(ctx context.Context, l *broker.BackupLog, file string
 
 // suspect asks the replica to verify a file on its own disk and to repair it if it is corrupt.
 func (o *backupOffer) suspect(ctx context.Context, l *broker.BackupLog, file string) {
-	_, _ = o.request(ctx, askTimeout, copyRequest(l).Field("file", file)) // builds before 0.1.0 reject it
+	_, _ = o.request(ctx, probeTimeout, copyRequest(l).Field("file", file)) // builds before 0.1.0 reject it
 }
 
 // keepAlive periodically reads one byte of each open copy, so that none expires while other files are processed.
-func (o *backupOffer) keep(ctx context.Context) {
-	for pause(ctx, keepEvery) == nil {
+func (o *backupOffer) keepAlive(ctx context.Context) {
+	for pause(ctx, keepAliveInterval) == nil {
 		for i := range o.Logs {
 			o.mu.Lock()
 			ended := o.ended[i]
@@ -292,13 +292,13 @@ func (o *backupOffer) end(ctx context.Context, i int) {
 	o.ended[i] = true
 	o.mu.Unlock()
 	if !skip {
-		_, _ = o.request(context.WithoutCancel(ctx), askTimeout, copyRequest(&o.Logs[i])) // otherwise it expires
+		_, _ = o.request(context.WithoutCancel(ctx), probeTimeout, copyRequest(&o.Logs[i])) // otherwise it expires
 	}
 }
 
 func (o *backupOffer) close(ctx context.Context) {
 	o.stop()
-	o.keeping.Wait()
+	o.keepAliveDone.Wait()
 	for i := range o.Logs {
 		o.end(ctx, i)
 	}

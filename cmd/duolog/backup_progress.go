@@ -40,22 +40,22 @@ type backupProgress struct {
 	every time.Duration
 	limit byteRate
 
-	what        string // description of the current log
+	current     string // description of the current log
 	done, total int64
 	copied      int64 // bytes read from nodes, in all attempts
 
 	next       time.Time // when the bytes requested so far are paid off
 	due        time.Time // time of the next progress line
-	told       time.Time
-	toldCopied int64
+	lastReport time.Time
+	lastCopied int64
 }
 
 // begin starts an attempt. The first line comes early, to show that the backup is under way.
 func (p *backupProgress) begin(done, total int64) {
 	p.done, p.total = done, total
-	if p.told.IsZero() {
-		p.told = time.Now()
-		p.due = p.told.Add(min(p.every, time.Second))
+	if p.lastReport.IsZero() {
+		p.lastReport = time.Now()
+		p.due = p.lastReport.Add(min(p.every, time.Second))
 	}
 }
 
@@ -67,10 +67,10 @@ func (p *backupProgress) advance(bytes int64) {
 		return
 	}
 	done := min(p.done, p.total)
-	rate := float64(p.copied-p.toldCopied) / max(now.Sub(p.told), time.Millisecond).Seconds()
+	rate := float64(p.copied-p.lastCopied) / max(now.Sub(p.lastReport), time.Millisecond).Seconds()
 	fmt.Fprintf(p.out, "%s of %s (%d%%), %s/s, %s\n",
-		size(done), size(p.total), 100*done/max(p.total, 1), size(int64(rate)), text.Escape(p.what))
-	p.told, p.toldCopied, p.due = now, p.copied, now.Add(p.every)
+		size(done), size(p.total), 100*done/max(p.total, 1), size(int64(rate)), text.Escape(p.current))
+	p.lastReport, p.lastCopied, p.due = now, p.copied, now.Add(p.every)
 }
 
 func (p *backupProgress) warn(format string, args ...any) {

@@ -42,12 +42,12 @@ func produceNumbered(t *testing.T, address string, from, to int) {
 	}
 }
 
-func smallNode(t *testing.T, dir string) *started {
+func smallNode(t *testing.T, dir string) *testNode {
 	t.Helper()
 	return startNode(t, "--data-dir", dir, "--listeners", freePorts, "--log-segment-bytes", "1048576")
 }
 
-func backUp(t *testing.T, dir, bootstrap string, flags ...string) (made madeBackup, stderr string) {
+func backUp(t *testing.T, dir, bootstrap string, flags ...string) (made backupResult, stderr string) {
 	t.Helper()
 	code, stdout, stderr := command(t, append([]string{"backup", dir, "-b", bootstrap, "-o", "json"}, flags...)...)
 	if code != 0 {
@@ -81,7 +81,7 @@ type fakeReplica struct {
 
 func newFakeReplica(t *testing.T, backupDir string, id int32) *fakeReplica {
 	t.Helper()
-	facts, err := readBackupFacts(vfs.Disk{}, backupDir)
+	facts, err := readBackupManifest(vfs.Disk{}, backupDir)
 	must.OK(t, err)
 	f := &fakeReplica{offer: broker.Backup{Cluster: facts.Cluster}, files: map[string][]byte{}, failAfter: -1}
 	for _, l := range facts.Logs {
@@ -105,7 +105,7 @@ func newFakeReplica(t *testing.T, backupDir string, id int32) *fakeReplica {
 		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
 			serving.Go(func() {
 				defer conn.Close()
-				answerAll(conn, func(r *remoting.Command) *remoting.Command { return f.respond(conn, r) })
+				respondAll(conn, func(r *remoting.Command) *remoting.Command { return f.respond(conn, r) })
 			})
 		}
 	})
@@ -119,7 +119,7 @@ func newFakeReplica(t *testing.T, backupDir string, id int32) *fakeReplica {
 func (f *fakeReplica) respond(conn net.Conn, r *remoting.Command) *remoting.Command {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	response := r.Answer(remoting.Success, "")
+	response := r.Response(remoting.Success, "")
 	h := r.Reader()
 	name := h.OptionalString("log") + "/" + h.OptionalString("file")
 	at, n := h.OptionalInt64("offset", 0), h.OptionalInt64("bytes", 0)
@@ -130,7 +130,7 @@ func (f *fakeReplica) respond(conn net.Conn, r *remoting.Command) *remoting.Comm
 		response.Body, _ = json.Marshal(f.offer)
 		f.open += len(f.offer.Logs)
 	case code != remoting.ReadBackup:
-		return r.Answer(remoting.RequestCodeNotSupported, "")
+		return r.Response(remoting.RequestCodeNotSupported, "")
 	case strings.HasSuffix(name, "/"):
 		f.open--
 	case n == 0:
@@ -224,8 +224,8 @@ func TestBackupVerifies(t *testing.T) {
 		clear(a.files[name][100_000:130_000]) // several frames with their headers
 		clear(b.files[name][700_000:704_096])
 		made, _ := backUp(t, t.TempDir(), bootstrap, "--retry-for", "0")
-		mended, err := os.ReadFile(filepath.Join(made.Directory, name))
-		if must.OK(t, err); !bytes.Contains(mended, []byte(numbered(10))) {
+		repaired, err := os.ReadFile(filepath.Join(made.Directory, name))
+		if must.OK(t, err); !bytes.Contains(repaired, []byte(numbered(10))) {
 			t.Error("the mended segment lacks a record")
 		}
 	})

@@ -17,7 +17,7 @@ import (
 )
 
 // benchFlags holds the workload and output options of a bench subcommand.
-type benching struct {
+type benchFlags struct {
 	workload.Options
 	protocol string
 	output   string
@@ -36,7 +36,7 @@ func newBench() *cobra.Command {
 }
 
 // command wires a workload into a subcommand. Each subcommand has its own benchFlags, because the defaults differ.
-func (b *benching) verb(cmd *cobra.Command, make func(context.Context, workload.Options, *workload.Progress) (workload.Result, error)) *cobra.Command {
+func (b *benchFlags) command(cmd *cobra.Command, make func(context.Context, workload.Options, *workload.Progress) (workload.Result, error)) *cobra.Command {
 	f := cmd.Flags()
 	f.StringVarP(&b.protocol, "protocol", "p", "kafka", "kafka or rocketmq")
 	f.StringVarP(&b.Address, "bootstrap", "b", "", "Kafka address of any node, or a RocketMQ name server (default 127.0.0.1:9092, or 127.0.0.1:9876)")
@@ -51,7 +51,7 @@ func (b *benching) verb(cmd *cobra.Command, make func(context.Context, workload.
 }
 
 // addProducerFlags adds the flags of subcommands that produce.
-func (b *benching) writes(cmd *cobra.Command, rate float64) {
+func (b *benchFlags) addProducerFlags(cmd *cobra.Command, rate float64) {
 	f := cmd.Flags()
 	f.IntVar(&b.Clients, "clients", 1, "number of producers, each with its own connection")
 	f.IntVar(&b.InFlight, "in-flight", 0, "maximum in-flight records per producer; 1 waits for each response (default 20,000 for Kafka, 64 for RocketMQ; at most 20 MB)")
@@ -64,74 +64,74 @@ func (b *benching) writes(cmd *cobra.Command, rate float64) {
 }
 
 // addRawFlag adds the flag that bypasses the client library's per-record work.
-func (b *benching) raw(cmd *cobra.Command) {
+func (b *benchFlags) addRawFlag(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&b.Raw, "raw", false, "process whole Kafka batches instead of single records, to minimize client CPU when the broker is on the same machine")
 }
 
 // addGRPCFlag adds the flag that selects RocketMQ 5's gRPC protocol.
-func (b *benching) byGRPC(cmd *cobra.Command) {
+func (b *benchFlags) addGRPCFlag(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&b.GRPC, "grpc", "", "with -p rocketmq: address of the gRPC listener or RocketMQ proxy to use for messages")
 }
 
 func benchProduce() *cobra.Command {
-	b := &benching{}
-	cmd := b.verb(&cobra.Command{
+	b := &benchFlags{}
+	cmd := b.command(&cobra.Command{
 		Use: "produce", Short: "Produce records at maximum or fixed rate",
 		Example: "  duolog bench produce --clients 16 --size 100\n  duolog bench produce -p rocketmq --bootstrap 10.0.0.7:9876 --in-flight 1",
 	}, workload.Produce)
-	b.writes(cmd, 0)
-	b.raw(cmd)
-	b.byGRPC(cmd)
+	b.addProducerFlags(cmd, 0)
+	b.addRawFlag(cmd)
+	b.addGRPCFlag(cmd)
 	return cmd
 }
 
 func benchConsume() *cobra.Command {
-	b := &benching{}
-	cmd := b.verb(&cobra.Command{
+	b := &benchFlags{}
+	cmd := b.command(&cobra.Command{
 		Use: "consume", Short: "Consume a whole topic at maximum rate",
 		Example: "  duolog bench produce && duolog bench consume",
 	}, workload.Consume)
-	b.raw(cmd)
+	b.addRawFlag(cmd)
 	return cmd
 }
 
 func benchLease() *cobra.Command {
-	b := &benching{}
-	cmd := b.verb(&cobra.Command{
+	b := &benchFlags{}
+	cmd := b.command(&cobra.Command{
 		Use: "lease", Short: "Consume a topic with per-record acknowledgement: a share group, POP or gRPC",
 		Long:    "Consume a topic from its start as a new group whose members acquire and acknowledge each record: a share group for\nKafka, POP for RocketMQ, simple consumers with --grpc. A record is counted when the broker confirms its\nacknowledgement. The group is not deleted afterwards.",
 		Example: "  duolog bench produce && duolog bench lease\n  duolog bench lease -p rocketmq --grpc 127.0.0.1:8081",
 	}, workload.Lease)
 	cmd.Flags().IntVar(&b.Clients, "clients", 4, "number of members, each with its own connection")
 	cmd.Flags().DurationVar(&b.Time, "time", 10*time.Second, "maximum time to consume")
-	b.byGRPC(cmd)
+	b.addGRPCFlag(cmd)
 	return cmd
 }
 
 func benchLatency() *cobra.Command {
-	b := &benching{}
-	cmd := b.verb(&cobra.Command{
+	b := &benchFlags{}
+	cmd := b.command(&cobra.Command{
 		Use: "latency", Short: "Produce at a fixed rate, consume concurrently and report end-to-end latency",
 		Example: "  duolog bench latency --rate 5000 --time 30s",
 	}, workload.EndToEnd)
-	b.writes(cmd, 1000)
+	b.addProducerFlags(cmd, 1000)
 	return cmd
 }
 
 func benchDelay() *cobra.Command {
-	b := &benching{}
-	cmd := b.verb(&cobra.Command{
+	b := &benchFlags{}
+	cmd := b.command(&cobra.Command{
 		Use: "delay", Short: "Send delayed messages at a fixed rate and report how late they are delivered",
 		Example: "  duolog bench delay -p rocketmq --delay 5s",
 	}, workload.EndToEnd)
-	b.writes(cmd, 1000)
+	b.addProducerFlags(cmd, 1000)
 	cmd.Flags().DurationVar(&b.Delay, "delay", 3*time.Second, "delivery delay of each message")
 	return cmd
 }
 
 func benchTransactions() *cobra.Command {
-	b := &benching{}
-	cmd := b.verb(&cobra.Command{
+	b := &benchFlags{}
+	cmd := b.command(&cobra.Command{
 		Use: "transactions", Short: "Commit Kafka transactions in a loop and report commit latency",
 		Long:    "Commit Kafka transactions and measure their rate and the commit latency. Each producer has its own transactional id\nand connection, writes to all partitions of the topic, and waits for each commit before it begins the next transaction.",
 		Example: "  duolog bench transactions --clients 16",
@@ -146,7 +146,7 @@ func benchTransactions() *cobra.Command {
 }
 
 // run returns the cobra RunE function for a workload.
-func (b *benching) run(make func(context.Context, workload.Options, *workload.Progress) (workload.Result, error)) func(*cobra.Command, []string) error {
+func (b *benchFlags) run(make func(context.Context, workload.Options, *workload.Progress) (workload.Result, error)) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, _ []string) error {
 		if err := b.check(); err != nil {
 			return err
@@ -155,8 +155,8 @@ func (b *benching) run(make func(context.Context, workload.Options, *workload.Pr
 		if b.Security, err = b.security(); err != nil {
 			return err
 		}
-		b.Address = b.speaking(cmd.Context(), b.Protocol, reachable(cmd.Context(), b.Address))
-		generatorPace.keep()
+		b.Address = b.addressFor(cmd.Context(), b.Protocol, reachable(cmd.Context(), b.Address))
+		benchPacer.start()
 		p, done := workload.NewProgress(), func() {}
 		if !b.quiet {
 			done = watch(cmd.ErrOrStderr(), p)
@@ -172,23 +172,23 @@ func (b *benching) run(make func(context.Context, workload.Options, *workload.Pr
 
 // addressFor returns the address of a node's listener for protocol if address is a duolog listener for the other
 // protocol. Otherwise it returns address.
-func (b *benching) speaking(ctx context.Context, protocol workload.Protocol, address string) string {
+func (b *benchFlags) addressFor(ctx context.Context, protocol workload.Protocol, address string) string {
 	other, d := "", dial{securityFlags: b.securityFlags}
 	if protocol == workload.Kafka {
 		c, err := d.kafkaAt(ctx, address)
 		if err == nil {
 			c.Close() // probe connection
 		} else if errors.Is(err, admin.ErrProtocol) && !errors.Is(err, admin.ErrHTTP) {
-			other, _ = d.kafkaBehind(ctx, address)
+			other, _ = d.kafkaAddressOf(ctx, address)
 		}
 	} else {
-		other, _ = d.rocketMQBehind(ctx, address)
+		other, _ = d.rocketMQAddressOf(ctx, address)
 	}
 	return cmp.Or(other, address)
 }
 
 // check validates the options and fills in defaults.
-func (b *benching) check() error {
+func (b *benchFlags) check() error {
 	b.Protocol = workload.Protocol(strings.ToLower(b.protocol))
 	defaults := map[workload.Protocol]string{workload.Kafka: "127.0.0.1:9092", workload.RocketMQ: "127.0.0.1:9876"}
 	if defaults[b.Protocol] == "" {
@@ -245,8 +245,8 @@ func watch(w writer, p *workload.Progress) (done func()) {
 			if p.Times.Count() > 0 {
 				line += fmt.Sprintf("   p99 %.1f ms", p.Times.Latency().P99)
 			}
-			if why := p.Trouble(); why != "" && now == before {
-				line += "   stalled: " + why
+			if reason := p.StallReason(); reason != "" && now == before {
+				line += "   stalled: " + reason
 			}
 			fmt.Fprintf(w, form, line)
 			before = now
@@ -255,14 +255,14 @@ func watch(w writer, p *workload.Progress) (done func()) {
 	return func() { close(end); <-ended }
 }
 
-func (b *benching) print(w writer, r *workload.Result) error {
+func (b *benchFlags) print(w writer, r *workload.Result) error {
 	if b.output == "json" {
 		return json.NewEncoder(w).Encode(r)
 	}
-	_, err := fmt.Fprintf(w, "%s by %s: %d records in %.1f s   %.0f records/s   %.1f MB/s\n", r.What, r.Protocol, r.Records, r.Seconds,
+	_, err := fmt.Fprintf(w, "%s by %s: %d records in %.1f s   %.0f records/s   %.1f MB/s\n", r.Description, r.Protocol, r.Records, r.Seconds,
 		r.PerSecond, float64(r.Bytes)/1e6/r.Seconds)
-	if err == nil && r.Unanswered > 0 {
-		_, err = fmt.Fprintf(w, "%d more records were still in flight at the end\n", r.Unanswered)
+	if err == nil && r.Pending > 0 {
+		_, err = fmt.Fprintf(w, "%d more records were still in flight at the end\n", r.Pending)
 	}
 	if err == nil && r.Transactions > 0 {
 		_, err = fmt.Fprintf(w, "%d transactions   %.0f transactions/s; commit latency:\n", r.Transactions, float64(r.Transactions)/r.Seconds)

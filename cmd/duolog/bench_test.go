@@ -16,24 +16,24 @@ import (
 // TestBench checks the counts of every workload over both protocols, and that each protocol reads the other's records.
 func TestBench(t *testing.T) {
 	b := duolog.Start(t)
-	bench := func(verb ...string) (r workload.Result) {
+	bench := func(args ...string) (r workload.Result) {
 		t.Helper()
 		var stdout, stderr bytes.Buffer
-		if code := run(t.Context(), append(append([]string{"bench"}, verb...), "-o", "json"), &stdout, &stderr); code != 0 {
-			t.Fatalf("%v: code %d: %s", verb, code, &stderr)
+		if code := run(t.Context(), append(append([]string{"bench"}, args...), "-o", "json"), &stdout, &stderr); code != 0 {
+			t.Fatalf("%v: code %d: %s", args, code, &stderr)
 		}
 		if err := json.Unmarshal(stdout.Bytes(), &r); err != nil {
-			t.Fatalf("%v: %v: %s", verb, err, &stdout)
+			t.Fatalf("%v: %v: %s", args, err, &stdout)
 		}
 		return r
 	}
 	kafka, rocketmq := []string{"--bootstrap", b.Kafka()}, []string{"-p", "rocketmq", "--bootstrap", b.NameServer()}
 	with := func(address []string, args ...string) []string { return append(args, address...) }
 
-	written, unanswered := int64(0), int64(0) // records still in flight at the end may have been written
+	written, pending := int64(0), int64(0) // records still in flight at the end may have been written
 	produce := func(args ...string) {
 		r := bench(append([]string{"produce", "--size", "100", "--quiet"}, args...)...)
-		written, unanswered = written+r.Records, unanswered+r.Unanswered
+		written, pending = written+r.Records, pending+r.Pending
 	}
 	produce(with(kafka, "--time", "200ms", "--clients", "2")...)
 	produce(with(rocketmq, "--time", "200ms")...)
@@ -50,8 +50,8 @@ func TestBench(t *testing.T) {
 	produce("--time", "100ms", "--bootstrap", b.NameServer())
 	produce("--time", "100ms", "--bootstrap", b.Kafka(), "-p", "rocketmq")
 	for _, address := range [][]string{kafka, rocketmq} {
-		if r := bench(with(address, "consume", "--quiet")...); r.Records < written || r.Records > written+unanswered || r.Bytes != 100*r.Records {
-			t.Errorf("%v: read %+v, want %d records, and up to %d more", address, r, written, unanswered)
+		if r := bench(with(address, "consume", "--quiet")...); r.Records < written || r.Records > written+pending || r.Bytes != 100*r.Records {
+			t.Errorf("%v: read %+v, want %d records, and up to %d more", address, r, written, pending)
 		}
 		r := bench(with(address, "latency", "--time", "200ms", "--rate", "200", "--topics", "3", "--topic", "many")...)
 		if r.Records != 40 || r.Latency == nil || r.Latency.Max <= 0 || r.Latency.P50 > r.Latency.P99 || r.Latency.P99 > r.Latency.Max {
@@ -81,7 +81,7 @@ func TestBenchRaw(t *testing.T) {
 	for _, topics := range []string{" --topic few", " --topic many --topics 2 --partitions 70"} {
 		written := bench("produce --raw --time 200ms --clients 2 --size 100 --batch 500 --request 2000" + topics)
 		read, raw := bench("consume"+topics), bench("consume --raw"+topics)
-		if written.Records == 0 || read.Records < written.Records || read.Records > written.Records+written.Unanswered || read.Bytes != 100*read.Records {
+		if written.Records == 0 || read.Records < written.Records || read.Records > written.Records+written.Pending || read.Bytes != 100*read.Records {
 			t.Errorf("%s: wrote %+v, read %+v", topics, written, read)
 		}
 		if raw.Records != read.Records || raw.Bytes <= read.Bytes {
@@ -140,7 +140,7 @@ func TestBenchTransactions(t *testing.T) {
 	}
 }
 
-func TestBenchComplains(t *testing.T) {
+func TestBenchUsageErrors(t *testing.T) {
 	b := duolog.Start(t)
 	for _, c := range []struct{ args, want string }{
 		{"produce -p amqp", `invalid --protocol "amqp"`},

@@ -28,7 +28,7 @@ func listenersOf(configs []admin.Config) ([]broker.Listener, error) {
 	for _, name := range listenerSettings {
 		for _, c := range configs {
 			if c.Name == name {
-				given = append(given, broker.GivenSetting{Name: name, Value: valueOf(c.Value), Place: "the node's settings"})
+				given = append(given, broker.GivenSetting{Name: name, Value: valueOf(c.Value), Source: "the node's settings"})
 			}
 		}
 	}
@@ -37,7 +37,7 @@ func listenersOf(configs []admin.Config) ([]broker.Listener, error) {
 }
 
 // probeTimeout limits the lookup of a node's address for the other protocol. Other servers may never respond.
-const askTimeout = 10 * time.Second
+const probeTimeout = 10 * time.Second
 
 // reachable returns the first address in list that accepts a connection, or the first address if none does. Clients of
 // both protocols take such lists so that one node may be down.
@@ -51,7 +51,7 @@ func reachable(ctx context.Context, list string) string {
 			break
 		}
 		limited, cancel := context.WithTimeout(ctx, dialTimeout)
-		err := try(limited, address)
+		err := probeTCP(limited, address)
 		cancel()
 		if err == nil {
 			return address
@@ -75,7 +75,7 @@ func (d *dial) connect(ctx context.Context) (*admin.Client, error) {
 	var address string
 	speaks := false
 	if !errors.Is(err, admin.ErrHTTP) {
-		address, speaks = d.kafkaBehind(ctx, d.bootstrap)
+		address, speaks = d.kafkaAddressOf(ctx, d.bootstrap)
 	}
 	switch {
 	case address != "":
@@ -99,20 +99,20 @@ func (d *dial) connectRocketMQ(ctx context.Context) (*rocketclient.Client, error
 	}
 	c, err := d.dialRocketMQ(ctx, dialer, d.bootstrap)
 	if err != nil {
-		return nil, nobodyThere(err)
+		return nil, withDialHint(err)
 	}
-	if _, err = c.Ask(ctx, remoting.NewRequest(remoting.GetBrokerClusterInfo)); !errors.Is(err, rocketclient.ErrProtocol) {
+	if _, err = c.Call(ctx, remoting.NewRequest(remoting.GetBrokerClusterInfo)); !errors.Is(err, rocketclient.ErrProtocol) {
 		return c, nil // the command reports any other error
 	}
 	_ = c.Close() // wrong protocol
 	if c, dialled := rocketclient.DialKafka(ctx, tools, d.bootstrap); dialled == nil {
-		_, asked := c.Ask(ctx, remoting.NewRequest(remoting.GetBrokerClusterInfo))
-		if refused := new(rocketclient.Refused); asked == nil || errors.As(asked, &refused) {
+		_, requestErr := c.Call(ctx, remoting.NewRequest(remoting.GetBrokerClusterInfo))
+		if rejection := new(rocketclient.ResponseError); requestErr == nil || errors.As(requestErr, &rejection) {
 			return c, nil
 		}
 		_ = c.Close()
 	}
-	address, speaks := d.rocketMQBehind(ctx, d.bootstrap) // older nodes do not tunnel RocketMQ requests over Kafka listeners
+	address, speaks := d.rocketMQAddressOf(ctx, d.bootstrap) // older nodes do not tunnel RocketMQ requests over Kafka listeners
 	switch {
 	case address != "":
 		return d.dialRocketMQ(ctx, dialer, address)
@@ -123,7 +123,7 @@ func (d *dial) connectRocketMQ(ctx context.Context) (*rocketclient.Client, error
 }
 
 // withDialHint adds a hint to a connection-refused or invalid-address error.
-func nobodyThere(err error) error {
+func withDialHint(err error) error {
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		return fmt.Errorf("%w; start a node (duolog start) or specify its address (--bootstrap)", err)
 	}
@@ -135,19 +135,19 @@ func nobodyThere(err error) error {
 
 // kafkaAddressOf returns the Kafka address of the node whose RocketMQ listener is at address. speaks reports whether
 // address responds to the RocketMQ protocol at all.
-func (d *dial) kafkaBehind(ctx context.Context, address string) (kafka string, speaks bool) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+func (d *dial) kafkaAddressOf(ctx context.Context, address string) (kafka string, speaks bool) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	c, err := d.rocketMQAt(ctx, address)
 	if err != nil {
 		return "", false
 	}
 	defer func() { _ = c.Close() }() // read-only
-	answer, err := c.Ask(ctx, remoting.NewRequest(remoting.GetBrokerConfig))
-	if refused := new(rocketclient.Refused); err != nil {
-		return "", errors.As(err, &refused)
+	response, err := c.Call(ctx, remoting.NewRequest(remoting.GetBrokerConfig))
+	if rejection := new(rocketclient.ResponseError); err != nil {
+		return "", errors.As(err, &rejection)
 	}
-	for line := range strings.Lines(string(answer.Body)) {
+	for line := range strings.Lines(string(response.Body)) {
 		if value, ok := strings.CutPrefix(line, remoting.KafkaAddress+"="); ok {
 			return strings.TrimSpace(value), true
 		}
@@ -157,8 +157,8 @@ func (d *dial) kafkaBehind(ctx context.Context, address string) (kafka string, s
 
 // rocketMQAddressOf returns the RocketMQ address of the node whose Kafka listener is at address. speaks reports whether
 // address responds to the Kafka protocol at all.
-func (d *dial) rocketMQBehind(ctx context.Context, address string) (rocketMQ string, speaks bool) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+func (d *dial) rocketMQAddressOf(ctx context.Context, address string) (rocketMQ string, speaks bool) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	c, err := d.kafkaAt(ctx, address)
 	if err != nil {
@@ -177,18 +177,18 @@ func (d *dial) rocketMQBehind(ctx context.Context, address string) (rocketMQ str
 	if err != nil {
 		return "", true
 	}
-	if l, ok := rocketMQBeside(listeners, cluster.Brokers); ok {
-		return told(l), true
+	if l, ok := matchingRocketMQListener(listeners, cluster.Brokers); ok {
+		return advertisedAddress(l), true
 	}
 	return "", true
 }
 
 // matchingRocketMQListener chooses one of a node's RocketMQ listeners. brokers holds the addresses advertised to this
 // Kafka client. A listener with the same advertised host is preferred, because it is reachable from the same network.
-func rocketMQBeside(listeners []broker.Listener, brokers []admin.Broker) (found broker.Listener, ok bool) {
+func matchingRocketMQListener(listeners []broker.Listener, brokers []admin.Broker) (found broker.Listener, ok bool) {
 	var host string
 	for _, l := range listeners {
-		if l.Protocol == broker.Kafka && slices.ContainsFunc(brokers, func(b admin.Broker) bool { return b.Address == told(l) }) {
+		if l.Protocol == broker.Kafka && slices.ContainsFunc(brokers, func(b admin.Broker) bool { return b.Address == advertisedAddress(l) }) {
 			host = l.AdvertisedHost
 		}
 	}
@@ -207,6 +207,6 @@ func rocketMQBeside(listeners []broker.Listener, brokers []admin.Broker) (found 
 }
 
 // advertisedAddress returns the address that a listener advertises to clients.
-func told(l broker.Listener) string {
+func advertisedAddress(l broker.Listener) string {
 	return net.JoinHostPort(l.AdvertisedHost, strconv.Itoa(l.AdvertisedPort))
 }

@@ -96,7 +96,7 @@ func loadOptions(name string, file []byte, flags *pflag.FlagSet, environ []strin
 		isMounted := name == mountedFile(environ)
 		var inFile []broker.GivenSetting
 		for _, a := range assignments {
-			inFile = append(inFile, broker.GivenSetting{Name: a.Key, Value: a.Value, Place: name + atLine(a.Line), Fallback: isMounted})
+			inFile = append(inFile, broker.GivenSetting{Name: a.Key, Value: a.Value, Source: name + atLine(a.Line), Fallback: isMounted})
 		}
 		if isMounted {
 			given = append(given, inFile...) // overrides only the image's own defaults
@@ -106,16 +106,16 @@ func loadOptions(name string, file []byte, flags *pflag.FlagSet, environ []strin
 	}
 	flags.Visit(func(f *pflag.Flag) {
 		if s, ok := f.Value.(*settingFlag); ok {
-			given = append(given, broker.GivenSetting{Name: s.setting.Name, Value: s.text, Place: "flag --" + f.Name})
+			given = append(given, broker.GivenSetting{Name: s.setting.Name, Value: s.text, Source: "flag --" + f.Name})
 		}
 	})
 	for i := range given {
-		if given[i], err = meant(given[i]); err != nil {
+		if given[i], err = normalizeSetting(given[i]); err != nil {
 			return o, err
 		}
 		if commented.MatchString(given[i].Value) {
 			notes = append(notes, broker.Note{Level: slog.LevelWarn, Text: fmt.Sprintf(
-				"%s, %s: value %q appears to contain a comment; comments must be on their own line", given[i].Name, given[i].Place, given[i].Value)})
+				"%s, %s: value %q appears to contain a comment; comments must be on their own line", given[i].Name, given[i].Source, given[i].Value)})
 		}
 	}
 	for _, e := range environ {
@@ -132,17 +132,17 @@ func loadOptions(name string, file []byte, flags *pflag.FlagSet, environ []strin
 var commented = regexp.MustCompile(`\s[#;]\s`)
 
 // normalizeSetting strips surrounding whitespace and quotes, and rejects invalid UTF-8 and Windows paths.
-func meant(a broker.GivenSetting) (broker.GivenSetting, error) {
+func normalizeSetting(a broker.GivenSetting) (broker.GivenSetting, error) {
 	a.Name, a.Value = strings.TrimSpace(a.Name), unquoted(strings.TrimSpace(a.Value))
 	for _, text := range []string{a.Name, a.Value} {
-		if !utf8.ValidString(text) || strings.Contains(text, charset.Lost) {
-			return a, fmt.Errorf("%s, %s: %q is not valid UTF-8; use UTF-8 encoding", a.Name, a.Place, strings.ToValidUTF8(text, charset.Lost))
+		if !utf8.ValidString(text) || strings.Contains(text, charset.Replacement) {
+			return a, fmt.Errorf("%s, %s: %q is not valid UTF-8; use UTF-8 encoding", a.Name, a.Source, strings.ToValidUTF8(text, charset.Replacement))
 		}
 	}
 	if s, _, ok := broker.FindSetting(a.Name); ok && runtime.GOOS != "windows" && namesFile(s.Name) && windowsPath.MatchString(a.Value) {
 		if _, err := os.Stat(a.Value); err != nil {
 			return a, fmt.Errorf("%s, %s: %q is a Windows path, but the node runs on %s; use a local path such as /var/lib/duolog",
-				a.Name, a.Place, a.Value, runtime.GOOS)
+				a.Name, a.Source, a.Value, runtime.GOOS)
 		}
 	}
 	return a, nil

@@ -12,16 +12,16 @@ import (
 )
 
 // checkResult is the output of duolog config check.
-type checked struct {
+type checkResult struct {
 	Settings   []givenSetting `json:"settings"`
 	NewCluster string         `json:"new_cluster,omitempty"` // id for a new cluster, if set in the environment
 	Notes      []string       `json:"notes"`
 }
 
 type givenSetting struct {
-	Name  string  `json:"name"`
-	Value *string `json:"value"` // nil if sensitive
-	Place string  `json:"place"`
+	Name   string  `json:"name"`
+	Value  *string `json:"value"` // nil if sensitive
+	Source string  `json:"place"`
 }
 
 // checkSettings returns the command that validates settings without starting a node.
@@ -48,7 +48,7 @@ Exit status 1 means that a node would not start; the error gives the reason. Not
 			if err != nil {
 				return err
 			}
-			c := checked{Settings: givenSettings(&o), NewCluster: o.NewClusterID, Notes: []string{}}
+			c := checkResult{Settings: givenSettings(&o), NewCluster: o.NewClusterID, Notes: []string{}}
 			for _, n := range o.Notes {
 				c.Notes = append(c.Notes, n.Text)
 			}
@@ -63,11 +63,11 @@ func givenSettings(o *broker.Options) []givenSetting {
 	for _, section := range broker.Settings() {
 		for i := range section.Settings {
 			s := &section.Settings[i]
-			place, given := o.Given[s.Name]
+			source, given := o.Given[s.Name]
 			if !given {
 				continue
 			}
-			g := givenSetting{Name: s.Name, Place: place}
+			g := givenSetting{Name: s.Name, Source: source}
 			if s.Type() != controller.TypePassword {
 				value := s.Of(o)
 				g.Value = &value
@@ -78,20 +78,20 @@ func givenSettings(o *broker.Options) []givenSetting {
 	return all
 }
 
-func (c checked) write(w writer) error {
+func (c checkResult) write(w writer) error {
 	if len(c.Settings) == 0 {
 		fmt.Fprintln(w, "no settings given; a node would start with the defaults")
 	} else {
 		table := newTable(w, "SETTING", "VALUE", "SOURCE")
 		for _, s := range c.Settings {
-			table.row(s.Name, whole(valueOf(s.Value)), whole(s.Place))
+			table.row(s.Name, untruncated(valueOf(s.Value)), untruncated(s.Source))
 		}
 		if err := table.flush(); err != nil {
 			return err
 		}
 	}
 	if c.NewCluster != "" {
-		fmt.Fprintf(w, "a new cluster gets the id %s; an existing data directory keeps its cluster id\n", whole(c.NewCluster))
+		fmt.Fprintf(w, "a new cluster gets the id %s; an existing data directory keeps its cluster id\n", untruncated(c.NewCluster))
 	}
 	for _, note := range c.Notes {
 		fmt.Fprintln(w, note)

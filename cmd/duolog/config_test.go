@@ -61,7 +61,7 @@ func settingOf(t *testing.T, o *broker.Options, name string) string {
 	return s.Of(o)
 }
 
-func TestPlaces(t *testing.T) {
+func TestSettingSources(t *testing.T) {
 	properties := map[string]string{"server.properties": "num.partitions=7\nnode.id = 3\nlog.dirs: /from/file\n"}
 	env := []string{"KAFKA_NUM_PARTITIONS=7", "DUOLOG_GROUP_MAX_SIZE=4", "PATH=/bin", "DUOLOG_FALLBACK_DATA_DIR=/data", "DUOLOG_FALLBACK_FLUSH=async"}
 	tests := []struct {
@@ -111,7 +111,7 @@ func TestPlaces(t *testing.T) {
 	}
 }
 
-func TestMistakesAreNamed(t *testing.T) {
+func TestSettingErrors(t *testing.T) {
 	tests := []struct {
 		name, file, text string
 		env, args        []string
@@ -179,7 +179,7 @@ func TestMistakesAreNamed(t *testing.T) {
 }
 
 // TestKafkaOnlyVariables checks that a Kafka-only setting is treated the same in the environment as in a file.
-func TestVariablesAreJudgedAsKeys(t *testing.T) {
+func TestKafkaOnlyVariables(t *testing.T) {
 	for variable, want := range map[string]string{"KAFKA_AUTHORIZER_CLASS_NAME=a.B": "not supported", "KAFKA_SASL_ENABLED_MECHANISMS=GSSAPI": "not supported", "KAFKA_SUPER_USERS=User:a": "authorizer.class.name is not"} {
 		if _, err := load(t, nil, []string{variable}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", variable, err)
@@ -201,7 +201,7 @@ func TestVariablesAreJudgedAsKeys(t *testing.T) {
 
 // TestFileEncodingsAndFormats checks that every encoding and format of a file yields the same settings or a clear
 // error.
-func TestFilesAsTheyAreSaved(t *testing.T) {
+func TestFileEncodingsAndFormats(t *testing.T) {
 	const properties = "# données\nnum.partitions=5\nlog.retention.ms=604800000\nbroker.rack=züri\n"
 	wide := func(text string) string {
 		var b strings.Builder
@@ -243,7 +243,7 @@ func TestFilesAsTheyAreSaved(t *testing.T) {
 }
 
 // TestFileWarnings checks that suspicious values cause a warning but are applied.
-func TestNotesOfFiles(t *testing.T) {
+func TestFileWarnings(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "configuration file p contains no settings", "cluster.name=shop # ours": `value "shop # ours" appears to contain a comment`,
 	} {
@@ -276,16 +276,16 @@ func TestSettingsFilesOnDisk(t *testing.T) {
 }
 
 // TestConfigCheck checks that a file is validated without a node and that secrets are not printed.
-func TestSettingsAreChecked(t *testing.T) {
+func TestConfigCheck(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "broker.conf")
 	writeFile(t, file, "fileReservedTime=48\nbrokerRole=ASYNC_MASTER\nlisteners=PLAINTEXT://:1,CONTROLLER://:2\n"+
 		"listener.security.protocol.map=CONTROLLER:SSL\nssl.keystore.key=private")
 	code, stdout, stderr := command(t, "config", "check", file, "-o", "json")
-	var c checked
+	var c checkResult
 	if err := json.Unmarshal([]byte(stdout), &c); err != nil || code != 0 || len(c.Settings) != 4 || strings.Contains(stdout, "private") {
 		t.Fatalf("%v, code %d, %s%s", err, code, stdout, stderr)
 	}
-	if s := c.Settings[3]; s.Name != "log.retention.ms" || *s.Value != "172800000" || s.Place != file+" (line 1)" || len(c.Notes) != 1 || !strings.Contains(c.Notes[0], "brokerRole") {
+	if s := c.Settings[3]; s.Name != "log.retention.ms" || *s.Value != "172800000" || s.Source != file+" (line 1)" || len(c.Notes) != 1 || !strings.Contains(c.Notes[0], "brokerRole") {
 		t.Errorf("%+v", c)
 	}
 	writeFile(t, file, "fileReservedTimes=48")
@@ -295,7 +295,7 @@ func TestSettingsAreChecked(t *testing.T) {
 }
 
 // TestServiceVariablesAreIgnored checks that Kubernetes service and Docker link variables are never read as settings.
-func TestVariablesOfServices(t *testing.T) {
+func TestServiceVariablesAreIgnored(t *testing.T) {
 	var environ []string
 	for _, service := range []string{"DUOLOG", "DUOLOG_ROCKETMQ", "DUOLOG_NODE_1", "KAFKA", "KAFKA_BROKER"} {
 		for _, v := range []string{"_SERVICE_HOST=10.96.0.7", "_SERVICE_PORT=9092", "_SERVICE_PORT_KAFKA_CLIENTS=9092", "_PORT=tcp://10.96.0.7:9092",
@@ -317,7 +317,7 @@ func TestVariablesOfServices(t *testing.T) {
 }
 
 // TestUnknownTimeZoneWarning checks the warning for an unknown TZ, for which Go silently uses UTC.
-func TestAnUnknownZoneIsTold(t *testing.T) {
+func TestUnknownTimeZoneWarning(t *testing.T) {
 	for zone, warnings := range map[string]int{"": 0, "UTC": 0, "Asia/Kolkata": 0, "Asia/Calcuta": 1} {
 		o, err := load(t, nil, []string{"TZ=" + zone})
 		if err != nil || len(o.Notes) != warnings {
@@ -327,7 +327,7 @@ func TestAnUnknownZoneIsTold(t *testing.T) {
 }
 
 // TestKafkaImageVariables checks that the environment variables of Kafka's container images are accepted.
-func TestVariablesOfImages(t *testing.T) {
+func TestKafkaImageVariables(t *testing.T) {
 	for _, test := range []struct{ variables, name, want string }{
 		{"KAFKA_CFG_LOG_RETENTION_HOURS=48", "log.retention.ms", "172800000"},
 		{"KAFKA_CFG_NODE_ID=0 KAFKA_CFG_PROCESS_ROLES=controller,broker KAFKA_KRAFT_CLUSTER_ID=abc", "node.id", "0"},
@@ -356,7 +356,7 @@ func TestVariablesOfImages(t *testing.T) {
 }
 
 // TestClusterIDVariable checks that CLUSTER_ID sets the id of a new cluster, and that an existing cluster keeps its id.
-func TestClusterIDOfImages(t *testing.T) {
+func TestClusterIDVariable(t *testing.T) {
 	dir := t.TempDir()
 	for _, id := range []string{"MkU3OEVBNTcwNTJENDM2Qk", "another"} {
 		t.Setenv("CLUSTER_ID", id)

@@ -14,28 +14,28 @@ import (
 )
 
 // delayCommands holds the state shared by the delay subcommands.
-type delayVerbs struct{ dial }
+type delayCommands struct{ dial }
 
 func newDelay() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delay",
 		Short: "List, recall and deliver delayed messages",
 	}
-	d := &delayVerbs{}
+	d := &delayCommands{}
 	d.flags(cmd)
 	cmd.AddCommand(d.list(), d.recall(), d.flush())
 	return cmd
 }
 
 // flags adds the connection and output flags of commands that use the RocketMQ protocol.
-func (d *delayVerbs) flags(cmd *cobra.Command) {
+func (d *delayCommands) flags(cmd *cobra.Command) {
 	d.addSecurity(cmd.PersistentFlags())
 	cmd.PersistentFlags().StringVarP(&d.bootstrap, "bootstrap", "b", "127.0.0.1:10911", "Kafka or RocketMQ address of any node, or a list: a:9092,b:9092")
 	cmd.PersistentFlags().StringVarP(&d.output, "output", "o", "text", "text or json")
 }
 
 // call runs a command on a connection to the broker.
-func (d *delayVerbs) call(cmd *cobra.Command, verb func(ctx context.Context, c *rocketclient.Client) error) error {
+func (d *delayCommands) call(cmd *cobra.Command, run func(ctx context.Context, c *rocketclient.Client) error) error {
 	ctx, cancel := context.WithTimeout(cmd.Context(), clientTimeout)
 	defer cancel()
 	c, err := d.connectRocketMQ(ctx)
@@ -43,10 +43,10 @@ func (d *delayVerbs) call(cmd *cobra.Command, verb func(ctx context.Context, c *
 		return err
 	}
 	defer func() { _ = c.Close() }() // all responses have been read
-	return verb(ctx, c)
+	return run(ctx, c)
 }
 
-func (d *delayVerbs) list() *cobra.Command {
+func (d *delayCommands) list() *cobra.Command {
 	var limit int
 	var key string
 	cmd := &cobra.Command{
@@ -73,7 +73,7 @@ func printDelayed(w writer, list *remoting.DelayedList, now time.Time) error {
 	t := newTable(w, "DUE", "REMAINING", "TOPIC", "PARTITION", "RECORDS", "BYTES", "KEYS", "HANDLE")
 	for _, m := range list.Delayed {
 		due := time.UnixMilli(m.Due)
-		t.row(timestamp(due.UTC()), due.Sub(now).Round(time.Second), m.Topic, admin.PartitionOf(m.Partition, m.QueueID), m.Records, m.Bytes, orDash(m.Keys), whole(m.Handle))
+		t.row(timestamp(due.UTC()), due.Sub(now).Round(time.Second), m.Topic, admin.PartitionOf(m.Partition, m.QueueID), m.Records, m.Bytes, orDash(m.Keys), untruncated(m.Handle))
 	}
 	if err := t.flush(); err != nil {
 		return err
@@ -89,7 +89,7 @@ func orDash(s string) string {
 	return s
 }
 
-func (d *delayVerbs) recall() *cobra.Command {
+func (d *delayCommands) recall() *cobra.Command {
 	return &cobra.Command{
 		Use:     "recall HANDLE...",
 		Short:   "Cancel delayed messages by the recall handles from delay list or the send response",
@@ -102,7 +102,7 @@ func (d *delayVerbs) recall() *cobra.Command {
 					if err != nil {
 						return err
 					}
-					err = d.say(cmd.OutOrStdout(), map[string]string{"recalled": id, "topic": topic}, "recalled %s of %s", id, topic)
+					err = d.printf(cmd.OutOrStdout(), map[string]string{"recalled": id, "topic": topic}, "recalled %s of %s", id, topic)
 					if err != nil {
 						return err
 					}
@@ -113,7 +113,7 @@ func (d *delayVerbs) recall() *cobra.Command {
 	}
 }
 
-func (d *delayVerbs) flush() *cobra.Command {
+func (d *delayCommands) flush() *cobra.Command {
 	var handles []string
 	cmd := &cobra.Command{
 		Use:     "flush [TOPIC]",
@@ -129,7 +129,7 @@ func (d *delayVerbs) flush() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return d.say(cmd.OutOrStdout(), map[string]int64{"delivered": sum}, "delivered %s", count(int(sum), "message"))
+				return d.printf(cmd.OutOrStdout(), map[string]int64{"delivered": sum}, "delivered %s", count(int(sum), "message"))
 			})
 		},
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // TestDelayCommands lists delayed Kafka records, recalls one, delivers one by its handle and the rest by topic.
-func TestDelayVerbs(t *testing.T) {
+func TestDelayCommands(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
 	kafka := n.addresses["PLAINTEXT"]
 	c, err := kgo.NewClient(kgo.SeedBrokers(kafka), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("late"), kgo.ConsumeTopics("late"))
@@ -28,7 +28,7 @@ func TestDelayVerbs(t *testing.T) {
 		}
 		must.OK(t, c.ProduceSync(t.Context(), r).FirstErr())
 	}
-	v := verbs{t, n.addresses["ROCKETMQ"]}
+	v := cliRunner{t, n.addresses["ROCKETMQ"]}
 	list := func(args ...string) remoting.DelayedList {
 		t.Helper()
 		var l remoting.DelayedList

@@ -159,7 +159,7 @@ func (d *demo) findOrder(ctx context.Context) (string, error) {
 	if len(found) != 1 || string(found[0].Body) != "42" {
 		return "", fmt.Errorf("found %d messages with key order-42", len(found))
 	}
-	return fmt.Sprintf("found at %s, born %s", found[0].Place(), found[0].Born.Format("15:04:05.000")), nil
+	return fmt.Sprintf("found at %s, born %s", found[0].Location(), found[0].Born.Format("15:04:05.000")), nil
 }
 
 func (d *demo) writePayments(ctx context.Context) (string, error) {
@@ -176,7 +176,7 @@ func (d *demo) writePayments(ctx context.Context) (string, error) {
 }
 
 func (d *demo) readPayments(ctx context.Context) (string, error) {
-	seen := make(counted, demoPayments)
+	seen := make(receivedSet, demoPayments)
 	for len(seen) < demoPayments {
 		fetches := d.kafka.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
@@ -192,9 +192,9 @@ func (d *demo) readPayments(ctx context.Context) (string, error) {
 }
 
 // receivedSet maps the number of each received record to its age.
-type counted map[int]time.Duration
+type receivedSet map[int]time.Duration
 
-func (c counted) note(body []byte, age time.Duration) error {
+func (c receivedSet) note(body []byte, age time.Duration) error {
 	n, err := strconv.Atoi(string(body))
 	if err != nil {
 		return err
@@ -207,14 +207,14 @@ func (c counted) note(body []byte, age time.Duration) error {
 }
 
 // read pulls a topic's queues concurrently, like a RocketMQ consumer, until it has received wanted messages.
-func (d *demo) read(ctx context.Context, topic, tag string, wanted int) (counted, error) {
+func (d *demo) read(ctx context.Context, topic, tag string, wanted int) (receivedSet, error) {
 	queues, err := d.rocketmq.Queues(ctx, topic)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	seen, mu := make(counted, wanted), sync.Mutex{}
+	seen, mu := make(receivedSet, wanted), sync.Mutex{}
 	take := func(messages []client.Message) (err error) {
 		mu.Lock()
 		defer mu.Unlock()

@@ -12,7 +12,7 @@ import (
 )
 
 // dlqCommands holds the state shared by the dlq subcommands.
-type dead struct{ reading }
+type dlqCommands struct{ readFlags }
 
 func newDLQ() *cobra.Command {
 	cmd := &cobra.Command{
@@ -22,25 +22,25 @@ func newDLQ() *cobra.Command {
 
 Each group has a dead-letter topic, named %DLQ%GROUP for RocketMQ clients and dlq.GROUP for Kafka clients.`,
 	}
-	d := &dead{}
+	d := &dlqCommands{}
 	cmd.AddCommand(d.list(), d.show(), d.resend(), d.purge())
-	for _, verb := range cmd.Commands() {
-		d.flags(verb)
+	for _, sub := range cmd.Commands() {
+		d.flags(sub)
 	}
 	return cmd
 }
 
 // run runs a command on a connection to the cluster.
-func (d *dead) run(cmd *cobra.Command, verb func(ctx context.Context, c *client.Client) error) error {
+func (d *dlqCommands) run(cmd *cobra.Command, do func(ctx context.Context, c *client.Client) error) error {
 	c, err := d.open(cmd)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = c.Close() }() // all responses have been read
-	return verb(cmd.Context(), c)
+	return do(cmd.Context(), c)
 }
 
-func (d *dead) list() *cobra.Command {
+func (d *dlqCommands) list() *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
 		Short:   "List the groups that have dead letters",
@@ -64,8 +64,8 @@ func (d *dead) list() *cobra.Command {
 	}
 }
 
-func (d *dead) show() *cobra.Command {
-	var most int
+func (d *dlqCommands) show() *cobra.Command {
+	var limit int
 	cmd := &cobra.Command{
 		Use:     "show GROUP",
 		Short:   "Show a group's newest dead letters and their original topics",
@@ -73,22 +73,22 @@ func (d *dead) show() *cobra.Command {
 		Args:    exactly("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return d.run(cmd, func(ctx context.Context, c *client.Client) error {
-				found, sum, err := admin.DeadLetters(ctx, c, args[0], most)
+				found, sum, err := admin.DeadLetters(ctx, c, args[0], limit)
 				if err != nil {
 					return err
 				}
-				return d.print(cmd.OutOrStdout(), admin.ShowAll(found), func(w writer) error { return writeLetters(w, found, sum) })
+				return d.print(cmd.OutOrStdout(), admin.ShowAll(found), func(w writer) error { return writeDeadLetters(w, found, sum) })
 			})
 		},
 	}
-	cmd.Flags().IntVarP(&most, "records", "n", 20, "number of messages, newest first")
+	cmd.Flags().IntVarP(&limit, "records", "n", 20, "number of messages, newest first")
 	return cmd
 }
 
 // bodyColumn is the maximum number of body characters shown in a table.
 const bodyColumn = 60
 
-func writeLetters(w writer, found []client.Message, sum int64) error {
+func writeDeadLetters(w writer, found []client.Message, sum int64) error {
 	table := newTable(w, "LOCATION", "DEAD-LETTERED", "ORIGIN TOPIC", "KEYS", "BODY")
 	for i := range found {
 		m := &found[i]
@@ -96,7 +96,7 @@ func writeLetters(w writer, found []client.Message, sum int64) error {
 		if len(body) > bodyColumn {
 			body = append(body[:bodyColumn], '…')
 		}
-		table.row(m.Broker+"/"+m.Place(), timestamp(m.Stored), orDash(admin.OriginTopic(m)), orDash(m.Keys), made(body))
+		table.row(m.Broker+"/"+m.Location(), timestamp(m.Stored), orDash(admin.OriginTopic(m)), orDash(m.Keys), preescaped(body))
 	}
 	if err := table.flush(); err != nil {
 		return err
@@ -105,7 +105,7 @@ func writeLetters(w writer, found []client.Message, sum int64) error {
 	return err
 }
 
-func (d *dead) resend() *cobra.Command {
+func (d *dlqCommands) resend() *cobra.Command {
 	var to string
 	cmd := &cobra.Command{
 		Use:     "resend GROUP [LOCATION…]",
@@ -124,7 +124,7 @@ dead-letter topic, except when selected by LOCATION. An interrupted resend may c
 				if err != nil {
 					return err
 				}
-				return d.say(cmd.OutOrStdout(), map[string]any{"group": args[0], "resent": sent},
+				return d.printf(cmd.OutOrStdout(), map[string]any{"group": args[0], "resent": sent},
 					"%s sent to %s", count(sent, "message"), target)
 			})
 		},
@@ -133,7 +133,7 @@ dead-letter topic, except when selected by LOCATION. An interrupted resend may c
 	return cmd
 }
 
-func (d *dead) purge() *cobra.Command {
+func (d *dlqCommands) purge() *cobra.Command {
 	return &cobra.Command{
 		Use:     "purge GROUP",
 		Short:   "Delete a group's dead letters",
@@ -145,7 +145,7 @@ func (d *dead) purge() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return d.say(cmd.OutOrStdout(), map[string]any{"group": args[0], "purged": sum},
+				return d.printf(cmd.OutOrStdout(), map[string]any{"group": args[0], "purged": sum},
 					"purged %s of group %s", count(int(sum), "dead letter"), args[0])
 			})
 		},

@@ -14,7 +14,7 @@ import (
 )
 
 // deadLetter sends a message to a group's dead-letter topic.
-func giveUp(t *testing.T, address, group string, m *rocketclient.Message) {
+func deadLetter(t *testing.T, address, group string, m *rocketclient.Message) {
 	t.Helper()
 	c, err := rocketclient.Dial(t.Context(), address)
 	must.OK(t, err)
@@ -23,16 +23,16 @@ func giveUp(t *testing.T, address, group string, m *rocketclient.Message) {
 	must.OK(t, err)
 	r := remoting.NewRequest(remoting.ConsumerSendMessageBack).Field("group", group).IntField("offset", at).Field("originTopic", m.Topic).
 		Field("originMsgId", m.OffsetID).Field("delayLevel", "-1")
-	if _, err := c.Ask(t.Context(), r); err != nil {
+	if _, err := c.Call(t.Context(), r); err != nil {
 		t.Fatal(err)
 	}
 }
 
 // TestKafkaRecordSurvivesDeadLettering dead-letters and resends a Kafka record twice, and checks that no header is
 // lost, added or interpreted.
-func TestAKafkaRecordSurvivesItsFailures(t *testing.T) {
+func TestKafkaRecordSurvivesDeadLettering(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
-	v := verbs{t, n.addresses["PLAINTEXT"]}
+	v := cliRunner{t, n.addresses["PLAINTEXT"]}
 	for _, topic := range []string{"orders", "again"} {
 		v.ok("topic", "create", topic, "--partitions", "1", "--config", "message.type=NORMAL")
 	}
@@ -51,7 +51,7 @@ func TestAKafkaRecordSurvivesItsFailures(t *testing.T) {
 		if err := json.Unmarshal([]byte(v.ok("tail", topic, "--follow=false", "-o", "json")), &found); err != nil {
 			t.Fatalf("%s has %+v, %v", topic, found, err)
 		}
-		giveUp(t, n.addresses["ROCKETMQ"], "billing", &found)
+		deadLetter(t, n.addresses["ROCKETMQ"], "billing", &found)
 	}
 	bury("orders")
 	v.ok("dlq", "resend", "billing")
@@ -66,7 +66,7 @@ func TestAKafkaRecordSurvivesItsFailures(t *testing.T) {
 // TestDeadLetters lists a group's dead letters, resends them to the group, and sends some to another topic.
 func TestDeadLetters(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
-	v := verbs{t, n.addresses["PLAINTEXT"]}
+	v := cliRunner{t, n.addresses["PLAINTEXT"]}
 	v.ok("produce", "orders", "a", "b", "c", "--key", "k1", "--tag", "paid", "--header", "shop=7")
 	if got := v.ok("dlq", "list", "-o", "json"); strings.TrimSpace(got) != "[]" {
 		t.Errorf("without dead letters the list is %s", got)
@@ -80,7 +80,7 @@ func TestDeadLetters(t *testing.T) {
 	bury := func() {
 		t.Helper()
 		for _, m := range read("get", "orders", "--key", "k1") {
-			giveUp(t, n.addresses["ROCKETMQ"], "billing", &m)
+			deadLetter(t, n.addresses["ROCKETMQ"], "billing", &m)
 		}
 	}
 	bury()
@@ -95,8 +95,8 @@ func TestDeadLetters(t *testing.T) {
 		t.Fatalf("shown are %+v", letters)
 	}
 
-	place := letters[0].Broker + "/" + letters[0].Place()
-	if got := v.ok("dlq", "resend", "billing", place, "--to", "again"); got != "1 message sent to again\n" {
+	location := letters[0].Broker + "/" + letters[0].Location()
+	if got := v.ok("dlq", "resend", "billing", location, "--to", "again"); got != "1 message sent to again\n" {
 		t.Errorf("resend says %q", got)
 	}
 	if got := read("get", "again", "--key", "k1"); len(got) != 1 || got[0].Tag != "paid" || got[0].Properties["DLQ_ORIGIN_TOPIC"] != "" {
@@ -115,7 +115,7 @@ func TestDeadLetters(t *testing.T) {
 	}
 
 	for _, m := range read("get", "%RETRY%billing", "--key", "k1") { // dead-letter them again
-		giveUp(t, n.addresses["ROCKETMQ"], "billing", &m)
+		deadLetter(t, n.addresses["ROCKETMQ"], "billing", &m)
 	}
 	if got := v.ok("dlq", "purge", "billing"); got != "purged 3 dead letters of group billing\n" {
 		t.Errorf("purge says %q", got)

@@ -22,17 +22,17 @@ import (
 type verdict string
 
 const (
-	well    verdict = "ok"
-	dubious verdict = "warning"
-	wrong   verdict = "wrong"
+	verdictOK      verdict = "ok"
+	verdictWarning verdict = "warning"
+	verdictWrong   verdict = "wrong"
 )
 
 // finding is the result of one check.
 type finding struct {
-	What    string  `json:"what"`
+	Check   string  `json:"what"`
 	Verdict verdict `json:"verdict"`
-	Says    string  `json:"says"`
-	Mend    string  `json:"mend,omitempty"` // suggested fix
+	Message string  `json:"says"`
+	Remedy  string  `json:"mend,omitempty"` // suggested fix
 }
 
 // doctor checks a cluster from the point of view of a client on this machine.
@@ -42,16 +42,16 @@ type doctor struct {
 	down     []int32 // nodes unreachable from their peers or from this machine
 	findings []finding
 
-	meetRocketMQ bool     // some node has a RocketMQ listener
-	apart        []string // nodes without a RocketMQ listener
+	hasRocketMQ     bool     // some node has a RocketMQ listener
+	withoutRocketMQ []string // nodes without a RocketMQ listener
 }
 
-func (d *doctor) note(v verdict, what, mend, format string, args ...any) {
-	d.findings = append(d.findings, finding{What: what, Verdict: v, Says: fmt.Sprintf(format, args...), Mend: mend})
+func (d *doctor) note(v verdict, check, remedy, format string, args ...any) {
+	d.findings = append(d.findings, finding{Check: check, Verdict: v, Message: fmt.Sprintf(format, args...), Remedy: remedy})
 }
 
 // errChecksFailed is returned after the failed checks have been printed.
-var errUnwell = errors.New("checks failed")
+var errChecksFailed = errors.New("checks failed")
 
 const (
 	dialTimeout   = 3 * time.Second
@@ -81,8 +81,8 @@ If no node responds, the data directory on this machine is checked.`,
 			if err := d.print(cmd.OutOrStdout(), d.findings, d.write); err != nil {
 				return err
 			}
-			if n := d.count(wrong); n > 0 {
-				return fmt.Errorf("%w: %s", errUnwell, count(n, "finding"))
+			if n := d.count(verdictWrong); n > 0 {
+				return fmt.Errorf("%w: %s", errChecksFailed, count(n, "finding"))
 			}
 			return nil
 		},
@@ -102,14 +102,14 @@ func (d *doctor) count(v verdict) (n int) {
 }
 
 func (d *doctor) write(w writer) error {
-	marks := map[verdict]string{well: "✔", dubious: "!", wrong: "✘"}
+	marks := map[verdict]string{verdictOK: "✔", verdictWarning: "!", verdictWrong: "✘"}
 	for _, f := range d.findings {
-		fmt.Fprintf(w, "%s %s: %s\n", marks[f.Verdict], text.Escape(f.What), text.Escape(f.Says))
-		if f.Mend != "" {
-			fmt.Fprintf(w, "    → %s\n", text.Escape(f.Mend))
+		fmt.Fprintf(w, "%s %s: %s\n", marks[f.Verdict], text.Escape(f.Check), text.Escape(f.Message))
+		if f.Remedy != "" {
+			fmt.Fprintf(w, "    → %s\n", text.Escape(f.Remedy))
 		}
 	}
-	_, err := fmt.Fprintf(w, "%d ok, %s, %d failed\n", d.count(well), count(d.count(dubious), "warning"), d.count(wrong))
+	_, err := fmt.Fprintf(w, "%d ok, %s, %d failed\n", d.count(verdictOK), count(d.count(verdictWarning), "warning"), d.count(verdictWrong))
 	return err
 }
 
@@ -117,18 +117,18 @@ func (d *doctor) write(w writer) error {
 func (d *doctor) examine(ctx context.Context) error {
 	c, err := d.connect(ctx)
 	if err != nil {
-		d.note(wrong, "bootstrap address", "start a node (duolog start) or specify its address (--bootstrap)", "%v", err)
-		d.lookAtDirectory()
+		d.note(verdictWrong, "bootstrap address", "start a node (duolog start) or specify its address (--bootstrap)", "%v", err)
+		d.checkDataDir()
 		return nil
 	}
 	defer c.Close()
 	cluster, err := c.Members(ctx)
 	if err != nil {
-		d.note(wrong, "bootstrap address", "", "cannot get cluster metadata from %s: %v", d.bootstrap, err)
+		d.note(verdictWrong, "bootstrap address", "", "cannot get cluster metadata from %s: %v", d.bootstrap, err)
 		return nil
 	}
-	now := d.lookAtNodes(ctx, c)
-	d.note(well, "bootstrap address", "", "%s serves cluster %s with %s", d.bootstrap, cluster.ClusterID, count(len(cluster.Brokers), "node"))
+	now := d.checkNodes(ctx, c)
+	d.note(verdictOK, "bootstrap address", "", "%s serves cluster %s with %s", d.bootstrap, cluster.ClusterID, count(len(cluster.Brokers), "node"))
 	silent := 0
 	for _, b := range cluster.Brokers {
 		if len(cluster.Brokers) > 1 && !d.isDown(b.ID) && !d.reach(ctx, b) {
@@ -140,25 +140,25 @@ func (d *doctor) examine(ctx context.Context) error {
 			silent++
 		}
 	}
-	if d.meetRocketMQ {
-		for _, node := range d.apart {
-			d.note(dubious, node, "add RocketMQ listeners to its listeners setting, such as ROCKETMQ://:10911,NAMESRV://:9876",
+	if d.hasRocketMQ {
+		for _, node := range d.withoutRocketMQ {
+			d.note(verdictWarning, node, "add RocketMQ listeners to its listeners setting, such as ROCKETMQ://:10911,NAMESRV://:9876",
 				"no RocketMQ listeners, unlike other nodes; they forward requests for the partitions that it leads, which adds latency")
 		}
 	}
-	d.lookAtQuorum(now)
+	d.checkQuorum(now)
 	if now.leaderless == nil {
-		d.lookAtPlacement(ctx, c)
+		d.checkPlacement(ctx, c)
 	}
 	switch {
 	case now.closed > 0:
-		d.note(dubious, "consumers", "", "not checked while partitions are unavailable for writes")
+		d.note(verdictWarning, "consumers", "", "not checked while partitions are unavailable for writes")
 		return nil
 	case silent > 0:
-		d.note(dubious, "consumers", "", "not checked while nodes are not responding")
+		d.note(verdictWarning, "consumers", "", "not checked while nodes are not responding")
 		return nil
 	}
-	d.lookAtLag(ctx, c)
+	d.checkLag(ctx, c)
 	return nil
 }
 
@@ -167,7 +167,7 @@ func (d *doctor) examine(ctx context.Context) error {
 func (d *doctor) reach(ctx context.Context, b admin.Broker) bool {
 	dialling, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	err := try(dialling, b.Address)
+	err := probeTCP(dialling, b.Address)
 	if err != nil {
 		d.noteUnreached(b, err)
 		d.down = append(d.down, b.ID)
@@ -176,7 +176,7 @@ func (d *doctor) reach(ctx context.Context, b admin.Broker) bool {
 }
 
 func (d *doctor) noteUnreached(b admin.Broker, err error) {
-	d.note(wrong, fmt.Sprintf("node %d", b.ID),
+	d.note(verdictWrong, fmt.Sprintf("node %d", b.ID),
 		"start the node if it is down; otherwise make its address reachable from here or change advertised.listeners on that node",
 		"advertises %s, but %s", b.Address, unreachable(b.Address, err))
 }
@@ -196,53 +196,53 @@ func (d *doctor) visit(ctx context.Context, bootstrap *admin.Client, cluster adm
 	}
 	configs, err := from.NodeConfigs(ctx)
 	if err != nil {
-		d.note(dubious, fmt.Sprintf("node %d", b.ID), "", "cannot read settings: %v", err)
+		d.note(verdictWarning, fmt.Sprintf("node %d", b.ID), "", "cannot read settings: %v", err)
 		return false
 	}
 	settings := map[string]string{}
 	for _, c := range configs {
 		settings[c.Name] = valueOf(c.Value)
 	}
-	v := &visit{doctor: d, node: fmt.Sprintf("node %d", b.ID), cluster: cluster, settings: settings}
-	v.lookAtListeners(ctx, configs)
+	v := &nodeCheck{doctor: d, node: fmt.Sprintf("node %d", b.ID), cluster: cluster, settings: settings}
+	v.checkListeners(ctx, configs)
 	return true
 }
 
 // checkDataDir checks the local data directory and its lock. It is used when no node responds.
-func (d *doctor) lookAtDirectory() {
+func (d *doctor) checkDataDir() {
 	fs := vfs.Disk{}
 	full, err := filepath.Abs(d.dataDir)
 	if err != nil {
 		full = d.dataDir
 	}
 	if _, err := fs.Size(filepath.Join(full, "meta.properties")); err != nil {
-		d.note(well, "data directory", "", "%s contains no node data; duolog start initializes it", full)
+		d.note(verdictOK, "data directory", "", "%s contains no node data; duolog start initializes it", full)
 		return
 	}
 	lock, err := fs.Lock(filepath.Join(full, "lock"), "duolog doctor, pid "+strconv.Itoa(os.Getpid()))
 	switch {
 	case errors.Is(err, vfs.ErrLocked):
-		d.note(dubious, "data directory", "pass that node's address with --bootstrap; its startup output lists the address, and its log shows whether it is still starting",
+		d.note(verdictWarning, "data directory", "pass that node's address with --bootstrap; its startup output lists the address, and its log shows whether it is still starting",
 			"a node is running on %s, but not at %s: %v", full, d.bootstrap, err)
 		return
 	case err != nil:
-		d.note(wrong, "data directory", "make the directory writable by the user that runs the node", "%s is not writable by user %d: %v", full, os.Getuid(), err)
+		d.note(verdictWrong, "data directory", "make the directory writable by the user that runs the node", "%s is not writable by user %d: %v", full, os.Getuid(), err)
 		return
 	}
 	_ = lock.Close() // nothing was written
-	d.note(well, "data directory", "", "%s is writable and not in use by a node", full)
+	d.note(verdictOK, "data directory", "", "%s is writable and not in use by a node", full)
 }
 
 // checkLag reports consumer lag, and warns about lagging groups that have no members or no committed offsets.
-func (d *doctor) lookAtLag(ctx context.Context, c *admin.Client) {
-	const most = 200
+func (d *doctor) checkLag(ctx context.Context, c *admin.Client) {
+	const maxGroups = 200
 	groups, err := c.Groups(ctx)
 	if err != nil {
-		d.note(dubious, "consumers", "", "cannot list groups: %v", err)
+		d.note(verdictWarning, "consumers", "", "cannot list groups: %v", err)
 		return
 	}
 	behind, worst, total := int64(0), "", int64(0)
-	for _, g := range groups[:min(len(groups), most)] {
+	for _, g := range groups[:min(len(groups), maxGroups)] {
 		described, err := c.GroupLag(ctx, g.Name)
 		if err != nil {
 			continue // the group may have been deleted
@@ -255,18 +255,18 @@ func (d *doctor) lookAtLag(ctx context.Context, c *admin.Client) {
 			behind, worst = lag, g.Name
 		}
 		if lag > 0 && len(described.Members) == 0 {
-			d.note(dubious, "group "+g.Name, "start its consumers, or delete it: duolog group delete "+g.Name,
+			d.note(verdictWarning, "group "+g.Name, "start its consumers, or delete it: duolog group delete "+g.Name,
 				"%s behind, with no members", count(int(lag), "record"))
 		} else if lag > 0 && !hasCommitted {
-			d.note(dubious, "group "+g.Name, "unless its consumers have just started, check their logs: they may be failing on the first record",
+			d.note(verdictWarning, "group "+g.Name, "unless its consumers have just started, check their logs: they may be failing on the first record",
 				"%s behind, with %s and no committed offsets", count(int(lag), "record"), count(len(described.Members), "member"))
 		}
 	}
 	if worst == "" {
-		d.note(well, "consumers", "", "%s, no lag", count(len(groups), "group"))
+		d.note(verdictOK, "consumers", "", "%s, no lag", count(len(groups), "group"))
 		return
 	}
-	d.note(well, "consumers", "", "%s, total lag %s, highest in group %s", count(len(groups), "group"), count(int(total), "record"), worst)
+	d.note(verdictOK, "consumers", "", "%s, total lag %s, highest in group %s", count(len(groups), "group"), count(int(total), "record"), worst)
 }
 
 // unreachable describes why a connection failed.

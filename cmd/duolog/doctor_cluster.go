@@ -18,28 +18,28 @@ type clusterState struct {
 }
 
 // checkNodes reports the nodes that are down and the impact. It runs first because most other findings follow from it.
-func (d *doctor) lookAtNodes(ctx context.Context, c *admin.Client) clusterState {
+func (d *doctor) checkNodes(ctx context.Context, c *admin.Client) clusterState {
 	var now clusterState
 	now.quorum, now.leaderless = c.Quorum(ctx)
 	nodes, err := c.Nodes(ctx)
 	if err != nil {
-		d.note(dubious, "nodes", "", "cannot list nodes: %v", err)
+		d.note(verdictWarning, "nodes", "", "cannot list nodes: %v", err)
 	}
 	topics, err := c.Topics(ctx)
 	if err != nil {
-		d.note(dubious, "topics", "", "cannot list topics: %v", err)
+		d.note(verdictWarning, "topics", "", "cannot list topics: %v", err)
 	}
-	d.judgeNodes(&now, nodes, topics)
+	d.classifyNodes(&now, nodes, topics)
 	return now
 }
 
 // classifyNodes distinguishes nodes that are down from those that are running but not ready, and reports both.
-func (d *doctor) judgeNodes(now *clusterState, nodes []admin.Node, topics []admin.Topic) {
+func (d *doctor) classifyNodes(now *clusterState, nodes []admin.Node, topics []admin.Topic) {
 	members := map[int32]admin.QuorumNode{}
 	for _, m := range slices.Concat(now.quorum.Voters, now.quorum.Observers) {
 		members[m.ID] = m
 	}
-	down, fenced := silentVoters(&now.quorum), map[int32]bool{}
+	down, fenced := inactiveVoters(&now.quorum), map[int32]bool{}
 	for _, n := range nodes {
 		if fenced[n.ID] = n.Hidden; n.Hidden && !members[n.ID].Active {
 			down = append(down, n.ID)
@@ -49,7 +49,7 @@ func (d *doctor) judgeNodes(now *clusterState, nodes []admin.Node, topics []admi
 	for _, t := range topics {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
-			if now.all++; !p.TakesWrites() {
+			if now.all++; !p.Writable() {
 				now.closed++
 			}
 			for _, r := range p.Replicas {
@@ -70,7 +70,7 @@ func (d *doctor) judgeNodes(now *clusterState, nodes []admin.Node, topics []admi
 	}
 	slices.Sort(down)
 	d.down = slices.Compact(down)
-	d.tellOfNodes(*now)
+	d.reportDownNodes(*now)
 
 	const wait = "do not stop another node until /readyz of this one returns 200; it shows the progress"
 	ids := slices.AppendSeq(slices.Collect(maps.Keys(members)), maps.Keys(behind))
@@ -79,11 +79,11 @@ func (d *doctor) judgeNodes(now *clusterState, nodes []admin.Node, topics []admi
 		switch node := fmt.Sprintf("node %d", id); {
 		case d.isDown(id):
 		case members[id].Rejoining:
-			d.note(dubious, node, wait, "rejoining with a new data directory; copying the metadata log, then its replicas")
+			d.note(verdictWarning, node, wait, "rejoining with a new data directory; copying the metadata log, then its replicas")
 		case fenced[id]:
-			d.note(dubious, node, wait, "starting or shutting down; it responds to other nodes but does not serve clients")
+			d.note(verdictWarning, node, wait, "starting or shutting down; it responds to other nodes but does not serve clients")
 		case behind[id] > 0:
-			d.note(dubious, node+", replicas", wait, "%s out of sync; copying from the leaders", count(behind[id], "partition"))
+			d.note(verdictWarning, node+", replicas", wait, "%s out of sync; copying from the leaders", count(behind[id], "partition"))
 		}
 	}
 }
@@ -92,41 +92,41 @@ func (d *doctor) judgeNodes(now *clusterState, nodes []admin.Node, topics []admi
 func (d *doctor) isDown(id int32) bool { return slices.Contains(d.down, id) }
 
 // reportDownNodes reports which nodes to start and what is unavailable without them.
-func (d *doctor) tellOfNodes(now clusterState) {
-	verdict, waits := wrong, ""
+func (d *doctor) reportDownNodes(now clusterState) {
+	verdict, impact := verdictWrong, ""
 	switch {
 	case now.closed > 0 && now.closed == now.all:
-		waits = "all partitions are unavailable for writes"
+		impact = "all partitions are unavailable for writes"
 	case now.closed > 0:
-		waits = fmt.Sprintf("%d of %d partitions are unavailable for writes", now.closed, now.all)
+		impact = fmt.Sprintf("%d of %d partitions are unavailable for writes", now.closed, now.all)
 	case now.leaderless != nil:
-		waits = "topics and settings cannot be changed, and no node can start"
+		impact = "topics and settings cannot be changed, and no node can start"
 	default:
-		verdict, waits = dubious, "the cluster is available but may not tolerate another failure"
+		verdict, impact = verdictWarning, "the cluster is available but may not tolerate another failure"
 	}
 	if len(d.down) == 0 {
-		if verdict == wrong {
-			d.note(wrong, "cluster", "check the logs of the nodes", "%s, although all nodes respond", waits)
+		if verdict == verdictWrong {
+			d.note(verdictWrong, "cluster", "check the logs of the nodes", "%s, although all nodes respond", impact)
 		}
 		return
 	}
-	answer, ran, runs := "it does not respond to other nodes", "it", "it runs"
+	status, ran, runs := "it does not respond to other nodes", "it", "it runs"
 	if len(d.down) > 1 {
-		answer, ran, runs = "they do not respond to other nodes", "they", "they run"
+		status, ran, runs = "they do not respond to other nodes", "they", "they run"
 	}
-	mend := fmt.Sprintf("run duolog start where %s ran, with the same settings; if %s, /readyz there shows the cause", ran, runs)
-	if verdict == dubious {
-		mend += fmt.Sprintf("; if a machine is permanently lost: duolog node remove %d", d.down[0])
+	remedy := fmt.Sprintf("run duolog start where %s ran, with the same settings; if %s, /readyz there shows the cause", ran, runs)
+	if verdict == verdictWarning {
+		remedy += fmt.Sprintf("; if a machine is permanently lost: duolog node remove %d", d.down[0])
 	}
-	d.note(verdict, "cluster", mend, "start %s: %s, and %s", nodeNames(d.down, "and"), answer, waits)
+	d.note(verdict, "cluster", remedy, "start %s: %s, and %s", nodeNames(d.down, "and"), status, impact)
 }
 
 // checkQuorum reports whether the metadata quorum is available and whether all its voters are active.
-func (d *doctor) lookAtQuorum(now clusterState) {
+func (d *doctor) checkQuorum(now clusterState) {
 	const what, start = "metadata quorum", "start the missing nodes (duolog quorum status)"
 	q := now.quorum
 	if len(q.Voters) == 0 {
-		d.note(dubious, what, "", "no response: %v", now.leaderless)
+		d.note(verdictWarning, what, "", "no response: %v", now.leaderless)
 		return
 	}
 	var rejoining []int32
@@ -135,25 +135,25 @@ func (d *doctor) lookAtQuorum(now clusterState) {
 			rejoining = append(rejoining, v.ID)
 		}
 	}
-	silent := len(silentVoters(&q))
+	silent := len(inactiveVoters(&q))
 	active := len(q.Voters) - silent - len(rejoining)
-	says := fmt.Sprintf("%d of %s active", active, count(len(q.Voters), "voter"))
+	message := fmt.Sprintf("%d of %s active", active, count(len(q.Voters), "voter"))
 	if len(rejoining) > 0 {
-		says += fmt.Sprintf(", %s rejoining", nodeNames(rejoining, "and"))
+		message += fmt.Sprintf(", %s rejoining", nodeNames(rejoining, "and"))
 	}
 	if q.Leader < 0 {
-		says += ", no leader"
+		message += ", no leader"
 	} else {
-		says += fmt.Sprintf(", led by node %d", q.Leader)
+		message += fmt.Sprintf(", led by node %d", q.Leader)
 	}
 	switch {
 	case q.Leader < 0 || active <= len(q.Voters)/2:
-		d.note(wrong, what, start, "%s; topics and settings cannot be changed", says)
+		d.note(verdictWrong, what, start, "%s; topics and settings cannot be changed", message)
 	case silent > 0:
-		d.note(dubious, what, start, "%s", says)
+		d.note(verdictWarning, what, start, "%s", message)
 	case len(rejoining) > 0:
-		d.note(dubious, what, "do not stop another voter until all are active", "%s", says)
+		d.note(verdictWarning, what, "do not stop another voter until all are active", "%s", message)
 	default:
-		d.note(well, what, "", "%s", says)
+		d.note(verdictOK, what, "", "%s", message)
 	}
 }

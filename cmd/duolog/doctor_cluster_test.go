@@ -42,13 +42,13 @@ func TestDoctorDistinguishesNodeStates(t *testing.T) {
 			}
 			partition := admin.Partition{Leader: 1, Replicas: []int32{1, 2, 3}, InSync: c.inSync}
 			nodes := []admin.Node{{ID: 1}, {ID: 2}, {ID: 3, Hidden: c.fenced}}
-			d.judgeNodes(&now, nodes, []admin.Topic{{Partitions: []admin.Partition{partition}}})
-			d.lookAtQuorum(now)
+			d.classifyNodes(&now, nodes, []admin.Topic{{Partitions: []admin.Partition{partition}}})
+			d.checkQuorum(now)
 			if len(d.findings) != len(c.want) {
 				t.Fatalf("findings are %+v, want %q", d.findings, c.want)
 			}
 			for i, f := range d.findings {
-				if got := fmt.Sprintf("%s %s: %s", f.Verdict, f.What, f.Says); !strings.HasPrefix(got, c.want[i]) {
+				if got := fmt.Sprintf("%s %s: %s", f.Verdict, f.Check, f.Message); !strings.HasPrefix(got, c.want[i]) {
 					t.Errorf("finding is %q, want %q", got, c.want[i])
 				}
 			}

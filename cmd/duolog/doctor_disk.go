@@ -32,28 +32,28 @@ var diskKinds = map[string]struct{ label, advice string }{
 		"list them (duolog delay list %[1]s), then recall or flush them"},
 }
 
-func (v *visit) lookAtDisk(values map[string]float64) {
+func (v *nodeCheck) checkDisk(values map[string]float64) {
 	used, known := values["duolog_disk_used_ratio"]
 	if !known {
 		return
 	}
 	percent, free, reserve := int(math.Ceil(used*100)), values["duolog_disk_free_bytes"], values["duolog_disk_reserve_bytes"]
 	limit, _ := strconv.Atoi(v.settings["log.disk.high.watermark"])
-	says := fmt.Sprintf("%s is on a disk that is %d %% full, %s free", v.settings["data.dir"], percent, mebibytes(free))
-	verdict := dubious
+	message := fmt.Sprintf("%s is on a disk that is %d %% full, %s free", v.settings["data.dir"], percent, mebibytes(free))
+	verdict := verdictWarning
 	switch {
 	case values["duolog_disk_stalled_writes"] > 0:
-		verdict, says = wrong, says+"; logs are waiting for free space"
+		verdict, message = verdictWrong, message+"; logs are waiting for free space"
 	case percent >= limit:
-		verdict, says = wrong, says+fmt.Sprintf("; writes are rejected at %d %% or more", limit)
+		verdict, message = verdictWrong, message+fmt.Sprintf("; writes are rejected at %d %% or more", limit)
 	case free < reserve:
-		verdict, says = wrong, says+fmt.Sprintf("; writes are rejected because %s are reserved", mebibytes(reserve))
+		verdict, message = verdictWrong, message+fmt.Sprintf("; writes are rejected because %s are reserved", mebibytes(reserve))
 	case percent >= limit-broker.DiskAdvicePercent:
-		says += fmt.Sprintf("; writes will be rejected at %d %% or more", limit)
+		message += fmt.Sprintf("; writes will be rejected at %d %% or more", limit)
 	case free < reserve*3/2:
-		says += fmt.Sprintf("; writes will be rejected below %s", mebibytes(reserve))
+		message += fmt.Sprintf("; writes will be rejected below %s", mebibytes(reserve))
 	default:
-		v.note(well, "disk", "", "%s", says)
+		v.note(verdictOK, "disk", "", "%s", message)
 		return
 	}
 	users := diskUsers(values)
@@ -62,9 +62,9 @@ func (v *visit) lookAtDisk(values map[string]float64) {
 		for _, u := range users {
 			names = append(names, fmt.Sprintf("%s (%s, %s)", u.topic, mebibytes(u.bytes), diskKinds[u.kind].label))
 		}
-		says += "; largest topics: " + strings.Join(names, ", ")
+		message += "; largest topics: " + strings.Join(names, ", ")
 	}
-	v.note(verdict, "disk", diskAdvice(values, users), "%s", says)
+	v.note(verdict, "disk", diskAdvice(values, users), "%s", message)
 }
 
 // diskUsers returns up to three of the largest topics, omitting those below a tenth of the largest.

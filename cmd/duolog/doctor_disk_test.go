@@ -15,25 +15,25 @@ func TestDoctorDiskAdvice(t *testing.T) {
 		verdict       verdict
 		want, not     string
 	}{
-		{"space", "duolog_disk_used_ratio 0.5\nduolog_disk_free_bytes 1e+09\n", well, "50 % full", "enlarge"},
-		{"near the watermark", "duolog_disk_used_ratio 0.88\nduolog_disk_free_bytes 1e+09\n", dubious, "at 95 % or more", "topics"},
-		{"reserve", "duolog_disk_used_ratio 0.6\nduolog_disk_free_bytes 1e+06\nduolog_disk_reserve_bytes 2097152\n", wrong,
+		{"space", "duolog_disk_used_ratio 0.5\nduolog_disk_free_bytes 1e+09\n", verdictOK, "50 % full", "enlarge"},
+		{"near the watermark", "duolog_disk_used_ratio 0.88\nduolog_disk_free_bytes 1e+09\n", verdictWarning, "at 95 % or more", "topics"},
+		{"reserve", "duolog_disk_used_ratio 0.6\nduolog_disk_free_bytes 1e+06\nduolog_disk_reserve_bytes 2097152\n", verdictWrong,
 			"2 MiB are reserved", "95 %"},
-		{"stalled", "duolog_disk_used_ratio 1\nduolog_disk_stalled_writes 2\n", wrong, "waiting for free space", "topics"},
-		{"compacted", full + row("compacted", "prices", "8e+09") + row("retention", "orders", "1e+06"), wrong,
+		{"stalled", "duolog_disk_used_ratio 1\nduolog_disk_stalled_writes 2\n", verdictWrong, "waiting for free space", "topics"},
+		{"compacted", full + row("compacted", "prices", "8e+09") + row("retention", "orders", "1e+06"), verdictWrong,
 			"delete keys with tombstones", "orders"},
-		{"retention", full + row("retention", "orders", "8e+09"), wrong, "topic alter orders --config retention.ms", "tombstones"},
-		{"unlimited", full + row("unlimited", "archive", "8e+09"), wrong, "topic purge archive", "shorten"},
-		{"delayed", full + row("delayed", "jobs", "5e+09") + row("retention", "orders", "3e+09"), wrong,
+		{"retention", full + row("retention", "orders", "8e+09"), verdictWrong, "topic alter orders --config retention.ms", "tombstones"},
+		{"unlimited", full + row("unlimited", "archive", "8e+09"), verdictWrong, "topic purge archive", "shorten"},
+		{"delayed", full + row("delayed", "jobs", "5e+09") + row("retention", "orders", "3e+09"), verdictWrong,
 			"delay list jobs), then recall or flush them; shorten the retention of orders", "purge"},
-		{"other files", full + "duolog_disk_data_bytes 1e+08\n" + row("retention", "orders", "1e+08"), wrong,
+		{"other files", full + "duolog_disk_data_bytes 1e+08\n" + row("retention", "orders", "1e+08"), verdictWrong,
 			"remove other files", "shorten"},
 	}
 	for _, test := range tests {
-		v := &visit{doctor: &doctor{}, settings: map[string]string{"log.disk.high.watermark": "95"}}
-		v.lookAtDisk(gauges(strings.NewReader(test.metrics)))
+		v := &nodeCheck{doctor: &doctor{}, settings: map[string]string{"log.disk.high.watermark": "95"}}
+		v.checkDisk(gauges(strings.NewReader(test.metrics)))
 		f := v.findings[0]
-		if text := f.Says + " " + f.Mend; f.Verdict != test.verdict || !strings.Contains(text, test.want) || strings.Contains(text, test.not) {
+		if text := f.Message + " " + f.Remedy; f.Verdict != test.verdict || !strings.Contains(text, test.want) || strings.Contains(text, test.not) {
 			t.Errorf("%s: %+v", test.name, f)
 		}
 	}

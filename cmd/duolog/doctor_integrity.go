@@ -7,7 +7,7 @@ import (
 )
 
 // checkIntegrity reports the node's corrupt files and the state of the scrubber.
-func (v *visit) lookAtIntegrity(values map[string]float64, metrics string) {
+func (v *nodeCheck) checkIntegrity(values map[string]float64, metrics string) {
 	const what = "stored data"
 	corrupt, known := values["duolog_corrupt_files"]
 	if !known {
@@ -16,24 +16,24 @@ func (v *visit) lookAtIntegrity(values map[string]float64, metrics string) {
 	repaired := values["duolog_corruptions_repaired_total"]
 	switch {
 	case corrupt > 0:
-		mend := "repair from another replica is automatic: start the nodes that are down, and see the node's log if it " +
+		remedy := "repair from another replica is automatic: start the nodes that are down, and see the node's log if it " +
 			"persists (docs/troubleshooting.md#corrupt-files)"
 		reasons, unreplicated := corruptionReasons(metrics)
 		if unreplicated {
-			mend = "no other replica exists: stop the node and run duolog log repair --data-dir " + v.settings["data.dir"] +
+			remedy = "no other replica exists: stop the node and run duolog log repair --data-dir " + v.settings["data.dir"] +
 				", or restore a backup"
 		}
-		v.note(wrong, what, mend, "%s: %s", count(int(corrupt), "corrupt file"), strings.Join(reasons, "; "))
+		v.note(verdictWrong, what, remedy, "%s: %s", count(int(corrupt), "corrupt file"), strings.Join(reasons, "; "))
 	case repaired > 0:
-		v.note(dubious, what, "check the health of the disk", "%s repaired since the start; none is left",
+		v.note(verdictWarning, what, "check the health of the disk", "%s repaired since the start; none is left",
 			count(int(repaired), "corrupt file"))
 	case v.settings["log.scrub.enable"] == "false":
-		v.note(well, what, "", "no corruption is known; the scrubber is disabled (log.scrub.enable)")
+		v.note(verdictOK, what, "", "no corruption is known; the scrubber is disabled (log.scrub.enable)")
 	case values["duolog_scrub_last_pass_timestamp_seconds"] == 0:
-		v.note(well, what, "", "no corruption is known; the scrubber has not completed a pass since the start")
+		v.note(verdictOK, what, "", "no corruption is known; the scrubber has not completed a pass since the start")
 	default:
 		last := time.Unix(int64(values["duolog_scrub_last_pass_timestamp_seconds"]), 0)
-		v.note(well, what, "", "no corruption is known; the last scrub ended at %s", last.UTC().Format(time.RFC3339))
+		v.note(verdictOK, what, "", "no corruption is known; the last scrub ended at %s", last.UTC().Format(time.RFC3339))
 	}
 }
 

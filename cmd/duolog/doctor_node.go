@@ -22,78 +22,78 @@ import (
 )
 
 // nodeCheck holds the state for checking one node.
-type visit struct {
+type nodeCheck struct {
 	*doctor
 	node     string // "node 1"
 	cluster  admin.Members
 	settings map[string]string
 }
 
-func (v *visit) note(verdict verdict, what, mend, format string, args ...any) {
-	v.doctor.note(verdict, v.node+", "+what, mend, format, args...)
+func (v *nodeCheck) note(verdict verdict, check, remedy, format string, args ...any) {
+	v.doctor.note(verdict, v.node+", "+check, remedy, format, args...)
 }
 
 // checkListeners connects to the advertised address of each listener.
-func (v *visit) lookAtListeners(ctx context.Context, configs []admin.Config) {
+func (v *nodeCheck) checkListeners(ctx context.Context, configs []admin.Config) {
 	listeners, err := listenersOf(configs)
 	if err != nil {
-		v.note(dubious, "listeners", "", "cannot parse listeners: %v", err)
+		v.note(verdictWarning, "listeners", "", "cannot parse listeners: %v", err)
 		return
 	}
 	if slices.ContainsFunc(listeners, func(l broker.Listener) bool { return l.Protocol == broker.RocketMQ }) {
-		v.meetRocketMQ = true
+		v.hasRocketMQ = true
 	} else {
-		v.apart = append(v.apart, v.node)
+		v.withoutRocketMQ = append(v.withoutRocketMQ, v.node)
 	}
 	for i, l := range listeners {
-		address := told(l)
-		what := "listener " + l.Name
-		v.lookAtChain(ctx, l, address)
+		address := advertisedAddress(l)
+		check := "listener " + l.Name
+		v.checkChain(ctx, l, address)
 		limited, cancel := context.WithTimeout(ctx, dialTimeout)
-		says, err := v.ask(limited, l, address)
+		message, err := v.probe(limited, l, address)
 		cancel()
 		if errors.Is(err, admin.ErrHandshake) {
-			v.note(dubious, what, "run doctor with the TLS settings of these clients: --tls-ca, --tls-cert", "%s are directed to %s, but connecting from this machine failed: %v", people(l.Protocol), address, err)
+			v.note(verdictWarning, check, "run doctor with the TLS settings of these clients: --tls-ca, --tls-cert", "%s are directed to %s, but connecting from this machine failed: %v", clientKind(l.Protocol), address, err)
 			continue
 		}
 		if err != nil {
-			v.note(wrong, what, v.mendAddress(ctx, listeners, i), "%s are directed to %s, but %s; %s", people(l.Protocol), address, unreachable(address, err), symptom(l.Protocol))
+			v.note(verdictWrong, check, v.addressRemedy(ctx, listeners, i), "%s are directed to %s, but %s; %s", clientKind(l.Protocol), address, unreachable(address, err), symptom(l.Protocol))
 			continue
 		}
 		if isLoopback(l.AdvertisedHost) {
-			says += "; reachable only from the node's own machine"
+			message += "; reachable only from the node's own machine"
 		}
-		v.note(well, what, "", "%s can reach %s: %s", people(l.Protocol), address, says)
+		v.note(verdictOK, check, "", "%s can reach %s: %s", clientKind(l.Protocol), address, message)
 		if l.Protocol == broker.HTTP {
-			v.lookAtProcess(ctx, webOf(l, address))
+			v.checkProcess(ctx, listenerURL(l, address))
 		}
 	}
 }
 
 // probe performs a client's first request on a listener and describes the result.
-func (v *visit) ask(ctx context.Context, l broker.Listener, address string) (string, error) {
+func (v *nodeCheck) probe(ctx context.Context, l broker.Listener, address string) (string, error) {
 	switch l.Protocol {
 	case broker.Kafka:
 		return v.tryKafka(ctx, l, address)
 	case broker.RocketMQ, broker.NameServer:
 		return v.tryRocketMQ(ctx, l, address)
 	case broker.HTTP:
-		return ready(ctx, webOf(l, address), true)
+		return ready(ctx, listenerURL(l, address), true)
 	case broker.Controller, broker.GRPC:
-		return "accepts connections", try(ctx, address)
+		return "accepts connections", probeTCP(ctx, address)
 	}
 	return "", fmt.Errorf("unknown protocol %s", l.Protocol)
 }
 
-func (v *visit) tryKafka(ctx context.Context, l broker.Listener, address string) (string, error) {
+func (v *nodeCheck) tryKafka(ctx context.Context, l broker.Listener, address string) (string, error) {
 	security, err := v.securityOf(l)
 	if err != nil {
 		return "", err
 	}
 	if l.SASL && security.User == "" {
-		return "accepts connections and requires SASL authentication (--login)", try(ctx, address)
+		return "accepts connections and requires SASL authentication (--login)", probeTCP(ctx, address)
 	}
-	c, err := admin.DialBy(ctx, security, address, "duolog "+version)
+	c, err := admin.DialWith(ctx, security, address, "duolog "+version)
 	if err != nil {
 		return "", err
 	}
@@ -109,7 +109,7 @@ func (v *visit) tryKafka(ctx context.Context, l broker.Listener, address string)
 		if v.isDown(b.ID) {
 			continue
 		}
-		if err := try(ctx, b.Address); err != nil {
+		if err := probeTCP(ctx, b.Address); err != nil {
 			return "", fmt.Errorf("the node advertises %s, but %s", b.Address, unreachable(b.Address, err))
 		}
 	}
@@ -118,7 +118,7 @@ func (v *visit) tryKafka(ctx context.Context, l broker.Listener, address string)
 
 // tryRocketMQ lists the brokers, as RocketMQ's tools do, and dials each, as a producer would. Unreachable brokers are
 // tolerated while nodes are down, because routes may still include them.
-func (v *visit) tryRocketMQ(ctx context.Context, l broker.Listener, address string) (string, error) {
+func (v *nodeCheck) tryRocketMQ(ctx context.Context, l broker.Listener, address string) (string, error) {
 	someDown := len(v.down) > 0
 	l.TLS = v.settings["tls.server.mode"] == "enforcing"
 	security, err := v.securityOf(l)
@@ -130,7 +130,7 @@ func (v *visit) tryRocketMQ(ctx context.Context, l broker.Listener, address stri
 		return "", err
 	}
 	defer func() { _ = c.Close() }() // read-only
-	answer, err := c.Ask(ctx, remoting.NewRequest(remoting.GetBrokerClusterInfo))
+	response, err := c.Call(ctx, remoting.NewRequest(remoting.GetBrokerClusterInfo))
 	if err != nil {
 		return "", err
 	}
@@ -139,13 +139,13 @@ func (v *visit) tryRocketMQ(ctx context.Context, l broker.Listener, address stri
 			Addresses map[string]string `json:"brokerAddrs"`
 		} `json:"brokerAddrTable"`
 	}
-	if err := remoting.DecodeBody(answer.Body, &info); err != nil {
+	if err := remoting.DecodeBody(response.Body, &info); err != nil {
 		return "", err
 	}
 	reached := 0
 	for name, b := range info.Brokers {
 		for _, broker := range b.Addresses {
-			err := try(ctx, broker)
+			err := probeTCP(ctx, broker)
 			switch {
 			case err == nil:
 				reached++
@@ -158,7 +158,7 @@ func (v *visit) tryRocketMQ(ctx context.Context, l broker.Listener, address stri
 }
 
 // probeTCP opens a TCP connection and closes it.
-func try(ctx context.Context, address string) error {
+func probeTCP(ctx context.Context, address string) error {
 	var d net.Dialer
 	socket, err := d.DialContext(ctx, "tcp", address)
 	if err != nil {
@@ -167,7 +167,7 @@ func try(ctx context.Context, address string) error {
 	return socket.Close()
 }
 
-func people(p broker.Protocol) string {
+func clientKind(p broker.Protocol) string {
 	switch p {
 	case broker.Kafka:
 		return "Kafka clients"
@@ -199,14 +199,14 @@ func symptom(p broker.Protocol) string {
 
 // addressRemedy returns the command that changes a listener's advertised address. It suggests the bound address, or the
 // listener's port on the bootstrap host, if one of them is reachable.
-func (v *visit) mendAddress(ctx context.Context, listeners []broker.Listener, which int) string {
+func (v *nodeCheck) addressRemedy(ctx context.Context, listeners []broker.Listener, which int) string {
 	l := listeners[which]
 	found, _, _ := net.SplitHostPort(v.bootstrap)
 	better, advice := "HOST:PORT", "replace HOST and PORT with an address that these clients can reach"
 	for _, host := range []string{l.Host, found} {
 		candidate := net.JoinHostPort(host, strconv.Itoa(l.Port))
 		limited, cancel := context.WithTimeout(ctx, dialTimeout)
-		err := try(limited, candidate)
+		err := probeTCP(limited, candidate)
 		cancel()
 		if err == nil {
 			better, advice = candidate, "this address is reachable from this machine"
@@ -215,7 +215,7 @@ func (v *visit) mendAddress(ctx context.Context, listeners []broker.Listener, wh
 	}
 	var all []string
 	for i, other := range listeners {
-		address := told(other)
+		address := advertisedAddress(other)
 		if i == which {
 			address = better
 		}
@@ -230,7 +230,7 @@ func isLoopback(host string) bool {
 }
 
 // checkProcess checks the node's metrics.
-func (v *visit) lookAtProcess(ctx context.Context, address string) {
+func (v *nodeCheck) checkProcess(ctx context.Context, address string) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	sent := time.Now()
@@ -240,25 +240,25 @@ func (v *visit) lookAtProcess(ctx context.Context, address string) {
 	}
 	response, err := webClient.Do(request)
 	if err != nil {
-		v.note(dubious, "metrics", "", "cannot read metrics: %v", err)
+		v.note(verdictWarning, "metrics", "", "cannot read metrics: %v", err)
 		return
 	}
 	defer func() { _ = response.Body.Close() }() // read-only
-	v.lookAtClock(sent, time.Now(), response.Header.Get("Date"))
+	v.checkClock(sent, time.Now(), response.Header.Get("Date"))
 	var page bytes.Buffer
 	values := gauges(io.TeeReader(response.Body, &page))
-	v.lookAtIntegrity(values, page.String())
-	v.lookAtDisk(values)
-	v.lookAtFiles(values)
-	v.lookAtMemory(values)
-	v.lookAtCertificate(values)
+	v.checkIntegrity(values, page.String())
+	v.checkDisk(values)
+	v.checkFiles(values)
+	v.checkMemory(values)
+	v.checkCertificate(values)
 }
 
 // gauges reads the metrics that have no labels.
 func gauges(text io.Reader) map[string]float64 {
-	const most = 16 << 20
+	const maxBytes = 16 << 20
 	values := map[string]float64{}
-	lines := bufio.NewScanner(io.LimitReader(text, most))
+	lines := bufio.NewScanner(io.LimitReader(text, maxBytes))
 	lines.Buffer(nil, 1<<20)
 	for lines.Scan() {
 		name, value, ok := strings.Cut(lines.Text(), " ")
@@ -270,53 +270,53 @@ func gauges(text io.Reader) map[string]float64 {
 }
 
 // checkClock compares the node's clock with the local one, at the one-second resolution of the Date header.
-func (v *visit) lookAtClock(sent, received time.Time, date string) {
-	const bearable = 2 * time.Second
+func (v *nodeCheck) checkClock(sent, received time.Time, date string) {
+	const maxSkew = 2 * time.Second
 	there, err := http.ParseTime(date)
 	if err != nil {
 		return
 	}
 	ahead := max(there.Sub(received), 0)
 	behind := max(sent.Sub(there.Add(time.Second)), 0)
-	if skew := max(ahead, behind); skew > bearable {
-		v.note(wrong, "clock", "synchronize both machines with NTP; delayed messages, retention and timestamps use the node's clock",
+	if skew := max(ahead, behind); skew > maxSkew {
+		v.note(verdictWrong, "clock", "synchronize both machines with NTP; delayed messages, retention and timestamps use the node's clock",
 			"differs from the local clock by at least %v", skew.Round(time.Second))
 		return
 	}
-	v.note(well, "clock", "", "within %v of the local clock", bearable)
+	v.note(verdictOK, "clock", "", "within %v of the local clock", maxSkew)
 }
 
-func (v *visit) lookAtFiles(values map[string]float64) {
+func (v *nodeCheck) checkFiles(values map[string]float64) {
 	limit, known := values["process_max_fds"]
 	if !known {
 		return
 	}
 	const few = 4096
 	connections, _ := strconv.ParseFloat(v.settings["max.connections"], 64)
-	says := fmt.Sprintf("the limit is %.0f file descriptors, %.0f in use", limit, values["process_open_fds"])
+	message := fmt.Sprintf("the limit is %.0f file descriptors, %.0f in use", limit, values["process_open_fds"])
 	if limit < few || limit < connections {
-		v.note(dubious, "file limit", "raise the limit for the node's process (ulimit -n, LimitNOFILE=, --ulimit nofile=)",
-			"%s; max.connections is %.0f", says, connections)
+		v.note(verdictWarning, "file limit", "raise the limit for the node's process (ulimit -n, LimitNOFILE=, --ulimit nofile=)",
+			"%s; max.connections is %.0f", message, connections)
 		return
 	}
-	v.note(well, "file limit", "", "%s", says)
+	v.note(verdictOK, "file limit", "", "%s", message)
 }
 
-func (v *visit) lookAtMemory(values map[string]float64) {
+func (v *nodeCheck) checkMemory(values map[string]float64) {
 	limit, known := values["go_gc_gomemlimit_bytes"]
 	if !known {
 		return
 	}
 	const small = 64 << 20
-	says := "uses " + mebibytes(values["process_resident_memory_bytes"])
+	message := "uses " + mebibytes(values["process_resident_memory_bytes"])
 	if limit < math.MaxInt64 {
-		says += " with a limit of " + mebibytes(limit)
+		message += " with a limit of " + mebibytes(limit)
 	}
 	if limit < small {
-		v.note(dubious, "memory", "give the node more memory", "%s, which is low", says)
+		v.note(verdictWarning, "memory", "give the node more memory", "%s, which is low", message)
 		return
 	}
-	v.note(well, "memory", "", "%s", says)
+	v.note(verdictOK, "memory", "", "%s", message)
 }
 
 func mebibytes(n float64) string {

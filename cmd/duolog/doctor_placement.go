@@ -11,47 +11,47 @@ import (
 )
 
 // checkPlacement checks that shards are fully replicated, spread over the racks and balanced, and reports drains.
-func (d *doctor) lookAtPlacement(ctx context.Context, c *admin.Client) {
+func (d *doctor) checkPlacement(ctx context.Context, c *admin.Client) {
 	r, err := c.Placement(ctx, false)
 	switch {
 	case errors.Is(err, admin.ErrNoPlacement):
 	case err != nil:
-		d.note(dubious, "placement", "", "cannot check placement: %v", err)
+		d.note(verdictWarning, "placement", "", "cannot check placement: %v", err)
 	case len(r.Nodes) > 1:
-		d.judgePlacement(r)
+		d.evaluatePlacement(r)
 	}
 }
 
-func (d *doctor) judgePlacement(r *placement.Report) {
-	before := d.count(dubious)
-	mend := "run duolog node rebalance, or set balancer.enable=true on all nodes"
+func (d *doctor) evaluatePlacement(r *placement.Report) {
+	before := d.count(verdictWarning)
+	remedy := "run duolog node rebalance, or set balancer.enable=true on all nodes"
 	if r.Balancer && r.Paused != "" {
-		mend = "the balancer continues when the cluster is stable: " + r.Paused
+		remedy = "the balancer continues when the cluster is stable: " + r.Paused
 	} else if r.Balancer {
-		mend = "the balancer is correcting it; duolog node rebalance --dry-run shows the moves"
+		remedy = "the balancer is correcting it; duolog node rebalance --dry-run shows the moves"
 	}
 	const unpin = "reassign it, or let the balancer move it: duolog node rebalance --unpin"
 	pinned := 0
 	for _, s := range r.Shards {
-		what, nodes := "shard "+s.Name, nodeList(s.Replicas)
+		check, nodes := "shard "+s.Name, nodeList(s.Replicas)
 		if s.Pinned {
 			pinned++
 		}
 		switch {
 		case s.Moving:
-			d.note(dubious, what, "if this persists, check that these nodes are running and have free space",
+			d.note(verdictWarning, check, "if this persists, check that these nodes are running and have free space",
 				"a replica is being added, replaced or removed; the target nodes are %s", nodes)
 		case s.RackViolation && s.Pinned:
-			d.note(dubious, what, unpin, "rack violation: it is pinned to nodes %s, which share a rack", nodes)
+			d.note(verdictWarning, check, unpin, "rack violation: it is pinned to nodes %s, which share a rack", nodes)
 		case s.RackViolation:
-			d.note(dubious, what, mend, "rack violation: nodes %s share a rack, although another rack is available", nodes)
+			d.note(verdictWarning, check, remedy, "rack violation: nodes %s share a rack, although another rack is available", nodes)
 		}
 	}
 	for _, n := range r.Nodes {
-		if what := fmt.Sprintf("node %d, drain", n.ID); n.Drained && n.CanStop {
-			d.note(well, what, "", "complete; the node can be stopped and removed")
+		if check := fmt.Sprintf("node %d, drain", n.ID); n.Drained && n.CanStop {
+			d.note(verdictOK, check, "", "complete; the node can be stopped and removed")
 		} else if n.Drained {
-			d.note(dubious, what, "do not stop the node yet", "%s", n.Waiting)
+			d.note(verdictWarning, check, "do not stop the node yet", "%s", n.Waiting)
 		}
 	}
 	skew := fmt.Sprintf("nodes differ by up to %s and %s", count(r.ReplicaSkew, "replica"), count(r.LeaderSkew, "preferred leader"))
@@ -60,14 +60,14 @@ func (d *doctor) judgePlacement(r *placement.Report) {
 	})
 	switch {
 	case balancing:
-		d.note(dubious, "placement", mend, "skew: %s", skew)
-	case d.count(dubious) > before:
+		d.note(verdictWarning, "placement", remedy, "skew: %s", skew)
+	case d.count(verdictWarning) > before:
 	case max(r.ReplicaSkew, r.LeaderSkew) <= 1:
-		d.note(well, "placement", "", "%s, balanced and without rack violations", count(len(r.Shards), "shard"))
+		d.note(verdictOK, "placement", "", "%s, balanced and without rack violations", count(len(r.Shards), "shard"))
 	case pinned > 0:
-		d.note(dubious, "placement", "if that is not intended: duolog node rebalance --unpin", "skew: %s, with %s", skew, count(pinned, "pinned shard"))
+		d.note(verdictWarning, "placement", "if that is not intended: duolog node rebalance --unpin", "skew: %s, with %s", skew, count(pinned, "pinned shard"))
 	default:
-		d.note(dubious, "placement", "give all racks the same number of nodes, and all nodes free disk space",
+		d.note(verdictWarning, "placement", "give all racks the same number of nodes, and all nodes free disk space",
 			"skew: %s, and no move can reduce that", skew)
 	}
 }

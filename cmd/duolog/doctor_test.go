@@ -26,20 +26,20 @@ func findings(t *testing.T, wantCode int, args ...string) map[string]finding {
 	}
 	found := map[string]finding{}
 	for _, f := range all {
-		found[f.What] = f
+		found[f.Check] = f
 	}
 	return found
 }
 
 // TestDoctorHealthyNode checks that every listener responds in its protocol and that the node's metrics are read.
-func TestDoctorOfAWellNode(t *testing.T) {
+func TestDoctorHealthyNode(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts, "--log-disk-high-watermark", "100")
-	v := verbs{t, n.addresses["PLAINTEXT"]}
+	v := cliRunner{t, n.addresses["PLAINTEXT"]}
 	found := findings(t, 0, "--bootstrap", v.bootstrap)
-	for _, what := range []string{"bootstrap address", "node 1, listener PLAINTEXT", "node 1, listener ROCKETMQ", "node 1, listener NAMESRV",
+	for _, description := range []string{"bootstrap address", "node 1, listener PLAINTEXT", "node 1, listener ROCKETMQ", "node 1, listener NAMESRV",
 		"node 1, listener HTTP", "node 1, clock", "node 1, disk", "node 1, file limit", "node 1, memory", "metadata quorum", "consumers"} {
-		if f, ok := found[what]; !ok || f.Verdict == wrong || f.Says == "" {
-			t.Errorf("%s: %+v", what, f)
+		if f, ok := found[description]; !ok || f.Verdict == verdictWrong || f.Message == "" {
+			t.Errorf("%s: %+v", description, f)
 		}
 	}
 	if text := v.ok("doctor"); !strings.Contains(text, "✔ node 1, listener PLAINTEXT") || !strings.Contains(text, " 0 failed") {
@@ -48,41 +48,41 @@ func TestDoctorOfAWellNode(t *testing.T) {
 }
 
 // TestDoctorUnreachableListener checks that an unreachable address is reported with the affected clients and the fix.
-func TestDoctorNamesWhoCannotConnect(t *testing.T) {
+func TestDoctorUnreachableListener(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts+",OUTSIDE://127.0.0.1:0",
 		"--listener-security-protocol-map", "OUTSIDE:PLAINTEXT",
 		"--advertised-listeners", "OUTSIDE://no-such-host.invalid:9092,ROCKETMQ://127.0.0.1:1")
 	found := findings(t, 1, "--bootstrap", n.addresses["PLAINTEXT"])
-	if f := found["node 1, listener OUTSIDE"]; f.Verdict != wrong || !strings.Contains(f.Says, "Kafka clients") ||
-		!strings.Contains(f.Says, "does not resolve on this machine") || !strings.Contains(f.Mend, "OUTSIDE://"+n.addresses["OUTSIDE"]) {
+	if f := found["node 1, listener OUTSIDE"]; f.Verdict != verdictWrong || !strings.Contains(f.Message, "Kafka clients") ||
+		!strings.Contains(f.Message, "does not resolve on this machine") || !strings.Contains(f.Remedy, "OUTSIDE://"+n.addresses["OUTSIDE"]) {
 		t.Errorf("%+v", f)
 	}
-	if f := found["node 1, listener NAMESRV"]; f.Verdict != wrong || !strings.Contains(f.Says, "routes include broker") ||
-		!strings.Contains(f.Says, "the connection was refused") {
+	if f := found["node 1, listener NAMESRV"]; f.Verdict != verdictWrong || !strings.Contains(f.Message, "routes include broker") ||
+		!strings.Contains(f.Message, "the connection was refused") {
 		t.Errorf("%+v", f)
 	}
-	if f := found["node 1, listener PLAINTEXT"]; f.Verdict != well {
+	if f := found["node 1, listener PLAINTEXT"]; f.Verdict != verdictOK {
 		t.Errorf("%+v", f)
 	}
 }
 
 // TestDoctorUnreachableNode checks that only the unreachable node is reported, not the nodes that advertise it.
-func TestDoctorBlamesTheNodeThatDoesNotAnswer(t *testing.T) {
+func TestDoctorUnreachableNode(t *testing.T) {
 	listeners := freePorts + ",CONTROLLER://127.0.0.1:0"
 	one := startNode(t, "--data-dir", t.TempDir(), "--listeners", listeners)
 	startNode(t, "--node-id", "2", "--data-dir", t.TempDir(), "--listeners", listeners,
 		"--controller-quorum-voters", "1@"+one.addresses["CONTROLLER"], "--advertised-listeners", "PLAINTEXT://127.0.0.1:1")
 	found := findings(t, 1, "--bootstrap", one.addresses["PLAINTEXT"])
-	if f := found["node 2"]; f.Verdict != wrong || !strings.Contains(f.Says, "the connection was refused") || !strings.Contains(f.Mend, "start the node") {
+	if f := found["node 2"]; f.Verdict != verdictWrong || !strings.Contains(f.Message, "the connection was refused") || !strings.Contains(f.Remedy, "start the node") {
 		t.Errorf("%+v", f)
 	}
-	if f := found["node 1, listener PLAINTEXT"]; f.Verdict != well {
+	if f := found["node 1, listener PLAINTEXT"]; f.Verdict != verdictOK {
 		t.Errorf("%+v", f)
 	}
 }
 
 // TestDoctorCertificateExpiry checks the warning before a certificate expires, and that a new one is reloaded.
-func TestDoctorSeesACertificateEnd(t *testing.T) {
+func TestDoctorCertificateExpiry(t *testing.T) {
 	ca, err := authority.New("nodes")
 	must.OK(t, err)
 	file, roots := filepath.Join(t.TempDir(), "node.pem"), filepath.Join(t.TempDir(), "ca.pem")
@@ -99,7 +99,7 @@ func TestDoctorSeesACertificateEnd(t *testing.T) {
 	for _, step := range []struct {
 		days int
 		want verdict
-	}{{10, dubious}, {100, well}} {
+	}{{10, verdictWarning}, {100, verdictOK}} {
 		last(step.days)
 		if f := findings(t, 0, "--bootstrap", n.addresses["PLAINTEXT"])["node 1, certificate"]; f.Verdict != step.want {
 			t.Errorf("with %d days left: %+v", step.days, f)
@@ -111,15 +111,15 @@ func TestDoctorSeesACertificateEnd(t *testing.T) {
 func TestDoctorWithoutANode(t *testing.T) {
 	dir := t.TempDir()
 	nowhere := []string{"--bootstrap", "127.0.0.1:1", "--data-dir", dir}
-	if f := findings(t, 1, nowhere...); f["bootstrap address"].Verdict != wrong || !strings.Contains(f["data directory"].Says, "contains no node data") {
+	if f := findings(t, 1, nowhere...); f["bootstrap address"].Verdict != verdictWrong || !strings.Contains(f["data directory"].Message, "contains no node data") {
 		t.Errorf("%+v", f)
 	}
 	n := startNode(t, "--data-dir", dir, "--listeners", freePorts)
-	if f := findings(t, 1, nowhere...)["data directory"]; f.Verdict != dubious || !strings.Contains(f.Says, "a node is running on") || !strings.Contains(f.Says, "pid") {
+	if f := findings(t, 1, nowhere...)["data directory"]; f.Verdict != verdictWarning || !strings.Contains(f.Message, "a node is running on") || !strings.Contains(f.Message, "pid") {
 		t.Errorf("%+v", f)
 	}
 	n.stop()
-	if f := findings(t, 1, nowhere...)["data directory"]; f.Verdict != well || !strings.Contains(f.Says, "not in use by a node") {
+	if f := findings(t, 1, nowhere...)["data directory"]; f.Verdict != verdictOK || !strings.Contains(f.Message, "not in use by a node") {
 		t.Errorf("%+v", f)
 	}
 	startNode(t, "--data-dir", dir, "--listeners", freePorts) // doctor must have left the directory usable
@@ -127,7 +127,7 @@ func TestDoctorWithoutANode(t *testing.T) {
 
 // TestDoctorCertificateChain checks the certificate findings, including on a listener for which doctor has no
 // credentials.
-func TestDoctorKnowsWhatClientsSayOfCertificates(t *testing.T) {
+func TestDoctorCertificateChain(t *testing.T) {
 	ca, err := authority.New("shop")
 	must.OK(t, err)
 	other, err := authority.New("stranger")
@@ -140,25 +140,25 @@ func TestDoctorKnowsWhatClientsSayOfCertificates(t *testing.T) {
 	}
 	show(ca, "127.0.0.1", -1)
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts+",SASL_SSL://127.0.0.1:0", "--ssl-keystore-location", file, "--log-disk-high-watermark", "100")
-	look := func(code int, want verdict, says string) {
+	look := func(code int, want verdict, message string) {
 		t.Helper()
-		if f := findings(t, code, "--bootstrap", n.addresses["PLAINTEXT"])["node 1, listener SASL_SSL, certificate"]; f.Verdict != want || !strings.Contains(f.Says, says) {
-			t.Errorf("%+v, want %v with %q", f, want, says)
+		if f := findings(t, code, "--bootstrap", n.addresses["PLAINTEXT"])["node 1, listener SASL_SSL, certificate"]; f.Verdict != want || !strings.Contains(f.Message, message) {
+			t.Errorf("%+v, want %v with %q", f, want, message)
 		}
 	}
-	look(1, wrong, "validity check failed")
+	look(1, verdictWrong, "validity check failed")
 	show(ca, "shop.example", 100)
-	look(0, dubious, "No subject alternative names")
+	look(0, verdictWarning, "No subject alternative names")
 	show(ca, "127.0.0.1", 100)
-	look(0, well, "must trust CN=shop")
+	look(0, verdictOK, "must trust CN=shop")
 
 	pair, err := tls.LoadX509KeyPair(file, file)
 	must.OK(t, err)
-	for trusted, want := range map[*authority.Authority]verdict{ca: well, other: dubious} {
+	for trusted, want := range map[*authority.Authority]verdict{ca: verdictOK, other: verdictWarning} {
 		roots := x509.NewCertPool()
 		roots.AppendCertsFromPEM([]byte(trusted.PEM))
-		if is, says, _ := judgeChain([]*x509.Certificate{pair.Leaf}, "127.0.0.1", roots, time.Now()); is != want {
-			t.Errorf("%v: %s, want %v", is, says, want)
+		if is, message, _ := evaluateChain([]*x509.Certificate{pair.Leaf}, "127.0.0.1", roots, time.Now()); is != want {
+			t.Errorf("%v: %s, want %v", is, message, want)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // listenerURL returns the address of an HTTP listener, with an https scheme if it uses TLS.
-func webOf(l broker.Listener, address string) string {
+func listenerURL(l broker.Listener, address string) string {
 	if l.TLS {
 		return "https://" + address
 	}
@@ -22,7 +22,7 @@ func webOf(l broker.Listener, address string) string {
 
 // securityOf returns the connection settings for a listener. Without TLS flags the certificate is not verified, because
 // only reachability is being checked.
-func (v *visit) securityOf(l broker.Listener) (*admin.Security, error) {
+func (v *nodeCheck) securityOf(l broker.Listener) (*admin.Security, error) {
 	given, err := v.security()
 	if err != nil {
 		return nil, err
@@ -40,9 +40,9 @@ func (v *visit) securityOf(l broker.Listener) (*admin.Security, error) {
 }
 
 // checkChain verifies a listener's certificate chain as a client would.
-func (v *visit) lookAtChain(ctx context.Context, l broker.Listener, address string) {
+func (v *nodeCheck) checkChain(ctx context.Context, l broker.Listener, address string) {
 	given, err := v.security()
-	if err != nil || !v.showsCertificate(l) {
+	if err != nil || !v.hasCertificate(l) {
 		return
 	}
 	var chain []*x509.Certificate
@@ -60,12 +60,12 @@ func (v *visit) lookAtChain(ctx context.Context, l broker.Listener, address stri
 	if given.TLS != nil {
 		roots = given.TLS.RootCAs
 	}
-	is, says, mend := judgeChain(chain, l.AdvertisedHost, roots, time.Now())
-	v.note(is, "listener "+l.Name+", certificate", mend, "%s", says)
+	is, message, remedy := evaluateChain(chain, l.AdvertisedHost, roots, time.Now())
+	v.note(is, "listener "+l.Name+", certificate", remedy, "%s", message)
 }
 
 // hasCertificate reports whether a listener presents a certificate that clients may verify.
-func (v *visit) showsCertificate(l broker.Listener) bool {
+func (v *nodeCheck) hasCertificate(l broker.Listener) bool {
 	switch l.Protocol {
 	case broker.Controller:
 		return false
@@ -77,48 +77,48 @@ func (v *visit) showsCertificate(l broker.Listener) bool {
 
 // evaluateChain returns the first problem that clients would report, quoting their error messages. Nil roots means the
 // system's CAs.
-func judgeChain(chain []*x509.Certificate, host string, roots *x509.CertPool, now time.Time) (is verdict, says, mend string) {
-	between := x509.NewCertPool()
+func evaluateChain(chain []*x509.Certificate, host string, roots *x509.CertPool, now time.Time) (is verdict, message, remedy string) {
+	intermediates := x509.NewCertPool()
 	for _, c := range chain {
-		between.AddCert(c)
+		intermediates.AddCert(c)
 		if now.Before(c.NotBefore) || now.After(c.NotAfter) {
-			return wrong, fmt.Sprintf(`%s is valid from %s to %s; clients report "validity check failed" or "certificate verify failed"`, c.Subject,
+			return verdictWrong, fmt.Sprintf(`%s is valid from %s to %s; clients report "validity check failed" or "certificate verify failed"`, c.Subject,
 				c.NotBefore.UTC().Format(time.DateTime), c.NotAfter.UTC().Format(time.DateTime)), "replace the certificate; the node reloads it without a restart"
 		}
 	}
 	if err := chain[0].VerifyHostname(host); err != nil {
-		return dubious, fmt.Sprintf(`hostname verification fails: %v; Java clients report "No subject alternative names"`, err),
+		return verdictWarning, fmt.Sprintf(`hostname verification fails: %v; Java clients report "No subject alternative names"`, err),
 			"issue a certificate with that host as a subjectAltName, or advertise another host (advertised.listeners)"
 	}
 	const complaint = `"PKIX path building failed" or "certificate verify failed"`
 	issuer := chain[len(chain)-1].Issuer
-	switch _, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: between, CurrentTime: now}); {
+	switch _, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates, CurrentTime: now}); {
 	case err == nil:
-		return well, "trusted and valid for " + host, ""
+		return verdictOK, "trusted and valid for " + host, ""
 	case roots == nil:
-		return well, fmt.Sprintf("valid for %s; clients must trust %s, or they report %s (verify with --tls-ca)", host, issuer, complaint), ""
+		return verdictOK, fmt.Sprintf("valid for %s; clients must trust %s, or they report %s (verify with --tls-ca)", host, issuer, complaint), ""
 	default:
-		return dubious, fmt.Sprintf("clients that use the CAs of --tls-ca report %s: %v", complaint, err),
+		return verdictWarning, fmt.Sprintf("clients that use the CAs of --tls-ca report %s: %v", complaint, err),
 			fmt.Sprintf("give clients the certificate of %s, or add it to the node's certificate file if it is an intermediate CA", issuer)
 	}
 }
 
 // checkCertificate checks the expiry of the node's certificate, if it has one.
-func (v *visit) lookAtCertificate(values map[string]float64) {
+func (v *nodeCheck) checkCertificate(values map[string]float64) {
 	end, known := values["duolog_certificate_end_timestamp_seconds"]
 	if !known {
 		return
 	}
 	const soon = 30 * 24 * time.Hour
 	ends := time.Unix(int64(end), 0)
-	says := "the node's certificate is valid until " + ends.UTC().Format(time.DateOnly)
-	const mend = "replace the file named by ssl.keystore.location or tls.server.certPath; the node reloads it without a restart"
+	message := "the node's certificate is valid until " + ends.UTC().Format(time.DateOnly)
+	const remedy = "replace the file named by ssl.keystore.location or tls.server.certPath; the node reloads it without a restart"
 	switch left := time.Until(ends); {
 	case left <= 0:
-		v.note(wrong, "certificate", mend, "%s; other nodes and verifying clients reject it", says)
+		v.note(verdictWrong, "certificate", remedy, "%s; other nodes and verifying clients reject it", message)
 	case left < soon:
-		v.note(dubious, "certificate", mend, "%s", says)
+		v.note(verdictWarning, "certificate", remedy, "%s", message)
 	default:
-		v.note(well, "certificate", "", "%s", says)
+		v.note(verdictOK, "certificate", "", "%s", message)
 	}
 }

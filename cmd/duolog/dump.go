@@ -35,11 +35,11 @@ type printer struct {
 func newPrinter(w writer, output string) *printer { return &printer{w: w, json: output == "json"} }
 
 // line writes one line. Leading spaces in kind appear only in text output.
-func (p *printer) line(what string, fields ...field) {
+func (p *printer) line(kind string, fields ...field) {
 	var b bytes.Buffer
 	if p.json {
 		b.WriteString(`{"what":`)
-		p.value(&b, strings.TrimSpace(what))
+		p.value(&b, strings.TrimSpace(kind))
 		for _, f := range fields {
 			b.WriteByte(',')
 			p.value(&b, f.name)
@@ -48,7 +48,7 @@ func (p *printer) line(what string, fields ...field) {
 		}
 		b.WriteByte('}')
 	} else {
-		b.WriteString(what)
+		b.WriteString(kind)
 		for _, f := range fields {
 			fmt.Fprintf(&b, " %s=%s", f.name, text.Escape(fmt.Sprint(f.value)))
 		}
@@ -79,7 +79,7 @@ type dumper struct {
 }
 
 // errStopDump stops an inspection early.
-var errEnough = errors.New("dump stopped")
+var errStopDump = errors.New("dump stopped")
 
 // log prints one log, or its newest checkpoint.
 func (d *dumper) log(name string) error {
@@ -104,20 +104,20 @@ func (d *dumper) log(name string) error {
 		Segment:     d.segment,
 		Frame:       func(f raftlog.InspectedFrame) error { return d.frame(name, f) },
 		End: func(file string, stop raftlog.FrameStop) {
-			d.out.line("  end", field{"offset", stop.Offset}, field{"why", stop.Why}, field{"torn", stop.Torn}, field{"damaged", stop.Damaged})
+			d.out.line("  end", field{"offset", stop.Offset}, field{"why", stop.Reason}, field{"torn", stop.Torn}, field{"damaged", stop.Corrupt})
 		},
 	})
 	if err == nil && name != metadataLog {
-		err = rocketcore.InspectCompacted(d.fs, dir, d.records, func(what rocketcore.Description) error {
+		err = rocketcore.InspectCompacted(d.fs, dir, d.records, func(description rocketcore.Description) error {
 			depth := 1
-			if what.Name == "compacted" {
+			if description.Name == "compacted" {
 				depth = 0
 			}
-			d.described(depth, what)
+			d.described(depth, description)
 			return d.out.err
 		})
 	}
-	if errors.Is(err, errEnough) {
+	if errors.Is(err, errStopDump) {
 		err = nil
 	}
 	return errors.Join(err, d.out.err)
@@ -135,7 +135,7 @@ func (d *dumper) segment(file string, h raftlog.SegmentHeader) {
 // packed prints an entry stored in a pack.
 func (d *dumper) packed(name string, e *raftlog.Entry) error {
 	if d.out.err != nil {
-		return errEnough
+		return errStopDump
 	}
 	if uint64(e.Index) < d.from || uint64(e.Index) > d.to {
 		return nil
@@ -149,7 +149,7 @@ func (d *dumper) packed(name string, e *raftlog.Entry) error {
 
 func (d *dumper) frame(name string, f raftlog.InspectedFrame) error {
 	if d.out.err != nil {
-		return errEnough
+		return errStopDump
 	}
 	isEntry := len(f.Commands) > 0 || f.Change != "" || f.Hard == nil && f.BootID == "" && f.Wall == 0
 	if isEntry && (f.Index < d.from || f.Index > d.to) {
@@ -233,13 +233,13 @@ func (d *dumper) shardCommand(c *raftlog.Applied) {
 }
 
 // described prints a decoded engine structure, with its parts indented below it.
-func (d *dumper) described(depth int, what rocketcore.Description) {
+func (d *dumper) described(depth int, description rocketcore.Description) {
 	var fields []field
-	for _, f := range what.Fields {
+	for _, f := range description.Fields {
 		fields = append(fields, field{f.Name, f.Value})
 	}
-	d.out.line(strings.Repeat("  ", depth)+what.Name, fields...)
-	for _, part := range what.Parts {
+	d.out.line(strings.Repeat("  ", depth)+description.Name, fields...)
+	for _, part := range description.Parts {
 		d.described(depth+1, part)
 	}
 }
@@ -247,8 +247,8 @@ func (d *dumper) described(depth int, what rocketcore.Description) {
 // indexOf prints the index files of a shard.
 func (d *dumper) indexOf(name, dir string) error {
 	d.out.line("index of " + name)
-	return rocketcore.InspectIndex(d.fs, dir, func(what rocketcore.Description) error {
-		d.described(1, what)
+	return rocketcore.InspectIndex(d.fs, dir, func(description rocketcore.Description) error {
+		d.described(1, description)
 		return d.out.err
 	})
 }

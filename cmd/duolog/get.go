@@ -18,24 +18,24 @@ import (
 )
 
 // readFlags holds the connection settings of commands that read messages.
-type reading struct{ dial }
+type readFlags struct{ dial }
 
-func (d *reading) flags(cmd *cobra.Command) {
+func (d *readFlags) flags(cmd *cobra.Command) {
 	d.addSecurity(cmd.Flags())
 	cmd.Flags().StringVarP(&d.bootstrap, "bootstrap", "b", "127.0.0.1:9876", "Kafka or RocketMQ address of any node, or a list: a:9092,b:9092")
 	cmd.Flags().StringVarP(&d.output, "output", "o", "text", "text or json")
 }
 
 // open connects with a timeout that does not apply to the command itself.
-func (d *reading) open(cmd *cobra.Command) (*client.Client, error) {
+func (d *readFlags) open(cmd *cobra.Command) (*client.Client, error) {
 	ctx, cancel := context.WithTimeout(cmd.Context(), clientTimeout)
 	defer cancel()
 	return d.connectRocketMQ(ctx)
 }
 
 // getFlags selects the messages for duolog get.
-type getting struct {
-	reading
+type getFlags struct {
+	readFlags
 	key, id string
 	offset  int64
 	queue   int32
@@ -47,7 +47,7 @@ type getting struct {
 }
 
 func newGet() *cobra.Command {
-	g := &getting{}
+	g := &getFlags{}
 	cmd := &cobra.Command{
 		Use:     "get [TOPIC]",
 		Short:   "Show messages by key, id, offset or time",
@@ -89,7 +89,7 @@ func newGet() *cobra.Command {
 }
 
 // check validates the command line.
-func (g *getting) check(cmd *cobra.Command, topic string) error {
+func (g *getFlags) check(cmd *cobra.Command, topic string) error {
 	given := 0
 	for _, name := range []string{"key", "id", "offset", "time"} {
 		if cmd.Flags().Changed(name) {
@@ -114,7 +114,7 @@ func (g *getting) check(cmd *cobra.Command, topic string) error {
 		to         *time.Time
 	}{{"begin", g.begin, &g.beginAt}, {"end", g.end, &g.upTo}, {"time", g.time, &g.timeAt}} {
 		var err error
-		if *m.to, err = moment(m.flag, m.text, time.Now()); err != nil {
+		if *m.to, err = parseTimeFlag(m.flag, m.text, time.Now()); err != nil {
 			return err
 		}
 	}
@@ -122,7 +122,7 @@ func (g *getting) check(cmd *cobra.Command, topic string) error {
 }
 
 // parseTimeFlag parses an RFC 3339 time or a duration before now.
-func moment(flag, text string, now time.Time) (time.Time, error) {
+func parseTimeFlag(flag, text string, now time.Time) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
 	}
@@ -136,7 +136,7 @@ func moment(flag, text string, now time.Time) (time.Time, error) {
 	return t, nil
 }
 
-func (g *getting) find(ctx context.Context, c *client.Client, topic string) ([]client.Message, error) {
+func (g *getFlags) find(ctx context.Context, c *client.Client, topic string) ([]client.Message, error) {
 	q := client.Query{Key: g.key + g.id, Max: g.limit, Begin: g.beginAt, End: g.upTo}
 	switch {
 	case g.key != "":
@@ -160,7 +160,7 @@ const brokerUsage = "interpret --queue as the RocketMQ queue id on this broker"
 func writeMessages(w writer, found []client.Message) error {
 	for i := range found {
 		m := &found[i]
-		if _, err := fmt.Fprintf(w, "%s %s   born %s   stored %s%s\n", m.Topic, m.Place(), timestamp(m.Born), timestamp(m.Stored), marks(m)); err != nil {
+		if _, err := fmt.Fprintf(w, "%s %s   born %s   stored %s%s\n", m.Topic, m.Location(), timestamp(m.Born), timestamp(m.Stored), keysAndTag(m)); err != nil {
 			return err
 		}
 		fmt.Fprintf(w, "  id %s\n", m.OffsetID)
@@ -179,7 +179,7 @@ func writeMessages(w writer, found []client.Message) error {
 
 func timestamp(t time.Time) string { return t.Format("2006-01-02T15:04:05.000Z") }
 
-func marks(m *client.Message) string {
+func keysAndTag(m *client.Message) string {
 	var b strings.Builder
 	for _, mark := range [][2]string{{"keys", m.Keys}, {"tag", m.Tag}} {
 		if mark[1] != "" {

@@ -18,9 +18,9 @@ import (
 )
 
 // mixedTopicNode starts a node with a topic that has records from both protocols.
-func bothWorlds(t *testing.T) (v verbs, sent []sentMessage, write func(value string)) {
+func mixedTopicNode(t *testing.T) (v cliRunner, sent []sentMessage, write func(value string)) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
-	verbs{t, n.addresses["PLAINTEXT"]}.ok("topic", "create", "orders", "--partitions", "2")
+	cliRunner{t, n.addresses["PLAINTEXT"]}.ok("topic", "create", "orders", "--partitions", "2")
 	k, err := kgo.NewClient(kgo.SeedBrokers(n.addresses["PLAINTEXT"]), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	must.OK(t, err)
 	t.Cleanup(k.Close)
@@ -36,7 +36,7 @@ func bothWorlds(t *testing.T) (v verbs, sent []sentMessage, write func(value str
 		sent = append(sent, sendRocketMQ(t, n.addresses["ROCKETMQ"], fmt.Sprint("from RocketMQ ", i),
 			fmt.Sprintf("TAGS\x01%s\x02KEYS\x01order-42 pay-%d\x02UNIQ_KEY\x017F0000010A2B18B4AAC2%02X\x02", tag, i, i)))
 	}
-	return verbs{t, n.addresses["NAMESRV"]}, sent, write
+	return cliRunner{t, n.addresses["NAMESRV"]}, sent, write
 }
 
 // sentMessage holds the two ids of a message.
@@ -48,17 +48,17 @@ func sendRocketMQ(t *testing.T, address, body, properties string) sentMessage {
 		Field("e", "0").Field("f", "0").Field("g", "1700000000000").Field("h", "0").Field("i", properties).Field("j", "0").
 		Field("k", "false").Field("l", "0").Field("m", "false")
 	r.Body = []byte(body)
-	answer := askRocketMQ(t, address, r)
-	if answer.Code != 0 {
-		t.Fatalf("%+v", answer)
+	response := callRocketMQ(t, address, r)
+	if response.Code != 0 {
+		t.Fatalf("%+v", response)
 	}
-	id, _ := answer.Fields.Get("msgId")
+	id, _ := response.Fields.Get("msgId")
 	unique, _, _ := strings.Cut(properties[strings.Index(properties, "UNIQ_KEY\x01")+9:], "\x02")
 	return sentMessage{unique, id}
 }
 
 func TestGet(t *testing.T) {
-	v, sent, _ := bothWorlds(t)
+	v, sent, _ := mixedTopicNode(t)
 	var found []struct {
 		Topic, Keys, Tag, Body, UniqueID, OffsetMsgID string
 		Queue, Offset                                 int64
@@ -122,9 +122,9 @@ func TestGet(t *testing.T) {
 	v.fails(2, "invalid --output", "get", "orders", "--key", "a", "-o", "xml")
 }
 
-func TestGetAsksSomethingElse(t *testing.T) {
+func TestGetFromNonBroker(t *testing.T) {
 	other := loopback.Serve(t, func(c net.Conn) { _, _ = c.Write([]byte("220 mail.example ESMTP\r\n")) })
-	verbs{t, other}.fails(1, "does not speak the RocketMQ remoting protocol", "get", "orders", "--key", "a")
+	cliRunner{t, other}.fails(1, "does not speak the RocketMQ remoting protocol", "get", "orders", "--key", "a")
 }
 
 // follower is a writer that sends each line to a channel.
@@ -149,7 +149,7 @@ func (f *follower) Write(p []byte) (int, error) {
 }
 
 func TestTail(t *testing.T) {
-	v, _, write := bothWorlds(t)
+	v, _, write := mixedTopicNode(t)
 	got := v.ok("tail", "orders", "--follow=false")
 	for _, want := range []string{"1@0", "   keys order-42   tag paid   from Kafka\n", "   keys order-42 pay-1   tag open   from RocketMQ 1\n"} {
 		if !strings.Contains(got, want) || strings.Count(got, "\n") != 3 {

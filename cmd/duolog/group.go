@@ -28,9 +28,9 @@ Groups are shared by both protocols: Kafka and RocketMQ consumers with the same 
 	}
 	d := newDial(cmd)
 	cmd.AddCommand(d.groups())
-	for _, verb := range []*cobra.Command{d.describeGroup(), d.groupMembers(), d.resetGroup(), d.groupConfig(), d.alterGroup(),
+	for _, sub := range []*cobra.Command{d.describeGroup(), d.groupMembers(), d.resetGroup(), d.groupConfig(), d.alterGroup(),
 		d.pauseGroup(), d.resumeGroup(), d.deleteGroup()} {
-		cmd.AddCommand(d.completing(verb, groupNames))
+		cmd.AddCommand(d.withCompletion(sub, groupNames))
 	}
 	return cmd
 }
@@ -139,7 +139,7 @@ known only for orderly consumption.`,
 					g.State += ", paused"
 				}
 				return d.print(cmd.OutOrStdout(), shown, func(w writer) error {
-					return cmp.Or(writeGroup(w, &g), writeLent(w, shown.Lent, time.Now()))
+					return cmp.Or(writeGroup(w, &g), writeInFlight(w, shown.InFlight, time.Now()))
 				})
 			})
 		},
@@ -213,7 +213,7 @@ func writeMembers(w writer, members []admin.Member) error {
 		if m.Target != nil { // the assignment is being reconciled
 			has += " → " + partitions(m.Target)
 		}
-		table.row(m.ID, m.Client, strings.TrimPrefix(m.Host, "/"), whole(has))
+		table.row(m.ID, m.Client, strings.TrimPrefix(m.Host, "/"), untruncated(has))
 	}
 	return table.flush()
 }
@@ -265,7 +265,7 @@ func (d *dial) deleteGroup() *cobra.Command {
 				if err := c.DeleteGroup(ctx, args[0]); err != nil {
 					return explainGroup(ctx, c, args[0], err)
 				}
-				return d.say(cmd.OutOrStdout(), map[string]string{"deleted": args[0]}, "deleted %s", text.Name(args[0]))
+				return d.printf(cmd.OutOrStdout(), map[string]string{"deleted": args[0]}, "deleted %s", text.Name(args[0]))
 			})
 		},
 	}

@@ -14,22 +14,22 @@ import (
 // cannot be paused.
 func TestGroupIsPaused(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts, "--group-initial-rebalance-delay-ms", "0")
-	v := verbs{t, n.addresses["PLAINTEXT"]}
+	v := cliRunner{t, n.addresses["PLAINTEXT"]}
 	v.ok("topic", "create", "orders", "--partitions", "2")
 	v.ok("group", "reset", "billing", "--to-latest", "--topic", "orders")
 	c, err := rocketclient.Dial(t.Context(), n.addresses["ROCKETMQ"])
 	must.OK(t, err)
 	defer func() { _ = c.Close() }() // all responses have been read
-	pull := func() *rocketclient.Refused {
+	pull := func() *rocketclient.ResponseError {
 		t.Helper()
-		_, err := c.Ask(t.Context(), remoting.NewRequest(remoting.PullMessage).Field("consumerGroup", "billing").Field("topic", "orders").
+		_, err := c.Call(t.Context(), remoting.NewRequest(remoting.PullMessage).Field("consumerGroup", "billing").Field("topic", "orders").
 			Field("queueId", "0").Field("queueOffset", "0").Field("maxMsgNums", "1").Field("sysFlag", "4").Field("commitOffset", "0").
 			Field("suspendTimeoutMillis", "0").Field("subscription", "*").Field("subVersion", "0"))
-		refused := new(rocketclient.Refused)
-		if !errors.As(err, &refused) {
+		rejection := new(rocketclient.ResponseError)
+		if !errors.As(err, &rejection) {
 			t.Fatalf("a pull from an empty queue gives %v", err)
 		}
-		return refused
+		return rejection
 	}
 	if got := v.ok("group", "pause", "billing"); got != "paused billing\n" {
 		t.Errorf("pause says %q", got)
@@ -59,20 +59,20 @@ func TestGroupIsPaused(t *testing.T) {
 }
 
 // TestCommandsAcceptEitherAddress runs commands of one protocol against the address of the other.
-func TestVerbsTakeEitherAddress(t *testing.T) {
+func TestCommandsAcceptEitherAddress(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
 	for _, name := range []string{"PLAINTEXT", "ROCKETMQ", "NAMESRV"} {
-		v := verbs{t, n.addresses[name]}
+		v := cliRunner{t, n.addresses[name]}
 		v.ok("topic", "create", "by-"+name, "--partitions", "1")
 		v.ok("produce", "by-"+name, "hello")
 		for _, verb := range [][]string{{"delay", "list"}, {"txn", "list"}, {"dlq", "list"}, {"node", "list"}} {
 			v.ok(verb...)
 		}
 	}
-	v := verbs{t, n.addresses["HTTP"]}
+	v := cliRunner{t, n.addresses["HTTP"]}
 	v.fails(1, "the peer is an HTTP server; --bootstrap must be a node's Kafka or RocketMQ address", "topic", "list")
 
 	lone := startNode(t, "--data-dir", t.TempDir(), "--listeners", "ROCKETMQ://127.0.0.1:0")
-	v = verbs{t, lone.addresses["ROCKETMQ"]}
+	v = cliRunner{t, lone.addresses["ROCKETMQ"]}
 	v.fails(1, "advertises no Kafka address", "topic", "list")
 }

@@ -20,8 +20,8 @@ type reset struct {
 	time              string
 	stored            bool // time is the store time, not the record timestamp
 
-	topics   []string
-	onlyShow bool
+	topics []string
+	dryRun bool
 }
 
 func (d *dial) resetGroup() *cobra.Command {
@@ -47,7 +47,7 @@ A topic can be limited to some partitions: orders:0,1. Out-of-range offsets are 
 				if err != nil {
 					return err
 				}
-				return d.print(cmd.OutOrStdout(), moves, func(w writer) error { return writeMoves(w, moves, to.onlyShow) })
+				return d.print(cmd.OutOrStdout(), moves, func(w writer) error { return writeMoves(w, moves, to.dryRun) })
 			})
 		},
 	}
@@ -59,20 +59,20 @@ A topic can be limited to some partitions: orders:0,1. Out-of-range offsets are 
 	flags.BoolVar(&to.stored, "stored", false, "with --to-time: use the store time, as RocketMQ does, instead of the producer's timestamp")
 	flags.Int64Var(&to.shift, "shift", 0, "shift by this many records; negative values move back")
 	flags.StringArrayVar(&to.topics, "topic", nil, "TOPIC or TOPIC:PARTITION,…; can be repeated")
-	flags.BoolVar(&to.onlyShow, "dry-run", false, "show the new offsets without committing them")
+	flags.BoolVar(&to.dryRun, "dry-run", false, "show the new offsets without committing them")
 	return cmd
 }
 
 func (r *reset) parse() (to admin.Reset, err error) {
-	to = admin.Reset{Offset: &r.offset, Shift: &r.shift, Stored: r.stored, DryRun: r.onlyShow}
-	ways := 0
-	for way, chosen := range map[string]bool{"earliest": r.earliest, "latest": r.latest, "offset": r.byOffset, "time": r.time != "", "shift": r.byShift} {
+	to = admin.Reset{Offset: &r.offset, Shift: &r.shift, Stored: r.stored, DryRun: r.dryRun}
+	strategies := 0
+	for strategy, chosen := range map[string]bool{"earliest": r.earliest, "latest": r.latest, "offset": r.byOffset, "time": r.time != "", "shift": r.byShift} {
 		if chosen {
-			to.To = way
-			ways++
+			to.To = strategy
+			strategies++
 		}
 	}
-	if ways != 1 {
+	if strategies != 1 {
 		return to, fmt.Errorf("%w: specify exactly one of --to-earliest, --to-latest, --to-offset, --to-time, --shift", errUsage)
 	}
 	if r.byOffset && r.offset < 0 {
@@ -124,7 +124,7 @@ func wantedPartitions(texts []string) (map[string][]int32, error) {
 	return wanted, nil
 }
 
-func writeMoves(w writer, moves []admin.Move, onlyShown bool) error {
+func writeMoves(w writer, moves []admin.Move, dryRun bool) error {
 	table := newTable(w, "TOPIC", "PARTITION", "FROM", "TO")
 	for _, m := range moves {
 		from := fmt.Sprint(m.From)
@@ -133,7 +133,7 @@ func writeMoves(w writer, moves []admin.Move, onlyShown bool) error {
 		}
 		table.row(m.Topic, m.Partition, from, m.To)
 	}
-	if err := table.flush(); err != nil || !onlyShown {
+	if err := table.flush(); err != nil || !dryRun {
 		return err
 	}
 	_, err := fmt.Fprintln(w, "nothing was changed (--dry-run)")

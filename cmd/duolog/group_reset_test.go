@@ -7,9 +7,9 @@ import (
 )
 
 // TestResetByStoreTime resets groups to before the store time of a message whose producer's clock was years behind.
-func TestResetToATimeOfStoring(t *testing.T) {
+func TestResetByStoreTime(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts, "--shards-per-node", "2")
-	v := verbs{t, n.addresses["PLAINTEXT"]}
+	v := cliRunner{t, n.addresses["PLAINTEXT"]}
 	v.ok("topic", "create", "orders", "--partitions", "4")
 	v.ok("group", "reset", "billing", "--to-latest", "--topic", "orders")
 	sendRocketMQ(t, n.addresses["ROCKETMQ"], "late", "UNIQ_KEY\x017F01\x02")

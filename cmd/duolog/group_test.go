@@ -15,13 +15,13 @@ import (
 )
 
 // cliRunner runs client commands against one node.
-type verbs struct {
+type cliRunner struct {
 	t         *testing.T
 	bootstrap string
 }
 
 // ok runs a command that must succeed and returns its output.
-func (v verbs) ok(args ...string) string {
+func (v cliRunner) ok(args ...string) string {
 	v.t.Helper()
 	code, stdout, stderr := command(v.t, append(args, "--bootstrap", v.bootstrap)...)
 	if code != 0 {
@@ -31,7 +31,7 @@ func (v verbs) ok(args ...string) string {
 }
 
 // fails runs a command that must exit with code and an error message that contains words.
-func (v verbs) fails(code int, words string, args ...string) {
+func (v cliRunner) fails(code int, words string, args ...string) {
 	v.t.Helper()
 	got, stdout, stderr := command(v.t, append(args, "--bootstrap", v.bootstrap)...)
 	if got != code || !strings.Contains(stderr, words) || stdout != "" {
@@ -51,7 +51,7 @@ func fields(text, begin string) string {
 
 func TestTopicIsAltered(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts, "--log-retention-ms", "5000")
-	v := verbs{t, n.addresses["PLAINTEXT"]}
+	v := cliRunner{t, n.addresses["PLAINTEXT"]}
 	v.ok("topic", "create", "orders", "--partitions", "2", "--config", "retention.bytes=1000000")
 	if got := v.ok("topic", "alter", "orders", "--partitions", "3", "--config", "max.message.bytes=2000", "--delete-config", "retention.bytes"); got !=
 		"altered orders: 3 partitions, 2 configs changed\n" {
@@ -97,7 +97,7 @@ func TestTopicIsAltered(t *testing.T) {
 
 func TestGroupIsReset(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts, "--group-initial-rebalance-delay-ms", "0")
-	v := verbs{t, n.addresses["PLAINTEXT"]}
+	v := cliRunner{t, n.addresses["PLAINTEXT"]}
 	if got := v.ok("group", "list", "-o", "json"); got != "[]\n" {
 		t.Errorf("no groups are %q", got)
 	}

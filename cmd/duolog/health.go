@@ -43,13 +43,13 @@ func newHealth() *cobra.Command {
 			if !strings.Contains(address, "://") {
 				address = reachable(ctx, address)
 			}
-			answer, err := ready(ctx, address, clients)
+			status, err := ready(ctx, address, clients)
 			if err != nil && d.output == "json" && !errors.Is(err, errUsage) {
-				answer = err.Error()
+				status = err.Error()
 			} else if err != nil {
 				return err
 			}
-			printing := d.say(cmd.OutOrStdout(), health{err == nil, answer}, "%s", text.Escape(answer))
+			printing := d.printf(cmd.OutOrStdout(), health{err == nil, status}, "%s", text.Escape(status))
 			return errors.Join(err, printing)
 		},
 	}
@@ -84,8 +84,8 @@ func httpAddress(dataDir string, environ []string) string {
 
 // health is the JSON output of duolog health.
 type health struct {
-	Ready bool   `json:"ready"`
-	Says  string `json:"says"`
+	Ready   bool   `json:"ready"`
+	Message string `json:"says"`
 }
 
 // ready returns the /readyz text of a ready node. Otherwise the error contains the node's reason.

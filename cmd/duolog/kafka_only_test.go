@@ -12,7 +12,7 @@ import (
 
 // TestKafkaOnlyListeners starts a node with only a Kafka listener. Health checks must work although the default HTTP
 // port is taken, every command must work at the Kafka address, and the startup output must list the disabled protocols.
-func TestListenersOfAKafkaBroker(t *testing.T) {
+func TestKafkaOnlyListeners(t *testing.T) {
 	other, err := net.Listen("tcp", "127.0.0.1:0")
 	must.OK(t, err)
 	defer func() { _ = other.Close() }()
@@ -48,7 +48,7 @@ func TestListenersOfAKafkaBroker(t *testing.T) {
 
 // TestFallbackConfigFile checks that an image's configuration file is read if it exists, and that all other sources
 // override it.
-func TestSettingsFileOfAnImage(t *testing.T) {
+func TestFallbackConfigFile(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "server.properties")
 	t.Setenv("DUOLOG_FALLBACK_CONFIG", name)
 	t.Setenv("DUOLOG_FALLBACK_DATA_DIR", "/data")

@@ -138,14 +138,14 @@ func (r *repair) plan(staged *vfs.Staged, name string) (plan rocketcore.SalvageR
 }
 
 func repairAdvice(err error) string {
-	why := strings.ReplaceAll(err.Error(), "\n", "; ")
+	reason := strings.ReplaceAll(err.Error(), "\n", "; ")
 	if errors.Is(err, raftlog.ErrReplicated) {
-		return why + ". Start the node: it repairs itself from a peer. Use --force only if no peer has an intact copy"
+		return reason + ". Start the node: it repairs itself from a peer. Use --force only if no peer has an intact copy"
 	}
 	if errors.Is(err, raftlog.ErrUnknownEffect) {
-		return why + ". Restore a backup (duolog restore), or discard the log from the corrupt entry onward with --truncate"
+		return reason + ". Restore a backup (duolog restore), or discard the log from the corrupt entry onward with --truncate"
 	}
-	return why + ". Restore a backup (duolog restore)"
+	return reason + ". Restore a backup (duolog restore)"
 }
 
 func (p *repairReport) add(dataDir, name string, staged *vfs.Staged, plan *rocketcore.SalvageReport,
@@ -216,7 +216,7 @@ func (r *repair) keep(file, as string) error {
 	if disk, ok := r.fs.(vfs.Disk); ok && disk.Link(file, as) == nil {
 		return nil
 	}
-	data, err := vfs.ReadDamaged(r.fs, file)
+	data, err := vfs.ReadLenient(r.fs, file)
 	if errors.Is(err, vfs.ErrNotExist) {
 		return nil // the repair creates it
 	}

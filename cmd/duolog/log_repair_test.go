@@ -65,9 +65,9 @@ func TestLogRepair(t *testing.T) {
 			t.Errorf("the original of %s is not kept: %v", name, err)
 		}
 	}
-	for verb, says := range map[string]string{"repair": "nothing to repair", "verify": "no problems found"} {
+	for verb, message := range map[string]string{"repair": "nothing to repair", "verify": "no problems found"} {
 		if code, stdout, stderr := command(t, "log", verb, "--data-dir", dir); code != 0 ||
-			!strings.Contains(stdout, says) {
+			!strings.Contains(stdout, message) {
 			t.Errorf("%s afterwards: code %d, %s%s", verb, code, stdout, stderr)
 		}
 	}

@@ -85,7 +85,7 @@ func TestInspectors(t *testing.T) {
 
 // TestCorruptionIsReported checks that a flipped byte is reported with its file, and that a node does not silently
 // start on it.
-func TestDamageIsNamed(t *testing.T) {
+func TestCorruptionIsReported(t *testing.T) {
 	dir := written(t)
 	files, err := filepath.Glob(filepath.Join(dir, "shards/0/*/log/*.log"))
 	if err != nil || len(files) == 0 {

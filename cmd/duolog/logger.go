@@ -18,7 +18,7 @@ func newLogger(w writer, o *broker.Options) (log *slog.Logger, relog func(level,
 	}
 	relog(o.LogLevel, o.LogFormat)
 	h := &slog.HandlerOptions{Level: level, ReplaceAttr: shortened}
-	return slog.New(eitherForm{json, slog.NewJSONHandler(controlsEscaped{w}, h), slog.NewTextHandler(w, h)}), relog
+	return slog.New(switchableHandler{json, slog.NewJSONHandler(controlEscaper{w}, h), slog.NewTextHandler(w, h)}), relog
 }
 
 // maxLogged limits a logged value, in bytes. A client id can be 32 KiB long and appears in errors.
@@ -29,17 +29,17 @@ func shortened(_ []string, a slog.Attr) slog.Attr {
 	case string:
 		a.Value = slog.StringValue(text.Short(value, maxLogged))
 	case error:
-		if says := value.Error(); len(says) > maxLogged {
-			a.Value = slog.StringValue(text.Short(says, maxLogged))
+		if message := value.Error(); len(message) > maxLogged {
+			a.Value = slog.StringValue(text.Short(message, maxLogged))
 		}
 	}
 	return a
 }
 
 // controlEscaper escapes terminal control characters in JSON log lines.
-type controlsEscaped struct{ to writer }
+type controlEscaper struct{ to writer }
 
-func (e controlsEscaped) Write(line []byte) (int, error) {
+func (e controlEscaper) Write(line []byte) (int, error) {
 	if _, err := e.to.Write(escapeControls(line)); err != nil {
 		return 0, err
 	}
@@ -47,26 +47,30 @@ func (e controlsEscaped) Write(line []byte) (int, error) {
 }
 
 // switchableHandler writes each record as JSON or text, according to the current log.format.
-type eitherForm struct {
+type switchableHandler struct {
 	json         *atomic.Bool
 	asJSON, text slog.Handler
 }
 
-func (e eitherForm) now() slog.Handler {
+func (e switchableHandler) current() slog.Handler {
 	if e.json.Load() {
 		return e.asJSON
 	}
 	return e.text
 }
 
-func (e eitherForm) Enabled(ctx context.Context, l slog.Level) bool { return e.now().Enabled(ctx, l) }
-
-func (e eitherForm) Handle(ctx context.Context, r slog.Record) error { return e.now().Handle(ctx, r) }
-
-func (e eitherForm) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return eitherForm{e.json, e.asJSON.WithAttrs(attrs), e.text.WithAttrs(attrs)}
+func (e switchableHandler) Enabled(ctx context.Context, l slog.Level) bool {
+	return e.current().Enabled(ctx, l)
 }
 
-func (e eitherForm) WithGroup(name string) slog.Handler {
-	return eitherForm{e.json, e.asJSON.WithGroup(name), e.text.WithGroup(name)}
+func (e switchableHandler) Handle(ctx context.Context, r slog.Record) error {
+	return e.current().Handle(ctx, r)
+}
+
+func (e switchableHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return switchableHandler{e.json, e.asJSON.WithAttrs(attrs), e.text.WithAttrs(attrs)}
+}
+
+func (e switchableHandler) WithGroup(name string) slog.Handler {
+	return switchableHandler{e.json, e.asJSON.WithGroup(name), e.text.WithGroup(name)}
 }

@@ -98,9 +98,9 @@ func newRoot() *cobra.Command {
 	root.PersistentPreRunE = checkOutput
 	root.Version = version
 	root.SetVersionTemplate("duolog {{.Version}}\n")
-	root.SetGlobalNormalizationFunc(otherFlag)
-	takeOtherVerbs(root)
-	nameMistakes(root)
+	root.SetGlobalNormalizationFunc(normalizeFlag)
+	addAliases(root)
+	addSuggestions(root)
 	return root
 }
 
@@ -119,7 +119,7 @@ func newVersion() *cobra.Command {
 		Short: "Print the version",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return d.say(cmd.OutOrStdout(), map[string]string{"version": version}, "duolog %s", version)
+			return d.printf(cmd.OutOrStdout(), map[string]string{"version": version}, "duolog %s", version)
 		},
 	}
 	cmd.Flags().StringVarP(&d.output, "output", "o", "text", "text or json")

@@ -12,14 +12,14 @@ import (
 )
 
 // TestDocumentedCommands checks that the binary accepts every command line in the docs, with its flags and settings.
-func TestCommandsOfTheManual(t *testing.T) {
+func TestDocumentedCommands(t *testing.T) {
 	pages, err := manual.Read(os.DirFS("../.."))
 	must.OK(t, err)
 	count := 0
 	for _, page := range pages {
 		for _, command := range page.Commands("duolog") {
 			count++
-			if err := takes(command.Args, command.InText); err != nil {
+			if err := validateCommand(command.Args, command.InText); err != nil {
 				t.Errorf("%s:%d: duolog %s: %v", page.Path, command.Line, strings.Join(command.Args, " "), err)
 			}
 		}
@@ -30,7 +30,7 @@ func TestCommandsOfTheManual(t *testing.T) {
 }
 
 // TestInvalidCommandsAreDetected checks that the validation used by TestDocumentedCommands can fail.
-func TestCommandsThatAreNone(t *testing.T) {
+func TestInvalidCommandsAreDetected(t *testing.T) {
 	for line, want := range map[string]string{
 		"topic create orders --partitions 4":   "",
 		"topic lst":                            "did you mean duolog topic list?",
@@ -40,7 +40,7 @@ func TestCommandsThatAreNone(t *testing.T) {
 		"topic create":                         "takes a topic name",
 		"config explain log.retention.mss":     "unknown setting log.retention.mss",
 	} {
-		switch err := takes(strings.Fields(line), false); {
+		switch err := validateCommand(strings.Fields(line), false); {
 		case want == "" && err != nil:
 			t.Errorf("%s: %v", line, err)
 		case want != "" && (err == nil || !strings.Contains(err.Error(), want)):
@@ -51,7 +51,7 @@ func TestCommandsThatAreNone(t *testing.T) {
 
 // validateCommand parses a command line as the binary does, without running it. In running text, a command may appear
 // without its arguments.
-func takes(args []string, inText bool) error {
+func validateCommand(args []string, inText bool) error {
 	root := newRoot()
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd(args...)
@@ -77,7 +77,7 @@ func takes(args []string, inText bool) error {
 		for _, arg := range given {
 			name, _, _ := strings.Cut(arg, "=")
 			_, _, own := broker.FindSetting(name)
-			if _, others := broker.FindForeign(name); !own && !others && name != strings.ToUpper(name) { // upper-case names are placeholders
+			if _, others := broker.FindCompatSetting(name); !own && !others && name != strings.ToUpper(name) { // upper-case names are placeholders
 				return fmt.Errorf("unknown setting %s", name)
 			}
 		}

@@ -14,7 +14,7 @@ import (
 // limitMemory sets the Go memory limit from the machine's or the cgroup's memory and starts GC pacing, unless
 // GOMEMLIMIT or GOGC overrides them. It returns the limit.
 func limitMemory(log *slog.Logger) int64 {
-	nodePace.keep()
+	nodePacer.start()
 	if limit := debug.SetMemoryLimit(-1); limit != math.MaxInt64 {
 		return limit // GOMEMLIMIT
 	}
@@ -32,7 +32,7 @@ func limitMemory(log *slog.Logger) int64 {
 // none is known.
 func grantedMemory(fs vfs.FS) int64 {
 	granted := int64(math.MaxInt64)
-	for _, file := range memoryLimits(beginningOf(fs, "/proc/self/cgroup")) {
+	for _, file := range memoryLimits(readPrefix(fs, "/proc/self/cgroup")) {
 		if n, err := strconv.ParseInt(strings.TrimSpace(firstLine(fs, file)), 10, 64); err == nil && n > 0 {
 			granted = min(granted, n)
 		}
@@ -70,12 +70,12 @@ func memoryLimits(groups string) []string {
 
 // firstLine returns the first line of a small system file, or "" if it cannot be read.
 func firstLine(fs vfs.FS, name string) string {
-	line, _, _ := strings.Cut(beginningOf(fs, name), "\n")
+	line, _, _ := strings.Cut(readPrefix(fs, name), "\n")
 	return line
 }
 
 // readPrefix returns the first 4 KiB of a system file, whose size is not reported, or "" if it cannot be read.
-func beginningOf(fs vfs.FS, name string) string {
+func readPrefix(fs vfs.FS, name string) string {
 	f, err := fs.Open(name)
 	if err != nil {
 		return ""

@@ -17,13 +17,13 @@ import (
 
 // mqadminCommand maps a command of RocketMQ's mqadmin to a duolog command line. In the template, {x} is the value of
 // mqadmin's option -x; a word whose option is not given is omitted.
-type oldVerb struct {
-	words   string
-	options string // letters of the options that are translated
-	idle    string // letters of the options that are ignored; all others are rejected
+type mqadminCommand struct {
+	template string
+	options  string // letters of the options that are translated
+	ignored  string // letters of the options that are ignored; all others are rejected
 }
 
-var oldVerbs = map[string]oldVerb{
+var mqadminCommands = map[string]mqadminCommand{
 	"topicList":           {"topic list", "", "c"},
 	"topicStatus":         {"topic describe {t}", "t", "c"},
 	"topicRoute":          {"topic describe {t}", "t", "l"},
@@ -47,7 +47,7 @@ var oldVerbs = map[string]oldVerb{
 }
 
 // mqadminLongOptions maps mqadmin's long options to their letters.
-var oldLetters = map[string]string{
+var mqadminLongOptions = map[string]string{
 	"namesrvAddr": "n", "bootstrap": "n", "topic": "t", "topicName": "t", "groupName": "g", "group": "g", "consumerGroup": "g", "brokerAddr": "b", "brokerName": "b",
 	"broker": "b", "clusterName": "c", "cluster": "c", "writeQueueNums": "w", "readQueueNums": "r", "perm": "p", "order": "o", "attributes": "a",
 	"key": "k", "value": "v", "msgId": "i", "msgKey": "k", "maxNum": "m", "body": "p", "keys": "k", "tags": "c", "timestamp": "s", "offset": "o",
@@ -60,27 +60,27 @@ func newMqadmin() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:                "mqadmin COMMAND [OPTION…]",
 		Short:              "Run common RocketMQ mqadmin commands and show their duolog equivalents",
-		Long:               "Run the most common commands of RocketMQ's mqadmin with their original options, and show their duolog equivalents.\nApache RocketMQ's own mqadmin also works with duolog and has more commands. Without -n, the name servers are read from\nNAMESRV_ADDR.\n\n" + oldHelp(),
+		Long:               "Run the most common commands of RocketMQ's mqadmin with their original options, and show their duolog equivalents.\nApache RocketMQ's own mqadmin also works with duolog and has more commands. Without -n, the name servers are read from\nNAMESRV_ADDR.\n\n" + mqadminHelp(),
 		Example:            "  duolog mqadmin topicList -n 127.0.0.1:9876\n  duolog mqadmin queryMsgByKey -t orders -k order-42",
 		DisableFlagParsing: true,
-		ValidArgs:          mqadminVerbs(),
+		ValidArgs:          mqadminNames(),
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 || args[0] == "--help" || args[0] == "-h" || args[0] == "help" {
 			return cmd.Help()
 		}
-		given, err := oldOptions(args[1:])
+		given, err := parseMqadminOptions(args[1:])
 		if err != nil {
 			return err
 		}
 		if servers := os.Getenv("NAMESRV_ADDR"); given["n"] == "" && servers != "" { // as in Apache RocketMQ's mqadmin
 			given["n"] = servers
 		}
-		if _, asked := given["h"]; asked {
+		if _, help := given["h"]; help {
 			return cmd.Help()
 		}
-		if isOrder(args[0], given) {
-			return runOrder(cmd, args[0], given)
+		if isBrokerCommand(args[0], given) {
+			return runBrokerCommand(cmd, args[0], given)
 		}
 		words, err := translate(args[0], given, time.Now())
 		if err != nil {
@@ -98,18 +98,18 @@ func newMqadmin() *cobra.Command {
 }
 
 // mqadminNames returns the names of all supported mqadmin commands.
-func mqadminVerbs() []string {
-	verbs := slices.AppendSeq(slices.Collect(maps.Keys(oldVerbs)), maps.Keys(brokerOrders))
-	slices.Sort(verbs)
-	return slices.Compact(verbs)
+func mqadminNames() []string {
+	names := slices.AppendSeq(slices.Collect(maps.Keys(mqadminCommands)), maps.Keys(brokerCommands))
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
-func oldHelp() string {
+func mqadminHelp() string {
 	var b strings.Builder
-	for _, name := range mqadminVerbs() {
+	for _, name := range mqadminNames() {
 		words := "sent to the broker given by -b, or to every broker"
-		if verb, ok := oldVerbs[name]; ok {
-			words = "duolog " + strings.NewReplacer("{", "<-", "}", ">").Replace(verb.words)
+		if command, ok := mqadminCommands[name]; ok {
+			words = "duolog " + strings.NewReplacer("{", "<-", "}", ">").Replace(command.template)
 		}
 		fmt.Fprintf(&b, "  %-20s %s\n", name, words)
 	}
@@ -118,20 +118,20 @@ func oldHelp() string {
 
 // translate converts an mqadmin command line to a duolog command line.
 func translate(name string, given options, now time.Time) ([]string, error) {
-	verb, known := oldVerbs[name]
+	command, known := mqadminCommands[name]
 	if !known {
 		hint := "duolog mqadmin --help lists the supported commands; Apache RocketMQ's own mqadmin also works with duolog"
-		if near := broker.Nearest(name, mqadminVerbs()); near != "" {
+		if near := broker.Nearest(name, mqadminNames()); near != "" {
 			hint = "did you mean " + near + "?"
 		}
 		return nil, fmt.Errorf("%w: unsupported mqadmin command %s; %s", errUsage, name, hint)
 	}
-	if err := given.only(name, verb.options+verb.idle); err != nil {
+	if err := given.only(name, command.options+command.ignored); err != nil {
 		return nil, err
 	}
 	var err error
 	if s, ok := given["s"]; ok && name == "resetOffsetByTime" {
-		if given["s"], err = oldTime(s, now); err != nil {
+		if given["s"], err = parseMqadminTime(s, now); err != nil {
 			return nil, err
 		}
 	}
@@ -139,12 +139,12 @@ func translate(name string, given options, now time.Time) ([]string, error) {
 		return nil, fmt.Errorf("%w: mqadmin sendMessage requires option -i when -b is given", errUsage)
 	}
 	if name == "consumerProgress" && given["g"] == "" {
-		verb.words = "group list"
+		command.template = "group list"
 	}
 	var words []string
-	for word := range strings.FieldsSeq(verb.words) {
+	for word := range strings.FieldsSeq(command.template) {
 		missing := ""
-		for _, letter := range strings.Split(verb.options, "") {
+		for _, letter := range strings.Split(command.options, "") {
 			hole := "{" + letter + "}"
 			if value, ok := given[letter]; ok {
 				word = strings.ReplaceAll(word, hole, value)
@@ -171,7 +171,7 @@ func translate(name string, given options, now time.Time) ([]string, error) {
 }
 
 // parseMqadminOptions parses options of the forms -t orders, -t=orders and --topic orders.
-func oldOptions(args []string) (options, error) {
+func parseMqadminOptions(args []string) (options, error) {
 	given := options{}
 	for i := 0; i < len(args); i++ {
 		name, value, has := strings.Cut(strings.TrimLeft(args[i], "-"), "=")
@@ -182,7 +182,7 @@ func oldOptions(args []string) (options, error) {
 			i++
 			value = args[i]
 		}
-		if letter, ok := oldLetters[name]; ok {
+		if letter, ok := mqadminLongOptions[name]; ok {
 			name = letter
 		} else if name == "help" {
 			name = "h"
@@ -202,7 +202,7 @@ func checkZone(tz string) error {
 }
 
 // parseMqadminTime parses a resetOffsetByTime timestamp: now, Unix milliseconds, or 2026-01-31#09:00:00:000.
-func oldTime(text string, now time.Time) (string, error) {
+func parseMqadminTime(text string, now time.Time) (string, error) {
 	if text == "now" || text == "-1" {
 		return fmt.Sprint(now.UnixMilli()), nil
 	}

@@ -41,7 +41,7 @@ func TestMqadminIsTranslated(t *testing.T) {
 		{"topicList orders", `usage: invalid mqadmin option "orders"`},
 	} {
 		words := strings.Fields(c.old)
-		given, err := oldOptions(words[1:])
+		given, err := parseMqadminOptions(words[1:])
 		var line []string
 		if err == nil {
 			line, err = translate(words[0], given, now)
@@ -58,7 +58,7 @@ func TestMqadminIsTranslated(t *testing.T) {
 
 // TestTimeZones checks that time zones work without system zoneinfo files, and that an unknown zone is not treated as
 // UTC.
-func TestZonesOfLocalTimes(t *testing.T) {
+func TestTimeZones(t *testing.T) {
 	t.Setenv("ZONEINFO", t.TempDir())
 	if _, err := time.LoadLocation("Asia/Shanghai"); err != nil {
 		t.Error(err)
@@ -73,7 +73,7 @@ func TestZonesOfLocalTimes(t *testing.T) {
 func itoa(t time.Time) string { return strconv.FormatInt(t.UnixMilli(), 10) }
 
 // TestMqadminCommands runs every command with mqadmin's syntax.
-func TestMqadminVerbs(t *testing.T) {
+func TestMqadminCommands(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
 	for _, line := range []string{
 		"updateTopic -t orders -w 2 -r 2", "topicList", "topicStatus -t orders", "topicRoute -t orders", "clusterList", "getBrokerConfig",
@@ -99,23 +99,23 @@ func TestMqadminVerbs(t *testing.T) {
 }
 
 // TestMqadminBrokerCommands checks that a command reaches the broker given by -b, or every broker without -b.
-func TestOrdersToBrokers(t *testing.T) {
+func TestMqadminBrokerCommands(t *testing.T) {
 	var mu sync.Mutex
-	var told []string
+	var received []string
 	address := loopback.Serve(t, func(conn net.Conn) { // a node with two brokers; b has no topic
-		answerAll(conn, func(r *remoting.Command) *remoting.Command {
-			answer, broker := r.Answer(remoting.Success, ""), r.Reader().OptionalString("bname")
+		respondAll(conn, func(r *remoting.Command) *remoting.Command {
+			respond, broker := r.Response(remoting.Success, ""), r.Reader().OptionalString("bname")
 			switch r.Code {
 			case int32(remoting.GetBrokerClusterInfo):
 				at := map[int64]string{0: conn.LocalAddr().String()}
-				answer.Body = remoting.ClusterInfo{Brokers: []remoting.BrokerData{{Name: "a", Addresses: at}, {Name: "b", Addresses: at}}}.Encode()
-				return answer
+				respond.Body = remoting.ClusterInfo{Brokers: []remoting.BrokerData{{Name: "a", Addresses: at}, {Name: "b", Addresses: at}}}.Encode()
+				return respond
 			case int32(remoting.GetTopicConfig):
 				if broker == "b" {
-					return r.Answer(remoting.TopicNotExist, "it is not here")
+					return r.Response(remoting.TopicNotExist, "it is not here")
 				}
-				answer.Body = remoting.EncodeBody(remoting.TopicConfig{Name: "orders", Perm: 6, ReadQueues: 3, WriteQueues: 2})
-				return answer
+				respond.Body = remoting.EncodeBody(remoting.TopicConfig{Name: "orders", Perm: 6, ReadQueues: 3, WriteQueues: 2})
+				return respond
 			}
 			line := fmt.Sprint(remoting.RequestCode(r.Code), " ", broker)
 			for _, name := range []string{"topic", "readQueueNums", "writeQueueNums", "perm", "attributes", "groupName", "cleanOffset"} {
@@ -125,8 +125,8 @@ func TestOrdersToBrokers(t *testing.T) {
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			told = append(told, line)
-			return answer
+			received = append(received, line)
+			return respond
 		})
 	})
 	for _, c := range []struct {
@@ -146,23 +146,23 @@ func TestOrdersToBrokers(t *testing.T) {
 		{"updateTopic -b a", 2, ""},
 		{"updateTopic -t orders -s true", 2, ""},
 	} {
-		told = nil
+		received = nil
 		code, _, stderr := command(t, append(append([]string{"mqadmin"}, strings.Fields(c.line)...), "-n", address)...)
 		mu.Lock()
-		if got := strings.Join(told, "; "); got != c.want || code != c.code {
+		if got := strings.Join(received, "; "); got != c.want || code != c.code {
 			t.Errorf("%s: code %d, told %q, want %q; %s", c.line, code, got, c.want, stderr)
 		}
 		mu.Unlock()
 	}
 }
 
-func answerAll(conn net.Conn, answer func(*remoting.Command) *remoting.Command) {
+func respondAll(conn net.Conn, respond func(*remoting.Command) *remoting.Command) {
 	for {
 		r, err := rocketclient.ReadCommand(conn)
 		if err != nil {
 			return
 		}
-		a := answer(r)
+		a := respond(r)
 		head, err := remoting.AppendFrame(nil, a)
 		if err != nil {
 			return

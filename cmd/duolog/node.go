@@ -66,7 +66,7 @@ func (d *dial) withNode(cmd *cobra.Command, done string, do func(context.Context
 			if err := do(ctx, c, id); err != nil {
 				return aboutNode(id, err)
 			}
-			return d.say(cmd.OutOrStdout(), map[string]any{"node": id, "now": done}, "node %d %s", id, done)
+			return d.printf(cmd.OutOrStdout(), map[string]any{"node": id, "now": done}, "node %d %s", id, done)
 		})
 	}
 	return cmd

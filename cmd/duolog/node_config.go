@@ -50,7 +50,7 @@ func completeSettings(*cobra.Command, []string, string) ([]string, cobra.ShellCo
 
 // canonicalNames replaces aliases by canonical setting names. Unknown names are kept, because the target node may know
 // them.
-func ownNames(names []string) []string {
+func canonicalNames(names []string) []string {
 	own := slices.Clone(names)
 	for i, name := range names {
 		if s, _, ok := broker.FindSetting(name); ok {
@@ -61,7 +61,7 @@ func ownNames(names []string) []string {
 }
 
 // isAlias reports whether a config is an alias of a setting that is also listed. Aliases are listed for Kafka's tools.
-func isOtherName(c admin.Config) bool {
+func isAlias(c admin.Config) bool {
 	_, alias, ok := broker.FindSetting(c.Name)
 	return ok && alias != nil
 }
@@ -73,7 +73,7 @@ func (d *dial) settings(use, short string, args cobra.PositionalArgs, all bool) 
 		Args:  args,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
-				names := ownNames(args)
+				names := canonicalNames(args)
 				configs, err := c.NodeConfigs(ctx, names...)
 				if err != nil {
 					return err
@@ -83,24 +83,24 @@ func (d *dial) settings(use, short string, args cobra.PositionalArgs, all bool) 
 						return unknownKey(name)
 					}
 				}
-				return d.printConfigs(cmd.OutOrStdout(), slices.DeleteFunc(configs, isOtherName), all)
+				return d.printConfigs(cmd.OutOrStdout(), slices.DeleteFunc(configs, isAlias), all)
 			})
 		},
 	}
 }
 
 // isTopicOnly reports whether name is a topic config and not also a node setting.
-func isOfTopics(name string) bool {
+func isTopicOnly(name string) bool {
 	c, ok := controller.TopicConfig(name)
 	return ok && c.Synonym != name
 }
 
 // unknownKey returns the error for an unknown setting, with a suggestion.
 func unknownKey(name string) error {
-	if isOfTopics(name) {
+	if isTopicOnly(name) {
 		return fmt.Errorf("%s is a topic config, not a node setting: duolog topic config NAME %s", name, name)
 	}
-	if f, known := broker.FindForeign(name); known {
+	if f, known := broker.FindCompatSetting(name); known {
 		return fmt.Errorf("%s is not a duolog setting. %s", name, f.Doc)
 	}
 	if near := broker.NearestSetting(name); near != "" {
@@ -169,7 +169,7 @@ func (d *dial) changeSettings(cmd *cobra.Command, everywhere bool, changes []adm
 		if err := c.AlterNode(ctx, everywhere, changes...); err != nil {
 			return err
 		}
-		configs, err := c.NodeConfigs(ctx, ownNames(names)...)
+		configs, err := c.NodeConfigs(ctx, canonicalNames(names)...)
 		if err != nil {
 			return fmt.Errorf("the settings were changed, but cannot be read back: %w", err)
 		}
@@ -178,7 +178,7 @@ func (d *dial) changeSettings(cmd *cobra.Command, everywhere bool, changes []adm
 }
 
 // explanation is the output of duolog config explain.
-type explained struct {
+type explanation struct {
 	Name       string   `json:"name"`
 	Meaning    string   `json:"meaning"`
 	Allowed    string   `json:"allowed"`
@@ -204,14 +204,14 @@ duolog does instead.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, _, ok := broker.FindSetting(args[0])
 			if !ok {
-				f, known := broker.FindForeign(args[0])
-				if !known || isOfTopics(args[0]) {
+				f, known := broker.FindCompatSetting(args[0])
+				if !known || isTopicOnly(args[0]) {
 					return unknownKey(args[0])
 				}
-				e := explained{Name: args[0], Meaning: f.Doc, Given: f.Then()}
+				e := explanation{Name: args[0], Meaning: f.Doc, Given: f.Handling()}
 				return d.print(cmd.OutOrStdout(), e, e.write)
 			}
-			e := explained{Name: s.Name, Meaning: s.Doc, Allowed: s.Range(), Unit: s.Unit, Default: s.Default(), Holds: s.Holds(), OtherNames: s.OtherNames()}
+			e := explanation{Name: s.Name, Meaning: s.Doc, Allowed: s.Range(), Unit: s.Unit, Default: s.Default(), Holds: s.TakesEffect(), OtherNames: s.OtherNames()}
 			err := d.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				configs, err := c.NodeConfigs(ctx, s.Name)
 				if err == nil && len(configs) == 1 {
@@ -229,12 +229,12 @@ duolog does instead.`,
 	}
 }
 
-func (e explained) write(w writer) error {
+func (e explanation) write(w writer) error {
 	fmt.Fprintf(w, "%s\n%s\n\n", e.Name, e.Meaning)
 	table := newTable(w)
-	line := func(what, is string) {
+	line := func(description, is string) {
 		if is != "" {
-			table.row(what, whole(is))
+			table.row(description, untruncated(is))
 		}
 	}
 	line("allowed", e.Allowed)

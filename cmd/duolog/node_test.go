@@ -6,5 +6,5 @@ import "testing"
 // shard.
 func TestDrainWithoutPartitions(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
-	verbs{t, n.addresses["PLAINTEXT"]}.fails(1, "no other node can take the replicas", "node", "drain", "1")
+	cliRunner{t, n.addresses["PLAINTEXT"]}.fails(1, "no other node can take the replicas", "node", "drain", "1")
 }

@@ -24,8 +24,8 @@ type table struct {
 
 // untruncated is a string that a table never shortens. preescaped is a string that is already printable.
 type (
-	whole string
-	made  string
+	untruncated string
+	preescaped  string
 )
 
 func newTable(w writer, titles ...string) *table {
@@ -42,9 +42,9 @@ func (t *table) row(values ...any) {
 	cells := make([]string, len(values))
 	for i, value := range values {
 		switch value := value.(type) {
-		case made:
+		case preescaped:
 			cells[i] = string(value)
-		case whole:
+		case untruncated:
 			cells[i] = text.Printable(string(value))
 		case string:
 			cells[i] = text.Name(value)
@@ -75,14 +75,14 @@ func writeJSON(w writer, value any, indent string) error {
 
 // escapeControls escapes control and format characters from U+007F on. In JSON they can only occur inside strings.
 func escapeControls(b []byte) []byte {
-	obeyed := func(r rune) bool { return r >= 0x7f && unicode.In(r, unicode.Cc, unicode.Cf) }
-	if !bytes.ContainsFunc(b, obeyed) {
+	isControl := func(r rune) bool { return r >= 0x7f && unicode.In(r, unicode.Cc, unicode.Cf) }
+	if !bytes.ContainsFunc(b, isControl) {
 		return b
 	}
 	out := make([]byte, 0, len(b)+32)
 	for len(b) > 0 {
 		r, size := utf8.DecodeRune(b)
-		if obeyed(r) {
+		if isControl(r) {
 			for _, unit := range utf16.AppendRune(nil, r) {
 				out = fmt.Appendf(out, `\u%04x`, unit)
 			}

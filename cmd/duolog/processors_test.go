@@ -24,15 +24,15 @@ func TestIdleProcessors(t *testing.T) {
 		"a part of it":                {100_000, 0, 50, 50, granted - .5},
 	} {
 		fs, now := vfs.NewMemory(), time.Unix(0, 0)
-		tell := func(idle, waiting, user, system int) {
+		report := func(idle, waiting, user, system int) {
 			write(t, fs, "/proc/stat", fmt.Sprintf("cpu  5 6 7 %d %d 8 9 0 0 0\ncpu0 5 6 7 1 1 8 9 0 0 0\n", 700+idle, 300+waiting))
 			write(t, fs, "/proc/self/stat", fmt.Sprintf("42 (a (b) c) S 1 1 1 0 -1 4194304 1 0 0 0 %d %d 0 0 20 0 1 0 1 1 1\n", 30+user, 40+system))
 		}
-		tell(0, 0, 0, 0)
+		report(0, 0, 0, 0)
 		idle := idleProcessors(fs, func() time.Time { return now })
 		for range 2 {
 			now = now.Add(2 * time.Second)
-			tell(c.idle, c.waiting, c.user, c.system)
+			report(c.idle, c.waiting, c.user, c.system)
 			if got := idle(); math.Abs(got-c.want) > 1e-9 {
 				t.Errorf("%s: %v, want %v", name, got, c.want)
 			}

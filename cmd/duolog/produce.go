@@ -16,8 +16,8 @@ import (
 )
 
 // produceFlags holds the flags of duolog produce.
-type producing struct {
-	reading
+type produceFlags struct {
+	readFlags
 	key, tag, separator string
 	headers             []string
 	delay               time.Duration
@@ -30,7 +30,7 @@ type producing struct {
 const maxLineBytes = 32 << 20
 
 func newProduce() *cobra.Command {
-	p := &producing{}
+	p := &produceFlags{}
 	cmd := &cobra.Command{
 		Use:   "produce TOPIC [MESSAGE…]",
 		Short: "Send messages to a topic, from arguments or standard input",
@@ -68,7 +68,7 @@ A missing topic is created unless rocketmq.auto.create.topics.enable is false.`,
 			if err != nil {
 				return err
 			}
-			s := &sender{producing: p, producer: producer, properties: properties, out: cmd.OutOrStdout()}
+			s := &sender{produceFlags: p, producer: producer, properties: properties, out: cmd.OutOrStdout()}
 			if len(args) > 1 {
 				for _, body := range args[1:] {
 					if err := s.send(cmd.Context(), body); err != nil {
@@ -96,7 +96,7 @@ A missing topic is created unless rocketmq.auto.create.topics.enable is false.`,
 
 // sender sends messages one at a time.
 type sender struct {
-	*producing
+	*produceFlags
 	producer   *admin.Producer
 	properties map[string]string
 	out        writer

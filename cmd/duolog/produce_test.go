@@ -9,11 +9,11 @@ import (
 // TestProduce checks that duolog produce creates the topic, and that both protocols read the key, tag and headers.
 func TestProduce(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
-	rocket, kafka := verbs{t, n.addresses["NAMESRV"]}, verbs{t, n.addresses["PLAINTEXT"]}
+	rocket, kafka := cliRunner{t, n.addresses["NAMESRV"]}, cliRunner{t, n.addresses["PLAINTEXT"]}
 	if got := rocket.ok("produce", "orders", "paid", "--key", "order-42", "--tag", "green", "-H", "source=test", "--queue", "2"); got != "orders 2@0\n" {
 		t.Errorf("produce says %q", got)
 	}
-	for _, v := range []verbs{rocket, kafka} { // either address works
+	for _, v := range []cliRunner{rocket, kafka} { // either address works
 		if got := v.ok("get", "orders", "--key", "order-42", "-o", "json"); !strings.Contains(got, `"source": "test"`) || !strings.Contains(got, `"tag": "green"`) {
 			t.Errorf("get says %s", got)
 		}
@@ -43,7 +43,7 @@ func TestProduce(t *testing.T) {
 }
 
 // TestUsageErrors checks that a misspelled command or flag gets a suggestion and exit code 2.
-func TestMistakesInCommands(t *testing.T) {
+func TestUsageErrors(t *testing.T) {
 	for _, test := range []struct {
 		line, says string
 	}{
@@ -61,16 +61,16 @@ func TestMistakesInCommands(t *testing.T) {
 }
 
 // TestQueuesFlagAlias checks that --queues is an alias of --partitions.
-func TestBothVocabularies(t *testing.T) {
+func TestQueuesFlagAlias(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
-	v := verbs{t, n.addresses["PLAINTEXT"]}
+	v := cliRunner{t, n.addresses["PLAINTEXT"]}
 	if got := v.ok("topic", "create", "orders", "--queues", "3"); got != "created orders, 3 partitions\n" {
 		t.Error(got)
 	}
 }
 
 // TestEveryCommandHasHelp checks that every command has a description, and an example if it takes arguments.
-func TestEveryCommandExplainsItself(t *testing.T) {
+func TestEveryCommandHasHelp(t *testing.T) {
 	root := newRoot()
 	if code, stdout, _ := command(t, "completion", "bash"); code != 0 || !strings.Contains(stdout, "duolog") {
 		t.Error("there is no completion")
@@ -87,7 +87,7 @@ func TestEveryCommandExplainsItself(t *testing.T) {
 // TestNamesAreCompleted checks shell completion of topic and setting names.
 func TestNamesAreCompleted(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
-	v := verbs{t, n.addresses["PLAINTEXT"]}
+	v := cliRunner{t, n.addresses["PLAINTEXT"]}
 	v.ok("topic", "create", "orders")
 	if code, stdout, _ := command(t, "__complete", "topic", "describe", "--bootstrap", v.bootstrap, ""); code != 0 || !strings.Contains(stdout, "orders\n") {
 		t.Errorf("topics: %q", stdout)

@@ -59,7 +59,7 @@ func (d *dial) quorumStatus() *cobra.Command {
 				}
 				printing := d.print(cmd.OutOrStdout(), q, func(w writer) error { return printQuorum(w, &q) })
 				if err != nil {
-					err = fmt.Errorf("the metadata quorum has no leader: start %s", nodeNames(silentVoters(&q), "or"))
+					err = fmt.Errorf("the metadata quorum has no leader: start %s", nodeNames(inactiveVoters(&q), "or"))
 				}
 				return errors.Join(err, printing)
 			})
@@ -68,7 +68,7 @@ func (d *dial) quorumStatus() *cobra.Command {
 }
 
 // inactiveVoters returns the voters that are not responding.
-func silentVoters(q *admin.Quorum) (nodes []int32) {
+func inactiveVoters(q *admin.Quorum) (nodes []int32) {
 	for _, v := range q.Voters {
 		if !v.Active && v.ID != q.Leader {
 			nodes = append(nodes, v.ID)
@@ -78,7 +78,7 @@ func silentVoters(q *admin.Quorum) (nodes []int32) {
 }
 
 // nodeNames formats "node 1" or "nodes 1, 2 and 3"; conjunction precedes the last id.
-func nodeNames(nodes []int32, joint string) string {
+func nodeNames(nodes []int32, conjunction string) string {
 	switch len(nodes) {
 	case 0:
 		return "the missing nodes"
@@ -86,7 +86,7 @@ func nodeNames(nodes []int32, joint string) string {
 		return fmt.Sprintf("node %d", nodes[0])
 	}
 	last := len(nodes) - 1
-	return fmt.Sprintf("nodes %s %s %d", strings.Join(strings.Split(numbers(nodes[:last]), ","), ", "), joint, nodes[last])
+	return fmt.Sprintf("nodes %s %s %d", strings.Join(strings.Split(numbers(nodes[:last]), ","), ", "), conjunction, nodes[last])
 }
 
 func printQuorum(w writer, q *admin.Quorum) error {

@@ -32,9 +32,9 @@ controller_mutation_rate, and connection_creation_rate for addresses.`,
 }
 
 // parseEntity parses a quota entity.
-func parseEntity(whom string) (map[string]string, error) {
+func parseEntity(spec string) (map[string]string, error) {
 	entity := map[string]string{}
-	for part := range strings.SplitSeq(whom, ",") {
+	for part := range strings.SplitSeq(spec, ",") {
 		kind, name, named := strings.Cut(part, ":")
 		if !named || name == "" || !slices.Contains([]string{"user", "client-id", "ip"}, kind) {
 			return nil, fmt.Errorf("%w: invalid quota entity %q; use user:NAME, client-id:NAME or ip:ADDRESS", errUsage, part)
@@ -83,7 +83,7 @@ func (d *dial) setQuota() *cobra.Command {
 				if err := c.SetQuota(ctx, q); err != nil {
 					return err
 				}
-				return d.say(cmd.OutOrStdout(), q, "set quota of %s: %s", text.Escape(args[0]), strings.Join(args[1:], " "))
+				return d.printf(cmd.OutOrStdout(), q, "set quota of %s: %s", text.Escape(args[0]), strings.Join(args[1:], " "))
 			})
 		},
 	}
@@ -145,7 +145,7 @@ func (d *dial) removeQuota() *cobra.Command {
 				if err := c.SetQuota(ctx, admin.Quota{Entity: entity}, gone...); err != nil {
 					return err
 				}
-				return d.say(cmd.OutOrStdout(), map[string]any{"removed": gone}, "removed quota of %s: %s", text.Escape(args[0]), strings.Join(gone, " "))
+				return d.printf(cmd.OutOrStdout(), map[string]any{"removed": gone}, "removed quota of %s: %s", text.Escape(args[0]), strings.Join(gone, " "))
 			})
 		},
 	}

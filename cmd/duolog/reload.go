@@ -43,7 +43,7 @@ func (f *settingsFile) follow(ctx context.Context, log *slog.Logger, node *broke
 			continue
 		}
 		f.text = text
-		later, err := f.take(ctx, node)
+		later, err := f.apply(ctx, node)
 		switch {
 		case ctx.Err() != nil:
 		case err != nil:
@@ -56,7 +56,7 @@ func (f *settingsFile) follow(ctx context.Context, log *slog.Logger, node *broke
 	}
 }
 
-func (f *settingsFile) take(ctx context.Context, node *broker.Broker) (later []string, err error) {
+func (f *settingsFile) apply(ctx context.Context, node *broker.Broker) (later []string, err error) {
 	o, err := f.load(f.name, f.text)
 	if err != nil {
 		return nil, err

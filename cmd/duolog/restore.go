@@ -35,7 +35,7 @@ type restore struct {
 const restoringFile = "restoring"
 
 // restoreResult is the output of duolog restore.
-type restored struct {
+type restoreResult struct {
 	Directory string    `json:"directory"`
 	Cluster   string    `json:"cluster"`
 	Node      int32     `json:"node"`
@@ -66,7 +66,7 @@ receive replicas.`,
 			if err != nil {
 				return err
 			}
-			return r.say(cmd.OutOrStdout(), done, "%s: restored %s of cluster %s as of %s\nstart the node: duolog start --data-dir %[1]s --node-id %[5]d",
+			return r.printf(cmd.OutOrStdout(), done, "%s: restored %s of cluster %s as of %s\nstart the node: duolog start --data-dir %[1]s --node-id %[5]d",
 				text.Escape(done.Directory), size(done.Bytes), text.Escape(done.Cluster), done.Time.Local().Format(time.DateTime), done.Node)
 		},
 	}
@@ -77,8 +77,8 @@ receive replicas.`,
 	return cmd
 }
 
-func (r *restore) make() (*restored, error) {
-	facts, err := r.choose()
+func (r *restore) make() (*restoreResult, error) {
+	manifest, err := r.choose()
 	if err != nil {
 		return nil, err
 	}
@@ -90,14 +90,14 @@ func (r *restore) make() (*restored, error) {
 		return nil, fmt.Errorf("data directory: %w", err)
 	}
 	defer func() { _ = lock.Close() }()
-	done := &restored{Directory: r.dataDir, Node: r.node, Time: facts.Time, Shards: len(facts.Logs) - 1}
-	for _, l := range facts.Logs {
+	done := &restoreResult{Directory: r.dataDir, Node: r.node, Time: manifest.Time, Shards: len(manifest.Logs) - 1}
+	for _, l := range manifest.Logs {
 		done.Bytes += l.bytes()
 	}
 	if free, _, err := r.fs.Space(r.dataDir); err == nil && free < uint64(done.Bytes) {
 		return nil, fmt.Errorf("%s has %s free, but the backup needs %s: %w", r.dataDir, size(int64(free)), size(done.Bytes), vfs.ErrNoSpace)
 	}
-	metadata, shards, err := planRestore(r.fs, r.from, &facts, restoreTarget{r.dataDir, r.node, r.clusterID})
+	metadata, shards, err := planRestore(r.fs, r.from, &manifest, restoreTarget{r.dataDir, r.node, r.clusterID})
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +135,7 @@ type restoreShard struct {
 
 // planRestore reads a backup's metadata and finds the log of every shard. It writes nothing, so duolog backup uses it
 // as a final check.
-func planRestore(fs vfs.FS, from string, facts *backupFacts, to restoreTarget) (*kraft.Restoration, []restoreShard, error) {
+func planRestore(fs vfs.FS, from string, manifest *backupManifest, to restoreTarget) (*kraft.Restoration, []restoreShard, error) {
 	metadata := &kraft.Restoration{
 		FS: fs, From: path.Join(from, kraft.MetadataDir), Dir: to.dataDir, Node: image.NodeID(to.node),
 		ClusterID: to.clusterID, Rand: rand.Reader,
@@ -147,21 +147,21 @@ func planRestore(fs vfs.FS, from string, facts *backupFacts, to restoreTarget) (
 	var shards []restoreShard
 	for _, s := range needed {
 		name := path.Join(kraft.ShardsDir, fmt.Sprint(s.ID))
-		i := slices.IndexFunc(facts.Logs, func(l backupLog) bool { return l.Log == name })
+		i := slices.IndexFunc(manifest.Logs, func(l backupLog) bool { return l.Log == name })
 		if i < 0 {
 			return nil, nil, fmt.Errorf("%s: shard %s is missing from the backup", from, s.Name)
 		}
-		shards = append(shards, restoreShard{s, &facts.Logs[i]})
+		shards = append(shards, restoreShard{s, &manifest.Logs[i]})
 	}
 	return metadata, shards, nil
 }
 
 // choose finds the backup: the newest one if r.from contains several.
-func (r *restore) choose() (backupFacts, error) {
+func (r *restore) choose() (backupManifest, error) {
 	if _, err := r.fs.Size(path.Join(r.from, kraft.BackupFile)); errors.Is(err, vfs.ErrNotExist) {
 		names, err := r.fs.List(r.from)
 		if err != nil {
-			return backupFacts{}, err
+			return backupManifest{}, err
 		}
 		newest := ""
 		for _, name := range names {
@@ -170,13 +170,13 @@ func (r *restore) choose() (backupFacts, error) {
 			}
 		}
 		if newest == "" {
-			return backupFacts{}, fmt.Errorf("%s contains no complete backup", r.from)
+			return backupManifest{}, fmt.Errorf("%s contains no complete backup", r.from)
 		}
 		r.from = path.Join(r.from, newest)
 	} else if strings.HasSuffix(path.Clean(r.from), partialSuffix) {
-		return backupFacts{}, fmt.Errorf("%s is incomplete; run duolog backup again or use an older backup", r.from)
+		return backupManifest{}, fmt.Errorf("%s is incomplete; run duolog backup again or use an older backup", r.from)
 	}
-	return readBackupFacts(r.fs, r.from)
+	return readBackupManifest(r.fs, r.from)
 }
 
 // claim marks the data directory as being restored. The directory must be empty or left by an interrupted restore.

@@ -19,19 +19,19 @@ import (
 
 // securityFlags holds the TLS and authentication flags of a command.
 type securityFlags struct {
-	on, anyone                    bool
-	authorities, certificate, key string
-	login, passwordFile           string
-	password                      string // cached, because the file may be a pipe
-	mechanism                     string
+	on, insecure             bool
+	caFile, certificate, key string
+	login, passwordFile      string
+	password                 string // cached, because the file may be a pipe
+	mechanism                string
 }
 
 func (s *securityFlags) addSecurity(flags *pflag.FlagSet) {
 	flags.BoolVar(&s.on, "tls", false, "connect with TLS; implied by the other --tls flags")
-	flags.StringVar(&s.authorities, "tls-ca", "", "PEM file with the trusted CA certificates (default: the system's)")
+	flags.StringVar(&s.caFile, "tls-ca", "", "PEM file with the trusted CA certificates (default: the system's)")
 	flags.StringVar(&s.certificate, "tls-cert", "", "PEM file with the client certificate")
 	flags.StringVar(&s.key, "tls-key", "", "PEM file with the client's private key (default: the --tls-cert file)")
-	flags.BoolVar(&s.anyone, "tls-insecure", false, "skip verification of the server certificate (insecure)")
+	flags.BoolVar(&s.insecure, "tls-insecure", false, "skip verification of the server certificate (insecure)")
 	flags.StringVar(&s.login, "login", "", "user name for authentication")
 	flags.StringVar(&s.passwordFile, "login-password-file", "", "file whose first line is the user's password")
 	flags.StringVar(&s.mechanism, "login-mechanism", admin.Mechanisms()[0], strings.Join(admin.Mechanisms(), ", "))
@@ -53,17 +53,17 @@ func (s *securityFlags) security() (*admin.Security, error) {
 		}
 	}
 	security.Password = s.password
-	if !s.on && !s.anyone && s.authorities+s.certificate+s.key == "" {
+	if !s.on && !s.insecure && s.caFile+s.certificate+s.key == "" {
 		return security, nil
 	}
-	config := &tls.Config{InsecureSkipVerify: s.anyone}
-	if s.authorities != "" {
-		text, err := os.ReadFile(s.authorities)
+	config := &tls.Config{InsecureSkipVerify: s.insecure}
+	if s.caFile != "" {
+		text, err := os.ReadFile(s.caFile)
 		if err != nil {
 			return nil, fmt.Errorf("%w: --tls-ca: %w", errUsage, err)
 		}
 		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("%w: --tls-ca: no PEM certificate found in %s", errUsage, s.authorities)
+			return nil, fmt.Errorf("%w: --tls-ca: no PEM certificate found in %s", errUsage, s.caFile)
 		}
 	}
 	if s.certificate+s.key != "" {
@@ -87,7 +87,7 @@ func (d *dial) kafkaAt(ctx context.Context, address string) (*admin.Client, erro
 	if err != nil {
 		return nil, err
 	}
-	return admin.DialBy(ctx, security, address, "duolog "+version)
+	return admin.DialWith(ctx, security, address, "duolog "+version)
 }
 
 // dialer returns a dialer for RocketMQ listeners.
@@ -106,7 +106,7 @@ func (d *dial) toolsDialer() (rocketclient.Dialer, error) {
 		return nil, err
 	}
 	return func(ctx context.Context, address string) (net.Conn, error) {
-		return security.DialIn(ctx, "tcp", address)
+		return security.DialAuthenticated(ctx, "tcp", address)
 	}, nil
 }
 

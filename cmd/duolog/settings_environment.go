@@ -38,7 +38,7 @@ func environment(prefix, name string) string {
 }
 
 // settingNameOf converts a variable name without its prefix to a setting name, as Kafka's images do.
-func unspelled(bare string) string {
+func settingNameOf(bare string) string {
 	return strings.NewReplacer("___", "-", "__", "_", "_", ".").Replace(strings.ToLower(bare))
 }
 
@@ -74,7 +74,7 @@ func readEnvironment(environ []string) ([]broker.GivenSetting, error) {
 			}
 			if isGiven(name, value) {
 				given = append(given, broker.GivenSetting{
-					Name: name, Value: value, Place: "environment variable " + variable, Fallback: prefix == fallbackPrefix,
+					Name: name, Value: value, Source: "environment variable " + variable, Fallback: prefix == fallbackPrefix,
 				})
 			}
 			break
@@ -88,12 +88,12 @@ func (v *variables) setting(variable, prefix, bare string) (string, error) {
 	if name, ok := v.names[bare]; ok {
 		return name, nil
 	}
-	if name := unspelled(bare); isSetting(name) { // a per-listener setting
+	if name := settingNameOf(bare); isSetting(name) { // a per-listener setting
 		return name, nil
 	}
 	isOwn := prefix == ownPrefix || prefix == fallbackPrefix
-	if name := unspelled(bare); !isOwn && !slices.Contains(clientNames, name) {
-		if _, known := broker.FindForeign(name); known {
+	if name := settingNameOf(bare); !isOwn && !slices.Contains(clientNames, name) {
+		if _, known := broker.FindCompatSetting(name); known {
 			return name, nil
 		}
 	}

@@ -55,8 +55,8 @@ func readSettingsFile(name string) (file []byte, regular bool, err error) {
 // Two viper behaviors are worked around: it splits keys at ".", so another delimiter is set; and it lowercases keys, so
 // names are compared case-insensitively everywhere.
 func parseSettings(name string, file []byte) ([]properties.Property, error) {
-	text := strings.Map(typed, charset.Decode(file))
-	form := settingsForm(name, text)
+	text := strings.Map(normalizeRune, charset.Decode(file))
+	form := settingsFormat(name, text)
 	if form == "" {
 		all, err := properties.Parse(text)
 		if err != nil {
@@ -91,7 +91,7 @@ func unwrapped(err error) error {
 
 // normalizeRune maps Unicode spaces to ' ' and drops invisible characters, which often come from text copied from a web
 // page.
-func typed(r rune) rune {
+func normalizeRune(r rune) rune {
 	switch {
 	case r == '\n' || r == '\t':
 		return r
@@ -105,7 +105,7 @@ func typed(r rune) rune {
 
 // settingsFormat detects a file's format from its extensions ("node.yaml.bak" is YAML) or else from its first
 // characters. "" means .properties, which includes broker.conf.
-func settingsForm(name, text string) string {
+func settingsFormat(name, text string) string {
 	endings := strings.Split(strings.ToLower(path.Base(name)), ".")[1:]
 	for _, ending := range slices.Backward(endings) {
 		switch ending {

@@ -17,15 +17,15 @@ import (
 )
 
 // TestConfigCommands explains a setting, changes it at run time, and checks that it persists across a restart.
-func TestSettingsByCommand(t *testing.T) {
+func TestConfigCommands(t *testing.T) {
 	dir, file := t.TempDir(), filepath.Join(t.TempDir(), "server.properties")
 	writeFile(t, file, "# mine\nnum.partitions=6\n")
 	n := startNode(t, "--data-dir", dir, "--listeners", freePorts, "--config", file)
-	v := verbs{t, n.addresses["PLAINTEXT"]}
-	told := v.ok("config", "explain", "defaultTopicQueueNums")
+	v := cliRunner{t, n.addresses["PLAINTEXT"]}
+	reported := v.ok("config", "explain", "defaultTopicQueueNums")
 	for _, part := range []string{"num.partitions\n", "default number of partitions", "1 to 100000", "immediately", file + " (line 2)"} {
-		if !strings.Contains(told, part) {
-			t.Errorf("explained without %q:\n%s", part, told)
+		if !strings.Contains(reported, part) {
+			t.Errorf("explained without %q:\n%s", part, reported)
 		}
 	}
 	if got := fields(v.ok("config", "set", "num.partitions=7", "fileReservedTime=2"), "log.retention.ms"); got != "log.retention.ms 7200000 node, while it runs 604800000" {
@@ -33,12 +33,12 @@ func TestSettingsByCommand(t *testing.T) {
 	}
 	n.stop()
 	n = startNode(t, "--data-dir", dir, "--listeners", freePorts, "--config", file)
-	v = verbs{t, n.addresses["PLAINTEXT"]}
+	v = cliRunner{t, n.addresses["PLAINTEXT"]}
 	v.ok("topic", "create", "orders")
 	if got := v.ok("topic", "describe", "orders", "-o", "json"); strings.Count(got, `"partition"`) != 7 {
 		t.Errorf("after a restart a topic is %s", got)
 	}
-	var e explained
+	var e explanation
 	if err := json.Unmarshal([]byte(v.ok("config", "explain", "num.partitions", "-o", "json")), &e); err != nil || *e.Value != "7" ||
 		!strings.Contains(e.SetBy, "administrator") || e.Default != "1" {
 		t.Errorf("%+v, %v", e, err)
@@ -57,10 +57,10 @@ func TestSettingsByCommand(t *testing.T) {
 }
 
 // TestDynamicLogSettings changes the settings for the commitlog, for logging, and for the RocketMQ cluster name.
-func TestSettingsOfTheLogsChange(t *testing.T) {
+func TestDynamicLogSettings(t *testing.T) {
 	dir := t.TempDir()
 	n := startNode(t, "--data-dir", dir, "--listeners", freePorts, "--message-max-bytes", "1000000", "--log-segment-bytes", "5000000")
-	v := verbs{t, n.addresses["PLAINTEXT"]}
+	v := cliRunner{t, n.addresses["PLAINTEXT"]}
 	v.ok("topic", "create", "orders")
 	v.ok("config", "set", "log.segment.bytes=7000000", "flush=async", "cluster.name=shop", "log.format=json", "log.level=info")
 	if route := rocketRoute(t, n.addresses["NAMESRV"], "orders"); !strings.Contains(route, `"cluster":"shop"`) {
@@ -98,7 +98,7 @@ func TestSettingsOfTheLogsChange(t *testing.T) {
 }
 
 // TestConfigExplainWithoutNode checks that config explain works without a running node.
-func TestASettingIsExplainedWithoutANode(t *testing.T) {
+func TestConfigExplainWithoutNode(t *testing.T) {
 	code, stdout, stderr := command(t, "config", "explain", "flush", "--bootstrap", "127.0.0.1:1")
 	if code != 0 || !strings.Contains(stdout, "sync, async") || !strings.Contains(stderr, "current value unavailable") {
 		t.Errorf("%d\n%s\n%s", code, stdout, stderr)
@@ -107,11 +107,11 @@ func TestASettingIsExplainedWithoutANode(t *testing.T) {
 
 // TestAdvertisedListenersChange changes advertised.listeners after startup, as Testcontainers does, by command and in
 // the configuration file. Clients of both protocols must receive the new addresses.
-func TestAdvertisedAddressesFollow(t *testing.T) {
+func TestAdvertisedListenersChange(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "server.properties")
 	writeFile(t, file, "listeners="+freePorts+"\n")
 	n := startNode(t, "--data-dir", t.TempDir(), "--config", file)
-	v := verbs{t, n.addresses["PLAINTEXT"]}
+	v := cliRunner{t, n.addresses["PLAINTEXT"]}
 	v.ok("topic", "create", "orders")
 	v.ok("config", "set", "advertised.listeners=PLAINTEXT://mapped.example:32781,ROCKETMQ://mapped.example:32782")
 	if got := kafkaAddress(t, n.addresses["PLAINTEXT"]); got != "mapped.example:32781" {
@@ -138,23 +138,23 @@ func TestAdvertisedAddressesFollow(t *testing.T) {
 }
 
 // TestUpdateBrokerConfig checks that mqadmin updateBrokerConfig changes the same settings under their RocketMQ names.
-func TestSettingsByRocketMQsTools(t *testing.T) {
+func TestUpdateBrokerConfig(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
-	v := verbs{t, n.addresses["PLAINTEXT"]}
+	v := cliRunner{t, n.addresses["PLAINTEXT"]}
 	update := func(text string) *remoting.Command {
 		t.Helper()
 		request := remoting.NewRequest(remoting.UpdateBrokerConfig)
 		request.Body = []byte(text)
-		return askRocketMQ(t, n.addresses["ROCKETMQ"], request)
+		return callRocketMQ(t, n.addresses["ROCKETMQ"], request)
 	}
-	if answer := update("fileReservedTime=3\ndefaultTopicQueueNums=9\n"); answer.Code != 0 {
-		t.Fatalf("%+v", answer)
+	if response := update("fileReservedTime=3\ndefaultTopicQueueNums=9\n"); response.Code != 0 {
+		t.Fatalf("%+v", response)
 	}
 	if got := fields(v.ok("config", "get", "log.retention.ms"), "log.retention.ms"); got != "log.retention.ms 10800000 node, while it runs 604800000" {
 		t.Error(got)
 	}
-	if answer := update("defaultTopicQueueNums=3\nlistenPort=1"); answer.Code == 0 || !strings.Contains(answer.Remark, "is a static setting") {
-		t.Errorf("%+v", answer)
+	if response := update("defaultTopicQueueNums=3\nlistenPort=1"); response.Code == 0 || !strings.Contains(response.Remark, "is a static setting") {
+		t.Errorf("%+v", response)
 	}
 	if got := fields(v.ok("config", "get", "num.partitions"), "num.partitions"); !strings.HasPrefix(got, "num.partitions 9 ") {
 		t.Errorf("after a refusal: %s", got)

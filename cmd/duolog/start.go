@@ -57,7 +57,7 @@ sources. duolog config explain KEY describes a setting.`,
 		},
 	}
 	addSettingFlags(cmd.Flags())
-	helpOfStart(cmd)
+	setStartHelp(cmd)
 	return cmd
 }
 
@@ -119,7 +119,7 @@ func announce(w writer, node *broker.Broker, took time.Duration) error {
 	table := newTable(w, "LISTENER", "PROTOCOL", "BOUND", "ADVERTISED")
 	ready, vip := fmt.Sprintf("ready in %d ms", took.Milliseconds()), node.VIPAddresses()
 	for _, a := range node.Addresses() {
-		table.row(a.Name, speaks(a), a.Bound, a.Advertised)
+		table.row(a.Name, protocolLabel(a), a.Bound, a.Advertised)
 		ready += fmt.Sprintf(" %s=%s", a.Name, a.Bound)
 		if old, ok := vip[a.Name]; ok {
 			table.row("", "RocketMQ, Java clients up to 4.5.0", old.Bound, old.Advertised)
@@ -128,15 +128,15 @@ func announce(w writer, node *broker.Broker, took time.Duration) error {
 	if err := table.flush(); err != nil {
 		return err
 	}
-	whatIsOff(w, node.Addresses())
-	whatToTry(w, node.Addresses())
+	printDisabledProtocols(w, node.Addresses())
+	printExamples(w, node.Addresses())
 	_, err := fmt.Fprintln(w, ready)
 	return err
 }
 
 // printDisabledProtocols lists the protocols that the node does not serve and how to enable them. Client protocols are
 // not listed for a node without any client listener.
-func whatIsOff(w writer, addresses []broker.Address) {
+func printDisabledProtocols(w writer, addresses []broker.Address) {
 	has := func(p broker.Protocol) bool {
 		return slices.ContainsFunc(addresses, func(a broker.Address) bool { return a.Protocol == p })
 	}
@@ -153,7 +153,7 @@ func whatIsOff(w writer, addresses []broker.Address) {
 }
 
 // printExamples prints example commands for a new user, using the name by which this program was invoked.
-func whatToTry(w writer, addresses []broker.Address) {
+func printExamples(w writer, addresses []broker.Address) {
 	var hints []string
 	seen := map[broker.Protocol]bool{}
 	for _, a := range addresses {
@@ -183,17 +183,17 @@ func whatToTry(w writer, addresses []broker.Address) {
 	}
 }
 
-func speaks(a broker.Address) string {
+func protocolLabel(a broker.Address) string {
 	switch a.Protocol {
 	case broker.Kafka:
-		says := "Kafka"
+		label := "Kafka"
 		if a.TLS {
-			says += ", TLS"
+			label += ", TLS"
 		}
 		if a.SASL {
-			says += ", SASL"
+			label += ", SASL"
 		}
-		return says
+		return label
 	case broker.RocketMQ:
 		return "RocketMQ"
 	case broker.NameServer:

@@ -10,7 +10,7 @@ import (
 
 // commonSettings are the settings that most nodes need, with short descriptions so that the help of start fits an 80x24
 // screen. --help-all lists all settings in full.
-var usualSettings = []struct{ flag, words string }{
+var commonSettings = []struct{ flag, words string }{
 	{"config", "server.properties, broker.conf, .yaml or .toml"},
 	{"data-dir", "data directory"},
 	{"node-id", "id of the node, unique in its cluster"},
@@ -28,13 +28,13 @@ var usualSettings = []struct{ flag, words string }{
 const helpWidth = 120
 
 // setStartHelp installs a help function that shows only commonSettings, and adds --help-all.
-func helpOfStart(cmd *cobra.Command) {
+func setStartHelp(cmd *cobra.Command) {
 	cmd.Flags().Bool("help-all", false, "list every setting")
 	cmd.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
 		out, name := cmd.OutOrStdout(), cmd.CommandPath()
 		fmt.Fprintf(out, "%s.\n\nUsage:\n  %s\n  %s --config server.properties\n\nCommon settings:\n", cmd.Short, cmd.UseLine(), name)
 		table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-		for _, s := range usualSettings {
+		for _, s := range commonSettings {
 			f, words := cmd.Flags().Lookup(s.flag), s.words
 			if len(f.DefValue) > 0 && len(f.DefValue) < 12 {
 				words += " (" + f.DefValue + ")"

@@ -23,17 +23,17 @@ func TestMain(m *testing.M) { leaks.TestMain(m) }
 const freePorts = "PLAINTEXT://127.0.0.1:0,ROCKETMQ://127.0.0.1:0,NAMESRV://127.0.0.1:0,HTTP://127.0.0.1:0"
 
 // testNode is an in-process node started through the command line.
-type started struct {
+type testNode struct {
 	addresses map[string]string // by listener
 	stdout    *lines
 	stop      func() (code int, stderr string)
 }
 
 // startNode runs `duolog start` until the test ends or stop is called.
-func startNode(t *testing.T, args ...string) *started {
+func startNode(t *testing.T, args ...string) *testNode {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
-	s := &started{stdout: newLines(), addresses: map[string]string{}}
+	s := &testNode{stdout: newLines(), addresses: map[string]string{}}
 	var stderr bytes.Buffer
 	code := 0
 	ended := make(chan struct{})
@@ -95,7 +95,7 @@ func command(t *testing.T, args ...string) (code int, stdout, stderr string) {
 	return code, out.String(), err.String()
 }
 
-func TestANodeSaysWhatItBound(t *testing.T) {
+func TestStartPrintsAddresses(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts, "--advertised-listeners", "PLAINTEXT://broker.example:19092")
 	if len(n.addresses) != 4 {
 		t.Errorf("the ready line names %v", n.addresses)
@@ -131,7 +131,7 @@ func get(t *testing.T, url string) string {
 }
 
 // TestTopicCommands creates, lists, describes and deletes a topic, across a restart.
-func TestTopicVerbs(t *testing.T) {
+func TestTopicCommands(t *testing.T) {
 	dir := t.TempDir()
 	n := startNode(t, "--data-dir", dir, "--listeners", freePorts)
 	topic := func(args ...string) (int, string, string) {
@@ -185,7 +185,7 @@ func TestTopicVerbs(t *testing.T) {
 
 // TestStartFailure checks that a failed start prints one error line, exits with code 1, and does not modify another
 // node's directory.
-func TestAStartThatFails(t *testing.T) {
+func TestStartFailure(t *testing.T) {
 	running := t.TempDir()
 	n := startNode(t, "--data-dir", running, "--listeners", freePorts)
 	other := t.TempDir()
@@ -232,7 +232,7 @@ func swap(t *testing.T, a, b string) {
 }
 
 // TestStopReleasesPorts checks that a stopped node releases its ports and its directory.
-func TestAPortIsFreeAgain(t *testing.T) {
+func TestStopReleasesPorts(t *testing.T) {
 	dir := t.TempDir()
 	n := startNode(t, "--data-dir", dir, "--listeners", freePorts)
 	var listeners []string
@@ -249,7 +249,7 @@ func TestAPortIsFreeAgain(t *testing.T) {
 }
 
 // TestSignalDuringStart checks that a signal during startup is not a failure.
-func TestASignalDuringTheStart(t *testing.T) {
+func TestSignalDuringStart(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	var stdout, stderr bytes.Buffer

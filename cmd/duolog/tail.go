@@ -16,8 +16,8 @@ import (
 )
 
 // tailer holds the flags and state of duolog tail.
-type tailing struct {
-	reading
+type tailer struct {
+	readFlags
 	tag     string
 	filter  string
 	records int
@@ -35,7 +35,7 @@ const (
 )
 
 func newTail() *cobra.Command {
-	t := &tailing{}
+	t := &tailer{}
 	cmd := &cobra.Command{
 		Use:   "tail TOPIC",
 		Short: "Show a topic's latest messages and follow new ones",
@@ -69,7 +69,7 @@ func newTail() *cobra.Command {
 	return cmd
 }
 
-func (t *tailing) run(ctx context.Context, c *client.Client, topic string) error {
+func (t *tailer) run(ctx context.Context, c *client.Client, topic string) error {
 	queues, err := c.Queues(ctx, topic)
 	if err != nil {
 		return err
@@ -92,7 +92,7 @@ func (t *tailing) run(ctx context.Context, c *client.Client, topic string) error
 }
 
 // followAll prints new messages from all queues.
-func (t *tailing) followAll(ctx context.Context, c *client.Client, queues []client.Queue, from admin.Cursor) error {
+func (t *tailer) followAll(ctx context.Context, c *client.Client, queues []client.Queue, from admin.Cursor) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var all sync.WaitGroup
@@ -110,11 +110,11 @@ func (t *tailing) followAll(ctx context.Context, c *client.Client, queues []clie
 	return nil
 }
 
-func (t *tailing) followOne(ctx context.Context, c *client.Client, q client.Queue, at int64) error {
+func (t *tailer) followOne(ctx context.Context, c *client.Client, q client.Queue, at int64) error {
 	for {
 		page, err := c.Pull(ctx, q, client.PullOptions{Offset: at, Max: tailPage, Tag: t.tag, SQL: t.filter, Wait: tailWait})
-		var refused *client.Refused
-		if errors.As(err, &refused) && refused.Code != remoting.SubscriptionParseFailed { // leadership may be changing
+		var rejection *client.ResponseError
+		if errors.As(err, &rejection) && rejection.Code != remoting.SubscriptionParseFailed { // leadership may be changing
 			select {
 			case <-ctx.Done():
 				return ctx.Err()
@@ -135,12 +135,12 @@ func (t *tailing) followOne(ctx context.Context, c *client.Client, q client.Queu
 }
 
 // write writes a message as one line.
-func (t *tailing) write(m client.Message) error {
+func (t *tailer) write(m client.Message) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.output == "json" {
 		return writeJSON(t.out, admin.Show(m), "")
 	}
-	_, err := fmt.Fprintf(t.out, "%-8s %s%s   %s\n", m.Place(), timestamp(m.Stored), marks(&m), text.Printable(string(m.Body)))
+	_, err := fmt.Fprintf(t.out, "%-8s %s%s   %s\n", m.Location(), timestamp(m.Stored), keysAndTag(&m), text.Printable(string(m.Body)))
 	return err
 }

@@ -43,10 +43,10 @@ names, except RocketMQ's message.type: NORMAL, FIFO, DELAY, TRANSACTION or MIXED
 	d := newDial(cmd)
 	cmd.AddCommand(d.create(), d.list())
 	remove := &cobra.Command{Use: "delete NAME", Short: "Delete a topic and its records", Example: "  duolog topic delete orders"}
-	for _, verb := range []*cobra.Command{
+	for _, sub := range []*cobra.Command{
 		d.describe(), d.alter(), d.topicConfig(), d.purgeTopic(), d.withTopic(remove, "deleted", (*admin.Client).DeleteTopic),
 	} {
-		cmd.AddCommand(d.completing(verb, topicNames))
+		cmd.AddCommand(d.withCompletion(sub, topicNames))
 	}
 	return cmd
 }
@@ -61,15 +61,15 @@ func newDial(cmd *cobra.Command) *dial {
 }
 
 // call runs a command on a connection to the broker.
-func (d *dial) call(cmd *cobra.Command, verb func(ctx context.Context, c *admin.Client) error) error {
+func (d *dial) call(cmd *cobra.Command, do func(ctx context.Context, c *admin.Client) error) error {
 	ctx, cancel := context.WithTimeout(cmd.Context(), clientTimeout)
 	defer cancel()
 	c, err := d.connect(ctx)
 	if err != nil {
-		return nobodyThere(err)
+		return withDialHint(err)
 	}
 	defer c.Close()
-	return verb(ctx, c)
+	return do(ctx, c)
 }
 
 // print writes a value as JSON, or as text by the given function.
@@ -81,7 +81,7 @@ func (d *dial) print(w writer, value any, text func(w writer) error) error {
 }
 
 // printf writes value as JSON, or a formatted line in text mode.
-func (d *dial) say(w writer, value any, format string, args ...any) error {
+func (d *dial) printf(w writer, value any, format string, args ...any) error {
 	return d.print(w, value, func(w writer) error {
 		_, err := fmt.Fprintf(w, format+"\n", args...)
 		return err
@@ -110,7 +110,7 @@ func (d *dial) create() *cobra.Command {
 				if err != nil {
 					return fmt.Errorf("topic %q was created, but cannot be described: %w", t.Name, err)
 				}
-				return d.say(cmd.OutOrStdout(), topic, "created %s, %s", topic.Name, count(len(topic.Partitions), "partition"))
+				return d.printf(cmd.OutOrStdout(), topic, "created %s, %s", topic.Name, count(len(topic.Partitions), "partition"))
 			})
 		},
 	}
@@ -170,7 +170,7 @@ func (d *dial) describe() *cobra.Command {
 							records = "-"
 						}
 						table.row(p.Number, p.Leader, p.LeaderEpoch, numbers(p.Replicas), start, end, records, numbers(p.InSync))
-						if !p.TakesWrites() {
+						if !p.Writable() {
 							closed = append(closed, p.Number)
 						}
 					}
@@ -207,10 +207,10 @@ func showCompactions(w writer, partitions []admin.Partition) error {
 			continue
 		}
 		last := "-"
-		if c.Last > 0 {
-			last = time.UnixMilli(c.Last).Format(time.DateTime)
+		if c.LastRound > 0 {
+			last = time.UnixMilli(c.LastRound).Format(time.DateTime)
 		}
-		if table.row(p.Number, c.Until, c.Written, c.Left, c.Dirty, last); c.Failed != "" {
+		if table.row(p.Number, c.Until, c.BytesBefore, c.BytesAfter, c.Dirty, last); c.Failed != "" {
 			failed = append(failed, fmt.Sprintf("compaction of partition %d failed: %s", p.Number, text.Escape(c.Failed)))
 		}
 	}
@@ -241,7 +241,7 @@ func (d *dial) withTopic(cmd *cobra.Command, done string, do func(*admin.Client,
 			if err := do(c, ctx, args[0]); err != nil {
 				return explain(ctx, c, args[0], err)
 			}
-			return d.say(cmd.OutOrStdout(), map[string]string{done: args[0]}, "%s %s", done, args[0])
+			return d.printf(cmd.OutOrStdout(), map[string]string{done: args[0]}, "%s %s", done, args[0])
 		})
 	}
 	return cmd
@@ -271,29 +271,29 @@ func explain(ctx context.Context, c *admin.Client, name string, err error) error
 
 // missing returns a "does not exist" error that suggests the closest name in all. listing is the error from listing
 // them.
-func missing[T any](what, name string, all []T, listing error, nameOf func(T) string) error {
+func missing[T any](description, name string, all []T, listing error, nameOf func(T) string) error {
 	if listing != nil {
-		return fmt.Errorf("%s %q does not exist", what, name)
+		return fmt.Errorf("%s %q does not exist", description, name)
 	}
 	names := make([]string, len(all))
 	for i := range all {
 		names[i] = nameOf(all[i])
 	}
 	if near := broker.Nearest(name, names); near != "" {
-		return fmt.Errorf("%s %q does not exist; did you mean %q?", what, name, near)
+		return fmt.Errorf("%s %q does not exist; did you mean %q?", description, name, near)
 	}
-	verb := "are"
+	be := "are"
 	if len(names) == 1 {
-		verb = "is"
+		be = "is"
 	}
-	return fmt.Errorf("%s %q does not exist; there %s %s", what, name, verb, count(len(names), what))
+	return fmt.Errorf("%s %q does not exist; there %s %s", description, name, be, count(len(names), description))
 }
 
 // exactly requires exactly one argument, described by what.
-func exactly(what string) cobra.PositionalArgs {
+func exactly(description string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) != 1 {
-			return fmt.Errorf("%w: %s takes %s, got %d arguments", errUsage, cmd.CommandPath(), what, len(args))
+			return fmt.Errorf("%w: %s takes %s, got %d arguments", errUsage, cmd.CommandPath(), description, len(args))
 		}
 		return nil
 	}

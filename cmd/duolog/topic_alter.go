@@ -43,7 +43,7 @@ func (d *dial) alterTopic(ctx context.Context, w writer, c *admin.Client, name s
 	if err != nil {
 		return explain(ctx, c, name, err)
 	}
-	return d.say(w, topic, "altered %s: %s, %s changed", name, count(len(topic.Partitions), "partition"), count(len(changes), "config"))
+	return d.printf(w, topic, "altered %s: %s, %s changed", name, count(len(topic.Partitions), "partition"), count(len(changes), "config"))
 }
 
 func (d *dial) topicConfig() *cobra.Command {
@@ -81,7 +81,7 @@ func (d *dial) printConfigs(w writer, configs []admin.Config, all bool) error {
 	return d.print(w, shown, func(w writer) error {
 		table := newTable(w, "CONFIG", "VALUE", "SOURCE", "DEFAULT")
 		for _, c := range shown {
-			table.row(c.Name, whole(valueOf(c.Value)), c.Source, whole(valueOf(c.Default)))
+			table.row(c.Name, untruncated(valueOf(c.Value)), c.Source, untruncated(valueOf(c.Default)))
 		}
 		return table.flush()
 	})
@@ -96,10 +96,10 @@ func valueOf(s *string) string {
 }
 
 // atLeast requires at least one argument, described by what.
-func atLeast(what string) cobra.PositionalArgs {
+func atLeast(description string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
-			return fmt.Errorf("%w: %s takes %s", errUsage, cmd.CommandPath(), what)
+			return fmt.Errorf("%w: %s takes %s", errUsage, cmd.CommandPath(), description)
 		}
 		return nil
 	}

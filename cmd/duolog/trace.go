@@ -13,13 +13,13 @@ import (
 )
 
 // traceFlags holds the flags of duolog trace.
-type tracing struct {
-	reading
-	options client.StoryOptions
+type traceFlags struct {
+	readFlags
+	options client.TraceOptions
 }
 
 func newTrace() *cobra.Command {
-	t := &tracing{}
+	t := &traceFlags{}
 	cmd := &cobra.Command{
 		Use:   "trace KEY",
 		Short: "Trace a message: storage, consumption by groups, retries and dead letters",
@@ -44,11 +44,11 @@ with tracing enabled add send and consume durations. Exit status 1 means that no
 			defer func() { _ = c.Close() }() // read-only
 			ctx, cancel := context.WithTimeout(cmd.Context(), clientTimeout)
 			defer cancel()
-			stories, err := c.Stories(ctx, args[0], t.options)
+			traces, err := c.Traces(ctx, args[0], t.options)
 			if err != nil {
 				return err
 			}
-			return t.print(cmd.OutOrStdout(), admin.ShowStories(stories), func(w writer) error { return writeStories(w, stories) })
+			return t.print(cmd.OutOrStdout(), admin.ShowTraces(traces), func(w writer) error { return writeTraces(w, traces) })
 		},
 	}
 	t.flags(cmd)
@@ -58,15 +58,15 @@ with tracing enabled add send and consume durations. Exit status 1 means that no
 	return cmd
 }
 
-func writeStories(w writer, stories []client.Story) error {
-	for i := range stories {
-		s := &stories[i]
+func writeTraces(w writer, traces []client.Trace) error {
+	for i := range traces {
+		s := &traces[i]
 		if i > 0 {
 			fmt.Fprintln(w)
 		}
 		title := "message not stored in the cluster"
 		if m := s.Message; m != nil {
-			title = fmt.Sprintf("%s partition %d%s   %s", m.Topic, m.Partition, marks(m), count(len(m.Body), "byte"))
+			title = fmt.Sprintf("%s partition %d%s   %s", m.Topic, m.Partition, keysAndTag(m), count(len(m.Body), "byte"))
 		}
 		if _, err := fmt.Fprintln(w, title); err != nil {
 			return err
@@ -74,10 +74,10 @@ func writeStories(w writer, stories []client.Story) error {
 		steps := newTable(w)
 		for j := range s.Steps {
 			step := &s.Steps[j]
-			writeLine(steps, timestamp(step.Time), step.What, aboutStep(step))
+			writeLine(steps, timestamp(step.Time), step.Event, aboutStep(step))
 		}
 		for _, g := range s.Groups {
-			writeLine(steps, "group "+g.Group, readerWords[g.State], behind(g.Behind))
+			writeLine(steps, "group "+g.Group, groupStateLabels[g.State], behind(g.Behind))
 		}
 		if err := steps.flush(); err != nil {
 			return err
@@ -87,15 +87,15 @@ func writeStories(w writer, stories []client.Story) error {
 }
 
 // writeLine writes an indented row without trailing whitespace.
-func writeLine(t *table, first, what, about string) {
+func writeLine(t *table, first, description, about string) {
 	if about == "" {
-		t.row("", first, made(what))
+		t.row("", first, preescaped(description))
 		return
 	}
-	t.row("", first, what, whole(about))
+	t.row("", first, description, untruncated(about))
 }
 
-var readerWords = map[string]string{
+var groupStateLabels = map[string]string{
 	client.ReaderPast: "consumed", client.ReaderBefore: "not consumed", client.ReaderRetries: "retrying", client.ReaderDead: "dead-lettered",
 }
 
@@ -112,8 +112,8 @@ func aboutStep(s *client.Step) string {
 	if s.Group != "" {
 		about = append(about, "by "+s.Group)
 	}
-	if s.Place != "" {
-		about = append(about, "in "+s.Place)
+	if s.Location != "" {
+		about = append(about, "in "+s.Location)
 	}
 	if s.Client != "" {
 		about = append(about, "at "+s.Client)

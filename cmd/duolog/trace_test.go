@@ -17,7 +17,7 @@ import (
 func TestTrace(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
 	rocketMQ, kafka := n.addresses["ROCKETMQ"], n.addresses["PLAINTEXT"]
-	v := verbs{t, kafka}
+	v := cliRunner{t, kafka}
 	v.ok("topic", "create", "orders", "--partitions", "1")
 	v.ok("produce", "orders", "by Kafka", "--key", "k1")
 	sendRocketMQ(t, rocketMQ, "by RocketMQ", "KEYS\x01k2 both\x02UNIQ_KEY\x01U2\x02")
@@ -29,22 +29,22 @@ func TestTrace(t *testing.T) {
 		must.OK(t, json.Unmarshal([]byte(v.ok("get", "orders", "--key", key, "-o", "json")), &found))
 		return &found[0]
 	}
-	giveUp(t, rocketMQ, "billing", get("k1"))
+	deadLetter(t, rocketMQ, "billing", get("k1"))
 	failed := get("k2")
 	_, at, err := remoting.ParseOffsetMessageID(failed.OffsetID)
 	must.OK(t, err)
 	again := remoting.NewRequest(remoting.ConsumerSendMessageBack).Field("group", "billing").IntField("offset", at).Field("originTopic", "orders").
 		Field("originMsgId", "U2").Field("delayLevel", "18")
-	if answer := askRocketMQ(t, rocketMQ, again); answer.Code != 0 {
-		t.Fatalf("%+v", answer)
+	if response := callRocketMQ(t, rocketMQ, again); response.Code != 0 {
+		t.Fatalf("%+v", response)
 	}
 	traces := func(keys string, lines ...string) {
 		r := remoting.NewRequest(remoting.SendMessage).Field("producerGroup", "_INNER_TRACE_PRODUCER").Field("topic", "RMQ_SYS_TRACE_TOPIC").
 			Field("defaultTopic", "TBW102").Field("defaultTopicQueueNums", "4").Field("queueId", "0").Field("sysFlag", "0").
 			Field("bornTimestamp", "1700000000000").Field("flag", "0").Field("properties", "KEYS\x01"+keys+"\x02")
 		r.Body = []byte(strings.ReplaceAll(strings.Join(lines, ""), "|", "\x01"))
-		if answer := askRocketMQ(t, rocketMQ, r); answer.Code != 0 {
-			t.Fatalf("%+v", answer)
+		if response := callRocketMQ(t, rocketMQ, r); response.Code != 0 {
+			t.Fatalf("%+v", response)
 		}
 	}
 	traces("U2 k2", "Pub|1700000000000|DefaultRegion|tellers|orders|U2||k2|127.0.0.1:10911|11|3|0|7F|true|127.0.0.1\x02",
@@ -59,17 +59,17 @@ func TestTrace(t *testing.T) {
 		{"k-undecided", "written, prepared tellers orders 0; audit before"},
 		{"gone", "recalled tellers; "},
 	} {
-		var stories []rocketclient.Story
-		must.OK(t, json.Unmarshal([]byte(v.ok("trace", tt.key, "-o", "json")), &stories))
-		if len(stories) != 1 {
-			t.Errorf("%s has the stories %+v", tt.key, stories)
+		var traces []rocketclient.Trace
+		must.OK(t, json.Unmarshal([]byte(v.ok("trace", tt.key, "-o", "json")), &traces))
+		if len(traces) != 1 {
+			t.Errorf("%s has the stories %+v", tt.key, traces)
 			continue
 		}
 		var steps, groups []string
-		for _, s := range stories[0].Steps {
-			steps = append(steps, strings.Join(slices.DeleteFunc([]string{s.What, s.Group, s.Place}, func(s string) bool { return s == "" }), " "))
+		for _, s := range traces[0].Steps {
+			steps = append(steps, strings.Join(slices.DeleteFunc([]string{s.Event, s.Group, s.Location}, func(s string) bool { return s == "" }), " "))
 		}
-		for _, g := range stories[0].Groups {
+		for _, g := range traces[0].Groups {
 			groups = append(groups, g.Group+" "+g.State)
 		}
 		if got := fmt.Sprint(strings.Join(steps, ", "), "; ", strings.Join(groups, ", ")); got != tt.want {

@@ -12,20 +12,20 @@ import (
 )
 
 // txnCommands holds the state shared by the txn subcommands.
-type txnVerbs struct{ delayVerbs }
+type txnCommands struct{ delayCommands }
 
 func newTxn() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "txn",
 		Short: "List and resolve open transactions of either protocol",
 	}
-	v := &txnVerbs{}
+	v := &txnCommands{}
 	v.flags(cmd)
 	cmd.AddCommand(v.list(), v.resolve(), v.describe(), v.abort())
 	return cmd
 }
 
-func (v *txnVerbs) list() *cobra.Command {
+func (v *txnCommands) list() *cobra.Command {
 	var group string
 	var limit int
 	cmd := &cobra.Command{
@@ -42,7 +42,7 @@ func (v *txnVerbs) list() *cobra.Command {
 				}
 				var open []admin.Transaction
 				if group == "" {
-					if open, err = v.underWay(cmd); err != nil {
+					if open, err = v.openTransactions(cmd); err != nil {
 						return err
 					}
 				}
@@ -79,12 +79,12 @@ func printPrepared(w writer, waiting []admin.HalfMessage, now time.Time) error {
 	t := newTable(w, "POSITION", "AGE", "CHECKS", "TOPIC", "PARTITION", "BYTES", "KEYS", "PRODUCER GROUP")
 	for i := range waiting {
 		h := &waiting[i]
-		t.row(h.Place(), now.Sub(time.UnixMilli(h.Prepared)).Round(time.Second), h.Checks, h.Topic, admin.PartitionOf(h.Partition, h.QueueID), h.Bytes, orDash(h.Keys), h.Group)
+		t.row(h.Location(), now.Sub(time.UnixMilli(h.Prepared)).Round(time.Second), h.Checks, h.Topic, admin.PartitionOf(h.Partition, h.QueueID), h.Bytes, orDash(h.Keys), h.Group)
 	}
 	return t.flush()
 }
 
-func (v *txnVerbs) resolve() *cobra.Command {
+func (v *txnCommands) resolve() *cobra.Command {
 	var commit, rollback bool
 	cmd := &cobra.Command{
 		Use:     "resolve POSITION...",
@@ -112,7 +112,7 @@ func (v *txnVerbs) resolve() *cobra.Command {
 }
 
 // decide commits or rolls back one message and prints the result.
-func (v *txnVerbs) decide(ctx context.Context, w writer, c *rocketclient.Client, position string, commit bool) error {
+func (v *txnCommands) decide(ctx context.Context, w writer, c *rocketclient.Client, position string, commit bool) error {
 	topic, err := admin.Resolve(ctx, c, position, commit)
 	if err != nil {
 		return err
@@ -121,5 +121,5 @@ func (v *txnVerbs) decide(ctx context.Context, w writer, c *rocketclient.Client,
 	if commit {
 		done = "committed"
 	}
-	return v.say(w, map[string]string{"position": position, "decision": done, "topic": topic}, "%s %s of topic %s", done, position, topic)
+	return v.printf(w, map[string]string{"position": position, "decision": done, "topic": topic}, "%s %s of topic %s", done, position, topic)
 }

@@ -15,7 +15,7 @@ import (
 // Kafka transactions are identified by transactional id, RocketMQ transactional messages by position.
 
 // openTransactions returns the Kafka transactions in progress, or none if the node has no Kafka listener.
-func (v *txnVerbs) underWay(cmd *cobra.Command) (open []admin.Transaction, err error) {
+func (v *txnCommands) openTransactions(cmd *cobra.Command) (open []admin.Transaction, err error) {
 	err = v.dial.call(cmd, func(ctx context.Context, c *admin.Client) error {
 		open, err = c.OpenTransactions(ctx)
 		return err
@@ -30,7 +30,7 @@ func printTransactions(w writer, all []admin.Transaction, now time.Time) error {
 	t := newTable(w, "TRANSACTIONAL ID", "STATE", "AGE", "TIMEOUT", "PRODUCER", "COORDINATOR", "PARTITIONS")
 	for _, x := range all {
 		age := "-"
-		if x.UnderWay() {
+		if x.InProgress() {
 			age = now.Sub(time.UnixMilli(x.Started)).Round(time.Second).String()
 		}
 		t.row(x.ID, x.State, age, time.Duration(x.TimeoutMS)*time.Millisecond, fmt.Sprintf("%d/%d", x.ProducerID, x.Epoch), x.Coordinator, orDash(partitionList(x.Partitions)))
@@ -54,7 +54,7 @@ func partitionList(partitions []admin.TransactionPartition) string {
 	return b.String()
 }
 
-func (v *txnVerbs) describe() *cobra.Command {
+func (v *txnCommands) describe() *cobra.Command {
 	return &cobra.Command{
 		Use:     "describe [TRANSACTIONAL-ID...]",
 		Short:   "Describe Kafka transactional ids; all by default",
@@ -71,7 +71,7 @@ func (v *txnVerbs) describe() *cobra.Command {
 	}
 }
 
-func (v *txnVerbs) abort() *cobra.Command {
+func (v *txnCommands) abort() *cobra.Command {
 	return &cobra.Command{
 		Use:     "abort TRANSACTIONAL-ID...",
 		Short:   "Abort a Kafka producer's transaction and fence the producer",

@@ -15,10 +15,10 @@ import (
 )
 
 // TestTxnCommands lists half messages, commits one, rolls one back, and checks that the decisions are final.
-func TestTxnVerbs(t *testing.T) {
+func TestTxnCommands(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
-	v := verbs{t, n.addresses["ROCKETMQ"]}
-	(verbs{t, n.addresses["PLAINTEXT"]}).ok("topic", "create", "orders", "--partitions", "1")
+	v := cliRunner{t, n.addresses["ROCKETMQ"]}
+	(cliRunner{t, n.addresses["PLAINTEXT"]}).ok("topic", "create", "orders", "--partitions", "1")
 	for _, id := range []string{"first", "second", "third"} {
 		prepare(t, n.addresses["ROCKETMQ"], id)
 	}
@@ -67,7 +67,7 @@ func TestTxnVerbs(t *testing.T) {
 // format.
 func TestTxnListHasBothKinds(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
-	kafka := verbs{t, n.addresses["PLAINTEXT"]}
+	kafka := cliRunner{t, n.addresses["PLAINTEXT"]}
 	kafka.ok("topic", "create", "orders", "--partitions", "1")
 	prepare(t, n.addresses["ROCKETMQ"], "first")
 	before := kafka.ok("txn", "list", "-o", "json")
@@ -77,7 +77,7 @@ func TestTxnListHasBothKinds(t *testing.T) {
 	defer c.Close()
 	must.OK(t, c.BeginTransaction())
 	must.OK(t, c.ProduceSync(t.Context(), kgo.StringRecord("paid")).FirstErr())
-	for _, v := range []verbs{kafka, {t, n.addresses["ROCKETMQ"]}} {
+	for _, v := range []cliRunner{kafka, {t, n.addresses["ROCKETMQ"]}} {
 		var rows []map[string]any
 		text := v.ok("txn", "list", "-o", "json")
 		must.OK(t, json.Unmarshal([]byte(text), &rows))
@@ -100,7 +100,7 @@ func TestTxnListHasBothKinds(t *testing.T) {
 // TestTxnListWithoutKafka checks that half messages are listed on a node without a Kafka listener.
 func TestTxnListWithoutKafka(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", "ROCKETMQ://127.0.0.1:0,NAMESRV://127.0.0.1:0")
-	v := verbs{t, n.addresses["ROCKETMQ"]}
+	v := cliRunner{t, n.addresses["ROCKETMQ"]}
 	if text := v.ok("txn", "list", "-o", "json"); strings.TrimSpace(text) != "[]" {
 		t.Errorf("listed %q", text)
 	}
@@ -119,7 +119,7 @@ func prepare(t *testing.T, address, id string) {
 		Field("e", "0").Field("f", "4").Field("g", "1700000000000").Field("h", "0").
 		Field("i", "TRAN_MSG\x01true\x02PGROUP\x01tellers\x02UNIQ_KEY\x01"+id+"\x02KEYS\x01k-"+id+"\x02").Field("j", "0").Field("k", "false")
 	r.Body = []byte("body-" + id)
-	if _, err := c.Ask(t.Context(), r); err != nil {
+	if _, err := c.Call(t.Context(), r); err != nil {
 		t.Fatal(err)
 	}
 }

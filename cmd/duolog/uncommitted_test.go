@@ -15,7 +15,7 @@ import (
 // TestLagWithoutCommittedOffsets checks the lag of a consumer of either protocol that has committed nothing: all
 // records of every subscribed partition. A consumer that starts at the end has no lag in a partition whose first
 // records were deleted.
-func TestLagOfWhoNeverCommitted(t *testing.T) {
+func TestLagWithoutCommittedOffsets(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
 	ok := func(args ...string) string {
 		t.Helper()
@@ -42,7 +42,7 @@ func TestLagOfWhoNeverCommitted(t *testing.T) {
 	beat := remoting.NewRequest(remoting.HeartBeat)
 	beat.Body = []byte(`{"clientID":"c","consumerDataSet":[{"groupName":"shipping","consumeType":"CONSUME_PASSIVELY","messageModel":"CLUSTERING",` +
 		`"consumeFromWhere":"CONSUME_FROM_LAST_OFFSET","subscriptionDataSet":[{"topic":"orders","subString":"*","subVersion":1}]}],"producerDataSet":[]}`)
-	if _, err := rocketmq.Ask(t.Context(), beat); err != nil {
+	if _, err := rocketmq.Call(t.Context(), beat); err != nil {
 		t.Fatal(err)
 	}
 	for _, group := range []string{"billing", "shipping"} {

@@ -29,7 +29,7 @@ kafka-configs.sh --entity-type users manages the same users.`,
   duolog user add billing --password-file billing.password`,
 	}
 	d := newDial(cmd)
-	cmd.AddCommand(d.addUser(), d.listUsers(), d.completing(d.removeUser(), userNames))
+	cmd.AddCommand(d.addUser(), d.listUsers(), d.withCompletion(d.removeUser(), userNames))
 	return cmd
 }
 
@@ -52,7 +52,7 @@ from rocketmq.password.key.file.`,
   printf %s "$PASSWORD" | duolog user add billing --password-file -`,
 		Args: exactly("a user name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			name, answer := args[0], map[string]string{"user": args[0]}
+			name, result := args[0], map[string]string{"user": args[0]}
 			if iterations < scram.MinIterations || iterations > scram.MaxIterations {
 				return fmt.Errorf("%w: --iterations is %d, must be from %d to %d", errUsage, iterations, scram.MinIterations, scram.MaxIterations)
 			}
@@ -63,7 +63,7 @@ from rocketmq.password.key.file.`,
 					return err
 				}
 			} else {
-				answer["password"] = password
+				result["password"] = password
 			}
 			if signs && cmd.Flags().Changed("iterations") {
 				return fmt.Errorf("%w: --iterations cannot be combined with --rocketmq, which stores the password itself", errUsage)
@@ -71,7 +71,7 @@ from rocketmq.password.key.file.`,
 			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				err := error(nil)
 				if signs {
-					err = admin.KeepPassword(ctx, d.connectRocketMQ, name, password)
+					err = admin.StoreSigningPassword(ctx, d.connectRocketMQ, name, password)
 				} else {
 					err = c.SetPassword(ctx, name, password, iterations)
 				}
@@ -79,9 +79,9 @@ from rocketmq.password.key.file.`,
 					return fmt.Errorf("user %q: %w", name, err)
 				}
 				if file != "" {
-					return d.say(cmd.OutOrStdout(), answer, "set the password of user %s from %s", text.Name(name), text.Name(file))
+					return d.printf(cmd.OutOrStdout(), result, "set the password of user %s from %s", text.Name(name), text.Name(file))
 				}
-				return d.say(cmd.OutOrStdout(), answer, "user %s has the password %s, which will not be shown again", text.Name(name), password)
+				return d.printf(cmd.OutOrStdout(), result, "user %s has the password %s, which will not be shown again", text.Name(name), password)
 			})
 		},
 	}
@@ -160,7 +160,7 @@ func (d *dial) removeUser() *cobra.Command {
 				if err != nil {
 					return fmt.Errorf("user %q: %w", args[0], err)
 				}
-				return d.say(cmd.OutOrStdout(), map[string]string{"removed": args[0]}, "removed %s", text.Name(args[0]))
+				return d.printf(cmd.OutOrStdout(), map[string]string{"removed": args[0]}, "removed %s", text.Name(args[0]))
 			})
 		},
 	}

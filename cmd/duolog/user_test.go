@@ -12,13 +12,13 @@ import (
 )
 
 // TestSignedRequests checks that the command line signs its requests to a listener that requires signatures.
-func TestUsersWhoSign(t *testing.T) {
+func TestSignedRequests(t *testing.T) {
 	dir := t.TempDir()
 	key, password := filepath.Join(dir, "key"), filepath.Join(dir, "password")
 	must.OK(t, os.WriteFile(key, []byte("the key of this test"), 0o600))
 	must.OK(t, os.WriteFile(password, []byte("pencil"), 0o600))
 	n := startNode(t, "--data-dir", filepath.Join(dir, "data"), "--listeners", freePorts, "--authenticationEnabled", "--rocketmq-password-key-file", key)
-	kafka, rocketmq := verbs{t, n.addresses["PLAINTEXT"]}, verbs{t, n.addresses["ROCKETMQ"]}
+	kafka, rocketmq := cliRunner{t, n.addresses["PLAINTEXT"]}, cliRunner{t, n.addresses["ROCKETMQ"]}
 	if got := kafka.ok("user", "add", "alice", "--rocketmq", "--password-file", password); got != "set the password of user alice from "+password+"\n" {
 		t.Errorf("%q", got)
 	}
@@ -32,10 +32,10 @@ func TestUsersWhoSign(t *testing.T) {
 	rocketmq.fails(1, "signature verification failed", "delay", "list", "--login", "alice", "--login-password-file", password)
 }
 
-func TestUsersComeAndGo(t *testing.T) {
+func TestUserCommands(t *testing.T) {
 	dir := t.TempDir()
 	n := startNode(t, "--data-dir", dir, "--listeners", freePorts)
-	v := verbs{t, n.addresses["PLAINTEXT"]}
+	v := cliRunner{t, n.addresses["PLAINTEXT"]}
 	made := regexp.MustCompile(`^user alice has the password ([A-Z2-7]{26}), which will not be shown again\n$`).FindStringSubmatch(v.ok("user", "add", "alice"))
 	if made == nil {
 		t.Fatal("no password is printed")
@@ -79,7 +79,7 @@ func TestUsersComeAndGo(t *testing.T) {
 }
 
 // A password may come from a pipe, and commands connect more than once.
-func TestThePasswordIsReadOnce(t *testing.T) {
+func TestPasswordIsReadOnce(t *testing.T) {
 	s := securityFlags{login: "alice", mechanism: "PLAIN", passwordFile: filepath.Join(t.TempDir(), "password")}
 	for _, content := range []string{"pencil", ""} {
 		must.OK(t, os.WriteFile(s.passwordFile, []byte(content), 0o600))

@@ -277,7 +277,7 @@ func TestNamesAndComments(t *testing.T) {
 	}
 }
 
-func TestLoadRefuses(t *testing.T) {
+func TestLoadErrors(t *testing.T) {
 	for name, root := range map[string]fstest.MapFS{
 		"no go.mod":     {},
 		"no module":     {"go.mod": {Data: []byte("go 1.26\n")}},

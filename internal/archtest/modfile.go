@@ -31,8 +31,8 @@ func checkModFile(m *Module) (found []Finding) {
 			report(words[0] + ": go install rejects a module with this directive")
 		case "require", "tool":
 			for _, o := range owners {
-				if within(words[1], o.prefix) && !o.tests && !slices.ContainsFunc(o.homes, m.has) {
-					report(words[1] + " is for " + o.places() + ", whose go.mod should name it")
+				if within(words[1], o.prefix) && !o.tests && !slices.ContainsFunc(o.dirs, m.has) {
+					report(words[1] + " is for " + o.allowed() + ", whose go.mod should name it")
 				}
 			}
 		}

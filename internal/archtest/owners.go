@@ -10,28 +10,28 @@ import (
 type owner struct {
 	prefix string
 	except string
-	homes  []string
+	dirs   []string
 	tests  bool // also _test.go files and everything under test/
 }
 
 // owners is the table of restricted dependencies. Unlisted dependencies may be imported anywhere.
 var owners = []owner{
-	{prefix: "github.com/spf13", homes: []string{"cmd/duolog"}},
-	{prefix: "go.etcd.io/raft", homes: []string{"raftlog"}},
-	{prefix: "github.com/twmb/franz-go/pkg/kmsg", homes: []string{"protocol/kafka", "kafkacompat", "admin", "cmd/duolog"}, tests: true},
-	{prefix: "github.com/twmb/franz-go", except: "github.com/twmb/franz-go/pkg/kmsg", homes: []string{"admin", "cmd/duolog", "examples"}, tests: true},
-	{prefix: "github.com/IBM/sarama", homes: []string{"examples", "test"}},
-	{prefix: "github.com/apache/rocketmq-client-go", homes: []string{"examples", "test"}},
-	{prefix: "github.com/apache/rocketmq-clients", homes: []string{"rocketcompat/grpcapi", "cmd/duolog/workload", "examples", "test"}},
-	{prefix: "github.com/google/jsonschema-go", homes: []string{"test"}},
-	{prefix: "honnef.co/go/tools", homes: []string{"test"}},
+	{prefix: "github.com/spf13", dirs: []string{"cmd/duolog"}},
+	{prefix: "go.etcd.io/raft", dirs: []string{"raftlog"}},
+	{prefix: "github.com/twmb/franz-go/pkg/kmsg", dirs: []string{"protocol/kafka", "kafkacompat", "admin", "cmd/duolog"}, tests: true},
+	{prefix: "github.com/twmb/franz-go", except: "github.com/twmb/franz-go/pkg/kmsg", dirs: []string{"admin", "cmd/duolog", "examples"}, tests: true},
+	{prefix: "github.com/IBM/sarama", dirs: []string{"examples", "test"}},
+	{prefix: "github.com/apache/rocketmq-client-go", dirs: []string{"examples", "test"}},
+	{prefix: "github.com/apache/rocketmq-clients", dirs: []string{"rocketcompat/grpcapi", "cmd/duolog/workload", "examples", "test"}},
+	{prefix: "github.com/google/jsonschema-go", dirs: []string{"test"}},
+	{prefix: "honnef.co/go/tools", dirs: []string{"test"}},
 	{prefix: "github.com/cockroachdb/datadriven", tests: true},
-	{prefix: "go.yaml.in/yaml", homes: []string{"cmd/duolog"}, tests: true},
-	{prefix: "golang.org/x/text", homes: []string{"internal/charset"}, tests: true},
-	{prefix: "software.sslmate.com/src/go-pkcs12", homes: []string{"internal/certificates"}},
-	{prefix: "github.com/go-jose/go-jose", homes: []string{"internal/tokens"}},
-	{prefix: "github.com/youmark/pkcs8", homes: []string{"internal/certificates"}},
-	{prefix: "google.golang.org/grpc", homes: []string{"rocketcompat/grpcapi", "cmd/duolog/workload"}, tests: true},
+	{prefix: "go.yaml.in/yaml", dirs: []string{"cmd/duolog"}, tests: true},
+	{prefix: "golang.org/x/text", dirs: []string{"internal/charset"}, tests: true},
+	{prefix: "software.sslmate.com/src/go-pkcs12", dirs: []string{"internal/certificates"}},
+	{prefix: "github.com/go-jose/go-jose", dirs: []string{"internal/tokens"}},
+	{prefix: "github.com/youmark/pkcs8", dirs: []string{"internal/certificates"}},
+	{prefix: "google.golang.org/grpc", dirs: []string{"rocketcompat/grpcapi", "cmd/duolog/workload"}, tests: true},
 }
 
 func checkOwners(m *Module, report func(*File, token.Pos, string, ...any)) {
@@ -39,7 +39,7 @@ func checkOwners(m *Module, report func(*File, token.Pos, string, ...any)) {
 		for _, i := range file.Imports {
 			for _, o := range owners {
 				if within(i.Path, o.prefix) && (o.except == "" || !within(i.Path, o.except)) && !o.admits(file) {
-					report(file, i.pos, "%s is for %s", i.Path, o.places())
+					report(file, i.pos, "%s is for %s", i.Path, o.allowed())
 				}
 			}
 		}
@@ -47,15 +47,15 @@ func checkOwners(m *Module, report func(*File, token.Pos, string, ...any)) {
 }
 
 func (o owner) admits(file *File) bool {
-	return withinAny(file.Dir, o.homes) || o.tests && (file.Test || within(file.Dir, "test"))
+	return withinAny(file.Dir, o.dirs) || o.tests && (file.Test || within(file.Dir, "test"))
 }
 
-func (o owner) places() string {
-	places := append([]string(nil), o.homes...)
+func (o owner) allowed() string {
+	dirs := append([]string(nil), o.dirs...)
 	if o.tests {
-		places = append(places, "tests")
+		dirs = append(dirs, "tests")
 	}
-	return strings.Join(places, ", ") + " only"
+	return strings.Join(dirs, ", ") + " only"
 }
 
 // fileCalls lists the functions that access the file system without going through internal/vfs.

@@ -35,13 +35,13 @@ func New(name string) (*Authority, error) {
 }
 
 // Issue returns a PEM certificate and key for a host name or IP address, valid for servers and clients until notAfter.
-func (a *Authority) Issue(name, host string, ends time.Time) (certificate, key string, err error) {
+func (a *Authority) Issue(name, host string, notAfter time.Time) (certificate, key string, err error) {
 	secret, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return "", "", err
 	}
 	c := &x509.Certificate{
-		SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: pkix.Name{CommonName: name}, NotBefore: a.root.NotBefore, NotAfter: ends,
+		SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: pkix.Name{CommonName: name}, NotBefore: a.root.NotBefore, NotAfter: notAfter,
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
 	if ip := net.ParseIP(host); ip != nil {

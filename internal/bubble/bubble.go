@@ -20,14 +20,14 @@ func Test(t *testing.T, f func(*testing.T)) {
 }
 
 // timeout is longer than any operation takes on a busy machine.
-const patience = 5 * time.Minute
+const timeout = 5 * time.Minute
 
 // Eventually polls a condition that another goroutine is about to make true.
 func Eventually(t testing.TB, is func() bool) {
 	t.Helper()
 	again := time.NewTicker(time.Millisecond)
 	defer again.Stop()
-	limit := time.After(patience)
+	limit := time.After(timeout)
 	for !is() {
 		select {
 		case <-again.C:

@@ -17,7 +17,7 @@ import (
 	"github.com/duolog/duolog/internal/must"
 )
 
-func found(t *testing.T, name string) *authority.Authority {
+func newCA(t *testing.T, name string) *authority.Authority {
 	t.Helper()
 	a, err := authority.New(name)
 	must.OK(t, err)
@@ -33,11 +33,11 @@ func issued(t *testing.T, by *authority.Authority, name string, lasts time.Durat
 }
 
 func open(c Credentials) (*Store, error) {
-	return Open(Config{Read: func() (Credentials, error) { return c, nil }, For: BothEnds, Shown: "other nodes", Logger: slog.New(slog.DiscardHandler)})
+	return Open(Config{Read: func() (Credentials, error) { return c, nil }, For: ServersAndClients, Peers: "other nodes", Logger: slog.New(slog.DiscardHandler)})
 }
 
-func TestCredentialsThatCantBeUsed(t *testing.T) {
-	ca := found(t, "nodes")
+func TestInvalidCredentials(t *testing.T) {
+	ca := newCA(t, "nodes")
 	good, other := issued(t, ca, "one", time.Hour), issued(t, ca, "two", time.Hour)
 	expired, key, err := ca.Issue("old", "127.0.0.1", time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC))
 	must.OK(t, err)
@@ -61,7 +61,7 @@ func TestCredentialsThatCantBeUsed(t *testing.T) {
 
 // TestStores reads the formats that keytool and openssl produce: PKCS12 with a password, and encrypted PEM keys.
 func TestStores(t *testing.T) {
-	ca := found(t, "nodes")
+	ca := newCA(t, "nodes")
 	plain := issued(t, ca, "one", time.Hour)
 	pair, err := tls.X509KeyPair([]byte(plain.Chain.Text), []byte(plain.Key.Text))
 	must.OK(t, err)
@@ -104,12 +104,12 @@ func TestStores(t *testing.T) {
 
 // TestExpiredCertificates checks that a client-facing server keeps serving an expired certificate, for clients that do
 // not verify it, and does not replace it with another expired one.
-func TestStaleCertificates(t *testing.T) {
-	ca := found(t, "nodes")
+func TestExpiredCertificates(t *testing.T) {
+	ca := newCA(t, "nodes")
 	now := issued(t, ca, "old", -time.Hour)
 	var log bytes.Buffer
 	s, err := Open(Config{
-		Read: func() (Credentials, error) { return now, nil }, For: Servers, Shown: "clients", Stale: true, Logger: slog.New(slog.NewTextHandler(&log, nil)),
+		Read: func() (Credentials, error) { return now, nil }, For: Servers, Peers: "clients", AllowExpired: true, Logger: slog.New(slog.NewTextHandler(&log, nil)),
 	})
 	must.OK(t, err)
 	for range 3 {
@@ -121,11 +121,11 @@ func TestStaleCertificates(t *testing.T) {
 		t.Errorf("the log says %d times that the certificate has ended:\n%s", n, log.String())
 	}
 	now = issued(t, ca, "new", 50*24*time.Hour)
-	if left := time.Until(s.Ends()); left < 49*24*time.Hour {
+	if left := time.Until(s.Expiry()); left < 49*24*time.Hour {
 		t.Errorf("the new certificate ends after %v", left)
 	}
 	now = issued(t, ca, "older", -2*time.Hour)
-	if left := time.Until(s.Ends()); left < 49*24*time.Hour {
+	if left := time.Until(s.Expiry()); left < 49*24*time.Hour {
 		t.Errorf("a certificate that has ended has taken the place of one that has not")
 	}
 }

@@ -39,17 +39,17 @@ type Loaded struct {
 var ErrExpired = errors.New("certificate expired")
 
 // NotAfter returns the certificate's expiry time.
-func (l *Loaded) Ends() time.Time { return l.Own.Leaf.NotAfter }
+func (l *Loaded) Expiry() time.Time { return l.Own.Leaf.NotAfter }
 
 func (l *Loaded) expired() error {
-	if time.Now().Before(l.Ends()) {
+	if time.Now().Before(l.Expiry()) {
 		return nil
 	}
-	return fmt.Errorf("%w: %s was valid until %s", ErrExpired, l.Source, l.Ends().Format(time.RFC3339))
+	return fmt.Errorf("%w: %s was valid until %s", ErrExpired, l.Source, l.Expiry().Format(time.RFC3339))
 }
 
 // load parses and validates credentials.
-func (c *Credentials) load(ends End) (*Loaded, error) {
+func (c *Credentials) load(ends Usage) (*Loaded, error) {
 	all, err := c.all()
 	if err != nil {
 		return nil, err

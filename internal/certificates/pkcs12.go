@@ -20,7 +20,7 @@ func (t *Text) isStore() bool { return strings.HasPrefix(t.Text, "\x30") }
 func (t *Text) keystore() (own tls.Certificate, err error) {
 	key, first, others, err := pkcs12.DecodeChain([]byte(t.Text), t.Password)
 	if err != nil {
-		return own, t.closed("ssl.keystore.password", err)
+		return own, t.storeError("ssl.keystore.password", err)
 	}
 	all := append(others, first)
 	own.PrivateKey = key
@@ -64,7 +64,7 @@ func issuer(all []*x509.Certificate, c *x509.Certificate) *x509.Certificate {
 func (t *Text) addStore(pool *x509.CertPool) error {
 	trusted, err := pkcs12.DecodeTrustStore([]byte(t.Text), t.Password)
 	if err != nil {
-		return t.closed("ssl.truststore.password", err)
+		return t.storeError("ssl.truststore.password", err)
 	}
 	if len(trusted) == 0 {
 		return fmt.Errorf("no certificate in %s", t.Source)
@@ -76,7 +76,7 @@ func (t *Text) addStore(pool *x509.CertPool) error {
 }
 
 // storeError describes why a store cannot be read. password is the name of the password setting.
-func (t *Text) closed(password string, err error) error {
+func (t *Text) storeError(password string, err error) error {
 	if errors.Is(err, pkcs12.ErrIncorrectPassword) {
 		return fmt.Errorf("wrong password for PKCS12 store %s (%s)", t.Source, password)
 	}

@@ -20,16 +20,16 @@ import (
 )
 
 // Usage is the TLS role that a certificate must be valid for.
-type End struct {
+type Usage struct {
 	usages []x509.ExtKeyUsage
 	needs  string
 }
 
 var (
 	// Servers requires a server certificate.
-	Servers = End{[]x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, "servers: it needs extendedKeyUsage=serverAuth"}
+	Servers = Usage{[]x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, "servers: it needs extendedKeyUsage=serverAuth"}
 	// ServersAndClients is for nodes, which connect to each other.
-	BothEnds = End{[]x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+	ServersAndClients = Usage{[]x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 		"both server and client use, as a node requires: it needs extendedKeyUsage=serverAuth,clientAuth"}
 )
 
@@ -40,19 +40,19 @@ type Store struct {
 
 	mu          sync.Mutex // guards the rest
 	credentials Credentials
-	now         *Loaded
-	complaint   string // last error logged
+	current     *Loaded
+	lastError   string // last error logged
 }
 
 // Config specifies the source and usage of credentials.
 type Config struct {
 	Read func() (Credentials, error)
-	For  End
+	For  Usage
 	// Peers names the recipients of the certificate in log messages, such as "clients".
-	Shown string
+	Peers string
 	// AllowExpired keeps serving an expired certificate. Peers decide whether to accept it; some do not verify.
-	Stale  bool
-	Logger *slog.Logger // default slog.Default
+	AllowExpired bool
+	Logger       *slog.Logger // default slog.Default
 }
 
 // Open loads the credentials and fails if they are invalid.
@@ -66,63 +66,63 @@ func Open(cfg Config) (*Store, error) {
 }
 
 // expiryWarning is how long before its expiry a certificate is logged as a warning.
-const soonEnded = 30 * 24 * time.Hour
+const expiryWarning = 30 * 24 * time.Hour
 
 // Current returns the credentials for a new connection.
 func (s *Store) Current() (*Loaded, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	credentials, err := s.cfg.Read()
-	if err == nil && (credentials != s.credentials || s.now == nil) {
-		err = s.take(credentials)
+	if err == nil && (credentials != s.credentials || s.current == nil) {
+		err = s.install(credentials)
 	}
-	if s.now == nil {
+	if s.current == nil {
 		return nil, err
 	}
-	ended := s.now.expired()
+	expired := s.current.expired()
 	switch {
 	case err != nil:
-		s.complain("cannot load the changed certificate or key; keeping the previous one", err)
-	case ended != nil:
-		s.complain("certificate expired; peers that verify it reject it", ended)
+		s.logOnce("cannot load the changed certificate or key; keeping the previous one", err)
+	case expired != nil:
+		s.logOnce("certificate expired; peers that verify it reject it", expired)
 	}
-	if ended != nil && !s.cfg.Stale {
-		return nil, ended
+	if expired != nil && !s.cfg.AllowExpired {
+		return nil, expired
 	}
-	return s.now, nil
+	return s.current, nil
 }
 
 // install replaces the current credentials with valid new ones. An expired certificate never replaces another. The
 // caller must hold mu.
-func (s *Store) take(credentials Credentials) error {
+func (s *Store) install(credentials Credentials) error {
 	fresh, err := credentials.load(s.cfg.For)
-	if err == nil && (s.now != nil || !s.cfg.Stale) {
+	if err == nil && (s.current != nil || !s.cfg.AllowExpired) {
 		err = fresh.expired()
 	}
 	if err != nil {
 		return err
 	}
-	s.credentials, s.now, s.complaint = credentials, fresh, ""
+	s.credentials, s.current, s.lastError = credentials, fresh, ""
 	log := s.cfg.Logger.Info
-	if time.Until(fresh.Ends()) < soonEnded {
+	if time.Until(fresh.Expiry()) < expiryWarning {
 		log = s.cfg.Logger.Warn
 	}
-	log("certificate loaded", "peers", s.cfg.Shown, "source", fresh.Source, "expires", fresh.Ends())
+	log("certificate loaded", "peers", s.cfg.Peers, "source", fresh.Source, "expires", fresh.Expiry())
 	return nil
 }
 
 // logOnce logs an error unless it repeats the last one. The caller must hold mu.
-func (s *Store) complain(what string, err error) {
-	if text := what + err.Error(); text != s.complaint {
-		s.complaint = text
-		s.cfg.Logger.Error(what, "peers", s.cfg.Shown, "err", err)
+func (s *Store) logOnce(description string, err error) {
+	if text := description + err.Error(); text != s.lastError {
+		s.lastError = text
+		s.cfg.Logger.Error(description, "peers", s.cfg.Peers, "err", err)
 	}
 }
 
 // NotAfter returns the earliest expiry time of the current certificates.
-func (s *Store) Ends() time.Time {
+func (s *Store) Expiry() time.Time {
 	_, _ = s.Current() // picks up a replacement; errors are logged
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.MinFunc(s.now.All, func(a, b tls.Certificate) int { return a.Leaf.NotAfter.Compare(b.Leaf.NotAfter) }).Leaf.NotAfter
+	return slices.MinFunc(s.current.All, func(a, b tls.Certificate) int { return a.Leaf.NotAfter.Compare(b.Leaf.NotAfter) }).Leaf.NotAfter
 }

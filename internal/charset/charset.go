@@ -11,7 +11,7 @@ import (
 )
 
 // Replacement stands in for bytes that are not valid UTF-8, such as text in a legacy code page.
-const Lost = "\ufffd"
+const Replacement = "\ufffd"
 
 // Decode returns the text of a file as UTF-8, without a byte-order mark and with "\n" line endings. It detects UTF-16
 // and UTF-32. Invalid bytes become [Replacement].
@@ -20,7 +20,7 @@ func Decode(file []byte) string {
 	if err != nil { // these decoders never fail; they replace invalid bytes
 		text = file
 	}
-	return Lines(strings.ToValidUTF8(string(text), Lost))
+	return Lines(strings.ToValidUTF8(string(text), Replacement))
 }
 
 // Lines converts CRLF and CR line endings to LF.

@@ -44,9 +44,9 @@ func fold256(register uint32, b []byte, by *[2]uint64) uint32
 
 // updateLarge adds to a checksum the prefix of b for which folding is faster, and returns the rest.
 func updateLarge(c uint32, b []byte) (uint32, []byte) {
-	const most = 1 << 20 // the scheduler cannot preempt assembly
+	const maxChunk = 1 << 20 // the scheduler cannot preempt assembly
 	for canFold256 && len(b) >= 4*foldBytes {
-		n := min(len(b), most) &^ (foldBytes - 1)
+		n := min(len(b), maxChunk) &^ (foldBytes - 1)
 		if canFold512 {
 			c = ^fold512(^c, b[:n], &foldBy)
 		} else {

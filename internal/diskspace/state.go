@@ -86,21 +86,21 @@ func (s *State) FitsWork(n int64) bool { return n <= max(s.Workspace(), minBytes
 // PieceBytes is the size of the files that compaction and packing write. A file is removed only after its
 // replacement is complete, so it must fit into the free space several times.
 func (s *State) PieceBytes() int64 {
-	const most = 1 << 30
+	const limit = 1 << 30
 	if s.Total == 0 {
-		return most
+		return limit
 	}
-	return max(min(s.workReserve()/4, s.Workspace()/4, most), minBytes)
+	return max(min(s.workReserve()/4, s.Workspace()/4, limit), minBytes)
 }
 
 // SegmentBytes is the size of a new segment: the configured size, or a smaller power of two. Space is reclaimed by
 // whole segments, so the live data of one must fit into the reserve, and preallocation must not exhaust the disk.
 func (s *State) SegmentBytes(configured int64) int64 {
-	most := max(min(s.workReserve()/8, s.Free/16), minBytes)
-	if s.Total == 0 || configured <= most {
+	limit := max(min(s.workReserve()/8, s.Free/16), minBytes)
+	if s.Total == 0 || configured <= limit {
 		return configured
 	}
-	return 1 << (bits.Len64(uint64(most)) - 1)
+	return 1 << (bits.Len64(uint64(limit)) - 1)
 }
 
 // workReserve is the reserve that file sizes are derived from. A small configured reserve does not fragment the logs.

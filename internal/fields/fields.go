@@ -70,7 +70,7 @@ func (r *Reader) Count(size int) int {
 func (r *Reader) Text() string { return string(r.Bytes(int(r.U16()))) }
 
 // Done reports whether all reads succeeded and no bytes remain.
-func (r *Reader) Whole() bool { return !r.Failed && len(r.Rest) == 0 }
+func (r *Reader) Done() bool { return !r.Failed && len(r.Rest) == 0 }
 
 // AppendText appends a string of less than 64 KiB with a two-byte length prefix.
 func AppendText(b []byte, s string) []byte {

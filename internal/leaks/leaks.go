@@ -12,7 +12,7 @@ import (
 
 // gracePeriod is the time allowed for goroutines that are about to exit, such as readers of a closed socket. goleak
 // alone allows half a second, which is not enough on a busy machine.
-const patience = time.Minute
+const gracePeriod = time.Minute
 
 // TestMain runs a package's tests and then checks for leaked goroutines.
 func TestMain(m *testing.M) {
@@ -22,7 +22,7 @@ func TestMain(m *testing.M) {
 		if err == nil {
 			break
 		}
-		if time.Since(since) > patience {
+		if time.Since(since) > gracePeriod {
 			fmt.Fprintln(os.Stderr, err)
 			code = 1
 		}

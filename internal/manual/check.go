@@ -136,7 +136,7 @@ func (c *checker) mentions() error {
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && passedOver(name):
+		case d.IsDir() && skipDir(name):
 			return fs.SkipDir
 		case d.IsDir() || !slices.Contains([]string{".go", ".yaml", ".yml", ".json", ".conf", ".properties", ""}, path.Ext(name)):
 			return nil

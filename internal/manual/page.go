@@ -52,7 +52,7 @@ func Read(root fs.FS) ([]Page, error) {
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && passedOver(name):
+		case d.IsDir() && skipDir(name):
 			return fs.SkipDir
 		case d.IsDir() || path.Ext(name) != ".md":
 			return nil
@@ -67,7 +67,7 @@ func Read(root fs.FS) ([]Page, error) {
 }
 
 // skipDir reports whether a directory holds build output, dependencies or data.
-func passedOver(dir string) bool {
+func skipDir(dir string) bool {
 	switch base := path.Base(dir); base {
 	case "node_modules", "bin", "data", "lib":
 		return true

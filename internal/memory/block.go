@@ -19,12 +19,12 @@ import (
 // Block is a reference-counted buffer. All methods may be called on nil, which stands for garbage-collected memory, and
 // on the zero Block, which has no memory.
 type Block struct {
-	piece   *piece
+	piece   *buffer
 	holders atomic.Int32
 }
 
 // buffer is the pooled memory of a Block.
-type piece struct {
+type buffer struct {
 	bytes []byte
 	class int
 	put   uint64 // sequence number in the large pool
@@ -46,7 +46,7 @@ func (b *Block) Allocate(size int) []byte {
 		return make([]byte, size)
 	}
 	if b.piece = take(class); b.piece == nil {
-		b.piece = &piece{bytes: make([]byte, classSize(class)), class: class}
+		b.piece = &buffer{bytes: make([]byte, classSize(class)), class: class}
 	}
 	return b.piece.bytes[:size:size]
 }

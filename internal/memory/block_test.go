@@ -79,7 +79,7 @@ func TestHoldersSeeTheirOwnBytes(t *testing.T) {
 	group.Wait()
 }
 
-func TestGrownMemoryBeginsAsItWas(t *testing.T) {
+func TestGrowPreservesContents(t *testing.T) {
 	Poison(true)
 	for _, sizes := range [][2]int{{600, 700}, {100, 5000}, {64 << 10, 33 << 20}, {33 << 20, 34 << 20}} {
 		var b Block
@@ -92,7 +92,7 @@ func TestGrownMemoryBeginsAsItWas(t *testing.T) {
 	}
 }
 
-func TestNilIsTheCollectors(t *testing.T) {
+func TestNilBlock(t *testing.T) {
 	var b *Block
 	b.Hold()
 	b.Release()

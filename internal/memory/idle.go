@@ -21,19 +21,19 @@ const (
 
 var (
 	small [largeFrom]sync.Pool
-	large shelf
+	large largePool
 )
 
 // take returns an idle buffer for a class, or nil.
-func take(class int) *piece {
+func take(class int) *buffer {
 	if class >= largeFrom {
 		return large.take(class)
 	}
-	p, _ := small[class].Get().(*piece)
+	p, _ := small[class].Get().(*buffer)
 	return p
 }
 
-func put(p *piece) {
+func put(p *buffer) {
 	if p.class >= largeFrom {
 		large.put(p)
 		return
@@ -44,16 +44,16 @@ func put(p *piece) {
 // largePool holds the idle large buffers of all processors. As in a sync.Pool, a buffer that stays idle for a whole GC
 // cycle is dropped. Collections are rare while all buffers come from the pool, so allocating a new buffer also drops
 // the oldest idle ones.
-type shelf struct {
+type largePool struct {
 	mu       sync.Mutex
-	idle     [classes][]*piece // most recently added last
-	stale    [classes]int      // number idle since the last collection
-	bytes    int               // total size of idle buffers
+	idle     [classes][]*buffer // most recently added last
+	stale    [classes]int       // number idle since the last collection
+	bytes    int                // total size of idle buffers
 	puts     uint64
 	watching bool // collected will be called
 }
 
-func (s *shelf) take(class int) *piece {
+func (s *largePool) take(class int) *buffer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := class; c <= class+largerBy && c < classes; c++ {
@@ -70,7 +70,7 @@ func (s *shelf) take(class int) *piece {
 }
 
 // shrink drops the longest-idle buffers until at most bytes remain. The caller must hold mu.
-func (s *shelf) shrink(bytes int) {
+func (s *largePool) shrink(bytes int) {
 	for s.bytes > bytes {
 		oldest := -1
 		for c, idle := range &s.idle {
@@ -83,13 +83,13 @@ func (s *shelf) shrink(bytes int) {
 }
 
 // drop removes the oldest buffers of a class. The caller must hold mu.
-func (s *shelf) drop(class, count int) {
+func (s *largePool) drop(class, count int) {
 	s.idle[class] = slices.Delete(s.idle[class], 0, count)
 	s.stale[class] = max(s.stale[class]-count, 0)
 	s.bytes -= count * classSize(class)
 }
 
-func (s *shelf) put(p *piece) {
+func (s *largePool) put(p *buffer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.puts++
@@ -100,14 +100,14 @@ func (s *shelf) put(p *piece) {
 }
 
 // watch schedules a call of collected after the next collection. The caller must hold mu.
-func (s *shelf) watch() {
+func (s *largePool) watch() {
 	if !s.watching {
 		s.watching = true
-		runtime.AddCleanup(new(*byte), (*shelf).collected, s)
+		runtime.AddCleanup(new(*byte), (*largePool).collected, s)
 	}
 }
 
-func (s *shelf) collected() {
+func (s *largePool) collected() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.watching = false; s.age() {
@@ -117,7 +117,7 @@ func (s *shelf) collected() {
 
 // age drops the stale buffers, marks the remaining ones as stale, and reports whether any remain. The caller must hold
 // mu.
-func (s *shelf) age() (left bool) {
+func (s *largePool) age() (left bool) {
 	for c := range s.idle {
 		s.drop(c, s.stale[c])
 		s.stale[c] = len(s.idle[c])

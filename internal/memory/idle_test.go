@@ -8,13 +8,13 @@ import (
 )
 
 // unwatched returns a pool that ages only when the test tells it to.
-func unwatched() *shelf { return &shelf{watching: true} }
+func unwatched() *largePool { return &largePool{watching: true} }
 
-func TestShelfGivesTheSmallestPieceThatFits(t *testing.T) {
+func TestLargePoolReturnsSmallestFit(t *testing.T) {
 	const class = largeFrom + 8
 	s := unwatched()
 	for _, c := range []int{class - 1, class + largerBy + 1, class + largerBy, class} {
-		s.put(&piece{class: c})
+		s.put(&buffer{class: c})
 	}
 	for _, want := range []int{class, class + largerBy} {
 		if p := s.take(class); p == nil || p.class != want {
@@ -29,10 +29,10 @@ func TestShelfGivesTheSmallestPieceThatFits(t *testing.T) {
 	}
 }
 
-func TestShelfKeepsWhatWasUsedSinceTheLastCollection(t *testing.T) {
+func TestLargePoolKeepsRecentlyUsed(t *testing.T) {
 	s := unwatched()
-	s.put(&piece{class: largeFrom})
-	s.put(&piece{class: largeFrom})
+	s.put(&buffer{class: largeFrom})
+	s.put(&buffer{class: largeFrom})
 	s.age()
 	used := s.take(largeFrom)
 	s.put(used)
@@ -43,14 +43,14 @@ func TestShelfKeepsWhatWasUsedSinceTheLastCollection(t *testing.T) {
 }
 
 // Request sizes grow through all classes, without a collection.
-func TestShelfDoesNotKeepEverySizeThatWasInUse(t *testing.T) {
+func TestLargePoolDropsUnusedClasses(t *testing.T) {
 	const atOnce = 8
 	s := unwatched()
 	last := classOf(4 << 20)
 	for class := largeFrom; class <= last; class++ {
-		var used []*piece
+		var used []*buffer
 		for range atOnce {
-			used = append(used, cmp.Or(s.take(class), &piece{class: class}))
+			used = append(used, cmp.Or(s.take(class), &buffer{class: class}))
 		}
 		for _, p := range used {
 			s.put(p)
@@ -69,8 +69,8 @@ func TestShelfDoesNotKeepEverySizeThatWasInUse(t *testing.T) {
 }
 
 // The test hangs if the pool is not notified of collections.
-func TestIdlePiecesAreCollected(t *testing.T) {
-	s, p := new(shelf), &piece{class: largeFrom}
+func TestIdleBuffersAreCollected(t *testing.T) {
+	s, p := new(largePool), &buffer{class: largeFrom}
 	seen := weak.Make(p)
 	s.put(p)
 	for seen.Value() != nil {

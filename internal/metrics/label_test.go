@@ -6,7 +6,7 @@ import (
 )
 
 // TestUntrustedLabelValues checks that any name is served, on one line and without terminal escapes.
-func TestNamesAreLabels(t *testing.T) {
+func TestUntrustedLabelValues(t *testing.T) {
 	long := strings.Repeat("語", 1000)
 	names := []string{
 		"billing", `say "hi" \o/`, "客户端", "caf\xe9", "caf\xe8", "caf�", "a\nb", "\x1b[2J", "\u009b2J", "", "\x00",

@@ -16,7 +16,7 @@ func scrape(t *testing.T, r *Registry) string {
 	return w.Body.String()
 }
 
-func TestEverythingThatIsCountedIsShown(t *testing.T) {
+func TestAllMetricTypesAreExported(t *testing.T) {
 	r := New()
 	r.Counter("duolog_test_one_total", "One.").Add(3)
 	r.Counters("duolog_test_many_total", "Many.", "api").With("Fetch").Inc()
@@ -48,7 +48,7 @@ func TestEverythingThatIsCountedIsShown(t *testing.T) {
 	}
 }
 
-func TestTheSameNameIsTheSameCounter(t *testing.T) {
+func TestSameNameSharesCounter(t *testing.T) {
 	r := New()
 	r.Counter("duolog_test_shared_total", "Shared.").Inc()
 	r.Counter("duolog_test_shared_total", "Shared.").Inc()
@@ -57,7 +57,7 @@ func TestTheSameNameIsTheSameCounter(t *testing.T) {
 	}
 }
 
-func TestANilRegistryCountsInSilence(t *testing.T) {
+func TestNilRegistry(t *testing.T) {
 	var r *Registry
 	r.Counter("duolog_test_total", "Silent.").Inc()
 	r.Counters("duolog_test_many_total", "Silent.", "api").With("Fetch").Inc()

@@ -60,7 +60,7 @@ func (m *mirror) Describe(to chan<- *prometheus.Desc) { to <- m.desc }
 
 func (m *mirror) Collect(to chan<- prometheus.Metric) {
 	now := reading{at: m.Now(), buckets: map[string][]uint64{}}
-	before := m.turn()
+	before := m.baseline()
 	for label, h := range m.of.read() {
 		if h.GetSampleCount() == 0 {
 			continue
@@ -91,7 +91,7 @@ func (m *mirror) Collect(to chan<- prometheus.Metric) {
 }
 
 // baseline returns the reading from which quantiles are counted.
-func (m *mirror) turn() reading {
+func (m *mirror) baseline() reading {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.before

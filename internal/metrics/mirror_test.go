@@ -7,7 +7,7 @@ import (
 )
 
 // TestQuantilesUseRecentWindow checks that old observations remain in the sum but leave the quantiles.
-func TestQuantilesForget(t *testing.T) {
+func TestQuantilesUseRecentWindow(t *testing.T) {
 	r, now := New(), time.Unix(1000, 0)
 	f := r.Histograms("duolog_test_seconds", "Time.", []float64{.001, .01, .1, 1}, "api")
 	r.Mirrored(f, Mirror{Name: "other_ms", Help: "Time.", Label: "request", Spell: Lower, Scale: 1000, Quantiles: []float64{.5}, Now: func() time.Time { return now }})

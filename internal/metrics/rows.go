@@ -47,18 +47,18 @@ type readers struct {
 // Handler serves the registry in the Prometheus text format. An invalid row is dropped without failing the scrape.
 func (r *Registry) Handler() http.Handler {
 	library := promhttp.HandlerFor(r.prometheus, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, DisableCompression: true})
-	return http.HandlerFunc(func(w http.ResponseWriter, asked *http.Request) {
+	return http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		out := io.Writer(w)
-		if acceptsGzip(asked) {
+		if acceptsGzip(request) {
 			w.Header().Set("Content-Encoding", "gzip")
 			packed, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // the level is valid
 			defer func() { _ = packed.Close() }()               // an error means the scraper is gone
 			out = packed
 		}
-		plain := asked.Clone(asked.Context())
+		plain := request.Clone(request.Context())
 		plain.Header = http.Header{} // force the text format, in which the rows are appended
 		library.ServeHTTP(&body{w, out}, plain)
-		p := &page{out: bufio.NewWriterSize(out, pageBuffer), only: asked.URL.Query()["name[]"]}
+		p := &page{out: bufio.NewWriterSize(out, pageBuffer), only: request.URL.Query()["name[]"]}
 		r.rows.mu.Lock()
 		read := slices.Clone(r.rows.read)
 		r.rows.mu.Unlock()

@@ -18,7 +18,7 @@ func (s Signal) Notify() {
 }
 
 // Closed is a closed channel, returned to callers that have nothing left to wait for.
-var Over = func() <-chan struct{} {
+var Closed = func() <-chan struct{} {
 	c := make(chan struct{})
 	close(c)
 	return c

@@ -23,7 +23,7 @@ func TestSignalKeepsOneNotification(t *testing.T) {
 	}
 }
 
-func TestBroadcastWakesAllWhoWaited(t *testing.T) {
+func TestBroadcastWakesAllWaiters(t *testing.T) {
 	var b Broadcast
 	b.Notify() // no waiters yet
 	first, second := b.Next(), b.Next()

@@ -39,10 +39,10 @@ const callPieces = 128
 // write is writev(2) for a non-blocking descriptor. It may write only a prefix of the buffers.
 func write(fd uintptr, pieces [][]byte) (int, error) {
 	var from [callPieces]syscall.Iovec
-	count, room := 0, callBytes
-	for ; count < min(len(pieces), callPieces) && room > 0; count++ {
-		n := min(len(pieces[count]), room)
-		from[count], room = vector(pieces[count][:n]), room-n
+	count, remaining := 0, callBytes
+	for ; count < min(len(pieces), callPieces) && remaining > 0; count++ {
+		n := min(len(pieces[count]), remaining)
+		from[count], remaining = vector(pieces[count][:n]), remaining-n
 	}
 	for {
 		n, _, errno := syscall.RawSyscall(unix.SYS_WRITEV, fd, uintptr(unsafe.Pointer(&from)), uintptr(count))

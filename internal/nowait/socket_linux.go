@@ -41,12 +41,12 @@ func WriteBuffers(w io.Writer, pieces net.Buffers) (int64, error) {
 type socket struct {
 	*net.TCPConn
 	raw     syscall.RawConn
-	reading reading
-	writing writing
+	reading readOp
+	writing writeOp
 }
 
 // readOp is the state of the current Read. A struct avoids allocating a closure for each call.
-type reading struct {
+type readOp struct {
 	sync.Mutex
 	try  func(fd uintptr) bool // the read method, bound once
 	into []byte
@@ -55,7 +55,7 @@ type reading struct {
 }
 
 // read returns false if it must be called again when the socket is readable.
-func (r *reading) read(fd uintptr) bool {
+func (r *readOp) read(fd uintptr) bool {
 	r.n, r.err = Read(fd, r.into)
 	return r.err != syscall.EAGAIN
 }
@@ -80,7 +80,7 @@ func (s *socket) Read(p []byte) (int, error) {
 }
 
 // writeOp is the state of the current write.
-type writing struct {
+type writeOp struct {
 	sync.Mutex
 	try  func(fd uintptr) bool // the write method, bound once
 	rest [][]byte
@@ -90,7 +90,7 @@ type writing struct {
 }
 
 // write returns false if it must be called again when the socket is writable.
-func (w *writing) write(fd uintptr) bool {
+func (w *writeOp) write(fd uintptr) bool {
 	for w.drop(0); len(w.rest) > 0; {
 		var n int
 		if n, w.err = write(fd, w.rest); w.err != nil {
@@ -102,7 +102,7 @@ func (w *writing) write(fd uintptr) bool {
 }
 
 // drop removes n written bytes, and any empty buffers after them, from rest.
-func (w *writing) drop(n int) {
+func (w *writeOp) drop(n int) {
 	w.n += int64(n)
 	for len(w.rest) > 0 && len(w.rest[0]) <= n {
 		n, w.rest = n-len(w.rest[0]), w.rest[1:]

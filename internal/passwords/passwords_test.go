@@ -21,7 +21,7 @@ func read(t *testing.T, lines ...string) *Keys {
 }
 
 // TestSealAndOpen checks that a password opens only with its key and for its user, including after a key rotation.
-func TestKeptPasswords(t *testing.T) {
+func TestSealAndOpen(t *testing.T) {
 	old := read(t, first)
 	kept := old.Seal("alice", "pencil")
 	if strings.Contains(string(kept), "pencil") || kept == old.Seal("alice", "pencil") {

@@ -9,14 +9,14 @@ import (
 const OAuthBearer = "OAUTHBEARER"
 
 // Tokens validates a token and returns its user and expiry time.
-type Tokens func(token string) (user string, ends time.Time, err error)
+type Tokens func(token string) (user string, expiry time.Time, err error)
 
 // User validates a token and checks that its user name follows the rules for password users.
-func (check Tokens) User(token string) (user string, ends time.Time, err error) {
-	if user, ends, err = check(token); err == nil && !isName(user) {
-		return "", ends, ErrIdentity
+func (check Tokens) User(token string) (user string, expiry time.Time, err error) {
+	if user, expiry, err = check(token); err == nil && !isName(user) {
+		return "", expiry, ErrIdentity
 	}
-	return user, ends, err
+	return user, expiry, err
 }
 
 // BeginOAuth starts an OAUTHBEARER exchange.
@@ -25,20 +25,20 @@ func BeginOAuth(check Tokens) Exchange { return &oauth{check: check} }
 // oauth is an exchange of one message, with an authorization identity and key-value pairs, one of which holds the
 // token. A rejected client receives a JSON error and replies with one byte before authentication fails.
 type oauth struct {
-	check   Tokens
-	user    string
-	ends    time.Time
-	refused error
+	check     Tokens
+	user      string
+	expiry    time.Time
+	rejection error
 }
 
 func (o *oauth) User() string { return o.user }
 
-// Ends returns the time at which the client must reauthenticate.
-func (o *oauth) Ends() time.Time { return o.ends }
+// Expiry returns the time at which the client must reauthenticate.
+func (o *oauth) Expiry() time.Time { return o.expiry }
 
 func (o *oauth) Next(message []byte) ([]byte, error) {
-	if o.refused != nil {
-		return nil, o.refused
+	if o.rejection != nil {
+		return nil, o.rejection
 	}
 	fields := strings.Split(string(message), "\x01")
 	header := strings.Split(fields[0], ",")
@@ -54,14 +54,14 @@ func (o *oauth) Next(message []byte) ([]byte, error) {
 	if token == "" || o.check == nil {
 		return nil, ErrMessage
 	}
-	user, ends, err := o.check.User(token)
+	user, expiry, err := o.check.User(token)
 	if err != nil {
-		o.refused = err
+		o.rejection = err
 		return []byte(`{"status":"invalid_token"}`), nil
 	}
 	if identity := strings.TrimPrefix(header[1], "a="); identity != "" && identity != user {
 		return nil, ErrIdentity
 	}
-	o.user, o.ends = user, ends
+	o.user, o.expiry = user, expiry
 	return nil, nil
 }

@@ -49,7 +49,7 @@ func (u Users) Has(user string) bool {
 // Exchange is one authentication attempt.
 type Exchange interface {
 	// Next processes a client message and returns the response. An error ends the exchange.
-	Next(message []byte) (answer []byte, err error)
+	Next(message []byte) (response []byte, err error)
 	// User returns the authenticated user, or "" until authentication succeeds.
 	User() string
 }
@@ -62,15 +62,15 @@ var (
 )
 
 // Rejection is a failure reason that may be sent to the client.
-type Refusal string
+type Rejection string
 
 // Error returns the reason.
-func (r Refusal) Error() string { return string(r) }
+func (r Rejection) Error() string { return string(r) }
 
 // ClientMessage returns the error message that a client receives for a failed authentication.
-func Told(err error, mechanism string) string {
-	if refusal := Refusal(""); errors.As(err, &refusal) {
-		return string(refusal)
+func ClientMessage(err error, mechanism string) string {
+	if rejection := Rejection(""); errors.As(err, &rejection) {
+		return string(rejection)
 	}
 	if mechanism == OAuthBearer {
 		return "authentication with " + mechanism + " failed: invalid token"
@@ -79,12 +79,12 @@ func Told(err error, mechanism string) string {
 }
 
 // Reject returns an exchange that always fails with the given reason.
-func Refuse(why string) Exchange { return refused(why) }
+func Reject(reason string) Exchange { return rejectingExchange(reason) }
 
-type refused string
+type rejectingExchange string
 
-func (r refused) Next([]byte) ([]byte, error) { return nil, Refusal(r) }
-func (r refused) User() string                { return "" }
+func (r rejectingExchange) Next([]byte) ([]byte, error) { return nil, Rejection(r) }
+func (r rejectingExchange) User() string                { return "" }
 
 // Begin starts an exchange for a password mechanism. It returns nil if the mechanism is unknown.
 func Begin(mechanism string, users Users) Exchange {
@@ -125,7 +125,7 @@ func find(users Users, user string, m scram.Mechanism) (c scram.Credential, know
 }
 
 // passwordError returns ErrPassword with the user name, for the log.
-func wrong(user string) error { return fmt.Errorf("%w: user %.64q", ErrPassword, user) }
+func passwordError(user string) error { return fmt.Errorf("%w: user %.64q", ErrPassword, user) }
 
 // saltBytes is the usual length of a salt.
 const saltBytes = 24
@@ -151,7 +151,7 @@ func (p *plain) Next(message []byte) ([]byte, error) {
 		}
 	}
 	if !c.Matches(password) || !known {
-		return nil, wrong(user)
+		return nil, passwordError(user)
 	}
 	if identity != "" && identity != user {
 		return nil, ErrIdentity

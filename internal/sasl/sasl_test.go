@@ -15,7 +15,7 @@ import (
 )
 
 // testUsers returns users with the given passwords.
-func people(t testing.TB, passwords map[string]string) Users {
+func testUsers(t testing.TB, passwords map[string]string) Users {
 	t.Helper()
 	kept := map[string]scram.Credential{}
 	for user, password := range passwords {
@@ -32,7 +32,7 @@ func people(t testing.TB, passwords map[string]string) Users {
 }
 
 func TestPlain(t *testing.T) {
-	users := people(t, map[string]string{"alice": "pencil", "zoë": "stift"})
+	users := testUsers(t, map[string]string{"alice": "pencil", "zoë": "stift"})
 	for message, want := range map[string]error{
 		"\x00alice\x00pencil":                            nil,
 		"alice\x00alice\x00pencil":                       nil,
@@ -56,15 +56,15 @@ func TestPlain(t *testing.T) {
 }
 
 // prove builds the final message of a client that knows password.
-func prove(t testing.TB, m scram.Mechanism, password, first, answer, binding string) string {
+func prove(t testing.TB, m scram.Mechanism, password, first, response, binding string) string {
 	t.Helper()
-	return proveAs(t, m, password, first, answer, binding, "")
+	return proveAs(t, m, password, first, response, binding, "")
 }
 
 // proveAs is like prove but prepends before to the nonce.
-func proveAs(t testing.TB, m scram.Mechanism, password, first, answer, binding, before string) string {
+func proveAs(t testing.TB, m scram.Mechanism, password, first, response, binding, before string) string {
 	t.Helper()
-	fields := strings.Split(answer, ",")
+	fields := strings.Split(response, ",")
 	salt, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(fields[1], "s="))
 	must.OK(t, err)
 	iterations, err := strconv.Atoi(strings.TrimPrefix(fields[2], "i="))
@@ -79,15 +79,15 @@ func proveAs(t testing.TB, m scram.Mechanism, password, first, answer, binding, 
 	key := sign(salted, "Client Key")
 	stored := m.Hash()()
 	stored.Write(key)
-	said := "c=" + base64.StdEncoding.EncodeToString([]byte(binding)) + ",r=" + before + strings.TrimPrefix(fields[0], "r=")
-	for i, b := range sign(stored.Sum(nil), first+","+answer+","+said) {
+	withoutProof := "c=" + base64.StdEncoding.EncodeToString([]byte(binding)) + ",r=" + before + strings.TrimPrefix(fields[0], "r=")
+	for i, b := range sign(stored.Sum(nil), first+","+response+","+withoutProof) {
 		key[i] ^= b
 	}
-	return said + ",p=" + base64.StdEncoding.EncodeToString(key)
+	return withoutProof + ",p=" + base64.StdEncoding.EncodeToString(key)
 }
 
 func TestScram(t *testing.T) {
-	users := people(t, map[string]string{"alice": "pencil", "a=b,c": "pencil"})
+	users := testUsers(t, map[string]string{"alice": "pencil", "a=b,c": "pencil"})
 	for _, m := range []scram.Mechanism{scram.SHA256, scram.SHA512} {
 		for _, test := range []struct {
 			binding, first, password, user string
@@ -101,14 +101,14 @@ func TestScram(t *testing.T) {
 			{"n,,", "n=bob,r=abc", "pencil", "", ErrPassword},
 		} {
 			x := Begin(m.String(), users)
-			answer, err := x.Next([]byte(test.binding + test.first))
+			response, err := x.Next([]byte(test.binding + test.first))
 			must.OK(t, err)
-			if !strings.HasPrefix(string(answer), "r=abc") || x.User() != "" {
-				t.Errorf("%+v is answered %s, and %q is in", test, answer, x.User())
+			if !strings.HasPrefix(string(response), "r=abc") || x.User() != "" {
+				t.Errorf("%+v is answered %s, and %q is in", test, response, x.User())
 			}
-			answer, err = x.Next([]byte(prove(t, m, test.password, test.first, string(answer), test.binding)))
-			if !errors.Is(err, test.want) || x.User() != test.user || (err == nil) != strings.HasPrefix(string(answer), "v=") {
-				t.Errorf("%+v: %s, %v, and %q is in", test, answer, err, x.User())
+			response, err = x.Next([]byte(prove(t, m, test.password, test.first, string(response), test.binding)))
+			if !errors.Is(err, test.want) || x.User() != test.user || (err == nil) != strings.HasPrefix(string(response), "v=") {
+				t.Errorf("%+v: %s, %v, and %q is in", test, response, err, x.User())
 			}
 		}
 	}
@@ -117,8 +117,8 @@ func TestScram(t *testing.T) {
 		"n,,n=alice": ErrMessage, "n,,n=,r=abc": ErrMessage, "n,,n=a=2c,r=abc": ErrMessage, "n,,n=alice,r=": ErrMessage, "n,,r=abc,n=alice": ErrMessage,
 		"n,,n=alice,r=a b": ErrMessage, "": ErrMessage,
 	} {
-		if answer, err := Begin(scram.SHA256.String(), users).Next([]byte(first)); !errors.Is(err, want) {
-			t.Errorf("%q is answered %s, %v", first, answer, err)
+		if response, err := Begin(scram.SHA256.String(), users).Next([]byte(first)); !errors.Is(err, want) {
+			t.Errorf("%q is answered %s, %v", first, response, err)
 		}
 	}
 	for name, change := range map[string]func(string) string{
@@ -128,9 +128,9 @@ func TestScram(t *testing.T) {
 		"a short proof":   func(last string) string { last, _, _ = strings.Cut(last, ",p="); return last + ",p=AAAA" },
 	} {
 		x := Begin(scram.SHA256.String(), users)
-		answer, err := x.Next([]byte("n,,n=alice,r=abc"))
+		response, err := x.Next([]byte("n,,n=alice,r=abc"))
 		must.OK(t, err)
-		if _, err := x.Next([]byte(change(prove(t, scram.SHA256, "pencil", "n=alice,r=abc", string(answer), "n,,")))); !errors.Is(err, ErrMessage) || x.User() != "" {
+		if _, err := x.Next([]byte(change(prove(t, scram.SHA256, "pencil", "n=alice,r=abc", string(response), "n,,")))); !errors.Is(err, ErrMessage) || x.User() != "" {
 			t.Errorf("%s: %v, and %q is in", name, err, x.User())
 		}
 	}
@@ -138,24 +138,24 @@ func TestScram(t *testing.T) {
 
 // TestScramOfOldLibrdkafka sends the client's part of the nonce twice, with a proof over the message as sent.
 func TestScramOfOldLibrdkafka(t *testing.T) {
-	x := Begin(scram.SHA256.String(), people(t, map[string]string{"alice": "pencil"}))
-	answer, err := x.Next([]byte("n,,n=alice,r=abc"))
+	x := Begin(scram.SHA256.String(), testUsers(t, map[string]string{"alice": "pencil"}))
+	response, err := x.Next([]byte("n,,n=alice,r=abc"))
 	must.OK(t, err)
-	if _, err := x.Next([]byte(proveAs(t, scram.SHA256, "pencil", "n=alice,r=abc", string(answer), "n,,", "abc"))); err != nil || x.User() != "alice" {
+	if _, err := x.Next([]byte(proveAs(t, scram.SHA256, "pencil", "n=alice,r=abc", string(response), "n,,", "abc"))); err != nil || x.User() != "alice" {
 		t.Errorf("%v, and %q is in", err, x.User())
 	}
 }
 
 // TestUnknownUserIsIndistinguishable checks that an unknown user gets a stable salt and a response like that of a real
 // user.
-func TestNobodyLooksLikeAnyUser(t *testing.T) {
-	ask := func(user string) string {
-		answer, err := Begin(scram.SHA256.String(), people(t, nil)).Next([]byte("n,,n=" + user + ",r=abc"))
+func TestUnknownUserIsIndistinguishable(t *testing.T) {
+	serverFirst := func(user string) string {
+		response, err := Begin(scram.SHA256.String(), testUsers(t, nil)).Next([]byte("n,,n=" + user + ",r=abc"))
 		must.OK(t, err)
-		_, salt, _ := strings.Cut(string(answer), ",")
+		_, salt, _ := strings.Cut(string(response), ",")
 		return salt
 	}
-	if once, again, other := ask("bob"), ask("bob"), ask("carol"); once != again || once == other || len(once) != len(other) {
+	if once, again, other := serverFirst("bob"), serverFirst("bob"), serverFirst("carol"); once != again || once == other || len(once) != len(other) {
 		t.Errorf("bob is told %s and %s, carol %s", once, again, other)
 	}
 }
@@ -166,7 +166,7 @@ func FuzzLogins(f *testing.F) {
 	f.Add(uint8(1), []byte("n,,n=alice,r=abc"), []byte("c=biws,r=abc,p=AAAA"))
 	f.Add(uint8(2), []byte("n,a=alice,n=alice,r=abc,tokenauth=true"), []byte("c=biws,r=abc,x=1,p="))
 	f.Add(uint8(3), []byte("n,a=alice,\x01auth=Bearer abc\x01\x01"), []byte("\x01"))
-	users := people(f, map[string]string{"alice": fmt.Sprint("not to be guessed ", 1<<40)})
+	users := testUsers(f, map[string]string{"alice": fmt.Sprint("not to be guessed ", 1<<40)})
 	f.Fuzz(func(t *testing.T, mechanism uint8, first, second []byte) {
 		x := BeginOAuth(func(string) (string, time.Time, error) { return "alice", time.Time{}, ErrPassword })
 		if name := Mechanisms()[int(mechanism)%len(Mechanisms())]; name != OAuthBearer {

@@ -50,7 +50,7 @@ func (x *scramExchange) first(message string) ([]byte, error) {
 	if !named || !once || !legible || !isName(user) || !isNonce(nonce) {
 		return nil, ErrMessage
 	}
-	if identity, asked := strings.CutPrefix(parts[1], "a="); asked {
+	if identity, hasIdentity := strings.CutPrefix(parts[1], "a="); hasIdentity {
 		if other, legible := unescape(identity); !legible || other != user {
 			return nil, ErrIdentity
 		}
@@ -59,9 +59,9 @@ func (x *scramExchange) first(message string) ([]byte, error) {
 	}
 	x.name, x.binding, x.nonce = user, parts[0]+","+parts[1]+",", nonce+rand.Text()
 	x.credential, x.known = find(x.users, user, x.mechanism)
-	answer := fmt.Sprintf("r=%s,s=%s,i=%d", x.nonce, base64.StdEncoding.EncodeToString([]byte(x.credential.Salt)), x.credential.Iterations)
-	x.exchanged = parts[2] + "," + answer
-	return []byte(answer), nil
+	response := fmt.Sprintf("r=%s,s=%s,i=%d", x.nonce, base64.StdEncoding.EncodeToString([]byte(x.credential.Salt)), x.credential.Iterations)
+	x.exchanged = parts[2] + "," + response
+	return []byte(response), nil
 }
 
 // last reads "c=BINDING,r=NONCE[,extensions],p=PROOF".
@@ -70,13 +70,13 @@ func (x *scramExchange) last(message string) ([]byte, error) {
 	if at < 0 {
 		return nil, ErrMessage
 	}
-	said := message[:at]
+	withoutProof := message[:at]
 	proof, err := base64.StdEncoding.DecodeString(message[at+len(",p="):])
-	fields := strings.Split(said, ",")
+	fields := strings.Split(withoutProof, ",")
 	if err != nil || len(fields) < 2 || fields[0] != "c="+base64.StdEncoding.EncodeToString([]byte(x.binding)) || !isRepeated(fields[1], x.nonce) {
 		return nil, ErrMessage
 	}
-	exchanged := []byte(x.exchanged + "," + said)
+	exchanged := []byte(x.exchanged + "," + withoutProof)
 	key := x.sign(x.credential.StoredKey, exchanged)
 	if len(proof) != len(key) {
 		return nil, ErrMessage
@@ -87,7 +87,7 @@ func (x *scramExchange) last(message string) ([]byte, error) {
 	stored := x.mechanism.Hash()()
 	stored.Write(key)
 	if !hmac.Equal(stored.Sum(nil), []byte(x.credential.StoredKey)) || !x.known {
-		return nil, wrong(x.name)
+		return nil, passwordError(x.name)
 	}
 	x.user = x.name
 	return []byte("v=" + base64.StdEncoding.EncodeToString(x.sign(x.credential.ServerKey, exchanged))), nil
@@ -114,6 +114,6 @@ func unescape(name string) (string, bool) {
 
 // isNonce reports whether nonce is printable ASCII of bounded length.
 func isNonce(nonce string) bool {
-	const most = 1024
-	return nonce != "" && len(nonce) <= most && !strings.ContainsFunc(nonce, func(r rune) bool { return r < 0x21 || r > 0x7e })
+	const maxLength = 1024
+	return nonce != "" && len(nonce) <= maxLength && !strings.ContainsFunc(nonce, func(r rune) bool { return r < 0x21 || r > 0x7e })
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // TestRFCExamples checks the proofs of the example exchange in RFC 7677 and of known SHA-512 exchanges.
-func TestExamplesOfTheStandard(t *testing.T) {
+func TestRFCExamples(t *testing.T) {
 	decode := func(s string) []byte {
 		b, err := base64.StdEncoding.DecodeString(s)
 		must.OK(t, err)

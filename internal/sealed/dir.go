@@ -33,12 +33,12 @@ type Config struct {
 type Dir struct {
 	cfg Config
 
-	mu     sync.Mutex // guards the fields below; held during a rename, so that Pin is atomic
-	names  map[string]bool
-	next   uint64
-	pins   int
-	doomed []string // removed while pinned; not yet deleted
-	closed bool
+	mu            sync.Mutex // guards the fields below; held during a rename, so that Pin is atomic
+	names         map[string]bool
+	next          uint64
+	pins          int
+	pendingDelete []string // removed while pinned; not yet deleted
+	closed        bool
 }
 
 const (
@@ -127,7 +127,7 @@ func (d *Dir) Remove(names ...string) error {
 	for _, name := range names {
 		if d.names[name] {
 			delete(d.names, name)
-			d.doomed = append(d.doomed, name)
+			d.pendingDelete = append(d.pendingDelete, name)
 		}
 	}
 	return d.sweep()
@@ -143,15 +143,15 @@ func (d *Dir) Sweep() error {
 // sweep deletes the oldest files first: if a newer file were deleted before an older one that it superseded, the older
 // one would become live again. The caller holds mu.
 func (d *Dir) sweep() error {
-	if len(d.doomed) == 0 || d.pins > 0 || d.closed {
+	if len(d.pendingDelete) == 0 || d.pins > 0 || d.closed {
 		return nil
 	}
-	slices.Sort(d.doomed)
-	for len(d.doomed) > 0 {
-		if err := d.cfg.FS.Remove(d.Path(d.doomed[0])); err != nil && !errors.Is(err, vfs.ErrNotExist) {
+	slices.Sort(d.pendingDelete)
+	for len(d.pendingDelete) > 0 {
+		if err := d.cfg.FS.Remove(d.Path(d.pendingDelete[0])); err != nil && !errors.Is(err, vfs.ErrNotExist) {
 			return err
 		}
-		d.doomed = d.doomed[1:]
+		d.pendingDelete = d.pendingDelete[1:]
 	}
 	return d.cfg.FS.SyncDir(d.cfg.Dir)
 }

@@ -32,7 +32,7 @@ func (c *Content) open(in vfs.File) (*Handle, error) {
 	}
 	h.Summary = b[:len(b)-4]
 	if le.Uint32(b[len(b)-4:]) != crc32c.Update(h.Seed, h.Summary) {
-		return nil, c.Damaged("table summary checksum mismatch")
+		return nil, c.Corrupt("table summary checksum mismatch")
 	}
 	return h, nil
 }
@@ -61,7 +61,7 @@ const (
 )
 
 // ReadSequential is Read with read-ahead, for mostly sequential access.
-func (h *Handle) ReadOn(b []byte, at int64) error {
+func (h *Handle) ReadSequential(b []byte, at int64) error {
 	if len(b) >= aheadBytes {
 		return h.Read(b, at)
 	}
@@ -116,7 +116,7 @@ func (h *Handle) Page(number int64) ([]byte, error) {
 		return nil, err
 	}
 	if le.Uint32(b[pageBytes-4:]) != pageSum(h.Seed, number, b) {
-		return nil, h.Damaged("checksum mismatch in table page %d", number)
+		return nil, h.Corrupt("checksum mismatch in table page %d", number)
 	}
 	return b[:min(h.PerPage(), h.Rows-number*h.PerPage())*int64(h.RowBytes)], nil
 }
@@ -132,7 +132,7 @@ func OpenFile(fs vfs.FS, file string, uid [16]byte, magic string) (h *Handle, cl
 	if err == nil {
 		begin := make([]byte, MagicBytes)
 		if err = readFull(in, file, begin, 0); err == nil && string(begin) != magic {
-			err = c.Damaged("invalid magic at the start")
+			err = c.Corrupt("invalid magic at the start")
 		}
 	}
 	if err == nil {
@@ -147,8 +147,8 @@ func OpenFile(fs vfs.FS, file string, uid [16]byte, magic string) (h *Handle, cl
 
 // Handles is a cache of open files with a bounded number of idle ones.
 type Handles struct {
-	dir  *Dir
-	most int
+	dir   *Dir
+	limit int
 
 	mu     sync.Mutex
 	open   map[string]*Handle
@@ -157,8 +157,8 @@ type Handles struct {
 }
 
 // Handles returns a new cache of open files.
-func (d *Dir) Handles(most int) *Handles {
-	return &Handles{dir: d, most: most, open: map[string]*Handle{}}
+func (d *Dir) Handles(limit int) *Handles {
+	return &Handles{dir: d, limit: limit, open: map[string]*Handle{}}
 }
 
 // Acquire opens a file for reading until Release. If the file was removed, the error wraps vfs.ErrNotExist.
@@ -236,7 +236,7 @@ func (s *Handles) forget(name string) {
 
 // evict closes the file that was idle longest, if too many are open. The caller holds mu.
 func (s *Handles) evict() {
-	if len(s.open) < s.most {
+	if len(s.open) < s.limit {
 		return
 	}
 	var idle []string

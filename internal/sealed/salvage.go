@@ -28,7 +28,7 @@ func Rewrite(fs *vfs.Staged, file string, uid [16]byte, write func(*Dir) error) 
 	}
 	names := d.Names()
 	if len(names) != 1 {
-		return damaged(file, "rewrite produced %d files", len(names))
+		return corruptError(file, "rewrite produced %d files", len(names))
 	}
 	data, err := vfs.ReadFile(memory, d.Path(names[0]), math.MaxUint32)
 	if err != nil {

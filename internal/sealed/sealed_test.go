@@ -126,17 +126,17 @@ func TestCheck(t *testing.T) {
 	size, _ := fs.Size(d.Path(name))
 	for at := range size {
 		must.OK(t, fs.FlipBit(d.Path(name), at, uint(at)%8))
-		if err := Check(fs, d.Path(name), testUID); !errors.Is(err, ErrDamaged) {
+		if err := Check(fs, d.Path(name), testUID); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("byte %d is damaged: %v", at, err)
 		}
 		must.OK(t, fs.FlipBit(d.Path(name), at, uint(at)%8))
 	}
-	if err := Check(fs, d.Path(name), [16]byte{9}); !errors.Is(err, ErrDamaged) {
+	if err := Check(fs, d.Path(name), [16]byte{9}); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("a file of another log: %v", err)
 	}
 	other := "files/" + fileName(7, 0)
 	must.OK(t, errors.Join(fs.Rename(d.Path(name), other)))
-	if err := Check(fs, other, testUID); !errors.Is(err, ErrDamaged) {
+	if err := Check(fs, other, testUID); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("a file under another name: %v", err)
 	}
 }
@@ -144,11 +144,11 @@ func TestCheck(t *testing.T) {
 // TestTable writes files and tables of many sizes and reads them back. For the last file, Reach fails.
 func TestTable(t *testing.T) {
 	fs := vfs.NewMemory()
-	refusal := errors.New("no checkpoint")
-	var asked uint64
+	errNoCheckpoint := errors.New("no checkpoint")
+	var reached uint64
 	d, err := Open(Config{FS: fs, Dir: "files", UID: testUID, Reach: func(entry uint64) error {
-		if asked = entry; entry == 0 {
-			return refusal
+		if reached = entry; entry == 0 {
+			return errNoCheckpoint
 		}
 		return nil
 	}})
@@ -176,8 +176,8 @@ func TestTable(t *testing.T) {
 		}
 		sum := func(summary, row []byte) { summary[7] += row[7] }
 		c, err := w.SealTable(8, rows, sum, note, entry)
-		if asked != entry || (entry == 0) != errors.Is(err, refusal) {
-			t.Fatalf("made of entry %d, asked for %d: %v", entry, asked, err)
+		if reached != entry || (entry == 0) != errors.Is(err, errNoCheckpoint) {
+			t.Fatalf("made of entry %d, asked for %d: %v", entry, reached, err)
 		}
 		if err != nil {
 			break
@@ -201,7 +201,7 @@ func TestTable(t *testing.T) {
 				next += n + r.Int64N(20)
 			}
 			part := make([]byte, min(n, int64(len(body))-at))
-			if err := h.ReadOn(part, at); err != nil || !slices.Equal(part, body[at:at+int64(len(part))]) {
+			if err := h.ReadSequential(part, at); err != nil || !slices.Equal(part, body[at:at+int64(len(part))]) {
 				t.Fatalf("%d bytes at %d are other ones: %v", len(part), at, err)
 			}
 		}

@@ -40,13 +40,13 @@ type Content struct {
 	suspect func(file string, cause error) error // Config.Suspect
 }
 
-func damaged(file, format string, args ...any) error {
-	return fmt.Errorf("%w: %s: %s", ErrDamaged, file, fmt.Sprintf(format, args...))
+func corruptError(file, format string, args ...any) error {
+	return fmt.Errorf("%w: %s: %s", ErrCorrupt, file, fmt.Sprintf(format, args...))
 }
 
 // Corrupt reports and returns a corruption error for the file.
-func (c *Content) Damaged(format string, args ...any) error {
-	return c.report(damaged(c.path, format, args...))
+func (c *Content) Corrupt(format string, args ...any) error {
+	return c.report(corruptError(c.path, format, args...))
 }
 
 // report passes a read error to Config.Suspect and returns the result.
@@ -122,7 +122,7 @@ func readFull(f vfs.File, name string, b []byte, at int64) error {
 		return nil
 	}
 	if err == nil || errors.Is(err, io.EOF) {
-		return damaged(name, "truncated at byte %d", at+int64(n))
+		return corruptError(name, "truncated at byte %d", at+int64(n))
 	}
 	return err
 }
@@ -156,7 +156,7 @@ func readContent(in vfs.File, file string, uid [16]byte, magic string) (*Content
 		return nil, err
 	}
 	if len(b) < tailBytes+MagicBytes || string(b[len(b)-MagicBytes:]) != magic {
-		return nil, damaged(file, "invalid magic at the end")
+		return nil, corruptError(file, "invalid magic at the end")
 	}
 	tail := b[len(b)-tailBytes:]
 	c := &Content{
@@ -165,10 +165,10 @@ func readContent(in vfs.File, file string, uid [16]byte, magic string) (*Content
 	}
 	note := int64(le.Uint32(tail[44:]))
 	if c.uid != uid {
-		return nil, damaged(file, "belongs to another log")
+		return nil, corruptError(file, "belongs to another log")
 	}
 	if c.RowBytes <= 0 || c.RowBytes > pageBytes-4 || c.Body < MagicBytes || c.Body > size || c.Rows < 0 || c.Rows > size || c.note()+note+tailBytes != size {
-		return nil, damaged(file, "size of %d bytes does not match the table layout", size)
+		return nil, corruptError(file, "size of %d bytes does not match the table layout", size)
 	}
 	if int64(len(b)) < note+tailBytes {
 		b = make([]byte, note+tailBytes)
@@ -178,7 +178,7 @@ func readContent(in vfs.File, file string, uid [16]byte, magic string) (*Content
 	}
 	b = b[int64(len(b))-note-tailBytes:]
 	if crc32c.Update(seed(uid, c.Number), b[:len(b)-12]) != le.Uint32(b[len(b)-12:]) {
-		return nil, damaged(file, "tail checksum mismatch")
+		return nil, corruptError(file, "tail checksum mismatch")
 	}
 	if v := le.Uint32(tail[48:]); v != tableVersion { // checked after the checksum, so that a bit flip is not taken for a newer format
 		return nil, fmt.Errorf("%s: unknown format version %d", file, v)

@@ -135,13 +135,13 @@ func (d *Dir) publish(temp, name string) error {
 func (w *Writer) Abort() error { return errors.Join(w.file.Close(), w.dir.cfg.FS.Remove(w.temp())) }
 
 // ErrCorrupt means that a file's contents differ from what was written.
-var ErrDamaged = errors.New("file is corrupt")
+var ErrCorrupt = errors.New("file is corrupt")
 
 // Check reads the whole file and verifies it against the checksum in its name.
 func Check(fs vfs.FS, file string, uid [16]byte) error {
 	number, sum, ok := parseName(path.Base(file))
 	if !ok {
-		return damaged(file, "not a sealed file name")
+		return corruptError(file, "not a sealed file name")
 	}
 	f, err := fs.Open(file)
 	if err != nil {
@@ -163,7 +163,7 @@ func Check(fs vfs.FS, file string, uid [16]byte) error {
 		at += int64(len(part))
 	}
 	if got != sum {
-		return damaged(file, "contents do not match the checksum in the file name")
+		return corruptError(file, "contents do not match the checksum in the file name")
 	}
 	return nil
 }

@@ -58,10 +58,10 @@ func Short(s string, limit int) string {
 }
 
 // maxMessage limits the length of an error message. It is well below what any response can carry.
-const maxSentence = 2 << 10
+const maxMessage = 2 << 10
 
 // Message truncates and escapes an error message that may quote untrusted input.
-func Sentence(s string) string { return Escape(Short(s, maxSentence)) }
+func Message(s string) string { return Escape(Short(s, maxMessage)) }
 
 // Name formats an untrusted name: escaped, and truncated to MaxName.
 func Name(s string) string { return Printable(Short(s, MaxName)) }

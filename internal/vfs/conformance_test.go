@@ -52,7 +52,7 @@ var conformance = []struct {
 		check(t, n, 5)
 		ok(t, err)
 		_, err = f.ReadAt(buf, -1)
-		refuses(t, err)
+		rejects(t, err)
 		ok(t, f.Close())
 	}},
 	{"a gap reads as zeros", func(t *testing.T, sys FS, at func(string) string) {
@@ -77,7 +77,7 @@ var conformance = []struct {
 		check(t, n, 0)
 		check(t, size(t, f), 13)
 		_, err = f.WriteVAt(bufs, -1)
-		refuses(t, err)
+		rejects(t, err)
 		ok(t, f.Close())
 	}},
 	{"gather list longer than IOV_MAX", func(t *testing.T, sys FS, at func(string) string) {
@@ -105,7 +105,7 @@ var conformance = []struct {
 		check(t, size(t, f), 2)
 		ok(t, f.Truncate(5))
 		check(t, read(t, f), "ab\x00\x00\x00")
-		refuses(t, f.Truncate(-1))
+		rejects(t, f.Truncate(-1))
 		ok(t, f.Close())
 	}},
 	{"preallocate extends and never cuts", func(t *testing.T, sys FS, at func(string) string) {
@@ -117,7 +117,7 @@ var conformance = []struct {
 		ok(t, f.Preallocate(2))
 		ok(t, f.Preallocate(0))
 		check(t, size(t, f), 1<<20)
-		refuses(t, f.Preallocate(-1))
+		rejects(t, f.Preallocate(-1))
 		ok(t, f.Close())
 	}},
 	{"syncs succeed", func(t *testing.T, sys FS, at func(string) string) {
@@ -147,10 +147,10 @@ var conformance = []struct {
 		f, err := sys.Open(at("a"))
 		ok(t, err)
 		_, err = f.WriteAt([]byte("x"), 0)
-		refuses(t, err)
+		rejects(t, err)
 		_, err = f.WriteVAt([][]byte{[]byte("x")}, 0)
-		refuses(t, err)
-		refuses(t, f.Truncate(0))
+		rejects(t, err)
+		rejects(t, f.Truncate(0))
 		ok(t, f.Close())
 		f, err = sys.OpenReadWrite(at("a"))
 		ok(t, err)
@@ -204,15 +204,15 @@ var conformance = []struct {
 		check(t, contents(t, sys, at("g/a")), "A")
 		fails(t, sys.Rename(at("f"), at("d")), ErrExist)
 		fails(t, sys.Rename(at("g"), at("d")), ErrExist)
-		refuses(t, sys.Rename(at("g"), at("f")))
-		refuses(t, sys.Rename(at("g"), at("g/h")))
+		rejects(t, sys.Rename(at("g"), at("f")))
+		rejects(t, sys.Rename(at("g"), at("g/h")))
 	}},
 	{"remove takes files and empty directories", func(t *testing.T, sys FS, at func(string) string) {
 		ok(t, sys.MkdirAll(at("d")))
 		put(t, sys, at("d/a"), "A")
 		f, err := sys.Open(at("d/a"))
 		ok(t, err)
-		refuses(t, sys.Remove(at("d")))
+		rejects(t, sys.Remove(at("d")))
 		ok(t, sys.Remove(at("d/a")))
 		check(t, read(t, f), "A")
 		ok(t, f.Close())
@@ -234,8 +234,8 @@ var conformance = []struct {
 		ok(t, sys.MkdirAll(at("d/e/f")))
 		ok(t, sys.MkdirAll(at("d/e/f")))
 		put(t, sys, at("a"), "A")
-		refuses(t, sys.MkdirAll(at("a")))
-		refuses(t, sys.MkdirAll(at("a/b")))
+		rejects(t, sys.MkdirAll(at("a")))
+		rejects(t, sys.MkdirAll(at("a/b")))
 	}},
 	{"list is sorted and shallow", func(t *testing.T, sys FS, at func(string) string) {
 		ok(t, sys.MkdirAll(at("d/z")))
@@ -246,21 +246,21 @@ var conformance = []struct {
 		ok(t, err)
 		check(t, strings.Join(names, " "), "10 9 a b z")
 		_, err = sys.List(at("d/a"))
-		refuses(t, err)
+		rejects(t, err)
 	}},
 	{"a directory is no file and a file no directory", func(t *testing.T, sys FS, at func(string) string) {
 		ok(t, sys.MkdirAll(at("d")))
 		put(t, sys, at("a"), "A")
 		_, err := sys.Open(at("d"))
-		refuses(t, err)
+		rejects(t, err)
 		_, err = sys.Create(at("d"))
-		refuses(t, err)
+		rejects(t, err)
 		_, err = sys.Size(at("d"))
-		refuses(t, err)
+		rejects(t, err)
 		_, err = sys.Create(at("a/b"))
-		refuses(t, err)
+		rejects(t, err)
 		_, err = sys.Open(at("a/b"))
-		refuses(t, err)
+		rejects(t, err)
 	}},
 	{"lock excludes and names the holder", func(t *testing.T, sys FS, at func(string) string) {
 		held, err := sys.Lock(at("LOCK"), "node 7, process 42")
@@ -342,7 +342,7 @@ func fails(t *testing.T, err, want error) {
 	}
 }
 
-func refuses(t *testing.T, err error) {
+func rejects(t *testing.T, err error) {
 	t.Helper()
 	if err == nil {
 		t.Fatal("no error")

@@ -32,7 +32,7 @@ func TestSkip(t *testing.T) {
 }
 
 // A read gets the cached part with one call and the rest with another.
-func TestReadOfWhatIsPartlyCached(t *testing.T) {
+func TestPartlyCachedRead(t *testing.T) {
 	const size, mib = 8 << 20, 1 << 20
 	want := make([]byte, size)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(want)

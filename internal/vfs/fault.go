@@ -219,7 +219,7 @@ func (f *Fault) perform(op Op, act func(bytes int64)) (verdict, error) {
 		f.ops = append(f.ops, op)
 	}
 	f.counts[op.Kind]++
-	v := f.judge(op)
+	v := f.decide(op)
 	if v.acts {
 		act(v.stored)
 	}

@@ -205,7 +205,7 @@ func TestFailingReads(t *testing.T) {
 	check(t, sys.Count(OpRead), 3)
 }
 
-func TestFailedSyncForgets(t *testing.T) {
+func TestFailedSyncLosesData(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		fail func(*Fault)
@@ -235,8 +235,8 @@ func TestFlipBit(t *testing.T) {
 	ok(t, sys.FlipBit("a", 1, 5))
 	check(t, read(t, f), "aBc")
 	fails(t, sys.FlipBit("none", 0, 0), ErrNotExist)
-	refuses(t, sys.FlipBit("a", 3, 0))
-	refuses(t, sys.FlipBit("a", -1, 0))
+	rejects(t, sys.FlipBit("a", 3, 0))
+	rejects(t, sys.FlipBit("a", -1, 0))
 	after := sys.Reboot(DropUnsynced)
 	check(t, contents(t, after, "a"), "aBc")
 	ok(t, after.FlipBit("a", 1, 5))

@@ -79,11 +79,11 @@ func (h *faultFile) WriteVAt(bufs [][]byte, off int64) (int, error) {
 // fits returns how many of the bytes at off fit on the device.
 func (h *faultFile) fits(off, bytes int64) int64 {
 	grows := off + bytes - h.node.data.length
-	room := h.fs.room()
-	if grows <= room {
+	free := h.fs.freeBytes()
+	if grows <= free {
 		return bytes
 	}
-	return max(0, bytes-(grows-room))
+	return max(0, bytes-(grows-free))
 }
 
 // store writes the first bytes of the buffers.
@@ -129,7 +129,7 @@ func (h *faultFile) resize(op Op, length func(now int64) int64) error {
 	full := false
 	_, err = h.fs.perform(op, func(int64) {
 		size := length(h.node.data.length)
-		if full = size-h.node.data.length > h.fs.room(); !full {
+		if full = size-h.node.data.length > h.fs.freeBytes(); !full {
 			h.node.resize(size)
 		}
 	})

@@ -197,7 +197,7 @@ func (f *Fault) Space(dir string) (free, total uint64, err error) {
 }
 
 // freeBytes returns how many bytes files may still grow. The caller must hold mu.
-func (f *Fault) room() int64 {
+func (f *Fault) freeBytes() int64 {
 	if f.capacity == math.MaxInt64 {
 		return math.MaxInt64
 	}

@@ -140,12 +140,12 @@ func (t *Trial) Reboots() iter.Seq2[Loss, *Fault] {
 // String describes the trial's fault.
 func (t *Trial) String() string {
 	op, fired := t.FS.Fired()
-	what := "crash"
+	description := "crash"
 	if t.plan.Error != nil {
-		what = fmt.Sprintf("error %q", t.plan.Error)
+		description = fmt.Sprintf("error %q", t.plan.Error)
 	}
 	if !fired {
-		return "no " + what
+		return "no " + description
 	}
-	return fmt.Sprintf("%s %s (%s)", what, t.Point, op)
+	return fmt.Sprintf("%s %s (%s)", description, t.Point, op)
 }

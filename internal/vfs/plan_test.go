@@ -57,7 +57,7 @@ func (s saver) run(sys FS) (acknowledged int) {
 }
 
 // verify returns the violation, if any, given the last acknowledged number.
-func (s saver) judge(t *testing.T, sys FS, acknowledged int) string {
+func (s saver) verify(t *testing.T, sys FS, acknowledged int) string {
 	if !exists(t, sys, "number") {
 		if acknowledged > 0 {
 			return "gone"
@@ -91,7 +91,7 @@ func TestPlanFindsMissingSteps(t *testing.T) {
 				acknowledged := s.run(trial.FS)
 				wordings[trial.String()] = true
 				for loss, after := range trial.Reboots() {
-					if fault := s.judge(t, after, acknowledged); fault != "" {
+					if fault := s.verify(t, after, acknowledged); fault != "" {
 						found[fault] = true
 						if c.finds == "" {
 							t.Errorf("%s, %s: %s", trial, loss, fault)
@@ -136,7 +136,7 @@ func TestPlanOfErrors(t *testing.T) {
 		check(t, trial.FS.Crashed(), false)
 		check(t, exists(t, trial.FS, path.Join("made", "before")), true)
 		for loss, after := range trial.Reboots() {
-			if fault := (saver{}).judge(t, after, acknowledged); fault != "" && exists(t, after, "made") {
+			if fault := (saver{}).verify(t, after, acknowledged); fault != "" && exists(t, after, "made") {
 				t.Errorf("%s, %s: %s", trial, loss, fault)
 			}
 		}

@@ -11,7 +11,7 @@ import (
 var ErrTooLarge = errors.New("file too large")
 
 // ReadFile returns the contents of a file of at most limit bytes.
-func ReadFile(fs FS, name string, most int64) ([]byte, error) {
+func ReadFile(fs FS, name string, limit int64) ([]byte, error) {
 	f, err := fs.Open(name)
 	if err != nil {
 		return nil, err
@@ -21,8 +21,8 @@ func ReadFile(fs FS, name string, most int64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if size > most {
-		return nil, fmt.Errorf("%w: %s has %d bytes, the limit is %d", ErrTooLarge, name, size, most)
+	if size > limit {
+		return nil, fmt.Errorf("%w: %s has %d bytes, the limit is %d", ErrTooLarge, name, size, limit)
 	}
 	b := make([]byte, size)
 	if n, err := f.ReadAt(b, 0); n < len(b) || err != nil && !errors.Is(err, io.EOF) {

@@ -143,7 +143,7 @@ type verdict struct {
 
 // decide determines the outcome of an operation. A crash takes precedence over rules, and earlier rules over later
 // ones.
-func (f *Fault) judge(op Op) verdict {
+func (f *Fault) decide(op Op) verdict {
 	v := verdict{stored: op.Bytes, acts: true}
 	if f.armed && op.N == f.point.Op {
 		f.fired, f.armed = true, false

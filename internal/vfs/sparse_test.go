@@ -40,7 +40,7 @@ func TestDataRangesCoverAllWrites(t *testing.T) {
 			check(t, len(ranges), 0)
 			ok(t, f.Close())
 			_, err = f.DataRanges(0, size)
-			refuses(t, err)
+			rejects(t, err)
 		})
 	}
 }

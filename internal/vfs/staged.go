@@ -127,7 +127,7 @@ func (s *Staged) List(dir string) ([]string, error) {
 }
 
 // ReadLenient reads a whole file. Blocks that the device cannot read are returned as zeros.
-func ReadDamaged(fs FS, name string) ([]byte, error) {
+func ReadLenient(fs FS, name string) ([]byte, error) {
 	data, err := ReadFile(fs, name, math.MaxUint32)
 	if !errors.Is(err, syscall.EIO) {
 		return data, err

@@ -63,15 +63,15 @@ func (o Options) Validate() error {
 
 // Request holds the session fields of a Fetch request.
 type Request struct {
-	ID, Epoch int32
-	ByID      bool // topics are identified by id
-	Count     int  // number of entries in Partitions
-	Asked     iter.Seq2[Place, Ask]
-	Forgotten iter.Seq[Place]
+	ID, Epoch  int32
+	ByID       bool // topics are identified by id
+	Count      int  // number of entries in Partitions
+	Partitions iter.Seq2[Partition, Params]
+	Forgotten  iter.Seq[Partition]
 }
 
 // Partition identifies a partition as the client does.
-type Place struct {
+type Partition struct {
 	Topic
 	Number int32
 }
@@ -88,7 +88,7 @@ type Cache struct {
 
 type counters struct {
 	sessions, partitions metrics.Gauge
-	evicted, refused     metrics.Counter
+	evicted, rejected    metrics.Counter
 }
 
 // New returns an empty cache. o must be valid.
@@ -99,7 +99,7 @@ func New(o Options) *Cache {
 		sessions:   r.Gauge("duolog_kafka_fetch_sessions", "Active fetch sessions."),
 		partitions: r.Gauge("duolog_kafka_fetch_session_partitions", "Partitions in fetch sessions."),
 		evicted:    r.Counter("duolog_kafka_fetch_sessions_evicted_total", "Fetch sessions evicted for a new session."),
-		refused:    r.Counter("duolog_kafka_fetch_sessions_refused_total", "Full fetches that got no session because the cache was full."),
+		rejected:   r.Counter("duolog_kafka_fetch_sessions_refused_total", "Full fetches that got no session because the cache was full."),
 	}}
 }
 
@@ -136,8 +136,8 @@ func (c *Cache) Open(now time.Time, r Request) (s *Session, epoch int32, full bo
 
 // advance applies the changes of an incremental fetch. The caller holds both locks.
 func (c *Cache) advance(now time.Time, s *Session, r Request) (*Session, int32, bool, error) {
-	for p, ask := range r.Asked {
-		s.add(p.Topic, p.Number, ask)
+	for p, params := range r.Partitions {
+		s.add(p.Topic, p.Number, params)
 		if c.size-s.size+s.count > c.opts.Partitions {
 			c.drop(s)
 			return nil, 0, false, fmt.Errorf("%w: session %d exceeded the partition limit and was closed", ErrNotFound, r.ID)
@@ -162,7 +162,7 @@ func (c *Cache) begin(now time.Time, r Request) *Session {
 	for possible && full() && c.evict(now, r.Count) {
 	}
 	if !possible || full() {
-		c.counters.refused.Inc()
+		c.counters.rejected.Inc()
 		return nil
 	}
 	id := int32(0)
@@ -170,8 +170,8 @@ func (c *Cache) begin(now time.Time, r Request) *Session {
 		id = c.opts.Random() & math.MaxInt32
 	}
 	s := newSession(id, r.ByID, now)
-	for p, ask := range r.Asked {
-		s.add(p.Topic, p.Number, ask)
+	for p, params := range r.Partitions {
+		s.add(p.Topic, p.Number, params)
 	}
 	c.sessions[id] = s
 	c.counters.sessions.Inc()
@@ -183,22 +183,22 @@ func (c *Cache) begin(now time.Time, r Request) *Session {
 // idle for Age; otherwise it takes the smallest session older than Age, if that is smaller than the new one. This
 // follows FetchSessionCache.tryEvict, without privileged sessions.
 func (c *Cache) evict(now time.Time, size int) bool {
-	var silent, small *Session
+	var victim, small *Session
 	for _, s := range c.sessions {
-		if now.Sub(s.used) > c.opts.Age && (silent == nil || s.used.Before(silent.used)) {
-			silent = s
+		if now.Sub(s.used) > c.opts.Age && (victim == nil || s.used.Before(victim.used)) {
+			victim = s
 		}
 		if now.Sub(s.born) > c.opts.Age && s.size < size && (small == nil || s.size < small.size || s.size == small.size && s.id < small.id) {
 			small = s
 		}
 	}
-	if silent == nil {
-		silent = small
+	if victim == nil {
+		victim = small
 	}
-	if silent == nil {
+	if victim == nil {
 		return false
 	}
-	c.drop(silent)
+	c.drop(victim)
 	c.counters.evicted.Inc()
 	return true
 }

@@ -13,19 +13,19 @@ import (
 
 var start = time.Unix(1_700_000_000, 0)
 
-func place(topic string, number int32) Place { return Place{Topic{Name: topic}, number} }
+func partitionKey(topic string, number int32) Partition { return Partition{Topic{Name: topic}, number} }
 
 // request requests partitions 0..n-1 of one topic.
 func request(id, epoch int32, n int) Request {
 	return Request{ID: id, Epoch: epoch, Count: n,
-		Asked: func(yield func(Place, Ask) bool) {
+		Partitions: func(yield func(Partition, Params) bool) {
 			for i := range n {
-				if !yield(place("orders", int32(i)), Ask{}) {
+				if !yield(partitionKey("orders", int32(i)), Params{}) {
 					return
 				}
 			}
 		},
-		Forgotten: func(func(Place) bool) {},
+		Forgotten: func(func(Partition) bool) {},
 	}
 }
 
@@ -121,7 +121,9 @@ func TestEpochs(t *testing.T) {
 	}
 	// A session without partitions is closed.
 	last := request(again.id, 1, 0)
-	last.Forgotten = func(yield func(Place) bool) { _ = yield(place("orders", 0)) && yield(place("orders", 1)) }
+	last.Forgotten = func(yield func(Partition) bool) {
+		_ = yield(partitionKey("orders", 0)) && yield(partitionKey("orders", 1))
+	}
 	if s, _, full, err := c.Open(start, last); s != nil || !full || err != nil || len(c.sessions) > 0 {
 		t.Errorf("%v %v, %d sessions", s, err, len(c.sessions))
 	}
@@ -139,21 +141,21 @@ func TestOvertakenFetch(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	late := s.Tell(epoch-1, false)
-	if !late.Include(first[0], State{High: 5, Records: true}) || first[0].told || s.order.next != first[0] {
+	late := s.BeginResponse(epoch-1, false)
+	if !late.Include(first[0], State{High: 5, Records: true}) || first[0].reported || s.order.next != first[0] {
 		t.Error("it changed the session")
 	}
 	late.End()
 	forgotten := request(s.id, epoch, 0)
-	forgotten.Forgotten = func(yield func(Place) bool) { yield(place("orders", 0)) }
+	forgotten.Forgotten = func(yield func(Partition) bool) { yield(partitionKey("orders", 0)) }
 	if _, _, _, err := c.Open(start, forgotten); err != nil {
 		t.Fatal(err)
 	}
-	told := s.Tell(epoch+1, false)
-	if !told.Include(first[0], State{Records: true}) || s.order.next != first[1] {
+	reported := s.BeginResponse(epoch+1, false)
+	if !reported.Include(first[0], State{Records: true}) || s.order.next != first[1] {
 		t.Error("a partition that was forgotten meanwhile came back")
 	}
-	told.End()
+	reported.End()
 }
 
 func members(s *Session) (all []*Member) {
@@ -164,11 +166,11 @@ func members(s *Session) (all []*Member) {
 }
 
 // sessionModel is a simple reference model of a session.
-type modelled struct {
-	epoch int32
-	order []Place
-	asked map[Place]Ask
-	told  map[Place]string // last reported state; no entry if it must be reported again
+type sessionModel struct {
+	epoch    int32
+	order    []Partition
+	params   map[Partition]Params
+	reported map[Partition]string // last reported state; no entry if it must be reported again
 }
 
 // TestAgainstModel compares random histories of one client with the model: the partitions, their order, their
@@ -177,12 +179,12 @@ func TestAgainstModel(t *testing.T) {
 	for seed := range uint64(200) {
 		rng := rand.New(rand.NewPCG(seed, 7))
 		c := New(Options{Slots: 2, Random: func() int32 { return int32(rng.Uint32()) }})
-		m := &modelled{}
+		m := &sessionModel{}
 		id, epoch := int32(0), int32(InitialEpoch)
 		now := start
 		for step := range 60 {
 			now = now.Add(time.Duration(rng.IntN(40)) * time.Second)
-			r, asked, forgotten := randomRequest(rng, id, epoch)
+			r, params, forgotten := randomRequest(rng, id, epoch)
 			wrong := epoch > 0 && rng.IntN(10) == 0
 			if wrong {
 				r.Epoch += int32(1 + rng.IntN(3))
@@ -197,7 +199,7 @@ func TestAgainstModel(t *testing.T) {
 			if err != nil {
 				t.Fatalf("seed %d step %d: %v", seed, step, err)
 			}
-			m.take(r.Epoch, asked, forgotten)
+			m.take(r.Epoch, params, forgotten)
 			if len(m.order) == 0 {
 				if s != nil || !full {
 					t.Fatalf("seed %d step %d: a session of nothing", seed, step)
@@ -214,7 +216,7 @@ func TestAgainstModel(t *testing.T) {
 			if id, epoch = s.ID(), next; rng.IntN(12) == 0 {
 				epoch = InitialEpoch
 			}
-			m.answer(t, rng, s, next, full)
+			m.respond(t, rng, s, next, full)
 		}
 		if n, parts := c.Len(); parts != len(m.order) || n > 1 {
 			t.Errorf("seed %d: %d sessions, %d partitions, want %d", seed, n, parts, len(m.order))
@@ -222,58 +224,58 @@ func TestAgainstModel(t *testing.T) {
 	}
 }
 
-func randomRequest(rng *rand.Rand, id, epoch int32) (r Request, asked map[Place]Ask, forgotten []Place) {
-	asked = map[Place]Ask{}
-	var order []Place
+func randomRequest(rng *rand.Rand, id, epoch int32) (r Request, params map[Partition]Params, forgotten []Partition) {
+	params = map[Partition]Params{}
+	var order []Partition
 	for range rng.IntN(5) {
-		p := place([]string{"a", "b"}[rng.IntN(2)], int32(rng.IntN(4)))
-		if _, ok := asked[p]; !ok {
+		p := partitionKey([]string{"a", "b"}[rng.IntN(2)], int32(rng.IntN(4)))
+		if _, ok := params[p]; !ok {
 			order = append(order, p)
 		}
-		asked[p] = Ask{Offset: int64(rng.IntN(100))}
+		params[p] = Params{Offset: int64(rng.IntN(100))}
 	}
 	if epoch > 0 {
 		for range rng.IntN(4) {
-			forgotten = append(forgotten, place([]string{"a", "b"}[rng.IntN(2)], int32(rng.IntN(4))))
+			forgotten = append(forgotten, partitionKey([]string{"a", "b"}[rng.IntN(2)], int32(rng.IntN(4))))
 		}
 	}
 	r = Request{ID: id, Epoch: epoch, Count: len(order), Forgotten: slices.Values(forgotten),
-		Asked: func(yield func(Place, Ask) bool) {
+		Partitions: func(yield func(Partition, Params) bool) {
 			for _, p := range order {
-				if !yield(p, asked[p]) {
+				if !yield(p, params[p]) {
 					return
 				}
 			}
 		}}
-	return r, asked, forgotten
+	return r, params, forgotten
 }
 
 // take applies a request.
-func (m *modelled) take(epoch int32, asked map[Place]Ask, forgotten []Place) {
+func (m *sessionModel) take(epoch int32, params map[Partition]Params, forgotten []Partition) {
 	if epoch == InitialEpoch {
-		*m = modelled{asked: map[Place]Ask{}, told: map[Place]string{}}
+		*m = sessionModel{params: map[Partition]Params{}, reported: map[Partition]string{}}
 	}
 	m.epoch++
-	for p, ask := range asked {
-		if _, ok := m.asked[p]; !ok {
+	for p, request := range params {
+		if _, ok := m.params[p]; !ok {
 			m.order = append(m.order, p)
 		}
-		m.asked[p] = ask
+		m.params[p] = request
 	}
 	for _, p := range forgotten {
 		if i := slices.Index(m.order, p); i >= 0 {
 			m.order = slices.Delete(m.order, i, i+1)
-			delete(m.asked, p)
-			delete(m.told, p)
+			delete(m.params, p)
+			delete(m.reported, p)
 		}
 	}
 }
 
 // shown formats the model in sorted order, because the model does not track the request order of new partitions.
-func (m *modelled) shown() string {
+func (m *sessionModel) shown() string {
 	var all []string
 	for _, p := range m.order {
-		all = append(all, fmt.Sprintf("%s/%d:%d", p.Name, p.Number, m.asked[p].Offset))
+		all = append(all, fmt.Sprintf("%s/%d:%d", p.Name, p.Number, m.params[p].Offset))
 	}
 	slices.Sort(all)
 	return strings.Join(all, " ")
@@ -282,7 +284,7 @@ func (m *modelled) shown() string {
 func shown(members []*Member) string {
 	var all []string
 	for _, m := range members {
-		all = append(all, fmt.Sprintf("%s/%d:%d", m.Topic.Name, m.Number, m.Ask.Offset))
+		all = append(all, fmt.Sprintf("%s/%d:%d", m.Topic.Name, m.Number, m.Params.Offset))
 	}
 	slices.Sort(all)
 	return strings.Join(all, " ")
@@ -290,27 +292,27 @@ func shown(members []*Member) string {
 
 // respond reports random states and compares the included partitions. Those with records must move to the end, in
 // order.
-func (m *modelled) answer(t *testing.T, rng *rand.Rand, s *Session, epoch int32, full bool) {
+func (m *sessionModel) respond(t *testing.T, rng *rand.Rand, s *Session, epoch int32, full bool) {
 	t.Helper()
 	var last []*Member
 	all := members(s)
-	told := s.Tell(epoch, full)
+	reported := s.BeginResponse(epoch, full)
 	for _, member := range all {
-		p := Place{member.Topic.Topic, member.Number}
+		p := Partition{member.Topic.Topic, member.Number}
 		state := State{High: int64(rng.IntN(2)), Start: int64(rng.IntN(2)), Records: rng.IntN(4) == 0, Must: rng.IntN(6) == 0}
 		now := fmt.Sprint(state.High, state.Start)
-		want := full || state.Records || state.Must || m.told[p] != now
-		if got := told.Include(member, state); got != want {
-			t.Fatalf("%v with %+v after %q: included %t", p, state, m.told[p], got)
+		want := full || state.Records || state.Must || m.reported[p] != now
+		if got := reported.Include(member, state); got != want {
+			t.Fatalf("%v with %+v after %q: included %t", p, state, m.reported[p], got)
 		}
-		if m.told[p] = now; state.Must {
-			delete(m.told, p)
+		if m.reported[p] = now; state.Must {
+			delete(m.reported, p)
 		}
 		if state.Records {
 			last = append(last, member)
 		}
 	}
-	told.End()
+	reported.End()
 	if now := members(s); !slices.Equal(now[len(now)-len(last):], last) {
 		t.Fatal("what had records is not last")
 	}

@@ -14,7 +14,7 @@ type Topic struct {
 }
 
 // Params are a client's fetch parameters for one partition.
-type Ask struct {
+type Params struct {
 	Offset    int64
 	MaxBytes  int32
 	Epoch     int32 // the client's current leader epoch
@@ -33,10 +33,10 @@ type State struct {
 type Member struct {
 	Topic  *MemberTopic
 	Number int32
-	Ask    Ask   // guarded by the session's mu
-	Error  int16 // the last error code reported, until the client requests the partition again; guarded by the session's mu
+	Params Params // guarded by the session's mu
+	Error  int16  // the last error code reported, until the client requests the partition again; guarded by the session's mu
 
-	told       bool // high and start have been reported
+	reported   bool // high and start have been reported
 	high       int64
 	start      int64
 	prev, next *Member // links in session order; nil after removal
@@ -88,7 +88,7 @@ func nextEpoch(epoch int32) int32 {
 }
 
 // add adds a partition or updates its parameters. The caller holds mu.
-func (s *Session) add(t Topic, number int32, ask Ask) {
+func (s *Session) add(t Topic, number int32, params Params) {
 	topic := s.topics[t]
 	if topic == nil {
 		t.Name = string([]byte(t.Name)) // copy: the caller's string points into a request frame
@@ -102,7 +102,7 @@ func (s *Session) add(t Topic, number int32, ask Ask) {
 		s.append(m)
 		s.count++
 	}
-	m.Ask, m.Error = ask, 0
+	m.Params, m.Error = params, 0
 }
 
 // remove removes a partition. The caller holds mu.
@@ -154,7 +154,7 @@ func (s *Session) Len() int {
 }
 
 // ResponseBuilder selects the partitions of one response. The session is locked until End.
-type Telling struct {
+type ResponseBuilder struct {
 	s       *Session
 	full    bool
 	current bool // no later fetch has started
@@ -162,20 +162,20 @@ type Telling struct {
 
 // BeginResponse starts the response to a fetch. epoch is the value that Cache.Open returned for it. With full, the
 // response includes all partitions.
-func (s *Session) Tell(epoch int32, full bool) Telling {
+func (s *Session) BeginResponse(epoch int32, full bool) ResponseBuilder {
 	s.mu.Lock()
-	return Telling{s, full, s.epoch == epoch}
+	return ResponseBuilder{s, full, s.epoch == epoch}
 }
 
 // Include reports whether the response must include the partition, and records the reported state. A failing partition
 // is always included, and once more after its error clears (CachedPartition.maybeUpdateResponseData).
-func (t Telling) Include(m *Member, state State) bool {
-	include := t.full || state.Records || state.Must || !m.told || m.high != state.High || m.start != state.Start
+func (t ResponseBuilder) Include(m *Member, state State) bool {
+	include := t.full || state.Records || state.Must || !m.reported || m.high != state.High || m.start != state.Start
 	if !t.current || m.next == nil { // superseded by a later fetch or a retry, whose response updates the session
 		return include
 	}
 	m.Error = state.Error
-	if m.told = !state.Must; include {
+	if m.reported = !state.Must; include {
 		m.high, m.start = state.High, state.Start
 	}
 	if state.Records {
@@ -186,4 +186,4 @@ func (t Telling) Include(m *Member, state State) bool {
 }
 
 // End unlocks the session.
-func (t Telling) End() { t.s.mu.Unlock() }
+func (t ResponseBuilder) End() { t.s.mu.Unlock() }

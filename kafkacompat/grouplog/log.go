@@ -9,7 +9,7 @@ import (
 
 // Source is a shard that stores groups. rocketcore.Store implements it.
 type Source interface {
-	GroupChanges(from int64, most int) (changes []rocketcore.GroupChange, since int64)
+	GroupChanges(from int64, limit int) (changes []rocketcore.GroupChange, since int64)
 	Groups() []string
 	GroupOffsets(group string) []rocketcore.CommittedOffset
 	States(prefix string, yield func(key string, value []byte) error) error
@@ -32,8 +32,8 @@ type Log struct {
 	writer writer
 
 	mu      sync.Mutex
-	settled []*settled // the most recently rebuilt ranges of old changes
-	next    int64      // End has scanned all changes below this number
+	rebuilt []*rebuiltRange // the most recently rebuilt ranges of old changes
+	next    int64           // End has scanned all changes below this number
 	last    rocketcore.GroupChange
 }
 
@@ -43,13 +43,13 @@ func New(source Source, topic func(message.TopicID) (string, bool)) *Log {
 }
 
 // changesPerRead is the number of changes read from the shard at a time.
-const changesAtOnce = 1024
+const changesPerRead = 1024
 
 // Read returns records in order, starting at from: as many as fit in maxBytes, and at least one if there is any.
 func (l *Log) Read(from int64, maxBytes int) (records []Record) {
 	left := maxBytes
 	for {
-		changes, since := l.source.GroupChanges(from, changesAtOnce)
+		changes, since := l.source.GroupChanges(from, changesPerRead)
 		if past := l.past(from, since); len(past) > 0 {
 			changes = past
 		}
@@ -80,7 +80,7 @@ func (l *Log) End() (end, seen int64) {
 		l.next = -1 // its topic was deleted
 	}
 	for {
-		changes, since := l.source.GroupChanges(max(l.next, 0), changesAtOnce)
+		changes, since := l.source.GroupChanges(max(l.next, 0), changesPerRead)
 		if l.next < rocketcore.FirstNumber(since) { // some changes left the history before they were scanned
 			l.last = l.newest(since)
 			l.next = rocketcore.FirstNumber(since)
@@ -91,7 +91,7 @@ func (l *Log) End() (end, seen int64) {
 			}
 			l.next = changes[i].Number + 1
 		}
-		if len(changes) < changesAtOnce {
+		if len(changes) < changesPerRead {
 			break
 		}
 	}

@@ -116,7 +116,7 @@ func decode(t *testing.T, r Record) (key, value string) {
 
 // TestEachChangeAppearsOnce: a tailing reader gets every commit and deletion in order. So does a later reader, while
 // the changes are in the shard's history.
-func TestEachChangeComesOnce(t *testing.T) {
+func TestEachChangeAppearsOnce(t *testing.T) {
 	s := openShard(t)
 	follower, want := reader{seen: map[string]string{}}, []string{}
 	for n := range 50 {
@@ -167,7 +167,7 @@ func TestOffsetsOutliveARestart(t *testing.T) {
 
 // TestReadersConvergeAfterHistoryOverflow: readers poll occasionally while there are more changes than the shard's
 // history holds. At the end, each has the latest value of every key; only deletions may be missed.
-func TestNothingIsMissedWhenMuchWasForgotten(t *testing.T) {
+func TestReadersConvergeAfterHistoryOverflow(t *testing.T) {
 	s, rng := openShard(t), rand.New(rand.NewPCG(1, 2))
 	newest, deleted := map[string]string{}, map[string]bool{}
 	readers := make([]reader, 4)
@@ -266,7 +266,7 @@ func TestEachCommitKeepsItsOffset(t *testing.T) {
 
 // TestDeletedTopics: an offset of a deleted topic yields no record, and its tombstone has the name that readers already
 // know.
-func TestTopicsThatAreGone(t *testing.T) {
+func TestDeletedTopics(t *testing.T) {
 	s := openShard(t)
 	follower := reader{seen: map[string]string{}}
 	s.commit("billing", at(1, 0, 5), at(2, 0, 6))

@@ -15,11 +15,11 @@ import (
 
 // The record versions that Apache Kafka 4 writes (GroupCoordinatorRecordHelpers).
 const (
-	offsetKeyVersion    = 1
-	offsetValueVersion  = 3
-	expiringVersion     = 1 // for offsets with a client-supplied expiry time
-	metadataKeyVersion  = 2
-	metadataValueVerson = 3
+	offsetKeyVersion     = 1
+	offsetValueVersion   = 3
+	expiringVersion      = 1 // for offsets with a client-supplied expiry time
+	metadataKeyVersion   = 2
+	metadataValueVersion = 3
 )
 
 // writer converts changes to records.
@@ -111,7 +111,7 @@ func metadataValue(record []byte) []byte {
 		return nil
 	}
 	v := kmsg.NewGroupMetadataValue()
-	v.Version, v.ProtocolType, v.Generation, v.CurrentStateTimestamp = metadataValueVerson, r.ProtocolType, r.Generation, r.Since
+	v.Version, v.ProtocolType, v.Generation, v.CurrentStateTimestamp = metadataValueVersion, r.ProtocolType, r.Generation, r.Since
 	v.Protocol, v.Leader = orNull(r.Protocol), orNull(r.Leader)
 	for i := range r.Members {
 		from, m := &r.Members[i], kmsg.NewGroupMetadataValueMember()

@@ -81,47 +81,47 @@ func (s *session) forget(partitions []message.Queue) {
 // Sessions holds a node's share sessions. It is safe for concurrent use.
 type Sessions struct {
 	mu     sync.Mutex // guards the fields below
-	most   int
+	limit  int
 	all    map[Key]*session
 	opened uint64
 	count  metrics.Gauge
 }
 
 // New returns an empty set of at most limit sessions.
-func New(most int, r *metrics.Registry) *Sessions {
-	return &Sessions{most: most, all: map[Key]*session{}, count: r.Gauge("duolog_kafka_share_sessions", "Active share sessions: share group members that fetch from this node.")}
+func New(limit int, r *metrics.Registry) *Sessions {
+	return &Sessions{limit: limit, all: map[Key]*session{}, count: r.Gauge("duolog_kafka_share_sessions", "Active share sessions: share group members that fetch from this node.")}
 }
 
 // SetLimit changes the session limit. Existing sessions are kept.
-func (s *Sessions) SetMost(most int) {
+func (s *Sessions) SetLimit(limit int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.most = most
+	s.limit = limit
 }
 
 // Fetch applies a ShareFetch request and returns the session's partitions in order.
 func (s *Sessions) Fetch(r *Request) ([]message.Queue, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	had := s.all[r.Key]
+	existing := s.all[r.Key]
 	switch {
 	case r.Epoch == First:
 		return s.open(r)
-	case had == nil:
+	case existing == nil:
 		return nil, ErrNotFound
 	case r.Epoch == Last:
 		return nil, nil
-	case r.Epoch != had.epoch:
+	case r.Epoch != existing.epoch:
 		return nil, ErrEpoch
 	}
-	had.next()
-	had.add(r.Add)
-	had.forget(r.Forget)
-	if len(had.partitions) > maxPartitions {
-		had.forget(r.Add)
+	existing.next()
+	existing.add(r.Add)
+	existing.forget(r.Forget)
+	if len(existing.partitions) > maxPartitions {
+		existing.forget(r.Add)
 		return nil, ErrTooLarge
 	}
-	return slices.Clone(had.partitions), nil
+	return slices.Clone(existing.partitions), nil
 }
 
 func (s *Sessions) open(r *Request) ([]message.Queue, error) {
@@ -129,7 +129,7 @@ func (s *Sessions) open(r *Request) ([]message.Queue, error) {
 		return nil, ErrAcknowledges
 	}
 	s.delete(r.Key)
-	if len(s.all) >= s.most {
+	if len(s.all) >= s.limit {
 		return nil, ErrFull
 	}
 	s.opened++
@@ -142,8 +142,8 @@ func (s *Sessions) open(r *Request) ([]message.Queue, error) {
 }
 
 func (s *Sessions) delete(k Key) {
-	if had := s.all[k]; had != nil {
-		had.stop()
+	if existing := s.all[k]; existing != nil {
+		existing.stop()
 		delete(s.all, k)
 		s.count.Set(float64(len(s.all)))
 	}
@@ -153,18 +153,18 @@ func (s *Sessions) delete(k Key) {
 func (s *Sessions) Acknowledge(k Key, epoch int32) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	had := s.all[k]
+	existing := s.all[k]
 	switch {
 	case epoch == First:
 		return ErrEpoch
-	case had == nil:
+	case existing == nil:
 		return ErrNotFound
 	case epoch == Last:
 		return nil
-	case epoch != had.epoch:
+	case epoch != existing.epoch:
 		return ErrEpoch
 	}
-	had.next()
+	existing.next()
 	return nil
 }
 
@@ -180,10 +180,10 @@ func (s *session) next() {
 func (s *Sessions) Close(k Key, opened uint64) []message.Queue {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	had := s.all[k]
-	if had == nil || opened != 0 && had.opened != opened {
+	existing := s.all[k]
+	if existing == nil || opened != 0 && existing.opened != opened {
 		return nil
 	}
 	s.delete(k)
-	return had.partitions
+	return existing.partitions
 }

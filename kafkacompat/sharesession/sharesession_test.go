@@ -109,7 +109,7 @@ func TestFull(t *testing.T) {
 		t.Errorf("the second of one: %v", err)
 	}
 	fetch(t, s, &sharesession.Request{Key: member}) // replaces its own session
-	s.SetMost(2)
+	s.SetLimit(2)
 	fetch(t, s, other)
 }
 

@@ -24,7 +24,7 @@ type Authorizer struct {
 	settings atomic.Pointer[Settings]
 	now      func() time.Time
 	log      *slog.Logger
-	refusals *metrics.CounterFamily
+	denials  *metrics.CounterFamily
 
 	seed    maphash.Seed
 	limits  [auditLines]loglimit.Limit // by hash of the principal
@@ -46,7 +46,7 @@ func New(o Options) *Authorizer {
 		o.Logger = slog.Default()
 	}
 	a := &Authorizer{now: o.Now, log: o.Logger, seed: maphash.MakeSeed()}
-	a.refusals = o.Metrics.Counters("duolog_authorization_refusals_total", "Denied client operations.", "listener", "operation", "resource")
+	a.denials = o.Metrics.Counters("duolog_authorization_refusals_total", "Denied client operations.", "listener", "operation", "resource")
 	a.settings.Store(&Settings{})
 	return a
 }
@@ -58,37 +58,37 @@ func (a *Authorizer) Configure(s Settings) { a.settings.Store(&s) }
 func (a *Authorizer) Settings() *Settings { return a.settings.Load() }
 
 // Authorize reports whether a client is allowed an operation on a resource, and records a denial.
-func (a *Authorizer) May(img *image.Image, c Client, o image.Operation, t image.ResourceType, name string) bool {
-	return a.Ask(img, c, o, t, name).Allowed
+func (a *Authorizer) Authorize(img *image.Image, c Client, o image.Operation, t image.ResourceType, name string) bool {
+	return a.AuthorizeWithReason(img, c, o, t, name).Allowed
 }
 
 // AuthorizeWithReason is like Authorize but returns the full decision.
-func (a *Authorizer) Ask(img *image.Image, c Client, o image.Operation, t image.ResourceType, name string) Decision {
+func (a *Authorizer) AuthorizeWithReason(img *image.Image, c Client, o image.Operation, t image.ResourceType, name string) Decision {
 	d := a.Settings().Decide(img, c, o, t, name)
 	if !d.Allowed {
-		a.refused(c, o, t, name, d)
+		a.recordDenial(c, o, t, name, d)
 	}
 	return d
 }
 
 // AuthorizeAny is like Authorize for at least one resource of a type.
-func (a *Authorizer) MayAny(img *image.Image, c Client, o image.Operation, t image.ResourceType) bool {
+func (a *Authorizer) AuthorizeAny(img *image.Image, c Client, o image.Operation, t image.ResourceType) bool {
 	d := a.Settings().DecideAny(img, c, o, t)
 	if !d.Allowed {
-		a.refused(c, o, t, image.Wildcard, d)
+		a.recordDenial(c, o, t, image.Wildcard, d)
 	}
 	return d.Allowed
 }
 
 // AuthorizeSilently is like Authorize but records no denial. It is for filtering listings, where the client did not
 // request the resource.
-func (a *Authorizer) Sees(img *image.Image, c Client, o image.Operation, t image.ResourceType, name string) bool {
+func (a *Authorizer) AuthorizeSilently(img *image.Image, c Client, o image.Operation, t image.ResourceType, name string) bool {
 	return a.Settings().Decide(img, c, o, t, name).Allowed
 }
 
 // AuditChange logs a client's request to change the cluster and the decision that allowed it, if authorization is
 // enabled.
-func (a *Authorizer) Changes(c Client, request, about string, granted Decision) {
+func (a *Authorizer) AuditChange(c Client, request, about string, granted Decision) {
 	if !a.Settings().On {
 		return
 	}
@@ -100,8 +100,8 @@ func (a *Authorizer) Changes(c Client, request, about string, granted Decision) 
 }
 
 // recordDenial counts a denial, and logs it unless the principal has already had a log line in this second.
-func (a *Authorizer) refused(c Client, o image.Operation, t image.ResourceType, name string, d Decision) {
-	a.refusals.With(c.Listener, o.String(), t.String()).Inc()
+func (a *Authorizer) recordDenial(c Client, o image.Operation, t image.ResourceType, name string, d Decision) {
+	a.denials.With(c.Listener, o.String(), t.String()).Inc()
 	limit := &a.limits[maphash.String(a.seed, c.Principal)%auditLines]
 	skipped, ok := limit.Allow(a.now())
 	if !ok {

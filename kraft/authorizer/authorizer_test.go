@@ -14,18 +14,18 @@ import (
 )
 
 // Every denial is counted, and logged at a limited rate. Filtering a listing records no denial.
-func TestRefusalsAreNoted(t *testing.T) {
+func TestDenialsAreRecorded(t *testing.T) {
 	var log bytes.Buffer
 	now := time.Unix(1000, 0)
 	registry := metrics.New()
 	a := New(Options{Now: func() time.Time { return now }, Logger: slog.New(slog.NewTextHandler(&log, nil)), Metrics: registry})
 	img, c := new(image.Image), Client{Principal: "User:mallory", Address: netip.MustParseAddr("10.0.0.7"), Listener: "CLIENTS"}
-	if !a.May(img, c, image.Read, image.TopicResource, "orders") {
+	if !a.Authorize(img, c, image.Read, image.TopicResource, "orders") {
 		t.Error("an authorizer that is off refuses")
 	}
 	a.Configure(Settings{On: true})
 	for range 5 {
-		if a.May(img, c, image.Read, image.TopicResource, "orders") || a.Sees(img, c, image.Read, image.TopicResource, "orders") {
+		if a.Authorize(img, c, image.Read, image.TopicResource, "orders") || a.AuthorizeSilently(img, c, image.Read, image.TopicResource, "orders") {
 			t.Error("it is allowed")
 		}
 	}
@@ -34,11 +34,11 @@ func TestRefusalsAreNoted(t *testing.T) {
 		t.Errorf("the log says\n%s", &log)
 	}
 	now = now.Add(time.Second)
-	if a.MayAny(img, c, image.Write, image.TopicResource) || !strings.Contains(log.String(), "denied_since_last_line=4") {
+	if a.AuthorizeAny(img, c, image.Write, image.TopicResource) || !strings.Contains(log.String(), "denied_since_last_line=4") {
 		t.Errorf("the log says\n%s", &log)
 	}
 	for range changeLines + 1 {
-		a.Changes(c, "DeleteTopics", "orders", Decision{Allowed: true, why: isSuper})
+		a.AuditChange(c, "DeleteTopics", "orders", Decision{Allowed: true, reason: isSuper})
 	}
 	if want := `principal=User:mallory client=10.0.0.7 listener=CLIENTS request=DeleteTopics about=orders why="the user is in super.users"`; strings.Count(log.String(), want) != changeLines {
 		t.Errorf("the log says\n%s", &log)

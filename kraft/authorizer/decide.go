@@ -28,7 +28,7 @@ type Decision struct {
 	Allowed bool
 	rules   *image.Rules // the rule set that contains the deciding rule; nil if no rule decided
 	rule    *image.Rule
-	why     string // the reason, if no rule decided
+	reason  string // the reason, if no rule decided
 }
 
 // Reasons for decisions that no rule made.
@@ -55,7 +55,7 @@ func (d Decision) String() string {
 	if rule, ok := d.Rule(); ok {
 		return "rule: " + rule.String()
 	}
-	return d.why
+	return d.reason
 }
 
 // Decide evaluates whether a client is allowed an operation on a resource. A deny rule takes precedence
@@ -64,18 +64,18 @@ func (s *Settings) Decide(img *image.Image, c Client, o image.Operation, t image
 	if d, certain := s.withoutRules(c); certain {
 		return d
 	}
-	d := Decision{Allowed: s.AllowWithoutRules, why: noRules}
+	d := Decision{Allowed: s.AllowWithoutRules, reason: noRules}
 	if s.AllowWithoutRules {
-		d.why = noRulesAllowed
+		d.reason = noRulesAllowed
 	}
-	for rules := range img.RulesAbout(t, name) {
+	for rules := range img.MatchingRules(t, name) {
 		if d.rule == nil {
-			d = Decision{why: noneAllows}
+			d = Decision{reason: noneAllows}
 		}
 		for i := range rules.Rules {
 			r := &rules.Rules[i]
 			switch {
-			case !concerns(r, c) || !covers(r, o):
+			case !matchesClient(r, c) || !covers(r, o):
 			case r.Permission == image.Deny:
 				return Decision{rules: rules, rule: r}
 			case d.rule == nil:
@@ -89,15 +89,15 @@ func (s *Settings) Decide(img *image.Image, c Client, o image.Operation, t image
 func (s *Settings) withoutRules(c Client) (d Decision, certain bool) {
 	switch {
 	case !s.On:
-		return Decision{Allowed: true, why: isOff}, true
+		return Decision{Allowed: true, reason: isOff}, true
 	case slices.Contains(s.SuperUsers, c.Principal):
-		return Decision{Allowed: true, why: isSuper}, true
+		return Decision{Allowed: true, reason: isSuper}, true
 	}
 	return d, false
 }
 
 // matchesClient reports whether a rule applies to a client.
-func concerns(r *image.Rule, c Client) bool {
+func matchesClient(r *image.Rule, c Client) bool {
 	if r.Principal != c.Principal && r.Principal != image.AnyPrincipal {
 		return false
 	}
@@ -146,7 +146,7 @@ func (s *Settings) DecideAny(img *image.Image, c Client, o image.Operation, t im
 		for i := range rules.Rules {
 			r := &rules.Rules[i]
 			switch {
-			case !concerns(r, c) || r.Operation != o && r.Operation != image.All:
+			case !matchesClient(r, c) || r.Operation != o && r.Operation != image.All:
 			case r.Permission == image.Deny:
 				denied[rules.Pattern] = true
 			default:
@@ -157,11 +157,11 @@ func (s *Settings) DecideAny(img *image.Image, c Client, o image.Operation, t im
 	if !denied[image.Pattern{Type: t, Match: image.Literal, Name: image.Wildcard}] {
 		for _, p := range allowed {
 			if !dominated(p, denied) {
-				return Decision{Allowed: true, why: someAllowed}
+				return Decision{Allowed: true, reason: someAllowed}
 			}
 		}
 	}
-	return Decision{why: noneAllowed}
+	return Decision{reason: noneAllowed}
 }
 
 // dominated reports whether everything that a pattern allows is also denied.

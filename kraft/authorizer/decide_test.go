@@ -106,7 +106,7 @@ func TestAgainstPlainEvaluator(t *testing.T) {
 	}
 }
 
-func TestHostsByAnySpelling(t *testing.T) {
+func TestHostAddressNotations(t *testing.T) {
 	s := &Settings{On: true}
 	for host, address := range map[string]string{
 		"0:0:0:0:0:0:0:1": "::1", "::1": "::1", "10.0.0.1": "::ffff:10.0.0.1", "fe80::1": "fe80::1%eth0",

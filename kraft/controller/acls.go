@@ -117,7 +117,7 @@ func addRule(d *draft, a *image.ACL) error {
 	case found:
 		return nil
 	case len(next.Rules) >= image.MaxRules:
-		return refuse(ErrInvalidRequest, "the limit of %d ACLs on %v %s is reached", len(next.Rules), a.Type, quoted(a.Name))
+		return reject(ErrInvalidRequest, "the limit of %d ACLs on %v %s is reached", len(next.Rules), a.Type, quoted(a.Name))
 	}
 	next.Rules = slices.Insert(next.Rules, at, a.Rule)
 	d.put(next)
@@ -128,23 +128,23 @@ func addRule(d *draft, a *image.ACL) error {
 func CheckACL(a *image.ACL) error {
 	switch {
 	case a.Type < image.TopicResource || a.Type > image.UserResource:
-		return refuse(ErrInvalidRequest, "%v is not a valid resource type for an ACL", a.Type)
+		return reject(ErrInvalidRequest, "%v is not a valid resource type for an ACL", a.Type)
 	case a.Match != image.Literal && a.Match != image.Prefixed:
-		return refuse(ErrInvalidRequest, "ACL pattern type must be literal or prefixed, not %v", a.Match)
+		return reject(ErrInvalidRequest, "ACL pattern type must be literal or prefixed, not %v", a.Match)
 	case a.Operation < image.All || a.Operation > image.TwoPhaseCommit:
-		return refuse(ErrInvalidRequest, "%v is not a valid operation for an ACL", a.Operation)
+		return reject(ErrInvalidRequest, "%v is not a valid operation for an ACL", a.Operation)
 	case a.Permission != image.Allow && a.Permission != image.Deny:
-		return refuse(ErrInvalidRequest, "ACL permission must be allow or deny, not %v", a.Permission)
+		return reject(ErrInvalidRequest, "ACL permission must be allow or deny, not %v", a.Permission)
 	case a.Name == "" || len(a.Name) > image.MaxNameBytes:
-		return refuse(ErrInvalidRequest, "ACL resource name must be 1 to %d bytes, got %d", image.MaxNameBytes, len(a.Name))
+		return reject(ErrInvalidRequest, "ACL resource name must be 1 to %d bytes, got %d", image.MaxNameBytes, len(a.Name))
 	case a.Type == image.ClusterResource && a.Name != image.ClusterName:
-		return refuse(ErrInvalidRequest, "the cluster resource must be named %s, not %s", image.ClusterName, quoted(a.Name))
+		return reject(ErrInvalidRequest, "the cluster resource must be named %s, not %s", image.ClusterName, quoted(a.Name))
 	case !strings.Contains(a.Principal, ":"):
-		return refuse(ErrInvalidRequest, "%s is not a valid principal: it must include a type, as in User:alice", quoted(a.Principal))
+		return reject(ErrInvalidRequest, "%s is not a valid principal: it must include a type, as in User:alice", quoted(a.Principal))
 	case a.Host == "":
-		return refuse(ErrInvalidRequest, "ACL host must be an address, or * for all hosts")
+		return reject(ErrInvalidRequest, "ACL host must be an address, or * for all hosts")
 	case len(a.Principal) > image.MaxRuleBytes || len(a.Host) > image.MaxRuleBytes:
-		return refuse(ErrInvalidRequest, "ACL principal and host must be at most %d bytes", image.MaxRuleBytes)
+		return reject(ErrInvalidRequest, "ACL principal and host must be at most %d bytes", image.MaxRuleBytes)
 	}
 	return nil
 }
@@ -187,14 +187,14 @@ func (f *ACLFilter) remove(d *draft, p image.Pattern) {
 func (f *ACLFilter) Check() error {
 	if f.Type < image.AnyResource || f.Type > image.UserResource || f.Match < image.AnyPattern || f.Match > image.Prefixed ||
 		f.Operation < image.AnyOperation || f.Operation > image.TwoPhaseCommit || f.Permission < image.AnyPermission || f.Permission > image.Allow {
-		return refuse(ErrInvalidRequest, "the filter has an unknown resource type, pattern type, operation or permission")
+		return reject(ErrInvalidRequest, "the filter has an unknown resource type, pattern type, operation or permission")
 	}
 	return nil
 }
 
 // Matching returns the rules of a rule set that match the filter.
 func (f *ACLFilter) Matching(rules *image.Rules) (matched []image.ACL) {
-	if !f.about(rules.Pattern) {
+	if !f.matchesPattern(rules.Pattern) {
 		return nil
 	}
 	for _, r := range rules.Rules {
@@ -206,7 +206,7 @@ func (f *ACLFilter) Matching(rules *image.Rules) (matched []image.ACL) {
 }
 
 // matchesPattern reports whether the filter matches a pattern (ResourcePatternFilter.matches).
-func (f *ACLFilter) about(p image.Pattern) bool {
+func (f *ACLFilter) matchesPattern(p image.Pattern) bool {
 	switch {
 	case f.Type != image.AnyResource && f.Type != p.Type,
 		f.Match != image.AnyPattern && f.Match != image.MatchPattern && f.Match != p.Match:

@@ -120,10 +120,10 @@ func decodeChanges(r *enc.Reader) (changes []ConfigChange) {
 func (c *AlterTopicConfigs) decide(d *draft) any {
 	result := &AlterConfigsResult{Outcomes: make([]Outcome, len(c.Topics))}
 	for i := range c.Topics {
-		change, answer := &c.Topics[i], &result.Outcomes[i]
-		answer.Name = change.Name
+		change, outcome := &c.Topics[i], &result.Outcomes[i]
+		outcome.Name = change.Name
 		changed, err := c.plan(d.img, change)
-		if answer.Err = err; err == nil && changed != nil && !c.ValidateOnly {
+		if outcome.Err = err; err == nil && changed != nil && !c.ValidateOnly {
 			d.put(changed)
 		}
 	}
@@ -157,10 +157,10 @@ func (c *AlterTopicConfigs) plan(img *image.Image, change *ConfigChange) (*image
 func (c *AlterGroupConfigs) decide(d *draft) any {
 	result := &AlterConfigsResult{Outcomes: make([]Outcome, len(c.Groups))}
 	for i := range c.Groups {
-		change, answer := &c.Groups[i], &result.Outcomes[i]
-		answer.Name = change.Name
+		change, outcome := &c.Groups[i], &result.Outcomes[i]
+		outcome.Name = change.Name
 		record, err := change.planGroup(d.img)
-		if answer.Err = err; err == nil && record != nil && !c.ValidateOnly {
+		if outcome.Err = err; err == nil && record != nil && !c.ValidateOnly {
 			d.put(record)
 		}
 	}
@@ -170,7 +170,7 @@ func (c *AlterGroupConfigs) decide(d *draft) any {
 // planGroup returns the changed group record, its removal if no configs remain, or nil if nothing changes.
 func (c *ConfigChange) planGroup(img *image.Image) (image.Record, error) {
 	if c.Name == "" || len(c.Name) > image.MaxNameBytes {
-		return nil, refuse(ErrInvalidRequest, "group name %s: must be 1 to %d bytes", quoted(c.Name), image.MaxNameBytes)
+		return nil, reject(ErrInvalidRequest, "group name %s: must be 1 to %d bytes", quoted(c.Name), image.MaxNameBytes)
 	}
 	var before map[string]string
 	if g, ok := img.Group(c.Name); ok {
@@ -198,15 +198,15 @@ func (c *ConfigChange) apply(before map[string]string, table *configTable, check
 		maps.Copy(configs, before)
 	}
 	if c.Broker != "" && !slices.Contains(allBrokers(check.img), c.Broker) {
-		return nil, refuse(ErrUnknownShard, "%s: unknown broker %s", check.owner(), quoted(c.Broker))
+		return nil, reject(ErrUnknownShard, "%s: unknown broker %s", check.owner(), quoted(c.Broker))
 	}
 	if c.Replace && c.Broker != "" {
-		table.forget(configs, c.Broker, brokers)
+		table.clearBroker(configs, c.Broker, brokers)
 	}
 	twice := repeated(c.Ops, func(op ConfigOp) string { return op.Name })
 	for _, op := range c.Ops {
 		if twice[op.Name] {
-			return nil, refuse(ErrDuplicateConfig, "%s: config %s appears twice in the request", check.owner(), quoted(op.Name))
+			return nil, reject(ErrDuplicateConfig, "%s: config %s appears twice in the request", check.owner(), quoted(op.Name))
 		}
 		op.Name = OnBroker(op.Name, c.Broker)
 		if old, set := before[op.Name]; set && op.Op == OpSet && op.Value != nil && *op.Value == old && check.img.FeatureLevel() >= writeBackLevel {
@@ -217,11 +217,11 @@ func (c *ConfigChange) apply(before map[string]string, table *configTable, check
 			return nil, err
 		}
 	}
-	table.settle(configs, brokers)
+	table.mergeOverrides(configs, brokers)
 	if len(configs) == 0 {
 		return nil, nil
 	}
-	if err := check.lags(before, configs); err != nil {
+	if err := check.compactionLags(before, configs); err != nil {
 		return nil, err
 	}
 	return configs, check.count(configs)
@@ -236,9 +236,9 @@ func (op *ConfigOp) apply(configs map[string]string, table *configTable, check *
 		return nil
 	}
 	if op.Value == nil {
-		return refuse(ErrInvalidRequest, "%s: config %q cannot be set to null; delete it instead", check.owner(), op.Name)
+		return reject(ErrInvalidRequest, "%s: config %q cannot be set to null; delete it instead", check.owner(), op.Name)
 	}
-	value := table.normal(op.Name, *op.Value)
+	value := table.normalize(op.Name, *op.Value)
 	switch op.Op {
 	case OpSet:
 		if check.unsets(table, op.Name, value) {
@@ -248,7 +248,7 @@ func (op *ConfigOp) apply(configs map[string]string, table *configTable, check *
 	case OpAppend, OpSubtract:
 		def, _ := table.find(op.Name)
 		if def.Type != TypeList {
-			return check.refuse(op.Name, "not a list, so append and subtract are not supported")
+			return check.reject(op.Name, "not a list, so append and subtract are not supported")
 		}
 		name, broker, _ := strings.Cut(op.Name, brokerMark)
 		old, ok := ConfigOn(configs, name, broker)
@@ -257,7 +257,7 @@ func (op *ConfigOp) apply(configs map[string]string, table *configTable, check *
 		}
 		value = editList(old, value, op.Op)
 	default:
-		return refuse(ErrInvalidRequest, "%s: config %q: unknown operation %d", check.owner(), op.Name, op.Op)
+		return reject(ErrInvalidRequest, "%s: config %q: unknown operation %d", check.owner(), op.Name, op.Op)
 	}
 	if err := check.value(table, op.Name, value); err != nil {
 		return err

@@ -70,7 +70,7 @@ func decodeAssignments(r *enc.Reader) (assigned bool, list []Assignment, broker 
 // checkAssignments validates the assignments of partitions first, first+1, … of a topic, and returns them sorted.
 func checkAssignments(img *image.Image, topic string, list []Assignment, first int32) ([]Assignment, error) {
 	bad := func(format string, args ...any) error {
-		return refuse(ErrInvalidAssignment, "topic %q: %s", topic, fmt.Sprintf(format, args...))
+		return reject(ErrInvalidAssignment, "topic %q: %s", topic, fmt.Sprintf(format, args...))
 	}
 	list = slices.SortedFunc(slices.Values(list), func(a, b Assignment) int { return int(a.Partition) - int(b.Partition) })
 	for i, a := range list {
@@ -99,25 +99,25 @@ func checkAssignments(img *image.Image, topic string, list []Assignment, first i
 }
 
 // assigned appends placements on shards that have the requested replicas.
-func (p *placement) assigned(img *image.Image, topic string, homes []image.Placement, list []Assignment) ([]image.Placement, error) {
+func (p *placement) assigned(img *image.Image, topic string, placements []image.Placement, list []Assignment) ([]image.Placement, error) {
 	for _, a := range list {
 		shard := p.shardFor(img, a.Replicas)
 		if shard == image.NoShard {
-			return nil, refuse(ErrInvalidAssignment, "topic %q: no shard has replicas on nodes %v, as requested for partition %d; all partitions of a shard share its replicas", topic, a.Replicas, a.Partition)
+			return nil, reject(ErrInvalidAssignment, "topic %q: no shard has replicas on nodes %v, as requested for partition %d; all partitions of a shard share its replicas", topic, a.Replicas, a.Partition)
 		}
-		homes = append(homes, p.home(shard))
+		placements = append(placements, p.addQueue(shard))
 	}
-	return homes, nil
+	return placements, nil
 }
 
 // shardFor returns the best-fitting shard, and among equals the one with the fewest queues of the topic. A shard may
 // have more replicas than requested, just as a topic may get more than its replication factor.
 func (p *placement) shardFor(img *image.Image, nodes []image.NodeID) image.ShardID {
-	best, most := image.NoShard, 0
+	best, bestFit := image.NoShard, 0
 	for _, id := range p.shards {
 		shard, _ := img.Shard(id)
-		if fit := suits(shard, nodes); fit > most || fit == most && fit > 0 && p.have[id] < p.have[best] {
-			best, most = id, fit
+		if fit := fitScore(shard, nodes); fit > bestFit || fit == bestFit && fit > 0 && p.have[id] < p.have[best] {
+			best, bestFit = id, fit
 		}
 	}
 	return best
@@ -125,7 +125,7 @@ func (p *placement) shardFor(img *image.Image, nodes []image.NodeID) image.Shard
 
 // fitScore rates how well a shard's replicas match the requested nodes: 0 if one is missing. Having no extra replicas
 // counts more than having the requested leader.
-func suits(shard *image.Shard, nodes []image.NodeID) int {
+func fitScore(shard *image.Shard, nodes []image.NodeID) int {
 	for _, node := range nodes {
 		if !slices.ContainsFunc(shard.Replicas, func(r image.Replica) bool { return r.Node == node }) {
 			return 0

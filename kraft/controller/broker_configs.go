@@ -55,7 +55,7 @@ func ServedOn(t *image.Topic, s *image.Shard) bool {
 // deleteOnBroker returns the record for deleting a topic on one broker, or nil if nothing changes. The topic is removed
 // when it is deleted on its last broker. Until then its partitions remain, because Kafka clients rely on the partition
 // count.
-func withdrawn(img *image.Image, t *image.Topic, from *image.Shard) image.Record {
+func deleteOnBroker(img *image.Image, t *image.Topic, from *image.Shard) image.Record {
 	elsewhere := false
 	for s := range img.Shards() {
 		elsewhere = elsewhere || s != from && ServedOn(t, s)
@@ -84,11 +84,11 @@ func withdrawn(img *image.Image, t *image.Topic, from *image.Shard) image.Record
 // mergeOverrides replaces a value that is set identically on every broker by one value for all, so that configuring
 // each broker in turn equals configuring all at once. If the resource exists without configs, redundant values are
 // dropped.
-func (t *configTable) settle(configs map[string]string, brokers []string) {
+func (t *configTable) mergeOverrides(configs map[string]string, brokers []string) {
 	for _, def := range t.accepted {
 		if def.perBroker && len(brokers) > 0 {
 			t.join(&def, configs, brokers)
-			if t.terse {
+			if t.dropsDefaults {
 				def.trim(configs, brokers)
 			}
 		}
@@ -106,7 +106,7 @@ func (t *configTable) join(def *ConfigDef, configs map[string]string, brokers []
 	for _, broker := range brokers {
 		delete(configs, OnBroker(def.Name, broker))
 	}
-	if configs[def.Name] = first; t.terse && first == def.Default {
+	if configs[def.Name] = first; t.dropsDefaults && first == def.Default {
 		delete(configs, def.Name)
 	}
 }
@@ -125,7 +125,7 @@ func (d *ConfigDef) trim(configs map[string]string, brokers []string) {
 }
 
 // clearBroker removes all configs of one broker. A value set for all brokers becomes an override on each of the others.
-func (t *configTable) forget(configs map[string]string, broker string, brokers []string) {
+func (t *configTable) clearBroker(configs map[string]string, broker string, brokers []string) {
 	for name, def := range t.accepted {
 		if !def.perBroker {
 			continue

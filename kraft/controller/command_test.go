@@ -70,11 +70,11 @@ func samples() []Command {
 		}},
 		&AlterUsers{
 			Changes:   []CredentialChange{{User: "alice", Credential: scram.New(scram.SHA512, []byte("salt"), []byte("salted"), 4096)}},
-			Passwords: []KeptPassword{{"alice", "sealed"}},
+			Passwords: []EncryptedPassword{{"alice", "sealed"}},
 		},
 		&DisableUser{User: "alice", Disabled: true},
 		&AlterQuotas{Changes: []QuotaChange{{
-			Entity: image.QuotaEntity{User: image.QuotaOf("alice"), ClientID: image.AllOthers},
+			Entity: image.QuotaEntity{User: image.QuotaOf("alice"), ClientID: image.DefaultQuota},
 			Limits: []LimitChange{{Name: ProducerByteRate, Value: 1024}, {Name: RequestPercentage, Remove: true}},
 		}}},
 		&CreateACLs{ACLs: []image.ACL{{
@@ -158,8 +158,8 @@ func FuzzDecodeCommand(f *testing.F) {
 }
 
 // A rejection prints its message and unwraps to its sentinel.
-func TestRefusalsAreSentences(t *testing.T) {
-	err := refuse(ErrTopicExists, "topic %q already exists", "orders")
+func TestRejectionMessageAndSentinel(t *testing.T) {
+	err := reject(ErrTopicExists, "topic %q already exists", "orders")
 	if err.Error() != `topic "orders" already exists` || !errors.Is(err, ErrTopicExists) {
 		t.Errorf("%v", err)
 	}
@@ -176,9 +176,9 @@ func TestConfigTable(t *testing.T) {
 		errors.deadletterqueue.group.enable`)
 	for _, name := range kafka {
 		_, accepted := topicConfigs.accepted[name]
-		_, refused := topicConfigs.refused[name]
-		if accepted == refused {
-			t.Errorf("%s: accepted %v, refused %v", name, accepted, refused)
+		_, rejected := topicConfigs.rejected[name]
+		if accepted == rejected {
+			t.Errorf("%s: accepted %v, refused %v", name, accepted, rejected)
 		}
 	}
 	check := &configCheck{img: new(image.Image), topic: "orders"}

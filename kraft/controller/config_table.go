@@ -58,13 +58,13 @@ func sorted(defs map[string]ConfigDef) []ConfigDef {
 
 // configTable defines the configs of one resource type.
 type configTable struct {
-	accepted map[string]ConfigDef
-	refused  map[string]string // Kafka configs that would have no effect, with the reason
-	terse    bool              // the resource exists even without configs
+	accepted      map[string]ConfigDef
+	rejected      map[string]string // Kafka configs that would have no effect, with the reason
+	dropsDefaults bool              // the resource exists even without configs
 }
 
-func newConfigTable(accepted []ConfigDef, refused map[string]string) *configTable {
-	t := &configTable{accepted: map[string]ConfigDef{}, refused: refused}
+func newConfigTable(accepted []ConfigDef, rejected map[string]string) *configTable {
+	t := &configTable{accepted: map[string]ConfigDef{}, rejected: rejected}
 	for _, d := range accepted {
 		if d.perBroker {
 			d.Doc += " " + OnBroker(d.Name, "BROKER") + " sets it for one broker."
@@ -75,8 +75,8 @@ func newConfigTable(accepted []ConfigDef, refused map[string]string) *configTabl
 }
 
 // withoutDefaults marks the table's resources as existing even without configs, so default values need not be stored.
-func (t *configTable) short() *configTable {
-	t.terse = true
+func (t *configTable) withoutDefaults() *configTable {
+	t.dropsDefaults = true
 	return t
 }
 
@@ -112,11 +112,11 @@ func (c *configCheck) value(table *configTable, name, value string) error {
 		return err
 	}
 	if len(value) > image.MaxConfigBytes {
-		return c.refuse(name, fmt.Sprintf("the value has %d bytes, the limit is %d", len(value), image.MaxConfigBytes))
+		return c.reject(name, fmt.Sprintf("the value has %d bytes, the limit is %d", len(value), image.MaxConfigBytes))
 	}
 	def, _ := table.find(name)
 	if wrong := def.check(value, c); wrong != "" {
-		return c.refuse(name+"="+text.Name(value), wrong)
+		return c.reject(name+"="+text.Name(value), wrong)
 	}
 	return nil
 }
@@ -126,19 +126,19 @@ func (c *configCheck) name(table *configTable, name string) error {
 	if _, ok := table.find(name); ok {
 		return c.broker(name)
 	}
-	if why, ok := table.refused[name]; ok {
-		return c.refuse(name, why)
+	if reason, ok := table.rejected[name]; ok {
+		return c.reject(name, reason)
 	}
 	if nearest, ok := table.nearest(name); ok {
-		return c.refuse(quoted(name), fmt.Sprintf("unknown config; nearest %q", nearest))
+		return c.reject(quoted(name), fmt.Sprintf("unknown config; nearest %q", nearest))
 	}
-	return c.refuse(quoted(name), "unknown config")
+	return c.reject(quoted(name), "unknown config")
 }
 
 // count rejects more configs than can be stored.
 func (c *configCheck) count(configs map[string]string) error {
 	if len(configs) > image.MaxOwnConfigs {
-		return refuse(ErrInvalidConfig, "%s: %d configs, including per-broker overrides; the limit is %d", c.owner(), len(configs), image.MaxOwnConfigs)
+		return reject(ErrInvalidConfig, "%s: %d configs, including per-broker overrides; the limit is %d", c.owner(), len(configs), image.MaxOwnConfigs)
 	}
 	return nil
 }
@@ -150,16 +150,16 @@ func (c *configCheck) broker(name string) error {
 		return nil
 	}
 	if !PerBroker(c.img) {
-		return c.refuse(quoted(name), "per-broker configs require all nodes to be upgraded")
+		return c.reject(quoted(name), "per-broker configs require all nodes to be upgraded")
 	}
 	if _, ok := c.img.ShardByName(broker); !ok {
-		return c.refuse(quoted(name), fmt.Sprintf("unknown broker %s", quoted(broker)))
+		return c.reject(quoted(name), fmt.Sprintf("unknown broker %s", quoted(broker)))
 	}
 	return nil
 }
 
-func (c *configCheck) refuse(what, why string) error {
-	return refuse(ErrInvalidConfig, "%s: %s: %s", c.owner(), what, why)
+func (c *configCheck) reject(description, reason string) error {
+	return reject(ErrInvalidConfig, "%s: %s: %s", c.owner(), description, reason)
 }
 
 func (c *configCheck) owner() string {
@@ -172,7 +172,7 @@ func (c *configCheck) owner() string {
 // Value validators.
 
 // intAtLeast accepts integers of the given bit size that are at least low.
-func whole(bits int, low int64) func(string, *configCheck) string {
+func intAtLeast(bits int, low int64) func(string, *configCheck) string {
 	return func(value string, _ *configCheck) string {
 		n, err := strconv.ParseInt(value, 10, bits)
 		if err != nil {
@@ -196,20 +196,20 @@ func oneOf(values ...string) func(string, *configCheck) string {
 }
 
 // only accepts only the value that matches the broker's fixed behavior.
-func only(fixed, why string) func(string, *configCheck) string {
+func only(fixed, reason string) func(string, *configCheck) string {
 	return func(value string, _ *configCheck) string {
 		if value == fixed {
 			return ""
 		}
 		if fixed == "" {
-			return why + "; the value must be empty"
+			return reason + "; the value must be empty"
 		}
-		return fmt.Sprintf("%s; only %s is supported", why, fixed)
+		return fmt.Sprintf("%s; only %s is supported", reason, fixed)
 	}
 }
 
 // checkBool accepts true and false.
-func truth(value string, c *configCheck) string { return oneOf("true", "false")(value, c) }
+func checkBool(value string, c *configCheck) string { return oneOf("true", "false")(value, c) }
 
 // since uses the validator now from a feature level on, and before below it, so that older nodes reach the same
 // decision.
@@ -231,7 +231,7 @@ func ratio(value string, _ *configCheck) string {
 }
 
 // normalize returns a value as it is stored: trimmed, and in lower case for booleans (ConfigDef.parseType).
-func (t *configTable) normal(name, value string) string {
+func (t *configTable) normalize(name, value string) string {
 	value = strings.TrimSpace(value)
 	if def, _ := t.find(name); def.Type == TypeBoolean {
 		value = strings.ToLower(value)

@@ -133,22 +133,22 @@ func (c *CreateTopics) decide(d *draft) any {
 	twice := repeated(c.Topics, func(t NewTopic) string { return t.Name })
 	budget := MaxQueuesPerCommand
 	for i := range c.Topics {
-		wanted, answer := &c.Topics[i], &result.Topics[i]
-		answer.Name = wanted.Name
+		wanted, created := &c.Topics[i], &result.Topics[i]
+		created.Name = wanted.Name
 		if twice[wanted.Name] {
-			answer.Err = refuse(ErrDuplicateTopic, "topic %s appears twice in the request", quoted(wanted.Name))
+			created.Err = reject(ErrDuplicateTopic, "topic %s appears twice in the request", quoted(wanted.Name))
 			continue
 		}
 		topic, err := c.plan(d.img, wanted, budget, d.now)
 		if err != nil {
-			answer.Err = err
+			created.Err = err
 			continue
 		}
 		budget -= len(topic.Queues)
-		answer.Alias, answer.Queues, answer.Replicas = topic.Alias, int32(len(topic.Queues)), replicasOf(d.img, topic)
-		answer.Configs = topic.Configs
+		created.Alias, created.Queues, created.Replicas = topic.Alias, int32(len(topic.Queues)), replicasOf(d.img, topic)
+		created.Configs = topic.Configs
 		if !c.ValidateOnly {
-			answer.ID = topic.ID
+			created.ID = topic.ID
 			d.put(topic)
 		}
 	}
@@ -161,12 +161,12 @@ func (c *CreateTopics) plan(img *image.Image, t *NewTopic, budget int, now int64
 		return nil, err
 	}
 	if t.ID == (image.UUID{}) {
-		return nil, refuse(ErrInvalidRequest, "topic %q has no id", t.Name)
+		return nil, reject(ErrInvalidRequest, "topic %q has no id", t.Name)
 	}
 	if other, ok := img.TopicByID(t.ID); ok {
-		return nil, refuse(ErrInvalidRequest, "topic %q has the same id as topic %q", t.Name, other.Name)
+		return nil, reject(ErrInvalidRequest, "topic %q has the same id as topic %q", t.Name, other.Name)
 	}
-	homes, err := c.place(img, t, budget)
+	placements, err := c.place(img, t, budget)
 	if err != nil {
 		return nil, err
 	}
@@ -179,20 +179,20 @@ func (c *CreateTopics) plan(img *image.Image, t *NewTopic, budget int, now int64
 		return nil, err
 	}
 	return &image.Topic{
-		ID: t.ID, Name: t.Name, Alias: alias, Queues: homes, Configs: configs, Created: now, Origin: c.Origin, Internal: t.Internal,
+		ID: t.ID, Name: t.Name, Alias: alias, Queues: placements, Configs: configs, Created: now, Origin: c.Origin, Internal: t.Internal,
 	}, nil
 }
 
 // place chooses the shards of a new topic's queues, or follows the client's assignment.
 func (c *CreateTopics) place(img *image.Image, t *NewTopic, budget int) ([]image.Placement, error) {
-	place := placeNew(img, t.ID)
-	if place == nil {
-		return nil, refuse(ErrNoShards, "topic %q: the cluster has no shards for its partitions", t.Name)
+	placer := placeNew(img, t.ID)
+	if placer == nil {
+		return nil, reject(ErrNoShards, "topic %q: the cluster has no shards for its partitions", t.Name)
 	}
 	if t.Assigned || len(t.Assignments) > 0 {
-		return t.placeByHand(img, place, budget)
+		return t.placeManually(img, placer, budget)
 	}
-	if err := place.only(img, t.Name, t.Broker); err != nil {
+	if err := placer.only(img, t.Name, t.Broker); err != nil {
 		return nil, err
 	}
 	count, err := queueCount(t, c.Defaults, budget)
@@ -202,24 +202,24 @@ func (c *CreateTopics) place(img *image.Image, t *NewTopic, budget int) ([]image
 	if err := checkReplicas(img, t); err != nil {
 		return nil, err
 	}
-	return place.next(nil, count), nil
+	return placer.next(nil, count), nil
 }
 
-func (t *NewTopic) placeByHand(img *image.Image, place *placement, budget int) ([]image.Placement, error) {
+func (t *NewTopic) placeManually(img *image.Image, placer *placement, budget int) ([]image.Placement, error) {
 	switch {
 	case len(t.Assignments) == 0:
-		return nil, refuse(ErrInvalidAssignment, "topic %q: manual assignment requested, but no partitions are assigned", t.Name)
+		return nil, reject(ErrInvalidAssignment, "topic %q: manual assignment requested, but no partitions are assigned", t.Name)
 	case t.Queues != -1 || t.Replicas != -1:
-		return nil, refuse(ErrInvalidRequest, "topic %q: with a manual assignment, the partition count and the replication factor must be -1, not %d and %d", t.Name, t.Queues, t.Replicas)
+		return nil, reject(ErrInvalidRequest, "topic %q: with a manual assignment, the partition count and the replication factor must be -1, not %d and %d", t.Name, t.Queues, t.Replicas)
 	case len(t.Assignments) > budget:
-		return nil, refuse(ErrTooManyQueues, "topic %q: its %d partitions take the request over the limit of %d; send several requests",
+		return nil, reject(ErrTooManyQueues, "topic %q: its %d partitions take the request over the limit of %d; send several requests",
 			t.Name, len(t.Assignments), MaxQueuesPerCommand)
 	}
 	list, err := checkAssignments(img, t.Name, t.Assignments, 0)
 	if err != nil {
 		return nil, err
 	}
-	return place.assigned(img, t.Name, nil, list)
+	return placer.assigned(img, t.Name, nil, list)
 }
 
 func queueCount(t *NewTopic, d Defaults, budget int) (int, error) {
@@ -229,12 +229,12 @@ func queueCount(t *NewTopic, d Defaults, budget int) (int, error) {
 	}
 	switch {
 	case count < 1:
-		return 0, refuse(ErrInvalidQueues, "topic %q: %d partitions requested, but at least 1 is required (num.partitions)", t.Name, count)
+		return 0, reject(ErrInvalidQueues, "topic %q: %d partitions requested, but at least 1 is required (num.partitions)", t.Name, count)
 	case int(count) > MaxQueuesPerCommand:
-		return 0, refuse(ErrTooManyQueues, "topic %q: %d partitions requested, but one request can create at most %d; create fewer and add the rest later",
+		return 0, reject(ErrTooManyQueues, "topic %q: %d partitions requested, but one request can create at most %d; create fewer and add the rest later",
 			t.Name, count, MaxQueuesPerCommand)
 	case int(count) > budget:
-		return 0, refuse(ErrTooManyQueues, "topic %q: its %d partitions take the request over the limit of %d; send several requests",
+		return 0, reject(ErrTooManyQueues, "topic %q: its %d partitions take the request over the limit of %d; send several requests",
 			t.Name, count, MaxQueuesPerCommand)
 	}
 	return int(count), nil
@@ -247,26 +247,26 @@ func checkReplicas(img *image.Image, t *NewTopic) error {
 	if t.Replicas == -1 {
 		return nil
 	}
-	most := 0
+	maxReplicas := 0
 	for s := range img.Shards() {
-		most = max(most, len(s.Replicas))
+		maxReplicas = max(maxReplicas, len(s.Replicas))
 	}
-	if t.Replicas < 1 || int(t.Replicas) > most {
-		return refuse(ErrInvalidReplicas, "topic %q: replication factor %d requested, but this cluster's shards have %d (default.replication.factor)",
-			t.Name, t.Replicas, most)
+	if t.Replicas < 1 || int(t.Replicas) > maxReplicas {
+		return reject(ErrInvalidReplicas, "topic %q: replication factor %d requested, but this cluster's shards have %d (default.replication.factor)",
+			t.Name, t.Replicas, maxReplicas)
 	}
 	return nil
 }
 
 // replicasOf returns the lowest replica count among a topic's queues.
 func replicasOf(img *image.Image, t *image.Topic) int16 {
-	least := math.MaxInt16
-	for _, home := range t.Queues {
-		if s, ok := img.Shard(home.Shard); ok {
-			least = min(least, len(s.Replicas))
+	lowest := math.MaxInt16
+	for _, p := range t.Queues {
+		if s, ok := img.Shard(p.Shard); ok {
+			lowest = min(lowest, len(s.Replicas))
 		}
 	}
-	return int16(least)
+	return int16(lowest)
 }
 
 // newConfigs validates a new topic's configs and returns them as a map, or nil if there are none.
@@ -275,12 +275,12 @@ func newConfigs(img *image.Image, t *NewTopic, d Defaults) (map[string]string, e
 	configs := make(map[string]string, len(t.Configs))
 	for _, c := range t.Configs {
 		if _, twice := configs[c.Name]; twice {
-			return nil, refuse(ErrDuplicateConfig, "topic %q: config %s appears twice in the request", t.Name, quoted(c.Name))
+			return nil, reject(ErrDuplicateConfig, "topic %q: config %s appears twice in the request", t.Name, quoted(c.Name))
 		}
 		if c.Value == nil {
-			return nil, refuse(ErrInvalidConfig, "topic %q: config %s has no value", t.Name, quoted(c.Name))
+			return nil, reject(ErrInvalidConfig, "topic %q: config %s has no value", t.Name, quoted(c.Name))
 		}
-		value := topicConfigs.normal(c.Name, *c.Value)
+		value := topicConfigs.normalize(c.Name, *c.Value)
 		if check.unsets(topicConfigs, c.Name, value) {
 			continue
 		}
@@ -292,7 +292,7 @@ func newConfigs(img *image.Image, t *NewTopic, d Defaults) (map[string]string, e
 	if len(configs) == 0 {
 		return nil, nil
 	}
-	if err := check.lags(nil, configs); err != nil {
+	if err := check.compactionLags(nil, configs); err != nil {
 		return nil, err
 	}
 	return configs, check.count(configs)

@@ -34,7 +34,7 @@ func (c *DrainNode) decode(r *enc.Reader) {
 
 func (c *DrainNode) decide(d *draft) any {
 	if _, ok := d.img.Node(c.Node); !ok {
-		return refuse(ErrUnknownNode, "node %d is not registered", c.Node)
+		return reject(ErrUnknownNode, "node %d is not registered", c.Node)
 	}
 	if c.Cancel {
 		d.setDrained(c.Node, false)
@@ -87,9 +87,9 @@ func (c *RemoveNode) decide(d *draft) any {
 	switch {
 	// A node that was admitted and never registered is a member of the quorum only, and can be removed as well.
 	case !registered && (!Balances(d.img) || !known || d.img.Removed(c.Node)):
-		return refuse(ErrUnknownNode, "node %d is not registered", c.Node)
+		return reject(ErrUnknownNode, "node %d is not registered", c.Node)
 	case registered && !n.Fenced:
-		return refuse(ErrNodeInUse, "node %d is running; stop it first", c.Node)
+		return reject(ErrNodeInUse, "node %d is running; stop it first", c.Node)
 	case !Balances(d.img):
 		return c.legacyDecide(d)
 	}
@@ -97,11 +97,11 @@ func (c *RemoveNode) decide(d *draft) any {
 		return err
 	}
 	if !known {
-		return refuse(ErrQuorumUnknown, "the cluster is still bootstrapping; try again")
+		return reject(ErrQuorumUnknown, "the cluster is still bootstrapping; try again")
 	}
 	otherVoter := func(m image.Member) bool { return m.Voter && m.Node != c.Node }
 	if !slices.ContainsFunc(q.Members, otherVoter) {
-		return refuse(ErrInvalidVoters, "node %d is the last voter of the metadata quorum", c.Node)
+		return reject(ErrInvalidVoters, "node %d is the last voter of the metadata quorum", c.Node)
 	}
 	d.handOverVote(c.Node)
 	q, _ = d.img.Quorum()
@@ -112,7 +112,7 @@ func (c *RemoveNode) decide(d *draft) any {
 	}
 	for s := range d.img.Shards() {
 		if _, kept := s.KeptOn(c.Node); kept && !slices.Contains(s.Nodes(), c.Node) {
-			d.put(lose(d.img, s, c.Node))
+			d.put(resetReplica(d.img, s, c.Node))
 		}
 	}
 	return nil
@@ -128,7 +128,7 @@ func checkRemaining(img *image.Image, leaving image.NodeID, factor int) error {
 	}
 	for s := range img.Shards() {
 		if _, here := s.ReplicaOn(leaving); here && remaining < min(len(s.Replicas), max(factor, 1)) {
-			return refuse(ErrNodeInUse, "node %d has a replica of shard %q, and no other node can take its replicas; add a node, or cancel the drain of another", leaving, s.Name)
+			return reject(ErrNodeInUse, "node %d has a replica of shard %q, and no other node can take its replicas; add a node, or cancel the drain of another", leaving, s.Name)
 		}
 	}
 	return nil

@@ -65,34 +65,34 @@ func (c *DeleteTopics) decodeMore(_ uint8, r *enc.Reader) { c.Broker = r.String(
 func (c *DeleteTopics) decide(d *draft) any {
 	broker, known := d.img.ShardByName(c.Broker)
 	if c.Broker != "" && !known {
-		return refuse(ErrUnknownShard, "unknown broker %s", quoted(c.Broker))
+		return reject(ErrUnknownShard, "unknown broker %s", quoted(c.Broker))
 	}
 	result := &DeleteTopicsResult{Topics: make([]DeletedTopic, len(c.Topics))}
 	before := d.img // so that a duplicate is still found
 	gone := map[string]bool{}
-	shown := int32(0)
+	maxEpoch := int32(0)
 	for i, ref := range c.Topics {
-		answer := &result.Topics[i]
-		answer.Name, answer.ID = ref.Name, ref.ID
+		deleted := &result.Topics[i]
+		deleted.Name, deleted.ID = ref.Name, ref.ID
 		topic, err := find(before, ref)
 		if err != nil {
-			answer.Err = err
+			deleted.Err = err
 			continue
 		}
-		answer.Name, answer.ID = topic.Name, topic.ID
+		deleted.Name, deleted.ID = topic.Name, topic.ID
 		if gone[topic.Name] {
-			answer.Err = refuse(ErrDuplicateTopic, "topic %q appears twice in the request", topic.Name)
+			deleted.Err = reject(ErrDuplicateTopic, "topic %q appears twice in the request", topic.Name)
 			continue
 		}
 		gone[topic.Name] = true
-		shown = max(shown, highestEpoch(before, topic))
+		maxEpoch = max(maxEpoch, highestEpoch(before, topic))
 		if !known {
 			d.put(image.RemoveTopic(topic.Name))
-		} else if changed := withdrawn(d.img, topic, broker); changed != nil {
+		} else if changed := deleteOnBroker(d.img, topic, broker); changed != nil {
 			d.put(changed)
 		}
 	}
-	d.raiseEpochFloor(shown)
+	d.raiseEpochFloor(maxEpoch)
 	return result
 }
 
@@ -102,7 +102,7 @@ func find(img *image.Image, ref TopicRef) (*image.Topic, error) {
 		if t, ok := img.TopicByID(ref.ID); ok {
 			return t, nil
 		}
-		return nil, refuse(ErrUnknownTopicID, "no topic has the id %s", image.FormatUUID(ref.ID))
+		return nil, reject(ErrUnknownTopicID, "no topic has the id %s", image.FormatUUID(ref.ID))
 	}
 	if t, ok := img.Resolve(ref.Name); ok {
 		return t, nil
@@ -121,8 +121,8 @@ func UnknownTopic(img *image.Image, name string) error {
 	})}
 }
 
-type unknownTopic struct{ sentence func() string }
+type unknownTopic struct{ message func() string }
 
-func (u *unknownTopic) Error() string { return u.sentence() }
+func (u *unknownTopic) Error() string { return u.message() }
 
 func (u *unknownTopic) Unwrap() error { return ErrUnknownTopic }

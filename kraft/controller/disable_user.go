@@ -22,7 +22,7 @@ func (c *DisableUser) decode(r *enc.Reader) { c.User, c.Disabled = r.String(maxT
 func (c *DisableUser) decide(d *draft) any {
 	outcome := Outcome{Name: c.User}
 	if u, ok := d.img.User(c.User); !ok {
-		outcome.Err = refuse(ErrUnknownCredential, "user %s does not exist", quoted(c.User))
+		outcome.Err = reject(ErrUnknownCredential, "user %s does not exist", quoted(c.User))
 	} else if u.Disabled != c.Disabled {
 		next := *u
 		next.Disabled = c.Disabled

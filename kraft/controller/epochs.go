@@ -12,9 +12,9 @@ import (
 
 const (
 	// epochBurst is how far deletions can raise the floor at once, regardless of their rate.
-	epochsAtOnce = 1 << 20
+	epochBurst = 1 << 20
 	// maxEpochFloor leaves headroom for future terms.
-	lastFloor = math.MaxInt32 / 2
+	maxEpochFloor = math.MaxInt32 / 2
 )
 
 // epochBase returns the offset that a new queue on a shard adds to the shard's term.
@@ -29,9 +29,9 @@ func epochBase(img *image.Image, id image.ShardID) int32 {
 
 // highestEpoch returns the highest leader epoch of a topic's partitions.
 func highestEpoch(img *image.Image, t *image.Topic) (highest int32) {
-	for _, home := range t.Queues {
-		if shard, ok := img.Shard(home.Shard); ok {
-			highest = max(highest, home.LeaderEpoch(shard.Term))
+	for _, p := range t.Queues {
+		if shard, ok := img.Shard(p.Shard); ok {
+			highest = max(highest, p.LeaderEpoch(shard.Term))
 		}
 	}
 	return highest
@@ -49,13 +49,13 @@ func highestTerm(img *image.Image) (highest int32) {
 // queues notice the change. Endless creation and deletion must not exhaust the epochs, so in the long run the floor
 // rises by at most one per second, and beyond that only to epochs that were actually exposed. In that case a new queue
 // may start with the same epoch as an old one.
-func (d *draft) raiseEpochFloor(shown int32) {
+func (d *draft) raiseEpochFloor(maxEpoch int32) {
 	cluster, _ := d.img.Cluster()
-	if cluster.FeatureLevel < epochsLevel || shown < cluster.EpochFloor {
+	if cluster.FeatureLevel < epochsLevel || maxEpoch < cluster.EpochFloor {
 		return
 	}
-	floor := shown
-	if granted := epochsAtOnce + (d.now-cluster.Created)/1000; int64(shown) < min(granted, lastFloor) {
+	floor := maxEpoch
+	if granted := epochBurst + (d.now-cluster.Created)/1000; int64(maxEpoch) < min(granted, maxEpochFloor) {
 		floor++
 	}
 	if floor == cluster.EpochFloor {

@@ -19,7 +19,7 @@ type rememberedLeader struct {
 
 // Whatever happens to a topic, a client that ignores lower epochs always learns the leader. In a cluster created by an
 // older version, this holds for topics created after the last node was upgraded.
-func TestEpochsOfANameNeverFall(t *testing.T) {
+func TestLeaderEpochsNeverDecrease(t *testing.T) {
 	for _, level := range []int32{movesLevel, FeatureLevel} {
 		for seed := range uint64(200) {
 			t.Run(fmt.Sprintf("level %d, seed %d", level, seed), func(t *testing.T) {
@@ -66,19 +66,19 @@ func playTopics(t *testing.T, level int32, random *rand.Rand) {
 				old[topic.ID] = true
 			}
 		}
-		ask(img, clients, func(partition string, known, told rememberedLeader) {
-			if told.topic != known.topic && old[told.topic] {
+		refreshClients(img, clients, func(partition string, known, current rememberedLeader) {
+			if current.topic != known.topic && old[current.topic] {
 				return
 			}
-			if told.epoch < known.epoch || told.epoch == known.epoch && told.topic != known.topic {
-				t.Fatalf("step %d: clients remember %v of partition %s and are told %v", step, known, partition, told)
+			if current.epoch < known.epoch || current.epoch == known.epoch && current.topic != known.topic {
+				t.Fatalf("step %d: clients remember %v of partition %s and are told %v", step, known, partition, current)
 			}
 		})
 	}
 }
 
 // refreshClients updates the clients' caches from an image, and calls see for each partition that they already knew.
-func ask(img *image.Image, clients map[string]rememberedLeader, see func(partition string, known, told rememberedLeader)) {
+func refreshClients(img *image.Image, clients map[string]rememberedLeader, see func(partition string, known, current rememberedLeader)) {
 	for topic := range img.Topics() {
 		for i, home := range topic.Queues {
 			shard, _ := img.Shard(home.Shard)
@@ -86,17 +86,17 @@ func ask(img *image.Image, clients map[string]rememberedLeader, see func(partiti
 				continue
 			}
 			partition := fmt.Sprintf("%s-%d", topic.Name, i)
-			told := rememberedLeader{shard.Leader, home.LeaderEpoch(shard.Term), topic.ID}
+			current := rememberedLeader{shard.Leader, home.LeaderEpoch(shard.Term), topic.ID}
 			if known, ok := clients[partition]; ok {
-				see(partition, known, told)
+				see(partition, known, current)
 			}
-			clients[partition] = told
+			clients[partition] = current
 		}
 	}
 }
 
 // Creating and deleting topics endlessly, at any rate, neither exhausts nor lowers the epochs.
-func TestEpochsLast(t *testing.T) {
+func TestEpochsAreNotExhausted(t *testing.T) {
 	const year = 365 * 24 * 3600 * 1000
 	img, _, _ := Run(new(image.Image), &Bootstrap{ClusterID: "c", FeatureLevel: FeatureLevel, Slots: 1, Shards: []NewShard{{UID: number(1), Replicas: []image.NodeID{1}}}}, 0)
 	img, _, _ = Run(img, &ReportLeader{Shard: 0, Node: 1, Term: 1}, 0)
@@ -107,11 +107,11 @@ func TestEpochsLast(t *testing.T) {
 	}{
 		{0, 0, 2},
 		{7, 0, 8},
-		{epochsAtOnce, 0, epochsAtOnce},
-		{epochsAtOnce, 5000, epochsAtOnce + 1},
-		{epochsAtOnce + 6, 5000, epochsAtOnce + 6},
+		{epochBurst, 0, epochBurst},
+		{epochBurst, 5000, epochBurst + 1},
+		{epochBurst + 6, 5000, epochBurst + 6},
 		{1_000_000_000, 32 * year, 1_000_000_001},
-		{lastFloor, 200 * year, lastFloor},
+		{maxEpochFloor, 200 * year, maxEpochFloor},
 	} {
 		cluster, _ := img.Cluster()
 		next := *cluster

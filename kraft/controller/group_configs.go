@@ -79,16 +79,16 @@ var groupConfigs = newConfigTable([]ConfigDef{
 		Name: ForbiddenTopics, perBroker: true, Type: TypeList, check: anyValue,
 		Doc: "Topics that the group's RocketMQ consumers cannot consume.",
 	}, {
-		Name: PopTopics, Type: TypeList, check: since(leasesLevel, checkPopTopics, notKnownYet),
+		Name: PopTopics, Type: TypeList, check: since(leasesLevel, checkPopTopics, requiresUpgrade),
 		Doc: "Topics that the group's RocketMQ consumers receive with POP, if they use broker-side rebalancing. With TOPIC:2, each consumer shares its queues with the next two consumers; otherwise all consumers share all queues.",
 	}, {
-		Name: ColdReadThreshold, perBroker: true, Type: TypeLong, optional: true, check: since(coldReadsLevel, whole(64, 0), notKnownYet),
+		Name: ColdReadThreshold, perBroker: true, Type: TypeLong, optional: true, check: since(coldReadsLevel, intAtLeast(64, 0), requiresUpgrade),
 		Doc: "The bytes of cold data that the group's RocketMQ consumers can pull from a broker in five seconds. Overrides rocketmq.cold.read.group.threshold.",
 	}, {
 		Name: MembersNotify, perBroker: true, Type: TypeBoolean, Default: "true", check: oneOf("true", "false"),
 		Doc: "Whether RocketMQ consumers are notified immediately when members join or leave their group.",
 	}, {
-		Name: RetryMax, perBroker: true, Type: TypeInt, Default: "16", check: whole(32, 0),
+		Name: RetryMax, perBroker: true, Type: TypeInt, Default: "16", check: intAtLeast(32, 0),
 		Doc: "The number of times a message is redelivered after a RocketMQ consumer fails to consume it, before it becomes a dead letter.",
 	}, {
 		Name: RetryQueues, perBroker: true, Type: TypeInt, Default: "1", check: between(0, MaxRetryQueues),
@@ -111,36 +111,38 @@ var groupConfigs = newConfigTable([]ConfigDef{
 	shareConfig(ShareDeliveries, "5", "The maximum number of delivery attempts of a record to a share group."),
 	shareConfig(ShareLocks, "2000", "The maximum number of records per partition that a share group can have in flight or awaiting redelivery. At this limit it receives no new records."),
 	{
-		Name: ShareReset, Type: TypeString, Default: "latest", check: since(leasesLevel, checkOffsetReset, notKnownYet),
+		Name: ShareReset, Type: TypeString, Default: "latest", check: since(leasesLevel, checkOffsetReset, requiresUpgrade),
 		Doc: "The start position of a new share group: latest, earliest, or by_duration:PT1H for records no older than that duration.",
 	}, {
-		Name: ShareIsolation, Type: TypeString, Default: "read_uncommitted", check: since(leasesLevel, oneOf("read_committed", "read_uncommitted"), notKnownYet),
+		Name: ShareIsolation, Type: TypeString, Default: "read_uncommitted", check: since(leasesLevel, oneOf("read_committed", "read_uncommitted"), requiresUpgrade),
 		Doc: "Whether a share group also receives records of open and aborted transactions.",
 	}, {
-		Name: ShareRenew, Type: TypeBoolean, Default: "true", check: since(leasesLevel, oneOf("true", "false"), notKnownYet),
+		Name: ShareRenew, Type: TypeBoolean, Default: "true", check: since(leasesLevel, oneOf("true", "false"), requiresUpgrade),
 		Doc: "Whether members of a share group can extend a record lock with the RENEW acknowledgement.",
 	}, {
-		Name: DeadLetterTopic, Type: TypeString, optional: true, check: since(leasesLevel, anyValue, notKnownYet),
+		Name: DeadLetterTopic, Type: TypeString, optional: true, check: since(leasesLevel, anyValue, requiresUpgrade),
 		Doc: "The topic for records that cannot be delivered to a share group or POP group. The topic must have " + TakesDeadLetters + "=true. If not set, such records go to the " +
 			"group's default dead-letter topic.",
 	}, {
-		Name: DeadLetterCopy, Type: TypeBoolean, Default: "false", check: since(leasesLevel, oneOf("true", "false"), notKnownYet),
+		Name: DeadLetterCopy, Type: TypeBoolean, Default: "false", check: since(leasesLevel, oneOf("true", "false"), requiresUpgrade),
 		Doc: "Whether records in the dead-letter topic include the original key and value, or only a reference to the original record.",
 	},
 }, nil)
 
 func shareConfig(name, value, doc string) ConfigDef {
-	return ConfigDef{Name: name, Type: TypeInt, Default: value, Synonym: "group." + name, Doc: doc, check: since(leasesLevel, whole(32, 1), notKnownYet)}
+	return ConfigDef{Name: name, Type: TypeInt, Default: value, Synonym: "group." + name, Doc: doc, check: since(leasesLevel, intAtLeast(32, 1), requiresUpgrade)}
 }
 
-func consumerTime(name, value string, least int64, doc string) ConfigDef {
+func consumerTime(name, value string, low int64, doc string) ConfigDef {
 	return ConfigDef{
 		Name: name, Type: TypeInt, Default: value, Synonym: "group." + name, Doc: doc,
-		check: since(consumerGroupsLevel, whole(32, least), notKnownYet),
+		check: since(consumerGroupsLevel, intAtLeast(32, low), requiresUpgrade),
 	}
 }
 
-func notKnownYet(string, *configCheck) string { return "not supported until all nodes are upgraded" }
+func requiresUpgrade(string, *configCheck) string {
+	return "not supported until all nodes are upgraded"
+}
 
 // PopTopic is one item of PopTopics: a topic, and the number of following members with which each member shares its
 // queues. 0 means that all members share all queues.
@@ -216,15 +218,15 @@ func SettingsOfGroup(configs map[string]string, broker string) GroupSettings {
 }
 
 // toolConfigCount is the number of configs that RocketMQ's tools set: all consumer configs except ForbiddenTopics.
-const saidByTools = 7
+const toolConfigCount = 7
 
 // resetFromMin deletes consume.from.min.enable=false from groups that RocketMQ's tools created. The tools send that
 // value by default, and Apache RocketMQ's broker ignores it, but duolog stored it at lower feature levels. The tools
 // always set all configs at once, which distinguishes their groups from those where an operator set only this one.
-func forgetFromMin(d *draft) {
+func resetFromMin(d *draft) {
 	var changed []image.Record
 	for g := range d.img.Groups() {
-		if g.Configs[FromMinEnable] != "false" || len(g.Configs) < saidByTools {
+		if g.Configs[FromMinEnable] != "false" || len(g.Configs) < toolConfigCount {
 			continue
 		}
 		configs := maps.Clone(g.Configs)

@@ -73,14 +73,14 @@ func (c *GrowTopics) decide(d *draft) any {
 	twice := repeated(c.Topics, func(g Growth) string { return g.Name })
 	budget := MaxQueuesPerCommand
 	for i, g := range c.Topics {
-		answer := &result.Topics[i]
-		answer.Name = g.Name
+		outcome := &result.Topics[i]
+		outcome.Name = g.Name
 		if twice[g.Name] {
-			answer.Err = refuse(ErrDuplicateTopic, "topic %s appears twice in the request", quoted(g.Name))
+			outcome.Err = reject(ErrDuplicateTopic, "topic %s appears twice in the request", quoted(g.Name))
 			continue
 		}
 		grown, added, err := g.plan(d.img, budget)
-		if answer.Err = err; err != nil {
+		if outcome.Err = err; err != nil {
 			continue
 		}
 		budget -= added
@@ -104,41 +104,41 @@ func (g *Growth) plan(img *image.Image, budget int) (*image.Topic, int, error) {
 	added := int(g.Queues) - have
 	switch {
 	case added == 0:
-		return nil, 0, refuse(ErrInvalidQueues, "topic %q already has %d partitions", g.Name, have)
+		return nil, 0, reject(ErrInvalidQueues, "topic %q already has %d partitions", g.Name, have)
 	case added < 0:
-		return nil, 0, refuse(ErrInvalidQueues, "topic %q has %d partitions and cannot be reduced to %d", g.Name, have, g.Queues)
+		return nil, 0, reject(ErrInvalidQueues, "topic %q has %d partitions and cannot be reduced to %d", g.Name, have, g.Queues)
 	case len(t.Queues)+added > image.MaxQueues:
-		return nil, 0, refuse(ErrInvalidQueues, "topic %q: %d partitions requested, but a topic can have at most %d", g.Name, len(t.Queues)+added, image.MaxQueues)
+		return nil, 0, reject(ErrInvalidQueues, "topic %q: %d partitions requested, but a topic can have at most %d", g.Name, len(t.Queues)+added, image.MaxQueues)
 	case added > budget:
-		return nil, 0, refuse(ErrTooManyQueues, "topic %q: one request can add at most %d partitions in total; send several requests",
+		return nil, 0, reject(ErrTooManyQueues, "topic %q: one request can add at most %d partitions in total; send several requests",
 			g.Name, MaxQueuesPerCommand)
 	}
-	place := placeMore(img, t)
-	if place == nil {
-		return nil, 0, refuse(ErrNoShards, "topic %q: the cluster has no shards for its partitions", g.Name)
+	placer := placeMore(img, t)
+	if placer == nil {
+		return nil, 0, reject(ErrNoShards, "topic %q: the cluster has no shards for its partitions", g.Name)
 	}
-	if err := place.only(img, g.Name, g.Broker); err != nil {
+	if err := placer.only(img, g.Name, g.Broker); err != nil {
 		return nil, 0, err
 	}
 	next := *t
 	if g.Assigned || len(g.Assignments) > 0 {
-		next.Queues, err = g.placeByHand(img, place, t, added)
+		next.Queues, err = g.placeManually(img, placer, t, added)
 	} else {
-		next.Queues = place.next(slices.Clip(t.Queues), added)
+		next.Queues = placer.next(slices.Clip(t.Queues), added)
 	}
 	return &next, added, err
 }
 
-func (g *Growth) placeByHand(img *image.Image, place *placement, t *image.Topic, added int) ([]image.Placement, error) {
+func (g *Growth) placeManually(img *image.Image, placer *placement, t *image.Topic, added int) ([]image.Placement, error) {
 	if len(g.Assignments) != added {
-		return nil, refuse(ErrInvalidAssignment, "topic %q: %d assignments for %d new partitions", g.Name, len(g.Assignments), added)
+		return nil, reject(ErrInvalidAssignment, "topic %q: %d assignments for %d new partitions", g.Name, len(g.Assignments), added)
 	}
 	list, err := checkAssignments(img, g.Name, g.Assignments, int32(len(t.Queues)))
 	if err != nil {
 		return nil, err
 	}
 	if want, have := len(list[0].Replicas), replicasOf(img, t); want != int(have) {
-		return nil, refuse(ErrInvalidAssignment, "topic %q: its partitions have %d replicas, but the new assignments have %d", g.Name, have, want)
+		return nil, reject(ErrInvalidAssignment, "topic %q: its partitions have %d replicas, but the new assignments have %d", g.Name, have, want)
 	}
-	return place.assigned(img, g.Name, slices.Clip(t.Queues), list)
+	return placer.assigned(img, g.Name, slices.Clip(t.Queues), list)
 }

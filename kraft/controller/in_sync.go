@@ -40,10 +40,10 @@ func (c *ReportInSync) decode(r *enc.Reader) {
 func (c *ReportInSync) decide(d *draft) any {
 	s, ok := d.img.Shard(c.Shard)
 	if !ok {
-		return refuse(ErrUnknownShard, "shard %d does not exist", c.Shard)
+		return reject(ErrUnknownShard, "shard %d does not exist", c.Shard)
 	}
 	if s.Leader != c.Node || s.Term != c.Term {
-		return refuse(ErrStaleTerm, "shard %d is led by node %d in term %d; the in-sync report of node %d in term %d is stale",
+		return reject(ErrStaleTerm, "shard %d is led by node %d in term %d; the in-sync report of node %d in term %d is stale",
 			c.Shard, s.Leader, s.Term, c.Node, c.Term)
 	}
 	next := *s
@@ -61,7 +61,7 @@ func (c *ReportInSync) decide(d *draft) any {
 
 // laggingReplicas returns those of a shard's next replicas that are not in sync: new ones start empty, and the others
 // keep their state.
-func unproven(img *image.Image, s *image.Shard, next []image.Replica) (behind []uint64) {
+func laggingReplicas(img *image.Image, s *image.Shard, next []image.Replica) (behind []uint64) {
 	if img.FeatureLevel() < inSyncLevel {
 		return nil
 	}

@@ -53,20 +53,20 @@ func (c *RemoveNode) legacyDecide(d *draft) any {
 	for s := range d.img.Shards() {
 		if _, here := s.ReplicaOn(c.Node); !here {
 			if _, retires := s.KeptOn(c.Node); retires {
-				records = append(records, lose(d.img, s, c.Node))
+				records = append(records, resetReplica(d.img, s, c.Node))
 			}
 			continue
 		}
 		next := legacySubstitute(d.img, s, c.Node)
 		if next == nil {
-			return refuse(ErrNodeInUse, "node %d has a replica of shard %q, and no other node can replace it", c.Node, s.Name)
+			return reject(ErrNodeInUse, "node %d has a replica of shard %q, and no other node can replace it", c.Node, s.Name)
 		}
 		records = append(records, next)
 	}
 	if q, known := d.img.Quorum(); known {
 		next := &image.Quorum{Next: q.Next, Members: slices.DeleteFunc(slices.Clone(q.Members), func(m image.Member) bool { return m.Node == c.Node })}
 		if !slices.ContainsFunc(next.Members, func(m image.Member) bool { return m.Voter }) {
-			return refuse(ErrInvalidVoters, "node %d is the last voter of the metadata quorum", c.Node)
+			return reject(ErrInvalidVoters, "node %d is the last voter of the metadata quorum", c.Node)
 		}
 		records = append(records, next)
 	}

@@ -73,10 +73,10 @@ const (
 
 // levels lists the commands that require more than the first feature level.
 var levels = []struct {
-	kind    Kind
-	version uint8 // this and later versions
-	level   int32
-	what    string
+	kind        Kind
+	version     uint8 // this and later versions
+	level       int32
+	description string
 }{
 	{KindRegisterNode, 2, movesLevel, "a node with a rack or a single role (broker.rack, process.roles)"},
 	{KindPlaceReplicas, 1, movesLevel, "moving replicas"}, // completion of a move cannot be reported below this level
@@ -129,8 +129,8 @@ func NumberedChanges(img *image.Image) bool { return img.FeatureLevel() >= numbe
 func Allowed(img *image.Image, kind, version uint8) error {
 	for _, l := range levels {
 		if uint8(l.kind) == kind && version >= l.version && img.FeatureLevel() < l.level {
-			return refuse(ErrFeatureLevel, "%s requires feature level %d, but the cluster has %d: upgrade all nodes, and remove permanently stopped ones",
-				l.what, l.level, img.FeatureLevel())
+			return reject(ErrFeatureLevel, "%s requires feature level %d, but the cluster has %d: upgrade all nodes, and remove permanently stopped ones",
+				l.description, l.level, img.FeatureLevel())
 		}
 	}
 	return nil
@@ -154,7 +154,7 @@ func (c *RaiseLevel) decide(d *draft) any {
 		}
 		d.put(&next)
 		if cluster.FeatureLevel < brokersLevel && c.Level >= brokersLevel {
-			forgetFromMin(d)
+			resetFromMin(d)
 		}
 		if cluster.FeatureLevel < placementLevel && c.Level >= placementLevel {
 			migrateDrained(d)

@@ -75,7 +75,7 @@ func CheckTopicName(name string, origin image.Origin, internal bool) error {
 }
 
 func errReserved(name string) error {
-	return refuse(ErrReservedTopicName, "topic name %q is reserved for internal use", name)
+	return reject(ErrReservedTopicName, "topic name %q is reserved for internal use", name)
 }
 
 func checkSpelling(name string, origin image.Origin, internal bool) error {
@@ -85,11 +85,11 @@ func checkSpelling(name string, origin image.Origin, internal bool) error {
 		if kafka || rocket {
 			return nil
 		}
-		return refuse(ErrInvalidTopicName, "topic name %s: %s, or %s", quoted(name), kafkaRule, rocketRule)
+		return reject(ErrInvalidTopicName, "topic name %s: %s, or %s", quoted(name), kafkaRule, rocketRule)
 	case origin == image.ByRocketMQ && !rocket:
-		return refuse(ErrInvalidTopicName, "topic name %s: %s", quoted(name), rocketRule)
+		return reject(ErrInvalidTopicName, "topic name %s: %s", quoted(name), rocketRule)
 	case origin == image.ByKafka && !kafka:
-		return refuse(ErrInvalidTopicName, "topic name %s: %s", quoted(name), kafkaRule)
+		return reject(ErrInvalidTopicName, "topic name %s: %s", quoted(name), kafkaRule)
 	}
 	return nil
 }
@@ -105,7 +105,7 @@ func quoted(name string) string { return strconv.Quote(text.Short(name, text.Max
 // checkNewName extends CheckTopicName with checks for conflicts with existing topics.
 func checkNewName(img *image.Image, name string, origin image.Origin, internal bool) error {
 	if _, ok := img.Topic(name); ok { // including internal topics
-		return refuse(ErrTopicExists, "topic %q already exists", name)
+		return reject(ErrTopicExists, "topic %q already exists", name)
 	}
 	if err := CheckTopicName(name, origin, internal); err != nil {
 		return err
@@ -114,10 +114,10 @@ func checkNewName(img *image.Image, name string, origin image.Origin, internal b
 		return errReserved(name)
 	}
 	if other, ok := img.AliasOwner(name); ok {
-		return refuse(ErrTopicNameCollision, "topic %q: the name is already the alias of topic %q (%s)", name, other.Name, image.Alias)
+		return reject(ErrTopicNameCollision, "topic %q: the name is already the alias of topic %q (%s)", name, other.Name, image.Alias)
 	}
 	if other, ok := img.Collision(name); ok {
-		return refuse(ErrTopicNameCollision, `topic %q collides with topic %q: they differ only in "." and "_", which metric names do not distinguish`,
+		return reject(ErrTopicNameCollision, `topic %q collides with topic %q: they differ only in "." and "_", which metric names do not distinguish`,
 			name, other.Name)
 	}
 	return nil
@@ -146,7 +146,7 @@ func aliasClash(img *image.Image, name, alias string) error {
 		return nil
 	}
 	if other, ok := img.Resolve(alias); ok && other.Name != name {
-		return refuse(ErrTopicNameCollision, "topic %q would have the alias %q, which topic %q already uses; set another (%s)",
+		return reject(ErrTopicNameCollision, "topic %q would have the alias %q, which topic %q already uses; set another (%s)",
 			name, alias, other.Name, image.Alias)
 	}
 	return nil

@@ -24,10 +24,10 @@ func (c *AlterNodeSettings) decode(r *enc.Reader) { c.Nodes = decodeChanges(r) }
 func (c *AlterNodeSettings) decide(d *draft) any {
 	result := &AlterConfigsResult{Outcomes: make([]Outcome, len(c.Nodes))}
 	for i := range c.Nodes {
-		change, answer := &c.Nodes[i], &result.Outcomes[i]
-		answer.Name = change.Name
+		change, outcome := &c.Nodes[i], &result.Outcomes[i]
+		outcome.Name = change.Name
 		record, err := change.planSettings(d.img)
-		if answer.Err = err; err == nil && record != nil {
+		if outcome.Err = err; err == nil && record != nil {
 			d.put(record)
 		}
 	}
@@ -40,7 +40,7 @@ func (c *ConfigChange) planSettings(img *image.Image) (image.Record, error) {
 	if c.Name != "" {
 		n, err := strconv.ParseUint(c.Name, 10, 31)
 		if err != nil {
-			return nil, refuse(ErrInvalidRequest, "%s is not a node id", quoted(c.Name))
+			return nil, reject(ErrInvalidRequest, "%s is not a node id", quoted(c.Name))
 		}
 		id = image.NodeID(n)
 	}
@@ -52,20 +52,20 @@ func (c *ConfigChange) planSettings(img *image.Image) (image.Record, error) {
 	for _, op := range c.Ops {
 		switch {
 		case op.Name == "" || len(op.Name) > image.MaxNameBytes:
-			return nil, refuse(ErrInvalidRequest, "setting %s: the name must be 1 to %d bytes", quoted(op.Name), image.MaxNameBytes)
+			return nil, reject(ErrInvalidRequest, "setting %s: the name must be 1 to %d bytes", quoted(op.Name), image.MaxNameBytes)
 		case op.Op == OpDelete:
 			delete(settings, op.Name)
 		case op.Op != OpSet || op.Value == nil:
-			return nil, refuse(ErrInvalidRequest, "node setting %q supports only set and delete", op.Name)
+			return nil, reject(ErrInvalidRequest, "node setting %q supports only set and delete", op.Name)
 		case len(*op.Value) > image.MaxConfigBytes:
-			return nil, refuse(ErrInvalidConfig, "setting %q: the value has %d bytes, the limit is %d", op.Name, len(*op.Value), image.MaxConfigBytes)
+			return nil, reject(ErrInvalidConfig, "setting %q: the value has %d bytes, the limit is %d", op.Name, len(*op.Value), image.MaxConfigBytes)
 		default:
 			settings[op.Name] = *op.Value
 		}
 	}
 	switch {
 	case len(settings) > image.MaxConfigs:
-		return nil, refuse(ErrInvalidConfig, "%d settings on one node, the limit is %d", len(settings), image.MaxConfigs)
+		return nil, reject(ErrInvalidConfig, "%d settings on one node, the limit is %d", len(settings), image.MaxConfigs)
 	case maps.Equal(settings, before):
 		return nil, nil
 	case len(settings) == 0:

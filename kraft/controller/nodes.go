@@ -80,7 +80,7 @@ func (c *RegisterNode) decodeMore(version uint8, r *enc.Reader) {
 
 func (c *RegisterNode) decide(d *draft) any {
 	if c.ClusterID != d.img.ClusterID() {
-		return refuse(ErrOtherCluster, "node %d belongs to cluster %q, but this is cluster %q", c.Node, c.ClusterID, d.img.ClusterID())
+		return reject(ErrOtherCluster, "node %d belongs to cluster %q, but this is cluster %q", c.Node, c.ClusterID, d.img.ClusterID())
 	}
 	if err := c.checkListeners(); err != nil {
 		return err
@@ -90,7 +90,7 @@ func (c *RegisterNode) decide(d *draft) any {
 	}
 	for n := range d.img.Nodes() {
 		if n.Directory == c.Directory && n.ID != c.Node {
-			return refuse(ErrCopiedDirectory, "node %d has data directory %s, which belongs to node %d: the directory is a copy, or node.id is wrong",
+			return reject(ErrCopiedDirectory, "node %d has data directory %s, which belongs to node %d: the directory is a copy, or node.id is wrong",
 				c.Node, image.FormatUUID(c.Directory), n.ID)
 		}
 	}
@@ -104,7 +104,7 @@ func (c *RegisterNode) decide(d *draft) any {
 		return nil
 	}
 	if known.Directory != c.Directory {
-		return refuse(ErrDirectoryMismatch, "node %d is registered with data directory %s, but started with %s; give the new node another node.id",
+		return reject(ErrDirectoryMismatch, "node %d is registered with data directory %s, but started with %s; give the new node another node.id",
 			c.Node, image.FormatUUID(known.Directory), image.FormatUUID(c.Directory))
 	}
 	next.Drained = known.Drained
@@ -114,7 +114,7 @@ func (c *RegisterNode) decide(d *draft) any {
 		return nil
 	}
 	if known.Incarnation != c.Previous {
-		return refuse(ErrCopiedDirectory, "node %d has since been started from another copy of this data directory; start that copy, or remove this one",
+		return reject(ErrCopiedDirectory, "node %d has since been started from another copy of this data directory; start that copy, or remove this one",
 			c.Node)
 	}
 	d.put(next)
@@ -131,13 +131,13 @@ func (c *RegisterNode) checkRole(img *image.Image) error {
 			votes = m.Voter
 		}
 		if votes {
-			return refuse(ErrNodeInUse, "node %d is a voter in the metadata quorum, but has process.roles=broker: remove its vote first with duolog quorum remove %d",
+			return reject(ErrNodeInUse, "node %d is a voter in the metadata quorum, but has process.roles=broker: remove its vote first with duolog quorum remove %d",
 				c.Node, c.Node)
 		}
 	case image.ControllerRole:
 		for s := range img.Shards() {
 			if _, here := s.KeptOn(c.Node); here {
-				return refuse(ErrNodeInUse, "node %d has a replica of shard %q, but has process.roles=controller: drain it first with duolog node drain %d",
+				return reject(ErrNodeInUse, "node %d has a replica of shard %q, but has process.roles=controller: drain it first with duolog node drain %d",
 					c.Node, s.Name, c.Node)
 			}
 		}
@@ -150,12 +150,12 @@ func (c *RegisterNode) checkListeners() error {
 	for _, l := range c.Listeners {
 		switch {
 		case l.Name == "" || names[l.Name]:
-			return refuse(ErrInvalidRequest, "node %d: listener name %q is empty or duplicated (advertised.listeners)", c.Node, l.Name)
+			return reject(ErrInvalidRequest, "node %d: listener name %q is empty or duplicated (advertised.listeners)", c.Node, l.Name)
 		case l.Host == "" || l.Host == "0.0.0.0" || l.Host == "::":
-			return refuse(ErrInvalidRequest, "node %d: listener %s advertises host %q, which no client can reach (advertised.listeners)",
+			return reject(ErrInvalidRequest, "node %d: listener %s advertises host %q, which no client can reach (advertised.listeners)",
 				c.Node, l.Name, l.Host)
 		case l.Port == 0:
-			return refuse(ErrInvalidRequest, "node %d: listener %s advertises port 0 (advertised.listeners)", c.Node, l.Name)
+			return reject(ErrInvalidRequest, "node %d: listener %s advertises port 0 (advertised.listeners)", c.Node, l.Name)
 		}
 		names[l.Name] = true
 	}
@@ -201,10 +201,10 @@ func (c *FenceNode) decide(d *draft) any {
 func incarnation(img *image.Image, id image.NodeID, inc image.UUID) (*image.Node, error) {
 	known, ok := img.Node(id)
 	if !ok {
-		return nil, refuse(ErrUnknownNode, "node %d is not registered", id)
+		return nil, reject(ErrUnknownNode, "node %d is not registered", id)
 	}
 	if known.Incarnation != inc {
-		return nil, refuse(ErrStaleIncarnation, "node %d: a newer incarnation is registered", id)
+		return nil, reject(ErrStaleIncarnation, "node %d: a newer incarnation is registered", id)
 	}
 	return known, nil
 }

@@ -33,8 +33,8 @@ func placeMore(img *image.Image, t *image.Topic) *placement {
 	if p == nil {
 		return nil
 	}
-	for _, home := range t.Queues {
-		p.have[home.Shard]++
+	for _, placed := range t.Queues {
+		p.have[placed.Shard]++
 	}
 	if len(t.Queues) > 0 {
 		last := t.Queues[len(t.Queues)-1].Shard
@@ -61,35 +61,35 @@ func (p *placement) only(img *image.Image, topic, broker string) error {
 	}
 	s, ok := img.ShardByName(broker)
 	if !ok {
-		return refuse(ErrUnknownShard, "topic %q: unknown broker %s", topic, quoted(broker))
+		return reject(ErrUnknownShard, "topic %q: unknown broker %s", topic, quoted(broker))
 	}
 	p.shards, p.turn = []image.ShardID{s.ID}, 0
 	return nil
 }
 
 // next appends the placements of count more queues.
-func (p *placement) next(homes []image.Placement, count int) []image.Placement {
-	homes = slices.Grow(homes, count)
+func (p *placement) next(placements []image.Placement, count int) []image.Placement {
+	placements = slices.Grow(placements, count)
 	for range count {
 		if p.even {
-			p.turn = p.poorest()
+			p.turn = p.leastLoaded()
 		}
-		homes = append(homes, p.home(p.shards[p.turn]))
+		placements = append(placements, p.addQueue(p.shards[p.turn]))
 		p.turn = (p.turn + 1) % len(p.shards)
 	}
-	return homes
+	return placements
 }
 
 // addQueue returns the placement of one more queue on a shard.
-func (p *placement) home(shard image.ShardID) image.Placement {
-	home := image.Placement{Shard: shard, LocalID: p.have[shard], EpochBase: epochBase(p.img, shard)}
+func (p *placement) addQueue(shard image.ShardID) image.Placement {
+	placed := image.Placement{Shard: shard, LocalID: p.have[shard], EpochBase: epochBase(p.img, shard)}
 	p.have[shard]++
-	return home
+	return placed
 }
 
 // leastLoaded returns the shard with the fewest queues of the topic. Shards may have been added since the topic was
 // created.
-func (p *placement) poorest() int {
+func (p *placement) leastLoaded() int {
 	best := p.turn
 	for i := range p.shards {
 		if at := (p.turn + i) % len(p.shards); p.have[p.shards[at]] < p.have[p.shards[best]] {

@@ -41,7 +41,7 @@ func (c *AllocateProducerIDs) decide(d *draft) any {
 	}
 	first := d.img.NextProducerID()
 	if first > math.MaxInt64-ProducerIDBlock {
-		return refuse(ErrProducerIDsUsedUp, "producer ids are exhausted; the next id would be %d", first)
+		return reject(ErrProducerIDsExhausted, "producer ids are exhausted; the next id would be %d", first)
 	}
 	d.put(&image.ProducerIDs{Next: first + ProducerIDBlock})
 	return &ProducerIDs{First: first, Count: ProducerIDBlock}

@@ -9,13 +9,13 @@ type Proposer interface {
 }
 
 // CommandWithResult is a command whose result type is R.
-type Answered[R any] interface {
+type CommandWithResult[R any] interface {
 	Command
-	answers(*R)
+	resultType(*R)
 }
 
 // Propose proposes a command and returns its typed result.
-func Propose[R any](ctx context.Context, p Proposer, cmd Answered[R]) (*R, error) {
+func Propose[R any](ctx context.Context, p Proposer, cmd CommandWithResult[R]) (*R, error) {
 	result, err := p.Propose(ctx, cmd)
 	if err != nil {
 		return nil, err
@@ -23,17 +23,17 @@ func Propose[R any](ctx context.Context, p Proposer, cmd Answered[R]) (*R, error
 	return result.(*R), nil
 }
 
-func (*CreateTopics) answers(*CreateTopicsResult)      {}
-func (*DeleteTopics) answers(*DeleteTopicsResult)      {}
-func (*GrowTopics) answers(*GrowTopicsResult)          {}
-func (*AlterTopicConfigs) answers(*AlterConfigsResult) {}
-func (*AlterGroupConfigs) answers(*AlterConfigsResult) {}
-func (*AlterNodeSettings) answers(*AlterConfigsResult) {}
-func (*AlterUsers) answers(*AlterConfigsResult)        {}
-func (*CreateACLs) answers(*AlterConfigsResult)        {}
-func (*DisableUser) answers(*AlterConfigsResult)       {}
-func (*AlterQuotas) answers(*AlterConfigsResult)       {}
-func (*DeleteACLs) answers(*DeleteACLsResult)          {}
-func (*CreateShard) answers(*CreateShardResult)        {}
-func (*AdmitNode) answers(*AdmitNodeResult)            {}
-func (*AllocateProducerIDs) answers(*ProducerIDs)      {}
+func (*CreateTopics) resultType(*CreateTopicsResult)      {}
+func (*DeleteTopics) resultType(*DeleteTopicsResult)      {}
+func (*GrowTopics) resultType(*GrowTopicsResult)          {}
+func (*AlterTopicConfigs) resultType(*AlterConfigsResult) {}
+func (*AlterGroupConfigs) resultType(*AlterConfigsResult) {}
+func (*AlterNodeSettings) resultType(*AlterConfigsResult) {}
+func (*AlterUsers) resultType(*AlterConfigsResult)        {}
+func (*CreateACLs) resultType(*AlterConfigsResult)        {}
+func (*DisableUser) resultType(*AlterConfigsResult)       {}
+func (*AlterQuotas) resultType(*AlterConfigsResult)       {}
+func (*DeleteACLs) resultType(*DeleteACLsResult)          {}
+func (*CreateShard) resultType(*CreateShardResult)        {}
+func (*AdmitNode) resultType(*AdmitNodeResult)            {}
+func (*AllocateProducerIDs) resultType(*ProducerIDs)      {}

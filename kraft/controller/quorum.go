@@ -88,7 +88,7 @@ func (c *AdmitNode) decodeMore(_ uint8, r *enc.Reader) { c.Lost = r.Uint(math.Ma
 func (c *AdmitNode) decide(d *draft) any {
 	q, known := d.img.Quorum()
 	if !known {
-		return refuse(ErrQuorumUnknown, "the cluster is still bootstrapping; try again")
+		return reject(ErrQuorumUnknown, "the cluster is still bootstrapping; try again")
 	}
 	old, had := q.Member(c.Node)
 	same := had && old.Directory == c.Directory
@@ -96,13 +96,13 @@ func (c *AdmitNode) decide(d *draft) any {
 		return &AdmitNodeResult{Replica: old.Replica}
 	}
 	if n, ok := d.img.Node(c.Node); ok && !n.Fenced && same {
-		return refuse(ErrNodeInUse, "node %d still has an active session; it is admitted once it has been fenced", c.Node)
+		return reject(ErrNodeInUse, "node %d still has an active session; it is admitted once it has been fenced", c.Node)
 	} else if ok && !n.Fenced {
-		return refuse(ErrDirectoryMismatch, "node %d is running with data directory %s, but another node requests admission with %s: two nodes have the same node.id",
+		return reject(ErrDirectoryMismatch, "node %d is running with data directory %s, but another node requests admission with %s: two nodes have the same node.id",
 			c.Node, image.FormatUUID(n.Directory), image.FormatUUID(c.Directory))
 	}
 	if !had && len(q.Members) >= image.MaxMembers {
-		return refuse(ErrInvalidVoters, "the metadata quorum already has the maximum of %d members", len(q.Members))
+		return reject(ErrInvalidVoters, "the metadata quorum already has the maximum of %d members", len(q.Members))
 	}
 	next := &image.Quorum{Next: q.Next + 1, Members: slices.DeleteFunc(slices.Clone(q.Members), func(m image.Member) bool { return m.Node == c.Node })}
 	next.Members = append(next.Members, image.Member{Replica: q.Next, Node: c.Node, Directory: c.Directory, Address: c.Address, Voter: old.Voter})
@@ -112,7 +112,7 @@ func (c *AdmitNode) decide(d *draft) any {
 	}
 	for s := range d.img.Shards() {
 		if _, kept := s.KeptOn(c.Node); kept && !same {
-			records = append(records, lose(d.img, s, c.Node))
+			records = append(records, resetReplica(d.img, s, c.Node))
 		}
 	}
 	d.put(records...)
@@ -138,21 +138,21 @@ func (c *SetVoter) decode(r *enc.Reader) { c.Node, c.Voter = decodeNodeID(r), r.
 func (c *SetVoter) decide(d *draft) any {
 	q, known := d.img.Quorum()
 	if !known {
-		return refuse(ErrQuorumUnknown, "a single node has no other quorum members; other nodes must first join through its CONTROLLER listener")
+		return reject(ErrQuorumUnknown, "a single node has no other quorum members; other nodes must first join through its CONTROLLER listener")
 	}
 	next := &image.Quorum{Next: q.Next, Members: slices.Clone(q.Members)}
 	i := slices.IndexFunc(next.Members, func(m image.Member) bool { return m.Node == c.Node })
 	if i < 0 {
-		return refuse(ErrUnknownNode, "node %d is not a member of the metadata quorum: start it with controller.quorum.voters first", c.Node)
+		return reject(ErrUnknownNode, "node %d is not a member of the metadata quorum: start it with controller.quorum.voters first", c.Node)
 	}
 	if next.Members[i].Voter == c.Voter {
 		return nil
 	}
 	if n, ok := d.img.Node(c.Node); ok && c.Voter && n.Role == image.BrokerRole {
-		return refuse(ErrInvalidVoters, "node %d has process.roles=broker and cannot vote", c.Node)
+		return reject(ErrInvalidVoters, "node %d has process.roles=broker and cannot vote", c.Node)
 	}
 	if n, ok := d.img.Node(c.Node); ok && c.Voter && Balances(d.img) && n.Drained && n.Role != image.ControllerRole {
-		return refuse(ErrInvalidVoters, "node %d is drained and cannot vote; run duolog node drain %d --cancel first", c.Node, c.Node)
+		return reject(ErrInvalidVoters, "node %d is drained and cannot vote; run duolog node drain %d --cancel first", c.Node, c.Node)
 	}
 	next.Members[i].Voter = c.Voter
 	voters := 0
@@ -162,7 +162,7 @@ func (c *SetVoter) decide(d *draft) any {
 		}
 	}
 	if voters == 0 {
-		return refuse(ErrInvalidVoters, "node %d is the last voter of the metadata quorum", c.Node)
+		return reject(ErrInvalidVoters, "node %d is the last voter of the metadata quorum", c.Node)
 	}
 	d.put(next)
 	return nil

@@ -103,15 +103,15 @@ func (c *QuotaChange) Check() error {
 	e := &c.Entity
 	for _, n := range []image.QuotaName{e.User, e.ClientID, e.Address} {
 		if name, one := n.Name(); one && (name == "" || len(name) > maxQuotaEntityName) {
-			return refuse(ErrInvalidRequest, "an entity name must be 1 to %d bytes, got %d", maxQuotaEntityName, len(name))
+			return reject(ErrInvalidRequest, "an entity name must be 1 to %d bytes, got %d", maxQuotaEntityName, len(name))
 		}
 	}
 	of := e.Address != ""
 	switch {
 	case of && (e.User != "" || e.ClientID != ""):
-		return refuse(ErrInvalidRequest, "a quota entity cannot combine an address with a user or client id")
+		return reject(ErrInvalidRequest, "a quota entity cannot combine an address with a user or client id")
 	case *e == (image.QuotaEntity{}):
-		return refuse(ErrInvalidRequest, "the quota entity is empty")
+		return reject(ErrInvalidRequest, "the quota entity is empty")
 	}
 	for _, l := range c.Limits {
 		isConnections, known := l.Name == ConnectionRate, false
@@ -121,9 +121,9 @@ func (c *QuotaChange) Check() error {
 		}
 		switch {
 		case !known || isConnections != of:
-			return refuse(ErrInvalidRequest, "%s is not a valid quota for%s", quoted(l.Name), e)
+			return reject(ErrInvalidRequest, "%s is not a valid quota for%s", quoted(l.Name), e)
 		case !l.Remove && !(l.Value > 0 && l.Value <= math.MaxInt64):
-			return refuse(ErrInvalidRequest, "%s is %v, must be above 0", l.Name, l.Value)
+			return reject(ErrInvalidRequest, "%s is %v, must be above 0", l.Name, l.Value)
 		}
 	}
 	return nil

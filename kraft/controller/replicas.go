@@ -29,12 +29,12 @@ func (c *PlaceReplicas) decode(r *enc.Reader) { c.Shard, c.Nodes = decodeShardID
 func (c *PlaceReplicas) decide(d *draft) any {
 	s, ok := d.img.Shard(c.Shard)
 	if !ok {
-		return refuse(ErrUnknownShard, "shard %d does not exist", c.Shard)
+		return reject(ErrUnknownShard, "shard %d does not exist", c.Shard)
 	}
 	nodes := c.Nodes
 	if len(nodes) == 0 {
 		if s.Before == nil {
-			return refuse(ErrNothingMoves, "shard %q has no reassignment in progress", s.Name)
+			return reject(ErrNoReassignment, "shard %q has no reassignment in progress", s.Name)
 		}
 		nodes = s.Before
 	}
@@ -82,19 +82,19 @@ func (c *MoveReplicas) decode(r *enc.Reader) {
 func (c *MoveReplicas) decide(d *draft) any {
 	s, ok := d.img.Shard(c.Shard)
 	if !ok {
-		return refuse(ErrUnknownShard, "shard %d does not exist", c.Shard)
+		return reject(ErrUnknownShard, "shard %d does not exist", c.Shard)
 	}
 	if s.Version != c.Version || c.Optional && s.Pinned {
-		return refuse(ErrStalePlan, "shard %q was reassigned after the move was planned", s.Name)
+		return reject(ErrStalePlan, "shard %q was reassigned after the move was planned", s.Name)
 	}
 	for other := range d.img.Shards() {
 		if c.Optional && other.Moving() {
-			return refuse(ErrStalePlan, "shard %q is being moved", other.Name)
+			return reject(ErrStalePlan, "shard %q is being moved", other.Name)
 		}
 	}
 	for _, id := range c.Nodes {
 		if _, has := s.ReplicaOn(id); !has && !takesReplicas(d.img, id) {
-			return refuse(ErrStalePlan, "node %d no longer accepts replicas", id)
+			return reject(ErrStalePlan, "node %d no longer accepts replicas", id)
 		}
 	}
 	next, err := reassigned(d.img, s, c.Nodes)
@@ -128,11 +128,11 @@ func (*UnpinShards) decide(d *draft) any {
 // reassigned validates the nodes and returns the shard with its replicas on them; s itself if nothing changes.
 func reassigned(img *image.Image, s *image.Shard, nodes []image.NodeID) (*image.Shard, error) {
 	if n := len(nodes); n != 1 && n != 3 && n != 5 {
-		return nil, refuse(ErrInvalidReplicas, "shard %q: %d replicas requested, but a shard must have 1, 3 or 5", s.Name, n)
+		return nil, reject(ErrInvalidReplicas, "shard %q: %d replicas requested, but a shard must have 1, 3 or 5", s.Name, n)
 	}
 	for i, node := range nodes {
 		if slices.Contains(nodes[:i], node) {
-			return nil, refuse(ErrInvalidReplicas, "shard %q: node %d is listed twice", s.Name, node)
+			return nil, reject(ErrInvalidReplicas, "shard %q: node %d is listed twice", s.Name, node)
 		}
 		// A node that is rejoining with a new disk is not registered, and must not block the move of another replica.
 		if _, stays := s.ReplicaOn(node); stays && Balances(img) && !img.Removed(node) {
@@ -150,7 +150,7 @@ func reassigned(img *image.Image, s *image.Shard, nodes []image.NodeID) (*image.
 		next.Retiring = slices.DeleteFunc(next.Retiring, func(r image.Replica) bool { return img.Removed(r.Node) })
 	}
 	if len(next.Retiring) > image.MaxReplicas {
-		return nil, refuse(ErrInvalidReplicas, "%d replicas of shard %q are already retiring; wait until they are removed", len(s.Retiring), s.Name)
+		return nil, reject(ErrInvalidReplicas, "%d replicas of shard %q are already retiring; wait until they are removed", len(s.Retiring), s.Name)
 	}
 	return next, nil
 }
@@ -170,7 +170,7 @@ func moved(img *image.Image, s *image.Shard, nodes []image.NodeID) *image.Shard 
 		next.Replicas = append(next.Replicas, replica)
 	}
 	next.Version++
-	next.Behind = unproven(img, s, next.Replicas)
+	next.Behind = laggingReplicas(img, s, next.Replicas)
 	if img.FeatureLevel() < movesLevel {
 		return &next
 	}
@@ -192,7 +192,7 @@ func moved(img *image.Image, s *image.Shard, nodes []image.NodeID) *image.Shard 
 
 // resetReplica returns a shard that no longer relies on a node's data: the node's replica restarts empty under a new
 // id.
-func lose(img *image.Image, s *image.Shard, node image.NodeID) *image.Shard {
+func resetReplica(img *image.Image, s *image.Shard, node image.NodeID) *image.Shard {
 	next := *s
 	next.Replicas, next.Retiring = slices.Clone(s.Replicas), without(s.Retiring, node)
 	for i := range next.Replicas {
@@ -202,7 +202,7 @@ func lose(img *image.Image, s *image.Shard, node image.NodeID) *image.Shard {
 		}
 	}
 	next.Version++
-	next.Behind = unproven(img, s, next.Replicas)
+	next.Behind = laggingReplicas(img, s, next.Replicas)
 	return &next
 }
 
@@ -237,7 +237,7 @@ func (c *SettleReplicas) decode(r *enc.Reader) {
 func (c *SettleReplicas) decide(d *draft) any {
 	s, ok := d.img.Shard(c.Shard)
 	if !ok {
-		return refuse(ErrUnknownShard, "shard %d does not exist", c.Shard)
+		return reject(ErrUnknownShard, "shard %d does not exist", c.Shard)
 	}
 	if c.Version != s.Version || s.Settled == s.Version {
 		return nil
@@ -274,14 +274,14 @@ func (c *RenewReplica) decode(r *enc.Reader) {
 func (c *RenewReplica) decide(d *draft) any {
 	s, ok := d.img.Shard(c.Shard)
 	if !ok {
-		return refuse(ErrUnknownShard, "shard %d does not exist", c.Shard)
+		return reject(ErrUnknownShard, "shard %d does not exist", c.Shard)
 	}
 	if r, kept := s.KeptOn(c.Node); !kept || r.ID != c.Replica {
 		return nil
 	}
 	if leader, ok := d.img.Node(s.Leader); !ok || leader.Fenced || s.Leader == c.Node {
-		return refuse(ErrNodeInUse, "shard %q has no leader on another node, so the data of its replica on node %d may still be needed", s.Name, c.Node)
+		return reject(ErrNodeInUse, "shard %q has no leader on another node, so the data of its replica on node %d may still be needed", s.Name, c.Node)
 	}
-	d.put(lose(d.img, s, c.Node))
+	d.put(resetReplica(d.img, s, c.Node))
 	return nil
 }

@@ -40,18 +40,18 @@ import (
 //	look       NAME …                                      a topic's name in each protocol
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
-		datadriven.RunTest(t, path, (&play{img: new(image.Image)}).run)
+		datadriven.RunTest(t, path, (&scriptRun{img: new(image.Image)}).run)
 	})
 }
 
 // scriptRun is the state of a running script.
-type play struct {
+type scriptRun struct {
 	t   *testing.T
 	img *image.Image
 	now int64
 }
 
-func (s *play) run(t *testing.T, d *datadriven.TestData) string {
+func (s *scriptRun) run(t *testing.T, d *datadriven.TestData) string {
 	s.t = t
 	switch d.Cmd {
 	case "image":
@@ -68,7 +68,7 @@ func (s *play) run(t *testing.T, d *datadriven.TestData) string {
 }
 
 // decide runs a command and applies its records.
-func (s *play) decide(cmd Command) string {
+func (s *scriptRun) decide(cmd Command) string {
 	s.now += 1000
 	kind, version, data := EncodeCommand(cmd)
 	decoded, err := DecodeCommand(kind, version, data)
@@ -93,23 +93,23 @@ func (s *play) decide(cmd Command) string {
 		}
 		fmt.Fprintln(&b, "+", line)
 	}
-	b.WriteString(answer(result))
+	b.WriteString(formatResult(result))
 	return b.String()
 }
 
 func sameRecord(a, b image.Record) bool { return image.Describe(a) == image.Describe(b) }
 
-func answer(result any) string {
+func formatResult(result any) string {
 	var b strings.Builder
 	switch r := result.(type) {
 	case nil:
 		b.WriteString("ok\n")
 	case error:
-		b.WriteString(refusal(r))
+		b.WriteString(formatRejection(r))
 	case *CreateTopicsResult:
 		for _, t := range r.Topics {
 			if t.Err != nil {
-				b.WriteString(refusal(t.Err))
+				b.WriteString(formatRejection(t.Err))
 				continue
 			}
 			fmt.Fprintf(&b, "%s: queues=%d replicas=%d id=%s alias=%q configs=%v\n", t.Name, t.Queues, t.Replicas, short(t.ID), t.Alias, t.Configs)
@@ -117,7 +117,7 @@ func answer(result any) string {
 	case *DeleteTopicsResult:
 		for _, t := range r.Topics {
 			if t.Err != nil {
-				b.WriteString(refusal(t.Err))
+				b.WriteString(formatRejection(t.Err))
 				continue
 			}
 			fmt.Fprintf(&b, "%s: id=%s\n", t.Name, short(t.ID))
@@ -129,7 +129,7 @@ func answer(result any) string {
 	case *DeleteACLsResult:
 		for _, f := range r.Filters {
 			if f.Err != nil {
-				b.WriteString(refusal(f.Err))
+				b.WriteString(formatRejection(f.Err))
 				continue
 			}
 			fmt.Fprintf(&b, "deleted %d\n", len(f.ACLs))
@@ -151,7 +151,7 @@ func outcomes(list []Outcome) string {
 	var b strings.Builder
 	for _, o := range list {
 		if o.Err != nil {
-			b.WriteString(refusal(o.Err))
+			b.WriteString(formatRejection(o.Err))
 			continue
 		}
 		fmt.Fprintf(&b, "%s: ok\n", o.Name)
@@ -160,7 +160,7 @@ func outcomes(list []Outcome) string {
 }
 
 // formatRejection prints the message and the sentinel.
-func refusal(err error) string {
+func formatRejection(err error) string {
 	cause := errors.Unwrap(err)
 	if cause == nil {
 		return fmt.Sprintf("error: %v\n", err)
@@ -173,7 +173,7 @@ func short(id image.UUID) string { return strconv.Itoa(int(id[15])) }
 // number returns an id derived from n.
 func number(n int) image.UUID { return image.UUID{0: byte(n), 1: byte(n >> 8), 15: byte(n)} }
 
-func (s *play) look(d *datadriven.TestData) string {
+func (s *scriptRun) look(d *datadriven.TestData) string {
 	var b strings.Builder
 	for _, arg := range d.CmdArgs {
 		topic, ok := s.img.Resolve(arg.Key)
@@ -188,7 +188,7 @@ func (s *play) look(d *datadriven.TestData) string {
 	return b.String()
 }
 
-func (s *play) command(d *datadriven.TestData) Command {
+func (s *scriptRun) command(d *datadriven.TestData) Command {
 	arg := func(key, otherwise string) string {
 		if a, ok := d.Arg(key); ok {
 			return strings.Join(a.Vals, ",")
@@ -272,7 +272,7 @@ func (s *play) command(d *datadriven.TestData) Command {
 			}
 			cmd.Changes = append(cmd.Changes, change)
 			if l.has("signs") {
-				cmd.Passwords = append(cmd.Passwords, KeptPassword{l.name, "sealed"})
+				cmd.Passwords = append(cmd.Passwords, EncryptedPassword{l.name, "sealed"})
 			}
 		}
 		return cmd
@@ -302,7 +302,7 @@ func (s *play) command(d *datadriven.TestData) Command {
 }
 
 // filter parses an ACL or an ACL filter.
-func (s *play) filter(line string) ACLFilter {
+func (s *scriptRun) filter(line string) ACLFilter {
 	text := func(word string) *string {
 		if word == "-" {
 			return nil
@@ -327,7 +327,7 @@ func (s *play) filter(line string) ACLFilter {
 	}
 }
 
-func (s *play) topicCommand(d *datadriven.TestData, arg func(string, string) string, num func(string, int) int) Command {
+func (s *scriptRun) topicCommand(d *datadriven.TestData, arg func(string, string) string, num func(string, int) int) Command {
 	validate, defaults := d.HasArg("validate"), Defaults{Queues: int32(num("queues", 1)), MaxMessageBytes: int32(num("max", 0))}
 	lines := s.topicLines(d.Input)
 	switch d.Cmd {
@@ -386,7 +386,7 @@ type topicLine struct {
 	words []string
 }
 
-func (s *play) topicLines(input string) (lines []topicLine) {
+func (s *scriptRun) topicLines(input string) (lines []topicLine) {
 	for line := range strings.Lines(input) {
 		f := strings.Fields(line)
 		name := f[0]
@@ -405,7 +405,7 @@ func (l topicLine) has(key string) bool {
 	return slices.ContainsFunc(l.words, func(w string) bool { return w == key || strings.HasPrefix(w, key+"=") })
 }
 
-func (l topicLine) num(s *play, key string, otherwise int) int {
+func (l topicLine) num(s *scriptRun, key string, otherwise int) int {
 	for _, w := range l.words {
 		if v, ok := strings.CutPrefix(w, key+"="); ok {
 			return s.num(v)
@@ -416,7 +416,7 @@ func (l topicLine) num(s *play, key string, otherwise int) int {
 
 // assignments parses assign=1,2/2,1, which lists each partition's nodes in order, or assign=1:1,2/0:2,1 with explicit
 // partition numbers.
-func (l topicLine) assignments(s *play, first int) (list []Assignment) {
+func (l topicLine) assignments(s *scriptRun, first int) (list []Assignment) {
 	for _, w := range l.words {
 		text, ok := strings.CutPrefix(w, "assign=")
 		if !ok {
@@ -473,7 +473,7 @@ func optional(value string) *string {
 	return &value
 }
 
-func (s *play) nodes(list string) (nodes []image.NodeID) {
+func (s *scriptRun) nodes(list string) (nodes []image.NodeID) {
 	if list == "" {
 		return nil
 	}
@@ -483,7 +483,7 @@ func (s *play) nodes(list string) (nodes []image.NodeID) {
 	return nodes
 }
 
-func (s *play) num(text string) int {
+func (s *scriptRun) num(text string) int {
 	n, err := strconv.Atoi(text)
 	if err != nil {
 		s.t.Fatalf("%q is no number", text)

@@ -30,12 +30,12 @@ func (c *CreateShard) decide(d *draft) any {
 		}
 		next = s.ID + 1
 	}
-	shard, err := c.Shard.found(next)
+	shard, err := c.Shard.record(next)
 	if err != nil {
 		return err
 	}
 	for s := range d.img.Shards() {
-		if err := differ(shard, s); err != nil {
+		if err := checkDistinct(shard, s); err != nil {
 			return err
 		}
 	}
@@ -52,25 +52,25 @@ func (c *CreateShard) decide(d *draft) any {
 func checkHolder(img *image.Image, s *image.Shard, node image.NodeID) error {
 	n, ok := img.Node(node)
 	if !ok {
-		return refuse(ErrUnknownNode, "shard %q: node %d is not registered", s.Name, node)
+		return reject(ErrUnknownNode, "shard %q: node %d is not registered", s.Name, node)
 	}
 	if n.Role == image.ControllerRole {
-		return refuse(ErrInvalidReplicas, "shard %q: node %d has process.roles=controller and cannot host replicas", s.Name, node)
+		return reject(ErrInvalidReplicas, "shard %q: node %d has process.roles=controller and cannot host replicas", s.Name, node)
 	}
 	return nil
 }
 
 // record validates the shard and returns its first record.
-func (s *NewShard) found(id image.ShardID) (*image.Shard, error) {
+func (s *NewShard) record(id image.ShardID) (*image.Shard, error) {
 	name := s.Name
 	if name == "" {
 		name = fmt.Sprintf("broker-%d", id)
 	}
 	if !image.RocketMQLegal(name) {
-		return nil, refuse(ErrInvalidRequest, "shard name %q: must be 1 to %d letters, digits, \"_\" or \"-\"", name, image.MaxRocketMQName)
+		return nil, reject(ErrInvalidRequest, "shard name %q: must be 1 to %d letters, digits, \"_\" or \"-\"", name, image.MaxRocketMQName)
 	}
 	if n := len(s.Replicas); n != 1 && n != 3 && n != 5 {
-		return nil, refuse(ErrInvalidReplicas, "shard %q: %d replicas requested, but a shard must have 1, 3 or 5", name, n)
+		return nil, reject(ErrInvalidReplicas, "shard %q: %d replicas requested, but a shard must have 1, 3 or 5", name, n)
 	}
 	shard := &image.Shard{
 		ID: id, UID: s.UID, Name: name, Version: 1,
@@ -78,7 +78,7 @@ func (s *NewShard) found(id image.ShardID) (*image.Shard, error) {
 	}
 	for i, node := range s.Replicas {
 		if slices.Contains(s.Replicas[:i], node) {
-			return nil, refuse(ErrInvalidReplicas, "shard %q: node %d is listed twice", name, node)
+			return nil, reject(ErrInvalidReplicas, "shard %q: node %d is listed twice", name, node)
 		}
 		shard.Replicas = append(shard.Replicas, image.Replica{Node: node, ID: uint64(i) + 1})
 	}
@@ -86,12 +86,12 @@ func (s *NewShard) found(id image.ShardID) (*image.Shard, error) {
 }
 
 // checkDistinct rejects a new shard whose name or UID equals another's.
-func differ(shard, other *image.Shard) error {
+func checkDistinct(shard, other *image.Shard) error {
 	if shard.Name == other.Name {
-		return refuse(ErrShardExists, "shard %d already has the name %q", other.ID, other.Name)
+		return reject(ErrShardExists, "shard %d already has the name %q", other.ID, other.Name)
 	}
 	if shard.UID == other.UID {
-		return refuse(ErrShardExists, "shard %d already has the uid %s", other.ID, image.FormatUUID(other.UID))
+		return reject(ErrShardExists, "shard %d already has the uid %s", other.ID, image.FormatUUID(other.UID))
 	}
 	return nil
 }
@@ -120,16 +120,16 @@ func (c *ReportLeader) decode(r *enc.Reader) {
 func (c *ReportLeader) decide(d *draft) any {
 	shard, ok := d.img.Shard(c.Shard)
 	if !ok {
-		return refuse(ErrUnknownShard, "shard %d does not exist", c.Shard)
+		return reject(ErrUnknownShard, "shard %d does not exist", c.Shard)
 	}
 	if shard.Term == c.Term && shard.Leader == c.Node {
 		return nil
 	}
 	if _, ok := shard.KeptOn(c.Node); !ok {
-		return refuse(ErrInvalidRequest, "node %d is reported as leader of shard %d, but has no replica of it", c.Node, c.Shard)
+		return reject(ErrInvalidRequest, "node %d is reported as leader of shard %d, but has no replica of it", c.Node, c.Shard)
 	}
 	if c.Term <= shard.Term && shard.Leader != image.NoNode {
-		return refuse(ErrStaleTerm, "shard %d is led by node %d in term %d; the report of node %d in term %d is stale",
+		return reject(ErrStaleTerm, "shard %d is led by node %d in term %d; the report of node %d in term %d is stale",
 			c.Shard, shard.Leader, shard.Term, c.Node, c.Term)
 	}
 	next := *shard
@@ -162,10 +162,10 @@ func (c *AssignSlots) decide(d *draft) any {
 	var records []image.Record
 	for _, s := range c.Slots {
 		if int(s.Number) >= d.img.SlotCount() {
-			return refuse(ErrUnknownSlot, "coordinator slot %d does not exist; the slots are 0 to %d", s.Number, d.img.SlotCount()-1)
+			return reject(ErrUnknownSlot, "coordinator slot %d does not exist; the slots are 0 to %d", s.Number, d.img.SlotCount()-1)
 		}
 		if _, ok := d.img.Shard(s.Shard); !ok {
-			return refuse(ErrUnknownShard, "slot %d is assigned to shard %d, which does not exist", s.Number, s.Shard)
+			return reject(ErrUnknownShard, "slot %d is assigned to shard %d, which does not exist", s.Number, s.Shard)
 		}
 		if d.img.SlotShard(int(s.Number)) != s.Shard {
 			records = append(records, &s)

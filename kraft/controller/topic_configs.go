@@ -42,11 +42,11 @@ const TakesDeadLetters = "errors.deadletterqueue.group.enable"
 // its default, unless tools send it routinely and accepting it breaks no guarantee; its description then says so.
 var topicConfigs = newConfigTable([]ConfigDef{
 	{
-		Name: image.RetentionMs, Type: TypeLong, Default: "604800000", Synonym: "log.retention.ms", check: whole(64, -1),
+		Name: image.RetentionMs, Type: TypeLong, Default: "604800000", Synonym: "log.retention.ms", check: intAtLeast(64, -1),
 		Doc: "Records expire this many milliseconds after they were stored; -1 retains them forever. If Kafka producers set older timestamps, records expire by those, one segment at a time (segment.bytes, segment.ms).",
 	}, {
 		Name: image.RetentionBytes, Type: TypeLong, Default: "-1", Synonym: "log.retention.bytes",
-		check: since(configsLevel, whole(64, math.MinInt64), whole(64, -1)),
+		check: since(configsLevel, intAtLeast(64, math.MinInt64), intAtLeast(64, -1)),
 		Doc:   "The oldest records of a partition expire when it holds more than this many bytes. 0 retains nothing, and -1 or less means no limit.",
 	}, {
 		Name: image.MaxMessageBytes, Type: TypeInt, Default: "1048588", Synonym: "message.max.bytes", check: checkMaxMessageBytes,
@@ -57,11 +57,11 @@ var topicConfigs = newConfigTable([]ConfigDef{
 		Doc:   "Whether a record's timestamp is the producer's time (CreateTime) or the append time (LogAppendTime).",
 	}, {
 		Name: image.TimestampBeforeMaxMs, Type: TypeLong, Default: "9223372036854775807",
-		Synonym: "log.message.timestamp.before.max.ms", check: whole(64, 0),
+		Synonym: "log.message.timestamp.before.max.ms", check: intAtLeast(64, 0),
 		Doc: "With CreateTime, the maximum number of milliseconds by which a record's timestamp can be earlier than the broker's clock.",
 	}, {
 		Name: image.TimestampAfterMaxMs, Type: TypeLong, Default: "3600000",
-		Synonym: "log.message.timestamp.after.max.ms", check: whole(64, 0),
+		Synonym: "log.message.timestamp.after.max.ms", check: intAtLeast(64, 0),
 		Doc: "With CreateTime, the maximum number of milliseconds by which a record's timestamp can be later than the broker's clock.",
 	}, {
 		Name: image.MessageType, Type: TypeString, Default: image.NormalMessages,
@@ -93,7 +93,7 @@ var topicConfigs = newConfigTable([]ConfigDef{
 		Doc: "An append is acknowledged when a majority of the shard's replicas have it. This config cannot require more than a majority.",
 	}, {
 		Name: "unclean.leader.election.enable", Type: TypeBoolean, Default: "false", Synonym: "unclean.leader.election.enable",
-		check: since(configsLevel, truth, only("false", "a shard's leader is elected by a majority and has all acknowledged records")),
+		check: since(configsLevel, checkBool, only("false", "a shard's leader is elected by a majority and has all acknowledged records")),
 		Doc:   "Whether a replica that lacks acknowledged records can become leader. Accepted and stored, but has no effect: a shard's leader is elected by a majority and has all acknowledged records.",
 	},
 	{
@@ -103,28 +103,28 @@ var topicConfigs = newConfigTable([]ConfigDef{
 		Name: Order, perBroker: true, Type: TypeBoolean, Default: "false", check: oneOf("true", "false"),
 		Doc: "Whether RocketMQ's tools show the topic as an ordered topic.",
 	}, {
-		Name: ReadQueues, perBroker: true, Type: TypeInt, Default: "-1", check: whole(32, -1),
+		Name: ReadQueues, perBroker: true, Type: TypeInt, Default: "-1", check: intAtLeast(32, -1),
 		Doc: "The number of the topic's queues per broker that RocketMQ consumers read from. -1 means all.",
 	}, {
-		Name: WriteQueues, perBroker: true, Type: TypeInt, Default: "-1", check: whole(32, -1),
+		Name: WriteQueues, perBroker: true, Type: TypeInt, Default: "-1", check: intAtLeast(32, -1),
 		Doc: "The number of the topic's queues per broker that RocketMQ producers write to. -1 means all.",
 	}, {
-		Name: image.SegmentBytes, Type: TypeInt, Default: "1073741824", Synonym: "log.segment.bytes", check: whole(32, 14),
+		Name: image.SegmentBytes, Type: TypeInt, Default: "1073741824", Synonym: "log.segment.bytes", check: intAtLeast(32, 14),
 		Doc: "The size in bytes of a partition's logical segment. The newest segment is not compacted, and when retention.ms uses producer timestamps, the records of a segment expire together. The files on disk belong to the shard (log.segment.bytes).",
 	}, {
-		Name: image.SegmentMs, Type: TypeLong, Default: "604800000", Synonym: "log.roll.ms", check: whole(64, 1),
+		Name: image.SegmentMs, Type: TypeLong, Default: "604800000", Synonym: "log.roll.ms", check: intAtLeast(64, 1),
 		Doc: "The maximum time span, in milliseconds, of the record timestamps in one logical segment (segment.bytes).",
 	}, {
-		Name: "segment.jitter.ms", Type: TypeLong, Default: "0", check: whole(64, 0),
+		Name: "segment.jitter.ms", Type: TypeLong, Default: "0", check: intAtLeast(64, 0),
 		Doc: "The maximum random jitter subtracted from segment.ms." + noFiles,
 	}, {
-		Name: "segment.index.bytes", Type: TypeInt, Default: "10485760", check: whole(32, 4),
+		Name: "segment.index.bytes", Type: TypeInt, Default: "10485760", check: intAtLeast(32, 4),
 		Doc: "The size of a segment's index." + noFiles,
 	}, {
-		Name: "index.interval.bytes", Type: TypeInt, Default: "4096", check: whole(32, 0),
+		Name: "index.interval.bytes", Type: TypeInt, Default: "4096", check: intAtLeast(32, 0),
 		Doc: "The number of bytes between two index entries; duolog indexes every batch." + noFiles,
 	}, {
-		Name: "file.delete.delay.ms", Type: TypeLong, Default: "60000", check: whole(64, 0),
+		Name: "file.delete.delay.ms", Type: TypeLong, Default: "60000", check: intAtLeast(64, 0),
 		Doc: "The delay before a file is deleted." + noFiles,
 	}, {
 		Name: "preallocate", Type: TypeBoolean, Default: "false", check: oneOf("true", "false"),
@@ -136,29 +136,29 @@ var topicConfigs = newConfigTable([]ConfigDef{
 		Name: "follower.replication.throttled.replicas", Type: TypeList, check: checkThrottled,
 		Doc: "The replicas that are throttled on the follower during a reassignment." + allThrottled,
 	}, {
-		Name: image.DeleteRetentionMs, Type: TypeLong, Default: "86400000", Synonym: "log.cleaner.delete.retention.ms", check: whole(64, 0),
+		Name: image.DeleteRetentionMs, Type: TypeLong, Default: "86400000", Synonym: "log.cleaner.delete.retention.ms", check: intAtLeast(64, 0),
 		Doc: "How many milliseconds a tombstone in a compacted topic is retained after its first compaction.",
 	}, {
 		Name: image.DirtyRatio, Type: TypeDouble, Default: "0.5", Synonym: "log.cleaner.min.cleanable.ratio", check: ratio,
 		Doc: "The fraction of uncompacted bytes at which a partition of a compacted topic is compacted.",
 	}, {
-		Name: image.MinCompactionLagMs, Type: TypeLong, Default: "0", Synonym: "log.cleaner.min.compaction.lag.ms", check: whole(64, 0),
+		Name: image.MinCompactionLagMs, Type: TypeLong, Default: "0", Synonym: "log.cleaner.min.compaction.lag.ms", check: intAtLeast(64, 0),
 		Doc: "The minimum time, in milliseconds, before a record of a compacted topic can be compacted.",
 	}, {
-		Name: image.MaxCompactionLagMs, Type: TypeLong, Default: "9223372036854775807", Synonym: "log.cleaner.max.compaction.lag.ms", check: whole(64, 1),
+		Name: image.MaxCompactionLagMs, Type: TypeLong, Default: "9223372036854775807", Synonym: "log.cleaner.max.compaction.lag.ms", check: intAtLeast(64, 1),
 		Doc: "A partition of a compacted topic is compacted, regardless of its dirty ratio, when it has an uncompacted record this many milliseconds old.",
 	},
-	idle("flush.messages", TypeLong, "9223372036854775807", whole(64, 1), noFlush, "The number of messages after which the log is flushed."+flushed),
-	idle("flush.ms", TypeLong, "9223372036854775807", whole(64, 0), noFlush, "The time in milliseconds after which the log is flushed."+flushed),
-	fixed("remote.storage.enable", TypeBoolean, "false", noRemote),
-	idle("local.retention.ms", TypeLong, "-2", whole(64, -2), noRemote, "How long records are retained on local disk."+noTiers),
-	idle("local.retention.bytes", TypeLong, "-2", whole(64, -2), noRemote, "How many bytes are retained on local disk."+noTiers),
-	idle("remote.log.copy.disable", TypeBoolean, "false", truth, noRemote, "Whether copying to remote storage is disabled."+noTiers),
-	idle("remote.log.delete.on.disable", TypeBoolean, "false", truth, noRemote, "Whether remote data is deleted when tiered storage is disabled for the topic."+noTiers),
-	idle("remote.copy.lag.ms", TypeLong, "0", whole(64, -1), noRemote, "The age at which records are copied to remote storage."+noTiers),
-	idle("remote.copy.lag.bytes", TypeLong, "-1", whole(64, -1), noRemote, "How many bytes can remain uncopied to remote storage."+noTiers),
+	noEffectConfig("flush.messages", TypeLong, "9223372036854775807", intAtLeast(64, 1), noFlush, "The number of messages after which the log is flushed."+flushed),
+	noEffectConfig("flush.ms", TypeLong, "9223372036854775807", intAtLeast(64, 0), noFlush, "The time in milliseconds after which the log is flushed."+flushed),
+	fixedConfig("remote.storage.enable", TypeBoolean, "false", noRemote),
+	noEffectConfig("local.retention.ms", TypeLong, "-2", intAtLeast(64, -2), noRemote, "How long records are retained on local disk."+noTiers),
+	noEffectConfig("local.retention.bytes", TypeLong, "-2", intAtLeast(64, -2), noRemote, "How many bytes are retained on local disk."+noTiers),
+	noEffectConfig("remote.log.copy.disable", TypeBoolean, "false", checkBool, noRemote, "Whether copying to remote storage is disabled."+noTiers),
+	noEffectConfig("remote.log.delete.on.disable", TypeBoolean, "false", checkBool, noRemote, "Whether remote data is deleted when tiered storage is disabled for the topic."+noTiers),
+	noEffectConfig("remote.copy.lag.ms", TypeLong, "0", intAtLeast(64, -1), noRemote, "The age at which records are copied to remote storage."+noTiers),
+	noEffectConfig("remote.copy.lag.bytes", TypeLong, "-1", intAtLeast(64, -1), noRemote, "How many bytes can remain uncopied to remote storage."+noTiers),
 	{
-		Name: TakesDeadLetters, Type: TypeBoolean, Default: "false", check: since(leasesLevel, truth, only("false", "share groups require all nodes to be upgraded")),
+		Name: TakesDeadLetters, Type: TypeBoolean, Default: "false", check: since(leasesLevel, checkBool, only("false", "share groups require all nodes to be upgraded")),
 		Doc: "Whether groups can use the topic as their dead-letter topic (" + DeadLetterTopic + ").",
 	},
 }, map[string]string{
@@ -166,7 +166,7 @@ var topicConfigs = newConfigTable([]ConfigDef{
 	"message.downconversion.enable":       removed,
 	"internal.segment.bytes":              "used only by Kafka's own tests; a topic has no segment files of its own",
 	"message.timestamp.difference.max.ms": removed + "; use " + image.TimestampBeforeMaxMs + " and " + image.TimestampAfterMaxMs,
-}).short()
+}).withoutDefaults()
 
 var messageTypes = []string{image.NormalMessages, image.FIFOMessages, image.DelayMessages, image.TransactionMessages, image.MixedMessages}
 
@@ -192,32 +192,32 @@ func checkCleanup(value string, c *configCheck) string {
 }
 
 // compactionLags rejects a minimum compaction lag above the maximum, if either has changed.
-func (c *configCheck) lags(before, configs map[string]string) error {
+func (c *configCheck) compactionLags(before, configs map[string]string) error {
 	shortest, longest := configs[image.MinCompactionLagMs], configs[image.MaxCompactionLagMs]
 	if c.img.FeatureLevel() < configsLevel || shortest == before[image.MinCompactionLagMs] && longest == before[image.MaxCompactionLagMs] {
 		return nil
 	}
-	least, noLeast := strconv.ParseInt(shortest, 10, 64)
-	most, noMost := strconv.ParseInt(longest, 10, 64)
-	if noLeast != nil || noMost != nil || least <= most {
+	minLag, minErr := strconv.ParseInt(shortest, 10, 64)
+	maxLag, maxErr := strconv.ParseInt(longest, 10, 64)
+	if minErr != nil || maxErr != nil || minLag <= maxLag {
 		return nil
 	}
-	return c.refuse(image.MinCompactionLagMs+"="+shortest, fmt.Sprintf("cannot exceed %s, which is %s", image.MaxCompactionLagMs, longest))
+	return c.reject(image.MinCompactionLagMs+"="+shortest, fmt.Sprintf("cannot exceed %s, which is %s", image.MaxCompactionLagMs, longest))
 }
 
 // noEffectConfig is a Kafka config that has no effect and breaks no guarantee. Below configsLevel only its default is
 // accepted, for the reason why.
-func idle(name string, kind ConfigType, value string, check func(string, *configCheck) string, why, doc string) ConfigDef {
-	return ConfigDef{Name: name, Type: kind, Default: value, check: since(configsLevel, check, only(value, why)), Doc: doc}
+func noEffectConfig(name string, kind ConfigType, value string, check func(string, *configCheck) string, reason, doc string) ConfigDef {
+	return ConfigDef{Name: name, Type: kind, Default: value, check: since(configsLevel, check, only(value, reason)), Doc: doc}
 }
 
 // fixedConfig is an unsupported Kafka config. Its default is accepted, because tools copy whole sets of configs.
-func fixed(name string, kind ConfigType, value, why string) ConfigDef {
-	said := value
-	if said == "" {
-		said = "empty"
+func fixedConfig(name string, kind ConfigType, value, reason string) ConfigDef {
+	label := value
+	if label == "" {
+		label = "empty"
 	}
-	return ConfigDef{Name: name, Type: kind, Default: value, check: only(value, why), Doc: "Always " + said + ": " + why + "."}
+	return ConfigDef{Name: name, Type: kind, Default: value, check: only(value, reason), Doc: "Always " + label + ": " + reason + "."}
 }
 
 // checkThrottled accepts Kafka's syntax: * or a list of partition:node.
@@ -239,7 +239,7 @@ func checkThrottled(value string, c *configCheck) string {
 }
 
 func checkMaxMessageBytes(value string, c *configCheck) string {
-	if wrong := whole(32, 0)(value, c); wrong != "" {
+	if wrong := intAtLeast(32, 0)(value, c); wrong != "" {
 		return wrong
 	}
 	n, _ := strconv.ParseInt(value, 10, 32)
@@ -258,7 +258,7 @@ func checkGzipLevel(value string, c *configCheck) string {
 
 // checkMinInsync accepts the values that a majority always satisfies.
 func checkMinInsync(value string, c *configCheck) string {
-	if wrong := whole(32, 1)(value, c); wrong != "" {
+	if wrong := intAtLeast(32, 1)(value, c); wrong != "" {
 		return wrong
 	}
 	n, _ := strconv.Atoi(value)

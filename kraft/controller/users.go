@@ -16,11 +16,11 @@ type AlterUsers struct {
 	Changes []CredentialChange
 	// Passwords are stored for the users whose changes were accepted. Any other change to a user discards the stored
 	// password, because the old password would otherwise remain valid.
-	Passwords []KeptPassword
+	Passwords []EncryptedPassword
 }
 
 // EncryptedPassword is a user's password, encrypted with a key that is not in the metadata.
-type KeptPassword struct {
+type EncryptedPassword struct {
 	User     string
 	Password scram.Secret
 }
@@ -77,24 +77,24 @@ func (c *AlterUsers) decode(r *enc.Reader) {
 
 func (c *AlterUsers) decodeMore(_ uint8, r *enc.Reader) {
 	for range r.Count(MaxUsersPerCommand) {
-		c.Passwords = append(c.Passwords, KeptPassword{User: r.String(maxTextBytes), Password: scram.Secret(r.String(maxTextBytes))})
+		c.Passwords = append(c.Passwords, EncryptedPassword{User: r.String(maxTextBytes), Password: scram.Secret(r.String(maxTextBytes))})
 	}
 }
 
 func (c *AlterUsers) decide(d *draft) any {
-	result, refused := &AlterConfigsResult{Outcomes: make([]Outcome, len(c.Changes))}, map[string]bool{}
+	result, rejected := &AlterConfigsResult{Outcomes: make([]Outcome, len(c.Changes))}, map[string]bool{}
 	for i := range c.Changes {
 		change := &c.Changes[i]
 		record, err := change.plan(d.img)
 		if result.Outcomes[i] = (Outcome{Name: change.User, Err: err}); err == nil {
 			d.put(record)
 		} else {
-			refused[change.User] = true
+			rejected[change.User] = true
 		}
 	}
 	for _, p := range c.Passwords {
 		u, ok := d.img.User(p.User)
-		if !ok || refused[p.User] || len(p.Password) > image.MaxPasswordBytes {
+		if !ok || rejected[p.User] || len(p.Password) > image.MaxPasswordBytes {
 			continue
 		}
 		next := *u
@@ -122,7 +122,7 @@ func (c *CredentialChange) plan(img *image.Image) (image.Record, error) {
 	case !c.Remove:
 		next.Credentials = slices.Insert(next.Credentials, i, c.Credential)
 	case !found:
-		return nil, refuse(ErrUnknownCredential, "user %s has no credential for %v", quoted(c.User), c.Credential.Mechanism)
+		return nil, reject(ErrUnknownCredential, "user %s has no credential for %v", quoted(c.User), c.Credential.Mechanism)
 	case len(next.Credentials) == 1:
 		return image.RemoveUser(c.User), nil
 	default:
@@ -136,17 +136,17 @@ func (c *CredentialChange) check() error {
 	secrets := &c.Credential
 	switch {
 	case c.User == "" || len(c.User) > image.MaxNameBytes:
-		return refuse(ErrInvalidCredential, "user name must be 1 to %d bytes, got %d", image.MaxNameBytes, len(c.User))
+		return reject(ErrInvalidCredential, "user name must be 1 to %d bytes, got %d", image.MaxNameBytes, len(c.User))
 	case secrets.Mechanism.Hash() == nil:
-		return refuse(ErrUnknownMechanism, "unknown mechanism %v; supported mechanisms are %v and %v", secrets.Mechanism, scram.SHA256, scram.SHA512)
+		return reject(ErrUnknownMechanism, "unknown mechanism %v; supported mechanisms are %v and %v", secrets.Mechanism, scram.SHA256, scram.SHA512)
 	case c.Remove:
 		return nil
 	case secrets.Iterations < scram.MinIterations || secrets.Iterations > scram.MaxIterations:
-		return refuse(ErrInvalidCredential, "%d iterations, must be from %d to %d", secrets.Iterations, scram.MinIterations, scram.MaxIterations)
+		return reject(ErrInvalidCredential, "%d iterations, must be from %d to %d", secrets.Iterations, scram.MinIterations, scram.MaxIterations)
 	case len(secrets.Salt) > image.MaxSaltBytes:
-		return refuse(ErrInvalidCredential, "the salt has %d bytes, the limit is %d", len(secrets.Salt), image.MaxSaltBytes)
+		return reject(ErrInvalidCredential, "the salt has %d bytes, the limit is %d", len(secrets.Salt), image.MaxSaltBytes)
 	case len(secrets.StoredKey) != secrets.Mechanism.KeyBytes() || len(secrets.ServerKey) != secrets.Mechanism.KeyBytes():
-		return refuse(ErrInvalidCredential, "%v keys must be %d bytes", secrets.Mechanism, secrets.Mechanism.KeyBytes())
+		return reject(ErrInvalidCredential, "%v keys must be %d bytes", secrets.Mechanism, secrets.Mechanism.KeyBytes())
 	}
 	return nil
 }

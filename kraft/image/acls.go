@@ -182,7 +182,7 @@ func (i *Image) AllRules() iter.Seq[*Rules] { return i.rules.Values() }
 func (i *Image) SharesRules(other *Image) bool { return i.rules == other.rules }
 
 // MatchingRules yields all rule sets that match a resource: by its name, by each prefix of it, and by *.
-func (i *Image) RulesAbout(t ResourceType, name string) iter.Seq[*Rules] {
+func (i *Image) MatchingRules(t ResourceType, name string) iter.Seq[*Rules] {
 	return func(yield func(*Rules) bool) {
 		if r, ok := i.Rules(Pattern{t, Literal, name}); ok && !yield(r) {
 			return

@@ -9,7 +9,7 @@ import (
 )
 
 // The lookup in the sorted patterns is compared with a linear scan.
-func TestRulesAbout(t *testing.T) {
+func TestMatchingRules(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	name := func() string {
 		b := make([]byte, 1+rng.IntN(6))
@@ -28,26 +28,26 @@ func TestRulesAbout(t *testing.T) {
 		}
 	}
 	for range 2000 {
-		kind, asked := ResourceType(2+rng.IntN(3)), name()
+		kind, resource := ResourceType(2+rng.IntN(3)), name()
 		want, got := map[Pattern]bool{}, map[Pattern]bool{}
 		for r := range img.AllRules() {
-			if r.Type == kind && (r.Match == Literal && (r.Name == asked || r.Name == Wildcard) || r.Match == Prefixed && strings.HasPrefix(asked, r.Name)) {
+			if r.Type == kind && (r.Match == Literal && (r.Name == resource || r.Name == Wildcard) || r.Match == Prefixed && strings.HasPrefix(resource, r.Name)) {
 				want[r.Pattern] = true
 			}
 		}
-		for r := range img.RulesAbout(kind, asked) {
+		for r := range img.MatchingRules(kind, resource) {
 			if got[r.Pattern] {
-				t.Fatalf("%v %q: %+v comes twice", kind, asked, r.Pattern)
+				t.Fatalf("%v %q: %+v comes twice", kind, resource, r.Pattern)
 			}
 			got[r.Pattern] = true
 		}
 		if !maps.Equal(got, want) {
-			t.Fatalf("%v %q: %v, want %v", kind, asked, slices.Collect(maps.Keys(got)), slices.Collect(maps.Keys(want)))
+			t.Fatalf("%v %q: %v, want %v", kind, resource, slices.Collect(maps.Keys(got)), slices.Collect(maps.Keys(want)))
 		}
 	}
 }
 
-func TestNamesOfOperations(t *testing.T) {
+func TestOperationNames(t *testing.T) {
 	for o := All; int(o) < len(operationNames); o++ {
 		if got, ok := ParseOperation(strings.ToLower(o.String())); !ok || got != o {
 			t.Errorf("%v is read as %v, %v", o, got, ok)

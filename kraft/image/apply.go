@@ -118,14 +118,14 @@ func (i *Image) putTopic(t *Topic) {
 	if t.Alias != "" {
 		i.aliases = i.aliases.Set(ordered.String(t.Alias), t)
 	}
-	i.settle(t, 1)
+	i.countQueues(t, 1)
 }
 
 // countQueues updates the queue counts for an added or removed topic.
-func (i *Image) settle(t *Topic, by int) {
+func (i *Image) countQueues(t *Topic, by int) {
 	i.queues += by * len(t.Queues)
 	for shard, numbers := range t.onShard {
-		i.homes = i.homes.Set(ordered.Int(shard), i.QueuesOn(shard)+by*len(numbers))
+		i.queuesByShard = i.queuesByShard.Set(ordered.Int(shard), i.QueuesOn(shard)+by*len(numbers))
 	}
 }
 
@@ -140,7 +140,7 @@ func (i *Image) dropTopic(name string) {
 	if t.Alias != "" {
 		i.aliases = i.aliases.Delete(ordered.String(t.Alias))
 	}
-	i.settle(t, -1)
+	i.countQueues(t, -1)
 }
 
 // count adds a record to the hash and the record count, or removes it.

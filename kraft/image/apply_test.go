@@ -104,7 +104,7 @@ func TestSlotOfGroup(t *testing.T) {
 	}
 }
 
-func TestApplyRefuses(t *testing.T) {
+func TestApplyRejects(t *testing.T) {
 	img := mustApply(t, new(Image), samples()...)
 	for _, r := range []Record{&Slot{Number: 4}, &Slot{Number: 1, Shard: NoShard}, &Cluster{ID: "c", Slots: 5}, Removal{KindShard, "\x00\x00\x00\x02"}} {
 		if _, err := img.Apply(r); err == nil {

@@ -212,10 +212,10 @@ func encodeTopic(w *enc.Writer, t *Topic) {
 	w.Bool(t.Internal)
 	encodeConfigs(w, t.Configs)
 	w.Uint(uint64(len(t.Queues)))
-	for _, home := range t.Queues {
-		w.Int(int64(home.Shard))
-		w.Int(int64(home.LocalID))
-		w.Int(int64(home.EpochBase))
+	for _, p := range t.Queues {
+		w.Int(int64(p.Shard))
+		w.Int(int64(p.LocalID))
+		w.Int(int64(p.EpochBase))
 	}
 }
 

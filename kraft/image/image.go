@@ -15,22 +15,22 @@ type Image struct {
 	records int
 	queues  int
 
-	cluster   *Cluster
-	topics    ordered.Map[ordered.String, *Topic]
-	ids       ordered.Map[ordered.UUID, *Topic]
-	aliases   ordered.Map[ordered.String, *Topic]
-	collapsed ordered.Map[ordered.String, *Topic]
-	nodes     ordered.Map[ordered.Int, *Node]
-	shards    ordered.Map[ordered.Int, *Shard]
-	homes     ordered.Map[ordered.Int, int] // number of queues per shard
-	slots     []ShardID
-	groups    ordered.Map[ordered.String, *Group]
-	producers *ProducerIDs
-	settings  ordered.Map[ordered.Int, *NodeSettings]
-	quorum    *Quorum
-	users     ordered.Map[ordered.String, *User]
-	rules     ordered.Map[ordered.String, *Rules]
-	quotas    ordered.Map[ordered.String, *Quota]
+	cluster       *Cluster
+	topics        ordered.Map[ordered.String, *Topic]
+	ids           ordered.Map[ordered.UUID, *Topic]
+	aliases       ordered.Map[ordered.String, *Topic]
+	collapsed     ordered.Map[ordered.String, *Topic]
+	nodes         ordered.Map[ordered.Int, *Node]
+	shards        ordered.Map[ordered.Int, *Shard]
+	queuesByShard ordered.Map[ordered.Int, int] // number of queues per shard
+	slots         []ShardID
+	groups        ordered.Map[ordered.String, *Group]
+	producers     *ProducerIDs
+	settings      ordered.Map[ordered.Int, *NodeSettings]
+	quorum        *Quorum
+	users         ordered.Map[ordered.String, *User]
+	rules         ordered.Map[ordered.String, *Rules]
+	quotas        ordered.Map[ordered.String, *Quota]
 }
 
 // Version is the index of the last metadata log entry that changed the image, or 0.
@@ -120,7 +120,7 @@ func (i *Image) QueueCount() int { return i.queues }
 
 // QueuesOn is the number of queues that a shard has.
 func (i *Image) QueuesOn(shard ShardID) int {
-	n, _ := i.homes.Get(ordered.Int(shard))
+	n, _ := i.queuesByShard.Get(ordered.Int(shard))
 	return n
 }
 

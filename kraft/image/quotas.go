@@ -15,14 +15,14 @@ import (
 type QuotaName string
 
 // DefaultQuota is Kafka's default entity name. It matches every name that has no quota of its own.
-const AllOthers QuotaName = "*"
+const DefaultQuota QuotaName = "*"
 
 // QuotaOf returns the QuotaName for a specific name.
 func QuotaOf(name string) QuotaName { return QuotaName("=" + name) }
 
 // Name returns the specific name, or false if n is absent or the default.
 func (n QuotaName) Name() (string, bool) {
-	if n == "" || n == AllOthers {
+	if n == "" || n == DefaultQuota {
 		return "", false
 	}
 	return string(n[1:]), true
@@ -79,7 +79,7 @@ func (e QuotaEntity) String() string {
 	}{{"user", e.User}, {"client-id", e.ClientID}, {"ip", e.Address}} {
 		if name, one := part.name.Name(); one {
 			text += fmt.Sprintf(" %s %q", part.kind, name)
-		} else if part.name == AllOthers {
+		} else if part.name == DefaultQuota {
 			text += fmt.Sprintf(" default %s", part.kind)
 		}
 	}
@@ -90,7 +90,7 @@ func entityOf(key []byte) (e QuotaEntity, err error) {
 	r := enc.NewReader(key)
 	for _, n := range []*QuotaName{&e.User, &e.ClientID, &e.Address} {
 		*n = QuotaName(r.String(maxQuotaNameBytes))
-		if *n != "" && *n != AllOthers && (*n)[0] != '=' {
+		if *n != "" && *n != DefaultQuota && (*n)[0] != '=' {
 			return e, fmt.Errorf("invalid quota entity name %q", string(*n))
 		}
 	}

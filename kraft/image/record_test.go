@@ -54,7 +54,7 @@ func samples() []Record {
 		}},
 		&User{Name: "bob", Credentials: []scram.Credential{{Mechanism: scram.SHA256, Iterations: 4096, Salt: "a", StoredKey: "b", ServerKey: "c"}}, Password: "sealed"},
 		&User{Name: "carol", Credentials: []scram.Credential{{Mechanism: scram.SHA256, Iterations: 4096, Salt: "a", StoredKey: "b", ServerKey: "c"}}, Disabled: true},
-		&Quota{Entity: QuotaEntity{User: AllOthers, ClientID: QuotaOf("billing")}, Limits: map[string]float64{"producer_byte_rate": 1 << 20, "request_percentage": 12.5}},
+		&Quota{Entity: QuotaEntity{User: DefaultQuota, ClientID: QuotaOf("billing")}, Limits: map[string]float64{"producer_byte_rate": 1 << 20, "request_percentage": 12.5}},
 		&Quota{Entity: QuotaEntity{Address: QuotaOf("10.0.0.1")}, Limits: map[string]float64{"connection_creation_rate": 5}},
 		&Rules{Pattern: Pattern{TopicResource, Prefixed, "orders."}, Rules: []Rule{{"User:alice", Wildcard, Read, Deny}, {AnyPrincipal, "10.0.0.1", All, Allow}}},
 	}
@@ -79,7 +79,7 @@ func TestRecordRoundTrip(t *testing.T) {
 	}
 }
 
-func TestDecodeRecordRefuses(t *testing.T) {
+func TestDecodeRecordRejects(t *testing.T) {
 	topicKey, topicValue := EncodeRecord(samples()[5])
 	newer := bytes.Clone(topicValue)
 	newer[0] = 2

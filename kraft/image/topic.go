@@ -66,12 +66,12 @@ func (t *Topic) Partition(shard ShardID, localID int32) (int32, bool) {
 func (h Placement) LeaderEpoch(term int64) int32 { return h.EpochBase + int32(term) }
 
 // KafkaName returns the topic's name for Kafka clients, or false if it has no legal one.
-func (t *Topic) KafkaName() (string, bool) { return t.spelled(KafkaLegal) }
+func (t *Topic) KafkaName() (string, bool) { return t.legalName(KafkaLegal) }
 
 // RocketMQName returns the topic's name for RocketMQ clients, or false if it has no legal one.
-func (t *Topic) RocketMQName() (string, bool) { return t.spelled(RocketMQLegal) }
+func (t *Topic) RocketMQName() (string, bool) { return t.legalName(RocketMQLegal) }
 
-func (t *Topic) spelled(legal func(string) bool) (string, bool) {
+func (t *Topic) legalName(legal func(string) bool) (string, bool) {
 	switch {
 	case legal(t.Name):
 		return t.Name, true
@@ -87,8 +87,8 @@ func (t *Topic) derive() *Topic {
 	c := *t
 	c.overrides = parseOverrides(t.Configs)
 	c.onShard = make(map[ShardID][]int32)
-	for p, home := range t.Queues {
-		c.onShard[home.Shard] = append(c.onShard[home.Shard], int32(p))
+	for p, placed := range t.Queues {
+		c.onShard[placed.Shard] = append(c.onShard[placed.Shard], int32(p))
 	}
 	return &c
 }

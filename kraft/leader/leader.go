@@ -63,15 +63,15 @@ func (s *Services) Serve(ctx context.Context, encoded []byte) ([]byte, error) {
 }
 
 // Service is one named service with its request and response types.
-type Service[Request, Answer any] struct {
-	all  *Services
-	name string
-	here func(ctx context.Context, shard image.ShardID, r *Request) (Answer, error)
+type Service[Request, Response any] struct {
+	all    *Services
+	name   string
+	handle func(ctx context.Context, shard image.ShardID, r *Request) (Response, error)
 }
 
 // Provide registers a service. The handler runs on the shard's leader, or on any replica if CallAny is used. It must
 // itself verify that its node has that role.
-func Provide[Request, Answer any](all *Services, name string, here func(ctx context.Context, shard image.ShardID, r *Request) (Answer, error)) *Service[Request, Answer] {
+func Provide[Request, Response any](all *Services, name string, handle func(ctx context.Context, shard image.ShardID, r *Request) (Response, error)) *Service[Request, Response] {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	all.services[name] = func(ctx context.Context, shard image.ShardID, encoded []byte) ([]byte, error) {
@@ -79,29 +79,29 @@ func Provide[Request, Answer any](all *Services, name string, here func(ctx cont
 		if err := json.Unmarshal(encoded, &r); err != nil {
 			return nil, fmt.Errorf("decoding %s request: %w", name, err)
 		}
-		answer, err := here(ctx, shard, &r)
+		result, err := handle(ctx, shard, &r)
 		if err != nil {
 			return nil, err
 		}
-		return json.Marshal(answer)
+		return json.Marshal(result)
 	}
-	return &Service[Request, Answer]{all, name, here}
+	return &Service[Request, Response]{all, name, handle}
 }
 
 // Call sends a request to the shard's leader according to the metadata. It does not retry at another node.
-func (s *Service[Request, Answer]) Ask(ctx context.Context, id image.ShardID, r *Request) (answer Answer, err error) {
+func (s *Service[Request, Response]) Call(ctx context.Context, id image.ShardID, r *Request) (result Response, err error) {
 	shard, ok := s.all.image().Shard(id)
 	if !ok || shard.Leader == image.NoNode {
-		return answer, fmt.Errorf("%w: shard %d", ErrNone, id)
+		return result, fmt.Errorf("%w: shard %d", ErrNone, id)
 	}
-	return s.at(ctx, shard.Leader, id, r)
+	return s.callNode(ctx, shard.Leader, id, r)
 }
 
 // CallAny sends a request to the shard's leader and, after a failure or timeout, to each other replica in turn.
-func (s *Service[Request, Answer]) AskAny(ctx context.Context, id image.ShardID, each time.Duration, r *Request) (answer Answer, err error) {
+func (s *Service[Request, Response]) CallAny(ctx context.Context, id image.ShardID, timeout time.Duration, r *Request) (result Response, err error) {
 	shard, ok := s.all.image().Shard(id)
 	if !ok {
-		return answer, fmt.Errorf("%w: shard %d does not exist", ErrNone, id)
+		return result, fmt.Errorf("%w: shard %d does not exist", ErrNone, id)
 	}
 	nodes := []image.NodeID{shard.Leader}
 	for _, replica := range shard.Replicas {
@@ -115,37 +115,37 @@ func (s *Service[Request, Answer]) AskAny(ctx context.Context, id image.ShardID,
 			continue
 		}
 		if ctx.Err() != nil {
-			return answer, errors.Join(err, ctx.Err())
+			return result, errors.Join(err, ctx.Err())
 		}
-		short, cancel := context.WithTimeout(ctx, each)
-		answer, err = s.at(short, node, id, r)
+		short, cancel := context.WithTimeout(ctx, timeout)
+		result, err = s.callNode(short, node, id, r)
 		cancel()
 		if err == nil {
 			break
 		}
 	}
-	return answer, err
+	return result, err
 }
 
 // callNode sends a request to a node, which may be this one.
-func (s *Service[Request, Answer]) at(ctx context.Context, node image.NodeID, shard image.ShardID, r *Request) (answer Answer, err error) {
+func (s *Service[Request, Response]) callNode(ctx context.Context, node image.NodeID, shard image.ShardID, r *Request) (result Response, err error) {
 	switch {
 	case node == s.all.id:
-		return s.here(ctx, shard, r)
+		return s.handle(ctx, shard, r)
 	case s.all.call == nil:
-		return answer, fmt.Errorf("%w: node %d leads shard %d, but this node has no peers", ErrNone, node, shard)
+		return result, fmt.Errorf("%w: node %d leads shard %d, but this node has no peers", ErrNone, node, shard)
 	}
 	request, err := json.Marshal(r)
 	if err != nil {
-		return answer, err
+		return result, err
 	}
 	encoded, err := json.Marshal(message{s.name, shard, request})
 	if err != nil {
-		return answer, err
+		return result, err
 	}
 	response, err := s.all.call(ctx, node, encoded)
 	if err != nil {
-		return answer, fmt.Errorf("request to node %d for shard %d: %w", node, shard, err)
+		return result, fmt.Errorf("request to node %d for shard %d: %w", node, shard, err)
 	}
-	return answer, json.Unmarshal(response, &answer)
+	return result, json.Unmarshal(response, &result)
 }

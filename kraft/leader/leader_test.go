@@ -12,16 +12,16 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-type question struct{ Number int }
+type request struct{ Number int }
 
 // testCluster has three nodes. Node 1 leads shard 1, shard 2 has no leader, and shard 3 is led by node 3, which is
 // unreachable.
-type world struct {
-	nodes map[image.NodeID]*Services
-	asks  map[image.NodeID]*Service[question, string]
+type testCluster struct {
+	nodes    map[image.NodeID]*Services
+	services map[image.NodeID]*Service[request, string]
 }
 
-func newWorld(t *testing.T) *world {
+func newTestCluster(t *testing.T) *testCluster {
 	t.Helper()
 	replicas := []image.Replica{{Node: 1, ID: 1}, {Node: 2, ID: 2}, {Node: 3, ID: 3}}
 	img, err := new(image.Image).Apply(
@@ -29,7 +29,7 @@ func newWorld(t *testing.T) *world {
 		&image.Shard{ID: 2, Name: "b", Replicas: replicas, Leader: image.NoNode},
 		&image.Shard{ID: 3, Name: "c", Replicas: replicas, Leader: 3, Term: 1})
 	must.OK(t, err)
-	w := &world{map[image.NodeID]*Services{}, map[image.NodeID]*Service[question, string]{}}
+	w := &testCluster{map[image.NodeID]*Services{}, map[image.NodeID]*Service[request, string]{}}
 	for id := image.NodeID(1); id <= 3; id++ {
 		w.nodes[id] = New(id, func() *image.Image { return img }, func(ctx context.Context, to image.NodeID, message []byte) ([]byte, error) {
 			if to == 3 {
@@ -37,7 +37,7 @@ func newWorld(t *testing.T) *world {
 			}
 			return w.nodes[to].Serve(ctx, message)
 		})
-		w.asks[id] = Provide(w.nodes[id], "double", func(_ context.Context, shard image.ShardID, q *question) (string, error) {
+		w.services[id] = Provide(w.nodes[id], "double", func(_ context.Context, shard image.ShardID, q *request) (string, error) {
 			if q.Number < 0 {
 				return "", errors.New("too low")
 			}
@@ -48,8 +48,8 @@ func newWorld(t *testing.T) *world {
 }
 
 // The leader handles a request from any node. CallAny falls back to another replica.
-func TestAsk(t *testing.T) {
-	w := newWorld(t)
+func TestCallReachesLeader(t *testing.T) {
+	w := newTestCluster(t)
 	for _, tt := range []struct {
 		from   image.NodeID
 		shard  image.ShardID
@@ -69,13 +69,13 @@ func TestAsk(t *testing.T) {
 		{2, 9, false, 4, "", "no leader"},
 		{2, 9, true, 4, "", "shard 9 does not exist"},
 	} {
-		ask := func() (string, error) { return w.asks[tt.from].Ask(t.Context(), tt.shard, &question{tt.number}) }
+		service := func() (string, error) { return w.services[tt.from].Call(t.Context(), tt.shard, &request{tt.number}) }
 		if tt.any {
-			ask = func() (string, error) {
-				return w.asks[tt.from].AskAny(t.Context(), tt.shard, time.Minute, &question{tt.number})
+			service = func() (string, error) {
+				return w.services[tt.from].CallAny(t.Context(), tt.shard, time.Minute, &request{tt.number})
 			}
 		}
-		got, err := ask()
+		got, err := service()
 		if got != tt.want || (err == nil) != (tt.fails == "") || err != nil && !strings.Contains(err.Error(), tt.fails) {
 			t.Errorf("%+v: %q, %v", tt, got, err)
 		}
@@ -84,23 +84,23 @@ func TestAsk(t *testing.T) {
 
 // A malformed message or an unknown service is an error.
 func TestBadMessages(t *testing.T) {
-	w := newWorld(t)
+	w := newTestCluster(t)
 	for _, message := range []string{"", "{", `{"service":"halve","shard":1,"request":{}}`, `{"service":"double","shard":1,"request":[]}`, `{"service":"double","shard":1}`} {
-		if answer, err := w.nodes[1].Serve(t.Context(), []byte(message)); err == nil {
-			t.Errorf("%s is answered with %s", message, answer)
+		if response, err := w.nodes[1].Serve(t.Context(), []byte(message)); err == nil {
+			t.Errorf("%s is answered with %s", message, response)
 		}
 	}
 }
 
 // A node without peers serves the shards that it leads.
-func TestAlone(t *testing.T) {
-	w := newWorld(t)
+func TestCallWithoutPeers(t *testing.T) {
+	w := newTestCluster(t)
 	alone := New(1, w.nodes[1].image, nil)
-	ask := Provide(alone, "count", func(context.Context, image.ShardID, *question) (int, error) { return 7, nil })
-	if n, err := ask.Ask(t.Context(), 1, &question{}); n != 7 || err != nil {
+	service := Provide(alone, "count", func(context.Context, image.ShardID, *request) (int, error) { return 7, nil })
+	if n, err := service.Call(t.Context(), 1, &request{}); n != 7 || err != nil {
 		t.Errorf("%d, %v", n, err)
 	}
-	if _, err := ask.Ask(t.Context(), 3, &question{}); !errors.Is(err, ErrNone) {
+	if _, err := service.Call(t.Context(), 3, &request{}); !errors.Is(err, ErrNone) {
 		t.Errorf("a shard of another node: %v", err)
 	}
 }

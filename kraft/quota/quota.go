@@ -54,8 +54,8 @@ type Limits struct {
 
 // balance is the time at which an account's usage is paid off at a rate. A time at least one window ago means no usage.
 type balance struct {
-	until time.Time
-	rate  float64
+	paidUntil time.Time
+	rate      float64
 }
 
 // find returns the quota that applies to a client, and the account that shares it. It uses the first that exists of:
@@ -65,9 +65,9 @@ func find(img *image.Image, c Client, limit string) (rate float64, of account, o
 		if own {
 			return image.QuotaOf(name)
 		}
-		return image.AllOthers
+		return image.DefaultQuota
 	}
-	look := func(e, shared image.QuotaEntity) bool {
+	match := func(e, shared image.QuotaEntity) bool {
 		q, there := img.Quota(e)
 		if there && (!c.NoID || e.ClientID == "") {
 			rate, ok = q.Limits[limit]
@@ -78,16 +78,16 @@ func find(img *image.Image, c Client, limit string) (rate float64, of account, o
 	both := image.QuotaEntity{User: image.QuotaOf(c.User), ClientID: image.QuotaOf(c.ID)}
 	for _, ownUser := range []bool{true, false} {
 		for _, ownID := range []bool{true, false} {
-			if look(image.QuotaEntity{User: name(ownUser, c.User), ClientID: name(ownID, c.ID)}, both) {
+			if match(image.QuotaEntity{User: name(ownUser, c.User), ClientID: name(ownID, c.ID)}, both) {
 				return rate, of, true
 			}
 		}
-		if look(image.QuotaEntity{User: name(ownUser, c.User)}, image.QuotaEntity{User: both.User}) {
+		if match(image.QuotaEntity{User: name(ownUser, c.User)}, image.QuotaEntity{User: both.User}) {
 			return rate, of, true
 		}
 	}
 	for _, ownID := range []bool{true, false} {
-		if look(image.QuotaEntity{ClientID: name(ownID, c.ID)}, image.QuotaEntity{ClientID: both.ClientID}) {
+		if match(image.QuotaEntity{ClientID: name(ownID, c.ID)}, image.QuotaEntity{ClientID: both.ClientID}) {
 			return rate, of, true
 		}
 	}
@@ -112,7 +112,7 @@ func (l *Limits) Connect(img *image.Image, from netip.Addr) time.Duration {
 		return 0
 	}
 	from = from.Unmap().WithZone("")
-	for _, name := range []image.QuotaName{image.QuotaOf(from.String()), image.AllOthers} {
+	for _, name := range []image.QuotaName{image.QuotaOf(from.String()), image.DefaultQuota} {
 		if q, ok := img.Quota(image.QuotaEntity{Address: name}); ok {
 			if rate, ok := q.Limits[controller.ConnectionRate]; ok {
 				return l.take(account{limit: controller.ConnectionRate, address: from}, rate, 1)
@@ -135,7 +135,7 @@ func (l *Limits) take(a account, rate, amount float64) time.Duration {
 	}
 	if len(l.paid) >= maxAccounts {
 		for a, b := range l.paid {
-			if at.Sub(b.until) >= window {
+			if at.Sub(b.paidUntil) >= window {
 				delete(l.paid, a)
 			}
 		}
@@ -145,8 +145,8 @@ func (l *Limits) take(a account, rate, amount float64) time.Duration {
 	}
 	// Past usage is re-evaluated at the current rate, so a changed quota applies immediately.
 	idle, taken := at.Add(-window), amount
-	if b := l.paid[a]; b.until.After(idle) {
-		taken += b.until.Sub(idle).Seconds() * b.rate
+	if b := l.paid[a]; b.paidUntil.After(idle) {
+		taken += b.paidUntil.Sub(idle).Seconds() * b.rate
 	}
 	until := idle.Add(time.Duration(math.Round(min(taken/rate, maxDebt.Seconds()) * float64(time.Second))))
 	l.paid[a] = balance{until, rate}

@@ -29,8 +29,8 @@ func produces(user, client image.QuotaName, rate float64) *image.Quota {
 }
 
 // The most specific quota applies, and clients that share it are throttled together.
-func TestWhoseQuotaCounts(t *testing.T) {
-	own, others := image.QuotaOf, image.AllOthers
+func TestQuotaPrecedence(t *testing.T) {
+	own, others := image.QuotaOf, image.DefaultQuota
 	all := []*image.Quota{ // in order of precedence for alice and billing
 		produces(own("alice"), own("billing"), 1), produces(own("alice"), others, 2), produces(own("alice"), "", 3),
 		produces(others, own("billing"), 4), produces(others, others, 5), produces(others, "", 6), produces("", own("billing"), 7), produces("", others, 8),
@@ -55,7 +55,7 @@ func TestWhoseQuotaCounts(t *testing.T) {
 }
 
 // After a window's worth of usage, a client is throttled until its mean rate is back at the limit.
-func TestTakingMoreThanAllowed(t *testing.T) {
+func TestExceedingQuotaThrottles(t *testing.T) {
 	now := time.Unix(1000, 0)
 	registry := metrics.New()
 	l := Limits{Now: func() time.Time { return now }, Waits: registry.Counters("waits", "How many.", "quota")}
@@ -84,10 +84,10 @@ func TestTakingMoreThanAllowed(t *testing.T) {
 }
 
 // Each address is counted separately, even under the default quota.
-func TestConnectionsOfAnAddress(t *testing.T) {
+func TestConnectionRatePerAddress(t *testing.T) {
 	now := time.Unix(1000, 0)
 	l := Limits{Now: func() time.Time { return now }}
-	img := imageOf(t, &image.Quota{Entity: image.QuotaEntity{Address: image.AllOthers}, Limits: map[string]float64{controller.ConnectionRate: 1}})
+	img := imageOf(t, &image.Quota{Entity: image.QuotaEntity{Address: image.DefaultQuota}, Limits: map[string]float64{controller.ConnectionRate: 1}})
 	a, b := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("::ffff:10.0.0.2")
 	for i := range 12 {
 		if wait, want := l.Connect(img, a), max(time.Duration(i-9)*time.Second, 0); wait != want {

@@ -9,12 +9,12 @@ import (
 // Compaction is the compaction status of one partition on one node. DescribeLogDirs responses carry it as a tagged
 // field, which other clients ignore.
 type Compaction struct {
-	Until   int64  `json:"until"`            // the partition is compacted below this offset; 0 if never compacted
-	Written int64  `json:"bytesBefore"`      // size of the data below Until before compaction
-	Left    int64  `json:"bytesAfter"`       // size of that data after compaction
-	Dirty   int64  `json:"bytesDirty"`       // bytes not yet compacted
-	Last    int64  `json:"lastRound"`        // Unix time of the last round in ms; 0 if none
-	Failed  string `json:"failed,omitempty"` // error of the last round
+	Until       int64  `json:"until"`            // the partition is compacted below this offset; 0 if never compacted
+	BytesBefore int64  `json:"bytesBefore"`      // size of the data below Until before compaction
+	BytesAfter  int64  `json:"bytesAfter"`       // size of that data after compaction
+	Dirty       int64  `json:"bytesDirty"`       // bytes not yet compacted
+	LastRound   int64  `json:"lastRound"`        // Unix time of the last round in ms; 0 if none
+	Failed      string `json:"failed,omitempty"` // error of the last round
 }
 
 // compactionTag is far above the tag numbers that Kafka uses.

@@ -15,10 +15,10 @@ import (
 type Conn struct {
 	wire *wire.Conn
 
-	used  used   // accessed only by the reader goroutine
-	login *login // reader goroutine only; nil if the listener does not require SASL
+	usage connUsage  // accessed only by the reader goroutine
+	auth  *authState // reader goroutine only; nil if the listener does not require SASL
 
-	paused atomic.Int64 // Unix time in ns until which reading is paused; 0 if not paused
+	pausedUntil atomic.Int64 // Unix time in ns until which reading is paused; 0 if not paused
 
 	mu       sync.Mutex // guards the fields below
 	clientID *string    // from the latest request that had one; written only by the reader goroutine
@@ -33,7 +33,7 @@ func (c *Conn) Listener() string { return c.wire.Listener().Name() }
 func (c *Conn) RemoteAddr() netip.AddrPort { return c.wire.RemoteAddr() }
 
 // RequiresAuth reports whether the listener requires SASL authentication.
-func (c *Conn) LogsIn() bool { return c.login != nil }
+func (c *Conn) RequiresAuth() bool { return c.auth != nil }
 
 // Principal returns the client's principal, such as User:alice.
 func (c *Conn) Principal() string { return c.wire.Principal() }
@@ -44,8 +44,8 @@ func (c *Conn) Pause(wait time.Duration) {
 		return
 	}
 	for until := time.Now().Add(wait).UnixNano(); ; {
-		was := c.paused.Load()
-		if was >= until || c.paused.CompareAndSwap(was, until) {
+		was := c.pausedUntil.Load()
+		if was >= until || c.pausedUntil.CompareAndSwap(was, until) {
 			return
 		}
 	}
@@ -53,7 +53,7 @@ func (c *Conn) Pause(wait time.Duration) {
 
 // awaitPause blocks until the pause ends or the connection closes.
 func (c *Conn) awaitPause() {
-	until := c.paused.Load()
+	until := c.pausedUntil.Load()
 	if until == 0 {
 		return
 	}
@@ -64,7 +64,7 @@ func (c *Conn) awaitPause() {
 		case <-c.Draining():
 		}
 	}
-	c.paused.CompareAndSwap(until, 0)
+	c.pausedUntil.CompareAndSwap(until, 0)
 }
 
 // LocalAddr returns the local address that the client connected to.
@@ -100,7 +100,7 @@ func (c *Conn) ClientID() string {
 	return *c.clientID
 }
 
-func (c *Conn) softwareNow() software {
+func (c *Conn) currentSoftware() software {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.software
@@ -111,15 +111,15 @@ func (c *Conn) softwareNow() software {
 func (c *Conn) String() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	called := "unknown software"
+	description := "unknown software"
 	if c.software.name != "" {
-		called = fmt.Sprintf("%.64q %.64q", c.software.name, c.software.version)
+		description = fmt.Sprintf("%.64q %.64q", c.software.name, c.software.version)
 	}
 	id := ""
 	if c.clientID != nil {
 		id = *c.clientID
 	}
-	return fmt.Sprintf("client id %.64q, %s", id, called)
+	return fmt.Sprintf("client id %.64q, %s", id, description)
 }
 
 func (c *Conn) setClientID(id *string) {

@@ -21,7 +21,7 @@ const (
 	produceCostFactor    = 4 // a valid partition has a batch of at least 61 bytes
 )
 
-var errImplausible = errors.New("request lists too many partitions for its size")
+var errTooManyPartitions = errors.New("request lists too many partitions for its size")
 
 // checkProduce scans a Produce body without decoding it and rejects arrays of empty elements, which would allocate
 // dozens of times their encoded size. A Produce request may be 100 MiB, so decodeFactor is too loose a bound here.
@@ -41,7 +41,7 @@ func checkProduce(body []byte, version int16) error {
 		}
 		for partitions := r.arrayLen(); partitions > 0 && !r.failed; partitions-- {
 			if budget -= producePartitionCost; budget < 0 {
-				return errImplausible
+				return errTooManyPartitions
 			}
 			r.take(4) // partition
 			r.skipBytes()
@@ -49,7 +49,7 @@ func checkProduce(body []byte, version int16) error {
 		}
 		r.skipTags()
 		if budget < 0 {
-			return errImplausible
+			return errTooManyPartitions
 		}
 	}
 	return nil // the decoder reports truncation

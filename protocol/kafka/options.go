@@ -20,7 +20,7 @@ type Options struct {
 
 	// SASL returns the SASL configuration of a listener that requires authentication (wire.Options.RequireAuth). If it
 	// is nil, no client can authenticate.
-	Logins func(listener string) Logins
+	SASL func(listener string) SASLConfig
 
 	Logger  *slog.Logger
 	Metrics *metrics.Registry // if nil, metrics are not exported

@@ -26,10 +26,10 @@ type Request struct {
 	Body          kmsg.Request
 	Conn          *Conn
 	Received      time.Time
-	Memory        *memory.Block // backing memory of the request
-	spelled       spellings     // original bytes of strings that were not valid UTF-8
+	Memory        *memory.Block   // backing memory of the request
+	originals     originalStrings // original bytes of strings that were not valid UTF-8
 
-	wire.Spending // time breakdown; handlers add to it
+	wire.RequestTiming // time breakdown; handlers add to it
 }
 
 // Header is a request header, version 1 or 2. (Version 0 was used only by a request that Kafka has removed.)
@@ -78,7 +78,7 @@ func ParseHeader(frame []byte, known *string, flexible func(key, version int16) 
 
 // decodeBody decodes a request body and returns the original bytes of strings that were not valid UTF-8. It allocates
 // at most decodeFactor times len(body), or for Produce the amount that checkProduce allows.
-func decodeBody(h Header, body []byte) (kmsg.Request, spellings, error) {
+func decodeBody(h Header, body []byte) (kmsg.Request, originalStrings, error) {
 	request := kmsg.RequestForKey(h.Key)
 	request.SetVersion(h.Version)
 	var err error
@@ -92,12 +92,12 @@ func decodeBody(h Header, body []byte) (kmsg.Request, spellings, error) {
 	default:
 		err = request.ReadFrom(body)
 	}
-	var spelled spellings
+	var originals originalStrings
 	if err == nil {
-		spelled, err = decodeStrings(request)
+		originals, err = decodeStrings(request)
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: %s version %d: %w", ErrMalformed, kmsg.NameForKey(h.Key), h.Version, err)
 	}
-	return request, spelled, nil
+	return request, originals, nil
 }

@@ -23,13 +23,13 @@ type Server struct {
 	table  *Table
 	opts   Options
 	log    *slog.Logger
-	served map[int16]*served
+	served map[int16]*servedAPI
 	usage  *usage
-	slow   *wire.Slow
+	slow   *wire.SlowLog
 }
 
 // servedAPI is an API with its metrics.
-type served struct {
+type servedAPI struct {
 	api      *API
 	flexible int16 // the first flexible version
 	requests metrics.Counter
@@ -42,15 +42,15 @@ func NewServer(table *Table, o Options) (*Server, error) {
 		return nil, err
 	}
 	o = o.withDefaults()
-	s := &Server{table: table, opts: o, log: o.Logger, served: map[int16]*served{}, usage: newUsage(o.Metrics)}
-	s.slow = wire.NewSlow("kafka", o.SlowAfter, o.Logger, o.Metrics)
+	s := &Server{table: table, opts: o, log: o.Logger, served: map[int16]*servedAPI{}, usage: newUsage(o.Metrics)}
+	s.slow = wire.NewSlowLog("kafka", o.SlowAfter, o.Logger, o.Metrics)
 	requests := o.Metrics.Counters("duolog_kafka_requests_total", "Kafka requests by API.", "api")
 	seconds := o.Metrics.Histograms("duolog_kafka_request_seconds",
 		"Time from the last byte of a Kafka request to its encoded reply, waits included.", metrics.Latencies, "api")
 	for i := range table.rows {
 		row := &table.rows[i]
 		name := row.Key.Name()
-		s.served[int16(row.Key)] = &served{api: row, flexible: row.firstFlexible(), requests: requests.With(name), seconds: seconds.With(name)}
+		s.served[int16(row.Key)] = &servedAPI{api: row, flexible: row.firstFlexible(), requests: requests.With(name), seconds: seconds.With(name)}
 	}
 	return s, nil
 }
@@ -67,18 +67,18 @@ func (s *Server) Serve(w *wire.Conn) error {
 
 // connOf returns the client state of a connection, creating it on first use.
 func (s *Server) connOf(w *wire.Conn) *Conn {
-	if known, ok := w.Who().(*Conn); ok {
+	if known, ok := w.Client().(*Conn); ok {
 		return known
 	}
 	conn := &Conn{wire: w}
-	if w.Listener().LogIn() {
-		conn.login = &login{}
-		w.LimitFrames(maxLoginBytes)
-		if s.opts.Logins != nil {
-			conn.login.Logins = s.opts.Logins(w.Listener().Name())
+	if w.Listener().RequiresAuth() {
+		conn.auth = &authState{}
+		w.LimitFrames(maxAuthBytes)
+		if s.opts.SASL != nil {
+			conn.auth.SASLConfig = s.opts.SASL(w.Listener().Name())
 		}
 	}
-	w.Describe(conn)
+	w.SetClient(conn)
 	return conn
 }
 
@@ -97,8 +97,8 @@ func (s *Server) serveNext(conn *Conn) error {
 
 // serveFrame runs phase one and queues phase two. An error closes the connection.
 func (s *Server) serveFrame(conn *Conn, frame wire.Frame) error {
-	if conn.login != nil && conn.login.exchange != nil && conn.login.bare {
-		return s.takeBare(conn, frame)
+	if conn.auth != nil && conn.auth.exchange != nil && conn.auth.raw {
+		return s.handleRawToken(conn, frame)
 	}
 	h, body, err := ParseHeader(frame.Bytes, conn.clientID, s.isFlexible)
 	if err != nil {
@@ -110,12 +110,12 @@ func (s *Server) serveFrame(conn *Conn, frame wire.Frame) error {
 	case row == nil:
 		return fmt.Errorf("%w: key %d (%s)", ErrUnsupported, h.Key, kmsg.NameForKey(h.Key))
 	case h.Key == keyApiVersions && (h.Version < 0 || h.Version > row.api.Max):
-		return s.queue(frame, row, Header{Key: h.Key, CorrelationID: h.CorrelationID}, &Request{Conn: conn, Received: time.Now()}, Now(row.api.tooNew()))
+		return s.queue(frame, row, Header{Key: h.Key, CorrelationID: h.CorrelationID}, &Request{Conn: conn, Received: time.Now()}, Now(row.api.unsupportedVersion()))
 	case h.Version < row.api.Min || h.Version > row.api.Max:
 		return fmt.Errorf("%w: %s version %d, supported versions are %d to %d", ErrUnsupported, row.api.Key.Name(), h.Version, row.api.Min, row.api.Max)
 	}
-	if conn.login != nil {
-		if taken, err := s.logIn(conn, frame, row, h, body); taken || err != nil {
+	if conn.auth != nil {
+		if taken, err := s.handleAuth(conn, frame, row, h, body); taken || err != nil {
 			return err
 		}
 	}
@@ -125,7 +125,7 @@ func (s *Server) serveFrame(conn *Conn, frame wire.Frame) error {
 	}
 	request := &Request{
 		Key: h.Key, Version: h.Version, CorrelationID: h.CorrelationID, ClientID: h.ClientID,
-		Body: decoded, Conn: conn, Received: time.Now(), Memory: frame.Memory(), spelled: spelled,
+		Body: decoded, Conn: conn, Received: time.Now(), Memory: frame.Memory(), originals: spelled,
 	}
 	reply := row.api.Handle(request)
 	s.usage.count(conn, row, h.Version)
@@ -140,7 +140,7 @@ func (s *Server) isFlexible(key, version int16) bool {
 }
 
 // decode decodes a request and charges the worst-case allocation to the listener's budget while it does so.
-func (s *Server) decode(conn *Conn, frame wire.Frame, h Header, body []byte) (kmsg.Request, spellings, error) {
+func (s *Server) decode(conn *Conn, frame wire.Frame, h Header, body []byte) (kmsg.Request, originalStrings, error) {
 	if h.Key == keyProduce || len(body) <= freeDecodeBytes {
 		return decodeBody(h, body)
 	}
@@ -156,7 +156,7 @@ func (s *Server) decode(conn *Conn, frame wire.Frame, h Header, body []byte) (km
 }
 
 // queue enqueues phase two on the connection's writer.
-func (s *Server) queue(frame wire.Frame, row *served, h Header, r *Request, reply Reply) error {
+func (s *Server) queue(frame wire.Frame, row *servedAPI, h Header, r *Request, reply Reply) error {
 	row.requests.Inc()
 	if reply.wait == nil {
 		frame.Release()
@@ -178,14 +178,14 @@ func (s *Server) queue(frame wire.Frame, row *served, h Header, r *Request, repl
 		if response == nil {
 			return wire.Reply{}, nil
 		}
-		if answer, ok := response.(kmsg.Response); ok && r.spelled != nil {
-			r.spelled.restore(answer)
+		if message, ok := response.(kmsg.Response); ok && r.originals != nil {
+			r.originals.restore(message)
 		}
 		reply, err := encode(scratch, h, response)
 		took := time.Since(r.Received)
 		row.seconds.Observe(took.Seconds())
-		if s.slow.Is(took, r.Asked) {
-			s.slow.Look(&wire.Served{Name: row.api.Key.Name(), Client: conn, Took: took, Turn: turn.Sub(queued), Spending: r.Spending})
+		if s.slow.IsSlow(took, r.RequestedWait) {
+			s.slow.Observe(&wire.CompletedRequest{Name: row.api.Key.Name(), Client: conn, Took: took, ResponseQueue: turn.Sub(queued), RequestTiming: r.RequestTiming})
 		}
 		return reply, err
 	})
@@ -193,7 +193,7 @@ func (s *Server) queue(frame wire.Frame, row *served, h Header, r *Request, repl
 
 // unsupportedVersion builds the response to an ApiVersions request of an unknown version: version 0, error 35, and only
 // the ApiVersions key, from which the client learns which version to retry with (KIP-511).
-func (a *API) tooNew() Response {
+func (a *API) unsupportedVersion() Response {
 	response := kmsg.NewPtrApiVersionsResponse()
 	response.ErrorCode = errorUnsupportedVersion
 	key := kmsg.NewApiVersionsResponseApiKey()

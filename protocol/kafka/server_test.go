@@ -20,7 +20,7 @@ import (
 )
 
 // startServer serves rows. It returns a client connection and a function that closes the listener and returns its log.
-func testDoor(t *testing.T, rows ...API) (net.Conn, func() string) {
+func startServer(t *testing.T, rows ...API) (net.Conn, func() string) {
 	t.Helper()
 	rows = append(rows, API{Key: kmsg.ApiVersions, Max: 4, Handle: func(r *Request) Reply {
 		request := r.Body.(*kmsg.ApiVersionsRequest)
@@ -33,7 +33,7 @@ func testDoor(t *testing.T, rows ...API) (net.Conn, func() string) {
 	must.OK(t, err)
 	text := &logtext.Text{}
 	log := slog.New(slog.NewTextHandler(text, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	l, err := wire.Listen("127.0.0.1:0", wire.Options{Name: "TEST", Speaks: wire.Kafka, Logger: log})
+	l, err := wire.Listen("127.0.0.1:0", wire.Options{Name: "TEST", Protocol: wire.Kafka, Logger: log})
 	must.OK(t, err)
 	served := make(chan error, 1)
 	go func() { served <- l.Serve(server.Serve) }()
@@ -88,8 +88,8 @@ func request[R kmsg.Request](r R, version int16) R {
 	return r
 }
 
-func TestUnknownApiVersionsVersionIsAnswered(t *testing.T) {
-	c, _ := testDoor(t)
+func TestUnknownApiVersionsVersionGetsResponse(t *testing.T) {
+	c, _ := startServer(t)
 	for _, version := range []uint16{5, 99, 0xffff} {
 		frame := header(keyApiVersions, int16(version), 42, "future", true)
 		if _, err := c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...)); err != nil {
@@ -107,7 +107,7 @@ func TestUnknownApiVersionsVersionIsAnswered(t *testing.T) {
 
 // The ApiVersions response header never has tagged fields; flexible versions of other APIs do.
 func TestResponseHeaders(t *testing.T) {
-	c, _ := testDoor(t, API{Key: kmsg.Metadata, Max: 13, Handle: func(r *Request) Reply {
+	c, _ := startServer(t, API{Key: kmsg.Metadata, Max: 13, Handle: func(r *Request) Reply {
 		return Now(kmsg.NewPtrMetadataResponse())
 	}})
 	send(t, c, 1, request(kmsg.NewPtrApiVersionsRequest(), 3))
@@ -130,12 +130,12 @@ func TestResponseHeaders(t *testing.T) {
 	}
 }
 
-func TestAnswersLeaveInRequestOrder(t *testing.T) {
+func TestResponsesKeepRequestOrder(t *testing.T) {
 	turn := make(chan struct{})
 	var handled []int32
 	var all sync.WaitGroup
 	all.Add(3)
-	c, _ := testDoor(t, API{Key: kmsg.Metadata, Max: 13, Handle: func(r *Request) Reply {
+	c, _ := startServer(t, API{Key: kmsg.Metadata, Max: 13, Handle: func(r *Request) Reply {
 		handled = append(handled, r.CorrelationID) // phase one: one goroutine
 		all.Done()
 		if r.CorrelationID == 2 {
@@ -161,7 +161,7 @@ func TestAnswersLeaveInRequestOrder(t *testing.T) {
 }
 
 // An unsupported request closes the connection, and the log names the client and the reason.
-func TestRefusals(t *testing.T) {
+func TestInvalidRequestClosesConnection(t *testing.T) {
 	big := kmsg.NewPtrMetadataRequest()
 	for range 40_000 {
 		topic := kmsg.NewMetadataRequestTopic()
@@ -184,7 +184,7 @@ func TestRefusals(t *testing.T) {
 			"on purpose"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, closeDoor := testDoor(t,
+			c, closeDoor := startServer(t,
 				API{Key: kmsg.Metadata, Min: 1, Max: 12, Handle: func(*Request) Reply { return NoReply }},
 				API{Key: kmsg.FindCoordinator, Max: 1, Handle: func(*Request) Reply { return Close(errors.New("on purpose")) }})
 			hello := request(kmsg.NewPtrApiVersionsRequest(), 3)
@@ -205,7 +205,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-func TestNewTableRefuses(t *testing.T) {
+func TestNewTableRejectsInvalidRows(t *testing.T) {
 	handle := func(*Request) Reply { return NoReply }
 	versions := API{Key: kmsg.ApiVersions, Max: 4, Handle: handle}
 	for name, rows := range map[string][]API{
@@ -237,7 +237,7 @@ func TestWithoutFrame(t *testing.T) {
 			return reply
 		}
 	}
-	c, _ := testDoor(t, API{Key: kmsg.JoinGroup, Handle: handle(true)}, API{Key: kmsg.SyncGroup, Handle: handle(false)})
+	c, _ := startServer(t, API{Key: kmsg.JoinGroup, Handle: handle(true)}, API{Key: kmsg.SyncGroup, Handle: handle(false)})
 	send(t, c, 1, request(kmsg.NewPtrJoinGroupRequest(), 0))
 	receive(t, c)
 	if got := <-held; got != 0 {

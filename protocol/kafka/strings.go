@@ -24,37 +24,37 @@ var errLongString = errors.New("string with invalid UTF-8 is too long")
 
 // originalStrings maps a decoded string to the original bytes that the client sent for it, in order. It is nil if all
 // strings were valid UTF-8.
-type spellings map[string][]string
+type originalStrings map[string][]string
 
 // decodeStrings converts every string of a request to valid UTF-8.
-func decodeStrings(request kmsg.Request) (spelled spellings, err error) {
+func decodeStrings(request kmsg.Request) (originals originalStrings, err error) {
 	eachStringOf(request, func(s reflect.Value) {
-		was := s.String()
-		is := text.Decode(was)
-		if is == was {
+		original := s.String()
+		decoded := text.Decode(original)
+		if decoded == original {
 			return
 		}
-		if len(is) > math.MaxInt16 {
+		if len(decoded) > math.MaxInt16 {
 			err = errLongString
 		}
-		if spelled == nil {
-			spelled = spellings{}
+		if originals == nil {
+			originals = originalStrings{}
 		}
-		spelled[is] = append(spelled[is], strings.Clone(was))
-		s.SetString(is)
+		originals[decoded] = append(originals[decoded], strings.Clone(original))
+		s.SetString(decoded)
 	})
-	return spelled, err
+	return originals, err
 }
 
 // restore puts the client's original bytes back into a response. If several originals decoded to the same string, each
 // is used once, in order.
-func (spelled spellings) restore(response kmsg.Response) {
+func (originals originalStrings) restore(response kmsg.Response) {
 	eachStringOf(response, func(s reflect.Value) {
 		text := s.String()
-		if was := spelled[text]; len(was) > 0 {
-			s.SetString(was[0])
-			if len(was) > 1 {
-				spelled[text] = was[1:]
+		if original := originals[text]; len(original) > 0 {
+			s.SetString(original[0])
+			if len(original) > 1 {
+				originals[text] = original[1:]
 			}
 		}
 	})
@@ -114,18 +114,18 @@ func (f *stringField) each(v reflect.Value, do func(s reflect.Value)) {
 	switch f.kind {
 	case reflect.Pointer:
 		if !v.IsNil() {
-			f.one(v.Elem(), do)
+			f.visit(v.Elem(), do)
 		}
 	case reflect.Slice:
 		for i := range v.Len() {
-			f.one(v.Index(i), do)
+			f.visit(v.Index(i), do)
 		}
 	default:
-		f.one(v, do)
+		f.visit(v, do)
 	}
 }
 
-func (f *stringField) one(v reflect.Value, do func(s reflect.Value)) {
+func (f *stringField) visit(v reflect.Value, do func(s reflect.Value)) {
 	if f.text {
 		do(v)
 	} else {

@@ -36,7 +36,7 @@ func eachString(v reflect.Value, f func(v reflect.Value)) {
 
 // TestStringsAreValidUTF8 checks that every string of every request decodes as it does in Java, whatever bytes the
 // client sends.
-func TestStringsAreText(t *testing.T) {
+func TestStringsAreValidUTF8(t *testing.T) {
 	strings := 0
 	everyRequest(func(request kmsg.Request, version int16) {
 		if version != request.MaxVersion() {
@@ -72,7 +72,7 @@ func TestStringsAreText(t *testing.T) {
 
 // TestInvalidUTF8InRequest checks which fields with invalid UTF-8 are converted, including the client id, and which
 // stay unchanged.
-func TestTextOfARequest(t *testing.T) {
+func TestInvalidUTF8InRequest(t *testing.T) {
 	join := kmsg.NewPtrJoinGroupRequest()
 	join.SetVersion(5)
 	join.Group = "\xd6\xd0\xb9\xfa"

@@ -31,7 +31,7 @@ func Assigned(protocolType string, assignment []byte) (partitions map[string][]i
 
 // InitialOffset returns the offset at which a group starts in a partition without a committed offset. That is the log
 // start offset, or the end offset if fromEnd is set and the partition's first records have already been deleted.
-func BeginsAt(start, end int64, fromEnd bool) int64 {
+func InitialOffset(start, end int64, fromEnd bool) int64 {
 	if fromEnd && start > 0 {
 		return end
 	}

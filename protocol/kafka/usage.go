@@ -48,24 +48,24 @@ func (u *usage) admit(s software) software {
 }
 
 // connUsage caches the counters of one connection. Only the connection's reader goroutine accesses it.
-type used struct {
+type connUsage struct {
 	by       software
-	counters map[usedKey]metrics.Counter
+	counters map[usageKey]metrics.Counter
 }
 
-type usedKey struct{ key, version int16 }
+type usageKey struct{ key, version int16 }
 
 // count counts a request.
-func (u *usage) count(c *Conn, row *served, version int16) {
-	k := usedKey{int16(row.api.Key), version}
-	if now := c.softwareNow(); c.used.counters == nil || c.used.by != now {
-		c.used = used{by: now, counters: map[usedKey]metrics.Counter{}}
+func (u *usage) count(c *Conn, row *servedAPI, version int16) {
+	k := usageKey{int16(row.api.Key), version}
+	if now := c.currentSoftware(); c.usage.counters == nil || c.usage.by != now {
+		c.usage = connUsage{by: now, counters: map[usageKey]metrics.Counter{}}
 	}
-	counter, ok := c.used.counters[k]
+	counter, ok := c.usage.counters[k]
 	if !ok {
-		s := u.admit(c.used.by)
+		s := u.admit(c.usage.by)
 		counter = u.requests.With(s.name, s.version, row.api.Key.Name(), strconv.Itoa(int(version)))
-		c.used.counters[k] = counter
+		c.usage.counters[k] = counter
 	}
 	counter.Inc()
 }

@@ -16,7 +16,7 @@ import (
 func TestUsage(t *testing.T) {
 	registry := metrics.New()
 	u := newUsage(registry)
-	produce := &served{api: &API{Key: kmsg.Produce}}
+	produce := &servedAPI{api: &API{Key: kmsg.Produce}}
 	c := &Conn{}
 	u.count(c, produce, 2)
 	c.SetSoftware("franz-go", "v1.22")

@@ -10,13 +10,13 @@ import (
 // A frame is a four-byte big-endian length followed by that many bytes, the first of which is the frame type. All other
 // numbers are little-endian. See docs/format/peer.md.
 const (
-	frameHello   = 1 // opens a connection
-	frameWelcome = 2 // response to a hello
-	frameMessage = 3 // message of a replicated log
-	frameRequest = 4
-	frameAnswer  = 5
-	framePing    = 6
-	framePong    = 7
+	frameHello    = 1 // opens a connection
+	frameWelcome  = 2 // response to a hello
+	frameMessage  = 3 // message of a replicated log
+	frameRequest  = 4
+	frameResponse = 5
+	framePing     = 6
+	framePong     = 7
 )
 
 // The supported versions of the peer protocol.
@@ -29,14 +29,14 @@ const (
 const magic = "duolog peer"
 
 const (
-	lengthBytes  = 4
-	messageHead  = 1 + 16         // kind, log
-	requestHead  = 1 + 1 + 8 + 4  // kind, service, number, timeout in ms
-	answerHead   = 1 + 1 + 8      // kind, outcome, number
-	identityHead = 4 + 16 + 1     // node, directory, length of the cluster id
-	maxHello     = 1024           // maximum size of a hello or welcome
-	maxSentence  = 500            // maximum length of an error message
-	maxTimeout   = 24 * time.Hour // maximum request timeout
+	lengthBytes   = 4
+	messageHead   = 1 + 16         // kind, log
+	requestHead   = 1 + 1 + 8 + 4  // kind, service, number, timeout in ms
+	responseHead  = 1 + 1 + 8      // kind, outcome, number
+	identityHead  = 4 + 16 + 1     // node, directory, length of the cluster id
+	maxHello      = 1024           // maximum size of a hello or welcome
+	maxErrorBytes = 500            // maximum length of an error message
+	maxTimeout    = 24 * time.Hour // maximum request timeout
 )
 
 // Outcomes of a request.
@@ -59,15 +59,15 @@ type Identity struct {
 // hello is the first frame sent by the connecting side.
 type hello struct {
 	oldest, newest byte
-	who            Identity
-	wanted         int32 // id of the node that the sender expects to reach
+	identity       Identity
+	target         int32 // id of the node that the sender expects to reach
 }
 
 // welcome is the response to a hello. A non-empty rejection gives the reason why the connection is rejected.
 type welcome struct {
-	version byte
-	who     Identity
-	refusal string
+	version   byte
+	identity  Identity
+	rejection string
 }
 
 func appendIdentity(b []byte, i *Identity) []byte {
@@ -80,8 +80,8 @@ func appendIdentity(b []byte, i *Identity) []byte {
 func (h *hello) encode() []byte {
 	b := append([]byte{frameHello}, magic...)
 	b = append(b, h.oldest, h.newest)
-	b = binary.LittleEndian.AppendUint32(b, uint32(h.wanted))
-	return appendIdentity(b, &h.who)
+	b = binary.LittleEndian.AppendUint32(b, uint32(h.target))
+	return appendIdentity(b, &h.identity)
 }
 
 func decodeHello(b []byte) (h hello, err error) {
@@ -91,8 +91,8 @@ func decodeHello(b []byte) (h hello, err error) {
 	}
 	at := 1 + len(magic)
 	h.oldest, h.newest = b[at], b[at+1]
-	h.wanted = int32(binary.LittleEndian.Uint32(b[at+2:]))
-	rest, err := decodeIdentity(b[head:], &h.who)
+	h.target = int32(binary.LittleEndian.Uint32(b[at+2:]))
+	rest, err := decodeIdentity(b[head:], &h.identity)
 	if err == nil && len(rest) > 0 {
 		err = fmt.Errorf("%w: %d trailing bytes", ErrBadFrame, len(rest))
 	}
@@ -100,8 +100,8 @@ func decodeHello(b []byte) (h hello, err error) {
 }
 
 func (w *welcome) encode() []byte {
-	b := appendIdentity([]byte{frameWelcome, w.version}, &w.who)
-	return append(b, clip(w.refusal)...)
+	b := appendIdentity([]byte{frameWelcome, w.version}, &w.identity)
+	return append(b, clip(w.rejection)...)
 }
 
 func decodeWelcome(b []byte) (w welcome, err error) {
@@ -109,8 +109,8 @@ func decodeWelcome(b []byte) (w welcome, err error) {
 		return w, fmt.Errorf("%w: expected a welcome", ErrBadFrame)
 	}
 	w.version = b[1]
-	rest, err := decodeIdentity(b[2:], &w.who)
-	w.refusal = string(rest)
+	rest, err := decodeIdentity(b[2:], &w.identity)
+	w.rejection = string(rest)
 	return w, err
 }
 
@@ -153,22 +153,22 @@ func decodeRequest(b []byte) (r request, err error) {
 }
 
 // response is the outcome of a request: a body or an error message.
-type answer struct {
+type response struct {
 	outcome byte
 	number  uint64
 	body    []byte // aliases the frame
 }
 
-func (a *answer) head() []byte {
-	b := append(make([]byte, 0, answerHead), frameAnswer, a.outcome)
+func (a *response) head() []byte {
+	b := append(make([]byte, 0, responseHead), frameResponse, a.outcome)
 	return binary.LittleEndian.AppendUint64(b, a.number)
 }
 
-func decodeAnswer(b []byte) (a answer, err error) {
-	if len(b) < answerHead || b[0] != frameAnswer || b[1] > outcomeBusy {
+func decodeResponse(b []byte) (a response, err error) {
+	if len(b) < responseHead || b[0] != frameResponse || b[1] > outcomeBusy {
 		return a, fmt.Errorf("%w: malformed response of %d bytes", ErrBadFrame, len(b))
 	}
-	return answer{outcome: b[1], number: binary.LittleEndian.Uint64(b[2:]), body: b[answerHead:]}, nil
+	return response{outcome: b[1], number: binary.LittleEndian.Uint64(b[2:]), body: b[responseHead:]}, nil
 }
 
 // messageFrameHead returns the header of a message frame for a log.
@@ -184,4 +184,4 @@ func decodeMessage(b []byte) (log [16]byte, message []byte, err error) {
 }
 
 // clip truncates an error message to maxErrorBytes.
-func clip(s string) string { return s[:min(len(s), maxSentence)] }
+func clip(s string) string { return s[:min(len(s), maxErrorBytes)] }

@@ -25,14 +25,14 @@ type link struct {
 
 	wake notify.Signal // signaled when a frame is queued
 
-	mu     sync.Mutex // guards the fields below
-	queue  []outgoing
-	bytes  int64
-	calls  map[uint64]*call
-	number uint64   // number of the last call
-	conn   net.Conn // nil while disconnected
-	down   error    // error of the last connection attempt; nothing is queued while it is set
-	why    string   // down, as last logged
+	mu        sync.Mutex // guards the fields below
+	queue     []outgoing
+	bytes     int64
+	calls     map[uint64]*call
+	number    uint64   // number of the last call
+	conn      net.Conn // nil while disconnected
+	down      error    // error of the last connection attempt; nothing is queued while it is set
+	loggedErr string   // down, as last logged
 }
 
 // outgoing is a queued frame.
@@ -106,7 +106,7 @@ func (l *link) call(ctx context.Context, s Service, body []byte) ([]byte, error)
 	case <-c.done:
 		return c.body, c.err
 	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: %w", ErrNoAnswer, context.Cause(ctx))
+		return nil, fmt.Errorf("%w: %w", ErrNoResponse, context.Cause(ctx))
 	}
 }
 
@@ -115,7 +115,7 @@ func (l *link) call(ctx context.Context, s Service, body []byte) ([]byte, error)
 func (l *link) run() {
 	defer l.fail(ErrClosed)
 	pause := time.Duration(0)
-	stood, gone := false, false // a connection has been established; the node's exit has been reported
+	connected, gone := false, false // a connection has been established; the node's exit has been reported
 	for {
 		select {
 		case <-l.wake:
@@ -124,9 +124,9 @@ func (l *link) run() {
 		}
 		conn, err := l.open()
 		if err == nil {
-			pause, stood, gone = 0, true, false
-			err = l.converse(conn)
-		} else if stood && !gone && ended(err) {
+			pause, connected, gone = 0, true, false
+			err = l.serve(conn)
+		} else if connected && !gone && isProcessGone(err) {
 			gone = true
 			l.m.gone(l.key)
 		}
@@ -141,7 +141,7 @@ func (l *link) run() {
 		case <-l.m.ctx.Done():
 			return
 		}
-		if _, unknown := l.m.cfg.Address(l.key.node); stood && unknown == nil {
+		if _, unknown := l.m.cfg.Address(l.key.node); connected && unknown == nil {
 			l.wake.Notify()
 		}
 	}
@@ -150,7 +150,7 @@ func (l *link) run() {
 // isProcessGone reports whether err shows that no process listens at the address, or that the host name was removed
 // with its machine. A proxy in front of a dead process accepts the connection and closes it without sending anything. A
 // timeout is no evidence either way.
-func ended(err error) bool {
+func isProcessGone(err error) bool {
 	var name *net.DNSError
 	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF) ||
 		errors.As(err, &name) && name.IsNotFound
@@ -163,17 +163,17 @@ var ownPort = regexp.MustCompile(`\S+->`)
 func (l *link) fail(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	why := ownPort.ReplaceAllString(err.Error(), "")
-	if changed := l.down == nil || l.why != why; changed && !l.key.bulk && l.m.ctx.Err() == nil {
-		l.m.cfg.Logger.Info("peer unreachable", "node", l.key.node, "err", why)
+	reason := ownPort.ReplaceAllString(err.Error(), "")
+	if changed := l.down == nil || l.loggedErr != reason; changed && !l.key.bulk && l.m.ctx.Err() == nil {
+		l.m.cfg.Logger.Info("peer unreachable", "node", l.key.node, "err", reason)
 	}
-	l.why = why
+	l.loggedErr = reason
 	l.conn, l.down = nil, err
 	l.queue, l.bytes = nil, 0
 	for number, c := range l.calls {
 		c.err = err
 		if c.sent {
-			c.err = fmt.Errorf("%w: %w", ErrNoAnswer, err)
+			c.err = fmt.Errorf("%w: %w", ErrNoResponse, err)
 		}
 		close(c.done)
 		delete(l.calls, number)
@@ -181,7 +181,7 @@ func (l *link) fail(err error) {
 }
 
 // disconnect closes the current connection.
-func (l *link) hangUp() {
+func (l *link) disconnect() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.conn != nil {
@@ -205,7 +205,7 @@ func (l *link) open() (net.Conn, error) {
 		return nil, err
 	}
 	self := l.m.Identity()
-	if err := l.introduce(conn, self); err != nil {
+	if err := l.handshake(conn, self); err != nil {
 		return nil, errors.Join(fmt.Errorf("at %s: %w", address, err), conn.Close())
 	}
 	l.mu.Lock()
@@ -218,21 +218,21 @@ func (l *link) open() (net.Conn, error) {
 	return conn, nil
 }
 
-func (l *link) introduce(conn net.Conn, self Identity) error {
-	w, err := greet(conn, hello{oldest: oldestVersion, newest: newestVersion, who: self, wanted: l.key.node}, l.m.opts.DialTimeout)
+func (l *link) handshake(conn net.Conn, self Identity) error {
+	w, err := exchangeHello(conn, hello{oldest: oldestVersion, newest: newestVersion, identity: self, target: l.key.node}, l.m.opts.DialTimeout)
 	switch {
 	case err != nil:
 		return err
-	case w.refusal != "":
-		return &RefusedError{Node: w.who.Node, Sentence: w.refusal}
-	case w.who.Node != l.key.node:
-		return fmt.Errorf("address belongs to node %d", w.who.Node)
+	case w.rejection != "":
+		return &RejectedError{Node: w.identity.Node, Message: w.rejection}
+	case w.identity.Node != l.key.node:
+		return fmt.Errorf("address belongs to node %d", w.identity.Node)
 	}
 	return nil
 }
 
 // exchangeHello sends a hello on a new connection and reads the welcome.
-func greet(conn net.Conn, h hello, timeout time.Duration) (welcome, error) {
+func exchangeHello(conn net.Conn, h hello, timeout time.Duration) (welcome, error) {
 	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return welcome{}, err
 	}
@@ -247,7 +247,7 @@ func greet(conn net.Conn, h hello, timeout time.Duration) (welcome, error) {
 }
 
 // serve writes queued frames and reads responses until the connection breaks.
-func (l *link) converse(conn net.Conn) error {
+func (l *link) serve(conn net.Conn) error {
 	broken := make(chan struct{})
 	written := make(chan error, 1)
 	go func() { written <- l.write(conn, broken) }()
@@ -276,7 +276,7 @@ func (l *link) write(conn net.Conn, broken <-chan struct{}) error {
 				frames = []outgoing{{frame: [][]byte{{framePing}}}}
 			}
 		}
-		if err := writeFrames(conn, frames, l.m.opts.Silence); err != nil {
+		if err := writeFrames(conn, frames, l.m.opts.IdleTimeout); err != nil {
 			_ = conn.Close() // stops the reader
 			return err
 		}
@@ -306,26 +306,26 @@ func (l *link) take() []outgoing {
 func (l *link) read(conn net.Conn) error {
 	in := bufio.NewReaderSize(conn, 16<<10)
 	for {
-		if err := conn.SetReadDeadline(time.Now().Add(l.m.opts.Silence)); err != nil {
+		if err := conn.SetReadDeadline(time.Now().Add(l.m.opts.IdleTimeout)); err != nil {
 			return err
 		}
-		b, err := readFrame(in, l.m.opts.AnswerBytes)
+		b, err := readFrame(in, l.m.opts.ResponseBytes)
 		if err != nil {
 			return err
 		}
 		if len(b) == 1 && b[0] == framePong {
 			continue
 		}
-		a, err := decodeAnswer(b)
+		a, err := decodeResponse(b)
 		if err != nil {
 			return err
 		}
-		l.settle(&a)
+		l.complete(&a)
 	}
 }
 
 // complete delivers a response to its call, if the caller is still waiting.
-func (l *link) settle(a *answer) {
+func (l *link) complete(a *response) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := l.calls[a.number]
@@ -339,7 +339,7 @@ func (l *link) settle(a *answer) {
 	case outcomeBusy:
 		c.err = ErrBusy
 	default:
-		c.err = &RemoteError{Node: l.key.node, Sentence: string(a.body)}
+		c.err = &RemoteError{Node: l.key.node, Message: string(a.body)}
 	}
 	close(c.done)
 }

@@ -19,7 +19,7 @@ import (
 type Service uint8
 
 // JoinService is the only service available to a node that has not joined a cluster.
-const Introductions Service = 0
+const JoinService Service = 0
 
 // Handler handles a request and owns body. An error reaches the caller as a [RemoteError]. The context is canceled when
 // the caller's timeout expires or the connection closes.
@@ -30,7 +30,7 @@ var (
 	// ErrUnreachable means that the request was not sent.
 	ErrUnreachable = errors.New("node unreachable")
 	// ErrNoResponse means that the connection broke or the call timed out, and the node may have received the request.
-	ErrNoAnswer = errors.New("no response from node")
+	ErrNoResponse = errors.New("no response from node")
 	// ErrBusy means that the node is at its limit of concurrent requests and did not start this one.
 	ErrBusy = errors.New("too many concurrent requests on node")
 	// ErrClosed means that the mesh is closed.
@@ -38,20 +38,20 @@ var (
 )
 
 // RejectedError reports why another node rejected a connection from this node.
-type RefusedError struct {
-	Node     int32 // the rejecting node
-	Sentence string
+type RejectedError struct {
+	Node    int32 // the rejecting node
+	Message string
 }
 
-func (e *RefusedError) Error() string { return e.Sentence }
+func (e *RejectedError) Error() string { return e.Message }
 
 // RemoteError is an error returned by another node's handler.
 type RemoteError struct {
-	Node     int32
-	Sentence string
+	Node    int32
+	Message string
 }
 
-func (e *RemoteError) Error() string { return fmt.Sprintf("node %d: %s", e.Node, e.Sentence) }
+func (e *RemoteError) Error() string { return fmt.Sprintf("node %d: %s", e.Node, e.Message) }
 
 // Config configures a Mesh.
 type Config struct {
@@ -85,11 +85,11 @@ type Mesh struct {
 	stop    context.CancelFunc
 	running sync.WaitGroup // links and running request handlers
 
-	mu     sync.Mutex // guards the fields below
-	self   Identity
-	links  map[linkKey]*link
-	served map[*wire.Conn]struct{}
-	told   map[string]time.Time // when each rejection reason was last logged
+	mu       sync.Mutex // guards the fields below
+	self     Identity
+	links    map[linkKey]*link
+	served   map[*wire.Conn]struct{}
+	loggedAt map[string]time.Time // when each rejection reason was last logged
 }
 
 type linkKey struct {
@@ -110,7 +110,7 @@ func New(cfg Config) *Mesh {
 	m := &Mesh{
 		cfg: cfg, opts: cfg.Options.WithDefaults(), count: newCounters(cfg.Metrics), self: cfg.Identity,
 		links: map[linkKey]*link{}, served: map[*wire.Conn]struct{}{},
-		told: map[string]time.Time{},
+		loggedAt: map[string]time.Time{},
 	}
 	m.ctx, m.stop = context.WithCancel(context.Background())
 	return m
@@ -138,7 +138,7 @@ func (m *Mesh) SetIdentity(i Identity) {
 		c.Close(errNewIdentity)
 	}
 	for _, l := range m.links {
-		l.hangUp()
+		l.disconnect()
 	}
 }
 
@@ -166,7 +166,7 @@ func (m *Mesh) Call(ctx context.Context, node int32, s Service, bulk bool, body 
 
 // ConnError returns the error of the last attempt to connect to a node, or nil if it succeeded or none has finished
 // yet. It also triggers a new attempt.
-func (m *Mesh) Reached(node int32) error {
+func (m *Mesh) ConnError(node int32) error {
 	l := m.link(node, false)
 	if l == nil {
 		return ErrClosed
@@ -202,7 +202,7 @@ func (m *Mesh) gone(key linkKey) {
 }
 
 // spawn runs f on a goroutine that Close waits for. It returns false after Close.
-func (m *Mesh) goes(f func()) bool {
+func (m *Mesh) spawn(f func()) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.ctx.Err() != nil {
@@ -218,7 +218,7 @@ func (m *Mesh) Close() {
 	m.mu.Lock()
 	m.stop()
 	for _, l := range m.links {
-		l.hangUp()
+		l.disconnect()
 	}
 	m.mu.Unlock()
 	m.running.Wait()

@@ -30,40 +30,40 @@ type member struct {
 }
 
 // addressBook holds the addresses of all nodes.
-type book struct {
-	mu    sync.Mutex
-	pages map[int32]string
-	tls   map[int32]*TLS // only for nodes that use TLS
+type addressBook struct {
+	mu        sync.Mutex
+	addresses map[int32]string
+	tls       map[int32]*TLS // only for nodes that use TLS
 }
 
-func (b *book) address(node int32) (string, error) {
+func (b *addressBook) address(node int32) (string, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if a := b.pages[node]; a != "" {
+	if a := b.addresses[node]; a != "" {
 		return a, nil
 	}
 	return "", fmt.Errorf("node %d has no address", node)
 }
 
-func (b *book) note(node int32, address string) {
+func (b *addressBook) set(node int32, address string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.pages == nil {
-		b.pages = map[int32]string{}
+	if b.addresses == nil {
+		b.addresses = map[int32]string{}
 	}
-	b.pages[node] = address
+	b.addresses[node] = address
 }
 
 const echo Service = 7
 
-func (b *book) join(t *testing.T, who Identity, o Options) *member {
+func (b *addressBook) join(t *testing.T, identity Identity, o Options) *member {
 	t.Helper()
 	m := &member{got: make(chan string, 1000), gone: make(chan int32, 1000), log: &logtext.Text{}}
 	logger := slog.New(slog.NewTextHandler(m.log, nil))
 	o.DialTimeout = cmp.Or(o.DialTimeout, time.Minute) // tolerate a busy machine: a timed-out connection loses messages
-	o.Silence = cmp.Or(o.Silence, time.Minute)
+	o.IdleTimeout = cmp.Or(o.IdleTimeout, time.Minute)
 	m.Mesh = New(Config{
-		Identity: who, Address: b.address, Options: o, Logger: logger, TLS: b.tls[who.Node],
+		Identity: identity, Address: b.address, Options: o, Logger: logger, TLS: b.tls[identity.Node],
 		Deliver: func(from Identity, log [16]byte, message []byte, _ *memory.Block) {
 			m.got <- fmt.Sprintf("%d %d: %s", from.Node, log[0], message)
 		},
@@ -75,18 +75,18 @@ func (b *book) join(t *testing.T, who Identity, o Options) *member {
 		}
 		return fmt.Appendf(nil, "%d said %s", from.Node, body), nil
 	})
-	m.Handle(Introductions, func(_ context.Context, from Identity, _ []byte) ([]byte, error) {
+	m.Handle(JoinService, func(_ context.Context, from Identity, _ []byte) ([]byte, error) {
 		return fmt.Appendf(nil, "hello %d of %q", from.Node, from.Cluster), nil
 	})
 	socket, err := net.Listen("tcp", "127.0.0.1:0")
 	must.OK(t, err)
-	if secured := b.tls[who.Node]; secured != nil {
+	if secured := b.tls[identity.Node]; secured != nil {
 		socket = secured.Listener(socket)
 	}
-	if m.listener, err = wire.NewListener(socket, wire.Options{Name: "CONTROLLER", Speaks: wire.Nodes, Logger: logger}); err != nil {
+	if m.listener, err = wire.NewListener(socket, wire.Options{Name: "CONTROLLER", Protocol: wire.Nodes, Logger: logger}); err != nil {
 		t.Fatal(err)
 	}
-	b.note(who.Node, m.listener.Addr().String())
+	b.set(identity.Node, m.listener.Addr().String())
 	go func() { _ = m.listener.Serve(m.Serve) }() // returns on stop
 	t.Cleanup(m.stop)
 	return m
@@ -101,31 +101,31 @@ func (m *member) stop() {
 
 // TestIdentify checks that a node returns its identity to nodes of other clusters, to a node with the same id, and to
 // itself.
-func TestWhoIsAtAnAddress(t *testing.T) {
-	var b book
+func TestIdentify(t *testing.T) {
+	var b addressBook
 	one, two := b.join(t, Identity{Node: 1}, Options{}), b.join(t, Identity{Cluster: "c", Node: 2, Directory: [16]byte{2}}, Options{})
 	twin := b.join(t, Identity{Cluster: "d", Node: 2}, Options{})
 	for _, m := range []*member{one, two, twin} {
-		who, err := m.WhoIs(t.Context(), two.listener.Addr().String())
-		if err != nil || who != two.Identity() {
-			t.Errorf("%+v, %v", who, err)
+		identity, err := m.Identify(t.Context(), two.listener.Addr().String())
+		if err != nil || identity != two.Identity() {
+			t.Errorf("%+v, %v", identity, err)
 		}
 	}
 	one.stop()
-	if who, err := two.WhoIs(t.Context(), one.listener.Addr().String()); err == nil {
-		t.Errorf("%+v answers after its end", who)
+	if identity, err := two.Identify(t.Context(), one.listener.Addr().String()); err == nil {
+		t.Errorf("%+v answers after its end", identity)
 	}
 }
 
 func TestMessagesAndRequests(t *testing.T) {
-	var b book
+	var b addressBook
 	one, two := b.join(t, Identity{Cluster: "c", Node: 1}, Options{}), b.join(t, Identity{Cluster: "c", Node: 2}, Options{})
 	got, err := one.Call(t.Context(), 2, echo, false, []byte("ping"))
 	if err != nil || string(got) != "1 said ping" {
 		t.Fatalf("%q, %v", got, err)
 	}
 	var remote *RemoteError
-	if _, err := one.Call(t.Context(), 2, echo, true, nil); !errors.As(err, &remote) || remote.Node != 2 || remote.Sentence != "empty request" {
+	if _, err := one.Call(t.Context(), 2, echo, true, nil); !errors.As(err, &remote) || remote.Node != 2 || remote.Message != "empty request" {
 		t.Fatal(err)
 	}
 	if _, err := one.Call(t.Context(), 2, 99, false, nil); err == nil || !strings.Contains(err.Error(), "service 99 is not ready") {
@@ -146,12 +146,12 @@ func TestMessagesAndRequests(t *testing.T) {
 	}
 }
 
-func TestRefusals(t *testing.T) {
-	var b book
+func TestHandshakeRejections(t *testing.T) {
+	var b addressBook
 	one := b.join(t, Identity{Cluster: "c", Node: 1}, Options{})
 	b.join(t, Identity{Cluster: "other", Node: 2}, Options{})
 	b.join(t, Identity{Node: 3}, Options{})
-	b.note(4, one.listener.Addr().String())
+	b.set(4, one.listener.Addr().String())
 	for node, want := range map[int32]string{
 		2: `node 1 belongs to cluster "c", node 2 to cluster "other"`,
 		3: "nodes are not in the same cluster yet",
@@ -162,16 +162,16 @@ func TestRefusals(t *testing.T) {
 			t.Errorf("node %d: %v", node, err)
 		}
 	}
-	if got, err := one.Call(t.Context(), 3, Introductions, false, nil); err != nil || string(got) != `hello 1 of "c"` {
+	if got, err := one.Call(t.Context(), 3, JoinService, false, nil); err != nil || string(got) != `hello 1 of "c"` {
 		t.Errorf("%q, %v", got, err)
 	}
 }
 
 // TestNewIdentity checks that connections are re-established automatically after a node joins a cluster.
 func TestNewIdentity(t *testing.T) {
-	var b book
+	var b addressBook
 	one, two := b.join(t, Identity{Cluster: "c", Node: 1}, Options{}), b.join(t, Identity{Node: 2}, Options{})
-	if _, err := one.Call(t.Context(), 2, Introductions, false, nil); err != nil {
+	if _, err := one.Call(t.Context(), 2, JoinService, false, nil); err != nil {
 		t.Fatal(err)
 	}
 	two.SetIdentity(Identity{Cluster: "c", Node: 2})
@@ -183,7 +183,7 @@ func TestNewIdentity(t *testing.T) {
 			}
 			return
 		}
-		if !errors.Is(err, ErrUnreachable) && !errors.Is(err, ErrNoAnswer) {
+		if !errors.Is(err, ErrUnreachable) && !errors.Is(err, ErrNoResponse) {
 			t.Fatal(err)
 		}
 	}
@@ -192,9 +192,9 @@ func TestNewIdentity(t *testing.T) {
 // TestGoneNode checks that a process exit is reported as soon as its connection breaks, and that a node that never
 // connected is not reported.
 func TestGoneNode(t *testing.T) {
-	var b book
+	var b addressBook
 	one, two := b.join(t, Identity{Cluster: "c", Node: 1}, Options{}), b.join(t, Identity{Cluster: "c", Node: 2}, Options{})
-	b.note(3, "127.0.0.1:1") // nothing listens there
+	b.set(3, "127.0.0.1:1") // nothing listens there
 	for _, node := range []int32{2, 3} {
 		if _, err := one.Call(t.Context(), node, echo, false, []byte("x")); (err == nil) != (node == 2) {
 			t.Fatal(err)
@@ -209,13 +209,13 @@ func TestGoneNode(t *testing.T) {
 // TestDeadNode checks that messages to a node that accepts connections but never responds are dropped beyond the queue
 // limit, without affecting other nodes.
 func TestDeadNode(t *testing.T) {
-	var b book
+	var b addressBook
 	one := b.join(t, Identity{Cluster: "c", Node: 1}, Options{FastBytes: 1000, DialTimeout: 200 * time.Millisecond})
 	two := b.join(t, Identity{Cluster: "c", Node: 2}, Options{})
 	dead, err := net.Listen("tcp", "127.0.0.1:0")
 	must.OK(t, err)
 	defer dead.Close()
-	b.note(3, dead.Addr().String())
+	b.set(3, dead.Addr().String())
 	taken := 0
 	for range 100 {
 		if one.Send(3, [16]byte{1}, false, [][]byte{make([]byte, 100)}, nil) {
@@ -239,10 +239,10 @@ func TestDeadNode(t *testing.T) {
 	}
 	address := two.listener.Addr().String()
 	two.stop()
-	if _, err := one.Call(t.Context(), 2, echo, false, []byte("x")); !errors.Is(err, ErrUnreachable) && !errors.Is(err, ErrNoAnswer) {
+	if _, err := one.Call(t.Context(), 2, echo, false, []byte("x")); !errors.Is(err, ErrUnreachable) && !errors.Is(err, ErrNoResponse) {
 		t.Error(err)
 	}
-	b.note(2, "")
+	b.set(2, "")
 	back := b.join(t, Identity{Cluster: "c", Node: 2}, Options{})
 	if back.listener.Addr().String() == address {
 		t.Log("the node came back at its address")
@@ -271,11 +271,11 @@ func TestReadFrame(t *testing.T) {
 
 // FuzzFrames checks that every frame that a decoder accepts survives a round trip.
 func FuzzFrames(f *testing.F) {
-	who := Identity{Cluster: "cluster", Node: 3, Directory: [16]byte{1, 2}}
-	f.Add((&hello{oldest: 1, newest: 1, who: who, wanted: 2}).encode())
-	f.Add((&welcome{version: 1, who: who, refusal: "no"}).encode())
+	identity := Identity{Cluster: "cluster", Node: 3, Directory: [16]byte{1, 2}}
+	f.Add((&hello{oldest: 1, newest: 1, identity: identity, target: 2}).encode())
+	f.Add((&welcome{version: 1, identity: identity, rejection: "no"}).encode())
 	f.Add((&request{service: 3, number: 9, timeout: time.Second}).head())
-	f.Add((&answer{outcome: outcomeBusy, number: 9}).head())
+	f.Add((&response{outcome: outcomeBusy, number: 9}).head())
 	f.Add(append(messageFrameHead([16]byte{1}), "body"...))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		again := func(err error, b2 []byte) {
@@ -285,13 +285,13 @@ func FuzzFrames(f *testing.F) {
 		}
 		h, err := decodeHello(b)
 		again(err, h.encode())
-		if w, err := decodeWelcome(b); len(w.refusal) <= maxSentence {
+		if w, err := decodeWelcome(b); len(w.rejection) <= maxErrorBytes {
 			again(err, w.encode())
 		}
 		if r, err := decodeRequest(b); r.timeout < maxTimeout && r.timeout > 0 {
 			again(err, append(r.head(), r.body...))
 		}
-		a, err := decodeAnswer(b)
+		a, err := decodeResponse(b)
 		again(err, append(a.head(), a.body...))
 		log, message, err := decodeMessage(b)
 		again(err, append(messageFrameHead(log), message...))
@@ -300,8 +300,8 @@ func FuzzFrames(f *testing.F) {
 
 // TestIdentityChangeWhileConnecting checks that a node keeps connecting while its identity changes repeatedly. A
 // joining node changes it once.
-func TestNewNamesWhileConnecting(t *testing.T) {
-	var b book
+func TestIdentityChangeWhileConnecting(t *testing.T) {
+	var b addressBook
 	one, two := b.join(t, Identity{Cluster: "c", Node: 1}, Options{MaxBackoff: time.Millisecond}), b.join(t, Identity{Cluster: "c", Node: 2}, Options{})
 	for i := range cap(two.got) {
 		one.Send(2, [16]byte{9}, i%2 == 0, [][]byte{{1}}, nil) // opens the link, even if the message is lost
@@ -324,14 +324,14 @@ func TestNewNamesWhileConnecting(t *testing.T) {
 
 // TestCloseWhileConnecting checks that a connection established after Close has begun does not block Close.
 func TestCloseWhileConnecting(t *testing.T) {
-	var b book
+	var b addressBook
 	b.join(t, Identity{Cluster: "c", Node: 2}, Options{})
 	dialled := make(chan struct{})
-	tell := sync.OnceFunc(func() { close(dialled) })
+	signalDialled := sync.OnceFunc(func() { close(dialled) })
 	m := New(Config{
 		Identity: Identity{Cluster: "c", Node: 1}, Address: b.address, Options: Options{DialTimeout: time.Minute}, Logger: slog.New(slog.DiscardHandler),
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
-			tell()
+			signalDialled()
 			<-ctx.Done()
 			return net.Dial("tcp", address)
 		},

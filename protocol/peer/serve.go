@@ -12,9 +12,9 @@ import (
 
 // Serve handles a connection that another node has opened. It is a [wire.Handler].
 func (m *Mesh) Serve(c *wire.Conn) error {
-	from, err := m.receive(c)
+	from, err := m.accept(c)
 	if err != nil {
-		return m.tellOnce(err)
+		return m.suppressRepeated(err)
 	}
 	m.mu.Lock()
 	self := m.self
@@ -25,14 +25,14 @@ func (m *Mesh) Serve(c *wire.Conn) error {
 		defer m.mu.Unlock()
 		delete(m.served, c)
 	}()
-	s := &session{m: m, c: c, from: from, related: from.Cluster != "" && from.Cluster == self.Cluster,
-		room: make(chan struct{}, m.opts.Requests)}
+	s := &session{m: m, c: c, from: from, sameCluster: from.Cluster != "" && from.Cluster == self.Cluster,
+		slots: make(chan struct{}, m.opts.Requests)}
 	for {
 		f, err := c.ReadFrame()
 		if err != nil {
 			return err
 		}
-		if err := s.take(f); err != nil {
+		if err := s.handleFrame(f); err != nil {
 			return err
 		}
 	}
@@ -40,23 +40,23 @@ func (m *Mesh) Serve(c *wire.Conn) error {
 
 // suppressRepeated marks err as not to be logged if it was logged recently, because a rejected node reconnects twice a
 // second.
-func (m *Mesh) tellOnce(err error) error {
-	const pause, most = time.Minute, 1000
+func (m *Mesh) suppressRepeated(err error) error {
+	const pause, limit = time.Minute, 1000
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := time.Now()
-	maps.DeleteFunc(m.told, func(_ string, at time.Time) bool { return now.Sub(at) > pause })
-	if _, told := m.told[err.Error()]; told {
+	maps.DeleteFunc(m.loggedAt, func(_ string, at time.Time) bool { return now.Sub(at) > pause })
+	if _, logged := m.loggedAt[err.Error()]; logged {
 		return fmt.Errorf("%w: %w", wire.ErrClosed, err)
 	}
-	if len(m.told) < most {
-		m.told[err.Error()] = now
+	if len(m.loggedAt) < limit {
+		m.loggedAt[err.Error()] = now
 	}
 	return err
 }
 
 // accept reads the hello and accepts or rejects the connection.
-func (m *Mesh) receive(c *wire.Conn) (from Identity, err error) {
+func (m *Mesh) accept(c *wire.Conn) (from Identity, err error) {
 	f, err := c.ReadFrame()
 	if err != nil {
 		return from, err
@@ -67,56 +67,56 @@ func (m *Mesh) receive(c *wire.Conn) (from Identity, err error) {
 		return from, err
 	}
 	self := m.Identity()
-	w := welcome{version: min(h.newest, newestVersion), who: self}
-	refusal := m.refuse(&h, self)
-	if refusal != nil {
-		w.refusal = refusal.Error()
+	w := welcome{version: min(h.newest, newestVersion), identity: self}
+	rejection := m.checkHello(&h, self)
+	if rejection != nil {
+		w.rejection = rejection.Error()
 	}
 	if err := sendFrame(c, w.encode()); err != nil {
 		return from, err
 	}
-	return h.who, refusal
+	return h.identity, rejection
 }
 
 // checkHello returns an error if the connection must be rejected.
-func (m *Mesh) refuse(h *hello, self Identity) error {
+func (m *Mesh) checkHello(h *hello, self Identity) error {
 	switch {
 	case h.newest < oldestVersion || h.oldest > newestVersion:
 		return fmt.Errorf("incompatible peer protocol: node %d supports versions %d to %d, node %d supports %d to %d",
-			h.who.Node, h.oldest, h.newest, self.Node, oldestVersion, newestVersion)
-	case h.wanted == anyNode:
+			h.identity.Node, h.oldest, h.newest, self.Node, oldestVersion, newestVersion)
+	case h.target == anyNode:
 		return nil
-	case h.who.Cluster != "" && self.Cluster != "" && h.who.Cluster != self.Cluster:
+	case h.identity.Cluster != "" && self.Cluster != "" && h.identity.Cluster != self.Cluster:
 		return fmt.Errorf("cluster id mismatch: node %d belongs to cluster %q, node %d to cluster %q; one of them uses the data directory of another cluster or the address of another node",
-			h.who.Node, h.who.Cluster, self.Node, self.Cluster)
-	case h.wanted != self.Node:
-		return fmt.Errorf("expected node %d at this address, found node %d (controller.quorum.voters, advertised.listeners)", h.wanted, self.Node)
-	case h.who.Node == self.Node:
+			h.identity.Node, h.identity.Cluster, self.Node, self.Cluster)
+	case h.target != self.Node:
+		return fmt.Errorf("expected node %d at this address, found node %d (controller.quorum.voters, advertised.listeners)", h.target, self.Node)
+	case h.identity.Node == self.Node:
 		return fmt.Errorf("duplicate node id %d (node.id)", self.Node)
 	case m.cfg.Accept != nil:
-		return m.cfg.Accept(h.who)
+		return m.cfg.Accept(h.identity)
 	}
 	return nil
 }
 
 // session is an inbound connection from another node.
 type session struct {
-	m       *Mesh
-	c       *wire.Conn
-	from    Identity
-	related bool          // both nodes belong to the same cluster
-	room    chan struct{} // semaphore: one token per running request
+	m           *Mesh
+	c           *wire.Conn
+	from        Identity
+	sameCluster bool          // both nodes belong to the same cluster
+	slots       chan struct{} // semaphore: one token per running request
 }
 
 // handleFrame handles one frame and releases it. An error closes the connection.
-func (s *session) take(f wire.Frame) error {
+func (s *session) handleFrame(f wire.Frame) error {
 	b := f.Bytes
 	if len(b) > 0 && b[0] == frameRequest {
 		r, err := decodeRequest(b)
 		if err != nil {
 			return err
 		}
-		return s.begin(&r, f)
+		return s.startRequest(&r, f)
 	}
 	defer f.Memory().Release()
 	defer f.Release()
@@ -133,7 +133,7 @@ func (s *session) take(f wire.Frame) error {
 		if err != nil {
 			return err
 		}
-		if s.related {
+		if s.sameCluster {
 			s.m.cfg.Deliver(s.from, log, message, f.Memory())
 		}
 	default:
@@ -143,18 +143,18 @@ func (s *session) take(f wire.Frame) error {
 }
 
 // startRequest starts the handler of a request, unless the concurrency limit is reached.
-func (s *session) begin(r *request, f wire.Frame) error {
+func (s *session) startRequest(r *request, f wire.Frame) error {
 	h := s.m.handlers[r.service].Load()
 	outcome, reason := byte(outcomeFailed), ""
 	switch {
-	case !s.related && r.service != Introductions:
+	case !s.sameCluster && r.service != JoinService:
 		reason = "nodes are not in the same cluster yet"
 	case h == nil:
 		reason = fmt.Sprintf("service %d is not ready", r.service)
 	default:
 		select {
-		case s.room <- struct{}{}:
-			if s.m.goes(func() { s.work(*h, r, f) }) {
+		case s.slots <- struct{}{}:
+			if s.m.spawn(func() { s.work(*h, r, f) }) {
 				return nil
 			}
 			reason = "node is shutting down"
@@ -163,12 +163,12 @@ func (s *session) begin(r *request, f wire.Frame) error {
 		}
 	}
 	f.Release()
-	return s.answer(r, outcome, []byte(reason))
+	return s.respond(r, outcome, []byte(reason))
 }
 
 // work runs the handler and sends the response.
 func (s *session) work(h Handler, r *request, f wire.Frame) {
-	defer func() { <-s.room }()
+	defer func() { <-s.slots }()
 	defer f.Release()
 	ctx, cancel := context.WithTimeout(s.c.Context(), r.timeout)
 	defer cancel()
@@ -177,7 +177,7 @@ func (s *session) work(h Handler, r *request, f wire.Frame) {
 	if err != nil {
 		outcome, body = outcomeFailed, []byte(clip(err.Error()))
 	}
-	if err := s.answer(r, outcome, body); err != nil {
+	if err := s.respond(r, outcome, body); err != nil {
 		s.m.cfg.Logger.Debug("failed to send peer response", "node", s.from.Node, "err", err)
 	}
 }
@@ -193,8 +193,8 @@ func (s *session) handle(ctx context.Context, h Handler, r *request) (body []byt
 	return h(ctx, s.from, r.body)
 }
 
-func (s *session) answer(r *request, outcome byte, body []byte) error {
-	a := answer{outcome: outcome, number: r.number}
+func (s *session) respond(r *request, outcome byte, body []byte) error {
+	a := response{outcome: outcome, number: r.number}
 	return sendFrame(s.c, a.head(), body)
 }
 

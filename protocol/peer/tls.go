@@ -34,7 +34,7 @@ type TLSConfig struct {
 
 // NewTLS returns an error if the credentials are unusable.
 func NewTLS(cfg TLSConfig) (*TLS, error) {
-	store, err := certificates.Open(certificates.Config{Read: cfg.Read, For: certificates.BothEnds, Shown: "other nodes", Logger: cfg.Logger})
+	store, err := certificates.Open(certificates.Config{Read: cfg.Read, For: certificates.ServersAndClients, Peers: "other nodes", Logger: cfg.Logger})
 	if err != nil {
 		return nil, err
 	}
@@ -45,15 +45,15 @@ func NewTLS(cfg TLSConfig) (*TLS, error) {
 
 // current returns the credentials for new connections.
 func (t *TLS) current() (*certificates.Loaded, error) {
-	now, err := t.store.Current()
-	if err == nil && now.Roots == nil { // otherwise the system CAs would be trusted
+	creds, err := t.store.Current()
+	if err == nil && creds.Roots == nil { // otherwise the system CAs would be trusted
 		return nil, errors.New("no CA certificate configured to verify node certificates")
 	}
-	return now, err
+	return creds, err
 }
 
 // Expiry returns the expiry time of this node's certificate.
-func (t *TLS) Ends() time.Time { return t.store.Ends() }
+func (t *TLS) Expiry() time.Time { return t.store.Expiry() }
 
 // Listener secures the connections that l accepts.
 func (t *TLS) Listener(l net.Listener) net.Listener { return &tlsListener{l, t} }
@@ -68,20 +68,20 @@ func (l *tlsListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	const patience = 10 * time.Second // for handshake writes; later writes set their own deadlines
-	if err := raw.SetWriteDeadline(time.Now().Add(patience)); err != nil {
+	const timeout = 10 * time.Second // for handshake writes; later writes set their own deadlines
+	if err := raw.SetWriteDeadline(time.Now().Add(timeout)); err != nil {
 		return nil, errors.Join(err, raw.Close())
 	}
-	return &guest{secured{Conn: tls.Server(raw, &tls.Config{GetConfigForClient: l.t.forClient})}}, nil
+	return &inboundConn{tlsConn{Conn: tls.Server(raw, &tls.Config{GetConfigForClient: l.t.forClient})}}, nil
 }
 
 func (t *TLS) forClient(*tls.ClientHelloInfo) (*tls.Config, error) {
-	now, err := t.current()
+	creds, err := t.current()
 	if err != nil {
 		return nil, err
 	}
-	c := configOf(now)
-	c.ClientCAs, c.ClientAuth = now.Roots, tls.RequireAndVerifyClientCert
+	c := configOf(creds)
+	c.ClientCAs, c.ClientAuth = creds.Roots, tls.RequireAndVerifyClientCert
 	if t.cfg.AnyClient {
 		c.ClientAuth = tls.NoClientCert
 	}
@@ -98,27 +98,27 @@ func configOf(c *certificates.Loaded) *tls.Config {
 
 // client performs the TLS handshake on an outbound connection to address.
 func (t *TLS) client(ctx context.Context, raw net.Conn, address string) (net.Conn, error) {
-	now, err := t.current()
+	creds, err := t.current()
 	if err != nil {
 		return nil, errors.Join(err, raw.Close())
 	}
-	c := configOf(now)
-	c.RootCAs = now.Roots
+	c := configOf(creds)
+	c.RootCAs = creds.Roots
 	// Always send the certificate, so that a node that rejects it can log the reason.
-	c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &now.Own, nil }
+	c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &creds.Own, nil }
 	if c.ServerName, _, err = net.SplitHostPort(address); err != nil {
 		return nil, errors.Join(err, raw.Close())
 	}
 	if t.cfg.AnyHost {
-		c.InsecureSkipVerify, c.VerifyConnection = true, func(s tls.ConnectionState) error { return verifyAnyHost(now.Roots, s) }
+		c.InsecureSkipVerify, c.VerifyConnection = true, func(s tls.ConnectionState) error { return verifyAnyHost(creds.Roots, s) }
 	}
-	s := &secured{Conn: tls.Client(raw, c)}
+	s := &tlsConn{Conn: tls.Client(raw, c)}
 	s.out = bufio.NewWriterSize(s.Conn, recordBytes)
 	if err := s.HandshakeContext(ctx); err != nil {
 		if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
-			err = fmt.Errorf("peer closed the connection during the TLS handshake; if it does not use TLS, %s: %w", alike, err)
+			err = fmt.Errorf("peer closed the connection during the TLS handshake; if it does not use TLS, %s: %w", tlsMismatchAdvice, err)
 		}
-		part(raw)
+		linger(raw)
 		return nil, errors.Join(fmt.Errorf("at %s: %w", address, explain(err)), raw.Close())
 	}
 	return s, nil
@@ -126,11 +126,11 @@ func (t *TLS) client(ctx context.Context, raw net.Conn, address string) (net.Con
 
 // verifyAnyHost verifies the certificate chain as crypto/tls does, but not the hostname.
 func verifyAnyHost(roots *x509.CertPool, s tls.ConnectionState) error {
-	between := x509.NewCertPool()
+	intermediates := x509.NewCertPool()
 	for _, other := range s.PeerCertificates[1:] {
-		between.AddCert(other)
+		intermediates.AddCert(other)
 	}
-	_, err := s.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: between})
+	_, err := s.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates})
 	if err != nil {
 		return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates, Err: err}
 	}
@@ -138,25 +138,25 @@ func verifyAnyHost(roots *x509.CertPool, s tls.ConnectionState) error {
 }
 
 // tlsMismatchAdvice is appended to errors when only one of two nodes uses TLS.
-const alike = "set the same listener.security.protocol.map on all nodes"
+const tlsMismatchAdvice = "set the same listener.security.protocol.map on all nodes"
 
 // explain turns a TLS error into a message for operators.
 func explain(err error) error {
-	var refused *tls.CertificateVerificationError
+	var verifyErr *tls.CertificateVerificationError
 	var invalid x509.CertificateInvalidError
 	var op *net.OpError
 	var plain tls.RecordHeaderError
 	switch {
-	case errors.As(err, &refused) && len(refused.UnverifiedCertificates) > 0:
-		c := refused.UnverifiedCertificates[0]
-		if errors.As(refused.Err, &invalid) && invalid.Reason == x509.Expired {
+	case errors.As(err, &verifyErr) && len(verifyErr.UnverifiedCertificates) > 0:
+		c := verifyErr.UnverifiedCertificates[0]
+		if errors.As(verifyErr.Err, &invalid) && invalid.Reason == x509.Expired {
 			return fmt.Errorf("certificate of %s has expired or is not yet valid: valid from %s to %s", c.Subject, c.NotBefore.Format(time.RFC3339), c.NotAfter.Format(time.RFC3339))
 		}
-		return fmt.Errorf("certificate of %s rejected: %w", c.Subject, refused.Err)
+		return fmt.Errorf("certificate of %s rejected: %w", c.Subject, verifyErr.Err)
 	case errors.As(err, &op) && op.Op == "remote error":
 		return fmt.Errorf("peer rejected this node's certificate; see its log for the reason: %w", op.Err)
 	case errors.As(err, &plain):
-		return fmt.Errorf("peer does not use TLS; %s", alike)
+		return fmt.Errorf("peer does not use TLS; %s", tlsMismatchAdvice)
 	}
 	return err
 }
@@ -165,18 +165,18 @@ func explain(err error) error {
 const recordBytes = 16 << 10
 
 // tlsConn is a TLS connection between nodes.
-type secured struct {
+type tlsConn struct {
 	*tls.Conn
 	out *bufio.Writer // used by gather; outbound connections only
 }
 
 // Close closes the socket without sending close_notify, which would block if the peer is not reading. Frames are
 // length-prefixed, so truncation is detected anyway.
-func (s *secured) Close() error { return s.NetConn().Close() }
+func (s *tlsConn) Close() error { return s.NetConn().Close() }
 
 // gather writes pieces. With TLS they are copied into a buffer, because each would otherwise become its own record.
 func gather(conn net.Conn, pieces net.Buffers) error {
-	s, ok := conn.(*secured)
+	s, ok := conn.(*tlsConn)
 	if !ok {
 		_, err := pieces.WriteTo(conn)
 		return err
@@ -190,35 +190,35 @@ func gather(conn net.Conn, pieces net.Buffers) error {
 }
 
 // inboundConn is a TLS connection opened by another node. Its first Read performs the handshake.
-type guest struct{ secured }
+type inboundConn struct{ tlsConn }
 
-func (g *guest) Read(p []byte) (int, error) {
+func (g *inboundConn) Read(p []byte) (int, error) {
 	n, err := g.Conn.Read(p)
 	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, net.ErrClosed) || g.ConnectionState().HandshakeComplete {
 		return n, err
 	}
-	g.refuse(err)
+	g.reject(err)
 	return n, explain(err)
 }
 
 // reject lets the peer read why the handshake failed, even if the peer does not use TLS.
-func (g *guest) refuse(err error) {
+func (g *inboundConn) reject(err error) {
 	var plain tls.RecordHeaderError
 	if errors.As(err, &plain) && plain.Conn != nil {
-		w := welcome{version: newestVersion, refusal: "listener requires TLS from other nodes; " + alike}
-		_ = writeFrames(plain.Conn, []outgoing{{frame: [][]byte{w.encode()}}}, partingTime) // best effort
+		w := welcome{version: newestVersion, rejection: "listener requires TLS from other nodes; " + tlsMismatchAdvice}
+		_ = writeFrames(plain.Conn, []outgoing{{frame: [][]byte{w.encode()}}}, lingerTime) // best effort
 	}
-	part(g.NetConn())
+	linger(g.NetConn())
 }
 
 // lingerTime limits how long a rejected connection stays open.
-const partingTime = 500 * time.Millisecond
+const lingerTime = 500 * time.Millisecond
 
 // linger lets the peer read the reason for a rejection. Closing a socket with unread input resets it, and the peer
 // would lose the last bytes sent.
-func part(raw net.Conn) {
+func linger(raw net.Conn) {
 	half, ok := raw.(interface{ CloseWrite() error })
-	if ok && raw.SetReadDeadline(time.Now().Add(partingTime)) == nil && half.CloseWrite() == nil {
+	if ok && raw.SetReadDeadline(time.Now().Add(lingerTime)) == nil && half.CloseWrite() == nil {
 		_, _ = io.Copy(io.Discard, io.LimitReader(raw, 1<<20)) // until the peer closes too
 	}
 }

@@ -19,16 +19,16 @@ import (
 )
 
 // credentialStore holds a node's replaceable credentials.
-type drawer struct {
+type credentialStore struct {
 	atomic.Pointer[certificates.Credentials]
 }
 
-func (d *drawer) read() (certificates.Credentials, error) { return *d.Load(), nil }
+func (d *credentialStore) read() (certificates.Credentials, error) { return *d.Load(), nil }
 
 func read(file, text string) certificates.Text { return certificates.Text{Source: file, Text: text} }
 
 // put issues credentials that expire after the given duration.
-func (d *drawer) put(t *testing.T, by *authority.Authority, name string, lasts time.Duration, known ...*authority.Authority) {
+func (d *credentialStore) put(t *testing.T, by *authority.Authority, name string, lasts time.Duration, known ...*authority.Authority) {
 	t.Helper()
 	certificate, key, err := by.Issue(name, "127.0.0.1", time.Now().Add(lasts))
 	must.OK(t, err)
@@ -39,14 +39,14 @@ func (d *drawer) put(t *testing.T, by *authority.Authority, name string, lasts t
 	d.Store(&certificates.Credentials{Key: read("node.pem", key), Chain: read("node.pem", certificate), Authorities: read("ca.pem", roots)})
 }
 
-func found(t *testing.T, name string) *authority.Authority {
+func newCA(t *testing.T, name string) *authority.Authority {
 	t.Helper()
 	a, err := authority.New(name)
 	must.OK(t, err)
 	return a
 }
 
-func secure(t *testing.T, d *drawer, log io.Writer) *TLS {
+func secure(t *testing.T, d *credentialStore, log io.Writer) *TLS {
 	t.Helper()
 	secured, err := NewTLS(TLSConfig{Read: d.read, Logger: slog.New(slog.NewTextHandler(log, nil))})
 	must.OK(t, err)
@@ -54,10 +54,10 @@ func secure(t *testing.T, d *drawer, log io.Writer) *TLS {
 }
 
 // pair starts two nodes with the given credentials; nil disables TLS for that node.
-func pair(t *testing.T, one, two *drawer) (a, b *member) {
+func pair(t *testing.T, one, two *credentialStore) (a, b *member) {
 	t.Helper()
-	book := book{tls: map[int32]*TLS{}}
-	for node, d := range map[int32]*drawer{1: one, 2: two} {
+	book := addressBook{tls: map[int32]*TLS{}}
+	for node, d := range map[int32]*credentialStore{1: one, 2: two} {
 		if d != nil {
 			book.tls[node] = secure(t, d, io.Discard)
 		}
@@ -65,9 +65,9 @@ func pair(t *testing.T, one, two *drawer) (a, b *member) {
 	return book.join(t, Identity{Cluster: "c", Node: 1}, Options{}), book.join(t, Identity{Cluster: "c", Node: 2}, Options{})
 }
 
-func TestTLSCarriesEverything(t *testing.T) {
-	ca := found(t, "nodes")
-	var credentials [2]drawer
+func TestTLSMessagesAndRequests(t *testing.T) {
+	ca := newCA(t, "nodes")
+	var credentials [2]credentialStore
 	credentials[0].put(t, ca, "one", time.Hour, ca)
 	credentials[1].put(t, ca, "two", time.Hour, ca)
 	one, two := pair(t, &credentials[0], &credentials[1])
@@ -88,16 +88,16 @@ func TestTLSCarriesEverything(t *testing.T) {
 }
 
 // TestTLSRejectionIsLogged checks that both nodes log why their connection failed.
-func TestWhoIsNotLetIn(t *testing.T) {
-	ca, other := found(t, "nodes"), found(t, "others")
-	credentials := func(by *authority.Authority, known ...*authority.Authority) *drawer {
-		d := new(drawer)
+func TestTLSRejectionIsLogged(t *testing.T) {
+	ca, other := newCA(t, "nodes"), newCA(t, "others")
+	credentials := func(by *authority.Authority, known ...*authority.Authority) *credentialStore {
+		d := new(credentialStore)
 		d.put(t, by, "node", time.Hour, known...)
 		return d
 	}
 	member := credentials(ca, ca)
 	for name, test := range map[string]struct {
-		one, two     *drawer
+		one, two     *credentialStore
 		calls, hears string // expected in the logs of node 1 (the caller) and node 2
 	}{
 		"client certificate of another CA": {credentials(other, ca, other), member,
@@ -126,9 +126,9 @@ func TestWhoIsNotLetIn(t *testing.T) {
 }
 
 // TestMissingOrExpiredCertificate checks that a client without a certificate, or with an expired one, is rejected.
-func TestStrangersWithoutCertificate(t *testing.T) {
-	ca := found(t, "nodes")
-	var credentials drawer
+func TestMissingOrExpiredCertificate(t *testing.T) {
+	ca := newCA(t, "nodes")
+	var credentials credentialStore
 	credentials.put(t, ca, "one", time.Hour, ca)
 	node, _ := pair(t, &credentials, &credentials)
 	certificate, key, err := ca.Issue("old", "127.0.0.1", time.Now().Add(-time.Hour))
@@ -161,9 +161,9 @@ func TestStrangersWithoutCertificate(t *testing.T) {
 
 // TestCertificateRotation checks that certificates can be replaced on running nodes, even with those of another CA, and
 // that an invalid replacement is ignored.
-func TestNewCredentials(t *testing.T) {
-	ca, next := found(t, "this year"), found(t, "next year")
-	var credentials [2]drawer
+func TestCertificateRotation(t *testing.T) {
+	ca, next := newCA(t, "this year"), newCA(t, "next year")
+	var credentials [2]credentialStore
 	credentials[0].put(t, ca, "one", time.Hour, ca, next)
 	credentials[1].put(t, ca, "two", time.Hour, ca, next)
 	one, _ := pair(t, &credentials[0], &credentials[1])
@@ -183,12 +183,12 @@ func TestNewCredentials(t *testing.T) {
 	meet(1)
 	credentials[1].put(t, next, "two", 50*24*time.Hour, ca, next)
 	meet(2)
-	if ends := one.cfg.TLS.Ends(); time.Until(ends) > time.Hour {
+	if ends := one.cfg.TLS.Expiry(); time.Until(ends) > time.Hour {
 		t.Errorf("the certificate of node 1 ends %v", ends)
 	}
 	credentials[0].put(t, next, "one", 50*24*time.Hour, next)
 	meet(3)
-	if ends := one.cfg.TLS.Ends(); time.Until(ends) < 40*24*time.Hour {
+	if ends := one.cfg.TLS.Expiry(); time.Until(ends) < 40*24*time.Hour {
 		t.Errorf("the new certificate of node 1 ends %v", ends)
 	}
 	credentials[0].Store(&certificates.Credentials{Key: read("node.pem", "half a fi")})

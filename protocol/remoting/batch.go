@@ -24,11 +24,11 @@ type BatchItem struct {
 // DecodeBatch decodes the body of a batch request: items of int32 size, int32 magic, int32 CRC, int32 flag, int32 body
 // length, body, int16 properties length, properties (class MessageDecoder). Magic and CRC are zero in practice and are
 // ignored. More than limit items is an error. The bodies alias b.
-func DecodeBatch(b []byte, most int) ([]BatchItem, error) {
+func DecodeBatch(b []byte, limit int) ([]BatchItem, error) {
 	var items []BatchItem
 	for len(b) > 0 {
-		if len(items) == most {
-			return nil, fmt.Errorf("%w: more than %d messages", ErrBatch, most)
+		if len(items) == limit {
+			return nil, fmt.Errorf("%w: more than %d messages", ErrBatch, limit)
 		}
 		size, ok := peekSize(b)
 		if !ok || size < batchItemFixed {

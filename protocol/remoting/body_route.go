@@ -44,8 +44,8 @@ func (r TopicRoute) Encode() []byte {
 
 // ClusterInfo lists clusters and their brokers (class ClusterInfo).
 type ClusterInfo struct {
-	Brokers   []BrokerData
-	AlsoNamed []string // additional cluster names under which the brokers are listed
+	Brokers []BrokerData
+	Aliases []string // additional cluster names under which the brokers are listed
 }
 
 // Encode returns the JSON body of a cluster info response (request code 106).
@@ -56,7 +56,7 @@ func (c ClusterInfo) Encode() []byte {
 	}{map[string]BrokerData{}, map[string][]string{}}
 	for _, b := range sortedBrokers(c.Brokers) {
 		body.Brokers[b.Name] = b
-		for _, cluster := range append([]string{b.Cluster}, c.AlsoNamed...) {
+		for _, cluster := range append([]string{b.Cluster}, c.Aliases...) {
 			body.Clusters[cluster] = append(body.Clusters[cluster], b.Name)
 		}
 	}

@@ -92,7 +92,7 @@ func TestNumberAndBool(t *testing.T) {
 }
 
 // The exact bytes of these bodies matter, because rocketmq-client-go parses some of them with string operations.
-func TestBodiesAsWritten(t *testing.T) {
+func TestBodyEncodingIsExact(t *testing.T) {
 	brokers := []BrokerData{{map[int64]string{0: "h:2"}, "b-b", "C", false}, {map[int64]string{2: "h:3", 0: "h:1"}, "b-a", "C", false}}
 	route := TopicRoute{Brokers: brokers, Queues: []QueueData{{"b-b", 6, 4, 0, 4}, {"b-a", 7, 2, 0, 1}}}
 	for want, got := range map[string][]byte{
@@ -103,7 +103,7 @@ func TestBodiesAsWritten(t *testing.T) {
 		`{"brokerAddrTable":{"b-a":{"brokerAddrs":{"0":"h:1","2":"h:3"},"brokerName":"b-a","cluster":"C","enableActingMaster":false},` +
 			`"b-b":{"brokerAddrs":{"0":"h:2"},"brokerName":"b-b","cluster":"C","enableActingMaster":false}},` +
 			`"clusterAddrTable":{"C":["b-a","b-b"]}}`: ClusterInfo{Brokers: brokers}.Encode(),
-		`{"brokerAddrTable":{},"clusterAddrTable":{}}`: ClusterInfo{AlsoNamed: []string{"D"}}.Encode(),
+		`{"brokerAddrTable":{},"clusterAddrTable":{}}`: ClusterInfo{Aliases: []string{"D"}}.Encode(),
 		`{"brokerAddr":null,"topicList":["a","b"]}`:    EncodeTopicList([]string{"a", "b"}, ""),
 		`{"brokerAddr":"h:1","topicList":[]}`:          EncodeTopicList(nil, "h:1"),
 		`{"consumerIdList":["a@1","b@2"]}`:             EncodeBody(ConsumerList{[]string{"a@1", "b@2"}}),

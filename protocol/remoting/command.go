@@ -119,19 +119,19 @@ type Command struct {
 	Memory *memory.Block
 }
 
-// usualFields is large enough for nearly all headers. The arrays are pooled and reused once a command is no longer
+// fieldArray is large enough for nearly all headers. The arrays are pooled and reused once a command is no longer
 // referenced.
-type usualFields [16]Field
+type fieldArray [16]Field
 
-var fieldMemory = sync.Pool{New: func() any { return new(usualFields) }}
+var fieldMemory = sync.Pool{New: func() any { return new(fieldArray) }}
 
-func makeFields() Fields { return fieldMemory.Get().(*usualFields)[:0] }
+func makeFields() Fields { return fieldMemory.Get().(*fieldArray)[:0] }
 
 // releaseFields returns Fields to the pool. The strings in them remain valid.
 func (c *Command) releaseFields() {
-	if cap(c.Fields) == len(usualFields{}) {
-		memory := (*usualFields)(c.Fields[:cap(c.Fields)])
-		*memory, c.Fields = usualFields{}, nil
+	if cap(c.Fields) == len(fieldArray{}) {
+		memory := (*fieldArray)(c.Fields[:cap(c.Fields)])
+		*memory, c.Fields = fieldArray{}, nil
 		fieldMemory.Put(memory)
 	}
 }
@@ -165,7 +165,7 @@ func NewRequest(code RequestCode) *Command {
 }
 
 // Response returns an empty response to the request, in the request's encoding.
-func (c *Command) Answer(code ResponseCode, remark string) *Command {
+func (c *Command) Response(code ResponseCode, remark string) *Command {
 	return &Command{Code: int32(code), Language: LanguageGo, Version: Version, Opaque: c.Opaque,
 		Flag: FlagResponse, Remark: remark, Encoding: c.Encoding}
 }

@@ -28,7 +28,7 @@ type Conn struct {
 	encoding atomic.Uint32  // encoding of the client's last command
 	opaque   atomic.Int32   // id of the last server-initiated request
 
-	awaited awaited
+	awaited pendingRequests
 	freed   chan struct{} // signaled when a request finishes, to wake a reader waiting for capacity
 
 	mu       sync.Mutex
@@ -58,8 +58,8 @@ func (c *Conn) Draining() <-chan struct{} { return c.wire.Draining() }
 func (c *Conn) Close(cause error) { c.wire.Close(cause) }
 
 // awaitCapacity blocks until another request may be read or the connection closes.
-func (c *Conn) awaitRoom() error {
-	for !c.hasRoom() {
+func (c *Conn) awaitCapacity() error {
+	for !c.hasCapacity() {
 		select {
 		case <-c.freed:
 		case <-c.ctx.Done():
@@ -69,7 +69,7 @@ func (c *Conn) awaitRoom() error {
 	return nil
 }
 
-func (c *Conn) hasRoom() bool {
+func (c *Conn) hasCapacity() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	o := &c.server.opts
@@ -87,7 +87,7 @@ func (c *Conn) begin(r *Request) {
 
 func (c *Conn) end(r *Request) {
 	defer c.running.Done()
-	if r.made && r.answer.reuse {
+	if r.completed && r.result.reuse {
 		r.releaseFields()
 		r.frame.Memory().Release()
 	}
@@ -129,14 +129,14 @@ func (c *Conn) sendRequest(request *Command) error {
 
 // Call sends a request to the client and waits for the response. The caller owns the response's Body.
 func (c *Conn) Call(ctx context.Context, request *Command) (*Command, error) {
-	answer := make(chan *Command, 1)
-	number, err := c.beginCall(request, answer)
+	response := make(chan *Command, 1)
+	number, err := c.beginCall(request, response)
 	if err != nil {
 		return nil, err
 	}
 	defer c.forgetCall(number)
 	select {
-	case command, ok := <-answer:
+	case command, ok := <-response:
 		if !ok {
 			return nil, ErrConnClosed
 		}
@@ -150,7 +150,7 @@ func (c *Conn) Call(ctx context.Context, request *Command) (*Command, error) {
 
 // beginCall registers the call before sending it, so that an early response is not missed. Request ids are independent
 // in the two directions: the client assigns its own.
-func (c *Conn) beginCall(request *Command, answer chan *Command) (int32, error) {
+func (c *Conn) beginCall(request *Command, response chan *Command) (int32, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
@@ -162,17 +162,17 @@ func (c *Conn) beginCall(request *Command, answer chan *Command) (int32, error) 
 	if err := c.sendRequest(request); err != nil {
 		return 0, err
 	}
-	c.calls[request.Opaque] = answer
+	c.calls[request.Opaque] = response
 	return request.Opaque, nil
 }
 
 // finishCall delivers a client's response to the waiting caller, or drops it if the caller has given up.
-func (c *Conn) finishCall(answer *Command) {
+func (c *Conn) finishCall(response *Command) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if waiting, ok := c.calls[answer.Opaque]; ok {
-		delete(c.calls, answer.Opaque)
-		waiting <- answer // never blocks: buffered for the single response
+	if waiting, ok := c.calls[response.Opaque]; ok {
+		delete(c.calls, response.Opaque)
+		waiting <- response // never blocks: buffered for the single response
 	}
 }
 

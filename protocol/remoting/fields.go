@@ -51,7 +51,7 @@ func (r *FieldReader) get(name string) (string, bool) {
 // Err returns the first error, or nil. The error wraps ErrField.
 func (r *FieldReader) Err() error { return r.err }
 
-func (r *FieldReader) complain(name, value, want string) {
+func (r *FieldReader) setInvalid(name, value, want string) {
 	if r.err == nil {
 		r.err = fmt.Errorf("%w: field %q is %q, not %s", ErrField, name, clip(value), want)
 	}
@@ -128,7 +128,7 @@ func (r *FieldReader) OptionalBool(name string, otherwise bool) bool {
 func (r *FieldReader) number(name, value string, bits int) int64 {
 	n, err := parseInt(value, bits)
 	if err != nil {
-		r.complain(name, value, fmt.Sprintf("a number of %d bits", bits))
+		r.setInvalid(name, value, fmt.Sprintf("a number of %d bits", bits))
 		return 0
 	}
 	return n

@@ -45,7 +45,7 @@ func Decode(frame []byte) (*Command, error) {
 // wire. Omitting the body saves a copy when the writer uses vectored I/O.
 func AppendFrame(dst []byte, c *Command) ([]byte, error) {
 	start := len(dst)
-	dst = slices.Grow(dst, headerRoom(c))
+	dst = slices.Grow(dst, estimateHeaderSize(c))
 	dst = append(dst, 0, 0, 0, 0, 0, 0, 0, 0)
 	var err error
 	switch c.Encoding {
@@ -71,10 +71,10 @@ func AppendFrame(dst []byte, c *Command) ([]byte, error) {
 
 // estimateHeaderSize returns the size of a command's frame without its body. It is sufficient for either encoding
 // unless a string needs much escaping, so most frames need a single allocation.
-func headerRoom(c *Command) int {
-	room := 128 + len(c.Remark)
+func estimateHeaderSize(c *Command) int {
+	size := 128 + len(c.Remark)
 	for _, f := range c.Fields {
-		room += len(f.Name) + len(f.Value) + 6
+		size += len(f.Name) + len(f.Value) + 6
 	}
-	return room
+	return size
 }

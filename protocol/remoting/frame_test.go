@@ -79,7 +79,7 @@ func TestCommandRoundTrip(t *testing.T) {
 	}
 }
 
-func TestFieldsLastOneCounts(t *testing.T) {
+func TestLastDuplicateFieldWins(t *testing.T) {
 	f := Fields{{"a", "1"}, {"b", "2"}, {"a", "3"}}
 	if v, ok := f.Get("a"); v != "3" || !ok {
 		t.Errorf("a is %q, %v", v, ok)
@@ -125,7 +125,7 @@ func TestJSONHeaderDialects(t *testing.T) {
 	}
 }
 
-func TestDecodeRefuses(t *testing.T) {
+func TestDecodeRejectsMalformedFrames(t *testing.T) {
 	mark := func(encoding Encoding, length int, rest string) string {
 		return string(binary.BigEndian.AppendUint32(nil, uint32(encoding)<<24|uint32(length))) + rest
 	}
@@ -169,7 +169,7 @@ func binaryHeaderWith(fields string) string {
 	return strings.Repeat("\x00", 17) + string(binary.BigEndian.AppendUint32(nil, uint32(len(fields)))) + fields
 }
 
-func TestAppendFrameRefuses(t *testing.T) {
+func TestAppendFrameRejectsInvalidCommands(t *testing.T) {
 	for name, c := range map[string]*Command{
 		"unknown encoding": {Encoding: 9},
 		"long name":        {Encoding: EncodingBinary, Fields: Fields{{strings.Repeat("n", 1<<15), ""}}},
@@ -182,7 +182,7 @@ func TestAppendFrameRefuses(t *testing.T) {
 	}
 }
 
-func TestFieldReaderSentences(t *testing.T) {
+func TestFieldReaderErrors(t *testing.T) {
 	c := &Command{Fields: Fields{{"n", "12"}, {"bad", "1x"}, {"big", "3000000000"}, {"yes", "true"}, {"no", "nope"}, {"empty", ""}}}
 	r := c.Reader()
 	if r.Int32("n") != 12 || r.Int64("big") != 3000000000 || !r.OptionalBool("yes", false) || r.OptionalBool("no", true) ||

@@ -23,7 +23,7 @@ func FuzzFrame(f *testing.F) {
 		if err != nil {
 			return
 		}
-		checkAgain(t, c)
+		checkRoundTrip(t, c)
 	})
 }
 
@@ -34,7 +34,7 @@ func FuzzHeaderJSON(f *testing.F) {
 	f.Fuzz(func(t *testing.T, header []byte) {
 		c := &Command{}
 		if decodeJSONHeader(header, c) == nil {
-			checkAgain(t, c)
+			checkRoundTrip(t, c)
 		}
 	})
 }
@@ -45,12 +45,12 @@ func FuzzHeaderBinary(f *testing.F) {
 	f.Fuzz(func(t *testing.T, header []byte) {
 		c := &Command{Encoding: EncodingBinary}
 		if decodeBinaryHeader(header, c) == nil {
-			checkAgain(t, c)
+			checkRoundTrip(t, c)
 		}
 	})
 }
 
-func checkAgain(t *testing.T, c *Command) {
+func checkRoundTrip(t *testing.T, c *Command) {
 	t.Helper()
 	if len(c.Fields) > MaxFields {
 		t.Fatalf("%d fields", len(c.Fields))

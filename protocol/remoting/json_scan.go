@@ -24,8 +24,8 @@ type scanner struct {
 	i int
 }
 
-func (p *scanner) fail(what string) error {
-	return fmt.Errorf("%w: %s at byte %d", errJSON, what, p.i)
+func (p *scanner) fail(description string) error {
+	return fmt.Errorf("%w: %s at byte %d", errJSON, description, p.i)
 }
 
 // peek skips white space and returns the next byte, 0 at the end.

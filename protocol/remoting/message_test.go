@@ -72,7 +72,7 @@ func TestMessageHostsWithoutAddress(t *testing.T) {
 	}
 }
 
-func TestDecodeMessageRefuses(t *testing.T) {
+func TestDecodeMessageRejectsMalformedInput(t *testing.T) {
 	good, err := sampleMessages[1].AppendTo(nil)
 	must.OK(t, err)
 	for cut := range good {
@@ -117,7 +117,7 @@ func TestMessageTooLong(t *testing.T) {
 	}
 }
 
-func TestBatchRefuses(t *testing.T) {
+func TestDecodeBatchRejectsMalformedInput(t *testing.T) {
 	good := AppendBatchItem(nil, BatchItem{Flag: 5, Body: []byte("b"), Properties: "a\x01b\x02"})
 	items, err := DecodeBatch(good, 1)
 	if err != nil || !reflect.DeepEqual(items, []BatchItem{{5, []byte("b"), "a\x01b\x02"}}) {

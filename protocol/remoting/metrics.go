@@ -16,7 +16,7 @@ type counters struct {
 }
 
 // codeMetrics holds the metrics of one request code.
-type counted struct {
+type codeMetrics struct {
 	requests metrics.Counter
 	seconds  metrics.Histogram
 }
@@ -30,19 +30,19 @@ func newCounters(r *metrics.Registry, held func() float64) *counters {
 	}
 }
 
-func (c *counters) of(code RequestCode) *counted {
+func (c *counters) of(code RequestCode) *codeMetrics {
 	if found, ok := c.byCode.Load(code); ok {
-		return found.(*counted)
+		return found.(*codeMetrics)
 	}
 	name, known := requestNames[code]
 	if !known {
 		name, code = "other", -1
 	}
-	fresh, _ := c.byCode.LoadOrStore(code, &counted{c.requests.With(name), c.seconds.With(name)})
-	return fresh.(*counted)
+	fresh, _ := c.byCode.LoadOrStore(code, &codeMetrics{c.requests.With(name), c.seconds.With(name)})
+	return fresh.(*codeMetrics)
 }
 
-func (c *counted) done(took time.Duration) {
+func (c *codeMetrics) done(took time.Duration) {
 	c.requests.Inc()
 	c.seconds.Observe(took.Seconds())
 }

@@ -18,8 +18,8 @@ const (
 
 // ListenerOptions returns o with this protocol's defaults applied to unset fields.
 func ListenerOptions(o wire.Options) wire.Options {
-	if o.Speaks == "" {
-		o.Speaks = wire.RocketMQ
+	if o.Protocol == "" {
+		o.Protocol = wire.RocketMQ
 	}
 	if o.MaxFrameBytes == 0 {
 		o.MaxFrameBytes = MaxFrameBytes

@@ -209,29 +209,29 @@ type Assignment struct {
 }
 
 // LeaseList is the response body of DUOLOG_LIST_LENT.
-type LentList struct {
-	Queues []LentQueue `json:"queues"`
+type LeaseList struct {
+	Queues []LeasedQueue `json:"queues"`
 }
 
 // LeasedQueue describes a group's in-flight (delivered but unacknowledged) messages in one queue.
-type LentQueue struct {
-	Group     string `json:"group"`
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	Out       int    `json:"out"`     // number of unacknowledged messages
-	Waiting   int    `json:"waiting"` // of those, the number available for redelivery
-	First     int64  `json:"first"`   // offset of the first unacknowledged message
-	Since     int64  `json:"since"`   // time of its last delivery, in ms
-	Times     int    `json:"times"`   // its delivery count
+type LeasedQueue struct {
+	Group         string `json:"group"`
+	Topic         string `json:"topic"`
+	Partition     int32  `json:"partition"`
+	InFlight      int    `json:"out"`     // number of unacknowledged messages
+	Waiting       int    `json:"waiting"` // of those, the number available for redelivery
+	First         int64  `json:"first"`   // offset of the first unacknowledged message
+	Since         int64  `json:"since"`   // time of its last delivery, in ms
+	DeliveryCount int    `json:"times"`   // its delivery count
 
-	Holders []LentHolder `json:"holders,omitempty"`
+	Holders []LeaseHolder `json:"holders,omitempty"`
 }
 
 // LeaseHolder describes one group member's in-flight messages in a queue.
-type LentHolder struct {
-	Member string `json:"member"` // "" if a previous leader delivered the messages
-	Out    int    `json:"out"`
-	First  int64  `json:"first"` // offset
-	Since  int64  `json:"since"` // delivery time of its oldest message, in ms
-	Times  int    `json:"times"` // the highest delivery count among them
+type LeaseHolder struct {
+	Member        string `json:"member"` // "" if a previous leader delivered the messages
+	InFlight      int    `json:"out"`
+	First         int64  `json:"first"` // offset
+	Since         int64  `json:"since"` // delivery time of its oldest message, in ms
+	DeliveryCount int    `json:"times"` // the highest delivery count among them
 }

@@ -18,11 +18,11 @@ type Event interface {
 }
 
 // pendingRequests holds the requests of a connection that wait for an Event.
-type awaited struct {
-	mu        sync.Mutex // guards what follows
-	waiting   map[*Request]struct{}
-	ready     []*Request
-	answering bool // a goroutine is running respondReady
+type pendingRequests struct {
+	mu         sync.Mutex // guards what follows
+	waiting    map[*Request]struct{}
+	ready      []*Request
+	responding bool // a goroutine is running respondReady
 }
 
 // await schedules the response to a request for when its event occurs.
@@ -34,11 +34,11 @@ func (c *Conn) await(r *Request) {
 	}
 	a.waiting[r] = struct{}{}
 	a.mu.Unlock()
-	r.answer.event.Then(func(quick bool) { c.happened(r, quick) })
+	r.result.event.Then(func(quick bool) { c.onEvent(r, quick) })
 }
 
 // onEvent ends a request's wait, unless abandonWaits already has. It does not block.
-func (c *Conn) happened(r *Request, quick bool) {
+func (c *Conn) onEvent(r *Request, quick bool) {
 	a := &c.awaited
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -47,53 +47,53 @@ func (c *Conn) happened(r *Request, quick bool) {
 	}
 	delete(a.waiting, r)
 	if !quick {
-		c.answerAlone(r)
+		c.respondAsync(r)
 		return
 	}
-	if a.ready = append(a.ready, r); !a.answering {
-		a.answering = true
-		c.wire.Go(c.answerReady)
+	if a.ready = append(a.ready, r); !a.responding {
+		a.responding = true
+		c.wire.Go(c.respondReady)
 	}
 }
 
 // abandonWaits ends all waits after the connection's context is canceled. An event can take a long time, and the frames
 // must be released.
-func (c *Conn) giveUp() {
+func (c *Conn) abandonWaits() {
 	a := &c.awaited
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for r := range a.waiting {
-		c.answerAlone(r)
+		c.respondAsync(r)
 	}
 	a.waiting = nil
 }
 
 // respondReady responds to requests until none is ready.
-func (c *Conn) answerReady() {
+func (c *Conn) respondReady() {
 	a := &c.awaited
 	var ready []*Request
 	for {
 		a.mu.Lock()
 		ready, a.ready = a.ready, ready[:0]
-		a.answering = len(ready) > 0
+		a.responding = len(ready) > 0
 		a.mu.Unlock()
 		if len(ready) == 0 {
 			return
 		}
-		c.answerTogether(ready)
+		c.respondBatch(ready)
 		clear(ready)
 	}
 }
 
 // typicalResponseBytes is enough for the response to a send.
-const usualAnswerBytes = 384
+const typicalResponseBytes = 384
 
 // respondBatch sends the responses to several requests in one write.
-func (c *Conn) answerTogether(ready []*Request) {
+func (c *Conn) respondBatch(ready []*Request) {
 	block := new(memory.Block)
-	out := block.Allocate(len(ready) * usualAnswerBytes)[:0]
+	out := block.Allocate(len(ready) * typicalResponseBytes)[:0]
 	for _, r := range ready {
-		out = c.appendAnswer(out, r)
+		out = c.appendResponse(out, r)
 	}
 	if len(out) > 0 {
 		if err := c.wire.SendBorrowed(block.Release, out); err != nil {
@@ -107,17 +107,17 @@ func (c *Conn) answerTogether(ready []*Request) {
 
 // appendResponse appends the request's response frame, if there is one. After a panic it returns nil and the connection
 // is closed.
-func (c *Conn) appendAnswer(out []byte, r *Request) []byte {
-	defer c.survive(r)
-	answer := c.outcome(r)
-	if answer == nil {
+func (c *Conn) appendResponse(out []byte, r *Request) []byte {
+	defer c.recoverPanic(r)
+	response := c.awaitResponse(r)
+	if response == nil {
 		return out
 	}
-	defer answer.Memory.Release()
-	out, err := AppendFrame(out, answer)
+	defer response.Memory.Release()
+	out, err := AppendFrame(out, response)
 	if err != nil {
 		c.wire.Close(err)
 		return out
 	}
-	return append(out, answer.Body...)
+	return append(out, response.Body...)
 }

@@ -14,21 +14,21 @@ type events chan func(quick bool)
 func (e events) Then(f func(quick bool)) { e <- f }
 
 // serveEvents starts a server that calls respond for each request once the test triggers its event.
-func serveEvents(t *testing.T, answer func(context.Context, *Request) *Command) (*wire.Listener, *funcHandler, events) {
+func serveEvents(t *testing.T, respond func(context.Context, *Request) *Command) (*wire.Listener, *funcHandler, events) {
 	e := make(events, 16)
-	l, h := startServer(t, DefaultOptions(), func(r *Request) Answer {
-		return Deferred(func(ctx context.Context) *Command { return answer(ctx, r) }).After(e).ReuseRequest()
+	l, h := startServer(t, DefaultOptions(), func(r *Request) Result {
+		return Deferred(func(ctx context.Context) *Command { return respond(ctx, r) }).After(e).ReuseRequest()
 	})
 	return l, h, e
 }
 
-func TestAnswersFollowTheirEvents(t *testing.T) {
+func TestResponsesAreSentAfterTheirEvents(t *testing.T) {
 	gate := make(chan struct{})
 	l, _, e := serveEvents(t, func(_ context.Context, r *Request) *Command {
 		if r.Opaque == 0 {
 			<-gate
 		}
-		a := r.Answer(Success, "")
+		a := r.Response(Success, "")
 		a.Body = r.Body
 		return a
 	})
@@ -59,7 +59,7 @@ func TestAnswersFollowTheirEvents(t *testing.T) {
 }
 
 // A log without a quorum may never complete the event. Requests of a disconnected client must not wait for it.
-func TestEventsAreGivenUpWithTheClient(t *testing.T) {
+func TestDisconnectAbandonsEvents(t *testing.T) {
 	ended := make(chan error, 2)
 	l, h, e := serveEvents(t, func(ctx context.Context, _ *Request) *Command {
 		ended <- ctx.Err()
@@ -78,9 +78,9 @@ func TestEventsAreGivenUpWithTheClient(t *testing.T) {
 
 func TestDrainingWaitsForEvents(t *testing.T) {
 	e, conns := make(events, 1), make(chan *Conn, 1)
-	l, _ := startServer(t, DefaultOptions(), func(r *Request) Answer {
+	l, _ := startServer(t, DefaultOptions(), func(r *Request) Result {
 		conns <- r.Conn
-		return Deferred(func(context.Context) *Command { return r.Answer(Success, "stored") }).After(e)
+		return Deferred(func(context.Context) *Command { return r.Response(Success, "stored") }).After(e)
 	})
 	p := dial(t, l)
 	p.send(&Command{Code: 1})
@@ -99,7 +99,7 @@ func TestDrainingWaitsForEvents(t *testing.T) {
 	}
 }
 
-func TestPanicAfterAnEventEndsItsConnection(t *testing.T) {
+func TestPanicAfterEventClosesConnection(t *testing.T) {
 	l, h, e := serveEvents(t, func(context.Context, *Request) *Command { panic("on purpose") })
 	p := dial(t, l)
 	p.send(&Command{Code: 1})
@@ -109,7 +109,7 @@ func TestPanicAfterAnEventEndsItsConnection(t *testing.T) {
 }
 
 // The function passed to Then may block, so it must not run on the goroutine that builds other responses.
-func TestThenForgetsTheEvent(t *testing.T) {
+func TestThenClearsEvent(t *testing.T) {
 	a := Deferred(func(context.Context) *Command { return nil }).After(make(events))
 	if a.Then(func(context.Context, *Command) {}).event != nil {
 		t.Error("the answer still counts as quick")

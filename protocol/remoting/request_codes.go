@@ -196,10 +196,10 @@ const (
 
 	ListHalfMessages RequestCode = 70003
 	TrimQueue        RequestCode = 70004
-	GiveUpPort       RequestCode = 70005
+	ReleasePort      RequestCode = 70005
 	OfferBackup      RequestCode = 70006
 	ReadBackup       RequestCode = 70007
-	ListLent         RequestCode = 70008
+	ListLeases       RequestCode = 70008
 )
 
 var requestNames = map[RequestCode]string{
@@ -207,10 +207,10 @@ var requestNames = map[RequestCode]string{
 	DeliverDelayed:                       "DUOLOG_DELIVER_DELAYED",
 	ListHalfMessages:                     "DUOLOG_LIST_HALF_MESSAGES",
 	TrimQueue:                            "DUOLOG_TRIM_QUEUE",
-	GiveUpPort:                           "DUOLOG_GIVE_UP_PORT",
+	ReleasePort:                          "DUOLOG_GIVE_UP_PORT",
 	OfferBackup:                          "DUOLOG_OFFER_BACKUP",
 	ReadBackup:                           "DUOLOG_READ_BACKUP",
-	ListLent:                             "DUOLOG_LIST_LENT",
+	ListLeases:                           "DUOLOG_LIST_LENT",
 	SendMessage:                          "SEND_MESSAGE",
 	PullMessage:                          "PULL_MESSAGE",
 	QueryMessage:                         "QUERY_MESSAGE",

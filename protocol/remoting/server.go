@@ -19,7 +19,7 @@ type Server struct {
 	log     *slog.Logger
 	held    atomic.Int64 // held pulls of all connections
 	counts  *counters
-	slow    *wire.Slow
+	slow    *wire.SlowLog
 }
 
 // NewServer returns a server that hands requests to h.
@@ -28,7 +28,7 @@ func NewServer(h Handler, o Options) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{handler: h, opts: o, log: o.Logger}
-	s.slow = wire.NewSlow("rocketmq", o.SlowAfter, o.Logger, o.Metrics)
+	s.slow = wire.NewSlowLog("rocketmq", o.SlowAfter, o.Logger, o.Metrics)
 	s.counts = newCounters(o.Metrics, func() float64 { return float64(s.held.Load()) })
 	return s, nil
 }
@@ -45,7 +45,7 @@ func (s *Server) Serve(w *wire.Conn) error {
 	if !errors.Is(err, wire.ErrDraining) {
 		cancel() // the client can no longer read responses
 	}
-	stop := context.AfterFunc(ctx, c.giveUp)
+	stop := context.AfterFunc(ctx, c.abandonWaits)
 	c.running.Wait()
 	stop()
 	cancel()
@@ -57,14 +57,14 @@ func (s *Server) Serve(w *wire.Conn) error {
 // read processes frames until reading or decoding fails.
 func (c *Conn) read() error {
 	for {
-		if err := c.awaitRoom(); err != nil {
+		if err := c.awaitCapacity(); err != nil {
 			return err
 		}
 		frame, err := c.wire.ReadFrame()
 		if err != nil {
 			return err
 		}
-		if err := c.wire.CheckLogin(); err != nil {
+		if err := c.wire.CheckAuth(); err != nil {
 			frame.Release()
 			return err
 		}
@@ -87,27 +87,27 @@ func (c *Conn) read() error {
 
 // start passes a request to the handler and sends or schedules its response.
 func (c *Conn) start(r *Request, frame wire.Frame) error {
-	r.answer = c.server.handler.Handle(r)
+	r.result = c.server.handler.Handle(r)
 	switch {
-	case r.answer.wait == nil:
-		err := c.send(c.served(r, r.answer.now))
+	case r.result.wait == nil:
+		err := c.send(c.recordRequest(r, r.result.now))
 		frame.Release()
 		return err
-	case r.answer.held:
+	case r.result.held:
 		frame.Release()
 		return c.hold(r)
 	}
 	r.frame = frame
-	if c.begin(r); r.answer.event != nil {
+	if c.begin(r); r.result.event != nil {
 		c.await(r)
 	} else {
-		c.answerAlone(r)
+		c.respondAsync(r)
 	}
 	return nil
 }
 
 // respondAsync waits for a request's response on a dedicated goroutine.
-func (c *Conn) answerAlone(r *Request) {
+func (c *Conn) respondAsync(r *Request) {
 	c.wire.Go(func() {
 		defer c.end(r)
 		c.finish(r)
@@ -124,7 +124,7 @@ func (c *Conn) hold(r *Request) error {
 	}
 	if mine > int64(s.opts.MaxHeld) || all > int64(s.opts.MaxHeldTotal) {
 		leave()
-		return c.send(c.served(r, r.Answer(SystemBusy, fmt.Sprintf("too many long polls: %d on this connection and %d on this listener; limits %d and %d", mine-1, all-1, s.opts.MaxHeld, s.opts.MaxHeldTotal))))
+		return c.send(c.recordRequest(r, r.Response(SystemBusy, fmt.Sprintf("too many long polls: %d on this connection and %d on this listener; limits %d and %d", mine-1, all-1, s.opts.MaxHeld, s.opts.MaxHeldTotal))))
 	}
 	c.running.Add(1)
 	c.wire.Go(func() {
@@ -137,14 +137,14 @@ func (c *Conn) hold(r *Request) error {
 
 // finish waits for a response and sends it.
 func (c *Conn) finish(r *Request) {
-	defer c.survive(r)
-	if err := c.send(c.outcome(r)); err != nil {
+	defer c.recoverPanic(r)
+	if err := c.send(c.awaitResponse(r)); err != nil {
 		c.wire.Close(err)
 	}
 }
 
 // recoverPanic is deferred while a response is built and encoded, so that a panic closes only this connection.
-func (c *Conn) survive(r *Request) {
+func (c *Conn) recoverPanic(r *Request) {
 	if p := recover(); p != nil {
 		c.server.log.Error("request panicked", "code", RequestCode(r.Code), "client", c.Remote(), "panic", p,
 			"stack", string(debug.Stack()))
@@ -153,41 +153,41 @@ func (c *Conn) survive(r *Request) {
 }
 
 // awaitResponse waits for a request's response. It returns nil if none is to be sent.
-func (c *Conn) outcome(r *Request) *Command {
-	answer := r.answer.wait(c.ctx)
-	if r.made = true; c.ctx.Err() != nil {
+func (c *Conn) awaitResponse(r *Request) *Command {
+	response := r.result.wait(c.ctx)
+	if r.completed = true; c.ctx.Err() != nil {
 		return nil
 	}
-	return c.served(r, answer)
+	return c.recordRequest(r, response)
 }
 
 // recordRequest updates the request metrics and returns the response, or nil for a one-way request.
-func (c *Conn) served(r *Request, answer *Command) *Command {
+func (c *Conn) recordRequest(r *Request, response *Command) *Command {
 	took := time.Since(r.began)
 	c.server.counts.of(RequestCode(r.Code)).done(took)
-	if c.server.slow.Is(took, r.Asked) {
-		c.server.slow.Look(&wire.Served{Name: RequestCode(r.Code).String(), Client: c.Remote(), Took: took, Spending: r.Spending})
+	if c.server.slow.IsSlow(took, r.RequestedWait) {
+		c.server.slow.Observe(&wire.CompletedRequest{Name: RequestCode(r.Code).String(), Client: c.Remote(), Took: took, RequestTiming: r.RequestTiming})
 	}
 	if r.IsOneWay() {
 		return nil
 	}
-	return answer
+	return response
 }
 
 // send writes a response. A nil response is ignored.
-func (c *Conn) send(answer *Command) error {
-	if answer == nil {
+func (c *Conn) send(response *Command) error {
+	if response == nil {
 		return nil
 	}
-	head, err := AppendFrame(nil, answer)
+	head, err := AppendFrame(nil, response)
 	if err != nil {
 		return err
 	}
-	if len(answer.Body) == 0 {
+	if len(response.Body) == 0 {
 		return c.wire.Send(head)
 	}
-	if answer.Memory != nil {
-		return c.wire.SendBorrowed(answer.Memory.Release, head, answer.Body)
+	if response.Memory != nil {
+		return c.wire.SendBorrowed(response.Memory.Release, head, response.Body)
 	}
-	return c.wire.Send(head, answer.Body)
+	return c.wire.Send(head, response.Body)
 }

@@ -20,15 +20,15 @@ import (
 
 // funcHandler adapts a function to Handler.
 type funcHandler struct {
-	handle func(r *Request) Answer
+	handle func(r *Request) Result
 	closed chan *Conn
 }
 
-func (h *funcHandler) Handle(r *Request) Answer { return h.handle(r) }
+func (h *funcHandler) Handle(r *Request) Result { return h.handle(r) }
 func (h *funcHandler) Closed(c *Conn)           { h.closed <- c }
 
 // startServer listens on a free local port until the test ends.
-func startServer(t *testing.T, o Options, handle func(r *Request) Answer) (*wire.Listener, *funcHandler) {
+func startServer(t *testing.T, o Options, handle func(r *Request) Result) (*wire.Listener, *funcHandler) {
 	t.Helper()
 	h := &funcHandler{handle, make(chan *Conn, 16)}
 	o.Logger = slog.New(slog.DiscardHandler)
@@ -95,13 +95,13 @@ func (p *peer) expectEnd() {
 	}
 }
 
-func TestAnswersOvertakeEachOther(t *testing.T) {
+func TestResponsesCanBeOutOfOrder(t *testing.T) {
 	gate := make(chan struct{})
-	l, _ := startServer(t, DefaultOptions(), func(r *Request) Answer {
+	l, _ := startServer(t, DefaultOptions(), func(r *Request) Result {
 		if r.Code == 1 {
-			return Deferred(func(context.Context) *Command { <-gate; return r.Answer(Success, "slow") })
+			return Deferred(func(context.Context) *Command { <-gate; return r.Response(Success, "slow") })
 		}
-		a := r.Answer(Success, "fast")
+		a := r.Response(Success, "fast")
 		a.Body = r.Body
 		return Reply(a)
 	})
@@ -119,12 +119,12 @@ func TestAnswersOvertakeEachOther(t *testing.T) {
 	}
 }
 
-func TestOneWayRequestsGetNoAnswer(t *testing.T) {
-	l, _ := startServer(t, DefaultOptions(), func(r *Request) Answer {
+func TestOneWayRequestsGetNoResponse(t *testing.T) {
+	l, _ := startServer(t, DefaultOptions(), func(r *Request) Result {
 		if r.Code == 1 {
-			return Deferred(func(context.Context) *Command { return r.Answer(Success, "") })
+			return Deferred(func(context.Context) *Command { return r.Response(Success, "") })
 		}
-		return Reply(r.Answer(Success, ""))
+		return Reply(r.Response(Success, ""))
 	})
 	p := dial(t, l)
 	p.send(&Command{Code: 1, Opaque: 1, Flag: FlagOneWay})
@@ -155,7 +155,7 @@ func TestRequestsInFlightAreBounded(t *testing.T) {
 		o := DefaultOptions()
 		o.MaxRequests = 2
 		o.Logger = slog.New(slog.DiscardHandler)
-		server, err := NewServer(&funcHandler{closed: make(chan *Conn, 1), handle: func(r *Request) Answer {
+		server, err := NewServer(&funcHandler{closed: make(chan *Conn, 1), handle: func(r *Request) Result {
 			started.Add(1)
 			if r.Code == 11 {
 				return Hold(func(context.Context) *Command { <-gate; return nil })
@@ -192,7 +192,7 @@ func TestRequestsInFlightAreBounded(t *testing.T) {
 func TestLongPollsAreBounded(t *testing.T) {
 	o := DefaultOptions()
 	o.MaxHeld = 1
-	l, _ := startServer(t, o, func(r *Request) Answer {
+	l, _ := startServer(t, o, func(r *Request) Result {
 		return Hold(func(ctx context.Context) *Command { <-ctx.Done(); return nil })
 	})
 	p := dial(t, l)
@@ -204,14 +204,14 @@ func TestLongPollsAreBounded(t *testing.T) {
 }
 
 // When the client disconnects, its pending requests are canceled first, and then the handler is notified.
-func TestClientGone(t *testing.T) {
+func TestDisconnectCancelsRequests(t *testing.T) {
 	waiting, ended := make(chan struct{}), make(chan error, 1)
-	l, h := startServer(t, DefaultOptions(), func(r *Request) Answer {
+	l, h := startServer(t, DefaultOptions(), func(r *Request) Result {
 		return Hold(func(ctx context.Context) *Command {
 			close(waiting)
 			<-ctx.Done()
 			ended <- ctx.Err()
-			return r.Answer(Success, "")
+			return r.Response(Success, "")
 		})
 	})
 	p := dial(t, l)
@@ -233,18 +233,18 @@ func TestClientGone(t *testing.T) {
 // A closing listener lets in-flight requests finish and signals long polls.
 func TestDraining(t *testing.T) {
 	waiting, gate := make(chan struct{}, 2), make(chan struct{})
-	l, h := startServer(t, DefaultOptions(), func(r *Request) Answer {
+	l, h := startServer(t, DefaultOptions(), func(r *Request) Result {
 		if r.Code == 11 {
 			return Hold(func(context.Context) *Command {
 				waiting <- struct{}{}
 				<-r.Conn.Draining()
-				return r.Answer(PullNotFound, "draining")
+				return r.Response(PullNotFound, "draining")
 			})
 		}
 		return Deferred(func(context.Context) *Command {
 			waiting <- struct{}{}
 			<-gate
-			return r.Answer(Success, "done")
+			return r.Response(Success, "done")
 		})
 	})
 	p := dial(t, l)
@@ -268,11 +268,11 @@ func TestDraining(t *testing.T) {
 	<-h.closed
 }
 
-func TestServerAsksClient(t *testing.T) {
+func TestServerCallsClient(t *testing.T) {
 	conns := make(chan *Conn, 1)
-	l, _ := startServer(t, DefaultOptions(), func(r *Request) Answer {
+	l, _ := startServer(t, DefaultOptions(), func(r *Request) Result {
 		conns <- r.Conn
-		return Reply(r.Answer(Success, ""))
+		return Reply(r.Response(Success, ""))
 	})
 	p := dial(t, l)
 	p.send(&Command{Code: 34, Opaque: 1, Encoding: EncodingBinary})
@@ -293,9 +293,9 @@ func TestServerAsksClient(t *testing.T) {
 		response, err := c.Call(context.Background(), NewRequest(GetConsumerRunningInfo))
 		results <- result{response, err}
 	}()
-	asked := p.receive()
-	p.send(&Command{Opaque: asked.Opaque + 100, Flag: FlagResponse}) // a response to no pending request
-	response := asked.Answer(Success, "here")
+	requested := p.receive()
+	p.send(&Command{Opaque: requested.Opaque + 100, Flag: FlagResponse}) // a response to no pending request
+	response := requested.Response(Success, "here")
 	response.Body = []byte("info")
 	p.send(response)
 	if got := <-results; got.err != nil || string(got.response.Body) != "info" {
@@ -314,12 +314,12 @@ func TestServerAsksClient(t *testing.T) {
 }
 
 // A malformed frame closes only its own connection.
-func TestRubbishEndsOnlyItsConnection(t *testing.T) {
-	l, _ := startServer(t, DefaultOptions(), func(r *Request) Answer {
+func TestMalformedFrameClosesOnlyItsConnection(t *testing.T) {
+	l, _ := startServer(t, DefaultOptions(), func(r *Request) Result {
 		if r.Code == 666 {
 			return Deferred(func(context.Context) *Command { panic("on purpose") })
 		}
-		return Reply(r.Answer(Success, ""))
+		return Reply(r.Response(Success, ""))
 	})
 	good := dial(t, l)
 	for name, bytes := range map[string]string{
@@ -355,9 +355,9 @@ func panicFrame(t *testing.T) string {
 }
 
 // A frame is decoded correctly even if it arrives one byte at a time.
-func TestFrameCutAnywhere(t *testing.T) {
-	l, _ := startServer(t, DefaultOptions(), func(r *Request) Answer {
-		a := r.Answer(Success, "")
+func TestFragmentedFrame(t *testing.T) {
+	l, _ := startServer(t, DefaultOptions(), func(r *Request) Result {
+		a := r.Response(Success, "")
 		a.Body = r.Body
 		return Reply(a)
 	})

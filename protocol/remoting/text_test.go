@@ -8,7 +8,7 @@ import (
 
 // TestInvalidUTF8IsDecodedConsistently checks that invalid UTF-8 decodes as in Java, and identically in both header
 // encodings, a JSON body and a batch.
-func TestTextOfACommand(t *testing.T) {
+func TestInvalidUTF8IsDecodedConsistently(t *testing.T) {
 	const sent, want = "a\xe4\xb8b \xd6\xd0", "a�b ��"
 	for _, encoding := range []Encoding{EncodingJSON, EncodingBinary} {
 		c := NewRequest(HeartBeat).Field("consumerGroup", sent).Field(sent, "1")

@@ -47,7 +47,7 @@ func (p *pipes) dial() net.Conn {
 }
 
 // openPipes serves connections over pipes, on virtual time, until the test ends.
-func openPipes(t *testing.T, o Options, handle Handler) (d door, dial func() net.Conn) {
+func openPipes(t *testing.T, o Options, handle Handler) (d testListener, dial func() net.Conn) {
 	t.Helper()
 	log := &logtext.Text{}
 	o.Logger, o.Name = slog.New(slog.NewTextHandler(log, nil)), "TEST"
@@ -60,7 +60,7 @@ func openPipes(t *testing.T, o Options, handle Handler) (d door, dial func() net
 			t.Errorf("close: %v", err)
 		}
 	})
-	return door{l, log}, p.dial
+	return testListener{l, log}, p.dial
 }
 
 func TestIdleConnectionIsClosed(t *testing.T) {
@@ -71,7 +71,7 @@ func TestIdleConnectionIsClosed(t *testing.T) {
 		mustWrite(t, c, frame([]byte("still here")))
 		mustRead(t, c, 14)
 		begun := time.Now()
-		mustBeCut(t, c)
+		mustBeClosed(t, c)
 		if idle := time.Since(begun); idle != 10*time.Minute {
 			t.Errorf("closed after %v", idle)
 		}
@@ -99,7 +99,7 @@ func TestWaitingConnectionIsNotIdle(t *testing.T) {
 	})
 }
 
-func TestSlowSenderIsCut(t *testing.T) {
+func TestSlowSenderIsDisconnected(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		d, dial := openPipes(t, Options{FrameTimeout: 30 * time.Second}, echo)
 		c := dial()
@@ -109,7 +109,7 @@ func TestSlowSenderIsCut(t *testing.T) {
 			mustWrite(t, c, []byte{1})
 			time.Sleep(time.Second)
 		}
-		mustBeCut(t, c)
+		mustBeClosed(t, c)
 		if held := time.Since(begun); held > 31*time.Second {
 			t.Errorf("cut after %v", held)
 		}
@@ -121,7 +121,7 @@ func TestSlowSenderIsCut(t *testing.T) {
 }
 
 // A client that sends every chunk in time may take arbitrarily long for the whole frame.
-func TestPatientSenderIsServed(t *testing.T) {
+func TestSteadySlowSenderIsServed(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		_, dial := openPipes(t, Options{FrameTimeout: 30 * time.Second, MaxQueuedBytes: 1 << 30}, echo)
 		c := dial()
@@ -140,7 +140,7 @@ func TestPatientSenderIsServed(t *testing.T) {
 	})
 }
 
-func TestClientThatNeverReadsIsCut(t *testing.T) {
+func TestNonReadingClientIsDisconnected(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		d, dial := openPipes(t, Options{WriteTimeout: 30 * time.Second, MaxQueuedReplies: 4}, echo)
 		deaf, good := dial(), dial()
@@ -195,7 +195,7 @@ func TestTrySendDoesNotWait(t *testing.T) {
 
 // TestLengthPrefixAllocatesOneChunk checks that a length prefix, alone or followed by a few bytes, pins at most one
 // chunk.
-func TestClaimsCostNothing(t *testing.T) {
+func TestLengthPrefixAllocatesOneChunk(t *testing.T) {
 	d := open(t, Options{MaxInFlightBytes: 1 << 30}, echo)
 	const clients = 100
 	for range clients {
@@ -207,16 +207,16 @@ func TestClaimsCostNothing(t *testing.T) {
 	c := d.dial(t)
 	mustWrite(t, c, binary.BigEndian.AppendUint32(nil, 100<<20))
 	mustWrite(t, c, make([]byte, chunkBytes+1))
-	bubble.Eventually(t, func() bool { return d.Budget().Used() == clients*chunkBytes+int64(grown(chunkBytes, 100<<20)) })
+	bubble.Eventually(t, func() bool { return d.Budget().Used() == clients*chunkBytes+int64(nextBufferSize(chunkBytes, 100<<20)) })
 }
 
 // TestLargeFrameCopyOverhead checks that the buffer grows with the bytes received and that most of a frame is read
 // directly into its final buffer.
-func TestLargeFramesAreCopiedLittle(t *testing.T) {
+func TestLargeFrameCopyOverhead(t *testing.T) {
 	for _, size := range []int{chunkBytes + 1, chunkBytes*growth + 1, 5 << 20, 17 << 20, 20 << 20, 100 << 20, 1<<31 - 1} {
 		copied := 0
 		for have := chunkBytes; have < size; {
-			next := grown(have, size)
+			next := nextBufferSize(have, size)
 			if next <= have || next > have*growth {
 				t.Fatalf("a frame of %d bytes grows from %d to %d", size, have, next)
 			}
@@ -230,7 +230,7 @@ func TestLargeFramesAreCopiedLittle(t *testing.T) {
 }
 
 // TestBudgetDoesNotDeadlock checks that many partially read frames, each half the size of the budget, all complete.
-func TestBudgetLetsEverybodyThrough(t *testing.T) {
+func TestBudgetDoesNotDeadlock(t *testing.T) {
 	const size = 1 << 20
 	d := open(t, Options{MaxFrameBytes: size, MaxInFlightBytes: 2 * size, MaxQueuedBytes: size}, func(c *Conn) error {
 		f, err := c.ReadFrame()
@@ -267,10 +267,10 @@ func TestBudgetOverdraft(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := NewBudget(100)
 		never := make(chan struct{})
-		take := func(g *grantOf, bytes int64, cancel <-chan struct{}) error {
+		take := func(g *frameGrant, bytes int64, cancel <-chan struct{}) error {
 			return b.acquire(g, bytes, time.Minute, cancel)
 		}
-		var one, two, three grantOf
+		var one, two, three frameGrant
 		if take(&one, 60, never) != nil || take(&two, 40, never) != nil {
 			t.Fatal("within the limit and not granted")
 		}

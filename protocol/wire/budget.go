@@ -31,7 +31,7 @@ type waiter struct {
 func NewBudget(limit int64) *Budget { return &Budget{limit: limit} }
 
 // frameGrant is one frame's share of a budget.
-type grantOf struct {
+type frameGrant struct {
 	bytes    int64
 	overdraw bool // this frame may overdraw until it is released
 }
@@ -39,7 +39,7 @@ type grantOf struct {
 // acquire adds bytes to a frame's grant, blocking if necessary: indefinitely for the frame's first bytes, otherwise up
 // to timeout. It returns ErrClosed if cancel is closed first, or ErrOverBudget on timeout. The existing grant is kept
 // in either case.
-func (b *Budget) acquire(g *grantOf, bytes int64, patience time.Duration, cancel <-chan struct{}) error {
+func (b *Budget) acquire(g *frameGrant, bytes int64, timeout time.Duration, cancel <-chan struct{}) error {
 	w := b.enqueue(g, bytes)
 	if w == nil {
 		g.bytes += bytes
@@ -47,7 +47,7 @@ func (b *Budget) acquire(g *grantOf, bytes int64, patience time.Duration, cancel
 	}
 	var late <-chan time.Time
 	if g.bytes > 0 {
-		timer := time.NewTimer(patience)
+		timer := time.NewTimer(timeout)
 		defer timer.Stop()
 		late = timer.C
 	}
@@ -61,14 +61,14 @@ func (b *Budget) acquire(g *grantOf, bytes int64, patience time.Duration, cancel
 	case <-late:
 		err = ErrOverBudget
 	}
-	if !b.giveUp(w) { // granted concurrently
-		b.release(grantOf{bytes: bytes, overdraw: w.overdraw})
+	if !b.dequeue(w) { // granted concurrently
+		b.release(frameGrant{bytes: bytes, overdraw: w.overdraw})
 	}
 	return err
 }
 
 // enqueue grants the bytes immediately and returns nil, or queues and returns a waiter.
-func (b *Budget) enqueue(g *grantOf, bytes int64) *waiter {
+func (b *Budget) enqueue(g *frameGrant, bytes int64) *waiter {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if g.overdraw || len(b.waiting) == 0 && b.used+bytes <= b.limit {
@@ -81,7 +81,7 @@ func (b *Budget) enqueue(g *grantOf, bytes int64) *waiter {
 	return w
 }
 
-func (b *Budget) giveUp(w *waiter) bool {
+func (b *Budget) dequeue(w *waiter) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for i, other := range b.waiting {
@@ -94,7 +94,7 @@ func (b *Budget) giveUp(w *waiter) bool {
 	return false
 }
 
-func (b *Budget) release(g grantOf) {
+func (b *Budget) release(g frameGrant) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.used -= g.bytes

@@ -16,13 +16,13 @@ const (
 	bulkMargin = 64 << 10
 	// bulkTimeout is the time after which the client counts as slow. Its data is then read as it arrives, so that the
 	// frame timeout restarts.
-	bulkPatience = 50 * time.Millisecond
+	bulkTimeout = 50 * time.Millisecond
 )
 
 // inBulk reports whether a frame with this many bytes remaining will still need bulkBytes from the socket after the
 // next read step.
-func (c *Conn) inBulk(lacking int) bool {
-	return c.cork != nil && lacking-c.cork.buffered() >= chunkBytes+bulkBytes+bulkMargin
+func (c *Conn) inBulk(remaining int) bool {
+	return c.cork != nil && remaining-c.cork.buffered() >= chunkBytes+bulkBytes+bulkMargin
 }
 
 // beginBulk makes the reader sleep until bulkBytes are available. Calling end restores normal wakeups.
@@ -35,9 +35,9 @@ func (c *Conn) beginBulk() (end func()) {
 	if err != nil {
 		return func() {}
 	}
-	wakeFrom(raw, bulkBytes)
-	lower := sync.OnceFunc(func() { wakeFrom(raw, 1) })
-	late := time.AfterFunc(bulkPatience, lower)
+	setLowWatermark(raw, bulkBytes)
+	lower := sync.OnceFunc(func() { setLowWatermark(raw, 1) })
+	late := time.AfterFunc(bulkTimeout, lower)
 	return func() {
 		late.Stop()
 		lower()

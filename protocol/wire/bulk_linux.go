@@ -4,7 +4,7 @@ import "syscall"
 
 // setLowWatermark sets SO_RCVLOWAT: the kernel wakes the reader only when that many bytes are available or the stream
 // has ended.
-func wakeFrom(socket syscall.RawConn, bytes int) {
+func setLowWatermark(socket syscall.RawConn, bytes int) {
 	_ = socket.Control(func(fd uintptr) { // fails for closed and non-TCP sockets, which do not need it
 		_ = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVLOWAT, bytes)
 	})

@@ -5,4 +5,4 @@ package wire
 import "syscall"
 
 // setLowWatermark does nothing: only Linux is known to wake a blocked reader when the watermark is lowered.
-func wakeFrom(syscall.RawConn, int) {}
+func setLowWatermark(syscall.RawConn, int) {}

@@ -20,8 +20,8 @@ import (
 type Conn struct {
 	listener *Listener
 	socket   net.Conn
-	stream   net.Conn // used for reads and writes: socket, or TLS over it
-	cork     *corked  // between stream and socket; nil without TLS
+	stream   net.Conn    // used for reads and writes: socket, or TLS over it
+	cork     *corkedConn // between stream and socket; nil without TLS
 	remote   netip.AddrPort
 	opened   time.Time
 	ctx      context.Context
@@ -31,21 +31,21 @@ type Conn struct {
 	framesRead int64
 	maxFrame   int          // see LimitFrames
 	tool       bool         // the client sent the tools preface
-	who        fmt.Stringer // nil until SetClient
+	client     fmt.Stringer // nil until SetClient
 	principal  string
-	login      func() error // see SetAuthCheck
+	authCheck  func() error // see SetAuthCheck
 
 	writer func() // method value of write
 
-	mu          sync.Mutex
-	draining    bool
-	streamed    bool // see Stream
-	queue       []queued
-	queuedBytes int64
-	owed        int           // replies queued or being written
-	writing     bool          // the writer goroutine is running, or a SendBorrowed caller is writing
-	writeErr    error         // the error that stopped writing, if any
-	room        chan struct{} // closed when the queue shrinks or the writer stops; nil without waiters
+	mu             sync.Mutex
+	draining       bool
+	streamed       bool // see Stream
+	queue          []queued
+	queuedBytes    int64
+	pendingReplies int           // replies queued or being written
+	writing        bool          // the writer goroutine is running, or a SendBorrowed caller is writing
+	writeErr       error         // the error that stopped writing, if any
+	spaceFreed     chan struct{} // closed when the queue shrinks or the writer stops; nil without waiters
 }
 
 func newConn(l *Listener, socket net.Conn) *Conn {
@@ -60,14 +60,14 @@ func newConn(l *Listener, socket net.Conn) *Conn {
 }
 
 // SetClient sets the client description used when an abnormal close is logged. The handler calls it at most once.
-func (c *Conn) Describe(who fmt.Stringer) {
+func (c *Conn) SetClient(client fmt.Stringer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.who = who
+	c.client = client
 }
 
 // Client returns the value passed to SetClient, or nil.
-func (c *Conn) Who() fmt.Stringer { return c.who }
+func (c *Conn) Client() fmt.Stringer { return c.client }
 
 // LimitFrames sets a frame size limit below the listener's; a larger frame closes the connection. With 0, only the
 // listener's limit applies.
@@ -87,23 +87,23 @@ func (c *Conn) SetPrincipal(principal string) {
 }
 
 // Identity returns Principal and Client. Unlike them, it is safe to call from any goroutine.
-func (c *Conn) Identity() (principal string, who fmt.Stringer) {
+func (c *Conn) Identity() (principal string, client fmt.Stringer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.principal, c.who
+	return c.principal, c.client
 }
 
 // SetAuthCheck sets the function that CheckAuth calls, for a connection that authenticates in one protocol and
 // continues in another.
-func (c *Conn) CheckLoginBy(check func() error) { c.login = check }
+func (c *Conn) SetAuthCheck(check func() error) { c.authCheck = check }
 
 // CheckAuth returns an error if the client's session is no longer valid. It must be called on the goroutine that reads
 // requests.
-func (c *Conn) CheckLogin() error {
-	if c.login == nil {
+func (c *Conn) CheckAuth() error {
+	if c.authCheck == nil {
 		return nil
 	}
-	return c.login()
+	return c.authCheck()
 }
 
 // Go runs f, which handles a request, on a pooled goroutine. The handler must not return before f does.
@@ -163,7 +163,7 @@ const lingerTime = 500 * time.Millisecond
 
 // sendCloseNotify sends close_notify on a TLS connection. Without it, the client would treat the close as a truncation
 // attack.
-func (c *Conn) farewell() {
+func (c *Conn) sendCloseNotify() {
 	if secured, ok := c.stream.(*tls.Conn); ok {
 		_ = secured.CloseWrite() // has its own deadline; a disconnected client does not need it
 	}

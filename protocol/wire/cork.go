@@ -17,7 +17,7 @@ var (
 )
 
 // corkedConn buffers the socket below TLS, which would otherwise make one system call per 16 KiB record.
-type corked struct {
+type corkedConn struct {
 	net.Conn
 
 	// Owned by the reader goroutine.
@@ -29,17 +29,17 @@ type corked struct {
 }
 
 // expect sets the number of remaining bytes of the current frame.
-func (c *corked) expect(bytes int) { c.expected = bytes }
+func (c *corkedConn) expect(bytes int) { c.expected = bytes }
 
 // buffered returns the number of bytes read ahead.
-func (c *corked) buffered() int {
+func (c *corkedConn) buffered() int {
 	if c.ahead == nil {
 		return 0
 	}
 	return c.ahead.Buffered()
 }
 
-func (c *corked) Read(p []byte) (int, error) {
+func (c *corkedConn) Read(p []byte) (int, error) {
 	if c.ahead == nil {
 		if c.expected < chunkBytes {
 			return c.Conn.Read(p)
@@ -56,7 +56,7 @@ func (c *corked) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (c *corked) Write(p []byte) (int, error) {
+func (c *corkedConn) Write(p []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.buffer != nil {
@@ -66,7 +66,7 @@ func (c *corked) Write(p []byte) (int, error) {
 }
 
 // writeThrough writes pieces to the TLS connection above c and batches the resulting records.
-func (c *corked) writeThrough(secured io.Writer, pieces net.Buffers) (int64, error) {
+func (c *corkedConn) writeThrough(secured io.Writer, pieces net.Buffers) (int64, error) {
 	buffer := corkBuffers.Get().(*bufio.Writer)
 	defer corkBuffers.Put(buffer)
 	buffer.Reset(c.Conn)

@@ -6,9 +6,9 @@ import "errors"
 var (
 	ErrFrameTooLarge = errors.New("wire: frame too large")
 	ErrFrameLength   = errors.New("wire: frame length is negative")
-	ErrStranger      = errors.New("wire: wrong protocol")
+	ErrWrongProtocol = errors.New("wire: wrong protocol")
 	ErrHandshake     = errors.New("wire: TLS handshake failed")
-	ErrLogin         = errors.New("wire: authentication failed")
+	ErrAuth          = errors.New("wire: authentication failed")
 	ErrOverBudget    = errors.New("wire: timed out waiting for memory for a partially read frame (the listener's memory budget is exhausted)")
 	ErrSlowFrame     = errors.New("wire: timed out reading frame")
 	ErrIdle          = errors.New("wire: idle timeout")

@@ -47,7 +47,7 @@ func (c *Conn) Reserve(f Frame, bytes int64) error {
 	return c.acquire(&f.held.grant, int(bytes))
 }
 
-func (c *Conn) acquire(grant *grantOf, bytes int) error {
+func (c *Conn) acquire(grant *frameGrant, bytes int) error {
 	return c.listener.budget.acquire(grant, int64(bytes), c.listener.opts.FrameTimeout, c.ctx.Done())
 }
 
@@ -55,14 +55,14 @@ func (c *Conn) acquire(grant *grantOf, bytes int) error {
 func (c *Conn) Unreserve(f Frame, bytes int64) {
 	if f.held != nil {
 		f.held.grant.bytes -= bytes
-		c.listener.budget.release(grantOf{bytes: bytes})
+		c.listener.budget.release(frameGrant{bytes: bytes})
 	}
 }
 
 type heldBytes struct {
 	budget   *Budget
-	grant    grantOf
-	place    *place
+	grant    frameGrant
+	slot     *pacerSlot
 	released atomic.Bool
 	memory   memory.Block
 }
@@ -70,7 +70,7 @@ type heldBytes struct {
 func (h *heldBytes) release() {
 	if h.released.CompareAndSwap(false, true) {
 		h.budget.release(h.grant)
-		h.place.leave()
+		h.slot.release()
 	}
 }
 
@@ -112,7 +112,7 @@ func (c *Conn) readLength() (int, error) {
 		}
 	}
 	if c.framesRead == 0 {
-		if err := c.refuseStranger(); err != nil {
+		if err := c.checkProtocol(); err != nil {
 			return 0, err
 		}
 	}
@@ -174,9 +174,9 @@ func (c *Conn) readBody(size int, held *heldBytes) ([]byte, error) {
 	if err := c.fillBody(body, 0); err != nil {
 		return nil, err
 	}
-	held.place = c.listener.pacer.admit(c.ctx, size)
+	held.slot = c.listener.pacer.admit(c.ctx, size)
 	for have < size {
-		next := grown(have, size)
+		next := nextBufferSize(have, size)
 		if err := c.acquire(&held.grant, next-have); err != nil {
 			return nil, err
 		}
@@ -186,13 +186,13 @@ func (c *Conn) readBody(size int, held *heldBytes) ([]byte, error) {
 		}
 		have = next
 	}
-	held.place.read()
+	held.slot.markRead()
 	return body, nil
 }
 
 // nextBufferSize returns the next buffer size when have of size bytes have been read. Sizes are computed backwards from
 // the final size, so that the last and largest copy is at most 1/growth of the frame.
-func grown(have, size int) int {
+func nextBufferSize(have, size int) int {
 	next := size
 	for next > have*growth {
 		next = (next + growth - 1) / growth
@@ -211,12 +211,12 @@ func (c *Conn) fillBody(body []byte, from int) error {
 			return err
 		}
 	}
-	_, err = c.readWhile(body, from, func(lacking int) bool { return lacking > 0 })
+	_, err = c.readWhile(body, from, func(remaining int) bool { return remaining > 0 })
 	return err
 }
 
 // readWhile reads into body[from:] while more returns true, and returns the filled length.
-func (c *Conn) readWhile(body []byte, from int, more func(lacking int) bool) (int, error) {
+func (c *Conn) readWhile(body []byte, from int, more func(remaining int) bool) (int, error) {
 	for more(len(body) - from) {
 		n, err := c.readInto(body[from:])
 		if from += n; err != nil && from < len(body) {
@@ -267,21 +267,21 @@ func (c *Conn) setReadDeadline(limit time.Duration) error {
 }
 
 // checkProtocol inspects the first bytes of a connection and rejects clients of another protocol. It runs once.
-func (c *Conn) refuseStranger() error {
-	speaks := c.listener.opts.Speaks
-	if speaks == "" || c.tool {
+func (c *Conn) checkProtocol() error {
+	expected := c.listener.opts.Protocol
+	if expected == "" || c.tool {
 		return nil
 	}
-	looks, sure := Sniff(c.in.buffered())
-	if !sure || looks == speaks {
+	detected, sure := Sniff(c.in.buffered())
+	if !sure || detected == expected {
 		return nil
 	}
-	sentence := c.listener.opts.strangerSentence(looks)
-	switch looks {
+	message := c.listener.opts.wrongProtocolMessage(detected)
+	switch detected {
 	case HTTP:
-		c.sayInHTTP(sentence)
+		c.writeHTTPError(message)
 	case GRPC:
-		c.answerGRPC(GRPCAdvice(c.listener.opts.Ports))
+		c.serveGRPCRejection(GRPCAdvice(c.listener.opts.Ports))
 	}
-	return fmt.Errorf("%w: %s", ErrStranger, sentence)
+	return fmt.Errorf("%w: %s", ErrWrongProtocol, message)
 }

@@ -13,13 +13,13 @@ import (
 )
 
 // scriptedConn is a socket that returns its bytes in pieces of a given size, then EOF.
-type scripted struct {
+type scriptedConn struct {
 	net.Conn
 	rest  []byte
 	piece int
 }
 
-func (s *scripted) Read(p []byte) (int, error) {
+func (s *scriptedConn) Read(p []byte) (int, error) {
 	if len(s.rest) == 0 {
 		return 0, io.EOF
 	}
@@ -28,9 +28,9 @@ func (s *scripted) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-func (s *scripted) SetReadDeadline(time.Time) error { return nil }
-func (s *scripted) RemoteAddr() net.Addr            { return nil }
-func (s *scripted) Close() error                    { return nil }
+func (s *scriptedConn) SetReadDeadline(time.Time) error { return nil }
+func (s *scriptedConn) RemoteAddr() net.Addr            { return nil }
+func (s *scriptedConn) Close() error                    { return nil }
 
 // FuzzReadFrame compares the reader, fed in arbitrary pieces, with a simple reference parser. It must return the same
 // frames, reject the same lengths, and release its whole budget.
@@ -45,7 +45,7 @@ func FuzzReadFrame(f *testing.F) {
 		const limit = 1 << 20
 		l, err := NewListener(newPipes(), Options{MaxFrameBytes: limit, MaxInFlightBytes: limit})
 		must.OK(t, err)
-		c := newConn(l, &scripted{rest: stream, piece: int(piece)%4096 + 1})
+		c := newConn(l, &scriptedConn{rest: stream, piece: int(piece)%4096 + 1})
 		defer c.Close(nil)
 		for rest := stream; ; {
 			got, err := c.ReadFrame()

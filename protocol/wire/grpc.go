@@ -39,7 +39,7 @@ func GRPCAdvice(ports map[Protocol]int) string {
 }
 
 // RejectGRPC fails gRPC calls with a status that contains advice, and passes all other requests to next.
-func RefuseGRPC(advice string, next http.Handler) http.Handler {
+func RejectGRPC(advice string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
 			next.ServeHTTP(w, r)
@@ -52,25 +52,25 @@ func RefuseGRPC(advice string, next http.Handler) http.Handler {
 }
 
 // serveGRPCRejection rejects the gRPC calls on this connection until the client disconnects.
-func (c *Conn) answerGRPC(advice string) {
+func (c *Conn) serveGRPCRejection(advice string) {
 	first := bytes.Clone(c.in.buffered())
 	c.in.free()
-	var socket net.Conn = &begun{Conn: c.stream, first: first}
+	var socket net.Conn = &prefixedConn{Conn: c.stream, first: first}
 	protocols := new(http.Protocols)
 	protocols.SetHTTP2(true)
 	protocols.SetUnencryptedHTTP2(true)
 	if looksLikeTLS(first) {
-		shown, err := OwnCertificate()
+		certificate, err := SelfSignedCertificate()
 		if err != nil {
 			return
 		}
-		socket = tls.Server(socket, &tls.Config{Certificates: []tls.Certificate{shown}, NextProtos: []string{"h2"}, MinVersion: tls.VersionTLS12})
+		socket = tls.Server(socket, &tls.Config{Certificates: []tls.Certificate{certificate}, NextProtos: []string{"h2"}, MinVersion: tls.VersionTLS12})
 	}
-	only := &onlyOne{conn: make(chan net.Conn, 1), closed: make(chan struct{}), addr: c.socket.LocalAddr()}
+	only := &singleConnListener{conn: make(chan net.Conn, 1), closed: make(chan struct{}), addr: c.socket.LocalAddr()}
 	only.conn <- socket
 	ended := make(chan struct{})
 	server := &http.Server{
-		Handler: RefuseGRPC(advice, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		Handler: RejectGRPC(advice, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			http.Error(w, advice, http.StatusBadRequest)
 		})),
 		Protocols: protocols, ReadHeaderTimeout: grpcIdle, IdleTimeout: grpcIdle, MaxHeaderBytes: inputBytes,
@@ -105,7 +105,7 @@ func (c *Conn) answerGRPC(advice string) {
 
 // SelfSignedCertificate returns a self-signed certificate, created on first use. It is for clients that do not verify
 // certificates, such as RocketMQ's; other clients report it as untrusted.
-var OwnCertificate = sync.OnceValues(func() (tls.Certificate, error) {
+var SelfSignedCertificate = sync.OnceValues(func() (tls.Certificate, error) {
 	certificate, key, err := certificates.SelfSigned()
 	if err != nil {
 		return tls.Certificate{}, err
@@ -114,12 +114,12 @@ var OwnCertificate = sync.OnceValues(func() (tls.Certificate, error) {
 })
 
 // prefixedConn is a connection whose first bytes have already been read; it replays them.
-type begun struct {
+type prefixedConn struct {
 	net.Conn
 	first []byte
 }
 
-func (b *begun) Read(p []byte) (int, error) {
+func (b *prefixedConn) Read(p []byte) (int, error) {
 	if len(b.first) == 0 {
 		return b.Conn.Read(p)
 	}
@@ -129,14 +129,14 @@ func (b *begun) Read(p []byte) (int, error) {
 }
 
 // singleConnListener accepts one connection and then blocks until it is closed.
-type onlyOne struct {
+type singleConnListener struct {
 	conn   chan net.Conn
 	closed chan struct{}
 	once   sync.Once
 	addr   net.Addr
 }
 
-func (l *onlyOne) Accept() (net.Conn, error) {
+func (l *singleConnListener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.conn:
 		return c, nil
@@ -145,9 +145,9 @@ func (l *onlyOne) Accept() (net.Conn, error) {
 	}
 }
 
-func (l *onlyOne) Close() error {
+func (l *singleConnListener) Close() error {
 	l.once.Do(func() { close(l.closed) })
 	return nil
 }
 
-func (l *onlyOne) Addr() net.Addr { return l.addr }
+func (l *singleConnListener) Addr() net.Addr { return l.addr }

@@ -11,11 +11,11 @@ import (
 )
 
 // A gRPC call on the wrong listener gets a status that explains the error, with and without TLS.
-func TestGRPCClientsAreToldWhatToUse(t *testing.T) {
+func TestGRPCClientGetsWrongPortStatus(t *testing.T) {
 	for name, scheme := range map[string]string{"plain": "http", "TLS": "https"} {
 		for _, speaks := range []Protocol{RocketMQ, Kafka} {
 			t.Run(name+" on "+string(speaks), func(t *testing.T) {
-				d := open(t, Options{Speaks: speaks, Ports: map[Protocol]int{HTTP: 8080, GRPC: 8081}}, echo)
+				d := open(t, Options{Protocol: speaks, Ports: map[Protocol]int{HTTP: 8080, GRPC: 8081}}, echo)
 				status := call(t, scheme+"://"+d.Addr().String())
 				const advice = "gRPC clients must use port 8081"
 				if status.Get("Grpc-Status") != "12" || status.Get("Grpc-Message") != advice {
@@ -41,15 +41,15 @@ func call(t *testing.T, address string) http.Header {
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, address+"/apache.rocketmq.v2.MessagingService/QueryRoute", strings.NewReader("\x00\x00\x00\x00\x00"))
 	must.OK(t, err)
 	request.Header.Set("Content-Type", "application/grpc")
-	answer, err := transport.RoundTrip(request)
+	response, err := transport.RoundTrip(request)
 	must.OK(t, err)
-	_ = answer.Body.Close()
-	return answer.Header
+	_ = response.Body.Close()
+	return response.Header
 }
 
 // Close does not wait for an idle gRPC client.
-func TestAClosingListenerLeavesGRPCClients(t *testing.T) {
-	d := open(t, Options{Speaks: RocketMQ}, echo)
+func TestCloseDoesNotWaitForGRPCClient(t *testing.T) {
+	d := open(t, Options{Protocol: RocketMQ}, echo)
 	c := d.dial(t)
 	mustWrite(t, c, []byte("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00"))
 	mustRead(t, c, 9)

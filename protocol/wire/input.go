@@ -65,8 +65,8 @@ func (in *input) free() {
 // fill blocks until it has appended at least one byte to the buffer, which must not be full.
 func (in *input) fill() error {
 	if in.raw == nil {
-		n, err := in.socket.Read(in.room())
-		in.grown(n)
+		n, err := in.socket.Read(in.freeSpace())
+		in.advance(n)
 		if n > 0 {
 			return nil
 		}
@@ -80,7 +80,7 @@ func (in *input) fill() error {
 }
 
 // freeSpace returns the unused part of the buffer.
-func (in *input) room() []byte {
+func (in *input) freeSpace() []byte {
 	if in.buf == nil {
 		in.buf = inputBuffers.Get().(*[inputBytes]byte)
 	}
@@ -92,7 +92,7 @@ func (in *input) room() []byte {
 }
 
 // advance records that n bytes were read into freeSpace.
-func (in *input) grown(n int) {
+func (in *input) advance(n int) {
 	in.to += n
 	if in.to == in.from {
 		in.free()

@@ -10,7 +10,7 @@ import (
 
 // Pipelined frames of all sizes, split at arbitrary points, are read intact and in order, both from a socket and from a
 // pipe, which has no file descriptor.
-func TestFramesCutAnywhere(t *testing.T) {
+func TestFramesSplitAnywhere(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	var want [][]byte
 	var stream []byte
@@ -61,7 +61,7 @@ func TestFramesCutAnywhere(t *testing.T) {
 }
 
 // An idle connection holds no read-ahead buffer.
-func TestWaitingHoldsNoReadAhead(t *testing.T) {
+func TestIdleConnectionHoldsNoReadAhead(t *testing.T) {
 	seen := make(chan bool)
 	d := open(t, Options{}, func(c *Conn) error {
 		for {

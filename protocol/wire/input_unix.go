@@ -15,8 +15,8 @@ const canRead = true
 // tryRead performs one non-blocking read. Returning false makes the runtime call it again when the socket is readable;
 // until then the buffer is returned to the pool.
 func (in *input) tryRead(fd uintptr) bool {
-	n, err := nowait.Read(fd, in.room())
-	in.grown(n)
+	n, err := nowait.Read(fd, in.freeSpace())
+	in.advance(n)
 	switch {
 	case err == syscall.EAGAIN:
 		return false

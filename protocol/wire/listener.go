@@ -36,14 +36,14 @@ type Listener struct {
 	workers  workers        // stopped after running is done
 	draining chan struct{}  // closed when Close begins
 
-	refusals loglimit.Limit // rate limit for logging connections rejected by a limit
-	unlet    loglimit.Limit // rate limit for logging TLS and authentication failures
+	rejectLog      loglimit.Limit // rate limit for logging connections rejected by a limit
+	authFailureLog loglimit.Limit // rate limit for logging TLS and authentication failures
 
-	mu     sync.Mutex // guards the fields below
-	closed bool
-	conns  map[*Conn]struct{}
-	perIP  map[netip.Addr]int
-	own    map[netip.Addr]int // per-address overrides of the connection limit
+	mu        sync.Mutex // guards the fields below
+	closed    bool
+	conns     map[*Conn]struct{}
+	perIP     map[netip.Addr]int
+	overrides map[netip.Addr]int // per-address overrides of the connection limit
 }
 
 // Listen binds address ("host:port"; port 0 picks a free port) and returns a listener that does not accept yet.
@@ -87,7 +87,7 @@ func (l *Listener) Addr() net.Addr { return l.socket.Addr() }
 func (l *Listener) Port() int { return int(addrPort(l.socket.Addr()).Port()) }
 
 // RequiresAuth reports whether clients must authenticate before they are served.
-func (l *Listener) LogIn() bool { return l.opts.LogIn }
+func (l *Listener) RequiresAuth() bool { return l.opts.RequireAuth }
 
 // Budget returns the memory budget for frames.
 func (l *Listener) Budget() *Budget { return l.budget }
@@ -149,9 +149,9 @@ func (l *Listener) isClosed() bool {
 func (l *Listener) Admit(socket net.Conn, handle Handler) {
 	c := newConn(l, socket)
 	if reason := l.register(c); reason != "" {
-		l.count.refused.Inc()
+		l.count.rejected.Inc()
 		c.Close(ErrClosed)
-		l.logRefusal(c, reason)
+		l.logRejection(c, reason)
 		return
 	}
 	l.count.accepted.Inc()
@@ -180,7 +180,7 @@ func (l *Listener) register(c *Conn) string {
 
 // limitOf returns the connection limit of an address. The caller must hold mu.
 func (l *Listener) limitOf(ip netip.Addr) int {
-	if own, ok := l.own[ip]; ok {
+	if own, ok := l.overrides[ip]; ok {
 		return own
 	}
 	return l.opts.MaxConnectionsPerIP
@@ -188,14 +188,14 @@ func (l *Listener) limitOf(ip netip.Addr) int {
 
 // SetMaxConnections sets the total and per-address connection limits, and the per-address overrides. Open connections
 // are not closed.
-func (l *Listener) SetMaxConnections(all, fromOne int, own map[netip.Addr]int) {
+func (l *Listener) SetMaxConnections(total, perIP int, overrides map[netip.Addr]int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.opts.MaxConnections, l.opts.MaxConnectionsPerIP, l.own = all, fromOne, own
+	l.opts.MaxConnections, l.opts.MaxConnectionsPerIP, l.overrides = total, perIP, overrides
 }
 
-func (l *Listener) logRefusal(c *Conn, reason string) {
-	skipped, ok := l.refusals.Allow(time.Now())
+func (l *Listener) logRejection(c *Conn, reason string) {
+	skipped, ok := l.rejectLog.Allow(time.Now())
 	if !ok {
 		return
 	}
@@ -208,15 +208,15 @@ func (l *Listener) run(c *Conn, handle Handler) {
 	err := l.handle(c, handle)
 	if !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) && c.ctx.Err() == nil {
 		c.awaitWritten()
-		c.farewell()
+		c.sendCloseNotify()
 	}
-	if errors.Is(err, ErrDraining) || errors.Is(err, ErrHandshake) || errors.Is(err, ErrLogin) { // let the client read the reason
+	if errors.Is(err, ErrDraining) || errors.Is(err, ErrHandshake) || errors.Is(err, ErrAuth) { // let the client read the reason
 		c.linger()
 	}
 	c.in.free()
 	cause := context.Cause(c.ctx) // set if the writer or Close closed the connection first
 	c.Close(err)
-	l.logEnd(c, err, cause)
+	l.logClose(c, err, cause)
 	l.count.closed.Inc()
 	l.mu.Lock()
 	delete(l.conns, c)
@@ -263,36 +263,36 @@ func (l *Listener) delay(c *Conn) error {
 	}
 }
 
-func (l *Listener) logEnd(c *Conn, err, cause error) {
-	if cause != nil && (quietEnd(err) || errors.Is(cause, ErrSlowReader)) {
+func (l *Listener) logClose(c *Conn, err, cause error) {
+	if cause != nil && (isNormalClose(err) || errors.Is(cause, ErrSlowReader)) {
 		err = cause // the writer closed the connection; the handler's error is only a consequence
 	}
 	switch {
-	case errors.Is(err, ErrStranger):
-		l.count.strangers.Inc()
+	case errors.Is(err, ErrWrongProtocol):
+		l.count.wrongProtocol.Inc()
 	case errors.Is(err, ErrSlowReader):
 		l.count.slowReaders.Inc()
-	case errors.Is(err, ErrHandshake), errors.Is(err, ErrLogin):
+	case errors.Is(err, ErrHandshake), errors.Is(err, ErrAuth):
 		count := l.count.handshakes
-		if errors.Is(err, ErrLogin) {
-			count = l.count.logins
+		if errors.Is(err, ErrAuth) {
+			count = l.count.authFailures
 		}
 		count.Inc()
-		if skipped, ok := l.unlet.Allow(time.Now()); ok { // clients retry continuously
+		if skipped, ok := l.authFailureLog.Allow(time.Now()); ok { // clients retry continuously
 			l.log.Warn("connection rejected", "client", c.remote, "reason", err, "suppressed", skipped)
 		}
 		return
 	}
-	if quietEnd(err) {
+	if isNormalClose(err) {
 		l.log.Debug("connection closed", "client", c.remote, "reason", err)
 		return
 	}
 	log := l.log.With("client", c.remote)
-	if c.who != nil {
-		log = log.With("client_info", c.who.String())
+	if c.client != nil {
+		log = log.With("client_info", c.client.String())
 	}
 	level := slog.LevelWarn
-	if errors.Is(err, ErrStranger) { // routine: the command line detects the protocol of an address by trying one
+	if errors.Is(err, ErrWrongProtocol) { // routine: the command line detects the protocol of an address by trying one
 		level = slog.LevelInfo
 	}
 	log.Log(context.Background(), level, "connection closed on error", "reason", err, "frames", c.framesRead,
@@ -300,7 +300,7 @@ func (l *Listener) logEnd(c *Conn, err, cause error) {
 }
 
 // isNormalClose reports whether err is a routine reason for a connection to close.
-func quietEnd(err error) bool {
+func isNormalClose(err error) bool {
 	for _, quiet := range []error{
 		io.EOF, ErrDraining, ErrClosed, ErrIdle, net.ErrClosed, syscall.ECONNRESET, syscall.EPIPE, context.Canceled,
 	} {
@@ -330,7 +330,7 @@ func (l *Listener) Close(ctx context.Context) error {
 		c.drain()
 	}
 	done := make(chan struct{})
-	go func() { l.running.Wait(); l.workers.end(); close(done) }()
+	go func() { l.running.Wait(); l.workers.stop(); close(done) }()
 	select {
 	case <-done:
 		l.cancel()

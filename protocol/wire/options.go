@@ -27,13 +27,13 @@ const Nodes Protocol = "node-to-node"
 
 // Options configures one listener. Zero values select the defaults of [DefaultOptions].
 type Options struct {
-	Name   string           // listener name, for logs: PLAINTEXT, ROCKETMQ, …
-	Speaks Protocol         // expected client protocol; empty disables detection
-	Ports  map[Protocol]int // ports of the other protocols, for the wrong-protocol error
+	Name     string           // listener name, for logs: PLAINTEXT, ROCKETMQ, …
+	Protocol Protocol         // expected client protocol; empty disables detection
+	Ports    map[Protocol]int // ports of the other protocols, for the wrong-protocol error
 
-	TLS       *TLSOptions // nil disables TLS
-	TLSAdvice string      // advice for a client that uses TLS on a plaintext listener
-	LogIn     bool        // clients must authenticate first; the handler enforces this
+	TLS         *TLSOptions // nil disables TLS
+	TLSAdvice   string      // advice for a client that uses TLS on a plaintext listener
+	RequireAuth bool        // clients must authenticate first; the handler enforces this
 
 	MaxConnections      int // total open connections
 	MaxConnectionsPerIP int // open connections per address; see also Listener.SetMaxConnections

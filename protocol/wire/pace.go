@@ -19,7 +19,7 @@ const (
 	// frames for other shards.
 	paceServing = 500 * time.Millisecond
 	// paceMaxWait is the longest that a frame waits for a slot.
-	pacePatience = time.Second
+	paceMaxWait = time.Second
 )
 
 // pacer leaves large frames in their sockets while the node has enough of them to process. If read immediately, each
@@ -39,45 +39,45 @@ func newPacer(limit int64) *pacer {
 }
 
 // admit waits until a frame may be read. It returns the frame's slot, or nil if the frame proceeds without one.
-func (p *pacer) admit(ctx context.Context, size int) *place {
+func (p *pacer) admit(ctx context.Context, size int) *pacerSlot {
 	if p == nil || size < pacedFrom {
 		return nil
 	}
 	weight := min(int64(size), p.limit/2) // so that the next frame is read while one is served
-	ctx, cancel := context.WithTimeout(ctx, pacePatience)
+	ctx, cancel := context.WithTimeout(ctx, paceMaxWait)
 	defer cancel()
 	if p.bytes.Acquire(ctx, weight) != nil {
 		return nil
 	}
-	taken := &place{pacer: p, weight: weight}
-	taken.late = time.AfterFunc(paceReading, taken.free)
-	return taken
+	slot := &pacerSlot{pacer: p, weight: weight}
+	slot.timer = time.AfterFunc(paceReading, slot.free)
+	return slot
 }
 
 // pacerSlot is a frame's share of the pacer's capacity. Its methods may be called on nil.
-type place struct {
+type pacerSlot struct {
 	pacer  *pacer
 	weight int64
-	late   *time.Timer
+	timer  *time.Timer
 	freed  atomic.Bool
 }
 
 // markRead records that the whole frame has arrived.
-func (p *place) read() {
-	if p != nil && p.late.Stop() {
-		p.late.Reset(paceServing)
+func (p *pacerSlot) markRead() {
+	if p != nil && p.timer.Stop() {
+		p.timer.Reset(paceServing)
 	}
 }
 
 // release frees the slot once the frame is served or abandoned.
-func (p *place) leave() {
+func (p *pacerSlot) release() {
 	if p != nil {
-		p.late.Stop()
+		p.timer.Stop()
 		p.free()
 	}
 }
 
-func (p *place) free() {
+func (p *pacerSlot) free() {
 	if p.freed.CompareAndSwap(false, true) {
 		p.pacer.bytes.Release(p.weight)
 	}

@@ -25,19 +25,19 @@ func TestPacer(t *testing.T) {
 		"a disk that stalls":     {2, true, 3 * paceReading, large, 3 * paceReading},
 		"a log that has stopped": {2, true, 0, large, paceServing},
 		"stalled clients":        {2, false, 0, large, paceReading},
-		"many stalled clients":   {1000, false, 0, large, pacePatience},
+		"many stalled clients":   {1000, false, 0, large, paceMaxWait},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				p := newPacer(limit)
 				for range c.before {
 					go func() {
-						place := p.admit(t.Context(), large)
+						slot := p.admit(t.Context(), large)
 						if c.read {
-							place.read()
+							slot.markRead()
 						}
 						if c.served > 0 {
-							time.AfterFunc(c.served, place.leave)
+							time.AfterFunc(c.served, slot.release)
 						}
 					}()
 					synctest.Wait()
@@ -54,7 +54,7 @@ func TestPacer(t *testing.T) {
 
 // A frame holds its pacer slot from the start of reading until it is released, or until its client disconnects
 // mid-frame.
-func TestFramesGiveTheirPlaceBack(t *testing.T) {
+func TestFramesReleasePacerSlot(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		l, err := NewListener(nil, Options{PacedBytes: 2 * pacedFrom})
 		if err != nil {

@@ -10,9 +10,9 @@ import (
 )
 
 // RequestTiming is the time breakdown of one request. The goroutines that serve the request fill it in sequentially.
-type Spending struct {
+type RequestTiming struct {
 	// RequestedWait is time that the client asked to wait, as in a long poll. It does not count towards a slow request.
-	Asked time.Duration
+	RequestedWait time.Duration
 	// Append is the slowest of the request's appends.
 	Append
 }
@@ -26,14 +26,14 @@ type Append struct {
 }
 
 // RecordAppend records an append, keeping only the slowest.
-func (s *Spending) Appended(a Append) {
+func (s *RequestTiming) RecordAppend(a Append) {
 	if a.Queued+a.Stored > s.Queued+s.Stored {
 		s.Append = a
 	}
 }
 
 // SlowLog counts slow requests and logs at most one per second. It is safe for concurrent use.
-type Slow struct {
+type SlowLog struct {
 	after func() time.Duration
 	log   *slog.Logger
 	count metrics.Counter
@@ -42,11 +42,11 @@ type Slow struct {
 
 // NewSlowLog returns a SlowLog for a protocol. A request is slow if it takes longer than the current result of after.
 // If after is nil or returns 0, no request is slow.
-func NewSlow(protocol string, after func() time.Duration, log *slog.Logger, r *metrics.Registry) *Slow {
+func NewSlowLog(protocol string, after func() time.Duration, log *slog.Logger, r *metrics.Registry) *SlowLog {
 	if after == nil {
 		after = func() time.Duration { return 0 }
 	}
-	return &Slow{
+	return &SlowLog{
 		after: after, log: log,
 		count: r.Counters("duolog_slow_requests_total", "Requests that took longer than slow.request.ms, excluding long-poll waits.",
 			"protocol").With(protocol),
@@ -54,23 +54,23 @@ func NewSlow(protocol string, after func() time.Duration, log *slog.Logger, r *m
 }
 
 // CompletedRequest describes a request whose response is ready.
-type Served struct {
-	Name   string       // API name
-	Client fmt.Stringer // sender of the request
-	Took   time.Duration
-	Turn   time.Duration // part of Took spent waiting for earlier responses on the connection
-	Spending
+type CompletedRequest struct {
+	Name          string       // API name
+	Client        fmt.Stringer // sender of the request
+	Took          time.Duration
+	ResponseQueue time.Duration // part of Took spent waiting for earlier responses on the connection
+	RequestTiming
 }
 
 // IsSlow reports whether a request was slow, given its duration and the part of it that the client asked to wait.
-func (s *Slow) Is(took, asked time.Duration) bool {
+func (s *SlowLog) IsSlow(took, requestedWait time.Duration) bool {
 	after := s.after()
-	return after > 0 && took-asked > after
+	return after > 0 && took-requestedWait > after
 }
 
 // Observe counts and logs a request if it was slow.
-func (s *Slow) Look(r *Served) {
-	if !s.Is(r.Took, r.Asked) {
+func (s *SlowLog) Observe(r *CompletedRequest) {
+	if !s.IsSlow(r.Took, r.RequestedWait) {
 		return
 	}
 	s.count.Inc()
@@ -78,15 +78,15 @@ func (s *Slow) Look(r *Served) {
 	if !ok {
 		return
 	}
-	rest := r.Took - r.Asked - r.Turn - r.Queued - r.Stored
-	about := []any{
-		"request", r.Name, "client", r.Client, "took", round(r.Took - r.Asked), "response_queue", round(r.Turn),
+	rest := r.Took - r.RequestedWait - r.ResponseQueue - r.Queued - r.Stored
+	attrs := []any{
+		"request", r.Name, "client", r.Client, "took", round(r.Took - r.RequestedWait), "response_queue", round(r.ResponseQueue),
 		"log_queue", round(r.Queued), "log_store", round(r.Stored), "elsewhere", round(max(rest, 0)),
 	}
 	if r.Topic != "" {
-		about = append(about, "topic", r.Topic, "bytes", r.Bytes)
+		attrs = append(attrs, "topic", r.Topic, "bytes", r.Bytes)
 	}
-	s.log.Warn("slow request", append(about, "suppressed", skipped)...)
+	s.log.Warn("slow request", append(attrs, "suppressed", skipped)...)
 }
 
 // round rounds a duration for the log, keeping short durations distinguishable from zero.

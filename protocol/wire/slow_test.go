@@ -11,25 +11,25 @@ import (
 	"github.com/duolog/duolog/internal/bubble"
 )
 
-func TestSlowRequestsAreToldOf(t *testing.T) {
+func TestSlowRequestsAreLogged(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		time.Sleep(time.Hour) // move virtual time past its start
 		var lines bytes.Buffer
-		slow := NewSlow("kafka", func() time.Duration { return time.Second }, slog.New(slog.NewTextHandler(&lines, nil)), nil)
-		served := func(took, asked time.Duration) *Served {
-			r := &Served{Name: "Produce", Client: netip.MustParseAddrPort("10.0.0.7:41"), Took: took, Turn: 100 * time.Millisecond}
-			r.Asked = asked
-			r.Appended(Append{Topic: "orders", Bytes: 70, Queued: 200 * time.Millisecond, Stored: time.Second})
-			r.Appended(Append{Topic: "quick", Bytes: 7, Stored: time.Millisecond})
+		slow := NewSlowLog("kafka", func() time.Duration { return time.Second }, slog.New(slog.NewTextHandler(&lines, nil)), nil)
+		served := func(took, requestedWait time.Duration) *CompletedRequest {
+			r := &CompletedRequest{Name: "Produce", Client: netip.MustParseAddrPort("10.0.0.7:41"), Took: took, ResponseQueue: 100 * time.Millisecond}
+			r.RequestedWait = requestedWait
+			r.RecordAppend(Append{Topic: "orders", Bytes: 70, Queued: 200 * time.Millisecond, Stored: time.Second})
+			r.RecordAppend(Append{Topic: "quick", Bytes: 7, Stored: time.Millisecond})
 			return r
 		}
-		slow.Look(served(999*time.Millisecond, 0))
-		slow.Look(served(time.Minute, 59*time.Second+500*time.Millisecond))
+		slow.Observe(served(999*time.Millisecond, 0))
+		slow.Observe(served(time.Minute, 59*time.Second+500*time.Millisecond))
 		if lines.Len() > 0 {
 			t.Fatalf("neither quick requests nor long polls are slow: %s", &lines)
 		}
 		for range 3 {
-			slow.Look(served(1500*time.Millisecond, 0))
+			slow.Observe(served(1500*time.Millisecond, 0))
 		}
 		const want = "request=Produce client=10.0.0.7:41 took=1.5s response_queue=100ms log_queue=200ms log_store=1s " +
 			"elsewhere=200ms topic=orders bytes=70 suppressed=0"
@@ -38,13 +38,13 @@ func TestSlowRequestsAreToldOf(t *testing.T) {
 		}
 		lines.Reset()
 		time.Sleep(time.Second)
-		slow.Look(served(2*time.Second, 0))
+		slow.Observe(served(2*time.Second, 0))
 		if !strings.Contains(lines.String(), "suppressed=2") {
 			t.Error(lines.String())
 		}
-		off := NewSlow("kafka", func() time.Duration { return -1 }, slog.New(slog.NewTextHandler(&lines, nil)), nil)
+		off := NewSlowLog("kafka", func() time.Duration { return -1 }, slog.New(slog.NewTextHandler(&lines, nil)), nil)
 		lines.Reset()
-		off.Look(served(time.Hour, 0))
+		off.Observe(served(time.Hour, 0))
 		if lines.Len() > 0 {
 			t.Error(lines.String())
 		}

@@ -14,7 +14,7 @@ var httpMethods = [][]byte{
 
 // Sniff detects a client's protocol from the first bytes of its connection. It needs four bytes for HTTP and TLS, and
 // twelve to distinguish Kafka from RocketMQ. sure is false if the bytes are inconclusive.
-func Sniff(first []byte) (looks Protocol, sure bool) {
+func Sniff(first []byte) (detected Protocol, sure bool) {
 	if len(first) < lengthBytes {
 		return "", false
 	}
@@ -69,27 +69,27 @@ func looksLikeKafka(first []byte, frame uint32) bool {
 }
 
 // wrongProtocolMessage names the detected protocol, the listener, and the port that the client should use.
-func (o Options) strangerSentence(looks Protocol) string {
-	sentence := fmt.Sprintf("received what looks like %s on a %s listener (%s)", looks, o.Speaks, o.Name)
-	if looks == GRPC {
-		return sentence + "; " + GRPCAdvice(o.Ports)
+func (o Options) wrongProtocolMessage(detected Protocol) string {
+	message := fmt.Sprintf("received what looks like %s on a %s listener (%s)", detected, o.Protocol, o.Name)
+	if detected == GRPC {
+		return message + "; " + GRPCAdvice(o.Ports)
 	}
-	if looks == TLS && o.TLSAdvice != "" {
-		return sentence + "; " + o.TLSAdvice
+	if detected == TLS && o.TLSAdvice != "" {
+		return message + "; " + o.TLSAdvice
 	}
-	if port, ok := o.Ports[looks]; ok {
-		sentence += fmt.Sprintf("; try port %d", port)
+	if port, ok := o.Ports[detected]; ok {
+		message += fmt.Sprintf("; try port %d", port)
 	}
-	return sentence
+	return message
 }
 
 // writeHTTPError sends message as an HTTP 400 response, for browsers and curl.
-func (c *Conn) sayInHTTP(sentence string) {
-	text := sentence + "\n"
-	answer := fmt.Sprintf("HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nContent-Length: %d\r\n"+
+func (c *Conn) writeHTTPError(message string) {
+	text := message + "\n"
+	response := fmt.Sprintf("HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nContent-Length: %d\r\n"+
 		"Connection: close\r\n\r\n%s", len(text), text)
 	// Best effort: the client may have disconnected.
 	if c.socket.SetWriteDeadline(time.Now().Add(time.Second)) == nil {
-		_, _ = c.stream.Write([]byte(answer))
+		_, _ = c.stream.Write([]byte(response))
 	}
 }

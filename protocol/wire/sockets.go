@@ -10,7 +10,7 @@ import (
 // limits. Additional sockets can be added and closed while it accepts. Its address is that of the first socket.
 type Sockets struct {
 	net.Listener
-	accepted chan accepted
+	accepted chan acceptResult
 	accept   sync.Once
 
 	mu     sync.Mutex // guards the fields below
@@ -19,14 +19,14 @@ type Sockets struct {
 	ended  bool
 }
 
-type accepted struct {
+type acceptResult struct {
 	conn net.Conn
 	err  error
 }
 
 // NewSockets returns a Sockets that contains only first.
 func NewSockets(first net.Listener) *Sockets {
-	return &Sockets{Listener: first, accepted: make(chan accepted), closed: make(chan struct{})}
+	return &Sockets{Listener: first, accepted: make(chan acceptResult), closed: make(chan struct{})}
 }
 
 // Add also accepts connections from other, which is closed together with the first socket at the latest.
@@ -38,18 +38,18 @@ func (s *Sockets) Add(other net.Listener) {
 		return
 	}
 	s.others = append(s.others, other)
-	go s.take(other)
+	go s.forward(other)
 }
 
 // forward passes on the connections that l accepts until l is closed.
-func (s *Sockets) take(l net.Listener) {
+func (s *Sockets) forward(l net.Listener) {
 	for {
 		conn, err := l.Accept()
 		if errors.Is(err, net.ErrClosed) && l != s.Listener {
 			return
 		}
 		select {
-		case s.accepted <- accepted{conn, err}:
+		case s.accepted <- acceptResult{conn, err}:
 		case <-s.closed:
 			if conn != nil {
 				_ = conn.Close() // s is closed, so it would not be served
@@ -61,7 +61,7 @@ func (s *Sockets) take(l net.Listener) {
 
 // Accept waits for the next connection on any of the sockets.
 func (s *Sockets) Accept() (net.Conn, error) {
-	s.accept.Do(func() { go s.take(s.Listener) })
+	s.accept.Do(func() { go s.forward(s.Listener) })
 	select {
 	case a := <-s.accepted:
 		return a.conn, a.err

@@ -33,7 +33,7 @@ func TestSockets(t *testing.T) {
 		}
 	}()
 	all.Add(sockets[2])
-	answers := func(s net.Listener) bool {
+	responds := func(s net.Listener) bool {
 		c, err := net.DialTimeout("tcp", s.Addr().String(), time.Minute)
 		if err != nil {
 			return false
@@ -43,24 +43,24 @@ func TestSockets(t *testing.T) {
 		return len(b) == 1
 	}
 	for i, s := range sockets {
-		if !answers(s) {
+		if !responds(s) {
 			t.Errorf("no answer by socket %d", i)
 		}
 	}
 	must.OK(t, sockets[1].Close())
-	if answers(sockets[1]) || !answers(sockets[0]) || !answers(sockets[2]) {
+	if responds(sockets[1]) || !responds(sockets[0]) || !responds(sockets[2]) {
 		t.Error("the wrong sockets are closed")
 	}
 	must.OK(t, all.Close())
 	<-done
 	for i, s := range sockets {
-		if answers(s) {
+		if responds(s) {
 			t.Errorf("socket %d is open", i)
 		}
 	}
 	late, err := net.Listen("tcp", "127.0.0.1:0")
 	must.OK(t, err)
-	if all.Add(late); answers(late) {
+	if all.Add(late); responds(late) {
 		t.Error("a socket that comes too late is open")
 	}
 }

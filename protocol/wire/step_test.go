@@ -27,7 +27,7 @@ func (r *recordingSocket) SetWriteDeadline(time.Time) error {
 
 // A 3 MB reply is written intact and in few steps, for any piece sizes. The Java producer creates batches of up to 16
 // KiB.
-func TestLargeRepliesLeaveInFewSteps(t *testing.T) {
+func TestLargeReplyIsWrittenInFewSteps(t *testing.T) {
 	want := make([]byte, 3e6)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(want)
 	for _, tc := range []struct {

@@ -13,7 +13,7 @@ import (
 // listener lets the handler decide when to finish.
 func TestStream(t *testing.T) {
 	began, served := make(chan struct{}), make(chan string, 1)
-	d := open(t, Options{Speaks: GRPC, Ports: map[Protocol]int{Kafka: 9092}}, func(c *Conn) error {
+	d := open(t, Options{Protocol: GRPC, Ports: map[Protocol]int{Kafka: 9092}}, func(c *Conn) error {
 		stream, err := c.Stream()
 		if err != nil {
 			return err

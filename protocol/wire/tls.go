@@ -41,7 +41,7 @@ func (c *Conn) secure() error {
 		if o.Optional {
 			return nil
 		}
-		return c.refusePlain()
+		return c.rejectPlaintext()
 	}
 	first := bytes.Clone(c.in.buffered())
 	c.in.free()
@@ -49,7 +49,7 @@ func (c *Conn) secure() error {
 	if err := errors.Join(c.setReadDeadline(limit), c.socket.SetWriteDeadline(time.Now().Add(limit))); err != nil {
 		return err
 	}
-	c.cork = &corked{Conn: &begun{Conn: c.socket, first: first}}
+	c.cork = &corkedConn{Conn: &prefixedConn{Conn: c.socket, first: first}}
 	secured := tls.Server(c.cork, &tls.Config{GetConfigForClient: o.configFor})
 	if err := secured.Handshake(); err != nil {
 		if c.isDraining() {
@@ -57,8 +57,8 @@ func (c *Conn) secure() error {
 		}
 		return fmt.Errorf("%w: %s", ErrHandshake, explainHandshake(err))
 	}
-	if shown := secured.ConnectionState().PeerCertificates; len(shown) > 0 && o.Principal != nil {
-		principal, err := o.Principal(shown[0])
+	if chain := secured.ConnectionState().PeerCertificates; len(chain) > 0 && o.Principal != nil {
+		principal, err := o.Principal(chain[0])
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrHandshake, err)
 		}
@@ -79,23 +79,23 @@ func (t *TLSOptions) configFor(hello *tls.ClientHelloInfo) (*tls.Config, error) 
 }
 
 // rejectPlaintext rejects a plaintext client on a listener that requires TLS.
-func (c *Conn) refusePlain() error {
+func (c *Conn) rejectPlaintext() error {
 	for len(c.in.buffered()) < lengthBytes {
 		if err := c.readMore(c.listener.opts.FrameTimeout); err != nil {
 			return c.midFrame(err)
 		}
 	}
 	o := &c.listener.opts
-	sentence := fmt.Sprintf("plaintext client on listener %s, which requires TLS: configure the client with %s", o.Name, o.howToSecure())
-	if looks, sure := Sniff(c.in.buffered()); sure && looks == HTTP {
-		c.sayInHTTP(sentence)
+	message := fmt.Sprintf("plaintext client on listener %s, which requires TLS: configure the client with %s", o.Name, o.clientTLSSetting())
+	if detected, sure := Sniff(c.in.buffered()); sure && detected == HTTP {
+		c.writeHTTPError(message)
 	}
-	return fmt.Errorf("%w: %s", ErrStranger, sentence)
+	return fmt.Errorf("%w: %s", ErrWrongProtocol, message)
 }
 
 // clientTLSSetting returns the client setting that enables TLS for this listener's protocol.
-func (o *Options) howToSecure() string {
-	if o.Speaks == RocketMQ {
+func (o *Options) clientTLSSetting() string {
+	if o.Protocol == RocketMQ {
 		return "tls.enable=true"
 	}
 	return "security.protocol=SSL"
@@ -103,12 +103,12 @@ func (o *Options) howToSecure() string {
 
 // explainHandshake turns a handshake error into a message for operators.
 func explainHandshake(err error) string {
-	var refused *tls.CertificateVerificationError
+	var verifyErr *tls.CertificateVerificationError
 	var alert *net.OpError
 	switch {
-	case errors.As(err, &refused) && len(refused.UnverifiedCertificates) > 0:
-		c := refused.UnverifiedCertificates[0]
-		return fmt.Sprintf("client certificate of %s rejected: %v", c.Subject, refused.Err)
+	case errors.As(err, &verifyErr) && len(verifyErr.UnverifiedCertificates) > 0:
+		c := verifyErr.UnverifiedCertificates[0]
+		return fmt.Sprintf("client certificate of %s rejected: %v", c.Subject, verifyErr.Err)
 	case errors.As(err, &alert) && alert.Op == "remote error":
 		return fmt.Sprintf("client rejected this node's certificate or TLS parameters (%v); check that the client trusts the certificate's CA and that the certificate matches the host name the client uses", alert.Err)
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):

@@ -17,26 +17,26 @@ import (
 )
 
 // tlsIdentity is one side's certificate and the pool of the CA that both sides trust.
-type shown struct {
+type tlsIdentity struct {
 	own   tls.Certificate
 	roots *x509.CertPool
 }
 
-func show(t *testing.T, ca *authority.Authority, name string) shown {
+func newTLSIdentity(t *testing.T, ca *authority.Authority, name string) tlsIdentity {
 	t.Helper()
 	certificate, key, err := ca.Issue(name, "127.0.0.1", time.Now().Add(time.Hour))
 	must.OK(t, err)
 	own, err := tls.X509KeyPair([]byte(certificate), []byte(key))
 	must.OK(t, err)
-	s := shown{own, x509.NewCertPool()}
+	s := tlsIdentity{own, x509.NewCertPool()}
 	s.roots.AppendCertsFromPEM([]byte(ca.PEM))
 	return s
 }
 
-func (s shown) server(asks tls.ClientAuthType) *TLSOptions {
+func (s tlsIdentity) server(clientAuth tls.ClientAuthType) *TLSOptions {
 	return &TLSOptions{
 		Config: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-			return &tls.Config{Certificates: []tls.Certificate{s.own}, ClientCAs: s.roots, ClientAuth: asks}, nil
+			return &tls.Config{Certificates: []tls.Certificate{s.own}, ClientCAs: s.roots, ClientAuth: clientAuth}, nil
 		},
 		Principal: func(c *x509.Certificate) (string, error) {
 			if c.Subject.CommonName == "mallory" {
@@ -47,7 +47,7 @@ func (s shown) server(asks tls.ClientAuthType) *TLSOptions {
 	}
 }
 
-func dialTLS(t *testing.T, d door, config *tls.Config) (*tls.Conn, error) {
+func dialTLS(t *testing.T, d testListener, config *tls.Config) (*tls.Conn, error) {
 	t.Helper()
 	c, err := tls.Dial("tcp", d.Addr().String(), config)
 	if err == nil {
@@ -58,8 +58,8 @@ func dialTLS(t *testing.T, d door, config *tls.Config) (*tls.Conn, error) {
 
 // TestFramesOverTLS checks that frames of every size are echoed intact, and that the listener sends close_notify when
 // it closes a connection.
-func TestFramesByTLS(t *testing.T) {
-	one := show(t, found(t), "node")
+func TestFramesOverTLS(t *testing.T) {
+	one := newTLSIdentity(t, newCA(t), "node")
 	d := open(t, Options{TLS: one.server(tls.NoClientCert), MaxQueuedBytes: 1 << 30}, echo)
 	c, err := dialTLS(t, d, &tls.Config{RootCAs: one.roots})
 	must.OK(t, err)
@@ -80,7 +80,7 @@ func TestFramesByTLS(t *testing.T) {
 	must.OK(t, <-closed)
 }
 
-func found(t *testing.T) *authority.Authority {
+func newCA(t *testing.T) *authority.Authority {
 	t.Helper()
 	ca, err := authority.New("shop")
 	must.OK(t, err)
@@ -89,9 +89,9 @@ func found(t *testing.T) *authority.Authority {
 
 // TestCertificatePrincipal checks that a trusted certificate determines the principal, and that a client without one is
 // anonymous.
-func TestWhoClientsAre(t *testing.T) {
-	ca, other := found(t), found(t)
-	node, alice, mallory, stranger := show(t, ca, "node"), show(t, ca, "alice"), show(t, ca, "mallory"), show(t, other, "alice")
+func TestCertificatePrincipal(t *testing.T) {
+	ca, other := newCA(t), newCA(t)
+	node, alice, mallory, stranger := newTLSIdentity(t, ca, "node"), newTLSIdentity(t, ca, "alice"), newTLSIdentity(t, ca, "mallory"), newTLSIdentity(t, other, "alice")
 	name := func(c *Conn) error {
 		if _, err := c.ReadFrame(); err != nil {
 			return err
@@ -99,7 +99,7 @@ func TestWhoClientsAre(t *testing.T) {
 		return c.Send([]byte(c.Principal()))
 	}
 	for _, test := range []struct {
-		what  string
+		name  string
 		asks  tls.ClientAuthType
 		shows []tls.Certificate
 		want  string // the principal, or the expected log text
@@ -112,7 +112,7 @@ func TestWhoClientsAre(t *testing.T) {
 		{"untrusted CA", tls.RequireAndVerifyClientCert, []tls.Certificate{stranger.own}, "client certificate of CN=alice rejected"},
 		{"no principal mapping", tls.RequireAndVerifyClientCert, []tls.Certificate{mallory.own}, "unknown user mallory"},
 	} {
-		t.Run(test.what, func(t *testing.T) {
+		t.Run(test.name, func(t *testing.T) {
 			d := open(t, Options{TLS: node.server(test.asks)}, name)
 			shows := tls.Certificate{}
 			if test.shows != nil {
@@ -139,28 +139,30 @@ func TestWhoClientsAre(t *testing.T) {
 // TestWithAndWithoutTLS checks that a TLS mismatch is logged with the setting to change, and that optional TLS serves
 // both kinds of client.
 func TestWithAndWithoutTLS(t *testing.T) {
-	node := show(t, found(t), "node")
+	node := newTLSIdentity(t, newCA(t), "node")
 	secured := node.server(tls.NoClientCert)
 	both := *secured
 	both.Optional = true
 	request := frame([]byte{0, 18, 0, 0, 0, 0, 0, 1, 0xff, 0xff})
-	plain := func(t *testing.T, d door) (net.Conn, error) { return d.dial(t), nil }
-	byTLS := func(t *testing.T, d door) (net.Conn, error) { return dialTLS(t, d, &tls.Config{RootCAs: node.roots}) }
+	plain := func(t *testing.T, d testListener) (net.Conn, error) { return d.dial(t), nil }
+	byTLS := func(t *testing.T, d testListener) (net.Conn, error) {
+		return dialTLS(t, d, &tls.Config{RootCAs: node.roots})
+	}
 	for _, test := range []struct {
-		what    string
+		name    string
 		options Options
-		dial    func(*testing.T, door) (net.Conn, error)
+		dial    func(*testing.T, testListener) (net.Conn, error)
 		want    string // expected log text; empty if the client is served
 	}{
-		{"plain at TLS", Options{Speaks: Kafka, TLS: secured}, plain, "plaintext client on listener TEST, which requires TLS: configure the client with security.protocol=SSL"},
-		{"TLS at plain", Options{Speaks: Kafka, TLSAdvice: "disable TLS"}, byTLS, "received what looks like TLS on a Kafka listener (TEST); disable TLS"},
-		{"plain at both", Options{Speaks: Kafka, TLS: &both}, plain, ""},
-		{"TLS at both", Options{Speaks: Kafka, TLS: &both}, byTLS, ""},
-		{"client does not trust the CA", Options{TLS: secured}, func(t *testing.T, d door) (net.Conn, error) {
+		{"plain at TLS", Options{Protocol: Kafka, TLS: secured}, plain, "plaintext client on listener TEST, which requires TLS: configure the client with security.protocol=SSL"},
+		{"TLS at plain", Options{Protocol: Kafka, TLSAdvice: "disable TLS"}, byTLS, "received what looks like TLS on a Kafka listener (TEST); disable TLS"},
+		{"plain at both", Options{Protocol: Kafka, TLS: &both}, plain, ""},
+		{"TLS at both", Options{Protocol: Kafka, TLS: &both}, byTLS, ""},
+		{"client does not trust the CA", Options{TLS: secured}, func(t *testing.T, d testListener) (net.Conn, error) {
 			return dialTLS(t, d, &tls.Config{RootCAs: x509.NewCertPool()})
 		}, "client rejected this node's certificate"},
 	} {
-		t.Run(test.what, func(t *testing.T) {
+		t.Run(test.name, func(t *testing.T) {
 			d := open(t, test.options, echo)
 			c, err := test.dial(t, d)
 			var got []byte
@@ -181,10 +183,10 @@ func TestWithAndWithoutTLS(t *testing.T) {
 			bubble.Eventually(t, func() bool { return strings.Contains(d.log.String(), test.want) })
 		})
 	}
-	d := open(t, Options{Speaks: Kafka, TLS: secured}, echo)
+	d := open(t, Options{Protocol: Kafka, TLS: secured}, echo)
 	browser := d.dial(t)
 	mustWrite(t, browser, []byte("GET / HTTP/1.1\r\n\r\n"))
-	if got := mustBeCut(t, browser); !strings.Contains(got, "400 Bad Request") || !strings.Contains(got, "requires TLS") {
+	if got := mustBeClosed(t, browser); !strings.Contains(got, "400 Bad Request") || !strings.Contains(got, "requires TLS") {
 		t.Errorf("a browser is told %q", got)
 	}
 }

@@ -20,12 +20,12 @@ import (
 )
 
 // testListener is a listener under test, with its log.
-type door struct {
+type testListener struct {
 	*Listener
 	log *logtext.Text
 }
 
-func open(t *testing.T, o Options, handle Handler) door {
+func open(t *testing.T, o Options, handle Handler) testListener {
 	t.Helper()
 	log := &logtext.Text{}
 	o.Logger = slog.New(slog.NewTextHandler(log, nil))
@@ -46,10 +46,10 @@ func open(t *testing.T, o Options, handle Handler) door {
 			t.Errorf("serve: %v", err)
 		}
 	})
-	return door{l, log}
+	return testListener{l, log}
 }
 
-func (d door) dial(t *testing.T) net.Conn {
+func (d testListener) dial(t *testing.T) net.Conn {
 	t.Helper()
 	c, err := net.Dial("tcp", d.Addr().String())
 	must.OK(t, err)
@@ -92,13 +92,13 @@ func mustRead(t *testing.T, c net.Conn, n int) []byte {
 }
 
 // mustBeClosed waits until the server closes the connection and returns the bytes that it sent.
-func mustBeCut(t *testing.T, c net.Conn) string {
+func mustBeClosed(t *testing.T, c net.Conn) string {
 	t.Helper()
 	b, _ := io.ReadAll(c) // a reset also counts as closed
 	return string(b)
 }
 
-func TestFramesOfEverySizeComeBackWhole(t *testing.T) {
+func TestEchoFramesOfEverySize(t *testing.T) {
 	d := open(t, Options{MaxQueuedBytes: 1 << 30}, echo)
 	c := d.dial(t)
 	for _, size := range []int{0, 1, directFrom - 1, directFrom, inputBytes - 5, inputBytes - 4, inputBytes - 3, inputBytes, inputBytes + directFrom - 5, inputBytes + directFrom, copyBytes, copyBytes + 1,
@@ -135,12 +135,12 @@ func TestHostileLengths(t *testing.T) {
 			d := open(t, Options{}, echo)
 			c := d.dial(t)
 			mustWrite(t, c, first)
-			mustBeCut(t, c)
+			mustBeClosed(t, c)
 		})
 	}
 }
 
-func TestStrangersAreToldWhereToGo(t *testing.T) {
+func TestWrongProtocolErrorNamesPort(t *testing.T) {
 	for name, tc := range map[string]struct {
 		speaks Protocol
 		bytes  []byte
@@ -152,10 +152,10 @@ func TestStrangersAreToldWhereToGo(t *testing.T) {
 		"kafka on rocketmq": {RocketMQ, []byte{0, 0, 0, 20, 0, 18, 0, 3, 0, 0, 0, 1, 0, 4}, "received what looks like Kafka on a RocketMQ listener (TEST); try port 9092"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			d := open(t, Options{Speaks: tc.speaks, Ports: map[Protocol]int{HTTP: 8080, Kafka: 9092, RocketMQ: 10911}}, echo)
+			d := open(t, Options{Protocol: tc.speaks, Ports: map[Protocol]int{HTTP: 8080, Kafka: 9092, RocketMQ: 10911}}, echo)
 			c := d.dial(t)
 			mustWrite(t, c, tc.bytes)
-			said := mustBeCut(t, c)
+			said := mustBeClosed(t, c)
 			bubble.Eventually(t, func() bool { return d.Connections() == 0 })
 			if !strings.Contains(d.log.String(), tc.want) {
 				t.Errorf("log says %s", d.log)
@@ -180,7 +180,7 @@ func TestToolsPreface(t *testing.T) {
 		"a Kafka call": {[]string{"\x00\x00\x00\x0a\x00\x12\x00\x03\x00\x00\x00\x01\x00\x00"}, "kafka"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			d := open(t, Options{Speaks: Kafka}, func(c *Conn) error {
+			d := open(t, Options{Protocol: Kafka}, func(c *Conn) error {
 				isTool, err := c.TakeToolsPreface()
 				if err != nil {
 					return err
@@ -216,7 +216,7 @@ func TestLimitsOnConnections(t *testing.T) {
 				mustWrite(t, c, frame([]byte("hi")))
 				mustRead(t, c, 6)
 			}
-			mustBeCut(t, d.dial(t))
+			mustBeClosed(t, d.dial(t))
 			bubble.Eventually(t, func() bool { return strings.Contains(d.log.String(), "connection rejected") })
 			_ = a.Close()
 			bubble.Eventually(t, func() bool { return d.Connections() == 1 })
@@ -227,18 +227,18 @@ func TestLimitsOnConnections(t *testing.T) {
 	}
 }
 
-func TestAnAddressWithItsOwnLimit(t *testing.T) {
+func TestPerAddressLimitOverride(t *testing.T) {
 	d := open(t, Options{}, echo)
 	d.SetMaxConnections(9, 0, nil)
-	mustBeCut(t, d.dial(t))
+	mustBeClosed(t, d.dial(t))
 	d.SetMaxConnections(9, 0, map[netip.Addr]int{netip.MustParseAddr("127.0.0.1"): 1})
 	c := d.dial(t)
 	mustWrite(t, c, frame([]byte("hi")))
 	mustRead(t, c, 6)
-	mustBeCut(t, d.dial(t))
+	mustBeClosed(t, d.dial(t))
 }
 
-func TestPortInUseIsSaidPlainly(t *testing.T) {
+func TestPortInUseError(t *testing.T) {
 	d := open(t, Options{}, echo)
 	_, err := Listen(d.Addr().String(), Options{Name: "OTHER"})
 	if err == nil || !strings.Contains(err.Error(), "already in use") {
@@ -246,7 +246,7 @@ func TestPortInUseIsSaidPlainly(t *testing.T) {
 	}
 }
 
-func TestRepliesLeaveInOrder(t *testing.T) {
+func TestRepliesAreSentInOrder(t *testing.T) {
 	release := make(chan struct{})
 	d := open(t, Options{}, func(c *Conn) error {
 		f, err := c.ReadFrame()
@@ -266,12 +266,12 @@ func TestRepliesLeaveInOrder(t *testing.T) {
 		t.Fatalf("first reply is %q", got)
 	}
 	close(release)
-	if got := mustBeCut(t, c); got != "23" {
+	if got := mustBeClosed(t, c); got != "23" {
 		t.Fatalf("then came %q", got)
 	}
 }
 
-func TestPanicEndsOneConnection(t *testing.T) {
+func TestPanicClosesOneConnection(t *testing.T) {
 	d := open(t, Options{}, func(c *Conn) error {
 		f, err := c.ReadFrame()
 		if err != nil {
@@ -290,18 +290,18 @@ func TestPanicEndsOneConnection(t *testing.T) {
 	for _, when := range []string{"now", "later"} {
 		c := d.dial(t)
 		mustWrite(t, c, frame([]byte(when)))
-		mustBeCut(t, c)
+		mustBeClosed(t, c)
 	}
 	c := d.dial(t)
 	mustWrite(t, c, frame(nil))
-	if got := mustBeCut(t, c); got != "fine" {
+	if got := mustBeClosed(t, c); got != "fine" {
 		t.Fatalf("got %q", got)
 	}
 	bubble.Eventually(t, func() bool { return strings.Contains(d.log.String(), "writing side") })
 }
 
 func TestCloseDrains(t *testing.T) {
-	asked, release := make(chan struct{}), make(chan struct{})
+	received, release := make(chan struct{}), make(chan struct{})
 	d := open(t, Options{}, func(c *Conn) error {
 		for {
 			f, err := c.ReadFrame()
@@ -309,7 +309,7 @@ func TestCloseDrains(t *testing.T) {
 				return err
 			}
 			f.Release()
-			close(asked)
+			close(received)
 			_ = c.SendDeferred(f, func([]byte) (Reply, error) {
 				<-c.Draining()
 				<-release
@@ -319,12 +319,12 @@ func TestCloseDrains(t *testing.T) {
 	})
 	busy, idle := d.dial(t), d.dial(t)
 	mustWrite(t, busy, frame([]byte("question")))
-	<-asked
+	<-received
 	closed := make(chan error, 1)
 	go func() { closed <- d.Close(context.Background()) }()
-	mustBeCut(t, idle)
+	mustBeClosed(t, idle)
 	close(release)
-	if got := mustBeCut(t, busy); got != "answer" {
+	if got := mustBeClosed(t, busy); got != "answer" {
 		t.Errorf("got %q", got)
 	}
 	if err := <-closed; err != nil {
@@ -332,31 +332,31 @@ func TestCloseDrains(t *testing.T) {
 	}
 }
 
-func TestCloseCutsWhenTimeIsUp(t *testing.T) {
-	asked := make(chan struct{})
+func TestCloseForcesAfterDeadline(t *testing.T) {
+	received := make(chan struct{})
 	d := open(t, Options{}, func(c *Conn) error {
 		f, err := c.ReadFrame()
 		if err != nil {
 			return err
 		}
 		f.Release()
-		close(asked)
+		close(received)
 		<-c.Context().Done()
 		return nil
 	})
 	c := d.dial(t)
 	mustWrite(t, c, frame(nil))
-	<-asked
+	<-received
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	if err := d.Close(ctx); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v", err)
 	}
-	mustBeCut(t, c)
+	mustBeClosed(t, c)
 }
 
 // A reply that its sender writes directly keeps its order: replies queued meanwhile follow it.
-func TestBorrowedRepliesKeepTheirPlace(t *testing.T) {
+func TestBorrowedRepliesKeepOrder(t *testing.T) {
 	large := bytes.Repeat([]byte("a"), 3*writeBytes)
 	d := open(t, Options{MaxQueuedBytes: 1 << 30}, func(c *Conn) error {
 		var inside error

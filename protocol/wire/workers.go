@@ -21,11 +21,11 @@ type workers struct {
 const maxIdle = 256
 
 // shrinkRuns is the number of runs after which a goroutine that stayed idle is stopped.
-const lookRuns = 1 << 14
+const shrinkRuns = 1 << 14
 
 func (w *workers) run(f func()) {
 	w.mu.Lock()
-	w.letGo()
+	w.shrink()
 	if n := len(w.idle); n > 0 {
 		latest := w.idle[n-1] // its stack is most likely to be cached
 		w.idle = w.idle[:n-1]
@@ -39,9 +39,9 @@ func (w *workers) run(f func()) {
 }
 
 // shrink stops the goroutines that stayed idle for the last shrinkRuns runs. The caller must hold mu.
-func (w *workers) letGo() {
+func (w *workers) shrink() {
 	w.spare = min(w.spare, max(len(w.idle)-1, 0))
-	if w.runs++; w.runs < lookRuns {
+	if w.runs++; w.runs < shrinkRuns {
 		return
 	}
 	for _, next := range w.idle[:w.spare] {
@@ -56,12 +56,12 @@ func (w *workers) work(f func()) {
 	next := make(chan func(), 1)
 	for f != nil {
 		f()
-		f = w.rest(next)
+		f = w.awaitTask(next)
 	}
 }
 
 // awaitTask waits for the next task. It returns nil if the goroutine should exit.
-func (w *workers) rest(next chan func()) func() {
+func (w *workers) awaitTask(next chan func()) func() {
 	w.mu.Lock()
 	if w.ended || len(w.idle) == maxIdle {
 		w.mu.Unlock()
@@ -73,7 +73,7 @@ func (w *workers) rest(next chan func()) func() {
 }
 
 // stop stops all goroutines. No tasks may be submitted afterwards.
-func (w *workers) end() {
+func (w *workers) stop() {
 	w.mu.Lock()
 	w.ended = true
 	for _, next := range w.idle {

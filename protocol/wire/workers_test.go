@@ -29,7 +29,7 @@ func TestWorkers(t *testing.T) {
 			c.mu.Unlock()
 		}
 	}
-	for range 2 * lookRuns { // sequentially
+	for range 2 * shrinkRuns { // sequentially
 		done := make(chan struct{})
 		c.run(func() { close(done) })
 		<-done
@@ -39,7 +39,7 @@ func TestWorkers(t *testing.T) {
 		t.Errorf("%d goroutines wait long after the burst that needed them", len(c.idle))
 	}
 	c.mu.Unlock()
-	c.end()
+	c.stop()
 	if len(c.idle) > 0 {
 		t.Errorf("%d goroutines wait after the end", len(c.idle))
 	}

@@ -74,7 +74,7 @@ func (c *Conn) becomeWriter(size int64) bool {
 	if c.writing || c.writeErr != nil {
 		return false
 	}
-	c.writing, c.owed, c.queuedBytes = true, c.owed+1, c.queuedBytes+size
+	c.writing, c.pendingReplies, c.queuedBytes = true, c.pendingReplies+1, c.queuedBytes+size
 	return true
 }
 
@@ -115,7 +115,7 @@ func (c *Conn) SendDeferred(f Frame, reply Deferred) error {
 func (c *Conn) Queued() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.owed
+	return c.pendingReplies
 }
 
 func (c *Conn) enqueue(q queued, wait bool) error {
@@ -126,25 +126,25 @@ func (c *Conn) enqueue(q queued, wait bool) error {
 			c.mu.Unlock()
 			return err
 		}
-		if c.hasRoom(q.size) {
+		if c.hasCapacity(q.size) {
 			break
 		}
 		if !wait {
 			c.mu.Unlock()
 			return ErrQueueFull
 		}
-		if c.room == nil {
-			c.room = make(chan struct{})
+		if c.spaceFreed == nil {
+			c.spaceFreed = make(chan struct{})
 		}
-		room := c.room
+		spaceFreed := c.spaceFreed
 		c.mu.Unlock()
-		<-room // closed by the writer, which always finishes because every write has a deadline
+		<-spaceFreed // closed by the writer, which always finishes because every write has a deadline
 		c.mu.Lock()
 	}
 	defer c.mu.Unlock()
 	c.queue = append(c.queue, q)
 	c.queuedBytes += q.size
-	c.owed++
+	c.pendingReplies++
 	if !c.writing {
 		c.startWriter()
 	}
@@ -153,9 +153,9 @@ func (c *Conn) enqueue(q queued, wait bool) error {
 
 // hasCapacity reports whether a reply fits in the queue. An empty queue accepts any size, or a large reply could never
 // be sent.
-func (c *Conn) hasRoom(size int64) bool {
+func (c *Conn) hasCapacity(size int64) bool {
 	o := &c.listener.opts
-	return c.owed == 0 || c.owed < o.MaxQueuedReplies && c.queuedBytes+size <= o.MaxQueuedBytes
+	return c.pendingReplies == 0 || c.pendingReplies < o.MaxQueuedReplies && c.queuedBytes+size <= o.MaxQueuedBytes
 }
 
 // writeBuffer coalesces small replies into one write.
@@ -246,7 +246,7 @@ func (c *Conn) writeOne(buf *writeBuffer, q queued) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.writeErr == nil {
-		c.owed--
+		c.pendingReplies--
 		c.queuedBytes -= q.size
 		c.wakeWaiting()
 	}
@@ -344,14 +344,14 @@ func (c *Conn) endWriting(cause error) {
 	for _, q := range c.queue {
 		q.frame.Release()
 	}
-	c.queue, c.queuedBytes, c.owed = nil, 0, 0
+	c.queue, c.queuedBytes, c.pendingReplies = nil, 0, 0
 	c.wakeWaiting()
 }
 
 func (c *Conn) wakeWaiting() {
-	if c.room != nil {
-		close(c.room)
-		c.room = nil
+	if c.spaceFreed != nil {
+		close(c.spaceFreed)
+		c.spaceFreed = nil
 	}
 }
 
@@ -363,12 +363,12 @@ func (c *Conn) awaitWritten() {
 			c.mu.Unlock()
 			return
 		}
-		if c.room == nil {
-			c.room = make(chan struct{})
+		if c.spaceFreed == nil {
+			c.spaceFreed = make(chan struct{})
 		}
-		room := c.room
+		spaceFreed := c.spaceFreed
 		c.mu.Unlock()
-		<-room
+		<-spaceFreed
 	}
 }
 

@@ -146,9 +146,9 @@ func (f *Filter) Terms() int {
 func (f *Filter) Matches(p sql92.Properties) bool { return f.sql == nil || f.sql.Matches(p) }
 
 func shorten(s string) string {
-	const most = 64
-	if len(s) > most {
-		return s[:most] + "…"
+	const limit = 64
+	if len(s) > limit {
+		return s[:limit] + "…"
 	}
 	return s
 }

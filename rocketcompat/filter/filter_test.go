@@ -91,7 +91,7 @@ func TestSQL(t *testing.T) {
 	}
 }
 
-func TestParseRefuses(t *testing.T) {
+func TestParseRejectsInvalidExpressions(t *testing.T) {
 	for name, tt := range map[string]struct {
 		kind, expression string
 		want             error

@@ -23,47 +23,47 @@ type client struct {
 	mu        sync.Mutex                           // guards the rest
 	beat      []byte                               // its settings, encoded as a heartbeat body; nil until received
 	telemetry chan *v2.TelemetryCommand            // outgoing commands; nil without a Telemetry stream
-	asked     map[string]chan *v2.TelemetryCommand // pending calls, by nonce
+	pending   map[string]chan *v2.TelemetryCommand // pending calls, by nonce
 }
 
 // Principal returns the client's principal, from its signature or certificate.
 func (c *client) Principal() string { return c.principal }
 
 // do runs a command on the front. A response code other than Success is an error.
-func (c *client) ask(ctx context.Context, command *remoting.Command) (*remoting.Command, error) {
+func (c *client) do(ctx context.Context, command *remoting.Command) (*remoting.Command, error) {
 	return c.await(ctx, c.start(command))
 }
 
-func (c *client) start(command *remoting.Command) remoting.Answer {
+func (c *client) start(command *remoting.Command) remoting.Result {
 	command.Language = c.language
 	return c.server.front.Start(c, command)
 }
 
-func (c *client) await(ctx context.Context, started remoting.Answer) (*remoting.Command, error) {
-	answer := started.Await(ctx)
-	if answer == nil {
-		return nil, errAnswer
+func (c *client) await(ctx context.Context, started remoting.Result) (*remoting.Command, error) {
+	response := started.Await(ctx)
+	if response == nil {
+		return nil, errBadResponse
 	}
-	if code := remoting.ResponseCode(answer.Code); code != remoting.Success {
-		return nil, &refused{code, answer.Remark}
+	if code := remoting.ResponseCode(response.Code); code != remoting.Success {
+		return nil, &frontError{code, response.Remark}
 	}
-	return answer, nil
+	return response, nil
 }
 
 // doJSON is like do, and decodes the JSON response body.
-func (c *client) askFor(ctx context.Context, command *remoting.Command, body any) error {
-	answer, err := c.ask(ctx, command)
+func (c *client) doJSON(ctx context.Context, command *remoting.Command, body any) error {
+	response, err := c.do(ctx, command)
 	if err != nil {
 		return err
 	}
-	return json.Unmarshal(answer.Body, body)
+	return json.Unmarshal(response.Body, body)
 }
 
 // remove unregisters the client and releases its unacknowledged messages for redelivery.
-func (c *client) left() {
+func (c *client) remove() {
 	c.server.clients.Delete(c)
 	c.renewals.end(c)
-	c.server.front.Left(c)
+	c.server.front.RemoveConnection(c)
 }
 
 // resourceOf is the inverse of nameOf.

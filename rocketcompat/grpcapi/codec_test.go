@@ -58,7 +58,7 @@ func TestPermissions(t *testing.T) {
 	}
 }
 
-func TestMessagesThatAreRefused(t *testing.T) {
+func TestInvalidMessagesAreRejected(t *testing.T) {
 	good := func() *v2.Message {
 		return &v2.Message{Body: []byte("x"), UserProperties: map[string]string{"colour": "grün"}, SystemProperties: &v2.SystemProperties{
 			MessageId: "id", Tag: proto.String("a"), Keys: []string{"k"}, MessageGroup: proto.String("g"),
@@ -92,7 +92,7 @@ func TestPriorityField(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, value := range remoting.Properties(propertiesOf(&v2.Message{SystemProperties: &sent}, "T")) {
-		take(&got, name, value)
+		setSystemProperty(&got, name, value)
 	}
 	if encoded, err := proto.Marshal(&got); err != nil || string(encoded) != field {
 		t.Errorf("the consumer gets %q, %v", encoded, err)

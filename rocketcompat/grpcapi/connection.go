@@ -86,7 +86,7 @@ func (s *Server) client(ctx context.Context) (*client, error) {
 	c := connectionOf(ctx)
 	id := header(ctx, "x-mq-client-id")
 	if id == "" || len(id) > maxClientID {
-		return nil, refuse(v2.Code_CLIENT_ID_REQUIRED, "the header x-mq-client-id is required and can have at most %d bytes", maxClientID)
+		return nil, reject(v2.Code_CLIENT_ID_REQUIRED, "the header x-mq-client-id is required and can have at most %d bytes", maxClientID)
 	}
 	principal, err := c.identify(ctx)
 	if err != nil {
@@ -99,7 +99,7 @@ func (s *Server) client(ctx context.Context) (*client, error) {
 		return found, nil
 	}
 	if len(c.clients) >= maxClients {
-		return nil, refuse(v2.Code_TOO_MANY_REQUESTS, "this connection has reached the limit of %d clients", len(c.clients))
+		return nil, reject(v2.Code_TOO_MANY_REQUESTS, "this connection has reached the limit of %d clients", len(c.clients))
 	}
 	fresh := &client{connection: c, id: id, key: key, principal: principal, language: languageOf(header(ctx, "x-mq-language"))}
 	if c.clients == nil {
@@ -133,7 +133,7 @@ func (c *connection) forget(leaving *client) {
 		delete(c.clients, leaving.key)
 	}
 	c.mu.Unlock()
-	leaving.left()
+	leaving.remove()
 }
 
 // leave removes all clients after the connection has closed and its calls have finished.
@@ -144,7 +144,7 @@ func (c *connection) leave() {
 	c.mu.Unlock()
 	c.calls.Wait()
 	for _, leaving := range clients {
-		leaving.left()
+		leaving.remove()
 	}
 }
 

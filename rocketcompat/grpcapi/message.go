@@ -39,7 +39,7 @@ func (s *Server) messageOf(m *remoting.Message, topic *v2.Resource) *v2.Message 
 			out.UserProperties[name] = value
 			continue
 		}
-		take(p, name, value)
+		setSystemProperty(p, name, value)
 	}
 	if p.MessageId == "" { // Kafka records have no message id
 		p.MessageId = remoting.OffsetMessageID(m.StoreHost, m.PhysicalOffset)
@@ -51,7 +51,7 @@ func (s *Server) messageOf(m *remoting.Message, topic *v2.Resource) *v2.Message 
 func validText(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
 
 // setSystemProperty sets the field that corresponds to a property, if there is one.
-func take(p *v2.SystemProperties, name, value string) {
+func setSystemProperty(p *v2.SystemProperties, name, value string) {
 	switch name {
 	case message.PropertyTags:
 		p.Tag = &value
@@ -103,14 +103,14 @@ func (s *Server) bodyOf(m *v2.Message) ([]byte, error) {
 	limit := s.front.Options().MaxExpandedBytes
 	in, err := gzip.NewReader(bytes.NewReader(m.GetBody()))
 	if err != nil {
-		return nil, refuse(v2.Code_MESSAGE_CORRUPTED, "the body is marked as gzip but is not valid gzip: %v", err)
+		return nil, reject(v2.Code_MESSAGE_CORRUPTED, "the body is marked as gzip but is not valid gzip: %v", err)
 	}
 	body, err := io.ReadAll(io.LimitReader(in, int64(limit)+1))
 	switch {
 	case err != nil:
-		return nil, refuse(v2.Code_MESSAGE_CORRUPTED, "cannot decompress the body: %v", err)
+		return nil, reject(v2.Code_MESSAGE_CORRUPTED, "cannot decompress the body: %v", err)
 	case len(body) > limit:
-		return nil, refuse(v2.Code_MESSAGE_BODY_TOO_LARGE, "the decompressed body exceeds %d bytes", limit)
+		return nil, reject(v2.Code_MESSAGE_BODY_TOO_LARGE, "the decompressed body exceeds %d bytes", limit)
 	}
 	return body, nil
 }

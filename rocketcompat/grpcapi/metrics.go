@@ -16,7 +16,7 @@ type counters struct {
 	byName  sync.Map // full method name → *methodMetrics
 }
 
-type counted struct {
+type methodMetrics struct {
 	calls   metrics.Counter
 	seconds metrics.Histogram
 }
@@ -28,17 +28,17 @@ func newCounters(r *metrics.Registry) *counters {
 	}
 }
 
-func (c *counters) of(method string) *counted {
+func (c *counters) of(method string) *methodMetrics {
 	if found, ok := c.byName.Load(method); ok {
-		return found.(*counted)
+		return found.(*methodMetrics)
 	}
 	name := path.Base(method)
-	fresh, _ := c.byName.LoadOrStore(method, &counted{c.calls.With(name), c.seconds.With(name)})
-	return fresh.(*counted)
+	fresh, _ := c.byName.LoadOrStore(method, &methodMetrics{c.calls.With(name), c.seconds.With(name)})
+	return fresh.(*methodMetrics)
 }
 
 // begin counts a call. The returned function records its duration.
-func (c *counted) begin() (end func()) {
+func (c *methodMetrics) begin() (end func()) {
 	began := time.Now()
 	c.calls.Inc()
 	return func() { c.seconds.Observe(time.Since(began).Seconds()) }

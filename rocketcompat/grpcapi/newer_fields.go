@@ -21,7 +21,7 @@ const (
 	priorityField protowire.Number = 22 // of SystemProperties
 )
 
-var errLiteTopics = refuse(v2.Code_NOT_IMPLEMENTED, "%s", rocketcompat.NoLiteTopics)
+var errLiteTopics = reject(v2.Code_NOT_IMPLEMENTED, "%s", rocketcompat.NoLiteTopics)
 
 // priorityOf returns a message's priority; false if it has none.
 func priorityOf(p *v2.SystemProperties) (int32, bool) {

@@ -12,25 +12,25 @@ import (
 // Calls of consumers that read queues by offset. Apache RocketMQ's proxy implements none of them.
 
 // queueRequest returns a remoting request for a queue.
-func about(q *v2.MessageQueue, code remoting.RequestCode) *remoting.Command {
+func queueRequest(q *v2.MessageQueue, code remoting.RequestCode) *remoting.Command {
 	return remoting.NewRequest(code).Field("topic", nameOf(q.GetTopic())).IntField("queueId", int64(q.GetId())).Field("bname", q.GetBroker().GetName())
 }
 
 // PullMessage reads a queue from an offset, waiting for messages if there are none, and returns the next offset.
 func (s *service) PullMessage(r *v2.PullMessageRequest, stream v2.MessagingService_PullMessageServer) error {
-	answer := func(err error) error {
+	sendStatus := func(err error) error {
 		return stream.Send(&v2.PullMessageResponse{Content: &v2.PullMessageResponse_Status{Status: statusOf(err)}})
 	}
 	c, err := s.server.client(stream.Context())
 	if err != nil {
-		return answer(err)
+		return sendStatus(err)
 	}
 	pulled, err := c.pull(stream.Context(), r)
 	if err != nil {
-		return answer(err)
+		return sendStatus(err)
 	}
 	defer release(pulled)
-	if err := answer(nil); err != nil {
+	if err := sendStatus(nil); err != nil {
 		return err
 	}
 	err = c.messages(pulled.Body, r.GetMessageQueue().GetTopic(), func(_ *remoting.Message, out *v2.Message) error {
@@ -49,21 +49,21 @@ func (c *client) pull(ctx context.Context, r *v2.PullMessageRequest) (*remoting.
 		wait = r.GetLongPollingTimeout().AsDuration()
 	}
 	if end, ok := ctx.Deadline(); ok {
-		wait = min(wait, time.Until(end)-answerTime)
+		wait = min(wait, time.Until(end)-responseMargin)
 	}
 	kind, expression := filterOf(r.GetFilterExpression())
-	answer := c.start(about(r.GetMessageQueue(), remoting.PullMessage).Field("consumerGroup", nameOf(r.GetGroup())).
+	response := c.start(queueRequest(r.GetMessageQueue(), remoting.PullMessage).Field("consumerGroup", nameOf(r.GetGroup())).
 		IntField("queueOffset", r.GetOffset()).IntField("maxMsgNums", int64(r.GetBatchSize())).
 		IntField("sysFlag", int64(remoting.PullSuspend|remoting.PullSubscription)).Field("commitOffset", "0").
 		IntField("suspendTimeoutMillis", max(wait, 0).Milliseconds()).Field("subscription", expression).Field("expressionType", kind).Field("subVersion", "0")).Await(ctx)
-	switch code := remoting.ResponseCode(answer.Code); code {
+	switch code := remoting.ResponseCode(response.Code); code {
 	case remoting.Success, remoting.PullNotFound, remoting.PullRetryImmediately: // the next offset is set even without messages
-		return answer, nil
+		return response, nil
 	case remoting.PullOffsetMoved:
-		return nil, refuse(v2.Code_ILLEGAL_OFFSET, "the queue has offsets %d to %d; offset %d is out of range",
-			answer.Reader().Int64("minOffset"), answer.Reader().Int64("maxOffset"), r.GetOffset())
+		return nil, reject(v2.Code_ILLEGAL_OFFSET, "the queue has offsets %d to %d; offset %d is out of range",
+			response.Reader().Int64("minOffset"), response.Reader().Int64("maxOffset"), r.GetOffset())
 	default:
-		return nil, &refused{code, answer.Remark}
+		return nil, &frontError{code, response.Remark}
 	}
 }
 
@@ -71,8 +71,8 @@ func (c *client) pull(ctx context.Context, r *v2.PullMessageRequest) (*remoting.
 func (s *service) UpdateOffset(ctx context.Context, r *v2.UpdateOffsetRequest) (*v2.UpdateOffsetResponse, error) {
 	c, err := s.server.client(ctx)
 	if err == nil {
-		commit := about(r.GetMessageQueue(), remoting.UpdateConsumerOffset).Field("consumerGroup", nameOf(r.GetGroup())).IntField("commitOffset", r.GetOffset())
-		_, err = c.ask(ctx, commit)
+		commit := queueRequest(r.GetMessageQueue(), remoting.UpdateConsumerOffset).Field("consumerGroup", nameOf(r.GetGroup())).IntField("commitOffset", r.GetOffset())
+		_, err = c.do(ctx, commit)
 	}
 	return &v2.UpdateOffsetResponse{Status: statusOf(err)}, nil
 }
@@ -80,7 +80,7 @@ func (s *service) UpdateOffset(ctx context.Context, r *v2.UpdateOffsetRequest) (
 // GetOffset returns a group's committed offset in a queue.
 func (s *service) GetOffset(ctx context.Context, r *v2.GetOffsetRequest) (*v2.GetOffsetResponse, error) {
 	offset, err := s.offset(ctx, func() *remoting.Command {
-		return about(r.GetMessageQueue(), remoting.QueryConsumerOffset).Field("consumerGroup", nameOf(r.GetGroup())).Field("setZeroIfNotFound", "false")
+		return queueRequest(r.GetMessageQueue(), remoting.QueryConsumerOffset).Field("consumerGroup", nameOf(r.GetGroup())).Field("setZeroIfNotFound", "false")
 	})
 	return &v2.GetOffsetResponse{Status: statusOf(err), Offset: offset}, nil
 }
@@ -90,23 +90,23 @@ func (s *service) QueryOffset(ctx context.Context, r *v2.QueryOffsetRequest) (*v
 	offset, err := s.offset(ctx, func() *remoting.Command {
 		switch r.GetQueryOffsetPolicy() {
 		case v2.QueryOffsetPolicy_BEGINNING:
-			return about(r.GetMessageQueue(), remoting.GetMinOffset)
+			return queueRequest(r.GetMessageQueue(), remoting.GetMinOffset)
 		case v2.QueryOffsetPolicy_END:
-			return about(r.GetMessageQueue(), remoting.GetMaxOffset)
+			return queueRequest(r.GetMessageQueue(), remoting.GetMaxOffset)
 		}
-		return about(r.GetMessageQueue(), remoting.SearchOffsetByTimestamp).IntField("timestamp", r.GetTimestamp().AsTime().UnixMilli())
+		return queueRequest(r.GetMessageQueue(), remoting.SearchOffsetByTimestamp).IntField("timestamp", r.GetTimestamp().AsTime().UnixMilli())
 	})
 	return &v2.QueryOffsetResponse{Status: statusOf(err), Offset: offset}, nil
 }
 
-func (s *service) offset(ctx context.Context, ask func() *remoting.Command) (int64, error) {
+func (s *service) offset(ctx context.Context, newRequest func() *remoting.Command) (int64, error) {
 	c, err := s.server.client(ctx)
 	if err != nil {
 		return 0, err
 	}
-	answer, err := c.ask(ctx, ask())
+	response, err := c.do(ctx, newRequest())
 	if err != nil {
 		return 0, err
 	}
-	return answer.Reader().Int64("offset"), nil
+	return response.Reader().Int64("offset"), nil
 }

@@ -18,33 +18,33 @@ const (
 	shortestInvisible = 10 * time.Second
 	longestInvisible  = 12 * time.Hour
 	// responseMargin is the part of a call's deadline reserved for sending the response.
-	answerTime = 500 * time.Millisecond
+	responseMargin = 500 * time.Millisecond
 	// brokerTurn is how long a simple consumer's poll waits on one broker before trying the next.
 	brokerTurn = 250 * time.Millisecond
 )
 
 // ReceiveMessage leases messages to a consumer, waiting for some if there are none (class ReceiveMessageActivity).
 func (s *service) ReceiveMessage(r *v2.ReceiveMessageRequest, stream v2.MessagingService_ReceiveMessageServer) error {
-	answer := func(err error) error {
+	sendStatus := func(err error) error {
 		return stream.Send(&v2.ReceiveMessageResponse{Content: &v2.ReceiveMessageResponse_Status{Status: statusOf(err)}})
 	}
 	c, err := s.server.client(stream.Context())
 	if err != nil {
-		return answer(err)
+		return sendStatus(err)
 	}
 	got, err := c.receive(stream.Context(), r)
 	if err != nil {
-		return answer(err)
+		return sendStatus(err)
 	}
-	defer release(got.answer)
-	err = answer(nil)
+	defer release(got.response)
+	err = sendStatus(nil)
 	for i := range got.messages {
 		if err == nil {
 			err = stream.Send(&v2.ReceiveMessageResponse{Content: &v2.ReceiveMessageResponse_Message{Message: got.messages[i]}})
 		}
 	}
 	if err != nil {
-		c.renewals.drop(c, got.lent) // the client did not receive them
+		c.renewals.drop(c, got.leases) // the client did not receive them
 		return err
 	}
 	now := &v2.ReceiveMessageResponse_DeliveryTimestamp{DeliveryTimestamp: milliseconds(time.Now().UnixMilli())}
@@ -54,14 +54,14 @@ func (s *service) ReceiveMessage(r *v2.ReceiveMessageRequest, stream v2.Messagin
 // received is the result of a receive call.
 type received struct {
 	messages []*v2.Message
-	lent     []lent
-	answer   *remoting.Command // owns the memory of the bodies
+	leases   []lease
+	response *remoting.Command // owns the memory of the bodies
 }
 
 // release releases the memory of a response's body.
-func release(answer *remoting.Command) {
-	if answer.Memory != nil {
-		answer.Memory.Release()
+func release(response *remoting.Command) {
+	if response.Memory != nil {
+		response.Memory.Release()
 	}
 }
 
@@ -87,22 +87,22 @@ func (c *client) receive(ctx context.Context, r *v2.ReceiveMessageRequest) (*rec
 	case r.GetAutoRenew():
 		invisible = renewedFor
 	case invisible < shortestInvisible || invisible > longestInvisible:
-		return nil, refuse(v2.Code_ILLEGAL_INVISIBLE_TIME, "the invisible duration must be between %v and %v, not %v", shortestInvisible, longestInvisible, invisible)
+		return nil, reject(v2.Code_ILLEGAL_INVISIBLE_TIME, "the invisible duration must be between %v and %v, not %v", shortestInvisible, longestInvisible, invisible)
 	}
 	wait := longPollingTime
 	if r.LongPollingTimeout != nil {
 		wait = r.GetLongPollingTimeout().AsDuration()
 	}
 	until := time.Now().Add(wait)
-	if end, ok := ctx.Deadline(); ok && end.Add(-answerTime).Before(until) {
-		until = end.Add(-answerTime)
+	if end, ok := ctx.Deadline(); ok && end.Add(-responseMargin).Before(until) {
+		until = end.Add(-responseMargin)
 	}
 	kind, expression := filterOf(r.GetFilterExpression())
 	ordered, queue := c.server.front.GroupSettings(group).Ordered, int64(-1)
 	if ordered && r.GetAutoRenew() { // push consumers poll each queue; simple consumers name one but mean all
 		queue = int64(r.GetMessageQueue().GetId())
 	}
-	answer, broker, err := c.pop(ctx, until, c.brokersFor(r), func(broker string, wait time.Duration) *remoting.Command {
+	response, broker, err := c.pop(ctx, until, c.brokersFor(r), func(broker string, wait time.Duration) *remoting.Command {
 		pop := remoting.NewRequest(remoting.PopMessage)
 		pop.Fields = make(remoting.Fields, 0, 14)
 		return pop.Field("consumerGroup", group).Field("topic", topic).Field("bname", broker).
@@ -114,7 +114,7 @@ func (c *client) receive(ctx context.Context, r *v2.ReceiveMessageRequest) (*rec
 	if err != nil {
 		return nil, err
 	}
-	return c.unpack(answer, r, broker, group, topic, invisible)
+	return c.unpack(response, r, broker, group, topic, invisible)
 }
 
 // brokersFor lists the brokers to poll, starting with the one that the consumer names. A push consumer keeps a call
@@ -142,54 +142,54 @@ func (c *client) pop(
 ) (*remoting.Command, string, error) {
 	for turn := 0; ; turn++ {
 		began, broker := time.Now(), brokers[turn%len(brokers)]
-		wait, askedAll := max(until.Sub(began), 0), turn >= len(brokers)-1
-		if !askedAll {
+		wait, polledAll := max(until.Sub(began), 0), turn >= len(brokers)-1
+		if !polledAll {
 			wait = 0
 		} else if len(brokers) > 1 {
 			wait = min(wait, brokerTurn)
 		}
-		answer, err := c.ask(ctx, request(broker, wait))
-		if !isRefused(err, remoting.PollingTimeout) {
+		response, err := c.do(ctx, request(broker, wait))
+		if !hasCode(err, remoting.PollingTimeout) {
 			if err != nil && broker != brokers[0] { // the consumer did not request this broker
 				return c.pop(ctx, until, slices.DeleteFunc(brokers, func(b string) bool { return b == broker }), request)
 			}
-			return answer, broker, err
+			return response, broker, err
 		}
 		select {
 		case <-c.Draining():
 			return nil, "", err
 		default:
 		}
-		if time.Since(began) < min(wait/2, answerTime) || askedAll && time.Until(until) <= 0 { // the broker did not wait, or the deadline has passed
+		if time.Since(began) < min(wait/2, responseMargin) || polledAll && time.Until(until) <= 0 { // the broker did not wait, or the deadline has passed
 			return nil, "", err
 		}
 	}
 }
 
 // unpack extracts the messages from a pop response.
-func (c *client) unpack(answer *remoting.Command, r *v2.ReceiveMessageRequest, broker, group, topic string, invisible time.Duration) (*received, error) {
-	got := &received{answer: answer}
-	fields := answer.Reader()
+func (c *client) unpack(response *remoting.Command, r *v2.ReceiveMessageRequest, broker, group, topic string, invisible time.Duration) (*received, error) {
+	got := &received{response: response}
+	fields := response.Reader()
 	handle := remoting.PopHandle{
 		PopTime: fields.Int64("popTime"), InvisibleMillis: fields.Int64("invisibleTime"), ReviveQueue: fields.Int32("reviveQid"),
 		Retry: remoting.PopNormal, Broker: broker,
 	}
 	if fields.Err() != nil {
-		return nil, errAnswer
+		return nil, errBadResponse
 	}
-	err := c.messages(answer.Body, r.GetMessageQueue().GetTopic(), func(m *remoting.Message, out *v2.Message) error {
+	err := c.messages(response.Body, r.GetMessageQueue().GetTopic(), func(m *remoting.Message, out *v2.Message) error {
 		handle.StartOffset, handle.QueueID, handle.Offset, handle.Position = m.QueueOffset, m.QueueID, m.QueueOffset, m.PhysicalOffset
 		text := cmp.Or(out.SystemProperties.GetReceiptHandle(), handle.String()) // a retry topic message carries its own handle
 		out.SystemProperties.ReceiptHandle, out.SystemProperties.InvisibleDuration = proto.String(text), durationpb.New(invisible)
 		got.messages = append(got.messages, out)
-		got.lent = append(got.lent, lent{group: group, topic: topic, handle: text})
+		got.leases = append(got.leases, lease{group: group, topic: topic, handle: text})
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
 	if r.GetAutoRenew() {
-		c.renewals.add(got.lent)
+		c.renewals.add(got.leases)
 	}
 	return got, nil
 }

@@ -24,49 +24,49 @@ const (
 	// returnTime is the timeout for returning such messages.
 	returnTime = 5 * time.Second
 	// maxConcurrentAcks limits the messages that are acknowledged, renewed or returned concurrently.
-	settledAtOnce = 32
+	maxConcurrentAcks = 32
 )
 
 // renewals holds a client's automatically renewed leases.
 type renewals struct {
-	mu   sync.Mutex
-	lent map[string]*renewal // guarded by mu; by handle
+	mu     sync.Mutex
+	leases map[string]*renewal // guarded by mu; by handle
 }
 
 type renewal struct {
-	lent
+	lease
 	since, until time.Time
 }
 
-func (r *renewals) add(got []lent) {
+func (r *renewals) add(got []lease) {
 	now := time.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.lent == nil {
-		r.lent = map[string]*renewal{}
+	if r.leases == nil {
+		r.leases = map[string]*renewal{}
 	}
 	for _, l := range got {
-		r.lent[l.handle] = &renewal{l, now, now.Add(renewedFor)}
+		r.leases[l.handle] = &renewal{l, now, now.Add(renewedFor)}
 	}
 }
 
 func (r *renewals) remove(handle string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.lent, handle)
+	delete(r.leases, handle)
 }
 
 // due returns the leases that must be renewed now, and drops those older than renewLimit.
-func (r *renewals) due(now time.Time) []lent {
+func (r *renewals) due(now time.Time) []lease {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var due []lent
-	for handle, l := range r.lent {
+	var due []lease
+	for handle, l := range r.leases {
 		switch {
 		case now.Sub(l.since) > renewLimit:
-			delete(r.lent, handle)
+			delete(r.leases, handle)
 		case l.until.Sub(now) < renewBefore:
-			due = append(due, l.lent)
+			due = append(due, l.lease)
 		}
 	}
 	return due
@@ -75,40 +75,40 @@ func (r *renewals) due(now time.Time) []lent {
 func (r *renewals) renewed(handle string, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if l := r.lent[handle]; l != nil {
+	if l := r.leases[handle]; l != nil {
 		l.until = now.Add(renewedFor)
 	}
 }
 
 // renew renews a client's leases. A lost lease is dropped; other failures are retried on the next tick.
 func (r *renewals) renew(ctx context.Context, c *client) {
-	each(r.due(time.Now()), func(l lent) {
+	each(r.due(time.Now()), func(l lease) {
 		now := time.Now()
-		switch err := c.hide(ctx, &l, renewedFor); {
+		switch err := c.setInvisible(ctx, &l, renewedFor); {
 		case err == nil:
 			r.renewed(l.handle, now)
-		case isRefused(err, remoting.NoMessage):
+		case hasCode(err, remoting.NoMessage):
 			r.remove(l.handle)
 		}
 	})
 }
 
 // drop returns messages that a client did not receive or has abandoned.
-func (r *renewals) drop(c *client, left []lent) {
+func (r *renewals) drop(c *client, left []lease) {
 	ctx, cancel := context.WithTimeout(context.Background(), returnTime)
 	defer cancel()
-	each(left, func(l lent) {
+	each(left, func(l lease) {
 		r.remove(l.handle)
-		_ = c.hide(ctx, &l, returnAfter) // on failure, they are redelivered when the lease expires
+		_ = c.setInvisible(ctx, &l, returnAfter) // on failure, they are redelivered when the lease expires
 	})
 }
 
 // end returns all of a client's messages.
 func (r *renewals) end(c *client) {
 	r.mu.Lock()
-	var left []lent
-	for _, l := range r.lent {
-		left = append(left, l.lent)
+	var left []lease
+	for _, l := range r.leases {
+		left = append(left, l.lease)
 	}
 	r.mu.Unlock()
 	if len(left) > 0 {
@@ -123,7 +123,7 @@ func each[T any](all []T, f func(T)) {
 		return
 	}
 	var g errgroup.Group
-	g.SetLimit(settledAtOnce)
+	g.SetLimit(maxConcurrentAcks)
 	for i := range all {
 		g.Go(func() error { f(all[i]); return nil })
 	}

@@ -8,7 +8,7 @@ import (
 // TestRenewals checks that a lease is renewed in time until its consumer finishes or is considered stuck.
 func TestRenewals(t *testing.T) {
 	var r renewals
-	r.add([]lent{{handle: "a"}, {handle: "b"}})
+	r.add([]lease{{handle: "a"}, {handle: "b"}})
 	now := time.Now()
 	if due := r.due(now); len(due) != 0 {
 		t.Errorf("at once %v are due", due)
@@ -20,7 +20,7 @@ func TestRenewals(t *testing.T) {
 		}
 		r.renewed("a", at)
 	}
-	if due := r.due(now.Add(renewLimit + time.Minute)); len(due) != 0 || len(r.lent) != 0 {
-		t.Errorf("in the end %v are due, and %d known", due, len(r.lent))
+	if due := r.due(now.Add(renewLimit + time.Minute)); len(due) != 0 || len(r.leases) != 0 {
+		t.Errorf("in the end %v are due, and %d known", due, len(r.leases))
 	}
 }

@@ -22,10 +22,10 @@ const templateTopic = "TBW102"
 
 // route returns a topic's route, or the template's if the topic does not exist yet.
 func (c *client) route(ctx context.Context, topic string) (route remoting.TopicRoute, err error) {
-	ask := func(topic string) error {
-		return c.askFor(ctx, remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", topic), &route)
+	fetch := func(topic string) error {
+		return c.doJSON(ctx, remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", topic), &route)
 	}
-	if err = ask(topic); isRefused(err, remoting.TopicNotExist) && ask(templateTopic) == nil {
+	if err = fetch(topic); hasCode(err, remoting.TopicNotExist) && fetch(templateTopic) == nil {
 		err = nil
 	}
 	slices.SortFunc(route.Queues, func(a, b remoting.QueueData) int { return cmp.Compare(a.Broker, b.Broker) })
@@ -43,23 +43,23 @@ func (s *service) QueryRoute(ctx context.Context, r *v2.QueryRouteRequest) (*v2.
 	if err != nil {
 		return &v2.QueryRouteResponse{Status: statusOf(err)}, nil
 	}
-	answer := &v2.QueryRouteResponse{Status: statusOf(nil)}
+	response := &v2.QueryRouteResponse{Status: statusOf(nil)}
 	kinds := messageTypes(s.server.front.MessageType(nameOf(r.GetTopic())))
 	for _, on := range route.Queues {
 		for id, permission := range permissions(&on) {
-			answer.MessageQueues = append(answer.MessageQueues, &v2.MessageQueue{
+			response.MessageQueues = append(response.MessageQueues, &v2.MessageQueue{
 				Topic: r.GetTopic(), Id: int32(id), Permission: permission, AcceptMessageTypes: kinds,
 				Broker: &v2.Broker{Name: on.Broker, Endpoints: c.endpoints(r.GetEndpoints())},
 			})
 		}
 	}
-	return answer, nil
+	return response, nil
 }
 
 // endpoints returns the endpoints in the client's request or, if there are none, the connection's local address.
-func (c *client) endpoints(asked *v2.Endpoints) *v2.Endpoints {
-	if len(asked.GetAddresses()) > 0 {
-		return asked
+func (c *client) endpoints(requested *v2.Endpoints) *v2.Endpoints {
+	if len(requested.GetAddresses()) > 0 {
+		return requested
 	}
 	local, scheme := c.Local(), v2.AddressScheme_IPv4
 	if local.Addr().Is6() {
@@ -120,9 +120,9 @@ func (s *service) QueryAssignment(ctx context.Context, r *v2.QueryAssignmentRequ
 	if err != nil {
 		return &v2.QueryAssignmentResponse{Status: statusOf(err)}, nil
 	}
-	answer := &v2.QueryAssignmentResponse{Status: statusOf(nil)}
+	response := &v2.QueryAssignmentResponse{Status: statusOf(nil)}
 	assign := func(broker string, queue int32) {
-		answer.Assignments = append(answer.Assignments, &v2.Assignment{MessageQueue: &v2.MessageQueue{
+		response.Assignments = append(response.Assignments, &v2.Assignment{MessageQueue: &v2.MessageQueue{
 			Topic: r.GetTopic(), Id: queue, Permission: v2.Permission_READ, Broker: &v2.Broker{Name: broker, Endpoints: c.endpoints(r.GetEndpoints())},
 		}})
 	}
@@ -138,8 +138,8 @@ func (s *service) QueryAssignment(ctx context.Context, r *v2.QueryAssignmentRequ
 			assign(on.Broker, -1)
 		}
 	}
-	if len(answer.Assignments) == 0 {
-		answer.Status = statusOf(refuse(v2.Code_FORBIDDEN, "topic %q has no readable queue", r.GetTopic().GetName()))
+	if len(response.Assignments) == 0 {
+		response.Status = statusOf(reject(v2.Code_FORBIDDEN, "topic %q has no readable queue", r.GetTopic().GetName()))
 	}
-	return answer, nil
+	return response, nil
 }

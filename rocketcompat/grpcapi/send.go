@@ -35,17 +35,17 @@ func (s *service) SendMessage(ctx context.Context, r *v2.SendMessageRequest) (*v
 	for i, m := range r.GetMessages() {
 		sending[i] = c.send(ctx, m)
 	}
-	answer := &v2.SendMessageResponse{}
+	response := &v2.SendMessageResponse{}
 	for _, stored := range sending {
 		entry := stored()
-		answer.Entries = append(answer.Entries, entry)
-		answer.Status = together(answer.Status, entry.Status)
+		response.Entries = append(response.Entries, entry)
+		response.Status = combineStatus(response.Status, entry.Status)
 	}
-	return answer, nil
+	return response, nil
 }
 
 // combineStatus merges one result's status into all, the combined status of the earlier results.
-func together(all, one *v2.Status) *v2.Status {
+func combineStatus(all, one *v2.Status) *v2.Status {
 	if all == nil || all.Code == one.Code {
 		return one
 	}
@@ -54,7 +54,7 @@ func together(all, one *v2.Status) *v2.Status {
 
 func (s *service) checkMessages(messages []*v2.Message) error {
 	if len(messages) == 0 {
-		return refuse(v2.Code_MESSAGE_CORRUPTED, "the request contains no messages")
+		return reject(v2.Code_MESSAGE_CORRUPTED, "the request contains no messages")
 	}
 	takes := s.server.front.MessageType(nameOf(messages[0].GetTopic()))
 	for _, m := range messages {
@@ -63,11 +63,11 @@ func (s *service) checkMessages(messages []*v2.Message) error {
 			return errLiteTopics
 		}
 		if kind != v2.MessageType_MESSAGE_TYPE_UNSPECIFIED && !slices.Contains(messageTypes(takes), kind) {
-			return refuse(v2.Code_MESSAGE_PROPERTY_CONFLICT_WITH_TYPE, "topic %q accepts messages of type %s (message.type), but this message has type %v",
+			return reject(v2.Code_MESSAGE_PROPERTY_CONFLICT_WITH_TYPE, "topic %q accepts messages of type %s (message.type), but this message has type %v",
 				m.GetTopic().GetName(), takes, kind)
 		}
 		if nameOf(m.GetTopic()) != nameOf(messages[0].GetTopic()) {
-			return refuse(v2.Code_MESSAGE_CORRUPTED, "all messages of a request must have the same topic")
+			return reject(v2.Code_MESSAGE_CORRUPTED, "all messages of a request must have the same topic")
 		}
 		if err := checkMessage(m); err != nil {
 			return err
@@ -84,26 +84,26 @@ func checkMessage(m *v2.Message) error {
 	for name, value := range m.GetUserProperties() {
 		bytes += len(name) + len(value)
 		if reserved(name) || name == "" || strings.ContainsFunc(name+value, unicode.IsControl) {
-			return refuse(v2.Code_ILLEGAL_MESSAGE_PROPERTY_KEY, "property %q has a reserved name, or control characters", name)
+			return reject(v2.Code_ILLEGAL_MESSAGE_PROPERTY_KEY, "property %q has a reserved name, or control characters", name)
 		}
 	}
 	isBad := func(s string) bool { return strings.TrimSpace(s) == "" || strings.ContainsFunc(s, unicode.IsControl) }
 	switch {
 	case len(m.GetBody()) == 0:
-		return refuse(v2.Code_MESSAGE_BODY_EMPTY, "the message has no body")
+		return reject(v2.Code_MESSAGE_BODY_EMPTY, "the message has no body")
 	case p.GetMessageId() == "" || isBad(p.GetMessageId()):
-		return refuse(v2.Code_ILLEGAL_MESSAGE_ID, "the message has no id")
+		return reject(v2.Code_ILLEGAL_MESSAGE_ID, "the message has no id")
 	case p.Tag != nil && (isBad(p.GetTag()) || strings.Contains(p.GetTag(), "|")):
-		return refuse(v2.Code_ILLEGAL_MESSAGE_TAG, "tag %q is blank, or has a | or control characters", p.GetTag())
+		return reject(v2.Code_ILLEGAL_MESSAGE_TAG, "tag %q is blank, or has a | or control characters", p.GetTag())
 	case p.MessageGroup != nil && (isBad(p.GetMessageGroup()) || len(p.GetMessageGroup()) >= maxGroupBytes):
-		return refuse(v2.Code_ILLEGAL_MESSAGE_GROUP, "message group %q is blank, has control characters, or has %d bytes or more", p.GetMessageGroup(), maxGroupBytes)
+		return reject(v2.Code_ILLEGAL_MESSAGE_GROUP, "message group %q is blank, has control characters, or has %d bytes or more", p.GetMessageGroup(), maxGroupBytes)
 	case len(m.GetUserProperties()) > maxUserProperties || bytes > maxPropertyBytes:
-		return refuse(v2.Code_MESSAGE_PROPERTIES_TOO_LARGE, "the message has %d properties, of %d bytes with its tag and keys; the limits are %d and %d",
+		return reject(v2.Code_MESSAGE_PROPERTIES_TOO_LARGE, "the message has %d properties, of %d bytes with its tag and keys; the limits are %d and %d",
 			len(m.GetUserProperties()), bytes, maxUserProperties, maxPropertyBytes)
 	}
 	for _, key := range p.GetKeys() {
 		if isBad(key) {
-			return refuse(v2.Code_ILLEGAL_MESSAGE_KEY, "key %q is blank, or has control characters", key)
+			return reject(v2.Code_ILLEGAL_MESSAGE_KEY, "key %q is blank, or has control characters", key)
 		}
 	}
 	return nil
@@ -138,11 +138,11 @@ func (c *client) send(ctx context.Context, m *v2.Message) func() *v2.SendResultE
 	request.Body = body
 	started := c.start(request)
 	return func() *v2.SendResultEntry {
-		answer, err := c.await(ctx, started)
+		response, err := c.await(ctx, started)
 		if err != nil {
 			return failed(err)()
 		}
-		fields := answer.Reader()
+		fields := response.Reader()
 		entry := &v2.SendResultEntry{
 			Status: statusOf(nil), MessageId: p.GetMessageId(), Offset: fields.Int64("queueOffset"), RecallHandle: fields.OptionalString("recallHandle"),
 		}
@@ -150,7 +150,7 @@ func (c *client) send(ctx context.Context, m *v2.Message) func() *v2.SendResultE
 			entry.TransactionId, err = transactionOf(fields.String("msgId"), entry.Offset, broker)
 		}
 		if err != nil || fields.Err() != nil {
-			return failed(errAnswer)()
+			return failed(errBadResponse)()
 		}
 		return entry
 	}
@@ -159,10 +159,10 @@ func (c *client) send(ctx context.Context, m *v2.Message) func() *v2.SendResultE
 // queueFor selects a writable queue of a topic: the one for the message's group, or a random one.
 func (c *client) queueFor(topic string, group *string) (broker string, queue int, err error) {
 	front := c.server.front
-	via := front.Endpoint(c.Listener().Name(), c.Local())
-	route, err := front.Route(via, topic)
+	endpoint := front.Endpoint(c.Listener().Name(), c.Local())
+	route, err := front.Route(endpoint, topic)
 	if err != nil { // the send may auto-create the topic from the template
-		route, err = front.Route(via, templateTopic)
+		route, err = front.Route(endpoint, templateTopic)
 	}
 	if err != nil {
 		return "", -1, nil // the front reports the error
@@ -183,7 +183,7 @@ func (c *client) queueFor(topic string, group *string) (broker string, queue int
 		all += writes(&route.Queues[i])
 	}
 	if all == 0 {
-		return "", 0, refuse(v2.Code_FORBIDDEN, "topic %q currently has no writable queue", topic)
+		return "", 0, reject(v2.Code_FORBIDDEN, "topic %q currently has no writable queue", topic)
 	}
 	if group != nil {
 		queue = jump(uint64(message.TagHash(*group)), all)
@@ -219,9 +219,9 @@ func (s *service) RecallMessage(ctx context.Context, r *v2.RecallMessageRequest)
 		return &v2.RecallMessageResponse{Status: statusOf(err)}, nil
 	}
 	request := remoting.NewRequest(remoting.RecallMessage).Field("topic", nameOf(r.GetTopic())).Field("recallHandle", r.GetRecallHandle())
-	answer, err := c.ask(ctx, request)
+	response, err := c.do(ctx, request)
 	if err != nil {
 		return &v2.RecallMessageResponse{Status: statusOf(err)}, nil
 	}
-	return &v2.RecallMessageResponse{Status: statusOf(nil), MessageId: answer.Reader().String("msgId")}, nil
+	return &v2.RecallMessageResponse{Status: statusOf(nil), MessageId: response.Reader().String("msgId")}, nil
 }

@@ -49,7 +49,7 @@ const (
 	pingAfter = 30 * time.Second
 	pingWait  = 20 * time.Second
 	// minPingInterval is the minimum interval allowed between client pings.
-	pingsApart = time.Second
+	minPingInterval = time.Second
 	// callWorkers is the number of long-lived goroutines that serve calls, which avoids regrowing a stack for each.
 	// Further calls get new goroutines.
 	callWorkers = 128
@@ -83,10 +83,10 @@ func NewServer(front *rocketcompat.Front, o Options) *Server {
 		grpc.NumStreamWorkers(callWorkers),
 		grpc.ConnectionTimeout(handshakeTime), grpc.UnaryInterceptor(s.unary), grpc.StreamInterceptor(s.stream),
 		grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionIdle: o.IdleTimeout, Time: pingAfter, Timeout: pingWait}),
-		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: pingsApart, PermitWithoutStream: true}),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minPingInterval, PermitWithoutStream: true}),
 	)
 	s.grpc.RegisterService(messagingService(), &service{server: s})
-	s.running.Go(func() { _ = s.grpc.Serve((*handedOver)(s)) }) // returns on Close
+	s.running.Go(func() { _ = s.grpc.Serve((*handoffListener)(s)) }) // returns on Close
 	s.running.Go(s.renew)
 	return s
 }
@@ -127,9 +127,9 @@ func (s *Server) Serve(w *wire.Conn) error {
 }
 
 // handoffListener is the net.Listener from which the gRPC server accepts connections.
-type handedOver Server
+type handoffListener Server
 
-func (l *handedOver) Accept() (net.Conn, error) {
+func (l *handoffListener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.accepted:
 		return c, nil
@@ -139,21 +139,21 @@ func (l *handedOver) Accept() (net.Conn, error) {
 }
 
 // Close unblocks Accept.
-func (l *handedOver) Close() error {
+func (l *handoffListener) Close() error {
 	l.close.Do(func() { close(l.closed) })
 	return nil
 }
 
-func (l *handedOver) Addr() net.Addr { return &net.TCPAddr{} }
+func (l *handoffListener) Addr() net.Addr { return &net.TCPAddr{} }
 
 // unary counts calls and converts a panic into an error, so that it does not affect other calls.
-func (s *Server) unary(ctx context.Context, r any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (answer any, err error) {
+func (s *Server) unary(ctx context.Context, r any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (response any, err error) {
 	end, err := s.begin(ctx, info.FullMethod)
 	if err != nil {
 		return nil, err
 	}
 	defer end()
-	defer s.survive(info.FullMethod, &err)
+	defer s.recoverPanic(info.FullMethod, &err)
 	return next(ctx, r)
 }
 
@@ -163,7 +163,7 @@ func (s *Server) stream(srv any, stream grpc.ServerStream, info *grpc.StreamServ
 		return err
 	}
 	defer end()
-	defer s.survive(info.FullMethod, &err)
+	defer s.recoverPanic(info.FullMethod, &err)
 	return next(srv, stream)
 }
 
@@ -180,7 +180,7 @@ func (s *Server) begin(ctx context.Context, method string) (end func(), err erro
 	}, nil
 }
 
-func (s *Server) survive(method string, err *error) {
+func (s *Server) recoverPanic(method string, err *error) {
 	if p := recover(); p != nil {
 		s.log.Error("call panicked", "call", method, "panic", p, "stack", string(debug.Stack()))
 		*err = status.Error(codes.Internal, fmt.Sprint("panic: ", p))

@@ -24,11 +24,11 @@ const (
 
 // negotiate registers a client from the settings that it reports, and returns the settings that it must use (class
 // GrpcClientSettingsManager).
-func (c *client) agree(ctx context.Context, said *v2.Settings) (*v2.Settings, error) {
-	if said.GetClientType() > v2.ClientType_PULL_CONSUMER {
+func (c *client) negotiate(ctx context.Context, reported *v2.Settings) (*v2.Settings, error) {
+	if reported.GetClientType() > v2.ClientType_PULL_CONSUMER {
 		return nil, errLiteTopics
 	}
-	settings := proto.CloneOf(said)
+	settings := proto.CloneOf(reported)
 	beat := remoting.Heartbeat{ClientID: c.id}
 	switch is := settings.GetPubSub().(type) {
 	case *v2.Settings_Publishing:
@@ -49,7 +49,7 @@ func (c *client) agree(ctx context.Context, said *v2.Settings) (*v2.Settings, er
 		is.Subscription.LongPollingTimeout = durationpb.New(longPollingTime)
 		settings.BackoffPolicy = c.retryPolicy(&terms)
 	default:
-		return nil, refuse(v2.Code_BAD_REQUEST, "the settings contain neither publishing nor subscription")
+		return nil, reject(v2.Code_BAD_REQUEST, "the settings contain neither publishing nor subscription")
 	}
 	settings.Metric = &v2.Metric{}
 	body := remoting.EncodeBody(beat)
@@ -109,7 +109,7 @@ func (c *client) retryPolicy(terms *controller.GroupSettings) *v2.RetryPolicy {
 func (c *client) heartbeat(ctx context.Context, body []byte) error {
 	beat := remoting.NewRequest(remoting.HeartBeat)
 	beat.Body = body
-	_, err := c.ask(ctx, beat)
+	_, err := c.do(ctx, beat)
 	return err
 }
 
@@ -123,7 +123,7 @@ func (s *service) Heartbeat(ctx context.Context, _ *v2.HeartbeatRequest) (*v2.He
 	beat := c.beat
 	c.mu.Unlock()
 	if beat == nil {
-		err = refuse(v2.Code_UNRECOGNIZED_CLIENT_TYPE, "client %q has not sent its settings to this node yet", c.id)
+		err = reject(v2.Code_UNRECOGNIZED_CLIENT_TYPE, "client %q has not sent its settings to this node yet", c.id)
 	} else {
 		err = c.heartbeat(ctx, beat)
 	}

@@ -16,9 +16,9 @@ import (
 func (c *connection) identify(ctx context.Context) (principal string, err error) {
 	s := parseSignature(header(ctx, "authorization"))
 	from := authorizer.Client{Principal: c.wire.Principal(), Address: c.Remote().Addr(), Listener: c.Listener().Name()}
-	principal, err = c.server.front.Identify(from, s.accessKey, func(secret string) bool { return s.fits(header(ctx, "x-mq-date-time"), secret) })
+	principal, err = c.server.front.Identify(from, s.accessKey, func(secret string) bool { return s.verify(header(ctx, "x-mq-date-time"), secret) })
 	if err != nil {
-		return "", refuse(v2.Code_UNAUTHORIZED, "%v", err)
+		return "", reject(v2.Code_UNAUTHORIZED, "%v", err)
 	}
 	return principal, nil
 }
@@ -46,7 +46,7 @@ func parseSignature(authorization string) (s signature) {
 }
 
 // verify reports whether a secret key produced the signature. Clients sign only the time of the call.
-func (s signature) fits(time, secret string) bool {
+func (s signature) verify(time, secret string) bool {
 	given, err := hex.DecodeString(s.hex)
 	mac := hmac.New(sha1.New, []byte(secret))
 	mac.Write([]byte(time))

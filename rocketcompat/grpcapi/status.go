@@ -14,27 +14,27 @@ import (
 // Responses carry their own status field. The gRPC status is used only for errors that end a stream.
 
 // rejection is an error raised by this package, with its status code.
-type refusal struct {
-	code     v2.Code
-	sentence string
+type rejection struct {
+	code    v2.Code
+	message string
 }
 
-func (r *refusal) Error() string { return r.sentence }
+func (r *rejection) Error() string { return r.message }
 
-func refuse(code v2.Code, format string, args ...any) error {
-	return &refusal{code, fmt.Sprintf(format, args...)}
+func reject(code v2.Code, format string, args ...any) error {
+	return &rejection{code, fmt.Sprintf(format, args...)}
 }
 
 // frontError is a response of the front with a code other than Success.
-type refused struct {
+type frontError struct {
 	code   remoting.ResponseCode
 	remark string
 }
 
-func (r *refused) Error() string { return r.remark }
+func (r *frontError) Error() string { return r.remark }
 
-func isRefused(err error, code remoting.ResponseCode) bool {
-	var r *refused
+func hasCode(err error, code remoting.ResponseCode) bool {
+	var r *frontError
 	return errors.As(err, &r) && r.code == code
 }
 
@@ -58,13 +58,13 @@ var codesOf = map[remoting.ResponseCode]v2.Code{
 
 // statusOf converts any error to a status. nil is OK.
 func statusOf(err error) *v2.Status {
-	var own *refusal
-	var front *refused
+	var own *rejection
+	var front *frontError
 	switch {
 	case err == nil:
 		return &v2.Status{Code: v2.Code_OK, Message: "OK"}
 	case errors.As(err, &own):
-		return &v2.Status{Code: own.code, Message: validText(own.sentence)}
+		return &v2.Status{Code: own.code, Message: validText(own.message)}
 	case errors.As(err, &front):
 		if rocketcompat.Unauthorized(front.code, front.remark) {
 			return &v2.Status{Code: v2.Code_UNAUTHORIZED, Message: front.remark}

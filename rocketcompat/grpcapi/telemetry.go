@@ -23,9 +23,9 @@ func (s *service) Telemetry(stream v2.MessagingService_TelemetryServer) error {
 		return streamError(err)
 	}
 	toClient := make(chan *v2.TelemetryCommand, maxCommands)
-	c.listens(toClient)
-	defer c.deafens(toClient)
-	heard, ended := make(chan *v2.TelemetryCommand), make(chan error, 1)
+	c.attachStream(toClient)
+	defer c.detachStream(toClient)
+	incoming, ended := make(chan *v2.TelemetryCommand), make(chan error, 1)
 	go func() { // exits with the stream
 		for {
 			command, err := stream.Recv()
@@ -34,7 +34,7 @@ func (s *service) Telemetry(stream v2.MessagingService_TelemetryServer) error {
 				return
 			}
 			select {
-			case heard <- command:
+			case incoming <- command:
 			case <-ctx.Done():
 				return
 			}
@@ -42,13 +42,13 @@ func (s *service) Telemetry(stream v2.MessagingService_TelemetryServer) error {
 	}()
 	for {
 		select {
-		case command := <-heard:
-			answer, err := c.hear(ctx, command)
+		case command := <-incoming:
+			response, err := c.handleCommand(ctx, command)
 			if err != nil {
 				return streamError(err)
 			}
-			if answer != nil {
-				err = stream.Send(answer)
+			if response != nil {
+				err = stream.Send(response)
 			}
 			if err != nil {
 				return err
@@ -78,14 +78,14 @@ func streamError(err error) error {
 	return status.Error(codes.Internal, s.Message)
 }
 
-func (c *client) listens(toClient chan *v2.TelemetryCommand) {
+func (c *client) attachStream(toClient chan *v2.TelemetryCommand) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.telemetry = toClient
 }
 
 // detachStream records that a stream has ended, unless a newer one has replaced it.
-func (c *client) deafens(toClient chan *v2.TelemetryCommand) {
+func (c *client) detachStream(toClient chan *v2.TelemetryCommand) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.telemetry == toClient {
@@ -94,13 +94,13 @@ func (c *client) deafens(toClient chan *v2.TelemetryCommand) {
 }
 
 // handleCommand handles a command from the client and returns the response, or nil if there is none.
-func (c *client) hear(ctx context.Context, command *v2.TelemetryCommand) (*v2.TelemetryCommand, error) {
-	said, ok := command.GetCommand().(*v2.TelemetryCommand_Settings)
+func (c *client) handleCommand(ctx context.Context, command *v2.TelemetryCommand) (*v2.TelemetryCommand, error) {
+	reported, ok := command.GetCommand().(*v2.TelemetryCommand_Settings)
 	if !ok {
-		c.answered(command)
+		c.completeCall(command)
 		return nil, nil
 	}
-	settings, err := c.agree(ctx, said.Settings)
+	settings, err := c.negotiate(ctx, reported.Settings)
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +108,7 @@ func (c *client) hear(ctx context.Context, command *v2.TelemetryCommand) (*v2.Te
 }
 
 // enqueue queues a command for the client. It does not block.
-func (c *client) tell(command *v2.TelemetryCommand) error {
+func (c *client) enqueue(command *v2.TelemetryCommand) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.telemetry == nil {
@@ -127,9 +127,9 @@ func (c *client) Push(request *remoting.Command) error {
 	if remoting.RequestCode(request.Code) != remoting.CheckTransactionState {
 		return nil // POP consumers need neither membership nor offset reset notifications
 	}
-	question, err := c.server.question(request)
+	check, err := c.server.checkCommand(request)
 	if err != nil {
 		return err
 	}
-	return c.tell(question)
+	return c.enqueue(check)
 }

@@ -14,14 +14,14 @@ import (
 // transaction is a decoded transaction id. It locates the prepared message, so any node can end the transaction without
 // stored state.
 type transaction struct {
-	number   int64 // number of the prepared message, or of its check
-	position int64
-	asked    bool // the id comes from a transaction check
-	broker   string
+	number    int64 // number of the prepared message, or of its check
+	position  int64
+	fromCheck bool // the id comes from a transaction check
+	broker    string
 }
 
 func (t *transaction) String() string {
-	return fmt.Sprintf("%X-%X-%t-%s", t.number, t.position, t.asked, t.broker)
+	return fmt.Sprintf("%X-%X-%t-%s", t.number, t.position, t.fromCheck, t.broker)
 }
 
 func parseTransaction(id string) (t transaction, err error) {
@@ -32,11 +32,11 @@ func parseTransaction(id string) (t transaction, err error) {
 			t.position, err = strconv.ParseInt(fields[1], 16, 64)
 		}
 		if err == nil {
-			t.asked, err = strconv.ParseBool(fields[2])
+			t.fromCheck, err = strconv.ParseBool(fields[2])
 		}
 	}
 	if len(fields) != 4 || err != nil {
-		return t, refuse(v2.Code_INVALID_TRANSACTION_ID, "invalid transaction id %q: use the id returned by the send of a transactional message", id)
+		return t, reject(v2.Code_INVALID_TRANSACTION_ID, "invalid transaction id %q: use the id returned by the send of a transactional message", id)
 	}
 	return t, nil
 }
@@ -71,19 +71,19 @@ func (c *client) endTransaction(ctx context.Context, r *v2.EndTransactionRequest
 	}
 	end := remoting.NewRequest(remoting.EndTransaction).Field("producerGroup", nameOf(r.GetTopic())).Field("topic", nameOf(r.GetTopic())).
 		IntField("tranStateTableOffset", t.number).IntField("commitLogOffset", t.position).IntField("commitOrRollback", int64(decision)).
-		BoolField("fromTransactionCheck", t.asked).Field("msgId", r.GetMessageId()).Field("transactionId", r.GetMessageId()).Field("bname", t.broker)
-	_, err = c.ask(ctx, end)
+		BoolField("fromTransactionCheck", t.fromCheck).Field("msgId", r.GetMessageId()).Field("transactionId", r.GetMessageId()).Field("bname", t.broker)
+	_, err = c.do(ctx, end)
 	return err
 }
 
 // checkCommand converts the front's transaction check to a Telemetry command.
-func (s *Server) question(ask *remoting.Command) (*v2.TelemetryCommand, error) {
-	fields := ask.Reader()
-	t := transaction{number: fields.Int64("tranStateTableOffset"), position: fields.Int64("commitLogOffset"), asked: true, broker: fields.OptionalString("bname")}
+func (s *Server) checkCommand(check *remoting.Command) (*v2.TelemetryCommand, error) {
+	fields := check.Reader()
+	t := transaction{number: fields.Int64("tranStateTableOffset"), position: fields.Int64("commitLogOffset"), fromCheck: true, broker: fields.OptionalString("bname")}
 	if err := fields.Err(); err != nil {
 		return nil, err
 	}
-	m, _, err := remoting.DecodeMessage(ask.Body)
+	m, _, err := remoting.DecodeMessage(check.Body)
 	if err != nil {
 		return nil, err
 	}

@@ -12,41 +12,41 @@ import (
 )
 
 // heartbeatHarness is a machine with one group, for checking heartbeat results.
-type interviewed struct {
+type heartbeatHarness struct {
 	t      *testing.T
 	m      *Machine
 	now    time.Time
 	topics fixedTopics
 }
 
-func newInterviewed(t *testing.T) *interviewed {
+func newHeartbeatHarness(t *testing.T) *heartbeatHarness {
 	topics := fixedTopics{1, []Topic{{"orders", message.TopicID{1}, 4}, {"bills", message.TopicID{2}, 1}}}
-	return &interviewed{t, New(Options{}.WithDefaults()), epoch, topics}
+	return &heartbeatHarness{t, New(Options{}.WithDefaults()), epoch, topics}
 }
 
 // beat sends a consumer protocol heartbeat and formats the result: the member's epoch, its partitions or "-" if
 // unchanged, and the heartbeat interval.
-func (i *interviewed) beat(member string, epoch int32, topics []string, owns ...int32) string {
+func (i *heartbeatHarness) beat(member string, epoch int32, topics []string, owns ...int32) string {
 	i.t.Helper()
 	h := &ConsumerHeartbeat{
 		Group: "g", Member: member, Epoch: epoch, Rebalance: -1, Topics: topics, Subscribes: topics != nil, Owned: Owned{Known: epoch == 0 || owns != nil},
-		Session: 45 * time.Second, Interval: 5 * time.Second, AssignmentInterval: time.Second, See: i.topics,
+		Session: 45 * time.Second, Interval: 5 * time.Second, AssignmentInterval: time.Second, Metadata: i.topics,
 	}
 	for _, n := range owns {
 		h.Owned.Queues = append(h.Owned.Queues, message.Queue{Topic: message.TopicID{1}, Number: n})
 	}
-	heard := i.m.ConsumerHeartbeat(i.now, 1, h).Replies[0].Body.(Heard)
-	if heard.Err != nil {
-		return heard.Err.Error()
+	result := i.m.ConsumerHeartbeat(i.now, 1, h).Replies[0].Body.(HeartbeatResult)
+	if result.Err != nil {
+		return result.Err.Error()
 	}
 	has := "-"
-	if heard.Assigned {
+	if result.Assigned {
 		has = ""
-		for _, q := range heard.Queues {
+		for _, q := range result.Queues {
 			has += fmt.Sprint(q.Topic[0], "/", q.Number, " ")
 		}
 	}
-	return fmt.Sprintf("%d: %s, %v", heard.Epoch, has, heard.Interval)
+	return fmt.Sprintf("%d: %s, %v", result.Epoch, has, result.Interval)
 }
 
 // TestAssignmentInterval: the target assignment stays fixed for a second despite membership or subscription changes,
@@ -54,7 +54,7 @@ func (i *interviewed) beat(member string, epoch int32, topics []string, owns ...
 // revocations. The epochs and partitions are those of Apache Kafka 4.3.1, which does not shorten the heartbeat
 // interval.
 func TestAssignmentInterval(t *testing.T) {
-	i := newInterviewed(t)
+	i := newHeartbeatHarness(t)
 	orders, both := []string{"orders"}, []string{"orders", "bills"}
 	for n, step := range []struct {
 		after  time.Duration
@@ -89,16 +89,16 @@ func TestAssignmentInterval(t *testing.T) {
 
 // TestClassicMembersAwaitAssignments: a classic member is made to rejoin only when that gives it a new assignment.
 func TestClassicMembersAwaitAssignments(t *testing.T) {
-	i := newInterviewed(t)
+	i := newHeartbeatHarness(t)
 	i.beat("a", 0, []string{"orders"})
 	m := kmsg.NewConsumerMemberMetadata()
 	m.Version, m.Topics = 1, []string{"orders"}
 	i.now = i.now.Add(300 * time.Millisecond)
 	joined := i.m.Join(i.now, 1, &Join{
 		Group: "g", ClientID: "c", NewID: "k", SessionTimeout: 10 * time.Second, RebalanceTimeout: 20 * time.Second, ProtocolType: ConsumerType,
-		Protocols: []Protocol{{"range", m.AppendTo(nil)}}, See: i.topics,
+		Protocols: []Protocol{{"range", m.AppendTo(nil)}}, Metadata: i.topics,
 	}).Replies[0].Body.(Joined)
-	synced := i.m.Sync(i.now, 1, &Sync{Group: "g", Member: joined.Member, Generation: joined.Generation, See: i.topics}).Replies[0].Body.(Synced)
+	synced := i.m.Sync(i.now, 1, &Sync{Group: "g", Member: joined.Member, Generation: joined.Generation, Metadata: i.topics}).Replies[0].Body.(Synced)
 	if joined.Err != nil || joined.Generation != 1 || synced.Err != nil || len(readAssignment(synced.Assignment, i.topics)) != 0 {
 		t.Fatalf("%+v, %+v", joined, synced)
 	}

@@ -40,14 +40,14 @@ type Consumes struct {
 }
 
 // Cursor is a follower's position in a ClientList.
-type Place struct {
+type Cursor struct {
 	List   uint64 `json:"list"`
 	Change uint64 `json:"change"`
 }
 
 // Changes are the updates of a ClientList after a cursor. Each client appears in its current state.
 type Changes struct {
-	Place   Place    `json:"place"`           // position after these changes
+	Cursor  Cursor   `json:"place"`           // position after these changes
 	Whole   bool     `json:"whole,omitempty"` // a full listing starts: clients that it omits are gone
 	More    bool     `json:"more,omitempty"`  // more changes are available
 	Clients []Client `json:"clients,omitempty"`
@@ -88,12 +88,12 @@ func NewClientList(id uint64) *ClientList {
 
 // Set records a client's current state and reports whether it changed.
 func (l *ClientList) Set(c Client) bool {
-	had := l.clients[c.ClientKey]
+	previous := l.clients[c.ClientKey]
 	switch {
-	case had == nil && len(c.Details) == 0, had != nil && bytes.Equal(had.Details, c.Details):
+	case previous == nil && len(c.Details) == 0, previous != nil && bytes.Equal(previous.Details, c.Details):
 		return false
-	case had != nil:
-		l.count(had, -1)
+	case previous != nil:
+		l.count(previous, -1)
 	}
 	l.last++
 	next := &listed{c, l.last}
@@ -147,8 +147,8 @@ func (l *ClientList) void(c change) bool {
 }
 
 // After returns the changes after a cursor, or false if there are none.
-func (l *ClientList) After(p Place) (Changes, bool) {
-	out := Changes{Whole: p.List != l.id, Place: Place{List: l.id, Change: l.last}}
+func (l *ClientList) After(p Cursor) (Changes, bool) {
+	out := Changes{Whole: p.List != l.id, Cursor: Cursor{List: l.id, Change: l.last}}
 	if out.Whole {
 		p.Change = 0
 	}
@@ -164,10 +164,10 @@ func (l *ClientList) After(p Place) (Changes, bool) {
 			break
 		}
 		out.Clients = append(out.Clients, *client)
-		out.Place.Change = c.number
+		out.Cursor.Change = c.number
 	}
 	if !out.More {
-		out.Place.Change = l.last
+		out.Cursor.Change = l.last
 	}
 	return out, out.Whole || len(out.Clients) > 0
 }
@@ -208,10 +208,10 @@ func (l *ClientList) Consumers(group string) []Consumer {
 
 // Follower tracks a ClientList.
 type Follower struct {
-	place Place
-	known map[ClientKey]bool // false: the list was reset and has not listed the client since
-	anew  bool               // the list was reset, and the full listing is incomplete
-	whole bool               // a full listing has completed at least once
+	cursor    Cursor
+	known     map[ClientKey]bool // false: the list was reset and has not listed the client since
+	resyncing bool               // the list was reset, and the full listing is incomplete
+	whole     bool               // a full listing has completed at least once
 }
 
 // NewFollower returns a follower that assumes the known clients to exist until it has received a full listing.
@@ -227,7 +227,7 @@ func NewFollower(known ...ClientKey) *Follower {
 // appears absent.
 func (f *Follower) Take(c *Changes) []Client {
 	if c.Whole {
-		f.anew = true
+		f.resyncing = true
 		for key := range f.known {
 			f.known[key] = false
 		}
@@ -242,9 +242,9 @@ func (f *Follower) Take(c *Changes) []Client {
 			gone = append(gone, client)
 		}
 	}
-	f.place = c.Place
-	if !c.More && f.anew {
-		f.anew, f.whole = false, true
+	f.cursor = c.Cursor
+	if !c.More && f.resyncing {
+		f.resyncing, f.whole = false, true
 		gone = append(gone, f.forget(func(named bool) bool { return !named })...)
 	}
 	return append(there, gone...)

@@ -67,7 +67,7 @@ func (s *clientScript) follow(name string, l *ClientList, parts string) {
 		s.followers[name] = f
 	}
 	for part := 1; ; part++ {
-		changes, news := l.After(f.place)
+		changes, news := l.After(f.cursor)
 		if !news {
 			break
 		}
@@ -122,7 +122,7 @@ func TestFollowersAgree(t *testing.T) {
 		readers := []reader{{NewFollower(), map[ClientKey]string{}}, {NewFollower(), map[ClientKey]string{}}, {NewFollower(), map[ClientKey]string{}}}
 		read := func(r reader) {
 			for {
-				changes, news := l.After(r.place)
+				changes, news := l.After(r.cursor)
 				if !news {
 					return
 				}
@@ -164,20 +164,20 @@ func TestFollowersAgree(t *testing.T) {
 }
 
 // TestLargeListsArePaginated: a large list arrives in parts without duplicates, and an interrupted follower resumes.
-func TestTellingMany(t *testing.T) {
+func TestLargeListsArePaginated(t *testing.T) {
 	l := NewClientList(1)
 	for i := range 100 {
 		l.Set(Client{ClientKey: ClientKey{1, int64(i)}, ID: "a", Details: slices.Repeat([]byte{'1'}, changesBytes/10)})
 	}
-	f, parts, heard := NewFollower(), 0, 0
-	for changes, news := l.After(f.place); news; changes, news = l.After(f.place) {
+	f, parts, received := NewFollower(), 0, 0
+	for changes, news := l.After(f.cursor); news; changes, news = l.After(f.cursor) {
 		parts++
-		heard += len(f.Take(&changes))
+		received += len(f.Take(&changes))
 		if f.whole != !changes.More {
 			t.Errorf("part %d: whole is %v, more %v", parts, f.whole, changes.More)
 		}
 	}
-	if heard != 100 || parts < 10 || parts > 12 {
-		t.Errorf("%d clients in %d parts", heard, parts)
+	if received != 100 || parts < 10 || parts > 12 {
+		t.Errorf("%d clients in %d parts", received, parts)
 	}
 }

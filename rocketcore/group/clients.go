@@ -41,15 +41,15 @@ const FollowTimeout = followWait + time.Second
 
 // After returns the changes after a cursor. If there are none, it waits up to followWait and may return an empty
 // result.
-func (c *Clients) After(ctx context.Context, p Place) (Changes, error) {
+func (c *Clients) After(ctx context.Context, p Cursor) (Changes, error) {
 	return c.afterWhen(ctx, p, func() bool { return true })
 }
 
 // afterWhen is After, but returns no changes until ready reports true. The code that makes the list ready must wake the
 // followers.
-func (c *Clients) afterWhen(ctx context.Context, p Place, ready func() bool) (Changes, error) {
-	patience := time.NewTimer(followWait)
-	defer patience.Stop()
+func (c *Clients) afterWhen(ctx context.Context, p Cursor, ready func() bool) (Changes, error) {
+	timeout := time.NewTimer(followWait)
+	defer timeout.Stop()
 	for {
 		changed := c.changed.Next()
 		c.mu.Lock()
@@ -60,8 +60,8 @@ func (c *Clients) afterWhen(ctx context.Context, p Place, ready func() bool) (Ch
 		}
 		select {
 		case <-changed:
-		case <-patience.C:
-			return Changes{Place: p}, nil
+		case <-timeout.C:
+			return Changes{Cursor: p}, nil
 		case <-ctx.Done():
 			return Changes{}, ctx.Err()
 		}
@@ -91,16 +91,16 @@ const followPause = 200 * time.Millisecond
 
 // Follow tracks a list until ctx is done. next polls for the changes after a cursor and may return none; take receives
 // the changed clients.
-func (f *Follower) Follow(ctx context.Context, next func(context.Context, Place) (Changes, error), take func([]Client)) {
+func (f *Follower) Follow(ctx context.Context, next func(context.Context, Cursor) (Changes, error), take func([]Client)) {
 	for ctx.Err() == nil {
-		changes, err := next(ctx, f.place)
+		changes, err := next(ctx, f.cursor)
 		switch {
 		case err != nil:
 			select {
 			case <-time.After(followPause):
 			case <-ctx.Done():
 			}
-		case changes.Place != f.place || changes.Whole:
+		case changes.Cursor != f.cursor || changes.Whole:
 			take(f.Take(&changes))
 		}
 	}

@@ -26,12 +26,12 @@ func (c *consumerGroup) join(call Call, j *Join) {
 		return
 	}
 	subscribes := c.updateClassic(mem, j, s)
-	if c.downgrade("member " + mem.id + " rejoined" + because(j.Reason)) { // it replaced the last consumer protocol member
+	if c.downgrade("member " + mem.id + " rejoined" + reasonSuffix(j.Reason)) { // it replaced the last consumer protocol member
 		c.g.update(c.g.byID[mem.id], call, j)
 		c.g.completeIfJoined()
 		return
 	}
-	c.refresh(j.See, subscribes)
+	c.refresh(j.Metadata, subscribes)
 	c.reconcile(mem, &s.owned)
 	c.renew(mem, 0)
 	c.g.m.timers.set(&mem.late, c.g.m.now.Add(mem.rebalance)) // deadline for its SyncGroup
@@ -41,7 +41,7 @@ func (c *consumerGroup) join(call Call, j *Join) {
 
 // joiner finds or admits the joining member. It returns nil without an error if the member must rejoin with its
 // assigned id.
-func (c *consumerGroup) joiner(j *Join, id string) (*consumerMember, *embedded, error) {
+func (c *consumerGroup) joiner(j *Join, id string) (*consumerMember, *embeddedSubscription, error) {
 	s, ok := readSubscription(j)
 	if !ok || !c.supports(j) {
 		return nil, nil, ErrInconsistentProtocol
@@ -82,7 +82,7 @@ func (c *consumerGroup) supports(j *Join) bool {
 	})
 }
 
-func (c *consumerGroup) updateClassic(mem *consumerMember, j *Join, s *embedded) (subscribes bool) {
+func (c *consumerGroup) updateClassic(mem *consumerMember, j *Join, s *embeddedSubscription) (subscribes bool) {
 	c.g.bytes -= mem.size()
 	defer func() { c.g.bytes += mem.size() }()
 	if mem.classic == nil || !mem.offers(j.Protocols) || mem.classic.session != j.SessionTimeout {
@@ -135,11 +135,11 @@ func (c *consumerGroup) sync(call Call, s *Sync) error {
 	case differs(s.ProtocolType, ConsumerType) || differs(s.Protocol, mem.classic.protocols[0].Name):
 		return ErrInconsistentProtocol
 	case c.behind(mem) && mem.phase != revoking:
-		return c.again(mem)
+		return c.requestRejoin(mem)
 	}
 	c.g.m.timers.stop(&mem.late)
 	c.renew(mem, 0)
-	c.g.reply(call, Synced{ProtocolType: ConsumerType, Protocol: mem.classic.protocols[0].Name, Assignment: appendAssignment(mem, s.See)})
+	c.g.reply(call, Synced{ProtocolType: ConsumerType, Protocol: mem.classic.protocols[0].Name, Assignment: appendAssignment(mem, s.Metadata)})
 	return nil
 }
 
@@ -151,7 +151,7 @@ func (c *consumerGroup) heartbeat(h *Heartbeat) error {
 	}
 	c.renew(mem, 0)
 	if c.behind(mem) || mem.phase == revoking || mem.phase == acquiring && c.anyFree(mem) {
-		return c.again(mem)
+		return c.requestRejoin(mem)
 	}
 	return nil
 }
@@ -160,7 +160,7 @@ func (c *consumerGroup) heartbeat(h *Heartbeat) error {
 func (c *consumerGroup) behind(mem *consumerMember) bool { return mem.epoch != c.assigned || c.due() }
 
 // requestRejoin makes a member rejoin within its rebalance timeout.
-func (c *consumerGroup) again(mem *consumerMember) error {
+func (c *consumerGroup) requestRejoin(mem *consumerMember) error {
 	if mem.late.slot == 0 {
 		c.g.m.timers.set(&mem.late, c.g.m.now.Add(mem.rebalance))
 	}
@@ -180,18 +180,18 @@ func (c *consumerGroup) anyFree(mem *consumerMember) bool {
 // leave serves a LeaveGroup request, which only classic members send.
 func (c *consumerGroup) leave(l *Leave, errs []error) {
 	before := len(c.members)
-	for i, who := range l.Members {
-		mem := c.byID[who.Member]
-		if who.Instance != "" {
-			mem = c.static[who.Instance]
+	for i, leaving := range l.Members {
+		mem := c.byID[leaving.Member]
+		if leaving.Instance != "" {
+			mem = c.static[leaving.Instance]
 		}
 		switch {
-		case mem != nil && who.Instance != "" && who.Member != "" && mem.id != who.Member:
+		case mem != nil && leaving.Instance != "" && leaving.Member != "" && mem.id != leaving.Member:
 			errs[i] = ErrFencedInstance
 		case mem == nil || mem.classic == nil:
 			errs[i] = ErrUnknownMember
 		default:
-			c.g.note("member " + mem.id + " left" + because(who.Reason))
+			c.g.note("member " + mem.id + " left" + reasonSuffix(leaving.Reason))
 			c.remove(mem)
 		}
 	}

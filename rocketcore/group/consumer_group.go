@@ -55,8 +55,8 @@ type consumerMember struct {
 	epoch    int32 // member epoch; leftForNow for a static member that left temporarily
 	previous int32
 	phase    phase
-	has      []holding // sorted, as are the next two
-	revoking []holding // pending revocation, not yet confirmed by the member
+	has      []ownedPartition // sorted, as are the next two
+	revoking []ownedPartition // pending revocation, not yet confirmed by the member
 	target   []message.Queue
 
 	session timer
@@ -71,7 +71,7 @@ type classicMember struct {
 }
 
 // ownedPartition is a partition that a member owns.
-type holding struct {
+type ownedPartition struct {
 	message.Queue
 	since int32 // member epoch at which it was assigned
 }
@@ -159,8 +159,8 @@ func (c *consumerGroup) delist(mem *consumerMember) {
 }
 
 // release frees partitions that mem owns.
-func (c *consumerGroup) release(mem *consumerMember, what []holding) {
-	for _, h := range what {
+func (c *consumerGroup) release(mem *consumerMember, partitions []ownedPartition) {
+	for _, h := range partitions {
 		if c.held[h.Queue] == mem {
 			delete(c.held, h.Queue)
 		}
@@ -168,10 +168,10 @@ func (c *consumerGroup) release(mem *consumerMember, what []holding) {
 }
 
 // fence removes a member that has left, timed out, or failed to reconcile in time.
-func (c *consumerGroup) fence(mem *consumerMember, why string) {
-	c.g.note(why)
+func (c *consumerGroup) fence(mem *consumerMember, reason string) {
+	c.g.note(reason)
 	c.remove(mem)
-	if !c.downgrade(why) {
+	if !c.downgrade(reason) {
 		c.bump() // the other members learn of it in their next heartbeats
 		c.store()
 	}

@@ -27,7 +27,7 @@ type ConsumerHeartbeat struct {
 	// Session, Interval and AssignmentInterval (the minimum time between two assignments) are the group's settings.
 	// Metadata holds the cluster's topics.
 	Session, Interval, AssignmentInterval time.Duration
-	See                                   Topics
+	Metadata                              Topics
 }
 
 // full reports whether this is a full request, whose response always includes the assignment.
@@ -36,7 +36,7 @@ func (h *ConsumerHeartbeat) full() bool {
 }
 
 // HeartbeatResult is the result of a ConsumerHeartbeat. If Err is set, the other fields are meaningless.
-type Heard struct {
+type HeartbeatResult struct {
 	Err      error
 	Member   string
 	Epoch    int32
@@ -48,15 +48,15 @@ type Heard struct {
 // ConsumerHeartbeat serves the heartbeat of a consumer group or share group member. The machine retains h.Topics.
 func (m *Machine) ConsumerHeartbeat(now time.Time, call Call, h *ConsumerHeartbeat) Effects {
 	m.now = now
-	heard, g := Heard{Member: h.Member, Epoch: h.Epoch}, m.groups[h.Group]
-	if heard.Err = h.check(m); heard.Err == nil {
+	result, g := HeartbeatResult{Member: h.Member, Epoch: h.Epoch}, m.groups[h.Group]
+	if result.Err = h.check(m); result.Err == nil {
 		if h.Epoch < 0 {
-			heard.Err = m.leaveConsumers(g, h)
+			result.Err = m.leaveConsumers(g, h)
 		} else {
-			g, heard.Err = m.hear(g, h, &heard)
+			g, result.Err = m.serveHeartbeat(g, h, &result)
 		}
 	}
-	r := Reply{Call: call, Body: heard}
+	r := Reply{Call: call, Body: result}
 	if g != nil {
 		r.After = g.number
 		m.forgetIdle(g)
@@ -84,12 +84,12 @@ func (h *ConsumerHeartbeat) check(m *Machine) error {
 	if len(*h.Regex) > maxRegexBytes {
 		return fmt.Errorf("%w: length is %d bytes, the limit is %d", ErrInvalidRegex, len(*h.Regex), maxRegexBytes)
 	}
-	_, err := h.See.Matching(*h.Regex)
+	_, err := h.Metadata.Matching(*h.Regex)
 	return err
 }
 
 // serveHeartbeat serves a member that joins or stays in the group.
-func (m *Machine) hear(g *group, h *ConsumerHeartbeat, heard *Heard) (*group, error) {
+func (m *Machine) serveHeartbeat(g *group, h *ConsumerHeartbeat, result *HeartbeatResult) (*group, error) {
 	g, err := m.consumers(g, h)
 	if err != nil {
 		return g, err
@@ -99,17 +99,17 @@ func (m *Machine) hear(g *group, h *ConsumerHeartbeat, heard *Heard) (*group, er
 	if err != nil {
 		return g, err
 	}
-	had := mem.has
+	before := mem.has
 	c.assignmentInterval = h.AssignmentInterval
 	changed := c.update(mem, h)
 	c.view(mem, h.Viewer)
-	c.refresh(h.See, changed)
+	c.refresh(h.Metadata, changed)
 	c.reconcile(mem, &h.Owned)
 	m.timers.set(&mem.session, m.now.Add(h.Session))
 	c.store()
-	heard.Epoch, heard.Interval = mem.epoch, c.interval(mem, h.Interval)
-	if heard.Assigned = h.full() || !slices.EqualFunc(had, mem.has, func(a, b holding) bool { return a.Queue == b.Queue }); heard.Assigned {
-		heard.Queues = queuesHeld(mem.has)
+	result.Epoch, result.Interval = mem.epoch, c.interval(mem, h.Interval)
+	if result.Assigned = h.full() || !slices.EqualFunc(before, mem.has, func(a, b ownedPartition) bool { return a.Queue == b.Queue }); result.Assigned {
+		result.Queues = queuesHeld(mem.has)
 	}
 	return g, nil
 }
@@ -127,7 +127,7 @@ func (c *consumerGroup) interval(mem *consumerMember, usual time.Duration) time.
 	return usual
 }
 
-func queuesHeld(held []holding) []message.Queue {
+func queuesHeld(held []ownedPartition) []message.Queue {
 	queues := make([]message.Queue, len(held))
 	for i, h := range held {
 		queues[i] = h.Queue
@@ -198,19 +198,19 @@ func (mem *consumerMember) isAt(h *ConsumerHeartbeat) bool {
 		return true
 	}
 	return h.Epoch == mem.previous && h.Owned.Known && !slices.ContainsFunc(h.Owned.Queues, func(q message.Queue) bool {
-		_, has := slices.BinarySearchFunc(mem.has, q, func(h holding, q message.Queue) int { return h.Compare(q) })
+		_, has := slices.BinarySearchFunc(mem.has, q, func(h ownedPartition, q message.Queue) int { return h.Compare(q) })
 		return !has
 	})
 }
 
 // admit adds a new member if the group's limits allow it.
 func (c *consumerGroup) admit(mem *consumerMember, size int) (*consumerMember, error) {
-	most := c.g.m.opts.MaxConsumers
+	limit := c.g.m.opts.MaxConsumers
 	if c.share {
-		most = c.g.m.opts.Share.MaxMembers
+		limit = c.g.m.opts.Share.MaxMembers
 	}
-	if len(c.members) >= most {
-		return nil, fmt.Errorf("%w: %d", ErrGroupFull, most)
+	if len(c.members) >= limit {
+		return nil, fmt.Errorf("%w: %d", ErrGroupFull, limit)
 	}
 	if c.g.bytes+size > c.g.m.opts.MaxGroupBytes {
 		return nil, ErrGroupFull

@@ -34,12 +34,12 @@ func (g *group) upgrade(h *ConsumerHeartbeat) error {
 		owned := make([][]message.Queue, len(g.members))
 		for i, mem := range g.members {
 			var err error
-			if owned[i], err = c.adopt(mem, h.See); err != nil {
+			if owned[i], err = c.adopt(mem, h.Metadata); err != nil {
 				return err
 			}
 		}
 		for i, mem := range c.members {
-			c.believe(mem, owned[i]) // it may not have received its assignment yet, and still consume its old partitions
+			c.assumeOwned(mem, owned[i]) // it may not have received its assignment yet, and still consume its old partitions
 		}
 		g.note("converted to the consumer protocol")
 	}
@@ -49,8 +49,8 @@ func (g *group) upgrade(h *ConsumerHeartbeat) error {
 	g.m.timers.stop(&g.joinTimer)
 	g.m.timers.stop(&g.syncTimer)
 	for _, mem := range slices.Clone(g.members) {
-		g.answerJoin(mem, Joined{Err: ErrRebalanceInProgress, Member: mem.id})
-		g.answerSync(mem, Synced{Err: ErrRebalanceInProgress})
+		g.replyJoin(mem, Joined{Err: ErrRebalanceInProgress, Member: mem.id})
+		g.replySync(mem, Synced{Err: ErrRebalanceInProgress})
 		g.remove(mem)
 	}
 	g.leftover = nil
@@ -100,23 +100,23 @@ func (c *consumerGroup) adopt(from *member, topics Topics) (owned []message.Queu
 	mem.subscribe(s.topics)
 	switch {
 	case from.held != nil:
-		c.believe(mem, from.held)
+		c.assumeOwned(mem, from.held)
 	case c.g.state != CompletingRebalance && from.join == 0: // otherwise the member has rejoined since that assignment
-		c.believe(mem, readAssignment(from.assignment, topics))
+		c.assumeOwned(mem, readAssignment(from.assignment, topics))
 	}
 	c.members = append(c.members, mem)
 	return s.owned.Queues, nil
 }
 
 // assumeOwned records a member as the owner of those queues that have no other owner.
-func (c *consumerGroup) believe(mem *consumerMember, queues []message.Queue) {
+func (c *consumerGroup) assumeOwned(mem *consumerMember, queues []message.Queue) {
 	for _, q := range queues {
 		if c.held[q] == nil {
 			c.held[q] = mem
-			mem.has = append(mem.has, holding{q, c.epoch})
+			mem.has = append(mem.has, ownedPartition{q, c.epoch})
 		}
 	}
-	slices.SortFunc(mem.has, func(a, b holding) int { return a.Compare(b.Queue) })
+	slices.SortFunc(mem.has, func(a, b ownedPartition) int { return a.Compare(b.Queue) })
 	mem.target = queuesHeld(mem.has)
 }
 
@@ -125,7 +125,7 @@ func (c *consumerGroup) believe(mem *consumerMember, queues []message.Queue) {
 //
 // Nothing is stored until the members have joined. After a crash the consumer group is loaded as it was, and the
 // departed member is removed again.
-func (c *consumerGroup) downgrade(why string) bool {
+func (c *consumerGroup) downgrade(reason string) bool {
 	g := c.g
 	allowed := g.m.opts.Migration == MigrateBoth || g.m.opts.Migration == MigrateDown
 	if !allowed || len(c.members) == 0 || len(c.members) > g.m.opts.MaxMembers ||
@@ -144,7 +144,7 @@ func (c *consumerGroup) downgrade(why string) bool {
 	}
 	g.protocol = g.choose()
 	g.enter(Stable)
-	g.prepare(why)
+	g.prepare(reason)
 	return true
 }
 
@@ -163,8 +163,8 @@ func (c *consumerGroup) close() {
 
 // hasSince reports whether a member has owned a partition since epoch or earlier.
 func (mem *consumerMember) hasSince(q message.Queue, epoch int32) bool {
-	for _, held := range [][]holding{mem.has, mem.revoking} {
-		if i, has := slices.BinarySearchFunc(held, q, func(h holding, q message.Queue) int { return h.Compare(q) }); has {
+	for _, held := range [][]ownedPartition{mem.has, mem.revoking} {
+		if i, has := slices.BinarySearchFunc(held, q, func(h ownedPartition, q message.Queue) int { return h.Compare(q) }); has {
 			return held[i].since <= epoch
 		}
 	}

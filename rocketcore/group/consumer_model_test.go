@@ -48,7 +48,7 @@ type world struct {
 	now    time.Time
 	opts   Options
 	m      *Machine
-	disk   *fakeKeeper
+	disk   *fakeStorage
 	topics fixedTopics
 	keeps  time.Duration // the group's assignment interval
 	all    []*actor      // running consumers, in start order
@@ -60,7 +60,7 @@ type world struct {
 }
 
 func newWorld(t *testing.T, seed int) *world {
-	w := &world{t: t, rng: rand.New(rand.NewPCG(uint64(seed), 848)), now: epoch, disk: newFakeKeeper(), calls: map[Call]func(any, bool){}}
+	w := &world{t: t, rng: rand.New(rand.NewPCG(uint64(seed), 848)), now: epoch, disk: newFakeStorage(), calls: map[Call]func(any, bool){}}
 	w.opts = Options{InitialRebalanceDelay: -1, MinSessionTimeout: time.Second}.WithDefaults()
 	w.m, w.keeps = New(w.opts), time.Duration(seed%3)*time.Second
 	w.topics = fixedTopics{version: 1, topics: []Topic{{"orders", message.TopicID{1}, 4}}}
@@ -154,9 +154,9 @@ func (w *world) run(d time.Duration) {
 }
 
 // call submits a request to the machine. The response may be lost.
-func (w *world) call(decide func(c Call) Effects, answered func(body any, lost bool)) {
+func (w *world) call(decide func(c Call) Effects, done func(body any, lost bool)) {
 	w.last++
-	w.calls[w.last] = answered
+	w.calls[w.last] = done
 	w.take(decide(w.last))
 }
 
@@ -172,9 +172,9 @@ func (w *world) take(e Effects) {
 		}
 	}
 	for _, r := range e.Replies {
-		answered := w.calls[r.Call]
+		done := w.calls[r.Call]
 		delete(w.calls, r.Call)
-		answered(r.Body, !w.quiet && w.rng.IntN(30) == 0)
+		done(r.Body, !w.quiet && w.rng.IntN(30) == 0)
 	}
 }
 
@@ -192,7 +192,7 @@ func (w *world) restart() {
 	for _, c := range slices.Sorted(maps.Keys(waiting)) {
 		waiting[c](nil, true)
 	}
-	w.take(w.m.Settle(w.now))
+	w.take(w.m.RebalanceOversized(w.now))
 }
 
 // check compares the members' partitions with each other and with the machine's state.
@@ -265,7 +265,7 @@ type actor struct {
 	regex        bool
 	epoch        int32 // 0: not a member
 	has          map[message.Queue]bool
-	told         []message.Queue // the assignment in its last response
+	assigned     []message.Queue // the assignment in its last response
 	due          time.Time
 	next         func() // runs instead of the next heartbeat
 	ended        bool
@@ -291,7 +291,7 @@ func (c *actor) asleep() { c.in(24*time.Hour, nil) }
 
 // lose abandons all partitions immediately.
 func (c *actor) lose() {
-	c.epoch, c.has, c.told = 0, nil, nil
+	c.epoch, c.has, c.assigned = 0, nil, nil
 	c.in(100*time.Millisecond, nil)
 }
 
@@ -302,14 +302,14 @@ func (c *actor) end(leaves bool) {
 	}
 	ignore := func(any, bool) {}
 	if c.kind == modern {
-		h := &ConsumerHeartbeat{Group: "g", Member: c.id, Instance: c.instance, Epoch: -1, See: c.w.topics}
+		h := &ConsumerHeartbeat{Group: "g", Member: c.id, Instance: c.instance, Epoch: -1, Metadata: c.w.topics}
 		if c.instance != "" && c.w.rng.IntN(2) == 0 {
 			h.Epoch = leftForNow
 		}
 		c.w.call(func(call Call) Effects { return c.w.m.ConsumerHeartbeat(c.w.now, call, h) }, ignore)
 	} else if c.instance == "" {
 		c.w.call(func(call Call) Effects {
-			return c.w.m.Leave(c.w.now, call, &Leave{Group: "g", Members: []Leaving{{Member: c.id}}})
+			return c.w.m.Leave(c.w.now, call, &Leave{Group: "g", Members: []LeavingMember{{Member: c.id}}})
 		}, ignore)
 	}
 }
@@ -344,7 +344,7 @@ func (c *actor) react(err error) {
 func (c *actor) beatModern() {
 	h := &ConsumerHeartbeat{
 		Group: "g", Member: c.id, Instance: c.instance, Epoch: c.epoch, Rebalance: 20 * time.Second, Session: 45 * time.Second, Interval: 5 * time.Second,
-		AssignmentInterval: c.w.keeps, Topics: []string{"orders"}, Subscribes: true, Owned: c.owned(), See: c.w.topics,
+		AssignmentInterval: c.w.keeps, Topics: []string{"orders"}, Subscribes: true, Owned: c.owned(), Metadata: c.w.topics,
 	}
 	if c.regex {
 		h.Regex = new(".*")
@@ -353,19 +353,19 @@ func (c *actor) beatModern() {
 		if lost || c.ended {
 			return
 		}
-		heard := body.(Heard)
+		result := body.(HeartbeatResult)
 		switch {
-		case errors.Is(heard.Err, ErrUnreleasedInstance):
+		case errors.Is(result.Err, ErrUnreleasedInstance):
 			c.in(time.Second, nil)
 			return
-		case heard.Err != nil:
+		case result.Err != nil:
 			c.lose()
 			return
 		}
-		c.epoch = heard.Epoch
-		c.in(heard.Interval, nil)
-		if heard.Assigned {
-			c.told = heard.Queues
+		c.epoch = result.Epoch
+		c.in(result.Interval, nil)
+		if result.Assigned {
+			c.assigned = result.Queues
 		}
 		c.take()
 	})
@@ -375,17 +375,17 @@ func (c *actor) beatModern() {
 func (c *actor) take() {
 	gives := false
 	for q := range c.has {
-		gives = gives || !slices.Contains(c.told, q)
+		gives = gives || !slices.Contains(c.assigned, q)
 	}
-	told := c.told
+	reported := c.assigned
 	if gives {
 		c.in(time.Duration(c.w.rng.IntN(4000))*time.Millisecond, func() {
-			maps.DeleteFunc(c.has, func(q message.Queue, _ bool) bool { return !slices.Contains(told, q) })
+			maps.DeleteFunc(c.has, func(q message.Queue, _ bool) bool { return !slices.Contains(reported, q) })
 			c.beat()
 		})
 		return
 	}
-	for _, q := range c.told {
+	for _, q := range c.assigned {
 		if c.has == nil {
 			c.has = map[message.Queue]bool{}
 		}
@@ -407,7 +407,7 @@ func (c *actor) join() {
 	}
 	j := &Join{
 		Group: "g", Member: c.id, Instance: c.instance, ClientID: "c", ClientHost: "/h", SessionTimeout: 10 * time.Second, RebalanceTimeout: 20 * time.Second,
-		ProtocolType: ConsumerType, Protocols: []Protocol{{"range", m.AppendTo(nil)}}, NewID: c.id, KnowsRequired: true, KnowsSkip: true, See: c.w.topics,
+		ProtocolType: ConsumerType, Protocols: []Protocol{{"range", m.AppendTo(nil)}}, NewID: c.id, KnowsRequired: true, KnowsSkip: true, Metadata: c.w.topics,
 	}
 	if c.epoch == 0 {
 		c.w.ids++
@@ -437,7 +437,7 @@ func (c *actor) join() {
 }
 
 func (c *actor) sync(joined *Joined) {
-	s := &Sync{Group: "g", Member: c.id, Instance: c.instance, Generation: c.epoch, See: c.w.topics}
+	s := &Sync{Group: "g", Member: c.id, Instance: c.instance, Generation: c.epoch, Metadata: c.w.topics}
 	if joined.Leader == c.id && !joined.Skip {
 		s.Assignments = c.assign(joined.Members)
 	}
@@ -454,10 +454,10 @@ func (c *actor) sync(joined *Joined) {
 			c.react(synced.Err)
 			return
 		}
-		c.told = readAssignment(synced.Assignment, c.w.topics)
+		c.assigned = readAssignment(synced.Assignment, c.w.topics)
 		gives := false
 		for q := range c.has {
-			if !slices.Contains(c.told, q) {
+			if !slices.Contains(c.assigned, q) {
 				delete(c.has, q)
 				gives = true
 			}

@@ -11,13 +11,13 @@ import (
 // (ConsumerProtocolSubscription.json and ConsumerProtocolAssignment.json).
 
 // embeddedSubscription is the subscription in a consumer's first protocol.
-type embedded struct {
+type embeddedSubscription struct {
 	topics []string
 	owned  Owned
 	rack   string
 }
 
-func (s *embedded) size() (n int) {
+func (s *embeddedSubscription) size() (n int) {
 	for _, t := range s.topics {
 		n += 16 + len(t)
 	}
@@ -25,17 +25,17 @@ func (s *embedded) size() (n int) {
 }
 
 // readSubscription decodes a joining consumer's subscription. It returns false if that fails.
-func readSubscription(j *Join) (*embedded, bool) {
+func readSubscription(j *Join) (*embeddedSubscription, bool) {
 	if len(j.Protocols) == 0 {
 		return nil, false
 	}
-	return readEmbedded(j.Protocols[0].Metadata, j.See)
+	return readEmbedded(j.Protocols[0].Metadata, j.Metadata)
 }
 
 // readEmbedded decodes a subscription. Some clients encode the fields after the topics incorrectly (kafka.md I-36);
 // such a client is treated as owning no partitions.
-func readEmbedded(metadata []byte, topics Topics) (*embedded, bool) {
-	s := &embedded{owned: Owned{Known: true}}
+func readEmbedded(metadata []byte, topics Topics) (*embeddedSubscription, bool) {
+	s := &embeddedSubscription{owned: Owned{Known: true}}
 	r := bigReader{rest: metadata}
 	version := r.i16()
 	for range r.count(2) {
@@ -78,7 +78,7 @@ func appendAssignment(mem *consumerMember, topics Topics) []byte {
 		version = min(be.Uint16(metadata), 3)
 	}
 	b := be.AppendUint16(nil, version)
-	place, count := len(b), uint32(0)
+	countAt, count := len(b), uint32(0)
 	b = be.AppendUint32(b, 0)
 	for i := 0; i < len(mem.has); {
 		n := i
@@ -95,7 +95,7 @@ func appendAssignment(mem *consumerMember, topics Topics) []byte {
 		}
 		i = n
 	}
-	be.PutUint32(b[place:], count)
+	be.PutUint32(b[countAt:], count)
 	return be.AppendUint32(b, ^uint32(0)) // no user data
 }
 
@@ -130,9 +130,9 @@ func (r *bigReader) i32() int32 {
 }
 
 // count reads the length of an array whose elements take at least minSize bytes each. Null counts as 0.
-func (r *bigReader) count(least int) int {
+func (r *bigReader) count(minSize int) int {
 	n := int(r.i32())
-	if n > len(r.rest)/least {
+	if n > len(r.rest)/minSize {
 		r.failed = true
 	}
 	if r.failed {

@@ -14,11 +14,11 @@ type Owned struct {
 }
 
 // any reports whether the member may still own any of these partitions.
-func (o *Owned) any(of []holding) bool {
+func (o *Owned) any(of []ownedPartition) bool {
 	if !o.Known {
 		return len(of) > 0
 	}
-	return slices.ContainsFunc(of, func(h holding) bool {
+	return slices.ContainsFunc(of, func(h ownedPartition) bool {
 		_, has := slices.BinarySearchFunc(o.Queues, h.Queue, message.Queue.Compare)
 		return has
 	})
@@ -27,7 +27,7 @@ func (o *Owned) any(of []holding) bool {
 // reconcile advances a member one step toward its target, if possible (Kafka's CurrentAssignmentBuilder).
 func (c *consumerGroup) reconcile(mem *consumerMember, owned *Owned) {
 	if c.share {
-		if !slices.EqualFunc(mem.has, mem.target, func(h holding, q message.Queue) bool { return h.Queue == q }) {
+		if !slices.EqualFunc(mem.has, mem.target, func(h ownedPartition, q message.Queue) bool { return h.Queue == q }) {
 			mem.has, mem.dirty = held(mem.target, c.assigned), true
 		}
 		mem.enter(c.assigned, reconciled)
@@ -53,7 +53,7 @@ func (c *consumerGroup) reconcile(mem *consumerMember, owned *Owned) {
 	free, unreleased := c.free(mem)
 	if len(free) > 0 || len(revoke) > 0 {
 		mem.has, mem.dirty = append(keep, free...), true
-		slices.SortFunc(mem.has, func(a, b holding) int { return a.Compare(b.Queue) })
+		slices.SortFunc(mem.has, func(a, b ownedPartition) int { return a.Compare(b.Queue) })
 	}
 	if unreleased {
 		mem.enter(c.assigned, acquiring)
@@ -66,16 +66,16 @@ func (c *consumerGroup) reconcile(mem *consumerMember, owned *Owned) {
 }
 
 // held marks queues as owned since an epoch.
-func held(queues []message.Queue, since int32) []holding {
-	all := make([]holding, len(queues))
+func held(queues []message.Queue, since int32) []ownedPartition {
+	all := make([]ownedPartition, len(queues))
 	for i, q := range queues {
-		all[i] = holding{q, since}
+		all[i] = ownedPartition{q, since}
 	}
 	return all
 }
 
 // compare splits a member's partitions into those to keep and those to revoke.
-func (mem *consumerMember) compare() (keep, revoke []holding) {
+func (mem *consumerMember) compare() (keep, revoke []ownedPartition) {
 	for _, h := range mem.has {
 		if _, stays := slices.BinarySearchFunc(mem.target, h.Queue, message.Queue.Compare); stays {
 			keep = append(keep, h)
@@ -87,12 +87,12 @@ func (mem *consumerMember) compare() (keep, revoke []holding) {
 }
 
 // free assigns a member its unowned target partitions, and reports whether other members still own some.
-func (c *consumerGroup) free(mem *consumerMember) (taken []holding, unreleased bool) {
+func (c *consumerGroup) free(mem *consumerMember) (taken []ownedPartition, unreleased bool) {
 	for _, q := range mem.target {
 		switch holder := c.held[q]; {
 		case holder == nil, holder != mem && c.g.m.opts.InjectedFaults.GiveUnreleased:
 			c.held[q] = mem
-			taken = append(taken, holding{q, c.assigned})
+			taken = append(taken, ownedPartition{q, c.assigned})
 		case holder != mem:
 			unreleased = true
 		}

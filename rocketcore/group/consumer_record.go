@@ -78,7 +78,7 @@ func (mem *consumerMember) encode() []byte {
 	}
 	b = appendHoldings(b, mem.has)
 	b = appendHoldings(b, mem.revoking)
-	target := make([]holding, len(mem.target))
+	target := make([]ownedPartition, len(mem.target))
 	for i, q := range mem.target {
 		target[i].Queue = q
 	}
@@ -95,9 +95,9 @@ func (mem *consumerMember) encode() []byte {
 }
 
 // appendHoldings encodes partitions grouped by topic.
-func appendHoldings(b []byte, held []holding) []byte {
+func appendHoldings(b []byte, held []ownedPartition) []byte {
 	le := binary.LittleEndian
-	topics, place := uint32(0), len(b)
+	topics, countAt := uint32(0), len(b)
 	b = le.AppendUint32(b, 0)
 	for i := 0; i < len(held); topics++ {
 		n := i
@@ -111,16 +111,16 @@ func appendHoldings(b []byte, held []holding) []byte {
 			b = le.AppendUint32(b, uint32(held[i].since))
 		}
 	}
-	le.PutUint32(b[place:], topics)
+	le.PutUint32(b[countAt:], topics)
 	return b
 }
 
-func (r *reader) holdings() (held []holding) {
+func (r *reader) holdings() (held []ownedPartition) {
 	for range r.Count(16 + 4) {
 		var id message.TopicID
 		copy(id[:], r.Bytes(len(id)))
 		for range r.Count(8) {
-			held = append(held, holding{message.Queue{Topic: id, Number: int32(r.U32())}, int32(r.U32())})
+			held = append(held, ownedPartition{message.Queue{Topic: id, Number: int32(r.U32())}, int32(r.U32())})
 		}
 	}
 	return held
@@ -138,7 +138,7 @@ func (c *consumerGroup) decode(record []byte) error {
 	r := reader{fields.Reader{Rest: record}}
 	c.share, c.g.state = r.U8() == shareVersion, State(r.U8())
 	c.epoch, c.g.since, c.assigned, c.digest, c.assignor = int32(r.U32()), int64(r.U64()), int32(r.U32()), r.U64(), r.Text()
-	if c.g.protocolType = c.protocolType(); !r.Whole() || c.g.state != Empty && c.g.state != Stable {
+	if c.g.protocolType = c.protocolType(); !r.Done() || c.g.state != Empty && c.g.state != Stable {
 		return ErrMalformed
 	}
 	return nil
@@ -161,7 +161,7 @@ func decodeMember(id string, record []byte) (*consumerMember, error) {
 	if len(r.Rest) > 0 {
 		mem.classic = &classicMember{session: time.Duration(r.U32()) * time.Millisecond, protocols: r.protocols()}
 	}
-	if !r.Whole() || version != memberVersion || mem.phase > acquiring {
+	if !r.Done() || version != memberVersion || mem.phase > acquiring {
 		return nil, ErrMalformed
 	}
 	return mem, nil

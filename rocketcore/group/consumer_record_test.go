@@ -10,9 +10,9 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-func someHoldings(topic byte, numbers ...int32) (held []holding) {
+func someHoldings(topic byte, numbers ...int32) (held []ownedPartition) {
 	for _, n := range numbers {
-		held = append(held, holding{message.Queue{Topic: message.TopicID{topic}, Number: n}, 7})
+		held = append(held, ownedPartition{message.Queue{Topic: message.TopicID{topic}, Number: n}, 7})
 	}
 	return held
 }

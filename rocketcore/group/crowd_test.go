@@ -17,7 +17,7 @@ import (
 // crowd is a topic that keeps receiving records, and many consumers of one group that join and leave.
 type crowd struct {
 	t     *testing.T
-	k     *fakeKeeper
+	k     *fakeStorage
 	began time.Time
 
 	mu    sync.Mutex
@@ -60,15 +60,15 @@ func (w *consumer) run(ctx context.Context, clean func() bool) {
 	}
 	if clean() {
 		_ = w.commit()
-		_ = w.settle(func() error {
-			l, _ := w.c.current().Leave(&Leave{Group: "g", Members: []Leaving{{Member: w.id}}}).Wait(context.Background(), nil)
+		_ = w.retry(func() error {
+			l, _ := w.c.current().Leave(&Leave{Group: "g", Members: []LeavingMember{{Member: w.id}}}).Wait(context.Background(), nil)
 			return l.Err
 		})
 	}
 }
 
 // retry repeats do until it succeeds or fails with a non-retriable error.
-func (w *consumer) settle(do func() error) error {
+func (w *consumer) retry(do func() error) error {
 	for {
 		err := do()
 		if !errors.Is(err, ErrLoading) && !errors.Is(err, ErrNotCoordinator) && !errors.Is(err, ErrUnavailable) {
@@ -80,7 +80,7 @@ func (w *consumer) settle(do func() error) error {
 
 func (w *consumer) join() bool {
 	var joined Joined
-	err := w.settle(func() error {
+	err := w.retry(func() error {
 		j := &Join{
 			Group: "g", Member: w.id, ClientID: w.name, SessionTimeout: 6 * time.Second, RebalanceTimeout: 10 * time.Second,
 			ProtocolType: ConsumerType, Protocols: []Protocol{{"range", subscriptionOf("orders")}}, KnowsRequired: true,
@@ -113,7 +113,7 @@ func (w *consumer) sync(joined Joined) bool {
 		assignments = append(assignments, Assignment{m.ID, mine})
 	}
 	var synced Synced
-	err := w.settle(func() error {
+	err := w.retry(func() error {
 		synced, _ = w.c.current().Sync(&Sync{Group: "g", Member: w.id, Generation: w.generation, Assignments: assignments}).
 			Wait(context.Background(), nil)
 		return synced.Err
@@ -123,7 +123,7 @@ func (w *consumer) sync(joined Joined) bool {
 		return false
 	}
 	w.positions = map[int32]int64{}
-	if w.settle(func() error { return w.c.current().Settle(context.Background()) }) != nil {
+	if w.retry(func() error { return w.c.current().Barrier(context.Background()) }) != nil {
 		return false
 	}
 	for b := synced.Assignment; len(b) > 0; b = b[4:] {
@@ -157,7 +157,7 @@ func (w *consumer) work(ctx context.Context) {
 			w.forget(err)
 			return
 		}
-		err := w.settle(func() error {
+		err := w.retry(func() error {
 			return w.c.current().Heartbeat(&Heartbeat{Group: "g", Member: w.id, Generation: w.generation})
 		})
 		if err != nil {
@@ -184,7 +184,7 @@ func (w *consumer) commit() error {
 	for p, at := range w.positions {
 		offsets = append(offsets, Progress{Queue: queue(p), Offset: message.Offset(at), LeaderEpoch: -1, Expires: ByGroup})
 	}
-	return w.settle(func() error {
+	return w.retry(func() error {
 		err, _ := w.c.current().Commit(&Commit{Group: "g", Member: w.id, Generation: w.generation}, offsets).Wait(context.Background(), nil)
 		return err
 	})
@@ -198,7 +198,7 @@ func TestCrowd(t *testing.T) {
 		clean := seed%2 == 0
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				k := newFakeKeeper()
+				k := newFakeStorage()
 				c := &crowd{t: t, k: k, began: time.Now(), reads: map[[2]int64]int{}}
 				c.host = openHost(t, k, Options{})
 				rng := rand.New(rand.NewPCG(seed, 5))

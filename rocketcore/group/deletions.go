@@ -15,8 +15,8 @@ type OffsetDelete struct {
 
 // DeleteOffsets deletes a group's offsets in the given queues. The result has either one error per topic or one for the
 // whole request.
-func (h *Host) DeleteOffsets(group string, topics []OffsetDelete) Answer[OffsetsDeleted] {
-	a := newAnswer[OffsetsDeleted]()
+func (h *Host) DeleteOffsets(group string, topics []OffsetDelete) Future[OffsetsDeleted] {
+	a := newFuture[OffsetsDeleted]()
 	absent := h.with(func(l *leadership) {
 		out := OffsetsDeleted{Topics: make([]error, len(topics))}
 		if out.Err = l.machine.CheckOffsetDelete(group, h.hasOffsets(l, group)); out.Err != nil {
@@ -60,7 +60,7 @@ func (h *Host) retain() {
 	if err != nil {
 		return
 	}
-	names = append(names, h.cfg.Keeper.Groups()...)
+	names = append(names, h.cfg.Storage.Groups()...)
 	slices.Sort(names)
 	forgotten := 0
 	for _, name := range slices.Compact(names) {
@@ -72,7 +72,7 @@ func (h *Host) retain() {
 }
 
 func (h *Host) retainGroup(name string) (forgotten int) {
-	progress := h.cfg.Keeper.GroupOffsets(name)
+	progress := h.cfg.Storage.GroupOffsets(name)
 	offsets := make([]Offset, len(progress))
 	for i, p := range progress {
 		if topic, ok := h.cfg.Topic(p.Queue.Topic); ok {

@@ -20,7 +20,7 @@ type Listed struct {
 }
 
 // setConsumers sets the number of RocketMQ consumers. A group that has only those is Stable.
-func (l *Listed) share(consumers int) {
+func (l *Listed) setConsumers(consumers int) {
 	l.Consumers = consumers
 	if consumers > 0 && (l.State == Empty || l.State == Dead) {
 		l.State = Stable
@@ -124,7 +124,7 @@ func (h *Host) List(states []State) ([]Listed, error) {
 	err := h.with(func(l *leadership) {
 		out = l.machine.List(nil)
 		consumers := l.clients.sizes()
-		others := slices.Concat(h.cfg.Keeper.Groups(), slices.Collect(maps.Keys(consumers)))
+		others := slices.Concat(h.cfg.Storage.Groups(), slices.Collect(maps.Keys(consumers)))
 		slices.Sort(others)
 		for _, name := range slices.Compact(others) {
 			if !l.machine.Knows(name) {
@@ -132,7 +132,7 @@ func (h *Host) List(states []State) ([]Listed, error) {
 			}
 		}
 		for i := range out {
-			out[i].share(consumers[out[i].Group])
+			out[i].setConsumers(consumers[out[i].Group])
 		}
 	})
 	if len(states) > 0 {
@@ -145,7 +145,7 @@ func (h *Host) List(states []State) ([]Listed, error) {
 // that the group may have RocketMQ consumers that the coordinator has not learned of yet.
 func (h *Host) Describe(name string) (Described, error) {
 	var d Described
-	var clients *gathered
+	var clients *clientCollector
 	known := false
 	err := h.with(func(l *leadership) {
 		d, known = l.machine.Describe(name)
@@ -154,7 +154,7 @@ func (h *Host) Describe(name string) (Described, error) {
 		}
 		clients = l.clients
 		d.Consumers = clients.Consumers(name)
-		d.share(len(d.Consumers))
+		d.setConsumers(len(d.Consumers))
 		held := l.locks.of(name)
 		for i := range d.Consumers {
 			d.Consumers[i].Locked = held[d.Consumers[i].ID]

@@ -15,7 +15,7 @@ type Nodes interface {
 	// Serving lists the live nodes. It must be fast.
 	Serving() []int32
 	// Clients returns the changes of a node's client list after a cursor, or an empty result after a timeout.
-	Clients(ctx context.Context, node int32, after Place) (Changes, error)
+	Clients(ctx context.Context, node int32, after Cursor) (Changes, error)
 }
 
 // noNodes is a cluster without RocketMQ clients.
@@ -23,12 +23,12 @@ type noNodes struct{}
 
 func (noNodes) Serving() []int32 { return nil }
 
-func (noNodes) Clients(context.Context, int32, Place) (Changes, error) {
+func (noNodes) Clients(context.Context, int32, Cursor) (Changes, error) {
 	return Changes{}, errors.New("unknown node")
 }
 
 // clientCollector merges the clients of a coordinator's groups from all nodes.
-type gathered struct {
+type clientCollector struct {
 	*Clients
 	nodes   Nodes
 	now     func() time.Time
@@ -45,22 +45,22 @@ type source struct {
 }
 
 // nodeScanInterval is how often the set of live nodes is checked.
-const lookInterval = time.Second
+const nodeScanInterval = time.Second
 
 // gather follows the nodes' client lists until ctx is done.
-func gather(ctx context.Context, nodes Nodes, now func() time.Time, spawn func(func())) *gathered {
-	g := &gathered{Clients: NewClients(rand.Uint64()), nodes: nodes, now: now, ctx: ctx, spawn: spawn, sources: map[int32]*source{}}
-	g.look()
+func gather(ctx context.Context, nodes Nodes, now func() time.Time, spawn func(func())) *clientCollector {
+	g := &clientCollector{Clients: NewClients(rand.Uint64()), nodes: nodes, now: now, ctx: ctx, spawn: spawn, sources: map[int32]*source{}}
+	g.scanNodes()
 	spawn(func() {
-		for range ticks.Every(ctx, lookInterval) {
-			g.look()
+		for range ticks.Every(ctx, nodeScanInterval) {
+			g.scanNodes()
 		}
 	})
 	return g
 }
 
 // scanNodes starts following new nodes and stops following dead ones, whose clients reconnect to other nodes.
-func (g *gathered) look() {
+func (g *clientCollector) scanNodes() {
 	serving := g.nodes.Serving()
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -80,12 +80,12 @@ func (g *gathered) look() {
 }
 
 // follow tracks one node's client list.
-func (g *gathered) follow(ctx context.Context, node int32, s *source) {
+func (g *clientCollector) follow(ctx context.Context, node int32, s *source) {
 	defer s.stop()
 	f := NewFollower()
-	f.Follow(ctx, func(ctx context.Context, p Place) (Changes, error) { return g.nodes.Clients(ctx, node, p) }, func(clients []Client) {
+	f.Follow(ctx, func(ctx context.Context, p Cursor) (Changes, error) { return g.nodes.Clients(ctx, node, p) }, func(clients []Client) {
 		g.Set(clients...)
-		g.heard(s, f.whole)
+		g.markSynced(s, f.whole)
 	})
 	g.Set(f.Leave()...)
 	g.mu.Lock()
@@ -94,7 +94,7 @@ func (g *gathered) follow(ctx context.Context, node int32, s *source) {
 	g.changed.Notify()
 }
 
-func (g *gathered) heard(s *source, whole bool) {
+func (g *clientCollector) markSynced(s *source, whole bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if whole && !s.read {
@@ -104,16 +104,16 @@ func (g *gathered) heard(s *source, whole bool) {
 }
 
 // unresponsiveNodeTimeout is how long the coordinator waits for the client list of a live but unresponsive node.
-const absencePatience = 10 * time.Second
+const unresponsiveNodeTimeout = 10 * time.Second
 
 // complete reports whether the clients of all nodes are known. Until then, a new coordinator publishes no clients:
 // members that it has not seen yet would appear departed, and others would take their queues.
-func (g *gathered) complete() bool {
+func (g *clientCollector) complete() bool {
 	serving := g.nodes.Serving()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, node := range serving {
-		if s := g.sources[node]; s == nil || !s.read && g.now().Sub(s.since) < absencePatience {
+		if s := g.sources[node]; s == nil || !s.read && g.now().Sub(s.since) < unresponsiveNodeTimeout {
 			return false
 		}
 	}
@@ -122,15 +122,15 @@ func (g *gathered) complete() bool {
 
 // Clients returns the changes after a cursor in the merged client list of the shard's groups, or an empty result after
 // a timeout.
-func (h *Host) Clients(ctx context.Context, after Place) (Changes, error) {
-	g, err := h.gathered()
+func (h *Host) Clients(ctx context.Context, after Cursor) (Changes, error) {
+	g, err := h.collector()
 	if err != nil {
 		return Changes{}, err
 	}
 	return g.afterWhen(ctx, after, g.complete)
 }
 
-func (h *Host) gathered() (g *gathered, err error) {
+func (h *Host) collector() (g *clientCollector, err error) {
 	err = h.with(func(l *leadership) { g = l.clients })
 	return g, err
 }

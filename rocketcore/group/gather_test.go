@@ -48,7 +48,7 @@ func (n *fakeNodes) Serving() (nodes []int32) {
 	return nodes
 }
 
-func (n *fakeNodes) Clients(ctx context.Context, node int32, after Place) (Changes, error) {
+func (n *fakeNodes) Clients(ctx context.Context, node int32, after Cursor) (Changes, error) {
 	n.mu.Lock()
 	clients, hangs := n.clients[node], n.hangs[node]
 	n.mu.Unlock()
@@ -71,7 +71,7 @@ type listener struct {
 
 func follows(ctx context.Context, h func() *Host) *listener {
 	l := &listener{known: map[ClientKey]string{}}
-	go NewFollower().Follow(ctx, func(ctx context.Context, p Place) (Changes, error) { return h().Clients(ctx, p) }, func(clients []Client) {
+	go NewFollower().Follow(ctx, func(ctx context.Context, p Cursor) (Changes, error) { return h().Clients(ctx, p) }, func(clients []Client) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		for _, c := range clients {
@@ -107,7 +107,7 @@ func TestCoordinatorGathersClients(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		nodes := newFakeNodes(3)
 		open := func() *Host {
-			h, err := Open(Config{Keeper: newFakeKeeper(), Nodes: nodes})
+			h, err := Open(Config{Storage: newFakeStorage(), Nodes: nodes})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -137,7 +137,7 @@ func TestCoordinatorGathersClients(t *testing.T) {
 		mu.Lock()
 		host = open()
 		mu.Unlock()
-		time.Sleep(absencePatience / 2)
+		time.Sleep(unresponsiveNodeTimeout / 2)
 		l.want(t, "the new coordinator knows a and c", "a b")
 		nodes.set(func() { nodes.hangs[2] = false })
 		time.Sleep(time.Second)
@@ -148,14 +148,14 @@ func TestCoordinatorGathersClients(t *testing.T) {
 
 		// A node dies, and comes back with another client.
 		nodes.set(func() { nodes.hangs[3], nodes.away[3] = true, true })
-		time.Sleep(2 * lookInterval)
+		time.Sleep(2 * nodeScanInterval)
 		l.want(t, "a node is gone", "a b")
 		nodes.set(func() {
 			nodes.hangs[3], nodes.away[3] = false, false
 			nodes.clients[3] = NewClients(99)
 		})
 		nodes.join(3, "d")
-		time.Sleep(2 * lookInterval)
+		time.Sleep(2 * nodeScanInterval)
 		l.want(t, "it is back", "a b d")
 
 		// A live but unresponsive node does not block the others forever.
@@ -164,19 +164,19 @@ func TestCoordinatorGathersClients(t *testing.T) {
 		mu.Lock()
 		host = open()
 		mu.Unlock()
-		time.Sleep(absencePatience + 2*time.Second)
+		time.Sleep(unresponsiveNodeTimeout + 2*time.Second)
 		l.want(t, "a node says nothing", "a b")
 		host.Close()
 	})
 }
 
 // TestUnknownGroupWhileSyncing: until a coordinator has the clients of every node, it never reports a group as unknown.
-func TestAGroupThatIsNotKnownYet(t *testing.T) {
+func TestUnknownGroupWhileSyncing(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		nodes := newFakeNodes(2)
 		nodes.join(2, "c")
 		nodes.hangs[2] = true
-		h, err := Open(Config{Keeper: newFakeKeeper(), Nodes: nodes})
+		h, err := Open(Config{Storage: newFakeStorage(), Nodes: nodes})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -65,9 +65,9 @@ type group struct {
 	leader       string
 	members      []*member // in join order
 	byID         map[string]*member
-	static       map[string]*member  // by instance id
-	pending      map[string]*pending // members that were given an id and have not rejoined with it (KIP-394)
-	offered      map[string]int      // number of members that support each protocol
+	static       map[string]*member        // by instance id
+	pending      map[string]*pendingMember // members that were given an id and have not rejoined with it (KIP-394)
+	offered      map[string]int            // number of members that support each protocol
 	awaiting     int
 	unsynced     int
 	bytes        int
@@ -108,7 +108,7 @@ type member struct {
 }
 
 // pendingMember is a member that was given its id and has not rejoined yet.
-type pending struct {
+type pendingMember struct {
 	timer timer
 	bytes int
 }
@@ -116,7 +116,7 @@ type pending struct {
 func newGroup(m *Machine, name string) *group {
 	g := &group{
 		m: m, name: strings.Clone(name), since: m.now.UnixMilli(), previous: Dead, byID: map[string]*member{},
-		static: map[string]*member{}, pending: map[string]*pending{}, offered: map[string]int{},
+		static: map[string]*member{}, pending: map[string]*pendingMember{}, offered: map[string]int{},
 	}
 	g.joinTimer.fire, g.syncTimer.fire = g.joinDue, g.syncDue
 	return g
@@ -205,8 +205,8 @@ func (g *group) add(mem *member) {
 
 // remove removes a member. Its waiting requests fail with ErrUnknownMember, so a live client rejoins.
 func (g *group) remove(mem *member) {
-	g.answerJoin(mem, Joined{Err: ErrUnknownMember})
-	g.answerSync(mem, Synced{Err: ErrUnknownMember})
+	g.replyJoin(mem, Joined{Err: ErrUnknownMember})
+	g.replySync(mem, Synced{Err: ErrUnknownMember})
 	g.setUnsynced(mem, false)
 	g.m.timers.stop(&mem.timer)
 	g.members = slices.DeleteFunc(g.members, func(o *member) bool { return o == mem })
@@ -241,7 +241,7 @@ func (g *group) change(mem *member, change func()) {
 }
 
 func (g *group) addPending(id string, session time.Duration) {
-	p := &pending{bytes: memberCost + len(id)}
+	p := &pendingMember{bytes: memberCost + len(id)}
 	p.timer.fire = func() { g.pendingDue(id) }
 	g.pending[id] = p
 	g.bytes += p.bytes
@@ -256,7 +256,7 @@ func (g *group) removePending(id string) {
 }
 
 // replyJoin responds to a member's waiting JoinGroup, if any.
-func (g *group) answerJoin(mem *member, body Joined) {
+func (g *group) replyJoin(mem *member, body Joined) {
 	if mem.join == 0 {
 		return
 	}
@@ -266,7 +266,7 @@ func (g *group) answerJoin(mem *member, body Joined) {
 }
 
 // replySync responds to a member's waiting SyncGroup, if any.
-func (g *group) answerSync(mem *member, body Synced) bool {
+func (g *group) replySync(mem *member, body Synced) bool {
 	if mem.sync == 0 {
 		return false
 	}

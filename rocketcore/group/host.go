@@ -15,7 +15,7 @@ import (
 
 // Config configures a Host.
 type Config struct {
-	Keeper  Keeper
+	Storage Storage
 	Options Options
 	// Nodes provides the RocketMQ clients, which are group members too. nil: there are none.
 	Nodes Nodes
@@ -57,11 +57,11 @@ type Host struct {
 type leadership struct {
 	term    uint64
 	machine *Machine
-	clients *gathered
+	clients *clientCollector
 	ctx     context.Context // canceled when the machine is discarded
 	end     context.CancelCauseFunc
 
-	calls     map[Call]waiting
+	calls     map[Call]pendingCall
 	lastCall  Call
 	held      []Reply // replies that wait for a Write to become durable
 	durable   uint64  // Writes up to this number are durable
@@ -97,7 +97,7 @@ func Open(cfg Config) (*Host, error) {
 		rearm: notify.NewSignal(), queued: notify.NewSignal(),
 	}
 	h.ctx, h.stop = context.WithCancel(context.Background())
-	h.tasks.Go(func() { cfg.Keeper.Lead(h.ctx, h.coordinate) })
+	h.tasks.Go(func() { cfg.Storage.Lead(h.ctx, h.coordinate) })
 	h.tasks.Go(h.storeAll)
 	return h, nil
 }
@@ -127,11 +127,11 @@ func (h *Host) options() Options {
 }
 
 // Storage returns the shard that stores the groups.
-func (h *Host) Keeper() Keeper { return h.cfg.Keeper }
+func (h *Host) Storage() Storage { return h.cfg.Storage }
 
 // minTimerWait is the shortest timer duration. A timer that is already due when set runs on any goroutine that inspects
 // it, and two of those at the same synctest instant crash the race detector (go1.26).
-const soon = time.Nanosecond
+const minTimerWait = time.Nanosecond
 
 // coordinate runs the groups until ctx is done, which happens when this node loses the shard's leadership. It reloads
 // the groups whenever the machine is discarded.
@@ -157,7 +157,7 @@ func (h *Host) coordinate(ctx context.Context, term uint64) {
 // fire runs a machine's timers until the machine is discarded or ctx is done.
 func (h *Host) fire(ctx context.Context, l *leadership) {
 	defer h.finish(l, ErrNotCoordinator)
-	deadline := time.NewTimer(soon)
+	deadline := time.NewTimer(minTimerWait)
 	defer deadline.Stop()
 	interval := h.options().RetentionInterval
 	retention := time.NewTicker(interval)
@@ -179,7 +179,7 @@ func (h *Host) fire(ctx context.Context, l *leadership) {
 			h.retain()
 		}
 		if next, ok := h.next(); ok {
-			deadline.Reset(max(next.Sub(h.cfg.Now()), soon))
+			deadline.Reset(max(next.Sub(h.cfg.Now()), minTimerWait))
 		} else {
 			deadline.Stop()
 		}
@@ -204,23 +204,23 @@ func (h *Host) tick() {
 const loadTimeout = 10 * time.Second
 
 // load builds a machine from the stored records.
-func (h *Host) load(ctx context.Context, term uint64, clients *gathered) (*leadership, error) {
+func (h *Host) load(ctx context.Context, term uint64, clients *clientCollector) (*leadership, error) {
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
-	if err := h.cfg.Keeper.Barrier(ctx); err != nil {
+	if err := h.cfg.Storage.Barrier(ctx); err != nil {
 		return nil, err
 	}
-	l := &leadership{term: term, machine: New(h.options()), clients: clients, calls: map[Call]waiting{}, uncertain: map[string]int{},
+	l := &leadership{term: term, machine: New(h.options()), clients: clients, calls: map[Call]pendingCall{}, uncertain: map[string]int{},
 		pending: map[string]map[int64]*pendingOffsets{}, checks: map[int64][]*TransactionCheck{}, locks: NewLockTables()}
 	now := h.cfg.Now()
-	err := h.cfg.Keeper.Records(func(name string, record []byte) error {
+	err := h.cfg.Storage.Records(func(name string, record []byte) error {
 		if err := l.machine.Load(now, name, record); err != nil {
 			h.log.Error("cannot decode group record; members will rejoin", "err", err)
 		}
 		return nil
 	})
 	if err == nil {
-		err = h.cfg.Keeper.Pending(func(name string, producerID int64, record []byte) error {
+		err = h.cfg.Storage.Pending(func(name string, producerID int64, record []byte) error {
 			p, err := decodePending(producerID, record)
 			if err != nil {
 				h.log.Error("cannot decode pending transactional offsets; discarding them", "group", clip(name), "producer", producerID, "err", err)
@@ -231,7 +231,7 @@ func (h *Host) load(ctx context.Context, term uint64, clients *gathered) (*leade
 		})
 	}
 	if err == nil {
-		err = h.cfg.Keeper.Members(func(name, member string, record []byte) error {
+		err = h.cfg.Storage.Members(func(name, member string, record []byte) error {
 			if err := l.machine.LoadMember(now, name, member, record); err != nil {
 				h.log.Error("cannot decode group member record; member will rejoin", "err", err)
 			}
@@ -239,7 +239,7 @@ func (h *Host) load(ctx context.Context, term uint64, clients *gathered) (*leade
 		})
 	}
 	if err == nil {
-		err = h.cfg.Keeper.Locks(func(name string, record []byte) error {
+		err = h.cfg.Storage.Locks(func(name string, record []byte) error {
 			if err := l.locks.Load(name, record); err != nil {
 				h.log.Error("cannot decode queue locks; another member may acquire a queue early", "group", clip(name), "err", err)
 			}
@@ -258,28 +258,28 @@ func (h *Host) load(ctx context.Context, term uint64, clients *gathered) (*leade
 	h.mu.Lock()
 	l.machine.opts, h.leading = h.opts, l // the options may have changed meanwhile; from here on, mu guards the machine
 	h.mu.Unlock()
-	h.decide(func(l *leadership) Effects { return l.machine.Settle(now) })
+	h.decide(func(l *leadership) Effects { return l.machine.RebalanceOversized(now) })
 	return l, nil
 }
 
 // finish discards the machine and fails all waiting calls with cause.
-func (h *Host) finish(l *leadership, why error) {
+func (h *Host) finish(l *leadership, cause error) {
 	h.mu.Lock()
 	if h.leading != l {
 		h.mu.Unlock()
 		return
 	}
 	h.leading = nil
-	l.end(why)
+	l.end(cause)
 	h.mu.Unlock()
 	for _, c := range l.calls {
-		c.fail(why)
+		c.fail(cause)
 	}
 	for _, i := range l.queue {
-		i.done(why)
+		i.done(cause)
 	}
-	if !errors.Is(why, ErrNotCoordinator) {
-		h.log.Warn("reloading groups after failure", "err", why)
+	if !errors.Is(cause, ErrNotCoordinator) {
+		h.log.Warn("reloading groups after failure", "err", cause)
 	}
 }
 
@@ -289,7 +289,7 @@ func (h *Host) Leads() bool { return h.with(func(*leadership) {}) == nil }
 // absent returns the reason why there is no machine: this node is not the leader, or is still loading.
 func (h *Host) absent() error {
 	h.reload.Notify()
-	if _, leads := h.cfg.Keeper.Leadership(); leads && h.ctx.Err() == nil {
+	if _, leads := h.cfg.Storage.Leadership(); leads && h.ctx.Err() == nil {
 		return ErrLoading
 	}
 	return ErrNotCoordinator
@@ -331,5 +331,5 @@ func (h *Host) decide(decide func(l *leadership) Effects) error {
 func (l *leadership) reply(r Reply) {
 	c := l.calls[r.Call]
 	delete(l.calls, r.Call)
-	c.answer(r.Body)
+	c.resolve(r.Body)
 }

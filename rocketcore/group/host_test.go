@@ -19,9 +19,9 @@ import (
 var orders = message.TopicID{1}
 
 // openHost opens a host on a fake storage, with default sessions and delays.
-func openHost(t *testing.T, k *fakeKeeper, o Options) *Host {
+func openHost(t *testing.T, k *fakeStorage, o Options) *Host {
 	t.Helper()
-	h, err := Open(Config{Keeper: k, Options: o, Topic: func(id message.TopicID) (string, bool) { return "orders", id == orders }})
+	h, err := Open(Config{Storage: k, Options: o, Topic: func(id message.TopicID) (string, bool) { return "orders", id == orders }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -216,7 +216,7 @@ func (c *crew) mustShare(names ...string) (generation int32) {
 
 func TestHostCoordinates(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		k := newFakeKeeper()
+		k := newFakeStorage()
 		h := openHost(t, k, Options{})
 		c := newCrew(t, h)
 		for _, name := range []string{"a", "b", "c"} {
@@ -251,7 +251,7 @@ func TestHostRestarts(t *testing.T) {
 	for at := time.Duration(0); at < 13*time.Second; at += 300 * time.Millisecond {
 		t.Run(at.String(), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				k := newFakeKeeper()
+				k := newFakeStorage()
 				h := openHost(t, k, Options{})
 				defer func() { h.Close() }()
 				c := newCrew(t, h)
@@ -282,9 +282,9 @@ func TestHostRestarts(t *testing.T) {
 }
 
 // TestRepliesWaitForStorage: no member learns a generation or assignment before it is durable.
-func TestAnswersWaitForTheStore(t *testing.T) {
+func TestRepliesWaitForStorage(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		k := newFakeKeeper()
+		k := newFakeStorage()
 		h := openHost(t, k, Options{InitialRebalanceDelay: -1})
 		defer h.Close()
 		pending := func(c <-chan struct{}) {
@@ -338,7 +338,7 @@ func TestAnswersWaitForTheStore(t *testing.T) {
 // TestStoreFails: state that could not be stored is discarded, and the group continues from the stored state.
 func TestStoreFails(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		k := newFakeKeeper()
+		k := newFakeStorage()
 		h := openHost(t, k, Options{})
 		defer h.Close()
 		c := newCrew(t, h)
@@ -348,7 +348,7 @@ func TestStoreFails(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		before := c.mustShare("a", "b")
 		k.failNext(errDisk)
-		l, _ := h.Leave(&Leave{Group: "g", Members: []Leaving{{Member: c.all["a"].id}, {Member: c.all["b"].id}}}).Wait(t.Context(), nil)
+		l, _ := h.Leave(&Leave{Group: "g", Members: []LeavingMember{{Member: c.all["a"].id}, {Member: c.all["b"].id}}}).Wait(t.Context(), nil)
 		if !errors.Is(l.Err, ErrUnavailable) || !errors.Is(l.Err, errDisk) {
 			t.Errorf("%+v", l)
 		}
@@ -367,7 +367,7 @@ func TestStoreFails(t *testing.T) {
 // what another coordinator stored meanwhile.
 func TestLeadershipMoves(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		k := newFakeKeeper()
+		k := newFakeStorage()
 		one, two := openHost(t, k, Options{}), (*Host)(nil)
 		defer one.Close()
 		c := newCrew(t, one)
@@ -379,7 +379,7 @@ func TestLeadershipMoves(t *testing.T) {
 		// The old leader has not noticed yet; its decisions are not stored.
 		k.replace(2)
 		id, gen, _ := c.all["a"].get()
-		l, _ := one.Leave(&Leave{Group: "g", Members: []Leaving{{Member: id}}}).Wait(t.Context(), nil)
+		l, _ := one.Leave(&Leave{Group: "g", Members: []LeavingMember{{Member: id}}}).Wait(t.Context(), nil)
 		if !errors.Is(l.Err, ErrNotCoordinator) {
 			t.Errorf("a leader that is none answers %+v", l)
 		}
@@ -404,7 +404,7 @@ func TestLeadershipMoves(t *testing.T) {
 // TestLoading: requests fail with ErrLoading until the groups are loaded.
 func TestLoading(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		k := newFakeKeeper()
+		k := newFakeStorage()
 		k.barrier = errDisk
 		k.records["broken"] = []byte{77}
 		h := openHost(t, k, Options{})
@@ -428,7 +428,7 @@ func TestLoading(t *testing.T) {
 // TestClose: waiting requests fail with ErrNotCoordinator.
 func TestClose(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		k := newFakeKeeper()
+		k := newFakeStorage()
 		h := openHost(t, k, Options{})
 		a := h.Join(&Join{Group: "g", ClientID: "c", SessionTimeout: 10 * time.Second, ProtocolType: ConsumerType,
 			Protocols: []Protocol{{"range", subscriptionOf("orders")}}})
@@ -445,12 +445,12 @@ func TestClose(t *testing.T) {
 		if j, ok := a.Wait(t.Context(), nil); !ok || !errors.Is(j.Err, ErrNotCoordinator) {
 			t.Errorf("join: %+v", j)
 		}
-		for _, x := range []Answer[error]{b, c} {
+		for _, x := range []Future[error]{b, c} {
 			if err, ok := x.Wait(t.Context(), nil); !ok || !errors.Is(err, ErrNotCoordinator) {
 				t.Errorf("commit: %v", err)
 			}
 		}
-		if err := h.Settle(t.Context()); !errors.Is(err, ErrNotCoordinator) {
+		if err := h.Barrier(t.Context()); !errors.Is(err, ErrNotCoordinator) {
 			t.Errorf("settle: %v", err)
 		}
 	})

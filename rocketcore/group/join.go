@@ -21,7 +21,7 @@ type Join struct {
 	Reason           string
 
 	// Metadata holds the cluster's topics.
-	See Topics
+	Metadata Topics
 	// NewID is the unique suffix for a new member's id.
 	NewID string
 	// KnowsRequired means that the client supports ErrMemberIDRequired (version 4).
@@ -52,30 +52,30 @@ type JoinedMember struct {
 // immediately if no rebalance is needed. The machine retains j.Protocols.
 func (m *Machine) Join(now time.Time, call Call, j *Join) Effects {
 	m.now = now
-	refuse := func(err error) Effects {
+	reject := func(err error) Effects {
 		m.out.Replies = append(m.out.Replies, Reply{Call: call, Body: Joined{Err: err, Member: j.Member}})
 		return m.take()
 	}
 	if err := m.checkJoin(j); err != nil {
-		return refuse(err)
+		return reject(err)
 	}
 	if m.groups[j.Group] == nil && j.Member != "" {
-		return refuse(ErrUnknownMember)
+		return reject(ErrUnknownMember)
 	}
 	g, err := m.group(j.Group)
 	if err != nil {
-		return refuse(err)
+		return reject(err)
 	}
 	switch c := g.consumer; {
 	case c != nil && c.share && len(c.members) > 0:
-		return refuse(ErrInconsistentProtocol)
+		return reject(ErrInconsistentProtocol)
 	case c != nil && len(c.members) > 0:
 		c.join(call, j)
 		return m.take()
 	case c != nil:
 		c.close()
 	}
-	g.joining(call, j)
+	g.classicJoin(call, j)
 	m.forgetIdle(g)
 	return m.take()
 }
@@ -110,9 +110,9 @@ func (m *Machine) checkJoin(j *Join) error {
 }
 
 // classicJoin runs its checks in the order of Kafka's GroupMetadataManager.classicGroupJoin.
-func (g *group) joining(call Call, j *Join) {
-	if !g.hasPlace(j.Member) {
-		g.turnAway(call, j)
+func (g *group) classicJoin(call Call, j *Join) {
+	if !g.hasCapacity(j.Member) {
+		g.rejectFull(call, j)
 		return
 	}
 	switch {
@@ -131,7 +131,7 @@ func (g *group) joining(call Call, j *Join) {
 
 // hasCapacity reports whether the group's size limit admits a member. During a rebalance only members that have already
 // joined count, so after the limit is lowered the last ones are rejected.
-func (g *group) hasPlace(id string) bool {
+func (g *group) hasCapacity(id string) bool {
 	mem, limit := g.byID[id], g.m.opts.MaxMembers
 	switch g.state {
 	case PreparingRebalance:
@@ -142,7 +142,7 @@ func (g *group) hasPlace(id string) bool {
 	return true
 }
 
-func (g *group) turnAway(call Call, j *Join) {
+func (g *group) rejectFull(call Call, j *Join) {
 	g.reply(call, Joined{Err: ErrGroupFull})
 	if mem := g.byID[j.Member]; mem != nil {
 		g.note("member " + mem.id + " rejected: group is full")
@@ -159,7 +159,7 @@ func (g *group) turnAway(call Call, j *Join) {
 func (g *group) joinNew(call Call, j *Join) {
 	id := j.ClientID + "-" + j.NewID
 	if !j.KnowsRequired {
-		g.letIn(call, j, id)
+		g.addJoiner(call, j, id)
 		return
 	}
 	if g.bytes+memberCost+len(id) > g.m.opts.MaxGroupBytes {
@@ -172,11 +172,11 @@ func (g *group) joinNew(call Call, j *Join) {
 
 func (g *group) joinPending(call Call, j *Join) {
 	g.removePending(j.Member)
-	g.letIn(call, j, j.Member)
+	g.addJoiner(call, j, j.Member)
 }
 
 // addJoiner adds a new member from its JoinGroup request.
-func (g *group) letIn(call Call, j *Join, id string) {
+func (g *group) addJoiner(call Call, j *Join, id string) {
 	mem := &member{
 		id: id, instance: j.Instance, clientID: j.ClientID, clientHost: j.ClientHost, session: j.SessionTimeout,
 		rebalance: j.RebalanceTimeout, protocols: j.Protocols, join: call, isNew: true,
@@ -195,11 +195,11 @@ func (g *group) letIn(call Call, j *Join, id string) {
 	g.add(mem)
 	// A member without an id sends no heartbeats, and the machine does not see closed connections.
 	g.m.timers.set(&mem.timer, g.m.now.Add(g.m.opts.NewMemberJoinTimeout))
-	g.rebalance("new member " + id + because(j.Reason))
+	g.rebalance("new member " + id + reasonSuffix(j.Reason))
 }
 
 // reasonSuffix formats a client-supplied reason for a note.
-func because(reason string) string {
+func reasonSuffix(reason string) string {
 	if reason == "" {
 		return ""
 	}
@@ -226,13 +226,13 @@ func (g *group) rejoin(call Call, j *Join) {
 		g.reply(call, Joined{Err: ErrTooLarge, Member: mem.id})
 	default:
 		g.update(mem, call, j)
-		g.rebalance("member " + mem.id + " rejoined" + because(j.Reason))
+		g.rebalance("member " + mem.id + " rejoined" + reasonSuffix(j.Reason))
 	}
 }
 
 // update applies a member's JoinGroup request and parks it. It supersedes an earlier request of the same member.
 func (g *group) update(mem *member, call Call, j *Join) {
-	g.answerJoin(mem, Joined{Err: ErrRebalanceInProgress, Member: mem.id})
+	g.replyJoin(mem, Joined{Err: ErrRebalanceInProgress, Member: mem.id})
 	g.change(mem, func() { mem.protocols = j.Protocols })
 	mem.session, mem.rebalance = j.SessionTimeout, j.RebalanceTimeout
 	mem.join, mem.held = call, nil

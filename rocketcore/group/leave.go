@@ -8,11 +8,11 @@ import (
 // Leave is a LeaveGroup request, sent by a departing member or by an admin client that removes members.
 type Leave struct {
 	Group   string
-	Members []Leaving
+	Members []LeavingMember
 }
 
 // LeavingMember identifies a member by its id or, if it is static, by its instance id alone.
-type Leaving struct {
+type LeavingMember struct {
 	Member, Instance string
 	Reason           string
 }
@@ -42,26 +42,26 @@ func (m *Machine) Leave(now time.Time, call Call, l *Leave) Effects {
 	if g.consumer != nil {
 		g.consumer.leave(l, left.Members)
 	} else {
-		g.leaving(l, left.Members)
+		g.classicLeave(l, left.Members)
 	}
 	g.reply(call, left)
 	m.forgetIdle(g)
 	return m.take()
 }
 
-func (g *group) leaving(l *Leave, errs []error) {
+func (g *group) classicLeave(l *Leave, errs []error) {
 	var gone []string
 	for i := range l.Members {
-		who := &l.Members[i]
-		if who.Instance == "" && g.pending[who.Member] != nil {
-			g.removePending(who.Member)
+		target := &l.Members[i]
+		if target.Instance == "" && g.pending[target.Member] != nil {
+			g.removePending(target.Member)
 			continue
 		}
-		mem, err := g.leaver(who)
+		mem, err := g.findLeaving(target)
 		if errs[i] = err; err != nil {
 			continue
 		}
-		g.note("member " + mem.id + " left" + because(who.Reason))
+		g.note("member " + mem.id + " left" + reasonSuffix(target.Reason))
 		gone = append(gone, mem.id)
 		g.remove(mem)
 	}
@@ -73,11 +73,11 @@ func (g *group) leaving(l *Leave, errs []error) {
 	}
 }
 
-func (g *group) leaver(who *Leaving) (*member, error) {
-	if who.Member != "" {
-		return g.find(who.Member, who.Instance)
+func (g *group) findLeaving(target *LeavingMember) (*member, error) {
+	if target.Member != "" {
+		return g.find(target.Member, target.Instance)
 	}
-	if mem := g.static[who.Instance]; who.Instance != "" && mem != nil {
+	if mem := g.static[target.Instance]; target.Instance != "" && mem != nil {
 		return mem, nil
 	}
 	return nil, ErrUnknownMember

@@ -27,7 +27,7 @@ type model struct {
 	step    time.Duration
 	rest    time.Duration
 
-	answers []string // replies of the current operation
+	replies []string // replies of the current operation
 	writes  []string
 	stored  *model // as of the last write
 	exists  bool   // the group is in the machine's memory
@@ -76,7 +76,7 @@ func (g *model) restart() *model {
 		m.unsynced = c.state == CompletingRebalance
 	}
 	if c.state == CompletingRebalance {
-		c.syncBy = c.now.Add(c.patience())
+		c.syncBy = c.now.Add(c.rebalanceTimeout())
 	}
 	if len(c.members) > c.opts.MaxMembers { // absent static members are not counted when others join
 		c.rebalance()
@@ -84,8 +84,8 @@ func (g *model) restart() *model {
 	return c
 }
 
-func (g *model) answer(c Call, format string, args ...any) {
-	g.answers = append(g.answers, fmt.Sprintf("%d: ", c)+fmt.Sprintf(format, args...))
+func (g *model) reply(c Call, format string, args ...any) {
+	g.replies = append(g.replies, fmt.Sprintf("%d: ", c)+fmt.Sprintf(format, args...))
 }
 
 func (g *model) write() {
@@ -117,7 +117,7 @@ func (g *model) member(id, instance string) (*modelMember, error) {
 	return nil, ErrUnknownMember
 }
 
-func (g *model) patience() (longest time.Duration) {
+func (g *model) rebalanceTimeout() (longest time.Duration) {
 	for _, m := range g.members {
 		longest = max(longest, m.rebalance)
 	}
@@ -158,10 +158,10 @@ func (g *model) election() string {
 func (g *model) Join(c Call, j *Join) {
 	switch {
 	case j.SessionTimeout < g.opts.MinSessionTimeout:
-		g.answer(c, "%v (%s)", ErrInvalidSessionTimeout, j.Member)
+		g.reply(c, "%v (%s)", ErrInvalidSessionTimeout, j.Member)
 		return
 	case !g.exists && j.Member != "":
-		g.answer(c, "%v (%s)", ErrUnknownMember, j.Member)
+		g.reply(c, "%v (%s)", ErrUnknownMember, j.Member)
 		return
 	}
 	g.exists = true
@@ -192,13 +192,13 @@ func (g *model) letJoin(c Call, j *Join) {
 		full = err != nil && len(g.members) >= g.opts.MaxMembers
 	}
 	if full {
-		g.answer(c, "%v ()", ErrGroupFull)
+		g.reply(c, "%v ()", ErrGroupFull)
 		if err == nil {
 			g.remove(me)
-			g.lookDone()
+			g.completeIfJoined()
 		} else if _, ok := g.pending[j.Member]; ok {
 			delete(g.pending, j.Member)
-			g.lookDone()
+			g.completeIfJoined()
 		}
 		return
 	}
@@ -207,7 +207,7 @@ func (g *model) letJoin(c Call, j *Join) {
 		fits = j.ProtocolType != "" && len(j.Protocols) > 0
 	}
 	if !fits {
-		g.answer(c, "%v (%s)", ErrInconsistentProtocol, j.Member)
+		g.reply(c, "%v (%s)", ErrInconsistentProtocol, j.Member)
 		return
 	}
 	_, isPending := g.pending[j.Member]
@@ -221,7 +221,7 @@ func (g *model) letJoin(c Call, j *Join) {
 	case j.Member == "" && j.KnowsRequired:
 		id := j.ClientID + "-" + j.NewID
 		g.pending[id] = g.now.Add(j.SessionTimeout)
-		g.answer(c, "%v (%s)", ErrMemberIDRequired, id)
+		g.reply(c, "%v (%s)", ErrMemberIDRequired, id)
 	case j.Member == "":
 		g.newMember(c, j, j.ClientID+"-"+j.NewID)
 	case isPending && j.Instance == "":
@@ -249,7 +249,7 @@ func (g *model) newMember(c Call, j *Join, id string) {
 func (g *model) again(c Call, j *Join) {
 	me, err := g.member(j.Member, j.Instance)
 	if err != nil {
-		g.answer(c, "%v (%s)", err, j.Member)
+		g.reply(c, "%v (%s)", err, j.Member)
 		return
 	}
 	same := fmt.Sprint(me.protocols) == fmt.Sprint(j.Protocols)
@@ -257,24 +257,24 @@ func (g *model) again(c Call, j *Join) {
 		g.welcome(c, me, g.leader, me.id == g.leader, false)
 		return
 	}
-	g.takeWord(c, me, j)
+	g.applyJoin(c, me, j)
 	g.rebalance()
 }
 
-func (g *model) takeWord(c Call, me *modelMember, j *Join) {
+func (g *model) applyJoin(c Call, me *modelMember, j *Join) {
 	if me.join != 0 {
-		g.answer(me.join, "%v (%s)", ErrRebalanceInProgress, me.id)
+		g.reply(me.join, "%v (%s)", ErrRebalanceInProgress, me.id)
 	}
 	me.protocols, me.session, me.rebalance, me.join, me.skips = j.Protocols, j.SessionTimeout, j.RebalanceTimeout, c, j.KnowsSkip
 }
 
 func (g *model) takeOver(c Call, j *Join, me *modelMember) {
 	if me.join != 0 {
-		g.answer(me.join, "%v (%s)", ErrFencedInstance, me.id)
+		g.reply(me.join, "%v (%s)", ErrFencedInstance, me.id)
 		me.join = 0
 	}
 	if me.sync != 0 {
-		g.answer(me.sync, "%v", ErrFencedInstance)
+		g.reply(me.sync, "%v", ErrFencedInstance)
 		me.sync = 0
 	}
 	before := g.leader
@@ -282,7 +282,7 @@ func (g *model) takeOver(c Call, j *Join, me *modelMember) {
 		g.leader = j.Instance + "-" + j.NewID
 	}
 	me.id, me.fresh, me.ends = j.Instance+"-"+j.NewID, false, g.now.Add(me.session)
-	g.takeWord(c, me, j)
+	g.applyJoin(c, me, j)
 	switch {
 	case g.state == Stable && g.election() != g.chosen, g.state == CompletingRebalance:
 		g.prepare()
@@ -295,7 +295,7 @@ func (g *model) takeOver(c Call, j *Join, me *modelMember) {
 			g.welcome(c, me, before, false, false)
 		}
 	default:
-		g.lookDone()
+		g.completeIfJoined()
 	}
 }
 
@@ -307,15 +307,15 @@ func (g *model) welcome(c Call, me *modelMember, leader string, list, skip bool)
 	if skip {
 		text += ", skip"
 	}
-	g.answer(c, "%s", text)
+	g.reply(c, "%s", text)
 }
 
 func (g *model) remove(me *modelMember) {
 	if me.join != 0 {
-		g.answer(me.join, "%v ()", ErrUnknownMember)
+		g.reply(me.join, "%v ()", ErrUnknownMember)
 	}
 	if me.sync != 0 {
-		g.answer(me.sync, "%v", ErrUnknownMember)
+		g.reply(me.sync, "%v", ErrUnknownMember)
 	}
 	g.members = slices.DeleteFunc(g.members, func(m *modelMember) bool { return m == me })
 	if g.leader == me.id {

@@ -8,13 +8,13 @@ import (
 
 func (g *model) rebalance() {
 	if g.state == PreparingRebalance {
-		g.lookDone()
+		g.completeIfJoined()
 	} else {
 		g.prepare()
 	}
 }
 
-func (g *model) lookDone() {
+func (g *model) completeIfJoined() {
 	if g.state == PreparingRebalance && !g.first && g.joined() {
 		g.begin()
 	}
@@ -25,7 +25,7 @@ func (g *model) prepare() {
 		for _, m := range g.members {
 			m.assignment = ""
 			if m.sync != 0 {
-				g.answer(m.sync, "%v", ErrRebalanceInProgress)
+				g.reply(m.sync, "%v", ErrRebalanceInProgress)
 				m.sync, m.ends = 0, g.now.Add(m.session)
 			}
 		}
@@ -38,12 +38,12 @@ func (g *model) prepare() {
 	switch {
 	case g.from == Empty && g.opts.initialDelay() > 0:
 		g.first, g.late, g.step = true, false, g.opts.initialDelay()
-		g.rest = max(g.patience()-g.step, 0)
+		g.rest = max(g.rebalanceTimeout()-g.step, 0)
 		g.joinBy = g.now.Add(g.step)
 	case g.from == Empty || g.joined():
 		g.begin()
 	default:
-		g.joinBy = g.now.Add(g.patience())
+		g.joinBy = g.now.Add(g.rebalanceTimeout())
 	}
 }
 
@@ -67,7 +67,7 @@ func (g *model) begin() {
 	if len(g.members) > 0 {
 		there := slices.IndexFunc(g.members, func(m *modelMember) bool { return m.join != 0 })
 		if there < 0 {
-			g.joinBy = g.now.Add(max(g.patience(), time.Second))
+			g.joinBy = g.now.Add(max(g.rebalanceTimeout(), time.Second))
 			return
 		}
 		if leader, _ := g.member(g.leader, ""); leader.join == 0 {
@@ -88,7 +88,7 @@ func (g *model) begin() {
 		}
 		m.join, m.fresh, m.unsynced, m.ends = 0, false, true, g.now.Add(m.session)
 	}
-	g.syncBy = g.now.Add(g.patience())
+	g.syncBy = g.now.Add(g.rebalanceTimeout())
 }
 
 func (g *model) Sync(c Call, s *Sync) {
@@ -103,11 +103,11 @@ func (g *model) Sync(c Call, s *Sync) {
 		err = ErrRebalanceInProgress
 	}
 	if err != nil {
-		g.answer(c, "%v", err)
+		g.reply(c, "%v", err)
 		return
 	}
 	if me.sync != 0 {
-		g.answer(me.sync, "%v", ErrRebalanceInProgress)
+		g.reply(me.sync, "%v", ErrRebalanceInProgress)
 	}
 	me.sync, me.unsynced = c, false
 	if !slices.ContainsFunc(g.members, func(m *modelMember) bool { return m.unsynced }) {
@@ -126,12 +126,12 @@ func (g *model) Sync(c Call, s *Sync) {
 		g.write()
 		for _, m := range g.members {
 			if m.sync != 0 {
-				g.answer(m.sync, "assigned %q", m.assignment)
+				g.reply(m.sync, "assigned %q", m.assignment)
 				m.sync, m.ends = 0, g.now.Add(m.session)
 			}
 		}
 	} else if g.state == Stable {
-		g.answer(c, "assigned %q", me.assignment)
+		g.reply(c, "assigned %q", me.assignment)
 		me.sync = 0
 	}
 }
@@ -183,16 +183,16 @@ func (g *model) Commit(c *Commit) error {
 func (g *model) Leave(c Call, l *Leave) {
 	texts := make([]string, len(l.Members))
 	gone := false
-	for i, who := range l.Members {
-		if _, ok := g.pending[who.Member]; ok && who.Instance == "" {
-			delete(g.pending, who.Member)
+	for i, leaving := range l.Members {
+		if _, ok := g.pending[leaving.Member]; ok && leaving.Instance == "" {
+			delete(g.pending, leaving.Member)
 			texts[i] = "ok"
 			continue
 		}
-		me, err := g.member(who.Member, who.Instance)
-		if who.Member == "" {
+		me, err := g.member(leaving.Member, leaving.Instance)
+		if leaving.Member == "" {
 			err = ErrUnknownMember
-			if n := slices.IndexFunc(g.members, func(m *modelMember) bool { return who.Instance != "" && m.instance == who.Instance }); n >= 0 {
+			if n := slices.IndexFunc(g.members, func(m *modelMember) bool { return leaving.Instance != "" && m.instance == leaving.Instance }); n >= 0 {
 				me, err = g.members[n], nil
 			}
 		}
@@ -203,11 +203,11 @@ func (g *model) Leave(c Call, l *Leave) {
 	}
 	switch {
 	case g.state == PreparingRebalance:
-		g.lookDone()
+		g.completeIfJoined()
 	case gone:
 		g.prepare()
 	}
-	g.answer(c, "%s", strings.Join(texts, "; "))
+	g.reply(c, "%s", strings.Join(texts, "; "))
 	g.vanish()
 }
 

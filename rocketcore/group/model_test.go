@@ -182,12 +182,12 @@ func (h *history) sync() {
 func (h *history) leave() {
 	l := &Leave{Group: "g"}
 	for range 1 + h.rng.IntN(2) {
-		who := Leaving{Member: h.someID()}
-		who.Instance = h.instanceOf(who.Member)
+		leaving := LeavingMember{Member: h.someID()}
+		leaving.Instance = h.instanceOf(leaving.Member)
 		if h.rng.IntN(6) == 0 {
-			who = Leaving{Instance: string(rune('A' + h.rng.IntN(4)))}
+			leaving = LeavingMember{Instance: string(rune('A' + h.rng.IntN(4)))}
 		}
-		l.Members = append(l.Members, who)
+		l.Members = append(l.Members, leaving)
 	}
 	call := h.call()
 	h.effects(h.m.Leave(h.model.now, call, l))
@@ -203,7 +203,7 @@ func (h *history) restart() {
 	}
 	h.model = h.model.restart()
 	clear(h.open)
-	h.effects(h.m.Settle(h.model.now))
+	h.effects(h.m.RebalanceOversized(h.model.now))
 }
 
 func (h *history) effects(e Effects) {
@@ -283,10 +283,10 @@ func (h *history) same(got, want string) {
 func (h *history) compare() {
 	h.t.Helper()
 	slices.Sort(h.got.replies)
-	slices.Sort(h.model.answers)
-	h.same(strings.Join(h.got.replies, "\n"), strings.Join(h.model.answers, "\n"))
+	slices.Sort(h.model.replies)
+	h.same(strings.Join(h.got.replies, "\n"), strings.Join(h.model.replies, "\n"))
 	h.same(strings.Join(h.got.writes, "\n"), strings.Join(h.model.writes, "\n"))
-	h.got.replies, h.got.writes, h.model.answers, h.model.writes = nil, nil, nil, nil
+	h.got.replies, h.got.writes, h.model.replies, h.model.writes = nil, nil, nil, nil
 	if err := checkMachine(h.m); err != nil {
 		h.t.Errorf("%s: %v", h.where, err)
 	}

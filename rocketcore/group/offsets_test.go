@@ -13,7 +13,7 @@ import (
 func queue(n int32) message.Queue { return message.Queue{Topic: orders, Number: n} }
 
 // commit commits one offset as a non-member.
-func commit(h *Host, group string, q message.Queue, offset int64) Answer[error] {
+func commit(h *Host, group string, q message.Queue, offset int64) Future[error] {
 	return h.Commit(&Commit{Group: group, Generation: -1}, []Progress{
 		{Queue: q, Offset: message.Offset(offset), LeaderEpoch: -1, Expires: ByGroup}})
 }
@@ -29,19 +29,19 @@ func mustCommit(t *testing.T, h *Host, group string, q message.Queue, offset int
 // commits.
 func TestCommitsAreStoredTogether(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		k := newFakeKeeper()
+		k := newFakeStorage()
 		h := openHost(t, k, Options{})
 		defer h.Close()
 		release := k.hold()
-		var answers []Answer[error]
+		var futures []Future[error]
 		for i := range 100 {
-			answers = append(answers, commit(h, "g", queue(0), int64(i)))
+			futures = append(futures, commit(h, "g", queue(0), int64(i)))
 			if i == 0 {
 				synctest.Wait()
 			}
 		}
 		settled := make(chan error)
-		go func() { settled <- h.Settle(t.Context()) }()
+		go func() { settled <- h.Barrier(t.Context()) }()
 		synctest.Wait()
 		k.late = append(k.late, PutProgress{"g", Progress{Queue: queue(1), Offset: 5}})
 		release()
@@ -54,7 +54,7 @@ func TestCommitsAreStoredTogether(t *testing.T) {
 		if p, ok := k.Progress("g", queue(1)); !ok || p.Offset != 5 {
 			t.Errorf("what was taken without an answer is not there: %+v", p)
 		}
-		for _, a := range answers {
+		for _, a := range futures {
 			if err, ok := a.Wait(t.Context(), nil); !ok || err != nil {
 				t.Fatal(ok, err)
 			}
@@ -65,7 +65,7 @@ func TestCommitsAreStoredTogether(t *testing.T) {
 // TestCommitFails: a failed offset write is reported only to its sender.
 func TestCommitFails(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		k := newFakeKeeper()
+		k := newFakeStorage()
 		h := openHost(t, k, Options{})
 		defer h.Close()
 		k.failNext(errDisk)
@@ -88,7 +88,7 @@ func TestCommitFails(t *testing.T) {
 
 func TestRetention(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		k := newFakeKeeper()
+		k := newFakeStorage()
 		h := openHost(t, k, Options{OffsetRetention: 24 * time.Hour})
 		defer h.Close()
 		mustCommit(t, h, "simple", queue(0), 1)
@@ -142,7 +142,7 @@ func TestRetention(t *testing.T) {
 // TestRetentionAndCommits: an offset that is committed again after the expiry check is kept.
 func TestRetentionAndCommits(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		k := newFakeKeeper()
+		k := newFakeStorage()
 		h := openHost(t, k, Options{OffsetRetention: time.Hour, RetentionInterval: 2 * time.Hour})
 		defer h.Close()
 		mustCommit(t, h, "g", queue(0), 1)
@@ -163,7 +163,7 @@ func TestRetentionAndCommits(t *testing.T) {
 
 func TestDeletions(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		k := newFakeKeeper()
+		k := newFakeStorage()
 		h := openHost(t, k, Options{})
 		defer h.Close()
 		c := newCrew(t, h)

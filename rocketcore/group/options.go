@@ -134,9 +134,9 @@ func (o Options) Validate() error {
 	check(o.MaxGroups > 0, "group limit is %d, must be positive", o.MaxGroups)
 	check(o.MaxLocks > 0, "queue lock limit is %d, must be positive", o.MaxLocks)
 	check(o.NewMemberJoinTimeout > 0, "new member join timeout is %v, must be positive", o.NewMemberJoinTimeout)
-	ordered := func(kind, what string, least, value, most time.Duration) {
-		check(0 <= least && least <= value && value <= most, "group.%s.%s is %v, must be between group.%[1]s.min.%[2]s (%[4]v) and group.%[1]s.max.%[2]s (%[5]v)",
-			kind, what, value, least, most)
+	ordered := func(kind, setting string, lower, value, upper time.Duration) {
+		check(0 <= lower && lower <= value && value <= upper, "group.%s.%s is %v, must be between group.%[1]s.min.%[2]s (%[4]v) and group.%[1]s.max.%[2]s (%[5]v)",
+			kind, setting, value, lower, upper)
 	}
 	ordered("consumer", "session.timeout.ms", o.MinConsumerSession, o.ConsumerSession, o.MaxConsumerSession)
 	ordered("consumer", "heartbeat.interval.ms", o.MinConsumerInterval, o.ConsumerInterval, o.MaxConsumerInterval)
@@ -171,7 +171,7 @@ const (
 )
 
 // Bounds returns the allowed range of a per-group config, or zeros for any other name.
-func (o *Options) Bounds(setting string) (least, most time.Duration) {
+func (o *Options) Bounds(setting string) (lower, upper time.Duration) {
 	switch setting {
 	case ConsumerSessionSetting:
 		return o.MinConsumerSession, o.MaxConsumerSession

@@ -50,7 +50,7 @@ func decodePending(producerID int64, record []byte) (*pendingOffsets, error) {
 		}
 		p.offsets = append(p.offsets, o)
 	}
-	if version != pendingVersion || !r.Whole() {
+	if version != pendingVersion || !r.Done() {
 		return nil, ErrMalformed
 	}
 	return p, nil

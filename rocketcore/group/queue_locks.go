@@ -56,20 +56,20 @@ var (
 
 // Apply applies a request and returns the group's resulting locks in the shard. They must not be sent before the step
 // is stored. A query has a step too, because a coordinator that can no longer write may have missed updates.
-func (t *LockTables) Ask(group string, r *LockRequest, o *Options) ([]QueueLock, Step, error) {
+func (t *LockTables) Apply(group string, r *LockRequest, o *Options) ([]QueueLock, Step, error) {
 	if err := checkName(group); err != nil {
 		return nil, nil, err
 	}
-	had, next := t.groups[group][r.Shard], r.ShardLocks
-	if had == nil {
-		had = &ShardLocks{}
+	current, next := t.groups[group][r.Shard], r.ShardLocks
+	if current == nil {
+		current = &ShardLocks{}
 	}
 	switch {
-	case had.Term > r.Term, had.Term == r.Term && had.Number > r.Number:
+	case current.Term > r.Term, current.Term == r.Term && current.Number > r.Number:
 		return nil, nil, ErrLateLocks
 	case r.Read:
-		next.Locks = had.Locks
-	case t.count-len(had.Locks)+len(r.Locks) > o.MaxLocks && len(r.Locks) > len(had.Locks):
+		next.Locks = current.Locks
+	case t.count-len(current.Locks)+len(r.Locks) > o.MaxLocks && len(r.Locks) > len(current.Locks):
 		return nil, nil, ErrTooManyLocks
 	}
 	if len(next.Locks) == 0 {
@@ -86,8 +86,8 @@ func (t *LockTables) Ask(group string, r *LockRequest, o *Options) ([]QueueLock,
 
 func (t *LockTables) set(group string, s *ShardLocks) {
 	shards := t.groups[group]
-	if had := shards[s.Shard]; had != nil {
-		t.count -= len(had.Locks)
+	if current := shards[s.Shard]; current != nil {
+		t.count -= len(current.Locks)
 	}
 	t.count += len(s.Locks)
 	if len(s.Locks) > 0 {
@@ -140,24 +140,24 @@ func (t *LockTables) of(group string) map[string][]message.Queue {
 }
 
 // SyncLocks stores or queries a group's queue locks in one shard.
-func (h *Host) AskLocks(group string, r *LockRequest) Answer[LocksKept] {
-	a := newAnswer[LocksKept]()
+func (h *Host) SyncLocks(group string, r *LockRequest) Future[LocksResult] {
+	a := newFuture[LocksResult]()
 	absent := h.with(func(l *leadership) {
-		locks, step, err := l.locks.Ask(group, r, &h.opts)
+		locks, step, err := l.locks.Apply(group, r, &h.opts)
 		if err != nil {
-			a.c <- LocksKept{Err: err}
+			a.c <- LocksResult{Err: err}
 			return
 		}
-		h.enqueue(l, item{decided: true, steps: []Step{step}, done: func(err error) { a.c <- LocksKept{locks, err} }})
+		h.enqueue(l, item{decided: true, steps: []Step{step}, done: func(err error) { a.c <- LocksResult{locks, err} }})
 	})
 	if absent != nil {
-		a.c <- LocksKept{Err: absent}
+		a.c <- LocksResult{Err: absent}
 	}
 	return a
 }
 
 // LocksResult is the result of SyncLocks.
-type LocksKept struct {
+type LocksResult struct {
 	Locks []QueueLock
 	Err   error
 }

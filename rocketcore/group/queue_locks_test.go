@@ -25,7 +25,7 @@ func lockChange(shard int32, term, number uint64, clients ...string) *LockReques
 	return &LockRequest{ShardLocks: ShardLocks{Shard: shard, Term: term, Number: number, Locks: locked(clients...)}}
 }
 
-func lockQuestion(shard int32, term, number uint64) *LockRequest {
+func lockQuery(shard int32, term, number uint64) *LockRequest {
 	r := lockChange(shard, term, number)
 	r.Read = true
 	return r
@@ -35,34 +35,34 @@ func lockQuestion(shard int32, term, number uint64) *LockRequest {
 func TestQueueLocksInOrder(t *testing.T) {
 	tables, o := NewLockTables(), Options{MaxLocks: 4, MaxGroupBytes: 500}
 	for _, step := range []struct {
-		what  string
+		name  string
 		group string
 		ask   *LockRequest
 		want  string
 		err   error
 	}{
-		{"nobody has a lock", "g", lockQuestion(1, 5, 1), "[]", nil},
+		{"nobody has a lock", "g", lockQuery(1, 5, 1), "[]", nil},
 		{"a gets two", "g", lockChange(1, 5, 2, "a", "a"), "[a a]", nil},
 		{"the same request comes twice", "g", lockChange(1, 5, 2, "a", "a"), "[a a]", nil},
 		{"an earlier one comes late", "g", lockChange(1, 5, 1), "[]", ErrLateLocks},
 		{"another group", "h", lockChange(1, 5, 3, "b"), "[b]", nil},
 		{"queues of another shard", "g", lockChange(2, 1, 1, "c"), "[c]", nil},
-		{"the next leader asks", "g", lockQuestion(1, 6, 1), "[a a]", nil},
+		{"the next leader asks", "g", lockQuery(1, 6, 1), "[a a]", nil},
 		{"the one before does not know it", "g", lockChange(1, 5, 9, "b", "b"), "[]", ErrLateLocks},
-		{"nor may it ask", "g", lockQuestion(1, 5, 10), "[]", ErrLateLocks},
+		{"nor may it ask", "g", lockQuery(1, 5, 10), "[]", ErrLateLocks},
 		{"too many", "g", lockChange(1, 6, 2, "a", "a", "a"), "[]", ErrTooManyLocks},
 		{"another member", "g", lockChange(1, 6, 2, "a", "b"), "[a b]", nil},
 		{"long names", "h", lockChange(1, 6, 2, string(make([]byte, 500))), "[]", ErrTooLarge},
-		{"no group", "", lockQuestion(1, 6, 2), "[]", ErrInvalidGroup},
+		{"no group", "", lockQuery(1, 6, 2), "[]", ErrInvalidGroup},
 		{"all are given back", "g", lockChange(1, 6, 3), "[]", nil},
 	} {
-		kept, stored, err := tables.Ask(step.group, step.ask, &o)
+		kept, stored, err := tables.Apply(step.group, step.ask, &o)
 		clients := []string{}
 		for _, l := range kept {
 			clients = append(clients, l.Client)
 		}
 		if got := fmt.Sprint(clients); got != step.want || !errors.Is(err, step.err) || (stored != nil) != (err == nil) {
-			t.Errorf("%s: %s, %v, stored as %+v; want %s, %v", step.what, got, err, stored, step.want, step.err)
+			t.Errorf("%s: %s, %v, stored as %+v; want %s, %v", step.name, got, err, stored, step.want, step.err)
 		}
 	}
 	if tables.count != 2 || len(tables.groups) != 2 {
@@ -74,22 +74,22 @@ func TestQueueLocksInOrder(t *testing.T) {
 // them.
 func TestCoordinatorKeepsQueueLocks(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		k := newFakeKeeper()
+		k := newFakeStorage()
 		h := openHost(t, k, Options{})
-		ask := func(r *LockRequest) LocksKept {
-			kept, _ := h.AskLocks("g", r).Wait(t.Context(), nil)
+		request := func(r *LockRequest) LocksResult {
+			kept, _ := h.SyncLocks("g", r).Wait(t.Context(), nil)
 			return kept
 		}
-		if kept := ask(lockChange(1, 5, 1, "a", "b")); kept.Err != nil || len(k.locks["g"]) != 1 {
+		if kept := request(lockChange(1, 5, 1, "a", "b")); kept.Err != nil || len(k.locks["g"]) != 1 {
 			t.Errorf("%+v; stored are %v", kept, k.locks)
 		}
 		k.replace(2) // another node is the coordinator, and this one has not noticed
-		if kept := ask(lockQuestion(1, 6, 1)); !errors.Is(kept.Err, ErrNotCoordinator) {
+		if kept := request(lockQuery(1, 6, 1)); !errors.Is(kept.Err, ErrNotCoordinator) {
 			t.Errorf("who coordinates no more answers %+v", kept)
 		}
 		k.lead(3)
 		time.Sleep(time.Second)
-		if kept := ask(lockQuestion(1, 6, 1)); kept.Err != nil || fmt.Sprint(kept.Locks) != fmt.Sprint(locked("a", "b")) {
+		if kept := request(lockQuery(1, 6, 1)); kept.Err != nil || fmt.Sprint(kept.Locks) != fmt.Sprint(locked("a", "b")) {
 			t.Errorf("the next coordinator answers %+v", kept)
 		}
 		if held := h.leading.locks.of("g"); len(held) != 2 || held["b"][0].Number != 1 {

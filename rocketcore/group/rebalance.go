@@ -6,23 +6,23 @@ import (
 )
 
 // rebalance starts a rebalance. If one is already in progress, it checks whether all members have now joined.
-func (g *group) rebalance(why string) {
+func (g *group) rebalance(reason string) {
 	if g.state == PreparingRebalance {
 		g.completeIfJoined()
 	} else {
-		g.prepare(why)
+		g.prepare(reason)
 	}
 }
 
 // prepare enters PreparingRebalance and waits for the members to join.
-func (g *group) prepare(why string) {
+func (g *group) prepare(reason string) {
 	if g.state == CompletingRebalance {
 		g.voidAssignment()
 	}
 	g.endSyncing()
 	first := g.state == Empty
 	g.enter(PreparingRebalance)
-	g.note("rebalance started in generation " + strconv.Itoa(int(g.generation)) + ": " + why)
+	g.note("rebalance started in generation " + strconv.Itoa(int(g.generation)) + ": " + reason)
 	switch delay := g.m.opts.initialDelay(); {
 	case first && delay > 0:
 		// The first members of a group usually start together.
@@ -40,7 +40,7 @@ func (g *group) prepare(why string) {
 func (g *group) voidAssignment() {
 	for _, mem := range g.members {
 		g.change(mem, func() { mem.assignment = nil })
-		if g.answerSync(mem, Synced{Err: ErrRebalanceInProgress}) {
+		if g.replySync(mem, Synced{Err: ErrRebalanceInProgress}) {
 			g.renew(mem)
 		}
 	}
@@ -113,7 +113,7 @@ func (g *group) begin() {
 	g.store()
 	g.note("generation " + strconv.Itoa(int(g.generation)) + " started, members: " + strconv.Itoa(len(g.members)))
 	for _, mem := range g.members {
-		g.answerJoin(mem, g.joined(mem))
+		g.replyJoin(mem, g.joined(mem))
 		mem.isNew = false
 	}
 	g.awaitSyncs()
@@ -169,10 +169,10 @@ func (g *group) sessionDue(mem *member) {
 }
 
 // afterRemoval starts or advances a rebalance after members were removed.
-func (g *group) afterRemoval(why string) {
+func (g *group) afterRemoval(reason string) {
 	switch {
 	case g.state != PreparingRebalance:
-		g.prepare(why)
+		g.prepare(reason)
 	case g.allJoined():
 		g.complete()
 	}

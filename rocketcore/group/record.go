@@ -85,7 +85,7 @@ func (m *Machine) Load(now time.Time, name string, record []byte) error {
 
 // RebalanceOversized runs after all groups are loaded. It rebalances the groups that exceed the current size limit, so
 // that the evicted members can first commit their offsets.
-func (m *Machine) Settle(now time.Time) Effects {
+func (m *Machine) RebalanceOversized(now time.Time) Effects {
 	m.now = now
 	for _, g := range m.sorted() {
 		if len(g.members) > m.opts.MaxMembers {
@@ -157,7 +157,7 @@ func (g *group) decode(record []byte) error {
 		}
 		g.add(mem)
 	}
-	if g.leader = leader; !r.Whole() || (g.byID[leader] == nil) != (leader == "") ||
+	if g.leader = leader; !r.Done() || (g.byID[leader] == nil) != (leader == "") ||
 		(len(g.members) == 0) != (state == Empty) || state != Empty && !g.offeredByAll(g.protocol) {
 		return ErrMalformed
 	}

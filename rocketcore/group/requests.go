@@ -10,13 +10,13 @@ import (
 )
 
 // call submits a request that the machine completes with a Reply.
-func call[T any](h *Host, failed func(error) T, decide func(m *Machine, c Call) Effects) Answer[T] {
-	a := newAnswer[T]()
+func call[T any](h *Host, failed func(error) T, decide func(m *Machine, c Call) Effects) Future[T] {
+	a := newFuture[T]()
 	err := h.decide(func(l *leadership) Effects {
 		l.lastCall++
-		l.calls[l.lastCall] = waiting{
-			answer: func(body any) { a.c <- body.(T) },
-			fail:   func(err error) { a.c <- failed(err) },
+		l.calls[l.lastCall] = pendingCall{
+			resolve: func(body any) { a.c <- body.(T) },
+			fail:    func(err error) { a.c <- failed(err) },
 		}
 		return decide(l.machine, l.lastCall)
 	})
@@ -27,16 +27,16 @@ func call[T any](h *Host, failed func(error) T, decide func(m *Machine, c Call) 
 }
 
 // Join adds a member; see Machine.Join. It fills in NewID.
-func (h *Host) Join(j *Join) Answer[Joined] {
-	j.NewID, j.See = newID(), h.topics()
+func (h *Host) Join(j *Join) Future[Joined] {
+	j.NewID, j.Metadata = newID(), h.topics()
 	return call(h, func(err error) Joined { return Joined{Err: err, Member: j.Member} },
 		func(m *Machine, c Call) Effects { return m.Join(h.cfg.Now(), c, j) })
 }
 
 // ConsumerHeartbeat serves a consumer group member; see Machine.ConsumerHeartbeat. It fills in the group's settings and
 // the topics.
-func (h *Host) ConsumerHeartbeat(b *ConsumerHeartbeat) Answer[Heard] {
-	b.See = h.topics()
+func (h *Host) ConsumerHeartbeat(b *ConsumerHeartbeat) Future[HeartbeatResult] {
+	b.Metadata = h.topics()
 	o := h.options()
 	if b.Share {
 		b.Session = h.setting(&o, b.Group, ShareSessionSetting, o.Share.Session)
@@ -47,7 +47,7 @@ func (h *Host) ConsumerHeartbeat(b *ConsumerHeartbeat) Answer[Heard] {
 		b.AssignmentInterval = h.setting(&o, b.Group, AssignmentIntervalSetting, o.AssignmentInterval)
 	}
 	h.findMatching(b)
-	return call(h, func(err error) Heard { return Heard{Err: err} },
+	return call(h, func(err error) HeartbeatResult { return HeartbeatResult{Err: err} },
 		func(m *Machine, c Call) Effects { return m.ConsumerHeartbeat(h.cfg.Now(), c, b) })
 }
 
@@ -60,8 +60,8 @@ func (h *Host) setting(o *Options, group, name string, otherwise time.Duration) 
 	if err != nil {
 		return otherwise
 	}
-	least, most := o.Bounds(name)
-	return min(max(time.Duration(ms)*time.Millisecond, least), most)
+	lower, upper := o.Bounds(name)
+	return min(max(time.Duration(ms)*time.Millisecond, lower), upper)
 }
 
 func (h *Host) topics() Topics {
@@ -78,9 +78,9 @@ func (h *Host) findMatching(b *ConsumerHeartbeat) {
 	if b.Regex != nil && len(*b.Regex) <= maxRegexBytes {
 		all = append(all, *b.Regex)
 	}
-	_ = h.with(func(l *leadership) { all = append(all, l.machine.regexes(b.Group, b.See)...) }) // without a machine there is nothing to evaluate
+	_ = h.with(func(l *leadership) { all = append(all, l.machine.regexes(b.Group, b.Metadata)...) }) // without a machine there is nothing to evaluate
 	for _, regex := range all {
-		_, _ = b.See.Matching(regex) // warms the cache; the machine reports errors
+		_, _ = b.Metadata.Matching(regex) // warms the cache; the machine reports errors
 	}
 }
 
@@ -94,14 +94,14 @@ func newID() string {
 }
 
 // Sync returns a member's assignment; see Machine.Sync.
-func (h *Host) Sync(s *Sync) Answer[Synced] {
-	s.See = h.topics()
+func (h *Host) Sync(s *Sync) Future[Synced] {
+	s.Metadata = h.topics()
 	return call(h, func(err error) Synced { return Synced{Err: err} },
 		func(m *Machine, c Call) Effects { return m.Sync(h.cfg.Now(), c, s) })
 }
 
 // Leave removes members; see Machine.Leave.
-func (h *Host) Leave(l *Leave) Answer[Left] {
+func (h *Host) Leave(l *Leave) Future[Left] {
 	return call(h, func(err error) Left { return Left{Err: err} },
 		func(m *Machine, c Call) Effects { return m.Leave(h.cfg.Now(), c, l) })
 }
@@ -120,13 +120,13 @@ func (h *Host) Heartbeat(b *Heartbeat) error {
 
 // with calls inspect under the lock, or returns the reason why there is no machine. inspect must not produce machine
 // effects or move a deadline earlier.
-func (h *Host) with(look func(l *leadership)) error {
+func (h *Host) with(inspect func(l *leadership)) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.leading == nil {
 		return h.absent()
 	}
-	look(h.leading)
+	inspect(h.leading)
 	return nil
 }
 
@@ -143,13 +143,13 @@ func (h *Host) enqueue(l *leadership, i item) {
 
 // hasOffsets reports whether a group has offsets, stored or in flight.
 func (h *Host) hasOffsets(l *leadership, group string) bool {
-	return l.uncertain[group] > 0 || len(l.pending[group]) > 0 || h.cfg.Keeper.HasOffsets(group)
+	return l.uncertain[group] > 0 || len(l.pending[group]) > 0 || h.cfg.Storage.HasOffsets(group)
 }
 
 // Commit stores offsets if the sender may commit; see Machine.Commit. It fills in HasOffsets. Transactional offsets
 // stay pending until the transaction ends.
-func (h *Host) Commit(c *Commit, offsets []Progress) Answer[error] {
-	a := newAnswer[error]()
+func (h *Host) Commit(c *Commit, offsets []Progress) Future[error] {
+	a := newFuture[error]()
 	for _, o := range offsets {
 		c.Queues = append(c.Queues, o.Queue)
 	}
@@ -179,8 +179,8 @@ func (h *Host) Commit(c *Commit, offsets []Progress) Answer[error] {
 
 // Barrier returns when all earlier decisions are stored, including offsets committed without acknowledgement, and all
 // acknowledged changes have been applied locally. Offsets can then be read from the Storage.
-func (h *Host) Settle(ctx context.Context) error {
-	a := newAnswer[error]()
+func (h *Host) Barrier(ctx context.Context) error {
+	a := newFuture[error]()
 	err := h.with(func(l *leadership) {
 		if len(l.queue) == 0 && !l.storing {
 			a.c <- nil
@@ -197,10 +197,10 @@ func (h *Host) Settle(ctx context.Context) error {
 	case err != nil:
 		return err
 	}
-	if err := h.cfg.Keeper.Flush(ctx); err != nil {
+	if err := h.cfg.Storage.Flush(ctx); err != nil {
 		return err
 	}
-	return h.cfg.Keeper.Barrier(ctx)
+	return h.cfg.Storage.Barrier(ctx)
 }
 
 // CheckFetch checks that the sender may fetch a group's offsets; see Machine.CheckFetch.
@@ -213,8 +213,8 @@ func (h *Host) CheckFetch(group, member string, epoch int32) error {
 }
 
 // Delete deletes groups and their offsets. The result has one error per group, nil on success.
-func (h *Host) Delete(names []string) Answer[[]error] {
-	a := newAnswer[[]error]()
+func (h *Host) Delete(names []string) Future[[]error] {
+	a := newFuture[[]error]()
 	err := h.decide(func(l *leadership) Effects {
 		effects, errs := l.machine.Delete(h.cfg.Now(), names, func(name string) bool { return h.hasOffsets(l, name) || l.locks.has(name) })
 		if len(effects.Writes) == 0 {

@@ -229,9 +229,9 @@ func (s *script) leave(d *block) *Leave {
 		switch a.Key {
 		case "member":
 			id, instance, _ := strings.Cut(a.Vals[0], "/")
-			l.Members = append(l.Members, Leaving{Member: id, Instance: instance})
+			l.Members = append(l.Members, LeavingMember{Member: id, Instance: instance})
 		case "instance":
-			l.Members = append(l.Members, Leaving{Instance: a.Vals[0]})
+			l.Members = append(l.Members, LeavingMember{Instance: a.Vals[0]})
 		}
 	}
 	return l
@@ -362,7 +362,7 @@ func (s *script) restart() {
 			s.t.Errorf("load: %v", err)
 		}
 	}
-	s.effects(s.m.Settle(s.now))
+	s.effects(s.m.RebalanceOversized(s.now))
 }
 
 func (s *script) describe(name string) {

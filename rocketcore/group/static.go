@@ -6,7 +6,7 @@ func (g *group) joinStatic(call Call, j *Join) {
 	old := g.static[j.Instance]
 	id := j.Instance + "-" + j.NewID
 	if old == nil {
-		g.letIn(call, j, id)
+		g.addJoiner(call, j, id)
 		return
 	}
 	if g.bytes-old.size()+memberCost+len(id)+len(j.Instance)+len(j.ClientID)+len(j.ClientHost)+protocolBytes(j.Protocols)+
@@ -20,10 +20,10 @@ func (g *group) joinStatic(call Call, j *Join) {
 	g.update(mem, call, j)
 	switch g.state {
 	case Stable:
-		g.settleStatic(mem, j, ledBefore)
+		g.resumeStatic(mem, j, ledBefore)
 	case CompletingRebalance:
 		// The leader may already be assigning to the old id.
-		g.prepare("static member " + id + " restarted" + because(j.Reason))
+		g.prepare("static member " + id + " restarted" + reasonSuffix(j.Reason))
 	default:
 		g.completeIfJoined()
 	}
@@ -31,8 +31,8 @@ func (g *group) joinStatic(call Call, j *Join) {
 
 // replace gives a member a new id, and fences requests that still wait under the old one.
 func (g *group) replace(mem *member, id string, j *Join) *member {
-	g.answerJoin(mem, Joined{Err: ErrFencedInstance, Member: mem.id})
-	g.answerSync(mem, Synced{Err: ErrFencedInstance})
+	g.replyJoin(mem, Joined{Err: ErrFencedInstance, Member: mem.id})
+	g.replySync(mem, Synced{Err: ErrFencedInstance})
 	led := g.leader == mem.id
 	delete(g.byID, mem.id)
 	g.change(mem, func() { mem.id, mem.clientID, mem.clientHost = id, j.ClientID, j.ClientHost })
@@ -50,17 +50,17 @@ func (g *group) replace(mem *member, id string, j *Join) *member {
 //
 // If the member is the leader, it must not compute an assignment, which would never be distributed. Version 9 clients
 // get Skip; older ones see the leader under its former id, so that they do not recognize themselves as leader.
-func (g *group) settleStatic(mem *member, j *Join, ledBefore string) {
+func (g *group) resumeStatic(mem *member, j *Join, ledBefore string) {
 	if g.choose() != g.protocol {
-		g.rebalance("static member " + mem.id + " changes the group's protocol" + because(j.Reason))
+		g.rebalance("static member " + mem.id + " changes the group's protocol" + reasonSuffix(j.Reason))
 		return
 	}
 	g.store()
-	answer := g.joined(mem)
+	result := g.joined(mem)
 	if j.KnowsSkip {
-		answer.Skip = mem.id == g.leader
+		result.Skip = mem.id == g.leader
 	} else {
-		answer.Leader, answer.Members = ledBefore, nil
+		result.Leader, result.Members = ledBefore, nil
 	}
-	g.answerJoin(mem, answer)
+	g.replyJoin(mem, result)
 }

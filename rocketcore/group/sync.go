@@ -8,7 +8,7 @@ type Sync struct {
 	Generation              int32
 	ProtocolType, Protocol  *string // as the member expects them (version 5); nil if not sent
 	Assignments             []Assignment
-	See                     Topics // the cluster's topics
+	Metadata                Topics // the cluster's topics
 }
 
 // Assignment is one member's assignment, opaque to the coordinator.
@@ -37,7 +37,7 @@ func (m *Machine) Sync(now time.Time, call Call, s *Sync) Effects {
 	case g.consumer != nil:
 		err = g.consumer.sync(call, s)
 	default:
-		err = g.syncing(call, s)
+		err = g.classicSync(call, s)
 	}
 	if err != nil {
 		r := Reply{Call: call, Body: Synced{Err: err}}
@@ -49,7 +49,7 @@ func (m *Machine) Sync(now time.Time, call Call, s *Sync) Effects {
 	return m.take()
 }
 
-func (g *group) syncing(call Call, s *Sync) error {
+func (g *group) classicSync(call Call, s *Sync) error {
 	mem, err := g.find(s.Member, s.Instance)
 	switch {
 	case err != nil:
@@ -63,7 +63,7 @@ func (g *group) syncing(call Call, s *Sync) error {
 	case g.state == CompletingRebalance && mem.id == g.leader && !g.fits(s.Assignments):
 		return ErrTooLarge
 	}
-	g.answerSync(mem, Synced{Err: ErrRebalanceInProgress}) // supersedes an earlier request of the same member
+	g.replySync(mem, Synced{Err: ErrRebalanceInProgress}) // supersedes an earlier request of the same member
 	g.setUnsynced(mem, false)
 	if g.unsynced == 0 {
 		g.m.timers.stop(&g.syncTimer)
@@ -72,7 +72,7 @@ func (g *group) syncing(call Call, s *Sync) error {
 	if g.state == CompletingRebalance && mem.id == g.leader {
 		g.assign(s.Assignments)
 	} else if g.state == Stable {
-		g.answerSync(mem, g.synced(mem))
+		g.replySync(mem, g.synced(mem))
 	}
 	return nil
 }
@@ -105,7 +105,7 @@ func (g *group) assign(assignments []Assignment) {
 	g.enter(Stable)
 	g.store()
 	for _, mem := range g.members {
-		if g.answerSync(mem, g.synced(mem)) {
+		if g.replySync(mem, g.synced(mem)) {
 			g.renew(mem)
 		}
 	}

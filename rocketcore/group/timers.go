@@ -16,10 +16,10 @@ type timers struct {
 
 // timer is one deadline. The zero value is stopped.
 type timer struct {
-	fire  func()
-	due   moment
-	place moment // heap key; never later than due
-	slot  int    // 1 + index in the heap; 0: stopped
+	fire    func()
+	due     moment
+	heapKey moment // heap key; never later than due
+	slot    int    // 1 + index in the heap; 0: stopped
 }
 
 // moment is a deadline. Equal times are ordered by when they were set.
@@ -41,10 +41,10 @@ func (ts *timers) set(t *timer, due time.Time) {
 	t.due = moment{due, ts.count}
 	switch {
 	case t.slot == 0:
-		t.place = t.due
+		t.heapKey = t.due
 		heap.Push(&ts.heap, t)
-	case !due.After(t.place.at):
-		t.place = t.due
+	case !due.After(t.heapKey.at):
+		t.heapKey = t.due
 		heap.Fix(&ts.heap, t.slot-1)
 	}
 }
@@ -60,10 +60,10 @@ func (ts *timers) stop(t *timer) {
 func (ts *timers) next() (time.Time, bool) {
 	for len(ts.heap) > 0 {
 		t := ts.heap[0]
-		if !t.place.before(t.due) {
+		if !t.heapKey.before(t.due) {
 			return t.due.at, true
 		}
-		t.place = t.due
+		t.heapKey = t.due
 		heap.Fix(&ts.heap, 0)
 	}
 	return time.Time{}, false
@@ -82,7 +82,7 @@ type timerHeap []*timer
 
 func (h timerHeap) Len() int { return len(h) }
 
-func (h timerHeap) Less(i, j int) bool { return h[i].place.before(h[j].place) }
+func (h timerHeap) Less(i, j int) bool { return h[i].heapKey.before(h[j].heapKey) }
 
 func (h timerHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]

@@ -75,10 +75,10 @@ func (h *Host) EndCheck(c *TransactionCheck) {
 }
 
 // commitPending stores pending transactional offsets and calls done with the outcome. The caller holds mu.
-func (h *Host) commitPending(l *leadership, c *Commit, offsets []Progress, answer func(error)) {
+func (h *Host) commitPending(l *leadership, c *Commit, offsets []Progress, done func(error)) {
 	t := c.Transaction
 	if t.Check.leading != l || t.Check.ended {
-		answer(ErrLoading) // the retry verifies the transaction again
+		done(ErrLoading) // the retry verifies the transaction again
 		return
 	}
 	was := l.pending[c.Group][t.ProducerID]
@@ -96,11 +96,11 @@ func (h *Host) commitPending(l *leadership, c *Commit, offsets []Progress, answe
 	}
 	record := p.encode()
 	if len(record) > h.opts.MaxGroupBytes {
-		answer(ErrTooLarge)
+		done(ErrTooLarge)
 		return
 	}
 	l.setPending(c.Group, p)
-	h.enqueue(l, item{group: c.Group, decided: true, done: answer, steps: []Step{PutPending{c.Group, t.ProducerID, record}}})
+	h.enqueue(l, item{group: c.Group, decided: true, done: done, steps: []Step{PutPending{c.Group, t.ProducerID, record}}})
 }
 
 func (p *pendingOffsets) find(q message.Queue) (int, bool) {
@@ -116,8 +116,8 @@ func (l *leadership) setPending(group string, p *pendingOffsets) {
 
 // EndTransaction commits or discards a transaction's pending offsets. The result is delivered when that is durable,
 // also for a repeated call.
-func (h *Host) EndTransaction(e *TransactionEnd) Answer[error] {
-	a := newAnswer[error]()
+func (h *Host) EndTransaction(e *TransactionEnd) Future[error] {
+	a := newFuture[error]()
 	absent := h.with(func(l *leadership) {
 		for _, c := range l.checks[e.ProducerID] {
 			c.ended = true

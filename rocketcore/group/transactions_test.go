@@ -59,7 +59,7 @@ func committed(t *testing.T, h *Host) (offsets []message.Offset, unstable []int3
 		unstable = append(unstable, q.Number)
 	}
 	slices.Sort(unstable)
-	for _, p := range h.Keeper().GroupOffsets("g") {
+	for _, p := range h.Storage().GroupOffsets("g") {
 		offsets = append(offsets, p.Offset)
 	}
 	return offsets, unstable
@@ -77,7 +77,7 @@ func mustHave(t *testing.T, h *Host, when string, offsets []message.Offset, unst
 func TestOffsetsWaitForTheirTransaction(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		bubble.Test(t, func(t *testing.T) {
-			k := newFakeKeeper()
+			k := newFakeStorage()
 			h := openHost(t, k, Options{})
 			defer func() { h.Close() }()
 			again := func() {
@@ -123,7 +123,7 @@ func TestOffsetsWaitForTheirTransaction(t *testing.T) {
 // forever.
 func TestTransactionEndsWhileItIsChecked(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		k := newFakeKeeper()
+		k := newFakeStorage()
 		h := openHost(t, k, Options{})
 		defer h.Close()
 		check, _ := h.CheckTransaction(7)
@@ -151,9 +151,9 @@ func TestTransactionEndsWhileItIsChecked(t *testing.T) {
 }
 
 // TestPlainCommitSupersedesPending: a later non-transactional commit or deletion takes precedence.
-func TestCommitsBesideTransactions(t *testing.T) {
+func TestPlainCommitSupersedesPending(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		k := newFakeKeeper()
+		k := newFakeStorage()
 		h := openHost(t, k, Options{})
 		defer func() { h.Close() }()
 		if err := inTransaction(t, h, 7, 1, 10, 20, 30); err != nil {
@@ -179,7 +179,7 @@ func TestCommitsBesideTransactions(t *testing.T) {
 // TestGroupsWithOpenTransactions: such groups do not expire, are not unknown, and can be deleted.
 func TestGroupsWithOpenTransactions(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		k := newFakeKeeper()
+		k := newFakeStorage()
 		h := openHost(t, k, Options{RetentionInterval: time.Hour, OffsetRetention: 2 * time.Hour})
 		defer h.Close()
 		if err, _ := h.Commit(&Commit{Group: "g", Generation: -1}, []Progress{{Queue: message.Queue{Topic: orders}, Offset: 5, Expires: ByGroup}}).Wait(t.Context(), nil); err != nil {
@@ -201,9 +201,9 @@ func TestGroupsWithOpenTransactions(t *testing.T) {
 }
 
 // TestPendingOffsetsStoreFailure: the commit fails, and no pending offsets remain.
-func TestPendingThatCantBeStored(t *testing.T) {
+func TestPendingOffsetsStoreFailure(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		k := newFakeKeeper()
+		k := newFakeStorage()
 		h := openHost(t, k, Options{MaxGroupBytes: 100})
 		defer h.Close()
 		if err := inTransaction(t, h, 7, 1, 1, 2, 3, 4, 5); !errors.Is(err, ErrTooLarge) {

@@ -61,7 +61,7 @@ func TestAttributesRoundTrip(t *testing.T) {
 }
 
 // Every flipped bit and every truncation is detected.
-func TestAttributesRot(t *testing.T) {
+func TestAttributesCorruption(t *testing.T) {
 	whole := EncodeAttributes(sampleAttributes())
 	for n := range whole {
 		if _, err := DecodeAttributes(whole[:n]); !errors.Is(err, ErrAttributes) {

@@ -41,14 +41,14 @@ func Build(records []Record, o BuildOptions) Batch {
 	}
 	var b Batch
 	if o.Codec == CodecNone {
-		b = appendRecords(o.room(BatchHeaderBytes+size), records, base)
+		b = appendRecords(o.allocate(BatchHeaderBytes+size), records, base)
 	} else {
 		buf := takeBuffer()
 		if cap(*buf) < size {
 			*buf = make([]byte, 0, size)
 		}
 		plain := appendRecords((*buf)[:0], records, base)
-		b = compress(o.room(BatchHeaderBytes+size/2+64), plain, o.Codec, o.Level)
+		b = compress(o.allocate(BatchHeaderBytes+size/2+64), plain, o.Codec, o.Level)
 		giveBuffer(buf)
 	}
 	b.putHeader(len(records), base, latest, o)
@@ -56,7 +56,7 @@ func Build(records []Record, o BuildOptions) Batch {
 }
 
 // allocate returns a buffer for a batch, with the length of its header.
-func (o *BuildOptions) room(size int) Batch {
+func (o *BuildOptions) allocate(size int) Batch {
 	if o.Memory == nil {
 		return make(Batch, BatchHeaderBytes, size)
 	}

@@ -144,7 +144,7 @@ func TestKeyedOfBothProtocols(t *testing.T) {
 	}
 }
 
-func TestKeepRefuses(t *testing.T) {
+func TestKeepRejectsMalformedBatches(t *testing.T) {
 	whole := Build(goldenRecords(), BuildOptions{})
 	broken := slices.Clone(whole[:len(whole)-1])
 	for name, c := range map[string]struct {
@@ -157,9 +157,9 @@ func TestKeepRefuses(t *testing.T) {
 		"too large":   {Build(goldenRecords(), BuildOptions{Codec: CodecZstd}), Limits{MaxExpandedBytes: 100}, ErrExpansion},
 		"not a codec": {append(slices.Clone(whole[:atAttributes]), append([]byte{0, 1}, whole[atAttributes+2:]...)...), Limits{}, ErrInvalidRecord},
 	} {
-		for what, pick := range map[string]func(int) bool{"all": each, "none": func(int) bool { return false }} {
+		for description, pick := range map[string]func(int) bool{"all": each, "none": func(int) bool { return false }} {
 			if left, err := c.b.Keep(c.l, nil, pick, func(Keyed) bool { return true }); !errors.Is(err, c.want) || left != nil {
-				t.Errorf("%s: %s: %v", name, what, err)
+				t.Errorf("%s: %s: %v", name, description, err)
 			}
 		}
 		if err := c.b.EachKeyed(c.l, nil, func(Keyed) {}); !errors.Is(err, c.want) {
@@ -214,15 +214,15 @@ func checkKeep(t *testing.T, b Batch, records []Record, bits uint64) {
 			want = append(want, r)
 		}
 	}
-	place := -1 // index in the batch
+	index := -1 // index in the batch
 	got, err := b.Keep(fuzzLimits, nil, func(i int) bool {
-		if place++; i != place {
-			t.Errorf("record %d is picked in place of %d", i, place)
+		if index++; i != index {
+			t.Errorf("record %d is picked in place of %d", i, index)
 		}
 		return wants(records[i].OffsetDelta) || i%3 == 0
 	}, func(k Keyed) bool {
-		if k.OffsetDelta != records[place].OffsetDelta {
-			t.Errorf("record %d has offset delta %d", place, k.OffsetDelta)
+		if k.OffsetDelta != records[index].OffsetDelta {
+			t.Errorf("record %d has offset delta %d", index, k.OffsetDelta)
 		}
 		return wants(k.OffsetDelta)
 	})

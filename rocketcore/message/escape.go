@@ -85,18 +85,18 @@ func AppendProperties(dst []byte, r *Record, form Form) []byte {
 
 // eachProperty calls do for each property that escape would return, in order. A value is valid only during do.
 func eachProperty(r *Record, form Form, do func(name string, value []byte)) {
-	var places []place
-	placeAt := func(i int) place {
-		if places == nil {
-			places = placesOf(r.Headers)
+	var ranks []headerRank
+	rankAt := func(i int) headerRank {
+		if ranks == nil {
+			ranks = ranksOf(r.Headers)
 		}
-		return places[i]
+		return ranks[i]
 	}
 	isPlain := func(i int) bool {
 		if form == FormPlain {
 			return isPlainProperty(&r.Headers[i])
 		}
-		return showsPlain(&r.Headers[i], placeAt(i), form)
+		return showsPlain(&r.Headers[i], rankAt(i), form)
 	}
 	keysTaken := false
 	for i := range r.Headers {
@@ -113,7 +113,7 @@ func eachProperty(r *Record, form Form, do func(name string, value []byte)) {
 		if isPlain(i) {
 			do(h.Key, h.Value)
 		} else {
-			marked := markHeader(h, placeAt(i).occurrence)
+			marked := markHeader(h, rankAt(i).occurrence)
 			do(marked.Name, []byte(marked.Value))
 		}
 	}
@@ -143,7 +143,7 @@ func isPlainProperty(h *Header) bool {
 
 // showsPlain is isPlainProperty for the other forms. Among headers of the same name only the last one qualifies, as
 // with Kafka's Headers.lastHeader and a property map.
-func showsPlain(h *Header, p place, form Form) bool {
+func showsPlain(h *Header, p headerRank, form Form) bool {
 	return p.last && isCleanName(h.Key) && isCleanValue(h.Value) && !strings.HasPrefix(h.Key, markPrefix) &&
 		(form != FormKafka || !IsInternalName(h.Key))
 }
@@ -170,39 +170,39 @@ func markHeader(h *Header, occurrence int) Property {
 }
 
 // headerRank is the position of a header among the headers of the same name.
-type place struct {
+type headerRank struct {
 	occurrence int // from 0
 	last       bool
 }
 
 // ranksOf returns the rank of each header, by pairwise comparison for few headers and with a map for many.
-func placesOf(headers []Header) []place {
+func ranksOf(headers []Header) []headerRank {
 	if len(headers) == 0 {
 		return nil
 	}
-	places := make([]place, len(headers))
+	ranks := make([]headerRank, len(headers))
 	if len(headers) > 16 {
 		seen := make(map[string]int, len(headers)) // name → index of its latest header
 		for i := range headers {
 			if before, ok := seen[headers[i].Key]; ok {
-				places[before].last = false
-				places[i].occurrence = places[before].occurrence + 1
+				ranks[before].last = false
+				ranks[i].occurrence = ranks[before].occurrence + 1
 			}
-			places[i].last = true
+			ranks[i].last = true
 			seen[headers[i].Key] = i
 		}
-		return places
+		return ranks
 	}
 	for i := range headers {
-		places[i].last = true
+		ranks[i].last = true
 		for j := range i {
 			if headers[j].Key == headers[i].Key {
-				places[j].last = false
-				places[i].occurrence++
+				ranks[j].last = false
+				ranks[i].occurrence++
 			}
 		}
 	}
-	return places
+	return ranks
 }
 
 // restore reconstructs the record whose properties, in the returned form, are those of the message. It returns false if
@@ -317,12 +317,12 @@ func inOrder(found []foundHeader) []Header {
 	if len(found) == 0 {
 		return nil
 	}
-	places := make(map[string][]int, len(found))
+	positions := make(map[string][]int, len(found))
 	for i := range found {
-		places[found[i].Key] = append(places[found[i].Key], i)
+		positions[found[i].Key] = append(positions[found[i].Key], i)
 	}
 	headers := make([]Header, len(found))
-	for _, at := range places {
+	for _, at := range positions {
 		sorted := slices.Clone(at)
 		slices.SortStableFunc(sorted, func(a, b int) int { return cmp.Compare(found[a].occurrence, found[b].occurrence) })
 		for i := range at {

@@ -164,8 +164,8 @@ func expandZstd(dst, src []byte, limit int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if room := min(bound, limit+zstdBlockBytes) + zstdSlackBytes; cap(dst) < room {
-		dst = make([]byte, 0, room)
+	if size := min(bound, limit+zstdBlockBytes) + zstdSlackBytes; cap(dst) < size {
+		dst = make([]byte, 0, size)
 	}
 	// The decoder's memory limit also limits the window, and small bodies may have large windows.
 	r, err := takeZstdReader(max(limit, smallestZstdWindow))

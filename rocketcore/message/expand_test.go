@@ -104,12 +104,12 @@ func TestBombs(t *testing.T) {
 			b = append(b, bomb.bytes...)
 			b.putHeader(1, 0, 0, BuildOptions{Codec: bomb.codec})
 			var err error
-			spent := allocated(func() { _, err = b.CheckRecords(RecordRules{Limits: Limits{MaxExpandedBytes: bombLimit}}) })
+			elapsed := allocated(func() { _, err = b.CheckRecords(RecordRules{Limits: Limits{MaxExpandedBytes: bombLimit}}) })
 			if !errors.Is(err, ErrExpansion) && !errors.Is(err, ErrInvalidRecord) {
 				t.Errorf("CheckRecords: %v", err)
 			}
-			if spent > 4*bombLimit {
-				t.Errorf("allocated %d MiB for a limit of %d MiB", spent>>20, bombLimit>>20)
+			if elapsed > 4*bombLimit {
+				t.Errorf("allocated %d MiB for a limit of %d MiB", elapsed>>20, bombLimit>>20)
 			}
 		})
 	}
@@ -126,9 +126,9 @@ func TestBodyBombs(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var err error
-			spent := allocated(func() { _, err = DecompressBody(bomb.bytes, bomb.sysFlag, 4<<20) })
-			if !errors.Is(err, ErrBodyTooLarge) || spent > 4*bombLimit {
-				t.Errorf("allocated %d MiB, %v", spent>>20, err)
+			elapsed := allocated(func() { _, err = DecompressBody(bomb.bytes, bomb.sysFlag, 4<<20) })
+			if !errors.Is(err, ErrBodyTooLarge) || elapsed > 4*bombLimit {
+				t.Errorf("allocated %d MiB, %v", elapsed>>20, err)
 			}
 		})
 	}
@@ -146,7 +146,7 @@ func allocated(f func()) uint64 {
 }
 
 // A compressed batch that is truncated or has a flipped bit yields an error or different records, never a panic.
-func TestDamagedCompression(t *testing.T) {
+func TestCorruptCompression(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 3))
 	for _, codec := range codecs[1:] {
 		whole := Build(goldenRecords(), BuildOptions{Codec: codec})

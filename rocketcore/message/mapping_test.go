@@ -167,7 +167,7 @@ func TestMarkedKeyWithBlanks(t *testing.T) {
 	}
 }
 
-func TestToRecordRefusesSeparators(t *testing.T) {
+func TestToRecordRejectsSeparators(t *testing.T) {
 	for _, p := range []Property{{"a\x01", "b"}, {"a", "\x02"}} {
 		if _, _, err := ToRecord(Message{Properties: properties{p}}); !errors.Is(err, ErrProperty) {
 			t.Errorf("%q: %v", p, err)
@@ -307,7 +307,7 @@ func TestManyHeaders(t *testing.T) {
 	}
 }
 
-func TestSeparatorIsFoundAtEveryPlace(t *testing.T) {
+func TestSeparatorIsFoundAtEveryOffset(t *testing.T) {
 	for _, filler := range []byte{0, 3, 'a', 0x81, 0xff} {
 		for at := range 25 {
 			for c := range 256 {

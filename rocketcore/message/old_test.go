@@ -95,7 +95,7 @@ func TestConvertMessageSet(t *testing.T) {
 	}
 }
 
-func TestConvertMessageSetRefuses(t *testing.T) {
+func TestConvertMessageSetRejections(t *testing.T) {
 	r := oldRecords()
 	edited := func(b []byte, at int, v byte) []byte {
 		b = bytes.Clone(b)

@@ -39,8 +39,8 @@ func (w *OldWriter) Begin(b Batch, base Offset) error {
 	}
 	w.codec, w.logTime, w.base, w.added, w.latest = b.Codec(), b.IsLogAppendTime(), base, 0, noTimestamp
 	if w.start = w.out.Len(); w.codec != CodecNone {
-		var room [oldHeaderBytesV1 + 8]byte
-		w.out.Write(room[:w.headerBytes()+8])
+		var header [oldHeaderBytesV1 + 8]byte
+		w.out.Write(header[:w.headerBytes()+8])
 		w.packed = w.openPacker()
 	}
 	return nil

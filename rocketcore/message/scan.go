@@ -65,7 +65,7 @@ func (c *scan) skim(rules *RecordRules, checked *Checked) {
 		offset, at := shortVarint(rest, at)
 		key, at := shortVarint(rest, at)
 		at += max(key, 0)
-		if min(size, delta+shortMost, key+1) < 0 || size > len(rest)-begin || offset != c.index+1 || at >= len(rest)-shortBytes {
+		if min(size, delta+shortMax, key+1) < 0 || size > len(rest)-begin || offset != c.index+1 || at >= len(rest)-shortBytes {
 			break
 		}
 		value, at := shortVarint(rest, at)
@@ -124,7 +124,7 @@ func (c *scan) skimHeaders(b []byte, at, end int, checked *Checked) bool {
 }
 
 // A short varint has at most shortBytes bytes, so its value is within ±shortMax.
-const shortBytes, shortMost = 3, 1 << 20
+const shortBytes, shortMax = 3, 1 << 20
 
 // shortVarint reads a zigzag varint at an offset that is followed by more than shortBytes bytes, and returns its value
 // and end. A longer varint yields a value below -shortMax. The function must stay small enough to be inlined.
@@ -218,8 +218,8 @@ func (c *scan) nullable() (int32, bool) {
 	return n, ok && n >= -1 && c.pos+int64(max(n, 0)) <= c.end
 }
 
-func (c *scan) malformed(what string) error {
-	return fmt.Errorf("%w: record %d: %s is malformed", ErrInvalidRecord, c.index, what)
+func (c *scan) malformed(description string) error {
+	return fmt.Errorf("%w: record %d: %s is malformed", ErrInvalidRecord, c.index, description)
 }
 
 // longestUserName is the length of the longest name in userNames.

@@ -24,14 +24,14 @@ func someRecords(rng *rand.Rand) []Record {
 			r.Headers = append(r.Headers, Header{[]string{"", "trace", "trace", "TAGS"}[rng.IntN(4)], some()})
 		}
 		if rng.IntN(200) == 0 {
-			r.Value = make([]byte, shortMost)
+			r.Value = make([]byte, shortMax)
 		}
 	}
 	return records
 }
 
 // CheckRecords agrees with the decoded records on both its fast and slow paths, also when a byte of the batch is wrong.
-func TestCheckRecordsAgreesWithTheRecords(t *testing.T) {
+func TestCheckRecordsMatchesDecoding(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	for round := range 20_000 {
 		b := Build(someRecords(rng), BuildOptions{})
@@ -45,7 +45,7 @@ func TestCheckRecordsAgreesWithTheRecords(t *testing.T) {
 		}
 		got, err := b.CheckRecords(rules)
 		records, broken := b.Records(rules.Limits)
-		want, refused := Checked{MaxTimestamp: -1, ExpandedBytes: len(b) - BatchHeaderBytes}, 0
+		want, rejected := Checked{MaxTimestamp: -1, ExpandedBytes: len(b) - BatchHeaderBytes}, 0
 		for _, r := range records {
 			want.MaxTimestamp = max(want.MaxTimestamp, r.Timestamp)
 			if r.Key == nil {
@@ -55,7 +55,7 @@ func TestCheckRecordsAgreesWithTheRecords(t *testing.T) {
 				want.SystemNames = want.SystemNames || userNames[h.Key]
 			}
 			if rules.RequireKeys && r.Key == nil || rules.AfterMax > 0 && r.Timestamp != -1 && max(r.Timestamp-goldenTime, goldenTime-r.Timestamp) > 1000 {
-				refused++
+				rejected++
 			}
 		}
 		list, listed := errors.AsType[*RecordsError](err)
@@ -64,9 +64,9 @@ func TestCheckRecordsAgreesWithTheRecords(t *testing.T) {
 			if err == nil || listed {
 				t.Fatalf("round %d: %v, but the records can't be read: %v", round, err, broken)
 			}
-		case refused > 0:
-			if !listed || len(list.Records) != refused {
-				t.Fatalf("round %d: %v, want a list of %d records", round, err, refused)
+		case rejected > 0:
+			if !listed || len(list.Records) != rejected {
+				t.Fatalf("round %d: %v, want a list of %d records", round, err, rejected)
 			}
 		case err != nil || got != want:
 			t.Fatalf("round %d: %+v, %v; want %+v", round, got, err, want)

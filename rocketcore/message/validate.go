@@ -95,19 +95,19 @@ func (b Batch) checkRecords(r RecordRules, whole int) (Checked, error) {
 		if !more {
 			break
 		}
-		checked.look(&record)
-		bad.judge(&r, &record, c.index)
+		checked.observe(&record)
+		bad.check(&r, &record, c.index)
 	}
 	if len(bad.Records) > 0 {
-		refused := bad // copy, so that bad does not escape to the heap for valid batches
-		return Checked{}, &refused
+		rejected := bad // copy, so that bad does not escape to the heap for valid batches
+		return Checked{}, &rejected
 	}
 	checked.ExpandedBytes = int(s.pos)
 	return checked, nil
 }
 
 // observe adds one record to the summary.
-func (c *Checked) look(r *scanned) {
+func (c *Checked) observe(r *scanned) {
 	c.MaxTimestamp = max(c.MaxTimestamp, r.timestamp)
 	c.SystemNames = c.SystemNames || r.systemName
 	if r.nullKey {
@@ -116,7 +116,7 @@ func (c *Checked) look(r *scanned) {
 }
 
 // check adds a record to the list if it violates a topic's rule.
-func (e *RecordsError) judge(r *RecordRules, record *scanned, index int) {
+func (e *RecordsError) check(r *RecordRules, record *scanned, index int) {
 	switch earliest, latest := r.timeRange(); {
 	case r.RequireKeys && record.nullKey:
 		e.add(ErrInvalidRecord, index, "required message key is missing: the topic is compacted and retains the newest record of each key")

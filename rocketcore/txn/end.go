@@ -6,7 +6,7 @@ import (
 )
 
 // EndRequest is an EndTxn request.
-type Ending struct {
+type EndRequest struct {
 	ID       string
 	Producer Producer
 	Commit   bool
@@ -16,7 +16,7 @@ type Ending struct {
 }
 
 // End commits or aborts a producer's transaction. It returns the producer id and epoch for the next one.
-func (m *Machine) End(now time.Time, r *Ending) (Producer, Effects, error) {
+func (m *Machine) End(now time.Time, r *EndRequest) (Producer, Effects, error) {
 	t := m.all[r.ID]
 	if t != nil && m.opts.InjectedFaults.EndAnyEpoch {
 		r.Producer = t.producer
@@ -34,7 +34,7 @@ func (m *Machine) End(now time.Time, r *Ending) (Producer, Effects, error) {
 	// A client that missed the response retries with the previous epoch. If the last transaction did not bump the
 	// epoch, it belonged to another client, which has fenced this one.
 	overflown := t.bumped && t.previous == r.Producer.ID && r.Producer.Epoch == math.MaxInt16-1 && t.producer.Epoch == 0
-	again := overflown || t.bumped && t.producer.Epoch == r.Producer.Epoch+1
+	retry := overflown || t.bumped && t.producer.Epoch == r.Producer.Epoch+1
 	current := t.producer.Epoch == r.Producer.Epoch
 	err := error(nil)
 	switch {
@@ -42,9 +42,9 @@ func (m *Machine) End(now time.Time, r *Ending) (Producer, Effects, error) {
 		err = ErrUnknownProducer
 	case t.state.ending() && current:
 		err = ErrConcurrent // the request concerns the next transaction
-	case (t.state == Ongoing || t.state == Empty) && !current, !again && !current:
+	case (t.state == Ongoing || t.state == Empty) && !current, !retry && !current:
 		err = ErrFenced
-	case again && r.Commit && (t.state == PrepareAbort || t.state == CompleteAbort):
+	case retry && r.Commit && (t.state == PrepareAbort || t.state == CompleteAbort):
 		// The coordinator aborted the transaction, after a timeout or for another client. Kafka Streams recovers from
 		// this error, but treats ErrInvalidState as fatal (KAFKA-20785).
 		err = ErrFenced
@@ -52,7 +52,7 @@ func (m *Machine) End(now time.Time, r *Ending) (Producer, Effects, error) {
 		err = ErrConcurrent
 	case t.state == Ongoing, t.state != Ongoing && !t.state.ending() && current && !r.Commit:
 		return m.endNow(now, t, r) // also if it has not started: a client cannot know whether its first write arrived
-	case again && t.state == CompleteCommit && r.Commit, again && t.state == CompleteAbort && !r.Commit:
+	case retry && t.state == CompleteCommit && r.Commit, retry && t.state == CompleteAbort && !r.Commit:
 		return t.producer, m.take(t), nil
 	default:
 		err = ErrInvalidState
@@ -60,7 +60,7 @@ func (m *Machine) End(now time.Time, r *Ending) (Producer, Effects, error) {
 	return NoProducer, m.take(t), err
 }
 
-func (m *Machine) endNow(now time.Time, t *transaction, r *Ending) (Producer, Effects, error) {
+func (m *Machine) endNow(now time.Time, t *transaction, r *EndRequest) (Producer, Effects, error) {
 	next := Producer{t.producer.ID, t.producer.Epoch + 1}
 	if exhausted(t.producer.Epoch) {
 		if r.Fresh < 0 {
@@ -86,7 +86,7 @@ func prepared(commit bool) State {
 }
 
 // endOld is End for clients without epoch bumps (transaction version 1).
-func (m *Machine) endOld(now time.Time, r *Ending) (Effects, error) {
+func (m *Machine) endOld(now time.Time, r *EndRequest) (Effects, error) {
 	t, err := m.find(r.ID, r.Producer)
 	if err != nil {
 		return m.take(t), err

@@ -16,16 +16,16 @@ import (
 
 // Config configures a Host.
 type Config struct {
-	Keeper  Keeper
+	Storage Storage
 	Options Options
 	// NewProducerID allocates an unused producer id.
 	NewProducerID func(context.Context) (int64, error)
 	// SendMarkers ends a transaction in the members of e. It returns the members that could not be reached, and the
 	// error.
-	Tell    func(ctx context.Context, coordinatorEpoch int32, e *End) (left []Member, err error)
-	Now     func() time.Time // default time.Now
-	Logger  *slog.Logger
-	Metrics *metrics.Registry // may be nil
+	SendMarkers func(ctx context.Context, coordinatorEpoch int32, e *End) (left []Member, err error)
+	Now         func() time.Time // default time.Now
+	Logger      *slog.Logger
+	Metrics     *metrics.Registry // may be nil
 }
 
 // Host coordinates the transactions of one shard while this node leads it. It runs a Machine with a clock, storage, and
@@ -56,15 +56,15 @@ type leadership struct {
 	tasks   sync.WaitGroup
 	begun   notify.Signal // the number of ongoing transactions has become non-zero
 
-	storing  []storing                    // writes not yet known to be durable, in order
+	storing  []inflightWrites             // writes not yet known to be durable, in order
 	stored   uint64                       // Writes up to this number are durable
 	complete map[string]*notify.Broadcast // waiters for completion, by transactional id
 }
 
 // inflightWrites is a batch of in-flight Writes, of which last has the highest number.
-type storing struct {
+type inflightWrites struct {
 	last uint64
-	Storing
+	PendingWrite
 }
 
 // reloadInterval is the retry interval for loading transactions. A request triggers an immediate retry.
@@ -84,7 +84,7 @@ func Open(cfg Config) (*Host, error) {
 	}
 	h := &Host{cfg: cfg, opts: cfg.Options, log: cfg.Logger, counters: newCounters(cfg.Metrics), reload: notify.NewSignal()}
 	h.ctx, h.stop = context.WithCancel(context.Background())
-	h.tasks.Go(func() { cfg.Keeper.Lead(h.ctx, h.coordinate) })
+	h.tasks.Go(func() { cfg.Storage.Lead(h.ctx, h.coordinate) })
 	return h, nil
 }
 
@@ -132,7 +132,7 @@ const loadTimeout = 10 * time.Second
 func (h *Host) load(ctx context.Context, term uint64) (*leadership, []End, error) {
 	waiting, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
-	if err := h.cfg.Keeper.Barrier(waiting); err != nil {
+	if err := h.cfg.Storage.Barrier(waiting); err != nil {
 		return nil, nil, err
 	}
 	h.mu.Lock()
@@ -142,7 +142,7 @@ func (h *Host) load(ctx context.Context, term uint64) (*leadership, []End, error
 		term: term, machine: New(opts), begun: notify.NewSignal(), complete: map[string]*notify.Broadcast{},
 	}
 	var ends []End
-	err := h.cfg.Keeper.Records(func(id string, record []byte) error {
+	err := h.cfg.Storage.Records(func(id string, record []byte) error {
 		effects, err := l.machine.Load(id, record)
 		ends = append(ends, effects.Ends...)
 		return err
@@ -168,7 +168,7 @@ func (h *Host) load(ctx context.Context, term uint64) (*leadership, []End, error
 func (h *Host) lead(l *leadership, ends []End) {
 	l.tasks.Go(func() { h.watch(l) })
 	for i := range ends {
-		l.tasks.Go(func() { h.tell(l, &ends[i], nil) })
+		l.tasks.Go(func() { h.sendMarkers(l, &ends[i], nil) })
 	}
 	<-l.ctx.Done()
 	h.finish(l, ErrNotCoordinator)
@@ -176,21 +176,21 @@ func (h *Host) lead(l *leadership, ends []End) {
 }
 
 // finish discards the machine. Waiting requests fail with cause.
-func (h *Host) finish(l *leadership, why error) {
+func (h *Host) finish(l *leadership, cause error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.discard(l, why)
+	h.discard(l, cause)
 }
 
 // discard is finish for callers that hold Host.mu.
-func (h *Host) discard(l *leadership, why error) {
+func (h *Host) discard(l *leadership, cause error) {
 	if h.leading != l {
 		return
 	}
 	h.leading = nil
-	l.end(why)
-	if !errors.Is(why, ErrNotCoordinator) {
-		h.log.Warn("reloading transactions after failure", "err", why)
+	l.end(cause)
+	if !errors.Is(cause, ErrNotCoordinator) {
+		h.log.Warn("reloading transactions after failure", "err", cause)
 	}
 }
 
@@ -233,7 +233,7 @@ func (h *Host) watch(l *leadership) {
 // absent returns the reason why there is no machine: this node is not the leader, or is still loading.
 func (h *Host) absent() error {
 	h.reload.Notify()
-	if _, leads := h.cfg.Keeper.Leadership(); leads && h.ctx.Err() == nil {
+	if _, leads := h.cfg.Storage.Leadership(); leads && h.ctx.Err() == nil {
 		return ErrLoading
 	}
 	return ErrNotCoordinator
@@ -253,10 +253,10 @@ func (h *Host) decided(decide func(*leadership) Effects) (l *leadership, after u
 	}
 	for i := range effects.Ends {
 		e := &effects.Ends[i]
-		settled := h.cfg.Keeper.Settle(l.term, e) // before any wait for the decision, so that one sync makes both durable
+		settled := h.cfg.Storage.EndLocally(l.term, e) // before any wait for the decision, so that one sync makes both durable
 		go func() {
 			defer l.tasks.Done()
-			h.tell(l, e, settled)
+			h.sendMarkers(l, e, settled)
 		}()
 	}
 	return l, effects.After, nil
@@ -274,8 +274,8 @@ func (h *Host) decideNow(decide func(*leadership) Effects) (*leadership, Effects
 	if before == 0 && l.machine.Ongoing() > 0 {
 		l.begun.Notify()
 	}
-	if err := l.store(h.cfg.Keeper, effects.Writes); err != nil {
-		err = unstored(err)
+	if err := l.store(h.cfg.Storage, effects.Writes); err != nil {
+		err = storeError(err)
 		h.discard(l, err)
 		return nil, Effects{}, err
 	}
@@ -287,7 +287,7 @@ func (h *Host) decideNow(decide func(*leadership) Effects) (*leadership, Effects
 const maxStoreBytes = 4 << 20
 
 // store proposes writes to the shard. The caller holds Host.mu, so that they are stored in decision order.
-func (l *leadership) store(k Keeper, writes []Write) error {
+func (l *leadership) store(k Storage, writes []Write) error {
 	for len(writes) > 0 {
 		n, bytes := 0, 0
 		for n < len(writes) && (n == 0 || bytes+len(writes[n].Record) <= maxStoreBytes) {
@@ -298,14 +298,14 @@ func (l *leadership) store(k Keeper, writes []Write) error {
 		if err != nil {
 			return err
 		}
-		l.storing = append(l.storing, storing{writes[n-1].Number, s})
+		l.storing = append(l.storing, inflightWrites{writes[n-1].Number, s})
 		writes = writes[n:]
 	}
 	return nil
 }
 
 // storeError wraps the error of a failed write.
-func unstored(err error) error {
+func storeError(err error) error {
 	if errors.Is(err, ErrNotCoordinator) {
 		return err
 	}
@@ -315,21 +315,21 @@ func unstored(err error) error {
 // durable waits until a Write, and with it all earlier ones, is durable. If the write fails, the machine is discarded.
 func (h *Host) durable(ctx context.Context, l *leadership, write uint64) error {
 	s := h.awaited(l, write)
-	if s.Storing == nil {
+	if s.PendingWrite == nil {
 		return nil
 	}
 	select {
 	case <-s.Done():
 	case <-l.ctx.Done():
-		if why := context.Cause(l.ctx); errors.Is(why, ErrUnavailable) {
-			return why
+		if cause := context.Cause(l.ctx); errors.Is(cause, ErrUnavailable) {
+			return cause
 		}
 		return ErrNotCoordinator
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 	if err := s.Err(); err != nil {
-		err = unstored(err)
+		err = storeError(err)
 		h.finish(l, err)
 		return err
 	}
@@ -341,11 +341,11 @@ func (h *Host) durable(ctx context.Context, l *leadership, write uint64) error {
 }
 
 // awaited returns the in-flight batch that contains a Write, or the zero value if the Write is known to be durable.
-func (h *Host) awaited(l *leadership, write uint64) storing {
+func (h *Host) awaited(l *leadership, write uint64) inflightWrites {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if write <= l.stored {
-		return storing{}
+		return inflightWrites{}
 	}
 	return l.storing[l.from(write)]
 }

@@ -17,18 +17,18 @@ import (
 // fakeShard is an in-memory shard with queues that receive markers. Writes are sequential and take one millisecond of
 // virtual time each.
 type fakeShard struct {
-	mu      sync.Mutex
-	term    uint64 // 0: another node leads
-	changed notify.Broadcast
-	records map[string][]byte
-	fail    error // error of the next Store
-	last    *fakeStoring
-	tasks   sync.WaitGroup
-	settles bool // the members are in this shard
-	settled []End
-	told    []End
-	deaf    int // number of attempts that reach no member
-	ids     int64
+	mu           sync.Mutex
+	term         uint64 // 0: another node leads
+	changed      notify.Broadcast
+	records      map[string][]byte
+	fail         error // error of the next Store
+	last         *fakeWrite
+	tasks        sync.WaitGroup
+	local        bool // the members are in this shard
+	endedLocally []End
+	sent         []End
+	failedSends  int // number of attempts that reach no member
+	ids          int64
 }
 
 func (s *fakeShard) Leadership() (uint64, bool) {
@@ -74,20 +74,20 @@ func (s *fakeShard) Records(yield func(string, []byte) error) error {
 	return nil
 }
 
-func (s *fakeShard) WaitRoom(context.Context) {}
+func (s *fakeShard) WaitCapacity(context.Context) {}
 
-type fakeStoring struct {
+type fakeWrite struct {
 	done chan struct{}
 	err  error
 }
 
-func (f *fakeStoring) Done() <-chan struct{} { return f.done }
-func (f *fakeStoring) Err() error            { return f.err }
+func (f *fakeWrite) Done() <-chan struct{} { return f.done }
+func (f *fakeWrite) Err() error            { return f.err }
 
-func (s *fakeShard) Store(term uint64, writes []Write) (Storing, error) {
+func (s *fakeShard) Store(term uint64, writes []Write) (PendingWrite, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	before, storing := s.last, &fakeStoring{done: make(chan struct{})}
+	before, storing := s.last, &fakeWrite{done: make(chan struct{})}
 	s.last = storing
 	s.tasks.Go(func() {
 		defer close(storing.done)
@@ -121,10 +121,10 @@ func (s *fakeShard) store(term uint64, writes []Write) error {
 }
 
 // EndLocally ends the transaction together with the last write.
-func (s *fakeShard) Settle(term uint64, e *End) func(context.Context) []Member {
+func (s *fakeShard) EndLocally(term uint64, e *End) func(context.Context) []Member {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.settles {
+	if !s.local {
 		return nil
 	}
 	decision := s.last
@@ -135,23 +135,23 @@ func (s *fakeShard) Settle(term uint64, e *End) func(context.Context) []Member {
 		if decision.err != nil || term != s.term {
 			return nil
 		}
-		s.settled = append(s.settled, *e)
+		s.endedLocally = append(s.endedLocally, *e)
 		return e.Members
 	}
 }
 
-func (s *fakeShard) tell(_ context.Context, _ int32, e *End) ([]Member, error) {
+func (s *fakeShard) sendMarkers(_ context.Context, _ int32, e *End) ([]Member, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	x := &transaction{}
 	if err := x.decode(s.records[e.ID]); err != nil || !x.state.ending() {
 		panic("a decision is told before it is stored")
 	}
-	if s.deaf > 0 {
-		s.deaf--
+	if s.failedSends > 0 {
+		s.failedSends--
 		return e.Members, errors.New("nobody is there")
 	}
-	s.told = append(s.told, *e)
+	s.sent = append(s.sent, *e)
 	return nil, nil
 }
 
@@ -165,7 +165,7 @@ func (s *fakeShard) newID(context.Context) (int64, error) {
 func openFake(t *testing.T, s *fakeShard) *Host {
 	t.Helper()
 	t.Cleanup(s.tasks.Wait)
-	h, err := Open(Config{Keeper: s, NewProducerID: s.newID, Tell: s.tell})
+	h, err := Open(Config{Storage: s, NewProducerID: s.newID, SendMarkers: s.sendMarkers})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -195,26 +195,26 @@ func TestHost(t *testing.T) {
 		h := openFake(t, s)
 		defer h.Close()
 		p := begin(t, h)
-		s.deaf = 3
-		next, err := h.End(t.Context(), &Ending{ID: "tx", Producer: p, Commit: true, Bumps: true})
+		s.failedSends = 3
+		next, err := h.End(t.Context(), &EndRequest{ID: "tx", Producer: p, Commit: true, Bumps: true})
 		if err != nil || next != (Producer{p.ID, p.Epoch + 1}) {
 			t.Fatal(next, err)
 		}
 		if _, err := h.Add(t.Context(), "tx", next, some); err != nil {
 			t.Errorf("the next transaction does not wait for the end of the last: %v", err)
 		}
-		if len(s.told) != 1 || !s.told[0].Commit {
-			t.Errorf("told: %+v", s.told)
+		if len(s.sent) != 1 || !s.sent[0].Commit {
+			t.Errorf("told: %+v", s.sent)
 		}
 		other, err := h.Init(t.Context(), &Init{ID: "tx", Timeout: time.Minute, Had: NoProducer})
-		if err != nil || other.Epoch != next.Epoch+2 || len(s.told) != 2 || s.told[1].Commit {
-			t.Errorf("another producer: %v, %v, told %+v", other, err, s.told)
+		if err != nil || other.Epoch != next.Epoch+2 || len(s.sent) != 2 || s.sent[1].Commit {
+			t.Errorf("another producer: %v, %v, told %+v", other, err, s.sent)
 		}
-		s.deaf = 1000
+		s.failedSends = 1000
 		if _, err := h.Add(t.Context(), "tx", other, some); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := h.End(t.Context(), &Ending{ID: "tx", Producer: other}); err != nil {
+		if _, err := h.End(t.Context(), &EndRequest{ID: "tx", Producer: other}); err != nil {
 			t.Fatal(err)
 		}
 		began := time.Now()
@@ -226,10 +226,10 @@ func TestHost(t *testing.T) {
 
 // TestHostEndsLocalTransactions: a transaction in the coordinator's own shard waits for the disk twice, once for its
 // records and once for its end.
-func TestHostSettles(t *testing.T) {
+func TestHostEndsLocalTransactions(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := newFakeShard()
-		s.settles = true
+		s.local = true
 		h := openFake(t, s)
 		defer h.Close()
 		p, err := h.Init(t.Context(), &Init{ID: "tx", Timeout: time.Minute, Had: NoProducer})
@@ -244,13 +244,13 @@ func TestHostSettles(t *testing.T) {
 			}
 			time.Sleep(2 * time.Millisecond) // for the previous transaction's end, and for the following records
 			began = time.Now()
-			if p, err = h.End(t.Context(), &Ending{ID: "tx", Producer: p, Commit: true, Bumps: true}); err != nil || time.Since(began) != time.Millisecond {
+			if p, err = h.End(t.Context(), &EndRequest{ID: "tx", Producer: p, Commit: true, Bumps: true}); err != nil || time.Since(began) != time.Millisecond {
 				t.Fatalf("%v after %v", err, time.Since(began))
 			}
 			synctest.Wait()
 		}
-		if len(s.settled) != 3 || len(s.told) > 0 {
-			t.Errorf("%d were settled and %d told", len(s.settled), len(s.told))
+		if len(s.endedLocally) != 3 || len(s.sent) > 0 {
+			t.Errorf("%d were settled and %d told", len(s.endedLocally), len(s.sent))
 		}
 		if _, err := h.AddBehind(t.Context(), "tx", Producer{p.ID, p.Epoch - 1}, some); !errors.Is(err, ErrFenced) {
 			t.Errorf("an old producer: %v", err)
@@ -266,14 +266,14 @@ func TestHostFails(t *testing.T) {
 		defer h.Close()
 		p := begin(t, h)
 		s.fail = errors.New("the disk is on fire")
-		if _, err := h.End(t.Context(), &Ending{ID: "tx", Producer: p, Commit: true, Bumps: true}); !errors.Is(err, ErrUnavailable) {
+		if _, err := h.End(t.Context(), &EndRequest{ID: "tx", Producer: p, Commit: true, Bumps: true}); !errors.Is(err, ErrUnavailable) {
 			t.Errorf("%v", err)
 		}
 		time.Sleep(2 * reloadInterval)
-		if d, err := h.Describe("tx"); err != nil || d.State != Ongoing || len(s.told) > 0 {
-			t.Errorf("%+v, %v, told %v", d, err, s.told)
+		if d, err := h.Describe("tx"); err != nil || d.State != Ongoing || len(s.sent) > 0 {
+			t.Errorf("%+v, %v, told %v", d, err, s.sent)
 		}
-		if _, err := h.End(t.Context(), &Ending{ID: "tx", Producer: p, Commit: true, Bumps: true}); err != nil {
+		if _, err := h.End(t.Context(), &EndRequest{ID: "tx", Producer: p, Commit: true, Bumps: true}); err != nil {
 			t.Errorf("asked again: %v", err)
 		}
 	})
@@ -287,8 +287,8 @@ func TestHostMoves(t *testing.T) {
 		h := openFake(t, s)
 		defer h.Close()
 		p := begin(t, h)
-		s.deaf = 1 << 30
-		if _, err := h.End(t.Context(), &Ending{ID: "tx", Producer: p, Commit: true}); err != nil {
+		s.failedSends = 1 << 30
+		if _, err := h.End(t.Context(), &EndRequest{ID: "tx", Producer: p, Commit: true}); err != nil {
 			t.Fatal(err)
 		}
 		s.lead(0)
@@ -297,19 +297,19 @@ func TestHostMoves(t *testing.T) {
 			t.Errorf("after it has lost its shard: %v", err)
 		}
 		s.mu.Lock()
-		s.deaf = 0
+		s.failedSends = 0
 		s.mu.Unlock()
 		s.lead(2)
 		time.Sleep(time.Second)
-		if d, err := h.Describe("tx"); err != nil || d.State != CompleteCommit || len(s.told) != 1 {
-			t.Errorf("%+v, %v, told %v", d, err, s.told)
+		if d, err := h.Describe("tx"); err != nil || d.State != CompleteCommit || len(s.sent) != 1 {
+			t.Errorf("%+v, %v, told %v", d, err, s.sent)
 		}
 		if _, err := h.Add(t.Context(), "tx", p, some); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute + 3*timeoutInterval)
-		if d, err := h.Describe("tx"); err != nil || d.State != CompleteAbort || len(s.told) != 2 {
-			t.Errorf("after its time-out: %+v, %v, told %v", d, err, s.told)
+		if d, err := h.Describe("tx"); err != nil || d.State != CompleteAbort || len(s.sent) != 2 {
+			t.Errorf("after its time-out: %+v, %v, told %v", d, err, s.sent)
 		}
 		time.Sleep(8 * 24 * time.Hour)
 		if _, err := h.Describe("tx"); !errors.Is(err, ErrUnknownID) {

@@ -62,15 +62,15 @@ func TestEnd(t *testing.T) {
 		for i, want := range []outcome{tc.abortAgain, tc.abort, tc.commitAgain, tc.commit} {
 			again, commit := i%2 == 0, i >= 2
 			m := at(t, tc.state, 5, func(x *transaction) { x.bumped = tc.bumps })
-			asked := Producer{7, 5}
+			requested := Producer{7, 5}
 			if again {
-				asked.Epoch = 4
+				requested.Epoch = 4
 			}
-			next, _, err := m.End(now, &Ending{ID: "tx", Producer: asked, Commit: commit, Bumps: tc.bumps, Fresh: -1})
+			next, _, err := m.End(now, &EndRequest{ID: "tx", Producer: requested, Commit: commit, Bumps: tc.bumps, Fresh: -1})
 			if d, _ := m.Describe("tx"); !errors.Is(err, want.err) || d.State != want.state {
 				t.Errorf("%v bumps=%t commit=%t again=%t: %v, %v; want %v, %v", tc.state, tc.bumps, commit, again, err, d.State, want.err, want.state)
 			}
-			if raised := next == (Producer{7, asked.Epoch + 1}); raised != (err == nil && tc.bumps) {
+			if raised := next == (Producer{7, requested.Epoch + 1}); raised != (err == nil && tc.bumps) {
 				t.Errorf("%v bumps=%t commit=%t again=%t: the next producer is %v", tc.state, tc.bumps, commit, again, next)
 			}
 		}
@@ -79,11 +79,11 @@ func TestEnd(t *testing.T) {
 
 // TestEndAfterTakeover: a client is fenced after another has taken its transactional id, even if the successor does not
 // bump epochs, so that the first client's epoch looks like a retry.
-func TestEndAfterAnother(t *testing.T) {
+func TestEndAfterTakeover(t *testing.T) {
 	for _, state := range []State{Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbort} {
 		for _, commit := range []bool{false, true} {
 			m := at(t, state, 5, nil)
-			if next, _, err := m.End(now, &Ending{ID: "tx", Producer: Producer{7, 4}, Commit: commit, Bumps: true, Fresh: -1}); !errors.Is(err, ErrFenced) {
+			if next, _, err := m.End(now, &EndRequest{ID: "tx", Producer: Producer{7, 4}, Commit: commit, Bumps: true, Fresh: -1}); !errors.Is(err, ErrFenced) {
 				t.Errorf("%v commit=%t: %v, %v", state, commit, next, err)
 			}
 		}
@@ -153,15 +153,15 @@ func TestInit(t *testing.T) {
 func TestLastEpochs(t *testing.T) {
 	const last = math.MaxInt16 - 1
 	m := at(t, Ongoing, last, nil)
-	if _, _, err := m.End(now, &Ending{ID: "tx", Producer: Producer{7, last}, Commit: true, Bumps: true, Fresh: -1}); !errors.Is(err, errNeedsProducerID) {
+	if _, _, err := m.End(now, &EndRequest{ID: "tx", Producer: Producer{7, last}, Commit: true, Bumps: true, Fresh: -1}); !errors.Is(err, errNeedsProducerID) {
 		t.Fatal(err)
 	}
-	next, e, err := m.End(now, &Ending{ID: "tx", Producer: Producer{7, last}, Commit: true, Bumps: true, Fresh: 9})
+	next, e, err := m.End(now, &EndRequest{ID: "tx", Producer: Producer{7, last}, Commit: true, Bumps: true, Fresh: 9})
 	if err != nil || next != (Producer{9, 0}) || len(e.Ends) != 1 || e.Ends[0].Producer != (Producer{7, math.MaxInt16}) || !e.Ends[0].Bumped {
 		t.Fatalf("%v, %+v, %v", next, e, err)
 	}
 	m.Ended(now, &e.Ends[0])
-	again, _, err := m.End(now, &Ending{ID: "tx", Producer: Producer{7, last}, Commit: true, Bumps: true, Fresh: -1})
+	again, _, err := m.End(now, &EndRequest{ID: "tx", Producer: Producer{7, last}, Commit: true, Bumps: true, Fresh: -1})
 	if err != nil || again != next {
 		t.Errorf("asked again: %v, %v", again, err)
 	}

@@ -26,7 +26,7 @@ type world struct {
 	disk    map[string][]byte
 	writes  []step // not yet durable
 	durable uint64
-	ends    []telling
+	ends    []markerDelivery
 	queues  []*queue
 	clients []*client
 	fresh   int64
@@ -50,7 +50,7 @@ type step struct {
 const own = 0
 
 // markerDelivery is a marker in flight to a transaction's members.
-type telling struct {
+type markerDelivery struct {
 	End
 	term int32
 	left map[int32]bool // queues that have not received it
@@ -138,18 +138,18 @@ func (w *world) follow(e Effects) {
 		for _, m := range end.Members {
 			left[m.Queue.Number] = true
 		}
-		w.ends = append(w.ends, telling{End: end, term: w.term, left: left})
+		w.ends = append(w.ends, markerDelivery{End: end, term: w.term, left: left})
 		if left[own] {
-			w.settle(len(w.ends) - 1)
+			w.endLocally(len(w.ends) - 1)
 		}
 	}
 }
 
 // endLocally delivers a marker to queue 0 through the coordinator's own log, unless the leader has changed by then.
-func (w *world) settle(i int) {
+func (w *world) endLocally(i int) {
 	w.writes = append(w.writes, step{do: func() {
 		if w.ends[i].term == w.term {
-			w.tell(i, own)
+			w.deliver(i, own)
 		}
 	}})
 }
@@ -180,7 +180,7 @@ func (w *world) sync(n int) {
 }
 
 // deliver delivers a marker to a queue.
-func (w *world) tell(i int, q int32) {
+func (w *world) deliver(i int, q int32) {
 	e := &w.ends[i]
 	to := w.queues[q]
 	id, epoch := e.Producer.ID, e.Producer.Epoch
@@ -200,7 +200,7 @@ func (w *world) tell(i int, q int32) {
 	switch { // a duplicate delivery
 	case !e.Bumped || w.r.IntN(8) > 0:
 	case q == own:
-		w.settle(i)
+		w.endLocally(i)
 	default:
 		e.late = append(e.late, q)
 	}
@@ -210,7 +210,7 @@ func (w *world) tell(i int, q int32) {
 }
 
 // respond delivers a result to a client once it is durable.
-func (w *world) answer(c *client, e Effects, next func()) {
+func (w *world) respond(c *client, e Effects, next func()) {
 	w.follow(e)
 	if e.After <= w.durable || w.eager {
 		next()
@@ -224,7 +224,7 @@ func (w *world) act(c *client) {
 	case 0:
 		w.fresh++
 		p, e, err := w.m.Init(w.now, &Init{ID: c.id, Timeout: time.Minute, Had: NoProducer, Fresh: w.fresh})
-		w.answer(c, e, func() {
+		w.respond(c, e, func() {
 			if err == nil {
 				c.producer, c.step = p, 1
 				w.notef("%s has %v", c.id, p)
@@ -241,7 +241,7 @@ func (w *world) act(c *client) {
 			c.queue, c.behind, c.step = q, w.term, 3
 			return
 		}
-		w.answer(c, e, func() {
+		w.respond(c, e, func() {
 			if w.react(c, err) {
 				c.queue, c.behind, c.step = q, 0, 3
 			}
@@ -250,8 +250,8 @@ func (w *world) act(c *client) {
 		w.write(c)
 	case 4:
 		w.fresh++
-		p, e, err := w.m.End(w.now, &Ending{ID: c.id, Producer: c.producer, Commit: c.commit, Bumps: c.bumps, Fresh: w.fresh})
-		w.answer(c, e, func() {
+		p, e, err := w.m.End(w.now, &EndRequest{ID: c.id, Producer: c.producer, Commit: c.commit, Bumps: c.bumps, Fresh: w.fresh})
+		w.respond(c, e, func() {
 			if !w.react(c, err) {
 				return
 			}
@@ -259,7 +259,7 @@ func (w *world) act(c *client) {
 				c.producer = p
 			}
 			w.notef("%s is told: %s commit=%t", c.id, c.tag, c.commit)
-			w.told(c)
+			w.acknowledged(c)
 			c.step = 1
 		})
 	}
@@ -322,7 +322,7 @@ func (w *world) react(c *client, err error) bool {
 }
 
 // acknowledged records the outcome that a client was promised.
-func (w *world) told(c *client) { promises[c.tag] = promise{c.commit, c.wrote} }
+func (w *world) acknowledged(c *client) { promises[c.tag] = promise{c.commit, c.wrote} }
 
 type promise struct {
 	commit bool
@@ -346,7 +346,7 @@ func (w *world) run(steps int) error {
 		case n < 13:
 			w.sync(w.r.IntN(len(w.writes) + 1))
 		case n < 17:
-			w.tellSome()
+			w.deliverSome()
 		case n == 17:
 			w.crash()
 		case n == 18:
@@ -358,7 +358,7 @@ func (w *world) run(steps int) error {
 	return w.judge()
 }
 
-func (w *world) tellSome() {
+func (w *world) deliverSome() {
 	if len(w.ends) == 0 {
 		return
 	}
@@ -368,10 +368,10 @@ func (w *world) tellSome() {
 	case len(e.late) > 0:
 		q := e.late[0]
 		e.late = e.late[1:]
-		w.tell(i, q)
+		w.deliver(i, q)
 	case len(e.left) > 0 && (e.Number <= w.durable || w.eager):
 		if q := slices.Max(slices.Collect(maps.Keys(e.left))); q != own {
-			w.tell(i, q)
+			w.deliver(i, q)
 		}
 	}
 }
@@ -382,12 +382,12 @@ func (w *world) judge() error {
 		w.now = w.now.Add(time.Hour)
 		e, _ := w.m.Timeouts(w.now)
 		w.follow(e)
-		for len(w.writes) > 0 || slices.ContainsFunc(w.ends, func(e telling) bool { return len(e.left) > 0 }) {
+		for len(w.writes) > 0 || slices.ContainsFunc(w.ends, func(e markerDelivery) bool { return len(e.left) > 0 }) {
 			w.sync(len(w.writes))
 			for i := range w.ends {
 				for _, q := range slices.Sorted(maps.Keys(w.ends[i].left)) {
 					if q != own {
-						w.tell(i, q)
+						w.deliver(i, q)
 					}
 				}
 			}

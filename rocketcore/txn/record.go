@@ -70,7 +70,7 @@ func (t *transaction) decode(record []byte) error {
 	for range groups {
 		t.members[Member{Group: r.Text()}] = struct{}{}
 	}
-	if !r.Whole() || version != recordVersion || state > CompleteAbort || len(t.members) != n+groups {
+	if !r.Done() || version != recordVersion || state > CompleteAbort || len(t.members) != n+groups {
 		return fmt.Errorf("transactional id %.100q: %w", t.id, ErrMalformed)
 	}
 	return nil

@@ -15,17 +15,17 @@ type request[T any] struct {
 
 // execute runs a request on the machine and returns when its result is durable. If the previous transaction is still
 // completing, it waits briefly, which is faster than the client's retry backoff.
-func ask[T any](ctx context.Context, h *Host, r request[T]) (T, error) {
+func execute[T any](ctx context.Context, h *Host, r request[T]) (T, error) {
 	var none T
 	fresh := int64(-1)
-	patience := time.NewTimer(completeWait)
-	defer patience.Stop()
+	timeout := time.NewTimer(completeWait)
+	defer timeout.Stop()
 	for {
-		var answer T
+		var result T
 		var decided error
-		h.cfg.Keeper.WaitRoom(ctx)
+		h.cfg.Storage.WaitCapacity(ctx)
 		l, after, err := h.decided(func(l *leadership) (e Effects) {
-			answer, e, decided = r.decide(l, h.cfg.Now(), fresh)
+			result, e, decided = r.decide(l, h.cfg.Now(), fresh)
 			return e
 		})
 		if err == nil && (decided != nil || !r.behind) {
@@ -40,11 +40,11 @@ func ask[T any](ctx context.Context, h *Host, r request[T]) (T, error) {
 			}
 			continue
 		case !errors.Is(decided, ErrConcurrent):
-			return answer, decided
+			return result, decided
 		}
 		select {
 		case <-h.completion(r.id):
-		case <-patience.C:
+		case <-timeout.C:
 			return none, decided
 		case <-ctx.Done():
 			return none, decided
@@ -54,7 +54,7 @@ func ask[T any](ctx context.Context, h *Host, r request[T]) (T, error) {
 
 // Init assigns a transactional id to a producer; see Machine.Init. It fills in Fresh.
 func (h *Host) Init(ctx context.Context, r *Init) (Producer, error) {
-	return ask(ctx, h, request[Producer]{id: r.ID, decide: func(l *leadership, now time.Time, fresh int64) (Producer, Effects, error) {
+	return execute(ctx, h, request[Producer]{id: r.ID, decide: func(l *leadership, now time.Time, fresh int64) (Producer, Effects, error) {
 		r.Fresh = fresh
 		return l.machine.Init(now, r)
 	}})
@@ -73,7 +73,7 @@ func (h *Host) AddBehind(ctx context.Context, id string, p Producer, members []M
 }
 
 func (h *Host) add(ctx context.Context, id string, p Producer, members []Member, behind bool) (term uint64, err error) {
-	return ask(ctx, h, request[uint64]{id: id, behind: behind, decide: func(l *leadership, now time.Time, _ int64) (uint64, Effects, error) {
+	return execute(ctx, h, request[uint64]{id: id, behind: behind, decide: func(l *leadership, now time.Time, _ int64) (uint64, Effects, error) {
 		e, err := l.machine.Add(now, id, p, members)
 		return l.term, e, err
 	}})
@@ -81,7 +81,7 @@ func (h *Host) add(ctx context.Context, id string, p Producer, members []Member,
 
 // Verify reports for each member whether it belongs to the producer's transaction, and returns the coordinator epoch.
 func (h *Host) Verify(ctx context.Context, id string, p Producer, members []Member) (has []bool, epoch int32, err error) {
-	epoch, err = ask(ctx, h, request[int32]{id: id, decide: func(l *leadership, _ time.Time, _ int64) (int32, Effects, error) {
+	epoch, err = execute(ctx, h, request[int32]{id: id, decide: func(l *leadership, _ time.Time, _ int64) (int32, Effects, error) {
 		var e Effects
 		var err error
 		has, e, err = l.machine.Verify(id, p, members)
@@ -92,8 +92,8 @@ func (h *Host) Verify(ctx context.Context, id string, p Producer, members []Memb
 
 // End commits or aborts a producer's transaction; see Machine.End. It fills in Fresh. The markers are sent
 // asynchronously.
-func (h *Host) End(ctx context.Context, r *Ending) (Producer, error) {
-	return ask(ctx, h, request[Producer]{id: r.ID, decide: func(l *leadership, now time.Time, fresh int64) (Producer, Effects, error) {
+func (h *Host) End(ctx context.Context, r *EndRequest) (Producer, error) {
+	return execute(ctx, h, request[Producer]{id: r.ID, decide: func(l *leadership, now time.Time, fresh int64) (Producer, Effects, error) {
 		r.Fresh = fresh
 		return l.machine.End(now, r)
 	}})
@@ -114,12 +114,12 @@ func (h *Host) Describe(id string) (d Described, err error) {
 }
 
 // with calls inspect under the lock, or returns the reason why there is no machine.
-func (h *Host) with(look func(*Machine)) error {
+func (h *Host) with(inspect func(*Machine)) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.leading == nil {
 		return h.absent()
 	}
-	look(h.leading.machine)
+	inspect(h.leading.machine)
 	return nil
 }

@@ -3,7 +3,7 @@ package txn
 import "time"
 
 // RecordSummary summarizes the latest transaction in a transactional id's record.
-type Standing struct {
+type RecordSummary struct {
 	Ongoing bool
 	Timeout time.Duration
 	// Committed is the producer id and epoch of the committed transaction, if no other transaction used that epoch;
@@ -12,12 +12,12 @@ type Standing struct {
 }
 
 // ReadRecord decodes a transactional id's record without a coordinator.
-func ReadRecord(id string, record []byte) (Standing, error) {
+func ReadRecord(id string, record []byte) (RecordSummary, error) {
 	t := &transaction{id: id}
 	if err := t.decode(record); err != nil {
-		return Standing{}, err
+		return RecordSummary{}, err
 	}
-	s := Standing{Ongoing: t.state == Ongoing, Timeout: t.timeout, Committed: NoProducer}
+	s := RecordSummary{Ongoing: t.state == Ongoing, Timeout: t.timeout, Committed: NoProducer}
 	if !t.bumped {
 		return s, nil
 	}

@@ -38,7 +38,7 @@ const secretMark = "t0p-s3cret"
 const firstPassword, secondPassword = "first-" + secretMark, "second-" + secretMark
 
 // securedCluster requires client authentication on all listeners except the first Kafka listener.
-type closed struct {
+type securedCluster struct {
 	cluster
 	ctx           context.Context
 	dir           string
@@ -47,7 +47,7 @@ type closed struct {
 	log           logtext.Text // combined log of all nodes
 }
 
-func startClosed(t *testing.T, count int) *closed {
+func startSecured(t *testing.T, count int) *securedCluster {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
 	t.Cleanup(cancel)
@@ -55,7 +55,7 @@ func startClosed(t *testing.T, count int) *closed {
 	must.OK(t, err)
 	free, err := node.FreeAddresses(3 * count)
 	must.OK(t, err)
-	c := &closed{cluster: cluster{t: t}, ctx: ctx, dir: t.TempDir(), ca: ca, logins: free[:count], https: free[count : 2*count]}
+	c := &securedCluster{cluster: cluster{t: t}, ctx: ctx, dir: t.TempDir(), ca: ca, logins: free[:count], https: free[count : 2*count]}
 	trusted := c.file("ca.pem", ca.PEM)
 	settings := c.file("server.properties", strings.Join([]string{
 		"ssl.keystore.location=" + c.file("node.pem", issue(t, ca, "first", "127.0.0.1", time.Hour)), "ssl.truststore.location=" + trusted,
@@ -78,7 +78,7 @@ func startClosed(t *testing.T, count int) *closed {
 }
 
 // file replaces a file atomically and returns its path.
-func (c *closed) file(name, text string) string {
+func (c *securedCluster) file(name, text string) string {
 	path := filepath.Join(c.dir, name)
 	must.OK(c.t, errors.Join(os.WriteFile(path+".new", []byte(text), 0o600), os.Rename(path+".new", path)))
 	return path
@@ -91,7 +91,7 @@ func issue(t *testing.T, by *authority.Authority, name, host string, lasts time.
 }
 
 // until waits for a condition.
-func (c *closed) until(what string, holds func() error) {
+func (c *securedCluster) until(description string, holds func() error) {
 	c.t.Helper()
 	var err error
 	for range ticks.Every(c.ctx, 20*time.Millisecond) {
@@ -99,15 +99,15 @@ func (c *closed) until(what string, holds func() error) {
 			return
 		}
 	}
-	c.t.Fatalf("%s: %v", what, err)
+	c.t.Fatalf("%s: %v", description, err)
 }
 
 // everywhere waits until the call fails on each node with an error containing want, or succeeds if want is "".
-func (c *closed) everywhere(what, want string, ask func(node int) error) {
+func (c *securedCluster) everywhere(description, want string, call func(node int) error) {
 	c.t.Helper()
 	for i := range c.nodes {
-		c.until(what, func() error {
-			if err := ask(i); !says(err, want) {
+		c.until(description, func() error {
+			if err := call(i); !errorMatches(err, want) {
 				return fmt.Errorf("node %d answers %v", i+1, err)
 			}
 			return nil
@@ -115,11 +115,11 @@ func (c *closed) everywhere(what, want string, ask func(node int) error) {
 	}
 }
 
-func says(err error, want string) bool {
+func errorMatches(err error, want string) bool {
 	return (err == nil) == (want == "") && strings.Contains(fmt.Sprint(err), want)
 }
 
-func (c *closed) tool(words ...string) ([]byte, error) {
+func (c *securedCluster) tool(words ...string) ([]byte, error) {
 	out, err := exec.CommandContext(c.ctx, node.Binary, append(words, "--bootstrap", c.nodes[0].Kafka)...).CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("%w: %s", err, out)
@@ -128,17 +128,17 @@ func (c *closed) tool(words ...string) ([]byte, error) {
 }
 
 // change retries an idempotent command until the metadata quorum has a leader.
-func (c *closed) change(words ...string) {
+func (c *securedCluster) change(words ...string) {
 	c.t.Helper()
 	c.until(strings.Join(words, " "), func() error { _, err := c.tool(words...); return err })
 }
 
-func (c *closed) setPassword(password string) {
+func (c *securedCluster) setPassword(password string) {
 	c.change("user", "add", "alice", "--rocketmq", "--password-file", c.file("password", password))
 }
 
 // dialer returns a TLS dialer that presents the given key and certificate, or none for "".
-func (c *closed) dialer(own string) *tls.Dialer {
+func (c *securedCluster) dialer(own string) *tls.Dialer {
 	config := &tls.Config{RootCAs: x509.NewCertPool()}
 	config.RootCAs.AppendCertsFromPEM([]byte(c.ca.PEM))
 	if own != "" {
@@ -155,7 +155,7 @@ type session struct {
 	connections atomic.Int32
 }
 
-func (c *closed) logIn(node int, password string) *session {
+func (c *securedCluster) logIn(node int, password string) *session {
 	s := &session{}
 	var err error
 	s.Client, err = kgo.NewClient(kgo.SeedBrokers(c.logins[node]), kgo.SASL(plain.Auth{User: "alice", Pass: password}.AsMechanism()), kgo.DisableClientMetrics(),
@@ -170,14 +170,14 @@ func (c *closed) logIn(node int, password string) *session {
 
 // describe requires Describe on the cluster, like byRemoting and byHTTPS.
 func (s *session) describe(ctx context.Context) error {
-	answer, err := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest().RequestWith(ctx, s.SeedBrokers()[0])
+	response, err := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest().RequestWith(ctx, s.SeedBrokers()[0])
 	if err != nil {
 		return err
 	}
-	return kerr.ErrorForCode(answer.ErrorCode)
+	return kerr.ErrorForCode(response.ErrorCode)
 }
 
-func (c *closed) byLogin(password string) func(int) error {
+func (c *securedCluster) byLogin(password string) func(int) error {
 	return func(node int) error {
 		s := c.logIn(node, password)
 		defer s.Close()
@@ -185,7 +185,7 @@ func (c *closed) byLogin(password string) func(int) error {
 	}
 }
 
-func (c *closed) askRemoting(node int, own string, as client.Identity, code remoting.RequestCode) (*remoting.Command, error) {
+func (c *securedCluster) callRemoting(node int, own string, as client.Identity, code remoting.RequestCode) (*remoting.Command, error) {
 	dial := func(ctx context.Context, address string) (net.Conn, error) {
 		return c.dialer(own).DialContext(ctx, "tcp", address)
 	}
@@ -194,31 +194,31 @@ func (c *closed) askRemoting(node int, own string, as client.Identity, code remo
 		return nil, err
 	}
 	defer func() { _ = to.Close() }()
-	return to.Ask(c.ctx, remoting.NewRequest(code))
+	return to.Call(c.ctx, remoting.NewRequest(code))
 }
 
-func (c *closed) byRemoting(own string, as client.Identity) func(int) error {
+func (c *securedCluster) byRemoting(own string, as client.Identity) func(int) error {
 	return func(node int) error {
-		_, err := c.askRemoting(node, own, as, remoting.AuthListUser)
+		_, err := c.callRemoting(node, own, as, remoting.AuthListUser)
 		return err
 	}
 }
 
-func (c *closed) bySignature(password string) func(int) error {
+func (c *securedCluster) bySignature(password string) func(int) error {
 	return c.byRemoting("", client.Identity{AccessKey: "alice", Secret: password})
 }
 
-func (c *closed) byHTTPS(own string) func(int) error {
+func (c *securedCluster) byHTTPS(own string) func(int) error {
 	return func(node int) error {
 		web := http.Client{Transport: &http.Transport{DialTLSContext: c.dialer(own).DialContext, DisableKeepAlives: true}}
-		answer, err := web.Get("https://" + c.https[node] + "/metrics")
+		response, err := web.Get("https://" + c.https[node] + "/metrics")
 		if err != nil {
 			return err
 		}
-		defer func() { _ = answer.Body.Close() }()
-		body, err := io.ReadAll(answer.Body)
-		if answer.StatusCode != http.StatusOK {
-			return fmt.Errorf("%s: %s", answer.Status, bytes.TrimSpace(body))
+		defer func() { _ = response.Body.Close() }()
+		body, err := io.ReadAll(response.Body)
+		if response.StatusCode != http.StatusOK {
+			return fmt.Errorf("%s: %s", response.Status, bytes.TrimSpace(body))
 		}
 		return err
 	}
@@ -226,10 +226,10 @@ func (c *closed) byHTTPS(own string) func(int) error {
 
 // TestSecurityChangesApplyToAllNodes checks that ACLs, certificates and passwords change at run time, and that only a
 // removed user's connections are closed.
-func TestChangesHoldOnAllNodes(t *testing.T) {
-	c := startClosed(t, members)
-	const refused, failed = "CLUSTER_AUTHORIZATION_FAILED", "SASL_AUTHENTICATION_FAILED"
-	c.everywhere("a new user", refused, c.byLogin(firstPassword))
+func TestSecurityChangesApplyToAllNodes(t *testing.T) {
+	c := startSecured(t, members)
+	const denied, failed = "CLUSTER_AUTHORIZATION_FAILED", "SASL_AUTHENTICATION_FAILED"
+	c.everywhere("a new user", denied, c.byLogin(firstPassword))
 	var open []*session
 	for i := range c.nodes {
 		open = append(open, c.logIn(i, firstPassword))
@@ -237,14 +237,14 @@ func TestChangesHoldOnAllNodes(t *testing.T) {
 	}
 	bySession, own := func(node int) error { return open[node].describe(c.ctx) }, issue(t, c.ca, "alice", "alice", time.Hour)
 	others := []func(int) error{c.bySignature(firstPassword), c.byRemoting(own, client.Identity{}), c.byHTTPS(own)}
-	c.everywhere("no rule", refused, bySession)
-	for _, ask := range others {
-		c.everywhere("no rule", "is not authorized to", ask)
+	c.everywhere("no rule", denied, bySession)
+	for _, call := range others {
+		c.everywhere("no rule", "is not authorized to", call)
 	}
 
 	c.change("acl", "add", "alice", "describe", "cluster")
-	for _, ask := range append(others, bySession) {
-		c.everywhere("a new rule", "", ask)
+	for _, call := range append(others, bySession) {
+		c.everywhere("a new rule", "", call)
 	}
 	namesake, err := authority.New("shop")
 	must.OK(t, err)
@@ -276,7 +276,7 @@ func TestChangesHoldOnAllNodes(t *testing.T) {
 	c.everywhere("the old password", failed, c.byLogin(firstPassword))
 	c.everywhere("the old secret key", "signature verification failed", c.bySignature(firstPassword))
 	c.change("acl", "add", "alice", "describe", "cluster", "--deny")
-	c.everywhere("a rule that denies", refused, bySession)
+	c.everywhere("a rule that denies", denied, bySession)
 	for i, s := range open {
 		if n := s.connections.Load(); n != 1 {
 			t.Errorf("the client of node %d has needed %d connections", i+1, n)

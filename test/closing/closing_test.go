@@ -74,7 +74,7 @@ func startCluster(ctx context.Context, t *testing.T) *cluster {
 		RocketMQ:    of(func(n *node.Node) string { return n.RocketMQ }),
 	})
 	must.OK(t, err)
-	c.flows(ctx)
+	c.awaitWrites(ctx)
 	return c
 }
 
@@ -88,7 +88,7 @@ func (c *cluster) kill() {
 }
 
 // awaitWrites waits until every queue has accepted another write.
-func (c *cluster) flows(ctx context.Context) {
+func (c *cluster) awaitWrites(ctx context.Context) {
 	c.t.Helper()
 	_, err := c.load.Await(ctx, c.load.Watch())
 	must.OK(c.t, err)
@@ -117,7 +117,7 @@ func (c *cluster) duolog(address string, words ...string) string {
 
 // TestSecureOpenCluster enables authentication while clients of both protocols use the cluster. Afterwards only
 // authenticated users can connect, and ACLs are enforced.
-func TestAnOpenClusterIsClosed(t *testing.T) {
+func TestSecureOpenCluster(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 12*time.Minute)
 	defer cancel()
 	steps, dir := stepsOf(t), t.TempDir()
@@ -141,7 +141,7 @@ func TestAnOpenClusterIsClosed(t *testing.T) {
 			o.Listeners += ",SASL_SSL://" + secured[i]
 			o.Args = append(o.Args, "--config", open)
 		})
-		c.flows(ctx)
+		c.awaitWrites(ctx)
 	}
 	passwords := map[string]string{}
 	for line := range strings.Lines(steps["users"]) {

@@ -23,7 +23,7 @@ import (
 )
 
 // addSalted adds a user as Kafka's tools do, and returns the transmitted and stored values derived from the password.
-func (c *closed) addSalted() []string {
+func (c *securedCluster) addSalted() []string {
 	salt := []byte("the salt of this test")
 	salted, err := scram.Salted(scram.SHA256, firstPassword, salt, scram.MinIterations)
 	must.OK(c.t, err)
@@ -39,8 +39,8 @@ func (c *closed) addSalted() []string {
 
 // TestSecretsNotExposed checks that, after successful and failed authentication, no node output contains a password or
 // key in any common encoding.
-func TestNoSecretIsShown(t *testing.T) {
-	c := startClosed(t, 1)
+func TestSecretsNotExposed(t *testing.T) {
+	c := startSecured(t, 1)
 	n := c.nodes[0]
 	key, err := os.ReadFile(filepath.Join(c.dir, "node.pem"))
 	must.OK(t, err)
@@ -74,9 +74,9 @@ func TestNoSecretIsShown(t *testing.T) {
 		search(command, out, has)
 	}
 	for code, has := range map[remoting.RequestCode]string{remoting.GetBrokerConfig: "super.users", remoting.GetNameServerConfig: "=", remoting.AuthListUser: "bob"} {
-		answer, err := c.askRemoting(0, "", client.Identity{AccessKey: "alice", Secret: firstPassword}, code)
+		response, err := c.callRemoting(0, "", client.Identity{AccessKey: "alice", Secret: firstPassword}, code)
 		must.OK(t, err)
-		search(code.String(), answer.Body, has)
+		search(code.String(), response.Body, has)
 	}
 	for path, has := range map[string]string{
 		"/metrics": "duolog_", "/debug/pprof/goroutine?debug=2": "goroutine", "/debug/pprof/heap?debug=1": "heap profile", "/debug/pprof/cmdline": "",

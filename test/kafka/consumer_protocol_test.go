@@ -63,7 +63,7 @@ func TestConsumerProtocol(t *testing.T) {
 }
 
 // TestOnlineGroupMigration: a running group migrates to the consumer protocol and back, one member at a time.
-func TestGroupsGoOver(t *testing.T) {
+func TestOnlineGroupMigration(t *testing.T) {
 	for name, balancer := range map[string]kgo.GroupBalancer{"range": kgo.RangeBalancer(), "cooperative-sticky": kgo.CooperativeStickyBalancer()} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -280,7 +280,7 @@ func describeOne(t *testing.T, admin *kadm.Client, name string) kadm.DescribedGr
 }
 
 // TestGroupSurvivesNodeRestart: the node restarts in the middle of rebalances, and the group recovers.
-func TestRestartOfTheNode(t *testing.T) {
+func TestGroupSurvivesNodeRestart(t *testing.T) {
 	t.Parallel()
 	n := openForGroups(t)
 	create(t, n, "orders", 6)
@@ -409,7 +409,7 @@ func TestSaramaGroups(t *testing.T) {
 			t.Parallel()
 			n := openForGroups(t)
 			create(t, n, "orders", 4)
-			coordinates(t, n)
+			waitForCoordinator(t, n)
 			l := newLedger(t)
 			produceMany(t, n, "orders", 0, 100)
 			startSarama(t, n, l, "a", set)
@@ -434,7 +434,7 @@ func TestMixedClients(t *testing.T) {
 	t.Parallel()
 	n := openForGroups(t)
 	create(t, n, "orders", 4)
-	coordinates(t, n)
+	waitForCoordinator(t, n)
 	l := newLedger(t)
 	startFranz(t, n, l, "franz", "billing", "orders", kgo.Balancers(kgo.RangeBalancer()))
 	l.shared(map[string]int{"franz": 4})
@@ -456,7 +456,7 @@ func TestOffsetsAreShared(t *testing.T) {
 	rocketmq, err := client.Dial(t.Context(), n.NameServer)
 	must.OK(t, err)
 	defer func() { _ = rocketmq.Close() }() // no request is outstanding
-	coordinates(t, n)
+	waitForCoordinator(t, n)
 	admin := groupAdmin(t, n)
 	produceMany(t, n, "orders", 0, 90)
 
@@ -466,15 +466,15 @@ func TestOffsetsAreShared(t *testing.T) {
 	// committed returns the offset that a RocketMQ consumer would get, or -1 if there is none.
 	committed := func(queue int64) int64 {
 		t.Helper()
-		answer, err := rocketmq.Ask(t.Context(), about(remoting.QueryConsumerOffset, queue).BoolField("setZeroIfNotFound", false))
-		if refused := (*client.Refused)(nil); errors.As(err, &refused) && refused.Code == remoting.QueryNotFound {
+		response, err := rocketmq.Call(t.Context(), about(remoting.QueryConsumerOffset, queue).BoolField("setZeroIfNotFound", false))
+		if rejected := (*client.ResponseError)(nil); errors.As(err, &rejected) && rejected.Code == remoting.QueryNotFound {
 			return -1
 		}
 		must.OK(t, err)
-		return answer.Reader().Int64("offset")
+		return response.Reader().Int64("offset")
 	}
 	for queue, offset := range []int64{7, 8} {
-		if _, err := rocketmq.Ask(t.Context(), about(remoting.UpdateConsumerOffset, int64(queue)).IntField("commitOffset", offset)); err != nil {
+		if _, err := rocketmq.Call(t.Context(), about(remoting.UpdateConsumerOffset, int64(queue)).IntField("commitOffset", offset)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -533,7 +533,7 @@ func TestSaramaGroupAdmin(t *testing.T) {
 	t.Parallel()
 	n := openForGroups(t)
 	create(t, n, "orders", 2)
-	coordinates(t, n)
+	waitForCoordinator(t, n)
 	produceMany(t, n, "orders", 0, 10)
 	l := newLedger(t)
 	m := startSarama(t, n, l, "a", func(*sarama.Config) {})
@@ -583,7 +583,7 @@ func TestSaramaSeesMembersOfRocketMQ(t *testing.T) {
 	t.Parallel()
 	n := openForGroups(t)
 	create(t, n, "orders", 2)
-	coordinates(t, n)
+	waitForCoordinator(t, n)
 	for id, group := range map[string]string{"10.0.0.7@41": "fresh", "10.0.0.8@41": "fresh", "10.0.0.9@41": "mixed"} {
 		heartbeat(t, n, id, group)
 	}

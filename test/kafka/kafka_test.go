@@ -24,7 +24,7 @@ import (
 )
 
 // hangTimeout ends a hanging test. It is generous because a loaded machine is slow.
-const patience = 5 * time.Minute
+const hangTimeout = 5 * time.Minute
 
 // openForGroups opens a broker with fast rebalances and expirations.
 func openForGroups(t *testing.T) *embedded.Broker {
@@ -49,7 +49,7 @@ func create(t *testing.T, n *embedded.Broker, topic string, partitions int32) {
 }
 
 // waitForCoordinator waits until the broker has loaded its groups, so that it can report a group as unknown.
-func coordinates(t *testing.T, n *embedded.Broker) {
+func waitForCoordinator(t *testing.T, n *embedded.Broker) {
 	t.Helper()
 	admin := kadm.NewClient(franz(t, n))
 	bubble.Eventually(t, func() bool {
@@ -69,7 +69,7 @@ func heartbeat(t *testing.T, n *embedded.Broker, id, group string) *client.Clien
 		Group: group, Type: remoting.ConsumePassively, Model: remoting.Clustering, From: remoting.ConsumeFromLast,
 		Subscriptions: []remoting.SubscriptionData{{Topic: "orders", Expression: "*"}}}}})
 	must.OK(t, err)
-	if _, err := consumer.Ask(t.Context(), beat); err != nil {
+	if _, err := consumer.Call(t.Context(), beat); err != nil {
 		t.Fatal(err)
 	}
 	return consumer
@@ -78,7 +78,7 @@ func heartbeat(t *testing.T, n *embedded.Broker, id, group string) *client.Clien
 // consume reads the given number of records from the start of a topic, and returns their values in order.
 func consume(t *testing.T, n *embedded.Broker, topic string, records int) []string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), hangTimeout)
 	defer cancel()
 	client := franz(t, n, kgo.ConsumeTopics(topic), kgo.FetchMaxWait(time.Second))
 	var got []string

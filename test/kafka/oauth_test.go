@@ -29,7 +29,7 @@ func (b bearer) Token() (*sarama.AccessToken, error) {
 }
 
 // TestOAuthTokens: clients authenticate only with a token that the node's keys verify.
-func TestTokensOfOAuth(t *testing.T) {
+func TestOAuthTokens(t *testing.T) {
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	must.OK(t, err)
 	b64 := base64.RawURLEncoding.EncodeToString
@@ -46,7 +46,7 @@ func TestTokensOfOAuth(t *testing.T) {
 	n := embedded.Open(t, broker.Options{
 		DataDir:   filepath.Join(dir, "data"), // on disk, next to the keys
 		Listeners: []broker.Listener{{Name: "CLIENTS", Protocol: broker.Kafka, SASL: true, Host: "127.0.0.1"}},
-		Logins:    broker.Logins{Mechanisms: "OAUTHBEARER", Delay: -1, Tokens: broker.Tokens{Keys: "file://" + keys, Audience: "kafka"}},
+		Logins:    broker.SASLOptions{Mechanisms: "OAUTHBEARER", Delay: -1, Tokens: broker.TokenOptions{Keys: "file://" + keys, Audience: "kafka"}},
 	})
 	write := func(audience string) error {
 		client, err := kgo.NewClient(kgo.SeedBrokers(n.Address("CLIENTS")), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("orders"),

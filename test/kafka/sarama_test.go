@@ -134,7 +134,7 @@ func TestSaramaAdmin(t *testing.T) {
 
 // TestSaramaAdminAltersTopic: sarama's admin client adds partitions, alters configs and deletes records, from its
 // oldest to its newest version setting.
-func TestSaramaAlters(t *testing.T) {
+func TestSaramaAdminAltersTopic(t *testing.T) {
 	for _, version := range []sarama.KafkaVersion{sarama.V1_1_0_0, sarama.V2_8_0_0, sarama.MaxVersion} {
 		t.Run(version.String(), func(t *testing.T) {
 			n := embedded.Open(t, broker.Options{NoTraceTopic: true})
@@ -143,10 +143,10 @@ func TestSaramaAlters(t *testing.T) {
 			adm, err := sarama.NewClusterAdmin([]string{n.Kafka}, cfg)
 			must.OK(t, err)
 			defer func() { _ = adm.Close() }()
-			check := func(what string, err error) {
+			check := func(description string, err error) {
 				t.Helper()
 				if err != nil {
-					t.Errorf("%s: %v", what, err)
+					t.Errorf("%s: %v", description, err)
 				}
 			}
 			check("create", adm.CreateTopic("orders", &sarama.TopicDetail{NumPartitions: 2, ReplicationFactor: 1}, false))
@@ -188,7 +188,7 @@ func TestSaramaAlters(t *testing.T) {
 }
 
 // TestSaramaAdminDescribesCluster: sarama's admin client queries leaders and replicas.
-func TestSaramaLooks(t *testing.T) {
+func TestSaramaAdminDescribesCluster(t *testing.T) {
 	n := embedded.Open(t, broker.Options{NoTraceTopic: true})
 	cfg := saramaConfig()
 	cfg.Version = sarama.V2_8_0_0
@@ -212,7 +212,7 @@ func TestSaramaLooks(t *testing.T) {
 }
 
 // TestSaramaWithAuthorizationDisabled: sarama's admin client requests ACLs while authorization is disabled.
-func TestSaramaWithoutPermissions(t *testing.T) {
+func TestSaramaWithAuthorizationDisabled(t *testing.T) {
 	n := embedded.Open(t, broker.Options{})
 	admin, err := sarama.NewClusterAdmin([]string{n.Kafka}, saramaConfig())
 	must.OK(t, err)

@@ -25,13 +25,13 @@ func TestSaramaOfEveryVersion(t *testing.T) {
 			continue // TestOldSarama covers the earlier versions
 		}
 		minors[minor] = true
-		for _, asks := range []bool{true, false} {
-			t.Run(fmt.Sprint(version, " asks ", asks), func(t *testing.T) {
+		for _, probes := range []bool{true, false} {
+			t.Run(fmt.Sprint(version, " asks ", probes), func(t *testing.T) {
 				t.Parallel()
 				cfg := saramaConfig()
-				cfg.Version, cfg.ApiVersionsRequest = version, asks
+				cfg.Version, cfg.ApiVersionsRequest = version, probes
 				cfg.Consumer.Offsets.AutoCommit.Interval = 10 * time.Millisecond
-				topic := fmt.Sprint("of-", version, "-", asks)
+				topic := fmt.Sprint("of-", version, "-", probes)
 				admin, err := sarama.NewClusterAdmin([]string{n.Kafka}, cfg)
 				must.OK(t, err)
 				defer admin.Close()

@@ -31,7 +31,7 @@ import (
 )
 
 // TestSaramaMutualTLS: sarama produces and consumes over TLS with a client certificate, and is rejected without one.
-func TestSaramaByTLS(t *testing.T) {
+func TestSaramaMutualTLS(t *testing.T) {
 	ca, err := authority.New("shop")
 	must.OK(t, err)
 	dir := t.TempDir()
@@ -70,23 +70,23 @@ func TestSaramaByTLS(t *testing.T) {
 	if got := readSarama(t, client, "orders", 2); got[0] != "one" || got[1] != large {
 		t.Errorf("%d records came, or they have changed", len(got))
 	}
-	if refused, err := connect(); err == nil {
+	if rejected, err := connect(); err == nil {
 		t.Error("a client without a certificate is served")
-		_ = refused.Close()
+		_ = rejected.Close()
 	}
 }
 
 // TestSASLAuthentication: each client authenticates with each mechanism as a cluster user, and fails with a wrong
 // password.
-func TestLogins(t *testing.T) {
+func TestSASLAuthentication(t *testing.T) {
 	const user, password = "alice", "pencil 世界"
 	const mechanisms = "SCRAM-SHA-256,SCRAM-SHA-512,PLAIN"
 	n := embedded.Open(t, broker.Options{
 		Listeners: []broker.Listener{
 			{Name: "CLIENTS", Protocol: broker.Kafka, SASL: true, Host: "127.0.0.1"},
-			{Name: "SESSIONS", Protocol: broker.Kafka, SASL: true, Host: "127.0.0.1", OwnLogins: &broker.Logins{Mechanisms: mechanisms, Session: 4 * time.Second}},
+			{Name: "SESSIONS", Protocol: broker.Kafka, SASL: true, Host: "127.0.0.1", OwnLogins: &broker.SASLOptions{Mechanisms: mechanisms, Session: 4 * time.Second}},
 		},
-		Logins: broker.Logins{Mechanisms: mechanisms},
+		Logins: broker.SASLOptions{Mechanisms: mechanisms},
 	})
 	admin := kadm.NewClient(franz(t, n))
 	for _, m := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {

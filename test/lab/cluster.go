@@ -24,7 +24,7 @@ func runCluster(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	return serveCluster(ctx, members, oneMore(members), *verbose, os.Stdout)
+	return serveCluster(ctx, members, extraNode(members), *verbose, os.Stdout)
 }
 
 // clusterNodes is the size of the cluster.
@@ -49,7 +49,7 @@ func listeners(i int) string {
 }
 
 // extraNode returns the options of an additional node that joins the cluster.
-func oneMore(members []node.Options) node.Options {
+func extraNode(members []node.Options) node.Options {
 	last := members[len(members)-1]
 	last.DataDir, last.Listeners = filepath.Join(filepath.Dir(last.DataDir), fmt.Sprint("node-", len(members)+1)), listeners(len(members))
 	last.Args = slices.Clone(last.Args)

@@ -19,7 +19,7 @@ import (
 func TestMain(m *testing.M) { node.Main(m) }
 
 // TestPrintedCommandsStartNodes checks that the printed commands restart a killed node and add a new one.
-func TestCommandsToCopy(t *testing.T) {
+func TestPrintedCommandsStartNodes(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	addresses, err := node.FreeAddresses(clusterNodes)
@@ -27,7 +27,7 @@ func TestCommandsToCopy(t *testing.T) {
 	options := node.Options{Binary: node.Binary, DataDir: t.TempDir() + "/it's here"}
 	members, err := node.Members(options, addresses)
 	must.OK(t, err)
-	more := oneMore(members)
+	more := extraNode(members)
 	free, err := node.FreeListeners()
 	must.OK(t, err)
 	controller, err := node.FreeAddresses(1)

@@ -19,7 +19,7 @@ import (
 )
 
 // expectedOutput lists the strings that each example prints on success.
-var prints = map[string][]string{
+var expectedOutput = map[string][]string{
 	"go/both-worlds":          {"order-1 is paid: 42 EUR", "order-3 is paid: 42 EUR"},
 	"go/latest-values":        {"apple costs 3 EUR", "plum costs 4 EUR"},
 	"go/franz-group":          {"order-42 = step 0", "order-42 = step 2"},
@@ -62,10 +62,10 @@ func runExamples(ctx context.Context, args []string) error {
 	cache := f.String("cache", ".cache/conformance", "where the Java clients are installed")
 	only := f.String("only", "", "run only the examples with this name prefix, such as go/ or java/Kafka")
 	_ = f.Parse(args) // exits on error
-	return playExamples(ctx, *binary, *cache, *only)
+	return checkExamples(ctx, *binary, *cache, *only)
 }
 
-func playExamples(ctx context.Context, binary, cache, only string) (err error) {
+func checkExamples(ctx context.Context, binary, cache, only string) (err error) {
 	names, err := programs(only)
 	if err != nil {
 		return err
@@ -75,7 +75,7 @@ func playExamples(ctx context.Context, binary, cache, only string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	home := &clients.Home{}
+	home := &clients.Installation{}
 	if !strings.HasPrefix(only, "go") {
 		if home, err = clients.Install(ctx, clients.Clients, cache, os.Stdout); err != nil {
 			return err
@@ -117,7 +117,7 @@ func programs(only string) (names []string, err error) {
 				name = strings.TrimSuffix(name, filepath.Ext(name))
 			}
 			there[name] = true
-			if prints[name] == nil {
+			if expectedOutput[name] == nil {
 				return nil, fmt.Errorf("example %s has no expected output: add it to the table", file)
 			}
 			if strings.HasPrefix(name, only) {
@@ -125,7 +125,7 @@ func programs(only string) (names []string, err error) {
 			}
 		}
 	}
-	for name := range prints {
+	for name := range expectedOutput {
 		if !there[name] {
 			return nil, fmt.Errorf("example %s not found", name)
 		}
@@ -133,7 +133,7 @@ func programs(only string) (names []string, err error) {
 	return names, nil
 }
 
-func commandOf(name, dir string, home *clients.Home) []string {
+func commandOf(name, dir string, home *clients.Installation) []string {
 	if program, ok := strings.CutPrefix(name, "go/"); ok {
 		return []string{filepath.Join(dir, program)}
 	}
@@ -161,7 +161,7 @@ func runExample(ctx context.Context, n *node.Node, name string, command []string
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("%s: %w\n%s%s", name, err, &stdout, &stderr)
 	}
-	for _, want := range prints[name] {
+	for _, want := range expectedOutput[name] {
 		if !strings.Contains(stdout.String(), want) {
 			return fmt.Errorf("output of %s does not contain %q:\n%s", name, want, &stdout)
 		}

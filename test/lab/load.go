@@ -13,7 +13,7 @@ import (
 	"github.com/duolog/duolog/test/harness/load"
 )
 
-var errUnexplained = errors.New("the history violates the broker's guarantees")
+var errViolation = errors.New("the history violates the broker's guarantees")
 
 // runLoad runs a workload against any Kafka-compatible cluster, records the client history and checks it. It creates
 // topics and groups with the prefix -name and does not delete them. Faults can be injected externally during the run.
@@ -51,7 +51,7 @@ func runLoad(ctx context.Context, args []string) error {
 	if report == nil {
 		return err
 	}
-	return errors.Join(err, explained(report))
+	return errors.Join(err, printReport(report))
 }
 
 // runJudge merges the given logs into one history and checks it against the broker's guarantees. Without arguments it
@@ -72,16 +72,16 @@ func runJudge(_ context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	return explained(report)
+	return printReport(report)
 }
 
 // printReport prints a report and returns an error if it contains violations.
-func explained(report *history.Report) error {
+func printReport(report *history.Report) error {
 	if err := report.Print(os.Stdout); err != nil {
 		return err
 	}
 	if !report.OK() {
-		return errUnexplained
+		return errViolation
 	}
 	return nil
 }

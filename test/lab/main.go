@@ -36,7 +36,7 @@ var commands = []struct {
 	{"starts", "start an empty node repeatedly", runStarts},
 	{"conformance", "test a broker with third-party clients", conformance.Run},
 	{"ecosystem", "test a broker with Kafka ecosystem programs that need compacted topics", conformance.RunEcosystem},
-	{"mqadmin", "run every mqadmin command against duolog and Apache RocketMQ", conformance.RunVerbs},
+	{"mqadmin", "run every mqadmin command against duolog and Apache RocketMQ", conformance.RunMqadmin},
 	{"filtering", "measure the per-message cost of filters in Apache RocketMQ and duolog", filtering.Run},
 	{"differential", "compare duolog's responses with Apache Kafka's, field by field", differential.Run},
 	{"access", "compare every listener, mechanism and credential type with Apache Kafka and Apache RocketMQ", access.Run},
@@ -55,7 +55,7 @@ var commands = []struct {
 }
 
 func main() {
-	if suites.PlaysDocker() {
+	if suites.InvokedAsDocker() {
 		os.Exit(suites.Docker(os.Args[1:]))
 	}
 	rlog.SetLogLevel("fatal") // the RocketMQ client is verbose, and its errors carry the same information

@@ -41,7 +41,7 @@ func runRebalance(ctx context.Context, args []string) error {
 	if *classic {
 		balancer = kgo.Balancers(kgo.CooperativeStickyBalancer())
 	}
-	c := &crowd{
+	c := &rebalanceGroup{
 		partitions: *partitions, owners: map[int32]int{}, members: map[int]*kgo.Client{}, changed: make(chan struct{}, 1),
 		options: []kgo.Opt{seeds, kgo.ConsumerGroup(name), kgo.ConsumeTopics(name), balancer, kgo.DisableAutoCommit()},
 	}
@@ -52,7 +52,7 @@ func runRebalance(ctx context.Context, args []string) error {
 }
 
 // rebalanceGroup is the consumer group under test.
-type crowd struct {
+type rebalanceGroup struct {
 	options    []kgo.Opt
 	partitions int
 	changed    chan struct{} // signals an assignment or revocation
@@ -66,11 +66,11 @@ type crowd struct {
 }
 
 // measure prints how long each change takes.
-func (c *crowd) measure(ctx context.Context, members, rounds int) error {
+func (c *rebalanceGroup) measure(ctx context.Context, members, rounds int) error {
 	const pause = 1700 * time.Millisecond // differs from the heartbeat interval and from half of it
 	some := max(members/10, 1)
 	steps := []struct {
-		what   string
+		name   string
 		times  int
 		change func() error
 	}{
@@ -87,8 +87,8 @@ func (c *crowd) measure(ctx context.Context, members, rounds int) error {
 			if err := s.change(); err != nil {
 				return err
 			}
-			if err := c.settle(ctx); err != nil {
-				return fmt.Errorf("%s: %w", s.what, err)
+			if err := c.awaitBalance(ctx); err != nil {
+				return fmt.Errorf("%s: %w", s.name, err)
 			}
 			took := time.Since(began)
 			sum, longest = sum+took, max(longest, took)
@@ -98,7 +98,7 @@ func (c *crowd) measure(ctx context.Context, members, rounds int) error {
 				return ctx.Err()
 			}
 		}
-		fmt.Printf("%-20s %5.2f s on average, %5.2f s at most\n", s.what, sum.Seconds()/float64(s.times), longest.Seconds())
+		fmt.Printf("%-20s %5.2f s on average, %5.2f s at most\n", s.name, sum.Seconds()/float64(s.times), longest.Seconds())
 	}
 	if c.doubled > 0 {
 		return fmt.Errorf("%d partitions had two owners at once", c.doubled)
@@ -106,7 +106,7 @@ func (c *crowd) measure(ctx context.Context, members, rounds int) error {
 	return nil
 }
 
-func (c *crowd) join(members int) error {
+func (c *rebalanceGroup) join(members int) error {
 	for range members {
 		c.mu.Lock()
 		number := c.next
@@ -137,7 +137,7 @@ func (c *crowd) join(members int) error {
 }
 
 // on returns a callback that records an assignment change.
-func (c *crowd) on(each func(partition int32)) func(context.Context, *kgo.Client, map[string][]int32) {
+func (c *rebalanceGroup) on(each func(partition int32)) func(context.Context, *kgo.Client, map[string][]int32) {
 	return func(_ context.Context, _ *kgo.Client, topics map[string][]int32) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -154,7 +154,7 @@ func (c *crowd) on(each func(partition int32)) func(context.Context, *kgo.Client
 }
 
 // leave closes the oldest members concurrently.
-func (c *crowd) leave(members int) {
+func (c *rebalanceGroup) leave(members int) {
 	var going sync.WaitGroup
 	for range members {
 		c.mu.Lock()
@@ -168,9 +168,9 @@ func (c *crowd) leave(members int) {
 }
 
 // awaitBalance waits until every partition has an owner and the assignment is balanced.
-func (c *crowd) settle(ctx context.Context) error {
+func (c *rebalanceGroup) awaitBalance(ctx context.Context) error {
 	patience := time.After(3 * time.Minute)
-	for !c.settled() {
+	for !c.balanced() {
 		select {
 		case <-c.changed:
 		case <-patience:
@@ -182,7 +182,7 @@ func (c *crowd) settle(ctx context.Context) error {
 	return nil
 }
 
-func (c *crowd) settled() bool {
+func (c *rebalanceGroup) balanced() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.owners) < c.partitions {

@@ -45,7 +45,7 @@ func runSoak(ctx context.Context, args []string) error {
 }
 
 // retention returns the retention period: a twentieth of the run, so that deletion is active for most of it.
-func (s soak) kept() time.Duration { return max(s.duration/20, 2*time.Second) }
+func (s soak) retention() time.Duration { return max(s.duration/20, 2*time.Second) }
 
 func (s soak) run(ctx context.Context) (err error) {
 	dir, err := os.MkdirTemp("", "duolog-soak-")
@@ -53,10 +53,10 @@ func (s soak) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	log := &complaints{}
+	log := &logWarnings{}
 	n, err := node.Start(ctx, node.Options{Binary: s.binary, DataDir: dir, Log: log, Args: []string{
-		"--log-level=warn", "--log-segment-bytes=16777216", fmt.Sprintf("--log-retention-ms=%d", s.kept().Milliseconds()),
-		fmt.Sprintf("--log-retention-check-interval-ms=%d", max(s.kept()/10, time.Second).Milliseconds()), "--slow-request-ms=30000",
+		"--log-level=warn", "--log-segment-bytes=16777216", fmt.Sprintf("--log-retention-ms=%d", s.retention().Milliseconds()),
+		fmt.Sprintf("--log-retention-check-interval-ms=%d", max(s.retention()/10, time.Second).Milliseconds()), "--slow-request-ms=30000",
 	}})
 	if err != nil {
 		return err
@@ -79,7 +79,7 @@ func (s soak) run(ctx context.Context) (err error) {
 		n.Kill()
 		return fmt.Errorf("%w\nthe node's log:\n%s", err, n.Log())
 	}
-	return errors.Join(series.judge(), n.Stop(), log.judge())
+	return errors.Join(series.check(), n.Stop(), log.check())
 }
 
 // loads returns the workloads, which run concurrently.
@@ -95,16 +95,16 @@ func (s soak) loads(n *node.Node) []workload.Options {
 		o.Protocol, o.Address = by.protocol, by.address
 		o.Topic, o.Rate = "plain-"+string(by.protocol), s.rate*by.share
 		all = append(all, o)
-		o.Topic, o.Rate, o.Delay = "delayed-"+string(by.protocol), s.rate*by.share/10, s.kept()/4
+		o.Topic, o.Rate, o.Delay = "delayed-"+string(by.protocol), s.rate*by.share/10, s.retention()/4
 		all = append(all, o)
 	}
 	return all
 }
 
 // logWarnings collects the node's log lines. Any line is a failure.
-type complaints struct{ lines []string }
+type logWarnings struct{ lines []string }
 
-func (c *complaints) Write(p []byte) (int, error) {
+func (c *logWarnings) Write(p []byte) (int, error) {
 	for line := range strings.Lines(string(p)) {
 		if len(c.lines) < 20 {
 			c.lines = append(c.lines, strings.TrimSpace(line))
@@ -113,7 +113,7 @@ func (c *complaints) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func (c *complaints) judge() error {
+func (c *logWarnings) check() error {
 	if len(c.lines) == 0 {
 		return nil
 	}

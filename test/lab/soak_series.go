@@ -22,7 +22,7 @@ type series []sample
 
 // watch prints a sample at regular intervals until the workloads finish.
 func (s soak) watch(ctx context.Context, n *node.Node, dir string) (series, error) {
-	fmt.Printf("records are kept for %v\n%10s %12s %12s %12s\n", s.kept(), "after", "resident", "goroutines", "disk")
+	fmt.Printf("records are kept for %v\n%10s %12s %12s %12s\n", s.retention(), "after", "resident", "goroutines", "disk")
 	began := time.Now()
 	ticker := time.NewTicker(s.duration / time.Duration(s.samples+1))
 	defer ticker.Stop()
@@ -54,7 +54,7 @@ func (s soak) watch(ctx context.Context, n *node.Node, dir string) (series, erro
 
 // check compares the last third of the run with the middle third; the first third is warm-up. Medians and a tolerance
 // for garbage collection and load spikes prevent false failures in a short run on a busy machine.
-func (s series) judge() error {
+func (s series) check() error {
 	third := len(s) / 3
 	if third == 0 {
 		return errors.New("too few samples")
@@ -62,7 +62,7 @@ func (s series) judge() error {
 	before, after := s[third:2*third], s[len(s)-third:]
 	var grown []error
 	for _, w := range []struct {
-		what string
+		name string
 		of   func(sample) int64
 		room int64
 	}{
@@ -71,7 +71,7 @@ func (s series) judge() error {
 		{"the disk", func(s sample) int64 { return s.disk }, 64 << 20}, // four segments
 	} {
 		if was, is := median(before, w.of), median(after, w.of); is > was+was/10+w.room {
-			grown = append(grown, fmt.Errorf("%s grew from %d to %d", w.what, was, is))
+			grown = append(grown, fmt.Errorf("%s grew from %d to %d", w.name, was, is))
 		}
 	}
 	return errors.Join(grown...)

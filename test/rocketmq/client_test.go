@@ -287,13 +287,13 @@ func TestGoPushConsumerBySQL(t *testing.T) {
 }
 
 // recordingStrategy is the default allocation strategy, and records each client's latest queue count for a topic.
-type recorded struct {
+type recordingStrategy struct {
 	mu      sync.Mutex
 	queues  map[string]int
 	changed chan struct{}
 }
 
-func (r *recorded) allocate(group, client string, queues []*primitive.MessageQueue, clients []string) []*primitive.MessageQueue {
+func (r *recordingStrategy) allocate(group, client string, queues []*primitive.MessageQueue, clients []string) []*primitive.MessageQueue {
 	mine := consumer.AllocateByAveragely(group, client, queues, clients)
 	if len(queues) == 0 || queues[0].Topic != "T" {
 		return mine
@@ -309,7 +309,7 @@ func (r *recorded) allocate(group, client string, queues []*primitive.MessageQue
 }
 
 // await waits until the given number of clients share all queues, with counts that differ by at most one.
-func (r *recorded) await(clients, queues int) {
+func (r *recordingStrategy) await(clients, queues int) {
 	for {
 		r.mu.Lock()
 		sum, low, high := 0, queues, 0
@@ -325,7 +325,7 @@ func (r *recorded) await(clients, queues int) {
 	}
 }
 
-func (r *recorded) forget() {
+func (r *recordingStrategy) forget() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.queues = map[string]int{}
@@ -337,7 +337,7 @@ func TestGoConsumersShare(t *testing.T) {
 	create(t, n, "T", 8)
 	p := startProducer(t, n)
 	b := newInbox()
-	r := &recorded{queues: map[string]int{}, changed: make(chan struct{}, 1)}
+	r := &recordingStrategy{queues: map[string]int{}, changed: make(chan struct{}, 1)}
 	var members []*goConsumer
 	for i := range 3 {
 		members = append(members, startConsumer(t, n, "cg", fmt.Sprint("member ", i), "T", "*", b, consumer.WithStrategy(r.allocate)))

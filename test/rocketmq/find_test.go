@@ -18,15 +18,15 @@ import (
 
 // TestGoDecodesQueryResults checks that the client's decoder reads messages of both protocols that are found by key or
 // id. The client itself has no query API.
-func TestGoDecodesWhatIsFound(t *testing.T) {
+func TestGoDecodesQueryResults(t *testing.T) {
 	n := embedded.Open(t, broker.Options{})
 	create(t, n, "T", 1)
 	p, tools := startProducer(t, n), dial(t, n)
-	ask := func(r *remoting.Command) []*primitive.MessageExt {
+	query := func(r *remoting.Command) []*primitive.MessageExt {
 		t.Helper()
-		answer, err := tools.Ask(t.Context(), r)
+		response, err := tools.Call(t.Context(), r)
 		must.OK(t, err)
-		return primitive.DecodeMessage(answer.Body)
+		return primitive.DecodeMessage(response.Body)
 	}
 	sent := map[string]*primitive.SendResult{}
 	for i := range 3 {
@@ -40,7 +40,7 @@ func TestGoDecodesWhatIsFound(t *testing.T) {
 	defer kafka.Close()
 	must.OK(t, kafka.ProduceSync(t.Context(), &kgo.Record{Topic: "T", Key: []byte("order-1"), Value: []byte("by Kafka")}).FirstErr())
 
-	found := ask(remoting.NewRequest(remoting.QueryMessage).Field("topic", "T").Field("key", "order-1").IntField("maxNum", 32).
+	found := query(remoting.NewRequest(remoting.QueryMessage).Field("topic", "T").Field("key", "order-1").IntField("maxNum", 32).
 		IntField("beginTimestamp", 0).IntField("endTimestamp", math.MaxInt64))
 	if len(found) != 4 || string(found[0].Body) != "by Kafka" || found[0].GetKeys() != "order-1" || found[0].QueueOffset != 3 {
 		t.Fatalf("found %v", found)
@@ -50,7 +50,7 @@ func TestGoDecodesWhatIsFound(t *testing.T) {
 		result := sent[body]
 		_, at, err := remoting.ParseOffsetMessageID(result.OffsetMsgID)
 		must.OK(t, err)
-		viewed := ask(remoting.NewRequest(remoting.ViewMessageByID).IntField("offset", at))
+		viewed := query(remoting.NewRequest(remoting.ViewMessageByID).IntField("offset", at))
 		if len(viewed) != 1 {
 			t.Fatalf("%s: viewed %v", body, viewed)
 		}

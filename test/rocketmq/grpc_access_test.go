@@ -28,7 +28,7 @@ func TestGRPCRulesAndQuotas(t *testing.T) {
 	key := filepath.Join(t.TempDir(), "key")
 	must.OK(t, os.WriteFile(key, []byte("the key of this test"), 0o600))
 	n, to := grpcNode(t, broker.Options{
-		DataDir: t.TempDir(), Signatures: broker.Signatures{KeyFile: key}, Permissions: broker.Permissions{On: true, SuperUsers: "User:ANONYMOUS"},
+		DataDir: t.TempDir(), Signatures: broker.Signatures{KeyFile: key}, Permissions: broker.AuthorizerOptions{On: true, SuperUsers: "User:ANONYMOUS"},
 	})
 	create(t, n, "T", 1)
 	addSigner(t, n.Kafka, "shop", "pencil")
@@ -80,6 +80,6 @@ func addSigner(t *testing.T, address, name, password string) {
 	defer func() { _ = c.Close() }()
 	user := remoting.NewRequest(remoting.AuthCreateUser).Field("username", name)
 	user.Body = remoting.EncodeBody(remoting.AccessUser{Name: name, Password: password})
-	_, err = c.Ask(t.Context(), user)
+	_, err = c.Call(t.Context(), user)
 	must.OK(t, err)
 }

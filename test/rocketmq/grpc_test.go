@@ -44,7 +44,7 @@ func grpcNode(t *testing.T, options ...broker.Options) (*embedded.Broker, *rmq.C
 }
 
 // setMessageType sets a topic's message type.
-func takes(t *testing.T, n *embedded.Broker, topic, kind string) {
+func setMessageType(t *testing.T, n *embedded.Broker, topic, kind string) {
 	t.Helper()
 	kafka, err := kgo.NewClient(kgo.SeedBrokers(n.Kafka))
 	must.OK(t, err)
@@ -54,7 +54,7 @@ func takes(t *testing.T, n *embedded.Broker, topic, kind string) {
 	must.OK(t, errors.Join(err, altered[0].Err))
 }
 
-func consumesInOrder(t *testing.T, n *embedded.Broker, group string) {
+func setOrderly(t *testing.T, n *embedded.Broker, group string) {
 	t.Helper()
 	kafka, err := kgo.NewClient(kgo.SeedBrokers(n.Kafka))
 	must.OK(t, err)
@@ -64,9 +64,9 @@ func consumesInOrder(t *testing.T, n *embedded.Broker, group string) {
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group,
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "consume.orderly.enable", Value: kmsg.StringPtr("true")}},
 	}}
-	answer, err := request.RequestWith(t.Context(), kafka)
+	response, err := request.RequestWith(t.Context(), kafka)
 	must.OK(t, err)
-	must.OK(t, kerr.ErrorForCode(answer.Resources[0].ErrorCode))
+	must.OK(t, kerr.ErrorForCode(response.Resources[0].ErrorCode))
 }
 
 func grpcProducer(t *testing.T, to *rmq.Config, topic string, options ...rmq.ProducerOption) rmq.Producer {
@@ -214,7 +214,7 @@ func TestGRPCPushConsumer(t *testing.T) {
 func TestGRPCTransactions(t *testing.T) {
 	n, to := grpcNode(t)
 	create(t, n, "T", 1)
-	takes(t, n, "T", "TRANSACTION")
+	setMessageType(t, n, "T", "TRANSACTION")
 	p := grpcProducer(t, to, "T", rmq.WithTransactionChecker(&rmq.TransactionChecker{Check: func(m *rmq.MessageView) rmq.TransactionResolution {
 		if string(m.GetBody()) == "asked" {
 			return rmq.COMMIT
@@ -275,9 +275,9 @@ func TestGRPCLiteTopics(t *testing.T) {
 	ctx := metadata.AppendToOutgoingContext(t.Context(), "x-mq-client-id", "test")
 	lite := &v2.SendMessageRequest{Messages: []*v2.Message{{Topic: &v2.Resource{Name: "T"}, SystemProperties: &v2.SystemProperties{MessageType: 5}}}}
 	for _, call := range []string{"SendMessage", "SyncLiteSubscription"} {
-		var answer v2.SendMessageResponse
-		must.OK(t, conn.Invoke(ctx, "/apache.rocketmq.v2.MessagingService/"+call, lite, &answer))
-		if s := answer.GetStatus(); s.GetCode() != v2.Code_NOT_IMPLEMENTED || !strings.Contains(s.GetMessage(), "lite topics are not supported") {
+		var response v2.SendMessageResponse
+		must.OK(t, conn.Invoke(ctx, "/apache.rocketmq.v2.MessagingService/"+call, lite, &response))
+		if s := response.GetStatus(); s.GetCode() != v2.Code_NOT_IMPLEMENTED || !strings.Contains(s.GetMessage(), "lite topics are not supported") {
 			t.Errorf("%s: %v", call, s)
 		}
 	}
@@ -287,8 +287,8 @@ func TestGRPCLiteTopics(t *testing.T) {
 func TestGRPCMessageGroupsShareAQueue(t *testing.T) {
 	n, to := grpcNode(t)
 	create(t, n, "T", 1)
-	takes(t, n, "T", "FIFO")
-	consumesInOrder(t, n, to.ConsumerGroup)
+	setMessageType(t, n, "T", "FIFO")
+	setOrderly(t, n, to.ConsumerGroup)
 	p, slow, other := grpcProducer(t, to, "T"), grpcConsumer(t, to, "T", rmq.SUB_ALL), grpcConsumer(t, to, "T", rmq.SUB_ALL)
 	send := func(group, step string) {
 		t.Helper()

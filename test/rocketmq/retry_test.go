@@ -35,7 +35,7 @@ func TestGoConsumerRetries(t *testing.T) {
 			if len(queues) == 1 {
 				return queues[0]
 			}
-			if refused := (*client.Refused)(nil); err != nil && !errors.As(err, &refused) {
+			if rejected := (*client.ResponseError)(nil); err != nil && !errors.As(err, &rejected) {
 				t.Fatal(err)
 			}
 			runtime.Gosched()

@@ -12,27 +12,29 @@ import (
 // This file injects bugs that break a guarantee of the cluster. A simulation with one of them must fail.
 
 // noSyncDisk is a disk that ignores the group commit syncs of shard logs.
-type hasty struct{ *vfs.Fault }
+type noSyncDisk struct{ *vfs.Fault }
 
-func (h hasty) Create(name string) (vfs.File, error) { return unsynced(name)(h.Fault.Create(name)) }
+func (h noSyncDisk) Create(name string) (vfs.File, error) {
+	return unsynced(name)(h.Fault.Create(name))
+}
 
-func (h hasty) OpenReadWrite(name string) (vfs.File, error) {
+func (h noSyncDisk) OpenReadWrite(name string) (vfs.File, error) {
 	return unsynced(name)(h.Fault.OpenReadWrite(name))
 }
 
-type hastyFile struct{ vfs.File }
+type noSyncFile struct{ vfs.File }
 
 func unsynced(name string) func(vfs.File, error) (vfs.File, error) {
 	return func(f vfs.File, err error) (vfs.File, error) {
 		if err != nil || !strings.Contains(name, "/shards/") || !strings.Contains(name, "/log/") {
 			return f, err
 		}
-		return hastyFile{f}, nil
+		return noSyncFile{f}, nil
 	}
 }
 
 // SyncData, which a group commit calls, does nothing.
-func (hastyFile) SyncData() error { return nil }
+func (noSyncFile) SyncData() error { return nil }
 
 // copyTree replaces a directory with the same directory from another disk.
 func copyTree(to, from vfs.FS, dir string) error {

@@ -31,20 +31,20 @@ func newClients(w *World) *clients {
 
 // prepare waits until the cluster has the topics.
 func (c *clients) prepare() bool {
-	return c.insist("topic creation failed", func() error { return c.admin.createTopic(c.w.profile.partitions) }) &&
+	return c.retry("topic creation failed", func() error { return c.admin.createTopic(c.w.profile.partitions) }) &&
 		c.table.prepare() && c.ledger.prepare() && c.tasks.prepare()
 }
 
 // retry retries until try succeeds or the recovery timeout expires.
-func (c *clients) insist(what string, try func() error) bool {
-	deadline := time.Now().Add(c.w.profile.patience)
+func (c *clients) retry(description string, try func() error) bool {
+	deadline := time.Now().Add(c.w.profile.recoveryTimeout)
 	for {
 		err := try()
 		if err == nil {
 			return true
 		}
 		if time.Now().After(deadline) {
-			c.w.violate("%s within %v: %v", what, c.w.profile.patience, err)
+			c.w.violate("%s within %v: %v", description, c.w.profile.recoveryTimeout, err)
 		}
 		if !c.admin.pause() {
 			return false
@@ -60,13 +60,13 @@ func (c *clients) start() {
 	c.running.Go(newDelayer(c, 21).run)
 	c.running.Go(newDecider(c, 22).run)
 	for i := range c.w.profile.plain {
-		c.running.Go(newPlain(c, 31+i).run)
+		c.running.Go(newPlainProducer(c, 31+i).run)
 	}
 	group := &rebalances{}
 	for i := range c.w.profile.members {
 		c.running.Go(newMember(c, 41+i, group).run)
 	}
-	division := newDivision(c, "shipping")
+	division := newOwnership(c, "shipping")
 	for i := range c.w.profile.consumers {
 		c.running.Go(newConsumerMember(c, 45+i, division).run)
 	}
@@ -94,8 +94,8 @@ func (c *clients) finish() bool {
 	}()
 	select {
 	case <-done:
-	case <-time.After(c.w.profile.patience):
-		c.w.violate("clients did not finish within %v after all faults ended", c.w.profile.patience)
+	case <-time.After(c.w.profile.recoveryTimeout):
+		c.w.violate("clients did not finish within %v after all faults ended", c.w.profile.recoveryTimeout)
 	}
 	<-done
 	return c.w.ctx.Err() == nil
@@ -109,7 +109,7 @@ func (c *clients) await(r history.Record) {
 }
 
 // markFound records that the audit has found a record, and returns the number of records still missing.
-func (c *clients) come(r history.Record) (missing int) {
+func (c *clients) markFound(r history.Record) (missing int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.awaited, r)
@@ -120,10 +120,10 @@ func (c *clients) come(r history.Record) (missing int) {
 // the history check.
 func (c *clients) audit() bool {
 	defer c.admin.close()
-	deadline := time.Now().Add(c.w.profile.patience)
+	deadline := time.Now().Add(c.w.profile.recoveryTimeout)
 	next := make([]int64, c.w.profile.partitions)
 	for p := range c.w.profile.partitions {
-		c.w.log("audit", history.Event{Verb: history.Start, Queue: queueName(p)})
+		c.w.log("audit", history.Event{Op: history.Start, Queue: queueName(p)})
 	}
 	failures := newAuditor(c, 1)
 	defer failures.close()
@@ -136,7 +136,7 @@ func (c *clients) audit() bool {
 				return false
 			}
 		}
-		if c.come(history.Record{}) == 0 || time.Now().After(deadline) {
+		if c.markFound(history.Record{}) == 0 || time.Now().After(deadline) {
 			return true
 		}
 		c.w.sleep(time.Second)
@@ -146,21 +146,21 @@ func (c *clients) audit() bool {
 // auditQueue reads a queue to its current end.
 func (c *clients) auditQueue(partition int32, next *int64) bool {
 	queue, end := queueName(partition), int64(0)
-	c.w.log("audit", history.Event{Verb: history.Look, Queue: queue})
-	if !c.insist("reading a queue's end offset failed", func() (err error) {
+	c.w.log("audit", history.Event{Op: history.QueryEnd, Queue: queue})
+	if !c.retry("reading a queue's end offset failed", func() (err error) {
 		end, err = c.admin.end(partition)
 		return err
 	}) {
 		return false
 	}
-	c.w.log("audit", history.Event{Verb: history.End, Queue: queue, Offset: end})
+	c.w.log("audit", history.Event{Op: history.End, Queue: queue, Offset: end})
 	for *next < end {
-		if !c.insist("reading a queue failed", func() error {
+		if !c.retry("reading a queue failed", func() error {
 			records, err := c.admin.fetch(partition, *next)
 			for _, r := range records {
-				found := c.named(r.value)
-				c.come(found)
-				c.w.log("audit", history.Event{Verb: history.Found, Queue: queue, Offset: r.offset, Record: found})
+				found := c.parseRecord(r.value)
+				c.markFound(found)
+				c.w.log("audit", history.Event{Op: history.Found, Queue: queue, Offset: r.offset, Record: found})
 				*next = r.offset + 1
 			}
 			if err == nil && len(records) == 0 {
@@ -175,7 +175,7 @@ func (c *clients) auditQueue(partition int32, next *int64) bool {
 }
 
 // parseRecord parses a value into the record that it identifies.
-func (c *clients) named(value string) history.Record {
+func (c *clients) parseRecord(value string) history.Record {
 	r, err := history.ParseRecord(value)
 	if err != nil {
 		c.w.violate("found a record that no client sent: %q", value)

@@ -17,17 +17,17 @@ const window = 1 << 20
 type stream struct {
 	n        *network
 	from, to hostID
-	back     *stream // the other direction
-	random   *chance // per stream, because nodes may close their connections in any order
+	back     *stream     // the other direction
+	random   *sharedRand // per stream, because nodes may close their connections in any order
 
-	mu      sync.Mutex // guards the fields below; may be taken under the network's lock
-	flying  []packet   // oldest first; a timer is set for the first
-	arrived []byte
-	size    int           // bytes in both
-	deaf    bool          // the reader has closed its side
-	err     error         // returned to the reader once the buffer is empty
-	broken  error         // returned to the writer
-	changed chan struct{} // closed and replaced at every change
+	mu         sync.Mutex // guards the fields below; may be taken under the network's lock
+	inFlight   []packet   // oldest first; a timer is set for the first
+	arrived    []byte
+	size       int           // bytes in both
+	readClosed bool          // the reader has closed its side
+	err        error         // returned to the reader once the buffer is empty
+	broken     error         // returned to the writer
+	changed    chan struct{} // closed and replaced at every change
 }
 
 // packet is the data of one Write. An empty packet ends the stream.
@@ -38,14 +38,14 @@ type packet struct {
 
 // newStreams returns both directions between two machines.
 func newStreams(n *network, a, b hostID, number int) (there, back *stream) {
-	there = &stream{n: n, from: a, to: b, changed: make(chan struct{}), random: newChance(n.seed, uint64(2*number))}
-	back = &stream{n: n, from: b, to: a, changed: make(chan struct{}), random: newChance(n.seed, uint64(2*number+1)), back: there}
+	there = &stream{n: n, from: a, to: b, changed: make(chan struct{}), random: newSharedRand(n.seed, uint64(2*number))}
+	back = &stream{n: n, from: b, to: a, changed: make(chan struct{}), random: newSharedRand(n.seed, uint64(2*number+1)), back: there}
 	there.back = back
 	return there, back
 }
 
 // latency returns the delay of the next packet. Two packets rarely arrive in the same nanosecond.
-func (s *stream) latency() time.Duration { return 20*time.Microsecond + s.random.below(s.n.slowest()) }
+func (s *stream) latency() time.Duration { return 20*time.Microsecond + s.random.below(s.n.maxDelay()) }
 
 // notify wakes all waiters. The caller must hold mu.
 func (s *stream) notify() {
@@ -57,7 +57,7 @@ func (s *stream) notify() {
 func (s *stream) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.err, s.broken, s.flying = syscall.ECONNRESET, syscall.ECONNRESET, nil
+	s.err, s.broken, s.inFlight = syscall.ECONNRESET, syscall.ECONNRESET, nil
 	s.notify()
 }
 
@@ -65,7 +65,7 @@ func (s *stream) reset() {
 func (s *stream) leave() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.deaf, s.arrived = true, nil
+	s.readClosed, s.arrived = true, nil
 }
 
 // finish closes the write side. The peer is notified only if the writer's machine is alive.
@@ -73,7 +73,7 @@ func (s *stream) finish(alive bool, latency time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !alive {
-		s.flying = nil
+		s.inFlight = nil
 	} else if s.broken == nil {
 		s.send(nil, latency)
 	}
@@ -81,9 +81,9 @@ func (s *stream) finish(alive bool, latency time.Duration) {
 
 // send queues a packet. The caller must hold mu.
 func (s *stream) send(b []byte, latency time.Duration) {
-	s.flying = append(s.flying, packet{b, time.Now().Add(latency)})
+	s.inFlight = append(s.inFlight, packet{b, time.Now().Add(latency)})
 	s.size += len(b)
-	if len(s.flying) == 1 {
+	if len(s.inFlight) == 1 {
 		time.AfterFunc(latency, s.arrive)
 	}
 }
@@ -100,25 +100,25 @@ func (s *stream) arrive() {
 func (s *stream) take(passes bool, again time.Duration) (known bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.flying) == 0 {
+	if len(s.inFlight) == 0 {
 		return true
 	}
 	if !passes {
 		time.AfterFunc(again, s.arrive)
 		return true
 	}
-	p := s.flying[0]
-	if s.deaf {
+	p := s.inFlight[0]
+	if s.readClosed {
 		return len(p.b) == 0
 	}
-	s.flying = s.flying[1:]
+	s.inFlight = s.inFlight[1:]
 	s.arrived = append(s.arrived, p.b...)
 	if len(p.b) == 0 && s.err == nil {
 		s.err = io.EOF
 	}
 	s.notify()
-	if len(s.flying) > 0 {
-		time.AfterFunc(max(time.Until(s.flying[0].due), time.Microsecond), s.arrive)
+	if len(s.inFlight) > 0 {
+		time.AfterFunc(max(time.Until(s.inFlight[0].due), time.Microsecond), s.arrive)
 	}
 	return true
 }
@@ -132,7 +132,7 @@ type conn struct {
 	reading, writing deadline
 	closing          sync.Once
 	gone             chan struct{} // closed when cause is set
-	why              error
+	cause            error
 }
 
 func newConn(owner *attachment, in, out *stream, local, remote netip.AddrPort) *conn {
@@ -142,7 +142,7 @@ func newConn(owner *attachment, in, out *stream, local, remote netip.AddrPort) *
 func (c *conn) Read(b []byte) (int, error) {
 	for {
 		if isClosed(c.gone) {
-			return 0, c.why
+			return 0, c.cause
 		}
 		c.in.mu.Lock()
 		if len(c.in.arrived) > 0 {
@@ -168,7 +168,7 @@ func (c *conn) Write(b []byte) (int, error) {
 	latency := c.out.latency()
 	for {
 		if isClosed(c.gone) {
-			return 0, c.why
+			return 0, c.cause
 		}
 		c.out.mu.Lock()
 		err, changed := c.out.broken, c.out.changed
@@ -195,7 +195,7 @@ func (c *conn) wait(changed chan struct{}, d *deadline) error {
 	case <-changed:
 		return nil
 	case <-c.gone:
-		return c.why
+		return c.cause
 	case <-d.over():
 		return os.ErrDeadlineExceeded
 	}
@@ -208,9 +208,9 @@ func (c *conn) Close() error {
 }
 
 // end closes this side of the connection. The peer is notified only if this machine is alive.
-func (c *conn) end(why error, alive bool) {
+func (c *conn) end(cause error, alive bool) {
 	c.closing.Do(func() {
-		c.why = why
+		c.cause = cause
 		close(c.gone)
 		c.in.leave()
 		c.owner.n.forget(c)

@@ -25,7 +25,7 @@ func newConsumer(c *clients, number int, group string) *consumer {
 }
 
 func (c *consumer) begin() {
-	c.c.w.log(c.name, history.Event{Verb: history.Join, Group: c.group})
+	c.c.w.log(c.name, history.Event{Op: history.Join, Group: c.group})
 }
 
 func (c *consumer) run() {
@@ -41,63 +41,63 @@ func (c *consumer) run() {
 // visit consumes from one queue.
 func (c *consumer) visit(partition int32) {
 	w, queue := c.c.w, queueName(partition)
-	w.log(c.name, history.Event{Verb: history.Ask, Group: c.group, Queue: queue})
-	next, err := c.progress(partition)
+	w.log(c.name, history.Event{Op: history.FetchOffset, Group: c.group, Queue: queue})
+	next, err := c.fetchOffset(partition)
 	if err != nil {
 		return
 	}
-	w.log(c.name, history.Event{Verb: history.Told, Group: c.group, Queue: queue, Offset: next})
+	w.log(c.name, history.Event{Op: history.FetchedOffset, Group: c.group, Queue: queue, Offset: next})
 	next = max(next, 0)
-	w.log(c.name, history.Event{Verb: history.Start, Queue: queue, Offset: next})
+	w.log(c.name, history.Event{Op: history.Start, Queue: queue, Offset: next})
 	for range 1 + c.kafka.rng.IntN(4) {
 		records, err := c.kafka.fetch(partition, next)
 		if err != nil {
 			break
 		}
 		for _, r := range records {
-			w.log(c.name, history.Event{Verb: history.Read, Queue: queue, Offset: r.offset, Record: c.c.named(r.value)})
+			w.log(c.name, history.Event{Op: history.Read, Queue: queue, Offset: r.offset, Record: c.c.parseRecord(r.value)})
 			next = r.offset + 1
 		}
 	}
-	if c.membership.isOld() { // not recorded as a commit in the history
+	if c.membership.isStale() { // not recorded as a commit in the history
 		if c.commit(partition, next) == nil {
 			w.violate("%s committed in generation %d of group %s after generation %d had begun", c.name, c.membership.generation, c.group, c.membership.rebalances.known())
 		}
 		return
 	}
 	began := time.Now()
-	w.log(c.name, history.Event{Verb: history.Commit, Group: c.group, Queue: queue, Offset: next})
+	w.log(c.name, history.Event{Op: history.Commit, Group: c.group, Queue: queue, Offset: next})
 	if c.commit(partition, next) == nil {
-		w.log(c.name, history.Event{Verb: history.Committed, Group: c.group, Queue: queue, Offset: next})
-		if c.membership != nil && c.membership.division != nil {
-			c.membership.division.committed(c.membership.id, partition, began)
+		w.log(c.name, history.Event{Op: history.Committed, Group: c.group, Queue: queue, Offset: next})
+		if c.membership != nil && c.membership.ownership != nil {
+			c.membership.ownership.committed(c.membership.id, partition, began)
 		}
 	}
 }
 
 // request sends a request to the group's coordinator.
-func (c *consumer) ask(r kmsg.Request) (kmsg.Response, error) {
+func (c *consumer) request(r kmsg.Request) (kmsg.Response, error) {
 	if c.coordinator == "" {
-		address, err := c.kafka.coordinator(ofGroups, c.group)
+		address, err := c.kafka.coordinator(groupCoordinator, c.group)
 		if err != nil {
 			return nil, err
 		}
 		c.coordinator = address
 	}
-	return c.kafka.ask(c.coordinator, r)
+	return c.kafka.request(c.coordinator, r)
 }
 
-func (c *consumer) progress(partition int32) (int64, error) {
+func (c *consumer) fetchOffset(partition int32) (int64, error) {
 	r := kmsg.NewPtrOffsetFetchRequest()
 	r.Version, r.Group, r.RequireStable = 7, c.group, true
 	t := kmsg.NewOffsetFetchRequestTopic()
 	t.Topic, t.Partitions = topic, []int32{partition}
 	r.Topics = append(r.Topics, t)
-	response, err := c.ask(r)
+	response, err := c.request(r)
 	if err == nil {
-		answer := response.(*kmsg.OffsetFetchResponse)
-		if err = kerr.ErrorForCode(answer.ErrorCode); err == nil {
-			p := answer.Topics[0].Partitions[0]
+		result := response.(*kmsg.OffsetFetchResponse)
+		if err = kerr.ErrorForCode(result.ErrorCode); err == nil {
+			p := result.Topics[0].Partitions[0]
 			if err = kerr.ErrorForCode(p.ErrorCode); err == nil {
 				return p.Offset, nil
 			}
@@ -112,7 +112,7 @@ func (c *consumer) commit(partition int32, offset int64) error {
 	r.Version, r.Group, r.Generation = 7, c.group, -1
 	if c.membership != nil {
 		r.MemberID, r.Generation = c.membership.id, c.membership.generation
-		if c.membership.division != nil {
+		if c.membership.ownership != nil {
 			r.Version = 9
 		}
 	}
@@ -122,7 +122,7 @@ func (c *consumer) commit(partition int32, offset int64) error {
 	p.Partition, p.Offset = partition, offset
 	t.Partitions = append(t.Partitions, p)
 	r.Topics = append(r.Topics, t)
-	response, err := c.ask(r)
+	response, err := c.request(r)
 	if err == nil {
 		err = kerr.ErrorForCode(response.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
 	}

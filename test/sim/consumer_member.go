@@ -26,7 +26,7 @@ const (
 
 // ownership tracks which member owns which partition in a group of the consumer protocol (KIP-848), as seen by the
 // members.
-type division struct {
+type ownership struct {
 	c     *clients
 	group string
 
@@ -43,12 +43,12 @@ type claim struct {
 	until  time.Time // when its certainty expires
 }
 
-func newDivision(c *clients, group string) *division {
-	return &division{c: c, group: group, claims: map[int32]claim{}}
+func newOwnership(c *clients, group string) *ownership {
+	return &ownership{c: c, group: group, claims: map[int32]claim{}}
 }
 
 // renew records a member's partitions after a heartbeat sent at the given time.
-func (d *division) renew(member string, partitions []int32, sent time.Time) {
+func (d *ownership) renew(member string, partitions []int32, sent time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	w, now := d.c.w, time.Now()
@@ -66,7 +66,7 @@ func (d *division) renew(member string, partitions []int32, sent time.Time) {
 }
 
 // release records that a member has stopped using partitions.
-func (d *division) release(member string, partitions []int32) {
+func (d *ownership) release(member string, partitions []int32) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, p := range partitions {
@@ -77,7 +77,7 @@ func (d *division) release(member string, partitions []int32) {
 }
 
 // committed checks a commit that a member started at the given time.
-func (d *division) committed(member string, partition int32, began time.Time) {
+func (d *ownership) committed(member string, partition int32, began time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if has := d.claims[partition]; has.member != "" && has.member != member && has.since.Before(began) {
@@ -86,7 +86,7 @@ func (d *division) committed(member string, partition int32, began time.Time) {
 }
 
 // settled reports whether the group is done. After the faults, every partition must first get an owner.
-func (d *division) settled() bool {
+func (d *ownership) settled() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	w, now := d.c.w, time.Now()
@@ -94,7 +94,7 @@ func (d *division) settled() bool {
 		return w.ctx.Err() != nil || d.quiet
 	}
 	if d.deadline.IsZero() {
-		d.deadline = now.Add(w.profile.patience / 2)
+		d.deadline = now.Add(w.profile.recoveryTimeout / 2)
 	}
 	for p := range w.profile.partitions {
 		if d.claims[p].until.After(now) {
@@ -112,17 +112,17 @@ func (d *division) settled() bool {
 // consumerMember is a member of a group of the consumer protocol.
 type consumerMember struct {
 	*consumer
-	division *division
-	work     func(partition int32) // processes the records of a partition
-	lives    int
-	topicID  [16]byte
-	owned    []int32
-	silent   bool // the coordinator is up to date, so heartbeats omit optional fields
+	ownership *ownership
+	work      func(partition int32) // processes the records of a partition
+	lives     int
+	topicID   [16]byte
+	owned     []int32
+	synced    bool // the coordinator is up to date, so heartbeats omit optional fields
 }
 
-func newConsumerMember(c *clients, number int, d *division) *consumerMember {
-	m := &consumerMember{consumer: newConsumer(c, number, d.group), division: d}
-	m.membership, m.work = &membership{division: d}, m.visit
+func newConsumerMember(c *clients, number int, d *ownership) *consumerMember {
+	m := &consumerMember{consumer: newConsumer(c, number, d.group), ownership: d}
+	m.membership, m.work = &membership{ownership: d}, m.visit
 	m.rename()
 	return m
 }
@@ -136,15 +136,15 @@ func (m *consumerMember) rename() {
 
 // lose drops all partitions and rejoins.
 func (m *consumerMember) lose() {
-	m.division.release(m.membership.id, m.owned)
-	m.membership.generation, m.owned, m.silent = 0, nil, false
+	m.ownership.release(m.membership.id, m.owned)
+	m.membership.generation, m.owned, m.synced = 0, nil, false
 }
 
 func (m *consumerMember) run() {
 	defer m.kafka.close()
 	m.begin()
 	rng := m.kafka.rng
-	for !m.division.settled() {
+	for !m.ownership.settled() {
 		if err := m.heartbeat(); err != nil {
 			m.failed(err)
 			m.kafka.pause()
@@ -167,17 +167,17 @@ func (m *consumerMember) run() {
 }
 
 func (m *consumerMember) failed(err error) {
-	m.silent = false
+	m.synced = false
 	if errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.FencedMemberEpoch) {
 		m.lose()
 	}
 }
 
 func (m *consumerMember) leave() {
-	m.division.release(m.membership.id, m.owned) // before another member can get them
+	m.ownership.release(m.membership.id, m.owned) // before another member can get them
 	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	r.Version, r.Group, r.MemberID, r.MemberEpoch = 1, m.group, m.membership.id, -1
-	_, _ = m.ask(r) // otherwise the session times out
+	_, _ = m.request(r) // otherwise the session times out
 	m.rename()
 }
 
@@ -185,7 +185,7 @@ func (m *consumerMember) leave() {
 func (m *consumerMember) heartbeat() error {
 	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	r.Version, r.Group, r.MemberID, r.MemberEpoch = 1, m.group, m.membership.id, m.membership.generation
-	if !m.silent {
+	if !m.synced {
 		r.RebalanceTimeoutMillis, r.SubscribedTopicNames = int32(consumerRebalance.Milliseconds()), []string{topic}
 		r.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 		if len(m.owned) > 0 {
@@ -193,21 +193,21 @@ func (m *consumerMember) heartbeat() error {
 		}
 	}
 	sent := time.Now()
-	response, err := m.ask(r)
+	response, err := m.request(r)
 	if err != nil {
 		m.coordinator = ""
 		return err
 	}
-	answer := response.(*kmsg.ConsumerGroupHeartbeatResponse)
-	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
+	result := response.(*kmsg.ConsumerGroupHeartbeatResponse)
+	if err := kerr.ErrorForCode(result.ErrorCode); err != nil {
 		m.coordinator = ""
 		return err
 	}
-	m.membership.generation, m.silent = answer.MemberEpoch, true
-	if answer.Assignment != nil {
-		m.take(answer.Assignment, sent)
+	m.membership.generation, m.synced = result.MemberEpoch, true
+	if result.Assignment != nil {
+		m.take(result.Assignment, sent)
 	}
-	m.division.renew(m.membership.id, m.owned, sent)
+	m.ownership.renew(m.membership.id, m.owned, sent)
 	return nil
 }
 
@@ -223,10 +223,10 @@ func (m *consumerMember) take(assignment *kmsg.ConsumerGroupHeartbeatResponseAss
 	if slices.Equal(target, m.owned) {
 		return
 	}
-	m.division.renew(m.membership.id, target, sent)
+	m.ownership.renew(m.membership.id, target, sent)
 	if len(lost) > 0 {
 		m.c.w.sleep(time.Duration(m.kafka.rng.Int64N(int64(consumerInterval))))
-		m.division.release(m.membership.id, lost)
+		m.ownership.release(m.membership.id, lost)
 	}
-	m.owned, m.silent = target, false
+	m.owned, m.synced = target, false
 }

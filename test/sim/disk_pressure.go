@@ -78,7 +78,7 @@ func (w *World) pressDisks(*rand.Rand) {
 	}
 	b, nodes := w.newBulkWriter(bulkTopic, 99), w.nodes()
 	w.bulk = b
-	w.undertake(func() {
+	w.spawnPending(func() {
 		defer b.kafka.close()
 		w.shrinkDisks(nodes, diskHeadroom)
 		created := b.kafka.createTopic(1, compactPolicy) == nil
@@ -129,16 +129,16 @@ func (w *World) newBulkWriter(topic string, number int) *bulkWriter {
 }
 
 // retry repeats a request until it succeeds.
-func (b *bulkWriter) retry(what string, try func() error) bool {
+func (b *bulkWriter) retry(description string, try func() error) bool {
 	w := b.kafka.w
-	limit := w.profile.patience
+	limit := w.profile.recoveryTimeout
 	for deadline := time.Now().Add(limit); ; {
 		err := try()
 		if err == nil {
 			return true
 		}
 		if time.Now().After(deadline) {
-			w.violate("%s of topic %s fails for %v under disk pressure: %v", what, b.kafka.topic, limit, err)
+			w.violate("%s of topic %s fails for %v under disk pressure: %v", description, b.kafka.topic, limit, err)
 		}
 		if !w.sleep(250 * time.Millisecond) {
 			return false

@@ -27,7 +27,7 @@ func diskScenario(t *testing.T, nodes int, steps func(w *World)) {
 		steps(w)
 		w.end()
 		if len(w.violations) > 0 {
-			t.Fatal(story(&Report{Violations: w.violations, Events: w.events}))
+			t.Fatal(formatTrace(&Report{Violations: w.violations, Events: w.events}))
 		}
 	})
 }
@@ -56,7 +56,7 @@ func (b *bulkWriter) deleteTopic() bool {
 	return b.retry("the deletion", func() error {
 		r := kmsg.NewPtrDeleteTopicsRequest()
 		r.Version, r.TimeoutMillis, r.TopicNames = 4, 1000, []string{b.kafka.topic}
-		response, err := b.kafka.ask(b.kafka.anybody(), r)
+		response, err := b.kafka.request(b.kafka.anyNode(), r)
 		if err != nil {
 			return err
 		}
@@ -82,7 +82,7 @@ func (b *bulkWriter) awaitInSync() bool {
 	return b.retry("replication", func() error {
 		r := kmsg.NewPtrMetadataRequest()
 		r.Version, r.Topics = 9, []kmsg.MetadataRequestTopic{{Topic: &b.kafka.topic}}
-		response, err := b.kafka.ask(b.kafka.anybody(), r)
+		response, err := b.kafka.request(b.kafka.anyNode(), r)
 		if err != nil {
 			return err
 		}
@@ -244,7 +244,7 @@ func TestSimDiskPressure(t *testing.T) {
 			p.only("pressure", "full", "kill", "power", "armed", "stop")
 			p.pace, p.duration = time.Second, 6*time.Second
 			if r := simulate(t, seed, p); len(r.Violations) > 0 {
-				t.Error(story(r))
+				t.Error(formatTrace(r))
 			}
 		})
 	}

@@ -11,9 +11,9 @@ import (
 
 // fault is one kind of fault. It returns quickly; its effect ends by itself or with calm.
 type fault struct {
-	name  string
-	often int
-	do    func(w *World, rng *rand.Rand)
+	name   string
+	weight int
+	do     func(w *World, rng *rand.Rand)
 }
 
 // allFaults lists all faults. A profile gives each a weight.
@@ -42,7 +42,7 @@ var allFaults = []fault{
 }
 
 // injectFaults injects random faults for the profile's duration.
-func (w *World) hurt() {
+func (w *World) injectFaults() {
 	rng := rand.New(rand.NewPCG(w.seed, 3))
 	end := time.Now().Add(w.profile.duration)
 	for time.Now().Before(end) && w.sleep(time.Duration(rng.Int64N(int64(w.profile.pace)))) {
@@ -84,7 +84,7 @@ func (w *World) powerOffAll(*rand.Rand) {
 // armCrash schedules a power failure in the middle of one of the next file operations.
 func (w *World) armCrash(rng *rand.Rand) {
 	n := w.victim(rng)
-	n.harm(nil, func(disk *vfs.Fault) {
+	n.inject(nil, func(disk *vfs.Fault) {
 		point := faults.Crash(rng, disk)
 		w.event("%v will crash %v", n, point)
 		disk.CrashAt(point)
@@ -102,7 +102,7 @@ func (w *World) stopOne(rng *rand.Rand) {
 // failOperation makes one of the next file operations fail. The node must stop if the operation was essential.
 func (w *World) failOperation(rng *rand.Rand) {
 	n, rule := w.victim(rng), faults.Failure(rng)
-	n.harm(vfs.ErrInjected, func(disk *vfs.Fault) {
+	n.inject(vfs.ErrInjected, func(disk *vfs.Fault) {
 		w.event("%v: operation %d of kind %v will fail", n, rule.Nth, rule.Kind)
 		disk.Inject(rule)
 	})
@@ -111,14 +111,14 @@ func (w *World) failOperation(rng *rand.Rand) {
 // fillDisk leaves little free space on a disk for a while, as another program might. The node must not exit.
 func (w *World) fillDisk(rng *rand.Rand) {
 	n := w.victim(rng)
-	room, length := rng.Int64N(1<<20), time.Duration(rng.Int64N(int64(5*time.Second)))
-	n.harm(nil, func(disk *vfs.Fault) {
+	left, length := rng.Int64N(1<<20), time.Duration(rng.Int64N(int64(5*time.Second)))
+	n.inject(nil, func(disk *vfs.Fault) {
 		free, total, err := disk.Space(".")
 		if err != nil {
 			return
 		}
-		w.event("%v: the disk has %d free bytes for %v", n, room, length)
-		disk.SetCapacity(int64(total-free) + room)
+		w.event("%v: the disk has %d free bytes for %v", n, left, length)
+		disk.SetCapacity(int64(total-free) + left)
 		w.spawn(func() {
 			w.sleep(length)
 			disk.SetCapacity(n.diskBytes())
@@ -127,9 +127,9 @@ func (w *World) fillDisk(rng *rand.Rand) {
 }
 
 // cutFor cuts one-way links between machines for a while.
-func (w *World) cutFor(rng *rand.Rand, what string, cuts []faults.Cut[hostID]) {
+func (w *World) cutFor(rng *rand.Rand, description string, cuts []faults.Cut[hostID]) {
 	length := time.Duration(rng.Int64N(int64(5 * time.Second)))
-	w.event("%s for %v: %v", what, length.Round(time.Millisecond), cuts)
+	w.event("%s for %v: %v", description, length.Round(time.Millisecond), cuts)
 	var heals []func()
 	for _, c := range cuts {
 		heals = append(heals, w.net.sever(c[0], c[1]))
@@ -196,7 +196,7 @@ func (w *World) setClock(rng *rand.Rand) {
 }
 
 // allServing reports whether every node is serving.
-func (w *World) whole() bool {
+func (w *World) allServing() bool {
 	return !slices.ContainsFunc(w.nodes(), func(n *node) bool { return !n.serves() })
 }
 
@@ -204,11 +204,11 @@ func (w *World) whole() bool {
 // only when all nodes have the acknowledged data, because data lost by two of three replicas is unrecoverable.
 func (w *World) wipeDisk(rng *rand.Rand) {
 	n := w.victim(rng)
-	if w.gone || w.rotten.beyondPatch || !w.whole() {
+	if w.nodeLost || w.corruption.beyondPatch || !w.allServing() {
 		return
 	}
 	if n.crash(vfs.DropUnsynced) {
-		w.gone = true
+		w.nodeLost = true
 		w.event("%v gets a new disk", n)
 		n.mu.Lock()
 		n.disk = vfs.NewFault(w.seed ^ uint64(n.host)<<48)

@@ -3,4 +3,4 @@
 package sim
 
 // seedRuntime does nothing in this build; see the package comment.
-func exactly(uint64) {}
+func seedRuntime(uint64) {}

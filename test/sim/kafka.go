@@ -36,7 +36,7 @@ const (
 const topic = "orders"
 
 // requestTimeout is how long a client waits for one response.
-const patience = 2 * time.Second
+const requestTimeout = 2 * time.Second
 
 func (w *World) newKafka(name string, number int) *kafka {
 	return &kafka{
@@ -53,12 +53,12 @@ func (k *kafka) close() {
 }
 
 // anyNode returns the address of a random node.
-func (k *kafka) anybody() string {
+func (k *kafka) anyNode() string {
 	return addressOf(faults.Pick(k.rng, k.w.nodes()...).host, kafkaPort).String()
 }
 
 // request sends a request to an address. A failed connection is closed.
-func (k *kafka) ask(address string, r kmsg.Request) (response kmsg.Response, err error) {
+func (k *kafka) request(address string, r kmsg.Request) (response kmsg.Response, err error) {
 	err = k.with(address, func(ctx context.Context, c *kafkaConn) error {
 		response, err = c.Exchange(ctx, r)
 		return err
@@ -68,7 +68,7 @@ func (k *kafka) ask(address string, r kmsg.Request) (response kmsg.Response, err
 
 // with calls f with a connection to an address, and closes the connection if f fails.
 func (k *kafka) with(address string, f func(ctx context.Context, c *kafkaConn) error) error {
-	ctx, cancel := context.WithTimeout(k.w.ctx, patience)
+	ctx, cancel := context.WithTimeout(k.w.ctx, requestTimeout)
 	defer cancel()
 	c := k.conns[address]
 	if c == nil {
@@ -90,7 +90,7 @@ func (k *kafka) with(address string, f func(ctx context.Context, c *kafkaConn) e
 }
 
 // findLeader returns the address of a partition's leader, requesting metadata if needed.
-func (k *kafka) lead(partition int32) (string, error) {
+func (k *kafka) findLeader(partition int32) (string, error) {
 	if address := k.leaders[partition]; address != "" {
 		return address, nil
 	}
@@ -99,7 +99,7 @@ func (k *kafka) lead(partition int32) (string, error) {
 	named := kmsg.NewMetadataRequestTopic()
 	named.Topic = kmsg.StringPtr(k.topic)
 	r.Topics = append(r.Topics, named)
-	response, err := k.ask(k.anybody(), r)
+	response, err := k.request(k.anyNode(), r)
 	if err != nil {
 		return "", err
 	}
@@ -127,26 +127,26 @@ func (k *kafka) produce(partition int32, batch message.Batch) (int64, error) {
 }
 
 func (k *kafka) produceAs(version int16, transactionalID *string, partition int32, batch message.Batch) (int64, error) {
-	address, err := k.lead(partition)
+	address, err := k.findLeader(partition)
 	if err != nil {
 		return 0, err
 	}
 	r := kmsg.NewPtrProduceRequest()
-	r.Version, r.TransactionID, r.Acks, r.TimeoutMillis = version, transactionalID, -1, int32(patience.Milliseconds())
+	r.Version, r.TransactionID, r.Acks, r.TimeoutMillis = version, transactionalID, -1, int32(requestTimeout.Milliseconds())
 	t := kmsg.NewProduceRequestTopic()
 	t.Topic = k.topic
 	p := kmsg.NewProduceRequestTopicPartition()
 	p.Partition, p.Records = partition, batch
 	t.Partitions = append(t.Partitions, p)
 	r.Topics = append(r.Topics, t)
-	response, err := k.ask(address, r)
+	response, err := k.request(address, r)
 	if err == nil {
-		answer := response.(*kmsg.ProduceResponse).Topics[0].Partitions[0]
-		if err = kerr.ErrorForCode(answer.ErrorCode); err == nil {
-			return answer.BaseOffset, nil
+		result := response.(*kmsg.ProduceResponse).Topics[0].Partitions[0]
+		if err = kerr.ErrorForCode(result.ErrorCode); err == nil {
+			return result.BaseOffset, nil
 		}
-		if answer.ErrorMessage != nil {
-			err = fmt.Errorf("%w: %s", err, *answer.ErrorMessage)
+		if result.ErrorMessage != nil {
+			err = fmt.Errorf("%w: %s", err, *result.ErrorMessage)
 		}
 	}
 	delete(k.leaders, partition)
@@ -155,15 +155,15 @@ func (k *kafka) produceAs(version int16, transactionalID *string, partition int3
 
 // Coordinator key types.
 const (
-	ofGroups       = 0
-	ofTransactions = 1
+	groupCoordinator       = 0
+	transactionCoordinator = 1
 )
 
 // coordinator finds the coordinator of a group or a transactional id.
 func (k *kafka) coordinator(kind int8, key string) (address string, err error) {
 	r := kmsg.NewPtrFindCoordinatorRequest()
 	r.Version, r.CoordinatorType, r.CoordinatorKey = 3, kind, key
-	response, err := k.ask(k.anybody(), r)
+	response, err := k.request(k.anyNode(), r)
 	if err != nil {
 		return "", err
 	}
@@ -179,15 +179,15 @@ type record struct {
 
 // fetch reads from an offset on.
 func (k *kafka) fetch(partition int32, offset int64) (records []record, err error) {
-	answer, err := k.fetchBatches(partition, offset)
+	result, err := k.fetchBatches(partition, offset)
 	if err != nil {
 		return nil, err
 	}
-	return readBatches(answer.RecordBatches, offset)
+	return readBatches(result.RecordBatches, offset)
 }
 
 func (k *kafka) fetchBatches(partition int32, offset int64) (*kmsg.FetchResponseTopicPartition, error) {
-	address, err := k.lead(partition)
+	address, err := k.findLeader(partition)
 	if err != nil {
 		return nil, err
 	}
@@ -199,7 +199,7 @@ func (k *kafka) fetchBatches(partition int32, offset int64) (*kmsg.FetchResponse
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, 1<<20
 	t.Partitions = append(t.Partitions, p)
 	r.Topics = append(r.Topics, t)
-	response, err := k.ask(address, r)
+	response, err := k.request(address, r)
 	if err != nil {
 		delete(k.leaders, partition)
 		return nil, err
@@ -208,12 +208,12 @@ func (k *kafka) fetchBatches(partition int32, offset int64) (*kmsg.FetchResponse
 	if len(fetched.Topics) == 0 || len(fetched.Topics[0].Partitions) == 0 {
 		return nil, kerr.ErrorForCode(fetched.ErrorCode)
 	}
-	answer := &fetched.Topics[0].Partitions[0]
-	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
+	result := &fetched.Topics[0].Partitions[0]
+	if err := kerr.ErrorForCode(result.ErrorCode); err != nil {
 		delete(k.leaders, partition)
 		return nil, err
 	}
-	return answer, nil
+	return result, nil
 }
 
 func readBatches(b []byte, from int64) (records []record, err error) {
@@ -237,7 +237,7 @@ func readBatches(b []byte, from int64) (records []record, err error) {
 
 // end returns a partition's end offset.
 func (k *kafka) end(partition int32) (int64, error) {
-	address, err := k.lead(partition)
+	address, err := k.findLeader(partition)
 	if err != nil {
 		return 0, err
 	}
@@ -249,11 +249,11 @@ func (k *kafka) end(partition int32) (int64, error) {
 	p.Partition, p.Timestamp = partition, -1
 	t.Partitions = append(t.Partitions, p)
 	r.Topics = append(r.Topics, t)
-	response, err := k.ask(address, r)
+	response, err := k.request(address, r)
 	if err == nil {
-		answer := response.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
-		if err = kerr.ErrorForCode(answer.ErrorCode); err == nil {
-			return answer.Offset, nil
+		result := response.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
+		if err = kerr.ErrorForCode(result.ErrorCode); err == nil {
+			return result.Offset, nil
 		}
 	}
 	delete(k.leaders, partition)
@@ -265,10 +265,10 @@ func (k *kafka) producerID() (id int64, epoch int16, ok bool) {
 	r := kmsg.NewPtrInitProducerIDRequest()
 	r.Version = 4
 	for {
-		response, err := k.ask(k.anybody(), r)
+		response, err := k.request(k.anyNode(), r)
 		if err == nil {
-			if answer := response.(*kmsg.InitProducerIDResponse); answer.ErrorCode == 0 {
-				return answer.ProducerID, answer.ProducerEpoch, true
+			if result := response.(*kmsg.InitProducerIDResponse); result.ErrorCode == 0 {
+				return result.ProducerID, result.ProducerEpoch, true
 			}
 		}
 		if !k.pause() {
@@ -285,7 +285,7 @@ func (k *kafka) pause() bool {
 // createTopic creates the topic unless it exists. Each setting is a name and a value.
 func (k *kafka) createTopic(partitions int32, settings ...[2]string) error {
 	r := kmsg.NewPtrCreateTopicsRequest()
-	r.Version, r.TimeoutMillis = 5, int32(patience.Milliseconds())
+	r.Version, r.TimeoutMillis = 5, int32(requestTimeout.Milliseconds())
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = k.topic, partitions, -1
 	for _, s := range settings {
@@ -294,7 +294,7 @@ func (k *kafka) createTopic(partitions int32, settings ...[2]string) error {
 		t.Configs = append(t.Configs, config)
 	}
 	r.Topics = append(r.Topics, t)
-	response, err := k.ask(k.anybody(), r)
+	response, err := k.request(k.anyNode(), r)
 	if err != nil {
 		return err
 	}

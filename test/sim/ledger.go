@@ -35,7 +35,7 @@ type ledger struct {
 type transaction struct {
 	name    string
 	outcome outcome
-	records map[string]place // acknowledged records, by value
+	records map[string]recordPosition // acknowledged records, by value
 }
 
 type outcome int
@@ -47,7 +47,7 @@ const (
 )
 
 // recordPosition is the partition and offset of a record.
-type place struct {
+type recordPosition struct {
 	partition int32
 	offset    int64
 }
@@ -75,7 +75,7 @@ func (l *ledger) prepare() bool {
 	}
 	admin := l.newKafka("ledger", 80)
 	defer admin.close()
-	return l.c.insist("creating the transaction topic failed", func() error { return admin.createTopic(ledgerPartitions) })
+	return l.c.retry("creating the transaction topic failed", func() error { return admin.createTopic(ledgerPartitions) })
 }
 
 func (l *ledger) start() {
@@ -89,7 +89,7 @@ func (l *ledger) start() {
 	for i := range p.rivals {
 		l.c.running.Go(newRival(l, 111+i).run)
 	}
-	group := newDivision(l.c, processorGroup)
+	group := newOwnership(l.c, processorGroup)
 	for i := range p.processors {
 		l.c.running.Go(func() { runProcessor(l, 115+i, group) })
 	}
@@ -102,7 +102,7 @@ func (l *ledger) start() {
 func (l *ledger) open(name string) *transaction {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	x := &transaction{name: name, records: map[string]place{}}
+	x := &transaction{name: name, records: map[string]recordPosition{}}
 	l.transactions[name] = x
 	return x
 }
@@ -121,7 +121,7 @@ func (l *ledger) stored(x *transaction, partition int32, first int64, records []
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := range records {
-		x.records[string(records[i].Value)] = place{partition, first + int64(i)}
+		x.records[string(records[i].Value)] = recordPosition{partition, first + int64(i)}
 	}
 }
 
@@ -147,14 +147,14 @@ func (l *ledger) audit() bool {
 		defer s.close()
 	}
 	k := sources[0].(ledgerKafka).kafka
-	if !l.c.insist("transactions did not complete", func() error { return unended(k) }) {
+	if !l.c.retry("transactions did not complete", func() error { return checkNoOpenTransactions(k) }) {
 		return false
 	}
 	var whole [len(ledgerKinds)][ledgerPartitions]page
 	for i, s := range sources {
 		for partition := range int32(ledgerPartitions) {
 			var end int64
-			if !l.c.insist("reading the end offset of a transactional partition failed", func() (err error) {
+			if !l.c.retry("reading the end offset of a transactional partition failed", func() (err error) {
 				end, err = k.end(partition)
 				return err
 			}) {
@@ -163,7 +163,7 @@ func (l *ledger) audit() bool {
 			p := &whole[i][partition]
 			p.reader, p.uncommitted, p.partition = s.reader(), i == uncommittedKind, partition
 			for p.next < end {
-				if !l.c.insist("reading a transactional partition failed", func() error {
+				if !l.c.retry("reading a transactional partition failed", func() error {
 					more, err := s.readLedger(partition, p.next)
 					if err == nil && more.next <= p.next {
 						err = fmt.Errorf("%s got no records from partition %d at offset %d, but it ends at %d", s.reader(), partition, p.next, end)
@@ -179,12 +179,12 @@ func (l *ledger) audit() bool {
 			l.read(*p)
 		}
 	}
-	l.judge(whole[committedKind][:], whole[uncommittedKind][:])
+	l.check(whole[committedKind][:], whole[uncommittedKind][:])
 	return l.auditInput(whole[committedKind][:])
 }
 
 // checkNoOpenTransactions returns an error if a transaction is open, or if a partition still lacks its marker.
-func unended(k *kafka) error {
+func checkNoOpenTransactions(k *kafka) error {
 	for partition := range int32(ledgerPartitions) {
 		k.isolation = readUncommitted
 		end, err := k.end(partition)
@@ -200,7 +200,7 @@ func unended(k *kafka) error {
 	for _, n := range k.w.nodes() {
 		r := kmsg.NewPtrListTransactionsRequest()
 		r.StateFilters = []string{"Ongoing", "PrepareCommit", "PrepareAbort"}
-		response, err := k.ask(addressOf(n.host, kafkaPort).String(), r)
+		response, err := k.request(addressOf(n.host, kafkaPort).String(), r)
 		if err != nil {
 			return err
 		}
@@ -216,16 +216,16 @@ func unended(k *kafka) error {
 }
 
 // check compares the producers' and readers' views with the content of the partitions.
-func (l *ledger) judge(truth, all []page) {
+func (l *ledger) check(truth, all []page) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	w, shown := l.c.w, map[string]place{}
+	w, shown := l.c.w, map[string]recordPosition{}
 	for _, p := range truth {
 		for _, r := range p.records {
 			if before, again := shown[r.value]; again {
 				w.violate("transactions: %q is duplicated, on partition %d at %d and on %d at %d", r.value, before.partition, before.offset, p.partition, r.offset)
 			}
-			shown[r.value] = place{p.partition, r.offset}
+			shown[r.value] = recordPosition{p.partition, r.offset}
 			x := l.transactions[transactionOf(r.value)]
 			if x == nil {
 				w.violate("transactions: %q, which no client sent, is on partition %d at %d", r.value, p.partition, r.offset)
@@ -251,8 +251,8 @@ func (l *ledger) judge(truth, all []page) {
 		if p.uncommitted {
 			of = all
 		}
-		if why := p.differs(of[p.partition].records); why != "" {
-			w.violate("transactions: %s read partition %d from %d to %d: %s", p.reader, p.partition, p.from, p.next-1, why)
+		if reason := p.differs(of[p.partition].records); reason != "" {
+			w.violate("transactions: %s read partition %d from %d to %d: %s", p.reader, p.partition, p.from, p.next-1, reason)
 		}
 	}
 }
@@ -310,8 +310,8 @@ func (l *ledger) auditOffsets(c *consumer, made map[string]int) bool {
 	w := l.c.w
 	for partition := range w.profile.partitions {
 		var end int64
-		if !l.c.insist("reading a transactional offset failed", func() (err error) {
-			end, err = c.progress(partition)
+		if !l.c.retry("reading a transactional offset failed", func() (err error) {
+			end, err = c.fetchOffset(partition)
 			return err
 		}) {
 			return false

@@ -69,15 +69,15 @@ func (k ledgerKafka) chance(n int) int { return k.rng.IntN(n) }
 
 func (k ledgerKafka) readLedger(partition int32, from int64) (page, error) {
 	p := page{reader: k.name, uncommitted: k.isolation == readUncommitted, partition: partition, from: from, next: from}
-	answer, err := k.fetchBatches(partition, from)
+	result, err := k.fetchBatches(partition, from)
 	if err != nil {
 		return p, err
 	}
-	batches, err := message.Split(answer.RecordBatches)
+	batches, err := message.Split(result.RecordBatches)
 	if err != nil {
 		return p, err
 	}
-	aborted, passed := slices.Clone(answer.AbortedTransactions), map[int64]bool{}
+	aborted, passed := slices.Clone(result.AbortedTransactions), map[int64]bool{}
 	slices.SortFunc(aborted, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
 		return int(a.FirstOffset - b.FirstOffset)
 	})

@@ -26,7 +26,7 @@ func (r *rebalances) known() int32 {
 	return r.newest
 }
 
-func (r *rebalances) tell(generation int32) {
+func (r *rebalances) observe(generation int32) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.newest = max(r.newest, generation)
@@ -35,13 +35,13 @@ func (r *rebalances) tell(generation int32) {
 // membership is a member's id and generation in its group.
 type membership struct {
 	rebalances *rebalances // nil in a group of the consumer protocol
-	division   *division   // nil in a group of the classic protocol
+	ownership  *ownership  // nil in a group of the classic protocol
 	id         string      // empty if the member has no id
 	generation int32       // or epoch
 }
 
 // isStale reports whether the group has moved to a newer generation, which this member may not know yet.
-func (s *membership) isOld() bool {
+func (s *membership) isStale() bool {
 	return s != nil && s.rebalances != nil && s.rebalances.known() > s.generation
 }
 
@@ -67,7 +67,7 @@ func (m *member) run() {
 	m.begin()
 	for !m.c.over() {
 		if err := m.join(); err != nil {
-			m.lost(err)
+			m.handleError(err)
 			m.kafka.pause()
 			continue
 		}
@@ -76,7 +76,7 @@ func (m *member) run() {
 				m.visit(faults.Pick(m.kafka.rng, m.partitions...))
 			}
 			if err := m.heartbeat(); err != nil {
-				m.lost(err)
+				m.handleError(err)
 				break
 			}
 			m.c.w.sleep(time.Duration(m.kafka.rng.Int64N(int64(min(m.c.w.profile.think, sessionTimeout/4)))))
@@ -93,7 +93,7 @@ func (m *member) run() {
 }
 
 // handleError resets the member id if the group no longer knows it.
-func (m *member) lost(err error) {
+func (m *member) handleError(err error) {
 	if errors.Is(err, kerr.UnknownMemberID) {
 		m.membership.id = ""
 	}
@@ -108,7 +108,7 @@ func (m *member) join() error {
 	subscription := kmsg.NewConsumerMemberMetadata()
 	subscription.Topics = []string{topic}
 	r.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "turns", Metadata: subscription.AppendTo(nil)}}
-	response, err := m.ask(r)
+	response, err := m.request(r)
 	if err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (m *member) join() error {
 	if joined.Generation < known {
 		m.c.w.violate("%s joined generation %d of group %s after generation %d", m.name, joined.Generation, m.group, known)
 	}
-	m.membership.rebalances.tell(joined.Generation)
+	m.membership.rebalances.observe(joined.Generation)
 	m.membership.id, m.membership.generation = joined.MemberID, joined.Generation
 	return m.sync(joined)
 }
@@ -135,7 +135,7 @@ func (m *member) sync(joined *kmsg.JoinGroupResponse) error {
 	r.Version, r.Group, r.MemberID, r.Generation = 3, m.group, m.membership.id, m.membership.generation
 	for i, to := range joined.Members {
 		share := kmsg.NewConsumerMemberAssignment()
-		share.UserData = []byte(shareOf(to.MemberID, joined.Generation))
+		share.UserData = []byte(assignmentLabel(to.MemberID, joined.Generation))
 		of := kmsg.NewConsumerMemberAssignmentTopic()
 		of.Topic = topic
 		for p := int32(i); p < m.c.w.profile.partitions; p += int32(len(joined.Members)) {
@@ -144,7 +144,7 @@ func (m *member) sync(joined *kmsg.JoinGroupResponse) error {
 		share.Topics = append(share.Topics, of)
 		r.GroupAssignment = append(r.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: to.MemberID, MemberAssignment: share.AppendTo(nil)})
 	}
-	response, err := m.ask(r)
+	response, err := m.request(r)
 	if err != nil {
 		return err
 	}
@@ -156,7 +156,7 @@ func (m *member) sync(joined *kmsg.JoinGroupResponse) error {
 	if err := share.ReadFrom(synced.MemberAssignment); err != nil {
 		return err
 	}
-	if mine := shareOf(m.membership.id, m.membership.generation); string(share.UserData) != mine {
+	if mine := assignmentLabel(m.membership.id, m.membership.generation); string(share.UserData) != mine {
 		m.c.w.violate("%s received the assignment of %q instead of %q", m.name, share.UserData, mine)
 	}
 	m.partitions = slices.Clone(share.Topics[0].Partitions)
@@ -164,14 +164,14 @@ func (m *member) sync(joined *kmsg.JoinGroupResponse) error {
 }
 
 // assignmentLabel identifies a member's assignment in a generation.
-func shareOf(member string, generation int32) string {
+func assignmentLabel(member string, generation int32) string {
 	return fmt.Sprintf("%s in generation %d", member, generation)
 }
 
 func (m *member) heartbeat() error {
 	r := kmsg.NewPtrHeartbeatRequest()
 	r.Version, r.Group, r.MemberID, r.Generation = 3, m.group, m.membership.id, m.membership.generation
-	response, err := m.ask(r)
+	response, err := m.request(r)
 	if err != nil {
 		return err
 	}
@@ -181,6 +181,6 @@ func (m *member) heartbeat() error {
 func (m *member) leave() {
 	r := kmsg.NewPtrLeaveGroupRequest()
 	r.Version, r.Group, r.MemberID = 1, m.group, m.membership.id
-	_, _ = m.ask(r) // otherwise the session times out
+	_, _ = m.request(r) // otherwise the session times out
 	m.membership.id = ""
 }

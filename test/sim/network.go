@@ -20,21 +20,21 @@ type hostID int
 // network connects the machines. As with TCP, data arrives in order, late or never. A direction between two machines
 // can be severed, and then nothing passes until it heals.
 type network struct {
-	mu        sync.Mutex // guards the fields below
-	seed      uint64
-	listeners map[netip.AddrPort]*listener
-	severed   map[[2]hostID]int // number of faults that sever each direction (from, to)
-	dark      map[hostID]bool   // machines without power; their peers are not notified of closed connections
-	known     map[hostID]bool
-	conns     map[*conn]struct{} // both ends of each connection
-	delay     time.Duration      // maximum packet delay
-	ports     int                // ports assigned so far
+	mu         sync.Mutex // guards the fields below
+	seed       uint64
+	listeners  map[netip.AddrPort]*listener
+	severed    map[[2]hostID]int // number of faults that sever each direction (from, to)
+	poweredOff map[hostID]bool   // machines without power; their peers are not notified of closed connections
+	known      map[hostID]bool
+	conns      map[*conn]struct{} // both ends of each connection
+	delay      time.Duration      // maximum packet delay
+	ports      int                // ports assigned so far
 }
 
 func newNetwork(seed uint64, delay time.Duration) *network {
 	return &network{
 		seed: seed<<20 + 1, listeners: map[netip.AddrPort]*listener{}, severed: map[[2]hostID]int{},
-		dark: map[hostID]bool{}, known: map[hostID]bool{}, conns: map[*conn]struct{}{}, delay: delay,
+		poweredOff: map[hostID]bool{}, known: map[hostID]bool{}, conns: map[*conn]struct{}{}, delay: delay,
 	}
 }
 
@@ -46,7 +46,7 @@ func (n *network) hosts() []hostID {
 }
 
 // maxDelay returns the maximum packet delay.
-func (n *network) slowest() time.Duration {
+func (n *network) maxDelay() time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.delay
@@ -77,7 +77,7 @@ func (n *network) setDelay(d time.Duration) {
 
 // passes reports whether a packet is delivered. The caller must hold mu.
 func (n *network) passes(from, to hostID) bool {
-	return n.severed[[2]hostID{from, to}] == 0 && !n.dark[from] && !n.dark[to]
+	return n.severed[[2]hostID{from, to}] == 0 && !n.poweredOff[from] && !n.poweredOff[to]
 }
 
 // attachment is a process's connection to the network. When the process exits, its listeners and connections are
@@ -85,7 +85,7 @@ func (n *network) passes(from, to hostID) bool {
 type attachment struct {
 	n      *network
 	host   hostID
-	random *chance
+	random *sharedRand
 
 	mu   sync.Mutex
 	gone bool // guarded by mu
@@ -98,10 +98,10 @@ var errDetached = errors.New("machine is down")
 func (n *network) attach(host hostID) *attachment {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	delete(n.dark, host)
+	delete(n.poweredOff, host)
 	n.known[host] = true
 	n.ports++
-	return &attachment{n: n, host: host, random: newChance(n.seed, uint64(n.ports)<<32)}
+	return &attachment{n: n, host: host, random: newSharedRand(n.seed, uint64(n.ports)<<32)}
 }
 
 // detach ends a process. If the machine still has power, its kernel notifies the peers; otherwise they are not
@@ -110,16 +110,16 @@ func (a *attachment) detach(power bool) {
 	a.mu.Lock()
 	a.gone = true
 	a.mu.Unlock()
-	for _, c := range a.n.abandoned(a, power) {
+	for _, c := range a.n.release(a, power) {
 		c.end(errDetached, power)
 	}
 }
 
 // release removes a process's listeners and returns its connections in creation order.
-func (n *network) abandoned(a *attachment, power bool) (conns []*conn) {
+func (n *network) release(a *attachment, power bool) (conns []*conn) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.dark[a.host] = !power
+	n.poweredOff[a.host] = !power
 	for _, address := range slices.SortedFunc(maps.Keys(n.listeners), netip.AddrPort.Compare) {
 		if l := n.listeners[address]; l.owner == a {
 			l.end()

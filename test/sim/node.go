@@ -35,23 +35,23 @@ type node struct {
 
 	retired atomic.Bool // it has left the cluster permanently
 
-	mu     sync.Mutex // guards the fields below
-	disk   *vfs.Fault
-	past   *vfs.Fault // the disk at process start, for the amnesia bug
-	life   *life
-	lives  int
-	excuse error // an injected failure that may end this process
+	mu          sync.Mutex // guards the fields below
+	disk        *vfs.Fault
+	past        *vfs.Fault // the disk at process start, for the amnesia bug
+	proc        *process
+	starts      int
+	injectedErr error // an injected failure that may end this process
 }
 
 // process is one run of a node.
-type life struct {
-	number int
-	disk   *vfs.Fault
-	net    *attachment
-	cancel context.CancelFunc // cancels a startup in progress
-	over   chan struct{}      // closed when the process has fully stopped
-	told   atomic.Bool        // a stop was requested
-	broker atomic.Pointer[broker.Broker]
+type process struct {
+	number        int
+	disk          *vfs.Fault
+	net           *attachment
+	cancel        context.CancelFunc // cancels a startup in progress
+	over          chan struct{}      // closed when the process has fully stopped
+	stopRequested atomic.Bool        // a stop was requested
+	broker        atomic.Pointer[broker.Broker]
 }
 
 func newNode(w *World, host hostID) *node {
@@ -63,10 +63,10 @@ func newNode(w *World, host hostID) *node {
 func (n *node) String() string { return fmt.Sprintf("node %d", n.host) }
 
 // running returns the process, or nil if the node is down.
-func (n *node) running() *life {
+func (n *node) running() *process {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.life
+	return n.proc
 }
 
 // serves reports whether the process has started and accepts clients.
@@ -79,45 +79,45 @@ func (n *node) serves() bool {
 func (n *node) start() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.life != nil || n.retired.Load() {
+	if n.proc != nil || n.retired.Load() {
 		return
 	}
-	n.lives++
-	n.excuse = nil
+	n.starts++
+	n.injectedErr = nil
 	ctx, cancel := context.WithCancel(context.Background())
-	l := &life{number: n.lives, disk: n.disk, net: n.w.net.attach(n.host), cancel: cancel, over: make(chan struct{})}
+	l := &process{number: n.starts, disk: n.disk, net: n.w.net.attach(n.host), cancel: cancel, over: make(chan struct{})}
 	l.disk.BeforeOp(n.hook)
 	if bytes := n.capacity.Load(); bytes > 0 {
 		l.disk.SetCapacity(bytes)
 	}
-	n.life = l
+	n.proc = l
 	n.w.event("%v starts", n)
-	n.w.spawn(func() { n.live(ctx, l) })
+	n.w.spawn(func() { n.run(ctx, l) })
 }
 
 // run runs a process from start to exit.
-func (n *node) live(ctx context.Context, l *life) {
+func (n *node) run(ctx context.Context, l *process) {
 	defer close(l.over)
 	n.w.spawn(func() { n.watch(l) })
 	b, err := broker.Open(ctx, n.options(l))
 	if err != nil {
-		n.ended(l, fmt.Errorf("failed to start: %w", err))
+		n.handleExit(l, fmt.Errorf("failed to start: %w", err))
 		return
 	}
 	n.w.event("%v serves", n)
 	l.broker.Store(b)
 	select {
 	case <-b.Failed():
-		n.ended(l, fmt.Errorf("failed: %w", b.Err()))
+		n.handleExit(l, fmt.Errorf("failed: %w", b.Err()))
 	case <-ctx.Done():
 	}
 	if err := b.Close(); err != nil && n.running() == l && !l.disk.Crashed() {
-		n.unstopped(l, err)
+		n.checkStopError(l, err)
 	}
 }
 
 // watch crashes a process whose scheduled power failure has occurred.
-func (n *node) watch(l *life) {
+func (n *node) watch(l *process) {
 	select {
 	case <-l.disk.Down():
 	case <-l.over:
@@ -130,13 +130,13 @@ func (n *node) watch(l *life) {
 
 // handleExit checks a process that exited by itself: only an injected failure may be the cause. The node then restarts
 // as after a power failure.
-func (n *node) ended(l *life, err error) {
+func (n *node) handleExit(l *process, err error) {
 	n.mu.Lock()
-	mine, excuse := n.life == l, n.excuse
+	mine, injectedErr := n.proc == l, n.injectedErr
 	n.mu.Unlock()
 	switch {
-	case !mine, l.told.Load(), l.disk.Crashed(): // a stop was requested, or watch handles it
-	case excuse != nil && errors.Is(err, excuse):
+	case !mine, l.stopRequested.Load(), l.disk.Crashed(): // a stop was requested, or watch handles it
+	case injectedErr != nil && errors.Is(err, injectedErr):
 		n.w.event("%v %v", n, err)
 		n.crash(n.w.random.loss())
 		n.w.later(n.start)
@@ -146,17 +146,17 @@ func (n *node) ended(l *life, err error) {
 }
 
 // checkStopError checks the error of a process that did not shut down cleanly.
-func (n *node) unstopped(l *life, err error) {
+func (n *node) checkStopError(l *process, err error) {
 	n.mu.Lock()
-	excuse := n.excuse
+	injectedErr := n.injectedErr
 	n.mu.Unlock()
-	if excuse == nil || !errors.Is(err, excuse) {
+	if injectedErr == nil || !errors.Is(err, injectedErr) {
 		n.w.violate("%v did not shut down cleanly: %v", n, err)
 	}
 }
 
 // options returns a node's settings, with limits low enough for a simulation to reach.
-func (n *node) options(l *life) broker.Options {
+func (n *node) options(l *process) broker.Options {
 	host := addressOf(n.host, 0).Addr().String()
 	o := broker.Options{
 		FS: l.disk, Network: l.net, Now: func() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) },
@@ -179,7 +179,7 @@ func (n *node) options(l *life) broker.Options {
 		o.SegmentBytes, o.RetentionInterval = 64<<10, time.Second
 	}
 	if n.w.profile.noSync {
-		o.FS = hasty{l.disk}
+		o.FS = noSyncDisk{l.disk}
 	}
 	for i := range n.w.profile.nodes { // the initial voters, regardless of the current nodes
 		o.Voters = append(o.Voters, broker.Voter{NodeID: int32(i + 1), Address: addressOf(hostID(i+1), controllerPort).String()})
@@ -199,14 +199,14 @@ func (n *node) hook(op vfs.Op) {
 func (n *node) crash(loss vfs.Loss) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.life == nil {
+	if n.proc == nil {
 		return false
 	}
 	n.w.event("%v crashes: %v", n, loss)
-	n.life.disk.Crash()
-	n.life.net.detach(loss.Process)
-	n.life.cancel()
-	n.disk, n.life = n.disk.Reboot(loss), nil
+	n.proc.disk.Crash()
+	n.proc.net.detach(loss.Process)
+	n.proc.cancel()
+	n.disk, n.proc = n.disk.Reboot(loss), nil
 	n.forget()
 	return true
 }
@@ -233,25 +233,25 @@ func (n *node) stop() {
 		return
 	}
 	n.w.event("%v stops", n)
-	l.told.Store(true)
+	l.stopRequested.Store(true)
 	l.cancel()
 	<-l.over
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.life == l {
+	if n.proc == l {
 		l.net.detach(true)
-		n.life, n.disk = nil, l.disk.Reboot(vfs.ProcessCrash) // a new process has no open files
+		n.proc, n.disk = nil, l.disk.Reboot(vfs.ProcessCrash) // a new process has no open files
 		n.w.event("%v has stopped", n)
 	}
 }
 
 // inject applies a fault to the disk of a running process, which may exit because of it.
-func (n *node) harm(excuse error, f func(disk *vfs.Fault)) {
+func (n *node) inject(injectedErr error, f func(disk *vfs.Fault)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.life != nil && n.excuse == nil {
-		n.excuse = excuse
-		f(n.life.disk)
+	if n.proc != nil && n.injectedErr == nil {
+		n.injectedErr = injectedErr
+		f(n.proc.disk)
 	}
 }
 

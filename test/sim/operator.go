@@ -32,7 +32,7 @@ func newOperator(w *World, number int) *operator {
 // begin starts an operation unless the operator is busy.
 func (o *operator) begin(do func()) {
 	if o.busy.CompareAndSwap(false, true) {
-		o.w.undertake(func() {
+		o.w.spawnPending(func() {
 			do()
 			o.kafka.close()
 			o.busy.Store(false)
@@ -44,24 +44,24 @@ func (o *operator) begin(do func()) {
 var errNotYet = errors.New("still in progress")
 
 // try sends a request once. It may fail, or take effect without a response.
-func (o *operator) try(what string, request func(ctx context.Context, c admin.Cluster) error) {
-	o.w.event("operator: %s: %v", what, o.send(request))
+func (o *operator) try(description string, request func(ctx context.Context, c admin.Cluster) error) {
+	o.w.event("operator: %s: %v", description, o.send(request))
 }
 
 func (o *operator) send(request func(ctx context.Context, c admin.Cluster) error) error {
-	return o.kafka.with(o.kafka.anybody(), func(ctx context.Context, c *kafkaConn) error { return request(ctx, admin.Cluster{Requestor: c}) })
+	return o.kafka.with(o.kafka.anyNode(), func(ctx context.Context, c *kafkaConn) error { return request(ctx, admin.Cluster{Requestor: c}) })
 }
 
 // until sends a request to random nodes until it succeeds.
-func (o *operator) until(what string, ask func(ctx context.Context, c admin.Cluster) error) bool {
-	for deadline := time.Now().Add(2 * o.w.profile.patience); ; {
-		err := o.send(ask)
+func (o *operator) until(description string, request func(ctx context.Context, c admin.Cluster) error) bool {
+	for deadline := time.Now().Add(2 * o.w.profile.recoveryTimeout); ; {
+		err := o.send(request)
 		if err == nil {
-			o.w.event("operator: %s", what)
+			o.w.event("operator: %s", description)
 			return true
 		}
 		if time.Now().After(deadline) {
-			o.w.violate("operator timed out waiting until %s: %v", what, err)
+			o.w.violate("operator timed out waiting until %s: %v", description, err)
 		}
 		if !o.w.sleep(200*time.Millisecond + time.Duration(o.kafka.rng.Int64N(int64(200*time.Millisecond)))) {
 			return false
@@ -71,13 +71,13 @@ func (o *operator) until(what string, ask func(ctx context.Context, c admin.Clus
 
 // join adds a machine, unless the cluster already has two more than at the start.
 func (w *World) join(rng *rand.Rand) {
-	if len(w.nodes()) < w.profile.nodes+2 && !w.staff.busy.Load() {
+	if len(w.nodes()) < w.profile.nodes+2 && !w.operator.busy.Load() {
 		w.add(rng)
 	}
 }
 
 // ensureSpare adds a machine if the cluster has only as many as a shard needs.
-func (o *operator) spare() {
+func (o *operator) ensureSpare() {
 	if w := o.w; len(w.nodes()) == w.profile.nodes {
 		for n := w.add(o.kafka.rng); !n.serves() && w.sleep(100*time.Millisecond); {
 		}
@@ -106,15 +106,15 @@ func (w *World) add(rng *rand.Rand) *node {
 // retire removes a machine permanently, adding another one first if necessary. Its vote and its replicas move to other
 // nodes first. Like a disk replacement, this happens at most once.
 func (w *World) retire(rng *rand.Rand) {
-	if w.gone || w.staff.busy.Load() {
+	if w.nodeLost || w.operator.busy.Load() {
 		return
 	}
-	w.gone = true
+	w.nodeLost = true
 	leaving := faults.Pick(rng, w.nodes()...)
-	w.staff.begin(func() {
+	w.operator.begin(func() {
 		w.event("%v will leave", leaving)
-		w.staff.spare()
-		w.staff.retire(leaving)
+		w.operator.ensureSpare()
+		w.operator.retire(leaving)
 	})
 }
 
@@ -174,9 +174,9 @@ func undrain(ctx context.Context, c admin.Cluster, except int32) error {
 // cancelDrain drains a node, which may be a voter, and cancels the drain while the replicas move.
 func (w *World) cancelDrain(rng *rand.Rand) {
 	n, pause := w.victim(rng), time.Duration(rng.Int64N(int64(2500*time.Millisecond)))
-	o := w.staff
+	o := w.operator
 	o.begin(func() {
-		o.spare()
+		o.ensureSpare()
 		o.try(fmt.Sprintf("drain %v", n), func(ctx context.Context, c admin.Cluster) error {
 			_, err := c.Drain(ctx, int32(n.host))
 			return err
@@ -219,8 +219,8 @@ func (w *World) reassign(rng *rand.Rand) {
 // voters.
 func (w *World) changeVoters(rng *rand.Rand) {
 	n := w.victim(rng)
-	w.staff.begin(func() {
-		w.staff.until(fmt.Sprintf("the voter status of %v is changed", n), func(ctx context.Context, c admin.Cluster) error {
+	w.operator.begin(func() {
+		w.operator.until(fmt.Sprintf("the voter status of %v is changed", n), func(ctx context.Context, c admin.Cluster) error {
 			q, err := c.Quorum(ctx)
 			votes := slices.ContainsFunc(q.Voters, func(v admin.QuorumNode) bool { return v.ID == int32(n.host) })
 			if err != nil || votes && len(q.Voters) <= 3 {

@@ -25,7 +25,7 @@ func (w *World) rackOf(host hostID) string {
 // converges checks that the cluster, without intervention, ends fully replicated, rack-safe and balanced. The operator
 // only withdraws the explicit assignments. The checks use Kafka's metadata and the disks, not the placement policy.
 func (w *World) converges() bool {
-	o := w.staff
+	o := w.operator
 	defer o.kafka.close()
 	return o.until("explicit assignments are withdrawn", func(ctx context.Context, c admin.Cluster) error {
 		_, err := c.ChangePlacement(ctx, placement.Request{Operation: placement.Unpin})

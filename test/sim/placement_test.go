@@ -21,7 +21,7 @@ func TestSimConvergesAfterMoves(t *testing.T) {
 		p.only("kill", "cancel drain", "reassign", "retire", "vote")
 		p.idle()
 		if r := simulate(t, seed, p); len(r.Violations) > 0 {
-			t.Errorf("seed %d: %s", seed, story(r))
+			t.Errorf("seed %d: %s", seed, formatTrace(r))
 		}
 	}
 }
@@ -35,13 +35,13 @@ func script(t *testing.T, steps func(w *World, c *clients)) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(1, p, nil)
 		if c := newClients(w); c.prepare() {
-			if w.staff.spare(); w.converges() {
+			if w.operator.ensureSpare(); w.converges() {
 				steps(w, c)
 				w.converges()
 			}
 		}
 		if w.end(); len(w.violations) > 0 {
-			t.Error(story(&Report{Violations: w.violations, Events: w.events}))
+			t.Error(formatTrace(&Report{Violations: w.violations, Events: w.events}))
 		}
 	})
 }
@@ -50,7 +50,7 @@ func script(t *testing.T, steps func(w *World, c *clients)) {
 func TestCancelledDrainRestoresReplicas(t *testing.T) {
 	script(t, func(w *World, _ *clients) {
 		for pause := time.Duration(0); pause < 3*time.Second && w.converges(); pause += 230 * time.Millisecond {
-			w.staff.until("drain", func(ctx context.Context, c admin.Cluster) error {
+			w.operator.until("drain", func(ctx context.Context, c admin.Cluster) error {
 				_, err := c.Drain(ctx, 3)
 				return err
 			})
@@ -67,11 +67,11 @@ func TestDrainWaitsForRocketMQRoutes(t *testing.T) {
 		r := newRocket(c, "producer", 1)
 		defer r.close()
 		err := r.with(addressOf(2, rocketPort).String(), func(ctx context.Context, b *client.Client) error {
-			_, err := b.Ask(ctx, remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "TBW102")) // all brokers
+			_, err := b.Call(ctx, remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "TBW102")) // all brokers
 			return err
 		})
 		routed := time.Now()
-		w.staff.until("drain", func(ctx context.Context, c admin.Cluster) error { return drain(ctx, c, 1) })
+		w.operator.until("drain", func(ctx context.Context, c admin.Cluster) error { return drain(ctx, c, 1) })
 		if waited := time.Since(routed); err != nil || waited < 30*time.Second || waited > 35*time.Second {
 			w.violate("the node can be stopped %v after a client got a route to it: %v", waited, err)
 		}
@@ -84,7 +84,7 @@ func TestBalancerMovesOneShardAtATime(t *testing.T) {
 		// observe returns the maximum number of concurrent shard moves, until the plan is empty or the time is up.
 		observe := func(limit time.Duration) (most int) {
 			for end, done := time.Now().Add(limit), false; !done && time.Now().Before(end) && w.sleep(50*time.Millisecond); {
-				w.staff.try("report", func(ctx context.Context, c admin.Cluster) error {
+				w.operator.try("report", func(ctx context.Context, c admin.Cluster) error {
 					report, err := c.Placement(ctx, false)
 					if err == nil {
 						moving := slices.DeleteFunc(report.Shards, func(s placement.ShardReport) bool { return !s.Moving })
@@ -95,10 +95,10 @@ func TestBalancerMovesOneShardAtATime(t *testing.T) {
 			}
 			return most
 		}
-		w.staff.until("drain", func(ctx context.Context, c admin.Cluster) error { return drain(ctx, c, 4) })
+		w.operator.until("drain", func(ctx context.Context, c admin.Cluster) error { return drain(ctx, c, 4) })
 		down := w.nodes()[0]
 		down.stop()
-		w.staff.until("cancel", func(ctx context.Context, c admin.Cluster) error { return undrain(ctx, c, -1) })
+		w.operator.until("cancel", func(ctx context.Context, c admin.Cluster) error { return undrain(ctx, c, -1) })
 		if most := observe(10 * time.Second); most != 0 {
 			w.violate("%d shards move while a node is down", most)
 		}

@@ -37,8 +37,8 @@ func (p *popper) run() {
 		for _, m := range p.pop(faults.Pick(p.rng, queues...), 1+p.rng.IntN(8), invisible, 100*time.Millisecond) {
 			switch n := p.rng.IntN(10); {
 			case n < 2:
-				_ = p.hide(m, faults.Pick(p.rng, 0, 200*time.Millisecond, 3*time.Second)) // the history allows both outcomes
-			case n < 9 && !m.task.hopeless():
+				_ = p.changeInvisibleTime(m, faults.Pick(p.rng, 0, 200*time.Millisecond, 3*time.Second)) // the history allows both outcomes
+			case n < 9 && !m.task.isPoison():
 				_ = p.ack(m) // as above
 			}
 		}
@@ -46,61 +46,61 @@ func (p *popper) run() {
 }
 
 // taskRequest builds a request of the task group for a queue.
-func aboutTasks(code remoting.RequestCode, q client.Queue) *remoting.Command {
+func taskRequest(code remoting.RequestCode, q client.Queue) *remoting.Command {
 	return remoting.NewRequest(code).Field("consumerGroup", taskGroup).Field("topic", q.Topic).IntField("queueId", int64(q.Number)).Field("bname", q.Broker)
 }
 
 // pop returns nil on failure.
 func (p *popper) pop(q client.Queue, count int, invisible, wait time.Duration) (got []*popped) {
-	request := aboutTasks(remoting.PopMessage, q).IntField("maxMsgNums", int64(count)).IntField("invisibleTime", invisible.Milliseconds()).
+	request := taskRequest(remoting.PopMessage, q).IntField("maxMsgNums", int64(count)).IntField("invisibleTime", invisible.Milliseconds()).
 		IntField("pollTime", wait.Milliseconds()).IntField("initMode", remoting.PopFromMin)
-	var answer *remoting.Command
-	asked := time.Now()
-	if p.with(p.anybody(), func(ctx context.Context, b *client.Client) (err error) {
-		answer, err = b.Ask(ctx, request)
-		if refused, ok := errors.AsType[*client.Refused](err); err != nil && (!ok || refused.Code != remoting.PollingTimeout) {
-			p.tasks.note(func() { p.tasks.lost++ })
+	var response *remoting.Command
+	requested := time.Now()
+	if p.with(p.anyNode(), func(ctx context.Context, b *client.Client) (err error) {
+		response, err = b.Call(ctx, request)
+		if rejected, ok := errors.AsType[*client.ResponseError](err); err != nil && (!ok || rejected.Code != remoting.PollingTimeout) {
+			p.tasks.update(func() { p.tasks.lost++ })
 		}
 		return err
 	}) != nil {
 		return nil
 	}
-	fields := answer.Reader()
+	fields := response.Reader()
 	handle := remoting.PopHandle{PopTime: fields.Int64("popTime"), ReviveQueue: fields.Int32("reviveQid"), Retry: "0", Broker: q.Broker}
-	for body := answer.Body; len(body) > 0; {
+	for body := response.Body; len(body) > 0; {
 		m, rest, err := remoting.DecodeMessage(body)
 		if err != nil {
 			p.c.w.violate("leases: malformed pop response: %v", err)
 			return nil
 		}
 		handle.QueueID, handle.Offset, body = m.QueueID, m.QueueOffset, rest
-		d := p.tasks.delivered(string(m.Body), &delivery{attempt: int(m.ReconsumeTimes) + 1, asked: asked, until: asked.Add(invisible)})
+		d := p.tasks.delivered(string(m.Body), &delivery{attempt: int(m.ReconsumeTimes) + 1, requested: requested, until: requested.Add(invisible)})
 		got = append(got, &popped{d, q, handle})
 	}
 	return got
 }
 
 func (p *popper) ack(m *popped) error {
-	return p.tasks.accept(m.delivery, func() error { return p.settle(m, aboutTasks(remoting.AckMessage, m.queue)) })
+	return p.tasks.accept(m.delivery, func() error { return p.sendWithHandle(m, taskRequest(remoting.AckMessage, m.queue)) })
 }
 
 // changeInvisibleTime changes the invisible time. Until that is confirmed, only the earlier of the two deadlines is
 // guaranteed.
-func (p *popper) hide(m *popped, invisible time.Duration) error {
+func (p *popper) changeInvisibleTime(m *popped, invisible time.Duration) error {
 	until := time.Now().Add(invisible)
 	if until.Before(m.until) {
-		p.tasks.note(func() { m.until = until })
+		p.tasks.update(func() { m.until = until })
 	}
-	err := p.settle(m, aboutTasks(remoting.ChangeMessageInvisibleTime, m.queue).IntField("invisibleTime", invisible.Milliseconds()))
+	err := p.sendWithHandle(m, taskRequest(remoting.ChangeMessageInvisibleTime, m.queue).IntField("invisibleTime", invisible.Milliseconds()))
 	if err == nil {
-		p.tasks.note(func() { m.until = until })
+		p.tasks.update(func() { m.until = until })
 	}
 	return err
 }
 
-func (p *popper) settle(m *popped, request *remoting.Command) error {
-	return p.with(p.anybody(), func(ctx context.Context, b *client.Client) error {
-		_, err := b.Ask(ctx, request.Field("extraInfo", m.handle.String()).IntField("offset", m.handle.Offset))
+func (p *popper) sendWithHandle(m *popped, request *remoting.Command) error {
+	return p.with(p.anyNode(), func(ctx context.Context, b *client.Client) error {
+		_, err := b.Call(ctx, request.Field("extraInfo", m.handle.String()).IntField("offset", m.handle.Offset))
 		return err
 	})
 }

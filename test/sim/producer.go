@@ -32,7 +32,7 @@ func newProducer(c *clients, number int) *producer {
 func (p *producer) run() {
 	defer p.kafka.close()
 	w, ok := p.c.w, false
-	w.log(p.name, history.Event{Verb: history.Is, Words: history.Once + "," + history.Ordered})
+	w.log(p.name, history.Event{Op: history.Is, Words: history.Once + "," + history.Ordered})
 	if p.id, p.epoch, ok = p.kafka.producerID(); !ok {
 		return
 	}
@@ -51,11 +51,11 @@ func (p *producer) send(partition int32, count int) {
 		p.number++
 		r := history.Record{Producer: p.name, Number: p.number}
 		records = append(records, message.Record{Value: []byte(r.String()), Timestamp: time.Now().UnixMilli()})
-		w.log(p.name, history.Event{Verb: history.Send, Record: r})
+		w.log(p.name, history.Event{Op: history.Send, Record: r})
 	}
 	p.deliver(partition, records, func(offset int64) {
 		for i := range int64(count) {
-			w.log(p.name, history.Event{Verb: history.Ack, Record: history.Record{Producer: p.name, Number: first + uint64(i)},
+			w.log(p.name, history.Event{Op: history.Ack, Record: history.Record{Producer: p.name, Number: first + uint64(i)},
 				Queue: queueName(partition), Offset: offset + i})
 		}
 	})
@@ -67,15 +67,15 @@ func (p *producer) deliver(partition int32, records []message.Record, acknowledg
 	w := p.c.w
 	batch := message.Build(records, message.BuildOptions{Producer: &message.Producer{ID: p.id, Epoch: p.epoch, Sequence: p.sequences[partition]}})
 	p.sequences[partition] += int32(len(records))
-	for told := history.None; ; {
+	for acked := history.None; ; {
 		offset, err := p.kafka.produce(partition, batch)
 		if err == nil {
-			if told == history.None {
+			if acked == history.None {
 				acknowledged(offset)
-			} else if offset != told {
-				w.violate("%s got offset %d for a batch on queue %d that is stored at %d", p.name, offset, partition, told)
+			} else if offset != acked {
+				w.violate("%s got offset %d for a batch on queue %d that is stored at %d", p.name, offset, partition, acked)
 			}
-			if told = offset; p.kafka.rng.IntN(10) > 0 {
+			if acked = offset; p.kafka.rng.IntN(10) > 0 {
 				return true
 			}
 			continue // resend it

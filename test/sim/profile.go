@@ -13,32 +13,32 @@ import (
 
 // Profile holds the parameters of a simulation, derived from its seed.
 type Profile struct {
-	nodes       int
-	partitions  int32
-	delay       time.Duration  // maximum packet delay
-	diskTime    time.Duration  // duration of a sync without faults
-	duration    time.Duration  // duration of the fault phase
-	pace        time.Duration  // maximum time between two faults
-	downtime    time.Duration  // maximum time before a crashed node restarts
-	patience    time.Duration  // time allowed for recovery after the faults
-	producers   int            // idempotent producers
-	plain       int            // non-idempotent producers
-	members     int            // members of a classic consumer group
-	consumers   int            // members of a group of the consumer protocol (KIP-848)
-	retriers    int            // consumers that fail messages; 0 or 1
-	updaters    int            // producers of the compacted topic; 0 means no such topic
-	rocketTable bool           // RocketMQ clients also use the compacted topic
-	segment     time.Duration  // segment.ms of the compacted topic
-	deletions   time.Duration  // delete.retention.ms of the compacted topic
-	cleaning    time.Duration  // log.cleaner.backoff.ms
-	transactors int            // transactional producers, each with its own id
-	rivals      int            // transformers that share one transactional id
-	processors  int            // transformers that are members of a group
-	poppers     int            // POP consumers of tasks
-	sharers     int            // Kafka share consumers in the same group
-	think       time.Duration  // maximum pause between a client's batches
-	weights     faults.Weights // fault weights
-	copied      bool           // the cluster starts from copies of its disks; see World.restore
+	nodes           int
+	partitions      int32
+	delay           time.Duration  // maximum packet delay
+	diskTime        time.Duration  // duration of a sync without faults
+	duration        time.Duration  // duration of the fault phase
+	pace            time.Duration  // maximum time between two faults
+	downtime        time.Duration  // maximum time before a crashed node restarts
+	recoveryTimeout time.Duration  // time allowed for recovery after the faults
+	producers       int            // idempotent producers
+	plain           int            // non-idempotent producers
+	members         int            // members of a classic consumer group
+	consumers       int            // members of a group of the consumer protocol (KIP-848)
+	retriers        int            // consumers that fail messages; 0 or 1
+	updaters        int            // producers of the compacted topic; 0 means no such topic
+	rocketTable     bool           // RocketMQ clients also use the compacted topic
+	segment         time.Duration  // segment.ms of the compacted topic
+	deletions       time.Duration  // delete.retention.ms of the compacted topic
+	cleaning        time.Duration  // log.cleaner.backoff.ms
+	transactors     int            // transactional producers, each with its own id
+	rivals          int            // transformers that share one transactional id
+	processors      int            // transformers that are members of a group
+	poppers         int            // POP consumers of tasks
+	sharers         int            // Kafka share consumers in the same group
+	think           time.Duration  // maximum pause between a client's batches
+	weights         faults.Weights // fault weights
+	copied          bool           // the cluster starts from copies of its disks; see World.restore
 
 	// smallSegments makes logs roll and drop segments, so that there are sidecars and packs.
 	smallSegments bool
@@ -59,21 +59,21 @@ func NewProfile(seed uint64) *Profile {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	p := &Profile{
 		nodes: 3, partitions: int32(faults.Pick(rng, 1, 3, 4)),
-		delay:     faults.Pick(rng, 200*time.Microsecond, 2*time.Millisecond, 10*time.Millisecond),
-		diskTime:  faults.Pick(rng, 0, 100*time.Microsecond, 5*time.Millisecond),
-		duration:  6*time.Second + time.Duration(rng.Int64N(int64(10*time.Second))),
-		pace:      faults.Pick(rng, 500*time.Millisecond, 2*time.Second, 4*time.Second),
-		downtime:  faults.Pick(rng, 200*time.Millisecond, time.Second, 4*time.Second),
-		patience:  90 * time.Second,
-		producers: 2 + rng.IntN(2), think: faults.Pick(rng, 30*time.Millisecond, 200*time.Millisecond),
+		delay:           faults.Pick(rng, 200*time.Microsecond, 2*time.Millisecond, 10*time.Millisecond),
+		diskTime:        faults.Pick(rng, 0, 100*time.Microsecond, 5*time.Millisecond),
+		duration:        6*time.Second + time.Duration(rng.Int64N(int64(10*time.Second))),
+		pace:            faults.Pick(rng, 500*time.Millisecond, 2*time.Second, 4*time.Second),
+		downtime:        faults.Pick(rng, 200*time.Millisecond, time.Second, 4*time.Second),
+		recoveryTimeout: 90 * time.Second,
+		producers:       2 + rng.IntN(2), think: faults.Pick(rng, 30*time.Millisecond, 200*time.Millisecond),
 		plain: rng.IntN(2), members: faults.Pick(rng, 0, 0, 2, 3), retriers: rng.IntN(2),
 	}
 	var usual []int
 	for _, f := range allFaults {
-		usual = append(usual, f.often)
+		usual = append(usual, f.weight)
 	}
 	p.weights = faults.Weigh(rng, usual...)
-	p.believeClocks()
+	p.setClockError()
 	p.updaters, p.segment = faults.Pick(rng, 0, 1, 2), faults.Pick(rng, 50*time.Millisecond, 300*time.Millisecond, time.Second)
 	p.deletions, p.cleaning = faults.Pick(rng, 3*time.Second, 6*time.Second), faults.Pick(rng, 100*time.Millisecond, 500*time.Millisecond, 2*time.Second)
 	p.rocketTable = rng.IntN(2) == 0
@@ -105,11 +105,11 @@ func (p *Profile) only(names ...string) {
 			p.weights[i] = 1
 		}
 	}
-	p.believeClocks()
+	p.setClockError()
 }
 
 // setClockError sets the tolerated clock error, which is zero unless clock faults are enabled.
-func (p *Profile) believeClocks() {
+func (p *Profile) setClockError() {
 	p.clockError = 0
 	for i, f := range allFaults {
 		if f.name == "clock" && p.weights[i] > 0 {

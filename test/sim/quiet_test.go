@@ -56,7 +56,7 @@ func TestRoutineOperationsLogNoWarnings(t *testing.T) {
 		}},
 		"drain and remove a voter": {3, func(r *routine) {
 			r.join(1)
-			r.staff.retire(r.nodes()[0])
+			r.operator.retire(r.nodes()[0])
 			r.settle()
 		}},
 	} {
@@ -85,11 +85,11 @@ type routine struct {
 }
 
 // runRoutine returns the violations, and the warnings and errors that were logged up to and during the final shutdown.
-func runRoutine(seed uint64, founders int, work func(*routine)) (problems []string) {
+func runRoutine(seed uint64, voters int, work func(*routine)) (problems []string) {
 	p := NewProfile(seed)
 	p.only()
 	p.idle()
-	p.nodes, p.partitions, p.producers, p.members, p.think = founders, 3, 1, 2, time.Second
+	p.nodes, p.partitions, p.producers, p.members, p.think = voters, 3, 1, 2, time.Second
 	var echo func(string)
 	if *trace {
 		echo = func(line string) { fmt.Println(line) }
@@ -102,7 +102,7 @@ func runRoutine(seed uint64, founders int, work func(*routine)) (problems []stri
 		clients.finish()
 		clients.admin.close()
 	}
-	r.staff.kafka.close()
+	r.operator.kafka.close()
 	r.end()
 	for _, line := range r.events {
 		contains := func(s string) bool { return strings.Contains(line, s) }
@@ -116,7 +116,7 @@ func runRoutine(seed uint64, founders int, work func(*routine)) (problems []stri
 // settle waits until all nodes serve and all replicas are in sync, and then for longer than any warning is delayed.
 func (r *routine) settle() {
 	r.awaitNodes(r.nodes()...)
-	r.staff.until("all replicas are in sync", func(ctx context.Context, c admin.Cluster) error {
+	r.operator.until("all replicas are in sync", func(ctx context.Context, c admin.Cluster) error {
 		metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, c)
 		if err != nil {
 			return err
@@ -174,8 +174,8 @@ func (r *routine) copySlowly(n *node) {
 		}
 	})
 	r.awaitNodes(n)
-	r.staff.kafka.close() // it may have a connection to the previous process
-	err := r.staff.kafka.with(addressOf(n.host, kafkaPort).String(), func(ctx context.Context, c *kafkaConn) error {
+	r.operator.kafka.close() // it may have a connection to the previous process
+	err := r.operator.kafka.with(addressOf(n.host, kafkaPort).String(), func(ctx context.Context, c *kafkaConn) error {
 		request := kmsg.NewPtrCreateTopicsRequest()
 		request.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "new", NumPartitions: 3, ReplicationFactor: -1}}
 		response, err := request.RequestWith(ctx, c)
@@ -200,7 +200,7 @@ func (r *routine) join(count int) {
 }
 
 func (r *routine) setVoter(n *node, voter bool) {
-	r.staff.until(fmt.Sprintf("%v votes: %v", n, voter), func(ctx context.Context, c admin.Cluster) error {
+	r.operator.until(fmt.Sprintf("%v votes: %v", n, voter), func(ctx context.Context, c admin.Cluster) error {
 		q, err := c.Quorum(ctx)
 		votes := slices.ContainsFunc(q.Voters, func(v admin.QuorumNode) bool { return v.ID == int32(n.host) })
 		if err != nil || votes == voter {
@@ -220,7 +220,7 @@ func (r *routine) reassign(partition int32, to []*node) {
 	request.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{
 		{Topic: topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{move}},
 	}
-	r.staff.until("the partition is reassigned", func(ctx context.Context, c admin.Cluster) error {
+	r.operator.until("the partition is reassigned", func(ctx context.Context, c admin.Cluster) error {
 		response, err := request.RequestWith(ctx, c)
 		if err != nil {
 			return err

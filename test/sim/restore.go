@@ -49,10 +49,10 @@ func (w *World) fill(c *clients, round uint64) bool {
 		for i := range uint64(each) {
 			r := history.Record{Producer: "copied-" + queueName(partition).Name, Number: round*each + i + 1}
 			batch := message.Build([]message.Record{{Value: []byte(r.String()), Timestamp: time.Now().UnixMilli()}}, message.BuildOptions{})
-			if !c.insist("writing a record failed", func() error {
-				w.log(r.Producer, history.Event{Verb: history.Send, Record: r})
+			if !c.retry("writing a record failed", func() error {
+				w.log(r.Producer, history.Event{Op: history.Send, Record: r})
 				_, err := c.admin.produce(partition, batch)
-				w.log(r.Producer, history.Event{Verb: history.Fail, Record: r, Words: "may be missing from the copy"})
+				w.log(r.Producer, history.Event{Op: history.Fail, Record: r, Words: "may be missing from the copy"})
 				return err
 			}) {
 				return false
@@ -64,11 +64,11 @@ func (w *World) fill(c *clients, round uint64) bool {
 
 // awaitNodes waits until the nodes are serving and have caught up.
 func (w *World) awaitNodes(nodes ...*node) bool {
-	deadline := time.Now().Add(w.profile.patience)
+	deadline := time.Now().Add(w.profile.recoveryTimeout)
 	for _, n := range nodes {
 		for !n.serves() {
 			if time.Now().After(deadline) {
-				w.violate("%v did not start serving within %v", n, w.profile.patience)
+				w.violate("%v did not start serving within %v", n, w.profile.recoveryTimeout)
 			}
 			if !w.sleep(50 * time.Millisecond) {
 				return false

@@ -20,8 +20,8 @@ import (
 // In the history, each retry copy is a record that the retrier sends: the second failure of a/7 is a~2/7.
 type retrier struct {
 	*rocket
-	told map[string]bool         // producers whose copies the history expects exactly once
-	came map[history.Record]bool // by copy: false until it has been received
+	declared map[string]bool         // producers whose copies the history expects exactly once
+	received map[history.Record]bool // by copy: false until it has been received
 }
 
 // The retrier's group, and the topics for its failures.
@@ -39,19 +39,19 @@ func newRetrier(c *clients, number int) *retrier {
 func (r *retrier) run() {
 	defer r.close()
 	w := r.c.w
-	w.log(r.name, history.Event{Verb: history.Join, Group: retryGroup})
+	w.log(r.name, history.Event{Op: history.Join, Group: retryGroup})
 	var deadline time.Time // for the copies still missing after the faults
 	for w.ctx.Err() == nil {
 		if r.c.over() {
-			owed := r.owed()
-			if len(owed) == 0 {
+			missing := r.missing()
+			if len(missing) == 0 {
 				return
 			}
 			if deadline.IsZero() {
-				deadline = time.Now().Add(w.profile.patience / 2)
+				deadline = time.Now().Add(w.profile.recoveryTimeout / 2)
 			}
 			if time.Now().After(deadline) {
-				w.violate("failed messages were not redelivered: %v", owed)
+				w.violate("failed messages were not redelivered: %v", missing)
 			}
 		}
 		queues, _ := r.queues(topic)
@@ -64,9 +64,9 @@ func (r *retrier) run() {
 }
 
 // missing returns the copies that have not been received yet.
-func (r *retrier) owed() (copies []history.Record) {
-	for c, came := range r.came {
-		if !came {
+func (r *retrier) missing() (copies []history.Record) {
+	for c, received := range r.received {
+		if !received {
 			copies = append(copies, c)
 		}
 	}
@@ -76,23 +76,23 @@ func (r *retrier) owed() (copies []history.Record) {
 // visit consumes from one queue.
 func (r *retrier) visit(q client.Queue) {
 	w, queue := r.c.w, history.Queue{Topic: q.Topic, Name: fmt.Sprintf("%s:%d", q.Broker, q.Number)}
-	w.log(r.name, history.Event{Verb: history.Ask, Group: retryGroup, Queue: queue})
-	next, err := r.progress(q)
+	w.log(r.name, history.Event{Op: history.FetchOffset, Group: retryGroup, Queue: queue})
+	next, err := r.fetchOffset(q)
 	if err != nil {
 		return
 	}
-	w.log(r.name, history.Event{Verb: history.Told, Group: retryGroup, Queue: queue, Offset: next})
+	w.log(r.name, history.Event{Op: history.FetchedOffset, Group: retryGroup, Queue: queue, Offset: next})
 	next = max(next, 0)
-	w.log(r.name, history.Event{Verb: history.Start, Queue: queue, Offset: next})
+	w.log(r.name, history.Event{Op: history.Start, Queue: queue, Offset: next})
 	page, err := r.pull(q, next)
 	if err != nil {
 		return
 	}
 	for i := range page.Messages {
 		m := &page.Messages[i]
-		record := r.c.copied(m)
-		w.log(r.name, history.Event{Verb: history.Read, Queue: queue, Offset: m.Offset, Record: record})
-		r.came[record] = true
+		record := r.c.recordOf(m)
+		w.log(r.name, history.Event{Op: history.Read, Queue: queue, Offset: m.Offset, Record: record})
+		r.received[record] = true
 		if !r.consume(q, m) {
 			break
 		}
@@ -101,32 +101,32 @@ func (r *retrier) visit(q client.Queue) {
 	if r.rng.IntN(3) == 0 {
 		return // skip the commit, so that the messages are consumed again
 	}
-	w.log(r.name, history.Event{Verb: history.Commit, Group: retryGroup, Queue: queue, Offset: next})
+	w.log(r.name, history.Event{Op: history.Commit, Group: retryGroup, Queue: queue, Offset: next})
 	if r.commit(q, next) == nil {
-		w.log(r.name, history.Event{Verb: history.Committed, Group: retryGroup, Queue: queue, Offset: next})
+		w.log(r.name, history.Event{Op: history.Committed, Group: retryGroup, Queue: queue, Offset: next})
 	}
 }
 
 // consume returns false if a message failed and could not be sent back.
 func (r *retrier) consume(q client.Queue, m *client.Message) bool {
-	w, original := r.c.w, r.c.named(string(m.Body))
+	w, original := r.c.w, r.c.parseRecord(string(m.Body))
 	if m.Reconsumed >= failures(original) {
 		return true
 	}
 	failed := copyOf(original, m.Reconsumed+1)
-	if !r.told[failed.Producer] {
-		r.told[failed.Producer] = true
-		w.log(failed.Producer, history.Event{Verb: history.Is, Words: history.Once})
+	if !r.declared[failed.Producer] {
+		r.declared[failed.Producer] = true
+		w.log(failed.Producer, history.Event{Op: history.Is, Words: history.Once})
 	}
-	w.log(r.name, history.Event{Verb: history.Send, Record: failed})
+	w.log(r.name, history.Event{Op: history.Send, Record: failed})
 	if err := r.sendBack(q, m); err != nil {
 		w.event("%s: sending back %v failed: %v", r.name, failed, err)
 		return false
 	}
-	w.log(r.name, history.Event{Verb: history.Ack, Record: failed, Offset: history.None})
+	w.log(r.name, history.Event{Op: history.Ack, Record: failed, Offset: history.None})
 	r.c.await(failed)
-	if _, known := r.came[failed]; !known && m.Reconsumed < retries {
-		r.came[failed] = false
+	if _, known := r.received[failed]; !known && m.Reconsumed < retries {
+		r.received[failed] = false
 	}
 	return true
 }
@@ -151,8 +151,8 @@ func copyOf(r history.Record, n int32) history.Record {
 }
 
 // recordOf returns the record name of a message, which may be a retry copy.
-func (c *clients) copied(m *client.Message) history.Record {
-	record := c.named(string(m.Body))
+func (c *clients) recordOf(m *client.Message) history.Record {
+	record := c.parseRecord(string(m.Body))
 	if m.Reconsumed > 0 {
 		record = copyOf(record, m.Reconsumed)
 	}
@@ -168,28 +168,28 @@ func (r *retrier) sendBack(q client.Queue, m *client.Message) error {
 	request.Field("group", retryGroup).IntField("offset", position).IntField("delayLevel", 1).Field("originMsgId", m.OffsetID).
 		Field("originTopic", topic).BoolField("unitMode", false).IntField("maxReconsumeTimes", retries).Field("bname", q.Broker)
 	return r.with(q.Address(), func(ctx context.Context, b *client.Client) error {
-		_, err := b.Ask(ctx, request)
+		_, err := b.Call(ctx, request)
 		return err
 	})
 }
 
 // offsetRequest builds a request about the group's committed offset.
-func offsets(code remoting.RequestCode, q client.Queue) *remoting.Command {
+func offsetRequest(code remoting.RequestCode, q client.Queue) *remoting.Command {
 	return remoting.NewRequest(code).Field("consumerGroup", retryGroup).Field("topic", q.Topic).IntField("queueId", int64(q.Number)).
 		Field("bname", q.Broker)
 }
 
-func (r *retrier) progress(q client.Queue) (offset int64, err error) {
+func (r *retrier) fetchOffset(q client.Queue) (offset int64, err error) {
 	err = r.with(q.Address(), func(ctx context.Context, b *client.Client) error {
-		answer, err := b.Ask(ctx, offsets(remoting.QueryConsumerOffset, q).BoolField("setZeroIfNotFound", false))
+		response, err := b.Call(ctx, offsetRequest(remoting.QueryConsumerOffset, q).BoolField("setZeroIfNotFound", false))
 		if err != nil {
 			return err
 		}
-		fields := answer.Reader()
+		fields := response.Reader()
 		offset = fields.Int64("offset")
 		return fields.Err()
 	})
-	if refused := (*client.Refused)(nil); errors.As(err, &refused) && refused.Code == remoting.QueryNotFound {
+	if rejected := (*client.ResponseError)(nil); errors.As(err, &rejected) && rejected.Code == remoting.QueryNotFound {
 		return history.None, nil
 	}
 	return offset, err
@@ -197,7 +197,7 @@ func (r *retrier) progress(q client.Queue) (offset int64, err error) {
 
 func (r *retrier) commit(q client.Queue, offset int64) error {
 	return r.with(q.Address(), func(ctx context.Context, b *client.Client) error {
-		_, err := b.Ask(ctx, offsets(remoting.UpdateConsumerOffset, q).IntField("commitOffset", offset))
+		_, err := b.Call(ctx, offsetRequest(remoting.UpdateConsumerOffset, q).IntField("commitOffset", offset))
 		return err
 	})
 }
@@ -216,9 +216,9 @@ func newAuditor(c *clients, number int) *auditor {
 func (a *auditor) audit() bool {
 	var queues []client.Queue
 	for _, name := range []string{retryTopic, deadTopic} {
-		if !a.c.insist("listing the queues of "+name+" failed", func() error {
+		if !a.c.retry("listing the queues of "+name+" failed", func() error {
 			of, err := a.queues(name)
-			if refused := (*client.Refused)(nil); errors.Is(err, errNoQueue) || errors.As(err, &refused) && refused.Code == remoting.TopicNotExist {
+			if rejected := (*client.ResponseError)(nil); errors.Is(err, errNoQueue) || errors.As(err, &rejected) && rejected.Code == remoting.TopicNotExist {
 				return nil // no message has failed
 			}
 			queues = append(queues, of...)
@@ -233,16 +233,16 @@ func (a *auditor) audit() bool {
 func (a *auditor) read(q client.Queue) bool {
 	queue := history.Queue{Topic: q.Topic, Name: fmt.Sprintf("%s:%d", q.Broker, q.Number)}
 	if _, known := a.next[queue]; !known {
-		a.c.w.log(a.name, history.Event{Verb: history.Start, Queue: queue})
+		a.c.w.log(a.name, history.Event{Op: history.Start, Queue: queue})
 	}
 	for more := true; more; {
-		if !a.c.insist("reading a retry or dead-letter queue failed", func() error {
+		if !a.c.retry("reading a retry or dead-letter queue failed", func() error {
 			page, err := a.pull(q, a.next[queue])
 			for i := range page.Messages {
 				m := &page.Messages[i]
-				found := a.c.copied(m)
-				a.c.come(found)
-				a.c.w.log(a.name, history.Event{Verb: history.Found, Queue: queue, Offset: m.Offset, Record: found})
+				found := a.c.recordOf(m)
+				a.c.markFound(found)
+				a.c.w.log(a.name, history.Event{Op: history.Found, Queue: queue, Offset: m.Offset, Record: found})
 				a.next[queue] = m.Offset + 1
 			}
 			more = len(page.Messages) > 0

@@ -38,7 +38,7 @@ func (r *rocket) close() {
 
 // with calls f with a connection to an address, and closes the connection if f fails without a response.
 func (r *rocket) with(address string, f func(ctx context.Context, b *client.Client) error) error {
-	ctx, cancel := context.WithTimeout(r.c.w.ctx, patience)
+	ctx, cancel := context.WithTimeout(r.c.w.ctx, requestTimeout)
 	defer cancel()
 	b := r.brokers[address]
 	if b == nil {
@@ -49,14 +49,14 @@ func (r *rocket) with(address string, f func(ctx context.Context, b *client.Clie
 		r.brokers[address] = b
 	}
 	err := f(ctx, b)
-	if refused := (*client.Refused)(nil); err != nil && !errors.As(err, &refused) {
+	if rejected := (*client.ResponseError)(nil); err != nil && !errors.As(err, &rejected) {
 		_ = b.Close() // err is the relevant error
 		delete(r.brokers, address)
 	}
 	return err
 }
 
-func (r *rocket) anybody() string {
+func (r *rocket) anyNode() string {
 	return addressOf(faults.Pick(r.rng, r.c.w.nodes()...).host, rocketPort).String()
 }
 
@@ -65,7 +65,7 @@ var errNoQueue = errors.New("topic has no queues")
 
 // queues returns a topic's queues, from a random node.
 func (r *rocket) queues(topic string) (queues []client.Queue, err error) {
-	err = r.with(r.anybody(), func(ctx context.Context, b *client.Client) error {
+	err = r.with(r.anyNode(), func(ctx context.Context, b *client.Client) error {
 		queues, err = b.Queues(ctx, topic)
 		if err == nil && len(queues) == 0 {
 			err = errNoQueue
@@ -91,11 +91,11 @@ func (r *rocket) next() history.Record {
 }
 
 // send sends a record once. After an error, it is unknown whether the record was stored.
-func (r *rocket) send(q client.Queue, record history.Record, sysFlag int32, properties ...string) (answer *remoting.Command, err error) {
+func (r *rocket) send(q client.Queue, record history.Record, sysFlag int32, properties ...string) (response *remoting.Command, err error) {
 	return r.sendBody(q, []byte(record.String()), sysFlag, properties...)
 }
 
-func (r *rocket) sendBody(q client.Queue, body []byte, sysFlag int32, properties ...string) (answer *remoting.Command, err error) {
+func (r *rocket) sendBody(q client.Queue, body []byte, sysFlag int32, properties ...string) (response *remoting.Command, err error) {
 	var encoded []byte
 	for i := 0; i < len(properties); i += 2 {
 		encoded = remoting.AppendProperty(encoded, properties[i], properties[i+1])
@@ -106,10 +106,10 @@ func (r *rocket) sendBody(q client.Queue, body []byte, sysFlag int32, properties
 		IntField("j", 0).BoolField("k", false).BoolField("m", false).Field("n", q.Broker)
 	request.Body = body
 	err = r.with(q.Address(), func(ctx context.Context, b *client.Client) error {
-		answer, err = b.Ask(ctx, request)
+		response, err = b.Call(ctx, request)
 		return err
 	})
-	return answer, err
+	return response, err
 }
 
 // delayer sends delayed messages, which must not be visible early, and recalls some of them. It never resends.
@@ -120,7 +120,7 @@ func newDelayer(c *clients, number int) delayer { return delayer{newRocket(c, "d
 func (d delayer) run() {
 	defer d.close()
 	w := d.c.w
-	w.log(d.name, history.Event{Verb: history.Is, Words: history.Once})
+	w.log(d.name, history.Event{Op: history.Is, Words: history.Once})
 	for !d.c.over() {
 		if queues, err := d.queues(topic); err == nil {
 			d.delay(queues[d.rng.IntN(len(queues))])
@@ -132,21 +132,21 @@ func (d delayer) run() {
 func (d delayer) delay(q client.Queue) {
 	w, record := d.c.w, d.next()
 	due := time.Now().Add(time.Duration(d.rng.Int64N(int64(6 * time.Second)))).UnixMilli()
-	w.log(d.name, history.Event{Verb: history.Send, Record: record, Due: time.UnixMilli(due).Add(-w.profile.clockError).UnixNano()})
-	answer, err := d.send(q, record, 0, message.PropertyTimerDeliverMs, fmt.Sprint(due))
+	w.log(d.name, history.Event{Op: history.Send, Record: record, Due: time.UnixMilli(due).Add(-w.profile.clockError).UnixNano()})
+	response, err := d.send(q, record, 0, message.PropertyTimerDeliverMs, fmt.Sprint(due))
 	if err == nil && d.rng.IntN(4) == 0 {
 		var recalled bool
-		if recalled, err = d.recall(q, answer); recalled {
-			w.log(d.name, history.Event{Verb: history.Withdraw, Record: record})
+		if recalled, err = d.recall(q, response); recalled {
+			w.log(d.name, history.Event{Op: history.Withdraw, Record: record})
 			return
 		}
 	}
 	if err != nil {
-		w.log(d.name, history.Event{Verb: history.Fail, Record: record, Words: err.Error()})
+		w.log(d.name, history.Event{Op: history.Fail, Record: record, Words: err.Error()})
 		return
 	}
 	d.c.await(record)
-	w.log(d.name, history.Event{Verb: history.Ack, Record: record, Offset: history.None})
+	w.log(d.name, history.Event{Op: history.Ack, Record: record, Offset: history.None})
 }
 
 // recall recalls a message. false without an error means that it was too late; with an error, the outcome is unknown.
@@ -156,11 +156,11 @@ func (d delayer) recall(q client.Queue, sent *remoting.Command) (bool, error) {
 		return false, nil // it was due before it arrived
 	}
 	err := d.with(q.Address(), func(ctx context.Context, b *client.Client) error {
-		_, err := b.Ask(ctx, remoting.NewRequest(remoting.RecallMessage).Field("producerGroup", d.name).Field("topic", topic).
+		_, err := b.Call(ctx, remoting.NewRequest(remoting.RecallMessage).Field("producerGroup", d.name).Field("topic", topic).
 			Field("recallHandle", handle).Field("bname", q.Broker))
 		return err
 	})
-	if refused := (*client.Refused)(nil); errors.As(err, &refused) && refused.Code == remoting.IllegalOperation {
+	if rejected := (*client.ResponseError)(nil); errors.As(err, &rejected) && rejected.Code == remoting.IllegalOperation {
 		return false, nil
 	}
 	return err == nil, err
@@ -174,7 +174,7 @@ func newDecider(c *clients, number int) decider { return decider{newRocket(c, "d
 func (d decider) run() {
 	defer d.close()
 	w := d.c.w
-	w.log(d.name, history.Event{Verb: history.Is, Words: history.Once})
+	w.log(d.name, history.Event{Op: history.Is, Words: history.Once})
 	for !d.c.over() {
 		if queues, err := d.queues(topic); err == nil {
 			d.prepare(queues[d.rng.IntN(len(queues))])
@@ -185,13 +185,13 @@ func (d decider) run() {
 
 func (d decider) prepare(q client.Queue) {
 	w, record := d.c.w, d.next()
-	w.log(d.name, history.Event{Verb: history.Send, Record: record})
-	answer, err := d.send(q, record, remoting.SysTransactionPrepared, "TRAN_MSG", "true", "PGROUP", d.name, "UNIQ_KEY", record.String())
+	w.log(d.name, history.Event{Op: history.Send, Record: record})
+	response, err := d.send(q, record, remoting.SysTransactionPrepared, "TRAN_MSG", "true", "PGROUP", d.name, "UNIQ_KEY", record.String())
 	if err != nil { // it will never be committed
-		w.log(d.name, history.Event{Verb: history.Withdraw, Record: record})
+		w.log(d.name, history.Event{Op: history.Withdraw, Record: record})
 		return
 	}
-	fields := answer.Reader()
+	fields := response.Reader()
 	number, id := fields.Int64("queueOffset"), fields.String("msgId")
 	_, position, err := remoting.ParseOffsetMessageID(id)
 	if err = errors.Join(fields.Err(), err); err != nil {
@@ -201,11 +201,11 @@ func (d decider) prepare(q client.Queue) {
 	decision := remoting.SysTransactionCommit
 	if d.rng.IntN(3) == 0 {
 		decision = remoting.SysTransactionRollback
-		w.log(d.name, history.Event{Verb: history.Withdraw, Record: record})
+		w.log(d.name, history.Event{Op: history.Withdraw, Record: record})
 	}
 	if d.decide(q, number, position, decision) && decision == remoting.SysTransactionCommit {
 		d.c.await(record)
-		w.log(d.name, history.Event{Verb: history.Ack, Record: record, Offset: history.None})
+		w.log(d.name, history.Event{Op: history.Ack, Record: record, Offset: history.None})
 	}
 }
 
@@ -216,7 +216,7 @@ func (d decider) decide(q client.Queue, number, position int64, decision int32) 
 		request.Field("producerGroup", d.name).IntField("tranStateTableOffset", number).IntField("commitLogOffset", position).
 			IntField("commitOrRollback", int64(decision)).Field("bname", q.Broker)
 		err := d.with(q.Address(), func(ctx context.Context, b *client.Client) error {
-			_, err := b.Ask(ctx, request)
+			_, err := b.Call(ctx, request)
 			return err
 		})
 		if err == nil {

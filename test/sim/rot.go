@@ -20,15 +20,15 @@ import (
 const scrubInterval = 8 * time.Second
 
 // rotState records the corruption injected so far. The goroutine that injects faults owns it.
-type rotten struct {
-	logs    []rottenLog
+type rotState struct {
+	logs    []corruptLog
 	entries map[frameID]bool // entries of which one copy is corrupt
 	// beyondPatch means that a corrupted file can be repaired only by a full copy of another replica.
 	beyondPatch bool
-	copying     []rottenLog // the replicas that need such a copy
+	copying     []corruptLog // the replicas that need such a copy
 }
 
-type rottenLog struct {
+type corruptLog struct {
 	node *node
 	dir  string
 }
@@ -90,12 +90,12 @@ func (w *World) flip(rng *rand.Rand, n *node, dir string) string {
 		return dir
 	}
 	w.event("%v: bit flipped at byte %d of %s %s", n, off, kind, file)
-	hit := rottenLog{n, logOf(file)}
-	if !slices.Contains(w.rotten.logs, hit) {
-		w.rotten.logs = append(w.rotten.logs, hit)
+	hit := corruptLog{n, logOf(file)}
+	if !slices.Contains(w.corruption.logs, hit) {
+		w.corruption.logs = append(w.corruption.logs, hit)
 	}
-	if needsCopy(kind) && !slices.Contains(w.rotten.copying, hit) {
-		w.rotten.copying, w.rotten.beyondPatch = append(w.rotten.copying, hit), true
+	if needsCopy(kind) && !slices.Contains(w.corruption.copying, hit) {
+		w.corruption.copying, w.corruption.beyondPatch = append(w.corruption.copying, hit), true
 	}
 	return hit.dir
 }
@@ -104,12 +104,12 @@ func (w *World) flip(rng *rand.Rand, n *node, dir string) string {
 // still has its disk and can catch up. If the log drops segments, it could not catch up from two corrupt replicas.
 func (w *World) mayNeedCopy(n *node, dir string) bool {
 	others := 0
-	for _, hit := range w.rotten.copying {
+	for _, hit := range w.corruption.copying {
 		if hit.dir == dir && hit.node != n {
 			others++
 		}
 	}
-	return !w.gone && (others == 0 || others == 1 && !w.profile.smallSegments)
+	return !w.nodeLost && (others == 0 || others == 1 && !w.profile.smallSegments)
 }
 
 // position picks a byte of a file. In a segment it avoids frames that no later frame declares durable, because recovery
@@ -131,13 +131,13 @@ func (w *World) position(rng *rand.Rand, fs vfs.FS, file string) (off int64, ok 
 		f = frame{bytes: segmentHeaderBytes}
 	}
 	id := frameID{logOf(file), f.index}
-	if w.rotten.entries[id] {
+	if w.corruption.entries[id] {
 		return 0, false
 	}
-	if w.rotten.entries == nil {
-		w.rotten.entries = map[frameID]bool{}
+	if w.corruption.entries == nil {
+		w.corruption.entries = map[frameID]bool{}
 	}
-	w.rotten.entries[id] = true
+	w.corruption.entries[id] = true
 	return f.off + rng.Int64N(f.bytes), true
 }
 
@@ -226,8 +226,8 @@ func filesUnder(fs vfs.FS, dir string) (files []string) {
 
 // awaitRepair checks that no replica stays corrupt. It uses the offline verifier, not what the nodes report.
 func (w *World) awaitRepair() {
-	deadline := time.Now().Add(w.profile.patience)
-	for _, hit := range w.rotten.logs {
+	deadline := time.Now().Add(w.profile.recoveryTimeout)
+	for _, hit := range w.corruption.logs {
 		for problem := hit.problem(); problem != nil; problem = hit.problem() {
 			if time.Now().After(deadline) {
 				w.violate("%v is still corrupt: %v", hit.node, problem)
@@ -239,7 +239,7 @@ func (w *World) awaitRepair() {
 	}
 }
 
-func (r rottenLog) problem() error {
+func (r corruptLog) problem() error {
 	r.node.mu.Lock()
 	fs := r.node.disk.Copy(vfs.ProcessCrash)
 	r.node.mu.Unlock()

@@ -19,7 +19,7 @@ func TestSimRepairsBitRot(t *testing.T) {
 		rotOnly(p)
 		p.smallSegments = small
 		if r := simulate(t, 1, p); len(r.Violations) > 0 {
-			t.Error(story(r))
+			t.Error(formatTrace(r))
 		}
 	}
 }
@@ -32,7 +32,7 @@ func TestSimRotsPacks(t *testing.T) {
 		p.smallSegments, p.duration = true, 10*time.Second
 		r := simulate(t, seed, p)
 		if len(r.Violations) > 0 {
-			t.Fatalf("seed %d: %s", seed, story(r))
+			t.Fatalf("seed %d: %s", seed, formatTrace(r))
 		}
 		if slices.ContainsFunc(r.Events, func(e string) bool { return strings.Contains(e, " of pack ") }) {
 			return
@@ -41,9 +41,9 @@ func TestSimRotsPacks(t *testing.T) {
 	t.Error("no pack was hit")
 }
 
-func TestSimNoticesMissingRepair(t *testing.T) {
-	notices(t, func(p *Profile) {
+func TestSimDetectsMissingRepair(t *testing.T) {
+	expectDetection(t, func(p *Profile) {
 		rotOnly(p)
-		p.noRepair, p.patience = true, 20*time.Second
+		p.noRepair, p.recoveryTimeout = true, 20*time.Second
 	}, "is still corrupt", "KAFKA_STORAGE_ERROR")
 }

@@ -54,13 +54,13 @@ func (s *sharer) run() {
 func (s *sharer) consume(r acquired) error {
 	switch n := s.rng.IntN(20); {
 	case n < 1:
-		s.tasks.note(func() { r.task.rejectSent = true })
+		s.tasks.update(func() { r.task.rejectSent = true })
 		return s.acknowledge(r, shareReject)
 	case n < 3:
 		return s.acknowledge(r, shareRelease)
 	case n < 5:
 		return s.acknowledge(r, shareRenew)
-	case n < 18 && !r.task.hopeless():
+	case n < 18 && !r.task.isPoison():
 		return s.accept(r)
 	}
 	return nil
@@ -68,7 +68,7 @@ func (s *sharer) consume(r acquired) error {
 
 // acquire returns nil on failure.
 func (s *sharer) acquire(partition int32, count int, wait time.Duration) (got []acquired) {
-	address, err := s.lead(partition)
+	address, err := s.findLeader(partition)
 	if err != nil {
 		return nil
 	}
@@ -78,14 +78,14 @@ func (s *sharer) acquire(partition int32, count int, wait time.Duration) (got []
 		MaxRecords: int32(count), ShareAcquireMode: int8(s.rng.IntN(2)),
 		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: s.tasks.id, Partitions: []kmsg.ShareFetchRequestTopicPartition{{Partition: partition}}}},
 	}
-	asked := time.Now()
+	requested := time.Now()
 	if s.with(address, func(ctx context.Context, c *kafkaConn) error {
 		response, err := c.Exchange(ctx, request)
 		if err == nil {
-			got, err = s.unpack(response.(*kmsg.ShareFetchResponse), asked)
+			got, err = s.unpack(response.(*kmsg.ShareFetchResponse), requested)
 		}
 		if err != nil {
-			s.tasks.note(func() { s.tasks.lost++ })
+			s.tasks.update(func() { s.tasks.lost++ })
 		}
 		return err
 	}) != nil {
@@ -94,7 +94,7 @@ func (s *sharer) acquire(partition int32, count int, wait time.Duration) (got []
 	return got
 }
 
-func (s *sharer) unpack(response *kmsg.ShareFetchResponse, asked time.Time) (got []acquired, err error) {
+func (s *sharer) unpack(response *kmsg.ShareFetchResponse, requested time.Time) (got []acquired, err error) {
 	if len(response.Topics) == 0 {
 		return nil, kerr.ErrorForCode(response.ErrorCode)
 	}
@@ -110,7 +110,7 @@ func (s *sharer) unpack(response *kmsg.ShareFetchResponse, asked time.Time) (got
 				s.w.violate("leases: offset %d was acquired but is missing from the response: %v", at, err)
 				return nil, err
 			}
-			got = append(got, acquired{s.tasks.delivered(records[i].value, &delivery{attempt: int(run.DeliveryCount), asked: asked}), at})
+			got = append(got, acquired{s.tasks.delivered(records[i].value, &delivery{attempt: int(run.DeliveryCount), requested: requested}), at})
 		}
 	}
 	return got, err
@@ -122,7 +122,7 @@ func (s *sharer) accept(r acquired) error {
 
 func (s *sharer) acknowledge(r acquired, kind int8) error {
 	s.epoch++
-	response, err := s.ask(s.address, &kmsg.ShareAcknowledgeRequest{
+	response, err := s.request(s.address, &kmsg.ShareAcknowledgeRequest{
 		Version: 2, GroupID: new(taskGroup), MemberID: &s.name, ShareSessionEpoch: s.epoch, IsRenewAck: kind == shareRenew,
 		Topics: []kmsg.ShareAcknowledgeRequestTopic{{TopicID: s.tasks.id, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{
 			Partition: s.partition,
@@ -134,9 +134,9 @@ func (s *sharer) acknowledge(r acquired, kind int8) error {
 	if err != nil {
 		return err
 	}
-	answer := response.(*kmsg.ShareAcknowledgeResponse)
-	if answer.ErrorCode != 0 {
-		return kerr.ErrorForCode(answer.ErrorCode)
+	result := response.(*kmsg.ShareAcknowledgeResponse)
+	if result.ErrorCode != 0 {
+		return kerr.ErrorForCode(result.ErrorCode)
 	}
-	return kerr.ErrorForCode(answer.Topics[0].Partitions[0].ErrorCode)
+	return kerr.ErrorForCode(result.Topics[0].Partitions[0].ErrorCode)
 }

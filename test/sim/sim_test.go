@@ -43,13 +43,13 @@ func TestSim(t *testing.T) {
 			r := simulate(t, seed, p)
 			t.Logf("%d faults in %v of virtual time, %v; hash %016x", r.Faults, r.Elapsed.Round(time.Millisecond), time.Since(began).Round(time.Millisecond), r.Hash)
 			if len(r.Violations) > 0 {
-				t.Fatalf("%s\nrun it again: make sim-seed SEED=%d", story(r), seed)
+				t.Fatalf("%s\nrun it again: make sim-seed SEED=%d", formatTrace(r), seed)
 			}
-			var told strings.Builder
-			if err := r.History.Print(&told); err != nil {
+			var reported strings.Builder
+			if err := r.History.Print(&reported); err != nil {
 				t.Fatal(err)
 			}
-			t.Log(told.String())
+			t.Log(reported.String())
 		})
 	}
 }
@@ -62,14 +62,14 @@ func TestSimRestoresCopies(t *testing.T) {
 		p.copied = true
 		p.only("kill")
 		if r := simulate(t, seed, p); len(r.Violations) > 0 {
-			t.Errorf("seed %d: %s", seed, story(r))
+			t.Errorf("seed %d: %s", seed, formatTrace(r))
 		}
 	}
 }
 
 // injectAmnesia makes the nodes occasionally lose their recent shard data, in a cluster whose only traffic is delayed
 // and half messages.
-func (p *Profile) forget() {
+func (p *Profile) injectAmnesia() {
 	p.amnesia = true
 	p.duration, p.pace = 15*time.Second, 5*time.Second // runs long enough to store something
 	p.only("power all")
@@ -79,7 +79,7 @@ func (p *Profile) forget() {
 // expectDetection runs seeds with an injected bug until one simulation fails for an expected reason. It tries at most
 // 30 seeds. If one in three detects the bug, all 30 miss it once in 190,000 runs. `go test ./test/sim -run Detects
 // -sim.rate 100 -v` measures the rate.
-func notices(t *testing.T, breakIt func(*Profile), reasons ...string) {
+func expectDetection(t *testing.T, breakIt func(*Profile), reasons ...string) {
 	t.Helper()
 	seeds, noticed := max(*rate, 30), 0
 	var others []string
@@ -88,7 +88,7 @@ func notices(t *testing.T, breakIt func(*Profile), reasons ...string) {
 		breakIt(p)
 		all := simulate(t, seed, p).Violations
 		i := slices.IndexFunc(all, func(v string) bool {
-			return slices.ContainsFunc(reasons, func(why string) bool { return strings.Contains(v, why) })
+			return slices.ContainsFunc(reasons, func(reason string) bool { return strings.Contains(v, reason) })
 		})
 		switch {
 		case i < 0:
@@ -107,8 +107,8 @@ func notices(t *testing.T, breakIt func(*Profile), reasons ...string) {
 	}
 }
 
-func TestSimNoticesMissingSync(t *testing.T) {
-	notices(t, func(p *Profile) {
+func TestSimDetectsMissingSync(t *testing.T) {
+	expectDetection(t, func(p *Profile) {
 		p.noSync = true
 		p.only("power all")
 	}, append(lost, "after all faults ended")...) // a shard stays offline when all its replicas are corrupt
@@ -118,41 +118,41 @@ func TestSimNoticesMissingSync(t *testing.T) {
 // producer's earlier batches.
 var lost = []string{"lost: ", "an in-sequence batch on queue"}
 
-func TestSimNoticesAmnesiacs(t *testing.T) {
-	notices(t, func(p *Profile) {
+func TestSimDetectsAmnesia(t *testing.T) {
+	expectDetection(t, func(p *Profile) {
 		producers := p.producers
-		p.forget()
+		p.injectAmnesia()
 		p.producers = producers
 	}, lost...)
 }
 
-func TestSimNoticesForgottenProducers(t *testing.T) {
-	notices(t, func(p *Profile) { p.breaks.ForgetProducers = true }, "repeated: idempotent", " for a batch on queue ")
+func TestSimDetectsLostProducerState(t *testing.T) {
+	expectDetection(t, func(p *Profile) { p.breaks.ForgetProducers = true }, "repeated: idempotent", " for a batch on queue ")
 }
 
-func TestSimNoticesStaleLeadersTimers(t *testing.T) {
-	notices(t, func(p *Profile) {
+func TestSimDetectsStaleLeaderTimers(t *testing.T) {
+	expectDetection(t, func(p *Profile) {
 		p.breaks.StaleFires = true
 		p.only("kill", "isolate")
 	}, "repeated: delayer")
 }
 
-func TestSimNoticesLostRecordsOfPlainProducers(t *testing.T) {
-	notices(t, func(p *Profile) {
-		p.forget()
+func TestSimDetectsLostRecordsOfPlainProducers(t *testing.T) {
+	expectDetection(t, func(p *Profile) {
+		p.injectAmnesia()
 		p.plain = 2
 	}, "lost: plain")
 }
 
-func TestSimNoticesGroupsThatGoBack(t *testing.T) {
-	notices(t, func(p *Profile) {
-		p.forget()
+func TestSimDetectsGenerationRegression(t *testing.T) {
+	expectDetection(t, func(p *Profile) {
+		p.injectAmnesia()
 		p.members = 3
 	}, "of group packing after generation")
 }
 
-func TestSimNoticesFailuresThatCountTwice(t *testing.T) {
-	notices(t, func(p *Profile) {
+func TestSimDetectsDuplicateRetries(t *testing.T) {
+	expectDetection(t, func(p *Profile) {
 		p.breaks.RepeatOnce = true
 		p.only("kill")
 		p.idle()
@@ -161,8 +161,8 @@ func TestSimNoticesFailuresThatCountTwice(t *testing.T) {
 }
 
 // TestSimDetectsRecalledTimers disables the check that also keeps a recalled message from being delivered.
-func TestSimNoticesRecalledTimers(t *testing.T) {
-	notices(t, func(p *Profile) {
+func TestSimDetectsRecalledTimers(t *testing.T) {
+	expectDetection(t, func(p *Profile) {
 		p.breaks.StaleFires = true
 		p.only("kill", "isolate")
 		p.idle()
@@ -170,29 +170,29 @@ func TestSimNoticesRecalledTimers(t *testing.T) {
 }
 
 // compactionOnly makes the compacted topic nearly the only workload, and compacts it much more often than it is read.
-func (p *Profile) update() {
+func (p *Profile) compactionOnly() {
 	p.only("kill")
 	p.segment, p.deletions, p.cleaning = 50*time.Millisecond, 6*time.Second, 100*time.Millisecond
 	p.idle()
 	p.updaters = 2
 }
 
-func TestSimNoticesTombstonesThatGoEarly(t *testing.T) {
-	notices(t, func(p *Profile) {
+func TestSimDetectsEarlyTombstoneRemoval(t *testing.T) {
+	expectDetection(t, func(p *Profile) {
 		p.breaks.EarlyTombstones = true
-		p.update()
+		p.compactionOnly()
 	}, "missed tombstone: ")
 }
 
-func TestSimNoticesCompactionThatForgets(t *testing.T) {
-	notices(t, func(p *Profile) {
+func TestSimDetectsCompactionDataLoss(t *testing.T) {
+	expectDetection(t, func(p *Profile) {
 		p.breaks.ForgetNewest = true
-		p.update()
+		p.compactionOnly()
 	}, "outdated: ")
 }
 
 // TestSimDetectsTransactionsWithoutSafeguards disables the safeguards of transactions, one at a time.
-func TestSimNoticesTransactionsWithoutSafeguards(t *testing.T) {
+func TestSimDetectsTransactionsWithoutSafeguards(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		breakIt func(*Profile)
@@ -202,7 +202,7 @@ func TestSimNoticesTransactionsWithoutSafeguards(t *testing.T) {
 		{"partitions are not verified", func(p *Profile) { p.txnFaults.VerifyAnything = true }, []string{"was fenced, but a batch", "transactions did not complete"}},
 		{"decisions are lost in a crash", func(p *Profile) {
 			p.txnFaults.ForgetDecisions = true
-			p.pace, p.patience = 500*time.Millisecond, 20*time.Second
+			p.pace, p.recoveryTimeout = 500*time.Millisecond, 20*time.Second
 		}, []string{"transactions did not complete", "clients did not finish"}},
 		{"offsets commit before the decision", func(p *Profile) {
 			p.groupFaults.CommitPending = true
@@ -212,7 +212,7 @@ func TestSimNoticesTransactionsWithoutSafeguards(t *testing.T) {
 		{"readers ignore the last stable offset", func(p *Profile) { p.breaks.UnstableReads = true }, []string{"saw unexpected record"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			notices(t, func(p *Profile) {
+			expectDetection(t, func(p *Profile) {
 				p.only("kill")
 				p.idle()
 				p.transactors, p.duration = 2, 6*time.Second
@@ -223,8 +223,8 @@ func TestSimNoticesTransactionsWithoutSafeguards(t *testing.T) {
 }
 
 // TestSimDetectsPartitionsWithTwoOwners makes a group reassign partitions before their owners have released them.
-func TestSimNoticesPartitionsWithTwoMembers(t *testing.T) {
-	notices(t, func(p *Profile) {
+func TestSimDetectsPartitionsWithTwoOwners(t *testing.T) {
+	expectDetection(t, func(p *Profile) {
 		p.groupFaults.GiveUnreleased = true
 		p.only("kill")
 		p.idle()
@@ -237,7 +237,7 @@ func TestSimNoticesPartitionsWithTwoMembers(t *testing.T) {
 func simulate(t *testing.T, seed uint64, p *Profile) (r *Report) {
 	t.Helper()
 	cryptotest.SetGlobalRandom(t, seed)
-	exactly(seed)
+	seedRuntime(seed)
 	var echo func(string)
 	if *trace {
 		echo = func(line string) { // must not allocate, so that tracing does not change the run
@@ -250,7 +250,7 @@ func simulate(t *testing.T, seed uint64, p *Profile) (r *Report) {
 }
 
 // formatTrace returns the violations and the events that preceded them.
-func story(r *Report) string {
+func formatTrace(r *Report) string {
 	events := r.Events[max(0, len(r.Events)-150):]
 	return strings.Join(events, "\n") + "\n\nviolated:\n" + strings.Join(r.Violations[:min(len(r.Violations), 20)], "\n")
 }

@@ -70,7 +70,7 @@ func (t *table) prepare() bool {
 	admin := t.newKafka("table", 60)
 	defer admin.close()
 	ms := func(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
-	return t.c.insist("creating the compacted topic failed", func() error {
+	return t.c.retry("creating the compacted topic failed", func() error {
 		return admin.createTopic(1, [2]string{"cleanup.policy", "compact"}, [2]string{"min.cleanable.dirty.ratio", "0.01"},
 			[2]string{"segment.ms", ms(p.segment)}, [2]string{"delete.retention.ms", ms(p.deletions)})
 	})
@@ -99,16 +99,16 @@ func (t *table) updateByRocket(number int) {
 			record := r.next()
 			u := &update{name: record.String(), key: fmt.Sprint("key-", r.rng.IntN(tableKeys)), deletion: r.rng.IntN(3) == 0, sent: time.Now(), offset: -1}
 			body := t.send([]*update{u})[0].Value
-			if answer, err := r.sendBody(queues[0], body, 0, message.PropertyKeys, u.key, nameHeader, u.name); err == nil {
-				t.acknowledged(answer, u)
+			if response, err := r.sendBody(queues[0], body, 0, message.PropertyKeys, u.key, nameHeader, u.name); err == nil {
+				t.acknowledged(response, u)
 			}
 		}
 		t.c.w.sleep(time.Duration(r.rng.Int64N(int64(t.c.w.profile.think))))
 	}
 }
 
-func (t *table) acknowledged(answer *remoting.Command, u *update) {
-	fields := answer.Reader()
+func (t *table) acknowledged(response *remoting.Command, u *update) {
+	fields := response.Reader()
 	offset := fields.Int64("queueOffset")
 	if err := fields.Err(); err != nil {
 		t.c.w.violate("malformed response to an update: %v", err)
@@ -185,7 +185,7 @@ func (t *table) found(offset int64, name string) *update {
 	return u
 }
 
-func (t *table) note(v view) {
+func (t *table) addView(v view) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.views = append(t.views, v)
@@ -208,7 +208,7 @@ func (t *table) audit() bool {
 	for round := range 3 {
 		for _, r := range readers {
 			r.startOver()
-			if !t.c.insist("reading the compacted topic failed", r.catchUp) {
+			if !t.c.retry("reading the compacted topic failed", r.catchUp) {
 				return false
 			}
 			t.mu.Lock()
@@ -241,7 +241,7 @@ func (t *table) nodeAt(address string) *node {
 }
 
 // check compares the readers' views with the expected ones. An unacknowledged update counts if any reader has seen it.
-func (t *table) judge() {
+func (t *table) check() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	offsets := slices.Sorted(maps.Keys(t.stored))
@@ -253,15 +253,15 @@ func (t *table) judge() {
 			}
 		}
 		for _, key := range slices.Sorted(maps.Keys(newest)) {
-			if why := t.wrong(&t.views[i], newest[key]); why != "" {
-				t.c.w.violate("%s", why)
+			if reason := t.mismatch(&t.views[i], newest[key]); reason != "" {
+				t.c.w.violate("%s", reason)
 			}
 		}
 	}
 }
 
 // mismatch describes the violation if a reader lacks the newest update of a key.
-func (t *table) wrong(v *view, newest *update) string {
+func (t *table) mismatch(v *view, newest *update) string {
 	latest, any := v.latest[newest.key]
 	if any && latest == newest.offset {
 		return ""
@@ -275,14 +275,14 @@ func (t *table) wrong(v *view, newest *update) string {
 	if t.c.w.profile.clockError > 0 {
 		sure = 0
 	}
-	switch what := fmt.Sprintf("%s has %s of %s, not %s, which is at offset %d", v.reader, has, newest.key, newest.name, newest.offset); {
+	switch description := fmt.Sprintf("%s has %s of %s, not %s, which is at offset %d", v.reader, has, newest.key, newest.name, newest.offset); {
 	case !newest.deletion && !any && t.mayBeDeleted(newest, v.done.Add(-sure)):
 	case !newest.deletion:
-		return "outdated: " + what
+		return "outdated: " + description
 	case v.done.Sub(newest.sent) < sure:
-		return "missed tombstone: " + what + " and deleted the key just before"
+		return "missed tombstone: " + description + " and deleted the key just before"
 	case any && !t.stored[latest].deletion && v.done.Sub(v.since) < sure:
-		return "missed tombstone: " + what + " and deleted the key"
+		return "missed tombstone: " + description + " and deleted the key"
 	}
 	return ""
 }

@@ -11,14 +11,14 @@ import (
 
 // tableReader keeps the latest update of each key. It continues from its position or restarts from the beginning.
 type tableReader struct {
-	t      *table
-	source tableSource
-	next   int64
-	end    int64            // highest end offset reported by any leader
-	got    int              // updates read since the last restart
-	whole  bool             // it has reached the end since the last restart
-	since  time.Time        // see view
-	latest map[string]int64 // see view
+	t          *table
+	source     tableSource
+	next       int64
+	end        int64            // highest end offset reported by any leader
+	got        int              // updates read since the last restart
+	reachedEnd bool             // it has reached the end since the last restart
+	since      time.Time        // see view
+	latest     map[string]int64 // see view
 }
 
 // tableSource is a client of either protocol.
@@ -29,7 +29,7 @@ type tableSource interface {
 	// leader, or -1.
 	readTable(from int64) (found []tableRecord, next, end int64, err error)
 	// forgetLeader is called when a leader's response is older than another leader's.
-	doubt()
+	forgetLeader()
 	close()
 }
 
@@ -47,7 +47,7 @@ func newTableReader(t *table, source tableSource) *tableReader {
 }
 
 func (r *tableReader) startOver() {
-	r.next, r.got, r.whole, r.since, r.latest = 0, 0, false, time.Now(), map[string]int64{}
+	r.next, r.got, r.reachedEnd, r.since, r.latest = 0, 0, false, time.Now(), map[string]int64{}
 }
 
 func (r *tableReader) run() {
@@ -64,18 +64,18 @@ func (r *tableReader) run() {
 // catchUp reads to the topic's end.
 func (r *tableReader) catchUp() error {
 	for {
-		asked := time.Now()
+		requested := time.Now()
 		atEnd, err := r.read()
 		if err != nil {
-			if !r.whole {
+			if !r.reachedEnd {
 				// The next leader may long ago have dropped tombstones for keys that the previous leader still had.
 				r.startOver()
 			}
 			return err
 		}
 		if atEnd {
-			r.t.note(view{reader: r.source.reader(), end: r.next, latest: maps.Clone(r.latest), since: r.since, done: time.Now()})
-			r.since, r.whole = asked, true
+			r.t.addView(view{reader: r.source.reader(), end: r.next, latest: maps.Clone(r.latest), since: r.since, done: time.Now()})
+			r.since, r.reachedEnd = requested, true
 			return nil
 		}
 	}
@@ -87,7 +87,7 @@ func (r *tableReader) read() (atEnd bool, err error) {
 		return false, err
 	}
 	if end >= 0 && end < r.end {
-		r.source.doubt()
+		r.source.forgetLeader()
 		return false, fmt.Errorf("the compacted topic ends at %d, but previously ended at %d", end, r.end)
 	}
 	r.end = max(r.end, end)
@@ -116,14 +116,14 @@ type kafkaTable struct{ *kafka }
 
 func (k kafkaTable) reader() string   { return k.name }
 func (k kafkaTable) chance(n int) int { return k.rng.IntN(n) }
-func (k kafkaTable) doubt()           { delete(k.leaders, 0) }
+func (k kafkaTable) forgetLeader()    { delete(k.leaders, 0) }
 
 func (k kafkaTable) readTable(from int64) (found []tableRecord, next, end int64, err error) {
-	answer, err := k.fetchBatches(0, from)
+	result, err := k.fetchBatches(0, from)
 	if err != nil {
 		return nil, 0, 0, err
 	}
-	batches, err := message.Split(answer.RecordBatches)
+	batches, err := message.Split(result.RecordBatches)
 	if err != nil {
 		return nil, 0, 0, err
 	}
@@ -141,7 +141,7 @@ func (k kafkaTable) readTable(from int64) (found []tableRecord, next, end int64,
 		}
 		next = int64(batch.LastOffset()) + 1
 	}
-	return found, next, answer.HighWatermark, nil
+	return found, next, result.HighWatermark, nil
 }
 
 func nameOf(r *message.Record) string {
@@ -158,7 +158,7 @@ type rocketTable struct{ *rocket }
 
 func (r rocketTable) reader() string   { return r.name }
 func (r rocketTable) chance(n int) int { return r.rng.IntN(n) }
-func (r rocketTable) doubt()           {}
+func (r rocketTable) forgetLeader()    {}
 
 func (r rocketTable) readTable(from int64) (found []tableRecord, next, end int64, err error) {
 	queues, err := r.queues(tableTopic)

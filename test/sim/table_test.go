@@ -7,7 +7,7 @@ import (
 
 // TestUnacknowledgedDeletions checks that a reader may find no value for a key if an unacknowledged deletion is old
 // enough to have been compacted away.
-func TestDeletionsNobodyWasToldOf(t *testing.T) {
+func TestUnacknowledgedDeletions(t *testing.T) {
 	start := time.Unix(100, 0)
 	newest := &update{name: "a/1", key: "k", sent: start, offset: 7}
 	for _, c := range []struct {
@@ -28,8 +28,8 @@ func TestDeletionsNobodyWasToldOf(t *testing.T) {
 		table.stored[5], table.stored[7] = &update{name: "a/0", key: "k", offset: 5}, newest
 		table.sent = map[string]*update{newest.name: newest, c.deletion.name: c.deletion}
 		v := view{reader: "r", end: 8, latest: c.latest, since: start, done: start.Add(10 * time.Second)}
-		if why := table.wrong(&v, newest); (why != "") != c.wrong {
-			t.Errorf("%s: %q", c.name, why)
+		if reason := table.mismatch(&v, newest); (reason != "") != c.wrong {
+			t.Errorf("%s: %q", c.name, reason)
 		}
 	}
 }

@@ -46,9 +46,9 @@ func (t *tasks) prepare() bool {
 	}
 	k := t.kafka("tasks", 93)
 	defer k.close()
-	return t.c.insist("creating the task topic failed", func() error { return k.createTopic(t.c.w.profile.partitions) }) &&
-		t.c.insist("configuring the task group failed", func() error { return t.configure(k) }) &&
-		t.c.insist("looking up the task topic id failed", func() error { return t.findID(k) }) &&
+	return t.c.retry("creating the task topic failed", func() error { return k.createTopic(t.c.w.profile.partitions) }) &&
+		t.c.retry("configuring the task group failed", func() error { return t.configure(k) }) &&
+		t.c.retry("looking up the task topic id failed", func() error { return t.findID(k) }) &&
 		t.c.w.sleep(time.Second) // every node has applied the configs by then, because no fault has started yet
 }
 
@@ -59,7 +59,7 @@ func (t *tasks) kafka(name string, number int) *kafka {
 }
 
 func (t *tasks) configure(k *kafka) error {
-	response, err := k.ask(k.anybody(), &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+	response, err := k.request(k.anyNode(), &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: taskGroup, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
 			{Name: controller.RetryMax, Value: new(strconv.Itoa(maxAttempts - 1))},
 			{Name: controller.ShareDeliveries, Value: new(strconv.Itoa(maxAttempts))},
@@ -73,7 +73,7 @@ func (t *tasks) configure(k *kafka) error {
 }
 
 func (t *tasks) findID(k *kafka) error {
-	response, err := k.ask(k.anybody(), &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: new(taskTopic)}}})
+	response, err := k.request(k.anyNode(), &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: new(taskTopic)}}})
 	if err != nil {
 		return err
 	}
@@ -105,8 +105,8 @@ func (t *tasks) run() {
 		t.write(k, 1+k.rng.IntN(3))
 		w.sleep(time.Duration(k.rng.Int64N(int64(400 * time.Millisecond))))
 	}
-	for deadline := time.Now().Add(w.profile.patience * 2 / 3); w.sleep(500 * time.Millisecond); {
-		err := t.settled(r)
+	for deadline := time.Now().Add(w.profile.recoveryTimeout * 2 / 3); w.sleep(500 * time.Millisecond); {
+		err := t.checkFinished(r)
 		if err == nil {
 			err = t.readDeadLetters(r)
 		}
@@ -130,7 +130,7 @@ func (t *tasks) write(k *kafka, count int) {
 	sent := t.all[len(t.all)-count:]
 	t.mu.Unlock()
 	_, err := k.produce(k.rng.Int32N(t.c.w.profile.partitions), message.Build(records, message.BuildOptions{}))
-	t.note(func() {
+	t.update(func() {
 		for _, one := range sent {
 			one.stored = err == nil
 		}
@@ -138,14 +138,14 @@ func (t *tasks) write(k *kafka, count int) {
 }
 
 // update modifies the history under the lock.
-func (t *tasks) note(change func()) {
+func (t *tasks) update(change func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	change()
 }
 
 // checkFinished returns an error unless the group's committed offsets are at the end of every queue.
-func (t *tasks) settled(r *rocket) error {
+func (t *tasks) checkFinished(r *rocket) error {
 	queues, err := r.queues(taskTopic)
 	if err == nil && len(queues) < int(t.c.w.profile.partitions) {
 		err = errNoQueue
@@ -156,11 +156,11 @@ func (t *tasks) settled(r *rocket) error {
 			if err != nil {
 				return err
 			}
-			answer, err := b.Ask(ctx, aboutTasks(remoting.QueryConsumerOffset, q))
+			response, err := b.Call(ctx, taskRequest(remoting.QueryConsumerOffset, q))
 			if err != nil {
 				return err
 			}
-			if at := answer.Reader().Int64("offset"); at != end {
+			if at := response.Reader().Int64("offset"); at != end {
 				return fmt.Errorf("committed offset is %d of %d in queue %d of %s", at, end, q.Number, q.Broker)
 			}
 			return nil

@@ -16,7 +16,7 @@ import (
 var leaseSeeds = flag.Uint64("sim.leases", 2, "number of seeds that TestSimLeases runs")
 
 // leasesOnly makes a group of POP and share consumers the only workload.
-func (p *Profile) lease(faults ...string) {
+func (p *Profile) leasesOnly(faults ...string) {
 	p.only(faults...)
 	p.idle()
 	p.poppers, p.sharers, p.think = 2, 1, time.Second
@@ -27,29 +27,29 @@ func TestSimLeases(t *testing.T) {
 	for seed := *first; seed < *first+*leaseSeeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			p := NewProfile(seed)
-			p.lease("kill", "power", "stop", "clock")
+			p.leasesOnly("kill", "power", "stop", "clock")
 			if r := simulate(t, seed, p); len(r.Violations) > 0 {
-				t.Error(story(r))
+				t.Error(formatTrace(r))
 			}
 		})
 	}
 }
 
 // TestSimDetectsLeasesWithoutSafeguards disables the safeguards of leases, one at a time.
-func TestSimNoticesLeasesWithoutSafeguards(t *testing.T) {
+func TestSimDetectsLeasesWithoutSafeguards(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		breakIt func(*Profile)
 		reason  string
 	}{
-		{"a lease does not hide its record", func(p *Profile) { p.breaks.LendTwice = true }, "while another consumer has it"},
+		{"a lease does not hide its record", func(p *Profile) { p.breaks.LeaseTwice = true }, "while another consumer has it"},
 		{"acknowledgements are lost", func(p *Profile) { p.breaks.ForgetAccepted = true }, "after it was acknowledged"},
 		{"attempts are not counted", func(p *Profile) { p.breaks.Uncounted = true }, "is miscounted"},
-		{"an expired lease is dropped", func(p *Profile) { p.breaks.DropLapsed, p.patience = true, 30*time.Second }, "neither acknowledged nor a dead letter"},
+		{"an expired lease is dropped", func(p *Profile) { p.breaks.DropLapsed, p.recoveryTimeout = true, 30*time.Second }, "neither acknowledged nor a dead letter"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			notices(t, func(p *Profile) {
-				p.lease("kill")
+			expectDetection(t, func(p *Profile) {
+				p.leasesOnly("kill")
 				p.duration = 4 * time.Second
 				c.breakIt(p)
 			}, c.reason)
@@ -98,7 +98,7 @@ func TestHangingConsumer(t *testing.T) {
 				if c.later > 0 {
 					tasks.c.w.sleep(200 * ms) // the others are in long polls by then
 					due = time.Now().Add(c.later)
-					must.OK(t, popper.hide(held[0], c.later))
+					must.OK(t, popper.changeInvisibleTime(held[0], c.later))
 				}
 				tasks.c.w.sleep(time.Until(due) + time.Second)
 				stop()
@@ -111,7 +111,7 @@ func TestHangingConsumer(t *testing.T) {
 				if len(got) != 2 || got[1].attempt != 2 {
 					t.Fatalf("its task was delivered %d times", len(got))
 				}
-				late := got[1].answered.Sub(due)
+				late := got[1].received.Sub(due)
 				if t.Logf("its task came again %v after its time", late); late < -logTick || late > 100*ms {
 					t.Error("that is not within 100 ms")
 				}
@@ -124,7 +124,7 @@ func TestHangingConsumer(t *testing.T) {
 func onOneQueue(t *testing.T, test func(*testing.T, *tasks, client.Queue)) {
 	bubble.Test(t, func(t *testing.T) {
 		p := NewProfile(1)
-		p.lease()
+		p.leasesOnly()
 		p.partitions, p.delay, p.diskTime = 1, 200*time.Microsecond, time.Millisecond
 		w := newWorld(1, p, nil)
 		defer func() {

@@ -21,13 +21,13 @@ type transactor struct {
 	number int // number of the last transaction
 	ready  bool
 	self   identity
-	ghost  *identity // its identity before the last crash, not used since
+	zombie *identity // its identity before the last crash, not used since
 }
 
 // identity is a producer's identity and state in the cluster.
 type identity struct {
 	transactionalID string
-	modern          bool // transactions version 2 (KIP-890): brokers add partitions implicitly, and each transaction has its own epoch
+	v2              bool // transactions version 2 (KIP-890): brokers add partitions implicitly, and each transaction has its own epoch
 	producer        int64
 	epoch           int16
 	coordinator     string          // address; empty if unknown
@@ -37,7 +37,7 @@ type identity struct {
 
 func newTransactor(l *ledger, number int, id string) *transactor {
 	k := l.newKafka(fmt.Sprintf("transactor-%d", number), number)
-	return &transactor{l: l, kafka: k, name: k.name, self: identity{transactionalID: id, modern: k.rng.IntN(2) == 0}}
+	return &transactor{l: l, kafka: k, name: k.name, self: identity{transactionalID: id, v2: k.rng.IntN(2) == 0}}
 }
 
 func (t *transactor) run() {
@@ -69,7 +69,7 @@ func (t *transactor) transact() {
 			t.recover(x)
 			return
 		}
-		t.haunt()
+		t.runZombie()
 		switch rng.IntN(40) {
 		case 0, 1, 2:
 			t.crash()
@@ -85,24 +85,24 @@ func (t *transactor) transact() {
 func (t *transactor) crash() {
 	old := t.self
 	old.sequences, old.added = maps.Clone(old.sequences), maps.Clone(old.added)
-	t.ghost, t.ready = &old, false
+	t.zombie, t.ready = &old, false
 	t.l.c.w.sleep(time.Duration(t.kafka.rng.Int64N(int64(time.Second))))
 }
 
 // recover handles an error as producers do: it aborts or re-initializes.
 func (t *transactor) recover(x *transaction) {
 	ended := t.ready && t.kafka.rng.IntN(2) == 0 && t.end(x, false)
-	t.ready = t.ready && ended && t.self.modern // in version 1 a batch may still be in flight, so its sequence may or may not be used
+	t.ready = t.ready && ended && t.self.v2 // in version 1 a batch may still be in flight, so its sequence may or may not be used
 }
 
 // runZombie lets the old instance continue its transaction after the new one has written. All of its requests must
 // fail.
-func (t *transactor) haunt() {
-	if t.ghost == nil {
+func (t *transactor) runZombie() {
+	if t.zombie == nil {
 		return
 	}
 	w, self, x := t.l.c.w, t.self, t.open()
-	t.self, t.ghost = *t.ghost, nil
+	t.self, t.zombie = *t.zombie, nil
 	partition := t.kafka.rng.Int32N(ledgerPartitions)
 	if offset, err := t.produce(partition, t.l.send(x, partition, "")); err == nil {
 		w.violate("%s was fenced, but a batch of epoch %d is stored on partition %d at %d", t.name, t.self.epoch, partition, offset)
@@ -124,33 +124,33 @@ func (t *transactor) open() *transaction {
 func (t *transactor) begin() bool {
 	r := kmsg.NewPtrInitProducerIDRequest()
 	r.Version, r.TransactionalID, r.TransactionTimeoutMillis = 4, &t.self.transactionalID, int32(transactionTimeout.Milliseconds())
-	response, err := t.ask(r)
+	response, err := t.request(r)
 	if err == nil {
-		answer := response.(*kmsg.InitProducerIDResponse)
-		if err = t.heard(answer.ErrorCode); err == nil {
-			t.self.producer, t.self.epoch, t.self.sequences, t.ready = answer.ProducerID, answer.ProducerEpoch, map[int32]int32{}, true
+		result := response.(*kmsg.InitProducerIDResponse)
+		if err = t.checkCode(result.ErrorCode); err == nil {
+			t.self.producer, t.self.epoch, t.self.sequences, t.ready = result.ProducerID, result.ProducerEpoch, map[int32]int32{}, true
 		}
 	}
 	return err == nil
 }
 
 // request sends a request to the coordinator of the transactional id.
-func (t *transactor) ask(r kmsg.Request) (response kmsg.Response, err error) {
+func (t *transactor) request(r kmsg.Request) (response kmsg.Response, err error) {
 	if t.self.coordinator == "" {
-		address, err := t.kafka.coordinator(ofTransactions, t.self.transactionalID)
+		address, err := t.kafka.coordinator(transactionCoordinator, t.self.transactionalID)
 		if err != nil {
 			return nil, err
 		}
 		t.self.coordinator = address
 	}
-	if response, err = t.kafka.ask(t.self.coordinator, r); err != nil {
+	if response, err = t.kafka.request(t.self.coordinator, r); err != nil {
 		t.self.coordinator = ""
 	}
 	return response, err
 }
 
 // checkCode converts a coordinator's error code. After an error, the next request looks up the coordinator again.
-func (t *transactor) heard(code int16) error {
+func (t *transactor) checkCode(code int16) error {
 	err := kerr.ErrorForCode(code)
 	if err != nil {
 		t.self.coordinator = ""
@@ -173,7 +173,7 @@ func isFinal(err error) bool {
 }
 
 // retry retries until try succeeds, the error is final, or the producer gives up.
-func (t *transactor) insist(try func() error) (unsure bool, err error) {
+func (t *transactor) retry(try func() error) (unsure bool, err error) {
 	for {
 		if err = try(); err == nil || isFinal(err) {
 			if err != nil {
@@ -192,14 +192,14 @@ func (t *transactor) insist(try func() error) (unsure bool, err error) {
 // committed.
 func (t *transactor) write(x *transaction, partition int32, notes ...string) bool {
 	records := t.l.send(x, partition, notes...)
-	if !t.self.modern && !t.self.added[partition] {
-		if _, err := t.insist(func() error { return t.add(partition) }); err != nil {
+	if !t.self.v2 && !t.self.added[partition] {
+		if _, err := t.retry(func() error { return t.add(partition) }); err != nil {
 			return false
 		}
 		t.self.added[partition] = true
 	}
 	var offset int64
-	if _, err := t.insist(func() (err error) {
+	if _, err := t.retry(func() (err error) {
 		offset, err = t.produce(partition, records)
 		return err
 	}); err != nil {
@@ -217,17 +217,17 @@ func (t *transactor) add(partition int32) error {
 	r := kmsg.NewPtrAddPartitionsToTxnRequest()
 	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch = 3, t.self.transactionalID, t.self.producer, t.self.epoch
 	r.Topics = []kmsg.AddPartitionsToTxnRequestTopic{{Topic: ledgerTopic, Partitions: []int32{partition}}}
-	response, err := t.ask(r)
+	response, err := t.request(r)
 	if err != nil {
 		return err
 	}
-	return t.heard(response.(*kmsg.AddPartitionsToTxnResponse).Topics[0].Partitions[0].ErrorCode)
+	return t.checkCode(response.(*kmsg.AddPartitionsToTxnResponse).Topics[0].Partitions[0].ErrorCode)
 }
 
 // produce sends a batch once.
 func (t *transactor) produce(partition int32, records []message.Record) (int64, error) {
 	version := int16(9)
-	if t.self.modern {
+	if t.self.v2 {
 		version = 12
 	}
 	return t.kafka.produceAs(version, &t.self.transactionalID, partition, message.Build(records, message.BuildOptions{
@@ -241,7 +241,7 @@ func (t *transactor) end(x *transaction, commit bool) bool {
 	if commit {
 		t.l.decide(x, requested)
 	}
-	unsure, err := t.insist(func() error { return t.endOnce(commit) })
+	unsure, err := t.retry(func() error { return t.endOnce(commit) })
 	switch {
 	case err == nil && commit:
 		t.l.decide(x, committed)
@@ -249,30 +249,30 @@ func (t *transactor) end(x *transaction, commit bool) bool {
 		t.l.decide(x, undecided) // the commit was rejected
 	}
 	t.ready = t.ready && err == nil
-	t.doubt(unsure)
+	t.bumpEpochIfUnsure(unsure)
 	return err == nil
 }
 
 // bumpEpochIfUnsure makes a version 1 producer get a new epoch before its next transaction if a request of this one may
 // still be in flight. Nothing else distinguishes the two transactions.
-func (t *transactor) doubt(unsure bool) { t.ready = t.ready && (t.self.modern || !unsure) }
+func (t *transactor) bumpEpochIfUnsure(unsure bool) { t.ready = t.ready && (t.self.v2 || !unsure) }
 
 func (t *transactor) endOnce(commit bool) error {
 	r := kmsg.NewPtrEndTxnRequest()
 	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Commit = 4, t.self.transactionalID, t.self.producer, t.self.epoch, commit
-	if t.self.modern {
+	if t.self.v2 {
 		r.Version = 5
 	}
-	response, err := t.ask(r)
+	response, err := t.request(r)
 	if err != nil {
 		return err
 	}
-	answer := response.(*kmsg.EndTxnResponse)
-	if err := t.heard(answer.ErrorCode); err != nil {
+	result := response.(*kmsg.EndTxnResponse)
+	if err := t.checkCode(result.ErrorCode); err != nil {
 		return err
 	}
-	if t.self.modern {
-		t.self.producer, t.self.epoch, t.self.sequences = answer.ProducerID, answer.ProducerEpoch, map[int32]int32{}
+	if t.self.v2 {
+		t.self.producer, t.self.epoch, t.self.sequences = result.ProducerID, result.ProducerEpoch, map[int32]int32{}
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ func newRival(l *ledger, number int) *transformer {
 }
 
 // runProcessor runs a transformer that is a member of a group.
-func runProcessor(l *ledger, number int, d *division) {
+func runProcessor(l *ledger, number int, d *ownership) {
 	m := newConsumerMember(l.c, number+10, d)
 	t := &transformer{newTransactor(l, number, fmt.Sprint(d.group, "-", number)), m.consumer}
 	defer t.kafka.close()
@@ -52,7 +52,7 @@ func (t *transformer) transform(from int32) {
 	if !t.ready && !t.begin() {
 		return
 	}
-	next, err := t.input.progress(from)
+	next, err := t.input.fetchOffset(from)
 	if err != nil {
 		return
 	}
@@ -85,16 +85,16 @@ func (t *transformer) commitInput(partition int32, offset int64) bool {
 	if m := t.input.membership; m != nil {
 		r.MemberID, r.Generation = m.id, m.generation
 	}
-	if t.self.modern {
+	if t.self.v2 {
 		r.Version = 5
-	} else if _, err := t.insist(t.addGroup); err != nil {
+	} else if _, err := t.retry(t.addGroup); err != nil {
 		return false
 	}
 	p := kmsg.NewTxnOffsetCommitRequestTopicPartition()
 	p.Partition, p.Offset = partition, offset
 	r.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{p}}}
-	unsure, err := t.insist(func() error {
-		response, err := t.input.ask(r)
+	unsure, err := t.retry(func() error {
+		response, err := t.input.request(r)
 		if err == nil {
 			err = kerr.ErrorForCode(response.(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
 		}
@@ -103,16 +103,16 @@ func (t *transformer) commitInput(partition int32, offset int64) bool {
 		}
 		return err
 	})
-	t.doubt(unsure)
+	t.bumpEpochIfUnsure(unsure)
 	return err == nil
 }
 
 func (t *transformer) addGroup() error {
 	r := kmsg.NewPtrAddOffsetsToTxnRequest()
 	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group = 3, t.self.transactionalID, t.self.producer, t.self.epoch, t.input.group
-	response, err := t.ask(r)
+	response, err := t.request(r)
 	if err != nil {
 		return err
 	}
-	return t.heard(response.(*kmsg.AddOffsetsToTxnResponse).ErrorCode)
+	return t.checkCode(response.(*kmsg.AddOffsetsToTxnResponse).ErrorCode)
 }

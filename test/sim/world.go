@@ -19,19 +19,19 @@ import (
 
 // World is one simulation. It runs in a synctest bubble.
 type World struct {
-	seed    uint64
-	profile *Profile
-	net     *network
-	random  *chance // for node events; other components have their own sources
-	staff   *operator
-	mover   *operator // reassigns partitions concurrently with operator
-	history *history.Log
-	told    bytes.Buffer // the encoded history
-	start   time.Time
-	faults  int
-	bulk    *bulkWriter // set once the disks have been shrunk
-	rotten  rotten
-	gone    bool // a machine's data has been, or will be, lost or removed
+	seed        uint64
+	profile     *Profile
+	net         *network
+	random      *sharedRand // for node events; other components have their own sources
+	operator    *operator
+	mover       *operator // reassigns partitions concurrently with operator
+	history     *history.Log
+	historyText bytes.Buffer // the encoded history
+	start       time.Time
+	faults      int
+	bulk        *bulkWriter // set once the disks have been shrunk
+	corruption  rotState
+	nodeLost    bool // a machine's data has been, or will be, lost or removed
 
 	ctx   context.Context // canceled when the simulation ends or fails
 	stop  context.CancelFunc
@@ -57,10 +57,10 @@ type Report struct {
 
 // newWorld starts the nodes.
 func newWorld(seed uint64, p *Profile, echo func(string)) *World {
-	w := &World{seed: seed, profile: p, random: newChance(seed, 2), start: time.Now(), echo: echo, net: newNetwork(seed, p.delay)}
-	w.history = history.NewLog(&w.told)
+	w := &World{seed: seed, profile: p, random: newSharedRand(seed, 2), start: time.Now(), echo: echo, net: newNetwork(seed, p.delay)}
+	w.history = history.NewLog(&w.historyText)
 	w.ctx, w.stop = context.WithCancel(context.Background())
-	w.staff, w.mover = newOperator(w, 90), newOperator(w, 91)
+	w.operator, w.mover = newOperator(w, 90), newOperator(w, 91)
 	for i := range p.nodes {
 		w.machines = append(w.machines, newNode(w, hostID(i+1)))
 	}
@@ -76,12 +76,12 @@ func Run(seed uint64, p *Profile, echo func(string)) *Report {
 	w, r := newWorld(seed, p, echo), &Report{}
 	if clients := newClients(w); clients.prepare() && (!p.copied || w.restore(clients)) {
 		clients.start()
-		w.hurt()
+		w.injectFaults()
 		w.calm()
 		if clients.finish() && clients.audit() && clients.table.audit() && clients.ledger.audit() {
-			clients.table.judge()
-			clients.tasks.judge()
-			r.History = w.judge()
+			clients.table.check()
+			clients.tasks.check()
+			r.History = w.checkHistory()
 			w.awaitRepair()
 			w.converges()
 			w.outgrowDisks()
@@ -90,23 +90,23 @@ func Run(seed uint64, p *Profile, echo func(string)) *Report {
 	w.end()
 	r.Violations, r.Events, r.Faults, r.Elapsed = w.violations, w.events, w.faults, time.Since(w.start)
 	h := fnv.New64a()
-	_, _ = h.Write(w.told.Bytes()) // cannot fail
+	_, _ = h.Write(w.historyText.Bytes()) // cannot fail
 	_, _ = h.Write([]byte(strings.Join(r.Events, "\n")))
 	r.Hash = h.Sum64()
 	return r
 }
 
 // checkHistory checks the clients' history.
-func (w *World) judge() *history.Report {
+func (w *World) checkHistory() *history.Report {
 	if err := w.history.Flush(); err != nil {
 		w.violate("writing the history failed: %v", err)
 	}
-	r, err := history.Check(history.Options{}, history.Source{Name: "simulation", Reader: bytes.NewReader(w.told.Bytes())})
+	r, err := history.Check(history.Options{}, history.Source{Name: "simulation", Reader: bytes.NewReader(w.historyText.Bytes())})
 	if err != nil {
 		w.violate("reading the history failed: %v", err)
 		return nil
 	}
-	for _, b := range r.Breaches {
+	for _, b := range r.Violations {
 		w.violate("%v", b)
 	}
 	return r
@@ -149,13 +149,13 @@ func (w *World) calm() {
 			break
 		}
 	}
-	deadline := time.Now().Add(w.profile.patience)
+	deadline := time.Now().Add(w.profile.recoveryTimeout)
 	for _, n := range w.nodes() {
 		n.calm() // a restart may have been in progress
 		n.start()
 		for !n.serves() && w.sleep(50*time.Millisecond) {
 			if time.Now().After(deadline) {
-				w.violate("%v is not serving %v after the last fault", n, w.profile.patience)
+				w.violate("%v is not serving %v after the last fault", n, w.profile.recoveryTimeout)
 				return
 			}
 		}
@@ -171,7 +171,7 @@ func (w *World) busy() bool {
 // later runs f after a delay, like a supervisor that restarts a node.
 func (w *World) later(f func()) {
 	pause := w.random.below(w.profile.downtime)
-	w.undertake(func() {
+	w.spawnPending(func() {
 		if w.sleep(pause) {
 			f()
 		}
@@ -179,7 +179,7 @@ func (w *World) later(f func()) {
 }
 
 // spawnPending runs f on its own goroutine. The fault phase does not end until f returns.
-func (w *World) undertake(f func()) {
+func (w *World) spawnPending(f func()) {
 	w.mu.Lock()
 	w.pending++
 	w.mu.Unlock()
@@ -248,21 +248,23 @@ func (l logWriter) Write(b []byte) (int, error) {
 }
 
 // sharedRand is a random source that several goroutines share.
-type chance struct {
+type sharedRand struct {
 	mu  sync.Mutex
 	rng *rand.Rand // guarded by mu
 }
 
-func newChance(seed, stream uint64) *chance { return &chance{rng: rand.New(rand.NewPCG(seed, stream))} }
+func newSharedRand(seed, stream uint64) *sharedRand {
+	return &sharedRand{rng: rand.New(rand.NewPCG(seed, stream))}
+}
 
-func (c *chance) below(d time.Duration) time.Duration {
+func (c *sharedRand) below(d time.Duration) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return time.Duration(c.rng.Int64N(int64(d)) + 1)
 }
 
 // loss picks the data loss of a machine crash.
-func (c *chance) loss() vfs.Loss {
+func (c *sharedRand) loss() vfs.Loss {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	all := append(vfs.AllLosses(c.rng.Uint64()), vfs.ProcessCrash)

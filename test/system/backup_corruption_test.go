@@ -19,7 +19,7 @@ import (
 // detects its corruption.
 func TestBackupOfCorruptReplica(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	nodes, err := node.StartCluster(ctx,
 		node.Options{DataDir: t.TempDir(), Args: []string{"--log-segment-bytes=1048576"}}, 3)

@@ -63,7 +63,7 @@ func (w *writer) await(t *testing.T, more int) int {
 	t.Helper()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	limit := time.After(patience)
+	limit := time.After(testTimeout)
 	for wanted := w.acked + more; w.acked < wanted; {
 		grown := w.grown
 		w.mu.Unlock()
@@ -77,12 +77,12 @@ func (w *writer) await(t *testing.T, more int) int {
 	return w.acked
 }
 
-type made struct {
+type backupResult struct {
 	Directory     string
 	Bytes, Copied int64
 }
 
-func backUp(t *testing.T, dir string, from *node.Node) (m made) {
+func backUp(t *testing.T, dir string, from *node.Node) (m backupResult) {
 	t.Helper()
 	must.OK(t, json.Unmarshal(duolog(t, "backup", dir, "--bootstrap", from.Kafka, "-o", "json"), &m))
 	return m
@@ -94,7 +94,7 @@ func TestBackup(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{1, 3} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 			defer cancel()
 			nodes, err := node.StartCluster(ctx, node.Options{DataDir: t.TempDir(), Args: []string{"--log-segment-bytes=16777216"}}, size)
 			must.OK(t, err)
@@ -124,7 +124,7 @@ func TestBackup(t *testing.T) {
 			}
 			duolog(t, "log", "verify", "--data-dir", second.Directory)
 
-			back := comeBack(ctx, t, dir, size)
+			back := restoreCluster(ctx, t, dir, size)
 			readAll(ctx, t, back, before)
 			if size > 1 { // the cluster survives the loss of any node
 				back[0].Kill()
@@ -135,7 +135,7 @@ func TestBackup(t *testing.T) {
 }
 
 // restoreCluster restores the latest backup to node 1 and adds nodes until every partition has size replicas.
-func comeBack(ctx context.Context, t *testing.T, dir string, size int) []*node.Node {
+func restoreCluster(ctx context.Context, t *testing.T, dir string, size int) []*node.Node {
 	t.Helper()
 	addresses, err := node.FreeAddresses(size)
 	must.OK(t, err)

@@ -17,7 +17,7 @@ import (
 // copied at different times, so a partition may contain a transaction that is unknown to its coordinator.
 func TestBackupOfTransactions(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	nodes, err := node.StartCluster(ctx, node.Options{DataDir: t.TempDir()}, members)
 	must.OK(t, err)

@@ -162,7 +162,7 @@ func TestClusterGrowsAndShrinks(t *testing.T) {
 	}
 	c.awaitBalance(ctx, 3, 1, 5, 6)
 	c.awaitWrites(ctx, "on the three remaining nodes")
-	c.judge(ctx)
+	c.checkHistory(ctx)
 }
 
 func (c *rackedCluster) rebalance(args ...string) (r placement.Report) {

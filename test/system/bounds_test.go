@@ -28,13 +28,13 @@ import (
 
 // startBoundedNode starts a node whose memory must not grow by more than maxGrowth bytes during the test, and which
 // must still serve a normal client afterwards.
-func victim(t *testing.T, maxGrowth int64) *node.Node {
+func startBoundedNode(t *testing.T, maxGrowth int64) *node.Node {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	n, err := node.Start(ctx, node.Options{DataDir: t.TempDir(), Args: []string{"--log-level=warn"}})
 	must.OK(t, err)
-	serveSomebody(t, n)
+	checkRoundTrip(t, n)
 	before, _, err := n.RSS()
 	if err != nil {
 		n.Kill()
@@ -52,7 +52,7 @@ func victim(t *testing.T, maxGrowth int64) *node.Node {
 			t.Errorf("the node panicked or ended (%v):\n%s", ended, n.Log())
 			return
 		}
-		serveSomebody(t, n)
+		checkRoundTrip(t, n)
 		now, peak, err := n.RSS()
 		if err != nil {
 			t.Error(err)
@@ -69,9 +69,9 @@ func victim(t *testing.T, maxGrowth int64) *node.Node {
 }
 
 // checkRoundTrip writes a record with a normal client and reads it back.
-func serveSomebody(t *testing.T, n *node.Node) {
+func checkRoundTrip(t *testing.T, n *node.Node) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	client, err := kgo.NewClient(kgo.SeedBrokers(n.Kafka), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("ordinary"),
 		kgo.ConsumeTopics("ordinary"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
@@ -87,16 +87,16 @@ func serveSomebody(t *testing.T, n *node.Node) {
 
 func dial(t *testing.T, address string) net.Conn {
 	t.Helper()
-	c, err := net.DialTimeout("tcp", address, patience)
+	c, err := net.DialTimeout("tcp", address, testTimeout)
 	must.OK(t, err)
 	t.Cleanup(func() { _ = c.Close() }) // no requests are pending
-	must.OK(t, c.SetDeadline(time.Now().Add(patience)))
+	must.OK(t, c.SetDeadline(time.Now().Add(testTimeout)))
 	return c
 }
 
 func TestLengthFieldOfTwoGigabytes(t *testing.T) {
 	t.Parallel()
-	n := victim(t, 32<<20)
+	n := startBoundedNode(t, 32<<20)
 	for _, address := range []string{n.Kafka, n.RocketMQ, n.NameServer} {
 		for _, size := range []uint32{1<<31 - 1, 1 << 31, 1<<32 - 1, 200 << 20} {
 			c := dial(t, address)
@@ -114,7 +114,7 @@ func TestLengthFieldOfTwoGigabytes(t *testing.T) {
 // TestUnfinishedFrames checks that a frame with a large declared length but little data uses little memory.
 func TestUnfinishedFrames(t *testing.T) {
 	t.Parallel()
-	n := victim(t, 64<<20)
+	n := startBoundedNode(t, 64<<20)
 	for range 200 {
 		c := dial(t, n.Kafka)
 		if _, err := c.Write(binary.BigEndian.AppendUint32(nil, 90<<20)); err != nil {
@@ -124,7 +124,7 @@ func TestUnfinishedFrames(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	serveSomebody(t, n)
+	checkRoundTrip(t, n)
 }
 
 // TestDecompressionBombs checks that a batch that expands beyond the limit is rejected without being fully decompressed
@@ -132,9 +132,9 @@ func TestUnfinishedFrames(t *testing.T) {
 // decompress it, skip the record that exceeds their frame size.
 func TestDecompressionBombs(t *testing.T) {
 	t.Parallel()
-	refused, accepted := gzipBomb(t, 256<<20), gzipBomb(t, 63<<20)
-	n := victim(t, 288<<20)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	rejected, accepted := gzipBomb(t, 256<<20), gzipBomb(t, 63<<20)
+	n := startBoundedNode(t, 288<<20)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	client := connect(t, []string{n.Kafka})
 	created, err := kadm.NewClient(client).CreateTopic(ctx, 1, 1, nil, "bombs")
@@ -142,7 +142,7 @@ func TestDecompressionBombs(t *testing.T) {
 	var producers sync.WaitGroup
 	for range 8 {
 		producers.Go(func() {
-			if code := produceBatch(ctx, t, client, created, refused); code != 10 {
+			if code := produceBatch(ctx, t, client, created, rejected); code != 10 {
 				t.Errorf("the producer of a batch that expands too far was answered with code %d", code)
 			}
 		})
@@ -161,7 +161,7 @@ func TestDecompressionBombs(t *testing.T) {
 // produceBatch sends a batch and returns the response's error code.
 func produceBatch(ctx context.Context, t *testing.T, client *kgo.Client, to kadm.CreateTopicResponse, batch []byte) int16 {
 	r := kmsg.NewPtrProduceRequest()
-	r.Acks, r.TimeoutMillis = -1, int32(patience.Milliseconds())
+	r.Acks, r.TimeoutMillis = -1, int32(testTimeout.Milliseconds())
 	topic, partition := kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
 	topic.Topic, topic.TopicID, partition.Records = to.Topic, to.ID, batch // name or id, depending on the version
 	topic.Partitions = append(topic.Partitions, partition)
@@ -217,12 +217,12 @@ func pullEverything(t *testing.T, n *node.Node, topic string) {
 	if _, err := c.Write(frame); err != nil {
 		t.Fatal(err)
 	}
-	answer, err := client.ReadCommand(c)
+	response, err := client.ReadCommand(c)
 	if err != nil {
 		t.Fatalf("the consumer got no answer: %v", err)
 	}
-	if next, _ := answer.Fields.Get("nextBeginOffset"); remoting.ResponseCode(answer.Code) != remoting.PullRetryImmediately || next != "1" {
-		t.Errorf("the consumer was answered with code %d and the next offset %q: %s", answer.Code, next, answer.Remark)
+	if next, _ := response.Fields.Get("nextBeginOffset"); remoting.ResponseCode(response.Code) != remoting.PullRetryImmediately || next != "1" {
+		t.Errorf("the consumer was answered with code %d and the next offset %q: %s", response.Code, next, response.Remark)
 	}
 }
 
@@ -232,19 +232,19 @@ const idleConnections = 10_000
 func TestTenThousandIdleConnections(t *testing.T) {
 	t.Parallel()
 	want := raiseFileLimit(t, idleConnections+1000) - 1000
-	n := victim(t, 128<<20)
+	n := startBoundedNode(t, 128<<20)
 	for i := range min(idleConnections, want) {
 		dial(t, []string{n.Kafka, n.RocketMQ}[i%2])
 	}
-	serveSomebody(t, n)
+	checkRoundTrip(t, n)
 }
 
 // TestClientThatNeverReads sends requests without reading the responses. Pending Fetch responses are limited to 256 MiB
 // in total, and the garbage collector needs another 50%.
 func TestClientThatNeverReads(t *testing.T) {
 	t.Parallel()
-	n := victim(t, 448<<20)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	n := startBoundedNode(t, 448<<20)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	client := connect(t, []string{n.Kafka}, kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("large"),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -260,13 +260,13 @@ func TestClientThatNeverReads(t *testing.T) {
 	fetch.Topics = append(fetch.Topics, topic)
 	fetch.SetVersion(11)
 	for range 32 {
-		askWithoutReading(t, n.Kafka, fetch)
+		sendWithoutReading(t, n.Kafka, fetch)
 	}
-	serveSomebody(t, n)
+	checkRoundTrip(t, n)
 }
 
 // sendWithoutReading repeats the request until the node applies backpressure.
-func askWithoutReading(t *testing.T, address string, r kmsg.Request) {
+func sendWithoutReading(t *testing.T, address string, r kmsg.Request) {
 	t.Helper()
 	c := dial(t, address)
 	format := kmsg.NewRequestFormatter(kmsg.FormatterClientID("deaf"))

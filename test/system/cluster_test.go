@@ -55,7 +55,7 @@ func startCluster(ctx context.Context, t *testing.T, args ...string) *cluster {
 	t.Helper()
 	c := &cluster{t: t, disks: map[int32]string{}}
 	if *namespaces {
-		c.net = newWires(t)
+		c.net = newNamespaceNetwork(t)
 	} else {
 		c.net = newProxies(t)
 	}
@@ -95,7 +95,7 @@ func (c *cluster) each(f func(*member) error) error {
 }
 
 func (m *member) start(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, testTimeout)
 	defer cancel()
 	n, err := node.Start(ctx, m.options)
 	if err != nil {
@@ -150,14 +150,14 @@ func (c *cluster) addresses(of func(*node.Node) string) []string {
 
 // proxies is a network on 127.0.0.1 in which nodes reach each other through a peerProxy.
 type proxies struct {
-	*switchboard
-	told, bound []string // advertised and bound CONTROLLER addresses, by node
-	listeners   []string // the other listeners
+	*peerProxy
+	advertised, bound []string // advertised and bound CONTROLLER addresses, by node
+	listeners         []string // the other listeners
 }
 
 func newProxies(t *testing.T) *proxies {
 	t.Helper()
-	p := &proxies{switchboard: newSwitchboard()}
+	p := &proxies{peerProxy: newPeerProxy()}
 	var err error
 	if p.bound, err = node.FreeAddresses(members); err != nil {
 		t.Fatal(err)
@@ -170,7 +170,7 @@ func newProxies(t *testing.T) *proxies {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		must.OK(t, err)
 		listeners = append(listeners, l)
-		p.told = append(p.told, l.Addr().String())
+		p.advertised = append(p.advertised, l.Addr().String())
 		p.serve(l, int32(i+1), address)
 	}
 	t.Cleanup(func() {
@@ -182,12 +182,12 @@ func newProxies(t *testing.T) *proxies {
 	return p
 }
 
-func (p *proxies) voter(id int32) string { return p.told[id-1] }
+func (p *proxies) voter(id int32) string { return p.advertised[id-1] }
 
 func (p *proxies) options(id int32) node.Options {
 	return node.Options{
 		Listeners: p.listeners[id-1],
-		Args:      []string{"--advertised-listeners", "CONTROLLER://" + p.told[id-1]},
+		Args:      []string{"--advertised-listeners", "CONTROLLER://" + p.advertised[id-1]},
 	}
 }
 

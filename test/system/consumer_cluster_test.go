@@ -52,17 +52,17 @@ func (o *owners) state() (read [spread]int, changes int) {
 }
 
 // ownership is a snapshot of the partition owners and the number of ownership changes.
-type holding struct {
+type ownership struct {
 	by      [spread]*consumerProcess
 	changes int
 }
 
 // settle waits until the group has advanced in every partition and ownership has been stable for a while.
-func (o *owners) settle(t *testing.T, what string) holding {
+func (o *owners) settle(t *testing.T, description string) ownership {
 	t.Helper()
 	before, last := o.state()
 	since := time.Now()
-	eventually(t.Context(), t, what, func() bool {
+	eventually(t.Context(), t, description, func() bool {
 		read, now := o.state()
 		if now != last {
 			last, since = now, time.Now()
@@ -76,7 +76,7 @@ func (o *owners) settle(t *testing.T, what string) holding {
 	})
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return holding{o.last, o.changes}
+	return ownership{o.last, o.changes}
 }
 
 // TestMembersKeepTheirQueues checks that no queue is reassigned in a concurrent or an orderly group with stable
@@ -105,7 +105,7 @@ func TestMembersKeepTheirQueues(t *testing.T) {
 	for _, n := range nodes {
 		nameServers = append(nameServers, n.NameServer)
 	}
-	groups, hands := map[string]*owners{"sharing": {}, "ordered": {}}, map[string]holding{}
+	groups, hands := map[string]*owners{"sharing": {}, "ordered": {}}, map[string]ownership{}
 	for name, o := range groups {
 		for i := range 3 {
 			join(t, role{
@@ -115,20 +115,20 @@ func TestMembersKeepTheirQueues(t *testing.T) {
 		}
 	}
 	mixed := *older != "" // the older build also assigns queues, and has shorter peer timeouts
-	look := func(what string) {
+	look := func(description string) {
 		for name, o := range groups {
-			now := o.settle(t, name+": "+what)
+			now := o.settle(t, name+": "+description)
 			before, known := hands[name]
 			if known && now.by != before.by && !mixed {
-				t.Errorf("%s: %s: partitions have other owners, though nobody has come or gone", name, what)
+				t.Errorf("%s: %s: partitions have other owners, though nobody has come or gone", name, description)
 			}
 			// A busy node that just started may not see all members in time. In a concurrent group, members then
 			// overlap briefly; in an orderly group, the locks prevent that.
 			if known && now.changes != before.changes && name == "ordered" && !mixed {
-				t.Errorf("%s: %s: partitions changed hands %d times, though nobody has come or gone", name, what, now.changes-before.changes)
+				t.Errorf("%s: %s: partitions changed hands %d times, though nobody has come or gone", name, description, now.changes-before.changes)
 			}
 			hands[name] = now
-			t.Logf("%s: %s: partitions have changed hands %d times", name, what, now.changes)
+			t.Logf("%s: %s: partitions have changed hands %d times", name, description, now.changes)
 		}
 	}
 	again := func(i int) {

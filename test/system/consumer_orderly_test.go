@@ -105,12 +105,12 @@ func TestOrderly(t *testing.T) {
 		w.produce(produced, 200)
 		produced += 200
 		eventually(t.Context(), t, "it is at work", func() bool { return o.done() >= produced-160 })
-		switch who := w.random.IntN(len(present)); {
+		switch principal := w.random.IntN(len(present)); {
 		case len(present) < 2 || len(present) < 4 && i%3 == 0:
 			start()
 		default:
-			m := present[who]
-			present = append(present[:who], present[who+1:]...)
+			m := present[principal]
+			present = append(present[:principal], present[principal+1:]...)
 			o.change()
 			if i%3 == 1 {
 				m.crash()

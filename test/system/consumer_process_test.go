@@ -51,7 +51,7 @@ func serve(text string) error {
 	if err := json.Unmarshal([]byte(text), &r); err != nil {
 		return err
 	}
-	m := &asking{waiting: map[int]chan string{}}
+	m := &consumerBridge{waiting: map[int]chan string{}}
 	c, err := rocketmq.NewPushConsumer(consumer.WithNameServer(primitive.NamesrvAddr(strings.Split(r.NameServer, ","))), consumer.WithGroupName(r.Group),
 		consumer.WithInstance(r.Name), consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset), consumer.WithConsumerOrder(r.Orderly),
 		consumer.WithMaxReconsumeTimes(r.Retries), consumer.WithRebalanceLockInterval(300*time.Millisecond))
@@ -74,7 +74,7 @@ func serve(text string) error {
 }
 
 // consumerBridge is the consumer process's side of the protocol.
-type asking struct {
+type consumerBridge struct {
 	gate sync.RWMutex // read-locked while a message is in flight
 
 	mu      sync.Mutex
@@ -82,7 +82,7 @@ type asking struct {
 	waiting map[int]chan string
 }
 
-func (a *asking) consume(ctx context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
+func (a *consumerBridge) consume(ctx context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
 	a.gate.RLock()
 	defer a.gate.RUnlock()
 	if c, ok := primitive.GetConcurrentlyCtx(ctx); ok {
@@ -102,24 +102,24 @@ func (a *asking) consume(ctx context.Context, messages ...*primitive.MessageExt)
 }
 
 // listen dispatches verdicts until it reads "leave".
-func (a *asking) listen() {
+func (a *consumerBridge) listen() {
 	lines := bufio.NewScanner(os.Stdin)
 	for lines.Scan() {
 		number, verdict, _ := strings.Cut(lines.Text(), " ")
 		if number == "leave" {
 			go func() { // in-flight messages still need their verdicts
 				for lines.Scan() {
-					a.answer(lines.Text())
+					a.deliverVerdict(lines.Text())
 				}
 			}()
 			return
 		}
-		a.answer(number + " " + verdict)
+		a.deliverVerdict(number + " " + verdict)
 	}
 	os.Exit(1)
 }
 
-func (a *asking) answer(line string) {
+func (a *consumerBridge) deliverVerdict(line string) {
 	text, verdict, _ := strings.Cut(line, " ")
 	number, _ := strconv.Atoi(text) // written by the test itself
 	a.mu.Lock()

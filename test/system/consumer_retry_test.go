@@ -43,9 +43,9 @@ func TestDeadLetters(t *testing.T) {
 	for i := range *changes {
 		step := all * int64(i+1) / int64(*changes+1)
 		eventually(t.Context(), t, "more has failed", func() bool { return failures.Load() >= step })
-		who := w.random.IntN(len(present))
-		present[who].crash()
-		present[who] = start()
+		principal := w.random.IntN(len(present))
+		present[principal].crash()
+		present[principal] = start()
 	}
 	if err := w.tally("retry."+group, *messages*retries).Check(retries, history.Numbers(0, *messages)); err != nil {
 		t.Errorf("copies to try again: %v", err)

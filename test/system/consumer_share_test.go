@@ -16,13 +16,13 @@ import (
 )
 
 // groupReads tracks the records that a group read, and each queue's last reader.
-type reading struct {
+type groupReads struct {
 	*history.Tally
 	mu      sync.Mutex // guards readers
 	readers [queues]*consumerProcess
 }
 
-func (r *reading) judge(d delivery) string {
+func (r *groupReads) judge(d delivery) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.Got(d.body)
@@ -31,7 +31,7 @@ func (r *reading) judge(d delivery) string {
 }
 
 // shared reports whether each queue has had a distinct reader since the last call.
-func (r *reading) shared() bool {
+func (r *groupReads) shared() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	seen := map[*consumerProcess]bool{}
@@ -46,7 +46,7 @@ func (r *reading) shared() bool {
 func TestShare(t *testing.T) {
 	t.Parallel()
 	w := openForConsumers(t)
-	r := &reading{Tally: history.NewTally()}
+	r := &groupReads{Tally: history.NewTally()}
 	joined := 0
 	start := func() *consumerProcess {
 		joined++
@@ -57,9 +57,9 @@ func TestShare(t *testing.T) {
 	for range *changes {
 		before := r.Records()
 		eventually(t.Context(), t, "the group reads", func() bool { return r.Records() > before+100 })
-		who := w.random.IntN(len(present))
-		present[who].leave()
-		present[who] = start()
+		principal := w.random.IntN(len(present))
+		present[principal].leave()
+		present[principal] = start()
 	}
 	written := stop()
 	eventually(t.Context(), t, "all is read", func() bool { return r.Records() == written })

@@ -77,7 +77,7 @@ func join(t *testing.T, r role, judge func(delivery) string) *consumerProcess {
 
 func (m *consumerProcess) follow(stdout io.Reader, judge func(delivery) string) {
 	defer close(m.done)
-	var asked sync.WaitGroup
+	var queried sync.WaitGroup
 	lines := bufio.NewScanner(stdout)
 	for lines.Scan() {
 		fields := strings.SplitN(lines.Text(), " ", 4)
@@ -89,13 +89,13 @@ func (m *consumerProcess) follow(stdout io.Reader, judge func(delivery) string) 
 			continue
 		}
 		d.body = fields[3]
-		asked.Go(func() { m.tell(fields[0] + " " + judge(d)) })
+		queried.Go(func() { m.send(fields[0] + " " + judge(d)) })
 	}
-	asked.Wait()
+	queried.Wait()
 	_ = m.process.Wait() // it may have been killed
 }
 
-func (m *consumerProcess) tell(line string) {
+func (m *consumerProcess) send(line string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	_, _ = io.WriteString(m.stdin, line+"\n") // it may have exited
@@ -103,7 +103,7 @@ func (m *consumerProcess) tell(line string) {
 
 // leave shuts the consumer down gracefully.
 func (m *consumerProcess) leave() {
-	m.tell("leave")
+	m.send("leave")
 	<-m.done
 }
 

@@ -25,7 +25,7 @@ const maxPendingRSS = 400 << 20
 func TestPendingTakesNoMemory(t *testing.T) {
 	t.Parallel()
 	n := start(t.Context(), t, node.Options{DataDir: t.TempDir()})
-	producer := connect(t, []string{n.Kafka}, append(impatient, kgo.DefaultProduceTopic("days"), kgo.MaxBufferedRecords(40_000), kgo.ProducerLinger(5*time.Millisecond))...)
+	producer := connect(t, []string{n.Kafka}, append(fastRetries, kgo.DefaultProduceTopic("days"), kgo.MaxBufferedRecords(40_000), kgo.ProducerLinger(5*time.Millisecond))...)
 	began, failed := time.Now(), atomic.Pointer[error]{}
 	r := rand.New(rand.NewPCG(1, 2))
 	for range *pending {
@@ -60,11 +60,11 @@ func TestPendingTakesNoMemory(t *testing.T) {
 	n.Kill()
 	n = start(t.Context(), t, n.Again())
 	t.Logf("ready after %v", n.Ready)
-	soon := connect(t, []string{n.Kafka}, append(impatient, kgo.DefaultProduceTopic("soon"), kgo.ConsumeTopics("soon"))...)
+	soon := connect(t, []string{n.Kafka}, append(fastRetries, kgo.DefaultProduceTopic("soon"), kgo.ConsumeTopics("soon"))...)
 	record := kgo.StringRecord("soon")
 	record.Headers = []kgo.RecordHeader{{Key: "TIMER_DELAY_MS", Value: []byte("100")}}
 	must.OK(t, soon.ProduceSync(t.Context(), record).FirstErr())
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	for got := 0; got == 0; { // proves that the future timers were reloaded
 		fetches := soon.PollFetches(ctx)

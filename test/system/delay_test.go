@@ -20,7 +20,7 @@ import (
 var crowd = flag.Int("timers", 2000, "number of delayed messages due within one second")
 
 // fastRetries are client options for detecting changes quickly.
-var impatient = []kgo.Opt{
+var fastRetries = []kgo.Opt{
 	kgo.AllowAutoTopicCreation(), kgo.MetadataMinAge(20 * time.Millisecond),
 	kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }), kgo.FetchMaxWait(time.Second),
 }
@@ -39,7 +39,7 @@ func sendCrowd(t *testing.T, n *node.Node) (topic string, begin time.Time) {
 
 func sendCrowdFor(t *testing.T, n *node.Node, topic string, delay time.Duration) time.Time {
 	t.Helper()
-	producer := connect(t, []string{n.Kafka}, append(impatient, kgo.DefaultProduceTopic(topic))...)
+	producer := connect(t, []string{n.Kafka}, append(fastRetries, kgo.DefaultProduceTopic(topic))...)
 	begin := time.Now().Add(delay)
 	var records []*kgo.Record
 	for i := range *crowd {
@@ -80,9 +80,9 @@ func (a *arrivals) check(t *testing.T) {
 // consumeCrowd reads a topic from the start until all messages have arrived, then checks that no more follow.
 func consumeCrowd(t *testing.T, n *node.Node, topic string, got *arrivals) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
-	c := connect(t, []string{n.Kafka}, append(impatient, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
+	c := connect(t, []string{n.Kafka}, append(fastRetries, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
 	for len(got.lateness) < *crowd && ctx.Err() == nil {
 		got.take(t, c.PollFetches(ctx).Records())
 	}
@@ -103,7 +103,7 @@ func TestCrowdIsPunctual(t *testing.T) {
 	t.Logf("%d messages due within a second came late by: median %v, p99 %v, most %v", *crowd, at(.5), at(.99), at(1))
 }
 
-func TestKillInTheMiddle(t *testing.T) {
+func TestKillDuringDelayedDelivery(t *testing.T) {
 	t.Parallel()
 	n := start(t.Context(), t, node.Options{DataDir: t.TempDir()})
 	topic, begin := sendCrowd(t, n)

@@ -12,7 +12,7 @@ import (
 
 // TestDocumentedErrorsHaveTests checks that each row of docs/errors.md names an existing test in an HTML comment, and
 // that the test's file contains the error message verbatim.
-func TestEverySentenceHasATest(t *testing.T) {
+func TestDocumentedErrorsHaveTests(t *testing.T) {
 	t.Parallel()
 	const root = "../.."
 	page, err := os.ReadFile(filepath.Join(root, "docs/errors.md"))
@@ -39,8 +39,8 @@ func TestEverySentenceHasATest(t *testing.T) {
 		if !strings.Contains(text, "func "+named[2]+"(") {
 			t.Errorf("%s: %s has no %s", cells[0], named[1], named[2])
 		}
-		for _, sentence := range quoted.FindAllStringSubmatch(cells[1], -1) {
-			for _, part := range strings.Split(sentence[1], "…") {
+		for _, message := range quoted.FindAllStringSubmatch(cells[1], -1) {
+			for _, part := range strings.Split(message[1], "…") {
 				if !strings.Contains(text, strings.TrimSpace(part)) {
 					t.Errorf("%s: nothing in %s wants %q", cells[0], named[1], part)
 				}

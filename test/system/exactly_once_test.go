@@ -25,7 +25,7 @@ const exactlyOnceRecords = 1000
 func TestExactlyOnce(t *testing.T) {
 	for _, count := range []int{1, 3} {
 		t.Run(fmt.Sprintf("%d nodes", count), func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 			defer cancel()
 			nodes, err := node.StartCluster(ctx, node.Options{Binary: node.Binary, DataDir: t.TempDir(), Args: []string{"--group-initial-rebalance-delay-ms=0"}}, count)
 			must.OK(t, err)

@@ -28,7 +28,7 @@ func TestFaults(t *testing.T) {
 	rests := map[string][]time.Duration{}
 	for round := range *rounds {
 		for i, fault := range strings.Split(*faults, ",") {
-			harm, known := harms[fault]
+			harm, known := nodeFaults[fault]
 			if !known {
 				t.Fatalf("-faults: %q is none", fault)
 			}
@@ -36,10 +36,10 @@ func TestFaults(t *testing.T) {
 			if !harm.inTurn {
 				victim = c.leader(ctx, round+i)
 			}
-			rests[fault] = append(rests[fault], c.suffer(ctx, fault, harm, victim))
+			rests[fault] = append(rests[fault], c.injectFault(ctx, fault, harm, victim))
 		}
 	}
-	c.judge(ctx)
+	c.checkHistory(ctx)
 	for fault, all := range rests {
 		t.Log(fault+":", distribution(all))
 	}
@@ -47,19 +47,19 @@ func TestFaults(t *testing.T) {
 }
 
 // injectFault applies a fault to a node until writes resume, and returns the duration of the write outage.
-func (c *cluster) suffer(ctx context.Context, fault string, harm harm, m *member) time.Duration {
+func (c *cluster) injectFault(ctx context.Context, fault string, harm nodeFault, m *member) time.Duration {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(ctx, 2*flowTimeout)
 	defer cancel()
 	c.awaitWrites(ctx, "before "+fault)
 	c.load.Note(fmt.Sprintf("%s node %d", fault, m.id))
-	if err := harm.strike(c, m); err != nil {
+	if err := harm.inject(c, m); err != nil {
 		c.t.Fatalf("%s node %d: %v", fault, m.id, err)
 	}
 	led := make(chan time.Duration, 1)
 	go func() { led <- c.replaced(ctx, m) }()
 	select {
-	case <-time.After(harm.lasts):
+	case <-time.After(harm.minDuration):
 	case <-ctx.Done():
 	}
 	rest := c.awaitWrites(ctx, fault)

@@ -16,7 +16,7 @@ import (
 // offsets. RocketMQ consumers and tools must still be able to commit, fetch and reset offsets at each queue's broker.
 func TestOffsetsOnMoreNodesThanReplicas(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	c := startCluster(ctx, t)
 	fourth := c.join(ctx, 4)
@@ -41,18 +41,18 @@ func TestOffsetsOnMoreNodesThanReplicas(t *testing.T) {
 	for _, b := range brokers {
 		for i := range int64(12) {
 			group := fmt.Sprint("group-", i)
-			ask := func(code remoting.RequestCode) *remoting.Command {
+			query := func(code remoting.RequestCode) *remoting.Command {
 				return remoting.NewRequest(code).Field("consumerGroup", group).Field("topic", "four").IntField("queueId", 0)
 			}
 			committed := func(want int64) {
 				t.Helper()
-				answer, err := rocketmq.AskBroker(ctx, b, ask(remoting.QueryConsumerOffset))
-				if err != nil || answer.Reader().Int64("offset") != want {
-					t.Errorf("broker %s, %s: %v, %v, want offset %d", b.Name, group, answer, err, want)
+				response, err := rocketmq.CallBroker(ctx, b, query(remoting.QueryConsumerOffset))
+				if err != nil || response.Reader().Int64("offset") != want {
+					t.Errorf("broker %s, %s: %v, %v, want offset %d", b.Name, group, response, err, want)
 				}
 			}
 			for _, offset := range []int64{i + 3, i + 2} {
-				_, err := rocketmq.AskBroker(ctx, b, ask(remoting.UpdateConsumerOffset).IntField("commitOffset", offset))
+				_, err := rocketmq.CallBroker(ctx, b, query(remoting.UpdateConsumerOffset).IntField("commitOffset", offset))
 				must.OK(t, err)
 				committed(offset)
 			}

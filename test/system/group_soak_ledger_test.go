@@ -38,7 +38,7 @@ type membership struct {
 	name       string
 	born       int32 // highest generation before it joined
 	generation int32
-	marred     bool            // crashed or hung, so its later actions are not checked
+	faulted    bool            // crashed or hung, so its later actions are not checked
 	dead       bool            // it crashed
 	at         map[int32]int64 // next offset to process, by partition
 }
@@ -49,16 +49,16 @@ func (l *ledger) membership() *membership {
 	l.lives++
 	s := &membership{ledger: l, name: fmt.Sprintf("%s-%d", l.group, l.lives), born: l.greatest, at: map[int32]int64{}}
 	if !l.rough {
-		l.log.Add(history.Event{Client: s.name, Verb: history.Is, Words: history.Once})
+		l.log.Add(history.Event{Client: s.name, Op: history.Is, Words: history.Once})
 	}
-	l.log.Add(history.Event{Client: s.name, Verb: history.Join, Group: l.group})
+	l.log.Add(history.Event{Client: s.name, Op: history.Join, Group: l.group})
 	return s
 }
 
 // note logs a member's event for a partition.
-func (s *membership) note(verb history.Verb, partition int32, offset int64) {
+func (s *membership) note(verb history.Op, partition int32, offset int64) {
 	q := history.Queue{Topic: topic, Name: strconv.Itoa(int(partition))}
-	s.log.Add(history.Event{Client: s.name, Verb: verb, Group: s.group, Queue: q, Offset: offset})
+	s.log.Add(history.Event{Client: s.name, Op: verb, Group: s.group, Queue: q, Offset: offset})
 }
 
 // enter is called on assignment with the newly assigned partitions.
@@ -90,7 +90,7 @@ func (s *membership) process(partition int32, offset int64, value uint64) bool {
 
 // revoke is called when the member loses partitions. commit commits its offsets and reports whether that is known to
 // have succeeded; it is nil if another member may already own the partitions.
-func (s *membership) giveUp(partitions []int32, commit func() bool) {
+func (s *membership) revoke(partitions []int32, commit func() bool) {
 	each := func(do func(partition int32, at int64)) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -102,7 +102,7 @@ func (s *membership) giveUp(partitions []int32, commit func() bool) {
 	}
 	if commit != nil {
 		each(func(p int32, at int64) { s.note(history.Commit, p, at) })
-		if commit() && !s.isMarred() {
+		if commit() && !s.isFaulted() {
 			each(func(p int32, at int64) { s.note(history.Committed, p, at) })
 		}
 	}
@@ -110,22 +110,22 @@ func (s *membership) giveUp(partitions []int32, commit func() bool) {
 }
 
 // markFaulted notes that a member crashes or hangs.
-func (s *membership) mar(dead bool) {
+func (s *membership) markFaulted(dead bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.marred, s.dead = true, s.dead || dead
+	s.faulted, s.dead = true, s.dead || dead
 }
 
-func (s *membership) isMarred() bool {
+func (s *membership) isFaulted() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.marred
+	return s.faulted
 }
 
 // complete waits until n values have been processed.
 func (l *ledger) complete(n int64) {
 	l.t.Helper()
-	ctx, cancel := context.WithTimeout(l.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(l.t.Context(), testTimeout)
 	defer cancel()
 	if err := l.Await(ctx, int(n)); err != nil {
 		l.t.Fatalf("%s: %v", l.group, err)
@@ -138,7 +138,7 @@ func (l *ledger) check() {
 	report, err := history.Check(history.Options{}, history.Source{Name: l.group, Reader: &l.events})
 	must.OK(l.t, err)
 	l.t.Logf("%s: %d records, %d processed again, generation %d", l.group, l.Records(), l.Again(), l.greatest)
-	for _, b := range report.Breaches {
+	for _, b := range report.Violations {
 		l.t.Errorf("%s: %v", l.group, b)
 	}
 	if l.greatest < 2 {

@@ -128,7 +128,7 @@ func (s *membership) session() time.Duration {
 }
 
 // franzMember is a group member that uses franz-go.
-type franz struct {
+type franzMember struct {
 	*membership
 	plug   plug
 	client *kgo.Client
@@ -136,10 +136,10 @@ type franz struct {
 	done   chan struct{}
 }
 
-func startFranz(s *soak, at *membership, cooperative bool) *franz {
+func startFranz(s *soak, at *membership, cooperative bool) *franzMember {
 	s.t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
-	m := &franz{membership: at, end: cancel, done: make(chan struct{})}
+	m := &franzMember{membership: at, end: cancel, done: make(chan struct{})}
 	balancer := kgo.RangeBalancer()
 	if cooperative {
 		balancer = kgo.CooperativeStickyBalancer()
@@ -156,16 +156,16 @@ func startFranz(s *soak, at *membership, cooperative bool) *franz {
 			m.enter(generation, all[topic])
 		}),
 		kgo.OnPartitionsRevoked(func(ctx context.Context, c *kgo.Client, all map[string][]int32) {
-			m.giveUp(all[topic], func() bool { return c.CommitMarkedOffsets(ctx) == nil })
+			m.revoke(all[topic], func() bool { return c.CommitMarkedOffsets(ctx) == nil })
 		}),
-		kgo.OnPartitionsLost(func(_ context.Context, _ *kgo.Client, all map[string][]int32) { m.giveUp(all[topic], nil) }),
+		kgo.OnPartitionsLost(func(_ context.Context, _ *kgo.Client, all map[string][]int32) { m.revoke(all[topic], nil) }),
 	)
 	must.OK(s.t, err)
 	go m.run(ctx)
 	return m
 }
 
-func (m *franz) run(ctx context.Context) {
+func (m *franzMember) run(ctx context.Context) {
 	defer close(m.done)
 	defer m.client.AllowRebalance()
 	for {
@@ -182,27 +182,27 @@ func (m *franz) run(ctx context.Context) {
 	}
 }
 
-func (m *franz) leave() {
+func (m *franzMember) leave() {
 	m.client.CloseAllowingRebalance()
 	m.end()
 	<-m.done
 }
 
-func (m *franz) crash() {
-	m.mar(true)
+func (m *franzMember) crash() {
+	m.markFaulted(true)
 	m.plug.pull()
 	m.end()
 	<-m.done // otherwise the last poll would block Close
 	m.client.Close()
 }
 
-func (m *franz) hang(d time.Duration) {
-	m.mar(false)
+func (m *franzMember) hang(d time.Duration) {
+	m.markFaulted(false)
 	m.plug.hold(d)
 }
 
 // saramaMember is a group member that uses sarama.
-type ibm struct {
+type saramaMember struct {
 	*membership
 	plug     plug
 	consumer sarama.ConsumerGroup
@@ -210,9 +210,9 @@ type ibm struct {
 	done     chan struct{}
 }
 
-func startSarama(s *soak, at *membership) *ibm {
+func startSarama(s *soak, at *membership) *saramaMember {
 	s.t.Helper()
-	m := &ibm{membership: at, done: make(chan struct{})}
+	m := &saramaMember{membership: at, done: make(chan struct{})}
 	cfg := sarama.NewConfig()
 	cfg.ClientID = "sarama"
 	cfg.Net.Proxy.Enable, cfg.Net.Proxy.Dialer = true, &m.plug
@@ -240,18 +240,18 @@ func startSarama(s *soak, at *membership) *ibm {
 	return m
 }
 
-func (m *ibm) Setup(s sarama.ConsumerGroupSession) error {
+func (m *saramaMember) Setup(s sarama.ConsumerGroupSession) error {
 	m.enter(s.GenerationID(), s.Claims()[topic])
 	return nil
 }
 
 // Cleanup commits explicitly. It runs before the session's final commit, whose result sarama does not report.
-func (m *ibm) Cleanup(s sarama.ConsumerGroupSession) error {
-	m.giveUp(s.Claims()[topic], func() bool { s.Commit(); return false })
+func (m *saramaMember) Cleanup(s sarama.ConsumerGroupSession) error {
+	m.revoke(s.Claims()[topic], func() bool { s.Commit(); return false })
 	return nil
 }
 
-func (m *ibm) ConsumeClaim(s sarama.ConsumerGroupSession, c sarama.ConsumerGroupClaim) error {
+func (m *saramaMember) ConsumeClaim(s sarama.ConsumerGroupSession, c sarama.ConsumerGroupClaim) error {
 	for {
 		select {
 		case r, ok := <-c.Messages():
@@ -265,23 +265,23 @@ func (m *ibm) ConsumeClaim(s sarama.ConsumerGroupSession, c sarama.ConsumerGroup
 	}
 }
 
-func (m *ibm) leave() {
+func (m *saramaMember) leave() {
 	m.stop()
 	<-m.done
-	if err := m.consumer.Close(); err != nil && !m.isMarred() {
+	if err := m.consumer.Close(); err != nil && !m.isFaulted() {
 		m.t.Errorf("%s: %v", m.name, err)
 	}
 }
 
-func (m *ibm) crash() {
-	m.mar(true)
+func (m *saramaMember) crash() {
+	m.markFaulted(true)
 	m.plug.pull()
 	m.stop()
 	<-m.done
 	_ = m.consumer.Close() // it cannot send LeaveGroup
 }
 
-func (m *ibm) hang(d time.Duration) {
-	m.mar(false)
+func (m *saramaMember) hang(d time.Duration) {
+	m.markFaulted(false)
 	m.plug.hold(d)
 }

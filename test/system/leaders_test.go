@@ -16,7 +16,7 @@ func (c *cluster) watch(ctx context.Context) {
 	for _, m := range c.members {
 		c.watching.Go(func() {
 			var before []int32
-			c.ask(ctx, m, func(leaders []int32) bool {
+			c.pollLeaders(ctx, m, func(leaders []int32) bool {
 				if !slices.Equal(leaders, before) {
 					c.load.Note(fmt.Sprintf("node %d says that the leaders are %v", m.id, leaders))
 					before = leaders
@@ -35,7 +35,7 @@ func (c *cluster) leader(ctx context.Context, partition int) *member {
 	eventually(ctx, c.t, fmt.Sprintf("partition %d has a leader", partition), func() bool {
 		newest := int32(-1)
 		for _, m := range c.members {
-			c.askPartitions(ctx, m, func(all []kmsg.MetadataResponseTopicPartition) bool {
+			c.pollPartitions(ctx, m, func(all []kmsg.MetadataResponseTopicPartition) bool {
 				for _, p := range all {
 					if int(p.Partition) == partition%len(all) && p.LeaderEpoch > newest && p.Leader > 0 {
 						newest, found = p.LeaderEpoch, c.members[p.Leader-1]
@@ -54,13 +54,13 @@ func (c *cluster) leader(ctx context.Context, partition int) *member {
 func (c *cluster) replaced(ctx context.Context, from *member) time.Duration {
 	began := time.Now()
 	observer := c.members[int(from.id)%members] // the next one
-	c.ask(ctx, observer, func(leaders []int32) bool { return !slices.Contains(leaders, from.id) })
+	c.pollLeaders(ctx, observer, func(leaders []int32) bool { return !slices.Contains(leaders, from.id) })
 	return time.Since(began)
 }
 
 // pollLeaders polls a node for a topic's partition leaders until enough returns true or ctx is done.
-func (c *cluster) ask(ctx context.Context, m *member, enough func(leaders []int32) bool) {
-	c.askPartitions(ctx, m, func(partitions []kmsg.MetadataResponseTopicPartition) bool {
+func (c *cluster) pollLeaders(ctx context.Context, m *member, enough func(leaders []int32) bool) {
+	c.pollPartitions(ctx, m, func(partitions []kmsg.MetadataResponseTopicPartition) bool {
 		leaders := make([]int32, len(partitions))
 		for _, p := range partitions {
 			leaders[p.Partition] = p.Leader
@@ -69,7 +69,7 @@ func (c *cluster) ask(ctx context.Context, m *member, enough func(leaders []int3
 	})
 }
 
-func (c *cluster) askPartitions(ctx context.Context, m *member, enough func([]kmsg.MetadataResponseTopicPartition) bool) {
+func (c *cluster) pollPartitions(ctx context.Context, m *member, enough func([]kmsg.MetadataResponseTopicPartition) bool) {
 	client, err := kgo.NewClient(kgo.SeedBrokers(m.kafka), kgo.RequestRetries(0), kgo.RequestTimeoutOverhead(time.Second))
 	if err != nil {
 		c.t.Error(err)
@@ -92,9 +92,9 @@ func partitionsOf(ctx context.Context, b *kgo.Broker) []kmsg.MetadataResponseTop
 	request, topic := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
 	topic.Topic = kmsg.StringPtr(watched)
 	request.Topics = append(request.Topics, topic)
-	answer, err := b.Request(ctx, request)
+	response, err := b.Request(ctx, request)
 	if err != nil {
 		return nil
 	}
-	return answer.(*kmsg.MetadataResponse).Topics[0].Partitions
+	return response.(*kmsg.MetadataResponse).Topics[0].Partitions
 }

@@ -20,7 +20,7 @@ import (
 // Clients of both protocols must reach every partition under the same number.
 func TestNodesWithHalfOfTheListeners(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	controllers, err := node.FreeAddresses(3)
 	must.OK(t, err)
@@ -98,8 +98,8 @@ func sendOnce(ctx context.Context, t *testing.T, c *client.Client, q client.Queu
 		if err == nil {
 			return
 		}
-		if refused := new(client.Refused); !errors.As(err, &refused) ||
-			!strings.Contains(refused.Remark, "does not lead") && !strings.Contains(refused.Remark, "is not the leader") {
+		if rejected := new(client.ResponseError); !errors.As(err, &rejected) ||
+			!strings.Contains(rejected.Remark, "does not lead") && !strings.Contains(rejected.Remark, "is not the leader") {
 			t.Fatalf("%+v: %v", q, err)
 		}
 		select {

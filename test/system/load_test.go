@@ -40,19 +40,19 @@ func (c *cluster) startLoad(ctx context.Context) {
 }
 
 // awaitWrites returns how long it takes until every queue has been written to.
-func (c *cluster) awaitWrites(ctx context.Context, what string) time.Duration {
+func (c *cluster) awaitWrites(ctx context.Context, description string) time.Duration {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(ctx, flowTimeout)
 	defer cancel()
 	rest, err := c.load.Await(ctx, c.load.Watch())
 	if err != nil {
-		c.t.Fatalf("%s: %v", what, err)
+		c.t.Fatalf("%s: %v", description, err)
 	}
 	return rest
 }
 
 // checkHistory stops the workload and checks its history.
-func (c *cluster) judge(ctx context.Context) {
+func (c *cluster) checkHistory(ctx context.Context) {
 	c.t.Helper()
 	c.unwatch()
 	c.watching.Wait()

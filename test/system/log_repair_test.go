@@ -23,7 +23,7 @@ import (
 // TestConsumersReadPastRemovedBatches: a repair removes the first, a middle and the last batch of a partition.
 func TestConsumersReadPastRemovedBatches(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	n := startAll(ctx, t, []node.Options{{DataDir: t.TempDir(), Args: []string{"--log-segment-bytes=1048576"}}})[0]
 	client := connect(t, []string{n.Kafka}, kgo.ProducerBatchCompression(kgo.NoCompression()))

@@ -25,21 +25,21 @@ func TestLongPollWakes(t *testing.T) {
 	var late []time.Duration
 	for i := range rounds {
 		q := all[i%queues]
-		answered := make(chan time.Time, 1)
-		asked := make(chan struct{})
+		responded := make(chan time.Time, 1)
+		queried := make(chan struct{})
 		go func() {
-			close(asked)
+			close(queried)
 			page, err := c.Pull(t.Context(), q, client.PullOptions{Offset: int64(i / queues), Max: 1, Wait: 30 * time.Second})
 			if err != nil || len(page.Messages) != 1 {
 				t.Errorf("a pull that waited: %+v, %v", page, err)
 			}
-			answered <- time.Now()
+			responded <- time.Now()
 		}()
-		<-asked
+		<-queried
 		<-time.After(2 * time.Millisecond) // most pulls are parked by then; the others find the message already stored
 		w.produce(i, 1)
 		stored := time.Now()
-		late = append(late, (<-answered).Sub(stored))
+		late = append(late, (<-responded).Sub(stored))
 	}
 	slices.Sort(late)
 	at := func(p float64) time.Duration { return late[int(p*float64(rounds-1))].Round(time.Microsecond) }

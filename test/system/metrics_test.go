@@ -27,7 +27,7 @@ type query struct{ where, expr string }
 
 // thirdPartyQueries come from common dashboards: the kafka_exporter overview (7589), Strimzi's and Confluent's for
 // Kafka's own metrics, and RocketMQ 5's native metrics.
-var foreign = []query{
+var thirdPartyQueries = []query{
 	{"kafka_exporter: messages", `sum(rate(kafka_topic_partition_current_offset{instance="$instance", topic=~"$topic"}[1m])) by (topic)`},
 	{"kafka_exporter: lag", `sum(kafka_consumergroup_lag{instance="$instance", topic=~"$topic"}) by (consumergroup, topic)`},
 	{"kafka_exporter: consumption", `sum(delta(kafka_consumergroup_current_offset{instance=~"$instance", topic=~"$topic"}[5m])/5) by (consumergroup, topic)`},
@@ -51,12 +51,12 @@ var foreign = []query{
 	{"RocketMQ: requests", `sum by (le, request_code) (rate(rocketmq_rpc_latency_milliseconds_bucket{protocol_type="remoting"}[1m]))`},
 }
 
-func TestEveryMetricThatIsLookedForIsThere(t *testing.T) {
+func TestQueriedMetricsExist(t *testing.T) {
 	t.Parallel()
 	b := embedded.Start(t)
 	useBoth(t, b)
 	shown := scrape(t, b)
-	queries := slices.Concat(foreign, boards(t), alerts(t))
+	queries := slices.Concat(thirdPartyQueries, dashboardQueries(t), alerts(t))
 	if len(queries) < 60 {
 		t.Fatalf("only %d queries were found", len(queries))
 	}
@@ -68,7 +68,7 @@ func TestEveryMetricThatIsLookedForIsThere(t *testing.T) {
 }
 
 // TestMissingMetricsDetected verifies that the check above can fail.
-func TestMissingMetricsAreSeen(t *testing.T) {
+func TestMissingMetricsDetected(t *testing.T) {
 	t.Parallel()
 	shown := map[string]map[string]bool{"duolog_a_total": {"topic": true}, "duolog_b": {}}
 	for expr, want := range map[string]int{
@@ -122,7 +122,7 @@ func missing(expr string, shown map[string]map[string]bool) (complaints []string
 
 // useBoth produces and consumes over both protocols, leaving one lagging group for each.
 func useBoth(t *testing.T, b *embedded.Broker) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	kafka := connect(t, []string{b.Kafka()}, kgo.AllowAutoTopicCreation(), kgo.ConsumeTopics("orders"), kgo.ConsumerGroup("billing"),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.DisableAutoCommit())
@@ -178,7 +178,7 @@ func scrape(t *testing.T, b *embedded.Broker) map[string]map[string]bool {
 const grafana = "../../docker/grafana"
 
 // dashboardQueries returns the queries of the bundled dashboards' panels and variables.
-func boards(t *testing.T) (queries []query) {
+func dashboardQueries(t *testing.T) (queries []query) {
 	files, err := filepath.Glob(filepath.Join(grafana, "*.json"))
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no boards: %v", err)
@@ -231,7 +231,7 @@ func alerts(t *testing.T) (queries []query) {
 	must.OK(t, yaml.Unmarshal(text, &file))
 	for _, group := range file.Groups {
 		for _, rule := range group.Rules {
-			if err := explains(rule.Annotations); err != nil {
+			if err := checkAnnotations(rule.Annotations); err != nil {
 				t.Errorf("alert %s: %v", rule.Alert, err)
 			}
 			queries = append(queries, query{"alert " + rule.Alert, rule.Expr})
@@ -241,7 +241,7 @@ func alerts(t *testing.T) (queries []query) {
 }
 
 // checkAnnotations checks that an alert has its texts and that its runbook section exists.
-func explains(annotations map[string]string) error {
+func checkAnnotations(annotations map[string]string) error {
 	var missing []error
 	for _, key := range []string{"summary", "description"} {
 		if annotations[key] == "" {

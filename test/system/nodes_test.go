@@ -70,7 +70,7 @@ func (c *cluster) join(ctx context.Context, id int32) *member {
 func (c *cluster) awaitReplicas(ctx context.Context, observer *member, without int32) {
 	c.t.Helper()
 	whole := false
-	c.askPartitions(ctx, observer, func(partitions []kmsg.MetadataResponseTopicPartition) bool {
+	c.pollPartitions(ctx, observer, func(partitions []kmsg.MetadataResponseTopicPartition) bool {
 		whole = !slices.ContainsFunc(partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
 			return len(p.Replicas) != members || len(p.ISR) != members || slices.Contains(p.Replicas, without)
 		})
@@ -83,7 +83,7 @@ func (c *cluster) awaitReplicas(ctx context.Context, observer *member, without i
 
 // TestNodesJoinAndLeave runs under load: a node returns with an empty disk, a fourth joins, another is drained, and an
 // original node is killed and removed. After each step the quorum and the shards must have three replicas again.
-func TestNodesComeAndGo(t *testing.T) {
+func TestNodesJoinAndLeave(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 12*time.Minute)
 	defer cancel()
@@ -121,5 +121,5 @@ func TestNodesComeAndGo(t *testing.T) {
 	c.duolog(fourth, "node", "remove", "1")
 	c.awaitReplicas(ctx, fourth, 1)
 	c.awaitWrites(ctx, "without node 1")
-	c.judge(ctx)
+	c.checkHistory(ctx)
 }

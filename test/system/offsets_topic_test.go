@@ -38,7 +38,7 @@ type committed struct {
 }
 
 // position is the location of a record in the offsets topic.
-type place struct {
+type position struct {
 	partition int32
 	offset    int64
 }
@@ -51,7 +51,7 @@ type commits struct {
 	mu sync.Mutex
 	// acknowledged commits, in the order of each group.
 	acknowledged []committed
-	places       map[committed]place
+	positions    map[committed]position
 	count        atomic.Int64
 }
 
@@ -111,13 +111,13 @@ func (c *commits) saw(r *kgo.Record) {
 		c.t.Errorf("partition %d, offset %d: %v", r.Partition, r.Offset, err)
 		return
 	}
-	one, at := committed{key.Group, key.Partition, value.Metadata}, place{r.Partition, r.Offset}
+	one, at := committed{key.Group, key.Partition, value.Metadata}, position{r.Partition, r.Offset}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if before, known := c.places[one]; known && before != at {
+	if before, known := c.positions[one]; known && before != at {
 		c.t.Errorf("%+v was at %+v, and is at %+v", one, before, at)
 	}
-	c.places[one] = at
+	c.positions[one] = at
 }
 
 // follow reads the topic until ctx is done, and fails on duplicates.
@@ -135,7 +135,7 @@ func (c *commits) follow(ctx context.Context, client *kgo.Client) {
 }
 
 // from reads the topic from the given offsets to its end in small fetches, and returns the latest commit of each key.
-func (c *commits) from(ctx context.Context, nodes []*node.Node, begin map[int32]int64) map[committed]place {
+func (c *commits) from(ctx context.Context, nodes []*node.Node, begin map[int32]int64) map[committed]position {
 	c.t.Helper()
 	ends, err := kadm.NewClient(connect(c.t, kafkaOf(nodes))).ListEndOffsets(ctx, offsetsTopic)
 	if err := errors.Join(err, ends.Error()); err != nil {
@@ -147,7 +147,7 @@ func (c *commits) from(ctx context.Context, nodes []*node.Node, begin map[int32]
 			at[o.Partition] = kgo.NewOffset().At(begin[o.Partition])
 		}
 	})
-	newest := map[committed]place{}
+	newest := map[committed]position{}
 	client := connect(c.t, kafkaOf(nodes), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{offsetsTopic: at}),
 		kgo.FetchMaxPartitionBytes(pieceBytes))
 	defer client.Close()
@@ -160,7 +160,7 @@ func (c *commits) from(ctx context.Context, nodes []*node.Node, begin map[int32]
 			c.saw(r)
 			key := kmsg.NewOffsetCommitKey()
 			_ = key.ReadFrom(r.Key) // already validated by saw
-			newest[committed{group: key.Group, partition: key.Partition}] = place{r.Partition, r.Offset}
+			newest[committed{group: key.Group, partition: key.Partition}] = position{r.Partition, r.Offset}
 			if end, _ := ends.Lookup(offsetsTopic, r.Partition); r.Offset == end.Offset-1 {
 				left--
 			}
@@ -177,7 +177,7 @@ func (c *commits) check(ctx context.Context, nodes []*node.Node, rng *rand.Rand)
 	if want := len(watchedGroups) * watchedParts; len(newest) != want {
 		c.t.Errorf("the topic has %d keys, want %d", len(newest), want)
 	}
-	known := slices.Collect(maps.Values(c.places))
+	known := slices.Collect(maps.Values(c.positions))
 	for range 5 {
 		begin := map[int32]int64{}
 		for range 20 { // one for each partition, most likely
@@ -197,7 +197,7 @@ func (c *commits) check(ctx context.Context, nodes []*node.Node, rng *rand.Rand)
 // commit must appear exactly once, at the same offset for every reader, time and node.
 func TestMonitorsReadGroupsOfACluster(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	nodes, err := node.StartCluster(ctx, node.Options{DataDir: t.TempDir()}, 3)
 	if err != nil {
@@ -210,7 +210,7 @@ func TestMonitorsReadGroupsOfACluster(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	c := &commits{t: t, topic: created.ID, places: map[committed]place{}}
+	c := &commits{t: t, topic: created.ID, positions: map[committed]position{}}
 	rng := rand.New(rand.NewPCG(*seed, 1))
 	committing, stop := context.WithCancel(ctx)
 	var committers, monitor sync.WaitGroup
@@ -218,10 +218,10 @@ func TestMonitorsReadGroupsOfACluster(t *testing.T) {
 		client := connect(t, kafkaOf(nodes))
 		committers.Go(func() { c.run(committing, client, group, rand.New(rand.NewPCG(*seed, uint64(i)))) })
 	}
-	goesOn := func(what string) {
+	goesOn := func(description string) {
 		t.Helper()
 		from := c.count.Load()
-		eventually(ctx, t, what+": groups commit on", func() bool { return c.count.Load() > from+100 })
+		eventually(ctx, t, description+": groups commit on", func() bool { return c.count.Load() > from+100 })
 	}
 	goesOn("at the start")
 	follower := connect(t, kafkaOf(nodes), kgo.ConsumeTopics(offsetsTopic), kgo.MetadataMinAge(100*time.Millisecond), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
@@ -260,11 +260,11 @@ func TestMonitorsReadGroupsOfACluster(t *testing.T) {
 	eventually(ctx, t, "the monitor has read each commit", func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		return !slices.ContainsFunc(c.acknowledged, func(one committed) bool { _, seen := c.places[one]; return !seen })
+		return !slices.ContainsFunc(c.acknowledged, func(one committed) bool { _, seen := c.positions[one]; return !seen })
 	})
 	leave()
 	monitor.Wait()
-	t.Logf("%d commits", len(c.places))
+	t.Logf("%d commits", len(c.positions))
 	c.check(ctx, nodes, rng)
 
 	for _, kill := range []bool{false, true} {

@@ -22,16 +22,18 @@ import (
 )
 
 // observation is a diagnostic result and the time since the fault.
-type said struct {
-	what  string
+type observation struct {
+	name  string
 	after time.Duration
 }
 
-func (s said) String() string { return fmt.Sprintf("after %.1f s: %s", s.after.Seconds(), s.what) }
+func (s observation) String() string {
+	return fmt.Sprintf("after %.1f s: %s", s.after.Seconds(), s.name)
+}
 
 // TestOutageDiagnostics checks that the surviving node reports within seconds that writes fail, and why. The test's log
 // is the source of the table in docs/cluster.md.
-func TestWhatIsSaidOfLostNodes(t *testing.T) {
+func TestOutageDiagnostics(t *testing.T) {
 	t.Parallel()
 	const soon = 30 * time.Second // allows for a busy machine and client timeouts on hung nodes; docs/cluster.md has typical times
 	for _, test := range []struct {
@@ -46,7 +48,7 @@ func TestWhatIsSaidOfLostNodes(t *testing.T) {
 		{"the last one is cut off", func(c *cluster) error { return c.net.set(3, true) }, false, "start nodes 1 and 2"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 			defer cancel()
 			c := startCluster(ctx, t)
 			left := c.members[2]
@@ -56,68 +58,68 @@ func TestWhatIsSaidOfLostNodes(t *testing.T) {
 			began := time.Now()
 			must.OK(t, test.harm(c))
 			// until polls until the probe returns its expected final result.
-			until := func(ask func() (string, bool)) said {
+			until := func(probe func() (string, bool)) observation {
 				for {
-					text, done := ask()
+					text, done := probe()
 					if took := time.Since(began); done || took > 2*soon {
-						return said{text, took}
+						return observation{text, took}
 					}
 					select {
 					case <-time.After(100 * time.Millisecond):
 					case <-ctx.Done():
-						return said{"nothing", time.Since(began)}
+						return observation{"nothing", time.Since(began)}
 					}
 				}
 			}
-			var readyz, offline, doctor, kafka, rocketMQ said
-			var asking sync.WaitGroup
-			asking.Go(func() {
+			var readyz, offline, doctor, kafka, rocketMQ observation
+			var probes sync.WaitGroup
+			probes.Go(func() {
 				readyz = until(func() (string, bool) {
 					text := left.get(ctx, "/readyz")
 					return text, strings.HasPrefix(text, "503") != test.writes
 				})
 			})
-			asking.Go(func() {
+			probes.Go(func() {
 				offline = until(func() (string, bool) {
 					found := regexp.MustCompile(`(?m)^kafka_controller_kafkacontroller_offlinepartitionscount (\S+)$`).FindStringSubmatch(left.get(ctx, "/metrics"))
 					return fmt.Sprint(found[1:]), (found[1] == "0") == test.writes
 				})
 			})
-			asking.Go(func() {
+			probes.Go(func() {
 				doctor = until(func() (string, bool) {
 					out, _ := exec.CommandContext(ctx, node.Binary, "doctor", "--bootstrap", left.kafka).Output() // exits non-zero when it finds a problem
 					first, _, _ := strings.Cut(string(out), "\n")
 					return first, strings.Contains(first, test.cure)
 				})
 			})
-			asking.Go(func() {
+			probes.Go(func() {
 				kafka = until(func() (string, bool) {
 					err := left.produceKafka(ctx)
 					return fmt.Sprint(err), test.writes && err == nil || errors.Is(err, kerr.NotEnoughReplicas) || errors.Is(err, kerr.NotEnoughReplicasAfterAppend)
 				})
 			})
-			asking.Go(func() {
+			probes.Go(func() {
 				rocketMQ = until(func() (string, bool) {
 					err := left.produceRocketMQ(ctx)
 					return fmt.Sprint(err), test.writes && err == nil || err != nil && strings.Contains(err.Error(), "in-sync replicas not enough")
 				})
 			})
-			asking.Wait()
-			for what, s := range map[string]said{
+			probes.Wait()
+			for description, s := range map[string]observation{
 				"/readyz": readyz, "offline partitions": offline, "doctor": doctor, "a Kafka producer": kafka, "a RocketMQ producer": rocketMQ,
 			} {
-				t.Logf("%s: %s: %v", test.name, what, s)
+				t.Logf("%s: %s: %v", test.name, description, s)
 				if s.after > soon {
-					t.Errorf("%s: %s takes %v to tell", test.name, what, s.after)
+					t.Errorf("%s: %s takes %v to tell", test.name, description, s.after)
 				}
 			}
 			if test.writes {
 				return
 			}
 			for _, args := range [][]string{{"quorum", "status"}, {"topic", "describe", "orders"}} {
-				asked := time.Now()
+				start := time.Now()
 				out, _ := exec.CommandContext(ctx, node.Binary, append(args, "--bootstrap", left.kafka)...).CombinedOutput() // quorum status exits non-zero without a leader
-				if took := time.Since(asked); took > soon || !strings.Contains(string(out), "no leader") && !strings.Contains(string(out), "unavailable for writes") {
+				if took := time.Since(start); took > soon || !strings.Contains(string(out), "no leader") && !strings.Contains(string(out), "unavailable for writes") {
 					t.Errorf("%v after %v: %s", args, took, out)
 				}
 			}

@@ -26,7 +26,7 @@ const (
 // node must stop reading from them, and store every message without a client error once the disk resumes.
 func TestOverloadSlowsProducers(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	disk := vfs.NewFault(1)
 	var stuck atomic.Pointer[chan struct{}]

@@ -19,7 +19,7 @@ import (
 // which list peer addresses without ids, even if they are killed while waiting for each other.
 func TestServerPropertiesOfKafka4(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	dir := t.TempDir()
 	controllers, err := node.FreeAddresses(3)

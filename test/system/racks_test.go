@@ -92,7 +92,7 @@ const followerBytes = "duolog_kafka_follower_fetch_bytes_total"
 // no record when the leader is killed.
 func TestConsumersReadInTheirRack(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	controllers, err := node.FreeAddresses(3)
 	must.OK(t, err)

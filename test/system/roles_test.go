@@ -20,7 +20,7 @@ import (
 // while they keep serving. Restarting one controller restores normal operation.
 func TestControllersAndBrokers(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*testTimeout)
 	defer cancel()
 	const each = 3
 	addresses, err := node.FreeAddresses(2 * each)
@@ -66,10 +66,10 @@ func TestControllersAndBrokers(t *testing.T) {
 		Replicas: each, Partitions: 2 * each, Pause: 5 * time.Millisecond,
 	})
 	must.OK(t, err)
-	flows := func(what string) {
+	flows := func(description string) {
 		t.Helper()
 		if _, err := clients.Await(ctx, clients.Watch()); err != nil {
-			t.Fatalf("%s: %v", what, err)
+			t.Fatalf("%s: %v", description, err)
 		}
 	}
 	flows("at first")

@@ -12,7 +12,7 @@ import (
 // and that all nodes advertise a node's changed address.
 func TestSettingsOfACluster(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	c := startCluster(ctx, t)
 	c.duolog(c.members[0], "config", "set", "--all-nodes", "num.partitions=7")

@@ -38,7 +38,7 @@ func (g *sharedGroup) write(n int) {
 // all waits until all records are read, and checks for duplicates.
 func (g *sharedGroup) all() {
 	g.t.Helper()
-	ctx, cancel := context.WithTimeout(g.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(g.t.Context(), testTimeout)
 	defer cancel()
 	must.OK(g.t, g.Await(ctx, g.produced))
 	if err := g.Check(1, history.Numbers(0, g.produced)); err != nil {

@@ -20,7 +20,7 @@ import (
 
 // TestSlowWritesAreLogged sets a threshold that every request exceeds, and checks that a write over either protocol is
 // logged with its topic, size and time spent in the log.
-func TestSlowWritesSayWhere(t *testing.T) {
+func TestSlowWritesAreLogged(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		protocol, want string
@@ -31,7 +31,7 @@ func TestSlowWritesSayWhere(t *testing.T) {
 	} {
 		t.Run(c.protocol, func(t *testing.T) {
 			log := &logtext.Text{}
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 			defer cancel()
 			b := embedded.Open(t, broker.Options{SlowRequest: 1, Logger: slog.New(slog.NewTextHandler(log, nil))})
 			// Logging is limited to one line per second, so write until a line matches.

@@ -37,13 +37,13 @@ const (
 	group = "billing"
 
 	// testTimeout aborts hung tests. It is generous for busy machines.
-	patience = 5 * time.Minute
+	testTimeout = 5 * time.Minute
 )
 
 // start runs a node until the test ends.
 func start(ctx context.Context, t *testing.T, o node.Options) *node.Node {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, testTimeout)
 	defer cancel()
 	return startAll(ctx, t, []node.Options{o})[0]
 }
@@ -106,9 +106,9 @@ func consumeRocketMQ(t *testing.T, nameServer, group string, take func(*primitiv
 }
 
 // eventually polls until a condition holds.
-func eventually(ctx context.Context, t *testing.T, what string, is func() bool) {
+func eventually(ctx context.Context, t *testing.T, description string, is func() bool) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, testTimeout)
 	defer cancel()
 	again := time.NewTicker(20 * time.Millisecond)
 	defer again.Stop()
@@ -116,7 +116,7 @@ func eventually(ctx context.Context, t *testing.T, what string, is func() bool) 
 		select {
 		case <-again.C:
 		case <-ctx.Done():
-			t.Fatalf("%s: that did not come about", what)
+			t.Fatalf("%s: that did not come about", description)
 		}
 	}
 }

@@ -41,9 +41,9 @@ func TestClusterInTLS(t *testing.T) {
 	c := startCluster(ctx, t, "--listener-security-protocol-map=CONTROLLER:SSL",
 		"--ssl-keystore-location="+filepath.Join(dir, "node.pem"), "--ssl-truststore-location="+filepath.Join(dir, "ca.pem"))
 	c.startLoad(ctx)
-	c.suffer(ctx, "kill", harms["kill"], c.leader(ctx, 0))
+	c.injectFault(ctx, "kill", nodeFaults["kill"], c.leader(ctx, 0))
 	issue(authorities[1], authorities[:]...)
-	c.suffer(ctx, "restart", harms["restart"], c.leader(ctx, 1))
-	c.judge(ctx)
+	c.injectFault(ctx, "restart", nodeFaults["restart"], c.leader(ctx, 1))
+	c.checkHistory(ctx)
 	c.inspect()
 }

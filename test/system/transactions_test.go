@@ -20,20 +20,20 @@ import (
 )
 
 // localDatabase is a transaction listener that decides either immediately or on a transaction check.
-type books struct{}
+type localDatabase struct{}
 
 var states = map[string]primitive.LocalTransactionState{
 	"committed": primitive.CommitMessageState, "rolled back": primitive.RollbackMessageState, "last": primitive.CommitMessageState,
 }
 
-func (books) ExecuteLocalTransaction(m *primitive.Message) primitive.LocalTransactionState {
+func (localDatabase) ExecuteLocalTransaction(m *primitive.Message) primitive.LocalTransactionState {
 	if state, ok := states[string(m.Body)]; ok {
 		return state
 	}
 	return primitive.UnkonwnState
 }
 
-func (books) CheckLocalTransaction(m *primitive.MessageExt) primitive.LocalTransactionState {
+func (localDatabase) CheckLocalTransaction(m *primitive.MessageExt) primitive.LocalTransactionState {
 	if state, ok := states[string(m.Body)]; ok { // its one-way decision was lost with the node
 		return state
 	}
@@ -46,7 +46,7 @@ func (books) CheckLocalTransaction(m *primitive.MessageExt) primitive.LocalTrans
 // sendPrepared sends messages with a new producer of the group.
 func sendPrepared(t *testing.T, nameServer, instance string, bodies ...string) {
 	t.Helper()
-	p, err := rocketmq.NewTransactionProducer(books{}, producer.WithNameServer(primitive.NamesrvAddr{nameServer}),
+	p, err := rocketmq.NewTransactionProducer(localDatabase{}, producer.WithNameServer(primitive.NamesrvAddr{nameServer}),
 		producer.WithGroupName("orderers"), producer.WithInstanceName(instance), producer.WithSendMsgTimeout(time.Minute))
 	must.OK(t, err)
 	must.OK(t, p.Start())
@@ -60,9 +60,9 @@ func sendPrepared(t *testing.T, nameServer, instance string, bodies ...string) {
 
 // TestHalfMessagesSurviveCrash sends half messages without a decision, kills the node, and has another producer of the
 // group respond to the transaction checks.
-func TestDecisionsOutliveTheNode(t *testing.T) {
+func TestHalfMessagesSurviveCrash(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	n := start(ctx, t, node.Options{DataDir: t.TempDir(), Args: []string{
 		"--rocketmq-transaction-timeout-ms=100", "--rocketmq-transaction-check-interval-ms=500", "--rocketmq-transaction-check-max=1000",

@@ -79,19 +79,19 @@ func EndToEnd(ctx context.Context, o Options, p *Progress) (Result, error) {
 		following.Wait()
 		return Result{}, broken
 	}
-	written := &Progress{trouble: p.trouble}
+	written := &Progress{stall: p.stall}
 	took, err := o.write(reading, b, r.run, written)
-	p.Refused.Store(written.Refused.Load())
+	p.Rejected.Store(written.Rejected.Load())
 	if err == nil {
 		err = r.await(reading, written.Records.Load(), o.Delay)
 	}
 	stop(errDone)
 	following.Wait()
-	what := "latency"
+	description := "latency"
 	if o.Delay > 0 {
-		what = "delay"
+		description = "delay"
 	}
-	return o.result(what, p, took, true), err
+	return o.result(description, p, took, true), err
 }
 
 // reader receives the records of one run.
@@ -120,7 +120,7 @@ func (r *reader) take(value []byte) bool {
 func (r *reader) finish() { r.once.Do(func() { close(r.done) }) }
 
 // stallTimeout is how long to wait for outstanding records or responses.
-const patience = 30 * time.Second
+const stallTimeout = 30 * time.Second
 
 // await waits until all produced records have been received.
 func (r *reader) await(ctx context.Context, written int64, delay time.Duration) error {
@@ -133,7 +133,7 @@ func (r *reader) await(ctx context.Context, written int64, delay time.Duration) 
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
-	case <-time.After(delay + patience):
-		return fmt.Errorf("%d records were acknowledged, but %d were not received within %v", written, written-r.progress.Records.Load(), patience)
+	case <-time.After(delay + stallTimeout):
+		return fmt.Errorf("%d records were acknowledged, but %d were not received within %v", written, written-r.progress.Records.Load(), stallTimeout)
 	}
 }

@@ -45,19 +45,19 @@ func (b grpcBroker) connect(ctx context.Context, settings *v2.Settings) (*grpcCl
 }
 
 func (c *grpcClient) announce(ctx context.Context, settings *v2.Settings) error {
-	session, err := c.Telemetry(c.named(ctx))
+	session, err := c.Telemetry(c.withHeaders(ctx))
 	if err != nil {
 		return err
 	}
 	if err := session.Send(&v2.TelemetryCommand{Command: &v2.TelemetryCommand_Settings{Settings: settings}}); err != nil {
 		return err
 	}
-	answer, err := session.Recv()
-	return outcome(answer.GetStatus(), err)
+	response, err := session.Recv()
+	return outcome(response.GetStatus(), err)
 }
 
 // withHeaders adds the client's headers to a call.
-func (c *grpcClient) named(ctx context.Context) context.Context {
+func (c *grpcClient) withHeaders(ctx context.Context) context.Context {
 	return metadata.NewOutgoingContext(ctx, c.headers)
 }
 
@@ -74,20 +74,20 @@ func (b grpcBroker) producer(ctx context.Context, _ []string, progress *Progress
 	if err != nil {
 		return nil, err
 	}
-	return newSenders(b.options.inFlight(rocketInFlight), c, progress, func(s sending) (busy bool, err error) {
-		answer, err := c.SendMessage(c.named(s.ctx), &v2.SendMessageRequest{Messages: []*v2.Message{{
+	return newSenders(b.options.inFlight(rocketInFlight), c, progress, func(s sendJob) (busy bool, err error) {
+		response, err := c.SendMessage(c.withHeaders(s.ctx), &v2.SendMessageRequest{Messages: []*v2.Message{{
 			Topic: &v2.Resource{Name: s.topic}, Body: s.value,
 			SystemProperties: &v2.SystemProperties{
 				MessageId: fmt.Sprintf("01%032X", rand.Uint64()), MessageType: v2.MessageType_NORMAL, BodyEncoding: v2.Encoding_IDENTITY,
 				BornTimestamp: timestamppb.Now(), BornHost: clientID,
 			},
 		}}})
-		return answer.GetStatus().GetCode() == v2.Code_TOO_MANY_REQUESTS, outcome(answer.GetStatus(), err)
+		return response.GetStatus().GetCode() == v2.Code_TOO_MANY_REQUESTS, outcome(response.GetStatus(), err)
 	}), nil
 }
 
 // lease runs a simple consumer.
-func (b grpcBroker) lease(ctx context.Context, name string, topics []string, settled func(records, bytes int)) error {
+func (b grpcBroker) lease(ctx context.Context, name string, topics []string, acked func(records, bytes int)) error {
 	group := &v2.Resource{Name: name}
 	c, err := b.connect(ctx, &v2.Settings{
 		ClientType: v2.ClientType_SIMPLE_CONSUMER.Enum(), PubSub: &v2.Settings_Subscription{Subscription: &v2.Subscription{Group: group}},
@@ -96,7 +96,7 @@ func (b grpcBroker) lease(ctx context.Context, name string, topics []string, set
 		return err
 	}
 	defer func() { _ = c.Close() }() // the run is over
-	return b.popAll(c.named(ctx), topics, settled, func(ctx context.Context, q client.Queue, got func(popped)) error {
+	return b.popAll(c.withHeaders(ctx), topics, acked, func(ctx context.Context, q client.Queue, got func(popped)) error {
 		return c.receive(ctx, group, q, func(m *v2.Message) {
 			got(popped{len(m.GetBody()), func() error { return c.ack(ctx, group, m) }})
 		})
@@ -104,7 +104,7 @@ func (b grpcBroker) lease(ctx context.Context, name string, topics []string, set
 }
 
 func (c *grpcClient) receive(ctx context.Context, group *v2.Resource, q client.Queue, each func(*v2.Message)) error {
-	ctx, cancel := context.WithTimeout(ctx, pullWait+patience) // the proxy needs a deadline
+	ctx, cancel := context.WithTimeout(ctx, pullWait+stallTimeout) // the proxy needs a deadline
 	defer cancel()
 	stream, err := c.ReceiveMessage(ctx, &v2.ReceiveMessageRequest{
 		Group: group, MessageQueue: &v2.MessageQueue{Topic: &v2.Resource{Name: q.Topic}, Id: -1, Broker: &v2.Broker{Name: q.Broker}},
@@ -115,14 +115,14 @@ func (c *grpcClient) receive(ctx context.Context, group *v2.Resource, q client.Q
 		return err
 	}
 	for {
-		answer, err := stream.Recv()
+		response, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
-		if err := outcome(answer.GetStatus(), err); err != nil {
+		if err := outcome(response.GetStatus(), err); err != nil {
 			return err
 		}
-		if m := answer.GetMessage(); m != nil {
+		if m := response.GetMessage(); m != nil {
 			each(m)
 		}
 	}
@@ -130,8 +130,8 @@ func (c *grpcClient) receive(ctx context.Context, group *v2.Resource, q client.Q
 
 func (c *grpcClient) ack(ctx context.Context, group *v2.Resource, m *v2.Message) error {
 	p := m.GetSystemProperties()
-	answer, err := c.AckMessage(ctx, &v2.AckMessageRequest{
+	response, err := c.AckMessage(ctx, &v2.AckMessageRequest{
 		Group: group, Topic: m.GetTopic(), Entries: []*v2.AckMessageEntry{{MessageId: p.GetMessageId(), ReceiptHandle: p.GetReceiptHandle()}},
 	})
-	return outcome(answer.GetStatus(), err)
+	return outcome(response.GetStatus(), err)
 }

@@ -67,11 +67,11 @@ func (b *kafkaBroker) known(ctx context.Context, topic string) bool {
 		return false
 	}
 	for _, n := range nodes {
-		r, asked := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
-		asked.Topic = &topic
-		r.Topics = append(r.Topics, asked)
-		answer, err := r.RequestWith(ctx, b.client.Broker(int(n.NodeID)))
-		if err != nil || len(answer.Topics) != 1 || answer.Topics[0].ErrorCode != 0 {
+		r, requestTopic := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
+		requestTopic.Topic = &topic
+		r.Topics = append(r.Topics, requestTopic)
+		response, err := r.RequestWith(ctx, b.client.Broker(int(n.NodeID)))
+		if err != nil || len(response.Topics) != 1 || response.Topics[0].ErrorCode != 0 {
 			return false
 		}
 	}
@@ -120,7 +120,7 @@ type kafkaRecord struct {
 
 var kafkaRecords sync.Pool
 
-func (r *kafkaRecord) answered(_ *kgo.Record, err error) {
+func (r *kafkaRecord) onResponse(_ *kgo.Record, err error) {
 	r.sent.done(r.sent.at, err)
 	kafkaRecords.Put(r)
 }
@@ -129,7 +129,7 @@ func (p kafkaProducer) send(ctx context.Context, sent record) {
 	r, ok := kafkaRecords.Get().(*kafkaRecord)
 	if !ok {
 		r = new(kafkaRecord)
-		r.promise = r.answered
+		r.promise = r.onResponse
 	}
 	r.Record, r.sent = kgo.Record{Topic: sent.topic, Value: sent.value, Timestamp: sent.at}, sent
 	if !sent.due.IsZero() {

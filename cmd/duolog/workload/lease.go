@@ -33,7 +33,7 @@ func Lease(ctx context.Context, o Options, p *Progress) (Result, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	f := &failures{stop: cancel}
-	silent := time.AfterFunc(patience, func() { cancel(fmt.Errorf("group %s received no record in %v", group, patience)) })
+	silent := time.AfterFunc(stallTimeout, func() { cancel(fmt.Errorf("group %s received no record in %v", group, stallTimeout)) })
 	defer silent.Stop()
 	began := sync.OnceValue(func() time.Time {
 		silent.Stop()
@@ -41,7 +41,7 @@ func Lease(ctx context.Context, o Options, p *Progress) (Result, error) {
 		return time.Now()
 	})
 	var read atomic.Int64
-	settled := func(records, bytes int) {
+	acked := func(records, bytes int) {
 		began()
 		read.Add(int64(bytes))
 		if p.Records.Add(int64(records)) >= there {
@@ -49,7 +49,7 @@ func Lease(ctx context.Context, o Options, p *Progress) (Result, error) {
 		}
 	}
 	for range max(o.Clients, 1) {
-		members.Go(func() { f.note(b.lease(ctx, group, o.topics(), settled)) })
+		members.Go(func() { f.note(b.lease(ctx, group, o.topics(), acked)) })
 	}
 	<-ctx.Done()
 	r := o.result("lease", p, max(time.Since(began()), time.Microsecond), false)

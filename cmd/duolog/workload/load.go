@@ -48,34 +48,34 @@ type Options struct {
 
 // Result holds the measurements of a workload.
 type Result struct {
-	What      string   `json:"what"`
-	Protocol  Protocol `json:"protocol"`
-	Records   int64    `json:"records"`
-	Bytes     int64    `json:"bytes"`
-	Seconds   float64  `json:"seconds"`
-	PerSecond float64  `json:"recordsPerSecond"`
-	Refused   int64    `json:"refused,omitempty"` // sends rejected as busy and retried
+	Description string   `json:"what"`
+	Protocol    Protocol `json:"protocol"`
+	Records     int64    `json:"records"`
+	Bytes       int64    `json:"bytes"`
+	Seconds     float64  `json:"seconds"`
+	PerSecond   float64  `json:"recordsPerSecond"`
+	Rejected    int64    `json:"refused,omitempty"` // sends rejected as busy and retried
 	// Transactions is the number of committed transactions. Records counts their records.
 	Transactions int64 `json:"transactions,omitempty"`
 	// Pending is the number of records in flight at the end. The broker may have written them, but they are not
 	// counted.
-	Unanswered int64 `json:"unanswered,omitempty"`
+	Pending int64 `json:"unanswered,omitempty"`
 	// Latency is the latency of records or commits, or nil if the workload has none.
 	Latency *Latency `json:"latencyMs,omitempty"`
 }
 
 // Progress holds the counters of a workload. It may be read while the workload runs.
 type Progress struct {
-	Records atomic.Int64
-	Refused atomic.Int64 // sends rejected as busy and retried
-	Times   Times
+	Records  atomic.Int64
+	Rejected atomic.Int64 // sends rejected as busy and retried
+	Times    Histogram
 
-	sent    atomic.Int64
-	trouble *trouble // shared by all parts of a workload
+	sent  atomic.Int64
+	stall *stallReason // shared by all parts of a workload
 }
 
 // NewProgress returns the Progress of a workload that has not started.
-func NewProgress() *Progress { return &Progress{trouble: &trouble{}} }
+func NewProgress() *Progress { return &Progress{stall: &stallReason{}} }
 
 // A broker is a protocol-specific connection to the broker under test.
 type broker interface {
@@ -86,7 +86,7 @@ type broker interface {
 	producer(ctx context.Context, topics []string, p *Progress) (producer, error)
 	// probeWrite returns the error with which the broker rejects a record, or nil if it accepts one or probing is not
 	// needed.
-	refusal(ctx context.Context, topic string) error
+	probeWrite(ctx context.Context, topic string) error
 	// follow consumes topics from their start or end until ctx is done or each returns false. It calls ready once the
 	// start offsets are fixed.
 	follow(ctx context.Context, topics []string, fromStart bool, ready func(records int64), each func(value []byte) bool) error
@@ -157,9 +157,9 @@ func (o *Options) inFlight(byDefault int) int {
 }
 
 // result builds the Result of a workload.
-func (o *Options) result(what string, p *Progress, took time.Duration, latency bool) Result {
-	r := Result{What: what, Protocol: o.Protocol, Records: p.Records.Load(), Seconds: took.Seconds()}
-	r.Refused = p.Refused.Load()
+func (o *Options) result(description string, p *Progress, took time.Duration, latency bool) Result {
+	r := Result{Description: description, Protocol: o.Protocol, Records: p.Records.Load(), Seconds: took.Seconds()}
+	r.Rejected = p.Rejected.Load()
 	r.Bytes, r.PerSecond = r.Records*int64(o.Size), float64(r.Records)/took.Seconds()
 	if latency {
 		l := p.Times.Latency()

@@ -47,14 +47,14 @@ func (b *rocketBroker) newGroup(ctx context.Context, group string, topics []stri
 	return records, nil
 }
 
-func (b *rocketBroker) lease(ctx context.Context, group string, topics []string, settled func(records, bytes int)) error {
+func (b *rocketBroker) lease(ctx context.Context, group string, topics []string, acked func(records, bytes int)) error {
 	c, err := client.DialBy(ctx, b.options.dial, b.options.Address)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = c.Close() }() // the run is over
 	o := client.PopOptions{Group: group, Max: pullMessages, Invisible: invisible, Wait: pullWait}
-	return b.popAll(ctx, topics, settled, func(ctx context.Context, q client.Queue, got func(popped)) error {
+	return b.popAll(ctx, topics, acked, func(ctx context.Context, q client.Queue, got func(popped)) error {
 		return c.Pop(ctx, q, o, func(h remoting.PopHandle, body []byte) {
 			got(popped{len(body), func() error { return c.Ack(ctx, q, group, h) }})
 		})
@@ -69,7 +69,7 @@ type popped struct {
 
 // popAll works like RocketMQ's push consumer: one pop at a time per topic and broker, and one concurrent request per
 // acknowledgement.
-func (b *rocketBroker) popAll(ctx context.Context, topics []string, settled func(records, bytes int), pop func(context.Context, client.Queue, func(popped)) error) error {
+func (b *rocketBroker) popAll(ctx context.Context, topics []string, acked func(records, bytes int), pop func(context.Context, client.Queue, func(popped)) error) error {
 	queues, err := b.queues(ctx, topics)
 	if err != nil {
 		return err
@@ -77,7 +77,7 @@ func (b *rocketBroker) popAll(ctx context.Context, topics []string, settled func
 	all, ctx := errgroup.WithContext(ctx)
 	work := make(chan popped)
 	for range unacknowledged {
-		all.Go(func() error { return acknowledge(ctx, work, settled) })
+		all.Go(func() error { return acknowledge(ctx, work, acked) })
 	}
 	got := func(m popped) {
 		select {
@@ -99,14 +99,14 @@ func (b *rocketBroker) popAll(ctx context.Context, topics []string, settled func
 	return all.Wait()
 }
 
-func acknowledge(ctx context.Context, work <-chan popped, settled func(records, bytes int)) error {
+func acknowledge(ctx context.Context, work <-chan popped, acked func(records, bytes int)) error {
 	for {
 		select {
 		case m := <-work:
 			if err := m.ack(); err != nil {
 				return err
 			}
-			settled(1, m.bytes)
+			acked(1, m.bytes)
 		case <-ctx.Done():
 			return nil
 		}

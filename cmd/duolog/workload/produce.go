@@ -57,12 +57,12 @@ func Produce(ctx context.Context, o Options, p *Progress) (Result, error) {
 		took, err = o.write(ctx, b, 0, p)
 	}
 	r := o.result("produce", p, took, true)
-	r.Unanswered = p.sent.Load() - r.Records
+	r.Pending = p.sent.Load() - r.Records
 	return r, err
 }
 
 // flushTimeout is how long a workload waits for outstanding responses after its time is up.
-const lastAnswers = 2 * time.Second
+const flushTimeout = 2 * time.Second
 
 // write runs all producers. If run is not 0, records are stamped with their scheduled time.
 func (o *Options) write(ctx context.Context, b broker, run uint64, p *Progress) (time.Duration, error) {
@@ -79,7 +79,7 @@ func (o *Options) write(ctx context.Context, b broker, run uint64, p *Progress) 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	f := &failures{stop: cancel}
-	go p.awaitProgress(ctx, func(ctx context.Context) error { return b.refusal(ctx, topics[0]) }, cancel)
+	go p.awaitProgress(ctx, func(ctx context.Context) error { return b.probeWrite(ctx, topics[0]) }, cancel)
 	began := time.Now()
 	var all sync.WaitGroup
 	for i, c := range clients {
@@ -95,7 +95,7 @@ func (o *Options) write(ctx context.Context, b broker, run uint64, p *Progress) 
 
 // flush waits for outstanding responses. A slow broker does not prolong the workload: later responses are not counted.
 func flush(ctx context.Context, c producer) error {
-	waiting, stop := context.WithTimeout(ctx, lastAnswers)
+	waiting, stop := context.WithTimeout(ctx, flushTimeout)
 	defer stop()
 	if err := c.flush(waiting); ctx.Err() != nil || waiting.Err() == nil {
 		return err
@@ -117,7 +117,7 @@ type writer struct {
 // write sends records until the time is up or all are sent. At a fixed rate, the send times are interleaved across
 // clients.
 func (w *writer) write(ctx context.Context, began time.Time, number, of int) {
-	done := w.answered
+	done := w.onResponse
 	for i := number; ctx.Err() == nil; i += of {
 		if w.options.Records > 0 && int64(i) >= w.options.Records {
 			return
@@ -145,7 +145,7 @@ func (w *writer) write(ctx context.Context, began time.Time, number, of int) {
 }
 
 // onResponse counts a record whose scheduled send time was at.
-func (w *writer) answered(at time.Time, err error) {
+func (w *writer) onResponse(at time.Time, err error) {
 	if err != nil {
 		w.note(err)
 		return

@@ -24,7 +24,7 @@ import (
 // workload never retries a batch.
 
 // A partitionSet holds partitions of one topic that have the same leader and fit into one request.
-type share struct {
+type partitionSet struct {
 	topic      string
 	id         kadm.TopicID
 	leader     int32
@@ -32,12 +32,12 @@ type share struct {
 }
 
 // partitionSets splits the topics' partitions into sets of at most limit partitions.
-func (b *kafkaBroker) shares(ctx context.Context, topics []string, most int) ([]share, error) {
+func (b *kafkaBroker) partitionSets(ctx context.Context, topics []string, limit int) ([]partitionSet, error) {
 	found, err := b.admin.ListTopics(ctx, topics...)
 	if err = cmp.Or(err, found.Error()); err != nil {
 		return nil, fmt.Errorf("topic %s: %w", b.options.Topic, err)
 	}
-	var all []share
+	var all []partitionSet
 	for _, t := range found.Sorted() {
 		led := map[int32][]int32{}
 		for _, p := range t.Partitions.Sorted() {
@@ -47,8 +47,8 @@ func (b *kafkaBroker) shares(ctx context.Context, topics []string, most int) ([]
 			led[p.Leader] = append(led[p.Leader], p.Partition)
 		}
 		for _, leader := range slices.Sorted(maps.Keys(led)) {
-			for partitions := range slices.Chunk(led[leader], most) {
-				all = append(all, share{t.Topic, t.ID, leader, partitions})
+			for partitions := range slices.Chunk(led[leader], limit) {
+				all = append(all, partitionSet{t.Topic, t.ID, leader, partitions})
 			}
 		}
 	}
@@ -66,7 +66,7 @@ const recordOverhead = 16
 type rawProducer struct {
 	client   *kgo.Client
 	producer message.Producer
-	shares   []share
+	sets     []partitionSet
 	records  []message.Record // the records of every batch
 	options  *Options
 	progress *Progress
@@ -75,11 +75,11 @@ type rawProducer struct {
 // writeRaw is the raw equivalent of write. After a leader change, which is common in a new cluster, it refreshes the
 // leaders and continues with new producers.
 func (b *kafkaBroker) writeRaw(ctx context.Context, p *Progress) (took time.Duration, err error) {
-	for giveUp := time.Now().Add(patience); ; time.Sleep(busyWait) {
+	for giveUp := time.Now().Add(stallTimeout); ; time.Sleep(busyWait) {
 		before := p.Records.Load()
-		spent, err := b.writeToLeaders(ctx, p, b.options.Time-took)
-		if took += spent; p.Records.Load() > before {
-			giveUp = time.Now().Add(patience)
+		elapsed, err := b.writeToLeaders(ctx, p, b.options.Time-took)
+		if took += elapsed; p.Records.Load() > before {
+			giveUp = time.Now().Add(stallTimeout)
 		}
 		if !leaderChanged(err) || time.Now().After(giveUp) || took >= b.options.Time && p.Records.Load() == 0 {
 			return took, err
@@ -87,7 +87,7 @@ func (b *kafkaBroker) writeRaw(ctx context.Context, p *Progress) (took time.Dura
 		if took >= b.options.Time {
 			return took, nil
 		}
-		p.trouble.note(err.Error())
+		p.stall.note(err.Error())
 	}
 }
 
@@ -99,7 +99,7 @@ func leaderChanged(err error) bool {
 func (b *kafkaBroker) writeToLeaders(ctx context.Context, p *Progress, lasting time.Duration) (time.Duration, error) {
 	o := b.options
 	batch := cmp.Or(o.Batch, kafkaBatch)
-	shares, err := b.shares(ctx, o.topics(), max(min(cmp.Or(o.Request, kafkaRequest), inFlightBytes/rawRequests)/batch, 1))
+	shares, err := b.partitionSets(ctx, o.topics(), max(min(cmp.Or(o.Request, kafkaRequest), inFlightBytes/rawRequests)/batch, 1))
 	if err != nil {
 		return 0, err
 	}
@@ -113,9 +113,9 @@ func (b *kafkaBroker) writeToLeaders(ctx context.Context, p *Progress, lasting t
 		}
 		defer client.Close()
 		for i := range rawRequests {
-			r := &rawProducer{client: client, shares: shares, records: slices.Repeat([]message.Record{{Value: value}}, count), options: o, progress: p}
+			r := &rawProducer{client: client, sets: shares, records: slices.Repeat([]message.Record{{Value: value}}, count), options: o, progress: p}
 			if len(shares) >= rawRequests {
-				r.shares = shares[i*len(shares)/rawRequests : (i+1)*len(shares)/rawRequests]
+				r.sets = shares[i*len(shares)/rawRequests : (i+1)*len(shares)/rawRequests]
 			}
 			if r.producer.ID, r.producer.Epoch, err = newProducerID(ctx, client); err != nil {
 				return 0, err
@@ -126,7 +126,7 @@ func (b *kafkaBroker) writeToLeaders(ctx context.Context, p *Progress, lasting t
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	f, began := &failures{stop: cancel}, time.Now()
-	late := time.AfterFunc(lasting+lastAnswers, func() { cancel(errDone) })
+	late := time.AfterFunc(lasting+flushTimeout, func() { cancel(errDone) })
 	defer late.Stop()
 	var all sync.WaitGroup
 	for _, r := range producers {
@@ -138,13 +138,13 @@ func (b *kafkaBroker) writeToLeaders(ctx context.Context, p *Progress, lasting t
 
 // newProducerID retries until the broker returns a producer id. Apache Kafka must first allocate a block of them.
 func newProducerID(ctx context.Context, client *kgo.Client) (id int64, epoch int16, err error) {
-	for end := time.Now().Add(patience); ; time.Sleep(busyWait) {
-		answer, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(ctx, client)
+	for end := time.Now().Add(stallTimeout); ; time.Sleep(busyWait) {
+		response, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(ctx, client)
 		if err != nil {
 			return 0, 0, err
 		}
-		if err = kerr.ErrorForCode(answer.ErrorCode); !kerr.IsRetriable(err) || time.Now().After(end) {
-			return answer.ProducerID, answer.ProducerEpoch, err
+		if err = kerr.ErrorForCode(response.ErrorCode); !kerr.IsRetriable(err) || time.Now().After(end) {
+			return response.ProducerID, response.ProducerEpoch, err
 		}
 	}
 }
@@ -157,11 +157,11 @@ func (r *rawProducer) write(ctx context.Context, end time.Time) error {
 			r.records[i].Timestamp = now
 		}
 		batch := message.Build(r.records, message.BuildOptions{Producer: &r.producer})
-		for i := range r.shares {
+		for i := range r.sets {
 			if !time.Now().Before(end) {
 				return nil
 			}
-			if err := r.send(ctx, &r.shares[i], batch); err != nil {
+			if err := r.send(ctx, &r.sets[i], batch); err != nil {
 				return err
 			}
 		}
@@ -169,22 +169,22 @@ func (r *rawProducer) write(ctx context.Context, end time.Time) error {
 	}
 }
 
-func (r *rawProducer) send(ctx context.Context, s *share, batch message.Batch) error {
+func (r *rawProducer) send(ctx context.Context, s *partitionSet, batch message.Batch) error {
 	topic := kmsg.ProduceRequestTopic{Topic: s.topic, TopicID: s.id}
 	for _, p := range s.partitions {
 		topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Partition: p, Records: batch})
 	}
-	request := kmsg.ProduceRequest{Acks: -1, TimeoutMillis: int32(patience.Milliseconds()), Topics: []kmsg.ProduceRequestTopic{topic}}
+	request := kmsg.ProduceRequest{Acks: -1, TimeoutMillis: int32(stallTimeout.Milliseconds()), Topics: []kmsg.ProduceRequestTopic{topic}}
 	records, began := int64(len(s.partitions)*len(r.records)), time.Now()
 	r.progress.sent.Add(records)
-	answer, err := request.RequestWith(ctx, r.client.Broker(int(s.leader)))
+	response, err := request.RequestWith(ctx, r.client.Broker(int(s.leader)))
 	if err != nil {
 		return err
 	}
-	if len(answer.Topics) != 1 || len(answer.Topics[0].Partitions) != len(s.partitions) {
+	if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != len(s.partitions) {
 		return errors.New("produce response is missing partitions")
 	}
-	for _, p := range answer.Topics[0].Partitions {
+	for _, p := range response.Topics[0].Partitions {
 		if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 			return fmt.Errorf("topic %s partition %d: %w", s.topic, p.Partition, err)
 		}
@@ -207,7 +207,7 @@ func (b *kafkaBroker) readRaw(ctx context.Context, p *Progress) (took time.Durat
 	if err != nil {
 		return 0, 0, err
 	}
-	shares, err := b.shares(ctx, topics, rawPartitions)
+	shares, err := b.partitionSets(ctx, topics, rawPartitions)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -216,7 +216,7 @@ func (b *kafkaBroker) readRaw(ctx context.Context, p *Progress) (took time.Durat
 		if readers[s.leader] == nil {
 			readers[s.leader] = &rawReader{node: b.client.Broker(int(s.leader)), first: first, end: end, progress: p}
 		}
-		readers[s.leader].shares = append(readers[s.leader].shares, s)
+		readers[s.leader].sets = append(readers[s.leader].sets, s)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -224,8 +224,8 @@ func (b *kafkaBroker) readRaw(ctx context.Context, p *Progress) (took time.Durat
 	var all sync.WaitGroup
 	for _, r := range readers {
 		all.Go(func() {
-			for i := range r.shares {
-				f.note(r.read(ctx, &r.shares[i]))
+			for i := range r.sets {
+				f.note(r.read(ctx, &r.sets[i]))
 			}
 		})
 	}
@@ -239,14 +239,14 @@ func (b *kafkaBroker) readRaw(ctx context.Context, p *Progress) (took time.Durat
 // rawReader fetches from one node.
 type rawReader struct {
 	node       *kgo.Broker
-	shares     []share
+	sets       []partitionSet
 	first, end kadm.ListedOffsets
 	progress   *Progress
 	bytes      int64
 }
 
 // read fetches the partitions of a set up to their end offsets.
-func (r *rawReader) read(ctx context.Context, s *share) error {
+func (r *rawReader) read(ctx context.Context, s *partitionSet) error {
 	next := map[int32]int64{}
 	for _, p := range s.partitions {
 		next[p] = r.first[s.topic][p].Offset
@@ -255,9 +255,9 @@ func (r *rawReader) read(ctx context.Context, s *share) error {
 		topic := kmsg.FetchRequestTopic{Topic: s.topic, TopicID: s.id}
 		for _, p := range s.partitions {
 			if next[p] < r.end[s.topic][p].Offset {
-				asked := kmsg.NewFetchRequestTopicPartition()
-				asked.Partition, asked.FetchOffset, asked.PartitionMaxBytes = p, next[p], rawPartitionBytes
-				topic.Partitions = append(topic.Partitions, asked)
+				partition := kmsg.NewFetchRequestTopicPartition()
+				partition.Partition, partition.FetchOffset, partition.PartitionMaxBytes = p, next[p], rawPartitionBytes
+				topic.Partitions = append(topic.Partitions, partition)
 			}
 		}
 		if len(topic.Partitions) == 0 {
@@ -265,21 +265,21 @@ func (r *rawReader) read(ctx context.Context, s *share) error {
 		}
 		request := kmsg.NewPtrFetchRequest()
 		request.MaxBytes, request.Topics = rawPartitions*rawPartitionBytes, []kmsg.FetchRequestTopic{topic}
-		answer, err := request.RequestWith(ctx, r.node)
+		response, err := request.RequestWith(ctx, r.node)
 		if err != nil {
 			return err
 		}
-		if err := r.count(s, answer, next); err != nil {
+		if err := r.count(s, response, next); err != nil {
 			return fmt.Errorf("topic %s: %w", s.topic, err)
 		}
 	}
 }
 
 // count scans the batch headers in a response. A partition's last batch may be truncated.
-func (r *rawReader) count(s *share, answer *kmsg.FetchResponse, next map[int32]int64) error {
+func (r *rawReader) count(s *partitionSet, response *kmsg.FetchResponse, next map[int32]int64) error {
 	const counted = 12 // header bytes not included in the batch length
 	before := r.bytes
-	for _, t := range answer.Topics {
+	for _, t := range response.Topics {
 		for _, p := range t.Partitions {
 			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 				return fmt.Errorf("partition %d: %w", p.Partition, err)
@@ -297,7 +297,7 @@ func (r *rawReader) count(s *share, answer *kmsg.FetchResponse, next map[int32]i
 		}
 	}
 	if r.bytes == before {
-		return cmp.Or(kerr.ErrorForCode(answer.ErrorCode), errors.New("fetch below the end offset returned no batch"))
+		return cmp.Or(kerr.ErrorForCode(response.ErrorCode), errors.New("fetch below the end offset returned no batch"))
 	}
 	return nil
 }

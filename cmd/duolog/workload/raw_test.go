@@ -21,15 +21,15 @@ import (
 func scripted(t *testing.T, script func(number int64) *kerr.Error) string {
 	var rows []kafka.API
 	var requests atomic.Int64
-	serve := func(key kmsg.Key, from, to int16, answer func(*kafka.Request) kafka.Response) {
-		rows = append(rows, kafka.API{Key: key, Min: from, Max: to, Handle: func(r *kafka.Request) kafka.Reply { return kafka.Now(answer(r)) }})
+	serve := func(key kmsg.Key, from, to int16, response func(*kafka.Request) kafka.Response) {
+		rows = append(rows, kafka.API{Key: key, Min: from, Max: to, Handle: func(r *kafka.Request) kafka.Reply { return kafka.Now(response(r)) }})
 	}
 	serve(kmsg.ApiVersions, 0, 3, func(*kafka.Request) kafka.Response {
-		answer := kmsg.NewPtrApiVersionsResponse()
+		response := kmsg.NewPtrApiVersionsResponse()
 		for _, row := range rows {
-			answer.ApiKeys = append(answer.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: int16(row.Key), MinVersion: row.Min, MaxVersion: row.Max})
+			response.ApiKeys = append(response.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: int16(row.Key), MinVersion: row.Min, MaxVersion: row.Max})
 		}
-		return answer
+		return response
 	})
 	serve(kmsg.InitProducerID, 0, 4, func(*kafka.Request) kafka.Response { return &kmsg.InitProducerIDResponse{} })
 	serve(kmsg.Metadata, 1, 9, func(r *kafka.Request) kafka.Response {
@@ -59,7 +59,7 @@ func scripted(t *testing.T, script func(number int64) *kerr.Error) string {
 }
 
 // A raw workload continues after a leader change and stops on any other error.
-func TestARawLoadOutlastsAChangeOfLeader(t *testing.T) {
+func TestRawLoadSurvivesLeaderChange(t *testing.T) {
 	const accepted = 3 * rawRequests
 	address := scripted(t, func(number int64) *kerr.Error {
 		switch {

@@ -45,7 +45,7 @@ func (b *rocketBroker) create(ctx context.Context, topic string, queues int) err
 }
 
 // probeWrite is not needed for RocketMQ: a rejected send either ends the workload or is recorded as busy.
-func (b *rocketBroker) refusal(context.Context, string) error { return nil }
+func (b *rocketBroker) probeWrite(context.Context, string) error { return nil }
 
 // rocketInFlight is the default number of in-flight messages per producer, each in its own request.
 const rocketInFlight = 64
@@ -62,14 +62,14 @@ func (b *rocketBroker) producer(ctx context.Context, topics []string, progress *
 		}
 	}
 	var next atomic.Uint64
-	return newSenders(b.options.inFlight(rocketInFlight), c, progress, func(s sending) (busy bool, err error) {
+	return newSenders(b.options.inFlight(rocketInFlight), c, progress, func(s sendJob) (busy bool, err error) {
 		queues, out := routes[s.topic], client.Outgoing{Body: s.value}
 		if !s.due.IsZero() {
 			out.Properties = []client.Property{{Name: "TIMER_DELIVER_MS", Value: strconv.FormatInt(s.due.UnixMilli(), 10)}}
 		}
 		_, err = c.Send(s.ctx, queues[next.Add(1)%uint64(len(queues))], &out)
-		refused, ok := errors.AsType[*client.Refused](err)
-		return ok && refused.Code == remoting.SystemBusy, err
+		rejection, ok := errors.AsType[*client.ResponseError](err)
+		return ok && rejection.Code == remoting.SystemBusy, err
 	}), nil
 }
 
@@ -81,11 +81,11 @@ const pullWait = 15 * time.Second
 
 // follow pulls all queues concurrently, like a push consumer.
 func (b *rocketBroker) follow(ctx context.Context, topics []string, fromStart bool, ready func(int64), each func([]byte) bool) error {
-	type place struct {
+	type queueRange struct {
 		queue    client.Queue
 		from, to int64
 	}
-	var places []place
+	var ranges []queueRange
 	records := int64(0)
 	queues, err := b.queues(ctx, topics)
 	if err != nil {
@@ -100,7 +100,7 @@ func (b *rocketBroker) follow(ctx context.Context, topics []string, fromStart bo
 			first = end
 		}
 		records += end - first
-		places = append(places, place{q, first, end})
+		ranges = append(ranges, queueRange{q, first, end})
 	}
 	if fromStart && records == 0 {
 		return nil
@@ -110,7 +110,7 @@ func (b *rocketBroker) follow(ctx context.Context, topics []string, fromStart bo
 	defer cancel(nil)
 	f := &failures{stop: cancel}
 	var all sync.WaitGroup
-	for _, p := range places {
+	for _, p := range ranges {
 		all.Go(func() {
 			for at := p.from; ctx.Err() == nil && (!fromStart || at < p.to); {
 				next, err := b.client.PullBodies(ctx, p.queue, client.PullOptions{Offset: at, Max: pullMessages, Wait: pullWait}, func(body []byte) {

@@ -10,20 +10,20 @@ import (
 // senders is a producer that sends one request per message, with one goroutine per in-flight message.
 type senders struct {
 	connection io.Closer
-	request    func(sending) (busy bool, err error)
+	request    func(sendJob) (busy bool, err error)
 	progress   *Progress
-	work       chan sending
+	work       chan sendJob
 	running    sync.WaitGroup
 	unsent     sync.WaitGroup // in-flight messages
 }
 
-type sending struct {
+type sendJob struct {
 	ctx context.Context
 	record
 }
 
-func newSenders(count int, connection io.Closer, progress *Progress, request func(sending) (busy bool, err error)) *senders {
-	p := &senders{connection: connection, request: request, progress: progress, work: make(chan sending)}
+func newSenders(count int, connection io.Closer, progress *Progress, request func(sendJob) (busy bool, err error)) *senders {
+	p := &senders{connection: connection, request: request, progress: progress, work: make(chan sendJob)}
 	for range count {
 		p.running.Go(p.run)
 	}
@@ -42,14 +42,14 @@ const busyWait = 10 * time.Millisecond
 
 // sendOne retries until the broker accepts the message. Apache RocketMQ rejects a request that was queued for 200 ms
 // and expects the client to retry. Retries count toward latency.
-func (p *senders) sendOne(s sending) error {
+func (p *senders) sendOne(s sendJob) error {
 	for {
 		busy, err := p.request(s)
 		if !busy {
 			return err
 		}
-		p.progress.Refused.Add(1)
-		p.progress.trouble.note(err.Error())
+		p.progress.Rejected.Add(1)
+		p.progress.stall.note(err.Error())
 		select {
 		case <-time.After(busyWait):
 		case <-s.ctx.Done():
@@ -60,17 +60,17 @@ func (p *senders) sendOne(s sending) error {
 
 func (p *senders) send(ctx context.Context, r record) {
 	p.unsent.Add(1)
-	p.work <- sending{ctx, r}
+	p.work <- sendJob{ctx, r}
 }
 
 func (p *senders) flush(ctx context.Context) error {
-	answered := make(chan struct{})
+	done := make(chan struct{})
 	go func() {
 		p.unsent.Wait()
-		close(answered)
+		close(done)
 	}()
 	select {
-	case <-answered:
+	case <-done:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()

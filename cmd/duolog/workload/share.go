@@ -23,11 +23,11 @@ func (b *kafkaBroker) newGroup(ctx context.Context, group string, topics []strin
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group,
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Value: new("earliest")}},
 	}}
-	answer, err := r.RequestWith(ctx, b.client)
+	response, err := r.RequestWith(ctx, b.client)
 	if err != nil {
 		return 0, err
 	}
-	for _, resource := range answer.Resources {
+	for _, resource := range response.Resources {
 		if err := kerr.ErrorForCode(resource.ErrorCode); err != nil {
 			return 0, fmt.Errorf("share group %s: %w", group, err)
 		}
@@ -37,7 +37,7 @@ func (b *kafkaBroker) newGroup(ctx context.Context, group string, topics []strin
 
 // lease runs a share group member that accepts each poll's records and waits for the confirmation, like Java's
 // commitSync.
-func (b *kafkaBroker) lease(ctx context.Context, group string, topics []string, settled func(records, bytes int)) error {
+func (b *kafkaBroker) lease(ctx context.Context, group string, topics []string, acked func(records, bytes int)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	f := &failures{stop: cancel}
@@ -55,7 +55,7 @@ func (b *kafkaBroker) lease(ctx context.Context, group string, topics []string, 
 			return failed(ctx)
 		}
 		if n := fetches.NumRecords(); n > 0 {
-			settled(n, bytes)
+			acked(n, bytes)
 		}
 	}
 }

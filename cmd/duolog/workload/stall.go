@@ -14,24 +14,24 @@ import (
 // broker after probeAfter, and fails with the broker's error after stallTimeout.
 
 // probeAfter is how long a stall lasts before the broker is probed.
-const moment = 3 * time.Second
+const probeAfter = 3 * time.Second
 
 // stallReason holds the last error returned by the broker.
-type trouble struct{ last atomic.Pointer[string] }
+type stallReason struct{ last atomic.Pointer[string] }
 
-func (t *trouble) note(what string) { t.last.Store(&what) }
+func (t *stallReason) note(description string) { t.last.Store(&description) }
 
 // StallReason returns the broker's last error, or "" if there was none.
-func (p *Progress) Trouble() string {
-	if what := p.trouble.last.Load(); what != nil {
-		return *what
+func (p *Progress) StallReason() string {
+	if description := p.stall.last.Load(); description != nil {
+		return *description
 	}
 	return ""
 }
 
 // awaitProgress stops a workload that has records in flight but gets no response for stallTimeout. probe fetches the
 // broker's reason.
-func (p *Progress) awaitProgress(ctx context.Context, ask func(context.Context) error, stop context.CancelCauseFunc) {
+func (p *Progress) awaitProgress(ctx context.Context, probe func(context.Context) error, stop context.CancelCauseFunc) {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 	for done, since := int64(-1), time.Now(); ; {
@@ -43,13 +43,13 @@ func (p *Progress) awaitProgress(ctx context.Context, ask func(context.Context) 
 				done, since = n, now
 				continue
 			}
-			if now.Sub(since) >= patience {
+			if now.Sub(since) >= stallTimeout {
 				stop(p.stalled())
 				return
 			}
-			if now.Sub(since) >= moment {
-				if err := ask(ctx); err != nil && ctx.Err() == nil {
-					p.trouble.note(err.Error())
+			if now.Sub(since) >= probeAfter {
+				if err := probe(ctx); err != nil && ctx.Err() == nil {
+					p.stall.note(err.Error())
 				}
 			}
 		}
@@ -57,22 +57,22 @@ func (p *Progress) awaitProgress(ctx context.Context, ask func(context.Context) 
 }
 
 func (p *Progress) stalled() error {
-	err := fmt.Errorf("the broker has accepted no record for %v", patience)
-	if why := p.Trouble(); why != "" {
-		err = fmt.Errorf("%w: %s", err, why)
+	err := fmt.Errorf("the broker has accepted no record for %v", stallTimeout)
+	if reason := p.StallReason(); reason != "" {
+		err = fmt.Errorf("%w: %s", err, reason)
 	}
 	return err
 }
 
 // probeWrite writes one record without retries and returns the broker's error.
-func (b *kafkaBroker) refusal(ctx context.Context, topic string) error {
-	ctx, cancel := context.WithTimeout(ctx, moment)
+func (b *kafkaBroker) probeWrite(ctx context.Context, topic string) error {
+	ctx, cancel := context.WithTimeout(ctx, probeAfter)
 	defer cancel()
-	c, err := admin.DialBy(ctx, b.options.Security, b.options.Address, clientID)
+	c, err := admin.DialWith(ctx, b.options.Security, b.options.Address, clientID)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 	record := message.Record{Timestamp: time.Now().UnixMilli(), Value: filler(b.options.Size)}
-	return c.Write(ctx, topic, 0, message.Build([]message.Record{record}, message.BuildOptions{}), moment)
+	return c.Write(ctx, topic, 0, message.Build([]message.Record{record}, message.BuildOptions{}), probeAfter)
 }

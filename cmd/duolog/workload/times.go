@@ -8,16 +8,16 @@ import (
 
 // Histogram counts durations from a microsecond to several hours, with a relative bucket width of 1/64. It is safe for
 // concurrent use.
-type Times struct {
-	buckets [64 * 40]atomic.Int64
-	most    atomic.Int64 // µs
+type Histogram struct {
+	buckets   [64 * 40]atomic.Int64
+	maxMicros atomic.Int64 // µs
 }
 
 // Add counts a duration.
-func (t *Times) Add(d time.Duration) {
+func (t *Histogram) Add(d time.Duration) {
 	us := max(d.Microseconds(), 0)
 	t.buckets[bucketOf(us)].Add(1)
-	for most := t.most.Load(); us > most && !t.most.CompareAndSwap(most, us); most = t.most.Load() {
+	for old := t.maxMicros.Load(); us > old && !t.maxMicros.CompareAndSwap(old, us); old = t.maxMicros.Load() {
 	}
 }
 
@@ -40,7 +40,7 @@ func highest(bucket int) int64 {
 }
 
 // Count returns the number of recorded durations.
-func (t *Times) Count() (n int64) {
+func (t *Histogram) Count() (n int64) {
 	for i := range t.buckets {
 		n += t.buckets[i].Load()
 	}
@@ -48,11 +48,11 @@ func (t *Times) Count() (n int64) {
 }
 
 // At returns the duration at a quantile, or 0 if there are none.
-func (t *Times) At(share float64) time.Duration {
-	want := int64(share * float64(t.Count()))
+func (t *Histogram) At(quantile float64) time.Duration {
+	want := int64(quantile * float64(t.Count()))
 	for i, sum := 0, int64(0); i < len(t.buckets); i++ {
 		if sum += t.buckets[i].Load(); sum > want || sum > 0 && sum == want {
-			return time.Duration(min(highest(i), t.most.Load())) * time.Microsecond
+			return time.Duration(min(highest(i), t.maxMicros.Load())) * time.Microsecond
 		}
 	}
 	return 0
@@ -67,7 +67,7 @@ type Latency struct {
 }
 
 // Latency returns the percentiles of the recorded durations.
-func (t *Times) Latency() Latency {
+func (t *Histogram) Latency() Latency {
 	ms := func(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
-	return Latency{ms(t.At(.5)), ms(t.At(.99)), ms(t.At(.999)), float64(t.most.Load()) / 1000}
+	return Latency{ms(t.At(.5)), ms(t.At(.99)), ms(t.At(.999)), float64(t.maxMicros.Load()) / 1000}
 }

@@ -6,8 +6,8 @@ import (
 )
 
 // TestHistogramPrecision checks that a quantile is never underestimated, and is overestimated by at most 1/64.
-func TestTimesAreExactToTheirBucket(t *testing.T) {
-	var all Times
+func TestHistogramPrecision(t *testing.T) {
+	var all Histogram
 	for us := range 100_000 {
 		all.Add(time.Duration(us+1) * time.Microsecond)
 	}
@@ -18,13 +18,13 @@ func TestTimesAreExactToTheirBucket(t *testing.T) {
 		}
 	}
 	for _, d := range []time.Duration{0, 63 * time.Microsecond, 64 * time.Microsecond, time.Second, 20 * time.Hour} {
-		var one Times
+		var one Histogram
 		one.Add(d)
 		if got := one.At(.5); got != d {
 			t.Errorf("one of %v is told as %v", d, got)
 		}
 	}
-	if l := new(Times).Latency(); l != (Latency{}) {
+	if l := new(Histogram).Latency(); l != (Latency{}) {
 		t.Errorf("nothing is told as %+v", l)
 	}
 }

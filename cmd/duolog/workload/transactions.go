@@ -44,7 +44,7 @@ func Transactions(ctx context.Context, o Options, p *Progress) (Result, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	f := &failures{stop: cancel}
-	go p.awaitProgress(ctx, func(ctx context.Context) error { return b.refusal(ctx, o.topics()[0]) }, cancel)
+	go p.awaitProgress(ctx, func(ctx context.Context) error { return b.probeWrite(ctx, o.topics()[0]) }, cancel)
 	began := time.Now()
 	var all sync.WaitGroup
 	for i := range clients {

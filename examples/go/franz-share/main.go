@@ -46,7 +46,7 @@ func main() {
 	var done atomic.Int32
 	var members sync.WaitGroup
 	ctx, finish := context.WithCancel(ctx)
-	for _, who := range []string{"one", "two"} {
+	for _, memberName := range []string{"one", "two"} {
 		member, err := kgo.NewClient(server, kgo.ShareGroup(name), kgo.ConsumeTopics(name), kgo.ShareMaxRecords(1), kgo.ShareMaxRecordsStrict())
 		check(err)
 		members.Go(func() {
@@ -54,11 +54,11 @@ func main() {
 			for ctx.Err() == nil {
 				member.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
 					if r.DeliveryCount() == 1 && string(r.Value) == "task 3" {
-						fmt.Printf("%s fails with %s\n", who, r.Value)
+						fmt.Printf("%s fails with %s\n", memberName, r.Value)
 						r.Ack(kgo.AckRelease)
 						return
 					}
-					fmt.Printf("%s has done %s, delivered %d times\n", who, r.Value, r.DeliveryCount())
+					fmt.Printf("%s has done %s, delivered %d times\n", memberName, r.Value, r.DeliveryCount())
 					r.Ack(kgo.AckAccept)
 					if done.Add(1) == tasks {
 						finish()

@@ -55,7 +55,7 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-func TestReaderRefuses(t *testing.T) {
+func TestReaderRejects(t *testing.T) {
 	tests := []struct {
 		name string
 		data []byte

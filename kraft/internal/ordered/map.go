@@ -169,7 +169,7 @@ func (p part[K, V]) height() int8 {
 	if p.only {
 		return 0
 	}
-	return p.tree.tall()
+	return p.tree.treeHeight()
 }
 
 func newTail[K Key[K], V any](root *node[K, V]) *tail[K, V] {
@@ -210,7 +210,7 @@ func (n *node[K, V]) len() int32 {
 	return n.size
 }
 
-func (n *node[K, V]) tall() int8 {
+func (n *node[K, V]) treeHeight() int8 {
 	if n == nil {
 		return 0
 	}
@@ -273,20 +273,20 @@ func (n *node[K, V]) walkFrom(start K, yield func(K, V) bool) bool {
 func join[K Key[K], V any](left *node[K, V], key K, value V, right *node[K, V]) *node[K, V] {
 	return &node[K, V]{
 		key: key, value: value, left: left, right: right,
-		height: 1 + max(left.tall(), right.tall()),
+		height: 1 + max(left.treeHeight(), right.treeHeight()),
 		size:   1 + left.len() + right.len(),
 	}
 }
 
 // balance builds a balanced node from two subtrees whose heights differ by at most two.
 func balance[K Key[K], V any](left *node[K, V], key K, value V, right *node[K, V]) *node[K, V] {
-	switch d := left.tall() - right.tall(); {
-	case d > 1 && left.left.tall() >= left.right.tall():
+	switch d := left.treeHeight() - right.treeHeight(); {
+	case d > 1 && left.left.treeHeight() >= left.right.treeHeight():
 		return join(left.left, left.key, left.value, join(left.right, key, value, right))
 	case d > 1:
 		mid := left.right
 		return join(join(left.left, left.key, left.value, mid.left), mid.key, mid.value, join(mid.right, key, value, right))
-	case d < -1 && right.right.tall() >= right.left.tall():
+	case d < -1 && right.right.treeHeight() >= right.left.treeHeight():
 		return join(join(left, key, value, right.left), right.key, right.value, right.right)
 	case d < -1:
 		mid := right.left

@@ -78,15 +78,15 @@ func checkShape[K Key[K], V any](t *testing.T, n *node[K, V]) {
 	}
 	checkShape(t, n.left)
 	checkShape(t, n.right)
-	if d := n.left.tall() - n.right.tall(); d > 1 || d < -1 {
-		t.Fatalf("heights %d and %d under one node", n.left.tall(), n.right.tall())
+	if d := n.left.treeHeight() - n.right.treeHeight(); d > 1 || d < -1 {
+		t.Fatalf("heights %d and %d under one node", n.left.treeHeight(), n.right.treeHeight())
 	}
-	if n.height != 1+max(n.left.tall(), n.right.tall()) || n.size != 1+n.left.len()+n.right.len() {
+	if n.height != 1+max(n.left.treeHeight(), n.right.treeHeight()) || n.size != 1+n.left.len()+n.right.len() {
 		t.Fatalf("node says height %d size %d", n.height, n.size)
 	}
 }
 
-func TestStopsWhenToldTo(t *testing.T) {
+func TestIterationStopsEarly(t *testing.T) {
 	var m Map[String, int]
 	for i, name := range []String{"d", "b", "a", "c", "e"} {
 		m = m.Set(name, i)
@@ -165,7 +165,7 @@ func (c counted) Compare(d counted) int {
 }
 
 // Any change in a large map is found with few comparisons.
-func TestChangesPassOverWhatIsShared(t *testing.T) {
+func TestChangesSkipsSharedSubtrees(t *testing.T) {
 	const size = 1 << 16
 	var m Map[counted, int]
 	for i := range size {

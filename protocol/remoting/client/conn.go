@@ -20,13 +20,13 @@ import (
 var ErrProtocol = errors.New("the peer does not speak the RocketMQ remoting protocol")
 
 // ResponseError is a response with a code other than Success.
-type Refused struct {
+type ResponseError struct {
 	Code   remoting.ResponseCode
 	Remark string
 }
 
 // Error returns the broker's remark, or the response code if the remark is empty.
-func (r *Refused) Error() string {
+func (r *ResponseError) Error() string {
 	if r.Remark == "" {
 		return r.Code.String()
 	}
@@ -70,12 +70,12 @@ func (d Dialer) dial(ctx context.Context, as Identity, address string) (*conn, e
 
 // call sends a request and waits for its response.
 func (c *conn) call(ctx context.Context, r *remoting.Command) (*remoting.Command, error) {
-	answer := make(chan *remoting.Command, 1)
-	if err := c.send(r, answer); err != nil {
+	response := make(chan *remoting.Command, 1)
+	if err := c.send(r, response); err != nil {
 		return nil, fmt.Errorf("%s: %w", c.address, err)
 	}
 	select {
-	case got, ok := <-answer:
+	case got, ok := <-response:
 		if !ok {
 			c.mu.Lock()
 			defer c.mu.Unlock()
@@ -90,7 +90,7 @@ func (c *conn) call(ctx context.Context, r *remoting.Command) (*remoting.Command
 	}
 }
 
-func (c *conn) send(r *remoting.Command, answer chan *remoting.Command) error {
+func (c *conn) send(r *remoting.Command, response chan *remoting.Command) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.failed != nil {
@@ -106,7 +106,7 @@ func (c *conn) send(r *remoting.Command, answer chan *remoting.Command) error {
 		return err
 	}
 	c.out = append(out, r.Body...)
-	c.waiting[r.Opaque] = answer
+	c.waiting[r.Opaque] = response
 	if !c.writing {
 		c.writing = true
 		go c.write()
@@ -115,7 +115,7 @@ func (c *conn) send(r *remoting.Command, answer chan *remoting.Command) error {
 }
 
 // maxRetainedBuffer limits the size of the request buffer that a connection retains.
-const keptOut = 1 << 20
+const maxRetainedBuffer = 1 << 20
 
 // write flushes out until it is empty.
 func (c *conn) write() {
@@ -128,7 +128,7 @@ func (c *conn) write() {
 		c.mu.Unlock()
 		_, err := c.socket.Write(out)
 		c.mu.Lock()
-		if c.spare = out[:0]; cap(out) > keptOut {
+		if c.spare = out[:0]; cap(out) > maxRetainedBuffer {
 			c.spare = nil
 		}
 		if err != nil && c.failed == nil {
@@ -147,8 +147,8 @@ func (c *conn) read() {
 		var command *remoting.Command
 		if command, err = ReadCommand(in); err == nil && command.IsResponse() {
 			c.mu.Lock()
-			if answer := c.waiting[command.Opaque]; answer != nil {
-				answer <- command
+			if response := c.waiting[command.Opaque]; response != nil {
+				response <- command
 				delete(c.waiting, command.Opaque)
 			}
 			c.mu.Unlock()
@@ -162,8 +162,8 @@ func (c *conn) read() {
 	if c.failed == nil {
 		c.failed = err
 	}
-	for _, answer := range c.waiting {
-		close(answer)
+	for _, response := range c.waiting {
+		close(response)
 	}
 	clear(c.waiting)
 }
@@ -259,27 +259,27 @@ func (c *Client) broker(ctx context.Context, address string) (*conn, error) {
 }
 
 // callAddress sends a request to an address. It returns an error unless the response code is Success or is in accepted.
-func (c *Client) ask(ctx context.Context, address string, r *remoting.Command, welcome ...remoting.ResponseCode) (*remoting.Command, error) {
+func (c *Client) callAddress(ctx context.Context, address string, r *remoting.Command, accepted ...remoting.ResponseCode) (*remoting.Command, error) {
 	b, err := c.broker(ctx, address)
 	if err != nil {
 		return nil, err
 	}
-	return judge(ctx, b, r, welcome...)
+	return callChecked(ctx, b, r, accepted...)
 }
 
-func judge(ctx context.Context, b *conn, r *remoting.Command, welcome ...remoting.ResponseCode) (*remoting.Command, error) {
-	answer, err := b.call(ctx, r)
+func callChecked(ctx context.Context, b *conn, r *remoting.Command, accepted ...remoting.ResponseCode) (*remoting.Command, error) {
+	response, err := b.call(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	code := remoting.ResponseCode(answer.Code)
-	for _, w := range welcome {
+	code := remoting.ResponseCode(response.Code)
+	for _, w := range accepted {
 		if code == w {
-			return answer, nil
+			return response, nil
 		}
 	}
 	if code != remoting.Success {
-		return nil, &Refused{code, answer.Remark}
+		return nil, &ResponseError{code, response.Remark}
 	}
-	return answer, nil
+	return response, nil
 }

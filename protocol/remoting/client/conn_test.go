@@ -35,7 +35,7 @@ func frameOf(c *remoting.Command) []byte {
 
 // For any malformed response, the client returns a descriptive error. It does not hang or allocate the size that a
 // bogus length declares.
-func TestAnswersThatMakeNoSense(t *testing.T) {
+func TestMalformedResponses(t *testing.T) {
 	length := func(n uint32, rest string) []byte { return append(binary.BigEndian.AppendUint32(nil, n), rest...) }
 	for name, tt := range map[string]struct {
 		reply func(r *remoting.Command) []byte
@@ -45,11 +45,11 @@ func TestAnswersThatMakeNoSense(t *testing.T) {
 		"half a frame": {func(*remoting.Command) []byte { return length(100, "abc") }, "unexpected EOF"},
 		"a huge frame": {func(*remoting.Command) []byte { return length(1<<31, "abc") }, "invalid frame size 2147483648"},
 		"no header":    {func(*remoting.Command) []byte { return length(8, "\x00\x00\x00\xffabcd") }, "does not speak the RocketMQ remoting protocol"},
-		"no route": {func(r *remoting.Command) []byte { return frameOf(r.Answer(remoting.TopicNotExist, "no such topic")) },
+		"no route": {func(r *remoting.Command) []byte { return frameOf(r.Response(remoting.TopicNotExist, "no such topic")) },
 			"no such topic"},
-		"only a code": {func(r *remoting.Command) []byte { return frameOf(r.Answer(remoting.SystemBusy, "")) }, "SYSTEM_BUSY"},
+		"only a code": {func(r *remoting.Command) []byte { return frameOf(r.Response(remoting.SystemBusy, "")) }, "SYSTEM_BUSY"},
 		"no JSON": {func(r *remoting.Command) []byte {
-			a := r.Answer(remoting.Success, "")
+			a := r.Response(remoting.Success, "")
 			a.Body = []byte("{broken")
 			return frameOf(a)
 		}, "does not speak the RocketMQ remoting protocol"},
@@ -65,7 +65,7 @@ func TestAnswersThatMakeNoSense(t *testing.T) {
 	}
 }
 
-func TestMessagesThatAreCutOff(t *testing.T) {
+func TestTruncatedMessages(t *testing.T) {
 	whole, err := (&remoting.Message{Topic: "T", Body: []byte("x"), Properties: "KEYS\x01k\x02"}).AppendTo(nil)
 	must.OK(t, err)
 	if list, err := messages(append(whole, whole...), "b"); err != nil || len(list) != 2 || list[0].Keys != "k" || list[0].Broker != "b" {
@@ -78,7 +78,7 @@ func TestMessagesThatAreCutOff(t *testing.T) {
 	}
 }
 
-func TestACallEndsWithItsContext(t *testing.T) {
+func TestCallHonorsContext(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0") // never responds
 	must.OK(t, err)
 	defer func() { _ = l.Close() }()

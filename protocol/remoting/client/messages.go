@@ -49,7 +49,7 @@ type Message struct {
 
 // Queues returns the readable queues of a topic.
 func (c *Client) Queues(ctx context.Context, topic string) ([]Queue, error) {
-	answer, err := judge(ctx, c.bootstrap, remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", topic).Field("acceptStandardJsonOnly", "true").
+	response, err := callChecked(ctx, c.bootstrap, remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", topic).Field("acceptStandardJsonOnly", "true").
 		Field(remoting.PartitionsField, "true"))
 	if err != nil {
 		return nil, err
@@ -64,11 +64,11 @@ func (c *Client) Queues(ctx context.Context, topic string) ([]Queue, error) {
 			ReadQueueNums int32
 		}
 	}
-	if err := json.Unmarshal(answer.Body, &route); err != nil {
+	if err := json.Unmarshal(response.Body, &route); err != nil {
 		return nil, errors.Join(ErrProtocol, err)
 	}
 	partitions, addresses := map[string][]int32{}, map[string]string{}
-	if numbers, ok := answer.Fields.Get(remoting.PartitionsField); ok {
+	if numbers, ok := response.Fields.Get(remoting.PartitionsField); ok {
 		if err := json.Unmarshal([]byte(numbers), &partitions); err != nil {
 			return nil, errors.Join(ErrProtocol, err)
 		}
@@ -105,12 +105,12 @@ func (q *Queue) Beside(topic string) Queue {
 
 // Topics lists all topics, including system topics.
 func (c *Client) Topics(ctx context.Context) ([]string, error) {
-	answer, err := judge(ctx, c.bootstrap, remoting.NewRequest(remoting.GetAllTopicListFromNameServer))
+	response, err := callChecked(ctx, c.bootstrap, remoting.NewRequest(remoting.GetAllTopicListFromNameServer))
 	if err != nil {
 		return nil, err
 	}
 	var list struct{ TopicList []string }
-	if err := json.Unmarshal(answer.Body, &list); err != nil {
+	if err := json.Unmarshal(response.Body, &list); err != nil {
 		return nil, errors.Join(ErrProtocol, err)
 	}
 	return list.TopicList, nil
@@ -118,7 +118,7 @@ func (c *Client) Topics(ctx context.Context) ([]string, error) {
 
 // Trim deletes a queue's messages before an offset. It is a duolog extension.
 func (c *Client) Trim(ctx context.Context, q Queue, to int64) error {
-	_, err := c.ask(ctx, q.address, q.request(remoting.TrimQueue).IntField("offset", to))
+	_, err := c.callAddress(ctx, q.address, q.request(remoting.TrimQueue).IntField("offset", to))
 	return err
 }
 
@@ -129,11 +129,11 @@ func (q *Queue) request(code remoting.RequestCode) *remoting.Command {
 // Bounds returns a queue's start offset and its end offset (the last offset plus one).
 func (c *Client) Bounds(ctx context.Context, q Queue) (first, end int64, err error) {
 	for code, to := range map[remoting.RequestCode]*int64{remoting.GetMinOffset: &first, remoting.GetMaxOffset: &end} {
-		answer, err := c.ask(ctx, q.address, q.request(code))
+		response, err := c.callAddress(ctx, q.address, q.request(code))
 		if err != nil {
 			return 0, 0, err
 		}
-		if *to, err = number(answer, "offset"); err != nil {
+		if *to, err = number(response, "offset"); err != nil {
 			return 0, 0, err
 		}
 	}
@@ -142,11 +142,11 @@ func (c *Client) Bounds(ctx context.Context, q Queue) (first, end int64, err err
 
 // OffsetAt returns the offset of a queue's first message stored at or after a time, or the end offset if there is none.
 func (c *Client) OffsetAt(ctx context.Context, q Queue, at time.Time) (int64, error) {
-	answer, err := c.ask(ctx, q.address, q.request(remoting.SearchOffsetByTimestamp).IntField("timestamp", at.UnixMilli()))
+	response, err := c.callAddress(ctx, q.address, q.request(remoting.SearchOffsetByTimestamp).IntField("timestamp", at.UnixMilli()))
 	if err != nil {
 		return 0, err
 	}
-	return number(answer, "offset")
+	return number(response, "offset")
 }
 
 // StoredFrom is OffsetAt for all readable queues of a topic, keyed by Kafka partition number. Only duolog nodes report
@@ -158,15 +158,15 @@ func (c *Client) StoredFrom(ctx context.Context, topic string, at time.Time) (ma
 	}
 	offsets := map[int32]int64{}
 	for _, q := range queues {
-		answer, err := c.ask(ctx, q.address, q.request(remoting.SearchOffsetByTimestamp).IntField("timestamp", at.UnixMilli()))
+		response, err := c.callAddress(ctx, q.address, q.request(remoting.SearchOffsetByTimestamp).IntField("timestamp", at.UnixMilli()))
 		if err != nil {
 			return nil, err
 		}
-		partition, err := number(answer, remoting.PartitionField)
+		partition, err := number(response, remoting.PartitionField)
 		if err != nil {
 			return nil, err
 		}
-		if offsets[int32(partition)], err = number(answer, "offset"); err != nil {
+		if offsets[int32(partition)], err = number(response, "offset"); err != nil {
 			return nil, err
 		}
 	}
@@ -202,12 +202,12 @@ const toolsGroup = "TOOLS_CONSUMER"
 
 // Pull reads messages of a queue.
 func (c *Client) Pull(ctx context.Context, q Queue, o PullOptions) (Page, error) {
-	answer, next, err := c.pull(ctx, q, o)
+	response, next, err := c.pull(ctx, q, o)
 	if err != nil {
 		return Page{}, err
 	}
 	page := Page{Next: next}
-	page.Messages, err = messages(answer.Body, q.Broker)
+	page.Messages, err = messages(response.Body, q.Broker)
 	locate(page.Messages, q)
 	return page, err
 }
@@ -215,23 +215,23 @@ func (c *Client) Pull(ctx context.Context, q Queue, o PullOptions) (Page, error)
 // PullBodies is a faster Pull that passes only the message bodies to each. A body is valid until each returns.
 // PullBodies returns the next offset.
 func (c *Client) PullBodies(ctx context.Context, q Queue, o PullOptions, each func(body []byte)) (next int64, err error) {
-	answer, next, err := c.pull(ctx, q, o)
+	response, next, err := c.pull(ctx, q, o)
 	if err != nil {
 		return 0, err
 	}
-	for rest := answer.Body; len(rest) > 0; {
+	for rest := response.Body; len(rest) > 0; {
 		var body []byte
 		if body, rest, err = remoting.NextBody(rest); err != nil {
 			return 0, errors.Join(ErrProtocol, err)
 		}
 		each(body)
 	}
-	answer.Memory.Release()
+	response.Memory.Release()
 	return next, nil
 }
 
 // pull returns the response, whose body holds the concatenated encoded messages, and the next offset.
-func (c *Client) pull(ctx context.Context, q Queue, o PullOptions) (answer *remoting.Command, next int64, err error) {
+func (c *Client) pull(ctx context.Context, q Queue, o PullOptions) (response *remoting.Command, next int64, err error) {
 	flags := int64(remoting.PullSubscription)
 	if o.Wait > 0 {
 		flags |= int64(remoting.PullSuspend)
@@ -244,12 +244,12 @@ func (c *Client) pull(ctx context.Context, q Queue, o PullOptions) (answer *remo
 	} else {
 		r.Field("subscription", cmp.Or(o.Tag, "*")).Field("expressionType", "TAG")
 	}
-	answer, err = c.ask(ctx, q.address, r, remoting.PullNotFound, remoting.PullRetryImmediately, remoting.PullOffsetMoved)
+	response, err = c.callAddress(ctx, q.address, r, remoting.PullNotFound, remoting.PullRetryImmediately, remoting.PullOffsetMoved)
 	if err != nil {
 		return nil, 0, err
 	}
-	next, err = number(answer, "nextBeginOffset")
-	return answer, next, err
+	next, err = number(response, "nextBeginOffset")
+	return response, next, err
 }
 
 // Query selects the messages of a topic to find.
@@ -282,11 +282,11 @@ func (c *Client) Find(ctx context.Context, topic string, q Query) ([]Message, er
 		if q.Unique {
 			r.Field("_UNIQUE_KEY_QUERY", "true")
 		}
-		answer, err := c.ask(ctx, at.address, r, remoting.QueryNotFound)
+		response, err := c.callAddress(ctx, at.address, r, remoting.QueryNotFound)
 		if err != nil {
 			return nil, err
 		}
-		list, err := messages(answer.Body, at.Broker)
+		list, err := messages(response.Body, at.Broker)
 		if err != nil {
 			return nil, err
 		}
@@ -306,16 +306,16 @@ func (c *Client) View(ctx context.Context, id string) (Message, error) {
 	if err != nil {
 		return Message{}, err
 	}
-	answer, err := judge(ctx, c.bootstrap, remoting.NewRequest(remoting.ViewMessageByID).IntField("offset", at))
+	response, err := callChecked(ctx, c.bootstrap, remoting.NewRequest(remoting.ViewMessageByID).IntField("offset", at))
 	if err != nil {
 		return Message{}, err
 	}
-	list, err := messages(answer.Body, "")
+	list, err := messages(response.Body, "")
 	if err != nil || len(list) != 1 {
 		return Message{}, errors.Join(ErrProtocol, err)
 	}
 	m := list[0]
-	if partition, err := number(answer, remoting.PartitionField); err == nil {
+	if partition, err := number(response, remoting.PartitionField); err == nil {
 		m.Partition, m.Queue = int32(partition), int32(partition)
 	}
 	return m, nil
@@ -365,6 +365,6 @@ func show(m *remoting.Message, broker string) Message {
 }
 
 // Location formats a message's partition and offset, as in "1@42".
-func (m *Message) Place() string {
+func (m *Message) Location() string {
 	return strconv.Itoa(int(m.Partition)) + "@" + strconv.FormatInt(m.Offset, 10)
 }

@@ -15,10 +15,10 @@ func (c *Client) StartGroup(ctx context.Context, q Queue, group string, offset i
 	if create.Body, err = json.Marshal(map[string]string{"groupName": group}); err != nil {
 		return err
 	}
-	if _, err := c.ask(ctx, q.address, create); err != nil {
+	if _, err := c.callAddress(ctx, q.address, create); err != nil {
 		return err
 	}
-	_, err = c.ask(ctx, q.address, q.request(remoting.UpdateConsumerOffset).Field("consumerGroup", group).IntField("commitOffset", offset))
+	_, err = c.callAddress(ctx, q.address, q.request(remoting.UpdateConsumerOffset).Field("consumerGroup", group).IntField("commitOffset", offset))
 	return err
 }
 
@@ -35,12 +35,12 @@ func (c *Client) Pop(ctx context.Context, q Queue, o PopOptions, each func(h rem
 	r := q.request(remoting.PopMessage).Field("consumerGroup", o.Group).IntField("maxMsgNums", int64(o.Max)).
 		IntField("invisibleTime", o.Invisible.Milliseconds()).IntField("pollTime", o.Wait.Milliseconds()).IntField("bornTime", time.Now().UnixMilli()).
 		IntField("initMode", remoting.PopFromMin).Field("expType", "TAG").Field("exp", "*").BoolField("order", false)
-	answer, err := c.ask(ctx, q.address, r, remoting.PollingTimeout, remoting.PullNotFound)
-	if err != nil || len(answer.Body) == 0 {
+	response, err := c.callAddress(ctx, q.address, r, remoting.PollingTimeout, remoting.PullNotFound)
+	if err != nil || len(response.Body) == 0 {
 		return err
 	}
-	defer answer.Memory.Release()
-	fields := answer.Reader()
+	defer response.Memory.Release()
+	fields := response.Reader()
 	h := remoting.PopHandle{
 		PopTime: fields.Int64("popTime"), InvisibleMillis: fields.Int64("invisibleTime"), ReviveQueue: fields.Int32("reviveQid"),
 		Retry: "0", Broker: q.Broker, QueueID: -1,
@@ -48,7 +48,7 @@ func (c *Client) Pop(ctx context.Context, q Queue, o PopOptions, each func(h rem
 	if err := fields.Err(); err != nil {
 		return errors.Join(ErrProtocol, err)
 	}
-	for rest := answer.Body; len(rest) > 0; {
+	for rest := response.Body; len(rest) > 0; {
 		var m remoting.Message
 		if m, rest, err = remoting.DecodeMessage(rest); err != nil {
 			return errors.Join(ErrProtocol, err)
@@ -65,6 +65,6 @@ func (c *Client) Pop(ctx context.Context, q Queue, o PopOptions, each func(h rem
 // Ack acknowledges a message that was popped at q's broker.
 func (c *Client) Ack(ctx context.Context, q Queue, group string, h remoting.PopHandle) error {
 	q.Number = h.QueueID
-	_, err := c.ask(ctx, q.address, q.request(remoting.AckMessage).Field("consumerGroup", group).Field("extraInfo", h.String()).IntField("offset", h.Offset))
+	_, err := c.callAddress(ctx, q.address, q.request(remoting.AckMessage).Field("consumerGroup", group).Field("extraInfo", h.String()).IntField("offset", h.Offset))
 	return err
 }

@@ -43,11 +43,11 @@ func (c *Client) Send(ctx context.Context, q Queue, m *Outgoing) (int64, error) 
 		r.BoolField(remoting.FromKafkaField, true)
 	}
 	r.Body = m.Body
-	answer, err := c.ask(ctx, q.address, r)
+	response, err := c.callAddress(ctx, q.address, r)
 	if err != nil {
 		return 0, err
 	}
-	return number(answer, "queueOffset")
+	return number(response, "queueOffset")
 }
 
 // NewQueues returns the queues that a topic will have if the first send auto-creates it.
@@ -67,16 +67,16 @@ func (c *Client) CreateTopic(ctx context.Context, topic string, queues int) erro
 	if err != nil {
 		return err
 	}
-	asked := map[string]bool{}
+	requested := map[string]bool{}
 	for _, b := range brokers {
-		if asked[b.address] {
+		if requested[b.address] {
 			continue
 		}
-		asked[b.address] = true
+		requested[b.address] = true
 		r := remoting.NewRequest(remoting.UpdateAndCreateTopic).Field("topic", topic).Field("defaultTopic", templateTopic).
 			IntField("readQueueNums", int64(queues)).IntField("writeQueueNums", int64(queues)).IntField("perm", 6).
 			Field("topicFilterType", "SINGLE_TAG").IntField("topicSysFlag", 0).BoolField("order", false)
-		if _, err := c.ask(ctx, b.address, r); err != nil {
+		if _, err := c.callAddress(ctx, b.address, r); err != nil {
 			return err
 		}
 	}

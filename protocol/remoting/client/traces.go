@@ -11,34 +11,34 @@ import (
 )
 
 // clientTrace is a step reported by a client, with the id of its message.
-type trace struct {
+type clientTrace struct {
 	Step
 	id string
 }
 
 // matches reports whether the trace belongs to the message with the unique id or, for a Kafka record, with one of the
 // offset message ids.
-func (t *trace) of(id string, places []string) bool {
+func (t *clientTrace) matches(id string, offsetIDs []string) bool {
 	if id != "" {
 		return t.id == id
 	}
-	return slices.ContainsFunc(places, func(place string) bool { return samePlace(t.id, place) })
+	return slices.ContainsFunc(offsetIDs, func(offsetID string) bool { return samePosition(t.id, offsetID) })
 }
 
 // traceMessageLimit limits the trace messages read per key.
-const storyTraces = 64
+const traceMessageLimit = 64
 
 // clientTraces returns the steps that clients reported for a key. RocketMQ clients report them if message tracing is
 // enabled.
-func (t *teller) traces(ctx context.Context, key string) ([]trace, error) {
-	found, err := t.client.Find(ctx, t.options.TraceTopic, Query{Key: key, Max: storyTraces})
-	if refused := new(Refused); errors.As(err, &refused) {
+func (t *tracer) clientTraces(ctx context.Context, key string) ([]clientTrace, error) {
+	found, err := t.client.Find(ctx, t.options.TraceTopic, Query{Key: key, Max: traceMessageLimit})
+	if rejected := new(ResponseError); errors.As(err, &rejected) {
 		return nil, nil // no client has written traces
 	}
 	if err != nil {
 		return nil, err
 	}
-	var all []trace
+	var all []clientTrace
 	for i := range found {
 		all = append(all, readTraces(&found[i])...)
 	}
@@ -47,26 +47,26 @@ func (t *teller) traces(ctx context.Context, key string) ([]trace, error) {
 
 // tracesFromClients builds traces from client reports alone, for messages that are not stored in the cluster: recalled,
 // rolled back or deleted messages.
-func (t *teller) traced(ctx context.Context) ([]Story, error) {
-	all, err := t.traces(ctx, t.key)
+func (t *tracer) tracesFromClients(ctx context.Context) ([]Trace, error) {
+	all, err := t.clientTraces(ctx, t.key)
 	if err != nil {
 		return nil, err
 	}
-	slices.SortStableFunc(all, func(a, b trace) int { return a.Time.Compare(b.Time) })
-	var stories []Story
+	slices.SortStableFunc(all, func(a, b clientTrace) int { return a.Time.Compare(b.Time) })
+	var traces []Trace
 	at := map[string]int{}
 	for _, step := range all {
 		i, ok := at[step.id]
 		if !ok {
-			i, at[step.id] = len(stories), len(stories)
-			stories = append(stories, Story{})
+			i, at[step.id] = len(traces), len(traces)
+			traces = append(traces, Trace{})
 		}
-		stories[i].Steps = append(stories[i].Steps, step.Step)
+		traces[i].Steps = append(traces[i].Steps, step.Step)
 	}
-	if len(stories) == 0 {
-		return nil, errNoStory(t.key, t.options.Topic)
+	if len(traces) == 0 {
+		return nil, errNoTrace(t.key, t.options.Topic)
 	}
-	return stories, nil
+	return traces, nil
 }
 
 // Separators between the steps of a trace message and between the fields of a step (class TraceConstants).
@@ -77,8 +77,8 @@ const (
 
 // readTraces parses the body of a trace message (class TraceDataEncoder). Any client can write to the trace topic, so
 // malformed entries are skipped.
-func readTraces(m *Message) []trace {
-	var all []trace
+func readTraces(m *Message) []clientTrace {
+	var all []clientTrace
 	for step := range strings.SplitSeq(string(m.Body), traceStep) {
 		words := strings.Split(step, traceWord)
 		word := func(i int) string {
@@ -87,22 +87,22 @@ func readTraces(m *Message) []trace {
 			}
 			return ""
 		}
-		var t trace
+		var t clientTrace
 		switch words[0] {
 		case "Pub": // time region group topic id tags keys store-host length took kind offset-id success client
-			t = trace{Step: Step{Time: millis(word(1)), What: StepSent, Group: word(3), TookMS: number32(word(10))}, id: word(5)}
+			t = clientTrace{Step: Step{Time: millis(word(1)), Event: StepSent, Group: word(3), TookMS: number32(word(10))}, id: word(5)}
 			t.Failed = slices.Contains(words[min(12, len(words)):], "false") // older clients omit the offset id before it
 		case "SubAfter": // order id took success keys code time group
-			t = trace{Step: Step{Time: millis(word(7)), What: StepConsumed, Group: word(8), TookMS: number32(word(3)), Failed: word(4) == "false"}, id: word(2)}
+			t = clientTrace{Step: Step{Time: millis(word(7)), Event: StepConsumed, Group: word(8), TookMS: number32(word(3)), Failed: word(4) == "false"}, id: word(2)}
 		case "EndTransaction": // time region group topic id tags keys store-host kind transaction state checked
-			t = trace{Step: Step{Time: millis(word(1)), What: StepCommitted, Group: word(3)}, id: word(5)}
+			t = clientTrace{Step: Step{Time: millis(word(1)), Event: StepCommitted, Group: word(3)}, id: word(5)}
 			if word(11) == "ROLLBACK_MESSAGE" {
-				t.What = StepRolledBack
+				t.Event = StepRolledBack
 			} else if word(11) != "COMMIT_MESSAGE" {
 				continue // the transaction is undecided
 			}
 		case "Recall": // time region group topic id success
-			t = trace{Step: Step{Time: millis(word(1)), What: StepRecalled, Group: word(3), Failed: word(6) == "false"}, id: word(5)}
+			t = clientTrace{Step: Step{Time: millis(word(1)), Event: StepRecalled, Group: word(3), Failed: word(6) == "false"}, id: word(5)}
 		default:
 			continue // includes SubBefore, which adds nothing to SubAfter
 		}

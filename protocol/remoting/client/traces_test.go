@@ -26,7 +26,7 @@ func TestReadTraces(t *testing.T) {
 		sent.Body = []byte(strings.ReplaceAll(tt.body, "|", "\x01") + "\x02")
 		got := ""
 		for _, s := range readTraces(&sent) {
-			got = fmt.Sprintf("%s, %s at %d, %d ms, %t", s.What, s.Group, s.Time.UnixMilli(), s.TookMS, !s.Failed)
+			got = fmt.Sprintf("%s, %s at %d, %d ms, %t", s.Event, s.Group, s.Time.UnixMilli(), s.TookMS, !s.Failed)
 			if s.id != "ID" || s.Client != "10.0.0.7:1" {
 				t.Errorf("%s is %+v", tt.body, s)
 			}

@@ -22,7 +22,7 @@ func CheckRun(fs vfs.FS, file string, manifest []byte) error {
 	}
 	i := slices.IndexFunc(runs, func(r runInfo) bool { return r.name == path.Base(file) })
 	if i < 0 {
-		return fmt.Errorf("run %s is not in the manifest: %w", path.Base(file), ErrDamaged)
+		return fmt.Errorf("run %s is not in the manifest: %w", path.Base(file), ErrCorrupt)
 	}
 	return (&Store{fs: fs, dir: path.Dir(file)}).checkRun(runs[i])
 }

@@ -26,7 +26,7 @@ import (
 )
 
 // ErrCorrupt means that a file's checksum or structure is invalid.
-var ErrDamaged = errors.New("checkpoint file is corrupt")
+var ErrCorrupt = errors.New("checkpoint file is corrupt")
 
 // Meta is a checkpoint's metadata.
 type Meta struct {
@@ -72,7 +72,7 @@ type Store struct {
 	pinned map[string]int
 	serial uint64
 	// corrupt lists the errors of the manifests that Open skipped.
-	damaged []error
+	corrupt []error
 }
 
 // Mode modifies the behaviour of Open.
@@ -94,26 +94,26 @@ func Open(fs vfs.FS, dir string, mode ...Mode) (*Store, error) {
 	slices.Reverse(names) // newest first: names are zero-padded indexes
 	for _, name := range names {
 		if !strings.HasSuffix(name, manifestSuffix) {
-			s.noteSerial(name)
+			s.trackSerial(name)
 			continue
 		}
 		snap, err := s.load(name)
 		if err != nil {
-			s.damaged = append(s.damaged, err)
+			s.corrupt = append(s.corrupt, err)
 			continue
 		}
 		if len(s.kept) < 2 {
 			s.kept = append(s.kept, snap)
 		}
 	}
-	if len(s.damaged) == 0 && len(mode) == 0 {
+	if len(s.corrupt) == 0 && len(mode) == 0 {
 		s.sweep(names)
 	}
 	return s, nil
 }
 
 // Corruptions returns the errors of the manifests that Open skipped. If there are any, Open removes no files.
-func (s *Store) Damaged() []error { return s.damaged }
+func (s *Store) Corruptions() []error { return s.corrupt }
 
 // Newest returns the newest checkpoint, nil if there is none.
 func (s *Store) Newest() *Snapshot { return s.at(0) }
@@ -176,7 +176,7 @@ func (s *Store) write(m Meta, records func(Emit) error) error {
 	if len(base) > 0 {
 		s.added += delta.bytes
 	}
-	if runs, err = s.fold(m.Index, runs); err != nil {
+	if runs, err = s.compactRuns(m.Index, runs); err != nil {
 		return err
 	}
 	return s.publish(m, runs)

@@ -79,7 +79,7 @@ func TestRandomHistoryReadsBackAfterEveryWrite(t *testing.T) {
 		}
 		names, err := fs.List("c")
 		must.OK(t, err)
-		if len(names) > 2*(mostRuns+3) {
+		if len(names) > 2*(maxRuns+3) {
 			t.Fatalf("at %d: %d files stay: %v", index, len(names), names)
 		}
 	}
@@ -137,7 +137,7 @@ func TestPowerLossAtEveryOperation(t *testing.T) {
 }
 
 // TestEveryFlippedBitIsDetected checks that a corrupt manifest is skipped and a corrupt run is reported by Verify.
-func TestEveryFlippedBitIsNoticed(t *testing.T) {
+func TestEveryFlippedBitIsDetected(t *testing.T) {
 	build := func() *vfs.Memory {
 		fs := vfs.NewMemory()
 		s := open(t, fs)
@@ -156,13 +156,13 @@ func TestEveryFlippedBitIsNoticed(t *testing.T) {
 		for at := range size {
 			flip(t, fs, full, at)
 			s := open(t, fs)
-			damaged := len(s.Damaged()) > 0
+			corrupt := len(s.Corruptions()) > 0
 			for _, snap := range []*Snapshot{s.Newest(), s.Older()} {
 				if snap != nil && snap.Verify() != nil {
-					damaged = true
+					corrupt = true
 				}
 			}
-			if !damaged {
+			if !corrupt {
 				t.Fatalf("flipped byte %d of %s went unnoticed", at, name)
 			}
 			flip(t, fs, full, at)
@@ -185,7 +185,7 @@ func flip(t *testing.T, fs vfs.FS, name string, at int64) {
 	}
 }
 
-func TestDamagedNewestLeavesTheOneBefore(t *testing.T) {
+func TestCorruptNewestFallsBackToPrevious(t *testing.T) {
 	fs := vfs.NewMemory()
 	s := open(t, fs)
 	for i := range 2 {
@@ -193,8 +193,8 @@ func TestDamagedNewestLeavesTheOneBefore(t *testing.T) {
 	}
 	flip(t, fs, path.Join("c", manifestName(2)), 20)
 	s = open(t, fs)
-	if len(s.Damaged()) != 1 || !errors.Is(s.Damaged()[0], ErrDamaged) {
-		t.Fatalf("damaged: %v", s.Damaged())
+	if len(s.Corruptions()) != 1 || !errors.Is(s.Corruptions()[0], ErrCorrupt) {
+		t.Fatalf("damaged: %v", s.Corruptions())
 	}
 	if got := contents(t, s.Newest()); got["k"] != "0" || s.Newest().Index != 1 {
 		t.Fatalf("newest is %d with %v", s.Newest().Index, got)

@@ -37,7 +37,7 @@ func ManifestName(index uint64) string { return manifestName(index) }
 func manifestName(index uint64) string { return fmt.Sprintf("%020d%s", index, manifestSuffix) }
 
 // trackSerial keeps run names unique across restarts. A run is named by its checkpoint's index and a serial number.
-func (s *Store) noteSerial(name string) {
+func (s *Store) trackSerial(name string) {
 	base, ok := strings.CutSuffix(strings.TrimSuffix(name, tempSuffix), runSuffix)
 	if !ok {
 		return
@@ -80,11 +80,11 @@ func encodeManifest(m Meta, runs []runInfo) []byte {
 
 func decodeManifest(b []byte) (m Meta, runs []runInfo, err error) {
 	if len(b) < len(manifestMagic)+4 || string(b[:len(manifestMagic)]) != manifestMagic {
-		return m, nil, fmt.Errorf("not a manifest: %w", ErrDamaged)
+		return m, nil, fmt.Errorf("not a manifest: %w", ErrCorrupt)
 	}
 	body, sum := b[:len(b)-4], binary.LittleEndian.Uint32(b[len(b)-4:])
 	if crc32c.Sum(body) != sum {
-		return m, nil, fmt.Errorf("manifest checksum mismatch: %w", ErrDamaged)
+		return m, nil, fmt.Errorf("manifest checksum mismatch: %w", ErrCorrupt)
 	}
 	r := fields.Reader{Rest: body[len(manifestMagic):]}
 	copy(m.UID[:], r.Bytes(16))
@@ -98,8 +98,8 @@ func decodeManifest(b []byte) (m Meta, runs []runInfo, err error) {
 			r.Failed = true
 		}
 	}
-	if !r.Whole() {
-		return m, nil, fmt.Errorf("malformed manifest: %w", ErrDamaged)
+	if !r.Done() {
+		return m, nil, fmt.Errorf("malformed manifest: %w", ErrCorrupt)
 	}
 	return m, runs, nil
 }
@@ -110,7 +110,7 @@ func (s *Store) load(name string) (*Snapshot, error) {
 	full := path.Join(s.dir, name)
 	b, err := vfs.ReadFile(s.fs, full, maxManifest)
 	if errors.Is(err, vfs.ErrTooLarge) {
-		err = fmt.Errorf("%w: %w", ErrDamaged, err)
+		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	if err != nil {
 		return nil, err
@@ -120,7 +120,7 @@ func (s *Store) load(name string) (*Snapshot, error) {
 		return nil, fmt.Errorf("%s: %w", full, err)
 	}
 	if manifestName(m.Index) != name {
-		return nil, fmt.Errorf("%s: unexpected index %d: %w", full, m.Index, ErrDamaged)
+		return nil, fmt.Errorf("%s: unexpected index %d: %w", full, m.Index, ErrCorrupt)
 	}
 	for _, r := range runs {
 		size, err := s.fs.Size(path.Join(s.dir, r.name))
@@ -128,7 +128,7 @@ func (s *Store) load(name string) (*Snapshot, error) {
 			return nil, fmt.Errorf("%s: %w", full, err)
 		}
 		if size != r.bytes {
-			return nil, fmt.Errorf("%s: run %s has %d bytes, expected %d: %w", full, r.name, size, r.bytes, ErrDamaged)
+			return nil, fmt.Errorf("%s: run %s has %d bytes, expected %d: %w", full, r.name, size, r.bytes, ErrCorrupt)
 		}
 	}
 	return &Snapshot{Meta: m, store: s, runs: runs, bytes: int64(len(b))}, nil

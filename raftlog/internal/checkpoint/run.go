@@ -92,11 +92,11 @@ func (w *runWriter) abandon(err error) error { return errors.Join(err, w.f.Close
 // Records yields every live record in key order. A corrupt run causes an error that wraps ErrCorrupt, possibly only
 // after the last record; see Verify.
 func (p *Snapshot) Records(yield func(key, value []byte) error) error {
-	return p.store.merge(p.runs, living(func(key, value []byte) error { return yield(bytes.Clone(key), bytes.Clone(value)) }))
+	return p.store.merge(p.runs, skipTombstones(func(key, value []byte) error { return yield(bytes.Clone(key), bytes.Clone(value)) }))
 }
 
 // skipTombstones passes on all records except tombstones.
-func living(yield Emit) Emit {
+func skipTombstones(yield Emit) Emit {
 	return func(key, value []byte) error {
 		if value == nil {
 			return nil
@@ -125,7 +125,7 @@ func (s *Store) merge(runs []runInfo, yield Emit) error {
 		}
 	}
 	for {
-		least, second := leastTwo(cursors)
+		least, second := smallestTwo(cursors)
 		if least == nil {
 			return nil
 		}
@@ -148,7 +148,7 @@ func (s *Store) merge(runs []runInfo, yield Emit) error {
 
 // smallestTwo returns the two cursors with the smallest keys; either may be nil. For equal keys, the later run comes
 // first.
-func leastTwo(cursors []*cursor) (least, second *cursor) {
+func smallestTwo(cursors []*cursor) (least, second *cursor) {
 	for _, c := range cursors {
 		switch {
 		case c.done:
@@ -167,7 +167,7 @@ type cursor struct {
 	f          vfs.File
 	r          *bufio.Reader
 	sum        hash.Hash32
-	left       uint64
+	remaining  uint64
 	key, value []byte // valid until the next record is read
 	memory     []byte // for a record that is not contiguous in the reader's buffer
 	done       bool
@@ -178,44 +178,44 @@ func (s *Store) openCursor(info runInfo) (*cursor, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &cursor{info: info, f: f, sum: crc32c.New(), left: info.records}
+	c := &cursor{info: info, f: f, sum: crc32c.New(), remaining: info.records}
 	c.r = bufio.NewReaderSize(io.TeeReader(io.NewSectionReader(f, 0, info.bytes), c.sum), runBuffer)
 	magic := make([]byte, len(runMagic))
 	if _, err := io.ReadFull(c.r, magic); err != nil || string(magic) != runMagic {
 		f.Close()
-		return nil, c.damaged("has no run header")
+		return nil, c.corruptError("has no run header")
 	}
 	return c, nil
 }
 
-func (c *cursor) damaged(why string) error {
-	return fmt.Errorf("run %s %s: %w", c.info.name, why, ErrDamaged)
+func (c *cursor) corruptError(reason string) error {
+	return fmt.Errorf("run %s %s: %w", c.info.name, reason, ErrCorrupt)
 }
 
 func (c *cursor) next() error {
-	if c.left == 0 {
+	if c.remaining == 0 {
 		c.done = true
 		if _, err := c.r.ReadByte(); err != io.EOF {
-			return c.damaged("has trailing bytes")
+			return c.corruptError("has trailing bytes")
 		}
 		if c.sum.Sum32() != c.info.crc {
-			return c.damaged("has a checksum mismatch")
+			return c.corruptError("has a checksum mismatch")
 		}
 		return nil
 	}
-	c.left--
+	c.remaining--
 	head, err := c.r.Peek(2 * binary.MaxVarintLen64) // shorter at the end of the run
 	keyLen, n := binary.Uvarint(head)
 	valueLen, m := binary.Uvarint(head[max(n, 0):])
 	if n <= 0 || m <= 0 || keyLen > maxKeyBytes || valueLen > maxValue+1 || err != nil && err != io.EOF {
-		return c.damaged("has an invalid record header")
+		return c.corruptError("has an invalid record header")
 	}
 	if int64(valueLen) > c.info.bytes {
-		return c.damaged("has a value length that exceeds the file size")
+		return c.corruptError("has a value length that exceeds the file size")
 	}
 	whole, err := c.read(n + m + int(keyLen+max(valueLen, 1)-1))
 	if err != nil {
-		return c.damaged("ends in a truncated record")
+		return c.corruptError("ends in a truncated record")
 	}
 	c.key, c.value = whole[n+m:][:keyLen], nil
 	if valueLen > 0 {

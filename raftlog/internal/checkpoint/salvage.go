@@ -9,23 +9,23 @@ import (
 )
 
 // Inventory describes the checkpoints in a directory.
-type Survey struct {
+type Inventory struct {
 	Intact []*Snapshot // newest first
 	// Newest is the metadata of the newest intact manifest, whether or not its runs are intact; nil if there is none.
 	Newest  *Meta
-	Damaged []error
+	Corrupt []error
 
 	dir   string
 	names []string
 }
 
 // TakeInventory reads every checkpoint in dir without modifying anything.
-func TakeSurvey(fs vfs.FS, dir string) (*Survey, error) {
+func TakeInventory(fs vfs.FS, dir string) (*Inventory, error) {
 	names, err := fs.List(dir)
 	if err != nil {
 		return nil, err
 	}
-	v, store := &Survey{dir: dir, names: names}, &Store{fs: fs, dir: dir}
+	v, store := &Inventory{dir: dir, names: names}, &Store{fs: fs, dir: dir}
 	for _, name := range slices.Backward(names) {
 		if !strings.HasSuffix(name, manifestSuffix) {
 			continue
@@ -40,7 +40,7 @@ func TakeSurvey(fs vfs.FS, dir string) (*Survey, error) {
 			err = snap.Verify()
 		}
 		if err != nil {
-			v.Damaged = append(v.Damaged, err)
+			v.Corrupt = append(v.Corrupt, err)
 		} else {
 			v.Intact = append(v.Intact, snap)
 		}
@@ -49,14 +49,14 @@ func TakeSurvey(fs vfs.FS, dir string) (*Survey, error) {
 }
 
 // StageEmpty stages a checkpoint without records, and makes it the only intact one.
-func (v *Survey) StageEmpty(fs *vfs.Staged, m Meta) error {
+func (v *Inventory) StageEmpty(fs *vfs.Staged, m Meta) error {
 	name := path.Join(v.dir, manifestName(m.Index))
 	v.Intact = []*Snapshot{{Meta: m, store: &Store{fs: fs, dir: v.dir}}}
 	return fs.StageReplace(name, name, encodeManifest(m, nil))
 }
 
 // Keep stages the removal of everything but the n newest intact checkpoints: manifests first, then their runs.
-func (v *Survey) Keep(fs *vfs.Staged, n int) {
+func (v *Inventory) Keep(fs *vfs.Staged, n int) {
 	used := map[string]bool{}
 	for _, p := range v.Intact[:min(n, len(v.Intact))] {
 		used[manifestName(p.Index)] = true

@@ -26,7 +26,7 @@ var le = binary.LittleEndian
 
 var (
 	// ErrCorrupt means that a pack's content is corrupt.
-	ErrDamaged = errors.New("pack is corrupt")
+	ErrCorrupt = errors.New("pack is corrupt")
 	// ErrMissing means that the segment has no pack, or that the pack lacks the requested data.
 	ErrMissing = errors.New("not found in any pack")
 	// ErrPinned means that a pack cannot be changed because it is being copied to another replica.

@@ -11,7 +11,7 @@ import (
 )
 
 // PackedSegment is one segment's data in a pack, as found by List.
-type Kept struct {
+type PackedSegment struct {
 	Info
 	File   string
 	merged bool
@@ -19,7 +19,7 @@ type Kept struct {
 
 // List lists, by segment, the packs in dir and the merged packs in mergedDir, without modifying them. corrupt holds the
 // errors of unreadable packs.
-func List(fs vfs.FS, dir, mergedDir string, uid [16]byte) (kept []Kept, damaged []error, err error) {
+func List(fs vfs.FS, dir, mergedDir string, uid [16]byte) (kept []PackedSegment, corrupt []error, err error) {
 	names, err := Files(fs, dir)
 	if err != nil {
 		return nil, nil, err
@@ -27,9 +27,9 @@ func List(fs vfs.FS, dir, mergedDir string, uid [16]byte) (kept []Kept, damaged 
 	for _, name := range names {
 		file := path.Join(dir, name)
 		if info, err := ReadHeader(fs, file, uid); err != nil {
-			damaged = append(damaged, err)
+			corrupt = append(corrupt, err)
 		} else {
-			kept = append(kept, Kept{Info: info, File: file})
+			kept = append(kept, PackedSegment{Info: info, File: file})
 		}
 	}
 	if names, err = sealed.List(fs, mergedDir); err != nil {
@@ -43,20 +43,20 @@ func List(fs vfs.FS, dir, mergedDir string, uid [16]byte) (kept []Kept, damaged 
 			m, err = newMerged(c)
 		}
 		if err != nil {
-			damaged = append(damaged, err)
+			corrupt = append(corrupt, err)
 			continue
 		}
-		kept = slices.DeleteFunc(kept, func(k Kept) bool { return m.from <= k.Sequence && k.Sequence <= m.to })
+		kept = slices.DeleteFunc(kept, func(k PackedSegment) bool { return m.from <= k.Sequence && k.Sequence <= m.to })
 		for _, info := range m.infos {
-			kept = append(kept, Kept{info, file, true})
+			kept = append(kept, PackedSegment{info, file, true})
 		}
 	}
-	slices.SortFunc(kept, func(a, b Kept) int { return cmp.Compare(a.Sequence, b.Sequence) })
-	return kept, damaged, nil
+	slices.SortFunc(kept, func(a, b PackedSegment) int { return cmp.Compare(a.Sequence, b.Sequence) })
+	return kept, corrupt, nil
 }
 
 // Check verifies every command of the segment. visit may be nil.
-func (k *Kept) Check(fs vfs.FS, uid [16]byte, visit func(*Command) error) error {
+func (k *PackedSegment) Check(fs vfs.FS, uid [16]byte, visit func(*Command) error) error {
 	if !k.merged {
 		_, err := Check(fs, k.File, uid, visit)
 		return err
@@ -79,7 +79,7 @@ func (k *Kept) Check(fs vfs.FS, uid [16]byte, visit func(*Command) error) error 
 		return visit(c)
 	})
 	if err == nil && n != k.Commands {
-		err = open.Damaged("found %d commands of segment %d, expected %d", n, k.Sequence, k.Commands)
+		err = open.Corrupt("found %d commands of segment %d, expected %d", n, k.Sequence, k.Commands)
 	}
 	return err
 }

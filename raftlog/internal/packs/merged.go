@@ -47,23 +47,23 @@ type mergedPage struct {
 }
 
 // mergedEntry is a command's entry in the table of a merged pack.
-type place struct {
+type mergedEntry struct {
 	segment        uint32 // sequence number relative to from
 	offset, length uint32
 	entry          uint32 // index relative to the segment's first entry
 	at             uint64
 }
 
-func (p *place) append(b []byte) []byte {
+func (p *mergedEntry) append(b []byte) []byte {
 	b = le.AppendUint32(le.AppendUint32(b, p.segment), p.offset)
 	return le.AppendUint64(le.AppendUint32(le.AppendUint32(b, p.length), p.entry), p.at)
 }
 
-func getPlace(b []byte) place {
-	return place{le.Uint32(b), le.Uint32(b[4:]), le.Uint32(b[8:]), le.Uint32(b[12:]), le.Uint64(b[16:])}
+func getMergedEntry(b []byte) mergedEntry {
+	return mergedEntry{le.Uint32(b), le.Uint32(b[4:]), le.Uint32(b[8:]), le.Uint32(b[12:]), le.Uint64(b[16:])}
 }
 
-func (p *place) end() int64 { return int64(p.offset) + int64(p.length) }
+func (p *mergedEntry) end() int64 { return int64(p.offset) + int64(p.length) }
 
 // encodeMerged appends the command's header to b.
 func (c *Command) encodeMerged(b []byte, seed uint32) []byte {
@@ -99,10 +99,10 @@ func (m *merged) note() []byte {
 func newMerged(c *sealed.Content) (*merged, error) {
 	b := c.Note
 	if len(b) < mergedNote || (len(b)-mergedNote)%mergedSegment != 0 || c.RowBytes != mergedRow {
-		return nil, c.Damaged("invalid note size %d", len(b))
+		return nil, c.Corrupt("invalid note size %d", len(b))
 	}
 	if v := le.Uint64(b); v != mergedVersion {
-		return nil, c.Damaged("unknown format version %d", v)
+		return nil, c.Corrupt("unknown format version %d", v)
 	}
 	m := &merged{Content: c, from: le.Uint64(b[8:]), to: le.Uint64(b[16:])}
 	next, commands := m.from, uint64(0)
@@ -113,32 +113,32 @@ func newMerged(c *sealed.Content) (*merged, error) {
 			Merged: c.Number,
 		}
 		if i.Sequence < next || i.Sequence > m.to || i.Sequence-m.from > math.MaxUint32 {
-			return nil, c.Damaged("segment %d is out of order or outside the range %d to %d", i.Sequence, m.from, m.to)
+			return nil, c.Corrupt("segment %d is out of order or outside the range %d to %d", i.Sequence, m.from, m.to)
 		}
 		next, commands = i.Sequence+1, commands+i.Commands
 		m.infos = append(m.infos, i)
 	}
 	if commands != uint64(c.Rows) {
-		return nil, c.Damaged("segments have %d commands, but the table has %d", commands, c.Rows)
+		return nil, c.Corrupt("segments have %d commands, but the table has %d", commands, c.Rows)
 	}
 	return m, nil
 }
 
 // mergeWriter writes a merged pack.
 type mergeWriter struct {
-	out    *sealed.Writer
-	pack   *merged
-	info   int // index in pack.infos of the last command's segment
-	run    []waiting
-	arena  []byte // backs the commands in run
-	places []place
-	front  []byte
+	out     *sealed.Writer
+	pack    *merged
+	info    int // index in pack.infos of the last command's segment
+	run     []pendingCommand
+	arena   []byte // backs the commands in run
+	entries []mergedEntry
+	header  []byte
 }
 
 // pendingCommand is a command of the run being buffered.
-type waiting struct {
+type pendingCommand struct {
 	Command
-	place
+	mergedEntry
 }
 
 // add adds a command. Commands must be added in order of segment and offset.
@@ -160,7 +160,7 @@ func (w *mergeWriter) add(c *Command) error {
 		}
 		w.arena = make([]byte, 0, max(runBytes, len(c.Bytes)))
 	}
-	kept := waiting{*c, place{segment: uint32(c.Segment - w.pack.from), offset: c.Offset, length: uint32(len(c.Bytes)), entry: uint32(c.Index - info.First)}}
+	kept := pendingCommand{*c, mergedEntry{segment: uint32(c.Segment - w.pack.from), offset: c.Offset, length: uint32(len(c.Bytes)), entry: uint32(c.Index - info.First)}}
 	w.arena = append(w.arena, c.Bytes...)
 	kept.Bytes = w.arena[len(w.arena)-len(c.Bytes):]
 	w.run = append(w.run, kept)
@@ -169,13 +169,13 @@ func (w *mergeWriter) add(c *Command) error {
 
 // flush sorts and writes a run.
 func (w *mergeWriter) flush() error {
-	slices.SortStableFunc(w.run, func(a, b waiting) int { return cmp.Compare(a.Order, b.Order) })
+	slices.SortStableFunc(w.run, func(a, b pendingCommand) int { return cmp.Compare(a.Order, b.Order) })
 	for i := range w.run {
 		c := &w.run[i]
 		c.at = uint64(w.out.Bytes())
-		w.places = append(w.places, c.place)
-		w.front = c.encodeMerged(w.front[:0], w.out.Seed())
-		_, _ = w.out.Write(w.front) // the next Write returns any error
+		w.entries = append(w.entries, c.mergedEntry)
+		w.header = c.encodeMerged(w.header[:0], w.out.Seed())
+		_, _ = w.out.Write(w.header) // the next Write returns any error
 		if _, err := w.out.Write(c.Bytes); err != nil {
 			return err
 		}
@@ -193,15 +193,15 @@ func (w *mergeWriter) finish(publish func() error) error {
 	if err != nil {
 		return errors.Join(err, w.out.Abort())
 	}
-	slices.SortFunc(w.places, func(a, b place) int { // a command may be empty
+	slices.SortFunc(w.entries, func(a, b mergedEntry) int { // a command may be empty
 		return cmp.Or(cmp.Compare(a.segment, b.segment), cmp.Compare(a.offset, b.offset), cmp.Compare(a.length, b.length))
 	})
-	rows := make([]byte, 0, len(w.places)*mergedRow)
-	for i := range w.places {
-		if i > 0 && w.places[i-1].segment == w.places[i].segment && w.places[i-1].end() > int64(w.places[i].offset) {
-			return errors.Join(fmt.Errorf("two commands overlap at segment offset %d", w.places[i].offset), w.out.Abort())
+	rows := make([]byte, 0, len(w.entries)*mergedRow)
+	for i := range w.entries {
+		if i > 0 && w.entries[i-1].segment == w.entries[i].segment && w.entries[i-1].end() > int64(w.entries[i].offset) {
+			return errors.Join(fmt.Errorf("two commands overlap at segment offset %d", w.entries[i].offset), w.out.Abort())
 		}
-		rows = w.places[i].append(rows)
+		rows = w.entries[i].append(rows)
 	}
 	w.pack.Content, err = w.out.SealTable(mergedRow, rows, func([]byte, []byte) {}, w.pack.note(), 0)
 	return err
@@ -243,31 +243,31 @@ func (s *Set) Merge(infos []Info, fill func(add func(*Command) error) error, pub
 
 // replace activates a merged pack and removes the packs that it replaces.
 func (s *Set) replace(m *merged) error {
-	old, err := s.cover(m)
+	old, err := s.activate(m)
 	return errors.Join(s.files.Remove(old...), err) // without mu: Remove syncs the log, which must not block readers
 }
 
 // activate activates a merged pack and returns the merged packs that it replaces.
-func (s *Set) cover(m *merged) ([]string, error) {
+func (s *Set) activate(m *merged) ([]string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	within := func(i Info) bool { return m.from <= i.Sequence && i.Sequence <= m.to }
 	for _, p := range s.packs {
-		if within(p) && s.home[p.Sequence] == nil {
+		if within(p) && s.mergedBySegment[p.Sequence] == nil {
 			s.forget(p.Sequence)
 			s.stale = append(s.stale, p.Sequence)
 		}
 	}
 	s.packs = slices.DeleteFunc(s.packs, within)
-	maps.DeleteFunc(s.home, func(sequence uint64, _ *merged) bool { return m.from <= sequence && sequence <= m.to })
+	maps.DeleteFunc(s.mergedBySegment, func(sequence uint64, _ *merged) bool { return m.from <= sequence && sequence <= m.to })
 	for _, i := range m.infos {
-		s.home[i.Sequence] = m
+		s.mergedBySegment[i.Sequence] = m
 	}
 	s.packs = append(s.packs, m.infos...)
 	slices.SortFunc(s.packs, func(a, b Info) int { return cmp.Compare(a.Sequence, b.Sequence) })
 	used := map[string]bool{}
-	for _, home := range s.home {
-		used[home.Name] = true
+	for _, pack := range s.mergedBySegment {
+		used[pack.Name] = true
 	}
 	// During Open, newer merged packs have not been loaded yet.
 	old := slices.DeleteFunc(s.files.Names(), func(name string) bool { return used[name] || m.Content != nil && name > m.Name })
@@ -295,23 +295,23 @@ type mergedHandle struct {
 	pack *merged
 }
 
-func (h mergedHandle) row(i int64) (place, error) {
+func (h mergedHandle) row(i int64) (mergedEntry, error) {
 	number := i / h.PerPage()
 	page := h.pack.page.Load()
 	if page == nil || page.number != number {
 		rows, err := h.Page(number)
 		if err != nil {
-			return place{}, err
+			return mergedEntry{}, err
 		}
 		page = &mergedPage{number, rows}
 		h.pack.page.Store(page)
 	}
-	return getPlace(page.rows[i%h.PerPage()*mergedRow:]), nil
+	return getMergedEntry(page.rows[i%h.PerPage()*mergedRow:]), nil
 }
 
 // search returns the first row for which before is false.
-func (h mergedHandle) search(before func(*place) bool) (int64, error) {
-	page := int64(sort.Search(int(h.Pages()), func(i int) bool { p := getPlace(h.Summary[i*mergedRow:]); return !before(&p) })) - 1
+func (h mergedHandle) search(before func(*mergedEntry) bool) (int64, error) {
+	page := int64(sort.Search(int(h.Pages()), func(i int) bool { p := getMergedEntry(h.Summary[i*mergedRow:]); return !before(&p) })) - 1
 	if page < 0 {
 		return 0, nil
 	}
@@ -328,7 +328,7 @@ func (h mergedHandle) search(before func(*place) bool) (int64, error) {
 // readAt implements Set.ReadAt.
 func (h mergedHandle) readAt(sequence uint64, offset int64, buf []byte) error {
 	segment, end := uint32(sequence-h.pack.from), offset+int64(len(buf))
-	i, err := h.search(func(p *place) bool { return p.segment < segment || p.segment == segment && p.end() <= offset })
+	i, err := h.search(func(p *mergedEntry) bool { return p.segment < segment || p.segment == segment && p.end() <= offset })
 	if err != nil {
 		return err
 	}
@@ -347,7 +347,7 @@ func (h mergedHandle) readAt(sequence uint64, offset int64, buf []byte) error {
 			continue
 		}
 		found = true
-		if err := h.ReadOn(buf[begin-offset:stop-offset], int64(p.at)+mergedCommand+begin-int64(p.offset)); err != nil {
+		if err := h.ReadSequential(buf[begin-offset:stop-offset], int64(p.at)+mergedCommand+begin-int64(p.offset)); err != nil {
 			return err
 		}
 	}
@@ -363,7 +363,7 @@ func (h mergedHandle) scan(info Info, from, to uint64, visit func(*Command) erro
 		return nil
 	}
 	segment, first := uint32(info.Sequence-h.pack.from), uint32(max(from, info.First)-info.First)
-	i, err := h.search(func(p *place) bool { return p.segment < segment || p.segment == segment && p.entry < first })
+	i, err := h.search(func(p *mergedEntry) bool { return p.segment < segment || p.segment == segment && p.entry < first })
 	if err != nil {
 		return err
 	}
@@ -377,14 +377,14 @@ func (h mergedHandle) scan(info Info, from, to uint64, visit func(*Command) erro
 			return nil
 		}
 		if buf = slices.Grow(buf[:0], mergedCommand+int(p.length))[:mergedCommand+int(p.length)]; int64(p.at)+int64(len(buf)) > h.Body {
-			return h.Damaged("command at byte %d has invalid length %d", p.at, p.length)
+			return h.Corrupt("command at byte %d has invalid length %d", p.at, p.length)
 		}
 		c, err := h.command(buf, int64(p.at))
 		if err != nil {
 			return err
 		}
 		if c.Segment != info.Sequence || c.Offset != p.offset || c.Index != info.First+uint64(p.entry) {
-			return h.Damaged("table does not match the command at byte %d", p.at)
+			return h.Corrupt("table does not match the command at byte %d", p.at)
 		}
 		if err := visit(&c); err != nil {
 			return err
@@ -395,14 +395,14 @@ func (h mergedHandle) scan(info Info, from, to uint64, visit func(*Command) erro
 
 // command reads and verifies a whole command of len(buf) bytes.
 func (h mergedHandle) command(buf []byte, at int64) (c Command, err error) {
-	if err := h.ReadOn(buf, at); err != nil {
+	if err := h.ReadSequential(buf, at); err != nil {
 		return c, err
 	}
 	if int(le.Uint32(buf[48:])) != len(buf)-mergedCommand || crc32c.Update(h.Seed, buf[4:]) != le.Uint32(buf) {
-		return c, h.Damaged("checksum mismatch in command at byte %d", at)
+		return c, h.Corrupt("checksum mismatch in command at byte %d", at)
 	}
 	if c.decodeMerged(buf); c.Head > len(c.Bytes) {
-		return c, h.Damaged("command at byte %d has invalid head length %d", at, c.Head)
+		return c, h.Corrupt("command at byte %d has invalid head length %d", at, c.Head)
 	}
 	return c, nil
 }
@@ -410,7 +410,7 @@ func (h mergedHandle) command(buf []byte, at int64) (c Command, err error) {
 // withMerged calls do with the merged pack of a segment, if it has one.
 func (s *Set) withMerged(sequence uint64, do func(h mergedHandle, info Info) error) (bool, error) {
 	s.mu.Lock()
-	m := s.home[sequence]
+	m := s.mergedBySegment[sequence]
 	s.mu.Unlock()
 	if m == nil {
 		return false, nil
@@ -430,5 +430,5 @@ func (s *Set) withMerged(sequence uint64, do func(h mergedHandle, info Info) err
 func (s *Set) replaced(sequence uint64, m *merged) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.home[sequence] != m
+	return s.mergedBySegment[sequence] != m
 }

@@ -54,7 +54,7 @@ func checkAll(s *Set, infos []Info, all [][]Command) error {
 		next := 0
 		err := s.Scan(info.Sequence, 0, 1<<62, func(c *Command) error {
 			want := all[i][next]
-			if s.home[info.Sequence] == nil {
+			if s.mergedBySegment[info.Sequence] == nil {
 				want.Order = 0 // single-segment packs do not store it
 			}
 			if fmt.Sprint(*c) != fmt.Sprint(want) {
@@ -70,8 +70,8 @@ func checkAll(s *Set, infos []Info, all [][]Command) error {
 	if len(have) > 0 {
 		return fmt.Errorf("%d packs are too many", len(have))
 	}
-	kept, damaged, err := List(s.fs, s.dir, "merged", testUID)
-	if err := errors.Join(append(damaged, err)...); err != nil || len(kept) != len(s.Packs()) {
+	kept, corrupt, err := List(s.fs, s.dir, "merged", testUID)
+	if err := errors.Join(append(corrupt, err)...); err != nil || len(kept) != len(s.Packs()) {
 		return fmt.Errorf("an inspector finds %d packs: %w", len(kept), err)
 	}
 	for i := range kept {
@@ -151,7 +151,7 @@ func readBack(t *testing.T, r *rand.Rand, s *Set, commands []Command, n int) {
 
 // TestPartialRemerge checks that merging some of a pack's segments again keeps its other segments, also after a
 // restart. This happens when a crash kept the log from dropping a pack's last segments.
-func TestMergedInPart(t *testing.T) {
+func TestPartialRemerge(t *testing.T) {
 	fs := vfs.NewMemory()
 	s, err := open(fs)
 	must.OK(t, err)
@@ -175,14 +175,14 @@ func TestMergedIsSorted(t *testing.T) {
 	must.OK(t, err)
 	infos, all := segmentsOf(rand.New(rand.NewPCG(1, 3)), 1, 3, 100)
 	must.OK(t, merge(s, infos, all))
-	h, err := s.handles.Acquire(s.home[1].Content)
+	h, err := s.handles.Acquire(s.mergedBySegment[1].Content)
 	must.OK(t, err)
 	defer s.handles.Release(h)
 	var got []Command
 	for at := int64(sealed.MagicBytes); at < h.Body; {
 		front := make([]byte, mergedCommand)
 		must.OK(t, h.Read(front, at))
-		c, err := mergedHandle{h, s.home[1]}.command(make([]byte, mergedCommand+int(le.Uint32(front[48:]))), at)
+		c, err := mergedHandle{h, s.mergedBySegment[1]}.command(make([]byte, mergedCommand+int(le.Uint32(front[48:]))), at)
 		must.OK(t, err)
 		got = append(got, c)
 		at += int64(mergedCommand + len(c.Bytes))
@@ -229,7 +229,7 @@ func TestMergedPowerLoss(t *testing.T) {
 }
 
 // TestMergedCorruption flips bits everywhere and checks that no corrupt command is returned.
-func TestMergedDamage(t *testing.T) {
+func TestMergedCorruption(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 8))
 	infos, all := segmentsOf(r, 7, 2, 40)
 	fs := vfs.NewFault(1)
@@ -246,7 +246,7 @@ func TestMergedDamage(t *testing.T) {
 				t.Errorf("byte %d of %d is damaged, and nobody says so", at, size)
 			}
 			s.Close()
-		} else if !errors.Is(err, sealed.ErrDamaged) {
+		} else if !errors.Is(err, sealed.ErrCorrupt) {
 			t.Errorf("byte %d of %d is damaged: %v", at, size, err)
 		}
 		must.OK(t, fs.FlipBit(name, at, 3))

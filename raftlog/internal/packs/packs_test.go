@@ -172,7 +172,7 @@ func TestWriteErrors(t *testing.T) {
 }
 
 // TestCorruption flips bits everywhere and checks that Check detects each one.
-func TestDamage(t *testing.T) {
+func TestCorruption(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 8))
 	info, all := sample(r, 40)
 	fs := vfs.NewFault(1)
@@ -183,12 +183,12 @@ func TestDamage(t *testing.T) {
 	size, _ := fs.Size(name)
 	for at := int64(0); at < size; at += 1 + int64(r.IntN(61)) {
 		must.OK(t, fs.FlipBit(name, at, 3))
-		if _, err := Check(fs, name, testUID, nil); !errors.Is(err, ErrDamaged) {
+		if _, err := Check(fs, name, testUID, nil); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("byte %d of %d is damaged: %v", at, size, err)
 		}
 		must.OK(t, fs.FlipBit(name, at, 3))
 	}
-	if _, err := Check(fs, name, [16]byte{9}, nil); !errors.Is(err, ErrDamaged) {
+	if _, err := Check(fs, name, [16]byte{9}, nil); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("a pack of another log: %v", err)
 	}
 }

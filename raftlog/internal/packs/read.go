@@ -26,8 +26,8 @@ type pack struct {
 }
 
 // corruptError returns an ErrCorrupt that names the file and the problem.
-func damaged(file, format string, args ...any) error {
-	return fmt.Errorf("%w: %s: %s", ErrDamaged, file, fmt.Sprintf(format, args...))
+func corruptError(file, format string, args ...any) error {
+	return fmt.Errorf("%w: %s: %s", ErrCorrupt, file, fmt.Sprintf(format, args...))
 }
 
 // ReadHeader reads a pack's header. The pack must belong to the log with this uid and be named after its segment.
@@ -51,12 +51,12 @@ func openHeader(fs vfs.FS, name string, uid [16]byte) (*pack, error) {
 		b := make([]byte, headerBytes)
 		if err = p.read(b, 0); err == nil {
 			if p.header, err = decodeHeader(b, size); err != nil {
-				err = damaged(name, "%v", err)
+				err = corruptError(name, "%v", err)
 			}
 		}
 	}
 	if err == nil && (p.uid != uid || path.Base(name) != fileName(p.Sequence)) {
-		err = damaged(name, "pack belongs to another log or segment")
+		err = corruptError(name, "pack belongs to another log or segment")
 	}
 	if err != nil {
 		p.close()
@@ -74,7 +74,7 @@ func openPack(fs vfs.FS, name string, uid [16]byte) (*pack, error) {
 	b := make([]byte, p.pages()*firstBytes+4)
 	err = p.read(b, p.table+p.pages()*pageBytes)
 	if rows := b[:len(b)-4]; err == nil && le.Uint32(b[len(rows):]) != crc32c.Update(p.seed(), rows) {
-		err = damaged(name, "table summary checksum mismatch")
+		err = corruptError(name, "table summary checksum mismatch")
 	}
 	if err != nil {
 		p.close()
@@ -96,7 +96,7 @@ func (p *pack) read(b []byte, at int64) error {
 		return nil
 	}
 	if err == nil || errors.Is(err, io.EOF) {
-		return damaged(p.path, "file is truncated at byte %d", at+int64(n))
+		return corruptError(p.path, "file is truncated at byte %d", at+int64(n))
 	}
 	return err
 }
@@ -111,7 +111,7 @@ func (p *pack) rows(beyond func(*row) bool, visit func(*row) bool) error {
 			return err
 		}
 		if le.Uint32(page[pageBytes-4:]) != pageSum(p.seed(), int64(number), page) {
-			return damaged(p.path, "checksum mismatch in table page %d", number)
+			return corruptError(p.path, "checksum mismatch in table page %d", number)
 		}
 		n := int(min(int64(p.Commands)-int64(number)*pageRows, pageRows))
 		i := 0
@@ -214,11 +214,11 @@ func (p *pack) scan(from, to uint64, visit func(*Command) error) error {
 	for at := begin; at < p.table; {
 		c := Command{Segment: p.Sequence}
 		if _, err := io.ReadFull(in, head); err != nil {
-			return p.cut(at, err)
+			return p.truncatedError(at, err)
 		}
 		length, sum := c.decode(head)
 		if int64(length) > p.table-at-commandBytes || c.Head > int(length) {
-			return damaged(p.path, "command at byte %d has invalid length %d", at, length)
+			return corruptError(p.path, "command at byte %d has invalid length %d", at, length)
 		}
 		if c.Index > to {
 			return nil
@@ -228,10 +228,10 @@ func (p *pack) scan(from, to uint64, visit func(*Command) error) error {
 		}
 		c.Bytes = buf[:length]
 		if _, err := io.ReadFull(in, c.Bytes); err != nil {
-			return p.cut(at, err)
+			return p.truncatedError(at, err)
 		}
 		if crc32c.Update(crc32c.Update(seed, head[4:]), c.Bytes) != sum {
-			return damaged(p.path, "checksum mismatch in command at byte %d", at)
+			return corruptError(p.path, "checksum mismatch in command at byte %d", at)
 		}
 		if err := visit(&c); err != nil {
 			return err
@@ -241,9 +241,9 @@ func (p *pack) scan(from, to uint64, visit func(*Command) error) error {
 	return nil
 }
 
-func (p *pack) cut(at int64, err error) error {
+func (p *pack) truncatedError(at int64, err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return damaged(p.path, "command at byte %d is truncated", at)
+		return corruptError(p.path, "command at byte %d is truncated", at)
 	}
 	return err
 }
@@ -263,7 +263,7 @@ func Check(fs vfs.FS, name string, uid [16]byte, visit func(*Command) error) (In
 	err = p.scan(0, 1<<64-1, func(c *Command) error {
 		want := row{uint32(c.Index - p.First), c.Offset, uint32(len(c.Bytes)), uint32(at)}
 		if n == len(rows) || rows[n] != want {
-			return damaged(name, "table does not match the command at byte %d", at)
+			return corruptError(name, "table does not match the command at byte %d", at)
 		}
 		n++
 		at += commandBytes + int64(len(c.Bytes))
@@ -273,7 +273,7 @@ func Check(fs vfs.FS, name string, uid [16]byte, visit func(*Command) error) (In
 		return visit(c)
 	})
 	if err == nil && n != len(rows) {
-		err = damaged(name, "table has %d commands, but the pack has %d", len(rows), n)
+		err = corruptError(name, "table has %d commands, but the pack has %d", len(rows), n)
 	}
 	return p.Info, err
 }

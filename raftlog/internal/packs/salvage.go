@@ -16,32 +16,32 @@ import (
 )
 
 // Recovered is the data of one segment that can be recovered from a corrupt pack.
-type Remains struct {
+type Recovered struct {
 	Info
 	// Guessed means that Info was lost and has been derived from the commands.
 	Guessed bool
 	// Commands are the intact commands, in segment order.
 	Commands []Command
 	// Corrupt are commands that are listed in the table but fail their checksum. Only Index, Offset and Bytes are set.
-	Damaged []Command
+	Corrupt []Command
 	// Incomplete means that further commands may be lost, because the table is corrupt too.
 	Incomplete bool
 }
 
 // RepairFunc completes the commands of a segment, and Info if it is guessed.
-type Mend func(*Remains) error
+type RepairFunc func(*Recovered) error
 
 // Salvage stages a replacement for each corrupt pack in dir and mergedDir.
-func Salvage(fs *vfs.Staged, dir, mergedDir string, uid [16]byte, mend Mend) error {
+func Salvage(fs *vfs.Staged, dir, mergedDir string, uid [16]byte, repair RepairFunc) error {
 	names, err := Files(fs, dir)
 	if err != nil {
 		return err
 	}
 	for _, name := range names {
 		file := path.Join(dir, name)
-		if _, damage := Check(fs, file, uid, nil); damage != nil {
-			if err := salvageSingle(fs, file, uid, mend); err != nil {
-				return errors.Join(damage, err)
+		if _, corruption := Check(fs, file, uid, nil); corruption != nil {
+			if err := salvageSingle(fs, file, uid, repair); err != nil {
+				return errors.Join(corruption, err)
 			}
 		}
 	}
@@ -50,16 +50,16 @@ func Salvage(fs *vfs.Staged, dir, mergedDir string, uid [16]byte, mend Mend) err
 	}
 	for _, name := range names {
 		file := path.Join(mergedDir, name)
-		if damage := sealed.Check(fs, file, uid); damage != nil {
-			if err := salvageMerged(fs, file, uid, mend); err != nil {
-				return errors.Join(damage, err)
+		if corruption := sealed.Check(fs, file, uid); corruption != nil {
+			if err := salvageMerged(fs, file, uid, repair); err != nil {
+				return errors.Join(corruption, err)
 			}
 		}
 	}
 	return nil
 }
 
-var errNothingLeft = errors.New("pack has no intact commands")
+var errNoIntactCommands = errors.New("pack has no intact commands")
 
 // findCommands collects the intact commands in data[from:to], keyed by offset. After corruption it tries every byte
 // offset. skipped reports whether any bytes before the last command were skipped; end is the offset after that command.
@@ -80,7 +80,7 @@ func findCommands(data []byte, from, to int64, front, lengthAt int, seed uint32,
 	return found, skipped, end
 }
 
-func (r *Remains) add(c Command) {
+func (r *Recovered) add(c Command) {
 	if r.Guessed {
 		if len(r.Commands) == 0 {
 			r.First, r.FirstTime = c.Index, c.Time
@@ -92,27 +92,27 @@ func (r *Remains) add(c Command) {
 }
 
 // addRow records a table row whose command is not intact.
-func (r *Remains) addRow(data []byte, entry, offset uint32, at, length int64) {
+func (r *Recovered) addRow(data []byte, entry, offset uint32, at, length int64) {
 	c := Command{Segment: r.Sequence, Index: r.First + uint64(entry), Offset: offset, Bytes: make([]byte, length)}
 	copy(c.Bytes, data[min(at, int64(len(data))):])
-	r.Damaged = append(r.Damaged, c)
+	r.Corrupt = append(r.Corrupt, c)
 }
 
-func (r *Remains) mend(mend Mend) error {
+func (r *Recovered) repair(repair RepairFunc) error {
 	byOffset := func(a, b Command) int { return cmp.Compare(a.Offset, b.Offset) }
 	slices.SortFunc(r.Commands, byOffset)
-	err := mend(r)
+	err := repair(r)
 	slices.SortFunc(r.Commands, byOffset)
 	return err
 }
 
-func salvageSingle(fs *vfs.Staged, file string, uid [16]byte, mend Mend) error {
-	data, err := vfs.ReadDamaged(fs, file)
+func salvageSingle(fs *vfs.Staged, file string, uid [16]byte, repair RepairFunc) error {
+	data, err := vfs.ReadLenient(fs, file)
 	if err != nil {
 		return err
 	}
 	h, err := decodeHeader(data, int64(len(data)))
-	r := &Remains{Info: h.Info, Guessed: err != nil}
+	r := &Recovered{Info: h.Info, Guessed: err != nil}
 	if r.Guessed {
 		h = header{uid: uid, table: int64(len(data))}
 		if h.Sequence, err = strconv.ParseUint(strings.TrimSuffix(path.Base(file), suffix), 16, 64); err != nil {
@@ -142,7 +142,7 @@ func salvageSingle(fs *vfs.Staged, file string, uid [16]byte, mend Mend) error {
 			}
 		}
 	}
-	if err := r.mend(mend); err != nil {
+	if err := r.repair(repair); err != nil {
 		return err
 	}
 	memory := vfs.NewMemory()
@@ -165,20 +165,20 @@ func salvageSingle(fs *vfs.Staged, file string, uid [16]byte, mend Mend) error {
 	return fs.StageReplace(file, file, data)
 }
 
-func salvageMerged(fs *vfs.Staged, file string, uid [16]byte, mend Mend) error {
-	data, err := vfs.ReadDamaged(fs, file)
+func salvageMerged(fs *vfs.Staged, file string, uid [16]byte, repair RepairFunc) error {
+	data, err := vfs.ReadLenient(fs, file)
 	if err != nil {
 		return err
 	}
 	var old *merged
-	body, segments := int64(len(data)), map[uint64]*Remains{}
+	body, segments := int64(len(data)), map[uint64]*Recovered{}
 	if c, err := sealed.ReadContent(fs, file, uid, mergedMagic); err == nil {
 		if old, err = newMerged(c); err != nil {
 			return err
 		}
 		body = c.Body
 		for _, info := range old.infos {
-			segments[info.Sequence] = &Remains{Info: info}
+			segments[info.Sequence] = &Recovered{Info: info}
 		}
 	}
 	seed := sealed.Seed(file, uid)
@@ -189,17 +189,17 @@ func salvageMerged(fs *vfs.Staged, file string, uid [16]byte, mend Mend) error {
 		})
 	for _, c := range found {
 		if segments[c.Segment] == nil {
-			segments[c.Segment] = &Remains{Info: Info{Sequence: c.Segment}, Guessed: true}
+			segments[c.Segment] = &Recovered{Info: Info{Sequence: c.Segment}, Guessed: true}
 		}
 		segments[c.Segment].add(c)
 	}
 	if len(segments) == 0 {
-		return errNothingLeft
+		return errNoIntactCommands
 	}
 	for number := int64(0); old != nil && number < old.Pages(); number++ {
 		rows := old.IntactPage(data, number)
 		for ; len(rows) > 0; rows = rows[mergedRow:] {
-			p := getPlace(rows)
+			p := getMergedEntry(rows)
 			if _, ok := found[int64(p.at)]; !ok {
 				segments[old.from+uint64(p.segment)].addRow(data, p.entry, p.offset, int64(p.at)+mergedCommand,
 					int64(p.length))
@@ -217,9 +217,9 @@ func salvageMerged(fs *vfs.Staged, file string, uid [16]byte, mend Mend) error {
 	for _, sequence := range sequences {
 		r := segments[sequence]
 		if r.Incomplete = !complete; old != nil {
-			r.Incomplete = uint64(len(r.Commands)+len(r.Damaged)) < r.Info.Commands
+			r.Incomplete = uint64(len(r.Commands)+len(r.Corrupt)) < r.Info.Commands
 		}
-		if err := r.mend(mend); err != nil {
+		if err := r.repair(repair); err != nil {
 			return err
 		}
 		if len(r.Commands) > 0 {

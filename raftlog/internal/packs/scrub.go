@@ -16,7 +16,7 @@ func CheckMerged(fs vfs.FS, file string, uid [16]byte) error {
 		return err
 	}
 	for _, info := range m.infos {
-		if err := (&Kept{info, file, true}).Check(fs, uid, nil); err != nil {
+		if err := (&PackedSegment{info, file, true}).Check(fs, uid, nil); err != nil {
 			return err
 		}
 	}

@@ -29,8 +29,8 @@ type Set struct {
 	tick   uint64
 	closed bool
 
-	home  map[uint64]*merged // merged pack by segment; other segments have their own pack
-	stale []uint64           // segments whose own packs must be removed because a merged pack replaces them
+	mergedBySegment map[uint64]*merged // merged pack by segment; other segments have their own pack
+	stale           []uint64           // segments whose own packs must be removed because a merged pack replaces them
 }
 
 // errMerged means that a merged pack has replaced a segment's own pack.
@@ -46,7 +46,7 @@ func Open(fs vfs.FS, dir string, uid [16]byte, files *sealed.Dir) (*Set, error) 
 	if err != nil {
 		return nil, err
 	}
-	s := &Set{fs: fs, dir: dir, uid: uid, open: map[uint64]*pack{}, files: files, handles: files.Handles(maxOpen), home: map[uint64]*merged{}}
+	s := &Set{fs: fs, dir: dir, uid: uid, open: map[uint64]*pack{}, files: files, handles: files.Handles(maxOpen), mergedBySegment: map[uint64]*merged{}}
 	for _, name := range names {
 		if !strings.HasSuffix(name, suffix) {
 			if err := fs.Remove(path.Join(dir, name)); err != nil {
@@ -114,7 +114,7 @@ func (s *Set) find(sequence uint64) (int, bool) {
 }
 
 // Containing returns the pack of the segment that contained an entry.
-func (s *Set) Holding(index uint64) (Info, bool) {
+func (s *Set) Containing(index uint64) (Info, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	i, _ := slices.BinarySearchFunc(s.packs, index, func(p Info, n uint64) int {
@@ -133,7 +133,7 @@ func (s *Set) Holding(index uint64) (Info, bool) {
 func (s *Set) File(sequence uint64) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if m := s.home[sequence]; m != nil {
+	if m := s.mergedBySegment[sequence]; m != nil {
 		return s.files.Path(m.Name)
 	}
 	if _, ok := s.find(sequence); !ok {
@@ -177,7 +177,7 @@ func (s *Set) Drop(sequences ...uint64) error {
 	dropped := false
 	for _, sequence := range sequences {
 		i, ok := s.find(sequence)
-		if !ok || s.home[sequence] != nil {
+		if !ok || s.mergedBySegment[sequence] != nil {
 			continue
 		}
 		if err := s.fs.Remove(path.Join(s.dir, fileName(sequence))); err != nil {
@@ -198,7 +198,7 @@ func (s *Set) Pin() (all []Info, release func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.pins++
-	all = slices.DeleteFunc(slices.Clone(s.packs), func(p Info) bool { return s.home[p.Sequence] != nil })
+	all = slices.DeleteFunc(slices.Clone(s.packs), func(p Info) bool { return s.mergedBySegment[p.Sequence] != nil })
 	return all, sync.OnceFunc(func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -219,7 +219,7 @@ func (s *Set) acquire(sequence uint64) (*pack, error) {
 	if _, ok := s.find(sequence); !ok {
 		return nil, fmt.Errorf("segment %d: %w", sequence, ErrMissing)
 	}
-	if s.home[sequence] != nil {
+	if s.mergedBySegment[sequence] != nil {
 		return nil, errMerged
 	}
 	p := s.open[sequence]

@@ -26,13 +26,13 @@ func (l *Log) Append(hard *HardState, entries []Entry) error {
 			continue
 		}
 		if hard != nil {
-			l.round.own(typeHard, hard.Term, encodeHard(*hard))
+			l.round.setInternal(typeHard, hard.Term, encodeHard(*hard))
 		}
 		l.round.entries = entries[:n]
 		if err := l.writeRound(); err != nil {
 			return err
 		}
-		l.enter(hard)
+		l.applyRound(hard)
 		hard, entries = nil, entries[n:]
 	}
 	l.worker.poke(l)
@@ -42,7 +42,7 @@ func (l *Log) Append(hard *HardState, entries []Entry) error {
 // checkAppend checks an append against the log's invariants.
 func (l *Log) checkAppend(hard *HardState, entries []Entry) error {
 	l.mu.RLock()
-	old, ours, last, commit := l.hard, l.hardOurs, l.last, l.commit
+	old, ours, last, commit := l.hard, l.hardAppended, l.last, l.commit
 	l.mu.RUnlock()
 	if hard != nil && ours && (hard.Term < old.Term || hard.Term == old.Term && old.Vote != 0 && hard.Vote != old.Vote) {
 		return fmt.Errorf("%w: hard state %+v after %+v", ErrInvariant, *hard, old)
@@ -77,18 +77,18 @@ func (l *Log) checkAppend(hard *HardState, entries []Entry) error {
 
 // fit returns how many of the entries fit in the tail together with the hard state. fits is false if nothing does.
 func (l *Log) fit(hard *HardState, entries []Entry) (n int, fits bool) {
-	room := l.tail.seg.size - l.tail.seg.end
+	free := l.tail.seg.size - l.tail.seg.end
 	if hard != nil {
-		room -= frameSpan(hardPayloadBytes)
-		if room < 0 {
+		free -= frameSpan(hardPayloadBytes)
+		if free < 0 {
 			return 0, false
 		}
 	}
-	if len(entries) == 0 || !l.tail.takes(entries[0].Index) {
+	if len(entries) == 0 || !l.tail.accepts(entries[0].Index) {
 		return 0, hard != nil
 	}
 	for n < len(entries) {
-		if room -= frameSpan(entries[n].Len()); room < 0 {
+		if free -= frameSpan(entries[n].Len()); free < 0 {
 			break
 		}
 		n++
@@ -122,14 +122,14 @@ func (l *Log) writeRound() error {
 }
 
 // applyRound updates the in-memory state after a round was written.
-func (l *Log) enter(hard *HardState) {
+func (l *Log) applyRound(hard *HardState) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r, t := &l.round, &l.tail
 	t.seg.end, t.seg.link = r.end, r.link
 	t.table.end, t.table.link = r.end, r.link // otherwise its sidecar is rejected and the segment is scanned on every first access
 	if hard != nil {
-		l.hard, l.hardOurs = *hard, true
+		l.hard, l.hardAppended = *hard, true
 		l.commit = max(l.commit, hard.Commit)
 	}
 	if len(r.entries) == 0 {
@@ -150,17 +150,17 @@ func (l *Log) enter(hard *HardState) {
 }
 
 // writeInternal writes one of this package's internal frames.
-func (l *Log) writeOwn(typ uint8, payload []byte) error {
+func (l *Log) writeInternal(typ uint8, payload []byte) error {
 	if l.tail.seg.size-l.tail.seg.end < frameSpan(len(payload)) {
 		if err := l.roll(l.last+1, l.lastTime, frameSpan(len(payload))); err != nil {
 			return err
 		}
 	}
 	defer l.round.reset()
-	l.round.own(typ, l.hard.Term, payload)
+	l.round.setInternal(typ, l.hard.Term, payload)
 	if err := l.writeRound(); err != nil {
 		return err
 	}
-	l.enter(nil)
+	l.applyRound(nil)
 	return nil
 }

@@ -33,15 +33,15 @@ const benchSegmentBytes = 256 << 20
 // case; fresh files, with and without zero-filling, represent a log's first segments.
 func BenchmarkAppendSync(b *testing.B) {
 	for _, shape := range shapes {
-		b.Run("recycled/"+shape.name, func(b *testing.B) { besideBare(b, benchLog(b, 2, 0), shape.entries, shape.bytes) })
+		b.Run("recycled/"+shape.name, func(b *testing.B) { compareWithBare(b, benchLog(b, 2, 0), shape.entries, shape.bytes) })
 	}
 	for _, shape := range shapes {
-		b.Run("fresh/"+shape.name, func(b *testing.B) { besideBare(b, benchLog(b, 0, -1), shape.entries, shape.bytes) })
-		b.Run("fresh-zeroed/"+shape.name, func(b *testing.B) { besideBare(b, benchLog(b, 0, 0), shape.entries, shape.bytes) })
+		b.Run("fresh/"+shape.name, func(b *testing.B) { compareWithBare(b, benchLog(b, 0, -1), shape.entries, shape.bytes) })
+		b.Run("fresh-zeroed/"+shape.name, func(b *testing.B) { compareWithBare(b, benchLog(b, 0, 0), shape.entries, shape.bytes) })
 	}
 }
 
-func besideBare(b *testing.B, l *Log, entries, bytes int) {
+func compareWithBare(b *testing.B, l *Log, entries, bytes int) {
 	payload := make([]byte, bytes)
 	bare := newBareLoop(b, entries, payload)
 	pieces := [][]byte{payload}

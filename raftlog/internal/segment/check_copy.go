@@ -35,7 +35,7 @@ func (c *CopyChecker) File(name string) error {
 	}
 	defer file.Close()
 	r := replay{}
-	if err := r.through(path.Dir(name), s, file, s.size); err != nil {
+	if err := r.scanTo(path.Dir(name), s, file, s.size); err != nil {
 		return err
 	}
 	if c.ends == nil {

@@ -82,8 +82,8 @@ func (l *Log) unlist() *segment {
 // power loss but an earlier one did not, the log would have a gap.
 func (l *Log) drop(s *segment) error {
 	l.tables.drop(s)
-	busy := l.files.doom(s)
-	if err := removeIfThere(l.o.FS, l.path(s)+tableSuffix); err != nil {
+	busy := l.files.retire(s)
+	if err := removeIfExists(l.o.FS, l.path(s)+tableSuffix); err != nil {
 		return err
 	}
 	// A segment that was closed early leaves a file that is not fully written.
@@ -94,7 +94,7 @@ func (l *Log) drop(s *segment) error {
 	wanted := false
 	if !busy && l.o.keepsSpare(s.size) {
 		var err error
-		if wanted, err = l.makeRoom(file); err != nil {
+		if wanted, err = l.admitSpare(file); err != nil {
 			return err
 		}
 	}
@@ -113,7 +113,7 @@ func (l *Log) drop(s *segment) error {
 
 // admitSpare reports whether the file should be kept as a spare. A fully written file replaces one that is only
 // preallocated.
-func (l *Log) makeRoom(file spare) (bool, error) {
+func (l *Log) admitSpare(file spare) (bool, error) {
 	if l.spares.count() < l.o.Spare {
 		return true, nil
 	}

@@ -13,7 +13,7 @@ import (
 
 // One goroutine appends and another syncs, concurrently with readers, compaction, pins and background jobs. There are
 // enough segments that files and tables are evicted and reopened. Every read returns the right data or ErrCompacted.
-func TestReadersBesideWriter(t *testing.T) {
+func TestConcurrentReadersAndWriter(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
 	o.Foreground, o.ZeroAhead, o.TailBytes = false, 4<<10, 8<<10
 	l, err := Create(o, 1, 1, HardState{Term: 1, Commit: 1})
@@ -95,7 +95,7 @@ func readAnything(l *Log, n uint64) error {
 	case 2:
 		count := 0
 		stop := errors.New("enough")
-		err := l.Scan(i, func(e Entry, _ Place) error {
+		err := l.Scan(i, func(e Entry, _ Location) error {
 			if count++; count > 10 {
 				return stop
 			}
@@ -215,7 +215,7 @@ func TestCompactStopsAtPin(t *testing.T) {
 }
 
 // A segment that is closed early frees its unused space; a full one keeps its size, to be recycled.
-func TestEarlyClosedSegmentGivesSpaceBack(t *testing.T) {
+func TestEarlyClosedSegmentFreesSpace(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
 	o.SegmentBytes = 32 << 10
 	l, err := Create(o, 1, 1, HardState{Term: 1, Commit: 1})
@@ -246,7 +246,7 @@ func TestZerosAheadOfSmallSyncs(t *testing.T) {
 			must.OK(t, l.Sync())
 			next++
 		}
-		return l.worker.ahead.zeroed - l.tail.seg.end
+		return l.worker.zeroFill.zeroed - l.tail.seg.end
 	}
 	if ahead := write(1000, 3); ahead < o.ZeroAhead/2 {
 		t.Errorf("%d bytes of zeros ahead of small syncs", ahead)

@@ -23,7 +23,7 @@ func CheckCopied(fs vfs.FS, uid [16]byte, name string) (Info, error) {
 	}
 	defer file.Close()
 	r := replay{}
-	if err := r.through(path.Dir(name), s, file, s.size); err != nil {
+	if err := r.scanTo(path.Dir(name), s, file, s.size); err != nil {
 		return Info{}, err
 	}
 	if err := file.Sync(); err != nil {
@@ -41,7 +41,7 @@ func openCopied(fs vfs.FS, uid [16]byte, name string) (*segment, error) {
 		return nil, fmt.Errorf("%w: %s is not a valid segment file name", ErrInvariant, name)
 	}
 	base := strings.TrimSuffix(path.Base(name), logSuffix)
-	s, err := openHeader(&Options{FS: fs, Dir: path.Dir(name), UID: uid}, named{base, first, sequence})
+	s, err := openHeader(&Options{FS: fs, Dir: path.Dir(name), UID: uid}, segmentName{base, first, sequence})
 	if err == nil && s.head.sequence == 0 {
 		err = s.corrupt(path.Dir(name), 0, first, errZeroHeader.Error())
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // sourceLog creates another replica's log, with several closed segments and its own hard state, on a separate disk.
-func giver(t *testing.T) (*Log, []Entry) {
+func sourceLog(t *testing.T) (*Log, []Entry) {
 	o := testOptions(vfs.NewMemory())
 	l, err := Create(o, 1, 1, HardState{Term: 1, Commit: 1})
 	must.OK(t, err)
@@ -66,7 +66,7 @@ func copySegments(from *Log, sequence uint64, fs vfs.FS, dir string) error {
 
 // Copied segments form a log that continues at their end, with the new owner's hard state.
 func TestOpenCopiedSegments(t *testing.T) {
-	src, want := giver(t)
+	src, want := sourceLog(t)
 	for _, first := range []uint64{1, 2} {
 		o := testOptions(vfs.NewMemory())
 		must.OK(t, copySegments(src, first, o.FS, o.Dir))
@@ -98,8 +98,8 @@ func TestOpenCopiedSegments(t *testing.T) {
 	must.OK(t, src.Close())
 }
 
-func TestCheckCopiedFindsDamage(t *testing.T) {
-	src, _ := giver(t)
+func TestCheckCopiedFindsCorruption(t *testing.T) {
+	src, _ := sourceLog(t)
 	fs := vfs.NewMemory()
 	must.OK(t, copySegments(src, 1, fs, "copy"))
 	name := path.Join("copy", src.Segments()[0].Name)
@@ -111,7 +111,7 @@ func TestCheckCopiedFindsDamage(t *testing.T) {
 		_, err = f.WriteAt(b, 0)
 		must.OK(t, errors.Join(err, f.Close()))
 	}
-	for what, b := range map[string][]byte{
+	for description, b := range map[string][]byte{
 		"short":        whole[:len(whole)-8],
 		"longer":       append(whole[:len(whole):len(whole)], make([]byte, 64)...),
 		"a bit":        append(append(whole[:5000:5000], whole[5000]^1), whole[5001:]...),
@@ -122,11 +122,11 @@ func TestCheckCopiedFindsDamage(t *testing.T) {
 	} {
 		put(name, b)
 		if _, err := CheckCopied(fs, testUID, name); !errors.Is(err, ErrCorrupt) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: %v", description, err)
 		}
 	}
 	put(name, whole)
-	if _, err := CheckCopied(fs, [16]byte{1}, name); !errors.Is(err, ErrForeign) {
+	if _, err := CheckCopied(fs, [16]byte{1}, name); !errors.Is(err, ErrWrongLog) {
 		t.Errorf("another log: %v", err)
 	}
 	put("copy/nothing", whole)
@@ -139,18 +139,18 @@ func TestCheckCopiedFindsDamage(t *testing.T) {
 // An interrupted copy is discarded by the caller. Once Open and the first append have completed, copied segments are as
 // durable as any log.
 func TestPowerLossOverCopiedSegments(t *testing.T) {
-	src, want := giver(t)
+	src, want := sourceLog(t)
 	for trial := range (vfs.Plan{Seed: 5, Prepare: prepareDisk, After: true}).Trials() {
 		o := testOptions(trial.FS)
 		g := &ledger{o: o, base: run{1, 1}, floor: Floor{Index: 14, Term: 3, Older: 14}}
 		for _, e := range want {
-			g.frames = append(g.frames, asked{entry: e})
+			g.frames = append(g.frames, appendedFrame{entry: e})
 		}
 		g.synced = len(g.frames) + 1
 		done := false
 		err := copySegments(src, 1, trial.FS, o.Dir)
 		if err == nil {
-			err = goOnWithCopies(g, &done)
+			err = continueFromCopies(g, &done)
 		}
 		if err != nil && !errors.Is(err, vfs.ErrCrashed) {
 			t.Fatalf("%s: %v", trial, err)
@@ -158,14 +158,14 @@ func TestPowerLossOverCopiedSegments(t *testing.T) {
 		for loss, after := range trial.Reboots() {
 			if done {
 				g.created = true
-				recovering(t, fmt.Sprintf("%s, %s", trial, loss), g, after, false)
+				checkRecovery(t, fmt.Sprintf("%s, %s", trial, loss), g, after, false)
 			}
 		}
 	}
 	must.OK(t, src.Close())
 }
 
-func goOnWithCopies(g *ledger, done *bool) error {
+func continueFromCopies(g *ledger, done *bool) error {
 	l, _, err := g.open(g.o.FS)
 	if err != nil {
 		return err

@@ -22,9 +22,9 @@ type spare struct {
 
 // spares holds the spare files of a directory.
 type spares struct {
-	mu    sync.Mutex
-	files []spare
-	named uint64 // highest number used by newName
+	mu         sync.Mutex
+	files      []spare
+	lastNumber uint64 // highest number used by newName
 }
 
 // newName returns an unused name. A spare that has been taken may still exist under its old name until it becomes a
@@ -32,8 +32,8 @@ type spares struct {
 func (s *spares) newName() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.named++
-	return strconv.FormatUint(s.named, 10) + freshSuffix
+	s.lastNumber++
+	return strconv.FormatUint(s.lastNumber, 10) + freshSuffix
 }
 
 // take returns a spare file of at least minSize bytes, preferring a fully written one.
@@ -58,7 +58,7 @@ func (s *spares) set(files []spare) {
 	s.files = files
 	for _, f := range files {
 		if n, err := strconv.ParseUint(strings.TrimSuffix(f.name, freshSuffix), 10, 64); err == nil {
-			s.named = max(s.named, n)
+			s.lastNumber = max(s.lastNumber, n)
 		}
 	}
 }
@@ -98,7 +98,7 @@ func makeSegment(o *Options, h *header, need int64, pool *spares) (*segment, vfs
 		return nil, nil, notAllocated(err)
 	}
 	if _, err = file.WriteAt(h.encode(), 0); err != nil {
-		return nil, nil, errors.Join(notAllocated(err), file.Close(), removeIfThere(o.FS, temp))
+		return nil, nil, errors.Join(notAllocated(err), file.Close(), removeIfExists(o.FS, temp))
 	}
 	if err = file.Sync(); err == nil {
 		err = o.FS.Rename(temp, path.Join(o.Dir, s.name+logSuffix))
@@ -141,20 +141,20 @@ func newFile(fs vfs.FS, name string, size int64) (vfs.File, error) {
 		return nil, err
 	}
 	if err := file.Preallocate(size); err != nil {
-		return nil, errors.Join(err, file.Close(), removeIfThere(fs, name))
+		return nil, errors.Join(err, file.Close(), removeIfExists(fs, name))
 	}
 	return file, nil
 }
 
 // listing is the content of a log's directory.
 type listing struct {
-	segments []named // sorted by sequence
+	segments []segmentName // sorted by sequence
 	tables   []string
 	spares   []spare
 	rest     []string // leftovers of work interrupted by a crash
 }
 
-type named struct {
+type segmentName struct {
 	name            string
 	first, sequence uint64
 }
@@ -169,7 +169,7 @@ func list(fs vfs.FS, dir string) (listing, error) {
 		first, sequence, isSegment := parseName(name)
 		switch {
 		case isSegment:
-			l.segments = append(l.segments, named{strings.TrimSuffix(name, logSuffix), first, sequence})
+			l.segments = append(l.segments, segmentName{strings.TrimSuffix(name, logSuffix), first, sequence})
 		case strings.HasSuffix(name, tableSuffix):
 			l.tables = append(l.tables, name)
 		case strings.HasSuffix(name, spareSuffix), strings.HasSuffix(name, freshSuffix):
@@ -178,7 +178,7 @@ func list(fs vfs.FS, dir string) (listing, error) {
 			l.rest = append(l.rest, name)
 		}
 	}
-	slices.SortFunc(l.segments, func(a, b named) int { return cmp.Compare(a.sequence, b.sequence) })
+	slices.SortFunc(l.segments, func(a, b segmentName) int { return cmp.Compare(a.sequence, b.sequence) })
 	return l, err
 }
 
@@ -188,7 +188,7 @@ func tidy(o *Options, l listing) ([]spare, error) {
 	gone := l.rest
 	for _, t := range l.tables {
 		base := strings.TrimSuffix(t, tableSuffix)
-		if !slices.ContainsFunc(l.segments, func(n named) bool { return n.name == base }) {
+		if !slices.ContainsFunc(l.segments, func(n segmentName) bool { return n.name == base }) {
 			gone = append(gone, t)
 		}
 	}
@@ -205,7 +205,7 @@ func tidy(o *Options, l listing) ([]spare, error) {
 		}
 	}
 	for _, name := range gone {
-		if err := removeIfThere(o.FS, path.Join(o.Dir, name)); err != nil {
+		if err := removeIfExists(o.FS, path.Join(o.Dir, name)); err != nil {
 			return nil, err
 		}
 	}
@@ -218,7 +218,7 @@ func openHeaders(o *Options, l listing) ([]*segment, error) {
 	var segs []*segment
 	for i, n := range l.segments {
 		if i > 0 && l.segments[i-1].sequence == n.sequence {
-			return nil, &CorruptError{File: path.Join(o.Dir, n.name+logSuffix), Index: n.first, Why: "duplicate segment sequence number"}
+			return nil, &CorruptError{File: path.Join(o.Dir, n.name+logSuffix), Index: n.first, Reason: "duplicate segment sequence number"}
 		}
 		s, err := openHeader(o, n)
 		if err != nil {
@@ -229,7 +229,7 @@ func openHeaders(o *Options, l listing) ([]*segment, error) {
 	return segs, nil
 }
 
-func openHeader(o *Options, n named) (*segment, error) {
+func openHeader(o *Options, n segmentName) (*segment, error) {
 	file, err := o.FS.Open(path.Join(o.Dir, n.name+logSuffix))
 	if err != nil {
 		return nil, err
@@ -245,12 +245,12 @@ func openHeader(o *Options, n named) (*segment, error) {
 	case errors.Is(err, errZeroHeader):
 		s.head = header{first: n.first}
 		return s, nil
-	case isDamage(err):
+	case isHeaderCorrupt(err):
 		return nil, s.corrupt(o.Dir, 0, n.first, err.Error())
 	case err != nil:
 		return nil, fmt.Errorf("%s: %w", path.Join(o.Dir, n.name+logSuffix), err)
 	case h.uid != o.UID:
-		return nil, fmt.Errorf("%w: %s belongs to log %x, this is log %x", ErrForeign, path.Join(o.Dir, n.name+logSuffix), h.uid, o.UID)
+		return nil, fmt.Errorf("%w: %s belongs to log %x, this is log %x", ErrWrongLog, path.Join(o.Dir, n.name+logSuffix), h.uid, o.UID)
 	case h.first != n.first || h.sequence != n.sequence:
 		return nil, s.corrupt(o.Dir, 0, n.first, "header belongs to another segment")
 	}

@@ -16,7 +16,7 @@ const directStep = 4 << 20
 //
 // Each write starts with the block in which the previous one ended, and pads its last block with zeros. The page cache
 // rewrites whole blocks in the same way, so direct I/O adds no new failure mode on power loss.
-type direct struct {
+type directWriter struct {
 	// Owned by the holder of Log.writeMu.
 	fs   vfs.DirectFS
 	file vfs.DirectFile // file of segment newest.sequence
@@ -24,13 +24,13 @@ type direct struct {
 
 	mu            sync.RWMutex // readers hold it while copying; only the writer modifies the guarded fields
 	ring          []byte       // nil while the page cache is used
-	older, newest stretch
+	older, newest ringRange
 	overwritten   int64 // positions below this have been overwritten in the ring
 }
 
 // A ringRange is the bytes of one segment that were written through the ring. File offset o maps to the monotonic
 // position base+o, which is stored at that position modulo the ring size.
-type stretch struct {
+type ringRange struct {
 	sequence uint64
 	from, to int64 // file offsets
 	base     int64
@@ -39,10 +39,10 @@ type stretch struct {
 func blockStart(at int64) int64 { return at &^ (vfs.DirectBlock - 1) }
 func blockEnd(at int64) int64   { return blockStart(at + vfs.DirectBlock - 1) }
 
-func (d *direct) on() bool { return d.ring != nil }
+func (d *directWriter) on() bool { return d.ring != nil }
 
 // start allocates a ring of size bytes.
-func (d *direct) start(size int64) error {
+func (d *directWriter) start(size int64) error {
 	ring, free, err := d.fs.DirectMemory(int(blockEnd(size)))
 	if err != nil {
 		return err
@@ -54,7 +54,7 @@ func (d *direct) start(size int64) error {
 }
 
 // stop frees the ring. All of its data has been written to the files.
-func (d *direct) stop() {
+func (d *directWriter) stop() {
 	if !d.on() {
 		return
 	}
@@ -62,10 +62,10 @@ func (d *direct) stop() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.free()
-	d.ring, d.older, d.newest, d.overwritten = nil, stretch{}, stretch{}, 0
+	d.ring, d.older, d.newest, d.overwritten = nil, ringRange{}, ringRange{}, 0
 }
 
-func (d *direct) closeFile() {
+func (d *directWriter) closeFile() {
 	if d.file != nil {
 		_ = d.file.Close() // it buffers nothing, and syncs use the tail's own file handle
 		d.file = nil
@@ -73,17 +73,17 @@ func (d *direct) closeFile() {
 }
 
 // follows reports whether the ring holds the last bytes of the tail.
-func (d *direct) follows(t *tail) bool { return d.newest.sequence == t.seg.head.sequence }
+func (d *directWriter) follows(t *tail) bool { return d.newest.sequence == t.seg.head.sequence }
 
 // follow switches to a new tail, whose file has the given name.
-func (d *direct) follow(t *tail, name string) (err error) {
+func (d *directWriter) follow(t *tail, name string) (err error) {
 	d.closeFile()
 	if d.file, err = d.fs.OpenDirect(name); err != nil {
 		return err
 	}
 	from := blockStart(t.seg.end)
-	s := stretch{sequence: t.seg.head.sequence, from: from, to: t.seg.end, base: blockEnd(d.newest.base+d.newest.to) - from}
-	begun := d.room(s.base+from, vfs.DirectBlock)[:s.to-from]
+	s := ringRange{sequence: t.seg.head.sequence, from: from, to: t.seg.end, base: blockEnd(d.newest.base+d.newest.to) - from}
+	begun := d.reserve(s.base+from, vfs.DirectBlock)[:s.to-from]
 	if n, err := t.file.ReadAt(begun, from); n < len(begun) {
 		return errors.Join(errors.New("cannot read the end of the log"), err)
 	}
@@ -94,7 +94,7 @@ func (d *direct) follow(t *tail, name string) (err error) {
 }
 
 // reserve returns want bytes of the ring from a position, or fewer at its end, and invalidates their previous content.
-func (d *direct) room(position, want int64) []byte {
+func (d *directWriter) reserve(position, want int64) []byte {
 	size := int64(len(d.ring))
 	at := position % size
 	n := min(want, size-at)
@@ -105,11 +105,11 @@ func (d *direct) room(position, want int64) []byte {
 }
 
 // append writes pieces after the newest range, which then ends at end.
-func (d *direct) append(pieces [][]byte, end int64) error {
+func (d *directWriter) append(pieces [][]byte, end int64) error {
 	var rest []byte // remainder of the piece being copied
 	for at := d.newest.to; at < end; {
 		from := blockStart(at)
-		blocks := d.room(d.newest.base+from, min(blockEnd(end)-from, directStep))
+		blocks := d.reserve(d.newest.base+from, min(blockEnd(end)-from, directStep))
 		for to := min(end, from+int64(len(blocks))); at < to; {
 			if len(rest) == 0 {
 				rest, pieces = pieces[0], pieces[1:]
@@ -129,7 +129,7 @@ func (d *direct) append(pieces [][]byte, end int64) error {
 }
 
 // read fills buf with a segment's bytes at off, if the ring holds all of them.
-func (d *direct) read(sequence uint64, off int64, buf []byte) bool {
+func (d *directWriter) read(sequence uint64, off int64, buf []byte) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	s := d.newest

@@ -87,7 +87,7 @@ func grow(t *testing.T, l *Log, seed uint64, count, largest int, all []Entry, wr
 
 // Readers get the right bytes, from the ring or the files, while the log switches between direct and buffered I/O and
 // rolls segments. On the real disk this also checks the kernel's direct I/O, if it is supported.
-func TestReadersBesideDirectWrites(t *testing.T) {
+func TestReadsDuringDirectWrites(t *testing.T) {
 	dir := filepath.ToSlash(t.TempDir())
 	must.OK(t, vfs.WriteFile(vfs.Disk{}, dir+"/probe", nil))
 	for name, c := range map[string]struct {
@@ -140,7 +140,7 @@ func hasDirect(file string) bool {
 }
 
 // The newest entries are read from the ring, even across a roll; reads of older ones count as lagging.
-func TestTheRingServesWhoKeepsUp(t *testing.T) {
+func TestRingServesTailingReaders(t *testing.T) {
 	fs := &directFS{FS: vfs.NewMemory()}
 	o := testOptions(fs)
 	o.SegmentBytes, o.RingBytes = 256<<10, 64<<10

@@ -26,7 +26,7 @@ func (e *Entry) Len() int {
 type HardState struct{ Term, Vote, Commit uint64 }
 
 // Location is the position of an entry's payload.
-type Place struct {
+type Location struct {
 	Segment uint64 // sequence number
 	Offset  uint32 // file offset of the payload's first byte
 	Length  uint32 // bytes
@@ -59,7 +59,7 @@ type Recovered struct {
 // Complete reports whether every write is known to have survived: the log was closed cleanly, or the machine has not
 // rebooted, so the kernel still had all writes. If it is false and entries were acknowledged before they were synced,
 // acknowledged entries may be missing.
-func (r Recovered) Whole(bootID string) bool {
+func (r Recovered) Complete(bootID string) bool {
 	return r.CleanStop || (bootID != "" && r.PreviousBoot == bootID)
 }
 

@@ -18,7 +18,7 @@ var (
 	// ErrCorrupt means that durable data is corrupt or missing. The error is a *CorruptError.
 	ErrCorrupt = errors.New("log is corrupt")
 	// ErrWrongLog means that a segment belongs to a log with another uid.
-	ErrForeign = errors.New("segment belongs to another log")
+	ErrWrongLog = errors.New("segment belongs to another log")
 	// ErrNoLog means that the directory holds no segment.
 	ErrNoLog = errors.New("no log in this directory")
 	// ErrExists means that the directory already holds a log.
@@ -35,11 +35,11 @@ type CorruptError struct {
 	File   string // path of the segment, or of the directory if a whole segment is missing
 	Offset int64  // byte offset of the bad frame in File
 	Index  uint64 // the entry expected there; 0 if unknown
-	Why    string
+	Reason string
 }
 
 func (e *CorruptError) Error() string {
-	return fmt.Sprintf("log is corrupt: %s at byte %d (entry %d): %s", e.File, e.Offset, e.Index, e.Why)
+	return fmt.Sprintf("log is corrupt: %s at byte %d (entry %d): %s", e.File, e.Offset, e.Index, e.Reason)
 }
 
 // Unwrap lets errors.Is find ErrCorrupt.

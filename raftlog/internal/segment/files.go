@@ -8,7 +8,7 @@ import (
 )
 
 // removeIfExists removes a file and ignores a missing one.
-func removeIfThere(fs vfs.FS, name string) error {
+func removeIfExists(fs vfs.FS, name string) error {
 	if err := fs.Remove(name); err != nil && !errors.Is(err, vfs.ErrNotExist) {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 // accepted as intact encodes to the same bytes.
 func FuzzFrame(f *testing.F) {
 	r := round{}
-	r.own(typeHard, 5, encodeHard(HardState{5, 2, 1000}))
+	r.setInternal(typeHard, 5, encodeHard(HardState{5, 2, 1000}))
 	r.entries = entries(2, 4, 5, 100)
 	h := goldenHeader()
 	head := h.encode()
@@ -64,34 +64,34 @@ func FuzzRecover(f *testing.F) {
 	f.Add([]byte{0, 3, 0x12, 0x00, 0, 0, 0, 0}, byte(2))
 	f.Add([]byte{2, 0, 0x10, 0x10, 0, 1, 9, 0, 2, 4, 0x10, 0x00, 0, 0, 0, 0}, byte(0))
 	f.Fuzz(func(t *testing.T, edits []byte, mode byte) {
-		damaged, forged := files{}, false
+		corrupt, forged := files{}, false
 		for n, b := range whole {
-			damaged[n] = slices.Clone(b)
+			corrupt[n] = slices.Clone(b)
 		}
 		for ; len(edits) >= 8 && len(edits) < 800; edits = edits[8:] {
 			name := names[int(edits[0])%len(names)]
-			damaged[name] = edit(damaged[name], edits[1:8], &forged)
+			corrupt[name] = edit(corrupt[name], edits[1:8], &forged)
 		}
 		if mode&1 != 0 { // delete the tables
-			damaged = keepLogs(damaged)
+			corrupt = keepLogs(corrupt)
 		}
-		fs := damaged.disk(t, g.o.Dir)
+		fs := corrupt.disk(t, g.o.Dir)
 		at := floor
 		if mode&2 != 0 {
 			at = Floor{Index: 1, Term: 1}
 		}
-		checkDamaged(t, g, fs, at, forged)
+		checkCorrupt(t, g, fs, at, forged)
 	})
 }
 
 // checkCorrupt opens a corrupt log and compares what it serves with what was written.
-func checkDamaged(t *testing.T, g *ledger, fs vfs.FS, floor Floor, forged bool) {
+func checkCorrupt(t *testing.T, g *ledger, fs vfs.FS, floor Floor, forged bool) {
 	_, verifyErr := Verify(fs, g.o.Dir)
 	o := g.o
 	o.FS = fs
 	l, rec, err := Open(o, floor)
 	known := func(err error) bool {
-		return errors.Is(err, ErrCorrupt) || errors.Is(err, ErrForeign) || errors.Is(err, errNewer) || errors.Is(err, ErrNoLog)
+		return errors.Is(err, ErrCorrupt) || errors.Is(err, ErrWrongLog) || errors.Is(err, errNewer) || errors.Is(err, ErrNoLog)
 	}
 	if err != nil {
 		if !known(err) {

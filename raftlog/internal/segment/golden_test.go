@@ -49,7 +49,7 @@ func TestGoldenHeader(t *testing.T) {
 
 func TestGoldenFrames(t *testing.T) {
 	r := round{}
-	r.own(typeHard, 5, encodeHard(HardState{5, 2, 1000}))
+	r.setInternal(typeHard, 5, encodeHard(HardState{5, 2, 1000}))
 	r.entries = []Entry{
 		{Index: 1001, Term: 5, Time: 1_700_000_000_001, Type: 1, Payload: [][]byte{[]byte("head"), []byte("body!")}},
 		{Index: 1002, Term: 5, Time: 1_700_000_000_002},
@@ -70,7 +70,7 @@ func TestGoldenFrames(t *testing.T) {
 	}
 }
 
-func TestGoldenOwnPayloads(t *testing.T) {
+func TestGoldenInternalPayloads(t *testing.T) {
 	b := boot{opened: 1_700_000_000_000, cut: 192, id: "0f9d1c9e-6a55-4a38-a4a2-000000000001"}
 	want := unhex(t, `0068e5cf8b010000 c000000000000000 24000000
 		30663964316339652d366135352d346133382d613461322d303030303030303030303031`)

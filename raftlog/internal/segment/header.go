@@ -115,7 +115,7 @@ func readHeader(f vfs.File) (header, error) {
 }
 
 // isHeaderCorrupt distinguishes an invalid header from an I/O error.
-func isDamage(err error) bool {
+func isHeaderCorrupt(err error) bool {
 	return errors.Is(err, errNoHeader) || errors.Is(err, errBadHeader) || errors.Is(err, errZeroHeader)
 }
 

@@ -21,7 +21,7 @@ const (
 	// knownPages is the number of tracked pages.
 	knownPages = 256
 	// cachedTTL is how long a page is assumed to stay cached without querying the kernel.
-	trusted = 500 * time.Millisecond
+	cachedTTL = 500 * time.Millisecond
 )
 
 // loadHugePages prefetches huge pages for a read of a segment's range [from, to).
@@ -52,9 +52,9 @@ type hugePage struct {
 // knownPage tracks a cached page until readers have consumed it.
 type knownPage struct {
 	hugePage
-	unused int64
-	asked  time.Time     // when the kernel last confirmed that it is cached
-	loaded chan struct{} // closed when the load completes; nil if it was already cached
+	unused      int64
+	confirmedAt time.Time     // when the kernel last confirmed that it is cached
+	loaded      chan struct{} // closed when the load completes; nil if it was already cached
 }
 
 // pageRead is the part of a read that lies in one page.
@@ -89,7 +89,7 @@ func (h *hugeReads) preparePage(file vfs.HugePager, r *pageRead) bool {
 			return false
 		}
 		var mine bool
-		if loaded, mine = h.meet(r, cached); mine {
+		if loaded, mine = h.recordProbe(r, cached); mine {
 			defer close(loaded)
 			return file.LoadHugePage(r.number*vfs.HugePage) == nil
 		}
@@ -102,8 +102,8 @@ func (h *hugeReads) preparePage(file vfs.HugePager, r *pageRead) bool {
 
 // use accounts for a read if its page is tracked and recently confirmed. The caller must hold mu.
 func (h *hugeReads) use(r *pageRead) (loaded chan struct{}, known bool) {
-	p := h.place(r.hugePage)
-	if p.hugePage != r.hugePage || p.unused == 0 || r.now.Sub(p.asked) > trusted {
+	p := h.slot(r.hugePage)
+	if p.hugePage != r.hugePage || p.unused == 0 || r.now.Sub(p.confirmedAt) > cachedTTL {
 		return nil, false
 	}
 	saved := min(r.size+readCost, p.unused)
@@ -114,12 +114,12 @@ func (h *hugeReads) use(r *pageRead) (loaded chan struct{}, known bool) {
 }
 
 // recordProbe accounts for a read after the kernel was queried, and reports whether the caller must load its page.
-func (h *hugeReads) meet(r *pageRead, cached bool) (loaded chan struct{}, mine bool) {
+func (h *hugeReads) recordProbe(r *pageRead, cached bool) (loaded chan struct{}, mine bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	p := h.place(r.hugePage)
+	p := h.slot(r.hugePage)
 	if cached && p.hugePage == r.hugePage {
-		p.asked = r.now
+		p.confirmedAt = r.now
 	}
 	if loaded, known := h.use(r); known { // still cached, or another reader got here first
 		return loaded, false
@@ -136,6 +136,6 @@ func (h *hugeReads) meet(r *pageRead, cached bool) (loaded chan struct{}, mine b
 }
 
 // slot returns the table slot of a page. Consecutive segments are offset by half the table.
-func (h *hugeReads) place(page hugePage) *knownPage {
+func (h *hugeReads) slot(page hugePage) *knownPage {
 	return &h.known[(page.sequence*knownPages/2+uint64(page.number))%knownPages]
 }

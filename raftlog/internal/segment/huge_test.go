@@ -15,17 +15,17 @@ import (
 
 // pageCache is a fake page cache that counts the disk work caused by the readers of one file.
 type pageCache struct {
-	huge          map[int64]bool
-	all           bool // everything is cached
-	err           error
-	now           time.Time
-	pause         time.Duration // before each read
-	asked, missed int
-	work          int64 // bytes read, plus readCost per disk read
+	huge           map[int64]bool
+	all            bool // everything is cached
+	err            error
+	now            time.Time
+	pause          time.Duration // before each read
+	probes, missed int
+	work           int64 // bytes read, plus readCost per disk read
 }
 
 func (c *pageCache) Cached(off, _ int64) (bool, error) {
-	c.asked++
+	c.probes++
 	return c.all || c.huge[off/vfs.HugePage], c.err
 }
 
@@ -51,7 +51,7 @@ func (c *pageCache) read(h *hugeReads, sequence uint64, size int64, batches []in
 }
 
 // interleaved returns every stride-th batch of a GiB, shuffled within 16 MiB like the queues of one consumer.
-func inTurns(size, stride int64) (batches []int64) {
+func interleaved(size, stride int64) (batches []int64) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for n := int64(0); n < 1<<30/size; n += stride {
 		batches = append(batches, n)
@@ -79,28 +79,28 @@ func TestHugePagesCostLittleMoreThanTheySave(t *testing.T) {
 	} {
 		var h hugeReads
 		c := &pageCache{huge: map[int64]bool{}}
-		plain := c.read(&h, 1, tc.size, inTurns(tc.size, tc.stride))
+		plain := c.read(&h, 1, tc.size, interleaved(tc.size, tc.stride))
 		if most := plain + plain/trialShare + maxUnused + int64(len(c.huge))*2*readCost; c.work > most || (c.missed == 0) != tc.allLoaded {
 			t.Errorf("%s: the disk does %d MiB of work for %d, and %d reads miss the cache", tc.name, c.work>>20, plain>>20, c.missed)
 		}
 		// After any earlier read pattern, a backlog soon gets huge pages.
 		c = &pageCache{huge: map[int64]bool{}}
-		batches := inTurns(16_000, 1)
+		batches := interleaved(16_000, 1)
 		if c.read(&h, 2, 16_000, batches); c.missed > len(batches)/10 {
 			t.Errorf("after %s: %d of %d reads miss the cache", tc.name, c.missed, len(batches))
 		}
 	}
 }
 
-func TestNothingIsLoadedWithoutNeed(t *testing.T) {
-	batches := inTurns(16_000, 1)
+func TestNoUnneededHugePageLoads(t *testing.T) {
+	batches := interleaved(16_000, 1)
 	cached := &pageCache{all: true}
-	if cached.read(new(hugeReads), 1, 16_000, batches); cached.work > 0 || cached.asked > len(batches)/20 {
-		t.Errorf("%d reads of what is cached: %d questions, %d bytes of work", len(batches), cached.asked, cached.work)
+	if cached.read(new(hugeReads), 1, 16_000, batches); cached.work > 0 || cached.probes > len(batches)/20 {
+		t.Errorf("%d reads of what is cached: %d questions, %d bytes of work", len(batches), cached.probes, cached.work)
 	}
-	refusing := &pageCache{err: errors.ErrUnsupported}
-	if plain := refusing.read(new(hugeReads), 1, 16_000, batches); refusing.work != plain {
-		t.Errorf("without huge pages: %d bytes of work for %d", refusing.work, plain)
+	unsupported := &pageCache{err: errors.ErrUnsupported}
+	if plain := unsupported.read(new(hugeReads), 1, 16_000, batches); unsupported.work != plain {
+		t.Errorf("without huge pages: %d bytes of work for %d", unsupported.work, plain)
 	}
 }
 
@@ -108,7 +108,7 @@ func TestNothingIsLoadedWithoutNeed(t *testing.T) {
 func TestHugePagesOverTime(t *testing.T) {
 	var h hugeReads
 	c := &pageCache{huge: map[int64]bool{}, pause: time.Second}
-	batches := inTurns(16_000, 1)
+	batches := interleaved(16_000, 1)
 	if c.read(&h, 1, 16_000, batches); c.missed > 0 {
 		t.Errorf("%d reads of a slow consumer miss the cache", c.missed)
 	}
@@ -184,9 +184,9 @@ func TestHugePagesOfALog(t *testing.T) {
 	for _, want := range []int64{0, 2 * vfs.HugePage} {
 		off.Store(want == 0)
 		for _, e := range all {
-			place, err := l.Locate(e.Index)
+			location, err := l.Locate(e.Index)
 			must.OK(t, err)
-			must.OK(t, l.ReadAt(place, 0, make([]byte, place.Length)))
+			must.OK(t, l.ReadAt(location, 0, make([]byte, location.Length)))
 		}
 		if loaded.Load() != want || int64(len(cache.huge))*vfs.HugePage != want {
 			t.Errorf("%d bytes are counted, want %d; loaded are %v", loaded.Load(), want, cache.huge)

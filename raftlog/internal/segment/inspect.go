@@ -61,13 +61,13 @@ const (
 // Stop describes where and why the frames of a segment end.
 type Stop struct {
 	Offset int64
-	Why    string
+	Reason string
 	// Torn is the number of bytes from Offset that belong to unreachable frames of this segment. In the last segment
 	// they are a torn tail, which Open truncates, unless Corrupt is set.
 	Torn int64
 	// Corrupt means that a later frame shows Offset to have been durable, so this is corruption rather than a torn
 	// tail.
-	Damaged bool
+	Corrupt bool
 }
 
 // Inspect reads a single segment file and calls fn for each frame, including superseded ones. It modifies nothing and
@@ -83,8 +83,8 @@ func Inspect(fs vfs.FS, name string, fn func(Frame) error) (Header, Stop, error)
 		return Header{}, Stop{}, err
 	}
 	h, err := readHeader(file)
-	if isDamage(err) {
-		err = &CorruptError{File: name, Why: err.Error()}
+	if isHeaderCorrupt(err) {
+		err = &CorruptError{File: name, Reason: err.Error()}
 	}
 	if err != nil {
 		return Header{}, Stop{}, err
@@ -97,8 +97,8 @@ func Inspect(fs vfs.FS, name string, fn func(Frame) error) (Header, Stop, error)
 			return h.export(), Stop{}, fmt.Errorf("%s: %w", name, err)
 		}
 		if bad != "" {
-			behind, err := scan.look(off)
-			return h.export(), Stop{off, string(bad), behind.end - off, behind.vouched}, err
+			behind, err := scan.scanAhead(off)
+			return h.export(), Stop{off, string(bad), behind.end - off, behind.durable}, err
 		}
 		if err := fn(f.export(off, payload)); err != nil {
 			return h.export(), Stop{}, err
@@ -195,7 +195,7 @@ func (v *verifier) headers(l listing) ([]*segment, error) {
 			err = s.corrupt(v.o.Dir, 0, n.first, errZeroHeader.Error())
 		}
 		switch {
-		case errors.Is(err, ErrCorrupt), errors.Is(err, ErrForeign), errors.Is(err, errNewer):
+		case errors.Is(err, ErrCorrupt), errors.Is(err, ErrWrongLog), errors.Is(err, errNewer):
 			v.problem(err)
 		case err != nil:
 			return nil, err
@@ -207,7 +207,7 @@ func (v *verifier) headers(l listing) ([]*segment, error) {
 }
 
 // peekUID takes a log's uid from its first readable segment.
-func peekUID(o *Options, n named) (uid [16]byte) {
+func peekUID(o *Options, n segmentName) (uid [16]byte) {
 	file, err := o.FS.Open(path.Join(o.Dir, n.name+logSuffix))
 	if err != nil {
 		return uid
@@ -243,7 +243,7 @@ func (v *verifier) closed(s, next *segment, file vfs.File) error {
 	if err := follow(v.o.Dir, s, next); err != nil {
 		return err
 	}
-	if err := v.replay.closed(v.o.Dir, s, file, next.head); err != nil {
+	if err := v.replay.scanClosed(v.o.Dir, s, file, next.head); err != nil {
 		return err
 	}
 	v.table(s)
@@ -251,7 +251,7 @@ func (v *verifier) closed(s, next *segment, file vfs.File) error {
 }
 
 func (v *verifier) tail(s *segment, file vfs.File) error {
-	f := found{}
+	f := recovery{}
 	if err := f.scanTail(&v.o, &v.replay, s, file); err != nil {
 		return err
 	}

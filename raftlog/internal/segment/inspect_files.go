@@ -25,8 +25,8 @@ func ReadHeader(fs vfs.FS, name string) (Header, error) {
 	}
 	defer file.Close()
 	h, err := readHeader(file)
-	if isDamage(err) {
-		err = &CorruptError{File: name, Why: err.Error()}
+	if isHeaderCorrupt(err) {
+		err = &CorruptError{File: name, Reason: err.Error()}
 	}
 	if err != nil {
 		return Header{}, err

@@ -13,13 +13,13 @@ type ledger struct {
 	base    run
 	hard    HardState
 	created bool
-	frames  []asked
+	frames  []appendedFrame
 	synced  int
 	floor   Floor
 }
 
 // appendedFrame is a hard state or an entry.
-type asked struct {
+type appendedFrame struct {
 	hard  *HardState
 	entry Entry
 }
@@ -37,10 +37,10 @@ func (g *ledger) create() (*Log, error) {
 func (g *ledger) append(l *Log, hard *HardState, es []Entry) error {
 	if hard != nil {
 		h := *hard
-		g.frames = append(g.frames, asked{hard: &h})
+		g.frames = append(g.frames, appendedFrame{hard: &h})
 	}
 	for _, e := range es {
-		g.frames = append(g.frames, asked{entry: e})
+		g.frames = append(g.frames, appendedFrame{entry: e})
 	}
 	return l.Append(hard, es)
 }
@@ -107,21 +107,21 @@ func (g *ledger) explain(l *Log, rec Recovered) (int, error) {
 	if rec.Hard.Commit < g.floor.Index || rec.Hard.Commit > rec.Last {
 		return 0, fmt.Errorf("commit %d with checkpoint %d and last entry %d", rec.Hard.Commit, g.floor.Index, rec.Last)
 	}
-	why := error(nil)
+	reason := error(nil)
 	for n := len(g.frames); n >= g.synced; n-- {
 		m := g.state(n)
-		if why = m.matches(rec, got); why == nil {
+		if reason = m.matches(rec, got); reason == nil {
 			return n, nil
 		}
 	}
 	return 0, fmt.Errorf("log %d to %d, %+v is no state between %d and %d frames; with %[4]d: %[6]w",
-		rec.First, rec.Last, rec.Hard, g.synced, len(g.frames), why)
+		rec.First, rec.Last, rec.Hard, g.synced, len(g.frames), reason)
 }
 
 // contents reads all entries.
 func contents(l *Log) ([]Entry, error) {
 	var all []Entry
-	err := l.Scan(l.First(), func(e Entry, p Place) error {
+	err := l.Scan(l.First(), func(e Entry, p Location) error {
 		if at, err := l.Locate(e.Index); err != nil || at != p {
 			return fmt.Errorf("Locate(%d) = %v, %w; Scan saw it at %v", e.Index, at, err, p)
 		}

@@ -25,7 +25,7 @@ type Log struct {
 	jobMu   fileLock
 	syncMu  fileLock
 	round   round // owned by the holder of writeMu
-	direct  direct
+	direct  directWriter
 	traffic traffic
 	huge    hugeReads
 
@@ -68,7 +68,7 @@ func Create(o Options, index, term uint64, hard HardState) (*Log, error) {
 		return nil, err
 	}
 	l.files.adopt(s, file)
-	l.worker.ahead.start(s, s.end)
+	l.worker.zeroFill.start(s, s.end)
 	l.segs, l.tail = []*segment{s}, newTail(s, file)
 	l.last, l.hard, l.commit, l.durable = index, hard, max(hard.Commit, index), index
 	l.floors = [2]uint64{index, index}
@@ -216,16 +216,16 @@ func (l *Log) shut() {
 	l.closed = true
 	l.mu.Unlock()
 	l.direct.stop()
-	l.letGo()
+	l.closeFiles()
 }
 
 // closeFiles closes all segment files. The caller must hold syncMu.
-func (l *Log) letGo() {
+func (l *Log) closeFiles() {
 	l.mu.RLock()
 	segs, tail := l.segs, l.tail.seg
 	l.mu.RUnlock()
 	for _, s := range segs {
-		l.files.doom(s)
+		l.files.retire(s)
 	}
 	if tail != nil {
 		l.files.release(tail)

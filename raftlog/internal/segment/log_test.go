@@ -62,13 +62,13 @@ func mustHold(t *testing.T, l *Log, want []Entry) {
 		if err != nil || !same(got, w) {
 			t.Fatalf("ReadEntry(%d) = %s, %v; want %s", w.Index, flat(got), err, flat(w))
 		}
-		place, err := l.Locate(w.Index)
-		if err != nil || int(place.Length) != w.Len() {
-			t.Fatalf("Locate(%d) = %+v, %v", w.Index, place, err)
+		location, err := l.Locate(w.Index)
+		if err != nil || int(location.Length) != w.Len() {
+			t.Fatalf("Locate(%d) = %+v, %v", w.Index, location, err)
 		}
-		buf := make([]byte, place.Length)
-		if err := l.ReadAt(place, 0, buf); err != nil || !bytes.Equal(buf, bytes.Join(w.Payload, nil)) {
-			t.Fatalf("ReadAt(%+v) = %q, %v", place, buf, err)
+		buf := make([]byte, location.Length)
+		if err := l.ReadAt(location, 0, buf); err != nil || !bytes.Equal(buf, bytes.Join(w.Payload, nil)) {
+			t.Fatalf("ReadAt(%+v) = %q, %v", location, buf, err)
 		}
 	}
 	if len(want) == 0 {
@@ -84,7 +84,7 @@ func mustHold(t *testing.T, l *Log, want []Entry) {
 		}
 	}
 	i := 0
-	err = l.Scan(first, func(e Entry, p Place) error {
+	err = l.Scan(first, func(e Entry, p Location) error {
 		if !same(e, want[i]) {
 			return fmt.Errorf("got %s, want %s", flat(e), flat(want[i]))
 		}

@@ -34,7 +34,7 @@ func (l *Log) open(floor Floor) (Recovered, error) {
 	if err != nil {
 		return Recovered{}, err
 	}
-	if err := l.vouch(floor); err != nil {
+	if err := l.checkFloor(floor); err != nil {
 		return Recovered{}, err
 	}
 	l.floors = [2]uint64{floor.Index, floor.Index}
@@ -51,7 +51,7 @@ func (l *Log) open(floor Floor) (Recovered, error) {
 }
 
 // load reads the directory into the state.
-func (l *Log) load(floor Floor) (*found, error) {
+func (l *Log) load(floor Floor) (*recovery, error) {
 	dir, err := list(l.o.FS, l.o.Dir)
 	if err != nil {
 		return nil, err
@@ -66,7 +66,7 @@ func (l *Log) load(floor Floor) (*found, error) {
 		return nil, err
 	}
 	l.files.adopt(s, f.tail.file)
-	l.worker.ahead.start(s, s.end)
+	l.worker.zeroFill.start(s, s.end)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.state = f.state
@@ -80,12 +80,12 @@ func (l *Log) load(floor Floor) (*found, error) {
 }
 
 // checkFloor checks that the log is consistent with the checkpoint.
-func (l *Log) vouch(floor Floor) error {
+func (l *Log) checkFloor(floor Floor) error {
 	if floor.Index == 0 {
 		return nil
 	}
 	corrupt := func(format string, args ...any) error {
-		return &CorruptError{File: l.o.Dir, Index: floor.Index, Why: fmt.Sprintf(format, args...)}
+		return &CorruptError{File: l.o.Dir, Index: floor.Index, Reason: fmt.Sprintf(format, args...)}
 	}
 	if floor.Index < l.base.index {
 		return corrupt("entries %d to %d, between the checkpoint and the log, are missing", floor.Index+1, l.base.index)
@@ -102,7 +102,7 @@ func (l *Log) vouch(floor Floor) error {
 
 // recovered builds the result of Open. The commit index is at least what compaction and the checkpoint prove, and never
 // beyond the log, whose last entries may have been lost with an unacknowledged tail.
-func (l *Log) recovered(f *found, floor Floor) Recovered {
+func (l *Log) recovered(f *recovery, floor Floor) Recovered {
 	l.commit = min(max(l.commit, floor.Commit, l.base.index), l.last)
 	l.hard.Commit = l.commit
 	return Recovered{
@@ -114,7 +114,7 @@ func (l *Log) recovered(f *found, floor Floor) Recovered {
 
 // resume prepares a recovered log for appends. It syncs the recovered data, erases a torn tail so that it cannot
 // confuse later recoveries, and writes a boot frame, which also cancels a clean marker.
-func (l *Log) resume(f *found) error {
+func (l *Log) resume(f *recovery) error {
 	if f.orphan != "" {
 		l.o.Logger.Warn("removing uninitialized segment", "file", path.Join(l.o.Dir, f.orphan+logSuffix))
 		if err := l.o.FS.Remove(path.Join(l.o.Dir, f.orphan+logSuffix)); err != nil {
@@ -170,7 +170,7 @@ func rewrite(file vfs.File, from, to int64) error {
 
 // writeBoot writes a boot frame and syncs.
 func (l *Log) writeBoot(torn int64) error {
-	if err := l.writeOwn(typeBoot, boot{opened: l.nowMs(), cut: torn, id: l.o.BootID}.encode()); err != nil {
+	if err := l.writeInternal(typeBoot, boot{opened: l.nowMs(), cut: torn, id: l.o.BootID}.encode()); err != nil {
 		return err
 	}
 	return l.Sync()
@@ -181,7 +181,7 @@ func (l *Log) writeClean() error {
 	if err := l.Sync(); err != nil {
 		return err
 	}
-	if err := l.writeOwn(typeClean, le.AppendUint64(nil, uint64(l.nowMs()))); errors.Is(err, errNotAllocated) {
+	if err := l.writeInternal(typeClean, le.AppendUint64(nil, uint64(l.nowMs()))); errors.Is(err, errNotAllocated) {
 		return nil
 	} else if err != nil {
 		return err

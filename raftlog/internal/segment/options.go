@@ -51,7 +51,7 @@ type Options struct {
 	// the next Open finds the same state.
 	Accept func(Recovered) error
 	// Progress, if set, reports how much of the log Open has verified.
-	Checking *Checking
+	Progress *VerifyProgress
 	Logger   *slog.Logger     // default slog.Default()
 	Now      func() time.Time // for creation times and rates; default time.Now
 }

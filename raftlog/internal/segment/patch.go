@@ -55,7 +55,7 @@ func (l *Log) Patch(c *CorruptError, source Source) error {
 		defer l.writeMu.Unlock()
 		if l.direct.on() {
 			l.direct.stop()
-			l.worker.ahead.hold(false)
+			l.worker.zeroFill.hold(false)
 		}
 		// A failed sync is reported once, and may concern appended frames.
 		l.syncMu.Lock()

@@ -47,10 +47,10 @@ var histories = map[string]func(*ledger) error{
 	},
 }
 
-type doing func(g *ledger, l **Log) error
+type historyStep func(g *ledger, l **Log) error
 
 // steps creates or opens the log and runs the steps in order.
-func steps(g *ledger, todo ...doing) error {
+func steps(g *ledger, todo ...historyStep) error {
 	var l *Log
 	var err error
 	if g.created {
@@ -71,7 +71,7 @@ func steps(g *ledger, todo ...doing) error {
 	return nil
 }
 
-func add(hard *HardState, from, n, term uint64, bytes int) doing {
+func add(hard *HardState, from, n, term uint64, bytes int) historyStep {
 	return func(g *ledger, l **Log) error {
 		var es []Entry
 		for i := range n {
@@ -84,18 +84,18 @@ func add(hard *HardState, from, n, term uint64, bytes int) doing {
 func syncing(g *ledger, l **Log) error { return g.sync(*l) }
 func closing(g *ledger, l **Log) error { return g.close(*l) }
 
-func commit(i uint64) doing {
+func commit(i uint64) historyStep {
 	return func(g *ledger, l **Log) error {
 		(*l).SetCommit(i)
 		return nil
 	}
 }
 
-func checkpointAt(i uint64) doing {
+func checkpointAt(i uint64) historyStep {
 	return func(g *ledger, l **Log) error { return g.checkpoint(*l, i) }
 }
 
-func compacting(keep uint64) doing {
+func compacting(keep uint64) historyStep {
 	return func(g *ledger, l **Log) error { return (*l).Compact(keep) }
 }
 
@@ -138,7 +138,7 @@ func TestPowerLossAtEveryOperation(t *testing.T) {
 				}
 				for loss, after := range trial.Reboots() {
 					at := fmt.Sprintf("%s, %s", trial, loss)
-					recovering(t, at, g, after.Reboot(vfs.ProcessCrash), crashes%61 == 0)
+					checkRecovery(t, at, g, after.Reboot(vfs.ProcessCrash), crashes%61 == 0)
 					crashes++
 				}
 			}
@@ -161,7 +161,7 @@ func TestErrorAtEveryOperation(t *testing.T) {
 					t.Fatalf("%s: %v", trial, err)
 				}
 				for loss, after := range trial.Reboots() {
-					recovering(t, fmt.Sprintf("%s, %s", trial, loss), g, after, false)
+					checkRecovery(t, fmt.Sprintf("%s, %s", trial, loss), g, after, false)
 				}
 			}
 		})
@@ -177,7 +177,7 @@ func prepareDisk(fs *vfs.Fault) {
 
 // checkRecovery opens a log after a crash, verifies it and appends to it. If again is set, it also crashes the
 // recovery.
-func recovering(t *testing.T, at string, g *ledger, fs *vfs.Fault, again bool) {
+func checkRecovery(t *testing.T, at string, g *ledger, fs *vfs.Fault, again bool) {
 	t.Helper()
 	if again {
 		for trial := range (vfs.Plan{
@@ -190,7 +190,7 @@ func recovering(t *testing.T, at string, g *ledger, fs *vfs.Fault, again bool) {
 				t.Fatalf("%s: opening, %s: %v", at, trial, err)
 			}
 			for loss, after := range trial.Reboots() {
-				recovering(t, fmt.Sprintf("%s; opening, %s, %s", at, trial, loss), g, after, false)
+				checkRecovery(t, fmt.Sprintf("%s; opening, %s, %s", at, trial, loss), g, after, false)
 			}
 		}
 		fs = fs.Reboot(vfs.ProcessCrash) // the trials crashed it
@@ -261,12 +261,12 @@ func TestFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	fs.SetCapacity(1 << 20)
-	recovering(t, "with space again", g, fs, false)
+	checkRecovery(t, "with space again", g, fs, false)
 }
 
 func TestOptionsAreChecked(t *testing.T) {
 	good := testOptions(vfs.NewMemory())
-	for what, spoil := range map[string]func(*Options){
+	for description, spoil := range map[string]func(*Options){
 		"no file system": func(o *Options) { o.FS = nil },
 		"no directory":   func(o *Options) { o.Dir = "" },
 		"boot id":        func(o *Options) { o.BootID = "0f9d1c9e-6a55-4a38-a4a2-0000000000012" },
@@ -277,10 +277,10 @@ func TestOptionsAreChecked(t *testing.T) {
 		o := good
 		spoil(&o)
 		if err := o.Validate(); err == nil {
-			t.Errorf("%s: no complaint", what)
+			t.Errorf("%s: no complaint", description)
 		}
 		if _, err := Create(o, 1, 1, HardState{}); err == nil {
-			t.Errorf("%s: created", what)
+			t.Errorf("%s: created", description)
 		}
 	}
 	must.OK(t, good.Validate())

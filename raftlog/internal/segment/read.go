@@ -39,20 +39,20 @@ func (l *Log) Term(i uint64) (uint64, error) {
 }
 
 // Locate returns the location of entry i's payload.
-func (l *Log) Locate(i uint64) (Place, error) {
+func (l *Log) Locate(i uint64) (Location, error) {
 	var one [1]span
 	s, spans, err := l.plan(i, i+1, 0, one[:0])
 	if err != nil {
-		return Place{}, err
+		return Location{}, err
 	}
-	return spans[0].place(s), nil
+	return spans[0].location(s), nil
 }
 
 // span is a frame in a segment.
 type span struct{ offset, length uint32 }
 
-func (p span) place(s *segment) Place {
-	return Place{Segment: s.head.sequence, Offset: p.offset + frameBytes, Length: p.length}
+func (p span) location(s *segment) Location {
+	return Location{Segment: s.head.sequence, Offset: p.offset + frameBytes, Length: p.length}
 }
 
 func (p span) end() int64 { return int64(p.offset) + frameBytes + int64(p.length) }
@@ -106,7 +106,7 @@ func extent(spans []span) int { return int(spans[len(spans)-1].end() - int64(spa
 
 // fetch reads the frames of entries from lo with one read into buf, or into a larger buffer that it returns. It
 // verifies each frame and calls fn for it.
-func (l *Log) fetch(s *segment, lo uint64, spans []span, buf []byte, fn func(Entry, Place) error) ([]byte, error) {
+func (l *Log) fetch(s *segment, lo uint64, spans []span, buf []byte, fn func(Entry, Location) error) ([]byte, error) {
 	start, n := int64(spans[0].offset), extent(spans)
 	if cap(buf) < n {
 		buf = make([]byte, n)
@@ -120,11 +120,11 @@ func (l *Log) fetch(s *segment, lo uint64, spans []span, buf []byte, fn func(Ent
 	seed := frameSeed(s.head.uid, s.head.sequence)
 	for k, p := range spans {
 		i := lo + uint64(k)
-		e, why := verify(buf[int64(p.offset)-start:p.end()-start], seed, i, p.length)
-		if why != "" {
-			return buf, s.corrupt(l.o.Dir, int64(p.offset), i, why)
+		e, reason := verify(buf[int64(p.offset)-start:p.end()-start], seed, i, p.length)
+		if reason != "" {
+			return buf, s.corrupt(l.o.Dir, int64(p.offset), i, reason)
 		}
-		if err := fn(e, p.place(s)); err != nil {
+		if err := fn(e, p.location(s)); err != nil {
 			return buf, err
 		}
 	}
@@ -132,7 +132,7 @@ func (l *Log) fetch(s *segment, lo uint64, spans []span, buf []byte, fn func(Ent
 }
 
 // verify decodes one frame in b and checks that it is entry i and intact.
-func verify(b []byte, seed uint32, i uint64, length uint32) (e Entry, why string) {
+func verify(b []byte, seed uint32, i uint64, length uint32) (e Entry, reason string) {
 	f, whole := decodeFrame(b, seed)
 	if !whole {
 		return e, string(badHeader)
@@ -217,7 +217,7 @@ func (l *Log) readMore(out []Entry, lo, hi uint64, budget int64) ([]Entry, int64
 	block := new(memory.Block) // pooled: a lagging follower reads the whole log this way
 	buf := block.Allocate(extent(spans))
 	defer block.Release()
-	_, err = l.fetch(s, lo, spans, buf, func(e Entry, _ Place) error {
+	_, err = l.fetch(s, lo, spans, buf, func(e Entry, _ Location) error {
 		block.Hold()
 		e.Memory = block
 		out = append(out, e)
@@ -234,7 +234,7 @@ func (l *Log) ReadEntry(i uint64) (Entry, error) {
 		return Entry{}, err
 	}
 	var got Entry
-	_, err = l.fetch(s, i, spans, nil, func(e Entry, _ Place) error {
+	_, err = l.fetch(s, i, spans, nil, func(e Entry, _ Location) error {
 		got = e
 		return nil
 	})
@@ -243,9 +243,9 @@ func (l *Log) ReadEntry(i uint64) (Entry, error) {
 
 // Scan verifies every live entry from index from to the last one and calls fn for it, stopping at the first error. The
 // payload is valid until fn returns. Entries appended during the scan are not included.
-func (l *Log) Scan(from uint64, fn func(Entry, Place) error) error {
+func (l *Log) Scan(from uint64, fn func(Entry, Location) error) error {
 	end := l.Last() + 1
-	scan := scans.Get().(*scan)
+	scan := scans.Get().(*scanBuffers)
 	defer func() {
 		if cap(scan.buf) > 2*readBytes {
 			scan.buf = nil
@@ -268,16 +268,16 @@ func (l *Log) Scan(from uint64, fn func(Entry, Place) error) error {
 }
 
 // scanBuffers are pooled between calls of Scan, because tailing readers scan a few entries at a time.
-type scan struct {
+type scanBuffers struct {
 	buf   []byte
 	spans []span
 }
 
-var scans = sync.Pool{New: func() any { return new(scan) }}
+var scans = sync.Pool{New: func() any { return new(scanBuffers) }}
 
 // ReadAt fills buf from the payload at p, starting off bytes into it, without verification. The caller must have its
 // own checksums, or use ReadEntry.
-func (l *Log) ReadAt(p Place, off int, buf []byte) error {
+func (l *Log) ReadAt(p Location, off int, buf []byte) error {
 	if off < 0 || int64(off)+int64(len(buf)) > int64(p.Length) {
 		return fmt.Errorf("%w: bytes %d to %d of a payload of %d", ErrUnavailable, off, off+len(buf), p.Length)
 	}

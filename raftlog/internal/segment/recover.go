@@ -8,10 +8,10 @@ import (
 )
 
 // recovery is the state read from a directory. Reading it modifies nothing, so a crash during recovery is harmless.
-type found struct {
+type recovery struct {
 	state
 	dir     listing
-	end     cut
+	end     tailEnd
 	orphan  string              // a last segment whose header was never written; empty if none
 	tables  map[*segment]*table // tables of the closed segments that were scanned
 	bootID  string
@@ -20,14 +20,14 @@ type found struct {
 }
 
 // tailEnd describes the end of the frames in the last segment.
-type cut struct {
+type tailEnd struct {
 	off    int64 // offset of the next frame
 	synced int64 // frames up to here are known to be durable
 	erase  int64 // end of the torn frames; equals off if there are none
 }
 
 // recoverDir reads the log. For segments that the checkpoint covers completely, it reads only the header.
-func recoverDir(o *Options, l listing, floor Floor) (*found, error) {
+func recoverDir(o *Options, l listing, floor Floor) (*recovery, error) {
 	segs, err := openHeaders(o, l)
 	if err != nil {
 		return nil, err
@@ -35,8 +35,8 @@ func recoverDir(o *Options, l listing, floor Floor) (*found, error) {
 	if len(segs) == 0 {
 		return nil, fmt.Errorf("%w: %s", ErrNoLog, o.Dir)
 	}
-	f := &found{tables: map[*segment]*table{}}
-	if f.segs, err = f.dropUnborn(o, segs, l); err != nil {
+	f := &recovery{tables: map[*segment]*table{}}
+	if f.segs, err = f.dropUninitialized(o, segs, l); err != nil {
 		return nil, err
 	}
 	if err := chain(o.Dir, f.segs); err != nil {
@@ -47,7 +47,7 @@ func recoverDir(o *Options, l listing, floor Floor) (*found, error) {
 
 // dropUninitialized removes a last segment whose header is all zeros. A header is durable before any frame is written,
 // so such a segment has no frames. If it has, or if it is not the last segment, the header was lost.
-func (f *found) dropUnborn(o *Options, segs []*segment, l listing) ([]*segment, error) {
+func (f *recovery) dropUninitialized(o *Options, segs []*segment, l listing) ([]*segment, error) {
 	for i, s := range segs {
 		if s.head.sequence != 0 {
 			continue
@@ -76,8 +76,8 @@ func firstFrame(o *Options, s *segment, sequence uint64) (int64, error) {
 	}
 	defer file.Close()
 	scan := scanner{file: file, size: s.size, seed: frameSeed(o.UID, sequence)}
-	behind, err := scan.look(headerBytes)
-	return behind.first, err
+	later, err := scan.scanAhead(headerBytes)
+	return later.first, err
 }
 
 // chain checks that no segment is missing between the first and the last, and applies each header's information about
@@ -102,7 +102,7 @@ func chain(dir string, segs []*segment) error {
 func follow(dir string, prev, s *segment) error {
 	h := &s.head
 	if h.prevSequence != prev.head.sequence {
-		return &CorruptError{File: dir, Index: h.first, Why: fmt.Sprintf(
+		return &CorruptError{File: dir, Index: h.first, Reason: fmt.Sprintf(
 			"segment %d is missing: segment %d follows it, but the previous segment is %d", h.prevSequence, h.sequence, prev.head.sequence)}
 	}
 	if h.prevEnd < headerBytes || h.prevEnd > prev.size || h.prevLast+1 < prev.head.first {
@@ -130,9 +130,9 @@ func firstToScan(segs []*segment, floor Floor) int {
 }
 
 // scan replays the segments from position from on.
-func (f *found) scan(o *Options, from int, floor uint64) error {
+func (f *recovery) scan(o *Options, from int, floor uint64) error {
 	r := replay{floor: floor}
-	o.Checking.begin(f.segs[from:])
+	o.Progress.begin(f.segs[from:])
 	for i, s := range f.segs[:from] { // only the headers of these are known
 		if i == 0 {
 			r.table = &table{first: s.head.first}
@@ -158,18 +158,18 @@ func (f *found) scan(o *Options, from int, floor uint64) error {
 	return nil
 }
 
-func (f *found) scanSegment(o *Options, r *replay, i int) error {
+func (f *recovery) scanSegment(o *Options, r *replay, i int) error {
 	s := f.segs[i]
 	file, err := o.FS.Open(path.Join(o.Dir, s.name+logSuffix))
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	read := o.Checking.watch(file)
+	read := o.Progress.watch(file)
 	if i == len(f.segs)-1 {
 		return f.scanTail(o, r, s, read)
 	}
-	if err := r.closed(o.Dir, s, read, f.segs[i+1].head); err != nil {
+	if err := r.scanClosed(o.Dir, s, read, f.segs[i+1].head); err != nil {
 		return err
 	}
 	f.tables[s], s.runs = r.table, r.table.runs
@@ -177,20 +177,20 @@ func (f *found) scanSegment(o *Options, r *replay, i int) error {
 }
 
 // scanTail replays the last segment and decides whether its frames end in a torn tail or in corruption.
-func (f *found) scanTail(o *Options, r *replay, s *segment, file vfs.File) error {
+func (f *recovery) scanTail(o *Options, r *replay, s *segment, file vfs.File) error {
 	scan := newScanner(file, s.size, &s.head)
-	why, err := r.tail(o.Dir, s, scan)
+	reason, err := r.tail(o.Dir, s, scan)
 	if err != nil {
 		return err
 	}
-	behind, err := scan.look(scan.off)
+	later, err := scan.scanAhead(scan.off)
 	if err != nil {
 		return err
 	}
-	if behind.vouched {
+	if later.durable {
 		return s.corrupt(o.Dir, scan.off, r.table.last()+1, fmt.Sprintf(
-			"%s; the frame at byte %d shows that bytes up to %d were durable", why, behind.by, behind.synced))
+			"%s; the frame at byte %d shows that bytes up to %d were durable", reason, later.by, later.synced))
 	}
-	f.end = cut{off: scan.off, synced: r.synced, erase: behind.end}
+	f.end = tailEnd{off: scan.off, synced: r.synced, erase: later.end}
 	return nil
 }

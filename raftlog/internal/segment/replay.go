@@ -24,7 +24,7 @@ type replay struct {
 }
 
 // begin starts the next segment. It returns a reason if that segment cannot follow the replayed ones.
-func (r *replay) begin(h header) (why string) {
+func (r *replay) begin(h header) (reason string) {
 	if r.table == nil {
 		r.last, r.lastTime = h.first-1, h.prevTime
 	}
@@ -41,7 +41,7 @@ func (r *replay) begin(h header) (why string) {
 }
 
 // frame processes the frame at off. It returns a reason if the frame is invalid.
-func (r *replay) frame(f *frame, payload []byte, off int64) (why string) {
+func (r *replay) frame(f *frame, payload []byte, off int64) (reason string) {
 	r.clean = false
 	switch f.typ {
 	case typeHard:
@@ -51,8 +51,8 @@ func (r *replay) frame(f *frame, payload []byte, off int64) (why string) {
 	case typeClean:
 		r.clean = true
 	default:
-		if why = r.entry(f, off); why != "" {
-			return why
+		if reason = r.entry(f, off); reason != "" {
+			return reason
 		}
 	}
 	r.commit = max(r.commit, f.commit)
@@ -64,7 +64,7 @@ func (r *replay) frame(f *frame, payload []byte, off int64) (why string) {
 	return ""
 }
 
-func (r *replay) entry(f *frame, off int64) (why string) {
+func (r *replay) entry(f *frame, off int64) (reason string) {
 	t, termBefore := r.table, r.head.termBefore
 	if t.empty() && f.index != t.first {
 		return fmt.Sprintf("first entry is %d, but the header specifies %d", f.index, t.first)
@@ -91,9 +91,9 @@ func (r *replay) entry(f *frame, off int64) (why string) {
 
 // scanTo replays a whole segment that is known to end at offset end. Any error is corruption, because a segment is
 // synced before the next one is created.
-func (r *replay) through(dir string, s *segment, file vfs.File, end int64) error {
-	if why := r.begin(s.head); why != "" {
-		return s.corrupt(dir, 0, s.head.first, why)
+func (r *replay) scanTo(dir string, s *segment, file vfs.File, end int64) error {
+	if reason := r.begin(s.head); reason != "" {
+		return s.corrupt(dir, 0, s.head.first, reason)
 	}
 	scan := newScanner(file, end, &s.head)
 	for scan.off < end {
@@ -102,20 +102,20 @@ func (r *replay) through(dir string, s *segment, file vfs.File, end int64) error
 		if err != nil {
 			return err
 		}
-		why := string(bad)
-		if why == "" {
-			why = r.frame(&f, payload, off)
+		reason := string(bad)
+		if reason == "" {
+			reason = r.frame(&f, payload, off)
 		}
-		if why != "" {
-			return s.corrupt(dir, off, r.table.last()+1, why)
+		if reason != "" {
+			return s.corrupt(dir, off, r.table.last()+1, reason)
 		}
 	}
 	return nil
 }
 
 // scanClosed replays a segment and checks that its end matches the next segment's header.
-func (r *replay) closed(dir string, s *segment, file vfs.File, next header) error {
-	if err := r.through(dir, s, file, next.prevEnd); err != nil {
+func (r *replay) scanClosed(dir string, s *segment, file vfs.File, next header) error {
+	if err := r.scanTo(dir, s, file, next.prevEnd); err != nil {
 		return err
 	}
 	t := r.table
@@ -127,9 +127,9 @@ func (r *replay) closed(dir string, s *segment, file vfs.File, next header) erro
 }
 
 // tail replays the last segment until its frames stop, and returns the reason why they stop.
-func (r *replay) tail(dir string, s *segment, scan *scanner) (bad, error) {
-	if why := r.begin(s.head); why != "" {
-		return "", s.corrupt(dir, 0, s.head.first, why)
+func (r *replay) tail(dir string, s *segment, scan *scanner) (stopReason, error) {
+	if reason := r.begin(s.head); reason != "" {
+		return "", s.corrupt(dir, 0, s.head.first, reason)
 	}
 	for {
 		off := scan.off
@@ -137,8 +137,8 @@ func (r *replay) tail(dir string, s *segment, scan *scanner) (bad, error) {
 		if err != nil || bad != "" {
 			return bad, err
 		}
-		if why := r.frame(&f, payload, off); why != "" {
-			return "", s.corrupt(dir, off, r.table.last()+1, why)
+		if reason := r.frame(&f, payload, off); reason != "" {
+			return "", s.corrupt(dir, off, r.table.last()+1, reason)
 		}
 	}
 }

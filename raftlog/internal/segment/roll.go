@@ -49,7 +49,7 @@ func (l *Log) tryRoll(first uint64, firstTime int64, need int64) error {
 		return l.fail(err)
 	}
 	l.files.adopt(s, file)
-	l.worker.ahead.start(s, s.end)
+	l.worker.zeroFill.start(s, s.end)
 	l.startTail(s, newTail(s, file))
 	l.files.release(old.seg)
 	l.keepTable(old.seg, old.table)

@@ -9,10 +9,10 @@ const maxIdleRound = 4 << 20
 
 // round is one vectored write: an optional internal frame, followed by entries.
 type round struct {
-	ownType    uint8 // 0 = none
-	ownTerm    uint64
-	ownPayload []byte
-	entries    []Entry
+	internalType    uint8 // 0 = none
+	internalTerm    uint64
+	internalPayload []byte
+	entries         []Entry
 
 	// Output of encode.
 	bufs    [][]byte
@@ -25,8 +25,8 @@ type round struct {
 	mark int    // start of the part of buf that is not in bufs yet
 }
 
-func (r *round) own(typ uint8, term uint64, payload []byte) {
-	r.ownType, r.ownTerm, r.ownPayload = typ, term, payload
+func (r *round) setInternal(typ uint8, term uint64, payload []byte) {
+	r.internalType, r.internalTerm, r.internalPayload = typ, term, payload
 }
 
 // reset drops the references to the caller's memory.
@@ -35,7 +35,7 @@ func (r *round) reset() {
 	if cap(r.buf) > maxIdleRound {
 		r.buf = nil
 	}
-	r.ownType, r.ownPayload, r.entries, r.bufs = 0, nil, nil, r.bufs[:0]
+	r.internalType, r.internalPayload, r.entries, r.bufs = 0, nil, nil, r.bufs[:0]
 }
 
 // encode lays out the frames starting at off. f supplies the shared fields: commit and synced, and the index and time
@@ -43,11 +43,11 @@ func (r *round) reset() {
 func (r *round) encode(f frame, off int64, link uint32, seed uint32) {
 	r.prepare()
 	r.end, r.link = off, link
-	if r.ownType != 0 {
-		f.typ, f.term, f.check, f.length = r.ownType, r.ownTerm, checksum([][]byte{r.ownPayload}), uint32(len(r.ownPayload))
+	if r.internalType != 0 {
+		f.typ, f.term, f.check, f.length = r.internalType, r.internalTerm, checksum([][]byte{r.internalPayload}), uint32(len(r.internalPayload))
 		r.head(&f, seed)
-		r.buf = append(r.buf, r.ownPayload...)
-		r.pad(len(r.ownPayload))
+		r.buf = append(r.buf, r.internalPayload...)
+		r.pad(len(r.internalPayload))
 	}
 	for i := range r.entries {
 		e := &r.entries[i]
@@ -69,7 +69,7 @@ func (r *round) encode(f frame, off int64, link uint32, seed uint32) {
 
 // prepare allocates buf at its full size, because bufs points into it and it must not be reallocated.
 func (r *round) prepare() {
-	need := frameBytes + len(r.ownPayload) + frameAlign
+	need := frameBytes + len(r.internalPayload) + frameAlign
 	for i := range r.entries {
 		need += frameBytes + frameAlign
 		for _, p := range r.entries[i].Payload {

@@ -42,7 +42,7 @@ type Hole struct {
 }
 
 // RepairFunc returns the payload that replaces a corrupt one.
-type Mender func(*Hole) ([]byte, error)
+type RepairFunc func(*Hole) ([]byte, error)
 
 // ErrTruncate is returned by a RepairFunc to discard the entry and all later ones.
 var ErrTruncate = errors.New("log truncated")
@@ -60,9 +60,9 @@ type salvager struct {
 	floorTerm uint64 // its term, 0 if unknown
 	end       int64  // end of the frames; 0 if unknown
 	nextFirst uint64 // first entry of the next segment, 0 if there is none
-	mend      Mender
+	repair    RepairFunc
 
-	frames    []placedFrame
+	frames    []locatedFrame
 	last      uint64 // last entry so far
 	term      uint64
 	time      int64
@@ -71,7 +71,7 @@ type salvager struct {
 	truncated bool
 }
 
-type placedFrame struct {
+type locatedFrame struct {
 	frame
 	off     int64
 	payload []byte // nil if unchanged from the file
@@ -80,7 +80,7 @@ type placedFrame struct {
 // Salvage stages a replacement for each corrupt segment in dir, and the removal of corrupt offsets tables. floor is the
 // checkpoint. dropped is called for the intact entries that a truncation discards. One whole segment is in memory at a
 // time.
-func Salvage(fs *vfs.Staged, uid [16]byte, dir string, floor Floor, mend Mender, dropped func(Frame)) error {
+func Salvage(fs *vfs.Staged, uid [16]byte, dir string, floor Floor, repair RepairFunc, dropped func(Frame)) error {
 	l, err := list(fs, dir)
 	if err != nil {
 		return err
@@ -90,13 +90,13 @@ func Salvage(fs *vfs.Staged, uid [16]byte, dir string, floor Floor, mend Mender,
 	}
 	var prev *salvager
 	for i, n := range l.segments {
-		s := &salvager{file: path.Join(dir, n.name+logSuffix), seed: frameSeed(uid, n.sequence), mend: mend}
+		s := &salvager{file: path.Join(dir, n.name+logSuffix), seed: frameSeed(uid, n.sequence), repair: repair}
 		s.floor, s.floorTerm = floor.Index, floor.Term
 		if i+1 < len(l.segments) {
 			after := l.segments[i+1]
 			if after.sequence != n.sequence+1 {
 				return &CorruptError{File: dir, Index: after.first,
-					Why: fmt.Sprintf("segment %d is missing", n.sequence+1)}
+					Reason: fmt.Sprintf("segment %d is missing", n.sequence+1)}
 			}
 			s.nextFirst, s.floor, s.floorTerm = after.first, after.first-1, 0
 			if next, err := openHeader(&Options{FS: fs, Dir: dir, UID: uid}, after); err == nil &&
@@ -107,7 +107,7 @@ func Salvage(fs *vfs.Staged, uid [16]byte, dir string, floor Floor, mend Mender,
 				}
 			}
 		}
-		if s.data, err = vfs.ReadDamaged(fs, s.file); err != nil {
+		if s.data, err = vfs.ReadLenient(fs, s.file); err != nil {
 			return err
 		}
 		if err := s.readHeader(uid, n, prev, floor); err != nil {
@@ -129,15 +129,15 @@ func Salvage(fs *vfs.Staged, uid [16]byte, dir string, floor Floor, mend Mender,
 
 // RepairCopied is Salvage for the bytes of one copied segment, whose header must be intact and whose last entry is
 // given. It modifies data.
-func MendCopied(file string, data []byte, last uint64, mend Mender) error {
+func RepairCopied(file string, data []byte, last uint64, repair RepairFunc) error {
 	head, err := decodeHeader(data)
 	if err != nil {
-		return &CorruptError{File: file, Why: err.Error()}
+		return &CorruptError{File: file, Reason: err.Error()}
 	}
 	s := &salvager{
 		file: file, data: data, head: head, seed: frameSeed(head.uid,
 			head.sequence), floor: last, end: int64(len(data)),
-		mend: mend,
+		repair: repair,
 	}
 	if err := s.scan(); err != nil {
 		return err
@@ -162,17 +162,17 @@ func (s *salvager) stage(fs *vfs.Staged, base string, floor Floor) error {
 }
 
 // readHeader reads the header. If it is corrupt, it is rebuilt from the file name and the previous segment.
-func (s *salvager) readHeader(uid [16]byte, n named, prev *salvager, floor Floor) (err error) {
+func (s *salvager) readHeader(uid [16]byte, n segmentName, prev *salvager, floor Floor) (err error) {
 	if short := max(s.end, headerBytes) - int64(len(s.data)); short > 0 {
 		s.data, s.changed = append(s.data, make([]byte, short)...), true
 	}
 	if s.head, err = decodeHeader(s.data); err == nil {
 		if s.head.uid != uid || s.head.sequence != n.sequence {
-			return fmt.Errorf("%w: %s", ErrForeign, s.file)
+			return fmt.Errorf("%w: %s", ErrWrongLog, s.file)
 		}
 		return nil
 	}
-	if !isDamage(err) {
+	if !isHeaderCorrupt(err) {
 		return fmt.Errorf("%s: %w", s.file, err)
 	}
 	s.head, s.changed = header{uid: uid, sequence: n.sequence, first: n.first, flags: flagSalvaged}, true
@@ -192,22 +192,22 @@ func (s *salvager) readHeader(uid [16]byte, n named, prev *salvager, floor Floor
 	case n.first == 2: // the first entry of a log follows term 1
 		h.termBefore = 1
 	case !found:
-		return &CorruptError{File: s.file, Index: n.first, Why: "neither the header nor any frame is intact"}
+		return &CorruptError{File: s.file, Index: n.first, Reason: "neither the header nor any frame is intact"}
 	}
 	return nil
 }
 
 // probe finds the first intact frame header at or after an offset.
-func (s *salvager) probe(from int64) (placedFrame, bool) {
+func (s *salvager) probe(from int64) (locatedFrame, bool) {
 	for off := from; off+frameBytes <= s.limit(); off += frameAlign {
 		if le.Uint64(s.data[off+16:]) == 0 { // no frame has index 0, and unused space is mostly zeros
 			continue
 		}
 		if f, ok := s.headerAt(off); ok {
-			return placedFrame{frame: f, off: off}, true
+			return locatedFrame{frame: f, off: off}, true
 		}
 	}
-	return placedFrame{}, false
+	return locatedFrame{}, false
 }
 
 func (s *salvager) limit() int64 {
@@ -225,7 +225,7 @@ func (s *salvager) headerAt(off int64) (frame, bool) {
 	return f, whole && off+frameSpan(int(f.length)) <= s.limit()
 }
 
-func (s *salvager) payloadOf(f *placedFrame) []byte {
+func (s *salvager) payloadOf(f *locatedFrame) []byte {
 	if f.payload != nil {
 		return f.payload
 	}
@@ -267,7 +267,7 @@ func (s *salvager) scan() error {
 	off := int64(headerBytes)
 	for s.end == 0 || off < s.end {
 		f, intact := s.headerAt(off)
-		p := placedFrame{frame: f, off: off}
+		p := locatedFrame{frame: f, off: off}
 		var err error
 		switch {
 		case intact && s.follows(&f) && crc32c.Sum(s.payloadOf(&p)) == f.check:
@@ -278,7 +278,7 @@ func (s *salvager) scan() error {
 		case intact && !s.follows(&f):
 			err = errors.New(string(badLink))
 		case intact:
-			err = s.mendPayload(p)
+			err = s.repairPayload(p)
 		default:
 			if p.frame, intact = s.correctHeader(off); intact {
 				s.add(p)
@@ -307,7 +307,7 @@ func (s *salvager) follows(f *frame) bool {
 	return f.link == s.lastLink()
 }
 
-func (s *salvager) add(f placedFrame) {
+func (s *salvager) add(f locatedFrame) {
 	s.frames, s.commit = append(s.frames, f), max(s.commit, f.commit)
 	if f.isEntry() {
 		s.last, s.term, s.time = f.index, f.term, f.time
@@ -332,7 +332,7 @@ func (s *salvager) termOf(index uint64) uint64 {
 }
 
 // lastHard returns the last hard state frame, or nil if the header has the newest hard state.
-func (s *salvager) lastHard() *placedFrame {
+func (s *salvager) lastHard() *locatedFrame {
 	for i := len(s.frames) - 1; i >= 0; i-- {
 		if s.frames[i].typ == typeHard {
 			return &s.frames[i]
@@ -349,12 +349,12 @@ func (s *salvager) hard() HardState {
 }
 
 // raiseTerm compensates for a lost hard state frame: the replica's term must not be below that of any entry.
-func (s *salvager) raiseTerm(least uint64) {
+func (s *salvager) raiseTerm(minTerm uint64) {
 	hard := s.hard()
-	if hard.Term >= max(least, s.term) {
+	if hard.Term >= max(minTerm, s.term) {
 		return
 	}
-	hard.Term = max(least, s.term)
+	hard.Term = max(minTerm, s.term)
 	if f := s.lastHard(); f != nil {
 		f.term = hard.Term
 		f.setPayload(encodeHard(hard))
@@ -363,7 +363,7 @@ func (s *salvager) raiseTerm(least uint64) {
 	}
 }
 
-func (f *placedFrame) setPayload(payload []byte) {
+func (f *locatedFrame) setPayload(payload []byte) {
 	f.payload, f.length, f.check = append([]byte{}, payload...), uint32(len(payload)), crc32c.Sum(payload)
 }
 

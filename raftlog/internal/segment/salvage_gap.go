@@ -11,10 +11,10 @@ import (
 )
 
 // repairPayload replaces the payload of a frame whose header is intact.
-func (s *salvager) mendPayload(f placedFrame) error {
+func (s *salvager) repairPayload(f locatedFrame) error {
 	s.changed = true
 	if !f.isEntry() {
-		s.add(s.ownFrame(f.off, f.typ, max(f.term, s.term)))
+		s.add(s.internalFrame(f.off, f.typ, max(f.term, s.term)))
 		return nil
 	}
 	h := s.hole(f.off, f.index, f.off+frameSpan(int(f.length)))
@@ -24,11 +24,11 @@ func (s *salvager) mendPayload(f placedFrame) error {
 }
 
 // hole describes the entry whose frame begins at off. Intact frames continue at resume.
-func (s *salvager) hole(off int64, index uint64, behind int64) *Hole {
+func (s *salvager) hole(off int64, index uint64, resume int64) *Hole {
 	h := &Hole{File: s.data, Sequence: s.head.sequence, Index: index, Term: s.term, Time: s.time,
 		Offset: off + frameBytes}
 	h.Superseded = s.nextFirst > 0 && s.nextFirst <= index
-	for f, ok := s.probe(behind); ok && !h.Superseded; f, ok = s.probe(f.off + frameSpan(int(f.length))) {
+	for f, ok := s.probe(resume); ok && !h.Superseded; f, ok = s.probe(f.off + frameSpan(int(f.length))) {
 		if h.Superseded = f.isEntry() && f.index <= index; !h.Superseded && f.commit >= index {
 			break
 		}
@@ -36,8 +36,8 @@ func (s *salvager) hole(off int64, index uint64, behind int64) *Hole {
 	return h
 }
 
-func (s *salvager) addEntry(f placedFrame, h *Hole) error {
-	payload, err := s.mend(h)
+func (s *salvager) addEntry(f locatedFrame, h *Hole) error {
+	payload, err := s.repair(h)
 	if err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func (s *salvager) fillGap(off int64) error {
 		}
 	}
 	if last <= s.last {
-		return s.fillOwn(off, end)
+		return s.fillInternal(off, end)
 	}
 	open := end == 0 // the gap is the end of the log
 	if open {
@@ -82,7 +82,7 @@ func (s *salvager) fillGap(off int64) error {
 		if index == last && !open {
 			h.Min = max(h.Max-frameAlign+1, 0)
 		}
-		if err := s.addEntry(placedFrame{frame: frame{commit: s.commit}, off: off}, h); err != nil {
+		if err := s.addEntry(locatedFrame{frame: frame{commit: s.commit}, off: off}, h); err != nil {
 			return err
 		}
 		off += frameSpan(int(s.frames[len(s.frames)-1].length))
@@ -95,7 +95,7 @@ func (s *salvager) fillGap(off int64) error {
 }
 
 // fillInternal fills a gap that had no entries with internal frames.
-func (s *salvager) fillOwn(off, end int64) error {
+func (s *salvager) fillInternal(off, end int64) error {
 	hard, boot, clean := frameSpan(hardPayloadBytes), frameSpan(bootPayloadBytes), frameSpan(cleanPayloadBytes)
 	for boots := int64(0); boots < 4; boots++ {
 		for cleans := int64(0); cleans < 5; cleans++ {
@@ -108,7 +108,7 @@ func (s *salvager) fillOwn(off, end int64) error {
 				n, bytes int64
 			}{{typeClean, cleans, clean}, {typeBoot, boots, boot}, {typeHard, rest / hard, hard}} {
 				for range run.n {
-					s.add(s.ownFrame(off, run.typ, s.term))
+					s.add(s.internalFrame(off, run.typ, s.term))
 					off += run.bytes
 				}
 			}
@@ -118,10 +118,10 @@ func (s *salvager) fillOwn(off, end int64) error {
 	return errors.New("corrupt bytes belong to no known entry")
 }
 
-func (s *salvager) ownFrame(off int64, typ uint8, term uint64) placedFrame {
+func (s *salvager) internalFrame(off int64, typ uint8, term uint64) locatedFrame {
 	hard := s.hard()
 	hard.Term = max(hard.Term, term)
-	f := placedFrame{frame: frame{typ: typ, index: s.last, term: hard.Term, time: s.time, commit: s.commit}, off: off}
+	f := locatedFrame{frame: frame{typ: typ, index: s.last, term: hard.Term, time: s.time, commit: s.commit}, off: off}
 	switch typ {
 	case typeHard:
 		f.setPayload(encodeHard(hard))
@@ -135,7 +135,7 @@ func (s *salvager) ownFrame(off int64, typ uint8, term uint64) placedFrame {
 
 // truncate ends the log after the scanned frames. segments are this segment and all later ones. The replica keeps the
 // highest term that it had.
-func (s *salvager) truncate(fs *vfs.Staged, dir string, segments []named, floor Floor, dropped func(Frame)) error {
+func (s *salvager) truncate(fs *vfs.Staged, dir string, segments []segmentName, floor Floor, dropped func(Frame)) error {
 	end := int64(headerBytes)
 	if n := len(s.frames); n > 0 {
 		end = s.frames[n-1].off + frameSpan(int(s.frames[n-1].length))
@@ -144,7 +144,7 @@ func (s *salvager) truncate(fs *vfs.Staged, dir string, segments []named, floor 
 		rest, from := &salvager{data: s.data, seed: frameSeed(s.head.uid, n.sequence)}, end
 		if i > 0 {
 			var err error
-			if rest.data, err = vfs.ReadDamaged(fs, path.Join(dir, n.name+logSuffix)); err != nil {
+			if rest.data, err = vfs.ReadLenient(fs, path.Join(dir, n.name+logSuffix)); err != nil {
 				return err
 			}
 			from = headerBytes

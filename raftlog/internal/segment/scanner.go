@@ -28,20 +28,20 @@ func newScanner(file vfs.File, size int64, h *header) *scanner {
 }
 
 // stopReason is the reason why there is no valid frame at an offset.
-type bad string
+type stopReason string
 
 const (
-	badEnd     bad = "end of file"
-	badHeader  bad = "frame header checksum mismatch"
-	badLink    bad = "frame does not link to the previous frame"
-	badLength  bad = "frame extends beyond the end of the file"
-	badPayload bad = "payload checksum mismatch"
+	badEnd     stopReason = "end of file"
+	badHeader  stopReason = "frame header checksum mismatch"
+	badLink    stopReason = "frame does not link to the previous frame"
+	badLength  stopReason = "frame extends beyond the end of the file"
+	badPayload stopReason = "payload checksum mismatch"
 )
 
 // next returns the next frame and its payload, which is valid until the following call. A non-empty stopReason means
 // that there is no valid frame at s.off; the frame then holds its header, if that is intact. An error is an I/O
 // failure.
-func (s *scanner) next() (frame, []byte, bad, error) {
+func (s *scanner) next() (frame, []byte, stopReason, error) {
 	head, err := s.bytes(s.off, frameBytes)
 	if err != nil || head == nil {
 		return frame{}, nil, badEnd, err
@@ -97,10 +97,10 @@ func (s *scanner) bytes(off int64, n int) ([]byte, error) {
 }
 
 // lookahead describes the intact frames after an invalid frame.
-type behind struct {
+type lookahead struct {
 	first   int64  // offset of the first intact frame header; 0 if none
 	end     int64  // end of the last such frame, or the start of the search
-	vouched bool   // a frame shows that bytes at or after the invalid frame's offset were durable
+	durable bool   // a frame shows that bytes at or after the invalid frame's offset were durable
 	by      int64  // offset of that frame
 	synced  uint32 // its synced field
 }
@@ -109,8 +109,8 @@ var zeroBlock [64 << 10]byte
 
 // scanAhead searches [from, size) in 8-byte steps for intact frame headers of this segment. It starts at the invalid
 // frame itself, whose header may be intact. Blocks that were never written hold no frame and are not read.
-func (s *scanner) look(from int64) (behind, error) {
-	found := behind{end: from}
+func (s *scanner) scanAhead(from int64) (lookahead, error) {
+	found := lookahead{end: from}
 	ranges, err := s.file.DataRanges(from, s.size)
 	if err != nil {
 		return found, err
@@ -131,7 +131,7 @@ func (s *scanner) look(from int64) (behind, error) {
 }
 
 // probe checks every 8-byte step of block, which starts at file offset off, where a whole header fits.
-func (s *scanner) probe(block []byte, off, from int64, found *behind) {
+func (s *scanner) probe(block []byte, off, from int64, found *lookahead) {
 	for i := 0; i+frameBytes <= len(block); i += frameAlign {
 		if i%len(zeroBlock) == 0 && i+len(zeroBlock)+frameBytes <= len(block) && bytes.Equal(block[i:i+len(zeroBlock)], zeroBlock[:]) {
 			// A header could start only in the last bytes of the zeros, and it would then begin with zeros.
@@ -151,8 +151,8 @@ func (s *scanner) probe(block []byte, off, from int64, found *behind) {
 			found.first = at
 		}
 		found.end = max(found.end, at+frameSpan(int(f.length)))
-		if int64(f.synced) > from && !found.vouched {
-			found.vouched, found.by, found.synced = true, at, f.synced
+		if int64(f.synced) > from && !found.durable {
+			found.durable, found.by, found.synced = true, at, f.synced
 		}
 	}
 }

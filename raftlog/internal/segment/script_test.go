@@ -129,7 +129,7 @@ func (s *script) open(a args) error {
 	if rec.TornBytes > 0 {
 		fmt.Fprintf(&s.out, ", cut %d bytes at %d of %s", rec.TornBytes, rec.TornOffset, path.Base(rec.TornFile))
 	}
-	fmt.Fprintf(&s.out, ", clean %v, complete %v\n", rec.CleanStop, rec.Whole(s.o.BootID))
+	fmt.Fprintf(&s.out, ", clean %v, complete %v\n", rec.CleanStop, rec.Complete(s.o.BootID))
 	return nil
 }
 
@@ -189,7 +189,7 @@ func (s *script) fail(a args) error {
 }
 
 func (s *script) entries(args) error {
-	return s.log.Scan(s.log.First(), func(e Entry, p Place) error {
+	return s.log.Scan(s.log.First(), func(e Entry, p Location) error {
 		fmt.Fprintf(&s.out, "%d term %d, segment %d at %d, %d bytes\n", e.Index, e.Term, p.Segment, p.Offset, p.Length)
 		return nil
 	})
@@ -243,7 +243,7 @@ func (s *script) dump(a args) error {
 		return nil
 	})
 	fmt.Fprintf(&s.out, "%5d end: %s; torn %d, corrupt %v; first %d after term %d, previous %d to %d at %d\n",
-		stop.Offset, stop.Why, stop.Torn, stop.Damaged, h.First, h.TermBefore, h.PreviousSequence, h.PreviousLast, h.PreviousEnd)
+		stop.Offset, stop.Reason, stop.Torn, stop.Corrupt, h.First, h.TermBefore, h.PreviousSequence, h.PreviousLast, h.PreviousEnd)
 	return err
 }
 

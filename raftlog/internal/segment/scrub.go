@@ -32,14 +32,14 @@ func (l *Log) VerifyFile(fs vfs.FS, name string) error {
 	defer file.Close()
 	h, err := readHeader(file)
 	switch {
-	case isDamage(err):
+	case isHeaderCorrupt(err):
 		return s.corrupt(l.o.Dir, 0, s.head.first, err.Error())
 	case err != nil:
 		return err
 	case h.crc != s.head.crc:
 		return s.corrupt(l.o.Dir, 0, s.head.first, "header belongs to another segment")
 	}
-	return new(replay).through(l.o.Dir, s, file, end)
+	return new(replay).scanTo(l.o.Dir, s, file, end)
 }
 
 // ScrubTable reads the offsets table of a closed segment through fs, and rebuilds it if it is corrupt.

@@ -49,17 +49,17 @@ func (s *segment) info(closed bool) Info {
 }
 
 // corrupt returns a CorruptError for this segment.
-func (s *segment) corrupt(dir string, off int64, index uint64, why string) error {
-	return &CorruptError{File: path.Join(dir, s.name+logSuffix), Offset: off, Index: index, Why: why}
+func (s *segment) corrupt(dir string, off int64, index uint64, reason string) error {
+	return &CorruptError{File: path.Join(dir, s.name+logSuffix), Offset: off, Index: index, Reason: reason}
 }
 
 // handle is a segment's open file, shared by its readers. The tail holds one reference for as long as it is the tail.
 type handle struct {
-	mu     sync.Mutex
-	file   vfs.File // nil while closed
-	refs   int
-	doomed bool   // the segment is removed; the last reader closes the file
-	used   uint64 // tick of the last use, for eviction
+	mu      sync.Mutex
+	file    vfs.File // nil while closed
+	refs    int
+	retired bool   // the segment is removed; the last reader closes the file
+	used    uint64 // tick of the last use, for eviction
 
 	noReadAhead bool // current read-ahead advice for file
 }
@@ -84,7 +84,7 @@ func (h *handles) acquire(s *segment) (vfs.File, error) {
 		return f, err
 	}
 	f, err := h.fs.Open(path.Join(h.dir, s.name+logSuffix))
-	if errors.Is(err, vfs.ErrNotExist) && !s.handle.gone() {
+	if errors.Is(err, vfs.ErrNotExist) && !s.handle.isRetired() {
 		err = s.corrupt(h.dir, 0, s.head.first, "segment file is missing")
 	}
 	if err != nil {
@@ -104,7 +104,7 @@ func (h *handles) take(s *segment, opened vfs.File) (vfs.File, error) {
 	defer h.mu.Unlock()
 	s.handle.mu.Lock()
 	defer s.handle.mu.Unlock()
-	if s.handle.doomed {
+	if s.handle.retired {
 		return nil, ErrCompacted
 	}
 	if s.handle.file == nil {
@@ -130,7 +130,7 @@ func (h *handles) release(s *segment) {
 	s.handle.mu.Lock()
 	defer s.handle.mu.Unlock()
 	s.handle.refs--
-	if s.handle.doomed && s.handle.refs == 0 {
+	if s.handle.retired && s.handle.refs == 0 {
 		s.handle.close()
 	}
 }
@@ -145,7 +145,7 @@ func (h *handles) adopt(s *segment, f vfs.File) {
 }
 
 // retire prevents new readers from acquiring a segment's file. It reports whether a reader still holds it.
-func (h *handles) doom(s *segment) (busy bool) {
+func (h *handles) retire(s *segment) (busy bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for i, o := range h.open {
@@ -156,7 +156,7 @@ func (h *handles) doom(s *segment) (busy bool) {
 	}
 	s.handle.mu.Lock()
 	defer s.handle.mu.Unlock()
-	s.handle.doomed = true
+	s.handle.retired = true
 	if s.handle.refs == 0 {
 		s.handle.close()
 	}
@@ -201,10 +201,10 @@ func (h *handle) advise(noReadAhead bool) {
 }
 
 // isRetired reports whether the segment has been removed from the log.
-func (h *handle) gone() bool {
+func (h *handle) isRetired() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.doomed
+	return h.retired
 }
 
 // close closes the file. The caller must hold the handle's mutex. Errors are ignored, because the file was read-only or

@@ -37,14 +37,14 @@ func TestOpenSkipsUnwrittenBlocks(t *testing.T) {
 					read += op.Bytes
 				}
 			})
-			o.Checking = new(Checking)
+			o.Progress = new(VerifyProgress)
 			l, rec, err := Open(o, firstFloor)
 			must.OK(t, err)
 			defer l.Abandon()
 			if rec.Last != 2 || rec.CleanStop != clean || read == 0 || read > 2*scanWindowBytes {
 				t.Errorf("read %d bytes and recovered %+v", read, rec)
 			}
-			if done, all := o.Checking.Bytes(); done != all {
+			if done, all := o.Progress.Bytes(); done != all {
 				t.Errorf("progress ends at %d of %d bytes", done, all)
 			}
 		})

@@ -13,15 +13,15 @@ type state struct {
 	live []*segment // closed segments that hold live entries, in ascending order
 	tail tail
 
-	base     run // the entry before the first retained one
-	last     uint64
-	lastTime int64 // log time of the last entry
-	hard     HardState
-	hardOurs bool // hard was appended since the log was opened
-	commit   uint64
-	durable  uint64 // everything up to here is synced
-	syncTo   uint64 // value of durable once the running sync completes
-	floors   [2]uint64
+	base         run // the entry before the first retained one
+	last         uint64
+	lastTime     int64 // log time of the last entry
+	hard         HardState
+	hardAppended bool // hard was appended since the log was opened
+	commit       uint64
+	durable      uint64 // everything up to here is synced
+	syncTo       uint64 // value of durable once the running sync completes
+	floors       [2]uint64
 }
 
 // tail is the active segment, which receives appends.
@@ -36,7 +36,7 @@ type tail struct {
 
 // accepts reports whether entry i may be written to the tail. Its table cannot hold an entry below its first one, or a
 // gap after its last.
-func (t *tail) takes(i uint64) bool {
+func (t *tail) accepts(i uint64) bool {
 	return i == t.table.first || i > t.table.first && i <= t.table.last()+1
 }
 

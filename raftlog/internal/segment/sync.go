@@ -16,7 +16,7 @@ const earlySyncBytes = 1 << 20
 
 // NearRoll reports whether the tail has more bytes waiting for a sync than it has free space. Appends block while a
 // roll syncs the tail, so a caller that syncs periodically should sync now.
-func (l *Log) RollNears() bool {
+func (l *Log) NearRoll() bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	t := &l.tail
@@ -34,7 +34,7 @@ func (l *Log) syncTail() error {
 	if fresh == 0 {
 		return nil
 	}
-	l.worker.ahead.synced(fresh)
+	l.worker.zeroFill.synced(fresh)
 	if err := file.SyncData(); err != nil {
 		return l.fail(err)
 	}

@@ -120,7 +120,7 @@ func (l *Log) loadTable(s *segment) (*table, error) {
 // rebuildTable scans a closed segment, verifying every frame.
 func rebuildTable(dir string, s *segment, file vfs.File) (*table, error) {
 	r := replay{}
-	if err := r.through(dir, s, file, s.end); err != nil {
+	if err := r.scanTo(dir, s, file, s.end); err != nil {
 		return nil, err
 	}
 	if r.table.link != s.link {

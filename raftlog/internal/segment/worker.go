@@ -14,7 +14,7 @@ import (
 // spare file for the next segment, and zero-filling ahead of the tail. It runs one job at a time on one goroutine. With
 // Options.Foreground there is no goroutine, and poke runs the jobs.
 type worker struct {
-	ahead ahead
+	zeroFill zeroFiller
 
 	wake      notify.Signal
 	quit      chan struct{}
@@ -108,7 +108,7 @@ func (l *Log) due() bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	seg := l.tail.seg
-	return len(l.sidecars) > 0 || l.worker.ahead.due(seg.end, l.o.ZeroAhead) || l.wantsSpare()
+	return len(l.sidecars) > 0 || l.worker.zeroFill.due(seg.end, l.o.ZeroAhead) || l.wantsSpare()
 }
 
 // wantsSpare reports whether a spare should be prepared. The caller must hold mu.
@@ -135,7 +135,7 @@ func (l *Log) nextJob() func() {
 		return nil
 	}
 	seg := l.tail.seg
-	if z, ok := w.ahead.next(seg.end, l.o.ZeroAhead); ok {
+	if z, ok := w.zeroFill.next(seg.end, l.o.ZeroAhead); ok {
 		return func() { l.writeZeros(z) }
 	}
 	if l.wantsSpare() {
@@ -148,7 +148,7 @@ func (l *Log) nextJob() func() {
 // writeSidecar writes the offsets table of a closed segment. The table is derived data, so a failure only costs a later
 // scan.
 func (l *Log) writeSidecar(job sidecarJob) {
-	if job.seg.handle.gone() {
+	if job.seg.handle.isRetired() {
 		return
 	}
 	if err := writeTable(l.o.FS, l.path(job.seg), l.o.UID, job.seg.head.sequence, job.table); err != nil {

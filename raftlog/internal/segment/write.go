@@ -10,7 +10,7 @@ import (
 // hold writeMu.
 func (l *Log) write(pieces [][]byte, end int64) error {
 	t := &l.tail
-	l.worker.ahead.claim(end)
+	l.worker.zeroFill.claim(end)
 	if l.wantsDirect(end - t.seg.end) {
 		began, err := l.writeDirect(pieces, end)
 		if err == nil || began && !errors.Is(err, errors.ErrUnsupported) {
@@ -20,7 +20,7 @@ func (l *Log) write(pieces [][]byte, end int64) error {
 	}
 	if l.direct.on() {
 		l.direct.stop()
-		l.worker.ahead.hold(false)
+		l.worker.zeroFill.hold(false)
 	}
 	for {
 		// Copy-on-write file systems run out of space in spite of preallocation. Unlike a sync, a write can be
@@ -55,7 +55,7 @@ func (l *Log) writeDirect(pieces [][]byte, end int64) (began bool, err error) {
 		if err := d.start(l.o.RingBytes); err != nil {
 			return false, err
 		}
-		l.worker.ahead.hold(true)
+		l.worker.zeroFill.hold(true)
 	}
 	if !d.follows(t) {
 		if err := d.follow(t, l.path(t.seg)+logSuffix); err != nil {

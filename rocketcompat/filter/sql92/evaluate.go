@@ -71,15 +71,15 @@ func (n *either) evaluate(p Properties) value { return decide(n.parts, p, true) 
 
 // decide evaluates an AND or OR with short-circuiting: the first true operand decides an OR, and the first false one an
 // AND. Otherwise an unknown operand makes the result unknown.
-func decide(parts []node, p Properties, settles bool) value {
-	whole := truth(!settles)
+func decide(parts []node, p Properties, decisive bool) value {
+	whole := truth(!decisive)
 	for _, part := range parts {
 		switch v := part.evaluate(p); {
 		case v.kind == failed:
 			return v
 		case v.kind == null:
 			whole = v
-		case v.isTrue() == settles:
+		case v.isTrue() == decisive:
 			return v
 		}
 	}

@@ -31,19 +31,19 @@ var keywords = map[string]bool{
 var symbols = []string{"<>", ">=", "<=", "=", ">", "<", "(", ")", ",", "+", "-"}
 
 // syntaxHints maps operators from other languages to hints for the error message.
-var foreign = []struct{ written, meant string }{
+var syntaxHints = []struct{ written, meant string }{
 	{"&&", "write AND"}, {"||", "write OR"}, {"!=", "write <>"}, {"==", "write ="}, {"!", "write NOT"}, {`"`, "enclose strings in single quotes"},
 }
 
 // Error is a syntax error with its position.
 type Error struct {
 	// At is the 1-based character position.
-	At       int
-	Sentence string
+	At      int
+	Message string
 }
 
 // Error returns the position and the message.
-func (e *Error) Error() string { return fmt.Sprintf("at character %d: %s", e.At, e.Sentence) }
+func (e *Error) Error() string { return fmt.Sprintf("at character %d: %s", e.At, e.Message) }
 
 // fail records the first error and ends the token stream, so that parsing terminates.
 func (p *parser) fail(at int, format string, args ...any) {
@@ -163,7 +163,7 @@ func (p *parser) takeString(rest string) {
 }
 
 func (p *parser) takeSymbol(rest string) {
-	for _, f := range foreign {
+	for _, f := range syntaxHints {
 		if strings.HasPrefix(rest, f.written) {
 			p.fail(p.rest, "%s is not supported; %s", f.written, f.meant)
 			return

@@ -44,7 +44,7 @@ func TestAgainstModel(t *testing.T) {
 // TestApacheRocketMQVerdicts checks the recorded results of Apache RocketMQ 5.5.0 (class SqlFilter) for random and
 // corrupted expressions. Each line has the verdicts (T or F per message, or E if the expression is rejected), the
 // expression, and the messages.
-func TestUpstreamsVerdicts(t *testing.T) {
+func TestApacheRocketMQVerdicts(t *testing.T) {
 	all, err := os.ReadFile("testdata/verdicts.txt")
 	must.OK(t, err)
 	lines := 0

@@ -99,15 +99,15 @@ func (p *parser) unexpected(wanted string) {
 }
 
 func shorten(s string) string {
-	const most = 32
-	if len(s) <= most {
+	const limit = 32
+	if len(s) <= limit {
 		return s
 	}
-	return strings.ToValidUTF8(s[:most], "") + "…"
+	return strings.ToValidUTF8(s[:limit], "") + "…"
 }
 
 // newOperand counts a node as a term and returns it with its start offset.
-func (p *parser) made(at int, n node) operand {
+func (p *parser) newOperand(at int, n node) operand {
 	p.terms++
 	return operand{n, at}
 }
@@ -138,7 +138,7 @@ func (p *parser) or() operand {
 	for p.accept("OR") {
 		parts = append(parts, p.condition(p.and()))
 	}
-	return p.made(first.at, &either{parts})
+	return p.newOperand(first.at, &either{parts})
 }
 
 func (p *parser) and() operand {
@@ -150,7 +150,7 @@ func (p *parser) and() operand {
 	for p.accept("AND") {
 		parts = append(parts, p.condition(p.equality()))
 	}
-	return p.made(first.at, &all{parts})
+	return p.newOperand(first.at, &all{parts})
 }
 
 func (p *parser) equality() operand {
@@ -168,7 +168,7 @@ func (p *parser) equality() operand {
 			p.checkEqual(left, right)
 			made = &equal{left.node, right.node, operator == "<>"}
 		}
-		left = p.made(left.at, made)
+		left = p.newOperand(left.at, made)
 	}
 	return left
 }
@@ -216,7 +216,7 @@ func (p *parser) comparison() operand {
 		default:
 			return left
 		}
-		left = p.made(left.at, made)
+		left = p.newOperand(left.at, made)
 	}
 }
 
@@ -280,27 +280,27 @@ func (p *parser) unary() operand {
 	case p.accept("+"):
 		return operand{p.unary().node, t.at}
 	case p.accept("-"):
-		return p.made(t.at, &negation{p.unary().node})
+		return p.newOperand(t.at, &negation{p.unary().node})
 	case p.accept("NOT"):
-		return p.made(t.at, &inversion{p.condition(p.unary())})
+		return p.newOperand(t.at, &inversion{p.condition(p.unary())})
 	case p.accept("("):
 		inner := p.or()
 		p.expect(")")
 		return operand{inner.node, t.at}
 	case p.accept(tokenName):
-		return p.made(t.at, &property{t.text})
+		return p.newOperand(t.at, &property{t.text})
 	case p.accept(tokenString):
-		return p.made(t.at, &constant{value{kind: text, text: []byte(t.text)}})
+		return p.newOperand(t.at, &constant{value{kind: text, text: []byte(t.text)}})
 	case p.accept("TRUE"):
-		return p.made(t.at, &constant{truth(true)})
+		return p.newOperand(t.at, &constant{truth(true)})
 	case p.accept("FALSE"):
-		return p.made(t.at, &constant{truth(false)})
+		return p.newOperand(t.at, &constant{truth(false)})
 	case p.accept("NULL"):
-		return p.made(t.at, &constant{})
+		return p.newOperand(t.at, &constant{})
 	case p.next(tokenInteger):
-		return p.made(t.at, p.integer())
+		return p.newOperand(t.at, p.integer())
 	case p.next(tokenDecimal):
-		return p.made(t.at, p.decimal())
+		return p.newOperand(t.at, p.decimal())
 	}
 	p.unexpected("a property, a value or a condition")
 	return operand{&constant{}, t.at}

@@ -165,7 +165,7 @@ func TestErrors(t *testing.T) {
 			continue
 		}
 		var wrong *Error
-		if !errors.As(err, &wrong) || wrong.At != tt.at || !strings.Contains(wrong.Sentence, tt.wantError) {
+		if !errors.As(err, &wrong) || wrong.At != tt.at || !strings.Contains(wrong.Message, tt.wantError) {
 			t.Errorf("%.40s: %v, want at %d: …%s…", tt.expression, err, tt.at, tt.wantError)
 		}
 	}
@@ -188,16 +188,16 @@ func TestTermsAreLinear(t *testing.T) {
 	}
 	e, err := Parse("(" + text + ") is null")
 	must.OK(t, err)
-	asked := 0
-	if !e.Matches(counting{&asked}) || asked != 1 || e.Terms() > len(text) {
-		t.Errorf("the property was asked for %d times; %d terms", asked, e.Terms())
+	lookups := 0
+	if !e.Matches(countingProperties{&lookups}) || lookups != 1 || e.Terms() > len(text) {
+		t.Errorf("the property was asked for %d times; %d terms", lookups, e.Terms())
 	}
 }
 
-type counting struct{ asked *int }
+type countingProperties struct{ lookups *int }
 
-func (c counting) Property(string) []byte {
-	*c.asked++
+func (c countingProperties) Property(string) []byte {
+	*c.lookups++
 	return []byte("1")
 }
 
@@ -235,7 +235,7 @@ func FuzzParse(f *testing.F) {
 		e, err := Parse(expression)
 		if err != nil {
 			var wrong *Error
-			if !errors.As(err, &wrong) || wrong.At < 1 || wrong.At > len(expression)+1 || wrong.Sentence == "" {
+			if !errors.As(err, &wrong) || wrong.At < 1 || wrong.At > len(expression)+1 || wrong.Message == "" {
 				t.Fatalf("%q: %v", expression, err)
 			}
 			return

@@ -42,8 +42,8 @@ func (v *value) isTrue() bool { return v.kind == boolean && v.whole != 0 }
 func (v *value) isNumber() bool { return v.kind == integer || v.kind == long || v.kind == double }
 
 // inverted negates a boolean value if invert is set.
-func (v value) inverted(shall bool) value {
-	if shall && v.kind == boolean {
+func (v value) inverted(invert bool) value {
+	if invert && v.kind == boolean {
 		v.whole = 1 - v.whole
 	}
 	return v

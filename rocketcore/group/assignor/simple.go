@@ -56,21 +56,21 @@ func deal(queues []message.Queue, readers []int, members []Member, shares [][]me
 		return
 	}
 	each := (len(readers) + len(queues) - 1) / len(queues) // members per partition
-	least, extra := each*len(queues)/len(readers), each*len(queues)%len(readers)
+	base, extra := each*len(queues)/len(readers), each*len(queues)%len(readers)
 	taken, index := make([]int, len(queues)), make(map[message.Queue]int, len(queues))
 	for i, q := range queues {
 		index[q] = i
 	}
 	mine, quota := make([]map[int]bool, len(readers)), make([]int, len(readers))
 	for r, i := range readers {
-		mine[r], quota[r] = map[int]bool{}, least
+		mine[r], quota[r] = map[int]bool{}, base
 		for _, q := range members[i].Has {
 			at, there := index[q]
 			if !there || taken[at] == each {
 				continue
 			}
 			if len(mine[r]) == quota[r] {
-				if quota[r] > least || extra == 0 {
+				if quota[r] > base || extra == 0 {
 					break
 				}
 				quota[r]++
@@ -81,7 +81,7 @@ func deal(queues []message.Queue, readers []int, members []Member, shares [][]me
 		}
 	}
 	for r := 0; extra > 0; r++ {
-		if quota[r] == least {
+		if quota[r] == base {
 			quota[r]++
 			extra--
 		}

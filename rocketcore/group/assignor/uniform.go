@@ -51,9 +51,9 @@ func newUniform(topics []Topic, members []Member) *uniform {
 }
 
 // keep lets a member retain up to limit of its current partitions that are still valid for it.
-func (u *uniform) keep(member, most int) {
+func (u *uniform) keep(member, limit int) {
 	for _, q := range u.members[member].Has {
-		if len(u.shares[member]) >= most {
+		if len(u.shares[member]) >= limit {
 			return
 		}
 		t, there := u.index[q.Topic]
@@ -73,18 +73,18 @@ func (u *uniform) even() {
 	for _, t := range u.members[0].Topics {
 		total += len(u.taken[t])
 	}
-	least, extra := total/len(u.members), total%len(u.members)
+	base, extra := total/len(u.members), total%len(u.members)
 	quota := make([]int, len(u.members))
 	for i := range u.members {
-		quota[i] = least
-		if u.keep(i, least+min(extra, 1)); len(u.shares[i]) > least {
+		quota[i] = base
+		if u.keep(i, base+min(extra, 1)); len(u.shares[i]) > base {
 			quota[i]++
 			extra--
 		}
 	}
 	var open []int // members below their quota, in order
 	for i := range u.members {
-		if quota[i] == least && extra > 0 {
+		if quota[i] == base && extra > 0 {
 			quota[i]++
 			extra--
 		}

@@ -77,9 +77,9 @@ type Round struct {
 
 // plan is the first pass's result for a batch that Copy reads.
 type plan struct {
-	look   bool // see Round.learn
-	newest int  // number of records that are the newest of their key
-	from   int  // their start index in Round.newer
+	inspect bool // see Round.learn
+	newest  int  // number of records that are the newest of their key
+	from    int  // their start index in Round.newer
 }
 
 // markedBatches is the interval, in batches, at which Copy verifies that it reads the same batches as Scan.
@@ -96,7 +96,7 @@ func Scan(ctx context.Context, source Source, o Options) (*Round, error) {
 		return nil, err
 	}
 	r.newest = newest{
-		table: newTable(o.Memory / 2), spill: spill{fs: o.FS, name: o.Temporary}, pay: r.pay, most: int(max(o.Memory/2/8, 1)),
+		table: newTable(o.Memory / 2), spill: spill{fs: o.FS, name: o.Temporary}, pay: r.pay, maxWords: int(max(o.Memory/2/8, 1)),
 	}
 	err = source(nil, func(b *compacted.Batch) error {
 		if err := r.mark(stubOf(b)); err != nil {
@@ -136,25 +136,25 @@ func (r *Round) learn(h *hasher, b *compacted.Batch) error {
 	if err != nil {
 		return err
 	}
-	look, ordinal := a.Batch.IsControl(), first
-	if r.hashed = r.hashed[:0]; !look {
+	inspect, ordinal := a.Batch.IsControl(), first
+	if r.hashed = r.hashed[:0]; !inspect {
 		err = a.Batch.EachKeyed(message.Limits{}, r.attributes, func(k message.Keyed) {
 			if ordinal++; k.Key != nil {
 				high, low := h.sum(k.Key)
 				r.hashed = append(r.hashed, version{high, low, ordinal})
 			}
-			look = look || k.Tombstone
+			inspect = inspect || k.Tombstone
 		})
 		switch {
 		case unreadable(err):
-			look, r.hashed = true, r.hashed[:0]
+			inspect, r.hashed = true, r.hashed[:0]
 		case err != nil:
 			return err
 		case ordinal != first+uint32(b.Records):
-			return fmt.Errorf("the batch at offset %d has %d records, not %d: %w", b.Base, ordinal-first, b.Records, compacted.ErrDamaged)
+			return fmt.Errorf("the batch at offset %d has %d records, not %d: %w", b.Base, ordinal-first, b.Records, compacted.ErrCorrupt)
 		}
 	}
-	if look {
+	if inspect {
 		high, low := h.own(first)
 		r.hashed = append(r.hashed, version{high, low, first})
 	}
@@ -264,7 +264,7 @@ func (r *Round) want(s Stub) bool {
 		return false
 	}
 	p := plan{from: len(r.newer)}
-	if p.look, r.newer, r.failed = r.newest.of(r.next, s.Records, r.newer); r.failed != nil {
+	if p.inspect, r.newer, r.failed = r.newest.of(r.next, s.Records, r.newer); r.failed != nil {
 		return false
 	}
 	r.next += 1 + uint32(s.Records)
@@ -273,7 +273,7 @@ func (r *Round) want(s Stub) bool {
 			p.newest++
 		}
 	}
-	if !p.look && p.newest == 0 {
+	if !p.inspect && p.newest == 0 {
 		r.newer = r.newer[:p.from]
 		return false
 	}
@@ -304,7 +304,7 @@ func (r *Round) reduce(b *compacted.Batch, p plan) (*compacted.Batch, error) {
 }
 
 func (r *Round) reduceRecords(b *compacted.Batch, a *state.Append, p plan) (*compacted.Batch, error) {
-	if !p.look && p.newest == b.Records && b.Horizon == 0 && b.Base >= r.options.From {
+	if !p.inspect && p.newest == b.Records && b.Horizon == 0 && b.Base >= r.options.From {
 		return b, nil
 	}
 	if p.newest == 0 {
@@ -313,7 +313,7 @@ func (r *Round) reduceRecords(b *compacted.Batch, a *state.Append, p plan) (*com
 		}
 		return b, nil
 	}
-	j := judge{round: r, batch: b, expired: b.Horizon != 0 && b.Horizon <= r.options.Now}
+	j := recordFilter{round: r, batch: b, expired: b.Horizon != 0 && b.Horizon <= r.options.Now}
 	r.kept = append(r.kept[:0], make([]bool, len(r.attributes))...)
 	newer := r.newer[p.from:]
 	left, err := a.Batch.Keep(message.Limits{}, r.attributes, func(i int) bool { return newer[i] }, j.keep)
@@ -351,14 +351,14 @@ func (r *Round) horizon() int64 {
 }
 
 // recordFilter selects among the records of one batch that are the newest of their keys.
-type judge struct {
+type recordFilter struct {
 	round      *Round
 	batch      *compacted.Batch
 	expired    bool // the batch's tombstones have expired
 	tombstones bool // some tombstones are retained
 }
 
-func (j *judge) keep(k message.Keyed) bool {
+func (j *recordFilter) keep(k message.Keyed) bool {
 	r := j.round
 	if k.Tombstone && j.expired || j.batch.Base+int64(k.OffsetDelta) < r.options.From {
 		return false

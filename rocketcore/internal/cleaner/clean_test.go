@@ -263,9 +263,9 @@ func TestTransactions(t *testing.T) {
 		b.Append = append((&state.Append{}).Head(), batch...)
 	}
 	for _, c := range []struct {
-		why   string
-		queue []*compacted.Batch
-		want  string
+		reason string
+		queue  []*compacted.Batch
+		want   string
 	}{
 		{"a record stays", script("a=1 b=1", "end=1", "a=2"), "1:b=1; 2:end=1; 3:a=2"},
 		{"none stays", script("a=1", "end=1", "a=2"), "2:a=2"},
@@ -274,7 +274,7 @@ func TestTransactions(t *testing.T) {
 		producer(c.queue[0], 7, false)
 		producer(c.queue[1], 7, true)
 		if left, _ := clean(t, c.queue, options()); show(t, left) != c.want {
-			t.Errorf("%s: %s, want %s", c.why, show(t, left), c.want)
+			t.Errorf("%s: %s, want %s", c.reason, show(t, left), c.want)
 		}
 	}
 }

@@ -13,9 +13,9 @@ type newest struct {
 	pay   func(bytes int) error // accounts for the I/O of the spill file
 	read  uint32                // records so far
 
-	bits  []uint64
-	most  int    // maximum length of bits
-	first uint32 // ordinal of the first record in bits; 0 if bits is not loaded
+	bits     []uint64
+	maxWords int    // maximum length of bits
+	first    uint32 // ordinal of the first record in bits; 0 if bits is not loaded
 }
 
 // maxRecords limits a round, because an ordinal has 32 bits.
@@ -92,7 +92,7 @@ func (n *newest) of(first uint32, records int, out []bool) (batch bool, _ []bool
 
 func (n *newest) is(ordinal uint32) (bool, error) {
 	if at := int64(ordinal) - int64(n.first); n.first == 0 || at >= int64(len(n.bits))*64 {
-		if err := n.look(ordinal); err != nil {
+		if err := n.loadWindow(ordinal); err != nil {
 			return false, err
 		}
 	}
@@ -101,8 +101,8 @@ func (n *newest) is(ordinal uint32) (bool, error) {
 }
 
 // loadWindow computes the bitmap for the records starting at first.
-func (n *newest) look(first uint32) error {
-	words := min((int(n.read-first)+64)/64, n.most)
+func (n *newest) loadWindow(first uint32) error {
+	words := min((int(n.read-first)+64)/64, n.maxWords)
 	if n.first = first; len(n.bits) != words {
 		n.bits = make([]uint64, words)
 	} else {
@@ -122,8 +122,8 @@ func (n *newest) look(first uint32) error {
 
 // mark sets the bits of the versions in the table.
 func (n *newest) mark() {
-	for i := range n.table.places {
-		at := int64(n.table.places[i].ordinal) - int64(n.first)
+	for i := range n.table.slots {
+		at := int64(n.table.slots[i].ordinal) - int64(n.first)
 		if at >= 0 && at < int64(len(n.bits))*64 {
 			n.bits[at/64] |= 1 << (at % 64)
 		}

@@ -21,17 +21,17 @@ const (
 // table is an open-addressing hash table of versions. Slots are ordered by hash, over all hashes or, during a merge,
 // over one range.
 type table struct {
-	places []version
-	used   int
-	most   int // maximum number of slots, excluding the slack
-	ranges uint64
-	read   uint32 // see prefetch
+	slots    []version
+	used     int
+	maxSlots int // maximum number of slots, excluding the slack
+	ranges   uint64
+	read     uint32 // see prefetch
 }
 
 // newTable returns a table that grows on demand to about memory bytes.
 func newTable(memory int64) *table {
-	t := &table{most: int(max(memory/versionBytes-tableSlack, smallestTable)), ranges: 1}
-	t.places = make([]version, min(smallestTable, t.most)+tableSlack)
+	t := &table{maxSlots: int(max(memory/versionBytes-tableSlack, smallestTable)), ranges: 1}
+	t.slots = make([]version, min(smallestTable, t.maxSlots)+tableSlack)
 	return t
 }
 
@@ -52,20 +52,20 @@ func (t *table) put(v version) bool {
 
 // prefetch loads the slots of versions into the CPU cache together, so that the cache misses overlap.
 func (t *table) prefetch(versions []version) {
-	size, read := len(t.places)-tableSlack, uint32(0)
+	size, read := len(t.slots)-tableSlack, uint32(0)
 	for i := range versions {
-		read |= t.places[t.home(versions[i].high, size)].ordinal
+		read |= t.slots[t.idealSlot(versions[i].high, size)].ordinal
 	}
 	t.read = read // keeps the compiler from removing the loads
 }
 
 func (t *table) insert(v version) bool {
-	size := len(t.places) - tableSlack
+	size := len(t.slots) - tableSlack
 	if t.used >= size/4*3 {
 		return t.replace(v)
 	}
-	for i := t.home(v.high, size); i < len(t.places); i++ {
-		p := &t.places[i]
+	for i := t.idealSlot(v.high, size); i < len(t.slots); i++ {
+		p := &t.slots[i]
 		if p.ordinal == 0 {
 			*p = v
 			t.used++
@@ -81,8 +81,8 @@ func (t *table) insert(v version) bool {
 
 // replace is insert for a full table: it only updates existing keys.
 func (t *table) replace(v version) bool {
-	for i := t.home(v.high, len(t.places)-tableSlack); i < len(t.places) && t.places[i].ordinal != 0; i++ {
-		if p := &t.places[i]; p.high == v.high && p.low == v.low {
+	for i := t.idealSlot(v.high, len(t.slots)-tableSlack); i < len(t.slots) && t.slots[i].ordinal != 0; i++ {
+		if p := &t.slots[i]; p.high == v.high && p.low == v.low {
 			p.ordinal = max(p.ordinal, v.ordinal)
 			return true
 		}
@@ -90,21 +90,21 @@ func (t *table) replace(v version) bool {
 	return false
 }
 
-func (t *table) home(high uint64, size int) int {
+func (t *table) idealSlot(high uint64, size int) int {
 	_, within := rangeOf(high, t.ranges)
-	place, _ := bits.Mul64(within, uint64(size))
-	return int(place)
+	slot, _ := bits.Mul64(within, uint64(size))
+	return int(slot)
 }
 
 // grow doubles the table, up to its bound.
 func (t *table) grow() bool {
-	before := len(t.places) - tableSlack
-	size := min(2*before, t.most)
+	before := len(t.slots) - tableSlack
+	size := min(2*before, t.maxSlots)
 	if size <= before {
 		return false
 	}
-	larger := table{places: make([]version, size+tableSlack), most: t.most, ranges: t.ranges}
-	for _, v := range t.places {
+	larger := table{slots: make([]version, size+tableSlack), maxSlots: t.maxSlots, ranges: t.ranges}
+	for _, v := range t.slots {
 		if v.ordinal != 0 && !larger.insert(v) {
 			return false
 		}
@@ -115,14 +115,14 @@ func (t *table) grow() bool {
 
 // reset empties the table and prepares it for one of the given number of hash ranges.
 func (t *table) reset(ranges uint64) {
-	clear(t.places)
+	clear(t.slots)
 	t.used, t.ranges = 0, ranges
 }
 
 // sorted moves the versions to the front in hash order. The caller must then call reset.
 func (t *table) sorted() []version {
-	out := t.places[:0]
-	for _, v := range t.places {
+	out := t.slots[:0]
+	for _, v := range t.slots {
 		if v.ordinal == 0 {
 			continue
 		}

@@ -27,7 +27,7 @@ func Check(fs vfs.FS, name string, uid [16]byte, visit func(Part, *Batch) error)
 		next, begun := x.from, int64(0)
 		err := handle{open}.scan(x.begin, x.end, func(b *Batch) (bool, error) {
 			if b.End() <= next || b.Base >= x.to || b.Base < next && next > x.from {
-				return false, f.Damaged("the batch at byte %d has out-of-order offset %d", at, b.Base)
+				return false, f.Corrupt("the batch at byte %d has out-of-order offset %d", at, b.Base)
 			}
 			if got.rows == 0 || at-begun >= rowSpan {
 				got.rows++
@@ -45,12 +45,12 @@ func Check(fs vfs.FS, name string, uid [16]byte, visit func(Part, *Batch) error)
 			return parts, err
 		}
 		if got != *x || at != x.end {
-			return parts, f.Damaged("the batches of queue %d do not match the file's metadata", x.queue)
+			return parts, f.Corrupt("the batches of queue %d do not match the file's metadata", x.queue)
 		}
 		rows += x.rows
 	}
 	if at != f.Body || int64(rows) != f.Rows {
-		return parts, f.Damaged("the table does not match the batches")
+		return parts, f.Corrupt("the table does not match the batches")
 	}
 	return parts, nil
 }

@@ -73,10 +73,10 @@ func (b *Batch) text() string {
 }
 
 // scan reads a queue from an offset on, up to a number of batches.
-func scan(s *Set, queue uint64, from int64, most int) (got []string, err error) {
+func scan(s *Set, queue uint64, from int64, limit int) (got []string, err error) {
 	err = s.Scan(queue, from, func(b *Batch) (bool, error) {
 		got = append(got, b.text())
-		return len(got) < most, nil
+		return len(got) < limit, nil
 	})
 	return got, err
 }
@@ -91,14 +91,14 @@ func (m model) check(s *Set, r *rand.Rand, ends map[uint64]int64) error {
 		}
 		last := ends[queue] + 5
 		for _, from := range []int64{0, r.Int64N(last), r.Int64N(last), last} {
-			most := 1 + r.IntN(2*len(all)+1)
+			limit := 1 + r.IntN(2*len(all)+1)
 			var want []string
 			for i := range all {
-				if all[i].End() > from && len(want) < most {
+				if all[i].End() > from && len(want) < limit {
 					want = append(want, all[i].text())
 				}
 			}
-			got, err := scan(s, queue, from, most)
+			got, err := scan(s, queue, from, limit)
 			if err != nil || !slices.Equal(got, want) {
 				return fmt.Errorf("queue %d from %d on: %d batches, want %d: %w", queue, from, len(got), len(want), err)
 			}
@@ -117,7 +117,7 @@ func (m model) find(s *Set, queue uint64, all []Batch, from int64, r *rand.Rand)
 		some := &all[r.IntN(len(all))]
 		ms, position = some.Time+r.Int64N(9)-4, some.Position+message.Position(r.IntN(some.Count+3))
 	}
-	for what, find := range map[string]struct {
+	for description, find := range map[string]struct {
 		got  func() (*Batch, bool, error)
 		want func(*Batch) bool
 	}{
@@ -128,7 +128,7 @@ func (m model) find(s *Set, queue uint64, all []Batch, from int64, r *rand.Rand)
 		i := slices.IndexFunc(all, func(b Batch) bool { return find.want(&b) })
 		got, ok, err := find.got()
 		if err != nil || ok != (i >= 0) || ok && got.text() != all[i].text() {
-			return fmt.Errorf("queue %d by %s, from %d, time %d, position %s: found %t, want number %d: %w", queue, what, from, ms, position, ok, i, err)
+			return fmt.Errorf("queue %d by %s, from %d, time %d, position %s: found %t, want number %d: %w", queue, description, from, ms, position, ok, i, err)
 		}
 	}
 	return nil
@@ -303,7 +303,7 @@ func TestErrors(t *testing.T) {
 }
 
 // TestCorruption flips bits everywhere. No corrupt batch may be returned, and Open or a reader must report the error.
-func TestDamage(t *testing.T) {
+func TestCorruption(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 8))
 	all := history(r, 0, 60, 2500)
 	end := all[len(all)-1].End()
@@ -334,7 +334,7 @@ func TestDamage(t *testing.T) {
 			}
 			s.Close()
 		}
-		if err != nil && !errors.Is(err, ErrDamaged) {
+		if err != nil && !errors.Is(err, ErrCorrupt) {
 			t.Errorf("byte %d of %d is damaged: %v", at, size, err)
 		}
 		if err := fs.FlipBit(name, at, 5); err != nil {
@@ -354,7 +354,7 @@ func TestOrder(t *testing.T) {
 	if err := write(s, 7, 0, end, all); err != nil {
 		t.Fatal(err)
 	}
-	for what, err := range map[string]error{
+	for description, err := range map[string]error{
 		"an empty range":     write(s, 7, 3, 3, nil),
 		"a gap":              write(s, 7, end+1, end+9, nil),
 		"the same twice":     write(s, 7, 0, end, []Batch{all[0], all[0]}),
@@ -364,7 +364,7 @@ func TestOrder(t *testing.T) {
 		"batches of nothing": write(s, 7, 0, end, []Batch{{Position: 1}}),
 	} {
 		if !errors.Is(err, ErrOrder) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: %v", description, err)
 		}
 	}
 	if got, err := scan(s, 7, 0, math.MaxInt); err != nil || len(got) != 5 {
@@ -373,7 +373,7 @@ func TestOrder(t *testing.T) {
 }
 
 // TestReadDuringReplace reads a queue slowly while its files are replaced, and after the set is closed.
-func TestReadersGoOn(t *testing.T) {
+func TestReadDuringReplace(t *testing.T) {
 	all := history(rand.New(rand.NewPCG(2, 9)), 0, 200, 5000)
 	end := all[len(all)-1].End()
 	s, err := open(vfs.NewMemory(), Options{FileBytes: 50_000})

@@ -28,7 +28,7 @@ const (
 var le = binary.LittleEndian
 
 // ErrCorrupt means that a file's content differs from the data written.
-var ErrDamaged = sealed.ErrDamaged
+var ErrCorrupt = sealed.ErrCorrupt
 
 // Batch is the retained part of one stored batch.
 type Batch struct {
@@ -218,17 +218,17 @@ func encodeNote(made int64, extents []extent) []byte {
 func decodeNote(c *sealed.Content) (made int64, extents []extent, err error) {
 	b := c.Note
 	if len(b) < noteBytes || (len(b)-noteBytes)%extentBytes != 0 || c.RowBytes != rowBytes {
-		return 0, nil, c.Damaged("invalid metadata size of %d bytes", len(b))
+		return 0, nil, c.Corrupt("invalid metadata size of %d bytes", len(b))
 	}
 	if v := le.Uint32(b[8:]); v != formatVersion {
-		return 0, nil, c.Damaged("unknown format version %d", v)
+		return 0, nil, c.Corrupt("unknown format version %d", v)
 	}
 	made, b = int64(le.Uint64(b)), b[noteBytes:]
 	for ; len(b) > 0; b = b[extentBytes:] {
 		x := getExtent(b)
 		if x.from >= x.to || x.begin < sealed.MagicBytes || x.begin > x.end || x.end > c.Body ||
 			int64(x.firstRow)+int64(x.rows) > c.Rows || (x.rows == 0) != (x.begin == x.end) {
-			return 0, nil, c.Damaged("invalid location for offsets %d to %d of queue %d", x.from, x.to, x.queue)
+			return 0, nil, c.Corrupt("invalid location for offsets %d to %d of queue %d", x.from, x.to, x.queue)
 		}
 		extents = append(extents, x)
 	}

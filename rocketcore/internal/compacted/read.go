@@ -80,7 +80,7 @@ func (h handle) reaching(x *extent, from, ms int64) (at, end int64, ok bool, err
 				continue
 			}
 			if end <= rows[i].at || end > x.end {
-				return 0, 0, false, h.Damaged("the batches of a row begin at byte %d and end at byte %d", rows[i].at, end)
+				return 0, 0, false, h.Corrupt("the batches of a row begin at byte %d and end at byte %d", rows[i].at, end)
 			}
 			return rows[i].at, end, true, nil
 		}
@@ -90,11 +90,11 @@ func (h handle) reaching(x *extent, from, ms int64) (at, end int64, ok bool, err
 
 const (
 	firstRead = 64 << 10
-	mostRead  = 1 << 20
+	maxRead   = 1 << 20
 )
 
 // buffers is the pool of scan buffers. A larger buffer allocated for one batch is not pooled.
-var buffers = sync.Pool{New: func() any { b := make([]byte, mostRead); return &b }}
+var buffers = sync.Pool{New: func() any { b := make([]byte, maxRead); return &b }}
 
 // scan verifies and visits the batches between two file offsets, with increasing read-ahead.
 func (h handle) scan(at, end int64, visit func(b *Batch) (more bool, err error)) error {
@@ -106,10 +106,10 @@ func (h handle) scan(at, end int64, visit func(b *Batch) (more bool, err error))
 			return nil
 		}
 		if int64(n) > end-at {
-			return h.Damaged("the batch at byte %d claims %d bytes", at, n)
+			return h.Corrupt("the batch at byte %d claims %d bytes", at, n)
 		}
 		size := int(min(int64(max(n, read)), end-at))
-		read = min(2*read, mostRead)
+		read = min(2*read, maxRead)
 		into := *buf
 		if size > len(into) {
 			into = make([]byte, size)
@@ -128,7 +128,7 @@ func (h handle) scan(at, end int64, visit func(b *Batch) (more bool, err error))
 		}
 		var b Batch
 		if err := b.decode(have[:front+length:front+length], h.Seed); err != nil {
-			return h.Damaged("the batch at byte %d %v", at, err)
+			return h.Corrupt("the batch at byte %d %v", at, err)
 		}
 		if more, err := visit(&b); err != nil || !more {
 			return err

@@ -34,7 +34,7 @@ func readSpans(fs vfs.FS, name string, uid [16]byte) (spans []Span, body int64, 
 // the file's span from its first and last intact batch.
 func Salvage(fs *vfs.Staged, name string, uid [16]byte, guess func(first, last *Batch) (Span, error)) (Span, []Range,
 	error) {
-	data, err := vfs.ReadDamaged(fs, name)
+	data, err := vfs.ReadLenient(fs, name)
 	if err != nil {
 		return Span{}, nil, err
 	}

@@ -80,9 +80,9 @@ const endingsPart = 64
 
 // EachEnding visits the endings of a queue's transactions from an offset on, in order, until visit returns false.
 func (l Leaf) EachEnding(queue uint64, from int64, visit func(*Ending) bool) error {
-	var room [endingsPart]Ending
+	var buf [endingsPart]Ending
 	for {
-		part, err := l.someEndings(room[:0], queue, from)
+		part, err := l.someEndings(buf[:0], queue, from)
 		if err != nil {
 			return err
 		}
@@ -148,7 +148,7 @@ func (f *file) inspectEndings(in Inspector) error {
 		}
 		e := getEnding(row)
 		if i > 0 && last.compare(e.Queue, e.Last) >= 0 || e.First < 0 || e.First >= e.Last {
-			return f.damaged("transaction ending %d is out of order", i)
+			return f.corruptf("transaction ending %d is out of order", i)
 		}
 		last = e
 		if in.Ending != nil {

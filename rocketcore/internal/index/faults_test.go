@@ -148,7 +148,7 @@ func TestWriteErrors(t *testing.T) {
 
 // TestCorruptionOnFullDisk corrupts a sidecar and a merged file while writes fail. Lookups must continue without the
 // merged file, and from the index that the first lookup rebuilds in memory.
-func TestDamageOnAFullDisk(t *testing.T) {
+func TestCorruptionOnFullDisk(t *testing.T) {
 	l, fs := newModel(), vfs.NewFault(1)
 	r := rand.New(rand.NewPCG(5, 5))
 	for sequence := uint64(1); sequence <= 17; sequence++ {

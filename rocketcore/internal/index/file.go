@@ -13,23 +13,25 @@ import (
 )
 
 // corruptionError means that an index file is corrupt or missing and must be rebuilt.
-type damage struct {
+type corruptionError struct {
 	name   Name
 	path   string
 	reason string
 }
 
-func (d *damage) Error() string { return fmt.Sprintf("index file %s is corrupt: %s", d.path, d.reason) }
+func (d *corruptionError) Error() string {
+	return fmt.Sprintf("index file %s is corrupt: %s", d.path, d.reason)
+}
 
 const reasonMissing = "the file is missing"
 
 func isMissing(err error) bool {
-	d, ok := errors.AsType[*damage](err)
+	d, ok := errors.AsType[*corruptionError](err)
 	return ok && d.reason == reasonMissing
 }
 
-func (f *file) damaged(format string, args ...any) error {
-	return &damage{f.name, f.path, fmt.Sprintf(format, args...)}
+func (f *file) corruptf(format string, args ...any) error {
+	return &corruptionError{f.name, f.path, fmt.Sprintf(format, args...)}
 }
 
 // file is an open index file: a sidecar or a merged file. It is safe for concurrent use.
@@ -61,7 +63,7 @@ func openFile(fs vfs.FS, dir string, uid [16]byte, name Name, cache *blockCache)
 	f, err := fs.Open(at)
 	if err != nil {
 		if errors.Is(err, vfs.ErrNotExist) {
-			return nil, &damage{name, at, reasonMissing}
+			return nil, &corruptionError{name, at, reasonMissing}
 		}
 		return nil, err
 	}
@@ -79,18 +81,18 @@ func (f *file) load(uid [16]byte) error {
 		return err
 	}
 	if size < blockBytes || size%blockBytes != 0 {
-		return f.damaged("invalid size of %d bytes", size)
+		return f.corruptf("invalid size of %d bytes", size)
 	}
 	block, err := f.read(0)
 	if err != nil {
 		return err
 	}
 	if f.head, err = decodeHeader(block, uid, f.name, size); err != nil {
-		return f.damaged("header: %v", err)
+		return f.corruptf("header: %v", err)
 	}
 	s := f.head.section(sectionFirstKeys)
 	if runs := f.head.section(sectionRuns); s.rows != runs.blocks() {
-		return f.damaged("%d first keys for %d blocks of runs", s.rows, runs.blocks())
+		return f.corruptf("%d first keys for %d blocks of runs", s.rows, runs.blocks())
 	}
 	f.firstKeys = make([]firstKey, s.rows)
 	for i := range f.firstKeys {
@@ -112,13 +114,13 @@ func (f *file) read(number uint64) ([]byte, error) {
 	block := make([]byte, blockBytes)
 	if n, err := f.file.ReadAt(block, int64(number)*blockBytes); n < blockBytes {
 		if err == nil || errors.Is(err, io.EOF) {
-			return nil, f.damaged("block %d is truncated", number)
+			return nil, f.corruptf("block %d is truncated", number)
 		}
 		return nil, fmt.Errorf("read %s, block %d: %w", f.path, number, err)
 	}
 	want := binary.LittleEndian.Uint32(block[blockPayload:])
 	if got := blockCRC(f.seed, number, block[:blockPayload]); got != want {
-		return nil, f.damaged("block %d has stored CRC %08x, computed %08x", number, want, got)
+		return nil, f.corruptf("block %d has stored CRC %08x, computed %08x", number, want, got)
 	}
 	return block[:blockPayload], nil
 }
@@ -152,7 +154,7 @@ type rowReader struct {
 func (r *rowReader) row(i uint64) ([]byte, error) {
 	s := r.section
 	if i >= s.rows {
-		return nil, r.file.damaged("row %d of %d in section %d", i, s.rows, s.kind)
+		return nil, r.file.corruptf("row %d of %d in section %d", i, s.rows, s.kind)
 	}
 	n := uint64(s.perBlock())
 	if r.block == nil || r.number != i/n {
@@ -201,7 +203,7 @@ func (f *file) find(queue uint64, after int64) (Run, bool, error) {
 func (f *file) entries(r Run, i int, dst []Entry) (int, error) {
 	n := 0
 	if r.file != f.id { // the file was rebuilt since the run was found, so its entries may have moved
-		again, err := f.again(r)
+		again, err := f.refind(r)
 		if err != nil {
 			return 0, err
 		}
@@ -218,7 +220,7 @@ func (f *file) entries(r Run, i int, dst []Entry) (int, error) {
 	for n < len(dst) && i+n < r.Count {
 		at := int(r.first) + i + n
 		if uint64(at) >= s.rows {
-			return n, f.damaged("run of queue %d has entry %d of %d", r.Queue, at, s.rows)
+			return n, f.corruptf("run of queue %d has entry %d of %d", r.Queue, at, s.rows)
 		}
 		block, err := f.block(s.block + uint64(at/per))
 		if err != nil {
@@ -236,7 +238,7 @@ func (f *file) entries(r Run, i int, dst []Entry) (int, error) {
 // refind finds a run that was read from an earlier version of this file. If the segment has been packed, some leading
 // entries of the run, or all, may be missing because their records are not retained. The caller represents them as
 // leading entries without records.
-func (f *file) again(r Run) (Run, error) {
+func (f *file) refind(r Run) (Run, error) {
 	now, ok, err := f.find(r.Queue, r.End-1)
 	switch {
 	case err != nil:
@@ -244,7 +246,7 @@ func (f *file) again(r Run) (Run, error) {
 	case !ok || now.Base >= r.End:
 		return Run{Queue: r.Queue, Before: r.Before + r.Bytes, file: f.id}, nil
 	case now.End != r.End || now.Count > r.Count:
-		return Run{}, f.damaged("the run of queue %d up to offset %d has changed", r.Queue, r.End)
+		return Run{}, f.corruptf("the run of queue %d up to offset %d has changed", r.Queue, r.End)
 	}
 	return now, nil
 }

@@ -18,7 +18,7 @@ type Hidden struct {
 	Size   uint32 // of the append command, below 1<<26
 	Count  uint32 // records, below 1<<20
 	Tag    int32  // Java hash of the records' common tag, if HasTag
-	Mark   uint32 // caller-defined lookup value
+	IDHash uint32 // caller-defined lookup value
 	HasTag bool
 }
 
@@ -62,7 +62,7 @@ func putHidden(b []byte, p *Hidden) {
 	le.PutUint32(b[28:], p.Size)
 	le.PutUint32(b[32:], p.Count)
 	le.PutUint32(b[36:], uint32(p.Tag))
-	le.PutUint32(b[40:], p.Mark)
+	le.PutUint32(b[40:], p.IDHash)
 	flags := uint32(0)
 	if p.HasTag {
 		flags |= hiddenHasTag
@@ -74,7 +74,7 @@ func getHidden(b []byte) Hidden {
 	le := binary.LittleEndian
 	return Hidden{
 		Due: int64(le.Uint64(b)), At: le.Uint64(b[8:]), Queue: le.Uint64(b[16:]), Offset: le.Uint32(b[24:]), Size: le.Uint32(b[28:]),
-		Count: le.Uint32(b[32:]), Tag: int32(le.Uint32(b[36:])), Mark: le.Uint32(b[40:]), HasTag: le.Uint32(b[44:])&hiddenHasTag != 0,
+		Count: le.Uint32(b[32:]), Tag: int32(le.Uint32(b[36:])), IDHash: le.Uint32(b[40:]), HasTag: le.Uint32(b[44:])&hiddenHasTag != 0,
 	}
 }
 

@@ -116,7 +116,7 @@ func Inspect(fs vfs.FS, dir string, uid [16]byte, n Name, in Inspector) error {
 func (f *file) inspectKeys(in Inspector) error {
 	s := f.head.section(sectionKeys)
 	if pages, want := f.head.section(sectionFilter).rows, (s.rows*FilterBits+pageBits-1)/pageBits; pages != want {
-		return f.damaged("%d key rows have %d filter pages, want %d", s.rows, pages, want)
+		return f.corruptf("%d key rows have %d filter pages, want %d", s.rows, pages, want)
 	}
 	var last KeyRow
 	for i := range s.rows {
@@ -127,7 +127,7 @@ func (f *file) inspectKeys(in Inspector) error {
 		high, r := getKeyRow(row)
 		r.Key = Key(high) << 32
 		if i > 0 && (r.Key < last.Key || r.Key == last.Key && r.At < last.At) || r.At>>ordinalBits < f.head.first || r.At>>ordinalBits > f.head.last {
-			return f.damaged("key row %d is out of order", i)
+			return f.corruptf("key row %d is out of order", i)
 		}
 		last = r
 		if in.Key != nil {
@@ -145,7 +145,7 @@ func (f *file) inspectHidden(in Inspector) error {
 			return err
 		}
 		if i > 0 && p.Key().Compare(last) <= 0 {
-			return f.damaged("hidden batch %d is out of order", i)
+			return f.corruptf("hidden batch %d is out of order", i)
 		}
 		last = p.Key()
 		if in.Hidden != nil {
@@ -160,7 +160,7 @@ func (f *file) inspectHidden(in Inspector) error {
 		}
 		r := getRef(row)
 		if r.At <= at {
-			return f.damaged("ref %d is out of order", i)
+			return f.corruptf("ref %d is out of order", i)
 		}
 		at = r.At
 		if in.Ref != nil {
@@ -178,7 +178,7 @@ func (f *file) inspectRuns(in Inspector) error {
 			return err
 		}
 		if r.Queue < last.Queue || r.Queue == last.Queue && r.Base != last.End || r.End < r.Base {
-			return f.damaged("run %d of queue %d is out of order", c.i, r.Queue)
+			return f.corruptf("run %d of queue %d is out of order", c.i, r.Queue)
 		}
 		last = r
 		if in.Run != nil {

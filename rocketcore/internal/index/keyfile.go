@@ -101,8 +101,8 @@ func (k *KeyFiles) remove(file string) error {
 }
 
 // IsCorrupt reports whether err means that an index file is corrupt or missing.
-func IsDamaged(err error) bool {
-	var d *damage
+func IsCorrupt(err error) bool {
+	var d *corruptionError
 	return errors.As(err, &d)
 }
 
@@ -179,11 +179,11 @@ func (k *KeyFiles) Find(s Segment, key Key, below uint64, dst []KeyRow) (int, er
 	}
 	defer k.files.put(f)
 	if f.head.first != s.First || f.head.last != s.Last {
-		return 0, f.damaged("the file covers entries %d to %d, the segment has %d to %d", f.head.first, f.head.last, s.First, s.Last)
+		return 0, f.corruptf("the file covers entries %d to %d, the segment has %d to %d", f.head.first, f.head.last, s.First, s.Last)
 	}
 	rows, pages := f.head.section(sectionKeys), f.head.section(sectionFilter)
 	if (pages.rows == 0) != (rows.rows == 0) {
-		return 0, f.damaged("%d key rows have %d filter pages", rows.rows, pages.rows)
+		return 0, f.corruptf("%d key rows have %d filter pages", rows.rows, pages.rows)
 	}
 	if rows.rows == 0 {
 		return 0, nil

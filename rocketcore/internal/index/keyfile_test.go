@@ -137,7 +137,7 @@ func TestFilterMisses(t *testing.T) {
 	}
 	defer k.Close()
 	table, seed := k.NewTable(1<<20), KeySeed{1}
-	const there, asked = 50_000, 100_000
+	const there, lookups = 50_000, 100_000
 	for i := range there {
 		table.Add(KeyRow{Key: seed.Hash(fmt.Appendf(nil, "order-%d", i)), At: uint64(i) << ordinalBits})
 	}
@@ -146,7 +146,7 @@ func TestFilterMisses(t *testing.T) {
 		t.Fatal(err)
 	}
 	let, dst := 0, make([]KeyRow, 1)
-	for i := range asked {
+	for i := range lookups {
 		before := rows
 		if n, err := k.Find(s, seed.Hash(fmt.Appendf(nil, "order-%d", there+i)), 1<<63, dst); err != nil || n > 0 {
 			t.Fatalf("%d rows of a key that is not there, %v", n, err)
@@ -155,10 +155,10 @@ func TestFilterMisses(t *testing.T) {
 			let++
 		}
 	}
-	if let > asked/1000 {
-		t.Errorf("the filter let %d of %d misses through", let, asked)
+	if let > lookups/1000 {
+		t.Errorf("the filter let %d of %d misses through", let, lookups)
 	}
-	t.Logf("%d of %d misses passed the filter", let, asked)
+	t.Logf("%d of %d misses passed the filter", let, lookups)
 }
 
 func TestHashesOfKeys(t *testing.T) {
@@ -203,7 +203,7 @@ func TestPowerLossOfKeys(t *testing.T) {
 				}
 				for i := range Key(30) {
 					got, err := found(i<<32*0x9e3779b1, 1<<63, func(key Key, below uint64, dst []KeyRow) (int, error) { return k.Find(s, key, below, dst) })
-					if IsDamaged(err) && !written[s.Sequence] {
+					if IsCorrupt(err) && !written[s.Sequence] {
 						continue
 					}
 					if want := m.want(s.Sequence, i<<32*0x9e3779b1, 1<<63, false); err != nil || len(got) > 0 && !slices.Equal(got, want) || len(got) == 0 && len(m.want(s.Sequence, i<<32*0x9e3779b1, 1<<63, true)) > 0 {
@@ -251,7 +251,7 @@ func TestBitFlipsInKeys(t *testing.T) {
 		for i := range Key(30) {
 			key := i << 32 * 0x9e3779b1
 			got, err := found(key, 1<<63, func(key Key, below uint64, dst []KeyRow) (int, error) { return k.Find(s, key, below, dst) })
-			if IsDamaged(err) {
+			if IsCorrupt(err) {
 				damaged++
 				continue
 			}
@@ -273,13 +273,13 @@ func TestFileOfAnotherSegment(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.Last++
-	if _, err := k.Find(s, 0, 1, make([]KeyRow, 1)); !IsDamaged(err) {
+	if _, err := k.Find(s, 0, 1, make([]KeyRow, 1)); !IsCorrupt(err) {
 		t.Errorf("a file that ends before its segment: %v", err)
 	}
 	if err := k.Remove(1); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := k.Find(m.segments[0], 0, 1, make([]KeyRow, 1)); !IsDamaged(err) {
+	if _, err := k.Find(m.segments[0], 0, 1, make([]KeyRow, 1)); !IsCorrupt(err) {
 		t.Errorf("a file that is gone: %v", err)
 	}
 }
@@ -322,7 +322,7 @@ func FuzzKeyFile(f *testing.F) {
 			t.Fatal(err)
 		}
 		n, err := k.Find(m.segments[0], Key(key), 1<<63, make([]KeyRow, 8))
-		if err != nil && !IsDamaged(err) || n < 0 || n > 8 {
+		if err != nil && !IsCorrupt(err) || n < 0 || n > 8 {
 			t.Errorf("%d rows, %v", n, err)
 		}
 	})

@@ -18,7 +18,7 @@ type keyPart struct {
 	// firsts holds the first hash of each block, once the part is sorted.
 	firsts []uint32
 	// spillBlock is the part's first block in the temporary file, if its rows are not in memory.
-	place int64
+	spillBlock int64
 }
 
 // Both types have only 4-byte fields, to avoid padding.
@@ -73,7 +73,7 @@ func (p *keyPart) row(r partRow) KeyRow {
 // block appends the rows of one of the blocks.
 func (p *keyPart) block(s *keySpill, number int, dst []KeyRow) ([]KeyRow, error) {
 	if p.rows == nil {
-		return s.read(p.place+int64(number), dst)
+		return s.read(p.spillBlock+int64(number), dst)
 	}
 	for _, r := range p.rows[number*blockRows : min((number+1)*blockRows, len(p.rows))] {
 		dst = append(dst, p.row(r))
@@ -174,7 +174,7 @@ func (s *keySpill) add(p *keyPart) bool {
 	if _, s.err = s.file.WriteAt(buf, s.blocks*blockBytes); s.err != nil {
 		return false
 	}
-	p.place = s.blocks
+	p.spillBlock = s.blocks
 	s.blocks += int64(len(p.firsts))
 	return true
 }
@@ -187,7 +187,7 @@ func (s *keySpill) read(number int64, dst []KeyRow) ([]KeyRow, error) {
 	}
 	le := binary.LittleEndian
 	if blockCRC(0, uint64(number), block[:blockPayload]) != le.Uint32(block[blockPayload:]) {
-		return dst, &damage{path: s.name, reason: fmt.Sprintf("block %d has a wrong checksum", number)}
+		return dst, &corruptionError{path: s.name, reason: fmt.Sprintf("block %d has a wrong checksum", number)}
 	}
 	for i := range blockRows {
 		b := block[i*spilledRow:]

@@ -35,7 +35,7 @@ type memoryRun struct {
 	older int32  // the queue's run before this one, -1 if there is none
 	block uint32 // of the first 4 entries
 	// The remaining blocks are listed in Memory.tables, starting at table, with space for capacity blocks.
-	table, room uint32
+	table, capacity uint32
 }
 
 // newestRuns maps each queue to the index of its newest run, plus one. Queues are numbered as they are opened, so those
@@ -134,11 +134,11 @@ func (m *Memory) push(r *memoryRun, p packed, e *Entry) {
 
 // addBlock sets the n-th block in a run's table, doubling the table when it is full.
 func (m *Memory) addBlock(r *memoryRun, n int, block uint32) {
-	if n == int(r.room) {
-		table, room := uint32(len(m.tables)), max(2*r.room, 2)
-		m.tables = append(m.tables, make([]uint32, room)...)
-		copy(m.tables[table:], m.tables[r.table:r.table+r.room])
-		r.table, r.room = table, room
+	if n == int(r.capacity) {
+		table, capacity := uint32(len(m.tables)), max(2*r.capacity, 2)
+		m.tables = append(m.tables, make([]uint32, capacity)...)
+		copy(m.tables[table:], m.tables[r.table:r.table+r.capacity])
+		r.table, r.capacity = table, capacity
 	}
 	m.tables[int(r.table)+n] = block
 }

@@ -23,19 +23,19 @@ type model struct {
 	time     int64
 	ends     map[uint64]int64
 	bytes    map[uint64]int64
-	entries  map[uint64][]placed // by queue
+	entries  map[uint64][]modelEntry // by queue
 	segments []Segment
 	moments  map[uint64]int64 // index → time
 }
 
-type placed struct {
+type modelEntry struct {
 	Entry
 	sequence uint64
 	before   int64
 }
 
 func newModel() *model {
-	return &model{next: 2, time: 1000, ends: map[uint64]int64{}, bytes: map[uint64]int64{}, entries: map[uint64][]placed{},
+	return &model{next: 2, time: 1000, ends: map[uint64]int64{}, bytes: map[uint64]int64{}, entries: map[uint64][]modelEntry{},
 		moments: map[uint64]int64{}}
 }
 
@@ -64,7 +64,7 @@ func (l *model) fill(r *rand.Rand, sequence uint64, n, queues int, m *Memory) {
 			if m != nil {
 				m.Add(q, &e, l.bytes[q], r.Uint32N(10))
 			}
-			l.entries[q] = append(l.entries[q], placed{e, sequence, l.bytes[q]})
+			l.entries[q] = append(l.entries[q], modelEntry{e, sequence, l.bytes[q]})
 			l.ends[q] = e.End()
 			l.bytes[q] += int64(e.Size)
 			offset += uint32(e.Size)
@@ -93,7 +93,7 @@ func (l *model) rebuild(set func() *Set) func(Segment, uint64) (*Memory, error) 
 			if err != nil {
 				return nil, err
 			}
-			first := slices.IndexFunc(all, func(e queued) bool { return e.queue == q })
+			first := slices.IndexFunc(all, func(e queueEntry) bool { return e.queue == q })
 			if until == 0 && next-count != all[first].Base {
 				return nil, fmt.Errorf("queue %d begins at %d, worked out %d", q, all[first].Base, next-count)
 			}
@@ -109,24 +109,24 @@ func (l *model) rebuild(set func() *Set) func(Segment, uint64) (*Memory, error) 
 	}
 }
 
-type queued struct {
-	placed
+type queueEntry struct {
+	modelEntry
 	queue uint64
 }
 
 // within copies a segment's entries, in log order.
-func (l *model) within(s Segment, until uint64) (all []queued, ends map[uint64]int64, moments []Moment) {
+func (l *model) within(s Segment, until uint64) (all []queueEntry, ends map[uint64]int64, moments []Moment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.rebuilds = append(l.rebuilds, s.Sequence)
 	for q, list := range l.entries {
 		for _, e := range list {
 			if e.sequence == s.Sequence && (until == 0 || e.Index < until) {
-				all = append(all, queued{e, q})
+				all = append(all, queueEntry{e, q})
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b queued) int {
+	slices.SortFunc(all, func(a, b queueEntry) int {
 		return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(a.Ordinal, b.Ordinal))
 	})
 	for index := s.First; index <= s.Last && (until == 0 || index < until); index++ {
@@ -154,7 +154,7 @@ func (l *model) check(t *testing.T, s *Set, lowest uint64) {
 	}
 }
 
-func (l *model) checkWalk(t *testing.T, s *Set, q uint64, list []placed) {
+func (l *model) checkWalk(t *testing.T, s *Set, q uint64, list []modelEntry) {
 	t.Helper()
 	at := 0
 	err := s.Visit(q, list[0].Base, nil, func(leaf Leaf, r Run) (bool, error) {
@@ -184,7 +184,7 @@ func (l *model) checkWalk(t *testing.T, s *Set, q uint64, list []placed) {
 	}
 }
 
-func (l *model) checkOffset(t *testing.T, s *Set, q uint64, want placed) {
+func (l *model) checkOffset(t *testing.T, s *Set, q uint64, want modelEntry) {
 	t.Helper()
 	offset := want.Base + int64(want.Count)/2
 	found := false

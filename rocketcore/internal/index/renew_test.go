@@ -8,7 +8,7 @@ import (
 
 // TestEntriesOfRenewedFile reads the entries of a run that was found before the file was rebuilt with fewer entries.
 // Remaining entries keep their numbers, removed ones appear as entries without records, and the bytes add up.
-func TestEntriesOfARenewedFile(t *testing.T) {
+func TestEntriesOfRenewedFile(t *testing.T) {
 	fs := vfs.NewMemory()
 	if err := fs.MkdirAll("index"); err != nil {
 		t.Fatal(err)

@@ -204,7 +204,7 @@ func (s *Set) Renew(sequence uint64) error {
 }
 
 // hasSegment reports whether a segment is part of the index.
-func (s *Set) stands(sequence uint64) bool {
+func (s *Set) hasSegment(sequence uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.state(sequence) != nil

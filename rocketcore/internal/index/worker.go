@@ -41,7 +41,7 @@ func (s *Set) with(n Name, use func(*file) error) error {
 			err = use(f)
 			s.files.put(f)
 		}
-		if _, damaged := errors.AsType[*damage](err); !damaged {
+		if _, corrupt := errors.AsType[*corruptionError](err); !corrupt {
 			return err
 		}
 		if attempt == 0 {
@@ -128,7 +128,7 @@ func (s *Set) once(n Name, job func() error) error {
 
 // makeSidecar writes a segment's sidecar, from memory if that is complete and rebuild is false, and otherwise from the
 // log.
-func (s *Set) makeSidecar(sequence uint64, anew bool) error {
+func (s *Set) makeSidecar(sequence uint64, rebuild bool) error {
 	s.mu.Lock()
 	st := s.state(sequence)
 	if st == nil || !st.Closed {
@@ -137,7 +137,7 @@ func (s *Set) makeSidecar(sequence uint64, anew bool) error {
 	}
 	seg, resets := st.Segment, s.resets
 	var m *Memory
-	if !anew && st.complete() {
+	if !rebuild && st.complete() {
 		m = st.parts[0]
 	}
 	s.mu.Unlock()
@@ -169,7 +169,7 @@ func (s *Set) makeSidecar(sequence uint64, anew bool) error {
 func (s *Set) makeMerged(n Name) error {
 	for attempt := 0; ; attempt++ {
 		err := s.merge(n)
-		var d *damage
+		var d *corruptionError
 		if !errors.As(err, &d) || attempt == fanout {
 			return err
 		}
@@ -310,7 +310,7 @@ func (s *Set) next() (func() error, Name) {
 		case st.complete():
 			return func() error { return s.once(n, func() error { return s.makeSidecar(n.Number, false) }) }, n
 		case s.ready:
-			return func() error { return s.repair(n, &damage{n, path.Join(s.cfg.Dir, n.file()), reasonMissing}) }, n
+			return func() error { return s.repair(n, &corruptionError{n, path.Join(s.cfg.Dir, n.file()), reasonMissing}) }, n
 		}
 	}
 	if n, ok := s.nextMerged(); ok && s.ready {

@@ -9,7 +9,7 @@ import (
 
 // A reader triggers the rebuild of a corrupt sidecar, and retention drops the segment before the reader opens the new
 // file.
-func TestSegmentDroppedRightAfterItsRepair(t *testing.T) {
+func TestSegmentDroppedAfterRepair(t *testing.T) {
 	s, err := Open(Config{FS: vfs.NewMemory(), Dir: "shard/index", UID: testUID, CacheBytes: 1 << 20, Files: 20,
 		Rebuild: func(g Segment, _ uint64) (*Memory, error) { return NewMemory(g.Sequence, g.First), nil }})
 	must.OK(t, err)
@@ -22,7 +22,7 @@ func TestSegmentDroppedRightAfterItsRepair(t *testing.T) {
 		if looks++; looks == 2 {
 			s.Drop(2, nil)
 		}
-		return f.damaged(reasonMissing)
+		return f.corruptf(reasonMissing)
 	})
 	if !IsGone(err) || looks != 2 {
 		t.Errorf("after %d looks: %v, want that the segment is gone", looks, err)

@@ -39,7 +39,7 @@ func (x *Index) Find(ctx context.Context, g *raftlog.SegmentInfo, s *Search) (mo
 		var damage error
 		more, err = s.visit(&below, func(dst []index.KeyRow) (int, error) {
 			n, err := x.files.Find(segmentOf(g), hash, below, dst)
-			if index.IsDamaged(err) {
+			if index.IsCorrupt(err) {
 				damage = err
 				return 0, nil
 			}

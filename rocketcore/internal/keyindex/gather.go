@@ -177,7 +177,7 @@ var (
 
 // gatherPart adds the keys of some more entries to a table.
 func (x *Index) gatherPart(t *table, goal uint64) error {
-	room := x.room(t)
+	capacity := x.capacity(t)
 	until, bytes := goal, 0
 	err := x.cfg.Batches(t.until+1, goal, func(b *Batch) error {
 		if b.Entry > until && bytes >= gatherBytes {
@@ -186,7 +186,7 @@ func (x *Index) gatherPart(t *table, goal uint64) error {
 		until = b.Entry
 		bytes += len(b.Batch)
 		for _, key := range x.keysOf(b) {
-			if t.Bytes() >= room {
+			if t.Bytes() >= capacity {
 				return errFull
 			}
 			b.add(t.KeyTable, key)
@@ -219,7 +219,7 @@ func (x *Index) gatherPart(t *table, goal uint64) error {
 }
 
 // capacity returns the memory available to a table: the limit minus the size of the other tables.
-func (x *Index) room(mine *table) int {
+func (x *Index) capacity(mine *table) int {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	bytes := int(x.cfg.TableBytes)

@@ -13,7 +13,7 @@ import (
 
 // TestFindContinuesAfterCorruption corrupts the middle of a key file. Results from before the corruption are kept, the
 // rest comes from the log, and the file is rebuilt.
-func TestFindGoesOnBehindDamage(t *testing.T) {
+func TestFindContinuesAfterCorruption(t *testing.T) {
 	const last = 2000 // eight blocks of rows
 	q := message.Queue{Topic: message.TopicID{1}, Number: 3}
 	batch := message.Build([]message.Record{{Key: []byte("k")}}, message.BuildOptions{})
@@ -69,7 +69,7 @@ func TestFindGoesOnBehindDamage(t *testing.T) {
 
 // TestCorruptSpillFile corrupts the temporary file of a table. The missing keys come from the log, and the segment's
 // key file is correct.
-func TestKeysOfAnOpenSegmentOnTheDisk(t *testing.T) {
+func TestCorruptSpillFile(t *testing.T) {
 	const last = 2000
 	q := message.Queue{Topic: message.TopicID{1}, Number: 3}
 	batch := message.Build([]message.Record{{Key: []byte("k")}}, message.BuildOptions{})

@@ -14,7 +14,7 @@ func (x *Index) Scrub(fs vfs.FS) error {
 		if _, _, filed, _ := x.of(g.Sequence); !filed || !g.Closed {
 			continue
 		}
-		if err := x.files.Verify(fs, segmentOf(&g)); index.IsDamaged(err) {
+		if err := x.files.Verify(fs, segmentOf(&g)); index.IsCorrupt(err) {
 			x.lost(g.Sequence, err)
 		} else {
 			failed = append(failed, err)

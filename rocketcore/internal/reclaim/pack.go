@@ -29,27 +29,27 @@ const (
 	// packGrowth is the maximum size ratio between a pack and the newer data that it is merged with.
 	packGrowth = 2
 	// minPackBytes is the lower bound for the newer data's size in that ratio.
-	leastPack = 1 << 20
+	minPackBytes = 1 << 20
 	// smallPacks is the number of adjacent small packs that triggers a merge.
 	smallPacks = 8
 	// ageShare sets the fraction (1/ageShare) of its retention time that most of the data must have left to be copied.
 	ageShare = 8
 	// rescanShare sets when a segment's estimate is refreshed: after 1/rescanShare of its size has been freed in the
 	// shard.
-	surveyShare = 8
+	rescanShare = 8
 )
 
 // liveEstimate is a segment's live data at a given count of freed bytes, and the log time at which a quarter of it
 // expires.
-type survey struct{ live, batches, freed, until int64 }
+type liveEstimate struct{ live, batches, freed, until int64 }
 
 // unit is a candidate for packing: one or more segments, or the content of a pack.
 type unit struct {
-	segments []raftlog.SegmentInfo
-	bytes    int64
-	live     int64
-	lasts    bool // most of the live data is long-lived
-	packs    int
+	segments  []raftlog.SegmentInfo
+	bytes     int64
+	live      int64
+	longLived bool // most of the live data is long-lived
+	packs     int
 }
 
 func (u *unit) add(o *unit) {
@@ -60,8 +60,8 @@ func (u *unit) add(o *unit) {
 func (u *unit) first() uint64 { return u.segments[0].Sequence }
 
 // worthPacking reports whether copying the live data frees enough space.
-func (u *unit) worn() bool {
-	return u.live*packShare <= u.bytes*(packShare-1) && (u.lasts || u.live == 0)
+func (u *unit) worthPacking() bool {
+	return u.live*packShare <= u.bytes*(packShare-1) && (u.longLived || u.live == 0)
 }
 
 // Pack copies the live data of the log's leading segments into packs where that is worthwhile, shrinks packs, and
@@ -69,7 +69,7 @@ func (u *unit) worn() bool {
 func (r *Reclaimer) Pack(ctx context.Context) error {
 	defer r.begin()()
 	var noSpace error
-	for _, choose := range []func(next uint64) (*unit, error){r.ripe, r.worn, r.small} {
+	for _, choose := range []func(next uint64) (*unit, error){r.sparseSegments, r.sparsePack, r.smallGroup} {
 		for next := uint64(0); ; { // segments before next were packed in this round
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
@@ -96,7 +96,7 @@ func (r *Reclaimer) Pack(ctx context.Context) error {
 // packing changes no result.
 func (r *Reclaimer) PackAll(context.Context) error {
 	defer r.begin()()
-	clear(r.surveys)
+	clear(r.estimates)
 	all := append(r.packed(), r.packable()...)
 	if len(all) == 0 {
 		return nil
@@ -119,7 +119,7 @@ func (r *Reclaimer) packed() []raftlog.SegmentInfo {
 
 // packable returns the log's leading segments that are permanently closed and have a sidecar.
 func (r *Reclaimer) packable() []raftlog.SegmentInfo {
-	settled, segments := r.cfg.Log.Settled(), r.logSegments()
+	settled, segments := r.cfg.Log.CompactionLimit(), r.logSegments()
 	for i, g := range segments {
 		if !g.Closed || g.Last > settled || !r.cfg.Index.Durable(g.Sequence) {
 			return segments[:i]
@@ -130,10 +130,10 @@ func (r *Reclaimer) packable() []raftlog.SegmentInfo {
 
 // sparsePack finds a pack with too little live data. Like the other selectors, it considers only the runs of queues;
 // pack finds the remaining live data.
-func (r *Reclaimer) worn(next uint64) (*unit, error) {
+func (r *Reclaimer) sparsePack(next uint64) (*unit, error) {
 	packs, err := r.packUnits()
 	for i := range packs {
-		if packs[i].first() >= next && packs[i].worn() {
+		if packs[i].first() >= next && packs[i].worthPacking() {
 			return &packs[i], err
 		}
 	}
@@ -141,7 +141,7 @@ func (r *Reclaimer) worn(next uint64) (*unit, error) {
 }
 
 // smallGroup finds a group of adjacent small packs that should be merged.
-func (r *Reclaimer) small(next uint64) (*unit, error) {
+func (r *Reclaimer) smallGroup(next uint64) (*unit, error) {
 	packs, err := r.packUnits()
 	for i := range packs {
 		if group := r.withPacks(packs[:i+1], nil); group != nil && group.first() >= next && group.packs >= smallPacks {
@@ -160,7 +160,7 @@ func (r *Reclaimer) withPacks(packs []unit, group *unit) *unit {
 	for i := len(packs) - 1; i >= 0; i-- {
 		front := packs[i]
 		if group != nil {
-			if front.live > packGrowth*max(group.live, leastPack) || front.live+group.live > r.cfg.Space.State().PieceBytes() {
+			if front.live > packGrowth*max(group.live, minPackBytes) || front.live+group.live > r.cfg.Space.State().PieceBytes() {
 				break
 			}
 			front.segments = slices.Clone(front.segments)
@@ -173,7 +173,7 @@ func (r *Reclaimer) withPacks(packs []unit, group *unit) *unit {
 
 // sparseSegments finds leading segments of the log that together have so little live data that packing is worthwhile,
 // with the packs to merge with them.
-func (r *Reclaimer) ripe(next uint64) (*unit, error) {
+func (r *Reclaimer) sparseSegments(next uint64) (*unit, error) {
 	var all unit
 	var best *unit
 	lasting := int64(0)
@@ -182,14 +182,14 @@ func (r *Reclaimer) ripe(next uint64) (*unit, error) {
 		if err != nil {
 			return nil, err
 		}
-		if all.add(&u); u.lasts {
+		if all.add(&u); u.longLived {
 			lasting += u.live
 		}
 		if all.live > packBytes && len(all.segments) > 1 {
 			break
 		}
-		all.lasts = 2*lasting >= all.live
-		if g.Sequence >= next && u.worn() && all.worn() { // copying a mostly live last segment would gain nothing
+		all.longLived = 2*lasting >= all.live
+		if g.Sequence >= next && u.worthPacking() && all.worthPacking() { // copying a mostly live last segment would gain nothing
 			found := all
 			found.segments = slices.Clone(all.segments)
 			best = &found
@@ -213,7 +213,7 @@ func (r *Reclaimer) packUnits() (units []unit, err error) {
 		if n := len(units); n > 0 && g.Merged > 0 && g.Merged == file {
 			u.packs = 0
 			units[n-1].add(&u)
-			units[n-1].lasts = units[n-1].lasts && (u.lasts || u.live == 0)
+			units[n-1].longLived = units[n-1].longLived && (u.longLived || u.live == 0)
 		} else {
 			units = append(units, u)
 		}
@@ -229,7 +229,7 @@ func (r *Reclaimer) unit(g raftlog.SegmentInfo) (unit, error) {
 		bytes, packs = g.Kept, 1
 	}
 	return unit{
-		segments: []raftlog.SegmentInfo{g}, bytes: bytes, live: v.live, lasts: v.until-now >= (v.until-g.LastTime)/ageShare, packs: packs,
+		segments: []raftlog.SegmentInfo{g}, bytes: bytes, live: v.live, longLived: v.until-now >= (v.until-g.LastTime)/ageShare, packs: packs,
 	}, err
 }
 
@@ -240,12 +240,12 @@ func (r *Reclaimer) freed() int64 {
 }
 
 // estimate returns the size of a segment's data that queues retain. It reuses the last result unless that is stale.
-func (r *Reclaimer) estimate(g *raftlog.SegmentInfo) (survey, error) {
+func (r *Reclaimer) estimate(g *raftlog.SegmentInfo) (liveEstimate, error) {
 	freed := r.freed()
-	if v, ok := r.surveys[g.Sequence]; ok && freed-v.freed < g.Bytes/r.surveyShare {
+	if v, ok := r.estimates[g.Sequence]; ok && freed-v.freed < g.Bytes/r.rescanShare {
 		return v, nil
 	}
-	v := survey{freed: freed, until: math.MaxInt64}
+	v := liveEstimate{freed: freed, until: math.MaxInt64}
 	kept := map[int64]int64{} // bytes by expiry time; there are few distinct times
 	err := r.eachRun(g.Sequence, func(run index.Run) bool {
 		if start := r.startOf(run); run.End > start {
@@ -266,7 +266,7 @@ func (r *Reclaimer) estimate(g *raftlog.SegmentInfo) (survey, error) {
 			break
 		}
 	}
-	r.surveys[g.Sequence] = v
+	r.estimates[g.Sequence] = v
 	return v, nil
 }
 
@@ -277,15 +277,15 @@ func (r *Reclaimer) keptUntil(g *raftlog.SegmentInfo, run *index.Run) int64 {
 		return until
 	}
 	k, _ := r.queueOf(run.Queue)
-	age, most := r.cfg.Keeps(k)
+	age, maxBytes := r.cfg.Keeps(k)
 	if age > 0 {
 		until = g.LastTime + age.Milliseconds()
 	}
-	if most > 0 { // extrapolate the queue's growth rate
+	if maxBytes > 0 { // extrapolate the queue's growth rate
 		r.cfg.Guard.Lock()
 		defer r.cfg.Guard.Unlock()
 		if q, now := r.cfg.State().Queues.Get(k), r.cfg.Log.LogTime(); q != nil {
-			grown, left := q.Bytes-run.Before-run.Bytes, run.Before+run.Bytes+most-q.Bytes
+			grown, left := q.Bytes-run.Before-run.Bytes, run.Before+run.Bytes+maxBytes-q.Bytes
 			until = min(until, now+int64(float64(now-g.LastTime)*float64(max(left, 0))/float64(max(grown, 1))))
 		}
 	}
@@ -297,7 +297,7 @@ func (r *Reclaimer) keptUntil(g *raftlog.SegmentInfo, run *index.Run) int64 {
 func (r *Reclaimer) pack(segments []raftlog.SegmentInfo) error {
 	needed, first, bytes := map[uint64]*liveRecords{}, 0, int64(0)
 	for i := range segments {
-		n, err := r.survey(&segments[i])
+		n, err := r.measure(&segments[i])
 		if err != nil {
 			return err
 		}
@@ -316,13 +316,13 @@ func (r *Reclaimer) pack(segments []raftlog.SegmentInfo) error {
 }
 
 // measure finds the exact live data of a segment and updates the estimate.
-func (r *Reclaimer) survey(g *raftlog.SegmentInfo) (*liveRecords, error) {
+func (r *Reclaimer) measure(g *raftlog.SegmentInfo) (*liveRecords, error) {
 	freed := r.freed()
 	n, err := r.liveRecords(index.Segment{Sequence: g.Sequence, First: uint64(g.First), Last: uint64(g.Last)})
 	if err != nil {
 		return nil, fmt.Errorf("find live data of segment %d: %w", g.Sequence, err)
 	}
-	r.surveys[g.Sequence] = survey{live: n.bytes, batches: int64(len(n.at)), freed: freed, until: r.surveys[g.Sequence].until}
+	r.estimates[g.Sequence] = liveEstimate{live: n.bytes, batches: int64(len(n.at)), freed: freed, until: r.estimates[g.Sequence].until}
 	return n, nil
 }
 

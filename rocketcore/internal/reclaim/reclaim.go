@@ -82,14 +82,14 @@ type Reclaimer struct {
 	referred map[uint64]uint64
 
 	// Inputs for packing decisions.
-	surveys     map[uint64]survey
-	surveyShare int64 // of this round
+	estimates   map[uint64]liveEstimate
+	rescanShare int64 // of this round
 }
 
 // New returns a Reclaimer for a shard.
 func New(cfg Config) *Reclaimer {
 	return &Reclaimer{
-		cfg: cfg, referred: map[uint64]uint64{}, surveys: map[uint64]survey{},
+		cfg: cfg, referred: map[uint64]uint64{}, estimates: map[uint64]liveEstimate{},
 		packs:       cfg.Metrics.Counter("duolog_core_packs_total", "Packs written or rewritten with the live data of segments."),
 		packedBytes: cfg.Metrics.Counter("duolog_core_packed_bytes_total", "Bytes of batches that were copied into packs."),
 	}
@@ -101,9 +101,9 @@ func (r *Reclaimer) begin() (end func()) {
 	if generation != r.generation {
 		r.generation, r.dead, r.segment = generation, 0, 0
 		clear(r.referred)
-		clear(r.surveys)
+		clear(r.estimates)
 	}
-	r.surveyShare = surveyShare
+	r.rescanShare = rescanShare
 	return func() {
 		r.queues = nil
 		release()
@@ -258,7 +258,7 @@ func (r *Reclaimer) forget() error {
 	r.cfg.Index.Drop(first, packed)
 	gone := func(n uint64) bool { return n < first && !packed[n] }
 	maps.DeleteFunc(r.referred, func(n, _ uint64) bool { return gone(n) })
-	maps.DeleteFunc(r.surveys, func(n uint64, _ survey) bool { return gone(n) })
+	maps.DeleteFunc(r.estimates, func(n uint64, _ liveEstimate) bool { return gone(n) })
 	r.cfg.Prune(uint64(segments[0].First))
 	return r.cfg.Keys.Drop(first, packed)
 }

@@ -27,7 +27,7 @@ func (r *Reclaimer) Squeeze(ctx context.Context) (more bool, err error) {
 	if state.Level >= diskspace.Critical {
 		share = criticalShare
 	}
-	r.surveyShare = share
+	r.rescanShare = share
 	budget := squeezePieces * state.PieceBytes()
 	pays := func(u *unit, gain int64) bool { return gain >= max(u.live/share, minGain) }
 
@@ -67,7 +67,7 @@ func (r *Reclaimer) Squeeze(ctx context.Context) (more bool, err error) {
 		if all.add(&u); i == 0 || all.live <= budget {
 			affordable = i + 1
 		}
-		cost := r.surveys[g.Sequence].batches * raftlog.PackOverhead
+		cost := r.estimates[g.Sequence].batches * raftlog.PackOverhead
 		if overhead += cost; u.bytes-u.live-cost > u.live/share && pays(&all, all.bytes-all.live-overhead) {
 			worth = i + 1
 		}
@@ -83,7 +83,7 @@ func (r *Reclaimer) Squeeze(ctx context.Context) (more bool, err error) {
 func (r *Reclaimer) recount(u *unit) error {
 	u.live = 0
 	for i := range u.segments {
-		n, err := r.survey(&u.segments[i])
+		n, err := r.measure(&u.segments[i])
 		if err != nil {
 			return err
 		}

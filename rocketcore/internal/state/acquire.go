@@ -19,10 +19,10 @@ type Acquire struct {
 	For    int64  // lease duration, ms
 	// Attempt identifies the acquisition, so that it can be retried if its response was lost. 0 means that it cannot be
 	// retried.
-	Attempt uint64
-	Ordered bool   // acquire nothing if any record's key is held; see Held
-	Times   uint32 // delivery limit
-	Limit   uint32 // maximum leases of the group in the queue
+	Attempt       uint64
+	Ordered       bool   // acquire nothing if any record's key is held; see Held
+	MaxDeliveries uint32 // delivery limit
+	Limit         uint32 // maximum leases of the group in the queue
 	// Again lists the records to redeliver. Gone lists previously delivered records that no longer exist, which count
 	// as acknowledged.
 	Again, Gone []OffsetRun
@@ -60,13 +60,13 @@ const MaxAcquired = 1 << 16
 
 // Acquired is the result of Acquire.
 type Acquired struct {
-	Records []LentRecord // in order of offsets
-	Until   int64        // lease expiry in log time, ms
-	Settled message.Offset
+	Records      []LeasedRecord // in order of offsets
+	Until        int64          // lease expiry in log time, ms
+	Acknowledged message.Offset
 }
 
 // LeasedRecord is an acquired record. Count is its delivery count, including this delivery.
-type LentRecord struct {
+type LeasedRecord struct {
 	Offset message.Offset
 	Count  uint32
 }
@@ -92,7 +92,7 @@ func (c *Acquire) encode() (head, body []byte) {
 	b = le.AppendUint64(b, uint64(c.For))
 	b = le.AppendUint64(b, c.Attempt)
 	b = le.AppendUint32(b, uint32(flag(c.Ordered))*flagOrdered|uint32(flag(len(c.Keys) > 0))*flagKeys)
-	b = le.AppendUint32(b, c.Times)
+	b = le.AppendUint32(b, c.MaxDeliveries)
 	b = le.AppendUint32(b, c.Limit)
 	b = le.AppendUint64(b, uint64(c.From))
 	b = le.AppendUint64(b, uint64(c.To))
@@ -117,7 +117,7 @@ func (c *Acquire) decode(head, body []byte) error {
 	c.Holder, c.For, c.Attempt = r.U64(), r.I64(), r.U64()
 	flags := r.U32()
 	c.Ordered = flags&flagOrdered != 0
-	c.Times, c.Limit = r.U32(), r.U32()
+	c.MaxDeliveries, c.Limit = r.U32(), r.U32()
 	c.From, c.To = message.Offset(r.I64()), message.Offset(r.I64())
 	left := uint64(MaxAcquired)
 	for _, runs := range [...]*[]OffsetRun{&c.Again, &c.Gone, &c.New} {
@@ -149,7 +149,7 @@ func (c *Acquire) decode(head, body []byte) error {
 	return r.end()
 }
 
-func (c *Acquire) apply(s *applying) any {
+func (c *Acquire) apply(s *applyContext) any {
 	queue := s.Queues.Get(c.Queue)
 	if queue == nil {
 		return ErrUnknownQueue
@@ -158,27 +158,27 @@ func (c *Acquire) apply(s *applying) any {
 	if q.Next < queue.Start { // skip records that retention has deleted
 		q.Next = queue.Start
 	}
-	s.Leases.settleBelow(q, queue.Start)
+	s.Leases.acknowledgeBelow(q, queue.Start)
 	a := &Acquired{Until: s.time + c.For}
 	if !c.Ordered || !c.overtakes(s, q) {
-		c.lendAgain(s, q, a)
-		c.lendNew(s, q, a)
+		c.acquireAgain(s, q, a)
+		c.acquireNew(s, q, a)
 	}
 	if len(a.Records) > 0 {
 		q.Acquired, q.Attempt, q.Holder = s.time, c.Attempt, c.Holder
 	}
-	a.Settled = s.Leases.Settled(q)
-	s.mix(q.ID, uint64(q.Next), uint64(a.Settled), c.Holder, uint64(a.Until), uint64(s.Leases.Count(q)))
+	a.Acknowledged = s.Leases.Acknowledged(q)
+	s.mix(q.ID, uint64(q.Next), uint64(a.Acknowledged), c.Holder, uint64(a.Until), uint64(s.Leases.Count(q)))
 	for _, r := range a.Records {
 		s.mix(uint64(r.Offset), uint64(r.Count))
 	}
-	s.effects.Lent += len(a.Records)
+	s.effects.Acquired += len(a.Records)
 	return a
 }
 
 // overtakes reports whether a record would be acquired while another with the same key is in flight. The proposer
 // checked this too, but time and state may have changed since.
-func (c *Acquire) overtakes(s *applying, q *LeasedQueue) (does bool) {
+func (c *Acquire) overtakes(s *applyContext, q *LeasedQueue) (does bool) {
 	held := s.Leases.Held(q, s.time)
 	if !held.Any() {
 		return false
@@ -195,10 +195,10 @@ func (c *Acquire) overtakes(s *applying, q *LeasedQueue) (does bool) {
 
 // acquireAgain acquires available records again, and returns records of the same attempt without counting another
 // delivery.
-func (c *Acquire) lendAgain(s *applying, q *LeasedQueue, a *Acquired) {
+func (c *Acquire) acquireAgain(s *applyContext, q *LeasedQueue, a *Acquired) {
 	each(c.Gone, func(at message.Offset) {
 		if r := s.Leases.row(LeaseKey{q.ID, at}); r != nil && r.value.Free(s.time) {
-			s.Leases.settle(q, r)
+			s.Leases.acknowledge(q, r)
 		}
 	})
 	each(c.Again, func(at message.Offset) {
@@ -208,29 +208,29 @@ func (c *Acquire) lendAgain(s *applying, q *LeasedQueue, a *Acquired) {
 		}
 		count := l.Count
 		if l.Free(s.time) {
-			if count++; count > c.Times {
+			if count++; count > c.MaxDeliveries {
 				return
 			}
 			if s.faults.DropLapsed {
-				s.Leases.settle(q, s.Leases.row(LeaseKey{q.ID, at}))
+				s.Leases.acknowledge(q, s.Leases.row(LeaseKey{q.ID, at}))
 				return
 			}
 			if s.faults.Uncounted {
 				count = l.Count
 			}
 			if l.Count > 0 {
-				s.effects.LentAgain++
+				s.effects.Redelivered++
 			}
-		} else if !l.LentBy(c.Attempt, s.time) {
+		} else if !l.HeldBy(c.Attempt, s.time) {
 			return
 		}
 		s.Leases.set(q, at, s.lease(c, a.Until, count, l.Key))
-		a.Records = append(a.Records, LentRecord{at, count})
+		a.Records = append(a.Records, LeasedRecord{at, count})
 	})
 }
 
 // acquireNew acquires undelivered records, unless another acquisition has advanced the queue since the proposal.
-func (c *Acquire) lendNew(s *applying, q *LeasedQueue, a *Acquired) {
+func (c *Acquire) acquireNew(s *applyContext, q *LeasedQueue, a *Acquired) {
 	count := countOf(c.New)
 	if c.From != q.Next || s.Leases.Count(q)+count > int(c.Limit) {
 		return
@@ -248,13 +248,13 @@ func (c *Acquire) lendNew(s *applying, q *LeasedQueue, a *Acquired) {
 			return
 		}
 		s.Leases.set(q, at, s.lease(c, a.Until, 1, k.Key))
-		a.Records = append(a.Records, LentRecord{at, 1})
+		a.Records = append(a.Records, LeasedRecord{at, 1})
 	})
 	q.Next = c.To
 }
 
-func (s *applying) lease(c *Acquire, until int64, count uint32, key OrderKey) Lease {
-	if s.faults.LendTwice {
+func (s *applyContext) lease(c *Acquire, until int64, count uint32, key OrderKey) Lease {
+	if s.faults.LeaseTwice {
 		until = s.time
 	}
 	return Lease{Until: until, Since: s.time, Holder: c.Holder, Attempt: c.Attempt, Count: count, Key: key}
@@ -276,7 +276,7 @@ func each(runs []OffsetRun, do func(message.Offset)) {
 }
 
 // leasedQueue returns a group's lease state in a queue for modification. A new one starts at offset begin.
-func (s *applying) leasedQueue(k OffsetKey, begin message.Offset) *LeasedQueue {
+func (s *applyContext) leasedQueue(k OffsetKey, begin message.Offset) *LeasedQueue {
 	if q := s.LeasedQueues.change(k); q != nil {
 		return q
 	}
@@ -287,7 +287,7 @@ func (s *applying) leasedQueue(k OffsetKey, begin message.Offset) *LeasedQueue {
 
 func (c *Acquire) describe(d *Description, _ []byte, _ bool) {
 	d.Fields = append(append(append(d.Fields, Field{"group", c.Group}), queueFields(c.Queue)...), Field{"holder", c.Holder}, Field{"for", c.For},
-		Field{"attempt", c.Attempt}, Field{"ordered", c.Ordered}, Field{"times", c.Times}, Field{"limit", c.Limit}, Field{"from", int64(c.From)}, Field{"to", int64(c.To)})
+		Field{"attempt", c.Attempt}, Field{"ordered", c.Ordered}, Field{"times", c.MaxDeliveries}, Field{"limit", c.Limit}, Field{"from", int64(c.From)}, Field{"to", int64(c.To)})
 	for _, list := range [...]struct {
 		name string
 		runs []OffsetRun

@@ -160,16 +160,16 @@ func (a *Append) Dated() bool {
 	return !a.LogAppendTime && a.Attributes == nil && a.Batch.MaxTimestamp() >= 0
 }
 
-func (a *Append) stores(r *reading) error {
+func (a *Append) stores(r *entryReader) error {
 	count := a.Batch.Count()
-	if !storable(count, r.place.Length) {
+	if !storable(count, r.location.Length) {
 		return ErrInvalidBatch
 	}
 	at, err := r.number(count)
 	if err != nil {
 		return err
 	}
-	r.batches = append(r.batches, Batch{Command: r.command, At: at, Group: at, Queue: a.Queue, Count: count, Append: a, Place: r.place})
+	r.batches = append(r.batches, Batch{Command: r.command, At: at, Group: at, Queue: a.Queue, Count: count, Append: a, Location: r.location})
 	return nil
 }
 
@@ -179,8 +179,8 @@ func storable(count int, size uint32) bool {
 }
 
 // apply stores the batch, unless its queue is unknown or the producer checks reject it.
-func (a *Append) apply(s *applying) any {
-	if err := a.stores(&s.reading); err != nil {
+func (a *Append) apply(s *applyContext) any {
+	if err := a.stores(&s.entryReader); err != nil {
 		return err
 	}
 	b := &s.batches[0]
@@ -188,12 +188,12 @@ func (a *Append) apply(s *applying) any {
 	if q == nil {
 		return ErrUnknownQueue
 	}
-	if refusal := s.offer(q, b, b.Count, q.value.End); refusal != nil {
-		return refusal
+	if rejection := s.offer(q, b, b.Count, q.value.End); rejection != nil {
+		return rejection
 	}
 	e := b.Entry(s.time)
 	s.store(q, &e, a.Keyless)
-	return s.answer(Appended{BaseOffset: message.Offset(e.Base), Position: b.At, Time: s.time, StartOffset: q.value.Start})
+	return s.newResult(Appended{BaseOffset: message.Offset(e.Base), Position: b.At, Time: s.time, StartOffset: q.value.Start})
 }
 
 func (a *Append) describe(d *Description, whole []byte, records bool) {

@@ -30,7 +30,7 @@ func (c *BeginTransaction) records() int { return c.Append.Batch.Count() }
 func (c *BeginTransaction) encode() (head, body []byte) {
 	le := binary.LittleEndian
 	b := make([]byte, 0, BeginHead+AppendHead+len(c.Append.Attributes))
-	first, flags := c.Asked, uint32(flag(c.Strict))*flagStrict
+	first, flags := c.CheckedAt, uint32(flag(c.Strict))*flagStrict
 	if c.Term > 0 {
 		first, flags = c.Term, flagStrict|flagTerm
 	}
@@ -50,25 +50,25 @@ func (c *BeginTransaction) decode(head, body []byte) error {
 	if r.Failed || flags > flagStrict|flagTerm || flags == flagTerm || flags&flagTerm != 0 && first == 0 || crc != crc32c.Sum(head[:BeginHead-4]) {
 		return ErrUndecodable
 	}
-	c.Verification = Verification{Asked: first, Strict: flags&flagStrict != 0}
+	c.Verification = Verification{CheckedAt: first, Strict: flags&flagStrict != 0}
 	if flags&flagTerm != 0 {
-		c.Asked, c.Term = 0, first
+		c.CheckedAt, c.Term = 0, first
 	}
 	return c.Append.decode(r.Rest, body)
 }
 
 // enter advances the location past the header to the append.
-func (c *BeginTransaction) enter(r *reading) {
-	r.place.Offset, r.place.Length = r.place.Offset+BeginHead, r.place.Length-BeginHead
+func (c *BeginTransaction) enter(r *entryReader) {
+	r.location.Offset, r.location.Length = r.location.Offset+BeginHead, r.location.Length-BeginHead
 }
 
-func (c *BeginTransaction) stores(r *reading) error {
+func (c *BeginTransaction) stores(r *entryReader) error {
 	c.enter(r)
 	return c.Append.stores(r)
 }
 
-func (c *BeginTransaction) apply(s *applying) any {
-	c.enter(&s.reading)
+func (c *BeginTransaction) apply(s *applyContext) any {
+	c.enter(&s.entryReader)
 	s.verified = c.Verification
 	result := c.Append.apply(s)
 	s.verified = Verification{}
@@ -79,7 +79,7 @@ func (c *BeginTransaction) describe(d *Description, whole []byte, records bool) 
 	if c.Term > 0 {
 		d.add("term", c.Term)
 	} else {
-		d.add("asked-at", c.Asked)
+		d.add("asked-at", c.CheckedAt)
 	}
 	d.add("strict", c.Strict)
 	c.Append.describe(d, whole[BeginHead:], records)

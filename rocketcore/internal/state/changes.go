@@ -30,7 +30,7 @@ func (s *State) nextNumber() int64 { return max(s.Numbers.last+1, FirstNumber(s.
 func (s *State) nextOrder() uint16 { return uint16(min(s.nextNumber()-FirstNumber(s.Time), maxOrder)) }
 
 // changed assigns a change its number, adds it to the effects, and returns the number.
-func (s *applying) changed(c Change) int64 {
+func (s *applyContext) changed(c Change) int64 {
 	c.Number = s.nextNumber()
 	s.Numbers.last = c.Number
 	s.effects.Changes = append(s.effects.Changes, c)
@@ -47,7 +47,7 @@ type Numbers struct {
 }
 
 func newNumbers() Numbers {
-	return Numbers{Known: func() bool { return true }, table: newTable(form[string, int64]{
+	return Numbers{Known: func() bool { return true }, table: newTable(rowCodec[string, int64]{
 		kind:  'n',
 		key:   func(b []byte, k string) []byte { return append(b, k...) },
 		value: func(v *int64) []byte { return binary.LittleEndian.AppendUint64(nil, uint64(*v)) },

@@ -34,7 +34,7 @@ func (c *CheckPrepared) decode(head, body []byte) error {
 	return r.end()
 }
 
-func (c *CheckPrepared) apply(s *applying) any {
+func (c *CheckPrepared) apply(s *applyContext) any {
 	counts := make([]int, len(c.Positions))
 	for i, at := range c.Positions {
 		if counts[i] = s.Prepared.check(at, s.time); counts[i] > 0 {

@@ -32,9 +32,9 @@ const (
 
 	// Proposed only if all nodes support them: controller.Leases.
 	KindAcquire     = 40
-	KindSettle      = 41
-	KindMoveLent    = 42
-	KindPlaceLeases = 43
+	KindAcknowledge = 41
+	KindMoveLeased  = 42
+	KindSeekLeases  = 43
 
 	// Never proposed: an offline repair writes it.
 	KindSkip = raftlog.KindPadding
@@ -65,9 +65,9 @@ var commands = [...]struct {
 	KindEndTransaction:   {"end-transaction", func() Command { return new(EndTransaction) }},
 
 	KindAcquire:     {"acquire", func() Command { return new(Acquire) }},
-	KindSettle:      {"settle", func() Command { return new(Settle) }},
-	KindMoveLent:    {"move-lent", func() Command { return new(MoveLent) }},
-	KindPlaceLeases: {"place-leases", func() Command { return new(PlaceLeases) }},
+	KindAcknowledge: {"settle", func() Command { return new(Acknowledge) }},
+	KindMoveLeased:  {"move-lent", func() Command { return new(MoveLeased) }},
+	KindSeekLeases:  {"place-leases", func() Command { return new(SeekLeases) }},
 
 	KindSkip: {"skip", func() Command { return new(Skip) }},
 }
@@ -89,9 +89,9 @@ type Command interface {
 	// stores adds to r.batches the batches that the command stores or delivers. It is the only definition of which log
 	// bytes are batches and which positions they have; both apply and later readers of the log use it. An error means
 	// that every replica rejects the whole command.
-	stores(r *reading) error
+	stores(r *entryReader) error
 	// apply changes the state and returns the result.
-	apply(a *applying) any
+	apply(a *applyContext) any
 	// describe fills in the description for inspectors. whole is the encoded command; records includes individual
 	// records.
 	describe(d *Description, whole []byte, records bool)
@@ -100,8 +100,8 @@ type Command interface {
 // storesNothing is embedded in commands without batches.
 type storesNothing struct{}
 
-func (storesNothing) records() int          { return 0 }
-func (storesNothing) stores(*reading) error { return nil }
+func (storesNothing) records() int              { return 0 }
+func (storesNothing) stores(*entryReader) error { return nil }
 
 // Name names a kind, for inspectors.
 func Name(kind uint8) string {
@@ -167,7 +167,7 @@ func (r *reader) queue() message.Queue {
 
 // end returns an error unless the command was read completely and exactly.
 func (r *reader) end() error {
-	if !r.Whole() {
+	if !r.Done() {
 		return ErrUndecodable
 	}
 	return nil

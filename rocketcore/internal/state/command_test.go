@@ -34,7 +34,7 @@ func scheduleOf(counts ...int) *Schedule {
 	offset := uint32(ScheduleHead(len(counts)))
 	for i, n := range counts {
 		a := appendOf(n, []byte("attributes"))
-		c.Parts = append(c.Parts, ScheduledPart{Due: int64(i) * 1000, Mark: uint32(i), Append: a, Offset: offset, Size: uint32(a.Bytes())})
+		c.Parts = append(c.Parts, ScheduledPart{Due: int64(i) * 1000, IDHash: uint32(i), Append: a, Offset: offset, Size: uint32(a.Bytes())})
 		offset += uint32(a.Bytes())
 	}
 	return c
@@ -80,13 +80,13 @@ func endOf(commit, bumped bool, queues ...message.Queue) *EndTransaction {
 
 func acquireOf() *Acquire {
 	return &Acquire{
-		Group: "g", Queue: q1, Holder: 7, For: 60_000, Attempt: 9, Ordered: true, Times: 16, Limit: 100, Again: []OffsetRun{{3, 1}, {5, 2}}, Gone: []OffsetRun{{4, 1}},
+		Group: "g", Queue: q1, Holder: 7, For: 60_000, Attempt: 9, Ordered: true, MaxDeliveries: 16, Limit: 100, Again: []OffsetRun{{3, 1}, {5, 2}}, Gone: []OffsetRun{{4, 1}},
 		From: 10, To: 20, New: []OffsetRun{{10, 4}, {15, 5}}, Keys: append(make([]NewKey, 7), NewKey{Key: 3, Waits: true}, NewKey{Key: 4}),
 	}
 }
 
-func moveLentOf(attributes []byte) *MoveLent {
-	return &MoveLent{Group: "g", Queue: q2, Offset: 5, Append: appendOf(1, attributes)}
+func moveLeasedOf(attributes []byte) *MoveLeased {
+	return &MoveLeased{Group: "g", Queue: q2, Offset: 5, Append: appendOf(1, attributes)}
 }
 
 // samples are commands of every kind.
@@ -104,10 +104,10 @@ func samples() []Command {
 		&Recall{Deliver: true, Queues: fireOf().Queues, Batches: fireOf().Batches},
 		&Once{Key: "a key", Note: []byte("note"), Inner: &with}, &Once{Key: "k", Note: []byte{}, Inner: scheduleOf(1)},
 		prepareOf(nil), prepareOf([]byte("attributes")), decideOf(), &CheckPrepared{Positions: []message.Position{5 << 20, 7<<20 | 3}},
-		&BeginTransaction{Verification{Asked: 77, Strict: true}, with}, &BeginTransaction{Verification{Asked: 1}, without},
+		&BeginTransaction{Verification{CheckedAt: 77, Strict: true}, with}, &BeginTransaction{Verification{CheckedAt: 1}, without},
 		endOf(true, false, q1), endOf(false, true, q1, q2),
-		acquireOf(), &Acquire{Queue: q2, Holder: 1}, moveLentOf(nil), moveLentOf([]byte("attributes")), &PlaceLeases{Group: "g", Queue: q1, How: Restart, To: 5},
-		&Settle{Group: "g", Queue: q1, Items: []Settlement{{5, 7, Accept, 0}, {6, 7, Extend, 1000}}},
+		acquireOf(), &Acquire{Queue: q2, Holder: 1}, moveLeasedOf(nil), moveLeasedOf([]byte("attributes")), &SeekLeases{Group: "g", Queue: q1, Mode: Restart, To: 5},
+		&Acknowledge{Group: "g", Queue: q1, Items: []Acknowledgement{{5, 7, Accept, 0}, {6, 7, Extend, 1000}}},
 		&Skip{Records: 3},
 	}
 }
@@ -118,7 +118,7 @@ func whole(c Command) []byte {
 }
 
 // TestCommandsRoundTrip decodes each command from one part, from two parts, and truncated.
-func TestCommandsReadWhatTheyWrite(t *testing.T) {
+func TestCommandsRoundTrip(t *testing.T) {
 	kinds := map[uint8]bool{}
 	for _, c := range samples() {
 		kinds[c.Kind()] = true
@@ -136,7 +136,7 @@ func TestCommandsReadWhatTheyWrite(t *testing.T) {
 		if _, coordinate := c.(*Coordinate); coordinate || c.Kind() == KindCommitOffsets {
 			continue // may validly end after any element
 		}
-		if slices.Contains([]uint8{KindAppend, KindPrepare, KindOnce, KindBeginTransaction, KindMoveLent}, c.Kind()) {
+		if slices.Contains([]uint8{KindAppend, KindPrepare, KindOnce, KindBeginTransaction, KindMoveLeased}, c.Kind()) {
 			continue // ends with a batch, which has its own length
 		}
 		if c.Kind() == KindSkip {
@@ -175,7 +175,7 @@ func TestHeadsAreChecked(t *testing.T) {
 			t.Errorf("the append in a prepare: %+v, %v, want %+v", got, err, p.Append)
 		}
 	}
-	for _, v := range []Verification{{Asked: 77}, {Asked: 77, Strict: true}, {Strict: true, Term: 7}} {
+	for _, v := range []Verification{{CheckedAt: 77}, {CheckedAt: 77, Strict: true}, {Strict: true, Term: 7}} {
 		begin, read := &BeginTransaction{v, appendOf(1, nil)}, &BeginTransaction{}
 		flip("begin", whole(begin), BeginHead, func(b []byte) error { return new(BeginTransaction).decode(b, nil) })
 		if err := read.decode(whole(begin), nil); err != nil || read.Verification != v {
@@ -238,8 +238,8 @@ func TestImpossibleCommands(t *testing.T) {
 		"lent behind the end": &Acquire{Queue: q1, Holder: 1, To: 5, New: []OffsetRun{{5, 1}}},
 		"no offsets":          &Acquire{Queue: q1, Holder: 1, Again: []OffsetRun{{5, 0}}},
 		"too many offsets":    &Acquire{Queue: q1, Holder: 1, Again: []OffsetRun{{5, MaxAcquired}}, Gone: []OffsetRun{{5, 1}}},
-		"no verdict":          &Settle{Queue: q1, Items: []Settlement{{5, 7, 0, 0}}},
-		"placed nowhere":      &PlaceLeases{Queue: q1},
+		"no verdict":          &Acknowledge{Queue: q1, Items: []Acknowledgement{{5, 7, 0, 0}}},
+		"placed nowhere":      &SeekLeases{Queue: q1},
 	} {
 		if _, err := decode(c.Kind(), Version, nil, whole(c)); !errors.Is(err, ErrUndecodable) {
 			t.Errorf("%s: %v", name, err)
@@ -248,7 +248,7 @@ func TestImpossibleCommands(t *testing.T) {
 }
 
 // TestTruncatedCoordinate truncates a command at every byte. Only step boundaries are valid.
-func TestCoordinateEndsBehindSteps(t *testing.T) {
+func TestTruncatedCoordinate(t *testing.T) {
 	c := coordinateOf()
 	b := AppendTerm(nil, c.Term)
 	ends := map[int]bool{len(b): true}
@@ -291,7 +291,7 @@ func FuzzCommands(f *testing.F) {
 			again, b = again[:n], b[:n]
 		case *Once:
 			again, b = again[:c.Bytes()], b[:c.Bytes()]
-		case *MoveLent:
+		case *MoveLeased:
 			sameAppend(c.Bytes())
 		}
 		if !bytes.Equal(again, b) {
@@ -309,7 +309,7 @@ func FuzzRecords(f *testing.F) {
 	s.Offsets.commit(OffsetKey{"g", q1}, Offset{Offset: 1, LeaderEpoch: 2, Time: 3, Expires: -1, Metadata: "meta"}, false)
 	s.Queues.add(q1, Queue{ID: 1, End: 5, MaxTime: -1})
 	s.Prepared.prepare(5<<20, PreparedMessage{Key: q1, Queue: 1, Group: "g", Count: 1, Size: 1}, 9)
-	s.Refused.add(5 << 20)
+	s.Rejected.add(5 << 20)
 	s.Scheduled.recall(HiddenKey{Due: 5})
 	s.Leases.set(&s.LeasedQueues.add(OffsetKey{"g", q1}, LeasedQueue{ID: 2, Next: 9}).value, 5, Lease{Until: 7, Since: 6, Holder: 3, Count: 2, Rejected: true})
 	s.Freeze()

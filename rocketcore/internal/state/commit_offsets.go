@@ -24,15 +24,15 @@ type Commit struct {
 	LeaderEpoch int32
 	Rewind      bool
 	Metadata    string
-	Lent        bool // Metadata is LeaseMetadata
+	FromLeases  bool // Metadata is LeaseMetadata
 }
 
 // LeaseMetadata is the metadata of committed offsets that are derived from leases.
-const LentMetadata = "lent"
+const LeaseMetadata = "lent"
 
 const (
-	flagRewind = 1 << 0
-	flagLent   = 1 << 1
+	flagRewind     = 1 << 0
+	flagFromLeases = 1 << 1
 )
 
 const commitBytes = queueBytes + 8 + 4 + 1 + 2
@@ -57,7 +57,7 @@ func (c *CommitOffsets) encode() (head, body []byte) {
 			b = appendQueue(b, c.Queue)
 			b = le.AppendUint64(b, uint64(c.Offset))
 			b = le.AppendUint32(b, uint32(c.LeaderEpoch))
-			b = append(b, flag(c.Rewind)*flagRewind|flag(c.Lent)*flagLent)
+			b = append(b, flag(c.Rewind)*flagRewind|flag(c.FromLeases)*flagFromLeases)
 			b = fields.AppendText(b, c.Metadata)
 		}
 		commits = commits[n:]
@@ -72,7 +72,7 @@ func (c *CommitOffsets) decode(head, body []byte) error {
 		for range r.Count(commitBytes) {
 			one := Commit{Group: group, Queue: r.queue(), Offset: message.Offset(r.I64()), LeaderEpoch: int32(r.U32())}
 			flags := r.U8()
-			one.Rewind, one.Lent = flags&flagRewind != 0, flags&flagLent != 0
+			one.Rewind, one.FromLeases = flags&flagRewind != 0, flags&flagFromLeases != 0
 			one.Metadata = r.Text()
 			c.Commits = append(c.Commits, one)
 		}
@@ -80,10 +80,10 @@ func (c *CommitOffsets) decode(head, body []byte) error {
 	return r.end()
 }
 
-func (c *CommitOffsets) apply(s *applying) any {
+func (c *CommitOffsets) apply(s *applyContext) any {
 	for _, c := range c.Commits {
 		k := OffsetKey{Group: c.Group, Queue: c.Queue}
-		if before, ok := s.Offsets.Get(k); c.Lent && (!ok || before.Metadata != LentMetadata) {
+		if before, ok := s.Offsets.Get(k); c.FromLeases && (!ok || before.Metadata != LeaseMetadata) {
 			continue
 		}
 		item := Offset{Offset: c.Offset, LeaderEpoch: c.LeaderEpoch, order: s.nextOrder(), Time: s.time, Metadata: c.Metadata}
@@ -95,7 +95,7 @@ func (c *CommitOffsets) apply(s *applying) any {
 	return nil
 }
 
-func (s *applying) mixCommit(k OffsetKey, o *Offset) {
+func (s *applyContext) mixCommit(k OffsetKey, o *Offset) {
 	s.mixBytes(k.Group)
 	s.mixBytes(string(k.Queue.Topic[:]))
 	s.mixBytes(o.Metadata)
@@ -106,7 +106,7 @@ func (c *CommitOffsets) describe(d *Description, _ []byte, _ bool) {
 	for _, c := range c.Commits {
 		fields := append([]Field{{"group", c.Group}}, queueFields(c.Queue)...)
 		fields = append(fields, Field{"offset", int64(c.Offset)}, Field{"leader-epoch", c.LeaderEpoch}, Field{"rewind", c.Rewind}, Field{"metadata", c.Metadata})
-		if c.Lent {
+		if c.FromLeases {
 			fields = append(fields, Field{"lent", true})
 		}
 		d.part("commit", fields...)

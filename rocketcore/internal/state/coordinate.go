@@ -108,7 +108,7 @@ func (c *Coordinate) decode(head, body []byte) error {
 	return r.end()
 }
 
-func (c *Coordinate) apply(s *applying) any {
+func (c *Coordinate) apply(s *applyContext) any {
 	if c.Term != 0 && c.Term != s.term {
 		return ErrNotLeader
 	}
@@ -118,7 +118,7 @@ func (c *Coordinate) apply(s *applying) any {
 	return nil
 }
 
-func (c *Step) apply(s *applying) {
+func (c *Step) apply(s *applyContext) {
 	s.mix(uint64(c.Kind))
 	s.mixBytes(c.Name)
 	k := OffsetKey{Group: c.Name, Queue: c.Queue}

@@ -68,18 +68,18 @@ func (c *Decide) decode(head, body []byte) error {
 	return r.end()
 }
 
-func (c *Decide) stores(r *reading) error {
+func (c *Decide) stores(r *entryReader) error {
 	if !c.Outcome.Delivers() {
 		return nil
 	}
 	return r.deliver(c.Queues, c.Batches)
 }
 
-func (c *Decide) apply(s *applying) any {
+func (c *Decide) apply(s *applyContext) any {
 	if !c.Outcome.known() {
 		return ErrUndecodable
 	}
-	if err := c.stores(&s.reading); err != nil {
+	if err := c.stores(&s.entryReader); err != nil {
 		return err
 	}
 	out := make(Decisions, len(c.Batches))
@@ -89,12 +89,12 @@ func (c *Decide) apply(s *applying) any {
 	return out
 }
 
-func (c *Decide) decide(s *applying, i int) error {
+func (c *Decide) decide(s *applyContext, i int) error {
 	t := &c.Batches[i]
 	to, at := c.Queues[t.Queue], message.Position(t.At)
-	deliver := func(may bool) {
+	deliver := func(allowed bool) {
 		if c.Outcome.Delivers() {
-			s.deliver(&s.batches[i], may)
+			s.deliver(&s.batches[i], allowed)
 		}
 	}
 	q := s.Queues.Get(to.Key)

@@ -28,7 +28,7 @@ func (c *DeleteOffsets) decode(head, body []byte) (err error) {
 	return err
 }
 
-func (c *DeleteOffsets) apply(s *applying) any {
+func (c *DeleteOffsets) apply(s *applyContext) any {
 	queues := c.Queues
 	if c.All {
 		queues = s.Offsets.Queues(c.Group)
@@ -39,7 +39,7 @@ func (c *DeleteOffsets) apply(s *applying) any {
 	return nil
 }
 
-func (s *applying) forget(k OffsetKey) {
+func (s *applyContext) forget(k OffsetKey) {
 	if s.Offsets.delete(k) {
 		s.mixBytes(k.Group)
 		s.mixBytes(string(k.Queue.Topic[:]))

@@ -18,7 +18,7 @@ func (c *DeleteQueues) decode(head, body []byte) (err error) {
 	return err
 }
 
-func (c *DeleteQueues) apply(s *applying) any {
+func (c *DeleteQueues) apply(s *applyContext) any {
 	gone := map[uint64]bool{}
 	for _, k := range c.Queues {
 		q := s.Queues.Get(k)
@@ -29,7 +29,7 @@ func (c *DeleteQueues) apply(s *applying) any {
 		s.effects.Freed += q.Bytes - q.Trimmed
 		s.Scheduled.count(-q.Scheduled)
 		s.mix(q.ID, ^uint64(0))
-		s.tell(q)
+		s.notify(q)
 		s.Queues.remove(k)
 	}
 	s.deleteLeases(c.Queues)

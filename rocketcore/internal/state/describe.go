@@ -63,7 +63,7 @@ func describeBatch(b message.Batch, records bool) Description {
 		{"base-time", b.BaseTimestamp()}, {"max-time", b.MaxTimestamp()}, {"producer", b.ProducerID()},
 		{"producer-epoch", b.ProducerEpoch()}, {"base-sequence", b.BaseSequence()}, {"count", b.Count()},
 	}}
-	problem := Damage(b, b.Count())
+	problem := Corruption(b, b.Count())
 	if d.add("crc-ok", problem == ""); problem != "" {
 		d.add("problem", problem)
 		return d
@@ -118,7 +118,7 @@ func describeAttributes(encoded []byte) (parts []Description) {
 func checksum(b []byte) uint32 { return crc32c.Sum(b) }
 
 // Corruption describes the defect of a stored batch that should have count records, or returns "" if it is intact.
-func Damage(b message.Batch, count int) string {
+func Corruption(b message.Batch, count int) string {
 	switch {
 	case len(b) < message.BatchHeaderBytes || int(b.Length())+12 != len(b):
 		return "the batch's length does not match the command"

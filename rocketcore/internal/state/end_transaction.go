@@ -100,7 +100,7 @@ func (c *EndTransaction) decode(head, body []byte) error {
 	return nil
 }
 
-func (c *EndTransaction) stores(r *reading) error {
+func (c *EndTransaction) stores(r *entryReader) error {
 	for i := range c.Queues {
 		if c.Queues[i].Marker.Batch.Count() != 1 {
 			return ErrInvalidBatch
@@ -114,11 +114,11 @@ func (c *EndTransaction) stores(r *reading) error {
 		q := &c.Queues[i]
 		at, _ := r.number(1) // cannot fail: checked above
 		endings[i] = index.Ending{First: int64(q.Begun), Producer: c.ProducerID, At: uint64(at), Aborted: !c.Commit}
-		here := r.place
+		here := r.location
 		size := uint32(q.Marker.Bytes())
 		here.Offset, here.Length = here.Offset+c.offset(i, size), size
 		r.batches = append(r.batches, Batch{
-			Command: r.command, At: at, Group: at, Queue: q.Marker.Queue, Count: 1, Append: &q.Marker, Place: here,
+			Command: r.command, At: at, Group: at, Queue: q.Marker.Queue, Count: 1, Append: &q.Marker, Location: here,
 		})
 		if q.Begun >= 0 {
 			r.batches[len(r.batches)-1].Ends = &endings[i]
@@ -127,15 +127,15 @@ func (c *EndTransaction) stores(r *reading) error {
 	return nil
 }
 
-func (c *EndTransaction) apply(s *applying) any {
-	if err := c.stores(&s.reading); err != nil {
+func (c *EndTransaction) apply(s *applyContext) any {
+	if err := c.stores(&s.entryReader); err != nil {
 		return err
 	}
 	if c.Term != s.term {
 		for i := range s.batches {
-			s.Refused.add(s.batches[i].At)
+			s.Rejected.add(s.batches[i].At)
 		}
-		s.effects.Refused += len(s.batches)
+		s.effects.Rejected += len(s.batches)
 		return ErrNotLeader
 	}
 	out := make(Ended, len(c.Queues))
@@ -145,7 +145,7 @@ func (c *EndTransaction) apply(s *applying) any {
 	return out
 }
 
-func (c *EndTransaction) end(s *applying, i int) error {
+func (c *EndTransaction) end(s *applyContext, i int) error {
 	b := &s.batches[i]
 	row := s.Queues.row(b.Queue)
 	if row == nil {
@@ -154,8 +154,8 @@ func (c *EndTransaction) end(s *applying, i int) error {
 	q := &row.value
 	fresh, err := s.Producers.end(ProducerKey{Queue: q.ID, ID: c.ProducerID}, c, c.Queues[i].Begun, s.time, b.At)
 	if !fresh {
-		s.Refused.add(b.At)
-		s.effects.Refused++
+		s.Rejected.add(b.At)
+		s.effects.Rejected++
 	}
 	if err != nil {
 		return err

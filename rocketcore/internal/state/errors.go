@@ -26,8 +26,8 @@ var (
 	ErrTooManyPrepared      = errors.New("too many undecided transactional messages")
 	ErrNotPrepared          = errors.New("no undecided transactional message at this position")
 	ErrDecided              = errors.New("the transactional message is already decided")
-	ErrNotLent              = errors.New("the record is not in flight, or another consumer has acquired it")
-	ErrSettled              = errors.New("the group has already acknowledged the record")
+	ErrNotLeased            = errors.New("the record is not in flight, or another consumer has acquired it")
+	ErrAcknowledged         = errors.New("the group has already acknowledged the record")
 )
 
 // TooManyPreparedError is ErrTooManyPrepared with a message for users.

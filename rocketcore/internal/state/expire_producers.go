@@ -21,7 +21,7 @@ func (c *ExpireProducers) decode(head, body []byte) error {
 	return r.end()
 }
 
-func (c *ExpireProducers) apply(s *applying) any {
+func (c *ExpireProducers) apply(s *applyContext) any {
 	s.mix(uint64(s.Producers.expire(c.Before)), uint64(c.Before))
 	return nil
 }

@@ -33,10 +33,10 @@ func (c *Fire) decode(head, body []byte) error {
 	return r.end()
 }
 
-func (c *Fire) stores(r *reading) error { return r.deliver(c.Queues, c.Batches) }
+func (c *Fire) stores(r *entryReader) error { return r.deliver(c.Queues, c.Batches) }
 
-func (c *Fire) apply(s *applying) any {
-	if err := c.stores(&s.reading); err != nil {
+func (c *Fire) apply(s *applyContext) any {
+	if err := c.stores(&s.entryReader); err != nil {
 		return err
 	}
 	stale := c.From != s.Scheduled.Floor() && !s.faults.StaleFires

@@ -97,7 +97,7 @@ func (r *reader) hidden() ([]QueueID, []HiddenBatch) {
 
 // deliver implements stores for commands that deliver hidden batches. The records take new positions, even if their
 // batch is rejected.
-func (r *reading) deliver(queues []QueueID, batches []HiddenBatch) error {
+func (r *entryReader) deliver(queues []QueueID, batches []HiddenBatch) error {
 	next := r.next
 	for i := range batches {
 		if next += int(batches[i].Count); next-1 > message.MaxOrdinal {
@@ -116,13 +116,13 @@ func (r *reading) deliver(queues []QueueID, batches []HiddenBatch) error {
 }
 
 // deliver assigns offsets to a hidden batch if allowed is set, and returns the queue.
-func (s *applying) deliver(b *Batch, may bool) *Queue {
+func (s *applyContext) deliver(b *Batch, allowed bool) *Queue {
 	row := s.Queues.row(b.Queue)
 	if row == nil || row.value.ID != b.QueueID {
 		return nil // readers of the log detect this from the queue ID
 	}
-	if !may {
-		s.Refused.add(b.At)
+	if !allowed {
+		s.Rejected.add(b.At)
 		return nil
 	}
 	e, ref := b.Entry(s.time), b.Ref(row.value.ID, int64(row.value.End))
@@ -132,8 +132,8 @@ func (s *applying) deliver(b *Batch, may bool) *Queue {
 }
 
 // deliverScheduled assigns offsets to a delayed batch if allowed is set.
-func (s *applying) deliverScheduled(b *Batch, may bool) bool {
-	q := s.deliver(b, may)
+func (s *applyContext) deliverScheduled(b *Batch, allowed bool) bool {
+	q := s.deliver(b, allowed)
 	if q == nil {
 		return false
 	}

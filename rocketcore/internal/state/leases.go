@@ -42,7 +42,7 @@ func (l *Lease) Free(now int64) bool { return l.Until <= now }
 
 // HeldBy reports whether a member holds the record through the given attempt, which is retried if its response was
 // lost.
-func (l *Lease) LentBy(attempt uint64, now int64) bool {
+func (l *Lease) HeldBy(attempt uint64, now int64) bool {
 	return attempt != 0 && l.Attempt == attempt && l.Holder != 0 && !l.Free(now)
 }
 
@@ -69,7 +69,7 @@ const (
 )
 
 func newLeasedQueues() LeasedQueues {
-	return LeasedQueues{newTable(form[OffsetKey, LeasedQueue]{
+	return LeasedQueues{newTable(rowCodec[OffsetKey, LeasedQueue]{
 		kind: 'L', key: appendOffsetKey,
 		value: func(q *LeasedQueue) []byte {
 			b := make([]byte, 0, leasedQueueForm)
@@ -93,7 +93,7 @@ func newLeasedQueues() LeasedQueues {
 }
 
 func newLeases() Leases {
-	return Leases{table: newTable(form[LeaseKey, Lease]{
+	return Leases{table: newTable(rowCodec[LeaseKey, Lease]{
 		kind: 'l',
 		key: func(b []byte, k LeaseKey) []byte {
 			return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, k.Queue), uint64(k.Offset))
@@ -142,7 +142,7 @@ func (t *Leases) restored() {
 // enter links a lease to its queue. Its offset must be the highest in the queue.
 func (t *Leases) enter(q *LeasedQueue, r *leaseRow) {
 	t.link(&q.leases, r)
-	heap.Push(dueHeap{t, q}, r.place)
+	heap.Push(dueHeap{t, q}, r.id)
 }
 
 // set creates or updates the lease of a record.
@@ -159,14 +159,14 @@ func (t *Leases) set(q *LeasedQueue, at message.Offset, l Lease) {
 }
 
 // acknowledge removes a lease permanently.
-func (t *Leases) settle(q *LeasedQueue, r *leaseRow) {
+func (t *Leases) acknowledge(q *LeasedQueue, r *leaseRow) {
 	heap.Remove(dueHeap{t, q}, int(r.value.rank))
 	t.unlink(&q.leases, r)
 	t.remove(r.key)
 }
 
 // acknowledgeBelow removes the leases of all records below an offset and returns their number.
-func (t *Leases) settleBelow(q *LeasedQueue, offset message.Offset) (n int) {
+func (t *Leases) acknowledgeBelow(q *LeasedQueue, offset message.Offset) (n int) {
 	all := offset >= q.Next
 	if all {
 		q.due = nil
@@ -200,7 +200,7 @@ func (t *Leases) Of(q *LeasedQueue) iter.Seq2[message.Offset, *Lease] {
 }
 
 // Acknowledged returns the offset below which the group has acknowledged all records of a queue: its committed offset.
-func (t *Leases) Settled(q *LeasedQueue) message.Offset {
+func (t *Leases) Acknowledged(q *LeasedQueue) message.Offset {
 	if r := t.first(&q.leases); r != nil {
 		return r.key.Offset
 	}
@@ -256,21 +256,21 @@ func (h dueHeap) Swap(i, j int) {
 }
 
 // Push adds a lease by its row ID.
-func (h dueHeap) Push(place any) {
-	h.queue.due = append(h.queue.due, place.(uint32))
+func (h dueHeap) Push(rowID any) {
+	h.queue.due = append(h.queue.due, rowID.(uint32))
 	h.lease(len(h.queue.due) - 1).rank = uint32(len(h.queue.due) - 1)
 }
 
 // Pop removes the last lease and returns its row ID.
 func (h dueHeap) Pop() any {
 	last := len(h.queue.due) - 1
-	place := h.queue.due[last]
+	rowID := h.queue.due[last]
 	h.queue.due = h.queue.due[:last]
-	return place
+	return rowID
 }
 
 // deleteLeases removes the leases in deleted queues.
-func (s *applying) deleteLeases(queues []message.Queue) {
+func (s *applyContext) deleteLeases(queues []message.Queue) {
 	if s.LeasedQueues.Len() == 0 {
 		return
 	}
@@ -285,7 +285,7 @@ func (s *applying) deleteLeases(queues []message.Queue) {
 	}
 }
 
-func (s *applying) forgetLeases(k OffsetKey, q *LeasedQueue) {
-	s.Leases.settleBelow(q, max(q.Next, 0))
+func (s *applyContext) forgetLeases(k OffsetKey, q *LeasedQueue) {
+	s.Leases.acknowledgeBelow(q, max(q.Next, 0))
 	s.LeasedQueues.remove(k)
 }

@@ -54,7 +54,7 @@ const maxOrder = 1<<(63-timeBits) - 1
 const offsetForm = 8 + 4 + 8 + 8 // and metadata
 
 func newOffsets() Offsets {
-	return Offsets{groups: map[string]*groupOffsets{}, table: newTable(form[OffsetKey, Offset]{
+	return Offsets{groups: map[string]*groupOffsets{}, table: newTable(rowCodec[OffsetKey, Offset]{
 		kind: 'g',
 		key:  appendOffsetKey,
 		value: func(o *Offset) []byte {

@@ -11,7 +11,7 @@ func queue(topic byte, number int32) message.Queue {
 	return message.Queue{Topic: message.TopicID{topic}, Number: number}
 }
 
-func TestCommitNeverGoesBackUnasked(t *testing.T) {
+func TestCommitLowersOffsetOnlyWithRewind(t *testing.T) {
 	table, k := newOffsets(), OffsetKey{"g", queue(1, 0)}
 	for _, c := range []struct {
 		offset message.Offset

@@ -52,18 +52,18 @@ func (c *Once) decode(head, body []byte) (err error) {
 }
 
 // enter advances the location past the header to the inner command.
-func (c *Once) enter(r *reading) {
+func (c *Once) enter(r *entryReader) {
 	skip := uint32(c.Bytes())
-	r.place.Offset, r.place.Length = r.place.Offset+skip, r.place.Length-skip
+	r.location.Offset, r.location.Length = r.location.Offset+skip, r.location.Length-skip
 }
 
-func (c *Once) stores(r *reading) error {
+func (c *Once) stores(r *entryReader) error {
 	c.enter(r)
 	return c.Inner.stores(r)
 }
 
-func (c *Once) apply(s *applying) any {
-	c.enter(&s.reading)
+func (c *Once) apply(s *applyContext) any {
+	c.enter(&s.entryReader)
 	s.onceKey = c.Key
 	result := c.Inner.apply(s)
 	s.onceKey = ""
@@ -77,7 +77,7 @@ func (c *Once) apply(s *applying) any {
 }
 
 // done returns the earlier result stored under the key of the current Once, if any.
-func (s *applying) done() (*Appended, bool) {
+func (s *applyContext) done() (*Appended, bool) {
 	if s.onceKey == "" || s.faults.RepeatOnce {
 		return nil, false
 	}

@@ -39,7 +39,7 @@ func decodeQueues(r reader) ([]message.Queue, error) {
 	return queues, r.end()
 }
 
-func (c *OpenQueues) apply(s *applying) any {
+func (c *OpenQueues) apply(s *applyContext) any {
 	for _, k := range c.Queues {
 		if s.Queues.Get(k) != nil {
 			continue

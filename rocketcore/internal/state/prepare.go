@@ -64,25 +64,25 @@ func (c *Prepare) decode(head, body []byte) error {
 	return c.Append.decode(r.Rest, body)
 }
 
-func (c *Prepare) stores(r *reading) error {
+func (c *Prepare) stores(r *entryReader) error {
 	count := c.Append.Batch.Count()
-	if !storable(count, r.place.Length) {
+	if !storable(count, r.location.Length) {
 		return ErrInvalidBatch
 	}
 	at, err := r.number(count)
 	if err != nil {
 		return err
 	}
-	here := r.place
+	here := r.location
 	here.Offset, here.Length = here.Offset+c.Offset, here.Length-c.Offset
 	r.batches = append(r.batches, Batch{
-		Command: r.command, At: at, Group: at, Queue: c.Append.Queue, Count: count, Append: &c.Append, Place: here, Due: PreparedDue, Waits: true,
+		Command: r.command, At: at, Group: at, Queue: c.Append.Queue, Count: count, Append: &c.Append, Location: here, Due: PreparedDue, Waits: true,
 	})
 	return nil
 }
 
-func (c *Prepare) apply(s *applying) any {
-	if err := c.stores(&s.reading); err != nil {
+func (c *Prepare) apply(s *applyContext) any {
+	if err := c.stores(&s.entryReader); err != nil {
 		return err
 	}
 	b := &s.batches[0]
@@ -96,15 +96,15 @@ func (c *Prepare) apply(s *applying) any {
 		Count: hidden.Count, Size: hidden.Size, Tag: hidden.Tag, HasTag: hidden.HasTag,
 	}, int(c.Limit))
 	if !ok {
-		s.Refused.add(b.At)
-		s.effects.Refused++
+		s.Rejected.add(b.At)
+		s.effects.Rejected++
 		return &TooManyPreparedError{int(c.Limit)}
 	}
 	s.Index.Hide(&hidden)
 	s.mix(q.ID, hidden.At, uint64(number), uint64(c.Immunity))
 	s.mixBytes(c.Group)
 	s.effects.Prepared++
-	return s.answer(Appended{BaseOffset: -1, Position: b.At, Time: s.time, StartOffset: q.Start, Number: number})
+	return s.newResult(Appended{BaseOffset: -1, Position: b.At, Time: s.time, StartOffset: q.Start, Number: number})
 }
 
 func (c *Prepare) describe(d *Description, whole []byte, records bool) {

@@ -73,7 +73,7 @@ const (
 )
 
 func newPrepared() PreparedMessages {
-	return PreparedMessages{groups: map[string]*preparedGroup{}, table: newTable(form[message.Position, preparedRow]{
+	return PreparedMessages{groups: map[string]*preparedGroup{}, table: newTable(rowCodec[message.Position, preparedRow]{
 		kind: 'h', key: positionKey, value: encodePrepared, parse: decodePrepared, describe: describePrepared,
 	})}
 }
@@ -106,7 +106,7 @@ func decodePrepared(key, value []byte) (at message.Position, m preparedRow, err 
 	switch r.U8() {
 	case formDecided:
 		m.sequence, m.outcome = r.U64(), Outcome(r.U8())
-		if !r.Whole() || !m.outcome.known() {
+		if !r.Done() || !m.outcome.known() {
 			return at, m, ErrRecord
 		}
 	case formWaits:
@@ -160,8 +160,8 @@ func (t *PreparedMessages) describeMeta() Description {
 // restored counts the messages of each group and orders the decisions.
 func (t *PreparedMessages) restored() {
 	var decisions []*row[message.Position, preparedRow]
-	for place := range t.places.all() {
-		if r := t.at(place); r.value.waits == nil {
+	for rowID := range t.rowIDs.all() {
+		if r := t.at(rowID); r.value.waits == nil {
 			decisions = append(decisions, r)
 		} else {
 			r.value.waits.Group = t.hold(r.value.waits.Group)
@@ -206,7 +206,7 @@ func (t *PreparedMessages) hold(name string) string {
 	return g.name
 }
 
-func (t *PreparedMessages) letGo(name string) {
+func (t *PreparedMessages) unhold(name string) {
 	if g := t.groups[name]; g.messages == 1 {
 		delete(t.groups, name)
 	} else {
@@ -246,7 +246,7 @@ func (t *PreparedMessages) decide(at message.Position, o Outcome) bool {
 		return false
 	}
 	t.touch(r)
-	t.letGo(r.value.waits.Group)
+	t.unhold(r.value.waits.Group)
 	r.value = preparedRow{sequence: t.decided, outcome: o}
 	t.decided++
 	t.remembered++
@@ -276,7 +276,7 @@ func (t *PreparedMessages) check(at message.Position, now int64) int {
 func (t *PreparedMessages) deleteQueues(gone map[uint64]bool) {
 	for at, m := range t.all() {
 		if m.waits != nil && gone[m.waits.Queue] {
-			t.letGo(m.waits.Group)
+			t.unhold(m.waits.Group)
 			t.remove(at)
 		}
 	}

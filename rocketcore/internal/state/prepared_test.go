@@ -73,7 +73,7 @@ func TestChecksFallDue(t *testing.T) {
 
 // TestOldDecisionsAreEvicted decides more half messages than the table retains, with occasional restores. All tables
 // must evict the same decisions.
-func TestDecisionsAreRememberedForAWhile(t *testing.T) {
+func TestOldDecisionsAreEvicted(t *testing.T) {
 	s := New(Faults{})
 	table := &s.Prepared
 	const all = rememberedDecisions + 500
@@ -104,7 +104,7 @@ func TestDecisionsAreRememberedForAWhile(t *testing.T) {
 	}
 }
 
-func TestMessagesGoWithTheirQueue(t *testing.T) {
+func TestQueueDeletionRemovesPreparedMessages(t *testing.T) {
 	s := New(Faults{})
 	table := &s.Prepared
 	other := messageOf("g")

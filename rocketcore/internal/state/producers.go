@@ -51,7 +51,7 @@ const DefaultProducers = 1 << 20
 type Producers struct {
 	table[ProducerKey, Producer]
 	limit  int
-	silent chain            // producers without an open transaction, longest idle first
+	idle   chain            // producers without an open transaction, longest idle first
 	open   map[uint64]chain // producers with one, by queue ID, oldest transaction first
 	opened int              // total number in open
 }
@@ -64,7 +64,7 @@ const (
 )
 
 func newProducers(limit int) Producers {
-	return Producers{limit: limit, open: map[uint64]chain{}, table: newTable(form[ProducerKey, Producer]{
+	return Producers{limit: limit, open: map[uint64]chain{}, table: newTable(rowCodec[ProducerKey, Producer]{
 		kind: 'p',
 		key: func(b []byte, k ProducerKey) []byte {
 			return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, k.Queue), uint64(k.ID))
@@ -126,8 +126,8 @@ func describeProducer(k ProducerKey, p *Producer) Description {
 // restored rebuilds the producers' lists.
 func (t *Producers) restored() {
 	var silent, open []*producerRow
-	for place := range t.places.all() {
-		if r := t.at(place); r.value.Begun >= 0 {
+	for rowID := range t.rowIDs.all() {
+		if r := t.at(rowID); r.value.Begun >= 0 {
 			open = append(open, r)
 		} else {
 			silent = append(silent, r)
@@ -135,7 +135,7 @@ func (t *Producers) restored() {
 	}
 	slices.SortFunc(silent, func(a, b *producerRow) int { return cmp.Compare(a.value.at, b.value.at) })
 	for _, r := range silent {
-		t.link(&t.silent, r)
+		t.link(&t.idle, r)
 	}
 	slices.SortFunc(open, func(a, b *producerRow) int { return cmp.Compare(a.value.Begun, b.value.Begun) })
 	for _, r := range open {
@@ -144,11 +144,11 @@ func (t *Producers) restored() {
 }
 
 // checkProducer classifies a batch of an idempotent producer as new (nil, nil), a duplicate, or an error.
-func (s *applying) checkProducer(q *queueRow, b *Batch, count int, base message.Offset) (*Appended, error) {
+func (s *applyContext) checkProducer(q *queueRow, b *Batch, count int, base message.Offset) (*Appended, error) {
 	header := b.Append.Batch
 	id := header.ProducerID()
 	if id == UnknownProducer && b.Append.Lost {
-		s.Producers.forgetSilent(q.value.ID)
+		s.Producers.forgetIdle(q.value.ID)
 	}
 	if id < 0 || s.faults.ForgetProducers {
 		return nil, nil
@@ -188,7 +188,7 @@ func (b sentBatch) last() int32 { return int32((int64(b.first) + int64(b.count) 
 func (t *Producers) offer(k ProducerKey, b sentBatch, base, time int64, at uint64) (*knownBatch, error) {
 	r := t.row(k)
 	if r == nil {
-		return nil, t.welcome(k, b, base, time, at)
+		return nil, t.addProducer(k, b, base, time, at)
 	}
 	p := &r.value
 	switch {
@@ -220,19 +220,19 @@ func (t *Producers) offer(k ProducerKey, b sentBatch, base, time int64, at uint6
 	switch {
 	case p.Begun >= 0: // keeps its position in the open list
 	case b.in.transactional:
-		t.unlink(&t.silent, r)
+		t.unlink(&t.idle, r)
 		p.Begun = message.Offset(base)
 		t.linkOpen(r)
 	default:
-		t.unlink(&t.silent, r)
-		t.link(&t.silent, r)
+		t.unlink(&t.idle, r)
+		t.link(&t.idle, r)
 	}
 	return nil, nil
 }
 
 // addProducer accepts the first batch of an unknown producer with any sequence number, because expiry and deletion
 // remove producer state without the client's knowledge.
-func (t *Producers) welcome(k ProducerKey, b sentBatch, base, time int64, at uint64) error {
+func (t *Producers) addProducer(k ProducerKey, b sentBatch, base, time int64, at uint64) error {
 	p := Producer{Last: time, at: at, Epoch: b.epoch, transactions: noTransactions}
 	if err := b.in.check(&p, b.epoch); err != nil {
 		return err
@@ -240,12 +240,12 @@ func (t *Producers) welcome(k ProducerKey, b sentBatch, base, time int64, at uin
 	if b.in.Strict && b.first != 0 {
 		return ErrOutOfOrderSequence
 	}
-	if !t.makeRoom() {
+	if !t.ensureCapacity() {
 		return ErrTooManyTransactions
 	}
 	p.add(knownBatch{b.first, b.last(), base, time})
 	if !b.in.transactional {
-		t.link(&t.silent, t.add(k, p))
+		t.link(&t.idle, t.add(k, p))
 		return nil
 	}
 	p.Begun = message.Offset(base)
@@ -255,11 +255,11 @@ func (t *Producers) welcome(k ProducerKey, b sentBatch, base, time int64, at uin
 
 // ensureCapacity evicts the longest-idle producer if the table is full. It fails if all producers have open
 // transactions.
-func (t *Producers) makeRoom() bool {
+func (t *Producers) ensureCapacity() bool {
 	if t.Len() < t.limit {
 		return true
 	}
-	r := t.first(&t.silent)
+	r := t.first(&t.idle)
 	if r != nil {
 		t.forget(r)
 	}
@@ -279,7 +279,7 @@ func (t *Producers) forget(r *producerRow) {
 	if r.value.Begun >= 0 {
 		t.unlinkOpen(r)
 	} else {
-		t.unlink(&t.silent, r)
+		t.unlink(&t.idle, r)
 	}
 	t.remove(r.key)
 }
@@ -287,7 +287,7 @@ func (t *Producers) forget(r *producerRow) {
 // expire removes the producers whose last batch is older than before, and returns their number. It visits only those.
 // Producers with an open transaction are kept.
 func (t *Producers) expire(before int64) (n int) {
-	for r := t.first(&t.silent); r != nil && r.value.Last < before; r = t.first(&t.silent) {
+	for r := t.first(&t.idle); r != nil && r.value.Last < before; r = t.first(&t.idle) {
 		t.forget(r)
 		n++
 	}
@@ -296,7 +296,7 @@ func (t *Producers) expire(before int64) (n int) {
 
 // deleteQueues removes the producers of deleted queues. It scans all producers.
 func (t *Producers) deleteQueues(gone map[uint64]bool) {
-	for r := t.first(&t.silent); r != nil; {
+	for r := t.first(&t.idle); r != nil; {
 		next := t.next(r)
 		if gone[r.key.Queue] {
 			t.forget(r)
@@ -312,7 +312,7 @@ func (t *Producers) deleteQueues(gone map[uint64]bool) {
 
 // Oldest returns the log time of the last batch of the longest-idle producer.
 func (t *Producers) Oldest() (int64, bool) {
-	if r := t.first(&t.silent); r != nil {
+	if r := t.first(&t.idle); r != nil {
 		return r.value.Last, true
 	}
 	return 0, false

@@ -100,7 +100,7 @@ func TestOffer(t *testing.T) {
 	}
 }
 
-func TestProducersAreApart(t *testing.T) {
+func TestProducersAreIndependent(t *testing.T) {
 	table := newProducers(DefaultProducers)
 	for i, k := range []ProducerKey{{1, 1}, {1, 2}, {2, 1}} {
 		if got, _ := table.offered(k, sent(0, 0, 2), int64(i), 5, uint64(i)); got != taken {
@@ -116,7 +116,7 @@ func TestProducersAreApart(t *testing.T) {
 	}
 }
 
-func TestLimitForgetsTheMostSilent(t *testing.T) {
+func TestLimitEvictsLongestIdleProducer(t *testing.T) {
 	table := newProducers(3)
 	for i := range int64(3) {
 		_, _ = table.offer(ProducerKey{1, i}, sent(0, 0, 1), i, i, uint64(i))
@@ -162,7 +162,7 @@ func TestRestoredProducersAreTheSame(t *testing.T) {
 }
 
 func order(t *Producers) (keys []string) {
-	for r := t.first(&t.silent); r != nil; r = t.next(r) {
+	for r := t.first(&t.idle); r != nil; r = t.next(r) {
 		keys = append(keys, fmt.Sprint(r.key))
 	}
 	return keys

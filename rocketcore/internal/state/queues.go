@@ -75,7 +75,7 @@ const (
 )
 
 func newQueues() Queues {
-	return Queues{newTable(form[message.Queue, Queue]{
+	return Queues{newTable(rowCodec[message.Queue, Queue]{
 		kind: queueRecord, key: queueKey, value: encodeQueue, parse: decodeQueue,
 		split: func(k message.Queue) (message.Queue, int) {
 			number := uint32(k.Number) // a command may name a negative one

@@ -22,13 +22,13 @@ type Batch struct {
 	Count int // records
 
 	// Append is the stored append, or nil for a delivery. Place is its location in the log.
-	Append *Append
-	Place  raftlog.Place
+	Append   *Append
+	Location raftlog.Location
 	// Due is the batch's delivery time in ms. 0 means immediately, and PreparedDue means when its producer commits it.
 	Due int64
 	// Waits indicates that the batch is hidden until then, and gets no offsets from this entry.
-	Waits bool
-	Mark  uint32 // lookup value while it is hidden
+	Waits  bool
+	IDHash uint32 // lookup value while it is hidden
 
 	// Ends is the transaction that the batch ends, without its queue and last offset. It is nil unless the batch ends a
 	// transaction with records.
@@ -43,7 +43,7 @@ type Batch struct {
 // one. The entry's time must be the applied time; see Leaderships.Correct.
 func Batches(e *raftlog.Entry) iter.Seq[*Batch] {
 	return func(yield func(*Batch) bool) {
-		r := reading{entry: uint64(e.Index), time: e.Time}
+		r := entryReader{entry: uint64(e.Index), time: e.Time}
 		for i := range e.Commands {
 			r.read(i, &e.Commands[i])
 			for j := range r.batches {
@@ -56,27 +56,27 @@ func Batches(e *raftlog.Entry) iter.Seq[*Batch] {
 }
 
 // entryReader is the state of reading one entry.
-type reading struct {
-	entry   uint64
-	time    int64 // log time
-	command int   // index of the current command
-	place   raftlog.Place
-	next    int // ordinal of the next record in the entry; rejected batches count too
-	batches []Batch
-	append  Append // reused for each append
+type entryReader struct {
+	entry    uint64
+	time     int64 // log time
+	command  int   // index of the current command
+	location raftlog.Location
+	next     int // ordinal of the next record in the entry; rejected batches count too
+	batches  []Batch
+	append   Append // reused for each append
 }
 
 // begin starts the next command. Its first record follows those of the previous command, unless packing has removed
 // commands from the entry.
-func (r *reading) begin(i int, c *raftlog.Applied) {
-	r.command, r.place, r.batches = i, c.Place, r.batches[:0]
+func (r *entryReader) begin(i int, c *raftlog.Applied) {
+	r.command, r.location, r.batches = i, c.Location, r.batches[:0]
 	if c.Packed {
 		r.next = int(c.Note)
 	}
 }
 
 // read collects the batches of a command. A command that is rejected as a whole has none.
-func (r *reading) read(i int, c *raftlog.Applied) {
+func (r *entryReader) read(i int, c *raftlog.Applied) {
 	r.begin(i, c)
 	if c.Kind == KindAppend && c.Version == Version { // the common case: avoid allocating
 		if r.append.decode(c.Head, c.Body) == nil {
@@ -91,7 +91,7 @@ func (r *reading) read(i int, c *raftlog.Applied) {
 
 // number assigns positions to records. It fails if the entry has none left, which the log prevents through the weights
 // of commands.
-func (r *reading) number(count int) (message.Position, error) {
+func (r *entryReader) number(count int) (message.Position, error) {
 	if r.next+count-1 > message.MaxOrdinal {
 		return 0, ErrBusy
 	}
@@ -110,7 +110,7 @@ func (b *Batch) Entry(time int64) index.Entry {
 		}
 		return e
 	}
-	e.Offset, e.Size = b.Place.Offset, int(b.Place.Length)
+	e.Offset, e.Size = b.Location.Offset, int(b.Location.Length)
 	if e.MaxTime = b.Append.Batch.MaxTimestamp(); b.Append.LogAppendTime {
 		e.MaxTime = time
 	}
@@ -124,8 +124,8 @@ func (b *Batch) Entry(time int64) index.Entry {
 // Hidden returns the index row of a hidden batch.
 func (b *Batch) Hidden(queue uint64) index.Hidden {
 	return index.Hidden{
-		Due: b.Due, At: uint64(b.At), Queue: queue, Offset: b.Place.Offset, Size: b.Place.Length, Count: uint32(b.Count),
-		Tag: b.Append.Tag, HasTag: b.Append.HasTag, Mark: b.Mark,
+		Due: b.Due, At: uint64(b.At), Queue: queue, Offset: b.Location.Offset, Size: b.Location.Length, Count: uint32(b.Count),
+		Tag: b.Append.Tag, HasTag: b.Append.HasTag, IDHash: b.IDHash,
 	}
 }
 

@@ -38,15 +38,15 @@ func (c *Recall) decode(head, body []byte) error {
 	return r.end()
 }
 
-func (c *Recall) stores(r *reading) error {
+func (c *Recall) stores(r *entryReader) error {
 	if !c.Deliver {
 		return nil
 	}
 	return r.deliver(c.Queues, c.Batches)
 }
 
-func (c *Recall) apply(s *applying) any {
-	if err := c.stores(&s.reading); err != nil {
+func (c *Recall) apply(s *applyContext) any {
+	if err := c.stores(&s.entryReader); err != nil {
 		return err
 	}
 	out := make([]RecallOutcome, len(c.Batches))

@@ -11,7 +11,7 @@ import (
 type Records struct{ table[string, []byte] }
 
 func newRecords() Records {
-	return Records{newTable(form[string, []byte]{
+	return Records{newTable(rowCodec[string, []byte]{
 		kind:  's',
 		key:   func(b []byte, k string) []byte { return append(b, k...) },
 		value: func(v *[]byte) []byte { return *v },

@@ -14,7 +14,7 @@ type Schedule struct{ Parts []ScheduledPart }
 // ScheduledPart is one batch of a Schedule: an Append and its due time.
 type ScheduledPart struct {
 	Due    int64  // ms; delivered immediately unless later than the entry's time
-	Mark   uint32 // lookup value while it is delayed
+	IDHash uint32 // lookup value while it is delayed
 	Append Append
 
 	// Offset and Size locate the append in the command. decode sets them.
@@ -47,7 +47,7 @@ func (c *Schedule) encode() (head, body []byte) {
 		p := &c.Parts[i]
 		head = le.AppendUint64(head, uint64(p.Due))
 		head = le.AppendUint32(head, uint32(p.Append.Bytes()))
-		head = le.AppendUint32(head, p.Mark)
+		head = le.AppendUint32(head, p.IDHash)
 	}
 	head = le.AppendUint32(head, crc32c.Sum(head))
 	if len(c.Parts) == 1 {
@@ -71,7 +71,7 @@ func (c *Schedule) decode(head, body []byte) error {
 	offset := uint64(ScheduleHead(n))
 	for i := range c.Parts {
 		p := &c.Parts[i]
-		p.Due, p.Size, p.Mark, p.Offset = r.I64(), r.U32(), r.U32(), uint32(offset)
+		p.Due, p.Size, p.IDHash, p.Offset = r.I64(), r.U32(), r.U32(), uint32(offset)
 		offset += uint64(p.Size)
 	}
 	crc := r.U32()
@@ -99,7 +99,7 @@ func (c *Schedule) decode(head, body []byte) error {
 	return nil
 }
 
-func (c *Schedule) stores(r *reading) error {
+func (c *Schedule) stores(r *entryReader) error {
 	for i := range c.Parts {
 		if !storable(c.Parts[i].Append.Batch.Count(), c.Parts[i].Size) {
 			return ErrInvalidBatch
@@ -116,20 +116,20 @@ func (c *Schedule) stores(r *reading) error {
 	at := first
 	for i := range c.Parts {
 		p := &c.Parts[i]
-		here := r.place
+		here := r.location
 		here.Offset, here.Length = here.Offset+p.Offset, p.Size
 		n := p.Append.Batch.Count()
 		r.batches = append(r.batches, Batch{
-			Command: r.command, At: at, Group: first, Queue: p.Append.Queue, Count: n, Append: &p.Append, Place: here, Due: p.Due,
-			Waits: p.Due > r.time, Mark: p.Mark,
+			Command: r.command, At: at, Group: first, Queue: p.Append.Queue, Count: n, Append: &p.Append, Location: here, Due: p.Due,
+			Waits: p.Due > r.time, IDHash: p.IDHash,
 		})
 		at += message.Position(n)
 	}
 	return nil
 }
 
-func (c *Schedule) apply(s *applying) any {
-	if err := c.stores(&s.reading); err != nil {
+func (c *Schedule) apply(s *applyContext) any {
+	if err := c.stores(&s.entryReader); err != nil {
 		return err
 	}
 	first := &s.batches[0]
@@ -138,12 +138,12 @@ func (c *Schedule) apply(s *applying) any {
 		return ErrUnknownQueue
 	}
 	q := &row.value
-	answer := Appended{BaseOffset: -1, Position: first.At, Time: s.time, StartOffset: q.Start}
+	result := Appended{BaseOffset: -1, Position: first.At, Time: s.time, StartOffset: q.Start}
 	if !first.Waits {
-		answer.BaseOffset = q.End
+		result.BaseOffset = q.End
 	}
-	if refusal := s.offer(row, first, c.records(), answer.BaseOffset); refusal != nil {
-		return refusal
+	if rejection := s.offer(row, first, c.records(), result.BaseOffset); rejection != nil {
+		return rejection
 	}
 	for i := range s.batches {
 		b := &s.batches[i]
@@ -159,15 +159,15 @@ func (c *Schedule) apply(s *applying) any {
 		s.Scheduled.count(1)
 		s.mix(q.ID, uint64(hidden.Due), hidden.At)
 		s.effects.Scheduled = append(s.effects.Scheduled, hidden)
-		answer.Delayed = true
+		result.Delayed = true
 	}
-	return s.answer(answer)
+	return s.newResult(result)
 }
 
 func (c *Schedule) describe(d *Description, whole []byte, records bool) {
 	for i := range c.Parts {
 		p := &c.Parts[i]
-		part := Description{Name: "part", Fields: []Field{{"due", p.Due}, {"mark", p.Mark}, {"bytes", p.Size}}}
+		part := Description{Name: "part", Fields: []Field{{"due", p.Due}, {"mark", p.IDHash}, {"bytes", p.Size}}}
 		p.Append.describe(&part, whole[p.Offset:p.Offset+p.Size], records)
 		d.Parts = append(d.Parts, part)
 	}

@@ -17,7 +17,7 @@ type Scheduled struct {
 }
 
 func newScheduled() Scheduled {
-	return Scheduled{table: newTable(form[HiddenKey, struct{}]{
+	return Scheduled{table: newTable(rowCodec[HiddenKey, struct{}]{
 		kind: 'T', key: appendSortedKey,
 		value: func(*struct{}) []byte { return []byte{1} },
 		parse: func(key, _ []byte) (k HiddenKey, v struct{}, err error) {

@@ -23,12 +23,12 @@ func (c *Skip) decode(head, body []byte) error {
 	return nil
 }
 
-func (c *Skip) stores(r *reading) error {
+func (c *Skip) stores(r *entryReader) error {
 	_, err := r.number(int(c.Records))
 	return err
 }
 
-func (c *Skip) apply(s *applying) any { return c.stores(&s.reading) }
+func (c *Skip) apply(s *applyContext) any { return c.stores(&s.entryReader) }
 
 func (c *Skip) describe(d *Description, _ []byte, _ bool) { d.add("records", c.Records) }
 
@@ -36,8 +36,8 @@ func (c *Skip) describe(d *Description, _ []byte, _ bool) { d.add("records", c.R
 const UnknownProducer = -2
 
 // forgetIdle removes a queue's producers that have no open transaction, so that any sequence number is accepted next.
-func (t *Producers) forgetSilent(queue uint64) {
-	for r := t.first(&t.silent); r != nil; {
+func (t *Producers) forgetIdle(queue uint64) {
+	for r := t.first(&t.idle); r != nil; {
 		next := t.next(r)
 		if r.key.Queue == queue {
 			t.forget(r)

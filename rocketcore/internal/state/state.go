@@ -27,7 +27,7 @@ type State struct {
 	Numbers     Numbers
 	Scheduled   Scheduled
 	Prepared    PreparedMessages
-	Refused     Refused
+	Rejected    Rejected
 
 	LeasedQueues LeasedQueues
 	Leases       Leases
@@ -37,7 +37,7 @@ type State struct {
 
 	kinds   []recordKind // kinds of checkpoint records
 	faults  Faults
-	current applying
+	current applyContext
 }
 
 // Faults are deliberate bugs that a simulation must detect. Only tests set them.
@@ -58,7 +58,7 @@ type Faults struct {
 	// ForgetAborted makes the index record aborted transactions as committed.
 	ForgetAborted bool
 	// LeaseTwice lets other members acquire a record that a member still holds.
-	LendTwice bool
+	LeaseTwice bool
 	// ForgetAccepted redelivers acknowledged records.
 	ForgetAccepted bool
 	// Uncounted does not increment delivery counts.
@@ -74,7 +74,7 @@ type Effects struct {
 	Batches, Records, Bytes int
 	Keyed                   bool
 	// Rejected counts the batches that were not stored, including Duplicates.
-	Refused, Duplicates int
+	Rejected, Duplicates int
 	// Scheduled lists the newly stored delayed batches.
 	Scheduled []index.Hidden
 	// Delivered counts delivered delayed batches. Fired counts those of them that were due.
@@ -86,7 +86,7 @@ type Effects struct {
 	Committed, Aborted int
 	// Acquired counts the records leased to group members, Redelivered those of them that were delivered before, and
 	// Accepted the records acknowledged.
-	Lent, LentAgain, Accepted int
+	Acquired, Redelivered, Accepted int
 	// Changes lists the changes to committed offsets and coordinator records, in order.
 	Changes []Change
 	// Watched lists the IDs of watched queues that changed or were deleted. Their Watched flag has been cleared.
@@ -102,13 +102,13 @@ func New(faults Faults) *State {
 	s := &State{
 		NextQueue: 1, Queues: newQueues(), Producers: newProducers(DefaultProducers), Offsets: newOffsets(), Records: newRecords(),
 		Numbers:   newNumbers(),
-		Scheduled: newScheduled(), Prepared: newPrepared(), Refused: newRefused(), faults: faults,
+		Scheduled: newScheduled(), Prepared: newPrepared(), Rejected: newRejected(), faults: faults,
 		LeasedQueues: newLeasedQueues(), Leases: newLeases(),
 	}
 	s.current.State = s
 	s.Offsets.numbers, s.Leases.queues = &s.Numbers, &s.LeasedQueues
 	s.kinds = []recordKind{
-		&single{'m', s.encodeMeta, s.decodeMeta, s.describeMeta, nil}, &s.Queues, &s.Producers, &s.Offsets, &s.Records, &s.Refused,
+		&single{'m', s.encodeMeta, s.decodeMeta, s.describeMeta, nil}, &s.Queues, &s.Producers, &s.Offsets, &s.Records, &s.Rejected,
 		&single{'t', s.Scheduled.encodeMeta, s.Scheduled.decodeMeta, s.Scheduled.describeMeta, nil}, &s.Scheduled,
 		&single{'N', s.Numbers.encodeLast, s.Numbers.decodeLast, s.Numbers.describeLast, nil}, &s.Numbers,
 		&single{'H', s.Prepared.encodeMeta, s.Prepared.decodeMeta, s.Prepared.describeMeta, nil}, &s.Prepared,
@@ -118,37 +118,37 @@ func New(faults Faults) *State {
 }
 
 // applyContext is the context of the entry being applied.
-type applying struct {
+type applyContext struct {
 	*State
-	reading
+	entryReader
 	term     uint64
 	onceKey  string       // of the Once that is being applied
 	verified Verification // of the BeginTransaction that is being applied
 	size     int          // number of commands
-	answers  []Appended   // results of appends; never reallocated
+	results  []Appended   // results of appends; never reallocated
 	effects  Effects
 }
 
 // Apply applies one entry, and is the only way to change the state. Each command documents its result, which may be an
 // error. The effects are valid until the next call.
-func (s *State) Apply(e *raftlog.Entry, answers []any) *Effects {
+func (s *State) Apply(e *raftlog.Entry, results []any) *Effects {
 	s.Applied, s.Time = uint64(e.Index), e.Time
 	if s.Leaderships.begin(e) {
 		s.mix(uint64(e.Term), uint64(e.Index))
 	}
 	a := &s.current
-	a.entry, a.time, a.term, a.next, a.size, a.answers = uint64(e.Index), e.Time, uint64(e.Term), 0, len(e.Commands), nil
+	a.entry, a.time, a.term, a.next, a.size, a.results = uint64(e.Index), e.Time, uint64(e.Term), 0, len(e.Commands), nil
 	clear(a.effects.Changes)
 	a.effects = Effects{Scheduled: a.effects.Scheduled[:0], Changes: a.effects.Changes[:0], Watched: a.effects.Watched[:0]}
 	for i := range e.Commands {
-		answers[i] = a.command(i, &e.Commands[i])
+		results[i] = a.command(i, &e.Commands[i])
 	}
 	a.append = Append{} // the entry's memory is reused
 	clear(a.batches[:cap(a.batches)])
 	return &a.effects
 }
 
-func (s *applying) command(i int, c *raftlog.Applied) any {
+func (s *applyContext) command(i int, c *raftlog.Applied) any {
 	s.begin(i, c)
 	if c.Kind == KindAppend && c.Version == Version { // the common case: avoid allocating
 		if s.append.decode(c.Head, c.Body) != nil {
@@ -164,17 +164,17 @@ func (s *applying) command(i int, c *raftlog.Applied) any {
 }
 
 // newResult stores an append's result in a slice shared by the entry's appends.
-func (s *applying) answer(at Appended) *Appended {
-	if s.answers == nil {
-		s.answers = make([]Appended, 0, s.size)
+func (s *applyContext) newResult(at Appended) *Appended {
+	if s.results == nil {
+		s.results = make([]Appended, 0, s.size)
 	}
-	s.answers = append(s.answers, at)
-	return &s.answers[len(s.answers)-1]
+	s.results = append(s.results, at)
+	return &s.results[len(s.results)-1]
 }
 
 // offer checks whether a batch may be stored. It returns nil if so, and otherwise the command's result. count is the
 // number of records in the command, and base is the offset to report for later duplicates.
-func (s *applying) offer(q *queueRow, b *Batch, count int, base message.Offset) any {
+func (s *applyContext) offer(q *queueRow, b *Batch, count int, base message.Offset) any {
 	var before *Appended
 	var err error
 	if stored, done := s.done(); done {
@@ -185,17 +185,17 @@ func (s *applying) offer(q *queueRow, b *Batch, count int, base message.Offset) 
 	if err == nil && before == nil {
 		return nil
 	}
-	s.Refused.add(b.At)
-	s.effects.Refused++
+	s.Rejected.add(b.At)
+	s.effects.Rejected++
 	if err != nil {
 		return err
 	}
 	s.effects.Duplicates++
-	return s.answer(*before)
+	return s.newResult(*before)
 }
 
 // store assigns a batch its offsets at the end of the queue.
-func (s *applying) store(row *queueRow, e *index.Entry, keyless bool) {
+func (s *applyContext) store(row *queueRow, e *index.Entry, keyless bool) {
 	q := &row.value
 	e.Base = int64(q.End)
 	s.Queues.touch(row)
@@ -208,11 +208,11 @@ func (s *applying) store(row *queueRow, e *index.Entry, keyless bool) {
 	s.effects.Records += e.Count
 	s.effects.Bytes += e.Size
 	s.effects.Keyed = s.effects.Keyed || !keyless
-	s.tell(q)
+	s.notify(q)
 }
 
 // notify records that a queue has changed or was deleted, if it is watched.
-func (s *applying) tell(q *Queue) {
+func (s *applyContext) notify(q *Queue) {
 	if q.Watched {
 		q.Watched = false
 		s.effects.Watched = append(s.effects.Watched, q.ID)

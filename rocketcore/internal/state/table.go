@@ -8,27 +8,27 @@ import "iter"
 // A table can be checkpointed while it changes. It tracks the rows changed since the last checkpoint, and saves the old
 // value of a row that changes during the write. touch must therefore precede every change of a row's value.
 type table[K comparable, V any] struct {
-	form   form[K, V]
-	places places[K]
+	form   rowCodec[K, V]
+	rowIDs rowIndex[K]
 	slabs  [][]row[K, V]
 	free   []uint32
 	used   uint32
 
-	changed changedRows[K] // since the last checkpoint was begun
-	writing *writing[K]    // the checkpoint in progress, if any
+	changed changedRows[K]    // since the last checkpoint was begun
+	writing *frozenChanges[K] // the checkpoint in progress, if any
 }
 
 type row[K comparable, V any] struct {
 	key   K
 	value V
-	place uint32
+	id    uint32
 
 	// Previous and next row in a chain: row ID plus one, or 0.
-	before, behind uint32
+	prevID, nextID uint32
 }
 
 // rowCodec defines the checkpoint encoding of a table's rows and their description for inspectors.
-type form[K comparable, V any] struct {
+type rowCodec[K comparable, V any] struct {
 	kind     byte // the first byte of a record's key
 	key      func(b []byte, k K) []byte
 	value    func(v *V) []byte // never nil
@@ -39,22 +39,22 @@ type form[K comparable, V any] struct {
 
 const slabRows = 256
 
-func newTable[K comparable, V any](f form[K, V]) table[K, V] {
-	return table[K, V]{form: f, places: places[K]{split: f.split, of: map[K]placeOrPage{}}}
+func newTable[K comparable, V any](f rowCodec[K, V]) table[K, V] {
+	return table[K, V]{form: f, rowIDs: rowIndex[K]{split: f.split, of: map[K]rowOrPage{}}}
 }
 
 // Len is the number of rows.
-func (t *table[K, V]) Len() int { return t.places.count }
+func (t *table[K, V]) Len() int { return t.rowIDs.count }
 
-func (t *table[K, V]) at(place uint32) *row[K, V] { return &t.slabs[place/slabRows][place%slabRows] }
+func (t *table[K, V]) at(rowID uint32) *row[K, V] { return &t.slabs[rowID/slabRows][rowID%slabRows] }
 
 // row returns a row, or nil. The pointer is valid until the row is removed.
 func (t *table[K, V]) row(k K) *row[K, V] {
-	place, ok := t.places.get(k)
+	rowID, ok := t.rowIDs.get(k)
 	if !ok {
 		return nil
 	}
-	return t.at(place)
+	return t.at(rowID)
 }
 
 // get returns a value for reading, or nil.
@@ -78,21 +78,21 @@ func (t *table[K, V]) change(k K) *V {
 // add adds a row. Its key must not exist.
 func (t *table[K, V]) add(k K, v V) *row[K, V] {
 	r := t.insert(k, v)
-	t.changed.add(k, r.place)
+	t.changed.add(k, r.id)
 	return r
 }
 
 // insert adds a row without marking it as changed, as for a row of the last checkpoint.
 func (t *table[K, V]) insert(k K, v V) *row[K, V] {
-	place := t.used
+	rowID := t.used
 	if n := len(t.free); n > 0 {
-		place, t.free = t.free[n-1], t.free[:n-1]
-	} else if t.used++; int(place) == len(t.slabs)*slabRows {
+		rowID, t.free = t.free[n-1], t.free[:n-1]
+	} else if t.used++; int(rowID) == len(t.slabs)*slabRows {
 		t.slabs = append(t.slabs, make([]row[K, V], slabRows))
 	}
-	t.places.add(k, place)
-	r := t.at(place)
-	*r = row[K, V]{key: k, value: v, place: place}
+	t.rowIDs.add(k, rowID)
+	r := t.at(rowID)
+	*r = row[K, V]{key: k, value: v, id: rowID}
 	return r
 }
 
@@ -103,29 +103,29 @@ func (t *table[K, V]) remove(k K) bool {
 		return false
 	}
 	t.touch(r)
-	t.changed.remove(k, r.place)
-	t.places.remove(k)
-	t.free = append(t.free, r.place)
+	t.changed.remove(k, r.id)
+	t.rowIDs.remove(k)
+	t.free = append(t.free, r.id)
 	*r = row[K, V]{}
 	return true
 }
 
 // touch marks a row as changed. It must precede each change.
 func (t *table[K, V]) touch(r *row[K, V]) {
-	if t.changed.rows.has(r.place) {
+	if t.changed.rows.has(r.id) {
 		return
 	}
-	t.changed.rows.add(r.place)
-	if w := t.writing; w != nil && w.rows.has(r.place) {
-		w.old[r.place] = rowRecord[K]{r.key, t.form.value(&r.value)}
+	t.changed.rows.add(r.id)
+	if w := t.writing; w != nil && w.rows.has(r.id) {
+		w.old[r.id] = rowRecord[K]{r.key, t.form.value(&r.value)}
 	}
 }
 
 // all yields the rows in no order.
 func (t *table[K, V]) all() iter.Seq2[K, *V] {
 	return func(yield func(K, *V) bool) {
-		for place := range t.places.all() {
-			if r := t.at(place); !yield(r.key, &r.value) {
+		for rowID := range t.rowIDs.all() {
+			if r := t.at(rowID); !yield(r.key, &r.value) {
 				return
 			}
 		}
@@ -144,7 +144,7 @@ func (t *table[K, V]) keys() iter.Seq[K] {
 func (t *table[K, V]) Some(from, count uint32, yield func(K, *V)) (next uint32, more bool) {
 	for ; count > 0 && from < t.used; from, count = from+1, count-1 {
 		r := t.at(from)
-		if place, taken := t.places.get(r.key); taken && place == from {
+		if rowID, taken := t.rowIDs.get(r.key); taken && rowID == from {
 			yield(r.key, &r.value)
 		}
 	}
@@ -156,39 +156,39 @@ type chain struct{ first, last uint32 } // row ID plus one; 0 if empty
 
 // link puts a row at the end of a chain.
 func (t *table[K, V]) link(c *chain, r *row[K, V]) {
-	r.before, r.behind = c.last, 0
+	r.prevID, r.nextID = c.last, 0
 	if c.last != 0 {
-		t.at(c.last - 1).behind = r.place + 1
+		t.at(c.last - 1).nextID = r.id + 1
 	} else {
-		c.first = r.place + 1
+		c.first = r.id + 1
 	}
-	c.last = r.place + 1
+	c.last = r.id + 1
 }
 
 // unlink takes a row out of its chain.
 func (t *table[K, V]) unlink(c *chain, r *row[K, V]) {
-	if r.before != 0 {
-		t.at(r.before - 1).behind = r.behind
+	if r.prevID != 0 {
+		t.at(r.prevID - 1).nextID = r.nextID
 	} else {
-		c.first = r.behind
+		c.first = r.nextID
 	}
-	if r.behind != 0 {
-		t.at(r.behind - 1).before = r.before
+	if r.nextID != 0 {
+		t.at(r.nextID - 1).prevID = r.prevID
 	} else {
-		c.last = r.before
+		c.last = r.prevID
 	}
-	r.before, r.behind = 0, 0
+	r.prevID, r.nextID = 0, 0
 }
 
 // first returns the first row of a chain, or nil.
 func (t *table[K, V]) first(c *chain) *row[K, V] { return t.linked(c.first) }
 
 // next returns the next row in a row's chain, or nil.
-func (t *table[K, V]) next(r *row[K, V]) *row[K, V] { return t.linked(r.behind) }
+func (t *table[K, V]) next(r *row[K, V]) *row[K, V] { return t.linked(r.nextID) }
 
-func (t *table[K, V]) linked(place uint32) *row[K, V] {
-	if place == 0 {
+func (t *table[K, V]) linked(rowID uint32) *row[K, V] {
+	if rowID == 0 {
 		return nil
 	}
-	return t.at(place - 1)
+	return t.at(rowID - 1)
 }

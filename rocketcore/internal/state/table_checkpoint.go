@@ -9,34 +9,34 @@ import (
 // changedRows is the part of a table that a checkpoint must write. Rows are tracked by ID, so a change needs no lookup
 // and a checkpoint reads the rows in memory order.
 type changedRows[K comparable] struct {
-	rows placeSet       // existing rows that were changed or added
-	came placeSet       // subset of rows whose keys are in no checkpoint
-	gone map[K]struct{} // removed keys that a checkpoint may contain
+	rows    rowSet         // existing rows that were changed or added
+	added   rowSet         // subset of rows whose keys are in no checkpoint
+	removed map[K]struct{} // removed keys that a checkpoint may contain
 }
 
-func (c *changedRows[K]) add(k K, place uint32) {
-	c.rows.add(place)
-	if _, known := c.gone[k]; known {
-		delete(c.gone, k)
+func (c *changedRows[K]) add(k K, rowID uint32) {
+	c.rows.add(rowID)
+	if _, known := c.removed[k]; known {
+		delete(c.removed, k)
 	} else {
-		c.came.add(place)
+		c.added.add(rowID)
 	}
 }
 
-func (c *changedRows[K]) remove(k K, place uint32) {
-	c.rows.remove(place)
-	if c.came.has(place) { // never checkpointed, so no deletion is needed; leases are very short-lived
-		c.came.remove(place)
+func (c *changedRows[K]) remove(k K, rowID uint32) {
+	c.rows.remove(rowID)
+	if c.added.has(rowID) { // never checkpointed, so no deletion is needed; leases are very short-lived
+		c.added.remove(rowID)
 		return
 	}
-	if c.gone == nil {
-		c.gone = map[K]struct{}{}
+	if c.removed == nil {
+		c.removed = map[K]struct{}{}
 	}
-	c.gone[k] = struct{}{}
+	c.removed[k] = struct{}{}
 }
 
 // frozenChanges is the set of changes at the time a checkpoint began.
-type writing[K comparable] struct {
+type frozenChanges[K comparable] struct {
 	changedRows[K]
 	old map[uint32]rowRecord[K] // by row ID: frozen values of rows that have since changed or been removed
 }
@@ -52,7 +52,7 @@ func (t *table[K, V]) freeze() {
 	if t.writing != nil {
 		panic("the last checkpoint was not released")
 	}
-	t.writing, t.changed = &writing[K]{t.changed, map[uint32]rowRecord[K]{}}, changedRows[K]{}
+	t.writing, t.changed = &frozenChanges[K]{t.changed, map[uint32]rowRecord[K]{}}, changedRows[K]{}
 }
 
 // release ends a checkpoint. If it was not published, its changes belong to the next one.
@@ -63,19 +63,19 @@ func (t *table[K, V]) release(published bool) {
 		return
 	}
 	// This blocks apply, so visit only the rows that changed since freeze, not all rows of the checkpoint.
-	if len(w.gone) > 0 {
-		for place := range c.came.all() {
-			k := t.at(place).key
-			if _, known := w.gone[k]; known {
-				delete(w.gone, k)
-				c.came.remove(place)
+	if len(w.removed) > 0 {
+		for rowID := range c.added.all() {
+			k := t.at(rowID).key
+			if _, known := w.removed[k]; known {
+				delete(w.removed, k)
+				c.added.remove(rowID)
 			}
 		}
-		maps.Copy(w.gone, c.gone)
-		c.gone = w.gone
+		maps.Copy(w.removed, c.removed)
+		c.removed = w.removed
 	}
-	for place := range w.old {
-		w.rows.remove(place)
+	for rowID := range w.old {
+		w.rows.remove(rowID)
 	}
 	c.rows.addAll(w.rows)
 }
@@ -87,15 +87,15 @@ const writtenAtOnce = 128
 // removed.
 func (t *table[K, V]) write(lock sync.Locker, emit func(key, value []byte) error) error {
 	w, key := t.writing, []byte{t.form.kind}
-	for k := range w.gone {
+	for k := range w.removed {
 		key = t.form.key(key[:1], k)
 		if err := emit(key, nil); err != nil {
 			return err
 		}
 	}
 	var records []rowRecord[K]
-	for places := range slices.Chunk(slices.Collect(w.rows.all()), writtenAtOnce) {
-		records = t.frozenRows(lock, places, records[:0])
+	for rowIDs := range slices.Chunk(slices.Collect(w.rows.all()), writtenAtOnce) {
+		records = t.frozenRows(lock, rowIDs, records[:0])
 		for _, r := range records {
 			key = t.form.key(key[:1], r.key)
 			if err := emit(key, r.value); err != nil {
@@ -107,13 +107,13 @@ func (t *table[K, V]) write(lock sync.Locker, emit func(key, value []byte) error
 }
 
 // frozenRows appends some rows with their values at the time the checkpoint began.
-func (t *table[K, V]) frozenRows(lock sync.Locker, places []uint32, records []rowRecord[K]) []rowRecord[K] {
+func (t *table[K, V]) frozenRows(lock sync.Locker, rowIDs []uint32, records []rowRecord[K]) []rowRecord[K] {
 	lock.Lock()
 	defer lock.Unlock()
-	for _, place := range places {
-		record, changed := t.writing.old[place]
+	for _, rowID := range rowIDs {
+		record, changed := t.writing.old[rowID]
 		if !changed {
-			r := t.at(place)
+			r := t.at(rowID)
 			record = rowRecord[K]{r.key, t.form.value(&r.value)}
 		}
 		records = append(records, record)

@@ -9,7 +9,7 @@ import (
 )
 
 func testTable() table[int, string] {
-	return newTable(form[int, string]{
+	return newTable(rowCodec[int, string]{
 		kind:  'x',
 		key:   func(b []byte, k int) []byte { return fmt.Append(b, k) },
 		value: func(v *string) []byte { return []byte(*v) },
@@ -22,7 +22,7 @@ func testTable() table[int, string] {
 
 // TestCheckpointIsPointInTime changes a table at random during checkpoints. Each published checkpoint must have the
 // rows as of the time it began.
-func TestTablesAreWrittenAsTheyWere(t *testing.T) {
+func TestCheckpointIsPointInTime(t *testing.T) {
 	const keys = 3 * writtenAtOnce
 	for seed := range uint64(20) {
 		r := rand.New(rand.NewPCG(seed, 0))
@@ -141,13 +141,13 @@ func (s *State) touchAll() {
 	touchAll(&s.Producers.table)
 	touchAll(&s.Offsets.table)
 	touchAll(&s.Records.table)
-	touchAll(&s.Refused.table)
+	touchAll(&s.Rejected.table)
 	touchAll(&s.Scheduled.table)
 	touchAll(&s.Prepared.table)
 }
 
 func touchAll[K comparable, V any](t *table[K, V]) {
-	for place := range t.places.all() {
+	for place := range t.rowIDs.all() {
 		t.touch(t.at(place))
 	}
 }

@@ -54,7 +54,7 @@ type Verification struct {
 	// CheckedAt is the applied index at the time the coordinator was queried. A transaction end after that index
 	// invalidates the verification, except with Strict: there an end fences its own epoch, so a later end may belong to
 	// another transaction.
-	Asked uint64
+	CheckedAt uint64
 	// Strict indicates that each transaction has its own epoch, so an unknown producer must begin with sequence 0.
 	Strict bool
 	// Term, if nonzero, is the leader term in which the coordinator added the queue to the transaction, by a command in
@@ -85,7 +85,7 @@ func (m *membership) check(p *Producer, epoch int16) error {
 		return nil
 	case m.Term > 0:
 		return nil
-	case m.Asked == 0 || m.Asked < p.ended && !m.Strict:
+	case m.CheckedAt == 0 || m.CheckedAt < p.ended && !m.Strict:
 		return ErrNoTransaction
 	}
 	return nil
@@ -138,11 +138,11 @@ func (t *Producers) end(k ProducerKey, c *EndTransaction, begun message.Offset, 
 		if begun >= 0 {
 			return false, ErrStaleEnd
 		}
-		if !t.makeRoom() {
+		if !t.ensureCapacity() {
 			return false, ErrTooManyTransactions
 		}
 		p := Producer{Last: time, at: uint64(at), Epoch: c.ProducerEpoch, transactions: transactions{-1, c.CoordinatorEpoch, at.Index()}}
-		t.link(&t.silent, t.add(k, p))
+		t.link(&t.idle, t.add(k, p))
 		return true, nil
 	}
 	p := &r.value
@@ -163,10 +163,10 @@ func (t *Producers) end(k ProducerKey, c *EndTransaction, begun message.Offset, 
 	if open {
 		t.unlinkOpen(r)
 	} else {
-		t.unlink(&t.silent, r)
+		t.unlink(&t.idle, r)
 	}
 	p.transactions = transactions{-1, c.CoordinatorEpoch, at.Index()}
 	p.Last, p.at = time, uint64(at)
-	t.link(&t.silent, r)
+	t.link(&t.idle, r)
 	return fresh, nil
 }

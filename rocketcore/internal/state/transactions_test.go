@@ -12,7 +12,7 @@ import (
 
 // begun is a batch that begins a transaction.
 func begun(first int32) sentBatch {
-	return sentBatch{first: first, count: 1, in: membership{transactional: true, Verification: Verification{Asked: 1}}}
+	return sentBatch{first: first, count: 1, in: membership{transactional: true, Verification: Verification{CheckedAt: 1}}}
 }
 
 func stableOf(t *Producers, queue uint64) message.Offset {
@@ -21,7 +21,7 @@ func stableOf(t *Producers, queue uint64) message.Offset {
 
 // TestOpenTransactionsAreKept checks that a producer with an open transaction is neither expired nor evicted, and that
 // the last stable offset stays at the first open transaction, also across a checkpoint.
-func TestOpenTransactionsStay(t *testing.T) {
+func TestOpenTransactionsAreKept(t *testing.T) {
 	s := New(Faults{})
 	s.Producers.limit = 3
 	for i, id := range []int64{5, 3, 4} {
@@ -86,11 +86,11 @@ func TestDeletedQueuesHaveNoTransactions(t *testing.T) {
 // TestEnds checks the result of ending a transaction for combinations of producer and coordinator epochs.
 func TestEnds(t *testing.T) {
 	for _, c := range []struct {
-		why   string
-		end   EndTransaction
-		begun message.Offset
-		fresh bool
-		err   error
+		reason string
+		end    EndTransaction
+		begun  message.Offset
+		fresh  bool
+		err    error
 	}{
 		{"of the transaction", EndTransaction{ProducerEpoch: 0, CoordinatorEpoch: 7}, 10, true, nil},
 		{"by a newer epoch", EndTransaction{ProducerEpoch: 1, CoordinatorEpoch: 9, Bumped: true}, 10, true, nil},
@@ -100,7 +100,7 @@ func TestEnds(t *testing.T) {
 	} {
 		p, k := newProducers(DefaultProducers), ProducerKey{1, 5}
 		first, second := begun(0), begun(1)
-		second.in.Asked = 3
+		second.in.CheckedAt = 3
 		if _, err := p.offer(k, first, 0, 1, 2<<20); err != nil {
 			t.Fatal(err)
 		}
@@ -114,7 +114,7 @@ func TestEnds(t *testing.T) {
 			t.Fatal(err)
 		}
 		if fresh, err := p.end(k, &c.end, c.begun, 1, message.NewPosition(5, 0)); fresh != c.fresh || !errors.Is(err, c.err) {
-			t.Errorf("%s: %t, %v", c.why, fresh, err)
+			t.Errorf("%s: %t, %v", c.reason, fresh, err)
 		}
 	}
 }

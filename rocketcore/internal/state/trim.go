@@ -54,7 +54,7 @@ func (c *Trim) decode(head, body []byte) error {
 	return r.end()
 }
 
-func (c *Trim) apply(s *applying) any {
+func (c *Trim) apply(s *applyContext) any {
 	out := make(Trimmed, len(c.Starts))
 	for i, t := range c.Starts {
 		row := s.Queues.row(t.Queue)
@@ -74,7 +74,7 @@ func (c *Trim) apply(s *applying) any {
 			q.Trimmed = max(q.Trimmed, min(t.Bytes, q.Bytes))
 			s.effects.Freed += q.Trimmed - before
 			s.mix(q.ID, uint64(q.Start), uint64(q.Trimmed))
-			s.tell(q)
+			s.notify(q)
 		}
 		out[i].Start = q.Start
 	}

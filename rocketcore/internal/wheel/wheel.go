@@ -46,7 +46,7 @@ func (w *Wheel) Horizon() Key { return w.horizon }
 func (w *Wheel) Len() int { return len(w.rows) }
 
 // Free returns the number of rows that can be added before the limit is reached.
-func (w *Wheel) Room() int { return max(w.limit-len(w.rows), 0) }
+func (w *Wheel) Free() int { return max(w.limit-len(w.rows), 0) }
 
 // Offer adds a row unless it is beyond the horizon. A wheel that reaches twice its limit evicts the later half.
 func (w *Wheel) Offer(r *Row) bool {

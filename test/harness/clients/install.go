@@ -21,8 +21,8 @@ import (
 //go:embed recipes
 var recipes embed.FS
 
-// Home holds the paths of the installed clients.
-type Home struct {
+// Installation holds the paths of the installed clients.
+type Installation struct {
 	Dir    string // root directory
 	Kcat   string // executable
 	Python string // interpreter with confluent-kafka
@@ -113,7 +113,7 @@ func copyJars(dir string) [][]string {
 }
 
 // Install installs the scope's missing components into dir and writes status lines to progress.
-func Install(ctx context.Context, scope Scope, dir string, progress io.Writer) (*Home, error) {
+func Install(ctx context.Context, scope Scope, dir string, progress io.Writer) (*Installation, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return nil, err
@@ -125,13 +125,13 @@ func Install(ctx context.Context, scope Scope, dir string, progress io.Writer) (
 	var g errgroup.Group
 	for _, r := range table {
 		if slices.Contains(r.scope, scope) {
-			g.Go(func() error { return i.follow(ctx, r) })
+			g.Go(func() error { return i.install(ctx, r) })
 		}
 	}
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}
-	home := &Home{Dir: dir, Python: filepath.Join(dir, "python/venv/bin/python"), Node: filepath.Join(dir, "node"), Kafka: filepath.Join(dir, "kafka/jars"),
+	home := &Installation{Dir: dir, Python: filepath.Join(dir, "python/venv/bin/python"), Node: filepath.Join(dir, "node"), Kafka: filepath.Join(dir, "kafka/jars"),
 		RocketMQ: filepath.Join(dir, "rocketmq/jars"), RocketMQ4: filepath.Join(dir, "rocketmq-client-4/jars"),
 		RocketMQ5: filepath.Join(dir, "rocketmq-client-5/jars"), RocketMQGRPC: filepath.Join(dir, "rocketmq-client-grpc/jars"), RocketMQTools: filepath.Join(dir, "rocketmq-tools/jars"),
 		Ecosystem: filepath.Join(dir, "ecosystem/jars"), Spring: filepath.Join(dir, "spring/jars"), Flink: filepath.Join(dir, "flink/jars"), Quix: filepath.Join(dir, "quixstreams/venv/bin/python"), PostgreSQL: filepath.Join(dir, "postgresql"),
@@ -149,14 +149,14 @@ type installer struct {
 	progress io.Writer
 }
 
-func (i *installer) tell(format string, args ...any) {
+func (i *installer) logf(format string, args ...any) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	fmt.Fprintf(i.progress, format+"\n", args...)
 }
 
 // install runs a recipe unless it is already installed.
-func (i *installer) follow(ctx context.Context, r recipe) error {
+func (i *installer) install(ctx context.Context, r recipe) error {
 	want, err := recipes.ReadFile("recipes/" + r.dir + "/" + r.file)
 	if err != nil {
 		return err
@@ -181,11 +181,11 @@ func (i *installer) follow(ctx context.Context, r recipe) error {
 			i.maven.Lock()
 			defer i.maven.Unlock()
 		}
-		if err := i.try(ctx, step...); err != nil {
+		if err := i.runWithRetry(ctx, step...); err != nil {
 			return fmt.Errorf("install %s: %w", r.name, err)
 		}
 	}
-	i.tell("installed %-20s %6d ms", r.name, time.Since(began).Milliseconds())
+	i.logf("installed %-20s %6d ms", r.name, time.Since(began).Milliseconds())
 	return os.WriteFile(done, want, 0o644)
 }
 
@@ -195,14 +195,14 @@ func (i *installer) packages(ctx context.Context, missing []string) error {
 		return nil
 	}
 	began := time.Now()
-	if err := i.try(ctx, "apt-get", "update", "-qq", "-o", "Acquire::Retries=8"); err != nil {
+	if err := i.runWithRetry(ctx, "apt-get", "update", "-qq", "-o", "Acquire::Retries=8"); err != nil {
 		return err
 	}
 	install := append([]string{"apt-get", "install", "-qq", "-y", "--no-install-recommends", "-o", "Acquire::Retries=8", "-o", "DPkg::Lock::Timeout=300"}, missing...)
-	if err := i.try(ctx, install...); err != nil {
+	if err := i.runWithRetry(ctx, install...); err != nil {
 		return err
 	}
-	i.tell("installed %v %d ms", missing, time.Since(began).Milliseconds())
+	i.logf("installed %v %d ms", missing, time.Since(began).Milliseconds())
 	return nil
 }
 
@@ -225,7 +225,7 @@ func missingPackages() []string {
 }
 
 // runWithRetry runs a command with a limited number of retries, backing off in case the registry is busy.
-func (i *installer) try(ctx context.Context, command ...string) error {
+func (i *installer) runWithRetry(ctx context.Context, command ...string) error {
 	for attempt := 1; ; attempt++ {
 		cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 		cmd.Env = append(os.Environ(), "DEBIAN_FRONTEND=noninteractive")
@@ -237,7 +237,7 @@ func (i *installer) try(ctx context.Context, command ...string) error {
 		if attempt == attempts || errors.Is(err, exec.ErrNotFound) {
 			return err
 		}
-		i.tell("%v; trying again", err)
+		i.logf("%v; trying again", err)
 		select {
 		case <-time.After(time.Duration(attempt) * 5 * time.Second):
 		case <-ctx.Done():

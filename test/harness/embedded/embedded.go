@@ -21,7 +21,7 @@ import (
 
 const (
 	// timeout aborts a hung startup. It is generous for busy machines.
-	patience = 5 * time.Minute
+	timeout = 5 * time.Minute
 
 	memorySegment = 16 << 20 // in-memory files are allocated in full on creation
 )
@@ -84,7 +84,7 @@ func (b *Broker) Address(listener string) string {
 
 func (b *Broker) open() {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	var err error
 	if b.node, err = broker.Open(ctx, b.options); err != nil {

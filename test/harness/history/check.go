@@ -36,15 +36,15 @@ func Check(o Options, logs ...Source) (*Report, error) {
 	defer c.facts.close()
 	for e, err := range merge(logs) {
 		if err == nil {
-			err = c.follow(e)
+			err = c.process(e)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
 	c.finish()
-	c.report.Unanswered = c.report.Sent - c.report.Acked - c.report.Failed - c.report.Withdrawn
-	if err := c.judgeRecords(); err != nil {
+	c.report.Indeterminate = c.report.Sent - c.report.Acked - c.report.Failed - c.report.Withdrawn
+	if err := c.checkRecords(); err != nil {
 		return nil, fmt.Errorf("comparing records: %w", err)
 	}
 	return c.report, nil
@@ -80,15 +80,15 @@ type checker struct {
 
 	clients, groups, queues names // queues by topic/name
 
-	promises map[name]promises // by client
-	member   map[name]name     // the group of a client
-	sessions map[pair]*session // by client and queue
-	known    map[name]int64    // lower bound of each queue's end offset, as observed by clients
-	looks    map[pair]int64    // value of known when a client queried the end offset
-	offsets  map[pair]*groupOffsets
-	asks     map[triple]asked
-	audits   map[name]*audit // by queue
-	ordered  map[pair]uint64 // by producer and queue: the number of the last record found
+	guarantees    map[name]guarantees // by client
+	member        map[name]name       // the group of a client
+	sessions      map[pair]*session   // by client and queue
+	known         map[name]int64      // lower bound of each queue's end offset, as observed by clients
+	endQueries    map[pair]int64      // value of known when a client queried the end offset
+	offsets       map[pair]*groupOffsets
+	offsetQueries map[triple]offsetQuery
+	audits        map[name]*audit // by queue
+	ordered       map[pair]uint64 // by producer and queue: the number of the last record found
 
 	transactions *transactions
 }
@@ -98,7 +98,7 @@ type (
 	triple struct{ a, b, c name }
 )
 
-type promises struct{ once, ordered, counted, transactional bool }
+type guarantees struct{ once, ordered, counted, transactional bool }
 
 // audit is the offset range that the audit read from a queue.
 type audit struct{ first, next int64 }
@@ -106,8 +106,8 @@ type audit struct{ first, next int64 }
 func newChecker(o Options) *checker {
 	c := &checker{
 		report: &Report{Counts: map[string]int{}}, facts: sorter{limit: o.Facts, dir: o.Dir},
-		promises: map[name]promises{}, member: map[name]name{}, sessions: map[pair]*session{}, known: map[name]int64{},
-		looks: map[pair]int64{}, offsets: map[pair]*groupOffsets{}, asks: map[triple]asked{}, audits: map[name]*audit{},
+		guarantees: map[name]guarantees{}, member: map[name]name{}, sessions: map[pair]*session{}, known: map[name]int64{},
+		endQueries: map[pair]int64{}, offsets: map[pair]*groupOffsets{}, offsetQueries: map[triple]offsetQuery{}, audits: map[name]*audit{},
 		ordered: map[pair]uint64{},
 	}
 	c.transactions = newTransactions(c)
@@ -117,14 +117,14 @@ func newChecker(o Options) *checker {
 func (c *checker) queue(q Queue) name { return c.queues.of(q.Topic + "/" + q.Name) }
 
 // process handles the next event.
-func (c *checker) follow(e *Event) error {
+func (c *checker) process(e *Event) error {
 	client := c.clients.of(e.Client)
-	if c.promises[client].transactional && !slices.Contains([]Verb{Is, Look, End, Note}, e.Verb) {
-		return c.transactions.follow(client, e)
+	if c.guarantees[client].transactional && !slices.Contains([]Op{Is, QueryEnd, End, Note}, e.Op) {
+		return c.transactions.process(client, e)
 	}
-	switch e.Verb {
+	switch e.Op {
 	case Is:
-		return c.promise(client, e.Words)
+		return c.declare(client, e.Words)
 	case Send, Ack, Withdraw, Fail:
 		return c.produced(e)
 	case Join:
@@ -133,17 +133,17 @@ func (c *checker) follow(e *Event) error {
 		c.start(client, c.queue(e.Queue), e.Offset)
 	case Read:
 		return c.read(client, c.queue(e.Queue), e)
-	case Commit, Committed, Ask, Told:
+	case Commit, Committed, FetchOffset, FetchedOffset:
 		c.committed(client, c.groups.of(e.Group), c.queue(e.Queue), e)
-	case Look:
+	case QueryEnd:
 		q := c.queue(e.Queue)
-		c.looks[pair{client, q}] = c.known[q]
+		c.endQueries[pair{client, q}] = c.known[q]
 	case End:
 		c.end(client, c.queue(e.Queue), e)
 	case Found:
 		return c.found(c.queue(e.Queue), e)
-	case Damaged:
-		c.report.breach(ruleDamaged, e.Time, "%v at %v offset %d", e.Record, e.Queue, e.Offset)
+	case Corrupt:
+		c.report.addViolation(ruleCorrupt, e.Time, "%v at %v offset %d", e.Record, e.Queue, e.Offset)
 	case Begin, Try, Done:
 		return fmt.Errorf("client %s is not declared transactional", e.Client)
 	case Note:
@@ -154,20 +154,20 @@ func (c *checker) follow(e *Event) error {
 // produced handles a producer event.
 func (c *checker) produced(e *Event) error {
 	f := fact{producer: c.clients.of(e.Record.Producer), number: e.Record.Number}
-	switch e.Verb {
+	switch e.Op {
 	case Send:
 		c.report.Sent++
-		f.aspect, f.time = wasSent, e.Due
+		f.kind, f.time = wasSent, e.Due
 	case Ack:
 		c.report.Acked++
-		f.aspect, f.offset = wasAcked, e.Offset
+		f.kind, f.offset = wasAcked, e.Offset
 		if e.Offset != None {
 			f.queue = c.queue(e.Queue)
-			c.saw(f.queue, e.Offset)
+			c.observe(f.queue, e.Offset)
 		}
 	case Withdraw:
 		c.report.Withdrawn++
-		f.aspect = wasWithdrawn
+		f.kind = wasWithdrawn
 	case Fail:
 		c.report.Failed++
 		return nil
@@ -176,16 +176,16 @@ func (c *checker) produced(e *Event) error {
 }
 
 // observe notes that a queue has a record at an offset.
-func (c *checker) saw(queue name, offset int64) {
+func (c *checker) observe(queue name, offset int64) {
 	c.known[queue] = max(c.known[queue], offset+1)
 }
 
 // end checks a reported end offset.
 func (c *checker) end(client, queue name, e *Event) {
-	if least, asked := c.looks[pair{client, queue}]; asked && e.Offset < least {
-		c.report.breach(ruleStale, e.Time, "%v ended at %d, though it was known to reach %d before the query by %s", e.Queue, e.Offset, least, e.Client)
+	if minEnd, queried := c.endQueries[pair{client, queue}]; queried && e.Offset < minEnd {
+		c.report.addViolation(ruleStale, e.Time, "%v ended at %d, though it was known to reach %d before the query by %s", e.Queue, e.Offset, minEnd, e.Client)
 	}
-	delete(c.looks, pair{client, queue})
+	delete(c.endQueries, pair{client, queue})
 	c.known[queue] = max(c.known[queue], e.Offset)
 }
 
@@ -201,35 +201,35 @@ func (c *checker) found(queue name, e *Event) error {
 		c.audits[queue] = a
 	}
 	if e.Offset != a.next {
-		c.report.breach(ruleDense, e.Time, "%v has nothing from offset %d to %d", e.Queue, a.next, e.Offset)
+		c.report.addViolation(ruleDense, e.Time, "%v has nothing from offset %d to %d", e.Queue, a.next, e.Offset)
 	}
 	a.next = e.Offset + 1
-	c.saw(queue, e.Offset)
+	c.observe(queue, e.Offset)
 	if e.Record == (Record{}) {
 		return nil
 	}
 	producer := c.clients.of(e.Record.Producer)
-	if c.promises[producer].ordered {
+	if c.guarantees[producer].ordered {
 		last := pair{producer, queue}
 		if before, any := c.ordered[last]; any && e.Record.Number < before {
-			c.report.breach(ruleOrder, e.Time, "%v at offset %d of %v comes after number %d", e.Record, e.Offset, e.Queue, before)
+			c.report.addViolation(ruleOrder, e.Time, "%v at offset %d of %v comes after number %d", e.Record, e.Offset, e.Queue, before)
 		}
 		c.ordered[last] = e.Record.Number
 	}
-	return c.facts.add(fact{producer: producer, number: e.Record.Number, aspect: wasFound, queue: queue, offset: e.Offset, time: e.Time})
+	return c.facts.add(fact{producer: producer, number: e.Record.Number, kind: wasFound, queue: queue, offset: e.Offset, time: e.Time})
 }
 
 // finish runs the checks that need the complete history.
 func (c *checker) finish() {
 	c.transactions.finish()
 	for queue, a := range c.audits {
-		if least := c.known[queue]; a.next < least {
-			c.report.breach(ruleDense, 0, "%s ends at %d, though it was known to reach %d", c.queues.strings[queue], a.next, least)
+		if minEnd := c.known[queue]; a.next < minEnd {
+			c.report.addViolation(ruleDense, 0, "%s ends at %d, though it was known to reach %d", c.queues.strings[queue], a.next, minEnd)
 		}
 	}
 	for of, p := range c.offsets {
 		if hole := p.delivered.hole(); hole != nil {
-			c.report.breach(ruleSkipped, 0, "group %s never got offsets %d to %d of %s",
+			c.report.addViolation(ruleSkipped, 0, "group %s never got offsets %d to %d of %s",
 				c.groups.strings[of.a], hole.from, hole.to-1, c.queues.strings[of.b])
 		}
 	}

@@ -82,7 +82,7 @@ func TestGoodHistories(t *testing.T) {
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 		} else if !report.OK() {
-			t.Errorf("%s: %v", name, report.Breaches)
+			t.Errorf("%s: %v", name, report.Violations)
 		}
 	}
 }
@@ -129,8 +129,8 @@ func TestBadHistories(t *testing.T) {
 			t.Errorf("%s: %v", c.rule, err)
 			continue
 		}
-		if len(report.Breaches) != 1 || report.Breaches[0].Rule != c.rule || report.Breaches[0].Text != c.want {
-			t.Errorf("%s: %q\n got  %v\n want %s", c.rule, c.text, report.Breaches, c.want)
+		if len(report.Violations) != 1 || report.Violations[0].Rule != c.rule || report.Violations[0].Text != c.want {
+			t.Errorf("%s: %q\n got  %v\n want %s", c.rule, c.text, report.Violations, c.want)
 		}
 	}
 	for _, rule := range Rules {
@@ -141,7 +141,7 @@ func TestBadHistories(t *testing.T) {
 }
 
 // TestEveryRuleDetectsViolation mutates the good history. Each mutation must violate exactly the expected rule.
-func TestEveryRuleBites(t *testing.T) {
+func TestEveryRuleDetectsViolation(t *testing.T) {
 	for _, c := range []struct{ rule, old, new string }{
 		{"dense", "z found t 0 5 -", "z found t 0 6 -"},
 		{"lost", "a ack a/2 t 0 2", "a ack a/2 t 0 1"},
@@ -163,7 +163,7 @@ func TestEveryRuleBites(t *testing.T) {
 		if err != nil {
 			t.Errorf("%s: %v", c.rule, err)
 		} else if len(report.Counts) != 1 || report.Counts[c.rule] == 0 {
-			t.Errorf("%s in place of %s: %v, want %s only", c.new, c.old, report.Breaches, c.rule)
+			t.Errorf("%s in place of %s: %v, want %s only", c.new, c.old, report.Violations, c.rule)
 		}
 	}
 }
@@ -190,10 +190,10 @@ func TestLongHistory(t *testing.T) {
 		report, err := Check(Options{Facts: facts, Dir: t.TempDir()}, Source{"audit", bytes.NewReader(audit.Bytes())},
 			Source{"producers", bytes.NewReader(producers.Bytes())})
 		must.OK(t, err)
-		if report.Unanswered != 1 || report.Found != records {
+		if report.Indeterminate != 1 || report.Found != records {
 			t.Errorf("%+v", report)
 		}
-		all = append(all, fmt.Sprint(report.Breaches))
+		all = append(all, fmt.Sprint(report.Violations))
 	}
 	want := "[lost: a/4321 was acknowledged at t/0 offset 4321, and is missing]"
 	if all[0] != want || all[1] != want {
@@ -201,7 +201,7 @@ func TestLongHistory(t *testing.T) {
 	}
 }
 
-func TestLogIsReadAsWritten(t *testing.T) {
+func TestLogRoundTrip(t *testing.T) {
 	source := script(good + "\na note killed node 2\na damaged t 0 7 a/9")
 	var written bytes.Buffer
 	l := NewLog(&written)

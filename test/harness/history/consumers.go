@@ -7,8 +7,8 @@ import (
 )
 
 // declare records a client's guarantees.
-func (c *checker) promise(client name, words string) error {
-	var p promises
+func (c *checker) declare(client name, words string) error {
+	var p guarantees
 	for word := range strings.SplitSeq(words, ",") {
 		switch word {
 		case Once:
@@ -23,23 +23,23 @@ func (c *checker) promise(client name, words string) error {
 			return fmt.Errorf("client %s promises %q, which is not a known guarantee", c.clients.strings[client], word)
 		}
 	}
-	c.promises[client] = p
+	c.guarantees[client] = p
 	return nil
 }
 
 // session is one client's read state on one queue since its last start event.
 type session struct {
-	next  int64 // None means the group's committed offset
-	least int64 // the group's committed offset at session start, if next is None
-	was   *groupOffsets
-	reset int // was.resets at that time
+	next      int64 // None means the group's committed offset
+	minOffset int64 // the group's committed offset at session start, if next is None
+	was       *groupOffsets
+	reset     int // was.resets at that time
 }
 
 func (c *checker) start(client, queue name, offset int64) {
 	s := &session{next: offset}
 	if group, is := c.member[client]; is {
 		s.was = c.offsetsOf(group, queue)
-		s.least, s.reset = s.was.settled, s.was.resets
+		s.minOffset, s.reset = s.was.acked, s.was.resets
 	}
 	c.sessions[pair{client, queue}] = s
 }
@@ -50,30 +50,30 @@ func (c *checker) read(client, queue name, e *Event) error {
 	if s := c.sessions[pair{client, queue}]; s != nil {
 		switch {
 		case s.next == None && s.was != nil:
-			if e.Offset < s.least && !s.was.explains(e.Offset, s.least, s.reset) {
-				c.report.breach(ruleCommitted, e.Time, "%s began to read %v at %d, though its group had committed %d before", e.Client, e.Queue, e.Offset, s.least)
+			if e.Offset < s.minOffset && !s.was.allows(e.Offset, s.minOffset, s.reset) {
+				c.report.addViolation(ruleCommitted, e.Time, "%s began to read %v at %d, though its group had committed %d before", e.Client, e.Queue, e.Offset, s.minOffset)
 			}
 		case s.next != None && e.Offset != s.next:
-			c.report.breach(ruleDense, e.Time, "%s read %v at %d, where %d was next", e.Client, e.Queue, e.Offset, s.next)
+			c.report.addViolation(ruleDense, e.Time, "%s read %v at %d, where %d was next", e.Client, e.Queue, e.Offset, s.next)
 		}
 		s.next = e.Offset + 1
 	}
 	if group, is := c.member[client]; is {
-		if fresh := c.offsetsOf(group, queue).delivered.add(e.Offset); !fresh && c.promises[client].once {
-			c.report.breach(ruleAgain, e.Time, "%s read %v at %d, which its group had got before", e.Client, e.Queue, e.Offset)
+		if fresh := c.offsetsOf(group, queue).delivered.add(e.Offset); !fresh && c.guarantees[client].once {
+			c.report.addViolation(ruleAgain, e.Time, "%s read %v at %d, which its group had got before", e.Client, e.Queue, e.Offset)
 		}
 	}
-	c.saw(queue, e.Offset)
+	c.observe(queue, e.Offset)
 	if e.Record == (Record{}) {
 		return nil
 	}
-	return c.facts.add(fact{producer: c.clients.of(e.Record.Producer), number: e.Record.Number, aspect: wasRead,
+	return c.facts.add(fact{producer: c.clients.of(e.Record.Producer), number: e.Record.Number, kind: wasRead,
 		queue: queue, offset: e.Offset, time: e.Time})
 }
 
 // groupOffsets tracks a group's offset commits for one queue.
 type groupOffsets struct {
-	settled int64          // last acknowledged commit, or None
+	acked   int64          // last acknowledged commit, or None
 	highest int64          // highest commit, acknowledged or not
 	open    map[int64]bool // unacknowledged commits, which may take effect at any later time
 	resets  int            // number of commits below the acknowledged offset
@@ -85,7 +85,7 @@ func (c *checker) offsetsOf(group, queue name) *groupOffsets {
 	key := pair{group, queue}
 	p := c.offsets[key]
 	if p == nil {
-		p = &groupOffsets{settled: None, highest: None, open: map[int64]bool{}}
+		p = &groupOffsets{acked: None, highest: None, open: map[int64]bool{}}
 		c.offsets[key] = p
 	}
 	return p
@@ -93,44 +93,44 @@ func (c *checker) offsetsOf(group, queue name) *groupOffsets {
 
 // allows reports whether an offset fetch may return offset, given the acknowledged commit and reset count at request
 // time.
-func (p *groupOffsets) explains(offset, settled int64, resets int) bool {
+func (p *groupOffsets) allows(offset, settled int64, resets int) bool {
 	return offset >= settled || p.open[offset] || p.resets != resets
 }
 
 // offsetQuery is a group's commit state at the time of an offset fetch.
-type asked struct {
-	settled int64
-	resets  int
+type offsetQuery struct {
+	acked  int64
+	resets int
 }
 
 // committed handles offset commit and offset fetch events.
 func (c *checker) committed(client, group, queue name, e *Event) {
-	p, question := c.offsetsOf(group, queue), triple{client, group, queue}
-	switch e.Verb {
+	p, query := c.offsetsOf(group, queue), triple{client, group, queue}
+	switch e.Op {
 	case Commit:
-		if e.Offset < p.settled {
-			p.settled = e.Offset
+		if e.Offset < p.acked {
+			p.acked = e.Offset
 			p.resets++
 		}
 		p.open[e.Offset] = true
 		p.highest = max(p.highest, e.Offset)
 		if _, member := c.member[client]; member && !p.delivered.covers(e.Offset) {
-			c.report.breach(ruleSkipped, e.Time, "%s commits %d for group %s on %v, which has got offsets below %d only",
+			c.report.addViolation(ruleSkipped, e.Time, "%s commits %d for group %s on %v, which has got offsets below %d only",
 				e.Client, e.Offset, e.Group, e.Queue, p.delivered.reach())
 		}
 	case Committed:
 		delete(p.open, e.Offset)
-		p.settled = e.Offset
-	case Ask:
-		c.asks[question] = asked{p.settled, p.resets}
-	case Told:
-		before, is := c.asks[question]
-		delete(c.asks, question)
+		p.acked = e.Offset
+	case FetchOffset:
+		c.offsetQueries[query] = offsetQuery{p.acked, p.resets}
+	case FetchedOffset:
+		before, is := c.offsetQueries[query]
+		delete(c.offsetQueries, query)
 		switch {
-		case is && !p.explains(e.Offset, before.settled, before.resets):
-			c.report.breach(ruleCommitted, e.Time, "group %s was at %d on %v, after %d had been committed", e.Group, e.Offset, e.Queue, before.settled)
+		case is && !p.allows(e.Offset, before.acked, before.resets):
+			c.report.addViolation(ruleCommitted, e.Time, "group %s was at %d on %v, after %d had been committed", e.Group, e.Offset, e.Queue, before.acked)
 		case e.Offset > p.highest:
-			c.report.breach(ruleCommitted, e.Time, "group %s was at %d on %v, but the highest commit was %d", e.Group, e.Offset, e.Queue, p.highest)
+			c.report.addViolation(ruleCommitted, e.Time, "group %s was at %d on %v, but the highest commit was %d", e.Group, e.Offset, e.Queue, p.highest)
 		}
 	}
 }

@@ -8,30 +8,30 @@ import (
 )
 
 // Op is the type of an event. The package comment lists them.
-type Verb string
+type Op string
 
 // Event types.
 const (
-	Is        Verb = "is"
-	Send      Verb = "send"
-	Ack       Verb = "ack"
-	Withdraw  Verb = "withdraw"
-	Fail      Verb = "fail"
-	Join      Verb = "join"
-	Start     Verb = "start"
-	Read      Verb = "read"
-	Commit    Verb = "commit"
-	Committed Verb = "committed"
-	Ask       Verb = "ask"
-	Told      Verb = "told"
-	Look      Verb = "look"
-	End       Verb = "end"
-	Found     Verb = "found"
-	Damaged   Verb = "damaged"
-	Begin     Verb = "begin"
-	Try       Verb = "try"
-	Done      Verb = "done"
-	Note      Verb = "note"
+	Is            Op = "is"
+	Send          Op = "send"
+	Ack           Op = "ack"
+	Withdraw      Op = "withdraw"
+	Fail          Op = "fail"
+	Join          Op = "join"
+	Start         Op = "start"
+	Read          Op = "read"
+	Commit        Op = "commit"
+	Committed     Op = "committed"
+	FetchOffset   Op = "ask"
+	FetchedOffset Op = "told"
+	QueryEnd      Op = "look"
+	End           Op = "end"
+	Found         Op = "found"
+	Corrupt       Op = "damaged"
+	Begin         Op = "begin"
+	Try           Op = "try"
+	Done          Op = "done"
+	Note          Op = "note"
 )
 
 // Client guarantees.
@@ -84,7 +84,7 @@ const None int64 = -1
 type Event struct {
 	Time   int64 // nanoseconds since 1970
 	Client string
-	Verb   Verb
+	Op     Op
 	Record Record
 	Due    int64 // for Send; 0 means immediately
 	Group  string
@@ -97,11 +97,11 @@ type Event struct {
 
 // forms lists the fields of each Op: r(ecord), d(ue, optional), g(roup), q(ueue), o(ffset), t(ransaction), w(ords, the
 // rest).
-var forms = map[Verb]string{
+var forms = map[Op]string{
 	Is: "w", Send: "rd", Ack: "rqo", Withdraw: "r", Fail: "rw",
 	Join: "g", Start: "qo", Read: "qor",
-	Commit: "gqo", Committed: "gqo", Ask: "gq", Told: "gqo", Look: "q", End: "qo",
-	Found: "qor", Damaged: "qor", Note: "w",
+	Commit: "gqo", Committed: "gqo", FetchOffset: "gq", FetchedOffset: "gqo", QueryEnd: "q", End: "qo",
+	Found: "qor", Corrupt: "qor", Note: "w",
 	Begin: "t", Try: "tw", Done: "tw",
 }
 
@@ -109,8 +109,8 @@ var forms = map[Verb]string{
 func (e *Event) append(b []byte) []byte {
 	b = strconv.AppendInt(b, e.Time, 10)
 	b = append(append(b, ' '), e.Client...)
-	b = append(append(b, ' '), e.Verb...)
-	for _, field := range forms[e.Verb] {
+	b = append(append(b, ' '), e.Op...)
+	for _, field := range forms[e.Op] {
 		if field == 'd' && e.Due == 0 {
 			continue
 		}
@@ -125,7 +125,7 @@ func (e *Event) append(b []byte) []byte {
 		case 'q':
 			b = append(append(append(b, or(e.Queue.Topic)...), ' '), or(e.Queue.Name)...)
 		case 'o':
-			if e.Offset < 0 && e.Verb != Told {
+			if e.Offset < 0 && e.Op != FetchedOffset {
 				b = append(b, '-')
 			} else {
 				b = strconv.AppendInt(b, e.Offset, 10)
@@ -169,10 +169,10 @@ func parse(line string) (e Event, err error) {
 		}
 		return n
 	}
-	e.Time, e.Client, e.Verb = number(), next(), Verb(next())
-	form, known := forms[e.Verb]
+	e.Time, e.Client, e.Op = number(), next(), Op(next())
+	form, known := forms[e.Op]
 	if !known && err == nil {
-		err = fmt.Errorf("%q is not a valid operation", string(e.Verb))
+		err = fmt.Errorf("%q is not a valid operation", string(e.Op))
 	}
 	for _, field := range form {
 		switch field {

@@ -12,21 +12,21 @@ type record struct {
 	sent      int  // number of send events
 	due       int64
 	withdrawn bool
-	places    []place // first locations at which the audit found it
+	locations []location // first locations at which the audit found it
 	found     int
 }
 
-type place struct {
+type location struct {
 	queue  name
 	offset int64
 }
 
 // maxLocations limits the locations kept for a heavily duplicated record.
-const maxPlaces = 16
+const maxLocations = 16
 
 // checkRecords compares the send, ack, read and audit facts of each record.
-func (c *checker) judgeRecords() error {
-	j := judge{checker: c, partitions: map[name]name{}}
+func (c *checker) checkRecords() error {
+	j := recordChecker{checker: c, partitions: map[name]name{}}
 	var r record
 	begun := false
 	for f, err := range c.facts.sorted() {
@@ -37,7 +37,7 @@ func (c *checker) judgeRecords() error {
 			if begun {
 				j.conclude(&r)
 			}
-			r, begun = record{of: f, places: r.places[:0]}, true
+			r, begun = record{of: f, locations: r.locations[:0]}, true
 		}
 		j.take(&r, &f)
 	}
@@ -48,57 +48,59 @@ func (c *checker) judgeRecords() error {
 }
 
 // recordChecker maps RocketMQ queue names (broker name and queue id) to partitions.
-type judge struct {
+type recordChecker struct {
 	*checker
 	partitions map[name]name
 }
 
-func (j *judge) name(r *record) Record { return Record{j.clients.strings[r.of.producer], r.of.number} }
+func (j *recordChecker) name(r *record) Record {
+	return Record{j.clients.strings[r.of.producer], r.of.number}
+}
 
 // take adds a fact. A record's audit facts precede its ack and read facts.
-func (j *judge) take(r *record, f *fact) {
-	switch f.aspect {
+func (j *recordChecker) take(r *record, f *fact) {
+	switch f.kind {
 	case wasSent:
 		r.sent, r.due = r.sent+1, f.time
 	case wasWithdrawn:
 		r.withdrawn = true
 	case wasFound:
-		if r.found++; len(r.places) < maxPlaces {
-			r.places = append(r.places, place{f.queue, f.offset})
+		if r.found++; len(r.locations) < maxLocations {
+			r.locations = append(r.locations, location{f.queue, f.offset})
 		}
 		j.onTime(r, f)
 	case wasAcked:
 		switch {
 		case f.offset == None && r.found == 0:
-			j.report.breach(ruleLost, 0, "%v was acknowledged and is missing", j.name(r))
+			j.report.addViolation(ruleLost, 0, "%v was acknowledged and is missing", j.name(r))
 		case f.offset != None && !j.isAt(r, f):
-			j.report.breach(ruleLost, 0, "%v was acknowledged at %s offset %d, %s", j.name(r), j.queues.strings[f.queue], f.offset, j.whereabouts(r))
+			j.report.addViolation(ruleLost, 0, "%v was acknowledged at %s offset %d, %s", j.name(r), j.queues.strings[f.queue], f.offset, j.describeLocations(r))
 		}
 	case wasRead:
 		if !j.isAt(r, f) {
-			j.report.breach(ruleChanged, f.time, "%v was read at %s offset %d, %s", j.name(r), j.queues.strings[f.queue], f.offset, j.whereabouts(r))
+			j.report.addViolation(ruleChanged, f.time, "%v was read at %s offset %d, %s", j.name(r), j.queues.strings[f.queue], f.offset, j.describeLocations(r))
 		}
 		j.onTime(r, f)
 	}
 }
 
 // onTime checks that a record was allowed to be visible when it was read.
-func (j *judge) onTime(r *record, f *fact) {
+func (j *recordChecker) onTime(r *record, f *fact) {
 	if f.time < r.due {
-		j.report.breach(ruleEarly, f.time, "%v was seen %v before its due time", j.name(r), time.Duration(r.due-f.time))
+		j.report.addViolation(ruleEarly, f.time, "%v was seen %v before its due time", j.name(r), time.Duration(r.due-f.time))
 	}
 	if r.withdrawn {
-		j.report.breach(ruleWithdrawn, f.time, "%v was seen at %s offset %d", j.name(r), j.queues.strings[f.queue], f.offset)
+		j.report.addViolation(ruleWithdrawn, f.time, "%v was seen at %s offset %d", j.name(r), j.queues.strings[f.queue], f.offset)
 	}
 }
 
 // isAt reports whether the audit found a record at the position in f, or started after that position.
-func (j *judge) isAt(r *record, f *fact) bool {
+func (j *recordChecker) isAt(r *record, f *fact) bool {
 	audited := j.audits[f.queue]
 	if audited != nil && f.offset < audited.first {
 		return true // retention may have deleted it
 	}
-	for _, p := range r.places {
+	for _, p := range r.locations {
 		if p.offset != f.offset {
 			continue
 		}
@@ -114,30 +116,30 @@ func (j *judge) isAt(r *record, f *fact) bool {
 	return false
 }
 
-func (j *judge) whereabouts(r *record) string {
-	if len(r.places) == 0 {
+func (j *recordChecker) describeLocations(r *record) string {
+	if len(r.locations) == 0 {
 		return "and is missing"
 	}
 	var all []string
-	for _, p := range r.places {
+	for _, p := range r.locations {
 		all = append(all, fmt.Sprintf("%s offset %d", j.queues.strings[p.queue], p.offset))
 	}
 	return "and is at " + strings.Join(all, " and ")
 }
 
 // conclude checks a record once all its facts are known.
-func (j *judge) conclude(r *record) {
+func (j *recordChecker) conclude(r *record) {
 	if r.sent == 0 {
-		j.report.breach(ruleInvented, 0, "%v was never sent, %s", j.name(r), j.whereabouts(r))
+		j.report.addViolation(ruleInvented, 0, "%v was never sent, %s", j.name(r), j.describeLocations(r))
 	}
 	most := r.found
-	switch p := j.promises[r.of.producer]; {
+	switch p := j.guarantees[r.of.producer]; {
 	case p.once:
 		most = 1
 	case p.counted:
 		most = r.sent
 	}
 	if r.found > most {
-		j.report.breach(ruleRepeated, 0, "%v is there %d times, %s", j.name(r), r.found, j.whereabouts(r))
+		j.report.addViolation(ruleRepeated, 0, "%v is there %d times, %s", j.name(r), r.found, j.describeLocations(r))
 	}
 }

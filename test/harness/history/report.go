@@ -16,7 +16,7 @@ var (
 	ruleRepeated  = Rule{"repeated", "a record of a \"once\" producer is never duplicated, acknowledged or not, and a record of a \"counted\" producer is stored at most as often as it was sent"}
 	ruleInvented  = Rule{"invented", "every record was sent by a producer"}
 	ruleChanged   = Rule{"changed", "a record keeps the position at which it was read"}
-	ruleDamaged   = Rule{"damaged", "a record's content equals the content sent"}
+	ruleCorrupt   = Rule{"damaged", "a record's content equals the content sent"}
 	ruleOrder     = Rule{"order", "records of an \"ordered\" producer are stored in send order"}
 	ruleStale     = Rule{"stale", "an end offset is not below any offset acknowledged, read or reported before the query"}
 	ruleCommitted = Rule{"committed", "a group's committed offset is its latest commit, and decreases only when a client commits a lower offset"}
@@ -33,7 +33,7 @@ var (
 
 // Rules lists all rules in report order.
 var Rules = []Rule{
-	ruleDense, ruleLost, ruleRepeated, ruleInvented, ruleChanged, ruleDamaged, ruleOrder, ruleStale, ruleCommitted, ruleSkipped,
+	ruleDense, ruleLost, ruleRepeated, ruleInvented, ruleChanged, ruleCorrupt, ruleOrder, ruleStale, ruleCommitted, ruleSkipped,
 	ruleAgain, ruleEarly, ruleWithdrawn, ruleUncommitted, rulePartial, rulePassed, ruleBack,
 }
 
@@ -41,13 +41,13 @@ var Rules = []Rule{
 const maxExamples = 10
 
 // Violation is one violation of a rule.
-type Breach struct {
+type Violation struct {
 	Rule string
 	Time int64 // detection time; 0 for the final checks
 	Text string
 }
 
-func (b Breach) String() string {
+func (b Violation) String() string {
 	if b.Time == 0 {
 		return b.Rule + ": " + b.Text
 	}
@@ -57,33 +57,33 @@ func (b Breach) String() string {
 // Report is the result of a check.
 type Report struct {
 	Sent, Acked, Failed, Withdrawn int64 // produced records
-	Unanswered                     int64 // sent without a response
+	Indeterminate                  int64 // sent without a response
 	Read                           int64 // by consumers, including redeliveries
 	Found                          int64 // by the audit
 
 	Committed, Aborted, Undecided int64 // transactions; Undecided ones got no response
 
-	Breaches []Breach       // first violations of each rule
-	Counts   map[string]int // total violations by rule
+	Violations []Violation    // first violations of each rule
+	Counts     map[string]int // total violations by rule
 }
 
-func (r *Report) breach(rule Rule, at int64, format string, args ...any) {
+func (r *Report) addViolation(rule Rule, at int64, format string, args ...any) {
 	if r.Counts[rule.Name]++; r.Counts[rule.Name] <= maxExamples {
-		r.Breaches = append(r.Breaches, Breach{rule.Name, at, fmt.Sprintf(format, args...)})
+		r.Violations = append(r.Violations, Violation{rule.Name, at, fmt.Sprintf(format, args...)})
 	}
 }
 
 // OK reports whether the history has no violations.
-func (r *Report) OK() bool { return len(r.Breaches) == 0 }
+func (r *Report) OK() bool { return len(r.Violations) == 0 }
 
 // Print writes a human-readable report.
 func (r *Report) Print(w io.Writer) error {
 	_, err := fmt.Fprintf(w, "%d records sent: %d acknowledged, %d failed, %d rolled back, %d without a response; %d reads; %d records found by the audit\n",
-		r.Sent, r.Acked, r.Failed, r.Withdrawn, r.Unanswered, r.Read, r.Found)
+		r.Sent, r.Acked, r.Failed, r.Withdrawn, r.Indeterminate, r.Read, r.Found)
 	if all := r.Committed + r.Aborted + r.Undecided; all > 0 && err == nil {
 		_, err = fmt.Fprintf(w, "%d transactions: %d committed, %d aborted, %d without a response\n", all, r.Committed, r.Aborted, r.Undecided)
 	}
-	for _, b := range r.Breaches {
+	for _, b := range r.Violations {
 		if err == nil {
 			_, err = fmt.Fprintln(w, b)
 		}

@@ -13,10 +13,10 @@ import (
 )
 
 // factKind is the type of a fact. A record's facts are checked in this order.
-type aspect uint8
+type factKind uint8
 
 const (
-	wasSent aspect = iota // time is the due time
+	wasSent factKind = iota // time is the due time
 	wasWithdrawn
 	wasFound
 	wasAcked
@@ -27,14 +27,14 @@ const (
 type fact struct {
 	producer name
 	number   uint64
-	aspect   aspect
+	kind     factKind
 	queue    name
 	offset   int64
 	time     int64
 }
 
 func (f *fact) compare(g *fact) int {
-	return cmp.Or(cmp.Compare(f.producer, g.producer), cmp.Compare(f.number, g.number), cmp.Compare(f.aspect, g.aspect),
+	return cmp.Or(cmp.Compare(f.producer, g.producer), cmp.Compare(f.number, g.number), cmp.Compare(f.kind, g.kind),
 		cmp.Compare(f.queue, g.queue), cmp.Compare(f.offset, g.offset))
 }
 
@@ -44,7 +44,7 @@ const factBytes = 4 + 8 + 1 + 4 + 8 + 8
 func (f *fact) encode(b *[factBytes]byte) {
 	binary.LittleEndian.PutUint32(b[0:], uint32(f.producer))
 	binary.LittleEndian.PutUint64(b[4:], f.number)
-	b[12] = byte(f.aspect)
+	b[12] = byte(f.kind)
 	binary.LittleEndian.PutUint32(b[13:], uint32(f.queue))
 	binary.LittleEndian.PutUint64(b[17:], uint64(f.offset))
 	binary.LittleEndian.PutUint64(b[25:], uint64(f.time))
@@ -52,7 +52,7 @@ func (f *fact) encode(b *[factBytes]byte) {
 
 func (f *fact) decode(b *[factBytes]byte) {
 	*f = fact{
-		producer: name(binary.LittleEndian.Uint32(b[0:])), number: binary.LittleEndian.Uint64(b[4:]), aspect: aspect(b[12]),
+		producer: name(binary.LittleEndian.Uint32(b[0:])), number: binary.LittleEndian.Uint64(b[4:]), kind: factKind(b[12]),
 		queue: name(binary.LittleEndian.Uint32(b[13:])), offset: int64(binary.LittleEndian.Uint64(b[17:])),
 		time: int64(binary.LittleEndian.Uint64(b[25:])),
 	}

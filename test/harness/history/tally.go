@@ -30,11 +30,11 @@ func (t *Tally) Got(record string) {
 }
 
 // Fail makes Await return an error. The first error is kept.
-func (t *Tally) Fail(why error) {
+func (t *Tally) Fail(reason error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.failed == nil {
-		t.failed = why
+		t.failed = reason
 	}
 	t.changed()
 }

@@ -26,35 +26,35 @@ type transactions struct {
 	latest map[name]int32      // each client's latest transaction
 	logs   map[name]*txnLog    // by queue
 	next   map[pair]int64      // next read offset, by client and queue
-	passed []passage           // offset ranges that readers skipped
+	passed []skippedRange      // offset ranges that readers skipped
 	joint  map[triple]position // the latest offset of a transaction, by client, group and queue
 }
 
 // outcome is the result of a transaction.
-type ending uint8
+type outcome uint8
 
 const (
-	undecided ending = iota
+	undecided outcome = iota
 	committed
 	aborted
 )
 
-var endings = map[string]ending{"commit": committed, "abort": aborted}
+var outcomes = map[string]outcome{"commit": committed, "abort": aborted}
 
 type transaction struct {
-	name    string
-	client  name
-	asked   ending // outcome that the client requested
-	ended   ending // outcome in the response
-	proved  ending // outcome inferred from the group's offset when there was no response
-	records []txnRecord
-	offsets []position
+	name      string
+	client    name
+	requested outcome // outcome that the client requested
+	ended     outcome // outcome in the response
+	inferred  outcome // outcome inferred from the group's offset when there was no response
+	records   []txnRecord
+	offsets   []position
 }
 
 // txnRecord is a record sent in a transaction. Records are numbered from 1 within the transaction.
 type txnRecord struct {
-	acked, found place // offset is None if not acknowledged or not found
-	times        int   // occurrences in the audit
+	acked, found location // offset is None if not acknowledged or not found
+	times        int      // occurrences in the audit
 }
 
 // position is an offset that a transaction commits for a group.
@@ -66,20 +66,20 @@ type position struct {
 
 // txnLog holds the records that readers received from a queue.
 type txnLog struct {
-	seen  map[int64]sighting
+	seen  map[int64]observation
 	found []int64 // audit offsets, in order
 	last  map[name]recordID
 }
 
 type (
-	recordID struct{ of, number int32 }
-	sighting struct {
+	recordID    struct{ of, number int32 }
+	observation struct {
 		recordID
 		reader name
 		found  bool
 	}
 	// skippedRange is the gap between a reader's position and the next record that it received.
-	passage struct {
+	skippedRange struct {
 		reader, queue name
 		from, to      int64
 		time          int64
@@ -91,8 +91,8 @@ func newTransactions(c *checker) *transactions {
 }
 
 // process handles the next event of a transactional client.
-func (t *transactions) follow(client name, e *Event) error {
-	switch e.Verb {
+func (t *transactions) process(client name, e *Event) error {
+	switch e.Op {
 	case Begin:
 		return t.begin(client, e)
 	case Try, Done:
@@ -101,18 +101,18 @@ func (t *transactions) follow(client name, e *Event) error {
 		return t.wrote(e)
 	case Commit:
 		return t.commits(client, e)
-	case Told:
-		t.told(client, e)
-	case Ask:
+	case FetchedOffset:
+		t.fetchedOffset(client, e)
+	case FetchOffset:
 		t.committed(client, t.groups.of(e.Group), t.queue(e.Queue), e)
 	case Start:
 		t.next[pair{client, t.queue(e.Queue)}] = e.Offset
 	case Read, Found:
 		t.read(client, t.queue(e.Queue), e)
-	case Damaged:
-		t.report.breach(ruleDamaged, e.Time, "%v at %v offset %d", e.Record, e.Queue, e.Offset)
+	case Corrupt:
+		t.report.addViolation(ruleCorrupt, e.Time, "%v at %v offset %d", e.Record, e.Queue, e.Offset)
 	default:
-		return fmt.Errorf("%s is transactional, and %q is not valid for such clients", e.Client, string(e.Verb))
+		return fmt.Errorf("%s is transactional, and %q is not valid for such clients", e.Client, string(e.Op))
 	}
 	return nil
 }
@@ -121,8 +121,8 @@ func (t *transactions) begin(client name, e *Event) error {
 	if _, known := t.named[e.Transaction]; known {
 		return fmt.Errorf("%s has begun before", e.Transaction)
 	}
-	if last, any := t.latest[client]; any && t.all[last].asked == undecided {
-		t.all[last].proved = aborted // the cluster must have completed it before the next one could begin
+	if last, any := t.latest[client]; any && t.all[last].requested == undecided {
+		t.all[last].inferred = aborted // the cluster must have completed it before the next one could begin
 	}
 	t.latest[client] = int32(len(t.all))
 	t.named[e.Transaction] = int32(len(t.all))
@@ -145,27 +145,27 @@ func (t *transactions) end(e *Event) error {
 	if err != nil {
 		return err
 	}
-	how, known := endings[e.Words]
+	how, known := outcomes[e.Words]
 	if !known {
 		return fmt.Errorf("%q is not a transaction outcome: want commit or abort", e.Words)
 	}
 	verb := Commit
-	if e.Verb == Done {
+	if e.Op == Done {
 		x.ended, verb = how, Committed
 	} else {
-		x.asked = how
+		x.requested = how
 	}
 	for _, p := range x.offsets {
-		if how == committed && x.proved == undecided {
-			t.settle(x, p, verb)
+		if how == committed && x.inferred == undecided {
+			t.applyOffset(x, p, verb)
 		}
 	}
 	return nil
 }
 
 // applyOffset passes a transactional offset commit to the group offset checks.
-func (t *transactions) settle(x *transaction, p position, verb Verb) {
-	t.committed(x.client, p.group, p.queue, &Event{Verb: verb, Offset: p.offset})
+func (t *transactions) applyOffset(x *transaction, p position, verb Op) {
+	t.committed(x.client, p.group, p.queue, &Event{Op: verb, Offset: p.offset})
 }
 
 func (t *transactions) wrote(e *Event) error {
@@ -173,19 +173,19 @@ func (t *transactions) wrote(e *Event) error {
 	if err != nil {
 		return err
 	}
-	switch e.Verb {
+	switch e.Op {
 	case Send:
 		if e.Record.Number != uint64(len(x.records)+1) {
 			return fmt.Errorf("%v is not the next record of its transaction", e.Record)
 		}
 		t.report.Sent++
-		x.records = append(x.records, txnRecord{acked: place{offset: None}, found: place{offset: None}})
+		x.records = append(x.records, txnRecord{acked: location{offset: None}, found: location{offset: None}})
 	case Ack:
 		if e.Record.Number == 0 || e.Record.Number > uint64(len(x.records)) {
 			return fmt.Errorf("%v was not sent", e.Record)
 		}
 		t.report.Acked++
-		x.records[e.Record.Number-1].acked = place{t.queue(e.Queue), e.Offset}
+		x.records[e.Record.Number-1].acked = location{t.queue(e.Queue), e.Offset}
 	case Fail:
 		t.report.Failed++
 	}
@@ -199,7 +199,7 @@ func (t *transactions) commits(client name, e *Event) error {
 		return fmt.Errorf("%s has begun no transaction", e.Client)
 	}
 	group, queue := t.groups.of(e.Group), t.queue(e.Queue)
-	p := position{i, group, queue, e.Offset, t.offsetsOf(group, queue).settled}
+	p := position{i, group, queue, e.Offset, t.offsetsOf(group, queue).acked}
 	t.all[i].offsets = append(t.all[i].offsets, p)
 	t.joint[triple{client, group, queue}] = p
 	return nil
@@ -207,7 +207,7 @@ func (t *transactions) commits(client name, e *Event) error {
 
 // fetchedOffset handles the fetched offset of a client's own group. The client fetches it after the cluster has
 // completed its abandoned transaction, so the offset reveals the outcome.
-func (t *transactions) told(client name, e *Event) {
+func (t *transactions) fetchedOffset(client name, e *Event) {
 	group, queue := t.groups.of(e.Group), t.queue(e.Queue)
 	t.committed(client, group, queue, e)
 	p, any := t.joint[triple{client, group, queue}]
@@ -222,15 +222,15 @@ func (t *transactions) told(client name, e *Event) {
 	if x.ended != undecided || p.offset == p.since {
 		return
 	}
-	if x.proved != undecided && x.proved != shows {
-		t.report.breach(rulePartial, e.Time, "%s has committed only a part of its offsets: group %s is at %d on %v", x.name, e.Group, e.Offset, e.Queue)
+	if x.inferred != undecided && x.inferred != shows {
+		t.report.addViolation(rulePartial, e.Time, "%s has committed only a part of its offsets: group %s is at %d on %v", x.name, e.Group, e.Offset, e.Queue)
 	}
-	if x.proved != undecided {
+	if x.inferred != undecided {
 		return
 	}
-	x.proved = shows
+	x.inferred = shows
 	if shows == committed {
-		t.settle(x, p, Committed)
+		t.applyOffset(x, p, Committed)
 	} else {
 		delete(t.offsetsOf(group, queue).open, p.offset)
 	}
@@ -239,7 +239,7 @@ func (t *transactions) told(client name, e *Event) {
 func (t *transactions) log(queue name) *txnLog {
 	log := t.logs[queue]
 	if log == nil {
-		log = &txnLog{seen: map[int64]sighting{}, last: map[name]recordID{}}
+		log = &txnLog{seen: map[int64]observation{}, last: map[name]recordID{}}
 		t.logs[queue] = log
 	}
 	return log
@@ -247,11 +247,11 @@ func (t *transactions) log(queue name) *txnLog {
 
 // read handles a record received by a read_committed consumer.
 func (t *transactions) read(client, queue name, e *Event) {
-	audit, log, session := e.Verb == Found, t.log(queue), pair{client, queue}
+	audit, log, session := e.Op == Found, t.log(queue), pair{client, queue}
 	if next, any := t.next[session]; any && e.Offset < next {
-		t.report.breach(ruleBack, e.Time, "%s read %v at %d, and had come to %d before", e.Client, e.Queue, e.Offset, next)
+		t.report.addViolation(ruleBack, e.Time, "%s read %v at %d, and had come to %d before", e.Client, e.Queue, e.Offset, next)
 	} else if any && e.Offset > next && !audit {
-		t.passed = append(t.passed, passage{client, queue, next, e.Offset, e.Time})
+		t.passed = append(t.passed, skippedRange{client, queue, next, e.Offset, e.Time})
 	}
 	t.next[session] = e.Offset + 1
 	if audit {
@@ -264,7 +264,7 @@ func (t *transactions) read(client, queue name, e *Event) {
 	}
 	i, known := t.named[e.Record.Producer]
 	if !known || e.Record.Number == 0 || e.Record.Number > uint64(len(t.all[i].records)) {
-		t.report.breach(ruleInvented, e.Time, "%v was never sent, and is at %v offset %d", e.Record, e.Queue, e.Offset)
+		t.report.addViolation(ruleInvented, e.Time, "%v was never sent, and is at %v offset %d", e.Record, e.Queue, e.Offset)
 		return
 	}
 	x, id := &t.all[i], recordID{i, int32(e.Record.Number)}
@@ -272,20 +272,20 @@ func (t *transactions) read(client, queue name, e *Event) {
 	case any && before.recordID != id:
 		before.found = before.found || audit
 		log.seen[e.Offset] = before
-		t.report.breach(ruleChanged, e.Time, "%s read %v at %v offset %d, where %s had read %s", e.Client, e.Record, e.Queue, e.Offset,
+		t.report.addViolation(ruleChanged, e.Time, "%s read %v at %v offset %d, where %s had read %s", e.Client, e.Record, e.Queue, e.Offset,
 			t.clients.strings[before.reader], t.record(before.recordID))
 	case !any || audit:
-		log.seen[e.Offset] = sighting{id, client, audit}
+		log.seen[e.Offset] = observation{id, client, audit}
 	}
 	if audit {
 		t.found(x, id, queue, e)
 		return
 	}
 	switch {
-	case x.asked == aborted || x.ended == aborted || x.proved == aborted:
-		t.report.breach(ruleUncommitted, e.Time, "%s read %v at %v offset %d, whose transaction was aborted", e.Client, e.Record, e.Queue, e.Offset)
-	case x.asked == undecided:
-		t.report.breach(ruleUncommitted, e.Time, "%s read %v at %v offset %d before its transaction requested a commit", e.Client, e.Record, e.Queue, e.Offset)
+	case x.requested == aborted || x.ended == aborted || x.inferred == aborted:
+		t.report.addViolation(ruleUncommitted, e.Time, "%s read %v at %v offset %d, whose transaction was aborted", e.Client, e.Record, e.Queue, e.Offset)
+	case x.requested == undecided:
+		t.report.addViolation(ruleUncommitted, e.Time, "%s read %v at %v offset %d before its transaction requested a commit", e.Client, e.Record, e.Queue, e.Offset)
 	}
 }
 

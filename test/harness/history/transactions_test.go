@@ -87,7 +87,7 @@ func TestTransactions(t *testing.T) {
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 		} else if !report.OK() {
-			t.Errorf("%s: %v", name, report.Breaches)
+			t.Errorf("%s: %v", name, report.Violations)
 		}
 	}
 	report, err := Check(Options{}, script(sent+"a try a.1 abort\na done a.1 abort\nb try b.1 commit"))

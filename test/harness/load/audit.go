@@ -15,7 +15,7 @@ func (w *Workload) audit(ctx context.Context) error {
 	if err := w.read(ctx, "audit-reader", w.topics()); err != nil {
 		return err
 	}
-	w.log.Add(history.Event{Client: w.name("committed-reader"), Verb: history.Is, Words: history.Transactional})
+	w.log.Add(history.Event{Client: w.name("committed-reader"), Op: history.Is, Words: history.Transactional})
 	return w.read(ctx, "committed-reader", []string{w.name(appended)}, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 }
 
@@ -39,7 +39,7 @@ func (w *Workload) read(ctx context.Context, reader string, topics []string, opt
 		}
 		from[o.Topic][o.Partition] = kgo.NewOffset().At(o.Offset)
 		next[q] = o.Offset
-		w.log.Add(history.Event{Client: client, Verb: history.Start, Queue: q, Offset: o.Offset})
+		w.log.Add(history.Event{Client: client, Op: history.Start, Queue: q, Offset: o.Offset})
 	})
 	options = append(options, kgo.ConsumePartitions(from), kgo.KeepControlRecords())
 	c, err := kgo.NewClient(append(w.franzOptions(reader), options...)...)
@@ -47,14 +47,14 @@ func (w *Workload) read(ctx context.Context, reader string, topics []string, opt
 		return err
 	}
 	defer c.Close()
-	for awaited := w.kept(history.Record{}); awaited > 0 || short(next, ends) != ""; {
+	for awaited := w.markFound(history.Record{}); awaited > 0 || short(next, ends) != ""; {
 		fetches := c.PollFetches(ctx)
 		if ctx.Err() != nil {
 			return fmt.Errorf("%w; %d delayed or transactional messages not received%s", ctx.Err(), awaited, short(next, ends))
 		}
 		fetches.EachRecord(func(r *kgo.Record) {
 			q := partition(r.Topic, r.Partition)
-			awaited = w.kept(w.arrived(client, history.Found, q, r.Offset, string(r.Key), r.Value))
+			awaited = w.markFound(w.arrived(client, history.Found, q, r.Offset, string(r.Key), r.Value))
 			next[q] = r.Offset + 1
 		})
 	}
@@ -65,7 +65,7 @@ func (w *Workload) read(ctx context.Context, reader string, topics []string, opt
 func (w *Workload) ends(ctx context.Context, client string, topics []string) (map[history.Queue]int64, error) {
 	for _, topic := range topics {
 		for p := range w.cfg.Partitions {
-			w.log.Add(history.Event{Client: client, Verb: history.Look, Queue: partition(topic, p)})
+			w.log.Add(history.Event{Client: client, Op: history.QueryEnd, Queue: partition(topic, p)})
 		}
 	}
 	listed, err := listed(ctx, w.admin.ListEndOffsets, topics)
@@ -76,7 +76,7 @@ func (w *Workload) ends(ctx context.Context, client string, topics []string) (ma
 	listed.Each(func(o kadm.ListedOffset) {
 		q := partition(o.Topic, o.Partition)
 		ends[q] = o.Offset
-		w.log.Add(history.Event{Client: client, Verb: history.End, Queue: q, Offset: o.Offset})
+		w.log.Add(history.Event{Client: client, Op: history.End, Queue: q, Offset: o.Offset})
 	})
 	return ends, nil
 }

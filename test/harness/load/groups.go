@@ -28,7 +28,7 @@ func (w *Workload) group(name, topic string, members ...string) *group {
 	g := &group{name: w.name(name), topic: w.name(topic), reached: map[history.Queue]int64{}}
 	w.groups = append(w.groups, g)
 	for _, m := range members {
-		w.log.Add(history.Event{Client: w.name(m), Verb: history.Join, Group: g.name})
+		w.log.Add(history.Event{Client: w.name(m), Op: history.Join, Group: g.name})
 	}
 	return g
 }
@@ -90,12 +90,12 @@ func (w *Workload) consumeFranz(name, topic string, members ...string) error {
 	for _, member := range members {
 		client := w.name(member)
 		c, err := kgo.NewClient(append(w.franzOptions(member), kgo.ConsumerGroup(g.name), kgo.ConsumeTopics(g.topic),
-			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.SessionTimeout(sessionTimeout), kgo.HeartbeatInterval(patience/2),
-			kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.KeepControlRecords(), kgo.FetchMaxWait(patience/2),
+			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.SessionTimeout(sessionTimeout), kgo.HeartbeatInterval(clientTimeout/2),
+			kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.KeepControlRecords(), kgo.FetchMaxWait(clientTimeout/2),
 			kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, assigned map[string][]int32) {
 				for topic, partitions := range assigned {
 					for _, p := range partitions {
-						w.log.Add(history.Event{Client: client, Verb: history.Start, Queue: partition(topic, p), Offset: history.None})
+						w.log.Add(history.Event{Client: client, Op: history.Start, Queue: partition(topic, p), Offset: history.None})
 					}
 				}
 			}))...)
@@ -118,7 +118,7 @@ func (w *Workload) takeRecords(c *kgo.Client, client string, g *group) {
 	fetches := c.PollFetches(w.end)
 	for _, e := range fetches.Errors() {
 		if w.end.Err() == nil && !kerr.IsRetriable(e.Err) {
-			w.log.Add(history.Event{Client: client, Verb: history.Note, Words: e.Err.Error()})
+			w.log.Add(history.Event{Client: client, Op: history.Note, Words: e.Err.Error()})
 		}
 	}
 	next := map[string]map[int32]kgo.EpochOffset{}
@@ -139,7 +139,7 @@ func (w *Workload) takeRecords(c *kgo.Client, client string, g *group) {
 func (w *Workload) commitFranz(c *kgo.Client, client string, g *group, next map[string]map[int32]kgo.EpochOffset) {
 	for topic, partitions := range next {
 		for p, at := range partitions {
-			w.log.Add(history.Event{Client: client, Verb: history.Commit, Group: g.name, Queue: partition(topic, p), Offset: at.Offset})
+			w.log.Add(history.Event{Client: client, Op: history.Commit, Group: g.name, Queue: partition(topic, p), Offset: at.Offset})
 		}
 	}
 	c.CommitOffsetsSync(w.end, next, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
@@ -149,7 +149,7 @@ func (w *Workload) commitFranz(c *kgo.Client, client string, g *group, next map[
 		for _, topic := range resp.Topics {
 			for _, p := range topic.Partitions {
 				if p.ErrorCode == 0 {
-					w.log.Add(history.Event{Client: client, Verb: history.Committed, Group: g.name,
+					w.log.Add(history.Event{Client: client, Op: history.Committed, Group: g.name,
 						Queue: partition(g.topic, p.Partition), Offset: next[g.topic][p.Partition].Offset})
 				}
 			}
@@ -165,10 +165,10 @@ func (w *Workload) consumeSarama(name, topic, member string) error {
 	config.Consumer.Offsets.AutoCommit.Enable = false
 	config.Consumer.Offsets.Retry.Max = 10
 	config.Consumer.Group.Session.Timeout = sessionTimeout
-	config.Consumer.Group.Heartbeat.Interval = patience / 2
+	config.Consumer.Group.Heartbeat.Interval = clientTimeout / 2
 	config.Consumer.Group.Rebalance.Retry.Backoff = backoff
 	config.Consumer.Retry.Backoff = backoff
-	config.Consumer.MaxWaitTime = patience / 2
+	config.Consumer.MaxWaitTime = clientTimeout / 2
 	c, err := sarama.NewConsumerGroup(w.cfg.Kafka, w.name(name), config)
 	if err != nil {
 		return err
@@ -177,7 +177,7 @@ func (w *Workload) consumeSarama(name, topic, member string) error {
 	w.others.Go(func() {
 		for w.end.Err() == nil {
 			if err := c.Consume(w.end, []string{m.group.topic}, m); err != nil && w.end.Err() == nil {
-				w.log.Add(history.Event{Client: m.client, Verb: history.Note, Words: err.Error()})
+				w.log.Add(history.Event{Client: m.client, Op: history.Note, Words: err.Error()})
 				w.pause(backoff)
 			}
 		}
@@ -197,7 +197,7 @@ func (m *saramaMember) Cleanup(sarama.ConsumerGroupSession) error { return nil }
 
 func (m *saramaMember) ConsumeClaim(s sarama.ConsumerGroupSession, c sarama.ConsumerGroupClaim) error {
 	q := partition(c.Topic(), c.Partition())
-	m.w.log.Add(history.Event{Client: m.client, Verb: history.Start, Queue: q, Offset: history.None})
+	m.w.log.Add(history.Event{Client: m.client, Op: history.Start, Queue: q, Offset: history.None})
 	for {
 		select {
 		case r, ok := <-c.Messages():
@@ -208,7 +208,7 @@ func (m *saramaMember) ConsumeClaim(s sarama.ConsumerGroupSession, c sarama.Cons
 			m.group.got(q, r.Offset)
 			s.MarkMessage(r, "")
 			if len(c.Messages()) == 0 {
-				m.w.log.Add(history.Event{Client: m.client, Verb: history.Commit, Group: m.group.name, Queue: q, Offset: r.Offset + 1})
+				m.w.log.Add(history.Event{Client: m.client, Op: history.Commit, Group: m.group.name, Queue: q, Offset: r.Offset + 1})
 				s.Commit()
 			}
 		case <-s.Context().Done():

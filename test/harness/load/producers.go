@@ -22,7 +22,7 @@ const (
 	inFlight = 64
 	backoff  = 20 * time.Millisecond
 	// clientTimeout is the response and dial timeout. A paused or partitioned broker never responds.
-	patience = time.Second
+	clientTimeout = time.Second
 )
 
 // sender holds the state common to all producers.
@@ -37,14 +37,14 @@ type sender struct {
 func (w *Workload) sender(client, topic, promises string) *sender {
 	s := &sender{w: w, client: w.name(client), topic: w.name(topic)}
 	if promises != "" {
-		w.log.Add(history.Event{Client: s.client, Verb: history.Is, Words: promises})
+		w.log.Add(history.Event{Client: s.client, Op: history.Is, Words: promises})
 	}
 	return s
 }
 
 // record allocates the next record and logs its send event.
 func (s *sender) record(due time.Time) history.Record {
-	e := history.Event{Client: s.client, Verb: history.Send, Record: history.Record{Producer: s.client, Number: s.next.Add(1)}}
+	e := history.Event{Client: s.client, Op: history.Send, Record: history.Record{Producer: s.client, Number: s.next.Add(1)}}
 	if !due.IsZero() {
 		e.Due = due.UnixNano()
 	}
@@ -62,16 +62,16 @@ func (s *sender) pause() {
 }
 
 func (s *sender) acked(r history.Record, q history.Queue, offset int64) {
-	s.w.log.Add(history.Event{Client: s.client, Verb: history.Ack, Record: r, Queue: q, Offset: offset})
+	s.w.log.Add(history.Event{Client: s.client, Op: history.Ack, Record: r, Queue: q, Offset: offset})
 }
 
 // failed logs that a record may not be stored. The error must be retriable, so that a retrying client would resend it.
-func (s *sender) failed(r history.Record, why error) {
+func (s *sender) failed(r history.Record, reason error) {
 	s.broken.Store(true)
-	if !isRetriable(why) {
-		s.w.problem("%v: %w", r, why)
+	if !isRetriable(reason) {
+		s.w.problem("%v: %w", r, reason)
 	}
-	s.w.log.Add(history.Event{Client: s.client, Verb: history.Fail, Record: r, Words: why.Error()})
+	s.w.log.Add(history.Event{Client: s.client, Op: history.Fail, Record: r, Words: reason.Error()})
 }
 
 // retriableCodes are the codes on which RocketMQ producers try another broker (class DefaultMQProducer), plus
@@ -97,18 +97,18 @@ func isRetriable(err error) bool {
 
 // franzOptions returns the options common to all franz-go clients.
 func (w *Workload) franzOptions(client string) []kgo.Opt {
-	dialer := &net.Dialer{Timeout: patience}
+	dialer := &net.Dialer{Timeout: clientTimeout}
 	return []kgo.Opt{
 		kgo.SeedBrokers(w.cfg.Kafka...), kgo.ClientID(w.name(client)), kgo.Dialer(dialer.DialContext),
 		kgo.RetryBackoffFn(func(int) time.Duration { return backoff }), kgo.MetadataMinAge(backoff),
-		kgo.RequestTimeoutOverhead(patience),
+		kgo.RequestTimeoutOverhead(clientTimeout),
 	}
 }
 
 func (w *Workload) produceFranz(name, topic string, idempotent bool) error {
 	promises := ""
 	options := append(w.franzOptions(name), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.DefaultProduceTopic(w.name(topic)),
-		kgo.MaxBufferedRecords(inFlight), kgo.ProducerLinger(0), kgo.ProduceRequestTimeout(patience))
+		kgo.MaxBufferedRecords(inFlight), kgo.ProducerLinger(0), kgo.ProduceRequestTimeout(clientTimeout))
 	if idempotent {
 		promises = history.Once + "," + history.Ordered
 	} else {
@@ -128,7 +128,7 @@ func (w *Workload) produceFranz(name, topic string, idempotent bool) error {
 				switch {
 				case err == nil:
 					s.acked(record, partition(r.Topic, r.Partition), r.Offset)
-					w.flowed(partition(r.Topic, r.Partition), sent)
+					w.noteWrite(partition(r.Topic, r.Partition), sent)
 				default:
 					s.failed(record, err)
 					if idempotent {
@@ -149,7 +149,7 @@ func (w *Workload) saramaConfig(client string) *sarama.Config {
 	config := sarama.NewConfig()
 	config.ClientID = w.name(client)
 	config.Version = sarama.V2_8_0_0
-	config.Net.DialTimeout, config.Net.ReadTimeout, config.Net.WriteTimeout = patience, 2*patience, patience
+	config.Net.DialTimeout, config.Net.ReadTimeout, config.Net.WriteTimeout = clientTimeout, 2*clientTimeout, clientTimeout
 	config.Metadata.Retry.Backoff = backoff
 	config.Metadata.Retry.Max = 500
 	return config
@@ -158,7 +158,7 @@ func (w *Workload) saramaConfig(client string) *sarama.Config {
 func (w *Workload) produceSarama(name, topic string, idempotent bool) error {
 	config := w.saramaConfig(name)
 	config.Producer.RequiredAcks = sarama.WaitForAll
-	config.Producer.Timeout = patience
+	config.Producer.Timeout = clientTimeout
 	config.Producer.Return.Successes = true
 	config.Producer.Partitioner = sarama.NewRoundRobinPartitioner
 	config.Producer.Retry.Backoff = backoff
@@ -178,16 +178,16 @@ func (w *Workload) produceSarama(name, topic string, idempotent bool) error {
 	}
 	s := w.sender(name, topic, promises)
 	room := make(chan struct{}, inFlight)
-	var answers sync.WaitGroup
-	answers.Go(func() {
+	var responses sync.WaitGroup
+	responses.Go(func() {
 		for m := range p.Successes() {
 			sent := m.Metadata.(sending)
 			s.acked(sent.record, partition(m.Topic, m.Partition), m.Offset)
-			w.flowed(partition(m.Topic, m.Partition), sent.at)
+			w.noteWrite(partition(m.Topic, m.Partition), sent.at)
 			<-room
 		}
 	})
-	answers.Go(func() {
+	responses.Go(func() {
 		for e := range p.Errors() {
 			sent := e.Msg.Metadata.(sending)
 			s.failed(sent.record, e.Err)
@@ -214,7 +214,7 @@ func (w *Workload) produceSarama(name, topic string, idempotent bool) error {
 			room <- struct{}{}
 		}
 		p.AsyncClose()
-		answers.Wait()
+		responses.Wait()
 	})
 	return nil
 }

@@ -33,14 +33,14 @@ func partition(topic string, number int32) history.Queue {
 }
 
 // arrived logs a received record as an event of the given type.
-func (w *Workload) arrived(client string, verb history.Verb, q history.Queue, offset int64, key string, value []byte) history.Record {
+func (w *Workload) arrived(client string, verb history.Op, q history.Queue, offset int64, key string, value []byte) history.Record {
 	record, err := history.ParseRecord(key)
 	if err != nil {
 		record = history.Record{}
 	}
-	w.log.Add(history.Event{Client: client, Verb: verb, Queue: q, Offset: offset, Record: record})
+	w.log.Add(history.Event{Client: client, Op: verb, Queue: q, Offset: offset, Record: record})
 	if record != (history.Record{}) && !bytes.Equal(value, body(record, w.cfg.MaxBytes)) {
-		w.log.Add(history.Event{Client: client, Verb: history.Damaged, Queue: q, Offset: offset, Record: record})
+		w.log.Add(history.Event{Client: client, Op: history.Corrupt, Queue: q, Offset: offset, Record: record})
 	}
 	return record
 }

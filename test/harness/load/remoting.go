@@ -43,26 +43,26 @@ type rocketCommitter struct {
 func (c *rocketCommitter) once(ctx context.Context, conn *client.Client) error {
 	c.offset++
 	q := partition(c.topic, 0)
-	c.w.log.Add(history.Event{Client: c.client, Verb: history.Commit, Group: c.group, Queue: q, Offset: c.offset})
-	var refused *client.Refused
-	if _, err := conn.Ask(ctx, c.request(remoting.UpdateConsumerOffset).IntField("commitOffset", c.offset)); err == nil {
-		c.w.log.Add(history.Event{Client: c.client, Verb: history.Committed, Group: c.group, Queue: q, Offset: c.offset})
-	} else if !errors.As(err, &refused) {
+	c.w.log.Add(history.Event{Client: c.client, Op: history.Commit, Group: c.group, Queue: q, Offset: c.offset})
+	var rejected *client.ResponseError
+	if _, err := conn.Call(ctx, c.request(remoting.UpdateConsumerOffset).IntField("commitOffset", c.offset)); err == nil {
+		c.w.log.Add(history.Event{Client: c.client, Op: history.Committed, Group: c.group, Queue: q, Offset: c.offset})
+	} else if !errors.As(err, &rejected) {
 		return err
 	}
-	c.w.log.Add(history.Event{Client: c.client, Verb: history.Ask, Group: c.group, Queue: q})
-	told := history.None
-	answer, err := conn.Ask(ctx, c.request(remoting.QueryConsumerOffset))
+	c.w.log.Add(history.Event{Client: c.client, Op: history.FetchOffset, Group: c.group, Queue: q})
+	reported := history.None
+	response, err := conn.Call(ctx, c.request(remoting.QueryConsumerOffset))
 	switch {
 	case err == nil:
-		fields := answer.Reader()
-		if told = fields.Int64("offset"); fields.Err() != nil {
+		fields := response.Reader()
+		if reported = fields.Int64("offset"); fields.Err() != nil {
 			return fields.Err()
 		}
-	case !errors.As(err, &refused) || refused.Code != remoting.QueryNotFound:
+	case !errors.As(err, &rejected) || rejected.Code != remoting.QueryNotFound:
 		return err
 	}
-	c.w.log.Add(history.Event{Client: c.client, Verb: history.Told, Group: c.group, Queue: q, Offset: told})
+	c.w.log.Add(history.Event{Client: c.client, Op: history.FetchedOffset, Group: c.group, Queue: q, Offset: reported})
 	return nil
 }
 

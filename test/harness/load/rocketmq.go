@@ -19,7 +19,7 @@ import (
 const senders = 4
 
 // rocketTimeout is short, because the RocketMQ client waits out the full timeout when its connection breaks.
-const rocketPatience = 250 * time.Millisecond
+const rocketTimeout = 250 * time.Millisecond
 
 // instance returns a RocketMQ client's instance name. Clients with the same name in one process share a connection.
 func (w *Workload) instance(name string) string { return fmt.Sprintf("%s#%d", w.name(name), w.number) }
@@ -28,7 +28,7 @@ func (w *Workload) instance(name string) string { return fmt.Sprintf("%s#%d", w.
 func (w *Workload) rocketOptions(name string) []producer.Option {
 	return []producer.Option{
 		producer.WithGroupName(w.name(name)), producer.WithNameServer(primitive.NamesrvAddr(w.cfg.NameServers)),
-		producer.WithInstanceName(w.instance(name)), producer.WithRetry(0), producer.WithSendMsgTimeout(rocketPatience),
+		producer.WithInstanceName(w.instance(name)), producer.WithRetry(0), producer.WithSendMsgTimeout(rocketTimeout),
 	}
 }
 
@@ -80,7 +80,7 @@ func (w *Workload) sendOne(p rocketmq.Producer, s *sender, due time.Time) {
 	if !due.IsZero() {
 		m.WithDelayTimestamp(due)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), rocketPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), rocketTimeout)
 	defer cancel()
 	result, err := p.SendSync(ctx, m)
 	switch {
@@ -90,7 +90,7 @@ func (w *Workload) sendOne(p rocketmq.Producer, s *sender, due time.Time) {
 	case err != nil:
 		s.failed(record, err)
 	case !due.IsZero():
-		w.promise(record)
+		w.expect(record)
 		s.acked(record, history.Queue{}, history.None)
 	default:
 		s.acked(record, rocketQueue(result.MessageQueue), result.QueueOffset)
@@ -113,7 +113,7 @@ func isWithdrawn(r history.Record) bool { return r.Number%4 == 0 }
 func (d decisions) ExecuteLocalTransaction(m *primitive.Message) primitive.LocalTransactionState {
 	record, err := history.ParseRecord(m.GetKeys())
 	if err == nil && !isWithdrawn(record) { // the half message is stored, so it will be delivered even if this decision is lost
-		d.s.w.promise(record)
+		d.s.w.expect(record)
 		d.s.acked(record, history.Queue{}, history.None)
 	}
 	if record.Number%3 == 0 {
@@ -168,10 +168,10 @@ func (w *Workload) sendTransactional(name, topic string) error {
 func (w *Workload) sendPrepared(p rocketmq.TransactionProducer, s *sender) {
 	record := s.record(time.Time{})
 	if isWithdrawn(record) {
-		w.log.Add(history.Event{Client: s.client, Verb: history.Withdraw, Record: record})
+		w.log.Add(history.Event{Client: s.client, Op: history.Withdraw, Record: record})
 	}
 	m := primitive.NewMessage(s.topic, body(record, w.cfg.MaxBytes)).WithKeys([]string{record.String()})
-	ctx, cancel := context.WithTimeout(context.Background(), rocketPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), rocketTimeout)
 	defer cancel()
 	if _, err := p.SendMessageInTransaction(ctx, m); err != nil {
 		if s.broken.Store(true); !isWithdrawn(record) {
@@ -211,7 +211,7 @@ func (w *Workload) consumeRocket(name, topic, member string) error {
 
 func (w *Workload) startRocketMember(g *group, member string) (rocketmq.PushConsumer, error) {
 	client := w.name(member)
-	w.log.Add(history.Event{Client: client, Verb: history.Join, Group: g.name})
+	w.log.Add(history.Event{Client: client, Op: history.Join, Group: g.name})
 	c, err := rocketmq.NewPushConsumer(consumer.WithGroupName(g.name), consumer.WithInstance(w.instance(member)),
 		consumer.WithNameServer(primitive.NamesrvAddr(w.cfg.NameServers)), consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset))
 	if err != nil {

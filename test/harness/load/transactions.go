@@ -23,7 +23,7 @@ const (
 	transactionTimeout = 5 * time.Second
 	// transactorTimeout is how long a client tries to finish a transaction or take over from its predecessor. franz-go
 	// keeps using an unresponsive coordinator; the next client looks it up again.
-	transactorPatience = 3 * patience
+	transactorTimeout = 3 * clientTimeout
 	// lifetime is the maximum number of transactions per client before another client takes over its transactional id.
 	lifetime = 100
 )
@@ -39,7 +39,7 @@ type transactor struct {
 	begun         int
 	committed     map[int32]int64 // the group's offsets
 	zombie        *unfinished     // a client that was replaced without knowing it
-	answers       sync.WaitGroup  // pending produce responses, including those of closed clients
+	responses     sync.WaitGroup  // pending produce responses, including those of closed clients
 }
 
 // unfinished is a transaction that its client may still try to commit.
@@ -51,11 +51,11 @@ type unfinished struct {
 // transact starts one transactor.
 func (w *Workload) transact(name, topic string, id [16]byte) error {
 	t := &transactor{w: w, client: w.name(name), group: w.name(name + "-group"), topic: w.name(topic), topicID: id, committed: map[int32]int64{}}
-	w.log.Add(history.Event{Client: t.client, Verb: history.Is, Words: history.Transactional})
+	w.log.Add(history.Event{Client: t.client, Op: history.Is, Words: history.Transactional})
 	w.producers.Go(func() {
-		defer t.answers.Wait()
+		defer t.responses.Wait()
 		for !w.stopped() {
-			t.note(t.live())
+			t.note(t.runClient())
 		}
 		for !t.finish() {
 			<-time.After(backoff)
@@ -69,8 +69,8 @@ func (t *transactor) note(err error) {
 	if err == nil {
 		return
 	}
-	t.w.log.Add(history.Event{Client: t.client, Verb: history.Note, Words: err.Error()})
-	if !mayEnd(err) {
+	t.w.log.Add(history.Event{Client: t.client, Op: history.Note, Words: err.Error()})
+	if !isExpected(err) {
 		t.w.problem("%s: %w", t.client, err)
 	}
 	t.w.pause(backoff)
@@ -78,7 +78,7 @@ func (t *transactor) note(err error) {
 
 // isExpected reports whether a transactional client may fail with err during node faults, because it or part of the
 // cluster was unavailable for too long.
-func mayEnd(err error) bool {
+func isExpected(err error) bool {
 	for _, expected := range []error{
 		errCrashed, errReplaced, context.DeadlineExceeded, kgo.ErrRecordTimeout, kerr.InvalidProducerEpoch, kerr.ProducerFenced,
 		kerr.OperationNotAttempted, kerr.TransactionAbortable,
@@ -98,12 +98,12 @@ var (
 
 func (t *transactor) connect() (*kgo.Client, error) {
 	return kgo.NewClient(append(t.w.franzOptions(t.client), kgo.TransactionalID(t.client), kgo.TransactionTimeout(transactionTimeout),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.ProduceRequestTimeout(patience),
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxWait(patience/2))...)
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.ProduceRequestTimeout(clientTimeout),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxWait(clientTimeout/2))...)
 }
 
 // runClient runs one client until it stops.
-func (t *transactor) live() error {
+func (t *transactor) runClient() error {
 	c, err := t.connect()
 	if err != nil {
 		return err
@@ -147,28 +147,28 @@ func (t *transactor) finish() bool {
 
 // takeOver makes the cluster complete the previous client's transaction, and fetches the outcome.
 func (t *transactor) takeOver(c *kgo.Client) error {
-	ctx, cancel := context.WithTimeout(context.Background(), transactorPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), transactorTimeout)
 	defer cancel()
 	if _, _, err := c.ProducerID(ctx); err != nil {
 		return fmt.Errorf("taking over: %w", err)
 	}
 	for p := range t.w.cfg.Partitions {
-		t.w.log.Add(history.Event{Client: t.client, Verb: history.Ask, Group: t.group, Queue: partition(t.topic, p)})
+		t.w.log.Add(history.Event{Client: t.client, Op: history.FetchOffset, Group: t.group, Queue: partition(t.topic, p)})
 	}
-	told, err := kadm.NewClient(c).FetchOffsets(ctx, t.group)
+	reported, err := kadm.NewClient(c).FetchOffsets(ctx, t.group)
 	if err == nil {
-		err = told.Error()
+		err = reported.Error()
 	}
 	if err != nil {
 		return fmt.Errorf("fetching offsets: %w", err)
 	}
 	for p := range t.w.cfg.Partitions {
 		offset := history.None
-		if at, ok := told.Lookup(t.topic, p); ok {
+		if at, ok := reported.Lookup(t.topic, p); ok {
 			offset = at.At
 		}
 		t.committed[p] = max(offset, 0)
-		t.w.log.Add(history.Event{Client: t.client, Verb: history.Told, Group: t.group, Queue: partition(t.topic, p), Offset: offset})
+		t.w.log.Add(history.Event{Client: t.client, Op: history.FetchedOffset, Group: t.group, Queue: partition(t.topic, p), Offset: offset})
 	}
 	return nil
 }
@@ -180,7 +180,7 @@ func (t *transactor) wake() {
 		return
 	}
 	t.zombie = nil
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), clientTimeout)
 	defer cancel()
 	defer z.c.Close()
 	if err := t.end(ctx, z.c, z.name, kgo.TryCommit); err == nil {
@@ -198,19 +198,19 @@ func (t *transactor) seek(c *kgo.Client) {
 			offset = rand.N(offset + 1)
 		}
 		from[p] = kgo.NewOffset().At(offset)
-		t.w.log.Add(history.Event{Client: t.client, Verb: history.Start, Queue: partition(t.topic, p), Offset: offset})
+		t.w.log.Add(history.Event{Client: t.client, Op: history.Start, Queue: partition(t.topic, p), Offset: offset})
 	}
 	c.AddConsumePartitions(map[string]map[int32]kgo.Offset{t.topic: from})
 }
 
 // run begins a transaction, fills it and ends it.
 func (t *transactor) run(c *kgo.Client) (name string, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), transactorPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), transactorTimeout)
 	defer cancel()
 	t.begun++
 	name = fmt.Sprint(t.client, ".", t.begun)
 	began := time.Now()
-	t.w.log.Add(history.Event{Client: t.client, Verb: history.Begin, Transaction: name})
+	t.w.log.Add(history.Event{Client: t.client, Op: history.Begin, Transaction: name})
 	if err := c.BeginTransaction(); err != nil {
 		return name, fmt.Errorf("begin: %w", err)
 	}
@@ -252,7 +252,7 @@ func (t *transactor) run(c *kgo.Client) (name string, err error) {
 			t.committed[p] = max(t.committed[p], offset)
 		}
 		for p := range a.to {
-			t.w.flowed(partition(t.topic, p), began)
+			t.w.noteWrite(partition(t.topic, p), began)
 		}
 	}
 	return name, nil
@@ -263,10 +263,10 @@ func (t *transactor) end(ctx context.Context, c *kgo.Client, name string, how kg
 	if how == kgo.TryCommit {
 		words = "commit"
 	}
-	t.w.log.Add(history.Event{Client: t.client, Verb: history.Try, Transaction: name, Words: words})
+	t.w.log.Add(history.Event{Client: t.client, Op: history.Try, Transaction: name, Words: words})
 	err := c.EndTransaction(ctx, how)
 	if err == nil {
-		t.w.log.Add(history.Event{Client: t.client, Verb: history.Done, Transaction: name, Words: words})
+		t.w.log.Add(history.Event{Client: t.client, Op: history.Done, Transaction: name, Words: words})
 	}
 	return err
 }
@@ -292,7 +292,7 @@ func (t *transactor) commitOffsets(ctx context.Context, c *kgo.Client, reached m
 		partitionOf := kmsg.NewTxnOffsetCommitRequestTopicPartition()
 		partitionOf.Partition, partitionOf.Offset = p, offset
 		topic.Partitions = append(topic.Partitions, partitionOf)
-		t.w.log.Add(history.Event{Client: t.client, Verb: history.Commit, Group: t.group, Queue: partition(t.topic, p), Offset: offset})
+		t.w.log.Add(history.Event{Client: t.client, Op: history.Commit, Group: t.group, Queue: partition(t.topic, p), Offset: offset})
 	}
 	if len(topic.Partitions) == 0 {
 		return nil
@@ -359,18 +359,18 @@ func (a *appends) append(ctx context.Context) {
 	a.sent++
 	record, p, log := history.Record{Producer: a.name, Number: a.sent}, rand.N(a.t.w.cfg.Partitions), a.t.w.log
 	a.to[p] = true
-	log.Add(history.Event{Client: a.t.client, Verb: history.Send, Record: record})
+	log.Add(history.Event{Client: a.t.client, Op: history.Send, Record: record})
 	a.pending.Add(1)
-	a.t.answers.Add(1)
+	a.t.responses.Add(1)
 	r := &kgo.Record{Topic: a.t.topic, Partition: p, Key: []byte(record.String()), Value: body(record, a.t.w.cfg.MaxBytes)}
 	a.c.Produce(ctx, r, func(r *kgo.Record, err error) {
-		defer a.t.answers.Done()
+		defer a.t.responses.Done()
 		defer a.pending.Done()
 		if err == nil {
-			log.Add(history.Event{Client: a.t.client, Verb: history.Ack, Record: record, Queue: partition(r.Topic, r.Partition), Offset: r.Offset})
+			log.Add(history.Event{Client: a.t.client, Op: history.Ack, Record: record, Queue: partition(r.Topic, r.Partition), Offset: r.Offset})
 			return
 		}
-		log.Add(history.Event{Client: a.t.client, Verb: history.Fail, Record: record, Words: err.Error()})
+		log.Add(history.Event{Client: a.t.client, Op: history.Fail, Record: record, Words: err.Error()})
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		a.failed = errors.Join(a.failed, err)

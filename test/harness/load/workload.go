@@ -72,7 +72,7 @@ type Workload struct {
 	mu       sync.Mutex // guards the rest
 	problems []error
 	waves    []*Wave
-	promised map[history.Record]bool // acknowledged without a position; must arrive, possibly late
+	expected map[history.Record]bool // acknowledged without a position; must arrive, possibly late
 }
 
 // Start creates the topics and starts the clients.
@@ -87,7 +87,7 @@ func Start(ctx context.Context, cfg Config) (*Workload, error) {
 	if cfg.MaxBytes == 0 {
 		cfg.MaxBytes = 1 << 10
 	}
-	w := &Workload{cfg: cfg, number: started.Add(1), stop: make(chan struct{}), promised: map[history.Record]bool{}}
+	w := &Workload{cfg: cfg, number: started.Add(1), stop: make(chan struct{}), expected: map[history.Record]bool{}}
 	client, err := kgo.NewClient(w.franzOptions("admin")...)
 	if err != nil {
 		return nil, err
@@ -117,7 +117,7 @@ func (w *Workload) halt() error {
 
 // Note writes free text, such as an injected fault, to the history.
 func (w *Workload) Note(words string) {
-	w.log.Add(history.Event{Client: "-", Verb: history.Note, Words: words})
+	w.log.Add(history.Event{Client: "-", Op: history.Note, Words: words})
 }
 
 func (w *Workload) start(ctx context.Context) error {
@@ -157,7 +157,7 @@ func (w *Workload) start(ctx context.Context) error {
 	if len(w.cfg.RocketMQ) > 0 {
 		w.others.Go(w.commitRocket)
 	}
-	w.others.Go(w.lookAtEnds)
+	w.others.Go(w.pollEndOffsets)
 	w.others.Go(w.commitOffsets)
 	return nil
 }
@@ -227,18 +227,18 @@ func (w *Workload) Finish(ctx context.Context) (*history.Report, error) {
 }
 
 // expect notes that a record must appear, at an unknown position.
-func (w *Workload) promise(r history.Record) {
+func (w *Workload) expect(r history.Record) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.promised[r] = true
+	w.expected[r] = true
 }
 
 // markFound notes that a record was found, and returns the number still expected.
-func (w *Workload) kept(r history.Record) int {
+func (w *Workload) markFound(r history.Record) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	delete(w.promised, r)
-	return len(w.promised)
+	delete(w.expected, r)
+	return len(w.expected)
 }
 
 // A Wave tracks write recovery. It completes when every queue has accepted a record sent after the wave started, in a
@@ -280,7 +280,7 @@ func (w *Workload) Await(ctx context.Context, wave *Wave) (time.Duration, error)
 }
 
 // noteWrite notes that a queue accepted a record.
-func (w *Workload) flowed(q history.Queue, sent time.Time) {
+func (w *Workload) noteWrite(q history.Queue, sent time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, wave := range w.waves {

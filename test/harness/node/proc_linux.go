@@ -75,7 +75,7 @@ func MemoryOf(pid int) (now, peak int64, err error) {
 }
 
 // ResetPeak resets the peak resident memory of a process to its current value.
-func ForgetPeak(pid int) error {
+func ResetPeak(pid int) error {
 	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0)
 }
 

@@ -25,7 +25,7 @@ func (n *Node) RSS() (now, peak int64, err error) { return 0, 0, errOnlyLinux }
 func MemoryOf(int) (now, peak int64, err error) { return 0, 0, errOnlyLinux }
 
 // ResetPeak is supported on Linux only.
-func ForgetPeak(int) error { return errOnlyLinux }
+func ResetPeak(int) error { return errOnlyLinux }
 
 // DropCaches is supported on Linux only.
 func DropCaches(string) error { return errOnlyLinux }

@@ -56,7 +56,7 @@ rootLogger.appenderRef.out.ref=out
 
 // StartKafka formats a data directory below dir and runs Apache Kafka on it. Port 0 selects a free port. Settings are
 // additional configuration lines that take precedence; {broker} and {controller} expand to the listener addresses.
-func StartKafka(ctx context.Context, home *clients.Home, dir string, wanted int, settings ...string) (*Process, error) {
+func StartKafka(ctx context.Context, home *clients.Installation, dir string, wanted int, settings ...string) (*Process, error) {
 	nodes, err := startKafkas(ctx, home, filepath.Join(dir, "kafka"), 1, wanted, settings...)
 	if err != nil {
 		return nil, err
@@ -65,16 +65,16 @@ func StartKafka(ctx context.Context, home *clients.Home, dir string, wanted int,
 }
 
 // StartKafkaCluster runs an Apache Kafka cluster that replicates to every node. Settings are as in StartKafka.
-func StartKafkaCluster(ctx context.Context, home *clients.Home, dir string, count int, settings ...string) ([]*Process, error) {
+func StartKafkaCluster(ctx context.Context, home *clients.Installation, dir string, count int, settings ...string) ([]*Process, error) {
 	return startKafkas(ctx, home, filepath.Join(dir, "kafka-cluster"), count, 0, settings...)
 }
 
 // kafkaID returns an id in Kafka's format: 16 bytes in base64.
-func kafkaID(what string, number int) string {
-	return base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, "duolog-%4s-%04d", what, number))
+func kafkaID(description string, number int) string {
+	return base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, "duolog-%4s-%04d", description, number))
 }
 
-func startKafkas(ctx context.Context, home *clients.Home, dir string, count, wanted int, settings ...string) (_ []*Process, err error) {
+func startKafkas(ctx context.Context, home *clients.Installation, dir string, count, wanted int, settings ...string) (_ []*Process, err error) {
 	addresses, err := node.FreeAddresses(2 * count)
 	if err != nil {
 		return nil, err

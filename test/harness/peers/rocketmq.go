@@ -49,7 +49,7 @@ type RocketMQ struct {
 
 // StartRocketMQ runs a name server on the wanted port (0 for a free one) and a broker, with their data below dir.
 // Settings are additional broker configuration lines that take precedence.
-func StartRocketMQ(ctx context.Context, home *clients.Home, dir string, wanted int, settings ...string) (*RocketMQ, error) {
+func StartRocketMQ(ctx context.Context, home *clients.Installation, dir string, wanted int, settings ...string) (*RocketMQ, error) {
 	dir = filepath.Join(dir, "rocketmq")
 	store := filepath.Join(dir, "store")
 	if err := os.MkdirAll(store, 0o755); err != nil {
@@ -118,7 +118,7 @@ func (r *RocketMQ) warmUp(ctx context.Context) error {
 func (r *RocketMQ) Stop() error { return errors.Join(r.Broker.Stop(), r.NameServer.Stop()) }
 
 // rocketmqFlags returns JVM flags that open the modules RocketMQ needs and redirect its home directory to dir.
-func rocketmqFlags(home *clients.Home, dir, class, conf string) []string {
+func rocketmqFlags(home *clients.Installation, dir, class, conf string) []string {
 	flags := []string{"-XX:+UseG1GC", "-Djava.net.preferIPv4Stack=true", "-Duser.home=" + dir}
 	for _, pkg := range []string{"java.lang", "java.nio", "java.util"} {
 		flags = append(flags, "--add-opens=java.base/"+pkg+"=ALL-UNNAMED")
@@ -130,7 +130,7 @@ func rocketmqFlags(home *clients.Home, dir, class, conf string) []string {
 
 // StartProxy runs RocketMQ's proxy, which serves gRPC clients. Its ports have no address setting. Settings are
 // additional JSON members of its configuration.
-func StartProxy(ctx context.Context, home *clients.Home, dir string, r *RocketMQ, settings ...string) (*Process, error) {
+func StartProxy(ctx context.Context, home *clients.Installation, dir string, r *RocketMQ, settings ...string) (*Process, error) {
 	dir = filepath.Join(dir, "rocketmq")
 	var ports [2]int
 	for i := range ports {

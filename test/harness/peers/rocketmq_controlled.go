@@ -39,7 +39,7 @@ type ControlledRocketMQ struct {
 
 // StartControlledRocketMQ runs RocketMQ in controller mode with its data below dir. Settings are additional broker
 // configuration lines. It is not suitable for benchmarks.
-func StartControlledRocketMQ(ctx context.Context, home *clients.Home, dir string, settings ...string) (*ControlledRocketMQ, error) {
+func StartControlledRocketMQ(ctx context.Context, home *clients.Installation, dir string, settings ...string) (*ControlledRocketMQ, error) {
 	var ports [6]int
 	var err error
 	for i := range ports {

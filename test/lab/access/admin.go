@@ -49,9 +49,9 @@ func addKafkaUser(ctx context.Context, c *kgo.Client) error {
 	return nil
 }
 
-// addKafkaRules creates the ACLs and then the topics, so a broker that serves the topics also has the user and the
+// addKafkaACLs creates the ACLs and then the topics, so a broker that serves the topics also has the user and the
 // ACLs.
-func addKafkaRules(ctx context.Context, c *kgo.Client) error {
+func addKafkaACLs(ctx context.Context, c *kgo.Client) error {
 	admin := kadm.NewClient(c)
 	for _, rule := range []*kadm.ACLBuilder{
 		kadm.NewACLs().Topics(allowed, unknown).Operations(kadm.OpWrite), kadm.NewACLs().Topics(denied).Operations(kadm.OpDescribe),
@@ -76,7 +76,7 @@ func addKafkaRules(ctx context.Context, c *kgo.Client) error {
 
 // setUpRocketMQ creates the same user, ACLs and topics in Apache RocketMQ.
 func setUpRocketMQ(ctx context.Context, r *peers.RocketMQ) error {
-	ask := func(address string, request *remoting.Command) error {
+	call := func(address string, request *remoting.Command) error {
 		dial := func(ctx context.Context, address string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "tcp", address)
 		}
@@ -84,7 +84,7 @@ func setUpRocketMQ(ctx context.Context, r *peers.RocketMQ) error {
 		if err != nil {
 			return err
 		}
-		_, err = c.Ask(ctx, request)
+		_, err = c.Call(ctx, request)
 		return errors.Join(err, c.Close())
 	}
 	withBody := func(code remoting.RequestCode, body any) *remoting.Command {
@@ -107,18 +107,18 @@ func setUpRocketMQ(ctx context.Context, r *peers.RocketMQ) error {
 		}}),
 		create(allowed), create(denied),
 	} {
-		if err := ask(r.Broker.Address, request); err != nil {
+		if err := call(r.Broker.Address, request); err != nil {
 			return fmt.Errorf("%v: %w", remoting.RequestCode(request.Code), err)
 		}
 	}
 	return until(ctx, func() error {
-		return ask(r.NameServer.Address, remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", denied))
+		return call(r.NameServer.Address, remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", denied))
 	})
 }
 
 // checkStored verifies that the topics contain exactly the messages sent to the allowed topic with valid credentials,
 // regardless of what the clients reported.
-func (l *lab) checkStored(ctx context.Context, tries []try) error {
+func (l *lab) checkStored(ctx context.Context, tries []attempt) error {
 	var got, want []string
 	for _, t := range tries {
 		if t.credentials == right && t.topic == allowed {

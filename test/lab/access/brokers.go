@@ -63,7 +63,7 @@ func (l *lab) startNode(ctx context.Context, binary string) error {
 			return fmt.Errorf("duolog user add: %w: %s", err, out)
 		}
 	}
-	return l.administer(ctx, addKafkaRules)
+	return l.administer(ctx, addKafkaACLs)
 }
 
 func (l *lab) startKafka(ctx context.Context) error {
@@ -83,18 +83,18 @@ func (l *lab) startKafka(ctx context.Context) error {
 			of+"oauthbearer.sasl.jaas.config="+security+"oauthbearer.OAuthBearerLoginModule required;",
 			of+"oauthbearer.sasl.server.callback.handler.class="+security+"oauthbearer.OAuthBearerValidatorCallbackHandler")
 	}
-	kafka, err := peers.StartKafka(ctx, l.home, l.dir, 0, settings...)
+	kafka, err := peers.StartKafka(ctx, l.installed, l.dir, 0, settings...)
 	if err != nil {
 		return err
 	}
 	l.stops, l.listeners[open] = append(l.stops, kafka.Stop), kafka.Address
-	return errors.Join(l.administer(ctx, addKafkaUser), l.administer(ctx, addKafkaRules))
+	return errors.Join(l.administer(ctx, addKafkaUser), l.administer(ctx, addKafkaACLs))
 }
 
 func (l *lab) startRocketMQ(ctx context.Context) error {
 	const auth = "org.apache.rocketmq.auth."
 	inner := fmt.Sprintf(`{"accessKey":%q,"secretKey":%q}`, root, rootSecret)
-	rocketmq, err := peers.StartRocketMQ(ctx, l.home, l.dir, 0, "authenticationEnabled=true", "authorizationEnabled=true",
+	rocketmq, err := peers.StartRocketMQ(ctx, l.installed, l.dir, 0, "authenticationEnabled=true", "authorizationEnabled=true",
 		"authenticationMetadataProvider="+auth+"authentication.provider.LocalAuthenticationMetadataProvider",
 		"authorizationMetadataProvider="+auth+"authorization.provider.LocalAuthorizationMetadataProvider",
 		fmt.Sprintf(`initAuthenticationUser={"username":%q,"password":%q}`, root, rootSecret), "innerClientAuthenticationCredentials="+inner)
@@ -105,7 +105,7 @@ func (l *lab) startRocketMQ(ctx context.Context) error {
 	if err := setUpRocketMQ(ctx, rocketmq); err != nil {
 		return err
 	}
-	proxy, err := peers.StartProxy(ctx, l.home, l.dir, rocketmq, `"authenticationEnabled":true`, `"authorizationEnabled":true`,
+	proxy, err := peers.StartProxy(ctx, l.installed, l.dir, rocketmq, `"authenticationEnabled":true`, `"authorizationEnabled":true`,
 		`"authenticationMetadataProvider":"org.apache.rocketmq.proxy.auth.ProxyAuthenticationMetadataProvider"`,
 		`"authorizationMetadataProvider":"org.apache.rocketmq.proxy.auth.ProxyAuthorizationMetadataProvider"`,
 		`"enableAclRpcHookForClusterMode":true`, fmt.Sprintf(`"innerClientAuthenticationCredentials":%q`, inner))

@@ -27,7 +27,7 @@ import (
 )
 
 // tlsOf returns the TLS config for t, or nil if t does not use TLS.
-func (l *lab) tlsOf(t try) (*tls.Config, error) {
+func (l *lab) tlsOf(t attempt) (*tls.Config, error) {
 	if !t.tls() {
 		return nil, nil
 	}
@@ -42,15 +42,15 @@ func (l *lab) tlsOf(t try) (*tls.Config, error) {
 	return config, err
 }
 
-func (t try) logsIn() bool { return t.mechanism != certificate && t.secret != "" }
+func (t attempt) usesSASL() bool { return t.mechanism != certificate && t.secret != "" }
 
-func (l *lab) franz(ctx context.Context, t try) (int, error) {
+func (l *lab) franz(ctx context.Context, t attempt) (int, error) {
 	secured, err := l.tlsOf(t)
 	if err != nil {
 		return 0, err
 	}
 	options := []kgo.Opt{kgo.SeedBrokers(t.address), kgo.DialTLSConfig(secured), kgo.DialTimeout(time.Minute), kgo.RequestTimeoutOverhead(time.Minute), kgo.UnknownTopicRetries(0)}
-	if t.logsIn() {
+	if t.usesSASL() {
 		salted := scram.Auth{User: user, Pass: t.secret}
 		options = append(options, kgo.SASL(map[string]sasl.Mechanism{
 			"PLAIN": plain.Auth{User: user, Pass: t.secret}.AsMechanism(), oauthBearer: oauth.Auth{Token: t.secret}.AsMechanism(),
@@ -75,13 +75,13 @@ func (b bearer) Token() (*sarama.AccessToken, error) {
 	return &sarama.AccessToken{Token: string(b)}, nil
 }
 
-func (l *lab) sarama(_ context.Context, t try) (code int, err error) {
+func (l *lab) sarama(_ context.Context, t attempt) (code int, err error) {
 	cfg := sarama.NewConfig()
 	cfg.Producer.Return.Successes, cfg.Producer.Retry.Max, cfg.Metadata.Retry.Max, cfg.Net.TLS.Enable = true, 0, 0, t.tls()
 	if cfg.Net.TLS.Config, err = l.tlsOf(t); err != nil {
 		return 0, err
 	}
-	if login := &cfg.Net.SASL; t.logsIn() {
+	if login := &cfg.Net.SASL; t.usesSASL() {
 		login.Enable, login.Mechanism, login.User, login.Password, login.TokenProvider = true, sarama.SASLMechanism(t.mechanism), user, t.secret, bearer(t.secret)
 		login.SCRAMClientGeneratorFunc = func() sarama.SCRAMClient { return &clients.SaramaSCRAM{Mechanism: t.mechanism} }
 	}
@@ -94,9 +94,9 @@ func (l *lab) sarama(_ context.Context, t try) (code int, err error) {
 }
 
 // rocketGo queries the route first, because a send hides the cause of a failed route lookup.
-func rocketGo(ctx context.Context, t try) (int, error) {
+func rocketGo(ctx context.Context, t attempt) (int, error) {
 	var as primitive.Credentials
-	if t.logsIn() {
+	if t.usesSASL() {
 		as = primitive.Credentials{AccessKey: user, SecretKey: t.secret}
 	}
 	a, err := admin.NewAdmin(admin.WithResolver(primitive.NewPassthroughResolver([]string{t.address})), admin.WithCredentials(as), admin.WithTls(t.tls()))

@@ -23,7 +23,7 @@ const (
 // lab holds the state of one run against one broker.
 type lab struct {
 	dir       string // temporary directory
-	home      *clients.Home
+	installed *clients.Installation
 	secrets   *secrets
 	listeners map[string]string // addresses of the broker's listeners, by name
 	stops     []func() error    // cleanup functions
@@ -69,7 +69,7 @@ func (l *lab) start(ctx context.Context, peer, binary, cache string) (err error)
 	if peer == "rocketmq" {
 		scope = clients.Servers
 	}
-	if l.home, err = clients.Install(ctx, scope, cache, os.Stdout); err != nil {
+	if l.installed, err = clients.Install(ctx, scope, cache, os.Stdout); err != nil {
 		return err
 	}
 	if l.dir, err = os.MkdirTemp("", "duolog-access-"); err != nil {
@@ -90,13 +90,13 @@ func (l *lab) start(ctx context.Context, peer, binary, cache string) (err error)
 	return fmt.Errorf("invalid -peer %s: must be kafka or rocketmq", peer)
 }
 
-func (l *lab) tryAll(ctx context.Context, only string) (all []try, got table, err error) {
+func (l *lab) tryAll(ctx context.Context, only string) (all []attempt, got table, err error) {
 	got = table{}
 	for _, c := range l.clients() {
-		var tries []try
-		for _, w := range c.ways {
+		var tries []attempt
+		for _, w := range c.methods {
 			if address, ok := l.listeners[w.listener]; ok {
-				tries = append(tries, triesOf(c.name, w.listener, w.mechanism, address, l.secrets)...)
+				tries = append(tries, attemptsOf(c.name, w.listener, w.mechanism, address, l.secrets)...)
 			}
 		}
 		if len(tries) == 0 || only != "" && !slices.Contains(strings.Split(only, ","), c.name) {
@@ -119,12 +119,12 @@ func (l *lab) tryAll(ctx context.Context, only string) (all []try, got table, er
 	return all, got, nil
 }
 
-func compare(tries []try, got, want table) error {
+func compare(tries []attempt, got, want table) error {
 	var failures []error
 	same := 0
 	for _, t := range tries {
 		switch ours, original := got[t.row()][t.topic], want[t.row()][t.topic]; {
-		case ours != t.ours(original):
+		case ours != t.expected(original):
 			failures = append(failures, fmt.Errorf("%s, topic %s: got %s, Apache result is %q", t.row(), t.topic, ours, original))
 		case ours == original:
 			same++

@@ -39,7 +39,7 @@ const (
 )
 
 // An attempt is one write by one client. Programs in other languages read it as a line; see String.
-type try struct {
+type attempt struct {
 	client, listener, mechanism, credentials, topic string
 
 	address string
@@ -47,27 +47,27 @@ type try struct {
 }
 
 // attemptsOf returns all attempts of a client for one listener and mechanism.
-func triesOf(client, listener, mechanism, address string, s *secrets) (all []try) {
+func attemptsOf(client, listener, mechanism, address string, s *secrets) (all []attempt) {
 	for _, credentials := range []string{right, wrong, expired, missing} {
 		for _, topic := range topics {
-			all = append(all, try{client, listener, mechanism, credentials, topic, address, s.of(mechanism)[credentials]})
+			all = append(all, attempt{client, listener, mechanism, credentials, topic, address, s.of(mechanism)[credentials]})
 		}
 	}
 	return all
 }
 
-func (t try) tls() bool {
+func (t attempt) tls() bool {
 	return strings.HasSuffix(t.listener, "SSL") || strings.HasSuffix(t.listener, "TLS")
 }
 
 // row returns the table key shared by attempts that differ only in their topic.
-func (t try) row() string {
+func (t attempt) row() string {
 	return strings.Join([]string{t.client, t.listener, t.mechanism, t.credentials}, " ")
 }
 
 // timeoutMillis returns the client timeout. Some clients retry until the timeout when disconnected, so it is short if
 // no response is expected. checkStored verifies separately that such writes were not stored.
-func (t try) patienceMillis() int {
+func (t attempt) timeoutMillis() int {
 	if t.credentials == missing || t.mechanism == certificate && t.credentials != right {
 		return 3_000
 	}
@@ -75,12 +75,12 @@ func (t try) patienceMillis() int {
 }
 
 // String returns the input line for external programs. They send the row key as the message.
-func (t try) String() string {
-	return fmt.Sprintf("%s\t%s\t%t\t%s\t%s\t%s\t%d", t.row(), t.address, t.tls(), t.mechanism, t.secret, t.topic, t.patienceMillis())
+func (t attempt) String() string {
+	return fmt.Sprintf("%s\t%s\t%t\t%s\t%s\t%s\t%d", t.row(), t.address, t.tls(), t.mechanism, t.secret, t.topic, t.timeoutMillis())
 }
 
 // expected returns the outcome required of duolog, given the Apache broker's outcome.
-func (t try) ours(original string) string {
+func (t attempt) expected(original string) string {
 	if strings.HasPrefix(t.listener, "remoting") && t.credentials != right {
 		return "NO_PERMISSION" // Apache RocketMQ's name server requires no signature and reveals whether a topic exists
 	}

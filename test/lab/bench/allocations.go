@@ -161,5 +161,5 @@ func (s settings) saveAllocations(ctx context.Context, n *node.Node, name string
 	if err != nil {
 		return err
 	}
-	return s.keep(name, profile)
+	return s.writeProfile(name, profile)
 }

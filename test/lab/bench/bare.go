@@ -27,7 +27,7 @@ func (s settings) bareLimits() (string, error) {
 	// The loops that fill the page cache run last, because freeing their memory stalls the machine for a while.
 	for _, loop := range []struct {
 		name  string
-		run   func() (pace, error)
+		run   func() (loopStats, error)
 		fills bool
 	}{
 		{name: "write 24 KiB over existing data, `fdatasync`, as duolog does for 20 small messages", run: s.overwriteLoop},
@@ -35,11 +35,11 @@ func (s settings) bareLimits() (string, error) {
 		{name: "write 4 MiB with direct I/O, `fdatasync`", run: s.directLoop},
 		{name: "… while all CPUs are busy", run: busy(s.directLoop)},
 		{name: "write 1 MiB to a loopback socket, read it", run: s.loopbackLoop},
-		{name: "send a cached file to that socket by `sendfile`, as Apache Kafka does", run: func() (pace, error) { return s.fileLoop(sendFile, false) }},
-		{name: "the same by `pread`, CRC-32C and `write`, as duolog does", run: func() (pace, error) { return s.fileLoop(sendChecked(), false) }},
-		{name: "send an uncached file by `sendfile`", run: func() (pace, error) { return s.fileLoop(sendFile, true) }},
-		{name: "append 64 KiB to a file, `fsync`", run: func() (pace, error) { return s.diskLoop(64 << 10) }, fills: true},
-		{name: "append 8 MiB to a file, `fsync`", run: func() (pace, error) { return s.diskLoop(8 << 20) }, fills: true},
+		{name: "send a cached file to that socket by `sendfile`, as Apache Kafka does", run: func() (loopStats, error) { return s.fileLoop(sendFile, false) }},
+		{name: "the same by `pread`, CRC-32C and `write`, as duolog does", run: func() (loopStats, error) { return s.fileLoop(sendChecked(), false) }},
+		{name: "send an uncached file by `sendfile`", run: func() (loopStats, error) { return s.fileLoop(sendFile, true) }},
+		{name: "append 64 KiB to a file, `fsync`", run: func() (loopStats, error) { return s.diskLoop(64 << 10) }, fills: true},
+		{name: "append 8 MiB to a file, `fsync`", run: func() (loopStats, error) { return s.diskLoop(8 << 20) }, fills: true},
 	} {
 		rates, tails, stalls := make([]float64, s.rounds), make([]float64, s.rounds), make([]float64, s.rounds)
 		for i := range rates {
@@ -62,7 +62,7 @@ func (s settings) bareLimits() (string, error) {
 }
 
 // loopStats is the throughput and latency of a loop.
-type pace struct {
+type loopStats struct {
 	mbPerSecond float64
 	p99         time.Duration // of a step
 	stalled     float64       // fraction of time in steps that exceeded the median by stall
@@ -72,13 +72,13 @@ const stall = 5 * time.Millisecond
 
 // busy runs a loop while other processes consume all spare CPU time. On a virtual machine, disk I/O may be charged to
 // the same CPU budget.
-func busy(loop func() (pace, error)) func() (pace, error) {
-	return func() (pace, error) {
+func busy(loop func() (loopStats, error)) func() (loopStats, error) {
+	return func() (loopStats, error) {
 		for range runtime.NumCPU() {
 			cmd := exec.Command("nice", "-n", "19", "sh", "-c", "while :; do :; done")
 			cmd.SysProcAttr = node.DieWithParent()
 			if err := cmd.Start(); err != nil {
-				return pace{}, err
+				return loopStats{}, err
 			}
 			defer func() {
 				_ = cmd.Process.Kill() // it never exits by itself
@@ -90,14 +90,14 @@ func busy(loop func() (pace, error)) func() (pace, error) {
 }
 
 // repeat times a step that transfers size bytes.
-func (s settings) repeat(size int, step func([]byte) error) (pace, error) {
+func (s settings) repeat(size int, step func([]byte) error) (loopStats, error) {
 	chunk := slices.Repeat([]byte("not zero"), size/8)
 	var steps []time.Duration
 	var sum time.Duration
 	for sum <= s.duration {
 		began := time.Now()
 		if err := step(chunk); err != nil {
-			return pace{}, err
+			return loopStats{}, err
 		}
 		took := time.Since(began)
 		steps, sum = append(steps, took), sum+took
@@ -109,13 +109,13 @@ func (s settings) repeat(size int, step func([]byte) error) (pace, error) {
 			stalled += took
 		}
 	}
-	return pace{float64(len(steps)) * float64(size) / 1e6 / sum.Seconds(), steps[len(steps)*99/100], stalled.Seconds() / sum.Seconds()}, nil
+	return loopStats{float64(len(steps)) * float64(size) / 1e6 / sum.Seconds(), steps[len(steps)*99/100], stalled.Seconds() / sum.Seconds()}, nil
 }
 
-func (s settings) diskLoop(size int) (pace, error) {
+func (s settings) diskLoop(size int) (loopStats, error) {
 	f, err := os.CreateTemp(s.dir, "bare-")
 	if err != nil {
-		return pace{}, err
+		return loopStats{}, err
 	}
 	rate, err := s.repeat(size, func(chunk []byte) error {
 		_, err := f.Write(chunk)
@@ -125,22 +125,22 @@ func (s settings) diskLoop(size int) (pace, error) {
 }
 
 // overwriteLoop overwrites allocated blocks, so that a sync does not wait for the file system journal.
-func (s settings) overwriteLoop() (rate pace, err error) {
+func (s settings) overwriteLoop() (rate loopStats, err error) {
 	const step, steps = 24 << 10, 2048
 	name := filepath.Join(s.dir, "bare-small")
 	f, err := vfs.Disk{}.Create(name)
 	if err != nil {
-		return pace{}, err
+		return loopStats{}, err
 	}
 	defer func() { err = errors.Join(err, f.Close(), os.Remove(name)) }()
 	zeros := make([]byte, step)
 	for i := range int64(steps) {
 		if _, err := f.WriteAt(zeros, i*step); err != nil {
-			return pace{}, err
+			return loopStats{}, err
 		}
 	}
 	if err := f.Sync(); err != nil {
-		return pace{}, err
+		return loopStats{}, err
 	}
 	at := int64(0)
 	return s.repeat(step, func(chunk []byte) error {
@@ -151,29 +151,29 @@ func (s settings) overwriteLoop() (rate pace, err error) {
 }
 
 // directLoop repeatedly overwrites a preallocated file, like a log with recycled segments.
-func (s settings) directLoop() (rate pace, err error) {
+func (s settings) directLoop() (rate loopStats, err error) {
 	const step, size = 4 << 20, 1 << 30
 	fs, ok := vfs.FS(vfs.Disk{}).(vfs.DirectFS)
 	if !ok {
-		return pace{}, errors.ErrUnsupported
+		return loopStats{}, errors.ErrUnsupported
 	}
 	name := filepath.Join(s.dir, "bare-direct")
 	f, err := vfs.Disk{}.Create(name)
 	if err != nil {
-		return pace{}, err
+		return loopStats{}, err
 	}
 	defer func() { err = errors.Join(err, f.Close(), os.Remove(name)) }()
 	if err := f.Preallocate(size); err != nil {
-		return pace{}, err
+		return loopStats{}, err
 	}
 	memory, free, err := fs.DirectMemory(step)
 	if err != nil {
-		return pace{}, err
+		return loopStats{}, err
 	}
 	defer free()
 	direct, err := fs.OpenDirect(name)
 	if err != nil {
-		return pace{}, err
+		return loopStats{}, err
 	}
 	at := int64(0)
 	rate, err = s.repeat(step, func(chunk []byte) error {
@@ -188,7 +188,7 @@ func (s settings) directLoop() (rate pace, err error) {
 // socketStep is the number of bytes that the socket loops transfer per step.
 const socketStep = 1 << 20
 
-func (s settings) loopbackLoop() (pace, error) {
+func (s settings) loopbackLoop() (loopStats, error) {
 	chunk := make([]byte, socketStep)
 	return s.socketLoop(func(out net.Conn) error {
 		_, err := out.Write(chunk)
@@ -221,21 +221,21 @@ func sendChecked() fileSender {
 
 // fileLoop repeatedly sends a file that fits in the page cache but not in the CPU cache. If cold is set, the file is
 // evicted before each pass.
-func (s settings) fileLoop(send fileSender, cold bool) (rate pace, err error) {
+func (s settings) fileLoop(send fileSender, cold bool) (rate loopStats, err error) {
 	const steps = 512
 	f, err := os.CreateTemp(s.dir, "bare-")
 	if err != nil {
-		return pace{}, err
+		return loopStats{}, err
 	}
 	defer func() { err = errors.Join(err, f.Close(), os.Remove(f.Name())) }()
 	chunk := make([]byte, socketStep)
 	for range steps {
 		if _, err := f.Write(chunk); err != nil {
-			return pace{}, err
+			return loopStats{}, err
 		}
 	}
 	if err := f.Sync(); err != nil {
-		return pace{}, err
+		return loopStats{}, err
 	}
 	step := int64(-1)
 	return s.socketLoop(func(out net.Conn) error {
@@ -249,19 +249,19 @@ func (s settings) fileLoop(send fileSender, cold bool) (rate pace, err error) {
 }
 
 // socketLoop reads the data that another goroutine writes to a loopback socket.
-func (s settings) socketLoop(write func(out net.Conn) error) (pace, error) {
+func (s settings) socketLoop(write func(out net.Conn) error) (loopStats, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		return pace{}, err
+		return loopStats{}, err
 	}
 	defer func() { _ = l.Close() }() // it accepts once
 	out, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {
-		return pace{}, err
+		return loopStats{}, err
 	}
 	in, err := l.Accept()
 	if err != nil {
-		return pace{}, errors.Join(err, out.Close())
+		return loopStats{}, errors.Join(err, out.Close())
 	}
 	var writing sync.WaitGroup
 	defer writing.Wait()

@@ -34,10 +34,10 @@ type settings struct {
 	profile string
 
 	// Used only by Versus.
-	cache    string
-	document string
-	pgo      string
-	home     *clients.Home
+	cache     string
+	document  string
+	pgo       string
+	installed *clients.Installation
 }
 
 // flags returns the flags that Run and Versus share.
@@ -91,8 +91,8 @@ type measurement struct {
 // measurements returns the single-binary measurements in execution order.
 func measurements() []measurement {
 	all := []measurement{{"start", measureStarts}}
-	for _, c := range courses {
-		all = append(all, measurement{c.name, func(ctx context.Context, s settings) error { return s.measureCourse(ctx, c) }})
+	for _, c := range scenarios {
+		all = append(all, measurement{c.name, func(ctx context.Context, s settings) error { return s.measureScenario(ctx, c) }})
 	}
 	return append(all, measurement{"allocations", measureAllocations}, measurement{"queues", measureQueues}, measurement{"restart", measureRestart},
 		measurement{"find", measureFind})
@@ -143,8 +143,8 @@ func start(ctx context.Context, o node.Options) (*node.Node, error) {
 }
 
 // row prints one line of the table.
-func row(what, value, remark string) {
-	fmt.Println(strings.TrimRight(fmt.Sprintf("%-46s %26s   %s", what, value, remark), " "))
+func row(description, value, remark string) {
+	fmt.Println(strings.TrimRight(fmt.Sprintf("%-46s %26s   %s", description, value, remark), " "))
 }
 
 // profiled runs a workload and, if profiling is enabled, saves the node's CPU profile.
@@ -166,11 +166,11 @@ func (s settings) saveProfile(ctx context.Context, n *node.Node, name string) er
 	if err != nil {
 		return err
 	}
-	return s.keep(name, profile)
+	return s.writeProfile(name, profile)
 }
 
 // writeProfile writes a profile to the profile directory.
-func (s settings) keep(name string, profile []byte) error {
+func (s settings) writeProfile(name string, profile []byte) error {
 	if err := os.MkdirAll(s.profile, 0o755); err != nil {
 		return err
 	}

@@ -68,11 +68,11 @@ func (t *compactedTopic) set(ctx context.Context, pairs ...string) error {
 		changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: pairs[i], Value: &pairs[i+1]})
 	}
 	return t.admin(func(a *kadm.Client) error {
-		answers, err := a.AlterTopicConfigs(ctx, changes, compactedName)
+		responses, err := a.AlterTopicConfigs(ctx, changes, compactedName)
 		if err != nil {
 			return err
 		}
-		return answers[0].Err
+		return responses[0].Err
 	})
 }
 
@@ -92,7 +92,7 @@ func (t *compactedTopic) create(ctx context.Context) error {
 }
 
 // maxInFlight is the producer's limit on in-flight records.
-const underWay = 50_000
+const maxInFlight = 50_000
 
 // fill writes the next records.
 func (t *compactedTopic) fill(ctx context.Context, count int64) error {
@@ -103,7 +103,7 @@ func (t *compactedTopic) fill(ctx context.Context, count int64) error {
 		return err
 	}
 	client, err := t.client(kgo.DefaultProduceTopic(compactedName), kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.ProducerBatchMaxBytes(int32(t.batch)), kgo.MaxBufferedRecords(underWay))
+		kgo.ProducerBatchMaxBytes(int32(t.batch)), kgo.MaxBufferedRecords(maxInFlight))
 	if err != nil {
 		return err
 	}

@@ -47,15 +47,15 @@ func Compaction(ctx context.Context, args []string) error {
 }
 
 // compactionResult holds the measurements of one server.
-type compacted struct {
+type compactionResult struct {
 	name       string
 	took, cpu  time.Duration
 	spaceAfter time.Duration // from the start of compaction until disk space was reclaimed
 	idle, most int64         // resident bytes
 	disk, left int64         // disk usage before compaction and after reclamation
 	records    int64         // records read back
-	produce    meanwhile
-	consume    meanwhile
+	produce    loadImpact
+	consume    loadImpact
 }
 
 func (c *compaction) run(ctx context.Context) (err error) {
@@ -69,7 +69,7 @@ func (c *compaction) run(ctx context.Context) (err error) {
 	if c.recordBytes() < keyBytes+numberBytes+frameBytes {
 		return fmt.Errorf("%d records are too many for %.1f GiB", c.records(), c.gib)
 	}
-	var all []compacted
+	var all []compactionResult
 	for _, s := range []struct {
 		name  string
 		start func(context.Context) (*compactor, error)
@@ -93,7 +93,7 @@ func (c *compaction) records() int64 { return c.keys * versionsPerKey }
 func (c *compaction) recordBytes() int { return int(c.gib * (1 << 30) / float64(c.records())) }
 
 // measure fills a fresh server, runs compaction and removes the server's data.
-func (c *compaction) measure(ctx context.Context, start func(context.Context) (*compactor, error)) (out compacted, err error) {
+func (c *compaction) measure(ctx context.Context, start func(context.Context) (*compactor, error)) (out compactionResult, err error) {
 	v, err := start(ctx)
 	if err != nil {
 		return out, err
@@ -104,7 +104,7 @@ func (c *compaction) measure(ctx context.Context, start func(context.Context) (*
 	if err := t.create(ctx); err != nil {
 		return out, err
 	}
-	v.say("gets %d records of %d bytes", c.records(), c.recordBytes())
+	v.logf("gets %d records of %d bytes", c.records(), c.recordBytes())
 	if err := t.fill(ctx, c.records()); err != nil {
 		return out, err
 	}
@@ -116,7 +116,7 @@ func (c *compaction) measure(ctx context.Context, start func(context.Context) (*
 	if err := v.restart(ctx); err != nil {
 		return out, err
 	}
-	if err := errors.Join(v.rest(ctx), node.DropCaches(v.dir), node.ForgetPeak(v.pids[0])); err != nil {
+	if err := errors.Join(v.awaitIdle(ctx), node.DropCaches(v.dir), node.ResetPeak(v.pids[0])); err != nil {
 		return out, err
 	}
 	if err := c.compact(ctx, t, &out); err != nil {
@@ -125,12 +125,12 @@ func (c *compaction) measure(ctx context.Context, start func(context.Context) (*
 	if out.records, err = t.check(ctx); err != nil {
 		return out, err
 	}
-	v.say("%d records are left, each the newest of its key", out.records)
+	v.logf("%d records are left, each the newest of its key", out.records)
 	return out, c.underLoad(ctx, t, &out)
 }
 
 // compact measures one compaction of everything.
-func (c *compaction) compact(ctx context.Context, t *compactedTopic, out *compacted) error {
+func (c *compaction) compact(ctx context.Context, t *compactedTopic, out *compactionResult) error {
 	v := t.server
 	var err error
 	if out.idle, _, err = node.MemoryOf(v.pids[0]); err != nil {
@@ -157,18 +157,18 @@ func (c *compaction) compact(ctx context.Context, t *compactedTopic, out *compac
 	if _, out.most, err = node.MemoryOf(v.pids[0]); err != nil {
 		return err
 	}
-	v.say("compacted in %.1f s with %.1f s of CPU and %d MiB", out.took.Seconds(), out.cpu.Seconds(), out.most>>20)
+	v.logf("compacted in %.1f s with %.1f s of CPU and %d MiB", out.took.Seconds(), out.cpu.Seconds(), out.most>>20)
 	out.left, out.spaceAfter, err = v.settle(ctx, began)
 	return errors.Join(err, profiled())
 }
 
 // loadImpact holds the rates of a workload in alternating runs with and without compaction.
-type meanwhile struct {
+type loadImpact struct {
 	alone, beside []float64
 	missed        int // runs in which compaction finished before the workload
 }
 
-func (m *meanwhile) add(alone, beside float64, going bool) {
+func (m *loadImpact) add(alone, beside float64, going bool) {
 	if !going {
 		m.missed++
 		return
@@ -177,7 +177,7 @@ func (m *meanwhile) add(alone, beside float64, going bool) {
 }
 
 // String formats the median rates and the median per-run difference.
-func (m *meanwhile) String() string {
+func (m *loadImpact) String() string {
 	if len(m.alone) == 0 {
 		if m.missed > 0 {
 			return "compaction finished too early"
@@ -192,15 +192,15 @@ func (m *meanwhile) String() string {
 }
 
 // underLoad runs producers and consumers on another topic, alternately with and without compaction.
-func (c *compaction) underLoad(ctx context.Context, t *compactedTopic, out *compacted) error {
+func (c *compaction) underLoad(ctx context.Context, t *compactedTopic, out *compactionResult) error {
 	v := t.server
 	for turn := range c.rounds {
 		if err := t.fill(ctx, int64(c.further*(1<<30))/int64(c.recordBytes())); err != nil {
 			return err
 		}
 		topic := fmt.Sprint("load-", turn)
-		load := func(what string, more ...string) (float64, error) {
-			m, err := c.bench(ctx, &v.server, append([]string{what, "--topic", topic}, more...)...)
+		load := func(description string, more ...string) (float64, error) {
+			m, err := c.bench(ctx, &v.server, append([]string{description, "--topic", topic}, more...)...)
 			return m.PerSecond, err
 		}
 		var rates [2][2]float64 // produce and consume rates, without and with compaction
@@ -225,7 +225,7 @@ func (c *compaction) underLoad(ctx context.Context, t *compactedTopic, out *comp
 		}
 		out.produce.add(rates[0][0], rates[1][0], going[0])
 		out.consume.add(rates[0][1], rates[1][1], going[1])
-		v.say("produce: %s   consume: %s", &out.produce, &out.consume)
+		v.logf("produce: %s   consume: %s", &out.produce, &out.consume)
 		if err := errors.Join(t.wait(ctx), t.remove(ctx, topic)); err != nil {
 			return err
 		}
@@ -237,25 +237,25 @@ func (c *compaction) underLoad(ctx context.Context, t *compactedTopic, out *comp
 	return err
 }
 
-func compactedTable(all []compacted) string {
+func compactedTable(all []compactionResult) string {
 	var b strings.Builder
-	line := func(what string, cell func(*compacted) string) {
-		fmt.Fprintf(&b, "| %s |", what)
+	line := func(description string, cell func(*compactionResult) string) {
+		fmt.Fprintf(&b, "| %s |", description)
 		for i := range all {
 			fmt.Fprintf(&b, " %s |", cell(&all[i]))
 		}
 		b.WriteByte('\n')
 	}
-	line("", func(c *compacted) string { return c.name })
-	line("---", func(*compacted) string { return "---" })
-	line("time until all is compacted", func(c *compacted) string { return fmt.Sprintf("%.1f s", c.took.Seconds()) })
-	line("CPU of the server", func(c *compacted) string { return fmt.Sprintf("%.1f s", c.cpu.Seconds()) })
-	line("resident memory, before and at most", func(c *compacted) string { return fmt.Sprintf("%d, %d MiB", c.idle>>20, c.most>>20) })
-	line("bytes on the disk, before and after", func(c *compacted) string {
+	line("", func(c *compactionResult) string { return c.name })
+	line("---", func(*compactionResult) string { return "---" })
+	line("time until all is compacted", func(c *compactionResult) string { return fmt.Sprintf("%.1f s", c.took.Seconds()) })
+	line("CPU of the server", func(c *compactionResult) string { return fmt.Sprintf("%.1f s", c.cpu.Seconds()) })
+	line("resident memory, before and at most", func(c *compactionResult) string { return fmt.Sprintf("%d, %d MiB", c.idle>>20, c.most>>20) })
+	line("bytes on the disk, before and after", func(c *compactionResult) string {
 		return fmt.Sprintf("%d, %d MiB after %.0f s", c.disk>>20, c.left>>20, c.spaceAfter.Seconds())
 	})
-	line("records left", func(c *compacted) string { return fmt.Sprint(c.records) })
-	line("produce 1000 B to another topic, without → with a compaction", func(c *compacted) string { return c.produce.String() })
-	line("consume 1000 B from it", func(c *compacted) string { return c.consume.String() })
+	line("records left", func(c *compactionResult) string { return fmt.Sprint(c.records) })
+	line("produce 1000 B to another topic, without → with a compaction", func(c *compactionResult) string { return c.produce.String() })
+	line("consume 1000 B from it", func(c *compactionResult) string { return c.consume.String() })
 	return b.String()
 }

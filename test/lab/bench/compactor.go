@@ -59,11 +59,11 @@ func (c *compaction) ours(ctx context.Context) (*compactor, error) {
 func byLogDirs(ctx context.Context, client *kgo.Client, topic string) (int64, error) {
 	request := kmsg.NewPtrDescribeLogDirsRequest()
 	request.Topics = []kmsg.DescribeLogDirsRequestTopic{{Topic: topic, Partitions: []int32{0}}}
-	answer, err := request.RequestWith(ctx, client)
+	response, err := request.RequestWith(ctx, client)
 	if err != nil {
 		return 0, err
 	}
-	for _, dir := range answer.Dirs {
+	for _, dir := range response.Dirs {
 		for _, t := range dir.Topics {
 			for i := range t.Partitions {
 				if c := kafka.CompactionIn(&t.Partitions[i].UnknownTags); c != nil {
@@ -128,7 +128,7 @@ func (v *compactor) restart(ctx context.Context) error {
 	return v.start(ctx)
 }
 
-func (v *compactor) say(format string, args ...any) {
+func (v *compactor) logf(format string, args ...any) {
 	fmt.Printf("%s   %-14s %s\n", time.Now().Format("15:04:05"), v.name, fmt.Sprintf(format, args...))
 }
 
@@ -159,7 +159,7 @@ func ignoreMissing(err error) error {
 }
 
 // awaitIdle waits until the server has finished its background work after startup, such as building the key index.
-func (v *compactor) rest(ctx context.Context) error {
+func (v *compactor) awaitIdle(ctx context.Context) error {
 	const period, idle, most = 2 * time.Second, 40 * time.Millisecond, 2 * time.Minute
 	again := time.NewTicker(period)
 	defer again.Stop()

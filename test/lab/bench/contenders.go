@@ -19,7 +19,7 @@ type contender struct {
 type starter func(context.Context, settings) (*server, error)
 
 // startContender starts a contender in its own directory.
-func (s settings) enter(ctx context.Context, c contender) (v *server, err error) {
+func (s settings) startContender(ctx context.Context, c contender) (v *server, err error) {
 	if s.dir, err = os.MkdirTemp(s.dir, "server-"); err != nil {
 		return nil, err
 	}
@@ -50,7 +50,7 @@ func ourNodes(count int, flags ...string) starter {
 
 func kafkaNodes(count int, properties ...string) starter {
 	return func(ctx context.Context, s settings) (*server, error) {
-		nodes, err := peers.StartKafkaCluster(ctx, s.home, s.dir, count, append(properties, kafkaPromptRemoval)...)
+		nodes, err := peers.StartKafkaCluster(ctx, s.installed, s.dir, count, append(properties, kafkaPromptRemoval)...)
 		if err != nil {
 			return nil, err
 		}
@@ -64,20 +64,20 @@ func kafkaNodes(count int, properties ...string) starter {
 
 func rocketMQ(flush string) starter {
 	return func(ctx context.Context, s settings) (*server, error) {
-		p, err := peers.StartRocketMQ(ctx, s.home, s.dir, 0, "flushDiskType="+flush)
+		p, err := peers.StartRocketMQ(ctx, s.installed, s.dir, 0, "flushDiskType="+flush)
 		if err != nil {
 			return nil, err
 		}
-		return &server{nameServer: p.NameServer.Address, jvm: true, restless: true, pids: []int{p.Broker.PID()}, stop: p.Stop}, nil
+		return &server{nameServer: p.NameServer.Address, jvm: true, busyWhenIdle: true, pids: []int{p.Broker.PID()}, stop: p.Stop}, nil
 	}
 }
 
 func rocketMQWithProxy(ctx context.Context, s settings) (*server, error) {
-	p, err := peers.StartRocketMQ(ctx, s.home, s.dir, 0)
+	p, err := peers.StartRocketMQ(ctx, s.installed, s.dir, 0)
 	if err != nil {
 		return nil, err
 	}
-	proxy, err := peers.StartProxy(ctx, s.home, s.dir, p)
+	proxy, err := peers.StartProxy(ctx, s.installed, s.dir, p)
 	if err != nil {
 		return nil, errors.Join(err, p.Stop())
 	}

@@ -45,7 +45,7 @@ func measureFind(ctx context.Context, s settings) error {
 		}
 		defer func() { _ = c.Close() }() // read-only client
 		began := time.Now()
-		if err := gathered(ctx, c, records); err != nil {
+		if err := awaitIndexed(ctx, c, records); err != nil {
 			return err
 		}
 		row("key index complete after the last record", fmt.Sprintf("%d ms", time.Since(began).Milliseconds()), fmt.Sprintf("%d records in %.1f GiB", records, s.logGiB))
@@ -84,20 +84,20 @@ func fillWithKeys(ctx context.Context, n *node.Node, bytes int64) (int64, error)
 }
 
 // awaitIndexed waits until the last key is found. The node responds once it has indexed all written records.
-func gathered(ctx context.Context, c *client.Client, records int64) error {
+func awaitIndexed(ctx context.Context, c *client.Client, records int64) error {
 	for {
 		found, err := c.Find(ctx, "find", client.Query{Key: keyOf(records - 1), Max: 1})
 		if err == nil && len(found) == 1 {
 			return nil
 		}
-		var refused *client.Refused
-		if err != nil && !errors.As(err, &refused) {
+		var rejected *client.ResponseError
+		if err != nil && !errors.As(err, &rejected) {
 			return err
 		}
 	}
 }
 
-func measureKeys(ctx context.Context, n *node.Node, c *client.Client, what string, want int, key func() string) error {
+func measureKeys(ctx context.Context, n *node.Node, c *client.Client, description string, want int, key func() string) error {
 	before, err := node.Metrics(ctx, n.HTTP, findReads...)
 	if err != nil {
 		return err
@@ -120,7 +120,7 @@ func measureKeys(ctx context.Context, n *node.Node, c *client.Client, what strin
 	}
 	per := func(i int) float64 { return (after[i] - before[i]) / findTimes }
 	slices.Sort(took)
-	row(what+", median", fmt.Sprintf("%.2f ms", ms(took[len(took)/2])),
+	row(description+", median", fmt.Sprintf("%.2f ms", ms(took[len(took)/2])),
 		fmt.Sprintf("p99 %.2f ms; target 50 ms; reads for each: %.1f blocks of filters, %.2f rows of keys, %.2f batches, %.2f scans",
 			ms(took[len(took)*99/100]), per(0), per(1), per(2), per(3)))
 	return nil

@@ -29,14 +29,14 @@ func (s settings) javaPrograms(ctx context.Context) (text string, err error) {
 		title: "RocketMQ benchmark programs", servers: contenders, pairs: slices.Concat(defaults, []pair{{bareSync.name, 3, 0}, limit(4)}),
 		method: "Each program runs until JIT compilation settles and is then measured for ten seconds. Apache RocketMQ gets a warm-up run.",
 	}}
-	servers, stop, err := s.enterAll(ctx, &t)
+	servers, stop, err := s.startServers(ctx, &t)
 	if err != nil {
 		return "", err
 	}
 	defer func() { err = errors.Join(err, stop()) }()
 	for _, p := range programs {
 		for i := 0; p.backlog && i < len(servers); i++ {
-			if !servers[i].takes(&p.load) {
+			if !servers[i].supports(&p.load) {
 				continue
 			}
 			if err := preload(ctx, servers[i].nameServer); err != nil {
@@ -66,7 +66,7 @@ var programs = []program{
 }
 
 // warmUp returns how long a program runs before the measured ten seconds.
-func (p *program) compiling() time.Duration { return time.Duration(p.line-1) * 10 * time.Second }
+func (p *program) warmUp() time.Duration { return time.Duration(p.line-1) * 10 * time.Second }
 
 // Every ten seconds the programs print the rate of acknowledged or consumed messages over the last nine, excluding
 // failures.
@@ -83,11 +83,11 @@ func (s settings) drive(ctx context.Context, servers []*server, p *program) (run
 	for turn := -1; turn < s.rounds*len(servers); turn++ {
 		i := max(turn, 0) % len(servers)
 		v := servers[i]
-		if !v.takes(&p.load) {
+		if !v.supports(&p.load) {
 			continue
 		}
 		syscall.Sync()
-		if err = v.aloneOf(ctx, servers); err == nil && v == apache && p.backlog {
+		if err = v.isolate(ctx, servers); err == nil && v == apache && p.backlog {
 			err = startAtBacklog(ctx, apache.nameServer, groupOf(turn+1))
 		}
 		if err != nil {
@@ -106,7 +106,7 @@ func (s settings) drive(ctx context.Context, servers []*server, p *program) (run
 
 // javaArgs returns the arguments that start a program. Each consumer run uses its own group.
 func (s settings) javaArgs(p *program, v *server, turn int) []string {
-	args := slices.Concat([]string{"-Xms512m", "-Xmx512m", "-XX:+UseG1GC", "-Duser.home=" + s.dir, "-cp", s.home.RocketMQ + "/*",
+	args := slices.Concat([]string{"-Xms512m", "-Xmx512m", "-XX:+UseG1GC", "-Duser.home=" + s.dir, "-cp", s.installed.RocketMQ + "/*",
 		"org.apache.rocketmq.example.benchmark." + p.args[0], "-n", v.nameServer}, p.args[1:])
 	if p.backlog {
 		args = append(args, "-g", groupOf(turn))
@@ -178,7 +178,7 @@ func (p *program) run(ctx context.Context, v *server, args []string) (measured, 
 		if m.PerSecond == 0 {
 			return m, fmt.Errorf("the program made no progress; output: %s", &said)
 		}
-		m.What, m.Records = p.args[0], int64(m.PerSecond*time.Since(began).Seconds())
+		m.Description, m.Records = p.args[0], int64(m.PerSecond*time.Since(began).Seconds())
 		m.rss, err = v.resident()
 		return m, err
 	}

@@ -21,16 +21,16 @@ var (
 const nullName = "null broker"
 
 // limit returns the column that compares the null broker, a part's last server, with its first server.
-func limit(place int) pair { return pair{"limit: " + nullName, place, 0} }
+func limit(index int) pair { return pair{"limit: " + nullName, index, 0} }
 
 // limits returns the columns that compare a part's last three servers, starting at index, with its first server.
-func limits(place int) []pair {
-	return []pair{{bareAsync.name, place, 0}, {bareSync.name, place + 1, 0}, limit(place + 2)}
+func limits(index int) []pair {
+	return []pair{{bareAsync.name, index, 0}, {bareSync.name, index + 1, 0}, limit(index + 2)}
 }
 
 // supports reports whether a server can run a load. The null broker has no disk and does not deliver produced records
 // to consumers.
-func (v *server) takes(l *load) bool {
+func (v *server) supports(l *load) bool {
 	switch v.name {
 	case nullName:
 		return !l.cold && l.args[0] != "latency" && l.args[0] != "delay"
@@ -67,6 +67,6 @@ func startNull(ctx context.Context, flags ...string) (*server, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := &server{name: nullName, sham: true, kafka: at[0], nameServer: at[1]}
+	v := &server{name: nullName, stub: true, kafka: at[0], nameServer: at[1]}
 	return v, v.startLab(ctx, v.nameServer, append([]string{nullbroker.Command, "-kafka", v.kafka, "-rocketmq", v.nameServer}, flags...))
 }

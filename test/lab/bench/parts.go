@@ -37,7 +37,7 @@ type pair struct {
 
 // syncPairs compares four servers: the Apache broker by default and with fsync, then duolog without fsync and by
 // default.
-var promises = []pair{{"neither syncs", 2, 0}, {"both sync", 3, 1}, {"defaults: only duolog syncs", 3, 0}}
+var syncPairs = []pair{{"neither syncs", 2, 0}, {"both sync", 3, 1}, {"defaults: only duolog syncs", 3, 0}}
 
 // defaults compares three servers: the Apache broker by default, then duolog without fsync and by default.
 var defaults = []pair{{"neither syncs", 1, 0}, {"defaults: only duolog syncs", 2, 0}}
@@ -104,7 +104,7 @@ func smallBatches(l load) load {
 // Loads that write in bulk come before those that need a topic filled.
 var parts = []part{
 	{
-		name: "kafka", title: "Kafka protocol", pairs: slices.Concat(promises, limits(4)),
+		name: "kafka", title: "Kafka protocol", pairs: slices.Concat(syncPairs, limits(4)),
 		servers: []contender{apacheKafka, {"Kafka, `flush.messages=1`", kafkaNodes(1, "log.flush.interval.messages=1")}, ourAsync, ourSync, bareAsync, bareSync, null},
 		loads: []load{
 			produceOne, endToEnd, produceMany, produceSmall, produceRead, raw(produceOne), raw(produceMany), raw(produceSmall),
@@ -126,7 +126,7 @@ var parts = []part{
 	{
 		name: "go", title: "Another broker in Go",
 		method:  "kfake is franz-go's test broker, here with file storage. It runs in one process and has no replicas.",
-		servers: []contender{{"kfake", kfakeNode()}, {"kfake, `SyncWrites`", kfakeNode("-sync")}, ourAsync, ourSync}, pairs: promises,
+		servers: []contender{{"kfake", kfakeNode()}, {"kfake, `SyncWrites`", kfakeNode("-sync")}, ourAsync, ourSync}, pairs: syncPairs,
 		loads: []load{produceOne, produceMany, produceSmall, consume},
 	},
 	{
@@ -161,7 +161,7 @@ var parts = []part{
 		},
 	},
 	{
-		name: "rocketmq", title: "RocketMQ protocol", pairs: slices.Concat(promises, limits(4)),
+		name: "rocketmq", title: "RocketMQ protocol", pairs: slices.Concat(syncPairs, limits(4)),
 		servers: []contender{{"RocketMQ, ASYNC_FLUSH", rocketMQ("ASYNC_FLUSH")}, {"RocketMQ, SYNC_FLUSH", rocketMQ("SYNC_FLUSH")}, ourAsync, ourSync, bareAsync, bareSync, null},
 		loads: []load{
 			send, sendAndPull, pull,

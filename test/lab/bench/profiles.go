@@ -25,7 +25,7 @@ type subject struct {
 }
 
 // withRate returns the load with a target rate.
-func at(l load, rate string) load {
+func withRate(l load, rate string) load {
 	l.args = append(slices.Clone(l.args), "--rate", rate)
 	return l
 }
@@ -35,7 +35,7 @@ var subjects = []subject{
 	{nodes: ourSync, load: produceSmall},
 	{nodes: ourSync, load: raw(produceSmall)},
 	{nodes: ourSync, load: produceRead},
-	{nodes: ourSync, load: at(endToEnd, "95000")},
+	{nodes: ourSync, load: withRate(endToEnd, "95000")},
 	{nodes: ourSync, load: consume},
 	{nodes: ourSync, load: load{name: consumeCold.name, args: consume.args, fill: consume.fill, cold: true}},
 	{prefix: "16 KiB: ", nodes: ourSync, load: smallBatches(produceOne)},
@@ -47,7 +47,7 @@ var subjects = []subject{
 	{prefix: "100,000 queues: ", nodes: ourSync, load: load{name: "produce 1000 B", args: spread(100_000, queueLoad)}},
 	{prefix: "100,000 queues: ", nodes: ourSync, load: load{name: "raw", args: spread(100_000, rawQueueLoad)}},
 	{prefix: "RocketMQ: ", nodes: ourSync, load: send},
-	{prefix: "RocketMQ: ", nodes: ourSync, load: at(sendAndPull, "6000")},
+	{prefix: "RocketMQ: ", nodes: ourSync, load: withRate(sendAndPull, "6000")},
 	{prefix: "RocketMQ: ", nodes: ourSync, load: pull},
 	{prefix: "Java: ", nodes: ourSync, load: programs[0].load, program: &programs[0]},
 	{prefix: "Java: ", nodes: ourSync, load: programs[1].load, program: &programs[1]},
@@ -91,7 +91,7 @@ func pprof(ctx context.Context, format string, files []string) ([]byte, error) {
 
 // profileOf runs a load on fresh nodes and returns their profile files and the last run.
 func (s settings) profileOf(ctx context.Context, subject subject) (files []string, m measured, err error) {
-	v, err := s.enter(ctx, subject.nodes)
+	v, err := s.startContender(ctx, subject.nodes)
 	if err != nil {
 		return nil, m, err
 	}
@@ -102,7 +102,7 @@ func (s settings) profileOf(ctx context.Context, subject subject) (files []strin
 				return nil, m, err
 			}
 		}
-		return s.profileWhile(ctx, v, p.compiling(), func() (measured, error) { return p.run(ctx, v, s.javaArgs(p, v, 0)) })
+		return s.profileWhile(ctx, v, p.warmUp(), func() (measured, error) { return p.run(ctx, v, s.javaArgs(p, v, 0)) })
 	}
 	l := subject.load
 	l.warm = false

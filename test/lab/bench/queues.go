@@ -25,7 +25,7 @@ var queueLoad = words("--batch 65536 --request 1048576")
 var rawQueueLoad = words("--raw --batch 4200 --request 42000")
 
 // queuesResult holds the measurements with many queues.
-type crowd struct {
+type queuesResult struct {
 	loads, raw [][][]measured // by server (duolog, null broker), queue count and round
 	idle       float64        // idle CPU with all queues, as a fraction of a core
 	restart    time.Duration
@@ -90,7 +90,7 @@ func measureQueues(ctx context.Context, s settings) error {
 }
 
 // manyQueues writes the same batches over few and many queues of one node, measures the idle node, and restarts it.
-func (s settings) manyQueues(ctx context.Context) (c crowd, err error) {
+func (s settings) manyQueues(ctx context.Context) (c queuesResult, err error) {
 	dir, err := os.MkdirTemp(s.dir, "queues-")
 	if err != nil {
 		return c, err

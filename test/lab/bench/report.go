@@ -22,15 +22,15 @@ type table struct {
 
 // slowest is the lowest rate of a load.
 func (t *table) slowest(row int) float64 {
-	ran := slices.DeleteFunc(medians(t.runs[row]), func(m measured) bool { return m.What == "" })
+	ran := slices.DeleteFunc(medians(t.runs[row]), func(m measured) bool { return m.Description == "" })
 	return slices.MinFunc(ran, func(a, b measured) int { return cmp.Compare(a.PerSecond, b.PerSecond) }).PerSecond
 }
 
 // paced reports whether the rate was fixed, so that latency is the result.
-func (m *measured) paced() bool { return m.What == "latency" || m.What == "delay" }
+func (m *measured) paced() bool { return m.Description == "latency" || m.Description == "delay" }
 
 // score returns the value by which runs are compared.
-func (m *measured) figure() float64 {
+func (m *measured) score() float64 {
 	if m.paced() {
 		return max(m.Latency.P99, .001)
 	}
@@ -44,7 +44,7 @@ func medians(rows [][]measured) []measured {
 		if len(runs) == 0 {
 			continue
 		}
-		sorted := slices.SortedFunc(slices.Values(runs), func(a, b measured) int { return cmp.Compare(a.figure(), b.figure()) })
+		sorted := slices.SortedFunc(slices.Values(runs), func(a, b measured) int { return cmp.Compare(a.score(), b.score()) })
 		picked[i] = sorted[len(runs)/2]
 	}
 	return picked
@@ -86,7 +86,7 @@ func (t *table) markdown() string {
 	}
 	t.writeRatios(&b)
 	b.WriteString("\n")
-	t.writeFigures(&b)
+	t.writeMeasurements(&b)
 	return b.String()
 }
 
@@ -105,7 +105,7 @@ func (t *table) writeRatios(b *strings.Builder) {
 	}
 }
 
-func (t *table) writeFigures(b *strings.Builder) {
+func (t *table) writeMeasurements(b *strings.Builder) {
 	b.WriteString("| load and client arguments |")
 	for _, v := range t.servers {
 		fmt.Fprintf(b, " %s |", v.name)
@@ -135,12 +135,12 @@ func against(own, other []measured) string {
 	if len(own) == 0 {
 		return "–"
 	}
-	var figures, cpus []float64
+	var stats, cpus []float64
 	for i := range own {
-		figures = append(figures, own[i].figure()/other[i].figure())
+		stats = append(stats, own[i].score()/other[i].score())
 		cpus = append(cpus, own[i].cpuPerMillion()/max(other[i].cpuPerMillion(), 1e-9))
 	}
-	text := fmt.Sprintf("**%.2f ×** (%.2f to %.2f), CPU %.2f ×", median(figures), slices.Min(figures), slices.Max(figures), median(cpus))
+	text := fmt.Sprintf("**%.2f ×** (%.2f to %.2f), CPU %.2f ×", median(stats), slices.Min(stats), slices.Max(stats), median(cpus))
 	if own[0].paced() {
 		return "p99 " + text
 	}
@@ -149,7 +149,7 @@ func against(own, other []measured) string {
 
 // cell formats one server's result: rate or latency, and CPU time per record.
 func (m *measured) cell() string {
-	if m.What == "" {
+	if m.Description == "" {
 		return "–"
 	}
 	if n := float64(m.Transactions); n > 0 {
@@ -159,8 +159,8 @@ func (m *measured) cell() string {
 	if m.paced() {
 		text = fmt.Sprintf("p50 %.1f, p99 %.1f ms at %s", m.Latency.P50, m.Latency.P99, text)
 	}
-	if m.Refused > 0 {
-		text += fmt.Sprintf(", %d sends rejected as busy", m.Refused)
+	if m.Rejected > 0 {
+		text += fmt.Sprintf(", %d sends rejected as busy", m.Rejected)
 	}
 	return text
 }
@@ -190,7 +190,7 @@ func short(n float64) string {
 	return fmt.Sprintf("%.0f", n)
 }
 
-func (c *crowd) markdown() string {
+func (c *queuesResult) markdown() string {
 	var b strings.Builder
 	b.WriteString("### Many queues on one node\n\n| load | duolog | vs. 10 queues | null broker | vs. 10 queues |\n|---|---|---|---|---|\n")
 	for _, l := range []struct {

@@ -12,12 +12,12 @@ import (
 )
 
 // fakeRuns returns rounds at the given rates and p99 latency (ms). Each lasts one second and uses one second of CPU.
-func did(what string, p99 float64, rates ...float64) (runs []measured) {
+func fakeRuns(description string, p99 float64, rates ...float64) (runs []measured) {
 	for _, rate := range rates {
 		m := measured{cpu: time.Second, clientCPU: time.Second, rss: int64(rate) << 10, Result: workload.Result{
-			What: what, Records: int64(rate), Seconds: 1, PerSecond: rate, Latency: &workload.Latency{P50: p99 / 2, P99: p99},
+			Description: description, Records: int64(rate), Seconds: 1, PerSecond: rate, Latency: &workload.Latency{P50: p99 / 2, P99: p99},
 		}}
-		if what == "transactions" {
+		if description == "transactions" {
 			m.Transactions = m.Records / 100
 		}
 		runs = append(runs, m)
@@ -26,7 +26,7 @@ func did(what string, p99 float64, rates ...float64) (runs []measured) {
 }
 
 // Ratios compare runs of the same round, so that a slow period affects both servers.
-func TestTableTellsMediansAndSpread(t *testing.T) {
+func TestTableReportsMediansAndRange(t *testing.T) {
 	text := (&table{
 		part: part{
 			servers: []contender{apacheKafka, ourSync}, pairs: []pair{{"defaults", 1, 0}},
@@ -34,9 +34,9 @@ func TestTableTellsMediansAndSpread(t *testing.T) {
 		},
 		idle: []int64{400 << 20, 20 << 20},
 		runs: [][][]measured{
-			{did("produce", 1, 100e3, 50e3, 200e3), did("produce", 1, 200e3, 150e3, 204_800)},
-			{did("latency", 8, 1000), did("latency", 6, 1000)},
-			{did("transactions", 8, 25e3), did("transactions", 2, 50e3)},
+			{fakeRuns("produce", 1, 100e3, 50e3, 200e3), fakeRuns("produce", 1, 200e3, 150e3, 204_800)},
+			{fakeRuns("latency", 8, 1000), fakeRuns("latency", 6, 1000)},
+			{fakeRuns("transactions", 8, 25e3), fakeRuns("transactions", 2, 50e3)},
 		},
 	}).markdown()
 	for _, want := range []string{
@@ -49,7 +49,7 @@ func TestTableTellsMediansAndSpread(t *testing.T) {
 	}
 }
 
-func TestAPartReplacesItsSectionAlone(t *testing.T) {
+func TestPublishReplacesOnlyItsSection(t *testing.T) {
 	s := settings{binary: "no-such-binary", document: filepath.Join(t.TempDir(), "page.md"), rounds: 3, duration: time.Second}
 	other := beginMark("pop") + "popped\n" + endMark
 	must.OK(t, os.WriteFile(s.document, []byte("above\n"+beginMark("tls")+"outdated\n"+endMark+other), 0o600))

@@ -10,13 +10,13 @@ import (
 )
 
 // A scenario is a sequence of loads that run on one fresh node.
-type course struct {
+type scenario struct {
 	name  string
 	loads []load
 }
 
 // scenarios are the loads of `make bench`.
-var courses = []course{
+var scenarios = []scenario{
 	{"kafka", []load{
 		{name: "1 producer, 1000 B", args: []string{"produce"}},
 		{name: "consume 1000 B", args: []string{"consume"}},
@@ -26,9 +26,9 @@ var courses = []course{
 		{name: "consume 100 B", args: []string{"consume"}},
 	}},
 	{"kafka-16", []load{{name: "16 producers, 1000 B", args: words("produce --clients 16")}}},
-	{"producers", []load{waiting(1)}},
-	{"producers", []load{waiting(16)}},
-	{"producers", []load{waiting(128)}},
+	{"producers", []load{synchronous(1)}},
+	{"producers", []load{synchronous(16)}},
+	{"producers", []load{synchronous(128)}},
 	{"transactions", []load{
 		{name: "transactions of 100 × 1000 B, 1 producer", args: []string{"transactions"}},
 		{name: "transactions of 100 × 1000 B, 16 producers", args: []string{"transactions", "--clients", "16"}},
@@ -67,7 +67,7 @@ var courses = []course{
 
 // synchronous returns a load of many small producers. Each has its own connection and waits for the response to every
 // record.
-func waiting(producers int) load {
+func synchronous(producers int) load {
 	return load{
 		name: fmt.Sprintf("%d × one 1000 B record at a time", producers),
 		args: []string{"produce", "--partitions", "16", "--in-flight", "1", "--clients", fmt.Sprint(producers)},
@@ -75,7 +75,7 @@ func waiting(producers int) load {
 }
 
 // run executes the scenario on a fresh node and returns the result of each load.
-func (c *course) run(ctx context.Context, s settings) ([]measured, error) {
+func (c *scenario) run(ctx context.Context, s settings) ([]measured, error) {
 	var all []measured
 	err := withNode(ctx, s, func(n *node.Node) error {
 		for _, l := range c.loads {
@@ -109,8 +109,8 @@ func (s settings) load(ctx context.Context, n *node.Node, l load) (m measured, e
 	return m, err
 }
 
-// measureCourse prints the medians of one binary.
-func (s settings) measureCourse(ctx context.Context, c course) error {
+// measureScenario prints the medians of one binary.
+func (s settings) measureScenario(ctx context.Context, c scenario) error {
 	runs := make([][]measured, len(c.loads))
 	for range s.rounds {
 		round, err := c.run(ctx, s)
@@ -128,7 +128,7 @@ func (s settings) measureCourse(ctx context.Context, c course) error {
 }
 
 // print writes rate, throughput, cost and latency.
-func (m *measured) print(what string) {
+func (m *measured) print(description string) {
 	remark := fmt.Sprintf("%7.1f MB/s   %6.2f µs CPU/record   %4d MiB", float64(m.Bytes)/1e6/m.Seconds, m.cpuPerMillion(), m.rss>>20)
 	if m.Transactions > 0 {
 		remark += fmt.Sprintf("   %.0f transactions/s, and a commit takes", float64(m.Transactions)/m.Seconds)
@@ -136,7 +136,7 @@ func (m *measured) print(what string) {
 	if m.Latency != nil {
 		remark += fmt.Sprintf("   p50 %.1f ms   p99 %.1f ms", m.Latency.P50, m.Latency.P99)
 	}
-	row(what, fmt.Sprintf("%.0f records/s", m.PerSecond), remark)
+	row(description, fmt.Sprintf("%.0f records/s", m.PerSecond), remark)
 }
 
 // compareBinaries alternates two binaries on each scenario, with a fresh node each time, and prints a line per load.
@@ -144,7 +144,7 @@ func (m *measured) print(what string) {
 func (s settings) compareBinaries(ctx context.Context) error {
 	fmt.Printf("%s, and against it %s; medians of %d rounds in turns\n\n", s.binary, s.against, s.rounds)
 	fmt.Printf("%-42s %24s   %-28s %s\n", "", "µs CPU/record", "CPU: ratio (of the rounds)", "rate: ratio")
-	for _, c := range courses {
+	for _, c := range scenarios {
 		if !s.wants(c.name) {
 			continue
 		}

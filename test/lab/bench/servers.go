@@ -26,9 +26,9 @@ type server struct {
 	flags                   []string // generator flags needed to connect
 	clientBy                []string // command prefix that pins the generator
 	jvm                     bool
-	restless                bool // uses a tenth of a CPU when idle, so it is suspended while other servers run
+	busyWhenIdle            bool // uses a tenth of a CPU when idle, so it is suspended while other servers run
 	stopped                 bool
-	sham                    bool   // the null broker or the bare broker
+	stub                    bool   // the null broker or the bare broker
 	dir                     string // data directory
 	pids                    []int  // of its nodes
 	stop                    func() error

@@ -11,7 +11,7 @@ import (
 
 // activities classify a node's work by substrings of function names. A sample is attributed to the innermost matching
 // function.
-var chores = []struct{ name, functions string }{
+var activities = []struct{ name, functions string }{
 	{"memory", "runtime.mallocgc runtime.gcBgMarkWorker runtime.bgsweep runtime.bgscavenge runtime._GC"},
 	{"goroutine scheduling", "runtime.mcall runtime.schedule runtime.ready runtime.wakep runtime.mstart runtime.exitsyscall runtime._System"},
 	{"checksums", "hash/crc32. internal/crc32c."},
@@ -32,36 +32,36 @@ var chores = []struct{ name, functions string }{
 }
 
 // minShare is the smallest share, in percent, for which an activity is listed.
-const leastShare = 5
+const minShare = 5
 
 // shares summarizes the output of go tool pprof -traces. Dashed lines separate the samples, and each sample has a
 // duration and a stack, innermost function first.
 func shares(traces string) string {
-	spent, total := map[string]time.Duration{}, time.Duration(0)
+	elapsed, total := map[string]time.Duration{}, time.Duration(0)
 	for sample := range strings.SplitSeq(traces, "-----------+") {
 		words := strings.Fields(strings.TrimLeft(sample, "-"))
 		if len(words) == 0 {
 			continue
 		}
 		if took, err := time.ParseDuration(words[0]); err == nil {
-			spent[choreOf(words[1:])] += took
+			elapsed[activityOf(words[1:])] += took
 			total += took
 		}
 	}
-	delete(spent, "")
+	delete(elapsed, "")
 	var named []string
 	rest := 100
-	for _, name := range slices.SortedFunc(maps.Keys(spent), func(a, b string) int { return cmp.Or(cmp.Compare(spent[b], spent[a]), cmp.Compare(a, b)) }) {
-		if share := int((100*spent[name] + total/2) / total); share >= leastShare {
+	for _, name := range slices.SortedFunc(maps.Keys(elapsed), func(a, b string) int { return cmp.Or(cmp.Compare(elapsed[b], elapsed[a]), cmp.Compare(a, b)) }) {
+		if share := int((100*elapsed[name] + total/2) / total); share >= minShare {
 			named, rest = append(named, fmt.Sprintf("%s %d %%", name, share)), rest-share
 		}
 	}
 	return strings.Join(append(named, fmt.Sprintf("other %d %%", rest)), ", ")
 }
 
-func choreOf(stack []string) string {
+func activityOf(stack []string) string {
 	for _, function := range stack {
-		for _, c := range chores {
+		for _, c := range activities {
 			for part := range strings.FieldsSeq(c.functions) {
 				if strings.Contains(function, part) {
 					return c.name

@@ -2,7 +2,7 @@ package bench
 
 import "testing"
 
-func TestASampleCountsForItsInnermostChore(t *testing.T) {
+func TestSampleAttributedToInnermostActivity(t *testing.T) {
 	const traces = `File: duolog
 Duration: 2s, Total samples = 2s (100%)
 -----------+-------------------------------------------------------

@@ -29,7 +29,7 @@ const (
 // tidy deletes a server's topics and waits until their files are removed. A run writes gigabytes. Keeping them would
 // fill the disk, and later runs would write to new virtual disk blocks at a tenth of the speed.
 func (v *server) tidy(ctx context.Context) (err error) {
-	if v.sham {
+	if v.stub {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, tidyPatience)
@@ -81,8 +81,8 @@ const retentionInterval = "log.retention.check.interval.ms"
 
 // alter changes a setting of all nodes.
 func alter(ctx context.Context, admin *kadm.Client, change kadm.AlterConfig) error {
-	answers, err := admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{change})
-	for _, a := range answers {
+	responses, err := admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{change})
+	for _, a := range responses {
 		err = errors.Join(err, a.Err)
 	}
 	return err

@@ -15,7 +15,7 @@ import (
 // compare starts a part's servers and runs every load against each in turn.
 func (s settings) compare(ctx context.Context, p part) (t *table, err error) {
 	t = &table{part: p}
-	servers, stop, err := s.enterAll(ctx, t)
+	servers, stop, err := s.startServers(ctx, t)
 	if err != nil {
 		return nil, err
 	}
@@ -29,13 +29,13 @@ func (s settings) compare(ctx context.Context, p part) (t *table, err error) {
 			args = timed(l.args, longTimes*s.duration)
 		}
 		if l.half {
-			most, err := s.most(ctx, servers, l, args, t.slowest(i-1))
+			most, err := s.maxEndToEndRate(ctx, servers, l, args, t.slowest(i-1))
 			if err != nil {
 				return nil, err
 			}
 			args = append(args, "--rate", fmt.Sprint(int(most/2)))
 		}
-		runs, err := s.takeTurns(ctx, servers, l, args)
+		runs, err := s.runRounds(ctx, servers, l, args)
 		if err != nil {
 			return nil, err
 		}
@@ -45,7 +45,7 @@ func (s settings) compare(ctx context.Context, p part) (t *table, err error) {
 }
 
 // startServers starts a table's servers and records their memory usage. stop stops them and removes their files.
-func (s settings) enterAll(ctx context.Context, t *table) (servers []*server, stop func() error, err error) {
+func (s settings) startServers(ctx context.Context, t *table) (servers []*server, stop func() error, err error) {
 	var started []*server
 	stop = func() (err error) {
 		for _, v := range started {
@@ -54,7 +54,7 @@ func (s settings) enterAll(ctx context.Context, t *table) (servers []*server, st
 		return err
 	}
 	for _, c := range t.servers {
-		v, err := s.enter(ctx, c)
+		v, err := s.startContender(ctx, c)
 		if err != nil {
 			return nil, nil, errors.Join(fmt.Errorf("%s: %w", c.name, err), stop())
 		}
@@ -78,7 +78,7 @@ func timed(args []string, d time.Duration) []string {
 
 // runRounds returns the runs by server and round, omitting servers that do not support the load. Each round starts with
 // a different server.
-func (s settings) takeTurns(ctx context.Context, servers []*server, l load, args []string) (runs [][]measured, err error) {
+func (s settings) runRounds(ctx context.Context, servers []*server, l load, args []string) (runs [][]measured, err error) {
 	defer func() { err = errors.Join(err, resumeAll(ctx, servers)) }()
 	runs = make([][]measured, len(servers))
 	if err := l.tidy(ctx, servers...); err != nil {
@@ -88,10 +88,10 @@ func (s settings) takeTurns(ctx context.Context, servers []*server, l load, args
 	for round := range s.rounds {
 		for turn := range servers {
 			i := (turn + round) % len(servers)
-			if !servers[i].takes(&l) {
+			if !servers[i].supports(&l) {
 				continue
 			}
-			if err := servers[i].aloneOf(ctx, servers); err != nil {
+			if err := servers[i].isolate(ctx, servers); err != nil {
 				return nil, err
 			}
 			var m measured
@@ -103,7 +103,7 @@ func (s settings) takeTurns(ctx context.Context, servers []*server, l load, args
 				return nil, err
 			}
 			if l.flatOut {
-				m.What = "produce"
+				m.Description = "produce"
 			}
 			m.log(l.name, servers[i])
 			runs[i] = append(runs[i], m)
@@ -145,14 +145,14 @@ func (l *load) tidy(ctx context.Context, servers ...*server) error {
 	return nil
 }
 
-func (m *measured) log(what string, v *server) {
-	fmt.Printf("%s   %-40s %-32s %9.0f records/s %8.2f µs\n", time.Now().Format("15:04:05"), what, v.name, m.PerSecond, m.cpuPerMillion())
+func (m *measured) log(description string, v *server) {
+	fmt.Printf("%s   %-40s %-32s %9.0f records/s %8.2f µs\n", time.Now().Format("15:04:05"), description, v.name, m.PerSecond, m.cpuPerMillion())
 }
 
 // prepare writes the data that a load reads, and warms up the servers.
 func (s settings) prepare(ctx context.Context, servers []*server, l load) error {
 	for _, v := range servers {
-		if !v.takes(&l) {
+		if !v.supports(&l) {
 			continue
 		}
 		if l.fill != nil {
@@ -199,11 +199,11 @@ func (s settings) warmUp(ctx context.Context, v *server, args []string) error {
 // maxEndToEndRate returns the end-to-end rate of the slowest server. Consumers share the machine with producers, so it
 // is far below offered, the produce-only rate. Half of offered can saturate the machine, and the latency would then
 // measure queueing in the generator.
-func (s settings) most(ctx context.Context, servers []*server, l load, args []string, asked float64) (float64, error) {
-	args = append(slices.Clone(args), "--rate", fmt.Sprint(int(asked)))
-	most := asked
+func (s settings) maxEndToEndRate(ctx context.Context, servers []*server, l load, args []string, offered float64) (float64, error) {
+	args = append(slices.Clone(args), "--rate", fmt.Sprint(int(offered)))
+	most := offered
 	for _, v := range servers {
-		if !v.takes(&l) {
+		if !v.supports(&l) {
 			continue
 		}
 		m, err := s.bench(ctx, v, args...)

@@ -31,7 +31,7 @@ func Versus(ctx context.Context, args []string) (err error) {
 	if !slices.ContainsFunc(names, s.wants) {
 		return fmt.Errorf("-only %s: the parts are %s", s.only, strings.Join(names, ", "))
 	}
-	if s.home, err = clients.Install(ctx, clients.Servers, s.cache, progress{}); err != nil {
+	if s.installed, err = clients.Install(ctx, clients.Servers, s.cache, progress{}); err != nil {
 		return err
 	}
 	if s.dir, err = os.MkdirTemp(s.dir, "duolog-versus-"); err != nil {

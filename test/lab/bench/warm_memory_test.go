@@ -2,7 +2,7 @@ package bench
 
 import "testing"
 
-func TestWarmerTouchesWhatTheLastRunAdded(t *testing.T) {
+func TestWarmerSizeFollowsLastRun(t *testing.T) {
 	for name, c := range map[string]struct {
 		warmer warmer
 		want   int64

@@ -72,7 +72,7 @@ func (s *shop) awaitDeadLetters(ctx context.Context) error {
 
 // await retries a step until it succeeds. Steps can fail during a new cluster's leader elections or until clients catch
 // up.
-func await(ctx context.Context, what string, step func() error) error {
+func await(ctx context.Context, description string, step func() error) error {
 	for {
 		err := step()
 		if err == nil {
@@ -81,7 +81,7 @@ func await(ctx context.Context, what string, step func() error) error {
 		select {
 		case <-time.After(200 * time.Millisecond):
 		case <-ctx.Done():
-			return fmt.Errorf("%s: %w", what, err)
+			return fmt.Errorf("%s: %w", description, err)
 		}
 	}
 }

@@ -37,7 +37,7 @@ func compactedTopic(s *stage) {
 	s.write(s.runner.kafka, records...)
 
 	client, ticks := s.franz(), 0
-	s.becomes("kcat output for the compacted topic", left, func() (any, error) {
+	s.eventually("kcat output for the compacted topic", left, func() (any, error) {
 		if err := client.ProduceSync(s.ctx, &kgo.Record{Topic: topic, Key: []byte("tick"), Value: []byte("…")}).FirstErr(); err != nil {
 			return nil, err
 		}

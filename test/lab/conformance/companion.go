@@ -21,7 +21,7 @@ type companion struct {
 }
 
 // waitTimeout limits each wait for a companion. On an idle machine, no step takes a fifth of it.
-const patience = 3 * time.Minute
+const waitTimeout = 3 * time.Minute
 
 // launch starts a command as a companion. Its output is appended to a log file shared by all companions of that name.
 func (s *stage) launch(name string, command *exec.Cmd) *companion {
@@ -46,7 +46,7 @@ func (s *stage) launch(name string, command *exec.Cmd) *companion {
 
 // launchJVM starts a class from the ecosystem jars.
 func (s *stage) launchJVM(name, class string, args ...string) *companion {
-	return s.launch(name, exec.Command("java", s.launcher(s.runner.home.Ecosystem+"/*", class, args...)...))
+	return s.launch(name, exec.Command("java", s.launcher(s.runner.installed.Ecosystem+"/*", class, args...)...))
 }
 
 // launcher returns the java arguments that run class with args, using the flags of s.jvm and a heap large enough for a
@@ -64,23 +64,23 @@ func (c *companion) kill() {
 
 // expect polls look until it returns want, and fails if the companion exits first. look returns an error while the
 // value is not yet available.
-func (c *companion) expect(what string, want any, look func() (any, error)) {
-	if problem := c.s.await(what, want, look, c.exited); problem != "" {
+func (c *companion) expect(description string, want any, look func() (any, error)) {
+	if problem := c.s.await(description, want, look, c.exited); problem != "" {
 		said, _ := os.ReadFile(c.log) // used only in the failure message
 		c.s.fatal("%s; output of %s:\n%s", problem, c.name, clip(string(said)))
 	}
 }
 
 // eventually is like expect, without a companion.
-func (s *stage) becomes(what string, want any, look func() (any, error)) {
-	if problem := s.await(what, want, look, nil); problem != "" {
+func (s *stage) eventually(description string, want any, look func() (any, error)) {
+	if problem := s.await(description, want, look, nil); problem != "" {
 		s.fatal("%s", problem)
 	}
 }
 
 // await polls look until it returns want. It returns a failure message if it gives up.
-func (s *stage) await(what string, want any, look func() (any, error), ended <-chan struct{}) string {
-	again, late := time.NewTicker(100*time.Millisecond), time.NewTimer(patience)
+func (s *stage) await(description string, want any, look func() (any, error), ended <-chan struct{}) string {
+	again, late := time.NewTicker(100*time.Millisecond), time.NewTimer(waitTimeout)
 	defer again.Stop()
 	defer late.Stop()
 	for {
@@ -91,17 +91,17 @@ func (s *stage) await(what string, want any, look func() (any, error), ended <-c
 		if err != nil {
 			got = err
 		}
-		why := ""
+		reason := ""
 		select {
 		case <-again.C:
 			continue
 		case <-ended:
-			why = "the program exited"
+			reason = "the program exited"
 		case <-late.C:
-			why = fmt.Sprint("timed out after ", patience)
+			reason = fmt.Sprint("timed out after ", waitTimeout)
 		case <-s.ctx.Done():
-			why = s.ctx.Err().Error()
+			reason = s.ctx.Err().Error()
 		}
-		return fmt.Sprintf("%s: expected\n%v\ngot\n%v\n%s", what, want, got, why)
+		return fmt.Sprintf("%s: expected\n%v\ngot\n%v\n%s", description, want, got, reason)
 	}
 }

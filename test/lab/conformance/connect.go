@@ -132,8 +132,8 @@ func connectFiles(s *stage) {
 	w := s.connect()
 	w.add("source", "connector.class", "FileStreamSource", "file", in, "topic", topic)
 	w.add("sink", "connector.class", "FileStreamSink", "file", out, "topics", topic)
-	arrived := func(what string) {
-		w.expect(what, lines.String(), func() (any, error) {
+	arrived := func(description string) {
+		w.expect(description, lines.String(), func() (any, error) {
 			text, err := os.ReadFile(out)
 			return string(text), err
 		})

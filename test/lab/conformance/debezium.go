@@ -14,7 +14,7 @@ import (
 )
 
 // unprivilegedUID runs servers that cannot run as root.
-const nobody = "65534"
+const unprivilegedUID = "65534"
 
 // A database is a scenario's PostgreSQL server.
 type database struct {
@@ -31,12 +31,12 @@ func (s *stage) postgreSQL() *database {
 	s.check(err, "a folder for PostgreSQL")
 	s.atEnd(func() { _ = os.RemoveAll(root) })
 	s.check(os.Chmod(root, 0o755), "make %s world-readable", root)
-	packages, _ := filepath.Glob(s.runner.home.PostgreSQL + "/*.deb") // the pattern is valid
+	packages, _ := filepath.Glob(s.runner.installed.PostgreSQL + "/*.deb") // the pattern is valid
 	for _, file := range packages {
 		s.must("", "dpkg-deb", "--extract", file, root)
 	}
 	found, _ := filepath.Glob(root + "/usr/lib/postgresql/*/bin")
-	s.equal("versions of PostgreSQL in "+s.runner.home.PostgreSQL, len(found), 1)
+	s.equal("versions of PostgreSQL in "+s.runner.installed.PostgreSQL, len(found), 1)
 	libraries, _ := filepath.Glob(root + "/usr/lib/*-linux-gnu")
 	addresses, err := node.FreeAddresses(1)
 	s.check(err, "a port for PostgreSQL")
@@ -45,7 +45,7 @@ func (s *stage) postgreSQL() *database {
 	data := filepath.Join(root, "data")
 	s.check(os.Mkdir(data, 0o700), "a folder for the data")
 	if os.Geteuid() == 0 {
-		s.check(exec.Command("chown", nobody, data).Run(), "chown %s", data)
+		s.check(exec.Command("chown", unprivilegedUID, data).Run(), "chown %s", data)
 	}
 	initdb := db.command("initdb", "-D", data, "-A", "trust", "-U", "postgres", "-E", "UTF8", "--no-sync")
 	out, err := initdb.CombinedOutput()
@@ -60,7 +60,7 @@ func (s *stage) postgreSQL() *database {
 func (db *database) command(program string, args ...string) *exec.Cmd {
 	args = append([]string{filepath.Join(db.programs, program)}, args...)
 	if os.Geteuid() == 0 { // changing the user clears the parent death signal, so set it again
-		args = append([]string{"setpriv", "--reuid", nobody, "--regid", nobody, "--clear-groups", "--pdeathsig", "KILL"}, args...)
+		args = append([]string{"setpriv", "--reuid", unprivilegedUID, "--regid", unprivilegedUID, "--clear-groups", "--pdeathsig", "KILL"}, args...)
 	}
 	command := exec.Command(args[0], args[1:]...)
 	command.Env, command.Dir = db.env, "/"

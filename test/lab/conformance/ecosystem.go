@@ -61,11 +61,11 @@ func runEcosystem(ctx context.Context, o options) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	r := &runner{home: home, dir: dir, nodes: 1, workers: o.workers, programs: &programs{
+	r := &runner{installed: home, dir: dir, nodes: 1, workers: o.workers, programs: &programs{
 		java: home.Kafka + "/*", python: filepath.Join(dir, "counts.py"),
 		spring: filepath.Join(home.Dir, "programs/spring"), flink: filepath.Join(home.Dir, "programs/flink"),
 	}}
-	if _, err := place("ecosystem/counts.py", r.programs.python); err != nil {
+	if _, err := writeSource("ecosystem/counts.py", r.programs.python); err != nil {
 		return err
 	}
 	for folder, jars := range map[string]string{"spring": home.Spring, "flink": home.Flink} {
@@ -81,7 +81,7 @@ func runEcosystem(ctx context.Context, o options) (err error) {
 	r.other = other.Address
 	chosen := func() []scenario { return startingWith(ecosystemScenarios(), o.only) }
 	if o.peer == "kafka" {
-		return judgePeer(ctx, r, chosen, "log.cleaner.backoff.ms=200")
+		return runOnKafka(ctx, r, chosen, "log.cleaner.backoff.ms=200")
 	}
-	return judgeNodes(ctx, r, o, chosen, "--group-initial-rebalance-delay-ms=0", "--log-cleaner-backoff-ms=200")
+	return runOnNodes(ctx, r, o, chosen, "--group-initial-rebalance-delay-ms=0", "--log-cleaner-backoff-ms=200")
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // A kafkaClient is a client that can produce and consume sample records.
-type speaker struct {
+type kafkaClient struct {
 	name   string
 	codecs []string // supported compression codecs
 	// write produces records and returns them with their assigned offsets, or nil if the client does not report
@@ -26,8 +26,8 @@ var allCodecs = []string{"none", "gzip", "snappy", "lz4", "zstd"}
 const sampleCount = 42
 
 // kafkaClients returns all clients that take part in the exchanges.
-func speakers() []speaker {
-	return []speaker{
+func kafkaClients() []kafkaClient {
+	return []kafkaClient{
 		{"sarama", allCodecs, writeSarama, readSarama},
 		{"franz-go", allCodecs, writeFranz, readFranz},
 		{"confluent-kafka", allCodecs, writePython, readPython},
@@ -40,7 +40,7 @@ func speakers() []speaker {
 // other, another client produces with each codec and the client consumes as a group member and commits.
 func exchanges() []scenario {
 	var list []scenario
-	for _, speaker := range speakers() {
+	for _, speaker := range kafkaClients() {
 		list = append(list,
 			scenario{speaker.name + "/writes", func(s *stage) { s.writes(speaker) }},
 			scenario{speaker.name + "/reads", func(s *stage) { s.reads(speaker) }})
@@ -51,13 +51,13 @@ func exchanges() []scenario {
 // filteredReads check that each client receives only the records that match its group's filter.
 func filteredReads() []scenario {
 	var list []scenario
-	for _, speaker := range speakers() {
+	for _, speaker := range kafkaClients() {
 		list = append(list, scenario{speaker.name + "/filtered", func(s *stage) { s.filtered(speaker) }})
 	}
 	return list
 }
 
-func (s *stage) filtered(r speaker) {
+func (s *stage) filtered(r kafkaClient) {
 	all, topics := s.samplesIn(r.codecs)
 	writeFranz(s, all)
 	group := s.own("group")
@@ -67,15 +67,15 @@ func (s *stage) filtered(r speaker) {
 	s.sameRecords("read by "+r.name, r.read(s, group, len(want), topics), want)
 }
 
-func (s *stage) writes(w speaker) {
+func (s *stage) writes(w kafkaClient) {
 	want, topics := s.samplesIn(w.codecs)
-	if told := w.write(s, want); told != nil {
-		s.sameRecords("offsets reported to "+w.name, told, want)
+	if reported := w.write(s, want); reported != nil {
+		s.sameRecords("offsets reported to "+w.name, reported, want)
 	}
 	s.sameRecords("written by "+w.name, s.fetchAll(len(want), topics...), want)
 }
 
-func (s *stage) reads(r speaker) {
+func (s *stage) reads(r kafkaClient) {
 	author := writeFranz
 	if r.name == "franz-go" {
 		author = writeSarama

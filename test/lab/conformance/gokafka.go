@@ -16,11 +16,11 @@ func franzCodec(name string) kgo.CompressionCodec {
 }
 
 func writeFranz(s *stage, records []record) []record {
-	var told []record
+	var reported []record
 	for codec, batch := range byCodec(records) {
-		told = append(told, writeFranzBatch(s, codec, batch)...)
+		reported = append(reported, writeFranzBatch(s, codec, batch)...)
 	}
-	return told
+	return reported
 }
 
 func writeFranzBatch(s *stage, codec string, records []record) []record {
@@ -33,11 +33,11 @@ func writeFranzBatch(s *stage, codec string, records []record) []record {
 		}
 	}
 	s.check(client.ProduceSync(s.ctx, batch...).FirstErr(), "franz-go writes")
-	told := make([]record, len(records))
+	reported := make([]record, len(records))
 	for i, r := range batch {
-		told[i] = franzRecord(r)
+		reported[i] = franzRecord(r)
 	}
-	return told
+	return reported
 }
 
 func readFranz(s *stage, group string, n int, topics []string) []record {
@@ -98,11 +98,11 @@ var saramaCodecs = map[string]sarama.CompressionCodec{"none": sarama.Compression
 	"snappy": sarama.CompressionSnappy, "lz4": sarama.CompressionLZ4, "zstd": sarama.CompressionZSTD}
 
 func writeSarama(s *stage, records []record) []record {
-	var told []record
+	var reported []record
 	for codec, batch := range byCodec(records) {
-		told = append(told, writeSaramaBatch(s, codec, batch)...)
+		reported = append(reported, writeSaramaBatch(s, codec, batch)...)
 	}
-	return told
+	return reported
 }
 
 func writeSaramaBatch(s *stage, codec string, records []record) []record {
@@ -133,12 +133,12 @@ func writeSaramaBatch(s *stage, codec string, records []record) []record {
 		batch[i] = m
 	}
 	s.check(producer.SendMessages(batch), "sarama writes")
-	told := make([]record, len(records))
+	reported := make([]record, len(records))
 	for i, m := range batch {
-		told[i] = records[i]
-		told[i].Partition, told[i].Offset = m.Partition, m.Offset
+		reported[i] = records[i]
+		reported[i].Partition, reported[i].Offset = m.Partition, m.Offset
 	}
-	return told
+	return reported
 }
 
 // saramaReader is a group member that collects the wanted number of records.

@@ -20,32 +20,32 @@ type grpcClient struct {
 var grpcClients = []grpcClient{
 	{"rocketmq-grpc-java", func(s *stage) []string {
 		return []string{"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-Xshare:auto", "-Dfile.encoding=UTF-8", "-Duser.home=" + s.dir,
-			"-Drocketmq.log.root=" + s.dir, "-cp", s.runner.programs.grpc + ":" + s.runner.home.RocketMQGRPC + "/*", "GrpcClient"}
+			"-Drocketmq.log.root=" + s.dir, "-cp", s.runner.programs.grpc + ":" + s.runner.installed.RocketMQGRPC + "/*", "GrpcClient"}
 	}},
 	{"rocketmq-grpc-python", func(s *stage) []string {
-		return []string{s.runner.home.Python, filepath.Join(s.runner.home.Dir, "programs/rocketmq_grpc.py")}
+		return []string{s.runner.installed.Python, filepath.Join(s.runner.installed.Dir, "programs/rocketmq_grpc.py")}
 	}},
-	{"rocketmq-grpc-node", func(s *stage) []string { return []string{"node", filepath.Join(s.runner.home.Node, "grpc.js")} }},
+	{"rocketmq-grpc-node", func(s *stage) []string { return []string{"node", filepath.Join(s.runner.installed.Node, "grpc.js")} }},
 }
 
 // A grpcCase is a test case that each gRPC client runs against duolog and Apache RocketMQ's proxy, with identical
 // results. GrpcClient.java defines the steps.
-type grpcStory struct {
-	name  string
-	takes string   // message type of the topic
-	group string   // group settings, as members of a JSON object
-	want  []string // expected results, as pairs of name and compact JSON
+type grpcCase struct {
+	name        string
+	messageType string   // message type of the topic
+	group       string   // group settings, as members of a JSON object
+	want        []string // expected results, as pairs of name and compact JSON
 }
 
-var grpcStories = []grpcStory{
+var grpcCases = []grpcCase{
 	{name: "sends", want: []string{"messages", grpcMessages()}},
 	{name: "tag", want: []string{"messages", `["Wert-1","Wert-3","Wert-5","Wert-7","Wert-9"]`}},
 	{name: "sql", want: []string{"messages", `["Wert-6","Wert-9"]`}},
 	{name: "returns", want: []string{"again", `["lapses, attempt 2"]`, "not before its time", `["true"]`}},
-	{name: "fifo", takes: "FIFO", group: `"consumeMessageOrderly":true`, want: []string{"a", `["0123456789"]`, "b", `["0123456789"]`, "c", `["0123456789"]`}},
-	{name: "delay", takes: "DELAY", want: []string{"delivered", `["later not early"]`}},
-	{name: "recall", takes: "DELAY", want: []string{"recalled the message", `["true"]`}},
-	{name: "transactions", takes: "TRANSACTION", want: []string{"messages", `["asked, committed","committed"]`}},
+	{name: "fifo", messageType: "FIFO", group: `"consumeMessageOrderly":true`, want: []string{"a", `["0123456789"]`, "b", `["0123456789"]`, "c", `["0123456789"]`}},
+	{name: "delay", messageType: "DELAY", want: []string{"delivered", `["later not early"]`}},
+	{name: "recall", messageType: "DELAY", want: []string{"recalled the message", `["true"]`}},
+	{name: "transactions", messageType: "TRANSACTION", want: []string{"messages", `["asked, committed","committed"]`}},
 	{name: "push", group: twoQuickRetries, want: []string{
 		"attempts", `["bad, attempt 1","bad, attempt 2","bad, attempt 3","good at last, attempt 1","good at last, attempt 2","good, attempt 1"]`,
 	}},
@@ -69,31 +69,31 @@ func grpcMessages() string {
 func grpcScenarios() []scenario {
 	var list []scenario
 	for _, c := range grpcClients {
-		for _, story := range grpcStories {
-			list = append(list, scenario{c.name + "/" + story.name, func(s *stage) { s.grpcStory(c, story) }})
+		for _, tc := range grpcCases {
+			list = append(list, scenario{c.name + "/" + tc.name, func(s *stage) { s.runGRPCCase(c, tc) }})
 		}
 	}
-	for _, story := range grpcStories {
-		if tell := grpcGoStories[story.name]; tell != nil {
-			list = append(list, scenario{"rocketmq-grpc-go/" + story.name, func(s *stage) {
-				g := s.grpcGo(s.rocketSetUp(story.takes, story.group))
-				tell(g)
-				s.expect(g.found, story.want...)
+	for _, tc := range grpcCases {
+		if report := grpcGoCases[tc.name]; report != nil {
+			list = append(list, scenario{"rocketmq-grpc-go/" + tc.name, func(s *stage) {
+				g := s.grpcGo(s.rocketSetUp(tc.messageType, tc.group))
+				report(g)
+				s.expect(g.found, tc.want...)
 			}})
 		}
 	}
 	return list
 }
 
-func (s *stage) grpcStory(c grpcClient, story grpcStory) {
-	topic, group := s.rocketSetUp(story.takes, story.group)
-	command := append(c.command(s), story.name, s.runner.grpc, topic, group)
-	if story.name != "push" {
-		s.expect(s.found(s.must("", command[0], command[1:]...)), story.want...)
+func (s *stage) runGRPCCase(c grpcClient, tc grpcCase) {
+	topic, group := s.rocketSetUp(tc.messageType, tc.group)
+	command := append(c.command(s), tc.name, s.runner.grpc, topic, group)
+	if tc.name != "push" {
+		s.expect(s.found(s.must("", command[0], command[1:]...)), tc.want...)
 		return
 	}
 	program := s.launch("push", exec.Command(command[0], command[1:]...))
-	program.expect("the attempts", story.want[1], program.finding(story.want[0]))
+	program.expect("the attempts", tc.want[1], program.finding(tc.want[0]))
 	program.expect("dead letters", 1, s.deadLetters(group))
 }
 
@@ -106,7 +106,7 @@ func (s *stage) remotingClient() *client.Client {
 }
 
 // rocketSetUp creates the scenario's topic and group on every broker. See grpcCase for messageType and settings.
-func (s *stage) rocketSetUp(takes, settings string) (topic, group string) {
+func (s *stage) rocketSetUp(messageType, settings string) (topic, group string) {
 	const queues = 4
 	topic, group = s.rocketName("topic"), s.rocketName("group")
 	if settings != "" {
@@ -116,16 +116,16 @@ func (s *stage) rocketSetUp(takes, settings string) (topic, group string) {
 	brokers, err := c.Brokers(s.ctx)
 	s.check(err, "list the brokers")
 	for _, b := range brokers {
-		_, err := c.AskBroker(s.ctx, b, remoting.NewRequest(remoting.UpdateAndCreateTopic).Field("topic", topic).Field("defaultTopic", "TBW102").
+		_, err := c.CallBroker(s.ctx, b, remoting.NewRequest(remoting.UpdateAndCreateTopic).Field("topic", topic).Field("defaultTopic", "TBW102").
 			IntField("readQueueNums", queues).IntField("writeQueueNums", queues).IntField("perm", remoting.PermRead|remoting.PermWrite).
-			Field("topicFilterType", "SINGLE_TAG").BoolField("order", false).Field("attributes", "+message.type="+cmp.Or(takes, "NORMAL")))
+			Field("topicFilterType", "SINGLE_TAG").BoolField("order", false).Field("attributes", "+message.type="+cmp.Or(messageType, "NORMAL")))
 		s.check(err, "create %s", topic)
 		create := remoting.NewRequest(remoting.UpdateAndCreateSubscriptionGroup)
 		create.Body = fmt.Appendf(nil, `{"groupName":%q%s}`, group, settings)
-		_, err = c.AskBroker(s.ctx, b, create)
+		_, err = c.CallBroker(s.ctx, b, create)
 		s.check(err, "create %s", group)
 	}
-	s.becomes("the queues of the route", queues*len(brokers), func() (any, error) {
+	s.eventually("the queues of the route", queues*len(brokers), func() (any, error) {
 		all, err := c.Queues(s.ctx, topic)
 		return len(all), err
 	})

@@ -24,7 +24,7 @@ type grpcGo struct {
 }
 
 // grpcGoCases omits "recall", which the client does not support.
-var grpcGoStories = map[string]func(*grpcGo){
+var grpcGoCases = map[string]func(*grpcGo){
 	"sends": (*grpcGo).sends, "returns": (*grpcGo).returns, "fifo": (*grpcGo).fifo, "delay": (*grpcGo).delay, "transactions": (*grpcGo).transactions,
 	"push": (*grpcGo).push,
 	"tag":  func(g *grpcGo) { g.filter(rmq.NewFilterExpression("odd"), 5) },
@@ -90,7 +90,7 @@ func (g *grpcGo) pushed(fails func(*rmq.MessageView) bool) func(count int) []*rm
 			return rmq.SUCCESS
 		}})))
 	return func(count int) (all []*rmq.MessageView) {
-		g.becomes("deliveries", count, func() (any, error) {
+		g.eventually("deliveries", count, func() (any, error) {
 			mu.Lock()
 			defer mu.Unlock()
 			all = slices.Clone(seen)
@@ -133,7 +133,7 @@ func (g *grpcGo) take(c rmq.SimpleConsumer, count int) (all []*rmq.MessageView) 
 }
 
 // report records a sorted list as a named result.
-func (g *grpcGo) tell(name string, messages []*rmq.MessageView, show func(*rmq.MessageView) string) {
+func (g *grpcGo) report(name string, messages []*rmq.MessageView, show func(*rmq.MessageView) string) {
 	var all []string
 	for _, m := range messages {
 		all = append(all, show(m))
@@ -162,7 +162,7 @@ func (g *grpcGo) sendTen() {
 
 func (g *grpcGo) sends() {
 	g.sendTen()
-	g.tell("messages", g.take(g.consumer(rmq.SUB_ALL), 10), func(m *rmq.MessageView) string {
+	g.report("messages", g.take(g.consumer(rmq.SUB_ALL), 10), func(m *rmq.MessageView) string {
 		var properties []string
 		for _, name := range slices.Sorted(maps.Keys(m.GetProperties())) {
 			properties = append(properties, name+"="+m.GetProperties()[name])
@@ -174,7 +174,7 @@ func (g *grpcGo) sends() {
 
 func (g *grpcGo) filter(wanted *rmq.FilterExpression, count int) {
 	g.sendTen()
-	g.tell("messages", g.take(g.consumer(wanted), count), grpcBody)
+	g.report("messages", g.take(g.consumer(wanted), count), grpcBody)
 }
 
 func (g *grpcGo) returns() {
@@ -185,7 +185,7 @@ func (g *grpcGo) returns() {
 	g.send(p, g.message("lapses"))
 	began := time.Now()
 	g.receive(c, shortInvisible)
-	g.tell("again", g.take(c, 1), grpcAttempt)
+	g.report("again", g.take(c, 1), grpcAttempt)
 	g.found["not before its time"] = compact([]string{fmt.Sprint(time.Since(began) > shortInvisible-time.Second)})
 	g.check(c.Ack(g.ctx, longer), "acknowledge")
 }
@@ -213,7 +213,7 @@ func (g *grpcGo) delay() {
 	due := time.Now().Add(4 * time.Second)
 	m.SetDelayTimestamp(due)
 	g.send(p, m)
-	g.tell("delivered", g.take(c, 1), func(m *rmq.MessageView) string {
+	g.report("delivered", g.take(c, 1), func(m *rmq.MessageView) string {
 		if early := time.Until(due); early > 1100*time.Millisecond { // Apache RocketMQ rounds to seconds
 			return fmt.Sprint(early, " early")
 		}
@@ -239,7 +239,7 @@ func (g *grpcGo) transactions() {
 			g.check(transaction.RollBack(), "roll back")
 		}
 	}
-	g.tell("messages", g.take(g.consumer(rmq.SUB_ALL), 2), grpcBody)
+	g.report("messages", g.take(g.consumer(rmq.SUB_ALL), 2), grpcBody)
 }
 
 func (g *grpcGo) push() {
@@ -250,8 +250,8 @@ func (g *grpcGo) push() {
 	for _, body := range []string{"good", "good at last", "bad"} {
 		g.send(p, g.message(body))
 	}
-	g.tell("attempts", await(6), grpcAttempt)
-	g.becomes("dead letters", 1, g.deadLetters(g.config.ConsumerGroup))
+	g.report("attempts", await(6), grpcAttempt)
+	g.eventually("dead letters", 1, g.deadLetters(g.config.ConsumerGroup))
 }
 
 // grpcResend lists a gRPC consumer group's dead letter with the CLI and resends it.
@@ -264,7 +264,7 @@ func grpcResend(s *stage) {
 	s.matches("lease holder", s.duolog("group", "describe", group), `^HELD BY .*\n\S+@\S+ +`+topic+` +\d+ +1 +0 +1 `)
 	s.check(c.ChangeInvisibleDuration(first, 0), "release the message")
 	count := s.deadLetters(group)
-	s.becomes("dead letters", 1, func() (any, error) {
+	s.eventually("dead letters", 1, func() (any, error) {
 		got, _ := c.Receive(s.ctx, 1, longInvisible) // the broker dead-letters the exhausted message and returns none
 		s.equal("further deliveries", len(got), 0)
 		return count()

@@ -19,7 +19,7 @@ func kcatScenarios() []scenario {
 
 // kcat runs Debian's kcat against the broker.
 func (s *stage) kcat(stdin string, args ...string) result {
-	return s.run(stdin, s.runner.home.Kcat, append([]string{"-b", s.runner.kafka, "-X", "client.id=conformance-kcat"}, args...)...)
+	return s.run(stdin, s.runner.installed.Kcat, append([]string{"-b", s.runner.kafka, "-X", "client.id=conformance-kcat"}, args...)...)
 }
 
 // mustKcat runs kcat and fails the scenario on a nonzero exit code.
@@ -32,7 +32,7 @@ func (s *stage) mustKcat(stdin string, args ...string) string {
 func kcatMetadata(s *stage) {
 	topic := s.newTopic("topic", 3)
 	out := s.mustKcat("", "-L", "-t", topic)
-	s.holds("kcat -L", out, fmt.Sprintf(" %d brokers:\n", s.runner.nodes), " (controller)\n", fmt.Sprintf("topic \"%s\" with 3 partitions:\n", topic))
+	s.contains("kcat -L", out, fmt.Sprintf(" %d brokers:\n", s.runner.nodes), " (controller)\n", fmt.Sprintf("topic \"%s\" with 3 partitions:\n", topic))
 	s.matches("kcat -L", out, `partition 2, leader (\d+), replicas: [\d,]+, isrs: [\d,]+$`)
 
 	var seen struct {
@@ -148,14 +148,14 @@ func kcatGroup(s *stage) {
 func kcatFailures(s *stage) {
 	r := s.kcat("x\n", "-P", "-t", "bad name", "-X", "message.timeout.ms=60000")
 	s.equal("exit code after a bad name", r.code, 1)
-	s.holds("a bad name", r.stderr, "Broker: Invalid topic")
+	s.contains("a bad name", r.stderr, "Broker: Invalid topic")
 
 	topic := s.newTopic("topic", 1)
 	r = s.kcat("x\n", "-P", "-t", topic, "-p", "7", "-X", "message.timeout.ms=60000")
 	s.equal("exit code after a bad partition", r.code, 1)
-	s.holds("a bad partition", r.stderr, "Local: Unknown partition")
+	s.contains("a bad partition", r.stderr, "Local: Unknown partition")
 
 	r = s.kcat("", "-C", "-t", topic, "-p", "0", "-o", "99", "-e", "-X", "auto.offset.reset=error")
 	s.equal("exit code beyond the end", r.code, 1)
-	s.holds("beyond the end", r.stderr, "Broker: Offset out of range")
+	s.contains("beyond the end", r.stderr, "Broker: Offset out of range")
 }

@@ -11,14 +11,14 @@ func libraryScenarios() []scenario {
 		{"confluent-kafka/topics", pythonTopics},
 		{"confluent-kafka/groups", pythonGroups},
 		{"confluent-kafka/seeks", pythonSeeks},
-		{"confluent-kafka/refused", pythonRefused},
+		{"confluent-kafka/refused", pythonRejected},
 		{"confluent-kafka/cooperative", pythonCooperative},
 		{"confluent-kafka/client-metrics", pythonClientMetrics},
 		{"kafkajs/topics", jsTopics},
 		{"kafkajs/groups", jsGroups},
 		{"java/topics", javaTopics},
 		{"java/seeks", javaSeeks},
-		{"java/refused", javaRefused},
+		{"java/refused", javaRejected},
 		{"java/cooperative", javaCooperative},
 		{"java/client-metrics", javaClientMetrics},
 	}
@@ -83,7 +83,7 @@ func pythonSeeks(s *stage) {
 		"missing topic", `"UNKNOWN_TOPIC_OR_PART"`)
 }
 
-func pythonRefused(s *stage) {
+func pythonRejected(s *stage) {
 	topic := s.newTopic("t", 1)
 	s.expect(s.found(s.python("", "refuse", topic)), "refused", `["MSG_SIZE_TOO_LARGE","_UNKNOWN_PARTITION"]`)
 }
@@ -156,7 +156,7 @@ func javaSeeks(s *stage) {
 		"beyond the end", `"OffsetOutOfRangeException"`)
 }
 
-func javaRefused(s *stage) {
+func javaRejected(s *stage) {
 	topic := s.newTopic("t", 1)
 	s.expect(s.found(s.java("", "refuse", topic)), "refused", `["RecordTooLargeException","TimeoutException","InvalidTopicException"]`)
 }

@@ -63,9 +63,9 @@ func run(ctx context.Context, o options) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	r := &runner{home: home, programs: programs, dir: dir, kafka: o.kafka, nodes: 1, workers: o.workers}
+	r := &runner{installed: home, programs: programs, dir: dir, kafka: o.kafka, nodes: 1, workers: o.workers}
 	if o.signed {
-		return judgeSigned(ctx, r, o)
+		return runSigned(ctx, r, o)
 	}
 	if o.kafka == "" {
 		if r.secured, err = newSecurity(dir, o.nodes); err != nil {
@@ -74,9 +74,9 @@ func run(ctx context.Context, o options) (err error) {
 	}
 	switch {
 	case o.peer == "kafka":
-		return judgePeer(ctx, r, func() []scenario { return r.selected(o.only) }, r.secured.kafka()...)
+		return runOnKafka(ctx, r, func() []scenario { return r.selected(o.only) }, r.secured.kafka()...)
 	case o.peer == "rocketmq":
-		return judgeRocketMQ(ctx, r, o)
+		return runOnRocketMQ(ctx, r, o)
 	case o.peer != "":
 		return fmt.Errorf("invalid -peer %s: must be kafka or rocketmq", o.peer)
 	case o.kafka != "":
@@ -84,18 +84,18 @@ func run(ctx context.Context, o options) (err error) {
 		return r.run(ctx, r.selected(o.only))
 	}
 	// Short timeouts keep the transaction scenarios fast. Package peers uses the same values.
-	return judgeNodes(ctx, r, o, func() []scenario { return r.selected(o.only) },
+	return runOnNodes(ctx, r, o, func() []scenario { return r.selected(o.only) },
 		"--rocketmq-transaction-timeout-ms=3000", "--rocketmq-transaction-check-interval-ms=1000")
 }
 
 // runOnNodes starts duolog nodes with the extra args and runs the scenarios. Clients bootstrap from the first node.
 // chosen is called once the node addresses are known.
-func judgeNodes(ctx context.Context, r *runner, o options, chosen func() []scenario, args ...string) error {
+func runOnNodes(ctx context.Context, r *runner, o options, chosen func() []scenario, args ...string) error {
 	options := node.Options{Binary: o.binary, DataDir: r.dir + "/node", Args: args}
 	if o.verbose {
 		options.Log = os.Stderr
 	}
-	members, err := judged(options, o.nodes, r.secured)
+	members, err := nodeOptions(options, o.nodes, r.secured)
 	if err != nil {
 		return err
 	}
@@ -119,7 +119,7 @@ func judgeNodes(ctx context.Context, r *runner, o options, chosen func() []scena
 
 // nodeOptions returns the options of the nodes to start, with secured listeners if secured is not nil. A single node
 // starts without cluster settings, as in a typical first installation.
-func judged(options node.Options, count int, secured *security) (members []node.Options, err error) {
+func nodeOptions(options node.Options, count int, secured *security) (members []node.Options, err error) {
 	if count > 1 {
 		controllers, err := node.FreeAddresses(count)
 		if err != nil {
@@ -144,8 +144,8 @@ func judged(options node.Options, count int, secured *security) (members []node.
 }
 
 // runOnKafka runs the scenarios against Apache Kafka, started with the extra settings.
-func judgePeer(ctx context.Context, r *runner, chosen func() []scenario, settings ...string) error {
-	kafka, err := peers.StartKafka(ctx, r.home, r.dir, 0, settings...)
+func runOnKafka(ctx context.Context, r *runner, chosen func() []scenario, settings ...string) error {
+	kafka, err := peers.StartKafka(ctx, r.installed, r.dir, 0, settings...)
 	if err != nil {
 		return err
 	}
@@ -155,7 +155,7 @@ func judgePeer(ctx context.Context, r *runner, chosen func() []scenario, setting
 }
 
 // runOnRocketMQ runs the RocketMQ client scenarios against Apache RocketMQ.
-func judgeRocketMQ(ctx context.Context, r *runner, o options) error {
+func runOnRocketMQ(ctx context.Context, r *runner, o options) error {
 	home, err := clients.Install(ctx, clients.Servers, o.cache, os.Stdout)
 	if err != nil {
 		return err

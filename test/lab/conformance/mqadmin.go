@@ -35,7 +35,7 @@ func (s *stage) mqadmin(args ...string) string {
 // tryMqadmin runs an mqadmin command that may fail.
 func (s *stage) tryMqadmin(args ...string) result {
 	jvm := []string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-Xshare:auto", "-Duser.home=" + s.dir, "-Drocketmq.client.logRoot=" + s.dir,
-		"-Drocketmq.namesrv.addr=" + s.runner.nameServer, "-Drocketmq.home.dir=" + s.runner.dir, "-cp", s.runner.home.RocketMQTools + "/*", "org.apache.rocketmq.tools.command.MQAdminStartup"}
+		"-Drocketmq.namesrv.addr=" + s.runner.nameServer, "-Drocketmq.home.dir=" + s.runner.dir, "-cp", s.runner.installed.RocketMQTools + "/*", "org.apache.rocketmq.tools.command.MQAdminStartup"}
 	r := s.must("", "java", append(jvm, args...)...)
 	for range 4 {
 		if !starved.MatchString(r.all()) {
@@ -56,11 +56,11 @@ func (r *runner) cluster() string {
 
 func mqadminTopics(s *stage) {
 	topic := s.rocketName("topic")
-	s.holds("a new topic", s.mqadmin("updateTopic", "-c", s.runner.cluster(), "-t", topic, "-r", "3", "-w", "3"), "topicName="+topic, "readQueueNums=3")
-	s.holds("the topics", s.mqadmin("topicList"), topic)
-	s.holds("its route", s.mqadmin("topicRoute", "-t", topic), `"readQueueNums":3`, `"perm":6`)
-	s.holds("its permission", s.mqadmin("updateTopicPerm", "-t", topic, "-p", "4", "-c", s.runner.cluster()), "from 6 to 4")
-	s.holds("deletion", s.mqadmin("deleteTopic", "-t", topic, "-c", s.runner.cluster()), "success")
+	s.contains("a new topic", s.mqadmin("updateTopic", "-c", s.runner.cluster(), "-t", topic, "-r", "3", "-w", "3"), "topicName="+topic, "readQueueNums=3")
+	s.contains("the topics", s.mqadmin("topicList"), topic)
+	s.contains("its route", s.mqadmin("topicRoute", "-t", topic), `"readQueueNums":3`, `"perm":6`)
+	s.contains("its permission", s.mqadmin("updateTopicPerm", "-t", topic, "-p", "4", "-c", s.runner.cluster()), "from 6 to 4")
+	s.contains("deletion", s.mqadmin("deleteTopic", "-t", topic, "-c", s.runner.cluster()), "success")
 	s.lacks("the topics without it", s.mqadmin("topicList"), topic+"\n")
 }
 
@@ -75,30 +75,30 @@ func mqadminMessages(s *stage) {
 	if id == "" {
 		s.fatal("the search by key shows no message id:\n%s", found)
 	}
-	s.holds("by its id", s.mqadmin("queryMsgByUniqueKey", "-t", topic, "-i", id), "[order-1]", "[paid]")
+	s.contains("by its id", s.mqadmin("queryMsgByUniqueKey", "-t", topic, "-i", id), "[order-1]", "[paid]")
 	broker := regexp.MustCompile(`(?m)^(\S+)\s+0\s+SEND_OK`).FindStringSubmatch(sent)[1]
 	address := regexp.MustCompile(regexp.QuoteMeta(broker) + `\s+0\s+(\S+)`).FindStringSubmatch(s.mqadmin("clusterList"))
 	if address == nil {
 		s.fatal("the list of brokers lacks %s", broker)
 	}
-	s.holds("the queue's index", s.mqadmin("queryCq", "-b", address[1], "-t", topic, "-q", "0", "-i", "0", "-c", "1"), "max: 1, min: 0", "tagsCode=3433164")
+	s.contains("the queue's index", s.mqadmin("queryCq", "-b", address[1], "-t", topic, "-q", "0", "-i", "0", "-c", "1"), "max: 1, min: 0", "tagsCode=3433164")
 }
 
 func mqadminBrokers(s *stage) {
 	brokers := s.mqadmin("clusterList")
 	address := regexp.MustCompile(`\d+\.\d+\.\d+\.\d+:\d+`).FindString(brokers)
-	s.holds("the brokers", brokers, s.runner.cluster(), address)
-	s.holds("broker status", s.mqadmin("brokerStatus", "-b", address), "putTps", "commitLogDiskRatio", "msgPutTotalTodayNow")
-	s.holds("its settings", s.mqadmin("getBrokerConfig", "-b", address), "brokerClusterName", "messageDelayLevel")
-	s.holds("its followers", s.mqadmin("haStatus", "-b", address), "#MasterCommitLogMaxOffset")
-	s.holds("retention pass", s.mqadmin("cleanExpiredCQ", "-c", s.runner.cluster()), "success")
+	s.contains("the brokers", brokers, s.runner.cluster(), address)
+	s.contains("broker status", s.mqadmin("brokerStatus", "-b", address), "putTps", "commitLogDiskRatio", "msgPutTotalTodayNow")
+	s.contains("its settings", s.mqadmin("getBrokerConfig", "-b", address), "brokerClusterName", "messageDelayLevel")
+	s.contains("its followers", s.mqadmin("haStatus", "-b", address), "#MasterCommitLogMaxOffset")
+	s.contains("retention pass", s.mqadmin("cleanExpiredCQ", "-c", s.runner.cluster()), "success")
 }
 
 // mqadminGroups creates a group, consumes part of a topic with it, and inspects the group.
 func mqadminGroups(s *stage) {
 	topic, group := s.rocketName("topic"), s.rocketName("group")
 	s.mqadmin("updateTopic", "-c", s.runner.cluster(), "-t", topic, "-r", "1", "-w", "1")
-	s.holds("a new group", s.mqadmin("updateSubGroup", "-c", s.runner.cluster(), "-g", group, "-r", "3"), "success", group)
+	s.contains("a new group", s.mqadmin("updateSubGroup", "-c", s.runner.cluster(), "-g", group, "-r", "3"), "success", group)
 	g := &rocketGo{stage: s, topic: topic, group: group}
 	p := g.producer("producers")
 	for i := range 7 {
@@ -115,7 +115,7 @@ func mqadminGroups(s *stage) {
 	s.matches("its progress", s.mqadmin("consumerProgress", "-g", group), `\s0\s+\d+\s+\d+\s`, `^Consume Diff Total: 3$`)
 	s.mqadmin("resetOffsetByTime", "-g", group, "-t", topic, "-s", "0")
 	s.matches("its progress after a reset", s.mqadmin("consumerProgress", "-g", group), `\s0\s+\d+\s+0\s`, `^Consume Diff Total: 10$`)
-	s.holds("deletion", s.mqadmin("deleteSubGroup", "-c", s.runner.cluster(), "-g", group), "success")
+	s.contains("deletion", s.mqadmin("deleteSubGroup", "-c", s.runner.cluster(), "-g", group), "success")
 }
 
 // mqadminKafkaGroups inspects a group that only Kafka clients have used.

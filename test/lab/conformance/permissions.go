@@ -28,12 +28,12 @@ const alice = "User:CN=alice"
 func kcatPermissions(s *stage) {
 	topic, secured := s.closed("topic"), s.runner.secured
 	write := func(value string) result {
-		return s.run(value+"\n", s.runner.home.Kcat, "-b", secured.ssl, "-t", topic, "-P", "-X", kcatPatience, "-X", "security.protocol=ssl",
+		return s.run(value+"\n", s.runner.installed.Kcat, "-b", secured.ssl, "-t", topic, "-P", "-X", kcatTimeout, "-X", "security.protocol=ssl",
 			"-X", "ssl.ca.location="+secured.authority, "-X", "ssl.certificate.location="+secured.own, "-X", "ssl.key.location="+secured.own)
 	}
 	r := write("refused")
 	s.equal("kcat's exit code without a permission", r.code, 1)
-	s.holds("authorization error", r.stderr, "Topic authorization failed")
+	s.contains("authorization error", r.stderr, "Topic authorization failed")
 	s.acls("--add", "--allow-principal", alice, "--producer", "--topic", topic)
 	s.equal("kcat's exit code with a permission", write("allowed").code, 0)
 	s.acls("--add", "--deny-principal", alice, "--operation", "Write", "--topic", topic)
@@ -44,7 +44,7 @@ func kcatPermissions(s *stage) {
 // javaPermissions runs the same check with the Java client, and also consumes as a group member.
 func javaPermissions(s *stage) {
 	topic, group, secured := s.closed("topic"), s.own("group"), s.runner.secured
-	config := s.file("client.properties", javaPatience+"security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location="+secured.authority+
+	config := s.file("client.properties", javaTimeout+"security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location="+secured.authority+
 		"\nssl.keystore.type=PEM\nssl.keystore.location="+secured.own+"\n")
 	tool := func(stdin, class string, args ...string) result {
 		return s.run(stdin, "java", append(append(s.jvm(toolPackage+class), "--bootstrap-server", secured.ssl, "--command-config", config), args...)...)
@@ -52,13 +52,13 @@ func javaPermissions(s *stage) {
 	read := func() result {
 		return tool("", "consumer.ConsoleConsumer", "--topic", topic, "--group", group, "--from-beginning", "--max-messages", "1", "--timeout-ms", "60000")
 	}
-	s.holds("writing without a permission", tool("refused\n", "ConsoleProducer", "--topic", topic, "--sync").all(), "TopicAuthorizationException")
+	s.contains("writing without a permission", tool("refused\n", "ConsoleProducer", "--topic", topic, "--sync").all(), "TopicAuthorizationException")
 	s.acls("--add", "--allow-principal", alice, "--producer", "--topic", topic)
 	s.equal("the console producer's exit code", tool("allowed\n", "ConsoleProducer", "--topic", topic, "--sync").code, 0)
-	s.holds("reading without a permission", read().all(), "TopicAuthorizationException")
+	s.contains("reading without a permission", read().all(), "TopicAuthorizationException")
 	s.acls("--add", "--allow-principal", "User:somebody", "--operation", "Read", "--group", group)
 	s.acls("--add", "--allow-principal", alice, "--operation", "Read", "--topic", topic)
-	s.holds("joining without a permission", read().all(), "GroupAuthorizationException")
+	s.contains("joining without a permission", read().all(), "GroupAuthorizationException")
 	s.acls("--add", "--allow-principal", alice, "--operation", "Read", "--group", s.own("gr"), "--resource-pattern-type", "prefixed")
 	s.equal("console consumer output", read().stdout, "allowed\n")
 }
@@ -67,7 +67,7 @@ func javaPermissions(s *stage) {
 func aclTool(s *stage) {
 	topic := s.own("topic")
 	out := s.acls("--add", "--allow-principal", "User:alice", "--allow-host", "10.0.0.1", "--operation", "Read", "--operation", "DescribeConfigs", "--topic", topic)
-	s.holds("added ACL", out, "(principal=User:alice, host=10.0.0.1, operation=READ, permissionType=ALLOW)")
+	s.contains("added ACL", out, "(principal=User:alice, host=10.0.0.1, operation=READ, permissionType=ALLOW)")
 	s.acls("--add", "--deny-principal", "User:bob", "--operation", "All", "--topic", s.own("to"), "--resource-pattern-type", "prefixed")
 	out = s.acls("--list", "--topic", topic, "--resource-pattern-type", "match")
 	for _, rule := range []string{
@@ -75,11 +75,11 @@ func aclTool(s *stage) {
 		"(principal=User:alice, host=10.0.0.1, operation=DESCRIBE_CONFIGS, permissionType=ALLOW)",
 		"(principal=User:bob, host=*, operation=ALL, permissionType=DENY)",
 	} {
-		s.holds("ACL list", out, rule)
+		s.contains("ACL list", out, rule)
 	}
 	s.acls("--remove", "--force", "--allow-principal", "User:alice", "--allow-host", "10.0.0.1", "--operation", "Read", "--topic", topic)
 	out = s.acls("--list", "--topic", topic)
-	s.holds("remaining entries", out, "operation=DESCRIBE_CONFIGS")
+	s.contains("remaining entries", out, "operation=DESCRIBE_CONFIGS")
 	s.lacks("remaining entries", out, "operation=READ")
 	s.acls("--remove", "--force", "--topic", topic, "--resource-pattern-type", "match")
 	s.lacks("nothing", s.acls("--list", "--topic", topic, "--resource-pattern-type", "match"), "principal=User")

@@ -18,7 +18,7 @@ func (s *stage) setPop(topic, group string) {
 	set.Body = remoting.EncodeBody(remoting.RequestMode{Group: group, Topic: topic, Mode: remoting.ModePop})
 	brokers, err := c.Brokers(s.ctx)
 	s.check(err, "list the brokers")
-	_, err = c.AskBroker(s.ctx, brokers[0], set) // Apache RocketMQ has one broker here; duolog applies the mode cluster-wide
+	_, err = c.CallBroker(s.ctx, brokers[0], set) // Apache RocketMQ has one broker here; duolog applies the mode cluster-wide
 	s.check(err, "switch %s to POP", group)
 }
 
@@ -51,12 +51,12 @@ func (c *companion) finding(name string) func() (any, error) {
 func popDeadLetter(s *stage) {
 	topic, group := s.rocketSetUp("NORMAL", `"retryMaxTimes":0`)
 	s.setPop(topic, group)
-	s.valuesOf(topic, "fails once")
+	s.produceValues(topic, "fails once")
 	awaitGot := s.popWorker(topic)
-	s.becomes("dead letters", 1, s.deadLetters(group))
+	s.eventually("dead letters", 1, s.deadLetters(group))
 	s.duolog("dlq", "resend", group)
 	awaitGot("fails once, 0 times before", "fails once, 0 times before")
-	s.becomes("the group has acknowledged it", true, func() (any, error) { return !strings.Contains(s.duolog("group", "describe", group), "WAITING"), nil })
+	s.eventually("the group has acknowledged it", true, func() (any, error) { return !strings.Contains(s.duolog("group", "describe", group), "WAITING"), nil })
 }
 
 // rocketSharesWithKafka puts a gRPC consumer, a share consumer and a POP consumer in one group. A message released by
@@ -64,15 +64,15 @@ func popDeadLetter(s *stage) {
 // would receive its own released message.
 func rocketSharesWithKafka(s *stage) {
 	topic, group := s.newTopic("topic", 1), s.rocketName("group")
-	s.valuesOf(topic, "for all")
+	s.produceValues(topic, "for all")
 	g := s.grpcGo(topic, group)
 	c := g.consumer(rmq.SUB_ALL)
 	got := g.receive(c, longInvisible)
-	s.valuesOf(topic, "plain")
+	s.produceValues(topic, "plain")
 	s.equal("message acknowledged by the gRPC consumer", grpcBody(g.take(c, 1)[0]), "plain")
 	s.check(c.ChangeInvisibleDuration(got[0], 0), "release the message")
 
-	s.leaves(group, topic, 2)
+	s.awaitShareLag(group, topic, 2)
 	s.matches("committed offset, end and lag", s.duolog("group", "describe", group), `^`+topic+` +0 +0 +2 +2 `)
 
 	member := s.shareSession(group, topic)
@@ -80,5 +80,5 @@ func rocketSharesWithKafka(s *stage) {
 	member.acknowledge(0, kgo.AckRelease)
 	s.setPop(topic, group)
 	s.popWorker(topic)("for all, 2 times before")
-	s.leaves(group, topic, 0)
+	s.awaitShareLag(group, topic, 0)
 }

@@ -31,7 +31,7 @@ type programs struct {
 }
 
 // preparePrograms writes the drivers next to their client libraries and compiles them if needed.
-func preparePrograms(ctx context.Context, home *clients.Home) (*programs, error) {
+func preparePrograms(ctx context.Context, home *clients.Installation) (*programs, error) {
 	dir := filepath.Join(home.Dir, "programs")
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
@@ -46,7 +46,7 @@ func preparePrograms(ctx context.Context, home *clients.Home) (*programs, error)
 	for name, path := range map[string]string{
 		"client.py": p.python, "client.js": p.js, "grpc/client.py": filepath.Join(dir, "rocketmq_grpc.py"), "grpc/client.js": filepath.Join(home.Node, "grpc.js"),
 	} {
-		if _, err := place(name, path); err != nil {
+		if _, err := writeSource(name, path); err != nil {
 			return nil, err
 		}
 	}
@@ -65,7 +65,7 @@ func preparePrograms(ctx context.Context, home *clients.Home) (*programs, error)
 }
 
 // writeSource writes an embedded source file and reports whether its content changed.
-func place(name, path string) (changed bool, err error) {
+func writeSource(name, path string) (changed bool, err error) {
 	source, err := sources.ReadFile("programs/" + name)
 	if err != nil {
 		return false, err
@@ -91,7 +91,7 @@ func compileJava(ctx context.Context, folder, classes, jars string) error {
 		if err := os.MkdirAll(classes, 0o755); err != nil {
 			return err
 		}
-		changed, err := place(strings.TrimPrefix(folder, "programs/")+"/"+source.Name(), path)
+		changed, err := writeSource(strings.TrimPrefix(folder, "programs/")+"/"+source.Name(), path)
 		if err != nil {
 			return err
 		}
@@ -108,18 +108,18 @@ func compileJava(ctx context.Context, folder, classes, jars string) error {
 }
 
 // python runs the confluent-kafka driver.
-func (s *stage) python(stdin, verb string, args ...string) result {
-	return s.must(stdin, s.runner.home.Python, append([]string{s.runner.programs.python, verb, s.runner.kafka}, args...)...)
+func (s *stage) python(stdin, command string, args ...string) result {
+	return s.must(stdin, s.runner.installed.Python, append([]string{s.runner.programs.python, command, s.runner.kafka}, args...)...)
 }
 
 // js runs the kafkajs driver.
-func (s *stage) js(stdin, verb string, args ...string) result {
-	return s.must(stdin, "node", append([]string{s.runner.programs.js, verb, s.runner.kafka}, args...)...)
+func (s *stage) js(stdin, command string, args ...string) result {
+	return s.must(stdin, "node", append([]string{s.runner.programs.js, command, s.runner.kafka}, args...)...)
 }
 
 // java runs the Java client driver.
-func (s *stage) java(stdin, verb string, args ...string) result {
-	return s.must(stdin, "java", append(s.jvm("Client"), append([]string{verb, s.runner.kafka}, args...)...)...)
+func (s *stage) java(stdin, command string, args ...string) result {
+	return s.must(stdin, "java", append(s.jvm("Client"), append([]string{command, s.runner.kafka}, args...)...)...)
 }
 
 // jvm returns the java arguments that run class, tuned for fast startup and minimal logging.

@@ -102,9 +102,9 @@ func (s *stage) decodeLines(text string) []record {
 }
 
 // sameRecords compares consumed and produced records. Order matters only within a partition.
-func (s *stage) sameRecords(what string, got, want []record) {
+func (s *stage) sameRecords(description string, got, want []record) {
 	if len(got) != len(want) {
-		s.fatal("%s: expected %d records, got %d", what, len(want), len(got))
+		s.fatal("%s: expected %d records, got %d", description, len(want), len(got))
 	}
 	byPlace := func(records []record) []record {
 		sorted := slices.Clone(records)
@@ -122,7 +122,7 @@ func (s *stage) sameRecords(what string, got, want []record) {
 	g, w := byPlace(got), byPlace(want)
 	for i := range w {
 		if g[i].String() != w[i].String() {
-			s.fatal("%s: expected the record\n%s\ngot\n%s", what, clip(w[i].String()), clip(g[i].String()))
+			s.fatal("%s: expected the record\n%s\ngot\n%s", description, clip(w[i].String()), clip(g[i].String()))
 		}
 	}
 }

@@ -18,8 +18,8 @@ type rocketClient struct {
 }
 
 var rocketClients = []rocketClient{
-	{"rocketmq-java-4.9", func(s *stage) string { return s.runner.home.RocketMQ4 }},
-	{"rocketmq-java-5", func(s *stage) string { return s.runner.home.RocketMQ5 }},
+	{"rocketmq-java-4.9", func(s *stage) string { return s.runner.installed.RocketMQ4 }},
+	{"rocketmq-java-5", func(s *stage) string { return s.runner.installed.RocketMQ5 }},
 	{"rocketmq-go", nil},
 }
 
@@ -31,9 +31,9 @@ func rocketScenarios(kafka bool) []scenario {
 		list = append(list, scenario{"rocketmq-go/dotted-names", rocketDottedNames})
 	}
 	for _, c := range rocketClients {
-		for _, story := range rocketStories {
-			if c.tells(story.name) {
-				list = append(list, scenario{c.name + "/" + story.name, func(s *stage) { s.rocketStory(c, story) }})
+		for _, tc := range rocketCases {
+			if c.supports(tc.name) {
+				list = append(list, scenario{c.name + "/" + tc.name, func(s *stage) { s.runRocketCase(c, tc) }})
 			}
 		}
 		if c.jars != nil {
@@ -61,21 +61,21 @@ func rocketScenarios(kafka bool) []scenario {
 }
 
 // rocket runs the RocketMQ Java driver with a topic and a group.
-func (s *stage) rocket(c rocketClient, verb, topic string, more ...string) result {
-	return s.rocketBy(c, nil, verb, topic, more...)
+func (s *stage) rocket(c rocketClient, command, topic string, more ...string) result {
+	return s.rocketBy(c, nil, command, topic, more...)
 }
 
 // rocketBy is like rocket, with JVM system properties.
-func (s *stage) rocketBy(c rocketClient, properties []string, verb, topic string, more ...string) result {
-	return s.must("", "java", slices.Concat(properties, s.rocketArguments(c, verb, topic), more)...)
+func (s *stage) rocketBy(c rocketClient, properties []string, command, topic string, more ...string) result {
+	return s.must("", "java", slices.Concat(properties, s.rocketArguments(c, command, topic), more)...)
 }
 
 // rocketArguments returns the java arguments that run the driver.
-func (s *stage) rocketArguments(c rocketClient, verb, topic string) []string {
+func (s *stage) rocketArguments(c rocketClient, command, topic string) []string {
 	jvm := []string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-Xshare:auto", "-Dfile.encoding=UTF-8", "-Duser.home=" + s.dir,
-		"-Drocketmq.client.logRoot=" + s.dir, fmt.Sprint("-Dcom.rocketmq.heartbeat.v2=", verb == "push"), // covers both heartbeat versions; the 5.x client supports both
+		"-Drocketmq.client.logRoot=" + s.dir, fmt.Sprint("-Dcom.rocketmq.heartbeat.v2=", command == "push"), // covers both heartbeat versions; the 5.x client supports both
 		"-cp", s.runner.programs.rocket + ":" + c.jars(s) + "/*", "RocketClient"}
-	return append(jvm, verb, s.runner.nameServer, topic, s.rocketName("group"))
+	return append(jvm, command, s.runner.nameServer, topic, s.rocketName("group"))
 }
 
 // rocketCount is the number of messages that a scenario sends.
@@ -141,10 +141,10 @@ func allNumbers() []int {
 }
 
 // rocketRoundTrip sends, and consumes by push or by pull.
-func (s *stage) rocketRoundTrip(c rocketClient, verb string, tags ...string) {
+func (s *stage) rocketRoundTrip(c rocketClient, command string, tags ...string) {
 	topic := s.rocketName("topic")
 	s.rocketSend(c, topic)
-	r := s.rocket(c, verb, topic, append([]string{fmt.Sprint(rocketCount)}, tags...)...)
+	r := s.rocket(c, command, topic, append([]string{fmt.Sprint(rocketCount)}, tags...)...)
 	s.sameMessages(r, topic, allNumbers()...)
 }
 
@@ -185,6 +185,6 @@ func (s *stage) rocketToKafka(c rocketClient) {
 	}
 	r := s.rocket(c, "push", topic, fmt.Sprint(rocketCount), "*")
 	for i := range rocketCount {
-		s.holds("record produced by Kafka", r.stdout, fmt.Sprintf(`"tag":"%s","body":"Wert-%d 世界","colour":"grün-%d","times":0`, []string{"even", "odd"}[i%2], i, i))
+		s.contains("record produced by Kafka", r.stdout, fmt.Sprintf(`"tag":"%s","body":"Wert-%d 世界","colour":"grün-%d","times":0`, []string{"even", "odd"}[i%2], i, i))
 	}
 }

@@ -25,7 +25,7 @@ type rocketGo struct {
 
 // rocketGoCases are the cases that the client supports. It has no message queries and no recall, and its single pulls
 // always block.
-var rocketGoStories = map[string]func(g *rocketGo){
+var rocketGoCases = map[string]func(g *rocketGo){
 	"sends":        (*rocketGo).sends,
 	"request":      (*rocketGo).request,
 	"transactions": (*rocketGo).transactions,
@@ -60,7 +60,7 @@ func (g *rocketGo) coloured() int {
 }
 
 // report records a named result.
-func (g *rocketGo) tell(name string, value any) {
+func (g *rocketGo) report(name string, value any) {
 	line, err := json.Marshal(value)
 	g.check(err, "encode a result")
 	g.found[name] = string(line)

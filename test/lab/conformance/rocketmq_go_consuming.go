@@ -30,7 +30,7 @@ func (g *rocketGo) broadcast() {
 	}
 	for i := range boxes {
 		g.await(&boxes[i], 20)
-		g.tell(fmt.Sprint("messages of member ", i), len(boxes[i].count(body)))
+		g.report(fmt.Sprint("messages of member ", i), len(boxes[i].count(body)))
 	}
 }
 
@@ -52,14 +52,14 @@ func (g *rocketGo) progress() {
 		g.until("the consumer has caught up", func() bool { return c.GetOffsetDiffMap()[g.topic] == 0 })
 		g.check(c.Shutdown(), "stop the consumer, which commits")
 	}
-	g.tell("new groups", begun)
+	g.report("new groups", begun)
 	for range 4 {
 		g.send(p, g.message("new"))
 	}
 	var b inbox
 	g.consumer(g.group+"-CONSUME_FROM_LAST_OFFSET", g.topic, b.take)
 	g.await(&b, 4)
-	g.tell("a known group", b.count(body))
+	g.report("a known group", b.count(body))
 }
 
 // retry sends one message that fails once and one that always fails and becomes a dead letter.
@@ -94,10 +94,10 @@ func (g *rocketGo) fails() {
 	times := func(m *primitive.MessageExt) string {
 		return fmt.Sprintf("%s, %d times before", m.Body, m.ReconsumeTimes)
 	}
-	g.tell("failures", failed.count(times))
-	g.tell("successes", good.count(times))
-	g.tell("under another topic", len(strange.sorted()) > 0)
-	g.tell("dead letters", g.deadLetters(1))
+	g.report("failures", failed.count(times))
+	g.report("successes", good.count(times))
+	g.report("under another topic", len(strange.sorted()) > 0)
+	g.report("dead letters", g.deadLetters(1))
 }
 
 // makeKnown registers the group in advance, because clients query the retry topic's route only at startup and then
@@ -153,10 +153,10 @@ func (g *rocketGo) orderly() {
 		return consumer.ConsumeSuccess, nil
 	}, consumer.WithConsumerOrder(true), consumer.WithMaxReconsumeTimes(2), // retries once more than configured, unlike the Java client
 		consumer.WithSuspendCurrentQueueTimeMillis(50*time.Millisecond))
-	g.tell("dead letters", g.deadLetters(1))
+	g.report("dead letters", g.deadLetters(1))
 	g.await(&b, 38+3+4)
-	g.tell("messages", b.count(body))
-	g.tell("out of order", disorder)
+	g.report("messages", b.count(body))
+	g.report("out of order", disorder)
 }
 
 // delay sends delayed messages using each way of specifying the delivery time.
@@ -194,9 +194,9 @@ func (g *rocketGo) delay() {
 	far := g.message("too late")
 	far.WithProperty("TIMER_DELAY_SEC", "4320000")
 	if _, err := p.SendSync(g.ctx, far); err != nil {
-		g.tell("fifty days", 13) // the client does not expose the code
+		g.report("fifty days", 13) // the client does not expose the code
 	} else {
-		g.tell("fifty days", "taken")
+		g.report("fifty days", "taken")
 	}
 	g.await(&b, 1+len(all))
 	punctual := map[string]string{}
@@ -206,6 +206,6 @@ func (g *rocketGo) delay() {
 			punctual[one.name] = fmt.Sprint(early, " too early")
 		}
 	}
-	g.tell("delays", punctual)
-	g.tell("messages", b.count(body))
+	g.report("delays", punctual)
+	g.report("messages", b.count(body))
 }

@@ -53,11 +53,11 @@ func (g *rocketGo) sends() {
 	for i := range 5 {
 		states.add(g.send(p, of("sync", i)))
 	}
-	var answers sync.WaitGroup
+	var responses sync.WaitGroup
 	for i := range 5 {
-		answers.Add(1)
+		responses.Add(1)
 		g.check(p.SendAsync(g.ctx, func(_ context.Context, r *primitive.SendResult, err error) {
-			defer answers.Done()
+			defer responses.Done()
 			if err != nil {
 				states.add(err.Error())
 				return
@@ -65,7 +65,7 @@ func (g *rocketGo) sends() {
 			states.add(status(r))
 		}, of("async", i)), "send asynchronously")
 	}
-	answers.Wait()
+	responses.Wait()
 	var batch []*primitive.Message
 	for i := range 5 {
 		g.check(p.SendOneWay(g.ctx, of("one-way", i)), "send one-way")
@@ -81,14 +81,14 @@ func (g *rocketGo) sends() {
 		m.WithProperty("kind", "long")
 		states.add(g.send(p, m))
 	}
-	g.tell("states", states.sorted())
+	g.report("states", states.sorted())
 
 	var b inbox
 	g.consumer(g.group, g.topic, b.take)
 	got := g.await(&b, 43)
-	g.tell("messages", b.count(func(m *primitive.MessageExt) string { return m.GetProperty("kind") }))
-	g.tell("accounts in order, each in a queue", inOrder(got))
-	g.tell("long bodies", b.count(func(m *primitive.MessageExt) string {
+	g.report("messages", b.count(func(m *primitive.MessageExt) string { return m.GetProperty("kind") }))
+	g.report("accounts in order, each in a queue", inOrder(got))
+	g.report("long bodies", b.count(func(m *primitive.MessageExt) string {
 		if rest, ok := strings.CutPrefix(body(m), long); ok {
 			return rest
 		}
@@ -120,43 +120,43 @@ func inOrder(messages []*primitive.MessageExt) bool {
 
 // request sends one request that gets a reply and one that times out.
 func (g *rocketGo) request() {
-	asking, answering := g.producer("asking"), g.producer("answering")
-	g.send(asking, g.message("first")) // creates the topic
+	requester, responder := g.producer("asking"), g.producer("answering")
+	g.send(requester, g.message("first")) // creates the topic
 	g.consumer(g.group, g.topic, func(ctx context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
 		for _, m := range messages {
 			if !strings.HasPrefix(body(m), "What") {
 				continue
 			}
-			if answer, err := consumer.CreateReplyMessage(m, nil); err == nil {
-				answer.Body = []byte("answer to " + body(m))
-				_, _ = answering.SendSync(ctx, answer) // the requester retries
+			if response, err := consumer.CreateReplyMessage(m, nil); err == nil {
+				response.Body = []byte("answer to " + body(m))
+				_, _ = responder.SendSync(ctx, response) // the requester retries
 			}
 		}
 		return consumer.ConsumeSuccess, nil
 	})
-	var answer *primitive.Message
+	var response *primitive.Message
 	// The client sends its first heartbeat one second after startup. Replies cannot reach it before then.
-	g.until("a request gets a reply", func() (answered bool) {
+	g.until("a request gets a reply", func() (replied bool) {
 		var err error
-		answer, err = asking.Request(g.ctx, 2*time.Second, g.message("What time is it?"))
+		response, err = requester.Request(g.ctx, 2*time.Second, g.message("What time is it?"))
 		return err == nil
 	})
-	g.tell("answer", string(answer.Body))
-	_, err := asking.Request(g.ctx, time.Second, g.message("Is anybody there?"))
+	g.report("answer", string(response.Body))
+	_, err := requester.Request(g.ctx, time.Second, g.message("Is anybody there?"))
 	if err != nil && strings.Contains(err.Error(), "timeout") {
-		g.tell("silence", 10006) // the Java client's request timeout code
+		g.report("silence", 10006) // the Java client's request timeout code
 	} else {
-		g.tell("silence", fmt.Sprint(err))
+		g.report("silence", fmt.Sprint(err))
 	}
 }
 
 // transactionListener is the listener of a transactional producer.
-type deciding struct {
-	topic string
-	asked words
+type transactionListener struct {
+	topic   string
+	checked words
 }
 
-func (d *deciding) ExecuteLocalTransaction(m *primitive.Message) primitive.LocalTransactionState {
+func (d *transactionListener) ExecuteLocalTransaction(m *primitive.Message) primitive.LocalTransactionState {
 	switch string(m.Body) {
 	case "committed":
 		return primitive.CommitMessageState
@@ -166,8 +166,8 @@ func (d *deciding) ExecuteLocalTransaction(m *primitive.Message) primitive.Local
 	return primitive.UnkonwnState
 }
 
-func (d *deciding) CheckLocalTransaction(m *primitive.MessageExt) primitive.LocalTransactionState {
-	d.asked.add(fmt.Sprintf("%s of %t", m.Body, m.Topic == d.topic))
+func (d *transactionListener) CheckLocalTransaction(m *primitive.MessageExt) primitive.LocalTransactionState {
+	d.checked.add(fmt.Sprintf("%s of %t", m.Body, m.Topic == d.topic))
 	if strings.HasSuffix(body(m), "committed") {
 		return primitive.CommitMessageState
 	}
@@ -176,7 +176,7 @@ func (d *deciding) CheckLocalTransaction(m *primitive.MessageExt) primitive.Loca
 
 // transactions covers transactions that are resolved immediately and those resolved by a transaction check.
 func (g *rocketGo) transactions() {
-	d, name := &deciding{topic: g.topic}, g.group+"-deciding"
+	d, name := &transactionListener{topic: g.topic}, g.group+"-deciding"
 	p, err := rocketmq.NewTransactionProducer(d, producer.WithNameServer(g.nameServers()), producer.WithGroupName(name),
 		producer.WithInstanceName(name), producer.WithSendMsgTimeout(20*time.Second))
 	g.check(err, "a producer of transactions")
@@ -191,15 +191,15 @@ func (g *rocketGo) transactions() {
 		g.check(err, "send in a transaction")
 		states[text] = names[r.State]
 	}
-	g.tell("states", states)
+	g.report("states", states)
 	var b inbox
 	g.consumer(g.group, g.topic, b.take)
 	g.await(&b, 2)
-	g.until("the producer has received transaction checks", func() bool { return len(d.asked.sorted()) >= 2 })
-	g.tell("asked", d.asked.sorted())
+	g.until("the producer has received transaction checks", func() bool { return len(d.checked.sorted()) >= 2 })
+	g.report("asked", d.checked.sorted())
 	g.send(g.producer("plain"), g.message("plain"))
 	g.await(&b, 3)
-	g.tell("messages", b.count(func(m *primitive.MessageExt) string {
+	g.report("messages", b.count(func(m *primitive.MessageExt) string {
 		if m.TransactionId == "" {
 			return body(m)
 		}

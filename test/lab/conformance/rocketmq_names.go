@@ -57,7 +57,7 @@ func (g *rocketGo) namespaces(namespaces []string) {
 	}
 	for i, namespace := range namespaces {
 		g.await(&inboxes[i], 1)
-		g.tell(namespace, slices.Sorted(maps.Keys(inboxes[i].count(body))))
+		g.report(namespace, slices.Sorted(maps.Keys(inboxes[i].count(body))))
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 var sqlMessages = []string{"", "n=5 region=eu", "n=5.5 region=us", "n=abc", "n=-3 m=5", "n=5 m=5", "n=99999999999", "n=true m=false"}
 
 // sqlCases lists expressions and the indexes of the messages that they match.
-var sqlVerdicts = []struct{ expression, found string }{
+var sqlCases = []struct{ expression, found string }{
 	{"n = 5 AND region IS NULL", "[5]"}, // the expression that subscribing consumers use
 	{"n = 5", "[1,5]"},
 	{"n = '5'", "[1,5]"},
@@ -49,7 +49,7 @@ var sqlVerdicts = []struct{ expression, found string }{
 // rocketSQL filters by SQL92 expression with each kind of consumer. In the Go client only the push consumer supports
 // this; the others send the expression with type TAG.
 func (s *stage) rocketSQL(c rocketClient) {
-	topic, first := s.rocketName("topic"), sqlVerdicts[0].expression
+	topic, first := s.rocketName("topic"), sqlCases[0].expression
 	if c.jars == nil {
 		g := s.rocketGo(topic)
 		p := g.producer("producers")
@@ -76,7 +76,7 @@ func (s *stage) rocketSQL(c rocketClient) {
 	args, want := append(slices.Clone(sqlMessages), "--"), []string{
 		"pushed", `{"message 5":1,"wanted":1}`, "polled", `["message 5","wanted"]`, "a wrong expression", "23",
 	}
-	for _, v := range sqlVerdicts {
+	for _, v := range sqlCases {
 		args = append(args, v.expression)
 		want = append(want, v.expression, v.found)
 	}

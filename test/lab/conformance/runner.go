@@ -25,13 +25,13 @@ const limit = 15 * time.Minute
 
 // runner runs scenarios against one broker.
 type runner struct {
-	home     *clients.Home
-	programs *programs
-	dir      string // temporary directory
-	kafka    string // Kafka address of the first broker
-	nodes    int    // cluster size, also the replication factor
-	tag      string // added to topic and group names, for a shared broker
-	workers  int
+	installed *clients.Installation
+	programs  *programs
+	dir       string // temporary directory
+	kafka     string // Kafka address of the first broker
+	nodes     int    // cluster size, also the replication factor
+	tag       string // added to topic and group names, for a shared broker
+	workers   int
 
 	secured *security // nil: the broker has no secured listener
 

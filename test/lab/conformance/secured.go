@@ -14,7 +14,7 @@ import (
 // security holds the addresses and certificates of the secured listeners and their clients.
 type security struct {
 	ssl       string   // address of the first broker's SSL listener
-	login     string   // address of its SASL_SSL listener
+	sasl      string   // address of its SASL_SSL listener
 	addresses []string // addresses of both listeners on all brokers
 	node, own string   // PEM files with the key and certificate of the broker and of the client alice
 	authority string   // certificate of the CA that issued both
@@ -30,7 +30,7 @@ func newSecurity(dir string, brokers int) (*security, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &security{ssl: addresses[0], login: addresses[1], addresses: addresses,
+	s := &security{ssl: addresses[0], sasl: addresses[1], addresses: addresses,
 		node: filepath.Join(dir, "node.pem"), own: filepath.Join(dir, "alice.pem"), authority: filepath.Join(dir, "ca.pem")}
 	err = os.WriteFile(s.authority, []byte(ca.PEM), 0o600)
 	for name, file := range map[string]string{"node": s.node, "alice": s.own} {
@@ -77,8 +77,8 @@ func (s *security) listeners(broker int) string {
 // Client timeouts allow for a busy machine; by default the console producer gives up after 1.5 s. Rejections still fail
 // immediately.
 const (
-	kcatPatience = "message.timeout.ms=120000"
-	javaPatience = "request.timeout.ms=60000\n"
+	kcatTimeout = "message.timeout.ms=120000"
+	javaTimeout = "request.timeout.ms=60000\n"
 )
 
 // plainUser authenticates with PLAIN, for which Apache Kafka has a separate user list.
@@ -93,7 +93,7 @@ func securedScenarios() []scenario {
 func kcatTLS(s *stage) {
 	topic, secured := s.newTopic("topic", 1), s.runner.secured
 	kcat := func(stdin string, args ...string) result {
-		return s.run(stdin, s.runner.home.Kcat, append([]string{"-b", secured.ssl, "-t", topic, "-X", kcatPatience}, args...)...)
+		return s.run(stdin, s.runner.installed.Kcat, append([]string{"-b", secured.ssl, "-t", topic, "-X", kcatTimeout}, args...)...)
 	}
 	byTLS := []string{"-X", "security.protocol=ssl", "-X", "ssl.ca.location=" + secured.authority}
 	own := append(byTLS, "-X", "ssl.certificate.location="+secured.own, "-X", "ssl.key.location="+secured.own)
@@ -103,9 +103,9 @@ func kcatTLS(s *stage) {
 
 	r := kcat("three\n", "-P", "-X", "security.protocol=ssl")
 	s.equal("kcat's exit code without the CA", r.code, 1)
-	s.holds("unknown CA", r.stderr, "certificate verify failed")
+	s.contains("unknown CA", r.stderr, "certificate verify failed")
 	s.equal("kcat's exit code without TLS", kcat("four\n", "-P").code, 1)
-	r = s.run("five\n", s.runner.home.Kcat, append([]string{"-b", s.runner.kafka, "-t", topic, "-P", "-X", kcatPatience}, byTLS...)...)
+	r = s.run("five\n", s.runner.installed.Kcat, append([]string{"-b", s.runner.kafka, "-t", topic, "-P", "-X", kcatTimeout}, byTLS...)...)
 	s.equal("kcat's exit code with TLS on a plaintext listener", r.code, 1)
 	s.equal("final topic content", kcat("", append(byTLS, "-C", "-e", "-q")...).stdout, "one\ntwo\n")
 }
@@ -113,7 +113,7 @@ func kcatTLS(s *stage) {
 // javaTLS runs the same checks with the Java client, through Kafka's tools.
 func javaTLS(s *stage) {
 	topic, secured := s.newTopic("topic", 1), s.runner.secured
-	config := s.file("client.properties", javaPatience+"security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location="+secured.authority+
+	config := s.file("client.properties", javaTimeout+"security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location="+secured.authority+
 		"\nssl.keystore.type=PEM\nssl.keystore.location="+secured.own+"\n")
 	tool := func(stdin, class string, args ...string) result {
 		return s.run(stdin, "java", append(append(s.jvm(toolPackage+class), "--bootstrap-server", secured.ssl), args...)...)
@@ -123,7 +123,7 @@ func javaTLS(s *stage) {
 	s.equal("console consumer output", r.stdout, "one\ntwo\n")
 	r = tool("", "TopicCommand", "--list", "--command-config", s.file("stranger.properties", "security.protocol=SSL\n"))
 	s.equal("exit code without the CA", r.code, 1)
-	s.holds("unknown CA", r.all(), "SSL handshake failed")
+	s.contains("unknown CA", r.all(), "SSL handshake failed")
 }
 
 // mechanisms are the SASL mechanisms under test.
@@ -148,13 +148,13 @@ func kcatLogin(s *stage) {
 	for _, mechanism := range mechanisms {
 		user := s.newUser(mechanism)
 		write := func(password string) result {
-			return s.run("by "+mechanism+"\n", s.runner.home.Kcat, "-b", secured.login, "-t", topic, "-P", "-X", kcatPatience, "-X", "security.protocol=sasl_ssl",
+			return s.run("by "+mechanism+"\n", s.runner.installed.Kcat, "-b", secured.sasl, "-t", topic, "-P", "-X", kcatTimeout, "-X", "security.protocol=sasl_ssl",
 				"-X", "ssl.ca.location="+secured.authority, "-X", "sasl.mechanisms="+mechanism, "-X", "sasl.username="+user, "-X", "sasl.password="+password)
 		}
 		s.equal("kcat's exit code, by "+mechanism, write("pencil").code, 0)
 		r := write("pen")
 		s.equal("kcat's exit code with a wrong password, by "+mechanism, r.code, 1)
-		s.holds("a wrong password", r.stderr, "SASL authentication error")
+		s.contains("a wrong password", r.stderr, "SASL authentication error")
 	}
 	s.equal("stored records", s.mustKcat("", "-C", "-t", topic, "-e", "-q"), "by PLAIN\nby SCRAM-SHA-256\nby SCRAM-SHA-512\n")
 }
@@ -168,12 +168,12 @@ func javaLogin(s *stage) {
 			module = "plain.Plain"
 		}
 		write := func(password string) result {
-			config := s.file("client.properties", javaPatience+"security.protocol=SASL_SSL\nssl.truststore.type=PEM\nssl.truststore.location="+secured.authority+"\nsasl.mechanism="+mechanism+
+			config := s.file("client.properties", javaTimeout+"security.protocol=SASL_SSL\nssl.truststore.type=PEM\nssl.truststore.location="+secured.authority+"\nsasl.mechanism="+mechanism+
 				"\nsasl.jaas.config=org.apache.kafka.common.security."+module+`LoginModule required username="`+user+`" password="`+password+"\";\n")
-			return s.run("by "+mechanism+"\n", "java", append(s.jvm(toolPackage+"ConsoleProducer"), "--bootstrap-server", secured.login, "--topic", topic, "--sync", "--command-config", config)...)
+			return s.run("by "+mechanism+"\n", "java", append(s.jvm(toolPackage+"ConsoleProducer"), "--bootstrap-server", secured.sasl, "--topic", topic, "--sync", "--command-config", config)...)
 		}
 		s.equal("the console producer's exit code, by "+mechanism, write("pencil").code, 0)
-		s.holds("a wrong password", write("pen").all(), "SaslAuthenticationException")
+		s.contains("a wrong password", write("pen").all(), "SaslAuthenticationException")
 	}
 	s.equal("stored records", s.mustKcat("", "-C", "-t", topic, "-e", "-q"), "by PLAIN\nby SCRAM-SHA-256\nby SCRAM-SHA-512\n")
 }

@@ -49,8 +49,8 @@ func (s *stage) configure(kind kmsg.ConfigResourceType, of, name, value string) 
 
 // awaitShareLag waits until a share group has the given lag on each partition. It checks the lag because Apache Kafka
 // reports the start offset one acknowledgement late.
-func (s *stage) leaves(group, topic string, lags ...int64) {
-	s.becomes("lag of "+group, lags, func() (any, error) {
+func (s *stage) awaitShareLag(group, topic string, lags ...int64) {
+	s.eventually("lag of "+group, lags, func() (any, error) {
 		groups, err := s.admin().DescribeShareGroupOffsets(s.ctx, group)
 		if err != nil {
 			return nil, err
@@ -72,11 +72,11 @@ func javaShare(s *stage) {
 	s.shareFromStart(group)
 	read := s.java("", "share", topic, group, fmt.Sprint(len(records)))
 	s.sameRecords("records of a share group", s.decodeLines(read.stdout), written)
-	s.leaves(group, topic, 0, 0, 0)
+	s.awaitShareLag(group, topic, 0, 0, 0)
 }
 
-// valuesOf writes values to the only partition of a topic.
-func (s *stage) valuesOf(topic string, values ...string) {
+// produceValues writes values to the only partition of a topic.
+func (s *stage) produceValues(topic string, values ...string) {
 	records := make([]*kgo.Record, len(values))
 	for i, v := range values {
 		records[i] = &kgo.Record{Topic: topic, Value: []byte(v)}
@@ -87,14 +87,14 @@ func (s *stage) valuesOf(topic string, values ...string) {
 // javaShareExplicit uses every acknowledgement type.
 func javaShareExplicit(s *stage) {
 	topic, group := s.newTopic("topic", 1), s.own("group")
-	s.valuesOf(topic, "a", "release", "b", "reject", "renew", "c")
+	s.produceValues(topic, "a", "release", "b", "reject", "renew", "c")
 	s.shareFromStart(group)
 	s.expect(s.found(s.java("", "share-explicit", topic, group, "6")),
 		"lock", "true",
 		"values", `["a","b","c","reject","release","renew"]`,
 		"again", `["release 2"]`,
 		"renewed", "true")
-	s.leaves(group, topic, 0)
+	s.awaitShareLag(group, topic, 0)
 }
 
 // franzShare runs two members on one partition. A released record is redelivered to either member.
@@ -104,7 +104,7 @@ func franzShare(s *stage) {
 	for i := range 200 {
 		values = append(values, fmt.Sprintf("v%03d", i))
 	}
-	s.valuesOf(topic, values...)
+	s.produceValues(topic, values...)
 	s.shareFromStart(group)
 	members := []*kgo.Client{s.franz(kgo.ShareGroup(group), kgo.ConsumeTopics(topic)), s.franz(kgo.ShareGroup(group), kgo.ConsumeTopics(topic))}
 	type got struct {
@@ -152,7 +152,7 @@ func franzShare(s *stage) {
 	for _, r := range again {
 		s.matches("redelivered record", r, `^v\d\d7 2$`)
 	}
-	s.leaves(group, topic, 0)
+	s.awaitShareLag(group, topic, 0)
 	for _, m := range members {
 		m.Close()
 	}
@@ -161,11 +161,11 @@ func franzShare(s *stage) {
 // consoleShare consumes with the console share consumer.
 func consoleShare(s *stage) {
 	topic, group := s.newTopic("topic", 1), s.own("group")
-	s.valuesOf(topic, "one", "two", "three")
+	s.produceValues(topic, "one", "two", "three")
 	s.shareFromStart(group)
 	out := s.mustTool("consumer.ConsoleShareConsumer", "--topic", topic, "--group", group, "--max-messages", "3", "--formatter-property", "print.delivery=true")
 	s.equal("console share consumer output", out, "Delivery:1\tone\nDelivery:1\ttwo\nDelivery:1\tthree\n")
-	s.leaves(group, topic, 0)
+	s.awaitShareLag(group, topic, 0)
 }
 
 const shareTool = "consumer.group.ShareGroupCommand"
@@ -173,7 +173,7 @@ const shareTool = "consumer.group.ShareGroupCommand"
 // shareGroupsTool describes a share group with and without a member, resets its offsets, and deletes it.
 func shareGroupsTool(s *stage) {
 	topic, group := s.newTopic("topic", 1), s.own("group")
-	s.valuesOf(topic, "one", "two", "three")
+	s.produceValues(topic, "one", "two", "three")
 	s.shareFromStart(group)
 	member := s.franz(kgo.ShareGroup(group), kgo.ConsumeTopics(topic))
 	for n := 0; n < 3; {
@@ -183,12 +183,12 @@ func shareGroupsTool(s *stage) {
 	}
 	member.MarkAcks(kgo.AckAccept)
 	s.check(member.FlushAcks(s.ctx), "a member acknowledges")
-	s.leaves(group, topic, 0)
+	s.awaitShareLag(group, topic, 0)
 	s.matches("list --state", s.mustTool(shareTool, "--list", "--state"), `^GROUP +STATE *$`, `^`+group+` +Stable *$`)
 	s.matches("describe --members", s.mustTool(shareTool, "--describe", "--group", group, "--members"),
 		`^GROUP +CONSUMER-ID +HOST +CLIENT-ID +#PARTITIONS +ASSIGNMENT *$`, `^`+group+` +\S+ +/127\.0\.0\.1 +conformance +1 +`+topic+`:0 *$`)
 	r := s.tool("", shareTool, "--delete", "--group", group)
-	s.holds("delete of a live group", r.all(), "Share group '"+group+"' is not EMPTY.")
+	s.contains("delete of a live group", r.all(), "Share group '"+group+"' is not EMPTY.")
 	member.Close()
 	s.until("the group has no members", func() bool {
 		groups, err := s.admin().DescribeShareGroups(s.ctx, group)
@@ -196,13 +196,13 @@ func shareGroupsTool(s *stage) {
 		return groups[group].GroupState == "Empty"
 	})
 	r = s.tool("", shareTool, "--describe", "--members", "--group", group)
-	s.holds("describe --members", r.all(), "Share group '"+group+"' has no active members.")
+	s.contains("describe --members", r.all(), "Share group '"+group+"' has no active members.")
 	s.matches("describe", s.mustTool(shareTool, "--describe", "--group", group), `^GROUP +TOPIC +PARTITION +START-OFFSET +LAG *$`, `^`+group+` +`+topic+` +0 +\d +0 *$`)
 	s.sameRows("reset", s.mustTool(shareTool, "--reset-offsets", "--group", group, "--topic", topic, "--to-earliest", "--execute"),
 		[]string{"GROUP TOPIC PARTITION NEW-OFFSET", fmt.Sprintf("%s %s 0 0", group, topic)})
-	s.leaves(group, topic, 3)
+	s.awaitShareLag(group, topic, 3)
 	s.matches("delete-offsets", s.mustTool(shareTool, "--delete-offsets", "--group", group, "--topic", topic), `^`+topic+` +Successful *$`)
-	s.holds("delete", s.mustTool(shareTool, "--delete", "--group", group), "Deletion of requested share groups ('"+group+"') was successful.")
+	s.contains("delete", s.mustTool(shareTool, "--delete", "--group", group), "Deletion of requested share groups ('"+group+"') was successful.")
 	s.lacks("list", s.mustTool(shareTool, "--list"), group+"\n")
 }
 
@@ -222,7 +222,7 @@ func franzShareLimit(s *stage) {
 	topic, group := s.newTopic("topic", 1), s.own("group")
 	s.shareFromStart(group)
 	s.configure(kmsg.ConfigResourceTypeGroupConfig, group, "share.delivery.count.limit", "3")
-	s.valuesOf(topic, "bad")
+	s.produceValues(topic, "bad")
 	member := s.franz(kgo.ShareGroup(group), kgo.ConsumeTopics(topic))
 	for delivery := range int32(3) {
 		r := s.nextShared(member)
@@ -232,7 +232,7 @@ func franzShareLimit(s *stage) {
 			s.check(member.FlushAcks(s.ctx), "%v", how)
 		}
 	}
-	s.valuesOf(topic, "next")
+	s.produceValues(topic, "next")
 	s.equal("next record", string(s.nextShared(member).Value), "next")
 }
 
@@ -242,7 +242,7 @@ func shareLapses(s *stage) {
 	topic, group := s.newTopic("topic", 1), s.own("group")
 	s.shareFromStart(group)
 	s.configure(kmsg.ConfigResourceTypeGroupConfig, group, "share.record.lock.duration.ms", "15000")
-	s.valuesOf(topic, "lapses")
+	s.produceValues(topic, "lapses")
 	hangs := s.shareSession(group, topic)
 	began := time.Now()
 	s.equal("the first delivery", hangs.fetch(), "0-0, delivery 1")
@@ -255,7 +255,7 @@ func shareLapses(s *stage) {
 func shareLostMember(s *stage) {
 	topic, group := s.newTopic("topic", 1), s.own("group")
 	s.shareFromStart(group)
-	s.valuesOf(topic, "left behind")
+	s.produceValues(topic, "left behind")
 	lost := s.shareSession(group, topic)
 	s.equal("the first delivery", lost.fetch(), "0-0, delivery 1")
 	lost.client.Close()
@@ -300,12 +300,12 @@ func shareDeadLetters(s *stage) {
 	s.equal("the record", first.fetch(), "0-0, delivery 1")
 	first.acknowledge(0, kgo.AckReject) // no fetch follows
 	s.equal("the dead letter", *s.fetchAll(1, "dlq."+group)[0].Value, "first")
-	s.holds("a resend to the group", s.run("", s.runner.binary, "dlq", "resend", group, "--bootstrap", s.runner.kafka).all(), "is a share group", "--to "+topic)
+	s.contains("a resend to the group", s.run("", s.runner.binary, "dlq", "resend", group, "--bootstrap", s.runner.kafka).all(), "is a share group", "--to "+topic)
 	s.matches("the list of dead letters", s.duolog("dlq", "list"), `^`+group+` +1 `)
 	s.configure(kmsg.ConfigResourceTypeTopic, named, "errors.deadletterqueue.group.enable", "true")
 	s.configure(kmsg.ConfigResourceTypeGroupConfig, group, "errors.deadletterqueue.topic.name", named)
 	s.configure(kmsg.ConfigResourceTypeGroupConfig, group, "errors.deadletterqueue.copy.record.enable", "true")
-	s.valuesOf(topic, "second")
+	s.produceValues(topic, "second")
 	member := s.franz(kgo.ShareGroup(group), kgo.ConsumeTopics(topic))
 	s.nextShared(member).Ack(kgo.AckReject)
 	s.check(member.FlushAcks(s.ctx), "reject")

@@ -29,7 +29,7 @@ func (s *stage) shareSession(group, topic string) *shareSession {
 	m := &shareSession{stage: s, client: s.franz(), group: group, member: base64.RawURLEncoding.EncodeToString(id), topic: topics[topic].ID}
 	m.leader = m.client.Broker(int(topics[topic].Partitions[0].Leader))
 	beat := &kmsg.ShareGroupHeartbeatRequest{GroupID: group, MemberID: m.member, SubscribedTopicNames: []string{topic}}
-	s.becomes("the member has an assignment", true, func() (any, error) {
+	s.eventually("the member has an assignment", true, func() (any, error) {
 		resp, err := beat.RequestWith(s.ctx, m.client)
 		if err != nil {
 			return nil, err

@@ -26,7 +26,7 @@ const (
 )
 
 // runSigned runs the scenarios against a duolog or Apache RocketMQ broker that requires signed requests.
-func judgeSigned(ctx context.Context, r *runner, o options) error {
+func runSigned(ctx context.Context, r *runner, o options) error {
 	tools := filepath.Join(r.dir, "conf", "tools.yml")
 	if err := errors.Join(os.MkdirAll(filepath.Dir(tools), 0o755),
 		os.WriteFile(tools, fmt.Appendf(nil, "accessKey: %s\nsecretKey: %s\n", rootUser, rootSecret), 0o600)); err != nil {
@@ -134,9 +134,9 @@ func (s *stage) consumeSigned(c rocketClient, topic, user, secret string) string
 func mqadminAccess(s *stage) {
 	user, cluster := "reader", []string{"-c", s.runner.cluster()}
 	tool := func(args ...string) string { return s.mqadmin(append(args, cluster...)...) }
-	s.holds("a new user", tool("createUser", "-u", user, "-p", "12345678"), "success")
+	s.contains("a new user", tool("createUser", "-u", user, "-p", "12345678"), "success")
 	s.matches("the users", tool("listUser"), rootUser+`\s.*Super`, user+`\s.*Normal`)
-	s.holds("added ACL", tool("createAcl", "-s", "User:"+user, "-r", "Topic:orders*,Group:billing", "-a", "Sub", "-i", "10.0.0.7", "-d", "Allow"), "success")
+	s.contains("added ACL", tool("createAcl", "-s", "User:"+user, "-r", "Topic:orders*,Group:billing", "-a", "Sub", "-i", "10.0.0.7", "-d", "Allow"), "success")
 	s.matches("ACL list", tool("getAcl", "-s", "User:"+user), `User:reader\s+Custom\s+Topic:orders\*\s+\[?Sub`, `Group:billing\s+\[?Sub`, `10\.0\.0\.7`, `Allow`)
 	tool("updateAcl", "-s", "User:"+user, "-r", "Topic:orders*", "-a", "Pub", "-d", "Deny")
 	s.matches("updated ACL", tool("listAcl", "-s", user), `Topic:orders\*\s+\[?Pub.*Deny`)

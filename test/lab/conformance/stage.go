@@ -59,35 +59,35 @@ func (s *stage) check(err error, doing string, args ...any) {
 }
 
 // equal fails the scenario if got is not want.
-func (s *stage) equal(what string, got, want any) {
+func (s *stage) equal(description string, got, want any) {
 	if !reflect.DeepEqual(got, want) {
-		s.fatal("%s: expected\n%v\ngot\n%v", what, want, got)
+		s.fatal("%s: expected\n%v\ngot\n%v", description, want, got)
 	}
 }
 
 // contains fails the scenario if text lacks one of the parts.
-func (s *stage) holds(what, text string, parts ...string) {
+func (s *stage) contains(description, text string, parts ...string) {
 	for _, part := range parts {
 		if !strings.Contains(text, part) {
-			s.fatal("%s: expected to find\n%s\nin\n%s", what, part, text)
+			s.fatal("%s: expected to find\n%s\nin\n%s", description, part, text)
 		}
 	}
 }
 
 // lacks fails the scenario if text contains one of the parts.
-func (s *stage) lacks(what, text string, parts ...string) {
+func (s *stage) lacks(description, text string, parts ...string) {
 	for _, part := range parts {
 		if strings.Contains(text, part) {
-			s.fatal("%s: expected not to find\n%s\nin\n%s", what, part, text)
+			s.fatal("%s: expected not to find\n%s\nin\n%s", description, part, text)
 		}
 	}
 }
 
 // matches fails the scenario if a pattern does not match text. ^ and $ match at line boundaries.
-func (s *stage) matches(what, text string, patterns ...string) {
+func (s *stage) matches(description, text string, patterns ...string) {
 	for _, pattern := range patterns {
 		if !regexp.MustCompile("(?m)" + pattern).MatchString(text) {
-			s.fatal("%s: expected a match of\n%s\nin\n%s", what, pattern, text)
+			s.fatal("%s: expected a match of\n%s\nin\n%s", description, pattern, text)
 		}
 	}
 }
@@ -118,7 +118,7 @@ func (s *stage) run(stdin, program string, args ...string) result {
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &stdout, &stderr
 	err := cmd.Run()
 	r := result{stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}
-	shown := strings.ReplaceAll(strings.Join(args, " "), s.runner.home.Dir, "…")
+	shown := strings.ReplaceAll(strings.Join(args, " "), s.runner.installed.Dir, "…")
 	fmt.Fprintf(&s.transcript, "$ %s %s   → exit %d\n%s%s", filepath.Base(program), shown, r.code, clip(r.stdout), clip(r.stderr))
 	if exit := (*exec.ExitError)(nil); err != nil && !errors.As(err, &exit) {
 		s.fatal("%s: %v", program, err)
@@ -140,9 +140,9 @@ func (s *stage) must(stdin, program string, args ...string) result {
 
 // clip truncates long output.
 func clip(text string) string {
-	const most = 4000
-	if len(text) > most {
-		return text[:most/2] + "\n…\n" + text[len(text)-most/2:]
+	const maxLen = 4000
+	if len(text) > maxLen {
+		return text[:maxLen/2] + "\n…\n" + text[len(text)-maxLen/2:]
 	}
 	return text
 }
@@ -180,14 +180,14 @@ func (s *stage) newTopic(name string, partitions int32) string {
 }
 
 // until polls a condition until it is true.
-func (s *stage) until(what string, holds func() bool) {
+func (s *stage) until(description string, holds func() bool) {
 	again := time.NewTicker(50 * time.Millisecond)
 	defer again.Stop()
 	for !holds() {
 		select {
 		case <-again.C:
 		case <-s.ctx.Done():
-			s.fatal("waiting until %s: %v", what, s.ctx.Err())
+			s.fatal("waiting until %s: %v", description, s.ctx.Err())
 		}
 	}
 }

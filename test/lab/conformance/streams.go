@@ -36,38 +36,38 @@ const streamsKills = 10
 func streamsWordCount(s *stage) {
 	_, err := s.admin().CreateTopics(s.ctx, 1, 1, nil, streamsInput, streamsOutput)
 	s.check(err, "create the topics of the example")
-	said := map[string]int64{}
-	atLeastOnce(s, said)
-	exactlyOnce(s, said)
+	produced := map[string]int64{}
+	atLeastOnce(s, produced)
+	exactlyOnce(s, produced)
 }
 
 // atLeastOnce kills the program only when it is idle, because words would otherwise be counted twice.
-func atLeastOnce(s *stage, said map[string]int64) {
-	w := s.countWords("at_least_once", said)
-	w.say("all streams lead to kafka", "hello kafka streams", "join kafka summit")
+func atLeastOnce(s *stage, produced map[string]int64) {
+	w := s.countWords("at_least_once", produced)
+	w.produce("all streams lead to kafka", "hello kafka streams", "join kafka summit")
 	w.begin()
-	w.program.expect("the counts of words", maps.Clone(said), w.latest)
+	w.program.expect("the counts of words", maps.Clone(produced), w.latest)
 	// Words pass through a repartition topic.
 	w.program.expect("committed offsets", map[string]int64{
 		streamsInput + "/0": 3, w.id + "-KSTREAM-AGGREGATE-STATE-STORE-0000000003-repartition/0": 11,
 	}, func() (any, error) { return s.offsets(w.id), nil })
 	w.program.kill()
 	s.check(os.RemoveAll(w.state), "delete the state directory")
-	w.say("hello again kafka", "all is well")
+	w.produce("hello again kafka", "all is well")
 	w.begin()
-	w.program.expect("the counts of words after the program was killed", said, w.latest)
+	w.program.expect("the counts of words after the program was killed", produced, w.latest)
 	w.end()
 }
 
 // exactlyOnce kills the program repeatedly while lines arrive. A read_committed consumer must see each count of each
 // word once, in order.
-func exactlyOnce(s *stage, said map[string]int64) {
-	w := s.countWords("exactly_once_v2", said)
+func exactlyOnce(s *stage, produced map[string]int64) {
+	w := s.countWords("exactly_once_v2", produced)
 	for kill := range streamsKills {
 		w.begin()
 		before := len(w.output())
 		w.program.expect(fmt.Sprint("new counts before kill ", kill+1), true, func() (any, error) {
-			w.say(strings.Repeat("to be or not to be ", 20), fmt.Sprint("kill ", kill))
+			w.produce(strings.Repeat("to be or not to be ", 20), fmt.Sprint("kill ", kill))
 			return len(w.output()) > before, nil
 		})
 		w.program.kill()
@@ -76,7 +76,7 @@ func exactlyOnce(s *stage, said map[string]int64) {
 		}
 	}
 	w.begin()
-	w.program.expect("the counts of words after all kills", said, w.latest)
+	w.program.expect("the counts of words after all kills", produced, w.latest)
 	next := map[string]int64{}
 	for i, r := range w.output() {
 		word := string(r.Key)
@@ -94,15 +94,15 @@ type wordCount struct {
 	s         *stage
 	id, state string
 	conf      string // file path
-	said      map[string]int64
+	produced  map[string]int64
 	input     *kgo.Client
 	output    func() []*kgo.Record // returns the records committed so far
 	program   *companion
 }
 
 // countWords prepares the example. produced holds the word counts already in the topic, and produce updates it.
-func (s *stage) countWords(guarantee string, said map[string]int64) *wordCount {
-	w := &wordCount{s: s, id: s.own(guarantee), state: filepath.Join(s.dir, guarantee), said: said, input: s.franz()}
+func (s *stage) countWords(guarantee string, produced map[string]int64) *wordCount {
+	w := &wordCount{s: s, id: s.own(guarantee), state: filepath.Join(s.dir, guarantee), produced: produced, input: s.franz()}
 	w.conf = s.file(guarantee+".properties", fmt.Sprintf(streamsProperties, s.runner.kafka, w.id, w.state, guarantee))
 	ends, err := s.admin().ListEndOffsets(s.ctx, streamsOutput)
 	s.check(err, "list end offsets of %s", streamsOutput)
@@ -139,12 +139,12 @@ func (w *wordCount) end() {
 }
 
 // produce writes input lines for the program.
-func (w *wordCount) say(lines ...string) {
+func (w *wordCount) produce(lines ...string) {
 	records := make([]*kgo.Record, len(lines))
 	for i, line := range lines {
 		records[i] = &kgo.Record{Topic: streamsInput, Value: []byte(line)}
 		for word := range strings.FieldsSeq(line) {
-			w.said[word]++
+			w.produced[word]++
 		}
 	}
 	w.s.check(w.input.ProduceSync(w.s.ctx, records...).FirstErr(), "write lines")

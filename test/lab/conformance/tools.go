@@ -78,8 +78,8 @@ func consoleConsumer(s *stage) {
 	writeFranz(s, records)
 	r := s.tool("", "consumer.ConsoleConsumer", "--topic", topic, "--partition", "2", "--offset", "12", "--timeout-ms", "15000",
 		"--formatter-property", "print.offset=true", "--formatter-property", "print.value=false")
-	s.holds("offsets read", r.stdout, "Offset:12\nOffset:13\n")
-	s.holds("after the time-out", r.stderr, "Processed a total of 2 messages")
+	s.contains("offsets read", r.stdout, "Offset:12\nOffset:13\n")
+	s.contains("after the time-out", r.stderr, "Processed a total of 2 messages")
 
 	group := s.own("group")
 	out := s.mustTool("consumer.ConsoleConsumer", "--include", topic[:len(topic)-2]+".*", "--group", group, "--from-beginning",
@@ -105,7 +105,7 @@ func getOffsets(s *stage) {
 	s.equal("by time", s.mustTool("GetOffsetShell", "--topic-partitions", topic+":0-2", "--time", fmt.Sprint(sampleTime+10)), lines(4, 3))
 	r := s.tool("", "GetOffsetShell", "--topic", s.own("missing"))
 	s.equal("exit code for a missing topic", r.code, 1)
-	s.holds("a missing topic", r.all(), "Could not match any topic-partitions with the specified filters")
+	s.contains("a missing topic", r.all(), "Could not match any topic-partitions with the specified filters")
 }
 
 func deleteRecords(s *stage) {
@@ -114,7 +114,7 @@ func deleteRecords(s *stage) {
 	file := s.file("offsets.json", fmt.Sprintf(`{"version":1,"partitions":[
 		{"topic":%[1]q,"partition":0,"offset":5},{"topic":%[1]q,"partition":1,"offset":-1},{"topic":%[1]q,"partition":2,"offset":99}]}`, topic))
 	out := s.mustTool("DeleteRecordsCommand", "--offset-json-file", file)
-	s.holds("delete-records", out, "Executing records delete operation", "Records delete operation completed:",
+	s.contains("delete-records", out, "Executing records delete operation", "Records delete operation completed:",
 		"partition: "+topic+"-0\tlow_watermark: 5\n", "partition: "+topic+"-1\tlow_watermark: 14\n",
 		"partition: "+topic+"-2\terror: org.apache.kafka.common.errors.OffsetOutOfRangeException: ")
 	s.equal("earliest", s.mustTool("GetOffsetShell", "--topic", topic, "--time", "earliest"),
@@ -127,7 +127,7 @@ func logDirs(s *stage) {
 	topic := s.newTopic("topic", samplePartitions)
 	writeFranz(s, samples(topic, "none", sampleCount))
 	out := s.mustTool("LogDirsCommand", "--describe", "--topic-list", topic)
-	s.holds("log-dirs", out, "Querying brokers for log directories information", `{"brokers":[{"broker":`, `"error":null,"logDir":"`)
+	s.contains("log-dirs", out, "Querying brokers for log directories information", `{"brokers":[{"broker":`, `"error":null,"logDir":"`)
 	s.matches("log-dirs", out, `{"partition":"`+topic+`-0","size":[1-9]\d{4,},"offsetLag":0,"isFuture":false}`)
 }
 
@@ -153,9 +153,9 @@ func verifiableTools(s *stage) {
 	topic := s.newTopic("topic", 2)
 	out := s.mustTool("VerifiableProducer", "--topic", topic, "--max-messages", "500", "--acks", "-1")
 	s.equal("acknowledged", strings.Count(out, `"name":"producer_send_success"`), 500)
-	s.holds("verifiable producer", out, `"sent":500,"acked":500`)
+	s.contains("verifiable producer", out, `"sent":500,"acked":500`)
 	out = s.mustTool("VerifiableConsumer", "--topic", topic, "--group-id", s.own("group"), "--max-messages", "500", "--reset-policy", "earliest")
-	s.holds("verifiable consumer", out, `"name":"partitions_assigned"`, `"name":"records_consumed"`, `"success":true`, `"name":"shutdown_complete"`)
+	s.contains("verifiable consumer", out, `"name":"partitions_assigned"`, `"name":"records_consumed"`, `"success":true`, `"name":"shutdown_complete"`)
 }
 
 // clusterTools describes the metadata quorum, the cluster id and the features.
@@ -174,18 +174,18 @@ func clusterTools(s *stage) {
 func leaderTools(s *stage) {
 	topic := s.newTopic("topic", 2)
 	out := s.mustTool("LeaderElectionCommand", "--election-type", "preferred", "--topic", topic, "--partition", "0")
-	s.holds("leader-election", out, "Valid replica already elected for partitions "+topic+"-0")
+	s.contains("leader-election", out, "Valid replica already elected for partitions "+topic+"-0")
 	file := s.file("move.json", fmt.Sprintf(`{"version":1,"partitions":[{"topic":%q,"partition":0,"replicas":[%s]}]}`, topic, s.replicas(topic)))
 	const reassign = "reassign.ReassignPartitionsCommand"
-	s.holds("reassign", s.mustTool(reassign, "--reassignment-json-file", file, "--execute", "--throttle", "50000000"),
+	s.contains("reassign", s.mustTool(reassign, "--reassignment-json-file", file, "--execute", "--throttle", "50000000"),
 		"Successfully started partition reassignment for "+topic+"-0")
-	s.holds("reassign --list", s.mustTool(reassign, "--list"), "No partition reassignments found.")
-	s.holds("reassign --verify", s.mustTool(reassign, "--reassignment-json-file", file, "--verify"),
+	s.contains("reassign --list", s.mustTool(reassign, "--list"), "No partition reassignments found.")
+	s.contains("reassign --verify", s.mustTool(reassign, "--reassignment-json-file", file, "--verify"),
 		"Reassignment of partition "+topic+"-0 is completed.")
 	file = s.file("away.json", fmt.Sprintf(`{"version":1,"partitions":[{"topic":%q,"partition":0,"replicas":[99]}]}`, topic))
 	r := s.tool("", reassign, "--reassignment-json-file", file, "--execute")
 	s.equal("exit code of a reassignment to an unknown broker", r.code, 1)
-	s.holds("reassignment to an unknown broker", r.all(), "Unknown broker id 99")
+	s.contains("reassignment to an unknown broker", r.all(), "Unknown broker id 99")
 }
 
 // replicas returns the comma-separated broker ids of the replicas of partition 0.

@@ -43,10 +43,10 @@ func rows(out string) []string {
 // consumerGroups lists and describes a group without members.
 func consumerGroups(s *stage) {
 	group, topic := s.emptyGroup("topic")
-	s.holds("list", s.mustTool(groupsTool, "--list"), group+"\n")
+	s.contains("list", s.mustTool(groupsTool, "--list"), group+"\n")
 	s.matches("list --state", s.mustTool(groupsTool, "--list", "--state"), `^GROUP +STATE *$`, `^`+group+` +Empty *$`)
 	r := s.tool("", groupsTool, "--describe", "--group", group)
-	s.holds("describe", r.all(), "Consumer group '"+group+"' has no active members.")
+	s.contains("describe", r.all(), "Consumer group '"+group+"' has no active members.")
 	want := []string{"GROUP TOPIC PARTITION CURRENT-OFFSET LOG-END-OFFSET LAG CONSUMER-ID HOST CLIENT-ID"}
 	for p := range samplePartitions {
 		want = append(want, fmt.Sprintf("%s %s %d 5 14 9 - - -", group, topic, p))
@@ -55,18 +55,18 @@ func consumerGroups(s *stage) {
 	s.matches("describe --state", s.mustTool(groupsTool, "--describe", "--group", group, "--state"),
 		`^GROUP +COORDINATOR \(ID\) +ASSIGNMENT-STRATEGY +STATE +#MEMBERS`, `^`+group+` +127\.0\.0\.1:\d+ +\(\d+\) +(- +)?Empty +0`)
 	r = s.tool("", groupsTool, "--describe", "--group", s.own("missing"))
-	s.holds("a missing group", r.all(), "org.apache.kafka.common.errors.GroupIdNotFoundException: Group "+s.own("missing")+" not found.")
+	s.contains("a missing group", r.all(), "org.apache.kafka.common.errors.GroupIdNotFoundException: Group "+s.own("missing")+" not found.")
 }
 
 // sameRows compares a table whose rows may come in any order.
-func (s *stage) sameRows(what, out string, want []string) {
+func (s *stage) sameRows(description, out string, want []string) {
 	got := map[string]bool{}
 	for _, row := range rows(out) {
 		got[row] = true
 	}
 	for _, row := range want {
 		if !got[row] {
-			s.fatal("%s: expected the row\n%s\nin\n%s", what, row, out)
+			s.fatal("%s: expected the row\n%s\nin\n%s", description, row, out)
 		}
 	}
 }
@@ -96,9 +96,9 @@ func consumerGroupsMembers(s *stage) {
 		`^`+group+` +two-\S+ +two +/127\.0\.0\.1 +conformance +1 +- +`+topic+`:2 `)
 	s.matches("describe --state", s.mustTool(groupsTool, "--describe", "--group", group, "--state"), ` range +Stable +2 *$`)
 	r = s.tool("", groupsTool, "--reset-offsets", "--group", group, "--topic", topic, "--to-earliest", "--execute")
-	s.holds("reset of a live group", r.all(), "Assignments can only be reset if the group '"+group+"' is inactive, but the current state is Stable.")
+	s.contains("reset of a live group", r.all(), "Assignments can only be reset if the group '"+group+"' is inactive, but the current state is Stable.")
 	r = s.tool("", groupsTool, "--delete", "--group", group)
-	s.holds("delete of a live group", r.all(), "Deletion of some consumer groups failed", "GroupNotEmptyException")
+	s.contains("delete of a live group", r.all(), "Deletion of some consumer groups failed", "GroupNotEmptyException")
 	stop()
 }
 
@@ -135,17 +135,17 @@ func (s *stage) reset(group, topic string, execute bool, want [samplePartitions]
 	}
 	before := s.offsets(group)
 	out := s.mustTool(groupsTool, append([]string{"--reset-offsets", "--group", group, "--topic", topic, mode}, how...)...)
-	what := strings.Join(append(how, mode), " ")
+	description := strings.Join(append(how, mode), " ")
 	table, committed := []string{"GROUP TOPIC PARTITION NEW-OFFSET"}, map[string]int64{}
 	for p, offset := range want {
 		table = append(table, fmt.Sprintf("%s %s %d %d", group, topic, p, offset))
 		committed[fmt.Sprintf("%s/%d", topic, p)] = offset
 	}
-	s.sameRows(what, out, table)
+	s.sameRows(description, out, table)
 	if !execute {
 		committed = before
 	}
-	s.equal("committed after "+what, s.offsets(group), committed)
+	s.equal("committed after "+description, s.offsets(group), committed)
 }
 
 // resetEnds resets offsets by position.
@@ -174,7 +174,7 @@ func resetFile(s *stage) {
 	group, topic := s.emptyGroup("topic")
 	out := s.mustTool(groupsTool, "--reset-offsets", "--group", group, "--topic", topic, "--to-earliest", "--dry-run", "--export")
 	for p := range samplePartitions {
-		s.holds("the exported plan", out, fmt.Sprintf("%q,%d,0\n", topic, p))
+		s.contains("the exported plan", out, fmt.Sprintf("%q,%d,0\n", topic, p))
 	}
 	plan := s.file("plan.csv", regexp.MustCompile(`,1,0\n`).ReplaceAllString(out, ",1,9\n"))
 	s.reset(group, topic, true, [3]int64{0, 9, 0}, "--from-file", plan)
@@ -186,10 +186,10 @@ func deleteGroups(s *stage) {
 	out := s.mustTool(groupsTool, "--delete-offsets", "--group", group, "--topic", topic+":1")
 	s.matches("delete-offsets", out, `^Request succeeded(?:.*)for deleting offsets `, `^`+topic+` +1 +Successful *$`)
 	s.equal("committed after delete-offsets", s.offsets(group), map[string]int64{topic + "/0": 5, topic + "/2": 5})
-	s.holds("delete", s.mustTool(groupsTool, "--delete", "--group", group), "Deletion of requested consumer groups ('"+group+"') was successful.")
+	s.contains("delete", s.mustTool(groupsTool, "--delete", "--group", group), "Deletion of requested consumer groups ('"+group+"') was successful.")
 	s.lacks("list", s.mustTool(groupsTool, "--list"), group+"\n")
 	r := s.tool("", groupsTool, "--delete", "--group", group)
-	s.holds("a second delete", r.all(), "GroupIdNotFoundException")
+	s.contains("a second delete", r.all(), "GroupIdNotFoundException")
 }
 
 // groupRecords reads __consumer_offsets with Kafka's message formatters, which print no newline between records.

@@ -12,9 +12,9 @@ func topicsTool(s *stage) {
 	s.equal("create", s.mustTool("TopicCommand", append(create, "--config", "retention.ms=3600000")...), "Created topic "+topic+".\n")
 	r := s.tool("", "TopicCommand", create...)
 	s.equal("exit code of a second create", r.code, 1)
-	s.holds("a second create", r.all(), "Topic '"+topic+"' already exists.")
+	s.contains("a second create", r.all(), "Topic '"+topic+"' already exists.")
 	s.mustTool("TopicCommand", append(create, "--if-not-exists")...)
-	s.holds("list", s.mustTool("TopicCommand", "--list"), topic+"\n")
+	s.contains("list", s.mustTool("TopicCommand", "--list"), topic+"\n")
 
 	s.mustTool("TopicCommand", "--alter", "--topic", topic, "--partitions", "5")
 	out := s.mustTool("TopicCommand", "--describe", "--topic", topic)
@@ -28,7 +28,7 @@ func topicsTool(s *stage) {
 	s.mustTool("TopicCommand", "--delete", "--topic", topic)
 	r = s.tool("", "TopicCommand", "--delete", "--topic", topic)
 	s.equal("exit code of a second delete", r.code, 1)
-	s.holds("a second delete", r.all(), "Topic '"+topic+"' does not exist as expected")
+	s.contains("a second delete", r.all(), "Topic '"+topic+"' does not exist as expected")
 }
 
 // topicsDescribe tests the describe filters of kafka-topics and its error cases.
@@ -39,7 +39,7 @@ func topicsDescribe(s *stage) {
 	}
 	r := s.tool("", "TopicCommand", "--describe", "--topic", s.own("missing"))
 	s.equal("exit code for a missing topic", r.code, 1)
-	s.holds("a missing topic", r.all(), "Topic '"+s.own("missing")+"' does not exist as expected")
+	s.contains("a missing topic", r.all(), "Topic '"+s.own("missing")+"' does not exist as expected")
 
 	for _, bad := range []struct{ option, value, exception string }{
 		{"--replication-factor", "9", "InvalidReplicationFactorException"},
@@ -47,7 +47,7 @@ func topicsDescribe(s *stage) {
 	} {
 		r = s.tool("", "TopicCommand", "--create", "--topic", s.own("bad"), bad.option, bad.value)
 		s.equal(fmt.Sprintf("exit code of %s %s", bad.option, bad.value), r.code, 1)
-		s.holds(bad.option, r.all(), bad.exception)
+		s.contains(bad.option, r.all(), bad.exception)
 	}
 }
 
@@ -68,14 +68,14 @@ func configsTool(s *stage) {
 	s.equal("exit code below the limit", r.code, 0)
 	r = s.kcat(fmt.Sprintf("%03000d\n", 1), "-P", "-t", topic, "-p", "0", "-X", "message.timeout.ms=5000")
 	s.equal("exit code above the limit", r.code, 1)
-	s.holds("above the limit", r.stderr, "Broker: Message size too large")
+	s.contains("above the limit", r.stderr, "Broker: Message size too large")
 
 	configs("--alter", "--delete-config", "retention.ms")
 	s.lacks("one deleted", configs("--describe"), "retention.ms")
 	s.matches("all configs", configs("--describe", "--all"), `^  retention\.ms=604800000 `, `^  cleanup\.policy=delete `)
 	r = s.tool("", "kafka.admin.ConfigCommand", append(entity, "--alter", "--add-config", "retention.ms=often")...)
 	s.equal("exit code of a bad value", r.code, 1)
-	s.holds("a bad value", r.all(), "InvalidConfigurationException")
+	s.contains("a bad value", r.all(), "InvalidConfigurationException")
 	out = s.mustTool("kafka.admin.ConfigCommand", "--entity-type", "brokers", "--entity-name", s.brokerID(), "--describe", "--all")
 	s.matches("broker configs", out, `^All configs for broker \d+ are:$`, `^  message\.max\.bytes=4194304 `)
 }

@@ -46,9 +46,9 @@ func copiesInTransactions(copies copier, fenced, late string) func(*stage) {
 		s.write(s.runner.kafka, records...)
 		s.expect(copies(s, from, to, group), "fenced", fenced, "late", late)
 		s.equal("the group's offsets", s.offsets(group), map[string]int64{from + "/0": 2})
-		s.holdsValues("committed records", to, kgo.ReadCommitted(), [2][]string{{"0", "second", "after"}, {"1", "second", "after"}})
+		s.awaitValues("committed records", to, kgo.ReadCommitted(), [2][]string{{"0", "second", "after"}, {"1", "second", "after"}})
 		everything := s.follow(to, kgo.FetchIsolationLevel(kgo.ReadUncommitted()))
-		s.becomes("all records", [2][]string{{"0", "2", "fenced", "second", "late", "after"}, {"1", "3", "fenced", "second", "late", "after"}},
+		s.eventually("all records", [2][]string{{"0", "2", "fenced", "second", "late", "after"}, {"1", "3", "fenced", "second", "late", "after"}},
 			func() (any, error) {
 				var got [2][]string
 				for _, r := range everything() {

@@ -13,7 +13,7 @@ const springTransactions = 9
 // transactions.
 func springInTransaction(s *stage) {
 	topic := s.newTopic("orders", 2)
-	s.must("", "java", s.launcher(s.runner.programs.spring+":"+s.runner.home.Spring+"/*", "InTransaction", s.runner.kafka, topic, fmt.Sprint(springTransactions))...)
+	s.must("", "java", s.launcher(s.runner.programs.spring+":"+s.runner.installed.Spring+"/*", "InTransaction", s.runner.kafka, topic, fmt.Sprint(springTransactions))...)
 	var all, committed [2][]string
 	for i := range springTransactions {
 		for partition, place := range []string{"first", "second"} {
@@ -24,14 +24,14 @@ func springInTransaction(s *stage) {
 			}
 		}
 	}
-	s.holdsValues("committed records", topic, kgo.ReadCommitted(), committed)
-	s.holdsValues("all records", topic, kgo.ReadUncommitted(), all)
+	s.awaitValues("committed records", topic, kgo.ReadCommitted(), committed)
+	s.awaitValues("all records", topic, kgo.ReadUncommitted(), all)
 }
 
 // awaitValues waits until consumers with the isolation level see these values in a two-partition topic.
-func (s *stage) holdsValues(what, topic string, level kgo.IsolationLevel, want [2][]string) {
+func (s *stage) awaitValues(description, topic string, level kgo.IsolationLevel, want [2][]string) {
 	records := s.follow(topic, kgo.FetchIsolationLevel(level))
-	s.becomes(what, want, func() (any, error) {
+	s.eventually(description, want, func() (any, error) {
 		var got [2][]string
 		for _, r := range records() {
 			got[r.Partition] = append(got[r.Partition], string(r.Value))
@@ -54,13 +54,13 @@ func flinkExactlyOnce(s *stage) {
 	}
 	s.write(s.runner.kafka, records...)
 	opens := []string{"--add-opens", "java.base/java.util=ALL-UNNAMED", "--add-opens", "java.base/java.lang=ALL-UNNAMED"}
-	r := s.must("", "java", append(opens, s.launcher(s.runner.programs.flink+":"+s.runner.home.Flink+"/*", "ExactlyOnce", s.runner.kafka, from, to)...)...)
+	r := s.must("", "java", append(opens, s.launcher(s.runner.programs.flink+":"+s.runner.installed.Flink+"/*", "ExactlyOnce", s.runner.kafka, from, to)...)...)
 	s.expect(s.found(r), "failures", "1")
 	copied := s.follow(to, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	s.becomes("records that Flink has committed", flinkRecords, func() (any, error) { return len(copied()), nil })
+	s.eventually("records that Flink has committed", flinkRecords, func() (any, error) { return len(copied()), nil })
 	for i, r := range copied() {
 		s.equal(fmt.Sprint("record ", i), string(r.Value), fmt.Sprint(i))
 	}
 	everything := s.follow(to)
-	s.becomes("aborted records exist", true, func() (any, error) { return len(everything()) > flinkRecords, nil })
+	s.eventually("aborted records exist", true, func() (any, error) { return len(everything()) > flinkRecords, nil })
 }

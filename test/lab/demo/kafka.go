@@ -95,7 +95,7 @@ func consumeFranz(ctx context.Context, address string) error {
 		return err
 	}
 	defer client.Close()
-	r := newReading("franz-go", map[string]int{"rocketmq": rocketmqMessages}, func(order) bool { return true })
+	r := newGroupTally("franz-go", map[string]int{"rocketmq": rocketmqMessages}, func(order) bool { return true })
 	for r.Records() < len(r.records) {
 		fetches := client.PollFetches(ctx)
 		if err := fetches.Err0(); err != nil {

@@ -44,7 +44,7 @@ func Run(ctx context.Context, args []string) error {
 	var err error
 	if running.Kafka != "" {
 		if running.NameServer, err = resolve(ctx, running.NameServer); err == nil {
-			err = converse(ctx, &running)
+			err = runClients(ctx, &running)
 		}
 	} else {
 		err = run(ctx, *binary, *verbose)
@@ -70,7 +70,7 @@ func run(ctx context.Context, binary string, verbose bool) error {
 		return err
 	}
 	fmt.Printf("node up in %d ms   kafka %s   rocketmq %s   http %s\n", n.Ready.Milliseconds(), n.Kafka, n.NameServer, n.HTTP)
-	if err := converse(ctx, n); err != nil {
+	if err := runClients(ctx, n); err != nil {
 		n.Kill()
 		return fmt.Errorf("%w\nthe node's log:\n%s", err, n.Log())
 	}
@@ -91,7 +91,7 @@ func resolve(ctx context.Context, address string) (string, error) {
 }
 
 // runClients runs the producers and consumers.
-func converse(ctx context.Context, n *node.Node) error {
+func runClients(ctx context.Context, n *node.Node) error {
 	began := time.Now()
 	if err := produceSarama(ctx, n.Kafka); err != nil {
 		return fmt.Errorf("sarama → %s: %w", orders, err)
@@ -126,6 +126,6 @@ func converse(ctx context.Context, n *node.Node) error {
 }
 
 func report(client, arrow, topic string, n int, noun, remark string, began time.Time) {
-	what := strings.TrimSuffix(noun+", "+remark, ", ")
-	fmt.Printf("%-10s %s %-9s %6s %-38s %6d ms\n", client, arrow, topic, text.Number(n), what, time.Since(began).Milliseconds())
+	description := strings.TrimSuffix(noun+", "+remark, ", ")
+	fmt.Printf("%-10s %s %-9s %6s %-38s %6d ms\n", client, arrow, topic, text.Number(n), description, time.Since(began).Milliseconds())
 }

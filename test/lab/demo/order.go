@@ -66,7 +66,7 @@ func (o order) check(body []byte, tag string, header func(name string) string) e
 }
 
 // A groupTally tracks the records that one group has received and those it expects.
-type reading struct {
+type groupTally struct {
 	*history.Tally
 	group   string
 	wanted  func(order) bool
@@ -74,8 +74,8 @@ type reading struct {
 }
 
 // newGroupTally expects every order from sources that wanted accepts.
-func newReading(group string, sources map[string]int, wanted func(order) bool) *reading {
-	r := &reading{Tally: history.NewTally(), group: group, wanted: wanted}
+func newGroupTally(group string, sources map[string]int, wanted func(order) bool) *groupTally {
+	r := &groupTally{Tally: history.NewTally(), group: group, wanted: wanted}
 	for source, n := range sources {
 		for i := range n {
 			if o := (order{source, i}); wanted(o) {
@@ -87,7 +87,7 @@ func newReading(group string, sources map[string]int, wanted func(order) bool) *
 }
 
 // take verifies and counts a record. A mismatch fails the group.
-func (r *reading) take(key string, body []byte, tag string, header func(name string) string) error {
+func (r *groupTally) take(key string, body []byte, tag string, header func(name string) string) error {
 	o, err := parseKey(key)
 	if err == nil {
 		err = o.check(body, tag, header)
@@ -104,7 +104,7 @@ func (r *reading) take(key string, body []byte, tag string, header func(name str
 }
 
 // result returns nil if exactly the expected records arrived, once each.
-func (r *reading) result() error {
+func (r *groupTally) result() error {
 	if err := r.Check(1, slices.Values(r.records)); err != nil {
 		return fmt.Errorf("group %s: %w", r.group, err)
 	}

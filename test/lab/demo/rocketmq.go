@@ -22,11 +22,11 @@ const settle = 200 * time.Millisecond
 // returns the number of messages that the filtering group received.
 func consumePush(ctx context.Context, nameServer string) (kept int, err error) {
 	written := map[string]int{"sarama": saramaRecords, "franz": franzRecords}
-	billing := newReading("billing", written, func(o order) bool { return o.tag() == wantedTag })
+	billing := newGroupTally("billing", written, func(o order) bool { return o.tag() == wantedTag })
 	groups := []struct {
 		expression string
-		reading    *reading
-	}{{wantedTag, billing}, {"*", newReading("audit", written, func(order) bool { return true })}}
+		reading    *groupTally
+	}{{wantedTag, billing}, {"*", newGroupTally("audit", written, func(order) bool { return true })}}
 	for _, g := range groups {
 		c, err := startPush(nameServer, g.reading, g.expression)
 		if err != nil {
@@ -51,7 +51,7 @@ func consumePush(ctx context.Context, nameServer string) (kept int, err error) {
 	return len(billing.records), nil
 }
 
-func startPush(nameServer string, r *reading, expression string) (rocketmq.PushConsumer, error) {
+func startPush(nameServer string, r *groupTally, expression string) (rocketmq.PushConsumer, error) {
 	c, err := rocketmq.NewPushConsumer(
 		consumer.WithGroupName(r.group),
 		consumer.WithNameServer(primitive.NamesrvAddr{nameServer}),

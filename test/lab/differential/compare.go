@@ -66,11 +66,11 @@ func Compare(ctx context.Context, kafka, ours, only string) ([]*Finding, int, er
 	if err := c.probes(ctx, only); err != nil {
 		return nil, 0, err
 	}
-	for _, p := range plays() {
+	for _, p := range scenarios() {
 		if only != "" && only != p.name {
 			continue
 		}
-		if err := c.play(ctx, p); err != nil {
+		if err := c.runScenario(ctx, p); err != nil {
 			return nil, 0, err
 		}
 	}
@@ -82,7 +82,7 @@ func Compare(ctx context.Context, kafka, ours, only string) ([]*Finding, int, er
 			return nil, 0, err
 		}
 	}
-	return c.found(), c.pairs, nil
+	return c.sortedFindings(), c.pairs, nil
 }
 
 // newComparison creates the fixture on both brokers.
@@ -111,7 +111,7 @@ func (c *comparison) probes(ctx context.Context, only string) error {
 }
 
 // sortedFindings returns the findings with their known reasons.
-func (c *comparison) found() []*Finding {
+func (c *comparison) sortedFindings() []*Finding {
 	list := slices.Collect(maps.Values(c.findings))
 	slices.SortFunc(list, func(a, b *Finding) int { return strings.Compare(a.API+a.Probe+a.Path+a.As, b.API+b.Probe+b.Path+b.As) })
 	for _, f := range list {
@@ -154,8 +154,8 @@ func (c *comparison) probe(ctx context.Context, p probe) error {
 func outcome(ctx context.Context, b *broker, p probe, version int16) (flat, error) {
 	req := p.build(b, version)
 	req.SetVersion(version)
-	resp, err := b.ask(ctx, req)
-	if f := noAnswer(err); f != nil {
+	resp, err := b.request(ctx, req)
+	if f := noResponse(err); f != nil {
 		return f, nil
 	}
 	if err != nil {
@@ -165,13 +165,13 @@ func outcome(ctx context.Context, b *broker, p probe, version int16) (flat, erro
 }
 
 // noResponse returns the placeholder for a missing response.
-func noAnswer(err error) flat {
+func noResponse(err error) flat {
 	switch {
 	case errors.Is(err, errClosed):
 		return flat{"connection": "closed"}
 	case errors.Is(err, errSilent):
 		return flat{"connection": "no response"}
-	case errors.Is(err, errForeign):
+	case errors.Is(err, errWrongProtocol):
 		return flat{"connection": "responds in another protocol"}
 	}
 	return nil
@@ -268,19 +268,19 @@ type rawProbe struct {
 }
 
 func (c *comparison) raw(ctx context.Context, p rawProbe) error {
-	var answers [2]flat
+	var responses [2]flat
 	for i, b := range []*broker{c.kafka, c.ours} {
 		body, err := b.exchange(ctx, p.bytes)
 		switch {
-		case noAnswer(err) != nil:
-			answers[i] = noAnswer(err)
+		case noResponse(err) != nil:
+			responses[i] = noResponse(err)
 		case err != nil:
 			return fmt.Errorf("%s: %w", p.name, err)
 		default:
-			answers[i] = flat{"bytes": fmt.Sprintf("%x", body[:min(len(body), 6)])} // correlation id and error code
+			responses[i] = flat{"bytes": fmt.Sprintf("%x", body[:min(len(body), 6)])} // correlation id and error code
 		}
 	}
 	c.pairs++
-	c.compare("Raw bytes", p.name, 0, answers[0], answers[1])
+	c.compare("Raw bytes", p.name, 0, responses[0], responses[1])
 	return nil
 }

@@ -33,7 +33,7 @@ func (b *broker) prepare(ctx context.Context) error {
 	b.versions, b.topics = map[int16]versionRange{}, map[string][16]byte{}
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 3, "differential", "1"
-	resp, err := b.ask(ctx, req)
+	resp, err := b.request(ctx, req)
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (b *broker) warmUp(ctx context.Context) error {
 	for {
 		req := kmsg.NewPtrInitProducerIDRequest()
 		req.SetVersion(4)
-		resp, err := b.ask(ctx, req)
+		resp, err := b.request(ctx, req)
 		if err != nil {
 			return err
 		}
@@ -129,7 +129,7 @@ func sampleBatch(n int) []byte {
 func (b *broker) produce(ctx context.Context, topic string, batch []byte) error {
 	req := produceTo(b, topic, 0, batch)
 	req.SetVersion(9)
-	resp, err := b.ask(ctx, req)
+	resp, err := b.request(ctx, req)
 	if err != nil {
 		return err
 	}

@@ -17,17 +17,17 @@ type flat map[string]string
 
 // flatten converts a response to paths and values.
 func (b *broker) flatten(resp kmsg.Response) flat {
-	f := flattening{flat{}, b}
+	f := flattener{flat{}, b}
 	f.walk("", reflect.ValueOf(resp).Elem())
 	return f.flat
 }
 
-type flattening struct {
+type flattener struct {
 	flat
 	broker *broker
 }
 
-func (f flattening) walk(path string, v reflect.Value) {
+func (f flattener) walk(path string, v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Pointer:
 		if v.IsNil() {
@@ -61,7 +61,7 @@ func errorName(code int16) string {
 	return fmt.Sprint(code)
 }
 
-func (f flattening) fields(path string, v reflect.Value) {
+func (f flattener) fields(path string, v reflect.Value) {
 	for i := range v.NumField() {
 		name := v.Type().Field(i).Name
 		if name == "Version" || name == "UnknownTags" {
@@ -77,7 +77,7 @@ func (f flattening) fields(path string, v reflect.Value) {
 
 // list keys the elements of a list by their identifying field, if any, so that order does not matter. A byte slice is a
 // single value; for record batches, only the part that a broker must preserve is compared.
-func (f flattening) list(path string, v reflect.Value) {
+func (f flattener) list(path string, v reflect.Value) {
 	if v.IsNil() {
 		f.flat[path] = "null or empty"
 		return
@@ -115,7 +115,7 @@ func withoutEpochs(b []byte) []byte {
 // identity lists the fields that identify a list element, in order of preference.
 var identity = []string{"Topic", "TopicName", "Name", "TopicID", "Partition", "PartitionIndex", "Group", "ResourceName", "ConfigName", "NodeID", "Key"}
 
-func (f flattening) elementName(v reflect.Value, at int) string {
+func (f flattener) elementName(v reflect.Value, at int) string {
 	if v.Kind() != reflect.Struct {
 		return fmt.Sprint(at)
 	}

@@ -69,15 +69,15 @@ var Differences = []Difference{
 // reason finds the entry that explains a finding.
 func reason(f *Finding) *Difference {
 	if f.As != "" {
-		if d := explains(Refusals, f); d != nil {
+		if d := firstMatch(AuthorizationDifferences, f); d != nil {
 			return d
 		}
 	}
-	return explains(Differences, f)
+	return firstMatch(Differences, f)
 }
 
 // firstMatch returns the first entry of a list that matches a finding.
-func explains(list []Difference, f *Finding) *Difference {
+func firstMatch(list []Difference, f *Finding) *Difference {
 	for i := range list {
 		d := &list[i]
 		if match(d.API, f.API) && match(d.Probe, f.Probe) && (match(d.Path, general(f.Path)) || match(d.Path, f.Path)) &&

@@ -19,7 +19,7 @@ const standardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthori
 var permissionSettings = []string{"authorizer.class.name=" + standardAuthorizer, "allow.everyone.if.no.acl.found=true"}
 
 // An allowACL is an ACL that allows an operation.
-type right struct {
+type allowACL struct {
 	principal string
 	operation kmsg.ACLOperation
 	kind      kmsg.ACLResourceType
@@ -35,20 +35,20 @@ const administrator = "127.0.0.2"
 // rounds are cumulative: each adds ACLs to those of the previous round.
 var rounds = []struct {
 	as     string
-	rights []right
+	rights []allowACL
 }{
-	{"has no access", []right{
+	{"has no access", []allowACL{
 		{"User:other", kmsg.ACLOperationAll, kmsg.ACLResourceTypeTopic, "*", ""},
 		{"User:other", kmsg.ACLOperationAll, kmsg.ACLResourceTypeGroup, "*", ""},
 		{"User:other", kmsg.ACLOperationAll, kmsg.ACLResourceTypeTransactionalId, "*", ""},
 		{anonymous, kmsg.ACLOperationClusterAction, kmsg.ACLResourceTypeCluster, "kafka-cluster", ""},    // Apache Kafka's nodes are anonymous, too
 		{anonymous, kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster, "kafka-cluster", administrator}, // for adding the ACLs of later rounds
 	}},
-	{"may read a topic", []right{
+	{"may read a topic", []allowACL{
 		{anonymous, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, orders, ""},
 		{anonymous, kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, group, ""},
 	}},
-	{"may write and see", []right{
+	{"may write and see", []allowACL{
 		{anonymous, kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic, orders, ""},
 		{anonymous, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, empty, ""},
 		{anonymous, kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTransactionalId, "tx", ""},
@@ -57,10 +57,10 @@ var rounds = []struct {
 }
 
 // createACLs adds ACLs.
-func (b *broker) give(ctx context.Context, rights []right) error {
+func (b *broker) createACLs(ctx context.Context, acls []allowACL) error {
 	req := kmsg.NewPtrCreateACLsRequest()
 	req.Version = 2
-	for _, r := range rights {
+	for _, r := range acls {
 		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
 			ResourceType: r.kind, ResourceName: r.name, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
 			Principal: r.principal, Host: cmp.Or(r.host, "*"), Operation: r.operation, PermissionType: kmsg.ACLPermissionTypeAllow,
@@ -68,13 +68,13 @@ func (b *broker) give(ctx context.Context, rights []right) error {
 	}
 	admin := *b
 	admin.from = &net.TCPAddr{IP: net.ParseIP(administrator)}
-	answer, err := admin.ask(ctx, req)
+	response, err := admin.request(ctx, req)
 	if err != nil {
 		return err
 	}
-	for i, result := range answer.(*kmsg.CreateACLsResponse).Results {
+	for i, result := range response.(*kmsg.CreateACLsResponse).Results {
 		if result.ErrorCode != 0 {
-			return fmt.Errorf("%s rejected the ACL for %s: %s", b.name, rights[i].name, errorName(result.ErrorCode))
+			return fmt.Errorf("%s rejected the ACL for %s: %s", b.name, acls[i].name, errorName(result.ErrorCode))
 		}
 	}
 	return nil
@@ -88,7 +88,7 @@ func ComparePermissions(ctx context.Context, kafka, ours, only string) ([]*Findi
 	}
 	for _, round := range rounds {
 		for _, b := range []*broker{c.kafka, c.ours} {
-			if err := b.give(ctx, round.rights); err != nil {
+			if err := b.createACLs(ctx, round.rights); err != nil {
 				return nil, 0, err
 			}
 		}
@@ -97,5 +97,5 @@ func ComparePermissions(ctx context.Context, kafka, ours, only string) ([]*Findi
 			return nil, 0, err
 		}
 	}
-	return c.found(), c.pairs, nil
+	return c.sortedFindings(), c.pairs, nil
 }

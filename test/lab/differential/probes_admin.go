@@ -68,7 +68,7 @@ func changeProbes() []probe {
 			return req
 		}, 0}
 	}
-	trim := func(name string, offset int64, places ...place) probe {
+	trim := func(name string, offset int64, places ...topicPartition) probe {
 		return probe{name, func(*broker, int16) kmsg.Request {
 			req := kmsg.NewPtrDeleteRecordsRequest()
 			req.TimeoutMillis = 5000
@@ -79,7 +79,7 @@ func changeProbes() []probe {
 			return req
 		}, 0}
 	}
-	elect := func(name string, min int16, kind int8, places ...place) probe {
+	elect := func(name string, min int16, kind int8, places ...topicPartition) probe {
 		return probe{name, func(*broker, int16) kmsg.Request {
 			req := kmsg.NewPtrElectLeadersRequest()
 			req.ElectionType, req.TimeoutMillis = kind, 5000
@@ -108,7 +108,7 @@ func changeProbes() []probe {
 			return req
 		}, min}
 	}
-	reassign := func(name string, min int16, replicas []int32, places ...place) probe {
+	reassign := func(name string, min int16, replicas []int32, places ...topicPartition) probe {
 		return probe{name, func(*broker, int16) kmsg.Request {
 			req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 			req.TimeoutMillis = 5000
@@ -126,12 +126,12 @@ func changeProbes() []probe {
 		feature("one twice", 0, 99, 1, "metadata.version", "metadata.version"),
 		feature("an unknown kind of change", 1, 7, 9, "metadata.version"),
 		feature("none", 0, 7, 1),
-		reassign("to where it is", 0, []int32{1}, place{orders, 0}),
-		reassign("to an unknown broker", 0, []int32{99}, place{orders, 0}),
-		reassign("to no broker", 0, []int32{}, place{orders, 0}),
-		reassign("to one broker twice", 0, []int32{1, 1}, place{orders, 0}),
-		reassign("of missing topics and partitions", 0, []int32{1}, place{missing, 0}, place{orders, 99}),
-		reassign("cancellation without a reassignment", 0, nil, place{orders, 0}),
+		reassign("to where it is", 0, []int32{1}, topicPartition{orders, 0}),
+		reassign("to an unknown broker", 0, []int32{99}, topicPartition{orders, 0}),
+		reassign("to no broker", 0, []int32{}, topicPartition{orders, 0}),
+		reassign("to one broker twice", 0, []int32{1, 1}, topicPartition{orders, 0}),
+		reassign("of missing topics and partitions", 0, []int32{1}, topicPartition{missing, 0}, topicPartition{orders, 99}),
+		reassign("cancellation without a reassignment", 0, nil, topicPartition{orders, 0}),
 		{"all", func(*broker, int16) kmsg.Request { return kmsg.NewPtrListConfigResourcesRequest() }, 0},
 		{"those of topics", func(*broker, int16) kmsg.Request {
 			req := kmsg.NewPtrListConfigResourcesRequest()
@@ -144,15 +144,15 @@ func changeProbes() []probe {
 		grow("none", orders, 0, false),
 		grow("too many", orders, 100_000, true),
 		grow("of a missing topic", missing, 5, false),
-		trim("missing topics and partitions", 1, place{missing, 0}, place{orders, 99}),
-		trim("beyond the end", 1000, place{orders, 0}),
-		trim("up to a negative offset", -5, place{orders, 0}),
-		trim("some", 3, place{orders, 0}),
-		trim("some again", 2, place{orders, 0}),
-		trim("all", -1, place{orders, 0}),
-		elect("the preferred leader", 0, 0, place{orders, 0}),
-		elect("of missing topics and partitions", 0, 0, place{missing, 0}, place{orders, 99}),
-		elect("an unknown kind", 1, 7, place{orders, 0}),
+		trim("missing topics and partitions", 1, topicPartition{missing, 0}, topicPartition{orders, 99}),
+		trim("beyond the end", 1000, topicPartition{orders, 0}),
+		trim("up to a negative offset", -5, topicPartition{orders, 0}),
+		trim("some", 3, topicPartition{orders, 0}),
+		trim("some again", 2, topicPartition{orders, 0}),
+		trim("all", -1, topicPartition{orders, 0}),
+		elect("the preferred leader", 0, 0, topicPartition{orders, 0}),
+		elect("of missing topics and partitions", 0, 0, topicPartition{missing, 0}, topicPartition{orders, 99}),
+		elect("an unknown kind", 1, 7, topicPartition{orders, 0}),
 		producerID("no transaction", func(*kmsg.InitProducerIDRequest) {}),
 		producerID("an id without an epoch", func(r *kmsg.InitProducerIDRequest) { r.ProducerID = 5 }),
 		producerID("an empty transactional id", func(r *kmsg.InitProducerIDRequest) { r.TransactionalID = kmsg.StringPtr("") }),

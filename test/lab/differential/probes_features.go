@@ -5,7 +5,7 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 // featureProbes cover features that neither broker is configured for: authentication, ACLs, quotas, transactions and a
 // second log directory.
 func featureProbes() []probe {
-	ask := func(name string, min int16, request kmsg.Request) probe {
+	newProbe := func(name string, min int16, request kmsg.Request) probe {
 		return probe{name, func(*broker, int16) kmsg.Request { return request }, min}
 	}
 	v := kmsg.StringPtr
@@ -29,27 +29,27 @@ func featureProbes() []probe {
 		return req
 	}
 	return []probe{
-		ask("permissions", 0, &kmsg.DescribeACLsRequest{ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
+		newProbe("permissions", 0, &kmsg.DescribeACLsRequest{ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
 			Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny}),
-		ask("two new permissions", 0, &kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{creation, creation}}),
-		ask("permissions that match", 0, &kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{filter}}),
-		ask("a login", 0, &kmsg.SASLHandshakeRequest{Mechanism: "PLAIN"}),
-		ask("a login without a handshake", 0, &kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("\x00alice\x00secret")}),
-		ask("a token", 0, &kmsg.CreateDelegationTokenRequest{MaxLifetimeMillis: -1}),
-		ask("token renewal", 0, &kmsg.RenewDelegationTokenRequest{HMAC: []byte("hmac"), RenewTimeMillis: -1}),
-		ask("token expiry", 0, &kmsg.ExpireDelegationTokenRequest{HMAC: []byte("hmac"), ExpiryPeriodMillis: -1}),
-		ask("all tokens", 0, &kmsg.DescribeDelegationTokenRequest{}),
-		ask("all quotas", 0, kmsg.NewPtrDescribeClientQuotasRequest()),
-		ask("quota removal", 0, quota(true)),
-		ask("a new quota", 0, quota(false)),
-		ask("all users", 0, users()),
-		ask("a user", 0, users("alice")),
-		ask("one user twice", 0, users("alice", "alice")),
-		ask("credential removal", 0, &kmsg.AlterUserSCRAMCredentialsRequest{Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "alice", Mechanism: 1}}}),
-		ask("all transactions", 0, kmsg.NewPtrListTransactionsRequest()),
-		ask("transactions in some states", 0, &kmsg.ListTransactionsRequest{StateFilters: []string{"Ongoing", "Nonsense"}, DurationFilterMillis: -1}),
-		ask("some transactions", 0, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{"tx", ""}}),
-		ask("to another directory", 0, &kmsg.AlterReplicaLogDirsRequest{Dirs: []kmsg.AlterReplicaLogDirsRequestDir{{Dir: "/no/such",
+		newProbe("two new permissions", 0, &kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{creation, creation}}),
+		newProbe("permissions that match", 0, &kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{filter}}),
+		newProbe("a login", 0, &kmsg.SASLHandshakeRequest{Mechanism: "PLAIN"}),
+		newProbe("a login without a handshake", 0, &kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("\x00alice\x00secret")}),
+		newProbe("a token", 0, &kmsg.CreateDelegationTokenRequest{MaxLifetimeMillis: -1}),
+		newProbe("token renewal", 0, &kmsg.RenewDelegationTokenRequest{HMAC: []byte("hmac"), RenewTimeMillis: -1}),
+		newProbe("token expiry", 0, &kmsg.ExpireDelegationTokenRequest{HMAC: []byte("hmac"), ExpiryPeriodMillis: -1}),
+		newProbe("all tokens", 0, &kmsg.DescribeDelegationTokenRequest{}),
+		newProbe("all quotas", 0, kmsg.NewPtrDescribeClientQuotasRequest()),
+		newProbe("quota removal", 0, quota(true)),
+		newProbe("a new quota", 0, quota(false)),
+		newProbe("all users", 0, users()),
+		newProbe("a user", 0, users("alice")),
+		newProbe("one user twice", 0, users("alice", "alice")),
+		newProbe("credential removal", 0, &kmsg.AlterUserSCRAMCredentialsRequest{Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "alice", Mechanism: 1}}}),
+		newProbe("all transactions", 0, kmsg.NewPtrListTransactionsRequest()),
+		newProbe("transactions in some states", 0, &kmsg.ListTransactionsRequest{StateFilters: []string{"Ongoing", "Nonsense"}, DurationFilterMillis: -1}),
+		newProbe("some transactions", 0, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{"tx", ""}}),
+		newProbe("to another directory", 0, &kmsg.AlterReplicaLogDirsRequest{Dirs: []kmsg.AlterReplicaLogDirsRequestDir{{Dir: "/no/such",
 			Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: orders, Partitions: []int32{0, 99}}}}}}),
 	}
 }

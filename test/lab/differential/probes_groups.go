@@ -91,7 +91,7 @@ func memberProbes() []probe {
 }
 
 func offsetProbes() []probe {
-	commit := func(name string, min int16, offset int64, metadata string, change func(*kmsg.OffsetCommitRequest), places ...place) probe {
+	commit := func(name string, min int16, offset int64, metadata string, change func(*kmsg.OffsetCommitRequest), places ...topicPartition) probe {
 		return probe{name, func(b *broker, version int16) kmsg.Request {
 			req := kmsg.NewPtrOffsetCommitRequest()
 			req.Group, req.Generation = versioned("d-commit", version), -1
@@ -107,7 +107,7 @@ func offsetProbes() []probe {
 			return req
 		}, min}
 	}
-	fetch := func(name string, min int16, group string, all bool, places ...place) probe {
+	fetch := func(name string, min int16, group string, all bool, places ...topicPartition) probe {
 		return probe{name, func(b *broker, version int16) kmsg.Request {
 			req := kmsg.NewPtrOffsetFetchRequest()
 			req.Group = group
@@ -125,21 +125,21 @@ func offsetProbes() []probe {
 		}, min}
 	}
 	as := func(*kmsg.OffsetCommitRequest) {}
-	first := place{orders, 0}
+	first := topicPartition{orders, 0}
 	return []probe{
 		commit("from outside", 1, 3, "a note", as, first),
-		commit("missing topics and partitions", 1, 3, "", as, place{missing, 0}, place{orders, 99}, place{empty, -1}),
+		commit("missing topics and partitions", 1, 3, "", as, topicPartition{missing, 0}, topicPartition{orders, 99}, topicPartition{empty, -1}),
 		commit("too much metadata", 1, 3, strings.Repeat("x", 5000), as, first),
-		commit("a negative offset", 1, -1, "", as, place{orders, 1}),
+		commit("a negative offset", 1, -1, "", as, topicPartition{orders, 1}),
 		commit("an unknown member", 1, 3, "", func(r *kmsg.OffsetCommitRequest) { r.Generation, r.MemberID = 1, "nobody" }, first),
 		commit("a generation without a member", 1, 3, "", func(r *kmsg.OffsetCommitRequest) { r.Generation = 1 }, first),
 		commit("a member of a missing group", 1, 3, "", func(r *kmsg.OffsetCommitRequest) { r.Group, r.Generation, r.MemberID = missing, 1, "nobody" }, first),
 		commit("no group", 1, 3, "", func(r *kmsg.OffsetCommitRequest) { r.Group = "" }, first),
 		commit("no topics", 1, 3, "", as),
-		fetch("some", 1, group, false, first, place{orders, 1}),
+		fetch("some", 1, group, false, first, topicPartition{orders, 1}),
 		fetch("all", 2, group, true),
 		fetch("no topics", 2, group, false),
-		fetch("missing topics and partitions", 1, group, false, place{missing, 0}, place{orders, 99}, place{empty, -1}),
+		fetch("missing topics and partitions", 1, group, false, topicPartition{missing, 0}, topicPartition{orders, 99}, topicPartition{empty, -1}),
 		fetch("a missing group's", 1, missing, false, first),
 		fetch("all of a missing group", 2, missing, true),
 		fetch("no group's", 1, "", false, first),

@@ -11,7 +11,7 @@ import (
 )
 
 // A topicPartition identifies a partition in a request.
-type place struct {
+type topicPartition struct {
 	topic     string
 	partition int32
 }
@@ -21,7 +21,7 @@ func readProbes() []probe {
 }
 
 func listProbes() []probe {
-	list := func(name string, min int16, at int64, epoch int32, isolation int8, places ...place) probe {
+	list := func(name string, min int16, at int64, epoch int32, isolation int8, places ...topicPartition) probe {
 		return probe{name, func(b *broker, _ int16) kmsg.Request {
 			req := kmsg.NewPtrListOffsetsRequest()
 			req.ReplicaID, req.IsolationLevel = -1, isolation
@@ -36,28 +36,28 @@ func listProbes() []probe {
 			return req
 		}, min}
 	}
-	first := place{orders, 0}
+	first := topicPartition{orders, 0}
 	return []probe{
-		list("latest", 0, -1, -1, 0, first, place{empty, 0}),
+		list("latest", 0, -1, -1, 0, first, topicPartition{empty, 0}),
 		list("latest with read_committed", 2, -1, -1, 1, first),
-		list("earliest", 0, -2, -1, 0, first, place{empty, 0}),
-		list("the highest time", 7, -3, -1, 0, first, place{empty, 0}),
-		list("the earliest local", 8, -4, -1, 0, first, place{empty, 0}),
-		list("the latest tiered", 9, -5, -1, 0, first, place{empty, 0}),
-		list("the earliest pending upload", 11, -6, -1, 0, first, place{empty, 0}),
+		list("earliest", 0, -2, -1, 0, first, topicPartition{empty, 0}),
+		list("the highest time", 7, -3, -1, 0, first, topicPartition{empty, 0}),
+		list("the earliest local", 8, -4, -1, 0, first, topicPartition{empty, 0}),
+		list("the latest tiered", 9, -5, -1, 0, first, topicPartition{empty, 0}),
+		list("the earliest pending upload", 11, -6, -1, 0, first, topicPartition{empty, 0}),
 		list("an unknown special time", 0, -99, -1, 0, first),
 		list("the highest time in a version before it", 0, -3, -1, 0, first),
 		list("by time", 0, firstTime+1500, -1, 0, first),
 		list("by a time before all", 0, 1, -1, 0, first),
-		list("by a time after all", 0, firstTime+1_000_000, -1, 0, first, place{empty, 0}),
-		list("missing topics and partitions", 0, -1, -1, 0, place{missing, 0}, place{orders, 99}, place{empty, -1}),
+		list("by a time after all", 0, firstTime+1_000_000, -1, 0, first, topicPartition{empty, 0}),
+		list("missing topics and partitions", 0, -1, -1, 0, topicPartition{missing, 0}, topicPartition{orders, 99}, topicPartition{empty, -1}),
 		list("the same partition twice", 0, -1, -1, 0, first, first),
 		list("with an epoch of the future", 4, -1, 1000, 0, first),
 	}
 }
 
 func epochProbes() []probe {
-	ends := func(name string, current, asked int32, places ...place) probe {
+	ends := func(name string, current, requested int32, places ...topicPartition) probe {
 		return probe{name, func(*broker, int16) kmsg.Request {
 			req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 			req.ReplicaID = -1
@@ -65,7 +65,7 @@ func epochProbes() []probe {
 				t := kmsg.NewOffsetForLeaderEpochRequestTopic()
 				t.Topic = pl.topic
 				p := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
-				p.Partition, p.CurrentLeaderEpoch, p.LeaderEpoch = pl.partition, current, asked
+				p.Partition, p.CurrentLeaderEpoch, p.LeaderEpoch = pl.partition, current, requested
 				t.Partitions = append(t.Partitions, p)
 				req.Topics = append(req.Topics, t)
 			}
@@ -73,15 +73,15 @@ func epochProbes() []probe {
 		}, 0}
 	}
 	return []probe{
-		ends("epoch 0", -1, 0, place{empty, 0}, place{missing, 0}, place{orders, 99}),
-		ends("an epoch of the future", -1, 1000, place{orders, 0}),
-		ends("a current epoch of the future", 1000, 0, place{orders, 0}),
-		ends("a negative epoch", -1, -5, place{orders, 0}),
+		ends("epoch 0", -1, 0, topicPartition{empty, 0}, topicPartition{missing, 0}, topicPartition{orders, 99}),
+		ends("an epoch of the future", -1, 1000, topicPartition{orders, 0}),
+		ends("a current epoch of the future", 1000, 0, topicPartition{orders, 0}),
+		ends("a negative epoch", -1, -5, topicPartition{orders, 0}),
 	}
 }
 
 func fetchProbes() []probe {
-	fetch := func(name string, min int16, places []place, change func(*kmsg.FetchRequest, *kmsg.FetchRequestTopicPartition)) probe {
+	fetch := func(name string, min int16, places []topicPartition, change func(*kmsg.FetchRequest, *kmsg.FetchRequestTopicPartition)) probe {
 		return probe{name, func(b *broker, version int16) kmsg.Request {
 			req := kmsg.NewPtrFetchRequest()
 			req.MaxBytes, req.SessionEpoch = 1<<20, -1
@@ -102,7 +102,7 @@ func fetchProbes() []probe {
 	}
 	type partition = kmsg.FetchRequestTopicPartition
 	plain := func(*kmsg.FetchRequest, *partition) {}
-	first := []place{{orders, 0}}
+	first := []topicPartition{{orders, 0}}
 	return []probe{
 		fetch("from the beginning", 0, first, plain),
 		fetch("from the middle of a batch", 0, first, func(_ *kmsg.FetchRequest, p *partition) { p.FetchOffset = 4 }),
@@ -111,9 +111,9 @@ func fetchProbes() []probe {
 		fetch("from a negative offset", 0, first, func(_ *kmsg.FetchRequest, p *partition) { p.FetchOffset = -1 }),
 		fetch("of one byte", 0, first, func(r *kmsg.FetchRequest, p *partition) { r.MaxBytes, p.PartitionMaxBytes = 1, 1 }),
 		fetch("with read_committed", 0, first, func(r *kmsg.FetchRequest, _ *partition) { r.IsolationLevel = 1 }),
-		fetch("missing topics and partitions", 0, []place{{missing, 0}, {orders, 99}, {empty, -1}}, plain),
+		fetch("missing topics and partitions", 0, []topicPartition{{missing, 0}, {orders, 99}, {empty, -1}}, plain),
 		fetch("nothing", 0, nil, plain),
-		fetch("one partition twice", 0, []place{{orders, 0}, {orders, 0}}, plain),
+		fetch("one partition twice", 0, []topicPartition{{orders, 0}, {orders, 0}}, plain),
 		fetch("with a future last fetched epoch", 12, first, func(_ *kmsg.FetchRequest, p *partition) { p.LastFetchedEpoch, p.FetchOffset = 1000, 3 }),
 		fetch("no bytes at all", 0, first, func(r *kmsg.FetchRequest, p *partition) { r.MaxBytes, p.PartitionMaxBytes = 0, 0 }),
 		fetch("a negative number of bytes", 0, first, func(r *kmsg.FetchRequest, p *partition) { r.MaxBytes, p.PartitionMaxBytes = -1, -1 }),

@@ -14,19 +14,19 @@ import (
 )
 
 // responseTimeout is the timeout for one request.
-const answerTimeout = 10 * time.Second
+const responseTimeout = 10 * time.Second
 
 // maxResponseBytes limits the size of a response.
-const maxAnswer = 64 << 20
+const maxResponseBytes = 64 << 20
 
 // errClosed means that the broker closed the connection without responding.
 var errClosed = errors.New("the broker closed the connection")
 
 // errSilent means that the broker neither responded nor closed the connection in time.
-var errSilent = fmt.Errorf("no response within %v", answerTimeout)
+var errSilent = fmt.Errorf("no response within %v", responseTimeout)
 
 // errWrongProtocol means that the broker responded in another protocol.
-var errForeign = fmt.Errorf("response exceeds %d bytes or uses another protocol", maxAnswer)
+var errWrongProtocol = fmt.Errorf("response exceeds %d bytes or uses another protocol", maxResponseBytes)
 
 // broker is one side of the comparison: its address and the state needed to build requests.
 type broker struct {
@@ -41,7 +41,7 @@ type versionRange struct{ min, max int16 }
 var formatter = kmsg.NewRequestFormatter(kmsg.FormatterClientID("differential"))
 
 // request sends one request on a new connection and returns the response.
-func (b *broker) ask(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+func (b *broker) request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	body, err := b.exchange(ctx, formatter.AppendRequest(nil, req, 7))
 	if err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ func (b *broker) exchange(ctx context.Context, request []byte) ([]byte, error) {
 		return nil, err
 	}
 	defer func() { _ = conn.Close() }() // the exchange is complete
-	if err := conn.SetDeadline(time.Now().Add(answerTimeout)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(responseTimeout)); err != nil {
 		return nil, err
 	}
 	if _, err := conn.Write(request); err != nil {
@@ -84,8 +84,8 @@ func (b *broker) exchange(ctx context.Context, request []byte) ([]byte, error) {
 		return nil, errClosed
 	}
 	n := binary.BigEndian.Uint32(size[:])
-	if n > maxAnswer {
-		return nil, errForeign
+	if n > maxResponseBytes {
+		return nil, errWrongProtocol
 	}
 	body := make([]byte, n)
 	_, err = io.ReadFull(in, body)

@@ -130,7 +130,7 @@ func (e *engine) probe(ctx context.Context) error {
 const readyLimit = 2 * time.Minute
 
 // await polls check every 200 ms until it succeeds or times out.
-func (e *engine) await(ctx context.Context, what string, check func() error) error {
+func (e *engine) await(ctx context.Context, description string, check func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, readyLimit)
 	defer cancel()
 	for {
@@ -140,9 +140,9 @@ func (e *engine) await(ctx context.Context, what string, check func() error) err
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%s is not ready after %v: %w", what, readyLimit, err)
+			return fmt.Errorf("%s is not ready after %v: %w", description, readyLimit, err)
 		case <-e.ended:
-			return fmt.Errorf("%s: dockerd exited: %w", what, err)
+			return fmt.Errorf("%s: dockerd exited: %w", description, err)
 		case <-time.After(200 * time.Millisecond):
 		}
 	}

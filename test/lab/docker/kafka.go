@@ -15,7 +15,7 @@ var kafkaFiles = map[string]string{
 }
 
 // kafkaServices starts each file, waits until every container is healthy, and produces and consumes from the host.
-func kafkasServices(ctx context.Context, e *engine) error {
+func kafkaServices(ctx context.Context, e *engine) error {
 	binary := filepath.Join(e.dir, "duolog")
 	if _, err := e.run(ctx, "go", "build", "-o", binary, "./cmd/duolog"); err != nil {
 		return err

@@ -84,7 +84,7 @@ func run(ctx context.Context) error {
 	defer e.stop()
 	fmt.Printf("%-48s %6d ms\n", "a Docker engine that runs containers", time.Since(began).Milliseconds())
 	for _, step := range []struct {
-		what string
+		name string
 		do   func(ctx context.Context, e *engine) error
 	}{
 		{"make image", makeImage},
@@ -100,14 +100,14 @@ func run(ctx context.Context) error {
 		{"the cluster survives a killed container", clusterKill},
 		{"clients of the remaining nodes", clusterClients("-two")},
 		{"cluster shutdown", clusterDown},
-		{"services made for Apache Kafka's image", kafkasServices},
+		{"services made for Apache Kafka's image", kafkaServices},
 	} {
 		began := time.Now()
 		if err := step.do(ctx, e); err != nil {
 			logs, _ := e.run(ctx, "docker", "logs", "--tail", "30", node(ctx, e)) // best effort, for the error message
-			return fmt.Errorf("%s: %w\nthe node's log:\n%s", step.what, err, logs)
+			return fmt.Errorf("%s: %w\nthe node's log:\n%s", step.name, err, logs)
 		}
-		fmt.Printf("%-48s %6d ms\n", step.what, time.Since(began).Milliseconds())
+		fmt.Printf("%-48s %6d ms\n", step.name, time.Since(began).Milliseconds())
 	}
 	return nil
 }

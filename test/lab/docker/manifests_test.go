@@ -126,7 +126,7 @@ func options(t *testing.T, environment map[string]string) broker.Options {
 	for variable, value := range environment {
 		if name, ours := strings.CutPrefix(variable, "DUOLOG_"); ours {
 			name = strings.ToLower(strings.ReplaceAll(name, "_", "."))
-			given = append(given, broker.GivenSetting{Name: name, Value: value, Place: variable})
+			given = append(given, broker.GivenSetting{Name: name, Value: value, Source: variable})
 		}
 	}
 	o, err := broker.MergeSettings(given)
@@ -137,7 +137,7 @@ func options(t *testing.T, environment map[string]string) broker.Options {
 }
 
 // checkVoter checks that a node advertises the address at which the other nodes expect it.
-func checkVoter(t *testing.T, o *broker.Options, told func(host string) string) {
+func checkVoter(t *testing.T, o *broker.Options, advertised func(host string) string) {
 	t.Helper()
 	own := slices.IndexFunc(o.Voters, func(v broker.Voter) bool { return v.NodeID == o.NodeID })
 	at := slices.IndexFunc(o.Listeners, func(l broker.Listener) bool { return l.Protocol == broker.Controller })
@@ -145,7 +145,7 @@ func checkVoter(t *testing.T, o *broker.Options, told func(host string) string) 
 		t.Fatalf("node %d is no voter, or has no listener %s", o.NodeID, broker.Controller)
 	}
 	l := o.Listeners[at]
-	if at := fmt.Sprintf("%s:%d", told(l.AdvertisedHost), l.AdvertisedPort); at != o.Voters[own].Address {
+	if at := fmt.Sprintf("%s:%d", advertised(l.AdvertisedHost), l.AdvertisedPort); at != o.Voters[own].Address {
 		t.Errorf("node %d is at %s, its voters look for it at %s", o.NodeID, at, o.Voters[own].Address)
 	}
 }

@@ -23,7 +23,7 @@ const (
 	perQueue  = 25_000
 	bodyBytes = 1000
 	// minCPU is the minimum CPU time of a measurement, because the system counts in steps of 10 ms.
-	leastCPU = 500 * time.Millisecond
+	minCPU = 500 * time.Millisecond
 )
 
 // A server is a broker under test.
@@ -38,7 +38,7 @@ type connection struct {
 	in *bufio.Reader
 }
 
-func (c connection) ask(r *remoting.Command, accepted ...remoting.ResponseCode) (*remoting.Command, error) {
+func (c connection) call(r *remoting.Command, accepted ...remoting.ResponseCode) (*remoting.Command, error) {
 	frame, err := remoting.AppendFrame(nil, r)
 	if err != nil {
 		return nil, err
@@ -46,14 +46,14 @@ func (c connection) ask(r *remoting.Command, accepted ...remoting.ResponseCode) 
 	if _, err := c.Write(append(frame, r.Body...)); err != nil {
 		return nil, err
 	}
-	answer, err := client.ReadCommand(c.in)
-	for err == nil && !answer.IsResponse() { // skip group change notifications
-		answer, err = client.ReadCommand(c.in)
+	response, err := client.ReadCommand(c.in)
+	for err == nil && !response.IsResponse() { // skip group change notifications
+		response, err = client.ReadCommand(c.in)
 	}
-	if err == nil && !slices.Contains(accepted, remoting.ResponseCode(answer.Code)) {
-		err = fmt.Errorf("%v: %s", remoting.ResponseCode(answer.Code), answer.Remark)
+	if err == nil && !slices.Contains(accepted, remoting.ResponseCode(response.Code)) {
+		err = fmt.Errorf("%v: %s", remoting.ResponseCode(response.Code), response.Remark)
 	}
-	return answer, err
+	return response, err
 }
 
 // eachQueue processes all queues concurrently, each on its own connection.
@@ -81,7 +81,7 @@ func (s *server) fill(ctx context.Context) error {
 				Field("f", "0").IntField("g", time.Now().UnixMilli()).Field("h", "0").
 				Field("i", fmt.Sprintf("TAGS\x01tag-%d\x02UNIQ_KEY\x01%016X%016X\x02region\x01eu\x02customer\x01c-%d\x02euros\x01%d\x02", i%100, queue, i, i, i%100))
 			r.Body = body
-			if _, err := c.ask(r, remoting.Success); err != nil {
+			if _, err := c.call(r, remoting.Success); err != nil {
 				return err
 			}
 		}
@@ -97,7 +97,7 @@ func (s *server) measure(ctx context.Context, sub subscription) (float64, error)
 			break
 		}
 		var now time.Duration
-		if now, err = node.CPUOf(s.pid); now-before >= leastCPU {
+		if now, err = node.CPUOf(s.pid); now-before >= minCPU {
 			return float64((now - before).Microseconds()) / float64(passes*queues*perQueue), err
 		}
 	}
@@ -115,23 +115,23 @@ func (sub subscription) read(c connection, queue int64) error {
 	beat.Body = fmt.Appendf(nil, `{"clientID":%q,"consumerDataSet":[{"groupName":%q,"consumeType":"CONSUME_PASSIVELY","messageModel":"CLUSTERING",`+
 		`"consumeFromWhere":"CONSUME_FROM_FIRST_OFFSET","subscriptionDataSet":[{"topic":%q,"expressionType":%q,"subString":%q,"subVersion":1%s}]}]}`,
 		c.LocalAddr().String(), group, topic, sub.kind, sub.expression, tags)
-	if _, err := c.ask(beat, remoting.Success); err != nil {
+	if _, err := c.call(beat, remoting.Success); err != nil {
 		return err
 	}
 	got := 0
 	for offset := int64(0); offset < perQueue; {
-		answer, err := c.ask(remoting.NewRequest(remoting.PullMessage).Field("consumerGroup", group).Field("topic", topic).IntField("queueId", queue).
+		response, err := c.call(remoting.NewRequest(remoting.PullMessage).Field("consumerGroup", group).Field("topic", topic).IntField("queueId", queue).
 			IntField("queueOffset", offset).Field("maxMsgNums", "32").Field("sysFlag", "0").Field("commitOffset", "0").Field("suspendTimeoutMillis", "0").
 			Field("subVersion", "1").Field("expressionType", sub.kind), remoting.Success, remoting.PullRetryImmediately, remoting.PullNotFound)
 		if err != nil {
 			return err
 		}
-		for rest := answer.Body; len(rest) > 0; got++ {
+		for rest := response.Body; len(rest) > 0; got++ {
 			if _, rest, err = remoting.DecodeMessage(rest); err != nil {
 				return err
 			}
 		}
-		fields := answer.Reader()
+		fields := response.Reader()
 		if offset = fields.Int64("nextBeginOffset"); fields.Err() != nil {
 			return fields.Err()
 		}

@@ -60,15 +60,15 @@ func newKafka(log *Log) (*kafka.Server, error) {
 			return reply(r)
 		}})
 	}
-	serve := func(key kmsg.Key, from, to int16, answer func(*kafka.Request) kafka.Response) {
-		handle(key, from, to, func(r *kafka.Request) kafka.Reply { return kafka.Now(answer(r)) })
+	serve := func(key kmsg.Key, from, to int16, response func(*kafka.Request) kafka.Response) {
+		handle(key, from, to, func(r *kafka.Request) kafka.Reply { return kafka.Now(response(r)) })
 	}
 	serve(kmsg.ApiVersions, 0, 3, func(*kafka.Request) kafka.Response {
-		answer := kmsg.NewPtrApiVersionsResponse()
+		response := kmsg.NewPtrApiVersionsResponse()
 		for _, row := range rows {
-			answer.ApiKeys = append(answer.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: int16(row.Key), MinVersion: row.Min, MaxVersion: row.Max})
+			response.ApiKeys = append(response.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: int16(row.Key), MinVersion: row.Min, MaxVersion: row.Max})
 		}
-		return answer
+		return response
 	})
 	serve(kmsg.InitProducerID, 0, 4, func(*kafka.Request) kafka.Response {
 		k.producers++
@@ -87,64 +87,64 @@ func newKafka(log *Log) (*kafka.Server, error) {
 }
 
 func (k *kafkaFront) metadata(r *kafka.Request) kafka.Response {
-	asked, answer, here := r.Body.(*kmsg.MetadataRequest).Topics, kmsg.NewPtrMetadataResponse(), r.Conn.LocalAddr()
-	answer.ControllerID, answer.Brokers = 0, []kmsg.MetadataResponseBroker{{Host: here.Addr().String(), Port: int32(here.Port())}}
+	request, response, here := r.Body.(*kmsg.MetadataRequest).Topics, kmsg.NewPtrMetadataResponse(), r.Conn.LocalAddr()
+	response.ControllerID, response.Brokers = 0, []kmsg.MetadataResponseBroker{{Host: here.Addr().String(), Port: int32(here.Port())}}
 	var names []string
-	if asked == nil {
+	if request == nil {
 		names = slices.Collect(maps.Keys(k.topics))
 	}
-	for _, t := range asked {
+	for _, t := range request {
 		names = append(names, *t.Topic)
 	}
 	replicas := []int32{0}
 	for _, name := range names {
-		told := kmsg.MetadataResponseTopic{Topic: &name, ErrorCode: kerr.UnknownTopicOrPartition.Code}
+		reported := kmsg.MetadataResponseTopic{Topic: &name, ErrorCode: kerr.UnknownTopicOrPartition.Code}
 		if t := k.topics[name]; t != nil {
-			told.ErrorCode = 0
+			reported.ErrorCode = 0
 			for p := range int32(len(t.sent)) {
-				told.Partitions = append(told.Partitions, kmsg.MetadataResponseTopicPartition{Partition: p, LeaderEpoch: -1, Replicas: replicas, ISR: replicas})
+				reported.Partitions = append(reported.Partitions, kmsg.MetadataResponseTopicPartition{Partition: p, LeaderEpoch: -1, Replicas: replicas, ISR: replicas})
 			}
 		}
-		answer.Topics = append(answer.Topics, told)
+		response.Topics = append(response.Topics, reported)
 	}
-	return answer
+	return response
 }
 
 func (k *kafkaFront) createTopics(r *kafka.Request) kafka.Response {
-	answer := kmsg.NewPtrCreateTopicsResponse()
+	response := kmsg.NewPtrCreateTopicsResponse()
 	for _, t := range r.Body.(*kmsg.CreateTopicsRequest).Topics {
 		if k.topics[t.Topic] == nil {
 			k.topics[t.Topic] = &topic{sent: make([]int64, max(t.NumPartitions, 1)), kept: make([]queue, max(t.NumPartitions, 1))}
 		}
-		answer.Topics = append(answer.Topics, kmsg.CreateTopicsResponseTopic{Topic: t.Topic})
+		response.Topics = append(response.Topics, kmsg.CreateTopicsResponseTopic{Topic: t.Topic})
 	}
-	return answer
+	return response
 }
 
 // latest is the ListOffsets timestamp that requests a partition's end offset.
 const latest = -1
 
 func (k *kafkaFront) listOffsets(r *kafka.Request) kafka.Response {
-	answer := kmsg.NewPtrListOffsetsResponse()
+	response := kmsg.NewPtrListOffsetsResponse()
 	for _, t := range r.Body.(*kmsg.ListOffsetsRequest).Topics {
-		told := kmsg.ListOffsetsResponseTopic{Topic: t.Topic}
+		reported := kmsg.ListOffsetsResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
 			at := kmsg.ListOffsetsResponseTopicPartition{Partition: p.Partition, LeaderEpoch: -1}
 			if p.Timestamp == latest {
 				at.Offset = k.topics[t.Topic].end(p.Partition)
 			}
-			told.Partitions = append(told.Partitions, at)
+			reported.Partitions = append(reported.Partitions, at)
 		}
-		answer.Topics = append(answer.Topics, told)
+		response.Topics = append(response.Topics, reported)
 	}
-	return answer
+	return response
 }
 
 func (k *kafkaFront) produce(r *kafka.Request) kafka.Reply {
-	answer := kmsg.NewPtrProduceResponse()
+	response := kmsg.NewPtrProduceResponse()
 	var last *round
 	for _, sent := range r.Body.(*kmsg.ProduceRequest).Topics {
-		t, told := k.topics[sent.Topic], kmsg.ProduceResponseTopic{Topic: sent.Topic}
+		t, reported := k.topics[sent.Topic], kmsg.ProduceResponseTopic{Topic: sent.Topic}
 		for _, p := range sent.Partitions {
 			at := kmsg.ProduceResponseTopicPartition{Partition: p.Partition, LogAppendTime: -1, ErrorCode: kerr.UnknownTopicOrPartition.Code}
 			if batch := message.Batch(p.Records); t.has(p.Partition) && len(batch) > message.BatchHeaderBytes {
@@ -157,36 +157,36 @@ func (k *kafkaFront) produce(r *kafka.Request) kafka.Reply {
 					t.batch = bytes.Clone(batch)
 				}
 			}
-			told.Partitions = append(told.Partitions, at)
+			reported.Partitions = append(reported.Partitions, at)
 		}
-		answer.Topics = append(answer.Topics, told)
+		response.Topics = append(response.Topics, reported)
 	}
 	if last == nil {
-		return kafka.Now(answer)
+		return kafka.Now(response)
 	}
-	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) { return answer, last.wait(ctx) })
+	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) { return response, last.wait(ctx) })
 }
 
 // fetch responds immediately. The bare broker waits until data is available.
 func (k *kafkaFront) fetch(r *kafka.Request) kafka.Reply {
-	asked := r.Body.(*kmsg.FetchRequest)
+	request := r.Body.(*kmsg.FetchRequest)
 	if k.log == nil {
-		answer, _, _ := k.read(asked) // fails only with a log
-		return kafka.Now(answer)
+		response, _, _ := k.read(request) // fails only with a log
+		return kafka.Now(response)
 	}
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
-		for late := time.After(time.Duration(asked.MaxWaitMillis) * time.Millisecond); ; {
+		for late := time.After(time.Duration(request.MaxWaitMillis) * time.Millisecond); ; {
 			grown := k.log.grown.Next()
 			k.mu.Lock()
-			answer, bytes, err := k.read(asked)
+			response, bytes, err := k.read(request)
 			k.mu.Unlock()
 			if bytes > 0 || err != nil {
-				return answer, err
+				return response, err
 			}
 			select {
 			case <-grown:
 			case <-late:
-				return answer, nil
+				return response, nil
 			case <-ctx.Done():
 				return nil, ctx.Err()
 			}
@@ -195,14 +195,14 @@ func (k *kafkaFront) fetch(r *kafka.Request) kafka.Reply {
 }
 
 // read encodes a fetch response manually, because kmsg would copy the batches. It also returns their total size.
-func (k *kafkaFront) read(r *kmsg.FetchRequest) (answer fetched, bytes int, err error) {
+func (k *kafkaFront) read(r *kmsg.FetchRequest) (response fetchResponse, bytes int, err error) {
 	be := binary.BigEndian
-	answer = fetched{be.AppendUint32(make([]byte, 4), uint32(len(r.Topics)))} // after the throttle time
-	for _, asked := range r.Topics {
-		t := k.topics[asked.Topic]
-		head := append(be.AppendUint16(nil, uint16(len(asked.Topic))), asked.Topic...)
-		answer = append(answer, be.AppendUint32(head, uint32(len(asked.Partitions))))
-		for _, p := range asked.Partitions {
+	response = fetchResponse{be.AppendUint32(make([]byte, 4), uint32(len(r.Topics)))} // after the throttle time
+	for _, request := range r.Topics {
+		t := k.topics[request.Topic]
+		head := append(be.AppendUint16(nil, uint16(len(request.Topic))), request.Topic...)
+		response = append(response, be.AppendUint32(head, uint32(len(request.Partitions))))
+		for _, p := range request.Partitions {
 			var batches [][]byte
 			if k.log == nil || !t.has(p.Partition) {
 				batches = t.repeat(&p)
@@ -216,10 +216,10 @@ func (k *kafkaFront) read(r *kmsg.FetchRequest) (answer fetched, bytes int, err 
 			head := be.AppendUint16(be.AppendUint32(nil, uint32(p.Partition)), 0)
 			head = be.AppendUint64(be.AppendUint64(head, uint64(end)), uint64(end)) // high watermark, last stable offset
 			head = be.AppendUint32(be.AppendUint64(head, 0), 0)                     // log start offset, no aborted transactions
-			answer, bytes = append(append(answer, be.AppendUint32(head, uint32(size))), batches...), bytes+size
+			response, bytes = append(append(response, be.AppendUint32(head, uint32(size))), batches...), bytes+size
 		}
 	}
-	return answer, bytes, nil
+	return response, bytes, nil
 }
 
 // offsetBytes is the size of a batch's base offset, which the checksum does not cover.
@@ -235,11 +235,11 @@ func (t *topic) repeat(p *kmsg.FetchRequestTopicPartition) (pieces [][]byte) {
 }
 
 // fetchResponse is a fetch response that implements kafka.Gatherer.
-type fetched net.Buffers
+type fetchResponse net.Buffers
 
-func (fetched) Key() int16                       { return int16(kmsg.Fetch) }
-func (fetched) SetVersion(int16)                 {}
-func (fetched) IsFlexible() bool                 { return false }
-func (fetched) Release()                         {}
-func (f fetched) AppendTo(dst []byte) []byte     { return append(dst, bytes.Join(f, nil)...) }
-func (f fetched) Gather(head []byte) net.Buffers { return append(net.Buffers{head}, f...) }
+func (fetchResponse) Key() int16                       { return int16(kmsg.Fetch) }
+func (fetchResponse) SetVersion(int16)                 {}
+func (fetchResponse) IsFlexible() bool                 { return false }
+func (fetchResponse) Release()                         {}
+func (f fetchResponse) AppendTo(dst []byte) []byte     { return append(dst, bytes.Join(f, nil)...) }
+func (f fetchResponse) Gather(head []byte) net.Buffers { return append(net.Buffers{head}, f...) }

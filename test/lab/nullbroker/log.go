@@ -177,16 +177,16 @@ var errOverwritten = errors.New("the bare broker's file is too small: requested 
 
 // read returns a queue's stored entries from an offset, up to the entry and byte limits. It returns at least one entry
 // if any exists.
-func (l *Log) read(q *queue, from int64, most int, bytes int64) ([][]byte, error) {
+func (l *Log) read(q *queue, from int64, maxEntries int, bytes int64) ([][]byte, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	ring, entries := int64(len(l.mapped)), (*q)[sort.Search(len(*q), func(i int) bool { return (*q)[i].end > from }):]
 	if len(entries) > 0 && entries[0].at < l.end-ring {
 		return nil, errOverwritten
 	}
-	found := slices.Grow([][]byte(nil), min(most, len(entries), 32))
+	found := slices.Grow([][]byte(nil), min(maxEntries, len(entries), 32))
 	for _, e := range entries {
-		if bytes -= e.size; e.at >= l.stored || len(found) == most || bytes < 0 && len(found) > 0 {
+		if bytes -= e.size; e.at >= l.stored || len(found) == maxEntries || bytes < 0 && len(found) > 0 {
 			break
 		}
 		found = append(found, l.mapped[e.at%ring:][:e.size])

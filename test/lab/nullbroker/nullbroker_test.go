@@ -12,7 +12,7 @@ import (
 )
 
 // startBroker runs a broker until the test ends and returns a workload for each protocol.
-func serving(t *testing.T, log *Log) []workload.Options {
+func startBroker(t *testing.T, log *Log) []workload.Options {
 	b, err := Listen("127.0.0.1:0", "127.0.0.1:0", "", log)
 	must.OK(t, err)
 	served := make(chan error, 1)
@@ -32,7 +32,7 @@ const records, size, batch = 3000, 1000, 20
 // The measured limit is valid only if the client does its full work: it must read as many complete, checksummed records
 // as it wrote.
 func TestClientsReadAsMuchAsTheyWrote(t *testing.T) {
-	for _, o := range serving(t, nil) {
+	for _, o := range startBroker(t, nil) {
 		wrote, err := workload.Produce(t.Context(), o, nil)
 		must.OK(t, err)
 		read, err := workload.Consume(t.Context(), o, nil)
@@ -45,11 +45,11 @@ func TestClientsReadAsMuchAsTheyWrote(t *testing.T) {
 
 // The bare broker returns exactly the records that it received, also across ring wraparound; the end-to-end load
 // identifies them by their timestamps. It never returns overwritten data.
-func TestTheBareBrokerKeepsRecords(t *testing.T) {
+func TestBareBrokerStoresRecords(t *testing.T) {
 	const ring = 4 << 20 // holds one load but not two
 	log, err := NewLog(filepath.Join(t.TempDir(), "log"), ring, true)
 	must.OK(t, err)
-	for _, o := range serving(t, log) {
+	for _, o := range startBroker(t, log) {
 		o.Rate = 1e6
 		passed, err := workload.EndToEnd(t.Context(), o, nil)
 		must.OK(t, err)

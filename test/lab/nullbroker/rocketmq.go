@@ -45,48 +45,48 @@ func (f *rocketFront) topic(name string) *rocketTopic {
 func (*rocketFront) Closed(*remoting.Conn) {}
 
 // Handle responds with success to unknown requests.
-func (f *rocketFront) Handle(r *remoting.Request) remoting.Answer {
+func (f *rocketFront) Handle(r *remoting.Request) remoting.Result {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	answer, err := r.Answer(remoting.Success, ""), error(nil)
+	response, err := r.Response(remoting.Success, ""), error(nil)
 	switch fields := r.Reader(); remoting.RequestCode(r.Code) {
 	case remoting.SendMessage, remoting.SendMessageV2, remoting.SendBatchMessage:
 		var last *round
-		if last, err = f.send(r, answer); last != nil {
-			return remoting.Deferred(func(context.Context) *remoting.Command { return answer }).After(last).ReuseRequest()
+		if last, err = f.send(r, response); last != nil {
+			return remoting.Deferred(func(context.Context) *remoting.Command { return response }).After(last).ReuseRequest()
 		}
 	case remoting.PullMessage:
 		var h remoting.PullHeader
 		if h, err = remoting.DecodePull(r.Command); err == nil {
-			return f.pull(&h, answer)
+			return f.pull(&h, response)
 		}
 	case remoting.GetRouteInfoByTopic:
-		answer.Body = remoting.TopicRoute{
+		response.Body = remoting.TopicRoute{
 			Brokers: []remoting.BrokerData{{Addresses: map[int64]string{0: r.Conn.Local().String()}, Name: brokerName, Cluster: brokerName}},
 			Queues:  []remoting.QueueData{{Broker: brokerName, Perm: remoting.PermRead | remoting.PermWrite, ReadQueues: queues, WriteQueues: queues}},
 		}.Encode()
 	case remoting.GetMinOffset, remoting.QueryConsumerOffset:
-		answer.IntField("offset", 0)
+		response.IntField("offset", 0)
 	case remoting.GetMaxOffset:
-		answer.IntField("offset", f.topic(fields.String("topic")).sent[uint32(fields.Int32("queueId"))%queues])
+		response.IntField("offset", f.topic(fields.String("topic")).sent[uint32(fields.Int32("queueId"))%queues])
 	case remoting.HeartBeat:
 		var beat remoting.Heartbeat
 		beat, err = remoting.DecodeHeartbeat(r.Body)
 		f.member = beat.ClientID
 	case remoting.GetConsumerListByGroup:
-		answer.Body = remoting.EncodeBody(remoting.ConsumerList{IDs: []string{f.member}})
+		response.Body = remoting.EncodeBody(remoting.ConsumerList{IDs: []string{f.member}})
 	}
 	if err != nil {
-		answer = r.Answer(remoting.SystemError, err.Error())
+		response = r.Response(remoting.SystemError, err.Error())
 	}
-	return remoting.Reply(answer)
+	return remoting.Reply(response)
 }
 
 // maxBatch exceeds the batch size of any benchmark.
 const maxBatch = 1 << 16
 
 // send returns the round that the response must wait for, if messages are stored.
-func (f *rocketFront) send(r *remoting.Request, answer *remoting.Command) (last *round, err error) {
+func (f *rocketFront) send(r *remoting.Request, response *remoting.Command) (last *round, err error) {
 	h, err := remoting.DecodeSend(r.Command)
 	items := []remoting.BatchItem{{Body: r.Body, Properties: h.Properties}}
 	if err == nil && h.Batch {
@@ -96,8 +96,8 @@ func (f *rocketFront) send(r *remoting.Request, answer *remoting.Command) (last 
 		return nil, err
 	}
 	t, q := f.topic(h.Topic), uint32(h.QueueID)%queues
-	answer.Fields = make(remoting.Fields, 0, 5)
-	answer.Field("msgId", remoting.OffsetMessageID(r.Conn.Local(), t.sent[q])).IntField("queueId", int64(h.QueueID)).IntField("queueOffset", t.sent[q]).
+	response.Fields = make(remoting.Fields, 0, 5)
+	response.Field("msgId", remoting.OffsetMessageID(r.Conn.Local(), t.sent[q])).IntField("queueId", int64(h.QueueID)).IntField("queueOffset", t.sent[q]).
 		Field("MSG_REGION", "DefaultRegion").BoolField("TRACE_ON", true)
 	for i := 0; i < len(items) && (f.log != nil || t.message == nil); i++ {
 		m := remoting.Message{
@@ -118,18 +118,18 @@ func (f *rocketFront) send(r *remoting.Request, answer *remoting.Command) (last 
 }
 
 // pull suspends a pull that finds no messages. Only the bare broker ever completes it.
-func (f *rocketFront) pull(h *remoting.PullHeader, answer *remoting.Command) remoting.Answer {
-	if f.read(h, answer) {
-		return remoting.Reply(answer)
+func (f *rocketFront) pull(h *remoting.PullHeader, response *remoting.Command) remoting.Result {
+	if f.read(h, response) {
+		return remoting.Reply(response)
 	}
 	return remoting.Hold(func(ctx context.Context) *remoting.Command {
 		for f.log != nil && ctx.Err() == nil {
 			grown := f.log.grown.Next()
 			f.mu.Lock()
-			found := f.read(h, answer)
+			found := f.read(h, response)
 			f.mu.Unlock()
 			if found {
-				return answer
+				return response
 			}
 			select {
 			case <-grown:
@@ -142,23 +142,23 @@ func (f *rocketFront) pull(h *remoting.PullHeader, answer *remoting.Command) rem
 }
 
 // read fills in the response to a pull, and reports false if there are no messages.
-func (f *rocketFront) read(h *remoting.PullHeader, answer *remoting.Command) bool {
+func (f *rocketFront) read(h *remoting.PullHeader, response *remoting.Command) bool {
 	t, q := f.topic(h.Topic), uint32(h.QueueID)%queues
 	count := max(min(int64(h.MaxMessages), t.sent[q]-h.Offset), 0)
 	if count == 0 {
 		return false
 	}
-	answer.Memory = new(memory.Block)
+	response.Memory = new(memory.Block)
 	if f.log == nil {
-		answer.Body = t.repeat(h, count, answer.Memory)
+		response.Body = t.repeat(h, count, response.Memory)
 	} else if found, err := f.log.read(&t.kept[q], h.Offset, int(count), math.MaxInt64); err != nil {
-		answer.Code, answer.Remark = int32(remoting.SystemError), err.Error()
+		response.Code, response.Remark = int32(remoting.SystemError), err.Error()
 	} else if count = int64(len(found)); count == 0 {
 		return false
 	} else {
-		answer.Body = joined(found, answer.Memory)
+		response.Body = joined(found, response.Memory)
 	}
-	answer.IntField("suggestWhichBrokerId", 0).IntField("nextBeginOffset", h.Offset+count).IntField("minOffset", 0).IntField("maxOffset", t.sent[q])
+	response.IntField("suggestWhichBrokerId", 0).IntField("nextBeginOffset", h.Offset+count).IntField("minOffset", 0).IntField("maxOffset", t.sent[q])
 	return true
 }
 

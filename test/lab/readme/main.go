@@ -39,7 +39,7 @@ func Run(ctx context.Context, args []string) error {
 		return err
 	}
 	if !*inside {
-		if code, done := again(args); done {
+		if code, done := reexec(args); done {
 			os.Exit(code)
 		}
 	}
@@ -51,7 +51,7 @@ func Run(ctx context.Context, args []string) error {
 	return followAll(ctx, home, *only)
 }
 
-func followAll(ctx context.Context, home *clients.Home, only string) (err error) {
+func followAll(ctx context.Context, home *clients.Installation, only string) (err error) {
 	pages, err := manual.Read(os.DirFS("."))
 	if err != nil {
 		return err

@@ -11,7 +11,7 @@ import (
 
 // reexec runs this program again in a private network namespace, where every port is free. done is false if the system
 // does not allow that.
-func again(args []string) (code int, done bool) {
+func reexec(args []string) (code int, done bool) {
 	own, err := os.Executable()
 	if err != nil {
 		return 0, false
@@ -49,7 +49,7 @@ func prepareNetwork(own bool) error {
 }
 
 // setProcessGroup makes a command and its children run in their own process group, as in a terminal.
-func aside(command *exec.Cmd) { command.SysProcAttr.Setpgid = true }
+func setProcessGroup(command *exec.Cmd) { command.SysProcAttr.Setpgid = true }
 
 // interrupt sends SIGINT to the whole process group, like Ctrl-C.
 func interrupt(command *exec.Cmd) error { return syscall.Kill(-command.Process.Pid, syscall.SIGINT) }

@@ -8,10 +8,10 @@ import (
 )
 
 // reexec does nothing: only Linux has network namespaces.
-func again([]string) (code int, done bool) { return 0, false }
+func reexec([]string) (code int, done bool) { return 0, false }
 
 func prepareNetwork(bool) error { return nil }
 
-func aside(*exec.Cmd) {}
+func setProcessGroup(*exec.Cmd) {}
 
 func interrupt(command *exec.Cmd) error { return command.Process.Signal(os.Interrupt) }

@@ -19,7 +19,7 @@ type reader struct {
 	ctx     context.Context
 	clone   string // of the project
 	dir     string // working directory
-	clients *clients.Home
+	clients *clients.Installation
 	node    *terminal // nil if no node is running
 }
 
@@ -143,7 +143,7 @@ func (r *reader) program(b manual.Block) error {
 // watch runs a command, which must print output and exit in time: a JVM can keep running after main has failed.
 func watch(cmd *exec.Cmd, line string) error {
 	began := time.Now()
-	late := time.AfterFunc(patience, func() { _ = cmd.Cancel() }) // the command then fails as killed
+	late := time.AfterFunc(commandTimeout, func() { _ = cmd.Cancel() }) // the command then fails as killed
 	defer late.Stop()
 	out, err := cmd.CombinedOutput()
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 // terminal runs a long-lived command.
 type terminal struct {
 	command *exec.Cmd
-	said    *screen
+	output  *screen
 	ended   chan error
 }
 
@@ -44,27 +44,27 @@ func (s *screen) String() string {
 }
 
 // commandTimeout allows for commands that compile before they run.
-const patience = 10 * time.Minute
+const commandTimeout = 10 * time.Minute
 
 // open starts a long-lived command and waits until it is ready.
 func open(command *exec.Cmd) (*terminal, error) {
-	t := &terminal{command: command, said: &screen{ready: make(chan struct{})}, ended: make(chan error, 1)}
+	t := &terminal{command: command, output: &screen{ready: make(chan struct{})}, ended: make(chan error, 1)}
 	line := command.Args[len(command.Args)-1]
 	command.SysProcAttr = node.DieWithParent()
-	aside(command)
-	command.Stdout, command.Stderr = t.said, t.said
+	setProcessGroup(command)
+	command.Stdout, command.Stderr = t.output, t.output
 	if err := t.command.Start(); err != nil {
 		return nil, err
 	}
 	go func() { t.ended <- t.command.Wait() }()
 	select {
-	case <-t.said.ready:
+	case <-t.output.ready:
 		fmt.Printf("            $ %s   (goes on)\n", line)
 		return t, nil
 	case err := <-t.ended:
-		return nil, fmt.Errorf("$ %s\n%sexited: %w", line, t.said, err)
-	case <-time.After(patience):
-		return nil, errors.Join(fmt.Errorf("$ %s\n%sis not ready", line, t.said), t.command.Process.Kill())
+		return nil, fmt.Errorf("$ %s\n%sexited: %w", line, t.output, err)
+	case <-time.After(commandTimeout):
+		return nil, errors.Join(fmt.Errorf("$ %s\n%sis not ready", line, t.output), t.command.Process.Kill())
 	}
 }
 
@@ -79,10 +79,10 @@ func (t *terminal) stop() error {
 	select {
 	case err := <-t.ended:
 		if err != nil && err.Error() != "signal: interrupt" { // make waits for the node and then exits with the signal
-			return fmt.Errorf("the node exited with an error: %w\n%s", err, t.said)
+			return fmt.Errorf("the node exited with an error: %w\n%s", err, t.output)
 		}
 		return nil
-	case <-time.After(patience):
+	case <-time.After(commandTimeout):
 		return errors.Join(errors.New("timed out waiting for the node to exit"), t.command.Process.Kill())
 	}
 }

@@ -26,7 +26,7 @@ const loginUser, loginPassword = "franz", "pencil"
 
 // startCluster runs count nodes, which advertise the given addresses, if any. If logins is set, each node also has a
 // SASL listener.
-func startCluster(ctx context.Context, o node.Options, count int, told []string, logins bool) (*cluster, error) {
+func startCluster(ctx context.Context, o node.Options, count int, advertised []string, logins bool) (*cluster, error) {
 	controllers, err := node.FreeAddresses(count)
 	if err != nil {
 		return nil, err
@@ -35,7 +35,7 @@ func startCluster(ctx context.Context, o node.Options, count int, told []string,
 	if err != nil {
 		return nil, err
 	}
-	for i, address := range told {
+	for i, address := range advertised {
 		members[i].Args = append(members[i].Args, "--advertised-listeners=PLAINTEXT://"+address)
 	}
 	c := &cluster{}

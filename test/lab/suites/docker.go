@@ -21,18 +21,18 @@ const (
 )
 
 // InvokedAsDocker reports whether the program was started as `docker`. If so, it must only call Docker.
-func PlaysDocker() bool { return filepath.Base(os.Args[0]) == dockerName }
+func InvokedAsDocker() bool { return filepath.Base(os.Args[0]) == dockerName }
 
 // Docker runs the stub command and returns its exit status.
 func Docker(args []string) int {
 	body, err := json.Marshal(args)
 	if err == nil {
-		var answer *http.Response
-		if answer, err = http.Post("http://"+os.Getenv(dockerAddress), "application/json", bytes.NewReader(body)); err == nil {
-			defer func() { _ = answer.Body.Close() }() // already read
-			_, err = io.Copy(os.Stdout, answer.Body)
-			if answer.StatusCode != http.StatusOK {
-				err = errors.Join(err, errors.New(answer.Status))
+		var response *http.Response
+		if response, err = http.Post("http://"+os.Getenv(dockerAddress), "application/json", bytes.NewReader(body)); err == nil {
+			defer func() { _ = response.Body.Close() }() // already read
+			_, err = io.Copy(os.Stdout, response.Body)
+			if response.StatusCode != http.StatusOK {
+				err = errors.Join(err, errors.New(response.Status))
 			}
 		}
 	}

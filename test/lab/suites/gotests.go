@@ -67,7 +67,7 @@ func (e *edit) apply(source string) error {
 	return os.WriteFile(file, bytes.ReplaceAll(text, []byte(e.old), []byte(e.new)), 0o644)
 }
 
-func (g goTests) play(ctx context.Context, at folders, r run) (map[string]string, error) {
+func (g goTests) run(ctx context.Context, at folders, r run) (map[string]string, error) {
 	out, err := os.Create(r.log)
 	if err != nil {
 		return nil, err

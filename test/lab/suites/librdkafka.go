@@ -74,7 +74,7 @@ func (librdkafka) build(ctx context.Context, at folders) (version string, err er
 }
 
 // run runs each number in its own process, because a test timeout terminates the process.
-func (l librdkafka) play(ctx context.Context, at folders, r run) (map[string]string, error) {
+func (l librdkafka) run(ctx context.Context, at folders, r run) (map[string]string, error) {
 	only, err := regexp.Compile(r.only)
 	if err != nil {
 		return nil, err
@@ -93,11 +93,11 @@ func (l librdkafka) play(ctx context.Context, at folders, r run) (map[string]str
 	for range processes {
 		workers.Go(func() {
 			for number := range next {
-				said, ended := playNumber(ctx, at, number, r.env)
+				output, ended := runNumber(ctx, at, number, r.env)
 				mu.Lock()
-				_, written := log.Write(said)
+				_, written := log.Write(output)
 				err = errors.Join(err, written)
-				maps.Copy(results, rdkafkaResults(number, said, ended))
+				maps.Copy(results, rdkafkaResults(number, output, ended))
 				mu.Unlock()
 			}
 		})
@@ -113,7 +113,7 @@ func (l librdkafka) play(ctx context.Context, at folders, r run) (map[string]str
 }
 
 // runNumber runs the tests of one number and returns their output.
-func playNumber(ctx context.Context, at folders, number string, env []string) ([]byte, error) {
+func runNumber(ctx context.Context, at folders, number string, env []string) ([]byte, error) {
 	test := exec.CommandContext(ctx, "./test-runner", "-L", "-p1")
 	test.Dir = filepath.Join(at.source(), "tests")
 	// With CI=true the tests use longer timeouts.
@@ -131,12 +131,12 @@ var (
 
 // rdkafkaResults parses the results of one number's process. ended is nil if the process exited successfully. A number
 // counts as skipped if none of its tests ran because they target other brokers.
-func rdkafkaResults(number string, said []byte, ended error) map[string]string {
+func rdkafkaResults(number string, output []byte, ended error) map[string]string {
 	results := map[string]string{}
-	for _, m := range rdkafkaBegin.FindAllSubmatch(said, -1) {
+	for _, m := range rdkafkaBegin.FindAllSubmatch(output, -1) {
 		results[string(m[1])] = "FAIL"
 	}
-	for _, m := range rdkafkaEnd.FindAllSubmatch(said, -1) {
+	for _, m := range rdkafkaEnd.FindAllSubmatch(output, -1) {
 		results[string(m[1])] = string(m[2][:4])
 	}
 	if len(results) == 0 {

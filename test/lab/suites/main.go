@@ -56,7 +56,7 @@ func runAll(ctx context.Context, o options) (failed error) {
 			continue
 		}
 		found = true
-		if err := suites[i].judge(ctx, o); err != nil {
+		if err := suites[i].check(ctx, o); err != nil {
 			failed = errors.Join(failed, fmt.Errorf("%s: %w", suites[i].name, err))
 		}
 	}
@@ -67,7 +67,7 @@ func runAll(ctx context.Context, o options) (failed error) {
 }
 
 // check runs one suite against fresh nodes.
-func (s *suite) judge(ctx context.Context, o options) (err error) {
+func (s *suite) check(ctx context.Context, o options) (err error) {
 	at := folders{cache: o.cache, own: filepath.Join(o.cache, s.name)}
 	if err := os.MkdirAll(at.own, 0o755); err != nil {
 		return err
@@ -83,9 +83,9 @@ func (s *suite) judge(ctx context.Context, o options) (err error) {
 	defer func() { err = errors.Join(err, os.RemoveAll(data)) }()
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	prepare := s.nodesOfOurs
+	prepare := s.startDuolog
 	if o.peer != "" {
-		prepare = s.nodesOfKafka
+		prepare = s.startKafka
 	}
 	r, stop, err := prepare(ctx, o, at, data)
 	defer func() { err = errors.Join(err, stop()) }()
@@ -93,7 +93,7 @@ func (s *suite) judge(ctx context.Context, o options) (err error) {
 		return err
 	}
 	r.only, r.log = o.run, filepath.Join(at.own, "log")
-	results, err := s.tests.play(ctx, at, r)
+	results, err := s.tests.run(ctx, at, r)
 	if err != nil {
 		return fmt.Errorf("%w; see %s", err, r.log)
 	}
@@ -103,23 +103,23 @@ func (s *suite) judge(ctx context.Context, o options) (err error) {
 
 // startDuolog starts a cluster and its proxy, and returns the run configuration for the tests. The caller must call
 // stop, even on error.
-func (s *suite) nodesOfOurs(ctx context.Context, o options, at folders, data string) (_ run, stop func() error, err error) {
+func (s *suite) startDuolog(ctx context.Context, o options, at folders, data string) (_ run, stop func() error, err error) {
 	stop = func() error { return nil }
 	var front *proxy
-	var told []string
+	var reported []string
 	if s.proxied {
 		if front, err = newProxy(ctx, o.cache, s.nodes); err != nil {
 			return run{}, stop, err
 		}
-		told = front.listens
+		reported = front.listens
 	}
-	nodes, err := startCluster(ctx, node.Options{Binary: o.binary, DataDir: data, Args: s.settings}, s.nodes, told, s.logins)
+	nodes, err := startCluster(ctx, node.Options{Binary: o.binary, DataDir: data, Args: s.settings}, s.nodes, reported, s.logins)
 	if err != nil {
 		return run{}, stop, err
 	}
 	stop = nodes.stop
 	if !s.proxied {
-		return s.reach(nodes.addresses(), nodes.logins, ""), stop, nil
+		return s.newRun(nodes.addresses(), nodes.logins, ""), stop, nil
 	}
 	docker, err := serveDocker(ctx, at.own, nodes)
 	if err != nil {
@@ -132,13 +132,13 @@ func (s *suite) nodesOfOurs(ctx context.Context, o options, at folders, data str
 		front.stop()
 		return nodes.stop()
 	}
-	r := s.reach(nodes.addresses(), nodes.logins, front.api)
+	r := s.newRun(nodes.addresses(), nodes.logins, front.api)
 	r.env = append(r.env, docker, "PATH="+at.own+string(os.PathListSeparator)+os.Getenv("PATH"))
 	return r, stop, nil
 }
 
 // startKafka does the same for Apache Kafka, which uses the same setting names.
-func (s *suite) nodesOfKafka(ctx context.Context, o options, _ folders, data string) (_ run, stop func() error, err error) {
+func (s *suite) startKafka(ctx context.Context, o options, _ folders, data string) (_ run, stop func() error, err error) {
 	stop = func() error { return nil }
 	if s.proxied {
 		return run{}, stop, errors.New("the suite stops nodes, which is supported only for duolog")
@@ -159,11 +159,11 @@ func (s *suite) nodesOfKafka(ctx context.Context, o options, _ folders, data str
 	for _, n := range nodes {
 		addresses = append(addresses, n.Address)
 	}
-	return s.reach(addresses, nil, ""), func() error { return peers.StopAll(nodes) }, nil
+	return s.newRun(addresses, nil, ""), func() error { return peers.StopAll(nodes) }, nil
 }
 
 // newRun returns a run for the given nodes, SASL listeners and toxiproxy address.
-func (s *suite) reach(nodes, logins []string, proxy string) run {
+func (s *suite) newRun(nodes, logins []string, proxy string) run {
 	r := run{brokers: strings.Join(nodes, ","), env: os.Environ()}
 	for variable, value := range s.env {
 		r.env = append(r.env, variable+"="+strings.NewReplacer("ADDRESSES", r.brokers, "PROXY", proxy, "LOGINS", strings.Join(logins, ",")).Replace(value))

@@ -10,9 +10,9 @@ import (
 )
 
 // findException returns the exception that covers a test, if any.
-func (s *suite) excuse(test string) *exception {
-	for i := range s.apart {
-		if e := &s.apart[i]; regexp.MustCompile("^(" + e.tests + ")$").MatchString(test) {
+func (s *suite) findException(test string) *exception {
+	for i := range s.exceptions {
+		if e := &s.exceptions[i]; regexp.MustCompile("^(" + e.tests + ")$").MatchString(test) {
 			return e
 		}
 	}
@@ -27,7 +27,7 @@ func (s *suite) report(results map[string]string, some bool) error {
 	wrong := 0
 	used := map[*exception]bool{}
 	for _, test := range slices.Sorted(maps.Keys(results)) {
-		result, e := results[test], s.excuse(test)
+		result, e := results[test], s.findException(test)
 		if strings.Contains(test, "/") && result != "SKIP" {
 			continue
 		}
@@ -44,8 +44,8 @@ func (s *suite) report(results map[string]string, some bool) error {
 			fmt.Printf("%s  %s\n", result, test)
 		}
 	}
-	for i := range s.apart {
-		if e := &s.apart[i]; !some && !used[e] {
+	for i := range s.exceptions {
+		if e := &s.exceptions[i]; !some && !used[e] {
 			wrong++
 			fmt.Printf("STALE  %s: no test has result %s\n", e.tests, e.how)
 		}

@@ -8,14 +8,14 @@ import (
 
 // suite is one client's tests and the cluster that they need.
 type suite struct {
-	name     string
-	tests    tests
-	settings []string          // flags of `duolog start`
-	nodes    int               // cluster size that the tests expect
-	env      map[string]string // test environment; ADDRESSES, PROXY and LOGINS expand to the node, toxiproxy and SASL addresses
-	logins   bool              // add a SASL listener and loginUser
-	proxied  bool              // the nodes are reached through toxiproxy, and tests may stop them
-	apart    []exception
+	name       string
+	tests      tests
+	settings   []string          // flags of `duolog start`
+	nodes      int               // cluster size that the tests expect
+	env        map[string]string // test environment; ADDRESSES, PROXY and LOGINS expand to the node, toxiproxy and SASL addresses
+	logins     bool              // add a SASL listener and loginUser
+	proxied    bool              // the nodes are reached through toxiproxy, and tests may stop them
+	exceptions []exception
 }
 
 // tests builds and runs a client's tests.
@@ -24,7 +24,7 @@ type tests interface {
 	build(ctx context.Context, at folders) (version string, err error)
 	// run runs the tests that match r.only, or all if it is empty, and returns each result: PASS, FAIL or SKIP. Their
 	// output goes to r.log.
-	play(ctx context.Context, at folders, r run) (map[string]string, error)
+	run(ctx context.Context, at folders, r run) (map[string]string, error)
 }
 
 // folders are a suite's directories: cache is shared between suites, own is private.
@@ -55,7 +55,7 @@ var suites = []suite{
 		}},
 		settings: []string{"--auto-create-topics-enable=false", "--group-initial-rebalance-delay-ms=1"},
 		env:      map[string]string{"TOXIPROXY_ADDR": "http://PROXY", "KAFKA_VERSION": "4.3.1"},
-		apart: []exception{
+		exceptions: []exception{
 			{"TestFuncAdminAlterPartitionReassignments", "FAIL", "the test assigns replicas per partition; in duolog a partition uses its shard's replicas and cannot be placed on a single node"},
 			{"TestFuncJavaInterop.*|TestJava.*", "SKIP", "the tests run Java programs in Kafka broker containers"},
 			{"TestReadOnlyAndAllCommittedMessages", "SKIP", "disabled in sarama"},
@@ -68,7 +68,7 @@ var suites = []suite{
 		env: map[string]string{"KGO_SEEDS": "ADDRESSES", "KGO_TEST_RF": "3", "KGO_TEST_RECORDS": "50000",
 			"KGO_TEST_MAX_TOPIC_PARTS": "8", "KGO_TEST_UNSAFE": "1", "KGO_TEST_SCRAM_SEEDS": "LOGINS", "KGO_TEST_SCRAM": loginUser + ":" + loginPassword},
 		logins: true,
-		apart: []exception{
+		exceptions: []exception{
 			{"TestOAuthAuth", "SKIP", "requires a broker that accepts unsigned tokens"},
 			{"TestIssueProduceBrokerTooOldFailsRecords", "SKIP", "requires a broker that rejects the oldest Produce versions"},
 		},

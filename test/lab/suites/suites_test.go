@@ -16,7 +16,7 @@ func TestSuitesDocument(t *testing.T) {
 	var table bytes.Buffer
 	table.WriteString("| Suite | Tests | Result | Why |\n|---|---|---|---|\n")
 	for _, s := range suites {
-		for _, e := range s.apart {
+		for _, e := range s.exceptions {
 			how := map[string]string{"FAIL": "fail", "SKIP": "skipped"}[e.how]
 			fmt.Fprintf(&table, "| %s | `%s` | %s | %s |\n", s.name, strings.ReplaceAll(e.tests, "|", `\|`), how, e.reason)
 		}
@@ -26,7 +26,7 @@ func TestSuitesDocument(t *testing.T) {
 
 // TestReport injects one result of each kind.
 func TestReport(t *testing.T) {
-	s := suite{apart: []exception{{"TestLate|TestLater", "FAIL", "later"}, {"TestOut(/.*)?", "SKIP", "never"}}}
+	s := suite{exceptions: []exception{{"TestLate|TestLater", "FAIL", "later"}, {"TestOut(/.*)?", "SKIP", "never"}}}
 	log := "=== RUN   TestA\n    --- FAIL: TestA/inner (0.1s)\n    --- SKIP: TestOut/inner (0.1s)\n" +
 		"--- %s: TestA (0.00s)\n--- %s: TestOut (0.00s)\n--- %s: TestLater (1.00s)\n"
 	for _, c := range []struct {

@@ -162,18 +162,18 @@ func run(dir string, from, seeds uint64, trace bool) error {
 	var failed atomic.Uint64
 	for seed := from; seed < from+seeds; seed++ {
 		group.Go(func() error {
-			told, err := simulate(program, seed, trace)
+			output, err := simulate(program, seed, trace)
 			if err == nil && seed < from+twice {
 				var again string
-				if again, err = simulate(program, seed, !trace); err == nil && hash.FindString(again) != hash.FindString(told) {
+				if again, err = simulate(program, seed, !trace); err == nil && hash.FindString(again) != hash.FindString(output) {
 					err = fmt.Errorf("the second run was not identical: %s", hash.FindString(again))
 				}
 			}
 			if err != nil {
 				failed.Add(1)
-				log.Printf("%s\nseed %d failed: %v\nreproduce with: make sim-seed SEED=%d", told, seed, err, seed)
+				log.Printf("%s\nseed %d failed: %v\nreproduce with: make sim-seed SEED=%d", output, seed, err, seed)
 			} else if trace {
-				log.Print(told)
+				log.Print(output)
 			}
 			return nil
 		})
@@ -192,7 +192,7 @@ const twice = 3
 // hash matches the hash of all events in a simulation's output.
 var hash = regexp.MustCompile("hash [0-9a-f]{16}")
 
-func simulate(program string, seed uint64, trace bool) (told string, err error) {
+func simulate(program string, seed uint64, trace bool) (output string, err error) {
 	c := exec.Command(program, "-test.run", "TestSim$", "-test.v", "-test.timeout", "30m",
 		"-sim.seed", fmt.Sprint(seed), fmt.Sprintf("-sim.trace=%t", trace))
 	c.Env = []string{"TZ=UTC"} // what a program finds around it changes what it allocates

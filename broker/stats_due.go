@@ -1,0 +1,88 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/rocketcore/message"
+)
+
+// DueQuery requests a histogram of delayed messages by due time.
+type DueQuery struct {
+	Topic      string // "": all
+	From, Step int64  // ms. Overdue messages count in the first bucket
+	Buckets    int
+}
+
+// DueCounts is the result of a DueQuery.
+type DueCounts struct {
+	Counts  []int64
+	Partial bool // a shard has more than maxCountedDelayed
+}
+
+// MaxDueBuckets bounds DueQuery.Buckets.
+const MaxDueBuckets = 1000
+
+const maxCountedDelayed = 200_000
+
+// Due counts delayed messages by their due times, from the indexes alone.
+func (a *API) Due(ctx context.Context, c Caller, q DueQuery) (sum DueCounts, unreachable []int32, err error) {
+	if err := a.authorizeCluster(c, image.DescribeOp); err != nil {
+		return sum, nil, err
+	}
+	img := a.Image()
+	if t, ok := img.Resolve(q.Topic); q.Topic != "" && (!ok || !a.CanDescribeTopic(c, img, t.Name)) {
+		return sum, nil, fmt.Errorf("topic %q %w", q.Topic, ErrNotFound)
+	}
+	found := a.collect(ctx, statsRequest{Due: q})
+	sum.Counts = make([]int64, q.Buckets)
+	for _, shard := range found.Due {
+		sum.Partial = sum.Partial || shard.Partial
+		for i := range min(q.Buckets, len(shard.Counts)) {
+			sum.Counts[i] += shard.Counts[i]
+		}
+	}
+	return sum, found.unreachable, nil
+}
+
+func (a *API) countDue(ctx context.Context, q DueQuery) (all []DueCounts, err error) {
+	if q.Step < 1 || q.Buckets < 1 || q.Buckets > MaxDueBuckets {
+		return nil, errors.New("invalid or unsupported statistics request")
+	}
+	for shard, store := range a.ledShards() {
+		var queues []message.Queue
+		if t, ok := a.Image().Resolve(q.Topic); ok {
+			for _, number := range t.OnShard(shard) {
+				queues = append(queues, queue(t, int(number)))
+			}
+		}
+		if q.Topic != "" && len(queues) == 0 {
+			continue
+		}
+		counts, err := q.count(ctx, store, queues)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, counts)
+	}
+	return all, nil
+}
+
+func (q DueQuery) count(ctx context.Context, store *rocketcore.Store, queues []message.Queue) (DueCounts, error) {
+	counts := make([]int64, q.Buckets)
+	o := rocketcore.DelayedOptions{Queues: queues, Until: q.From + q.Step*int64(q.Buckets) - 1}
+	for seen := 0; seen < maxCountedDelayed; {
+		list, err := store.Delayed(ctx, o)
+		if err != nil || len(list) == 0 {
+			return DueCounts{Counts: counts}, err
+		}
+		for _, d := range list {
+			counts[min(max(d.Due-q.From, 0)/q.Step, int64(q.Buckets-1))] += int64(d.Records)
+		}
+		seen, o.After = seen+len(list), list[len(list)-1]
+	}
+	return DueCounts{Counts: counts, Partial: true}, nil
+}

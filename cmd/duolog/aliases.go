@@ -1,0 +1,74 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// Commands and flags known from other tools are accepted as aliases where the meaning is the same. Otherwise the error
+// explains the duolog syntax.
+
+// commandAliases lists the names that other tools use for commands with the same arguments.
+var commandAliases = map[string][]string{
+	"duolog start": {"run", "serve", "server"}, "duolog health": {"status", "ping"},
+	"duolog produce": {"send", "publish"}, "duolog tail": {"consume", "subscribe", "cat"},
+	"duolog topic": {"topics"}, "duolog group": {"groups"}, "duolog node": {"nodes", "broker", "brokers"},
+	"duolog user": {"users"}, "duolog user add": {"create", "new", "alter"}, "duolog user remove": {"rm", "delete"},
+	"duolog acl": {"acls", "permission", "permissions"}, "duolog acl add": {"create", "new", "allow"}, "duolog acl remove": {"rm", "delete"},
+	"duolog acl explain": {"why", "can"}, "duolog quota": {"quotas"}, "duolog quota set": {"add", "alter"}, "duolog quota remove": {"rm", "delete"},
+	"list": {"ls"}, "describe": {"show", "info"}, "delete": {"rm", "remove"}, "create": {"add", "new"}, "alter": {"update", "set"},
+}
+
+// addAliases adds aliases to cmd's subcommands, except those that are the name of a sibling.
+func addAliases(cmd *cobra.Command) {
+	taken := map[string]bool{}
+	for _, c := range cmd.Commands() {
+		taken[c.Name()] = true
+	}
+	for _, c := range cmd.Commands() {
+		names := slices.Concat(commandAliases[c.CommandPath()], commandAliases[c.Name()])
+		c.Aliases = append(c.Aliases, slices.DeleteFunc(names, func(name string) bool { return taken[name] })...)
+		addAliases(c)
+	}
+}
+
+// normalizeFlag maps a flag of another tool to duolog's name for it.
+func normalizeFlag(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+	switch name {
+	case "bootstrap-server", "bootstrap-servers", "broker-list", "brokers":
+		name = "bootstrap"
+	case "queues": // RocketMQ's term
+		name = "partitions"
+	}
+	return pflag.NormalizedName(name)
+}
+
+// flagHints explains the duolog syntax for flags of other tools. %s is the command.
+var flagHints = map[string]string{
+	"topic":              "pass the topic name as an argument: %s NAME",
+	"group":              "pass the group name as an argument: %s NAME",
+	"execute":            "omit it: commands are executed unless --dry-run is given",
+	"replication-factor": "omit it: every topic has a replica on each node of its shard",
+	"from-beginning":     "use -n to set the number of existing messages to show",
+	"zookeeper":          "duolog does not use ZooKeeper; --bootstrap takes the address of any node",
+	"create":             "use the subcommand: duolog topic create NAME",
+	"list":               "use the subcommand: %s list",
+	"describe":           "use the subcommand: %s describe NAME",
+	"delete":             "use the subcommand: %s delete NAME",
+	"alter":              "use the subcommand: %s alter NAME",
+	"password":           "to keep it out of the shell history, use --password-file FILE, or - for standard input",
+	"reset-offsets":      "use the subcommand: duolog group reset NAME",
+}
+
+// flagHint returns the hint for a flag of another tool, or "" if there is none.
+func flagHint(cmd *cobra.Command, flag string) string {
+	hint := flagHints[flag]
+	if strings.Contains(hint, "%s") {
+		hint = fmt.Sprintf(hint, cmd.CommandPath())
+	}
+	return hint
+}

@@ -1,0 +1,40 @@
+package main
+
+import (
+	"strings"
+	"testing"
+	"unicode/utf8"
+)
+
+// TestAliasesAndHints checks that command aliases work, and that flags of other tools produce a hint.
+func TestAliasesAndHints(t *testing.T) {
+	for line, want := range map[string]string{
+		"--version": "duolog ", "consume --help": "duolog tail TOPIC", "status --help": "duolog health", "topics ls --help": "List all topics",
+		"group rm --help": "duolog group delete NAME", "topic ls --bootstrap-server x --help": "List all topics",
+		"topic describe --topic orders":              "duolog topic describe NAME",
+		"topic create orders --replication-factor 3": "omit it",
+		"group reset billing --to-latest --execute":  "unless --dry-run",
+		"group --describe --group billing":           "duolog group describe NAME",
+		"tail orders --from-beginning":               "use -n",
+		"produce orders x --partitioner random":      "use murmur2, crc32 or fnv1a",
+		"start --help":                               "duolog start --help-all lists all",
+		"start --help-all":                           "--offsets-retention-minutes",
+		"node remove --help":                         "Unregister a permanently stopped node",
+		"users create --help":                        "duolog user add NAME",
+		"user add alice --password secret":           "--password-file FILE",
+	} {
+		_, stdout, stderr := command(t, strings.Fields(line)...)
+		if !strings.Contains(stdout+stderr, want) {
+			t.Errorf("duolog %s says %q, %q, not %q", line, stdout, stderr, want)
+		}
+	}
+	_, stdout, _ := command(t, "start", "--help")
+	if n := strings.Count(stdout, "\n"); n > 24 {
+		t.Errorf("start --help has %d lines: more than a screen", n)
+	}
+	for line := range strings.Lines(stdout) {
+		if utf8.RuneCountInString(line) > 80+len("\n") {
+			t.Errorf("more than 80 columns: %s", line)
+		}
+	}
+}

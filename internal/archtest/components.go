@@ -1,0 +1,61 @@
+package archtest
+
+import (
+	"go/token"
+	"strings"
+)
+
+// belowBroker lists the components that broker may import.
+var belowBroker = []string{"kafkacompat", "rocketcompat", "console", "protocol", "rocketcore", "kraft", "raftlog", "internal"}
+
+// allowedImports defines the layering: a package in the key's component may import its own component and the listed
+// ones. Imports point downward. An upward call goes through an interface of the lower package that broker or a front
+// implements.
+var allowedImports = map[string][]string{
+	"httpapi":      {"admin", "broker", "protocol", "kraft", "internal"},
+	"admin":        {"protocol", "rocketcore", "kraft", "internal"},
+	"cmd/duolog":   {"httpapi", "console", "admin", "broker", "protocol", "rocketcore", "kraft", "raftlog", "internal"},
+	"broker":       belowBroker,
+	"kafkacompat":  {"protocol", "rocketcore", "kraft", "internal"},
+	"rocketcompat": {"protocol", "rocketcore", "kraft", "internal"},
+	"console":      {"internal"},
+	"rocketcore":   {"raftlog", "internal"},
+	"kraft":        {"raftlog", "internal"},
+	"raftlog":      {"internal"},
+	"protocol":     {"internal"},
+	"internal":     {},
+	"release":      {"internal/buildinfo"}, // release packaging
+	"examples":     {},                     // user code
+	".":            {"broker", "internal"}, // the root package, an embedded broker
+	"test":         append([]string{"cmd/duolog", "httpapi", "admin", "broker"}, belowBroker...),
+}
+
+// componentOf returns the component that a directory belongs to.
+func componentOf(dir string) (string, bool) {
+	if dir == "." {
+		return dir, true
+	}
+	for name := range allowedImports {
+		if within(dir, name) {
+			return name, true
+		}
+	}
+	return "", false
+}
+
+// checkImports enforces the layering, also in tests: a test that needs a higher layer belongs under test/.
+func checkImports(m *Module, report func(*File, token.Pos, string, ...any)) {
+	for _, file := range m.Files {
+		component, known := componentOf(file.Dir)
+		if !known {
+			report(file, file.syntax.Package, "%s belongs to no component", file.Dir)
+			continue
+		}
+		for _, i := range file.Imports {
+			dir, own := strings.CutPrefix(i.Path, m.Path+"/")
+			if own && !within(dir, component) && !withinAny(dir, allowedImports[component]) {
+				report(file, i.pos, "%s may not import %s", component, dir)
+			}
+		}
+	}
+}

@@ -1,0 +1,81 @@
+package kafkacompat
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/txn"
+)
+
+// transactionStorage adapts a shard to the storage interface of the transaction coordinator.
+type transactionStorage struct{ store *rocketcore.Store }
+
+var _ txn.Storage = transactionStorage{}
+
+// transactionRecords is the key prefix of transactional id records in a shard's state.
+const transactionRecords = "kafka.transaction/"
+
+func (k transactionStorage) Leadership() (term uint64, leads bool) { return k.store.Leadership() }
+func (k transactionStorage) Barrier(ctx context.Context) error     { return k.store.Barrier(ctx) }
+
+// Lead runs f for each term in which this node leads the shard.
+func (k transactionStorage) Lead(ctx context.Context, f func(ctx context.Context, term uint64)) {
+	k.store.Lead(ctx, f)
+}
+
+// Records yields the records of all transactional ids.
+func (k transactionStorage) Records(yield func(id string, record []byte) error) error {
+	return k.store.States(transactionRecords, func(key string, value []byte) error {
+		return yield(strings.TrimPrefix(key, transactionRecords), value)
+	})
+}
+
+// WaitCapacity waits until the shard's log accepts more proposals.
+func (k transactionStorage) WaitCapacity(ctx context.Context) { k.store.WaitCapacity(ctx) }
+
+// Store proposes the writes as one command.
+func (k transactionStorage) Store(term uint64, writes []txn.Write) (txn.PendingWrite, error) {
+	c := rocketcore.NewChange(term)
+	for _, w := range writes {
+		if w.Record == nil {
+			c.Delete(transactionRecords + w.ID)
+		} else {
+			c.Put(transactionRecords+w.ID, w.Record)
+		}
+	}
+	stored, err := k.store.CoordinateLater(c)
+	return transactionWrite{stored}, txnCoordinatorError(err)
+}
+
+// transactionWrite is a pending write that reports errors in the transaction coordinator's terms.
+type transactionWrite struct{ *rocketcore.Coordination }
+
+func (s transactionWrite) Err() error { return txnCoordinatorError(s.Coordination.Err()) }
+
+func txnCoordinatorError(err error) error {
+	if errors.Is(err, rocketcore.ErrNotLeader) || errors.Is(err, rocketcore.ErrClosed) {
+		return fmt.Errorf("%w: %w", txn.ErrNotCoordinator, err)
+	}
+	return err
+}
+
+// EndLocally ends a transaction in the shard's own queues.
+func (k transactionStorage) EndLocally(term uint64, e *txn.End) func(context.Context) []txn.Member {
+	var queues []message.Queue
+	for _, m := range e.Members {
+		if m.Group == "" {
+			queues = append(queues, m.Queue)
+		}
+	}
+	ending := k.store.EndTransactionLater(term, rocketcore.TransactionEnd{
+		ProducerID: e.Producer.ID, ProducerEpoch: e.Producer.Epoch, CoordinatorEpoch: int32(term), Commit: e.Commit, Bumped: e.Bumped,
+	}, queues)
+	if ending == nil {
+		return nil
+	}
+	return func(ctx context.Context) []txn.Member { return members(ending.Ended(ctx)) }
+}

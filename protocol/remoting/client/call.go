@@ -1,0 +1,49 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/duolog/duolog/protocol/remoting"
+)
+
+// Call sends a request to the bootstrap node and returns the response. A response code other than Success is returned
+// as a *ResponseError.
+func (c *Client) Call(ctx context.Context, r *remoting.Command) (*remoting.Command, error) {
+	return callChecked(ctx, c.bootstrap, r)
+}
+
+// Broker is a broker of the cluster and the address of its leader.
+type Broker struct{ Name, address string }
+
+// Address returns the address of the broker's leader.
+func (b Broker) Address() string { return b.address }
+
+// Brokers returns all brokers of the cluster, sorted by name.
+func (c *Client) Brokers(ctx context.Context) ([]Broker, error) {
+	response, err := c.Call(ctx, remoting.NewRequest(remoting.GetBrokerClusterInfo))
+	if err != nil {
+		return nil, err
+	}
+	var info struct {
+		Brokers map[string]struct {
+			Addresses map[string]string `json:"brokerAddrs"`
+		} `json:"brokerAddrTable"`
+	}
+	if err := remoting.DecodeBody(response.Body, &info); err != nil {
+		return nil, errors.Join(ErrProtocol, err)
+	}
+	var all []Broker
+	for name, b := range info.Brokers {
+		all = append(all, Broker{name, b.Addresses["0"]})
+	}
+	slices.SortFunc(all, func(a, b Broker) int { return cmp.Compare(a.Name, b.Name) })
+	return all, nil
+}
+
+// CallBroker is like Call, but sends the request to b and sets the broker name in the header.
+func (c *Client) CallBroker(ctx context.Context, b Broker, r *remoting.Command) (*remoting.Command, error) {
+	return c.callAddress(ctx, b.address, r.Field("bname", b.Name))
+}

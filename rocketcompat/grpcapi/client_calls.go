@@ -1,0 +1,107 @@
+package grpcapi
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+
+	v2 "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
+
+	"github.com/duolog/duolog/protocol/remoting"
+)
+
+// Requests from tools that the broker relays to clients. gRPC clients support two of them (class GrpcClientChannel).
+
+// maxPendingCalls limits the pending requests to one client.
+const maxPendingCalls = 16
+
+// Call translates a tool's remoting request for the client and waits for the response.
+func (c *client) Call(ctx context.Context, request *remoting.Command) (*remoting.Command, error) {
+	nonce := rand.Text()
+	var command *v2.TelemetryCommand
+	switch remoting.RequestCode(request.Code) {
+	case remoting.GetConsumerRunningInfo:
+		command = &v2.TelemetryCommand{Command: &v2.TelemetryCommand_PrintThreadStackTraceCommand{
+			PrintThreadStackTraceCommand: &v2.PrintThreadStackTraceCommand{Nonce: nonce},
+		}}
+	case remoting.ConsumeMessageDirectly:
+		m, _, err := remoting.DecodeMessage(request.Body)
+		if err != nil {
+			return nil, err
+		}
+		command = &v2.TelemetryCommand{Command: &v2.TelemetryCommand_VerifyMessageCommand{
+			VerifyMessageCommand: &v2.VerifyMessageCommand{Nonce: nonce, Message: c.server.messageOf(&m, resourceOf(m.Topic))},
+		}}
+	default:
+		return request.Response(remoting.RequestCodeNotSupported, "this request is not supported by gRPC clients"), nil
+	}
+	response := make(chan *v2.TelemetryCommand, 1)
+	if err := c.expect(nonce, response); err != nil {
+		return nil, err
+	}
+	defer c.forgetCall(nonce)
+	if err := c.enqueue(command); err != nil {
+		return nil, err
+	}
+	select {
+	case reply := <-response:
+		return responseOf(request, reply), nil
+	case <-c.ended:
+		return nil, remoting.ErrConnClosed
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+func (c *client) expect(nonce string, response chan *v2.TelemetryCommand) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.pending) >= maxPendingCalls {
+		return remoting.ErrTooManyCalls
+	}
+	if c.pending == nil {
+		c.pending = map[string]chan *v2.TelemetryCommand{}
+	}
+	c.pending[nonce] = response
+	return nil
+}
+
+func (c *client) forgetCall(nonce string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.pending, nonce)
+}
+
+// completeCall delivers a response to the waiting caller, or drops it if there is none.
+func (c *client) completeCall(reply *v2.TelemetryCommand) {
+	nonce := cmp.Or(reply.GetThreadStackTrace().GetNonce(), reply.GetVerifyMessageResult().GetNonce())
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if waiting, ok := c.pending[nonce]; ok {
+		delete(c.pending, nonce)
+		waiting <- reply // never blocks: buffered for the single response
+	}
+}
+
+// responseOf converts a client's response to the format that tools read (classes ConsumerRunningInfo,
+// ConsumeMessageDirectlyResult).
+func responseOf(request *remoting.Command, reply *v2.TelemetryCommand) *remoting.Command {
+	response := request.Response(remoting.Success, "")
+	if remoting.RequestCode(request.Code) == remoting.GetConsumerRunningInfo {
+		response.Body = remoting.EncodeBody(struct {
+			Stacks string `json:"jstack"`
+		}{reply.GetThreadStackTrace().GetThreadStackTrace()})
+		return response
+	}
+	result := struct {
+		AutoCommit bool   `json:"autoCommit"`
+		Result     string `json:"consumeResult"`
+		Order      bool   `json:"order"`
+		Remark     string `json:"remark"`
+	}{true, "CR_SUCCESS", false, reply.GetStatus().GetMessage()}
+	if code := reply.GetStatus().GetCode(); code != v2.Code_OK && code != v2.Code_CODE_UNSPECIFIED {
+		result.Result = "CR_LATER"
+	}
+	response.Body = remoting.EncodeBody(result)
+	return response
+}
