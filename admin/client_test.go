@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/duolog/duolog/internal/loopback"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/loopback"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // fakeBroker serves requests with respond until the test ends. It advertises itself as node 1.

@@ -3,7 +3,7 @@ package broker
 import (
 	"testing"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // By default, the HTTP listener is at least as protected as the client listeners.

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/duolog/duolog/internal/logtext"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/logtext"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft/image"
 )

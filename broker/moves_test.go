@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/duolog/duolog/internal/loopback"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/loopback"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"

@@ -3,7 +3,7 @@ package broker
 import (
 	"testing"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft"
 	"github.com/duolog/duolog/rocketcore"

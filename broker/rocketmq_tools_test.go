@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/remoting"

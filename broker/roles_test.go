@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/kraft/image"
 )
 

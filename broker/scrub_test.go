@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/duolog/duolog/internal/bubble"
 	"github.com/duolog/duolog/internal/metrics"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/bubble"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 func TestScrubberKeepsItsRate(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/duolog/duolog/internal/manual/generated"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/manual/generated"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/kraft"
 )
 

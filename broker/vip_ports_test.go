@@ -12,9 +12,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/duolog/duolog/internal/logtext"
-	"github.com/duolog/duolog/internal/loopback"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/logtext"
+	"github.com/duolog/duolog/internal/testing/loopback"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/protocol/remoting/client"

@@ -21,8 +21,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/duolog/duolog/internal/authority"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/authority"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 const withAuthorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"

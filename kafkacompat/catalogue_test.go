@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/duolog/duolog/internal/manual/generated"
+	"github.com/duolog/duolog/internal/testing/manual/generated"
 )
 
 // lesson is one catalogue entry: a known interoperability problem between clients and a broker, stated as a rule, with

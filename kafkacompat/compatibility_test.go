@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/duolog/duolog/internal/manual/generated"
+	"github.com/duolog/duolog/internal/testing/manual/generated"
 	"github.com/duolog/duolog/kraft/controller"
 )
 

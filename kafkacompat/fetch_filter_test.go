@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/rocketcore/message"
 )

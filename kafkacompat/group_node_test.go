@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/duolog/duolog/internal/bubble"
-	"github.com/duolog/duolog/internal/logtext"
-	"github.com/duolog/duolog/internal/loopback"
+	"github.com/duolog/duolog/internal/testing/bubble"
+	"github.com/duolog/duolog/internal/testing/logtext"
+	"github.com/duolog/duolog/internal/testing/loopback"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"

@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/duolog/duolog/internal/logtext"
+	"github.com/duolog/duolog/internal/testing/logtext"
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/wire"

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/internal/memory"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/duolog/duolog/internal/bubble"
+	"github.com/duolog/duolog/internal/testing/bubble"
 )
 
 // TestClockFollowsTheMajority checks a leader's log time across steps of its wall clock.

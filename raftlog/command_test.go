@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/duolog/duolog/internal/crc32c"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 func testLog(o Options) *Log {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )

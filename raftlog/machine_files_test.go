@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/duolog/duolog/internal/must"
 	"github.com/duolog/duolog/internal/sealed"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog/internal/checkpoint"
 )

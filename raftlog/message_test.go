@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/duolog/duolog/internal/crc32c"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 func encodeMessage(m *raftpb.Message) []byte {

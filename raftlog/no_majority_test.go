@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // TestQuorumLoss checks that pending proposals fail within seconds and new ones fail immediately. Entries that commit

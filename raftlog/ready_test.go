@@ -11,8 +11,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/duolog/duolog/internal/must"
 	"github.com/duolog/duolog/internal/notify"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // lateFiller is a leader of three voters that uses the raft library directly, without a host.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/duolog/duolog/internal/must"
 	"github.com/duolog/duolog/internal/scram"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/kraft/authorizer"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/remoting"

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/internal/metrics"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/protocol/remoting"
 )

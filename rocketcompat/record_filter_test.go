@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/rocketcompat/filter"
 	"github.com/duolog/duolog/rocketcore/message"
 )

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/duolog/duolog/internal/must"
 	"github.com/duolog/duolog/internal/passwords"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft/authorizer"
 	"github.com/duolog/duolog/protocol/remoting"

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/duolog/duolog/internal/bubble"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/bubble"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // While no processor is idle, a cleaner thread is throttled, less with each minute. It speeds up again when a processor

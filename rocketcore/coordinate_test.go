@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/duolog/duolog/internal/bubble"
+	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/vfs"
 )
 

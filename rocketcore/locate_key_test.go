@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/duolog/duolog/internal/bubble"
 	"github.com/duolog/duolog/internal/metrics"
+	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/rocketcore/message"
 )

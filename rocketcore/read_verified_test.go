@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/duolog/duolog/internal/bubble"
+	"github.com/duolog/duolog/internal/testing/bubble"
 )
 
 // TestReadVerified checks that a partitioned replica, leader or follower, does not report an offset as out of range if

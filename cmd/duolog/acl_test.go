@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 const authorizerFlag = "--authorizer-class-name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"

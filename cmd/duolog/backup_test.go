@@ -16,9 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/duolog/duolog/broker"
-	"github.com/duolog/duolog/internal/bubble"
 	"github.com/duolog/duolog/internal/crc32c"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/bubble"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/raftlog"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/duolog/duolog"
 	"github.com/duolog/duolog/cmd/duolog/workload"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // TestBench checks the counts of every workload over both protocols, and that each protocol reads the other's records.

@@ -3,8 +3,8 @@ package main
 import (
 	"testing"
 
-	"github.com/duolog/duolog/internal/loopback"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/loopback"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // TestBootstrapList checks that the first reachable address of a list is used.

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/duolog/duolog/internal/authority"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/authority"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // findings runs duolog doctor and returns its findings by check name.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/duolog/duolog/internal/loopback"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/loopback"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/protocol/remoting"
 )
 

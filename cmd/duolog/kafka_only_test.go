@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // TestKafkaOnlyListeners starts a node with only a Kafka listener. Health checks must work although the default HTTP

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/duolog/duolog/broker"
-	"github.com/duolog/duolog/internal/manual"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/manual"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // TestDocumentedCommands checks that the binary accepts every command line in the docs, with its flags and settings.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/duolog/duolog/internal/loopback"
+	"github.com/duolog/duolog/internal/testing/loopback"
 	"github.com/duolog/duolog/protocol/remoting"
 	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
 )

@@ -9,7 +9,7 @@ import (
 
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // hostileNames are client or group names that could break terminal output.

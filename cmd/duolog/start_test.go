@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"github.com/duolog/duolog/admin"
-	"github.com/duolog/duolog/internal/leaks"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/leaks"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 func TestMain(m *testing.M) { leaks.TestMain(m) }

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // TestModule checks this module.
@@ -219,7 +219,7 @@ import (
 	"testing/synctest"
 	clock "time"
 
-	"example.com/duolog/internal/bubble"
+	"example.com/duolog/internal/testing/bubble"
 )
 
 func TestA(t *testing.T) {
@@ -234,9 +234,9 @@ func BenchmarkA(b *testing.B) { b.Skipf("") }
 
 func help(tb testing.TB, reader interface{ Skip(int) }) { reader.Skip(1); tb.SkipNow() }
 `
-	want := `raftlog/a_test.go:13: time.Sleep in a test: wait for an event, or use internal/bubble
-raftlog/a_test.go:15: synctest.Test: use internal/bubble, which avoids a race detector crash
-raftlog/a_test.go:16: time.Sleep in a test: wait for an event, or use internal/bubble
+	want := `raftlog/a_test.go:13: time.Sleep in a test: wait for an event, or use internal/testing/bubble
+raftlog/a_test.go:15: synctest.Test: use internal/testing/bubble, which avoids a race detector crash
+raftlog/a_test.go:16: time.Sleep in a test: wait for an event, or use internal/testing/bubble
 raftlog/a_test.go:17: inner.Skip: tests must not be skipped
 raftlog/a_test.go:20: b.Skipf: tests must not be skipped
 raftlog/a_test.go:22: tb.SkipNow: tests must not be skipped`

@@ -9,7 +9,7 @@ import (
 )
 
 // bubbles is the package whose Test function runs a test in virtual time.
-const bubbles = "internal/bubble"
+const bubbles = "internal/testing/bubble"
 
 // checkSleeps finds tests that sleep in real time. Inside bubble.Test, time is virtual and sleeping advances it; a
 // helper that sleeps must be passed time.Sleep from there.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 func TestRowsAreReadAtTheScrape(t *testing.T) {

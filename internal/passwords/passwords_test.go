@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/duolog/duolog/internal/must"
 	"github.com/duolog/duolog/internal/scram"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/duolog/duolog/internal/must"
 	"github.com/duolog/duolog/internal/scram"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // testUsers returns users with the given passwords.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // TestRFCExamples checks the proofs of the example exchange in RFC 7677 and of known SHA-512 exchanges.

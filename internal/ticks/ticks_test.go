@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/duolog/duolog/internal/bubble"
+	"github.com/duolog/duolog/internal/testing/bubble"
 )
 
 // TestEvery checks that one tick is buffered, further ones are dropped, and none follows cancellation.

@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 func part(v any) string {

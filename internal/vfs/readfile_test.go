@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 func TestReadFile(t *testing.T) {

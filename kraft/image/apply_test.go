@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 func mustApply(t testing.TB, i *Image, records ...Record) *Image {

@@ -14,8 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/duolog/duolog/internal/logtext"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/logtext"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/protocol/wire"
 )
 

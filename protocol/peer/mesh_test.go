@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/duolog/duolog/internal/logtext"
 	"github.com/duolog/duolog/internal/memory"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/logtext"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/protocol/wire"
 )
 

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/duolog/duolog/internal/authority"
 	"github.com/duolog/duolog/internal/certificates"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/authority"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // credentialStore holds a node's replaceable credentials.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // goHeartbeat is a heartbeat from rocketmq-client-go v2.1.3. cppHeartbeat imitates rocketmq-client-cpp, which writes

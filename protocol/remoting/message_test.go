@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // Checks the bytes of one message field by field, to catch a bug shared by the encoder and the decoder.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/duolog/duolog/internal/bubble"
+	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/protocol/wire"
 )
 

@@ -3,7 +3,7 @@ package remoting
 import (
 	"testing"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // FuzzSignature: a signature covers the body and every value that a handler reads, also where a frame has a field twice.

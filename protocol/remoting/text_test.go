@@ -3,7 +3,7 @@ package remoting
 import (
 	"testing"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // TestInvalidUTF8IsDecodedConsistently checks that invalid UTF-8 decodes as in Java, and identically in both header

@@ -14,9 +14,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/duolog/duolog/internal/bubble"
-	"github.com/duolog/duolog/internal/logtext"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/bubble"
+	"github.com/duolog/duolog/internal/testing/logtext"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // pipes is a listener whose connections are pipes, so that a test can run on virtual time.

@@ -6,8 +6,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/duolog/duolog/internal/bubble"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/bubble"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // lowWatermark returns the connection's SO_RCVLOWAT.

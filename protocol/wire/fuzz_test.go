@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // scriptedConn is a socket that returns its bytes in pieces of a given size, then EOF.

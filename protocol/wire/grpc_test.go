@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/duolog/duolog/internal/bubble"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/bubble"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // A gRPC call on the wrong listener gets a status that explains the error, with and without TLS.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // TestSockets accepts connections from several sockets through one listener, and then closes one socket.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/duolog/duolog/internal/bubble"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/bubble"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // TestStream checks that a stream handler receives all bytes, that other protocols do not reach it, and that a closing

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/duolog/duolog/internal/authority"
-	"github.com/duolog/duolog/internal/bubble"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/authority"
+	"github.com/duolog/duolog/internal/testing/bubble"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // tlsIdentity is one side's certificate and the pool of the CA that both sides trust.

@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/duolog/duolog/internal/bubble"
-	"github.com/duolog/duolog/internal/logtext"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/bubble"
+	"github.com/duolog/duolog/internal/testing/logtext"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // testListener is a listener under test, with its log.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/duolog/duolog/internal/bubble"
+	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/rocketcore/message"
 )
 

@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/duolog/duolog/internal/bubble"
 	"github.com/duolog/duolog/internal/notify"
+	"github.com/duolog/duolog/internal/testing/bubble"
 )
 
 // fakeShard is an in-memory shard with queues that receive markers. Writes are sequential and take one millisecond of

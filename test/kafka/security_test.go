@@ -23,8 +23,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/duolog/duolog/broker"
-	"github.com/duolog/duolog/internal/authority"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/authority"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/ticks"
 	"github.com/duolog/duolog/test/harness/clients"
 	"github.com/duolog/duolog/test/harness/embedded"

@@ -7,7 +7,7 @@ import (
 	"github.com/IBM/sarama"
 
 	"github.com/duolog/duolog/broker"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/test/harness/embedded"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/duolog/duolog"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // TestBothProtocols checks that a Kafka consumer reads a message that a RocketMQ producer sent to a broker of package

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/duolog/duolog/internal/faults"
+	"github.com/duolog/duolog/internal/testing/faults"
 	"github.com/duolog/duolog/rocketcore/message"
 )
 

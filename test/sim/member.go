@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/duolog/duolog/internal/faults"
+	"github.com/duolog/duolog/internal/testing/faults"
 )
 
 // rebalances is the generation history shared by the members of a group. A single member could not detect that the

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/duolog/duolog/admin"
-	"github.com/duolog/duolog/internal/faults"
+	"github.com/duolog/duolog/internal/testing/faults"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/kraft/placement"
 )

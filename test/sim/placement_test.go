@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/admin"
-	"github.com/duolog/duolog/internal/bubble"
+	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/kraft/placement"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/protocol/remoting/client"

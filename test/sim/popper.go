@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/duolog/duolog/internal/faults"
+	"github.com/duolog/duolog/internal/testing/faults"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/protocol/remoting/client"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/duolog/duolog/internal/faults"
+	"github.com/duolog/duolog/internal/testing/faults"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/group"
 	"github.com/duolog/duolog/rocketcore/txn"

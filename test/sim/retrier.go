@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/duolog/duolog/internal/faults"
+	"github.com/duolog/duolog/internal/testing/faults"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/protocol/remoting/client"
 	"github.com/duolog/duolog/test/harness/history"

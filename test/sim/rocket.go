@@ -7,7 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/duolog/duolog/internal/faults"
+	"github.com/duolog/duolog/internal/testing/faults"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/protocol/remoting/client"
 	"github.com/duolog/duolog/rocketcore/message"

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/duolog/duolog/internal/faults"
+	"github.com/duolog/duolog/internal/testing/faults"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore"

@@ -10,8 +10,8 @@ import (
 	"testing/cryptotest"
 	"time"
 
-	"github.com/duolog/duolog/internal/bubble"
 	"github.com/duolog/duolog/internal/memory"
+	"github.com/duolog/duolog/internal/testing/bubble"
 )
 
 var (

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/test/harness/load"
 	"github.com/duolog/duolog/test/harness/node"
 )

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/broker"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/test/harness/node"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // TestDocumentedErrorsHaveTests checks that each row of docs/errors.md names an existing test in an HTML comment, and

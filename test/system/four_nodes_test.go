@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/protocol/remoting/client"
 )

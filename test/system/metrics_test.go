@@ -18,7 +18,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	embedded "github.com/duolog/duolog"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 

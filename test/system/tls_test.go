@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/duolog/duolog/internal/authority"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/authority"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // TestClusterInTLS checks that nodes using mutual TLS lose no data when a leader dies, and reload certificates at run

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/duolog/duolog"
-	"github.com/duolog/duolog/internal/bubble"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/bubble"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // TestStallReportsReason checks that a workload fails when in-flight records get no response, but not when it is idle.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/duolog/duolog/internal/loopback"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/loopback"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/protocol/remoting"
 )
 

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/duolog/duolog/internal/must"
 	"github.com/duolog/duolog/internal/sealed"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/internal/crc32c"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
 )
 

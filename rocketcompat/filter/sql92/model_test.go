@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // TestAgainstModel compares random expressions against a reference evaluator that mirrors the Java classes, with panics

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/duolog/duolog/internal/logtext"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/logtext"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
 )
 

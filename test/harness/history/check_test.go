@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // script turns events without timestamps into a log, using line numbers as times.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // sent has one open transaction each of a and b. c is a reader and z is the audit.

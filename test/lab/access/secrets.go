@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/duolog/duolog/internal/authority"
+	"github.com/duolog/duolog/internal/testing/authority"
 )
 
 // All clients authenticate as user. root sets up the RocketMQ ACLs.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/cmd/duolog/workload"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // fakeRuns returns rounds at the given rates and p99 latency (ms). Each lasts one second and uses one second of CPU.

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/duolog/duolog/internal/authority"
+	"github.com/duolog/duolog/internal/testing/authority"
 	"github.com/duolog/duolog/test/harness/node"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/duolog/duolog/internal/authority"
+	"github.com/duolog/duolog/internal/testing/authority"
 	"github.com/duolog/duolog/test/harness/node"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/duolog/duolog/internal/manual/generated"
+	"github.com/duolog/duolog/internal/testing/manual/generated"
 )
 
 // TestDifferencesDocument checks that README.md matches the list in the code.

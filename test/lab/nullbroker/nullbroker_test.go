@@ -8,7 +8,7 @@ import (
 
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/cmd/duolog/workload"
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // startBroker runs a broker until the test ends and returns a workload for each protocol.

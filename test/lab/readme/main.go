@@ -21,7 +21,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/duolog/duolog/internal/manual"
+	"github.com/duolog/duolog/internal/testing/manual"
 	"github.com/duolog/duolog/test/harness/clients"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/duolog/duolog/internal/manual/generated"
+	"github.com/duolog/duolog/internal/testing/manual/generated"
 )
 
 // TestSuitesDocument checks that README.md matches the list in the code.

@@ -7,12 +7,12 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // TestPages checks every link in this project's pages.
 func TestPages(t *testing.T) {
-	findings, err := Check(os.DirFS("../.."))
+	findings, err := Check(os.DirFS("../../.."))
 	must.OK(t, err)
 	for _, finding := range findings {
 		t.Error(finding)

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // TestFreeAddresses checks that successive calls return different addresses.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/duolog/duolog/internal/must"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // Serve listens on a loopback address until the test ends and calls handle for each connection. The connection is

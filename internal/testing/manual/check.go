@@ -140,7 +140,7 @@ func (c *checker) mentions() error {
 			return fs.SkipDir
 		case d.IsDir() || !slices.Contains([]string{".go", ".yaml", ".yml", ".json", ".conf", ".properties", ""}, path.Ext(name)):
 			return nil
-		case strings.HasPrefix(name, "internal/manual/"): // its tests reference nonexistent pages
+		case strings.HasPrefix(name, "internal/testing/manual/"): // its tests reference nonexistent pages
 			return nil
 		}
 		text, err := fs.ReadFile(c.root, name)
