@@ -57,7 +57,8 @@ func TestDefaultPartitions(t *testing.T) {
 // first reads the first record of a topic.
 func first(t *testing.T, b *duolog.Broker, topic string) *kgo.Record {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(b.Kafka()), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	client, err := kgo.NewClient(kgo.SeedBrokers(b.Kafka()), kgo.ConsumeTopics(topic),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +77,8 @@ func first(t *testing.T, b *duolog.Broker, topic string) *kgo.Record {
 func TestDirectory(t *testing.T) {
 	dir := t.TempDir()
 	write := func(b *duolog.Broker) error {
-		client, err := kgo.NewClient(kgo.SeedBrokers(b.Kafka()), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("orders"),
+		client, err := kgo.NewClient(kgo.SeedBrokers(b.Kafka()), kgo.AllowAutoTopicCreation(),
+			kgo.DefaultProduceTopic("orders"),
 			kgo.UnknownTopicRetries(1))
 		if err != nil {
 			return err
@@ -91,7 +93,8 @@ func TestDirectory(t *testing.T) {
 	if err := write(b); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := duolog.Open(t.Context(), duolog.Options{Dir: dir}); err == nil || !strings.Contains(err.Error(), "is in use") {
+	if _, err := duolog.Open(t.Context(), duolog.Options{Dir: dir}); err == nil ||
+		!strings.Contains(err.Error(), "is in use") {
 		t.Errorf("a second broker on the directory: %v", err)
 	}
 	if err := errors.Join(b.Close(), b.Close(), b.Err()); err != nil {

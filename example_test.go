@@ -20,7 +20,8 @@ func Example() {
 	defer b.Close()
 
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.Kafka()), kgo.AllowAutoTopicCreation(),
-		kgo.DefaultProduceTopic("orders"), kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+		kgo.DefaultProduceTopic("orders"), kgo.ConsumeTopics("orders"),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
 		log.Fatal(err)
 	}

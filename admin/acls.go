@@ -12,8 +12,10 @@ import (
 // ACLs lists the ACLs that match a filter.
 func (c *Client) ACLs(ctx context.Context, f controller.ACLFilter) ([]image.ACL, error) {
 	r := kmsg.NewPtrDescribeACLsRequest()
-	r.ResourceType, r.ResourcePatternType, r.ResourceName = kmsg.ACLResourceType(f.Type), kmsg.ACLResourcePatternType(f.Match), f.Name
-	r.Principal, r.Host, r.Operation, r.PermissionType = f.Principal, f.Host, kmsg.ACLOperation(f.Operation), kmsg.ACLPermissionType(f.Permission)
+	r.ResourceType, r.ResourcePatternType, r.ResourceName = kmsg.ACLResourceType(f.Type),
+		kmsg.ACLResourcePatternType(f.Match), f.Name
+	r.Principal, r.Host, r.Operation, r.PermissionType = f.Principal, f.Host, kmsg.ACLOperation(f.Operation),
+		kmsg.ACLPermissionType(f.Permission)
 	response, err := r.RequestWith(ctx, c.kafka)
 	if err == nil {
 		err = responseCodeError(response.ErrorCode, response.ErrorMessage)
@@ -24,16 +26,22 @@ func (c *Client) ACLs(ctx context.Context, f controller.ACLFilter) ([]image.ACL,
 	acls := []image.ACL{}
 	for _, about := range response.Resources {
 		for _, a := range about.ACLs {
-			acls = append(acls, aclOf(about.ResourceType, about.ResourcePatternType, about.ResourceName, a.Principal, a.Host, a.Operation, a.PermissionType))
+			acls = append(acls, aclOf(about.ResourceType, about.ResourcePatternType, about.ResourceName, a.Principal,
+				a.Host, a.Operation, a.PermissionType))
 		}
 	}
 	return acls, nil
 }
 
-func aclOf(kind kmsg.ACLResourceType, match kmsg.ACLResourcePatternType, name, principal, host string, o kmsg.ACLOperation, p kmsg.ACLPermissionType) image.ACL {
+func aclOf(
+	kind kmsg.ACLResourceType, match kmsg.ACLResourcePatternType, name, principal, host string, o kmsg.ACLOperation,
+	p kmsg.ACLPermissionType,
+) image.ACL {
 	return image.ACL{
 		Pattern: image.Pattern{Type: image.ResourceType(kind), Match: image.PatternType(match), Name: name},
-		Rule:    image.Rule{Principal: principal, Host: host, Operation: image.Operation(o), Permission: image.Permission(p)},
+		Rule: image.Rule{
+			Principal: principal, Host: host, Operation: image.Operation(o), Permission: image.Permission(p),
+		},
 	}
 }
 
@@ -42,8 +50,10 @@ func (c *Client) CreateACLs(ctx context.Context, acls []image.ACL) error {
 	r := kmsg.NewPtrCreateACLsRequest()
 	for _, a := range acls {
 		r.Creations = append(r.Creations, kmsg.CreateACLsRequestCreation{
-			ResourceType: kmsg.ACLResourceType(a.Type), ResourcePatternType: kmsg.ACLResourcePatternType(a.Match), ResourceName: a.Name,
-			Principal: a.Principal, Host: a.Host, Operation: kmsg.ACLOperation(a.Operation), PermissionType: kmsg.ACLPermissionType(a.Permission),
+			ResourceType: kmsg.ACLResourceType(a.Type), ResourcePatternType: kmsg.ACLResourcePatternType(a.Match),
+			ResourceName: a.Name,
+			Principal:    a.Principal, Host: a.Host, Operation: kmsg.ACLOperation(a.Operation),
+			PermissionType: kmsg.ACLPermissionType(a.Permission),
 		})
 	}
 	response, err := r.RequestWith(ctx, c.kafka)
@@ -62,8 +72,10 @@ func (c *Client) CreateACLs(ctx context.Context, acls []image.ACL) error {
 func (c *Client) DeleteACLs(ctx context.Context, f controller.ACLFilter) ([]image.ACL, error) {
 	r := kmsg.NewPtrDeleteACLsRequest()
 	r.Filters = []kmsg.DeleteACLsRequestFilter{{
-		ResourceType: kmsg.ACLResourceType(f.Type), ResourcePatternType: kmsg.ACLResourcePatternType(f.Match), ResourceName: f.Name,
-		Principal: f.Principal, Host: f.Host, Operation: kmsg.ACLOperation(f.Operation), PermissionType: kmsg.ACLPermissionType(f.Permission),
+		ResourceType: kmsg.ACLResourceType(f.Type), ResourcePatternType: kmsg.ACLResourcePatternType(f.Match),
+		ResourceName: f.Name,
+		Principal:    f.Principal, Host: f.Host, Operation: kmsg.ACLOperation(f.Operation),
+		PermissionType: kmsg.ACLPermissionType(f.Permission),
 	}}
 	response, err := r.RequestWith(ctx, c.kafka)
 	if err != nil {
@@ -75,7 +87,8 @@ func (c *Client) DeleteACLs(ctx context.Context, f controller.ACLFilter) ([]imag
 			return nil, err
 		}
 		for _, a := range result.MatchingACLs {
-			acls = append(acls, aclOf(a.ResourceType, a.ResourcePatternType, a.ResourceName, a.Principal, a.Host, a.Operation, a.PermissionType))
+			acls = append(acls, aclOf(a.ResourceType, a.ResourcePatternType, a.ResourceName, a.Principal, a.Host,
+				a.Operation, a.PermissionType))
 		}
 	}
 	return acls, nil

@@ -57,7 +57,9 @@ func (c *Client) addAges(ctx context.Context, behind []backlog) error {
 
 // firstBatches fetches the first unconsumed batch of each partition and sets LagMs from its timestamp. It returns the
 // partitions that yielded no data because others used up the response size limit.
-func (c *Client) firstBatches(ctx context.Context, leader int32, topics kadm.TopicDetails, behind []backlog) (large []backlog, err error) {
+func (c *Client) firstBatches(
+	ctx context.Context, leader int32, topics kadm.TopicDetails, behind []backlog,
+) (large []backlog, err error) {
 	type topicPartition struct {
 		topic     kadm.TopicID
 		partition int32

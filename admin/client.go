@@ -69,8 +69,11 @@ func DialWith(ctx context.Context, security *Security, address, clientID string)
 	}
 	d := &dialer{bootstrap: address, security: security}
 	kafka, err := kgo.NewClient(append(security.Options(),
-		kgo.SeedBrokers(address), kgo.ClientID(clientID), kgo.Dialer(d.dial), kgo.DisableClientMetrics(), kgo.RequestTimeoutOverhead(responseTimeout),
-		kgo.RetryBackoffFn(func(int) time.Duration { return retryPause }), kgo.RetryTimeout(electionTimeout), kgo.MetadataMinAge(retryPause),
+		kgo.SeedBrokers(address), kgo.ClientID(clientID), kgo.Dialer(d.dial), kgo.DisableClientMetrics(),
+		kgo.RequestTimeoutOverhead(responseTimeout),
+		kgo.RetryBackoffFn(func(int) time.Duration {
+			return retryPause
+		}), kgo.RetryTimeout(electionTimeout), kgo.MetadataMinAge(retryPause),
 	)...)
 	if err != nil {
 		return nil, fmt.Errorf("cannot connect to %s: %w", address, err)
@@ -129,11 +132,14 @@ const probeTimeout = 2 * time.Second
 
 // firstRequest sends the first request and diagnoses its failure. An HTTP server may wait forever for a line ending, so
 // an unresponsive peer is probed with an HTTP request.
-func (w *dialer) firstRequest(ctx context.Context, request func(context.Context, ...string) (*kmsg.MetadataResponse, error)) (*kmsg.MetadataResponse, error) {
+func (w *dialer) firstRequest(
+	ctx context.Context, request func(context.Context, ...string) (*kmsg.MetadataResponse, error),
+) (*kmsg.MetadataResponse, error) {
 	requestCtx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	probe := time.AfterFunc(probeTimeout, func() {
-		if w.connected.Load() && (w.security == nil || w.security.Connect == nil) && speaksHTTP(requestCtx, w.bootstrap) {
+		if w.connected.Load() && (w.security == nil || w.security.Connect == nil) &&
+			speaksHTTP(requestCtx, w.bootstrap) {
 			stop(ErrHTTP)
 		}
 	})
@@ -146,13 +152,15 @@ func (w *dialer) firstRequest(ctx context.Context, request func(context.Context,
 		return nil, fmt.Errorf("cannot connect to %s: %w", w.bootstrap, err)
 	case ctx.Err() != nil:
 		return nil, fmt.Errorf("%s: %w", w.bootstrap, ctx.Err())
-	case context.Cause(requestCtx) == ErrHTTP, strings.Contains(err.Error(), "HTTP"): // kgo detects HTTP but has no sentinel error for it
+	case context.Cause(requestCtx) == ErrHTTP, strings.Contains(err.Error(), "HTTP"):
+		// kgo detects HTTP but has no sentinel error for it
 		return nil, fmt.Errorf("%s: %w", w.bootstrap, ErrHTTP)
 	}
 	switch {
 	case isAlert(err):
 		return nil, fmt.Errorf("%s: %w", w.bootstrap, explainTLS(err))
-	case errors.Is(err, kerr.SaslAuthenticationFailed), errors.Is(err, kerr.UnsupportedSaslMechanism), errors.Is(err, kerr.IllegalSaslState):
+	case errors.Is(err, kerr.SaslAuthenticationFailed), errors.Is(err, kerr.UnsupportedSaslMechanism),
+		errors.Is(err, kerr.IllegalSaslState):
 		return nil, fmt.Errorf("%s: %w: %w", w.bootstrap, ErrLogin, err)
 	case w.security.mechanism() == nil && requiresSASL(ctx, w.security, w.bootstrap):
 		return nil, fmt.Errorf("%s: %w (--login, --login-password-file)", w.bootstrap, ErrLogin)

@@ -30,7 +30,9 @@ func fakeBroker(t *testing.T, respond func(r kmsg.Request) kmsg.Response) string
 			if metadata, ok := response.(*kmsg.MetadataResponse); ok {
 				address := socket.LocalAddr().(*net.TCPAddr)
 				metadata.ControllerID = 1
-				metadata.Brokers = []kmsg.MetadataResponseBroker{{NodeID: 1, Host: address.IP.String(), Port: int32(address.Port)}}
+				metadata.Brokers = []kmsg.MetadataResponseBroker{
+					{NodeID: 1, Host: address.IP.String(), Port: int32(address.Port)},
+				}
 			}
 			return response
 		})
@@ -116,7 +118,8 @@ func TestOperations(t *testing.T) {
 		case *kmsg.MetadataRequest:
 			response := kmsg.NewPtrMetadataResponse()
 			for _, requested := range r.Topics {
-				response.Topics = append(response.Topics, kmsg.MetadataResponseTopic{Topic: requested.Topic, ErrorCode: kerr.UnknownTopicOrPartition.Code})
+				response.Topics = append(response.Topics,
+					kmsg.MetadataResponseTopic{Topic: requested.Topic, ErrorCode: kerr.UnknownTopicOrPartition.Code})
 			}
 			return response
 		}
@@ -140,7 +143,8 @@ func TestNonKafkaPeer(t *testing.T) {
 		bytes string
 		want  error
 	}{
-		{"HTTP/1.1 400 Bad Request\r\n\r\n", ErrHTTP}, {"\x00\x00\x00\x03\x00\x00\x00\x01", ErrProtocol}, {"", ErrProtocol},
+		{"HTTP/1.1 400 Bad Request\r\n\r\n", ErrHTTP}, {"\x00\x00\x00\x03\x00\x00\x00\x01", ErrProtocol},
+		{"", ErrProtocol},
 		{"\x7f\xff\xff\xff\x00\x00\x00\x01", ErrProtocol},
 	} {
 		address := loopback.Serve(t, func(socket net.Conn) {
@@ -158,7 +162,8 @@ func TestNonKafkaPeer(t *testing.T) {
 
 func TestConnectionRefused(t *testing.T) {
 	const address = "127.0.0.1:1" // no program listens on this port
-	if _, err := Dial(t.Context(), address, "test"); err == nil || !strings.Contains(err.Error(), address) || errors.Is(err, ErrProtocol) {
+	if _, err := Dial(t.Context(), address, "test"); err == nil || !strings.Contains(err.Error(), address) ||
+		errors.Is(err, ErrProtocol) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -179,7 +184,9 @@ func TestLeadersChange(t *testing.T) {
 			if p.LeaderID = 7; responses == 1 {
 				p.ErrorCode, p.ErrorMessage = kerr.NotLeaderForPartition.Code, kmsg.StringPtr("there is no leader")
 			}
-			response.Topics = []kmsg.DescribeQuorumResponseTopic{{Partitions: []kmsg.DescribeQuorumResponseTopicPartition{p}}}
+			response.Topics = []kmsg.DescribeQuorumResponseTopic{
+				{Partitions: []kmsg.DescribeQuorumResponseTopicPartition{p}},
+			}
 			return response
 		}
 		return nil
@@ -190,7 +197,9 @@ func TestLeadersChange(t *testing.T) {
 	// When the context is done, the last error is returned.
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	err := retryOnLeaderChange(ctx, time.Hour, func() error { return responseError(kerr.NotLeaderForPartition, "there is no leader") })
+	err := retryOnLeaderChange(ctx, time.Hour, func() error {
+		return responseError(kerr.NotLeaderForPartition, "there is no leader")
+	})
 	if !errors.Is(err, kerr.NotLeaderForPartition) || err.Error() != "there is no leader" {
 		t.Errorf("got %v", err)
 	}

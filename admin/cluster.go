@@ -95,7 +95,9 @@ func (c Cluster) Quorum(ctx context.Context) (q Quorum, err error) {
 func (c Cluster) quorum(ctx context.Context) (Quorum, error) {
 	const topic = "__cluster_metadata"
 	r := kmsg.NewPtrDescribeQuorumRequest()
-	r.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: topic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}
+	r.Topics = []kmsg.DescribeQuorumRequestTopic{
+		{Topic: topic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}},
+	}
 	response, err := r.RequestWith(ctx, c)
 	if err == nil {
 		err = responseCodeError(response.ErrorCode, response.ErrorMessage)
@@ -110,11 +112,17 @@ func (c Cluster) quorum(ctx context.Context) (Quorum, error) {
 	nodes := func(from []kmsg.DescribeQuorumResponseTopicPartitionReplicaState) []QuorumNode {
 		all := []QuorumNode{}
 		for _, r := range from {
-			all = append(all, QuorumNode{ID: r.ReplicaID, LogEnd: r.LogEndOffset, Lag: max(p.HighWatermark-r.LogEndOffset, 0), Active: r.LastFetchTimestamp > 0})
+			all = append(all, QuorumNode{
+				ID: r.ReplicaID, LogEnd: r.LogEndOffset, Lag: max(p.HighWatermark-r.LogEndOffset, 0),
+				Active: r.LastFetchTimestamp > 0,
+			})
 		}
 		return all
 	}
-	q := Quorum{Leader: p.LeaderID, Epoch: p.LeaderEpoch, Committed: p.HighWatermark, Voters: nodes(p.CurrentVoters), Observers: nodes(p.Observers)}
+	q := Quorum{
+		Leader: p.LeaderID, Epoch: p.LeaderEpoch, Committed: p.HighWatermark, Voters: nodes(p.CurrentVoters),
+		Observers: nodes(p.Observers),
+	}
 	q.mergeRejoining()
 	return q, responseCodeError(p.ErrorCode, p.ErrorMessage)
 }

@@ -45,7 +45,9 @@ func (c *Client) NodeConfigs(ctx context.Context, names ...string) ([]Config, er
 func (c *Client) nodeName() string { return strconv.Itoa(int(c.node)) }
 
 // configs sends DescribeConfigs directly, because kadm supports neither documentation nor group configs.
-func (c *Client) configs(ctx context.Context, kind kmsg.ConfigResourceType, name string, names []string) ([]Config, error) {
+func (c *Client) configs(
+	ctx context.Context, kind kmsg.ConfigResourceType, name string, names []string,
+) ([]Config, error) {
 	r := kmsg.NewPtrDescribeConfigsRequest()
 	r.IncludeSynonyms, r.IncludeDocumentation = true, true
 	r.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: name, ConfigNames: names}}
@@ -54,7 +56,8 @@ func (c *Client) configs(ctx context.Context, kind kmsg.ConfigResourceType, name
 		return nil, err
 	}
 	if len(response.Resources) != 1 {
-		return nil, fmt.Errorf("%w: %d results when describing the configs of one %v", ErrProtocol, len(response.Resources), kind)
+		return nil, fmt.Errorf("%w: %d results when describing the configs of one %v", ErrProtocol,
+			len(response.Resources), kind)
 	}
 	found := &response.Resources[0]
 	if err := responseCodeError(found.ErrorCode, found.ErrorMessage); err != nil {
@@ -69,7 +72,8 @@ func (c *Client) configs(ctx context.Context, kind kmsg.ConfigResourceType, name
 
 func configOf(from *kmsg.DescribeConfigsResponseResourceConfig) Config {
 	c := Config{
-		Name: from.Name, Value: from.Value, Source: sourceName(from.Source), IsSet: from.Source != kmsg.ConfigSourceDefaultConfig,
+		Name: from.Name, Value: from.Value, Source: sourceName(from.Source),
+		IsSet: from.Source != kmsg.ConfigSourceDefaultConfig,
 		Fixed: from.ReadOnly,
 	}
 	for _, s := range from.ConfigSynonyms {

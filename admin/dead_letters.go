@@ -23,7 +23,9 @@ type deadLetterRange struct {
 }
 
 // deadLetterRanges returns the queues and offset ranges of a group's dead letters.
-func deadLetterRanges(ctx context.Context, c *client.Client, group string) (all []deadLetterRange, sum int64, err error) {
+func deadLetterRanges(
+	ctx context.Context, c *client.Client, group string,
+) (all []deadLetterRange, sum int64, err error) {
 	queues, err := c.Queues(ctx, image.DeadLetterTopic(group))
 	if rejection := new(client.ResponseError); errors.As(err, &rejection) && rejection.Code == remoting.TopicNotExist {
 		return nil, 0, nil
@@ -148,7 +150,9 @@ func PurgeDeadLetters(ctx context.Context, c *client.Client, group string) (int6
 
 // ResendDeadLetters sends the dead letters at the given locations to a topic, or to the group's retry topic. If no
 // location is given, it sends all dead letters and deletes them.
-func ResendDeadLetters(ctx context.Context, c *client.Client, group, to string, locations []string) (sent int, topic string, err error) {
+func ResendDeadLetters(
+	ctx context.Context, c *client.Client, group, to string, locations []string,
+) (sent int, topic string, err error) {
 	r := &resender{client: c, group: group, to: to, locations: map[string]bool{}}
 	for _, location := range locations {
 		r.locations[location] = true
@@ -207,7 +211,8 @@ func (r *resender) run(ctx context.Context) error {
 		}
 	}
 	if len(r.locations) > 0 {
-		return notFound("group %q has no dead letter at %s", r.group, strings.Join(slices.Sorted(maps.Keys(r.locations)), ", "))
+		return notFound("group %q has no dead letter at %s", r.group,
+			strings.Join(slices.Sorted(maps.Keys(r.locations)), ", "))
 	}
 	return nil
 }
@@ -235,7 +240,8 @@ func (r *resender) send(ctx context.Context, from client.Queue, m *client.Messag
 	if r.to != "" {
 		at = r.queues[r.sent%len(r.queues)]
 	} else if origin := OriginTopic(m); origin != "" {
-		out.Properties = append(out.Properties, client.Property{Name: "RETRY_TOPIC", Value: origin}) // consumers see the original topic
+		// consumers see the original topic
+		out.Properties = append(out.Properties, client.Property{Name: "RETRY_TOPIC", Value: origin})
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()

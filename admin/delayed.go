@@ -37,14 +37,17 @@ func ListDelayed(ctx context.Context, c *client.Client, topic, key string, limit
 }
 
 // delayedAt pages through the delayed messages of one broker.
-func delayedAt(ctx context.Context, c *client.Client, b client.Broker, topic, key string, limit int) (all remoting.DelayedList, err error) {
+func delayedAt(
+	ctx context.Context, c *client.Client, b client.Broker, topic, key string, limit int,
+) (all remoting.DelayedList, err error) {
 	for next, seen := "", 0; len(all.Delayed) < limit && seen < searchedDelayed; {
 		wanted := limit - len(all.Delayed)
 		if key != "" {
 			wanted = searchedDelayed
 		}
-		response, err := c.CallBroker(ctx, b, remoting.NewRequest(remoting.ListDelayed).Field("topic", topic).Field("after", next).
-			IntField("limit", int64(wanted)))
+		response, err := c.CallBroker(ctx, b,
+			remoting.NewRequest(remoting.ListDelayed).Field("topic", topic).Field("after", next).
+				IntField("limit", int64(wanted)))
 		if err != nil {
 			return all, err
 		}
@@ -54,7 +57,9 @@ func delayedAt(ctx context.Context, c *client.Client, b client.Broker, topic, ke
 		}
 		if key != "" {
 			seen += len(page.Delayed)
-			page.Delayed = slices.DeleteFunc(page.Delayed, func(m remoting.DelayedMessage) bool { return !client.HasKey(key, m.UniqKey, m.Keys) })
+			page.Delayed = slices.DeleteFunc(page.Delayed, func(m remoting.DelayedMessage) bool {
+				return !client.HasKey(key, m.UniqKey, m.Keys)
+			})
 		}
 		all.Pending = page.Pending
 		all.Delayed = append(all.Delayed, page.Delayed...)
@@ -95,7 +100,8 @@ func readHandle(ctx context.Context, c *client.Client, handle string) (topic str
 // DeliverNow delivers delayed messages immediately: those named by handles, and all of topic if it is not empty.
 func DeliverNow(ctx context.Context, c *client.Client, topic string, handles []string) (sum int64, err error) {
 	deliver := func(b client.Broker, topic, handle string) error {
-		response, err := c.CallBroker(ctx, b, remoting.NewRequest(remoting.DeliverDelayed).Field("topic", topic).Field("handle", handle))
+		response, err := c.CallBroker(ctx, b,
+			remoting.NewRequest(remoting.DeliverDelayed).Field("topic", topic).Field("handle", handle))
 		if err != nil {
 			return err
 		}
@@ -133,8 +139,9 @@ func Recall(ctx context.Context, c *client.Client, handle string) (id, topic str
 	if err != nil {
 		return "", "", err
 	}
-	response, err := c.CallBroker(ctx, broker, remoting.NewRequest(remoting.RecallMessage).Field("producerGroup", "duolog").
-		Field("topic", topic).Field("recallHandle", handle))
+	response, err := c.CallBroker(ctx, broker,
+		remoting.NewRequest(remoting.RecallMessage).Field("producerGroup", "duolog").
+			Field("topic", topic).Field("recallHandle", handle))
 	if err != nil {
 		return "", "", err
 	}

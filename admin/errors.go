@@ -36,12 +36,24 @@ var kinds = []struct {
 	errors []error
 	codes  []remoting.ResponseCode
 }{
-	{ErrForbidden, []error{kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed},
+	{ErrForbidden, []error{
+		kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed,
+		kerr.TransactionalIDAuthorizationFailed,
+	},
 		[]remoting.ResponseCode{remoting.NoPermission}},
-	{ErrNotFound, []error{kerr.UnknownTopicOrPartition, kerr.GroupIDNotFound, kerr.TransactionalIDNotFound, kerr.BrokerIDNotRegistered, ErrNoUser, client.ErrNoTrace},
+	{ErrNotFound, []error{
+		kerr.UnknownTopicOrPartition, kerr.GroupIDNotFound, kerr.TransactionalIDNotFound, kerr.BrokerIDNotRegistered,
+		ErrNoUser, client.ErrNoTrace,
+	},
 		[]remoting.ResponseCode{remoting.TopicNotExist}},
-	{ErrConflict, []error{kerr.TopicAlreadyExists, kerr.NonEmptyGroup, kerr.UnknownMemberID, kerr.SecurityDisabled, ErrNoTargetNode}, nil},
-	{ErrUsage, []error{kerr.InvalidTopicException, kerr.InvalidConfig, kerr.InvalidPartitions, kerr.InvalidRequest, kerr.OffsetOutOfRange},
+	{
+		ErrConflict, []error{kerr.TopicAlreadyExists, kerr.NonEmptyGroup, kerr.UnknownMemberID, kerr.SecurityDisabled,
+			ErrNoTargetNode}, nil,
+	},
+	{ErrUsage, []error{
+		kerr.InvalidTopicException, kerr.InvalidConfig, kerr.InvalidPartitions, kerr.InvalidRequest,
+		kerr.OffsetOutOfRange,
+	},
 		[]remoting.ResponseCode{remoting.InvalidParameter, remoting.MessageIllegal, remoting.SubscriptionParseFailed}},
 	{ErrUnavailable, []error{ErrProtocol, client.ErrProtocol, io.EOF, io.ErrClosedPipe, context.Canceled},
 		[]remoting.ResponseCode{remoting.SystemBusy, remoting.ServiceNotAvailable}},
@@ -50,12 +62,14 @@ var kinds = []struct {
 // Kind classifies the error of an operation over either protocol. It returns nil for unclassified errors.
 func Kind(err error) error {
 	for _, k := range kinds {
-		if errors.Is(err, k.kind) || slices.ContainsFunc(k.errors, func(e error) bool { return errors.Is(err, e) }) || hasResponseCode(err, k.codes...) {
+		if errors.Is(err, k.kind) || slices.ContainsFunc(k.errors, func(e error) bool { return errors.Is(err, e) }) ||
+			hasResponseCode(err, k.codes...) {
 			return k.kind
 		}
 	}
 	// RocketMQ has no dedicated response code for a shard without a quorum.
-	if leaderless(withNodeID(err)) || hasResponseCode(err, remoting.SystemError) && strings.Contains(err.Error(), "in-sync replicas not enough") {
+	if leaderless(withNodeID(err)) ||
+		hasResponseCode(err, remoting.SystemError) && strings.Contains(err.Error(), "in-sync replicas not enough") {
 		return ErrUnavailable
 	}
 	return nil

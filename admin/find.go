@@ -37,7 +37,8 @@ func FindByID(ctx context.Context, c *client.Client, topic string, q client.Quer
 		if err != nil || len(found) > 0 {
 			return found[:min(len(found), q.Max)], err
 		}
-		if _, err := hex.DecodeString(q.Key); err == nil && q.Key != strings.ToUpper(q.Key) { // Java's ids are upper case
+		if _, err := hex.DecodeString(q.Key); err == nil && q.Key != strings.ToUpper(q.Key) {
+			// Java's ids are upper case
 			found, err = c.Find(ctx, topic, client.Query{Key: strings.ToUpper(q.Key), Unique: true, Max: q.Max})
 			if err != nil || len(found) > 0 {
 				return found[:min(len(found), q.Max)], err
@@ -59,7 +60,9 @@ func FindByID(ctx context.Context, c *client.Client, topic string, q client.Quer
 }
 
 // FindByOffset returns the message at an offset of a partition or, if broker is set, of one of that broker's queues.
-func FindByOffset(ctx context.Context, c *client.Client, topic string, queue int32, broker string, offset int64) ([]client.Message, error) {
+func FindByOffset(
+	ctx context.Context, c *client.Client, topic string, queue int32, broker string, offset int64,
+) ([]client.Message, error) {
 	queues, err := c.Queues(ctx, topic)
 	if err != nil {
 		return nil, err
@@ -80,9 +83,11 @@ func FindByOffset(ctx context.Context, c *client.Client, topic string, queue int
 		case first == end:
 			return nil, notFound("queue %d of topic %q is empty; its next offset is %d", queue, topic, end)
 		case first <= offset && offset < end:
-			return nil, notFound("offset %d in queue %d of topic %q is not a message visible to consumers", offset, queue, topic)
+			return nil, notFound("offset %d in queue %d of topic %q is not a message visible to consumers", offset,
+				queue, topic)
 		}
-		return nil, notFound("queue %d of topic %q has no offset %d; its offsets are %d to %d", queue, topic, offset, first, end-1)
+		return nil, notFound("queue %d of topic %q has no offset %d; its offsets are %d to %d", queue, topic, offset,
+			first, end-1)
 	}
 	return page.Messages, nil
 }

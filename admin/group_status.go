@@ -76,7 +76,8 @@ func (c *Client) PauseGroup(ctx context.Context, name string) error {
 		return fmt.Errorf("group %q: %w", name, err)
 	}
 	if g.Kind != "" && len(g.Members) > 0 {
-		return conflict("cannot pause group %q: Kafka fetch requests do not identify the group; stop its consumers instead", name)
+		return conflict(
+			"cannot pause group %q: Kafka fetch requests do not identify the group; stop its consumers instead", name)
 	}
 	return c.AlterGroup(ctx, name, ConfigChange{Name: controller.ConsumeEnable, Value: new("false")})
 }

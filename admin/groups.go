@@ -102,7 +102,8 @@ func (c *Client) describeGroup(ctx context.Context, name string, aged bool) (d G
 		slices.SortFunc(d.Members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
 		committed, err := c.admin.FetchOffsets(ctx, name)
 		err = cmp.Or(err, committed.Error())
-		if d.Protocol == shareGroup && errors.Is(err, kerr.GroupIDNotFound) { // Apache Kafka stores share offsets separately
+		if d.Protocol == shareGroup && errors.Is(err, kerr.GroupIDNotFound) {
+			// Apache Kafka stores share offsets separately
 			committed, err = c.shareStartOffsets(ctx, name)
 		}
 		if err != nil {
@@ -161,7 +162,10 @@ func (c *Client) addConsumers(ctx context.Context, d *GroupDescription) bool {
 	}
 	d.Kind, d.State, d.Protocol, d.Epoch, d.Assignor = "consumer", g.State, "consumer", g.Epoch, g.AssignorName
 	for _, from := range g.Members {
-		m := Member{ID: from.MemberID, Client: from.ClientID, Host: from.ClientHost, Epoch: from.MemberEpoch, Assigned: numbersOf(from.Assignment)}
+		m := Member{
+			ID: from.MemberID, Client: from.ClientID, Host: from.ClientHost, Epoch: from.MemberEpoch,
+			Assigned: numbersOf(from.Assignment),
+		}
 		if target := numbersOf(from.TargetAssignment); !maps.EqualFunc(target, m.Assigned, slices.Equal) {
 			m.Target = target
 		}
@@ -191,7 +195,8 @@ func (c *Client) addShareMembers(ctx context.Context, d *GroupDescription) bool 
 	d.Kind, d.State, d.Protocol, d.Epoch, d.Assignor = shareGroup, g.GroupState, shareGroup, g.GroupEpoch, g.Assignor
 	for _, from := range g.Members {
 		d.Members = append(d.Members, Member{
-			ID: from.MemberID, Client: from.ClientID, Host: from.ClientHost, Epoch: from.MemberEpoch, Assigned: numbersOf(from.Assignment), topics: from.SubscribedTopicNames,
+			ID: from.MemberID, Client: from.ClientID, Host: from.ClientHost, Epoch: from.MemberEpoch,
+			Assigned: numbersOf(from.Assignment), topics: from.SubscribedTopicNames,
 		})
 	}
 	return true
@@ -206,7 +211,9 @@ func (c *Client) shareStartOffsets(ctx context.Context, name string) (kadm.Offse
 	offsets := kadm.OffsetResponses{}
 	groups[name].Offsets.Each(func(o kadm.ShareOffset) {
 		if o.StartOffset >= 0 {
-			offsets.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.StartOffset, LeaderEpoch: -1}})
+			offsets.Add(kadm.OffsetResponse{
+				Offset: kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.StartOffset, LeaderEpoch: -1},
+			})
 		}
 	})
 	return offsets, nil
@@ -280,7 +287,9 @@ type backlog struct {
 }
 
 // progress returns a group's position in each partition of topics, sorted, and the partitions that have a backlog.
-func (c *Client) progress(ctx context.Context, committed kadm.OffsetResponses, topics map[string]bool) (all []Progress, behind []backlog, err error) {
+func (c *Client) progress(
+	ctx context.Context, committed kadm.OffsetResponses, topics map[string]bool,
+) (all []Progress, behind []backlog, err error) {
 	all = []Progress{}
 	if len(topics) == 0 {
 		return all, nil, nil
@@ -313,7 +322,8 @@ func (c *Client) progress(ctx context.Context, committed kadm.OffsetResponses, t
 			if end >= 0 {
 				p.End, p.Lag = end, max(end-begin, 0)
 			}
-			all, begins = append(all, p), append(begins, max(begin, start)) // retention may have passed the committed offset
+			// retention may have passed the committed offset
+			all, begins = append(all, p), append(begins, max(begin, start))
 		}
 	}
 	for i := range all {
@@ -350,7 +360,9 @@ func (c *Client) CommitOffsets(ctx context.Context, group string, offsets map[st
 			all.AddOffset(topic, number, offset, -1)
 		}
 	}
-	return retryOnLeaderChange(ctx, changeTimeout, func() error { return responseError(c.admin.CommitAllOffsets(ctx, group, all), "") })
+	return retryOnLeaderChange(ctx, changeTimeout, func() error {
+		return responseError(c.admin.CommitAllOffsets(ctx, group, all), "")
+	})
 }
 
 // DeleteGroup deletes a group that has no members, with its offsets.

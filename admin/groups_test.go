@@ -34,7 +34,8 @@ func TestLagTakesFewRequests(t *testing.T) {
 					_, _ = fmt.Sscanf(*t.Topic, "topic-%d", &i)
 				}
 				response.Topics = append(response.Topics, kmsg.MetadataResponseTopic{
-					Topic: &names[i], TopicID: [16]byte{byte(i), byte(i >> 8), 1}, Partitions: []kmsg.MetadataResponseTopicPartition{{Leader: 1}},
+					Topic: &names[i], TopicID: [16]byte{byte(i), byte(i >> 8), 1},
+					Partitions: []kmsg.MetadataResponseTopicPartition{{Leader: 1}},
 				})
 			}
 			return response
@@ -51,7 +52,8 @@ func TestLagTakesFewRequests(t *testing.T) {
 			g := kmsg.OffsetFetchResponseGroup{Group: r.Groups[0].Group}
 			for i, name := range names {
 				g.Topics = append(g.Topics, kmsg.OffsetFetchResponseGroupTopic{
-					Topic: name, TopicID: [16]byte{byte(i), byte(i >> 8), 1}, Partitions: []kmsg.OffsetFetchResponseGroupTopicPartition{{Offset: committed}},
+					Topic: name, TopicID: [16]byte{byte(i), byte(i >> 8), 1},
+					Partitions: []kmsg.OffsetFetchResponseGroupTopicPartition{{Offset: committed}},
 				})
 			}
 			response.Groups = append(response.Groups, g)
@@ -63,7 +65,9 @@ func TestLagTakesFewRequests(t *testing.T) {
 				if t.Partitions[0].Timestamp == Earliest {
 					p.Offset = start
 				}
-				response.Topics = append(response.Topics, kmsg.ListOffsetsResponseTopic{Topic: t.Topic, Partitions: []kmsg.ListOffsetsResponseTopicPartition{p}})
+				response.Topics = append(response.Topics, kmsg.ListOffsetsResponseTopic{
+					Topic: t.Topic, Partitions: []kmsg.ListOffsetsResponseTopicPartition{p},
+				})
 			}
 			return response
 		case *kmsg.FetchRequest:
@@ -76,7 +80,8 @@ func TestLagTakesFewRequests(t *testing.T) {
 				case t.Partitions[0].FetchOffset < start:
 					p = kmsg.FetchResponseTopicPartition{ErrorCode: kerr.OffsetOutOfRange.Code}
 				}
-				response.Topics = append(response.Topics, kmsg.FetchResponseTopic{TopicID: t.TopicID, Partitions: []kmsg.FetchResponseTopicPartition{p}})
+				response.Topics = append(response.Topics,
+					kmsg.FetchResponseTopic{TopicID: t.TopicID, Partitions: []kmsg.FetchResponseTopicPartition{p}})
 			}
 			return response
 		}
@@ -91,7 +96,8 @@ func TestLagTakesFewRequests(t *testing.T) {
 			t.Fatalf("got %+v", p)
 		}
 	}
-	if requested["Metadata"] > topics/50 || requested["ListOffsets"] != 2 || requested["Fetch"] > topics/agePartitionsPerFetch+large {
+	if requested["Metadata"] > topics/50 || requested["ListOffsets"] != 2 ||
+		requested["Fetch"] > topics/agePartitionsPerFetch+large {
 		t.Errorf("%d partitions took %v", topics, requested)
 	}
 }

@@ -54,9 +54,11 @@ func Resolve(ctx context.Context, c *client.Client, position string, commit bool
 	if commit {
 		decision = int64(remoting.SysTransactionCommit)
 	}
-	_, err = c.CallBroker(ctx, found.at, remoting.NewRequest(remoting.EndTransaction).Field("producerGroup", found.Group).
-		IntField("tranStateTableOffset", found.TranStateTableOffset).IntField("commitLogOffset", found.CommitLogOffset).
-		IntField("commitOrRollback", decision))
+	_, err = c.CallBroker(ctx, found.at,
+		remoting.NewRequest(remoting.EndTransaction).Field("producerGroup", found.Group).
+			IntField("tranStateTableOffset", found.TranStateTableOffset).
+			IntField("commitLogOffset", found.CommitLogOffset).
+			IntField("commitOrRollback", decision))
 	if err != nil {
 		return "", err
 	}
@@ -64,9 +66,12 @@ func Resolve(ctx context.Context, c *client.Client, position string, commit bool
 }
 
 // eachPrepared pages through a broker's half messages until do returns false.
-func eachPrepared(ctx context.Context, c *client.Client, b client.Broker, group string, do func(HalfMessage) bool) error {
+func eachPrepared(
+	ctx context.Context, c *client.Client, b client.Broker, group string, do func(HalfMessage) bool,
+) error {
 	for next := ""; ; {
-		response, err := c.CallBroker(ctx, b, remoting.NewRequest(remoting.ListHalfMessages).Field("group", group).Field("after", next))
+		response, err := c.CallBroker(ctx, b,
+			remoting.NewRequest(remoting.ListHalfMessages).Field("group", group).Field("after", next))
 		if err != nil {
 			return err
 		}

@@ -93,7 +93,8 @@ func requiresSASL(ctx context.Context, s *Security, address string) bool {
 		return false
 	}
 	defer func() { _ = c.Close() }() // probe connection
-	return c.SetDeadline(time.Now().Add(probeTimeout)) == nil && roundTrip(c, kmsg.NewPtrApiVersionsRequest(), new(kmsg.ApiVersionsResponse)) == nil
+	return c.SetDeadline(time.Now().Add(probeTimeout)) == nil &&
+		roundTrip(c, kmsg.NewPtrApiVersionsRequest(), new(kmsg.ApiVersionsResponse)) == nil
 }
 
 // roundTrip sends a request of a version without tagged fields and reads the response.

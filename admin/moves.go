@@ -12,8 +12,8 @@ import (
 const movesTimeout = 2 * time.Second
 
 // addMoves finds the partitions that accept writes although most of their replicas are out of sync: metadata list only
-// the target replicas of a reassignment, which do not vote until they have caught up. It sends no request if there is no
-// such candidate, and changes nothing if a request fails.
+// the target replicas of a reassignment, which do not vote until they have caught up. It sends no request if there is
+// no such candidate, and changes nothing if a request fails.
 func (c *Client) addMoves(ctx context.Context, topics ...Topic) {
 	type key struct {
 		topic     string

@@ -21,7 +21,9 @@ import (
 // partitioners map keys to partitions in the same way as common Kafka clients.
 var partitioners = map[string]kgo.Partitioner{
 	"murmur2": kgo.StickyKeyPartitioner(nil),
-	"crc32":   kgo.StickyKeyPartitioner(func(key []byte, partitions int) int { return int(crc32.ChecksumIEEE(key) % uint32(partitions)) }),
+	"crc32": kgo.StickyKeyPartitioner(func(key []byte, partitions int) int {
+		return int(crc32.ChecksumIEEE(key) % uint32(partitions))
+	}),
 	"fnv1a": kgo.StickyKeyPartitioner(kgo.SaramaCompatHasher(func(key []byte) uint32 {
 		h := fnv.New32a()
 		_, _ = h.Write(key) // hash writes never fail
@@ -117,7 +119,9 @@ func (p *Producer) Send(ctx context.Context, m *Outgoing) (Sent, error) {
 	}
 	for _, property := range out.Properties {
 		if strings.ContainsAny(property.Name+property.Value, "\x01\x02") {
-			return Sent{}, fmt.Errorf("%w: property %.64q contains byte 0x01 or 0x02, which RocketMQ uses as separators", ErrUsage, property.Name)
+			return Sent{},
+				fmt.Errorf("%w: property %.64q contains byte 0x01 or 0x02, which RocketMQ uses as separators", ErrUsage,
+					property.Name)
 		}
 	}
 	q, err := p.choose(m.Key, m.Partition, m.Broker)
@@ -145,12 +149,14 @@ func (p *Producer) send(ctx context.Context, q client.Queue, m *client.Outgoing)
 	defer cancel()
 	offset, err := p.client.Send(ctx, q, m)
 	p.Turn++
-	return Sent{Topic: q.Topic, Partition: q.Partition, Queue: q.Partition, Offset: offset, Broker: q.Broker, QueueID: q.Number}, err
+	return Sent{Topic: q.Topic, Partition: q.Partition, Queue: q.Partition, Offset: offset, Broker: q.Broker,
+		QueueID: q.Number}, err
 }
 
 // choose picks a message's queue.
 func (p *Producer) choose(key string, number int32, broker string) (client.Queue, error) {
-	topic, partitions := p.queues[0].Topic, len(p.queues)+p.queues[0].Offline // keys keep their partition while a node is down
+	// keys keep their partition while a node is down
+	topic, partitions := p.queues[0].Topic, len(p.queues)+p.queues[0].Offline
 	switch {
 	case number >= 0:
 	case key == "":

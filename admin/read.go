@@ -105,8 +105,10 @@ func Await(ctx context.Context, c *client.Client, topic string, at Cursor, wait 
 		if offset, ok := at[q.Partition]; ok {
 			all.Go(func() {
 				for range ticks.Every(waiting, retryPause) { // brokers may respond early, or fail during an election
-					next, err := c.PullBodies(waiting, q, client.PullOptions{Offset: offset, Max: 1, Wait: wait}, func([]byte) {})
-					if err == nil && next != offset || errors.Is(err, client.ErrProtocol) { // ErrProtocol: the node is gone
+					next, err := c.PullBodies(waiting, q, client.PullOptions{Offset: offset, Max: 1, Wait: wait},
+						func([]byte) {})
+					if err == nil && next != offset || errors.Is(err, client.ErrProtocol) {
+						// ErrProtocol: the node is gone
 						stop()
 					}
 				}
@@ -125,7 +127,9 @@ func (s *scan) open(ctx context.Context, topic string) error {
 		return err
 	}
 	if s.Partition != nil {
-		if queues = slices.DeleteFunc(queues, func(q client.Queue) bool { return q.Partition != *s.Partition }); len(queues) == 0 {
+		if queues = slices.DeleteFunc(queues, func(q client.Queue) bool {
+			return q.Partition != *s.Partition
+		}); len(queues) == 0 {
 			return notFound("partition %d of topic %q does not exist or has no leader", *s.Partition, topic)
 		}
 	}
@@ -190,7 +194,8 @@ func (s *scan) advance(ctx context.Context, p *partitionScan) error {
 	var got []client.Message
 	at, size := from, 0
 	for at < to && size < stepBytes && len(got) < stepMessages {
-		page, err := s.client.Pull(ctx, p.queue, client.PullOptions{Offset: at, Max: int(min(to-at, stepMessages)), Tag: s.Tag, SQL: s.Filter})
+		page, err := s.client.Pull(ctx, p.queue,
+			client.PullOptions{Offset: at, Max: int(min(to-at, stepMessages)), Tag: s.Tag, SQL: s.Filter})
 		if err != nil {
 			return err
 		}
@@ -238,7 +243,8 @@ func sizeOf(m *client.Message) int {
 }
 
 func contains(m *client.Message, wanted string) bool {
-	return bytes.Contains(m.Body, []byte(wanted)) || slices.ContainsFunc(m.Ordered, func(p client.Property) bool { return strings.Contains(p.Value, wanted) })
+	return bytes.Contains(m.Body, []byte(wanted)) ||
+		slices.ContainsFunc(m.Ordered, func(p client.Property) bool { return strings.Contains(p.Value, wanted) })
 }
 
 // nearest returns the partition that holds the next message, or nil if there is none.

@@ -36,7 +36,8 @@ func (c *Client) ResetGroup(ctx context.Context, rocket RocketDialer, group stri
 	case r.To == "earliest", r.To == "latest", r.To == "shift" && r.Shift != nil:
 	case r.To == "offset" && r.Offset != nil && *r.Offset >= 0, r.To == "time" && r.Time.UnixMilli() >= 0:
 	default:
-		return nil, fmt.Errorf("%w: to must be earliest, latest, offset (with an offset >= 0), time (with a time since 1970) or shift (with a shift)", ErrUsage)
+		return nil, fmt.Errorf("%w: to must be earliest, latest, offset (with an offset >= 0), time (with a time "+
+			"since 1970) or shift (with a shift)", ErrUsage)
 	}
 	if r.Stored {
 		if r.rocket, err = rocket(ctx); err != nil {
@@ -68,7 +69,8 @@ func (r *Reset) plan(ctx context.Context, c *Client, group string) ([]Move, erro
 	case err != nil && !errors.Is(err, kerr.GroupIDNotFound):
 		return nil, err
 	case len(g.Members) > 0:
-		return nil, conflict("the group has %s, which would overwrite the offsets; stop them first", text.Count(len(g.Members), "member"))
+		return nil, conflict("the group has %s, which would overwrite the offsets; stop them first",
+			text.Count(len(g.Members), "member"))
 	}
 	wanted := map[string][]int32{}
 	maps.Copy(wanted, r.Topics)
@@ -103,7 +105,9 @@ func (r *Reset) plan(ctx context.Context, c *Client, group string) ([]Move, erro
 }
 
 // moves computes the new offsets in one topic, for all partitions if numbers is empty.
-func (r *Reset) moves(ctx context.Context, c *Client, topic string, numbers []int32, committed map[int32]int64) ([]Move, error) {
+func (r *Reset) moves(
+	ctx context.Context, c *Client, topic string, numbers []int32, committed map[int32]int64,
+) ([]Move, error) {
 	starts, err := c.OffsetsAt(ctx, topic, Earliest)
 	if err != nil {
 		return nil, err
@@ -138,7 +142,9 @@ func (r *Reset) moves(ctx context.Context, c *Client, topic string, numbers []in
 			m.From = from
 		}
 		if _, known := times[number]; !known {
-			return nil, fmt.Errorf("store times of partition %d are unavailable because RocketMQ clients cannot read it; omit --stored", number)
+			return nil,
+				fmt.Errorf("store times of partition %d are unavailable because RocketMQ clients cannot read it; "+
+					"omit --stored", number)
 		}
 		m.To = min(max(r.target(m.From, start, ends[number], times[number]), start), ends[number])
 		moves = append(moves, m)

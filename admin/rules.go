@@ -35,7 +35,10 @@ func (c *Client) AddRules(ctx context.Context, user, actions, about, host string
 	}
 	var acls []image.ACL
 	for _, o := range operations {
-		a := image.ACL{Pattern: pattern, Rule: image.Rule{Principal: principalOf(user), Host: host, Operation: o, Permission: image.Allow}}
+		a := image.ACL{
+			Pattern: pattern,
+			Rule:    image.Rule{Principal: principalOf(user), Host: host, Operation: o, Permission: image.Allow},
+		}
 		if deny {
 			a.Permission = image.Deny
 		}
@@ -144,13 +147,15 @@ func (c *Client) Explain(ctx context.Context, user, action, about, from string) 
 		return Decision{}, err
 	}
 	decision := settings.Decide(img, principal, operations[0], resource.Type, resource.Name)
-	return Decision{decision.Allowed, operations[0].String(), principal.Principal, resourceName(resource), decision.String()}, nil
+	return Decision{decision.Allowed, operations[0].String(), principal.Principal, resourceName(resource),
+		decision.String()}, nil
 }
 
 func rulesOf(acls []image.ACL) []Rule {
 	rows := []Rule{}
 	for _, a := range acls {
-		rows = append(rows, Rule{a.Principal, a.Host, a.Operation.String(), a.Permission.String(), resourceName(a.Pattern)})
+		rows = append(rows,
+			Rule{a.Principal, a.Host, a.Operation.String(), a.Permission.String(), resourceName(a.Pattern)})
 	}
 	return rows
 }
@@ -175,7 +180,8 @@ func parseResource(text string) (image.Pattern, error) {
 	case t == image.ClusterResource && (!named || name == image.ClusterName):
 		p.Name = image.ClusterName
 	case !known || !named || name == "":
-		return p, fmt.Errorf("%w: invalid resource %q; use topic:NAME, group:NAME, transactionalid:NAME or cluster", ErrUsage, text)
+		return p, fmt.Errorf("%w: invalid resource %q; use topic:NAME, group:NAME, transactionalid:NAME or cluster",
+			ErrUsage, text)
 	case name != image.Wildcard && strings.HasSuffix(name, "*"):
 		p.Match, p.Name = image.Prefixed, strings.TrimSuffix(name, "*")
 	}
@@ -200,7 +206,8 @@ func parseActions(list string) (operations []image.Operation, err error) {
 		}
 		o, known := image.ParseOperation(strings.ReplaceAll(name, "-", ""))
 		if !known {
-			return nil, fmt.Errorf("%w: unknown action %q; use read, write, create, delete, alter, describe or another action from duolog acl --help", ErrUsage, name)
+			return nil, fmt.Errorf("%w: unknown action %q; use read, write, create, delete, alter, describe or "+
+				"another action from duolog acl --help", ErrUsage, name)
 		}
 		operations = append(operations, o)
 	}
@@ -210,14 +217,18 @@ func parseActions(list string) (operations []image.Operation, err error) {
 // withAuthorizerHint adds a hint to the error returned when authorization is disabled.
 func withAuthorizerHint(err error) error {
 	if errors.Is(err, kerr.SecurityDisabled) {
-		return fmt.Errorf("%w; start all nodes with authorizer.class.name (duolog config explain authorizer.class.name)", err)
+		return fmt.Errorf(
+			"%w; start all nodes with authorizer.class.name (duolog config explain authorizer.class.name)", err)
 	}
 	return err
 }
 
 // anyACL returns a filter that matches all ACLs.
 func anyACL() controller.ACLFilter {
-	return controller.ACLFilter{Type: image.AnyResource, Match: image.AnyPattern, Operation: image.AnyOperation, Permission: image.AnyPermission}
+	return controller.ACLFilter{
+		Type: image.AnyResource, Match: image.AnyPattern, Operation: image.AnyOperation,
+		Permission: image.AnyPermission,
+	}
 }
 
 // loadAuthorizer reads a node's authorization settings and the ACLs.

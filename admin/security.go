@@ -62,11 +62,14 @@ func explainTLS(err error) error {
 	var plain tls.RecordHeaderError
 	switch {
 	case errors.As(err, &unknown):
-		return fmt.Errorf("%w: server certificate not trusted (set the CA file with --tls-ca): %w", ErrHandshake, unknown.Err)
+		return fmt.Errorf("%w: server certificate not trusted (set the CA file with --tls-ca): %w", ErrHandshake,
+			unknown.Err)
 	case errors.As(err, &plain), errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
-		return fmt.Errorf("%w: the listener does not use TLS or closed the connection (check --tls): %w", ErrHandshake, err)
+		return fmt.Errorf("%w: the listener does not use TLS or closed the connection (check --tls): %w", ErrHandshake,
+			err)
 	case isAlert(err):
-		return fmt.Errorf("%w: the server rejected this client (set a client certificate with --tls-cert): %w", ErrHandshake, err)
+		return fmt.Errorf("%w: the server rejected this client (set a client certificate with --tls-cert): %w",
+			ErrHandshake, err)
 	}
 	return fmt.Errorf("%w: %w", ErrHandshake, err)
 }

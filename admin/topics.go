@@ -75,7 +75,9 @@ func (c *Client) GrowTopic(ctx context.Context, name string, partitions int32) e
 
 // ChangeTopic changes configs, grows the topic unless partitions is 0, and describes it. Configs are changed first
 // because they may be rejected, and added partitions cannot be removed.
-func (c *Client) ChangeTopic(ctx context.Context, name string, partitions int32, changes []ConfigChange) (Topic, error) {
+func (c *Client) ChangeTopic(
+	ctx context.Context, name string, partitions int32, changes []ConfigChange,
+) (Topic, error) {
 	if len(changes) > 0 {
 		if err := c.AlterTopic(ctx, name, changes...); err != nil {
 			return Topic{}, err
@@ -113,7 +115,8 @@ func topicOf(t *kadm.TopicDetail) Topic {
 	topic := Topic{Name: t.Topic, ID: hex.EncodeToString(t.ID[:]), Internal: t.IsInternal}
 	for _, p := range t.Partitions.Sorted() {
 		topic.Partitions = append(topic.Partitions, Partition{
-			Number: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas, InSync: p.ISR, Start: -1, End: -1,
+			Number: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas, InSync: p.ISR,
+			Start: -1, End: -1,
 		})
 	}
 	return topic
@@ -282,7 +285,8 @@ func (c *Client) Write(ctx context.Context, topic string, partition int32, batch
 	r := kmsg.NewPtrProduceRequest()
 	r.Acks, r.TimeoutMillis = -1, int32(timeout.Milliseconds())
 	r.Topics = []kmsg.ProduceRequestTopic{{
-		Topic: topic, TopicID: known.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}},
+		Topic: topic, TopicID: known.ID,
+		Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}},
 	}}
 	response, err := r.RequestWith(ctx, c.kafka.Broker(int(p.Leader)))
 	if err != nil {

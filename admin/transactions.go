@@ -77,8 +77,9 @@ func (c *Client) OpenTransactions(ctx context.Context) (all []Transaction, err e
 
 func transactionOf(d *kadm.DescribedTransaction) Transaction {
 	t := Transaction{
-		ID: d.TxnID, State: d.State, ProducerID: d.ProducerID, Epoch: d.ProducerEpoch, Coordinator: d.Coordinator, TimeoutMS: d.TimeoutMillis,
-		Started: max(d.StartTimestamp, 0), Partitions: []TransactionPartition{},
+		ID: d.TxnID, State: d.State, ProducerID: d.ProducerID, Epoch: d.ProducerEpoch, Coordinator: d.Coordinator,
+		TimeoutMS: d.TimeoutMillis,
+		Started:   max(d.StartTimestamp, 0), Partitions: []TransactionPartition{},
 	}
 	d.Topics.Each(func(topic string, partition int32) {
 		t.Partitions = append(t.Partitions, TransactionPartition{topic, partition})

@@ -49,7 +49,8 @@ func (c *Client) Users(ctx context.Context) ([]User, error) {
 // SetPassword sets a user's password, creating the user if needed. Brokers accept one change per user in a request.
 func (c *Client) SetPassword(ctx context.Context, user, password string, iterations int32) error {
 	for _, m := range mechanisms {
-		altered, err := c.admin.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: user, Mechanism: m, Iterations: iterations, Password: password}})
+		altered, err := c.admin.AlterUserSCRAMs(ctx, nil,
+			[]kadm.UpsertSCRAM{{User: user, Mechanism: m, Iterations: iterations, Password: password}})
 		if err == nil {
 			err = responseError(altered[user].Err, altered[user].ErrMessage)
 		}

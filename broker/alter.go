@@ -28,7 +28,8 @@ func (s *settings) AlterSettings(ctx context.Context, on image.NodeID, change co
 	if on != image.NoNode {
 		change.Name = strconv.Itoa(int(on))
 	}
-	result, err := controller.Propose(ctx, s.b.meta, &controller.AlterNodeSettings{Nodes: []controller.ConfigChange{change}})
+	result, err := controller.Propose(ctx, s.b.meta,
+		&controller.AlterNodeSettings{Nodes: []controller.ConfigChange{change}})
 	if err != nil {
 		return err
 	}
@@ -57,18 +58,21 @@ func (s *settings) resolve(op *controller.ConfigOp, on image.NodeID) error {
 	setting, alias, ok := FindSetting(op.Name)
 	switch {
 	case !ok:
-		return rejection(controller.ErrInvalidRequest, "unknown node setting %.100q%s", op.Name, unknownSettingHint(op.Name))
+		return rejection(controller.ErrInvalidRequest, "unknown node setting %.100q%s", op.Name,
+			unknownSettingHint(op.Name))
 	case op.Op == controller.OpDelete:
 		op.Name = setting.Name
 		return nil
 	case setting.Static:
 		return errStatic(setting)
 	case on == image.NoNode && setting.PerNode:
-		return rejection(controller.ErrInvalidRequest, "%s is a per-node setting and cannot be set cluster-wide", setting.Name)
+		return rejection(controller.ErrInvalidRequest, "%s is a per-node setting and cannot be set cluster-wide",
+			setting.Name)
 	case op.Value == nil:
 		return rejection(controller.ErrInvalidRequest, "%s cannot be set to null; delete it instead", setting.Name)
 	case op.Op != controller.OpSet && setting.Type() != controller.TypeList:
-		return rejection(controller.ErrInvalidRequest, "%s is not a list and does not support append or subtract", setting.Name)
+		return rejection(controller.ErrInvalidRequest, "%s is not a list and does not support append or subtract",
+			setting.Name)
 	}
 	value, err := setting.Check(*op.Value, alias)
 	if err != nil {

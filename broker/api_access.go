@@ -33,7 +33,8 @@ func (a *API) Admit(r *http.Request) (Caller, error) {
 		}
 		return Caller{}, fmt.Errorf("%w to remote clients, including a container's host: %s", ErrAPIClosed, advice)
 	case r.TLS == nil && !o.knowsHost(r.Host): // with TLS, the browser verifies the host name
-		return Caller{}, fmt.Errorf("%w %.100q: add it to http.api.hosts, or use the IP address", ErrUnknownHost, r.Host)
+		return Caller{}, fmt.Errorf("%w %.100q: add it to http.api.hosts, or use the IP address", ErrUnknownHost,
+			r.Host)
 	case !a.b.isBroker():
 		return Caller{}, fmt.Errorf("%w: this node is only a controller; send the request to a broker", ErrNotReady)
 	}
@@ -68,7 +69,8 @@ func isLocal(r *http.Request) bool {
 		}
 	}
 	c := anonymous(r)
-	return c.Remote.Addr().IsLoopback() && c.Local.Addr().IsLoopback() || c.Remote.IsValid() && c.Remote.Addr() == c.Local.Addr()
+	return c.Remote.Addr().IsLoopback() && c.Local.Addr().IsLoopback() ||
+		c.Remote.IsValid() && c.Remote.Addr() == c.Local.Addr()
 }
 
 // knowsHost validates the Host header, to block sites that point their own name at this node (DNS rebinding).

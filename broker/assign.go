@@ -75,8 +75,8 @@ func (a *assigner) reconcile(ctx context.Context, img *image.Image) (inSync bool
 	return !slices.Contains(left, true), nil
 }
 
-// lags reports whether this node's replica of a shard is out of sync. Requests do not wait for its queues, as they do not
-// on a node without a replica: copying the shard may take hours, and the replica serves no client until then.
+// lags reports whether this node's replica of a shard is out of sync. Requests do not wait for its queues, as they do
+// not on a node without a replica: copying the shard may take hours, and the replica serves no client until then.
 func (a *assigner) lags(img *image.Image, id image.ShardID) bool {
 	shard, ok := img.Shard(id)
 	if !ok {

@@ -39,7 +39,8 @@ func (authorizerField) set(o *Options, text string) error {
 		o.Permissions.On = text != ""
 		return nil
 	}
-	return fmt.Errorf("authorizer %q is not supported because Java classes cannot be loaded; use %s", text, standardAuthorizer)
+	return fmt.Errorf("authorizer %q is not supported because Java classes cannot be loaded; use %s", text,
+		standardAuthorizer)
 }
 
 func (p *AuthorizerOptions) validate() error {
@@ -47,8 +48,10 @@ func (p *AuthorizerOptions) validate() error {
 		return errors.New("super.users is set but authorizer.class.name is not, so all clients would have full access")
 	}
 	for _, principal := range authorizer.ParsePrincipals(p.SuperUsers) {
-		if kind, name, ok := strings.Cut(principal, ":"); !ok || kind == "" || name == "" || strings.Contains(name, ",User:") {
-			return fmt.Errorf("super.users contains %q; expected principals such as User:admin, separated by semicolons", principal)
+		if kind, name, ok := strings.Cut(principal, ":"); !ok || kind == "" || name == "" ||
+			strings.Contains(name, ",User:") {
+			return fmt.Errorf(
+				"super.users contains %q; expected principals such as User:admin, separated by semicolons", principal)
 		}
 	}
 	return nil
@@ -85,7 +88,9 @@ func (b *Broker) requireClusterOp(o image.Operation, serve http.Handler) http.Ha
 			return
 		}
 		if !b.authorizer.Authorize(img, client, o, image.ClusterResource, image.ClusterName) {
-			writeText(w, http.StatusForbidden, fmt.Sprintf("%q is not authorized to %v the cluster; run duolog acl explain for details", client.Principal, o))
+			writeText(w, http.StatusForbidden,
+				fmt.Sprintf("%q is not authorized to %v the cluster; run duolog acl explain for details",
+					client.Principal, o))
 			return
 		}
 		serve.ServeHTTP(w, r)

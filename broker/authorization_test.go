@@ -17,7 +17,8 @@ func TestAuthorizerSettings(t *testing.T) {
 		return MergeSettings(given)
 	}
 	for _, class := range []string{standardAuthorizer, "kafka.security.authorizer.AclAuthorizer"} {
-		o, err := merge("authorizer.class.name="+class, "super.users= User:admin; User:CN=ops ;", "allow.everyone.if.no.acl.found=true")
+		o, err := merge("authorizer.class.name="+class, "super.users= User:admin; User:CN=ops ;",
+			"allow.everyone.if.no.acl.found=true")
 		must.OK(t, err)
 		if p := o.Permissions; !p.On || !p.AllowWithoutRules {
 			t.Errorf("%s: %+v", class, p)

@@ -64,7 +64,8 @@ func (b *Broker) discovery() func(context.Context) (kraft.Discovery, error) {
 	if len(o.Voters) > 0 {
 		for _, address := range o.Bootstrap {
 			if !slices.ContainsFunc(o.Voters, func(v Voter) bool { return strings.EqualFold(v.Address, address) }) {
-				return never("controller.quorum.bootstrap.servers lists %s, but controller.quorum.voters does not: set only one of them, or use the same addresses in both", address)
+				return never("controller.quorum.bootstrap.servers lists %s, but controller.quorum.voters does not: "+
+					"set only one of them, or use the same addresses in both", address)
 			}
 		}
 		return nil
@@ -73,7 +74,8 @@ func (b *Broker) discovery() func(context.Context) (kraft.Discovery, error) {
 	case len(o.Bootstrap) == 0:
 		return nil
 	case b.peers == nil:
-		return never("controller.quorum.bootstrap.servers is set, but listeners has no %s listener for connections between nodes", Controller)
+		return never("controller.quorum.bootstrap.servers is set, but listeners has no %s listener for connections "+
+			"between nodes", Controller)
 	}
 	return b.peers.discover
 }
@@ -126,15 +128,18 @@ func (p *peers) discover(ctx context.Context) (d kraft.Discovery, err error) {
 		case f.Node == self.Node && f.Directory != self.Directory:
 			return d, fmt.Errorf("the node at %s is also node %d: give each node a unique node.id", f.address, f.Node)
 		case twice && f.Directory != other.Directory:
-			return d, fmt.Errorf("the nodes at %s and %s are both node %d: give each node a unique node.id", other.address, f.address, f.Node)
+			return d, fmt.Errorf("the nodes at %s and %s are both node %d: give each node a unique node.id",
+				other.address, f.address, f.Node)
 		case twice:
-			missing = append(missing, fmt.Sprintf("%s and %s both resolve to node %d: list each node once", other.address, f.address, f.Node))
+			missing = append(missing, fmt.Sprintf("%s and %s both resolve to node %d: list each node once",
+				other.address, f.address, f.Node))
 		}
 		at[f.Node] = f
 		d.Nodes = append(d.Nodes, image.NodeID(f.Node))
 	}
 	if _, listed := at[self.Node]; listed && p.b.opts.Role == image.BrokerRole {
-		missing = append(missing, fmt.Sprintf("node %d has process.roles=broker and cannot vote: list only controllers", self.Node))
+		missing = append(missing,
+			fmt.Sprintf("node %d has process.roles=broker and cannot vote: list only controllers", self.Node))
 	} else if listed && len(p.b.opts.Bootstrap) == 1 {
 		missing = append(missing, p.singleNodeBlockers()...)
 	}
@@ -151,9 +156,16 @@ func (p *peers) singleNodeBlockers() []string {
 	address := p.b.opts.Bootstrap[0]
 	switch {
 	case caller.Cluster != "":
-		return []string{fmt.Sprintf("node %d of cluster %s expects node %d at this address: add that node's address to controller.quorum.bootstrap.servers so that this node rejoins its cluster", caller.Node, caller.Cluster, p.b.opts.NodeID)}
+		return []string{
+			fmt.Sprintf("node %d of cluster %s expects node %d at this address: add that node's address to "+
+				"controller.quorum.bootstrap.servers so that this node rejoins its cluster", caller.Node,
+				caller.Cluster, p.b.opts.NodeID),
+		}
 	case !p.b.opts.isOwnAddress(address):
-		return []string{fmt.Sprintf("%s resolves to this node but may also resolve to others: list each node by its own address, or set controller.quorum.voters=%d@%s for a single-node cluster", address, p.b.opts.NodeID, address)}
+		return []string{
+			fmt.Sprintf("%s resolves to this node but may also resolve to others: list each node by its own address, "+
+				"or set controller.quorum.voters=%d@%s for a single-node cluster", address, p.b.opts.NodeID, address),
+		}
 	case time.Since(p.began) < singleNodeGrace:
 		return []string{"waiting for connections from an existing cluster"}
 	}
@@ -213,7 +225,9 @@ func (p *peers) warnOtherClusters(ctx context.Context, responded map[string]bool
 		}
 		responded[f.address] = true
 		if own := p.b.ClusterID(); f.Cluster != own {
-			p.b.log.Warn("controller.quorum.bootstrap.servers lists a node of another cluster; to form one cluster, restart one of the nodes with an empty data directory", "address", f.address, "node", f.Node, "its_cluster", f.Cluster, "this_cluster", own)
+			p.b.log.Warn("controller.quorum.bootstrap.servers lists a node of another cluster; to form one cluster, "+
+				"restart one of the nodes with an empty data directory", "address", f.address, "node", f.Node,
+				"its_cluster", f.Cluster, "this_cluster", own)
 		}
 	}
 }

@@ -141,8 +141,12 @@ func TestBlockedBootstrapIsExplained(t *testing.T) {
 	waits(other+" does not respond", func(*Options) {})
 	_, port, err := net.SplitHostPort(own.Address)
 	must.OK(t, err)
-	waits("both resolve to node 1: list each node once", func(o *Options) { o.Bootstrap = []string{own.Address, "localhost:" + port} })
-	waits("cannot vote: list only controllers", func(o *Options) { o.Role, o.Bootstrap = image.BrokerRole, []string{own.Address} })
+	waits("both resolve to node 1: list each node once", func(o *Options) {
+		o.Bootstrap = []string{own.Address, "localhost:" + port}
+	})
+	waits("cannot vote: list only controllers", func(o *Options) {
+		o.Role, o.Bootstrap = image.BrokerRole, []string{own.Address}
+	})
 	fails := func(msg string, change func(o *Options)) {
 		t.Helper()
 		o := all[0]
@@ -155,7 +159,9 @@ func TestBlockedBootstrapIsExplained(t *testing.T) {
 			t.Errorf("%v, want %q", err, msg)
 		}
 	}
-	fails("but controller.quorum.voters does not", func(o *Options) { o.Voters, o.Bootstrap = []Voter{own}, []string{other} })
+	fails("but controller.quorum.voters does not", func(o *Options) {
+		o.Voters, o.Bootstrap = []Voter{own}, []string{other}
+	})
 	fails("listeners has no CONTROLLER listener", func(o *Options) { o.Voters, o.Listeners = nil, o.Listeners[:4] })
 	twin := all[1]
 	twin.NodeID, twin.Voters, twin.Bootstrap = 1, nil, []string{other}
@@ -172,15 +178,21 @@ func TestVotersAndBootstrapServersTogether(t *testing.T) {
 
 // An address bootstraps a single-node cluster only if it cannot resolve to another node.
 func TestIsOwnAddress(t *testing.T) {
-	o := Options{Listeners: []Listener{{Host: "10.9.8.7"}, {AdvertisedHost: "Broker.example"}, {AdvertisedHost: "duolog-0.duolog.shop.svc"}}}
+	o := Options{
+		Listeners: []Listener{
+			{Host: "10.9.8.7"}, {AdvertisedHost: "Broker.example"}, {AdvertisedHost: "duolog-0.duolog.shop.svc"},
+		},
+	}
 	var owned []string
-	for _, host := range []string{"localhost", "127.0.0.1", "::1", "10.9.8.7", "broker.example", "broker", "duolog-0", "duolog-0.duolog",
+	for _, host := range []string{"localhost", "127.0.0.1", "::1", "10.9.8.7", "broker.example", "broker", "duolog-0",
+		"duolog-0.duolog",
 		"duolog", "duolog.shop.svc", "203.0.113.9", "bro", "example"} {
 		if o.isOwnAddress(net.JoinHostPort(host, "9093")) {
 			owned = append(owned, host)
 		}
 	}
-	if want := strings.Fields("localhost 127.0.0.1 ::1 10.9.8.7 broker.example broker duolog-0 duolog-0.duolog"); !slices.Equal(owned, want) {
+	if want := strings.Fields(
+		"localhost 127.0.0.1 ::1 10.9.8.7 broker.example broker duolog-0 duolog-0.duolog"); !slices.Equal(owned, want) {
 		t.Error(fmt.Sprint(owned))
 	}
 }

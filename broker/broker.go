@@ -45,7 +45,8 @@ type Broker struct {
 	tokens     sync.Map               // Tokens → *tokens.Checker
 
 	failedLogins loglimit.Limit // limits log lines about failed HTTP authentication
-	hashing      sync.Mutex     // held while an HTTP password is verified, so that brute-force attempts use at most one CPU
+	// held while an HTTP password is verified, so that brute-force attempts use at most one CPU
+	hashing sync.Mutex
 
 	lock      io.Closer
 	listeners []*boundListener
@@ -108,7 +109,8 @@ func openOnce(ctx context.Context, o Options) (*Broker, error) {
 	b.integrity, b.scrubber = newIntegrity(&b.opts, b.metrics), newScrubber(b)
 	b.settings = newSettings(b)
 	b.authorizer = newAuthorizer(b)
-	b.quotas.Waits = b.metrics.Counters("duolog_quota_waits_total", "Throttled requests and connections, by quota.", "quota")
+	b.quotas.Waits = b.metrics.Counters("duolog_quota_waits_total", "Throttled requests and connections, by quota.",
+		"quota")
 	b.ctx, b.stop = context.WithCancel(context.Background())
 	b.metrics.Info("duolog_build_info", "Build information.", map[string]string{"version": o.Version})
 	if err := b.openUnlessFailed(ctx); err != nil {
@@ -163,7 +165,8 @@ func (b *Broker) open(ctx context.Context) error {
 	b.run(b.disk.watch)
 
 	if _, any := b.certificateExpiry(); any {
-		b.metrics.GaugeFunc("duolog_certificate_end_timestamp_seconds", "Earliest expiry time of the certificates that this node presents to peers and clients.",
+		b.metrics.GaugeFunc("duolog_certificate_end_timestamp_seconds",
+			"Earliest expiry time of the certificates that this node presents to peers and clients.",
 			func() float64 {
 				ends, _ := b.certificateExpiry()
 				return float64(ends.Unix())
@@ -184,12 +187,13 @@ func (b *Broker) open(ctx context.Context) error {
 	b.meta = meta
 	b.metadata.Store(meta)
 	registerLogStatus(b.metrics, "metadata", meta.Status)
-	b.metrics.GaugeFunc("duolog_metadata_quorum_reached", "1 if this node can reach the leader of the metadata quorum.", func() float64 {
-		if meta.QuorumReachable() {
-			return 1
-		}
-		return 0
-	})
+	b.metrics.GaugeFunc("duolog_metadata_quorum_reached", "1 if this node can reach the leader of the metadata quorum.",
+		func() float64 {
+			if meta.QuorumReachable() {
+				return 1
+			}
+			return 0
+		})
 	b.failWith(meta.Failed(), "metadata log", func() error { return b.explainStaleDirectory(meta.Status().Failed) })
 	b.run(func(ctx context.Context) {
 		if err := meta.Forked(ctx); err != nil {
@@ -300,7 +304,8 @@ func (b *Broker) quorum() kraft.Config {
 func (b *Broker) lockDirectory() error {
 	dir := b.opts.DataDir
 	if err := b.opts.FS.MkdirAll(dir); err != nil {
-		return fmt.Errorf("cannot create data directory %s as user %d: %w%s", dir, os.Getuid(), err, permissionHint(dir, err))
+		return fmt.Errorf("cannot create data directory %s as user %d: %w%s", dir, os.Getuid(), err,
+			permissionHint(dir, err))
 	}
 	note := fmt.Sprintf("pid %d since %s", os.Getpid(), time.Now().Format("2006-01-02 15:04:05"))
 	lock, err := b.opts.FS.Lock(path.Join(dir, lockFile), note)
@@ -308,7 +313,8 @@ func (b *Broker) lockDirectory() error {
 		return fmt.Errorf("data directory %s is in use: %w", dir, err)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot write to data directory %s as user %d: %w%s", dir, os.Getuid(), err, permissionHint(dir, err))
+		return fmt.Errorf("cannot write to data directory %s as user %d: %w%s", dir, os.Getuid(), err,
+			permissionHint(dir, err))
 	}
 	b.lock = lock
 	return nil
@@ -320,7 +326,8 @@ func permissionHint(dir string, err error) string {
 	if !errors.Is(err, fs.ErrPermission) {
 		return ""
 	}
-	return fmt.Sprintf("; create it and make that user its owner (chown %d %s; for a mounted volume or directory, run this on the host), or set data.dir to another directory", os.Getuid(), dir)
+	return fmt.Sprintf("; create it and make that user its owner (chown %d %s; for a mounted volume or directory, "+
+		"run this on the host), or set data.dir to another directory", os.Getuid(), dir)
 }
 
 // run starts a goroutine that Close cancels and waits for.

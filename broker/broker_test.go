@@ -41,7 +41,8 @@ func open(t *testing.T, o Options) *Broker {
 }
 
 func testContext(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute) // stops hung tests; generous for busy machines
+	// stops hung tests; generous for busy machines
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -60,7 +61,8 @@ func put(t *testing.T, b *Broker, topic *image.Topic, number int) error {
 
 func ensure(t *testing.T, b *Broker, name string, queues int32) *image.Topic {
 	t.Helper()
-	topic, err := controller.EnsureTopic(testContext(t), node{b}, controller.NewTopic{Name: name, Queues: queues, Replicas: -1, ID: b.meta.NewID()}, image.ByRocketMQ)
+	topic, err := controller.EnsureTopic(testContext(t), node{b},
+		controller.NewTopic{Name: name, Queues: queues, Replicas: -1, ID: b.meta.NewID()}, image.ByRocketMQ)
 	must.OK(t, err)
 	return topic
 }
@@ -186,7 +188,8 @@ func TestFullDiskRejectsWrites(t *testing.T) {
 	topic := ensure(t, b, "orders", 1)
 	fs.set(3, nil)
 	b.disk.measure()
-	if err := put(t, b, topic, 0); !errors.Is(err, rocketcore.ErrDiskFull) || !strings.Contains(err.Error(), "97 % full") {
+	if err := put(t, b, topic, 0); !errors.Is(err, rocketcore.ErrDiskFull) ||
+		!strings.Contains(err.Error(), "97 % full") {
 		t.Errorf("an append on a full disk gives %v", err)
 	}
 	fs.set(50, nil)
@@ -204,22 +207,50 @@ func TestRetentionFollowsTheImage(t *testing.T) {
 	topic := ensure(t, b, "orders", 1)
 	policy := func() rocketcore.RetentionPolicy { return b.shards.retention(queue(topic, 0)) }
 	const week = 7 * 24 * time.Hour
-	if p := policy(); p.MaxAge != time.Hour || p.MaxBytes != 1000 || p.SegmentBytes != o.SegmentBytes || p.SegmentAge != week {
+	if p := policy(); p.MaxAge != time.Hour || p.MaxBytes != 1000 || p.SegmentBytes != o.SegmentBytes ||
+		p.SegmentAge != week {
 		t.Errorf("the node's: %+v", p)
 	}
 	for _, step := range []struct {
 		name, value string
 		want        rocketcore.RetentionPolicy
 	}{
-		{image.SegmentBytes, "2000", rocketcore.RetentionPolicy{MaxAge: time.Hour, MaxBytes: 1000, SegmentBytes: 2000, SegmentAge: week}},
-		{image.SegmentMs, "3000", rocketcore.RetentionPolicy{MaxAge: time.Hour, MaxBytes: 1000, SegmentBytes: 2000, SegmentAge: 3 * time.Second}},
-		{image.RetentionMs, "5000", rocketcore.RetentionPolicy{MaxAge: 5 * time.Second, MaxBytes: 1000, SegmentBytes: 2000, SegmentAge: 3 * time.Second}},
-		{image.RetentionMs, "-1", rocketcore.RetentionPolicy{MaxBytes: 1000, SegmentBytes: 2000, SegmentAge: 3 * time.Second}},
-		{image.RetentionMs, "0", rocketcore.RetentionPolicy{MaxAge: time.Millisecond, MaxBytes: 1000, SegmentBytes: 2000, SegmentAge: 3 * time.Second}},
-		{image.RetentionBytes, "-1", rocketcore.RetentionPolicy{MaxAge: time.Millisecond, SegmentBytes: 2000, SegmentAge: 3 * time.Second}},
-		{image.RetentionBytes, "0", rocketcore.RetentionPolicy{MaxAge: time.Millisecond, KeepNothing: true, SegmentBytes: 2000, SegmentAge: 3 * time.Second}},
+		{
+			image.SegmentBytes, "2000",
+			rocketcore.RetentionPolicy{MaxAge: time.Hour, MaxBytes: 1000, SegmentBytes: 2000, SegmentAge: week},
+		},
+		{
+			image.SegmentMs, "3000", rocketcore.RetentionPolicy{
+				MaxAge: time.Hour, MaxBytes: 1000, SegmentBytes: 2000, SegmentAge: 3 * time.Second,
+			},
+		},
+		{
+			image.RetentionMs, "5000", rocketcore.RetentionPolicy{
+				MaxAge: 5 * time.Second, MaxBytes: 1000, SegmentBytes: 2000, SegmentAge: 3 * time.Second,
+			},
+		},
+		{
+			image.RetentionMs, "-1",
+			rocketcore.RetentionPolicy{MaxBytes: 1000, SegmentBytes: 2000, SegmentAge: 3 * time.Second},
+		},
+		{
+			image.RetentionMs, "0", rocketcore.RetentionPolicy{
+				MaxAge: time.Millisecond, MaxBytes: 1000, SegmentBytes: 2000, SegmentAge: 3 * time.Second,
+			},
+		},
+		{
+			image.RetentionBytes, "-1",
+			rocketcore.RetentionPolicy{MaxAge: time.Millisecond, SegmentBytes: 2000, SegmentAge: 3 * time.Second},
+		},
+		{
+			image.RetentionBytes, "0", rocketcore.RetentionPolicy{
+				MaxAge: time.Millisecond, KeepNothing: true, SegmentBytes: 2000, SegmentAge: 3 * time.Second,
+			},
+		},
 	} {
-		change := controller.ConfigChange{Name: "orders", Ops: []controller.ConfigOp{{Name: step.name, Op: controller.OpSet, Value: &step.value}}}
+		change := controller.ConfigChange{
+			Name: "orders", Ops: []controller.ConfigOp{{Name: step.name, Op: controller.OpSet, Value: &step.value}},
+		}
 		must.OK(t, controller.AlterTopic(testContext(t), node{b}, change))
 		if p := policy(); p != step.want {
 			t.Errorf("%s=%s: %+v, want %+v", step.name, step.value, p, step.want)
@@ -236,7 +267,8 @@ func TestLockedDirectoryNamesOwner(t *testing.T) {
 	o.DataDir = t.TempDir()
 	open(t, o)
 	_, err := Open(testContext(t), o)
-	if want := regexp.MustCompile(`^data directory \S+ is in use: .*pid \d+ since \d{4}-`); err == nil || !want.MatchString(err.Error()) {
+	if want := regexp.MustCompile(`^data directory \S+ is in use: .*pid \d+ since \d{4}-`); err == nil ||
+		!want.MatchString(err.Error()) {
 		t.Errorf("%v, want %s", err, want)
 	}
 }

@@ -35,7 +35,10 @@ func dialRocket(t *testing.T, b *Broker, id string) *rocketClient {
 		}
 		conn, err := net.Dial("tcp", a.Bound)
 		must.OK(t, err)
-		c := &rocketClient{t: t, conn: conn, id: id, pushes: make(chan *remoting.Command, 1024), responses: map[int32]chan *remoting.Command{}}
+		c := &rocketClient{
+			t: t, conn: conn, id: id, pushes: make(chan *remoting.Command, 1024),
+			responses: map[int32]chan *remoting.Command{},
+		}
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
@@ -124,7 +127,8 @@ func (c *rocketClient) must(request *remoting.Command) *remoting.Command {
 		select {
 		case <-time.After(10 * time.Millisecond):
 		case <-ctx.Done():
-			c.t.Fatalf("%v of %s is answered with %v %q", remoting.RequestCode(request.Code), c.id, remoting.ResponseCode(response.Code), response.Remark)
+			c.t.Fatalf("%v of %s is answered with %v %q", remoting.RequestCode(request.Code), c.id,
+				remoting.ResponseCode(response.Code), response.Remark)
 		}
 	}
 }
@@ -133,7 +137,8 @@ func (c *rocketClient) must(request *remoting.Command) *remoting.Command {
 func (c *rocketClient) heartbeat(producers, consumers, topic string) {
 	c.t.Helper()
 	r := remoting.NewRequest(remoting.HeartBeat)
-	r.Body = fmt.Appendf(nil, `{"clientID":%q,"producerDataSet":[{"groupName":%q}],"consumerDataSet":[{"groupName":%q,"consumeType":"CONSUME_PASSIVELY",
+	r.Body = fmt.Appendf(nil,
+		`{"clientID":%q,"producerDataSet":[{"groupName":%q}],"consumerDataSet":[{"groupName":%q,"consumeType":"CONSUME_PASSIVELY",
 		"messageModel":"CLUSTERING","consumeFromWhere":"CONSUME_FROM_FIRST_OFFSET","subscriptionDataSet":[{"topic":%q,"subString":"paid","subVersion":1}]}]}`,
 		c.id, producers, consumers, topic)
 	c.must(r)
@@ -177,7 +182,9 @@ func (c *rocketClient) members(group string, want string) {
 func TestClientsOfSeveralNodes(t *testing.T) {
 	options := threeNodes(t)
 	for i := range options {
-		options[i].Transactions = Transactions{Timeout: 20 * time.Millisecond, Interval: 50 * time.Millisecond, Checks: 1000}
+		options[i].Transactions = Transactions{
+			Timeout: 20 * time.Millisecond, Interval: 50 * time.Millisecond, Checks: 1000,
+		}
 	}
 	nodes := openTogether(t, options)
 	ensure(t, nodes[0], "orders", 3)
@@ -191,7 +198,8 @@ func TestClientsOfSeveralNodes(t *testing.T) {
 	}
 	for i, b := range nodes { // every node leads its own shard
 		ctx := testContext(t)
-		for s, _ := b.meta.Image().ShardByName(brokers[i]); s.Leader != b.id(); s, _ = b.meta.Image().ShardByName(brokers[i]) {
+		for s, _ := b.meta.Image().ShardByName(brokers[i]); s.Leader != b.id(); s, _ = b.meta.Image().
+			ShardByName(brokers[i]) {
 			select {
 			case <-b.meta.Changed(b.meta.Image().Version()):
 			case <-ctx.Done():
@@ -211,7 +219,9 @@ func TestClientsOfSeveralNodes(t *testing.T) {
 	t.Run("locks", func(t *testing.T) {
 		lock := func(by *rocketClient) string {
 			r := remoting.NewRequest(remoting.LockBatchMQ)
-			r.Body = fmt.Appendf(nil, `{"clientId":%q,"consumerGroup":"billing","mqSet":[{"brokerName":%q,"queueId":0,"topic":"orders"}]}`, by.id, brokers[2])
+			r.Body = fmt.Appendf(nil,
+				`{"clientId":%q,"consumerGroup":"billing","mqSet":[{"brokerName":%q,"queueId":0,"topic":"orders"}]}`,
+				by.id, brokers[2])
 			return string(by.must(r).Body)
 		}
 		if got := lock(a); !strings.Contains(got, brokers[2]) {
@@ -225,7 +235,8 @@ func TestClientsOfSeveralNodes(t *testing.T) {
 		}
 	})
 	t.Run("questions", func(t *testing.T) {
-		request := remoting.NewRequest(remoting.GetConsumerRunningInfo).Field("consumerGroup", "billing").Field("clientId", "a")
+		request := remoting.NewRequest(remoting.GetConsumerRunningInfo).Field("consumerGroup", "billing").
+			Field("clientId", "a")
 		if got := string(c.must(request).Body); got != "I am a" {
 			t.Errorf("the client answers %q", got)
 		}
@@ -245,7 +256,8 @@ func TestClientsOfSeveralNodes(t *testing.T) {
 
 func sendTo(broker, properties, body string) *remoting.Command {
 	r := remoting.NewRequest(remoting.SendMessageV2)
-	for i, value := range []string{"sellers", "orders", "TBW102", "4", "0", "0", "1700000000000", "0", properties, "0", "false", "0", "false", broker} {
+	for i, value := range []string{"sellers", "orders", "TBW102", "4", "0", "0", "1700000000000", "0", properties, "0",
+		"false", "0", "false", broker} {
 		r.Field(string(rune('a'+i)), value)
 	}
 	r.Body = []byte(body)
@@ -255,8 +267,10 @@ func sendTo(broker, properties, body string) *remoting.Command {
 // pull reads a broker's first queue as a member whose subscription comes from its heartbeats.
 func (c *rocketClient) pull(broker string) string {
 	c.t.Helper()
-	r := remoting.NewRequest(remoting.PullMessage).Field("consumerGroup", "billing").Field("topic", "orders").Field("queueId", "0").
-		Field("queueOffset", "0").Field("maxMsgNums", "32").Field("sysFlag", "2").Field("commitOffset", "0").Field("suspendTimeoutMillis", "15000").
+	r := remoting.NewRequest(remoting.PullMessage).Field("consumerGroup", "billing").Field("topic", "orders").
+		Field("queueId", "0").
+		Field("queueOffset", "0").Field("maxMsgNums", "32").Field("sysFlag", "2").Field("commitOffset", "0").
+		Field("suspendTimeoutMillis", "15000").
 		Field("subVersion", "1").Field("bname", broker)
 	var bodies []string
 	for rest := c.must(r).Body; len(rest) > 0; {
@@ -275,10 +289,12 @@ func testWrongNode(t *testing.T, b, c *rocketClient, broker string) {
 		t.Errorf("the queue shows %s", got)
 	}
 	queue := func(code remoting.RequestCode) *remoting.Command {
-		return remoting.NewRequest(code).Field("consumerGroup", "billing").Field("topic", "orders").Field("queueId", "0").Field("bname", broker)
+		return remoting.NewRequest(code).Field("consumerGroup", "billing").Field("topic", "orders").
+			Field("queueId", "0").Field("bname", broker)
 	}
 	b.must(queue(remoting.UpdateConsumerOffset).Field("commitOffset", "2"))
-	for code, least := range map[remoting.RequestCode]string{remoting.QueryConsumerOffset: "2", remoting.GetMaxOffset: "2", remoting.GetMinOffset: "0"} {
+	for code, least := range map[remoting.RequestCode]string{remoting.QueryConsumerOffset: "2",
+		remoting.GetMaxOffset: "2", remoting.GetMinOffset: "0"} {
 		if got, _ := c.must(queue(code)).Fields.Get("offset"); got < least || len(got) != 1 {
 			t.Errorf("%v is %s, want %s", code, got, least)
 		}
@@ -290,7 +306,8 @@ func testWrongNode(t *testing.T, b, c *rocketClient, broker string) {
 func testProducerElsewhere(t *testing.T, a, c *rocketClient, broker string) {
 	c.must(sendTo(broker, "TRAN_MSG\x01true\x02PGROUP\x01sellers\x02UNIQ_KEY\x01U1\x02TAGS\x01paid\x02", "half"))
 	check := a.awaitPush(remoting.CheckTransactionState)
-	decide := remoting.NewRequest(remoting.EndTransaction).Field("producerGroup", "sellers").IntField("commitOrRollback", int64(remoting.SysTransactionCommit)).
+	decide := remoting.NewRequest(remoting.EndTransaction).Field("producerGroup", "sellers").
+		IntField("commitOrRollback", int64(remoting.SysTransactionCommit)).
 		Field("fromTransactionCheck", "true").Field("msgId", "U1")
 	for _, name := range []string{"tranStateTableOffset", "commitLogOffset"} { // an old client does not name the broker
 		value, _ := check.Fields.Get(name)

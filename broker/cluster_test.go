@@ -138,7 +138,8 @@ func TestThreeNodes(t *testing.T) {
 		must.OK(t, err)
 		text, _ := io.ReadAll(resp.Body)
 		_ = resp.Body.Close()
-		if resp.StatusCode != http.StatusOK || !strings.Contains(string(text), "the metadata quorum has no reachable leader") {
+		if resp.StatusCode != http.StatusOK ||
+			!strings.Contains(string(text), "the metadata quorum has no reachable leader") {
 			t.Errorf("%d: %s", resp.StatusCode, text)
 		}
 	}

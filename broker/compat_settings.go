@@ -48,7 +48,8 @@ type ValueCondition struct {
 }
 
 // aclsOffOrConfigured matches values that disable ACLs, and any value if authorization and request signing are enabled.
-var aclsOffOrConfigured = ValueCondition{"the value is empty or false, or authorizer.class.name and authenticationEnabled are set", func(value string, o *Options) bool {
+var aclsOffOrConfigured = ValueCondition{"the value is empty or false, or authorizer.class.name and " +
+	"authenticationEnabled are set", func(value string, o *Options) bool {
 	return value == "" || strings.EqualFold(value, "false") || o.Permissions.On && o.Signatures.Required
 }}
 
@@ -67,35 +68,44 @@ func inCluster(o *Options) bool {
 	return len(o.Bootstrap) > 1 || slices.ContainsFunc(o.Voters, func(v Voter) bool { return v.NodeID != o.NodeID })
 }
 
-var isInCluster = ValueCondition{"controller.quorum.voters lists other nodes", func(_ string, o *Options) bool { return inCluster(o) }}
+var isInCluster = ValueCondition{"controller.quorum.voters lists other nodes", func(_ string, o *Options) bool {
+	return inCluster(o)
+}}
 
 // isOneOfOrInCluster matches the given single-node values, and any value in a multi-node cluster.
 func isOneOfOrInCluster(values ...string) ValueCondition {
 	these := isOneOf(values...)
-	return ValueCondition{these.Description + ", or " + isInCluster.Description, func(value string, o *Options) bool { return inCluster(o) || these.matches(value, o) }}
+	return ValueCondition{these.Description + ", or " + isInCluster.Description, func(value string, o *Options) bool {
+		return inCluster(o) || these.matches(value, o)
+	}}
 }
 
 // tlsOffOrEnforced matches values that disable TLS, and any value if TLS is required for all RocketMQ clients.
-var tlsOffOrEnforced = ValueCondition{"the value is empty or false, or tls.server.mode is enforcing", func(value string, o *Options) bool {
-	return value == "" || strings.EqualFold(value, "false") || o.RocketMQTLS.Mode == enforcing
-}}
+var tlsOffOrEnforced = ValueCondition{"the value is empty or false, or tls.server.mode is enforcing",
+	func(value string, o *Options) bool {
+		return value == "" || strings.EqualFold(value, "false") || o.RocketMQTLS.Mode == enforcing
+	}}
 
 // peersPlainOrSecured matches values that request plaintext between nodes, and any value if peer connections use TLS or
 // there are no peers.
-var peersPlainOrSecured = ValueCondition{"the value is empty or PLAINTEXT, CONTROLLER uses SSL, or there are no other nodes", func(value string, o *Options) bool {
+var peersPlainOrSecured = ValueCondition{"the value is empty or PLAINTEXT, CONTROLLER uses SSL, or there are no " +
+	"other nodes", func(value string, o *Options) bool {
 	return value == "" || strings.EqualFold(value, string(Kafka)) || !inCluster(o) ||
 		slices.ContainsFunc(o.Listeners, func(l Listener) bool { return l.Protocol == Controller && l.TLS })
 }}
 
 // replicasUpTo matches a replica count of 1, or of up to limit in a multi-node cluster.
 func replicasUpTo(limit int) ValueCondition {
-	return ValueCondition{fmt.Sprintf("the value is 1, or at most %d and %s", limit, isInCluster.Description), func(value string, o *Options) bool {
-		n, err := strconv.Atoi(value)
-		return err == nil && (n <= 1 || n <= limit && inCluster(o))
-	}}
+	return ValueCondition{fmt.Sprintf("the value is 1, or at most %d and %s", limit, isInCluster.Description),
+		func(value string, o *Options) bool {
+			n, err := strconv.Atoi(value)
+			return err == nil && (n <= 1 || n <= limit && inCluster(o))
+		}}
 }
 
-var dataDirIsSet = ValueCondition{"storePathRootDir is set", func(_ string, o *Options) bool { return o.Given["data.dir"] != "" }}
+var dataDirIsSet = ValueCondition{"storePathRootDir is set", func(_ string, o *Options) bool {
+	return o.Given["data.dir"] != ""
+}}
 
 // CompatSettings returns the table of Kafka-only and RocketMQ-only settings.
 func CompatSettings() []CompatSection { return compatTable }
@@ -149,7 +159,8 @@ func (f *CompatSetting) actionFor(value string, o *Options) CompatAction {
 
 // Handling describes in words how a node handles the setting.
 func (f *CompatSetting) Handling() string {
-	text := [...]string{CompatIgnore: "accepted", CompatWarn: "accepted with a warning", CompatReject: "rejected"}[f.Action]
+	text := [...]string{CompatIgnore: "accepted", CompatWarn: "accepted with a warning",
+		CompatReject: "rejected"}[f.Action]
 	if f.Unless.matches == nil {
 		return text
 	}
@@ -196,12 +207,14 @@ func checkCompatSettings(given []GivenSetting, o *Options) (notes []Note, err er
 		}
 	}
 	for _, f := range order {
-		notes = append(notes, Note{slog.LevelWarn, "unsupported settings ignored: " + strings.Join(warned[f], ", ") + ". " + f.Doc})
+		notes = append(notes,
+			Note{slog.LevelWarn, "unsupported settings ignored: " + strings.Join(warned[f], ", ") + ". " + f.Doc})
 	}
 	if len(ignored) > 0 {
 		slices.Sort(ignored) // they come from several sources
-		notes = append(notes, Note{slog.LevelInfo, "ignoring Kafka and RocketMQ settings that do not apply: " + strings.Join(ignored, ", ") +
-			". Run duolog config explain NAME for details"})
+		notes = append(notes, Note{slog.LevelInfo,
+			"ignoring Kafka and RocketMQ settings that do not apply: " + strings.Join(ignored, ", ") +
+				". Run duolog config explain NAME for details"})
 	}
 	return notes, nil
 }

@@ -41,17 +41,22 @@ func (b *Broker) describeSettings(h *configSnapshot) map[string]kafkacompat.Node
 		if value, set := h.onNode[s.Name]; set {
 			give(sanitizeUTF8(value), kafkacompat.OnThisNode, "an administrator, dynamically for this node")
 		}
-		c.Doc = fmt.Sprintf("%s Allowed: %s. A change takes effect %s."+SetBy+"%s.", s.Doc, s.Range(), s.TakesEffect(), by)
+		c.Doc = fmt.Sprintf("%s Allowed: %s. A change takes effect %s."+SetBy+"%s.", s.Doc, s.Range(), s.TakesEffect(),
+			by)
 		all[s.Name] = c
 		for _, name := range kafkaNames[s.Name] {
 			c.Name = name
 			all[name] = c
 		}
 	}
-	voters := kafkacompat.NodeConfig{Name: "controller.quorum.voters", Type: controller.TypeList, Doc: "The voters of the metadata quorum."}
+	voters := kafkacompat.NodeConfig{
+		Name: "controller.quorum.voters", Type: controller.TypeList, Doc: "The voters of the metadata quorum.",
+	}
 	voters.Values = []kafkacompat.NodeValue{{Value: b.voters(&h.Options), Origin: kafkacompat.ByDefault}}
 	if started.Given[voters.Name] != "" {
-		voters.Values = []kafkacompat.NodeValue{{Value: b.voters(&h.Options), Origin: kafkacompat.AtStart}, {Origin: kafkacompat.ByDefault}}
+		voters.Values = []kafkacompat.NodeValue{
+			{Value: b.voters(&h.Options), Origin: kafkacompat.AtStart}, {Origin: kafkacompat.ByDefault},
+		}
 	}
 	all[voters.Name] = voters
 	return all

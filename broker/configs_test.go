@@ -40,7 +40,8 @@ func TestDescribeSettings(t *testing.T) {
 		got[c.Key] = c.MaybeValue() + " " + c.Source.String()
 	}
 	for name, want := range map[string]string{
-		"node.id": "7 STATIC_BROKER_CONFIG", "log.segment.bytes": "16777216 STATIC_BROKER_CONFIG", "num.partitions": "1 DEFAULT_CONFIG",
+		"node.id": "7 STATIC_BROKER_CONFIG", "log.segment.bytes": "16777216 STATIC_BROKER_CONFIG",
+		"num.partitions": "1 DEFAULT_CONFIG",
 		"group.max.size": "12 STATIC_BROKER_CONFIG", "group.initial.rebalance.delay.ms": "3000 DEFAULT_CONFIG",
 		"log.retention.bytes": "1073741824 STATIC_BROKER_CONFIG", "delete.topic.enable": "false STATIC_BROKER_CONFIG",
 		"offset.metadata.max.bytes": "5000 STATIC_BROKER_CONFIG", "flush": "sync DEFAULT_CONFIG",
@@ -56,7 +57,8 @@ func TestDescribeSettings(t *testing.T) {
 	topics, err := adm.DescribeTopicConfigs(testContext(t), "orders")
 	must.OK(t, err)
 	for _, c := range topics[0].Configs {
-		if c.Key == "retention.bytes" && (c.MaybeValue() != "1073741824" || c.Source.String() != "STATIC_BROKER_CONFIG") {
+		if c.Key == "retention.bytes" &&
+			(c.MaybeValue() != "1073741824" || c.Source.String() != "STATIC_BROKER_CONFIG") {
 			t.Errorf("retention.bytes of a topic: %+v", c)
 		}
 	}
@@ -66,7 +68,8 @@ func TestDescribeSettings(t *testing.T) {
 func TestTopicConfigsTakeEffect(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))
 	topic := ensure(t, b, "orders", 1)
-	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses()[0].Bound), kgo.DefaultProduceTopic("orders"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses()[0].Bound), kgo.DefaultProduceTopic("orders"),
+		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	must.OK(t, err)
 	defer client.Close()
 	adm := kadm.NewClient(client)
@@ -76,7 +79,8 @@ func TestTopicConfigsTakeEffect(t *testing.T) {
 		if value == "" {
 			change.Op, change.Value = kadm.DeleteConfig, nil
 		}
-		if altered, err := adm.AlterTopicConfigs(testContext(t), []kadm.AlterConfig{change}, "orders"); err != nil || altered[0].Err != nil {
+		if altered, err := adm.AlterTopicConfigs(testContext(t), []kadm.AlterConfig{change}, "orders"); err != nil ||
+			altered[0].Err != nil {
 			t.Fatalf("%+v, %v", altered, err)
 		}
 	}
@@ -139,7 +143,8 @@ func TestTopicConfigsTakeEffect(t *testing.T) {
 func TestQuorumIsThisNode(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))
 	q := node{b}.Quorum()
-	if len(q.Voters) != 1 || q.Leader != q.Voters[0].Node || q.Leader != (node{b}).ID() || q.Epoch < 1 || q.HighWatermark < 2 ||
+	if len(q.Voters) != 1 || q.Leader != q.Voters[0].Node || q.Leader != (node{b}).ID() || q.Epoch < 1 ||
+		q.HighWatermark < 2 ||
 		q.Voters[0].LogEnd < q.HighWatermark || q.Voters[0].LastCaughtUp < 1 {
 		t.Errorf("%+v", q)
 	}

@@ -12,11 +12,14 @@ import (
 
 func TestParseConnectionOverrides(t *testing.T) {
 	got, err := parseConnectionOverrides("10.0.0.1:5, [::1]:9,::ffff:10.0.0.2:0")
-	want := map[netip.Addr]int{netip.MustParseAddr("10.0.0.1"): 5, netip.MustParseAddr("::1"): 9, netip.MustParseAddr("10.0.0.2"): 0}
+	want := map[netip.Addr]int{
+		netip.MustParseAddr("10.0.0.1"): 5, netip.MustParseAddr("::1"): 9, netip.MustParseAddr("10.0.0.2"): 0,
+	}
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("%v, %v", got, err)
 	}
-	for list, says := range map[string]string{"10.0.0.1": "address:number", ":5": "address:number", "10.0.0.1:-1": "address:number", "host:5": "not resolved"} {
+	for list, says := range map[string]string{"10.0.0.1": "address:number", ":5": "address:number",
+		"10.0.0.1:-1": "address:number", "host:5": "not resolved"} {
 		if _, err := parseConnectionOverrides(list); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%s: %v", list, err)
 		}

@@ -9,7 +9,8 @@ import (
 func registerDashboardMetrics(b *Broker) {
 	if f, ok := b.metrics.HistogramsNamed("duolog_kafka_request_seconds"); ok {
 		b.metrics.Mirrored(f, metrics.Mirror{
-			Name: "kafka_network_requestmetrics_totaltimems", Help: "Total time of Kafka requests over the last few minutes, including wait time.",
+			Name:  "kafka_network_requestmetrics_totaltimems",
+			Help:  "Total time of Kafka requests over the last few minutes, including wait time.",
 			Label: "request", Spell: kafkaRequest, Scale: 1000, Quantiles: []float64{.5, .75, .95, .99, .999},
 		})
 	}

@@ -18,5 +18,6 @@ func oneDirectory(o *Options, list string) (string, error) {
 	if _, err := o.FS.Size(path.Join(strings.TrimSpace(list), kraft.IdentityFile)); err == nil {
 		return list, nil
 	}
-	return "", fmt.Errorf("a node uses a single data directory, but %d are listed; specify one. To use all disks, combine them into one volume, or run a node on each", len(dirs))
+	return "", fmt.Errorf("a node uses a single data directory, but %d are listed; specify one. To use all disks, "+
+		"combine them into one volume, or run a node on each", len(dirs))
 }

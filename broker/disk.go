@@ -57,7 +57,9 @@ func newDiskWatch(ctx context.Context, o Options, now func() *Options, m *metric
 			return 0
 		})
 	}
-	show("duolog_disk_size_bytes", "Size of the data directory's disk.", func(s *diskspace.State) int64 { return s.Total })
+	show("duolog_disk_size_bytes", "Size of the data directory's disk.", func(s *diskspace.State) int64 {
+		return s.Total
+	})
 	show("duolog_disk_free_bytes", "Free bytes on the data directory's disk.",
 		func(s *diskspace.State) int64 { return s.Free })
 	show("duolog_disk_reserve_bytes", "Free bytes that ordinary writes may not use (log.disk.reserve.bytes).",
@@ -68,12 +70,13 @@ func newDiskWatch(ctx context.Context, o Options, now func() *Options, m *metric
 		func(s *diskspace.State) int64 { return s.Writable })
 	show("duolog_disk_stalled_writes", "Log writes and checkpoints that are waiting for free disk space.",
 		func(*diskspace.State) int64 { return int64(d.monitor.Waiting()) })
-	show("duolog_disk_refusing", "1 while writes are rejected because the disk is full.", func(s *diskspace.State) int64 {
-		if s.Level >= diskspace.Full {
-			return 1
-		}
-		return 0
-	})
+	show("duolog_disk_refusing", "1 while writes are rejected because the disk is full.",
+		func(s *diskspace.State) int64 {
+			if s.Level >= diskspace.Full {
+				return 1
+			}
+			return 0
+		})
 	m.GaugeFunc("duolog_disk_used_ratio", "Used fraction of the data directory's disk, from 0 to 1.", func() float64 {
 		space := d.space()
 		return space.Used()
@@ -96,7 +99,9 @@ func (d *diskWatch) full() error {
 	if s.Level < diskspace.Full {
 		return nil
 	}
-	e := &rocketcore.DiskFullError{UsedPercent: s.UsedPercent, LimitPercent: s.HighPercent, Reclaimable: d.reclaimable.Load()}
+	e := &rocketcore.DiskFullError{
+		UsedPercent: s.UsedPercent, LimitPercent: s.HighPercent, Reclaimable: d.reclaimable.Load(),
+	}
 	if s.UsedPercent < s.HighPercent {
 		e.Free, e.Reserve = s.Free, s.Reserve
 	}
@@ -168,8 +173,8 @@ func (d *diskWatch) relieve(ctx context.Context, round func(context.Context) (dr
 	}
 }
 
-// relieve runs one round of reclaiming in the shards that need it; see diskWatch.relieve. Shards take turns, because they share
-// the reserve.
+// relieve runs one round of reclaiming in the shards that need it; see diskWatch.relieve. Shards take turns, because
+// they share the reserve.
 func (s *shards) relieve(ctx context.Context) (dropped int64, more bool) {
 	for id, store := range *s.open.Load() {
 		if s.b.disk.monitor.State().Level == diskspace.Normal && !store.Log().FollowerStarved() {

@@ -46,7 +46,8 @@ func (f *spaceFS) set(free uint64, err error) {
 func TestWritesStopAtTheWatermark(t *testing.T) {
 	var text bytes.Buffer
 	fs := &spaceFS{free: 50}
-	d := newDiskWatch(t.Context(), Options{FS: fs, DataDir: "d", Logger: slog.New(slog.NewTextHandler(&text, nil))}, func() *Options { return &Options{DiskWatermark: 95} }, nil)
+	d := newDiskWatch(t.Context(), Options{FS: fs, DataDir: "d", Logger: slog.New(slog.NewTextHandler(&text, nil))},
+		func() *Options { return &Options{DiskWatermark: 95} }, nil)
 	steps := []struct {
 		free    uint64
 		err     error
@@ -88,7 +89,8 @@ func TestWritesStopAtTheWatermark(t *testing.T) {
 func TestNearlyFullDiskIsCleaned(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		fs := &spaceFS{free: 50}
-		d := newDiskWatch(t.Context(), Options{FS: fs, DataDir: "d", Logger: slog.New(slog.DiscardHandler)}, func() *Options { return &Options{DiskWatermark: 95} }, nil)
+		d := newDiskWatch(t.Context(), Options{FS: fs, DataDir: "d", Logger: slog.New(slog.DiscardHandler)},
+			func() *Options { return &Options{DiskWatermark: 95} }, nil)
 		rounds := 0
 		clean := func(context.Context) (int64, bool) {
 			if d.monitor.State().Level == diskspace.Normal {
@@ -120,7 +122,10 @@ func TestNearlyFullDiskIsCleaned(t *testing.T) {
 }
 
 func TestReserveRejectsWritesBelowWatermark(t *testing.T) {
-	o := Options{FS: &spaceFS{free: 20}, DataDir: "d", Logger: slog.New(slog.DiscardHandler), DiskWatermark: 95, DiskReserve: 30 << 30}
+	o := Options{
+		FS: &spaceFS{free: 20}, DataDir: "d", Logger: slog.New(slog.DiscardHandler), DiskWatermark: 95,
+		DiskReserve: 30 << 30,
+	}
 	err := newDiskWatch(t.Context(), o, func() *Options { return &o }, nil).full()
 	if !errors.Is(err, rocketcore.ErrDiskFull) ||
 		err.Error() != "writes stopped: data dir has 20 GiB free, 30 GiB are reserved (log.disk.reserve.bytes)" {
@@ -140,12 +145,16 @@ func TestDiskUsageByTopic(t *testing.T) {
 		{"reminders", nil, time.Hour},
 		{"prices", []controller.Config{{Name: "cleanup.policy", Value: new("compact")}}, 0},
 	} {
-		spec := controller.NewTopic{Name: topic.name, Queues: 1, Replicas: -1, ID: b.meta.NewID(), Configs: topic.configs}
+		spec := controller.NewTopic{
+			Name: topic.name, Queues: 1, Replicas: -1, ID: b.meta.NewID(), Configs: topic.configs,
+		}
 		created, err := controller.EnsureTopic(testContext(t), node{b}, spec, image.ByRocketMQ)
 		must.OK(t, err)
 		store, _ := node{b}.Store(created.Queues[0].Shard)
 		record := message.Record{Key: []byte("k"), Value: make([]byte, (i+1)<<10)}
-		a := rocketcore.Append{Queue: queue(created, 0), Batch: message.Build([]message.Record{record}, message.BuildOptions{})}
+		a := rocketcore.Append{
+			Queue: queue(created, 0), Batch: message.Build([]message.Record{record}, message.BuildOptions{}),
+		}
 		if topic.delay > 0 {
 			a.Due = store.Now() + topic.delay.Milliseconds()
 		}
@@ -156,7 +165,8 @@ func TestDiskUsageByTopic(t *testing.T) {
 	for _, u := range b.shards.usage(t.Context()) {
 		got = append(got, fmt.Sprint(u.topic, " ", u.kind, " ", u.bytes>>10))
 	}
-	if want := []string{"prices compacted 4", "reminders delayed 3", "archive unlimited 2", "orders retention 1"}; !slices.Equal(got, want) {
+	if want := []string{"prices compacted 4", "reminders delayed 3", "archive unlimited 2",
+		"orders retention 1"}; !slices.Equal(got, want) {
 		t.Errorf("usage is %q, want %q", got, want)
 	}
 }

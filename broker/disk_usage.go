@@ -26,7 +26,8 @@ const DiskAdvicePercent = 10
 const largestTopics = 10
 
 var (
-	diskData  = gauge("duolog_disk_data_bytes", "Bytes of the shards' data on this node. Reported while the disk is nearly full.")
+	diskData = gauge("duolog_disk_data_bytes",
+		"Bytes of the shards' data on this node. Reported while the disk is nearly full.")
 	diskTopic = gauge("duolog_disk_topic_bytes",
 		"Bytes of the ten largest topics on this node, by cleanup mechanism. Reported while the disk is nearly full.",
 		"topic", "kind")
@@ -79,6 +80,8 @@ func (s *shards) usage(ctx context.Context) (all []topicUsage) {
 		all = append(all, topicUsage{topic.Name, kind, sum.kept}, topicUsage{topic.Name, UsageDelayed, sum.delayed})
 	}
 	all = slices.DeleteFunc(all, func(u topicUsage) bool { return u.bytes == 0 })
-	slices.SortFunc(all, func(a, b topicUsage) int { return cmp.Or(cmp.Compare(b.bytes, a.bytes), cmp.Compare(a.topic, b.topic)) })
+	slices.SortFunc(all, func(a, b topicUsage) int {
+		return cmp.Or(cmp.Compare(b.bytes, a.bytes), cmp.Compare(a.topic, b.topic))
+	})
 	return all
 }

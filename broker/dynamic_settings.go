@@ -76,7 +76,8 @@ func (o Options) withOverrides(onAll, onNode map[string]string) (Options, error)
 }
 
 func errStatic(s *Setting) error {
-	return rejection(controller.ErrInvalidRequest, "%s is a static setting and cannot be changed at runtime; set it in the configuration file, the environment or a flag, and restart the node", s.Name)
+	return rejection(controller.ErrInvalidRequest, "%s is a static setting and cannot be changed at runtime; set it "+
+		"in the configuration file, the environment or a flag, and restart the node", s.Name)
 }
 
 func rejection(cause error, format string, args ...any) error {
@@ -99,7 +100,8 @@ func (s *settings) apply(ctx context.Context) error {
 	next.configs = s.b.describeSettings(next)
 	s.now.Store(next)
 	if next.APIAccess == accessOpen && was.APIAccess != accessOpen {
-		s.b.log.Warn("HTTP API is open: any client that can reach the HTTP port has the permissions of User:ANONYMOUS", "http.api.access", accessOpen)
+		s.b.log.Warn("HTTP API is open: any client that can reach the HTTP port has the permissions of User:ANONYMOUS",
+			"http.api.access", accessOpen)
 	}
 	return errors.Join(s.propagate(next), s.announce(ctx, was))
 }
@@ -139,7 +141,8 @@ func (s *settings) propagate(o *configSnapshot) error {
 // limits returns the options that can change on an open shard.
 func (o *Options) limits() rocketcore.Limits {
 	l := rocketcore.Limits{
-		MaxDelay: o.MaxDelay, MaxPrepared: o.Transactions.Pending, MetadataBytes: o.MaxOffsetMetadata, RetentionInterval: o.RetentionInterval,
+		MaxDelay: o.MaxDelay, MaxPrepared: o.Transactions.Pending, MetadataBytes: o.MaxOffsetMetadata,
+		RetentionInterval: o.RetentionInterval,
 		Log: raftlog.Live{
 			Flush: raftlog.FlushSync, SegmentBytes: o.SegmentBytes, SnapshotBytesPerSecond: o.MoveBytesPerSecond,
 			NoReadAhead: o.NoReadAhead, NoDirect: o.NoDirectWrites,
@@ -166,7 +169,8 @@ func (s *settings) follow(ctx context.Context) {
 	for ctx.Err() == nil {
 		img := s.b.meta.Image()
 		now := s.now.Load()
-		if !maps.Equal(now.onAll, img.NodeSettings(image.NoNode)) || !maps.Equal(now.onNode, img.NodeSettings(s.b.id())) {
+		if !maps.Equal(now.onAll, img.NodeSettings(image.NoNode)) ||
+			!maps.Equal(now.onNode, img.NodeSettings(s.b.id())) {
 			if err := s.apply(ctx); err != nil && ctx.Err() == nil {
 				s.b.log.Warn("failed to apply some dynamic settings", "err", err)
 			}

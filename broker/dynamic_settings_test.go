@@ -93,11 +93,13 @@ func TestDynamicSettings(t *testing.T) {
 	b := open(t, o)
 	admin := operate(t, b)
 	admin.must([]string{"num.partitions=6", "log.level=error", "log.format=json"})
-	if got, shown := admin.partitions("a"), admin.describe("num.partitions"); got != 6 || shown != "6 DYNAMIC_DEFAULT_BROKER_CONFIG" {
+	if got, shown := admin.partitions("a"), admin.describe("num.partitions"); got != 6 ||
+		shown != "6 DYNAMIC_DEFAULT_BROKER_CONFIG" {
 		t.Errorf("set on all nodes: %d partitions, shown is %s", got, shown)
 	}
 	admin.must([]string{"num.partitions=7", "rocketmq.auto.create.topics.enable=false", "timer.delay.levels=1s 2h"}, 1)
-	if got, shown := admin.partitions("b"), admin.describe("num.partitions"); got != 7 || shown != "7 DYNAMIC_BROKER_CONFIG" {
+	if got, shown := admin.partitions("b"), admin.describe("num.partitions"); got != 7 ||
+		shown != "7 DYNAMIC_BROKER_CONFIG" {
 		t.Errorf("set on this node: %d partitions, shown is %s", got, shown)
 	}
 	if front := b.fronts.rocket.Options(); front.AutoCreate || front.DefaultQueues != 7 || len(front.DelayLevels) != 2 {
@@ -136,7 +138,8 @@ func TestRaiseMessageSizeAtRuntime(t *testing.T) {
 	if err := admin.client.ProduceSync(testContext(t), large).FirstErr(); err != nil {
 		t.Errorf("after: %v", err)
 	}
-	if err := admin.set([]string{"message.max.bytes=40000000"}, 1); !errors.Is(err, kerr.InvalidConfig) || !strings.Contains(err.Error(), "sized its buffers") {
+	if err := admin.set([]string{"message.max.bytes=40000000"}, 1); !errors.Is(err, kerr.InvalidConfig) ||
+		!strings.Contains(err.Error(), "sized its buffers") {
 		t.Errorf("too large for this node: %v", err)
 	}
 }
@@ -185,7 +188,8 @@ func TestDynamicSettingsReachEngine(t *testing.T) {
 	o.SlowRequest = 1 // every request is slow
 	b := open(t, o)
 	admin := operate(t, b)
-	created, err := admin.CreateTopic(testContext(t), 1, -1, map[string]*string{"retention.ms": kadm.StringPtr("1")}, "orders")
+	created, err := admin.CreateTopic(testContext(t), 1, -1, map[string]*string{"retention.ms": kadm.StringPtr("1")},
+		"orders")
 	if err != nil || created.Err != nil {
 		t.Fatalf("%+v, %v", created, err)
 	}
@@ -232,12 +236,14 @@ func TestEnableProfilingAtRuntime(t *testing.T) {
 	for _, step := range []struct {
 		change string
 		want   int
-	}{{"", http.StatusNotFound}, {"http.profile.enable=true", http.StatusOK}, {"http.profile.enable=false", http.StatusNotFound}} {
+	}{{"", http.StatusNotFound}, {"http.profile.enable=true", http.StatusOK}, {"http.profile.enable=false",
+		http.StatusNotFound}} {
 		if step.change != "" {
 			admin.must([]string{step.change}, 1)
 		}
 		w := httptest.NewRecorder()
-		if b.http.server.Handler.ServeHTTP(w, httptest.NewRequest("GET", profiles+"heap?debug=1", nil)); w.Code != step.want {
+		if b.http.server.Handler.ServeHTTP(w,
+			httptest.NewRequest("GET", profiles+"heap?debug=1", nil)); w.Code != step.want {
 			t.Errorf("after %q: %d %.80s", step.change, w.Code, w.Body)
 		}
 	}
@@ -260,7 +266,8 @@ func TestRejectedSettingChanges(t *testing.T) {
 		{"advertised.listeners=PLAINTEXT://a:1", nil, kerr.InvalidRequest, "is a per-node setting"},
 		{"group.max.session.timeout.ms=10", []int32{1}, kerr.InvalidConfig, "at most group.max.session.timeout.ms"},
 	} {
-		if err := admin.set([]string{test.change}, test.nodes...); !errors.Is(err, test.err) || !strings.Contains(err.Error(), test.says) {
+		if err := admin.set([]string{test.change}, test.nodes...); !errors.Is(err, test.err) ||
+			!strings.Contains(err.Error(), test.says) {
 			t.Errorf("%s: %v", test.change, err)
 		}
 	}
@@ -280,7 +287,8 @@ func TestBrokerConfig(t *testing.T) {
 			t.Errorf("%s is not shown", s.Name)
 		}
 	}
-	for _, want := range []string{"\nfileReservedTime=168\n", "\nflushDiskType=SYNC_FLUSH\n", "\nbrokerIP1=127.0.0.1\n", "\ntransactionCheckMax=15\n"} {
+	for _, want := range []string{"\nfileReservedTime=168\n", "\nflushDiskType=SYNC_FLUSH\n", "\nbrokerIP1=127.0.0.1\n",
+		"\ntransactionCheckMax=15\n"} {
 		if !strings.Contains(before, want) {
 			t.Errorf("there is no %q in\n%s", want, before)
 		}
@@ -288,7 +296,8 @@ func TestBrokerConfig(t *testing.T) {
 	change := remoting.NewRequest(remoting.UpdateBrokerConfig)
 	change.Body = []byte("fileReservedTime=48\ntransactionCheckMax=7\n")
 	c.must(change)
-	if after := shown(); !strings.Contains(after, "\nfileReservedTime=48\n") || !strings.Contains(after, "\nlog.retention.ms=172800000\n") ||
+	if after := shown(); !strings.Contains(after, "\nfileReservedTime=48\n") ||
+		!strings.Contains(after, "\nlog.retention.ms=172800000\n") ||
 		!strings.Contains(after, "\ntransactionCheckMax=7\n") {
 		t.Errorf("after the change the settings are\n%s", after)
 	}

@@ -37,13 +37,15 @@ func (n node) Elect(ctx context.Context, shard *image.Shard, to image.Replica) (
 		return 0, errors.New("the replica is down or lagging, its disk is full, or its node has no Kafka listener")
 	}
 	others := slices.DeleteFunc(shard.Nodes(), func(id image.NodeID) bool { return id == to.Node })
-	if _, err := n.Propose(ctx, &controller.PlaceReplicas{Shard: shard.ID, Nodes: slices.Insert(others, 0, to.Node)}); err != nil {
+	if _, err := n.Propose(ctx,
+		&controller.PlaceReplicas{Shard: shard.ID, Nodes: slices.Insert(others, 0, to.Node)}); err != nil {
 		return 0, err
 	}
 	err := store.Log().Transfer(ctx, raftlog.ReplicaID(to.ID))
 	leader, term := store.Log().Leader()
 	if leader != raftlog.ReplicaID(to.ID) {
-		return 0, fmt.Errorf("the replica became the preferred leader but has not taken over yet: %w", cmp.Or(err, errors.New("another replica was elected")))
+		return 0, fmt.Errorf("the replica became the preferred leader but has not taken over yet: %w",
+			cmp.Or(err, errors.New("another replica was elected")))
 	}
 	return int64(term), nil
 }

@@ -27,5 +27,6 @@ func (b *Broker) explainStaleDirectory(err error) error {
 	if !errors.Is(err, raftlog.ErrUnclean) {
 		return err
 	}
-	return fmt.Errorf("metadata log: %w; while the other nodes are running, %s: it will replicate their data", raftlog.ErrUnclean, b.withCommand(emptyDirAdvice))
+	return fmt.Errorf("metadata log: %w; while the other nodes are running, %s: it will replicate their data",
+		raftlog.ErrUnclean, b.withCommand(emptyDirAdvice))
 }

@@ -25,10 +25,13 @@ type fronts struct {
 // kafka returns the options of the Kafka front.
 func (o Options) kafka() kafkacompat.Options {
 	k := kafkacompat.Options{
-		NoAutoCreate: o.NoKafkaAutoCreate, NoDeleteTopics: o.NoDeleteTopics, Partitions: o.Partitions, Topics: o.topicDefaults(),
+		NoAutoCreate: o.NoKafkaAutoCreate, NoDeleteTopics: o.NoDeleteTopics, Partitions: o.Partitions,
+		Topics: o.topicDefaults(),
 		Groups: o.Groups, Share: o.Share, Transactions: o.KafkaTransactions, MaxOffsetMetadata: o.MaxOffsetMetadata,
 		FetchSessions: o.FetchSessions, ReadLeaders: o.ReadLeaders, SlowAfter: o.SlowRequest, Logins: o.logins(),
-		ParseFilter: func(expression string) (kafkacompat.Filter, error) { return rocketcompat.ParseRecordFilter(expression) },
+		ParseFilter: func(expression string) (kafkacompat.Filter, error) {
+			return rocketcompat.ParseRecordFilter(expression)
+		},
 	}
 	k.DelayLevels, _ = o.delayLevels() // already validated
 	memoryBudget(o.MemoryBytes).kafka(&k)
@@ -54,7 +57,8 @@ func (o Options) rocket() rocketcompat.Options {
 // kafkaOptions returns the Kafka front's options, including this node's dependencies.
 func (b *Broker) kafkaOptions(clients *clientLists, leaders *leader.Services) kafkacompat.Options {
 	o := b.now().kafka()
-	o.Settings, o.Nodes, o.LeaseManager, o.Leaders, o.Logger, o.Metrics = b.settings, clients.nodes, clients.rocket, leaders, b.log, b.metrics
+	o.Settings, o.Nodes, o.LeaseManager, o.Leaders, o.Logger, o.Metrics = b.settings, clients.nodes, clients.rocket,
+		leaders, b.log, b.metrics
 	o.Authorizer, o.Quotas, o.Placement = b.authorizer, &b.quotas, b.meta
 	for _, l := range b.opts.Listeners {
 		if login, ok := o.Logins[l.Name]; ok {
@@ -79,9 +83,11 @@ func newFronts(b *Broker) (*fronts, error) {
 		return nil, err
 	}
 	rocket, err := rocketcompat.New(rocketcompat.Config{
-		Cluster: node{b}, Shard: b.shardOf, Settings: b.settings, Options: b.now().rocket(), Logger: b.log, Metrics: b.metrics,
+		Cluster: node{b}, Shard: b.shardOf, Settings: b.settings, Options: b.now().rocket(), Logger: b.log,
+		Metrics:   b.metrics,
 		Elections: node{b}, Export: (&exporter{b: b}).write,
-		Disk: b.disk.space, ReleasePort: b.GiveUpPort, Backups: b, Leaders: leaders, Locks: locks, Authorizer: b.authorizer, Quotas: &b.quotas, Passwords: keys, MustSign: b.opts.mustSign,
+		Disk: b.disk.space, ReleasePort: b.GiveUpPort, Backups: b, Leaders: leaders, Locks: locks,
+		Authorizer: b.authorizer, Quotas: &b.quotas, Passwords: keys, MustSign: b.opts.mustSign,
 	})
 	if err != nil {
 		return nil, err
@@ -109,9 +115,13 @@ func newFronts(b *Broker) (*fronts, error) {
 		return nil, err
 	}
 	calls := grpcapi.NewServer(rocket, grpcapi.Options{
-		MaxRequestBytes: b.opts.MaxMessageBytes + messageOverhead, IdleTimeout: infiniteIfNegative(b.opts.RocketMQIdle), Logger: b.log, Metrics: b.metrics,
+		MaxRequestBytes: b.opts.MaxMessageBytes + messageOverhead, IdleTimeout: infiniteIfNegative(b.opts.RocketMQIdle),
+		Logger: b.log, Metrics: b.metrics,
 	})
-	f := &fronts{kafka: kafka.Serve, remoting: server.Serve, groups: kafka, rocket: rocket, grpc: calls, clients: clients, leaders: leaders}
+	f := &fronts{
+		kafka: kafka.Serve, remoting: server.Serve, groups: kafka, rocket: rocket, grpc: calls, clients: clients,
+		leaders: leaders,
+	}
 	b.serving.Store(f)
 	return f, nil
 }

@@ -48,8 +48,8 @@ const (
 	lockRetryDelay = 100 * time.Millisecond
 )
 
-// RequestLocks sends a request to the leader of the shard that coordinates a group, and retries across leader changes until
-// ctx is done. Duplicate delivery is safe, because a request has a sequence number.
+// RequestLocks sends a request to the leader of the shard that coordinates a group, and retries across leader changes
+// until ctx is done. Duplicate delivery is safe, because a request has a sequence number.
 func (k *lockRouter) RequestLocks(ctx context.Context, name string, r *group.LockRequest) ([]group.QueueLock, error) {
 	request := &lockRequest{Group: name, Read: r.Read, Locks: r.Encode()}
 	for {
@@ -71,7 +71,9 @@ func (k *lockRouter) RequestLocks(ctx context.Context, name string, r *group.Loc
 }
 
 // handleLocal passes a request to the local coordinator. The request can be retried after an error.
-func (k *lockRouter) handleLocal(ctx context.Context, coordinator image.ShardID, r *lockRequest) (response lockResponse, err error) {
+func (k *lockRouter) handleLocal(
+	ctx context.Context, coordinator image.ShardID, r *lockRequest,
+) (response lockResponse, err error) {
 	front := k.kafka.Load()
 	if front == nil {
 		return response, group.ErrLoading
@@ -88,7 +90,8 @@ func (k *lockRouter) handleLocal(ctx context.Context, coordinator image.ShardID,
 	switch {
 	case !ok:
 		return response, ctx.Err()
-	case errors.Is(kept.Err, group.ErrLateLocks), errors.Is(kept.Err, group.ErrTooManyLocks), errors.Is(kept.Err, group.ErrTooLarge),
+	case errors.Is(kept.Err, group.ErrLateLocks), errors.Is(kept.Err, group.ErrTooManyLocks),
+		errors.Is(kept.Err, group.ErrTooLarge),
 		errors.Is(kept.Err, group.ErrInvalidGroup):
 		return lockResponse{Rejected: kept.Err.Error()}, nil
 	case kept.Err != nil:

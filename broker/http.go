@@ -73,7 +73,8 @@ func recoveryProgress(p raftlog.Recovery, took time.Duration) string {
 	}
 	text := fmt.Sprintf("node is recovering, %d %% of %s", 100*done/all, description)
 	if done > 0 && done < all {
-		text += fmt.Sprintf(", about %v left", (time.Duration(float64(took) * float64(all-done) / float64(done))).Round(time.Second))
+		text += fmt.Sprintf(", about %v left",
+			(time.Duration(float64(took) * float64(all-done) / float64(done))).Round(time.Second))
 	}
 	return text
 }
@@ -208,13 +209,16 @@ func (b *Broker) serveHTTP() {
 		BaseContext: func(l net.Listener) context.Context {
 			return context.WithValue(context.Background(), listenerKey{}, l.(*httpListener).of)
 		},
-		ReadTimeout: httpTimeout, WriteTimeout: profileTimeout, IdleTimeout: httpIdleTimeout, MaxHeaderBytes: maxHTTPHeaderBytes,
+		ReadTimeout: httpTimeout, WriteTimeout: profileTimeout, IdleTimeout: httpIdleTimeout,
+		MaxHeaderBytes: maxHTTPHeaderBytes,
 	}}
 	for _, d := range b.listeners {
 		if d.Protocol != HTTP {
 			continue
 		}
-		bounded := &boundedListener{Listener: d.socket, slots: make(chan struct{}, maxHTTPConnections), closed: make(chan struct{})}
+		bounded := &boundedListener{
+			Listener: d.socket, slots: make(chan struct{}, maxHTTPConnections), closed: make(chan struct{}),
+		}
 		accepting := &httpListener{Listener: bounded, of: d}
 		if d.tls != nil {
 			accepting.Listener = tls.NewListener(bounded, &tls.Config{GetConfigForClient: d.tls.config})
@@ -244,7 +248,8 @@ type httpErrorLog struct {
 
 func (c *httpErrorLog) Write(line []byte) (int, error) {
 	if skipped, ok := c.limit.Allow(time.Now()); ok {
-		c.log.Warn("HTTP connection failed", "reason", strings.TrimSpace(string(line)), "failed_since_last_line", skipped)
+		c.log.Warn("HTTP connection failed", "reason", strings.TrimSpace(string(line)), "failed_since_last_line",
+			skipped)
 	}
 	return len(line), nil
 }
@@ -256,7 +261,8 @@ const profiles = "/debug/pprof/"
 func (b *Broker) profiling(serve http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if !b.now().Profiles {
-			writeText(w, http.StatusNotFound, "profiling is disabled; enable it with duolog config set http.profile.enable=true")
+			writeText(w, http.StatusNotFound,
+				"profiling is disabled; enable it with duolog config set http.profile.enable=true")
 			return
 		}
 		serve(w, r)
@@ -268,7 +274,8 @@ func (b *Broker) profiling(serve http.HandlerFunc) http.HandlerFunc {
 func withWriteTimeout(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !strings.HasPrefix(r.URL.Path, profiles) {
-			_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(httpTimeout)) // on error, the server's timeout applies
+			// on error, the server's timeout applies
+			_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(httpTimeout))
 		}
 		next.ServeHTTP(w, r)
 	})

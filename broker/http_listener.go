@@ -24,7 +24,9 @@ func (o *Options) resolveHTTPListener(given []GivenSetting, chosen map[*Setting]
 	isNamed = isNamed && !named.Fallback && slices.ContainsFunc(o.Listeners, isHTTP)
 	switch {
 	case isNamed && o.NoHTTP:
-		return fmt.Errorf("http.enable is false (%s), but listeners (%s) includes an HTTP listener: remove one of the two", o.Given["http.enable"], named.Source)
+		return fmt.Errorf(
+			"http.enable is false (%s), but listeners (%s) includes an HTTP listener: remove one of the two",
+			o.Given["http.enable"], named.Source)
 	case isNamed:
 		return nil
 	}

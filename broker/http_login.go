@@ -102,7 +102,8 @@ func (b *Broker) logIn(r *http.Request, user, password, token string) (l Login, 
 		return l, nil
 	}
 	if skipped, ok := b.failedLogins.Allow(time.Now()); ok {
-		b.log.Warn("HTTP authentication failed", "client", r.RemoteAddr, "reason", err, "failed_since_last_line", skipped)
+		b.log.Warn("HTTP authentication failed", "client", r.RemoteAddr, "reason", err, "failed_since_last_line",
+			skipped)
 	}
 	select {
 	case <-time.After(o.Logins.Delay):
@@ -113,7 +114,8 @@ func (b *Broker) logIn(r *http.Request, user, password, token string) (l Login, 
 
 func (b *Broker) checkPassword(o *Options, user, password string) error {
 	if !o.acceptsPasswords() {
-		return errors.New("password authentication is disabled because all other listeners require a certificate or token; set http.api.access=login to allow it")
+		return errors.New("password authentication is disabled because all other listeners require a certificate or " +
+			"token; set http.api.access=login to allow it")
 	}
 	b.hashing.Lock()
 	defer b.hashing.Unlock()
@@ -124,10 +126,12 @@ func (b *Broker) checkPassword(o *Options, user, password string) error {
 // acceptsPasswords is false if a password would be weaker than the authentication of every other listener, unless the
 // operator has opened the API.
 func (o *Options) acceptsPasswords() bool {
-	return o.APIAccess == accessLogin || o.APIAccess == accessOpen || slices.ContainsFunc(o.Listeners, func(l Listener) bool {
-		byPassword := l.SASL && o.loginsOf(l).Mechanisms != sasl.OAuthBearer && (!l.TLS || o.tlsOf(l).ClientAuth != clientAuthRequired)
-		return o.acceptsAnonymous(l) || byPassword || l.forRocketMQ() && o.Signatures.Required
-	})
+	return o.APIAccess == accessLogin || o.APIAccess == accessOpen ||
+		slices.ContainsFunc(o.Listeners, func(l Listener) bool {
+			byPassword := l.SASL && o.loginsOf(l).Mechanisms != sasl.OAuthBearer &&
+				(!l.TLS || o.tlsOf(l).ClientAuth != clientAuthRequired)
+			return o.acceptsAnonymous(l) || byPassword || l.forRocketMQ() && o.Signatures.Required
+		})
 }
 
 // checkToken accepts a token that any listener would accept.

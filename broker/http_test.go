@@ -31,8 +31,12 @@ func TestProbes(t *testing.T) {
 	}{
 		{"new", func() {}, 200, 503, "starting"},
 		{"busy", func() { h.setPhase("opening shard broker-0") }, 200, 503, "opening shard broker-0"},
-		{"checking", func() { h.setRecovering("broker-0", halfChecked) }, 200, 503, "node is recovering, 62 % of 8.1 GiB checked, about "},
-		{"applying", func() { h.setRecovering("broker-0", halfApplied) }, 200, 503, "node is recovering, 50 % of 900 entries applied"},
+		{"checking", func() {
+			h.setRecovering("broker-0", halfChecked)
+		}, 200, 503, "node is recovering, 62 % of 8.1 GiB checked, about "},
+		{"applying", func() {
+			h.setRecovering("broker-0", halfApplied)
+		}, 200, 503, "node is recovering, 50 % of 900 entries applied"},
 		{"ready", h.ready, 200, 200, "ready"},
 		{"stopping", func() { h.setPhase("stopping") }, 200, 503, "stopping"},
 		{"failed", func() { h.fail(errors.New("no disk")) }, 503, 503, "no disk"},
@@ -67,7 +71,8 @@ func TestRecoveryProgressIsReported(t *testing.T) {
 	must.OK(t, b.Close())
 	b = open(t, testOptions(killed))
 	recovery := b.shards.opening.Recovery()
-	if recovery.Checked == 0 || recovery.Checked != recovery.Bytes || recovery.Entries < 20 || recovery.Applied != recovery.Entries {
+	if recovery.Checked == 0 || recovery.Checked != recovery.Bytes || recovery.Entries < 20 ||
+		recovery.Applied != recovery.Entries {
 		t.Errorf("an opened log tells %+v", recovery)
 	}
 }
@@ -92,7 +97,8 @@ func TestGRPCOnTheHTTPListener(t *testing.T) {
 		response, err := transport.RoundTrip(request)
 		must.OK(t, err)
 		_ = response.Body.Close()
-		if got := response.Header.Get("Grpc-Message"); response.StatusCode != http.StatusOK || !strings.HasPrefix(got, want) || (got == "") != (want == "") {
+		if got := response.Header.Get("Grpc-Message"); response.StatusCode != http.StatusOK ||
+			!strings.HasPrefix(got, want) || (got == "") != (want == "") {
 			t.Errorf("%q is answered %d, %q", kind, response.StatusCode, got)
 		}
 	}

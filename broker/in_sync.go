@@ -109,7 +109,9 @@ func (f *followers) behind(shard *image.Shard, store *rocketcore.Store, now time
 
 // evaluate implements behind, given the commit index and a function that returns a replica's match index and whether it
 // is actively replicating.
-func (f *followers) evaluate(shard *image.Shard, commit raftlog.Index, has func(id uint64) (raftlog.Index, bool), now time.Time) (behind []uint64) {
+func (f *followers) evaluate(
+	shard *image.Shard, commit raftlog.Index, has func(id uint64) (raftlog.Index, bool), now time.Time,
+) (behind []uint64) {
 	for _, r := range shard.Replicas {
 		one := f.by[r.ID]
 		if one == nil {

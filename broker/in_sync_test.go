@@ -18,7 +18,9 @@ import (
 // A follower is in sync while its missing entries are recent, however many are written, and returns to the in-sync set
 // when it has caught up.
 func TestInSyncFollowers(t *testing.T) {
-	shard := &image.Shard{Replicas: []image.Replica{{Node: 1, ID: 1}, {Node: 2, ID: 2}, {Node: 3, ID: 7}}, Behind: []uint64{7}}
+	shard := &image.Shard{
+		Replicas: []image.Replica{{Node: 1, ID: 1}, {Node: 2, ID: 2}, {Node: 3, ID: 7}}, Behind: []uint64{7},
+	}
 	now := time.Now()
 	f := newFollowers(shard, now)
 	type follower struct {
@@ -31,19 +33,32 @@ func TestInSyncFollowers(t *testing.T) {
 		two, new follower
 		behind   []uint64
 	}{
-		{0, 1000, follower{1000, true}, follower{0, false}, []uint64{7}},                                      // as reported by the previous leader
-		{500 * time.Millisecond, 5000, follower{4000, true}, follower{100, true}, []uint64{7}},                // replica 2 has reached the earlier commit index
-		{500 * time.Millisecond, 9000, follower{8000, true}, follower{900, true}, []uint64{7}},                // replica 7 is still far behind
-		{500 * time.Millisecond, 13000, follower{8000, true}, follower{13000, true}, nil},                     // replica 7 has caught up
-		{inSyncLag - time.Second, 14000, follower{8000, true}, follower{13500, true}, nil},                    // lag within the limit
-		{500 * time.Millisecond, 15000, follower{8000, true}, follower{15000, true}, []uint64{2}},             // lag exceeds the limit
-		{500 * time.Millisecond, 15000, follower{15000, true}, follower{15000, true}, nil},                    // caught up again
-		{inSyncLag + time.Millisecond, 15000, follower{15000, false}, follower{15000, true}, []uint64{2}},     // replica 2 is inactive
-		{inSyncLag + time.Millisecond, 15000, follower{15000, true}, follower{15000, true}, nil},              // no check ran for a while
-		{inSyncLag + time.Millisecond, 15000, follower{15000, false}, follower{15000, false}, []uint64{2, 7}}, // both are inactive
-		{inSyncLag + time.Millisecond, 20000, follower{15000, true}, follower{20000, true}, []uint64{2}},      // only replica 7 has the new entries
-		{inSyncLag + time.Millisecond, 20000, follower{20000, true}, follower{20000, true}, nil},              // replica 2 has them too
-		{500 * time.Millisecond, 20000, follower{20000, true}, follower{20000, true}, nil},                    // no writes
+		// as reported by the previous leader
+		{0, 1000, follower{1000, true}, follower{0, false}, []uint64{7}},
+		// replica 2 has reached the earlier commit index
+		{500 * time.Millisecond, 5000, follower{4000, true}, follower{100, true}, []uint64{7}},
+		// replica 7 is still far behind
+		{500 * time.Millisecond, 9000, follower{8000, true}, follower{900, true}, []uint64{7}},
+		// replica 7 has caught up
+		{500 * time.Millisecond, 13000, follower{8000, true}, follower{13000, true}, nil},
+		// lag within the limit
+		{inSyncLag - time.Second, 14000, follower{8000, true}, follower{13500, true}, nil},
+		// lag exceeds the limit
+		{500 * time.Millisecond, 15000, follower{8000, true}, follower{15000, true}, []uint64{2}},
+		// caught up again
+		{500 * time.Millisecond, 15000, follower{15000, true}, follower{15000, true}, nil},
+		// replica 2 is inactive
+		{inSyncLag + time.Millisecond, 15000, follower{15000, false}, follower{15000, true}, []uint64{2}},
+		// no check ran for a while
+		{inSyncLag + time.Millisecond, 15000, follower{15000, true}, follower{15000, true}, nil},
+		// both are inactive
+		{inSyncLag + time.Millisecond, 15000, follower{15000, false}, follower{15000, false}, []uint64{2, 7}},
+		// only replica 7 has the new entries
+		{inSyncLag + time.Millisecond, 20000, follower{15000, true}, follower{20000, true}, []uint64{2}},
+		// replica 2 has them too
+		{inSyncLag + time.Millisecond, 20000, follower{20000, true}, follower{20000, true}, nil},
+		// no writes
+		{500 * time.Millisecond, 20000, follower{20000, true}, follower{20000, true}, nil},
 	} {
 		now = now.Add(step.after)
 		got := f.evaluate(shard, step.commit, func(id uint64) (raftlog.Index, bool) {
@@ -56,7 +71,8 @@ func TestInSyncFollowers(t *testing.T) {
 			return step.commit, true
 		}, now)
 		if !slices.Equal(got, step.behind) {
-			t.Errorf("%v later, with %d committed: replicas %v are behind, want %v", step.after, step.commit, got, step.behind)
+			t.Errorf("%v later, with %d committed: replicas %v are behind, want %v", step.after, step.commit, got,
+				step.behind)
 		}
 	}
 }
@@ -85,8 +101,10 @@ func TestCopyingReplicaIsNotInSync(t *testing.T) {
 		return true
 	}
 	code, text := readiness(nodes[2])
-	if inSync(nodes[0]) || inSync(nodes[2]) || code == 200 || !strings.Contains(text, "this node is still catching up on ") {
-		t.Errorf("while replicas are copied: in sync as node 1 says: %v, as node 3 says: %v; /readyz says %d %s", inSync(nodes[0]), inSync(nodes[2]), code, text)
+	if inSync(nodes[0]) || inSync(nodes[2]) || code == 200 ||
+		!strings.Contains(text, "this node is still catching up on ") {
+		t.Errorf("while replicas are copied: in sync as node 1 says: %v, as node 3 says: %v; /readyz says %d %s",
+			inSync(nodes[0]), inSync(nodes[2]), code, text)
 	}
 	if code, text := readiness(nodes[0]); code != 200 {
 		t.Errorf("a node that lacks nothing: %d %s", code, text)

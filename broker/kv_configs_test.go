@@ -48,19 +48,23 @@ func TestKVConfigsOnNodesWithoutReplica(t *testing.T) {
 	if value, _ := response.Fields.Get("value"); value != "broker-0:1" {
 		t.Errorf("the other node tells %q", value)
 	}
-	_, err = far[0].Call(testContext(t), remoting.NewRequest(remoting.WipeWritePermOfBroker).Field("brokerName", "broker-1"))
+	_, err = far[0].Call(testContext(t),
+		remoting.NewRequest(remoting.WipeWritePermOfBroker).Field("brokerName", "broker-1"))
 	must.OK(t, err)
 	for _, c := range far {
 		await(t, "routes show it", func() bool {
-			response, err := c.Call(testContext(t), remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "orders"))
+			response, err := c.Call(testContext(t),
+				remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "orders"))
 			must.OK(t, err)
-			return strings.Contains(string(response.Body), `"orderTopicConf":"broker-0:1"`) && strings.Contains(string(response.Body), `"perm":4`)
+			return strings.Contains(string(response.Body), `"orderTopicConf":"broker-0:1"`) &&
+				strings.Contains(string(response.Body), `"perm":4`)
 		})
 	}
 	_, err = kv(far[1], remoting.DeleteKVConfig, "")
 	must.OK(t, err)
 	var rejected *client.ResponseError
-	if _, err = kv(far[0], remoting.GetKVConfig, ""); !errors.As(err, &rejected) || rejected.Code != remoting.QueryNotFound {
+	if _, err = kv(far[0], remoting.GetKVConfig, ""); !errors.As(err, &rejected) ||
+		rejected.Code != remoting.QueryNotFound {
 		t.Errorf("deleted, it is %v", err)
 	}
 }

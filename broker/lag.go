@@ -31,7 +31,8 @@ func (b *Broker) localLag(shard image.ShardID, p queueProgress) (u queueLag, ok 
 		return u, false // deleted in the meantime
 	}
 	if u.Offset = p.Offset; u.Offset == fromTheEnd {
-		if u.Offset = nothingCommitted; kafka.InitialOffset(int64(bounds.Start), int64(bounds.End), true) == int64(bounds.End) {
+		if u.Offset = nothingCommitted; kafka.InitialOffset(int64(bounds.Start), int64(bounds.End),
+			true) == int64(bounds.End) {
 			u.Offset = bounds.End
 		}
 	}

@@ -19,14 +19,16 @@ func TestLagInAllQueues(t *testing.T) {
 		}
 	}
 	offsets.AddOffset("orders", 0, 1, -1)
-	if responses, err := operate(t, nodes[0]).CommitOffsets(testContext(t), "billing", offsets); err != nil || responses.Error() != nil {
+	if responses, err := operate(t, nodes[0]).CommitOffsets(testContext(t), "billing", offsets); err != nil ||
+		responses.Error() != nil {
 		t.Fatal(err, responses.Error())
 	}
 	var sums, parts []string
 	await(t, "a node shows the group", func() bool { // followers receive the last records slightly later
 		sums, parts = nil, nil
 		for _, b := range nodes {
-			sums, parts = append(sums, rowsOf(b, "duolog_group_lag_records")...), append(parts, rowsOf(b, "kafka_consumergroup_lag")...)
+			sums, parts = append(sums, rowsOf(b, "duolog_group_lag_records")...),
+				append(parts, rowsOf(b, "kafka_consumergroup_lag")...)
 		}
 		return slices.Equal(sums, []string{`{group="billing",topic="orders"} 4`})
 	})

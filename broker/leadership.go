@@ -87,7 +87,8 @@ func (s *shards) reportAll(ctx context.Context) error {
 			if ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
 				return err
 			}
-			s.b.log.Warn("failed to report shard leader; startup is waiting for the metadata quorum", "shard", id, "err", err)
+			s.b.log.Warn("failed to report shard leader; startup is waiting for the metadata quorum", "shard", id,
+				"err", err)
 		}
 	}
 	return nil

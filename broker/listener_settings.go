@@ -21,7 +21,10 @@ const (
 )
 
 // protocolNames are the listener names that imply their protocol and need no entry in listener.security.protocol.map.
-var protocolNames = []string{string(Kafka), protocolSSL, protocolSASLPlaintext, protocolSASLSSL, string(RocketMQ), string(NameServer), string(GRPC), string(HTTP), protocolHTTPS, string(Controller)}
+var protocolNames = []string{
+	string(Kafka), protocolSSL, protocolSASLPlaintext, protocolSASLSSL, string(RocketMQ), string(NameServer),
+	string(GRPC), string(HTTP), protocolHTTPS, string(Controller),
+}
 
 // setProtocol sets a listener's protocol from its name in listener.security.protocol.map.
 func (l *Listener) setProtocol(name string) {
@@ -178,7 +181,8 @@ func (controllerNamesField) set(o *Options, text string) error {
 // images do. It returns "" if every advertised listener already exists.
 func advertisedListeners(o *Options, advertised string) string {
 	advertisedEndpoints, err := parseEndpoints(advertised)
-	if err != nil || !slices.ContainsFunc(advertisedEndpoints, func(e endpoint) bool { return o.listener(e.name) < 0 }) {
+	if err != nil ||
+		!slices.ContainsFunc(advertisedEndpoints, func(e endpoint) bool { return o.listener(e.name) < 0 }) {
 		return ""
 	}
 	all := make([]string, 0, len(advertisedEndpoints)+len(o.Listeners))
@@ -221,9 +225,11 @@ func (protocolsField) set(o *Options, text string) error {
 		for i := range o.Listeners {
 			switch l := &o.Listeners[i]; {
 			case l.Name != name:
-			case l.Protocol == Controller: // Kafka configs say PLAINTEXT or SSL here, although the peer protocol is not Kafka's
+			case l.Protocol == Controller:
+				// Kafka configs say PLAINTEXT or SSL here, although the peer protocol is not Kafka's
 				if protocol != protocolSSL && protocol != string(Kafka) && protocol != string(Controller) {
-					return fmt.Errorf("%q: the controller listener must use %s, or %s with a certificate for each node", item, Kafka, protocolSSL)
+					return fmt.Errorf("%q: the controller listener must use %s, or %s with a certificate for each node",
+						item, Kafka, protocolSSL)
 				}
 				l.TLS = protocol == protocolSSL
 			case !slices.Contains(protocolNames, protocol):
@@ -310,7 +316,9 @@ func (rocketPortField) set(o *Options, text string) error {
 		return fmt.Errorf("unknown listener %s%s", RocketMQ, o.listenerNames())
 	}
 	if source := o.Given["listeners"]; source != "" && o.Listeners[i].Port != port {
-		return fmt.Errorf("listeners (%s) sets the port of listener %s to %d, which conflicts with %d: set it only once", source, RocketMQ, o.Listeners[i].Port, port)
+		return fmt.Errorf(
+			"listeners (%s) sets the port of listener %s to %d, which conflicts with %d: set it only once", source,
+			RocketMQ, o.Listeners[i].Port, port)
 	}
 	o.Listeners = slices.Clone(o.Listeners)
 	o.Listeners[i].Port = port
@@ -346,7 +354,8 @@ func (f rocketHostField) set(o *Options, host string) error {
 	}
 	if source := o.Given["listeners"]; source != "" {
 		if given := f.get(o); given != host && !(isWildcard(given) && isWildcard(host)) {
-			return fmt.Errorf("listeners (%s) binds listener %s to %q, which conflicts with %q: set it only once", source, RocketMQ, given, host)
+			return fmt.Errorf("listeners (%s) binds listener %s to %q, which conflicts with %q: set it only once",
+				source, RocketMQ, given, host)
 		}
 		return nil
 	}

@@ -12,14 +12,16 @@ import (
 
 // assembleListeners applies the three listener settings.
 func assembleListeners(listeners, advertised, protocols string) ([]Listener, error) {
-	o, err := MergeSettings([]GivenSetting{{Name: "advertised.listeners", Value: advertised}, {Name: "listeners", Value: listeners},
+	o, err := MergeSettings([]GivenSetting{{Name: "advertised.listeners", Value: advertised},
+		{Name: "listeners", Value: listeners},
 		{Name: "listener.security.protocol.map", Value: protocols}})
 	return o.Listeners, err
 }
 
 func TestListeners(t *testing.T) {
 	got, err := assembleListeners(
-		"PLAINTEXT://127.0.0.1:9092, outside://:0,NAMESRV://[::1]:9876,SSL://:9093,INSIDE://:9094,SASL_PLAINTEXT://:9095,HTTPS://:8443",
+		"PLAINTEXT://127.0.0.1:9092, "+
+			"outside://:0,NAMESRV://[::1]:9876,SSL://:9093,INSIDE://:9094,SASL_PLAINTEXT://:9095,HTTPS://:8443",
 		"OUTSIDE://broker.example:19092",
 		"OUTSIDE:PLAINTEXT,INSIDE:SASL_SSL")
 	want := []Listener{
@@ -41,7 +43,10 @@ func TestListeners(t *testing.T) {
 
 // An advertised listener without a host uses the default host with the given port.
 func TestAdvertisedWithoutAHost(t *testing.T) {
-	o, err := MergeSettings([]GivenSetting{{Name: "listeners", Value: "PLAINTEXT://127.0.0.1:1"}, {Name: "advertised.listeners", Value: "PLAINTEXT://:9092"}})
+	o, err := MergeSettings([]GivenSetting{
+		{Name: "listeners", Value: "PLAINTEXT://127.0.0.1:1"},
+		{Name: "advertised.listeners", Value: "PLAINTEXT://:9092"},
+	})
 	must.OK(t, err)
 	if host, port := o.advertised(o.Listeners[0], 1); host != "127.0.0.1" || port != 9092 {
 		t.Errorf("clients are told %s:%d", host, port)
@@ -59,26 +64,50 @@ func TestListenersFromKafkaConfigs(t *testing.T) {
 		given []GivenSetting
 		want  string
 	}{
-		"a controller by another name": {[]GivenSetting{{Name: "listeners", Value: "PLAINTEXT://:1,KRAFT://:2"}, {Name: "controller.listener.names", Value: "KRAFT"}},
+		"a controller by another name": {[]GivenSetting{
+			{Name: "listeners", Value: "PLAINTEXT://:1,KRAFT://:2"},
+			{Name: "controller.listener.names", Value: "KRAFT"},
+		},
 			"PLAINTEXT=PLAINTEXT:1 KRAFT=CONTROLLER:2 HTTP=HTTP:8080"},
-		"HTTP as an image has it": {[]GivenSetting{{Name: "listeners", Value: "PLAINTEXT://:9092,HTTP://:80", Fallback: true}, {Name: "listeners", Value: "PLAINTEXT://:1"}},
+		"HTTP as an image has it": {[]GivenSetting{
+			{Name: "listeners", Value: "PLAINTEXT://:9092,HTTP://:80", Fallback: true},
+			{Name: "listeners", Value: "PLAINTEXT://:1"},
+		},
 			"PLAINTEXT=PLAINTEXT:1 HTTP=HTTP:80"},
-		"HTTP by another name": {[]GivenSetting{{Name: "listeners", Value: "PLAINTEXT://:1,HOST://:2"}, {Name: "listener.security.protocol.map", Value: "HOST:HTTP"}},
+		"HTTP by another name": {[]GivenSetting{
+			{Name: "listeners", Value: "PLAINTEXT://:1,HOST://:2"},
+			{Name: "listener.security.protocol.map", Value: "HOST:HTTP"},
+		},
 			"PLAINTEXT=PLAINTEXT:1 HOST=HTTP:2"},
-		"no HTTP": {[]GivenSetting{{Name: "listeners", Value: "PLAINTEXT://:1"}, {Name: "http.enable", Value: "false"}}, "PLAINTEXT=PLAINTEXT:1"},
-		"no HTTP in an image": {[]GivenSetting{{Name: "listeners", Value: "PLAINTEXT://:9092,HTTP://:80", Fallback: true}, {Name: "http.enable", Value: "false"}},
+		"no HTTP": {
+			[]GivenSetting{{Name: "listeners", Value: "PLAINTEXT://:1"}, {Name: "http.enable", Value: "false"}},
+			"PLAINTEXT=PLAINTEXT:1",
+		},
+		"no HTTP in an image": {[]GivenSetting{
+			{Name: "listeners", Value: "PLAINTEXT://:9092,HTTP://:80", Fallback: true},
+			{Name: "http.enable", Value: "false"},
+		},
 			"PLAINTEXT=PLAINTEXT:9092"},
-		"a broker that follows controllers": {[]GivenSetting{{Name: "listeners", Value: "PLAINTEXT://:1"}, {Name: "process.roles", Value: "broker"},
-			{Name: "node.id", Value: "4"}, {Name: "controller.quorum.voters", Value: "1@a:1"}, {Name: "controller.listener.names", Value: "KRAFT"}},
+		"a broker that follows controllers": {[]GivenSetting{{Name: "listeners", Value: "PLAINTEXT://:1"},
+			{Name: "process.roles", Value: "broker"},
+			{Name: "node.id", Value: "4"}, {Name: "controller.quorum.voters", Value: "1@a:1"},
+			{Name: "controller.listener.names", Value: "KRAFT"}},
 			"PLAINTEXT=PLAINTEXT:1 HTTP=HTTP:8080 KRAFT=CONTROLLER:9093"},
-		"advertised alone": {[]GivenSetting{{Name: "advertised.listeners", Value: "PLAINTEXT://broker:29092,HOST://localhost:9092"}},
-			"PLAINTEXT=PLAINTEXT:29092 HOST=PLAINTEXT:9092 ROCKETMQ=ROCKETMQ:10911 NAMESRV=NAMESRV:9876 HTTP=HTTP:8080"},
-		"advertised beside an image's default": {[]GivenSetting{{Name: "listeners", Value: "PLAINTEXT://:9092,HTTP://:80", Fallback: true},
+		"advertised alone": {[]GivenSetting{
+			{Name: "advertised.listeners", Value: "PLAINTEXT://broker:29092,HOST://localhost:9092"},
+		},
+			"PLAINTEXT=PLAINTEXT:29092 HOST=PLAINTEXT:9092 ROCKETMQ=ROCKETMQ:10911 NAMESRV=NAMESRV:9876 " +
+				"HTTP=HTTP:8080"},
+		"advertised beside an image's default": {[]GivenSetting{{
+			Name: "listeners", Value: "PLAINTEXT://:9092,HTTP://:80", Fallback: true,
+		},
 			{Name: "advertised.listeners", Value: "HOST://localhost:5"}}, "HOST=PLAINTEXT:5 HTTP=HTTP:80"},
 		"advertised as it is": {[]GivenSetting{{Name: "advertised.listeners", Value: "PLAINTEXT://localhost:5"}},
 			"PLAINTEXT=PLAINTEXT:9092 ROCKETMQ=ROCKETMQ:10911 NAMESRV=NAMESRV:9876 GRPC=GRPC:8081 HTTP=HTTP:8080"},
 	} {
-		if !slices.ContainsFunc(test.given, func(a GivenSetting) bool { return a.Name == "listener.security.protocol.map" }) {
+		if !slices.ContainsFunc(test.given, func(a GivenSetting) bool {
+			return a.Name == "listener.security.protocol.map"
+		}) {
 			test.given = append(test.given, GivenSetting{Name: "listener.security.protocol.map", Value: protocols})
 		}
 		o, err := MergeSettings(test.given)
@@ -94,7 +123,10 @@ func TestListenersFromKafkaConfigs(t *testing.T) {
 
 // An explicit HTTP listener conflicts with http.enable=false.
 func TestHTTPListenerConflictsWithDisable(t *testing.T) {
-	_, err := MergeSettings([]GivenSetting{{Name: "listeners", Value: "PLAINTEXT://:1,HTTP://:2", Source: "a file"}, {Name: "http.enable", Value: "false", Source: "a flag"}})
+	_, err := MergeSettings([]GivenSetting{
+		{Name: "listeners", Value: "PLAINTEXT://:1,HTTP://:2", Source: "a file"},
+		{Name: "http.enable", Value: "false", Source: "a flag"},
+	})
 	if err == nil || !strings.Contains(err.Error(), "a file") || !strings.Contains(err.Error(), "a flag") {
 		t.Error(err)
 	}
@@ -104,19 +136,26 @@ func TestHTTPListenerConflictsWithDisable(t *testing.T) {
 func TestIPv6Addresses(t *testing.T) {
 	for _, written := range []string{"[2001:db8::1]", "2001:db8::1"} {
 		o, err := MergeSettings([]GivenSetting{
-			{Name: "listeners", Value: "PLAINTEXT://" + written + ":9092,ROCKETMQ://" + written + ":10911,CONTROLLER://:9093"},
-			{Name: "advertised.listeners", Value: "PLAINTEXT://" + written + ":19092"}, {Name: "brokerIP1", Value: written},
-			{Name: "controller.quorum.voters", Value: "1@" + written + ":9093"}, {Name: "controller.quorum.bootstrap.servers", Value: written + ":9093"},
+			{
+				Name:  "listeners",
+				Value: "PLAINTEXT://" + written + ":9092,ROCKETMQ://" + written + ":10911,CONTROLLER://:9093",
+			},
+			{Name: "advertised.listeners", Value: "PLAINTEXT://" + written + ":19092"},
+			{Name: "brokerIP1", Value: written},
+			{Name: "controller.quorum.voters", Value: "1@" + written + ":9093"},
+			{Name: "controller.quorum.bootstrap.servers", Value: written + ":9093"},
 		})
 		if err != nil {
 			t.Error(err)
 			continue
 		}
-		got := fmt.Sprint(o.Listeners[0].Host, o.Listeners[0].AdvertisedHost, o.RocketMQHost, o.Voters[0].Address, o.Bootstrap)
+		got := fmt.Sprint(o.Listeners[0].Host, o.Listeners[0].AdvertisedHost, o.RocketMQHost, o.Voters[0].Address,
+			o.Bootstrap)
 		if want := "2001:db8::12001:db8::12001:db8::1[2001:db8::1]:9093[[2001:db8::1]:9093]"; got != want {
 			t.Errorf("%s: %s, want %s", written, got, want)
 		}
-		if o, err = MergeSettings([]GivenSetting{{Name: "bindAddress", Value: written}}); err != nil || o.Listeners[1].Host != "2001:db8::1" {
+		if o, err = MergeSettings([]GivenSetting{{Name: "bindAddress", Value: written}}); err != nil ||
+			o.Listeners[1].Host != "2001:db8::1" {
 			t.Errorf("%s: %+v, %v", written, o.Listeners, err)
 		}
 	}

@@ -53,7 +53,8 @@ func (b *Broker) bindListeners() error {
 		}
 		socket, err := b.bind(l)
 		if errors.Is(err, syscall.EADDRINUSE) {
-			return fmt.Errorf("listener %s: %s is in use by another program; set another port in listeners", l.Name, net.JoinHostPort(l.Host, strconv.Itoa(l.Port)))
+			return fmt.Errorf("listener %s: %s is in use by another program; set another port in listeners", l.Name,
+				net.JoinHostPort(l.Host, strconv.Itoa(l.Port)))
 		}
 		if err != nil {
 			return fmt.Errorf("listener %s: %w", l.Name, err)
@@ -90,7 +91,8 @@ func (b *Broker) bind(l Listener) (net.Listener, error) {
 		return socket, err
 	}
 	if socket, err = b.opts.Network.Listen(net.JoinHostPort(l.Host, "0")); err == nil {
-		b.log.Warn("port of default listener is in use; bound a free port instead. To choose the port, add the listener to listeners",
+		b.log.Warn("port of default listener is in use; bound a free port instead. To choose the port, add the "+
+			"listener to listeners",
 			"listener", l.Name, "port", l.Port, "instead", portOf(socket))
 	}
 	return socket, err
@@ -112,7 +114,8 @@ func (b *Broker) ports() map[wire.Protocol]int {
 		if d.Protocol == Controller {
 			continue
 		}
-		speaks := map[Protocol]wire.Protocol{Kafka: wire.Kafka, RocketMQ: wire.RocketMQ, NameServer: wire.RocketMQ, GRPC: wire.GRPC, HTTP: wire.HTTP}[d.Protocol]
+		speaks := map[Protocol]wire.Protocol{Kafka: wire.Kafka, RocketMQ: wire.RocketMQ, NameServer: wire.RocketMQ,
+			GRPC: wire.GRPC, HTTP: wire.HTTP}[d.Protocol]
 		if _, known := ports[speaks]; !known {
 			ports[speaks] = d.port()
 		}
@@ -122,11 +125,13 @@ func (b *Broker) ports() map[wire.Protocol]int {
 
 func (b *Broker) wireOptions(d *boundListener, ports map[wire.Protocol]int) wire.Options {
 	o := wire.Options{
-		Name: d.Name, Ports: ports, Logger: b.log, Metrics: b.metrics, TLS: d.tls.wire(), TLSAdvice: b.tlsAdvice(d), RequireAuth: d.SASL,
+		Name: d.Name, Ports: ports, Logger: b.log, Metrics: b.metrics, TLS: d.tls.wire(), TLSAdvice: b.tlsAdvice(d),
+		RequireAuth: d.SASL,
 	}
 	switch d.Protocol {
 	case Kafka:
-		o.Protocol, o.IdleTimeout, o.MaxFrameBytes = wire.Kafka, infiniteIfNegative(b.opts.KafkaIdle), b.opts.RequestBytes
+		o.Protocol, o.IdleTimeout, o.MaxFrameBytes = wire.Kafka, infiniteIfNegative(b.opts.KafkaIdle),
+			b.opts.RequestBytes
 	case RocketMQ, NameServer:
 		o.IdleTimeout = infiniteIfNegative(b.opts.RocketMQIdle)
 		o = remoting.ListenerOptions(o)
@@ -164,7 +169,8 @@ func (b *Broker) tlsAdvice(d *boundListener) string {
 			return fmt.Sprintf("use listener %s on port %d for TLS", other.Name, other.port())
 		}
 	}
-	return "this node has no TLS listener: set security.protocol=PLAINTEXT on the client, or add a listener (listeners=SSL://…)"
+	return "this node has no TLS listener: set security.protocol=PLAINTEXT on the client, or add a listener " +
+		"(listeners=SSL://…)"
 }
 
 // listener returns the first listener for a protocol, or nil.
@@ -265,7 +271,8 @@ func (b *Broker) Addresses() []Address {
 	for i, d := range b.listeners {
 		host, port := b.now().advertised(b.now().Listeners[i], d.port())
 		all = append(all, Address{
-			Name: d.Name, Protocol: d.Protocol, TLS: d.TLS, SASL: d.SASL, Bound: d.socket.Addr().String(), Advertised: net.JoinHostPort(host, strconv.Itoa(port)),
+			Name: d.Name, Protocol: d.Protocol, TLS: d.TLS, SASL: d.SASL, Bound: d.socket.Addr().String(),
+			Advertised: net.JoinHostPort(host, strconv.Itoa(port)),
 		})
 	}
 	return all

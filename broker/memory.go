@@ -28,7 +28,8 @@ func (m memoryBudget) wire(o *wire.Options, maxMessageBytes int) {
 		o.MaxFrameBytes = wire.DefaultOptions().MaxFrameBytes
 	}
 	o.MaxFrameBytes = int(min(int64(o.MaxFrameBytes), o.MaxInFlightBytes))
-	o.PacedBytes = m.proposals(runtime.GOMAXPROCS(0)) * 3 / 2 // a log's proposal budget, plus the requests read in the meantime
+	// a log's proposal budget, plus the requests read in the meantime
+	o.PacedBytes = m.proposals(runtime.GOMAXPROCS(0)) * 3 / 2
 	o.MaxQueuedBytes = m.share(64, largest, 64<<20)
 }
 

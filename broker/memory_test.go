@@ -22,7 +22,8 @@ func TestMemoryLimitsAreConsistent(t *testing.T) {
 					t.Errorf("%d bytes, messages of %d: %v", bytes, message, err)
 				}
 				if w.MaxFrameBytes < message && (limit == 0 || w.MaxFrameBytes < limit) {
-					t.Errorf("%d bytes: a message of %d does not fit into a frame of %d", bytes, message, w.MaxFrameBytes)
+					t.Errorf("%d bytes: a message of %d does not fit into a frame of %d", bytes, message,
+						w.MaxFrameBytes)
 				}
 			}
 			var k kafkacompat.Options
@@ -43,7 +44,8 @@ func TestProposalLimitScalesWithMachine(t *testing.T) {
 		memory     memoryBudget
 		processors int
 		want       int64
-	}{{24 << 30, 1, 16 << 20}, {24 << 30, 2, 16 << 20}, {24 << 30, 8, 64 << 20}, {24 << 30, 96, 128 << 20}, {256 << 20, 8, 8 << 20}, {16 << 20, 8, 2 << 20}} {
+	}{{24 << 30, 1, 16 << 20}, {24 << 30, 2, 16 << 20}, {24 << 30, 8, 64 << 20}, {24 << 30, 96, 128 << 20}, {256 << 20,
+		8, 8 << 20}, {16 << 20, 8, 2 << 20}} {
 		if got := c.memory.proposals(c.processors); got != c.want {
 			t.Errorf("%d bytes and %d processors: %d, want %d", c.memory, c.processors, got, c.want)
 		}

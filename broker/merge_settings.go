@@ -42,7 +42,8 @@ func MergeSettings(given []GivenSetting) (o Options, err error) {
 		}
 		o.Given[s.Name] = a.Source
 	}
-	if listeners, _, _ := FindSetting("listeners"); chosen[listeners].Fallback { // set by the container image, not by the user
+	if listeners, _, _ := FindSetting("listeners"); chosen[listeners].Fallback {
+		// set by the container image, not by the user
 		for i := range o.Listeners {
 			o.Listeners[i].Implicit = o.Listeners[i].Protocol == GRPC
 		}
@@ -50,7 +51,8 @@ func MergeSettings(given []GivenSetting) (o Options, err error) {
 	if err := o.resolveHTTPListener(given, chosen); err != nil {
 		return o, err
 	}
-	if o.Role == image.BrokerRole && !slices.ContainsFunc(o.Listeners, func(l Listener) bool { return l.Protocol == Controller }) {
+	if o.Role == image.BrokerRole &&
+		!slices.ContainsFunc(o.Listeners, func(l Listener) bool { return l.Protocol == Controller }) {
 		if err := o.addControllerListener(given, chosen); err != nil {
 			return o, err
 		}
@@ -63,15 +65,23 @@ func MergeSettings(given []GivenSetting) (o Options, err error) {
 		return o, err
 	}
 	o.Notes = slices.Concat(o.Notes, notes, o.cleartextPasswordNotes(), o.unmetReplicationFactor(given))
-	if source := o.Given["log.retention.ms"]; source != "" && o.RetentionTime == 0 && !o.KeepAll { // Kafka rejects this value
-		o.Notes = append(o.Notes, Note{slog.LevelWarn, fmt.Sprintf("retention is 0 (%s): records are deleted soon after they are stored; use -1 to keep them forever", source)})
+	if source := o.Given["log.retention.ms"]; source != "" && o.RetentionTime == 0 && !o.KeepAll {
+		// Kafka rejects this value
+		o.Notes = append(o.Notes, Note{
+			slog.LevelWarn,
+			fmt.Sprintf(
+				"retention is 0 (%s): records are deleted soon after they are stored; use -1 to keep them forever",
+				source),
+		})
 	}
 	return o, o.validate()
 }
 
 // choose resolves and validates the value of each setting, and returns the Kafka-only and RocketMQ-only settings
 // separately. Per-listener values are keyed by listener name, all others by "".
-func choose(o *Options, given []GivenSetting) (byListener map[string]map[*Setting]GivenSetting, others []GivenSetting, err error) {
+func choose(
+	o *Options, given []GivenSetting,
+) (byListener map[string]map[*Setting]GivenSetting, others []GivenSetting, err error) {
 	byListener = map[string]map[*Setting]GivenSetting{"": {}}
 	for _, a := range given {
 		s, alias, ok := FindSetting(a.Name)
@@ -96,7 +106,10 @@ func choose(o *Options, given []GivenSetting) (byListener map[string]map[*Settin
 			return nil, nil, fmt.Errorf("%s, %s: %w", a.Name, a.Source, err)
 		}
 		if s.wasCapped(text, a.Value) {
-			o.Notes = append(o.Notes, Note{slog.LevelWarn, fmt.Sprintf("%s is %s (%s), which exceeds the maximum; using %s", a.Name, text, a.Source, a.Value)})
+			o.Notes = append(o.Notes, Note{
+				slog.LevelWarn,
+				fmt.Sprintf("%s is %s (%s), which exceeds the maximum; using %s", a.Name, text, a.Source, a.Value),
+			})
 		}
 		listener := alias.listener(a.Name)
 		if byListener[listener] == nil {
@@ -109,7 +122,8 @@ func choose(o *Options, given []GivenSetting) (byListener map[string]map[*Settin
 			chosen[s] = a
 		case s.yields(a.Name, before.Name):
 		case !a.Fallback && a.Value != before.Value:
-			return nil, nil, fmt.Errorf("%s is %s in %s, but %s is %s in %s: conflicting values for the same setting, set it only once",
+			return nil, nil, fmt.Errorf(
+				"%s is %s in %s, but %s is %s in %s: conflicting values for the same setting, set it only once",
 				before.Name, s.redact(before.Value), before.Source, a.Name, s.redact(a.Value), a.Source)
 		}
 	}
@@ -129,7 +143,9 @@ func listenWhereAdvertised(o Options, chosen map[*Setting]GivenSetting) {
 		_ = listeners.field.set(&o, given.Value) // errors are reported when the setting is applied
 	}
 	if value := advertisedListeners(&o, advertisedValue.Value); value != "" {
-		chosen[listeners] = GivenSetting{Name: listeners.Name, Value: value, Source: advertisedValue.Source, Fallback: true}
+		chosen[listeners] = GivenSetting{
+			Name: listeners.Name, Value: value, Source: advertisedValue.Source, Fallback: true,
+		}
 	}
 }
 

@@ -37,7 +37,8 @@ func (c *scrape) emitTopics(rocket func(...string) []string) {
 	byTopic := func(t *topicRow) []string { return []string{t.name} }
 	read := func(t *topicRow) int64 { return t.recordsRead }
 	bytesRead := func(t *topicRow) int64 { return t.writtenOut }
-	emitTable(c.show, c.topics, byTopic, topic{topicRead, read}, topic{topicReadBytes, bytesRead}, topic{kafkaBytesOut, bytesRead})
+	emitTable(c.show, c.topics, byTopic, topic{topicRead, read}, topic{topicReadBytes, bytesRead},
+		topic{kafkaBytesOut, bytesRead})
 
 	led := c.topics[:0:0]
 	for i := range c.topics {
@@ -49,7 +50,8 @@ func (c *scrape) emitTopics(rocket func(...string) []string) {
 	written := func(t *topicRow) int64 { return t.written }
 	emitTable(c.show, led, byTopic,
 		topic{partitions, func(t *topicRow) int64 { return int64(t.partitions) }},
-		topic{topicRecords, records}, topic{kafkaMessagesIn, records}, topic{topicBytes, written}, topic{kafkaBytesIn, written},
+		topic{topicRecords, records}, topic{kafkaMessagesIn, records}, topic{topicBytes, written},
+		topic{kafkaBytesIn, written},
 		topic{topicSize, func(t *topicRow) int64 { return t.kept }})
 	compacted := slices.DeleteFunc(slices.Clone(led), func(t topicRow) bool { return !t.compacted })
 	emitTable(c.show, compacted, byTopic, topic{topicDirty, func(t *topicRow) int64 { return t.dirty }})
@@ -83,7 +85,9 @@ func (c *scrape) emitTopics(rocket func(...string) []string) {
 func (c *scrape) emitGroups(rocket func(...string) []string) {
 	type group = column[groupRow]
 	members := func(g *groupRow) int64 { return int64(g.members) }
-	emitTable(c.show, c.groups, func(g *groupRow) []string { return []string{g.name} }, group{groupMembers, members}, group{kafkaGroupMembers, members})
+	emitTable(c.show, c.groups, func(g *groupRow) []string {
+		return []string{g.name}
+	}, group{groupMembers, members}, group{kafkaGroupMembers, members})
 
 	type lag = column[lagRow]
 	records := func(l *lagRow) int64 { return l.records }
@@ -99,10 +103,14 @@ func (c *scrape) emitGroups(rocket func(...string) []string) {
 	for i := range c.lags {
 		c.show(groupLagTime, float64(late(&c.lags[i]))/1000, byPair(&c.lags[i])...)
 	}
-	emitTable(c.show, c.lags, func(l *lagRow) []string { return rocket(l.topic, l.group) }, lag{rocketLag, records}, lag{rocketLagTime, late})
+	emitTable(c.show, c.lags, func(l *lagRow) []string {
+		return rocket(l.topic, l.group)
+	}, lag{rocketLag, records}, lag{rocketLagTime, late})
 
 	type committed = column[offsetRow]
-	emitTable(c.show, c.committed, func(p *offsetRow) []string { return []string{p.group, p.topic, strconv.Itoa(p.number)} },
+	emitTable(c.show, c.committed, func(p *offsetRow) []string {
+		return []string{p.group, p.topic, strconv.Itoa(p.number)}
+	},
 		committed{kafkaLag, func(p *offsetRow) int64 { return p.behind }},
 		committed{kafkaCommitted, func(p *offsetRow) int64 { return p.offset }})
 }

@@ -23,7 +23,8 @@ func TestInvalidUTF8Names(t *testing.T) {
 	for _, group := range []string{"caf\xe9", "a\nb\x1b[2J", "plain"} {
 		offsets := kadm.Offsets{}
 		offsets.AddOffset("orders", 0, 0, -1)
-		if responses, err := admin.CommitOffsets(testContext(t), group, offsets); err != nil || responses.Error() != nil {
+		if responses, err := admin.CommitOffsets(testContext(t), group, offsets); err != nil ||
+			responses.Error() != nil {
 			t.Fatalf("group %q: %v, %v", group, err, responses.Error())
 		}
 		if had, err := admin.FetchOffsets(testContext(t), group); err != nil || had["orders"][0].At != 0 {
@@ -35,7 +36,8 @@ func TestInvalidUTF8Names(t *testing.T) {
 		t.Errorf("lag %s, want %s", got, want)
 	}
 	for _, setting := range []string{"cluster.name=caf\xe9", "cluster.name=a\nb", "rocketmq.advertised.host=caf\xe9"} {
-		if err := admin.set([]string{setting}, 1); err == nil || !strings.Contains(err.Error(), strings.SplitN(setting, "=", 2)[0]) {
+		if err := admin.set([]string{setting}, 1); err == nil ||
+			!strings.Contains(err.Error(), strings.SplitN(setting, "=", 2)[0]) {
 			t.Errorf("%q: %v", setting, err)
 		}
 	}
@@ -48,11 +50,15 @@ func TestStoredInvalidUTF8Names(t *testing.T) {
 	topic := ensure(t, b, "orders", 1)
 	store, _ := node{b}.Store(topic.Queues[0].Shard)
 	for i, group := range []string{"caf\xe9", "caf\xe8"} {
-		committed := []rocketcore.CommittedOffset{{Queue: queue(topic, 0), Offset: message.Offset(5 - i), LeaderEpoch: -1}}
+		committed := []rocketcore.CommittedOffset{
+			{Queue: queue(topic, 0), Offset: message.Offset(5 - i), LeaderEpoch: -1},
+		}
 		must.OK(t, store.CommitOffsets(testContext(t), group, committed))
 	}
 	name := "caf\xe9"
-	change := &controller.AlterNodeSettings{Nodes: []controller.ConfigChange{{Ops: []controller.ConfigOp{{Name: "cluster.name", Value: &name}}}}}
+	change := &controller.AlterNodeSettings{
+		Nodes: []controller.ConfigChange{{Ops: []controller.ConfigOp{{Name: "cluster.name", Value: &name}}}},
+	}
 	if _, err := b.meta.Propose(testContext(t), change); err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +93,8 @@ func TestStoredInvalidUTF8Names(t *testing.T) {
 	}
 	offsets := kadm.Offsets{}
 	offsets.AddOffset("orders", 0, 2, -1)
-	if responses, err := admin.CommitOffsets(testContext(t), "caf\xe9", offsets); err != nil || responses.Error() != nil {
+	if responses, err := admin.CommitOffsets(testContext(t), "caf\xe9", offsets); err != nil ||
+		responses.Error() != nil {
 		t.Fatal(err, responses.Error())
 	}
 	if at := offsetOf(); at != 2 {

@@ -27,7 +27,8 @@ func TestNameServersByHTTP(t *testing.T) {
 		text, err := io.ReadAll(response.Body)
 		_ = response.Body.Close()
 		got, _ := netip.ParseAddrPort(strings.TrimSpace(string(text)))
-		if err != nil || response.StatusCode != http.StatusOK || !strings.HasSuffix(want, ":"+strconv.Itoa(int(got.Port()))) {
+		if err != nil || response.StatusCode != http.StatusOK ||
+			!strings.HasSuffix(want, ":"+strconv.Itoa(int(got.Port()))) {
 			t.Errorf("%s answers %d %q, %v; want %s", path, response.StatusCode, text, err, want)
 		}
 	}

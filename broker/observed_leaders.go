@@ -126,7 +126,9 @@ func survivor(known *image.Shard, away []image.NodeID) *image.Shard {
 	if known.Leader != image.NoNode && !slices.Contains(away, known.Leader) {
 		return nil // the leader reports the error itself
 	}
-	left := slices.DeleteFunc(slices.Clone(known.Replicas), func(r image.Replica) bool { return slices.Contains(away, r.Node) })
+	left := slices.DeleteFunc(slices.Clone(known.Replicas), func(r image.Replica) bool {
+		return slices.Contains(away, r.Node)
+	})
 	if len(left) == 0 {
 		return nil
 	}

@@ -27,7 +27,8 @@ func (o *Options) acceptsAnonymous(l Listener) bool {
 	authenticated := l.SASL || l.TLS && o.tlsOf(l).ClientAuth == clientAuthRequired
 	switch l.Protocol {
 	case RocketMQ, NameServer, GRPC:
-		authenticated = o.Signatures.Required || o.RocketMQTLS.Mode == enforcing && o.RocketMQTLS.ClientAuth == clientAuthRequired && o.RocketMQTLS.CheckClients
+		authenticated = o.Signatures.Required || o.RocketMQTLS.Mode == enforcing &&
+			o.RocketMQTLS.ClientAuth == clientAuthRequired && o.RocketMQTLS.CheckClients
 	case HTTP:
 		return !authenticated && o.APIAccess == accessOpen
 	case Controller:
@@ -45,7 +46,8 @@ func isLoopback(host string) bool {
 // warnIfOpen logs a warning at startup if there are unprotected listeners.
 func (b *Broker) warnIfOpen() {
 	if names := b.opts.unprotectedListeners(); len(names) > 0 {
-		b.log.Warn("remote clients have full access without authentication; to secure the cluster, start with duolog user add (docs/security.md#close-an-open-cluster)",
+		b.log.Warn("remote clients have full access without authentication; to secure the cluster, start with duolog "+
+			"user add (docs/security.md#close-an-open-cluster)",
 			"listeners", strings.Join(names, ","))
 	}
 }

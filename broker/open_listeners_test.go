@@ -13,15 +13,28 @@ func TestUnprotectedListeners(t *testing.T) {
 	for _, test := range []struct{ settings, want string }{
 		{"", ""},
 		{"listeners=PLAINTEXT://localhost:1,ROCKETMQ://[::1]:2,NAMESRV://127.0.0.9:3,HTTP://:4", ""},
-		{"listeners=PLAINTEXT://:1,ROCKETMQ://0.0.0.0:2,NAMESRV://10.0.0.1:3,HTTP://:4,CONTROLLER://:5", "PLAINTEXT ROCKETMQ NAMESRV"},
+		{
+			"listeners=PLAINTEXT://:1,ROCKETMQ://0.0.0.0:2,NAMESRV://10.0.0.1:3,HTTP://:4,CONTROLLER://:5",
+			"PLAINTEXT ROCKETMQ NAMESRV",
+		},
 		{"listeners=SASL_PLAINTEXT://:1,PLAINTEXT://127.0.0.1:2", ""},
 		{"listeners=SSL://:1 ssl.keystore.location=node.pem", "SSL"},
-		{"listeners=SSL://:1 ssl.keystore.location=node.pem ssl.truststore.location=ca.pem ssl.client.auth=required", ""},
+		{
+			"listeners=SSL://:1 ssl.keystore.location=node.pem ssl.truststore.location=ca.pem ssl.client.auth=required",
+			"",
+		},
 		{"listeners=ROCKETMQ://:1 tls.server.need.client.auth=require", "ROCKETMQ"},
-		{"listeners=ROCKETMQ://:1 tls.server.need.client.auth=require tls.server.mode=enforcing", "ROCKETMQ"}, // unverified certificates are accepted
-		{"listeners=ROCKETMQ://:1 tls.server.need.client.auth=require tls.server.mode=enforcing tls.server.authClient=true", ""},
+		// unverified certificates are accepted
+		{"listeners=ROCKETMQ://:1 tls.server.need.client.auth=require tls.server.mode=enforcing", "ROCKETMQ"},
+		{
+			"listeners=ROCKETMQ://:1 tls.server.need.client.auth=require tls.server.mode=enforcing " +
+				"tls.server.authClient=true", "",
+		},
 		{"listeners=ROCKETMQ://:1,GRPC://:2 authenticationEnabled=true rocketmq.password.key.file=key", ""},
-		{"listeners=PLAINTEXT://:1 super.users=User:ANONYMOUS authorizer.class.name=" + standardAuthorizer, "PLAINTEXT"},
+		{
+			"listeners=PLAINTEXT://:1 super.users=User:ANONYMOUS authorizer.class.name=" + standardAuthorizer,
+			"PLAINTEXT",
+		},
 		{"listeners=PLAINTEXT://:1 authorizer.class.name=" + standardAuthorizer, ""},
 	} {
 		var given []GivenSetting

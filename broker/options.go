@@ -67,19 +67,21 @@ func DefaultListeners() []Listener {
 		{Name: "PLAINTEXT", Protocol: Kafka, Host: local, Port: 9092},
 		{Name: "ROCKETMQ", Protocol: RocketMQ, Host: local, Port: 10911},
 		{Name: "NAMESRV", Protocol: NameServer, Host: local, Port: 9876},
-		{Name: "GRPC", Protocol: GRPC, Host: local, Port: 8081, Implicit: true}, // also the port of Confluent Schema Registry
+		// also the port of Confluent Schema Registry
+		{Name: "GRPC", Protocol: GRPC, Host: local, Port: 8081, Implicit: true},
 		{Name: "HTTP", Protocol: HTTP, Host: local, Port: 8080},
 	}
 }
 
 // Options configures a node. The zero value of a field selects its default.
 type Options struct {
-	FS        vfs.FS           // default the disk
-	Network   Network          // default TCP
-	Now       func() time.Time // wall clock from which logs derive log time. Default time.Now
-	DataDir   string           // default "data"
-	NodeID    int32            // default 1
-	ClusterID string           // id of a new cluster; a directory of another cluster is rejected. Default: the directory's id
+	FS      vfs.FS           // default the disk
+	Network Network          // default TCP
+	Now     func() time.Time // wall clock from which logs derive log time. Default time.Now
+	DataDir string           // default "data"
+	NodeID  int32            // default 1
+	// id of a new cluster; a directory of another cluster is rejected. Default: the directory's id
+	ClusterID string
 	// NewClusterID is the id of a new cluster, like ClusterID, but never rejects a directory.
 	NewClusterID string
 
@@ -108,7 +110,9 @@ type Options struct {
 	NoRocketMQTraces     bool  // disable message tracing in RocketMQ clients
 	NoDeleteTopics       bool  // reject topic deletion by Kafka clients
 	Partitions           int32 // default partition count of a new topic. Default 1
-	Queues               int32 // maximum queues per broker of a topic that a RocketMQ producer auto-creates. Default Partitions, or 8 if that is not set
+	// maximum queues per broker of a topic that a RocketMQ producer auto-creates. Default Partitions, or 8 if that
+	// is not set
+	Queues int32
 
 	RetentionTime     time.Duration // default 7 days; negative: forever
 	RetentionInterval time.Duration // interval between retention checks. Default 5 minutes
@@ -117,11 +121,14 @@ type Options struct {
 	Compact           bool          // keep the newest record of each key
 	Compaction        image.Compaction
 	Cleaner           rocketcore.CleanerOptions // resource limits of compaction
-	SegmentMs         int64                     // maximum time span of records that are deleted together. Default 7 days
-	LogAppendTime     bool                      // use the append time instead of the producer's timestamp
-	TimestampBeforeMs int64                     // maximum age of a record's timestamp relative to the node's clock. Default: no limit
-	TimestampAfterMs  int64                     // maximum lead of a record's timestamp over the node's clock. Default 1 hour
-	MaxMessageBytes   int                       // largest batch or message. Default 4 MiB
+	// maximum time span of records that are deleted together. Default 7 days
+	SegmentMs     int64
+	LogAppendTime bool // use the append time instead of the producer's timestamp
+	// maximum age of a record's timestamp relative to the node's clock. Default: no limit
+	TimestampBeforeMs int64
+	// maximum lead of a record's timestamp over the node's clock. Default 1 hour
+	TimestampAfterMs int64
+	MaxMessageBytes  int // largest batch or message. Default 4 MiB
 	// Compression is the compression.type of stored batches, and CompressionLevels the level of each codec. Default:
 	// keep the producer's compression.
 	Compression       string
@@ -142,14 +149,17 @@ type Options struct {
 	Groups             group.Options            // Kafka group coordinators
 	Share              kafkacompat.ShareOptions // Kafka share groups
 	KafkaTransactions  txn.Options              // Kafka transaction coordinators
-	MaxOffsetMetadata  int                      // maximum length of a committed offset's metadata, in UTF-16 units as in Java. Default 4096
-	MaxDelay           time.Duration            // maximum delay of a delayed message. Default 40 days
-	NoTraceTopic       bool                     // do not create RocketMQ's trace topic
-	LockExpiry         time.Duration            // expiry of the queue locks of orderly RocketMQ consumers. Default 60 s
-	PullMessages       int                      // maximum messages in a response to a RocketMQ consumer. Default 32
-	PopPending         int                      // maximum popped but unacknowledged messages per group and queue. Default 100,000
-	DelayLevels        string                   // RocketMQ delay levels, starting at level 1, as "1s 5m 2h". Default: Apache RocketMQ's 18
-	FetchSessions      int                      // maximum Kafka fetch sessions. Default 1000; negative: none
+	// maximum length of a committed offset's metadata, in UTF-16 units as in Java. Default 4096
+	MaxOffsetMetadata int
+	MaxDelay          time.Duration // maximum delay of a delayed message. Default 40 days
+	NoTraceTopic      bool          // do not create RocketMQ's trace topic
+	LockExpiry        time.Duration // expiry of the queue locks of orderly RocketMQ consumers. Default 60 s
+	PullMessages      int           // maximum messages in a response to a RocketMQ consumer. Default 32
+	// maximum popped but unacknowledged messages per group and queue. Default 100,000
+	PopPending int
+	// RocketMQ delay levels, starting at level 1, as "1s 5m 2h". Default: Apache RocketMQ's 18
+	DelayLevels   string
+	FetchSessions int // maximum Kafka fetch sessions. Default 1000; negative: none
 
 	Transactions Transactions      // RocketMQ's transactional messages
 	Permissions  AuthorizerOptions // client authorization
@@ -168,7 +178,8 @@ type Options struct {
 	KafkaIdle           time.Duration // idle timeout of Kafka connections. Default 10 minutes; negative: none
 	RocketMQIdle        time.Duration // idle timeout of RocketMQ connections. Default 2 minutes
 	RequestBytes        int           // maximum size of a Kafka request. Default 100 MiB
-	FetchBytes          int           // maximum record bytes in a Fetch response. Default 55 MiB, capped by the memory budget
+	// maximum record bytes in a Fetch response. Default 55 MiB, capped by the memory budget
+	FetchBytes int
 
 	NoReadAhead    bool                         // disable the kernel's read-ahead on segments
 	NoDirectWrites bool                         // write the whole commitlog through the page cache
@@ -265,7 +276,8 @@ func (o Options) withDefaults() Options {
 	o.MaxMessageBytes = cmp.Or(o.MaxMessageBytes, 4<<20)
 	o.SegmentBytes = cmp.Or(o.SegmentBytes, 256<<20)
 	o.ShardsPerNode = cmp.Or(o.ShardsPerNode, 1)
-	o.ReplicationFactor, o.BalancerInterval = cmp.Or(o.ReplicationFactor, 3), cmp.Or(o.BalancerInterval, defaultBalancerInterval)
+	o.ReplicationFactor, o.BalancerInterval = cmp.Or(o.ReplicationFactor, 3),
+		cmp.Or(o.BalancerInterval, defaultBalancerInterval)
 	o.MoveBytesPerSecond = cmp.Or(o.MoveBytesPerSecond, 64<<20)
 	o.DiskWatermark = cmp.Or(o.DiskWatermark, 95)
 	o.MetricsTopics = cmp.Or(o.MetricsTopics, 1000)
@@ -283,7 +295,8 @@ func (o Options) withDefaults() Options {
 	o.ColdReads.GroupThreshold = cmp.Or(o.ColdReads.GroupThreshold, cold.GroupThreshold)
 	o.ColdReads.Threshold = cmp.Or(o.ColdReads.Threshold, cold.Threshold)
 	o.PopPending = cmp.Or(o.PopPending, rocketcompat.DefaultOptions().MaxPopped)
-	o.Groups, o.Share, o.KafkaTransactions = o.Groups.WithDefaults(), o.Share.WithDefaults(), o.KafkaTransactions.WithDefaults()
+	o.Groups, o.Share, o.KafkaTransactions = o.Groups.WithDefaults(), o.Share.WithDefaults(),
+		o.KafkaTransactions.WithDefaults()
 	o.MaxConnections = cmp.Or(o.MaxConnections, 16<<10)
 	o.MaxConnectionsPerIP = cmp.Or(o.MaxConnectionsPerIP, maxConnections)
 	o.KafkaIdle = cmp.Or(o.KafkaIdle, wire.DefaultOptions().IdleTimeout)
@@ -295,9 +308,11 @@ func (o Options) withDefaults() Options {
 	o.DrainTimeout = cmp.Or(o.DrainTimeout, 10*time.Second)
 	o.Version = cmp.Or(o.Version, "dev")
 	o.RocketMQTLS.Mode = cmp.Or(o.RocketMQTLS.Mode, permissive)
-	o.Logins.Mechanisms, o.Logins.Delay = cmp.Or(o.Logins.Mechanisms, defaultMechanisms), cmp.Or(o.Logins.Delay, loginDelay)
+	o.Logins.Mechanisms, o.Logins.Delay = cmp.Or(o.Logins.Mechanisms, defaultMechanisms),
+		cmp.Or(o.Logins.Delay, loginDelay)
 	t := &o.Logins.Tokens
-	t.Subject, t.Skew, t.Refresh = cmp.Or(t.Subject, "sub"), cmp.Or(t.Skew, 30*time.Second), cmp.Or(t.Refresh, time.Hour)
+	t.Subject, t.Skew, t.Refresh = cmp.Or(t.Subject, "sub"), cmp.Or(t.Skew, 30*time.Second),
+		cmp.Or(t.Refresh, time.Hour)
 	o.DelayLevels = cmp.Or(o.DelayLevels, defaultDelayLevels)
 	o.FetchSessions = cmp.Or(o.FetchSessions, 1000)
 	o.LogLevel = cmp.Or(o.LogLevel, "info")
@@ -333,13 +348,18 @@ func (o Options) validate() error {
 		return fmt.Errorf("node.id is %d, but must not be negative", o.NodeID)
 	}
 	if o.MaxMessageBytes > maxMessageBytes {
-		return fmt.Errorf("message.max.bytes is %d, but a shard's index supports messages of at most %d bytes", o.MaxMessageBytes, maxMessageBytes)
+		return fmt.Errorf("message.max.bytes is %d, but a shard's index supports messages of at most %d bytes",
+			o.MaxMessageBytes, maxMessageBytes)
 	}
 	if o.messageCapacity > 0 && o.MaxMessageBytes > o.messageCapacity {
-		return fmt.Errorf("message.max.bytes is %d, but this node sized its buffers at startup for messages of %d bytes; set it in the node's startup configuration and restart the node", o.MaxMessageBytes, o.messageCapacity)
+		return fmt.Errorf("message.max.bytes is %d, but this node sized its buffers at startup for messages of %d "+
+			"bytes; set it in the node's startup configuration and restart the node", o.MaxMessageBytes,
+			o.messageCapacity)
 	}
 	if c := &o.Compaction; c.MinLagMs > c.MaxLagMs {
-		return fmt.Errorf("log.cleaner.min.compaction.lag.ms is %d, more than log.cleaner.max.compaction.lag.ms, which is %d", c.MinLagMs, c.MaxLagMs)
+		return fmt.Errorf(
+			"log.cleaner.min.compaction.lag.ms is %d, more than log.cleaner.max.compaction.lag.ms, which is %d",
+			c.MinLagMs, c.MaxLagMs)
 	}
 	if o.DiskWatermark < 1 || o.DiskWatermark > 100 {
 		return fmt.Errorf("log.disk.high.watermark is %d, but must be in 1..100", o.DiskWatermark)
@@ -355,7 +375,8 @@ func (o Options) validate() error {
 			clients = true
 		case NameServer, HTTP, Controller:
 		case "":
-			return fmt.Errorf("listeners: %s is not a protocol and has no entry in listener.security.protocol.map%s", l.Name, nearestProtocol(l.Name))
+			return fmt.Errorf("listeners: %s is not a protocol and has no entry in listener.security.protocol.map%s",
+				l.Name, nearestProtocol(l.Name))
 		default:
 			return fmt.Errorf("listener %s: protocol %q is not supported", l.Name, l.Protocol)
 		}

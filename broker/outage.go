@@ -61,8 +61,8 @@ func (c *condition) update(reason string, after int) (raised, cleared bool) {
 	return true, false
 }
 
-// stopping reports whether the node is shutting down. It then logs no outage: the whole cluster may be shutting down, and
-// otherwise the remaining nodes report it.
+// stopping reports whether the node is shutting down. It then logs no outage: the whole cluster may be shutting down,
+// and otherwise the remaining nodes report it.
 func (h *health) stopping() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -191,7 +191,8 @@ func (o *outage) String() string {
 	case o.count == 0:
 		description = fmt.Sprintf("shards %s are unavailable (they have no partitions)", strings.Join(o.names, ", "))
 	case o.count < o.all:
-		description = fmt.Sprintf("%d of %d partitions are unavailable for writes (%s", o.count, o.all, strings.Join(o.partitions, ", "))
+		description = fmt.Sprintf("%d of %d partitions are unavailable for writes (%s", o.count, o.all,
+			strings.Join(o.partitions, ", "))
 		if o.count > len(o.partitions) {
 			description += ", …"
 		}
@@ -230,7 +231,8 @@ func (b *Broker) degradedReason() string {
 	return partitions + "; " + leaderlessQuorum // partitions already includes the remedy
 }
 
-const leaderlessQuorum = "the metadata quorum has no reachable leader: topics, group settings and nodes cannot be changed, and no node can start"
+const leaderlessQuorum = "the metadata quorum has no reachable leader: topics, group settings and nodes cannot be " +
+	"changed, and no node can start"
 
 // quorumProblem describes why the metadata quorum is unreachable, or returns "". Shards are still served without it.
 func (b *Broker) quorumProblem() string {
@@ -310,5 +312,6 @@ func describeUnreachable(nodes []image.NodeID) string {
 		names[i] = fmt.Sprint(n)
 	}
 	last := len(names) - 1
-	return fmt.Sprintf("nodes %s and %s do not respond; start them, or check the network", strings.Join(names[:last], ", "), names[last])
+	return fmt.Sprintf("nodes %s and %s do not respond; start them, or check the network",
+		strings.Join(names[:last], ", "), names[last])
 }

@@ -64,7 +64,8 @@ func TestTwoOfThreeNodesAreDown(t *testing.T) {
 	if code, text := readiness(left); code == 200 || !strings.Contains(text, why) {
 		t.Errorf("/readyz says %d %s", code, text)
 	}
-	if code, text := liveness(left); code != 200 || !strings.Contains(text, why) || !strings.Contains(text, "the metadata quorum has no reachable leader") {
+	if code, text := liveness(left); code != 200 || !strings.Contains(text, why) ||
+		!strings.Contains(text, "the metadata quorum has no reachable leader") {
 		t.Errorf("/healthz says %d %s", code, text)
 	}
 	batch := message.Build([]message.Record{{Value: []byte("v"), Timestamp: 1}}, message.BuildOptions{})
@@ -75,13 +76,15 @@ func TestTwoOfThreeNodesAreDown(t *testing.T) {
 			return shard.Leader == 3 && len(node{left}.Image().InSync(shard)) == 1
 		})
 		store, _ := node{left}.Store(home.Shard)
-		if _, err := store.Append(rocketcore.Append{Queue: queue(topic, number), Batch: batch}).Wait(testContext(t)); !errors.Is(err, rocketcore.ErrNoMajority) {
+		if _, err := store.Append(rocketcore.Append{Queue: queue(topic, number), Batch: batch}).
+			Wait(testContext(t)); !errors.Is(err, rocketcore.ErrNoMajority) {
 			t.Errorf("a write to queue %d: %v", number, err)
 		}
 		if got, err := store.Read(queue(topic, number), 0, rocketcore.ReadOptions{}); err != nil || got.End != 2 {
 			t.Errorf("queue %d ends at %d: %v", number, got.End, err)
 		}
-		if _, err := store.ReadVerified(testContext(t), queue(topic, number), 3, rocketcore.ReadOptions{}); !errors.Is(err, rocketcore.ErrNotLeader) {
+		if _, err := store.ReadVerified(testContext(t), queue(topic, number),
+			3, rocketcore.ReadOptions{}); !errors.Is(err, rocketcore.ErrNotLeader) {
 			t.Errorf("an offset that others may have: %v", err)
 		}
 	}
@@ -89,7 +92,10 @@ func TestTwoOfThreeNodesAreDown(t *testing.T) {
 	for number := range topic.Queues {
 		putAnywhere(t, nodes[1:], topic, number)
 	}
-	await(t, "all is well", func() bool { code, _ := readiness(left); return code == 200 && metric(left, offline) == "0" })
+	await(t, "all is well", func() bool {
+		code, _ := readiness(left)
+		return code == 200 && metric(left, offline) == "0"
+	})
 }
 
 // Two of five nodes are down, and one shard loses its majority. The other nodes name its partitions, and route clients
@@ -113,7 +119,8 @@ func TestShardMajorityDown(t *testing.T) {
 	for _, b := range nodes[2:] {
 		await(t, "a node notices", func() bool { o := b.shards.outage.Load(); return o != nil && o.count == len(lost) })
 		_, text := liveness(b)
-		for _, want := range []string{"2 of 5 partitions are unavailable for writes (orders-", "nodes 1 and 2 do not respond; start them"} {
+		for _, want := range []string{"2 of 5 partitions are unavailable for writes (orders-",
+			"nodes 1 and 2 do not respond; start them"} {
 			if !strings.Contains(text, want) {
 				t.Errorf("node %d says %s", b.NodeID(), text)
 			}
@@ -160,7 +167,8 @@ func TestRemovedNodeRestarts(t *testing.T) {
 		_, err := node{nodes[0]}.Propose(testContext(t), &controller.RemoveNode{Node: 4})
 		return err == nil
 	})
-	awaitLogMessage(t, options[3], "node 4 was removed from the cluster; to rejoin, stop it and start it with an empty data directory (mv ")
+	awaitLogMessage(t, options[3],
+		"node 4 was removed from the cluster; to rejoin, stop it and start it with an empty data directory (mv ")
 	options[3].FS = vfs.NewMemory()
 	openTogether(t, options[3:])
 }
@@ -169,7 +177,8 @@ func TestRemovedNodeRestarts(t *testing.T) {
 func TestStaleMetadataLogAdvice(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))
 	err := b.explainStaleDirectory(fmt.Errorf("metadata log: %w", raftlog.ErrUnclean))
-	if !errors.Is(err, raftlog.ErrUnclean) || !strings.Contains(err.Error(), "while the other nodes are running, start it with an empty data directory (mv ") {
+	if !errors.Is(err, raftlog.ErrUnclean) || !strings.Contains(err.Error(),
+		"while the other nodes are running, start it with an empty data directory (mv ") {
 		t.Error(err)
 	}
 	if err := b.explainStaleDirectory(io.EOF); err != io.EOF {
@@ -184,7 +193,8 @@ func TestNewDiskLogsNoWarnings(t *testing.T) {
 	topic := ensure(t, nodes[0], "orders", 3)
 	must.OK(t, nodes[2].Close())
 	said := &logtext.Text{}
-	options[2].FS, options[2].Logger = vfs.NewMemory(), slog.New(slog.NewTextHandler(said, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	options[2].FS, options[2].Logger = vfs.NewMemory(),
+		slog.New(slog.NewTextHandler(said, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	back := openTogether(t, options[2:])[0]
 	await(t, "node 3 has its replicas again", func() bool { code, _ := readiness(back); return code == 200 })
 	for number := range topic.Queues {
@@ -212,11 +222,13 @@ func TestMajorityOfMovingShard(t *testing.T) {
 		away  []image.NodeID
 		want  bool
 	}{
-		"one replica grows to three":       {grows, nil, true},
-		"the only complete one is down":    {grows, []image.NodeID{1}, false},
-		"all replicas move":                {moves, []image.NodeID{2}, true},
-		"most previous replicas are down":  {moves, []image.NodeID{2, 3}, false},
-		"most replicas lag without a move": {image.Shard{Leader: 1, Replicas: grows.Replicas, Behind: grows.Behind}, nil, false},
+		"one replica grows to three":      {grows, nil, true},
+		"the only complete one is down":   {grows, []image.NodeID{1}, false},
+		"all replicas move":               {moves, []image.NodeID{2}, true},
+		"most previous replicas are down": {moves, []image.NodeID{2, 3}, false},
+		"most replicas lag without a move": {
+			image.Shard{Leader: 1, Replicas: grows.Replicas, Behind: grows.Behind}, nil, false,
+		},
 	} {
 		if got := hasMajority(&c.shard, c.away); got != c.want {
 			t.Errorf("%s: hasMajority is %v", name, got)

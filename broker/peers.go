@@ -77,12 +77,17 @@ func newPeers(b *Broker) *peers {
 	if b.listener(Controller) == nil {
 		return nil
 	}
-	p := &peers{b: b, logs: map[raftlog.UID]*raftlog.Log{}, replicaNodes: map[replicaKey]image.NodeID{}, bootstrapAddrs: map[int32]string{}, began: time.Now()}
+	p := &peers{
+		b: b, logs: map[raftlog.UID]*raftlog.Log{}, replicaNodes: map[replicaKey]image.NodeID{},
+		bootstrapAddrs: map[int32]string{}, began: time.Now(),
+	}
 	p.mesh = peer.New(peer.Config{
 		Identity: peer.Identity{Node: b.opts.NodeID}, Address: p.address, Dial: b.opts.Network.Dial, TLS: b.tls,
 		Deliver: p.deliver, Accept: p.accept, Gone: p.peerExited,
-		Options: peer.Options{BulkBytes: memoryBudget(b.opts.MemoryBytes).share(64, int64(b.opts.commandBytes()), 64<<20)},
-		Logger:  b.log, Metrics: b.metrics,
+		Options: peer.Options{
+			BulkBytes: memoryBudget(b.opts.MemoryBytes).share(64, int64(b.opts.commandBytes()), 64<<20),
+		},
+		Logger: b.log, Metrics: b.metrics,
 	})
 	p.mesh.Handle(serviceFiles, p.handleFileRead)
 	p.mesh.Handle(serviceRepair, p.serveRepair)
@@ -114,7 +119,8 @@ func (p *peers) address(node int32) (string, error) {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(p.b.ctx, addressLookupTimeout)
-		response, failed := p.mesh.Call(ctx, other, serviceAddress, false, binary.BigEndian.AppendUint32(nil, uint32(node)))
+		response, failed := p.mesh.Call(ctx, other, serviceAddress, false,
+			binary.BigEndian.AppendUint32(nil, uint32(node)))
 		cancel()
 		if failed == nil {
 			return string(response), nil
@@ -193,12 +199,14 @@ func (p *peers) accept(remote peer.Identity) error {
 	} else if q, ok := meta.Image().Quorum(); ok {
 		m, member := q.Member(image.NodeID(remote.Node))
 		if !member {
-			return fmt.Errorf("node %d was removed from the cluster; to rejoin, stop it and %s", remote.Node, emptyDirAdvice)
+			return fmt.Errorf("node %d was removed from the cluster; to rejoin, stop it and %s", remote.Node,
+				emptyDirAdvice)
 		}
 		known = m.Directory
 	}
 	if known != remote.Directory {
-		return fmt.Errorf("node %d has data directory %s, but is registered with %s: either two nodes share this node.id, or the disk is stale; if it is, stop the node and %s",
+		return fmt.Errorf("node %d has data directory %s, but is registered with %s: either two nodes share this "+
+			"node.id, or the disk is stale; if it is, stop the node and %s",
 			remote.Node, image.FormatUUID(remote.Directory), image.FormatUUID(known), emptyDirAdvice)
 	}
 	return nil
@@ -303,7 +311,9 @@ func (p *peers) Request(ctx context.Context, node image.NodeID, bulk bool, messa
 
 // call sends a request to another node. Its errors distinguish a request that was not sent from one with an unknown
 // outcome.
-func (p *peers) call(ctx context.Context, node image.NodeID, service peer.Service, bulk bool, message []byte) ([]byte, error) {
+func (p *peers) call(
+	ctx context.Context, node image.NodeID, service peer.Service, bulk bool, message []byte,
+) ([]byte, error) {
 	response, err := p.mesh.Call(ctx, int32(node), service, bulk, message)
 	switch {
 	case errors.Is(err, peer.ErrUnreachable), errors.Is(err, peer.ErrBusy):
@@ -327,9 +337,10 @@ func newLeaders(b *Broker) *leader.Services {
 	if b.peers == nil {
 		return leader.New(b.id(), node{b}.Image, nil)
 	}
-	return leader.New(b.id(), node{b}.Image, func(ctx context.Context, to image.NodeID, message []byte) ([]byte, error) {
-		return b.peers.call(ctx, to, serviceLeaders, false, message)
-	})
+	return leader.New(b.id(), node{b}.Image,
+		func(ctx context.Context, to image.NodeID, message []byte) ([]byte, error) {
+			return b.peers.call(ctx, to, serviceLeaders, false, message)
+		})
 }
 
 func (p *peers) serveLeaders(all *leader.Services) {

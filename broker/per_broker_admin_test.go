@@ -68,7 +68,8 @@ func (a *admin) catchUp() {
 func (a *admin) route(topic string) string {
 	a.t.Helper()
 	a.catchUp()
-	response, err := a.client.Call(testContext(a.t), remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", topic))
+	response, err := a.client.Call(testContext(a.t),
+		remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", topic))
 	var rejected *client.ResponseError
 	if errors.As(err, &rejected) {
 		return rejected.Code.String()
@@ -83,14 +84,16 @@ func (a *admin) route(topic string) string {
 	must.OK(a.t, json.Unmarshal(response.Body, &route))
 	var all []string
 	for _, q := range route.QueueDatas {
-		all = append(all, fmt.Sprintf("%s:%d/%d/%d", strings.TrimPrefix(q.BrokerName, "broker-"), q.ReadQueueNums, q.WriteQueueNums, q.Perm))
+		all = append(all, fmt.Sprintf("%s:%d/%d/%d", strings.TrimPrefix(q.BrokerName, "broker-"), q.ReadQueueNums,
+			q.WriteQueueNums, q.Perm))
 	}
 	return strings.Join(all, " ")
 }
 
 func setTopic(topic string, queues, perm int) *remoting.Command {
 	return remoting.NewRequest(remoting.UpdateAndCreateTopic).Field("topic", topic).Field("defaultTopic", "TBW102").
-		IntField("readQueueNums", int64(queues)).IntField("writeQueueNums", int64(queues)).IntField("perm", int64(perm)).
+		IntField("readQueueNums", int64(queues)).IntField("writeQueueNums", int64(queues)).
+		IntField("perm", int64(perm)).
 		Field("topicFilterType", "SINGLE_TAG").IntField("topicSysFlag", 0).BoolField("order", false)
 }
 
@@ -123,7 +126,10 @@ func TestPerBrokerTopicAdmin(t *testing.T) {
 		{0, setTopic("T", 3, 6), "0:3/3/6 1:2/2/4 2:2/2/4"},
 		{1, deleteTopic("T"), "0:3/3/6 2:2/2/4"},
 		{1, deleteTopic("T"), "0:3/3/6 2:2/2/4"},
-		{0, remoting.NewRequest(remoting.DeleteTopicInNameServer).Field("topic", "T").Field("clusterName", "duolog"), "0:3/3/6 2:2/2/4"},
+		{
+			0, remoting.NewRequest(remoting.DeleteTopicInNameServer).Field("topic", "T").Field("clusterName", "duolog"),
+			"0:3/3/6 2:2/2/4",
+		},
 		{1, setTopic("T", 1, 6), "0:3/3/6 1:1/1/6 2:2/2/4"},
 	}
 	for i, s := range steps {
@@ -182,7 +188,8 @@ func TestPerBrokerGroupAdmin(t *testing.T) {
 	a := newAdmin(t, openTogether(t, threeNodes(t)))
 	for i := range a.brokers {
 		a.must(i, setTopic("T", 1, 6))
-		a.must(i, remoting.NewRequest(remoting.UpdateConsumerOffset).Field("consumerGroup", "g").Field("topic", "T").Field("queueId", "0").Field("commitOffset", "0"))
+		a.must(i, remoting.NewRequest(remoting.UpdateConsumerOffset).Field("consumerGroup", "g").Field("topic", "T").
+			Field("queueId", "0").Field("commitOffset", "0"))
 	}
 	synced := func() {
 		for _, b := range a.nodes {
@@ -194,8 +201,10 @@ func TestPerBrokerGroupAdmin(t *testing.T) {
 		synced()
 		var codes []string
 		for i := range a.brokers {
-			codes = append(codes, a.send(i, remoting.NewRequest(remoting.PullMessage).Field("consumerGroup", "g").Field("topic", "T").IntField("queueId", 0).
-				IntField("queueOffset", 0).IntField("maxMsgNums", 1).IntField("sysFlag", 4).IntField("commitOffset", 0).IntField("suspendTimeoutMillis", 0).
+			codes = append(codes, a.send(i, remoting.NewRequest(remoting.PullMessage).Field("consumerGroup", "g").
+				Field("topic", "T").IntField("queueId", 0).
+				IntField("queueOffset", 0).IntField("maxMsgNums", 1).IntField("sysFlag", 4).IntField("commitOffset", 0).
+				IntField("suspendTimeoutMillis", 0).
 				Field("subscription", "*").IntField("subVersion", 0)).String())
 		}
 		if got := strings.Join(codes, " "); got != want {
@@ -207,7 +216,8 @@ func TestPerBrokerGroupAdmin(t *testing.T) {
 	a.must(0, setGroup(`,"consumeEnable":false`))
 	a.must(2, setGroup(`,"consumeEnable":false`))
 	pulls("NO_PERMISSION NO_PERMISSION NO_PERMISSION")
-	if g, _ := a.nodes[0].meta.Image().Group("g"); g == nil || g.Configs["consume.enable"] != "false" || len(g.Configs) != 6 {
+	if g, _ := a.nodes[0].meta.Image().Group("g"); g == nil || g.Configs["consume.enable"] != "false" ||
+		len(g.Configs) != 6 {
 		t.Errorf("all brokers were told the same, and the group is %+v", g)
 	}
 	remove := remoting.NewRequest(remoting.DeleteSubscriptionGroup).Field("groupName", "g").Field("cleanOffset", "true")
@@ -217,7 +227,8 @@ func TestPerBrokerGroupAdmin(t *testing.T) {
 		t.Helper()
 		var codes []string
 		for i := range a.brokers {
-			codes = append(codes, a.send(i, remoting.NewRequest(remoting.QueryConsumerOffset).Field("consumerGroup", group).Field("topic", "T").Field("queueId", "0").
+			codes = append(codes, a.send(i, remoting.NewRequest(remoting.QueryConsumerOffset).
+				Field("consumerGroup", group).Field("topic", "T").Field("queueId", "0").
 				Field("setZeroIfNotFound", "false")).String())
 		}
 		if got := strings.Join(codes, " "); got != want {
@@ -226,7 +237,8 @@ func TestPerBrokerGroupAdmin(t *testing.T) {
 	}
 	progress := func(want string) { t.Helper(); progressOf("g", want) }
 	progress("SUCCESS SUCCESS QUERY_NOT_FOUND")
-	a.must(1, remoting.NewRequest(remoting.CloneGroupOffset).Field("srcGroup", "g").Field("destGroup", "clone").Field("topic", "T"))
+	a.must(1, remoting.NewRequest(remoting.CloneGroupOffset).Field("srcGroup", "g").Field("destGroup", "clone").
+		Field("topic", "T"))
 	progressOf("clone", "QUERY_NOT_FOUND SUCCESS QUERY_NOT_FOUND")
 	a.must(0, remove)
 	progress("QUERY_NOT_FOUND SUCCESS QUERY_NOT_FOUND")
@@ -234,7 +246,9 @@ func TestPerBrokerGroupAdmin(t *testing.T) {
 		a.must(i, deleteTopic("T"))
 	}
 	a.must(1, remove)
-	await(t, "no broker knows the group", func() bool { // the last offsets disappear once this replica applies the deletion
-		return a.send(0, remoting.NewRequest(remoting.GetSubscriptionGroupConfig).Field("group", "g")) == remoting.SubscriptionGroupNotExist
+	await(t, "no broker knows the group", func() bool {
+		// the last offsets disappear once this replica applies the deletion
+		return a.send(0, remoting.NewRequest(remoting.GetSubscriptionGroupConfig).Field("group", "g")) ==
+			remoting.SubscriptionGroupNotExist
 	})
 }

@@ -12,7 +12,9 @@ import (
 func (b *Broker) withPlacement(c kraft.Config) kraft.Config {
 	c.Policy = func() kraft.Policy {
 		o := b.now()
-		return kraft.Policy{ReplicationFactor: o.ReplicationFactor, Balance: !o.NoBalancer, Interval: o.BalancerInterval}
+		return kraft.Policy{
+			ReplicationFactor: o.ReplicationFactor, Balance: !o.NoBalancer, Interval: o.BalancerInterval,
+		}
 	}
 	c.Usage = b.usage
 	moves := b.metrics.Counters("duolog_shard_moves_total", "Shard moves started by this node, by reason.", "reason")
@@ -28,14 +30,15 @@ func (b *Broker) withPlacement(c kraft.Config) kraft.Config {
 			return 0
 		})
 	}
-	gauge("duolog_shards_moving", "Shards of the cluster whose replicas are being reassigned.", func(img *image.Image) (n int) {
-		for s := range img.Shards() {
-			if s.Moving() {
-				n++
+	gauge("duolog_shards_moving", "Shards of the cluster whose replicas are being reassigned.",
+		func(img *image.Image) (n int) {
+			for s := range img.Shards() {
+				if s.Moving() {
+					n++
+				}
 			}
-		}
-		return n
-	})
+			return n
+		})
 	gauge("duolog_shards_rack_violations", "Shards of the cluster that could be spread more evenly across racks.",
 		func(img *image.Image) int { return len(placement.RackViolations(placement.FromImage(img))) })
 	gauge("duolog_replica_skew", "Difference between the highest and lowest number of shard replicas per node.",

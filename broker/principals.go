@@ -26,10 +26,13 @@ func parsePrincipalRules(text string) (rules principalRules, err error) {
 	for rest := strings.Trim(text, ", \t"); rest != ""; rest = strings.TrimLeft(rest, ", \t") {
 		found := ruleText.FindStringSubmatch(rest)
 		if found == nil {
-			return nil, fmt.Errorf("%q does not start with a rule of the form RULE:pattern/replacement/ or DEFAULT", rest)
+			return nil, fmt.Errorf("%q does not start with a rule of the form RULE:pattern/replacement/ or DEFAULT",
+				rest)
 		}
 		rest = rest[len(found[0]):]
-		rule := principalRule{changeCase: map[string]func(string) string{"L": strings.ToLower, "U": strings.ToUpper}[found[4]]}
+		rule := principalRule{
+			changeCase: map[string]func(string) string{"L": strings.ToLower, "U": strings.ToUpper}[found[4]],
+		}
 		if found[1] == "" {
 			if rule.pattern, err = regexp.Compile(`^(?:` + found[2] + `)$`); err != nil {
 				return nil, fmt.Errorf("rule %q: %w", found[2], err)
@@ -58,7 +61,8 @@ func (r principalRules) apply(name string) (string, error) {
 		return user, nil
 	}
 	if len(r) > 0 {
-		return "", fmt.Errorf("no rule in ssl.principal.mapping.rules matches the client certificate's subject %s", name)
+		return "", fmt.Errorf("no rule in ssl.principal.mapping.rules matches the client certificate's subject %s",
+			name)
 	}
 	return name, nil
 }
@@ -105,7 +109,8 @@ type namePartsSET []namePart
 
 // attributeKeywords are the attribute keywords of RFC 2253.
 var attributeKeywords = map[string]string{
-	"2.5.4.3": "CN", "2.5.4.6": "C", "2.5.4.7": "L", "2.5.4.8": "ST", "2.5.4.9": "STREET", "2.5.4.10": "O", "2.5.4.11": "OU",
+	"2.5.4.3": "CN", "2.5.4.6": "C", "2.5.4.7": "L", "2.5.4.8": "ST", "2.5.4.9": "STREET", "2.5.4.10": "O",
+	"2.5.4.11":                  "OU",
 	"0.9.2342.19200300.100.1.1": "UID", "0.9.2342.19200300.100.1.25": "DC",
 }
 

@@ -47,7 +47,9 @@ func (s *shards) discardDiverged(ctx context.Context) {
 			if fork == nil || !ok || shard.Leader == s.b.id() || shard.Term < int64(fork.Term) {
 				continue
 			}
-			s.b.log.Error("discarding diverged entries because the other replicas continued without them. If they were restored from a backup, the backup still has them", "shard", shard.Name, "entries", fork.Entries(), "why", fork.String())
+			s.b.log.Error("discarding diverged entries because the other replicas continued without them. If they "+
+				"were restored from a backup, the backup still has them", "shard", shard.Name, "entries",
+				fork.Entries(), "why", fork.String())
 			s.discard(shard, store, fmt.Errorf("%w: %v", errForked, fork))
 		}
 	}
@@ -110,7 +112,8 @@ const recreateTimeout = 10 * time.Second
 func (s *shards) recreate(shard *image.Shard, replica image.Replica, reason error) error {
 	ctx, cancel := context.WithTimeout(s.b.ctx, recreateTimeout)
 	defer cancel()
-	if _, err := s.b.meta.Propose(ctx, &controller.RenewReplica{Shard: shard.ID, Node: s.b.id(), Replica: replica.ID}); err != nil {
+	if _, err := s.b.meta.Propose(ctx,
+		&controller.RenewReplica{Shard: shard.ID, Node: s.b.id(), Replica: replica.ID}); err != nil {
 		return fmt.Errorf("%w (and the replica cannot be recreated: %w)", reason, err)
 	}
 	renewed, ok := s.b.meta.Image().Shard(shard.ID)
@@ -123,7 +126,8 @@ func (s *shards) recreate(shard *image.Shard, replica image.Replica, reason erro
 	}
 	s.renewed.Add(1)
 	s.b.log.Warn("recreating replica from the other replicas", "shard", shard.Name, "why", reason)
-	if err := s.b.opts.FS.RemoveAll(s.dir(shard.ID)); err != nil || !kept { // !kept: the replica was being removed anyway
+	if err := s.b.opts.FS.RemoveAll(s.dir(shard.ID)); err != nil || !kept {
+		// !kept: the replica was being removed anyway
 		return err
 	}
 	return s.openOne(renewed, next)

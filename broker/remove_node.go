@@ -30,7 +30,8 @@ func (s *shards) checkRemovable(ctx context.Context, id image.NodeID) error {
 			leads = s.acceptsWrites(shard, away)
 		}
 		if !leads {
-			return fmt.Errorf("%w: shard %q has no leader without node %d and would lose data that only this node has; restart node %d, and remove it once duolog doctor reports no problems",
+			return fmt.Errorf("%w: shard %q has no leader without node %d and would lose data that only this node "+
+				"has; restart node %d, and remove it once duolog doctor reports no problems",
 				controller.ErrNodeInUse, shard.Name, id, id)
 		}
 	}

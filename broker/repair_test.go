@@ -42,7 +42,8 @@ func newStoredTopic(t *testing.T, nodes []*Broker, dir string) *storedTopic {
 	create := func(name, broker string, configs ...controller.Config) *image.Topic {
 		b := nodes[0]
 		topic, err := controller.EnsureTopic(testContext(t), node{b},
-			controller.NewTopic{Name: name, Queues: 1, Replicas: -1, ID: b.meta.NewID(), Broker: broker, Configs: configs}, image.ByRocketMQ)
+			controller.NewTopic{Name: name, Queues: 1, Replicas: -1, ID: b.meta.NewID(), Broker: broker,
+				Configs: configs}, image.ByRocketMQ)
 		must.OK(t, err)
 		return topic
 	}
@@ -56,7 +57,8 @@ func newStoredTopic(t *testing.T, nodes []*Broker, dir string) *storedTopic {
 	shard, _ := nodes[0].meta.Image().Shard(s.shard())
 	filler := create("filler", shard.Name)
 	write := func(value []byte) {
-		batch := message.Build([]message.Record{{Key: value[:10], Value: value, Timestamp: time.Now().UnixMilli()}}, message.BuildOptions{})
+		batch := message.Build([]message.Record{{Key: value[:10], Value: value, Timestamp: time.Now().UnixMilli()}},
+			message.BuildOptions{})
 		s.onLeader("append", func(store *rocketcore.Store) error {
 			_, err := store.Append(rocketcore.Append{Queue: queue(s.topic, 0), Batch: batch}).Wait(testContext(t))
 			return err
@@ -80,9 +82,11 @@ func newStoredTopic(t *testing.T, nodes []*Broker, dir string) *storedTopic {
 	}
 	for _, b := range nodes {
 		await(t, "the records move to "+dir, func() bool {
-			write([]byte("a later record")) // the newest batch is not compacted, and packing needs two newer checkpoints
+			// the newest batch is not compacted, and packing needs two newer checkpoints
+			write([]byte("a later record"))
 			store, _ := b.shards.store(s.shard())
-			must.OK(t, errors.Join(store.Log().Checkpoint(), store.Compact(testContext(t)), store.Retain(testContext(t))))
+			must.OK(t,
+				errors.Join(store.Log().Checkpoint(), store.Compact(testContext(t)), store.Retain(testContext(t))))
 			file, _ := s.find(b, storedRecords-1)
 			return file != "" && (dir == "files" || store.Log().Segments()[0].Packed)
 		})
@@ -193,7 +197,8 @@ func TestCorruptReplicasAreRepaired(t *testing.T) {
 					t.Errorf("node %d has repaired %s files, want 1", b.id(), got)
 				}
 				if !slices.ContainsFunc(strings.Split(logs[b.id()-1].String(), "\n"), func(line string) bool {
-					return strings.Contains(line, "corrupt file detected") && strings.Contains(line, file) && strings.Contains(line, "at byte ")
+					return strings.Contains(line, "corrupt file detected") && strings.Contains(line, file) &&
+						strings.Contains(line, "at byte ")
 				}) {
 					t.Errorf("node %d has not logged file and position:\n%s", b.id(), logs[b.id()-1])
 				}
@@ -254,7 +259,8 @@ func TestScrubberRepairsUnreadFiles(t *testing.T) {
 	ensure(t, b, "other", 1)
 	must.OK(t, b.meta.Checkpoint())
 	original := map[string][]byte{}
-	for _, dir := range []string{b.shards.dir(s.shard()) + "/index", b.shards.dir(s.shard()) + "/keys", "data/metadata/1/ckpt"} {
+	for _, dir := range []string{b.shards.dir(s.shard()) + "/index", b.shards.dir(s.shard()) + "/keys",
+		"data/metadata/1/ckpt"} {
 		await(t, dir+" has a file", func() bool {
 			names, _ := o.FS.List(dir) // it may not exist yet
 			i := slices.IndexFunc(names, func(name string) bool { return name != "log" && path.Ext(name) != ".tmp" })
@@ -266,7 +272,8 @@ func TestScrubberRepairsUnreadFiles(t *testing.T) {
 			return i >= 0
 		})
 	}
-	operate(t, b).must([]string{"log.scrub.enable=true", "log.scrub.interval.ms=100", "log.scrub.bytes.per.second=1000000000"})
+	operate(t, b).
+		must([]string{"log.scrub.enable=true", "log.scrub.interval.ms=100", "log.scrub.bytes.per.second=1000000000"})
 	for file, corrupt := range original {
 		await(t, file+" is replaced", func() bool {
 			now, _ := vfs.ReadFile(o.FS, file, 1<<20) // a checkpoint is removed
@@ -293,7 +300,9 @@ func TestSingleNodeReportsCorruption(t *testing.T) {
 			file := s.corrupt(b, 0)
 			store, _ := b.shards.store(s.shard())
 			err := s.read(store, 0)
-			await(t, "the corruption is logged", func() bool { return strings.Contains(log.String(), "corrupt file detected") })
+			await(t, "the corruption is logged", func() bool {
+				return strings.Contains(log.String(), "corrupt file detected")
+			})
 			if err == nil || !strings.Contains(err.Error(), " is corrupt: ") {
 				t.Fatalf("the read returns %v", err)
 			}
@@ -305,7 +314,8 @@ func TestSingleNodeReportsCorruption(t *testing.T) {
 					t.Errorf("the log lacks %q:\n%s", want, log)
 				}
 			}
-			if rows := strings.Join(rowsOf(b, "duolog_corrupt_file_info"), ""); !strings.Contains(rows, path.Base(file)) {
+			if rows := strings.Join(rowsOf(b, "duolog_corrupt_file_info"), ""); !strings.Contains(rows,
+				path.Base(file)) {
 				t.Errorf("the metrics do not name the file: %s", rows)
 			}
 			must.OK(t, s.read(store, 1))

@@ -48,7 +48,12 @@ func (o *Options) unmetReplicationFactor(given []GivenSetting) (notes []Note) {
 		switch {
 		case !strings.EqualFold(a.Name, kafkaReplicationFactor):
 		case n > 1 && !inCluster(o):
-			notes = append(notes, Note{slog.LevelWarn, fmt.Sprintf("%s is %d, but a single node keeps one replica; list the other nodes in controller.quorum.voters", a.Name, n)})
+			notes = append(notes, Note{
+				slog.LevelWarn,
+				fmt.Sprintf(
+					"%s is %d, but a single node keeps one replica; list the other nodes in controller.quorum.voters",
+					a.Name, n),
+			})
 		case n > o.ReplicationFactor:
 			notes = append(notes, Note{slog.LevelWarn, fmt.Sprintf("%s is %d, but shards have at most %d replicas",
 				a.Name, n, o.ReplicationFactor)})

@@ -61,7 +61,8 @@ func (b *Broker) finishRestore(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, restoredTxnTimeout)
 	defer cancel()
 	if ended, err := b.fronts.groups.SettleTransactions(limited); err != nil {
-		b.log.Warn("transactions from the backup are still open and block read_committed consumers; list them with kafka-transactions.sh find-hanging", "error", err)
+		b.log.Warn("transactions from the backup are still open and block read_committed consumers; list them with "+
+			"kafka-transactions.sh find-hanging", "error", err)
 	} else {
 		b.log.Info("completed transactions that were open in the backup", "partitions_and_groups", ended)
 	}

@@ -26,7 +26,8 @@ func TestRestoreRewindsOffsetsBeyondEnd(t *testing.T) {
 	commit := func(b *Broker) {
 		t.Helper()
 		store, _ := node{b}.Store(0)
-		err := store.CommitOffsets(testContext(t), "billing", []rocketcore.CommittedOffset{{Queue: queue(topic, 0), Offset: 5}, {Queue: queue(topic, 1), Offset: 0}})
+		err := store.CommitOffsets(testContext(t), "billing",
+			[]rocketcore.CommittedOffset{{Queue: queue(topic, 0), Offset: 5}, {Queue: queue(topic, 1), Offset: 0}})
 		must.OK(t, err)
 	}
 	commit(b)

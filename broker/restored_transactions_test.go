@@ -19,7 +19,8 @@ func connectKafka(t *testing.T, b *Broker, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	for _, a := range b.Addresses() {
 		if a.Protocol == Kafka {
-			c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(a.Bound), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DefaultProduceTopic("orders")}, options...)...)
+			c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(a.Bound),
+				kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DefaultProduceTopic("orders")}, options...)...)
 			must.OK(t, err)
 			t.Cleanup(c.Close)
 			return c
@@ -39,7 +40,8 @@ func writeOrphan(t *testing.T, b *Broker, topic *image.Topic, number int, produc
 	batch := message.Build([]message.Record{{Value: []byte(value), Timestamp: 1}}, message.BuildOptions{
 		Producer: &message.Producer{ID: producer, Epoch: epoch}, Transactional: true,
 	})
-	if _, err := store.Append(rocketcore.Append{Queue: q, Batch: batch, Keyless: true, Verified: rocketcore.Verification{CheckedAt: ticket}}).Wait(testContext(t)); err != nil {
+	if _, err := store.Append(rocketcore.Append{Queue: q, Batch: batch, Keyless: true,
+		Verified: rocketcore.Verification{CheckedAt: ticket}}).Wait(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -76,7 +78,8 @@ func TestRestoreCompletesTransactions(t *testing.T) {
 		b = open(t, testOptions(fs))
 		store, _ := node{b}.Store(0)
 		open := 0
-		for _, producers := range store.Producers([]message.Queue{queue(topic, 0), queue(topic, 1), queue(topic, 2), queue(topic, 3)}) {
+		for _, producers := range store.Producers([]message.Queue{queue(topic, 0), queue(topic, 1), queue(topic, 2),
+			queue(topic, 3)}) {
 			for _, p := range producers {
 				if p.Transaction >= 0 {
 					open++
@@ -88,7 +91,8 @@ func TestRestoreCompletesTransactions(t *testing.T) {
 		}
 	}
 
-	reader := connectKafka(t, b, kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
+	reader := connectKafka(t, b, kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.KeepControlRecords())
 	ends, err := kadm.NewClient(reader).ListEndOffsets(ctx, "orders")
 	must.OK(t, err)
 	seen, left := map[string]int32{}, map[int32]int64{}

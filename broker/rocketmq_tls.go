@@ -32,16 +32,20 @@ func (o *Options) secureRocketMQ(l Listener) (*clientTLS, error) {
 	case t.Keystore != "" && t.KeyFile == "" || t.Keystore == "" && t.KeyFile != "":
 		return nil, fmt.Errorf("listener %s: tls.server.certPath and tls.server.keyPath must be set together", l.Name)
 	case r.CheckClients && t.Truststore == "":
-		return nil, fmt.Errorf("listener %s: tls.server.authClient is true, but no CA is configured: set tls.server.trustCertPath", l.Name)
+		return nil, fmt.Errorf(
+			"listener %s: tls.server.authClient is true, but no CA is configured: set tls.server.trustCertPath", l.Name)
 	}
 	all := o.tlsOf(l)
 	if t.Keystore == "" {
-		t.Keystore, t.KeystorePassword, t.KeyPassword, t.Key, t.Chain = all.Keystore, all.KeystorePassword, all.KeyPassword, all.Key, all.Chain
+		t.Keystore, t.KeystorePassword, t.KeyPassword, t.Key, t.Chain = all.Keystore, all.KeystorePassword,
+			all.KeyPassword, all.Key, all.Chain
 	}
 	t.Versions, t.Ciphers, t.Principals = all.Versions, all.Ciphers, all.Principals
-	clientAuth := map[string]tls.ClientAuthType{clientAuthRequested: tls.RequestClientCert, clientAuthRequired: tls.RequireAnyClientCert}[t.ClientAuth]
+	clientAuth := map[string]tls.ClientAuthType{clientAuthRequested: tls.RequestClientCert,
+		clientAuthRequired: tls.RequireAnyClientCert}[t.ClientAuth]
 	if r.CheckClients {
-		clientAuth = map[string]tls.ClientAuthType{clientAuthRequested: tls.VerifyClientCertIfGiven, clientAuthRequired: tls.RequireAndVerifyClientCert}[t.ClientAuth]
+		clientAuth = map[string]tls.ClientAuthType{clientAuthRequested: tls.VerifyClientCertIfGiven,
+			clientAuthRequired: tls.RequireAndVerifyClientCert}[t.ClientAuth]
 	}
 	secured, err := o.newClientTLS(l, &t, clientAuth)
 	if err != nil {

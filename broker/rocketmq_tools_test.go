@@ -87,12 +87,15 @@ func TestElectMasterAndCleanReplica(t *testing.T) {
 		elected, err := strconv.Atoi(epoch)
 		must.OK(t, err)
 		i := slices.IndexFunc(shown.Epochs, func(e remoting.BrokerEpoch) bool { return int(e.Epoch) >= elected })
-		return i > 0 && shown.Epochs[i-1].Start < shown.Epochs[i].Start && shown.Epochs[i-1].End == shown.Epochs[i].Start
+		return i > 0 && shown.Epochs[i-1].Start < shown.Epochs[i].Start &&
+			shown.Epochs[i-1].End == shown.Epochs[i].Start
 	})
 
 	open(t, joiningNode(t, options[0], 4))
 	await(t, "the new node has a shard", func() bool {
-		return slices.ContainsFunc(slices.Collect(a.nodes[0].meta.Image().Shards()), func(s *image.Shard) bool { return s.Replicas[0].Node == 4 })
+		return slices.ContainsFunc(slices.Collect(a.nodes[0].meta.Image().Shards()), func(s *image.Shard) bool {
+			return s.Replicas[0].Node == 4
+		})
 	})
 	if n := a.nodes[0].meta.Image().ShardCount(); n != 4 {
 		t.Errorf("four nodes have %d shards: the former master must get no new one", n)
@@ -124,13 +127,17 @@ func TestRejectedToolRequests(t *testing.T) {
 		{remoting.ControllerElectMaster, "", []string{"brokerName", "other"}, `broker "other" does not exist`},
 		{remoting.CleanBrokerData, "", nil, "cannot remove all of"},
 		{remoting.CleanBrokerData, "", []string{"brokerControllerIdsToClean", self}, "stop it first"},
-		{remoting.CleanBrokerData, "", []string{"brokerControllerIdsToClean", self, "isCleanLivingBroker", "true"}, "no node is available"},
+		{
+			remoting.CleanBrokerData, "", []string{"brokerControllerIdsToClean", self, "isCleanLivingBroker", "true"},
+			"no node is available",
+		},
 		{remoting.ControllerGetSyncStateData, "{", nil, "body"},
 		{remoting.UpdateControllerConfig, "enableElectUncleanMaster=true", nil, "Raft"},
 		{remoting.SetCommitLogReadMode, "", []string{"READ_AHEAD_MODE", "2"}, "must be 0"},
 		{remoting.ExportRocksDBConfig, "", []string{"configType", "topics;users"}, "must name"},
 	} {
-		if _, got := a.call(tt.code, tt.body, append([]string{"brokerName", a.brokers[0].Name}, tt.fields...)...); !strings.Contains(got, tt.want) {
+		if _, got := a.call(tt.code, tt.body,
+			append([]string{"brokerName", a.brokers[0].Name}, tt.fields...)...); !strings.Contains(got, tt.want) {
 			t.Errorf("%v %v: %q, want %q", tt.code, tt.fields, got, tt.want)
 		}
 	}
@@ -145,13 +152,15 @@ func TestNameServerAndControllerConfigs(t *testing.T) {
 		line := fmt.Sprintf("orderMessageEnable=%t\n", on)
 		a.body(remoting.UpdateNameServerConfig, line)
 		route := a.body(remoting.GetRouteInfoByTopic, "", "topic", "T")
-		if strings.Contains(route, "broker-0:1") != on || !strings.Contains(a.body(remoting.GetNameServerConfig, ""), line) {
+		if strings.Contains(route, "broker-0:1") != on ||
+			!strings.Contains(a.body(remoting.GetNameServerConfig, ""), line) {
 			t.Errorf("%q does not hold; the route is %s", line, route)
 		}
 	}
 	const line = "auto.leader.rebalance.enable=false\n"
 	a.body(remoting.UpdateControllerConfig, line)
-	if !b.now().KeepLeaders || len(b.meta.Image().NodeSettings(image.NoNode)) != 1 || !strings.Contains(a.body(remoting.GetControllerConfig, ""), line) {
+	if !b.now().KeepLeaders || len(b.meta.Image().NodeSettings(image.NoNode)) != 1 ||
+		!strings.Contains(a.body(remoting.GetControllerConfig, ""), line) {
 		t.Errorf("%q does not hold for all nodes", line)
 	}
 }
@@ -163,7 +172,8 @@ func TestExportAsJSON(t *testing.T) {
 	must.OK(t, put(t, b, ensure(t, b, "T", 1), 0))
 	a.body(remoting.UpdateConsumerOffset, "", "consumerGroup", "g", "topic", "T", "queueId", "0", "commitOffset", "1")
 	a.body(remoting.ExportRocksDBConfig, "", "configType", "topics;subscriptionGroups;consumerOffsets;")
-	for name, want := range map[string]string{"topics.json": `"topicName":"T"`, "subscriptionGroup.json": `"groupName":"g"`, "consumerOffset.json": `"T@g":{"0":1}`} {
+	for name, want := range map[string]string{"topics.json": `"topicName":"T"`,
+		"subscriptionGroup.json": `"groupName":"g"`, "consumerOffset.json": `"T@g":{"0":1}`} {
 		got, err := vfs.ReadFile(o.FS, path.Join(o.DataDir, "export/0", name), 1<<20)
 		if err != nil || !strings.Contains(string(got), want) {
 			t.Errorf("%s lacks %s: %s, %v", name, want, got, err)
@@ -239,7 +249,8 @@ func TestGroupSettingsRemovedPerBroker(t *testing.T) {
 	for removed := range a.brokers {
 		send(removed, remoting.RemoveColdDataFlowConfig, "g")
 		for i := range a.brokers {
-			if shown := send(i, remoting.GetColdDataFlowInfo, "").Body; strings.Contains(string(shown), `"g":7`) != (i > removed) {
+			if shown := send(i, remoting.GetColdDataFlowInfo, "").
+				Body; strings.Contains(string(shown), `"g":7`) != (i > removed) {
 				t.Errorf("after the removal on broker %d, broker %d shows %s", removed, i, shown)
 			}
 		}

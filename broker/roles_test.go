@@ -18,7 +18,9 @@ func TestBrokersServeWithoutController(t *testing.T) {
 		options[i].Voters, options[i].Role = options[i].Voters[:1], image.BrokerRole
 	}
 	options[0].Role = image.ControllerRole
-	options[0].Listeners = slices.DeleteFunc(options[0].Listeners, func(l Listener) bool { return l.Protocol != Controller })
+	options[0].Listeners = slices.DeleteFunc(options[0].Listeners, func(l Listener) bool {
+		return l.Protocol != Controller
+	})
 	nodes := openTogether(t, options)
 	brokers := nodes[1:]
 	topic := ensure(t, brokers[0], "orders", 3)
@@ -51,7 +53,9 @@ func TestBrokersServeWithoutController(t *testing.T) {
 		return s.Leader
 	}
 	for _, b := range brokers {
-		until("a broker says what it lacks", func() bool { return strings.Contains(b.quorumProblem(), "no reachable leader") })
+		until("a broker says what it lacks", func() bool {
+			return strings.Contains(b.quorumProblem(), "no reachable leader")
+		})
 	}
 	before := leader(brokers[0])
 	for _, b := range brokers {

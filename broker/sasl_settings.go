@@ -32,7 +32,8 @@ type TokenOptions struct {
 // checker returns the token validator. Listeners with the same settings share one, because it caches the keys.
 func (b *Broker) checker(t TokenOptions) sasl.Tokens {
 	c, _ := b.tokens.LoadOrStore(t, tokens.New(tokens.Options{
-		Keys: t.Keys, Issuer: t.Issuer, Audience: split(t.Audience), Subject: t.Subject, Skew: t.Skew, Refresh: t.Refresh, FS: b.opts.FS,
+		Keys: t.Keys, Issuer: t.Issuer, Audience: split(t.Audience), Subject: t.Subject, Skew: t.Skew,
+		Refresh: t.Refresh, FS: b.opts.FS,
 	}))
 	return c.(*tokens.Checker).Check
 }
@@ -57,7 +58,9 @@ func (o *Options) logins() map[string]kafkacompat.Login {
 	for _, l := range o.Listeners {
 		if l.SASL {
 			with := o.loginsOf(l)
-			all[l.Name] = kafkacompat.Login{Mechanisms: split(with.Mechanisms), Session: with.Session, Delay: max(with.Delay, 0)}
+			all[l.Name] = kafkacompat.Login{
+				Mechanisms: split(with.Mechanisms), Session: with.Session, Delay: max(with.Delay, 0),
+			}
 		}
 	}
 	return all
@@ -67,16 +70,22 @@ func (o *Options) logins() map[string]kafkacompat.Login {
 func (o *Options) validateLogins() error {
 	const setting = "sasl.enabled.mechanisms"
 	for _, l := range o.Listeners {
-		if with := o.loginsOf(l); l.SASL && slices.Contains(split(with.Mechanisms), sasl.OAuthBearer) && with.Tokens.Keys == "" {
-			return fmt.Errorf("listener %s enables %s, but has no keys to verify tokens: set sasl.oauthbearer.jwks.endpoint.url", l.Name, sasl.OAuthBearer)
+		if with := o.loginsOf(l); l.SASL && slices.Contains(split(with.Mechanisms), sasl.OAuthBearer) &&
+			with.Tokens.Keys == "" {
+			return fmt.Errorf(
+				"listener %s enables %s, but has no keys to verify tokens: set sasl.oauthbearer.jwks.endpoint.url",
+				l.Name, sasl.OAuthBearer)
 		}
 		if l.OwnLogins != nil && !l.SASL {
-			return fmt.Errorf("listener %s has SASL settings (listener.name.%s.…) but does not require authentication: set listener.security.protocol.map=%[1]s:%[3]s",
+			return fmt.Errorf("listener %s has SASL settings (listener.name.%s.…) but does not require "+
+				"authentication: set listener.security.protocol.map=%[1]s:%[3]s",
 				l.Name, strings.ToLower(l.Name), protocolSASLSSL)
 		}
 	}
-	if source, given := o.Given[setting]; given && !slices.ContainsFunc(o.Listeners, func(l Listener) bool { return l.SASL }) {
-		return fmt.Errorf("%s, %s: no listener requires authentication, so all clients would be accepted; add a listener such as listeners=%s://:9094", setting, source, protocolSASLSSL)
+	if source, given := o.Given[setting]; given &&
+		!slices.ContainsFunc(o.Listeners, func(l Listener) bool { return l.SASL }) {
+		return fmt.Errorf("%s, %s: no listener requires authentication, so all clients would be accepted; add a "+
+			"listener such as listeners=%s://:9094", setting, source, protocolSASLSSL)
 	}
 	return nil
 }
@@ -85,10 +94,17 @@ func (o *Options) validateLogins() error {
 func (o *Options) cleartextPasswordNotes() (notes []Note) {
 	for _, l := range o.Listeners {
 		if l.Protocol == HTTP && !l.TLS && o.APIAccess == accessLogin && !isLoopback(l.Host) {
-			notes = append(notes, Note{slog.LevelWarn, fmt.Sprintf("console users send passwords in cleartext to listener %s: use HTTPS", l.Name)})
+			notes = append(notes, Note{
+				slog.LevelWarn,
+				fmt.Sprintf("console users send passwords in cleartext to listener %s: use HTTPS", l.Name),
+			})
 		}
 		if l.SASL && !l.TLS && slices.Contains(split(o.loginsOf(l).Mechanisms), sasl.Plain) {
-			notes = append(notes, Note{slog.LevelWarn, fmt.Sprintf("clients of listener %s send passwords in cleartext (%s without TLS): use %s", l.Name, sasl.Plain, protocolSASLSSL)})
+			notes = append(notes, Note{
+				slog.LevelWarn,
+				fmt.Sprintf("clients of listener %s send passwords in cleartext (%s without TLS): use %s", l.Name,
+					sasl.Plain, protocolSASLSSL),
+			})
 		}
 	}
 	return notes

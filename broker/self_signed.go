@@ -24,14 +24,17 @@ const (
 // loadSelfSigned gives the stored self-signed certificate to the listeners without a certificate, if one of them serves
 // gRPC. If that fails, they present a temporary certificate until the node stops.
 func (b *Broker) loadSelfSigned() {
-	without := slices.DeleteFunc(slices.Clone(b.listeners), func(d *boundListener) bool { return d.tls == nil || d.tls.store != nil })
+	without := slices.DeleteFunc(slices.Clone(b.listeners), func(d *boundListener) bool {
+		return d.tls == nil || d.tls.store != nil
+	})
 	if !slices.ContainsFunc(without, func(d *boundListener) bool { return d.Protocol == GRPC }) {
 		return
 	}
 	cert, err := b.readSelfSigned()
 	if err != nil {
 		if !errors.Is(err, vfs.ErrNotExist) {
-			b.log.Info("replacing the self-signed certificate; clients that trust the old one need the new one", "file", selfSignedFile, "reason", err)
+			b.log.Info("replacing the self-signed certificate; clients that trust the old one need the new one", "file",
+				selfSignedFile, "reason", err)
 		}
 		cert, err = b.writeSelfSigned()
 	}
@@ -62,7 +65,8 @@ func (b *Broker) readSelfSigned() (tls.Certificate, error) {
 func (b *Broker) writeSelfSigned() (tls.Certificate, error) {
 	hosts := []string{"localhost", "127.0.0.1", "::1"}
 	for _, a := range b.Addresses() {
-		if host, _, err := net.SplitHostPort(a.Advertised); err == nil && !isWildcard(host) && !slices.Contains(hosts, host) {
+		if host, _, err := net.SplitHostPort(a.Advertised); err == nil && !isWildcard(host) &&
+			!slices.Contains(hosts, host) {
 			hosts = append(hosts, host)
 		}
 	}

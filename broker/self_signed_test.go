@@ -28,7 +28,8 @@ func TestSelfSignedCertificateIsKept(t *testing.T) {
 			roots = x509.NewCertPool()
 			roots.AppendCertsFromPEM(trusted)
 		}
-		c, err := tls.Dial("tcp", b.listener(GRPC).socket.Addr().String(), &tls.Config{RootCAs: roots, NextProtos: []string{"h2"}})
+		c, err := tls.Dial("tcp", b.listener(GRPC).socket.Addr().String(),
+			&tls.Config{RootCAs: roots, NextProtos: []string{"h2"}})
 		if err != nil {
 			return err
 		}

@@ -52,7 +52,8 @@ func (a *Alias) matches(name string) bool {
 		return strings.EqualFold(a.Name, name)
 	}
 	folded := strings.ToLower(name)
-	return len(folded) > len(before)+len(behind) && strings.HasPrefix(folded, before) && strings.HasSuffix(folded, behind)
+	return len(folded) > len(before)+len(behind) && strings.HasPrefix(folded, before) &&
+		strings.HasSuffix(folded, behind)
 }
 
 // format converts a value of the setting to the alias's form. It returns false if the alias cannot express the value,

@@ -24,11 +24,13 @@ func TestConfigurationDocument(t *testing.T) {
 func settingsDocument() string {
 	var b strings.Builder
 	for _, section := range Settings() {
-		fmt.Fprintf(&b, "\n## %s\n\n| Setting | Meaning | Default | Allowed | Takes effect | Other names |\n|---|---|---|---|---|---|\n", section.Title)
+		fmt.Fprintf(&b, "\n## %s\n\n| Setting | Meaning | Default | Allowed | Takes effect | Other names "+
+			"|\n|---|---|---|---|---|---|\n", section.Title)
 		for i := range section.Settings {
 			s := &section.Settings[i]
 			normal := strings.ReplaceAll(s.Default(), ",", "<br>")
-			fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s | %s |\n", s.Name, s.Doc, normal, s.Range(), s.TakesEffect(), strings.Join(s.OtherNames(), ", "))
+			fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s | %s |\n", s.Name, s.Doc, normal, s.Range(), s.TakesEffect(),
+				strings.Join(s.OtherNames(), ", "))
 		}
 	}
 	return b.String()
@@ -113,11 +115,26 @@ func TestCompatTableIsValid(t *testing.T) {
 func TestCompatSettings(t *testing.T) {
 	const cluster = " controller.quorum.voters=1@a:1,2@b:1,3@c:1 listeners=PLAINTEXT://:0,CONTROLLER://:1"
 	for _, test := range []struct{ settings, warning, wantErr string }{
-		{settings: "num.io.threads=8 offsets.topic.replication.factor=1 sendThreadPoolNums=16 mapedFileSizeCommitLog=1 KAFKA_HEAP_OPTS=-Xmx1g"},
-		{settings: "log.cleanup.policy=delete min.insync.replicas=1 default.replication.factor=1 unclean.leader.election.enable=false brokerRole=ASYNC_MASTER"},
-		{settings: "authorizer.class.name= security.inter.broker.protocol=PLAINTEXT aclEnable=false authenticationEnabled=FALSE brokerPermission=6"},
-		{settings: "min.insync.replicas=2 default.replication.factor=3 brokerRole=SLAVE brokerId=1 enableDLegerCommitLog=true" + cluster},
-		{settings: "aclEnable=true authorizationEnabled=true authenticationEnabled=true rocketmq.password.key.file=k authorizer.class.name=" + standardAuthorizer},
+		{
+			settings: "num.io.threads=8 offsets.topic.replication.factor=1 sendThreadPoolNums=16 " +
+				"mapedFileSizeCommitLog=1 KAFKA_HEAP_OPTS=-Xmx1g",
+		},
+		{
+			settings: "log.cleanup.policy=delete min.insync.replicas=1 default.replication.factor=1 " +
+				"unclean.leader.election.enable=false brokerRole=ASYNC_MASTER",
+		},
+		{
+			settings: "authorizer.class.name= security.inter.broker.protocol=PLAINTEXT aclEnable=false " +
+				"authenticationEnabled=FALSE brokerPermission=6",
+		},
+		{
+			settings: "min.insync.replicas=2 default.replication.factor=3 brokerRole=SLAVE brokerId=1 " +
+				"enableDLegerCommitLog=true" + cluster,
+		},
+		{
+			settings: "aclEnable=true authorizationEnabled=true authenticationEnabled=true " +
+				"rocketmq.password.key.file=k authorizer.class.name=" + standardAuthorizer,
+		},
 		{settings: "initAuthenticationUser={\"username\":\"a\"}", warning: "duolog user add --rocketmq"},
 		{settings: "log.cleanup.policy= log.roll.hours=24 log.retention.hours=-2"},
 		{settings: "log.retention.hours=0", warning: "retention is 0 (p (line 1))"},
@@ -132,13 +149,22 @@ func TestCompatSettings(t *testing.T) {
 		{settings: "unclean.leader.election.enable=true", warning: "majority"},
 		{settings: "zookeeper.connect=zk:2181", warning: "single-node cluster"},
 		{settings: "enablePropertyFilter=true"},
-		{settings: "max.request.size=5 max.partition.fetch.bytes=5", warning: "max.request.size, max.partition.fetch.bytes"},
+		{
+			settings: "max.request.size=5 max.partition.fetch.bytes=5",
+			warning:  "max.request.size, max.partition.fetch.bytes",
+		},
 		{settings: "retention.ms=5", warning: "log.retention.ms"},
 		{settings: "replica.something.new=5", warning: "replica.something.new"},
 		{settings: "brokerRole=SYNC_MASTER", warning: "majority"},
 		{settings: "storePathCommitLog=/a", warning: "storePathRootDir"},
-		{settings: "log.cleanup.policy=compact log.cleaner.min.cleanable.ratio=0.25 compactionThreadNum=6 log.cleaner.io.max.bytes.per.second=1.7976931348623157E308"},
-		{settings: "log.cleanup.policy=delete,compact log.cleaner.enable=true log.cleaner.io.buffer.size=524288 enableCompaction=true"},
+		{
+			settings: "log.cleanup.policy=compact log.cleaner.min.cleanable.ratio=0.25 compactionThreadNum=6 " +
+				"log.cleaner.io.max.bytes.per.second=1.7976931348623157E308",
+		},
+		{
+			settings: "log.cleanup.policy=delete,compact log.cleaner.enable=true log.cleaner.io.buffer.size=524288 " +
+				"enableCompaction=true",
+		},
 		{settings: "log.cleaner.enable=false", warning: "cleanup.policy"},
 		{settings: "log.cleanup.policy=compress", wantErr: `"compress" is not allowed`},
 		{settings: "log.cleanup.policy=compact,compact", wantErr: "is not allowed"},
@@ -159,7 +185,8 @@ func TestCompatSettings(t *testing.T) {
 		}
 		o, err := MergeSettings(given)
 		if test.wantErr != "" {
-			if err == nil || !strings.Contains(err.Error(), test.wantErr) || !strings.Contains(err.Error(), "p (line 1)") {
+			if err == nil || !strings.Contains(err.Error(), test.wantErr) ||
+				!strings.Contains(err.Error(), "p (line 1)") {
 				t.Errorf("%s: %v", test.settings, err)
 			}
 			continue
@@ -168,7 +195,8 @@ func TestCompatSettings(t *testing.T) {
 			t.Errorf("%s: %v", test.settings, err)
 		}
 		warned := slices.IndexFunc(o.Notes, func(n Note) bool { return n.Level == slog.LevelWarn })
-		if (warned >= 0) != (test.warning != "") || warned >= 0 && !strings.Contains(o.Notes[warned].Text, test.warning) {
+		if (warned >= 0) != (test.warning != "") ||
+			warned >= 0 && !strings.Contains(o.Notes[warned].Text, test.warning) {
 			t.Errorf("%s: %v", test.settings, o.Notes)
 		}
 	}
@@ -202,7 +230,8 @@ func TestAliasPrecedence(t *testing.T) {
 			slices.Reverse(given)
 		}
 	}
-	if _, err := MergeSettings([]GivenSetting{{Name: "fileReservedTime", Value: "1"}, {Name: "log.retention.hours", Value: "2"}}); err == nil {
+	if _, err := MergeSettings([]GivenSetting{{Name: "fileReservedTime", Value: "1"},
+		{Name: "log.retention.hours", Value: "2"}}); err == nil {
 		t.Error("two names that have nothing to do with each other have two values")
 	}
 }
@@ -211,7 +240,8 @@ func TestAliasPrecedence(t *testing.T) {
 func TestLogDirsList(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "a,b")
 	given := []GivenSetting{{Name: "log.dirs", Value: name, Source: "p"}}
-	if _, err := MergeSettings(given); err == nil || !strings.Contains(err.Error(), "a node uses a single data directory, but 2 are listed") {
+	if _, err := MergeSettings(given); err == nil ||
+		!strings.Contains(err.Error(), "a node uses a single data directory, but 2 are listed") {
 		t.Errorf("%v", err)
 	}
 	must.OK(t, os.MkdirAll(name, 0o755))
@@ -233,26 +263,36 @@ func TestTLSSettings(t *testing.T) {
 		o, err := MergeSettings(given)
 		return o, err
 	}
-	const nodes, all = "listener.security.protocol.map=CONTROLLER:SSL,SPARE:PLAINTEXT", "listener.security.protocol.map=CONTROLLER:SSL,SPARE:SSL"
+	const nodes, all = "listener.security.protocol.map=CONTROLLER:SSL,SPARE:PLAINTEXT",
+		"listener.security.protocol.map=CONTROLLER:SSL,SPARE:SSL"
 	for _, test := range []struct {
 		settings    string
 		node, spare TLS // of the listeners CONTROLLER and SPARE
 	}{
-		{nodes + " listener.name.controller.ssl.keystore.location=node.pem ssl.client.auth=none ssl.endpoint.identification.algorithm= ssl.protocol=TLSv1.3",
+		{nodes + " listener.name.controller.ssl.keystore.location=node.pem ssl.client.auth=none " +
+			"ssl.endpoint.identification.algorithm= ssl.protocol=TLSv1.3",
 			TLS{Keystore: "node.pem", ClientAuth: "none", AnyHost: true}, TLS{ClientAuth: "none", AnyHost: true}},
-		{all + " ssl.keystore.location=all.pem listener.name.SPARE.ssl.keystore.location=spare.p12 listener.name.spare.ssl.keystore.password=x",
+		{all + " ssl.keystore.location=all.pem listener.name.SPARE.ssl.keystore.location=spare.p12 " +
+			"listener.name.spare.ssl.keystore.password=x",
 			TLS{Keystore: "all.pem"}, TLS{Keystore: "spare.p12", KeystorePassword: "x"}},
 		// The global setting applies to clients and does not relax authentication between nodes.
 		{all + " ssl.client.auth=none", TLS{}, TLS{ClientAuth: "none"}},
-		{all + " ssl.client.auth=none listener.name.controller.ssl.keystore.location=node.pem", TLS{Keystore: "node.pem"}, TLS{ClientAuth: "none"}},
-		{all + " ssl.client.auth=required listener.name.controller.ssl.client.auth=none", TLS{ClientAuth: "none"}, TLS{ClientAuth: "required"}},
+		{
+			all + " ssl.client.auth=none listener.name.controller.ssl.keystore.location=node.pem",
+			TLS{Keystore: "node.pem"}, TLS{ClientAuth: "none"},
+		},
+		{
+			all + " ssl.client.auth=required listener.name.controller.ssl.client.auth=none", TLS{ClientAuth: "none"},
+			TLS{ClientAuth: "required"},
+		},
 	} {
 		o, err := assemble(strings.Fields(test.settings)...)
 		if err != nil {
 			t.Errorf("%s: %v", test.settings, err)
 			continue
 		}
-		if node, spare := o.tlsOf(o.Listeners[1]), o.tlsOf(o.Listeners[2]); !o.Listeners[1].TLS || node != test.node || spare != test.spare {
+		if node, spare := o.tlsOf(o.Listeners[1]), o.tlsOf(o.Listeners[2]); !o.Listeners[1].TLS || node != test.node ||
+			spare != test.spare {
 			t.Errorf("%s: nodes %+v, clients %+v", test.settings, node, spare)
 		}
 	}
@@ -265,11 +305,13 @@ func TestTLSSettings(t *testing.T) {
 		{"ssl.principal.mapping.rules", all + " ssl.principal.mapping.rules=RULE:(/x/"},
 		{"Unknown TLS setting", all + " ssl.engine.factory.class=a.B"},
 	} {
-		if _, err := assemble(strings.Fields(test.settings)...); err == nil || !strings.Contains(err.Error(), test.want) {
+		if _, err := assemble(strings.Fields(test.settings)...); err == nil ||
+			!strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: %v", test.settings, err)
 		}
 	}
-	if _, err := assemble(nodes, "ssl.keystore.key=one", "ssl.keystore.key=two"); err == nil || strings.Contains(err.Error(), "two in") {
+	if _, err := assemble(nodes, "ssl.keystore.key=one", "ssl.keystore.key=two"); err == nil ||
+		strings.Contains(err.Error(), "two in") {
 		t.Errorf("a key is told: %v", err)
 	}
 }
@@ -277,11 +319,14 @@ func TestTLSSettings(t *testing.T) {
 // A configuration that requests security must not start a node that accepts all clients.
 func TestSecurityIsNotIgnored(t *testing.T) {
 	for name, want := range map[string]string{
-		"aclEnable=true": "authorizer.class.name", "authorizationEnabled=true": "authorizer.class.name", "authenticationEnabled=true": "rocketmq.password.key.file",
-		"authorizer.class.name=x": "not supported", "sasl.enabled.mechanisms=x": "not supported", "ssl.keystore.location=x": "TLS", "tlsEnable=x": "TLS",
+		"aclEnable=true": "authorizer.class.name", "authorizationEnabled=true": "authorizer.class.name",
+		"authenticationEnabled=true": "rocketmq.password.key.file",
+		"authorizer.class.name=x":    "not supported", "sasl.enabled.mechanisms=x": "not supported",
+		"ssl.keystore.location=x": "TLS", "tlsEnable=x": "TLS",
 	} {
 		name, value, _ := strings.Cut(name, "=")
-		if _, err := MergeSettings([]GivenSetting{{Name: name, Value: value, Source: "p (line 1)"}}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := MergeSettings([]GivenSetting{{Name: name, Value: value, Source: "p (line 1)"}}); err == nil ||
+			!strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -78,7 +78,9 @@ func (b *Broker) shardsWithListeners() []image.ShardID {
 func (b *Broker) hasListener(base *boundListener, id image.ShardID) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return slices.ContainsFunc(b.shardListeners, func(d *boundListener) bool { return d.Name == image.ShardListener(base.Name, id) })
+	return slices.ContainsFunc(b.shardListeners, func(d *boundListener) bool {
+		return d.Name == image.ShardListener(base.Name, id)
+	})
 }
 
 func (b *Broker) bindShardListener(base *boundListener, id image.ShardID) (*boundListener, error) {

@@ -72,13 +72,19 @@ type shards struct {
 }
 
 func newShards(b *Broker) *shards {
-	s := &shards{b: b, ready: make(chan struct{}), again: notify.NewSignal(), leaderChanged: notify.NewSignal(), losses: map[image.ShardID]loss{}}
+	s := &shards{
+		b: b, ready: make(chan struct{}), again: notify.NewSignal(), leaderChanged: notify.NewSignal(),
+		losses: map[image.ShardID]loss{},
+	}
 	s.open.Store(&map[image.ShardID]*rocketcore.Store{})
 	s.stored = map[image.ShardID]bool{}
 	s.repairing = map[image.ShardID]bool{}
 	s.assign = newAssigner(s)
 	s.cleaner = rocketcore.NewCleaner(b.cleanerOptions(b.now()))
-	b.metrics.CounterFunc("duolog_replicas_renewed_total", "Replicas on this node that lost data or diverged and were recreated from the other replicas.", func() float64 { return float64(s.renewed.Load()) })
+	b.metrics.CounterFunc("duolog_replicas_renewed_total",
+		"Replicas on this node that lost data or diverged and were recreated from the other replicas.", func() float64 {
+			return float64(s.renewed.Load())
+		})
 	return s
 }
 
@@ -98,8 +104,10 @@ func (s *shards) store(id image.ShardID) (*rocketcore.Store, bool) {
 func (s *shards) openAll(img *image.Image) error {
 	for shard := range img.Shards() {
 		replica, kept := shard.KeptOn(s.b.id())
-		if store, isOpen := s.store(shard.ID); isOpen && kept && store.Log().Status().Replica != raftlog.ReplicaID(replica.ID) {
-			if err := s.drop(shard); err != nil { // the old replica retired, and a new one was assigned before this node noticed
+		if store, isOpen := s.store(shard.ID); isOpen && kept &&
+			store.Log().Status().Replica != raftlog.ReplicaID(replica.ID) {
+			if err := s.drop(shard); err != nil {
+				// the old replica retired, and a new one was assigned before this node noticed
 				return err
 			}
 		} else if !kept || isOpen || s.isRepairing(shard.ID) {
@@ -167,7 +175,8 @@ func (s *shards) dir(id image.ShardID) string {
 
 // createShardsDir creates the parent directory of the shards and syncs its entry. Each shard syncs only its own entry.
 func (s *shards) createShardsDir() error {
-	return errors.Join(s.b.opts.FS.MkdirAll(path.Join(s.b.opts.DataDir, kraft.ShardsDir)), s.b.opts.FS.SyncDir(s.b.opts.DataDir))
+	return errors.Join(s.b.opts.FS.MkdirAll(path.Join(s.b.opts.DataDir, kraft.ShardsDir)),
+		s.b.opts.FS.SyncDir(s.b.opts.DataDir))
 }
 
 // start opens the shards and their queues, and waits until this node's replicas are up to date.
@@ -218,13 +227,16 @@ func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
 		Options: s.b.now().store(), Retention: s.retention, Disk: s.b.disk.full, Cleaner: s.cleaner,
 		MergePacks:    func() bool { return controller.MergedPacks(s.b.meta.Image()) },
 		NumberChanges: func() bool { return controller.NumberedChanges(s.b.meta.Image()) },
-		Metrics:       s.b.metrics, LogMetrics: s.b.metrics.Labeled("log", shard.Name), Logger: s.b.log.With("shard", shard.Name),
+		Metrics:       s.b.metrics, LogMetrics: s.b.metrics.Labeled("log", shard.Name),
+		Logger:  s.b.log.With("shard", shard.Name),
 		Opening: s.opening, InjectedFaults: s.b.opts.InjectedFaults,
 	}
 	config.Options.Log.Integrity = s.b.integrity
 	config.Options.Log.Space = s.b.disk.monitor
 	if s.b.peers != nil {
-		config.Transport = s.b.peers.Transport(config.UID, func(id raftlog.ReplicaID) image.NodeID { return s.nodeOf(shard.ID, id) })
+		config.Transport = s.b.peers.Transport(config.UID, func(id raftlog.ReplicaID) image.NodeID {
+			return s.nodeOf(shard.ID, id)
+		})
 		config.Forward = s.forward(shard.ID)
 	}
 	store, err := rocketcore.Open(config)
@@ -342,11 +354,14 @@ func (s *shards) retention(q message.Queue) rocketcore.RetentionPolicy {
 }
 
 func retentionPolicy(settings image.Settings) rocketcore.RetentionPolicy {
-	policy := rocketcore.RetentionPolicy{SegmentBytes: settings.SegmentBytes, SegmentAge: retentionTime(settings.SegmentMs)}
+	policy := rocketcore.RetentionPolicy{
+		SegmentBytes: settings.SegmentBytes, SegmentAge: retentionTime(settings.SegmentMs),
+	}
 	if c := &settings.Compaction; settings.Compact {
 		policy.Compact = &rocketcore.CompactionPolicy{
-			MinLag: retentionTime(c.MinLagMs), MaxLag: retentionTime(c.MaxLagMs), DeleteRetention: retentionTime(c.DeleteRetentionMs),
-			MinDirtyRatio: c.DirtyRatio,
+			MinLag: retentionTime(c.MinLagMs), MaxLag: retentionTime(c.MaxLagMs),
+			DeleteRetention: retentionTime(c.DeleteRetentionMs),
+			MinDirtyRatio:   c.DirtyRatio,
 		}
 	}
 	if settings.KeepAll {
@@ -387,7 +402,8 @@ func (o Options) topicDefaults() image.Settings {
 	s.SegmentBytes, s.SegmentMs = o.SegmentBytes, o.SegmentMs
 	s.MaxMessageBytes = int32(o.MaxMessageBytes)
 	s.Compression, s.Levels = o.Compression, o.CompressionLevels
-	s.LogAppendTime, s.TimestampBeforeMaxMs, s.TimestampAfterMaxMs = o.LogAppendTime, o.TimestampBeforeMs, o.TimestampAfterMs
+	s.LogAppendTime, s.TimestampBeforeMaxMs, s.TimestampAfterMaxMs = o.LogAppendTime, o.TimestampBeforeMs,
+		o.TimestampAfterMs
 	return s
 }
 

@@ -10,7 +10,10 @@ import (
 // shareSettings returns the settings of Kafka share groups (KIP-932). Groups can override most of them within limits.
 func shareSettings() []Setting {
 	ms := func(name string, at func(*group.ShareOptions) *time.Duration, doc string) Setting {
-		return Setting{Name: name, Unit: "ms", Min: 1, Max: maxSetting, field: groups(func(g *group.Options) *time.Duration { return at(&g.Share) }), Doc: doc}
+		return Setting{
+			Name: name, Unit: "ms", Min: 1, Max: maxSetting,
+			field: groups(func(g *group.Options) *time.Duration { return at(&g.Share) }), Doc: doc,
+		}
 	}
 	lock := func(name string, at func(*kafkacompat.ShareOptions) *time.Duration, doc string) Setting {
 		return Setting{
@@ -19,33 +22,66 @@ func shareSettings() []Setting {
 		}
 	}
 	count := func(name string, limit int64, at func(*kafkacompat.ShareOptions) *int, doc string) Setting {
-		return Setting{Name: name, Min: 1, Max: limit, Capped: true, field: number[int](func(o *Options) *int { return at(&o.Share) }), Doc: doc}
+		return Setting{
+			Name: name, Min: 1, Max: limit, Capped: true,
+			field: number[int](func(o *Options) *int { return at(&o.Share) }), Doc: doc,
+		}
 	}
 	return []Setting{
 		ms("group.share.session.timeout.ms", func(s *group.ShareOptions) *time.Duration { return &s.Session },
-			"A member of a share group is removed after this time without a heartbeat. A group's share.session.timeout.ms overrides it."),
-		ms("group.share.min.session.timeout.ms", func(s *group.ShareOptions) *time.Duration { return &s.MinSession }, "The minimum session timeout that a share group can set."),
-		ms("group.share.max.session.timeout.ms", func(s *group.ShareOptions) *time.Duration { return &s.MaxSession }, "The maximum session timeout that a share group can set."),
+			"A member of a share group is removed after this time without a heartbeat. A group's "+
+				"share.session.timeout.ms overrides it."),
+		ms("group.share.min.session.timeout.ms", func(s *group.ShareOptions) *time.Duration {
+			return &s.MinSession
+		}, "The minimum session timeout that a share group can set."),
+		ms("group.share.max.session.timeout.ms", func(s *group.ShareOptions) *time.Duration {
+			return &s.MaxSession
+		}, "The maximum session timeout that a share group can set."),
 		ms("group.share.heartbeat.interval.ms", func(s *group.ShareOptions) *time.Duration { return &s.Interval },
 			"The heartbeat interval of share groups. A group's share.heartbeat.interval.ms overrides it."),
-		ms("group.share.min.heartbeat.interval.ms", func(s *group.ShareOptions) *time.Duration { return &s.MinInterval }, "The minimum heartbeat interval that a share group can set."),
-		ms("group.share.max.heartbeat.interval.ms", func(s *group.ShareOptions) *time.Duration { return &s.MaxInterval }, "The maximum heartbeat interval that a share group can set."),
+		ms("group.share.min.heartbeat.interval.ms", func(s *group.ShareOptions) *time.Duration {
+			return &s.MinInterval
+		}, "The minimum heartbeat interval that a share group can set."),
+		ms("group.share.max.heartbeat.interval.ms", func(s *group.ShareOptions) *time.Duration {
+			return &s.MaxInterval
+		}, "The maximum heartbeat interval that a share group can set."),
 		{
-			Name: "group.share.max.size", Min: 1, Max: 1000, Capped: true, field: number[int](func(o *Options) *int { return &o.Groups.Share.MaxMembers }),
-			Doc: "The maximum number of members of a share group.",
+			Name: "group.share.max.size", Min: 1, Max: 1000, Capped: true,
+			field: number[int](func(o *Options) *int { return &o.Groups.Share.MaxMembers }),
+			Doc:   "The maximum number of members of a share group.",
 		},
 		lock("group.share.record.lock.duration.ms", func(s *kafkacompat.ShareOptions) *time.Duration { return &s.Lock },
-			"How long a share group member holds an acquired record before it becomes available to other members. A group's share.record.lock.duration.ms overrides it."),
-		lock("group.share.min.record.lock.duration.ms", func(s *kafkacompat.ShareOptions) *time.Duration { return &s.MinLock }, "The minimum record lock duration that a share group can set."),
-		lock("group.share.max.record.lock.duration.ms", func(s *kafkacompat.ShareOptions) *time.Duration { return &s.MaxLock }, "The maximum record lock duration that a share group can set."),
+			"How long a share group member holds an acquired record before it becomes available to other members. A "+
+				"group's share.record.lock.duration.ms overrides it."),
+		lock("group.share.min.record.lock.duration.ms", func(s *kafkacompat.ShareOptions) *time.Duration {
+			return &s.MinLock
+		}, "The minimum record lock duration that a share group can set."),
+		lock("group.share.max.record.lock.duration.ms", func(s *kafkacompat.ShareOptions) *time.Duration {
+			return &s.MaxLock
+		}, "The maximum record lock duration that a share group can set."),
 		count("group.share.delivery.count.limit", 25, func(s *kafkacompat.ShareOptions) *int { return &s.Deliveries },
-			"The maximum number of delivery attempts of a record to a share group. A group's share.delivery.count.limit overrides it."),
-		count("group.share.min.delivery.count.limit", 25, func(s *kafkacompat.ShareOptions) *int { return &s.MinDeliveries }, "The minimum delivery count limit that a share group can set."),
-		count("group.share.max.delivery.count.limit", 25, func(s *kafkacompat.ShareOptions) *int { return &s.MaxDeliveries }, "The maximum delivery count limit that a share group can set."),
-		count("group.share.partition.max.record.locks", 10_000, func(s *kafkacompat.ShareOptions) *int { return &s.Locks },
-			"The maximum number of records per partition that a share group can have in flight or awaiting redelivery. At this limit it receives no new records. A group's share.partition.max.record.locks overrides it."),
-		count("group.share.min.partition.max.record.locks", 10_000, func(s *kafkacompat.ShareOptions) *int { return &s.MinLocks }, "The minimum record lock limit that a share group can set."),
-		count("group.share.max.partition.max.record.locks", 10_000, func(s *kafkacompat.ShareOptions) *int { return &s.MaxLocks }, "The maximum record lock limit that a share group can set."),
-		count("group.share.max.share.sessions", 1<<20, func(s *kafkacompat.ShareOptions) *int { return &s.Sessions }, "The maximum number of share sessions (share group members that fetch) on this node."),
+			"The maximum number of delivery attempts of a record to a share group. A group's "+
+				"share.delivery.count.limit overrides it."),
+		count("group.share.min.delivery.count.limit", 25, func(s *kafkacompat.ShareOptions) *int {
+			return &s.MinDeliveries
+		}, "The minimum delivery count limit that a share group can set."),
+		count("group.share.max.delivery.count.limit", 25, func(s *kafkacompat.ShareOptions) *int {
+			return &s.MaxDeliveries
+		}, "The maximum delivery count limit that a share group can set."),
+		count("group.share.partition.max.record.locks", 10_000, func(s *kafkacompat.ShareOptions) *int {
+			return &s.Locks
+		},
+			"The maximum number of records per partition that a share group can have in flight or awaiting "+
+				"redelivery. At this limit it receives no new records. A group's share.partition.max.record.locks "+
+				"overrides it."),
+		count("group.share.min.partition.max.record.locks", 10_000, func(s *kafkacompat.ShareOptions) *int {
+			return &s.MinLocks
+		}, "The minimum record lock limit that a share group can set."),
+		count("group.share.max.partition.max.record.locks", 10_000, func(s *kafkacompat.ShareOptions) *int {
+			return &s.MaxLocks
+		}, "The maximum record lock limit that a share group can set."),
+		count("group.share.max.share.sessions", 1<<20, func(s *kafkacompat.ShareOptions) *int {
+			return &s.Sessions
+		}, "The maximum number of share sessions (share group members that fetch) on this node."),
 	}
 }

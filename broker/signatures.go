@@ -12,8 +12,9 @@ import (
 
 // Signatures configures the authentication of RocketMQ clients, which sign each request with a user's password.
 type Signatures struct {
-	Required bool   // on RocketMQ listeners
-	KeyFile  string // holds the keys that encrypt the passwords. Without it no passwords are stored and no signature is valid
+	Required bool // on RocketMQ listeners
+	// holds the keys that encrypt the passwords. Without it no passwords are stored and no signature is valid
+	KeyFile string
 }
 
 // maxKeyFile limits how much of the key file is read.
@@ -21,7 +22,8 @@ const maxKeyFile = 64 << 10
 
 func (s *Signatures) validate() error {
 	if s.Required && s.KeyFile == "" {
-		return errors.New("authenticationEnabled is true, but signatures cannot be verified without the key that encrypts the users' passwords: set rocketmq.password.key.file")
+		return errors.New("authenticationEnabled is true, but signatures cannot be verified without the key that " +
+			"encrypts the users' passwords: set rocketmq.password.key.file")
 	}
 	return nil
 }
@@ -45,5 +47,6 @@ func (s *Signatures) keys(fs vfs.FS) (*passwords.Keys, error) {
 // mustSign reports whether clients of a listener must sign requests. duolog's tools can connect through Kafka
 // listeners, which have their own authentication.
 func (o *Options) mustSign(listener string) bool {
-	return o.Signatures.Required && listener != image.APIListener && !slices.ContainsFunc(o.Listeners, func(l Listener) bool { return l.Name == listener && l.Protocol == Kafka })
+	return o.Signatures.Required && listener != image.APIListener &&
+		!slices.ContainsFunc(o.Listeners, func(l Listener) bool { return l.Name == listener && l.Protocol == Kafka })
 }

@@ -81,7 +81,8 @@ func (a *API) collect(ctx context.Context, q statsRequest) *statsResult {
 	var wg sync.WaitGroup
 	for i, n := range nodes {
 		if !n.Fenced || n.ID == a.b.id() || n.Role == image.ControllerRole {
-			wg.Go(func() { responses[i], _ = a.queryNode(ctx, n.ID, q) }) // on error, the node is down or runs a build before 0.1.0
+			// on error, the node is down or runs a build before 0.1.0
+			wg.Go(func() { responses[i], _ = a.queryNode(ctx, n.ID, q) })
 		}
 	}
 	wg.Wait()
@@ -91,7 +92,8 @@ func (a *API) collect(ctx context.Context, q statsRequest) *statsResult {
 			all.unreachable = append(all.unreachable, int32(nodes[i].ID))
 			continue
 		}
-		all.Nodes, all.Topics, all.Groups = append(all.Nodes, f.Nodes...), append(all.Topics, f.Topics...), append(all.Groups, f.Groups...)
+		all.Nodes, all.Topics, all.Groups = append(all.Nodes, f.Nodes...), append(all.Topics, f.Topics...),
+			append(all.Groups, f.Groups...)
 		all.Clients, all.Due = append(all.Clients, f.Clients...), append(all.Due, f.Due...)
 	}
 	return all

@@ -42,7 +42,8 @@ func (a *API) Disconnect(ctx context.Context, c Caller, node int32, address neti
 	if _, ok := a.Image().Node(image.NodeID(node)); !ok {
 		return fmt.Errorf("node %d %w", node, ErrNotFound)
 	}
-	granted := a.b.authorizer.Settings().Decide(a.Image(), c.client(), image.Alter, image.ClusterResource, image.ClusterName)
+	granted := a.b.authorizer.Settings().Decide(a.Image(), c.client(), image.Alter, image.ClusterResource,
+		image.ClusterName)
 	a.b.authorizer.AuditChange(c.client(), "Disconnect", address.String(), granted)
 	found, err := a.queryNode(ctx, image.NodeID(node), statsRequest{Disconnect: address})
 	switch {
@@ -57,7 +58,9 @@ func (a *API) Disconnect(ctx context.Context, c Caller, node int32, address neti
 func (a *API) clientListeners() []*boundListener {
 	a.b.mu.Lock()
 	defer a.b.mu.Unlock()
-	return slices.DeleteFunc(slices.Concat(a.b.listeners, a.b.shardListeners), func(l *boundListener) bool { return l.wire == nil || l.Protocol == Controller })
+	return slices.DeleteFunc(slices.Concat(a.b.listeners, a.b.shardListeners), func(l *boundListener) bool {
+		return l.wire == nil || l.Protocol == Controller
+	})
 }
 
 // eachConn calls visit for every client connection to this node.
@@ -84,7 +87,10 @@ func (a *API) clients() (all []Client) {
 	short := func(s string) string { return fmt.Sprintf("%.255s", s) } // these values are client-controlled
 	a.eachConn(func(l *boundListener, conn *wire.Conn) {
 		principal, state := conn.Identity()
-		c := Client{Node: a.NodeID(), Address: conn.RemoteAddr().String(), Listener: l.Name, Protocol: "rocketmq", Principal: principal, Since: conn.Opened().UnixMilli()}
+		c := Client{
+			Node: a.NodeID(), Address: conn.RemoteAddr().String(), Listener: l.Name, Protocol: "rocketmq",
+			Principal: principal, Since: conn.Opened().UnixMilli(),
+		}
 		switch l.Protocol {
 		case Kafka:
 			c.Protocol = "kafka"

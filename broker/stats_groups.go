@@ -60,7 +60,8 @@ func (a *API) groupStats() (all []GroupStats) {
 		c.committed = c.committed[:0] // partitions are not reported
 		at[l.Group] = len(all)
 		all = append(all, GroupStats{
-			Name: l.Group, Type: groupType(&l, store), State: l.State.String(), Members: l.Members + l.Consumers, Clash: l.Consumers > 1 && a.b.fronts.rocket.HasSubscriptionConflict(l.Group),
+			Name: l.Group, Type: groupType(&l, store), State: l.State.String(), Members: l.Members + l.Consumers,
+			Clash: l.Consumers > 1 && a.b.fronts.rocket.HasSubscriptionConflict(l.Group),
 		})
 	}
 	c.countRemote(0)
@@ -79,7 +80,9 @@ func groupType(l *group.Listed, store *rocketcore.Store) string {
 		return "consumer"
 	case l.ProtocolType != "":
 		return "classic"
-	case slices.ContainsFunc(store.GroupOffsets(l.Group), func(o rocketcore.CommittedOffset) bool { return o.Metadata == rocketcore.LeaseMetadata }):
+	case slices.ContainsFunc(store.GroupOffsets(l.Group), func(o rocketcore.CommittedOffset) bool {
+		return o.Metadata == rocketcore.LeaseMetadata
+	}):
 		return "pop"
 	case l.Consumers > 0:
 		return "rocketmq"

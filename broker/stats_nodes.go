@@ -23,7 +23,8 @@ type NodeStats struct {
 
 // Rate is the number of messages per second that clients wrote and read.
 type Rate struct {
-	Time        int64   `json:"time"` // ms; a multiple of sampleInterval, so that rates of different nodes can be summed
+	// ms; a multiple of sampleInterval, so that rates of different nodes can be summed
+	Time        int64   `json:"time"`
 	KafkaIn     float64 `json:"kafkaIn"`
 	KafkaOut    float64 `json:"kafkaOut"`
 	RocketMQIn  float64 `json:"rocketmqIn"`
@@ -105,7 +106,8 @@ func (h *history) rates() (all []Rate, growth float64) {
 		rate := func(n int64) float64 { return float64(n) / to.at.Sub(from.at).Seconds() }
 		all = append(all, Rate{
 			to.at.Round(sampleInterval).UnixMilli(),
-			rate(to.kafkaIn - from.kafkaIn), rate(to.kafkaOut - from.kafkaOut), rate(to.rocketIn - from.rocketIn), rate(to.rocketOut - from.rocketOut),
+			rate(to.kafkaIn - from.kafkaIn), rate(to.kafkaOut - from.kafkaOut), rate(to.rocketIn - from.rocketIn),
+			rate(to.rocketOut - from.rocketOut),
 		})
 		growth = float64(to.logBytes-first.logBytes) / to.at.Sub(first.at).Seconds()
 	}

@@ -26,7 +26,10 @@ func (a *API) Topics(c Caller) (all map[string]TopicStats, unreachable []int32) 
 	all = make(map[string]TopicStats, len(found.Topics))
 	for _, t := range found.Topics {
 		if sum := all[t.Name]; a.CanDescribeTopic(c, img, t.Name) {
-			all[t.Name] = TopicStats{t.Name, sum.Records + t.Records, sum.Bytes + t.Bytes, sum.Delayed + t.Delayed, max(sum.Last, t.Last), sum.Rate + t.Rate}
+			all[t.Name] = TopicStats{
+				t.Name, sum.Records + t.Records, sum.Bytes + t.Bytes, sum.Delayed + t.Delayed, max(sum.Last, t.Last),
+				sum.Rate + t.Rate,
+			}
 		}
 	}
 	return all, found.unreachable
@@ -109,7 +112,8 @@ func (a *API) topicsWith(ctx context.Context, key string) (all []TopicStats, err
 			if len(t.OnShard(shard)) == 0 || ctx.Err() != nil {
 				continue
 			}
-			if found, err := store.FindByKey(ctx, message.TopicID(t.ID), key, rocketcore.FindOptions{Max: 1}); err != nil || len(found) > 0 {
+			if found, err := store.FindByKey(ctx, message.TopicID(t.ID), key,
+				rocketcore.FindOptions{Max: 1}); err != nil || len(found) > 0 {
 				all = append(all, TopicStats{Name: t.Name})
 			}
 		}

@@ -30,7 +30,8 @@ type TLS struct {
 
 	KeystorePassword, KeyPassword, TruststorePassword string
 
-	ClientAuth string // clientAuthNone, clientAuthRequested or clientAuthRequired. Default: required of nodes, not of clients
+	// clientAuthNone, clientAuthRequested or clientAuthRequired. Default: required of nodes, not of clients
+	ClientAuth string
 	AnyHost    bool   // skip host name verification between nodes
 	Versions   string // TLS versions, as in ssl.enabled.protocols. Default 1.2 and 1.3
 	Ciphers    string // TLS 1.2 cipher suites, as in ssl.cipher.suites. Default: Go's
@@ -55,7 +56,8 @@ func (o *Options) tlsOf(l Listener) TLS {
 		return *l.OwnTLS
 	}
 	t := o.TLS
-	if l.SASL || l.Protocol == Controller && slices.ContainsFunc(o.Listeners, func(l Listener) bool { return l.TLS && l.Protocol != Controller }) {
+	if l.SASL || l.Protocol == Controller &&
+		slices.ContainsFunc(o.Listeners, func(l Listener) bool { return l.TLS && l.Protocol != Controller }) {
 		t.ClientAuth = ""
 	}
 	return t
@@ -72,15 +74,19 @@ func (o *Options) validateTLS() error {
 			return fmt.Errorf("ssl.principal.mapping.rules: %w", err)
 		}
 		if l.OwnTLS != nil && !l.TLS && !(l.forRocketMQ() && o.RocketMQTLS.Mode != disabled) {
-			return fmt.Errorf("listener %s has TLS settings (listener.name.%s.ssl.…) but would serve plaintext: set listener.security.protocol.map=%[1]s:%[3]s", l.Name, strings.ToLower(l.Name), protocolSSL)
+			return fmt.Errorf("listener %s has TLS settings (listener.name.%s.ssl.…) but would serve plaintext: set "+
+				"listener.security.protocol.map=%[1]s:%[3]s", l.Name, strings.ToLower(l.Name), protocolSSL)
 		}
 	}
-	if slices.ContainsFunc(o.Listeners, func(l Listener) bool { return l.TLS }) || o.Given["tls.server.mode"] != "" && o.RocketMQTLS.Mode != disabled {
+	if slices.ContainsFunc(o.Listeners, func(l Listener) bool { return l.TLS }) ||
+		o.Given["tls.server.mode"] != "" && o.RocketMQTLS.Mode != disabled {
 		return nil
 	}
 	for s := range allSettings {
 		if source, given := o.Given[s.Name]; given && strings.HasPrefix(s.Name, sslSettings) {
-			return fmt.Errorf("%s, %s: no listener uses TLS, so the setting has no effect; use listeners=%s://:9093 for Kafka clients, or listener.security.protocol.map=%[4]s:%[3]s between nodes", s.Name, source, protocolSSL, Controller)
+			return fmt.Errorf("%s, %s: no listener uses TLS, so the setting has no effect; use listeners=%s://:9093 "+
+				"for Kafka clients, or listener.security.protocol.map=%[4]s:%[3]s between nodes", s.Name, source,
+				protocolSSL, Controller)
 		}
 	}
 	return nil
@@ -92,9 +98,19 @@ func (t *TLS) checkComplete(l Listener, verifiesPeers bool) error {
 		is    bool
 		names string
 	}{
-		{t.Keystore == "" && (t.Key == "" || t.Chain == ""), "needs this node's key and certificate: set ssl.keystore.location, or ssl.keystore.key and ssl.keystore.certificate.chain"},
-		{verifiesPeers && t.Truststore == "" && t.Authorities == "", "needs a CA to verify remote certificates: set ssl.truststore.location or ssl.truststore.certificates"},
-		{t.Keystore != "" && t.Key+t.Chain != "" || t.Truststore != "" && t.Authorities != "", "has both a file and an inline value for the same store (ssl.*): set only one"},
+		{
+			t.Keystore == "" && (t.Key == "" || t.Chain == ""),
+			"needs this node's key and certificate: set ssl.keystore.location, or ssl.keystore.key and " +
+				"ssl.keystore.certificate.chain",
+		},
+		{
+			verifiesPeers && t.Truststore == "" && t.Authorities == "",
+			"needs a CA to verify remote certificates: set ssl.truststore.location or ssl.truststore.certificates",
+		},
+		{
+			t.Keystore != "" && t.Key+t.Chain != "" || t.Truststore != "" && t.Authorities != "",
+			"has both a file and an inline value for the same store (ssl.*): set only one",
+		},
 	} {
 		if missing.is {
 			return fmt.Errorf("listener %s uses %s and %s", l.Name, protocolSSL, missing.names)
@@ -114,15 +130,20 @@ func (o *Options) secureNodes() (*peer.TLS, error) {
 		return nil, err
 	}
 	secured, err := peer.NewTLS(peer.TLSConfig{
-		Read: func() (certificates.Credentials, error) { return o.credentials(&t) }, AnyClient: t.ClientAuth == clientAuthNone || t.ClientAuth == clientAuthRequested,
+		Read: func() (certificates.Credentials, error) {
+			return o.credentials(&t)
+		}, AnyClient: t.ClientAuth == clientAuthNone || t.ClientAuth == clientAuthRequested,
 		AnyHost: t.AnyHost, Logger: o.Logger,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("listener %s: %w", o.Listeners[i].Name, err)
 	}
 	for _, l := range o.Listeners {
-		if other := o.tlsOf(l); l.TLS && l.Protocol != Controller && other.requestsCertificates() && other.Truststore == t.Truststore && other.Authorities == t.Authorities {
-			o.Logger.Warn("clients and nodes share the same CAs, so any client that can reach the controller listener can join as a node; set listener.name.controller.ssl.truststore.location to separate CAs for nodes", "listener", l.Name)
+		if other := o.tlsOf(l); l.TLS && l.Protocol != Controller && other.requestsCertificates() &&
+			other.Truststore == t.Truststore && other.Authorities == t.Authorities {
+			o.Logger.Warn("clients and nodes share the same CAs, so any client that can reach the controller "+
+				"listener can join as a node; set listener.name.controller.ssl.truststore.location to separate CAs "+
+				"for nodes", "listener", l.Name)
 		}
 	}
 	return secured, nil
@@ -154,9 +175,11 @@ func (o *Options) secureClients(l Listener) (*clientTLS, error) {
 	}
 	t := o.tlsOf(l)
 	if l.SASL && t.ClientAuth == "" && o.TLS.ClientAuth == clientAuthRequired {
-		o.Logger.Warn("ssl.client.auth does not apply to SASL listeners; set listener.name."+strings.ToLower(l.Name)+".ssl.client.auth to require client certificates", "listener", l.Name)
+		o.Logger.Warn("ssl.client.auth does not apply to SASL listeners; set listener.name."+strings.ToLower(l.Name)+
+			".ssl.client.auth to require client certificates", "listener", l.Name)
 	}
-	clientAuth := map[string]tls.ClientAuthType{clientAuthRequested: tls.VerifyClientCertIfGiven, clientAuthRequired: tls.RequireAndVerifyClientCert}[t.ClientAuth]
+	clientAuth := map[string]tls.ClientAuthType{clientAuthRequested: tls.VerifyClientCertIfGiven,
+		clientAuthRequired: tls.RequireAndVerifyClientCert}[t.ClientAuth]
 	if err := t.checkComplete(l, clientAuth != tls.NoClientCert); err != nil {
 		return nil, err
 	}
@@ -178,7 +201,9 @@ func (o *Options) newClientTLS(l Listener, t *TLS, clientAuth tls.ClientAuthType
 		return c, nil
 	}
 	c.store, err = certificates.Open(certificates.Config{
-		Read: func() (certificates.Credentials, error) { return o.credentials(t) }, For: certificates.Servers, Peers: "clients", AllowExpired: true,
+		Read: func() (certificates.Credentials, error) {
+			return o.credentials(t)
+		}, For: certificates.Servers, Peers: "clients", AllowExpired: true,
 		Logger: o.Logger.With("listener", l.Name),
 	})
 	if err != nil {
@@ -190,8 +215,9 @@ func (o *Options) newClientTLS(l Listener, t *TLS, clientAuth tls.ClientAuthType
 // config returns the TLS configuration for a new connection.
 func (c *clientTLS) config(*tls.ClientHelloInfo) (*tls.Config, error) {
 	config := &tls.Config{
-		MinVersion: c.minVersion, MaxVersion: c.maxVersion, CipherSuites: c.ciphers, ClientAuth: c.clientAuth, DynamicRecordSizingDisabled: true,
-		SessionTicketsDisabled: true, // every connection is verified against the current certificates
+		MinVersion: c.minVersion, MaxVersion: c.maxVersion, CipherSuites: c.ciphers, ClientAuth: c.clientAuth,
+		DynamicRecordSizingDisabled: true,
+		SessionTicketsDisabled:      true, // every connection is verified against the current certificates
 	}
 	if c.store == nil {
 		own, err := c.selfSigned()

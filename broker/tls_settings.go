@@ -82,7 +82,9 @@ func (secret) kind() controller.ConfigType { return controller.TypePassword }
 type clientAuthField struct{}
 
 // rocketClientAuthValues maps ssl.client.auth values to RocketMQ's.
-var rocketClientAuthValues = map[string]string{"": clientAuthNone, clientAuthRequested: "optional", clientAuthRequired: "require"}
+var rocketClientAuthValues = map[string]string{
+	"": clientAuthNone, clientAuthRequested: "optional", clientAuthRequired: "require",
+}
 
 func (clientAuthField) kind() controller.ConfigType { return controller.TypeString }
 func (clientAuthField) get(o *Options) string {

@@ -68,7 +68,9 @@ func save(t *testing.T, fs vfs.FS, file, text string) {
 
 func mustSecure(t *testing.T, o *Options) {
 	t.Helper()
-	if _, err := peer.NewTLS(peer.TLSConfig{Read: func() (certificates.Credentials, error) { return o.credentials(&o.TLS) }}); err != nil {
+	if _, err := peer.NewTLS(peer.TLSConfig{Read: func() (certificates.Credentials, error) {
+		return o.credentials(&o.TLS)
+	}}); err != nil {
 		t.Error(err)
 	}
 }
@@ -102,7 +104,8 @@ func TestClientTLS(t *testing.T) {
 	const local = "127.0.0.1"
 	o.Listeners = []Listener{
 		{Name: "SSL", Protocol: Kafka, TLS: true, Host: local}, {Name: "ROCKETMQ", Protocol: RocketMQ, Host: local},
-		{Name: "NAMESRV", Protocol: NameServer, Host: local}, {Name: "HTTPS", Protocol: HTTP, TLS: true, Host: local, OwnTLS: &TLS{Keystore: "node.pem"}},
+		{Name: "NAMESRV", Protocol: NameServer, Host: local},
+		{Name: "HTTPS", Protocol: HTTP, TLS: true, Host: local, OwnTLS: &TLS{Keystore: "node.pem"}},
 	}
 	o.TLS = TLS{Keystore: "node.pem", Truststore: "clients.pem", ClientAuth: clientAuthRequired}
 	b := open(t, o)
@@ -112,7 +115,8 @@ func TestClientTLS(t *testing.T) {
 	}
 	kafka := func(config *tls.Config) *kgo.Client {
 		t.Helper()
-		c, err := kgo.NewClient(kgo.SeedBrokers(address["SSL"]), kgo.DialTLSConfig(config), kgo.AllowAutoTopicCreation(), kgo.ConsumeTopics("orders"))
+		c, err := kgo.NewClient(kgo.SeedBrokers(address["SSL"]), kgo.DialTLSConfig(config),
+			kgo.AllowAutoTopicCreation(), kgo.ConsumeTopics("orders"))
 		must.OK(t, err)
 		t.Cleanup(c.Close)
 		return c
@@ -120,7 +124,8 @@ func TestClientTLS(t *testing.T) {
 	old := kafka(config)
 	must.OK(t, old.ProduceSync(testContext(t), &kgo.Record{Topic: "orders", Value: []byte("one")}).FirstErr())
 	renewed := issue()
-	must.OK(t, old.ProduceSync(testContext(t), &kgo.Record{Topic: "orders", Value: []byte("two")}).FirstErr()) // on its existing connection
+	// on its existing connection
+	must.OK(t, old.ProduceSync(testContext(t), &kgo.Record{Topic: "orders", Value: []byte("two")}).FirstErr())
 	if got := kafka(renewed).PollFetches(testContext(t)).Records(); len(got) == 0 || string(got[0].Value) != "one" {
 		t.Errorf("got %v", got)
 	}

@@ -36,7 +36,8 @@ func TestTopicConfigsOverrideNode(t *testing.T) {
 		return errors.Join(created.Err, errors.New(created.ErrMessage))
 	}
 	for name, configs := range map[string]string{
-		"large": "max.message.bytes=10000000", "kept": "cleanup.policy=", "unclean": "unclean.leader.election.enable=true",
+		"large": "max.message.bytes=10000000", "kept": "cleanup.policy=",
+		"unclean":  "unclean.leader.election.enable=true",
 		"my-topic": "max.message.bytes=64000 flush.messages=1", // the example from Kafka's documentation
 	} {
 		if err := create(name, strings.Fields(configs)...); err.Error() != "" {
@@ -44,7 +45,8 @@ func TestTopicConfigsOverrideNode(t *testing.T) {
 		}
 	}
 	large := func(topic string) error {
-		return admin.client.ProduceSync(testContext(t), &kgo.Record{Topic: topic, Value: make([]byte, 9_000_000)}).FirstErr()
+		return admin.client.ProduceSync(testContext(t), &kgo.Record{Topic: topic, Value: make([]byte, 9_000_000)}).
+			FirstErr()
 	}
 	if err := large("large"); err != nil {
 		t.Errorf("a message as large as its topic takes: %v", err)
@@ -52,7 +54,8 @@ func TestTopicConfigsOverrideNode(t *testing.T) {
 	if err := large("kept"); !errors.Is(err, kerr.MessageTooLarge) {
 		t.Errorf("a message larger than the node's setting: %v", err)
 	}
-	if err := create("larger", "max.message.bytes=100000000"); !errors.Is(err, kerr.InvalidConfig) || !strings.Contains(err.Error(), "at most 66060287 bytes") {
+	if err := create("larger", "max.message.bytes=100000000"); !errors.Is(err, kerr.InvalidConfig) ||
+		!strings.Contains(err.Error(), "at most 66060287 bytes") {
 		t.Errorf("larger than can be stored: %v", err)
 	}
 	kept, _ := node{b}.Image().Topic("kept")
@@ -73,7 +76,8 @@ func TestCleanupPolicyOverride(t *testing.T) {
 		return all
 	}
 	for name, configs := range map[string]map[string]*string{
-		"own": {"retention.ms": kadm.StringPtr("5000")}, "kept": {"cleanup.policy": kadm.StringPtr("")}, "delete": {"cleanup.policy": kadm.StringPtr("delete"), "retention.bytes": kadm.StringPtr("-7")},
+		"own": {"retention.ms": kadm.StringPtr("5000")}, "kept": {"cleanup.policy": kadm.StringPtr("")},
+		"delete": {"cleanup.policy": kadm.StringPtr("delete"), "retention.bytes": kadm.StringPtr("-7")},
 	} {
 		if created, err := admin.CreateTopic(testContext(t), 1, -1, configs, name); err != nil {
 			t.Fatalf("%s: %+v, %v", name, created, err)
@@ -82,14 +86,16 @@ func TestCleanupPolicyOverride(t *testing.T) {
 	const day, segment = 24 * time.Hour, 256 << 20
 	admin.must([]string{"log.retention.ms=86400000", "log.segment.bytes=268435456"})
 	want := []rocketcore.RetentionPolicy{
-		{MaxAge: 5 * time.Second, SegmentBytes: segment, SegmentAge: 7 * day}, {SegmentBytes: segment, SegmentAge: 7 * day}, {MaxAge: day, SegmentBytes: segment, SegmentAge: 7 * day},
+		{MaxAge: 5 * time.Second, SegmentBytes: segment, SegmentAge: 7 * day},
+		{SegmentBytes: segment, SegmentAge: 7 * day}, {MaxAge: day, SegmentBytes: segment, SegmentAge: 7 * day},
 	}
 	if got := policies(); !slices.Equal(got, want) {
 		t.Errorf("old records go by %+v, want %+v", got, want)
 	}
 	admin.must([]string{"log.cleanup.policy=", "log.roll.ms=60000"})
 	want = []rocketcore.RetentionPolicy{
-		{SegmentBytes: segment, SegmentAge: time.Minute}, {SegmentBytes: segment, SegmentAge: time.Minute}, {MaxAge: day, SegmentBytes: segment, SegmentAge: time.Minute},
+		{SegmentBytes: segment, SegmentAge: time.Minute}, {SegmentBytes: segment, SegmentAge: time.Minute},
+		{MaxAge: day, SegmentBytes: segment, SegmentAge: time.Minute},
 	}
 	if got := policies(); !slices.Equal(got, want) {
 		t.Errorf("where the node deletes nothing they go by %+v, want %+v", got, want)
@@ -119,7 +125,8 @@ func TestLargeMessagesReachEveryReplica(t *testing.T) {
 		}
 	}
 	batch := message.Build([]message.Record{{Value: make([]byte, 40<<20), Timestamp: 1}}, message.BuildOptions{})
-	if _, err := store.Append(rocketcore.Append{Queue: queue(topic, 0), Batch: batch}).Wait(testContext(t)); err != nil {
+	if _, err := store.Append(rocketcore.Append{Queue: queue(topic, 0), Batch: batch}).
+		Wait(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 }

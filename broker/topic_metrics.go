@@ -176,7 +176,8 @@ func (c *scrape) countTopics(limit int) {
 		shown[message.TopicID(t.ID)] = t.Name
 		leftQueues += c.countTopic(t, queuesPerTopic*limit)
 	}
-	c.omitted = append(c.omitted, omittedRow{"topics", c.img.TopicCount() - len(shown)}, omittedRow{"queues", leftQueues})
+	c.omitted = append(c.omitted, omittedRow{"topics", c.img.TopicCount() - len(shown)},
+		omittedRow{"queues", leftQueues})
 	c.countDeliveries(shown, limit)
 }
 
@@ -203,7 +204,8 @@ func (c *scrape) countTopic(t *image.Topic, limit int) (left int) {
 			continue
 		}
 		shard, _ := c.img.Shard(shardID) // exists, because this node leads it
-		c.queues = append(c.queues, queueRow{t.Name, number, b.Start, b.End, b.Bytes, len(shard.Replicas), c.sync[shardID]})
+		c.queues = append(c.queues,
+			queueRow{t.Name, number, b.Start, b.End, b.Bytes, len(shard.Replicas), c.sync[shardID]})
 	}
 	c.topics = append(c.topics, sum)
 	return left
@@ -222,7 +224,9 @@ func (c *scrape) countDeliveries(shown map[message.TopicID]string, limit int) {
 			sum := topics[topic]
 			topics[topic] = rocketcore.Delivery{Records: sum.Records + d.Records, Bytes: sum.Bytes + d.Bytes}
 			sum = pairs[pair{topic, d.Group}]
-			pairs[pair{topic, d.Group}] = rocketcore.Delivery{Records: sum.Records + d.Records, Bytes: sum.Bytes + d.Bytes}
+			pairs[pair{topic, d.Group}] = rocketcore.Delivery{
+				Records: sum.Records + d.Records, Bytes: sum.Bytes + d.Bytes,
+			}
 		}
 	}
 	for i := range c.topics {

@@ -36,7 +36,9 @@ func TestLagMetrics(t *testing.T) {
 	if _, err := store.Trim(testContext(t), queue(topic, 1), 2); err != nil {
 		t.Fatal(err)
 	}
-	progress := []rocketcore.CommittedOffset{{Queue: queue(topic, 0), LeaderEpoch: -1}, {Queue: queue(topic, 1), Offset: 1, LeaderEpoch: -1}}
+	progress := []rocketcore.CommittedOffset{
+		{Queue: queue(topic, 0), LeaderEpoch: -1}, {Queue: queue(topic, 1), Offset: 1, LeaderEpoch: -1},
+	}
 	must.OK(t, store.CommitOffsets(testContext(t), "billing", progress))
 	store.Delivered(queue(topic, 1), "billing", 1, 70)
 	for name, want := range map[string]string{
@@ -52,7 +54,8 @@ func TestLagMetrics(t *testing.T) {
 			t.Errorf("%s: %s, want %s", name, got, want)
 		}
 	}
-	if late := rowsOf(b, "duolog_group_lag_seconds"); len(late) != 1 || !regexp.MustCompile(`^{group="billing",topic="orders"} [0-9.e-]+$`).MatchString(late[0]) {
+	if late := rowsOf(b, "duolog_group_lag_seconds"); len(late) != 1 ||
+		!regexp.MustCompile(`^{group="billing",topic="orders"} [0-9.e-]+$`).MatchString(late[0]) {
 		t.Errorf("lag in time: %v", late)
 	}
 }
@@ -84,7 +87,8 @@ func TestMetricSeriesAreContiguous(t *testing.T) {
 		topic := ensure(t, b, name, 2)
 		store, _ := node{b}.Store(topic.Queues[0].Shard)
 		store.Delivered(queue(topic, 0), "billing", 1, 70)
-		must.OK(t, store.CommitOffsets(testContext(t), "billing", []rocketcore.CommittedOffset{{Queue: queue(topic, 0), LeaderEpoch: -1}}))
+		must.OK(t, store.CommitOffsets(testContext(t), "billing",
+			[]rocketcore.CommittedOffset{{Queue: queue(topic, 0), LeaderEpoch: -1}}))
 	}
 	w := httptest.NewRecorder()
 	b.metrics.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))

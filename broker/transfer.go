@@ -50,11 +50,14 @@ func (l *leadership) transfer(ctx context.Context) {
 			l.transferToAny(ctx, shard, shard.Replicas, "disk full")
 		}
 		if !l.hasKafkaListener(l.b.id()) {
-			candidates := slices.DeleteFunc(slices.Clone(shard.Replicas), func(r image.Replica) bool { return !l.hasKafkaListener(r.Node) })
+			candidates := slices.DeleteFunc(slices.Clone(shard.Replicas), func(r image.Replica) bool {
+				return !l.hasKafkaListener(r.Node)
+			})
 			l.transferToAny(ctx, shard, candidates, "this node has no Kafka listener")
 			if len(candidates) == 0 && !warned && l.anyKafkaListener() {
 				warned = true
-				l.b.log.Warn("Kafka clients cannot reach shard: none of the nodes with a Kafka listener has a replica", "shard", shard.Name)
+				l.b.log.Warn("Kafka clients cannot reach shard: none of the nodes with a Kafka listener has a replica",
+					"shard", shard.Name)
 			}
 		}
 		healthySince = l.handBack(ctx, shard, healthySince)
@@ -107,7 +110,8 @@ func (s *shards) couldLead(ctx context.Context, r image.Replica, store *rocketco
 		return false
 	}
 	p := store.Log().Progress()[raftlog.ReplicaID(r.ID)]
-	return p.Active && !p.Learner && p.Match+handBackLag >= store.Log().Status().Last && s.b.peers.hasDiskSpace(ctx, r.Node, store.Log().UID())
+	return p.Active && !p.Learner && p.Match+handBackLag >= store.Log().Status().Last &&
+		s.b.peers.hasDiskSpace(ctx, r.Node, store.Log().UID())
 }
 
 func (s *shards) anyKafkaListener() bool {

@@ -43,10 +43,12 @@ func (b *Broker) openVIPPorts() {
 		switch d.vip.advertised {
 		case d.port():
 		case 0:
-			b.log.Warn("no free VIP channel port; RocketMQ Java clients up to 4.5.0 need vipChannelEnabled=false", at...)
+			b.log.Warn("no free VIP channel port; RocketMQ Java clients up to 4.5.0 need vipChannelEnabled=false",
+				at...)
 		default:
 			b.portsUnregistered = true
-			b.log.Info("VIP channel port is in use; advertising another port to RocketMQ Java clients up to 4.5.0", append(at, "advertised_port", d.vip.advertised)...)
+			b.log.Info("VIP channel port is in use; advertising another port to RocketMQ Java clients up to 4.5.0",
+				append(at, "advertised_port", d.vip.advertised)...)
 		}
 	}
 }
@@ -119,7 +121,8 @@ func (b *Broker) releaseVIPPort(port int) bool {
 			b.releasedPorts = map[int]bool{}
 		}
 		b.releasedPorts[port] = true
-		b.log.Info("released VIP channel port (RocketMQ Java clients up to 4.5.0) because another listener needs it", "listener", d.Name, "port", port)
+		b.log.Info("released VIP channel port (RocketMQ Java clients up to 4.5.0) because another listener needs it",
+			"listener", d.Name, "port", port)
 		return true
 	}
 	return false
@@ -191,7 +194,9 @@ func (b *Broker) addVIP(all []image.Listener) []image.Listener {
 		name := image.VIPListener(d.Name)
 		for _, l := range all {
 			if l.Name == d.Name {
-				all = append(all, image.Listener{Name: name, Protocol: l.Protocol, Host: l.Host, Port: l.Port + d.vip.advertised - d.port()})
+				all = append(all, image.Listener{
+					Name: name, Protocol: l.Protocol, Host: l.Host, Port: l.Port + d.vip.advertised - d.port(),
+				})
 				break
 			}
 		}
@@ -217,7 +222,8 @@ func (b *Broker) VIPAddresses() map[string]Address {
 			l = advertised[d.Name]
 		}
 		all[d.Name] = Address{
-			Name: d.Name, Protocol: d.Protocol, Bound: net.JoinHostPort(boundHost(d), strconv.Itoa(d.vip.advertised-vipBelow)),
+			Name: d.Name, Protocol: d.Protocol,
+			Bound:      net.JoinHostPort(boundHost(d), strconv.Itoa(d.vip.advertised-vipBelow)),
 			Advertised: net.JoinHostPort(l.Host, strconv.Itoa(l.Port)),
 		}
 	}

@@ -81,8 +81,10 @@ func TestVIPPortSelection(t *testing.T) {
 		before := len(ports.taken)
 		b := &Broker{opts: Options{Network: ports}}
 		v := b.bindVIP(newBoundListener(Listener{Protocol: RocketMQ, Port: test.port}, socket))
-		if v.advertised != test.told || len(v.sockets) != len(test.bound) || len(ports.taken) != before+len(test.bound) {
-			t.Errorf("port %d beside %v: told %d with %v, %d ports are taken", test.port, test.taken, v.advertised, v.sockets, len(ports.taken)-before)
+		if v.advertised != test.told || len(v.sockets) != len(test.bound) ||
+			len(ports.taken) != before+len(test.bound) {
+			t.Errorf("port %d beside %v: told %d with %v, %d ports are taken", test.port, test.taken, v.advertised,
+				v.sockets, len(ports.taken)-before)
 		}
 		for _, p := range test.bound {
 			if v.sockets[p] == nil {
@@ -127,7 +129,8 @@ func oldClient(t *testing.T, b *Broker) (advertised map[string]int) {
 	}
 	for _, a := range b.Addresses() {
 		if a.Protocol == NameServer {
-			must.OK(t, json.Unmarshal(bytes.ReplaceAll(call(a.Bound, remoting.GetBrokerClusterInfo), []byte("{0:"), []byte(`{"0":`)), &info))
+			must.OK(t, json.Unmarshal(bytes.ReplaceAll(call(a.Bound, remoting.GetBrokerClusterInfo), []byte("{0:"),
+				[]byte(`{"0":`)), &info))
 		}
 	}
 	advertised = map[string]int{}
@@ -137,7 +140,8 @@ func oldClient(t *testing.T, b *Broker) (advertised map[string]int) {
 		advertised[name], _ = strconv.Atoi(text)
 		for _, port := range []int{advertised[name], advertised[name] - vipBelow} {
 			config := string(call(net.JoinHostPort(host, strconv.Itoa(port)), remoting.GetBrokerConfig))
-			if !strings.Contains(config, "brokerName="+name+"\n") || !strings.Contains(config, fmt.Sprintf("listenPort=%d\n", advertised[name])) {
+			if !strings.Contains(config, "brokerName="+name+"\n") ||
+				!strings.Contains(config, fmt.Sprintf("listenPort=%d\n", advertised[name])) {
 				t.Errorf("%s is told at port %d, and at %d is %s", name, advertised[name], port, config)
 			}
 		}
@@ -168,7 +172,8 @@ func freePort(t *testing.T) int {
 // gets it.
 func TestVIPPortYieldsToOtherListeners(t *testing.T) {
 	port := freePort(t)
-	other, err := wire.Listen(net.JoinHostPort("127.0.0.1", strconv.Itoa(port)), remoting.ListenerOptions(wire.Options{Name: "OTHER"}))
+	other, err := wire.Listen(net.JoinHostPort("127.0.0.1", strconv.Itoa(port)),
+		remoting.ListenerOptions(wire.Options{Name: "OTHER"}))
 	must.OK(t, err)
 	log := &logtext.Text{}
 	first := onPort(t, port+2, log)

@@ -32,7 +32,8 @@ func (votersField) set(o *Options, text string) error {
 		number, address, _ := strings.Cut(item, "@")
 		id, err := strconv.ParseUint(number, 10, 31)
 		host, port, addressErr := hostport.Split(address)
-		if _, portErr := strconv.ParseUint(port, 10, 16); err != nil || addressErr != nil || portErr != nil || host == "" || !isHost(host) {
+		if _, portErr := strconv.ParseUint(port, 10, 16); err != nil || addressErr != nil || portErr != nil ||
+			host == "" || !isHost(host) {
 			return fmt.Errorf("%q is not of the form ID@host:port%s", item, hostport.Hint(address))
 		}
 		o.Voters = append(o.Voters, Voter{NodeID: int32(id), Address: net.JoinHostPort(host, port)})
@@ -50,13 +51,16 @@ func (o *Options) validateVoters() error {
 		return fmt.Errorf("controller.quorum.voters lists %d nodes, but must list 1, 3 or 5", n)
 	}
 	for i, v := range o.Voters {
-		if slices.ContainsFunc(o.Voters[:i], func(other Voter) bool { return other.NodeID == v.NodeID || other.Address == v.Address }) {
+		if slices.ContainsFunc(o.Voters[:i], func(other Voter) bool {
+			return other.NodeID == v.NodeID || other.Address == v.Address
+		}) {
 			return fmt.Errorf("controller.quorum.voters lists node %d or its address twice", v.NodeID)
 		}
 	}
 	alone := n == 1 && o.Voters[0].NodeID == o.NodeID
 	if !alone && !slices.ContainsFunc(o.Listeners, func(l Listener) bool { return l.Protocol == Controller }) {
-		return fmt.Errorf("controller.quorum.voters lists other nodes, but listeners has no %s listener for connections between nodes", Controller)
+		return fmt.Errorf("controller.quorum.voters lists other nodes, but listeners has no %s listener for "+
+			"connections between nodes", Controller)
 	}
 	return nil
 }
@@ -85,7 +89,9 @@ func (o *Options) validateRole() error {
 	switch o.Role {
 	case image.BrokerRole:
 		if votes {
-			return fmt.Errorf("process.roles is broker, but controller.quorum.voters lists this node (%d): a broker cannot vote", o.NodeID)
+			return fmt.Errorf(
+				"process.roles is broker, but controller.quorum.voters lists this node (%d): a broker cannot vote",
+				o.NodeID)
 		}
 		if len(o.Voters)+len(o.Bootstrap) == 0 {
 			return errors.New("process.roles is broker, but controller.quorum.voters lists no controllers")
@@ -93,11 +99,13 @@ func (o *Options) validateRole() error {
 	case image.ControllerRole:
 		for _, l := range o.Listeners {
 			if l.Protocol != Controller && l.Protocol != HTTP {
-				return fmt.Errorf("process.roles is controller, but listener %s is a client listener: keep only %s and %s in listeners", l.Name, Controller, HTTP)
+				return fmt.Errorf("process.roles is controller, but listener %s is a client listener: keep only %s "+
+					"and %s in listeners", l.Name, Controller, HTTP)
 			}
 		}
 		if !slices.ContainsFunc(o.Listeners, func(l Listener) bool { return l.Protocol == Controller }) {
-			return fmt.Errorf("process.roles is controller, but listeners has no %s listener for brokers to connect to", Controller)
+			return fmt.Errorf("process.roles is controller, but listeners has no %s listener for brokers to connect to",
+				Controller)
 		}
 	}
 	return nil

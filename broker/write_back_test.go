@@ -39,7 +39,10 @@ func TestConfigsCanBeWrittenBack(t *testing.T) {
 			defer client.Close()
 			w := writer{t, client}
 			shard, _ := b.meta.Image().Shard(0)
-			own := map[string]*string{"retention.ms": kmsg.StringPtr("7000"), "rocketmq.perm/" + shard.Name: kmsg.StringPtr("4"), "rocketmq.alias": kmsg.StringPtr("orders-eu")}
+			own := map[string]*string{
+				"retention.ms": kmsg.StringPtr("7000"), "rocketmq.perm/" + shard.Name: kmsg.StringPtr("4"),
+				"rocketmq.alias": kmsg.StringPtr("orders-eu"),
+			}
 			admin := kadm.NewClient(client)
 			for topic, configs := range map[string]map[string]*string{"orders": nil, "orders.eu": own} {
 				if made, err := admin.CreateTopic(testContext(t), 2, 1, configs, topic); err != nil {
@@ -47,7 +50,8 @@ func TestConfigsCanBeWrittenBack(t *testing.T) {
 				}
 			}
 			for _, of := range []configResource{
-				{kmsg.ConfigResourceTypeTopic, "orders"}, {kmsg.ConfigResourceTypeTopic, "orders.eu"}, {kmsg.ConfigResourceTypeGroupConfig, "billing"},
+				{kmsg.ConfigResourceTypeTopic, "orders"}, {kmsg.ConfigResourceTypeTopic, "orders.eu"},
+				{kmsg.ConfigResourceTypeGroupConfig, "billing"},
 				{kmsg.ConfigResourceTypeBroker, "1"}, {kmsg.ConfigResourceTypeBroker, ""},
 			} {
 				before := w.describe(of)

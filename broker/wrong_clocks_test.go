@@ -34,8 +34,16 @@ func TestSkewedTimestampsSurviveUpgrade(t *testing.T) {
 		since time.Duration
 		want  map[string][]string
 	}{
-		{time.Minute, map[string][]string{"sensors": {"1970", "late", "ahead", "good"}, "alerts": {"format 0", "no time"}, "delayed": nil}},
-		{6 * day, map[string][]string{"sensors": {"1970", "late", "ahead", "good"}, "alerts": {"format 0", "no time"}, "delayed": {"delayed"}}},
+		{
+			time.Minute, map[string][]string{
+				"sensors": {"1970", "late", "ahead", "good"}, "alerts": {"format 0", "no time"}, "delayed": nil,
+			},
+		},
+		{
+			6 * day, map[string][]string{
+				"sensors": {"1970", "late", "ahead", "good"}, "alerts": {"format 0", "no time"}, "delayed": {"delayed"},
+			},
+		},
 		{8 * day, map[string][]string{"sensors": nil, "alerts": nil, "delayed": {"delayed"}}},
 	} {
 		set(stage.since)

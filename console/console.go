@@ -1,10 +1,10 @@
-// Package console serves the web console: a few static files that are embedded in the binary. The files hold no data and need no login.
-// The browser gets everything else from the HTTP API.
+// Package console serves the web console: a few static files that are embedded in the binary. The files hold no data
+// and need no login. The browser gets everything else from the HTTP API.
 //
 //	mux.Handle("/", console.Handler())
 //
-// The sources are in web/. `make console` compiles them to dist/, which is committed, so that building the binary needs Go alone.
-// docs/decisions/console.md gives the reasons.
+// The sources are in web/. `make console` compiles them to dist/, which is committed, so that building the binary needs
+// Go alone. docs/decisions/console.md gives the reasons.
 package console
 
 import (
@@ -26,8 +26,10 @@ var dist embed.FS
 // contentSecurityPolicy allows only the console's own files and requests to its own node. With Trusted Types required
 // and no policy defined, the browser rejects every call that would parse a string as HTML, so stored data stays text
 // even if a page has a bug.
-const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
-	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
+const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src " +
+	"'self'; " +
+	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types " +
+	"'none'"
 
 // Handler serves the page at / and its files under /assets/. Other paths return 404: the console keeps its routes in
 // the URL fragment.

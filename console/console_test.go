@@ -30,7 +30,8 @@ func TestEveryFileIsServedWithinTheSizeBound(t *testing.T) {
 		path := strings.TrimSuffix(strings.TrimPrefix(name, "dist"), "index.html")
 		w := request("GET", path, http.Header{"Accept-Encoding": {"gzip"}})
 		total += w.Body.Len()
-		if policy := w.Header().Get("Content-Security-Policy"); !strings.Contains(policy, "default-src 'none'") || strings.Contains(policy, "unsafe") {
+		if policy := w.Header().Get("Content-Security-Policy"); !strings.Contains(policy, "default-src 'none'") ||
+			strings.Contains(policy, "unsafe") {
 			t.Errorf("%s has the policy %q", path, policy)
 		}
 		body, err := gzip.NewReader(w.Body)
@@ -72,7 +73,8 @@ func TestRequests(t *testing.T) {
 	} {
 		w := request(c.method, c.path, c.header)
 		if encoding := w.Header().Get("Content-Encoding"); w.Code != c.status || encoding != c.encoding {
-			t.Errorf("%s %s %v: got %d %q, want %d %q", c.method, c.path, c.header, w.Code, encoding, c.status, c.encoding)
+			t.Errorf("%s %s %v: got %d %q, want %d %q", c.method, c.path, c.header, w.Code, encoding, c.status,
+				c.encoding)
 		}
 	}
 }

@@ -12,7 +12,8 @@ import (
 )
 
 var (
-	translated  = regexp.MustCompile(`\bt\(\s*'([^']+)'`) // the linter requires string literals in t() and forbids text outside it
+	// the linter requires string literals in t() and forbids text outside it
+	translated  = regexp.MustCompile(`\bt\(\s*'([^']+)'`)
 	placeholder = regexp.MustCompile(`\{\w+\}`)
 	han         = regexp.MustCompile(`\p{Han}`)
 )

@@ -58,7 +58,9 @@ func getCluster(c *call, k *admin.Client, _ none) (cluster, error) {
 		return cluster{}, err
 	}
 	img := c.node.Image()
-	out := cluster{ID: img.ClusterID(), FeatureLevel: img.FeatureLevel(), Nodes: nodesOf(img, stats), Shards: shardsOf(img)}
+	out := cluster{
+		ID: img.ClusterID(), FeatureLevel: img.FeatureLevel(), Nodes: nodesOf(img, stats), Shards: shardsOf(img),
+	}
 	for s := range img.Shards() {
 		if s.Before != nil {
 			out.Moving += img.QueuesOn(s.ID)
@@ -81,8 +83,10 @@ func nodesOf(img *image.Image, stats []broker.NodeStats) []node {
 	for n := range img.Nodes() {
 		f, up := byID[int32(n.ID)]
 		out := node{
-			ID: int32(n.ID), Roles: []string{}, Rack: n.Rack, Up: up, Drained: n.Drained, Listeners: []listener{}, Started: n.Registered,
-			Version: f.Version, DataDir: f.DataDir, DiskFree: f.DiskFree, DiskTotal: f.DiskTotal, DiskDaysLeft: f.DiskDaysLeft, Clients: f.Clients,
+			ID: int32(n.ID), Roles: []string{}, Rack: n.Rack, Up: up, Drained: n.Drained, Listeners: []listener{},
+			Started: n.Registered,
+			Version: f.Version, DataDir: f.DataDir, DiskFree: f.DiskFree, DiskTotal: f.DiskTotal,
+			DiskDaysLeft: f.DiskDaysLeft, Clients: f.Clients,
 		}
 		if n.Role != image.ControllerRole {
 			out.Roles = append(out.Roles, "broker")
@@ -92,7 +96,8 @@ func nodesOf(img *image.Image, stats []broker.NodeStats) []node {
 		}
 		for _, l := range n.Listeners {
 			if image.BaseListener(l.Name) == l.Name {
-				out.Listeners = append(out.Listeners, listener{l.Name, l.Protocol, net.JoinHostPort(l.Host, strconv.Itoa(l.Port))})
+				out.Listeners = append(out.Listeners,
+					listener{l.Name, l.Protocol, net.JoinHostPort(l.Host, strconv.Itoa(l.Port))})
 			}
 		}
 		all = append(all, out)

@@ -25,7 +25,8 @@ func TestThreeNodes(t *testing.T) {
 		starting.Go(func() (err error) {
 			// Anonymous is a super user, so a node that lost the caller's principal would deny nothing and fail the
 			// test.
-			nodes[i], err = open(t, plainListeners+",CONTROLLER://"+controllers[i], voters, fmt.Sprint("node.id=", i+1), withAuthorizer, "super.users=User:ANONYMOUS")
+			nodes[i], err = open(t, plainListeners+",CONTROLLER://"+controllers[i], voters, fmt.Sprint("node.id=", i+1),
+				withAuthorizer, "super.users=User:ANONYMOUS")
 			return err
 		})
 	}
@@ -79,7 +80,8 @@ func TestThreeNodes(t *testing.T) {
 func TestHealth(t *testing.T) {
 	all := []image.NodeID{1, 2, 3}
 	o := overview{Nodes: []node{{ID: 1, Up: true}, {ID: 2}, {ID: 3}}}
-	o.evaluate(false, []shard{{Leader: 1, Replicas: all, InSync: all, Partitions: 4}}, []broker.NodeStats{{ID: 1, DiskFull: true}})
+	o.evaluate(false, []shard{{Leader: 1, Replicas: all, InSync: all, Partitions: 4}},
+		[]broker.NodeStats{{ID: 1, DiskFull: true}})
 	got := o.Health
 	for _, p := range o.Problems {
 		got += " " + p.Code

@@ -49,7 +49,9 @@ func listDeadLetterGroups(c *call, in paging) (page[deadLetterRow], error) {
 			byGroup[group] = row
 		}
 	}
-	rows := slices.DeleteFunc(slices.Collect(maps.Values(byGroup)), func(r deadLetterRow) bool { return r.Messages+r.Retries == 0 })
+	rows := slices.DeleteFunc(slices.Collect(maps.Values(byGroup)), func(r deadLetterRow) bool {
+		return r.Messages+r.Retries == 0
+	})
 	return pageOf(in, rows, unreachable, func(r deadLetterRow) string { return r.Group }, orders[deadLetterRow]{
 		"messages": by(func(r deadLetterRow) int64 { return r.Messages }),
 		"retries":  by(func(r deadLetterRow) int64 { return r.Retries }),

@@ -41,7 +41,10 @@ func listDelayed(c *call, r *client.Client, in delayedQuery) (delayedList, error
 	}
 	out := delayedList{list.Pending, []delayed{}}
 	for _, m := range list.Delayed {
-		out.Delayed = append(out.Delayed, delayed{m.Topic, admin.PartitionOf(m.Partition, m.QueueID), m.Due, m.Records, m.Bytes, m.UniqKey, m.Keys, m.Tag, m.Handle})
+		out.Delayed = append(out.Delayed, delayed{
+			m.Topic, admin.PartitionOf(m.Partition, m.QueueID), m.Due, m.Records, m.Bytes, m.UniqKey, m.Keys, m.Tag,
+			m.Handle,
+		})
 	}
 	return out, nil
 }

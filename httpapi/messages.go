@@ -50,7 +50,10 @@ type messagePage struct {
 }
 
 func (q *messagesQuery) check() error {
-	starts := []bool{q.From != "", q.Offset != nil, !q.Time.IsZero(), q.After != "", q.Before != "", q.Group != "", q.Key != "", q.ID != ""}
+	starts := []bool{
+		q.From != "", q.Offset != nil, !q.Time.IsZero(), q.After != "", q.Before != "", q.Group != "", q.Key != "",
+		q.ID != "",
+	}
 	switch {
 	case len(slices.DeleteFunc(starts, func(given bool) bool { return !given })) > 1:
 		return invalid("specify only one of from, offset, time, after, before, group, key and id")
@@ -116,7 +119,8 @@ func scan(c *call, r *client.Client, in *messagesQuery) (out messagePage, err er
 		if err != nil {
 			return out, err
 		}
-		out.Messages, out.Next, out.Exhausted, out.More = admin.ShowAll(p.Messages), formatCursor(p.Next), p.Exhausted, p.Newer
+		out.Messages, out.Next, out.Exhausted, out.More = admin.ShowAll(p.Messages), formatCursor(p.Next), p.Exhausted,
+			p.Newer
 		if o.Backward && o.Limit > 0 {
 			out.More = p.Older
 		}
@@ -124,7 +128,8 @@ func scan(c *call, r *client.Client, in *messagesQuery) (out messagePage, err er
 			out.Previous = formatCursor(p.Previous)
 		}
 		out.Scanned, out.ScannedBytes = out.Scanned+p.Records, out.ScannedBytes+p.Bytes
-		if len(p.Messages) > 0 || in.Before != "" || out.Scanned >= maxScannedRecords || out.ScannedBytes >= maxScannedBytes || time.Until(until) <= 0 {
+		if len(p.Messages) > 0 || in.Before != "" || out.Scanned >= maxScannedRecords ||
+			out.ScannedBytes >= maxScannedBytes || time.Until(until) <= 0 {
 			return out, nil
 		}
 		c.release()
@@ -136,7 +141,9 @@ func scan(c *call, r *client.Client, in *messagesQuery) (out messagePage, err er
 }
 
 func (q *messagesQuery) options(c *call) (o admin.ReadOptions, err error) {
-	o = admin.ReadOptions{Time: q.Time, Partition: q.Partition, Limit: q.limit(), Tag: q.Tag, Filter: q.Filter, Contains: q.Contains}
+	o = admin.ReadOptions{
+		Time: q.Time, Partition: q.Partition, Limit: q.limit(), Tag: q.Tag, Filter: q.Filter, Contains: q.Contains,
+	}
 	switch {
 	case q.After+q.Before != "":
 		o.Backward = q.Before != ""
@@ -199,7 +206,8 @@ func getMessage(c *call, r *client.Client, in ofMessage) (admin.Message, error) 
 
 func downloadBody(c *call, r *client.Client, in ofMessage) (file, error) {
 	m, err := getMessage(c, r, in)
-	return file{"application/octet-stream", fmt.Sprintf("%s-%d-%d.bin", in.Topic, in.Partition, in.Offset), m.Message.Body}, err
+	return file{"application/octet-stream", fmt.Sprintf("%s-%d-%d.bin", in.Topic, in.Partition, in.Offset),
+		m.Message.Body}, err
 }
 
 type traceQuery struct {
@@ -215,7 +223,8 @@ func trace(c *call, r *client.Client, in traceQuery) ([]admin.Trace, error) {
 		return nil, err
 	}
 	narrow := func(topics []string, key string) []string { return c.node.WithKey(c.ctx, topics, key) }
-	found, err := r.Traces(c.ctx, in.Key, client.TraceOptions{Topic: c.rocketName(in.Topic), Max: in.Limit, Narrow: narrow})
+	found, err := r.Traces(c.ctx, in.Key,
+		client.TraceOptions{Topic: c.rocketName(in.Topic), Max: in.Limit, Narrow: narrow})
 	if errors.Is(err, client.ErrNoTrace) {
 		err = nil
 	}

@@ -20,9 +20,11 @@ func TestFindingMessages(t *testing.T) {
 	c := withOrders(t)
 	first := get[admin.Message](c, "/topics/orders/messages/0/0")
 	for query, want := range map[string]string{
-		"": "one two three", "limit=2": "two three", "from=earliest&limit=2": "one two", "from=latest": "", "from=latest&waitMs=1": "",
-		"partition=0&offset=1": "two three", "time=2020-01-01T00:00:00Z&limit=1": "one", "time=2200-01-01T00:00:00Z": "",
-		"key=a": "one", "key=b": "", "id=" + first.ID: "one", "id=" + first.OffsetID: "one",
+		"": "one two three", "limit=2": "two three", "from=earliest&limit=2": "one two", "from=latest": "",
+		"from=latest&waitMs=1": "",
+		"partition=0&offset=1": "two three", "time=2020-01-01T00:00:00Z&limit=1": "one",
+		"time=2200-01-01T00:00:00Z": "",
+		"key=a":                     "one", "key=b": "", "id=" + first.ID: "one", "id=" + first.OffsetID: "one",
 		"tag=paid": "two", "filter=n+%3E+2": "three", "contains=hre": "three", "maxBodyBytes=2": "on tw th",
 	} {
 		var got []string
@@ -57,16 +59,22 @@ func TestStoredDataIsNeverRendered(t *testing.T) {
 	c := withOrders(t)
 	const page = "<script>你好</script>"
 	k := c.kafka()
-	binary := &kgo.Record{Topic: "orders", Key: []byte{0xff, 1}, Value: []byte{0xff, 0}, Headers: []kgo.RecordHeader{{Key: "h", Value: []byte{2}}}}
-	must.OK(t, k.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Key: []byte(page), Value: []byte(page)}, binary).FirstErr())
+	binary := &kgo.Record{
+		Topic: "orders", Key: []byte{0xff, 1}, Value: []byte{0xff, 0},
+		Headers: []kgo.RecordHeader{{Key: "h", Value: []byte{2}}},
+	}
+	must.OK(t, k.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Key: []byte(page), Value: []byte(page)}, binary).
+		FirstErr())
 	c.want(200, "GET /topics/orders/messages?maxBodyBytes=12", "!<", `你","cutFrom":23`, `"bodyBase64":"/wA="`)
 	h := c.want(200, "GET /topics/orders/messages/0/3/body", page).header
-	if h.Get("Content-Type") != "application/octet-stream" || h.Get("X-Content-Type-Options") != "nosniff" || !strings.HasPrefix(h.Get("Content-Disposition"), "attachment") {
+	if h.Get("Content-Type") != "application/octet-stream" || h.Get("X-Content-Type-Options") != "nosniff" ||
+		!strings.HasPrefix(h.Get("Content-Disposition"), "attachment") {
 		t.Errorf("a browser might show a body that has the headers %v", h)
 	}
 	c.want(200, "POST /topics/orders/messages/0/4/resend", `"offset":5`)
 	k = c.kafka(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"orders": {0: kgo.NewOffset().At(5)}}))
-	if got := k.PollFetches(t.Context()).Records()[0]; !bytes.Equal(got.Key, binary.Key) || !bytes.Equal(got.Value, binary.Value) || !reflect.DeepEqual(got.Headers, binary.Headers) {
+	if got := k.PollFetches(t.Context()).Records()[0]; !bytes.Equal(got.Key, binary.Key) ||
+		!bytes.Equal(got.Value, binary.Value) || !reflect.DeepEqual(got.Headers, binary.Headers) {
 		t.Errorf("the copy is %q %q %q", got.Key, got.Value, got.Headers)
 	}
 }
@@ -89,7 +97,10 @@ func TestPaging(t *testing.T) {
 		var records []*kgo.Record
 		var want []int
 		for i := range test.records {
-			r := &kgo.Record{Topic: test.topic, Partition: int32(i % 4 % 3), Key: []byte(strconv.Itoa(i)), Value: make([]byte, test.bytes)}
+			r := &kgo.Record{
+				Topic: test.topic, Partition: int32(i % 4 % 3), Key: []byte(strconv.Itoa(i)),
+				Value: make([]byte, test.bytes),
+			}
 			if records = append(records, r); i%test.every == 0 {
 				r.Headers, want = []kgo.RecordHeader{{Key: "TAGS", Value: []byte("needle")}}, append(want, i)
 			}
@@ -109,7 +120,8 @@ func TestPaging(t *testing.T) {
 				}
 			}
 			if slices.Sort(got); !slices.Equal(got, want) || exhausted != test.exhausts {
-				t.Errorf("%s%s: found %v, want %v; a scan ended at its bound: %v", test.topic, from, got, want, exhausted)
+				t.Errorf("%s%s: found %v, want %v; a scan ended at its bound: %v", test.topic, from, got, want,
+					exhausted)
 			}
 		}
 	}

@@ -53,7 +53,10 @@ func open(t *testing.T, settings ...string) (c caller, err error) {
 	if err != nil {
 		return c, err
 	}
-	c = caller{t: t, client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, header: http.Header{"Content-Type": {"application/json"}}}
+	c = caller{
+		t: t, client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}},
+		header: http.Header{"Content-Type": {"application/json"}},
+	}
 	o.DataDir, o.Logger, o.DiskWatermark, o.DiskCleaning = t.TempDir(), slog.New(slog.DiscardHandler), 100, 100
 	o.Web = func(a *broker.API) http.Handler {
 		c.handler = New(a)
@@ -142,7 +145,8 @@ func get[T any](c caller, path string) (out T) {
 }
 
 func (c caller) kafka(options ...kgo.Opt) *kgo.Client {
-	k, err := kgo.NewClient(append(options, kgo.SeedBrokers(c.address(broker.Kafka)), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
+	k, err := kgo.NewClient(append(options, kgo.SeedBrokers(c.address(broker.Kafka)),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 	must.OK(c.t, err)
 	c.t.Cleanup(k.Close)
 	return k

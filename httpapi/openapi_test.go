@@ -131,7 +131,8 @@ func TestOpenAPIMatchesTheCode(t *testing.T) {
 		for method, o := range methods {
 			name := strings.ToUpper(method) + " " + path
 			_, empty := o.Responses["204"]
-			described[name+" body"], described[name+" result"] = o.Body.json().shape(), fmt.Sprintln(o.Responses["200"].json().shape(), empty)
+			described[name+" body"], described[name+" result"] = o.Body.json().shape(),
+				fmt.Sprintln(o.Responses["200"].json().shape(), empty)
 			for _, p := range o.Parameters {
 				described[name+" "+p.In+" "+p.Name] = fmt.Sprintln(p.Schema.shape(), p.Required)
 			}
@@ -141,7 +142,8 @@ func TestOpenAPIMatchesTheCode(t *testing.T) {
 	for _, r := range routes() {
 		name := r.method + " " + r.path
 		body, _ := r.in.FieldByName("Body")
-		served[name+" body"], served[name+" result"] = shapeOf(body.Type), fmt.Sprintln(shapeOf(r.out), r.out == reflect.TypeFor[none]())
+		served[name+" body"], served[name+" result"] = shapeOf(body.Type),
+			fmt.Sprintln(shapeOf(r.out), r.out == reflect.TypeFor[none]())
 		for _, f := range reflect.VisibleFields(r.in) {
 			for _, in := range []string{"path", "query"} {
 				if p, required := strings.CutSuffix(f.Tag.Get(in), ",required"); p != "" {
@@ -195,7 +197,8 @@ var patterns = sync.OnceValue(func() *http.ServeMux {
 func checkResponse(t *testing.T, r *http.Request, status int, body []byte) {
 	t.Helper()
 	_, path := patterns().Handler(r)
-	s := spec().Paths[strings.TrimPrefix(path, prefix)][strings.ToLower(r.Method)].Responses[strconv.Itoa(status)].json()
+	s := spec().Paths[strings.TrimPrefix(path, prefix)][strings.ToLower(r.Method)].Responses[strconv.Itoa(
+		status)].json()
 	if status >= 400 {
 		s = spec().Components.Schemas["Error"]
 	}

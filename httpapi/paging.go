@@ -42,10 +42,13 @@ func pageOf[T any](p paging, rows []T, unreachable []int32, name func(T) string,
 	others["name"] = by(name)
 	order, ok := others[cmp.Or(p.Sort, "name")]
 	if !ok {
-		return page[T]{}, invalid("sort is %.100q, must be one of %s", p.Sort, strings.Join(slices.Sorted(maps.Keys(others)), ", "))
+		return page[T]{}, invalid("sort is %.100q, must be one of %s", p.Sort,
+			strings.Join(slices.Sorted(maps.Keys(others)), ", "))
 	}
 	if search := strings.ToLower(p.Search); search != "" {
-		rows = slices.DeleteFunc(rows, func(row T) bool { return !strings.Contains(strings.ToLower(name(row)), search) })
+		rows = slices.DeleteFunc(rows, func(row T) bool {
+			return !strings.Contains(strings.ToLower(name(row)), search)
+		})
 	}
 	sign := 1
 	if p.Desc {

@@ -100,7 +100,8 @@ func parse(text string, field reflect.Value, maxTag string) (err error) {
 func (c *call) decodeBody(body reflect.Value) error {
 	// A cross-site HTML form cannot send this content type.
 	if kind, _, _ := mime.ParseMediaType(c.r.Header.Get("Content-Type")); kind != "application/json" {
-		return fail(http.StatusUnsupportedMediaType, "unsupported_media_type", "this request requires a body with Content-Type: application/json")
+		return fail(http.StatusUnsupportedMediaType, "unsupported_media_type",
+			"this request requires a body with Content-Type: application/json")
 	}
 	limit := int64(maxBodyBytes)
 	if body.Type() == reflect.TypeFor[produceBody]() && (c.r.ContentLength < 0 || c.r.ContentLength > limit) {
@@ -120,7 +121,8 @@ func (c *call) decodeBody(body reflect.Value) error {
 		return invalid("invalid request body: %.300s", err.Error())
 	}
 	for _, f := range reflect.VisibleFields(body.Type()) {
-		if name := f.Tag.Get("json"); name != "" && !strings.Contains(name, ",omit") && body.FieldByIndex(f.Index).IsZero() {
+		if name := f.Tag.Get("json"); name != "" && !strings.Contains(name, ",omit") &&
+			body.FieldByIndex(f.Index).IsZero() {
 			return invalid("%s requires a value", name)
 		}
 	}

@@ -69,7 +69,8 @@ type file struct {
 
 // respond writes a result or an error. The headers prevent a browser from treating stored data as a page or a script.
 func respond(w http.ResponseWriter, out any, err error) (status int) {
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout)) // on error, the server's deadline applies
+	// on error, the server's deadline applies
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
 	h := w.Header()
 	h.Set("Cache-Control", "no-store")
 	h.Set("X-Content-Type-Options", "nosniff")

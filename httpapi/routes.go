@@ -26,7 +26,9 @@ func routes() []route {
 		public(on("GET /session", getSession)),
 		public(on("POST /session", logIn)),
 		public(on("DELETE /session", logOut)),
-		public(on("GET /openapi.yaml", func(*call, none) (file, error) { return file{"application/yaml", "openapi.yaml", openAPI}, nil })),
+		public(on("GET /openapi.yaml", func(*call, none) (file, error) {
+			return file{"application/yaml", "openapi.yaml", openAPI}, nil
+		})),
 
 		on("GET /overview", getOverview),
 		on("GET /cluster", withKafka(getCluster)),
@@ -93,13 +95,14 @@ func routes() []route {
 // on creates a route. See decode for the requirements on In.
 func on[In, Out any](pattern string, handle func(*call, In) (Out, error)) route {
 	method, path, _ := strings.Cut(pattern, " ")
-	return route{method: method, path: path, in: reflect.TypeFor[In](), out: reflect.TypeFor[Out](), serve: func(c *call) (any, error) {
-		var in In
-		if err := c.decode(reflect.ValueOf(&in).Elem()); err != nil {
-			return nil, err
-		}
-		return handle(c, in)
-	}}
+	return route{method: method, path: path, in: reflect.TypeFor[In](), out: reflect.TypeFor[Out](),
+		serve: func(c *call) (any, error) {
+			var in In
+			if err := c.decode(reflect.ValueOf(&in).Elem()); err != nil {
+				return nil, err
+			}
+			return handle(c, in)
+		}}
 }
 
 func public(r route) route {

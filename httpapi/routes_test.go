@@ -20,7 +20,8 @@ import (
 func withOrders(t *testing.T) caller {
 	c := start(t, plainListeners)
 	c.want(200, `POST /topics {"name":"orders"}`)
-	c.want(200, `POST /topics/orders/messages {"messages":[{"body":"one","key":"a"},{"body":"two","tag":"paid"},{"body":"three","headers":{"n":"3"}}]}`, `"offset":2`)
+	c.want(200,
+		`POST /topics/orders/messages {"messages":[{"body":"one","key":"a"},{"body":"two","tag":"paid"},{"body":"three","headers":{"n":"3"}}]}`, `"offset":2`)
 	return c
 }
 
@@ -65,7 +66,8 @@ func TestGroups(t *testing.T) {
 	c.want(204, `PATCH /group/configs?group=g {"set":{"retry.max":"7"}}`)
 	c.want(200, "GET /group/configs?group=g", `"name":"retry.max","value":"7"`)
 	member := c.kafka(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("orders"), kgo.ClientID("billing-1"))
-	if got := member.PollFetches(t.Context()).Records(); len(got) != 1 || string(got[0].Value) != "three" || got[0].Headers[0].Key != "n" {
+	if got := member.PollFetches(t.Context()).Records(); len(got) != 1 || string(got[0].Value) != "three" ||
+		got[0].Headers[0].Key != "n" {
 		t.Errorf("a Kafka consumer goes on with %v", got)
 	}
 	c.want(200, "GET /groups", `"type":"classic"`, `"members":1`)
@@ -76,7 +78,8 @@ func TestGroups(t *testing.T) {
 
 func TestDelayedMessages(t *testing.T) {
 	c := withOrders(t)
-	c.want(200, `POST /topics/orders/messages {"messages":[{"key":"soon","delayMs":1800000},{"key":"late","delayMs":9000000},{"key":"never","delayMs":9000000}]}`)
+	c.want(200,
+		`POST /topics/orders/messages {"messages":[{"key":"soon","delayMs":1800000},{"key":"late","delayMs":9000000},{"key":"never","delayMs":9000000}]}`)
 	c.want(200, "GET /delayed/due?spanMs=14400000&buckets=4&topic=orders", `"counts":[1,0,2,0]`)
 	handle := func(key string) string { return get[delayedList](c, "/delayed?key="+key).Delayed[0].Handle }
 	c.want(200, `POST /delayed/recall {"handles":["`+handle("never")+`"]}`, `"recalled":1`)
@@ -91,7 +94,8 @@ func TestDeadLetters(t *testing.T) {
 	sendBack := func(offset, level string) {
 		_, at, err := remoting.ParseOffsetMessageID(get[admin.Message](c, "/topics/orders/messages/0/"+offset).OffsetID)
 		must.OK(t, err)
-		c.rocketMQ(remoting.NewRequest(remoting.ConsumerSendMessageBack).Field("group", "g").IntField("offset", at).Field("originTopic", "orders").Field("delayLevel", level))
+		c.rocketMQ(remoting.NewRequest(remoting.ConsumerSendMessageBack).Field("group", "g").IntField("offset", at).
+			Field("originTopic", "orders").Field("delayLevel", level))
 	}
 	sendBack("0", "-1")
 	sendBack("1", "18")
@@ -109,8 +113,10 @@ func TestDeadLetters(t *testing.T) {
 
 func TestTransactions(t *testing.T) {
 	c := withOrders(t)
-	half := remoting.NewRequest(remoting.SendMessageV2).Field("a", "tellers").Field("b", "orders").Field("c", "TBW102").Field("d", "4").Field("e", "0").
-		Field("f", "4").IntField("g", time.Now().UnixMilli()).Field("h", "0").Field("i", "TRAN_MSG\x01true\x02PGROUP\x01tellers\x02UNIQ_KEY\x01H\x02")
+	half := remoting.NewRequest(remoting.SendMessageV2).Field("a", "tellers").Field("b", "orders").Field("c", "TBW102").
+		Field("d", "4").Field("e", "0").
+		Field("f", "4").IntField("g", time.Now().UnixMilli()).Field("h", "0").
+		Field("i", "TRAN_MSG\x01true\x02PGROUP\x01tellers\x02UNIQ_KEY\x01H\x02")
 	half.Body = []byte("half")
 	c.rocketMQ(half)
 	k := c.kafka(kgo.TransactionalID("payments"), kgo.TransactionTimeout(10*time.Minute))
@@ -118,7 +124,8 @@ func TestTransactions(t *testing.T) {
 	must.OK(t, k.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("aborted")}).FirstErr())
 	c.want(200, "GET /transactions", "tellers", "payments")
 	c.want(200, "GET /overview", `"halfMessages":1`)
-	c.want(204, `POST /transactions/resolve {"decision":"commit","position":"`+get[transactions](c, "/transactions").HalfMessages[0].Position+`"}`)
+	c.want(204, `POST /transactions/resolve {"decision":"commit","position":"`+
+		get[transactions](c, "/transactions").HalfMessages[0].Position+`"}`)
 	c.want(200, "GET /topics/orders/messages", "three", "!half", `"next":"0-3"`) // blocked by the open transaction
 	c.want(204, `POST /transactions/abort {"transactionalId":"payments"}`)
 	c.await(200, "GET /topics/orders/messages?after=0-3", "half", "!aborted")
@@ -201,8 +208,12 @@ func FuzzDecode(f *testing.F) {
 	all := routes()
 	f.Fuzz(func(t *testing.T, query, body string) {
 		for _, route := range all {
-			r := &http.Request{Method: route.method, URL: &url.URL{RawQuery: query}, Header: http.Header{"Content-Type": {"application/json"}}, Body: io.NopCloser(strings.NewReader(body))}
-			if err := (&call{r: r}).decode(reflect.New(route.in).Elem()); err != nil && errorOf(err).Code != "invalid" && errorOf(err).Code != "too_large" {
+			r := &http.Request{
+				Method: route.method, URL: &url.URL{RawQuery: query},
+				Header: http.Header{"Content-Type": {"application/json"}}, Body: io.NopCloser(strings.NewReader(body)),
+			}
+			if err := (&call{r: r}).decode(reflect.New(route.in).Elem()); err != nil &&
+				errorOf(err).Code != "invalid" && errorOf(err).Code != "too_large" {
 				t.Errorf("%s: %v", route.path, err)
 			}
 		}

@@ -72,7 +72,9 @@ type aclFilter struct {
 }
 
 func removeACLs(c *call, k *admin.Client, in aclFilter) ([]admin.Rule, error) {
-	return k.RemoveRules(c.ctx, admin.Rule{Principal: in.User, Operation: in.Action, Resource: in.Resource, Host: in.Host, Permission: in.Permission})
+	return k.RemoveRules(c.ctx, admin.Rule{
+		Principal: in.User, Operation: in.Action, Resource: in.Resource, Host: in.Host, Permission: in.Permission,
+	})
 }
 
 type explainQuery struct {

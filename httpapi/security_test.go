@@ -33,12 +33,18 @@ func eachRoute(do func(r route, request string)) {
 	handle := base64.URLEncoding.EncodeToString([]byte("v1 orders broker-0 9999999999999 X"))
 	rest := map[string]string{
 		"PATCH /settings": ` {"set":{"num.partitions":"2"}}`, "DELETE /clients": "?node=1&address=127.0.0.1:1",
-		"POST /topics": ` {"name":"new"}`, "PATCH /topics/orders": set, "POST /topics/orders/messages": ` {"messages":[{}]}`, "GET /trace": "?key=a",
-		"PATCH /group/configs": group + set, "POST /group/reset": group + ` {"to":"latest"}`, "POST /group/commit": group + ` {"topic":"orders","cursor":"0-1"}`,
-		"POST /dlq/resend": group + " {}", "POST /delayed/recall": ` {"handles":["` + handle + `"]}`, "POST /delayed/deliver": ` {"topic":"orders"}`,
-		"POST /transactions/resolve": ` {"position":"1","decision":"commit"}`, "POST /transactions/abort": ` {"transactionalId":"x"}`,
-		"POST /users": ` {"user":"x"}`, "DELETE /users": "?user=admin", "POST /acls": ` {"user":"x","action":"all","resource":"cluster"}`, "DELETE /acls": "?user=x",
-		"GET /acls/explain": "?user=x&action=read&resource=cluster", "PATCH /quotas": ` {"entity":{"user":"x"},"set":{"producer_byte_rate":1}}`,
+		"POST /topics": ` {"name":"new"}`, "PATCH /topics/orders": set,
+		"POST /topics/orders/messages": ` {"messages":[{}]}`, "GET /trace": "?key=a",
+		"PATCH /group/configs": group + set, "POST /group/reset": group + ` {"to":"latest"}`,
+		"POST /group/commit": group + ` {"topic":"orders","cursor":"0-1"}`,
+		"POST /dlq/resend":   group + " {}", "POST /delayed/recall": ` {"handles":["` + handle + `"]}`,
+		"POST /delayed/deliver":      ` {"topic":"orders"}`,
+		"POST /transactions/resolve": ` {"position":"1","decision":"commit"}`,
+		"POST /transactions/abort":   ` {"transactionalId":"x"}`,
+		"POST /users":                ` {"user":"x"}`, "DELETE /users": "?user=admin",
+		"POST /acls": ` {"user":"x","action":"all","resource":"cluster"}`, "DELETE /acls": "?user=x",
+		"GET /acls/explain": "?user=x&action=read&resource=cluster",
+		"PATCH /quotas":     ` {"entity":{"user":"x"},"set":{"producer_byte_rate":1}}`,
 	}
 	names := strings.NewReplacer("{topic}", "orders", "{node}", "1", "{partition}", "0", "{offset}", "0")
 	for _, r := range routes() {
@@ -111,7 +117,8 @@ func TestACLsAreEnforced(t *testing.T) {
 
 func TestSessions(t *testing.T) {
 	c, root, _ := secured(t)
-	if wrong, unknown := c.as("alice", "pen").want(401, "GET /topics"), c.as("bob", "pen").want(401, "GET /topics"); wrong.body != unknown.body {
+	if wrong, unknown := c.as("alice", "pen").want(401, "GET /topics"),
+		c.as("bob", "pen").want(401, "GET /topics"); wrong.body != unknown.body {
 		t.Errorf("answers tell whether a user exists: %s%s", wrong.body, unknown.body)
 	}
 	c.want(401, "POST /session {}", "login_failed")
@@ -121,7 +128,8 @@ func TestSessions(t *testing.T) {
 		func(caller) { root.want(204, "DELETE /users?user=alice") },
 	} {
 		root.want(200, `POST /users {"user":"alice","password":"pencil"}`)
-		cookie, err := http.ParseSetCookie(c.want(200, `POST /session {"user":"alice","password":"pencil"}`).header.Get("Set-Cookie"))
+		cookie, err := http.ParseSetCookie(c.want(200, `POST /session {"user":"alice","password":"pencil"}`).
+			header.Get("Set-Cookie"))
 		if err != nil || !cookie.HttpOnly || cookie.SameSite != http.SameSiteStrictMode {
 			t.Fatalf("the cookie is %v, %v", cookie, err)
 		}
@@ -138,10 +146,12 @@ func TestAccess(t *testing.T) {
 	fromAfar := func() int { // no socket is involved: the request only claims this address
 		w, r := httptest.NewRecorder(), httptest.NewRequest("GET", c.url+"/topics", nil)
 		r.RemoteAddr = "192.0.2.1:1234"
-		c.handler.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.IPv4(192, 0, 2, 2)})))
+		c.handler.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), http.LocalAddrContextKey,
+			&net.TCPAddr{IP: net.IPv4(192, 0, 2, 2)})))
 		return w.Code
 	}
-	for host, status := range map[string]int{"localhost:1": 200, "[::1]:1": 200, "Broker.Example": 200, "localhost.example": 403, "127.0.0.1.example": 403} {
+	for host, status := range map[string]int{"localhost:1": 200, "[::1]:1": 200, "Broker.Example": 200,
+		"localhost.example": 403, "127.0.0.1.example": 403} {
 		c.with("Host", host).want(status, "GET /topics")
 	}
 	proxy := c.with("X-Forwarded-For", "192.0.2.1")
@@ -175,7 +185,8 @@ func TestCertificates(t *testing.T) {
 	config := &tls.Config{RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{own}}
 	config.RootCAs.AppendCertsFromPEM([]byte(ca.PEM))
 	ops := plain
-	ops.url, ops.client = "https://"+plain.node.Addresses()[2].Bound+prefix, &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: config}}
+	ops.url, ops.client = "https://"+plain.node.Addresses()[2].Bound+prefix,
+		&http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: config}}
 	ops.want(200, "GET /session", "User:CN=ops")
 	ops.want(200, `POST /users {"user":"alice","password":"pencil"}`)
 	plain.want(401, "GET /topics", "login_required")
@@ -188,18 +199,22 @@ func TestTokens(t *testing.T) {
 	point, err := key.PublicKey.Bytes()
 	must.OK(t, err)
 	encode := base64.RawURLEncoding.EncodeToString
-	keys := fmt.Sprintf(`{"keys":[{"kty":"EC","crv":"P-256","kid":"k","x":"%s","y":"%s"}]}`, encode(point[1:33]), encode(point[33:]))
+	keys := fmt.Sprintf(`{"keys":[{"kty":"EC","crv":"P-256","kid":"k","x":"%s","y":"%s"}]}`, encode(point[1:33]),
+		encode(point[33:]))
 	token := func(user string, left time.Duration) string {
-		signed := encode([]byte(`{"alg":"ES256","kid":"k"}`)) + "." + encode(fmt.Appendf(nil, `{"sub":"%s","exp":%d}`, user, time.Now().Add(left).Unix()))
+		signed := encode([]byte(`{"alg":"ES256","kid":"k"}`)) + "." +
+			encode(fmt.Appendf(nil, `{"sub":"%s","exp":%d}`, user, time.Now().Add(left).Unix()))
 		sum := sha256.Sum256([]byte(signed))
 		r, s, err := ecdsa.Sign(rand.Reader, key, sum[:])
 		must.OK(t, err)
 		return signed + "." + encode(append(r.FillBytes(make([]byte, 32)), s.FillBytes(make([]byte, 32))...))
 	}
-	c := start(t, "listeners=SASL_PLAINTEXT://127.0.0.1:0,HTTP://127.0.0.1:0", "sasl.enabled.mechanisms=OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url=file://"+writeFile(t, keys))
+	c := start(t, "listeners=SASL_PLAINTEXT://127.0.0.1:0,HTTP://127.0.0.1:0", "sasl.enabled.mechanisms=OAUTHBEARER",
+		"sasl.oauthbearer.jwks.endpoint.url=file://"+writeFile(t, keys))
 	c.want(401, "GET /topics", "login_required")
 	c.with("Authorization", "Bearer "+token("alice", -time.Hour)).want(401, "GET /topics", "login_failed")
-	c.with("Authorization", "Bearer "+token("alice", time.Hour)).want(200, `POST /topics/orders/messages {"messages":[{}]}`)
+	c.with("Authorization", "Bearer "+token("alice", time.Hour)).
+		want(200, `POST /topics/orders/messages {"messages":[{}]}`)
 	for _, unfit := range []string{strings.Repeat("a", 256), `ali\u0000ce`} {
 		c.with("Authorization", "Bearer "+token(unfit, time.Hour)).want(401, "GET /topics", "login_failed")
 	}

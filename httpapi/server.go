@@ -47,8 +47,12 @@ type server struct {
 
 // New returns the handler for all paths under /api/.
 func New(node *broker.API) http.Handler {
-	s := &server{node: node, sessions: newSessions(), active: make(chan struct{}, maxRequests), heavy: make(chan struct{}, maxHeavy)}
-	s.requests = node.Metrics().Counters("duolog_http_api_requests_total", "Requests to the HTTP API, by route and status.", "route", "status")
+	s := &server{
+		node: node, sessions: newSessions(), active: make(chan struct{}, maxRequests),
+		heavy: make(chan struct{}, maxHeavy),
+	}
+	s.requests = node.Metrics().Counters("duolog_http_api_requests_total",
+		"Requests to the HTTP API, by route and status.", "route", "status")
 	mux, methods := http.NewServeMux(), map[string][]string{}
 	for _, r := range routes() {
 		mux.Handle(r.method+" "+prefix+r.path, s.handler(r))
@@ -71,12 +75,14 @@ func (s *server) handler(route route) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 		defer cancel()
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(requestTimeout + writeTimeout)) // on error, the server's deadline applies
+		// on error, the server's deadline applies
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(requestTimeout + writeTimeout))
 		c := &call{server: s, ctx: ctx, w: w, r: r}
 		defer c.release()
 		out, err := c.serve(route)
 		// Browsers get no challenge: they would show their own login dialog and resend the password automatically.
-		if err != nil && errorOf(err).status == http.StatusUnauthorized && !strings.HasPrefix(r.UserAgent(), "Mozilla/") {
+		if err != nil && errorOf(err).status == http.StatusUnauthorized &&
+			!strings.HasPrefix(r.UserAgent(), "Mozilla/") {
 			w.Header().Set("WWW-Authenticate", `Basic realm="duolog", charset="UTF-8"`)
 		}
 		s.requests.With(route.method+" "+route.path, strconv.Itoa(respond(w, out, err))).Inc()
@@ -101,7 +107,8 @@ func (c *call) serve(route route) (out any, err error) {
 		return nil, err
 	}
 	if c.resumeSession(); c.mustLogIn() && !route.public {
-		return nil, fail(http.StatusUnauthorized, "login_required", "authentication required: use a user name and password, a token or a certificate")
+		return nil, fail(http.StatusUnauthorized, "login_required",
+			"authentication required: use a user name and password, a token or a certificate")
 	}
 	if route.public { // unauthenticated requests do not count toward maxRequests
 		return route.serve(c)

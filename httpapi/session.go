@@ -51,7 +51,8 @@ func (c *call) withLogin(do func(*broker.Login)) {
 func (c *call) cookie(secret string) *http.Cookie {
 	return &http.Cookie{
 		Name: "duolog" + (&url.URL{Host: c.r.Host}).Port(), Value: secret, Path: prefix,
-		HttpOnly: true, SameSite: http.SameSiteStrictMode, Secure: c.r.TLS != nil || strings.HasPrefix(c.r.Header.Get("Origin"), "https:"),
+		HttpOnly: true, SameSite: http.SameSiteStrictMode, Secure: c.r.TLS != nil ||
+			strings.HasPrefix(c.r.Header.Get("Origin"), "https:"),
 	}
 }
 

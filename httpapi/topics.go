@@ -31,7 +31,10 @@ func listTopics(c *call, in topicsQuery) (page[topicRow], error) {
 	rows := make([]topicRow, 0, img.TopicCount())
 	for t := range img.Topics() {
 		if f := stats[t.Name]; (in.Internal || !isInternal(t)) && c.node.CanDescribeTopic(c.caller, img, t.Name) {
-			rows = append(rows, topicRow{Name: t.Name, Alias: t.Alias, Internal: isInternal(t), Partitions: len(t.Queues), Records: f.Records, Bytes: f.Bytes, Rate: f.Rate})
+			rows = append(rows, topicRow{
+				Name: t.Name, Alias: t.Alias, Internal: isInternal(t), Partitions: len(t.Queues), Records: f.Records,
+				Bytes: f.Bytes, Rate: f.Rate,
+			})
 		}
 	}
 	p, err := pageOf(in.paging, rows, unreachable, func(r topicRow) string { return r.Name }, orders[topicRow]{
@@ -136,5 +139,6 @@ type purge struct {
 }
 
 func purgeTopic(c *call, k *admin.Client, in purge) (none, error) {
-	return none{}, k.PurgeTopic(c.ctx, c.kafkaName(in.Topic), valueOr(in.Partition, admin.AllPartitions), valueOr(in.Before, admin.Latest))
+	return none{}, k.PurgeTopic(c.ctx, c.kafkaName(in.Topic), valueOr(in.Partition, admin.AllPartitions),
+		valueOr(in.Before, admin.Latest))
 }

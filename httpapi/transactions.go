@@ -32,7 +32,10 @@ func listTransactions(c *call, r *client.Client, in limited) (out transactions, 
 	}
 	out.HalfMessages = make([]halfMessage, len(waiting))
 	for i, m := range waiting {
-		out.HalfMessages[i] = halfMessage{m.Location(), m.Topic, admin.PartitionOf(m.Partition, m.QueueID), m.Group, m.Prepared, m.Checks, m.Bytes, m.UniqKey, m.Keys, m.Tag}
+		out.HalfMessages[i] = halfMessage{
+			m.Location(), m.Topic, admin.PartitionOf(m.Partition, m.QueueID), m.Group, m.Prepared, m.Checks, m.Bytes,
+			m.UniqKey, m.Keys, m.Tag,
+		}
 	}
 	out.Kafka, err = withKafka(oldestTransactions)(c, in)
 	return out, err

@@ -26,7 +26,8 @@ func (f *Front) checkAuthorizerEnabled() error {
 
 func (f *Front) describeACLs(r *kafka.Request) kafka.Reply {
 	req, resp := r.Body.(*kmsg.DescribeACLsRequest), kmsg.NewPtrDescribeACLsResponse()
-	filter, err := aclFilter(int8(req.ResourceType), int8(req.ResourcePatternType), int8(req.Operation), int8(req.PermissionType), req.ResourceName, req.Principal, req.Host)
+	filter, err := aclFilter(int8(req.ResourceType), int8(req.ResourcePatternType), int8(req.Operation),
+		int8(req.PermissionType), req.ResourceName, req.Principal, req.Host)
 	if off := f.checkAuthorizerEnabled(); off != nil {
 		err = off
 	}
@@ -44,7 +45,8 @@ func (f *Front) describeACLs(r *kafka.Request) kafka.Reply {
 		out.ResourcePatternType = kmsg.ACLResourcePatternType(rules.Match)
 		for _, a := range matched {
 			out.ACLs = append(out.ACLs, kmsg.DescribeACLsResponseResourceACL{
-				Principal: a.Principal, Host: a.Host, Operation: kmsg.ACLOperation(a.Operation), PermissionType: kmsg.ACLPermissionType(a.Permission),
+				Principal: a.Principal, Host: a.Host, Operation: kmsg.ACLOperation(a.Operation),
+				PermissionType: kmsg.ACLPermissionType(a.Permission),
 			})
 		}
 		resp.Resources = append(resp.Resources, out)
@@ -55,7 +57,8 @@ func (f *Front) describeACLs(r *kafka.Request) kafka.Reply {
 // aclFilter builds and validates a filter. Negative enum values become 0, which means unknown.
 func aclFilter(kind, match, operation, permission int8, name, principal, host *string) (controller.ACLFilter, error) {
 	f := controller.ACLFilter{
-		Type: image.ResourceType(max(kind, 0)), Match: image.PatternType(max(match, 0)), Name: name, Principal: principal, Host: host,
+		Type: image.ResourceType(max(kind, 0)), Match: image.PatternType(max(match, 0)), Name: name,
+		Principal: principal, Host: host,
 		Operation: image.Operation(max(operation, 0)), Permission: image.Permission(max(permission, 0)),
 	}
 	return f, f.Check()
@@ -69,7 +72,8 @@ func (f *Front) createACLs(r *kafka.Request) kafka.Reply {
 	cmd := &controller.CreateACLs{ACLs: make([]image.ACL, len(requested))}
 	for i := range requested {
 		a, out := &requested[i], &cmd.ACLs[i]
-		out.Type, out.Match, out.Name = image.ResourceType(max(a.ResourceType, 0)), image.PatternType(max(a.ResourcePatternType, 0)), a.ResourceName
+		out.Type, out.Match, out.Name = image.ResourceType(max(a.ResourceType, 0)),
+			image.PatternType(max(a.ResourcePatternType, 0)), a.ResourceName
 		out.Principal, out.Host = a.Principal, a.Host
 		out.Operation, out.Permission = image.Operation(max(a.Operation, 0)), image.Permission(max(a.PermissionType, 0))
 	}
@@ -81,14 +85,17 @@ func (f *Front) createACLs(r *kafka.Request) kafka.Reply {
 			if err == nil {
 				cause = result.Outcomes[i].Err
 			}
-			resp.Results = append(resp.Results, kmsg.CreateACLsResponseResult{ErrorCode: codeOf(cause), ErrorMessage: errorMessage(cause)})
+			resp.Results = append(resp.Results,
+				kmsg.CreateACLsResponseResult{ErrorCode: codeOf(cause), ErrorMessage: errorMessage(cause)})
 		}
 		return resp, nil
 	})
 }
 
 // changeACLs proposes an ACL change if authorization is enabled.
-func changeACLs[R any](ctx context.Context, f *Front, cmd controller.CommandWithResult[R], parts, limit int) (*R, error) {
+func changeACLs[R any](
+	ctx context.Context, f *Front, cmd controller.CommandWithResult[R], parts, limit int,
+) (*R, error) {
 	if err := f.checkAuthorizerEnabled(); err != nil {
 		return nil, err
 	}
@@ -108,7 +115,8 @@ func (f *Front) deleteACLs(r *kafka.Request) kafka.Reply {
 	cmd := &controller.DeleteACLs{}
 	for i := range requested {
 		a := &requested[i]
-		filter, _ := aclFilter(int8(a.ResourceType), int8(a.ResourcePatternType), int8(a.Operation), int8(a.PermissionType), a.ResourceName, a.Principal, a.Host)
+		filter, _ := aclFilter(int8(a.ResourceType), int8(a.ResourcePatternType), int8(a.Operation),
+			int8(a.PermissionType), a.ResourceName, a.Principal, a.Host)
 		cmd.Filters = append(cmd.Filters, filter) // the controller validates the filter
 	}
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
@@ -116,7 +124,8 @@ func (f *Front) deleteACLs(r *kafka.Request) kafka.Reply {
 		result, err := changeACLs(ctx, f, cmd, len(requested), controller.MaxFiltersPerCommand)
 		for i := range requested {
 			if err != nil {
-				resp.Results = append(resp.Results, kmsg.DeleteACLsResponseResult{ErrorCode: codeOf(err), ErrorMessage: errorMessage(err)})
+				resp.Results = append(resp.Results,
+					kmsg.DeleteACLsResponseResult{ErrorCode: codeOf(err), ErrorMessage: errorMessage(err)})
 				continue
 			}
 			resp.Results = append(resp.Results, deletedACLs(&result.Filters[i]))
@@ -129,8 +138,10 @@ func deletedACLs(d *controller.DeletedACLs) kmsg.DeleteACLsResponseResult {
 	out := kmsg.DeleteACLsResponseResult{ErrorCode: codeOf(d.Err), ErrorMessage: errorMessage(d.Err)}
 	for _, a := range d.ACLs {
 		m := kmsg.NewDeleteACLsResponseResultMatchingACL()
-		m.ResourceType, m.ResourceName, m.ResourcePatternType = kmsg.ACLResourceType(a.Type), a.Name, kmsg.ACLResourcePatternType(a.Match)
-		m.Principal, m.Host, m.Operation, m.PermissionType = a.Principal, a.Host, kmsg.ACLOperation(a.Operation), kmsg.ACLPermissionType(a.Permission)
+		m.ResourceType, m.ResourceName, m.ResourcePatternType = kmsg.ACLResourceType(a.Type), a.Name,
+			kmsg.ACLResourcePatternType(a.Match)
+		m.Principal, m.Host, m.Operation, m.PermissionType = a.Principal, a.Host, kmsg.ACLOperation(a.Operation),
+			kmsg.ACLPermissionType(a.Permission)
 		out.MatchingACLs = append(out.MatchingACLs, m)
 	}
 	return out

@@ -22,7 +22,8 @@ func (f *Front) addOffsetsToTxn(r *kafka.Request) kafka.Reply {
 			err = faultf(invalidGroupID, "group id is empty")
 		}
 		if err == nil {
-			_, err = host.Add(ctx, req.TransactionalID, txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}, []txn.Member{{Group: req.Group}})
+			_, err = host.Add(ctx, req.TransactionalID, txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
+				[]txn.Member{{Group: req.Group}})
 		}
 		resp.ErrorCode = fencedBefore(req.Version, 2, coordinatorCode(err))
 		return resp, ctx.Err()

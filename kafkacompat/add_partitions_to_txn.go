@@ -22,7 +22,8 @@ func (f *Front) addPartitionsToTxn(r *kafka.Request) kafka.Reply {
 		one := kmsg.NewAddPartitionsToTxnRequestTransaction()
 		one.TransactionalID, one.ProducerID, one.ProducerEpoch = req.TransactionalID, req.ProducerID, req.ProducerEpoch
 		for _, t := range req.Topics {
-			one.Topics = append(one.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic{Topic: t.Topic, Partitions: t.Partitions})
+			one.Topics = append(one.Topics,
+				kmsg.AddPartitionsToTxnRequestTransactionTopic{Topic: t.Topic, Partitions: t.Partitions})
 		}
 		req.Transactions = []kmsg.AddPartitionsToTxnRequestTransaction{one}
 	}
@@ -33,7 +34,8 @@ func (f *Front) addPartitionsToTxn(r *kafka.Request) kafka.Reply {
 		}
 	}
 	if n > maxRequestPartitions {
-		return kafka.Close(faultf(invalidRequest, "request has %d partitions, the limit is %d", n, maxRequestPartitions))
+		return kafka.Close(faultf(invalidRequest, "request has %d partitions, the limit is %d", n,
+			maxRequestPartitions))
 	}
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		resp := kmsg.NewPtrAddPartitionsToTxnResponse()
@@ -55,7 +57,9 @@ func (f *Front) addPartitionsToTxn(r *kafka.Request) kafka.Reply {
 	})
 }
 
-func (f *Front) addPartitions(ctx context.Context, version int16, requested *kmsg.AddPartitionsToTxnRequestTransaction) kmsg.AddPartitionsToTxnResponseTransaction {
+func (f *Front) addPartitions(
+	ctx context.Context, version int16, requested *kmsg.AddPartitionsToTxnRequestTransaction,
+) kmsg.AddPartitionsToTxnResponseTransaction {
 	queues, codes := f.queuesNamed(requested.Topics)
 	host, err := f.transactions(requested.TransactionalID)
 	p := txn.Producer{ID: requested.ProducerID, Epoch: requested.ProducerEpoch}
@@ -83,7 +87,8 @@ func (f *Front) addPartitions(ctx context.Context, version int16, requested *kms
 	for _, t := range requested.Topics {
 		topic := kmsg.AddPartitionsToTxnResponseTransactionTopic{Topic: t.Topic}
 		for _, number := range t.Partitions {
-			topic.Partitions = append(topic.Partitions, kmsg.AddPartitionsToTxnResponseTransactionTopicPartition{Partition: number, ErrorCode: codes[0]})
+			topic.Partitions = append(topic.Partitions,
+				kmsg.AddPartitionsToTxnResponseTransactionTopicPartition{Partition: number, ErrorCode: codes[0]})
 			codes = codes[1:]
 		}
 		out.Topics = append(out.Topics, topic)
@@ -93,7 +98,9 @@ func (f *Front) addPartitions(ctx context.Context, version int16, requested *kms
 
 // queuesNamed resolves partitions to queues. If any partition is invalid, queues is nil and codes has an error for
 // each.
-func (f *Front) queuesNamed(topics []kmsg.AddPartitionsToTxnRequestTransactionTopic) (queues []message.Queue, codes []Code) {
+func (f *Front) queuesNamed(
+	topics []kmsg.AddPartitionsToTxnRequestTransactionTopic,
+) (queues []message.Queue, codes []Code) {
 	img, rejected := f.node.Image(), false
 	queues = []message.Queue{}
 	for _, t := range topics {

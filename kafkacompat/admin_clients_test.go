@@ -27,13 +27,15 @@ func TestFranzAdminAltersTopic(t *testing.T) {
 	d := openNode(t, Options{Partitions: 4})
 	adm, client, ctx := kadmClient(t, d)
 	created, err := adm.CreateTopic(ctx, -1, -1, map[string]*string{"retention.ms": kadm.StringPtr("60000")}, "orders")
-	if err != nil || created.NumPartitions != 4 || created.ReplicationFactor != 1 || *created.Configs["retention.ms"].Value != "60000" {
+	if err != nil || created.NumPartitions != 4 || created.ReplicationFactor != 1 ||
+		*created.Configs["retention.ms"].Value != "60000" {
 		t.Fatalf("%+v, %v", created, err)
 	}
 	if grown, err := adm.CreatePartitions(ctx, 2, "orders"); err != nil || grown.Error() != nil {
 		t.Errorf("%+v, %v", grown, err)
 	}
-	if grown, err := adm.UpdatePartitions(ctx, 3, "orders"); err != nil || !errors.Is(grown["orders"].Err, kerr.InvalidPartitions) {
+	if grown, err := adm.UpdatePartitions(ctx, 3, "orders"); err != nil ||
+		!errors.Is(grown["orders"].Err, kerr.InvalidPartitions) {
 		t.Errorf("fewer: %+v, %v", grown, err)
 	}
 	altered, err := adm.AlterTopicConfigs(ctx, []kadm.AlterConfig{
@@ -52,7 +54,8 @@ func TestFranzAdminAltersTopic(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, want := range map[string]string{"max.message.bytes": "2000", "retention.ms": "604800000", "cleanup.policy": "delete"} {
+	for name, want := range map[string]string{"max.message.bytes": "2000", "retention.ms": "604800000",
+		"cleanup.policy": "delete"} {
 		i := slices.IndexFunc(orders.Configs, func(c kadm.Config) bool { return c.Key == name })
 		if i < 0 || orders.Configs[i].MaybeValue() != want {
 			t.Errorf("%s: %+v", name, orders.Configs)
@@ -70,7 +73,8 @@ func TestFranzAdminAltersTopic(t *testing.T) {
 		t.Errorf("4000 bytes, limit 2000: %v", err)
 	}
 	for range 3 {
-		if err := client.ProduceSync(ctx, &kgo.Record{Topic: "orders", Key: []byte("same"), Value: []byte("v")}).FirstErr(); err != nil {
+		if err := client.ProduceSync(ctx, &kgo.Record{Topic: "orders", Key: []byte("same"), Value: []byte("v")}).
+			FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -94,7 +98,8 @@ func TestFranzAdminAltersTopic(t *testing.T) {
 	if err != nil || len(brokers) != 1 || brokers[0].Err != nil || len(brokers[0].Configs) != len(nodeConstants) {
 		t.Errorf("broker configs %+v, %v", brokers, err)
 	}
-	if rejected, err := adm.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "num.partitions", Value: kadm.StringPtr("7")}}, 1); err != nil ||
+	if rejected, err := adm.AlterBrokerConfigs(ctx,
+		[]kadm.AlterConfig{{Name: "num.partitions", Value: kadm.StringPtr("7")}}, 1); err != nil ||
 		!errors.Is(rejected[0].Err, kerr.InvalidRequest) {
 		t.Errorf("%+v, %v", rejected, err)
 	}

@@ -16,7 +16,9 @@ func TestCreatePartitions(t *testing.T) {
 	d.node.create("orders", 2)
 	d.node.create("%RETRY%billing", 1)
 	c := d.dial(t)
-	grow := func(version int16, dry bool, topics ...kmsg.CreatePartitionsRequestTopic) []kmsg.CreatePartitionsResponseTopic {
+	grow := func(
+		version int16, dry bool, topics ...kmsg.CreatePartitionsRequestTopic,
+	) []kmsg.CreatePartitionsResponseTopic {
 		t.Helper()
 		req := kmsg.NewPtrCreatePartitionsRequest()
 		req.Topics, req.ValidateOnly = topics, dry
@@ -39,7 +41,8 @@ func TestCreatePartitions(t *testing.T) {
 		if again, _ := d.node.Image().Topic("orders"); again != orders {
 			t.Errorf("v%d: a dry run changed the topic", version)
 		}
-		got = grow(version, false, to("orders", next), to("nowhere", 2), to("retry.billing", next), to("%RETRY%billing", 9))
+		got = grow(version, false, to("orders", next), to("nowhere", 2), to("retry.billing", next),
+			to("%RETRY%billing", 9))
 		for i, want := range []int16{0, unknownTopicOrPartition, 0, unknownTopicOrPartition} {
 			if got[i].ErrorCode != want {
 				t.Errorf("v%d %s: error %d %v", version, got[i].Topic, got[i].ErrorCode, got[i].ErrorMessage)
@@ -71,12 +74,15 @@ func TestCreatePartitions(t *testing.T) {
 func TestManualAssignments(t *testing.T) {
 	d := openNode(t, Options{})
 	c := d.dial(t)
-	create := func(version int16, partitions int32, replicas int16, by map[int32][]int32) kmsg.CreateTopicsResponseTopic {
+	create := func(
+		version int16, partitions int32, replicas int16, by map[int32][]int32,
+	) kmsg.CreateTopicsResponseTopic {
 		t.Helper()
 		topic := kmsg.NewCreateTopicsRequestTopic()
 		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "t-"+decimal(version), partitions, replicas
 		for number, nodes := range by {
-			topic.ReplicaAssignment = append(topic.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: number, Replicas: nodes})
+			topic.ReplicaAssignment = append(topic.ReplicaAssignment,
+				kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: number, Replicas: nodes})
 		}
 		req := kmsg.NewPtrCreateTopicsRequest()
 		req.Topics = append(req.Topics, topic)
@@ -99,14 +105,17 @@ func TestManualAssignments(t *testing.T) {
 			{-1, -1, map[int32][]int32{0: on1, 1: on1, 2: on1}, 0},
 		} {
 			got := create(version, tc.partitions, tc.replicas, tc.by)
-			if got.ErrorCode != tc.code || tc.code == 0 && version >= 5 && (got.NumPartitions != 3 || got.ReplicationFactor != 1) {
+			if got.ErrorCode != tc.code ||
+				tc.code == 0 && version >= 5 && (got.NumPartitions != 3 || got.ReplicationFactor != 1) {
 				t.Errorf("v%d #%d: %+v", version, i, got)
 			}
 		}
 	}
 	grow := func(count int32, by ...[]int32) int16 {
 		t.Helper()
-		topic := kmsg.CreatePartitionsRequestTopic{Topic: "t-7", Count: count, Assignment: []kmsg.CreatePartitionsRequestTopicAssignment{}}
+		topic := kmsg.CreatePartitionsRequestTopic{
+			Topic: "t-7", Count: count, Assignment: []kmsg.CreatePartitionsRequestTopicAssignment{},
+		}
 		for _, nodes := range by {
 			topic.Assignment = append(topic.Assignment, kmsg.CreatePartitionsRequestTopicAssignment{Replicas: nodes})
 		}
@@ -136,11 +145,18 @@ func TestDeleteRecords(t *testing.T) {
 		}
 		mustProduce(t, c, orders, 1, aBatchNow(message.BuildOptions{}, "a"))
 	}
-	remove := func(version int16, topic string, partition int32, offset int64) kmsg.DeleteRecordsResponseTopicPartition {
+	remove := func(
+		version int16, topic string, partition int32, offset int64,
+	) kmsg.DeleteRecordsResponseTopicPartition {
 		t.Helper()
 		req := kmsg.NewPtrDeleteRecordsRequest()
 		req.TimeoutMillis = 30_000
-		req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: partition, Offset: offset}}}}
+		req.Topics = []kmsg.DeleteRecordsRequestTopic{
+			{
+				Topic:      topic,
+				Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: partition, Offset: offset}},
+			},
+		}
 		return roundTrip(t, c, req, version, kmsg.NewPtrDeleteRecordsResponse()).Topics[0].Partitions[0]
 	}
 	for i, tc := range []struct {
@@ -163,11 +179,13 @@ func TestDeleteRecords(t *testing.T) {
 		{2, "nowhere", 0, 0, -1, unknownTopicOrPartition},
 		{2, "orders", 0, 20, 20, 0},
 	} {
-		if got := remove(tc.version, tc.topic, tc.partition, tc.offset); got.ErrorCode != tc.code || got.LowWatermark != tc.low {
+		if got := remove(tc.version, tc.topic, tc.partition, tc.offset); got.ErrorCode != tc.code ||
+			got.LowWatermark != tc.low {
 			t.Errorf("#%d: %+v", i, got)
 		}
 	}
-	if got := fetchOne(t, c, 12, fetchRequest(orders, 0, 3, 0)); got.ErrorCode != offsetOutOfRange || got.LogStartOffset != 20 {
+	if got := fetchOne(t, c, 12, fetchRequest(orders, 0, 3, 0)); got.ErrorCode != offsetOutOfRange ||
+		got.LogStartOffset != 20 {
 		t.Errorf("a fetch of what was deleted: %+v", got)
 	}
 	if base := mustProduce(t, c, orders, 0, aBatchNow(message.BuildOptions{}, "next")); base != 20 {
@@ -185,7 +203,9 @@ func TestDescribeLogDirs(t *testing.T) {
 	mustProduce(t, c, orders, 1, batch)
 	mustProduce(t, c, orders, 1, batch)
 	mustProduce(t, c, audit, 0, batch)
-	dirs := func(version int16, topics ...kmsg.DescribeLogDirsRequestTopic) (kmsg.DescribeLogDirsResponseDir, map[string]map[int32]int64) {
+	dirs := func(
+		version int16, topics ...kmsg.DescribeLogDirsRequestTopic,
+	) (kmsg.DescribeLogDirsResponseDir, map[string]map[int32]int64) {
 		t.Helper()
 		req := kmsg.NewPtrDescribeLogDirsRequest()
 		req.Topics = topics
@@ -220,7 +240,9 @@ func TestDescribeLogDirs(t *testing.T) {
 	}
 	before := sizes["orders"][1]
 	req := kmsg.NewPtrDeleteRecordsRequest()
-	req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: "orders", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: 1, Offset: 1}}}}
+	req.Topics = []kmsg.DeleteRecordsRequestTopic{
+		{Topic: "orders", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: 1, Offset: 1}}},
+	}
 	roundTrip(t, c, req, 2, kmsg.NewPtrDeleteRecordsResponse())
 	if _, sizes = dirs(4); sizes["orders"][1] != before/2 {
 		t.Errorf("after one record of two was deleted: %d, before %d", sizes["orders"][1], before)
@@ -229,7 +251,8 @@ func TestDescribeLogDirs(t *testing.T) {
 
 func TestDescribeCluster(t *testing.T) {
 	d := openServer(t, Options{})
-	d.node.decide(&controller.RegisterNode{ClusterID: "a-test-cluster", Node: 2, Incarnation: d.node.id(), Directory: d.node.id(),
+	d.node.decide(&controller.RegisterNode{ClusterID: "a-test-cluster", Node: 2, Incarnation: d.node.id(),
+		Directory: d.node.id(),
 		Listeners: []image.Listener{{Name: testListener, Protocol: "PLAINTEXT", Host: "elsewhere", Port: 9}}})
 	c := d.dial(t)
 	cluster := func(version int16, endpoint int8, fenced bool) *kmsg.DescribeClusterResponse {
@@ -245,11 +268,14 @@ func TestDescribeCluster(t *testing.T) {
 			t.Errorf("v%d: %+v", version, got)
 		}
 	}
-	if got := cluster(2, 1, true); len(got.Brokers) != 2 || got.Brokers[0].IsFenced || !got.Brokers[1].IsFenced || got.ControllerID != 1 {
+	if got := cluster(2, 1, true); len(got.Brokers) != 2 || got.Brokers[0].IsFenced || !got.Brokers[1].IsFenced ||
+		got.ControllerID != 1 {
 		t.Errorf("fenced ones too: %+v", got)
 	}
-	for endpoint, want := range map[int8]int16{2: mismatchedEndpointType, 0: unsupportedEndpointType, 3: unsupportedEndpointType} {
-		if got := cluster(1, endpoint, false); got.ErrorCode != want || got.ErrorMessage == nil || len(got.Brokers) != 0 {
+	for endpoint, want := range map[int8]int16{2: mismatchedEndpointType, 0: unsupportedEndpointType,
+		3: unsupportedEndpointType} {
+		if got := cluster(1, endpoint, false); got.ErrorCode != want || got.ErrorMessage == nil ||
+			len(got.Brokers) != 0 {
 			t.Errorf("endpoint type %d: %+v", endpoint, got)
 		}
 	}

@@ -23,7 +23,8 @@ func TestApiVersionsFollowsTheTable(t *testing.T) {
 		if p := got.ApiKeys[0]; p.ApiKey != 0 || p.MinVersion != 0 || p.MaxVersion != 13 {
 			t.Errorf("Produce is advertised as %+v", p)
 		}
-		if version >= 3 && (len(got.SupportedFeatures) != 3 || len(got.FinalizedFeatures) != 3 || got.FinalizedFeatures[0].MaxVersionLevel != 7 ||
+		if version >= 3 && (len(got.SupportedFeatures) != 3 || len(got.FinalizedFeatures) != 3 ||
+			got.FinalizedFeatures[0].MaxVersionLevel != 7 ||
 			got.FinalizedFeatures[1].Name != "transaction.version" || got.FinalizedFeatures[1].MaxVersionLevel != 2 ||
 			got.FinalizedFeatures[2].Name != "group.version" || got.FinalizedFeatures[2].MaxVersionLevel != 1 ||
 			got.FinalizedFeaturesEpoch != int64(d.node.Image().Version())) {
@@ -31,7 +32,8 @@ func TestApiVersionsFollowsTheTable(t *testing.T) {
 		}
 	}
 	c := d.dial(t)
-	for name, want := range map[string]int16{"kgo": 0, "a-b.c": 0, "": invalidRequest, "-x": invalidRequest, "a b": invalidRequest, "ü": invalidRequest} {
+	for name, want := range map[string]int16{"kgo": 0, "a-b.c": 0, "": invalidRequest, "-x": invalidRequest,
+		"a b": invalidRequest, "ü": invalidRequest} {
 		req := kmsg.NewPtrApiVersionsRequest()
 		req.ClientSoftwareName, req.ClientSoftwareVersion = name, "1"
 		send(t, c, req, 3)
@@ -74,7 +76,8 @@ func TestMetadataInEveryVersion(t *testing.T) {
 			t.Fatalf("v%d: %+v", version, one)
 		}
 		part := one.Topics[0].Partitions[2]
-		if part.Leader != 1 || part.ErrorCode != 0 || !slices.Equal(part.Replicas, []int32{1}) || !slices.Equal(part.ISR, []int32{1}) {
+		if part.Leader != 1 || part.ErrorCode != 0 || !slices.Equal(part.Replicas, []int32{1}) ||
+			!slices.Equal(part.ISR, []int32{1}) {
 			t.Errorf("v%d: %+v", version, part)
 		}
 		if b := one.Brokers; len(b) != 1 || b[0].NodeID != 1 || b[0].Host != "127.0.0.1" || int(b[0].Port) != d.Port() {
@@ -115,10 +118,12 @@ func TestMetadataByID(t *testing.T) {
 		code    int16
 		name    string
 	}{
-		"known":       {12, kmsg.MetadataRequestTopic{TopicID: orders.ID}, 0, "orders"},
-		"unknown":     {12, kmsg.MetadataRequestTopic{TopicID: image.UUID{9}}, unknownTopicID, ""},
-		"too early":   {11, kmsg.MetadataRequestTopic{TopicID: orders.ID, Topic: ptr("")}, invalidRequest, ""},
-		"both":        {13, kmsg.MetadataRequestTopic{TopicID: orders.ID, Topic: ptr("orders")}, invalidRequest, "orders"},
+		"known":     {12, kmsg.MetadataRequestTopic{TopicID: orders.ID}, 0, "orders"},
+		"unknown":   {12, kmsg.MetadataRequestTopic{TopicID: image.UUID{9}}, unknownTopicID, ""},
+		"too early": {11, kmsg.MetadataRequestTopic{TopicID: orders.ID, Topic: ptr("")}, invalidRequest, ""},
+		"both": {
+			13, kmsg.MetadataRequestTopic{TopicID: orders.ID, Topic: ptr("orders")}, invalidRequest, "orders",
+		},
 		"neither":     {13, kmsg.MetadataRequestTopic{}, invalidRequest, ""},
 		"name, no id": {13, kmsg.MetadataRequestTopic{Topic: ptr("orders")}, 0, "orders"},
 	} {
@@ -194,20 +199,24 @@ func TestCreateAndDeleteTopics(t *testing.T) {
 	for version := int16(2); version <= 7; version++ {
 		suffix := string(rune('a' + version))
 		got := create(version, false,
-			topic("new-"+suffix, 3, 1, "retention.ms", "1000"), topic("orders", 1, 1), topic("twice", 1, 1), topic("twice", 1, 1),
+			topic("new-"+suffix, 3, 1, "retention.ms", "1000"), topic("orders", 1, 1), topic("twice", 1, 1),
+			topic("twice", 1, 1),
 			topic("none", 0, 1), topic("many", 1, 3), topic("odd name", 1, 1), topic("bad", 1, 1, "retention.mss", "1"),
 			byHand, topic("default-"+suffix, -1, -1))
-		want := []int16{0, topicAlreadyExists, invalidRequest, invalidRequest, invalidPartitions, invalidReplicationFactor,
+		want := []int16{0, topicAlreadyExists, invalidRequest, invalidRequest, invalidPartitions,
+			invalidReplicationFactor,
 			invalidTopic, invalidConfig, invalidReplicaAssignment, 0}
 		for i := range got {
 			if got[i].ErrorCode != want[i] {
-				t.Errorf("v%d %q: error %d, want %d (%v)", version, got[i].Topic, got[i].ErrorCode, want[i], got[i].ErrorMessage)
+				t.Errorf("v%d %q: error %d, want %d (%v)", version, got[i].Topic, got[i].ErrorCode, want[i],
+					got[i].ErrorMessage)
 			}
 			if want[i] != 0 && got[i].ErrorMessage == nil {
 				t.Errorf("v%d %q: no sentence", version, got[i].Topic)
 			}
 		}
-		if version >= 5 && (got[0].NumPartitions != 3 || got[0].ReplicationFactor != 1 || len(got[0].Configs) < 5 || got[9].NumPartitions != 2) {
+		if version >= 5 && (got[0].NumPartitions != 3 || got[0].ReplicationFactor != 1 || len(got[0].Configs) < 5 ||
+			got[9].NumPartitions != 2) {
 			t.Errorf("v%d: %+v", version, got[0])
 		}
 		if version >= 7 && got[0].TopicID == (image.UUID{}) {
@@ -246,8 +255,10 @@ func TestCreateAndDeleteTopics(t *testing.T) {
 			t.Errorf("one topic three times: %+v", topic)
 		}
 	}
-	got := del(6, kmsg.DeleteTopicsRequestTopic{TopicID: orders.ID}, kmsg.DeleteTopicsRequestTopic{TopicID: image.UUID{99}},
-		kmsg.DeleteTopicsRequestTopic{Topic: ptr("default-c"), TopicID: orders.ID}, kmsg.DeleteTopicsRequestTopic{}, named("default-d"))
+	got := del(6, kmsg.DeleteTopicsRequestTopic{TopicID: orders.ID},
+		kmsg.DeleteTopicsRequestTopic{TopicID: image.UUID{99}},
+		kmsg.DeleteTopicsRequestTopic{Topic: ptr("default-c"), TopicID: orders.ID}, kmsg.DeleteTopicsRequestTopic{},
+		named("default-d"))
 	for i, want := range []int16{0, unknownTopicID, invalidRequest, invalidRequest, 0} {
 		if got[i].ErrorCode != want {
 			t.Errorf("v6 #%d: %+v", i, got[i])
@@ -294,7 +305,8 @@ func TestFindCoordinator(t *testing.T) {
 	req := kmsg.NewPtrFindCoordinatorRequest()
 	req.CoordinatorType, req.CoordinatorKey, req.CoordinatorKeys = transactionCoordinator, "tx", []string{"tx"}
 	send(t, c, req, 4)
-	if got := receive(t, c, 4, kmsg.NewPtrFindCoordinatorResponse()).Coordinators[0]; got.ErrorCode != 0 || got.NodeID != 1 || int(got.Port) != d.Port() {
+	if got := receive(t, c, 4, kmsg.NewPtrFindCoordinatorResponse()).Coordinators[0]; got.ErrorCode != 0 ||
+		got.NodeID != 1 || int(got.Port) != d.Port() {
 		t.Errorf("transactions: %+v", got)
 	}
 	// Until all nodes support transactions, transactional ids are rejected. librdkafka sends version 2 and treats only
@@ -304,7 +316,8 @@ func TestFindCoordinator(t *testing.T) {
 	for version := int16(1); version <= 6; version++ {
 		send(t, c, req, version)
 		resp := receive(t, c, version, kmsg.NewPtrFindCoordinatorResponse())
-		got, want := kmsg.FindCoordinatorResponseCoordinator{ErrorCode: resp.ErrorCode, ErrorMessage: resp.ErrorMessage, NodeID: resp.NodeID, Port: resp.Port}, transactionalIDAuthorizationFailed
+		got, want := kmsg.FindCoordinatorResponseCoordinator{ErrorCode: resp.ErrorCode, ErrorMessage: resp.ErrorMessage,
+			NodeID: resp.NodeID, Port: resp.Port}, transactionalIDAuthorizationFailed
 		if version >= 4 {
 			got, want = resp.Coordinators[0], unsupportedVersion
 		}
@@ -346,7 +359,8 @@ func TestInitProducerID(t *testing.T) {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.ProducerID = 5
 	send(t, c, req, 4)
-	if got := receive(t, c, 4, kmsg.NewPtrInitProducerIDResponse()); got.ErrorCode != invalidRequest || got.ProducerID != -1 {
+	if got := receive(t, c, 4, kmsg.NewPtrInitProducerIDResponse()); got.ErrorCode != invalidRequest ||
+		got.ProducerID != -1 {
 		t.Errorf("an id without an epoch: %+v", got)
 	}
 }

@@ -27,7 +27,8 @@ func (f *Front) alterConfigs(r *kafka.Request) kafka.Reply {
 			resources[i] = alteration{kind: requested.ResourceType, name: requested.ResourceName}
 			resources[i].change.Replace = true
 			for _, c := range requested.Configs {
-				resources[i].change.Ops = append(resources[i].change.Ops, controller.ConfigOp{Name: c.Name, Value: c.Value})
+				resources[i].change.Ops = append(resources[i].change.Ops,
+					controller.ConfigOp{Name: c.Name, Value: c.Value})
 			}
 		}
 		f.alter(ctx, resources, req.ValidateOnly)
@@ -103,7 +104,8 @@ func (f *Front) checkAlterations(resources []alteration) {
 		a.change.Name = a.name
 		switch {
 		case len(resources) > controller.MaxTopicsPerCommand:
-			a.err = faultf(invalidRequest, "request has %d resources, the limit is %d", len(resources), controller.MaxTopicsPerCommand)
+			a.err = faultf(invalidRequest, "request has %d resources, the limit is %d", len(resources),
+				controller.MaxTopicsPerCommand)
 		case counts[key{a.kind, a.name}] > 1:
 			a.err = faultf(invalidRequest, "duplicate resource %.100q in request", a.name)
 		case a.kind == kmsg.ConfigResourceTypeTopic && a.name == "":
@@ -141,7 +143,8 @@ func (f *Front) checkGroupBounds(ops []controller.ConfigOp) error {
 		}
 		if n, err := strconv.ParseInt(*op.Value, 10, 32); err == nil && (n < lower || n > upper) {
 			kind, _, _ := strings.Cut(op.Name, ".")
-			return faultf(invalidConfig, "%s is %d, must be from %d to %d (group.%s.min and max settings)", op.Name, n, lower, upper, kind)
+			return faultf(invalidConfig, "%s is %d, must be from %d to %d (group.%s.min and max settings)", op.Name, n,
+				lower, upper, kind)
 		}
 	}
 	return nil

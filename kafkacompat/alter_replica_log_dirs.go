@@ -34,7 +34,8 @@ func (f *Front) alterReplicaLogDirs(r *kafka.Request) kafka.Reply {
 				if filepath.Clean(dir.Dir) == filepath.Clean(here) {
 					code = codeOf(f.checkLocalReplica(img, t.Topic, number))
 				}
-				out.Partitions = append(out.Partitions, kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: number, ErrorCode: code})
+				out.Partitions = append(out.Partitions,
+					kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: number, ErrorCode: code})
 			}
 			resp.Topics = append(resp.Topics, out)
 		}

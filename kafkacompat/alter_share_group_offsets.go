@@ -22,7 +22,9 @@ func (f *Front) alterShareGroupOffsets(r *kafka.Request) kafka.Reply {
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) { return f.alterShareOffsets(ctx, req) })
 }
 
-func (f *Front) alterShareOffsets(ctx context.Context, req *kmsg.AlterShareGroupOffsetsRequest) (kafka.Response, error) {
+func (f *Front) alterShareOffsets(
+	ctx context.Context, req *kmsg.AlterShareGroupOffsetsRequest,
+) (kafka.Response, error) {
 	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()
 	host, _, err := f.emptyShareGroup(ctx, req.GroupID) // the commit creates an unknown group
 	if err != nil {
@@ -44,12 +46,14 @@ func (f *Front) alterShareOffsets(ctx context.Context, req *kmsg.AlterShareGroup
 			switch {
 			case err != nil:
 			case p.Partition < 0 || int(p.Partition) >= len(topic.Queues):
-				partitionErr = faultf(unknownTopicOrPartition, "topic %q has %d partitions, partition %d does not exist", t.Topic, len(topic.Queues), p.Partition)
+				partitionErr = faultf(unknownTopicOrPartition,
+					"topic %q has %d partitions, partition %d does not exist", t.Topic, len(topic.Queues), p.Partition)
 			case p.StartOffset < 0:
 				partitionErr = faultf(invalidRequest, "offset %d is negative", p.StartOffset)
 			default:
 				offsets = append(offsets, group.Progress{
-					Queue: message.Queue{Topic: topic.ID, Number: p.Partition}, Offset: message.Offset(p.StartOffset), LeaderEpoch: -1, Expires: group.ByGroup,
+					Queue: message.Queue{Topic: topic.ID, Number: p.Partition}, Offset: message.Offset(p.StartOffset),
+					LeaderEpoch: -1, Expires: group.ByGroup,
 				})
 			}
 			done.ErrorCode, done.ErrorMessage = codeOf(partitionErr), errorMessage(partitionErr)
@@ -76,7 +80,9 @@ const (
 
 // emptyShareGroup returns the coordinator of a group whose offsets an operator may change. Any empty group may become a
 // share group. found is nil if the group does not exist yet.
-func (f *Front) emptyShareGroup(ctx context.Context, name string) (host *group.Host, found *group.Described, err error) {
+func (f *Front) emptyShareGroup(
+	ctx context.Context, name string,
+) (host *group.Host, found *group.Described, err error) {
 	if name == "" {
 		return nil, nil, group.ErrInvalidGroup
 	}

@@ -27,7 +27,8 @@ func (f *Front) apiVersions(r *kafka.Request) kafka.Reply {
 	if req.Version >= 3 {
 		if !softwareName.MatchString(req.ClientSoftwareName) || !softwareName.MatchString(req.ClientSoftwareVersion) {
 			f.clientErrors.warn(r.Conn, "invalid client software name or version (KIP-511)", "version", r.Version,
-				"software", fmt.Sprintf("%.64q", req.ClientSoftwareName), "software_version", fmt.Sprintf("%.64q", req.ClientSoftwareVersion))
+				"software", fmt.Sprintf("%.64q", req.ClientSoftwareName), "software_version", fmt.Sprintf("%.64q",
+					req.ClientSoftwareVersion))
 			resp.ErrorCode = invalidRequest
 			return kafka.Now(resp)
 		}

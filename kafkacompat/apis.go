@@ -14,15 +14,18 @@ import (
 func (f *Front) apis() []kafka.API {
 	return append(f.optionalAPIs(), []kafka.API{
 		{Key: kmsg.Produce, Min: 0, Max: 13, Handle: f.produce, ReuseRequest: true,
-			Note: "record batches v2 in all five codecs; message sets of format 0 and 1 (before version 3) are converted to batches; idempotent and transactional producers"},
+			Note: "record batches v2 in all five codecs; message sets of format 0 and 1 (before version 3) are " +
+				"converted to batches; idempotent and transactional producers"},
 		{Key: kmsg.Fetch, Min: 0, Max: 18, Handle: f.fetch,
-			Note: "fetch sessions. Before version 4, batches are down-converted to message sets without headers; zstd batches cannot be converted"},
+			Note: "fetch sessions. Before version 4, batches are down-converted to message sets without headers; " +
+				"zstd batches cannot be converted"},
 		{Key: kmsg.ListOffsets, Min: 0, Max: 11, Handle: f.listOffsets,
 			Note: "by timestamp, exact to the record; latest, earliest, max timestamp; no tiered storage"},
 		{Key: kmsg.Metadata, Min: 0, Max: 13, Handle: f.metadata,
 			Note: "auto-creates topics if both the broker and the request allow it, and responds when they are ready"},
 		{Key: kmsg.OffsetCommit, Min: 0, Max: 10, Handle: f.offsetCommit,
-			Note: "responds after the offset is stored; RocketMQ consumers of the same group share it. Version 0 uses the same store as later versions"},
+			Note: "responds after the offset is stored; RocketMQ consumers of the same group share it. Version 0 " +
+				"uses the same store as later versions"},
 		{Key: kmsg.OffsetFetch, Min: 0, Max: 10, Handle: f.offsetFetch,
 			Note: "includes offsets committed by RocketMQ consumers of the same group; always returns stable offsets"},
 		{Key: kmsg.FindCoordinator, Min: 0, Max: 6, Handle: f.findCoordinator,
@@ -37,7 +40,8 @@ func (f *Front) apis() []kafka.API {
 		{Key: kmsg.ListGroups, Min: 0, Max: 5, Handle: f.listGroups,
 			Note: "includes RocketMQ groups that have committed offsets or members, with type classic"},
 		{Key: kmsg.ConsumerGroupHeartbeat, Min: 0, Max: 1, Handle: f.consumerGroupHeartbeat,
-			Note: "consumer protocol (KIP-848): uniform and range assignors, regular expressions, static members; classic members may join the same group"},
+			Note: "consumer protocol (KIP-848): uniform and range assignors, regular expressions, static members; " +
+				"classic members may join the same group"},
 		{Key: kmsg.ConsumerGroupDescribe, Min: 0, Max: 1, Handle: f.consumerGroupDescribe,
 			Note: "includes RocketMQ consumers as members, without partitions"},
 		{Key: kmsg.ShareGroupHeartbeat, Min: 1, Max: 1, Handle: f.shareGroupHeartbeat,
@@ -52,14 +56,16 @@ func (f *Front) apis() []kafka.API {
 		{Key: kmsg.AlterShareGroupOffsets, Min: 0, Max: 0, Handle: f.alterShareGroupOffsets},
 		{Key: kmsg.DeleteShareGroupOffsets, Min: 0, Max: 0, Handle: f.deleteShareGroupOffsets},
 		{Key: kmsg.ApiVersions, Min: 0, Max: 5, Handle: f.apiVersions,
-			Note: "finalized features: metadata.version 7 (3.3-IV3), transaction.version 2, group.version 1, share.version 1"},
+			Note: "finalized features: metadata.version 7 (3.3-IV3), transaction.version 2, group.version 1, " +
+				"share.version 1"},
 		{Key: kmsg.CreateTopics, Min: 2, Max: 7, Handle: f.createTopics,
 			Note: "a manual assignment is accepted if a shard has exactly those replicas"},
 		{Key: kmsg.DeleteTopics, Min: 1, Max: 6, Handle: f.deleteTopics,
 			Note: "by name and by id"},
 		{Key: kmsg.DeleteRecords, Min: 0, Max: 2, Handle: f.deleteRecords},
 		{Key: kmsg.DescribeConfigs, Min: 0, Max: 4, Handle: f.describeConfigs,
-			Note: "topics, groups and the receiving node, each config with its default; broker loggers and client metrics are rejected"},
+			Note: "topics, groups and the receiving node, each config with its default; broker loggers and client " +
+				"metrics are rejected"},
 		{Key: kmsg.AlterConfigs, Min: 0, Max: 2, Handle: f.alterConfigs,
 			Note: "topics, groups and dynamic broker configs"},
 		{Key: kmsg.DescribeLogDirs, Min: 0, Max: 5, Handle: f.describeLogDirs,
@@ -118,20 +124,33 @@ func (f *Front) apis() []kafka.API {
 func (f *Front) optionalAPIs() []kafka.API {
 	const (
 		noACLs   = "with authorization disabled: SECURITY_DISABLED"
-		noTokens = "delegation tokens are not supported: DELEGATION_TOKEN_AUTH_DISABLED, or DELEGATION_TOKEN_REQUEST_NOT_ALLOWED for anonymous clients"
+		noTokens = "delegation tokens are not supported: DELEGATION_TOKEN_AUTH_DISABLED, or " +
+			"DELEGATION_TOKEN_REQUEST_NOT_ALLOWED for anonymous clients"
 	)
 	return []kafka.API{
-		{Key: kmsg.SASLHandshake, Min: 0, Max: 1, Handle: f.saslHandshake, Note: "on listeners without SASL: ILLEGAL_SASL_STATE"},
-		{Key: kmsg.SASLAuthenticate, Min: 0, Max: 2, Handle: f.saslAuthenticate, Note: "on listeners without SASL: ILLEGAL_SASL_STATE"},
+		{
+			Key: kmsg.SASLHandshake, Min: 0, Max: 1, Handle: f.saslHandshake,
+			Note: "on listeners without SASL: ILLEGAL_SASL_STATE",
+		},
+		{
+			Key: kmsg.SASLAuthenticate, Min: 0, Max: 2, Handle: f.saslAuthenticate,
+			Note: "on listeners without SASL: ILLEGAL_SASL_STATE",
+		},
 		{Key: kmsg.DescribeACLs, Min: 0, Max: 3, Handle: f.describeACLs, Note: noACLs},
 		{Key: kmsg.CreateACLs, Min: 0, Max: 3, Handle: f.createACLs, Note: noACLs},
 		{Key: kmsg.DeleteACLs, Min: 0, Max: 3, Handle: f.deleteACLs, Note: noACLs},
-		{Key: kmsg.AlterReplicaLogDirs, Min: 0, Max: 2, Handle: f.alterReplicaLogDirs, Note: "a node has one log directory; any other is LOG_DIR_NOT_FOUND"},
+		{
+			Key: kmsg.AlterReplicaLogDirs, Min: 0, Max: 2, Handle: f.alterReplicaLogDirs,
+			Note: "a node has one log directory; any other is LOG_DIR_NOT_FOUND",
+		},
 		{Key: kmsg.CreateDelegationToken, Min: 0, Max: 3, Handle: f.createDelegationToken, Note: noTokens},
 		{Key: kmsg.RenewDelegationToken, Min: 0, Max: 2, Handle: f.renewDelegationToken, Note: noTokens},
 		{Key: kmsg.ExpireDelegationToken, Min: 0, Max: 2, Handle: f.expireDelegationToken, Note: noTokens},
 		{Key: kmsg.DescribeDelegationToken, Min: 0, Max: 3, Handle: f.describeDelegationToken, Note: noTokens},
 		{Key: kmsg.DescribeClientQuotas, Min: 0, Max: 1, Handle: f.describeClientQuotas, Note: ""},
-		{Key: kmsg.AlterClientQuotas, Min: 0, Max: 1, Handle: f.alterClientQuotas, Note: "each node enforces quotas independently"},
+		{
+			Key: kmsg.AlterClientQuotas, Min: 0, Max: 1, Handle: f.alterClientQuotas,
+			Note: "each node enforces quotas independently",
+		},
 	}
 }

@@ -10,17 +10,21 @@ import (
 
 // auditedAPIs are the administrative requests that change state. Authorized ones are logged with their principal.
 var auditedAPIs = map[kmsg.Key]bool{
-	kmsg.CreateTopics: true, kmsg.DeleteTopics: true, kmsg.CreatePartitions: true, kmsg.DeleteRecords: true, kmsg.AlterPartitionAssignments: true,
-	kmsg.AlterConfigs: true, kmsg.IncrementalAlterConfigs: true, kmsg.DeleteGroups: true, kmsg.OffsetDelete: true,
-	kmsg.CreateACLs: true, kmsg.DeleteACLs: true, kmsg.AlterUserSCRAMCredentials: true, kmsg.AlterClientQuotas: true,
-	kmsg.AddRaftVoter: true, kmsg.RemoveRaftVoter: true, kmsg.UnregisterBroker: true, kmsg.UpdateFeatures: true, kmsg.WriteTxnMarkers: true,
-	kmsg.ElectLeaders: true, kmsg.AlterShareGroupOffsets: true, kmsg.DeleteShareGroupOffsets: true,
+	kmsg.CreateTopics: true, kmsg.DeleteTopics: true, kmsg.CreatePartitions: true, kmsg.DeleteRecords: true,
+	kmsg.AlterPartitionAssignments: true,
+	kmsg.AlterConfigs:              true, kmsg.IncrementalAlterConfigs: true, kmsg.DeleteGroups: true,
+	kmsg.OffsetDelete: true,
+	kmsg.CreateACLs:   true, kmsg.DeleteACLs: true, kmsg.AlterUserSCRAMCredentials: true, kmsg.AlterClientQuotas: true,
+	kmsg.AddRaftVoter: true, kmsg.RemoveRaftVoter: true, kmsg.UnregisterBroker: true, kmsg.UpdateFeatures: true,
+	kmsg.WriteTxnMarkers: true,
+	kmsg.ElectLeaders:    true, kmsg.AlterShareGroupOffsets: true, kmsg.DeleteShareGroupOffsets: true,
 }
 
 // audit logs an administrative change, unless the guard denied the whole request.
 func (a *accessChecker) audit(request kmsg.Request) {
 	if a.granted.Allowed && auditedAPIs[kmsg.Key(request.Key())] {
-		a.authorizer.AuditChange(a.client, kmsg.NameForKey(request.Key()), strings.Join(resourceNames(reflect.ValueOf(request).Elem()), ","), a.granted)
+		a.authorizer.AuditChange(a.client, kmsg.NameForKey(request.Key()),
+			strings.Join(resourceNames(reflect.ValueOf(request).Elem()), ","), a.granted)
 	}
 }
 

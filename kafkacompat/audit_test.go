@@ -15,13 +15,23 @@ func TestAuditResourceNames(t *testing.T) {
 		request kmsg.Request
 		want    string
 	}{
-		{&kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "orders"}, {Topic: "billing"}}}, "orders,billing"},
+		{
+			&kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "orders"}, {Topic: "billing"}}},
+			"orders,billing",
+		},
 		{&kmsg.DeleteTopicsRequest{TopicNames: []string{"a", "b", "c", "d", "e", "f"}}, "a,b,c,d,e"},
 		{&kmsg.DeleteTopicsRequest{Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &topic}}}, "orders"},
 		{&kmsg.DeleteGroupsRequest{Groups: []string{"billing"}}, "billing"},
 		{&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{ResourceName: "orders",
-			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.ms", Value: new("5")}}}}}, "orders,retention.ms"},
-		{&kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{Name: "alice", Salt: []byte("salt"), SaltedPassword: []byte("secret")}}}, "alice"},
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.ms", Value: new("5")}}}}},
+			"orders,retention.ms"},
+		{
+			&kmsg.AlterUserSCRAMCredentialsRequest{
+				Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
+					{Name: "alice", Salt: []byte("salt"), SaltedPassword: []byte("secret")},
+				},
+			}, "alice",
+		},
 	} {
 		if got := strings.Join(resourceNames(reflect.ValueOf(test.request).Elem()), ","); got != test.want {
 			t.Errorf("%T: %s, want %s", test.request, got, test.want)

@@ -13,8 +13,9 @@ import (
 type Login struct {
 	Mechanisms []string      // SASL mechanism names, as in sasl.Mechanisms
 	Session    time.Duration // time until a client must reauthenticate (connections.max.reauth.ms); 0: never
-	Delay      time.Duration // delay of the response to a failed authentication (connection.failed.authentication.delay.ms)
-	Tokens     sasl.Tokens   // for OAUTHBEARER
+	// delay of the response to a failed authentication (connection.failed.authentication.delay.ms)
+	Delay  time.Duration
+	Tokens sasl.Tokens // for OAUTHBEARER
 }
 
 // LogIn is the wire.Handler that runs before Serve or another protocol's handler. If the listener requires
@@ -23,7 +24,9 @@ func (f *Front) LogIn(c *wire.Conn) error { return f.server.Authenticate(c) }
 
 func (f *Front) loginsOf(listener string) kafka.SASLConfig {
 	l := f.options().Logins[listener]
-	return kafka.SASLConfig{Mechanisms: l.Mechanisms, Users: f.credential, Session: l.Session, Delay: l.Delay, Tokens: l.Tokens}
+	return kafka.SASLConfig{
+		Mechanisms: l.Mechanisms, Users: f.credential, Session: l.Session, Delay: l.Delay, Tokens: l.Tokens,
+	}
 }
 
 // credential returns a user's stored SCRAM credential.

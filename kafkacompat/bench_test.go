@@ -55,7 +55,8 @@ func BenchmarkFetch(b *testing.B) {
 	full := fetchRequest(orders, 0, 0, 0)
 	wide := fetchRequest(orders, 1, 0, 0)
 	for p := range int32(98) {
-		wide.Topics[0].Partitions = append(wide.Topics[0].Partitions, fetchRequest(orders, p+2, 0, time.Second).Topics[0].Partitions...)
+		wide.Topics[0].Partitions = append(wide.Topics[0].Partitions,
+			fetchRequest(orders, p+2, 0, time.Second).Topics[0].Partitions...)
 	}
 	for name, req := range map[string]*kmsg.FetchRequest{"1MiB": full, "99 empty partitions": wide} {
 		b.Run(name, func(b *testing.B) { benchFetch(b, c, req) })

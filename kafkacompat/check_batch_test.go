@@ -61,19 +61,29 @@ func TestCheckBatch(t *testing.T) {
 		code     Code
 		says     string
 	}{
-		"good":                      {good, defaults, 3, 0, ""},
-		"empty":                     {nil, defaults, 3, invalidRecord, "no record batch"},
-		"too large":                 {big, small, 9, messageTooLarge, `message is 270 bytes, limit for "orders" is 100 (max.message.bytes)`},
-		"too large and corrupt":     {change(big, 40, 99), small, 9, messageTooLarge, ""},
-		"corrupt":                   {change(good, len(good)-1, 99), defaults, 9, corruptMessage, "CRC"},
-		"cut short":                 {good[:len(good)-1], defaults, 9, corruptMessage, ""},
-		"a few bytes":               {good[:5], defaults, 9, corruptMessage, ""},
-		"old format":                {change(good, 16, 1), defaults, 9, invalidRecord, ""},
-		"two batches":               {append(append(message.Batch(nil), good...), good...), defaults, 9, invalidRecord, "exactly one batch"},
-		"control":                   {aBatch(message.BuildOptions{Control: true}, "x"), defaults, 9, invalidRecord, ""},
-		"transactional":             {aBatch(message.BuildOptions{Transactional: true, Producer: &message.Producer{ID: 1}}, "x"), defaults, 9, 0, ""},
-		"zstd":                      {aBatch(message.BuildOptions{Codec: message.CodecZstd}, "x"), defaults, 7, 0, ""},
-		"zstd too soon":             {aBatch(message.BuildOptions{Codec: message.CodecZstd}, "x"), defaults, 6, unsupportedCompression, "version 7"},
+		"good":  {good, defaults, 3, 0, ""},
+		"empty": {nil, defaults, 3, invalidRecord, "no record batch"},
+		"too large": {
+			big, small, 9, messageTooLarge, `message is 270 bytes, limit for "orders" is 100 (max.message.bytes)`,
+		},
+		"too large and corrupt": {change(big, 40, 99), small, 9, messageTooLarge, ""},
+		"corrupt":               {change(good, len(good)-1, 99), defaults, 9, corruptMessage, "CRC"},
+		"cut short":             {good[:len(good)-1], defaults, 9, corruptMessage, ""},
+		"a few bytes":           {good[:5], defaults, 9, corruptMessage, ""},
+		"old format":            {change(good, 16, 1), defaults, 9, invalidRecord, ""},
+		"two batches": {
+			append(append(message.Batch(nil), good...), good...), defaults, 9, invalidRecord, "exactly one batch",
+		},
+		"control": {aBatch(message.BuildOptions{Control: true}, "x"), defaults, 9, invalidRecord, ""},
+		"transactional": {
+			aBatch(message.BuildOptions{Transactional: true, Producer: &message.Producer{ID: 1}}, "x"), defaults, 9, 0,
+			"",
+		},
+		"zstd": {aBatch(message.BuildOptions{Codec: message.CodecZstd}, "x"), defaults, 7, 0, ""},
+		"zstd too soon": {
+			aBatch(message.BuildOptions{Codec: message.CodecZstd}, "x"), defaults, 6, unsupportedCompression,
+			"version 7",
+		},
 		"log-append flag":           {good.WithLogAppendTime(now), defaults, 9, 0, ""},
 		"far ahead":                 {at(now+hour+1, "x"), defaults, 9, invalidTimestamp, ""},
 		"ahead":                     {at(now+hour, "x"), defaults, 9, 0, ""},
@@ -102,9 +112,12 @@ func TestCheckBatchNamesRecords(t *testing.T) {
 	f := bareFront(Options{Now: func() time.Time { return testTime }})
 	records := make([]message.Record, 4)
 	for i := range records {
-		records[i] = message.Record{Timestamp: testTime.UnixMilli() + int64(i/2)*2*time.Hour.Milliseconds(), Value: []byte("v")}
+		records[i] = message.Record{
+			Timestamp: testTime.UnixMilli() + int64(i/2)*2*time.Hour.Milliseconds(), Value: []byte("v"),
+		}
 	}
-	_, err := f.checkBatch("orders", message.Build(records, message.BuildOptions{Codec: message.CodecLZ4}), image.DefaultSettings(), 9)
+	_, err := f.checkBatch("orders", message.Build(records, message.BuildOptions{Codec: message.CodecLZ4}),
+		image.DefaultSettings(), 9)
 	var bad *message.RecordsError
 	if !errors.As(err, &bad) || len(bad.Records) != 2 || bad.Records[0].Index != 2 {
 		t.Fatalf("got %v", err)

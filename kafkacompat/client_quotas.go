@@ -93,7 +93,8 @@ func checkQuotaFilter(req *kmsg.DescribeClientQuotasRequest) error {
 			return faultf(unsupportedVersion, "entity type must be user, client-id or ip, not %.64q", c.EntityType)
 		case seen[c.EntityType]:
 			return faultf(invalidRequest, "duplicate entity type %s in filter", c.EntityType)
-		case int(c.MatchType) > quotaMatchAny || c.MatchType == quotaMatchExact && c.Match == nil || c.MatchType != quotaMatchExact && c.Match != nil:
+		case int(c.MatchType) > quotaMatchAny || c.MatchType == quotaMatchExact && c.Match == nil ||
+			c.MatchType != quotaMatchExact && c.Match != nil:
 			return faultf(invalidRequest, "invalid match type or value for entity type %s", c.EntityType)
 		}
 		seen[c.EntityType] = true
@@ -132,7 +133,8 @@ func (f *Front) alterClientQuotas(r *kafka.Request) kafka.Reply {
 		for i := range req.Entries {
 			out := kmsg.AlterClientQuotasResponseEntry{ErrorCode: codeOf(errs[i]), ErrorMessage: errorMessage(errs[i])}
 			for _, entity := range req.Entries[i].Entity {
-				out.Entity = append(out.Entity, kmsg.AlterClientQuotasResponseEntryEntity{Type: entity.Type, Name: entity.Name})
+				out.Entity = append(out.Entity,
+					kmsg.AlterClientQuotasResponseEntryEntity{Type: entity.Type, Name: entity.Name})
 			}
 			resp.Entries = append(resp.Entries, out)
 		}
@@ -156,7 +158,8 @@ func (f *Front) alterQuotas(ctx context.Context, req *kmsg.AlterClientQuotasRequ
 		return errs
 	}
 	var result *controller.AlterConfigsResult
-	err := error(faultf(invalidRequest, "request has %d quota changes, the limit is %d", len(indexes), controller.MaxQuotasPerCommand))
+	err := error(faultf(invalidRequest, "request has %d quota changes, the limit is %d", len(indexes),
+		controller.MaxQuotasPerCommand))
 	if len(indexes) <= controller.MaxQuotasPerCommand {
 		ctx, cancel := context.WithTimeout(ctx, f.options().RequestTimeout)
 		defer cancel()

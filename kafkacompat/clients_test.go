@@ -86,7 +86,8 @@ func TestFranz(t *testing.T) {
 					t.Fatalf("headers %v", r.Headers)
 				}
 				if r.Offset != partitions[r.Partition] {
-					t.Fatalf("partition %d: offset %d where %d should be", r.Partition, r.Offset, partitions[r.Partition])
+					t.Fatalf("partition %d: offset %d where %d should be", r.Partition, r.Offset,
+						partitions[r.Partition])
 				}
 				partitions[r.Partition]++
 			}
@@ -100,7 +101,8 @@ func TestFranzAdmin(t *testing.T) {
 	adm := kadm.NewClient(client)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	if _, err := adm.CreateTopics(ctx, 3, 1, map[string]*string{"retention.ms": kadm.StringPtr("60000")}, "orders", "audit"); err != nil {
+	if _, err := adm.CreateTopics(ctx, 3, 1, map[string]*string{"retention.ms": kadm.StringPtr("60000")}, "orders",
+		"audit"); err != nil {
 		t.Fatal(err)
 	}
 	again, err := adm.CreateTopic(ctx, 3, 1, nil, "orders")
@@ -139,7 +141,8 @@ func TestTransactionsRejectedWithOlderNodes(t *testing.T) {
 	d.node.image.Store(newOldTestNode(t, d.Port(), 3).Image())
 	client := franz(t, d, kgo.TransactionalID("tx"))
 	begun := time.Now()
-	if err := client.BeginTransaction(); !errors.Is(err, kerr.UnsupportedVersion) || time.Since(begun) > 30*time.Second {
+	if err := client.BeginTransaction(); !errors.Is(err, kerr.UnsupportedVersion) ||
+		time.Since(begun) > 30*time.Second {
 		t.Errorf("%v after %v", err, time.Since(begun))
 	}
 }

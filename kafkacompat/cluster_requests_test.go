@@ -25,7 +25,9 @@ func TestDescribeTopicPartitions(t *testing.T) {
 	d.node.create("%RETRY%a", 2) // Kafka name: retry.a
 	d.node.create("a", 1)
 	c := d.dial(t)
-	describe := func(limit int32, cursor *kmsg.DescribeTopicPartitionsRequestCursor, topics ...string) *kmsg.DescribeTopicPartitionsResponse {
+	describe := func(
+		limit int32, cursor *kmsg.DescribeTopicPartitionsRequestCursor, topics ...string,
+	) *kmsg.DescribeTopicPartitionsResponse {
 		t.Helper()
 		req := kmsg.NewPtrDescribeTopicPartitionsRequest()
 		req.ResponsePartitionLimit, req.Cursor = limit, cursor
@@ -47,7 +49,8 @@ func TestDescribeTopicPartitions(t *testing.T) {
 				for _, p := range topic.Partitions {
 					n++
 					seen = append(seen, fmt.Sprintf("%s%d", *topic.Topic, p.Partition))
-					if p.LeaderID != 1 || !slices.Equal(p.ISR, []int32{1}) || p.EligibleLeaderReplicas == nil || p.LeaderEpoch != 1 {
+					if p.LeaderID != 1 || !slices.Equal(p.ISR, []int32{1}) || p.EligibleLeaderReplicas == nil ||
+						p.LeaderEpoch != 1 {
 						t.Errorf("%+v", p)
 					}
 				}
@@ -58,7 +61,9 @@ func TestDescribeTopicPartitions(t *testing.T) {
 			if resp.NextCursor == nil {
 				return strings.Join(seen, " ")
 			}
-			cursor = &kmsg.DescribeTopicPartitionsRequestCursor{Topic: resp.NextCursor.Topic, Partition: resp.NextCursor.Partition}
+			cursor = &kmsg.DescribeTopicPartitionsRequestCursor{
+				Topic: resp.NextCursor.Topic, Partition: resp.NextCursor.Partition,
+			}
 		}
 		t.Fatal("the pages have no end")
 		return ""
@@ -107,11 +112,14 @@ func TestDescribeProducers(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 2)
 	c := d.dial(t)
-	for _, p := range []message.Producer{{ID: 7, Epoch: 2, Sequence: 0}, {ID: 7, Epoch: 2, Sequence: 2}, {ID: 3, Epoch: 0, Sequence: 5}} {
+	for _, p := range []message.Producer{{ID: 7, Epoch: 2, Sequence: 0}, {ID: 7, Epoch: 2, Sequence: 2},
+		{ID: 3, Epoch: 0, Sequence: 5}} {
 		mustProduce(t, c, orders, 1, aBatchNow(message.BuildOptions{Producer: &p}, "a", "b"))
 	}
 	req := kmsg.NewPtrDescribeProducersRequest()
-	req.Topics = []kmsg.DescribeProducersRequestTopic{{Topic: "orders", Partitions: []int32{0, 1, 2, 1}}, {Topic: "nowhere", Partitions: []int32{0}}}
+	req.Topics = []kmsg.DescribeProducersRequestTopic{
+		{Topic: "orders", Partitions: []int32{0, 1, 2, 1}}, {Topic: "nowhere", Partitions: []int32{0}},
+	}
 	got := roundTrip(t, c, req, 0, kmsg.NewPtrDescribeProducersResponse()).Topics
 	for i, want := range []int16{0, 0, unknownTopicOrPartition, invalidRequest} {
 		if got[0].Partitions[i].ErrorCode != want {
@@ -146,12 +154,18 @@ func TestElectLeaders(t *testing.T) {
 		req.ElectionType, req.Topics = kind, topics
 		return roundTrip(t, c, req, version, kmsg.NewPtrElectLeadersResponse())
 	}
-	some := []kmsg.ElectLeadersRequestTopic{{Topic: "orders", Partitions: []int32{0, 2}}, {Topic: "nowhere", Partitions: []int32{0}}}
+	some := []kmsg.ElectLeadersRequestTopic{
+		{Topic: "orders", Partitions: []int32{0, 2}}, {Topic: "nowhere", Partitions: []int32{0}},
+	}
 	for version := int16(0); version <= 2; version++ {
 		for kind := int8(0); kind < 2; kind++ {
 			got := elect(version, kind, some)
-			codes := []int16{got.Topics[0].Partitions[0].ErrorCode, got.Topics[0].Partitions[1].ErrorCode, got.Topics[1].Partitions[0].ErrorCode}
-			if got.ErrorCode != 0 || !slices.Equal(codes, []int16{electionNotNeeded, unknownTopicOrPartition, unknownTopicOrPartition}) {
+			codes := []int16{
+				got.Topics[0].Partitions[0].ErrorCode, got.Topics[0].Partitions[1].ErrorCode,
+				got.Topics[1].Partitions[0].ErrorCode,
+			}
+			if got.ErrorCode != 0 ||
+				!slices.Equal(codes, []int16{electionNotNeeded, unknownTopicOrPartition, unknownTopicOrPartition}) {
 				t.Errorf("v%d kind %d: %+v", version, kind, got)
 			}
 		}
@@ -165,7 +179,8 @@ func TestElectLeaders(t *testing.T) {
 	node, _ := d.node.Image().Node(1)
 	d.node.decide(&controller.FenceNode{Node: 1, Incarnation: node.Incarnation, Fenced: true})
 	for kind, want := range map[int8]int16{0: preferredLeaderNotAvailable, 1: eligibleLeadersNotAvailable} {
-		if got := elect(1, kind, nil); len(got.Topics) != 1 || len(got.Topics[0].Partitions) != 2 || got.Topics[0].Partitions[0].ErrorCode != want {
+		if got := elect(1, kind, nil); len(got.Topics) != 1 || len(got.Topics[0].Partitions) != 2 ||
+			got.Topics[0].Partitions[0].ErrorCode != want {
 			t.Errorf("no leader, kind %d: %+v", kind, got)
 		}
 	}
@@ -174,7 +189,8 @@ func TestElectLeaders(t *testing.T) {
 func TestPartitionReassignments(t *testing.T) {
 	d := openServer(t, Options{})
 	d.node.create("orders", 1)
-	d.node.decide(&controller.RegisterNode{ClusterID: "a-test-cluster", Node: 2, Incarnation: d.node.id(), Directory: d.node.id(),
+	d.node.decide(&controller.RegisterNode{ClusterID: "a-test-cluster", Node: 2, Incarnation: d.node.id(),
+		Directory: d.node.id(),
 		Listeners: []image.Listener{{Name: testListener, Protocol: "PLAINTEXT", Host: "elsewhere", Port: 9}}})
 	c := d.dial(t)
 	for name, tc := range map[string]struct {
@@ -198,9 +214,12 @@ func TestPartitionReassignments(t *testing.T) {
 		req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 		req.AllowReplicationFactorChange = !tc.keeps
 		req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: tc.topic,
-			Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: tc.partition, Replicas: tc.replicas}}}}
+			Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{
+				{Partition: tc.partition, Replicas: tc.replicas},
+			}}}
 		resp := roundTrip(t, c, req, tc.version, kmsg.NewPtrAlterPartitionAssignmentsResponse())
-		if got := resp.Topics[0].Partitions[0]; resp.ErrorCode != 0 || got.ErrorCode != tc.code || (got.ErrorMessage == nil) != (tc.code == 0) {
+		if got := resp.Topics[0].Partitions[0]; resp.ErrorCode != 0 || got.ErrorCode != tc.code ||
+			(got.ErrorMessage == nil) != (tc.code == 0) {
 			t.Errorf("%s: %+v", name, resp)
 		}
 	}
@@ -211,7 +230,8 @@ func TestPartitionReassignments(t *testing.T) {
 func TestReassignmentsAreListedAndCanceled(t *testing.T) {
 	d := openServer(t, Options{})
 	d.node.create("orders", 1)
-	d.node.decide(&controller.RegisterNode{ClusterID: "a-test-cluster", Node: 2, Incarnation: d.node.id(), Directory: d.node.id(),
+	d.node.decide(&controller.RegisterNode{ClusterID: "a-test-cluster", Node: 2, Incarnation: d.node.id(),
+		Directory: d.node.id(),
 		Listeners: []image.Listener{{Name: testListener, Protocol: "PLAINTEXT", Host: "elsewhere", Port: 9}}})
 	c := d.dial(t)
 	placement := func(replicas []int32, code int16) {
@@ -219,13 +239,15 @@ func TestReassignmentsAreListedAndCanceled(t *testing.T) {
 		req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 		req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: "orders",
 			Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: replicas}}}}
-		if got := roundTrip(t, c, req, 0, kmsg.NewPtrAlterPartitionAssignmentsResponse()).Topics[0].Partitions[0]; got.ErrorCode != code {
+		if got := roundTrip(t, c, req, 0, kmsg.NewPtrAlterPartitionAssignmentsResponse()).
+			Topics[0].Partitions[0]; got.ErrorCode != code {
 			t.Fatalf("replicas %v: %+v", replicas, got)
 		}
 	}
 	moving := func(want ...[]int32) {
 		t.Helper()
-		got := roundTrip(t, c, kmsg.NewPtrListPartitionReassignmentsRequest(), 0, kmsg.NewPtrListPartitionReassignmentsResponse()).Topics
+		got := roundTrip(t, c, kmsg.NewPtrListPartitionReassignmentsRequest(), 0,
+			kmsg.NewPtrListPartitionReassignmentsResponse()).Topics
 		if len(want) == 0 {
 			if len(got) != 0 {
 				t.Errorf("%+v are listed as moving", got)
@@ -236,7 +258,8 @@ func TestReassignmentsAreListedAndCanceled(t *testing.T) {
 			t.Fatalf("%+v are listed as moving", got)
 		}
 		p := got[0].Partitions[0]
-		if !slices.Equal(p.Replicas, want[0]) || !slices.Equal(p.AddingReplicas, want[1]) || !slices.Equal(p.RemovingReplicas, want[2]) {
+		if !slices.Equal(p.Replicas, want[0]) || !slices.Equal(p.AddingReplicas, want[1]) ||
+			!slices.Equal(p.RemovingReplicas, want[2]) {
 			t.Errorf("%+v is listed as moving, want %v", p, want)
 		}
 	}
@@ -262,21 +285,26 @@ func TestDescribeQuorum(t *testing.T) {
 	quorum := func(version int16, topic string, partition int32) *kmsg.DescribeQuorumResponse {
 		t.Helper()
 		req := kmsg.NewPtrDescribeQuorumRequest()
-		req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: topic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{Partition: partition}}}}
+		req.Topics = []kmsg.DescribeQuorumRequestTopic{
+			{Topic: topic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{Partition: partition}}},
+		}
 		return roundTrip(t, c, req, version, kmsg.NewPtrDescribeQuorumResponse())
 	}
 	node, _ := d.node.Image().Node(1)
 	for version := int16(0); version <= 2; version++ {
 		got := quorum(version, metadataTopic, 0)
 		p := got.Topics[0].Partitions[0]
-		if p.ErrorCode != 0 || p.LeaderID != 1 || p.LeaderEpoch != 4 || p.HighWatermark != 10 || len(p.CurrentVoters) != 1 || len(p.Observers) != 0 {
+		if p.ErrorCode != 0 || p.LeaderID != 1 || p.LeaderEpoch != 4 || p.HighWatermark != 10 ||
+			len(p.CurrentVoters) != 1 || len(p.Observers) != 0 {
 			t.Fatalf("v%d: %+v", version, got)
 		}
 		voter := p.CurrentVoters[0]
-		if voter.ReplicaID != 1 || voter.LogEndOffset != 11 || version >= 1 && (voter.LastFetchTimestamp != 5 || voter.LastCaughtUpTimestamp != 6) {
+		if voter.ReplicaID != 1 || voter.LogEndOffset != 11 ||
+			version >= 1 && (voter.LastFetchTimestamp != 5 || voter.LastCaughtUpTimestamp != 6) {
 			t.Errorf("v%d: %+v", version, voter)
 		}
-		if version >= 2 && (voter.ReplicaDirectoryID != node.Directory || len(got.Nodes) != 1 || int(got.Nodes[0].Listeners[0].Port) != d.Port()) {
+		if version >= 2 && (voter.ReplicaDirectoryID != node.Directory || len(got.Nodes) != 1 ||
+			int(got.Nodes[0].Listeners[0].Port) != d.Port()) {
 			t.Errorf("v%d: %+v, nodes %+v", version, voter, got.Nodes)
 		}
 	}
@@ -348,7 +376,8 @@ func TestApiVersionsForAnotherCluster(t *testing.T) {
 	} {
 		req := kmsg.NewPtrApiVersionsRequest()
 		req.ClientSoftwareName, req.ClientSoftwareVersion, req.ClusterID, req.NodeID = "kgo", "1", tc.cluster, tc.node
-		if got := roundTrip(t, c, req, 5, kmsg.NewPtrApiVersionsResponse()); got.ErrorCode != tc.code || (len(got.ApiKeys) > 0) != (tc.code == 0) {
+		if got := roundTrip(t, c, req, 5, kmsg.NewPtrApiVersionsResponse()); got.ErrorCode != tc.code ||
+			(len(got.ApiKeys) > 0) != (tc.code == 0) {
 			t.Errorf("%s: error %d, %d keys", name, got.ErrorCode, len(got.ApiKeys))
 		}
 	}
@@ -358,7 +387,11 @@ func TestListConfigResources(t *testing.T) {
 	d := openServer(t, Options{})
 	d.node.create("orders", 1)
 	value := "false"
-	d.node.decide(&controller.AlterGroupConfigs{Groups: []controller.ConfigChange{{Name: "billing", Ops: []controller.ConfigOp{{Name: "consume.enable", Value: &value}}}}})
+	d.node.decide(&controller.AlterGroupConfigs{
+		Groups: []controller.ConfigChange{
+			{Name: "billing", Ops: []controller.ConfigOp{{Name: "consume.enable", Value: &value}}},
+		},
+	})
 	c := d.dial(t)
 	for _, tc := range []struct {
 		version int16
@@ -366,7 +399,8 @@ func TestListConfigResources(t *testing.T) {
 		want    string
 		code    int16
 	}{
-		{0, nil, "", 0}, {1, nil, "2:orders 4:1 32:billing", 0}, {1, []int8{2}, "2:orders", 0}, {1, []int8{16, 8}, "", 0},
+		{0, nil, "", 0}, {1, nil, "2:orders 4:1 32:billing", 0}, {1, []int8{2}, "2:orders", 0},
+		{1, []int8{16, 8}, "", 0},
 		{1, []int8{32, 4}, "4:1 32:billing", 0}, {1, []int8{3}, "", unsupportedVersion},
 	} {
 		req := kmsg.NewPtrListConfigResourcesRequest()
@@ -402,7 +436,8 @@ func TestFranzAdminDescribesCluster(t *testing.T) {
 	if _, err := adm.CreateTopic(ctx, 2, 1, nil, "orders"); err != nil {
 		t.Fatal(err)
 	}
-	if err := client.ProduceSync(ctx, &kgo.Record{Topic: "orders", Partition: 0, Value: []byte("v")}).FirstErr(); err != nil {
+	if err := client.ProduceSync(ctx, &kgo.Record{Topic: "orders", Partition: 0, Value: []byte("v")}).
+		FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	set := kadm.TopicsSet{}
@@ -439,7 +474,8 @@ func TestFranzAdminDescribesCluster(t *testing.T) {
 			t.Log("this looks like Kafka", guess)
 		}
 	})
-	if updated, err := adm.UpdateFeatures(ctx, true, kadm.FeatureUpdate{Feature: "metadata.version", MaxVersionLevel: 9, UpgradeType: 1}); err == nil && updated.Error() == nil {
+	if updated, err := adm.UpdateFeatures(ctx, true, kadm.FeatureUpdate{Feature: "metadata.version", MaxVersionLevel: 9,
+		UpgradeType: 1}); err == nil && updated.Error() == nil {
 		t.Errorf("to another level: %+v", updated)
 	}
 }

@@ -26,7 +26,10 @@ func TestCompactedTopicsNeedKeys(t *testing.T) {
 	table, plain := d.node.create("table", 1), d.node.create("plain", 1, image.CleanupPolicy, image.DeletePolicy)
 	c := d.dial(t)
 	now := time.Now().UnixMilli()
-	bad := []message.Record{{Timestamp: now, Key: []byte("k")}, {Timestamp: now, Value: []byte("v")}, {Timestamp: now, Key: []byte{}}, {Timestamp: now}}
+	bad := []message.Record{
+		{Timestamp: now, Key: []byte("k")}, {Timestamp: now, Value: []byte("v")}, {Timestamp: now, Key: []byte{}},
+		{Timestamp: now},
+	}
 	for version := int16(3); version <= 13; version++ {
 		for _, codec := range []message.Codec{message.CodecNone, message.CodecLZ4} {
 			got := produceOne(t, c, version, table, 0, -1, message.Build(bad, message.BuildOptions{Codec: codec}))
@@ -36,7 +39,8 @@ func TestCompactedTopicsNeedKeys(t *testing.T) {
 			if version < 8 {
 				continue
 			}
-			if r := got.ErrorRecords; got.ErrorMessage == nil || len(r) != 2 || r[0].RelativeOffset != 1 || r[1].RelativeOffset != 3 || r[0].ErrorMessage == nil {
+			if r := got.ErrorRecords; got.ErrorMessage == nil || len(r) != 2 || r[0].RelativeOffset != 1 ||
+				r[1].RelativeOffset != 3 || r[0].ErrorMessage == nil {
 				t.Errorf("version %d: %+v", version, got)
 			}
 		}
@@ -76,8 +80,11 @@ func TestDeleteRecordsRequiresDeletePolicy(t *testing.T) {
 		mustProduce(t, c, topic, 0, aBatchNow(message.BuildOptions{}, "a"))
 		req := kmsg.NewPtrDeleteRecordsRequest()
 		req.TimeoutMillis = 60_000
-		req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: topic.Name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: 1}}}}
-		if got := roundTrip(t, c, req, 2, kmsg.NewPtrDeleteRecordsResponse()).Topics[0].Partitions[0]; got.ErrorCode != want {
+		req.Topics = []kmsg.DeleteRecordsRequestTopic{
+			{Topic: topic.Name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: 1}}},
+		}
+		if got := roundTrip(t, c, req, 2, kmsg.NewPtrDeleteRecordsResponse()).Topics[0].Partitions[0]; got.ErrorCode !=
+			want {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}

@@ -66,7 +66,9 @@ func (f *Front) fromDefinitions(defs []controller.ConfigDef, own map[string]stri
 }
 
 // fromDefinition resolves a config: the resource's override takes precedence over the node's setting.
-func (f *Front) fromDefinition(settings map[string]NodeConfig, def controller.ConfigDef, own map[string]string, source kmsg.ConfigSource) config {
+func (f *Front) fromDefinition(
+	settings map[string]NodeConfig, def controller.ConfigDef, own map[string]string, source kmsg.ConfigSource,
+) config {
 	c := config{name: def.Name, kind: def.Type, doc: def.Doc}
 	if value, set := own[def.Name]; set {
 		c.synonyms = append(c.synonyms, synonym{def.Name, value, source})
@@ -143,13 +145,19 @@ func decimal[T ~int | ~int16 | ~int32 | ~int64](v T) string { return strconv.For
 var nodeConstants = byName(
 	constant("min.insync.replicas", controller.TypeInt, "1",
 		"An append is acknowledged when a majority of the shard's replicas has it, regardless of this value."),
-	constant("unclean.leader.election.enable", controller.TypeBoolean, "false", "A leader always has all acknowledged records."),
-	constant("default.replication.factor", controller.TypeInt, fromShards, "A topic has the replication factor of its shards, which shard.replication.factor sets."),
-	constant("offsets.topic.replication.factor", controller.TypeShort, fromShards, "Offsets have the replication factor of their group's shard."),
-	constant("transaction.state.log.replication.factor", controller.TypeShort, fromShards, "Transaction state has the replication factor of its shard."),
-	constant("transaction.state.log.min.isr", controller.TypeInt, "1", "Transaction state is committed by a majority of the shard's replicas, regardless of this value."),
+	constant("unclean.leader.election.enable", controller.TypeBoolean, "false",
+		"A leader always has all acknowledged records."),
+	constant("default.replication.factor", controller.TypeInt, fromShards,
+		"A topic has the replication factor of its shards, which shard.replication.factor sets."),
+	constant("offsets.topic.replication.factor", controller.TypeShort, fromShards,
+		"Offsets have the replication factor of their group's shard."),
+	constant("transaction.state.log.replication.factor", controller.TypeShort, fromShards,
+		"Transaction state has the replication factor of its shard."),
+	constant("transaction.state.log.min.isr", controller.TypeInt, "1",
+		"Transaction state is committed by a majority of the shard's replicas, regardless of this value."),
 	constant("inter.broker.protocol.version", controller.TypeString, "3.3-IV3",
-		"The lowest level of a Kafka cluster without ZooKeeper, for tools that read a version here. Nodes use their own protocol."),
+		"The lowest level of a Kafka cluster without ZooKeeper, for tools that read a version here. Nodes use their "+
+			"own protocol."),
 	constant("replica.alter.log.dirs.io.max.bytes.per.second", controller.TypeDouble, "1.7976931348623157E308",
 		"A node has one data directory, so replicas never move between directories."),
 )
@@ -210,7 +218,10 @@ func (f *Front) brokerConfigs() []config {
 	for _, list := range []map[string]NodeConfig{settings, nodeConstants} {
 		for name := range list {
 			n, _ := f.nodeConfig(settings, name)
-			out = append(out, config{name: n.Name, kind: n.Type, doc: n.Doc, fixed: !n.Live, secret: n.Type == controller.TypePassword, synonyms: n.synonyms()})
+			out = append(out, config{
+				name: n.Name, kind: n.Type, doc: n.Doc, fixed: !n.Live, secret: n.Type == controller.TypePassword,
+				synonyms: n.synonyms(),
+			})
 		}
 	}
 	return out
@@ -222,7 +233,9 @@ func (f *Front) clusterConfigs() []config {
 	for _, n := range f.settings() {
 		for _, v := range n.Values {
 			if v.Origin == OnAllNodes {
-				out = append(out, config{name: n.Name, kind: n.Type, doc: n.Doc, synonyms: []synonym{{n.Name, v.Value, sources[OnAllNodes]}}})
+				out = append(out, config{
+					name: n.Name, kind: n.Type, doc: n.Doc, synonyms: []synonym{{n.Name, v.Value, sources[OnAllNodes]}},
+				})
 			}
 		}
 	}

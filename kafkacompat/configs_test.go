@@ -16,7 +16,9 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-func describeResources(t *testing.T, c net.Conn, version int16, resources ...kmsg.DescribeConfigsRequestResource) []kmsg.DescribeConfigsResponseResource {
+func describeResources(
+	t *testing.T, c net.Conn, version int16, resources ...kmsg.DescribeConfigsRequestResource,
+) []kmsg.DescribeConfigsResponseResource {
 	t.Helper()
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources, req.IncludeSynonyms, req.IncludeDocumentation = resources, true, true
@@ -37,7 +39,9 @@ const (
 	ofGroup  = kmsg.ConfigResourceTypeGroupConfig
 )
 
-func configOf(t testing.TB, r kmsg.DescribeConfigsResponseResource, name string) kmsg.DescribeConfigsResponseResourceConfig {
+func configOf(
+	t testing.TB, r kmsg.DescribeConfigsResponseResource, name string,
+) kmsg.DescribeConfigsResponseResourceConfig {
 	t.Helper()
 	i := slices.IndexFunc(r.Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool { return c.Name == name })
 	if i < 0 {
@@ -64,7 +68,9 @@ type knownSettings struct {
 
 func (s *knownSettings) NodeConfigs() map[string]NodeConfig { return s.configs }
 
-func (s *knownSettings) AlterSettings(_ context.Context, on image.NodeID, change controller.ConfigChange, dry bool) error {
+func (s *knownSettings) AlterSettings(
+	_ context.Context, on image.NodeID, change controller.ConfigChange, dry bool,
+) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, op := range change.Ops {
@@ -93,11 +99,13 @@ func customOptions() Options {
 		return NodeConfig{Name: name, Type: kind, Values: values, Doc: "What it is.", Live: name != "log.dirs"}
 	}
 	o.Settings = &knownSettings{configs: byName(
-		setting("log.retention.ms", controller.TypeLong, NodeValue{"3600000", AtStart}, NodeValue{"604800000", ByDefault}),
+		setting("log.retention.ms", controller.TypeLong, NodeValue{"3600000", AtStart},
+			NodeValue{"604800000", ByDefault}),
 		setting("message.max.bytes", controller.TypeInt, NodeValue{"4194304", ByDefault}),
 		setting("log.message.timestamp.type", controller.TypeString, NodeValue{"CreateTime", ByDefault}),
 		setting("log.cleanup.policy", controller.TypeList, NodeValue{"delete", ByDefault}),
-		setting("num.partitions", controller.TypeInt, NodeValue{"8", OnThisNode}, NodeValue{"6", OnAllNodes}, NodeValue{"4", ByDefault}),
+		setting("num.partitions", controller.TypeInt, NodeValue{"8", OnThisNode}, NodeValue{"6", OnAllNodes},
+			NodeValue{"4", ByDefault}),
 		setting("log.dirs", controller.TypeString, NodeValue{"/data", AtStart}, NodeValue{"data", ByDefault}),
 	)}
 	return o
@@ -119,11 +127,18 @@ func TestDescribeTopicConfigs(t *testing.T) {
 		}{
 			"retention.ms": {"60000", "retention.ms=60000/1 log.retention.ms=3600000/4 log.retention.ms=604800000/5",
 				kmsg.ConfigSourceDynamicTopicConfig, kmsg.ConfigTypeLong},
-			"max.message.bytes": {"4194304", "message.max.bytes=4194304/5", kmsg.ConfigSourceDefaultConfig, kmsg.ConfigTypeInt},
-			"message.timestamp.type": {"LogAppendTime", "message.timestamp.type=LogAppendTime/1 log.message.timestamp.type=CreateTime/5",
+			"max.message.bytes": {
+				"4194304", "message.max.bytes=4194304/5", kmsg.ConfigSourceDefaultConfig, kmsg.ConfigTypeInt,
+			},
+			"message.timestamp.type": {"LogAppendTime",
+				"message.timestamp.type=LogAppendTime/1 log.message.timestamp.type=CreateTime/5",
 				kmsg.ConfigSourceDynamicTopicConfig, kmsg.ConfigTypeString},
-			"cleanup.policy": {"delete", "log.cleanup.policy=delete/5", kmsg.ConfigSourceDefaultConfig, kmsg.ConfigTypeList},
-			"message.type":   {"NORMAL", "message.type=NORMAL/5", kmsg.ConfigSourceDefaultConfig, kmsg.ConfigTypeString},
+			"cleanup.policy": {
+				"delete", "log.cleanup.policy=delete/5", kmsg.ConfigSourceDefaultConfig, kmsg.ConfigTypeList,
+			},
+			"message.type": {
+				"NORMAL", "message.type=NORMAL/5", kmsg.ConfigSourceDefaultConfig, kmsg.ConfigTypeString,
+			},
 		} {
 			entry := configOf(t, got, name)
 			if *entry.Value != want.value || entry.ReadOnly || entry.IsSensitive {
@@ -135,11 +150,15 @@ func TestDescribeTopicConfigs(t *testing.T) {
 			if version >= 1 && (entry.Source != want.source || synonymText(entry) != want.synonyms) {
 				t.Errorf("v%d: %s comes from %d: %s", version, name, entry.Source, synonymText(entry))
 			}
-			if version >= 3 && (entry.ConfigType != want.kind || entry.Documentation == nil || !strings.HasSuffix(*entry.Documentation, ".")) {
-				t.Errorf("v%d: %s has type %d and documentation %v", version, name, entry.ConfigType, entry.Documentation)
+			if version >= 3 && (entry.ConfigType != want.kind || entry.Documentation == nil ||
+				!strings.HasSuffix(*entry.Documentation, ".")) {
+				t.Errorf("v%d: %s has type %d and documentation %v", version, name, entry.ConfigType,
+					entry.Documentation)
 			}
 		}
-		if !slices.IsSortedFunc(got.Configs, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int { return strings.Compare(a.Name, b.Name) }) {
+		if !slices.IsSortedFunc(got.Configs, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int {
+			return strings.Compare(a.Name, b.Name)
+		}) {
 			t.Errorf("v%d: configs are not sorted", version)
 		}
 	}
@@ -169,7 +188,8 @@ func TestDescribeNodeConfigs(t *testing.T) {
 		"default.replication.factor": "default.replication.factor=1/5",
 	} {
 		fixed := name == "log.dirs" || name == "default.replication.factor"
-		if entry := configOf(t, got[0], name); synonymText(entry) != want || entry.ReadOnly != fixed || entry.Documentation == nil {
+		if entry := configOf(t, got[0], name); synonymText(entry) != want || entry.ReadOnly != fixed ||
+			entry.Documentation == nil {
 			t.Errorf("%s: %s, read-only %v", name, synonymText(entry), entry.ReadOnly)
 		}
 	}
@@ -193,9 +213,12 @@ func TestDescribeConfigsResourceTypes(t *testing.T) {
 		says  string
 		count int
 	}{
-		"two keys":         {resource(ofTopic, "orders", "retention.ms", "cleanup.policy"), 0, "", 2},
-		"no such key":      {resource(ofTopic, "orders", "retention.mss"), 0, "", 0},
-		"no keys":          {kmsg.DescribeConfigsRequestResource{ResourceType: ofTopic, ResourceName: "orders", ConfigNames: []string{}}, 0, "", len(controller.TopicConfigs())},
+		"two keys":    {resource(ofTopic, "orders", "retention.ms", "cleanup.policy"), 0, "", 2},
+		"no such key": {resource(ofTopic, "orders", "retention.mss"), 0, "", 0},
+		"no keys": {
+			kmsg.DescribeConfigsRequestResource{ResourceType: ofTopic, ResourceName: "orders", ConfigNames: []string{}},
+			0, "", len(controller.TopicConfigs()),
+		},
 		"no such topic":    {resource(ofTopic, "orderz"), unknownTopicOrPartition, `did you mean "orders"?`, 0},
 		"another node":     {resource(ofBroker, "2"), invalidRequest, "send the request to node 2", 0},
 		"no node":          {resource(ofBroker, "one"), invalidRequest, "invalid node id", 0},
@@ -283,7 +306,8 @@ func TestPlainTopicsShareTheirConfigs(t *testing.T) {
 			req := kmsg.NewPtrDescribeConfigsRequest()
 			req.IncludeSynonyms, req.IncludeDocumentation = true, true
 			for range n {
-				req.Resources = append(req.Resources, resource(ofTopic, "orders"), resource(ofTopic, "missing", "retention.ms"))
+				req.Resources = append(req.Resources, resource(ofTopic, "orders"),
+					resource(ofTopic, "missing", "retention.ms"))
 				if n > 1 {
 					req.Resources = req.Resources[:len(req.Resources)-1]
 				}
@@ -300,7 +324,8 @@ func TestPlainTopicsShareTheirConfigs(t *testing.T) {
 					if r.ErrorCode == 0 {
 						t.Errorf("version %d: a missing topic is described", version)
 					}
-				case r.ErrorCode != 0 || r.ErrorMessage != nil || r.ResourceName != "orders" || r.ResourceType != ofTopic || len(r.Configs) != len(controller.TopicConfigs()):
+				case r.ErrorCode != 0 || r.ErrorMessage != nil || r.ResourceName != "orders" ||
+					r.ResourceType != ofTopic || len(r.Configs) != len(controller.TopicConfigs()):
 					t.Fatalf("version %d: %+v", version, r)
 				case *configOf(t, *r, "retention.ms").Value != *one.Configs[0].Value:
 					t.Fatalf("version %d: another value than alone", version)
@@ -335,7 +360,9 @@ func TestIncrementalAlterConfigs(t *testing.T) {
 	d.node.largest = 1 << 20
 	d.node.create("orders", 1, "retention.ms", "60000")
 	c := d.dial(t)
-	alter := func(dry bool, version int16, resources ...kmsg.IncrementalAlterConfigsRequestResource) []kmsg.IncrementalAlterConfigsResponseResource {
+	alter := func(
+		dry bool, version int16, resources ...kmsg.IncrementalAlterConfigsRequestResource,
+	) []kmsg.IncrementalAlterConfigsResponseResource {
 		t.Helper()
 		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 		req.Resources, req.ValidateOnly = resources, dry
@@ -346,27 +373,48 @@ func TestIncrementalAlterConfigs(t *testing.T) {
 		code  int16
 		says  string
 	}{
-		"unknown config":     {change(ofTopic, "orders", "retention.mss=5"), invalidConfig, `nearest "retention.ms"`},
-		"config of the past": {change(ofTopic, "orders", "message.format.version=2.0"), invalidConfig, "removed in Kafka 4"},
-		"bad value":          {change(ofTopic, "orders", "retention.ms=soon"), invalidConfig, "must be an integer"},
-		"above the node's":   {change(ofTopic, "orders", "max.message.bytes=2000000"), invalidConfig, "at most 1048576 bytes"},
-		"no list":            {change(ofTopic, "orders", "retention.ms+=5"), invalidConfig, "not a list"},
-		"set to nothing":     {kmsg.IncrementalAlterConfigsRequestResource{ResourceType: ofTopic, ResourceName: "orders", Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.ms"}}}, invalidRequest, "cannot be set to null"},
-		"twice":              {change(ofTopic, "orders", "retention.ms=5", "retention.ms!"), invalidRequest, "twice"},
-		"no such operation":  {kmsg.IncrementalAlterConfigsRequestResource{ResourceType: ofTopic, ResourceName: "orders", Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.ms", Op: 9, Value: ptr("5")}}}, invalidRequest, "unknown operation 9"},
+		"unknown config": {change(ofTopic, "orders", "retention.mss=5"), invalidConfig, `nearest "retention.ms"`},
+		"config of the past": {
+			change(ofTopic, "orders", "message.format.version=2.0"), invalidConfig, "removed in Kafka 4",
+		},
+		"bad value": {change(ofTopic, "orders", "retention.ms=soon"), invalidConfig, "must be an integer"},
+		"above the node's": {
+			change(ofTopic, "orders", "max.message.bytes=2000000"), invalidConfig, "at most 1048576 bytes",
+		},
+		"no list": {change(ofTopic, "orders", "retention.ms+=5"), invalidConfig, "not a list"},
+		"set to nothing": {
+			kmsg.IncrementalAlterConfigsRequestResource{ResourceType: ofTopic, ResourceName: "orders",
+				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.ms"}}}, invalidRequest,
+			"cannot be set to null",
+		},
+		"twice": {change(ofTopic, "orders", "retention.ms=5", "retention.ms!"), invalidRequest, "twice"},
+		"no such operation": {
+			kmsg.IncrementalAlterConfigsRequestResource{ResourceType: ofTopic, ResourceName: "orders",
+				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.ms", Op: 9,
+					Value: ptr("5")}}}, invalidRequest, "unknown operation 9",
+		},
 		"no such topic":      {change(ofTopic, "nowhere", "retention.ms=5"), unknownTopicOrPartition, "does not exist"},
 		"a node's setting":   {change(ofBroker, "1", "log.retention.ms=5"), 0, ""},
 		"all nodes' setting": {change(ofBroker, "", "log.retention.ms=5"), 0, ""},
-		"another node's":     {change(ofBroker, "2", "log.retention.ms=5"), invalidRequest, "send the request to node 2"},
-		"a bad one":          {change(ofBroker, "1", "log.retention.ms=bad"), invalidConfig, "is bad"},
-		"nothing of a node":  {change(ofBroker, "1"), 0, ""},
-		"end of throttling":  {change(ofBroker, "1", "replica.alter.log.dirs.io.max.bytes.per.second!"), 0, ""},
-		"loggers":            {change(kmsg.ConfigResourceTypeBrokerLogger, "1", "root=DEBUG"), invalidRequest, "log.level"},
-		"a group":            {change(ofGroup, "billing", "consume.enable=maybe"), invalidConfig, "one of true, false"},
-		"list, nothing new":  {change(ofTopic, "orders", "cleanup.policy+=delete"), 0, ""},
-		"compact":            {change(ofTopic, "orders", "cleanup.policy+=compact"), 0, ""},
-		"compressed":         {change(ofTopic, "orders", "cleanup.policy+=compressed"), invalidConfig, "delete, compact, both"},
-		"lags that exclude":  {change(ofTopic, "orders", "min.compaction.lag.ms=5", "max.compaction.lag.ms=4"), invalidConfig, "max.compaction.lag.ms, which is 4"},
+		"another node's": {
+			change(ofBroker, "2", "log.retention.ms=5"), invalidRequest, "send the request to node 2",
+		},
+		"a bad one":         {change(ofBroker, "1", "log.retention.ms=bad"), invalidConfig, "is bad"},
+		"nothing of a node": {change(ofBroker, "1"), 0, ""},
+		"end of throttling": {change(ofBroker, "1", "replica.alter.log.dirs.io.max.bytes.per.second!"), 0, ""},
+		"loggers": {
+			change(kmsg.ConfigResourceTypeBrokerLogger, "1", "root=DEBUG"), invalidRequest, "log.level",
+		},
+		"a group":           {change(ofGroup, "billing", "consume.enable=maybe"), invalidConfig, "one of true, false"},
+		"list, nothing new": {change(ofTopic, "orders", "cleanup.policy+=delete"), 0, ""},
+		"compact":           {change(ofTopic, "orders", "cleanup.policy+=compact"), 0, ""},
+		"compressed": {
+			change(ofTopic, "orders", "cleanup.policy+=compressed"), invalidConfig, "delete, compact, both",
+		},
+		"lags that exclude": {
+			change(ofTopic, "orders", "min.compaction.lag.ms=5", "max.compaction.lag.ms=4"), invalidConfig,
+			"max.compaction.lag.ms, which is 4",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for version := int16(0); version <= 1; version++ {
@@ -380,7 +428,8 @@ func TestIncrementalAlterConfigs(t *testing.T) {
 			}
 		})
 	}
-	if got := settings.requests(); len(got) != 4 || got[0] != "1 log.retention.ms 0 dry=true" && got[0] != "-1 log.retention.ms 0 dry=true" {
+	if got := settings.requests(); len(got) != 4 ||
+		got[0] != "1 log.retention.ms 0 dry=true" && got[0] != "-1 log.retention.ms 0 dry=true" {
 		t.Errorf("asked for settings: %q", got)
 	}
 	orders := func() string {
@@ -391,8 +440,10 @@ func TestIncrementalAlterConfigs(t *testing.T) {
 	if got := orders(); got != "map[retention.ms:60000]" {
 		t.Errorf("a dry run left %s", got)
 	}
-	got := alter(false, 1, change(ofTopic, "orders", "retention.ms!", "retention.bytes=5"), change(ofTopic, "nowhere", "retention.ms=7"),
-		change(ofGroup, "billing", "consume.enable=false"), change(ofGroup, "same", "consume.enable=false"), change(ofGroup, "same", "consume.enable=true"))
+	got := alter(false, 1, change(ofTopic, "orders", "retention.ms!", "retention.bytes=5"),
+		change(ofTopic, "nowhere", "retention.ms=7"),
+		change(ofGroup, "billing", "consume.enable=false"), change(ofGroup, "same", "consume.enable=false"),
+		change(ofGroup, "same", "consume.enable=true"))
 	for i, want := range []int16{0, unknownTopicOrPartition, 0, invalidRequest, invalidRequest} {
 		if got[i].ErrorCode != want {
 			t.Errorf("#%d: error %d %v, want %d", i, got[i].ErrorCode, got[i].ErrorMessage, want)

@@ -44,7 +44,9 @@ const (
 	shareKind    groupKind = "share"
 )
 
-func (f *Front) describeConsumerGroup(name string, kind groupKind, topics *topicSnapshot) kmsg.ConsumerGroupDescribeResponseGroup {
+func (f *Front) describeConsumerGroup(
+	name string, kind groupKind, topics *topicSnapshot,
+) kmsg.ConsumerGroupDescribeResponseGroup {
 	out := kmsg.NewConsumerGroupDescribeResponseGroup()
 	out.Group, out.Members = name, []kmsg.ConsumerGroupDescribeResponseGroupMember{}
 	host, err := f.coordinator(name)
@@ -68,7 +70,8 @@ func (f *Front) describeConsumerGroup(name string, kind groupKind, topics *topic
 	}
 	for _, n := range d.Consumers {
 		m := kmsg.NewConsumerGroupDescribeResponseGroupMember()
-		m.MemberID, m.ClientID, m.ClientHost, m.SubscribedTopics, m.MemberType = n.ID, n.ID, "/"+n.Host, n.Topics, otherMember
+		m.MemberID, m.ClientID, m.ClientHost, m.SubscribedTopics, m.MemberType = n.ID, n.ID, "/"+n.Host, n.Topics,
+			otherMember
 		m.Assignment = assignmentOf(n.Locked, topics)
 		out.Members = append(out.Members, m)
 	}
@@ -78,7 +81,8 @@ func (f *Front) describeConsumerGroup(name string, kind groupKind, topics *topic
 func describedMember(from *group.DescribedMember, topics *topicSnapshot) kmsg.ConsumerGroupDescribeResponseGroupMember {
 	m := kmsg.NewConsumerGroupDescribeResponseGroupMember()
 	m.MemberID, m.InstanceID, m.RackID, m.MemberEpoch = from.ID, orNull(from.Instance), orNull(from.Rack), from.Epoch
-	m.ClientID, m.ClientHost, m.SubscribedTopics, m.MemberType = from.ClientID, from.ClientHost, from.Topics, consumerMember
+	m.ClientID, m.ClientHost, m.SubscribedTopics, m.MemberType = from.ClientID, from.ClientHost, from.Topics,
+		consumerMember
 	m.SubscribedTopicRegex = &from.Regex
 	m.Assignment, m.TargetAssignment = assignmentOf(from.Has, topics), assignmentOf(from.Target, topics)
 	if from.Classic {
@@ -96,7 +100,8 @@ func assignmentOf(queues []message.Queue, topics *topicSnapshot) kmsg.Assignment
 		if i == 0 || q.Topic != queues[i-1].Topic {
 			name := ""
 			if name, known = topics.Name(q.Topic); known {
-				a.TopicPartitions = append(a.TopicPartitions, kmsg.AssignmentTopicPartition{TopicID: q.Topic, Topic: name})
+				a.TopicPartitions = append(a.TopicPartitions,
+					kmsg.AssignmentTopicPartition{TopicID: q.Topic, Topic: name})
 			}
 		}
 		if known {

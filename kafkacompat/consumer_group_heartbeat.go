@@ -39,7 +39,9 @@ func (f *Front) consumerGroupHeartbeat(r *kafka.Request) kafka.Reply {
 }
 
 // awaitHeartbeat passes a consumer group or share group heartbeat to the coordinator and responds with the result.
-func awaitHeartbeat[R kafka.Response](r *kafka.Request, host *group.Host, h *group.ConsumerHeartbeat, respond func(group.HeartbeatResult) R) kafka.Reply {
+func awaitHeartbeat[R kafka.Response](
+	r *kafka.Request, host *group.Host, h *group.ConsumerHeartbeat, respond func(group.HeartbeatResult) R,
+) kafka.Reply {
 	h.ClientID, h.ClientHost, h.Subscribes = deref(r.ClientID), "/"+r.Conn.RemoteAddr().Addr().String(), h.Topics != nil
 	future := host.ConsumerHeartbeat(h)
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
@@ -60,13 +62,15 @@ const defaultRebalanceTimeout = 5 * time.Minute
 func completeRejoin(req *kmsg.ConsumerGroupHeartbeatRequest) {
 	subscribes := req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil
 	if req.MemberEpoch == 0 && subscribes && req.RebalanceTimeoutMillis == -1 && req.Topics == nil {
-		req.RebalanceTimeoutMillis, req.Topics = int32(defaultRebalanceTimeout.Milliseconds()), []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+		req.RebalanceTimeoutMillis, req.Topics = int32(defaultRebalanceTimeout.Milliseconds()),
+			[]kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	}
 }
 
 func (f *Front) consumerCoordinator(req *kmsg.ConsumerGroupHeartbeatRequest) (*group.Host, error) {
 	if !controller.ConsumerGroups(f.node.Image()) {
-		return nil, faultf(unsupportedVersion, "not all nodes support the consumer group protocol (KIP-848) yet; upgrade them, or set group.protocol=classic in the client")
+		return nil, faultf(unsupportedVersion, "not all nodes support the consumer group protocol (KIP-848) yet; "+
+			"upgrade them, or set group.protocol=classic in the client")
 	}
 	if reason := validateHeartbeat(req); reason != "" {
 		return nil, faultf(invalidRequest, "%s", reason)
@@ -128,10 +132,13 @@ func consumerHeartbeatResponse(h group.HeartbeatResult) *kmsg.ConsumerGroupHeart
 	if !h.Assigned {
 		return resp
 	}
-	resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{Topics: []kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{}}
+	resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{
+		Topics: []kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{},
+	}
 	for i, q := range h.Queues {
 		if i == 0 || q.Topic != h.Queues[i-1].Topic {
-			resp.Assignment.Topics = append(resp.Assignment.Topics, kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: q.Topic})
+			resp.Assignment.Topics = append(resp.Assignment.Topics,
+				kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: q.Topic})
 		}
 		last := &resp.Assignment.Topics[len(resp.Assignment.Topics)-1]
 		last.Partitions = append(last.Partitions, q.Number)

@@ -15,11 +15,14 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-func consumerHeartbeat(member string, epoch int32, change func(*kmsg.ConsumerGroupHeartbeatRequest)) *kmsg.ConsumerGroupHeartbeatRequest {
+func consumerHeartbeat(
+	member string, epoch int32, change func(*kmsg.ConsumerGroupHeartbeatRequest),
+) *kmsg.ConsumerGroupHeartbeatRequest {
 	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	req.Group, req.MemberID, req.MemberEpoch = "billing", member, epoch
 	if epoch == 0 {
-		req.RebalanceTimeoutMillis, req.SubscribedTopicNames, req.Topics = 30000, []string{"orders"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+		req.RebalanceTimeoutMillis, req.SubscribedTopicNames, req.Topics = 30000, []string{"orders"},
+			[]kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	}
 	if change != nil {
 		change(req)
@@ -90,8 +93,12 @@ func TestConsumerGroupHeartbeat(t *testing.T) {
 		{"s2", 0, static("i"), none, "4: "},
 		{"a", 3, owns(0, 1), none, "4: 0 1"}, // had already revoked two
 		{"s2", 4, static("i"), none, "4: 2 3"},
-		{"x", 0, func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.ServerAssignor = kmsg.StringPtr("odd") }, unsupportedAssignor, ""},
-		{"x", 0, func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.SubscribedTopicRegex = kmsg.StringPtr("a[") }, invalidRegularExpression, ""},
+		{"x", 0, func(r *kmsg.ConsumerGroupHeartbeatRequest) {
+			r.ServerAssignor = kmsg.StringPtr("odd")
+		}, unsupportedAssignor, ""},
+		{"x", 0, func(r *kmsg.ConsumerGroupHeartbeatRequest) {
+			r.SubscribedTopicRegex = kmsg.StringPtr("a[")
+		}, invalidRegularExpression, ""},
 		{"x", 0, func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.RebalanceTimeoutMillis = -1 }, invalidRequest, ""},
 		{"x", 0, func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.Topics = nil }, invalidRequest, ""},
 		{"x", 0, func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.SubscribedTopicNames = nil }, invalidRequest, ""},
@@ -105,7 +112,8 @@ func TestConsumerGroupHeartbeat(t *testing.T) {
 			got = fmt.Sprintf("%d: %s", r.MemberEpoch, assigned(r))
 		}
 		if r.ErrorCode != step.code || got != step.want || (r.ErrorCode != none) != (r.ErrorMessage != nil) {
-			t.Fatalf("step %d, %s at %d: error %d %q, %q; want %d, %q", i, step.member, step.epoch, r.ErrorCode, deref(r.ErrorMessage), got, step.code, step.want)
+			t.Fatalf("step %d, %s at %d: error %d %q, %q; want %d, %q", i, step.member, step.epoch, r.ErrorCode,
+				deref(r.ErrorMessage), got, step.code, step.want)
 		}
 	}
 	n.restart() // acknowledged state is durable
@@ -122,7 +130,9 @@ func TestJoinWithOnlySubscriptionIsAccepted(t *testing.T) {
 	n := openGroupNode(t, Options{Groups: quickGroups()})
 	n.node.create("orders", 4)
 	n.loaded()
-	r := beat(t, n.dial(), consumerHeartbeat("a", 0, func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.RebalanceTimeoutMillis, r.Topics = -1, nil }))
+	r := beat(t, n.dial(), consumerHeartbeat("a", 0, func(r *kmsg.ConsumerGroupHeartbeatRequest) {
+		r.RebalanceTimeoutMillis, r.Topics = -1, nil
+	}))
 	if r.ErrorCode != none || assigned(r) != "0 1 2 3" {
 		t.Errorf("%+v, want all partitions", r)
 	}
@@ -139,23 +149,29 @@ func TestConsumerGroupsAreDescribed(t *testing.T) {
 	if r := beat(t, c, consumerHeartbeat("a", 0, nil)); r.ErrorCode != none {
 		t.Fatalf("%+v", r)
 	}
-	described := roundTrip(t, c, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{"billing", "nobody"}}, 1, kmsg.NewPtrConsumerGroupDescribeResponse()).Groups
+	described := roundTrip(t, c, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{"billing", "nobody"}}, 1,
+		kmsg.NewPtrConsumerGroupDescribeResponse()).Groups
 	g := described[0]
-	if g.ErrorCode != none || g.State != "Stable" || g.Epoch != 1 || g.AssignmentEpoch != 1 || g.AssignorName != "uniform" || len(g.Members) != 1 {
+	if g.ErrorCode != none || g.State != "Stable" || g.Epoch != 1 || g.AssignmentEpoch != 1 ||
+		g.AssignorName != "uniform" || len(g.Members) != 1 {
 		t.Fatalf("%+v", g)
 	}
-	if m := g.Members[0]; m.MemberID != "a" || m.MemberEpoch != 1 || m.MemberType != consumerMember || !slices.Equal(m.SubscribedTopics, []string{"orders"}) ||
-		len(m.Assignment.TopicPartitions) != 1 || m.Assignment.TopicPartitions[0].Topic != "orders" || len(m.TargetAssignment.TopicPartitions[0].Partitions) != 2 {
+	if m := g.Members[0]; m.MemberID != "a" || m.MemberEpoch != 1 || m.MemberType != consumerMember ||
+		!slices.Equal(m.SubscribedTopics, []string{"orders"}) ||
+		len(m.Assignment.TopicPartitions) != 1 || m.Assignment.TopicPartitions[0].Topic != "orders" ||
+		len(m.TargetAssignment.TopicPartitions[0].Partitions) != 2 {
 		t.Errorf("%+v", m)
 	}
 	if described[1].ErrorCode != groupIDNotFound {
 		t.Errorf("%+v", described[1])
 	}
-	old := roundTrip(t, c, &kmsg.DescribeGroupsRequest{Groups: []string{"billing"}}, 6, kmsg.NewPtrDescribeGroupsResponse()).Groups[0]
+	old := roundTrip(t, c, &kmsg.DescribeGroupsRequest{Groups: []string{"billing"}}, 6,
+		kmsg.NewPtrDescribeGroupsResponse()).Groups[0]
 	if old.ErrorCode != groupIDNotFound || deref(old.ErrorMessage) != "Group billing is not a classic group." {
 		t.Errorf("%+v", old)
 	}
-	for filter, want := range map[[2]string]int{{"", ""}: 1, {"Consumer", ""}: 1, {"classic", ""}: 0, {"consumer", "stable"}: 1, {"consumer", "Reconciling"}: 0} {
+	for filter, want := range map[[2]string]int{{"", ""}: 1, {"Consumer", ""}: 1, {"classic", ""}: 0,
+		{"consumer", "stable"}: 1, {"consumer", "Reconciling"}: 0} {
 		req := kmsg.NewPtrListGroupsRequest()
 		if filter[0] != "" {
 			req.TypesFilter = []string{filter[0]}
@@ -163,7 +179,8 @@ func TestConsumerGroupsAreDescribed(t *testing.T) {
 		if filter[1] != "" {
 			req.StatesFilter = []string{filter[1]}
 		}
-		if listed := roundTrip(t, c, req, 5, kmsg.NewPtrListGroupsResponse()).Groups; len(listed) != want || want > 0 && listed[0].GroupType != consumerType {
+		if listed := roundTrip(t, c, req, 5, kmsg.NewPtrListGroupsResponse()).Groups; len(listed) != want ||
+			want > 0 && listed[0].GroupType != consumerType {
 			t.Errorf("%v: %+v", filter, listed)
 		}
 	}
@@ -199,12 +216,17 @@ func TestOffsetsOfConsumerGroups(t *testing.T) {
 	} {
 		commit := kmsg.NewPtrOffsetCommitRequest()
 		commit.Group, commit.MemberID, commit.Generation = "billing", tc.member, tc.epoch
-		commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: tc.number, Offset: 5}}}}
-		if got := roundTrip(t, c, commit, 9, kmsg.NewPtrOffsetCommitResponse()).Topics[0].Partitions[0].ErrorCode; got != tc.commit {
+		commit.Topics = []kmsg.OffsetCommitRequestTopic{
+			{Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: tc.number, Offset: 5}}},
+		}
+		if got := roundTrip(t, c, commit, 9, kmsg.NewPtrOffsetCommitResponse()).
+			Topics[0].Partitions[0].ErrorCode; got != tc.commit {
 			t.Errorf("%+v: commit %d", tc, got)
 		}
 		fetch := kmsg.NewPtrOffsetFetchRequest()
-		fetch.Groups = []kmsg.OffsetFetchRequestGroup{{Group: "billing", MemberID: orNull(tc.member), MemberEpoch: tc.epoch}}
+		fetch.Groups = []kmsg.OffsetFetchRequestGroup{
+			{Group: "billing", MemberID: orNull(tc.member), MemberEpoch: tc.epoch},
+		}
 		if got := roundTrip(t, c, fetch, 9, kmsg.NewPtrOffsetFetchResponse()).Groups[0].ErrorCode; got != tc.fetch {
 			t.Errorf("%+v: fetch %d", tc, got)
 		}
@@ -214,7 +236,8 @@ func TestOffsetsOfConsumerGroups(t *testing.T) {
 // TestSubscribable: regular expressions match the current topics, and the snapshot version changes only when topics
 // change.
 func TestSubscribable(t *testing.T) {
-	img, err := new(image.Image).Apply(&image.Cluster{ID: "c", Slots: 1}, &image.Topic{ID: image.UUID{1}, Name: "orders", Queues: make([]image.Placement, 2)})
+	img, err := new(image.Image).Apply(&image.Cluster{ID: "c", Slots: 1},
+		&image.Topic{ID: image.UUID{1}, Name: "orders", Queues: make([]image.Placement, 2)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -238,10 +261,12 @@ func TestSubscribable(t *testing.T) {
 	if got := names(first.Matching("ord.*|in")); got != "orders2 <nil>" {
 		t.Error(got)
 	}
-	if same := change(&image.Group{Name: "g", Configs: map[string]string{"a": "b"}}); same.Version() != first.Version() {
+	if same := change(&image.Group{Name: "g", Configs: map[string]string{"a": "b"}}); same.Version() !=
+		first.Version() {
 		t.Error("a group's config is another version of the topics")
 	}
-	second := change(&image.Topic{ID: image.UUID{2}, Name: "order", Queues: make([]image.Placement, 1)}, &image.Topic{ID: image.UUID{3}, Name: "invoices"},
+	second := change(&image.Topic{ID: image.UUID{2}, Name: "order", Queues: make([]image.Placement, 1)},
+		&image.Topic{ID: image.UUID{3}, Name: "invoices"},
 		&image.Topic{ID: image.UUID{1}, Name: "orders", Queues: make([]image.Placement, 5)})
 	if got := names(second.Matching("ord.*|in")); second.Version() == first.Version() || got != "order1 orders5 <nil>" {
 		t.Error(second.Version(), got)
@@ -272,7 +297,8 @@ func TestConsumerProtocolRejectedWithOlderNodes(t *testing.T) {
 	}
 	n.node.image.Store(img)
 	r := beat(t, n.dial(), consumerHeartbeat("a", 0, nil))
-	const why = "not all nodes support the consumer group protocol (KIP-848) yet; upgrade them, or set group.protocol=classic in the client"
+	const why = "not all nodes support the consumer group protocol (KIP-848) yet; upgrade them, or set " +
+		"group.protocol=classic in the client"
 	if r.ErrorCode != unsupportedVersion || deref(r.ErrorMessage) != why {
 		t.Errorf("%+v: %s", r, deref(r.ErrorMessage))
 	}
@@ -289,7 +315,9 @@ func TestGroupTimeoutOverrides(t *testing.T) {
 		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 		req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
 			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "billing",
-			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Op: kmsg.IncrementalAlterConfigOpSet, Value: &value}},
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+				{Name: name, Op: kmsg.IncrementalAlterConfigOpSet, Value: &value},
+			},
 		}}
 		return roundTrip(t, c, req, 1, kmsg.NewPtrIncrementalAlterConfigsResponse()).Resources[0].ErrorCode
 	}
@@ -321,7 +349,8 @@ func TestRocketMQMembersInConsumerGroups(t *testing.T) {
 	t.Parallel()
 	clients := group.NewClients(1)
 	clients.Set(consumer(1, "10.0.0.7", "billing"))
-	n := openGroupNode(t, Options{Groups: quickGroups(), Nodes: func(image.ShardID) group.Nodes { return oneNode{clients} }})
+	n := openGroupNode(t,
+		Options{Groups: quickGroups(), Nodes: func(image.ShardID) group.Nodes { return oneNode{clients} }})
 	n.node.create("orders", 2)
 	n.loaded()
 	c := n.dial()
@@ -330,7 +359,8 @@ func TestRocketMQMembersInConsumerGroups(t *testing.T) {
 	}
 	var g kmsg.ConsumerGroupDescribeResponseGroup
 	bubble.Eventually(t, func() bool { // the coordinator learns of RocketMQ clients asynchronously
-		g = roundTrip(t, c, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{"billing"}}, 1, kmsg.NewPtrConsumerGroupDescribeResponse()).Groups[0]
+		g = roundTrip(t, c, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{"billing"}}, 1,
+			kmsg.NewPtrConsumerGroupDescribeResponse()).Groups[0]
 		return len(g.Members) == 2
 	})
 	if a, other := g.Members[0], g.Members[1]; a.MemberType != consumerMember || other.MemberType != otherMember ||
@@ -340,7 +370,8 @@ func TestRocketMQMembersInConsumerGroups(t *testing.T) {
 	if r := beat(t, c, consumerHeartbeat("a", -1, nil)); r.ErrorCode != none {
 		t.Errorf("%+v", r)
 	}
-	deleted := roundTrip(t, c, &kmsg.DeleteGroupsRequest{Groups: []string{"billing"}}, 2, kmsg.NewPtrDeleteGroupsResponse()).Groups[0]
+	deleted := roundTrip(t, c, &kmsg.DeleteGroupsRequest{Groups: []string{"billing"}}, 2,
+		kmsg.NewPtrDeleteGroupsResponse()).Groups[0]
 	if deleted.ErrorCode != nonEmptyGroup {
 		t.Errorf("deleted with a member of RocketMQ: error %d", deleted.ErrorCode)
 	}

@@ -96,7 +96,8 @@ func (c *coordinators) find(shard image.ShardID) (*coordinator, error) {
 		nodes = of(shard)
 	}
 	host, err := group.Open(group.Config{
-		Storage: groupStorage{c.f.node, shard, store}, Nodes: nodes, Options: c.f.options().Groups, Topic: c.topic, Topics: c.f.topics, Setting: c.f.groupSetting, Now: c.f.options().Now, Logger: c.f.log.With("shard", shard),
+		Storage: groupStorage{c.f.node, shard, store}, Nodes: nodes, Options: c.f.options().Groups, Topic: c.topic,
+		Topics: c.f.topics, Setting: c.f.groupSetting, Now: c.f.options().Now, Logger: c.f.log.With("shard", shard),
 		Metrics: c.f.options().Metrics,
 	})
 	var transactions *txn.Host
@@ -118,7 +119,8 @@ func (c *coordinators) find(shard image.ShardID) (*coordinator, error) {
 func (c *coordinators) openTransactions(shard image.ShardID, store *rocketcore.Store) (*txn.Host, error) {
 	o := c.f.options()
 	return txn.Open(txn.Config{
-		Storage: transactionStorage{store}, Options: o.Transactions, NewProducerID: c.f.producerIDs.take, SendMarkers: c.f.sendMarkers, Now: o.Now,
+		Storage: transactionStorage{store}, Options: o.Transactions, NewProducerID: c.f.producerIDs.take,
+		SendMarkers: c.f.sendMarkers, Now: o.Now,
 		Logger: c.f.log.With("shard", shard), Metrics: o.Metrics,
 	})
 }

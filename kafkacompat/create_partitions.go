@@ -31,7 +31,8 @@ func (f *Front) createPartitions(r *kafka.Request) kafka.Reply {
 			requested := &req.Topics[i]
 			resp.Topics[i].Topic = requested.Topic
 			if len(req.Topics) > controller.MaxTopicsPerCommand {
-				setResult(i, faultf(invalidRequest, "request has %d topics, the limit is %d", len(req.Topics), controller.MaxTopicsPerCommand))
+				setResult(i, faultf(invalidRequest, "request has %d topics, the limit is %d", len(req.Topics),
+					controller.MaxTopicsPerCommand))
 				continue
 			}
 			topic, err := f.topicNamed(img, requested.Topic)
@@ -42,7 +43,9 @@ func (f *Front) createPartitions(r *kafka.Request) kafka.Reply {
 				setResult(i, err)
 				continue
 			}
-			growth := controller.Growth{Name: topic.Name, Queues: requested.Count, Assigned: requested.Assignment != nil}
+			growth := controller.Growth{
+				Name: topic.Name, Queues: requested.Count, Assigned: requested.Assignment != nil,
+			}
 			for n, a := range requested.Assignment {
 				growth.Assignments = append(growth.Assignments, assignment(int32(len(topic.Queues)+n), a.Replicas))
 			}

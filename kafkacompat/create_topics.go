@@ -24,7 +24,8 @@ func (f *Front) createTopics(r *kafka.Request) kafka.Reply {
 		defer cancel()
 		resp := kmsg.NewPtrCreateTopicsResponse()
 		if len(req.Topics) > controller.MaxTopicsPerCommand {
-			err := faultf(invalidRequest, "request has %d topics, the limit is %d", len(req.Topics), controller.MaxTopicsPerCommand)
+			err := faultf(invalidRequest, "request has %d topics, the limit is %d", len(req.Topics),
+				controller.MaxTopicsPerCommand)
 			for i := range req.Topics {
 				resp.Topics = append(resp.Topics, notCreated(req.Topics[i].Topic, err))
 			}

@@ -37,7 +37,8 @@ func (f *Front) delay(a *rocketcore.Append, now int64) error {
 		if id := a.Batch.ProducerID(); id >= 0 {
 			// Sequence numbers wrap from the maximum int32 to 0.
 			o.Producer = &message.Producer{
-				ID: id, Epoch: a.Batch.ProducerEpoch(), Sequence: int32((int64(a.Batch.BaseSequence()) + int64(begin)) & (1<<31 - 1)),
+				ID: id, Epoch: a.Batch.ProducerEpoch(),
+				Sequence: int32((int64(a.Batch.BaseSequence()) + int64(begin)) & (1<<31 - 1)),
 			}
 		}
 		a.Parts = append(a.Parts, rocketcore.Part{
@@ -124,7 +125,8 @@ func (o *delayHeaderLog) logOnce(f *Front, topic message.TopicID, value string) 
 		return
 	}
 	if t, ok := f.node.Image().TopicByID(image.UUID(topic)); ok {
-		f.log.Info("DELAY header is not a delay level, treating it as data; set message.type=NORMAL to disable delay headers for the topic",
+		f.log.Info("DELAY header is not a delay level, treating it as data; set message.type=NORMAL to disable delay "+
+			"headers for the topic",
 			"topic", t.Name, "value", text.Name(value))
 	}
 }

@@ -19,10 +19,12 @@ import (
 // headers. A consumer receives each record once, and none early.
 func TestDelayByHeader(t *testing.T) {
 	levels := message.DelayLevels{100 * time.Millisecond, 200 * time.Millisecond}
-	for name, codec := range map[string]kgo.CompressionCodec{"plain": kgo.NoCompression(), "zstd": kgo.ZstdCompression()} {
+	for name, codec := range map[string]kgo.CompressionCodec{"plain": kgo.NoCompression(),
+		"zstd": kgo.ZstdCompression()} {
 		t.Run(name, func(t *testing.T) {
 			d := openNode(t, Options{Partitions: 1, DelayLevels: levels})
-			client := franz(t, d, kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("late"), kgo.ProducerBatchCompression(codec),
+			client := franz(t, d, kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("late"),
+				kgo.ProducerBatchCompression(codec),
 				kgo.ProducerLinger(50*time.Millisecond))
 			due := map[string]int64{}
 			var records []*kgo.Record
@@ -55,7 +57,8 @@ func TestDelayByHeader(t *testing.T) {
 			for _, r := range consume(t, d, "late", len(records)) {
 				value := string(r.Value)
 				if seen[value] || due[value] > time.Now().UnixMilli() {
-					t.Errorf("record %s, due in %d ms, seen before: %t", value, due[value]-time.Now().UnixMilli(), seen[value])
+					t.Errorf("record %s, due in %d ms, seen before: %t", value, due[value]-time.Now().UnixMilli(),
+						seen[value])
 				}
 				seen[value] = true
 				last = max(last, r.Offset)
@@ -75,12 +78,19 @@ func TestApplicationHeadersDoNotDelay(t *testing.T) {
 	d.node.create("plain", 1, "message.type", "NORMAL")
 	client := franz(t, d)
 	for topic, headers := range map[string][][2]string{
-		"flights": {{"DELAY", "soon"}, {"DELAY", ""}, {"DELAY", "-1"}, {"DELAY", "2.5"}, {"DELAY", "300"}, {"DELAY", "\xff"}, {"DELAY", "0"}},
-		"plain":   {{"DELAY", "soon"}, {"DELAY", "3"}, {"TIMER_DELAY_MS", "soon"}, {"TIMER_DELAY_SEC", "3600"}, {"TIMER_DELIVER_MS", "9999999999999"}},
+		"flights": {
+			{"DELAY", "soon"}, {"DELAY", ""}, {"DELAY", "-1"}, {"DELAY", "2.5"}, {"DELAY", "300"}, {"DELAY", "\xff"},
+			{"DELAY", "0"},
+		},
+		"plain": {
+			{"DELAY", "soon"}, {"DELAY", "3"}, {"TIMER_DELAY_MS", "soon"}, {"TIMER_DELAY_SEC", "3600"},
+			{"TIMER_DELIVER_MS", "9999999999999"},
+		},
 	} {
 		var records []*kgo.Record
 		for _, h := range headers {
-			records = append(records, &kgo.Record{Topic: topic, Headers: []kgo.RecordHeader{{Key: h[0], Value: []byte(h[1])}}})
+			records = append(records,
+				&kgo.Record{Topic: topic, Headers: []kgo.RecordHeader{{Key: h[0], Value: []byte(h[1])}}})
 		}
 		for i, result := range client.ProduceSync(t.Context(), records...) {
 			if result.Err != nil || result.Record.Offset != int64(i) {
@@ -93,7 +103,8 @@ func TestApplicationHeadersDoNotDelay(t *testing.T) {
 			}
 		}
 	}
-	if lines := strings.Count(d.log.String(), "not a delay level"); lines != 1 || !strings.Contains(d.log.String(), "topic=flights") {
+	if lines := strings.Count(d.log.String(), "not a delay level"); lines != 1 ||
+		!strings.Contains(d.log.String(), "topic=flights") {
 		t.Errorf("%d lines of the log tell of it: %s", lines, d.log.String())
 	}
 	delayed := &kgo.Record{Topic: "flights", Headers: []kgo.RecordHeader{{Key: "DELAY", Value: []byte("3")}}}
@@ -131,7 +142,9 @@ func TestSplitBatches(t *testing.T) {
 		records = append(records, r)
 	}
 	producer := message.Producer{ID: 7, Epoch: 2, Sequence: 1<<31 - 2}
-	a := rocketcore.Append{Batch: message.Build(records, message.BuildOptions{Codec: message.CodecZstd, Producer: &producer})}
+	a := rocketcore.Append{
+		Batch: message.Build(records, message.BuildOptions{Codec: message.CodecZstd, Producer: &producer}),
+	}
 	if err := front.delay(&a, now); err != nil {
 		t.Fatal(err)
 	}
@@ -150,7 +163,8 @@ func TestSplitBatches(t *testing.T) {
 			t.Fatal(err)
 		}
 		have := piece{p.Due, got[0].Timestamp - 100, len(got), p.Batch.BaseSequence()}
-		if have != want[i] || p.Batch.ProducerID() != 7 || p.Batch.ProducerEpoch() != 2 || p.Batch.Codec() != message.CodecZstd ||
+		if have != want[i] || p.Batch.ProducerID() != 7 || p.Batch.ProducerEpoch() != 2 ||
+			p.Batch.Codec() != message.CodecZstd ||
 			string(got[0].Key) != fmt.Sprint(want[i].first) {
 			t.Errorf("piece %d is %+v with key %s, want %+v", i, have, got[0].Key, want[i])
 		}

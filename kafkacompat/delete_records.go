@@ -18,7 +18,9 @@ import (
 
 func (f *Front) deleteRecords(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.DeleteRecordsRequest)
-	if err := tooManyPartitions(req.Topics, func(t *kmsg.DeleteRecordsRequestTopic) int { return len(t.Partitions) }); err != nil {
+	if err := tooManyPartitions(req.Topics, func(t *kmsg.DeleteRecordsRequestTopic) int {
+		return len(t.Partitions)
+	}); err != nil {
 		return kafka.Close(err)
 	}
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
@@ -52,7 +54,8 @@ type trims struct {
 }
 
 // planTrim adds a partition's trim to its shard's batch, or sets the partition's error in the response.
-func (f *Front) planTrim(img *image.Image, topic *image.Topic, err error, requested *kmsg.DeleteRecordsRequestTopicPartition,
+func (f *Front) planTrim(img *image.Image, topic *image.Topic, err error,
+	requested *kmsg.DeleteRecordsRequestTopicPartition,
 	out *kmsg.DeleteRecordsResponseTopicPartition, all map[*rocketcore.Store]*trims) {
 	var p partition
 	if err == nil {
@@ -101,7 +104,8 @@ func (f *Front) checkRecordsDeletable(topic *image.Topic) error {
 		return faultf(invalidTopic, "cannot delete records of internal topic %q", topic.Name)
 	}
 	if s := topic.Settings(f.options().Topics); s.Compact && s.KeepAll {
-		return faultf(policyViolation, "cannot delete records of compacted topic %q (%s=%s); write a newer record or a tombstone for the key instead",
+		return faultf(policyViolation, "cannot delete records of compacted topic %q (%s=%s); write a newer record or "+
+			"a tombstone for the key instead",
 			topic.Name, image.CleanupPolicy, image.CompactPolicy)
 	}
 	return nil

@@ -16,14 +16,17 @@ func (f *Front) deleteShareGroupOffsets(r *kafka.Request) kafka.Reply {
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) { return f.deleteShareOffsets(ctx, req) })
 }
 
-func (f *Front) deleteShareOffsets(ctx context.Context, req *kmsg.DeleteShareGroupOffsetsRequest) (kafka.Response, error) {
+func (f *Front) deleteShareOffsets(
+	ctx context.Context, req *kmsg.DeleteShareGroupOffsetsRequest,
+) (kafka.Response, error) {
 	resp := kmsg.NewPtrDeleteShareGroupOffsetsResponse()
 	host, d, err := f.emptyShareGroup(ctx, req.GroupID)
 	switch {
 	case err != nil:
 	case d == nil:
 		err = faultf(groupIDNotFound, "Group %s not found.", req.GroupID)
-	case !d.Share && d.ProtocolType != "": // a group that AlterShareGroupOffsets created has offsets but no protocol type
+	case !d.Share && d.ProtocolType != "":
+		// a group that AlterShareGroupOffsets created has offsets but no protocol type
 		err = faultf(groupIDNotFound, "Group %s is not a share group.", req.GroupID)
 	}
 	if err != nil {

@@ -84,7 +84,9 @@ func duplicateTopics(topics []kmsg.DeleteTopicsRequestTopic) map[string]bool {
 	return duplicates
 }
 
-func (f *Front) refToDelete(version int16, requested int, t kmsg.DeleteTopicsRequestTopic) (controller.TopicRef, error) {
+func (f *Front) refToDelete(
+	version int16, requested int, t kmsg.DeleteTopicsRequestTopic,
+) (controller.TopicRef, error) {
 	byID := t.TopicID != (image.UUID{})
 	switch {
 	case f.options().NoDeleteTopics && version >= 3:
@@ -92,7 +94,8 @@ func (f *Front) refToDelete(version int16, requested int, t kmsg.DeleteTopicsReq
 	case f.options().NoDeleteTopics:
 		return controller.TopicRef{}, faultf(invalidRequest, "topic deletion is disabled (delete.topic.enable)")
 	case requested > controller.MaxTopicsPerCommand:
-		return controller.TopicRef{}, faultf(invalidRequest, "request has %d topics, the limit is %d", requested, controller.MaxTopicsPerCommand)
+		return controller.TopicRef{}, faultf(invalidRequest, "request has %d topics, the limit is %d", requested,
+			controller.MaxTopicsPerCommand)
 	case byID == (t.Topic != nil):
 		return controller.TopicRef{}, faultf(invalidRequest, "specify either the topic name or the topic id")
 	case byID:

@@ -91,7 +91,9 @@ func (f *Front) describeResources(req *kmsg.DescribeConfigsRequest, plain []bool
 }
 
 // describeAll describes the named configs, or all of them if named is empty, ordered by name.
-func describeAll(req *kmsg.DescribeConfigsRequest, configs []config, named []string) (all []kmsg.DescribeConfigsResponseResourceConfig) {
+func describeAll(
+	req *kmsg.DescribeConfigsRequest, configs []config, named []string,
+) (all []kmsg.DescribeConfigsResponseResourceConfig) {
 	slices.SortFunc(configs, func(a, b config) int { return cmp.Compare(a.name, b.name) })
 	for n := range configs {
 		if len(named) == 0 || slices.Contains(named, configs[n].name) {
@@ -108,7 +110,8 @@ func (f *Front) configsOf(kind kmsg.ConfigResourceType, name string) ([]config, 
 	case kmsg.ConfigResourceTypeTopic:
 		topic, err := f.topicNamed(img, name)
 		if err != nil {
-			if nameErr := controller.CheckTopicName(name, image.ByKafka, false); errors.Is(nameErr, controller.ErrInvalidTopicName) {
+			if nameErr := controller.CheckTopicName(name, image.ByKafka, false); errors.Is(nameErr,
+				controller.ErrInvalidTopicName) {
 				err = nameErr // no topic can have this name
 			}
 			return nil, err
@@ -143,7 +146,8 @@ func (f *Front) checkBroker(name string) error {
 	case err != nil:
 		return faultf(invalidRequest, "invalid node id %.100q", name)
 	case int32(id) != int32(f.node.ID()):
-		return faultf(invalidRequest, "node %d serves only its own configs; send the request to node %d", f.node.ID(), id)
+		return faultf(invalidRequest, "node %d serves only its own configs; send the request to node %d", f.node.ID(),
+			id)
 	}
 	return nil
 }
@@ -152,7 +156,8 @@ func (f *Front) checkBroker(name string) error {
 func unknownResource(kind kmsg.ConfigResourceType) error {
 	switch kind {
 	case kmsg.ConfigResourceTypeBrokerLogger:
-		return faultf(invalidRequest, "broker logger configs are not supported; a node has one log level, set at startup (log.level)")
+		return faultf(invalidRequest,
+			"broker logger configs are not supported; a node has one log level, set at startup (log.level)")
 	case kmsg.ConfigResourceTypeClientMetrics:
 		return faultf(invalidRequest, "client metrics configs are not supported")
 	default:

@@ -71,7 +71,8 @@ func (f *Front) describeGroup(name string, req *kmsg.DescribeGroupsRequest) kmsg
 	}
 	for _, n := range d.Consumers {
 		out.Members = append(out.Members, kmsg.DescribeGroupsResponseGroupMember{
-			MemberID: n.ID, ClientID: n.ID, ClientHost: "/" + n.Host, ProtocolMetadata: subscription(&n), MemberAssignment: lockedAssignment(&n, topics),
+			MemberID: n.ID, ClientID: n.ID, ClientHost: "/" + n.Host, ProtocolMetadata: subscription(&n),
+			MemberAssignment: lockedAssignment(&n, topics),
 		})
 	}
 	return out

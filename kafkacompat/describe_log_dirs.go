@@ -91,5 +91,6 @@ func addCompaction(p *kmsg.DescribeLogDirsResponseDirTopicPartition, store *rock
 	if err != nil {
 		return // the partition is being deleted
 	}
-	(&kafka.Compaction{Until: int64(c.Until), BytesBefore: c.Written, BytesAfter: c.Left, Dirty: c.Dirty, LastRound: c.Last, Failed: c.Failed}).AddTo(&p.UnknownTags)
+	(&kafka.Compaction{Until: int64(c.Until), BytesBefore: c.Written, BytesAfter: c.Left, Dirty: c.Dirty,
+		LastRound: c.Last, Failed: c.Failed}).AddTo(&p.UnknownTags)
 }

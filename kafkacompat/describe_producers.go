@@ -15,7 +15,9 @@ import (
 
 func (f *Front) describeProducers(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.DescribeProducersRequest)
-	if err := tooManyPartitions(req.Topics, func(t *kmsg.DescribeProducersRequestTopic) int { return len(t.Partitions) }); err != nil {
+	if err := tooManyPartitions(req.Topics, func(t *kmsg.DescribeProducersRequestTopic) int {
+		return len(t.Partitions)
+	}); err != nil {
 		return kafka.Close(err)
 	}
 	return kafka.Deferred(func(context.Context) (kafka.Response, error) {
@@ -25,7 +27,8 @@ func (f *Front) describeProducers(r *kafka.Request) kafka.Reply {
 		requested := map[*rocketcore.Store]map[message.Queue]*kmsg.DescribeProducersResponseTopicPartition{}
 		for i := range req.Topics {
 			out := &resp.Topics[i]
-			out.Topic, out.Partitions = req.Topics[i].Topic, make([]kmsg.DescribeProducersResponseTopicPartition, len(req.Topics[i].Partitions))
+			out.Topic, out.Partitions = req.Topics[i].Topic,
+				make([]kmsg.DescribeProducersResponseTopicPartition, len(req.Topics[i].Partitions))
 			topic, unknown := f.topicNamed(img, out.Topic)
 			for j, number := range req.Topics[i].Partitions {
 				part := &out.Partitions[j]
@@ -65,7 +68,8 @@ func fillProducers(store *rocketcore.Store, parts map[message.Queue]*kmsg.Descri
 		part := parts[q]
 		for _, p := range producers {
 			out := kmsg.NewDescribeProducersResponseTopicPartitionActiveProducer()
-			out.ProducerID, out.ProducerEpoch, out.LastSequence, out.LastTimestamp = p.ID, int32(p.Epoch), p.LastSequence, p.LastTime
+			out.ProducerID, out.ProducerEpoch, out.LastSequence, out.LastTimestamp = p.ID, int32(p.Epoch),
+				p.LastSequence, p.LastTime
 			out.CoordinatorEpoch, out.CurrentTxnStartOffset = p.CoordinatorEpoch, int64(p.Transaction)
 			part.ActiveProducers = append(part.ActiveProducers, out)
 		}

@@ -55,7 +55,9 @@ func (f *Front) describeQuorum(r *kafka.Request) kafka.Reply {
 	})
 }
 
-func quorumPartition(img *image.Image, q *Quorum, topic string, number int32) kmsg.DescribeQuorumResponseTopicPartition {
+func quorumPartition(
+	img *image.Image, q *Quorum, topic string, number int32,
+) kmsg.DescribeQuorumResponseTopicPartition {
 	out := kmsg.NewDescribeQuorumResponseTopicPartition()
 	out.Partition, out.LeaderID, out.LeaderEpoch, out.HighWatermark = number, -1, -1, -1
 	var err error
@@ -77,7 +79,8 @@ func quorumStates(img *image.Image, members []QuorumMember) []kmsg.DescribeQuoru
 	out := make([]kmsg.DescribeQuorumResponseTopicPartitionReplicaState, len(members))
 	for i, m := range members {
 		out[i] = kmsg.DescribeQuorumResponseTopicPartitionReplicaState{
-			ReplicaID: int32(m.Node), LogEndOffset: m.LogEnd, LastFetchTimestamp: m.LastFetch, LastCaughtUpTimestamp: m.LastCaughtUp,
+			ReplicaID: int32(m.Node), LogEndOffset: m.LogEnd, LastFetchTimestamp: m.LastFetch,
+			LastCaughtUpTimestamp: m.LastCaughtUp,
 		}
 		if n, ok := img.Node(m.Node); ok {
 			out[i].ReplicaDirectoryID = n.Directory
@@ -92,7 +95,8 @@ func quorumNode(img *image.Image, id image.NodeID, listener string) kmsg.Describ
 		for _, a := range n.Listeners {
 			// A controller-only node has no client listener, so report its inter-node address.
 			if a.Name == listener || n.Role == image.ControllerRole && a.Protocol == "CONTROLLER" {
-				out.Listeners = append(out.Listeners, kmsg.DescribeQuorumResponseNodeListener{Name: a.Name, Host: a.Host, Port: uint16(a.Port)})
+				out.Listeners = append(out.Listeners,
+					kmsg.DescribeQuorumResponseNodeListener{Name: a.Name, Host: a.Host, Port: uint16(a.Port)})
 			}
 		}
 	}

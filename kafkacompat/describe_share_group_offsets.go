@@ -34,7 +34,8 @@ func (f *Front) describeShareGroupOffsets(r *kafka.Request) kafka.Reply {
 			case err != nil:
 				out.ErrorCode, out.ErrorMessage = coordinatorCode(err), errorMessage(err)
 			case requested.Topics == nil:
-				out.Topics = f.describeAllShareOffsets(x.img, requested.GroupID, host.Storage().GroupOffsets(requested.GroupID))
+				out.Topics = f.describeAllShareOffsets(x.img, requested.GroupID,
+					host.Storage().GroupOffsets(requested.GroupID))
 			default:
 				for _, t := range requested.Topics {
 					out.Topics = append(out.Topics, f.describeShareTopic(x.img, host, requested.GroupID, &t))
@@ -46,7 +47,9 @@ func (f *Front) describeShareGroupOffsets(r *kafka.Request) kafka.Reply {
 	})
 }
 
-func (f *Front) describeAllShareOffsets(img *image.Image, group string, offsets []group.Progress) []kmsg.DescribeShareGroupOffsetsResponseGroupTopic {
+func (f *Front) describeAllShareOffsets(
+	img *image.Image, group string, offsets []group.Progress,
+) []kmsg.DescribeShareGroupOffsetsResponseGroupTopic {
 	topics := []kmsg.DescribeShareGroupOffsetsResponseGroupTopic{}
 	for i := range offsets {
 		q := offsets[i].Queue
@@ -86,7 +89,9 @@ func (f *Front) describeShareTopic(
 }
 
 // describeShareOffset describes one partition. The lag is known only if this node has a replica of it.
-func (f *Front) describeShareOffset(img *image.Image, group string, stored *group.Progress) kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition {
+func (f *Front) describeShareOffset(
+	img *image.Image, group string, stored *group.Progress,
+) kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition {
 	p := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopicPartition()
 	p.Partition, p.StartOffset, p.Lag = stored.Queue.Number, int64(stored.Offset), -1
 	topic, ok := img.TopicByID(image.UUID(stored.Queue.Topic))
@@ -106,7 +111,8 @@ func (f *Front) describeShareOffset(img *image.Image, group string, stored *grou
 		return p
 	}
 	if leased, ok := store.LeaseProgress(group, stored.Queue); ok && stored.Metadata == rocketcore.LeaseMetadata {
-		p.StartOffset = max(p.StartOffset, int64(leased.Acknowledged)) // the committed offset catches up within a second
+		// the committed offset catches up within a second
+		p.StartOffset = max(p.StartOffset, int64(leased.Acknowledged))
 	}
 	p.StartOffset = max(p.StartOffset, int64(b.Start))
 	p.Lag = max(int64(b.End)-p.StartOffset, 0)

@@ -100,7 +100,8 @@ type page struct {
 func (p *page) add(name string, from int32) (full bool) {
 	topic, err := p.front.topicNamed(p.img, name)
 	if err != nil {
-		if nameErr := controller.CheckTopicName(name, image.ByKafka, false); errors.Is(nameErr, controller.ErrInvalidTopicName) {
+		if nameErr := controller.CheckTopicName(name, image.ByKafka, false); errors.Is(nameErr,
+			controller.ErrInvalidTopicName) {
 			err = nameErr
 		}
 		p.resp.Topics = append(p.resp.Topics, notDescribed(name, err))

@@ -41,7 +41,9 @@ func (f *Front) describeTransaction(id string) kmsg.DescribeTransactionsResponse
 }
 
 // topicsOf lists a transaction's partitions. Each group appears as its partition of __consumer_offsets.
-func topicsOf(img *image.Image, members []txn.Member) (topics []kmsg.DescribeTransactionsResponseTransactionStateTopic) {
+func topicsOf(
+	img *image.Image, members []txn.Member,
+) (topics []kmsg.DescribeTransactionsResponseTransactionStateTopic) {
 	indexes, seen := map[string]int{}, map[string]map[int32]bool{}
 	for _, m := range members {
 		name, number := offsetsTopic, m.Queue.Number

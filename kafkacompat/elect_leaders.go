@@ -25,7 +25,9 @@ const (
 
 func (f *Front) electLeaders(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.ElectLeadersRequest)
-	if err := tooManyPartitions(req.Topics, func(t *kmsg.ElectLeadersRequestTopic) int { return len(t.Partitions) }); err != nil {
+	if err := tooManyPartitions(req.Topics, func(t *kmsg.ElectLeadersRequestTopic) int {
+		return len(t.Partitions)
+	}); err != nil {
 		return kafka.Close(err)
 	}
 	return kafka.Deferred(func(context.Context) (kafka.Response, error) {
@@ -55,7 +57,9 @@ func (f *Front) electLeaders(r *kafka.Request) kafka.Reply {
 				if err == nil {
 					cause = electionError(img, topic, number, kind)
 				}
-				parts = append(parts, kmsg.ElectLeadersResponseTopicPartition{Partition: number, ErrorCode: codeOf(cause), ErrorMessage: errorMessage(cause)})
+				parts = append(parts, kmsg.ElectLeadersResponseTopicPartition{
+					Partition: number, ErrorCode: codeOf(cause), ErrorMessage: errorMessage(cause),
+				})
 			}
 			addElections(resp, req.Topics[i].Topic, parts)
 		}
@@ -70,10 +74,14 @@ func addElections(resp *kmsg.ElectLeadersResponse, name string, parts []kmsg.Ele
 }
 
 // electionsNeeded returns the results for a topic's partitions that need an election.
-func electionsNeeded(img *image.Image, topic *image.Topic, kind int8) (parts []kmsg.ElectLeadersResponseTopicPartition) {
+func electionsNeeded(
+	img *image.Image, topic *image.Topic, kind int8,
+) (parts []kmsg.ElectLeadersResponseTopicPartition) {
 	for number := range topic.Queues {
 		if cause := electionError(img, topic, int32(number), kind); codeOf(cause) != electionNotNeeded {
-			parts = append(parts, kmsg.ElectLeadersResponseTopicPartition{Partition: int32(number), ErrorCode: codeOf(cause), ErrorMessage: errorMessage(cause)})
+			parts = append(parts, kmsg.ElectLeadersResponseTopicPartition{
+				Partition: int32(number), ErrorCode: codeOf(cause), ErrorMessage: errorMessage(cause),
+			})
 		}
 	}
 	return parts
@@ -83,7 +91,8 @@ func electionsNeeded(img *image.Image, topic *image.Topic, kind int8) (parts []k
 func electionError(img *image.Image, topic *image.Topic, number int32, kind int8) error {
 	name, _ := topic.KafkaName()
 	if number < 0 || int(number) >= len(topic.Queues) {
-		return faultf(unknownTopicOrPartition, "topic %q has %d partitions, partition %d does not exist", name, len(topic.Queues), number)
+		return faultf(unknownTopicOrPartition, "topic %q has %d partitions, partition %d does not exist", name,
+			len(topic.Queues), number)
 	}
 	shard, ok := img.Shard(topic.Queues[number].Shard)
 	if !ok || len(shard.Replicas) == 0 {
@@ -94,8 +103,11 @@ func electionError(img *image.Image, topic *image.Topic, number int32, kind int8
 	case ok && !leader.Fenced && (kind == electUnclean || shard.Leader == shard.Replicas[0].Node):
 		return faultf(electionNotNeeded, "partition %d of %q is led by node %d", number, name, shard.Leader)
 	case kind == electUnclean:
-		return faultf(eligibleLeadersNotAvailable, "partition %d of %q: cannot elect a leader without a majority of the shard's replicas", number, name)
+		return faultf(eligibleLeadersNotAvailable,
+			"partition %d of %q: cannot elect a leader without a majority of the shard's replicas", number, name)
 	default:
-		return faultf(preferredLeaderNotAvailable, "partition %d of %q: shard leaders are elected automatically; cannot move leadership to node %d", number, name, shard.Replicas[0].Node)
+		return faultf(preferredLeaderNotAvailable,
+			"partition %d of %q: shard leaders are elected automatically; cannot move leadership to node %d", number,
+			name, shard.Replicas[0].Node)
 	}
 }

@@ -23,7 +23,8 @@ func (f *Front) endTxn(r *kafka.Request) kafka.Reply {
 		host, err := f.transactions(req.TransactionalID)
 		if err == nil {
 			next, err = host.End(ctx, &txn.EndRequest{
-				ID: req.TransactionalID, Producer: txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}, Commit: req.Commit, Bumps: req.Version >= 5,
+				ID: req.TransactionalID, Producer: txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
+				Commit: req.Commit, Bumps: req.Version >= 5,
 			})
 		}
 		resp.ErrorCode = fencedBefore(req.Version, 2, coordinatorCode(err))

@@ -49,9 +49,13 @@ func TestCodeOf(t *testing.T) {
 
 // A transient error must never map to a non-retriable code.
 func TestTransientErrorsAreRetriable(t *testing.T) {
-	retriable := map[Code]bool{notLeaderOrFollower: true, requestTimedOut: true, storageError: true, coordinatorNotAvailable: true, leaderNotAvailable: true}
+	retriable := map[Code]bool{
+		notLeaderOrFollower: true, requestTimedOut: true, storageError: true, coordinatorNotAvailable: true,
+		leaderNotAvailable: true,
+	}
 	for _, err := range []error{
-		rocketcore.ErrNotLeader, rocketcore.ErrClosed, rocketcore.ErrBusy, rocketcore.ErrUnknownOutcome, rocketcore.ErrFailed,
+		rocketcore.ErrNotLeader, rocketcore.ErrClosed, rocketcore.ErrBusy, rocketcore.ErrUnknownOutcome,
+		rocketcore.ErrFailed,
 		rocketcore.ErrDiskFull, rocketcore.ErrUnknownQueue, context.Canceled, context.DeadlineExceeded,
 	} {
 		if !retriable[codeOf(err)] {

@@ -44,37 +44,47 @@ func TestDisabledFeaturesAreRejected(t *testing.T) {
 		text    string // substring of the error message; "" if there is none
 		outcome func(kmsg.Response) (Code, *string)
 	}{
-		"permissions": {kmsg.NewPtrDescribeACLsRequest(), securityDisabled, noPermission, func(r kmsg.Response) (Code, *string) {
-			return r.(*kmsg.DescribeACLsResponse).ErrorCode, r.(*kmsg.DescribeACLsResponse).ErrorMessage
-		}},
-		"new permissions": {&kmsg.CreateACLsRequest{Creations: make([]kmsg.CreateACLsRequestCreation, 2)}, securityDisabled, noPermission,
+		"permissions": {kmsg.NewPtrDescribeACLsRequest(), securityDisabled, noPermission,
+			func(r kmsg.Response) (Code, *string) {
+				return r.(*kmsg.DescribeACLsResponse).ErrorCode, r.(*kmsg.DescribeACLsResponse).ErrorMessage
+			}},
+		"new permissions": {&kmsg.CreateACLsRequest{Creations: make([]kmsg.CreateACLsRequestCreation, 2)},
+			securityDisabled, noPermission,
 			func(r kmsg.Response) (Code, *string) {
 				results := r.(*kmsg.CreateACLsResponse).Results
 				return results[1].ErrorCode, results[1].ErrorMessage
 			}},
-		"permissions that go": {&kmsg.DeleteACLsRequest{Filters: make([]kmsg.DeleteACLsRequestFilter, 2)}, securityDisabled, noPermission,
+		"permissions that go": {&kmsg.DeleteACLsRequest{Filters: make([]kmsg.DeleteACLsRequestFilter, 2)},
+			securityDisabled, noPermission,
 			func(r kmsg.Response) (Code, *string) {
 				results := r.(*kmsg.DeleteACLsResponse).Results
 				return results[1].ErrorCode, results[1].ErrorMessage
 			}},
-		"a login": {&kmsg.SASLHandshakeRequest{Mechanism: "PLAIN"}, illegalSASLState, "", func(r kmsg.Response) (Code, *string) {
-			return r.(*kmsg.SASLHandshakeResponse).ErrorCode, nil
-		}},
-		"a login without a handshake": {kmsg.NewPtrSASLAuthenticateRequest(), illegalSASLState, "SASL is not enabled on this listener; set the client's security protocol to PLAINTEXT", func(r kmsg.Response) (Code, *string) {
-			return r.(*kmsg.SASLAuthenticateResponse).ErrorCode, r.(*kmsg.SASLAuthenticateResponse).ErrorMessage
-		}},
-		"a token": {kmsg.NewPtrCreateDelegationTokenRequest(), tokenRequestNotAllowed, "", func(r kmsg.Response) (Code, *string) {
-			return r.(*kmsg.CreateDelegationTokenResponse).ErrorCode, nil
-		}},
-		"a token that lives on": {kmsg.NewPtrRenewDelegationTokenRequest(), tokenRequestNotAllowed, "", func(r kmsg.Response) (Code, *string) {
-			return r.(*kmsg.RenewDelegationTokenResponse).ErrorCode, nil
-		}},
-		"a token that ends": {kmsg.NewPtrExpireDelegationTokenRequest(), tokenRequestNotAllowed, "", func(r kmsg.Response) (Code, *string) {
-			return r.(*kmsg.ExpireDelegationTokenResponse).ErrorCode, nil
-		}},
-		"tokens": {kmsg.NewPtrDescribeDelegationTokenRequest(), tokenRequestNotAllowed, "", func(r kmsg.Response) (Code, *string) {
-			return r.(*kmsg.DescribeDelegationTokenResponse).ErrorCode, nil
-		}},
+		"a login": {&kmsg.SASLHandshakeRequest{Mechanism: "PLAIN"}, illegalSASLState, "",
+			func(r kmsg.Response) (Code, *string) {
+				return r.(*kmsg.SASLHandshakeResponse).ErrorCode, nil
+			}},
+		"a login without a handshake": {kmsg.NewPtrSASLAuthenticateRequest(), illegalSASLState,
+			"SASL is not enabled on this listener; set the client's security protocol to PLAINTEXT",
+			func(r kmsg.Response) (Code, *string) {
+				return r.(*kmsg.SASLAuthenticateResponse).ErrorCode, r.(*kmsg.SASLAuthenticateResponse).ErrorMessage
+			}},
+		"a token": {kmsg.NewPtrCreateDelegationTokenRequest(), tokenRequestNotAllowed, "",
+			func(r kmsg.Response) (Code, *string) {
+				return r.(*kmsg.CreateDelegationTokenResponse).ErrorCode, nil
+			}},
+		"a token that lives on": {kmsg.NewPtrRenewDelegationTokenRequest(), tokenRequestNotAllowed, "",
+			func(r kmsg.Response) (Code, *string) {
+				return r.(*kmsg.RenewDelegationTokenResponse).ErrorCode, nil
+			}},
+		"a token that ends": {kmsg.NewPtrExpireDelegationTokenRequest(), tokenRequestNotAllowed, "",
+			func(r kmsg.Response) (Code, *string) {
+				return r.(*kmsg.ExpireDelegationTokenResponse).ErrorCode, nil
+			}},
+		"tokens": {kmsg.NewPtrDescribeDelegationTokenRequest(), tokenRequestNotAllowed, "",
+			func(r kmsg.Response) (Code, *string) {
+				return r.(*kmsg.DescribeDelegationTokenResponse).ErrorCode, nil
+			}},
 		"quotas": {kmsg.NewPtrDescribeClientQuotasRequest(), none, "", func(r kmsg.Response) (Code, *string) {
 			if q := r.(*kmsg.DescribeClientQuotasResponse); q.Entries == nil || len(q.Entries) > 0 {
 				t.Errorf("%+v", q)
@@ -103,8 +113,10 @@ func TestDisabledFeaturesAreRejected(t *testing.T) {
 func TestAdminClientWithAuthorizationDisabled(t *testing.T) {
 	d := openNode(t, Options{})
 	admin := kadm.NewClient(franz(t, d))
-	acls := kadm.NewACLs().Allow("User:alice").Topics("orders").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral)
-	if created, err := admin.CreateACLs(t.Context(), acls); err != nil || len(created) != 1 || !errors.Is(created[0].Err, kerr.SecurityDisabled) {
+	acls := kadm.NewACLs().Allow("User:alice").Topics("orders").Operations(kadm.OpRead).
+		ResourcePatternType(kadm.ACLPatternLiteral)
+	if created, err := admin.CreateACLs(t.Context(), acls); err != nil || len(created) != 1 ||
+		!errors.Is(created[0].Err, kerr.SecurityDisabled) {
 		t.Errorf("franz-go: %+v, %v", created, err)
 	}
 }
@@ -114,7 +126,8 @@ func TestFranzWithoutServerSideBalancer(t *testing.T) {
 	d := openGroupNode(t, Options{Groups: quickGroups()})
 	d.loaded()
 	d.node.create("orders", 1)
-	client, err := kgo.NewClient(kgo.SeedBrokers(d.address()), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.ServerSideBalancer(),
+	client, err := kgo.NewClient(kgo.SeedBrokers(d.address()), kgo.ConsumerGroup("billing"),
+		kgo.ConsumeTopics("orders"), kgo.ServerSideBalancer(),
 		kgo.Balancers(kgo.RangeBalancer()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
 		t.Fatal(err)

@@ -155,8 +155,9 @@ func (f *Front) newFetch(r *kafka.Request, req *kmsg.FetchRequest) (*fetch, erro
 	*x = fetch{
 		front: f, version: req.Version, listener: r.Conn.Listener(), rack: req.Rack,
 		maxBytes: min(int(req.MaxBytes), f.options().MaxFetchBytes), minBytes: int(req.MinBytes),
-		deadline: r.Received.Add(wait), isolation: isolationOf(req.IsolationLevel), full: true, parts: x.parts[:0], notify: x.notify,
-		cuts: x.cuts, pieces: x.pieces,
+		deadline: r.Received.Add(wait), isolation: isolationOf(req.IsolationLevel), full: true, parts: x.parts[:0],
+		notify: x.notify,
+		cuts:   x.cuts, pieces: x.pieces,
 	}
 	if req.Version >= batchesSince { // older clients cannot advance past filtered records
 		var err error
@@ -242,7 +243,8 @@ func (x *fetch) topicOf(img *image.Image, p *fetchPartition) (*image.Topic, erro
 		return topic, err
 	}
 	if now, ok := img.Topic(p.sessionName); ok && p.number >= 0 && int(p.number) < len(now.Queues) {
-		return nil, faultf(inconsistentTopicID, "topic %q has id %s, not %s", p.sessionName, image.FormatUUID(now.ID), image.FormatUUID(p.id))
+		return nil, faultf(inconsistentTopicID, "topic %q has id %s, not %s", p.sessionName, image.FormatUUID(now.ID),
+			image.FormatUUID(p.id))
 	}
 	return nil, faultf(unknownTopicOrPartition, "partition %d of topic %q was deleted", p.number, p.sessionName)
 }
@@ -265,7 +267,9 @@ func (x *fetch) fail(p *fetchPartition) {
 const zstdSince = 10
 
 // readPartition resolves a partition and reads it within the remaining limits.
-func (x *fetch) readPartition(ctx context.Context, img *image.Image, topic *image.Topic, p *fetchPartition) (err error) {
+func (x *fetch) readPartition(
+	ctx context.Context, img *image.Image, topic *image.Topic, p *fetchPartition,
+) (err error) {
 	if p.partition, err = x.readablePartition(img, topic, p.number); err != nil {
 		return err
 	}
@@ -276,7 +280,9 @@ func (x *fetch) readPartition(ctx context.Context, img *image.Image, topic *imag
 		return x.readGroups(ctx, p)
 	}
 	if x.version < zstdSince && topic.Settings(x.front.options().Topics).Compression == message.CodecZstd.String() {
-		return faultf(unsupportedCompression, "topic %q is stored with zstd compression, which Fetch version %d does not support", p.partition.name, x.version)
+		return faultf(unsupportedCompression,
+			"topic %q is stored with zstd compression, which Fetch version %d does not support", p.partition.name,
+			x.version)
 	}
 	if p.partition.followed {
 		if wait, err := p.await(); wait || err != nil {
@@ -295,7 +301,8 @@ func (x *fetch) readPartition(ctx context.Context, img *image.Image, topic *imag
 	want := max(min(p.max, x.maxBytes-x.bytes), 0)
 	limit := x.reserve(ctx, want, first)
 	first = first && (limit > 0 || want == 0) // without memory, return only the bounds and no batch
-	got, err := x.front.ahead.read(ctx, aheadKey{p.partition.store, p.partition.queue, p.from, x.isolation}, limit, first)
+	got, err := x.front.ahead.read(ctx, aheadKey{p.partition.store, p.partition.queue, p.from, x.isolation}, limit,
+		first)
 	p.start, p.end, p.stable, p.stored = got.Start, got.End, got.Stable, got.Bytes
 	if err != nil {
 		x.unreserve(limit)
@@ -354,7 +361,8 @@ func (p *fetchPartition) verifiedDivergence(ctx context.Context) (*divergence, e
 
 func (p *fetchPartition) divergence() (*divergence, error) {
 	if newest := p.partition.newestEpoch(); p.last > newest {
-		return nil, faultf(offsetOutOfRange, "last fetched epoch %d is newer than the latest known leader epoch %d", p.last, newest)
+		return nil, faultf(offsetOutOfRange, "last fetched epoch %d is newer than the latest known leader epoch %d",
+			p.last, newest)
 	}
 	epoch, end, err := p.partition.endOfEpoch(p.last)
 	if err != nil || epoch == p.last && end >= p.from {

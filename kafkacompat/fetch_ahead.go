@@ -43,13 +43,18 @@ type aheadKey struct {
 type readAhead struct {
 	limit   int
 	expires *time.Timer
-	done    chan struct{} // closed when found is set; found is empty after an error, and the fetch then repeats the read
-	found   rocketcore.ReadResult
+	// closed when found is set; found is empty after an error, and the fetch then repeats the read
+	done  chan struct{}
+	found rocketcore.ReadResult
 }
 
 func newReadAheadCache(bytes int64, r *metrics.Registry) *readAheadCache {
-	reads := r.Counters("duolog_kafka_reads_ahead_total", "Read-aheads for a consumer's next fetch, by whether the fetch used them.", "result")
-	return &readAheadCache{used: reads.With("used"), wasted: reads.With("wasted"), ttl: readAheadTTL, free: int(bytes), reads: map[aheadKey]*readAhead{}}
+	reads := r.Counters("duolog_kafka_reads_ahead_total",
+		"Read-aheads for a consumer's next fetch, by whether the fetch used them.", "result")
+	return &readAheadCache{
+		used: reads.With("used"), wasted: reads.With("wasted"), ttl: readAheadTTL, free: int(bytes),
+		reads: map[aheadKey]*readAhead{},
+	}
 }
 
 // readAhead starts reading the next range of each partition that has at least as many records left as were just
@@ -61,9 +66,11 @@ func (x *fetch) readAhead() {
 		if x.isolation != rocketcore.ReadUncommitted {
 			end = p.stable
 		}
-		if next := p.found.Next; p.bytes >= readAheadMinBytes && len(p.found.Batches) > 0 && p.partition.groups == nil && end-next >= next-p.from {
+		if next := p.found.Next; p.bytes >= readAheadMinBytes && len(p.found.Batches) > 0 &&
+			p.partition.groups == nil && end-next >= next-p.from {
 			p.found.Release() // the next read reuses its memory
-			x.front.ahead.begin(aheadKey{p.partition.store, p.partition.queue, next, x.isolation}, min(p.max, x.maxBytes))
+			x.front.ahead.begin(aheadKey{p.partition.store, p.partition.queue, next, x.isolation},
+				min(p.max, x.maxBytes))
 		}
 	}
 }
@@ -84,8 +91,10 @@ func (a *readAheadCache) begin(key aheadKey, limit int) {
 	})
 	a.running.Go(func() {
 		defer close(r.done)
-		defer func() { _ = recover() }() // the fetch then repeats the read, where a panic is logged and closes one connection
-		if found, err := key.store.Read(key.queue, key.from, rocketcore.ReadOptions{MaxBytes: limit, Isolation: key.isolation}); err == nil {
+		// the fetch then repeats the read, where a panic is logged and closes one connection
+		defer func() { _ = recover() }()
+		if found, err := key.store.Read(key.queue, key.from,
+			rocketcore.ReadOptions{MaxBytes: limit, Isolation: key.isolation}); err == nil {
 			r.found = found
 		}
 	})
@@ -112,7 +121,9 @@ func (a *readAheadCache) waste(r *readAhead) {
 }
 
 // read is Store.ReadVerified, using a read-ahead result where possible.
-func (a *readAheadCache) read(ctx context.Context, key aheadKey, limit int, minOne bool) (rocketcore.ReadResult, error) {
+func (a *readAheadCache) read(
+	ctx context.Context, key aheadKey, limit int, minOne bool,
+) (rocketcore.ReadResult, error) {
 	if r := a.remove(key, func(r *readAhead) bool { return r.limit <= limit }); r != nil {
 		<-r.done
 		if now, err := key.store.Bounds(key.queue); err == nil && len(r.found.Batches) > 0 && now.Start <= key.from {
@@ -122,7 +133,8 @@ func (a *readAheadCache) read(ctx context.Context, key aheadKey, limit int, minO
 		}
 		a.waste(r)
 	}
-	return key.store.ReadVerified(ctx, key.queue, key.from, rocketcore.ReadOptions{MaxBytes: limit, MinOne: minOne, Isolation: key.isolation})
+	return key.store.ReadVerified(ctx, key.queue, key.from,
+		rocketcore.ReadOptions{MaxBytes: limit, MinOne: minOne, Isolation: key.isolation})
 }
 
 // close prevents new reads and waits for running ones.

@@ -53,8 +53,10 @@ func (b *backlog) fetch(t *testing.T, from int64, bytes int32) string {
 	req := fetchRequest(b.topic, 0, from, 0)
 	req.Topics[0].Partitions[0].PartitionMaxBytes = bytes
 	got := fetchOne(t, b.c, 12, req)
-	roundTrip(t, b.c, kmsg.NewPtrApiVersionsRequest(), 0, kmsg.NewPtrApiVersionsResponse()) // responses are ordered, so the fetch has been released
-	return fmt.Sprintf("error %d, %v of %d to %d", got.ErrorCode, offsets(t, got.RecordBatches), got.LogStartOffset, got.HighWatermark)
+	// responses are ordered, so the fetch has been released
+	roundTrip(t, b.c, kmsg.NewPtrApiVersionsRequest(), 0, kmsg.NewPtrApiVersionsResponse())
+	return fmt.Sprintf("error %d, %v of %d to %d", got.ErrorCode, offsets(t, got.RecordBatches), got.LogStartOffset,
+		got.HighWatermark)
 }
 
 // waiting returns the number of read-ahead results that wait for their fetch.
@@ -70,7 +72,9 @@ func TestReadAheadDoesNotChangeResponse(t *testing.T) {
 		return func(t *testing.T, b *backlog) {
 			req := kmsg.NewPtrDeleteRecordsRequest()
 			req.TimeoutMillis = 60_000
-			req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: "orders", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: offset}}}}
+			req.Topics = []kmsg.DeleteRecordsRequestTopic{
+				{Topic: "orders", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: offset}}},
+			}
 			roundTrip(t, b.c, req, 2, kmsg.NewPtrDeleteRecordsResponse())
 		}
 	}
@@ -81,8 +85,10 @@ func TestReadAheadDoesNotChangeResponse(t *testing.T) {
 		want      string
 		used      int64
 	}{
-		"as foreseen":         {nil, 3, 1 << 20, "error 0, [3 4 5] of 0 to 10", 1},
-		"more has come":       {func(t *testing.T, b *backlog) { b.add(t) }, 3, 1 << 20, "error 0, [3 4 5] of 0 to 11", 1},
+		"as foreseen": {nil, 3, 1 << 20, "error 0, [3 4 5] of 0 to 10", 1},
+		"more has come": {func(t *testing.T, b *backlog) {
+			b.add(t)
+		}, 3, 1 << 20, "error 0, [3 4 5] of 0 to 11", 1},
 		"older ones are gone": {deleteUpTo(3), 3, 1 << 20, "error 0, [3 4 5] of 3 to 10", 1},
 		"these are gone":      {deleteUpTo(4), 3, 1 << 20, "error 1, [] of 4 to 10", 0},
 		"less is asked for":   {nil, 3, 700 << 10, "error 0, [3 4] of 0 to 10", 0},

@@ -78,7 +78,8 @@ func TestFetchSessionReportsErrorOnce(t *testing.T) {
 			request := func(wait time.Duration, topics ...kmsg.FetchRequestTopic) time.Duration {
 				t.Helper()
 				req := kmsg.NewPtrFetchRequest()
-				req.MaxWaitMillis, req.MinBytes, req.SessionID, req.SessionEpoch, req.Topics = int32(wait.Milliseconds()), 1, id, epoch, topics
+				req.MaxWaitMillis, req.MinBytes, req.SessionID, req.SessionEpoch, req.Topics = int32(
+					wait.Milliseconds()), 1, id, epoch, topics
 				begun := time.Now()
 				send(t, c, req, 13)
 				resp := receive(t, c, 13, kmsg.NewPtrFetchResponse())
@@ -112,7 +113,8 @@ func TestFetchCompletesOnTopicCreation(t *testing.T) {
 	bubble.Eventually(t, func() bool { return d.Budget().Used() > held }) // the request was read
 	d.node.create("other", 1)
 	d.node.create("new", 1)
-	if resp := receive(t, c, 11, kmsg.NewPtrFetchResponse()); resp.Topics[1].Partitions[0].ErrorCode == unknownTopicOrPartition {
+	if resp := receive(t, c, 11,
+		kmsg.NewPtrFetchResponse()); resp.Topics[1].Partitions[0].ErrorCode == unknownTopicOrPartition {
 		t.Errorf("%+v", resp)
 	}
 }

@@ -93,5 +93,7 @@ func (x *fetch) filterBatch(ctx context.Context, store *rocketcore.Store, b *roc
 	if err != nil || !any {
 		return nil, err
 	}
-	return b.Batch.Keep(message.Limits{}, nil, func(i int) bool { return i < len(wanted) && wanted[i] }, func(message.Keyed) bool { return true })
+	return b.Batch.Keep(message.Limits{}, nil, func(i int) bool {
+		return i < len(wanted) && wanted[i]
+	}, func(message.Keyed) bool { return true })
 }

@@ -32,7 +32,11 @@ func TestGroupsHaveFilters(t *testing.T) {
 	d := openNode(t, Options{ParseFilter: parseBeginsWith})
 	orders := d.node.create("orders", 1)
 	for name, value := range map[string]string{"billing": "eu", "bill-7": "us"} {
-		d.node.decide(&controller.AlterGroupConfigs{Groups: []controller.ConfigChange{{Name: name, Ops: []controller.ConfigOp{{Name: controller.ConsumerFilter, Value: &value}}}}})
+		d.node.decide(&controller.AlterGroupConfigs{
+			Groups: []controller.ConfigChange{
+				{Name: name, Ops: []controller.ConfigOp{{Name: controller.ConsumerFilter, Value: &value}}},
+			},
+		})
 	}
 	c := d.dial(t)
 	for _, codec := range []message.Codec{message.CodecNone, message.CodecZstd} {
@@ -79,11 +83,16 @@ func TestFilterMatchesNoRecords(t *testing.T) {
 	mustProduce(t, c, orders, 0, aBatchNow(message.BuildOptions{Codec: message.CodecGzip}, "a", "b"))
 	mustProduce(t, c, orders, 0, aBatchNow(message.BuildOptions{Codec: message.CodecGzip}, "c", "d"))
 	value := "x"
-	d.node.decide(&controller.AlterGroupConfigs{Groups: []controller.ConfigChange{{Name: "tester", Ops: []controller.ConfigOp{{Name: controller.ConsumerFilter, Value: &value}}}}})
+	d.node.decide(&controller.AlterGroupConfigs{
+		Groups: []controller.ConfigChange{
+			{Name: "tester", Ops: []controller.ConfigOp{{Name: controller.ConsumerFilter, Value: &value}}},
+		},
+	})
 	got := fetchOne(t, c, 12, fetchRequest(orders, 0, 0, 0))
 	batches, err := message.Split(got.RecordBatches)
 	must.OK(t, err)
-	if len(batches) != 1 || len(batches[0]) != message.BatchHeaderBytes || batches[0].Count() != 0 || batches[0].LastOffset() != 3 {
+	if len(batches) != 1 || len(batches[0]) != message.BatchHeaderBytes || batches[0].Count() != 0 ||
+		batches[0].LastOffset() != 3 {
 		t.Errorf("the answer has the batches %v", batches)
 	}
 	if old := fetchOne(t, c, 3, fetchRequest(orders, 0, 0, 0)); len(old.RecordBatches) < 4*30 {
@@ -93,9 +102,11 @@ func TestFilterMatchesNoRecords(t *testing.T) {
 
 func TestInvalidFilterIsRejected(t *testing.T) {
 	f := bareFront(Options{ParseFilter: parseBeginsWith})
-	for value, want := range map[string]string{"eu": "", "": "", "bad": `consumer.filter: at character 1: "bad" is no prefix`} {
+	for value, want := range map[string]string{"eu": "", "": "",
+		"bad": `consumer.filter: at character 1: "bad" is no prefix`} {
 		got := ""
-		if err := f.checkGroupFilter([]controller.ConfigOp{{Name: controller.ConsumerFilter, Value: &value}, {Name: controller.ConsumerFilter, Op: controller.OpDelete}}); err != nil {
+		if err := f.checkGroupFilter([]controller.ConfigOp{{Name: controller.ConsumerFilter, Value: &value},
+			{Name: controller.ConsumerFilter, Op: controller.OpDelete}}); err != nil {
 			got = *errorMessage(err)
 		}
 		if got != want {

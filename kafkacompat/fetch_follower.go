@@ -42,8 +42,9 @@ func (p *fetchPartition) await() (bool, error) {
 	if p.partition.store.CatchesUp() {
 		return true, nil
 	}
-	return false, fmt.Errorf("follower replica of partition %d of %q ends at offset %d, before the requested offset %d: %w",
-		p.number, p.partition.name, b.End, p.from, rocketcore.ErrOffsetOutOfRange)
+	return false,
+		fmt.Errorf("follower replica of partition %d of %q ends at offset %d, before the requested offset %d: %w",
+			p.number, p.partition.name, b.End, p.from, rocketcore.ErrOffsetOutOfRange)
 }
 
 // selectReadReplica picks a replica in the consumer's rack if this node leads the partition from another rack. It
@@ -84,8 +85,10 @@ type followerReads struct{ sent, bytes metrics.Counter }
 
 func newFollowerReads(r *metrics.Registry) followerReads {
 	return followerReads{
-		sent:  r.Counter("duolog_kafka_preferred_replicas_total", "Fetches redirected to a replica in the consumer's rack."),
-		bytes: r.Counter("duolog_kafka_follower_fetch_bytes_total", "Bytes fetched by consumers from follower replicas on this node."),
+		sent: r.Counter("duolog_kafka_preferred_replicas_total",
+			"Fetches redirected to a replica in the consumer's rack."),
+		bytes: r.Counter("duolog_kafka_follower_fetch_bytes_total",
+			"Bytes fetched by consumers from follower replicas on this node."),
 	}
 }
 

@@ -24,7 +24,8 @@ func TestFetchFromAFollower(t *testing.T) {
 	put := func() {
 		t.Helper()
 		batch := aBatchNow(message.BuildOptions{}, "a", "b", "c")
-		if _, err := store.Append(rocketcore.Append{Queue: message.Queue{Topic: topic.ID, Number: part}, Batch: batch}).Wait(t.Context()); err != nil {
+		if _, err := store.Append(rocketcore.Append{Queue: message.Queue{Topic: topic.ID, Number: part}, Batch: batch}).
+			Wait(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -46,11 +47,13 @@ func TestFetchFromAFollower(t *testing.T) {
 			}
 			continue
 		}
-		if bases := offsets(t, got.RecordBatches); got.ErrorCode != none || got.HighWatermark != 3 || got.PreferredReadReplica != -1 || fmt.Sprint(bases) != "[0]" {
+		if bases := offsets(t, got.RecordBatches); got.ErrorCode != none || got.HighWatermark != 3 ||
+			got.PreferredReadReplica != -1 || fmt.Sprint(bases) != "[0]" {
 			t.Errorf("v%d: batches %v of %+v", version, bases, got)
 		}
 	}
-	if got := request(12, "west", 4, time.Minute); got.ErrorCode != offsetOutOfRange || got.HighWatermark != 3 || got.LogStartOffset != 0 {
+	if got := request(12, "west", 4, time.Minute); got.ErrorCode != offsetOutOfRange || got.HighWatermark != 3 ||
+		got.LogStartOffset != 0 {
 		t.Errorf("beyond what the follower has: %+v", got)
 	}
 
@@ -67,7 +70,8 @@ func TestFetchFromAFollower(t *testing.T) {
 
 	self, _ := d.node.Image().Node(1)
 	d.node.decide(&controller.FenceNode{Node: 1, Incarnation: self.Incarnation, Fenced: true})
-	if got := request(12, "west", 0, time.Minute); got.ErrorCode != notLeaderOrFollower || got.CurrentLeader.LeaderID != 2 {
+	if got := request(12, "west", 0, time.Minute); got.ErrorCode != notLeaderOrFollower ||
+		got.CurrentLeader.LeaderID != 2 {
 		t.Errorf("of a hidden node: %+v", got)
 	}
 }

@@ -21,8 +21,13 @@ func sessionRequest(req *kmsg.FetchRequest) fetchsession.Request {
 			t := &req.Topics[i]
 			for j := range t.Partitions {
 				p := &t.Partitions[j]
-				key := fetchsession.Partition{Topic: fetchsession.Topic{Name: t.Topic, ID: t.TopicID}, Number: p.Partition}
-				params := fetchsession.Params{Offset: p.FetchOffset, MaxBytes: p.PartitionMaxBytes, Epoch: p.CurrentLeaderEpoch, LastEpoch: p.LastFetchedEpoch}
+				key := fetchsession.Partition{
+					Topic: fetchsession.Topic{Name: t.Topic, ID: t.TopicID}, Number: p.Partition,
+				}
+				params := fetchsession.Params{
+					Offset: p.FetchOffset, MaxBytes: p.PartitionMaxBytes, Epoch: p.CurrentLeaderEpoch,
+					LastEpoch: p.LastFetchedEpoch,
+				}
 				if !yield(key, params) {
 					return
 				}
@@ -33,7 +38,8 @@ func sessionRequest(req *kmsg.FetchRequest) fetchsession.Request {
 		for i := range req.ForgottenTopics {
 			t := &req.ForgottenTopics[i]
 			for _, number := range t.Partitions {
-				if !yield(fetchsession.Partition{Topic: fetchsession.Topic{Name: t.Topic, ID: t.TopicID}, Number: number}) {
+				if !yield(fetchsession.Partition{Topic: fetchsession.Topic{Name: t.Topic, ID: t.TopicID},
+					Number: number}) {
 					return
 				}
 			}
@@ -46,8 +52,10 @@ func sessionRequest(req *kmsg.FetchRequest) fetchsession.Request {
 func (x *fetch) takeMembers() {
 	for m := range x.session.Members() {
 		x.parts = append(x.parts, fetchPartition{
-			member: m, name: m.Topic.Name, id: m.Topic.ID, sessionName: m.Topic.Known, reported: m.Error, number: m.Number,
-			from: message.Offset(m.Params.Offset), epoch: m.Params.Epoch, last: m.Params.LastEpoch, max: int(m.Params.MaxBytes),
+			member: m, name: m.Topic.Name, id: m.Topic.ID, sessionName: m.Topic.Known, reported: m.Error,
+			number: m.Number,
+			from:   message.Offset(m.Params.Offset), epoch: m.Params.Epoch, last: m.Params.LastEpoch,
+			max: int(m.Params.MaxBytes),
 		})
 	}
 }
@@ -63,7 +71,8 @@ func (x *fetch) updateSession() {
 		p := &x.parts[i]
 		p.member.Topic.Known = p.sessionName
 		p.omitted = !t.Include(p.member, fetchsession.State{
-			High: int64(p.end), Start: int64(p.start), Records: len(p.found.Batches) > 0, Must: p.err != nil || p.diverged != nil || p.preferred >= 0,
+			High: int64(p.end), Start: int64(p.start), Records: len(p.found.Batches) > 0, Must: p.err != nil ||
+				p.diverged != nil || p.preferred >= 0,
 			Error: readCode(p.err),
 		})
 	}

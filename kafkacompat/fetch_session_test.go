@@ -104,18 +104,22 @@ func TestFetchSessions(t *testing.T) {
 			produced(2)
 			produced(1)
 			s.want(s.fetch(nil), name+"/2@1+1 "+name+"/1@2+1") // a partition that returned records moves to the end
-			forgotten := kmsg.FetchRequestForgottenTopic{Topic: orders.Name, TopicID: orders.ID, Partitions: []int32{2, 9}}
+			forgotten := kmsg.FetchRequestForgottenTopic{
+				Topic: orders.Name, TopicID: orders.ID, Partitions: []int32{2, 9},
+			}
 			s.want(s.fetch(fetchTopics(orders, 2, 1), forgotten), "")
 			produced(2)
 			produced(0)
 			s.want(s.fetch(fetchTopics(orders, 7, 1)), name+"/0@1+1 "+name+"/1@2!1")
 			s.want(s.fetch(fetchTopics(orders, 1, 0)), name+"/1@2!1") // an error is reported each time
-			s.want(s.fetch(fetchTopics(orders, 2, 1)), name+"/1@2")   // the partition is reported once more when the error clears
+			// the partition is reported once more when the error clears
+			s.want(s.fetch(fetchTopics(orders, 2, 1)), name+"/1@2")
 			s.want(s.fetch(nil), "")
 
 			stale := &sessionClient{t: t, c: d.dial(t), version: version, id: s.id, epoch: s.epoch - 1}
 			s.want(stale.fetch(nil), fmt.Sprintf("!%d", invalidFetchSessionEpoch))
-			s.want((&sessionClient{t: t, c: s.c, version: version, id: s.id + 1, epoch: 4}).fetch(nil), fmt.Sprintf("!%d", fetchSessionIDNotFound))
+			s.want((&sessionClient{t: t, c: s.c, version: version, id: s.id + 1, epoch: 4}).fetch(nil),
+				fmt.Sprintf("!%d", fetchSessionIDNotFound))
 			other := &sessionClient{t: t, c: s.c, version: 25 - version, id: s.id, epoch: s.epoch}
 			if other.version >= 7 && other.version <= 18 {
 				s.want(other.fetch(nil), fmt.Sprintf("!%d", fetchSessionTopicIDError))
@@ -141,12 +145,14 @@ func TestFetchSessionOfRecreatedTopic(t *testing.T) {
 	adminDelete(t, d, "orders")
 	gone := fmt.Sprintf("%s/0@-1!%d %[1]s/1@-1!%[2]d", name, unknownTopicOrPartition)
 	s.want(s.fetch(nil), gone)
-	s.want(s.fetch(fetchTopics(orders, 0, 0)), gone) // the session keeps the id's name, even if the client requests it again
+	// the session keeps the id's name, even if the client requests it again
+	s.want(s.fetch(fetchTopics(orders, 0, 0)), gone)
 	fresh := &sessionClient{t: t, c: s.c, version: 13}
 	fresh.want(fresh.fetch(fetchTopics(orders, 0, 0)), fmt.Sprintf("%s/0@-1!%d", name, unknownTopicID))
 	again := d.node.create("orders", 1)
 	s.want(s.fetch(nil), fmt.Sprintf("%s/0@-1!%d %[1]s/1@-1!%[3]d", name, inconsistentTopicID, unknownTopicOrPartition))
-	s.want(s.fetch(fetchTopics(again, 0, 0), kmsg.FetchRequestForgottenTopic{TopicID: orders.ID, Partitions: []int32{0, 1}}),
+	s.want(s.fetch(fetchTopics(again, 0, 0),
+		kmsg.FetchRequestForgottenTopic{TopicID: orders.ID, Partitions: []int32{0, 1}}),
 		fmt.Sprintf("%x/0@0", again.ID[0]))
 	byName := &sessionClient{t: t, c: s.c, version: 12}
 	byName.want(byName.fetch(fetchTopics(again, 0, 0)), "orders/0@0")
@@ -201,7 +207,8 @@ func TestFranzUsesSessions(t *testing.T) {
 	d.node.create("audit", 8)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	consumer := franz(t, d, kgo.ConsumeTopics("orders"), kgo.FetchMaxWait(50*time.Millisecond), kgo.FetchMaxPartitionBytes(2000),
+	consumer := franz(t, d, kgo.ConsumeTopics("orders"), kgo.FetchMaxWait(50*time.Millisecond),
+		kgo.FetchMaxPartitionBytes(2000),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	producer := franz(t, d, kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	got := map[string]int{}

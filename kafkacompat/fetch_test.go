@@ -92,7 +92,8 @@ func TestFetchWaits(t *testing.T) {
 	t.Run("for a record", func(t *testing.T) {
 		c := d.dial(t)
 		req := fetchRequest(orders, 0, 0, time.Minute)
-		req.Topics[0].Partitions = append(req.Topics[0].Partitions, fetchRequest(orders, 1, 0, 0).Topics[0].Partitions...)
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions,
+			fetchRequest(orders, 1, 0, 0).Topics[0].Partitions...)
 		send(t, c, req, 11)
 		mustProduce(t, producer, orders, 1, aBatchNow(message.BuildOptions{}, "news"))
 		begun := time.Now()
@@ -123,7 +124,8 @@ func TestFetchWaits(t *testing.T) {
 		req := fetchRequest(orders, 0, 4, 50*time.Millisecond)
 		begun := time.Now()
 		got := fetchOne(t, c, 11, req)
-		if waited := time.Since(begun); waited < 50*time.Millisecond || waited > 30*time.Second || len(got.RecordBatches) != 0 {
+		if waited := time.Since(begun); waited < 50*time.Millisecond || waited > 30*time.Second ||
+			len(got.RecordBatches) != 0 {
 			t.Errorf("after %v: %+v", waited, got)
 		}
 	})
@@ -177,7 +179,8 @@ func TestWaitingFetchLosesItsReplica(t *testing.T) {
 	send(t, c, fetchRequest(orders, 0, 0, time.Hour), 11)
 	bubble.Eventually(t, func() bool { return store.Waits(message.Queue{Topic: orders.ID}) })
 	must.OK(t, store.Close())
-	if got := receive(t, c, 11, kmsg.NewPtrFetchResponse()); len(got.Topics) != 1 || got.Topics[0].Partitions[0].ErrorCode == 0 {
+	if got := receive(t, c, 11, kmsg.NewPtrFetchResponse()); len(got.Topics) != 1 ||
+		got.Topics[0].Partitions[0].ErrorCode == 0 {
 		t.Errorf("%+v", got)
 	}
 }
@@ -209,7 +212,8 @@ func TestFetchLimits(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			req := fetchRequest(orders, 0, 0, 0)
 			req.MaxBytes = tc.max
-			req.Topics[0].Partitions = append(req.Topics[0].Partitions, fetchRequest(orders, 1, 0, 0).Topics[0].Partitions...)
+			req.Topics[0].Partitions = append(req.Topics[0].Partitions,
+				fetchRequest(orders, 1, 0, 0).Topics[0].Partitions...)
 			for i := range req.Topics[0].Partitions {
 				req.Topics[0].Partitions[i].PartitionMaxBytes = tc.partition
 			}
@@ -268,12 +272,16 @@ func TestListOffsets(t *testing.T) {
 	mustProduce(t, c, orders, 0, stamped(-5000, -4000, -4500))
 	mustProduce(t, c, orders, 0, stamped(-3000, -1000, -2000))
 	epoch := metadata(t, d, 9, false, "orders").Topics[0].Partitions[0].LeaderEpoch
-	list := func(version int16, partition int32, timestamp int64, current int32) kmsg.ListOffsetsResponseTopicPartition {
+	list := func(
+		version int16, partition int32, timestamp int64, current int32,
+	) kmsg.ListOffsetsResponseTopicPartition {
 		t.Helper()
 		req := kmsg.NewPtrListOffsetsRequest()
 		part := kmsg.NewListOffsetsRequestTopicPartition()
 		part.Partition, part.Timestamp, part.CurrentLeaderEpoch = partition, timestamp, current
-		req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "orders", Partitions: []kmsg.ListOffsetsRequestTopicPartition{part}}}
+		req.Topics = []kmsg.ListOffsetsRequestTopic{
+			{Topic: "orders", Partitions: []kmsg.ListOffsetsRequestTopicPartition{part}},
+		}
 		send(t, c, req, version)
 		return receive(t, c, version, kmsg.NewPtrListOffsetsResponse()).Topics[0].Partitions[0]
 	}
@@ -326,7 +334,9 @@ func TestListOffsets(t *testing.T) {
 	req := kmsg.NewPtrListOffsetsRequest()
 	twice := kmsg.NewListOffsetsRequestTopicPartition()
 	twice.Timestamp = -1
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "orders", Partitions: []kmsg.ListOffsetsRequestTopicPartition{twice, twice}}}
+	req.Topics = []kmsg.ListOffsetsRequestTopic{
+		{Topic: "orders", Partitions: []kmsg.ListOffsetsRequestTopicPartition{twice, twice}},
+	}
 	send(t, c, req, 6)
 	for _, got := range receive(t, c, 6, kmsg.NewPtrListOffsetsResponse()).Topics[0].Partitions {
 		if got.ErrorCode != invalidRequest {
@@ -342,11 +352,14 @@ func TestOffsetForLeaderEpoch(t *testing.T) {
 	mustProduce(t, c, orders, 0, aBatchNow(message.BuildOptions{}, "a", "b"))
 	epoch := metadata(t, d, 9, false, "orders").Topics[0].Partitions[0].LeaderEpoch
 	for version := int16(0); version <= 4; version++ {
-		for requested, want := range map[int32][2]int64{epoch: {int64(epoch), 2}, epoch + 1: {-1, -1}, -1: {-1, -1}, 0: {0, 0}} {
+		for requested, want := range map[int32][2]int64{epoch: {int64(epoch), 2}, epoch + 1: {-1, -1}, -1: {-1, -1},
+			0: {0, 0}} {
 			req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 			part := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
 			part.LeaderEpoch = requested
-			req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: "orders", Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{part}}}
+			req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{
+				{Topic: "orders", Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{part}},
+			}
 			send(t, c, req, version)
 			got := receive(t, c, version, kmsg.NewPtrOffsetForLeaderEpochResponse()).Topics[0].Partitions[0]
 			if version == 0 {
@@ -395,7 +408,10 @@ func TestFetchSeesAppendBeforeWait(t *testing.T) {
 	c := d.dial(t)
 	mustProduce(t, c, orders, 1, aBatchNow(message.BuildOptions{}, "old"))
 	x := d.front.fetches.Get().(*fetch)
-	*x = fetch{front: d.front, version: 12, maxBytes: 1 << 20, minBytes: 1, full: true, deadline: time.Now().Add(time.Minute), notify: x.notify}
+	*x = fetch{
+		front: d.front, version: 12, maxBytes: 1 << 20, minBytes: 1, full: true, deadline: time.Now().Add(time.Minute),
+		notify: x.notify,
+	}
 	x.takeTopics(&kmsg.FetchRequest{Topics: append(fetchTopics(orders, 0, 0), fetchTopics(orders, 1, 1)...)})
 	x.pass(t.Context())
 	mustProduce(t, c, orders, 1, aBatchNow(message.BuildOptions{}, "news"))

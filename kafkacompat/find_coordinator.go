@@ -53,7 +53,9 @@ func (f *Front) findCoordinators(req *kmsg.FindCoordinatorRequest, listener stri
 	return resp
 }
 
-func (f *Front) coordinatorOf(img *image.Image, kind int8, key, listener string) kmsg.FindCoordinatorResponseCoordinator {
+func (f *Front) coordinatorOf(
+	img *image.Image, kind int8, key, listener string,
+) kmsg.FindCoordinatorResponseCoordinator {
 	out := kmsg.NewFindCoordinatorResponseCoordinator()
 	out.Key, out.NodeID, out.Port = key, -1, -1
 	node, address, err := f.findCoordinatorOf(img, kind, key, listener)
@@ -65,20 +67,24 @@ func (f *Front) coordinatorOf(img *image.Image, kind int8, key, listener string)
 	return out
 }
 
-func (f *Front) findCoordinatorOf(img *image.Image, kind int8, key, listener string) (image.NodeID, image.Listener, error) {
+func (f *Front) findCoordinatorOf(
+	img *image.Image, kind int8, key, listener string,
+) (image.NodeID, image.Listener, error) {
 	keyType := "group"
 	switch kind {
 	case groupCoordinator:
 	case transactionCoordinator:
 		if keyType = "transactional id"; !f.servesTransactions(img) {
-			return 0, image.Listener{}, faultf(unsupportedVersion, "%s: transactional id %.100q", noTransactionsYet, key)
+			return 0, image.Listener{}, faultf(unsupportedVersion, "%s: transactional id %.100q", noTransactionsYet,
+				key)
 		}
 	default:
 		return 0, image.Listener{}, faultf(invalidRequest, "unsupported coordinator type %d", kind)
 	}
 	shard, ok := img.Shard(img.Slot(key))
 	if !ok || shard.Leader == image.NoNode {
-		return 0, image.Listener{}, faultf(coordinatorNotAvailable, "the coordinator shard of %s %.100q has no leader", keyType, key)
+		return 0, image.Listener{}, faultf(coordinatorNotAvailable, "the coordinator shard of %s %.100q has no leader",
+			keyType, key)
 	}
 	address, ok := endpoint(img, shard.Leader, listener)
 	if !ok {

@@ -80,8 +80,12 @@ func New(node Node, o Options) (*Front, error) {
 		return nil, err
 	}
 	o = o.withDefaults()
-	f := &Front{node: node, log: o.Logger, fetchMemory: newFetchMemory(o.FetchMemoryBytes), followerReads: newFollowerReads(o.Metrics), authorizer: o.Authorizer, quotas: o.Quotas}
-	f.filtered = o.Metrics.Counter("duolog_kafka_declined_records_total", "Records withheld from Kafka consumer groups by their filters (consumer.filter).")
+	f := &Front{
+		node: node, log: o.Logger, fetchMemory: newFetchMemory(o.FetchMemoryBytes),
+		followerReads: newFollowerReads(o.Metrics), authorizer: o.Authorizer, quotas: o.Quotas,
+	}
+	f.filtered = o.Metrics.Counter("duolog_kafka_declined_records_total",
+		"Records withheld from Kafka consumer groups by their filters (consumer.filter).")
 	f.opts.Store(&o)
 	if o.Leaders == nil {
 		o.Leaders = leader.New(node.ID(), node.Image, nil)
@@ -102,7 +106,9 @@ func New(node Node, o Options) (*Front, error) {
 	if err != nil {
 		return nil, fmt.Errorf("kafka front: %w", err)
 	}
-	server, err := kafka.NewServer(table, kafka.Options{SASL: f.loginsOf, SlowAfter: func() time.Duration { return f.options().SlowAfter }, Logger: o.Logger, Metrics: o.Metrics})
+	server, err := kafka.NewServer(table, kafka.Options{SASL: f.loginsOf, SlowAfter: func() time.Duration {
+		return f.options().SlowAfter
+	}, Logger: o.Logger, Metrics: o.Metrics})
 	if err != nil {
 		return nil, fmt.Errorf("kafka front: %w", err)
 	}

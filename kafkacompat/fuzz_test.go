@@ -65,7 +65,9 @@ func (f *filler) fill(v reflect.Value, depth int) {
 }
 
 // fuzzedStrings are existing, unknown and invalid names.
-var fuzzedStrings = []string{"", "orders", "audit", "fresh", "no spaces", "\xff\x00", "retention.ms", "g", "1", strings.Repeat("x", 300)}
+var fuzzedStrings = []string{
+	"", "orders", "audit", "fresh", "no spaces", "\xff\x00", "retention.ms", "g", "1", strings.Repeat("x", 300),
+}
 
 func (f *filler) number() int64 {
 	switch f.rng.IntN(4) {
@@ -232,10 +234,12 @@ func responds(t *testing.T, c net.Conn, request kmsg.Request) bool {
 	if err := c.SetDeadline(time.Now().Add(5 * time.Minute)); err != nil {
 		t.Fatal(err)
 	}
-	frames, before := append(formatter.AppendRequest(nil, request, 1), formatter.AppendRequest(nil, versions, 2)...), allocated()
+	frames, before := append(formatter.AppendRequest(nil, request, 1), formatter.AppendRequest(nil, versions, 2)...),
+		allocated()
 	defer func() {
 		if cost := allocated() - before; cost > maxAllocated(len(frames)) {
-			t.Errorf("%s version %d: %d bytes cost %d: %+v", kmsg.NameForKey(request.Key()), request.GetVersion(), len(frames), cost, request)
+			t.Errorf("%s version %d: %d bytes cost %d: %+v", kmsg.NameForKey(request.Key()), request.GetVersion(),
+				len(frames), cost, request)
 		}
 	}()
 	if _, err := c.Write(frames); err != nil {
@@ -245,7 +249,8 @@ func responds(t *testing.T, c net.Conn, request kmsg.Request) bool {
 		var head [8]byte
 		if _, err := io.ReadFull(c, head[:]); err != nil {
 			if timeout, ok := err.(net.Error); ok && timeout.Timeout() {
-				t.Fatalf("%s version %d: neither answer nor close: %+v", kmsg.NameForKey(request.Key()), request.GetVersion(), request)
+				t.Fatalf("%s version %d: neither answer nor close: %+v", kmsg.NameForKey(request.Key()),
+					request.GetVersion(), request)
 			}
 			return false
 		}
@@ -268,16 +273,21 @@ func checkResponse(t *testing.T, request kmsg.Request, body []byte) {
 		body = body[1:]
 	}
 	if err := response.ReadFrom(body); err != nil {
-		t.Fatalf("%s version %d: the answer can't be decoded: %v", kmsg.NameForKey(request.Key()), request.GetVersion(), err)
+		t.Fatalf("%s version %d: the answer can't be decoded: %v", kmsg.NameForKey(request.Key()), request.GetVersion(),
+			err)
 	}
 }
 
 func containsPanic(log string) bool { return strings.Contains(log, "panic") }
 
 func buildOptions(rng *rand.Rand) message.BuildOptions {
-	o := message.BuildOptions{Codec: message.Codec(rng.IntN(5)), Control: rng.IntN(20) == 0, Transactional: rng.IntN(20) == 0}
+	o := message.BuildOptions{
+		Codec: message.Codec(rng.IntN(5)), Control: rng.IntN(20) == 0, Transactional: rng.IntN(20) == 0,
+	}
 	if rng.IntN(2) == 0 {
-		o.Producer = &message.Producer{ID: int64(rng.IntN(3)), Epoch: int16(rng.IntN(2)), Sequence: int32(3 * rng.IntN(3))}
+		o.Producer = &message.Producer{
+			ID: int64(rng.IntN(3)), Epoch: int16(rng.IntN(2)), Sequence: int32(3 * rng.IntN(3)),
+		}
 	}
 	return o
 }

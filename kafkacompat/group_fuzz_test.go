@@ -21,7 +21,8 @@ func hastyGroups() group.Options {
 
 // groupKeys are the group-related API keys.
 var groupKeys = []kmsg.Key{
-	kmsg.JoinGroup, kmsg.JoinGroup, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.LeaveGroup, kmsg.OffsetCommit,
+	kmsg.JoinGroup, kmsg.JoinGroup, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.LeaveGroup,
+	kmsg.OffsetCommit,
 	kmsg.OffsetCommit, kmsg.OffsetFetch, kmsg.OffsetDelete, kmsg.ListGroups, kmsg.DescribeGroups, kmsg.DeleteGroups,
 }
 
@@ -50,7 +51,9 @@ func (f *groupFiller) plausible(request kmsg.Request) {
 			r.MemberID = ""
 		}
 		r.Group, r.ProtocolType, r.SessionTimeoutMillis = "g", "consumer", 1+f.rng.Int32N(25)
-		r.Protocols = append(r.Protocols, kmsg.JoinGroupRequestProtocol{Name: "range", Metadata: []byte{0, 1, 0, 0, 0, byte(f.rng.IntN(3)), 0, 1, 'x'}})
+		r.Protocols = append(r.Protocols, kmsg.JoinGroupRequestProtocol{
+			Name: "range", Metadata: []byte{0, 1, 0, 0, 0, byte(f.rng.IntN(3)), 0, 1, 'x'},
+		})
 	case *kmsg.SyncGroupRequest:
 		r.Group, r.ProtocolType, r.Protocol = "g", ptr("consumer"), ptr("range")
 		member(&r.MemberID)

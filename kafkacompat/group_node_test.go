@@ -67,7 +67,8 @@ func openGroupNode(t *testing.T, o Options) *groupNode {
 func (n *groupNode) listen(address string) {
 	n.t.Helper()
 	var err error
-	n.listener, err = wire.Listen(address, wire.Options{Name: testListener, Protocol: wire.Kafka, Logger: n.opts.Logger})
+	n.listener, err = wire.Listen(address,
+		wire.Options{Name: testListener, Protocol: wire.Kafka, Logger: n.opts.Logger})
 	if err != nil {
 		n.t.Fatal(err)
 	}

@@ -32,7 +32,8 @@ func joinRequest(groupID, member string, protocols ...string) *kmsg.JoinGroupReq
 		protocols = []string{"range"}
 	}
 	for _, p := range protocols {
-		req.Protocols = append(req.Protocols, kmsg.JoinGroupRequestProtocol{Name: p, Metadata: []byte{0, 1, 0, 0, 0, 0}})
+		req.Protocols = append(req.Protocols,
+			kmsg.JoinGroupRequestProtocol{Name: p, Metadata: []byte{0, 1, 0, 0, 0, 0}})
 	}
 	return req
 }
@@ -59,7 +60,8 @@ func syncRequest(j *kmsg.JoinGroupResponse, groupID string) *kmsg.SyncGroupReque
 	req.Group, req.Generation, req.MemberID = groupID, j.Generation, j.MemberID
 	req.ProtocolType, req.Protocol = ptr("consumer"), j.Protocol
 	for _, m := range j.Members {
-		req.GroupAssignment = append(req.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: m.MemberID, MemberAssignment: []byte("for " + m.MemberID)})
+		req.GroupAssignment = append(req.GroupAssignment,
+			kmsg.SyncGroupRequestGroupAssignment{MemberID: m.MemberID, MemberAssignment: []byte("for " + m.MemberID)})
 	}
 	return req
 }
@@ -75,7 +77,8 @@ func TestGroupRequestsInEveryVersion(t *testing.T) {
 			c := n.dial()
 			name := fmt.Sprint("g", level)
 			joined := mustJoin(t, c, v(kmsg.JoinGroup), joinRequest(name, ""))
-			if joined.Generation != 1 || joined.LeaderID != joined.MemberID || len(joined.Members) != 1 || joined.Protocol == nil ||
+			if joined.Generation != 1 || joined.LeaderID != joined.MemberID || len(joined.Members) != 1 ||
+				joined.Protocol == nil ||
 				*joined.Protocol != "range" || !strings.HasPrefix(joined.MemberID, "tester-") {
 				t.Fatalf("join: %+v", joined)
 			}
@@ -98,16 +101,20 @@ func TestGroupRequestsInEveryVersion(t *testing.T) {
 
 			leave := kmsg.NewPtrLeaveGroupRequest()
 			leave.Group, leave.MemberID = name, joined.MemberID
-			leave.Members = []kmsg.LeaveGroupRequestMember{{MemberID: joined.MemberID, Reason: ptr("enough")}, {MemberID: "nobody"}}
+			leave.Members = []kmsg.LeaveGroupRequestMember{
+				{MemberID: joined.MemberID, Reason: ptr("enough")}, {MemberID: "nobody"},
+			}
 			left := roundTrip(t, c, leave, v(kmsg.LeaveGroup), kmsg.NewPtrLeaveGroupResponse())
-			if left.ErrorCode != none || v(kmsg.LeaveGroup) >= 3 && (len(left.Members) != 2 || left.Members[0].ErrorCode != none ||
-				left.Members[1].ErrorCode != unknownMemberID) {
+			if left.ErrorCode != none ||
+				v(kmsg.LeaveGroup) >= 3 && (len(left.Members) != 2 || left.Members[0].ErrorCode != none ||
+					left.Members[1].ErrorCode != unknownMemberID) {
 				t.Errorf("leave: %+v", left)
 			}
 			del := kmsg.NewPtrDeleteGroupsRequest()
 			del.Groups = []string{name, name, "nobody"}
 			deleted := roundTrip(t, c, del, v(kmsg.DeleteGroups), kmsg.NewPtrDeleteGroupsResponse())
-			if len(deleted.Groups) != 2 || deleted.Groups[0].ErrorCode != none || deleted.Groups[1].ErrorCode != groupIDNotFound {
+			if len(deleted.Groups) != 2 || deleted.Groups[0].ErrorCode != none ||
+				deleted.Groups[1].ErrorCode != groupIDNotFound {
 				t.Errorf("delete: %+v", deleted)
 			}
 		})
@@ -128,9 +135,13 @@ func commitInVersion(t *testing.T, c net.Conn, version int16, name, member strin
 	}
 	req.Topics = []kmsg.OffsetCommitRequestTopic{
 		{Topic: topic.Name, TopicID: topic.ID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{
-			part(0, 5, ptr("meta")), part(1, -2, nil), part(1, 6, nil), part(2, 7, nil), part(-1, 7, nil), part(0, 8, ptr(strings.Repeat("x", 4097))),
+			part(0, 5, ptr("meta")), part(1, -2, nil), part(1, 6, nil), part(2, 7, nil), part(-1, 7, nil),
+			part(0, 8, ptr(strings.Repeat("x", 4097))),
 		}},
-		{Topic: "nowhere", TopicID: image.UUID{99}, Partitions: []kmsg.OffsetCommitRequestTopicPartition{part(0, 1, nil)}},
+		{
+			Topic: "nowhere", TopicID: image.UUID{99},
+			Partitions: []kmsg.OffsetCommitRequestTopicPartition{part(0, 1, nil)},
+		},
 	}
 	resp := roundTrip(t, c, req, version, kmsg.NewPtrOffsetCommitResponse())
 	var codes []Code
@@ -143,11 +154,13 @@ func commitInVersion(t *testing.T, c net.Conn, version int16, name, member strin
 	if version >= 10 {
 		unknown = unknownTopicID
 	}
-	if want := []Code{0, 0, 0, unknownTopicOrPartition, unknownTopicOrPartition, offsetMetadataTooLarge, unknown}; !slices.Equal(codes, want) {
+	if want := []Code{0, 0, 0, unknownTopicOrPartition, unknownTopicOrPartition, offsetMetadataTooLarge,
+		unknown}; !slices.Equal(codes, want) {
 		t.Errorf("v%d: commit: codes %v, want %v", version, codes, want)
 	}
 	req.Topics = req.Topics[1:]
-	if resp := roundTrip(t, c, req, version, kmsg.NewPtrOffsetCommitResponse()); len(resp.Topics) != 1 || resp.Topics[0].Partitions[0].ErrorCode != unknown {
+	if resp := roundTrip(t, c, req, version, kmsg.NewPtrOffsetCommitResponse()); len(resp.Topics) != 1 ||
+		resp.Topics[0].Partitions[0].ErrorCode != unknown {
 		t.Errorf("v%d: commit to nowhere: %+v", version, resp)
 	}
 }
@@ -174,12 +187,16 @@ func TestOffsetMetadataIsMeasuredInCharacters(t *testing.T) {
 			req.Group = name
 			p := kmsg.NewOffsetCommitRequestTopicPartition()
 			p.Offset, p.Metadata = 3, &tc.metadata
-			req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: orders.Name, Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}}}
-			if got := roundTrip(t, c, req, 8, kmsg.NewPtrOffsetCommitResponse()).Topics[0].Partitions[0]; got.ErrorCode != tc.code {
+			req.Topics = []kmsg.OffsetCommitRequestTopic{
+				{Topic: orders.Name, Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}},
+			}
+			if got := roundTrip(t, c, req, 8, kmsg.NewPtrOffsetCommitResponse()).
+				Topics[0].Partitions[0]; got.ErrorCode != tc.code {
 				t.Fatalf("error %d, want %d", got.ErrorCode, tc.code)
 			}
 			fetch := kmsg.NewPtrOffsetFetchRequest()
-			fetch.Group, fetch.Topics = name, []kmsg.OffsetFetchRequestTopic{{Topic: orders.Name, Partitions: []int32{0}}}
+			fetch.Group, fetch.Topics = name,
+				[]kmsg.OffsetFetchRequestTopic{{Topic: orders.Name, Partitions: []int32{0}}}
 			kept := roundTrip(t, c, fetch, 7, kmsg.NewPtrOffsetFetchResponse()).Topics[0].Partitions[0]
 			if tc.code == none && deref(kept.Metadata) != tc.metadata {
 				t.Errorf("%d bytes of %d came back", len(deref(kept.Metadata)), len(tc.metadata))
@@ -197,7 +214,9 @@ func fetchInVersion(t *testing.T, c net.Conn, version int16, name string, topic 
 		req := kmsg.NewPtrOffsetFetchRequest()
 		req.Group, req.RequireStable = groups[0], true
 		if !all {
-			req.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: topic.Name, Partitions: []int32{0, 1, 7}}, {Topic: "nowhere", Partitions: []int32{0}}}
+			req.Topics = []kmsg.OffsetFetchRequestTopic{
+				{Topic: topic.Name, Partitions: []int32{0, 1, 7}}, {Topic: "nowhere", Partitions: []int32{0}},
+			}
 		}
 		for _, g := range groups {
 			one := kmsg.NewOffsetFetchRequestGroup()
@@ -223,7 +242,8 @@ func fetchInVersion(t *testing.T, c net.Conn, version int16, name string, topic 
 	if epoch && version >= 5 {
 		leaderEpoch = 3
 	}
-	want := fmt.Sprintf("[0 5 %d meta 0] [1 6 %d  0] [7 -1 -1  %d] [0 -1 -1  %d] ", leaderEpoch, leaderEpoch, absent, unknown)
+	want := fmt.Sprintf("[0 5 %d meta 0] [1 6 %d  0] [7 -1 -1  %d] [0 -1 -1  %d] ", leaderEpoch, leaderEpoch, absent,
+		unknown)
 	if got := offsetsText(fetch(false, name), version, 0); got != want {
 		t.Errorf("v%d: fetch\n%s, want\n%s", version, got, want)
 	}
@@ -271,9 +291,11 @@ func describeInVersion(t *testing.T, c net.Conn, version int16, name string) {
 	req.Groups, req.IncludeAuthorizedOperations = []string{name, "nobody"}, true
 	resp := roundTrip(t, c, req, version, kmsg.NewPtrDescribeGroupsResponse())
 	known, unknown := resp.Groups[0], resp.Groups[1]
-	if known.ErrorCode != none || known.State != "Stable" || known.ProtocolType != "consumer" || known.Protocol != "range" || len(known.Members) != 1 {
+	if known.ErrorCode != none || known.State != "Stable" || known.ProtocolType != "consumer" ||
+		known.Protocol != "range" || len(known.Members) != 1 {
 		t.Errorf("v%d: %+v", version, known)
-	} else if m := known.Members[0]; m.ClientID != "tester" || m.ClientHost != "/127.0.0.1" || string(m.MemberAssignment) != "for "+m.MemberID ||
+	} else if m := known.Members[0]; m.ClientID != "tester" || m.ClientHost != "/127.0.0.1" ||
+		string(m.MemberAssignment) != "for "+m.MemberID ||
 		string(m.ProtocolMetadata) != "\x00\x01\x00\x00\x00\x00" || m.InstanceID != nil {
 		t.Errorf("v%d: %+v", version, m)
 	}
@@ -298,7 +320,8 @@ func listInVersion(t *testing.T, c net.Conn, version int16, name string) {
 		var names []string
 		for _, g := range resp.Groups {
 			names = append(names, g.Group)
-			if g.Group == name && (g.ProtocolType != "consumer" || version >= 4 && g.GroupState != "Stable" || version >= 5 && g.GroupType != "classic") {
+			if g.Group == name && (g.ProtocolType != "consumer" || version >= 4 && g.GroupState != "Stable" ||
+				version >= 5 && g.GroupType != "classic") {
 				t.Errorf("v%d: %+v", version, g)
 			}
 		}
@@ -308,7 +331,8 @@ func listInVersion(t *testing.T, c net.Conn, version int16, name string) {
 		t.Errorf("v%d: not in the list", version)
 	}
 	if version >= 4 {
-		if !slices.Contains(list([]string{"stable", "Dead"}, nil), name) || slices.Contains(list([]string{"Empty"}, nil), name) || len(list([]string{"?"}, nil)) > 0 {
+		if !slices.Contains(list([]string{"stable", "Dead"}, nil), name) ||
+			slices.Contains(list([]string{"Empty"}, nil), name) || len(list([]string{"?"}, nil)) > 0 {
 			t.Errorf("v%d: by state", version)
 		}
 	}
@@ -327,16 +351,19 @@ func TestGroupErrors(t *testing.T) {
 	c := n.dial()
 	for _, version := range []int16{0, 6, 7, 9} {
 		req := joinRequest("", "")
-		if got := roundTrip(t, c, req, version, kmsg.NewPtrJoinGroupResponse()); got.ErrorCode != invalidGroupID || got.Generation != -1 || (got.Protocol == nil) != (version >= 7) {
+		if got := roundTrip(t, c, req, version, kmsg.NewPtrJoinGroupResponse()); got.ErrorCode != invalidGroupID ||
+			got.Generation != -1 || (got.Protocol == nil) != (version >= 7) {
 			t.Errorf("v%d: %+v", version, got)
 		}
 		req = joinRequest("g", "known?")
-		if got := roundTrip(t, c, req, version, kmsg.NewPtrJoinGroupResponse()); got.ErrorCode != unknownMemberID || got.MemberID != "known?" {
+		if got := roundTrip(t, c, req, version, kmsg.NewPtrJoinGroupResponse()); got.ErrorCode != unknownMemberID ||
+			got.MemberID != "known?" {
 			t.Errorf("v%d: %+v", version, got)
 		}
 		req = joinRequest("g", "")
 		req.SessionTimeoutMillis = 5
-		if got := roundTrip(t, c, req, version, kmsg.NewPtrJoinGroupResponse()); got.ErrorCode != invalidSessionTimeout {
+		if got := roundTrip(t, c, req, version,
+			kmsg.NewPtrJoinGroupResponse()); got.ErrorCode != invalidSessionTimeout {
 			t.Errorf("v%d: %+v", version, got)
 		}
 		req = joinRequest("g", "")
@@ -347,35 +374,45 @@ func TestGroupErrors(t *testing.T) {
 	}
 	sync := kmsg.NewPtrSyncGroupRequest()
 	sync.Group, sync.MemberID = "g", "x"
-	for version, want := range map[int16]Code{4: unknownMemberID, 5: inconsistentProtocol} { // v5 requires protocol type and name
-		if got := roundTrip(t, c, sync, version, kmsg.NewPtrSyncGroupResponse()); got.ErrorCode != want || got.MemberAssignment == nil {
+	for version, want := range map[int16]Code{4: unknownMemberID, 5: inconsistentProtocol} {
+		// v5 requires protocol type and name
+		if got := roundTrip(t, c, sync, version, kmsg.NewPtrSyncGroupResponse()); got.ErrorCode != want ||
+			got.MemberAssignment == nil {
 			t.Errorf("v%d: %+v", version, got)
 		}
 	}
 	leave := kmsg.NewPtrLeaveGroupRequest()
-	leave.Group, leave.MemberID, leave.Members = "g", "x", []kmsg.LeaveGroupRequestMember{{MemberID: "x"}, {InstanceID: ptr("i")}}
+	leave.Group, leave.MemberID, leave.Members = "g", "x",
+		[]kmsg.LeaveGroupRequestMember{{MemberID: "x"}, {InstanceID: ptr("i")}}
 	if got := roundTrip(t, c, leave, 2, kmsg.NewPtrLeaveGroupResponse()); got.ErrorCode != unknownMemberID {
 		t.Errorf("%+v", got)
 	}
-	if got := roundTrip(t, c, leave, 3, kmsg.NewPtrLeaveGroupResponse()); got.ErrorCode != none || len(got.Members) != 2 || got.Members[0].ErrorCode != unknownMemberID ||
+	if got := roundTrip(t, c, leave, 3, kmsg.NewPtrLeaveGroupResponse()); got.ErrorCode != none ||
+		len(got.Members) != 2 || got.Members[0].ErrorCode != unknownMemberID ||
 		got.Members[1].ErrorCode != unknownMemberID || *got.Members[1].InstanceID != "i" {
 		t.Errorf("%+v", got)
 	}
 	commit := kmsg.NewPtrOffsetCommitRequest()
 	commit.Group, commit.Generation, commit.MemberID = "g", 4, "x"
-	commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1}}}}
+	commit.Topics = []kmsg.OffsetCommitRequestTopic{
+		{Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1}}},
+	}
 	for version, want := range map[int16]Code{8: illegalGeneration, 9: groupIDNotFound} {
-		if got := roundTrip(t, c, commit, version, kmsg.NewPtrOffsetCommitResponse()); got.Topics[0].Partitions[0].ErrorCode != want {
+		if got := roundTrip(t, c, commit, version,
+			kmsg.NewPtrOffsetCommitResponse()); got.Topics[0].Partitions[0].ErrorCode != want {
 			t.Errorf("v%d: %+v", version, got)
 		}
 	}
 	del := kmsg.NewPtrOffsetDeleteRequest()
-	del.Topics = []kmsg.OffsetDeleteRequestTopic{{Topic: "orders", Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{Partition: 0}}}}
+	del.Topics = []kmsg.OffsetDeleteRequestTopic{
+		{Topic: "orders", Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{Partition: 0}}},
+	}
 	if got := roundTrip(t, c, del, 0, kmsg.NewPtrOffsetDeleteResponse()); got.ErrorCode != invalidGroupID {
 		t.Errorf("%+v", got)
 	}
 	del.Group = "nobody"
-	if got := roundTrip(t, c, del, 0, kmsg.NewPtrOffsetDeleteResponse()); got.ErrorCode != groupIDNotFound || len(got.Topics) > 0 {
+	if got := roundTrip(t, c, del, 0, kmsg.NewPtrOffsetDeleteResponse()); got.ErrorCode != groupIDNotFound ||
+		len(got.Topics) > 0 {
 		t.Errorf("%+v", got)
 	}
 }
@@ -388,7 +425,13 @@ func TestOffsetDelete(t *testing.T) {
 	c := n.dial()
 	commit := kmsg.NewPtrOffsetCommitRequest()
 	commit.Group, commit.Generation = "g", -1
-	commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: 0, Offset: 1}, {Partition: 1, Offset: 1}}}}
+	commit.Topics = []kmsg.OffsetCommitRequestTopic{
+		{
+			Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{
+				{Partition: 0, Offset: 1}, {Partition: 1, Offset: 1},
+			},
+		},
+	}
 	roundTrip(t, c, commit, 8, kmsg.NewPtrOffsetCommitResponse())
 	req := kmsg.NewPtrOffsetDeleteRequest()
 	req.Group = "g"
@@ -397,7 +440,8 @@ func TestOffsetDelete(t *testing.T) {
 		{Topic: "nowhere", Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{Partition: 0}}},
 	}
 	got := roundTrip(t, c, req, 0, kmsg.NewPtrOffsetDeleteResponse())
-	if got.ErrorCode != none || got.Topics[0].Partitions[0].ErrorCode != none || got.Topics[0].Partitions[1].ErrorCode != unknownTopicOrPartition ||
+	if got.ErrorCode != none || got.Topics[0].Partitions[0].ErrorCode != none ||
+		got.Topics[0].Partitions[1].ErrorCode != unknownTopicOrPartition ||
 		got.Topics[1].Partitions[0].ErrorCode != unknownTopicOrPartition {
 		t.Errorf("%+v", got)
 	}
@@ -416,9 +460,12 @@ func TestOldRetention(t *testing.T) {
 	for version, want := range map[int16]int64{1: group.ByGroup, 2: 1_005_000, 4: 1_005_000, 5: group.ByGroup} {
 		req := kmsg.NewPtrOffsetCommitRequest()
 		req.Group, req.Generation, req.RetentionTimeMillis = fmt.Sprint("g", version), -1, 5000
-		req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1}}}}
+		req.Topics = []kmsg.OffsetCommitRequestTopic{
+			{Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1}}},
+		}
 		roundTrip(t, c, req, version, kmsg.NewPtrOffsetCommitResponse())
-		if p, ok := n.store.CommittedOffset(req.Group, message.Queue{Topic: message.TopicID(orders.ID)}); !ok || p.Expires != want {
+		if p, ok := n.store.CommittedOffset(req.Group, message.Queue{Topic: message.TopicID(orders.ID)}); !ok ||
+			p.Expires != want {
 			t.Errorf("v%d: %+v, %v", version, p, ok)
 		}
 	}
@@ -428,7 +475,8 @@ func TestOldRetention(t *testing.T) {
 func TestHungMember(t *testing.T) {
 	begun := time.Now()
 	var passed atomic.Int64
-	n := openGroupNode(t, Options{Groups: quickGroups(), Now: func() time.Time { return begun.Add(time.Duration(passed.Load())) }})
+	n := openGroupNode(t,
+		Options{Groups: quickGroups(), Now: func() time.Time { return begun.Add(time.Duration(passed.Load())) }})
 	n.loaded()
 	c, late := n.dial(), n.dial()
 	req := joinRequest("g", "")
@@ -436,7 +484,8 @@ func TestHungMember(t *testing.T) {
 	joined := mustJoin(t, c, 9, req)
 	roundTrip(t, c, syncRequest(joined, "g"), 5, kmsg.NewPtrSyncGroupResponse())
 	send(t, late, joinRequest("g", ""), 3)
-	bubble.Eventually(t, func() bool { return n.stateOf("g") == group.PreparingRebalance }) // the new member waits for the hung one
+	// the new member waits for the hung one
+	bubble.Eventually(t, func() bool { return n.stateOf("g") == group.PreparingRebalance })
 	passed.Add(int64(11 * time.Second))
 	other := receive(t, late, 3, kmsg.NewPtrJoinGroupResponse())
 	if len(other.Members) != 1 || other.Generation != joined.Generation+1 {
@@ -475,7 +524,8 @@ func TestRestartMidRebalance(t *testing.T) {
 	if synced.ErrorCode != none || string(synced.MemberAssignment) != "for "+a.MemberID {
 		t.Errorf("the leader: %+v", synced)
 	}
-	if got := receive(t, follower, 5, kmsg.NewPtrSyncGroupResponse()); got.ErrorCode != none || string(got.MemberAssignment) != "for "+b.MemberID {
+	if got := receive(t, follower, 5, kmsg.NewPtrSyncGroupResponse()); got.ErrorCode != none ||
+		string(got.MemberAssignment) != "for "+b.MemberID {
 		t.Errorf("the follower: %+v", got)
 	}
 
@@ -509,7 +559,8 @@ func (n *groupNode) stateOf(name string) group.State {
 // TestStopWhileMembersWait: a stopping node does not wait for rebalances; waiting members get an error that makes them
 // find the coordinator again.
 func TestStopWhileMembersWait(t *testing.T) {
-	n := openGroupNode(t, Options{Groups: group.Options{InitialRebalanceDelay: time.Hour, MaxSessionTimeout: 2 * time.Hour}})
+	n := openGroupNode(t,
+		Options{Groups: group.Options{InitialRebalanceDelay: time.Hour, MaxSessionTimeout: 2 * time.Hour}})
 	n.loaded()
 	c := n.dial()
 	req := joinRequest("g", "")
@@ -527,7 +578,8 @@ func TestNotCoordinator(t *testing.T) {
 	d := openServer(t, Options{})
 	d.node.create("orders", 1)
 	c := d.dial(t)
-	if got := roundTrip(t, c, joinRequest("g", ""), 9, kmsg.NewPtrJoinGroupResponse()); got.ErrorCode != notCoordinator {
+	if got := roundTrip(t, c, joinRequest("g", ""), 9,
+		kmsg.NewPtrJoinGroupResponse()); got.ErrorCode != notCoordinator {
 		t.Errorf("join: %+v", got)
 	}
 	sync := kmsg.NewPtrSyncGroupRequest()
@@ -547,8 +599,11 @@ func TestNotCoordinator(t *testing.T) {
 	}
 	commit := kmsg.NewPtrOffsetCommitRequest()
 	commit.Group, commit.Generation = "g", -1
-	commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1}}}}
-	if got := roundTrip(t, c, commit, 8, kmsg.NewPtrOffsetCommitResponse()); got.Topics[0].Partitions[0].ErrorCode != notCoordinator {
+	commit.Topics = []kmsg.OffsetCommitRequestTopic{
+		{Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1}}},
+	}
+	if got := roundTrip(t, c, commit,
+		8, kmsg.NewPtrOffsetCommitResponse()); got.Topics[0].Partitions[0].ErrorCode != notCoordinator {
 		t.Errorf("commit: %+v", got)
 	}
 	for _, version := range []int16{1, 2, 8} {
@@ -569,7 +624,8 @@ func TestNotCoordinator(t *testing.T) {
 	}
 	describe := kmsg.NewPtrDescribeGroupsRequest()
 	describe.Groups = []string{"g"}
-	if got := roundTrip(t, c, describe, 5, kmsg.NewPtrDescribeGroupsResponse()); got.Groups[0].ErrorCode != notCoordinator {
+	if got := roundTrip(t, c, describe, 5,
+		kmsg.NewPtrDescribeGroupsResponse()); got.Groups[0].ErrorCode != notCoordinator {
 		t.Errorf("describe: %+v", got)
 	}
 	del := kmsg.NewPtrDeleteGroupsRequest()
@@ -582,7 +638,8 @@ func TestNotCoordinator(t *testing.T) {
 	if got := roundTrip(t, c, offsets, 0, kmsg.NewPtrOffsetDeleteResponse()); got.ErrorCode != notCoordinator {
 		t.Errorf("offset delete: %+v", got)
 	}
-	if got := roundTrip(t, c, kmsg.NewPtrListGroupsRequest(), 4, kmsg.NewPtrListGroupsResponse()); got.ErrorCode != none || len(got.Groups) != 0 {
+	if got := roundTrip(t, c, kmsg.NewPtrListGroupsRequest(),
+		4, kmsg.NewPtrListGroupsResponse()); got.ErrorCode != none || len(got.Groups) != 0 {
 		t.Errorf("list: %+v", got)
 	}
 }

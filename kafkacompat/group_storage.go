@@ -168,6 +168,7 @@ func (k groupStorage) GroupOffsets(name string) []group.Progress {
 
 func storedProgress(p rocketcore.CommittedOffset) group.Progress {
 	return group.Progress{
-		Queue: p.Queue, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata, CommitTime: p.CommitTime, Expires: p.Expires,
+		Queue: p.Queue, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata, CommitTime: p.CommitTime,
+		Expires: p.Expires,
 	}
 }

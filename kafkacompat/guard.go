@@ -47,7 +47,11 @@ func (f *Front) accessCheckerFor(c *kafka.Conn) *accessChecker {
 	if authz == nil || !authz.Settings().On {
 		return nil
 	}
-	return &accessChecker{front: f, authorizer: authz, img: f.node.Image(), client: authorizer.Client{Principal: c.Principal(), Address: c.RemoteAddr().Addr(), Listener: c.Listener()}}
+	return &accessChecker{
+		front: f, authorizer: authz, img: f.node.Image(), client: authorizer.Client{
+			Principal: c.Principal(), Address: c.RemoteAddr().Addr(), Listener: c.Listener(),
+		},
+	}
 }
 
 // guarded wraps each handler of an API table with its guard.
@@ -192,7 +196,8 @@ func (a *accessChecker) removeDenied(request any, list string, check entryCheck)
 		switch e := requested.Index(i); {
 		case !check(a, e):
 			if denied.Len() == 0 {
-				left = reflect.AppendSlice(reflect.MakeSlice(requested.Type(), 0, requested.Len()), requested.Slice(0, i))
+				left = reflect.AppendSlice(reflect.MakeSlice(requested.Type(), 0, requested.Len()),
+					requested.Slice(0, i))
 			}
 			denied = reflect.Append(denied, e)
 		case denied.Len() > 0:

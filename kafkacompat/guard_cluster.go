@@ -35,7 +35,9 @@ func guardAlterUsers(a *accessChecker, r *kafka.Request) ruling {
 	}
 	resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
 	for _, name := range slices.Sorted(maps.Keys(users)) {
-		resp.Results = append(resp.Results, kmsg.AlterUserSCRAMCredentialsResponseResult{User: name, ErrorCode: clusterAuthorizationFailed, ErrorMessage: new(notAllowed)})
+		resp.Results = append(resp.Results, kmsg.AlterUserSCRAMCredentialsResponseResult{
+			User: name, ErrorCode: clusterAuthorizationFailed, ErrorMessage: new(notAllowed),
+		})
 	}
 	return ruling{response: resp}
 }
@@ -50,7 +52,9 @@ func guardAlterLogDirs(a *accessChecker, r *kafka.Request) ruling {
 		for _, t := range dir.Topics {
 			out := kmsg.AlterReplicaLogDirsResponseTopic{Topic: t.Topic}
 			for _, number := range t.Partitions {
-				out.Partitions = append(out.Partitions, kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: number, ErrorCode: clusterAuthorizationFailed})
+				out.Partitions = append(out.Partitions, kmsg.AlterReplicaLogDirsResponseTopicPartition{
+					Partition: number, ErrorCode: clusterAuthorizationFailed,
+				})
 			}
 			resp.Topics = append(resp.Topics, out)
 		}

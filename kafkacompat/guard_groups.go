@@ -36,7 +36,10 @@ func guardJoinGroup(a *accessChecker, r *kafka.Request) ruling {
 	if a.authorize(image.Read, image.GroupResource, req.Group) {
 		return ruling{}
 	}
-	return ruling{response: joinGroupResponse(req.Version, group.Joined{Err: faultf(groupAuthorizationFailed, "group %.100q: %s", req.Group, notAllowed)})}
+	return ruling{
+		response: joinGroupResponse(req.Version,
+			group.Joined{Err: faultf(groupAuthorizationFailed, "group %.100q: %s", req.Group, notAllowed)}),
+	}
 }
 
 // guardOffsetFetch omits unauthorized topics from the response if the request names no topics.
@@ -98,19 +101,20 @@ func guardListGroups(a *accessChecker, _ *kafka.Request) ruling {
 }
 
 func guardDescribeGroups(a *accessChecker, r *kafka.Request) ruling {
-	return all("", onEach("", "Groups", groupAuthorizationFailed, named(image.DescribeOp, image.GroupResource)).check, func(a *accessChecker, r *kafka.Request) ruling {
-		if !r.Body.(*kmsg.DescribeGroupsRequest).IncludeAuthorizedOperations {
-			return ruling{}
-		}
-		return ruling{amend: func(response kafka.Response) {
-			resp := response.(*kmsg.DescribeGroupsResponse)
-			for i := range resp.Groups {
-				if g := &resp.Groups[i]; g.ErrorCode == none {
-					g.AuthorizedOperations = a.operations(image.GroupResource, g.Group)
-				}
+	return all("", onEach("", "Groups", groupAuthorizationFailed, named(image.DescribeOp, image.GroupResource)).check,
+		func(a *accessChecker, r *kafka.Request) ruling {
+			if !r.Body.(*kmsg.DescribeGroupsRequest).IncludeAuthorizedOperations {
+				return ruling{}
 			}
-		}}
-	}).check(a, r)
+			return ruling{amend: func(response kafka.Response) {
+				resp := response.(*kmsg.DescribeGroupsResponse)
+				for i := range resp.Groups {
+					if g := &resp.Groups[i]; g.ErrorCode == none {
+						g.AuthorizedOperations = a.operations(image.GroupResource, g.Group)
+					}
+				}
+			}}
+		}).check(a, r)
 }
 
 func guardConsumerHeartbeat(a *accessChecker, r *kafka.Request) ruling {
@@ -144,29 +148,32 @@ func (a *accessChecker) authorizeSubscription(req kmsg.Request, group string, to
 
 // guardConsumerGroupDescribe denies a group that has topics which the client may not describe.
 func guardConsumerGroupDescribe(a *accessChecker, r *kafka.Request) ruling {
-	return all("", onEach("", "Groups", groupAuthorizationFailed, named(image.DescribeOp, image.GroupResource)).check, func(a *accessChecker, r *kafka.Request) ruling {
-		includeOperations := r.Body.(*kmsg.ConsumerGroupDescribeRequest).IncludeAuthorizedOperations
-		return ruling{amend: func(response kafka.Response) {
-			resp := response.(*kmsg.ConsumerGroupDescribeResponse)
-			for i := range resp.Groups {
-				g := &resp.Groups[i]
-				if g.ErrorCode == none && !a.canDescribeAssignments(g.Members) {
-					name := g.Group
-					*g = kmsg.NewConsumerGroupDescribeResponseGroup()
-					g.Group, g.ErrorCode, g.Members = name, topicAuthorizationFailed, []kmsg.ConsumerGroupDescribeResponseGroupMember{}
-					g.ErrorMessage = new(hasHiddenTopics)
+	return all("", onEach("", "Groups", groupAuthorizationFailed, named(image.DescribeOp, image.GroupResource)).check,
+		func(a *accessChecker, r *kafka.Request) ruling {
+			includeOperations := r.Body.(*kmsg.ConsumerGroupDescribeRequest).IncludeAuthorizedOperations
+			return ruling{amend: func(response kafka.Response) {
+				resp := response.(*kmsg.ConsumerGroupDescribeResponse)
+				for i := range resp.Groups {
+					g := &resp.Groups[i]
+					if g.ErrorCode == none && !a.canDescribeAssignments(g.Members) {
+						name := g.Group
+						*g = kmsg.NewConsumerGroupDescribeResponseGroup()
+						g.Group, g.ErrorCode, g.Members = name, topicAuthorizationFailed,
+							[]kmsg.ConsumerGroupDescribeResponseGroupMember{}
+						g.ErrorMessage = new(hasHiddenTopics)
+					}
+					if includeOperations && g.ErrorCode == none {
+						g.AuthorizedOperations = a.operations(image.GroupResource, g.Group)
+					}
 				}
-				if includeOperations && g.ErrorCode == none {
-					g.AuthorizedOperations = a.operations(image.GroupResource, g.Group)
-				}
-			}
-		}}
-	}).check(a, r)
+			}}
+		}).check(a, r)
 }
 
 func (a *accessChecker) canDescribeAssignments(members []kmsg.ConsumerGroupDescribeResponseGroupMember) bool {
 	for i := range members {
-		for _, has := range [][]kmsg.AssignmentTopicPartition{members[i].Assignment.TopicPartitions, members[i].TargetAssignment.TopicPartitions} {
+		for _, has := range [][]kmsg.AssignmentTopicPartition{members[i].Assignment.TopicPartitions,
+			members[i].TargetAssignment.TopicPartitions} {
 			for _, t := range has {
 				if !a.canDescribeTopic(t.Topic) {
 					return false

@@ -38,28 +38,31 @@ func guardShareHeartbeat(a *accessChecker, r *kafka.Request) ruling {
 
 // guardShareGroupDescribe denies a group that has topics which the client may not describe.
 func guardShareGroupDescribe(a *accessChecker, r *kafka.Request) ruling {
-	return all("", onEach("", "GroupIDs", groupAuthorizationFailed, named(image.DescribeOp, image.GroupResource)).check, func(a *accessChecker, r *kafka.Request) ruling {
-		includeOperations := r.Body.(*kmsg.ShareGroupDescribeRequest).IncludeAuthorizedOperations
-		return ruling{amend: func(response kafka.Response) {
-			resp := response.(*kmsg.ShareGroupDescribeResponse)
-			for i := range resp.Groups {
-				g := &resp.Groups[i]
-				hidden := func(m kmsg.ShareGroupDescribeResponseGroupMember) bool {
-					return slices.ContainsFunc(m.Assignment.TopicPartitions, func(t kmsg.ShareGroupDescribeResponseGroupMemberAssignmentTopicPartition) bool {
-						return !a.canDescribeTopic(t.Topic)
-					})
+	return all("", onEach("", "GroupIDs", groupAuthorizationFailed, named(image.DescribeOp, image.GroupResource)).check,
+		func(a *accessChecker, r *kafka.Request) ruling {
+			includeOperations := r.Body.(*kmsg.ShareGroupDescribeRequest).IncludeAuthorizedOperations
+			return ruling{amend: func(response kafka.Response) {
+				resp := response.(*kmsg.ShareGroupDescribeResponse)
+				for i := range resp.Groups {
+					g := &resp.Groups[i]
+					hidden := func(m kmsg.ShareGroupDescribeResponseGroupMember) bool {
+						return slices.ContainsFunc(m.Assignment.TopicPartitions,
+							func(t kmsg.ShareGroupDescribeResponseGroupMemberAssignmentTopicPartition) bool {
+								return !a.canDescribeTopic(t.Topic)
+							})
+					}
+					if g.ErrorCode == none && slices.ContainsFunc(g.Members, hidden) {
+						name := g.GroupID
+						*g = kmsg.NewShareGroupDescribeResponseGroup()
+						g.GroupID, g.ErrorCode, g.ErrorMessage, g.Members = name, topicAuthorizationFailed,
+							new(hasHiddenTopics), []kmsg.ShareGroupDescribeResponseGroupMember{}
+					}
+					if includeOperations && g.ErrorCode == none {
+						g.AuthorizedOperations = a.operations(image.GroupResource, g.GroupID)
+					}
 				}
-				if g.ErrorCode == none && slices.ContainsFunc(g.Members, hidden) {
-					name := g.GroupID
-					*g = kmsg.NewShareGroupDescribeResponseGroup()
-					g.GroupID, g.ErrorCode, g.ErrorMessage, g.Members = name, topicAuthorizationFailed, new(hasHiddenTopics), []kmsg.ShareGroupDescribeResponseGroupMember{}
-				}
-				if includeOperations && g.ErrorCode == none {
-					g.AuthorizedOperations = a.operations(image.GroupResource, g.GroupID)
-				}
-			}
-		}}
-	}).check(a, r)
+			}}
+		}).check(a, r)
 }
 
 // guardShareOffsets omits unauthorized topics from the response if the request names no topics.
@@ -71,7 +74,8 @@ func guardShareOffsets(a *accessChecker, r *kafka.Request) ruling {
 		names, deniedTopics := map[string]bool{}, map[string]reflect.Value{}
 		for i := range req.Groups {
 			g := &req.Groups[i]
-			names[g.GroupID], deniedTopics[g.GroupID] = g.Topics != nil, a.removeDenied(g, "Topics", onTopic(image.DescribeOp))
+			names[g.GroupID], deniedTopics[g.GroupID] = g.Topics != nil,
+				a.removeDenied(g, "Topics", onTopic(image.DescribeOp))
 		}
 		return ruling{amend: func(response kafka.Response) {
 			resp := response.(*kmsg.DescribeShareGroupOffsetsResponse)
@@ -81,9 +85,10 @@ func guardShareOffsets(a *accessChecker, r *kafka.Request) ruling {
 				case names[g.GroupID]:
 					rejection{code: topicAuthorizationFailed}.add(g, "Topics", deniedTopics[g.GroupID])
 				default:
-					g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.DescribeShareGroupOffsetsResponseGroupTopic) bool {
-						return !a.authorizeSilently(image.DescribeOp, image.TopicResource, a.topic(t.Topic))
-					})
+					g.Topics = slices.DeleteFunc(g.Topics,
+						func(t kmsg.DescribeShareGroupOffsetsResponseGroupTopic) bool {
+							return !a.authorizeSilently(image.DescribeOp, image.TopicResource, a.topic(t.Topic))
+						})
 				}
 			}
 		}}

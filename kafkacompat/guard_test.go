@@ -33,7 +33,10 @@ func openGuarded(t *testing.T) *testServer {
 	t.Helper()
 	a := authorizer.New(authorizer.Options{})
 	a.Configure(authorizer.Settings{On: true, SuperUsers: []string{"User:root"}})
-	return openNode(t, Options{Authorizer: a, LeaseManager: &fakeLeaseManager{}, RequestTimeout: time.Second, MaxFetchWait: 10 * time.Millisecond, Groups: hastyGroups()})
+	return openNode(t, Options{
+		Authorizer: a, LeaseManager: &fakeLeaseManager{}, RequestTimeout: time.Second,
+		MaxFetchWait: 10 * time.Millisecond, Groups: hastyGroups(),
+	})
 }
 
 // dialAs connects with the given principal.
@@ -77,7 +80,9 @@ func (n *testNode) allow(rules ...string) {
 }
 
 // authorizationCodes are the error codes of authorization failures.
-var authorizationCodes = []Code{topicAuthorizationFailed, groupAuthorizationFailed, clusterAuthorizationFailed, transactionalIDAuthorizationFailed}
+var authorizationCodes = []Code{
+	topicAuthorizationFailed, groupAuthorizationFailed, clusterAuthorizationFailed, transactionalIDAuthorizationFailed,
+}
 
 // name fills a request so that each of its lists has one entry that names an existing resource.
 func name(v reflect.Value, field string, topic *image.Topic) {
@@ -136,7 +141,8 @@ func codes(v reflect.Value) (found []Code) {
 func exchange(t *testing.T, c net.Conn, request kmsg.Request) (found []Code, open bool) {
 	t.Helper()
 	f := kmsg.NewRequestFormatter()
-	if _, err := c.Write(append(f.AppendRequest(nil, request, 1), f.AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), 2)...)); err != nil {
+	if _, err := c.Write(append(f.AppendRequest(nil, request, 1),
+		f.AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), 2)...)); err != nil {
 		return nil, false
 	}
 	for {
@@ -161,8 +167,10 @@ func exchange(t *testing.T, c net.Conn, request kmsg.Request) (found []Code, ope
 }
 
 // openToAll are the APIs that are never denied. The last three filter their results instead.
-var openToAll = []kmsg.Key{kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.CreateDelegationToken, kmsg.RenewDelegationToken,
-	kmsg.ExpireDelegationToken, kmsg.DescribeDelegationToken, kmsg.DescribeCluster, kmsg.ListGroups, kmsg.ListTransactions}
+var openToAll = []kmsg.Key{kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.CreateDelegationToken,
+	kmsg.RenewDelegationToken,
+	kmsg.ExpireDelegationToken, kmsg.DescribeDelegationToken, kmsg.DescribeCluster, kmsg.ListGroups,
+	kmsg.ListTransactions}
 
 // TestEveryAPIIsAuthorized: in every version of every API, a client without ACLs is denied and a super user is not.
 func TestEveryAPIIsAuthorized(t *testing.T) {
@@ -196,7 +204,8 @@ func TestEveryRequestWithACLs(t *testing.T) {
 	for seed := range uint64(4) {
 		d := openGuarded(t)
 		topics := []*image.Topic{d.node.create("orders", 2), d.node.create("audit", 1)}
-		d.allow("some Read Topic orders", "some Write Topic aud...", "some Read Group g", "some Create Topic fresh", "some Describe TransactionalId 1", "some Write TransactionalId g")
+		d.allow("some Read Topic orders", "some Write Topic aud...", "some Read Group g", "some Create Topic fresh",
+			"some Describe TransactionalId 1", "some Write TransactionalId g")
 		fill := filler{rand.New(rand.NewPCG(seed, 2)), topics}
 		c := d.as(t, "User:some")
 		served(d.front, func(_ kafka.API, _ int16, request kmsg.Request) {
@@ -214,7 +223,8 @@ func TestEveryRequestWithACLs(t *testing.T) {
 // franzAs returns an unmodified franz-go client with the given principal.
 func franzAs(t *testing.T, d *testServer, principal string, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	return franz(t, d, append(opts, kgo.DisableClientMetrics(), kgo.Dialer(func(context.Context, string, string) (net.Conn, error) { return d.dialAs(principal) }))...)
+	return franz(t, d, append(opts, kgo.DisableClientMetrics(),
+		kgo.Dialer(func(context.Context, string, string) (net.Conn, error) { return d.dialAs(principal) }))...)
 }
 
 // TestAdminClientManagesACLs: ACLs that franz-go's admin client creates or deletes take effect immediately.
@@ -224,23 +234,29 @@ func TestAdminClientManagesACLs(t *testing.T) {
 	root := kadm.NewClient(franzAs(t, d, "User:root"))
 	alice := franzAs(t, d, "User:alice", kgo.MaxProduceRequestsInflightPerBroker(1), kgo.RecordRetries(0))
 	record := func() *kgo.Record { return &kgo.Record{Topic: "orders", Value: []byte("x")} }
-	if err := alice.ProduceSync(t.Context(), record()).FirstErr(); !errors.Is(err, kerr.TopicAuthorizationFailed) && !errors.Is(err, kerr.ClusterAuthorizationFailed) {
+	if err := alice.ProduceSync(t.Context(), record()).FirstErr(); !errors.Is(err, kerr.TopicAuthorizationFailed) &&
+		!errors.Is(err, kerr.ClusterAuthorizationFailed) {
 		t.Errorf("without permission: %v", err)
 	}
-	rules := kadm.NewACLs().Allow("User:alice").Topics("ord").Operations(kadm.OpWrite).ResourcePatternType(kadm.ACLPatternPrefixed)
+	rules := kadm.NewACLs().Allow("User:alice").Topics("ord").Operations(kadm.OpWrite).
+		ResourcePatternType(kadm.ACLPatternPrefixed)
 	created, err := root.CreateACLs(t.Context(), rules)
 	must.OK(t, err)
 	must.OK(t, created[0].Err)
 	writer := franzAs(t, d, "User:alice")
 	must.OK(t, writer.ProduceSync(t.Context(), record()).FirstErr())
-	described, err := root.DescribeACLs(t.Context(), kadm.NewACLs().Topics("orders").Allow().AllowHosts().Operations().ResourcePatternType(kadm.ACLPatternMatch))
-	if err != nil || len(described) != 1 || len(described[0].Described) != 1 || described[0].Described[0].Principal != "User:alice" {
+	described, err := root.DescribeACLs(t.Context(),
+		kadm.NewACLs().Topics("orders").Allow().AllowHosts().Operations().ResourcePatternType(kadm.ACLPatternMatch))
+	if err != nil || len(described) != 1 || len(described[0].Described) != 1 ||
+		described[0].Described[0].Principal != "User:alice" {
 		t.Errorf("%+v, %v", described, err)
 	}
-	if own, err := kadm.NewClient(writer).CreateACLs(t.Context(), rules); err != nil || !errors.Is(own[0].Err, kerr.ClusterAuthorizationFailed) {
+	if own, err := kadm.NewClient(writer).CreateACLs(t.Context(), rules); err != nil ||
+		!errors.Is(own[0].Err, kerr.ClusterAuthorizationFailed) {
 		t.Errorf("alice gives herself permissions: %+v, %v", own, err)
 	}
-	deleted, err := root.DeleteACLs(t.Context(), kadm.NewACLs().Topics("orders").Allow("User:alice").AllowHosts().Operations(kadm.OpWrite).ResourcePatternType(kadm.ACLPatternMatch))
+	deleted, err := root.DeleteACLs(t.Context(), kadm.NewACLs().Topics("orders").Allow("User:alice").AllowHosts().
+		Operations(kadm.OpWrite).ResourcePatternType(kadm.ACLPatternMatch))
 	if err != nil || len(deleted) != 1 || len(deleted[0].Deleted) != 1 {
 		t.Errorf("%+v, %v", deleted, err)
 	}
@@ -258,7 +274,8 @@ func TestPartialAuthorization(t *testing.T) {
 	d.allow("alice Read Topic orders", "alice Describe Group billing", "alice Read Topic %RETRY%billing")
 	alice := d.as(t, "User:alice")
 
-	all := roundTrip(t, alice, &kmsg.MetadataRequest{IncludeTopicAuthorizedOperations: true, IncludeClusterAuthorizedOperations: true}, 9, kmsg.NewPtrMetadataResponse())
+	all := roundTrip(t, alice, &kmsg.MetadataRequest{IncludeTopicAuthorizedOperations: true,
+		IncludeClusterAuthorizedOperations: true}, 9, kmsg.NewPtrMetadataResponse())
 	var names []string
 	for _, topic := range all.Topics {
 		names = append(names, deref(topic.Topic))
@@ -270,7 +287,9 @@ func TestPartialAuthorization(t *testing.T) {
 		t.Errorf("alice sees %v, and may do %b", names, all.AuthorizedOperations)
 	}
 
-	some := roundTrip(t, alice, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: ptr("hidden")}, {Topic: ptr("orders")}, {Topic: ptr("nowhere")}}}, 12, kmsg.NewPtrMetadataResponse())
+	some := roundTrip(t, alice,
+		&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: ptr("hidden")}, {Topic: ptr("orders")},
+			{Topic: ptr("nowhere")}}}, 12, kmsg.NewPtrMetadataResponse())
 	got := map[string]Code{}
 	for _, topic := range some.Topics {
 		got[deref(topic.Topic)] = topic.ErrorCode
@@ -278,17 +297,21 @@ func TestPartialAuthorization(t *testing.T) {
 			t.Errorf("%s: its id is told", deref(topic.Topic))
 		}
 	}
-	if len(got) != 3 || got["hidden"] != topicAuthorizationFailed || got["orders"] != none || got["nowhere"] != topicAuthorizationFailed {
+	if len(got) != 3 || got["hidden"] != topicAuthorizationFailed || got["orders"] != none ||
+		got["nowhere"] != topicAuthorizationFailed {
 		t.Errorf("%v", got)
 	}
 
-	first := roundTrip(t, alice, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: ptr("hidden")}}}, 0, kmsg.NewPtrMetadataResponse())
+	first := roundTrip(t, alice, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: ptr("hidden")}}}, 0,
+		kmsg.NewPtrMetadataResponse())
 	if len(first.Topics) != 1 || first.Topics[0].ErrorCode != topicAuthorizationFailed || len(first.Brokers) != 1 {
 		t.Errorf("version 0: %+v", first)
 	}
 
-	page := roundTrip(t, alice, &kmsg.DescribeTopicPartitionsRequest{ResponsePartitionLimit: 1}, 0, kmsg.NewPtrDescribeTopicPartitionsResponse())
-	if len(page.Topics) != 1 || deref(page.Topics[0].Topic) != "orders" || page.NextCursor == nil || page.NextCursor.Topic != "retry.billing" {
+	page := roundTrip(t, alice, &kmsg.DescribeTopicPartitionsRequest{ResponsePartitionLimit: 1}, 0,
+		kmsg.NewPtrDescribeTopicPartitionsResponse())
+	if len(page.Topics) != 1 || deref(page.Topics[0].Topic) != "orders" || page.NextCursor == nil ||
+		page.NextCursor.Topic != "retry.billing" {
 		t.Errorf("a page: %+v", page)
 	}
 }
@@ -301,13 +324,17 @@ func TestDeniedTopicsAreNotDescribed(t *testing.T) {
 	d.node.create("orders", 1)
 	d.allow("alice Read Topic mine")
 	c := d.as(t, "User:alice")
-	pages := &kmsg.DescribeTopicPartitionsRequest{Topics: []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: "orders"}}, ResponsePartitionLimit: 10}
-	if got := roundTrip(t, c, pages, 0, kmsg.NewPtrDescribeTopicPartitionsResponse()).Topics; len(got) != 1 || got[0].ErrorCode != topicAuthorizationFailed {
+	pages := &kmsg.DescribeTopicPartitionsRequest{
+		Topics: []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: "orders"}}, ResponsePartitionLimit: 10,
+	}
+	if got := roundTrip(t, c, pages, 0, kmsg.NewPtrDescribeTopicPartitionsResponse()).Topics; len(got) != 1 ||
+		got[0].ErrorCode != topicAuthorizationFailed {
 		t.Errorf("DescribeTopicPartitions: %+v", got)
 	}
 	for _, id := range []image.UUID{mine.ID, {7}} {
 		both := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("orders"), TopicID: id}}}
-		if got := roundTrip(t, c, both, 12, kmsg.NewPtrMetadataResponse()).Topics; len(got) != 1 || got[0].ErrorCode != topicAuthorizationFailed {
+		if got := roundTrip(t, c, both, 12, kmsg.NewPtrMetadataResponse()).Topics; len(got) != 1 ||
+			got[0].ErrorCode != topicAuthorizationFailed {
 			t.Errorf("Metadata: %+v", got)
 		}
 	}
@@ -333,7 +360,8 @@ func TestRegexMatchesOnlyAuthorizedTopics(t *testing.T) {
 	}
 	for i, topic := range []string{"orders-eu", "orders-us"} {
 		n.node.allow("ANONYMOUS Read Topic " + topic)
-		if r = beat(t, c, consumerHeartbeat("a", r.MemberEpoch, nil)); r.Assignment == nil || len(r.Assignment.Topics) != i+1 {
+		if r = beat(t, c, consumerHeartbeat("a", r.MemberEpoch, nil)); r.Assignment == nil ||
+			len(r.Assignment.Topics) != i+1 {
 			t.Fatalf("with a rule about %s: %+v", topic, r)
 		}
 	}
@@ -362,10 +390,14 @@ func TestShareSessionsEnforceACLsAndQuotas(t *testing.T) {
 	fetch(0, "")
 	mustProduce(t, s.c, s.topic, 0, aBatchNow(message.BuildOptions{}, "paid"))
 	d.node.decide(&controller.AlterQuotas{Changes: []controller.QuotaChange{
-		{Entity: image.QuotaEntity{User: image.QuotaOf("alice")}, Limits: []controller.LimitChange{{Name: controller.ConsumerByteRate, Value: 100}}},
+		{
+			Entity: image.QuotaEntity{User: image.QuotaOf("alice")},
+			Limits: []controller.LimitChange{{Name: controller.ConsumerByteRate, Value: 100}},
+		},
 	}})
 	fetch(1, "0-0×1")
-	if limits.Take(d.node.Image(), quota.Client{User: "alice"}, controller.ConsumerByteRate, 1000) == 0 { // one window's worth is not throttled
+	if limits.Take(d.node.Image(), quota.Client{User: "alice"}, controller.ConsumerByteRate, 1000) == 0 {
+		// one window's worth is not throttled
 		t.Error("the record does not count for the quota")
 	}
 	d.allow("alice Read Group billing")

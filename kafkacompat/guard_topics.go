@@ -19,7 +19,8 @@ func guardProduce(a *accessChecker, r *kafka.Request) ruling {
 	} else {
 		next = inTopics(image.Write)(a, r)
 	}
-	if req.Acks == 0 && (next.response != nil || next.amend != nil) { // with acks=0, a closed connection is the only way to report the error
+	if req.Acks == 0 && (next.response != nil || next.amend != nil) {
+		// with acks=0, a closed connection is the only way to report the error
 		return ruling{closeErr: faultf(topicAuthorizationFailed, "produce with acks=0: %s", notAllowed)}
 	}
 	return next
@@ -44,7 +45,8 @@ func (x *fetch) authorizeRead(img *image.Image, topic *image.Topic, p *fetchPart
 		return err
 	}
 	if p.reported != topicAuthorizationFailed {
-		a.authorize(image.Read, image.TopicResource, name) // logs the denial, once each time the client requests the partition
+		// logs the denial, once each time the client requests the partition
+		a.authorize(image.Read, image.TopicResource, name)
 	}
 	return faultf(topicAuthorizationFailed, "topic %.100q: %s", name, notAllowed)
 }
@@ -89,7 +91,8 @@ func (a *accessChecker) canAutoCreate(req *kmsg.MetadataRequest) entryCheck {
 		if !creating || name == nil {
 			return true
 		}
-		if _, exists := a.img.Topic(a.topic(*name)); exists || controller.CheckTopicName(*name, image.ByKafka, false) != nil {
+		if _, exists := a.img.Topic(a.topic(*name)); exists ||
+			controller.CheckTopicName(*name, image.ByKafka, false) != nil {
 			return true
 		}
 		return a.authorizeClusterSilently(image.Create) || a.authorize(image.Create, image.TopicResource, *name)
@@ -108,12 +111,15 @@ func guardCreateTopics(a *accessChecker, r *kafka.Request) ruling {
 	return ruling{amend: func(response kafka.Response) {
 		resp := response.(*kmsg.CreateTopicsResponse)
 		for i := range resp.Topics {
-			if t := &resp.Topics[i]; t.ErrorCode == none && !a.authorizeSilently(image.DescribeConfigs, image.TopicResource, t.Topic) {
-				t.ConfigErrorCode, t.Configs, t.NumPartitions, t.ReplicationFactor = topicAuthorizationFailed, nil, -1, -1
+			if t := &resp.Topics[i]; t.ErrorCode == none &&
+				!a.authorizeSilently(image.DescribeConfigs, image.TopicResource, t.Topic) {
+				t.ConfigErrorCode, t.Configs, t.NumPartitions, t.ReplicationFactor = topicAuthorizationFailed, nil, -1,
+					-1
 			}
 		}
 		for i := range denied.Len() {
-			resp.Topics = append(resp.Topics, notCreated(denied.Index(i).FieldByName("Topic").String(), faultf(topicAuthorizationFailed, "%s", notAllowed)))
+			resp.Topics = append(resp.Topics, notCreated(denied.Index(i).FieldByName("Topic").String(),
+				faultf(topicAuthorizationFailed, "%s", notAllowed)))
 		}
 	}}
 }
@@ -141,7 +147,8 @@ func guardDeleteTopics(a *accessChecker, r *kafka.Request) ruling {
 		if onTopic(image.Delete)(a, reflect.ValueOf(t)) {
 			return false
 		}
-		if name, known := a.topicByID(reflect.ValueOf(t)); known && t.Topic == nil && a.authorizeSilently(image.DescribeOp, image.TopicResource, name) {
+		if name, known := a.topicByID(reflect.ValueOf(t)); known && t.Topic == nil &&
+			a.authorizeSilently(image.DescribeOp, image.TopicResource, name) {
 			t.Topic = &name
 		}
 		deny(t.Topic, t.TopicID)
@@ -169,7 +176,9 @@ func guardTopicPartitions(a *accessChecker, r *kafka.Request) ruling {
 	req := r.Body.(*kmsg.DescribeTopicPartitionsRequest)
 	if len(req.Topics) > 0 {
 		if c := req.Cursor; c != nil { // earlier pages covered the topics before the cursor
-			req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.DescribeTopicPartitionsRequestTopic) bool { return t.Topic < c.Topic })
+			req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.DescribeTopicPartitionsRequestTopic) bool {
+				return t.Topic < c.Topic
+			})
 		}
 		return all("", inTopics(image.DescribeOp), describeTheRest).check(a, r)
 	}
@@ -179,7 +188,9 @@ func guardTopicPartitions(a *accessChecker, r *kafka.Request) ruling {
 		}
 	}
 	if c := req.Cursor; c != nil {
-		req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.DescribeTopicPartitionsRequestTopic) bool { return t.Topic < c.Topic })
+		req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.DescribeTopicPartitionsRequestTopic) bool {
+			return t.Topic < c.Topic
+		})
 		if !namesCursor(req) {
 			req.Cursor = nil
 		}
@@ -188,7 +199,9 @@ func guardTopicPartitions(a *accessChecker, r *kafka.Request) ruling {
 }
 
 func namesCursor(req *kmsg.DescribeTopicPartitionsRequest) bool {
-	return slices.ContainsFunc(req.Topics, func(t kmsg.DescribeTopicPartitionsRequestTopic) bool { return t.Topic == req.Cursor.Topic })
+	return slices.ContainsFunc(req.Topics, func(t kmsg.DescribeTopicPartitionsRequestTopic) bool {
+		return t.Topic == req.Cursor.Topic
+	})
 }
 
 // describeTheRest responds directly if no topic is left, because the handler would treat an empty list as all topics.

@@ -15,7 +15,8 @@ func guardInitProducerID(a *accessChecker, r *kafka.Request) ruling {
 	switch id := req.TransactionalID; {
 	case id != nil && !a.authorize(image.Write, image.TransactionalIDResource, *id):
 		return ruling{response: rejection{code: transactionalIDAuthorizationFailed, top: true}.response(req)}
-	case id == nil && !a.authorizeClusterSilently(image.IdempotentWrite) && !a.authorizer.AuthorizeAny(a.img, a.client, image.Write, image.TopicResource):
+	case id == nil && !a.authorizeClusterSilently(image.IdempotentWrite) &&
+		!a.authorizer.AuthorizeAny(a.img, a.client, image.Write, image.TopicResource):
 		return ruling{response: rejection{code: clusterAuthorizationFailed, top: true}.response(req)}
 	}
 	return ruling{}
@@ -57,14 +58,16 @@ func guardAddPartitions(a *accessChecker, r *kafka.Request) ruling {
 }
 
 func guardDescribeTransactions(a *accessChecker, r *kafka.Request) ruling {
-	return all("", onEach("", "TransactionalIDs", transactionalIDAuthorizationFailed, named(image.DescribeOp, image.TransactionalIDResource)).check, func(a *accessChecker, _ *kafka.Request) ruling {
+	return all("", onEach("", "TransactionalIDs", transactionalIDAuthorizationFailed, named(image.DescribeOp,
+		image.TransactionalIDResource)).check, func(a *accessChecker, _ *kafka.Request) ruling {
 		return ruling{amend: func(response kafka.Response) {
 			resp := response.(*kmsg.DescribeTransactionsResponse)
 			for i := range resp.TransactionStates {
 				t := &resp.TransactionStates[i]
-				t.Topics = slices.DeleteFunc(t.Topics, func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
-					return !a.authorizeSilently(image.DescribeOp, image.TopicResource, a.topic(t.Topic))
-				})
+				t.Topics = slices.DeleteFunc(t.Topics,
+					func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
+						return !a.authorizeSilently(image.DescribeOp, image.TopicResource, a.topic(t.Topic))
+					})
 			}
 		}}
 	}).check(a, r)
@@ -73,8 +76,9 @@ func guardDescribeTransactions(a *accessChecker, r *kafka.Request) ruling {
 func guardListTransactions(a *accessChecker, _ *kafka.Request) ruling {
 	return ruling{amend: func(response kafka.Response) {
 		resp := response.(*kmsg.ListTransactionsResponse)
-		resp.TransactionStates = slices.DeleteFunc(resp.TransactionStates, func(t kmsg.ListTransactionsResponseTransactionState) bool {
-			return !a.authorizeSilently(image.DescribeOp, image.TransactionalIDResource, t.TransactionalID)
-		})
+		resp.TransactionStates = slices.DeleteFunc(resp.TransactionStates,
+			func(t kmsg.ListTransactionsResponseTransactionState) bool {
+				return !a.authorizeSilently(image.DescribeOp, image.TransactionalIDResource, t.TransactionalID)
+			})
 	}}
 }

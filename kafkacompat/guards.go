@@ -16,49 +16,78 @@ var guards = map[kmsg.Key]guard{
 	kmsg.SASLHandshake:    unguarded("none: starts authentication"),
 	kmsg.SASLAuthenticate: unguarded("none: performs authentication"),
 
-	kmsg.Produce:                 {"Write on the topics; Write on the transactional id", guardProduce},
-	kmsg.Fetch:                   unguarded("Read on the topics"), // checked in fetch.go: the session's partitions are not in the request
-	kmsg.ListOffsets:             onEach("Describe on the topics", "Topics", topicAuthorizationFailed, onTopic(image.DescribeOp)),
-	kmsg.Metadata:                {"Describe on the topics; to auto-create topics, Create on the cluster or on those topics", guardMetadata},
-	kmsg.CreateTopics:            {"Create on the cluster or on the topics; DescribeConfigs on the topics to see their configs", guardCreateTopics},
-	kmsg.DeleteTopics:            {"Delete on the cluster or on the topics", guardDeleteTopics},
-	kmsg.DeleteRecords:           onEach("Delete on the topics", "Topics", topicAuthorizationFailed, onTopic(image.Delete)),
-	kmsg.CreatePartitions:        onEach("Alter on the topics", "Topics", topicAuthorizationFailed, onTopic(image.Alter)),
+	kmsg.Produce: {"Write on the topics; Write on the transactional id", guardProduce},
+	// checked in fetch.go: the session's partitions are not in the request
+	kmsg.Fetch: unguarded("Read on the topics"),
+	kmsg.ListOffsets: onEach("Describe on the topics", "Topics", topicAuthorizationFailed,
+		onTopic(image.DescribeOp)),
+	kmsg.Metadata: {
+		"Describe on the topics; to auto-create topics, Create on the cluster or on those topics", guardMetadata,
+	},
+	kmsg.CreateTopics: {
+		"Create on the cluster or on the topics; DescribeConfigs on the topics to see their configs", guardCreateTopics,
+	},
+	kmsg.DeleteTopics: {"Delete on the cluster or on the topics", guardDeleteTopics},
+	kmsg.DeleteRecords: onEach("Delete on the topics", "Topics", topicAuthorizationFailed,
+		onTopic(image.Delete)),
+	kmsg.CreatePartitions: onEach("Alter on the topics", "Topics", topicAuthorizationFailed,
+		onTopic(image.Alter)),
 	kmsg.DescribeProducers:       onEach("Read on the topics", "Topics", topicAuthorizationFailed, onTopic(image.Read)),
 	kmsg.OffsetForLeaderEpoch:    {"ClusterAction on the cluster, or Describe on the topics", guardLeaderEpochs},
 	kmsg.DescribeTopicPartitions: {"Describe on the topics", guardTopicPartitions},
 
-	kmsg.FindCoordinator:        {"Describe on the groups or transactional ids", guardFindCoordinator},
-	kmsg.JoinGroup:              {"Read on the group", guardJoinGroup},
-	kmsg.Heartbeat:              all("Read on the group", onGroup(image.Read, true)),
-	kmsg.LeaveGroup:             all("Read on the group", onGroup(image.Read, true)),
-	kmsg.SyncGroup:              all("Read on the group", onGroup(image.Read, true)),
-	kmsg.OffsetCommit:           all("Read on the group and on the topics", onGroup(image.Read, false), inTopics(image.Read)),
-	kmsg.OffsetFetch:            {"Describe on the groups and on the topics", guardOffsetFetch},
-	kmsg.OffsetDelete:           all("Delete on the group, Read on the topics", onGroup(image.Delete, true), inTopics(image.Read)),
-	kmsg.ListGroups:             {"Describe on the cluster, or on each listed group", guardListGroups},
-	kmsg.DescribeGroups:         {"Describe on the groups", guardDescribeGroups},
-	kmsg.DeleteGroups:           onEach("Delete on the groups", "Groups", groupAuthorizationFailed, named(image.Delete, image.GroupResource)),
-	kmsg.ConsumerGroupHeartbeat: {"Read on the group, Describe on the topics subscribed to by name", guardConsumerHeartbeat},
-	kmsg.ConsumerGroupDescribe:  {"Describe on the groups and on their topics", guardConsumerGroupDescribe},
-
-	kmsg.ShareGroupHeartbeat:       {"Read on the group, Describe on the topics subscribed to by name", guardShareHeartbeat},
-	kmsg.ShareGroupDescribe:        {"Describe on the groups and on their topics", guardShareGroupDescribe},
-	kmsg.ShareFetch:                unguarded("Read on the group and on the topics"), // checked in share_fetch.go: the session's partitions are not in the request
-	kmsg.ShareAcknowledge:          unguarded("Read on the group and on the topics"), // checked in share_acknowledge.go, which ShareFetch also uses
-	kmsg.DescribeShareGroupOffsets: {"Describe on the groups and on the topics", guardShareOffsets},
-	kmsg.AlterShareGroupOffsets:    all("Read on the group and on the topics", onGroup(image.Read, true), inTopics(image.Read)),
-	kmsg.DeleteShareGroupOffsets:   all("Delete on the group, Read on the topics", onGroup(image.Delete, true), inTopics(image.Read)),
-
-	kmsg.InitProducerID:     {"Write on the transactional id; without one IdempotentWrite on the cluster, or Write on any topic", guardInitProducerID},
-	kmsg.AddPartitionsToTxn: {"Write on the transactional id and on the topics; since version 4, ClusterAction on the cluster", guardAddPartitions},
-	kmsg.AddOffsetsToTxn:    all("Write on the transactional id, Read on the group", onTransactionalID(true), onGroup(image.Read, true)),
-	kmsg.EndTxn:             all("Write on the transactional id", onTransactionalID(true)),
-	kmsg.TxnOffsetCommit: all("Write on the transactional id, Read on the group and on the topics", onTransactionalID(false), onGroup(image.Read, false),
+	kmsg.FindCoordinator: {"Describe on the groups or transactional ids", guardFindCoordinator},
+	kmsg.JoinGroup:       {"Read on the group", guardJoinGroup},
+	kmsg.Heartbeat:       all("Read on the group", onGroup(image.Read, true)),
+	kmsg.LeaveGroup:      all("Read on the group", onGroup(image.Read, true)),
+	kmsg.SyncGroup:       all("Read on the group", onGroup(image.Read, true)),
+	kmsg.OffsetCommit: all("Read on the group and on the topics", onGroup(image.Read, false),
 		inTopics(image.Read)),
-	kmsg.WriteTxnMarkers:      onCluster(false, image.Alter, image.ClusterAction),
-	kmsg.DescribeTransactions: {"Describe on the transactional ids and on each listed topic", guardDescribeTransactions},
-	kmsg.ListTransactions:     {"Describe on each listed transactional id", guardListTransactions},
+	kmsg.OffsetFetch: {"Describe on the groups and on the topics", guardOffsetFetch},
+	kmsg.OffsetDelete: all("Delete on the group, Read on the topics", onGroup(image.Delete, true),
+		inTopics(image.Read)),
+	kmsg.ListGroups:     {"Describe on the cluster, or on each listed group", guardListGroups},
+	kmsg.DescribeGroups: {"Describe on the groups", guardDescribeGroups},
+	kmsg.DeleteGroups: onEach("Delete on the groups", "Groups", groupAuthorizationFailed,
+		named(image.Delete, image.GroupResource)),
+	kmsg.ConsumerGroupHeartbeat: {
+		"Read on the group, Describe on the topics subscribed to by name", guardConsumerHeartbeat,
+	},
+	kmsg.ConsumerGroupDescribe: {"Describe on the groups and on their topics", guardConsumerGroupDescribe},
+
+	kmsg.ShareGroupHeartbeat: {
+		"Read on the group, Describe on the topics subscribed to by name", guardShareHeartbeat,
+	},
+	kmsg.ShareGroupDescribe: {"Describe on the groups and on their topics", guardShareGroupDescribe},
+	// checked in share_fetch.go: the session's partitions are not in the request
+	kmsg.ShareFetch: unguarded("Read on the group and on the topics"),
+	// checked in share_acknowledge.go, which ShareFetch also uses
+	kmsg.ShareAcknowledge:          unguarded("Read on the group and on the topics"),
+	kmsg.DescribeShareGroupOffsets: {"Describe on the groups and on the topics", guardShareOffsets},
+	kmsg.AlterShareGroupOffsets: all("Read on the group and on the topics", onGroup(image.Read, true),
+		inTopics(image.Read)),
+	kmsg.DeleteShareGroupOffsets: all("Delete on the group, Read on the topics", onGroup(image.Delete, true),
+		inTopics(image.Read)),
+
+	kmsg.InitProducerID: {
+		"Write on the transactional id; without one IdempotentWrite on the cluster, or Write on any topic",
+		guardInitProducerID,
+	},
+	kmsg.AddPartitionsToTxn: {
+		"Write on the transactional id and on the topics; since version 4, ClusterAction on the cluster",
+		guardAddPartitions,
+	},
+	kmsg.AddOffsetsToTxn: all("Write on the transactional id, Read on the group", onTransactionalID(true),
+		onGroup(image.Read, true)),
+	kmsg.EndTxn: all("Write on the transactional id", onTransactionalID(true)),
+	kmsg.TxnOffsetCommit: all("Write on the transactional id, Read on the group and on the topics",
+		onTransactionalID(false), onGroup(image.Read, false),
+		inTopics(image.Read)),
+	kmsg.WriteTxnMarkers: onCluster(false, image.Alter, image.ClusterAction),
+	kmsg.DescribeTransactions: {
+		"Describe on the transactional ids and on each listed topic", guardDescribeTransactions,
+	},
+	kmsg.ListTransactions: {"Describe on each listed transactional id", guardListTransactions},
 
 	kmsg.DescribeConfigs:         onResources("DescribeConfigs", image.DescribeConfigs),
 	kmsg.AlterConfigs:            onResources("AlterConfigs", image.AlterConfigs),
@@ -77,7 +106,9 @@ var guards = map[kmsg.Key]guard{
 	kmsg.ExpireDelegationToken:        unguarded("none: always rejected"),
 	kmsg.DescribeDelegationToken:      unguarded("none: always rejected"),
 
-	kmsg.DescribeCluster:            {"none; Describe on the cluster to see the authorized operations", guardDescribeCluster},
+	kmsg.DescribeCluster: {
+		"none; Describe on the cluster to see the authorized operations", guardDescribeCluster,
+	},
 	kmsg.DescribeQuorum:             onCluster(true, image.DescribeOp),
 	kmsg.DescribeLogDirs:            onCluster(true, image.DescribeOp),
 	kmsg.AlterReplicaLogDirs:        {"Alter on the cluster", guardAlterLogDirs},
@@ -160,7 +191,8 @@ func onGroup(o image.Operation, top bool) guardStep {
 // onTransactionalID authorizes the single transactional id of a request.
 func onTransactionalID(top bool) guardStep {
 	return func(a *accessChecker, r *kafka.Request) ruling {
-		if a.authorize(image.Write, image.TransactionalIDResource, reflect.ValueOf(r.Body).Elem().FieldByName("TransactionalID").String()) {
+		if a.authorize(image.Write, image.TransactionalIDResource,
+			reflect.ValueOf(r.Body).Elem().FieldByName("TransactionalID").String()) {
 			return ruling{}
 		}
 		return ruling{response: rejection{code: transactionalIDAuthorizationFailed, top: top}.response(r.Body)}
@@ -196,5 +228,6 @@ func onResources(operation string, o image.Operation) guard {
 	return all(operation+" on the topics or groups, or on the cluster for broker configs",
 		of(topicAuthorizationFailed, image.TopicResource, kmsg.ConfigResourceTypeTopic),
 		of(groupAuthorizationFailed, image.GroupResource, kmsg.ConfigResourceTypeGroupConfig),
-		of(clusterAuthorizationFailed, image.ClusterResource, kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeBrokerLogger, kmsg.ConfigResourceTypeClientMetrics))
+		of(clusterAuthorizationFailed, image.ClusterResource, kmsg.ConfigResourceTypeBroker,
+			kmsg.ConfigResourceTypeBrokerLogger, kmsg.ConfigResourceTypeClientMetrics))
 }

@@ -22,7 +22,8 @@ func (f *Front) incrementalAlterConfigs(r *kafka.Request) kafka.Reply {
 			requested := &req.Resources[i]
 			resources[i] = alteration{kind: requested.ResourceType, name: requested.ResourceName}
 			for _, c := range requested.Configs {
-				resources[i].change.Ops = append(resources[i].change.Ops, controller.ConfigOp{Name: c.Name, Op: controller.Op(c.Op), Value: c.Value})
+				resources[i].change.Ops = append(resources[i].change.Ops,
+					controller.ConfigOp{Name: c.Name, Op: controller.Op(c.Op), Value: c.Value})
 			}
 		}
 		f.alter(ctx, resources, req.ValidateOnly)

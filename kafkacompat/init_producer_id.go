@@ -29,7 +29,8 @@ func (f *Front) initProducerID(r *kafka.Request) kafka.Reply {
 		resp.ProducerID, resp.ProducerEpoch = -1, -1
 		p, err := f.initProducer(ctx, req)
 		if err != nil {
-			f.log.Warn("cannot initialize producer id", "client", r.Conn.RemoteAddr(), "client_info", r.Conn.String(), "err", err)
+			f.log.Warn("cannot initialize producer id", "client", r.Conn.RemoteAddr(), "client_info", r.Conn.String(),
+				"err", err)
 			resp.ErrorCode = codeOf(err)
 			if req.TransactionalID != nil {
 				resp.ErrorCode = fencedBefore(req.Version, 4, coordinatorCode(err))
@@ -46,11 +47,13 @@ func (f *Front) initProducer(ctx context.Context, req *kmsg.InitProducerIDReques
 	defer cancel()
 	switch id := req.TransactionalID; {
 	case (req.ProducerID < 0) != (req.ProducerEpoch < 0):
-		return txn.NoProducer, faultf(invalidRequest, "producer id and epoch must both be set or both be unset, got %d and %d", req.ProducerID, req.ProducerEpoch)
+		return txn.NoProducer, faultf(invalidRequest,
+			"producer id and epoch must both be set or both be unset, got %d and %d", req.ProducerID, req.ProducerEpoch)
 	case id != nil && *id == "":
 		return txn.NoProducer, txn.ErrNoID
 	case id != nil && !f.servesTransactions(f.node.Image()):
-		return txn.NoProducer, faultf(transactionalIDAuthorizationFailed, "%s: transactional id %.100q", noTransactionsYet, *id)
+		return txn.NoProducer, faultf(transactionalIDAuthorizationFailed, "%s: transactional id %.100q",
+			noTransactionsYet, *id)
 	case id != nil:
 		host, err := f.transactions(*id)
 		if err != nil {
@@ -60,7 +63,8 @@ func (f *Front) initProducer(ctx context.Context, req *kmsg.InitProducerIDReques
 		if req.Version < 3 {
 			current = txn.NoProducer
 		}
-		return host.Init(ctx, &txn.Init{ID: *id, Timeout: time.Duration(req.TransactionTimeoutMillis) * time.Millisecond, Had: current})
+		return host.Init(ctx,
+			&txn.Init{ID: *id, Timeout: time.Duration(req.TransactionTimeoutMillis) * time.Millisecond, Had: current})
 	}
 	id, err := f.producerIDs.take(ctx)
 	return txn.Producer{ID: id}, err

@@ -42,8 +42,10 @@ func (f *Front) joinGroup(r *kafka.Request) kafka.Reply {
 func joinOf(r *kafka.Request, req *kmsg.JoinGroupRequest) *group.Join {
 	j := &group.Join{
 		Group: req.Group, Member: req.MemberID, Instance: deref(req.InstanceID), ClientID: deref(r.ClientID),
-		ClientHost: "/" + r.Conn.RemoteAddr().Addr().String(), SessionTimeout: time.Duration(req.SessionTimeoutMillis) * time.Millisecond,
-		RebalanceTimeout: time.Duration(req.RebalanceTimeoutMillis) * time.Millisecond, ProtocolType: req.ProtocolType, Reason: deref(req.Reason),
+		ClientHost:       "/" + r.Conn.RemoteAddr().Addr().String(),
+		SessionTimeout:   time.Duration(req.SessionTimeoutMillis) * time.Millisecond,
+		RebalanceTimeout: time.Duration(req.RebalanceTimeoutMillis) * time.Millisecond, ProtocolType: req.ProtocolType,
+		Reason:        deref(req.Reason),
 		KnowsRequired: req.Version >= 4, KnowsSkip: req.Version >= 9,
 		Protocols: make([]group.Protocol, len(req.Protocols)),
 	}
@@ -70,7 +72,9 @@ func joinGroupResponse(version int16, j group.Joined) *kmsg.JoinGroupResponse {
 	resp.ProtocolType, resp.Protocol = &j.ProtocolType, &j.Protocol
 	resp.Members = make([]kmsg.JoinGroupResponseMember, len(j.Members))
 	for i, m := range j.Members {
-		resp.Members[i] = kmsg.JoinGroupResponseMember{MemberID: m.ID, InstanceID: orNull(m.Instance), ProtocolMetadata: m.Metadata}
+		resp.Members[i] = kmsg.JoinGroupResponseMember{
+			MemberID: m.ID, InstanceID: orNull(m.Instance), ProtocolMetadata: m.Metadata,
+		}
 	}
 	return resp
 }

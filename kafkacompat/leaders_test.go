@@ -22,7 +22,8 @@ func ledElsewhere(t *testing.T, d *testServer) *image.Topic {
 		if id == 3 { // not reachable on the test listener
 			listeners = []image.Listener{{Name: "OTHER", Protocol: "PLAINTEXT", Host: "n3.example", Port: 9092}}
 		}
-		d.node.decide(&controller.RegisterNode{ClusterID: "a-test-cluster", Node: id, Incarnation: incarnation, Directory: d.node.id(),
+		d.node.decide(&controller.RegisterNode{ClusterID: "a-test-cluster", Node: id, Incarnation: incarnation,
+			Directory: d.node.id(),
 			Listeners: listeners})
 		d.node.decide(&controller.FenceNode{Node: id, Incarnation: incarnation})
 	}
@@ -123,7 +124,8 @@ func TestMetadataOfManyNodes(t *testing.T) {
 	if len(resp.Brokers) != 2 || resp.Brokers[1].Host != "n2.example" || resp.ControllerID != 1 {
 		t.Errorf("brokers %+v, controller %d", resp.Brokers, resp.ControllerID)
 	}
-	if got.Leader != 2 || got.LeaderEpoch != 5 || !slices.Equal(got.Replicas, []int32{1, 2, 3}) || !slices.Equal(got.ISR, []int32{1, 2, 3}) {
+	if got.Leader != 2 || got.LeaderEpoch != 5 || !slices.Equal(got.Replicas, []int32{1, 2, 3}) ||
+		!slices.Equal(got.ISR, []int32{1, 2, 3}) {
 		t.Errorf("%+v", got)
 	}
 
@@ -139,7 +141,8 @@ func TestMetadataOfManyNodes(t *testing.T) {
 	// The leader is fenced.
 	n3, _ := d.node.Image().Node(3)
 	d.node.decide(&controller.FenceNode{Node: 3, Incarnation: n3.Incarnation, Fenced: true})
-	if _, got := look(9); got.Leader != -1 || got.ErrorCode != leaderNotAvailable || !slices.Equal(got.OfflineReplicas, []int32{3}) ||
+	if _, got := look(9); got.Leader != -1 || got.ErrorCode != leaderNotAvailable ||
+		!slices.Equal(got.OfflineReplicas, []int32{3}) ||
 		!slices.Equal(got.ISR, []int32{1, 2}) {
 		t.Errorf("%+v", got)
 	}

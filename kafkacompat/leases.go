@@ -15,7 +15,9 @@ import (
 type LeaseManager interface {
 	// LeaseStartOffsets reconciles leases with committed offsets, then returns the group's start offset for each queue
 	// without lease state. It calls first for queues without a committed offset.
-	LeaseStartOffsets(ctx context.Context, group string, queues []message.Queue, first func(message.Queue) (int64, error)) (map[message.Queue]message.Offset, error)
+	LeaseStartOffsets(
+		ctx context.Context, group string, queues []message.Queue, first func(message.Queue) (int64, error),
+	) (map[message.Queue]message.Offset, error)
 	// CommitAcknowledged asynchronously commits the offset up to which a group has acknowledged a queue.
 	CommitAcknowledged(group string, q message.Queue)
 	// DeadLetter stores records that have reached the delivery limit as the group's dead letters.

@@ -55,7 +55,9 @@ func (k groupStorage) withOld(name string, have []group.Progress) []group.Progre
 	})
 	slices.SortFunc(old, func(a, b group.Progress) int { return cmp.Compare(b.CommitTime, a.CommitTime) })
 	for _, p := range old {
-		at, found := slices.BinarySearchFunc(have, p.Queue, func(p group.Progress, q message.Queue) int { return p.Queue.Compare(q) })
+		at, found := slices.BinarySearchFunc(have, p.Queue, func(p group.Progress, q message.Queue) int {
+			return p.Queue.Compare(q)
+		})
 		if !found {
 			have = slices.Insert(have, at, p)
 		}

@@ -23,7 +23,8 @@ func (f *Front) listConfigResources(r *kafka.Request) kafka.Reply {
 			return resp, nil
 		}
 		add := func(kind kmsg.ConfigResourceType, name string) {
-			resp.ConfigResources = append(resp.ConfigResources, kmsg.ListConfigResourcesResponseConfigResource{Name: name, Type: int8(kind)})
+			resp.ConfigResources = append(resp.ConfigResources,
+				kmsg.ListConfigResourcesResponseConfigResource{Name: name, Type: int8(kind)})
 		}
 		wanted := func(kind kmsg.ConfigResourceType) bool {
 			return len(req.ResourceTypes) == 0 || slices.Contains(req.ResourceTypes, int8(kind))

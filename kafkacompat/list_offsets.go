@@ -97,11 +97,13 @@ func duplicatePartitions(req *kmsg.ListOffsetsRequest) map[topicPartition]bool {
 }
 
 // listOffset looks up the offset of one partition.
-func (f *Front) listOffset(img *image.Image, topic *image.Topic, req *kmsg.ListOffsetsRequest, requested *kmsg.ListOffsetsRequestTopicPartition,
+func (f *Front) listOffset(img *image.Image, topic *image.Topic, req *kmsg.ListOffsetsRequest,
+	requested *kmsg.ListOffsetsRequestTopicPartition,
 	out *kmsg.ListOffsetsResponseTopicPartition, b *barriers) error {
 	version := req.Version
 	if since, special := sinceVersion[requested.Timestamp]; requested.Timestamp < 0 && (!special || version < since) {
-		return faultf(unsupportedVersion, "ListOffsets version %d does not support timestamp %d", version, requested.Timestamp)
+		return faultf(unsupportedVersion, "ListOffsets version %d does not support timestamp %d", version,
+			requested.Timestamp)
 	}
 	p, err := f.partitionOf(img, topic, requested.Partition)
 	if err != nil {

@@ -85,7 +85,9 @@ func rackOf(n *image.Node) *string {
 // createMissing auto-creates the missing topics that a request names, if both broker and request allow it, and returns
 // the image for the response. A failure shows up in the response as an unknown topic.
 func (f *Front) createMissing(ctx context.Context, req *kmsg.MetadataRequest) *image.Image {
-	if slices.ContainsFunc(req.Topics, func(t kmsg.MetadataRequestTopic) bool { return t.Topic != nil && *t.Topic == offsetsTopic }) {
+	if slices.ContainsFunc(req.Topics, func(t kmsg.MetadataRequestTopic) bool {
+		return t.Topic != nil && *t.Topic == offsetsTopic
+	}) {
 		f.ensureOffsetsTopic(ctx)
 	}
 	img := f.node.Image()
@@ -100,7 +102,8 @@ func (f *Front) createMissing(ctx context.Context, req *kmsg.MetadataRequest) *i
 			continue
 		}
 		seen[*name] = true
-		if _, err := f.topicNamed(img, *name); err == nil || controller.CheckTopicName(*name, image.ByKafka, false) != nil {
+		if _, err := f.topicNamed(img, *name); err == nil ||
+			controller.CheckTopicName(*name, image.ByKafka, false) != nil {
 			continue
 		}
 		create.Topics = append(create.Topics, controller.NewTopic{Name: *name, Queues: -1, Replicas: -1})
@@ -155,7 +158,8 @@ func (b *metadataBuilder) requestedTopic(requested *kmsg.MetadataRequestTopic) k
 		topic, err = topicWithID(b.img, requested.TopicID)
 	default:
 		if topic, err = b.front.topicNamed(b.img, *requested.Topic); err != nil {
-			if nameErr := controller.CheckTopicName(*requested.Topic, image.ByKafka, false); errors.Is(nameErr, controller.ErrInvalidTopicName) {
+			if nameErr := controller.CheckTopicName(*requested.Topic, image.ByKafka, false); errors.Is(nameErr,
+				controller.ErrInvalidTopicName) {
 				err = nameErr
 			}
 		}

@@ -52,7 +52,10 @@ func TestLeaderlessReplicaDoesNotResetConsumers(t *testing.T) {
 	}{
 		{"a record that is here", 0, epoch, epoch, none},
 		{"an offset beyond the end", 5, epoch, epoch, notLeaderOrFollower},
-		{"an offset beyond the end, of a client that does not say which epochs it knows", 5, -1, -1, notLeaderOrFollower},
+		{
+			"an offset beyond the end, of a client that does not say which epochs it knows", 5, -1, -1,
+			notLeaderOrFollower,
+		},
 		{"records of an earlier epoch that are not here", 5, epoch, epoch - 1, notLeaderOrFollower},
 		{"records of an epoch that is not known here", 5, -1, epoch + 3, notLeaderOrFollower},
 	} {
@@ -68,9 +71,12 @@ func TestLeaderlessReplicaDoesNotResetConsumers(t *testing.T) {
 		req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 		part := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
 		part.LeaderEpoch, part.CurrentLeaderEpoch = requested, -1
-		req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: "orders", Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{part}}}
+		req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{
+			{Topic: "orders", Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{part}},
+		}
 		send(t, c, req, 3)
-		if got := receive(t, c, 3, kmsg.NewPtrOffsetForLeaderEpochResponse()).Topics[0].Partitions[0]; got.ErrorCode != notLeaderOrFollower {
+		if got := receive(t, c, 3, kmsg.NewPtrOffsetForLeaderEpochResponse()).Topics[0].Partitions[0]; got.ErrorCode !=
+			notLeaderOrFollower {
 			t.Errorf("the end of epoch %d: %+v", requested, got)
 		}
 	}
@@ -78,9 +84,12 @@ func TestLeaderlessReplicaDoesNotResetConsumers(t *testing.T) {
 	req := kmsg.NewPtrListOffsetsRequest()
 	part := kmsg.NewListOffsetsRequestTopicPartition()
 	part.Timestamp, part.CurrentLeaderEpoch = latestOffset, -1
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "orders", Partitions: []kmsg.ListOffsetsRequestTopicPartition{part}}}
+	req.Topics = []kmsg.ListOffsetsRequestTopic{
+		{Topic: "orders", Partitions: []kmsg.ListOffsetsRequestTopicPartition{part}},
+	}
 	send(t, c, req, 5)
-	if got := receive(t, c, 5, kmsg.NewPtrListOffsetsResponse()).Topics[0].Partitions[0]; got.ErrorCode != notLeaderOrFollower {
+	if got := receive(t, c, 5, kmsg.NewPtrListOffsetsResponse()).Topics[0].Partitions[0]; got.ErrorCode !=
+		notLeaderOrFollower {
 		t.Errorf("the newest offset: %+v", got)
 	}
 }
@@ -92,12 +101,14 @@ func TestProduceWithoutAMajority(t *testing.T) {
 	topic, c := d.node.create("orders", 1), d.dial(t)
 	records := aBatchNow(message.BuildOptions{}, "a")
 	d.loseMajority(t, func() {
-		if got := produceOne(t, c, 9, topic, 0, -1, records); got.ErrorCode != notEnoughReplicasAfter || !strings.Contains(*got.ErrorMessage, "may or may not be stored") {
+		if got := produceOne(t, c, 9, topic, 0, -1, records); got.ErrorCode != notEnoughReplicasAfter ||
+			!strings.Contains(*got.ErrorMessage, "may or may not be stored") {
 			t.Errorf("of what was under way: %+v", got)
 		}
 	})
 	for _, acks := range []int16{-1, 1} {
-		if got := produceOne(t, c, 9, topic, 0, acks, records); got.ErrorCode != notEnoughReplicas || !strings.Contains(*got.ErrorMessage, "start them") {
+		if got := produceOne(t, c, 9, topic, 0, acks, records); got.ErrorCode != notEnoughReplicas ||
+			!strings.Contains(*got.ErrorMessage, "start them") {
 			t.Errorf("with acks=%d: %+v", acks, got)
 		}
 	}

@@ -155,7 +155,10 @@ func (n *testNode) open(name string, changed bool) {
 }
 
 func (n *testNode) Quorum() Quorum {
-	return Quorum{Leader: 1, Epoch: 4, HighWatermark: 10, Voters: []QuorumMember{{Node: 1, LogEnd: 11, LastFetch: 5, LastCaughtUp: 6}}}
+	return Quorum{
+		Leader: 1, Epoch: 4, HighWatermark: 10,
+		Voters: []QuorumMember{{Node: 1, LogEnd: 11, LastFetch: 5, LastCaughtUp: 6}},
+	}
 }
 
 func (n *testNode) DataDir() (string, int64, int64) { return "/data", 1 << 30, 4 << 30 }
@@ -173,7 +176,8 @@ func (n *testNode) create(name string, queues int32, configs ...string) *image.T
 	for i := 0; i < len(configs); i += 2 {
 		topic.Configs = append(topic.Configs, controller.Config{Name: configs[i], Value: &configs[i+1]})
 	}
-	result, _ := controller.Propose(context.Background(), n, &controller.CreateTopics{Topics: []controller.NewTopic{topic}})
+	result, _ := controller.Propose(context.Background(),
+		n, &controller.CreateTopics{Topics: []controller.NewTopic{topic}})
 	if err := result.Topics[0].Err; err != nil {
 		n.t.Fatal(err)
 	}
@@ -200,7 +204,8 @@ func openServer(t testing.TB, o Options) *testServer {
 	log := slog.New(slog.NewTextHandler(d.log, nil))
 	o.Logger = log
 	var err error
-	if d.Listener, err = wire.Listen("127.0.0.1:0", wire.Options{Name: testListener, Protocol: wire.Kafka, Logger: log}); err != nil {
+	if d.Listener, err = wire.Listen("127.0.0.1:0",
+		wire.Options{Name: testListener, Protocol: wire.Kafka, Logger: log}); err != nil {
 		t.Fatal(err)
 	}
 	d.node = newTestNode(t, d.Port())

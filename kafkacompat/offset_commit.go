@@ -63,7 +63,8 @@ func (f *Front) newOffsetCommitBatch(r *kafka.Request, req *kmsg.OffsetCommitReq
 	c := &offsetCommitBatch{req: req, codes: make([][]Code, len(req.Topics))}
 	img, expires := f.node.Image(), int64(group.ByGroup)
 	if req.Version >= 2 && req.Version <= 4 && req.RetentionTimeMillis >= 0 {
-		expires = f.options().Now().Add(time.Duration(min(req.RetentionTimeMillis, maxRetentionMillis)) * time.Millisecond).UnixMilli()
+		expires = f.options().Now().
+			Add(time.Duration(min(req.RetentionTimeMillis, maxRetentionMillis)) * time.Millisecond).UnixMilli()
 	}
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -110,7 +111,9 @@ func fitsOffset(metadata string, limit int) bool {
 	return units <= limit
 }
 
-func progressOf(topic *image.Topic, p *kmsg.OffsetCommitRequestTopicPartition, version int16, expires int64) group.Progress {
+func progressOf(
+	topic *image.Topic, p *kmsg.OffsetCommitRequestTopicPartition, version int16, expires int64,
+) group.Progress {
 	out := group.Progress{
 		Queue: message.Queue{Topic: topic.ID, Number: p.Partition}, Offset: message.Offset(p.Offset), LeaderEpoch: -1,
 		Metadata: deref(p.Metadata), Expires: expires,

@@ -54,7 +54,9 @@ func (f *Front) offsetDelete(r *kafka.Request) kafka.Reply {
 }
 
 // queuesToDelete resolves the requested partitions, and sets an error for those that do not exist.
-func (f *Front) queuesToDelete(img *image.Image, requested *kmsg.OffsetDeleteRequestTopic, out *kmsg.OffsetDeleteResponseTopic) (queues []message.Queue) {
+func (f *Front) queuesToDelete(
+	img *image.Image, requested *kmsg.OffsetDeleteRequestTopic, out *kmsg.OffsetDeleteResponseTopic,
+) (queues []message.Queue) {
 	topic, err := f.topicNamed(img, requested.Topic)
 	out.Topic = requested.Topic
 	out.Partitions = make([]kmsg.OffsetDeleteResponseTopicPartition, len(requested.Partitions))

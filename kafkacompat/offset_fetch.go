@@ -78,7 +78,9 @@ func oneGroup(req *kmsg.OffsetFetchRequest, g kmsg.OffsetFetchResponseGroup) *km
 		}
 	}
 	for _, t := range g.Topics {
-		topic := kmsg.OffsetFetchResponseTopic{Topic: t.Topic, Partitions: make([]kmsg.OffsetFetchResponseTopicPartition, len(t.Partitions))}
+		topic := kmsg.OffsetFetchResponseTopic{
+			Topic: t.Topic, Partitions: make([]kmsg.OffsetFetchResponseTopicPartition, len(t.Partitions)),
+		}
 		for i, p := range t.Partitions {
 			topic.Partitions[i] = kmsg.OffsetFetchResponseTopicPartition(p)
 		}
@@ -108,7 +110,9 @@ func (x *offsetLookup) barrier(ctx context.Context, host *group.Host) error {
 	return err
 }
 
-func (x *offsetLookup) group(host *group.Host, err error, requested *kmsg.OffsetFetchRequestGroup) kmsg.OffsetFetchResponseGroup {
+func (x *offsetLookup) group(
+	host *group.Host, err error, requested *kmsg.OffsetFetchRequestGroup,
+) kmsg.OffsetFetchResponseGroup {
 	out := kmsg.NewOffsetFetchResponseGroup()
 	out.Group, out.ErrorCode = requested.Group, coordinatorCode(err)
 	var unstable map[message.Queue]bool
@@ -131,7 +135,8 @@ func (x *offsetLookup) group(host *group.Host, err error, requested *kmsg.Offset
 
 // topic looks up the partitions of one topic. An unknown topic has no offsets; that is an error only if it was
 // requested by id.
-func (x *offsetLookup) topic(out *kmsg.OffsetFetchResponseGroupTopic, host *group.Host, name string, requested *kmsg.OffsetFetchRequestGroupTopic,
+func (x *offsetLookup) topic(out *kmsg.OffsetFetchResponseGroupTopic, host *group.Host, name string,
+	requested *kmsg.OffsetFetchRequestGroupTopic,
 	unstable map[message.Queue]bool) {
 	out.Topic, out.TopicID = requested.Topic, requested.TopicID
 	out.Partitions = make([]kmsg.OffsetFetchResponseGroupTopicPartition, len(requested.Partitions))
@@ -170,7 +175,9 @@ func offsetOf(p group.Progress) kmsg.OffsetFetchResponseGroupTopicPartition {
 }
 
 // allOffsets lists a group's offsets by topic, omitting topics that are deleted or have no Kafka name.
-func allOffsets(img *image.Image, progress []group.Progress, unstable map[message.Queue]bool) []kmsg.OffsetFetchResponseGroupTopic {
+func allOffsets(
+	img *image.Image, progress []group.Progress, unstable map[message.Queue]bool,
+) []kmsg.OffsetFetchResponseGroupTopic {
 	topics := []kmsg.OffsetFetchResponseGroupTopic{}
 	for i := range progress {
 		id := progress[i].Queue.Topic

@@ -16,12 +16,15 @@ import (
 
 func (f *Front) offsetForLeaderEpoch(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.OffsetForLeaderEpochRequest)
-	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) { // waits for a quorum and may read an index from disk
+	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
+		// waits for a quorum and may read an index from disk
 		return f.endsOfEpochs(ctx, req), nil
 	})
 }
 
-func (f *Front) endsOfEpochs(ctx context.Context, req *kmsg.OffsetForLeaderEpochRequest) *kmsg.OffsetForLeaderEpochResponse {
+func (f *Front) endsOfEpochs(
+	ctx context.Context, req *kmsg.OffsetForLeaderEpochRequest,
+) *kmsg.OffsetForLeaderEpochResponse {
 	img := f.node.Image()
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
 	barriers := barriers{ctx: ctx}
@@ -45,7 +48,8 @@ func (f *Front) endsOfEpochs(ctx context.Context, req *kmsg.OffsetForLeaderEpoch
 	return resp
 }
 
-func (f *Front) fillEndOfEpoch(img *image.Image, topic *image.Topic, requested *kmsg.OffsetForLeaderEpochRequestTopicPartition,
+func (f *Front) fillEndOfEpoch(img *image.Image, topic *image.Topic,
+	requested *kmsg.OffsetForLeaderEpochRequestTopicPartition,
 	out *kmsg.OffsetForLeaderEpochResponseTopicPartition, b *barriers) error {
 	p, err := f.partitionOf(img, topic, requested.Partition)
 	if err != nil {

@@ -47,8 +47,9 @@ func (f *Front) ensureOffsetsTopic(ctx context.Context) {
 }
 
 func (f *Front) createOffsetsTopic(ctx context.Context, queues int) error {
-	result, err := controller.Propose(ctx, f.node, &controller.CreateTopics{Origin: image.ByBroker, Defaults: f.defaults(),
-		Topics: []controller.NewTopic{{Name: offsetsTopic, Queues: int32(queues), Replicas: -1, Internal: true}}})
+	result, err := controller.Propose(ctx, f.node, &controller.CreateTopics{Origin: image.ByBroker,
+		Defaults: f.defaults(),
+		Topics:   []controller.NewTopic{{Name: offsetsTopic, Queues: int32(queues), Replicas: -1, Internal: true}}})
 	if err != nil {
 		return err
 	}
@@ -56,7 +57,8 @@ func (f *Front) createOffsetsTopic(ctx context.Context, queues int) error {
 }
 
 func (f *Front) growOffsetsTopic(ctx context.Context, queues int) error {
-	result, err := controller.Propose(ctx, f.node, &controller.GrowTopics{Topics: []controller.Growth{{Name: offsetsTopic, Queues: int32(queues)}}})
+	result, err := controller.Propose(ctx, f.node,
+		&controller.GrowTopics{Topics: []controller.Growth{{Name: offsetsTopic, Queues: int32(queues)}}})
 	if err != nil {
 		return err
 	}
@@ -109,7 +111,8 @@ func (x *fetch) readGroups(ctx context.Context, p *fetchPartition) error {
 	end, seen := log.End()
 	p.start, p.end, p.seen = 0, message.Offset(end), message.Offset(seen)
 	if p.from < 0 || int64(p.from) > maxGroupLogOffset(&p.partition) {
-		return fmt.Errorf("offset %d of topic %q is outside the range 0 to %d: %w", p.from, offsetsTopic, p.end, rocketcore.ErrOffsetOutOfRange)
+		return fmt.Errorf("offset %d of topic %q is outside the range 0 to %d: %w", p.from, offsetsTopic, p.end,
+			rocketcore.ErrOffsetOutOfRange)
 	}
 	p.end = max(p.end, p.from)
 	p.stable = p.end
@@ -151,7 +154,9 @@ func batchesOf(records []grouplog.Record, term int64) (batches []rocketcore.Foun
 		for i, r := range records[:n] {
 			run[i] = message.Record{Timestamp: r.Time, Key: r.Key, Value: r.Value}
 		}
-		b := rocketcore.Found{BaseOffset: message.Offset(records[0].Offset), Count: n, Batch: message.Build(run, message.BuildOptions{})}
+		b := rocketcore.Found{
+			BaseOffset: message.Offset(records[0].Offset), Count: n, Batch: message.Build(run, message.BuildOptions{}),
+		}
 		setTerm(&b.Term, term)
 		batches, records = append(batches, b), records[n:]
 	}

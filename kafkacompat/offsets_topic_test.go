@@ -23,7 +23,8 @@ type monitor struct {
 }
 
 func watchGroups(t *testing.T, n *groupNode) *monitor {
-	client, err := kgo.NewClient(kgo.SeedBrokers(n.address()), kgo.ConsumeTopics(offsetsTopic), kgo.FetchMaxWait(5*time.Second),
+	client, err := kgo.NewClient(kgo.SeedBrokers(n.address()), kgo.ConsumeTopics(offsetsTopic),
+		kgo.FetchMaxWait(5*time.Second),
 		kgo.MetadataMinAge(10*time.Millisecond))
 	if err != nil {
 		t.Fatal(err)
@@ -88,14 +89,19 @@ func (m *monitor) wants(want ...string) {
 	}
 }
 
-func commitOffset(t *testing.T, c net.Conn, name, member string, generation int32, topic *image.Topic, partition int32, offset int64) {
+func commitOffset(
+	t *testing.T, c net.Conn, name, member string, generation int32, topic *image.Topic, partition int32, offset int64,
+) {
 	t.Helper()
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group, req.Generation, req.MemberID = name, generation, member
 	p := kmsg.NewOffsetCommitRequestTopicPartition()
 	p.Partition, p.Offset = partition, offset
-	req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: topic.Name, Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}}}
-	if got := roundTrip(t, c, req, 8, kmsg.NewPtrOffsetCommitResponse()).Topics[0].Partitions[0]; got.ErrorCode != none {
+	req.Topics = []kmsg.OffsetCommitRequestTopic{
+		{Topic: topic.Name, Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}},
+	}
+	if got := roundTrip(t, c, req, 8, kmsg.NewPtrOffsetCommitResponse()).Topics[0].Partitions[0]; got.ErrorCode !=
+		none {
 		t.Fatalf("commit: %+v", got)
 	}
 }
@@ -117,7 +123,8 @@ func TestMonitorsReadGroups(t *testing.T) {
 	commitOffset(t, c, "billing", joined.MemberID, 1, orders, 0, 6)
 	follower.wants("billing orders/0=5", "billing orders/0=6")
 	queue := message.Queue{Topic: message.TopicID(orders.ID), Number: 1}
-	if err := n.store.CommitOffsets(t.Context(), "CID_shipping", []rocketcore.CommittedOffset{{Queue: queue, Offset: 7, LeaderEpoch: -1}}); err != nil {
+	if err := n.store.CommitOffsets(t.Context(), "CID_shipping",
+		[]rocketcore.CommittedOffset{{Queue: queue, Offset: 7, LeaderEpoch: -1}}); err != nil {
 		t.Fatal(err)
 	}
 	commitOffset(t, c, "old", "", -1, orders, 0, 1)
@@ -161,7 +168,9 @@ func TestEveryVersionReadsGroups(t *testing.T) {
 		req := kmsg.NewPtrListOffsetsRequest()
 		p := kmsg.NewListOffsetsRequestTopicPartition()
 		p.Timestamp, p.MaxNumOffsets = timestamp, 1
-		req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: offsetsTopic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
+		req.Topics = []kmsg.ListOffsetsRequestTopic{
+			{Topic: offsetsTopic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}},
+		}
 		got := roundTrip(t, c, req, version, kmsg.NewPtrListOffsetsResponse()).Topics[0].Partitions[0]
 		if got.ErrorCode != none {
 			t.Errorf("list offsets at %d, version %d: %+v", timestamp, version, got)
@@ -175,7 +184,8 @@ func TestEveryVersionReadsGroups(t *testing.T) {
 	commitOffset(t, c, "billing", "", -1, orders, 0, 6)
 	end := list(latestOffset, 7).Offset
 	newest := list(maxTimestampOffset, 7)
-	if newest.Offset != end-1 || list(newest.Timestamp, 7).Offset > newest.Offset || list(newest.Timestamp+1, 7).Offset != -1 {
+	if newest.Offset != end-1 || list(newest.Timestamp, 7).Offset > newest.Offset ||
+		list(newest.Timestamp+1, 7).Offset != -1 {
 		t.Errorf("the end is %d, the newest record %+v", end, newest)
 	}
 	if old := list(latestOffset, 0).OldStyleOffsets; len(old) != 1 || old[0] != end {
@@ -192,7 +202,8 @@ func TestEveryVersionReadsGroups(t *testing.T) {
 		if bases := offsets(t, got.RecordBatches); bases[len(bases)-1] > end-1 || bases[0] <= 0 {
 			t.Errorf("fetch version %d: batches at %v, the end is %d", version, bases, end)
 		}
-		if got := fetchOne(t, c, version, fetchRequest(topic, 0, end, 0)); got.ErrorCode != none || len(got.RecordBatches) > 0 {
+		if got := fetchOne(t, c, version, fetchRequest(topic, 0, end, 0)); got.ErrorCode != none ||
+			len(got.RecordBatches) > 0 {
 			t.Errorf("fetch version %d at the end: %+v", version, got)
 		}
 		for _, wrong := range []int64{-5, 1 << 62} {
@@ -204,8 +215,11 @@ func TestEveryVersionReadsGroups(t *testing.T) {
 	epochs := kmsg.NewPtrOffsetForLeaderEpochRequest()
 	epoch := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
 	epoch.CurrentLeaderEpoch, epoch.LeaderEpoch = -1, 0
-	epochs.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: offsetsTopic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{epoch}}}
-	if got := roundTrip(t, c, epochs, 4, kmsg.NewPtrOffsetForLeaderEpochResponse()).Topics[0].Partitions[0]; got.ErrorCode != none || got.EndOffset < end {
+	epochs.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{
+		{Topic: offsetsTopic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{epoch}},
+	}
+	if got := roundTrip(t, c, epochs, 4, kmsg.NewPtrOffsetForLeaderEpochResponse()).
+		Topics[0].Partitions[0]; got.ErrorCode != none || got.EndOffset < end {
 		t.Errorf("a reader would take records for lost: %+v, the end is %d", got, end)
 	}
 }
@@ -222,7 +236,8 @@ func TestOffsetsTopicIsReadOnly(t *testing.T) {
 	name := offsetsTopic
 	for version := int16(1); version <= 6; version++ {
 		del := kmsg.NewPtrDeleteTopicsRequest()
-		del.TopicNames, del.Topics = []string{name}, []kmsg.DeleteTopicsRequestTopic{{Topic: &name}, {TopicID: topic.ID}}
+		del.TopicNames, del.Topics = []string{name},
+			[]kmsg.DeleteTopicsRequestTopic{{Topic: &name}, {TopicID: topic.ID}}
 		for _, got := range roundTrip(t, c, del, version, kmsg.NewPtrDeleteTopicsResponse()).Topics {
 			if got.ErrorCode != invalidTopic {
 				t.Errorf("delete, version %d: %+v", version, got)
@@ -234,18 +249,24 @@ func TestOffsetsTopicIsReadOnly(t *testing.T) {
 	if got := roundTrip(t, c, grow, 3, kmsg.NewPtrCreatePartitionsResponse()).Topics[0]; got.ErrorCode != invalidTopic {
 		t.Errorf("partitions: %+v", got)
 	}
-	for config, want := range map[string]Code{"retention.ms": invalidTopic, "leader.replication.throttled.replicas": none} {
+	for config, want := range map[string]Code{"retention.ms": invalidTopic,
+		"leader.replication.throttled.replicas": none} {
 		alter := kmsg.NewPtrIncrementalAlterConfigsRequest()
 		value := map[string]string{"retention.ms": "1000"}[config]
-		alter.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name,
-			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: config, Value: &value}}}}
-		if got := roundTrip(t, c, alter, 1, kmsg.NewPtrIncrementalAlterConfigsResponse()).Resources[0]; got.ErrorCode != want {
+		alter.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic,
+			ResourceName: name,
+			Configs:      []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: config, Value: &value}}}}
+		if got := roundTrip(t, c, alter, 1, kmsg.NewPtrIncrementalAlterConfigsResponse()).
+			Resources[0]; got.ErrorCode != want {
 			t.Errorf("%s: %+v", config, got)
 		}
 	}
 	records := kmsg.NewPtrDeleteRecordsRequest()
-	records.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: -1}}}}
-	if got := roundTrip(t, c, records, 2, kmsg.NewPtrDeleteRecordsResponse()).Topics[0].Partitions[0]; got.ErrorCode != invalidTopic {
+	records.Topics = []kmsg.DeleteRecordsRequestTopic{
+		{Topic: name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: -1}}},
+	}
+	if got := roundTrip(t, c, records, 2, kmsg.NewPtrDeleteRecordsResponse()).Topics[0].Partitions[0]; got.ErrorCode !=
+		invalidTopic {
 		t.Errorf("delete records: %+v", got)
 	}
 }

@@ -35,7 +35,8 @@ func oldMessage(magic int8, timestamp int64, value string) []byte {
 // Message sets from old producers are converted to batches, under the topic's timestamp rules.
 func TestProduceOldFormats(t *testing.T) {
 	d := openNode(t, Options{})
-	orders, stamped := d.node.create("orders", 1, "max.message.bytes", "1000"), d.node.create("stamped", 1, "message.timestamp.type", "LogAppendTime")
+	orders, stamped := d.node.create("orders", 1, "max.message.bytes", "1000"),
+		d.node.create("stamped", 1, "message.timestamp.type", "LogAppendTime")
 	c := d.dial(t)
 	now := time.Now().UnixMilli()
 	for version := int16(0); version < 3; version++ {
@@ -51,11 +52,13 @@ func TestProduceOldFormats(t *testing.T) {
 			if magic == 0 {
 				wantTime = -1
 			}
-			if err != nil || len(records) != 2 || string(records[1].Value) != "b" || string(records[1].Key) != "k" || records[1].Timestamp != wantTime {
+			if err != nil || len(records) != 2 || string(records[1].Value) != "b" || string(records[1].Key) != "k" ||
+				records[1].Timestamp != wantTime {
 				t.Errorf("version %d format %d: %+v, %v", version, magic, records, err)
 			}
 		}
-		if got := produceOne(t, c, version, orders, 0, -1, aBatchNow(message.BuildOptions{}, "new")); got.ErrorCode != 0 {
+		if got := produceOne(t, c, version, orders, 0, -1,
+			aBatchNow(message.BuildOptions{}, "new")); got.ErrorCode != 0 {
 			t.Errorf("version %d with a batch: %+v", version, got)
 		}
 	}
@@ -101,7 +104,8 @@ func TestFetchOldFormats(t *testing.T) {
 			set = set[size:]
 		}
 		magic := version / 2
-		if want := fmt.Sprintf("[1:%d/0 2:%d/0 4:%d/1]", magic, magic, magic); fmt.Sprint(shown) != want || got.HighWatermark != 5 {
+		if want := fmt.Sprintf("[1:%d/0 2:%d/0 4:%d/1]", magic, magic, magic); fmt.Sprint(shown) != want ||
+			got.HighWatermark != 5 {
 			t.Errorf("version %d: %v, want %s; %+v", version, shown, want, got)
 		}
 		small := fetchRequest(orders, 0, 0, 0)
@@ -109,7 +113,8 @@ func TestFetchOldFormats(t *testing.T) {
 		if got := fetchOne(t, c, version, small); len(got.RecordBatches) == 0 || len(got.RecordBatches) > 150 {
 			t.Errorf("version %d: %d bytes of a first batch that does not fit", version, len(got.RecordBatches))
 		}
-		if got := fetchOne(t, c, version, fetchRequest(zstd, 0, 0, 0)); got.ErrorCode != unsupportedCompression || len(got.RecordBatches) > 0 {
+		if got := fetchOne(t, c, version, fetchRequest(zstd, 0, 0, 0)); got.ErrorCode != unsupportedCompression ||
+			len(got.RecordBatches) > 0 {
 			t.Errorf("version %d of zstd: %+v", version, got)
 		}
 	}
@@ -142,7 +147,9 @@ func TestListOffsetsOld(t *testing.T) {
 		req := kmsg.NewPtrListOffsetsRequest()
 		part := kmsg.NewListOffsetsRequestTopicPartition()
 		part.Partition, part.Timestamp, part.MaxNumOffsets = tc.partition, tc.timestamp, tc.limit
-		req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "orders", Partitions: []kmsg.ListOffsetsRequestTopicPartition{part}}}
+		req.Topics = []kmsg.ListOffsetsRequestTopic{
+			{Topic: "orders", Partitions: []kmsg.ListOffsetsRequestTopicPartition{part}},
+		}
 		send(t, c, req, 0)
 		got := receive(t, c, 0, kmsg.NewPtrListOffsetsResponse()).Topics[0].Partitions[0]
 		if got.ErrorCode != 0 || fmt.Sprint(got.OldStyleOffsets) != tc.want {
@@ -155,11 +162,13 @@ func TestListOffsetsOld(t *testing.T) {
 func TestOldFranz(t *testing.T) {
 	d := openNode(t, Options{})
 	for name, versions := range map[string]*kversion.Versions{
-		"0.8.0": kversion.V0_8_0(), "0.9.0": kversion.V0_9_0(), "0.10.0": kversion.V0_10_0(), "0.10.2": kversion.V0_10_2(),
+		"0.8.0": kversion.V0_8_0(), "0.9.0": kversion.V0_9_0(), "0.10.0": kversion.V0_10_0(),
+		"0.10.2": kversion.V0_10_2(),
 		"0.11.0": kversion.V0_11_0(), "1.1": kversion.V1_1_0(), "2.4": kversion.V2_4_0(),
 	} {
 		for codec, compression := range map[string]kgo.CompressionCodec{
-			"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(),
+			"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
+			"lz4": kgo.Lz4Compression(),
 		} {
 			if codec == "lz4" && (name == "0.8.0" || name == "0.9.0") {
 				continue // franz-go does not support the lz4 checksum of format 0
@@ -169,7 +178,8 @@ func TestOldFranz(t *testing.T) {
 				defer cancel()
 				topic := "franz-old-" + name + "-" + codec
 				d.node.create(topic, 1)
-				client := franz(t, d, kgo.MaxVersions(versions), kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(compression),
+				client := franz(t, d, kgo.MaxVersions(versions), kgo.DisableIdempotentWrite(),
+					kgo.ProducerBatchCompression(compression),
 					kgo.DefaultProduceTopic(topic), kgo.ConsumeTopics(topic), kgo.FetchMaxWait(time.Second))
 				var records []*kgo.Record
 				var want []string
@@ -188,7 +198,8 @@ func TestOldFranz(t *testing.T) {
 					}
 					got = append(got, fetches.Records()...)
 				}
-				if fmt.Sprint(values(got)) != fmt.Sprint(want) || fmt.Sprint(values(consume(t, d, topic, len(want)))) != fmt.Sprint(want) {
+				if fmt.Sprint(values(got)) != fmt.Sprint(want) ||
+					fmt.Sprint(values(consume(t, d, topic, len(want)))) != fmt.Sprint(want) {
 					t.Errorf("%v", values(got))
 				}
 			})
@@ -219,7 +230,8 @@ func TestOldClientsGetSupportedErrorCodes(t *testing.T) {
 		if version < 4 {
 			want = notLeaderOrFollower
 		}
-		if got := produceOne(t, c, version, orders, 0, -1, aBatchNow(message.BuildOptions{}, "x")); got.ErrorCode != want {
+		if got := produceOne(t, c, version, orders, 0, -1,
+			aBatchNow(message.BuildOptions{}, "x")); got.ErrorCode != want {
 			t.Errorf("Produce v%d: error %d, want %d", version, got.ErrorCode, want)
 		}
 	}

@@ -24,16 +24,18 @@ type Options struct {
 	Partitions     int32          // num.partitions: the default partition count. Default 1
 	Topics         image.Settings // default topic configs. Default image.DefaultSettings
 
-	MaxFetchBytes    int           // size limit of one Fetch response (fetch.max.bytes). Default 55 MiB
-	FetchMemoryBytes int64         // memory limit of all Fetch responses being built or written. Default 256 MiB
-	FetchSessions    int           // session limit (max.incremental.fetch.session.cache.slots). Default 1000; negative: no sessions
-	ReadLeaders      bool          // disables fetching from followers (replica.selector.class)
-	MaxFetchWait     time.Duration // upper limit of a Fetch's wait time. Default 5 minutes
-	RequestTimeout   time.Duration // for requests without a positive timeout. Default 30 s
+	MaxFetchBytes    int   // size limit of one Fetch response (fetch.max.bytes). Default 55 MiB
+	FetchMemoryBytes int64 // memory limit of all Fetch responses being built or written. Default 256 MiB
+	// session limit (max.incremental.fetch.session.cache.slots). Default 1000; negative: no sessions
+	FetchSessions  int
+	ReadLeaders    bool          // disables fetching from followers (replica.selector.class)
+	MaxFetchWait   time.Duration // upper limit of a Fetch's wait time. Default 5 minutes
+	RequestTimeout time.Duration // for requests without a positive timeout. Default 30 s
 
-	Groups            group.Options // group coordinator options
-	Share             ShareOptions  // share group options
-	MaxOffsetMetadata int           // limit of offset metadata in UTF-16 code units (offset.metadata.max.bytes). Default 4096
+	Groups group.Options // group coordinator options
+	Share  ShareOptions  // share group options
+	// limit of offset metadata in UTF-16 code units (offset.metadata.max.bytes). Default 4096
+	MaxOffsetMetadata int
 
 	Transactions txn.Options // transaction coordinator options
 	// Leaders routes requests to a shard's leader; nil: single node. Configure does not change it.
@@ -113,7 +115,8 @@ func (o Options) Validate() error {
 		return fmt.Errorf("kafka front: timeouts must be positive, got %v and %v", o.MaxFetchWait, o.RequestTimeout)
 	}
 	if o.MaxOffsetMetadata < 0 || o.MaxOffsetMetadata > math.MaxUint16 {
-		return fmt.Errorf("kafka front: offset.metadata.max.bytes is %d, must be in 0..%d", o.MaxOffsetMetadata, math.MaxUint16)
+		return fmt.Errorf("kafka front: offset.metadata.max.bytes is %d, must be in 0..%d", o.MaxOffsetMetadata,
+			math.MaxUint16)
 	}
 	return errors.Join(o.Groups.Validate(), o.Share.Validate(), o.Transactions.Validate())
 }

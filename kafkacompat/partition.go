@@ -94,7 +94,8 @@ func (f *Front) partitionOf(img *image.Image, topic *image.Topic, number int32) 
 	name, _ := topic.KafkaName()
 	p := partition{topic: topic, name: name, queue: message.Queue{Topic: topic.ID, Number: number}}
 	if number < 0 || int(number) >= len(topic.Queues) {
-		return p, faultf(unknownTopicOrPartition, "topic %q has %d partitions, partition %d does not exist", name, len(topic.Queues), number)
+		return p, faultf(unknownTopicOrPartition, "topic %q has %d partitions, partition %d does not exist", name,
+			len(topic.Queues), number)
 	}
 	p.placement = topic.Queues[number]
 	shard, ok := img.Shard(p.placement.Shard)
@@ -143,7 +144,9 @@ func (p *partition) endOfEpoch(epoch int32) (int32, message.Offset, error) {
 }
 
 // atTerm calls Store.OffsetAtTerm with integers, because the term type belongs to a package below rocketcore.
-func atTerm[T ~uint64](find func(message.Queue, T) (T, message.Offset, bool, error), q message.Queue, term int64) (int64, message.Offset, bool, error) {
+func atTerm[T ~uint64](
+	find func(message.Queue, T) (T, message.Offset, bool, error), q message.Queue, term int64,
+) (int64, message.Offset, bool, error) {
 	known, end, ok, err := find(q, T(term))
 	return int64(known), end, ok, err
 }

@@ -21,7 +21,9 @@ import (
 
 func (f *Front) alterPartitionReassignments(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.AlterPartitionAssignmentsRequest)
-	if err := tooManyPartitions(req.Topics, func(t *kmsg.AlterPartitionAssignmentsRequestTopic) int { return len(t.Partitions) }); err != nil {
+	if err := tooManyPartitions(req.Topics, func(t *kmsg.AlterPartitionAssignmentsRequestTopic) int {
+		return len(t.Partitions)
+	}); err != nil {
 		return kafka.Close(err)
 	}
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
@@ -38,7 +40,9 @@ func (f *Front) alterPartitionReassignments(r *kafka.Request) kafka.Reply {
 		for i := range req.Topics {
 			topic, unknown := f.topicNamed(img, req.Topics[i].Topic)
 			for j := range req.Topics[i].Partitions {
-				if requested := &req.Topics[i].Partitions[j]; unknown == nil && checkReassignment(img, topic, requested, req.Version >= 1 && !req.AllowReplicationFactorChange) == nil {
+				if requested := &req.Topics[i].Partitions[j]; unknown == nil &&
+					checkReassignment(img, topic, requested,
+						req.Version >= 1 && !req.AllowReplicationFactorChange) == nil {
 					moves.add(topic.Queues[requested.Partition].Shard, requested.Replicas)
 				}
 			}
@@ -52,7 +56,8 @@ func (f *Front) alterPartitionReassignments(r *kafka.Request) kafka.Reply {
 				requested := &req.Topics[i].Partitions[j]
 				err := unknown
 				if err == nil {
-					err = checkReassignment(img, topic, requested, req.Version >= 1 && !req.AllowReplicationFactorChange)
+					err = checkReassignment(img, topic, requested,
+						req.Version >= 1 && !req.AllowReplicationFactorChange)
 				}
 				if err == nil {
 					err = moves[topic.Queues[requested.Partition].Shard].err
@@ -81,7 +86,8 @@ func (m moves) add(shard image.ShardID, nodes []int32) {
 	case existing == nil:
 		m[shard] = &move{nodes: nodes}
 	case !slices.Equal(existing.nodes, nodes):
-		existing.err = faultf(invalidReplicaAssignment, "partitions of one shard move together, but were assigned to nodes %v and %v", existing.nodes, nodes)
+		existing.err = faultf(invalidReplicaAssignment,
+			"partitions of one shard move together, but were assigned to nodes %v and %v", existing.nodes, nodes)
 	}
 }
 
@@ -90,7 +96,8 @@ func (m moves) add(shard image.ShardID, nodes []int32) {
 func (m moves) begin(ctx context.Context, node Node, img *image.Image) {
 	for id, move := range m {
 		shard, ok := img.Shard(id)
-		if !ok || move.err != nil || slices.Equal(nodesOf(shard), move.nodes) && (shard.Pinned || !controller.Balances(img)) {
+		if !ok || move.err != nil ||
+			slices.Equal(nodesOf(shard), move.nodes) && (shard.Pinned || !controller.Balances(img)) {
 			continue
 		}
 		nodes := make([]image.NodeID, len(move.nodes))
@@ -102,10 +109,14 @@ func (m moves) begin(ctx context.Context, node Node, img *image.Image) {
 }
 
 // checkReassignment validates a partition's target replicas, or the cancellation of its reassignment.
-func checkReassignment(img *image.Image, topic *image.Topic, requested *kmsg.AlterPartitionAssignmentsRequestTopicPartition, keepsFactor bool) error {
+func checkReassignment(
+	img *image.Image, topic *image.Topic, requested *kmsg.AlterPartitionAssignmentsRequestTopicPartition,
+	keepsFactor bool,
+) error {
 	name, _ := topic.KafkaName()
 	if requested.Partition < 0 || int(requested.Partition) >= len(topic.Queues) {
-		return faultf(unknownTopicOrPartition, "topic %q has %d partitions, partition %d does not exist", name, len(topic.Queues), requested.Partition)
+		return faultf(unknownTopicOrPartition, "topic %q has %d partitions, partition %d does not exist", name,
+			len(topic.Queues), requested.Partition)
 	}
 	shard, ok := img.Shard(topic.Queues[requested.Partition].Shard)
 	if !ok {
@@ -113,7 +124,8 @@ func checkReassignment(img *image.Image, topic *image.Topic, requested *kmsg.Alt
 	}
 	if requested.Replicas == nil {
 		if shard.Before == nil {
-			return faultf(noReassignmentInProgress, "partition %d of %q has no reassignment in progress", requested.Partition, name)
+			return faultf(noReassignmentInProgress, "partition %d of %q has no reassignment in progress",
+				requested.Partition, name)
 		}
 		return nil
 	}
@@ -123,12 +135,14 @@ func checkReassignment(img *image.Image, topic *image.Topic, requested *kmsg.Alt
 	seen := map[int32]bool{}
 	for _, node := range requested.Replicas {
 		if _, known := img.Node(image.NodeID(node)); !known || seen[node] {
-			return faultf(invalidReplicaAssignment, "partition %d of %q: node %d is unknown or listed twice", requested.Partition, name, node)
+			return faultf(invalidReplicaAssignment, "partition %d of %q: node %d is unknown or listed twice",
+				requested.Partition, name, node)
 		}
 		seen[node] = true
 	}
 	if keepsFactor && len(requested.Replicas) != len(shard.Replicas) {
-		return faultf(invalidReplicationFactor, "partition %d of %q has %d replicas, and the request forbids changing the replication factor",
+		return faultf(invalidReplicationFactor,
+			"partition %d of %q has %d replicas, and the request forbids changing the replication factor",
 			requested.Partition, name, len(shard.Replicas))
 	}
 	return nil

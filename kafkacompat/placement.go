@@ -23,7 +23,9 @@ type Placement interface {
 
 // servePlacement serves the placement.Request in a request's tagged fields, if there is one, and puts the report into
 // those of the response.
-func (f *Front) servePlacement(ctx context.Context, request, response *kmsg.Tags, change bool) (served bool, err error) {
+func (f *Front) servePlacement(
+	ctx context.Context, request, response *kmsg.Tags, change bool,
+) (served bool, err error) {
 	var r placement.Request
 	found, err := kafka.Extension(request, &r)
 	p := f.options().Placement

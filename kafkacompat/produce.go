@@ -131,7 +131,9 @@ func (f *Front) timeout(millis int32) time.Duration {
 
 // startAppend validates and proposes one partition's batch. A transactional batch is returned instead, to be proposed
 // after verification.
-func (f *Front) startAppend(img *image.Image, topic *image.Topic, r *kafka.Request, part *kmsg.ProduceRequestTopicPartition) (partitionAppend, *rocketcore.Append) {
+func (f *Front) startAppend(
+	img *image.Image, topic *image.Topic, r *kafka.Request, part *kmsg.ProduceRequestTopicPartition,
+) (partitionAppend, *rocketcore.Append) {
 	target, err := f.partitionOf(img, topic, part.Partition)
 	if err != nil {
 		return partitionAppend{partition: target, err: err}, nil
@@ -141,7 +143,10 @@ func (f *Front) startAppend(img *image.Image, topic *image.Topic, r *kafka.Reque
 	if err != nil {
 		return partitionAppend{partition: target, err: err}, nil
 	}
-	a := rocketcore.Append{Queue: target.queue, Batch: batch.Batch, Keyless: batch.keyless, LogAppendTime: settings.LogAppendTime, Memory: r.Memory}
+	a := rocketcore.Append{
+		Queue: target.queue, Batch: batch.Batch, Keyless: batch.keyless, LogAppendTime: settings.LogAppendTime,
+		Memory: r.Memory,
+	}
 	a.HasTagHash = !batch.hasSystemHeaders // no record has a tag, so RocketMQ tag filters can skip the batch
 	if batch.hasSystemHeaders && !topic.HeadersAreData() {
 		if err := f.delay(&a, target.store.Now()); err != nil {
@@ -176,7 +181,9 @@ func firstFailure(ctx context.Context, appends []partitionAppend) error {
 	return nil
 }
 
-func (f *Front) produceResponse(ctx context.Context, r *kafka.Request, req *kmsg.ProduceRequest, appends []partitionAppend, buffers *produceBuffers) *kmsg.ProduceResponse {
+func (f *Front) produceResponse(
+	ctx context.Context, r *kafka.Request, req *kmsg.ProduceRequest, appends []partitionAppend, buffers *produceBuffers,
+) *kmsg.ProduceResponse {
 	resp := &buffers.response
 	resp.Default()
 	resp.Topics = buffers.topics[:]
@@ -212,7 +219,9 @@ func (f *Front) produceResponse(ctx context.Context, r *kafka.Request, req *kmsg
 }
 
 // finishAppend waits for one partition's append and fills in its response.
-func (f *Front) finishAppend(ctx context.Context, r *kafka.Request, a *partitionAppend, part *kmsg.ProduceResponseTopicPartition) {
+func (f *Front) finishAppend(
+	ctx context.Context, r *kafka.Request, a *partitionAppend, part *kmsg.ProduceResponseTopicPartition,
+) {
 	err := a.err
 	if err == nil {
 		var at rocketcore.Appended
@@ -263,5 +272,6 @@ func (f *Front) logAppendError(r *kafka.Request, a *partitionAppend, partition i
 		f.log.Debug("produce failed", "queue", a.partition.queue, "err", err)
 		return
 	}
-	f.clientErrors.warn(r.Conn, "produce failed", "topic", a.partition.name, "partition", partition, "version", r.Version, "err", err)
+	f.clientErrors.warn(r.Conn, "produce failed", "topic", a.partition.name, "partition", partition, "version",
+		r.Version, "err", err)
 }

@@ -74,7 +74,8 @@ func checkForm(records []byte, version int16) error {
 	first := message.Batch(records)
 	switch {
 	case first.Magic() != 2:
-		return faultf(invalidRecord, "records have format %d, but Produce version %d requires format 2", first.Magic(), version)
+		return faultf(invalidRecord, "records have format %d, but Produce version %d requires format 2", first.Magic(),
+			version)
 	case first.Codec() == message.CodecZstd && version < 7:
 		return faultf(unsupportedCompression, "zstd requires Produce version 7, got version %d", version)
 	case first.Length() >= 0 && int(first.Length())+12 < len(records):
@@ -88,7 +89,8 @@ func checkForm(records []byte, version int16) error {
 func (f *Front) checkRecords(batch message.Batch, s image.Settings) (message.Checked, error) {
 	checked, err := batch.CheckRecords(message.RecordRules{
 		Now: f.options().Now().UnixMilli(), LogAppendTime: s.LogAppendTime,
-		BeforeMax: timeBound(s.TimestampBeforeMaxMs), AfterMax: timeBound(s.TimestampAfterMaxMs), RequireKeys: s.Compact,
+		BeforeMax: timeBound(s.TimestampBeforeMaxMs), AfterMax: timeBound(s.TimestampAfterMaxMs),
+		RequireKeys: s.Compact,
 	})
 	if err == nil && (batch.MaxTimestamp() != checked.MaxTimestamp || batch.IsLogAppendTime()) {
 		batch.SetMaxTimestamp(checked.MaxTimestamp)

@@ -49,7 +49,8 @@ func TestProduceEveryCodec(t *testing.T) {
 		base := mustProduce(t, c, orders, 0, sent)
 		got := fetchOne(t, c, 11, fetchRequest(orders, 0, base, 0))
 		stored := message.Batch(got.RecordBatches)
-		if stored.CRC() != sent.CRC() || string(stored[21:]) != string(sent[21:]) || int64(stored.BaseOffset()) != base {
+		if stored.CRC() != sent.CRC() || string(stored[21:]) != string(sent[21:]) ||
+			int64(stored.BaseOffset()) != base {
 			t.Errorf("%v: the batch was changed", codec)
 		}
 		if epoch := d.node.Image(); stored.LeaderEpoch() < 1 || epoch == nil {
@@ -64,7 +65,8 @@ func TestIdempotentRetry(t *testing.T) {
 	orders := d.node.create("orders", 1)
 	c := d.dial(t)
 	batch := func(id int64, epoch int16, sequence int32) []byte {
-		return aBatchNow(message.BuildOptions{Producer: &message.Producer{ID: id, Epoch: epoch, Sequence: sequence}}, "a", "b")
+		return aBatchNow(message.BuildOptions{Producer: &message.Producer{ID: id, Epoch: epoch, Sequence: sequence}},
+			"a", "b")
 	}
 	var sent [][]byte
 	for i := range 5 {
@@ -105,15 +107,23 @@ func TestProduceRejections(t *testing.T) {
 		code      int16
 		says      string
 	}{
-		"unknown topic":     {9, unknown, 0, -1, fine, unknownTopicOrPartition, `topic "ordrs" does not exist; did you mean "orders"?`},
+		"unknown topic": {
+			9, unknown, 0, -1, fine, unknownTopicOrPartition, `topic "ordrs" does not exist; did you mean "orders"?`,
+		},
 		"unknown id":        {13, unknown, 0, -1, fine, unknownTopicID, "unknown topic id"},
 		"unknown partition": {9, orders, 1, -1, fine, unknownTopicOrPartition, "partition 1 does not exist"},
 		"negative":          {9, orders, -1, -1, fine, unknownTopicOrPartition, "partition -1 does not exist"},
 		"acks":              {9, orders, 0, 2, fine, invalidRequiredAcks, "acks is 2"},
-		"too large":         {9, orders, 0, -1, big, messageTooLarge, `message is 5,120,233 bytes, limit for "orders" is 4,194,304 (max.message.bytes)`},
-		"garbage":           {9, orders, 0, -1, []byte("not a batch at all, but long enough to look at, or so one thinks"), invalidRecord, ""},
-		"nothing":           {9, orders, 0, -1, []byte{}, invalidRecord, "no record batch"},
-		"null":              {9, orders, 0, -1, nil, invalidRecord, "no record batch"},
+		"too large": {
+			9, orders, 0, -1, big, messageTooLarge,
+			`message is 5,120,233 bytes, limit for "orders" is 4,194,304 (max.message.bytes)`,
+		},
+		"garbage": {
+			9, orders, 0, -1, []byte("not a batch at all, but long enough to look at, or so one thinks"), invalidRecord,
+			"",
+		},
+		"nothing": {9, orders, 0, -1, []byte{}, invalidRecord, "no record batch"},
+		"null":    {9, orders, 0, -1, nil, invalidRecord, "no record batch"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := d.dial(t)
@@ -153,7 +163,8 @@ func TestProducePartitionsFailIndependently(t *testing.T) {
 			codes = append(codes, part.ErrorCode)
 		}
 	}
-	if fmt.Sprint(codes) != "[0 3 0 0]" || resp.Topics[0].Partitions[1].Partition != 9 || resp.Topics[1].Topic != "audit" {
+	if fmt.Sprint(codes) != "[0 3 0 0]" || resp.Topics[0].Partitions[1].Partition != 9 ||
+		resp.Topics[1].Topic != "audit" {
 		t.Errorf("codes %v, %+v", codes, resp)
 	}
 }
@@ -189,7 +200,8 @@ func TestLogAppendTime(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !stored.IsLogAppendTime() || stored.MaxTimestamp() != got.LogAppendTime {
-		t.Errorf("read back: log append time %v, %d instead of %d", stored.IsLogAppendTime(), stored.MaxTimestamp(), got.LogAppendTime)
+		t.Errorf("read back: log append time %v, %d instead of %d", stored.IsLogAppendTime(), stored.MaxTimestamp(),
+			got.LogAppendTime)
 	}
 }
 
@@ -224,26 +236,31 @@ func TestCompressionType(t *testing.T) {
 	d := openNode(t, Options{})
 	c := d.dial(t)
 	for name, want := range map[string]message.Codec{
-		"uncompressed": message.CodecNone, "gzip": message.CodecGzip, "snappy": message.CodecSnappy, "lz4": message.CodecLZ4, "zstd": message.CodecZstd,
+		"uncompressed": message.CodecNone, "gzip": message.CodecGzip, "snappy": message.CodecSnappy,
+		"lz4": message.CodecLZ4, "zstd": message.CodecZstd,
 	} {
 		topic := d.node.create("in-"+name, 1, "compression.type", name)
 		for codec := message.CodecNone; codec <= message.CodecZstd; codec++ {
 			producer := &message.Producer{ID: int64(codec) + 1, Epoch: 3, Sequence: 9}
-			sent := aBatchNow(message.BuildOptions{Codec: codec, Producer: producer}, strings.Repeat("compress me ", 100), "b")
+			sent := aBatchNow(message.BuildOptions{Codec: codec, Producer: producer},
+				strings.Repeat("compress me ", 100), "b")
 			base := mustProduce(t, c, topic, 0, sent)
 			if again := mustProduce(t, c, topic, 0, sent); again != base {
 				t.Errorf("%v into %s: the retry is at %d, not %d", codec, name, again, base)
 			}
 			stored := message.Batch(fetchOne(t, c, 11, fetchRequest(topic, 0, base, 0)).RecordBatches)
 			records, err := stored.Records(message.Limits{})
-			if stored.Codec() != want || stored.ProducerID() != producer.ID || err != nil || len(records) != 2 || string(records[1].Value) != "b" {
+			if stored.Codec() != want || stored.ProducerID() != producer.ID || err != nil || len(records) != 2 ||
+				string(records[1].Value) != "b" {
 				t.Errorf("%v into %s: %v, %d records, %v", codec, name, stored.Codec(), len(records), err)
 			}
 		}
 	}
 	small := d.node.create("small", 1, "compression.type", "uncompressed", "max.message.bytes", "1000")
-	got := produceOne(t, c, 9, small, 0, -1, aBatchNow(message.BuildOptions{Codec: message.CodecGzip}, strings.Repeat("x", 5000)))
-	if got.ErrorCode != messageTooLarge || !strings.Contains(*got.ErrorMessage, "without compression, limit 1000 (max.message.bytes)") {
+	got := produceOne(t, c, 9, small, 0, -1,
+		aBatchNow(message.BuildOptions{Codec: message.CodecGzip}, strings.Repeat("x", 5000)))
+	if got.ErrorCode != messageTooLarge ||
+		!strings.Contains(*got.ErrorMessage, "without compression, limit 1000 (max.message.bytes)") {
 		t.Errorf("%d %q", got.ErrorCode, *got.ErrorMessage)
 	}
 	zstd, _ := d.node.Image().Topic("in-zstd")
@@ -309,7 +326,8 @@ func TestRejectedProducersAreLogged(t *testing.T) {
 	bad.ClientSoftwareName, bad.ClientSoftwareVersion = "no spaces", "1"
 	wait()
 	send(t, c, bad, 3)
-	if got := receive(t, c, 3, kmsg.NewPtrApiVersionsResponse()); got.ErrorCode != invalidRequest || !strings.Contains(d.log.String(), "KIP-511") {
+	if got := receive(t, c, 3, kmsg.NewPtrApiVersionsResponse()); got.ErrorCode != invalidRequest ||
+		!strings.Contains(d.log.String(), "KIP-511") {
 		t.Errorf("%+v\n%s", got, d.log.String())
 	}
 }
@@ -319,11 +337,19 @@ func TestProduceIndexesAbsenceOfTags(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 1)
 	c := d.dial(t)
-	mustProduce(t, c, orders, 0, message.Build([]message.Record{{Timestamp: -1, Headers: []message.Header{{Key: "trace", Value: []byte("TAGS")}}}}, message.BuildOptions{}))
-	mustProduce(t, c, orders, 0, message.Build([]message.Record{{Timestamp: -1}, {Timestamp: -1, Headers: []message.Header{{Key: "TAGS", Value: []byte("paid")}}}}, message.BuildOptions{}))
+	mustProduce(t, c, orders, 0,
+		message.Build([]message.Record{{Timestamp: -1,
+			Headers: []message.Header{{Key: "trace", Value: []byte("TAGS")}}}}, message.BuildOptions{}))
+	mustProduce(t, c, orders, 0,
+		message.Build([]message.Record{{Timestamp: -1},
+			{Timestamp: -1, Headers: []message.Header{{Key: "TAGS", Value: []byte("paid")}}}}, message.BuildOptions{}))
 	var known []bool
-	r, err := d.node.store.Load().Read(message.Queue{Topic: message.TopicID(orders.ID)}, 0, rocketcore.ReadOptions{MaxBytes: 1 << 20,
-		Want: func(hash int64, ok bool) bool { known = append(known, ok && hash == message.TagHash("")); return true }})
+	r, err := d.node.store.Load().Read(message.Queue{Topic: message.TopicID(orders.ID)}, 0,
+		rocketcore.ReadOptions{MaxBytes: 1 << 20,
+			Want: func(hash int64, ok bool) bool {
+				known = append(known, ok && hash == message.TagHash(""))
+				return true
+			}})
 	if err != nil || len(r.Batches) != 2 || fmt.Sprint(known) != "[true false]" {
 		t.Errorf("%v, %v", known, err)
 	}
@@ -337,14 +363,19 @@ func TestKeylessBatchesAreMarked(t *testing.T) {
 		record  message.Record
 		keyless bool
 	}{
-		"plain":  {message.Record{Value: []byte("v"), Headers: []message.Header{{Key: "trace", Value: []byte("KEYS")}}}, true},
-		"key":    {message.Record{Key: []byte("k")}, false},
-		"keys":   {message.Record{Headers: []message.Header{{Key: message.PropertyKeys, Value: []byte("a b")}}}, false},
-		"unique": {message.Record{Headers: []message.Header{{Key: message.PropertyUniqKey, Value: []byte("id")}}}, false},
+		"plain": {
+			message.Record{Value: []byte("v"), Headers: []message.Header{{Key: "trace", Value: []byte("KEYS")}}}, true,
+		},
+		"key":  {message.Record{Key: []byte("k")}, false},
+		"keys": {message.Record{Headers: []message.Header{{Key: message.PropertyKeys, Value: []byte("a b")}}}, false},
+		"unique": {
+			message.Record{Headers: []message.Header{{Key: message.PropertyUniqKey, Value: []byte("id")}}}, false,
+		},
 	} {
 		records := []message.Record{{Timestamp: -1}, c.record}
 		records[1].Timestamp = -1
-		got, err := d.front.checkBatch("orders", message.Build(records, message.BuildOptions{Codec: message.CodecZstd}), settings, 9)
+		got, err := d.front.checkBatch("orders", message.Build(records, message.BuildOptions{Codec: message.CodecZstd}),
+			settings, 9)
 		if err != nil || got.keyless != c.keyless {
 			t.Errorf("%s: keyless is %v, %v", name, got.keyless, err)
 		}

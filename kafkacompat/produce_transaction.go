@@ -21,7 +21,10 @@ import (
 // verifier checks with a transaction's coordinator that queues belong to the transaction, and returns one error per
 // queue. With add, it adds the queues to the transaction. store is the shard of all the queues, or nil if they span
 // several. A non-zero term means that the result is valid only for appends to that shard in that term.
-type verifier func(ctx context.Context, transactionalID string, producer txn.Producer, queues []message.Queue, add bool, store *rocketcore.Store) (term uint64, errs []error)
+type verifier func(
+	ctx context.Context, transactionalID string, producer txn.Producer, queues []message.Queue, add bool,
+	store *rocketcore.Store,
+) (term uint64, errs []error)
 
 // The first Produce version that supports TRANSACTION_ABORTABLE, and the first in which the broker adds partitions to a
 // transaction implicitly and each transaction has its own epoch.
@@ -42,7 +45,8 @@ func (f *Front) checkTransactionsEnabled(img *image.Image, id string) error {
 	case f.verify == nil:
 		return faultf(invalidTxnState, "transactions are not supported: transactional id %.100q", id)
 	case !controller.Transactions(img):
-		return faultf(transactionalIDAuthorizationFailed, "transactions require all nodes to be upgraded: transactional id %.100q", id)
+		return faultf(transactionalIDAuthorizationFailed,
+			"transactions require all nodes to be upgraded: transactional id %.100q", id)
 	}
 	return nil
 }
@@ -59,11 +63,13 @@ func (f *Front) appendHeld(r *kafka.Request, req *kmsg.ProduceRequest, appends [
 		h := &held[i]
 		a := &appends[h.at]
 		if req.TransactionID == nil {
-			a.err = faultf(transactionalIDAuthorizationFailed, "transactional batch in a request without a transactional id")
+			a.err = faultf(transactionalIDAuthorizationFailed,
+				"transactional batch in a request without a transactional id")
 			continue
 		}
 		if h.Batch.ProducerID() != producer {
-			a.err = faultf(invalidProducerIDMapping, "transactional batches have different producer ids: %d and %d", producer, h.Batch.ProducerID())
+			a.err = faultf(invalidProducerIDMapping, "transactional batches have different producer ids: %d and %d",
+				producer, h.Batch.ProducerID())
 			continue
 		}
 		open, applied, err := a.partition.store.InTransaction(ctx, h.Queue, producer, h.Batch.ProducerEpoch())
@@ -78,7 +84,8 @@ func (f *Front) appendHeld(r *kafka.Request, req *kmsg.ProduceRequest, appends [
 		}
 	}
 	if len(toVerify) > 0 {
-		term, errs := f.verify(ctx, *req.TransactionID, txn.Producer{ID: producer, Epoch: epoch}, queues, req.Version >= addPartitionSince, store)
+		term, errs := f.verify(ctx, *req.TransactionID, txn.Producer{ID: producer, Epoch: epoch}, queues,
+			req.Version >= addPartitionSince, store)
 		for i, err := range errs {
 			held[toVerify[i]].Verified.Term = term
 			appends[held[toVerify[i]].at].err = verificationError(err, req.Version)
@@ -107,7 +114,8 @@ func verificationError(err error, version int16) error {
 		if version < addPartitionSince {
 			return faultf(notEnoughReplicas, "%v", err)
 		}
-	case coordinatorLoading, coordinatorNotAvailable, notCoordinator, notLeaderOrFollower, requestTimedOut, storageError, notEnoughReplicasAfter:
+	case coordinatorLoading, coordinatorNotAvailable, notCoordinator, notLeaderOrFollower, requestTimedOut,
+		storageError, notEnoughReplicasAfter:
 		return faultf(notEnoughReplicas, "cannot verify that the partition was added to the transaction: %v", err)
 	}
 	return err

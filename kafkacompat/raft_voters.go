@@ -52,7 +52,8 @@ func (f *Front) changeVoter(ctx context.Context, cluster *string, id int32, dire
 		member, follows := quorum.Member(node)
 		switch {
 		case follows && directory != image.UUID{} && directory != member.Directory:
-			return faultf(invalidVoterKey, "node %d has data directory %s, not %s", id, image.FormatUUID(member.Directory), image.FormatUUID(directory))
+			return faultf(invalidVoterKey, "node %d has data directory %s, not %s", id,
+				image.FormatUUID(member.Directory), image.FormatUUID(directory))
 		case voter && member.Voter:
 			return faultf(duplicateVoter, "node %d is already a voter", id)
 		case !voter && !member.Voter:

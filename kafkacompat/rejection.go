@@ -68,8 +68,10 @@ func responseField(list string) string {
 // unknownNumbers are the fields that are set to -1 in an error response, even if the request has a field of the same
 // name.
 var unknownNumbers = map[string]bool{
-	"BaseOffset": true, "LowWatermark": true, "Offset": true, "EndOffset": true, "Timestamp": true, "LeaderEpoch": true, "LogAppendTime": true,
-	"LogStartOffset": true, "StartOffset": true, "Generation": true, "ProducerEpoch": true, "NodeID": true, "Port": true,
+	"BaseOffset": true, "LowWatermark": true, "Offset": true, "EndOffset": true, "Timestamp": true, "LeaderEpoch": true,
+	"LogAppendTime":  true,
+	"LogStartOffset": true, "StartOffset": true, "Generation": true, "ProducerEpoch": true, "NodeID": true,
+	"Port": true,
 }
 
 // fill populates a part of a response from the corresponding part of the request.
@@ -114,7 +116,8 @@ func (x rejection) copy(field, request reflect.Value, name string) {
 		field.Set(source)
 	case source.Kind() == reflect.String && field.Kind() == reflect.Pointer && field.Type().Elem() == source.Type():
 		field.Set(reflect.ValueOf(new(source.String())))
-	case source.Kind() == reflect.Slice && field.Kind() == reflect.Slice && field.Type().Elem().Kind() == reflect.Struct:
+	case source.Kind() == reflect.Slice && field.Kind() == reflect.Slice &&
+		field.Type().Elem().Kind() == reflect.Struct:
 		for i := range source.Len() {
 			e := reflect.New(field.Type().Elem()).Elem()
 			x.fill(e, source.Index(i))

@@ -74,7 +74,9 @@ func (f *Front) SettleTransactions(ctx context.Context) (ended int, err error) {
 }
 
 // openIn appends the transactions that are open in a shard's queues and groups.
-func (f *Front) openIn(open []restoredTransaction, shard image.ShardID, store *rocketcore.Store) ([]restoredTransaction, error) {
+func (f *Front) openIn(
+	open []restoredTransaction, shard image.ShardID, store *rocketcore.Store,
+) ([]restoredTransaction, error) {
 	var queues []message.Queue
 	for t := range f.node.Image().Topics() {
 		for _, number := range t.OnShard(shard) {
@@ -84,13 +86,16 @@ func (f *Front) openIn(open []restoredTransaction, shard image.ShardID, store *r
 	for q, producers := range store.Producers(queues) {
 		for _, p := range producers {
 			if p.Transaction >= 0 {
-				open = append(open, restoredTransaction{txn.Member{Queue: q}, txn.Producer{ID: p.ID, Epoch: p.Epoch}, max(p.CoordinatorEpoch, 0)})
+				open = append(open, restoredTransaction{
+					txn.Member{Queue: q}, txn.Producer{ID: p.ID, Epoch: p.Epoch}, max(p.CoordinatorEpoch, 0),
+				})
 			}
 		}
 	}
 	err := groupStorage{f.node, shard, store}.Pending(func(name string, producerID int64, record []byte) error {
 		epoch, coordinatorEpoch, err := group.PendingEpochs(record)
-		open = append(open, restoredTransaction{txn.Member{Group: name}, txn.Producer{ID: producerID, Epoch: epoch}, coordinatorEpoch})
+		open = append(open,
+			restoredTransaction{txn.Member{Group: name}, txn.Producer{ID: producerID, Epoch: epoch}, coordinatorEpoch})
 		return err
 	})
 	return open, err
@@ -101,7 +106,8 @@ func (f *Front) abortRestored(ctx context.Context, id string, timeout time.Durat
 	return retryTransient(ctx, func() error {
 		host, err := f.transactions(id)
 		if err == nil {
-			_, err = host.Init(ctx, &txn.Init{ID: id, Timeout: min(timeout, f.options().Transactions.MaxTimeout), Had: txn.NoProducer})
+			_, err = host.Init(ctx,
+				&txn.Init{ID: id, Timeout: min(timeout, f.options().Transactions.MaxTimeout), Had: txn.NoProducer})
 		}
 		return err
 	})
@@ -123,7 +129,8 @@ func retryTransient(ctx context.Context, call func() error) error {
 }
 
 func isTransient(err error) bool {
-	for _, passing := range []error{txn.ErrLoading, txn.ErrNotCoordinator, txn.ErrConcurrent, txn.ErrUnavailable, group.ErrLoading, group.ErrNotCoordinator} {
+	for _, passing := range []error{txn.ErrLoading, txn.ErrNotCoordinator, txn.ErrConcurrent, txn.ErrUnavailable,
+		group.ErrLoading, group.ErrNotCoordinator} {
 		if errors.Is(err, passing) {
 			return true
 		}

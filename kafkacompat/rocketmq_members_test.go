@@ -48,18 +48,22 @@ func TestRocketMQMembersAreDescribed(t *testing.T) {
 	clients := group.NewClients(1)
 	clients.Set(consumer(1, "10.0.0.7", "fresh"), consumer(2, "10.0.0.8", "fresh"), // nothing committed yet
 		consumer(3, "10.0.0.9", "known", "mixed"))
-	n := openGroupNode(t, Options{Groups: quickGroups(), Nodes: func(image.ShardID) group.Nodes { return oneNode{clients} }})
+	n := openGroupNode(t,
+		Options{Groups: quickGroups(), Nodes: func(image.ShardID) group.Nodes { return oneNode{clients} }})
 	orders := n.node.create("orders", 2)
 	n.loaded()
 	for _, name := range []string{"known", "idle"} {
-		n.store.CommitLater(name, rocketcore.CommittedOffset{Queue: message.Queue{Topic: message.TopicID(orders.ID)}, Offset: 1, LeaderEpoch: -1, Rewind: true})
+		n.store.CommitLater(name, rocketcore.CommittedOffset{
+			Queue: message.Queue{Topic: message.TopicID(orders.ID)}, Offset: 1, LeaderEpoch: -1, Rewind: true,
+		})
 	}
 	if err := n.store.FlushOffsets(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 
 	connect := func(options ...kgo.Opt) *kgo.Client {
-		client, err := kgo.NewClient(append(options, kgo.SeedBrokers(n.address()), kgo.MetadataMinAge(50*time.Millisecond))...)
+		client, err := kgo.NewClient(append(options, kgo.SeedBrokers(n.address()),
+			kgo.MetadataMinAge(50*time.Millisecond))...)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -68,12 +72,13 @@ func TestRocketMQMembersAreDescribed(t *testing.T) {
 	}
 	admin := kadm.NewClient(connect())
 	assigned := make(chan int, 1)
-	m := connect(kgo.ConsumerGroup("mixed"), kgo.ConsumeTopics("orders"), kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, all map[string][]int32) {
-		select {
-		case assigned <- len(all["orders"]):
-		default: // already assigned
-		}
-	}))
+	m := connect(kgo.ConsumerGroup("mixed"), kgo.ConsumeTopics("orders"),
+		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, all map[string][]int32) {
+			select {
+			case assigned <- len(all["orders"]):
+			default: // already assigned
+			}
+		}))
 	if partitions := <-assigned; partitions != 2 {
 		t.Errorf("the only Kafka consumer of the group got %d partitions", partitions)
 	}
@@ -113,7 +118,8 @@ func TestRocketMQMembersAreDescribed(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	for _, name := range []string{"fresh", "known", "mixed"} {
-		if gone, err := admin.DeleteGroups(t.Context(), name); err != nil || !errors.Is(gone[name].Err, kerr.NonEmptyGroup) {
+		if gone, err := admin.DeleteGroups(t.Context(), name); err != nil ||
+			!errors.Is(gone[name].Err, kerr.NonEmptyGroup) {
 			t.Errorf("%s was deleted: %+v, %v", name, gone, err)
 		}
 	}
@@ -126,7 +132,8 @@ func TestRocketMQMembersAreDescribed(t *testing.T) {
 	if gone, err := admin.DeleteGroups(t.Context(), "known"); err != nil || gone["known"].Err != nil {
 		t.Errorf("known: %+v, %v", gone, err)
 	}
-	if listed, err := admin.ListGroups(t.Context()); err != nil || listed["mixed"].State != "Stable" || len(listed) != 3 {
+	if listed, err := admin.ListGroups(t.Context()); err != nil || listed["mixed"].State != "Stable" ||
+		len(listed) != 3 {
 		t.Errorf("%+v, %v", listed, err)
 	}
 }
@@ -134,7 +141,8 @@ func TestRocketMQMembersAreDescribed(t *testing.T) {
 // TestWaitingMembersHoldNoFrames: a JoinGroup may wait for minutes, so it first returns its frame to the listener's
 // memory budget.
 func TestWaitingMembersHoldNoFrames(t *testing.T) {
-	n := openGroupNode(t, Options{Groups: group.Options{InitialRebalanceDelay: time.Hour, MaxSessionTimeout: 2 * time.Hour}})
+	n := openGroupNode(t,
+		Options{Groups: group.Options{InitialRebalanceDelay: time.Hour, MaxSessionTimeout: 2 * time.Hour}})
 	n.loaded()
 	c := n.dial()
 	req := joinRequest("billing", "")

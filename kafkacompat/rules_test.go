@@ -89,9 +89,12 @@ func ranges(t *testing.T, o Options) map[kmsg.Key][2]int16 {
 func TestVersionsProbedByClients(t *testing.T) {
 	all := ranges(t, Options{})
 	for key, versions := range map[kmsg.Key][]int16{
-		kmsg.Produce: {0, 3, 7, 8}, kmsg.Fetch: {4, 7, 8, 10, 11}, kmsg.ListOffsets: {1, 5}, kmsg.Metadata: {0, 1, 2, 4, 5},
-		kmsg.FindCoordinator: {0}, kmsg.OffsetCommit: {1, 2}, kmsg.OffsetFetch: {1, 2}, kmsg.JoinGroup: {0}, kmsg.SyncGroup: {0},
-		kmsg.Heartbeat: {0}, kmsg.LeaveGroup: {0}, kmsg.InitProducerID: {0}, kmsg.OffsetForLeaderEpoch: {2}, kmsg.ApiVersions: {0, 3},
+		kmsg.Produce: {0, 3, 7, 8}, kmsg.Fetch: {4, 7, 8, 10, 11}, kmsg.ListOffsets: {1, 5},
+		kmsg.Metadata:        {0, 1, 2, 4, 5},
+		kmsg.FindCoordinator: {0}, kmsg.OffsetCommit: {1, 2}, kmsg.OffsetFetch: {1, 2}, kmsg.JoinGroup: {0},
+		kmsg.SyncGroup: {0},
+		kmsg.Heartbeat: {0}, kmsg.LeaveGroup: {0}, kmsg.InitProducerID: {0}, kmsg.OffsetForLeaderEpoch: {2},
+		kmsg.ApiVersions: {0, 3},
 	} {
 		for _, version := range versions {
 			if r, ok := all[key]; !ok || version < r[0] || version > r[1] {
@@ -103,7 +106,9 @@ func TestVersionsProbedByClients(t *testing.T) {
 
 func TestRangesDoNotDependOnOptions(t *testing.T) {
 	plain := ranges(t, Options{})
-	other := ranges(t, Options{NoAutoCreate: true, NoDeleteTopics: true, Partitions: 7, MaxFetchBytes: 1 << 20, Groups: hastyGroups()})
+	other := ranges(t, Options{
+		NoAutoCreate: true, NoDeleteTopics: true, Partitions: 7, MaxFetchBytes: 1 << 20, Groups: hastyGroups(),
+	})
 	if !reflect.DeepEqual(plain, other) {
 		t.Errorf("%v\nis not\n%v", plain, other)
 	}
@@ -121,7 +126,8 @@ func TestAutoCreatedTopicsAcceptRecords(t *testing.T) {
 		if got.ErrorCode != none || len(got.Partitions) != 3 || got.Partitions[2].Leader != 1 {
 			t.Fatalf("%+v", got)
 		}
-		if got := produceOne(t, c, 7, &image.Topic{Name: name}, 2, -1, aBatchNow(message.BuildOptions{}, "x")); got.ErrorCode != none {
+		if got := produceOne(t, c, 7, &image.Topic{Name: name}, 2, -1,
+			aBatchNow(message.BuildOptions{}, "x")); got.ErrorCode != none {
 			t.Fatalf("%+v", got)
 		}
 	}
@@ -138,7 +144,8 @@ func TestCreatedTopicsAreReady(t *testing.T) {
 		req.Topics = append(req.Topics, topic)
 		made := roundTrip(t, c, req, 7, kmsg.NewPtrCreateTopicsResponse()).Topics[0]
 		seen := metadata(t, d, 12, false, topic.Topic).Topics[0]
-		if made.ErrorCode != none || seen.ErrorCode != none || seen.TopicID != made.TopicID || seen.Partitions[1].Leader != 1 {
+		if made.ErrorCode != none || seen.ErrorCode != none || seen.TopicID != made.TopicID ||
+			seen.Partitions[1].Leader != 1 {
 			t.Fatalf("created %+v, seen %+v", made, seen)
 		}
 		mustProduce(t, c, &image.Topic{Name: topic.Topic}, 1, aBatchNow(message.BuildOptions{}, "x"))
@@ -178,7 +185,8 @@ func TestFetchReturnsEveryPartition(t *testing.T) {
 			requested := fetchRequest(topic, 0, 0, 0).Topics[0]
 			for _, p := range []int32{9, 3, 2, 1} {
 				if topic == orders {
-					requested.Partitions = append(requested.Partitions, fetchRequest(topic, p, 0, 0).Topics[0].Partitions...)
+					requested.Partitions = append(requested.Partitions,
+						fetchRequest(topic, p, 0, 0).Topics[0].Partitions...)
 				}
 			}
 			req.Topics = append(req.Topics, requested)
@@ -194,7 +202,8 @@ func TestFetchReturnsEveryPartition(t *testing.T) {
 		if version >= 13 {
 			absent = unknownTopicID
 		}
-		want := fmt.Sprintf("[0:%d:false 0:0:false 9:3:false 3:0:true 2:0:%v 1:0:false 0:0:false]", absent, version < 3) // versions below 3 have no MaxBytes
+		// versions below 3 have no MaxBytes
+		want := fmt.Sprintf("[0:%d:false 0:0:false 9:3:false 3:0:true 2:0:%v 1:0:false 0:0:false]", absent, version < 3)
 		if fmt.Sprint(got) != want {
 			t.Errorf("v%d: %v, want %v", version, got, want)
 		}
@@ -210,7 +219,8 @@ func TestNoThrottlingWithoutQuotas(t *testing.T) {
 			request.(*kmsg.ProduceRequest).Acks = 1
 		}
 		resp := roundTrip(t, c, request, version, request.ResponseKind())
-		if throttled := reflect.ValueOf(resp).Elem().FieldByName("ThrottleMillis"); throttled.IsValid() && throttled.Int() != 0 {
+		if throttled := reflect.ValueOf(resp).Elem().FieldByName("ThrottleMillis"); throttled.IsValid() &&
+			throttled.Int() != 0 {
 			t.Errorf("%s version %d: %v ms", row.Key.Name(), version, throttled)
 		}
 	})
@@ -231,12 +241,19 @@ func TestCompactedTopicsAreCreated(t *testing.T) {
 			t.Errorf("%s: %d %v", policy, got.ErrorCode, *got.ErrorMessage)
 		}
 		describe := kmsg.NewPtrDescribeConfigsRequest()
-		describe.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic.Topic, ConfigNames: []string{"cleanup.policy"}}}
-		if got := roundTrip(t, c, describe, 4, kmsg.NewPtrDescribeConfigsResponse()).Resources[0].Configs; len(got) != 1 || *got[0].Value != policy {
+		describe.Resources = []kmsg.DescribeConfigsRequestResource{
+			{
+				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic.Topic,
+				ConfigNames: []string{"cleanup.policy"},
+			},
+		}
+		if got := roundTrip(t, c, describe, 4, kmsg.NewPtrDescribeConfigsResponse()).
+			Resources[0].Configs; len(got) != 1 || *got[0].Value != policy {
 			t.Errorf("%s is described as %+v", policy, got)
 		}
 		table, _ := d.node.Image().Topic(topic.Topic)
-		if got := produceOne(t, c, 9, table, 0, -1, message.Build([]message.Record{{Timestamp: -1}}, message.BuildOptions{})); got.ErrorCode != invalidRecord {
+		if got := produceOne(t, c, 9, table, 0, -1,
+			message.Build([]message.Record{{Timestamp: -1}}, message.BuildOptions{})); got.ErrorCode != invalidRecord {
 			t.Errorf("%s: a record without a key: %+v", policy, got)
 		}
 	}
@@ -253,11 +270,15 @@ func TestReadsBeforeShardIsOpen(t *testing.T) {
 	list := kmsg.NewPtrListOffsetsRequest()
 	requested := kmsg.NewListOffsetsRequestTopicPartition()
 	requested.Timestamp = latestOffset
-	list.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "orders", Partitions: []kmsg.ListOffsetsRequestTopicPartition{requested}}}
-	if got := roundTrip(t, c, list, 7, kmsg.NewPtrListOffsetsResponse()).Topics[0].Partitions[0]; got.ErrorCode != notLeaderOrFollower {
+	list.Topics = []kmsg.ListOffsetsRequestTopic{
+		{Topic: "orders", Partitions: []kmsg.ListOffsetsRequestTopicPartition{requested}},
+	}
+	if got := roundTrip(t, c, list, 7, kmsg.NewPtrListOffsetsResponse()).Topics[0].Partitions[0]; got.ErrorCode !=
+		notLeaderOrFollower {
 		t.Errorf("list offsets: %+v", got)
 	}
-	if got := produceOne(t, c, 9, orders, 0, -1, aBatchNow(message.BuildOptions{}, "x")); got.ErrorCode != notLeaderOrFollower {
+	if got := produceOne(t, c, 9, orders, 0, -1,
+		aBatchNow(message.BuildOptions{}, "x")); got.ErrorCode != notLeaderOrFollower {
 		t.Errorf("produce: %+v", got)
 	}
 	if got := metadata(t, d, 9, false, "orders").Topics[0]; got.ErrorCode != none || len(got.Partitions) != 1 {
@@ -270,8 +291,10 @@ func TestControlBatchesAreRejected(t *testing.T) {
 	d := openNode(t, Options{})
 	orders := d.node.create("orders", 1)
 	c := d.dial(t)
-	for _, o := range []message.BuildOptions{{Control: true}, {Control: true, Transactional: true, Producer: &message.Producer{ID: 1}}} {
-		if got := produceOne(t, c, 9, orders, 0, -1, aBatchNow(o, "x")); got.ErrorCode != invalidRecord || got.ErrorMessage == nil {
+	for _, o := range []message.BuildOptions{{Control: true},
+		{Control: true, Transactional: true, Producer: &message.Producer{ID: 1}}} {
+		if got := produceOne(t, c, 9, orders, 0, -1, aBatchNow(o, "x")); got.ErrorCode != invalidRecord ||
+			got.ErrorMessage == nil {
 			t.Errorf("%+v", got)
 		}
 	}
@@ -303,14 +326,17 @@ func TestOffsetMetadataRoundTrips(t *testing.T) {
 	for _, text := range []string{"", "so far", "grüße 消息 \x00", strings.Repeat("m", 4096)} {
 		commit := kmsg.NewPtrOffsetCommitRequest()
 		commit.Group, commit.Generation = "g", -1
-		commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: orders.Name, Partitions: []kmsg.OffsetCommitRequestTopicPartition{
-			{Offset: 5, LeaderEpoch: -1, Metadata: &text}}}}
-		if got := roundTrip(t, c, commit, 8, kmsg.NewPtrOffsetCommitResponse()).Topics[0].Partitions[0]; got.ErrorCode != none {
+		commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: orders.Name,
+			Partitions: []kmsg.OffsetCommitRequestTopicPartition{
+				{Offset: 5, LeaderEpoch: -1, Metadata: &text}}}}
+		if got := roundTrip(t, c, commit, 8, kmsg.NewPtrOffsetCommitResponse()).
+			Topics[0].Partitions[0]; got.ErrorCode != none {
 			t.Fatalf("%d bytes: %+v", len(text), got)
 		}
 		fetch := kmsg.NewPtrOffsetFetchRequest()
 		fetch.Group, fetch.Topics = "g", []kmsg.OffsetFetchRequestTopic{{Topic: orders.Name, Partitions: []int32{0}}}
-		if got := roundTrip(t, c, fetch, 7, kmsg.NewPtrOffsetFetchResponse()).Topics[0].Partitions[0]; got.Metadata == nil || *got.Metadata != text {
+		if got := roundTrip(t, c, fetch, 7, kmsg.NewPtrOffsetFetchResponse()).
+			Topics[0].Partitions[0]; got.Metadata == nil || *got.Metadata != text {
 			t.Errorf("%.20q comes back as %+v", text, got)
 		}
 	}
@@ -325,7 +351,8 @@ func joinTwo(t *testing.T, n *groupNode, name string) (a, b net.Conn, first, sec
 	bubble.Eventually(t, func() bool { return n.stateOf(name) == group.PreparingRebalance })
 	first = roundTrip(t, a, joinRequest(name, alone.MemberID), 3, kmsg.NewPtrJoinGroupResponse())
 	second = receive(t, b, 3, kmsg.NewPtrJoinGroupResponse())
-	if first.ErrorCode != none || second.ErrorCode != none || len(first.Members)+len(second.Members) != 2 || second.Generation != first.Generation {
+	if first.ErrorCode != none || second.ErrorCode != none || len(first.Members)+len(second.Members) != 2 ||
+		second.Generation != first.Generation {
 		t.Fatalf("%+v and %+v", first, second)
 	}
 	if len(second.Members) > 0 {
@@ -339,18 +366,22 @@ func TestAssignmentsAreUntouched(t *testing.T) {
 	n := openGroupNode(t, Options{Groups: quickGroups()})
 	n.loaded()
 	for name, given := range map[string][]byte{
-		"a word": []byte("yours"), "empty": {}, "cut short": {0, 0, 0, 0, 0, 9, 1}, "large": bytes.Repeat([]byte{0, 255}, 50_000),
+		"a word": []byte("yours"), "empty": {}, "cut short": {0, 0, 0, 0, 0, 9, 1},
+		"large": bytes.Repeat([]byte{0, 255}, 50_000),
 	} {
 		t.Run(name, func(t *testing.T) {
 			a, b, first, second := joinTwo(t, n, name)
 			sync := syncRequest(first, name)
-			sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: second.MemberID, MemberAssignment: given}} // the leader assigns nothing to itself
-			if got := roundTrip(t, a, sync, 5, kmsg.NewPtrSyncGroupResponse()); got.ErrorCode != none || got.MemberAssignment == nil || len(got.MemberAssignment) != 0 {
+			sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: second.MemberID,
+				MemberAssignment: given}} // the leader assigns nothing to itself
+			if got := roundTrip(t, a, sync, 5, kmsg.NewPtrSyncGroupResponse()); got.ErrorCode != none ||
+				got.MemberAssignment == nil || len(got.MemberAssignment) != 0 {
 				t.Errorf("the leader, left out, gets %+v", got)
 			}
 			sync = syncRequest(second, name)
 			sync.GroupAssignment = nil
-			if got := roundTrip(t, b, sync, 5, kmsg.NewPtrSyncGroupResponse()); got.ErrorCode != none || got.MemberAssignment == nil || !bytes.Equal(got.MemberAssignment, given) {
+			if got := roundTrip(t, b, sync, 5, kmsg.NewPtrSyncGroupResponse()); got.ErrorCode != none ||
+				got.MemberAssignment == nil || !bytes.Equal(got.MemberAssignment, given) {
 				t.Errorf("error %d, %d bytes of %d", got.ErrorCode, len(got.MemberAssignment), len(given))
 			}
 		})
@@ -364,7 +395,8 @@ func TestSubscriptionsAreNotValidated(t *testing.T) {
 	n.loaded()
 	c := n.dial()
 	for i, metadata := range [][]byte{
-		{0, 1, 0, 0, 0, 1, 0, 6, 'o', 'r', 'd', 'e', 'r', 's', 0xff, 0xff, 0xff, 0xff}, {}, nil, {0}, {0xff, 0xff, 0x7f, 0xff, 0xff, 0xff}, []byte("what?"),
+		{0, 1, 0, 0, 0, 1, 0, 6, 'o', 'r', 'd', 'e', 'r', 's', 0xff, 0xff, 0xff, 0xff}, {}, nil, {0},
+		{0xff, 0xff, 0x7f, 0xff, 0xff, 0xff}, []byte("what?"),
 	} {
 		name := fmt.Sprint("g", i)
 		req := joinRequest(name, "")
@@ -378,7 +410,8 @@ func TestSubscriptionsAreNotValidated(t *testing.T) {
 		}
 		describe := kmsg.NewPtrDescribeGroupsRequest()
 		describe.Groups = []string{name}
-		if got := roundTrip(t, c, describe, 5, kmsg.NewPtrDescribeGroupsResponse()).Groups[0]; got.ErrorCode != none || got.State != "Stable" {
+		if got := roundTrip(t, c, describe, 5, kmsg.NewPtrDescribeGroupsResponse()).Groups[0]; got.ErrorCode != none ||
+			got.State != "Stable" {
 			t.Errorf("% x: %+v", metadata, got)
 		}
 	}
@@ -400,7 +433,9 @@ func TestLeaderEpochsRise(t *testing.T) {
 		req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 		part := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
 		part.LeaderEpoch, part.CurrentLeaderEpoch = epoch, current
-		req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: orders.Name, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{part}}}
+		req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{
+			{Topic: orders.Name, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{part}},
+		}
 		return roundTrip(t, c, req, 3, kmsg.NewPtrOffsetForLeaderEpochResponse()).Topics[0].Partitions[0]
 	}
 	last, end := int32(-1), int64(0)
@@ -455,7 +490,8 @@ func TestRecreatedTopic(t *testing.T) {
 	if got := fetchOne(t, c, 13, fetchRequest(before, 0, 0, time.Minute)); got.ErrorCode != unknownTopicID {
 		t.Errorf("fetched by the old id: %+v", got)
 	}
-	if got := produceOne(t, c, 13, before, 0, -1, aBatchNow(message.BuildOptions{}, "x")); got.ErrorCode != unknownTopicID {
+	if got := produceOne(t, c, 13, before, 0, -1,
+		aBatchNow(message.BuildOptions{}, "x")); got.ErrorCode != unknownTopicID {
 		t.Errorf("produced by the old id: %+v", got)
 	}
 	if base := mustProduce(t, c, after, 0, aBatchNow(message.BuildOptions{}, "of the second")); base != 0 {
@@ -470,14 +506,18 @@ func TestRecreatedTopic(t *testing.T) {
 	validate := kmsg.NewPtrOffsetForLeaderEpochRequest()
 	part := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
 	part.LeaderEpoch, part.CurrentLeaderEpoch = known, epoch
-	validate.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: "orders", Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{part}}}
-	if got := roundTrip(t, c, validate, 2, kmsg.NewPtrOffsetForLeaderEpochResponse()).Topics[0].Partitions[0]; got.ErrorCode != none || got.LeaderEpoch < 0 ||
+	validate.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{
+		{Topic: "orders", Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{part}},
+	}
+	if got := roundTrip(t, c, validate, 2, kmsg.NewPtrOffsetForLeaderEpochResponse()).
+		Topics[0].Partitions[0]; got.ErrorCode != none || got.LeaderEpoch < 0 ||
 		got.LeaderEpoch > known || got.EndOffset != 0 {
 		t.Errorf("epoch %d, of the old topic: %+v", known, got)
 	}
 	read := fetchRequest(after, 0, end, 0)
 	read.Topics[0].Partitions[0].LastFetchedEpoch = known
-	if got := fetchOne(t, c, 12, read); got.ErrorCode != none || got.DivergingEpoch.EndOffset != 0 || len(got.RecordBatches) > 0 {
+	if got := fetchOne(t, c, 12, read); got.ErrorCode != none || got.DivergingEpoch.EndOffset != 0 ||
+		len(got.RecordBatches) > 0 {
 		t.Errorf("a reader of the old topic goes on: %+v", got)
 	}
 }
@@ -505,7 +545,8 @@ func TestOffsetsTopicIsCreatedOnDemand(t *testing.T) {
 	if got := metadata(t, d, 9, false); len(got.Topics) > 0 {
 		t.Errorf("before there are groups: %+v", got)
 	}
-	if got := metadata(t, openNode(t, Options{}), 9, false, offsetsTopic).Topics[0]; got.ErrorCode != none || len(got.Partitions) != 1 {
+	if got := metadata(t, openNode(t, Options{}), 9, false, offsetsTopic).Topics[0]; got.ErrorCode != none ||
+		len(got.Partitions) != 1 {
 		t.Errorf("by name: %+v", got)
 	}
 	for version := int16(0); version <= 6; version++ {
@@ -514,7 +555,8 @@ func TestOffsetsTopicIsCreatedOnDemand(t *testing.T) {
 		roundTrip(t, c, find, version, kmsg.NewPtrFindCoordinatorResponse())
 	}
 	all := metadata(t, d, 9, false)
-	if len(all.Topics) != 1 || *all.Topics[0].Topic != offsetsTopic || !all.Topics[0].IsInternal || len(all.Topics[0].Partitions) != 1 ||
+	if len(all.Topics) != 1 || *all.Topics[0].Topic != offsetsTopic || !all.Topics[0].IsInternal ||
+		len(all.Topics[0].Partitions) != 1 ||
 		all.Topics[0].Partitions[0].Leader != 1 {
 		t.Fatalf("%+v", all.Topics)
 	}
@@ -522,14 +564,16 @@ func TestOffsetsTopicIsCreatedOnDemand(t *testing.T) {
 	if got := fetchOne(t, c, 12, fetchRequest(topic, 0, 0, 0)); got.ErrorCode != none || got.HighWatermark != 0 {
 		t.Errorf("fetch: %+v", got)
 	}
-	if got := produceOne(t, c, 9, topic, 0, -1, aBatchNow(message.BuildOptions{}, "x")); got.ErrorCode != invalidTopic || got.ErrorMessage == nil {
+	if got := produceOne(t, c, 9, topic, 0, -1,
+		aBatchNow(message.BuildOptions{}, "x")); got.ErrorCode != invalidTopic || got.ErrorMessage == nil {
 		t.Errorf("produce: %+v", got)
 	}
 	create := kmsg.NewCreateTopicsRequestTopic()
 	create.Topic, create.NumPartitions, create.ReplicationFactor = offsetsTopic, 1, 1
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Topics = append(req.Topics, create)
-	if got := roundTrip(t, c, req, 7, kmsg.NewPtrCreateTopicsResponse()).Topics[0]; got.ErrorCode != topicAlreadyExists || got.ErrorMessage == nil {
+	if got := roundTrip(t, c, req, 7, kmsg.NewPtrCreateTopicsResponse()).
+		Topics[0]; got.ErrorCode != topicAlreadyExists || got.ErrorMessage == nil {
 		t.Errorf("create: %+v", got)
 	}
 }
@@ -562,7 +606,8 @@ func disconnectReason(t *testing.T, d *testServer, frame []byte) string {
 	var line string
 	bubble.Eventually(t, func() bool {
 		for text := range strings.Lines(d.log.String()) {
-			if strings.Contains(text, "connection closed on error") && strings.Contains(text, "client="+c.LocalAddr().String()) {
+			if strings.Contains(text, "connection closed on error") &&
+				strings.Contains(text, "client="+c.LocalAddr().String()) {
 				line = text
 			}
 		}
@@ -608,7 +653,8 @@ func TestUnservedRequestsClose(t *testing.T) {
 		request.SetVersion(version)
 		want := fmt.Sprintf("unsupported request: key %d (%s)", key, kmsg.NameForKey(key))
 		if ok {
-			want = fmt.Sprintf("unsupported request: %s version %d, supported versions are", kmsg.NameForKey(key), version)
+			want = fmt.Sprintf("unsupported request: %s version %d, supported versions are", kmsg.NameForKey(key),
+				version)
 		}
 		if line := disconnectReason(t, d, formatter.AppendRequest(nil, request, 7)); !strings.Contains(line, want) {
 			t.Errorf("the log line lacks %q: %s", want, line)
@@ -629,13 +675,17 @@ func TestGarbageIsNamedInTheLog(t *testing.T) {
 		frame []byte
 		says  string
 	}{
-		"unknown key":      {framed("\x03\xe8\x00\x00\x00\x00\x00\x01\xff\xff"), "unsupported request: key 1000"},
-		"negative key":     {framed("\xff\xff\x00\x00\x00\x00\x00\x01\xff\xff"), "unsupported request: key -1"},
-		"negative version": {framed("\x00\x03\xff\xff\x00\x00\x00\x01\xff\xff"), "Metadata version -1, supported versions are"},
-		"cut in the body":  {framed("\x00\x03\x00\x01\x00\x00\x00\x01\xff\xff\x00\x00\x00\x09"), "malformed request: Metadata version 1"},
-		"cut in the head":  {framed("\x00\x03\x00\x01\x00"), "malformed request: header of 5 bytes"},
-		"2 GiB":            {[]byte("\x7f\xff\xff\xff"), ""},
-		"negative length":  {[]byte("\xff\xff\xff\xff"), ""},
+		"unknown key":  {framed("\x03\xe8\x00\x00\x00\x00\x00\x01\xff\xff"), "unsupported request: key 1000"},
+		"negative key": {framed("\xff\xff\x00\x00\x00\x00\x00\x01\xff\xff"), "unsupported request: key -1"},
+		"negative version": {
+			framed("\x00\x03\xff\xff\x00\x00\x00\x01\xff\xff"), "Metadata version -1, supported versions are",
+		},
+		"cut in the body": {
+			framed("\x00\x03\x00\x01\x00\x00\x00\x01\xff\xff\x00\x00\x00\x09"), "malformed request: Metadata version 1",
+		},
+		"cut in the head": {framed("\x00\x03\x00\x01\x00"), "malformed request: header of 5 bytes"},
+		"2 GiB":           {[]byte("\x7f\xff\xff\xff"), ""},
+		"negative length": {[]byte("\xff\xff\xff\xff"), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if line := disconnectReason(t, d, tc.frame); !strings.Contains(line, tc.says) {

@@ -14,14 +14,16 @@ import (
 // handles all others.
 
 func (f *Front) saslHandshake(r *kafka.Request) kafka.Reply {
-	f.clientErrors.warn(r.Conn, "unexpected SASL handshake: listener has no SASL, or client is already authenticated", "listener", r.Conn.Listener(), "mechanism", r.Body.(*kmsg.SASLHandshakeRequest).Mechanism)
+	f.clientErrors.warn(r.Conn, "unexpected SASL handshake: listener has no SASL, or client is already authenticated",
+		"listener", r.Conn.Listener(), "mechanism", r.Body.(*kmsg.SASLHandshakeRequest).Mechanism)
 	resp := kmsg.NewPtrSASLHandshakeResponse()
 	resp.ErrorCode = illegalSASLState
 	return kafka.Now(resp)
 }
 
 func (f *Front) saslAuthenticate(r *kafka.Request) kafka.Reply {
-	resp, err := kmsg.NewPtrSASLAuthenticateResponse(), faultf(illegalSASLState, "SASL is not enabled on this listener; set the client's security protocol to PLAINTEXT")
+	resp, err := kmsg.NewPtrSASLAuthenticateResponse(), faultf(illegalSASLState,
+		"SASL is not enabled on this listener; set the client's security protocol to PLAINTEXT")
 	if r.Conn.RequiresAuth() {
 		err = faultf(illegalSASLState, "client is already authenticated")
 	}

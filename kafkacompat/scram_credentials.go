@@ -40,9 +40,11 @@ func (f *Front) describeUserSCRAMCredentials(r *kafka.Request) kafka.Reply {
 		switch {
 		case named == 0: // duplicate, already reported
 		case named > 1:
-			resp.Results = append(resp.Results, userError(u.Name, faultf(duplicateResource, "user %.100q appears %d times in the request", u.Name, named)))
+			resp.Results = append(resp.Results, userError(u.Name,
+				faultf(duplicateResource, "user %.100q appears %d times in the request", u.Name, named)))
 		case !known:
-			resp.Results = append(resp.Results, userError(u.Name, faultf(resourceNotFound, "user %.100q has no credentials", u.Name)))
+			resp.Results = append(resp.Results,
+				userError(u.Name, faultf(resourceNotFound, "user %.100q has no credentials", u.Name)))
 		default:
 			resp.Results = append(resp.Results, describeUser(user))
 		}
@@ -53,15 +55,18 @@ func (f *Front) describeUserSCRAMCredentials(r *kafka.Request) kafka.Reply {
 func describeUser(u *image.User) kmsg.DescribeUserSCRAMCredentialsResponseResult {
 	result := kmsg.DescribeUserSCRAMCredentialsResponseResult{User: u.Name}
 	for _, c := range u.Credentials {
-		result.CredentialInfos = append(result.CredentialInfos, kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo{
-			Mechanism: int8(c.Mechanism), Iterations: c.Iterations,
-		})
+		result.CredentialInfos = append(result.CredentialInfos,
+			kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo{
+				Mechanism: int8(c.Mechanism), Iterations: c.Iterations,
+			})
 	}
 	return result
 }
 
 func userError(name string, err error) kmsg.DescribeUserSCRAMCredentialsResponseResult {
-	return kmsg.DescribeUserSCRAMCredentialsResponseResult{User: name, ErrorCode: codeOf(err), ErrorMessage: errorMessage(err)}
+	return kmsg.DescribeUserSCRAMCredentialsResponseResult{
+		User: name, ErrorCode: codeOf(err), ErrorMessage: errorMessage(err),
+	}
 }
 
 func (f *Front) alterUserSCRAMCredentials(r *kafka.Request) kafka.Reply {
@@ -76,14 +81,18 @@ func (f *Front) alterUserSCRAMCredentials(r *kafka.Request) kafka.Reply {
 		resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
 		for _, name := range users {
 			err := outcomes[name]
-			resp.Results = append(resp.Results, kmsg.AlterUserSCRAMCredentialsResponseResult{User: name, ErrorCode: codeOf(err), ErrorMessage: errorMessage(err)})
+			resp.Results = append(resp.Results, kmsg.AlterUserSCRAMCredentialsResponseResult{
+				User: name, ErrorCode: codeOf(err), ErrorMessage: errorMessage(err),
+			})
 		}
 		return resp, nil
 	})
 }
 
 // alterUsers changes credentials and returns the users in request order, with the result for each.
-func (f *Front) alterUsers(ctx context.Context, req *kmsg.AlterUserSCRAMCredentialsRequest) (users []string, outcomes map[string]error) {
+func (f *Front) alterUsers(
+	ctx context.Context, req *kmsg.AlterUserSCRAMCredentialsRequest,
+) (users []string, outcomes map[string]error) {
 	counts, changes := map[string]int{}, make([]controller.CredentialChange, 0, len(req.Deletions)+len(req.Upsertions))
 	add := func(c controller.CredentialChange) {
 		if counts[c.User]++; counts[c.User] == 1 {
@@ -93,7 +102,9 @@ func (f *Front) alterUsers(ctx context.Context, req *kmsg.AlterUserSCRAMCredenti
 	}
 	for i := range req.Deletions {
 		d := &req.Deletions[i]
-		add(controller.CredentialChange{User: d.Name, Remove: true, Credential: scram.Credential{Mechanism: mechanismOf(d.Mechanism)}})
+		add(controller.CredentialChange{
+			User: d.Name, Remove: true, Credential: scram.Credential{Mechanism: mechanismOf(d.Mechanism)},
+		})
 	}
 	for i := range req.Upsertions {
 		u := &req.Upsertions[i]
@@ -108,7 +119,8 @@ func (f *Front) alterUsers(ctx context.Context, req *kmsg.AlterUserSCRAMCredenti
 	cmd := &controller.AlterUsers{}
 	for _, c := range changes {
 		if counts[c.User] > 1 {
-			outcomes[c.User] = faultf(duplicateResource, "user %.100q is changed %d times in one request; send one for each mechanism", c.User, counts[c.User])
+			outcomes[c.User] = faultf(duplicateResource,
+				"user %.100q is changed %d times in one request; send one for each mechanism", c.User, counts[c.User])
 			continue
 		}
 		cmd.Changes = append(cmd.Changes, c)
@@ -117,7 +129,8 @@ func (f *Front) alterUsers(ctx context.Context, req *kmsg.AlterUserSCRAMCredenti
 		return users, outcomes
 	}
 	var result *controller.AlterConfigsResult
-	err := error(faultf(invalidRequest, "request has %d credential changes, the limit is %d", len(cmd.Changes), controller.MaxUsersPerCommand))
+	err := error(faultf(invalidRequest, "request has %d credential changes, the limit is %d", len(cmd.Changes),
+		controller.MaxUsersPerCommand))
 	if len(cmd.Changes) <= controller.MaxUsersPerCommand {
 		result, err = controller.Propose(ctx, f.node, cmd)
 	}

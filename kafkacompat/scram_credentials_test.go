@@ -20,7 +20,8 @@ func TestAdminClientManagesCredentials(t *testing.T) {
 	admin := kadm.NewClient(franz(t, d))
 	set := func(user string, m kadm.ScramMechanism, password string) {
 		t.Helper()
-		altered, err := admin.AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{{User: user, Mechanism: m, Iterations: 4096, Password: password}})
+		altered, err := admin.AlterUserSCRAMs(t.Context(), nil,
+			[]kadm.UpsertSCRAM{{User: user, Mechanism: m, Iterations: 4096, Password: password}})
 		must.OK(t, err)
 		must.OK(t, altered.Error())
 	}
@@ -38,13 +39,16 @@ func TestAdminClientManagesCredentials(t *testing.T) {
 	}
 	all, err := admin.DescribeUserSCRAMs(t.Context())
 	must.OK(t, err)
-	if len(all) != 2 || len(all["alice"].CredInfos) != 2 || all["bob"].CredInfos[0].String() != "SCRAM-SHA-512=iterations=4096" {
+	if len(all) != 2 || len(all["alice"].CredInfos) != 2 ||
+		all["bob"].CredInfos[0].String() != "SCRAM-SHA-512=iterations=4096" {
 		t.Errorf("%+v", all)
 	}
-	if _, err = admin.AlterUserSCRAMs(t.Context(), []kadm.DeleteSCRAM{{User: "bob", Mechanism: kadm.ScramSha512}}, nil); err != nil {
+	if _, err = admin.AlterUserSCRAMs(t.Context(), []kadm.DeleteSCRAM{{User: "bob", Mechanism: kadm.ScramSha512}},
+		nil); err != nil {
 		t.Error(err)
 	}
-	if gone, err := admin.DescribeUserSCRAMs(t.Context(), "bob"); err != nil || !errors.Is(gone["bob"].Err, kerr.ResourceNotFound) {
+	if gone, err := admin.DescribeUserSCRAMs(t.Context(), "bob"); err != nil ||
+		!errors.Is(gone["bob"].Err, kerr.ResourceNotFound) {
 		t.Errorf("%+v, %v", gone, err)
 	}
 }
@@ -52,7 +56,11 @@ func TestAdminClientManagesCredentials(t *testing.T) {
 // Invalid changes get Apache Kafka's error codes (ScramControlManager, ScramImage) and leave the user unchanged.
 func TestInvalidCredentialsAreRejected(t *testing.T) {
 	d := openNode(t, Options{})
-	d.node.decide(&controller.AlterUsers{Changes: []controller.CredentialChange{{User: "alice", Credential: scram.New(scram.SHA256, []byte("s"), []byte("p"), 4096)}}})
+	d.node.decide(&controller.AlterUsers{
+		Changes: []controller.CredentialChange{
+			{User: "alice", Credential: scram.New(scram.SHA256, []byte("s"), []byte("p"), 4096)},
+		},
+	})
 	c := d.dial(t)
 	type (
 		remove = kmsg.AlterUserSCRAMCredentialsRequestDeletion
@@ -64,19 +72,41 @@ func TestInvalidCredentialsAreRejected(t *testing.T) {
 		code     Code
 		text     string
 	}{
-		"no name":                      {nil, []upsert{{Mechanism: 1, Iterations: 4096}}, unacceptableCredential, "1 to 255 bytes"},
-		"an unknown mechanism":         {nil, []upsert{{Name: "alice", Mechanism: -3, Iterations: 4096}}, unsupportedSASLMechanism, "SCRAM-SHA-256"},
-		"too few iterations":           {nil, []upsert{{Name: "alice", Mechanism: 1, Iterations: 4095}}, unacceptableCredential, "from 4096 to 16384"},
-		"too many iterations":          {nil, []upsert{{Name: "alice", Mechanism: 1, Iterations: 16385}}, unacceptableCredential, "from 4096 to 16384"},
-		"one that goes and is not":     {[]remove{{Name: "alice", Mechanism: 2}}, nil, resourceNotFound, "no credential for SCRAM-SHA-512"},
-		"a user twice":                 {nil, []upsert{{Name: "alice", Mechanism: 1, Iterations: 4096}, {Name: "alice", Mechanism: 2, Iterations: 4096}}, duplicateResource, "2 times"},
-		"a user who goes and comes":    {[]remove{{Name: "alice", Mechanism: 1}}, []upsert{{Name: "alice", Mechanism: 1, Iterations: 4096}}, duplicateResource, "2 times"},
-		"an unknown mechanism to drop": {[]remove{{Name: "alice", Mechanism: 7}}, nil, unsupportedSASLMechanism, "mechanism 7"},
+		"no name": {
+			nil, []upsert{{Mechanism: 1, Iterations: 4096}}, unacceptableCredential, "1 to 255 bytes",
+		},
+		"an unknown mechanism": {
+			nil, []upsert{{Name: "alice", Mechanism: -3, Iterations: 4096}}, unsupportedSASLMechanism, "SCRAM-SHA-256",
+		},
+		"too few iterations": {
+			nil, []upsert{{Name: "alice", Mechanism: 1, Iterations: 4095}}, unacceptableCredential,
+			"from 4096 to 16384",
+		},
+		"too many iterations": {
+			nil, []upsert{{Name: "alice", Mechanism: 1, Iterations: 16385}}, unacceptableCredential,
+			"from 4096 to 16384",
+		},
+		"one that goes and is not": {
+			[]remove{{Name: "alice", Mechanism: 2}}, nil, resourceNotFound, "no credential for SCRAM-SHA-512",
+		},
+		"a user twice": {
+			nil, []upsert{{Name: "alice", Mechanism: 1, Iterations: 4096},
+				{Name: "alice", Mechanism: 2, Iterations: 4096}}, duplicateResource, "2 times",
+		},
+		"a user who goes and comes": {
+			[]remove{{Name: "alice", Mechanism: 1}}, []upsert{{Name: "alice", Mechanism: 1, Iterations: 4096}},
+			duplicateResource, "2 times",
+		},
+		"an unknown mechanism to drop": {
+			[]remove{{Name: "alice", Mechanism: 7}}, nil, unsupportedSASLMechanism, "mechanism 7",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			before := d.node.Image()
-			results := roundTrip(t, c, &kmsg.AlterUserSCRAMCredentialsRequest{Deletions: tc.removals, Upsertions: tc.upserts}, 0, kmsg.NewPtrAlterUserSCRAMCredentialsResponse()).Results
-			if len(results) != 1 || results[0].ErrorCode != tc.code || !strings.Contains(deref(results[0].ErrorMessage), tc.text) {
+			results := roundTrip(t, c, &kmsg.AlterUserSCRAMCredentialsRequest{Deletions: tc.removals,
+				Upsertions: tc.upserts}, 0, kmsg.NewPtrAlterUserSCRAMCredentialsResponse()).Results
+			if len(results) != 1 || results[0].ErrorCode != tc.code ||
+				!strings.Contains(deref(results[0].ErrorMessage), tc.text) {
 				t.Errorf("%+v %s", results, deref(results[0].ErrorMessage))
 			}
 			if d.node.Image().Hash() != before.Hash() {
@@ -84,7 +114,9 @@ func TestInvalidCredentialsAreRejected(t *testing.T) {
 			}
 		})
 	}
-	results := roundTrip(t, c, &kmsg.DescribeUserSCRAMCredentialsRequest{Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: "alice"}, {Name: "bob"}, {Name: "alice"}}},
+	results := roundTrip(t, c, &kmsg.DescribeUserSCRAMCredentialsRequest{
+		Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: "alice"}, {Name: "bob"}, {Name: "alice"}},
+	},
 		0, kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()).Results
 	if len(results) != 2 || results[0].ErrorCode != duplicateResource || results[1].ErrorCode != resourceNotFound {
 		t.Errorf("%+v", results)
@@ -93,7 +125,8 @@ func TestInvalidCredentialsAreRejected(t *testing.T) {
 
 // Users cannot be created until all nodes support them.
 func TestUsersWaitForAllNodes(t *testing.T) {
-	if err := controller.Allowed(newOldTestNode(t, 1, 4).Image(), uint8(controller.KindAlterUsers), 1); codeOf(err) != unsupportedVersion {
+	if err := controller.Allowed(newOldTestNode(t, 1, 4).Image(), uint8(controller.KindAlterUsers),
+		1); codeOf(err) != unsupportedVersion {
 		t.Errorf("%v", err)
 	}
 }

@@ -62,7 +62,8 @@ func (f *Front) shareAcknowledge(r *kafka.Request) kafka.Reply {
 	var all []partitionAcks
 	for i := range req.Topics {
 		for _, p := range req.Topics[i].Partitions {
-			all = append(all, partitionAcks{topic: req.Topics[i].TopicID, number: p.Partition, batches: p.AcknowledgementBatches})
+			all = append(all,
+				partitionAcks{topic: req.Topics[i].TopicID, number: p.Partition, batches: p.AcknowledgementBatches})
 		}
 	}
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
@@ -87,7 +88,9 @@ func (f *Front) shareAcknowledge(r *kafka.Request) kafka.Reply {
 			t.Partitions = append(t.Partitions, out)
 		}
 		for _, n := range hints.nodes {
-			resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareAcknowledgeResponseNodeEndpoint{NodeID: n.id, Host: n.address.Host, Port: int32(n.address.Port), Rack: n.rack})
+			resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareAcknowledgeResponseNodeEndpoint{
+				NodeID: n.id, Host: n.address.Host, Port: int32(n.address.Port), Rack: n.rack,
+			})
 		}
 		return resp, ctx.Err()
 	})
@@ -120,7 +123,9 @@ func shareHolder(member string) uint64 {
 const maxConcurrentAcks = 64
 
 // applyAcks applies a member's acknowledgements on the partitions' shards.
-func (f *Front) applyAcks(ctx context.Context, access *accessChecker, key sharesession.Key, all []partitionAcks, renewing bool) {
+func (f *Front) applyAcks(
+	ctx context.Context, access *accessChecker, key sharesession.Key, all []partitionAcks, renewing bool,
+) {
 	img, rules := f.node.Image(), f.shareRules(key.Group)
 	var g errgroup.Group
 	g.SetLimit(maxConcurrentAcks)
@@ -145,15 +150,19 @@ func (f *Front) applyAcks(ctx context.Context, access *accessChecker, key shares
 }
 
 // checkAcknowledgements validates a partition's acknowledgement batches.
-func checkAcknowledgements(batches []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch, renewing bool) error {
+func checkAcknowledgements(
+	batches []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch, renewing bool,
+) error {
 	end := int64(-1)
 	for i := range batches {
 		b := &batches[i]
 		switch n := int64(len(b.AcknowledgeTypes)); {
 		case b.FirstOffset > b.LastOffset || b.FirstOffset < end || b.FirstOffset < 0:
-			return faultf(invalidRequest, "acknowledgement batch for offsets %d to %d is invalid or out of order", b.FirstOffset, b.LastOffset)
+			return faultf(invalidRequest, "acknowledgement batch for offsets %d to %d is invalid or out of order",
+				b.FirstOffset, b.LastOffset)
 		case n == 0 || n > 1 && b.LastOffset-b.FirstOffset != n-1:
-			return faultf(invalidRequest, "invalid number of acknowledgement types (%d) for offsets %d to %d", n, b.FirstOffset, b.LastOffset)
+			return faultf(invalidRequest, "invalid number of acknowledgement types (%d) for offsets %d to %d", n,
+				b.FirstOffset, b.LastOffset)
 		}
 		for _, t := range b.AcknowledgeTypes {
 			if t < ackGap || t > ackRenew || t == ackRenew && !renewing {
@@ -165,7 +174,9 @@ func checkAcknowledgements(batches []kmsg.ShareAcknowledgeRequestTopicPartitionA
 	return nil
 }
 
-func (f *Front) applyPartitionAcks(ctx context.Context, key sharesession.Key, a *partitionAcks, rules *shareRules) error {
+func (f *Front) applyPartitionAcks(
+	ctx context.Context, key sharesession.Key, a *partitionAcks, rules *shareRules,
+) error {
 	var items []rocketcore.Acknowledgement
 	var exhausted []rocketcore.ExhaustedRecord
 	leased, _ := a.partition.store.LeaseProgress(key.Group, a.partition.queue)
@@ -195,8 +206,11 @@ func (f *Front) applyPartitionAcks(ctx context.Context, key sharesession.Key, a 
 			}
 			do.Offset, do.Holder = open.Offset, holder
 			items = append(items, do)
-			if rejected := do.Do == rocketcore.Reject; rejected || do.Do == rocketcore.Release && open.DeliveryCount >= rules.deliveries {
-				exhausted = append(exhausted, rocketcore.ExhaustedRecord{Offset: open.Offset, DeliveryCount: open.DeliveryCount, Rejected: rejected})
+			if rejected := do.Do == rocketcore.Reject; rejected ||
+				do.Do == rocketcore.Release && open.DeliveryCount >= rules.deliveries {
+				exhausted = append(exhausted, rocketcore.ExhaustedRecord{
+					Offset: open.Offset, DeliveryCount: open.DeliveryCount, Rejected: rejected,
+				})
 			}
 		}
 		if err := onlyGaps(b, next, last+1); err != nil {
@@ -229,7 +243,8 @@ func typeAt(b *kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch, a
 func onlyGaps(b *kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch, from, to message.Offset) error {
 	for at := from; at < to; at++ {
 		if typeAt(b, at) != ackGap {
-			return faultf(invalidRecordState, "record at offset %d is not in flight: it is already acknowledged or does not exist", at)
+			return faultf(invalidRecordState,
+				"record at offset %d is not in flight: it is already acknowledged or does not exist", at)
 		}
 		if len(b.AcknowledgeTypes) == 1 {
 			break
@@ -247,7 +262,8 @@ func settlement(kind int8, rules *shareRules) (rocketcore.Acknowledgement, error
 		return rocketcore.Acknowledgement{Do: rocketcore.Reject}, nil
 	case ackRenew:
 		if !rules.renews {
-			return rocketcore.Acknowledgement{}, faultf(invalidRecordState, "lock renewal is disabled for this group (share.renew.acknowledge.enable)")
+			return rocketcore.Acknowledgement{}, faultf(invalidRecordState,
+				"lock renewal is disabled for this group (share.renew.acknowledge.enable)")
 		}
 		return rocketcore.Acknowledgement{Do: rocketcore.Extend, For: rules.lock.Milliseconds()}, nil
 	}
@@ -282,7 +298,8 @@ func (f *Front) closeShareSession(ctx context.Context, key sharesession.Key, ope
 			continue
 		}
 		if _, _, err := p.store.Acknowledge(ctx, key.Group, q, items); err != nil && ctx.Err() == nil {
-			f.log.Warn("cannot release records of departed share group member; they stay locked until the lock expires", "group", key.Group, "topic", p.name,
+			f.log.Warn("cannot release records of departed share group member; they stay locked until the lock expires",
+				"group", key.Group, "topic", p.name,
 				"partition", q.Number, "reason", err)
 		}
 	}

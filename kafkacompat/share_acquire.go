@@ -99,7 +99,8 @@ func (x *shareFetch) try(ctx context.Context) error {
 		acquiring, err := p.partition.store.Acquire(ctx, &a)
 		switch {
 		case err == nil:
-			pending, holding = append(pending, pendingAcquisition{part: p, acquiring: acquiring}), holding || acquiring.Proposed()
+			pending, holding = append(pending, pendingAcquisition{part: p, acquiring: acquiring}), holding ||
+				acquiring.Proposed()
 		case !errors.Is(err, rocketcore.ErrBusy) && !errors.Is(err, rocketcore.ErrOffsetOutOfRange) && ctx.Err() == nil:
 			p.err = err
 		}
@@ -156,7 +157,8 @@ func (x *shareFetch) find(ctx context.Context) error {
 	if len(queues) == 0 {
 		return nil
 	}
-	begin, err := f.options().LeaseManager.LeaseStartOffsets(ctx, x.key.Group, queues, func(q message.Queue) (int64, error) { return x.rules.begin(partitions[q], now) })
+	begin, err := f.options().LeaseManager.LeaseStartOffsets(ctx, x.key.Group, queues,
+		func(q message.Queue) (int64, error) { return x.rules.begin(partitions[q], now) })
 	for i := range x.parts {
 		p := &x.parts[i]
 		if p.err == nil {
@@ -170,11 +172,15 @@ func (x *shareFetch) find(ctx context.Context) error {
 func (x *shareFetch) acquisition(p *sharePartition) rocketcore.Acquisition {
 	before := x.records
 	a := rocketcore.Acquisition{
-		Group: x.key.Group, Queue: p.queue, Begin: p.begin, Holder: shareHolder(x.key.Member), For: x.rules.lock, Records: x.maxRecords - x.records, Whole: !x.exact,
-		MaxDeliveries: x.rules.deliveries, Limit: x.rules.locks, Uncommitted: x.rules.uncommitted, Batches: true, Member: x.key.Member,
+		Group: x.key.Group, Queue: p.queue, Begin: p.begin, Holder: shareHolder(x.key.Member), For: x.rules.lock,
+		Records: x.maxRecords - x.records, Whole: !x.exact,
+		MaxDeliveries: x.rules.deliveries, Limit: x.rules.locks, Uncommitted: x.rules.uncommitted, Batches: true,
+		Member: x.key.Member,
 	}
 	only := false
-	a.Take = func(found *rocketcore.Found, _ *message.Record, _ *message.Attributes, _ message.Offset, deliveries int) rocketcore.Choice {
+	a.Take = func(
+		found *rocketcore.Found, _ *message.Record, _ *message.Attributes, _ message.Offset, deliveries int,
+	) rocketcore.Choice {
 		// Deliver a record alone on its last attempt, so that a poison record does not drag others into the dead letter
 		// topic.
 		last := deliveries == x.rules.deliveries-1 && x.rules.deliveries > 2
@@ -222,11 +228,14 @@ func (x *shareFetch) finish(ctx context.Context, l *pendingAcquisition) {
 	}
 	for _, r := range got.Records {
 		count := int16(min(r.Count, math.MaxInt16))
-		if n := len(p.acquired); n > 0 && p.acquired[n-1].LastOffset == int64(r.Offset)-1 && p.acquired[n-1].DeliveryCount == count {
+		if n := len(p.acquired); n > 0 && p.acquired[n-1].LastOffset == int64(r.Offset)-1 &&
+			p.acquired[n-1].DeliveryCount == count {
 			p.acquired[n-1].LastOffset++
 			continue
 		}
-		p.acquired = append(p.acquired, kmsg.ShareFetchResponseTopicPartitionAcquiredRecord{FirstOffset: int64(r.Offset), LastOffset: int64(r.Offset), DeliveryCount: count})
+		p.acquired = append(p.acquired, kmsg.ShareFetchResponseTopicPartitionAcquiredRecord{
+			FirstOffset: int64(r.Offset), LastOffset: int64(r.Offset), DeliveryCount: count,
+		})
 	}
 	x.records += len(got.Records)
 	if len(got.Records) > 0 {

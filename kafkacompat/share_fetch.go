@@ -65,7 +65,8 @@ func (f *Front) shareFetch(r *kafka.Request) kafka.Reply {
 		if resp.ErrorCode != shareSessionLimitReached {
 			return kafka.Now(resp)
 		}
-		return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) { // delay the error, or the client would retry immediately
+		return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
+			// delay the error, or the client would retry immediately
 			select {
 			case <-time.After(time.Until(x.deadline)):
 			case <-r.Conn.Draining():
@@ -90,9 +91,11 @@ func (f *Front) shareFetch(r *kafka.Request) kafka.Reply {
 func (f *Front) newShareFetch(r *kafka.Request, req *kmsg.ShareFetchRequest) (*shareFetch, error) {
 	o := f.options()
 	x := &shareFetch{
-		front: f, listener: r.Conn.Listener(), access: f.accessCheckerFor(r.Conn), epoch: req.ShareSessionEpoch, maxRecords: int(req.MaxRecords), maxBytes: min(int(req.MaxBytes), o.MaxFetchBytes),
-		exact: req.ShareAcquireMode == 1, deadline: r.Received.Add(min(time.Duration(req.MaxWaitMillis)*time.Millisecond, o.MaxFetchWait)),
-		renew: req.Version >= 2 && req.IsRenewAck,
+		front: f, listener: r.Conn.Listener(), access: f.accessCheckerFor(r.Conn), epoch: req.ShareSessionEpoch,
+		maxRecords: int(req.MaxRecords), maxBytes: min(int(req.MaxBytes), o.MaxFetchBytes),
+		exact:    req.ShareAcquireMode == 1,
+		deadline: r.Received.Add(min(time.Duration(req.MaxWaitMillis)*time.Millisecond, o.MaxFetchWait)),
+		renew:    req.Version >= 2 && req.IsRenewAck,
 	}
 	if err := x.access.authorizeShareGroup(req.GroupID); err != nil {
 		return x, err
@@ -100,15 +103,20 @@ func (f *Front) newShareFetch(r *kafka.Request, req *kmsg.ShareFetchRequest) (*s
 	if err := f.checkShareRequest(req.GroupID, req.MemberID); err != nil {
 		return x, err
 	}
-	if err := tooManyPartitions(req.Topics, func(t *kmsg.ShareFetchRequestTopic) int { return len(t.Partitions) }); err != nil {
+	if err := tooManyPartitions(req.Topics, func(t *kmsg.ShareFetchRequestTopic) int {
+		return len(t.Partitions)
+	}); err != nil {
 		return x, err
 	}
 	if x.renew && (req.MaxBytes != 0 || req.MinBytes != 0 || req.MaxRecords != 0 || req.MaxWaitMillis != 0) {
-		return x, faultf(invalidRequest, "MaxBytes, MinBytes, MaxRecords and MaxWaitMs must be 0 in a request with renew acknowledgements")
+		return x, faultf(invalidRequest,
+			"MaxBytes, MinBytes, MaxRecords and MaxWaitMs must be 0 in a request with renew acknowledgements")
 	}
 	x.key = sharesession.Key{Group: *req.GroupID, Member: *req.MemberID}
 	sessionReq := x.takeTopics(req)
-	sessionReq.Conn, sessionReq.Lost = r.Conn.Context(), func(opened uint64) { f.closeShareSession(f.groups.ctx, sessionReq.Key, opened) }
+	sessionReq.Conn, sessionReq.Lost = r.Conn.Context(), func(opened uint64) {
+		f.closeShareSession(f.groups.ctx, sessionReq.Key, opened)
+	}
 	partitions, err := f.shares.Fetch(sessionReq)
 	if err != nil {
 		return x, err
@@ -214,7 +222,9 @@ func (x *shareFetch) response() *kmsg.ShareFetchResponse {
 		resp.Topics[at].Partitions = append(resp.Topics[at].Partitions, *entries[q])
 	}
 	for _, n := range hints.nodes {
-		resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareFetchResponseNodeEndpoint{NodeID: n.id, Host: n.address.Host, Port: int32(n.address.Port), Rack: n.rack})
+		resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareFetchResponseNodeEndpoint{
+			NodeID: n.id, Host: n.address.Host, Port: int32(n.address.Port), Rack: n.rack,
+		})
 	}
 	return resp
 }

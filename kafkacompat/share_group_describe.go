@@ -29,14 +29,16 @@ func (f *Front) shareGroupDescribe(r *kafka.Request) kafka.Reply {
 func (f *Front) describeShareGroup(name string, topics *topicSnapshot) kmsg.ShareGroupDescribeResponseGroup {
 	d, out := f.describeConsumerGroup(name, shareKind, topics), kmsg.NewShareGroupDescribeResponseGroup()
 	out.GroupID, out.ErrorCode, out.ErrorMessage = name, d.ErrorCode, d.ErrorMessage
-	out.GroupState, out.GroupEpoch, out.AssignmentEpoch, out.Assignor = d.State, d.Epoch, d.AssignmentEpoch, d.AssignorName
+	out.GroupState, out.GroupEpoch, out.AssignmentEpoch, out.Assignor = d.State, d.Epoch, d.AssignmentEpoch,
+		d.AssignorName
 	out.Members = make([]kmsg.ShareGroupDescribeResponseGroupMember, len(d.Members))
 	for i := range d.Members {
 		from, m := &d.Members[i], &out.Members[i]
 		m.MemberID, m.RackID, m.MemberEpoch = from.MemberID, from.RackID, from.MemberEpoch
 		m.ClientID, m.ClientHost, m.SubscribedTopicNames = from.ClientID, from.ClientHost, from.SubscribedTopics
 		for _, t := range from.Assignment.TopicPartitions {
-			m.Assignment.TopicPartitions = append(m.Assignment.TopicPartitions, kmsg.ShareGroupDescribeResponseGroupMemberAssignmentTopicPartition(t))
+			m.Assignment.TopicPartitions = append(m.Assignment.TopicPartitions,
+				kmsg.ShareGroupDescribeResponseGroupMemberAssignmentTopicPartition(t))
 		}
 	}
 	return out

@@ -20,8 +20,9 @@ func (f *Front) shareGroupHeartbeat(r *kafka.Request) kafka.Reply {
 		return kafka.Now(shareHeartbeatResponse(group.HeartbeatResult{Err: err}))
 	}
 	return awaitHeartbeat(r, host, &group.ConsumerHeartbeat{
-		Share: true, Group: req.GroupID, Member: req.MemberID, Epoch: req.MemberEpoch, Rack: deref(req.RackID), Topics: req.SubscribedTopicNames,
-		Owned: group.Owned{Known: true},
+		Share: true, Group: req.GroupID, Member: req.MemberID, Epoch: req.MemberEpoch, Rack: deref(req.RackID),
+		Topics: req.SubscribedTopicNames,
+		Owned:  group.Owned{Known: true},
 	}, shareHeartbeatResponse)
 }
 
@@ -54,11 +55,13 @@ func (f *Front) shareCoordinator(req *kmsg.ShareGroupHeartbeatRequest) (*group.H
 func shareHeartbeatResponse(h group.HeartbeatResult) *kmsg.ShareGroupHeartbeatResponse {
 	from, resp := consumerHeartbeatResponse(h), kmsg.NewPtrShareGroupHeartbeatResponse()
 	resp.ErrorCode, resp.ErrorMessage = from.ErrorCode, from.ErrorMessage
-	resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = from.MemberID, from.MemberEpoch, from.HeartbeatIntervalMillis
+	resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = from.MemberID, from.MemberEpoch,
+		from.HeartbeatIntervalMillis
 	if from.Assignment != nil {
 		resp.Assignment = &kmsg.ShareGroupHeartbeatResponseAssignment{}
 		for _, t := range from.Assignment.Topics {
-			resp.Assignment.TopicPartitions = append(resp.Assignment.TopicPartitions, kmsg.ShareGroupHeartbeatResponseAssignmentTopicPartition(t))
+			resp.Assignment.TopicPartitions = append(resp.Assignment.TopicPartitions,
+				kmsg.ShareGroupHeartbeatResponseAssignmentTopicPartition(t))
 		}
 	}
 	return resp

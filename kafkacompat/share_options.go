@@ -15,10 +15,12 @@ import (
 type ShareOptions struct {
 	// Lock is the acquisition lock duration, Deliveries the delivery count limit, and Locks the limit of a group's
 	// in-flight or pending records per partition. Groups may override them within the bounds.
-	Lock, MinLock, MaxLock                   time.Duration // (group.share.record.lock.duration.ms) Default 30 s, 15 s to 60 s
-	Deliveries, MinDeliveries, MaxDeliveries int           // (group.share.delivery.count.limit) Default 5, 2 to 10
-	Locks, MinLocks, MaxLocks                int           // (group.share.partition.max.record.locks) Default 2000, 100 to 4000
-	Sessions                                 int           // (group.share.max.share.sessions) Default 2000
+	// (group.share.record.lock.duration.ms) Default 30 s, 15 s to 60 s
+	Lock, MinLock, MaxLock                   time.Duration
+	Deliveries, MinDeliveries, MaxDeliveries int // (group.share.delivery.count.limit) Default 5, 2 to 10
+	// (group.share.partition.max.record.locks) Default 2000, 100 to 4000
+	Locks, MinLocks, MaxLocks int
+	Sessions                  int // (group.share.max.share.sessions) Default 2000
 }
 
 // WithDefaults returns o with every zero field set to its default.
@@ -44,11 +46,13 @@ func (o ShareOptions) Validate() error {
 	var errs []error
 	for _, l := range o.limits() {
 		if l.lower <= 0 || l.value < l.lower || l.value > l.upper {
-			errs = append(errs, fmt.Errorf("group.%s is %d, must be from %d to %d (the bounds for group overrides)", l.config, l.value, l.lower, l.upper))
+			errs = append(errs, fmt.Errorf("group.%s is %d, must be from %d to %d (the bounds for group overrides)",
+				l.config, l.value, l.lower, l.upper))
 		}
 	}
 	if o.MaxLocks > maxLocks {
-		errs = append(errs, fmt.Errorf("group.share.max.partition.max.record.locks is %d, must be at most %d", o.MaxLocks, maxLocks))
+		errs = append(errs,
+			fmt.Errorf("group.share.max.partition.max.record.locks is %d, must be at most %d", o.MaxLocks, maxLocks))
 	}
 	return errors.Join(errs...)
 }
@@ -92,8 +96,10 @@ func (f *Front) shareRules(group string) shareRules {
 	limits := f.options().Share.limits()
 	reset, _ := controller.ParseOffsetReset(configs[controller.ShareReset]) // validated when it was set
 	return shareRules{
-		lock: time.Duration(limits[0].of(configs)) * time.Millisecond, deliveries: int(limits[1].of(configs)), locks: int(limits[2].of(configs)),
-		uncommitted: configs[controller.ShareIsolation] != "read_committed", renews: configs[controller.ShareRenew] != "false", reset: reset,
+		lock: time.Duration(limits[0].of(configs)) * time.Millisecond, deliveries: int(limits[1].of(configs)),
+		locks:       int(limits[2].of(configs)),
+		uncommitted: configs[controller.ShareIsolation] != "read_committed",
+		renews:      configs[controller.ShareRenew] != "false", reset: reset,
 	}
 }
 

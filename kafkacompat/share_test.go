@@ -22,7 +22,9 @@ type fakeLeaseManager struct {
 	exhausted []rocketcore.ExhaustedRecord
 }
 
-func (l *fakeLeaseManager) LeaseStartOffsets(_ context.Context, _ string, queues []message.Queue, first func(message.Queue) (int64, error)) (map[message.Queue]message.Offset, error) {
+func (l *fakeLeaseManager) LeaseStartOffsets(
+	_ context.Context, _ string, queues []message.Queue, first func(message.Queue) (int64, error),
+) (map[message.Queue]message.Offset, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, q := range queues {
@@ -42,7 +44,9 @@ func (l *fakeLeaseManager) LeaseStartOffsets(_ context.Context, _ string, queues
 
 func (l *fakeLeaseManager) CommitAcknowledged(string, message.Queue) {}
 
-func (l *fakeLeaseManager) DeadLetter(_ context.Context, _ string, _ message.Queue, exhausted []rocketcore.ExhaustedRecord) {
+func (l *fakeLeaseManager) DeadLetter(
+	_ context.Context, _ string, _ message.Queue, exhausted []rocketcore.ExhaustedRecord,
+) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.exhausted = append(l.exhausted, exhausted...)
@@ -103,7 +107,8 @@ func TestShareGroupHeartbeat(t *testing.T) {
 			}
 		}
 		if r.ErrorCode != step.code || got != step.want || (r.ErrorCode != none) != (r.ErrorMessage != nil) {
-			t.Errorf("step %d, %s at %d: error %d %q, %q; want %d, %q", i, step.member, step.epoch, r.ErrorCode, deref(r.ErrorMessage), got, step.code, step.want)
+			t.Errorf("step %d, %s at %d: error %d %q, %q; want %d, %q", i, step.member, step.epoch, r.ErrorCode,
+				deref(r.ErrorMessage), got, step.code, step.want)
 		}
 	}
 	if r := beat(t, c, consumerHeartbeat("x", 0, nil)); r.ErrorCode != groupIDNotFound {
@@ -111,7 +116,8 @@ func TestShareGroupHeartbeat(t *testing.T) {
 	}
 	n.restart() // acknowledged state is durable
 	n.loaded()
-	if r := roundTrip(t, n.dial(), shareHeartbeat("a", 2), 1, kmsg.NewPtrShareGroupHeartbeatResponse()); r.ErrorCode != none || r.MemberEpoch != 4 {
+	if r := roundTrip(t, n.dial(), shareHeartbeat("a", 2), 1,
+		kmsg.NewPtrShareGroupHeartbeatResponse()); r.ErrorCode != none || r.MemberEpoch != 4 {
 		t.Errorf("after a restart: %+v", r)
 	}
 }
@@ -124,11 +130,14 @@ type shareClient struct {
 }
 
 // acknowledgementBatches parses "0-2:1 4-5:2,3": offset ranges with their acknowledgement types.
-func acknowledgementBatches(t testing.TB, text string) (all []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch) {
+func acknowledgementBatches(
+	t testing.TB, text string,
+) (all []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch) {
 	for _, part := range strings.Fields(text) {
 		b := kmsg.NewShareAcknowledgeRequestTopicPartitionAcknowledgementBatch()
 		types := ""
-		if _, err := fmt.Sscanf(strings.NewReplacer("-", " ", ":", " ").Replace(part), "%d %d %s", &b.FirstOffset, &b.LastOffset, &types); err != nil {
+		if _, err := fmt.Sscanf(strings.NewReplacer("-", " ", ":", " ").Replace(part), "%d %d %s", &b.FirstOffset,
+			&b.LastOffset, &types); err != nil {
 			t.Fatal(err)
 		}
 		for kind := range strings.SplitSeq(types, ",") {
@@ -149,13 +158,17 @@ func (s *shareClient) fetch(member string, epoch int32, acks string, change func
 	s.t.Helper()
 	req := kmsg.NewPtrShareFetchRequest()
 	group := "billing"
-	req.GroupID, req.MemberID, req.ShareSessionEpoch, req.MaxBytes, req.MaxRecords, req.MinBytes = &group, &member, epoch, 1<<20, 500, 1
+	req.GroupID, req.MemberID, req.ShareSessionEpoch, req.MaxBytes, req.MaxRecords, req.MinBytes = &group, &member,
+		epoch, 1<<20, 500, 1
 	if acks != "" || epoch == 0 {
 		p := kmsg.NewShareFetchRequestTopicPartition()
 		for _, b := range acknowledgementBatches(s.t, acks) {
-			p.AcknowledgementBatches = append(p.AcknowledgementBatches, kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch(b))
+			p.AcknowledgementBatches = append(p.AcknowledgementBatches,
+				kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch(b))
 		}
-		req.Topics = []kmsg.ShareFetchRequestTopic{{TopicID: s.topic.ID, Partitions: []kmsg.ShareFetchRequestTopicPartition{p}}}
+		req.Topics = []kmsg.ShareFetchRequestTopic{
+			{TopicID: s.topic.ID, Partitions: []kmsg.ShareFetchRequestTopicPartition{p}},
+		}
 	}
 	if change != nil {
 		change(req)
@@ -191,7 +204,9 @@ func (s *shareClient) acknowledge(member string, epoch int32, acks string) strin
 	req.GroupID, req.MemberID, req.ShareSessionEpoch = &group, &member, epoch
 	p := kmsg.NewShareAcknowledgeRequestTopicPartition()
 	p.AcknowledgementBatches = acknowledgementBatches(s.t, acks)
-	req.Topics = []kmsg.ShareAcknowledgeRequestTopic{{TopicID: s.topic.ID, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{p}}}
+	req.Topics = []kmsg.ShareAcknowledgeRequestTopic{
+		{TopicID: s.topic.ID, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{p}},
+	}
 	resp := roundTrip(s.t, s.c, req, 2, kmsg.NewPtrShareAcknowledgeResponse())
 	if resp.ErrorCode != none {
 		return fmt.Sprintf("!%d", resp.ErrorCode)

@@ -56,7 +56,9 @@ func openNode(t testing.TB, o Options) *testServer {
 }
 
 // produceOne sends one batch to a partition and returns the partition's response.
-func produceOne(t testing.TB, c net.Conn, version int16, topic *image.Topic, partition int32, acks int16, records []byte) kmsg.ProduceResponseTopicPartition {
+func produceOne(
+	t testing.TB, c net.Conn, version int16, topic *image.Topic, partition int32, acks int16, records []byte,
+) kmsg.ProduceResponseTopicPartition {
 	t.Helper()
 	send(t, c, produceRequest(topic, partition, acks, records), version)
 	return receive(t, c, version, kmsg.NewPtrProduceResponse()).Topics[0].Partitions[0]
@@ -67,7 +69,9 @@ func produceRequest(topic *image.Topic, partition int32, acks int16, records []b
 	req.Acks, req.TimeoutMillis = acks, 60_000
 	part := kmsg.NewProduceRequestTopicPartition()
 	part.Partition, part.Records = partition, records
-	req.Topics = []kmsg.ProduceRequestTopic{{Topic: topic.Name, TopicID: topic.ID, Partitions: []kmsg.ProduceRequestTopicPartition{part}}}
+	req.Topics = []kmsg.ProduceRequestTopic{
+		{Topic: topic.Name, TopicID: topic.ID, Partitions: []kmsg.ProduceRequestTopicPartition{part}},
+	}
 	return req
 }
 
@@ -86,7 +90,9 @@ func fetchRequest(topic *image.Topic, partition int32, offset int64, wait time.D
 	req.MaxWaitMillis, req.MinBytes, req.SessionEpoch = int32(wait.Milliseconds()), 1, -1
 	part := kmsg.NewFetchRequestTopicPartition()
 	part.Partition, part.FetchOffset, part.PartitionMaxBytes = partition, offset, 1<<20
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: topic.Name, TopicID: topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
+	req.Topics = []kmsg.FetchRequestTopic{
+		{Topic: topic.Name, TopicID: topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{part}},
+	}
 	return req
 }
 

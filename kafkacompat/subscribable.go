@@ -66,7 +66,8 @@ var _ group.Topics = (*topicSnapshot)(nil)
 func (s *topicSnapshot) after(img *image.Image) *topicSnapshot {
 	var changes [][2]*image.Topic
 	for was, is := range img.TopicChanges(s.img) {
-		if was == nil || is == nil || len(was.Queues) != len(is.Queues) || was.Name != is.Name || was.Alias != is.Alias {
+		if was == nil || is == nil || len(was.Queues) != len(is.Queues) || was.Name != is.Name ||
+			was.Alias != is.Alias {
 			changes = append(changes, [2]*image.Topic{was, is})
 		}
 	}
@@ -99,7 +100,9 @@ func (m *regexMatches) after(changes [][2]*image.Topic) *regexMatches {
 	next := &regexMatches{regex: m.regex, topics: slices.Clone(m.topics)}
 	for _, c := range changes {
 		if c[0] != nil {
-			next.topics = slices.DeleteFunc(next.topics, func(t group.Topic) bool { return t.ID == message.TopicID(c[0].ID) })
+			next.topics = slices.DeleteFunc(next.topics, func(t group.Topic) bool {
+				return t.ID == message.TopicID(c[0].ID)
+			})
 		}
 		if c[1] != nil {
 			next.add(c[1])

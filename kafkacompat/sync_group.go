@@ -28,7 +28,8 @@ func (f *Front) syncGroup(r *kafka.Request) kafka.Reply {
 	}
 	s := &group.Sync{
 		Group: req.Group, Member: req.MemberID, Instance: deref(req.InstanceID), Generation: req.Generation,
-		ProtocolType: req.ProtocolType, Protocol: req.Protocol, Assignments: make([]group.Assignment, len(req.GroupAssignment)),
+		ProtocolType: req.ProtocolType, Protocol: req.Protocol,
+		Assignments: make([]group.Assignment, len(req.GroupAssignment)),
 	}
 	for i, a := range req.GroupAssignment {
 		// Copy the bytes: the group outlives the request's frame.

@@ -56,7 +56,8 @@ func TestQuotas(t *testing.T) {
 	d := openNode(t, Options{Quotas: stoppedLimits()})
 	d.node.create("orders", 1)
 	hook := &throttleHook{}
-	client := franz(t, d, kgo.ClientID("billing"), kgo.WithHooks(hook), kgo.DefaultProduceTopic("orders"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	client := franz(t, d, kgo.ClientID("billing"), kgo.WithHooks(hook), kgo.DefaultProduceTopic("orders"),
+		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	admin := kadm.NewClient(franz(t, d))
 	set := func(entries ...kadm.AlterClientQuotaEntry) []error {
 		t.Helper()
@@ -77,7 +78,8 @@ func TestQuotas(t *testing.T) {
 	if wait := hook.longest(); wait != 0 {
 		t.Errorf("a client without a quota waits %v", wait)
 	}
-	if errs := set(quotaFor(false, 100_000, "producer_byte_rate", "client-id", "billing"), quotaFor(false, 100_000, "consumer_byte_rate", "user", "ANONYMOUS")); errors.Join(errs...) != nil {
+	if errs := set(quotaFor(false, 100_000, "producer_byte_rate", "client-id", "billing"),
+		quotaFor(false, 100_000, "consumer_byte_rate", "user", "ANONYMOUS")); errors.Join(errs...) != nil {
 		t.Fatal(errs)
 	}
 	write(900_000)
@@ -93,17 +95,22 @@ func TestQuotas(t *testing.T) {
 		t.Errorf("a consumer waits %v", wait)
 	}
 
-	described, err := admin.DescribeClientQuotas(t.Context(), false, []kadm.DescribeClientQuotaComponent{{Type: "client-id", MatchType: 2}})
+	described, err := admin.DescribeClientQuotas(t.Context(), false,
+		[]kadm.DescribeClientQuotaComponent{{Type: "client-id", MatchType: 2}})
 	must.OK(t, err)
 	if len(described) != 1 || *described[0].Entity[0].Name != "billing" || described[0].Values[0].Value != 100_000 {
 		t.Errorf("%+v", described)
 	}
-	errs := set(quotaFor(false, 0, "producer_byte_rate", "user", "a"), quotaFor(false, 1, "odd", "user", "a"), quotaFor(false, 1, "producer_byte_rate", "ip", "10.0.0.1"),
-		quotaFor(false, 1, "producer_byte_rate", "host", "a"), quotaFor(true, 0, "producer_byte_rate", "client-id", "billing"))
-	if slices.ContainsFunc(errs[:4], func(err error) bool { return !errors.Is(err, kerr.InvalidRequest) }) || errs[4] != nil {
+	errs := set(quotaFor(false, 0, "producer_byte_rate", "user", "a"), quotaFor(false, 1, "odd", "user", "a"),
+		quotaFor(false, 1, "producer_byte_rate", "ip", "10.0.0.1"),
+		quotaFor(false, 1, "producer_byte_rate", "host", "a"), quotaFor(true, 0, "producer_byte_rate", "client-id",
+			"billing"))
+	if slices.ContainsFunc(errs[:4], func(err error) bool { return !errors.Is(err, kerr.InvalidRequest) }) ||
+		errs[4] != nil {
 		t.Errorf("%v", errs)
 	}
-	if described, err := admin.DescribeClientQuotas(t.Context(), true, []kadm.DescribeClientQuotaComponent{{Type: "client-id", MatchType: 2}}); err != nil || len(described) != 0 {
+	if described, err := admin.DescribeClientQuotas(t.Context(), true,
+		[]kadm.DescribeClientQuotaComponent{{Type: "client-id", MatchType: 2}}); err != nil || len(described) != 0 {
 		t.Errorf("%+v, %v", described, err)
 	}
 }
@@ -113,7 +120,8 @@ func TestQuotas(t *testing.T) {
 func TestControllerMutationQuota(t *testing.T) {
 	d := openNode(t, Options{Quotas: stoppedLimits()})
 	admin := kadm.NewClient(franz(t, d, kgo.RetryTimeout(0), kgo.RequestRetries(0)))
-	altered, err := admin.AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{quotaFor(false, 1, "controller_mutation_rate", "user", "")})
+	altered, err := admin.AlterClientQuotas(t.Context(),
+		[]kadm.AlterClientQuotaEntry{quotaFor(false, 1, "controller_mutation_rate", "user", "")})
 	must.OK(t, err)
 	must.OK(t, altered[0].Err)
 	create := func(topic string, partitions int32) error {

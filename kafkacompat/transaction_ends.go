@@ -28,7 +28,8 @@ func (f *Front) sendMarkers(ctx context.Context, coordinatorEpoch int32, e *txn.
 	for id, members := range shards {
 		wg.Go(func() {
 			resp, failed := f.callShard(ctx, id, &transactionRequest{
-				Producer: e.Producer, Members: encodeMembers(members), Ends: true, Bumped: e.Bumped, Commit: e.Commit, Epoch: coordinatorEpoch,
+				Producer: e.Producer, Members: encodeMembers(members), Ends: true, Bumped: e.Bumped, Commit: e.Commit,
+				Epoch: coordinatorEpoch,
 			})
 			mu.Lock()
 			defer mu.Unlock()
@@ -93,18 +94,21 @@ func (f *Front) endLocally(ctx context.Context, shard image.ShardID, m *transact
 	var ended group.Future[error]
 	if len(groups) > 0 {
 		ended = found.EndTransaction(&group.TransactionEnd{
-			ProducerID: m.Producer.ID, ProducerEpoch: m.Producer.Epoch, Bumped: m.Bumped, CoordinatorEpoch: m.Epoch, Commit: m.Commit, Groups: groups,
+			ProducerID: m.Producer.ID, ProducerEpoch: m.Producer.Epoch, Bumped: m.Bumped, CoordinatorEpoch: m.Epoch,
+			Commit: m.Commit, Groups: groups,
 		})
 	}
 	if len(queues) > 0 {
 		errs, err := found.store.EndTransaction(ctx, rocketcore.TransactionEnd{
-			ProducerID: m.Producer.ID, ProducerEpoch: m.Producer.Epoch, Bumped: m.Bumped, CoordinatorEpoch: m.Epoch, Commit: m.Commit,
+			ProducerID: m.Producer.ID, ProducerEpoch: m.Producer.Epoch, Bumped: m.Bumped, CoordinatorEpoch: m.Epoch,
+			Commit: m.Commit,
 		}, queues)
 		if err != nil {
 			fail(0, len(queues), err)
 		}
 		for i, err := range errs {
-			if err != nil && !errors.Is(err, rocketcore.ErrInvalidProducerEpoch) { // a newer epoch means that the transaction has already ended there
+			if err != nil && !errors.Is(err, rocketcore.ErrInvalidProducerEpoch) {
+				// a newer epoch means that the transaction has already ended there
 				fail(i, i+1, err)
 			}
 		}

@@ -83,7 +83,9 @@ func (f *Front) callShard(ctx context.Context, id image.ShardID, m *transactionR
 }
 
 // serveTransactionRequest handles a request for a shard that this node leads.
-func (f *Front) serveTransactionRequest(ctx context.Context, shard image.ShardID, m *transactionRequest) (transactionResponse, error) {
+func (f *Front) serveTransactionRequest(
+	ctx context.Context, shard image.ShardID, m *transactionRequest,
+) (transactionResponse, error) {
 	if err := f.awaitMetadata(ctx, m.Metadata); err != nil {
 		return transactionResponse{}, err
 	}

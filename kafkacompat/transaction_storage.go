@@ -72,7 +72,8 @@ func (k transactionStorage) EndLocally(term uint64, e *txn.End) func(context.Con
 		}
 	}
 	ending := k.store.EndTransactionLater(term, rocketcore.TransactionEnd{
-		ProducerID: e.Producer.ID, ProducerEpoch: e.Producer.Epoch, CoordinatorEpoch: int32(term), Commit: e.Commit, Bumped: e.Bumped,
+		ProducerID: e.Producer.ID, ProducerEpoch: e.Producer.Epoch, CoordinatorEpoch: int32(term), Commit: e.Commit,
+		Bumped: e.Bumped,
 	}, queues)
 	if ending == nil {
 		return nil

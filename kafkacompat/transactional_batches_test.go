@@ -26,7 +26,9 @@ type fakeCoordinator struct {
 	result   error
 }
 
-func (c *fakeCoordinator) verify(_ context.Context, id string, p txn.Producer, queues []message.Queue, add bool, _ *rocketcore.Store) (uint64, []error) {
+func (c *fakeCoordinator) verify(
+	_ context.Context, id string, p txn.Producer, queues []message.Queue, add bool, _ *rocketcore.Store,
+) (uint64, []error) {
 	c.requests = append(c.requests, fmt.Sprint(id, " ", p.ID, " ", p.Epoch, " ", len(queues), " ", add))
 	return 0, slices.Repeat([]error{c.result}, len(queues))
 }
@@ -41,7 +43,9 @@ type txnProducer struct {
 
 func (x *txnProducer) send(version int16, producer int64, values ...string) kmsg.ProduceResponseTopicPartition {
 	x.t.Helper()
-	o := message.BuildOptions{Transactional: true, Producer: &message.Producer{ID: producer, Sequence: x.next[producer]}}
+	o := message.BuildOptions{
+		Transactional: true, Producer: &message.Producer{ID: producer, Sequence: x.next[producer]},
+	}
 	req := produceRequest(x.topic, 0, -1, aBatchNow(o, values...))
 	req.TransactionID = new("tx")
 	send(x.t, x.conn, req, version)
@@ -63,7 +67,8 @@ func (x *txnProducer) end(producer int64, commit bool) int16 {
 	x.t.Helper()
 	req := kmsg.NewPtrWriteTxnMarkersRequest()
 	req.Markers = []kmsg.WriteTxnMarkersRequestMarker{{
-		ProducerID: producer, Committed: commit, CoordinatorEpoch: 3, Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: x.topic.Name, Partitions: []int32{0}}},
+		ProducerID: producer, Committed: commit, CoordinatorEpoch: 3,
+		Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: x.topic.Name, Partitions: []int32{0}}},
 	}}
 	send(x.t, x.conn, req, 1)
 	return receive(x.t, x.conn, 1, kmsg.NewPtrWriteTxnMarkersResponse()).Markers[0].Topics[0].Partitions[0].ErrorCode
@@ -92,27 +97,34 @@ func TestIsolation(t *testing.T) {
 		req.ReplicaID, req.IsolationLevel = -1, isolation
 		part := kmsg.NewListOffsetsRequestTopicPartition()
 		part.Timestamp = timestamp
-		req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "orders", Partitions: []kmsg.ListOffsetsRequestTopicPartition{part}}}
+		req.Topics = []kmsg.ListOffsetsRequestTopic{
+			{Topic: "orders", Partitions: []kmsg.ListOffsetsRequestTopicPartition{part}},
+		}
 		send(t, x.conn, req, 7)
 		return receive(t, x.conn, 7, kmsg.NewPtrListOffsetsResponse()).Topics[0].Partitions[0].Offset
 	}
-	check := func(reason string, high, stable int64, records int, aborted ...kmsg.FetchResponseTopicPartitionAbortedTransaction) {
+	check := func(
+		reason string, high, stable int64, records int, aborted ...kmsg.FetchResponseTopicPartitionAbortedTransaction,
+	) {
 		t.Helper()
 		for isolation, want := range []int{int(high), records} {
 			req := fetchRequest(x.topic, 0, 0, 0)
 			req.IsolationLevel = int8(isolation)
 			got := fetchOne(t, x.conn, 12, req)
 			bases := offsets(t, got.RecordBatches)
-			if got.HighWatermark != high || got.LastStableOffset != stable || (len(bases) == 0) != (want == 0) || (got.AbortedTransactions == nil) != (isolation == 0) {
+			if got.HighWatermark != high || got.LastStableOffset != stable || (len(bases) == 0) != (want == 0) ||
+				(got.AbortedTransactions == nil) != (isolation == 0) {
 				t.Errorf("%s, isolation %d: %+v", reason, isolation, got)
 			}
-			if isolation == 1 && !slices.EqualFunc(got.AbortedTransactions, aborted, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) bool {
-				return a.ProducerID == b.ProducerID && a.FirstOffset == b.FirstOffset
-			}) {
+			if isolation == 1 && !slices.EqualFunc(got.AbortedTransactions, aborted,
+				func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) bool {
+					return a.ProducerID == b.ProducerID && a.FirstOffset == b.FirstOffset
+				}) {
 				t.Errorf("%s: aborted are %+v, want %+v", reason, got.AbortedTransactions, aborted)
 			}
 		}
-		if got := [...]int64{listed(0, latestOffset), listed(1, latestOffset), listed(1, earliestOffset)}; got != [...]int64{high, stable, 0} {
+		if got := [...]int64{listed(0, latestOffset), listed(1, latestOffset),
+			listed(1, earliestOffset)}; got != [...]int64{high, stable, 0} {
 			t.Errorf("%s: listed offsets are %d", reason, got)
 		}
 	}
@@ -129,7 +141,8 @@ func TestIsolation(t *testing.T) {
 	if code := x.end(7, true); code != none { // 5
 		t.Fatal(code)
 	}
-	if got := receive(t, waiting, 12, kmsg.NewPtrFetchResponse()).Topics[0].Partitions[0]; got.LastStableOffset != 2 || len(offsets(t, got.RecordBatches)) != 1 {
+	if got := receive(t, waiting, 12, kmsg.NewPtrFetchResponse()).Topics[0].Partitions[0]; got.LastStableOffset != 2 ||
+		len(offsets(t, got.RecordBatches)) != 1 {
 		t.Errorf("after the end: %+v", got)
 	}
 	check("one is open", 6, 2, 2)
@@ -138,7 +151,8 @@ func TestIsolation(t *testing.T) {
 	}
 	check("none is open", 7, 7, 7, kmsg.FetchResponseTopicPartitionAbortedTransaction{ProducerID: 8, FirstOffset: 2})
 
-	client := franz(t, d, kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(time.Second))
+	client := franz(t, d, kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.FetchMaxWait(time.Second))
 	var got []string
 	for len(got) < 4 {
 		fetches := client.PollFetches(t.Context())
@@ -163,9 +177,12 @@ func TestProduceVerifiesTransaction(t *testing.T) {
 		version int16
 		want    Code
 	}{
-		{transactionAbortable, 10, invalidTxnState}, {transactionAbortable, 11, transactionAbortable}, {producerFenced, 12, invalidProducerEpoch},
-		{concurrentTransactions, 11, notEnoughReplicas}, {concurrentTransactions, 12, concurrentTransactions}, {notCoordinator, 12, notEnoughReplicas},
-		{coordinatorLoading, 9, notEnoughReplicas}, {invalidTxnState, 9, invalidTxnState}, {invalidProducerIDMapping, 9, invalidProducerIDMapping},
+		{transactionAbortable, 10, invalidTxnState}, {transactionAbortable, 11, transactionAbortable},
+		{producerFenced, 12, invalidProducerEpoch},
+		{concurrentTransactions, 11, notEnoughReplicas}, {concurrentTransactions, 12, concurrentTransactions},
+		{notCoordinator, 12, notEnoughReplicas},
+		{coordinatorLoading, 9, notEnoughReplicas}, {invalidTxnState, 9, invalidTxnState},
+		{invalidProducerIDMapping, 9, invalidProducerIDMapping},
 	} {
 		c.result = faultf(tc.result, "as the coordinator says")
 		if got := x.send(tc.version, 7, "x"); got.ErrorCode != tc.want || got.ErrorMessage == nil {
@@ -210,7 +227,8 @@ func TestHangingTransaction(t *testing.T) {
 		t.Fatalf("%+v, %v", written, err)
 	}
 	described, err = adm.DescribeProducers(t.Context(), set)
-	if p := described["orders"].Partitions[0].ActiveProducers[7]; err != nil || p.CurrentTxnStartOffset != -1 || p.CoordinatorEpoch != 0 {
+	if p := described["orders"].Partitions[0].ActiveProducers[7]; err != nil || p.CurrentTxnStartOffset != -1 ||
+		p.CoordinatorEpoch != 0 {
 		t.Errorf("%+v, %v", p, err)
 	}
 	if code := x.end(99, true); code != none { // fences the producer's older epochs
@@ -218,7 +236,8 @@ func TestHangingTransaction(t *testing.T) {
 	}
 	var gone kadm.TopicsSet
 	gone.Add("nowhere", 0)
-	if written, err = adm.WriteTxnMarkers(t.Context(), kadm.TxnMarkers{ProducerID: 7, Topics: gone}); err == nil && written[7].Topics["nowhere"].Partitions[0].Err == nil {
+	if written, err = adm.WriteTxnMarkers(t.Context(), kadm.TxnMarkers{ProducerID: 7, Topics: gone}); err == nil &&
+		written[7].Topics["nowhere"].Partitions[0].Err == nil {
 		t.Error(errors.New("a topic that does not exist has ended a transaction"))
 	}
 }

@@ -42,7 +42,9 @@ func members(queues []message.Queue) []txn.Member {
 // verifyTransaction checks with the coordinator, local or remote, that each queue belongs to a producer's transaction.
 // With add, it first adds the queues, as transaction version 2 requires. If they are in the coordinator's own shard,
 // the addition need not be durable first, because the batches follow it in the same log.
-func (f *Front) verifyTransaction(ctx context.Context, id string, p txn.Producer, queues []message.Queue, add bool, store *rocketcore.Store) (term uint64, errs []error) {
+func (f *Front) verifyTransaction(
+	ctx context.Context, id string, p txn.Producer, queues []message.Queue, add bool, store *rocketcore.Store,
+) (term uint64, errs []error) {
 	found, err := f.groups.find(f.node.Image().Slot(id))
 	if !add || err != nil || found.store != store {
 		_, errs := f.checkTransaction(ctx, id, p, members(queues), add)
@@ -59,12 +61,17 @@ func (f *Front) verifyTransaction(ctx context.Context, id string, p txn.Producer
 }
 
 // checkTransaction is verifyTransaction for any members. It also returns the coordinator epoch.
-func (f *Front) checkTransaction(ctx context.Context, id string, p txn.Producer, requested []txn.Member, add bool) (int32, []error) {
+func (f *Front) checkTransaction(
+	ctx context.Context, id string, p txn.Producer, requested []txn.Member, add bool,
+) (int32, []error) {
 	shard := f.node.Image().Slot(id)
 	errs := make([]error, len(requested))
-	resp, err := f.callShard(ctx, shard, &transactionRequest{ID: id, Producer: p, Add: add, Members: encodeMembers(requested)})
+	resp, err := f.callShard(ctx, shard,
+		&transactionRequest{ID: id, Producer: p, Add: add, Members: encodeMembers(requested)})
 	if err == nil && len(resp.Codes) != len(errs) {
-		err = faultf(coordinatorNotAvailable, "coordinator of transactional id %.100q returned %d results for %d partitions", id, len(resp.Codes), len(errs))
+		err = faultf(coordinatorNotAvailable,
+			"coordinator of transactional id %.100q returned %d results for %d partitions", id, len(resp.Codes),
+			len(errs))
 	}
 	for i := range errs {
 		switch {

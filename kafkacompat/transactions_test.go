@@ -30,9 +30,13 @@ func initTransactional(t *testing.T, c net.Conn, id string, timeout int32, versi
 	}
 }
 
-func endTransaction(t *testing.T, c net.Conn, id string, p *kmsg.InitProducerIDResponse, commit bool, version int16) *kmsg.EndTxnResponse {
+func endTransaction(
+	t *testing.T, c net.Conn, id string, p *kmsg.InitProducerIDResponse, commit bool, version int16,
+) *kmsg.EndTxnResponse {
 	t.Helper()
-	req := &kmsg.EndTxnRequest{TransactionalID: id, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Commit: commit}
+	req := &kmsg.EndTxnRequest{
+		TransactionalID: id, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Commit: commit,
+	}
 	return roundTrip(t, c, req, version, kmsg.NewPtrEndTxnResponse())
 }
 
@@ -49,24 +53,38 @@ func TestTransactionRequestsInEveryVersion(t *testing.T) {
 		if p.ErrorCode != none {
 			t.Fatalf("v%d: %+v", version, p)
 		}
-		add := &kmsg.AddPartitionsToTxnRequest{TransactionalID: id, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch,
-			Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "orders", Partitions: []int32{0, 1}}}}
-		if got := roundTrip(t, c, add, upTo(3), kmsg.NewPtrAddPartitionsToTxnResponse()); got.Topics[0].Partitions[1].ErrorCode != none {
+		add := &kmsg.AddPartitionsToTxnRequest{TransactionalID: id, ProducerID: p.ProducerID,
+			ProducerEpoch: p.ProducerEpoch,
+			Topics:        []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "orders", Partitions: []int32{0, 1}}}}
+		if got := roundTrip(t, c, add, upTo(3),
+			kmsg.NewPtrAddPartitionsToTxnResponse()); got.Topics[0].Partitions[1].ErrorCode != none {
 			t.Fatalf("v%d: %+v", version, got)
 		}
-		offsets := &kmsg.AddOffsetsToTxnRequest{TransactionalID: id, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Group: name}
+		offsets := &kmsg.AddOffsetsToTxnRequest{
+			TransactionalID: id, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Group: name,
+		}
 		if got := roundTrip(t, c, offsets, upTo(4), kmsg.NewPtrAddOffsetsToTxnResponse()); got.ErrorCode != none {
 			t.Fatalf("v%d: %+v", version, got)
 		}
 		topic, _ := n.node.Image().Topic("orders")
 		commit := kmsg.NewPtrTxnOffsetCommitRequest()
-		commit.TransactionalID, commit.Group, commit.ProducerID, commit.ProducerEpoch = id, name, p.ProducerID, p.ProducerEpoch
-		commit.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "orders", TopicID: topic.ID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 10 + int64(version), LeaderEpoch: -1}}}}
-		if got := roundTrip(t, c, commit, version, kmsg.NewPtrTxnOffsetCommitResponse()); got.Topics[0].Partitions[0].ErrorCode != none {
+		commit.TransactionalID, commit.Group, commit.ProducerID, commit.ProducerEpoch = id, name, p.ProducerID,
+			p.ProducerEpoch
+		commit.Topics = []kmsg.TxnOffsetCommitRequestTopic{
+			{
+				Topic: "orders", TopicID: topic.ID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{
+					{Offset: 10 + int64(version), LeaderEpoch: -1},
+				},
+			},
+		}
+		if got := roundTrip(t, c, commit, version,
+			kmsg.NewPtrTxnOffsetCommitResponse()); got.Topics[0].Partitions[0].ErrorCode != none {
 			t.Fatalf("v%d: %+v", version, got)
 		}
-		d := roundTrip(t, c, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}}, 0, kmsg.NewPtrDescribeTransactionsResponse()).TransactionStates[0]
-		if d.State != "Ongoing" || d.ProducerID != p.ProducerID || d.TimeoutMillis != 60000 || !slices.Equal(d.Topics[0].Partitions, []int32{0, 1}) {
+		d := roundTrip(t, c, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}}, 0,
+			kmsg.NewPtrDescribeTransactionsResponse()).TransactionStates[0]
+		if d.State != "Ongoing" || d.ProducerID != p.ProducerID || d.TimeoutMillis != 60000 ||
+			!slices.Equal(d.Topics[0].Partitions, []int32{0, 1}) {
 			t.Errorf("v%d: %+v", version, d)
 		}
 		if got := fetchStable(t, c, name); got.ErrorCode != unstableOffsetCommit {
@@ -89,7 +107,8 @@ func TestTransactionRequestsInEveryVersion(t *testing.T) {
 func fetchStable(t *testing.T, c net.Conn, name string) kmsg.OffsetFetchResponseTopicPartition {
 	t.Helper()
 	req := kmsg.NewPtrOffsetFetchRequest()
-	req.Group, req.RequireStable, req.Topics = name, true, []kmsg.OffsetFetchRequestTopic{{Topic: "orders", Partitions: []int32{0}}}
+	req.Group, req.RequireStable, req.Topics = name, true,
+		[]kmsg.OffsetFetchRequestTopic{{Topic: "orders", Partitions: []int32{0}}}
 	return roundTrip(t, c, req, 7, kmsg.NewPtrOffsetFetchResponse()).Topics[0].Partitions[0]
 }
 
@@ -101,8 +120,9 @@ func TestListTransactions(t *testing.T) {
 	c := n.dial()
 	idle := initTransactional(t, c, "idle-1", 60000, 5)
 	busy := initTransactional(t, c, "busy-1", 60000, 5)
-	add := &kmsg.AddPartitionsToTxnRequest{TransactionalID: "busy-1", ProducerID: busy.ProducerID, ProducerEpoch: busy.ProducerEpoch,
-		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "orders", Partitions: []int32{0}}}}
+	add := &kmsg.AddPartitionsToTxnRequest{TransactionalID: "busy-1", ProducerID: busy.ProducerID,
+		ProducerEpoch: busy.ProducerEpoch,
+		Topics:        []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "orders", Partitions: []int32{0}}}}
 	roundTrip(t, c, add, 3, kmsg.NewPtrAddPartitionsToTxnResponse())
 	for name, tc := range map[string]struct {
 		change  func(*kmsg.ListTransactionsRequest)
@@ -110,13 +130,25 @@ func TestListTransactions(t *testing.T) {
 		unknown []string
 		code    Code
 	}{
-		"all":                 {func(*kmsg.ListTransactionsRequest) {}, []string{"busy-1", "idle-1"}, nil, none},
-		"by state":            {func(r *kmsg.ListTransactionsRequest) { r.StateFilters = []string{"Ongoing", "Dead", "Lost"} }, []string{"busy-1"}, []string{"Lost"}, none},
-		"by no known state":   {func(r *kmsg.ListTransactionsRequest) { r.StateFilters = []string{"Lost"} }, nil, []string{"Lost"}, none},
-		"by producer":         {func(r *kmsg.ListTransactionsRequest) { r.ProducerIDFilters = []int64{idle.ProducerID} }, []string{"idle-1"}, nil, none},
-		"by pattern":          {func(r *kmsg.ListTransactionsRequest) { r.TransactionalIDPattern = ptr("busy-[0-9]+") }, []string{"busy-1"}, nil, none},
-		"by a part of its id": {func(r *kmsg.ListTransactionsRequest) { r.TransactionalIDPattern = ptr("busy") }, nil, nil, none},
-		"by a broken pattern": {func(r *kmsg.ListTransactionsRequest) { r.TransactionalIDPattern = ptr("(") }, nil, nil, invalidRegularExpression},
+		"all": {func(*kmsg.ListTransactionsRequest) {}, []string{"busy-1", "idle-1"}, nil, none},
+		"by state": {func(r *kmsg.ListTransactionsRequest) {
+			r.StateFilters = []string{"Ongoing", "Dead", "Lost"}
+		}, []string{"busy-1"}, []string{"Lost"}, none},
+		"by no known state": {func(r *kmsg.ListTransactionsRequest) {
+			r.StateFilters = []string{"Lost"}
+		}, nil, []string{"Lost"}, none},
+		"by producer": {func(r *kmsg.ListTransactionsRequest) {
+			r.ProducerIDFilters = []int64{idle.ProducerID}
+		}, []string{"idle-1"}, nil, none},
+		"by pattern": {func(r *kmsg.ListTransactionsRequest) {
+			r.TransactionalIDPattern = ptr("busy-[0-9]+")
+		}, []string{"busy-1"}, nil, none},
+		"by a part of its id": {func(r *kmsg.ListTransactionsRequest) {
+			r.TransactionalIDPattern = ptr("busy")
+		}, nil, nil, none},
+		"by a broken pattern": {func(r *kmsg.ListTransactionsRequest) {
+			r.TransactionalIDPattern = ptr("(")
+		}, nil, nil, invalidRegularExpression},
 		"longer than a minute": {func(r *kmsg.ListTransactionsRequest) {
 			r.DurationFilterMillis, r.StateFilters = 60000, []string{"Ongoing"}
 		}, nil, nil, none},
@@ -128,7 +160,8 @@ func TestListTransactions(t *testing.T) {
 		for _, s := range got.TransactionStates {
 			ids = append(ids, s.TransactionalID)
 		}
-		if got.ErrorCode != tc.code || !slices.Equal(ids, tc.want) || !slices.Equal(got.UnknownStateFilters, tc.unknown) {
+		if got.ErrorCode != tc.code || !slices.Equal(ids, tc.want) ||
+			!slices.Equal(got.UnknownStateFilters, tc.unknown) {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
@@ -143,7 +176,8 @@ func TestTransactionTimeouts(t *testing.T) {
 	if got := initTransactional(t, c, "tx", 60001, 4); got.ErrorCode != invalidTransactionTimeout {
 		t.Errorf("%+v", got)
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(n.address()), kgo.TransactionalID("tx"), kgo.TransactionTimeout(100*time.Millisecond))
+	client, err := kgo.NewClient(kgo.SeedBrokers(n.address()), kgo.TransactionalID("tx"),
+		kgo.TransactionTimeout(100*time.Millisecond))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -151,11 +185,13 @@ func TestTransactionTimeouts(t *testing.T) {
 	if err := client.BeginTransaction(); err != nil {
 		t.Fatal(err)
 	}
-	if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("late")}).FirstErr(); err != nil {
+	if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("late")}).
+		FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	for {
-		d := roundTrip(t, c, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{"tx"}}, 0, kmsg.NewPtrDescribeTransactionsResponse()).TransactionStates[0]
+		d := roundTrip(t, c, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{"tx"}},
+			0, kmsg.NewPtrDescribeTransactionsResponse()).TransactionStates[0]
 		if d.State == "CompleteAbort" {
 			break
 		}
@@ -171,8 +207,9 @@ func TestTransactionsSurviveRestarts(t *testing.T) {
 	n.node.create("orders", 1)
 	c := n.dial()
 	p := initTransactional(t, c, "tx", 60000, 5)
-	add := &kmsg.AddPartitionsToTxnRequest{TransactionalID: "tx", ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch,
-		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "orders", Partitions: []int32{0}}}}
+	add := &kmsg.AddPartitionsToTxnRequest{TransactionalID: "tx", ProducerID: p.ProducerID,
+		ProducerEpoch: p.ProducerEpoch,
+		Topics:        []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "orders", Partitions: []int32{0}}}}
 	roundTrip(t, c, add, 3, kmsg.NewPtrAddPartitionsToTxnResponse())
 	n.restart()
 	c = n.dial()
@@ -197,8 +234,10 @@ func TestRestartSendsPendingMarkers(t *testing.T) {
 	part := int32(slices.IndexFunc(topic.Queues, func(h image.Placement) bool { return h.Shard == 1 }))
 	c := n.dial()
 	p := initTransactional(t, c, "tx", 60000, 5)
-	roundTrip(t, c, &kmsg.AddPartitionsToTxnRequest{TransactionalID: "tx", ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch,
-		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: topic.Name, Partitions: []int32{part}}}}, 3, kmsg.NewPtrAddPartitionsToTxnResponse())
+	roundTrip(t, c, &kmsg.AddPartitionsToTxnRequest{TransactionalID: "tx", ProducerID: p.ProducerID,
+		ProducerEpoch: p.ProducerEpoch,
+		Topics:        []kmsg.AddPartitionsToTxnRequestTopic{{Topic: topic.Name, Partitions: []int32{part}}}}, 3,
+		kmsg.NewPtrAddPartitionsToTxnResponse())
 	if ended := endTransaction(t, c, "tx", p, true, 5); ended.ErrorCode != none {
 		t.Fatalf("%+v", ended)
 	}
@@ -208,7 +247,8 @@ func TestRestartSendsPendingMarkers(t *testing.T) {
 	n.serve()
 	c = n.dial()
 	for {
-		got := roundTrip(t, c, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{"tx"}}, 0, kmsg.NewPtrDescribeTransactionsResponse()).TransactionStates[0]
+		got := roundTrip(t, c, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{"tx"}}, 0,
+			kmsg.NewPtrDescribeTransactionsResponse()).TransactionStates[0]
 		if got.ErrorCode == none && got.State == "CompleteCommit" {
 			return
 		}
@@ -234,9 +274,12 @@ func TestTransactionOfOneShard(t *testing.T) {
 	const count, tick = 10, 50 * time.Millisecond
 	before, began := entries(), time.Now()
 	for range count {
-		req := produceRequest(topic, 0, -1, aBatchNow(message.BuildOptions{Transactional: true, Producer: &message.Producer{ID: p.ProducerID, Epoch: p.ProducerEpoch}}, "x"))
+		req := produceRequest(topic, 0, -1,
+			aBatchNow(message.BuildOptions{Transactional: true,
+				Producer: &message.Producer{ID: p.ProducerID, Epoch: p.ProducerEpoch}}, "x"))
 		req.TransactionID = new("tx")
-		if got := roundTrip(t, c, req, 12, kmsg.NewPtrProduceResponse()).Topics[0].Partitions[0]; got.ErrorCode != none {
+		if got := roundTrip(t, c, req, 12, kmsg.NewPtrProduceResponse()).Topics[0].Partitions[0]; got.ErrorCode !=
+			none {
 			t.Fatalf("%+v", got)
 		}
 		ended := endTransaction(t, c, "tx", p, true, 5)

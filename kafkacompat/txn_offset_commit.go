@@ -51,7 +51,9 @@ func plainCommit(req *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitRequest {
 	return out
 }
 
-func (f *Front) commitInTransaction(ctx context.Context, req *kmsg.TxnOffsetCommitRequest, offsets []group.Progress) error {
+func (f *Front) commitInTransaction(
+	ctx context.Context, req *kmsg.TxnOffsetCommitRequest, offsets []group.Progress,
+) error {
 	if req.Group == "" {
 		return group.ErrInvalidGroup
 	}
@@ -64,7 +66,8 @@ func (f *Front) commitInTransaction(ctx context.Context, req *kmsg.TxnOffsetComm
 		return err
 	}
 	defer host.EndCheck(check)
-	epoch, errs := f.checkTransaction(ctx, req.TransactionalID, txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
+	epoch, errs := f.checkTransaction(ctx, req.TransactionalID,
+		txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
 		[]txn.Member{{Group: req.Group}}, req.Version >= 5)
 	if errs[0] != nil {
 		return txnCommitError(req.Version, errs[0])
@@ -75,7 +78,9 @@ func (f *Front) commitInTransaction(ctx context.Context, req *kmsg.TxnOffsetComm
 	}
 	future := host.Commit(&group.Commit{
 		Group: req.Group, Member: req.MemberID, Instance: deref(req.InstanceID), Generation: generation,
-		Transaction: &group.Transaction{ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch, CoordinatorEpoch: epoch, Check: check},
+		Transaction: &group.Transaction{
+			ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch, CoordinatorEpoch: epoch, Check: check,
+		},
 	}, offsets)
 	err, ok := future.Wait(ctx, nil)
 	switch {
@@ -91,7 +96,8 @@ func (f *Front) commitInTransaction(ctx context.Context, req *kmsg.TxnOffsetComm
 // error must not make the client look for another coordinator, because this node is the right one for the group.
 func txnCommitError(version int16, err error) error {
 	switch code := codeOf(err); {
-	case code == concurrentTransactions, code == coordinatorNotAvailable, code == notCoordinator, code == coordinatorLoading, code == requestTimedOut:
+	case code == concurrentTransactions, code == coordinatorNotAvailable, code == notCoordinator,
+		code == coordinatorLoading, code == requestTimedOut:
 		return faultf(coordinatorLoading, "%v", err)
 	case code == producerFenced:
 		return faultf(invalidProducerEpoch, "%v", err)
@@ -110,7 +116,8 @@ func txnResponse(version int16, plain *kmsg.OffsetCommitResponse) *kmsg.TxnOffse
 			if p.ErrorCode == coordinatorLoading && version < 2 {
 				p.ErrorCode = coordinatorNotAvailable // some old producers fail otherwise (KAFKA-7296)
 			}
-			topic.Partitions = append(topic.Partitions, kmsg.TxnOffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: p.ErrorCode})
+			topic.Partitions = append(topic.Partitions,
+				kmsg.TxnOffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: p.ErrorCode})
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}

@@ -43,8 +43,9 @@ func (f *Front) features(img *image.Image) []feature {
 
 // knownFeatures are Kafka's other features. Unless finalized, they are at level 0, and an update to level 0 succeeds.
 // Any other name is unknown.
-var knownFeatures = map[string]bool{"kraft.version": true, "transaction.version": true, "group.version": true, "eligible.leader.replicas.version": true,
-	"share.version": true, "streams.version": true}
+var knownFeatures = map[string]bool{"kraft.version": true, "transaction.version": true, "group.version": true,
+	"eligible.leader.replicas.version": true,
+	"share.version":                    true, "streams.version": true}
 
 // Upgrade types.
 const (

@@ -24,7 +24,9 @@ const bumpedSince = 2
 func (f *Front) writeTxnMarkers(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.WriteTxnMarkersRequest)
 	for i := range req.Markers {
-		if err := tooManyPartitions(req.Markers[i].Topics, func(t *kmsg.WriteTxnMarkersRequestMarkerTopic) int { return len(t.Partitions) }); err != nil {
+		if err := tooManyPartitions(req.Markers[i].Topics, func(t *kmsg.WriteTxnMarkersRequestMarkerTopic) int {
+			return len(t.Partitions)
+		}); err != nil {
 			return kafka.Close(err)
 		}
 	}
@@ -36,7 +38,8 @@ func (f *Front) writeTxnMarkers(r *kafka.Request) kafka.Reply {
 		for i := range req.Markers {
 			began := time.Now()
 			f.writeMarker(ctx, &req.Markers[i], &resp.Markers[i])
-			f.log.Info("transaction marker written on client request", "client", r.Conn.RemoteAddr(), "client_info", r.Conn.String(), "producer", req.Markers[i].ProducerID,
+			f.log.Info("transaction marker written on client request", "client", r.Conn.RemoteAddr(), "client_info",
+				r.Conn.String(), "producer", req.Markers[i].ProducerID,
 				"epoch", req.Markers[i].ProducerEpoch, "commit", req.Markers[i].Committed, "took", time.Since(began))
 		}
 		return resp, nil
@@ -49,13 +52,16 @@ type shardMarkers struct {
 	out    []*kmsg.WriteTxnMarkersResponseMarkerTopicPartition
 }
 
-func (f *Front) writeMarker(ctx context.Context, m *kmsg.WriteTxnMarkersRequestMarker, out *kmsg.WriteTxnMarkersResponseMarker) {
+func (f *Front) writeMarker(
+	ctx context.Context, m *kmsg.WriteTxnMarkersRequestMarker, out *kmsg.WriteTxnMarkersResponseMarker,
+) {
 	img := f.node.Image()
 	out.ProducerID, out.Topics = m.ProducerID, make([]kmsg.WriteTxnMarkersResponseMarkerTopic, len(m.Topics))
 	shards := map[*rocketcore.Store]*shardMarkers{}
 	for i := range m.Topics {
 		topic := &out.Topics[i]
-		topic.Topic, topic.Partitions = m.Topics[i].Topic, make([]kmsg.WriteTxnMarkersResponseMarkerTopicPartition, len(m.Topics[i].Partitions))
+		topic.Topic, topic.Partitions = m.Topics[i].Topic,
+			make([]kmsg.WriteTxnMarkersResponseMarkerTopicPartition, len(m.Topics[i].Partitions))
 		for j, number := range m.Topics[i].Partitions {
 			part := &topic.Partitions[j]
 			part.Partition = number
@@ -73,7 +79,8 @@ func (f *Front) writeMarker(ctx context.Context, m *kmsg.WriteTxnMarkersRequestM
 		}
 	}
 	end := rocketcore.TransactionEnd{
-		ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Committed, Bumped: m.TransactionVersion >= bumpedSince,
+		ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch,
+		Commit: m.Committed, Bumped: m.TransactionVersion >= bumpedSince,
 	}
 	for store, s := range shards {
 		errs, err := store.EndTransaction(ctx, end, s.queues)

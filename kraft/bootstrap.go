@@ -118,7 +118,10 @@ func initialVoters(d Discovery) *bootstrapState {
 // introduction returns this node's introduction.
 func (n *Node) introduction() introduction {
 	id := n.Identity()
-	i := introduction{Cluster: id.ClusterID, Node: id.NodeID, Directory: id.Directory, Voters: n.initial.Load().voters, Founders: id.Founders}
+	i := introduction{
+		Cluster: id.ClusterID, Node: id.NodeID, Directory: id.Directory, Voters: n.initial.Load().voters,
+		Founders: id.Founders,
+	}
 	if i.Bare = id.Bare; i.Cluster == "" {
 		i.Bare = n.cfg.Role == image.ControllerRole
 	}
@@ -149,7 +152,8 @@ func (n *Node) join(ctx context.Context) error {
 	var loggedAt time.Time
 	var last string
 	logWaiting := func(msg, reason string) {
-		if since := time.Since(loggedAt); reason != "" && (since > waitingInterval || since > changedReasonInterval && reason != last) {
+		if since := time.Since(loggedAt); reason != "" &&
+			(since > waitingInterval || since > changedReasonInterval && reason != last) {
 			loggedAt, last = time.Now(), reason
 			n.cfg.Logger.Info(msg, "because", reason)
 		}
@@ -164,7 +168,8 @@ func (n *Node) join(ctx context.Context) error {
 			missing = []string{f.missing}
 		}
 		c, needsAdmission, err := resolveCluster(n.introduction(), responses)
-		if errors.Is(err, errOtherVoters) && n.cfg.Discover != nil { // the other nodes' lists may still lead to a cluster
+		if errors.Is(err, errOtherVoters) && n.cfg.Discover != nil {
+			// the other nodes' lists may still lead to a cluster
 			missing, err = append(missing, err.Error()), nil
 		}
 		if err != nil {
@@ -215,7 +220,9 @@ func (n *Node) discover(ctx context.Context) ([]image.NodeID, error) {
 
 // requestAdmission requests admission from a member of a cluster, and returns this node's replica id in the metadata
 // log. lost is the replica id to replace, or 0.
-func (n *Node) requestAdmission(ctx context.Context, from image.NodeID, lost raftlog.ReplicaID) (raftlog.ReplicaID, error) {
+func (n *Node) requestAdmission(
+	ctx context.Context, from image.NodeID, lost raftlog.ReplicaID,
+) (raftlog.ReplicaID, error) {
 	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
 	defer cancel()
 	id := n.Identity()
@@ -241,7 +248,9 @@ func (n *Node) admit(ctx context.Context, body []byte) ([]byte, error) {
 		return nil, errors.New("the node has not opened its metadata log yet")
 	}
 	r := enc.NewReader(body)
-	cmd := &controller.AdmitNode{Node: image.NodeID(r.Int(0, math.MaxInt32)), Directory: r.UUID(), Address: r.String(image.MaxNameBytes)}
+	cmd := &controller.AdmitNode{
+		Node: image.NodeID(r.Int(0, math.MaxInt32)), Directory: r.UUID(), Address: r.String(image.MaxNameBytes),
+	}
 	if r.Left() > 0 {
 		cmd.Lost = r.Uint(math.MaxUint64)
 	}
@@ -265,7 +274,9 @@ func (n *Node) admit(ctx context.Context, body []byte) ([]byte, error) {
 }
 
 // queryIntroductions requests the introductions of nodes, and reports those that did not respond.
-func (n *Node) queryIntroductions(ctx context.Context, nodes []image.NodeID) (responses []introduction, missing []string) {
+func (n *Node) queryIntroductions(
+	ctx context.Context, nodes []image.NodeID,
+) (responses []introduction, missing []string) {
 	type reply struct {
 		node image.NodeID
 		introduction
@@ -307,15 +318,18 @@ var errOtherVoters = errors.New("all nodes of a new cluster must list the same v
 // resolveCluster decides from all introductions whether this node has a cluster, which is the case if the result has
 // Founders. The result has no cluster id if this node must bootstrap it. needsAdmission is true if this node is not a
 // founder.
-func resolveCluster(self introduction, responses []introduction) (cluster introduction, needsAdmission bool, err error) {
+func resolveCluster(
+	self introduction, responses []introduction,
+) (cluster introduction, needsAdmission bool, err error) {
 	for _, a := range responses {
 		switch {
 		case a.Cluster == "":
 		case cluster.Cluster == "":
 			cluster = a
 		case cluster.Cluster != a.Cluster:
-			return introduction{}, false, fmt.Errorf("node %d belongs to cluster %q and node %d to cluster %q: list only nodes of one cluster",
-				cluster.Node, cluster.Cluster, a.Node, a.Cluster)
+			return introduction{}, false,
+				fmt.Errorf("node %d belongs to cluster %q and node %d to cluster %q: list only nodes of one cluster",
+					cluster.Node, cluster.Cluster, a.Node, a.Cluster)
 		}
 	}
 	if cluster.Cluster != "" {
@@ -326,8 +340,9 @@ func resolveCluster(self introduction, responses []introduction) (cluster introd
 	}
 	for _, a := range responses {
 		if !slices.Equal(a.Voters, self.Voters) {
-			return introduction{}, false, fmt.Errorf("controller.quorum.voters lists nodes %v here and %v on node %d: %w",
-				self.Voters, a.Voters, a.Node, errOtherVoters)
+			return introduction{}, false,
+				fmt.Errorf("controller.quorum.voters lists nodes %v here and %v on node %d: %w",
+					self.Voters, a.Voters, a.Node, errOtherVoters)
 		}
 	}
 	if self.Node != slices.Min(self.Voters) {

@@ -36,16 +36,19 @@ func openDirectory(cfg *Config) (Identity, error) {
 		return id, err
 	}
 	if _, err := cfg.FS.Size(path.Join(cfg.Dir, BackupFile)); err == nil {
-		return id, reject(ErrBackup, "%s is a backup, not a data directory; restore it with duolog restore %s --data-dir DIR", cfg.Dir, cfg.Dir)
+		return id, reject(ErrBackup,
+			"%s is a backup, not a data directory; restore it with duolog restore %s --data-dir DIR", cfg.Dir, cfg.Dir)
 	}
 	if !found {
 		if hasLog || hasShards {
-			return id, reject(ErrIdentityMissing, "%s holds logs but no %s; restore that file or start with an empty directory",
+			return id, reject(ErrIdentityMissing,
+				"%s holds logs but no %s; restore that file or start with an empty directory",
 				cfg.Dir, IdentityFile)
 		}
 		return makeDirectory(cfg)
 	}
-	if id.ClusterID == "" && (cfg.NodeID != id.NodeID || cfg.alone()) { // the node never joined a cluster, so the directory can be reused
+	if id.ClusterID == "" && (cfg.NodeID != id.NodeID || cfg.alone()) {
+		// the node never joined a cluster, so the directory can be reused
 		return makeDirectory(cfg)
 	}
 	if cfg.NodeID != id.NodeID {
@@ -73,7 +76,8 @@ func makeDirectory(cfg *Config) (Identity, error) {
 		return id, err
 	}
 	if cfg.alone() {
-		id.ClusterID, id.MetadataReplica, id.Bare = cmp.Or(cfg.ClusterID, cfg.NewClusterID), 1, cfg.Role == image.ControllerRole
+		id.ClusterID, id.MetadataReplica, id.Bare = cmp.Or(cfg.ClusterID, cfg.NewClusterID), 1,
+			cfg.Role == image.ControllerRole
 		if id.ClusterID == "" {
 			cluster, err := newID(cfg.Rand)
 			if err != nil {
@@ -117,14 +121,16 @@ func checkDirectory(dir string, id Identity, img *image.Image) error {
 	node, ok := img.Node(id.NodeID)
 	switch {
 	case !ok && id.Previous != image.UUID{}:
-		return reject(ErrCopiedDirectory, "%s has registered node %d before, but the node is missing from its metadata log", dir, id.NodeID)
+		return reject(ErrCopiedDirectory,
+			"%s has registered node %d before, but the node is missing from its metadata log", dir, id.NodeID)
 	case !ok:
 		return nil
 	case node.Directory != id.Directory:
 		return reject(ErrCopiedDirectory, "%s has directory id %s, but node %d is registered with %s",
 			dir, image.FormatUUID(id.Directory), id.NodeID, image.FormatUUID(node.Directory))
 	case node.Incarnation != id.Incarnation && node.Incarnation != id.Previous:
-		return reject(ErrCopiedDirectory, "%s: node %d has since been started from another copy of this directory", dir, id.NodeID)
+		return reject(ErrCopiedDirectory, "%s: node %d has since been started from another copy of this directory", dir,
+			id.NodeID)
 	}
 	return nil
 }

@@ -20,11 +20,14 @@ func TestInitialVoters(t *testing.T) {
 		found   []image.NodeID
 		founder []image.NodeID
 	}{
-		{nil, nil}, {[]image.NodeID{7}, []image.NodeID{7}}, {[]image.NodeID{2, 1}, []image.NodeID{1}}, {[]image.NodeID{3, 1, 2}, []image.NodeID{1, 2, 3}},
-		{[]image.NodeID{4, 3, 1, 2}, []image.NodeID{1, 2, 3}}, {[]image.NodeID{4, 3, 1, 2, 5}, []image.NodeID{1, 2, 3, 4, 5}},
+		{nil, nil}, {[]image.NodeID{7}, []image.NodeID{7}}, {[]image.NodeID{2, 1}, []image.NodeID{1}},
+		{[]image.NodeID{3, 1, 2}, []image.NodeID{1, 2, 3}},
+		{[]image.NodeID{4, 3, 1, 2}, []image.NodeID{1, 2, 3}},
+		{[]image.NodeID{4, 3, 1, 2, 5}, []image.NodeID{1, 2, 3, 4, 5}},
 		{[]image.NodeID{9, 8, 7, 4, 3, 1, 2, 5}, []image.NodeID{1, 2, 3, 4, 5}},
 	} {
-		if f := initialVoters(Discovery{Nodes: test.found}); !slices.Equal(f.voters, test.founder) || (f.missing == "") != (len(f.voters) > 0) {
+		if f := initialVoters(Discovery{Nodes: test.found}); !slices.Equal(f.voters, test.founder) ||
+			(f.missing == "") != (len(f.voters) > 0) {
 			t.Errorf("%v: %+v", test.found, f)
 		}
 	}
@@ -68,7 +71,8 @@ func TestBootstrapUnderFaultsFormsOneCluster(t *testing.T) {
 			c := newCluster()
 			defer c.stop(t)
 			c.adapt = func(cfg *Config) { cfg.Voters, cfg.Discover = nil, c.discoverAll(ids...) }
-			loser := image.NodeID(0) // this node gets a new disk each time; with two nodes and one voter, that could erase the whole cluster
+			// this node gets a new disk each time; with two nodes and one voter, that could erase the whole cluster
+			loser := image.NodeID(0)
 			if len(ids) > 2 {
 				loser = ids[random.IntN(len(ids))]
 			}

@@ -64,7 +64,8 @@ func (n *Node) rejoin(ctx context.Context) error {
 			return fmt.Errorf("%w: %v: %w", errForked, fork, err)
 		}
 	}
-	n.cfg.Logger.Error("discarding diverged metadata log because the other nodes continued without it; replicating theirs",
+	n.cfg.Logger.Error(
+		"discarding diverged metadata log because the other nodes continued without it; replicating theirs",
 		"why", fork.String(), "entries", fork.Entries())
 	id.MetadataReplica = replica
 	id.Incarnation, id.Previous = [16]byte{}, [16]byte{} // the other nodes have no record of its registration

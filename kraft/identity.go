@@ -93,7 +93,9 @@ func (id *Identity) registration(listeners []image.Listener) *controller.Registe
 // has exactly one predecessor, and the file names a new incarnation only when the image holds that predecessor.
 // Regardless of crashes and late commits, the image holds one of the two incarnations in the file. Only another copy of
 // the directory can register a different one.
-func (id Identity) nextIncarnation(incarnation image.UUID, img *image.Image, register func(Identity) error) (Identity, error) {
+func (id Identity) nextIncarnation(
+	incarnation image.UUID, img *image.Image, register func(Identity) error,
+) (Identity, error) {
 	node, ok := img.Node(id.NodeID)
 	if id.registered() && (!ok || node.Incarnation != id.Incarnation) {
 		if err := register(id); err != nil {

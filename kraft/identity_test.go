@@ -15,13 +15,15 @@ import (
 func sampleIdentity() Identity {
 	return Identity{
 		ClusterID: "4L6g3nShT-eMCtK--X86sw", NodeID: 7, Directory: image.UUID{1, 2}, MetadataReplica: 3,
-		Incarnation: image.UUID{4}, Previous: image.UUID{5}, Founders: []Founder{{2, image.UUID{6}}, {7, image.UUID{1, 2}}},
+		Incarnation: image.UUID{4}, Previous: image.UUID{5},
+		Founders: []Founder{{2, image.UUID{6}}, {7, image.UUID{1, 2}}},
 	}
 }
 
 func TestIdentityText(t *testing.T) {
 	want := sampleIdentity()
-	got, err := parseIdentity("# comment\r\n\r\n" + strings.ReplaceAll(formatIdentity(want), "\n", "\r\n") + "future.key=1\n")
+	got, err := parseIdentity("# comment\r\n\r\n" + strings.ReplaceAll(formatIdentity(want), "\n", "\r\n") +
+		"future.key=1\n")
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Fatalf("%+v, %v; want %+v", got, err, want)
 	}
@@ -120,17 +122,21 @@ func TestOpenDirectoryRejects(t *testing.T) {
 		want    error
 		says    string
 	}{
-		{name: "other cluster", id: &Identity{NodeID: 1}, change: func(c *Config) { c.ClusterID = "mine" }, want: ErrOtherCluster,
+		{name: "other cluster", id: &Identity{NodeID: 1}, change: func(c *Config) { c.ClusterID = "mine" },
+			want: ErrOtherCluster,
 			says: `data is a data directory of cluster "c1", but cluster.id is "mine"`},
 		{name: "other node", id: &Identity{NodeID: 2}, want: ErrOtherNode,
 			says: `data is the data directory of node 2, but node.id is 1`},
 		{name: "log lost", id: &Identity{NodeID: 1, Incarnation: image.UUID{1}}, want: ErrMetadataMissing,
 			says: `data has no metadata directory, although node 1 has run from it before`},
-		{name: "identity lost", prepare: []func(vfs.FS) error{mkdir("data/metadata"), write("data/metadata/log")}, want: ErrIdentityMissing,
+		{name: "identity lost", prepare: []func(vfs.FS) error{mkdir("data/metadata"), write("data/metadata/log")},
+			want: ErrIdentityMissing,
 			says: `data holds logs but no meta.properties; restore that file or start with an empty directory`},
-		{name: "identity lost, shards there", prepare: []func(vfs.FS) error{mkdir("data/shards/0")}, want: ErrIdentityMissing,
+		{name: "identity lost, shards there", prepare: []func(vfs.FS) error{mkdir("data/shards/0")},
+			want: ErrIdentityMissing,
 			says: `data holds logs but no meta.properties; restore that file or start with an empty directory`},
-		{name: "identity emptied", prepare: []func(vfs.FS) error{mkdir("data"), write("data/meta.properties")}, want: ErrIdentityCorrupt,
+		{name: "identity emptied", prepare: []func(vfs.FS) error{mkdir("data"), write("data/meta.properties")},
+			want: ErrIdentityCorrupt,
 			says: `data/meta.properties: version="", but this build supports only version 1`},
 	}
 	for _, test := range tests {
@@ -191,18 +197,28 @@ func TestCheckDirectory(t *testing.T) {
 		{"crash before the first registration", Identity{Incarnation: inc(1)}, nil, true},
 		{"registered once", Identity{Incarnation: inc(1)}, []image.Record{node(1)}, true},
 		{"registered twice", Identity{Incarnation: inc(2), Previous: inc(1)}, []image.Record{node(2)}, true},
-		{"crash before the second registration", Identity{Incarnation: inc(2), Previous: inc(1)}, []image.Record{node(1)}, true},
+		{
+			"crash before the second registration", Identity{Incarnation: inc(2), Previous: inc(1)},
+			[]image.Record{node(1)}, true,
+		},
 		{"identity file of an older copy", Identity{Incarnation: inc(1)}, []image.Record{node(3)}, false},
 		{"identity file of a fresh directory", Identity{}, []image.Record{node(1)}, false},
-		{"metadata log of an older copy", Identity{Incarnation: inc(3), Previous: inc(2)}, []image.Record{node(1)}, false},
+		{
+			"metadata log of an older copy", Identity{Incarnation: inc(3), Previous: inc(2)}, []image.Record{node(1)},
+			false,
+		},
 		{"metadata log of another node", Identity{Incarnation: inc(3), Previous: inc(2)}, nil, false},
-		{"directory of another id", Identity{Incarnation: inc(1)}, []image.Record{&image.Node{ID: 1, Incarnation: inc(1)}}, false},
+		{
+			"directory of another id", Identity{Incarnation: inc(1)},
+			[]image.Record{&image.Node{ID: 1, Incarnation: inc(1)}}, false,
+		},
 	}
 	for _, test := range tests {
 		test.id.ClusterID, test.id.NodeID, test.id.Directory = "c1", 1, dir
 		img, err := new(image.Image).Apply(append([]image.Record{&image.Cluster{ID: "c1"}}, test.image...)...)
 		must.OK(t, err)
-		if err := checkDirectory("data", test.id, img); (err == nil) != test.ok || err != nil && !errors.Is(err, ErrCopiedDirectory) {
+		if err := checkDirectory("data", test.id, img); (err == nil) != test.ok ||
+			err != nil && !errors.Is(err, ErrCopiedDirectory) {
 			t.Errorf("%s: %v", test.name, err)
 		}
 	}

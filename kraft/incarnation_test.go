@@ -58,7 +58,9 @@ func (h *history) arrive(choose func(int) int) {
 	for i := 0; i < len(reached); i++ {
 		for _, c := range h.sent {
 			next, _, _ := controller.Run(reached[i], c, 0)
-			if !slices.ContainsFunc(reached, func(img *image.Image) bool { return incarnationIn(img) == incarnationIn(next) }) {
+			if !slices.ContainsFunc(reached, func(img *image.Image) bool {
+				return incarnationIn(img) == incarnationIn(next)
+			}) {
 				reached = append(reached, next)
 			}
 		}

@@ -18,7 +18,8 @@ var ErrTooOld = errors.New("this version is too old for the cluster")
 func (n *Node) checkLevel(ctx context.Context) error {
 	img := n.Image()
 	if level := img.FeatureLevel(); level > n.cfg.maxLevel {
-		return fmt.Errorf("%w: its metadata has feature level %d, but this version supports up to %d; start the node with its previous version",
+		return fmt.Errorf("%w: its metadata has feature level %d, but this version supports up to %d; start the node "+
+			"with its previous version",
 			ErrTooOld, level, n.cfg.maxLevel)
 	}
 	if others, all := n.others(img); all && len(others) == 0 {

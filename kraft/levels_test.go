@@ -32,11 +32,14 @@ func TestRollingUpgrade(t *testing.T) {
 			}
 			n := c.nodes[id]
 			n.cfg.Rack = "west"
-			const want = "a node with a rack or a single role (broker.rack, process.roles) requires feature level 2, but the cluster has 1: upgrade all nodes"
-			if err := n.Register(t.Context(), address); !errors.Is(err, controller.ErrFeatureLevel) || !strings.Contains(err.Error(), want) {
+			const want = "a node with a rack or a single role (broker.rack, process.roles) requires feature level 2, " +
+				"but the cluster has 1: upgrade all nodes"
+			if err := n.Register(t.Context(), address); !errors.Is(err, controller.ErrFeatureLevel) ||
+				!strings.Contains(err.Error(), want) {
 				t.Errorf("a rack among old nodes: %v", err)
 			}
-			if _, err := n.Propose(t.Context(), &controller.PlaceReplicas{Nodes: []image.NodeID{3, 2, 1}}); !errors.Is(err, controller.ErrFeatureLevel) {
+			if _, err := n.Propose(t.Context(), &controller.PlaceReplicas{Nodes: []image.NodeID{3, 2, 1}}); !errors.Is(
+				err, controller.ErrFeatureLevel) {
 				t.Errorf("replicas move among old nodes: %v", err)
 			}
 		}

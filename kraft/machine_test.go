@@ -59,7 +59,8 @@ func entry(index raftlog.Index, commands ...controller.Command) *raftlog.Entry {
 		if i%2 == 1 {
 			cut = len(data) / 2 // the split between head and body is arbitrary
 		}
-		e.Commands = append(e.Commands, raftlog.Applied{Kind: kind, Version: version, Head: data[:cut], Body: data[cut:]})
+		e.Commands = append(e.Commands,
+			raftlog.Applied{Kind: kind, Version: version, Head: data[:cut], Body: data[cut:]})
 	}
 	return e
 }
@@ -129,7 +130,8 @@ func checkImage(t *testing.T, img *image.Image) {
 		next := map[image.ShardID]int32{}
 		for p, home := range topic.Queues {
 			if home.LocalID != next[home.Shard] {
-				t.Errorf("topic %s partition %d is queue %d of shard %d, want %d", topic.Name, p, home.LocalID, home.Shard, next[home.Shard])
+				t.Errorf("topic %s partition %d is queue %d of shard %d, want %d", topic.Name, p, home.LocalID,
+					home.Shard, next[home.Shard])
 			}
 			next[home.Shard]++
 			if got, ok := topic.Partition(home.Shard, home.LocalID); !ok || int(got) != p {
@@ -155,23 +157,35 @@ func randomID(rng *rand.Rand, n int) image.UUID { return image.UUID{0: byte(rng.
 // randomCommand draws commands from a small set of names and ids, so that many conflict. Some are invalid.
 func randomCommand(rng *rand.Rand, index raftlog.Index) controller.Command {
 	name := func() string {
-		return []string{"orders", "orders.v1", "orders_v1", "a.b", "a_b", "%RETRY%g", "%DLQ%g", "retry.g", "ns%x", "ns.x", ""}[rng.IntN(11)]
+		return []string{"orders", "orders.v1", "orders_v1", "a.b", "a_b", "%RETRY%g", "%DLQ%g", "retry.g", "ns%x",
+			"ns.x", ""}[rng.IntN(11)]
 	}
 	node, shard := image.NodeID(rng.IntN(4)), image.ShardID(rng.IntN(4))
 	value := []string{"1", "-1", "delete", "FIFO", "nonsense"}[rng.IntN(5)]
 	ops := []controller.ConfigOp{
-		{Name: []string{image.RetentionMs, image.MessageType, image.Alias, "cleanup.policy", "x"}[rng.IntN(5)], Op: controller.Op(rng.IntN(5)), Value: &value},
+		{
+			Name: []string{image.RetentionMs, image.MessageType, image.Alias, "cleanup.policy", "x"}[rng.IntN(5)],
+			Op:   controller.Op(rng.IntN(5)), Value: &value,
+		},
 	}
 	switch rng.IntN(14) {
 	case 0:
-		return &controller.Bootstrap{ClusterID: "c1", FeatureLevel: controller.FeatureLevel, Slots: 4, Shards: []controller.NewShard{
-			{UID: randomID(rng, 200), Replicas: []image.NodeID{1}}, {UID: image.UUID{9}, Replicas: []image.NodeID{1, 2, 3}},
-		}}
+		return &controller.Bootstrap{ClusterID: "c1", FeatureLevel: controller.FeatureLevel, Slots: 4,
+			Shards: []controller.NewShard{
+				{UID: randomID(rng, 200), Replicas: []image.NodeID{1}},
+				{UID: image.UUID{9}, Replicas: []image.NodeID{1, 2, 3}},
+			}}
 	case 1, 2, 3:
 		return &controller.CreateTopics{
 			Topics: []controller.NewTopic{
-				{Name: name(), ID: image.UUID{2: byte(index), 3: byte(index >> 8)}, Queues: int32(rng.IntN(9)) - 1, Replicas: int16(rng.IntN(3)) - 1, Internal: rng.IntN(2) == 0},
-				{Name: name(), ID: image.UUID{2: byte(index), 3: byte(index >> 8), 4: 1}, Queues: -1, Replicas: -1, Configs: []controller.Config{{Name: image.RetentionMs, Value: &value}}},
+				{
+					Name: name(), ID: image.UUID{2: byte(index), 3: byte(index >> 8)}, Queues: int32(rng.IntN(9)) - 1,
+					Replicas: int16(rng.IntN(3)) - 1, Internal: rng.IntN(2) == 0,
+				},
+				{
+					Name: name(), ID: image.UUID{2: byte(index), 3: byte(index >> 8), 4: 1}, Queues: -1, Replicas: -1,
+					Configs: []controller.Config{{Name: image.RetentionMs, Value: &value}},
+				},
 			},
 			Defaults: controller.Defaults{Queues: 3}, Origin: image.Origin(rng.IntN(3)), ValidateOnly: rng.IntN(8) == 0,
 		}
@@ -180,15 +194,22 @@ func randomCommand(rng *rand.Rand, index raftlog.Index) controller.Command {
 	case 5:
 		return &controller.GrowTopics{Topics: []controller.Growth{{Name: name(), Queues: int32(rng.IntN(20))}}}
 	case 6:
-		return &controller.AlterTopicConfigs{Topics: []controller.ConfigChange{{Name: name(), Replace: rng.IntN(3) == 0, Ops: ops}}}
+		return &controller.AlterTopicConfigs{
+			Topics: []controller.ConfigChange{{Name: name(), Replace: rng.IntN(3) == 0, Ops: ops}},
+		}
 	case 7:
 		on := "true"
 		return &controller.AlterGroupConfigs{Groups: []controller.ConfigChange{
-			{Name: name(), Ops: []controller.ConfigOp{{Name: controller.ConsumeEnable, Op: controller.Op(rng.IntN(2)), Value: &on}}},
+			{
+				Name: name(), Ops: []controller.ConfigOp{
+					{Name: controller.ConsumeEnable, Op: controller.Op(rng.IntN(2)), Value: &on},
+				},
+			},
 		}}
 	case 8, 9:
 		return &controller.RegisterNode{
-			ClusterID: "c1", Node: node, Incarnation: randomID(rng, 3), Previous: randomID(rng, 3), Directory: image.UUID{byte(node)},
+			ClusterID: "c1", Node: node, Incarnation: randomID(rng, 3), Previous: randomID(rng, 3),
+			Directory: image.UUID{byte(node)},
 			Listeners: []image.Listener{{Name: "PLAINTEXT", Protocol: "PLAINTEXT", Host: "h", Port: 1 + rng.IntN(9)}},
 		}
 	case 10:
@@ -199,7 +220,9 @@ func randomCommand(rng *rand.Rand, index raftlog.Index) controller.Command {
 		return &controller.AssignSlots{Slots: []image.Slot{{Number: int32(rng.IntN(5)), Shard: shard}}}
 	default:
 		if rng.IntN(4) == 0 {
-			return &controller.CreateShard{Shard: controller.NewShard{UID: randomID(rng, 9), Replicas: []image.NodeID{node}}}
+			return &controller.CreateShard{
+				Shard: controller.NewShard{UID: randomID(rng, 9), Replicas: []image.NodeID{node}},
+			}
 		}
 		return &controller.AllocateProducerIDs{Node: node, Incarnation: randomID(rng, 3)}
 	}
@@ -208,7 +231,11 @@ func randomCommand(rng *rand.Rand, index raftlog.Index) controller.Command {
 func TestUndecodableCommand(t *testing.T) {
 	m := newMachine()
 	before := m.Hash()
-	e := &raftlog.Entry{Index: 2, Commands: []raftlog.Applied{{Kind: 99, Version: 1}, {Kind: uint8(controller.KindFenceNode), Version: 1, Body: []byte{1}}}}
+	e := &raftlog.Entry{
+		Index: 2, Commands: []raftlog.Applied{
+			{Kind: 99, Version: 1}, {Kind: uint8(controller.KindFenceNode), Version: 1, Body: []byte{1}},
+		},
+	}
 	for i, result := range apply(m, e) {
 		if err, ok := result.(error); !ok || !errors.Is(err, raftlog.ErrUndecodable) {
 			t.Errorf("command %d gives %v", i, result)
@@ -233,7 +260,9 @@ func TestChangedWaitsForNewerImage(t *testing.T) {
 		t.Fatal("an empty entry is no change")
 	default:
 	}
-	apply(m, entry(3, &controller.Bootstrap{ClusterID: "c1", Slots: 1, Shards: []controller.NewShard{{Replicas: []image.NodeID{1}}}}))
+	apply(m, entry(3, &controller.Bootstrap{
+		ClusterID: "c1", Slots: 1, Shards: []controller.NewShard{{Replicas: []image.NodeID{1}}},
+	}))
 	<-waiting
 	<-m.changed(2)
 	if v := m.published.Load().Version(); v != 3 {
@@ -263,13 +292,16 @@ func TestRestoreRejectsBadRecords(t *testing.T) {
 func BenchmarkCreateTenThousandQueues(b *testing.B) {
 	value := "86400000"
 	var log []*raftlog.Entry
-	log = append(log, entry(2, &controller.Bootstrap{ClusterID: "c1", Slots: 64, Shards: []controller.NewShard{{Replicas: []image.NodeID{1}}}}))
+	log = append(log, entry(2, &controller.Bootstrap{
+		ClusterID: "c1", Slots: 64, Shards: []controller.NewShard{{Replicas: []image.NodeID{1}}},
+	}))
 	for batch := range 100 {
 		cmd := &controller.CreateTopics{Origin: image.ByKafka}
 		for n := range 100 {
 			cmd.Topics = append(cmd.Topics, controller.NewTopic{
-				Name: fmt.Sprintf("service.events.%d-%d", batch, n), ID: image.UUID{1, byte(batch), byte(n)}, Queues: 1, Replicas: -1,
-				Configs: []controller.Config{{Name: image.RetentionMs, Value: &value}},
+				Name: fmt.Sprintf("service.events.%d-%d", batch, n), ID: image.UUID{1, byte(batch), byte(n)}, Queues: 1,
+				Replicas: -1,
+				Configs:  []controller.Config{{Name: image.RetentionMs, Value: &value}},
 			})
 		}
 		log = append(log, entry(raftlog.Index(3+batch), cmd))

@@ -36,7 +36,8 @@ var ErrNotSent = errors.New("the request did not reach the node")
 
 // alone reports whether this node is the only voter of a new cluster.
 func (c *Config) alone() bool {
-	return c.Discover == nil && (c.Network == nil || len(c.Voters) == 0 || len(c.Voters) == 1 && c.Voters[0] == c.NodeID)
+	return c.Discover == nil &&
+		(c.Network == nil || len(c.Voters) == 0 || len(c.Voters) == 1 && c.Voters[0] == c.NodeID)
 }
 
 // nodeOf returns the node that hosts a replica of the metadata log.
@@ -64,7 +65,8 @@ func (n *Node) runReconciler(ctx context.Context) {
 	var b balancer
 	for ctx.Err() == nil {
 		once, cancel := context.WithTimeout(ctx, forwardTimeout)
-		if err := n.reconcileCluster(once, &b); err != nil && ctx.Err() == nil && !errors.Is(err, raftlog.ErrNotLeader) {
+		if err := n.reconcileCluster(once, &b); err != nil && ctx.Err() == nil &&
+			!errors.Is(err, raftlog.ErrNotLeader) {
 			n.cfg.Logger.Warn("cluster reconciliation failed; retrying", "err", err)
 		}
 		cancel()
@@ -94,10 +96,13 @@ func (n *Node) reconcileCluster(ctx context.Context, b *balancer) error {
 func (n *Node) founders() (members []image.Member) {
 	id := n.Identity()
 	for i, f := range id.Founders {
-		members = append(members, image.Member{Replica: uint64(i + 1), Node: f.Node, Directory: f.Directory, Voter: true})
+		members = append(members,
+			image.Member{Replica: uint64(i + 1), Node: f.Node, Directory: f.Directory, Voter: true})
 	}
 	if members == nil {
-		members = []image.Member{{Replica: uint64(id.MetadataReplica), Node: id.NodeID, Directory: id.Directory, Voter: true}}
+		members = []image.Member{
+			{Replica: uint64(id.MetadataReplica), Node: id.NodeID, Directory: id.Directory, Voter: true},
+		}
 	}
 	return members
 }

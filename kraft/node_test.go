@@ -23,7 +23,11 @@ import (
 
 // small returns options that keep in-memory files small.
 func small() Options {
-	return Options{Log: raftlog.Options{SegmentBytes: 256 << 10, CommandBytes: 128 << 10, BundleBytes: 16 << 10, ProposalBytes: 1 << 20}}
+	return Options{
+		Log: raftlog.Options{
+			SegmentBytes: 256 << 10, CommandBytes: 128 << 10, BundleBytes: 16 << 10, ProposalBytes: 1 << 20,
+		},
+	}
 }
 
 func config(fs vfs.FS) Config {
@@ -84,7 +88,8 @@ func TestNewClusterAndRestart(t *testing.T) {
 	if !first.Fenced || first.Directory != n.Identity().Directory || first.Listeners[0] != address[0] {
 		t.Errorf("registered as %+v", first)
 	}
-	must.OK(t, errors.Join(n.Show(t.Context()), create(t.Context(), n, "orders", 7), n.ReportLeader(t.Context(), 1, 1, 4)))
+	must.OK(t,
+		errors.Join(n.Show(t.Context()), create(t.Context(), n, "orders", 7), n.ReportLeader(t.Context(), 1, 1, 4)))
 	if shown, _ := n.Image().Node(1); shown.Fenced {
 		t.Error("still fenced after Show")
 	}
@@ -235,20 +240,28 @@ func TestProposalMethods(t *testing.T) {
 	ctx, version := t.Context(), n.Image().Version()
 	must.OK(t, create(ctx, n, "orders", 1))
 	<-n.Changed(version)
-	if r, err := controller.Propose(ctx, n, &controller.GrowTopics{Topics: []controller.Growth{{Name: "orders", Queues: 3}}}); err != nil || r.Topics[0].Err != nil {
+	if r, err := controller.Propose(ctx, n,
+		&controller.GrowTopics{Topics: []controller.Growth{{Name: "orders", Queues: 3}}}); err != nil ||
+		r.Topics[0].Err != nil {
 		t.Errorf("grow: %+v, %v", r, err)
 	}
 	value := "5"
 	ops := []controller.ConfigOp{{Name: image.RetentionMs, Value: &value}}
-	if r, err := controller.Propose(ctx, n, &controller.AlterTopicConfigs{Topics: []controller.ConfigChange{{Name: "orders", Ops: ops}}}); err != nil || r.Outcomes[0].Err != nil {
+	if r, err := controller.Propose(ctx, n,
+		&controller.AlterTopicConfigs{Topics: []controller.ConfigChange{{Name: "orders", Ops: ops}}}); err != nil ||
+		r.Outcomes[0].Err != nil {
 		t.Errorf("alter: %+v, %v", r, err)
 	}
 	value2 := "false"
 	ops = []controller.ConfigOp{{Name: controller.ConsumeEnable, Value: &value2}}
-	if r, err := controller.Propose(ctx, n, &controller.AlterGroupConfigs{Groups: []controller.ConfigChange{{Name: "g", Ops: ops}}}); err != nil || r.Outcomes[0].Err != nil {
+	if r, err := controller.Propose(ctx, n,
+		&controller.AlterGroupConfigs{Groups: []controller.ConfigChange{{Name: "g", Ops: ops}}}); err != nil ||
+		r.Outcomes[0].Err != nil {
 		t.Errorf("alter group: %+v, %v", r, err)
 	}
-	west := &controller.CreateShard{Shard: controller.NewShard{UID: n.NewID(), Name: "west", Replicas: []image.NodeID{1}}}
+	west := &controller.CreateShard{
+		Shard: controller.NewShard{UID: n.NewID(), Name: "west", Replicas: []image.NodeID{1}},
+	}
 	if shard, err := controller.Propose(ctx, n, west); err != nil || shard.ID != 1 {
 		t.Errorf("%+v, %v", shard, err)
 	}
@@ -265,16 +278,20 @@ func TestProposalMethods(t *testing.T) {
 	if s, _ := n.Image().Shard(1); s.Term != 3 || n.Image().SlotShard(5) != 1 {
 		t.Errorf("shard 1 is %+v, slot 5 is on %d", s, n.Image().SlotShard(5))
 	}
-	if r, err := controller.Propose(ctx, n, &controller.DeleteTopics{Topics: []controller.TopicRef{{Name: "orders"}}}); err != nil || r.Topics[0].Err != nil {
+	if r, err := controller.Propose(ctx, n,
+		&controller.DeleteTopics{Topics: []controller.TopicRef{{Name: "orders"}}}); err != nil ||
+		r.Topics[0].Err != nil {
 		t.Errorf("delete: %+v, %v", r, err)
 	}
 	huge := controller.NewTopic{Name: strings.Repeat("x", 200<<10), Queues: 1, Replicas: -1}
-	if _, err := controller.Propose(ctx, n, &controller.CreateTopics{Topics: []controller.NewTopic{huge}}); !errors.Is(err, raftlog.ErrTooLarge) {
+	if _, err := controller.Propose(ctx, n,
+		&controller.CreateTopics{Topics: []controller.NewTopic{huge}}); !errors.Is(err, raftlog.ErrTooLarge) {
 		t.Errorf("huge command: %v", err)
 	}
 	done, cancel := context.WithCancel(ctx)
 	cancel()
-	if _, err := controller.Propose(done, n, &controller.CreateTopics{}); err != nil && !errors.Is(err, raftlog.ErrUnknownOutcome) {
+	if _, err := controller.Propose(done, n, &controller.CreateTopics{}); err != nil &&
+		!errors.Is(err, raftlog.ErrUnknownOutcome) {
 		t.Errorf("cancelled: %v", err)
 	}
 }
@@ -330,7 +347,10 @@ func TestFencing(t *testing.T) {
 		n := start(t, cfg)
 		silent := image.UUID{7}
 		for _, cmd := range []controller.Command{
-			&controller.RegisterNode{ClusterID: n.Image().ClusterID(), Node: 2, Incarnation: silent, Directory: image.UUID{8}, Listeners: address},
+			&controller.RegisterNode{
+				ClusterID: n.Image().ClusterID(), Node: 2, Incarnation: silent, Directory: image.UUID{8},
+				Listeners: address,
+			},
 			&controller.FenceNode{Node: 2, Incarnation: silent},
 		} {
 			if _, err := n.Propose(t.Context(), cmd); err != nil {
@@ -440,7 +460,8 @@ func fill(b *testing.B, n *Node, topics int) {
 	for at := 0; at < topics; at += 100 {
 		cmd := &controller.CreateTopics{Origin: image.ByKafka}
 		for i := range 100 {
-			cmd.Topics = append(cmd.Topics, controller.NewTopic{Name: fmt.Sprintf("topic-%d", at+i), Queues: 1, Replicas: -1})
+			cmd.Topics = append(cmd.Topics,
+				controller.NewTopic{Name: fmt.Sprintf("topic-%d", at+i), Queues: 1, Replicas: -1})
 		}
 		if _, err := controller.Propose(b.Context(), n, cmd); err != nil {
 			b.Fatal(err)

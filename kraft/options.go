@@ -54,7 +54,8 @@ type Config struct {
 	Metrics *metrics.Registry // registry for the log's metrics; may be nil
 	Rand    io.Reader         // for ids; default crypto/rand
 
-	maxLevel int32 // the highest supported feature level, controller.FeatureLevel; tests lower it to simulate older nodes
+	// the highest supported feature level, controller.FeatureLevel; tests lower it to simulate older nodes
+	maxLevel int32
 }
 
 // Discovery is the result of probing the addresses in controller.quorum.bootstrap.servers.
@@ -79,8 +80,8 @@ type Options struct {
 	Heartbeat time.Duration
 	// Session is how long a node stays unfenced without a heartbeat (broker.session.timeout.ms). Default 2.5 s.
 	Session time.Duration
-	// Log are the options of the metadata log. Its defaults differ from raftlog's: segments of 16 MiB, commands of at most
-	// 8 MiB, a checkpoint every 4 MiB of log. Flush is always sync.
+	// Log are the options of the metadata log. Its defaults differ from raftlog's: segments of 16 MiB, commands of at
+	// most 8 MiB, a checkpoint every 4 MiB of log. Flush is always sync.
 	Log raftlog.Options
 }
 
@@ -110,8 +111,10 @@ func (o Options) Validate() error {
 	}
 	check(o.ShardsPerNode > 0 && o.ShardsPerNode <= 1024, "shards per node is %d, must be in 1..1024", o.ShardsPerNode)
 	check(o.Slots > 0 && o.Slots <= image.MaxSlots, "slot count is %d, must be in 1..%d", o.Slots, image.MaxSlots)
-	check(o.ShardName == "" || image.RocketMQLegal(o.ShardName), "shard name %q must be letters, digits, \"_\" or \"-\"", o.ShardName)
-	check(o.Heartbeat > 0 && 2*o.Heartbeat <= o.Session, "heartbeat interval is %v, must be at most half of the session timeout %v",
+	check(o.ShardName == "" || image.RocketMQLegal(o.ShardName),
+		"shard name %q must be letters, digits, \"_\" or \"-\"", o.ShardName)
+	check(o.Heartbeat > 0 && 2*o.Heartbeat <= o.Session,
+		"heartbeat interval is %v, must be at most half of the session timeout %v",
 		o.Heartbeat, o.Session)
 	return errors.Join(errs...)
 }

@@ -63,7 +63,8 @@ func shardReports(img *image.Image, c placement.Cluster) []placement.ShardReport
 	for _, in := range c.Shards {
 		s, _ := img.Shard(in.ID)
 		out := placement.ShardReport{
-			Name: s.Name, Replicas: in.Nodes, Leaving: []image.NodeID{}, Partitions: img.QueuesOn(s.ID), Bytes: in.Bytes,
+			Name: s.Name, Replicas: in.Nodes, Leaving: []image.NodeID{}, Partitions: img.QueuesOn(s.ID),
+			Bytes:  in.Bytes,
 			Moving: s.Moving(), Pinned: s.Pinned, RackViolation: slices.Contains(violations, s.ID),
 		}
 		for _, r := range s.Retiring {
@@ -89,10 +90,14 @@ func moveReport(img *image.Image, m placement.Move, bytes int64) placement.MoveR
 
 // drainWaiting describes what still depends on a drained node, or returns "". It also reports whether the operator must
 // intervene.
-func (n *Node) drainWaiting(img *image.Image, id image.NodeID, r *placement.Report, routes time.Duration) (string, bool) {
+func (n *Node) drainWaiting(
+	img *image.Image, id image.NodeID, r *placement.Report, routes time.Duration,
+) (string, bool) {
 	for s := range img.Shards() {
 		_, desired := s.ReplicaOn(id)
-		planned := slices.ContainsFunc(r.Moves, func(m placement.MoveReport) bool { return m.Shard == s.Name && m.Reason == placement.Evacuate })
+		planned := slices.ContainsFunc(r.Moves, func(m placement.MoveReport) bool {
+			return m.Shard == s.Name && m.Reason == placement.Evacuate
+		})
 		if desired && !planned && len(r.Moves) < placement.MaxReportedMoves {
 			return fmt.Sprintf("no running node has enough free space for a replica of shard %s", s.Name), false
 		}
@@ -111,9 +116,12 @@ func (n *Node) drainWaiting(img *image.Image, id image.NodeID, r *placement.Repo
 	if q, known := img.Quorum(); known {
 		m, _ := q.Member(id)
 		if _, replaceable := controller.VoteSuccessor(img, id); m.Voter && replaceable {
-			return fmt.Sprintf("the node is a voter in the metadata quorum; run duolog node drain %d to transfer its vote", id), true
+			return fmt.Sprintf(
+				"the node is a voter in the metadata quorum; run duolog node drain %d to transfer its vote", id), true
 		} else if m.Voter {
-			return fmt.Sprintf("the node is a voter in the metadata quorum, and no running node can replace it; start a node with the controller role and drain again, or remove the voter with duolog quorum remove %d", id), true
+			return fmt.Sprintf("the node is a voter in the metadata quorum, and no running node can replace it; "+
+				"start a node with the controller role and drain again, or remove the voter with duolog quorum "+
+				"remove %d", id), true
 		}
 		// The log's own membership follows the image one step at a time, and the successor must catch up first.
 		if slices.Contains(n.log.Status().Voters, raftlog.ReplicaID(m.Replica)) {

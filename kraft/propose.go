@@ -86,7 +86,8 @@ func (n *Node) proposeLocal(ctx context.Context, c raftlog.Command) (any, error)
 
 // isLogError distinguishes log errors from rejections by the state machine.
 func isLogError(err error) bool {
-	for _, e := range []error{raftlog.ErrNotLeader, raftlog.ErrUnknownOutcome, raftlog.ErrClosed, raftlog.ErrFailed, raftlog.ErrTooLarge} {
+	for _, e := range []error{raftlog.ErrNotLeader, raftlog.ErrUnknownOutcome, raftlog.ErrClosed, raftlog.ErrFailed,
+		raftlog.ErrTooLarge} {
 		if errors.Is(err, e) {
 			return true
 		}

@@ -178,7 +178,8 @@ type cluster struct {
 
 func newCluster() *cluster {
 	return &cluster{
-		testNetwork: &testNetwork{ends: map[image.NodeID]*endpoint{}}, nodes: map[image.NodeID]*Node{}, disks: map[image.NodeID]*vfs.Fault{},
+		testNetwork: &testNetwork{ends: map[image.NodeID]*endpoint{}}, nodes: map[image.NodeID]*Node{},
+		disks: map[image.NodeID]*vfs.Fault{},
 	}
 }
 
@@ -401,7 +402,8 @@ func TestAdmitNewDiskAndNewNode(t *testing.T) {
 		if err := create(t.Context(), c.nodes[1], "more", 1); err != nil {
 			t.Error(err)
 		}
-		if _, err := c.nodes[1].Propose(t.Context(), &controller.RemoveNode{Node: 4}); !errors.Is(err, controller.ErrNodeInUse) {
+		if _, err := c.nodes[1].Propose(t.Context(), &controller.RemoveNode{Node: 4}); !errors.Is(err,
+			controller.ErrNodeInUse) {
 			t.Errorf("a node that runs is removed: %v", err)
 		}
 	})
@@ -438,7 +440,10 @@ func TestResolveCluster(t *testing.T) {
 		{"they are not known yet", introduction{Node: 1}, []introduction{at(2)}, false, "", ""},
 		{"another node responds in place of a voter", at(1), []introduction{at(3), at(4)}, false, "", ""},
 		{"another list, and a cluster", at(3), []introduction{stranger, member}, false, "c", ""},
-		{"two clusters", at(3), []introduction{member, elsewhere}, false, "", `node 2 belongs to cluster "c" and node 1 to cluster "d"`},
+		{
+			"two clusters", at(3), []introduction{member, elsewhere}, false, "",
+			`node 2 belongs to cluster "c" and node 1 to cluster "d"`,
+		},
 		{"they do not agree", at(1), []introduction{stranger}, false, "", "lists nodes [1 2 3] here and [1] on node 3"},
 	} {
 		got, stranger, err := resolveCluster(c.self, c.responses)
@@ -459,7 +464,10 @@ func TestResolveCluster(t *testing.T) {
 }
 
 func FuzzIntroduction(f *testing.F) {
-	i := introduction{Cluster: "c", Node: 1, Directory: image.UUID{1}, Voters: []image.NodeID{1, 2}, Founders: []Founder{{1, image.UUID{1}}}}
+	i := introduction{
+		Cluster: "c", Node: 1, Directory: image.UUID{1}, Voters: []image.NodeID{1, 2},
+		Founders: []Founder{{1, image.UUID{1}}},
+	}
 	f.Add(i.encode())
 	i.Bare = true
 	f.Add(i.encode())

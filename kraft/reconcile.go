@@ -99,7 +99,8 @@ func (n *Node) move(ctx context.Context, img *image.Image, m placement.Move) err
 	switch {
 	case controller.Balances(img):
 		cmd = &controller.MoveReplicas{Shard: s.ID, Version: s.Version, Nodes: m.To, Optional: !m.Reason.Required()}
-	case m.Reason != placement.Replicate: // below that level, a node with the drained flag may be meant to keep replicas
+	case m.Reason != placement.Replicate:
+		// below that level, a node with the drained flag may be meant to keep replicas
 		return controller.ErrFeatureLevel
 	}
 	if _, err := n.Propose(ctx, cmd); err != nil {

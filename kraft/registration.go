@@ -99,7 +99,8 @@ func (n *Node) setPresence(ctx context.Context, wanted presence) error {
 	}
 	n.setRegistrationState(identity, wanted)
 	if wanted == shown {
-		n.sendHeartbeat() // otherwise the leader, without a heartbeat from this incarnation, would fence it at its next check
+		// otherwise the leader, without a heartbeat from this incarnation, would fence it at its next check
+		n.sendHeartbeat()
 	}
 	return n.fence(ctx, identity.Incarnation, wanted == hidden)
 }
@@ -261,7 +262,8 @@ func (n *Node) unfence(ctx context.Context, b *heartbeatRequest) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.Options.Session)
 	defer cancel()
-	if err := n.proposeFence(ctx, &controller.FenceNode{Node: b.Node, Incarnation: b.Incarnation, Fenced: false}); err != nil {
+	if err := n.proposeFence(ctx,
+		&controller.FenceNode{Node: b.Node, Incarnation: b.Incarnation, Fenced: false}); err != nil {
 		n.cfg.Logger.Warn("failed to unfence node", "node", b.Node, "err", err)
 	}
 }
@@ -277,7 +279,8 @@ func (n *Node) checkSessions(ctx context.Context) {
 	lapsed := n.watch.expired(n.Image(), n.uptime())
 	n.watchMu.Unlock()
 	for _, fence := range lapsed {
-		n.cfg.Logger.Warn("fencing node: no heartbeat within the session timeout", "node", fence.Node, "session", n.cfg.Options.Session)
+		n.cfg.Logger.Warn("fencing node: no heartbeat within the session timeout", "node", fence.Node, "session",
+			n.cfg.Options.Session)
 		if err := n.proposeFence(ctx, fence); err != nil {
 			n.cfg.Logger.Warn("failed to fence node", "node", fence.Node, "err", err)
 		}

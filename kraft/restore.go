@@ -76,7 +76,10 @@ func (r *Restoration) Read() ([]RestoredShard, error) {
 		next.Settled, next.Retiring, next.Before, next.Behind, next.Leader = next.Version, nil, nil, nil, image.NoNode
 		next.Pinned = false
 		changes = append(changes, &next)
-		shards = append(shards, RestoredShard{ID: s.ID, Name: s.Name, UID: raftlog.UID(s.UID), Replica: raftlog.ReplicaID(s.NextReplica), Term: raftlog.Term(s.Term)})
+		shards = append(shards, RestoredShard{
+			ID: s.ID, Name: s.Name, UID: raftlog.UID(s.UID), Replica: raftlog.ReplicaID(s.NextReplica),
+			Term: raftlog.Term(s.Term),
+		})
 	}
 	if r.img, err = m.img.Apply(changes...); err != nil {
 		return nil, err
@@ -105,7 +108,9 @@ func (r *Restoration) singleNodeRecords(img *image.Image) (changes []image.Recor
 	for n := range img.Nodes() {
 		changes = append(changes, image.RemoveNode(n.ID), image.RemoveSettings(n.ID))
 	}
-	member := image.Member{Replica: uint64(r.identity.MetadataReplica), Node: r.Node, Directory: r.identity.Directory, Voter: true}
+	member := image.Member{
+		Replica: uint64(r.identity.MetadataReplica), Node: r.Node, Directory: r.identity.Directory, Voter: true,
+	}
 	return append(changes, &image.Quorum{Next: member.Replica + 1, Members: []image.Member{member}})
 }
 
@@ -119,12 +124,14 @@ func (r *Restoration) Write() error {
 	state := m.Freeze()
 	r.state.Hash, r.state.Records = m.Hash(), state.Records
 	err := raftlog.Create(raftlog.Config{
-		FS: r.FS, Dir: path.Join(r.Dir, MetadataDir), UID: metadataUID(r.identity.ClusterID), Replica: r.identity.MetadataReplica,
+		FS: r.FS, Dir: path.Join(r.Dir, MetadataDir), UID: metadataUID(r.identity.ClusterID),
+		Replica: r.identity.MetadataReplica,
 	}, r.state)
 	if err != nil {
 		return fmt.Errorf("metadata log: %w", err)
 	}
-	if err := vfs.WriteFile(r.FS, path.Join(r.Dir, RestoredFile), []byte("look for committed offsets beyond their queues' ends\n")); err != nil {
+	if err := vfs.WriteFile(r.FS, path.Join(r.Dir, RestoredFile),
+		[]byte("look for committed offsets beyond their queues' ends\n")); err != nil {
 		return err
 	}
 	return writeIdentity(r.FS, r.Dir, r.identity)

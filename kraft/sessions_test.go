@@ -12,7 +12,8 @@ import (
 func TestSessions(t *testing.T) {
 	inc := func(n byte) image.UUID { return image.UUID{n} }
 	img, err := new(image.Image).Apply(
-		&image.Node{ID: 1, Incarnation: inc(1)}, &image.Node{ID: 2, Incarnation: inc(2)}, &image.Node{ID: 3, Incarnation: inc(3), Fenced: true})
+		&image.Node{ID: 1, Incarnation: inc(1)}, &image.Node{ID: 2, Incarnation: inc(2)},
+		&image.Node{ID: 3, Incarnation: inc(3), Fenced: true})
 	must.OK(t, err)
 	s := sessions{timeout: 9 * time.Second}
 	lapsed := func(now time.Duration) (ids []image.NodeID) {

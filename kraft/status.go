@@ -18,8 +18,8 @@ type Quorum struct {
 	Leader image.NodeID // image.NoNode: none is known
 	Term   raftlog.Term
 	Commit raftlog.Index
-	// Members is sorted by node; only a leader knows all of Last and Active. A node that rejoins with a new data directory
-	// is listed twice, as in Kafka: its lost replica as an inactive voter, and the new one as a non-voter.
+	// Members is sorted by node; only a leader knows all of Last and Active. A node that rejoins with a new data
+	// directory is listed twice, as in Kafka: its lost replica as an inactive voter, and the new one as a non-voter.
 	Members []Member
 }
 
@@ -138,8 +138,8 @@ func membersOf(replicas []replica) (members []Member) {
 	return members
 }
 
-// hasSession reports whether a node is unfenced and sends heartbeats. A node that stopped cleanly is fenced, although its
-// session has not expired yet.
+// hasSession reports whether a node is unfenced and sends heartbeats. A node that stopped cleanly is fenced, although
+// its session has not expired yet.
 func (n *Node) hasSession(id image.NodeID) bool {
 	known, ok := n.Image().Node(id)
 	n.watchMu.Lock()
@@ -176,11 +176,13 @@ const maxMembers = 10_000
 func decodeQuorum(b []byte) (Quorum, error) {
 	r := enc.NewReader(b)
 	q := Quorum{
-		Leader: image.NodeID(r.Int(-1, math.MaxInt32)), Term: raftlog.Term(r.Uint(math.MaxUint64)), Commit: raftlog.Index(r.Uint(math.MaxUint64)),
+		Leader: image.NodeID(r.Int(-1, math.MaxInt32)), Term: raftlog.Term(r.Uint(math.MaxUint64)),
+		Commit: raftlog.Index(r.Uint(math.MaxUint64)),
 	}
 	for range r.Count(maxMembers) {
 		q.Members = append(q.Members, Member{
-			Node: image.NodeID(r.Int(-1, math.MaxInt32)), Voter: r.Bool(), Last: raftlog.Index(r.Uint(math.MaxUint64)), Active: r.Bool(),
+			Node: image.NodeID(r.Int(-1, math.MaxInt32)), Voter: r.Bool(), Last: raftlog.Index(r.Uint(math.MaxUint64)),
+			Active: r.Bool(),
 		})
 	}
 	if err := r.Close(); err != nil {

@@ -157,7 +157,8 @@ func benchmarkRatio(b *testing.B, writers, bytes int) {
 	dir := b.TempDir()
 	bare := newBareLog(b, dir)
 	log, err := Open(Config{
-		FS: vfs.Disk{}, Dir: path.Join(dir, "raft"), UID: UID{1}, Replica: 1, Bootstrap: []ReplicaID{1}, Machine: &nullMachine{},
+		FS: vfs.Disk{}, Dir: path.Join(dir, "raft"), UID: UID{1}, Replica: 1, Bootstrap: []ReplicaID{1},
+		Machine: &nullMachine{},
 		Options: Options{SegmentBytes: benchSegments, SpareSegments: 3, CheckpointBytes: benchSegments / 2},
 	})
 	must.OK(b, err)

@@ -37,8 +37,8 @@ type peerClock struct {
 	behind  time.Time // start of the unbroken series of readings more than maxStep behind the local clock; zero if none
 }
 
-// A reading is as old as its message, so messages that waited in a buffer while either process was paused make the peer's
-// clock look slow. They arrive in one burst and current ones follow, whereas real skew shows in every message.
+// A reading is as old as its message, so messages that waited in a buffer while either process was paused make the
+// peer's clock look slow. They arrive in one burst and current ones follow, whereas real skew shows in every message.
 const (
 	// skewConfirmAfter is how long a peer's readings must be behind before the alarm is raised.
 	skewConfirmAfter = 5 * time.Second
@@ -113,7 +113,8 @@ func (c *clock) read() (int64, string) {
 		c.now = slew(c.now.Add(elapsed), target, elapsed, c.maxStep)
 	}
 	if logged := time.UnixMilli(c.last); c.now.Before(logged) {
-		c.now = logged // logged by a fast clock that was since corrected: continue from there at a slower rate instead of stopping
+		// logged by a fast clock that was since corrected: continue from there at a slower rate instead of stopping
+		c.now = logged
 	}
 	c.anchor = time.Now()
 	c.last = max(c.last, c.now.UnixMilli())
@@ -141,7 +142,8 @@ func (c *clock) trustedTime(wall time.Time) (t time.Time, known bool) {
 	reached := offsets[len(offsets)-majority]
 	if reached < -c.maxStep {
 		if confirmed {
-			c.alarm = "this node's clock is " + (-reached).Round(time.Second).String() + " ahead of the majority; using the majority's time"
+			c.alarm = "this node's clock is " + (-reached).Round(time.Second).String() +
+				" ahead of the majority; using the majority's time"
 		}
 		return wall.Add(reached), true
 	}

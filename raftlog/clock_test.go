@@ -18,7 +18,8 @@ func TestClockFollowsTheMajority(t *testing.T) {
 		at := func(want time.Duration, wantAlarm bool) {
 			t.Helper()
 			got, alarm := c.read()
-			if d := time.Duration(got-start)*time.Millisecond - want; d < -2*time.Millisecond || d > 2*time.Millisecond {
+			if d := time.Duration(got-start)*time.Millisecond - want; d < -2*time.Millisecond ||
+				d > 2*time.Millisecond {
 				t.Fatalf("time is %v after the start, want %v", time.Duration(got-start)*time.Millisecond, want)
 			}
 			if (alarm != "") != wantAlarm {
@@ -165,7 +166,8 @@ func TestWrongClocksOfAMinority(t *testing.T) {
 				}
 			}
 			got, alarm := clock.read()
-			if believed := time.Until(time.UnixMilli(got)) > time.Second; believed != c.believed || believed == (alarm != "") {
+			if believed := time.Until(time.UnixMilli(got)) > time.Second; believed != c.believed ||
+				believed == (alarm != "") {
 				t.Errorf("%+v: the time is %v ahead, alarm %q", c, time.Until(time.UnixMilli(got)), alarm)
 			}
 		})

@@ -24,8 +24,9 @@ func quietProfile(voters int) *simProfile {
 	p.voters, p.diskTime = voters, 0
 	p.conditions = simConditions{minDelay: 200 * time.Microsecond, maxDelay: time.Millisecond}
 	p.options = Options{
-		SegmentBytes: 64 << 10, CommandBytes: 40 << 10, BundleBytes: 4 << 10, ProposalBytes: 1 << 20, CheckpointBytes: 16 << 10,
-		HashInterval: 8, SnapshotBytesPerSecond: -1, Foreground: true,
+		SegmentBytes: 64 << 10, CommandBytes: 40 << 10, BundleBytes: 4 << 10, ProposalBytes: 1 << 20,
+		CheckpointBytes: 16 << 10,
+		HashInterval:    8, SnapshotBytesPerSecond: -1, Foreground: true,
 	}.WithDefaults()
 	return p
 }
@@ -178,7 +179,8 @@ func TestEarlyElectionAfterLeaderExit(t *testing.T) {
 			w.sleep(400 * time.Millisecond) // shorter than the election timeout
 			leader, l := w.leader()
 			if leader == nil || dead && leader == old {
-				t.Fatalf("round %d: %v leads after %v is gone\n%s", round, leader, old, strings.Join(w.describe(), "\n"))
+				t.Fatalf("round %d: %v leads after %v is gone\n%s", round, leader, old,
+					strings.Join(w.describe(), "\n"))
 			}
 			w.write(t, l, 20, 100)
 			w.agree(t)
@@ -516,7 +518,8 @@ func TestUncleanLoneVoterWithNewPeersIsRejected(t *testing.T) {
 			w.write(t, l, 10, 10)
 			n.leave(simGone) // the test manages this node itself
 			if peers {
-				n.disk.Inject(vfs.Rule{Kind: vfs.OpCreate, Name: "*.ckpt.tmp", Times: -1}) // keep the change out of every checkpoint
+				// keep the change out of every checkpoint
+				n.disk.Inject(vfs.Rule{Kind: vfs.OpCreate, Name: "*.ckpt.tmp", Times: -1})
 				if err := l.AddLearner(t.Context(), 2); err != nil && !errors.Is(err, ErrUnknownOutcome) {
 					t.Fatal(err)
 				}

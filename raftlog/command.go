@@ -114,7 +114,8 @@ func parseCommands(into []Applied, b []byte, location Location) ([]Applied, erro
 		kind, version := b[at], b[at+1]
 		at += commandHeader
 		if length < head || len(b)-at < length {
-			return into, fmt.Errorf("command at offset %d has length %d, but only %d bytes remain: %w", at, length, len(b)-at, ErrUndecodable)
+			return into, fmt.Errorf("command at offset %d has length %d, but only %d bytes remain: %w", at, length,
+				len(b)-at, ErrUndecodable)
 		}
 		into = append(into, Applied{
 			Kind: kind, Version: version,
@@ -135,7 +136,8 @@ func (p *payload) parse(into []Applied, location Location) ([]Applied, error) {
 	return append(into, Applied{
 		Kind: p.prefix[timeBytes], Version: p.prefix[timeBytes+1], Head: head, Body: p.body,
 		Location: Location{
-			Segment: location.Segment, Offset: location.Offset + timeBytes + commandHeader, Length: uint32(len(head) + len(p.body)),
+			Segment: location.Segment, Offset: location.Offset + timeBytes + commandHeader,
+			Length: uint32(len(head) + len(p.body)),
 		},
 	}), nil
 }

@@ -62,17 +62,20 @@ func TestBundlesKeepOrderAndBounds(t *testing.T) {
 				want = want[1:]
 				weight += int(in.Weight)
 				round += in.Size()
-				if c.Kind != in.Kind || c.Version != in.Version || !bytes.Equal(c.Head, in.Head) || !bytes.Equal(c.Body, in.Body) {
+				if c.Kind != in.Kind || c.Version != in.Version || !bytes.Equal(c.Head, in.Head) ||
+					!bytes.Equal(c.Body, in.Body) {
 					t.Fatalf("command differs: %+v", c)
 				}
 				at := c.Location.Offset - 100
-				if stored := whole[at : at+c.Location.Length]; !bytes.Equal(stored, append(bytes.Clone(in.Head), in.Body...)) {
+				if stored := whole[at : at+c.Location.Length]; !bytes.Equal(stored,
+					append(bytes.Clone(in.Head), in.Body...)) {
 					t.Fatal("place does not hold the command")
 				}
 				if parts[i].Location != c.Location || !bytes.Equal(parts[i].Body, c.Body) {
 					t.Fatal("the two forms of a payload differ")
 				}
-				if b := c.BodyLocation(); int(b.Length) != len(in.Body) || b.Offset != c.Location.Offset+uint32(len(in.Head)) {
+				if b := c.BodyLocation(); int(b.Length) != len(in.Body) ||
+					b.Offset != c.Location.Offset+uint32(len(in.Head)) {
 					t.Fatalf("body place %+v", b)
 				}
 			}
@@ -112,7 +115,8 @@ func TestProposeRejectsInvalidCommands(t *testing.T) {
 }
 
 func FuzzParseCommands(f *testing.F) {
-	f.Add(slices.Concat(bundleSmall([]*Ticket{{command: Command{Kind: 1, Head: []byte("h"), Body: []byte("b")}}}, 10, 5).payload.gather()...))
+	f.Add(slices.Concat(bundleSmall([]*Ticket{{command: Command{Kind: 1, Head: []byte("h"), Body: []byte("b")}}}, 10,
+		5).payload.gather()...))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		commands, err := parseCommands(nil, b, Location{Length: uint32(len(b))})
 		if err != nil {

@@ -164,7 +164,8 @@ func Restore(cfg Config, term Term) error {
 			return err
 		}
 		for _, name := range names {
-			if slices.Contains(sealedPrefixes, sub) || strings.HasSuffix(name, ".log") || strings.HasSuffix(name, ".pack") {
+			if slices.Contains(sealedPrefixes, sub) || strings.HasSuffix(name, ".log") ||
+				strings.HasSuffix(name, ".pack") {
 				if err := l.checkPulled(path.Join(dir, sub, name), sub+name); err != nil {
 					return err
 				}
@@ -190,7 +191,8 @@ func Restore(cfg Config, term Term) error {
 	if err != nil {
 		return err
 	}
-	seg, _, err := segment.Open(l.segmentOptions(firstGeneration), segment.Floor{Index: adopted.Index, Term: adopted.Term, Commit: adopted.Index})
+	seg, _, err := segment.Open(l.segmentOptions(firstGeneration),
+		segment.Floor{Index: adopted.Index, Term: adopted.Term, Commit: adopted.Index})
 	if err != nil {
 		return err
 	}
@@ -216,9 +218,12 @@ func Create(cfg Config, s State) error {
 	}
 	replica := uint64(cfg.Replica)
 	meta := checkpoint.Meta{
-		UID: [16]byte(cfg.UID), Replica: replica, Top: replica, Index: uint64(s.Index), Term: uint64(s.Term), Time: s.Time, Hash: s.Hash,
+		UID: [16]byte(cfg.UID), Replica: replica, Top: replica, Index: uint64(s.Index), Term: uint64(s.Term),
+		Time: s.Time, Hash: s.Hash,
 	}
-	err := l.createWith(meta, &raftpb.ConfState{Voters: []uint64{replica}}, func(emit checkpoint.Emit) error { return s.Records(emit) })
+	err := l.createWith(meta, &raftpb.ConfState{Voters: []uint64{replica}}, func(emit checkpoint.Emit) error {
+		return s.Records(emit)
+	})
 	if err != nil {
 		return err
 	}

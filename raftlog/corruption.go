@@ -179,7 +179,8 @@ func (l *Log) recordCorruption(file string, err error, unreplicated bool) {
 	if unreplicated {
 		err = l.opt.Integrity.Advise(err)
 	}
-	if l.opt.Integrity.record(Corruption{Dir: l.cfg.Dir, File: file, Err: err, Unreplicated: unreplicated, log: l.cfg.UID}) {
+	if l.opt.Integrity.record(Corruption{Dir: l.cfg.Dir, File: file, Err: err, Unreplicated: unreplicated,
+		log: l.cfg.UID}) {
 		l.logger.Error("corrupt file detected", "file", file, "err", err)
 	}
 }

@@ -31,7 +31,8 @@ var (
 	// ErrDiverged means that two replicas computed different states from the same entries.
 	ErrDiverged = errors.New("replica state diverged from the leader's")
 	// ErrUnclean means that the replica may have lost acknowledged entries. It must not rejoin under the same id.
-	ErrUnclean = errors.New("log is missing entries that this node acknowledged: its directory was restored from a copy, or its disk lost writes")
+	ErrUnclean = errors.New("log is missing entries that this node acknowledged: its directory was restored from a " +
+		"copy, or its disk lost writes")
 	// ErrWrongLog means that the directory belongs to another log or replica.
 	ErrWrongLog = errors.New("directory belongs to another log")
 	// ErrReplaced means that the directory belongs to an older replica of the same log. It also matches ErrWrongLog.

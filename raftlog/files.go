@@ -68,9 +68,11 @@ func (l *Log) segmentOptions(generation int) segment.Options {
 	o := segment.Options{
 		FS: l.cfg.FS, Dir: path.Join(l.generationDir(generation), "log"), UID: [16]byte(l.cfg.UID),
 		SegmentBytes: wholeBlocks(l.segmentBytes.Load()), Spare: l.opt.SpareSegments, TailBytes: l.opt.TailBytes,
-		BootID: l.opt.BootID, Foreground: l.opt.Foreground, Logger: l.logger, Now: l.opt.Now, NoReadAhead: l.noReadAhead.Load,
-		RingBytes: 2 * l.opt.TailBytes, NoDirect: l.noDirect.Load, DirectBytes: l.counters.direct, HugePageBytes: l.counters.hugePages,
-		Space: l.opt.Space, AwaitSpace: l.awaitSpace,
+		BootID: l.opt.BootID, Foreground: l.opt.Foreground, Logger: l.logger, Now: l.opt.Now,
+		NoReadAhead: l.noReadAhead.Load,
+		RingBytes:   2 * l.opt.TailBytes, NoDirect: l.noDirect.Load, DirectBytes: l.counters.direct,
+		HugePageBytes: l.counters.hugePages,
+		Space:         l.opt.Space, AwaitSpace: l.awaitSpace,
 	}
 	if l.cfg.Opening != nil {
 		o.Progress = &l.cfg.Opening.checking
@@ -158,7 +160,9 @@ func readIdentity(fs vfs.FS, name string) (Identity, error) {
 // switchTo makes a prepared generation the current one.
 func (l *Log) switchTo(generation int) error {
 	text := fmt.Sprintf(identityFormat, l.cfg.UID, l.cfg.Replica, generation)
-	return l.withSpace(func() error { return vfs.ReplaceFile(l.cfg.FS, path.Join(l.cfg.Dir, currentFile), []byte(text)) })
+	return l.withSpace(func() error {
+		return vfs.ReplaceFile(l.cfg.FS, path.Join(l.cfg.Dir, currentFile), []byte(text))
+	})
 }
 
 // dropGenerationsExcept removes the leftovers of an interrupted creation or snapshot. A failure only wastes space.

@@ -29,7 +29,9 @@ type Fork struct {
 }
 
 func (f *Fork) String() string {
-	return fmt.Sprintf("entries %d to %d are committed on this replica but missing from the log of replica %d, the leader in term %d", f.At, f.Last, f.Leader, f.Term)
+	return fmt.Sprintf(
+		"entries %d to %d are committed on this replica but missing from the log of replica %d, the leader in term %d",
+		f.At, f.Last, f.Leader, f.Term)
 }
 
 // Entries returns the known number of committed entries that this replica has and the leader lacks.
@@ -94,7 +96,8 @@ func (h *host) forkedAt(in *incoming) uint64 {
 		if e.GetIndex() > commit {
 			break
 		}
-		if own, err := h.l.seg().ReadEntry(e.GetIndex()); err == nil && (own.Term != e.GetTerm() || own.CRC != in.sums[i]) {
+		if own, err := h.l.seg().ReadEntry(e.GetIndex()); err == nil &&
+			(own.Term != e.GetTerm() || own.CRC != in.sums[i]) {
 			return e.GetIndex()
 		}
 	}
@@ -109,7 +112,8 @@ func (l *Log) snapshotForkedAt(dir string) uint64 {
 	if err != nil {
 		return 0
 	}
-	if theirs, err := segment.CopiedTerm(l.cfg.FS, [16]byte(l.cfg.UID), path.Join(dir, "log"), commit); err == nil && theirs != own {
+	if theirs, err := segment.CopiedTerm(l.cfg.FS, [16]byte(l.cfg.UID), path.Join(dir, "log"), commit); err == nil &&
+		theirs != own {
 		return commit
 	}
 	return 0

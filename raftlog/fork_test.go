@@ -68,7 +68,8 @@ func TestForkIsDetected(t *testing.T) {
 					}
 					_, l := w.awaitLeader(t)
 					w.write(t, l, later, 100)
-					youngest.ownLedger.Store(newSimLedger(func(string) {})) // it will apply entries that the others lack
+					// it will apply entries that the others lack
+					youngest.ownLedger.Store(newSimLedger(func(string) {}))
 					youngest.start()
 					w.sleep(10 * time.Second)
 					if odd, _ := youngest.running(); odd.Fork() == nil { // it may have crashed during startup

@@ -42,7 +42,8 @@ func (h *host) announce(index, hash uint64) {
 	}
 	head := binary.LittleEndian.AppendUint64(nil, index)
 	head = binary.LittleEndian.AppendUint64(head, hash)
-	b := bundleSmall([]*Ticket{{command: Command{Kind: kindHashCheck, Version: 1, Head: head}}}, len(head)+commandHeader, 0)
+	b := bundleSmall([]*Ticket{{command: Command{Kind: kindHashCheck, Version: 1, Head: head}}},
+		len(head)+commandHeader, 0)
 	b.tickets, b.internal = nil, true
 	h.internal = append(h.internal, b)
 }
@@ -68,7 +69,8 @@ func (a *applier) applyInternal(c *Applied) error {
 		return nil // this replica started from a later checkpoint
 	}
 	if noted.hash != hash {
-		return fmt.Errorf("%w: at entry %d the state hash is %016x, the leader's is %016x", ErrDiverged, index, noted.hash, hash)
+		return fmt.Errorf("%w: at entry %d the state hash is %016x, the leader's is %016x", ErrDiverged, index,
+			noted.hash, hash)
 	}
 	a.hashes.checked.Add(1)
 	return nil

@@ -34,13 +34,14 @@ type host struct {
 	store *storage
 	clock *clock
 
-	backlog     []*Ticket          // proposals taken from the inbox, not yet proposed to raft
-	placing     map[uint64]*bundle // by serial: proposed, not yet seen in a Ready
-	serial      uint64             // last serial number
-	waiting     map[uint64][]*bundle
-	retries     []*bundle             // definitely not stored; proposed again before anything else
-	swept       uint64                // term of the newest entry handed to the applier
-	incarnation uint64                // random; distinguishes this host's marks in entries and messages from those of earlier hosts
+	backlog []*Ticket          // proposals taken from the inbox, not yet proposed to raft
+	placing map[uint64]*bundle // by serial: proposed, not yet seen in a Ready
+	serial  uint64             // last serial number
+	waiting map[uint64][]*bundle
+	retries []*bundle // definitely not stored; proposed again before anything else
+	swept   uint64    // term of the newest entry handed to the applier
+	// random; distinguishes this host's marks in entries and messages from those of earlier hosts
+	incarnation uint64
 	pending     map[entryKey]*payload // entries proposed or received here, until they are handed to the applier
 	received    uint64                // upper bound on the indexes of received entries in pending
 	buffers     raftBuffers
@@ -71,9 +72,11 @@ type host struct {
 
 func newHost(l *Log, newest *checkpoint.Snapshot, conf *raftpb.ConfState) (*host, error) {
 	h := &host{
-		l: l, placing: map[uint64]*bundle{}, waiting: map[uint64][]*bundle{}, pending: map[entryKey]*payload{}, buffers: raftBuffers{},
+		l: l, placing: map[uint64]*bundle{}, waiting: map[uint64][]*bundle{}, pending: map[entryKey]*payload{},
+		buffers: raftBuffers{},
 		changes: map[uint64]chan<- error{}, flow: flow{peers: map[uint64]peerSpace{}},
-		clock: newClock(uint64(l.cfg.Replica), l.opt.Now, l.opt.MaxClockStep, newest.Time), swept: newest.Term, incarnation: newIncarnation(),
+		clock: newClock(uint64(l.cfg.Replica), l.opt.Now, l.opt.MaxClockStep, newest.Time), swept: newest.Term,
+		incarnation: newIncarnation(),
 	}
 	h.clock.setVoters(conf.Voters)
 	segs := l.seg().Segments()
@@ -89,8 +92,9 @@ func newHost(l *Log, newest *checkpoint.Snapshot, conf *raftpb.ConfState) (*host
 		ID: uint64(l.cfg.Replica), ElectionTick: l.opt.ElectionTicks, HeartbeatTick: l.opt.HeartbeatTicks,
 		Storage: h.store, Applied: newest.Index, AsyncStorageWrites: true,
 		MaxSizePerMsg: uint64(l.opt.MessageBytes), MaxCommittedSizePerReady: uint64(l.opt.ApplyBytes),
-		MaxInflightMsgs: l.opt.InflightMessages, MaxInflightBytes: uint64(l.opt.MessageBytes) * uint64(l.opt.InflightMessages),
-		CheckQuorum: true, PreVote: true, DisableProposalForwarding: true, StepDownOnRemoval: true,
+		MaxInflightMsgs:  l.opt.InflightMessages,
+		MaxInflightBytes: uint64(l.opt.MessageBytes) * uint64(l.opt.InflightMessages),
+		CheckQuorum:      true, PreVote: true, DisableProposalForwarding: true, StepDownOnRemoval: true,
 		Logger: raftLogger{l.logger},
 	})
 	if err != nil {
@@ -223,7 +227,8 @@ func (h *host) stepPeer(in *incoming) {
 	}
 	if m.GetType() == raftpb.MsgHeartbeat && m.GetTerm() >= h.rn.BasicStatus().HardState.GetTerm() {
 		if last := h.lastIndex(); m.GetCommit() > last && !h.l.faults.trustPeers {
-			h.l.fail(fmt.Errorf("%w: leader commit index is %d, last local index is %d", ErrUnclean, m.GetCommit(), last))
+			h.l.fail(fmt.Errorf("%w: leader commit index is %d, last local index is %d", ErrUnclean, m.GetCommit(),
+				last))
 			return
 		}
 	}
@@ -318,7 +323,9 @@ func (h *host) propose(afterWrite bool) {
 		h.placing[h.serial] = b
 		entries[i] = &raftpb.Entry{Data: binary.LittleEndian.AppendUint64(nil, h.serial)}
 	}
-	err := h.rn.Step(&raftpb.Message{Type: raftpb.MsgProp.Enum(), From: proto.Uint64(uint64(h.l.cfg.Replica)), Entries: entries})
+	err := h.rn.Step(&raftpb.Message{
+		Type: raftpb.MsgProp.Enum(), From: proto.Uint64(uint64(h.l.cfg.Replica)), Entries: entries,
+	})
 	if err != nil { // dropped: nothing was appended; a later turn retries or rejects
 		for i := range bundles {
 			delete(h.placing, h.serial-uint64(i))
@@ -505,7 +512,8 @@ func (h *host) publish(conf *raftpb.ConfState) {
 	st := h.rn.BasicStatus()
 	_, alarm := h.clock.read()
 	v := &view{
-		term: st.HardState.GetTerm(), leader: st.Lead, role: st.RaftState, commit: st.HardState.GetCommit(), conf: conf, alarm: alarm,
+		term: st.HardState.GetTerm(), leader: st.Lead, role: st.RaftState, commit: st.HardState.GetCommit(), conf: conf,
+		alarm: alarm,
 	}
 	old := h.l.view.Load()
 	if conf == nil {

@@ -191,10 +191,12 @@ func Verify(fs vfs.FS, dir string) (VerifyReport, error) {
 	}
 	out := VerifyReport{
 		Identity: id, First: Index(r.First), Last: Index(r.Last), Term: Term(r.Hard.Term), Vote: ReplicaID(r.Hard.Vote),
-		Commit: Index(r.Hard.Commit), Clean: r.Clean, TornBytes: r.Torn.Torn, TornOffset: r.Torn.Offset, Problems: r.Problems,
+		Commit: Index(r.Hard.Commit), Clean: r.Clean, TornBytes: r.Torn.Torn, TornOffset: r.Torn.Offset,
+		Problems: r.Problems,
 	}
 	if UID(r.UID) != id.UID {
-		out.Problems = append(out.Problems, fmt.Errorf("%w: segments of log %s in the directory of %s", ErrWrongLog, UID(r.UID), id.UID))
+		out.Problems = append(out.Problems,
+			fmt.Errorf("%w: segments of log %s in the directory of %s", ErrWrongLog, UID(r.UID), id.UID))
 	}
 	packed, corrupt, err := packs.List(fs, path.Join(gen, "packs"), path.Join(gen, mergedDir), id.UID)
 	if err != nil {
@@ -227,7 +229,8 @@ func Verify(fs vfs.FS, dir string) (VerifyReport, error) {
 		out.Checkpoints = append(out.Checkpoints, Index(c.Index))
 	}
 	// Entries lost at the end look like a torn tail if no frame follows them. Only the checkpoint reveals the loss.
-	if len(out.Problems) == 0 && len(out.Checkpoints) > 0 && (out.Checkpoints[0] > out.Last || out.Checkpoints[0]+1 < out.First) {
+	if len(out.Problems) == 0 && len(out.Checkpoints) > 0 &&
+		(out.Checkpoints[0] > out.Last || out.Checkpoints[0]+1 < out.First) {
 		out.Problems = append(out.Problems, fmt.Errorf("%w: %s has entries %d to %d, but the checkpoint is at entry %d",
 			ErrCorrupt, path.Join(gen, "log"), out.First, out.Last, out.Checkpoints[0]))
 	}

@@ -35,7 +35,8 @@ func (s *termRecorder) lead(ctx context.Context, term Term) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.leading = false
-	if now, serving := s.log.servedTerm(); serving && now == term && errors.Is(context.Cause(ctx), ErrNotLeader) && s.log.ctx.Err() == nil {
+	if now, serving := s.log.servedTerm(); serving && now == term && errors.Is(context.Cause(ctx), ErrNotLeader) &&
+		s.log.ctx.Err() == nil {
 		s.wrong = append(s.wrong, "ended while the replica leads")
 	}
 }
@@ -87,7 +88,8 @@ func TestLeadFollowsTheLeadership(t *testing.T) {
 		cancel()
 		running.Wait()
 		for n, s := range all {
-			if began, _ := s.now(); len(s.wrong) > 0 || !slices.IsSorted(began) || len(slices.Compact(began)) != len(s.began) {
+			if began, _ := s.now(); len(s.wrong) > 0 || !slices.IsSorted(began) ||
+				len(slices.Compact(began)) != len(s.began) {
 				t.Errorf("%v: terms %v, %v", n, began, s.wrong)
 			}
 		}

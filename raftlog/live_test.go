@@ -80,7 +80,8 @@ func TestSnapshotRateChangesAtRunTime(t *testing.T) {
 			began := time.Now()
 			copying.spend(4 << 20)
 			if err := copying.wait(nil); err != nil || time.Since(began) != test.want {
-				t.Errorf("4 MiB at %d bytes a second take %v, want %v (%v)", test.perSecond, time.Since(began), test.want, err)
+				t.Errorf("4 MiB at %d bytes a second take %v, want %v (%v)", test.perSecond, time.Since(began),
+					test.want, err)
 			}
 		}
 	})

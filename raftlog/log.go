@@ -126,8 +126,10 @@ func prepare(cfg Config) (*Log, error) {
 	l.suspects.wake, l.replacement = notify.NewSignal(), make(chan struct{})
 	l.inbox = newInbox(l.opt.OverlapBytes)
 	l.times = newLatencies(cfg.Metrics)
-	l.counters.direct = cfg.Metrics.Counter("duolog_log_direct_bytes_total", "Bytes written with direct I/O, bypassing the page cache.")
-	l.counters.hugePages = cfg.Metrics.Counter("duolog_log_huge_page_bytes_total", "Bytes read from disk into huge pages for lagging readers.")
+	l.counters.direct = cfg.Metrics.Counter("duolog_log_direct_bytes_total",
+		"Bytes written with direct I/O, bypassing the page cache.")
+	l.counters.hugePages = cfg.Metrics.Counter("duolog_log_huge_page_bytes_total",
+		"Bytes read from disk into huge pages for lagging readers.")
 	l.ctx, l.stop = context.WithCancelCause(context.Background())
 	if err := l.openFiles(); err != nil {
 		return nil, fmt.Errorf("log %s: %w", cfg.Dir, err)
@@ -226,7 +228,8 @@ func (l *Log) Close() error {
 		l.tasks.Wait()
 		l.applier.awaitCheckpoint()
 		l.installReplacement()
-		l.seg().SetCommit(l.applied.Load()) // applied entries are stored locally; a higher index might refer to entries that are not
+		// applied entries are stored locally; a higher index might refer to entries that are not
+		l.seg().SetCommit(l.applied.Load())
 		l.closed = l.seg().Close()
 		l.files.Load().close()
 		if err := l.Failed(); err != nil {
@@ -236,7 +239,8 @@ func (l *Log) Close() error {
 	return l.closed
 }
 
-// Crash abandons the replica as a process kill would: nothing more is written, synced or marked. Only simulations use it.
+// Crash abandons the replica as a process kill would: nothing more is written, synced or marked. Only simulations use
+// it.
 func (l *Log) Crash() {
 	l.stop(ErrClosed)
 	l.inbox.wake.Notify()

@@ -16,11 +16,14 @@ import (
 )
 
 var smallOptions = Options{
-	SegmentBytes: 64 << 10, CommandBytes: 40 << 10, BundleBytes: 4 << 10, CheckpointBytes: 32 << 10, ProposalBytes: 1 << 20,
+	SegmentBytes: 64 << 10, CommandBytes: 40 << 10, BundleBytes: 4 << 10, CheckpointBytes: 32 << 10,
+	ProposalBytes: 1 << 20,
 }
 
 func loneConfig(fs vfs.FS, m Machine) Config {
-	return Config{FS: fs, Dir: "shard", UID: UID{7}, Replica: 1, Bootstrap: []ReplicaID{1}, Machine: m, Options: smallOptions}
+	return Config{
+		FS: fs, Dir: "shard", UID: UID{7}, Replica: 1, Bootstrap: []ReplicaID{1}, Machine: m, Options: smallOptions,
+	}
 }
 
 func openLone(t *testing.T, fs vfs.FS) (*Log, *listMachine) {
@@ -62,7 +65,8 @@ func TestTicketReturnsApplyResult(t *testing.T) {
 		t.Fatalf("large command: %v", got)
 	}
 	e, err := l.ReadEntry(applied())
-	if err != nil || len(e.Commands) != 1 || !bytes.Equal(e.Commands[0].Body, big) || string(e.Commands[0].Head) != "head" {
+	if err != nil || len(e.Commands) != 1 || !bytes.Equal(e.Commands[0].Body, big) ||
+		string(e.Commands[0].Head) != "head" {
 		t.Fatalf("entry read back: %v", err)
 	}
 	buf := make([]byte, len(big))
@@ -134,7 +138,8 @@ func TestRestartReplaysOnlyAfterCheckpoint(t *testing.T) {
 		if m2.restored <= genesis {
 			t.Fatalf("round %d: no checkpoint was used", round)
 		}
-		if replay := len(m2.order); replay > 160 { // proposals block once four times CheckpointBytes are not checkpointed
+		if replay := len(m2.order); replay > 160 {
+			// proposals block once four times CheckpointBytes are not checkpointed
 			t.Fatalf("round %d: %d commands were replayed", round, replay)
 		}
 		if m2.timeDecreased || m.timeDecreased {
@@ -259,7 +264,8 @@ func TestPowerLossAtEveryOperation(t *testing.T) {
 		}
 		defer l.Crash()
 		for i := range commands {
-			if _, err := l.Propose(set(fmt.Sprint(i), strings.Repeat("x", 9000))).Wait(context.Background()); err != nil {
+			if _, err := l.Propose(set(fmt.Sprint(i), strings.Repeat("x", 9000))).
+				Wait(context.Background()); err != nil {
 				return i
 			}
 			if i%8 == 7 {
@@ -271,7 +277,8 @@ func TestPowerLossAtEveryOperation(t *testing.T) {
 		_ = l.Close()
 		return commands
 	}
-	for trial := range (vfs.Plan{Seed: 3, Tears: 1, Losses: []vfs.Loss{vfs.DropUnsynced, vfs.KeepUnsynced, vfs.RandomLoss(5)}}).Trials() {
+	for trial := range (vfs.Plan{Seed: 3, Tears: 1,
+		Losses: []vfs.Loss{vfs.DropUnsynced, vfs.KeepUnsynced, vfs.RandomLoss(5)}}).Trials() {
 		acked := run(trial.FS)
 		for loss, after := range trial.Reboots() {
 			m := newListMachine()

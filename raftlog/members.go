@@ -68,7 +68,8 @@ func (h *host) proposeChange(kind raftpb.ConfChangeType, id uint64, done chan<- 
 	}
 	h.serial++
 	change := &raftpb.ConfChangeV2{
-		Changes: []*raftpb.ConfChangeSingle{{Type: kind.Enum(), NodeId: &id}}, Context: append(h.changeMark(h.serial), more...),
+		Changes: []*raftpb.ConfChangeSingle{{Type: kind.Enum(), NodeId: &id}},
+		Context: append(h.changeMark(h.serial), more...),
 	}
 	if err := h.rn.ProposeConfChange(change); err != nil {
 		if h.transfer { // raft drops proposals until the next leader is elected

@@ -29,7 +29,8 @@ func (m *uniformMachine) Apply(e *Entry, results []any) {
 func checkUniform(e *Entry) error {
 	for _, c := range e.Commands {
 		if n := bytes.Count(c.Body, c.Body[:1]); n != len(c.Body) || c.Body[0] != c.Head[0] {
-			return fmt.Errorf("entry %d: a command of %x has %d other bytes of %d", e.Index, c.Head, len(c.Body)-n, len(c.Body))
+			return fmt.Errorf("entry %d: a command of %x has %d other bytes of %d", e.Index, c.Head, len(c.Body)-n,
+				len(c.Body))
 		}
 	}
 	return nil
@@ -103,7 +104,8 @@ func TestClusterMemoryIsReused(t *testing.T) {
 		}
 		w.net.mu.Unlock()
 		for range 200 {
-			attempt, ticket := w.propose(l, simKey{client: 1, sequence: w.ledger.serial + 1}, make([]byte, p.options.BundleBytes))
+			attempt, ticket := w.propose(l, simKey{client: 1, sequence: w.ledger.serial + 1},
+				make([]byte, p.options.BundleBytes))
 			if _, err := ticket.Wait(t.Context()); err != nil {
 				t.Fatal(err)
 			}

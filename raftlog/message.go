@@ -83,7 +83,8 @@ func (h *host) encode(m *raftpb.Message) Message {
 	}
 	head = append(head, messageVersion, flags, byte(m.GetType()))
 	for _, v := range []uint64{
-		m.GetTo(), m.GetFrom(), m.GetTerm(), m.GetLogTerm(), m.GetIndex(), m.GetCommit(), h.voteField(m), m.GetRejectHint(),
+		m.GetTo(), m.GetFrom(), m.GetTerm(), m.GetLogTerm(), m.GetIndex(), m.GetCommit(), h.voteField(m),
+		m.GetRejectHint(),
 		uint64(h.l.opt.Now().UnixMilli()),
 	} {
 		head = le.AppendUint64(head, v)
@@ -133,7 +134,8 @@ type incoming struct {
 func decodeMessage(b []byte) (*incoming, error) {
 	le := binary.LittleEndian
 	if len(b) < messageFixed+4 || b[0] != messageVersion {
-		return nil, fmt.Errorf("%w: %d bytes do not start with a version %d header", ErrBadMessage, len(b), messageVersion)
+		return nil, fmt.Errorf("%w: %d bytes do not start with a version %d header", ErrBadMessage, len(b),
+			messageVersion)
 	}
 	var f [9]uint64
 	for i := range f {
@@ -191,7 +193,8 @@ func decodeEntries(b []byte, head, body, count int) ([]*raftpb.Entry, []uint32, 
 		h := b[head+i*messageEntry:]
 		index, term, length, crc := le.Uint64(h[1:]), le.Uint64(h[9:]), int(le.Uint32(h[17:])), le.Uint32(h[21:])
 		if length > len(b)-body {
-			return nil, nil, fmt.Errorf("%w: entry %d has length %d, but only %d bytes remain", ErrBadMessage, index, length, len(b)-body)
+			return nil, nil, fmt.Errorf("%w: entry %d has length %d, but only %d bytes remain", ErrBadMessage, index,
+				length, len(b)-body)
 		}
 		data := b[body : body+length : body+length]
 		body += length
@@ -226,8 +229,10 @@ func (l *Log) Step(b []byte, block *memory.Block) error {
 		return fmt.Errorf("%w: recipient is %d, this replica is %d", ErrOtherReplica, m.GetTo(), l.cfg.Replica)
 	}
 	switch m.GetType() {
-	case raftpb.MsgHup, raftpb.MsgBeat, raftpb.MsgProp, raftpb.MsgUnreachable, raftpb.MsgSnapStatus, raftpb.MsgCheckQuorum,
-		raftpb.MsgStorageAppend, raftpb.MsgStorageAppendResp, raftpb.MsgStorageApply, raftpb.MsgStorageApplyResp, raftpb.MsgForgetLeader:
+	case raftpb.MsgHup, raftpb.MsgBeat, raftpb.MsgProp, raftpb.MsgUnreachable, raftpb.MsgSnapStatus,
+		raftpb.MsgCheckQuorum,
+		raftpb.MsgStorageAppend, raftpb.MsgStorageAppendResp, raftpb.MsgStorageApply, raftpb.MsgStorageApplyResp,
+		raftpb.MsgForgetLeader:
 		return fmt.Errorf("%w: message type %s is local only", ErrBadMessage, m.GetType())
 	}
 	if m.GetType() == raftpb.MsgSnap && m.Snapshot.GetMetadata().GetIndex() == 0 {

@@ -46,7 +46,8 @@ func sampleMessages() []*raftpb.Message {
 	beat.Context, beat.Commit = []byte("context"), proto.Uint64(math.MaxUint64)
 	snap := base(raftpb.MsgSnap)
 	snap.Snapshot = &raftpb.Snapshot{Data: []byte("manifest"), Metadata: &raftpb.SnapshotMetadata{
-		Index: proto.Uint64(40), Term: proto.Uint64(6), ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3}, Learners: []uint64{9}},
+		Index: proto.Uint64(40), Term: proto.Uint64(6),
+		ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3}, Learners: []uint64{9}},
 	}}
 	vote := base(raftpb.MsgVoteResp)
 	vote.Vote = proto.Uint64(3)
@@ -142,7 +143,8 @@ func repairHead(b []byte) []byte {
 		return b
 	}
 	at := messageFixed - 12
-	end := uint64(messageFixed) + uint64(le.Uint32(b[at:])) + uint64(le.Uint32(b[at+4:])) + uint64(le.Uint32(b[at+8:]))*messageEntry
+	end := uint64(messageFixed) + uint64(le.Uint32(b[at:])) + uint64(le.Uint32(b[at+4:])) +
+		uint64(le.Uint32(b[at+8:]))*messageEntry
 	if end+4 <= uint64(len(b)) {
 		le.PutUint32(b[end:], crc32c.Sum(b[:end]))
 	}
@@ -188,15 +190,19 @@ func hostileMessage(rng *rand.Rand, to ReplicaID, s Status) []byte {
 	}
 	kind := raftpb.MessageType(rng.IntN(len(raftpb.MessageType_name)))
 	m := &raftpb.Message{
-		Type: &kind, To: proto.Uint64(uint64(to)), From: near(uint64(s.Leader)), Term: near(uint64(s.Term)), LogTerm: near(uint64(s.Term)),
-		Index: near(uint64(s.Last)), Commit: near(uint64(s.Commit)), Vote: near(1), RejectHint: near(uint64(s.Last)),
+		Type: &kind, To: proto.Uint64(uint64(to)), From: near(uint64(s.Leader)), Term: near(uint64(s.Term)),
+		LogTerm: near(uint64(s.Term)),
+		Index:   near(uint64(s.Last)), Commit: near(uint64(s.Commit)), Vote: near(1), RejectHint: near(uint64(s.Last)),
 		Reject: proto.Bool(rng.IntN(2) == 0),
 	}
 	if rng.IntN(2) == 0 {
 		m.Context = make([]byte, rng.IntN(20))
 	}
 	for i := range rng.IntN(4) {
-		e := &raftpb.Entry{Index: proto.Uint64(m.GetIndex() + 1 + uint64(i)), Term: near(uint64(s.Term)), Type: raftpb.EntryNormal.Enum()}
+		e := &raftpb.Entry{
+			Index: proto.Uint64(m.GetIndex() + 1 + uint64(i)), Term: near(uint64(s.Term)),
+			Type: raftpb.EntryNormal.Enum(),
+		}
 		if rng.IntN(4) == 0 {
 			e.Index = near(uint64(s.Last))
 		}
@@ -210,9 +216,11 @@ func hostileMessage(rng *rand.Rand, to ReplicaID, s Status) []byte {
 		m.Entries = append(m.Entries, e)
 	}
 	if rng.IntN(4) == 0 || kind == raftpb.MsgSnap {
-		m.Snapshot = &raftpb.Snapshot{Data: []byte(`{"Files":[{"Name":"log/../../x","Bytes":99999999999}]}`), Metadata: &raftpb.SnapshotMetadata{
-			Index: near(uint64(s.Last)), Term: near(uint64(s.Term)), ConfState: &raftpb.ConfState{Voters: []uint64{*near(1)}},
-		}}
+		m.Snapshot = &raftpb.Snapshot{Data: []byte(`{"Files":[{"Name":"log/../../x","Bytes":99999999999}]}`),
+			Metadata: &raftpb.SnapshotMetadata{
+				Index: near(uint64(s.Last)), Term: near(uint64(s.Term)),
+				ConfState: &raftpb.ConfState{Voters: []uint64{*near(1)}},
+			}}
 	}
 	return encodeMessage(m)
 }

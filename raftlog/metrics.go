@@ -25,7 +25,8 @@ func newLatencies(r *metrics.Registry) latencies {
 		queued: r.Histogram("duolog_log_queue_seconds",
 			"Time that commands were queued before a write round took them; the longest per entry.", metrics.Latencies),
 		stored: r.Histogram("duolog_log_store_seconds",
-			"Time from the start of a write round until an entry was written, synced, committed and applied.", metrics.Latencies),
+			"Time from the start of a write round until an entry was written, synced, committed and applied.",
+			metrics.Latencies),
 	}
 }
 

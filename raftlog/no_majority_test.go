@@ -21,13 +21,15 @@ func TestQuorumLoss(t *testing.T) {
 			}
 			began := time.Now()
 			_, ticket := w.propose(l, simKey{client: 1, sequence: w.ledger.serial + 1}, make([]byte, size))
-			if _, err := ticket.Wait(t.Context()); !errors.Is(err, ErrMajorityLost) || !errors.Is(err, ErrUnknownOutcome) {
+			if _, err := ticket.Wait(t.Context()); !errors.Is(err, ErrMajorityLost) ||
+				!errors.Is(err, ErrUnknownOutcome) {
 				t.Errorf("a command of %d bytes that a majority can't get: %v", size, err)
 			}
 			if took := time.Since(began); took > 6*time.Second {
 				t.Errorf("it was answered after %v", took)
 			}
-			if _, err := l.Propose(Command{Kind: simKind}).Wait(t.Context()); !errors.Is(err, ErrNoMajority) || !errors.Is(err, ErrNotLeader) {
+			if _, err := l.Propose(Command{Kind: simKind}).Wait(t.Context()); !errors.Is(err, ErrNoMajority) ||
+				!errors.Is(err, ErrNotLeader) {
 				t.Errorf("a command while there is no majority: %v", err)
 			}
 			if err := l.ReadIndex(t.Context()); !errors.Is(err, ErrNoMajority) {

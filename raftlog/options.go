@@ -144,10 +144,13 @@ func (o Options) Validate() error {
 	check(o.Flush == FlushSync || o.Flush == FlushAsync, "flush is %q, must be sync or async", o.Flush)
 	check(o.SegmentBytes >= 64<<10, "segment size is %d, must be at least %d", o.SegmentBytes, 64<<10)
 	check(o.CommandBytes > 0, "command size limit is %d, must be positive", o.CommandBytes)
-	check(o.BundleBytes > 0 && o.BundleBytes <= o.CommandBytes, "bundle size is %d, must be in 1..%d", o.BundleBytes, o.CommandBytes)
-	check(o.BundleWeight > 0 && o.BundleWeight < 1<<20, "bundle weight is %d, must be in 1..%d", o.BundleWeight, 1<<20-1)
+	check(o.BundleBytes > 0 && o.BundleBytes <= o.CommandBytes, "bundle size is %d, must be in 1..%d", o.BundleBytes,
+		o.CommandBytes)
+	check(o.BundleWeight > 0 && o.BundleWeight < 1<<20, "bundle weight is %d, must be in 1..%d", o.BundleWeight,
+		1<<20-1)
 	check(o.ProposalBytes > 0, "proposal memory limit is %d, must be positive", o.ProposalBytes)
-	check(o.ElectionTicks > o.HeartbeatTicks && o.HeartbeatTicks > 0, "election ticks %d must exceed heartbeat ticks %d",
+	check(o.ElectionTicks > o.HeartbeatTicks && o.HeartbeatTicks > 0,
+		"election ticks %d must exceed heartbeat ticks %d",
 		o.ElectionTicks, o.HeartbeatTicks)
 	return errors.Join(errs...)
 }

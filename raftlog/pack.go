@@ -17,7 +17,8 @@ var ErrPinned = packs.ErrPinned
 // deleting the segment. It is dropped, because more of the segment may be live by now. Merged packs stay until their
 // segments are packed again; until then, reads of those segments do not use them.
 func (l *Log) openPacks(generation int, seg *segment.Log, merged *sealed.Dir) (*packs.Set, error) {
-	set, err := packs.Open(l.opt.Space.Workspace(l.cfg.FS), path.Join(l.generationDir(generation), "packs"), [16]byte(l.cfg.UID), merged)
+	set, err := packs.Open(l.opt.Space.Workspace(l.cfg.FS), path.Join(l.generationDir(generation), "packs"),
+		[16]byte(l.cfg.UID), merged)
 	if errors.Is(err, packs.ErrCorrupt) || errors.Is(err, sealed.ErrCorrupt) {
 		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
@@ -64,14 +65,18 @@ func (l *Log) Pack(sequence uint64, choose Chooser, done func() error) error {
 		}
 	}
 	if info == nil || info.Last > l.CompactionLimit() {
-		return fmt.Errorf("cannot pack segment %d: checkpoints cover only entries up to %d", sequence, l.CompactionLimit())
+		return fmt.Errorf("cannot pack segment %d: checkpoints cover only entries up to %d", sequence,
+			l.CompactionLimit())
 	}
 	fill := func(add func(*packs.Command) error) error { return l.fillPack(info, choose, add) }
 	return f.packs.Write(packInfo(info), fill, func() error { return errors.Join(done(), f.seg.Sync()) })
 }
 
 func packInfo(s *SegmentInfo) packs.Info {
-	return packs.Info{Sequence: s.Sequence, First: uint64(s.First), Last: uint64(s.Last), FirstTime: s.FirstTime, LastTime: s.LastTime}
+	return packs.Info{
+		Sequence: s.Sequence, First: uint64(s.First), Last: uint64(s.Last), FirstTime: s.FirstTime,
+		LastTime: s.LastTime,
+	}
 }
 
 // Chooser is called for every entry. It calls keep, in order, with the position of each command to retain, a note that
@@ -84,8 +89,10 @@ func (l *Log) fillPack(s *SegmentInfo, choose Chooser, add func(*packs.Command) 
 		choose(e, func(i int, note uint32, order uint64) {
 			c := &e.Commands[i]
 			failed = errors.Join(failed, add(&packs.Command{
-				Segment: s.Sequence, Index: uint64(e.Index), Term: uint64(e.Term), Time: e.Time, Offset: c.Location.Offset, Note: note, Order: order,
-				Kind: c.Kind, Version: c.Version, Head: len(c.Head), Bytes: append(c.Head[:len(c.Head):len(c.Head)], c.Body...),
+				Segment: s.Sequence, Index: uint64(e.Index), Term: uint64(e.Term), Time: e.Time,
+				Offset: c.Location.Offset, Note: note, Order: order,
+				Kind: c.Kind, Version: c.Version, Head: len(c.Head),
+				Bytes: append(c.Head[:len(c.Head):len(c.Head)], c.Body...),
 			}))
 		})
 		return failed
@@ -99,7 +106,8 @@ func (l *Log) MergePacks(segments []SegmentInfo, choose func(s SegmentInfo) Choo
 	var infos []packs.Info
 	for i := range segments {
 		if segments[i].Last > l.CompactionLimit() {
-			return fmt.Errorf("cannot pack segment %d: checkpoints cover only entries up to %d", segments[i].Sequence, l.CompactionLimit())
+			return fmt.Errorf("cannot pack segment %d: checkpoints cover only entries up to %d", segments[i].Sequence,
+				l.CompactionLimit())
 		}
 		infos = append(infos, packInfo(&segments[i]))
 	}

@@ -103,7 +103,8 @@ func failedTicket(err error) *Ticket {
 // ErrFailed.
 func (l *Log) Propose(c Command) *Ticket {
 	if c.Kind == 0 || c.Kind >= firstInternalKind {
-		return failedTicket(fmt.Errorf("command kind %d is outside 1..%d: %w", c.Kind, firstInternalKind-1, ErrUndecodable))
+		return failedTicket(fmt.Errorf("command kind %d is outside 1..%d: %w", c.Kind, firstInternalKind-1,
+			ErrUndecodable))
 	}
 	if c.Size() > l.opt.CommandBytes || len(c.Head) > MaxHead {
 		return failedTicket(fmt.Errorf("%w: %d bytes with a head of %d, limits %d and %d",
@@ -179,7 +180,9 @@ func sortLanes(tickets []*Ticket) {
 	first := 0
 	for i := 0; i <= len(tickets); i++ {
 		if i == len(tickets) || tickets[i].command.Lane == 0 {
-			slices.SortStableFunc(tickets[first:i], func(a, b *Ticket) int { return cmp.Compare(a.command.Lane, b.command.Lane) })
+			slices.SortStableFunc(tickets[first:i], func(a, b *Ticket) int {
+				return cmp.Compare(a.command.Lane, b.command.Lane)
+			})
 			first = i + 1
 		}
 	}

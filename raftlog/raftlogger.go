@@ -17,8 +17,8 @@ func (r raftLogger) Warning(v ...any)          { r.l.Warn(fmt.Sprint(v...)) }
 func (r raftLogger) Error(v ...any)            { r.l.Error(fmt.Sprint(v...)) }
 func (r raftLogger) Errorf(f string, v ...any) { r.l.Error(fmt.Sprintf(f, v...)) }
 
-// Warningf logs a leader's step-down as information. It precedes ordinary elections and the end of a cluster shutdown, and
-// the node reports a lasting outage once for all of its logs.
+// Warningf logs a leader's step-down as information. It precedes ordinary elections and the end of a cluster shutdown,
+// and the node reports a lasting outage once for all of its logs.
 func (r raftLogger) Warningf(f string, v ...any) {
 	switch {
 	case strings.Contains(f, "stepped down to follower"):

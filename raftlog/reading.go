@@ -28,8 +28,9 @@ func (l *Log) Segments() []SegmentInfo {
 
 func packedInfo(p packs.Info) SegmentInfo {
 	return SegmentInfo{
-		Sequence: p.Sequence, First: Index(p.First), Last: Index(p.Last), Bytes: p.Bytes, Closed: true, FirstTime: p.FirstTime,
-		LastTime: p.LastTime, Packed: true, Kept: p.Kept, Merged: p.Merged,
+		Sequence: p.Sequence, First: Index(p.First), Last: Index(p.Last), Bytes: p.Bytes, Closed: true,
+		FirstTime: p.FirstTime,
+		LastTime:  p.LastTime, Packed: true, Kept: p.Kept, Merged: p.Merged,
 	}
 }
 
@@ -119,7 +120,8 @@ func (l *Log) ScanTo(from, to Index, fn func(e *Entry) error) error {
 			next = e.Index + 1
 			return err
 		})
-		if p, ok := f.packs.Containing(uint64(next)); ok && errors.Is(err, segment.ErrCompacted) && p.Last < f.seg.First() {
+		if p, ok := f.packs.Containing(uint64(next)); ok && errors.Is(err, segment.ErrCompacted) &&
+			p.Last < f.seg.First() {
 			continue // deleted concurrently
 		}
 		return l.reportSegment(err)

@@ -74,7 +74,9 @@ func (h *host) receive(e *raftpb.Entry) {
 		return
 	}
 	if given, ok := h.buffers.lookup(e.Data); ok {
-		h.pending[key] = &payload{prefix: e.Data, crc: given.crc, time: payloadTime(e.Data), memory: given.memory, received: true}
+		h.pending[key] = &payload{
+			prefix: e.Data, crc: given.crc, time: payloadTime(e.Data), memory: given.memory, received: true,
+		}
 		h.received = key.index
 	}
 }

@@ -89,7 +89,8 @@ func (f *lateFiller) step(t *testing.T, m *raftpb.Message) {
 func TestLateFill(t *testing.T) {
 	f := newLateFiller(t)
 	f.step(t, &raftpb.Message{
-		Type: raftpb.MsgProp.Enum(), From: proto.Uint64(1), Entries: []*raftpb.Entry{{Data: []byte("ticket-1")}, {Data: []byte("ticket-2")}},
+		Type: raftpb.MsgProp.Enum(), From: proto.Uint64(1),
+		Entries: []*raftpb.Entry{{Data: []byte("ticket-1")}, {Data: []byte("ticket-2")}},
 	})
 	filled := 0
 	payload := []byte("the payload, longer than a ticket")
@@ -122,7 +123,8 @@ func TestLateFill(t *testing.T) {
 		t.Fatalf("the storage gets %d payloads, want 2", got)
 	}
 	f.respond(t, 2, &raftpb.Message{
-		Type: raftpb.MsgAppResp.Enum(), Reject: proto.Bool(true), Index: proto.Uint64(4), RejectHint: proto.Uint64(2), LogTerm: proto.Uint64(2),
+		Type: raftpb.MsgAppResp.Enum(), Reject: proto.Bool(true), Index: proto.Uint64(4), RejectHint: proto.Uint64(2),
+		LogTerm: proto.Uint64(2),
 	})
 	if got := count(f.turn(t, nil), raftpb.MsgApp); got < 2 {
 		t.Fatalf("a repeated message carries %d payloads, want 2", got)
@@ -142,11 +144,12 @@ func TestUnstoredCommandsRetryInOrder(t *testing.T) {
 	placed := func(serial, term uint64, name string) *bundle {
 		return &bundle{serial: serial, term: term, tickets: []*Ticket{ticket(name)}}
 	}
-	h := &host{l: &Log{inbox: newInbox(512 << 10)}, role: raft.StateLeader, pending: map[entryKey]*payload{}, swept: 4, waiting: map[uint64][]*bundle{
-		10: {placed(1, 4, "a"), placed(4, 6, "d")},
-		11: {placed(2, 4, "b")},
-		12: {placed(3, 4, "c"), placed(5, 6, "e")},
-	}}
+	h := &host{l: &Log{inbox: newInbox(512 << 10)}, role: raft.StateLeader, pending: map[entryKey]*payload{}, swept: 4,
+		waiting: map[uint64][]*bundle{
+			10: {placed(1, 4, "a"), placed(4, 6, "d")},
+			11: {placed(2, 4, "b")},
+			12: {placed(3, 4, "c"), placed(5, 6, "e")},
+		}}
 	h.backlog = []*Ticket{ticket("new")}
 	if got := h.resolveWaiting(9, 4); got != nil {
 		t.Fatal("nobody waits for entry 9")

@@ -18,7 +18,8 @@ type Member struct {
 type UsedIDError struct{ Replica, Highest ReplicaID }
 
 func (e *UsedIDError) Error() string {
-	return fmt.Sprintf("%v: replica id %d cannot be reused; ids up to %d have been used", ErrMembership, e.Replica, e.Highest)
+	return fmt.Sprintf("%v: replica id %d cannot be reused; ids up to %d have been used", ErrMembership, e.Replica,
+		e.Highest)
 }
 
 // Unwrap returns ErrMembership.
@@ -70,9 +71,13 @@ func (l *Log) Reconfigure(ctx context.Context, wanted []Member) (inEffect bool, 
 
 // addMissing takes the next step to add or promote wanted members, and reports whether all of them are present and vote
 // if they should.
-func (l *Log) addMissing(ctx context.Context, s *Status, progress map[ReplicaID]Progress, wanted []Member) (complete bool, err error) {
+func (l *Log) addMissing(
+	ctx context.Context, s *Status, progress map[ReplicaID]Progress, wanted []Member,
+) (complete bool, err error) {
 	complete = true
-	ordered := slices.SortedFunc(slices.Values(wanted), func(a, b Member) int { return cmp.Compare(a.Replica, b.Replica) }) // ids must be added in ascending order
+	ordered := slices.SortedFunc(slices.Values(wanted), func(a, b Member) int {
+		return cmp.Compare(a.Replica, b.Replica)
+	}) // ids must be added in ascending order
 	for _, w := range ordered {
 		votes, learns := slices.Contains(s.Voters, w.Replica), slices.Contains(s.Learners, w.Replica)
 		switch p := progress[w.Replica]; {

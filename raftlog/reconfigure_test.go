@@ -15,7 +15,8 @@ func (w *simWorld) reconfigure(t *testing.T, wanted ...Member) {
 	for range 1000 {
 		_, l := w.awaitLeader(t)
 		inEffect, err := l.Reconfigure(t.Context(), wanted)
-		if err != nil && !errors.Is(err, ErrNotLeader) && !errors.Is(err, ErrMembership) && !errors.Is(err, ErrUnknownOutcome) {
+		if err != nil && !errors.Is(err, ErrNotLeader) && !errors.Is(err, ErrMembership) &&
+			!errors.Is(err, ErrUnknownOutcome) {
 			t.Fatal(err)
 		}
 		if inEffect {
@@ -55,7 +56,8 @@ func TestReconfigure(t *testing.T) {
 		}
 		w.reconfigure(t, append(wanted, Member{next.id, true})...)
 		_, l = w.awaitLeader(t)
-		if s := l.Status(); s.Replica == leader || len(s.Voters) != 2 || !slices.Equal(s.Learners, []ReplicaID{leader}) {
+		if s := l.Status(); s.Replica == leader || len(s.Voters) != 2 ||
+			!slices.Equal(s.Learners, []ReplicaID{leader}) {
 			t.Fatalf("voters %v, learners %v after replica %d was to learn only", s.Voters, s.Learners, leader)
 		}
 		w.write(t, l, 50, 100)

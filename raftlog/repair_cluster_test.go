@@ -84,8 +84,9 @@ func (c *repairCluster) stop(ids ...ReplicaID) {
 
 func (n *repairNode) config(voters []ReplicaID) Config {
 	return Config{
-		FS: n.disk, Dir: repairDir, UID: UID{7}, Replica: n.id, Bootstrap: voters, Machine: newListMachine(), Transport: n,
-		Logger: slog.New(slog.NewTextHandler(n.c.t.Output(), nil)),
+		FS: n.disk, Dir: repairDir, UID: UID{7}, Replica: n.id, Bootstrap: voters, Machine: newListMachine(),
+		Transport: n,
+		Logger:    slog.New(slog.NewTextHandler(n.c.t.Output(), nil)),
 		Options: Options{
 			SegmentBytes: 64 << 10, TailBytes: 1 << 10, SnapshotBytesPerSecond: -1, Integrity: &n.integrity,
 		},

@@ -240,7 +240,9 @@ func (l *Log) entrySource(peers []*remote) segment.Source {
 		for _, p := range peers {
 			var payload []byte
 			for len(payload) < int(length) {
-				r := repairRequest{Op: opEntry, Index: index, Term: term, Offset: int64(len(payload)), Length: maxRepairPart}
+				r := repairRequest{
+					Op: opEntry, Index: index, Term: term, Offset: int64(len(payload)), Length: maxRepairPart,
+				}
 				part, err := p.call(l.ctx, requestTimeout, r)
 				if err != nil || len(part) == 0 {
 					break
@@ -277,7 +279,9 @@ type repairFetcher struct {
 const readAttempts = 3
 
 func (f repairFetcher) FetchFile(_ ReplicaID, file string, off int64, buf []byte) (int, error) {
-	r := repairRequest{Op: opRead, Replica: f.l.cfg.Replica, File: file, Offset: off, Length: min(len(buf), maxRepairPart)}
+	r := repairRequest{
+		Op: opRead, Replica: f.l.cfg.Replica, File: file, Offset: off, Length: min(len(buf), maxRepairPart),
+	}
 	for attempt := 1; ; attempt++ {
 		part, err := f.from.call(f.l.ctx, requestTimeout, r)
 		if err == nil || attempt == readAttempts {

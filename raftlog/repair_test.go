@@ -77,7 +77,9 @@ func TestCorruptLeaderHandsOverToHealthyReplica(t *testing.T) {
 	runRepairCluster(t, 3, func(c *repairCluster) {
 		c.node(1).flipPayload(5)
 		l := c.node(1).open()
-		if err := l.ScanTo(l.Status().First, l.Applied(), func(*Entry) error { return nil }); !errors.Is(err, ErrCorrupt) {
+		if err := l.ScanTo(l.Status().First, l.Applied(), func(*Entry) error {
+			return nil
+		}); !errors.Is(err, ErrCorrupt) {
 			c.t.Fatalf("scan: %v, want ErrCorrupt", err)
 		}
 		c.awaitHealthy(1)
@@ -123,7 +125,8 @@ func TestRepairKeepsVoteAndNewerEntries(t *testing.T) {
 		must.OK(c.t, Repair(c.t.Context(), cfg, cause))
 		report := get(Verify(n.disk, repairDir))
 		if report.Last != last || uint64(report.Term) != hard.Term || uint64(report.Vote) != hard.Vote {
-			c.t.Errorf("last entry %d, term %d, vote %d; want %d and %+v", report.Last, report.Term, report.Vote, last, hard)
+			c.t.Errorf("last entry %d, term %d, vote %d; want %d and %+v", report.Last, report.Term, report.Vote, last,
+				hard)
 		}
 		c.start(1)
 		c.awaitHealthy(1, 3)
@@ -268,7 +271,9 @@ func TestScrubRewritesOffsetsTable(t *testing.T) {
 		want := string(get(vfs.ReadFile(n.disk, table, 1<<20)))
 		n.flip(table, 80)
 		n.scrub()
-		c.await("the table is rewritten", func() bool { return string(get(vfs.ReadFile(n.disk, table, 1<<20))) == want })
+		c.await("the table is rewritten", func() bool {
+			return string(get(vfs.ReadFile(n.disk, table, 1<<20))) == want
+		})
 	})
 }
 

@@ -61,7 +61,8 @@ func (l *Log) installReplacement() {
 	l.snaps.mu.Lock()
 	p := l.snaps.prepared
 	l.snaps.mu.Unlock()
-	if p == nil || p.generation != l.files.Load().generation+1 || !l.Corrupt() || l.Failed() != nil || l.seg().Failed() != nil {
+	if p == nil || p.generation != l.files.Load().generation+1 || !l.Corrupt() || l.Failed() != nil ||
+		l.seg().Failed() != nil {
 		return
 	}
 	hard := l.seg().Hard()
@@ -170,7 +171,9 @@ func (l *Log) pullFromAny(peers []*remote, usable func(index uint64) error) (*pr
 }
 
 // pullFrom copies and verifies a peer's snapshot into the next generation, if it passes usable.
-func (l *Log) pullFrom(from *remote, term uint64, usable func(*raftpb.SnapshotMetadata) error) (*preparedSnapshot, error) {
+func (l *Log) pullFrom(
+	from *remote, term uint64, usable func(*raftpb.SnapshotMetadata) error,
+) (*preparedSnapshot, error) {
 	response, err := from.call(l.ctx, requestTimeout, repairRequest{Op: opOffer, Replica: l.cfg.Replica, Term: term})
 	if err != nil {
 		return nil, err
@@ -259,7 +262,8 @@ func copySuffix(to, own *segment.Log, p *preparedSnapshot, commit uint64) error 
 	case err != nil:
 		return err
 	case term != p.term && p.index <= commit:
-		return fmt.Errorf("%w: committed entry %d has term %d here and %d in the copy", ErrDiverged, p.index, term, p.term)
+		return fmt.Errorf("%w: committed entry %d has term %d here and %d in the copy", ErrDiverged, p.index, term,
+			p.term)
 	case term != p.term:
 		return nil
 	}

@@ -27,7 +27,8 @@ func TestPowerLossAfterKill(t *testing.T) {
 		}
 		defer l.Crash()
 		for i := from; i < to; i++ {
-			if _, err := l.Propose(set(fmt.Sprint(i), strings.Repeat("x", 9000))).Wait(context.Background()); err != nil {
+			if _, err := l.Propose(set(fmt.Sprint(i), strings.Repeat("x", 9000))).
+				Wait(context.Background()); err != nil {
 				return i
 			}
 			if i%4 == 3 && (l.Checkpoint() != nil || l.Compact(l.Applied()) != nil) {

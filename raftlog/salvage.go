@@ -160,7 +160,8 @@ func (s *salvage) salvageFiles(inventory *checkpoint.Inventory) error {
 	err := segment.Salvage(s.FS, s.id.UID, s.sub(logPrefix), floor, func(h *segment.Hole) ([]byte, error) {
 		payload, err := s.repairEntry(h)
 		if s.rebuilt {
-			inventory.Keep(s.FS, 1) // before the segment changes: a start from an older checkpoint would apply the entry
+			// before the segment changes: a start from an older checkpoint would apply the entry
+			inventory.Keep(s.FS, 1)
 		}
 		return payload, err
 	}, func(f Frame) {

@@ -65,9 +65,11 @@ func (w *simWorld) compareDisks(a, b *simNode) {
 func describeStored(e *segment.Entry) string {
 	body := slices.Concat(e.Payload...)
 	if e.Type != frameNormal || len(body) == 0 {
-		return fmt.Sprintf("index %d term %d type %d, %d bytes %x", e.Index, e.Term, e.Type, len(body), bytesDigest(body))
+		return fmt.Sprintf("index %d term %d type %d, %d bytes %x", e.Index, e.Term, e.Type, len(body),
+			bytesDigest(body))
 	}
-	return fmt.Sprintf("index %d term %d time %d type %d, %d bytes %x", e.Index, e.Term, e.Time, e.Type, len(body), bytesDigest(body))
+	return fmt.Sprintf("index %d term %d time %d type %d, %d bytes %x", e.Index, e.Term, e.Time, e.Type, len(body),
+		bytesDigest(body))
 }
 
 // scanDisk reads a replica's retained entries through the public API and compares them with the applied ones.

@@ -82,7 +82,8 @@ func (c *simClient) try(ctx context.Context, batch []simKey) (again []simKey) {
 		case err == nil && r.Duplicate:
 		case err == nil:
 			if r.Number <= last {
-				c.w.violate("client %d proposed command %v after one that was numbered %d, it is number %d", c.id, batch[i], last, r.Number)
+				c.w.violate("client %d proposed command %v after one that was numbered %d, it is number %d", c.id,
+					batch[i], last, r.Number)
 			}
 			last = r.Number
 		default:

@@ -14,7 +14,8 @@ func (w *simWorld) count() simCounts {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := simCounts{
-		attempts: len(l.attempts), entries: len(l.entries), terms: len(l.leaders), reads: int(w.reads.Load()), faults: w.faults,
+		attempts: len(l.attempts), entries: len(l.entries), terms: len(l.leaders), reads: int(w.reads.Load()),
+		faults: w.faults,
 		starts: int(w.starts.Load()), snapshots: int(w.snapshots.Load()), replaced: int(w.replaced.Load()),
 	}
 	for _, a := range l.attempts {
@@ -49,7 +50,9 @@ func (c *simCounts) add(d simCounts) {
 }
 
 func (c simCounts) String() string {
-	return fmt.Sprintf("%d faults, %d starts, %d leaders, %d replicas replaced, %d snapshots taken in; %d attempts: %d stored (%d again), "+
+	return fmt.Sprintf("%d faults, %d starts, %d leaders, %d replicas replaced, %d snapshots taken in; %d attempts: "+
+		"%d stored (%d again), "+
 		"%d not stored, %d unknown; %d entries, %d reads",
-		c.faults, c.starts, c.terms, c.replaced, c.snapshots, c.attempts, c.stored, c.duplicates, c.notStored, c.unknown, c.entries, c.reads)
+		c.faults, c.starts, c.terms, c.replaced, c.snapshots, c.attempts, c.stored, c.duplicates, c.notStored,
+		c.unknown, c.entries, c.reads)
 }

@@ -214,8 +214,10 @@ func (w *simWorld) split(rng *rand.Rand) {
 // storm degrades the network for a while.
 func (w *simWorld) storm(rng *rand.Rand) {
 	bad := simConditions{
-		loss: rng.Float64() * 0.4, duplicate: rng.Float64() * 0.2, corrupt: rng.Float64() * 0.02, reorder: rng.IntN(3) > 0,
-		minDelay: time.Millisecond, maxDelay: 5*time.Millisecond + time.Duration(rng.Int64N(int64(300*time.Millisecond))),
+		loss: rng.Float64() * 0.4, duplicate: rng.Float64() * 0.2, corrupt: rng.Float64() * 0.02,
+		reorder:  rng.IntN(3) > 0,
+		minDelay: time.Millisecond,
+		maxDelay: 5*time.Millisecond + time.Duration(rng.Int64N(int64(300*time.Millisecond))),
 	}
 	length := time.Duration(rng.Int64N(int64(3 * time.Second)))
 	w.event("storm for %v: %+v", length.Round(time.Millisecond), bad)

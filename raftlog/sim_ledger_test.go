@@ -98,14 +98,17 @@ func (l *simLedger) checkVerdict(a *simAttempt) {
 	switch a.verdict {
 	case simNotStored:
 		if stored {
-			l.violate("attempt %d of command %v failed with %q but is stored at %d", a.command.attempt, a.command.simKey, a.err, at)
+			l.violate("attempt %d of command %v failed with %q but is stored at %d", a.command.attempt,
+				a.command.simKey, a.err, at)
 		}
 	case simStored:
 		if !stored || at != a.result.At {
-			l.violate("attempt %d of command %v got index %d but is stored at %d", a.command.attempt, a.command.simKey, a.result.At, at)
+			l.violate("attempt %d of command %v got index %d but is stored at %d", a.command.attempt, a.command.simKey,
+				a.result.At, at)
 		}
 		if l.effects[a.command.simKey] != a.result.First {
-			l.violate("command %v got index %d but was applied at %d", a.command.simKey, a.result.First, l.effects[a.command.simKey])
+			l.violate("command %v got index %d but was applied at %d", a.command.simKey, a.result.First,
+				l.effects[a.command.simKey])
 		}
 		if a.result.At < a.after {
 			l.violate("attempt %d is stored at %d, before %d, which was acknowledged before it was proposed",
@@ -129,7 +132,8 @@ func (l *simLedger) applied(by ReplicaID, e *Entry, outcomes []simOutcome) {
 		return
 	}
 	if known.term != found.term || known.time != found.time || known.digest != found.digest {
-		l.violate("replica %d applied at %d term %d, time %d, digest %x; replica %d applies term %d, time %d, digest %x",
+		l.violate(
+			"replica %d applied at %d term %d, time %d, digest %x; replica %d applies term %d, time %d, digest %x",
 			known.by, e.Index, known.term, known.time, known.digest, by, found.term, found.time, found.digest)
 	}
 }

@@ -24,10 +24,11 @@ type simNode struct {
 	skew atomic.Int64  // offset of its clock from true time, in ns
 
 	ownLedger atomic.Pointer[simLedger] // separate ledger for a replica that is fed nonsense; nil for the shared one
-	unclean   atomic.Bool               // its machine crashed with unsynced acknowledgements, so the id cannot be used again
-	corrupt   atomic.Bool               // a bit on its disk has flipped: it may fail, but must not serve wrong data
-	queued    bool                      // queued for replacement, or replaced; guarded by simWorld.mu
-	chance    *simRandom                // random source for this replica's own events
+	// its machine crashed with unsynced acknowledgements, so the id cannot be used again
+	unclean atomic.Bool
+	corrupt atomic.Bool // a bit on its disk has flipped: it may fail, but must not serve wrong data
+	queued  bool        // queued for replacement, or replaced; guarded by simWorld.mu
+	chance  *simRandom  // random source for this replica's own events
 
 	mu          sync.Mutex // guards the fields below
 	disk        *vfs.Fault
@@ -152,8 +153,9 @@ func (n *simNode) config(disk *vfs.Fault, machine *simMachine, life int) Config 
 	opt := n.w.profile.options
 	opt.Now, opt.BootID = n.now, fmt.Sprintf("%d-%d", n.host, n.boots)
 	return Config{
-		FS: disk, Dir: fmt.Sprintf("replica-%d", n.id), UID: UID{7: byte(n.w.seed), 15: 1}, Replica: n.id, Bootstrap: n.boot,
-		Machine: machine, Transport: &simPort{n, life}, Options: opt, Logger: n.w.logger(n.id),
+		FS: disk, Dir: fmt.Sprintf("replica-%d", n.id), UID: UID{7: byte(n.w.seed), 15: 1}, Replica: n.id,
+		Bootstrap: n.boot,
+		Machine:   machine, Transport: &simPort{n, life}, Options: opt, Logger: n.w.logger(n.id),
 	}
 }
 

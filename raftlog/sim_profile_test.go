@@ -49,16 +49,23 @@ func newSimProfile(seed uint64) *simProfile {
 		body:            faults.Pick(rng, 120, 1500, 5000),
 		logLevel:        slog.LevelInfo,
 		conditions: simConditions{
-			loss: faults.Pick(rng, 0, 0.01, 0.05), duplicate: faults.Pick(rng, 0, 0.02), corrupt: faults.Pick(rng, 0, 0.002), reorder: rng.IntN(2) == 0,
-			minDelay: 200 * time.Microsecond, maxDelay: faults.Pick(rng, time.Millisecond, 5*time.Millisecond, 20*time.Millisecond),
+			loss: faults.Pick(rng, 0, 0.01, 0.05), duplicate: faults.Pick(rng, 0, 0.02),
+			corrupt: faults.Pick(rng, 0, 0.002), reorder: rng.IntN(2) == 0,
+			minDelay: 200 * time.Microsecond,
+			maxDelay: faults.Pick(rng, time.Millisecond, 5*time.Millisecond, 20*time.Millisecond),
 		},
 		options: Options{
-			Flush: faults.Pick(rng, FlushSync, FlushSync, FlushAsync), FlushInterval: faults.Pick(rng, 50*time.Millisecond, 200*time.Millisecond),
-			SegmentBytes: 64 << 10, SpareSegments: faults.Pick(rng, -1, 1, 2), TailBytes: faults.Pick[int64](rng, 4<<10, 64<<10, 1<<20),
+			Flush:         faults.Pick(rng, FlushSync, FlushSync, FlushAsync),
+			FlushInterval: faults.Pick(rng, 50*time.Millisecond, 200*time.Millisecond),
+			SegmentBytes:  64 << 10, SpareSegments: faults.Pick(rng, -1, 1, 2),
+			TailBytes:    faults.Pick[int64](rng, 4<<10, 64<<10, 1<<20),
 			CommandBytes: 40 << 10, BundleBytes: faults.Pick(rng, 256, 1<<10, 8<<10), BundleWeight: 1000,
-			RoundBytes: faults.Pick(rng, 4<<10, 64<<10), OverlapBytes: faults.Pick(rng, 1<<10, 512<<10), ProposalBytes: faults.Pick[int64](rng, 40<<10, 1<<20),
-			ApplyBytes: faults.Pick[int64](rng, 4<<10, 1<<20), CheckpointBytes: faults.Pick[int64](rng, 4<<10, 16<<10, 64<<10),
-			HashInterval: faults.Pick(rng, 4, 16, 64), InflightMessages: faults.Pick(rng, 1, 2, 8), MessageBytes: faults.Pick(rng, 2<<10, 64<<10),
+			RoundBytes: faults.Pick(rng, 4<<10, 64<<10), OverlapBytes: faults.Pick(rng, 1<<10, 512<<10),
+			ProposalBytes:   faults.Pick[int64](rng, 40<<10, 1<<20),
+			ApplyBytes:      faults.Pick[int64](rng, 4<<10, 1<<20),
+			CheckpointBytes: faults.Pick[int64](rng, 4<<10, 16<<10, 64<<10),
+			HashInterval:    faults.Pick(rng, 4, 16, 64), InflightMessages: faults.Pick(rng, 1, 2, 8),
+			MessageBytes:           faults.Pick(rng, 2<<10, 64<<10),
 			SnapshotBytesPerSecond: faults.Pick[int64](rng, -1, 512<<10), Foreground: rng.IntN(4) > 0,
 		},
 	}
@@ -89,8 +96,9 @@ func (p *simProfile) only(names ...string) {
 }
 
 func (p *simProfile) String() string {
-	return fmt.Sprintf("%d voters, flush %s, disk %v, segments of %d, checkpoints every %d, bundles of %d, hash every %d, "+
-		"%d clients with %d commands, network %+v, faults for %v at most %v apart",
+	return fmt.Sprintf(
+		"%d voters, flush %s, disk %v, segments of %d, checkpoints every %d, bundles of %d, hash every %d, "+
+			"%d clients with %d commands, network %+v, faults for %v at most %v apart",
 		p.voters, p.options.Flush, p.diskTime, p.options.SegmentBytes, p.options.CheckpointBytes, p.options.BundleBytes,
 		p.options.HashInterval, p.clients, p.window, p.conditions, p.duration, p.pace)
 }

@@ -39,7 +39,8 @@ func TestSim(t *testing.T) {
 				report.log(t, profile)
 			}
 			if len(report.violations) > 0 {
-				t.Fatalf("%s\nrun it again: go test ./raftlog -run 'TestSim$' -sim.seed=%d -sim.trace", report.trace(), seed)
+				t.Fatalf("%s\nrun it again: go test ./raftlog -run 'TestSim$' -sim.seed=%d -sim.trace", report.trace(),
+					seed)
 			}
 		})
 	}
@@ -61,7 +62,8 @@ func simulate(t *testing.T, seed uint64, profile *simProfile) (report simReport)
 }
 
 func (r *simReport) log(t *testing.T, p *simProfile) {
-	t.Logf("%s\n%s\n%v of virtual time in %v\n%s", p, r.counts, r.elapsed.Round(time.Millisecond), r.wall.Round(time.Millisecond),
+	t.Logf("%s\n%s\n%v of virtual time in %v\n%s", p, r.counts, r.elapsed.Round(time.Millisecond),
+		r.wall.Round(time.Millisecond),
 		strings.Join(r.lines, "\n"))
 }
 
@@ -69,7 +71,8 @@ func (r *simReport) log(t *testing.T, p *simProfile) {
 func (r *simReport) trace() string {
 	const tail = 150
 	events := r.events[max(0, len(r.events)-tail):]
-	return strings.Join(events, "\n") + "\n\nviolated:\n" + strings.Join(r.violations[:min(len(r.violations), 20)], "\n")
+	return strings.Join(events, "\n") + "\n\nviolated:\n" +
+		strings.Join(r.violations[:min(len(r.violations), 20)], "\n")
 }
 
 // simDetect runs seeds with an injected bug until one simulation fails, and logs how many it took.

@@ -53,7 +53,8 @@ type simWorld struct {
 
 func newSimWorld(seed uint64, profile *simProfile, echo func(string)) *simWorld {
 	w := &simWorld{
-		seed: seed, profile: profile, random: newSimRandom(seed, 1), start: time.Now(), nodes: map[ReplicaID]*simNode{}, next: 1,
+		seed: seed, profile: profile, random: newSimRandom(seed, 1), start: time.Now(), nodes: map[ReplicaID]*simNode{},
+		next: 1,
 		echo: echo, over: make(chan struct{}),
 	}
 	w.ctx, w.stop = context.WithCancel(context.Background())
@@ -268,9 +269,12 @@ func (w *simWorld) observe() {
 			}
 			s, old := l.Status(), seen[k]
 			seen[k] = s
-			if s.Term < old.Term || s.Commit < old.Commit || s.Applied < old.Applied || s.LogTime < old.LogTime || s.Checkpoint < old.Checkpoint {
-				w.violate("%s went back from term %d, commit %d, applied %d, time %d, checkpoint %d to %d, %d, %d, %d, %d", n,
-					old.Term, old.Commit, old.Applied, old.LogTime, old.Checkpoint, s.Term, s.Commit, s.Applied, s.LogTime, s.Checkpoint)
+			if s.Term < old.Term || s.Commit < old.Commit || s.Applied < old.Applied || s.LogTime < old.LogTime ||
+				s.Checkpoint < old.Checkpoint {
+				w.violate(
+					"%s went back from term %d, commit %d, applied %d, time %d, checkpoint %d to %d, %d, %d, %d, %d", n,
+					old.Term, old.Commit, old.Applied, old.LogTime, old.Checkpoint, s.Term, s.Commit, s.Applied,
+					s.LogTime, s.Checkpoint)
 			}
 			if ahead := time.Until(time.UnixMilli(s.LogTime)); ahead > w.profile.options.MaxClockStep+time.Second {
 				w.violate("%s: log time is %v ahead of a majority's clocks", n, ahead)
@@ -312,7 +316,8 @@ func (w *simWorld) converge(when string) bool {
 			return w.ctx.Err() == nil
 		}
 		if time.Now().After(deadline) {
-			w.violate("no agreement %s within %v: %s\n%s", when, w.profile.convergeTimeout, reason, strings.Join(w.describe(), "\n"))
+			w.violate("no agreement %s within %v: %s\n%s", when, w.profile.convergeTimeout, reason,
+				strings.Join(w.describe(), "\n"))
 			return false
 		}
 		if !w.sleep(50 * time.Millisecond) {
@@ -335,7 +340,8 @@ func (w *simWorld) notConverged() string {
 	}
 	want := log.Status()
 	if !want.Serving || want.Applied != want.Commit || want.Applied != want.Last {
-		return fmt.Sprintf("%s leads and has applied %d, commit %d, last %d, serving %t", leader, want.Applied, want.Commit, want.Last, want.Serving)
+		return fmt.Sprintf("%s leads and has applied %d, commit %d, last %d, serving %t", leader, want.Applied,
+			want.Commit, want.Last, want.Serving)
 	}
 	if len(want.Voters) != w.profile.voters || len(want.Learners) > 0 {
 		return fmt.Sprintf("members are %v and learners %v", want.Voters, want.Learners)
@@ -346,8 +352,10 @@ func (w *simWorld) notConverged() string {
 			return fmt.Sprintf("%s is down", n)
 		}
 		s := l.Status()
-		if s.Applied != want.Applied || s.Term != want.Term || !slices.Equal(s.Voters, want.Voters) || len(s.Learners) > 0 {
-			return fmt.Sprintf("%s has applied %d in term %d with voters %v, learners %v; the leader %d in term %d with %v",
+		if s.Applied != want.Applied || s.Term != want.Term || !slices.Equal(s.Voters, want.Voters) ||
+			len(s.Learners) > 0 {
+			return fmt.Sprintf(
+				"%s has applied %d in term %d with voters %v, learners %v; the leader %d in term %d with %v",
 				n, s.Applied, s.Term, s.Voters, s.Learners, want.Applied, want.Term, want.Voters)
 		}
 	}
@@ -363,10 +371,12 @@ func (w *simWorld) describe() (lines []string) {
 			continue
 		}
 		s, c := l.Status(), l.Metrics()
-		lines = append(lines, fmt.Sprintf("%s: life %d, leader %d, term %d, entries %d-%d, commit %d, applied %d, checkpoint %d, "+
-			"voters %v, learners %v, hash checks %d, checkpoints %d, snapshots %d, count %d, hash %x",
-			n, n.life, s.Leader, s.Term, s.First, s.Last, s.Commit, s.Applied, s.Checkpoint, s.Voters, s.Learners, s.HashChecks,
-			c.Checkpoints, c.Snapshots, m.state().count, m.state().hash))
+		lines = append(lines,
+			fmt.Sprintf("%s: life %d, leader %d, term %d, entries %d-%d, commit %d, applied %d, checkpoint %d, "+
+				"voters %v, learners %v, hash checks %d, checkpoints %d, snapshots %d, count %d, hash %x",
+				n, n.life, s.Leader, s.Term, s.First, s.Last, s.Commit, s.Applied, s.Checkpoint, s.Voters, s.Learners,
+				s.HashChecks,
+				c.Checkpoints, c.Snapshots, m.state().count, m.state().hash))
 	}
 	return lines
 }

@@ -105,7 +105,8 @@ func (l *Log) snapshotManifest() *raftpb.Snapshot {
 		l.logger.Warn("failed to create snapshot", "index", newest.Index, "err", err)
 		return nil
 	}
-	if !containsMembers(o.snapshot.Metadata.ConfState, l.view.Load().conf) { // a newer checkpoint was written in the meantime
+	if !containsMembers(o.snapshot.Metadata.ConfState, l.view.Load().conf) {
+		// a newer checkpoint was written in the meantime
 		o.drop()
 		return nil
 	}
@@ -185,7 +186,9 @@ func (l *Log) offerLog(o *offer, c *checkpoint.Snapshot, kept []snapshotFile) er
 	m.Checkpoint, runs = c.Manifest()
 	for _, r := range runs {
 		name := path.Join(l.ckpt().Dir(), r.Name)
-		o.files[ckptPrefix+r.Name] = func(buf []byte, off int64) (int, error) { return readFileAt(l.cfg.FS, name, buf, off) }
+		o.files[ckptPrefix+r.Name] = func(buf []byte, off int64) (int, error) {
+			return readFileAt(l.cfg.FS, name, buf, off)
+		}
 		m.Files = append(m.Files, snapshotFile{Name: ckptPrefix + r.Name, Bytes: r.Bytes})
 	}
 	segments, err := l.offerSegments(o, c.Index)
@@ -399,7 +402,8 @@ func (l *Log) pull(from Fetcher, leader ReplicaID, snap *raftpb.Snapshot) (*prep
 		return nil, fmt.Errorf("snapshot manifest: %w", err)
 	}
 	p := &preparedSnapshot{
-		generation: l.files.Load().generation + 1, index: snap.GetMetadata().GetIndex(), term: snap.GetMetadata().GetTerm(),
+		generation: l.files.Load().generation + 1, index: snap.GetMetadata().GetIndex(),
+		term: snap.GetMetadata().GetTerm(),
 	}
 	dir := l.generationDir(p.generation)
 	// After a compaction, the same offer may return with fewer segments. Files from the earlier download must then be
@@ -469,7 +473,8 @@ func (l *Log) beginPull(dir, id string) error {
 	fs, marker := l.cfg.FS, path.Join(dir, "incoming")
 	buf := make([]byte, len(id)+1)
 	if n, err := readFileAt(fs, marker, buf, 0); err == nil && string(buf[:n]) == id {
-		return errors.Join(fs.MkdirAll(path.Join(dir, mergedDir)), fs.MkdirAll(path.Join(dir, filesDir))) // missing if an older build started the download
+		// missing if an older build started the download
+		return errors.Join(fs.MkdirAll(path.Join(dir, mergedDir)), fs.MkdirAll(path.Join(dir, filesDir)))
 	}
 	if err := fs.RemoveAll(dir); err != nil {
 		return err
@@ -573,7 +578,8 @@ func (l *Log) installSnapshot(p *preparedSnapshot, hard *segment.HardState) erro
 	}
 	_, release := l.HoldGeneration()
 	defer release()
-	seg, _, err := segment.Open(l.segmentOptions(p.generation), segment.Floor{Index: p.index, Term: p.term, Commit: p.index})
+	seg, _, err := segment.Open(l.segmentOptions(p.generation),
+		segment.Floor{Index: p.index, Term: p.term, Commit: p.index})
 	if err != nil {
 		return err
 	}
@@ -641,9 +647,11 @@ func (a *applier) restore(c *checkpoint.Snapshot) error {
 		return fmt.Errorf("snapshot %d: %w", c.Index, err)
 	}
 	if got := a.l.cfg.Machine.Hash(); got != c.Hash {
-		return fmt.Errorf("%w: snapshot %d restored to state hash %016x, expected %016x", ErrDiverged, c.Index, got, c.Hash)
+		return fmt.Errorf("%w: snapshot %d restored to state hash %016x, expected %016x", ErrDiverged, c.Index, got,
+			c.Hash)
 	}
-	a.index, a.term, a.time, a.maxReplicaID, a.conf = c.Index, c.Term, c.Time, c.Top, proto.Clone(conf).(*raftpb.ConfState)
+	a.index, a.term, a.time, a.maxReplicaID, a.conf = c.Index, c.Term, c.Time, c.Top,
+		proto.Clone(conf).(*raftpb.ConfState)
 	a.sinceFreeze = 0
 	a.unpublished.Store(0)
 	a.lastClosed = 0

@@ -124,7 +124,8 @@ func (l *Log) declineSnapshot(offered *raftpb.Message, cause error) {
 	cause = errors.Join(cause, l.cfg.FS.RemoveAll(dir))
 	bytes := l.missingBytes(dir, m.Files)
 	// The outdated data may be what fills the disk. The commands that delete it are in the snapshot.
-	if state := l.dataSpace().Refresh(); replaceable && !state.FitsData(bytes) && state.FitsData(bytes-l.StoredBytes()) {
+	if state := l.dataSpace().Refresh(); replaceable && !state.FitsData(bytes) &&
+		state.FitsData(bytes-l.StoredBytes()) {
 		l.fail(fmt.Errorf("%w: %w", ErrSnapshotTooLarge, cause))
 		return
 	}
@@ -143,7 +144,8 @@ func (l *Log) declining() bool {
 	if d == nil {
 		return false
 	}
-	if now := time.Now(); now.Sub(d.at) < declineMin || now.Before(d.deadline) && !l.dataSpace().State().FitsData(d.bytes) {
+	if now := time.Now(); now.Sub(d.at) < declineMin ||
+		now.Before(d.deadline) && !l.dataSpace().State().FitsData(d.bytes) {
 		return true
 	}
 	l.space.declined.CompareAndSwap(d, nil)

@@ -55,7 +55,10 @@ func (t chanMutex) lock()     { t <- struct{}{} }
 func (t chanMutex) unlock()   { <-t }
 
 func newWriter(l *Log) *writer {
-	w := &writer{l: l, wake: notify.NewSignal(), early: notify.NewSignal(), writing: newChanMutex(), syncing: newChanMutex(), flushing: newChanMutex()}
+	w := &writer{
+		l: l, wake: notify.NewSignal(), early: notify.NewSignal(), writing: newChanMutex(), syncing: newChanMutex(),
+		flushing: newChanMutex(),
+	}
 	w.handed.Store(l.seg().Last())
 	w.ticker = time.NewTicker(l.opt.FlushInterval)
 	if w.async.Store(l.opt.Flush == FlushAsync); !w.async.Load() {
@@ -217,7 +220,8 @@ func (w *writer) respond(items []*appendWork, appends int) {
 			if m.GetTo() == uint64(w.l.cfg.Replica) {
 				own = append(own, m)
 			} else {
-				w.l.send(w.l.host.encode(m), m.GetTo()) // responses carry no entries, so this touches none of the host's state
+				// responses carry no entries, so this touches none of the host's state
+				w.l.send(w.l.host.encode(m), m.GetTo())
 			}
 		}
 	}

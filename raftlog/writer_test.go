@@ -37,7 +37,8 @@ func TestTornAppendCommitsNothingSuperseded(t *testing.T) {
 		must.OK(t, seg.Sync())
 		fs.CrashAt(vfs.During(fs.Count(vfs.AnyKind), bytes))
 		work := &appendWork{
-			entries: []segment.Entry{entry(3, fresh), entry(4, fresh)}, hard: &segment.HardState{Term: fresh, Vote: 2, Commit: 4},
+			entries: []segment.Entry{entry(3, fresh), entry(4, fresh)},
+			hard:    &segment.HardState{Term: fresh, Vote: 2, Commit: 4},
 		}
 		if err := w.write(work); err == nil {
 			t.Fatal("no write met the crash")

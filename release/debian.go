@@ -50,7 +50,8 @@ Description: message broker for Kafka clients and RocketMQ clients
 	}
 	var b bytes.Buffer
 	b.WriteString("!<arch>\n")
-	for _, member := range []file{plain("debian-binary", []byte("2.0\n")), plain("control.tar.gz", control), plain("data.tar.gz", data)} {
+	for _, member := range []file{plain("debian-binary", []byte("2.0\n")), plain("control.tar.gz", control),
+		plain("data.tar.gz", data)} {
 		fmt.Fprintf(&b, "%-16s%-12d%-6d%-6d%-8o%-10d`\n", member.name, at.Unix(), 0, 0, 0o100644, len(member.body))
 		b.Write(member.body)
 		if len(member.body)%2 == 1 {

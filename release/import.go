@@ -88,7 +88,8 @@ func tryImport() (err error) {
 		return err
 	}
 	if !strings.Contains(modules, pinned+"\n") || strings.Contains(modules, "rocketmq-client-go") {
-		return fmt.Errorf("importing package duolog changes the clients of a program that pins %s:\n%s", pinned, modules)
+		return fmt.Errorf("importing package duolog changes the clients of a program that pins %s:\n%s", pinned,
+			modules)
 	}
 	if _, err := run("test", "."); err != nil {
 		return err

@@ -36,7 +36,8 @@ func main() {
 	r := &release{}
 	platforms := flag.String("platforms", allPlatforms, "comma-separated list of OS/ARCH")
 	imageOnly := flag.Bool("image", false, "build only the image")
-	try := flag.Bool("try", false, "build the package for this machine, install and test it in an empty root, then test importing package duolog")
+	try := flag.Bool("try", false,
+		"build the package for this machine, install and test it in an empty root, then test importing package duolog")
 	flag.StringVar(&r.version, "version", buildinfo.Version, "version that the binaries report")
 	flag.StringVar(&r.to, "to", "bin/release", "output directory")
 	flag.StringVar(&r.image, "name", "duolog:latest", "image name")
@@ -102,7 +103,8 @@ const noWorkspace = "GOWORK=off"
 func (r *release) build(system, processor string) ([]byte, error) {
 	name := filepath.Join(r.to, "duolog.building")
 	defer func() { _ = os.Remove(name) }() // the archives contain a copy
-	c := exec.Command("go", "build", "-trimpath", "-pgo", "cmd/duolog/cpu.pprof", "-ldflags", "-s -w -X main.version="+r.version, "-o", name, "./cmd/duolog")
+	c := exec.Command("go", "build", "-trimpath", "-pgo", "cmd/duolog/cpu.pprof", "-ldflags",
+		"-s -w -X main.version="+r.version, "-o", name, "./cmd/duolog")
 	c.Env = append(os.Environ(), noWorkspace, "CGO_ENABLED=0", "GOOS="+system, "GOARCH="+processor)
 	if out, err := c.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("build for %s/%s: %w\n%s", system, processor, err, out)
@@ -124,7 +126,8 @@ func (r *release) pack(system, processor string, binary []byte, extras []file, i
 		if packed, err = debian(r.version, processor, installed(binary, extras), r.at); err != nil {
 			return err
 		}
-		if err := r.write(fmt.Sprintf("duolog_%s_%s.deb", debianVersion(r.version, r.at), processor), packed); err != nil {
+		if err := r.write(fmt.Sprintf("duolog_%s_%s.deb", debianVersion(r.version, r.at), processor),
+			packed); err != nil {
 			return err
 		}
 	}
@@ -183,7 +186,8 @@ func (r *release) extras() ([]file, error) {
 		return nil, fmt.Errorf("build: %w\n%s", err, out)
 	}
 	var files []file
-	for name, source := range map[string]string{"LICENSE": "LICENSE", "README.md": "README.md", "server.properties": "release/server.properties"} {
+	for name, source := range map[string]string{"LICENSE": "LICENSE", "README.md": "README.md",
+		"server.properties": "release/server.properties"} {
 		f, err := fromDisk(name, source)
 		if err != nil {
 			return nil, err

@@ -32,7 +32,10 @@ func fromDisk(name, source string) (file, error) {
 func writeTar(w io.Writer, prefix string, files []file, at time.Time) error {
 	out, made := tar.NewWriter(w), map[string]bool{}
 	write := func(f file) error {
-		h := &tar.Header{Name: prefix + f.name, Mode: f.mode, Uid: f.owner, Gid: f.owner, Size: int64(len(f.body)), ModTime: at, Format: tar.FormatGNU}
+		h := &tar.Header{
+			Name: prefix + f.name, Mode: f.mode, Uid: f.owner, Gid: f.owner, Size: int64(len(f.body)), ModTime: at,
+			Format: tar.FormatGNU,
+		}
 		if strings.HasSuffix(f.name, "/") {
 			h.Typeflag = tar.TypeDir
 		}

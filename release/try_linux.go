@@ -33,11 +33,13 @@ func (r *release) try() (err error) {
 	if err != nil {
 		return err
 	}
-	text = regexp.MustCompile(`(?m)^listeners=.*`).ReplaceAll(text, []byte("listeners=PLAINTEXT://127.0.0.1:0,ROCKETMQ://127.0.0.1:0,NAMESRV://127.0.0.1:0,HTTP://127.0.0.1:0"))
+	text = regexp.MustCompile(`(?m)^listeners=.*`).ReplaceAll(text,
+		[]byte("listeners=PLAINTEXT://127.0.0.1:0,ROCKETMQ://127.0.0.1:0,NAMESRV://127.0.0.1:0,HTTP://127.0.0.1:0"))
 	if err := os.WriteFile(settings, text, 0o644); err != nil {
 		return err
 	}
-	for _, dir := range []string{"var/lib/duolog", "tmp"} { // systemd creates the first, and every system has the second
+	for _, dir := range []string{"var/lib/duolog", "tmp"} {
+		// systemd creates the first, and every system has the second
 		if err := os.MkdirAll(filepath.Join(root, dir), 0o750); err != nil {
 			return err
 		}
@@ -54,7 +56,8 @@ func (r *release) try() (err error) {
 	defer func() {
 		err = errors.Join(err, node.Process.Signal(syscall.SIGTERM), node.Wait())
 		if err == nil {
-			fmt.Println("OK  installed from", filepath.Base(packages[0]), "in an empty root, started, written to and read from, stopped")
+			fmt.Println("OK  installed from", filepath.Base(packages[0]),
+				"in an empty root, started, written to and read from, stopped")
 		}
 	}()
 	address := ""
@@ -64,8 +67,10 @@ func (r *release) try() (err error) {
 		}
 	}
 	for _, step := range []struct{ command, want string }{
-		{"version", r.version}, {"health --data-dir /var/lib/duolog", "ready"}, {"produce hello paid --key order-42 --bootstrap " + address, "hello 0@0"},
-		{"tail hello --follow=false --bootstrap " + address, "paid"}, {"topic describe hello --bootstrap " + address, "PARTITION"}, {"demo", ""},
+		{"version", r.version}, {"health --data-dir /var/lib/duolog", "ready"},
+		{"produce hello paid --key order-42 --bootstrap " + address, "hello 0@0"},
+		{"tail hello --follow=false --bootstrap " + address, "paid"},
+		{"topic describe hello --bootstrap " + address, "PARTITION"}, {"demo", ""},
 	} {
 		out, err := inside(root, strings.Fields(step.command)...).CombinedOutput()
 		if err != nil || !strings.Contains(string(out), step.want) {
@@ -86,7 +91,8 @@ func install(root, name string) error {
 	if err := os.WriteFile(filepath.Join(state, "status"), nil, 0o644); err != nil {
 		return err
 	}
-	out, err := exec.Command("dpkg", "--root="+root, "--force-not-root", "--log=/dev/null", "--install", name).CombinedOutput()
+	out, err := exec.Command("dpkg", "--root="+root, "--force-not-root", "--log=/dev/null", "--install", name).
+		CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("dpkg: %w\n%s", err, out)
 	}

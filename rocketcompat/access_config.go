@@ -32,9 +32,11 @@ func (r *request) setAccessConfig(ctx context.Context) error {
 	case fields.Err() != nil:
 		return fields.Err()
 	case from != "":
-		return reject(remoting.NoPermission, "whiteRemoteAddress is not supported: an address cannot replace a signature; ACLs can restrict the address of a signed request")
+		return reject(remoting.NoPermission, "whiteRemoteAddress is not supported: an address cannot replace a "+
+			"signature; ACLs can restrict the address of a signed request")
 	case secret == "" && !exists:
-		return reject(remoting.NoPermission, "user %q does not exist, and creating a user requires a secretKey", clip(name))
+		return reject(remoting.NoPermission, "user %q does not exist, and creating a user requires a secretKey",
+			clip(name))
 	}
 	principal := userPrincipal(name)
 	rules, about := []image.ACL{}, map[image.Pattern]bool{}
@@ -84,7 +86,8 @@ func entryOf(resource, permission string) (remoting.AccessEntry, error) {
 	for word := range strings.SplitSeq(permission, "|") {
 		switch strings.ToUpper(strings.TrimSpace(word)) {
 		case "DENY":
-			return remoting.AccessEntry{Resource: resource, Decision: image.Deny.String(), Actions: []string{"All"}}, nil
+			return remoting.AccessEntry{Resource: resource, Decision: image.Deny.String(), Actions: []string{"All"}},
+				nil
 		case "PUB":
 			e.Actions = append(e.Actions, "Pub")
 		case "SUB":
@@ -92,7 +95,8 @@ func entryOf(resource, permission string) (remoting.AccessEntry, error) {
 		case "ANY":
 			e.Actions = append(e.Actions, "Pub", "Sub")
 		default:
-			return e, reject(remoting.NoPermission, "invalid permission for %s: %q; use DENY, PUB, SUB or PUB|SUB", clip(resource), clip(permission))
+			return e, reject(remoting.NoPermission, "invalid permission for %s: %q; use DENY, PUB, SUB or PUB|SUB",
+				clip(resource), clip(permission))
 		}
 	}
 	return e, nil
@@ -114,6 +118,7 @@ func accessConfigVersion(r *request) *remoting.Command {
 	if err != nil {
 		return r.failure(err)
 	}
-	return r.ok().Field("version", string(remoting.EncodeBody(r.front.dataVersion(img)))).Field("allAclFileVersion", "{}").Field("brokerName", shard.Name).
+	return r.ok().Field("version", string(remoting.EncodeBody(r.front.dataVersion(img)))).
+		Field("allAclFileVersion", "{}").Field("brokerName", shard.Name).
 		Field("brokerAddr", endpoint.Local.String()).Field("clusterName", r.front.options().ClusterName)
 }

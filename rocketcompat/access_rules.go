@@ -44,7 +44,9 @@ func actionOf(o image.Operation) (string, bool) {
 }
 
 // kinds are RocketMQ's names of resource types.
-var kinds = map[image.ResourceType]string{image.TopicResource: "Topic", image.GroupResource: "Group", image.ClusterResource: "Cluster"}
+var kinds = map[image.ResourceType]string{
+	image.TopicResource: "Topic", image.GroupResource: "Group", image.ClusterResource: "Cluster",
+}
 
 // patternsOf parses a resource: Topic:orders, Group:billing*, Topic:*, Cluster:anything, or * for all.
 func patternsOf(resource string) ([]image.Pattern, error) {
@@ -58,18 +60,22 @@ func patternsOf(resource string) ([]image.Pattern, error) {
 		case t == image.ClusterResource:
 			return []image.Pattern{{Type: t, Match: image.Literal, Name: image.ClusterName}}, nil
 		case name != image.Wildcard && strings.HasSuffix(name, image.Wildcard):
-			return []image.Pattern{{Type: t, Match: image.Prefixed, Name: strings.TrimSuffix(name, image.Wildcard)}}, nil
+			return []image.Pattern{{Type: t, Match: image.Prefixed, Name: strings.TrimSuffix(name, image.Wildcard)}},
+				nil
 		default:
 			return []image.Pattern{{Type: t, Match: image.Literal, Name: name}}, nil
 		}
 	}
-	return nil, reject(remoting.NoPermission, "invalid resource %q: use Topic:NAME, Group:NAME or Cluster:NAME, where NAME may end in *, or * alone", clip(resource))
+	return nil, reject(remoting.NoPermission,
+		"invalid resource %q: use Topic:NAME, Group:NAME or Cluster:NAME, where NAME may end in *, or * alone",
+		clip(resource))
 }
 
 // everyPattern returns patterns that match every topic, every group and the cluster.
 func everyPattern() []image.Pattern {
 	return []image.Pattern{
-		{Type: image.TopicResource, Match: image.Literal, Name: image.Wildcard}, {Type: image.GroupResource, Match: image.Literal, Name: image.Wildcard},
+		{Type: image.TopicResource, Match: image.Literal, Name: image.Wildcard},
+		{Type: image.GroupResource, Match: image.Literal, Name: image.Wildcard},
 		{Type: image.ClusterResource, Match: image.Literal, Name: image.ClusterName},
 	}
 }
@@ -79,7 +85,11 @@ func allPatterns(p image.Pattern) bool { return slices.Contains(everyPattern(), 
 // superUserACLs returns the ACLs that allow a principal every operation on every resource.
 func superUserACLs(principal string) (all []image.ACL) {
 	for _, p := range everyPattern() {
-		all = append(all, image.ACL{Pattern: p, Rule: image.Rule{Principal: principal, Host: image.Wildcard, Operation: image.All, Permission: image.Allow}})
+		all = append(all, image.ACL{
+			Pattern: p, Rule: image.Rule{
+				Principal: principal, Host: image.Wildcard, Operation: image.All, Permission: image.Allow,
+			},
+		})
 	}
 	return all
 }
@@ -106,7 +116,8 @@ func rulesOf(principal string, e *remoting.AccessEntry) (rules []image.ACL, err 
 	case strings.EqualFold(e.Decision, image.Deny.String()):
 		permission = image.Deny
 	case !strings.EqualFold(e.Decision, image.Allow.String()):
-		return nil, reject(remoting.NoPermission, "invalid decision for %s: %q; use Allow or Deny", clip(e.Resource), clip(e.Decision))
+		return nil, reject(remoting.NoPermission, "invalid decision for %s: %q; use Allow or Deny", clip(e.Resource),
+			clip(e.Decision))
 	}
 	if len(e.Actions) == 0 {
 		return nil, reject(remoting.NoPermission, "the entry for %s has no actions", clip(e.Resource))
@@ -117,16 +128,22 @@ func rulesOf(principal string, e *remoting.AccessEntry) (rules []image.ACL, err 
 	}
 	for _, host := range hosts {
 		if _, ok := image.HostRange(host); !ok && host != image.Wildcard {
-			return nil, reject(remoting.NoPermission, "invalid source %q: use an IP address or a CIDR range, such as 10.0.0.7 or 10.0.0.0/24", clip(host))
+			return nil, reject(remoting.NoPermission,
+				"invalid source %q: use an IP address or a CIDR range, such as 10.0.0.7 or 10.0.0.0/24", clip(host))
 		}
 		for _, action := range e.Actions {
-			i := slices.IndexFunc(aclActions, func(w aclAction) bool { return strings.EqualFold(w.action, strings.TrimSpace(action)) })
+			i := slices.IndexFunc(aclActions, func(w aclAction) bool {
+				return strings.EqualFold(w.action, strings.TrimSpace(action))
+			})
 			if i < 0 {
 				return nil, reject(remoting.NoPermission, "unknown action %q", clip(action))
 			}
 			for _, o := range aclActions[i].operations {
 				for _, p := range patterns {
-					rules = append(rules, image.ACL{Pattern: p, Rule: image.Rule{Principal: principal, Host: host, Operation: o, Permission: permission}})
+					rules = append(rules, image.ACL{
+						Pattern: p,
+						Rule:    image.Rule{Principal: principal, Host: host, Operation: o, Permission: permission},
+					})
 				}
 			}
 		}
@@ -136,7 +153,9 @@ func rulesOf(principal string, e *remoting.AccessEntry) (rules []image.ACL, err 
 
 // setRules creates the given ACLs and then deletes the principal's other ACLs whose patterns are selected. In this
 // order, a retained ACL is never temporarily missing.
-func (f *Front) setRules(ctx context.Context, principal string, selected func(image.Pattern) bool, rules []image.ACL) error {
+func (f *Front) setRules(
+	ctx context.Context, principal string, selected func(image.Pattern) bool, rules []image.ACL,
+) error {
 	if len(rules) > 0 {
 		if err := f.alter(ctx, &controller.CreateACLs{ACLs: rules}); err != nil {
 			return err
@@ -145,9 +164,11 @@ func (f *Front) setRules(ctx context.Context, principal string, selected func(im
 	var stale []controller.ACLFilter
 	for about := range f.cluster.Image().AllRules() {
 		for _, r := range about.Rules {
-			if r.Principal == principal && selected(about.Pattern) && !slices.Contains(rules, image.ACL{Pattern: about.Pattern, Rule: r}) {
+			if r.Principal == principal && selected(about.Pattern) &&
+				!slices.Contains(rules, image.ACL{Pattern: about.Pattern, Rule: r}) {
 				stale = append(stale, controller.ACLFilter{
-					Type: about.Type, Match: about.Match, Name: &about.Name, Principal: &r.Principal, Host: &r.Host, Operation: r.Operation, Permission: r.Permission,
+					Type: about.Type, Match: about.Match, Name: &about.Name, Principal: &r.Principal, Host: &r.Host,
+					Operation: r.Operation, Permission: r.Permission,
 				})
 			}
 		}
@@ -168,7 +189,8 @@ func (f *Front) setRules(ctx context.Context, principal string, selected func(im
 	return nil
 }
 
-var errAuthorizationDisabled = reject(remoting.SystemError, "authorization is disabled (authorizer.class.name): all operations are allowed for every client")
+var errAuthorizationDisabled = reject(remoting.SystemError,
+	"authorization is disabled (authorizer.class.name): all operations are allowed for every client")
 
 // subject returns the principal that an ACL request refers to.
 func (r *request) subject() (principal string, err error) {
@@ -201,7 +223,9 @@ func setAccess(ctx context.Context, r *request) *remoting.Command {
 	rules, about := []image.ACL{}, map[image.Pattern]bool{}
 	for _, policy := range req.Policies {
 		if policy.Type != "" && !strings.EqualFold(policy.Type, customPolicy) {
-			return r.failure(reject(remoting.NoPermission, "policy type %s is not supported: an ACL for * applies wherever no other ACL allows or denies access", clip(policy.Type)))
+			return r.failure(reject(remoting.NoPermission,
+				"policy type %s is not supported: an ACL for * applies wherever no other ACL allows or denies access",
+				clip(policy.Type)))
 		}
 		for i := range policy.Entries {
 			of, err := rulesOf(principal, &policy.Entries[i])
@@ -262,7 +286,9 @@ func listAccess(r *request) *remoting.Command {
 }
 
 // accessOf returns the ACLs of the selected principals, omitting those that RocketMQ cannot express.
-func accessOf(img *image.Image, selected func(principal string) bool, resourceFilter string) (all []remoting.AccessRules) {
+func accessOf(
+	img *image.Image, selected func(principal string) bool, resourceFilter string,
+) (all []remoting.AccessRules) {
 	entries := map[string][]remoting.AccessEntry{}
 	for about := range img.AllRules() {
 		resource, ok := resourceOf(about.Pattern)
@@ -285,7 +311,9 @@ func accessOf(img *image.Image, selected func(principal string) bool, resourceFi
 		for _, from := range slices.SortedFunc(maps.Keys(actions), func(a, b source) int {
 			return cmp.Or(cmp.Compare(a.permission, b.permission), strings.Compare(a.host, b.host))
 		}) {
-			e := remoting.AccessEntry{Resource: resource, Actions: actions[from], Sources: []string{}, Decision: from.permission.String()}
+			e := remoting.AccessEntry{
+				Resource: resource, Actions: actions[from], Sources: []string{}, Decision: from.permission.String(),
+			}
 			if from.host != image.Wildcard {
 				e.Sources = []string{from.host}
 			}
@@ -293,7 +321,9 @@ func accessOf(img *image.Image, selected func(principal string) bool, resourceFi
 		}
 	}
 	for _, principal := range slices.Sorted(maps.Keys(entries)) {
-		all = append(all, remoting.AccessRules{Subject: principal, Policies: []remoting.AccessPolicy{{Type: customPolicy, Entries: entries[principal]}}})
+		all = append(all, remoting.AccessRules{
+			Subject: principal, Policies: []remoting.AccessPolicy{{Type: customPolicy, Entries: entries[principal]}},
+		})
 	}
 	return all
 }

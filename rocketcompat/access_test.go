@@ -13,7 +13,9 @@ import (
 )
 
 // access sends a request as an administrator and returns the response code and text.
-func access(t *testing.T, c *testClient, code remoting.RequestCode, body string, fields ...string) (remoting.ResponseCode, string) {
+func access(
+	t *testing.T, c *testClient, code remoting.RequestCode, body string, fields ...string,
+) (remoting.ResponseCode, string) {
 	t.Helper()
 	r := remoting.NewRequest(code)
 	for i := 0; i < len(fields); i += 2 {
@@ -39,18 +41,31 @@ func TestUsersOfRocketMQ(t *testing.T) {
 		{remoting.AuthCreateUser, "alice", `{"username":"alice"}`, remoting.NoPermission, "no password"},
 		{remoting.AuthUpdateUser, "alice", `{"password":"p"}`, remoting.NoPermission, "does not exist"},
 		{remoting.AuthGetUser, "alice", "", remoting.Success, ""},
-		{remoting.AuthCreateUser, "alice", `{"username":"alice","password":"pencil","userType":"Normal"}`, remoting.Success, ""},
+		{
+			remoting.AuthCreateUser, "alice", `{"username":"alice","password":"pencil","userType":"Normal"}`,
+			remoting.Success, "",
+		},
 		{remoting.AuthCreateUser, "alice", `{"password":"pencil"}`, remoting.Success, ""},
 		{remoting.AuthCreateUser, "alice", `{"password":"pen"}`, remoting.NoPermission, "exists"},
 		{remoting.AuthUpdateUser, "alice", `{"userStatus":"asleep"}`, remoting.NoPermission, "use enable or disable"},
 		{remoting.AuthUpdateUser, "alice", `{"userType":"Odd"}`, remoting.NoPermission, "use Super or Normal"},
-		{remoting.AuthGetUser, "alice", "", remoting.Success, `{"username":"alice","userType":"Normal","userStatus":"enable"}`},
+		{
+			remoting.AuthGetUser, "alice", "", remoting.Success,
+			`{"username":"alice","userType":"Normal","userStatus":"enable"}`,
+		},
 		{remoting.AuthUpdateUser, "alice", `{"userType":"super"}`, remoting.Success, ""},
-		{remoting.AuthListUser, "", "", remoting.Success, `[{"username":"admin","userType":"Super","userStatus":"enable"},{"username":"alice","userType":"Super","userStatus":"enable"}]`},
+		{
+			remoting.AuthListUser, "", "", remoting.Success,
+			`[{"username":"admin","userType":"Super","userStatus":"enable"},{"username":"alice","userType":"Super","userStatus":"enable"}]`,
+		},
 		{remoting.AuthUpdateUser, "alice", `{"userType":"Normal"}`, remoting.Success, ""},
-		{remoting.AuthGetUser, "alice", "", remoting.Success, `{"username":"alice","userType":"Normal","userStatus":"enable"}`},
+		{
+			remoting.AuthGetUser, "alice", "", remoting.Success,
+			`{"username":"alice","userType":"Normal","userStatus":"enable"}`,
+		},
 	} {
-		if code, remark := access(t, c, test.code, test.body, "username", test.name); code != test.want || !strings.Contains(remark, test.remark) || test.remark == "" && remark != "" {
+		if code, remark := access(t, c, test.code, test.body, "username", test.name); code != test.want ||
+			!strings.Contains(remark, test.remark) || test.remark == "" && remark != "" {
 			t.Errorf("%v %s %s: %v %s", test.code, test.name, test.body, code, remark)
 		}
 	}
@@ -81,10 +96,12 @@ func TestDisabledUsers(t *testing.T) {
 		{`{"password":"password of alice"}`, "disable", false},
 		{`{"userStatus":"enable"}`, "enable", true},
 	} {
-		if code, remark := access(t, c, remoting.AuthUpdateUser, step.change, "username", "alice"); code != remoting.Success {
+		if code, remark := access(t, c, remoting.AuthUpdateUser, step.change, "username",
+			"alice"); code != remoting.Success {
 			t.Fatal(code, remark)
 		}
-		if _, shown := access(t, c, remoting.AuthGetUser, "", "username", "alice"); !strings.Contains(shown, `"userStatus":"`+step.status) {
+		if _, shown := access(t, c, remoting.AuthGetUser, "", "username", "alice"); !strings.Contains(shown,
+			`"userStatus":"`+step.status) {
 			t.Errorf("after %s the user is %s", step.change, shown)
 		}
 		response := c.call(signed(remoting.NewRequest(remoting.GetBrokerClusterInfo), "alice", "password of alice"))
@@ -98,16 +115,19 @@ func TestDisabledUsers(t *testing.T) {
 // TestACLsOfRocketMQ checks that RocketMQ's tools set and list the same ACLs as Kafka's.
 func TestACLsOfRocketMQ(t *testing.T) {
 	n, c, _ := openSigned(t, "admin", "alice")
-	if code, remark := access(t, c, remoting.AuthGetACL, "", "subject", "User:alice"); code != remoting.SystemError || !strings.Contains(remark, "authorization is disabled") {
+	if code, remark := access(t, c, remoting.AuthGetACL, "", "subject", "User:alice"); code != remoting.SystemError ||
+		!strings.Contains(remark, "authorization is disabled") {
 		t.Error(code, remark)
 	}
 	n.authorizer.Configure(authorizer.Settings{On: true, SuperUsers: []string{"User:admin"}})
 	set := func(entry string) (remoting.ResponseCode, string) {
-		return access(t, c, remoting.AuthCreateACL, `{"subject":"User:alice","policies":[{"entries":[`+entry+`]}]}`, "subject", "User:alice")
+		return access(t, c, remoting.AuthCreateACL, `{"subject":"User:alice","policies":[{"entries":[`+entry+`]}]}`,
+			"subject", "User:alice")
 	}
 	for _, entry := range []string{
 		`{"resource":"Topic:orders","actions":["Pub","Sub"],"decision":"Allow"}`,
-		`{"resource":"Topic:orders","actions":["Pub"],"sourceIps":["10.0.0.1","10.1.0.0/16"],"decision":"allow"}`, // replaces the previous entry
+		// replaces the previous entry
+		`{"resource":"Topic:orders","actions":["Pub"],"sourceIps":["10.0.0.1","10.1.0.0/16"],"decision":"allow"}`,
 		`{"resource":"Group:bill*","actions":["Sub","Get"],"decision":"Allow"}`,
 		`{"resource":"Cluster:shop","actions":["Update"],"decision":"Deny"}`,
 	} {
@@ -123,7 +143,8 @@ func TestACLsOfRocketMQ(t *testing.T) {
 	if _, remark := access(t, c, remoting.AuthGetACL, "", "subject", "User:alice"); remark != want {
 		t.Errorf("%s", remark)
 	}
-	if rules, ok := n.Image().Rules(image.Pattern{Type: image.GroupResource, Match: image.Prefixed, Name: "bill"}); !ok || len(rules.Rules) != 3 {
+	if rules, ok := n.Image().Rules(image.Pattern{Type: image.GroupResource, Match: image.Prefixed,
+		Name: "bill"}); !ok || len(rules.Rules) != 3 {
 		t.Errorf("Kafka's tools see %+v", rules)
 	}
 	for entry, remark := range map[string]string{
@@ -139,7 +160,8 @@ func TestACLsOfRocketMQ(t *testing.T) {
 			t.Errorf("%s: %v %s", entry, code, got)
 		}
 	}
-	if code, remark := access(t, c, remoting.AuthDeleteACL, "", "subject", "User:alice", "resource", "Group:bill*"); code != remoting.Success {
+	if code, remark := access(t, c, remoting.AuthDeleteACL, "", "subject", "User:alice", "resource",
+		"Group:bill*"); code != remoting.Success {
 		t.Error(code, remark)
 	}
 	var left []remoting.AccessRules
@@ -164,22 +186,28 @@ func TestAccountsOfRocketMQ4(t *testing.T) {
 		{[]string{"topicPerms", "a=PUB"}, "requires a secretKey"},
 		{[]string{"secretKey", "12345678", "whiteRemoteAddress", "10.*"}, "cannot replace a signature"},
 		{[]string{"secretKey", "12345678", "topicPerms", "a=WRITE"}, "use DENY"},
-		{[]string{"secretKey", "12345678", "admin", "false", "defaultTopicPerm", "DENY", "defaultGroupPerm", "SUB", "topicPerms", "a=PUB|SUB, b=DENY"}, ""},
+		{
+			[]string{"secretKey", "12345678", "admin", "false", "defaultTopicPerm", "DENY", "defaultGroupPerm", "SUB",
+				"topicPerms", "a=PUB|SUB, b=DENY"}, "",
+		},
 	} {
-		if code, remark := set(test.fields...); code == remoting.Success != (test.remark == "") || !strings.Contains(remark, test.remark) {
+		if code, remark := set(test.fields...); code == remoting.Success != (test.remark == "") ||
+			!strings.Contains(remark, test.remark) {
 			t.Errorf("%v: %v %s", test.fields, code, remark)
 		}
 	}
 	may := func(o image.Operation, kind image.ResourceType, name string) bool {
 		return n.authorizer.AuthorizeSilently(n.Image(), authorizer.Client{Principal: "User:shop"}, o, kind, name)
 	}
-	if !may(image.Write, image.TopicResource, "a") || !may(image.Read, image.GroupResource, "any") || may(image.Read, image.TopicResource, "b") || may(image.Read, image.TopicResource, "c") {
+	if !may(image.Write, image.TopicResource, "a") || !may(image.Read, image.GroupResource, "any") ||
+		may(image.Read, image.TopicResource, "b") || may(image.Read, image.TopicResource, "c") {
 		t.Error("the rules are not what the account has")
 	}
 	if code, remark := access(t, c, remoting.GetBrokerClusterACLInfo, ""); code != remoting.Success {
 		t.Error(code, remark)
 	}
-	if code, remark := access(t, c, remoting.DeleteACLConfig, "", "accessKey", "shop"); code != remoting.Success || may(image.Write, image.TopicResource, "a") {
+	if code, remark := access(t, c, remoting.DeleteACLConfig, "", "accessKey", "shop"); code != remoting.Success ||
+		may(image.Write, image.TopicResource, "a") {
 		t.Error(code, remark)
 	}
 }

@@ -44,7 +44,8 @@ func accessUser(r *request) (remoting.AccessUser, error) {
 	}
 	u.Name = name
 	if u.Status != "" && !strings.EqualFold(u.Status, enabled) && !strings.EqualFold(u.Status, disabled) {
-		return u, reject(remoting.NoPermission, "invalid status for user %q: %q; use %s or %s", clip(name), clip(u.Status), enabled, disabled)
+		return u, reject(remoting.NoPermission, "invalid status for user %q: %q; use %s or %s", clip(name),
+			clip(u.Status), enabled, disabled)
 	}
 	return u, nil
 }
@@ -55,7 +56,8 @@ func createUser(ctx context.Context, r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	if user, exists := r.front.cluster.Image().User(u.Name); exists {
-		if password, kept := r.front.passwords.Open(user.Name, user.Password); kept && subtle.ConstantTimeCompare([]byte(password), []byte(u.Password)) == 1 {
+		if password, kept := r.front.passwords.Open(user.Name, user.Password); kept &&
+			subtle.ConstantTimeCompare([]byte(password), []byte(u.Password)) == 1 {
 			return r.ok() // tools create the user on every broker of a cluster
 		}
 		return r.failure(reject(remoting.NoPermission, "user %q already exists", clip(u.Name)))
@@ -85,7 +87,8 @@ func (f *Front) setUser(ctx context.Context, u remoting.AccessUser) error {
 		}
 	}
 	if u.Status != "" && !strings.EqualFold(u.Status, f.userStatus(u.Name)) {
-		if err := f.alter(ctx, &controller.DisableUser{User: u.Name, Disabled: strings.EqualFold(u.Status, disabled)}); err != nil {
+		if err := f.alter(ctx,
+			&controller.DisableUser{User: u.Name, Disabled: strings.EqualFold(u.Status, disabled)}); err != nil {
 			return err
 		}
 	}
@@ -100,18 +103,22 @@ func (f *Front) setUser(ctx context.Context, u remoting.AccessUser) error {
 		}
 		return f.setRules(ctx, userPrincipal(u.Name), allPatterns, nil)
 	}
-	return reject(remoting.NoPermission, "invalid type for user %q: %q; use %s or %s", clip(u.Name), clip(u.Type), superUser, normalUser)
+	return reject(remoting.NoPermission, "invalid type for user %q: %q; use %s or %s", clip(u.Name), clip(u.Type),
+		superUser, normalUser)
 }
 
 // setPassword stores a user's credentials for every authentication mechanism of both protocols.
 func (f *Front) setPassword(ctx context.Context, user, password string) error {
 	if f.passwords == nil {
-		return reject(remoting.SystemError, "cannot store the password needed to verify signatures: no encryption key is configured (rocketmq.password.key.file)")
+		return reject(remoting.SystemError, "cannot store the password needed to verify signatures: no encryption "+
+			"key is configured (rocketmq.password.key.file)")
 	}
 	if limit := image.MaxPasswordBytes / 2; len(password) > limit {
 		return reject(remoting.InvalidParameter, "the password has %d bytes; the limit is %d", len(password), limit)
 	}
-	cmd := &controller.AlterUsers{Passwords: []controller.EncryptedPassword{{User: user, Password: f.passwords.Seal(user, password)}}}
+	cmd := &controller.AlterUsers{
+		Passwords: []controller.EncryptedPassword{{User: user, Password: f.passwords.Seal(user, password)}},
+	}
 	for _, m := range []scram.Mechanism{scram.SHA256, scram.SHA512} {
 		salt := make([]byte, saltBytes)
 		_, _ = rand.Read(salt) // it never fails
@@ -119,7 +126,8 @@ func (f *Front) setPassword(ctx context.Context, user, password string) error {
 		if err != nil {
 			return reject(remoting.InvalidParameter, "%v", err)
 		}
-		cmd.Changes = append(cmd.Changes, controller.CredentialChange{User: user, Credential: scram.New(m, salt, salted, scram.MinIterations)})
+		cmd.Changes = append(cmd.Changes,
+			controller.CredentialChange{User: user, Credential: scram.New(m, salt, salted, scram.MinIterations)})
 	}
 	return f.alter(ctx, cmd)
 }
@@ -150,7 +158,9 @@ func (f *Front) deleteUser(ctx context.Context, name string) error {
 	if user, ok := f.cluster.Image().User(name); ok {
 		cmd := &controller.AlterUsers{}
 		for _, c := range user.Credentials {
-			cmd.Changes = append(cmd.Changes, controller.CredentialChange{User: name, Remove: true, Credential: scram.Credential{Mechanism: c.Mechanism}})
+			cmd.Changes = append(cmd.Changes, controller.CredentialChange{
+				User: name, Remove: true, Credential: scram.Credential{Mechanism: c.Mechanism},
+			})
 		}
 		if err := f.alter(ctx, cmd); err != nil {
 			return err

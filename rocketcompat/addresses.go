@@ -75,7 +75,9 @@ func NeedsProxy(img *image.Image, s *image.Shard) bool {
 	})
 }
 
-func (f *Front) brokerAt(img *image.Image, endpoint Endpoint, s *image.Shard, node image.NodeID) (remoting.BrokerData, bool) {
+func (f *Front) brokerAt(
+	img *image.Image, endpoint Endpoint, s *image.Shard, node image.NodeID,
+) (remoting.BrokerData, bool) {
 	endpoint.Listener = image.BaseListener(endpoint.Listener)
 	address, ok := f.address(img, endpoint, node, s.ID)
 	if !ok {
@@ -239,5 +241,6 @@ func (f *Front) findStoreHost(img *image.Image, endpoint Endpoint) netip.AddrPor
 	if err != nil {
 		return endpoint.Local
 	}
-	return netip.AddrPortFrom(endpoint.Local.Addr(), uint16(port)) // the advertised host is a name: use the IP that the client reached
+	// the advertised host is a name: use the IP that the client reached
+	return netip.AddrPortFrom(endpoint.Local.Addr(), uint16(port))
 }

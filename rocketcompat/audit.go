@@ -12,9 +12,11 @@ import (
 // principal.
 var auditedRequests = map[remoting.RequestCode]bool{
 	remoting.UpdateAndCreateTopic: true, remoting.UpdateAndCreateTopicList: true, remoting.DeleteTopicInBroker: true,
-	remoting.UpdateAndCreateSubscriptionGroup: true, remoting.UpdateAndCreateSubscriptionGroupList: true, remoting.DeleteSubscriptionGroup: true,
-	remoting.InvokeBrokerToResetOffset: true, remoting.CloneGroupOffset: true, remoting.UpdateAndGetGroupForbidden: true,
-	remoting.UpdateBrokerConfig: true, remoting.PutKVConfig: true, remoting.DeleteKVConfig: true,
+	remoting.UpdateAndCreateSubscriptionGroup: true, remoting.UpdateAndCreateSubscriptionGroupList: true,
+	remoting.DeleteSubscriptionGroup:   true,
+	remoting.InvokeBrokerToResetOffset: true, remoting.CloneGroupOffset: true,
+	remoting.UpdateAndGetGroupForbidden: true,
+	remoting.UpdateBrokerConfig:         true, remoting.PutKVConfig: true, remoting.DeleteKVConfig: true,
 	remoting.UpdateNameServerConfig: true, remoting.UpdateControllerConfig: true, remoting.SetCommitLogReadMode: true,
 	remoting.UpdateColdDataFlowConfig: true, remoting.RemoveColdDataFlowConfig: true,
 	remoting.ControllerElectMaster: true, remoting.CleanBrokerData: true, remoting.ExportRocksDBConfig: true,
@@ -22,7 +24,8 @@ var auditedRequests = map[remoting.RequestCode]bool{
 	remoting.AuthCreateUser: true, remoting.AuthUpdateUser: true, remoting.AuthDeleteUser: true,
 	remoting.AuthCreateACL: true, remoting.AuthUpdateACL: true, remoting.AuthDeleteACL: true,
 	remoting.UpdateAndCreateACLConfig: true, remoting.DeleteACLConfig: true,
-	remoting.DeliverDelayed: true, remoting.TrimQueue: true, remoting.OfferBackup: true, remoting.SetMessageRequestMode: true,
+	remoting.DeliverDelayed: true, remoting.TrimQueue: true, remoting.OfferBackup: true,
+	remoting.SetMessageRequestMode: true,
 }
 
 // maxAuditNames limits the resource names in one audit log entry.
@@ -38,7 +41,8 @@ func (r *request) audit() {
 		return // malformed request
 	}
 	var about []string
-	for _, field := range []string{"topic", "group", "groupName", "destGroup", "username", "subject", "accessKey", "resource", "brokerName"} {
+	for _, field := range []string{"topic", "group", "groupName", "destGroup", "username", "subject", "accessKey",
+		"resource", "brokerName"} {
 		if name, ok := r.Fields.Get(field); ok && name != "" {
 			about = append(about, name)
 		}

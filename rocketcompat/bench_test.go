@@ -38,7 +38,10 @@ func BenchmarkSend(b *testing.B) {
 					}
 					wg.Go(func() {
 						for range share {
-							wantCode(b, c.call(sendV2("T", int32(i%8), body, "KEYS\x01k\x02TAGS\x01a\x02UNIQ_KEY\x01C00002024B97000000007d2f9f680001\x02")), remoting.Success)
+							wantCode(b,
+								c.call(sendV2("T", int32(i%8), body,
+									"KEYS\x01k\x02TAGS\x01a\x02UNIQ_KEY\x01C00002024B97000000007d2f9f680001\x02")),
+								remoting.Success)
 						}
 					})
 				}
@@ -58,7 +61,8 @@ func BenchmarkSendByOneConnection(b *testing.B) {
 	body := string(make([]byte, 1000))
 	started := 0
 	send := func() {
-		c.start(sendV2("T", int32(started%8), body, "KEYS\x01k\x02TAGS\x01a\x02UNIQ_KEY\x01C00002024B97000000007d2f9f680001\x02"))
+		c.start(sendV2("T", int32(started%8), body,
+			"KEYS\x01k\x02TAGS\x01a\x02UNIQ_KEY\x01C00002024B97000000007d2f9f680001\x02"))
 		started++
 	}
 	b.SetBytes(1000)
@@ -92,7 +96,8 @@ func benchmarkPull(b *testing.B, batch int) {
 		r.Fields = append(r.Fields, remoting.Field{Name: "m", Value: "true"})
 		r.Code = int32(remoting.SendBatchMessage)
 		for range batch {
-			r.Body = remoting.AppendBatchItem(r.Body, remoting.BatchItem{Body: make([]byte, 1000), Properties: "TAGS\x01a\x02"})
+			r.Body = remoting.AppendBatchItem(r.Body,
+				remoting.BatchItem{Body: make([]byte, 1000), Properties: "TAGS\x01a\x02"})
 		}
 		wantCode(b, c.call(r), remoting.Success)
 	}

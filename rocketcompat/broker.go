@@ -76,13 +76,18 @@ func followers(r *request) *remoting.Command {
 	}
 	log := store.Log()
 	last := log.Status().Last
-	info := remoting.ReplicaInfo{Master: true, Last: int64(message.NewPosition(uint64(last), 0)), Followers: []remoting.Follower{}}
+	info := remoting.ReplicaInfo{
+		Master: true, Last: int64(message.NewPosition(uint64(last), 0)), Followers: []remoting.Follower{},
+	}
 	for id, p := range log.Progress() {
 		if id == log.Status().Replica {
 			continue
 		}
 		at := int64(message.NewPosition(uint64(p.Match), 0))
-		one := remoting.Follower{Address: fmt.Sprintf("replica %d", id), Acknowledged: at, Behind: info.Last - at, InSync: p.Active && !p.Learner && !slices.Contains(shard.Behind, uint64(id))}
+		one := remoting.Follower{
+			Address: fmt.Sprintf("replica %d", id), Acknowledged: at, Behind: info.Last - at,
+			InSync: p.Active && !p.Learner && !slices.Contains(shard.Behind, uint64(id)),
+		}
 		if info.Followers = append(info.Followers, one); one.InSync {
 			info.InSync++
 		}

@@ -32,13 +32,20 @@ func brokerConfig(r *request) *remoting.Command {
 		levels[i] = levelText(d)
 	}
 	settings := map[string]string{
-		"brokerName": s.Name, "brokerClusterName": o.ClusterName, "brokerId": "0", "regionId": o.Region, "traceOn": strconv.FormatBool(o.TraceOn),
+		"brokerName": s.Name, "brokerClusterName": o.ClusterName, "brokerId": "0", "regionId": o.Region,
+		"traceOn":          strconv.FormatBool(o.TraceOn),
 		"traceTopicEnable": strconv.FormatBool(o.TraceTopic), "autoCreateTopicEnable": strconv.FormatBool(o.AutoCreate),
-		"autoCreateSubscriptionGroup": strconv.FormatBool(!o.NoAutoCreateGroups), "defaultTopicQueueNums": itoa(int64(o.DefaultQueues)), "maxMessageSize": itoa(int64(o.Topics.MaxMessageBytes)),
-		"messageDelayLevel": strings.Join(levels, " "), "channelExpiredTimeout": itoa(o.ClientExpiry.Milliseconds()),
-		"maxMsgsNumBatch": itoa(int64(o.QueryMessages)), "transactionTimeOut": itoa(o.TransactionTimeout.Milliseconds()),
-		"transactionCheckInterval": itoa(o.TransactionInterval.Milliseconds()), "transactionCheckMax": itoa(int64(o.TransactionChecks)),
-		"rejectTransactionMessage": strconv.FormatBool(o.RejectTransactions), "enablePropertyFilter": "true", "timerWheelEnable": "true",
+		"autoCreateSubscriptionGroup": strconv.FormatBool(!o.NoAutoCreateGroups),
+		"defaultTopicQueueNums":       itoa(int64(o.DefaultQueues)),
+		"maxMessageSize":              itoa(int64(o.Topics.MaxMessageBytes)),
+		"messageDelayLevel":           strings.Join(levels, " "),
+		"channelExpiredTimeout":       itoa(o.ClientExpiry.Milliseconds()),
+		"maxMsgsNumBatch":             itoa(int64(o.QueryMessages)),
+		"transactionTimeOut":          itoa(o.TransactionTimeout.Milliseconds()),
+		"transactionCheckInterval":    itoa(o.TransactionInterval.Milliseconds()),
+		"transactionCheckMax":         itoa(int64(o.TransactionChecks)),
+		"rejectTransactionMessage":    strconv.FormatBool(o.RejectTransactions), "enablePropertyFilter": "true",
+		"timerWheelEnable": "true",
 	}
 	if address, ok := f.address(img, endpoint, f.cluster.NodeID(), s.ID); ok {
 		if host, port, err := net.SplitHostPort(address); err == nil {
@@ -57,11 +64,13 @@ func brokerConfig(r *request) *remoting.Command {
 	return response.Field("version", string(remoting.EncodeBody(remoting.DataVersion{})))
 }
 
-// nodeConfig serves GET_NAMESRV_CONFIG and GET_CONTROLLER_CONFIG. A node is broker, name server and controller, with one set of settings.
+// nodeConfig serves GET_NAMESRV_CONFIG and GET_CONTROLLER_CONFIG. A node is broker, name server and controller, with
+// one set of settings.
 func nodeConfig(r *request) *remoting.Command {
 	settings := map[string]string{
-		"clusterTest": "false", "orderMessageEnable": strconv.FormatBool(!r.front.options().NoOrderRoutes), "returnOrderTopicConfigToBroker": "true",
-		"enableElectUncleanMaster": "false",
+		"clusterTest": "false", "orderMessageEnable": strconv.FormatBool(!r.front.options().NoOrderRoutes),
+		"returnOrderTopicConfigToBroker": "true",
+		"enableElectUncleanMaster":       "false",
 	}
 	if r.front.settings != nil {
 		maps.Copy(settings, r.front.settings.BrokerSettings())
@@ -93,9 +102,11 @@ func setClusterConfig(ctx context.Context, r *request) *remoting.Command {
 func setReadAhead(ctx context.Context, r *request) *remoting.Command {
 	mode, _ := r.Fields.Get("READ_AHEAD_MODE")
 	if mode != "0" && mode != "1" {
-		return r.failure(reject(remoting.InvalidParameter, "READ_AHEAD_MODE is %q; it must be 0 (read ahead) or 1 (random reads)", clip(mode)))
+		return r.failure(reject(remoting.InvalidParameter,
+			"READ_AHEAD_MODE is %q; it must be 0 (read ahead) or 1 (random reads)", clip(mode)))
 	}
-	if err := r.front.alterSettings(ctx, r.front.cluster.NodeID(), setConfig("dataReadAheadEnable", strconv.FormatBool(mode == "0"))); err != nil {
+	if err := r.front.alterSettings(ctx, r.front.cluster.NodeID(),
+		setConfig("dataReadAheadEnable", strconv.FormatBool(mode == "0"))); err != nil {
 		return r.failure(err)
 	}
 	return r.Response(remoting.Success, "success, mode: "+mode)

@@ -39,18 +39,22 @@ func brokerStats(r *request) *remoting.Command {
 		topic, k.group, _ = strings.Cut(key, "@")
 		k.event = groupSentBack
 	default:
-		return r.failure(reject(remoting.SystemError, "unsupported stats name %q; supported: TOPIC_PUT_NUMS, TOPIC_PUT_SIZE, GROUP_GET_NUMS, GROUP_GET_SIZE, SNDBCK_PUT_NUMS, BROKER_PUT_NUMS and BROKER_GET_NUMS", clip(name)))
+		return r.failure(reject(remoting.SystemError, "unsupported stats name %q; supported: TOPIC_PUT_NUMS, "+
+			"TOPIC_PUT_SIZE, GROUP_GET_NUMS, GROUP_GET_SIZE, SNDBCK_PUT_NUMS, BROKER_PUT_NUMS and BROKER_GET_NUMS",
+			clip(name)))
 	}
 	if topic != "" {
 		t, err := f.topic(img, topic)
 		if err != nil {
-			return r.failure(reject(remoting.SystemError, "no %s stats for %q: the topic does not exist", name, clip(key)))
+			return r.failure(reject(remoting.SystemError, "no %s stats for %q: the topic does not exist", name,
+				clip(key)))
 		}
 		k.topic = t.ID
 	}
 	spans, ok := f.traffic.spans(k)
 	if !ok {
-		return r.failure(reject(remoting.SystemError, "no %s stats for %q: no traffic in the last day", name, clip(key)))
+		return r.failure(reject(remoting.SystemError, "no %s stats for %q: no traffic in the last day", name,
+			clip(key)))
 	}
 	item := func(over rate) remoting.StatsItem {
 		sum := over.messages

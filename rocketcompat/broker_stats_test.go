@@ -19,12 +19,14 @@ func TestStatsOfGroups(t *testing.T) {
 	}
 	first := messages(t, c.call(pullRequest("T", 0, 0)))[0]
 	for range 2 { // a duplicate failure counts once
-		wantCode(t, c.call(remoting.NewRequest(remoting.ConsumerSendMessageBack).IntField("offset", first.PhysicalOffset).Field("group", "cg").
+		wantCode(t, c.call(remoting.NewRequest(remoting.ConsumerSendMessageBack).
+			IntField("offset", first.PhysicalOffset).Field("group", "cg").
 			Field("delayLevel", "0")), remoting.Success)
 	}
 	n.front.sampleTraffic()
 	for name, want := range map[string]int64{"GROUP_GET_SIZE": 15, "SNDBCK_PUT_NUMS": 1} {
-		response := c.call(remoting.NewRequest(remoting.ViewBrokerStatsData).Field("statsName", name).Field("statsKey", "T@cg"))
+		response := c.call(remoting.NewRequest(remoting.ViewBrokerStatsData).Field("statsName", name).
+			Field("statsKey", "T@cg"))
 		wantCode(t, response, remoting.Success)
 		var stats remoting.BrokerStats
 		must.OK(t, remoting.DecodeBody(response.Body, &stats))

@@ -18,10 +18,12 @@ func TestBrokerCodes(t *testing.T) {
 	n.topic("T", 1)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
 	for i := range 5 {
-		wantCode(t, c.call(sendV2("T", 0, fmt.Sprint("m", i), "TAGS\x01"+[]string{"a", "b"}[i%2]+"\x02")), remoting.Success)
+		wantCode(t, c.call(sendV2("T", 0, fmt.Sprint("m", i), "TAGS\x01"+[]string{"a", "b"}[i%2]+"\x02")),
+			remoting.Success)
 	}
 	wantCode(t, c.call(sendV2("T", 0, "later", "TIMER_DELAY_SEC\x013600\x02")), remoting.Success)
-	wantCode(t, c.call(remoting.NewRequest(remoting.UpdateConsumerOffset).Field("consumerGroup", "g").Field("topic", "T").Field("queueId", "0").
+	wantCode(t, c.call(remoting.NewRequest(remoting.UpdateConsumerOffset).Field("consumerGroup", "g").
+		Field("topic", "T").Field("queueId", "0").
 		Field("commitOffset", "2")), remoting.Success)
 	query := func(code remoting.RequestCode, fields ...string) string {
 		t.Helper()
@@ -37,20 +39,38 @@ func TestBrokerCodes(t *testing.T) {
 		response string
 		parts    []string
 	}{
-		{query(remoting.GetBrokerConfig), []string{"brokerName=broker-a\n", "messageDelayLevel=1s 5s 10s 30s 1m 2m", "20m 30m 1h 2h\n", "transactionCheckMax=15\n"}},
+		{
+			query(remoting.GetBrokerConfig), []string{
+				"brokerName=broker-a\n", "messageDelayLevel=1s 5s 10s 30s 1m 2m", "20m 30m 1h 2h\n",
+				"transactionCheckMax=15\n",
+			},
+		},
 		{query(remoting.GetNameServerConfig), []string{"orderMessageEnable=true\n"}},
 		{query(remoting.QueryConsumeQueue, "topic", "T", "queueId", "0", "index", "1", "count", "2"),
-			[]string{`"maxQueueIndex":5`, `"minQueueIndex":0`, `"tagsCode":98,`, `"tagsCode":97,`, `"subscriptionData":null`}},
-		{query(remoting.QueryConsumeQueue, "topic", "T", "queueId", "0", "index", "0", "count", "9", "consumerGroup", "g"), []string{"no member"}},
+			[]string{
+				`"maxQueueIndex":5`, `"minQueueIndex":0`, `"tagsCode":98,`, `"tagsCode":97,`, `"subscriptionData":null`,
+			}},
+		{
+			query(remoting.QueryConsumeQueue, "topic", "T", "queueId", "0", "index", "0", "count", "9", "consumerGroup",
+				"g"), []string{"no member"},
+		},
 		{query(remoting.GetBrokerConsumeStats, "isOrder", "false"),
-			[]string{`"consumeStatsList":[{"g":[{"consumeTps":0.0,"offsetTable":{{"brokerName":"broker-a","queueId":0,"topic":"T"}:{"brokerOffset":5,"consumerOffset":2,`, `"totalDiff":3,`}},
+			[]string{
+				`"consumeStatsList":[{"g":[{"consumeTps":0.0,"offsetTable":{{"brokerName":"broker-a","queueId":0,"topic":"T"}:{"brokerOffset":5,"consumerOffset":2,`, `"totalDiff":3,`,
+			}},
 		{query(remoting.GetBrokerConsumeStats, "isOrder", "true"), []string{`"consumeStatsList":[],`}},
 		{query(remoting.GetTimerMetrics), []string{`"timingCount":{"T":{"count":1,`}},
 		{query(remoting.GetAllDelayOffset), []string{`"offsetTable":{}`}},
 		{query(remoting.GetBrokerHAStatus), []string{`"haConnectionInfo":[]`, `"master":true`}},
-		{query(remoting.GetRouteInfoByTopic, "topic", "%RETRY%g"), []string{`"readQueueNums":0`, `"brokerName":"broker-a"`}},
+		{
+			query(remoting.GetRouteInfoByTopic, "topic", "%RETRY%g"),
+			[]string{`"readQueueNums":0`, `"brokerName":"broker-a"`},
+		},
 		{query(remoting.GetUnitTopicList), []string{`"topicList":[]`}},
-		{query(remoting.CleanExpiredConsumeQueue) + query(remoting.CleanUnusedTopic) + query(remoting.DeleteExpiredCommitLog), nil},
+		{
+			query(remoting.CleanExpiredConsumeQueue) + query(remoting.CleanUnusedTopic) +
+				query(remoting.DeleteExpiredCommitLog), nil,
+		},
 	} {
 		for _, part := range tt.parts {
 			if !strings.Contains(tt.response, part) {
@@ -64,10 +84,13 @@ func TestBrokerCodes(t *testing.T) {
 	var info remoting.KVTable
 	must.OK(t, json.Unmarshal([]byte(query(remoting.GetBrokerRuntimeInfo)), &info))
 	for _, name := range []string{ // keys that mqadmin and the dashboard read
-		"brokerVersionDesc", "putTps", "getTransferredTps", "getTransferedTps", "getTotalTps", "msgPutTotalTodayNow", "msgPutTotalTodayMorning",
+		"brokerVersionDesc", "putTps", "getTransferredTps", "getTransferedTps", "getTotalTps", "msgPutTotalTodayNow",
+		"msgPutTotalTodayMorning",
 		"msgPutTotalYesterdayMorning", "msgGetTotalTodayNow", "msgGetTotalTodayMorning", "msgGetTotalYesterdayMorning",
-		"sendThreadPoolQueueSize", "pullThreadPoolQueueSize", "sendThreadPoolQueueHeadWaitTimeMills", "pullThreadPoolQueueHeadWaitTimeMills",
-		"pageCacheLockTimeMills", "earliestMessageTimeStamp", "commitLogDiskRatio", "timerReadBehind", "timerOffsetBehind", "timerCongestNum",
+		"sendThreadPoolQueueSize", "pullThreadPoolQueueSize", "sendThreadPoolQueueHeadWaitTimeMills",
+		"pullThreadPoolQueueHeadWaitTimeMills",
+		"pageCacheLockTimeMills", "earliestMessageTimeStamp", "commitLogDiskRatio", "timerReadBehind",
+		"timerOffsetBehind", "timerCongestNum",
 		"timerEnqueueTps", "timerDequeueTps", "brokerActive",
 	} {
 		if info.Table[name] == "" {
@@ -80,10 +103,19 @@ func TestBrokerCodes(t *testing.T) {
 		code    remoting.ResponseCode
 		remark  string
 	}{
-		{remoting.NewRequest(remoting.ViewBrokerStatsData).Field("statsName", "TOPIC_PUT_NUMS").Field("statsKey", "none"), remoting.SystemError, "the topic does not exist"},
-		{remoting.NewRequest(remoting.ViewBrokerStatsData).Field("statsName", "DLQ_PUT_NUMS").Field("statsKey", "T"), remoting.SystemError, "unsupported stats name"},
+		{
+			remoting.NewRequest(remoting.ViewBrokerStatsData).Field("statsName", "TOPIC_PUT_NUMS").
+				Field("statsKey", "none"), remoting.SystemError, "the topic does not exist",
+		},
+		{
+			remoting.NewRequest(remoting.ViewBrokerStatsData).Field("statsName", "DLQ_PUT_NUMS").Field("statsKey", "T"),
+			remoting.SystemError, "unsupported stats name",
+		},
 		{remoting.NewRequest(remoting.UpdateNameServerConfig), remoting.InvalidParameter, "contains no settings"},
-		{remoting.NewRequest(remoting.WhoConsumeTheMessage), remoting.RequestCodeNotSupported, "Apache RocketMQ brokers do not serve it"},
+		{
+			remoting.NewRequest(remoting.WhoConsumeTheMessage), remoting.RequestCodeNotSupported,
+			"Apache RocketMQ brokers do not serve it",
+		},
 		{remoting.NewRequest(remoting.PeekMessage), remoting.RequestCodeNotSupported, "pull the messages"},
 		{remoting.NewRequest(remoting.ResumeCheckHalfMessage).Field("msgId", "x"), remoting.InvalidParameter, "x"},
 	} {
@@ -98,7 +130,8 @@ func TestBrokerCodes(t *testing.T) {
 // defaults, and one unparsable value makes it drop all metrics of the broker.
 func readAsExporter(t *testing.T, table map[string]string) {
 	t.Helper()
-	for _, name := range strings.Fields(`msgPutTotalTodayNow sendThreadPoolQueueHeadWaitTimeMills queryThreadPoolQueueHeadWaitTimeMills msgGetTotalTodayNow
+	for _, name := range strings.Fields(
+		`msgPutTotalTodayNow sendThreadPoolQueueHeadWaitTimeMills queryThreadPoolQueueHeadWaitTimeMills msgGetTotalTodayNow
 		queryThreadPoolQueueSize bootTimestamp msgPutTotalYesterdayMorning msgGetTotalYesterdayMorning pullThreadPoolQueueSize commitLogMinOffset
 		pullThreadPoolQueueHeadWaitTimeMills dispatchMaxBuffer brokerVersion pageCacheLockTimeMills commitLogMaxOffset getMessageEntireTimeMax
 		msgPutTotalTodayMorning putMessageTimesTotal msgGetTotalTodayMorning sendThreadPoolQueueSize startAcceptSendRequestTimeStamp
@@ -108,12 +141,14 @@ func readAsExporter(t *testing.T, table map[string]string) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	for _, name := range []string{"consumeQueueDiskRatio", "commitLogDiskRatio", "putMessageAverageSize", "putLatency99", "putLatency999"} {
+	for _, name := range []string{"consumeQueueDiskRatio", "commitLogDiskRatio", "putMessageAverageSize",
+		"putLatency99", "putLatency999"} {
 		if _, err := strconv.ParseFloat(table[name], 64); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	for _, name := range []string{"putTps", "getMissTps", "getTransferredTps", "getTransferedTps", "getTotalTps", "getFoundTps"} {
+	for _, name := range []string{"putTps", "getMissTps", "getTransferredTps", "getTransferedTps", "getTotalTps",
+		"getFoundTps"} {
 		words := strings.Split(table[name], " ")
 		if len(words) != 3 {
 			t.Errorf("%s is %q", name, table[name])
@@ -129,7 +164,8 @@ func readAsExporter(t *testing.T, table map[string]string) {
 	}
 	var total, free float64
 	var totalUnit, freeUnit string
-	if _, err := fmt.Sscanf(table["commitLogDirCapacity"], "Total : %g %s Free : %g %s", &total, &totalUnit, &free, &freeUnit); err != nil ||
+	if _, err := fmt.Sscanf(table["commitLogDirCapacity"], "Total : %g %s Free : %g %s", &total, &totalUnit, &free,
+		&freeUnit); err != nil ||
 		!strings.HasSuffix(totalUnit, "B,") || !strings.HasSuffix(freeUnit, "B.") {
 		t.Errorf("commitLogDirCapacity is %q, %v", table["commitLogDirCapacity"], err)
 	}

@@ -94,7 +94,8 @@ func (f *Front) nameOn(t *image.Topic, s *image.Shard) (string, bool) {
 
 // builtinTopicRoute returns the route of a built-in topic. Its brokers also accept new topics.
 func (f *Front) builtinTopicRoute(img *image.Image, endpoint Endpoint, n builtinTopic) (remoting.TopicRoute, error) {
-	return f.brokersRoute(img, endpoint, n.broker, int(n.queues), remoting.PermRead|remoting.PermWrite|remoting.PermInherit)
+	return f.brokersRoute(img, endpoint, n.broker, int(n.queues),
+		remoting.PermRead|remoting.PermWrite|remoting.PermInherit)
 }
 
 // template resolves the template topic that a client names for auto-creation. It returns the maximum number of queues

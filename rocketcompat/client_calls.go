@@ -14,7 +14,8 @@ import (
 // runningInfo serves GET_CONSUMER_RUNNING_INFO. It relays the client's response body unchanged.
 func runningInfo(ctx context.Context, r *request) *remoting.Command {
 	fields := r.Reader()
-	group, client, stacks := fields.String("consumerGroup"), fields.String("clientId"), fields.OptionalBool("jstackEnable", false)
+	group, client, stacks := fields.String("consumerGroup"), fields.String("clientId"),
+		fields.OptionalBool("jstackEnable", false)
 	if err := fields.Err(); err != nil {
 		return r.failure(err)
 	}
@@ -54,7 +55,9 @@ func consumeDirectly(ctx context.Context, r *request) *remoting.Command {
 	}
 	// Consumers need the broker name, which tools omit.
 	request := remoting.NewRequest(remoting.ConsumeMessageDirectly)
-	request.Fields = slices.DeleteFunc(slices.Clone(r.Fields), func(f remoting.Field) bool { return f.Name == "brokerName" })
+	request.Fields = slices.DeleteFunc(slices.Clone(r.Fields), func(f remoting.Field) bool {
+		return f.Name == "brokerName"
+	})
 	request.Field("brokerName", s.Name).Body = encoded
 	return r.body(f.callClient(ctx, group, client, request))
 }
@@ -111,7 +114,9 @@ func (f *Front) callClient(ctx context.Context, group, client string, request *r
 			continue
 		}
 		if m.version < minQueryableVersion {
-			return nil, reject(remoting.SystemError, "client %q of group %q has version %d, which does not support this request", clip(client), clip(group), m.version)
+			return nil, reject(remoting.SystemError,
+				"client %q of group %q has version %d, which does not support this request", clip(client), clip(group),
+				m.version)
 		}
 		return callMemberTimeout(ctx, &m, request, consumerWait)
 	}
@@ -123,7 +128,9 @@ func callMember(ctx context.Context, m *memberSession, request *remoting.Command
 	return callMemberTimeout(ctx, m, request, clientWait)
 }
 
-func callMemberTimeout(ctx context.Context, m *memberSession, request *remoting.Command, timeout time.Duration) ([]byte, error) {
+func callMemberTimeout(
+	ctx context.Context, m *memberSession, request *remoting.Command, timeout time.Duration,
+) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	response, err := m.session.Call(ctx, request)
@@ -163,7 +170,9 @@ func (f *Front) fetchSubscriptions(ctx context.Context, s Session, group string)
 		if err != nil {
 			return nil, err
 		}
-		beat := remoting.Heartbeat{ClientID: m.id, Consumers: []remoting.ConsumerData{{Group: group, Subscriptions: subscribed}}}
+		beat := remoting.Heartbeat{
+			ClientID: m.id, Consumers: []remoting.ConsumerData{{Group: group, Subscriptions: subscribed}},
+		}
 		if err := checkHeartbeat(&beat); err != nil {
 			return nil, err
 		}

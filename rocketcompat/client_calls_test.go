@@ -25,10 +25,14 @@ func TestClientCallTimeouts(t *testing.T) {
 		defer front.Close()
 		b := beat("A", "g", remoting.Clustering, "T")
 		front.clients.heartbeat(&silentSession{}, ClientInfo{ID: "A", Version: minQueryableVersion}, b)
-		query := func(code remoting.RequestCode, f func(context.Context, *request) *remoting.Command) func() remoting.ResponseCode {
-			c := remoting.NewRequest(code).Field("consumerGroup", "g").Field("group", "g").Field("clientId", "A").Field("topic", "T")
+		query := func(
+			code remoting.RequestCode, f func(context.Context, *request) *remoting.Command,
+		) func() remoting.ResponseCode {
+			c := remoting.NewRequest(code).Field("consumerGroup", "g").Field("group", "g").Field("clientId", "A").
+				Field("topic", "T")
 			return func() remoting.ResponseCode {
-				return remoting.ResponseCode(f(t.Context(), &request{Request: &remoting.Request{Command: c}, front: front}).Code)
+				return remoting.ResponseCode(f(t.Context(),
+					&request{Request: &remoting.Request{Command: c}, front: front}).Code)
 			}
 		}
 		for name, test := range map[string]struct {

@@ -19,8 +19,9 @@ type clientLists struct {
 	node    image.NodeID
 	shardOf func(group string) image.ShardID // returns the group's coordinator shard
 
-	mu     sync.Mutex
-	shards map[image.ShardID]*group.Clients // guarded by mu; clients by coordinator shard; allShards lists the clients of all groups
+	mu sync.Mutex
+	// guarded by mu; clients by coordinator shard; allShards lists the clients of all groups
+	shards map[image.ShardID]*group.Clients
 }
 
 // allShards has a list only while the cluster has older nodes that do not query coordinators; see legacy_nodes.go.
@@ -97,7 +98,9 @@ func (l *clientLists) update(c *clients, cl *client) {
 	for shard, takesPart := range shards {
 		listed := group.Client{ClientKey: group.ClientKey{Node: int32(l.node), Session: s.number}}
 		if takesPart {
-			c.describe(cl, &listed, s.number, func(name string) bool { return shard == allShards || l.shardOf(name) == shard })
+			c.describe(cl, &listed, s.number, func(name string) bool {
+				return shard == allShards || l.shardOf(name) == shard
+			})
 		}
 		l.of(shard).Set(listed)
 	}
@@ -124,7 +127,10 @@ func (c *clients) describe(cl *client, listed *group.Client, number int64, in fu
 	}
 	remote := cl.sessionOf.Remote()
 	listed.ID, listed.Host, listed.Listener = cl.id, remote.Addr().String(), cl.sessionOf.ListenerName()
-	state := clientState{Session: number, Remote: remote, Entrance: listed.Listener, Principal: cl.principal, Language: cl.language, Version: cl.version, Beat: beat}
+	state := clientState{
+		Session: number, Remote: remote, Entrance: listed.Listener, Principal: cl.principal, Language: cl.language,
+		Version: cl.version, Beat: beat,
+	}
 	listed.Details, _ = json.Marshal(&state) // cannot fail
 }
 

@@ -158,7 +158,8 @@ func (c *clients) register(s Session, info ClientInfo) *client {
 	if cl.id != info.ID {
 		c.rename(cl, info.ID)
 	}
-	cl.id, cl.principal, cl.language, cl.version, cl.lastHeartbeat = info.ID, info.Principal, info.Language, info.Version, c.now()
+	cl.id, cl.principal, cl.language, cl.version, cl.lastHeartbeat = info.ID, info.Principal, info.Language,
+		info.Version, c.now()
 	return cl
 }
 
@@ -207,7 +208,8 @@ func (c *clients) warnOnDuplicateID(cl *client, group string, members map[Sessio
 	for s, other := range members {
 		if other.id == cl.id && !cl.remote && !cl.isSameClient(other.client) {
 			c.counters.duplicateIDs.Inc()
-			c.log.Warn("duplicate client id in group; both members will consume the same queues and others will not be consumed",
+			c.log.Warn("duplicate client id in group; both members will consume the same queues and others will not "+
+				"be consumed",
 				"group", group, "client_id", cl.id, "first", s.Remote(), "second", cl.sessionOf.Remote())
 			return
 		}
@@ -252,7 +254,8 @@ func (c *clients) resubscribe(s Session, group string, subscriptions []remoting.
 			return nil
 		}
 	}
-	differs := c.addConsumer(m.client, &remoting.ConsumerData{Group: group, Type: m.kind, Model: m.model, From: m.from, Subscriptions: subscriptions}, false)
+	differs := c.addConsumer(m.client, &remoting.ConsumerData{Group: group, Type: m.kind, Model: m.model, From: m.from,
+		Subscriptions: subscriptions}, false)
 	c.updated(m.client)
 	if !differs {
 		return nil
@@ -423,7 +426,8 @@ func (c *clients) subscription(s Session, group, topic string, version int64) (*
 	defer c.mu.Unlock()
 	members := c.consumers[group]
 	if len(members) == 0 {
-		return nil, reject(remoting.SubscriptionNotExist, "group %q has no members: no heartbeat has registered its subscription yet", group)
+		return nil, reject(remoting.SubscriptionNotExist,
+			"group %q has no members: no heartbeat has registered its subscription yet", group)
 	}
 	m, ok := members[s]
 	if !ok || len(m.subscriptions) == 0 { // a new connection that has not sent its subscriptions yet
@@ -432,9 +436,12 @@ func (c *clients) subscription(s Session, group, topic string, version int64) (*
 	w, ok := m.subscriptions[topic]
 	switch {
 	case !ok:
-		return nil, reject(remoting.SubscriptionNotExist, "client %q of group %q is not subscribed to topic %q", m.id, group, clip(topic))
+		return nil, reject(remoting.SubscriptionNotExist, "client %q of group %q is not subscribed to topic %q", m.id,
+			group, clip(topic))
 	case version > w.version:
-		return nil, reject(remoting.SubscriptionNotLatest, "client %q of group %q uses version %d of its subscription to %q, but the latest registered version is %d", m.id, group, version, clip(topic), w.version)
+		return nil, reject(remoting.SubscriptionNotLatest,
+			"client %q of group %q uses version %d of its subscription to %q, but the latest registered version is %d",
+			m.id, group, version, clip(topic), w.version)
 	}
 	return w.filter, w.err
 }

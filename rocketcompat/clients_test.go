@@ -41,9 +41,12 @@ func (s *fakeSession) CheckTransaction(*TransactionCheck) error { return nil }
 func (s *fakeSession) takeNotified() int { return int(s.notified.Swap(0)) }
 
 func beat(id, group string, model remoting.MessageModel, topics ...string) *remoting.Heartbeat {
-	data := remoting.ConsumerData{Group: group, Type: remoting.ConsumePassively, Model: model, From: "CONSUME_FROM_LAST_OFFSET"}
+	data := remoting.ConsumerData{
+		Group: group, Type: remoting.ConsumePassively, Model: model, From: "CONSUME_FROM_LAST_OFFSET",
+	}
 	for _, topic := range topics {
-		data.Subscriptions = append(data.Subscriptions, remoting.SubscriptionData{Topic: topic, Expression: "*", Version: 1})
+		data.Subscriptions = append(data.Subscriptions,
+			remoting.SubscriptionData{Topic: topic, Expression: "*", Version: 1})
 	}
 	return &remoting.Heartbeat{ClientID: id, Consumers: []remoting.ConsumerData{data}}
 }
@@ -211,8 +214,10 @@ func TestResubscribe(t *testing.T) {
 		{"T", "old", 10, false, "x"},
 		{"U", "y", 12, true, "y"},
 	} {
-		changes := c.resubscribe(a, "g", []remoting.SubscriptionData{{Topic: test.topic, Expression: test.expression, Version: test.version}})
-		if got := c.consumers["g"][a].subscriptions[test.topic].data.Expression; got != test.wants || len(changes) > 0 != test.shared {
+		changes := c.resubscribe(a, "g",
+			[]remoting.SubscriptionData{{Topic: test.topic, Expression: test.expression, Version: test.version}})
+		if got := c.consumers["g"][a].subscriptions[test.topic].data.Expression; got != test.wants ||
+			len(changes) > 0 != test.shared {
 			t.Errorf("%+v: it wants %q, told are %v", test, got, changes)
 		}
 	}
@@ -229,14 +234,16 @@ func TestConnectionLists(t *testing.T) {
 	b.Consumers[0].Subscriptions[0].Expression = "x || y"
 	register(c, a, b)
 	shown, ok := c.consumerConnections("g")
-	if !ok || len(shown.Connections) != 1 || shown.Type != remoting.ConsumePassively || shown.Model != remoting.Clustering {
+	if !ok || len(shown.Connections) != 1 || shown.Type != remoting.ConsumePassively ||
+		shown.Model != remoting.Clustering {
 		t.Fatalf("shown %+v", shown)
 	}
 	sub := shown.Subscriptions["T"]
 	if got := fmt.Sprintf("%v %v %v", sub.Tags, sub.Codes, sub.ExpressionType); got != "[x y] [120 121] TAG" {
 		t.Errorf("subscription is %+v", sub)
 	}
-	if p, ok := c.producerConnections("p"); !ok || p.Connections[0].ClientID != "a@1" || p.Connections[0].Version != 317 {
+	if p, ok := c.producerConnections("p"); !ok || p.Connections[0].ClientID != "a@1" ||
+		p.Connections[0].Version != 317 {
 		t.Errorf("producers are %+v", p)
 	}
 	if _, ok := c.consumerConnections("nobody"); ok {
@@ -247,7 +254,9 @@ func TestConnectionLists(t *testing.T) {
 // The front expires a client that stops sending heartbeats on an open connection, and notifies the other members.
 func TestFrontExpiresSilentClients(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		f, err := New(Config{Cluster: &fakeCluster{new(image.Image)}, Options: DefaultOptions(), Logger: slog.New(slog.DiscardHandler)})
+		f, err := New(Config{
+			Cluster: &fakeCluster{new(image.Image)}, Options: DefaultOptions(), Logger: slog.New(slog.DiscardHandler),
+		})
 		must.OK(t, err)
 		defer f.Close()
 		silent, lively := &fakeSession{name: "silent"}, &fakeSession{name: "lively"}
@@ -275,7 +284,8 @@ func TestFrontExpiresSilentClients(t *testing.T) {
 func TestSubscriptionConflictIsLogged(t *testing.T) {
 	var lines bytes.Buffer
 	c := newClients(slog.New(slog.NewJSONHandler(&lines, nil)), time.Now, newCounters(nil))
-	first, second := beat("A", "billing", remoting.Clustering, "orders"), beat("B", "billing", remoting.Clustering, "orders")
+	first, second := beat("A", "billing", remoting.Clustering, "orders"),
+		beat("B", "billing", remoting.Clustering, "orders")
 	first.Consumers[0].Subscriptions[0].Expression = "paid"
 	register(c, &fakeSession{name: "a"}, first)
 	register(c, &fakeSession{name: "b"}, second)
@@ -283,7 +293,8 @@ func TestSubscriptionConflictIsLogged(t *testing.T) {
 	if err := json.Unmarshal(lines.Bytes(), &line); err != nil {
 		t.Fatalf("%v: %s", err, &lines)
 	}
-	if line.Msg != "inconsistent subscriptions in group; some messages will not be consumed" || line.Group != "billing" ||
+	if line.Msg != "inconsistent subscriptions in group; some messages will not be consumed" ||
+		line.Group != "billing" ||
 		line.Conflict != `topic "orders": "B" subscribes to "*", but "A" subscribes to "paid"` {
 		t.Errorf("%+v", line)
 	}
@@ -307,7 +318,9 @@ func TestRetryTopicIsNotAConflict(t *testing.T) {
 func TestSingleConsumerIsNotAConflict(t *testing.T) {
 	var lines bytes.Buffer
 	c := newClients(slog.New(slog.NewJSONHandler(&lines, nil)), time.Now, newCounters(nil))
-	ports := []*fakeSession{{name: "0", listener: "ROCKETMQ"}, {name: "1", listener: "ROCKETMQ/1"}, {name: "2", listener: "ROCKETMQ/2"}}
+	ports := []*fakeSession{
+		{name: "0", listener: "ROCKETMQ"}, {name: "1", listener: "ROCKETMQ/1"}, {name: "2", listener: "ROCKETMQ/2"},
+	}
 	for _, topics := range [][]string{{"orders"}, {"orders", "payments"}, {"payments"}} {
 		for _, s := range ports {
 			register(c, s, beat("A", "billing", remoting.Clustering, topics...))
@@ -316,7 +329,8 @@ func TestSingleConsumerIsNotAConflict(t *testing.T) {
 	if lines.Len() > 0 {
 		t.Errorf("the log says %s", &lines)
 	}
-	register(c, &fakeSession{name: "other", listener: "ROCKETMQ/1"}, beat("A", "billing", remoting.Clustering, "orders"))
+	register(c, &fakeSession{name: "other", listener: "ROCKETMQ/1"},
+		beat("A", "billing", remoting.Clustering, "orders"))
 	if !strings.Contains(lines.String(), "inconsistent subscriptions") {
 		t.Errorf("of two processes the log says %s", &lines)
 	}

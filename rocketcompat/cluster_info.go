@@ -13,8 +13,8 @@ func clusterInfo(r *request) *remoting.Command {
 	return r.body(info.Encode(), nil)
 }
 
-// firstSearchByCluster is V5_3_1. From then on Java's tools search for messages only at brokers whose route names the cluster that they were given, and
-// fail if there is none (MQAdminImpl.queryMessage).
+// firstSearchByCluster is V5_3_1. From then on Java's tools search for messages only at brokers whose route names the
+// cluster that they were given, and fail if there is none (MQAdminImpl.queryMessage).
 const firstSearchByCluster = 475
 
 func (r *request) searchesByCluster() bool {

@@ -80,7 +80,9 @@ func (c *coldReads) add(now time.Time, group string, bytes int64) {
 	defer c.mu.Unlock()
 	c.bytes += bytes
 	if g, known := c.groups[group]; known || len(c.groups) < maxColdGroups {
-		c.groups[group] = remoting.ColdRead{Bytes: g.Bytes + bytes, First: cmp.Or(g.First, now.UnixMilli()), Last: now.UnixMilli()}
+		c.groups[group] = remoting.ColdRead{
+			Bytes: g.Bytes + bytes, First: cmp.Or(g.First, now.UnixMilli()), Last: now.UnixMilli(),
+		}
 	}
 }
 
@@ -145,7 +147,9 @@ func showColdReads(r *request) *remoting.Command {
 	if err != nil {
 		return r.failure(err)
 	}
-	shown := remoting.ColdReads{Thresholds: map[string]int64{}, GroupThreshold: o.GroupThreshold, Threshold: o.Threshold}
+	shown := remoting.ColdReads{
+		Thresholds: map[string]int64{}, GroupThreshold: o.GroupThreshold, Threshold: o.Threshold,
+	}
 	for g := range img.Groups() {
 		if n, own := coldThreshold(g.Configs, s.Name); own {
 			shown.Thresholds[g.Name] = n
@@ -166,7 +170,8 @@ func setColdThresholds(ctx context.Context, r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	for _, line := range lines {
-		if err := r.alterColdThreshold(ctx, line.Name, setConfig(controller.ColdReadThreshold, *line.Value)); err != nil {
+		if err := r.alterColdThreshold(ctx, line.Name,
+			setConfig(controller.ColdReadThreshold, *line.Value)); err != nil {
 			return r.failure(err)
 		}
 	}
@@ -175,7 +180,8 @@ func setColdThresholds(ctx context.Context, r *request) *remoting.Command {
 
 // removeColdThreshold serves REMOVE_COLD_DATA_FLOW_CTR_CONFIG, whose body is the name of a group.
 func removeColdThreshold(ctx context.Context, r *request) *remoting.Command {
-	return r.done(r.alterColdThreshold(ctx, string(r.Body), controller.ConfigOp{Name: controller.ColdReadThreshold, Op: controller.OpDelete}))
+	return r.done(r.alterColdThreshold(ctx, string(r.Body),
+		controller.ConfigOp{Name: controller.ColdReadThreshold, Op: controller.OpDelete}))
 }
 
 func (r *request) alterColdThreshold(ctx context.Context, group string, op controller.ConfigOp) error {

@@ -25,7 +25,8 @@ func TestColdReads(t *testing.T) {
 	})
 	n.topic("T", 1)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
-	wantCode(t, c.call(withBody(remoting.UpdateColdDataFlowConfig, "own=50000\nnone=0\nremoved=1\nhot=0")), remoting.Success)
+	wantCode(t, c.call(withBody(remoting.UpdateColdDataFlowConfig, "own=50000\nnone=0\nremoved=1\nhot=0")),
+		remoting.Success)
 	wantCode(t, c.call(withBody(remoting.RemoveColdDataFlowConfig, "removed")), remoting.Success)
 	for _, wrong := range []string{"", "g=much", "g=-1", "a.b=1"} {
 		wantCode(t, c.call(withBody(remoting.UpdateColdDataFlowConfig, wrong)), remoting.InvalidParameter)
@@ -47,7 +48,8 @@ func TestColdReads(t *testing.T) {
 	pull("own", 0, 5)
 	var shown remoting.ColdReads
 	must.OK(t, remoting.DecodeBody(c.call(remoting.NewRequest(remoting.GetColdDataFlowInfo)).Body, &shown))
-	if !maps.Equal(shown.Thresholds, map[string]int64{"own": 50_000, "none": 0, "hot": 0}) || shown.Groups["own"].Last == 0 || shown.Groups["hot"].Last != 0 {
+	if !maps.Equal(shown.Thresholds, map[string]int64{"own": 50_000, "none": 0, "hot": 0}) ||
+		shown.Groups["own"].Last == 0 || shown.Groups["hot"].Last != 0 {
 		t.Errorf("tools are shown %+v", shown)
 	}
 	o := n.front.Options()

@@ -21,16 +21,19 @@ func TestCompactedTopicsNeedKeys(t *testing.T) {
 		r.Code = int32(remoting.SendBatchMessage)
 		r.Fields = append(r.Fields, remoting.Field{Name: "m", Value: "true"})
 		for _, k := range keys {
-			r.Body = remoting.AppendBatchItem(r.Body, remoting.BatchItem{Body: []byte("x"), Properties: "KEYS\x01" + k + "\x02"})
+			r.Body = remoting.AppendBatchItem(r.Body,
+				remoting.BatchItem{Body: []byte("x"), Properties: "KEYS\x01" + k + "\x02"})
 		}
 		return r
 	}
 	for name, r := range map[string]*remoting.Command{
-		"plain": sendV2("table", 0, "x", ""), "blank": sendV2("table", 0, "x", "KEYS\x01 \x02"), "delayed": sendV2("table", 0, "x", "DELAY\x011\x02"),
+		"plain": sendV2("table", 0, "x", ""), "blank": sendV2("table", 0, "x", "KEYS\x01 \x02"),
+		"delayed":       sendV2("table", 0, "x", "DELAY\x011\x02"),
 		"transactional": sendV2("table", 0, "x", "TRAN_MSG\x01true\x02PGROUP\x01g\x02"), "batch": batch("a", ""),
 	} {
 		response := c.call(r)
-		if remoting.ResponseCode(response.Code) != remoting.MessageIllegal || !strings.HasPrefix(response.Remark, "required message key is missing") {
+		if remoting.ResponseCode(response.Code) != remoting.MessageIllegal ||
+			!strings.HasPrefix(response.Remark, "required message key is missing") {
 			t.Errorf("%s: %v %q", name, remoting.ResponseCode(response.Code), response.Remark)
 		}
 	}
@@ -46,7 +49,9 @@ func TestCompactedTopicsNeedKeys(t *testing.T) {
 // clients get the message as sent. In other topics an empty body is an ordinary value.
 func TestDeletionsInCompactedTopics(t *testing.T) {
 	for _, compacted := range []bool{false, true} {
-		n := openNode(t, vfs.NewMemory(), func(o *Options) { o.Topics.Compact, o.Topics.KeepAll = compacted, compacted })
+		n := openNode(t, vfs.NewMemory(), func(o *Options) {
+			o.Topics.Compact, o.Topics.KeepAll = compacted, compacted
+		})
 		n.topic("table", 1)
 		c := dial(t, n.broker(), remoting.EncodingJSON)
 		wantCode(t, c.call(sendV2("table", 0, "", "KEYS\x01a\x02color\x01red\x02")), remoting.Success)
@@ -62,7 +67,8 @@ func TestDeletionsInCompactedTopics(t *testing.T) {
 		response := c.call(pullRequest("table", 0, 0))
 		wantCode(t, response, remoting.Success)
 		for _, m := range messages(t, response) {
-			if p := m.Properties; len(m.Body) > 0 || !strings.Contains(p, "KEYS\x01a\x02") || !strings.Contains(p, "color\x01red") || strings.Contains(p, "__kafka") {
+			if p := m.Properties; len(m.Body) > 0 || !strings.Contains(p, "KEYS\x01a\x02") ||
+				!strings.Contains(p, "color\x01red") || strings.Contains(p, "__kafka") {
 				t.Errorf("compacted %t: RocketMQ's clients get %q with %q", compacted, m.Body, p)
 			}
 		}

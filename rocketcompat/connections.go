@@ -134,7 +134,8 @@ func (c *clients) producer(id string) (memberSession, bool) {
 	defer c.mu.Unlock()
 	var last *client
 	for _, cl := range c.ids[id] {
-		if len(cl.produces) > 0 && (last == nil || last.remote && !cl.remote || last.remote == cl.remote && cl.lastHeartbeat.After(last.lastHeartbeat)) {
+		if len(cl.produces) > 0 && (last == nil || last.remote && !cl.remote || last.remote == cl.remote &&
+			cl.lastHeartbeat.After(last.lastHeartbeat)) {
 			last = cl
 		}
 	}
@@ -232,7 +233,8 @@ func (c *clients) producerConnections(group string) (remoting.ProducerConnection
 func (w *subscription) info() remoting.SubscriptionInfo {
 	info := remoting.SubscriptionInfo{
 		Topic: w.data.Topic, Expression: w.data.Expression, ExpressionType: w.data.ExpressionType,
-		Version: int64(w.data.Version), ClassFilterMode: bool(w.data.ClassFilterMode), Tags: []string{}, Codes: []int32{},
+		Version: int64(w.data.Version), ClassFilterMode: bool(w.data.ClassFilterMode), Tags: []string{},
+		Codes: []int32{},
 	}
 	if info.ExpressionType == "" {
 		info.ExpressionType = filter.TypeTag

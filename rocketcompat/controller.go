@@ -44,7 +44,8 @@ func controllerMetadata(r *request) *remoting.Command {
 	f, img := r.front, r.front.cluster.Image()
 	self, leader := f.cluster.NodeID(), f.elections.QuorumLeader()
 	if leader == image.NoNode {
-		return r.Response(remoting.ServiceNotAvailable, "the metadata quorum has no leader; duolog quorum status shows its voters")
+		return r.Response(remoting.ServiceNotAvailable,
+			"the metadata quorum has no leader; duolog quorum status shows its voters")
 	}
 	members := []image.Member{{Node: self, Voter: true}}
 	if q, ok := img.Quorum(); ok {
@@ -56,8 +57,10 @@ func controllerMetadata(r *request) *remoting.Command {
 			fmt.Fprintf(&voters, "%d:%s;", m.Node, r.addressOf(img, m.Node, 0))
 		}
 	}
-	return r.ok().Field("group", f.options().ClusterName).IntField("controllerLeaderId", int64(leader)).BoolField("isLeader", leader == self).
-		Field("controllerLeaderAddress", cmp.Or(r.addressOf(img, leader, 0), r.addressOf(img, self, 0))).Field("peers", voters.String())
+	return r.ok().Field("group", f.options().ClusterName).IntField("controllerLeaderId", int64(leader)).
+		BoolField("isLeader", leader == self).
+		Field("controllerLeaderAddress", cmp.Or(r.addressOf(img, leader, 0), r.addressOf(img, self, 0))).
+		Field("peers", voters.String())
 }
 
 // addressOf returns the address at which the client reaches a shard on a node, or "" if there is none.
@@ -81,11 +84,15 @@ func syncStateSets(r *request) *remoting.Command {
 			continue
 		}
 		set := remoting.SyncStateSet{
-			Master: int64(leaderOf(s)), MasterAddress: r.addressOf(img, leaderOf(s), s.ID), MasterEpoch: int32(s.Term), Epoch: int32(s.Version),
+			Master: int64(leaderOf(s)), MasterAddress: r.addressOf(img, leaderOf(s), s.ID), MasterEpoch: int32(s.Term),
+			Epoch:  int32(s.Version),
 			InSync: []remoting.BrokerReplica{}, NotInSync: []remoting.BrokerReplica{},
 		}
 		for _, replica := range s.Replicas {
-			shown := remoting.BrokerReplica{Broker: s.Name, ID: int64(replica.Node), Address: r.addressOf(img, replica.Node, s.ID), Alive: isAlive(img, replica.Node)}
+			shown := remoting.BrokerReplica{
+				Broker: s.Name, ID: int64(replica.Node), Address: r.addressOf(img, replica.Node, s.ID),
+				Alive: isAlive(img, replica.Node),
+			}
 			if shown.Alive && !s.Lags(replica) {
 				set.InSync = append(set.InSync, shown)
 			} else {
@@ -114,7 +121,10 @@ func brokerEpochs(_ context.Context, r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	end := int64(message.NewPosition(uint64(store.Log().Applied())+1, 0))
-	shown := remoting.BrokerEpochs{Cluster: r.front.options().ClusterName, Broker: s.Name, Epochs: make([]remoting.BrokerEpoch, len(terms)), End: end}
+	shown := remoting.BrokerEpochs{
+		Cluster: r.front.options().ClusterName, Broker: s.Name, Epochs: make([]remoting.BrokerEpoch, len(terms)),
+		End: end,
+	}
 	for i, t := range slices.Backward(terms) {
 		start := int64(message.NewPosition(uint64(t.First), 0))
 		shown.Epochs[i], end = remoting.BrokerEpoch{Epoch: int32(t.Term), Start: start, End: end}, start
@@ -131,12 +141,14 @@ func ofController(r *request) (Endpoint, string) {
 // controlled returns the target broker's shard, or an error unless this node leads it.
 func (r *request) controlled(img *image.Image) (*image.Shard, error) {
 	if cluster, _ := r.Fields.Get("clusterName"); cluster != "" && !r.front.IsCluster(cluster) {
-		return nil, reject(remoting.ControllerUnknownBroker, "this is cluster %q, not %q", r.front.options().ClusterName, clip(cluster))
+		return nil, reject(remoting.ControllerUnknownBroker, "this is cluster %q, not %q",
+			r.front.options().ClusterName, clip(cluster))
 	}
 	_, name := ofController(r)
 	s, ok := img.ShardByName(name)
 	if !ok {
-		return nil, reject(remoting.ControllerUnknownBroker, "broker %q does not exist; mqadmin clusterList lists the brokers", clip(name))
+		return nil, reject(remoting.ControllerUnknownBroker,
+			"broker %q does not exist; mqadmin clusterList lists the brokers", clip(name))
 	}
 	_, err := r.front.storeOf(img, s)
 	return s, err
@@ -147,7 +159,8 @@ func replicaByID(s *image.Shard, id string, code remoting.ResponseCode) (image.R
 	n, err := strconv.ParseInt(strings.TrimSpace(id), 10, 32)
 	replica, ok := s.ReplicaOn(image.NodeID(n))
 	if err != nil || !ok {
-		return replica, reject(code, "broker %q has no replica %q; its replica ids are the node ids %v", s.Name, clip(id), s.Nodes())
+		return replica, reject(code, "broker %q has no replica %q; its replica ids are the node ids %v", s.Name,
+			clip(id), s.Nodes())
 	}
 	return replica, nil
 }
@@ -165,23 +178,27 @@ func electMaster(ctx context.Context, r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	if to.Node == leaderOf(s) {
-		return r.failure(reject(remoting.ControllerMasterStillExists, "node %d is already the leader of broker %q", to.Node, s.Name))
+		return r.failure(reject(remoting.ControllerMasterStillExists, "node %d is already the leader of broker %q",
+			to.Node, s.Name))
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.options().MetadataWait)
 	defer cancel()
 	term, err := f.elections.Elect(ctx, s, to)
 	if err != nil {
-		return r.failure(reject(remoting.ControllerElectionFailed, "cannot make node %d the leader of broker %q: %v", to.Node, s.Name, err))
+		return r.failure(reject(remoting.ControllerElectionFailed, "cannot make node %d the leader of broker %q: %v",
+			to.Node, s.Name, err))
 	}
 	if now, ok := f.cluster.Image().Shard(s.ID); ok {
 		s = now
 	}
 	var group remoting.BrokerMemberGroup
-	group.Members.Name, group.Members.Cluster, group.Members.Addresses = s.Name, f.options().ClusterName, map[int64]string{}
+	group.Members.Name, group.Members.Cluster, group.Members.Addresses = s.Name, f.options().ClusterName,
+		map[int64]string{}
 	for _, id := range s.Nodes() {
 		group.Members.Addresses[int64(id)] = r.addressOf(img, id, s.ID)
 	}
-	return r.body(remoting.EncodeBody(group), nil).IntField("masterBrokerId", int64(to.Node)).Field("masterAddress", r.addressOf(img, to.Node, s.ID)).
+	return r.body(remoting.EncodeBody(group), nil).IntField("masterBrokerId", int64(to.Node)).
+		Field("masterAddress", r.addressOf(img, to.Node, s.ID)).
 		IntField("masterEpoch", term).IntField("syncStateSetEpoch", int64(s.Version))
 }
 
@@ -189,13 +206,15 @@ func electMaster(ctx context.Context, r *request) *remoting.Command {
 // other nodes replace them.
 func cleanReplicas(ctx context.Context, r *request) *remoting.Command {
 	f, img, fields := r.front, r.front.cluster.Image(), r.Reader()
-	ids, living := splitNames(fields.OptionalString("brokerControllerIdsToClean"), ";"), fields.OptionalBool("isCleanLivingBroker", false)
+	ids, living := splitNames(fields.OptionalString("brokerControllerIdsToClean"), ";"),
+		fields.OptionalBool("isCleanLivingBroker", false)
 	s, err := r.controlled(img)
 	if err = cmp.Or(fields.Err(), err); err != nil {
 		return r.failure(err)
 	}
 	if len(ids) == 0 {
-		return r.failure(reject(remoting.ControllerInvalidClean, "cannot remove all of broker %q; select from its replicas %v with -b", s.Name, s.Nodes()))
+		return r.failure(reject(remoting.ControllerInvalidClean,
+			"cannot remove all of broker %q; select from its replicas %v with -b", s.Name, s.Nodes()))
 	}
 	var gone []image.NodeID
 	for _, id := range ids {
@@ -204,13 +223,16 @@ func cleanReplicas(ctx context.Context, r *request) *remoting.Command {
 		case err != nil:
 			return r.failure(err)
 		case isAlive(img, replica.Node) && !living:
-			return r.failure(reject(remoting.ControllerInvalidClean, "node %d is running; stop it first, or add -l", replica.Node))
+			return r.failure(reject(remoting.ControllerInvalidClean, "node %d is running; stop it first, or add -l",
+				replica.Node))
 		}
 		gone = append(gone, replica.Node)
 	}
 	nodes := placement.Replace(img, s.ID, gone)
 	if nodes == nil {
-		return r.failure(reject(remoting.ControllerInvalidClean, "no node is available to replace node %d in broker %q; start another node first", gone[len(gone)-1], s.Name))
+		return r.failure(reject(remoting.ControllerInvalidClean,
+			"no node is available to replace node %d in broker %q; start another node first", gone[len(gone)-1],
+			s.Name))
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.options().MetadataWait)
 	defer cancel()

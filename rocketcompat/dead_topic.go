@@ -38,7 +38,9 @@ func (f *Front) deadLetterTopicOf(img *image.Image, group string) (*image.Topic,
 }
 
 // moveToNamed stores a record as a dead letter in its group's configured dead-letter topic.
-func (f *Front) moveToNamed(ctx context.Context, img *image.Image, t *image.Topic, q *puller, s *rocketcore.ExhaustedRecord) error {
+func (f *Front) moveToNamed(
+	ctx context.Context, img *image.Image, t *image.Topic, q *puller, s *rocketcore.ExhaustedRecord,
+) error {
 	var record message.Record
 	if groupConfigs(img, q.Group)[controller.DeadLetterCopy] == "true" {
 		original, err := recordAt(ctx, q, s.Offset)
@@ -53,7 +55,8 @@ func (f *Front) moveToNamed(ctx context.Context, img *image.Image, t *image.Topi
 		reason = "Offset rejected by client."
 	}
 	for _, h := range [...][2]string{
-		{deadTopic, source}, {deadPartition, strconv.Itoa(int(q.queue.Number))}, {deadOffset, strconv.FormatInt(int64(s.Offset), 10)}, {deadGroup, q.Group},
+		{deadTopic, source}, {deadPartition, strconv.Itoa(int(q.queue.Number))},
+		{deadOffset, strconv.FormatInt(int64(s.Offset), 10)}, {deadGroup, q.Group},
 		{deadDeliveryCount, strconv.Itoa(s.DeliveryCount)}, {deadReason, reason},
 	} {
 		record.Headers = append(record.Headers, message.Header{Key: h[0], Value: []byte(h[1])})
@@ -74,7 +77,8 @@ func (f *Front) moveToNamed(ctx context.Context, img *image.Image, t *image.Topi
 	}
 	record.Timestamp = q.store.Now()
 	_, err = q.store.MoveLeased(ctx, q.Group, q.queue, s.Offset, &rocketcore.Append{
-		Queue: message.Queue{Topic: message.TopicID(t.ID), Number: to}, Batch: message.Build([]message.Record{record}, message.BuildOptions{}),
+		Queue:         message.Queue{Topic: message.TopicID(t.ID), Number: to},
+		Batch:         message.Build([]message.Record{record}, message.BuildOptions{}),
 		LogAppendTime: f.settingsOf(t).LogAppendTime,
 	})
 	if err == nil {

@@ -21,16 +21,20 @@ const (
 
 // timerInternals are timer properties that clients cannot set.
 var timerInternals = map[string]bool{
-	propertyTimerOut: true, propertyTimerEnqueue: true, propertyTimerDequeue: true, "TIMER_ROLL_TIMES": true, "TIMER_DELAY_LEVEL": true,
+	propertyTimerOut: true, propertyTimerEnqueue: true, propertyTimerDequeue: true, "TIMER_ROLL_TIMES": true,
+	"TIMER_DELAY_LEVEL": true,
 }
 
 // schedule returns a message's delivery time, or 0 for immediate delivery, and rewrites its properties as Apache
 // RocketMQ does (classes HookUtils, ScheduleMessageService, TimerMessageStore). A delay level takes precedence and
 // replaces the timer properties. Otherwise they are kept, and TIMER_OUT_MS holds the delivery time. In both cases
 // REAL_TOPIC and REAL_QID hold the destination. Relative delays are measured by the shard's clock, not the client's.
-func (f *Front) schedule(m *message.Message, topic string, queueID int32, shard *rocketcore.Store) (due int64, err error) {
+func (f *Front) schedule(
+	m *message.Message, topic string, queueID int32, shard *rocketcore.Store,
+) (due int64, err error) {
 	if v, ok := m.Property("TIMER_DEL_UNIQKEY"); ok {
-		return 0, reject(remoting.MessageIllegal, "TIMER_DEL_UNIQKEY=%s is not supported: recall a delayed message by its handle (RECALL_MESSAGE)", clip(v))
+		return 0, reject(remoting.MessageIllegal,
+			"TIMER_DEL_UNIQKEY=%s is not supported: recall a delayed message by its handle (RECALL_MESSAGE)", clip(v))
 	}
 	m.Properties = without(m.Properties, func(name string) bool { return timerInternals[name] })
 	if !slices.ContainsFunc(m.Properties, func(p message.Property) bool { return message.Delays(p.Name) }) {
@@ -49,7 +53,8 @@ func (f *Front) schedule(m *message.Message, topic string, queueID int32, shard 
 			message.Property{Name: propertyTimerEnqueue, Value: strconv.FormatInt(now, 10)})
 	default:
 		m.Properties = without(m.Properties, message.Delays)
-		m.Properties = append(m.Properties, message.Property{Name: message.PropertyDelay, Value: strconv.Itoa(min(level, len(levels)))})
+		m.Properties = append(m.Properties,
+			message.Property{Name: message.PropertyDelay, Value: strconv.Itoa(min(level, len(levels)))})
 	}
 	m.Properties = append(m.Properties, message.Property{Name: propertyRealTopic, Value: topic},
 		message.Property{Name: propertyRealQueue, Value: strconv.Itoa(int(queueID))})

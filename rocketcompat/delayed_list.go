@@ -79,18 +79,22 @@ func parseCursor(after string) (rocketcore.Delayed, error) {
 			return rocketcore.Delayed{Due: ms, Position: p}, nil
 		}
 	}
-	return rocketcore.Delayed{}, reject(remoting.InvalidParameter, "invalid cursor %q for the list of delayed messages", clip(after))
+	return rocketcore.Delayed{}, reject(remoting.InvalidParameter, "invalid cursor %q for the list of delayed messages",
+		clip(after))
 }
 
 // describeDelayed reads and describes a delayed batch. It returns false if the batch has since been delivered or its
 // topic deleted.
-func describeDelayed(img *image.Image, shard *image.Shard, store *rocketcore.Store, d *rocketcore.Delayed) (remoting.DelayedMessage, bool, error) {
+func describeDelayed(
+	img *image.Image, shard *image.Shard, store *rocketcore.Store, d *rocketcore.Delayed,
+) (remoting.DelayedMessage, bool, error) {
 	t, ok := img.TopicByID(d.Queue.Topic)
 	if !ok {
 		return remoting.DelayedMessage{}, false, nil
 	}
 	out := remoting.DelayedMessage{
-		Topic: t.Name, QueueID: int32(slices.Index(t.OnShard(shard.ID), d.Queue.Number)), Partition: &d.Queue.Number, Due: d.Due, Records: d.Records, Bytes: d.Bytes,
+		Topic: t.Name, QueueID: int32(slices.Index(t.OnShard(shard.ID), d.Queue.Number)), Partition: &d.Queue.Number,
+		Due: d.Due, Records: d.Records, Bytes: d.Bytes,
 		CommitLogOffset: int64(d.Position),
 	}
 	found, err := store.ReadDelayed(*d)
@@ -118,7 +122,8 @@ func describeDelayed(img *image.Image, shard *image.Shard, store *rocketcore.Sto
 // without a handle, all delayed messages of a topic.
 func deliverDelayed(ctx context.Context, r *request) *remoting.Command {
 	fields := r.Reader()
-	broker, topic, handle := fields.OptionalString("bname"), fields.OptionalString("topic"), fields.OptionalString("handle")
+	broker, topic, handle := fields.OptionalString("bname"), fields.OptionalString("topic"),
+		fields.OptionalString("handle")
 	if err := fields.Err(); err != nil {
 		return r.failure(err)
 	}

@@ -41,8 +41,10 @@ func TestDelayProperties(t *testing.T) {
 	at := time.Now().UnixMilli() + 5*hour
 	for name, tt := range map[string]struct {
 		properties string
-		delay      int64  // 0: delivered immediately
-		seen       string // properties that consumers see; a delay adds REAL_TOPIC and REAL_QID, a timer also TIMER_OUT_MS and TIMER_ENQUEUE_MS
+		delay      int64 // 0: delivered immediately
+		// properties that consumers see; a delay adds REAL_TOPIC and REAL_QID, a timer also TIMER_OUT_MS and
+		// TIMER_ENQUEUE_MS
+		seen string
 	}{
 		"level":            {"DELAY=1", hour, "DELAY=1"},
 		"level too high":   {"DELAY=99", 3 * hour, "DELAY=2"},
@@ -53,12 +55,14 @@ func TestDelayProperties(t *testing.T) {
 		"time":             {fmt.Sprintf("TIMER_DELIVER_MS=%d", at), 5 * hour, fmt.Sprintf("TIMER_DELIVER_MS=%d", at)},
 		"seconds first": {"TIMER_DELAY_MS=1 TIMER_DELIVER_MS=2 TIMER_DELAY_SEC=3600 TAGS=t", hour,
 			"TIMER_DELAY_MS=1 TIMER_DELIVER_MS=2 TIMER_DELAY_SEC=3600 TAGS=t"},
-		"milliseconds next": {"TIMER_DELIVER_MS=2 TIMER_DELAY_MS=3600000", hour, "TIMER_DELIVER_MS=2 TIMER_DELAY_MS=3600000"},
-		"past":              {"TIMER_DELIVER_MS=9", 0, "TIMER_DELIVER_MS=9"},
-		"no delay":          {"TIMER_DELAY_SEC=0", 0, "TIMER_DELAY_SEC=0"},
-		"negative":          {"TIMER_DELAY_MS=-5", 0, "TIMER_DELAY_MS=-5"},
-		"level 0":           {"DELAY=0", 0, "DELAY=0"},
-		"negative level":    {"DELAY=-1", 0, "DELAY=-1"},
+		"milliseconds next": {
+			"TIMER_DELIVER_MS=2 TIMER_DELAY_MS=3600000", hour, "TIMER_DELIVER_MS=2 TIMER_DELAY_MS=3600000",
+		},
+		"past":           {"TIMER_DELIVER_MS=9", 0, "TIMER_DELIVER_MS=9"},
+		"no delay":       {"TIMER_DELAY_SEC=0", 0, "TIMER_DELAY_SEC=0"},
+		"negative":       {"TIMER_DELAY_MS=-5", 0, "TIMER_DELAY_MS=-5"},
+		"level 0":        {"DELAY=0", 0, "DELAY=0"},
+		"negative level": {"DELAY=-1", 0, "DELAY=-1"},
 	} {
 		bounds, err := n.store.Bounds(queueOf(n, "T", 1))
 		must.OK(t, err)
@@ -109,7 +113,8 @@ func TestDelayProperties(t *testing.T) {
 		if name != "time" && (d.Due < before+tt.delay || d.Due > after+tt.delay) || name == "time" && d.Due != at {
 			t.Errorf("%s: due %d ms later, want %d", name, d.Due-before, tt.delay)
 		}
-		recall := remoting.NewRequest(remoting.RecallMessage).Field("producerGroup", "pg").Field("topic", "T").Field("recallHandle", handle)
+		recall := remoting.NewRequest(remoting.RecallMessage).Field("producerGroup", "pg").Field("topic", "T").
+			Field("recallHandle", handle)
 		response = c.call(recall)
 		wantCode(t, response, remoting.Success)
 		if id := field(t, response, "msgId"); id != "id" {
@@ -140,7 +145,8 @@ func TestDelayedMessageWakesAPull(t *testing.T) {
 		t.Errorf("TIMER_DEQUEUE_MS is %q, it was delivered at %d", got, list[0].StoreTime)
 	}
 	recall := func(topic, handle string) *remoting.Command {
-		return c.call(remoting.NewRequest(remoting.RecallMessage).Field("producerGroup", "pg").Field("topic", topic).Field("recallHandle", handle))
+		return c.call(remoting.NewRequest(remoting.RecallMessage).Field("producerGroup", "pg").Field("topic", topic).
+			Field("recallHandle", handle))
 	}
 	later := func(id string) string {
 		return base64.URLEncoding.EncodeToString(fmt.Appendf(nil, "v1 T broker-a %d %s", n.store.Now()+60_000, id))
@@ -150,19 +156,29 @@ func TestDelayedMessageWakesAPull(t *testing.T) {
 		code     remoting.ResponseCode
 		remark   string
 	}{
-		"too late":      {recall("T", handle), remoting.IllegalOperation, "too late"},
-		"unknown":       {recall("T", later("id")), remoting.IllegalOperation, "is not pending"},
-		"other topic":   {recall("U", handle), remoting.IllegalOperation, `for topic "T"`},
-		"no topic":      {recall("U", base64.URLEncoding.EncodeToString([]byte("v1 U broker-a 5 id"))), remoting.TopicNotExist, `"U"`},
-		"no base64":     {recall("T", "?"), remoting.IllegalOperation, "handle"},
-		"too few words": {recall("T", base64.URLEncoding.EncodeToString([]byte("v1 T broker-a 5"))), remoting.IllegalOperation, "handle"},
-		"no time":       {recall("T", base64.URLEncoding.EncodeToString([]byte("v1 T broker-a x id"))), remoting.IllegalOperation, "handle"},
-		"long":          {recall("T", strings.Repeat("A", 8<<10)), remoting.IllegalOperation, "handle"},
-		"no handle": {c.call(remoting.NewRequest(remoting.RecallMessage).Field("topic", "T")), remoting.InvalidParameter,
+		"too late":    {recall("T", handle), remoting.IllegalOperation, "too late"},
+		"unknown":     {recall("T", later("id")), remoting.IllegalOperation, "is not pending"},
+		"other topic": {recall("U", handle), remoting.IllegalOperation, `for topic "T"`},
+		"no topic": {
+			recall("U", base64.URLEncoding.EncodeToString([]byte("v1 U broker-a 5 id"))), remoting.TopicNotExist, `"U"`,
+		},
+		"no base64": {recall("T", "?"), remoting.IllegalOperation, "handle"},
+		"too few words": {
+			recall("T", base64.URLEncoding.EncodeToString([]byte("v1 T broker-a 5"))), remoting.IllegalOperation,
+			"handle",
+		},
+		"no time": {
+			recall("T", base64.URLEncoding.EncodeToString([]byte("v1 T broker-a x id"))), remoting.IllegalOperation,
+			"handle",
+		},
+		"long": {recall("T", strings.Repeat("A", 8<<10)), remoting.IllegalOperation, "handle"},
+		"no handle": {c.call(remoting.NewRequest(remoting.RecallMessage).Field("topic", "T")),
+			remoting.InvalidParameter,
 			`"recallHandle" is missing`},
 	} {
 		if remoting.ResponseCode(tt.response.Code) != tt.code || !strings.Contains(tt.response.Remark, tt.remark) {
-			t.Errorf("%s: %v %q, want %v %q", name, remoting.ResponseCode(tt.response.Code), tt.response.Remark, tt.code, tt.remark)
+			t.Errorf("%s: %v %q, want %v %q", name, remoting.ResponseCode(tt.response.Code), tt.response.Remark,
+				tt.code, tt.remark)
 		}
 	}
 }

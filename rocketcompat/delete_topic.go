@@ -37,7 +37,8 @@ func deleteTopic(ctx context.Context, r *request) *remoting.Command {
 	if s != nil {
 		broker = s.Name
 	}
-	if err := controller.DeleteTopic(ctx, f.cluster, topic.Name, broker); err != nil && !errors.Is(err, controller.ErrUnknownTopic) {
+	if err := controller.DeleteTopic(ctx, f.cluster, topic.Name, broker); err != nil &&
+		!errors.Is(err, controller.ErrUnknownTopic) {
 		return r.failure(err)
 	}
 	if _, left := f.cluster.Image().TopicByID(topic.ID); !left || s == nil {

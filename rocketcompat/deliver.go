@@ -60,7 +60,8 @@ func (f *Front) rewritesProperties(found *rocketcore.Found, size int) bool {
 // deliver converts a record to the message that a client receives. topic is the name that the client uses, and queueID
 // is local to the broker.
 func (f *Front) deliver(
-	topic string, queueID int32, found *rocketcore.Found, r message.Record, attributes *message.Attributes, offset message.Offset,
+	topic string, queueID int32, found *rocketcore.Found, r message.Record, attributes *message.Attributes,
+	offset message.Offset,
 ) Delivered {
 	d := Delivered{Message: message.FromRecord(r, attributes)}
 	d.setLocation(topic, queueID, found, &r, offset)
@@ -71,7 +72,9 @@ func (f *Front) deliver(
 }
 
 // setLocation sets the message's topic, queue, offset and position from its record.
-func (d *Delivered) setLocation(topic string, queueID int32, found *rocketcore.Found, r *message.Record, offset message.Offset) {
+func (d *Delivered) setLocation(
+	topic string, queueID int32, found *rocketcore.Found, r *message.Record, offset message.Offset,
+) {
 	d.Topic, d.QueueID, d.Offset = topic, queueID, offset
 	d.Position, d.StoreTime, d.Batched = found.Position+message.Position(r.OffsetDelta), found.Time, found.Count > 1
 }
@@ -125,7 +128,8 @@ func (f *Front) encodeMessages(messages []Delivered, host netip.AddrPort) ([]byt
 	}
 	if size > maxMessagesBytes {
 		return nil, &Rejection{Code: remoting.SystemError, Remark: fmt.Sprintf(
-			"the message at offset %d is %d bytes with its properties, which exceeds the RocketMQ client frame limit of %d",
+			"the message at offset %d is %d bytes with its properties, which exceeds the RocketMQ client frame limit "+
+				"of %d",
 			messages[0].Offset, size, maxMessagesBytes)}
 	}
 	body, err := make([]byte, 0, size), error(nil)

@@ -36,7 +36,8 @@ var errorCodes = []struct {
 	code remoting.ResponseCode
 }{
 	{rocketcore.ErrUnknownQueue, remoting.TopicNotExist},
-	{rocketcore.ErrNoMajority, remoting.SystemError}, // as in Apache RocketMQ (PutMessageStatus.IN_SYNC_REPLICAS_NOT_ENOUGH)
+	// as in Apache RocketMQ (PutMessageStatus.IN_SYNC_REPLICAS_NOT_ENOUGH)
+	{rocketcore.ErrNoMajority, remoting.SystemError},
 	{rocketcore.ErrNotLeader, remoting.ServiceNotAvailable},
 	{rocketcore.ErrDiskFull, remoting.ServiceNotAvailable},
 	{rocketcore.ErrClosed, remoting.ServiceNotAvailable},

@@ -15,9 +15,13 @@ var exports = map[string]struct {
 	file  string
 	build func(ctx context.Context, r *request) *remoting.Command
 }{
-	"topics":             {"topics.json", func(_ context.Context, r *request) *remoting.Command { return topicConfigs(r) }},
-	"subscriptiongroups": {"subscriptionGroup.json", func(_ context.Context, r *request) *remoting.Command { return allGroupConfigs(r) }},
-	"consumeroffsets":    {"consumerOffset.json", allOffsets},
+	"topics": {"topics.json", func(_ context.Context, r *request) *remoting.Command {
+		return topicConfigs(r)
+	}},
+	"subscriptiongroups": {"subscriptionGroup.json", func(_ context.Context, r *request) *remoting.Command {
+		return allGroupConfigs(r)
+	}},
+	"consumeroffsets": {"consumerOffset.json", allOffsets},
 }
 
 // exportConfigs serves EXPORT_ROCKSDB_CONFIG_TO_JSON: a broker writes its topics, groups or offsets to local files.
@@ -29,7 +33,8 @@ func exportConfigs(ctx context.Context, r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	if len(kinds) == 0 || slices.ContainsFunc(kinds, func(kind string) bool { return exports[kind].build == nil }) {
-		return r.Response(remoting.InvalidParameter, "configType must name topics, subscriptionGroups or consumerOffsets")
+		return r.Response(remoting.InvalidParameter,
+			"configType must name topics, subscriptionGroups or consumerOffsets")
 	}
 	if f.export == nil {
 		return r.Response(remoting.NoPermission, "this node has no export directory")

@@ -47,7 +47,10 @@ func (f *Front) CountForwarded() { f.counters.relayed.Inc() }
 func (n *peers) forward(r *request, to image.NodeID) remoting.Result {
 	n.front.CountForwarded()
 	s, endpoint := r.front.session(r.conn), r.endpoint()
-	l := &peerMessage{About: aboutRequest, Session: s.number, Client: s.Remote(), Local: endpoint.Local, Listener: endpoint.Listener, Shard: endpoint.Shard, Principal: r.principal, command: r.Command}
+	l := &peerMessage{
+		About: aboutRequest, Session: s.number, Client: s.Remote(), Local: endpoint.Local, Listener: endpoint.Listener,
+		Shard: endpoint.Shard, Principal: r.principal, command: r.Command,
+	}
 	wait := remoting.Deferred
 	switch remoting.RequestCode(r.Code) {
 	case remoting.PullMessage, remoting.LitePullMessage:
@@ -65,7 +68,8 @@ func (n *peers) forward(r *request, to image.NodeID) remoting.Result {
 		defer cancel()
 		response, err := n.call(ctx, to, true, encoded)
 		if err != nil {
-			return r.failure(fmt.Errorf("cannot forward to node %d, which leads this broker; refresh routes: %w", to, err))
+			return r.failure(fmt.Errorf("cannot forward to node %d, which leads this broker; refresh routes: %w", to,
+				err))
 		}
 		return response
 	})
@@ -92,7 +96,8 @@ func (f *Front) withSubscription(pull *remoting.Command, s Session) *remoting.Co
 
 // serveForwarded serves a request that another node has forwarded.
 func (f *Front) serveForwarded(ctx context.Context, from image.NodeID, l *peerMessage) *remoting.Command {
-	r := &request{Request: &remoting.Request{Command: l.command}, front: f, principal: cmp.Or(l.Principal, wire.Anonymous),
+	r := &request{Request: &remoting.Request{Command: l.command}, front: f,
+		principal: cmp.Or(l.Principal, wire.Anonymous),
 		forwarded: &forwarded{f.remoteSession(from, l), Endpoint{Listener: l.Listener, Local: l.Local, Shard: l.Shard}}}
 	entry, ok := table[remoting.RequestCode(l.command.Code)]
 	if !ok || entry.broker == nil {
@@ -136,7 +141,8 @@ func ofLocks(r *request) (Endpoint, string) {
 func ofTransaction(r *request) (Endpoint, string) {
 	endpoint, broker := named(r)
 	fields := r.Reader()
-	if number := fields.Int64("tranStateTableOffset"); broker == "" && fields.OptionalBool("fromTransactionCheck", false) && fields.Err() == nil {
+	if number := fields.Int64("tranStateTableOffset"); broker == "" &&
+		fields.OptionalBool("fromTransactionCheck", false) && fields.Err() == nil {
 		endpoint.Shard = checkShard(number)
 	}
 	return endpoint, broker

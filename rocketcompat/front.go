@@ -196,19 +196,25 @@ func New(cfg Config) (*Front, error) {
 	}
 	counted := newCounters(cfg.Metrics)
 	f := &Front{
-		cluster: cfg.Cluster, settings: cfg.Settings, shardOf: cfg.Shard, log: cfg.Logger, now: cfg.Now, elections: cfg.Elections, export: cfg.Export,
+		cluster: cfg.Cluster, settings: cfg.Settings, shardOf: cfg.Shard, log: cfg.Logger, now: cfg.Now,
+		elections: cfg.Elections, export: cfg.Export,
 		ids:     remoting.NewUniqueIDs(netip.Addr{}, int(cfg.Cluster.NodeID()), rand.Uint32(), cfg.Now),
 		clients: newClients(cfg.Logger, cfg.Now, counted), counters: counted,
-		traffic: newTraffic(), started: cfg.Now(), disk: cfg.Disk, releasePort: cfg.ReleasePort, backups: cfg.Backups, authorizer: cfg.Authorizer, passwords: cfg.Passwords, quotas: cfg.Quotas, mustSign: cfg.MustSign,
+		traffic: newTraffic(), started: cfg.Now(), disk: cfg.Disk, releasePort: cfg.ReleasePort, backups: cfg.Backups,
+		authorizer: cfg.Authorizer, passwords: cfg.Passwords, quotas: cfg.Quotas, mustSign: cfg.MustSign,
 	}
 	f.offsets = leader.Provide(cfg.Leaders, "offsets", f.serveOffsets)
 	f.notes.service = leader.Provide(cfg.Leaders, "route notes", f.serveRouteConfig)
 	f.ctx, f.stop = context.WithCancel(context.Background())
 	f.setOptions(&cfg.Options)
-	f.lists = newClientLists(cfg.Cluster.NodeID(), func(group string) image.ShardID { return f.cluster.Image().Slot(group) })
+	f.lists = newClientLists(cfg.Cluster.NodeID(), func(group string) image.ShardID {
+		return f.cluster.Image().Slot(group)
+	})
 	f.clients.update = f.lists.update
 	f.notices = newNotices(f.notify, f.clients.all)
-	f.locks = newLocks(lockNode{f, cfg.Locks}, f.options, cfg.Now, f.clients.isConnected, func(group string) { f.notices.notify(f.clients.all(group)) })
+	f.locks = newLocks(lockNode{f, cfg.Locks}, f.options, cfg.Now, f.clients.isConnected, func(group string) {
+		f.notices.notify(f.clients.all(group))
+	})
 	f.expected = newExpectedPulls()
 	f.expected.startReaders(f.ctx, &f.stopped)
 	f.stopped.Add(4)

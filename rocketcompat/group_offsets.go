@@ -61,7 +61,9 @@ func correctionOffsets(ctx context.Context, r *request) *remoting.Command {
 }
 
 // eachOffset visits the offsets that a group has committed in a topic's queues on a shard.
-func (f *Front) eachOffset(ctx context.Context, t *image.Topic, s *image.Shard, group string, visit func(id int32, at int64)) error {
+func (f *Front) eachOffset(
+	ctx context.Context, t *image.Topic, s *image.Shard, group string, visit func(id int32, at int64),
+) error {
 	offsets, err := f.groupOffsets(ctx, group)
 	if err != nil {
 		return err
@@ -117,7 +119,8 @@ func isOn(img *image.Image, q message.Queue, s *image.Shard) bool {
 	return !ok || s == nil || slices.Contains(t.OnShard(s.ID), q.Number)
 }
 
-// allOffsets serves GET_ALL_CONSUMER_OFFSET: the offsets of every group in this broker's queues, by topic@group and queue id.
+// allOffsets serves GET_ALL_CONSUMER_OFFSET: the offsets of every group in this broker's queues, by topic@group and
+// queue id.
 func allOffsets(ctx context.Context, r *request) *remoting.Command {
 	f, img := r.front, r.front.cluster.Image()
 	s, _, err := f.led(img, r.endpoint(), "")

@@ -36,7 +36,8 @@ func configuredOn(configs map[string]string, broker string) bool {
 		return len(configs) > 0
 	}
 	for _, def := range controller.GroupConfigs() {
-		if _, set := controller.ConfigOn(configs, def.Name, broker); set && def.Name != controller.PopTopics { // as in Apache RocketMQ, the request mode outlives its group
+		if _, set := controller.ConfigOn(configs, def.Name, broker); set && def.Name != controller.PopTopics {
+			// as in Apache RocketMQ, the request mode outlives its group
 			return true
 		}
 	}
@@ -92,7 +93,8 @@ func (f *Front) setGroup(ctx context.Context, endpoint Endpoint, g remoting.Subs
 	defer cancel()
 	img := f.cluster.Image()
 	broker := f.addressedName(img, endpoint)
-	if g.Orderly != groupSettings(img, g.Name, broker).Ordered { // set only on change: older nodes do not support it, and it is rarely used
+	if g.Orderly != groupSettings(img, g.Name, broker).Ordered {
+		// set only on change: older nodes do not support it, and it is rarely used
 		ops = append(ops, setConfig(controller.OrderlyEnable, strconv.FormatBool(g.Orderly)))
 	}
 	if broker == "" {
@@ -163,7 +165,9 @@ func showPolicy(p controller.Policy) remoting.GroupRetryPolicy {
 		for i, wait := range p.Customized {
 			next[i] = int64(wait / time.Millisecond)
 		}
-		return remoting.GroupRetryPolicy{Type: remoting.RetryCustomized, Customized: &remoting.CustomizedRetry{Next: next}}
+		return remoting.GroupRetryPolicy{
+			Type: remoting.RetryCustomized, Customized: &remoting.CustomizedRetry{Next: next},
+		}
 	}
 	return remoting.GroupRetryPolicy{Type: remoting.RetryCustomized}
 }
@@ -218,7 +222,9 @@ func (f *Front) groupServed(img *image.Image, name string) bool {
 
 // groupNotCreated returns the rejection for consumers of a group that must be created first.
 func groupNotCreated(name string) error {
-	return reject(remoting.SubscriptionGroupNotExist, "consumer group %q does not exist, and group auto-creation is disabled (rocketmq.auto.create.groups.enable)", clip(name))
+	return reject(remoting.SubscriptionGroupNotExist,
+		"consumer group %q does not exist, and group auto-creation is disabled (rocketmq.auto.create.groups.enable)",
+		clip(name))
 }
 
 // groupKnown reports whether a group exists. A group that has only a configuration exists on the brokers where it was
@@ -261,7 +267,8 @@ func allGroupConfigs(r *request) *remoting.Command {
 	f, img := r.front, r.front.cluster.Image()
 	broker := f.addressedName(img, r.endpoint())
 	table := remoting.SubscriptionGroupTable{
-		Version: f.dataVersion(img), Forbidden: map[string]map[string]int{}, Groups: map[string]remoting.SubscriptionGroup{},
+		Version: f.dataVersion(img), Forbidden: map[string]map[string]int{},
+		Groups: map[string]remoting.SubscriptionGroup{},
 	}
 	for _, name := range f.groupNames(img, broker) {
 		table.Groups[name] = showGroup(img, name, broker)
@@ -303,7 +310,8 @@ func (f *Front) deleteGroup(ctx context.Context, endpoint Endpoint, name string,
 	defer cancel()
 	img := f.cluster.Image()
 	broker := f.addressedName(img, endpoint)
-	if err := controller.AlterGroup(ctx, f.cluster, controller.ConfigChange{Name: name, Replace: true, Broker: broker}); err != nil || !clean {
+	if err := controller.AlterGroup(ctx, f.cluster,
+		controller.ConfigChange{Name: name, Replace: true, Broker: broker}); err != nil || !clean {
 		return err
 	}
 	store, err := f.offsetsOf(name)
@@ -360,7 +368,8 @@ func (f *Front) forbidTopic(ctx context.Context, endpoint Endpoint, group, topic
 		}
 		ctx, cancel := context.WithTimeout(ctx, f.options().MetadataWait)
 		defer cancel()
-		if err := controller.AlterGroup(ctx, f.cluster, controller.ConfigChange{Name: group, Ops: []controller.ConfigOp{op}, Broker: broker}); err != nil {
+		if err := controller.AlterGroup(ctx, f.cluster,
+			controller.ConfigChange{Name: group, Ops: []controller.ConfigOp{op}, Broker: broker}); err != nil {
 			return false, err
 		}
 	}

@@ -34,12 +34,16 @@ func heartbeat(ctx context.Context, r *request) *remoting.Command {
 //
 // It returns whether the client must send its subscriptions in the next heartbeat. That is the case if a version 2
 // client omitted them as unchanged, but this node does not have them.
-func (f *Front) Heartbeat(ctx context.Context, s Session, info ClientInfo, beat *remoting.Heartbeat) (again bool, err error) {
+func (f *Front) Heartbeat(
+	ctx context.Context, s Session, info ClientInfo, beat *remoting.Heartbeat,
+) (again bool, err error) {
 	if err := checkHeartbeat(beat); err != nil {
 		return false, err
 	}
 	img := f.cluster.Image()
-	beat.Consumers = slices.DeleteFunc(beat.Consumers, func(c remoting.ConsumerData) bool { return !f.groupServed(img, c.Group) })
+	beat.Consumers = slices.DeleteFunc(beat.Consumers, func(c remoting.ConsumerData) bool {
+		return !f.groupServed(img, c.Group)
+	})
 	info.ID = beat.ClientID
 	changes, again := f.clients.heartbeat(s, info, beat)
 	f.notifyChanges(changes)
@@ -92,7 +96,8 @@ func checkHeartbeat(beat *remoting.Heartbeat) error {
 	case beat.ClientID == "" || len(beat.ClientID) > maxClientID:
 		return reject(remoting.InvalidParameter, "heartbeat with a client id of %d bytes", len(beat.ClientID))
 	case len(beat.Producers) > maxGroupsPerClient || len(beat.Consumers) > maxGroupsPerClient:
-		return reject(remoting.InvalidParameter, "heartbeat of %q names %d producer and %d consumer groups, the limit is %d",
+		return reject(remoting.InvalidParameter,
+			"heartbeat of %q names %d producer and %d consumer groups, the limit is %d",
 			beat.ClientID, len(beat.Producers), len(beat.Consumers), maxGroupsPerClient)
 	}
 	size := 0
@@ -108,7 +113,8 @@ func checkHeartbeat(beat *remoting.Heartbeat) error {
 		}
 	}
 	if size > maxHeartbeatBytes {
-		return reject(remoting.InvalidParameter, "heartbeat of %q names groups and subscriptions of %d bytes, the limit is %d",
+		return reject(remoting.InvalidParameter,
+			"heartbeat of %q names groups and subscriptions of %d bytes, the limit is %d",
 			beat.ClientID, size, maxHeartbeatBytes)
 	}
 	return nil

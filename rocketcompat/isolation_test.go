@@ -23,22 +23,27 @@ func TestPullsSeeCommittedMessages(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b := message.Build([]message.Record{{Value: []byte("x"), Key: []byte("key")}}, message.BuildOptions{Transactional: true, Producer: &message.Producer{ID: id}})
-		if _, err := n.store.Append(rocketcore.Append{Queue: q, Batch: b, Verified: rocketcore.Verification{CheckedAt: requested}}).Wait(t.Context()); err != nil {
+		b := message.Build([]message.Record{{Value: []byte("x"), Key: []byte("key")}},
+			message.BuildOptions{Transactional: true, Producer: &message.Producer{ID: id}})
+		if _, err := n.store.Append(rocketcore.Append{Queue: q, Batch: b,
+			Verified: rocketcore.Verification{CheckedAt: requested}}).Wait(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
 	end := func(id int64, commit bool) {
 		t.Helper()
-		if errs, err := n.store.EndTransaction(t.Context(), rocketcore.TransactionEnd{ProducerID: id, Commit: commit}, []message.Queue{q}); err != nil || errs[0] != nil {
+		if errs, err := n.store.EndTransaction(t.Context(), rocketcore.TransactionEnd{ProducerID: id, Commit: commit},
+			[]message.Queue{q}); err != nil || errs[0] != nil {
 			t.Fatal(errs, err)
 		}
 	}
 	pulled := func(from int64, code remoting.ResponseCode, next, end int64) {
 		t.Helper()
 		response := c.call(pullRequest("T", 0, from))
-		if got := [...]int64{number(t, response, "nextBeginOffset"), number(t, response, "maxOffset")}; remoting.ResponseCode(response.Code) != code || got != [...]int64{next, end} {
-			t.Errorf("from %d: %v, next and end are %d, want %v, %d, %d", from, remoting.ResponseCode(response.Code), got, code, next, end)
+		if got := [...]int64{number(t, response, "nextBeginOffset"), number(t, response,
+			"maxOffset")}; remoting.ResponseCode(response.Code) != code || got != [...]int64{next, end} {
+			t.Errorf("from %d: %v, next and end are %d, want %v, %d, %d", from, remoting.ResponseCode(response.Code),
+				got, code, next, end)
 		}
 	}
 	write(7)                                                          // 1

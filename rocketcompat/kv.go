@@ -18,7 +18,8 @@ const (
 	closed    = "rocketmq.closed/" // followed by a broker name
 )
 
-// orderNamespace holds the configs of order topics, "broker:queues;…" by topic (NamesrvUtil.NAMESPACE_ORDER_TOPIC_CONFIG).
+// orderNamespace holds the configs of order topics, "broker:queues;…" by topic
+// (NamesrvUtil.NAMESPACE_ORDER_TOPIC_CONFIG).
 const orderNamespace = "ORDER_TOPIC_CONFIG"
 
 // Bounds of KV configs.
@@ -36,7 +37,8 @@ func (k kvKey) record() string { return kvRecords + k.namespace + "\x00" + k.key
 func (k kvKey) check() error {
 	for _, name := range []string{k.namespace, k.key} {
 		if name == "" || len(name) > maxKVName || strings.ContainsRune(name, 0) {
-			return reject(remoting.InvalidParameter, "invalid KV config %q of namespace %q: names must have 1 to %d bytes and contain no NUL",
+			return reject(remoting.InvalidParameter,
+				"invalid KV config %q of namespace %q: names must have 1 to %d bytes and contain no NUL",
 				clip(k.key), clip(k.namespace), maxKVName)
 		}
 	}
@@ -65,7 +67,8 @@ func putKV(ctx context.Context, r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	if value == "" || len(value) > maxKVValue {
-		return r.failure(reject(remoting.InvalidParameter, "KV config %q: the value has %d bytes; it must have 1 to %d", k.key, len(value), maxKVValue))
+		return r.failure(reject(remoting.InvalidParameter, "KV config %q: the value has %d bytes; it must have 1 to %d",
+			k.key, len(value), maxKVValue))
 	}
 	store, err := r.front.coordinator(kvSlot)
 	if err != nil {
@@ -98,7 +101,8 @@ func getKV(ctx context.Context, r *request) *remoting.Command {
 	}
 	value, ok := store.State(k.record())
 	if !ok {
-		return r.failure(reject(remoting.QueryNotFound, "namespace %q has no config %q", clip(k.namespace), clip(k.key)))
+		return r.failure(reject(remoting.QueryNotFound, "namespace %q has no config %q", clip(k.namespace),
+			clip(k.key)))
 	}
 	return r.ok().Field("value", string(value))
 }

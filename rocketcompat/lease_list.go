@@ -27,10 +27,14 @@ func listLeases(r *request) *remoting.Command {
 		}
 		var holders []remoting.LeaseHolder
 		for _, h := range store.LeaseHolders(leases.Group, leases.Queue) {
-			holders = append(holders, remoting.LeaseHolder{Member: h.Member, InFlight: h.Records, First: int64(h.First), Since: h.Since, DeliveryCount: h.DeliveryCount})
+			holders = append(holders, remoting.LeaseHolder{
+				Member: h.Member, InFlight: h.Records, First: int64(h.First), Since: h.Since,
+				DeliveryCount: h.DeliveryCount,
+			})
 		}
 		list.Queues = append(list.Queues, remoting.LeasedQueue{
-			Group: leases.Group, Topic: t.Name, Partition: leases.Queue.Number, InFlight: leases.InFlight, Waiting: leases.Waiting, First: int64(leases.Acknowledged), Since: leases.Since,
+			Group: leases.Group, Topic: t.Name, Partition: leases.Queue.Number, InFlight: leases.InFlight,
+			Waiting: leases.Waiting, First: int64(leases.Acknowledged), Since: leases.Since,
 			DeliveryCount: leases.DeliveryCount, Holders: holders,
 		})
 	}

@@ -17,7 +17,8 @@ import (
 
 // announcements is the state of that protocol. It is guarded by peers.mu.
 type announcements struct {
-	id   uint64                              // incarnation of this front; invalidates the state of earlier ones on other nodes
+	// incarnation of this front; invalidates the state of earlier ones on other nodes
+	id   uint64
 	to   map[image.NodeID]context.CancelFunc // the nodes that receive announcements
 	from map[image.NodeID]announcer
 }

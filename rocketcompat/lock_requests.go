@@ -64,7 +64,8 @@ func (r *request) eachLocked(ctx context.Context, do func(context.Context, *shar
 		return err
 	}
 	if n := len(req.ClientID); n == 0 || n > maxClientID {
-		return reject(remoting.InvalidParameter, "lock request has a client id of %d bytes; it must have 1 to %d", n, maxClientID)
+		return reject(remoting.InvalidParameter, "lock request has a client id of %d bytes; it must have 1 to %d", n,
+			maxClientID)
 	}
 	ctx, cancel := context.WithTimeout(ctx, lockWait)
 	defer cancel()

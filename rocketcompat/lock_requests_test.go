@@ -88,8 +88,9 @@ func TestHeartbeatsWithoutSubscriptions(t *testing.T) {
 		if without {
 			subscriptions = ""
 		}
-		r.Body = fmt.Appendf(nil, `{"clientID":"a@1","consumerDataSet":[{"groupName":"cg","consumeType":"CONSUME_PASSIVELY","messageModel":"CLUSTERING",`+
-			`"consumeFromWhere":"CONSUME_FROM_LAST_OFFSET","subscriptionDataSet":[%s]}],"producerDataSet":[],"heartbeatFingerprint":%d,"withoutSub":%v}`,
+		r.Body = fmt.Appendf(nil,
+			`{"clientID":"a@1","consumerDataSet":[{"groupName":"cg","consumeType":"CONSUME_PASSIVELY","messageModel":"CLUSTERING",`+
+				`"consumeFromWhere":"CONSUME_FROM_LAST_OFFSET","subscriptionDataSet":[%s]}],"producerDataSet":[],"heartbeatFingerprint":%d,"withoutSub":%v}`,
 			subscriptions, print, without)
 		response := c.call(r)
 		wantCode(t, response, remoting.Success)

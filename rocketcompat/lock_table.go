@@ -45,7 +45,9 @@ func (t lockTable) free(q message.Queue, h holder, now time.Time, connected func
 
 // take grants h the queues that are free or already its own. It returns them, the resulting table, and whether the
 // persisted part of the table changed.
-func (t lockTable) take(queues []message.Queue, h holder, now time.Time, term time.Duration, connected func(Session) bool) (granted []message.Queue, next lockTable, changed bool) {
+func (t lockTable) take(
+	queues []message.Queue, h holder, now time.Time, term time.Duration, connected func(Session) bool,
+) (granted []message.Queue, next lockTable, changed bool) {
 	next = t.unexpired(now)
 	changed = len(next) != len(t)
 	for _, q := range queues {
@@ -60,7 +62,9 @@ func (t lockTable) take(queues []message.Queue, h holder, now time.Time, term ti
 }
 
 // release releases the given queues if h holds them.
-func (t lockTable) release(queues []message.Queue, h holder, now time.Time, connected func(Session) bool) (next lockTable, changed bool) {
+func (t lockTable) release(
+	queues []message.Queue, h holder, now time.Time, connected func(Session) bool,
+) (next lockTable, changed bool) {
 	next = t.unexpired(now)
 	for _, q := range queues {
 		if _, held := next[q]; held && next.free(q, h, now, connected) {

@@ -16,7 +16,8 @@ func TestLockTable(t *testing.T) {
 	dead := map[Session]bool{}
 	lives := func(s Session) bool { return !dead[s] }
 	now, table := time.Unix(1000, 0), lockTable{}
-	a, twin, again, b := holder{"a", one}, holder{"a", two}, holder{"a", &fakeSession{name: "again"}}, holder{"b", other}
+	a, twin, again, b := holder{"a", one}, holder{"a", two}, holder{"a", &fakeSession{name: "again"}},
+		holder{"b", other}
 	steps := []struct {
 		name    string
 		after   time.Duration
@@ -34,7 +35,10 @@ func TestLockTable(t *testing.T) {
 		{name: "who is called like a is not a", caller: twin, queues: []int32{0}},
 		{name: "a reconnects", die: one, caller: again, queues: []int32{0}, granted: []int32{0}},
 		{name: "b waits a's time", after: 59 * time.Second, caller: b, queues: []int32{0, 2}, granted: []int32{2}},
-		{name: "what a did not renew is free", after: time.Second, caller: b, queues: []int32{1}, granted: []int32{1}, changed: true},
+		{
+			name: "what a did not renew is free", after: time.Second, caller: b, queues: []int32{1},
+			granted: []int32{1}, changed: true,
+		},
 		{name: "so is the rest", caller: b, queues: []int32{0}, granted: []int32{0}, changed: true},
 		{name: "b releases", caller: b, release: true, queues: []int32{0, 1, 2}, changed: true},
 		{name: "a takes over", caller: again, queues: []int32{2}, granted: []int32{2}, changed: true},

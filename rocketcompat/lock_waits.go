@@ -21,7 +21,10 @@ func (l *locks) waitFor(s *shardLocks, name string, queues []message.Queue) {
 	defer s.mu.Unlock()
 	w := s.waits[name]
 	if w == nil {
-		w = &lockWaiter{queues: map[message.Queue]struct{}{}, alarm: time.AfterFunc(l.options().LockExpiry, func() { l.freed(s, name) })}
+		w = &lockWaiter{
+			queues: map[message.Queue]struct{}{},
+			alarm:  time.AfterFunc(l.options().LockExpiry, func() { l.freed(s, name) }),
+		}
 		s.waits[name] = w
 	}
 	for _, q := range queues {

@@ -89,8 +89,12 @@ type groupLocks struct {
 	legacy  bool      // the queues' shard may have a legacy record; see legacy_locks.go
 }
 
-func newLocks(host lockHost, options func() *Options, now func() time.Time, live func(Session) bool, notify func(group string)) *locks {
-	return &locks{host: host, now: now, options: options, live: live, notify: notify, shards: map[image.ShardID]*shardLocks{}}
+func newLocks(
+	host lockHost, options func() *Options, now func() time.Time, live func(Session) bool, notify func(group string),
+) *locks {
+	return &locks{
+		host: host, now: now, options: options, live: live, notify: notify, shards: map[image.ShardID]*shardLocks{},
+	}
 }
 
 // of returns the locks of a shard that this node leads.
@@ -105,7 +109,9 @@ func (l *locks) of(ctx context.Context, id image.ShardID, store lockStore) (*sha
 	if s != nil && s.store == store && s.leadership == leadership {
 		return s, nil
 	}
-	begun := &shardLocks{id: id, store: store, leadership: leadership, groups: map[string]*groupLocks{}, waits: map[string]*lockWaiter{}}
+	begun := &shardLocks{
+		id: id, store: store, leadership: leadership, groups: map[string]*groupLocks{}, waits: map[string]*lockWaiter{},
+	}
 	if err := l.confirmLeadership(ctx, begun, 0); err != nil {
 		return nil, err
 	}
@@ -153,7 +159,9 @@ const renewedWait = 500 * time.Millisecond
 
 // lock grants h the queues that no other client holds. Locks that h already holds are renewed without contacting the
 // coordinator.
-func (l *locks) lock(ctx context.Context, s *shardLocks, name string, queues []message.Queue, h holder) ([]message.Queue, error) {
+func (l *locks) lock(
+	ctx context.Context, s *shardLocks, name string, queues []message.Queue, h holder,
+) ([]message.Queue, error) {
 	term := l.options().LockExpiry
 	if err := l.confirmLeadership(ctx, s, term/3); err != nil {
 		return nil, err
@@ -176,14 +184,17 @@ func (l *locks) lock(ctx context.Context, s *shardLocks, name string, queues []m
 		}
 	}
 	if len(has) < len(queues) {
-		l.waitFor(s, name, slices.DeleteFunc(slices.Clone(queues), func(q message.Queue) bool { return slices.Contains(has, q) }))
+		l.waitFor(s, name,
+			slices.DeleteFunc(slices.Clone(queues), func(q message.Queue) bool { return slices.Contains(has, q) }))
 	}
 	return has, nil
 }
 
 // renew extends h's locks, including expired ones that no other client has acquired. It returns them, and the queues
 // with no known holder.
-func (s *shardLocks) renew(name string, queues []message.Queue, h holder, now time.Time, term time.Duration, lives func(Session) bool) (has, open []message.Queue) {
+func (s *shardLocks) renew(
+	name string, queues []message.Queue, h holder, now time.Time, term time.Duration, lives func(Session) bool,
+) (has, open []message.Queue) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	g := s.groups[name]
@@ -203,13 +214,16 @@ func (s *shardLocks) renew(name string, queues []message.Queue, h holder, now ti
 	return has, open
 }
 
-func (l *locks) take(ctx context.Context, s *shardLocks, name string, queues []message.Queue, h holder, term time.Duration) (granted []message.Queue, err error) {
+func (l *locks) take(
+	ctx context.Context, s *shardLocks, name string, queues []message.Queue, h holder, term time.Duration,
+) (granted []message.Queue, err error) {
 	err = l.change(ctx, s, name, func(t lockTable) (lockTable, bool, error) {
 		var next lockTable
 		var changed bool
 		granted, next, changed = t.take(queues, h, l.now(), term, l.live)
 		if s.held-len(t)+len(next) > l.options().MaxLocks {
-			return t, false, reject(remoting.SystemBusy, "the broker holds %d queue locks, the limit is %d", s.held, l.options().MaxLocks)
+			return t, false, reject(remoting.SystemBusy, "the broker holds %d queue locks, the limit is %d", s.held,
+				l.options().MaxLocks)
 		}
 		return next, changed, nil
 	})
@@ -227,7 +241,9 @@ func (l *locks) unlock(ctx context.Context, s *shardLocks, name string, queues [
 
 // change computes a group's next table and persists it before it takes effect. Until then, and permanently if
 // persisting fails, only the locks in both tables are valid. Those can be renewed in the meantime.
-func (l *locks) change(ctx context.Context, s *shardLocks, name string, decide func(lockTable) (next lockTable, changed bool, err error)) error {
+func (l *locks) change(
+	ctx context.Context, s *shardLocks, name string, decide func(lockTable) (next lockTable, changed bool, err error),
+) error {
 	g := s.begin(name)
 	defer s.end(name, g)
 	select {
@@ -323,7 +339,8 @@ func (l *locks) persist(ctx context.Context, s *shardLocks, name string, g *grou
 	if l.host.oldNodes() {
 		return s.persistLegacy(ctx, name, t.list())
 	}
-	if _, err := l.callCoordinator(ctx, s, name, &group.LockRequest{ShardLocks: group.ShardLocks{Locks: t.list()}}); err != nil || !g.legacy {
+	if _, err := l.callCoordinator(ctx, s, name,
+		&group.LockRequest{ShardLocks: group.ShardLocks{Locks: t.list()}}); err != nil || !g.legacy {
 		return err
 	}
 	if err := s.persistLegacy(ctx, name, nil); err != nil {
@@ -335,7 +352,9 @@ func (l *locks) persist(ctx context.Context, s *shardLocks, name string, g *grou
 	return nil
 }
 
-func (l *locks) callCoordinator(ctx context.Context, s *shardLocks, name string, r *group.LockRequest) ([]group.QueueLock, error) {
+func (l *locks) callCoordinator(
+	ctx context.Context, s *shardLocks, name string, r *group.LockRequest,
+) ([]group.QueueLock, error) {
 	s.mu.Lock()
 	s.sequence++
 	r.Shard, r.Term, r.Number = int32(s.id), s.leadership, s.sequence

@@ -85,7 +85,8 @@ func newLockWorld(seed uint64, upgraded bool) *lockWorld {
 	w.coordinators[0].term = 1
 	for i := range 3 {
 		name := fmt.Sprint("m", i)
-		w.members = append(w.members, &lockWorldMember{holder: holder{name, &fakeSession{name: name}}, until: map[int32]time.Time{}})
+		w.members = append(w.members,
+			&lockWorldMember{holder: holder{name, &fakeSession{name: name}}, until: map[int32]time.Time{}})
 	}
 	w.elect(0)
 	return w

@@ -91,7 +91,8 @@ const (
 )
 
 func newLockBench(t *testing.T) *lockBench {
-	b := &lockBench{t: t, shard: &lockShard{term: 1, records: map[string]string{}}, groups: &lockShard{term: 1, lost: true, records: map[string]string{}},
+	b := &lockBench{t: t, shard: &lockShard{term: 1, records: map[string]string{}},
+		groups: &lockShard{term: 1, lost: true, records: map[string]string{}},
 		tables: group.NewLockTables(), dead: map[Session]bool{}, notified: make(chan string, 10)}
 	b.pass(5000 * time.Second)
 	b.forget()
@@ -172,7 +173,8 @@ func TestLocksSurviveRestart(t *testing.T) {
 		b.want("a again", got, err, 2)
 	}
 	if b.requests != 2 {
-		t.Errorf("the coordinator was asked %d times, once for what there is and once to keep the locks would do", b.requests)
+		t.Errorf("the coordinator was asked %d times, once for what there is and once to keep the locks would do",
+			b.requests)
 	}
 	b.forget()
 	b.shard.term++
@@ -231,7 +233,8 @@ func TestLocksWithoutACoordinator(t *testing.T) {
 		t.Errorf("a takes back what it has given up: %d, %v", got, err)
 	}
 	busy, err := b.locks.busy(t.Context(), queueShard, b.shard, "g")
-	if idle, failed := b.locks.busy(t.Context(), queueShard, b.shard, "h"); !busy || idle || err != nil || failed != nil {
+	if idle, failed := b.locks.busy(t.Context(), queueShard, b.shard, "h"); !busy || idle || err != nil ||
+		failed != nil {
 		t.Errorf("g has locks: %t, %v; h has: %t, %v", busy, err, idle, failed)
 	}
 	b.fail = nil
@@ -301,7 +304,8 @@ func TestLocksMoveToTheCoordinator(t *testing.T) {
 		b.fail = nil
 		b.locks.sweep(t.Context())
 		if len(b.shard.records) != 0 || len(b.groups.records) != 1 {
-			t.Errorf("%s: the shard of the queues has %q, the coordinator's %q", next, b.shard.records, b.groups.records)
+			t.Errorf("%s: the shard of the queues has %q, the coordinator's %q", next, b.shard.records,
+				b.groups.records)
 		}
 		b.forget()
 		b.shard.term++

@@ -43,7 +43,8 @@ func TestMembersAreListed(t *testing.T) {
 		t.Errorf("members %s", got)
 	}
 	c.removeSession(a)
-	if got := fmt.Sprint(ids("billing"), ids("audit"), slices.Sorted(slices.Values(c.groups()))); got != "[b@1] [] [billing]" {
+	if got := fmt.Sprint(ids("billing"), ids("audit"),
+		slices.Sorted(slices.Values(c.groups()))); got != "[b@1] [] [billing]" {
 		t.Errorf("after one went: %s", got)
 	}
 }
@@ -75,7 +76,8 @@ func TestMembersOfOtherNodes(t *testing.T) {
 	}
 	learn(other, &remoting.Heartbeat{ClientID: "b@1", Producers: []remoting.ProducerData{{Group: "p"}}})
 	wantNotified(t, "b only produces now", map[*fakeSession]int{here: 1})
-	if producers := c.producersOf("p", func(*client) bool { return true }); len(producers) != 1 || producers[0] != Session(other) {
+	if producers := c.producersOf("p", func(*client) bool { return true }); len(producers) != 1 ||
+		producers[0] != Session(other) {
 		t.Errorf("the producers are %v", producers)
 	}
 	there.takeNotified()

@@ -39,7 +39,8 @@ func checkGroup(group string) error {
 	case len(group) > maxGroup:
 		return reject(remoting.InvalidParameter, "group name of %d bytes, the limit is %d", len(group), maxGroup)
 	case !image.RocketMQLegal(group):
-		return reject(remoting.InvalidParameter, "group name %q may contain only letters, digits, %%, |, _ and -", group)
+		return reject(remoting.InvalidParameter, "group name %q may contain only letters, digits, %%, |, _ and -",
+			group)
 	}
 	return nil
 }

@@ -42,7 +42,8 @@ func TestWithoutAMajority(t *testing.T) {
 		t.Helper()
 		response := c.call(request)
 		wantCode(t, response, remoting.SystemError) // a code that clients retry
-		if !strings.Contains(response.Remark, "in-sync replicas not enough") || !strings.Contains(response.Remark, remark) {
+		if !strings.Contains(response.Remark, "in-sync replicas not enough") ||
+			!strings.Contains(response.Remark, remark) {
 			t.Errorf("the remark is %q, want %q in it", response.Remark, remark)
 		}
 	}

@@ -47,10 +47,14 @@ type testNode struct {
 func openNode(t testing.TB, fs vfs.FS, change func(o *Options)) *testNode {
 	t.Helper()
 	log := slog.New(slog.DiscardHandler)
-	n := &testNode{t: t, served: make(chan error, 2), authorizer: authorizer.New(authorizer.Options{Logger: slog.New(slog.DiscardHandler)})}
+	n := &testNode{
+		t: t, served: make(chan error, 2),
+		authorizer: authorizer.New(authorizer.Options{Logger: slog.New(slog.DiscardHandler)}),
+	}
 	ctx := context.Background()
 	var err error
-	n.meta, err = kraft.Open(ctx, kraft.Config{FS: fs, Dir: "data", NodeID: 1, Logger: log, Options: kraft.Options{ShardName: "broker-a"}})
+	n.meta, err = kraft.Open(ctx,
+		kraft.Config{FS: fs, Dir: "data", NodeID: 1, Logger: log, Options: kraft.Options{ShardName: "broker-a"}})
 	must.OK(n.t, err)
 	n.openShard(fs, log)
 	o := DefaultOptions()
@@ -90,7 +94,8 @@ func (n *testNode) openShard(fs vfs.FS, log *slog.Logger) {
 		n.t.Fatal("the cluster has no shard")
 	}
 	cfg := rocketcore.Config{
-		FS: fs, Dir: path.Join("data", "shards", strconv.Itoa(int(shard.ID))), UID: [16]byte(shard.UID), Replica: 1, Logger: log,
+		FS: fs, Dir: path.Join("data", "shards", strconv.Itoa(int(shard.ID))), UID: [16]byte(shard.UID), Replica: 1,
+		Logger: log,
 	}
 	cfg.Bootstrap = append(cfg.Bootstrap, 1)
 	cfg.Options.Log.NoMajorityAfter = 100 * time.Millisecond
@@ -178,7 +183,8 @@ func (n *testNode) RequestLocks(ctx context.Context, name string, r *group.LockR
 // topic creates a topic with the given number of queues.
 func (n *testNode) topic(name string, queues int32) *image.Topic {
 	n.t.Helper()
-	t, err := controller.EnsureTopic(context.Background(), n, controller.NewTopic{Name: name, Queues: queues, Replicas: -1}, image.ByRocketMQ)
+	t, err := controller.EnsureTopic(context.Background(), n,
+		controller.NewTopic{Name: name, Queues: queues, Replicas: -1}, image.ByRocketMQ)
 	must.OK(n.t, err)
 	return t
 }
@@ -297,7 +303,8 @@ func number(t testing.TB, c *remoting.Command, name string) int64 {
 
 // sendV2 is a send request with short names.
 func sendV2(topic string, queue int32, body, properties string) *remoting.Command {
-	r := remoting.NewRequest(remoting.SendMessageV2).Field("a", "pg").Field("b", topic).Field("c", "TBW102").Field("d", "4").
+	r := remoting.NewRequest(remoting.SendMessageV2).Field("a", "pg").Field("b", topic).Field("c", "TBW102").
+		Field("d", "4").
 		IntField("e", int64(queue)).Field("f", "0").Field("g", "1700000000000").Field("h", "7").Field("i", properties).
 		Field("j", "0").Field("k", "false").Field("l", "0").Field("m", "false").Field("n", "broker-a")
 	r.Body = []byte(body)
@@ -307,9 +314,12 @@ func sendV2(topic string, queue int32, body, properties string) *remoting.Comman
 // pullRequest builds a non-blocking pull that carries its subscription. changes override its fields.
 func pullRequest(topic string, queue int32, offset int64, changes ...remoting.Field) *remoting.Command {
 	fields := remoting.Fields{
-		{Name: "consumerGroup", Value: "cg"}, {Name: "topic", Value: topic}, {Name: "queueId", Value: strconv.Itoa(int(queue))},
-		{Name: "queueOffset", Value: strconv.FormatInt(offset, 10)}, {Name: "maxMsgNums", Value: "32"}, {Name: "sysFlag", Value: "4"},
-		{Name: "commitOffset", Value: "0"}, {Name: "suspendTimeoutMillis", Value: "15000"}, {Name: "subVersion", Value: "0"},
+		{Name: "consumerGroup", Value: "cg"}, {Name: "topic", Value: topic},
+		{Name: "queueId", Value: strconv.Itoa(int(queue))},
+		{Name: "queueOffset", Value: strconv.FormatInt(offset, 10)}, {Name: "maxMsgNums", Value: "32"},
+		{Name: "sysFlag", Value: "4"},
+		{Name: "commitOffset", Value: "0"}, {Name: "suspendTimeoutMillis", Value: "15000"},
+		{Name: "subVersion", Value: "0"},
 		{Name: "subscription", Value: "*"}, {Name: "bname", Value: "broker-a"},
 	}
 	r := remoting.NewRequest(remoting.PullMessage)

@@ -36,7 +36,8 @@ func (f *Front) offsetsOf(group string) (offsetStore, error) {
 	}
 	store, here := f.cluster.Store(s.ID)
 	if !here && f.peers == nil {
-		return offsetStore{}, reject(remoting.ServiceNotAvailable, "group %q is coordinated by broker %q, which is led by node %d", group, s.Name, leaderOf(s))
+		return offsetStore{}, reject(remoting.ServiceNotAvailable,
+			"group %q is coordinated by broker %q, which is led by node %d", group, s.Name, leaderOf(s))
 	}
 	// While a shard moves, a follower may be far behind, or be closed at any moment.
 	if here && f.peers != nil && s.Settled != s.Version && !f.leads(s) {
@@ -68,7 +69,8 @@ func (o offsetStore) list(ctx context.Context, group string) (list []queueOffset
 		return nil, err
 	}
 	for _, p := range o.local.GroupOffsets(group) {
-		list = append(list, queueOffset{Topic: p.Queue.Topic[:], Queue: p.Queue.Number, Offset: int64(p.Offset), Leased: p.FromLeases})
+		list = append(list,
+			queueOffset{Topic: p.Queue.Topic[:], Queue: p.Queue.Number, Offset: int64(p.Offset), Leased: p.FromLeases})
 	}
 	return list, nil
 }
@@ -134,12 +136,14 @@ func (o offsetStore) put(ctx context.Context, group string, offsets map[message.
 		if err := o.flush(ctx); err != nil { // otherwise queued commits would be applied afterwards
 			return err
 		}
-		_, err := o.call(ctx, &offsetsMessage{Do: setOffsets, Group: group, Queues: queueOffsets(offsets), Leased: leased})
+		_, err := o.call(ctx,
+			&offsetsMessage{Do: setOffsets, Group: group, Queues: queueOffsets(offsets), Leased: leased})
 		return err
 	}
 	change := rocketcore.NewChange(0)
 	for q, at := range offsets {
-		change.Commit(group, rocketcore.CommittedOffset{Queue: q, Offset: message.Offset(at), LeaderEpoch: -1, FromLeases: leased})
+		change.Commit(group,
+			rocketcore.CommittedOffset{Queue: q, Offset: message.Offset(at), LeaderEpoch: -1, FromLeases: leased})
 	}
 	return o.local.Coordinate(ctx, change)
 }
@@ -215,7 +219,9 @@ func (o offsetStore) call(ctx context.Context, m *offsetsMessage) (offsetsMessag
 }
 
 // serveOffsets serves another node's request from the local replica.
-func (f *Front) serveOffsets(ctx context.Context, shard image.ShardID, m *offsetsMessage) (response offsetsMessage, err error) {
+func (f *Front) serveOffsets(
+	ctx context.Context, shard image.ShardID, m *offsetsMessage,
+) (response offsetsMessage, err error) {
 	s, ok := f.cluster.Image().Shard(shard)
 	store, here := f.cluster.Store(shard)
 	if !ok || !here {
@@ -228,7 +234,10 @@ func (f *Front) serveOffsets(ctx context.Context, shard image.ShardID, m *offset
 	case commitOffsets:
 		for i := range m.Queues {
 			q := &m.Queues[i]
-			o.commitLater(q.Group, rocketcore.CommittedOffset{Queue: q.queue(), Offset: message.Offset(q.Offset), LeaderEpoch: -1, Rewind: q.Rewind, FromLeases: q.Leased})
+			o.commitLater(q.Group, rocketcore.CommittedOffset{
+				Queue: q.queue(), Offset: message.Offset(q.Offset), LeaderEpoch: -1, Rewind: q.Rewind,
+				FromLeases: q.Leased,
+			})
 		}
 		err = o.flush(ctx)
 	case setOffsets:
@@ -346,7 +355,9 @@ func (n *peers) flushCommits(ctx context.Context, shard image.ShardID) error {
 	}
 	m := &offsetsMessage{Do: commitOffsets}
 	for key, item := range all {
-		m.Queues = append(m.Queues, queueOffset{key.group, key.queue.Topic[:], key.queue.Number, int64(item.Offset), item.Rewind, item.FromLeases})
+		m.Queues = append(m.Queues, queueOffset{
+			key.group, key.queue.Topic[:], key.queue.Number, int64(item.Offset), item.Rewind, item.FromLeases,
+		})
 	}
 	_, err := offsetStore{front: n.front, shard: s}.call(ctx, m)
 	if err != nil {

@@ -35,7 +35,8 @@ func TestCommitsForOtherNodes(t *testing.T) {
 			commits := remoteCommits{shards: map[image.ShardID]map[remoteCommit]rocketcore.CommittedOffset{}}
 			put := func(all []commit) {
 				for _, one := range all {
-					commits.put(shard, "g", rocketcore.CommittedOffset{Queue: q, Offset: message.Offset(one.offset), Rewind: one.rewind})
+					commits.put(shard, "g",
+						rocketcore.CommittedOffset{Queue: q, Offset: message.Offset(one.offset), Rewind: one.rewind})
 				}
 			}
 			put(c.first)
@@ -43,7 +44,8 @@ func TestCommitsForOtherNodes(t *testing.T) {
 			put(c.later)
 			commits.requeue(shard, taken)
 			got := commits.take(shard)
-			if had := got[remoteCommit{"g", q}]; len(got) != 1 || had.Offset != message.Offset(c.want.offset) || had.Rewind != c.want.rewind {
+			if had := got[remoteCommit{"g", q}]; len(got) != 1 || had.Offset != message.Offset(c.want.offset) ||
+				had.Rewind != c.want.rewind {
 				t.Errorf("%+v, want %+v", got, c.want)
 			}
 			if commits.n != 0 || len(commits.waiting()) != 0 {

@@ -52,7 +52,8 @@ func (f *Front) QueryOffset(ctx context.Context, q QueueRef, group string, zeroI
 		if unknownIsEmpty(err) != nil {
 			return 0, err
 		}
-		return 0, reject(remoting.QueryNotFound, "group %q has no committed offset in queue %d of topic %q: the queue does not exist",
+		return 0, reject(remoting.QueryNotFound,
+			"group %q has no committed offset in queue %d of topic %q: the queue does not exist",
 			group, q.QueueID, clip(q.Topic))
 	}
 	store, err := f.offsetsOf(group)
@@ -71,10 +72,12 @@ func (f *Front) QueryOffset(ctx context.Context, q QueueRef, group string, zeroI
 	if err != nil {
 		return 0, err
 	}
-	if zeroIfNone && groupSettings(f.cluster.Image(), group, at.shard.Name).FromMin && b.Start == 0 && b.Bytes <= f.options().YoungQueueBytes {
+	if zeroIfNone && groupSettings(f.cluster.Image(), group, at.shard.Name).FromMin && b.Start == 0 &&
+		b.Bytes <= f.options().YoungQueueBytes {
 		return 0, nil
 	}
-	return 0, reject(remoting.QueryNotFound, "group %q has no committed offset in queue %d of topic %q", group, q.QueueID, at.topic.Name)
+	return 0, reject(remoting.QueryNotFound, "group %q has no committed offset in queue %d of topic %q", group,
+		q.QueueID, at.topic.Name)
 }
 
 // CommitOffset commits a group's offset in a queue. The offset may be lower than the previous one, which is how clients
@@ -120,7 +123,10 @@ func (f *Front) commitLater(at resolvedQueue, group string, offset int64, rewind
 	if f.resets.voids(resetKey{group, at.queue}, offset) {
 		return nil // the commit predates a reset of the group's offset
 	}
-	item := rocketcore.CommittedOffset{Queue: at.queue, Offset: message.Offset(offset), LeaderEpoch: -1, Rewind: rewind, FromLeases: !rewind && f.followsPop(&at, group, offset)}
+	item := rocketcore.CommittedOffset{
+		Queue: at.queue, Offset: message.Offset(offset), LeaderEpoch: -1, Rewind: rewind,
+		FromLeases: !rewind && f.followsPop(&at, group, offset),
+	}
 	store.commitLater(group, item)
 	if item.FromLeases {
 		f.pops.group(popKey{group, at.topic.ID, at.shard.ID}, f.now()).pulledOn.Store(true)
@@ -138,7 +144,8 @@ func (f *Front) coordinator(group string) (*rocketcore.Store, error) {
 	}
 	store, ok := f.cluster.Store(s.ID)
 	if !ok {
-		return nil, reject(remoting.ServiceNotAvailable, "group %q is coordinated by broker %q, which is led by node %d", group, s.Name, leaderOf(s))
+		return nil, reject(remoting.ServiceNotAvailable,
+			"group %q is coordinated by broker %q, which is led by node %d", group, s.Name, leaderOf(s))
 	}
 	return store, nil
 }
@@ -246,7 +253,8 @@ func unknownIsEmpty(err error) error {
 // queue reads the fields that name a queue.
 func (r *request) queue(fields *remoting.FieldReader) QueueRef {
 	return QueueRef{
-		Endpoint: r.endpoint(), Topic: fields.String("topic"), QueueID: fields.Int32("queueId"), Broker: fields.OptionalString("bname"),
+		Endpoint: r.endpoint(), Topic: fields.String("topic"), QueueID: fields.Int32("queueId"),
+		Broker: fields.OptionalString("bname"),
 	}
 }
 

@@ -137,9 +137,11 @@ func (o Options) Validate() error {
 	case o.LockExpiry <= 0 || o.MaxLocks < 1:
 		return fmt.Errorf("rocketcompat: LockExpiry and MaxLocks must be positive")
 	case len(o.DelayLevels) == 0 || slices.Min(o.DelayLevels) < 0:
-		return fmt.Errorf("rocketcompat: DelayLevels is %v; it must not be empty or contain negative delays", o.DelayLevels)
+		return fmt.Errorf("rocketcompat: DelayLevels is %v; it must not be empty or contain negative delays",
+			o.DelayLevels)
 	case o.TransactionTimeout <= 0 || o.TransactionInterval <= 0 || o.TransactionChecks < 1:
-		return fmt.Errorf("rocketcompat: TransactionTimeout, TransactionInterval and TransactionChecks must be positive")
+		return fmt.Errorf(
+			"rocketcompat: TransactionTimeout, TransactionInterval and TransactionChecks must be positive")
 	case o.ClientExpiry <= 0 || o.MetadataWait <= 0:
 		return fmt.Errorf("rocketcompat: ClientExpiry and MetadataWait must be positive")
 	}

@@ -63,10 +63,12 @@ func (f *Front) Join(transport Peers) {
 }
 
 func newPeers(f *Front, transport Peers) *peers {
-	n := &peers{front: f, transport: transport, pushes: make(chan struct{}, maxPushes), flushing: make(chan struct{}, 1),
-		commits: remoteCommits{shards: map[image.ShardID]map[remoteCommit]rocketcore.CommittedOffset{}}, followed: map[image.ShardID]context.CancelFunc{},
-		synced: map[image.ShardID]chan struct{}{},
-		old:    announcements{rand.Uint64(), map[image.NodeID]context.CancelFunc{}, map[image.NodeID]announcer{}}}
+	n := &peers{front: f, transport: transport, pushes: make(chan struct{}, maxPushes),
+		flushing: make(chan struct{}, 1),
+		commits:  remoteCommits{shards: map[image.ShardID]map[remoteCommit]rocketcore.CommittedOffset{}},
+		followed: map[image.ShardID]context.CancelFunc{},
+		synced:   map[image.ShardID]chan struct{}{},
+		old:      announcements{rand.Uint64(), map[image.NodeID]context.CancelFunc{}, map[image.NodeID]announcer{}}}
 	n.ctx, n.stop = context.WithCancel(context.Background())
 	return n
 }

@@ -32,8 +32,10 @@ func clientsMessage(t *testing.T, start, number uint64, full bool, ids ...string
 	for i, id := range ids {
 		m := clientState{Session: int64(i + 1), Entrance: "ROCKETMQ", Language: "JAVA", Version: remoting.Version}
 		if id != "" {
-			m.Beat = &remoting.Heartbeat{ClientID: id, Consumers: []remoting.ConsumerData{{Group: "g", Type: remoting.ConsumePassively,
-				Model: remoting.Clustering, Subscriptions: []remoting.SubscriptionData{{Topic: "T", Expression: "*", Version: 1}}}}}
+			m.Beat = &remoting.Heartbeat{ClientID: id,
+				Consumers: []remoting.ConsumerData{{Group: "g", Type: remoting.ConsumePassively,
+					Model:         remoting.Clustering,
+					Subscriptions: []remoting.SubscriptionData{{Topic: "T", Expression: "*", Version: 1}}}}}
 		}
 		b, err := json.Marshal(m)
 		must.OK(t, err)
@@ -95,7 +97,8 @@ func TestBadPeerMessages(t *testing.T) {
 	beat := &peerMessage{About: aboutRequest, command: remoting.NewRequest(remoting.HeartBeat)}
 	b, _ := beat.encode()
 	response, err = n.front.ServePeer(t.Context(), 2, b)
-	if got, _ := decodeCommand(response); err != nil || got == nil || got.Code != int32(remoting.RequestCodeNotSupported) {
+	if got, _ := decodeCommand(response); err != nil || got == nil ||
+		got.Code != int32(remoting.RequestCodeNotSupported) {
 		t.Errorf("a heartbeat that is no node's to pass on is answered with %+v, %v", got, err)
 	}
 }
@@ -129,7 +132,8 @@ func TestClientsAreAnnouncedToOldNodes(t *testing.T) {
 	if n.front.HasOldPeers() {
 		t.Error("a cluster of today has old nodes")
 	}
-	if _, err := n.front.ServePeer(t.Context(), 2, clientsMessage(t, 1, 1, true, "a")); err != nil || !n.front.HasOldPeers() {
+	if _, err := n.front.ServePeer(t.Context(), 2, clientsMessage(t, 1, 1, true, "a")); err != nil ||
+		!n.front.HasOldPeers() {
 		t.Errorf("an old node is not noticed (%v)", err)
 	}
 	clients, _ := n.front.lists.begin(allShards)
@@ -138,7 +142,8 @@ func TestClientsAreAnnouncedToOldNodes(t *testing.T) {
 	for number := uint64(1); number <= 2; number++ {
 		m := <-old.received
 		var state clientState
-		if m.About != aboutClients || m.Number != number || !m.Full || len(m.Clients) != 1 || json.Unmarshal(m.Clients[0], &state) != nil || state.Beat.ClientID != "m@1" {
+		if m.About != aboutClients || m.Number != number || !m.Full || len(m.Clients) != 1 ||
+			json.Unmarshal(m.Clients[0], &state) != nil || state.Beat.ClientID != "m@1" {
 			t.Errorf("message %d is %+v", number, m)
 		}
 	}

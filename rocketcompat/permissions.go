@@ -69,7 +69,8 @@ func (r *request) require(needed ...requirement) error {
 	img, caller := r.front.cluster.Image(), r.authClient()
 	for _, n := range needed {
 		if !r.front.authorizer.Authorize(img, caller, n.operation, n.resource, n.name) {
-			return reject(remoting.NoPermission, "%s is not authorized to %v %v %q"+explainHint, clip(caller.Principal), n.operation, n.resource, clip(n.name))
+			return reject(remoting.NoPermission, "%s is not authorized to %v %v %q"+explainHint, clip(caller.Principal),
+				n.operation, n.resource, clip(n.name))
 		}
 	}
 	return nil
@@ -108,7 +109,9 @@ func unrestricted(reason string) permission {
 }
 
 func onCluster(o image.Operation) permission {
-	return permission{o.String() + " on the cluster", func(*request) []requirement { return []requirement{{o, image.ClusterResource, image.ClusterName}} }}
+	return permission{o.String() + " on the cluster", func(*request) []requirement {
+		return []requirement{{o, image.ClusterResource, image.ClusterName}}
+	}}
 }
 
 // onTopic is for requests that name a topic in a field. An empty name can mean all topics, and only a wildcard ACL
@@ -136,16 +139,20 @@ func (p permission) ifNamed() permission {
 
 // and combines two permissions.
 func (p permission) and(q permission) permission {
-	return permission{p.description + ", " + q.description, func(r *request) []requirement { return append(p.requirements(r), q.requirements(r)...) }}
+	return permission{p.description + ", " + q.description, func(r *request) []requirement {
+		return append(p.requirements(r), q.requirements(r)...)
+	}}
 }
 
 // toolsGroup is the consumer group that tools use to read messages (MixAll.TOOLS_CONSUMER_GROUP).
 const toolsGroup = "TOOLS_CONSUMER"
 
 // pullPermission is the permission for pulls. A tool that commits no offset needs only the permission of a Kafka Fetch.
-var pullPermission = permission{"Read on the topic, and on the group unless it is " + toolsGroup + " and no offset is committed", func(r *request) []requirement {
+var pullPermission = permission{"Read on the topic, and on the group unless it is " + toolsGroup +
+	" and no offset is committed", func(r *request) []requirement {
 	fields := r.Reader()
-	group, topic := fields.OptionalString("consumerGroup"), r.front.topicRequirement(image.Read, fields.OptionalString("topic"))
+	group, topic := fields.OptionalString("consumerGroup"),
+		r.front.topicRequirement(image.Read, fields.OptionalString("topic"))
 	if group == toolsGroup && fields.OptionalInt32("sysFlag", 0)&remoting.PullCommitOffset == 0 {
 		return []requirement{topic}
 	}
@@ -157,7 +164,8 @@ func sendPermission(field string) permission {
 	return permission{"Write on the topic, Create if the send creates the topic", func(r *request) []requirement {
 		name, _ := r.Fields.Get(field)
 		n := r.front.topicRequirement(image.Write, name)
-		if _, exists := r.front.resolve(r.front.cluster.Image(), name); exists || n.resource != image.TopicResource || !r.front.options().AutoCreate {
+		if _, exists := r.front.resolve(r.front.cluster.Image(), name); exists || n.resource != image.TopicResource ||
+			!r.front.options().AutoCreate {
 			return []requirement{n}
 		}
 		return []requirement{n, r.createRequirement(n.name)}
@@ -167,7 +175,8 @@ func sendPermission(field string) permission {
 // createRequirement returns Create on the cluster if the client has it, and otherwise Create on the topic.
 func (r *request) createRequirement(topic string) requirement {
 	all := requirement{image.Create, image.ClusterResource, image.ClusterName}
-	if r.front.authorizer.AuthorizeSilently(r.front.cluster.Image(), r.authClient(), all.operation, all.resource, all.name) {
+	if r.front.authorizer.AuthorizeSilently(r.front.cluster.Image(), r.authClient(), all.operation, all.resource,
+		all.name) {
 		return all
 	}
 	return requirement{image.Create, image.TopicResource, topic}
@@ -260,7 +269,8 @@ func batchAckRequirements(r *request) (needed []requirement) {
 	}
 	seen := map[requirement]bool{}
 	for i := range batch.Acks {
-		for _, n := range []requirement{{image.Read, image.GroupResource, batch.Acks[i].Group}, r.front.topicRequirement(image.Read, batch.Acks[i].Topic)} {
+		for _, n := range []requirement{{image.Read, image.GroupResource, batch.Acks[i].Group},
+			r.front.topicRequirement(image.Read, batch.Acks[i].Topic)} {
 			if !seen[n] {
 				seen[n] = true
 				needed = append(needed, n)
@@ -282,7 +292,8 @@ func assignmentRequirements(r *request) []requirement {
 func endTransactionRequirements(r *request) []requirement {
 	fields := r.Reader()
 	e := &EndTransaction{
-		Endpoint: r.endpoint(), Broker: fields.OptionalString("bname"), Number: fields.Int64("tranStateTableOffset"), Position: fields.Int64("commitLogOffset"),
+		Endpoint: r.endpoint(), Broker: fields.OptionalString("bname"), Number: fields.Int64("tranStateTableOffset"),
+		Position:  fields.Int64("commitLogOffset"),
 		FromCheck: fields.OptionalBool("fromTransactionCheck", false),
 	}
 	if fields.Err() != nil {
@@ -312,7 +323,9 @@ func (f *Front) writersOf(img *image.Image, id image.UUID) func(*client) bool {
 		if !f.authorizationEnabled() {
 			return true
 		}
-		caller := authorizer.Client{Principal: cmp.Or(c.principal, wire.Anonymous), Address: c.sessionOf.Remote().Addr()}
+		caller := authorizer.Client{
+			Principal: cmp.Or(c.principal, wire.Anonymous), Address: c.sessionOf.Remote().Addr(),
+		}
 		return exists && f.authorizer.AuthorizeSilently(img, caller, image.Write, image.TopicResource, topic.Name)
 	}
 }

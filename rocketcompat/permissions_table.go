@@ -22,26 +22,30 @@ var permissions = map[remoting.RequestCode]permission{
 	remoting.BatchAckMessage:            {"Read on the group and on the topics", batchAckRequirements},
 	remoting.ChangeMessageInvisibleTime: ackPermission,
 	remoting.Notification:               onGroup(image.Read, "consumerGroup").and(onTopic(image.Read, "topic")),
-	remoting.PollingInfo:                onGroup(image.DescribeOp, "consumerGroup").and(onTopic(image.DescribeOp, "topic")),
-	remoting.QueryAssignment:            {"Read on the group and on the topics", assignmentRequirements},
-	remoting.GetAllMessageRequestMode:   onCluster(image.DescribeOp),
-	remoting.ListLeases:                 onCluster(image.DescribeOp),
+	remoting.PollingInfo: onGroup(image.DescribeOp, "consumerGroup").
+		and(onTopic(image.DescribeOp, "topic")),
+	remoting.QueryAssignment:          {"Read on the group and on the topics", assignmentRequirements},
+	remoting.GetAllMessageRequestMode: onCluster(image.DescribeOp),
+	remoting.ListLeases:               onCluster(image.DescribeOp),
 
-	remoting.ConsumerSendMessageBack: {"Read on the group and on the message's topic", onGroup(image.Read, "group").requirements}, // see SendBack.MayRead
-	remoting.HeartBeat:               {"Read on the groups of consumers and on their topics", heartbeatRequirements},
-	remoting.UnregisterClient:        onGroup(image.Read, "consumerGroup").ifNamed(),
-	remoting.CheckClientConfig:       unrestricted("nothing: it only validates an expression"),
-	remoting.LockBatchMQ:             {"Read on the group and on the topics", lockRequirements},
-	remoting.UnlockBatchMQ:           {"Read on the group and on the topics", lockRequirements},
+	remoting.ConsumerSendMessageBack: {"Read on the group and on the message's topic", onGroup(image.Read, "group").
+		requirements}, // see SendBack.MayRead
+	remoting.HeartBeat:         {"Read on the groups of consumers and on their topics", heartbeatRequirements},
+	remoting.UnregisterClient:  onGroup(image.Read, "consumerGroup").ifNamed(),
+	remoting.CheckClientConfig: unrestricted("nothing: it only validates an expression"),
+	remoting.LockBatchMQ:       {"Read on the group and on the topics", lockRequirements},
+	remoting.UnlockBatchMQ:     {"Read on the group and on the topics", lockRequirements},
 
-	remoting.QueryConsumerOffset:     onGroup(image.DescribeOp, "consumerGroup").and(onTopic(image.DescribeOp, "topic")),
+	remoting.QueryConsumerOffset: onGroup(image.DescribeOp, "consumerGroup").
+		and(onTopic(image.DescribeOp, "topic")),
 	remoting.UpdateConsumerOffset:    onGroup(image.Read, "consumerGroup").and(onTopic(image.Read, "topic")),
 	remoting.GetMaxOffset:            onTopic(image.DescribeOp, "topic"),
 	remoting.GetMinOffset:            onTopic(image.DescribeOp, "topic"),
 	remoting.SearchOffsetByTimestamp: onTopic(image.DescribeOp, "topic"),
 
-	remoting.QueryMessage:      onTopic(image.Read, "topic"),
-	remoting.ViewMessageByID:   onTopic(image.Read, "topic").ifNamed(), // viewMessage also checks the message's own topic
+	remoting.QueryMessage: onTopic(image.Read, "topic"),
+	// viewMessage also checks the message's own topic
+	remoting.ViewMessageByID:   onTopic(image.Read, "topic").ifNamed(),
 	remoting.QueryConsumeQueue: onTopic(image.Read, "topic"),
 
 	remoting.GetRouteInfoByTopic:           {"Describe on the topic", routeRequirements},
@@ -49,12 +53,16 @@ var permissions = map[remoting.RequestCode]permission{
 	remoting.GetAllTopicListFromNameServer: onCluster(image.DescribeOp),
 	remoting.GetTopicsByCluster:            onCluster(image.DescribeOp),
 
-	remoting.UpdateAndCreateTopic:     {"Create on the cluster or on a new topic, Alter on one that exists", setTopicRequirements},
-	remoting.UpdateAndCreateTopicList: {"Create on the cluster or on new topics, Alter on those that exist", setTopicsRequirements},
-	remoting.DeleteTopicInBroker:      onTopic(image.Delete, "topic"),
-	remoting.DeleteTopicInNameServer:  onTopic(image.Delete, "topic"),
-	remoting.GetTopicConfig:           onTopic(image.DescribeConfigs, "topic"),
-	remoting.GetAllTopicConfig:        onCluster(image.DescribeConfigs),
+	remoting.UpdateAndCreateTopic: {
+		"Create on the cluster or on a new topic, Alter on one that exists", setTopicRequirements,
+	},
+	remoting.UpdateAndCreateTopicList: {
+		"Create on the cluster or on new topics, Alter on those that exist", setTopicsRequirements,
+	},
+	remoting.DeleteTopicInBroker:     onTopic(image.Delete, "topic"),
+	remoting.DeleteTopicInNameServer: onTopic(image.Delete, "topic"),
+	remoting.GetTopicConfig:          onTopic(image.DescribeConfigs, "topic"),
+	remoting.GetAllTopicConfig:       onCluster(image.DescribeConfigs),
 
 	remoting.GetTopicStatsInfo:           onTopic(image.DescribeOp, "topic"),
 	remoting.GetEarliestMessageStoreTime: onTopic(image.DescribeOp, "topic"),
@@ -74,7 +82,8 @@ var permissions = map[remoting.RequestCode]permission{
 	remoting.InvokeBrokerToResetOffset:       onGroup(image.Read, "group").and(onTopic(image.Read, "topic")),
 	remoting.InvokeBrokerToGetConsumerStatus: onGroup(image.DescribeOp, "group"),
 	remoting.GetConsumerRunningInfo:          onGroup(image.DescribeOp, "consumerGroup"),
-	remoting.ConsumeMessageDirectly:          onGroup(image.Read, "consumerGroup").and(onCluster(image.Alter)), // the message can be from any topic
+	// the message can be from any topic
+	remoting.ConsumeMessageDirectly: onGroup(image.Read, "consumerGroup").and(onCluster(image.Alter)),
 
 	remoting.UpdateAndCreateSubscriptionGroup:     {"AlterConfigs on the group", setGroupRequirements},
 	remoting.UpdateAndCreateSubscriptionGroupList: {"AlterConfigs on the groups", setGroupsRequirements},

@@ -45,7 +45,8 @@ func openGuarded(t *testing.T) (n *testNode, guest, root *testClient) {
 	n = openNode(t, vfs.NewMemory(), nil)
 	n.authorizer.Configure(authorizer.Settings{On: true, SuperUsers: []string{"User:root"}})
 	n.principals.Store(&map[string]string{"ROCKETMQ": "User:nobody", "NAMESRV": "User:root"})
-	return n, dial(t, n.listeners[0].Addr().String(), remoting.EncodingJSON), dial(t, n.listeners[1].Addr().String(), remoting.EncodingJSON)
+	return n, dial(t, n.listeners[0].Addr().String(), remoting.EncodingJSON), dial(t, n.listeners[1].Addr().String(),
+		remoting.EncodingJSON)
 }
 
 // allow gives User:nobody an ACL.
@@ -69,10 +70,12 @@ func TestEveryCodeIsAuthorized(t *testing.T) {
 		if !e.served {
 			continue
 		}
-		if got := codeOf(guest.call(genericRequest(code))); (got == remoting.NoPermission) == slices.Contains(open, code) && code != remoting.ReleasePort {
+		if got := codeOf(guest.call(genericRequest(code))); (got == remoting.NoPermission) == slices.Contains(open,
+			code) && code != remoting.ReleasePort {
 			t.Errorf("%v: %v without permission", code, got)
 		}
-		if slices.Contains([]remoting.RequestCode{remoting.ReleasePort, remoting.OfferBackup, remoting.ReadBackup, remoting.UpdateBrokerConfig,
+		if slices.Contains([]remoting.RequestCode{remoting.ReleasePort, remoting.OfferBackup, remoting.ReadBackup,
+			remoting.UpdateBrokerConfig,
 			remoting.UpdateNameServerConfig, remoting.UpdateControllerConfig}, code) {
 			continue // rejected for other reasons
 		}
@@ -92,7 +95,8 @@ func TestACLsApplyToBothProtocols(t *testing.T) {
 		return codeOf(alice.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "orders")))
 	}
 	const want = `User:nobody is not authorized to Describe Topic "orders" (duolog acl explain says why)`
-	if response := alice.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "orders")); codeOf(response) != remoting.NoPermission || response.Remark != want {
+	if response := alice.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).
+		Field("topic", "orders")); codeOf(response) != remoting.NoPermission || response.Remark != want {
 		t.Errorf("without a rule: %v %q", codeOf(response), response.Remark)
 	}
 	n.allow(image.Write, image.TopicResource, "orders")
@@ -109,7 +113,8 @@ func TestACLsApplyToBothProtocols(t *testing.T) {
 		t.Errorf("a consumer with Read: %v", code)
 	}
 	// The retry topic belongs to the group.
-	if code := codeOf(alice.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "%RETRY%billing"))); code == remoting.NoPermission {
+	if code := codeOf(alice.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).
+		Field("topic", "%RETRY%billing"))); code == remoting.NoPermission {
 		t.Errorf("the group's retry topic: %v", code)
 	}
 }
@@ -121,7 +126,8 @@ func TestDecisionsNeedPermission(t *testing.T) {
 	n.topic("T", 1)
 	received := root.prepare("T", "paid")
 	claim := remoting.Field{Name: "topic", Value: "mine"}
-	if code := codeOf(guest.call(end(t, received, remoting.SysTransactionCommit, claim))); code != remoting.NoPermission {
+	if code := codeOf(guest.call(end(t, received, remoting.SysTransactionCommit, claim))); code !=
+		remoting.NoPermission {
 		t.Errorf("%v", code)
 	}
 	wantCode(t, root.call(end(t, received, remoting.SysTransactionCommit)), remoting.Success)
@@ -159,7 +165,8 @@ func TestHandlesNeedTheirTopic(t *testing.T) {
 	n.topic("T", 1)
 	n.allow(image.Alter, image.TopicResource, "mine")
 	deliver := func(topic string) *remoting.Command {
-		return guest.call(remoting.NewRequest(remoting.DeliverDelayed).Field("topic", topic).Field("handle", recallHandle("T", "broker-a", 1, "U1")))
+		return guest.call(remoting.NewRequest(remoting.DeliverDelayed).Field("topic", topic).
+			Field("handle", recallHandle("T", "broker-a", 1, "U1")))
 	}
 	wantCode(t, deliver(""), remoting.NoPermission)
 	wantCode(t, deliver("mine"), remoting.NoPermission)
@@ -193,7 +200,8 @@ func TestForwardedRequestsAreAuthorized(t *testing.T) {
 	n, _, _ := openGuarded(t)
 	n.topic("T", 1)
 	forward := func(principal string, c *remoting.Command) *remoting.Command {
-		return n.front.serveForwarded(t.Context(), 2, &peerMessage{About: aboutRequest, Listener: "ROCKETMQ", Principal: principal, command: c})
+		return n.front.serveForwarded(t.Context(), 2,
+			&peerMessage{About: aboutRequest, Listener: "ROCKETMQ", Principal: principal, command: c})
 	}
 	for code, e := range table {
 		if e.broker == nil || code == remoting.EndTransaction {

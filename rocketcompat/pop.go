@@ -26,9 +26,12 @@ func pop(r *request) remoting.Result {
 		return remoting.Reply(r.failure(err))
 	}
 	p := &Pop{
-		Endpoint: r.endpoint(), Session: r.session(), Group: h.Group, Topic: h.Topic, Broker: h.Broker, QueueID: h.QueueID, MaxMessages: int(h.MaxMessages),
-		Invisible: milliseconds(h.InvisibleMillis), Suspend: milliseconds(h.PollMillis), FromEnd: h.InitMode == remoting.PopFromMax,
-		Subscription: h.Expression, SubscriptionType: h.ExpressionType, Ordered: h.Order, ByMessageGroup: h.Order && h.ByMessageGroup, Attempt: h.Attempt,
+		Endpoint: r.endpoint(), Session: r.session(), Group: h.Group, Topic: h.Topic, Broker: h.Broker,
+		QueueID: h.QueueID, MaxMessages: int(h.MaxMessages),
+		Invisible: milliseconds(h.InvisibleMillis), Suspend: milliseconds(h.PollMillis),
+		FromEnd:      h.InitMode == remoting.PopFromMax,
+		Subscription: h.Expression, SubscriptionType: h.ExpressionType, Ordered: h.Order, ByMessageGroup: h.Order &&
+			h.ByMessageGroup, Attempt: h.Attempt,
 	}
 	if r.forwarded == nil {
 		p.Draining = r.conn.Draining()
@@ -36,7 +39,11 @@ func pop(r *request) remoting.Result {
 		p.Suspend = min(p.Suspend, forwardedPullTimeout)
 	}
 	return remoting.Hold(func(ctx context.Context) *remoting.Command {
-		body := poppedBody{messageBody: messageBody{front: r.front, host: r.front.storeHost(r.front.cluster.Image(), p.Endpoint), expected: p.MaxMessages}}
+		body := poppedBody{
+			messageBody: messageBody{
+				front: r.front, host: r.front.storeHost(r.front.cluster.Image(), p.Endpoint), expected: p.MaxMessages,
+			},
+		}
 		p.Take = body.take
 		popped, err := r.front.Pop(ctx, p)
 		if err == nil {
@@ -177,7 +184,8 @@ const maxPopMessages = 32
 // Pop leases messages to a consumer and, if the client allows it, waits for messages to arrive.
 func (f *Front) Pop(ctx context.Context, p *Pop) (Popped, error) {
 	if p.MaxMessages > maxPopMessages {
-		return Popped{}, reject(remoting.InvalidParameter, "%d messages requested; at most %d can be popped at once", p.MaxMessages, maxPopMessages)
+		return Popped{}, reject(remoting.InvalidParameter, "%d messages requested; at most %d can be popped at once",
+			p.MaxMessages, maxPopMessages)
 	}
 	popper, err := f.popper(ctx, p)
 	if err != nil {
@@ -221,10 +229,12 @@ type popper struct {
 func (f *Front) popper(ctx context.Context, p *Pop) (*popper, error) {
 	img := f.cluster.Image()
 	if !controller.Leases(img) {
-		return nil, reject(remoting.ServiceNotAvailable, "POP consumption is unavailable until all nodes of the cluster are upgraded")
+		return nil, reject(remoting.ServiceNotAvailable,
+			"POP consumption is unavailable until all nodes of the cluster are upgraded")
 	}
 	pull := &Pull{
-		Endpoint: p.Endpoint, Session: p.Session, Group: p.Group, Topic: p.Topic, Broker: p.Broker, QueueID: max(p.QueueID, 0), MaxMessages: p.MaxMessages,
+		Endpoint: p.Endpoint, Session: p.Session, Group: p.Group, Topic: p.Topic, Broker: p.Broker,
+		QueueID: max(p.QueueID, 0), MaxMessages: p.MaxMessages,
 		HasSubscription: true, Subscription: p.Subscription, SubscriptionType: p.SubscriptionType,
 	}
 	first, err := f.checkPull(ctx, pull)
@@ -249,8 +259,11 @@ func (f *Front) popper(ctx context.Context, p *Pop) (*popper, error) {
 	}
 	settings := groupSettings(img, p.Group, first.shard.Name)
 	popper := &popper{Pop: p, front: f, queues: queues, request: rocketcore.Acquisition{
-		Group: p.Group, Member: f.memberName(p.Session, p.Group), For: p.Invisible, Ordered: p.Ordered, ByMessageGroup: p.ByMessageGroup,
-		Attempt: attemptNumber(p.Attempt), Limit: f.options().MaxPopped, MaxDeliveries: max(int(settings.RetryMax), 0) + 1, Drop: settings.RetryQueues <= 0, Want: first.filter.WantsHash,
+		Group: p.Group, Member: f.memberName(p.Session, p.Group), For: p.Invisible, Ordered: p.Ordered,
+		ByMessageGroup: p.ByMessageGroup,
+		Attempt:        attemptNumber(p.Attempt), Limit: f.options().MaxPopped,
+		MaxDeliveries: max(int(settings.RetryMax), 0) +
+			1, Drop: settings.RetryQueues <= 0, Want: first.filter.WantsHash,
 	}}
 	return popper, nil
 }
@@ -335,7 +348,9 @@ func (p *popper) acquisition(q *puller, begin message.Offset) rocketcore.Acquisi
 	a := p.request
 	q.compared = 0
 	a.Queue, a.Begin, a.Holder, a.Records = q.queue, begin, holderOf(&p.handle), q.limit-(len(p.messages)-p.tried)
-	a.Take = func(found *rocketcore.Found, r *message.Record, attributes *message.Attributes, at message.Offset, times int) rocketcore.Choice {
+	a.Take = func(
+		found *rocketcore.Found, r *message.Record, attributes *message.Attributes, at message.Offset, times int,
+	) rocketcore.Choice {
 		if !q.wants(r) {
 			return rocketcore.Skip
 		}
@@ -358,7 +373,8 @@ func (p *popper) acquisition(q *puller, begin message.Offset) rocketcore.Acquisi
 			return rocketcore.Full
 		}
 		p.bytes += len(r.Value)
-		p.messages = append(p.messages, PoppedMessage{QueueID: q.QueueID, Offset: int64(at), Retry: q.retry, size: len(r.Value)})
+		p.messages = append(p.messages,
+			PoppedMessage{QueueID: q.QueueID, Offset: int64(at), Retry: q.retry, size: len(r.Value)})
 		return rocketcore.Take
 	}
 	return a

@@ -36,7 +36,8 @@ func ackMessage(ctx context.Context, r *request) *remoting.Command {
 	if err != nil {
 		return r.failure(err)
 	}
-	return r.done(r.front.acknowledge(ctx, &ref, rocketcore.Acknowledgement{Offset: message.Offset(ref.handle.Offset), Do: rocketcore.Accept}))
+	return r.done(r.front.acknowledge(ctx, &ref,
+		rocketcore.Acknowledgement{Offset: message.Offset(ref.handle.Offset), Do: rocketcore.Accept}))
 }
 
 // maxAckBits limits the messages in one entry of a batch acknowledgement. A pop delivers at most 32 per queue.
@@ -54,7 +55,8 @@ func ackMessages(ctx context.Context, r *request) *remoting.Command {
 	for i := range batch.Acks {
 		e := &batch.Acks[i]
 		if len(e.Bits)*8 > maxAckBits {
-			return r.failure(reject(remoting.InvalidParameter, "%d messages in one acknowledgement; the limit is %d", len(e.Bits)*8, maxAckBits))
+			return r.failure(reject(remoting.InvalidParameter, "%d messages in one acknowledgement; the limit is %d",
+				len(e.Bits)*8, maxAckBits))
 		}
 		var items []rocketcore.Acknowledgement
 		for n, set := range e.Bits {
@@ -66,7 +68,8 @@ func ackMessages(ctx context.Context, r *request) *remoting.Command {
 		if len(items) == 0 {
 			continue
 		}
-		ref := popRef{QueueRef: QueueRef{Endpoint: r.endpoint(), Topic: e.Topic, Broker: batch.Broker, QueueID: e.QueueID}, group: e.Group,
+		ref := popRef{QueueRef: QueueRef{Endpoint: r.endpoint(), Topic: e.Topic, Broker: batch.Broker,
+			QueueID: e.QueueID}, group: e.Group,
 			handle: remoting.PopHandle{PopTime: e.PopTime, ReviveQueue: e.ReviveQueue, Retry: e.Retry}}
 		if err := r.front.acknowledge(ctx, &ref, items...); err != nil && !isNoMessage(err) {
 			return r.failure(err)
@@ -93,7 +96,9 @@ func changeInvisibleTime(ctx context.Context, r *request) *remoting.Command {
 		return r.failure(reject(remoting.InvalidParameter, "invalid invisible time: %d ms", invisible))
 	}
 	lasts := milliseconds(invisible)
-	err = r.front.acknowledge(ctx, &ref, rocketcore.Acknowledgement{Offset: message.Offset(ref.handle.Offset), Do: rocketcore.Extend, For: lasts.Milliseconds()})
+	err = r.front.acknowledge(ctx, &ref, rocketcore.Acknowledgement{
+		Offset: message.Offset(ref.handle.Offset), Do: rocketcore.Extend, For: lasts.Milliseconds(),
+	})
 	if err != nil {
 		return r.failure(err)
 	}
@@ -108,7 +113,8 @@ func (f *Front) acknowledge(ctx context.Context, ref *popRef, items ...rocketcor
 	if err := checkGroup(ref.group); err != nil {
 		return err
 	}
-	at, err := f.find(f.cluster.Image(), ref.Endpoint, ackTopic(ref.group, ref.Topic, ref.handle.Retry), ref.Broker, ref.QueueID)
+	at, err := f.find(f.cluster.Image(), ref.Endpoint, ackTopic(ref.group, ref.Topic, ref.handle.Retry), ref.Broker,
+		ref.QueueID)
 	if err != nil {
 		return err
 	}
@@ -120,7 +126,9 @@ func (f *Front) acknowledge(ctx context.Context, ref *popRef, items ...rocketcor
 	for i := range items {
 		items[i].Holder = holder
 		if first := items[i].Offset; len(items) == 1 && (first < b.Start || first >= b.End) {
-			return reject(remoting.NoMessage, "queue %d of topic %q has offsets %d to %d; there is no message at offset %d", ref.QueueID, at.topic.Name, b.Start, b.End-1, first)
+			return reject(remoting.NoMessage,
+				"queue %d of topic %q has offsets %d to %d; there is no message at offset %d", ref.QueueID,
+				at.topic.Name, b.Start, b.End-1, first)
 		}
 	}
 	errs, _, err := at.store.Acknowledge(ctx, ref.group, at.queue, items)
@@ -140,7 +148,8 @@ func (f *Front) acknowledge(ctx context.Context, ref *popRef, items ...rocketcor
 }
 
 func leaseExpired(at *resolvedQueue, ref *popRef, offset message.Offset) error {
-	return reject(remoting.NoMessage, "the lease on the message at offset %d of queue %d of topic %q has expired; the message may have been delivered to another consumer", offset, ref.QueueID, at.topic.Name)
+	return reject(remoting.NoMessage, "the lease on the message at offset %d of queue %d of topic %q has expired; "+
+		"the message may have been delivered to another consumer", offset, ref.QueueID, at.topic.Name)
 }
 
 // ofAcks returns the target broker of a batch acknowledgement.

@@ -12,7 +12,8 @@ import (
 // the next acquisition.
 func (f *Front) moveExhausted(ctx context.Context, q *puller, exhausted []rocketcore.ExhaustedRecord) {
 	for i := range exhausted {
-		if err := f.moveOne(ctx, q, &exhausted[i]); err != nil && !errors.Is(err, rocketcore.ErrNotLeased) && ctx.Err() == nil {
+		if err := f.moveOne(ctx, q, &exhausted[i]); err != nil && !errors.Is(err, rocketcore.ErrNotLeased) &&
+			ctx.Err() == nil {
 			f.log.Warn("failed to store dead letter; retrying", "group", q.Group, "topic", q.Topic,
 				"queue", q.QueueID, "offset", exhausted[i].Offset, "reason", err)
 		}
@@ -38,7 +39,10 @@ func (f *Front) moveOne(ctx context.Context, q *puller, s *rocketcore.ExhaustedR
 		return rocketcore.ErrNotFound
 	}
 	found := &got.Batches[0]
-	c := &failure{group: q.Group, endpoint: q.Endpoint, shard: q.shard, settings: groupSettings(img, q.Group, q.shard.Name), level: -1, limit: -1}
+	c := &failure{
+		group: q.Group, endpoint: q.Endpoint, shard: q.shard, settings: groupSettings(img, q.Group, q.shard.Name),
+		level: -1, limit: -1,
+	}
 	if err := f.copyFailed(img, c, q.store, found, int(s.Offset-found.BaseOffset), q.Topic); err != nil {
 		return err
 	}

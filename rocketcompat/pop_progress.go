@@ -59,7 +59,10 @@ func (p *pops) group(k popKey, now time.Time) *popGroup {
 		if p.groups == nil {
 			p.groups = map[popKey]*popGroup{}
 		}
-		g = &popGroup{turn: make(chan struct{}, 1), checked: map[message.Queue]time.Time{}, begin: map[message.Queue]message.Offset{}, pulled: map[message.Queue]pulledQueue{}}
+		g = &popGroup{
+			turn: make(chan struct{}, 1), checked: map[message.Queue]time.Time{},
+			begin: map[message.Queue]message.Offset{}, pulled: map[message.Queue]pulledQueue{},
+		}
 		p.groups[k] = g
 	}
 	g.touched = now
@@ -203,7 +206,8 @@ func (f *Front) popBegin(at *resolvedQueue, p *popper) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	young := groupSettings(f.cluster.Image(), p.Group, at.shard.Name).FromMin && b.Start == 0 && b.Bytes <= f.options().YoungQueueBytes
+	young := groupSettings(f.cluster.Image(), p.Group, at.shard.Name).FromMin && b.Start == 0 &&
+		b.Bytes <= f.options().YoungQueueBytes
 	if !p.FromEnd || young || image.GroupTopic(at.topic.Name) {
 		return int64(b.Start), nil
 	}
@@ -218,7 +222,9 @@ func (f *Front) commitAcknowledged(at *resolvedQueue, group string) {
 		return
 	}
 	if offsets, err := f.offsetsOf(group); err == nil {
-		offsets.commitLater(group, rocketcore.CommittedOffset{Queue: at.queue, Offset: leases.Acknowledged, LeaderEpoch: -1, FromLeases: true})
+		offsets.commitLater(group, rocketcore.CommittedOffset{
+			Queue: at.queue, Offset: leases.Acknowledged, LeaderEpoch: -1, FromLeases: true,
+		})
 	}
 }
 
@@ -231,7 +237,8 @@ func (f *Front) followsPop(at *resolvedQueue, group string, offset int64) bool {
 		return false
 	}
 	to := message.Offset(offset)
-	return idleSince(at.store, &leases) < popMemory || leases.InFlight > 0 && leases.Acknowledged <= to && to <= leases.Next
+	return idleSince(at.store, &leases) < popMemory ||
+		leases.InFlight > 0 && leases.Acknowledged <= to && to <= leases.Next
 }
 
 func idleSince(s *rocketcore.Store, leases *rocketcore.LeaseProgress) time.Duration {
@@ -253,14 +260,18 @@ func (f *Front) sweepLeases(ctx context.Context) {
 		for _, leases := range store.ListLeaseProgress("") {
 			at := resolvedQueue{store: store, shard: s, queue: leases.Queue}
 			if err := f.sweepQueue(ctx, &at, &leases, committed); err != nil {
-				f.log.Warn("failed to reconcile leases with committed offsets; retrying", "group", leases.Group, "reason", err)
+				f.log.Warn("failed to reconcile leases with committed offsets; retrying", "group", leases.Group,
+					"reason", err)
 				return
 			}
 		}
 	}
 }
 
-func (f *Front) sweepQueue(ctx context.Context, at *resolvedQueue, leases *rocketcore.LeaseProgress, committed map[string]map[message.Queue]*queueOffset) (err error) {
+func (f *Front) sweepQueue(
+	ctx context.Context, at *resolvedQueue, leases *rocketcore.LeaseProgress,
+	committed map[string]map[message.Queue]*queueOffset,
+) (err error) {
 	idle := idleSince(at.store, leases)
 	switch {
 	case leases.InFlight == 0 && idle > leaseRetention:

@@ -29,7 +29,8 @@ func popRetryOrigin(group, name string) (topic string, ok bool) {
 // ackTopic returns the topic that stores an acknowledged message. Some clients name the retry topic; others indicate it
 // only in the handle.
 func ackTopic(group, named, retryFlag string) string {
-	if topic, ok := popRetryOrigin(group, named); ok || retryFlag == remoting.PopRetryV1 || retryFlag == remoting.PopRetryV2 {
+	if topic, ok := popRetryOrigin(group, named); ok || retryFlag == remoting.PopRetryV1 ||
+		retryFlag == remoting.PopRetryV2 {
 		return popRetryTopic(group, topic)
 	}
 	return named
@@ -86,12 +87,15 @@ func (f *Front) redirectResent(ctx context.Context, img *image.Image, c *failure
 		}
 		if offset := committed[at.queue]; offset != nil && offset.Leased {
 			q, _ := at.store.LeaseProgress(c.group, at.queue)
-			leased, shared, popped = true, shared || q.Holder >= maxPopHolder, popped || q.Holder > 0 && q.Holder < maxPopHolder
+			leased, shared, popped = true, shared || q.Holder >= maxPopHolder, popped ||
+				q.Holder > 0 && q.Holder < maxPopHolder
 		}
 	}
 	switch {
 	case shared && !popped:
-		return reject(remoting.NoPermission, "group %q is a share group and does not read a retry topic: send the message to a topic instead (--to %s)", c.group, t.Name)
+		return reject(remoting.NoPermission,
+			"group %q is a share group and does not read a retry topic: send the message to a topic instead (--to %s)",
+			c.group, t.Name)
 	case leased:
 		c.group, c.settings.RetryQueues = c.group+"_"+name, 1
 	}
@@ -100,9 +104,10 @@ func (f *Front) redirectResent(ctx context.Context, img *image.Image, c *failure
 
 // ackPermission is the permission to acknowledge a popped message. A retry topic message needs the same permission as
 // its pop.
-var ackPermission = onGroup(image.Read, "consumerGroup").and(permission{"Read on the topic", func(r *request) []requirement {
-	group, _ := r.Fields.Get("consumerGroup")
-	named, _ := r.Fields.Get("topic")
-	topic, _ := popRetryOrigin(group, named)
-	return []requirement{r.front.topicRequirement(image.Read, topic)}
-}})
+var ackPermission = onGroup(image.Read, "consumerGroup").
+	and(permission{"Read on the topic", func(r *request) []requirement {
+		group, _ := r.Fields.Get("consumerGroup")
+		named, _ := r.Fields.Get("topic")
+		topic, _ := popRetryOrigin(group, named)
+		return []requirement{r.front.topicRequirement(image.Read, topic)}
+	}})

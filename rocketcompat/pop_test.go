@@ -16,9 +16,12 @@ import (
 func popRequest(group, topic string, changes ...remoting.Field) *remoting.Command {
 	r := remoting.NewRequest(remoting.PopMessage)
 	r.Fields = append(remoting.Fields{
-		{Name: "consumerGroup", Value: group}, {Name: "topic", Value: topic}, {Name: "queueId", Value: "-1"}, {Name: "maxMsgNums", Value: "32"},
-		{Name: "invisibleTime", Value: "3600000"}, {Name: "pollTime", Value: "0"}, {Name: "bornTime", Value: "0"}, {Name: "initMode", Value: "0"},
-		{Name: "expType", Value: "TAG"}, {Name: "exp", Value: "*"}, {Name: "order", Value: "false"}, {Name: "bname", Value: "broker-a"},
+		{Name: "consumerGroup", Value: group}, {Name: "topic", Value: topic}, {Name: "queueId", Value: "-1"},
+		{Name: "maxMsgNums", Value: "32"},
+		{Name: "invisibleTime", Value: "3600000"}, {Name: "pollTime", Value: "0"}, {Name: "bornTime", Value: "0"},
+		{Name: "initMode", Value: "0"},
+		{Name: "expType", Value: "TAG"}, {Name: "exp", Value: "*"}, {Name: "order", Value: "false"},
+		{Name: "bname", Value: "broker-a"},
 	}, changes...) // the last duplicate wins
 	return r
 }
@@ -53,14 +56,16 @@ func popAll(t testing.TB, c *testClient, r *remoting.Command) (list []poppedOne)
 		if !slices.Contains(offsets[queue], at) {
 			t.Errorf("the answer names %v of queue %s, and brings %s", offsets[queue], queue, at)
 		}
-		list = append(list, poppedOne{m, strings.Join([]string{starts[queue], field(t, response, "popTime"), field(t, response, "invisibleTime"),
-			field(t, response, "reviveQid"), "0", "broker-a", queue, at}, " ")})
+		list = append(list, poppedOne{m,
+			strings.Join([]string{starts[queue], field(t, response, "popTime"), field(t, response, "invisibleTime"),
+				field(t, response, "reviveQid"), "0", "broker-a", queue, at}, " ")})
 	}
 	return list
 }
 
 func ackRequest(code remoting.RequestCode, group, topic string, m *poppedOne) *remoting.Command {
-	return remoting.NewRequest(code).Field("consumerGroup", group).Field("topic", topic).IntField("queueId", int64(m.QueueID)).
+	return remoting.NewRequest(code).Field("consumerGroup", group).Field("topic", topic).
+		IntField("queueId", int64(m.QueueID)).
 		IntField("offset", m.QueueOffset).Field("extraInfo", m.handle).Field("bname", "broker-a")
 }
 
@@ -75,7 +80,8 @@ func bodies(list []poppedOne) string {
 
 func committed(t testing.TB, c *testClient, group, topic string, queue int64) int64 {
 	t.Helper()
-	response := c.call(remoting.NewRequest(remoting.QueryConsumerOffset).Field("consumerGroup", group).Field("topic", topic).IntField("queueId", queue).Field("bname", "broker-a"))
+	response := c.call(remoting.NewRequest(remoting.QueryConsumerOffset).Field("consumerGroup", group).
+		Field("topic", topic).IntField("queueId", queue).Field("bname", "broker-a"))
 	wantCode(t, response, remoting.Success)
 	return number(t, response, "offset")
 }
@@ -83,7 +89,8 @@ func committed(t testing.TB, c *testClient, group, topic string, queue int64) in
 // TestPop checks that consumers share a queue, that acknowledgements advance the group's offset, and that
 // unacknowledged messages are redelivered with a higher retry count.
 func TestPop(t *testing.T) {
-	for name, encoding := range map[string]remoting.Encoding{"json": remoting.EncodingJSON} { // the POP codes do not fit the binary header
+	for name, encoding := range map[string]remoting.Encoding{"json": remoting.EncodingJSON} {
+		// the POP codes do not fit the binary header
 		t.Run(name, func(t *testing.T) {
 			fs := vfs.NewMemory()
 			n := openNode(t, fs, nil)
@@ -104,27 +111,35 @@ func TestPop(t *testing.T) {
 			if odd := popAll(t, c, popRequest("another", "T", with("exp", "odd"))); bodies(odd) != "1/0 3/0 5/0" {
 				t.Errorf("another group got %s", bodies(odd))
 			}
-			if even := popAll(t, c, popRequest("choosy", "T", with("expType", "SQL92"), with("exp", "TAGS <> 'odd'"))); bodies(even) != "0/0 2/0 4/0" {
+			if even := popAll(t, c, popRequest("choosy", "T", with("expType", "SQL92"),
+				with("exp", "TAGS <> 'odd'"))); bodies(even) != "0/0 2/0 4/0" {
 				t.Errorf("one that wants an SQL92 expression got %s", bodies(even))
 			}
 			for i := range second {
 				wantCode(t, c.call(ackRequest(remoting.AckMessage, "g", "T", &second[i])), remoting.Success)
 			}
-			wantCode(t, c.call(ackRequest(remoting.AckMessage, "g", "T", &second[0])), remoting.Success) // duplicate acknowledgement
+			// duplicate acknowledgement
+			wantCode(t, c.call(ackRequest(remoting.AckMessage, "g", "T", &second[0])), remoting.Success)
 			held := first[0].QueueID
-			if at, other := committed(t, c, "g", "T", int64(held)), committed(t, c, "g", "T", int64(1-held)); at != 0 || other != 3 {
-				t.Errorf("the group has committed %d of the queue of which it has messages, and %d of the other one", at, other)
+			if at, other := committed(t, c, "g", "T", int64(held)), committed(t, c, "g", "T", int64(1-held)); at != 0 ||
+				other != 3 {
+				t.Errorf("the group has committed %d of the queue of which it has messages, and %d of the other one",
+					at, other)
 			}
 			for i := range first {
-				wantCode(t, c.call(ackRequest(remoting.ChangeMessageInvisibleTime, "g", "T", &first[i]).IntField("invisibleTime", 30)), remoting.Success)
+				wantCode(t, c.call(ackRequest(remoting.ChangeMessageInvisibleTime, "g", "T", &first[i]).
+					IntField("invisibleTime", 30)), remoting.Success)
 			}
 			again := popAll(t, c, popRequest("g", "T", with("pollTime", "20000"), with("maxMsgNums", "1")))
-			again = append(again, popAll(t, c, popRequest("g", "T", with("pollTime", "20000"), with("maxMsgNums", "1")))...)
+			again = append(again,
+				popAll(t, c, popRequest("g", "T", with("pollTime", "20000"), with("maxMsgNums", "1")))...)
 			if len(again) != 2 || again[0].ReconsumeTimes != 1 || again[1].ReconsumeTimes != 1 {
 				t.Fatalf("what failed came again as %s", bodies(again))
 			}
-			if response := c.call(ackRequest(remoting.AckMessage, "g", "T", &first[0])); response.Code != int32(remoting.NoMessage) || !strings.Contains(response.Remark, "has expired") {
-				t.Errorf("who has lost a message may acknowledge it: %v %s", remoting.ResponseCode(response.Code), response.Remark)
+			if response := c.call(ackRequest(remoting.AckMessage, "g", "T", &first[0])); response.Code !=
+				int32(remoting.NoMessage) || !strings.Contains(response.Remark, "has expired") {
+				t.Errorf("who has lost a message may acknowledge it: %v %s", remoting.ResponseCode(response.Code),
+					response.Remark)
 			}
 			n.close()
 			n = openNode(t, fs, nil)
@@ -137,8 +152,10 @@ func TestPop(t *testing.T) {
 			for _, m := range again {
 				h, err := remoting.ParsePopHandle(m.handle)
 				must.OK(t, err)
-				acks = append(acks, fmt.Sprintf(`{"c":"g","t":"T","r":"0","so":%d,"q":%d,"rq":%d,"pt":%d,"it":60000,"b":%q}`, h.StartOffset, h.QueueID, h.ReviveQueue, h.PopTime,
-					base64.StdEncoding.EncodeToString([]byte{1 << (h.Offset - h.StartOffset)})))
+				acks = append(acks,
+					fmt.Sprintf(`{"c":"g","t":"T","r":"0","so":%d,"q":%d,"rq":%d,"pt":%d,"it":60000,"b":%q}`,
+						h.StartOffset, h.QueueID, h.ReviveQueue, h.PopTime,
+						base64.StdEncoding.EncodeToString([]byte{1 << (h.Offset - h.StartOffset)})))
 			}
 			batch.Body = []byte(`{"brokerName":"broker-a","acks":[` + strings.Join(acks, ",") + `]}`)
 			wantCode(t, c.call(batch), remoting.Success)
@@ -155,7 +172,8 @@ func TestPopDeadLetters(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
-	wantCode(t, c.call(groupRequest(remoting.UpdateAndCreateSubscriptionGroup, `{"groupName":"g","retryMaxTimes":2}`)), remoting.Success)
+	wantCode(t, c.call(groupRequest(remoting.UpdateAndCreateSubscriptionGroup, `{"groupName":"g","retryMaxTimes":2}`)),
+		remoting.Success)
 	wantCode(t, c.call(sendV2("T", 0, "bad", "UNIQ_KEY\x01U\x02")), remoting.Success)
 	for times := range int32(3) {
 		list := popAll(t, c, popRequest("g", "T", with("pollTime", "20000"), with("invisibleTime", "20")))
@@ -169,7 +187,8 @@ func TestPopDeadLetters(t *testing.T) {
 		}
 	}
 	dead := pullAll(t, c, "%DLQ%g", 1)
-	if len(dead) != 1 || string(dead[0].Body) != "bad" || dead[0].ReconsumeTimes != 3 || property(dead[0].Properties, "DLQ_ORIGIN_TOPIC") != "T" {
+	if len(dead) != 1 || string(dead[0].Body) != "bad" || dead[0].ReconsumeTimes != 3 ||
+		property(dead[0].Properties, "DLQ_ORIGIN_TOPIC") != "T" {
 		t.Errorf("the dead letters are %+v", dead)
 	}
 	if at := committed(t, c, "g", "T", 0); at != 1 {
@@ -185,7 +204,8 @@ func TestPopFollowsOffsets(t *testing.T) {
 	for i := range 5 {
 		wantCode(t, c.call(sendV2("T", 0, fmt.Sprint(i), "")), remoting.Success)
 	}
-	commit := remoting.NewRequest(remoting.UpdateConsumerOffset).Field("consumerGroup", "g").Field("topic", "T").Field("queueId", "0").Field("commitOffset", "2").Field("bname", "broker-a")
+	commit := remoting.NewRequest(remoting.UpdateConsumerOffset).Field("consumerGroup", "g").Field("topic", "T").
+		Field("queueId", "0").Field("commitOffset", "2").Field("bname", "broker-a")
 	wantCode(t, c.call(commit), remoting.Success)
 	list := popAll(t, c, popRequest("g", "T"))
 	if bodies(list) != "2/0 3/0 4/0" {
@@ -194,7 +214,8 @@ func TestPopFollowsOffsets(t *testing.T) {
 	for i := range list {
 		wantCode(t, c.call(ackRequest(remoting.AckMessage, "g", "T", &list[i])), remoting.Success)
 	}
-	reset := remoting.NewRequest(remoting.InvokeBrokerToResetOffset).Field("topic", "T").Field("group", "g").Field("timestamp", "0").Field("isForce", "true").
+	reset := remoting.NewRequest(remoting.InvokeBrokerToResetOffset).Field("topic", "T").Field("group", "g").
+		Field("timestamp", "0").Field("isForce", "true").
 		Field("queueId", "0").Field("offset", "1")
 	wantCode(t, c.call(reset), remoting.Success)
 	if list := popAll(t, c, popRequest("g", "T", with("pollTime", "20000"))); bodies(list) != "1/0 2/0 3/0 4/0" {
@@ -232,7 +253,8 @@ func TestPullAfterPop(t *testing.T) {
 		t.Errorf("the group pulls %s", got)
 	}
 	commit := func(offset string) *remoting.Command {
-		return remoting.NewRequest(remoting.UpdateConsumerOffset).Field("consumerGroup", "g").Field("topic", "T").Field("queueId", "0").Field("commitOffset", offset).Field("bname", "broker-a")
+		return remoting.NewRequest(remoting.UpdateConsumerOffset).Field("consumerGroup", "g").Field("topic", "T").
+			Field("queueId", "0").Field("commitOffset", offset).Field("bname", "broker-a")
 	}
 	routine := commit("3")
 	routine.Flag = remoting.FlagOneWay
@@ -259,7 +281,8 @@ func TestPopWaits(t *testing.T) {
 		r.Code = int32(remoting.Notification)
 		return r
 	}
-	info := remoting.NewRequest(remoting.PollingInfo).Field("consumerGroup", "g").Field("topic", "T").Field("queueId", "-1")
+	info := remoting.NewRequest(remoting.PollingInfo).Field("consumerGroup", "g").Field("topic", "T").
+		Field("queueId", "-1")
 	for _, r := range []*remoting.Command{notify(), popRequest("g", "T", with("pollTime", "30000"))} {
 		opaque := waits.start(r)
 		for number(t, c.call(info), "pollingNum") == 0 {
@@ -299,7 +322,8 @@ func TestPopInOrder(t *testing.T) {
 	for i := range again {
 		wantCode(t, c.call(ackRequest(remoting.AckMessage, "g", "T", &again[i])), remoting.Success)
 	}
-	if next := popAll(t, c, popRequest("g", "T", with("order", "true"), with("attemptId", "b"))); bodies(next) != "2/0" {
+	if next := popAll(t, c,
+		popRequest("g", "T", with("order", "true"), with("attemptId", "b"))); bodies(next) != "2/0" {
 		t.Errorf("then comes %s", bodies(next))
 	}
 }
@@ -321,10 +345,12 @@ func TestPopRejections(t *testing.T) {
 		request *remoting.Command
 		code    remoting.ResponseCode
 	}{
-		"too many":         {popRequest("g", "T", with("maxMsgNums", "33")), remoting.InvalidParameter},
-		"no topic":         {popRequest("g", "nothing"), remoting.TopicNotExist},
-		"no queue":         {popRequest("g", "T", with("queueId", "5")), remoting.InvalidParameter},
-		"bad expression":   {popRequest("g", "T", with("expType", "SQL92"), with("exp", "a >")), remoting.SubscriptionParseFailed},
+		"too many": {popRequest("g", "T", with("maxMsgNums", "33")), remoting.InvalidParameter},
+		"no topic": {popRequest("g", "nothing"), remoting.TopicNotExist},
+		"no queue": {popRequest("g", "T", with("queueId", "5")), remoting.InvalidParameter},
+		"bad expression": {
+			popRequest("g", "T", with("expType", "SQL92"), with("exp", "a >")), remoting.SubscriptionParseFailed,
+		},
 		"bad group":        {popRequest("a b", "T"), remoting.InvalidParameter},
 		"no handle":        {broken(""), remoting.InvalidParameter},
 		"half a handle":    {broken("0 1 2"), remoting.InvalidParameter},
@@ -332,8 +358,11 @@ func TestPopRejections(t *testing.T) {
 		"a forged handle":  {broken("0 -5 2 0 0 b 0 0"), remoting.NoMessage},
 		"behind the end":   {ackRequest(remoting.AckMessage, "g", "T", &far), remoting.NoMessage},
 		"another group":    {ackRequest(remoting.AckMessage, "other", "T", &m), remoting.NoMessage},
-		"no time":          {ackRequest(remoting.ChangeMessageInvisibleTime, "g", "T", &m).IntField("invisibleTime", -1), remoting.InvalidParameter},
-		"nothing acked":    {remoting.NewRequest(remoting.BatchAckMessage), remoting.InvalidParameter},
+		"no time": {
+			ackRequest(remoting.ChangeMessageInvisibleTime, "g", "T", &m).IntField("invisibleTime", -1),
+			remoting.InvalidParameter,
+		},
+		"nothing acked": {remoting.NewRequest(remoting.BatchAckMessage), remoting.InvalidParameter},
 	} {
 		if response := c.call(tt.request); remoting.ResponseCode(response.Code) != tt.code || response.Remark == "" {
 			t.Errorf("%s: %v %q, want %v", name, remoting.ResponseCode(response.Code), response.Remark, tt.code)
@@ -345,20 +374,27 @@ func TestPopRejections(t *testing.T) {
 func TestRequestModes(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 3)
-	clients := []*testClient{dial(t, n.broker(), remoting.EncodingJSON), dial(t, n.broker(), remoting.EncodingJSON), dial(t, n.broker(), remoting.EncodingJSON)}
+	clients := []*testClient{
+		dial(t, n.broker(), remoting.EncodingJSON), dial(t, n.broker(), remoting.EncodingJSON),
+		dial(t, n.broker(), remoting.EncodingJSON),
+	}
 	with := func(code remoting.RequestCode, body string) *remoting.Command {
 		r := remoting.NewRequest(code)
 		r.Body = []byte(body)
 		return r
 	}
 	for i, c := range clients {
-		beat := fmt.Sprintf(`{"clientID":"c%d","consumerDataSet":[{"groupName":"g","consumeType":"CONSUME_PASSIVELY","messageModel":"CLUSTERING","consumeFromWhere":`+
-			`"CONSUME_FROM_FIRST_OFFSET","subscriptionDataSet":[{"topic":"T","subString":"*","subVersion":1}]}],"producerDataSet":[]}`, i)
+		beat := fmt.Sprintf(
+			`{"clientID":"c%d","consumerDataSet":[{"groupName":"g","consumeType":"CONSUME_PASSIVELY","messageModel":"CLUSTERING","consumeFromWhere":`+
+				`"CONSUME_FROM_FIRST_OFFSET","subscriptionDataSet":[{"topic":"T","subString":"*","subVersion":1}]}],"producerDataSet":[]}`, i)
 		wantCode(t, c.call(with(remoting.HeartBeat, beat)), remoting.Success)
 	}
 	assigned := func(member int, strategy string) string {
 		t.Helper()
-		response := clients[member%len(clients)].call(with(remoting.QueryAssignment, fmt.Sprintf(`{"clientId":"c%d","consumerGroup":"g","messageModel":"CLUSTERING","strategyName":%q,"topic":"T"}`, member, strategy)))
+		response := clients[member%len(clients)].call(with(remoting.QueryAssignment,
+			fmt.Sprintf(
+				`{"clientId":"c%d","consumerGroup":"g","messageModel":"CLUSTERING","strategyName":%q,"topic":"T"}`,
+				member, strategy)))
 		wantCode(t, response, remoting.Success)
 		var body remoting.Assignments
 		must.OK(t, remoting.DecodeBody(response.Body, &body))
@@ -370,7 +406,10 @@ func TestRequestModes(t *testing.T) {
 	}
 	set := func(mode string, share int) {
 		t.Helper()
-		wantCode(t, clients[0].call(with(remoting.SetMessageRequestMode, fmt.Sprintf(`{"consumerGroup":"g","mode":%q,"popShareQueueNum":%d,"topic":"T"}`, mode, share))), remoting.Success)
+		wantCode(t,
+			clients[0].call(with(remoting.SetMessageRequestMode,
+				fmt.Sprintf(`{"consumerGroup":"g","mode":%q,"popShareQueueNum":%d,"topic":"T"}`, mode, share))),
+			remoting.Success)
 	}
 	for _, step := range []struct {
 		mode  string
@@ -388,11 +427,13 @@ func TestRequestModes(t *testing.T) {
 		for member, want := range step.want {
 			for _, strategy := range []string{"AVG", "AVG_BY_CIRCLE"} {
 				if got := assigned(member, strategy); got != want {
-					t.Errorf("%s %d: member %d has %q by %s, want %q", step.mode, step.share, member, got, strategy, want)
+					t.Errorf("%s %d: member %d has %q by %s, want %q", step.mode, step.share, member, got, strategy,
+						want)
 				}
 			}
 		}
-		if stranger := assigned(3, "AVG"); step.mode == "POP" && step.share == 0 && stranger != "POP -1" || step.mode == "" && stranger != "" {
+		if stranger := assigned(3, "AVG"); step.mode == "POP" && step.share == 0 && stranger != "POP -1" ||
+			step.mode == "" && stranger != "" {
 			t.Errorf("%s: a member that nobody has heard of has %q", step.mode, stranger)
 		}
 		all := string(clients[0].call(remoting.NewRequest(remoting.GetAllMessageRequestMode)).Body)
@@ -449,14 +490,21 @@ func TestPopAfterCommitInWindow(t *testing.T) {
 		wantCode(t, c.call(sendV2("T", 0, fmt.Sprint(i), "")), remoting.Success)
 	}
 	beat := remoting.NewRequest(remoting.HeartBeat)
-	beat.Body = []byte(`{"clientID":"c","consumerDataSet":[{"groupName":"member","consumeType":"CONSUME_PASSIVELY","messageModel":"CLUSTERING"}]}`)
+	beat.Body = []byte(
+		`{"clientID":"c","consumerDataSet":[{"groupName":"member","consumeType":"CONSUME_PASSIVELY","messageModel":"CLUSTERING"}]}`)
 	wantCode(t, c.call(beat), remoting.Success)
 	for group, tt := range map[string]struct {
 		commit *remoting.Command
 		want   string
 	}{
-		"operator": {remoting.NewRequest(remoting.InvokeBrokerToResetOffset).Field("group", "operator").Field("timestamp", "0").Field("offset", "0"), "0/0 1/0 2/0 3/0"},
-		"member":   {remoting.NewRequest(remoting.UpdateConsumerOffset).Field("consumerGroup", "member").Field("commitOffset", "1"), "1/1 3/1"},
+		"operator": {
+			remoting.NewRequest(remoting.InvokeBrokerToResetOffset).Field("group", "operator").Field("timestamp", "0").
+				Field("offset", "0"), "0/0 1/0 2/0 3/0",
+		},
+		"member": {
+			remoting.NewRequest(remoting.UpdateConsumerOffset).Field("consumerGroup", "member").
+				Field("commitOffset", "1"), "1/1 3/1",
+		},
 	} {
 		list := popAll(t, c, popRequest(group, "T", with("invisibleTime", "0")))
 		wantCode(t, c.call(ackRequest(remoting.AckMessage, group, "T", &list[2])), remoting.Success)

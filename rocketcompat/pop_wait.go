@@ -87,8 +87,10 @@ func (p *popper) watch() *rocketcore.LeaseWaiter {
 func notification(r *request) remoting.Result {
 	fields := r.Reader()
 	p := &Pop{
-		Endpoint: r.endpoint(), Session: r.session(), Group: fields.String("consumerGroup"), Topic: fields.String("topic"), Broker: fields.OptionalString("bname"),
-		QueueID: fields.Int32("queueId"), Suspend: milliseconds(fields.Int64("pollTime")), Ordered: fields.OptionalBool("order", false),
+		Endpoint: r.endpoint(), Session: r.session(), Group: fields.String("consumerGroup"),
+		Topic: fields.String("topic"), Broker: fields.OptionalString("bname"),
+		QueueID: fields.Int32("queueId"), Suspend: milliseconds(fields.Int64("pollTime")),
+		Ordered: fields.OptionalBool("order", false),
 		Attempt: fields.OptionalString("attemptId"),
 	}
 	if err := fields.Err(); err != nil {

@@ -57,8 +57,8 @@ func (f *Front) takePrepared(s *Send) error {
 	return nil
 }
 
-// readPreparation reads the properties of one message and returns those that are to be stored. The preparation is nil if the message is not
-// transactional.
+// readPreparation reads the properties of one message and returns those that are to be stored. The preparation is nil
+// if the message is not transactional.
 func (f *Front) readPreparation(s *Send, encoded string) (*preparation, string, error) {
 	prepared, delayed := false, ""
 	p := &preparation{group: s.ProducerGroup, immunity: f.options().TransactionTimeout}
@@ -83,7 +83,8 @@ func (f *Front) readPreparation(s *Send, encoded string) (*preparation, string, 
 		return nil, string(kept), nil
 	}
 	if delayed != "" {
-		return nil, "", reject(remoting.MessageIllegal, "a transactional message cannot be delayed (%s): it is delivered when it is committed", delayed)
+		return nil, "", reject(remoting.MessageIllegal,
+			"a transactional message cannot be delayed (%s): it is delivered when it is committed", delayed)
 	}
 	if err := checkGroup(p.group); err != nil {
 		return nil, "", err

@@ -31,7 +31,8 @@ func listPrepared(_ context.Context, r *request) *remoting.Command {
 	var from message.Position
 	if after != "" {
 		if from, err = message.ParsePosition(after); err != nil {
-			return r.failure(reject(remoting.InvalidParameter, "invalid cursor %q for the list of transactional messages", clip(after)))
+			return r.failure(reject(remoting.InvalidParameter,
+				"invalid cursor %q for the list of transactional messages", clip(after)))
 		}
 	}
 	if page <= 0 || page > maxPreparedPage {
@@ -51,7 +52,8 @@ func listPrepared(_ context.Context, r *request) *remoting.Command {
 			return r.failure(err)
 		}
 		list.Messages = append(list.Messages, remoting.PreparedMessage{
-			Position: h.Position.String(), Topic: d.Topic, QueueID: d.QueueID, Partition: &h.Key.Number, Group: h.Group, Prepared: h.Prepared, Checks: h.Checks,
+			Position: h.Position.String(), Topic: d.Topic, QueueID: d.QueueID, Partition: &h.Key.Number, Group: h.Group,
+			Prepared: h.Prepared, Checks: h.Checks,
 			Bytes: h.Size, UniqKey: d.UniqKey(), Keys: strings.Join(d.Keys(), " "), Tag: d.Tag(),
 			CommitLogOffset: int64(h.Position), TranStateTableOffset: h.Number,
 		})
@@ -87,7 +89,8 @@ func resumeChecks(ctx context.Context, r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	if found.Prepared == 0 || found.OriginalQueue == found.Queue || found.BaseOffset < 0 {
-		return r.failure(reject(remoting.SystemError, "the message at %s is not a transactional message that was discarded to %s", at, discardTopic))
+		return r.failure(reject(remoting.SystemError,
+			"the message at %s is not a transactional message that was discarded to %s", at, discardTopic))
 	}
 	m, err := firstMessage(store, &found)
 	if err != nil {
@@ -95,7 +98,8 @@ func resumeChecks(ctx context.Context, r *request) *remoting.Command {
 	}
 	group, _ := m.Property(propertyProducerGroup)
 	a := rocketcore.Append{
-		Queue: found.OriginalQueue, Batch: found.Batch, Attributes: found.Attributes, TagHash: found.TagHash, HasTagHash: found.HasTagHash,
+		Queue: found.OriginalQueue, Batch: found.Batch, Attributes: found.Attributes, TagHash: found.TagHash,
+		HasTagHash:    found.HasTagHash,
 		LogAppendTime: found.Batch.IsLogAppendTime(),
 	}
 	_, err = store.Prepare(rocketcore.Preparation{Append: a, Group: group}).Wait(ctx)

@@ -38,7 +38,8 @@ func (s *Send) takePriority() error {
 			if n, err := strconv.ParseInt(value, 10, 32); err == nil {
 				priority = int(n)
 			}
-		case name == message.PropertyShardingKey, name == propertyPrepared && strings.EqualFold(value, "true"), message.Delays(name):
+		case name == message.PropertyShardingKey, name == propertyPrepared && strings.EqualFold(value, "true"),
+			message.Delays(name):
 			plain = false
 		}
 	}

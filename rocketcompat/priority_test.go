@@ -37,7 +37,8 @@ func TestPriority(t *testing.T) {
 	}
 	response := c.call(sendV2("T", 1, "x", "__LITE_TOPIC\x01chat-7\x02"))
 	wantCode(t, response, remoting.MessageIllegal)
-	if !strings.Contains(response.Remark, `"chat-7": lite topics are not supported: use an ordinary topic, and a tag in place of the lite topic's name`) {
+	if !strings.Contains(response.Remark,
+		`"chat-7": lite topics are not supported: use an ordinary topic, and a tag in place of the lite topic's name`) {
 		t.Errorf("the client is told %q", response.Remark)
 	}
 }
@@ -45,7 +46,8 @@ func TestPriority(t *testing.T) {
 func TestPopByPriority(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
-	wantCode(t, c.call(remoting.NewRequest(remoting.UpdateAndCreateTopic).Field("topic", "T").Field("readQueueNums", "4").Field("writeQueueNums", "4").
+	wantCode(t, c.call(remoting.NewRequest(remoting.UpdateAndCreateTopic).Field("topic", "T").
+		Field("readQueueNums", "4").Field("writeQueueNums", "4").
 		Field("attributes", "+message.type=PRIORITY")), remoting.Success)
 	for _, priority := range strings.Fields("1 3 0 2 3 1") {
 		wantCode(t, c.call(sendV2("T", 0, priority, "_SYS_MSG_PRIORITY_\x01"+priority+"\x02")), remoting.Success)

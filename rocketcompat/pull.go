@@ -20,8 +20,9 @@ func pull(r *request) remoting.Result {
 		return remoting.Reply(r.failure(err))
 	}
 	p := &Pull{
-		Endpoint: r.endpoint(), Session: r.session(), Group: h.Group, Topic: h.Topic, Broker: h.Broker, QueueID: h.QueueID,
-		Offset: h.Offset, MaxMessages: int(h.MaxMessages), MaxBytes: int(h.MaxBytes),
+		Endpoint: r.endpoint(), Session: r.session(), Group: h.Group, Topic: h.Topic, Broker: h.Broker,
+		QueueID: h.QueueID,
+		Offset:  h.Offset, MaxMessages: int(h.MaxMessages), MaxBytes: int(h.MaxBytes),
 		CommitOffset: -1, Subscription: h.Subscription, SubscriptionType: h.ExpressionType, SubVersion: h.SubVersion,
 		HasSubscription: h.SysFlag&remoting.PullSubscription != 0,
 	}
@@ -37,7 +38,9 @@ func pull(r *request) remoting.Result {
 		p.Suspend = min(p.Suspend, forwardedPullTimeout)
 	}
 	return remoting.Hold(func(ctx context.Context) *remoting.Command {
-		body := messageBody{front: r.front, host: r.front.storeHost(r.front.cluster.Image(), p.Endpoint), expected: p.MaxMessages}
+		body := messageBody{
+			front: r.front, host: r.front.storeHost(r.front.cluster.Image(), p.Endpoint), expected: p.MaxMessages,
+		}
 		p.Take, p.body = body.add, &body
 		pulled, err := r.front.Pull(ctx, p)
 		if err == nil {
@@ -186,7 +189,8 @@ func (f *Front) checkPull(ctx context.Context, p *Pull) (*puller, error) {
 	if err != nil {
 		return nil, err
 	}
-	if enabled, _ := controller.ConfigOn(groupConfigs(img, p.Group), controller.ConsumeEnable, s.Name); enabled == "false" {
+	if enabled, _ := controller.ConfigOn(groupConfigs(img, p.Group), controller.ConsumeEnable,
+		s.Name); enabled == "false" {
 		return nil, &Rejection{Code: remoting.NoPermission, Forbidden: forbiddenByGroup,
 			Remark: "group \"" + p.Group + "\" may not consume (" + controller.ConsumeEnable + "=false)"}
 	}
@@ -204,7 +208,10 @@ func (f *Front) checkPull(ctx context.Context, p *Pull) (*puller, error) {
 	if err := f.checkGroupSettings(img, p, at.topic.Name, at.shard.Name); err != nil {
 		return nil, err
 	}
-	pull := &puller{Pull: p, resolvedQueue: at, matcher: matcher{front: f, filter: wanted}, limit: p.MaxMessages, bytes: f.options().PullBytes}
+	pull := &puller{
+		Pull: p, resolvedQueue: at, matcher: matcher{front: f, filter: wanted}, limit: p.MaxMessages,
+		bytes: f.options().PullBytes,
+	}
 	if pull.limit <= 0 {
 		pull.limit = defaultPullMessages
 	}
@@ -239,11 +246,13 @@ func (f *Front) pullFilter(ctx context.Context, p *Pull) (*filter.Filter, error)
 		return filter.Parse(p.SubscriptionType, p.Subscription)
 	}
 	wanted, err := f.clients.subscription(p.Session, p.Group, p.Topic, p.SubVersion)
-	if rejection := (*Rejection)(nil); errors.As(err, &rejection) && rejection.Code == remoting.SubscriptionNotLatest && f.fetchSubscriptions(ctx, p.Session, p.Group) {
+	if rejection := (*Rejection)(nil); errors.As(err, &rejection) && rejection.Code == remoting.SubscriptionNotLatest &&
+		f.fetchSubscriptions(ctx, p.Session, p.Group) {
 		wanted, err = f.clients.subscription(p.Session, p.Group, p.Topic, p.SubVersion)
 	}
 	if wrong := (*sql92.Error)(nil); errors.As(err, &wrong) {
-		return nil, reject(remoting.FilterDataNotExist, "%v", err) // as in Apache RocketMQ, which does not store a heartbeat's invalid expression
+		// as in Apache RocketMQ, which does not store a heartbeat's invalid expression
+		return nil, reject(remoting.FilterDataNotExist, "%v", err)
 	}
 	return wanted, err
 }
@@ -262,9 +271,11 @@ func (f *Front) checkGroupSettings(img *image.Image, p *Pull, topic, broker stri
 	}
 	switch {
 	case !s.Broadcast && f.clients.model(p.Session, p.Group) == remoting.Broadcasting:
-		return forbidden(forbiddenBroadcast, "group %q may not consume in broadcasting mode (%s=false)", p.Group, controller.BroadcastEnable)
+		return forbidden(forbiddenBroadcast, "group %q may not consume in broadcasting mode (%s=false)", p.Group,
+			controller.BroadcastEnable)
 	case slices.Contains(s.Forbidden, topic):
-		return forbidden(forbiddenSubscription, "group %q may not read topic %q (%s)", p.Group, topic, controller.ForbiddenTopics)
+		return forbidden(forbiddenSubscription, "group %q may not read topic %q (%s)", p.Group, topic,
+			controller.ForbiddenTopics)
 	}
 	return nil
 }

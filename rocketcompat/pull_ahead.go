@@ -68,11 +68,17 @@ func (p *puller) leavesBacklog(pulled *Pulled) bool {
 
 // newBacklog returns a backlog for pulls like p, starting at next.
 func newBacklog(p *puller, next int64) *backlog {
-	like := &Pull{Group: p.Group, Topic: p.Topic, QueueID: p.QueueID, body: &messageBody{front: p.front, host: p.body.host, expected: p.body.expected}}
+	like := &Pull{
+		Group: p.Group, Topic: p.Topic, QueueID: p.QueueID,
+		body: &messageBody{front: p.front, host: p.body.host, expected: p.body.expected},
+	}
 	like.Take = like.body.add
 	return &backlog{
 		responses: make(chan earlyResponse, aheadResponses), turn: make(chan struct{}, 1), next: next,
-		puller: puller{Pull: like, resolvedQueue: p.resolvedQueue, matcher: matcher{front: p.front, filter: p.filter}, limit: p.limit, bytes: p.bytes},
+		puller: puller{
+			Pull: like, resolvedQueue: p.resolvedQueue, matcher: matcher{front: p.front, filter: p.filter},
+			limit: p.limit, bytes: p.bytes,
+		},
 	}
 }
 
@@ -137,7 +143,8 @@ func (b *backlog) readNext(ctx context.Context) bool {
 	p := &b.puller
 	defer func() {
 		if cause := recover(); cause != nil {
-			p.front.log.Error("reading ahead panicked", "topic", p.Topic, "panic", cause, "stack", string(debug.Stack()))
+			p.front.log.Error("reading ahead panicked", "topic", p.Topic, "panic", cause, "stack",
+				string(debug.Stack()))
 		}
 	}()
 	p.body.memory, p.body.bytes, p.body.failed = nil, nil, nil

@@ -54,9 +54,12 @@ func (n *testNode) awaitReadAhead() (responses int, bytes int64) {
 func wantAsUnexpected(t *testing.T, c *testClient, offset int64, changes ...remoting.Field) *remoting.Command {
 	t.Helper()
 	got := c.call(pullRequest("T", 0, offset, changes...))
-	want := c.call(pullRequest("T", 0, offset, append(slices.Clone(changes), with("consumerGroup", fmt.Sprint("new", got.Opaque)))...))
-	if got.Code != want.Code || got.Remark != want.Remark || !slices.Equal(got.Fields, want.Fields) || !bytes.Equal(got.Body, want.Body) {
-		t.Fatalf("at %d: %s %v and %d bytes, want %s %v and %d", offset, got.Remark, got.Fields, len(got.Body), want.Remark, want.Fields, len(want.Body))
+	want := c.call(pullRequest("T", 0, offset,
+		append(slices.Clone(changes), with("consumerGroup", fmt.Sprint("new", got.Opaque)))...))
+	if got.Code != want.Code || got.Remark != want.Remark || !slices.Equal(got.Fields, want.Fields) ||
+		!bytes.Equal(got.Body, want.Body) {
+		t.Fatalf("at %d: %s %v and %d bytes, want %s %v and %d", offset, got.Remark, got.Fields, len(got.Body),
+			want.Remark, want.Fields, len(want.Body))
 	}
 	return got
 }

@@ -36,7 +36,8 @@ type pullKey struct {
 
 func (p *puller) key(offset int64) pullKey {
 	return pullKey{
-		group: p.Group, topic: p.Topic, store: p.store, queue: p.queue, queueID: p.QueueID, offset: offset, limit: p.limit, bytes: p.bytes,
+		group: p.Group, topic: p.Topic, store: p.store, queue: p.queue, queueID: p.QueueID, offset: offset,
+		limit: p.limit, bytes: p.bytes,
 		expression: p.filter.Expression(), byTag: p.filter.ByTag(), host: p.body.host, options: p.front.options(),
 	}
 }
@@ -48,7 +49,8 @@ type expectedPulls struct {
 	mu     sync.Mutex // guards what follows
 	within time.Duration
 	pulls  map[pullKey]expectedPull
-	here   int // arrived pulls that reserve a slot for the next one; losing the slot would discard the buffered responses
+	// arrived pulls that reserve a slot for the next one; losing the slot would discard the buffered responses
+	here int
 }
 
 type expectedPull struct {
@@ -57,7 +59,9 @@ type expectedPull struct {
 }
 
 func newExpectedPulls() *expectedPulls {
-	return &expectedPulls{low: make(chan *backlog, maxExpected), within: expectedWithin, pulls: map[pullKey]expectedPull{}}
+	return &expectedPulls{
+		low: make(chan *backlog, maxExpected), within: expectedWithin, pulls: map[pullKey]expectedPull{},
+	}
 }
 
 // startReaders starts read-ahead goroutines for half of the processors, until ctx is done. The other half stays

@@ -23,7 +23,8 @@ var isSQL = with("expressionType", "SQL92")
 // store0 appends records to queue 0 of a topic as a Kafka batch.
 func (n *testNode) store0(topic string, codec message.Codec, records ...message.Record) {
 	n.t.Helper()
-	_, err := n.store.Append(rocketcore.Append{Queue: queueOf(n, topic, 0), Batch: message.Build(records, message.BuildOptions{Codec: codec})}).Wait(n.t.Context())
+	_, err := n.store.Append(rocketcore.Append{Queue: queueOf(n, topic, 0),
+		Batch: message.Build(records, message.BuildOptions{Codec: codec})}).Wait(n.t.Context())
 	must.OK(n.t, err)
 }
 
@@ -37,15 +38,24 @@ func TestPullBySQL(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
-	for _, properties := range []string{"region\x01eu\x02amount\x015\x02", "KEYS\x01k1\x02TAGS\x01paid\x02", "region\x01us\x02region\x01eu\x02amount\x0142\x02"} {
+	for _, properties := range []string{"region\x01eu\x02amount\x015\x02", "KEYS\x01k1\x02TAGS\x01paid\x02",
+		"region\x01us\x02region\x01eu\x02amount\x0142\x02"} {
 		wantCode(t, c.call(sendV2("T", 0, "x", properties)), remoting.Success)
 	}
 	n.store0("T", message.CodecZstd,
-		message.Record{Key: []byte("k1"), Value: []byte("x"), Headers: []message.Header{header("region", "eu"), header("amount", "7")}},
-		message.Record{Value: []byte("x"), Headers: []message.Header{header("region", "eu"), header("region", "us"), header("REAL_TOPIC", "forged")}},
+		message.Record{
+			Key: []byte("k1"), Value: []byte("x"),
+			Headers: []message.Header{header("region", "eu"), header("amount", "7")},
+		},
+		message.Record{
+			Value: []byte("x"), Headers: []message.Header{
+				header("region", "eu"), header("region", "us"), header("REAL_TOPIC", "forged"),
+			},
+		},
 		message.Record{Value: []byte("x"), Headers: []message.Header{header("region", "")}})
 	wantCode(t, c.call(sendV2("T", 0, "x", "TIMER_DELAY_MS\x011\x02region\x01eu\x02")), remoting.Success)
-	wantCode(t, c.call(pullRequest("T", 0, 6, with("sysFlag", "6"))), remoting.Success) // waits until the delayed message is delivered
+	// waits until the delayed message is delivered
+	wantCode(t, c.call(pullRequest("T", 0, 6, with("sysFlag", "6"))), remoting.Success)
 	for _, tt := range []struct {
 		expression string
 		offsets    []int64
@@ -70,7 +80,8 @@ func TestPullBySQL(t *testing.T) {
 			got = append(got, m.QueueOffset)
 		}
 		if !slices.Equal(got, tt.offsets) || number(t, response, "nextBeginOffset") != 7 {
-			t.Errorf("%s finds %v, next %d, want %v", tt.expression, got, number(t, response, "nextBeginOffset"), tt.offsets)
+			t.Errorf("%s finds %v, next %d, want %v", tt.expression, got, number(t, response, "nextBeginOffset"),
+				tt.offsets)
 		}
 	}
 }
@@ -83,7 +94,9 @@ func TestSubscriptionBySQL(t *testing.T) {
 	c := dial(t, n.broker(), remoting.EncodingJSON)
 	subscribe := func(expression string, version int) {
 		b := beat("a@1", "cg", remoting.Clustering, "T")
-		b.Consumers[0].Subscriptions[0] = remoting.SubscriptionData{Topic: "T", Expression: expression, ExpressionType: "SQL92", Version: remoting.Number(version)}
+		b.Consumers[0].Subscriptions[0] = remoting.SubscriptionData{
+			Topic: "T", Expression: expression, ExpressionType: "SQL92", Version: remoting.Number(version),
+		}
 		body, err := json.Marshal(b)
 		must.OK(t, err)
 		wantCode(t, c.call(groupRequest(remoting.HeartBeat, string(body))), remoting.Success)
@@ -94,10 +107,12 @@ func TestSubscriptionBySQL(t *testing.T) {
 	subscribe("i BETWEEN 1 AND 2", 1)
 	response := c.call(pullRequest("T", 0, 0, with("sysFlag", "0")))
 	wantCode(t, response, remoting.Success)
-	if list := messages(t, response); len(list) != 2 || list[0].QueueOffset != 1 || number(t, response, "nextBeginOffset") != 4 {
+	if list := messages(t, response); len(list) != 2 || list[0].QueueOffset != 1 ||
+		number(t, response, "nextBeginOffset") != 4 {
 		t.Errorf("pulled %+v", list)
 	}
-	entries := c.call(remoting.NewRequest(remoting.QueryConsumeQueue).Field("topic", "T").Field("queueId", "0").Field("index", "0").
+	entries := c.call(remoting.NewRequest(remoting.QueryConsumeQueue).Field("topic", "T").Field("queueId", "0").
+		Field("index", "0").
 		Field("count", "9").Field("consumerGroup", "cg"))
 	wantCode(t, entries, remoting.Success)
 	if matched := strings.Count(string(entries.Body), `"eval":true`); matched != 2 {
@@ -116,7 +131,8 @@ func TestLongPollBySQL(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
 	producer, consumer := dial(t, n.broker(), remoting.EncodingJSON), dial(t, n.broker(), remoting.EncodingJSON)
-	pulling := consumer.start(pullRequest("T", 0, 0, with("sysFlag", "6"), bySQL("amount > 10"), isSQL, with("suspendTimeoutMillis", "60000")))
+	pulling := consumer.start(pullRequest("T", 0, 0, with("sysFlag", "6"), bySQL("amount > 10"), isSQL,
+		with("suspendTimeoutMillis", "60000")))
 	n.awaitHeld(1)
 	n.awaitWaiting("T", 0)
 	for _, amount := range []string{"5", "many", "10", "11"} {
@@ -184,7 +200,8 @@ func BenchmarkFilter(b *testing.B) {
 			r.Code = int32(remoting.SendBatchMessage)
 			for range batch {
 				r.Body = remoting.AppendBatchItem(r.Body, remoting.BatchItem{
-					Body: make([]byte, 100), Properties: "KEYS\x01order-1\x02TAGS\x01paid\x02UNIQ_KEY\x01C00002024B97000000007d2f9f680001\x02region\x01eu\x02amount\x0142\x02",
+					Body:       make([]byte, 100),
+					Properties: "KEYS\x01order-1\x02TAGS\x01paid\x02UNIQ_KEY\x01C00002024B97000000007d2f9f680001\x02region\x01eu\x02amount\x0142\x02",
 				})
 			}
 			wantCode(b, c.call(r), remoting.Success)

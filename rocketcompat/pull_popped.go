@@ -23,7 +23,8 @@ type pulledQueue struct {
 // afterPop determines the offset up to which a pull must skip messages that its group has acknowledged.
 func (f *Front) afterPop(ctx context.Context, p *puller) error {
 	leases, ok := p.store.LeaseProgress(p.Group, p.queue)
-	if !ok || leases.InFlight == 0 || message.Offset(p.Offset) >= leases.Next || f.clients.model(p.Session, p.Group) == remoting.Broadcasting {
+	if !ok || leases.InFlight == 0 || message.Offset(p.Offset) >= leases.Next ||
+		f.clients.model(p.Session, p.Group) == remoting.Broadcasting {
 		return nil
 	}
 	now := f.now()
@@ -34,7 +35,8 @@ func (f *Front) afterPop(ctx context.Context, p *puller) error {
 	defer g.leave()
 	last := g.pulled[p.queue]
 	last.again = last.again || message.Offset(p.Offset) < leases.Acknowledged
-	if p.Offset < last.offset || now.Sub(last.checked) >= popCheckInterval { // a rewind may mean that the offset was reset
+	if p.Offset < last.offset || now.Sub(last.checked) >= popCheckInterval {
+		// a rewind may mean that the offset was reset
 		offsets, err := f.committedOffsets(ctx, p.Group)
 		if err != nil {
 			return err
@@ -59,7 +61,9 @@ func (f *Front) afterPop(ctx context.Context, p *puller) error {
 // reconcilePulled moves a group's leases in a queue to its committed offset. An offset that is not marked as leased
 // drops the lease state: either an operator reset the group, or the group has pulled all popped messages. The caller
 // must hold the group's turn.
-func (f *Front) reconcilePulled(ctx context.Context, g *popGroup, at *resolvedQueue, group string, c *queueOffset) error {
+func (f *Front) reconcilePulled(
+	ctx context.Context, g *popGroup, at *resolvedQueue, group string, c *queueOffset,
+) error {
 	if c.Leased {
 		return f.reconcileQueue(ctx, at, group, c)
 	}

@@ -49,7 +49,8 @@ func (p *puller) readSteps(ctx context.Context, from int64) (Pulled, error) {
 	p.compared = 0
 	for ahead := 1; ; ahead = min(2*ahead, maxAhead) {
 		got, err := p.store.ReadVerified(ctx, p.queue, message.Offset(pulled.Next), rocketcore.ReadOptions{
-			MaxBytes: min(stepBytes, p.bytes), MinOne: true, MaxRecords: ahead * (p.limit - pulled.Messages), Want: p.filter.WantsHash, Records: true, Isolation: rocketcore.ReadMessages,
+			MaxBytes: min(stepBytes, p.bytes), MinOne: true, MaxRecords: ahead * (p.limit - pulled.Messages),
+			Want: p.filter.WantsHash, Records: true, Isolation: rocketcore.ReadMessages,
 		})
 		pulled.Min, pulled.Max = int64(got.Start), int64(got.Stable)
 		if errors.Is(err, rocketcore.ErrOffsetOutOfRange) && pulled.Messages == 0 {
@@ -169,7 +170,9 @@ func (f *Front) skip(p *puller, offset message.Offset, size int) {
 const usualTableBytes = 128
 
 // show converts a record to the message that a consumer receives. The result is valid until the next call.
-func (p *puller) show(found *rocketcore.Found, r *message.Record, attributes *message.Attributes, offset message.Offset) *Delivered {
+func (p *puller) show(
+	found *rocketcore.Found, r *message.Record, attributes *message.Attributes, offset message.Offset,
+) *Delivered {
 	p.last.Message = message.Bare(r, attributes)
 	p.last.setLocation(p.Topic, p.QueueID, found, r, offset)
 	p.table = message.AppendProperties(slices.Grow(p.table[:0], usualTableBytes), r, p.last.Form)

@@ -59,8 +59,10 @@ func TestPullStatuses(t *testing.T) {
 		{"trimmed", 2, "*", remoting.Success, "FOUND", 3, 2, 3},
 	} {
 		response := c.call(pullRequest(tt.topic, 0, tt.offset, with("subscription", tt.tag)))
-		next, low, high := number(t, response, "nextBeginOffset"), number(t, response, "minOffset"), number(t, response, "maxOffset")
-		if remoting.ResponseCode(response.Code) != tt.code || response.Remark != tt.remark || next != tt.next || low != tt.min || high != tt.max {
+		next, low, high := number(t, response, "nextBeginOffset"), number(t, response, "minOffset"),
+			number(t, response, "maxOffset")
+		if remoting.ResponseCode(response.Code) != tt.code || response.Remark != tt.remark || next != tt.next ||
+			low != tt.min || high != tt.max {
 			t.Errorf("%s at %d, %s: %v %s next %d in %d..%d, want %+v", tt.topic, tt.offset, tt.tag,
 				remoting.ResponseCode(response.Code), response.Remark, next, low, high, tt)
 		}
@@ -75,11 +77,12 @@ func TestPullRejections(t *testing.T) {
 		request *remoting.Command
 		code    remoting.ResponseCode
 	}{
-		"unknown topic":   {pullRequest("nothing", 0, 0), remoting.TopicNotExist},
-		"unknown queue":   {pullRequest("T", 1, 0), remoting.InvalidParameter},
-		"bad group":       {pullRequest("T", 0, 0, with("consumerGroup", "a b")), remoting.InvalidParameter},
-		"no tag":          {pullRequest("T", 0, 0, with("subscription", " || ")), remoting.SubscriptionParseFailed},
-		"SQL":             {pullRequest("T", 0, 0, with("expressionType", "SQL92")), remoting.SubscriptionParseFailed}, // * is not valid SQL92
+		"unknown topic": {pullRequest("nothing", 0, 0), remoting.TopicNotExist},
+		"unknown queue": {pullRequest("T", 1, 0), remoting.InvalidParameter},
+		"bad group":     {pullRequest("T", 0, 0, with("consumerGroup", "a b")), remoting.InvalidParameter},
+		"no tag":        {pullRequest("T", 0, 0, with("subscription", " || ")), remoting.SubscriptionParseFailed},
+		// * is not valid SQL92
+		"SQL":             {pullRequest("T", 0, 0, with("expressionType", "SQL92")), remoting.SubscriptionParseFailed},
 		"no subscription": {pullRequest("T", 0, 0, with("sysFlag", "0")), remoting.SubscriptionNotExist},
 	} {
 		if response := c.call(tt.request); remoting.ResponseCode(response.Code) != tt.code || response.Remark == "" {
@@ -108,7 +111,8 @@ func TestPullLimits(t *testing.T) {
 		"too many":      {with("maxMsgNums", "50"), 32},
 	} {
 		response := c.call(pullRequest("T", 0, 0, tt.field))
-		if got := len(messages(t, response)); got != tt.want || number(t, response, "nextBeginOffset") != int64(tt.want) {
+		if got := len(messages(t, response)); got != tt.want ||
+			number(t, response, "nextBeginOffset") != int64(tt.want) {
 			t.Errorf("%s: %d messages, next %d, want %d", name, got, number(t, response, "nextBeginOffset"), tt.want)
 		}
 	}
@@ -148,7 +152,8 @@ func TestLongPollWakes(t *testing.T) {
 		n.awaitHeld(0)
 	}
 	slices.Sort(delays)
-	t.Logf("half have their message %v after its producer is answered, all within %v", delays[len(delays)/2], delays[len(delays)-1])
+	t.Logf("half have their message %v after its producer is answered, all within %v", delays[len(delays)/2],
+		delays[len(delays)-1])
 	if delays[0] > time.Second { // other load on the machine can delay any single one
 		t.Errorf("a waiting consumer gets a message %v after its producer is answered", delays[0])
 	}
@@ -159,7 +164,8 @@ func TestLongPollIgnoresOtherTags(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
 	producer, consumer := dial(t, n.broker(), remoting.EncodingJSON), dial(t, n.broker(), remoting.EncodingJSON)
-	pulling := consumer.start(pullRequest("T", 0, 0, with("sysFlag", "6"), with("subscription", "a"), with("suspendTimeoutMillis", "60000")))
+	pulling := consumer.start(pullRequest("T", 0, 0, with("sysFlag", "6"), with("subscription", "a"),
+		with("suspendTimeoutMillis", "60000")))
 	n.awaitHeld(1)
 	n.awaitWaiting("T", 0)
 	for range 3 {
@@ -172,11 +178,13 @@ func TestLongPollIgnoresOtherTags(t *testing.T) {
 		t.Errorf("pulled %+v", list)
 	}
 
-	response = consumer.call(pullRequest("T", 0, 4, with("sysFlag", "6"), with("subscription", "a"), with("suspendTimeoutMillis", "20")))
+	response = consumer.call(pullRequest("T", 0, 4, with("sysFlag", "6"), with("subscription", "a"),
+		with("suspendTimeoutMillis", "20")))
 	wantCode(t, response, remoting.PullNotFound)
 
 	// The same, but no matching message arrives, and closing the listener ends the wait.
-	pulling = consumer.start(pullRequest("T", 0, 4, with("sysFlag", "6"), with("subscription", "a"), with("suspendTimeoutMillis", "60000")))
+	pulling = consumer.start(pullRequest("T", 0, 4, with("sysFlag", "6"), with("subscription", "a"),
+		with("suspendTimeoutMillis", "60000")))
 	n.awaitHeld(1)
 	n.awaitWaiting("T", 0)
 	wantCode(t, producer.call(sendV2("T", 0, "x", "TAGS\x01b\x02")), remoting.Success)
@@ -219,11 +227,13 @@ func TestPullOfKafkaRecords(t *testing.T) {
 				tag = "odd"
 			}
 			records = append(records, message.Record{
-				Timestamp: 1700000000000 + int64(i), Key: fmt.Appendf(nil, "key-%d", i), Value: fmt.Appendf(nil, "value-%d", i),
+				Timestamp: 1700000000000 + int64(i), Key: fmt.Appendf(nil, "key-%d", i),
+				Value:   fmt.Appendf(nil, "value-%d", i),
 				Headers: []message.Header{{Key: "TAGS", Value: []byte(tag)}, {Key: "color", Value: []byte("red")}},
 			})
 		}
-		_, err := n.store.Append(rocketcore.Append{Queue: queueOf(n, "T", 0), Batch: message.Build(records, message.BuildOptions{Codec: codec})}).
+		_, err := n.store.Append(rocketcore.Append{Queue: queueOf(n, "T", 0),
+			Batch: message.Build(records, message.BuildOptions{Codec: codec})}).
 			Wait(context.Background())
 		must.OK(t, err)
 	}
@@ -257,7 +267,8 @@ func TestPullSkipsOversizedRecord(t *testing.T) {
 	for _, size := range []int{5, remoting.MaxFrameBytes, 7} {
 		records := []message.Record{{Timestamp: 1, Value: make([]byte, size)}}
 		batch := message.Build(records, message.BuildOptions{})
-		if _, err := n.store.Append(rocketcore.Append{Queue: queueOf(n, "T", 0), Batch: batch}).Wait(t.Context()); err != nil {
+		if _, err := n.store.Append(rocketcore.Append{Queue: queueOf(n, "T", 0), Batch: batch}).
+			Wait(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -289,7 +300,8 @@ func TestPullSkipsUndecodableBatches(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	bomb := message.Build([]message.Record{{Value: make([]byte, 65<<20)}, {Value: []byte("b")}}, message.BuildOptions{Codec: message.CodecZstd})
+	bomb := message.Build([]message.Record{{Value: make([]byte, 65<<20)}, {Value: []byte("b")}},
+		message.BuildOptions{Codec: message.CodecZstd})
 	good := func(value string) message.Batch {
 		return message.Build([]message.Record{{Value: []byte(value)}}, message.BuildOptions{})
 	}

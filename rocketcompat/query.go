@@ -24,7 +24,8 @@ func queryMessage(ctx context.Context, r *request) *remoting.Command {
 	fields := r.Reader()
 	indexType := fields.OptionalString("indexType")
 	q := Query{
-		Endpoint: r.endpoint(), Topic: fields.String("topic"), Broker: fields.OptionalString("bname"), Key: fields.String("key"),
+		Endpoint: r.endpoint(), Topic: fields.String("topic"), Broker: fields.OptionalString("bname"),
+		Key: fields.String("key"),
 		Max: int(fields.Int32("maxNum")), Begin: fields.Int64("beginTimestamp"), End: fields.Int64("endTimestamp"),
 		Unique: fields.OptionalBool(uniqueQuery, false) || indexType == indexUnique,
 	}
@@ -32,7 +33,8 @@ func queryMessage(ctx context.Context, r *request) *remoting.Command {
 		return r.failure(err)
 	}
 	if indexType == indexTag {
-		return r.Response(remoting.InvalidParameter, "messages are not indexed by tag; subscribe to the tag, or query by key")
+		return r.Response(remoting.InvalidParameter,
+			"messages are not indexed by tag; subscribe to the tag, or query by key")
 	}
 	found, err := r.front.Query(ctx, &q)
 	if err != nil {
@@ -61,7 +63,8 @@ func viewMessage(ctx context.Context, r *request) *remoting.Command {
 	if err != nil {
 		return r.failure(err)
 	}
-	if err := r.require(r.front.topicRequirement(image.Read, found.Topic)); err != nil { // the request may have named another topic, or none
+	if err := r.require(r.front.topicRequirement(image.Read, found.Topic)); err != nil {
+		// the request may have named another topic, or none
 		return r.failure(err)
 	}
 	response := r.body(r.front.encodeMessages([]Delivered{found}, r.front.StoreHost(r.endpoint())))
@@ -138,7 +141,8 @@ func (f *Front) Query(ctx context.Context, q *Query) (Queried, error) {
 		}
 	}
 	if len(out.Messages) == 0 {
-		return out, reject(remoting.QueryNotFound, "topic %q has no message with key %q on broker %q that was stored from %d to %d",
+		return out, reject(remoting.QueryNotFound,
+			"topic %q has no message with key %q on broker %q that was stored from %d to %d",
 			t.Name, clip(q.Key), s.Name, q.Begin, q.End)
 	}
 	return out, nil
@@ -162,7 +166,8 @@ func (f *Front) matches(t *image.Topic, name string, found []rocketcore.Match) (
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, f.deliver(name, t.Queues[m.Batch.Queue.Number].LocalID, &m.Batch, m.Record, m.Record.Attributes(attributes), m.Offset))
+		out = append(out, f.deliver(name, t.Queues[m.Batch.Queue.Number].LocalID, &m.Batch, m.Record,
+			m.Record.Attributes(attributes), m.Offset))
 	}
 	return out, nil
 }
@@ -170,7 +175,9 @@ func (f *Front) matches(t *image.Topic, name string, found []rocketcore.Match) (
 // View returns the message at a position, as encoded in its offset message id (code 33). A delayed or transactional
 // message has the offset at which it was delivered, or -1 before delivery. The topic is optional; old clients do not
 // send it.
-func (f *Front) View(ctx context.Context, endpoint Endpoint, broker, topic string, at message.Position) (Delivered, error) {
+func (f *Front) View(
+	ctx context.Context, endpoint Endpoint, broker, topic string, at message.Position,
+) (Delivered, error) {
 	img := f.cluster.Image()
 	s, err := f.shard(img, endpoint, broker)
 	if err != nil {
@@ -181,7 +188,8 @@ func (f *Front) View(ctx context.Context, endpoint Endpoint, broker, topic strin
 		return Delivered{}, err
 	}
 	// Apache RocketMQ also returns SYSTEM_ERROR here, with the offset in the remark.
-	missing := reject(remoting.SystemError, "broker %q has no message at physical offset %d; it may have been deleted", s.Name, int64(at))
+	missing := reject(remoting.SystemError, "broker %q has no message at physical offset %d; it may have been deleted",
+		s.Name, int64(at))
 	found, ordinal, err := store.Resolve(ctx, at)
 	if errors.Is(err, rocketcore.ErrNotFound) {
 		return Delivered{}, missing
@@ -202,7 +210,8 @@ func (f *Front) View(ctx context.Context, endpoint Endpoint, broker, topic strin
 }
 
 func (f *Front) viewed(
-	ctx context.Context, store *rocketcore.Store, t *image.Topic, name string, found *rocketcore.Found, ordinal int, missing error,
+	ctx context.Context, store *rocketcore.Store, t *image.Topic, name string, found *rocketcore.Found, ordinal int,
+	missing error,
 ) (Delivered, error) {
 	attributes, err := attributesOf(found)
 	if err != nil {
@@ -219,7 +228,8 @@ func (f *Front) viewed(
 			if found.BaseOffset < 0 {
 				offset = -1
 			}
-			out, err = f.deliver(name, t.Queues[found.Queue.Number].LocalID, found, own, r.Attributes(attributes), offset), nil
+			out, err = f.deliver(name, t.Queues[found.Queue.Number].LocalID, found, own, r.Attributes(attributes),
+				offset), nil
 			out.Partition = found.Queue.Number
 		}
 		return false

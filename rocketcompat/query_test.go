@@ -39,16 +39,21 @@ func TestQueryMessage(t *testing.T) {
 	n.topic("empty", 1)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
 	var sent []*remoting.Command
-	for i, properties := range []string{"KEYS\x01order-1 pay-1\x02UNIQ_KEY\x017F01", "KEYS\x01order-1\x02", "UNIQ_KEY\x01order-1\x02TAGS\x01a\x02", ""} {
+	for i, properties := range []string{"KEYS\x01order-1 pay-1\x02UNIQ_KEY\x017F01", "KEYS\x01order-1\x02",
+		"UNIQ_KEY\x01order-1\x02TAGS\x01a\x02", ""} {
 		response := c.call(sendV2("T", int32(i%2), fmt.Sprint("m", i), properties))
 		wantCode(t, response, remoting.Success)
 		sent = append(sent, response)
 	}
 	kafka := message.Build([]message.Record{
 		{Timestamp: 5, Key: []byte("order-1"), Value: []byte("k0")},
-		{Timestamp: 6, OffsetDelta: 1, Value: []byte("k1"), Headers: []message.Header{{Key: "KEYS", Value: []byte("x pay-1")}}},
+		{
+			Timestamp: 6, OffsetDelta: 1, Value: []byte("k1"),
+			Headers: []message.Header{{Key: "KEYS", Value: []byte("x pay-1")}},
+		},
 	}, message.BuildOptions{})
-	if _, err := n.store.Append(rocketcore.Append{Queue: queueOf(n, "T", 1), Batch: kafka}).Wait(context.Background()); err != nil {
+	if _, err := n.store.Append(rocketcore.Append{Queue: queueOf(n, "T", 1), Batch: kafka}).
+		Wait(context.Background()); err != nil {
 		t.Fatal(err)
 	}
 	for _, tt := range []struct {
@@ -61,7 +66,10 @@ func TestQueryMessage(t *testing.T) {
 		{"few", queryRequest("T", "order-1", with("maxNum", "2")), []string{"k0", "m2"}},
 		{"unique id", queryRequest("T", "order-1", with("_UNIQUE_KEY_QUERY", "true")), []string{"m2"}},
 		{"unique id of newer clients", queryRequest("T", "7F01", with("indexType", "U")), []string{"m0"}},
-		{"keys of newer clients", queryRequest("T", "order-1", with("indexType", "K"), with("maxNum", "1")), []string{"k0"}},
+		{
+			"keys of newer clients", queryRequest("T", "order-1", with("indexType", "K"), with("maxNum", "1")),
+			[]string{"k0"},
+		},
 		{"as a key", queryRequest("T", "7F01"), []string{"m0"}},
 	} {
 		response := c.call(tt.request)
@@ -69,7 +77,8 @@ func TestQueryMessage(t *testing.T) {
 		if got := bodiesIn(t, response); !slices.Equal(got, tt.want) {
 			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)
 		}
-		if number(t, response, "indexLastUpdateTimestamp") == 0 || number(t, response, "indexLastUpdatePhyoffset") == 0 {
+		if number(t, response, "indexLastUpdateTimestamp") == 0 ||
+			number(t, response, "indexLastUpdatePhyoffset") == 0 {
 			t.Errorf("%s: %+v", tt.name, response.Fields)
 		}
 	}
@@ -77,27 +86,35 @@ func TestQueryMessage(t *testing.T) {
 		request *remoting.Command
 		code    remoting.ResponseCode
 	}{
-		"unknown key":      {queryRequest("T", "nobody"), remoting.QueryNotFound},
-		"unknown unique":   {queryRequest("T", "pay-1", with("_UNIQUE_KEY_QUERY", "true")), remoting.QueryNotFound},
-		"another topic":    {queryRequest("empty", "order-1"), remoting.QueryNotFound},
-		"unknown topic":    {queryRequest("nothing", "order-1"), remoting.QueryNotFound},
-		"long ago":         {queryRequest("T", "order-1", with("endTimestamp", "5")), remoting.QueryNotFound},
-		"no time":          {queryRequest("T", "order-1", with("endTimestamp", "0")), remoting.QueryNotFound},
-		"in the future":    {queryRequest("T", "order-1", with("beginTimestamp", "9999999999999")), remoting.QueryNotFound},
-		"backwards":        {queryRequest("T", "order-1", with("beginTimestamp", "7"), with("endTimestamp", "6")), remoting.QueryNotFound},
+		"unknown key":    {queryRequest("T", "nobody"), remoting.QueryNotFound},
+		"unknown unique": {queryRequest("T", "pay-1", with("_UNIQUE_KEY_QUERY", "true")), remoting.QueryNotFound},
+		"another topic":  {queryRequest("empty", "order-1"), remoting.QueryNotFound},
+		"unknown topic":  {queryRequest("nothing", "order-1"), remoting.QueryNotFound},
+		"long ago":       {queryRequest("T", "order-1", with("endTimestamp", "5")), remoting.QueryNotFound},
+		"no time":        {queryRequest("T", "order-1", with("endTimestamp", "0")), remoting.QueryNotFound},
+		"in the future": {
+			queryRequest("T", "order-1", with("beginTimestamp", "9999999999999")), remoting.QueryNotFound,
+		},
+		"backwards": {
+			queryRequest("T", "order-1", with("beginTimestamp", "7"), with("endTimestamp", "6")),
+			remoting.QueryNotFound,
+		},
 		"by tag":           {queryRequest("T", "a", with("indexType", "T")), remoting.InvalidParameter},
 		"empty key":        {queryRequest("T", ""), remoting.InvalidParameter},
 		"no number":        {queryRequest("T", "k", with("maxNum", "x")), remoting.InvalidParameter},
 		"half of a header": {remoting.NewRequest(remoting.QueryMessage).Field("topic", "T"), remoting.InvalidParameter},
 	} {
 		response := c.call(tt.request)
-		if got := remoting.ResponseCode(response.Code); got != tt.code || response.Remark == "" || len(response.Body) > 0 {
+		if got := remoting.ResponseCode(response.Code); got != tt.code || response.Remark == "" ||
+			len(response.Body) > 0 {
 			t.Errorf("%s: %v %q %d bytes, want %v", name, got, response.Remark, len(response.Body), tt.code)
 		}
 	}
 	m := messages(t, c.call(queryRequest("T", "7F01")))[0]
-	if id := field(t, sent[0], "msgId"); remoting.OffsetMessageID(m.StoreHost, m.PhysicalOffset) != id || property(m.Properties, "UNIQ_KEY") != "7F01" ||
-		m.Topic != "T" || property(m.Properties, "KEYS") != "order-1 pay-1" || m.QueueOffset != number(t, sent[0], "queueOffset") ||
+	if id := field(t, sent[0], "msgId"); remoting.OffsetMessageID(m.StoreHost, m.PhysicalOffset) != id ||
+		property(m.Properties, "UNIQ_KEY") != "7F01" ||
+		m.Topic != "T" || property(m.Properties, "KEYS") != "order-1 pay-1" ||
+		m.QueueOffset != number(t, sent[0], "queueOffset") ||
 		m.StoreHost.String() != n.broker() {
 		t.Errorf("found %+v, sent as %s", m, id)
 	}
@@ -122,7 +139,8 @@ func TestQueryBySendersClock(t *testing.T) {
 		}
 	}
 	wantCode(t, c.call(queryRequest("T", "order-1", hour)), remoting.QueryNotFound)
-	wantCode(t, c.call(queryRequest("T", "7F01", with("endTimestamp", "5"), with("_UNIQUE_KEY_QUERY", "true"))), remoting.QueryNotFound)
+	wantCode(t, c.call(queryRequest("T", "7F01", with("endTimestamp", "5"), with("_UNIQUE_KEY_QUERY", "true"))),
+		remoting.QueryNotFound)
 }
 
 func TestQueryIsCapped(t *testing.T) {
@@ -133,15 +151,18 @@ func TestQueryIsCapped(t *testing.T) {
 		wantCode(t, c.call(sendV2("T", 0, fmt.Sprint(i), "KEYS\x01k\x02")), remoting.Success)
 	}
 	for _, limit := range []string{"1000", "0", "-1"} {
-		if got := bodiesIn(t, c.call(queryRequest("T", "k", with("maxNum", limit)))); !slices.Equal(got, []string{"4", "3", "2"}) {
+		if got := bodiesIn(t, c.call(queryRequest("T", "k", with("maxNum", limit)))); !slices.Equal(got,
+			[]string{"4", "3", "2"}) {
 			t.Errorf("maxNum %s: %v", limit, got)
 		}
 	}
 	for i := range 5 { // more than fits into one response
-		wantCode(t, c.call(sendV2("T", 0, strings.Repeat("x", 3<<20), fmt.Sprint("KEYS\x01large\x02UNIQ_KEY\x01", i, "\x02"))), remoting.Success)
+		wantCode(t, c.call(sendV2("T", 0, strings.Repeat("x", 3<<20),
+			fmt.Sprint("KEYS\x01large\x02UNIQ_KEY\x01", i, "\x02"))), remoting.Success)
 	}
 	found := messages(t, c.call(queryRequest("T", "large")))
-	if len(found) != 2 || property(found[0].Properties, "UNIQ_KEY") != "4" || property(found[1].Properties, "UNIQ_KEY") != "3" {
+	if len(found) != 2 || property(found[0].Properties, "UNIQ_KEY") != "4" ||
+		property(found[1].Properties, "UNIQ_KEY") != "3" {
 		t.Errorf("%d large messages in one answer", len(found))
 	}
 }
@@ -176,7 +197,8 @@ func TestViewMessageByID(t *testing.T) {
 		"negative": remoting.NewRequest(remoting.ViewMessageByID).IntField("offset", -1),
 		"0":        remoting.NewRequest(remoting.ViewMessageByID).IntField("offset", 0),
 	} {
-		if response := c.call(r); response.Code != int32(remoting.SystemError) || !strings.Contains(response.Remark, "no message") {
+		if response := c.call(r); response.Code != int32(remoting.SystemError) ||
+			!strings.Contains(response.Remark, "no message") {
 			t.Errorf("%s: %d %q", name, response.Code, response.Remark)
 		}
 	}
@@ -199,15 +221,18 @@ func TestViewDelayedAndTransactionalMessages(t *testing.T) {
 		t.Helper()
 		response := view(sent)
 		wantCode(t, response, remoting.Success)
-		if m := messages(t, response)[0]; string(m.Body) != body || m.Topic != "T" || m.QueueOffset != offset || m.SysFlag&remoting.SysTransactional != transaction {
+		if m := messages(t, response)[0]; string(m.Body) != body || m.Topic != "T" || m.QueueOffset != offset ||
+			m.SysFlag&remoting.SysTransactional != transaction {
 			t.Errorf("%s is shown as %+v", body, m)
 		}
 	}
-	far, soon := c.call(sendV2("T", 0, "far", "TIMER_DELAY_SEC\x013600\x02")), c.call(sendV2("T", 0, "soon", "TIMER_DELAY_MS\x0150\x02"))
+	far, soon := c.call(sendV2("T", 0, "far", "TIMER_DELAY_SEC\x013600\x02")),
+		c.call(sendV2("T", 0, "soon", "TIMER_DELAY_MS\x0150\x02"))
 	half, dropped := c.prepare("T", "half"), c.prepare("T", "dropped")
 	want(far, "far", -1, 0)
 	want(half, "half", -1, remoting.SysTransactionPrepared)
-	if list := messages(t, c.call(pullRequest("T", 0, 0, remoting.Field{Name: "sysFlag", Value: "6"}))); len(list) != 1 {
+	if list := messages(t,
+		c.call(pullRequest("T", 0, 0, remoting.Field{Name: "sysFlag", Value: "6"}))); len(list) != 1 {
 		t.Fatal("it was not delivered")
 	}
 	want(soon, "soon", 0, 0)

@@ -46,27 +46,30 @@ func queueEntries(ctx context.Context, r *request) *remoting.Command {
 	next := max(message.Offset(from), bounds.Start)
 	left := int(min(max(count, 1), maxQueueEntries))
 	for left > 0 && next < bounds.Stable {
-		got, err := at.store.Read(at.queue, next, rocketcore.ReadOptions{MaxBytes: 1 << 20, MinOne: true, Isolation: rocketcore.ReadMessages})
+		got, err := at.store.Read(at.queue, next,
+			rocketcore.ReadOptions{MaxBytes: 1 << 20, MinOne: true, Isolation: rocketcore.ReadMessages})
 		if err != nil {
 			return r.failure(err)
 		}
 		for i := range got.Batches {
 			b := &got.Batches[i]
-			err := at.store.EachMessage(ctx, b, next, func(record *message.Record, attributes *message.Attributes) bool {
-				matched := false
-				if match.filter != nil && match.wants(record) {
-					m := r.front.deliver(q.Topic, q.QueueID, b, *record, attributes, b.BaseOffset+message.Offset(record.OffsetDelta))
-					matched = match.matches(&m)
-				}
-				out.Entries = append(out.Entries, remoting.QueueEntry{
-					Position: int64(b.Position) + int64(record.OffsetDelta), Bytes: int32(b.Size / b.Count),
-					TagHash: message.TagHash(record.Tag()), Wanted: matched,
+			err := at.store.EachMessage(ctx, b, next,
+				func(record *message.Record, attributes *message.Attributes) bool {
+					matched := false
+					if match.filter != nil && match.wants(record) {
+						m := r.front.deliver(q.Topic, q.QueueID, b, *record, attributes,
+							b.BaseOffset+message.Offset(record.OffsetDelta))
+						matched = match.matches(&m)
+					}
+					out.Entries = append(out.Entries, remoting.QueueEntry{
+						Position: int64(b.Position) + int64(record.OffsetDelta), Bytes: int32(b.Size / b.Count),
+						TagHash: message.TagHash(record.Tag()), Wanted: matched,
+					})
+					if left--; match.overBudget() {
+						left = 0
+					}
+					return left > 0
 				})
-				if left--; match.overBudget() {
-					left = 0
-				}
-				return left > 0
-			})
 			if err != nil {
 				return r.failure(err)
 			}

@@ -38,7 +38,8 @@ func (f *Front) RecallMessage(ctx context.Context, endpoint Endpoint, topic, han
 		return "", err
 	}
 	if topic != h.topic {
-		return "", reject(remoting.IllegalOperation, "the recall handle is for topic %q, not %q", clip(h.topic), clip(topic))
+		return "", reject(remoting.IllegalOperation, "the recall handle is for topic %q, not %q", clip(h.topic),
+			clip(topic))
 	}
 	store, t, shard, err := f.delayedIn(endpoint, h.broker, topic)
 	if err != nil {
@@ -60,16 +61,19 @@ func (f *Front) RecallMessage(ctx context.Context, endpoint Endpoint, topic, han
 	case outcome != rocketcore.RecallTooLate:
 		return h.uniqKey, nil
 	case h.due <= store.Now():
-		return "", reject(remoting.IllegalOperation, "too late: message %s was due at %s and has been delivered or recalled", clip(h.uniqKey),
+		return "", reject(remoting.IllegalOperation,
+			"too late: message %s was due at %s and has been delivered or recalled", clip(h.uniqKey),
 			time.UnixMilli(h.due).UTC().Format(time.RFC3339Nano))
 	}
-	return "", reject(remoting.IllegalOperation, "message %s is not pending: it has already been recalled or delivered", clip(h.uniqKey))
+	return "", reject(remoting.IllegalOperation, "message %s is not pending: it has already been recalled or delivered",
+		clip(h.uniqKey))
 }
 
 // recallHandle returns the RECALL_MESSAGE handle of a delayed message (class RecallMessageHandle): five space-separated
 // fields in base64url.
 func recallHandle(topic, broker string, due int64, uniqKey string) string {
-	return base64.URLEncoding.EncodeToString([]byte(strings.Join([]string{"v1", topic, broker, strconv.FormatInt(due, 10), uniqKey}, " ")))
+	return base64.URLEncoding.EncodeToString(
+		[]byte(strings.Join([]string{"v1", topic, broker, strconv.FormatInt(due, 10), uniqKey}, " ")))
 }
 
 // recall is a decoded recall handle.
@@ -83,7 +87,8 @@ type recall struct {
 const maxHandle = 4 << 10
 
 func parseRecallHandle(handle string) (recall, error) {
-	bad := reject(remoting.IllegalOperation, "invalid recall handle %q: use the handle returned by the send of a delayed message", clip(handle))
+	bad := reject(remoting.IllegalOperation,
+		"invalid recall handle %q: use the handle returned by the send of a delayed message", clip(handle))
 	if len(handle) > maxHandle {
 		return recall{}, bad
 	}
@@ -113,7 +118,9 @@ func ofRecall(r *request) (Endpoint, string) {
 }
 
 // delayedIn resolves a topic, the target broker and its store.
-func (f *Front) delayedIn(endpoint Endpoint, broker, topic string) (*rocketcore.Store, *image.Topic, *image.Shard, error) {
+func (f *Front) delayedIn(
+	endpoint Endpoint, broker, topic string,
+) (*rocketcore.Store, *image.Topic, *image.Shard, error) {
 	img := f.cluster.Image()
 	t, err := f.topic(img, topic)
 	if err != nil {
@@ -137,7 +144,9 @@ func topicQueues(t *image.Topic, shard image.ShardID) []message.Queue {
 }
 
 // findDelayed returns the delayed message that a handle identifies, or nil if it is not pending.
-func findDelayed(ctx context.Context, store *rocketcore.Store, queues []message.Queue, h recall) (*rocketcore.Delayed, error) {
+func findDelayed(
+	ctx context.Context, store *rocketcore.Store, queues []message.Queue, h recall,
+) (*rocketcore.Delayed, error) {
 	mark := message.IDHash(h.uniqKey)
 	o := rocketcore.DelayedOptions{From: h.due, Until: h.due, Queues: queues, IDHash: &mark}
 	position, byPosition := h.position()

@@ -11,8 +11,15 @@ import (
 
 // For records of either protocol, the filter evaluates the properties that RocketMQ consumers see.
 func TestRecordFilter(t *testing.T) {
-	kafka := message.Record{Key: []byte("order-1"), Headers: []message.Header{{Key: "region", Value: []byte("us")}, {Key: "TAGS", Value: []byte("paid")}, {Key: "region", Value: []byte("eu")}}}
-	rocket, attributes, err := message.ToRecord(message.Message{Properties: []message.Property{{Name: "KEYS", Value: "a b"}, {Name: "euros", Value: "120"}}})
+	kafka := message.Record{
+		Key: []byte("order-1"), Headers: []message.Header{
+			{Key: "region", Value: []byte("us")}, {Key: "TAGS", Value: []byte("paid")},
+			{Key: "region", Value: []byte("eu")},
+		},
+	}
+	rocket, attributes, err := message.ToRecord(message.Message{
+		Properties: []message.Property{{Name: "KEYS", Value: "a b"}, {Name: "euros", Value: "120"}},
+	})
 	must.OK(t, err)
 	for _, tt := range []struct {
 		expression    string

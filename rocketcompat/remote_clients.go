@@ -146,10 +146,14 @@ func (n *peers) learn(of *group.Client, in func(group string) bool) {
 }
 
 // learn sets a remote client's membership in the selected groups. session creates its session if there is none yet.
-func (c *clients) learn(key group.ClientKey, session func() Session, state *clientState, in func(group string) bool) []groupChange {
+func (c *clients) learn(
+	key group.ClientKey, session func() Session, state *clientState, in func(group string) bool,
+) []groupChange {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	info := ClientInfo{ID: state.Beat.ClientID, Language: state.Language, Version: state.Version, Principal: state.Principal}
+	info := ClientInfo{
+		ID: state.Beat.ClientID, Language: state.Language, Version: state.Version, Principal: state.Principal,
+	}
 	cl, before := c.remoteClients[key], (*client)(nil)
 	if cl != nil && cl.sessionOf.Remote() != state.Remote {
 		cl, before = nil, cl // its node has restarted and reused the session number
@@ -183,7 +187,9 @@ func (c *clients) lose(key group.ClientKey, in func(group string) bool) []groupC
 }
 
 // setMembership sets a client's membership in the selected groups from a heartbeat. The caller must hold mu.
-func (c *clients) setMembership(cl *client, beat *remoting.Heartbeat, in func(group string) bool) (changes []groupChange) {
+func (c *clients) setMembership(
+	cl *client, beat *remoting.Heartbeat, in func(group string) bool,
+) (changes []groupChange) {
 	for _, p := range beat.Producers {
 		c.addProducer(cl, p.Group)
 	}
@@ -198,7 +204,8 @@ func (c *clients) setMembership(cl *client, beat *remoting.Heartbeat, in func(gr
 		}
 	}
 	for _, name := range slices.Collect(maps.Keys(cl.consumes)) {
-		if in(name) && !slices.ContainsFunc(beat.Consumers, func(d remoting.ConsumerData) bool { return d.Group == name }) {
+		if in(name) &&
+			!slices.ContainsFunc(beat.Consumers, func(d remoting.ConsumerData) bool { return d.Group == name }) {
 			changes = append(changes, c.dropConsumer(cl, name)...)
 		}
 	}
@@ -245,7 +252,9 @@ func (m *member) isRedundant(members map[Session]*member) bool {
 	}
 	for _, other := range members {
 		if other != m && other.id == m.id && len(other.subscriptions) == len(m.subscriptions) &&
-			!slices.ContainsFunc(slices.Collect(maps.Keys(m.subscriptions)), func(topic string) bool { return other.subscriptions[topic] == nil }) {
+			!slices.ContainsFunc(slices.Collect(maps.Keys(m.subscriptions)), func(topic string) bool {
+				return other.subscriptions[topic] == nil
+			}) {
 			return true
 		}
 	}
@@ -260,7 +269,8 @@ func distinctMembers[M interface{ self() *client }](members map[Session]M) []M {
 	order := func(a, b M) int {
 		x, y := a.self(), b.self()
 		return cmp.Or(cmp.Compare(x.id, y.id), cmp.Compare(x.distance(), y.distance()),
-			cmp.Compare(x.sessionOf.ListenerName(), y.sessionOf.ListenerName()), x.sessionOf.Remote().Compare(y.sessionOf.Remote()))
+			cmp.Compare(x.sessionOf.ListenerName(), y.sessionOf.ListenerName()), x.sessionOf.Remote().
+				Compare(y.sessionOf.Remote()))
 	}
 	var list []M
 	var first *client // first client with the current id

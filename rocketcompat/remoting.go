@@ -179,7 +179,8 @@ func (r *request) body(body []byte, err error) *remoting.Command {
 }
 
 func notSupported(r *remoting.Request) *remoting.Command {
-	return r.Response(remoting.RequestCodeNotSupported, fmt.Sprintf("request code %d (%v) is not supported", r.Code, remoting.RequestCode(r.Code)))
+	return r.Response(remoting.RequestCodeNotSupported,
+		fmt.Sprintf("request code %d (%v) is not supported", r.Code, remoting.RequestCode(r.Code)))
 }
 
 // now adapts a handler that does not block.

@@ -16,8 +16,9 @@ import (
 func TestBothListenersServeAllRequests(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 3)
-	want := fmt.Sprintf(`{"brokerDatas":[{"brokerAddrs":{"0":"%s"},"brokerName":"broker-a","cluster":"duolog","enableActingMaster":false}],`+
-		`"filterServerTable":{},"queueDatas":[{"brokerName":"broker-a","perm":6,"readQueueNums":3,"topicSysFlag":0,"writeQueueNums":3}]}`, n.broker())
+	want := fmt.Sprintf(
+		`{"brokerDatas":[{"brokerAddrs":{"0":"%s"},"brokerName":"broker-a","cluster":"duolog","enableActingMaster":false}],`+
+			`"filterServerTable":{},"queueDatas":[{"brokerName":"broker-a","perm":6,"readQueueNums":3,"topicSysFlag":0,"writeQueueNums":3}]}`, n.broker())
 	for _, address := range []string{n.broker(), n.nameServer()} {
 		for _, encoding := range encodings {
 			c := dial(t, address, encoding)
@@ -36,7 +37,8 @@ func TestBothListenersServeAllRequests(t *testing.T) {
 				remoting.RegisterBroker:          remoting.NoPermission,
 				remoting.ConsumerSendMessageBack: remoting.InvalidParameter,
 			} {
-				if response := c.call(remoting.NewRequest(code)); remoting.ResponseCode(response.Code) != want || response.Remark == "" {
+				if response := c.call(remoting.NewRequest(code)); remoting.ResponseCode(response.Code) != want ||
+					response.Remark == "" {
 					t.Errorf("%v: %v %q, want %v", code, remoting.ResponseCode(response.Code), response.Remark, want)
 				}
 			}
@@ -70,25 +72,30 @@ func TestToolsManageTopics(t *testing.T) {
 	wantCode(t, create(5, with("attributes", "+no.such.thing=1")), remoting.InvalidParameter)
 	wantCode(t, create(5, with("topic", "SCHEDULE_TOPIC_XXXX")), remoting.InvalidParameter)
 	response := c.call(remoting.NewRequest(remoting.GetTopicConfig).Field("topic", "made"))
-	if want := `{"attributes":{"message.type":"FIFO"},"order":false,"perm":6,"readQueueNums":5,"topicFilterType":"SINGLE_TAG","topicName":"made","topicSysFlag":0,"writeQueueNums":5}`; string(response.Body) != want {
+	if want :=
+		`{"attributes":{"message.type":"FIFO"},"order":false,"perm":6,"readQueueNums":5,"topicFilterType":"SINGLE_TAG","topicName":"made","topicSysFlag":0,"writeQueueNums":5}`; string(response.Body) != want {
 		t.Errorf("config is %s, want %s", response.Body, want)
 	}
 	var table remoting.TopicConfigTable
-	if err := json.Unmarshal(c.call(remoting.NewRequest(remoting.GetAllTopicConfig)).Body, &table); err != nil || table.Topics["made"].ReadQueues != 5 {
+	if err := json.Unmarshal(c.call(remoting.NewRequest(remoting.GetAllTopicConfig)).Body, &table); err != nil ||
+		table.Topics["made"].ReadQueues != 5 {
 		t.Errorf("configs are %+v, %v", table, err)
 	}
 	for _, code := range []remoting.RequestCode{remoting.DeleteTopicInBroker, remoting.DeleteTopicInNameServer} {
 		wantCode(t, c.call(remoting.NewRequest(code).Field("topic", "made")), remoting.Success)
 	}
-	wantCode(t, c.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "made")), remoting.TopicNotExist)
-	wantCode(t, c.call(remoting.NewRequest(remoting.DeleteTopicInBroker).Field("topic", "TBW102")), remoting.InvalidParameter)
+	wantCode(t, c.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "made")),
+		remoting.TopicNotExist)
+	wantCode(t, c.call(remoting.NewRequest(remoting.DeleteTopicInBroker).Field("topic", "TBW102")),
+		remoting.InvalidParameter)
 }
 
 func heartbeatRequest(id, group, expression string) *remoting.Command {
 	r := remoting.NewRequest(remoting.HeartBeat)
-	r.Body = fmt.Appendf(nil, `{"clientID":%q,"consumerDataSet":[{"groupName":%q,"consumeType":"CONSUME_PASSIVELY","messageModel":"CLUSTERING",`+
-		`"consumeFromWhere":"CONSUME_FROM_LAST_OFFSET","subscriptionDataSet":[{"topic":"T","subString":%q,"subVersion":7,"codeSet":["1"]}]}],`+
-		`"producerDataSet":[{"groupName":"pg"}]}`, id, group, expression)
+	r.Body = fmt.Appendf(nil,
+		`{"clientID":%q,"consumerDataSet":[{"groupName":%q,"consumeType":"CONSUME_PASSIVELY","messageModel":"CLUSTERING",`+
+			`"consumeFromWhere":"CONSUME_FROM_LAST_OFFSET","subscriptionDataSet":[{"topic":"T","subString":%q,"subVersion":7,"codeSet":["1"]}]}],`+
+			`"producerDataSet":[{"groupName":"pg"}]}`, id, group, expression)
 	return r
 }
 
@@ -103,14 +110,16 @@ func TestMembersAreNotifiedImmediately(t *testing.T) {
 	wantNotice := func(c *testClient, since time.Time) {
 		t.Helper()
 		notice := c.awaitPush()
-		if remoting.RequestCode(notice.Code) != remoting.NotifyConsumerIDsChanged || field(t, notice, "consumerGroup") != "g" || !notice.IsOneWay() {
+		if remoting.RequestCode(notice.Code) != remoting.NotifyConsumerIDsChanged ||
+			field(t, notice, "consumerGroup") != "g" || !notice.IsOneWay() {
 			t.Errorf("the server asks %+v", notice)
 		}
 		if took := time.Since(since); took > time.Minute { // otherwise the notification came from heartbeat expiry
 			t.Errorf("members hear of each other after %v", took)
 		}
 	}
-	wantCode(t, first.call(remoting.NewRequest(remoting.GetConsumerListByGroup).Field("consumerGroup", "g")), remoting.SystemError)
+	wantCode(t, first.call(remoting.NewRequest(remoting.GetConsumerListByGroup).Field("consumerGroup", "g")),
+		remoting.SystemError)
 	since := time.Now()
 	response := first.call(heartbeatRequest("a@1", "g", "*"))
 	wantCode(t, response, remoting.Success)
@@ -129,7 +138,8 @@ func TestMembersAreNotifiedImmediately(t *testing.T) {
 		t.Errorf("members are %s", got)
 	}
 	since = time.Now()
-	wantCode(t, first.call(remoting.NewRequest(remoting.UnregisterClient).Field("clientID", "a@1").Field("consumerGroup", "g")), remoting.Success)
+	wantCode(t, first.call(remoting.NewRequest(remoting.UnregisterClient).Field("clientID", "a@1").
+		Field("consumerGroup", "g")), remoting.Success)
 	wantNotice(second, since)
 	wantCode(t, first.call(heartbeatRequest("a@1", "g", "*")), remoting.Success)
 	wantNotice(first, since)
@@ -144,8 +154,10 @@ func TestMembersAreNotifiedImmediately(t *testing.T) {
 	if !strings.Contains(string(response.Body), `"clientId":"a@1","language":"GO","version":479`) {
 		t.Errorf("connections are %s", response.Body)
 	}
-	wantCode(t, first.call(remoting.NewRequest(remoting.GetProducerConnectionList).Field("producerGroup", "pg")), remoting.Success)
-	wantCode(t, first.call(remoting.NewRequest(remoting.GetConsumerConnectionList).Field("consumerGroup", "x")), remoting.ConsumerNotOnline)
+	wantCode(t, first.call(remoting.NewRequest(remoting.GetProducerConnectionList).Field("producerGroup", "pg")),
+		remoting.Success)
+	wantCode(t, first.call(remoting.NewRequest(remoting.GetConsumerConnectionList).Field("consumerGroup", "x")),
+		remoting.ConsumerNotOnline)
 }
 
 // A pull without a subscription uses the one from the heartbeat.
@@ -175,7 +187,8 @@ func TestSubscriptionFromHeartbeat(t *testing.T) {
 	} {
 		pulling := c.start(pullRequest("T", 0, 0, with("sysFlag", "0"), with("subVersion", test.version)))
 		relayed := c.awaitPush()
-		if remoting.RequestCode(relayed.Code) != remoting.GetConsumerRunningInfo || field(t, relayed, "consumerGroup") != "cg" || field(t, relayed, "clientId") != "a@1" {
+		if remoting.RequestCode(relayed.Code) != remoting.GetConsumerRunningInfo ||
+			field(t, relayed, "consumerGroup") != "cg" || field(t, relayed, "clientId") != "a@1" {
 			t.Fatalf("the client is asked %+v", relayed)
 		}
 		reported := relayed.Response(remoting.Success, "")
@@ -200,7 +213,8 @@ func TestBadHeartbeats(t *testing.T) {
 		"rubbish": "{", "no id": "{}", "bad group": `{"clientID":"c","consumerDataSet":[{"groupName":"a b"}]}`,
 		"long subscriptions": `{"clientID":"c","consumerDataSet":[{"groupName":"g","subscriptionDataSet":[{"topic":"T","subString":"` +
 			strings.Repeat("a", 300_000) + `"}]}]}`,
-		"many groups": `{"clientID":"c","producerDataSet":[` + strings.Repeat(`{"groupName":"g"},`, 1000) + `{"groupName":"g"}]}`,
+		"many groups": `{"clientID":"c","producerDataSet":[` + strings.Repeat(`{"groupName":"g"},`, 1000) +
+			`{"groupName":"g"}]}`,
 	} {
 		r := remoting.NewRequest(remoting.HeartBeat)
 		r.Body = []byte(body)
@@ -211,7 +225,8 @@ func TestBadHeartbeats(t *testing.T) {
 }
 
 func offsetRequest(code remoting.RequestCode, queue int32) *remoting.Command {
-	return remoting.NewRequest(code).Field("topic", "T").IntField("queueId", int64(queue)).Field("consumerGroup", "g").Field("bname", "broker-a")
+	return remoting.NewRequest(code).Field("topic", "T").IntField("queueId", int64(queue)).Field("consumerGroup", "g").
+		Field("bname", "broker-a")
 }
 
 func TestOffsets(t *testing.T) {
@@ -241,12 +256,15 @@ func TestOffsets(t *testing.T) {
 	expect("the start of time", offset(offsetRequest(remoting.SearchOffsetByTimestamp, 1).Field("timestamp", "0")), 0)
 	future := time.Now().Add(time.Hour).UnixMilli()
 	expect("the future", offset(offsetRequest(remoting.SearchOffsetByTimestamp, 1).IntField("timestamp", future)), 3)
-	expect("the last before the future", offset(offsetRequest(remoting.SearchOffsetByTimestamp, 1).IntField("timestamp", future).Field("boundaryType", "upper")), 2)
-	expect("the last before all time", offset(offsetRequest(remoting.SearchOffsetByTimestamp, 1).Field("timestamp", "0").Field("boundaryType", "UPPER")), 0)
+	expect("the last before the future", offset(offsetRequest(remoting.SearchOffsetByTimestamp, 1).
+		IntField("timestamp", future).Field("boundaryType", "upper")), 2)
+	expect("the last before all time", offset(offsetRequest(remoting.SearchOffsetByTimestamp, 1).
+		Field("timestamp", "0").Field("boundaryType", "UPPER")), 0)
 
 	// A group without a committed offset starts at the beginning of a young queue, unless the request disables that.
 	expect("progress of a new group", offset(offsetRequest(remoting.QueryConsumerOffset, 1)), 0)
-	wantCode(t, c.call(offsetRequest(remoting.QueryConsumerOffset, 1).Field("setZeroIfNotFound", "false")), remoting.QueryNotFound)
+	wantCode(t, c.call(offsetRequest(remoting.QueryConsumerOffset, 1).Field("setZeroIfNotFound", "false")),
+		remoting.QueryNotFound)
 	wantCode(t, c.call(offsetRequest(remoting.QueryConsumerOffset, 9)), remoting.QueryNotFound)
 
 	commit := func(value int64) *remoting.Command {

@@ -47,7 +47,8 @@ func (r *request) registerRequester(s *Send) {
 	}
 	for name, value := range remoting.Properties(s.Items[0].Properties) {
 		if name == replyTo && value != "" && len(value) <= maxClientID && len(s.ProducerGroup) <= maxGroup {
-			r.front.clients.registerRequester(r.front.session(r.Conn), ClientInfo{ID: value, Language: r.Language.String(), Version: r.Version, Principal: r.principal}, s.ProducerGroup)
+			r.front.clients.registerRequester(r.front.session(r.Conn), ClientInfo{ID: value,
+				Language: r.Language.String(), Version: r.Version, Principal: r.principal}, s.ProducerGroup)
 		}
 	}
 }
@@ -67,7 +68,8 @@ func (c *clients) registerRequester(s Session, info ClientInfo, group string) {
 // storing fails.
 func (f *Front) reply(ctx context.Context, s *Send, h *remoting.SendHeader) (Sent, error) {
 	if !strings.HasSuffix(s.Topic, replySuffix) { // the cluster may have been renamed since the request was delivered
-		return Sent{}, reject(remoting.InvalidParameter, "replies must be sent to topic %q, not %q", f.replyTopic(), clip(s.Topic))
+		return Sent{}, reject(remoting.InvalidParameter, "replies must be sent to topic %q, not %q", f.replyTopic(),
+			clip(s.Topic))
 	}
 	if err := f.checkSize(s, &image.Topic{Name: s.Topic}); err != nil {
 		return Sent{}, err
@@ -79,7 +81,8 @@ func (f *Front) reply(ctx context.Context, s *Send, h *remoting.SendHeader) (Sen
 		}
 	}
 	if id == "" {
-		return Sent{}, reject(remoting.SystemError, "the reply does not name the requesting client (property %s)", replyTo)
+		return Sent{}, reject(remoting.SystemError, "the reply does not name the requesting client (property %s)",
+			replyTo)
 	}
 	client, ok := f.clients.producer(id)
 	if !ok {
@@ -119,9 +122,12 @@ func (f *Front) replyRequest(s *Send, h *remoting.SendHeader) *remoting.Command 
 	r := remoting.NewRequest(remoting.PushReplyMessageToClient).
 		Field("producerGroup", h.ProducerGroup).Field("topic", h.Topic).Field("defaultTopic", h.DefaultTopic).
 		IntField("defaultTopicQueueNums", int64(h.DefaultQueues)).IntField("queueId", int64(h.QueueID)).
-		IntField("sysFlag", int64(h.SysFlag&^serverFlags)).IntField("bornTimestamp", h.BornTime).IntField("flag", int64(h.Flag)).
-		Field("properties", string(properties)).IntField("reconsumeTimes", int64(h.ReconsumeTimes)).BoolField("unitMode", h.UnitMode).
-		Field("bornHost", s.Client.String()).Field("storeHost", f.storeHost(f.cluster.Image(), s.Endpoint).String()).IntField("storeTimestamp", now)
+		IntField("sysFlag", int64(h.SysFlag&^serverFlags)).IntField("bornTimestamp", h.BornTime).
+		IntField("flag", int64(h.Flag)).
+		Field("properties", string(properties)).IntField("reconsumeTimes", int64(h.ReconsumeTimes)).
+		BoolField("unitMode", h.UnitMode).
+		Field("bornHost", s.Client.String()).Field("storeHost", f.storeHost(f.cluster.Image(), s.Endpoint).String()).
+		IntField("storeTimestamp", now)
 	r.Body = s.Items[0].Body
 	return r
 }
@@ -140,7 +146,8 @@ func (f *Front) onDemand(name string) bool {
 	return name == traceTopic && f.options().TraceTopic || name == f.replyTopic()
 }
 
-// ensureSystemTopic creates a system topic that a client is about to use. If the topic exists, missing is false and there is nothing to wait for.
+// ensureSystemTopic creates a system topic that a client is about to use. If the topic exists, missing is false and
+// there is nothing to wait for.
 func (f *Front) ensureSystemTopic(name string) (missing bool, ensure func(context.Context) error) {
 	if !f.onDemand(name) {
 		return false, nil
@@ -152,7 +159,8 @@ func (f *Front) ensureSystemTopic(name string) (missing bool, ensure func(contex
 	return true, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, f.options().MetadataWait)
 		defer cancel()
-		_, err := controller.EnsureTopic(ctx, f.cluster, controller.NewTopic{Name: name, Queues: perBroker(img, 1), Replicas: -1, Internal: true}, image.ByRocketMQ)
+		_, err := controller.EnsureTopic(ctx, f.cluster,
+			controller.NewTopic{Name: name, Queues: perBroker(img, 1), Replicas: -1, Internal: true}, image.ByRocketMQ)
 		return err
 	}
 }

@@ -33,7 +33,8 @@ func (f *Front) setMode(ctx context.Context, m *remoting.RequestMode) error {
 	case err != nil:
 		return err
 	case m.Mode != remoting.ModePull && m.Mode != remoting.ModePop:
-		return reject(remoting.InvalidParameter, "mode %q is neither %s nor %s", clip(m.Mode), remoting.ModePull, remoting.ModePop)
+		return reject(remoting.InvalidParameter, "mode %q is neither %s nor %s", clip(m.Mode), remoting.ModePull,
+			remoting.ModePop)
 	}
 	value := groupConfigs(img, m.Group)[controller.PopTopics]
 	topics, _ := controller.ParsePopTopics(value) // validated when it was set
@@ -66,7 +67,9 @@ func allModes(r *request) *remoting.Command {
 			if all.Modes[t.Name] == nil {
 				all.Modes[t.Name] = map[string]remoting.RequestMode{}
 			}
-			all.Modes[t.Name][g.Name] = remoting.RequestMode{Group: g.Name, Mode: remoting.ModePop, ShareQueues: t.Share, Topic: t.Name}
+			all.Modes[t.Name][g.Name] = remoting.RequestMode{
+				Group: g.Name, Mode: remoting.ModePop, ShareQueues: t.Share, Topic: t.Name,
+			}
 		}
 	}
 	return r.body(remoting.EncodeBody(all), nil)
@@ -139,7 +142,9 @@ func (f *Front) assign(s Session, q *remoting.AssignmentQuery) []remoting.Assign
 // popShare returns the queues that a member pops: all queues or, with limited sharing, its own and those of the next
 // members.
 func popShare(
-	queues []remoting.MessageQueue, with, index, members int, divide func([]remoting.MessageQueue, int, int) []remoting.MessageQueue,
+	queues []remoting.MessageQueue, with, index, members int, divide func(
+		[]remoting.MessageQueue, int, int,
+	) []remoting.MessageQueue,
 ) (share []remoting.MessageQueue) {
 	switch {
 	case with <= 0 || with >= members-1:
@@ -160,7 +165,8 @@ func popShare(
 
 // strategies are the two queue allocation strategies that Apache RocketMQ's broker supports, keyed by their Java names.
 var strategies = map[string]func(queues []remoting.MessageQueue, index, members int) []remoting.MessageQueue{
-	"AVG": func(queues []remoting.MessageQueue, index, members int) []remoting.MessageQueue { // AllocateMessageQueueAveragely
+	"AVG": func(queues []remoting.MessageQueue, index, members int) []remoting.MessageQueue {
+		// AllocateMessageQueueAveragely
 		size, more := len(queues)/members, len(queues)%members
 		first := index*size + min(index, more)
 		if index < more {
@@ -168,7 +174,8 @@ var strategies = map[string]func(queues []remoting.MessageQueue, index, members 
 		}
 		return queues[first : first+size]
 	},
-	"AVG_BY_CIRCLE": func(queues []remoting.MessageQueue, index, members int) (share []remoting.MessageQueue) { // AllocateMessageQueueAveragelyByCircle
+	"AVG_BY_CIRCLE": func(queues []remoting.MessageQueue, index, members int) (share []remoting.MessageQueue) {
+		// AllocateMessageQueueAveragelyByCircle
 		for i := index; i < len(queues); i += members {
 			share = append(share, queues[i])
 		}

@@ -18,7 +18,8 @@ func resetOffset(ctx context.Context, r *request) *remoting.Command {
 	fields := r.Reader()
 	reset := &offsetReset{
 		group: fields.String("group"), topic: fields.String("topic"), queueID: fields.OptionalInt32("queueId", -1),
-		offset: fields.OptionalInt64("offset", -1), time: fields.Int64("timestamp"), force: fields.OptionalBool("isForce", false),
+		offset: fields.OptionalInt64("offset", -1), time: fields.Int64("timestamp"),
+		force: fields.OptionalBool("isForce", false),
 	}
 	if err := fields.Err(); err != nil {
 		return r.failure(err)
@@ -53,7 +54,8 @@ func resetOffset(ctx context.Context, r *request) *remoting.Command {
 	case wrong != nil:
 		return r.failure(wrong)
 	case len(table) == 0:
-		return r.failure(reject(remoting.SystemError, "topic %q has no queue %d on broker %q", reset.topic, reset.queueID, s.Name))
+		return r.failure(reject(remoting.SystemError, "topic %q has no queue %d on broker %q", reset.topic,
+			reset.queueID, s.Name))
 	}
 	if err := f.storeReset(ctx, reset.group, queues); err != nil {
 		return r.failure(err)
@@ -81,7 +83,8 @@ func (r *offsetReset) target(store *rocketcore.Store, q message.Queue) (int64, e
 		return 0, err
 	case r.queueID >= 0 && r.offset >= 0:
 		if r.offset < int64(b.Start) || r.offset > int64(b.Stable)+1 {
-			return 0, reject(remoting.SystemError, "offset %d is outside the range %d to %d of queue %d", r.offset, b.Start, b.Stable, r.queueID)
+			return 0, reject(remoting.SystemError, "offset %d is outside the range %d to %d of queue %d", r.offset,
+				b.Start, b.Stable, r.queueID)
 		}
 		return min(r.offset, int64(b.Stable)), nil
 	case r.time < 0:
@@ -119,7 +122,8 @@ func (f *Front) notifyReset(r *offsetReset, table map[remoting.MessageQueue]int6
 		if m.version < resetVersion || m.version >= resetByPull && m.language == remoting.LanguageJava.String() {
 			continue
 		}
-		request := remoting.NewRequest(remoting.ResetConsumerClientOffset).Field("topic", r.topic).Field("group", r.group).
+		request := remoting.NewRequest(remoting.ResetConsumerClientOffset).Field("topic", r.topic).
+			Field("group", r.group).
 			IntField("timestamp", r.time).BoolField("isForce", r.force)
 		request.Body = body
 		if m.language == remoting.LanguageCPP.String() {
@@ -175,7 +179,8 @@ func (r *resets) set(k resetKey, offset int64, now time.Time) {
 	r.changed.Notify()
 }
 
-// pending returns the offset to which a group was reset in a queue; false if no reset is pending. A pull from that offset ends the reset.
+// pending returns the offset to which a group was reset in a queue; false if no reset is pending. A pull from that
+// offset ends the reset.
 func (r *resets) pending(k resetKey, at int64) (int64, bool) {
 	if !r.some.Load() {
 		return 0, false

@@ -139,19 +139,25 @@ func (f *Front) storeFailure(ctx context.Context, c *failure) (stored rocketcore
 }
 
 // failureAppend builds the append that stores the copy in a queue.
-func (f *Front) failureAppend(topic *image.Topic, c *failure, at resolvedQueue, queueID int32) (rocketcore.Append, error) {
+func (f *Front) failureAppend(
+	topic *image.Topic, c *failure, at resolvedQueue, queueID int32,
+) (rocketcore.Append, error) {
 	due := f.scheduleRetry(c, queueID, at.store.Now())
 	record, attributes, err := message.ToRecord(c.message)
 	return rocketcore.Append{
-		Queue: at.queue, Batch: message.Build([]message.Record{record}, message.BuildOptions{}), Attributes: message.EncodeAttributes([]message.Attributes{attributes}),
-		TagHash: message.TagHash(c.message.Tag()), HasTagHash: true, LogAppendTime: f.settingsOf(topic).LogAppendTime,
-		Due: due,
+		Queue: at.queue, Batch: message.Build([]message.Record{record}, message.BuildOptions{}),
+		Attributes: message.EncodeAttributes([]message.Attributes{attributes}),
+		TagHash:    message.TagHash(c.message.Tag()), HasTagHash: true,
+		LogAppendTime: f.settingsOf(topic).LogAppendTime,
+		Due:           due,
 	}, err
 }
 
 // appendOnce stores a copy unless it is already stored. A message that a producer stored twice also fails twice. Such
 // duplicates differ only in position, so the idempotency key of the second includes its position.
-func appendOnce(ctx context.Context, store *rocketcore.Store, a rocketcore.Append, c *failure) (rocketcore.Appended, error) {
+func appendOnce(
+	ctx context.Context, store *rocketcore.Store, a rocketcore.Append, c *failure,
+) (rocketcore.Appended, error) {
 	if c.origin.id == "" {
 		return store.Append(a).Wait(ctx) // the sender did not identify the original message
 	}
@@ -200,7 +206,8 @@ func (f *Front) failureQueue(t *image.Topic, c *failure) (resolvedQueue, int32, 
 		n = min(n, int(c.settings.RetryQueues))
 	}
 	if n == 0 {
-		return resolvedQueue{}, 0, reject(remoting.ServiceNotAvailable, "topic %q has no queues on broker %q", t.Name, c.shard.Name)
+		return resolvedQueue{}, 0, reject(remoting.ServiceNotAvailable, "topic %q has no queues on broker %q", t.Name,
+			c.shard.Name)
 	}
 	queueID := rand.Int32N(int32(n))
 	at, err := f.find(f.cluster.Image(), c.endpoint, t.Name, c.shard.Name, queueID)
@@ -214,13 +221,15 @@ func (f *Front) ensureGroupTopic(ctx context.Context, name string, queues int32)
 	queues = max(queues, 1)
 	t, ok := img.Topic(name)
 	if !ok {
-		return controller.EnsureTopic(ctx, f.cluster, controller.NewTopic{Name: name, Queues: perBroker(img, queues), Replicas: -1, Internal: true}, image.ByRocketMQ)
+		return controller.EnsureTopic(ctx, f.cluster, controller.NewTopic{Name: name, Queues: perBroker(img, queues),
+			Replicas: -1, Internal: true}, image.ByRocketMQ)
 	}
 	t, err := f.grow(ctx, img, t, queues, "")
 	if err != nil {
 		return nil, err
 	}
-	ops := append(ownConfigs(img, t.Configs, controller.ReadQueues), ownConfigs(img, t.Configs, controller.WriteQueues)...)
+	ops := append(ownConfigs(img, t.Configs, controller.ReadQueues),
+		ownConfigs(img, t.Configs, controller.WriteQueues)...)
 	if len(ops) == 0 {
 		return t, nil
 	}
@@ -239,7 +248,8 @@ func (c *failure) markOrigin() {
 	if !c.dead {
 		return
 	}
-	for _, p := range [][2]string{{propertyRetryTopic, propertyDeadTopic}, {propertyOriginMessageID, propertyDeadMessageID}} {
+	for _, p := range [][2]string{{propertyRetryTopic, propertyDeadTopic},
+		{propertyOriginMessageID, propertyDeadMessageID}} {
 		if value, ok := c.message.Property(p[0]); ok {
 			addProperty(&c.message, p[1], value)
 		}
@@ -333,7 +343,8 @@ func readFailure(record []byte) (origin, bool) {
 // notSent converts a not-found error of a send-back into a rejection.
 func notSent(position int64, err error) error {
 	if errors.Is(err, rocketcore.ErrNotFound) {
-		return reject(remoting.SystemError, "there is no message at position %d to send back: it was deleted or belongs to another broker", position)
+		return reject(remoting.SystemError,
+			"there is no message at position %d to send back: it was deleted or belongs to another broker", position)
 	}
 	return err
 }

@@ -29,7 +29,8 @@ func (f *Front) storeFailedCopy(ctx context.Context, s *Send, group string) (Sen
 		return Sent{}, err
 	}
 	host := f.storeHost(img, s.Endpoint)
-	c := &failure{group: group, endpoint: s.Endpoint, shard: shard, settings: groupSettings(img, group, shard.Name), limit: s.MaxReconsumeTimes,
+	c := &failure{group: group, endpoint: s.Endpoint, shard: shard, settings: groupSettings(img, group, shard.Name),
+		limit:     s.MaxReconsumeTimes,
 		fromKafka: s.FromKafka}
 	if err := f.buildCopy(s, c, host); err != nil {
 		return Sent{}, err

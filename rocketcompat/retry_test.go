@@ -30,7 +30,8 @@ func openRetryNode(t testing.TB, fs vfs.FS) *testNode {
 
 func sendBackRequest(group string, position int64, level int, changes ...remoting.Field) *remoting.Command {
 	r := remoting.NewRequest(remoting.ConsumerSendMessageBack).IntField("offset", position).Field("group", group).
-		IntField("delayLevel", int64(level)).Field("originMsgId", "?").Field("originTopic", "T").Field("unitMode", "false").Field("bname", "broker-a")
+		IntField("delayLevel", int64(level)).Field("originMsgId", "?").Field("originTopic", "T").
+		Field("unitMode", "false").Field("bname", "broker-a")
 	r.Fields = append(r.Fields, changes...)
 	return r
 }
@@ -40,7 +41,8 @@ func pullAll(t testing.TB, c *testClient, topic string, want int) []remoting.Mes
 	t.Helper()
 	var list []remoting.Message
 	for len(list) < want {
-		response := c.call(pullRequest(topic, 0, int64(len(list)), with("sysFlag", "6"), with("suspendTimeoutMillis", "20000")))
+		response := c.call(pullRequest(topic, 0, int64(len(list)), with("sysFlag", "6"),
+			with("suspendTimeoutMillis", "20000")))
 		wantCode(t, response, remoting.Success)
 		list = append(list, messages(t, response)...)
 	}
@@ -70,12 +72,15 @@ func TestSendBack(t *testing.T) {
 			wantCode(t, c.call(sendBackRequest(group, position, 0, with("maxReconsumeTimes", "3"))), remoting.Success)
 			list := pullAll(t, c, "%RETRY%"+group, int(failures)+1)
 			m := list[failures]
-			if string(m.Body) != "hello" || m.Flag != 7 || m.BornTime != 1700000000000 || m.BornHost != hostOf(t, c.conn) ||
+			if string(m.Body) != "hello" || m.Flag != 7 || m.BornTime != 1700000000000 ||
+				m.BornHost != hostOf(t, c.conn) ||
 				m.ReconsumeTimes != failures+1 || m.Topic != "%RETRY%"+group {
 				t.Errorf("%s: message is %+v", name, m)
 			}
-			for property_, want := range map[string]string{"KEYS": "k1", "TAGS": "a", "UNIQ_KEY": "U" + name, "color": "red", "RETRY_TOPIC": "T",
-				"ORIGIN_MESSAGE_ID": id, "DELAY": strconv.Itoa(int(3 + failures)), "REAL_TOPIC": "%RETRY%" + group, "REAL_QID": "0", "WAIT": "false",
+			for property_, want := range map[string]string{"KEYS": "k1", "TAGS": "a", "UNIQ_KEY": "U" + name,
+				"color": "red", "RETRY_TOPIC": "T",
+				"ORIGIN_MESSAGE_ID": id, "DELAY": strconv.Itoa(int(3 + failures)), "REAL_TOPIC": "%RETRY%" + group,
+				"REAL_QID": "0", "WAIT": "false",
 				"DLQ_ORIGIN_TOPIC": ""} {
 				if got := property(m.Properties, property_); got != want {
 					t.Errorf("%s: property %s is %q, want %q", name, property_, got, want)
@@ -85,7 +90,8 @@ func TestSendBack(t *testing.T) {
 		}
 		wantCode(t, c.call(sendBackRequest(group, position, 0, with("maxReconsumeTimes", "3"))), remoting.Success)
 		dead := pullAll(t, c, "%DLQ%"+group, 1)[0]
-		if dead.ReconsumeTimes != 4 || string(dead.Body) != "hello" || property(dead.Properties, "DLQ_ORIGIN_TOPIC") != "T" ||
+		if dead.ReconsumeTimes != 4 || string(dead.Body) != "hello" ||
+			property(dead.Properties, "DLQ_ORIGIN_TOPIC") != "T" ||
 			property(dead.Properties, "DLQ_ORIGIN_MESSAGE_ID") != id || property(dead.Properties, "DELAY") != "0" {
 			t.Errorf("%s: dead letter is %+v", name, dead)
 		}
@@ -116,12 +122,17 @@ func TestSendBackDestination(t *testing.T) {
 		{"the group allows no retry", `,"retryMaxTimes":0`, 0, "", dead},
 		{"and the client says what it says by default", `,"retryMaxTimes":0`, 0, "16", dead},
 		{"and the client allows one", `,"retryMaxTimes":0`, 0, "1", retry},
-		{"the group has a policy", `,"groupRetryPolicy":{"type":"CUSTOMIZED","customizedRetryPolicy":{"next":[3600000,3600000,1]}}`, 0, "", retry},
+		{
+			"the group has a policy",
+			`,"groupRetryPolicy":{"type":"CUSTOMIZED","customizedRetryPolicy":{"next":[3600000,3600000,1]}}`, 0, "",
+			retry,
+		},
 		{"the group drops what fails", `,"retryQueueNums":0`, 0, "", dropped},
 	}
 	for i, test := range tests {
 		group := fmt.Sprint("g", i)
-		wantCode(t, c.call(groupRequest(remoting.UpdateAndCreateSubscriptionGroup, `{"groupName":"`+group+`"`+test.group+`}`)), remoting.Success)
+		wantCode(t, c.call(groupRequest(remoting.UpdateAndCreateSubscriptionGroup,
+			`{"groupName":"`+group+`"`+test.group+`}`)), remoting.Success)
 		sent := c.call(sendV2("T", 0, test.name, ""))
 		_, position, _ := remoting.ParseOffsetMessageID(field(t, sent, "msgId"))
 		r := sendBackRequest(group, position, test.level)
@@ -165,9 +176,14 @@ func TestSendBackOfKafkaRecords(t *testing.T) {
 	n.topic("T", 1)
 	records := []message.Record{
 		{Timestamp: 5, Key: []byte("k0"), Value: []byte("v0")},
-		{Timestamp: 6, Key: []byte{0xff, 0}, Headers: []message.Header{{Key: "h", Value: []byte{1, 2}}, {Key: "RETRY_TOPIC", Value: []byte("forged")}}},
+		{
+			Timestamp: 6, Key: []byte{0xff, 0}, Headers: []message.Header{
+				{Key: "h", Value: []byte{1, 2}}, {Key: "RETRY_TOPIC", Value: []byte("forged")},
+			},
+		},
 	}
-	at, err := n.store.Append(rocketcore.Append{Queue: queueOf(n, "T", 0), Batch: message.Build(records, message.BuildOptions{Codec: message.CodecZstd})}).
+	at, err := n.store.Append(rocketcore.Append{Queue: queueOf(n, "T", 0),
+		Batch: message.Build(records, message.BuildOptions{Codec: message.CodecZstd})}).
 		Wait(context.Background())
 	must.OK(t, err)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
@@ -185,7 +201,8 @@ func TestSendBackOfKafkaRecords(t *testing.T) {
 	stored, err := n.store.Records(&got.Batches[0])
 	must.OK(t, err)
 	r := stored[0]
-	if string(r.Key) != "\xff\x00" || r.Value != nil || len(r.Headers) < 2 || string(r.Headers[0].Value) != "\x01\x02" || string(r.Headers[1].Value) != "forged" {
+	if string(r.Key) != "\xff\x00" || r.Value != nil || len(r.Headers) < 2 ||
+		string(r.Headers[0].Value) != "\x01\x02" || string(r.Headers[1].Value) != "forged" {
 		t.Errorf("record is %+v", r)
 	}
 	// A failure of the copy is a separate failure, as is that of the neighboring record.
@@ -203,7 +220,10 @@ func TestSendBackOfKafkaRecords(t *testing.T) {
 func TestRetriesKeepHeaders(t *testing.T) {
 	n := openRetryNode(t, vfs.NewMemory())
 	n.topic("T", 1)
-	own := []message.Header{{Key: "DELAY", Value: []byte("soon")}, {Key: "WAIT", Value: []byte("table 7")}, {Key: "TIMER_DELAY_MS", Value: []byte("5")}}
+	own := []message.Header{
+		{Key: "DELAY", Value: []byte("soon")}, {Key: "WAIT", Value: []byte("table 7")},
+		{Key: "TIMER_DELAY_MS", Value: []byte("5")},
+	}
 	batch := message.Build([]message.Record{{Timestamp: 5, Value: []byte("v"), Headers: own}}, message.BuildOptions{})
 	at, err := n.store.Append(rocketcore.Append{Queue: queueOf(n, "T", 0), Batch: batch}).Wait(context.Background())
 	must.OK(t, err)
@@ -224,7 +244,8 @@ func TestRetriesKeepHeaders(t *testing.T) {
 // A retry carries the consumer's name for the topic, which may be valid only in Kafka.
 func TestSendBackUnderTheConsumersName(t *testing.T) {
 	n := openRetryNode(t, vfs.NewMemory())
-	_, err := controller.EnsureTopic(context.Background(), n, controller.NewTopic{Name: "a.b", Queues: 1, Replicas: -1}, image.ByKafka)
+	_, err := controller.EnsureTopic(context.Background(), n, controller.NewTopic{Name: "a.b", Queues: 1, Replicas: -1},
+		image.ByKafka)
 	must.OK(t, err)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
 	for i, called := range []string{"a.b", "a_b", "another"} {
@@ -290,7 +311,8 @@ func TestOneFailureOneCopy(t *testing.T) {
 	_, second, _ := remoting.ParseOffsetMessageID(field(t, sent, "msgId"))
 	wantCode(t, c.call(sendBackRequest("g", second, 0)), remoting.Success) // stored twice, so it fails twice
 	pullAll(t, c, "%RETRY%g", 3)
-	at, err := n.store.Append(rocketcore.Append{Queue: queueOf(n, "T", 0), Batch: message.Build([]message.Record{{Value: []byte("k")}}, message.BuildOptions{})}).
+	at, err := n.store.Append(rocketcore.Append{Queue: queueOf(n, "T", 0),
+		Batch: message.Build([]message.Record{{Value: []byte("k")}}, message.BuildOptions{})}).
 		Wait(context.Background())
 	must.OK(t, err)
 	other := remoting.OffsetMessageID(hostOf(t, c.conn), int64(at.Position))
@@ -318,7 +340,8 @@ func TestResend(t *testing.T) {
 		t.Errorf("message is %+v", m)
 	}
 	wantCode(t, c.call(resendRequest("g", 17, 3, "B", "B")), remoting.Success)
-	if m := pullAll(t, c, "%DLQ%g", 1)[0]; m.ReconsumeTimes != 17 || property(m.Properties, "DLQ_ORIGIN_MESSAGE_ID") != "B" {
+	if m := pullAll(t, c, "%DLQ%g", 1)[0]; m.ReconsumeTimes != 17 ||
+		property(m.Properties, "DLQ_ORIGIN_MESSAGE_ID") != "B" {
 		t.Errorf("message is %+v", m)
 	}
 	wantCode(t, c.call(lockRequest(remoting.LockBatchMQ, "a@1", "g", 0)), remoting.Success)
@@ -333,7 +356,8 @@ func TestResend(t *testing.T) {
 	if got := count(t, c, "%RETRY%g"); got != 1 {
 		t.Errorf("%d retries", got)
 	}
-	wantCode(t, c.call(sendV2("%RETRY%g", 0, "a dead letter, once more", "")), remoting.Success) // also delivered to an orderly group
+	// also delivered to an orderly group
+	wantCode(t, c.call(sendV2("%RETRY%g", 0, "a dead letter, once more", "")), remoting.Success)
 	pullAll(t, c, "%RETRY%g", 2)
 }
 
@@ -370,7 +394,8 @@ func (f *failingConsumer) run(topic string, queue int) (seen int) {
 			case 2: // timeout: the client also sends the copy itself
 				wantCode(f.t, f.c.call(r), remoting.Success)
 				id := property(list[i].Properties, "UNIQ_KEY")
-				wantCode(f.t, f.c.call(resendRequest("cg", int(list[i].ReconsumeTimes)+1, 3, id, id).Field("l", "3")), remoting.Success)
+				wantCode(f.t, f.c.call(resendRequest("cg", int(list[i].ReconsumeTimes)+1, 3, id, id).Field("l", "3")),
+					remoting.Success)
 			default:
 				wantCode(f.t, f.c.call(r), remoting.Success)
 			}
@@ -405,8 +430,9 @@ func TestDeadLettersAreCountedExactly(t *testing.T) {
 			wantCode(t, c.call(r), remoting.Success)
 		}
 	}
-	f := &failingConsumer{t: t, n: n, c: dial(t, n.broker(), remoting.EncodingBinary), random: rand.New(rand.NewPCG(3, 4)),
-		at: map[string]int64{}, old: map[string]int64{}}
+	f := &failingConsumer{t: t, n: n, c: dial(t, n.broker(), remoting.EncodingBinary),
+		random: rand.New(rand.NewPCG(3, 4)),
+		at:     map[string]int64{}, old: map[string]int64{}}
 	for queue := range queues {
 		key := fmt.Sprint("T/", queue)
 		for f.at[key] < each {
@@ -415,7 +441,8 @@ func TestDeadLettersAreCountedExactly(t *testing.T) {
 	}
 	for f.at["%RETRY%cg/0"] < retries*each*queues {
 		if f.run("%RETRY%cg", 0) == 0 {
-			wait := pullRequest("%RETRY%cg", 0, f.at["%RETRY%cg/0"], with("sysFlag", "6"), with("suspendTimeoutMillis", "20000"))
+			wait := pullRequest("%RETRY%cg", 0, f.at["%RETRY%cg/0"], with("sysFlag", "6"),
+				with("suspendTimeoutMillis", "20000"))
 			wantCode(t, f.c.call(wait), remoting.Success)
 		}
 	}
@@ -427,7 +454,8 @@ func TestDeadLettersAreCountedExactly(t *testing.T) {
 			t.Errorf("%s failed %d times", m.Body, m.ReconsumeTimes)
 		}
 	}
-	if dead, again := count(t, c, "%DLQ%cg"), count(t, c, "%RETRY%cg"); len(seen) != each*queues || dead != each*queues || again != retries*each*queues {
+	if dead, again := count(t, c, "%DLQ%cg"), count(t, c, "%RETRY%cg"); len(seen) != each*queues ||
+		dead != each*queues || again != retries*each*queues {
 		t.Errorf("%d dead letters of %d messages, %d retries", dead, len(seen), again)
 	}
 }
@@ -449,8 +477,9 @@ func TestFailureRecordsExpire(t *testing.T) {
 		wantCode(t, c.call(sendBackRequest("cg", position, 0)), remoting.Success)
 	}
 	commit := func(offset string) {
-		wantCode(t, c.call(remoting.NewRequest(remoting.UpdateConsumerOffset).Field("consumerGroup", "cg").Field("topic", "T").
-			Field("queueId", "0").Field("commitOffset", offset)), remoting.Success)
+		wantCode(t,
+			c.call(remoting.NewRequest(remoting.UpdateConsumerOffset).Field("consumerGroup", "cg").Field("topic", "T").
+				Field("queueId", "0").Field("commitOffset", offset)), remoting.Success)
 	}
 	commit("2")
 	for failures() > 1 {

@@ -107,7 +107,8 @@ func (f *Front) templateRoute(img *image.Image, endpoint Endpoint) (remoting.Top
 		return remoting.TopicRoute{}, reject(remoting.TopicNotExist,
 			"topic %q has no route: topics are not created automatically (auto.create.topics.enable)", templateTopic)
 	}
-	return f.brokersRoute(img, endpoint, "", int(f.options().DefaultQueues), remoting.PermRead|remoting.PermWrite|remoting.PermInherit)
+	return f.brokersRoute(img, endpoint, "", int(f.options().DefaultQueues),
+		remoting.PermRead|remoting.PermWrite|remoting.PermInherit)
 }
 
 // knownGroup reports whether a group has committed offsets or settings. Tools request the route of its retry topic to
@@ -121,7 +122,9 @@ func (f *Front) knownGroup(img *image.Image, group string) bool {
 }
 
 // brokersRoute returns a synthetic route with the given number of queues on every broker, or only on the named one.
-func (f *Front) brokersRoute(img *image.Image, endpoint Endpoint, only string, queues, perm int) (remoting.TopicRoute, error) {
+func (f *Front) brokersRoute(
+	img *image.Image, endpoint Endpoint, only string, queues, perm int,
+) (remoting.TopicRoute, error) {
 	var route remoting.TopicRoute
 	for s := range img.Shards() {
 		if only != "" && s.Name != only {
@@ -129,7 +132,8 @@ func (f *Front) brokersRoute(img *image.Image, endpoint Endpoint, only string, q
 		}
 		if broker, ok := f.brokerData(img, endpoint, s); ok {
 			route.Brokers = append(route.Brokers, broker)
-			route.Queues = append(route.Queues, remoting.QueueData{Broker: s.Name, ReadQueues: queues, WriteQueues: queues, Perm: perm})
+			route.Queues = append(route.Queues,
+				remoting.QueueData{Broker: s.Name, ReadQueues: queues, WriteQueues: queues, Perm: perm})
 		}
 	}
 	if len(route.Brokers) == 0 {

@@ -43,10 +43,21 @@ func twoNodes(t *testing.T) *image.Image {
 		&image.Cluster{ID: "c", FeatureLevel: 1, Slots: 1},
 		&image.Node{ID: 1, Directory: image.UUID{1}, Incarnation: image.UUID{1}, Listeners: listeners("10.0.0.1")},
 		&image.Node{ID: 2, Directory: image.UUID{2}, Incarnation: image.UUID{2}, Listeners: listeners("10.0.0.2")},
-		&image.Shard{ID: 0, UID: image.UUID{3}, Name: "b-0", Replicas: []image.Replica{{Node: 1, ID: 1}}, Founders: 1, NextReplica: 2, Leader: image.NoNode},
-		&image.Shard{ID: 1, UID: image.UUID{4}, Name: "b-1", Replicas: []image.Replica{{Node: 2, ID: 1}}, Founders: 1, NextReplica: 2, Leader: 2, Term: 1},
-		&image.Topic{ID: image.UUID{5}, Name: "T", Queues: []image.Placement{{Shard: 0}, {Shard: 1}, {Shard: 0, LocalID: 1}, {Shard: 0, LocalID: 2}}},
-		&image.Topic{ID: image.UUID{6}, Name: "dotted.name", Alias: "dotted_name", Queues: []image.Placement{{Shard: 1}}},
+		&image.Shard{
+			ID: 0, UID: image.UUID{3}, Name: "b-0", Replicas: []image.Replica{{Node: 1, ID: 1}}, Founders: 1,
+			NextReplica: 2, Leader: image.NoNode,
+		},
+		&image.Shard{
+			ID: 1, UID: image.UUID{4}, Name: "b-1", Replicas: []image.Replica{{Node: 2, ID: 1}}, Founders: 1,
+			NextReplica: 2, Leader: 2, Term: 1,
+		},
+		&image.Topic{
+			ID: image.UUID{5}, Name: "T",
+			Queues: []image.Placement{{Shard: 0}, {Shard: 1}, {Shard: 0, LocalID: 1}, {Shard: 0, LocalID: 2}},
+		},
+		&image.Topic{
+			ID: image.UUID{6}, Name: "dotted.name", Alias: "dotted_name", Queues: []image.Placement{{Shard: 1}},
+		},
 	)
 	must.OK(t, err)
 	return img
@@ -74,7 +85,8 @@ func TestBrokerConfigNamesAnIPv6Address(t *testing.T) {
 		Listeners: []image.Listener{{Name: "ROCKETMQ", Protocol: "ROCKETMQ", Host: "2001:db8::1", Port: 10911}}}
 	img, err := twoNodes(t).Apply(node)
 	must.OK(t, err)
-	r := &request{Request: &remoting.Request{Command: remoting.NewRequest(remoting.GetBrokerConfig)}, front: testFront(t, img, nil),
+	r := &request{Request: &remoting.Request{Command: remoting.NewRequest(remoting.GetBrokerConfig)},
+		front:     testFront(t, img, nil),
 		forwarded: &forwarded{endpoint: testEndpoint("ROCKETMQ")}}
 	config := string(brokerConfig(r).Body)
 	if !strings.Contains(config, "brokerIP1=2001:db8::1\n") || !strings.Contains(config, "listenPort=10911\n") {
@@ -101,17 +113,23 @@ func TestRouteAddressesFollowTheListener(t *testing.T) {
 	}
 }
 
-// TestRoutesThroughProxyNode checks that a broker whose leader has no RocketMQ listener is routed through a node that has
-// one, using that node's port for the broker if it exists. A broker whose leader is down is omitted.
+// TestRoutesThroughProxyNode checks that a broker whose leader has no RocketMQ listener is routed through a node that
+// has one, using that node's port for the broker if it exists. A broker whose leader is down is omitted.
 func TestRoutesThroughProxyNode(t *testing.T) {
 	img := twoNodes(t)
 	first, _ := img.Node(1)
-	doors := append(slices.Clone(first.Listeners), image.Listener{Name: image.ShardListener("ROCKETMQ", 1), Protocol: "ROCKETMQ", Host: "10.0.0.1", Port: 10912})
-	apart := &image.Node{ID: 2, Directory: image.UUID{2}, Incarnation: image.UUID{2}, Listeners: []image.Listener{{Name: "PLAINTEXT", Protocol: "PLAINTEXT", Host: "b", Port: 1}}}
-	img, err := img.Apply(&image.Node{ID: 1, Directory: image.UUID{1}, Incarnation: image.UUID{1}, Listeners: doors}, apart)
+	doors := append(slices.Clone(first.Listeners),
+		image.Listener{Name: image.ShardListener("ROCKETMQ", 1), Protocol: "ROCKETMQ", Host: "10.0.0.1", Port: 10912})
+	apart := &image.Node{
+		ID: 2, Directory: image.UUID{2}, Incarnation: image.UUID{2},
+		Listeners: []image.Listener{{Name: "PLAINTEXT", Protocol: "PLAINTEXT", Host: "b", Port: 1}},
+	}
+	img, err := img.Apply(&image.Node{ID: 1, Directory: image.UUID{1}, Incarnation: image.UUID{1}, Listeners: doors},
+		apart)
 	must.OK(t, err)
 	route, err := testFront(t, img, nil).Route(testEndpoint("NAMESRV"), "T")
-	if err != nil || len(route.Brokers) != 2 || route.Brokers[1].Name != "b-1" || route.Brokers[1].Addresses[0] != "10.0.0.1:10912" {
+	if err != nil || len(route.Brokers) != 2 || route.Brokers[1].Name != "b-1" ||
+		route.Brokers[1].Addresses[0] != "10.0.0.1:10912" {
 		t.Errorf("%+v, %v", route.Brokers, err)
 	}
 	dead := *apart
@@ -128,7 +146,10 @@ func TestRouteQueues(t *testing.T) {
 	f := testFront(t, twoNodes(t), nil)
 	route, err := f.Route(testEndpoint("NAMESRV"), "T")
 	must.OK(t, err)
-	want := []remoting.QueueData{{Broker: "b-0", ReadQueues: 3, WriteQueues: 3, Perm: 6}, {Broker: "b-1", ReadQueues: 1, WriteQueues: 1, Perm: 6}}
+	want := []remoting.QueueData{
+		{Broker: "b-0", ReadQueues: 3, WriteQueues: 3, Perm: 6},
+		{Broker: "b-1", ReadQueues: 1, WriteQueues: 1, Perm: 6},
+	}
 	if len(route.Queues) != 2 || route.Queues[0] != want[0] || route.Queues[1] != want[1] {
 		t.Errorf("queues are %+v", route.Queues)
 	}
@@ -206,7 +227,8 @@ func TestWrongNodeReportsLeader(t *testing.T) {
 	shard, _ := img.Shard(1)
 	_, err := f.storeOf(img, shard)
 	code, remark := Explain(err)
-	if want := `broker "b-1" is led by node 2; refresh routes (epoch `; code != remoting.ServiceNotAvailable || !strings.HasPrefix(remark, want) {
+	if want := `broker "b-1" is led by node 2; refresh routes (epoch `; code != remoting.ServiceNotAvailable ||
+		!strings.HasPrefix(remark, want) {
 		t.Errorf("%v %q, want %q", code, remark, want)
 	}
 }
@@ -216,7 +238,8 @@ func TestWrongNodeReportsLeader(t *testing.T) {
 func TestLeaderlessBroker(t *testing.T) {
 	img := twoNodes(t)
 	node, _ := img.Node(2)
-	gone, shard := *node, &image.Shard{ID: 1, UID: image.UUID{4}, Name: "b-1", Founders: 2, NextReplica: 3, Leader: 2, Term: 1,
+	gone, shard := *node, &image.Shard{ID: 1, UID: image.UUID{4}, Name: "b-1", Founders: 2, NextReplica: 3, Leader: 2,
+		Term:     1,
 		Replicas: []image.Replica{{Node: 2, ID: 1}, {Node: 1, ID: 2}}}
 	gone.Fenced = true
 	img, err := img.Apply(&gone, shard)

@@ -40,24 +40,33 @@ func runtimeInfo(ctx context.Context, r *request) *remoting.Command {
 	last, _ := store.Applied()
 	written, disk := f.traffic.written(s.ID), f.disk()
 	table := map[string]string{
-		"brokerName": s.Name, "brokerVersionDesc": brokerVersion, "brokerVersion": itoa(brokerVersionNumber), "brokerActive": "true", "brokerRole": "ASYNC_MASTER",
-		"bootTimestamp": itoa(f.started.UnixMilli()), "runtime": runningFor(f.now().Sub(f.started)), "startAcceptSendRequestTimeStamp": "0",
-		"msgPutTotalTodayNow": itoa(now[0]), "msgPutTotalTodayMorning": itoa(today[0]), "msgPutTotalYesterdayMorning": itoa(yesterday[0]),
-		"msgGetTotalTodayNow": itoa(now[1]), "msgGetTotalTodayMorning": itoa(today[1]), "msgGetTotalYesterdayMorning": itoa(yesterday[1]),
-		"putMessageTimesTotal": itoa(written.messages), "putMessageSizeTotal": itoa(written.bytes),
+		"brokerName": s.Name, "brokerVersionDesc": brokerVersion, "brokerVersion": itoa(brokerVersionNumber),
+		"brokerActive": "true", "brokerRole": "ASYNC_MASTER",
+		"bootTimestamp": itoa(f.started.UnixMilli()), "runtime": runningFor(f.now().Sub(f.started)),
+		"startAcceptSendRequestTimeStamp": "0",
+		"msgPutTotalTodayNow":             itoa(now[0]), "msgPutTotalTodayMorning": itoa(today[0]),
+		"msgPutTotalYesterdayMorning": itoa(yesterday[0]),
+		"msgGetTotalTodayNow":         itoa(now[1]), "msgGetTotalTodayMorning": itoa(today[1]),
+		"msgGetTotalYesterdayMorning": itoa(yesterday[1]),
+		"putMessageTimesTotal":        itoa(written.messages), "putMessageSizeTotal": itoa(written.bytes),
 		"putMessageAverageSize":    decimal(float64(written.bytes) / float64(max(written.messages, 1))),
-		"earliestMessageTimeStamp": itoa(first), "commitLogMinOffset": itoa(firstPosition(store)), "commitLogMaxOffset": itoa(int64(last)),
-		"commitLogDirCapacity": fmt.Sprintf("Total : %s, Free : %s.", readableBytes(disk.Total), readableBytes(disk.Free)),
-		"commitLogDiskRatio":   decimal(disk.Used()), "consumeQueueDiskRatio": decimal(disk.Used()),
-		"pageCacheLockTimeMills": "0", "dispatchBehindBytes": "0", "dispatchMaxBuffer": "0", "remainTransientStoreBufferNumbs": "0",
-		"remainHowManyDataToFlush": "0 B", "remainHowManyDataToCommit": "0 B",
-		"timerReadBehind": itoa(int64(late / time.Second)), "timerOffsetBehind": "0", "timerCongestNum": itoa(store.Pending()),
+		"earliestMessageTimeStamp": itoa(first), "commitLogMinOffset": itoa(firstPosition(store)),
+		"commitLogMaxOffset": itoa(int64(last)),
+		"commitLogDirCapacity": fmt.Sprintf("Total : %s, Free : %s.", readableBytes(disk.Total),
+			readableBytes(disk.Free)),
+		"commitLogDiskRatio": decimal(disk.Used()), "consumeQueueDiskRatio": decimal(disk.Used()),
+		"pageCacheLockTimeMills": "0", "dispatchBehindBytes": "0", "dispatchMaxBuffer": "0",
+		"remainTransientStoreBufferNumbs": "0",
+		"remainHowManyDataToFlush":        "0 B", "remainHowManyDataToCommit": "0 B",
+		"timerReadBehind": itoa(int64(late / time.Second)), "timerOffsetBehind": "0",
+		"timerCongestNum": itoa(store.Pending()),
 		"timerEnqueueTps": decimal(f.traffic.perSecond(flow{shard: s.ID, event: delayStored})),
 		"timerDequeueTps": decimal(f.traffic.perSecond(flow{shard: s.ID, event: delayDelivered})),
 	}
 	f.addRates(table, s.ID)
 	f.addPutTimes(table, s.ID, store.AppendTimes().Longest)
-	for _, pool := range []string{"sendThreadPoolQueue", "pullThreadPoolQueue", "litePullThreadPoolQueue", "queryThreadPoolQueue", "ackThreadPoolQueue"} {
+	for _, pool := range []string{"sendThreadPoolQueue", "pullThreadPoolQueue", "litePullThreadPoolQueue",
+		"queryThreadPoolQueue", "ackThreadPoolQueue"} {
 		for _, value := range []string{"Size", "Capacity", "HeadWaitTimeMills"} {
 			table[pool+value] = "0"
 		}
@@ -92,9 +101,12 @@ var putTimes = [...]struct {
 	name  string
 	below time.Duration
 }{
-	{"<=0ms", time.Millisecond}, {"0~10ms", 10 * time.Millisecond}, {"10~50ms", 50 * time.Millisecond}, {"50~100ms", 100 * time.Millisecond},
-	{"100~200ms", 200 * time.Millisecond}, {"200~500ms", 500 * time.Millisecond}, {"500ms~1s", time.Second}, {"1~2s", 2 * time.Second},
-	{"2~3s", 3 * time.Second}, {"3~4s", 4 * time.Second}, {"4~5s", 5 * time.Second}, {"5~10s", 10 * time.Second}, {"10s~", 1<<63 - 1},
+	{"<=0ms", time.Millisecond}, {"0~10ms", 10 * time.Millisecond}, {"10~50ms", 50 * time.Millisecond},
+	{"50~100ms", 100 * time.Millisecond},
+	{"100~200ms", 200 * time.Millisecond}, {"200~500ms", 500 * time.Millisecond}, {"500ms~1s", time.Second},
+	{"1~2s", 2 * time.Second},
+	{"2~3s", 3 * time.Second}, {"3~4s", 4 * time.Second}, {"4~5s", 5 * time.Second}, {"5~10s", 10 * time.Second},
+	{"10s~", 1<<63 - 1},
 }
 
 // addPutTimes adds the append latency distribution of the last minute and the maximum since startup.
@@ -107,13 +119,15 @@ func (f *Front) addPutTimes(table map[string]string, id image.ShardID, longest t
 	at := 0
 	for _, class := range putTimes {
 		sum := int64(0)
-		for ; at < len(counts) && (at == len(rocketcore.AppendBounds) || rocketcore.AppendBounds[at] <= class.below); at++ {
+		for ; at < len(counts) &&
+			(at == len(rocketcore.AppendBounds) || rocketcore.AppendBounds[at] <= class.below); at++ {
 			sum += counts[at]
 		}
 		fmt.Fprintf(&b, "[%s]:%d ", class.name, sum)
 	}
 	table["putMessageDistributeTime"] = b.String()
-	table["putLatency99"], table["putLatency999"] = decimal(percentile(counts[:], .99)), decimal(percentile(counts[:], .999))
+	table["putLatency99"], table["putLatency999"] = decimal(percentile(counts[:], .99)),
+		decimal(percentile(counts[:], .999))
 	table["putMessageEntireTimeMax"] = itoa(longest.Milliseconds())
 	table["getMessageEntireTimeMax"] = itoa(time.Duration(f.pullsOf(id).longest.Load()).Milliseconds())
 }
@@ -167,7 +181,8 @@ func decimal(n float64) string { return strconv.FormatFloat(n, 'f', 4, 64) }
 
 // runningFor formats a duration as Apache RocketMQ does.
 func runningFor(d time.Duration) string {
-	return fmt.Sprintf("[ %d days, %d hours, %d minutes, %d seconds ]", d/(24*time.Hour), d/time.Hour%24, d/time.Minute%60, d/time.Second%60)
+	return fmt.Sprintf("[ %d days, %d hours, %d minutes, %d seconds ]", d/(24*time.Hour), d/time.Hour%24,
+		d/time.Minute%60, d/time.Second%60)
 }
 
 // readableBytes formats a byte count as Apache RocketMQ does (MixAll.humanReadableByteCount). Tools parse this format.

@@ -8,7 +8,8 @@ import (
 )
 
 func TestReadableBytes(t *testing.T) {
-	for n, want := range map[int64]string{0: "0 B", 1023: "1023 B", 1024: "1.0 KiB", 1536: "1.5 KiB", 250 << 30: "250.0 GiB", 3 << 40: "3.0 TiB", 1<<63 - 1: "8.0 EiB"} {
+	for n, want := range map[int64]string{0: "0 B", 1023: "1023 B", 1024: "1.0 KiB", 1536: "1.5 KiB",
+		250 << 30: "250.0 GiB", 3 << 40: "3.0 TiB", 1<<63 - 1: "8.0 EiB"} {
 		if got := readableBytes(n); got != want {
 			t.Errorf("%d is %s, want %s", n, got, want)
 		}

@@ -49,8 +49,9 @@ func (r *request) decodeSend() (*Send, error) {
 	s := &Send{
 		Endpoint: r.endpoint(), Client: r.client(), ProducerGroup: h.ProducerGroup, Topic: h.Topic,
 		DefaultTopic: h.DefaultTopic, DefaultQueues: h.DefaultQueues, Broker: h.Broker, QueueID: h.QueueID,
-		SysFlag: h.SysFlag, BornTime: h.BornTime, ReconsumeTimes: h.ReconsumeTimes, MaxReconsumeTimes: -1, FromKafka: h.FromKafka,
-		Batch: h.Batch || remoting.RequestCode(r.Code) == remoting.SendBatchMessage,
+		SysFlag: h.SysFlag, BornTime: h.BornTime, ReconsumeTimes: h.ReconsumeTimes, MaxReconsumeTimes: -1,
+		FromKafka: h.FromKafka,
+		Batch:     h.Batch || remoting.RequestCode(r.Code) == remoting.SendBatchMessage,
 	}
 	if h.HasMaxReconsume {
 		s.MaxReconsumeTimes = h.MaxReconsumeTimes
@@ -234,7 +235,8 @@ func (s *PendingSend) append(img *image.Image) {
 	}
 	a := rocketcore.Append{
 		Queue: s.to.queue, Batch: s.batch.bytes, Memory: s.batch.memory, Attributes: s.batch.attributes,
-		TagHash: s.batch.tagHash, HasTagHash: s.batch.sameTag, Due: s.batch.due, IDHash: message.IDHash(s.batch.uniqueID),
+		TagHash: s.batch.tagHash, HasTagHash: s.batch.sameTag, Due: s.batch.due,
+		IDHash:        message.IDHash(s.batch.uniqueID),
 		LogAppendTime: f.settingsOf(s.to.topic).LogAppendTime,
 	}
 	if p := s.send.prepared; p != nil {
@@ -282,7 +284,8 @@ func (f *Front) checkSend(img *image.Image, s *Send) error {
 	case len(s.Items) == 0:
 		return reject(remoting.MessageIllegal, "the batch is empty")
 	case len(s.Items) > f.options().MaxBatch:
-		return reject(remoting.MessageIllegal, "the batch has %d messages, the limit is %d", len(s.Items), f.options().MaxBatch)
+		return reject(remoting.MessageIllegal, "the batch has %d messages, the limit is %d", len(s.Items),
+			f.options().MaxBatch)
 	}
 	return nil
 }
@@ -322,13 +325,15 @@ func (f *Front) createForSend(ctx context.Context, s *Send) error {
 	if !f.options().AutoCreate || !ok || image.GroupTopic(s.Topic) || s.Topic == templateTopic {
 		return unknown
 	}
-	if s.DefaultQueues > 0 && s.QueueID < s.DefaultQueues { // a client that names a higher queue is using the template's full route
+	if s.DefaultQueues > 0 && s.QueueID < s.DefaultQueues {
+		// a client that names a higher queue is using the template's full route
 		queues = min(queues, s.DefaultQueues)
 	}
 	if broker == "" {
 		queues = perBroker(img, queues)
 	}
-	_, err := controller.EnsureTopic(ctx, f.cluster, controller.NewTopic{Name: s.Topic, Queues: queues, Replicas: -1, Broker: broker}, image.ByRocketMQ)
+	_, err := controller.EnsureTopic(ctx, f.cluster,
+		controller.NewTopic{Name: s.Topic, Queues: queues, Replicas: -1, Broker: broker}, image.ByRocketMQ)
 	return err
 }
 
@@ -364,7 +369,9 @@ func (f *Front) sendQueue(img *image.Image, s *Send) (int32, resolvedQueue, erro
 	at, err := f.find(img, s.Endpoint, s.Topic, s.Broker, queueID)
 	if err == nil && at.topic.Configs[controller.Order] == "true" && !f.isWritable(at.shard.Name) {
 		// Other topics rely on routes alone. For an ordered topic, one more message could arrive out of order.
-		err = reject(remoting.NoPermission, "broker %q is closed for writes (WIPE_WRITE_PERM_OF_BROKER), and topic %q is ordered", at.shard.Name, at.topic.Name)
+		err = reject(remoting.NoPermission,
+			"broker %q is closed for writes (WIPE_WRITE_PERM_OF_BROKER), and topic %q is ordered", at.shard.Name,
+			at.topic.Name)
 	}
 	return queueID, at, err
 }

@@ -14,9 +14,10 @@ import (
 func sendBack(ctx context.Context, r *request) *remoting.Command {
 	fields := r.Reader()
 	b := &SendBack{
-		Endpoint: r.endpoint(), Group: fields.String("group"), Broker: fields.OptionalString("bname"), Position: fields.Int64("offset"),
-		Topic: fields.OptionalString("originTopic"),
-		Level: fields.Int32("delayLevel"), MaxReconsumeTimes: fields.OptionalInt32("maxReconsumeTimes", -1),
+		Endpoint: r.endpoint(), Group: fields.String("group"), Broker: fields.OptionalString("bname"),
+		Position: fields.Int64("offset"),
+		Topic:    fields.OptionalString("originTopic"),
+		Level:    fields.Int32("delayLevel"), MaxReconsumeTimes: fields.OptionalInt32("maxReconsumeTimes", -1),
 		MayRead: func(topic string) error { return r.require(r.front.topicRequirement(image.Read, topic)) },
 	}
 	if err := fields.Err(); err != nil {
@@ -61,7 +62,8 @@ func (f *Front) SendBack(ctx context.Context, b *SendBack) error {
 		return nil // the group is configured to drop failed messages
 	}
 	c := &failure{
-		group: b.Group, endpoint: b.Endpoint, shard: shard, settings: settings, level: b.Level, limit: b.MaxReconsumeTimes,
+		group: b.Group, endpoint: b.Endpoint, shard: shard, settings: settings, level: b.Level,
+		limit: b.MaxReconsumeTimes,
 	}
 	if err := f.readFailed(img, c, b); err != nil {
 		return err
@@ -89,7 +91,9 @@ func (f *Front) readFailed(img *image.Image, c *failure, b *SendBack) error {
 }
 
 // copyFailed builds the copy of one record of a batch. called is the consumer's name for its topic.
-func (f *Front) copyFailed(img *image.Image, c *failure, store *rocketcore.Store, found *rocketcore.Found, ordinal int, called string) error {
+func (f *Front) copyFailed(
+	img *image.Image, c *failure, store *rocketcore.Store, found *rocketcore.Found, ordinal int, called string,
+) error {
 	at := found.Position + message.Position(ordinal)
 	position := int64(at)
 	records, err := store.Records(found)

@@ -71,7 +71,8 @@ func (f *Front) buildBatch(s *Send, to resolvedQueue, queueID int32, host netip.
 			return batch{}, err
 		}
 		if s.Batch && out.due != 0 {
-			return batch{}, reject(remoting.MessageIllegal, "message %d of the batch is delayed: send it individually", i+1)
+			return batch{}, reject(remoting.MessageIllegal, "message %d of the batch is delayed: send it individually",
+				i+1)
 		}
 		hash := message.TagHash(m.Tag())
 		if i == 0 {
@@ -96,7 +97,8 @@ func (f *Front) buildBatch(s *Send, to resolvedQueue, queueID int32, host netip.
 	out.attributes = message.EncodeAttributes(d.attributes)
 	codec, _ := message.CodecNamed(settings.Compression)
 	out.memory = &memory.Block{}
-	out.bytes = message.Build(d.records, message.BuildOptions{Codec: codec, Level: settings.CompressionLevel(), Memory: out.memory})
+	out.bytes = message.Build(d.records,
+		message.BuildOptions{Codec: codec, Level: settings.CompressionLevel(), Memory: out.memory})
 	return out, nil
 }
 
@@ -118,7 +120,8 @@ func keyMissing(s *Send, i int, topic *image.Topic) error {
 	if s.Batch {
 		which = "message " + strconv.Itoa(i+1) + " of the batch"
 	}
-	return reject(remoting.MessageIllegal, "required message key is missing: topic %q is compacted and keeps the newest message of each key, but %s has no KEYS",
+	return reject(remoting.MessageIllegal, "required message key is missing: topic %q is compacted and keeps the "+
+		"newest message of each key, but %s has no KEYS",
 		topic.Name, which)
 }
 
@@ -142,7 +145,8 @@ func (f *Front) checkSize(s *Send, topic *image.Topic) error {
 }
 
 // serverFlags are the system flag bits that only the server sets. They describe how the message is stored.
-const serverFlags = remoting.SysBornHostV6 | remoting.SysStoreHostV6 | remoting.SysTransactional | remoting.SysNeedUnwrap | remoting.SysInnerBatch
+const serverFlags = remoting.SysBornHostV6 | remoting.SysStoreHostV6 | remoting.SysTransactional |
+	remoting.SysNeedUnwrap | remoting.SysInnerBatch
 
 // incoming builds a message from a sent item. Its properties use the draft's memory.
 func (f *Front) incoming(s *Send, item *Item, host netip.AddrPort, d *draft) (message.Message, error) {
@@ -172,8 +176,9 @@ func (f *Front) incoming(s *Send, item *Item, host netip.AddrPort, d *draft) (me
 var serverProperties = map[string]bool{
 	"CLUSTER": true, "MSG_REGION": true, "TRACE_ON": true, "POP_CK": true, "POP_CK_OFFSET": true, "1ST_POP_TIME": true,
 	"REAL_TOPIC": true, "REAL_QID": true, "TRAN_PREPARED_QUEUE_OFFSET": true, "TRANSACTION_CHECK_TIMES": true,
-	"INNER_NUM": true, "INNER_BASE": true, "INNER_MULTI_QUEUE_OFFSET": true, propertyDeadTopic: true, propertyDeadMessageID: true,
-	"MIN_OFFSET": true, "MAX_OFFSET": true, "CONSUME_START_TIME": true, "__CRC32#": true,
+	"INNER_NUM": true, "INNER_BASE": true, "INNER_MULTI_QUEUE_OFFSET": true, propertyDeadTopic: true,
+	propertyDeadMessageID: true,
+	"MIN_OFFSET":          true, "MAX_OFFSET": true, "CONSUME_START_TIME": true, "__CRC32#": true,
 }
 
 // transientProperties is the prefix of properties that clients use only among themselves (class MessageConst).
@@ -184,9 +189,11 @@ func isReserved(name string) bool {
 	return serverProperties[name] || strings.HasPrefix(name, transientProperties)
 }
 
-// incomingProperties decodes the properties of a message and appends them to properties. It drops those that only the server sets. With
-// withID it adds a UNIQ_KEY if there is none: every message of a RocketMQ client has one.
-func (f *Front) incomingProperties(properties []message.Property, encoded string, withID bool) ([]message.Property, error) {
+// incomingProperties decodes the properties of a message and appends them to properties. It drops those that only the
+// server sets. With withID it adds a UNIQ_KEY if there is none: every message of a RocketMQ client has one.
+func (f *Front) incomingProperties(
+	properties []message.Property, encoded string, withID bool,
+) ([]message.Property, error) {
 	size, unique := f.deliveryBytes(), !withID
 	for name, value := range remoting.Properties(encoded) {
 		unique = unique || name == message.PropertyUniqKey

@@ -43,7 +43,8 @@ func TestSendAndPull(t *testing.T) {
 
 		response = c.call(pullRequest(topic, 1, 0))
 		wantCode(t, response, remoting.Success)
-		if response.Remark != "FOUND" || number(t, response, "nextBeginOffset") != 1 || number(t, response, "minOffset") != 0 ||
+		if response.Remark != "FOUND" || number(t, response, "nextBeginOffset") != 1 ||
+			number(t, response, "minOffset") != 0 ||
 			number(t, response, "maxOffset") != 1 || number(t, response, "suggestWhichBrokerId") != 0 {
 			t.Errorf("%s: answer is %+v", name, response)
 		}
@@ -52,12 +53,15 @@ func TestSendAndPull(t *testing.T) {
 			t.Fatalf("%s: %d messages", name, len(list))
 		}
 		m := list[0]
-		if string(m.Body) != "hello" || m.Topic != topic || m.QueueID != 1 || m.QueueOffset != 0 || m.PhysicalOffset != position ||
-			m.Flag != 7 || m.BornTime != 1700000000000 || m.BornHost != hostOf(t, c.conn) || m.StoreHost.String() != n.broker() ||
+		if string(m.Body) != "hello" || m.Topic != topic || m.QueueID != 1 || m.QueueOffset != 0 ||
+			m.PhysicalOffset != position ||
+			m.Flag != 7 || m.BornTime != 1700000000000 || m.BornHost != hostOf(t, c.conn) ||
+			m.StoreHost.String() != n.broker() ||
 			m.StoreTime < 1700000000000 || m.ReconsumeTimes != 0 {
 			t.Errorf("%s: message is %+v", name, m)
 		}
-		for property_, want := range map[string]string{"KEYS": "k1 k2", "TAGS": "ä", "UNIQ_KEY": "U1", "color": "red", "POP_CK": "",
+		for property_, want := range map[string]string{"KEYS": "k1 k2", "TAGS": "ä", "UNIQ_KEY": "U1", "color": "red",
+			"POP_CK":  "",
 			"CLUSTER": "duolog", "MSG_REGION": "DefaultRegion", "TRACE_ON": "true"} {
 			if got := property(m.Properties, property_); got != want {
 				t.Errorf("%s: property %s is %q, want %q", name, property_, got, want)
@@ -72,8 +76,10 @@ func TestSendV1(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 4)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
-	r := remoting.NewRequest(remoting.SendMessage).Field("producerGroup", "pg").Field("topic", "T").Field("queueId", "-1").
-		Field("sysFlag", "0").Field("bornTimestamp", "5").Field("flag", "0").Field("defaultTopic", "TBW102").Field("defaultTopicQueueNums", "4")
+	r := remoting.NewRequest(remoting.SendMessage).Field("producerGroup", "pg").Field("topic", "T").
+		Field("queueId", "-1").
+		Field("sysFlag", "0").Field("bornTimestamp", "5").Field("flag", "0").Field("defaultTopic", "TBW102").
+		Field("defaultTopicQueueNums", "4")
 	response := c.call(r)
 	wantCode(t, response, remoting.Success)
 	if id := field(t, response, "transactionId"); len(id) != 32 {
@@ -95,7 +101,8 @@ func TestSendBatch(t *testing.T) {
 	r.Code = int32(remoting.SendBatchMessage)
 	r.Fields = append(r.Fields, remoting.Field{Name: "m", Value: "true"})
 	for i, tag := range []string{"a", "b", "a"} {
-		r.Body = remoting.AppendBatchItem(r.Body, remoting.BatchItem{Flag: int32(i), Body: fmt.Append(nil, i), Properties: "TAGS\x01" + tag + "\x02"})
+		r.Body = remoting.AppendBatchItem(r.Body,
+			remoting.BatchItem{Flag: int32(i), Body: fmt.Append(nil, i), Properties: "TAGS\x01" + tag + "\x02"})
 	}
 	response := c.call(r)
 	wantCode(t, response, remoting.Success)
@@ -108,16 +115,19 @@ func TestSendBatch(t *testing.T) {
 		t.Fatalf("%d messages", len(list))
 	}
 	for i, m := range list {
-		if want := remoting.OffsetMessageID(m.StoreHost, m.PhysicalOffset); ids[i] != want || m.QueueOffset != int64(i+1) ||
+		if want := remoting.OffsetMessageID(m.StoreHost, m.PhysicalOffset); ids[i] != want ||
+			m.QueueOffset != int64(i+1) ||
 			string(m.Body) != fmt.Sprint(i) || m.Flag != int32(i) || len(property(m.Properties, "UNIQ_KEY")) != 32 {
 			t.Errorf("message %d is %+v, id %s, want %s", i, m, ids[i], want)
 		}
-		if more := property(m.Properties, "CLUSTER") + property(m.Properties, "MSG_REGION") + property(m.Properties, "TRACE_ON"); more != "" {
+		if more := property(m.Properties, "CLUSTER") + property(m.Properties, "MSG_REGION") +
+			property(m.Properties, "TRACE_ON"); more != "" {
 			t.Errorf("message %d has more properties than upstream's: %s", i, more)
 		}
 	}
 	// From the middle of the batch, and by tag.
-	if got := messages(t, c.call(pullRequest("T", 0, 2, remoting.Field{Name: "subscription", Value: "a"}))); len(got) != 1 || got[0].QueueOffset != 3 {
+	if got := messages(t, c.call(pullRequest("T", 0, 2, remoting.Field{Name: "subscription", Value: "a"}))); len(got) !=
+		1 || got[0].QueueOffset != 3 {
 		t.Errorf("by tag: %+v", got)
 	}
 }
@@ -135,7 +145,8 @@ func TestBatchWithoutTrace(t *testing.T) {
 	}
 	wantCode(t, c.call(r), remoting.Success)
 	list := messages(t, c.call(pullRequest("T", 0, 0)))
-	if len(list) != 2 || property(list[0].Properties, "TRACE_ON") != "false" || property(list[1].Properties, "TRACE_ON") != "false" {
+	if len(list) != 2 || property(list[0].Properties, "TRACE_ON") != "false" ||
+		property(list[1].Properties, "TRACE_ON") != "false" {
 		t.Errorf("%+v", list)
 	}
 }
@@ -194,29 +205,46 @@ func TestSendRejections(t *testing.T) {
 		code    remoting.ResponseCode
 		remark  string
 	}{
-		"bad name":       {sendV2("a b", 0, "x", ""), remoting.InvalidParameter, `"a b"`},
-		"no name":        {sendV2("", 0, "x", ""), remoting.InvalidParameter, "name is missing"},
-		"system topic":   {sendV2("SCHEDULE_TOPIC_XXXX", 0, "x", ""), remoting.NoPermission, "system topic"},
-		"template":       {sendV2("TBW102", 0, "x", ""), remoting.TopicNotExist, "TBW102"},
-		"no such queue":  {sendV2("T", 2, "x", ""), remoting.InvalidParameter, "queues 0 to 1"},
-		"too large":      {sendV2("T", 0, strings.Repeat("x", 1001), ""), remoting.MessageIllegal, `message is 1,001 bytes, limit for "T" is 1,000 (max.message.bytes)`},
+		"bad name":      {sendV2("a b", 0, "x", ""), remoting.InvalidParameter, `"a b"`},
+		"no name":       {sendV2("", 0, "x", ""), remoting.InvalidParameter, "name is missing"},
+		"system topic":  {sendV2("SCHEDULE_TOPIC_XXXX", 0, "x", ""), remoting.NoPermission, "system topic"},
+		"template":      {sendV2("TBW102", 0, "x", ""), remoting.TopicNotExist, "TBW102"},
+		"no such queue": {sendV2("T", 2, "x", ""), remoting.InvalidParameter, "queues 0 to 1"},
+		"too large": {
+			sendV2("T", 0, strings.Repeat("x", 1001), ""), remoting.MessageIllegal,
+			`message is 1,001 bytes, limit for "T" is 1,000 (max.message.bytes)`,
+		},
 		"bomb":           {with(sendV2("T", 0, bomb.String(), ""), "f", "1"), remoting.MessageIllegal, "5,000"},
 		"not compressed": {with(sendV2("T", 0, "x", ""), "f", "1"), remoting.MessageIllegal, "compressed"},
 		"no level":       {sendV2("T", 0, "x", "DELAY\x01three\x02"), remoting.MessageIllegal, `DELAY is "three"`},
-		"no time":        {sendV2("T", 0, "x", "TIMER_DELIVER_MS\x01noon\x02"), remoting.MessageIllegal, `TIMER_DELIVER_MS is "noon"`},
+		"no time": {
+			sendV2("T", 0, "x", "TIMER_DELIVER_MS\x01noon\x02"), remoting.MessageIllegal, `TIMER_DELIVER_MS is "noon"`,
+		},
 		"90 days": {sendV2("T", 0, "x", "TIMER_DELAY_SEC\x017776000\x02"), remoting.MessageIllegal,
 			"delay 90d is over the limit 40d (timer.max.delay.ms)"},
-		"an age":        {sendV2("T", 0, "x", "TIMER_DELAY_SEC\x019223372036854775807\x02"), remoting.MessageIllegal, "over the limit 40d"},
-		"an old recall": {sendV2("T", 0, "x", "TIMER_DELAY_SEC\x019\x02TIMER_DEL_UNIQKEY\x01u\x02"), remoting.MessageIllegal, "RECALL_MESSAGE"},
-		"long list":     {sendV2("T", 0, "x", strings.Repeat("a\x01b\x02", 9000)), remoting.MessageIllegal, "properties"},
-		"no number":     {with(sendV2("T", 0, "x", ""), "e", "one"), remoting.InvalidParameter, `field "e" is "one"`},
-		"bad batch":     {with(sendV2("T", 0, "x", ""), "m", "true"), remoting.MessageIllegal, "batch"},
-		"empty batch":   {with(sendV2("T", 0, "", ""), "m", "true"), remoting.MessageIllegal, "empty"},
-		"missing topic": {remoting.NewRequest(remoting.SendMessageV2).Field("a", "g"), remoting.InvalidParameter, `field "b" is missing`},
+		"an age": {
+			sendV2("T", 0, "x", "TIMER_DELAY_SEC\x019223372036854775807\x02"), remoting.MessageIllegal,
+			"over the limit 40d",
+		},
+		"an old recall": {
+			sendV2("T", 0, "x", "TIMER_DELAY_SEC\x019\x02TIMER_DEL_UNIQKEY\x01u\x02"), remoting.MessageIllegal,
+			"RECALL_MESSAGE",
+		},
+		"long list": {
+			sendV2("T", 0, "x", strings.Repeat("a\x01b\x02", 9000)), remoting.MessageIllegal, "properties",
+		},
+		"no number":   {with(sendV2("T", 0, "x", ""), "e", "one"), remoting.InvalidParameter, `field "e" is "one"`},
+		"bad batch":   {with(sendV2("T", 0, "x", ""), "m", "true"), remoting.MessageIllegal, "batch"},
+		"empty batch": {with(sendV2("T", 0, "", ""), "m", "true"), remoting.MessageIllegal, "empty"},
+		"missing topic": {
+			remoting.NewRequest(remoting.SendMessageV2).Field("a", "g"), remoting.InvalidParameter,
+			`field "b" is missing`,
+		},
 	} {
 		response := c.call(tt.request)
 		if remoting.ResponseCode(response.Code) != tt.code || !strings.Contains(response.Remark, tt.remark) {
-			t.Errorf("%s: %v %q, want %v %q", name, remoting.ResponseCode(response.Code), response.Remark, tt.code, tt.remark)
+			t.Errorf("%s: %v %q, want %v %q", name, remoting.ResponseCode(response.Code), response.Remark, tt.code,
+				tt.remark)
 		}
 	}
 	if b, err := n.store.Bounds(queueOf(n, "T", 0)); err != nil || b.End != 0 {
@@ -228,7 +256,8 @@ func TestSendRejections(t *testing.T) {
 func TestAutoCreate(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), func(o *Options) { o.DefaultQueues = 3 })
 	c := dial(t, n.broker(), remoting.EncodingJSON)
-	wantCode(t, c.call(sendV2("fresh", 2, "x", "")), remoting.Success) // the client requests 4 queues, the template has 3
+	// the client requests 4 queues, the template has 3
+	wantCode(t, c.call(sendV2("fresh", 2, "x", "")), remoting.Success)
 	if topic, ok := n.Image().Topic("fresh"); !ok || len(topic.Queues) != 3 {
 		t.Errorf("topic is %+v", topic)
 	}
@@ -239,8 +268,8 @@ func TestAutoCreate(t *testing.T) {
 	wantCode(t, c.call(sendV2("%DLQ%cg", 0, "x", "")), remoting.TopicNotExist)
 }
 
-// TestAutoCreateWithFullTemplateRoute checks that a client that uses the template's full route, ignoring its own requested
-// queue count, finds its queue.
+// TestAutoCreateWithFullTemplateRoute checks that a client that uses the template's full route, ignoring its own
+// requested queue count, finds its queue.
 func TestAutoCreateWithFullTemplateRoute(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
@@ -261,10 +290,12 @@ func TestAutoCreateOff(t *testing.T) {
 	c := dial(t, n.broker(), remoting.EncodingJSON)
 	response := c.call(sendV2("ordrs", 0, "x", ""))
 	wantCode(t, response, remoting.TopicNotExist)
-	if want := `topic "ordrs" does not exist; did you mean "orders"? auto-create is off (auto.create.topics.enable)`; response.Remark != want {
+	if want :=
+		`topic "ordrs" does not exist; did you mean "orders"? auto-create is off (auto.create.topics.enable)`; response.Remark != want {
 		t.Errorf("remark is %q, want %q", response.Remark, want)
 	}
-	wantCode(t, c.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "TBW102")), remoting.TopicNotExist)
+	wantCode(t, c.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "TBW102")),
+		remoting.TopicNotExist)
 }
 
 // A send that arrives while another client's send is creating the topic waits for its queues.
@@ -283,7 +314,8 @@ func TestSendIntoACompressedTopic(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("orders", 1)
 	gzip := "gzip"
-	must.OK(t, controller.AlterTopic(t.Context(), n, controller.ConfigChange{Name: "orders", Ops: []controller.ConfigOp{{Name: "compression.type", Value: &gzip}}}))
+	must.OK(t, controller.AlterTopic(t.Context(), n,
+		controller.ConfigChange{Name: "orders", Ops: []controller.ConfigOp{{Name: "compression.type", Value: &gzip}}}))
 	c := dial(t, n.broker(), remoting.EncodingJSON)
 	wantCode(t, c.call(sendV2("orders", 0, "hello", "TAGS\x01a\x02")), remoting.Success)
 	r, err := n.store.Read(queueOf(n, "orders", 0), 0, rocketcore.ReadOptions{MinOne: true})

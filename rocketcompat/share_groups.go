@@ -81,5 +81,6 @@ func (f *Front) DeadLetter(ctx context.Context, group string, q message.Queue, e
 			queueID = int32(id)
 		}
 	}
-	f.moveExhausted(ctx, &puller{Pull: &Pull{Group: group, Topic: at.topic.Name, QueueID: queueID}, resolvedQueue: at}, exhausted)
+	f.moveExhausted(ctx, &puller{Pull: &Pull{Group: group, Topic: at.topic.Name, QueueID: queueID}, resolvedQueue: at},
+		exhausted)
 }

@@ -33,14 +33,17 @@ func (f *Front) identify(r *request) (err error) {
 // Identify returns the principal of a remoting or gRPC request. accessKey is "" for an unsigned request, and verify
 // reports whether a secret key produced the signature. If the listener does not require signatures, an invalid
 // signature falls back to the connection's principal.
-func (f *Front) Identify(c authorizer.Client, accessKey string, verify func(secret string) bool) (principal string, err error) {
+func (f *Front) Identify(
+	c authorizer.Client, accessKey string, verify func(secret string) bool,
+) (principal string, err error) {
 	required := f.mustSign(c.Listener)
 	if accessKey == "" {
 		if !required || c.Principal != wire.Anonymous {
 			return c.Principal, nil
 		}
 		f.logBadSignature(c, accessKey, "the request is not signed", required)
-		return "", reject(remoting.NoPermission, "the request is not signed: configure the client with an access key and a secret key (a user's name and password)")
+		return "", reject(remoting.NoPermission, "the request is not signed: configure the client with an access key "+
+			"and a secret key (a user's name and password)")
 	}
 	secret, kept := f.secretOf(accessKey)
 	if verify(secret) && kept {
@@ -48,19 +51,23 @@ func (f *Front) Identify(c authorizer.Client, accessKey string, verify func(secr
 	}
 	reason := "the secret key does not match the user's password"
 	if !kept {
-		reason = "the user does not exist, is disabled, or has no password stored for signatures (duolog user add --rocketmq)"
+		reason = "the user does not exist, is disabled, or has no password stored for signatures (duolog user add " +
+			"--rocketmq)"
 	}
 	f.logBadSignature(c, accessKey, reason, required)
 	if !required {
 		return c.Principal, nil
 	}
-	return "", reject(remoting.NoPermission, "signature verification failed: user %q is not enabled for signing, or the secret key is wrong", clip(accessKey))
+	return "", reject(remoting.NoPermission,
+		"signature verification failed: user %q is not enabled for signing, or the secret key is wrong",
+		clip(accessKey))
 }
 
 func (f *Front) logBadSignature(c authorizer.Client, accessKey, reason string, rejected bool) {
 	f.counters.unsigned.Inc()
 	if skipped, ok := f.badSignatures.Allow(f.now()); ok {
-		f.log.Warn("signature verification failed", "access_key", clip(accessKey), "client", c.Address, "listener", c.Listener, "reason", reason, "rejected", rejected, "skipped", skipped)
+		f.log.Warn("signature verification failed", "access_key", clip(accessKey), "client", c.Address, "listener",
+			c.Listener, "reason", reason, "rejected", rejected, "skipped", skipped)
 	}
 }
 

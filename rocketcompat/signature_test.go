@@ -55,12 +55,16 @@ func TestSignatures(t *testing.T) {
 		{"nobody", signed(newRequest(), "carol", "password of carol"), "signature verification failed"},
 		{"no secret", signed(newRequest(), "alice", ""), "signature verification failed"},
 		{"another body", changed, "signature verification failed"},
-		{"another field", signed(newRequest(), "alice", "password of alice").Field("c", "3"), "signature verification failed"},
+		{
+			"another field", signed(newRequest(), "alice", "password of alice").Field("c", "3"),
+			"signature verification failed",
+		},
 		{"no signature", newRequest().Field(remoting.AccessKeyField, "alice"), "signature verification failed"},
 		{"nothing", newRequest(), "not signed"},
 	} {
 		response := broker.call(test.request)
-		if code := remoting.ResponseCode(response.Code); code == remoting.Success != (test.remark == "") || code != remoting.Success && code != remoting.NoPermission ||
+		if code := remoting.ResponseCode(response.Code); code == remoting.Success != (test.remark == "") ||
+			code != remoting.Success && code != remoting.NoPermission ||
 			!strings.Contains(response.Remark, test.remark) {
 			t.Errorf("%s: %v %s", test.name, code, response.Remark)
 		}
@@ -76,7 +80,8 @@ func TestSignatures(t *testing.T) {
 func TestNoCodeIsServedUnsigned(t *testing.T) {
 	_, broker, _ := openSigned(t)
 	for code := range table {
-		if response := broker.call(genericRequest(code)); !strings.Contains(response.Remark, "not signed") && code != remoting.ReleasePort {
+		if response := broker.call(genericRequest(code)); !strings.Contains(response.Remark, "not signed") &&
+			code != remoting.ReleasePort {
 			t.Errorf("%v: %v %s", code, codeOf(response), response.Remark)
 		}
 	}

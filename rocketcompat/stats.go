@@ -36,7 +36,9 @@ func topicStats(r *request) *remoting.Command {
 	table := map[remoting.MessageQueue]remoting.TopicOffset{}
 	queuesOn(t, s, topic, func(name remoting.MessageQueue, q message.Queue) {
 		if b, err := store.Bounds(q); err == nil {
-			table[name] = remoting.TopicOffset{Min: int64(b.Start), Max: int64(b.Stable), LastUpdate: storeTime(store, q, b.Stable-1)}
+			table[name] = remoting.TopicOffset{
+				Min: int64(b.Start), Max: int64(b.Stable), LastUpdate: storeTime(store, q, b.Stable-1),
+			}
 		}
 	})
 	return r.body(remoting.AppendTopicStats(nil, table, f.traffic.perSecond(flow{shard: s.ID, topic: t.ID})), nil)

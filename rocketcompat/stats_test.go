@@ -12,13 +12,15 @@ import (
 
 func commitOffset(t testing.TB, c *testClient, group, topic string, queue int, offset int64) {
 	t.Helper()
-	wantCode(t, c.call(remoting.NewRequest(remoting.UpdateConsumerOffset).Field("consumerGroup", group).Field("topic", topic).
-		IntField("queueId", int64(queue)).IntField("commitOffset", offset)), remoting.Success)
+	wantCode(t,
+		c.call(remoting.NewRequest(remoting.UpdateConsumerOffset).Field("consumerGroup", group).Field("topic", topic).
+			IntField("queueId", int64(queue)).IntField("commitOffset", offset)), remoting.Success)
 }
 
 func queryOffsetOf(t testing.TB, c *testClient, group, topic string, queue int) int64 {
 	t.Helper()
-	response := c.call(remoting.NewRequest(remoting.QueryConsumerOffset).Field("consumerGroup", group).Field("topic", topic).
+	response := c.call(remoting.NewRequest(remoting.QueryConsumerOffset).Field("consumerGroup", group).
+		Field("topic", topic).
 		IntField("queueId", int64(queue)).Field("setZeroIfNotFound", "false"))
 	wantCode(t, response, remoting.Success)
 	return number(t, response, "offset")
@@ -55,40 +57,72 @@ func TestStats(t *testing.T) {
 		return r
 	}
 	offset := func(q string, broker, consumer, last int64) string {
-		return fmt.Sprintf(`%s:{"brokerOffset":%d,"consumerOffset":%d,"lastTimestamp":%d,"pullOffset":%d}`, q, broker, consumer, last, consumer)
+		return fmt.Sprintf(`%s:{"brokerOffset":%d,"consumerOffset":%d,"lastTimestamp":%d,"pullOffset":%d}`, q, broker,
+			consumer, last, consumer)
 	}
 	for _, test := range []struct {
 		request *remoting.Command
 		code    remoting.ResponseCode
 		body    string // expected prefix
 	}{
-		{query(remoting.GetTopicStatsInfo, with("topic", "T")), remoting.Success, fmt.Sprintf(`{"offsetTable":{%s:{"lastUpdateTimestamp":%d,"maxOffset":5,"minOffset":0},`+
-			`%s:{"lastUpdateTimestamp":0,"maxOffset":0,"minOffset":0}},"topicPutTps":0.0}`, q0, times[4], q1)},
+		{query(remoting.GetTopicStatsInfo, with("topic", "T")), remoting.Success,
+			fmt.Sprintf(`{"offsetTable":{%s:{"lastUpdateTimestamp":%d,"maxOffset":5,"minOffset":0},`+
+				`%s:{"lastUpdateTimestamp":0,"maxOffset":0,"minOffset":0}},"topicPutTps":0.0}`, q0, times[4], q1)},
 		{query(remoting.GetTopicStatsInfo, with("topic", "none")), remoting.TopicNotExist, ""},
-		{query(remoting.GetConsumeStats, with("consumerGroup", "g")), remoting.Success, `{"consumeTps":0.0,"offsetTable":{` +
-			offset(q0, 5, 3, times[2]) + "," + offset(q1, 0, 0, 0) + "," + offset(u0, 0, 0, 0) + "}}"},
+		{query(remoting.GetConsumeStats, with("consumerGroup", "g")), remoting.Success,
+			`{"consumeTps":0.0,"offsetTable":{` +
+				offset(q0, 5, 3, times[2]) + "," + offset(q1, 0, 0, 0) + "," + offset(u0, 0, 0, 0) + "}}"},
 		{query(remoting.GetConsumeStats, with("consumerGroup", "g"), with("topicList", "U;V")), remoting.Success,
 			`{"consumeTps":0.0,"offsetTable":{` + offset(u0, 0, 0, 0) + "}}"},
-		{query(remoting.GetConsumeStats, with("consumerGroup", "nobody")), remoting.Success, `{"consumeTps":0.0,"offsetTable":{}}`},
+		{
+			query(remoting.GetConsumeStats, with("consumerGroup", "nobody")), remoting.Success,
+			`{"consumeTps":0.0,"offsetTable":{}}`,
+		},
 		{query(remoting.GetConsumeStats, with("consumerGroup", "nobody"), with("topic", "T")), remoting.Success,
 			`{"consumeTps":0.0,"offsetTable":{` + offset(q0, 5, 0, 0) + "," + offset(q1, 0, 0, 0) + "}}"},
-		{query(remoting.GetConsumeStats, with("consumerGroup", "online"), with("topic", "U")), remoting.Success, `{"consumeTps":0.0,"offsetTable":{}}`},
+		{
+			query(remoting.GetConsumeStats, with("consumerGroup", "online"), with("topic", "U")), remoting.Success,
+			`{"consumeTps":0.0,"offsetTable":{}}`,
+		},
 		{query(remoting.GetConsumeStats, with("consumerGroup", "online"), with("topicList", "U")), remoting.Success,
 			`{"consumeTps":0.0,"offsetTable":{` + offset(u0, 0, 0, 0) + "}}"},
-		{query(remoting.QueryTopicConsumeByWho, with("topic", "T")), remoting.Success, `{"groupList":["g","h","online"]}`},
-		{query(remoting.QueryTopicsByConsumer, with("group", "g")), remoting.Success, `{"brokerAddr":null,"topicList":["T","U"]}`},
+		{
+			query(remoting.QueryTopicConsumeByWho, with("topic", "T")), remoting.Success,
+			`{"groupList":["g","h","online"]}`,
+		},
+		{
+			query(remoting.QueryTopicsByConsumer, with("group", "g")), remoting.Success,
+			`{"brokerAddr":null,"topicList":["T","U"]}`,
+		},
 		{query(remoting.QuerySubscriptionByConsumer, with("group", "online"), with("topic", "T")), remoting.Success,
 			`{"group":"online","subscriptionData":{"classFilterMode":false,"codeSet":[],"expressionType":"TAG","subString":"*",`},
-		{query(remoting.QuerySubscriptionByConsumer, with("group", "g"), with("topic", "T")), remoting.Success, `{"group":"g","topic":"T"}`},
+		{
+			query(remoting.QuerySubscriptionByConsumer, with("group", "g"), with("topic", "T")), remoting.Success,
+			`{"group":"g","topic":"T"}`,
+		},
 		{query(remoting.QueryConsumeTimeSpan, with("group", "g"), with("topic", "T")), remoting.Success,
-			fmt.Sprintf(`{"consumeTimeSpanSet":[{"messageQueue":%s,"minTimeStamp":%d,"maxTimeStamp":%d,"consumeTimeStamp":%d,"delayTime":`, q0, times[0], times[4], times[2])},
+			fmt.Sprintf(
+				`{"consumeTimeSpanSet":[{"messageQueue":%s,"minTimeStamp":%d,"maxTimeStamp":%d,"consumeTimeStamp":%d,"delayTime":`, q0, times[0], times[4], times[2])},
 		{query(remoting.QueryCorrectionOffset, with("topic", "T")), remoting.Success, `{"correctionOffsets":{"0":2}}`},
-		{query(remoting.QueryCorrectionOffset, with("topic", "T"), with("filterGroups", "h")), remoting.Success, `{"correctionOffsets":{"0":3}}`},
-		{query(remoting.QueryCorrectionOffset, with("topic", "T"), with("compareGroup", "g")), remoting.Success, `{"correctionOffsets":{"0":9223372036854775807}}`},
-		{query(remoting.CloneGroupOffset, with("srcGroup", "g"), with("destGroup", "clone"), with("topic", "T")), remoting.Success, ``},
-		{query(remoting.GetAllConsumerOffset), remoting.Success, `{"dataVersion":{"counter":0,"stateVersion":0,"timestamp":0},` +
-			`"offsetTable":{"T@clone":{"0":3},"T@g":{"0":3},"T@h":{"0":2},"U@g":{"0":0}}}`},
-		{query(remoting.GetAllProducerInfo), remoting.Success, `{"data":{"pg":[{"clientId":"a@1","language":"GO","lastUpdateTimestamp":`},
+		{
+			query(remoting.QueryCorrectionOffset, with("topic", "T"), with("filterGroups", "h")), remoting.Success,
+			`{"correctionOffsets":{"0":3}}`,
+		},
+		{
+			query(remoting.QueryCorrectionOffset, with("topic", "T"), with("compareGroup", "g")), remoting.Success,
+			`{"correctionOffsets":{"0":9223372036854775807}}`,
+		},
+		{
+			query(remoting.CloneGroupOffset, with("srcGroup", "g"), with("destGroup", "clone"), with("topic", "T")),
+			remoting.Success, ``,
+		},
+		{query(remoting.GetAllConsumerOffset), remoting.Success,
+			`{"dataVersion":{"counter":0,"stateVersion":0,"timestamp":0},` +
+				`"offsetTable":{"T@clone":{"0":3},"T@g":{"0":3},"T@h":{"0":2},"U@g":{"0":0}}}`},
+		{
+			query(remoting.GetAllProducerInfo), remoting.Success,
+			`{"data":{"pg":[{"clientId":"a@1","language":"GO","lastUpdateTimestamp":`,
+		},
 	} {
 		response := c.call(test.request)
 		code := remoting.RequestCode(test.request.Code)
@@ -128,10 +162,12 @@ func TestResetWhileAPullWaits(t *testing.T) {
 	wantCode(t, member.call(heartbeat), remoting.Success)
 	member.awaitPush() // notification of its own join
 	pulling := member.start(pullRequest("T", 0, 3, with("sysFlag", "6"), with("suspendTimeoutMillis", "60000")))
-	wantCode(t, other.call(remoting.NewRequest(remoting.InvokeBrokerToResetOffset).Field("topic", "T").Field("group", "cg").
-		Field("timestamp", "0").Field("isForce", "true")), remoting.Success)
+	wantCode(t,
+		other.call(remoting.NewRequest(remoting.InvokeBrokerToResetOffset).Field("topic", "T").Field("group", "cg").
+			Field("timestamp", "0").Field("isForce", "true")), remoting.Success)
 	response := member.await(pulling)
-	if wantCode(t, response, remoting.PullOffsetMoved); response.Remark != "OFFSET_RESET" || number(t, response, "nextBeginOffset") != 0 {
+	if wantCode(t, response, remoting.PullOffsetMoved); response.Remark != "OFFSET_RESET" ||
+		number(t, response, "nextBeginOffset") != 0 {
 		t.Errorf("the pull is answered %+v", response)
 	}
 	wantCode(t, other.call(heartbeatRequest("b@2", "cg", "*")), remoting.Success)
@@ -149,7 +185,8 @@ func TestResetOffset(t *testing.T) {
 		wantCode(t, c.call(sendV2("T", 0, "x", "")), remoting.Success)
 	}
 	reset := func(fields ...remoting.Field) *remoting.Command {
-		r := remoting.NewRequest(remoting.InvokeBrokerToResetOffset).Field("topic", "T").Field("group", "cg").Field("timestamp", "0").Field("isForce", "true")
+		r := remoting.NewRequest(remoting.InvokeBrokerToResetOffset).Field("topic", "T").Field("group", "cg").
+			Field("timestamp", "0").Field("isForce", "true")
 		r.Fields = append(r.Fields, fields...)
 		return tool.call(r)
 	}
@@ -160,16 +197,19 @@ func TestResetOffset(t *testing.T) {
 	commitOffset(t, c, "cg", "T", 0, 8)
 	response := reset()
 	wantCode(t, response, remoting.Success)
-	want := `{"offsetTable":{{"brokerName":"broker-a","queueId":0,"topic":"T"}:0,{"brokerName":"broker-a","queueId":1,"topic":"T"}:0}}`
+	want :=
+		`{"offsetTable":{{"brokerName":"broker-a","queueId":0,"topic":"T"}:0,{"brokerName":"broker-a","queueId":1,"topic":"T"}:0}}`
 	if string(response.Body) != want {
 		t.Errorf("offsets are %s", response.Body)
 	}
 	notice := c.awaitPush()
-	if remoting.RequestCode(notice.Code) != remoting.ResetConsumerClientOffset || field(t, notice, "group") != "cg" || string(notice.Body) != want {
+	if remoting.RequestCode(notice.Code) != remoting.ResetConsumerClientOffset || field(t, notice, "group") != "cg" ||
+		string(notice.Body) != want {
 		t.Errorf("the member is told %+v", notice)
 	}
 	commitOffset(t, c, "cg", "T", 0, 9)
-	wantCode(t, c.call(pullRequest("T", 0, 9, with("sysFlag", "5"), with("commitOffset", "9"))), remoting.PullOffsetMoved)
+	wantCode(t, c.call(pullRequest("T", 0, 9, with("sysFlag", "5"), with("commitOffset", "9"))),
+		remoting.PullOffsetMoved)
 	if got := queryOffsetOf(t, tool, "cg", "T", 0); got != 0 {
 		t.Errorf("progress is %d after it was reset to 0", got)
 	}
@@ -196,7 +236,8 @@ func TestResetOffset(t *testing.T) {
 		{"-1", "0", "12", remoting.SystemError, 10},
 		{"-1", "7", "1", remoting.SystemError, 10},
 	} {
-		wantCode(t, reset(with("timestamp", test.timestamp), with("queueId", test.queue), with("offset", test.offset)), test.code)
+		wantCode(t, reset(with("timestamp", test.timestamp), with("queueId", test.queue), with("offset", test.offset)),
+			test.code)
 		if got := queryOffsetOf(t, tool, "cg", "T", 0); got != test.want {
 			t.Errorf("reset to %+v: progress is %d", test, got)
 		}
@@ -210,7 +251,8 @@ func TestRequestsAreRelayedToClients(t *testing.T) {
 	c, tool := dial(t, n.broker(), remoting.EncodingBinary), dial(t, n.broker(), remoting.EncodingJSON)
 	wantCode(t, c.call(heartbeatRequest("a@1", "cg", "*")), remoting.Success)
 	c.awaitPush()
-	info := remoting.NewRequest(remoting.GetConsumerRunningInfo).Field("consumerGroup", "cg").Field("clientId", "a@1").Field("jstackEnable", "true")
+	info := remoting.NewRequest(remoting.GetConsumerRunningInfo).Field("consumerGroup", "cg").Field("clientId", "a@1").
+		Field("jstackEnable", "true")
 	status := remoting.NewRequest(remoting.InvokeBrokerToGetConsumerStatus).Field("topic", "T").Field("group", "cg")
 	for _, test := range []struct {
 		request         *remoting.Command
@@ -218,7 +260,8 @@ func TestRequestsAreRelayedToClients(t *testing.T) {
 		response, relay string
 	}{
 		{info, remoting.GetConsumerRunningInfo, `{mqTable:{{"a":1}:2}, "x" : 1}`, `{mqTable:{{"a":1}:2}, "x" : 1}`},
-		{status, remoting.GetConsumerStatusFromClient, `{"messageQueueTable":{{"brokerName":"broker-a","queueId":0,"topic":"T"}:7}}`,
+		{status, remoting.GetConsumerStatusFromClient,
+			`{"messageQueueTable":{{"brokerName":"broker-a","queueId":0,"topic":"T"}:7}}`,
 			`{"consumerTable":{"a@1":{{"brokerName":"broker-a","queueId":0,"topic":"T"}:7}},"messageQueueTable":{}}`},
 	} {
 		pending := tool.start(test.request)
@@ -236,11 +279,13 @@ func TestRequestsAreRelayedToClients(t *testing.T) {
 		}
 	}
 	sent := tool.call(sendV2("T", 0, "consume me", ""))
-	directly := remoting.NewRequest(remoting.ConsumeMessageDirectly).Field("consumerGroup", "cg").Field("clientId", "a@1").
+	directly := remoting.NewRequest(remoting.ConsumeMessageDirectly).Field("consumerGroup", "cg").
+		Field("clientId", "a@1").
 		Field("msgId", field(t, sent, "msgId")) // tools omit the message's broker
 	pending := tool.start(directly)
 	relayed := c.awaitPush()
-	if m, _, err := remoting.DecodeMessage(relayed.Body); err != nil || string(m.Body) != "consume me" || field(t, relayed, "brokerName") != "broker-a" {
+	if m, _, err := remoting.DecodeMessage(relayed.Body); err != nil || string(m.Body) != "consume me" ||
+		field(t, relayed, "brokerName") != "broker-a" {
 		t.Errorf("the client is asked %+v", relayed)
 	}
 	verdict := relayed.Response(remoting.Success, "")
@@ -249,7 +294,8 @@ func TestRequestsAreRelayedToClients(t *testing.T) {
 	if response := tool.await(pending); string(response.Body) != string(verdict.Body) {
 		t.Errorf("the answer is %+v", response)
 	}
-	wantCode(t, tool.call(remoting.NewRequest(remoting.ConsumeMessageDirectly).Field("consumerGroup", "cg").Field("clientId", "a@1").
+	wantCode(t, tool.call(remoting.NewRequest(remoting.ConsumeMessageDirectly).Field("consumerGroup", "cg").
+		Field("clientId", "a@1").
 		Field("msgId", "no id")), remoting.InvalidParameter)
 	pending = tool.start(info)
 	c.reply(c.awaitPush().Response(remoting.SystemError, "no time"))
@@ -258,8 +304,10 @@ func TestRequestsAreRelayedToClients(t *testing.T) {
 	if !strings.Contains(got.Remark, "no time") {
 		t.Errorf("remark is %q", got.Remark)
 	}
-	wantCode(t, tool.call(remoting.NewRequest(remoting.GetConsumerRunningInfo).Field("consumerGroup", "cg").Field("clientId", "b@1")), remoting.SystemError)
-	wantCode(t, tool.call(remoting.NewRequest(remoting.InvokeBrokerToGetConsumerStatus).Field("topic", "T").Field("group", "nobody")), remoting.SystemError)
+	wantCode(t, tool.call(remoting.NewRequest(remoting.GetConsumerRunningInfo).Field("consumerGroup", "cg").
+		Field("clientId", "b@1")), remoting.SystemError)
+	wantCode(t, tool.call(remoting.NewRequest(remoting.InvokeBrokerToGetConsumerStatus).Field("topic", "T").
+		Field("group", "nobody")), remoting.SystemError)
 	pending = tool.start(info)
 	c.awaitPush()
 	_ = c.conn.Close()

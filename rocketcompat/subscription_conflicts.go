@@ -15,13 +15,15 @@ func (c *clients) warnOnConflict(group string, m *member, members map[Session]*m
 		return
 	}
 	for _, other := range members {
-		if other == m || len(other.subscriptions) == 0 || other.model == remoting.Broadcasting || m.isSameClient(other.client) {
+		if other == m || len(other.subscriptions) == 0 || other.model == remoting.Broadcasting ||
+			m.isSameClient(other.client) {
 			continue
 		}
 		if description := describeConflict(retryTopic(group), m, other); description != "" {
 			c.counters.conflicts.Inc()
 			c.log.Warn("inconsistent subscriptions in group; some messages will not be consumed",
-				"group", group, "conflict", description, "first", other.sessionOf.Remote(), "second", m.sessionOf.Remote())
+				"group", group, "conflict", description, "first", other.sessionOf.Remote(), "second",
+				m.sessionOf.Remote())
 			return
 		}
 	}
@@ -32,7 +34,8 @@ func (c *clients) warnOnConflict(group string, m *member, members map[Session]*m
 func (c *clients) warnOnInvalidSubscription(group string, m *member) {
 	for topic, w := range m.subscriptions {
 		if w.err != nil {
-			c.log.Warn("invalid subscription; consumer will receive no messages", "group", group, "topic", clip(topic), "client_id", m.id, "reason", w.err)
+			c.log.Warn("invalid subscription; consumer will receive no messages", "group", group, "topic", clip(topic),
+				"client_id", m.id, "reason", w.err)
 		}
 	}
 }
@@ -40,7 +43,8 @@ func (c *clients) warnOnInvalidSubscription(group string, m *member) {
 // isSameClient reports whether another connection belongs to the same client. A client has one connection to each
 // listener of each node, and sends changes to them one at a time.
 func (cl *client) isSameClient(other *client) bool {
-	return cl.id == other.id && (cl.remote != other.remote || cl.sessionOf.ListenerName() != other.sessionOf.ListenerName())
+	return cl.id == other.id &&
+		(cl.remote != other.remote || cl.sessionOf.ListenerName() != other.sessionOf.ListenerName())
 }
 
 // describeConflict describes how two members' subscriptions differ, or returns "". The group's retry topic is ignored:
@@ -48,12 +52,14 @@ func (cl *client) isSameClient(other *client) bool {
 func describeConflict(retries string, a, b *member) string {
 	for topic, w := range a.subscriptions {
 		if topic != retries && !w.same(b.subscriptions[topic]) {
-			return fmt.Sprintf("topic %q: %q subscribes to %s, but %q subscribes to %s", clip(topic), a.id, w.describe(), b.id, b.subscriptions[topic].describe())
+			return fmt.Sprintf("topic %q: %q subscribes to %s, but %q subscribes to %s", clip(topic), a.id,
+				w.describe(), b.id, b.subscriptions[topic].describe())
 		}
 	}
 	for topic, w := range b.subscriptions {
 		if topic != retries && a.subscriptions[topic] == nil {
-			return fmt.Sprintf("topic %q: %q subscribes to nothing, but %q subscribes to %s", clip(topic), a.id, b.id, w.describe())
+			return fmt.Sprintf("topic %q: %q subscribes to nothing, but %q subscribes to %s", clip(topic), a.id, b.id,
+				w.describe())
 		}
 	}
 	return ""

@@ -48,7 +48,8 @@ func (r *request) throttled(e entry) remoting.Result {
 }
 
 func (r *request) take(limit string, amount float64) time.Duration {
-	return r.front.quotas.Take(r.front.cluster.Image(), quota.Client{User: strings.TrimPrefix(r.principal, "User:"), NoID: true}, limit, amount)
+	return r.front.quotas.Take(r.front.cluster.Image(),
+		quota.Client{User: strings.TrimPrefix(r.principal, "User:"), NoID: true}, limit, amount)
 }
 
 // takeAhead charges the bytes that a request sends, or the queues that it creates or deletes.
@@ -61,7 +62,8 @@ func (r *request) takeAhead() time.Duration {
 		return 0
 	}
 	switch remoting.RequestCode(r.Code) {
-	case remoting.SendMessage, remoting.SendMessageV2, remoting.SendBatchMessage, remoting.SendReplyMessage, remoting.SendReplyMessageV2:
+	case remoting.SendMessage, remoting.SendMessageV2, remoting.SendBatchMessage, remoting.SendReplyMessage,
+		remoting.SendReplyMessageV2:
 		bytes := len(r.Body)
 		for _, field := range r.Fields { // includes the message's properties
 			bytes += len(field.Value)

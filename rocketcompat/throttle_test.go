@@ -40,22 +40,37 @@ func TestQuotasSlowClients(t *testing.T) {
 		code    remoting.ResponseCode
 	}
 	for name, steps := range map[string][]step{
-		"sends": {{send(1000), 0, remoting.Success}, {send(100), time.Second, remoting.Success}, {send(5000), maxHoldBack, remoting.Success}},
-		"pulls": {{poll, 5 * time.Second, remoting.Success}, {pullRequest("T", 0, 0, with("sysFlag", "0")), maxHoldBack, remoting.Success}, {poll, 15 * time.Second, remoting.Success}},
-		"pops":  {{pop, 0, remoting.Success}, {pop, 3 * time.Second, remoting.PollingTimeout}, {pop, 2 * time.Second, remoting.PollingTimeout}, {pop, 0, remoting.Success}},
+		"sends": {
+			{send(1000), 0, remoting.Success}, {send(100), time.Second, remoting.Success},
+			{send(5000), maxHoldBack, remoting.Success},
+		},
+		"pulls": {
+			{poll, 5 * time.Second, remoting.Success}, {pullRequest("T", 0, 0, with("sysFlag", "0")), maxHoldBack,
+				remoting.Success}, {poll, 15 * time.Second, remoting.Success},
+		},
+		"pops": {
+			{pop, 0, remoting.Success}, {pop, 3 * time.Second, remoting.PollingTimeout},
+			{pop, 2 * time.Second, remoting.PollingTimeout}, {pop, 0, remoting.Success},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				img, err := new(image.Image).Apply(&image.Quota{
-					Entity: image.QuotaEntity{User: image.QuotaOf("alice")}, Limits: map[string]float64{controller.ProducerByteRate: 100, controller.ConsumerByteRate: 100},
+					Entity: image.QuotaEntity{User: image.QuotaOf("alice")},
+					Limits: map[string]float64{controller.ProducerByteRate: 100, controller.ConsumerByteRate: 100},
 				})
 				must.OK(t, err)
 				f := &Front{cluster: withImage{img: img}, quotas: new(quota.Limits)}
-				found := serves(now(func(r *request) *remoting.Command { return r.body([]byte(strings.Repeat("x", 1500)), nil) }), "")
+				found := serves(now(func(r *request) *remoting.Command {
+					return r.body([]byte(strings.Repeat("x", 1500)), nil)
+				}), "")
 				for i, s := range steps {
-					r, began := &request{Request: &remoting.Request{Command: s.request}, front: f, conn: openConnection{}, principal: "User:alice"}, time.Now()
-					if code := codeOf(r.throttled(found).Await(t.Context())); code != s.code || time.Since(began) != s.late {
-						t.Errorf("request %d: %v after %v, want %v after %v", i+1, code, time.Since(began), s.code, s.late)
+					r, began := &request{Request: &remoting.Request{Command: s.request}, front: f,
+						conn: openConnection{}, principal: "User:alice"}, time.Now()
+					if code := codeOf(r.throttled(found).Await(t.Context())); code != s.code ||
+						time.Since(began) != s.late {
+						t.Errorf("request %d: %v after %v, want %v after %v", i+1, code, time.Since(began), s.code,
+							s.late)
 					}
 				}
 			})

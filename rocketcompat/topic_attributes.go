@@ -14,29 +14,42 @@ import (
 
 // attribute is a RocketMQ attribute that has no duolog config, or whose values have different names.
 type attribute struct {
-	config      string            // the config that it sets; "" if none
-	values      map[string]string // maps each supported value to the config's value; the mapped value is unused without a config
-	unsupported string            // error message for unsupported values
+	config string // the config that it sets; "" if none
+	// maps each supported value to the config's value; the mapped value is unused without a config
+	values      map[string]string
+	unsupported string // error message for unsupported values
 }
 
 var attributes = map[string]attribute{
-	image.CleanupPolicy: {image.CleanupPolicy, map[string]string{"DELETE": image.DeletePolicy, "COMPACTION": image.CompactPolicy}, "only DELETE and COMPACTION are supported"},
+	image.CleanupPolicy: {
+		image.CleanupPolicy, map[string]string{"DELETE": image.DeletePolicy, "COMPACTION": image.CompactPolicy},
+		"only DELETE and COMPACTION are supported",
+	},
 	image.MessageType: {image.MessageType, map[string]string{
-		image.NormalMessages: image.NormalMessages, image.FIFOMessages: image.FIFOMessages, image.DelayMessages: image.DelayMessages,
-		image.TransactionMessages: image.TransactionMessages, image.MixedMessages: image.MixedMessages, image.UnspecifiedMessages: image.UnspecifiedMessages,
-		image.PriorityMessages: image.PriorityMessages,
+		image.NormalMessages: image.NormalMessages, image.FIFOMessages: image.FIFOMessages,
+		image.DelayMessages:       image.DelayMessages,
+		image.TransactionMessages: image.TransactionMessages, image.MixedMessages: image.MixedMessages,
+		image.UnspecifiedMessages: image.UnspecifiedMessages,
+		image.PriorityMessages:    image.PriorityMessages,
 	}, "NORMAL, FIFO, DELAY, TRANSACTION, PRIORITY, MIXED and UNSPECIFIED are supported; " + noLiteTopics},
-	"queue.type":            {"", map[string]string{"SimpleCQ": ""}, "queues have a single index format, which also covers batches; only SimpleCQ is supported"},
-	"reserve.time":          {"", map[string]string{"-1": ""}, "tiered storage is not supported; " + image.RetentionMs + " controls retention, and only -1 is accepted"},
+	"queue.type": {
+		"", map[string]string{"SimpleCQ": ""},
+		"queues have a single index format, which also covers batches; only SimpleCQ is supported",
+	},
+	"reserve.time": {
+		"", map[string]string{"-1": ""},
+		"tiered storage is not supported; " + image.RetentionMs + " controls retention, and only -1 is accepted",
+	},
 	"lite.topic.expiration": {"", map[string]string{"-1": ""}, "lite topics are not supported; only -1 is accepted"},
 }
 
-// attributeChanges translates changes of attributes ("+name": value, "-name") to changes of an existing topic's configs and to a new topic's
-// configs.
+// attributeChanges translates changes of attributes ("+name": value, "-name") to changes of an existing topic's configs
+// and to a new topic's configs.
 func attributeChanges(changes map[string]string) (ops []controller.ConfigOp, configs []controller.Config, err error) {
 	for change, value := range changes {
 		if len(change) < 2 || change[0] != '+' && change[0] != '-' {
-			return nil, nil, reject(remoting.InvalidParameter, "attribute %q: a change must begin with + or -", clip(change))
+			return nil, nil, reject(remoting.InvalidParameter, "attribute %q: a change must begin with + or -",
+				clip(change))
 		}
 		name, value := change[1:], strings.TrimSpace(value)
 		known, special := attributes[name]
@@ -49,7 +62,8 @@ func attributeChanges(changes map[string]string) (ops []controller.ConfigOp, con
 			continue
 		case !special, known.config != "" && value == strings.ToLower(value): // already a value of the duolog config
 		case !possible:
-			return nil, nil, reject(remoting.InvalidParameter, "attribute %s=%s: %s", name, clip(value), known.unsupported)
+			return nil, nil, reject(remoting.InvalidParameter, "attribute %s=%s: %s", name, clip(value),
+				known.unsupported)
 		case known.config == "":
 			continue // this is the fixed behavior
 		default:

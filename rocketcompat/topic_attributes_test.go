@@ -36,7 +36,8 @@ func TestAttributes(t *testing.T) {
 				sets = op.Name + "=" + *op.Value
 			}
 		}
-		if rejected := err != nil; sets != tc.sets || rejected != (tc.rejected != "") || rejected && !strings.Contains(err.Error(), tc.rejected) {
+		if rejected := err != nil; sets != tc.sets || rejected != (tc.rejected != "") ||
+			rejected && !strings.Contains(err.Error(), tc.rejected) {
 			t.Errorf("%s=%s sets %q, %v", tc.change, tc.value, sets, err)
 		}
 		if created := len(configs) == 1; created != strings.Contains(tc.sets, "=") {

@@ -19,7 +19,8 @@ func createTopic(ctx context.Context, r *request) *remoting.Command {
 	setup := topicSetup{
 		Name:       fields.String("topic"),
 		ReadQueues: fields.Int32("readQueueNums"), WriteQueues: fields.Int32("writeQueueNums"),
-		Perm: fields.OptionalInt32("perm", remoting.PermRead|remoting.PermWrite), Order: fields.OptionalBool("order", false),
+		Perm:       fields.OptionalInt32("perm", remoting.PermRead|remoting.PermWrite),
+		Order:      fields.OptionalBool("order", false),
 		Attributes: map[string]string{},
 	}
 	for _, change := range splitNames(fields.OptionalString("attributes"), ",") {
@@ -40,7 +41,8 @@ func createTopics(ctx context.Context, r *request) *remoting.Command {
 	}
 	for _, t := range list.Topics {
 		setup := topicSetup{
-			Name: t.Name, ReadQueues: int32(t.ReadQueues), WriteQueues: int32(t.WriteQueues), Perm: int32(t.Perm), Order: t.Order,
+			Name: t.Name, ReadQueues: int32(t.ReadQueues), WriteQueues: int32(t.WriteQueues), Perm: int32(t.Perm),
+			Order:      t.Order,
 			Attributes: t.Attributes,
 		}
 		if err := r.front.setTopic(ctx, r.endpoint(), setup); err != nil {
@@ -108,12 +110,14 @@ func (f *Front) setTopic(ctx context.Context, endpoint Endpoint, t topicSetup) e
 	img := f.cluster.Image()
 	broker, queues := f.addressedName(img, endpoint), max(t.ReadQueues, t.WriteQueues)
 	have, ok := img.Resolve(t.Name)
-	if !ok && image.GroupTopic(t.Name) { // operators may create group topics in advance; they must exist on every broker
+	if !ok && image.GroupTopic(t.Name) {
+		// operators may create group topics in advance; they must exist on every broker
 		_, group, _ := strings.Cut(t.Name[1:], "%")
 		if err := checkGroup(group); err != nil {
 			return err
 		}
-		if have, err = controller.EnsureTopic(ctx, f.cluster, controller.NewTopic{Name: t.Name, Queues: perBroker(img, 1), Replicas: -1, Internal: true}, image.ByRocketMQ); err != nil {
+		if have, err = controller.EnsureTopic(ctx, f.cluster, controller.NewTopic{Name: t.Name,
+			Queues: perBroker(img, 1), Replicas: -1, Internal: true}, image.ByRocketMQ); err != nil {
 			return err
 		}
 		ok = true
@@ -122,7 +126,10 @@ func (f *Front) setTopic(ctx context.Context, endpoint Endpoint, t topicSetup) e
 		return reject(remoting.InvalidParameter, "topic %q is a system topic and cannot be changed", t.Name)
 	}
 	if !ok {
-		wanted := controller.NewTopic{Name: t.Name, Queues: queues, Replicas: -1, Broker: broker, Configs: append(configs, newConfigs(t.shapeConfigs(queues))...)}
+		wanted := controller.NewTopic{
+			Name: t.Name, Queues: queues, Replicas: -1, Broker: broker,
+			Configs: append(configs, newConfigs(t.shapeConfigs(queues))...),
+		}
 		if broker == "" {
 			wanted.Queues = perBroker(img, queues)
 		}
@@ -135,7 +142,8 @@ func (f *Front) setTopic(ctx context.Context, endpoint Endpoint, t topicSetup) e
 		return err
 	}
 	if len(ops) > 0 {
-		if err := controller.AlterTopic(ctx, f.cluster, controller.ConfigChange{Name: have.Name, Ops: ops}); err != nil {
+		if err := controller.AlterTopic(ctx, f.cluster,
+			controller.ConfigChange{Name: have.Name, Ops: ops}); err != nil {
 			return err
 		}
 	}
@@ -147,18 +155,23 @@ func (f *Front) setTopic(ctx context.Context, endpoint Endpoint, t topicSetup) e
 
 func (t *topicSetup) check() error {
 	const limit = controller.MaxQueuesPerCommand
-	if t.WriteQueues < 0 || t.WriteQueues > limit || t.ReadQueues < 0 || t.ReadQueues > limit || t.ReadQueues+t.WriteQueues == 0 {
-		return reject(remoting.InvalidParameter, "topic %q: invalid queue counts (%d read, %d write); each must be 0 to %d, and at least one must be positive",
+	if t.WriteQueues < 0 || t.WriteQueues > limit || t.ReadQueues < 0 || t.ReadQueues > limit ||
+		t.ReadQueues+t.WriteQueues == 0 {
+		return reject(remoting.InvalidParameter, "topic %q: invalid queue counts (%d read, %d write); each must be 0 "+
+			"to %d, and at least one must be positive",
 			clip(t.Name), t.ReadQueues, t.WriteQueues, limit)
 	}
 	if t.Perm < 0 || t.Perm > remoting.PermRead|remoting.PermWrite|remoting.PermInherit {
-		return reject(remoting.InvalidParameter, "topic %q: invalid permission %d; use 4 (read), 2 (write) or 6 (both)", clip(t.Name), t.Perm)
+		return reject(remoting.InvalidParameter, "topic %q: invalid permission %d; use 4 (read), 2 (write) or 6 (both)",
+			clip(t.Name), t.Perm)
 	}
 	return nil
 }
 
 // grow adds a topic's missing queues on one broker, or on every broker if broker is "".
-func (f *Front) grow(ctx context.Context, img *image.Image, t *image.Topic, queues int32, broker string) (*image.Topic, error) {
+func (f *Front) grow(
+	ctx context.Context, img *image.Image, t *image.Topic, queues int32, broker string,
+) (*image.Topic, error) {
 	if s, ok := img.ShardByName(broker); ok {
 		if int(queues) <= len(t.OnShard(s.ID)) {
 			return t, nil

@@ -19,7 +19,8 @@ func TestTopicShapes(t *testing.T) {
 	set := func(read, write int, fields ...remoting.Field) {
 		t.Helper()
 		r := remoting.NewRequest(remoting.UpdateAndCreateTopic).Field("topic", "T").Field("defaultTopic", "TBW102").
-			IntField("readQueueNums", int64(read)).IntField("writeQueueNums", int64(write)).Field("topicFilterType", "SINGLE_TAG").Field("order", "false")
+			IntField("readQueueNums", int64(read)).IntField("writeQueueNums", int64(write)).
+			Field("topicFilterType", "SINGLE_TAG").Field("order", "false")
 		r.Fields = append(r.Fields, fields...)
 		wantCode(t, c.call(r), remoting.Success)
 	}
@@ -27,7 +28,8 @@ func TestTopicShapes(t *testing.T) {
 		t.Helper()
 		response := c.call(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "T"))
 		wantCode(t, response, remoting.Success)
-		want := fmt.Sprintf(`"queueDatas":[{"brokerName":"broker-a","perm":%d,"readQueueNums":%d,"topicSysFlag":0,"writeQueueNums":%d}]`, perm, read, write)
+		want := fmt.Sprintf(
+			`"queueDatas":[{"brokerName":"broker-a","perm":%d,"readQueueNums":%d,"topicSysFlag":0,"writeQueueNums":%d}]`, perm, read, write)
 		if !strings.Contains(string(response.Body), want) {
 			t.Errorf("route is %s, want %s", response.Body, want)
 		}
@@ -55,7 +57,8 @@ func TestTopicShapes(t *testing.T) {
 	route(2, 4, 4)
 	wantCode(t, c.call(pullRequest("T", 3, 0)), remoting.InvalidParameter)
 	response = c.call(remoting.NewRequest(remoting.GetTopicConfig).Field("topic", "T"))
-	if want := `{"attributes":{"message.type":"NORMAL"},"order":true,"perm":4,"readQueueNums":2,"topicFilterType":"SINGLE_TAG","topicName":"T","topicSysFlag":0,"writeQueueNums":4}`; string(response.Body) != want {
+	if want :=
+		`{"attributes":{"message.type":"NORMAL"},"order":true,"perm":4,"readQueueNums":2,"topicFilterType":"SINGLE_TAG","topicName":"T","topicSysFlag":0,"writeQueueNums":4}`; string(response.Body) != want {
 		t.Errorf("config is %s", response.Body)
 	}
 	set(6, 6)
@@ -66,7 +69,8 @@ func TestTopicShapes(t *testing.T) {
 		t.Errorf("topic is %+v", topic)
 	}
 	list := remoting.NewRequest(remoting.UpdateAndCreateTopicList)
-	list.Body = []byte(`{"topicConfigList":[{"topicName":"A","readQueueNums":1,"writeQueueNums":1,"perm":6},{"topicName":"B","readQueueNums":2,"writeQueueNums":2,"perm":6}]}`)
+	list.Body = []byte(
+		`{"topicConfigList":[{"topicName":"A","readQueueNums":1,"writeQueueNums":1,"perm":6},{"topicName":"B","readQueueNums":2,"writeQueueNums":2,"perm":6}]}`)
 	wantCode(t, c.call(list), remoting.Success)
 	if a, ok := n.Image().Topic("B"); !ok || len(a.Queues) != 2 {
 		t.Error("a topic of the list is not there")
@@ -104,7 +108,8 @@ func TestNameServerConfigs(t *testing.T) {
 	if field(t, response, "value") != "broker-a:1" {
 		t.Errorf("answer is %+v", response)
 	}
-	if response = kv(remoting.GetKVListByNamespace, "", ""); string(response.Body) != `{"table":{"T":"broker-a:1","U":"broker-a:2"}}` {
+	if response = kv(remoting.GetKVListByNamespace, "",
+		""); string(response.Body) != `{"table":{"T":"broker-a:1","U":"broker-a:2"}}` {
 		t.Errorf("configs are %s", response.Body)
 	}
 	route := func() string {
@@ -122,8 +127,10 @@ func TestNameServerConfigs(t *testing.T) {
 	if got := route(); strings.Contains(got, "orderTopicConf") || !strings.Contains(got, `"perm":4`) {
 		t.Errorf("route is %s", got)
 	}
-	wantCode(t, c.call(remoting.NewRequest(remoting.AddWritePermOfBroker).Field("brokerName", "broker-a")), remoting.Success)
-	wantCode(t, c.call(remoting.NewRequest(remoting.AddWritePermOfBroker).Field("brokerName", "nobody")), remoting.SystemError)
+	wantCode(t, c.call(remoting.NewRequest(remoting.AddWritePermOfBroker).Field("brokerName", "broker-a")),
+		remoting.Success)
+	wantCode(t, c.call(remoting.NewRequest(remoting.AddWritePermOfBroker).Field("brokerName", "nobody")),
+		remoting.SystemError)
 	if got := route(); !strings.Contains(got, `"perm":6`) {
 		t.Errorf("route is %s", got)
 	}
@@ -153,11 +160,14 @@ func TestSystemTopics(t *testing.T) {
 	if address != n.broker() {
 		t.Errorf("address is %q", address)
 	}
-	if topics, _ := list(remoting.GetSystemTopicListFromBroker); slices.Contains(topics, "T") || !slices.Contains(topics, "TBW102") {
+	if topics, _ := list(remoting.GetSystemTopicListFromBroker); slices.Contains(topics, "T") ||
+		!slices.Contains(topics, "TBW102") {
 		t.Errorf("topics are %q", topics)
 	}
-	response := c.call(remoting.NewRequest(remoting.GetBrokerMemberGroup).Field("clusterName", "duolog").Field("brokerName", "broker-a"))
-	if want := fmt.Sprintf(`{"brokerMemberGroup":{"brokerAddrs":{"0":%q},"brokerName":"broker-a","cluster":"duolog"}}`, n.broker()); string(response.Body) != want {
+	response := c.call(remoting.NewRequest(remoting.GetBrokerMemberGroup).Field("clusterName", "duolog").
+		Field("brokerName", "broker-a"))
+	if want := fmt.Sprintf(`{"brokerMemberGroup":{"brokerAddrs":{"0":%q},"brokerName":"broker-a","cluster":"duolog"}}`,
+		n.broker()); string(response.Body) != want {
 		t.Errorf("members are %s", response.Body)
 	}
 }
@@ -187,7 +197,8 @@ func TestRouteClusterNameAfterClusterList(t *testing.T) {
 		if test.lists {
 			query(remoting.NewRequest(remoting.GetBrokerClusterInfo))
 		}
-		if route := query(remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "orders")); !strings.Contains(route, `"cluster":"`+test.want+`"`) {
+		if route := query(remoting.NewRequest(remoting.GetRouteInfoByTopic).
+			Field("topic", "orders")); !strings.Contains(route, `"cluster":"`+test.want+`"`) {
 			t.Errorf("%s gets %s, want cluster %s", test.name, route, test.want)
 		}
 	}
@@ -211,12 +222,14 @@ func TestTopicsNamedAfterTheCluster(t *testing.T) {
 		must.OK(t, err)
 		got := c.call(remoting.NewRequest(remoting.ViewMessageByID).IntField("offset", at))
 		wantCode(t, got, remoting.Success)
-		if m, _, err := remoting.DecodeMessage(got.Body); err != nil || string(m.Body) != "to "+name || m.Topic == "" || strings.Contains("%|", m.Topic) {
+		if m, _, err := remoting.DecodeMessage(got.Body); err != nil || string(m.Body) != "to "+name || m.Topic == "" ||
+			strings.Contains("%|", m.Topic) {
 			t.Errorf("what was sent to %s is %+v, %v", name, m, err)
 		}
 		pulled := c.call(pullRequest(name, int32(queues-1), 0))
 		wantCode(t, pulled, remoting.Success)
-		wantCode(t, c.call(remoting.NewRequest(remoting.DeleteTopicInBroker).Field("topic", name)), remoting.InvalidParameter)
+		wantCode(t, c.call(remoting.NewRequest(remoting.DeleteTopicInBroker).Field("topic", name)),
+			remoting.InvalidParameter)
 		byTemplate := sendV2("after-"+name, 0, "x", "")
 		byTemplate.Fields[2].Value = name
 		wantCode(t, c.call(byTemplate), remoting.Success)
@@ -225,7 +238,8 @@ func TestTopicsNamedAfterTheCluster(t *testing.T) {
 		}
 	}
 	response := c.call(remoting.NewRequest(remoting.GetAllTopicListFromNameServer))
-	if want := `{"brokerAddr":null,"topicList":["after-DefaultCluster","after-broker-a","after-duolog"]}`; string(response.Body) != want {
+	if want := `{"brokerAddr":null,"topicList":["after-DefaultCluster","after-broker-a","after-duolog"]}`; string(
+		response.Body) != want {
 		t.Errorf("topics are %s", response.Body)
 	}
 	for topic := range n.Image().Topics() {
@@ -234,7 +248,8 @@ func TestTopicsNamedAfterTheCluster(t *testing.T) {
 		}
 	}
 	info := c.call(remoting.NewRequest(remoting.GetBrokerClusterInfo))
-	if want := `"clusterAddrTable":{"DefaultCluster":["broker-a"],"duolog":["broker-a"]}`; !strings.Contains(string(info.Body), want) {
+	if want := `"clusterAddrTable":{"DefaultCluster":["broker-a"],"duolog":["broker-a"]}`; !strings.Contains(
+		string(info.Body), want) {
 		t.Errorf("the cluster is %s", info.Body)
 	}
 	n.topic("duolog", 3) // a user topic takes precedence from here on
@@ -249,9 +264,14 @@ func TestReservedPropertiesAreDropped(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
-	dropped := []string{"POP_CK", "1ST_POP_TIME", "REAL_TOPIC", "REAL_QID", "TRANSACTION_CHECK_TIMES", "TRAN_PREPARED_QUEUE_OFFSET", "INNER_NUM",
-		"INNER_MULTI_QUEUE_OFFSET", "DLQ_ORIGIN_TOPIC", "MIN_OFFSET", "CONSUME_START_TIME", "__RMQ.TRANSIENT.TOPIC_SYS_FLAG", "TIMER_OUT_MS", "TIMER_ROLL_TIMES"}
-	kept := []string{"KEYS", "TAGS", "UNIQ_KEY", "__SHARDINGKEY", "CORRELATION_ID", "REPLY_TO_CLIENT", "TTL", "MSG_TYPE", "INSTANCE_ID", "BUYER_ID", "mine"}
+	dropped := []string{"POP_CK", "1ST_POP_TIME", "REAL_TOPIC", "REAL_QID", "TRANSACTION_CHECK_TIMES",
+		"TRAN_PREPARED_QUEUE_OFFSET", "INNER_NUM",
+		"INNER_MULTI_QUEUE_OFFSET", "DLQ_ORIGIN_TOPIC", "MIN_OFFSET", "CONSUME_START_TIME",
+		"__RMQ.TRANSIENT.TOPIC_SYS_FLAG", "TIMER_OUT_MS", "TIMER_ROLL_TIMES"}
+	kept := []string{
+		"KEYS", "TAGS", "UNIQ_KEY", "__SHARDINGKEY", "CORRELATION_ID", "REPLY_TO_CLIENT", "TTL", "MSG_TYPE",
+		"INSTANCE_ID", "BUYER_ID", "mine",
+	}
 	var properties strings.Builder
 	for _, name := range slices.Concat(dropped, kept) {
 		properties.WriteString(name + "\x01v\x02")

@@ -54,7 +54,10 @@ const everyGroup = "*"
 const maxFlows = 20_000
 
 func newTraffic() *traffic {
-	return &traffic{rates: newRates[flow](maxFlows), failed: map[flow]amount{}, today: map[image.ShardID][2]int64{}, yesterday: map[image.ShardID][2]int64{}}
+	return &traffic{
+		rates: newRates[flow](maxFlows), failed: map[flow]amount{}, today: map[image.ShardID][2]int64{},
+		yesterday: map[image.ShardID][2]int64{},
+	}
 }
 
 // watchTraffic is the goroutine that takes samples.
@@ -93,7 +96,9 @@ func (f *Front) sampleTraffic() {
 			add(flow{shard: s.ID, topic: image.UUID(q.Queue.Topic)}, by)
 			add(flow{shard: s.ID}, by)
 		})
-		f.countEvents(s.ID, store, func(e event, n int64) { counters[flow{shard: s.ID, event: e}] = amount{messages: n} })
+		f.countEvents(s.ID, store, func(e event, n int64) {
+			counters[flow{shard: s.ID, event: e}] = amount{messages: n}
+		})
 		for d := range store.Deliveries() {
 			if d.Group != "" {
 				add(flow{s.ID, image.UUID(d.Topic), d.Group, groupGot}, amount{d.Records, d.Bytes})
@@ -119,7 +124,9 @@ func (f *Front) sampleTraffic() {
 	}
 	for s := range img.Shards() {
 		if _, known := t.today[s.ID]; !known {
-			t.today[s.ID] = [2]int64{counters[flow{shard: s.ID}].messages, counters[flow{shard: s.ID, group: everyGroup}].messages}
+			t.today[s.ID] = [2]int64{
+				counters[flow{shard: s.ID}].messages, counters[flow{shard: s.ID, group: everyGroup}].messages,
+			}
 		}
 	}
 	for k, n := range t.failed {

@@ -17,13 +17,16 @@ func endTransaction(r *request) remoting.Result {
 	fields := r.Reader()
 	e := &EndTransaction{
 		Endpoint: r.endpoint(), Broker: fields.OptionalString("bname"), Group: fields.String("producerGroup"),
-		Number: fields.Int64("tranStateTableOffset"), Position: fields.Int64("commitLogOffset"), Decision: fields.Int32("commitOrRollback"),
+		Number: fields.Int64("tranStateTableOffset"), Position: fields.Int64("commitLogOffset"),
+		Decision:  fields.Int32("commitOrRollback"),
 		FromCheck: fields.OptionalBool("fromTransactionCheck", false),
 	}
 	if err := fields.Err(); err != nil {
 		return remoting.Reply(r.failure(err))
 	}
-	return remoting.Deferred(func(ctx context.Context) *remoting.Command { return r.done(r.front.EndTransaction(ctx, e)) })
+	return remoting.Deferred(func(ctx context.Context) *remoting.Command {
+		return r.done(r.front.EndTransaction(ctx, e))
+	})
 }
 
 // EndTransaction is a producer's decision about a prepared message.
@@ -42,7 +45,8 @@ type EndTransaction struct {
 
 // decisions maps a producer's decisions to outcomes (class MessageSysFlag).
 var decisions = map[int32]rocketcore.Outcome{
-	remoting.SysTransactionCommit: rocketcore.OutcomeCommit, remoting.SysTransactionRollback: rocketcore.OutcomeRollback,
+	remoting.SysTransactionCommit:   rocketcore.OutcomeCommit,
+	remoting.SysTransactionRollback: rocketcore.OutcomeRollback,
 }
 
 // EndTransaction commits or rolls back a prepared message. The checks follow the order of EndTransactionProcessor.
@@ -55,7 +59,8 @@ func (f *Front) EndTransaction(ctx context.Context, e *EndTransaction) error {
 		f.counters.undecided.Inc()
 		return nil
 	case !ok:
-		return reject(remoting.InvalidParameter, "invalid commitOrRollback %d: use %d to commit, %d to roll back or 0 to wait",
+		return reject(remoting.InvalidParameter,
+			"invalid commitOrRollback %d: use %d to commit, %d to roll back or 0 to wait",
 			e.Decision, remoting.SysTransactionCommit, remoting.SysTransactionRollback)
 	case !message.Position(e.Position).Valid():
 		return reject(remoting.InvalidParameter, "commitLogOffset %d is not a valid message position", e.Position)
@@ -116,9 +121,11 @@ func endIn(ctx context.Context, store *rocketcore.Store, e *EndTransaction, outc
 	switch {
 	case err != nil: // already decided, or not yet applied here; Decide checks again
 	case h.Number != e.Number:
-		return reject(remoting.SystemError, "tranStateTableOffset is %d, but the transactional message at %s has %d", e.Number, at, h.Number)
+		return reject(remoting.SystemError, "tranStateTableOffset is %d, but the transactional message at %s has %d",
+			e.Number, at, h.Number)
 	case h.Group != e.Group:
-		return reject(remoting.SystemError, "the transactional message at %s belongs to producer group %q, not %q", at, h.Group, clip(e.Group))
+		return reject(remoting.SystemError, "the transactional message at %s belongs to producer group %q, not %q", at,
+			h.Group, clip(e.Group))
 	}
 	return store.Decide(ctx, at, outcome, message.Queue{})
 }

@@ -94,7 +94,8 @@ func (f *Front) checkPrepared(ctx context.Context) {
 		if len(due) == 0 {
 			continue
 		}
-		if err := f.checkDue(ctx, img, s, store, due); err != nil && ctx.Err() == nil && !errors.Is(err, rocketcore.ErrNotLeader) {
+		if err := f.checkDue(ctx, img, s, store, due); err != nil && ctx.Err() == nil &&
+			!errors.Is(err, rocketcore.ErrNotLeader) {
 			f.log.Warn("failed to check transactions; retrying", "broker", s.Name, "err", err)
 		}
 	}
@@ -104,7 +105,9 @@ func (f *Front) checkPrepared(ctx context.Context) {
 // checkDue discards the prepared messages that have reached the check limit and checks the others. As in Apache
 // RocketMQ, a check counts even if no producer receives it. It is recorded in the log before it is sent, so that a
 // restart causes no extra checks.
-func (f *Front) checkDue(ctx context.Context, img *image.Image, s *image.Shard, store *rocketcore.Store, due []rocketcore.PreparedMessage) error {
+func (f *Front) checkDue(
+	ctx context.Context, img *image.Image, s *image.Shard, store *rocketcore.Store, due []rocketcore.PreparedMessage,
+) error {
 	enough := func(h rocketcore.PreparedMessage) bool { return h.Checks >= f.options().TransactionChecks }
 	if slices.ContainsFunc(due, enough) {
 		if err := f.discard(ctx, s, store, due); err != nil {
@@ -121,7 +124,9 @@ func (f *Front) checkDue(ctx context.Context, img *image.Image, s *image.Shard, 
 
 // discard moves prepared messages that have reached the check limit to the discard topic, where operators can find
 // them.
-func (f *Front) discard(ctx context.Context, s *image.Shard, store *rocketcore.Store, due []rocketcore.PreparedMessage) error {
+func (f *Front) discard(
+	ctx context.Context, s *image.Shard, store *rocketcore.Store, due []rocketcore.PreparedMessage,
+) error {
 	waiting, cancel := context.WithTimeout(ctx, f.options().MetadataWait)
 	defer cancel()
 	t, err := controller.EnsureTopic(waiting, f.cluster, controller.NewTopic{
@@ -156,13 +161,15 @@ func (f *Front) sendCheck(img *image.Image, s *image.Shard, store *rocketcore.St
 	sessions := f.clients.producersOf(h.Group, f.writersOf(img, image.UUID(h.Key.Topic)))
 	if len(sessions) == 0 {
 		f.counters.checksUnsent.Inc()
-		f.log.Debug("transaction check skipped: no producer of the group is connected", "group", h.Group, "position", h.Position)
+		f.log.Debug("transaction check skipped: no producer of the group is connected", "group", h.Group, "position",
+			h.Position)
 		return
 	}
 	d, err := f.readPrepared(img, s, store, h)
 	if err != nil {
 		if !isGone(err) {
-			f.log.Warn("failed to read transactional message for a check", "group", h.Group, "position", h.Position, "err", err)
+			f.log.Warn("failed to read transactional message for a check", "group", h.Group, "position", h.Position,
+				"err", err)
 		}
 		return
 	}
@@ -172,7 +179,9 @@ func (f *Front) sendCheck(img *image.Image, s *image.Shard, store *rocketcore.St
 	setProperty(&d.Message, propertyRealQueue, strconv.Itoa(int(d.QueueID)))
 	d.FitProperties(remoting.MaxPropertiesBytes - f.deliveryBytes())
 	for i := range sessions {
-		err = sessions[(h.Checks-1+i)%len(sessions)].CheckTransaction(&TransactionCheck{Message: d, Broker: s.Name, Shard: s.ID})
+		err = sessions[(h.Checks-1+i)%len(sessions)].CheckTransaction(&TransactionCheck{
+			Message: d, Broker: s.Name, Shard: s.ID,
+		})
 		if err == nil {
 			f.counters.checks.Inc()
 			return
@@ -183,7 +192,9 @@ func (f *Front) sendCheck(img *image.Image, s *image.Shard, store *rocketcore.St
 }
 
 // readPrepared reads a prepared message as it will appear in its queue, with its number in place of an offset.
-func (f *Front) readPrepared(img *image.Image, s *image.Shard, store *rocketcore.Store, h rocketcore.PreparedMessage) (Delivered, error) {
+func (f *Front) readPrepared(
+	img *image.Image, s *image.Shard, store *rocketcore.Store, h rocketcore.PreparedMessage,
+) (Delivered, error) {
 	found, err := store.ReadPrepared(h)
 	if errors.Is(err, rocketcore.ErrUnknownQueue) {
 		err = rocketcore.ErrNotPrepared

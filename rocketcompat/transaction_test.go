@@ -35,8 +35,10 @@ func end(t testing.TB, received *remoting.Command, decision int32, changes ...re
 		must.OK(t, err)
 		number, position = field(t, received, "queueOffset"), strconv.FormatInt(at, 10)
 	}
-	r := remoting.NewRequest(remoting.EndTransaction).Field("producerGroup", "pg").Field("tranStateTableOffset", number).
-		Field("commitLogOffset", position).IntField("commitOrRollback", int64(decision)).Field("fromTransactionCheck", "false").
+	r := remoting.NewRequest(remoting.EndTransaction).Field("producerGroup", "pg").
+		Field("tranStateTableOffset", number).
+		Field("commitLogOffset", position).IntField("commitOrRollback", int64(decision)).
+		Field("fromTransactionCheck", "false").
 		Field("msgId", "U1").Field("transactionId", "U1").Field("bname", "broker-a")
 	r.Fields = append(r.Fields, changes...)
 	return r
@@ -53,7 +55,8 @@ func TestHalfMessage(t *testing.T) {
 		n.topic("T", 1)
 		c := dial(t, n.broker(), encoding)
 		first, second := c.prepare("T", "first"), c.prepare("T", "second")
-		if number(t, first, "queueOffset") != 0 || number(t, second, "queueOffset") != 1 || field(t, first, "transactionId") != "U1" {
+		if number(t, first, "queueOffset") != 0 || number(t, second, "queueOffset") != 1 ||
+			field(t, first, "transactionId") != "U1" {
 			t.Errorf("answered %+v and %+v", first.Fields, second.Fields)
 		}
 		wantCode(t, c.call(pullRequest("T", 0, 0)), remoting.PullNotFound)
@@ -69,24 +72,28 @@ func TestHalfMessage(t *testing.T) {
 		}
 		_, half, _ := remoting.ParseOffsetMessageID(field(t, second, "msgId"))
 		m := got[0]
-		if m.SysFlag != remoting.SysTransactionCommit || m.PreparedOffset != half || m.PhysicalOffset == half || m.QueueOffset != 0 ||
+		if m.SysFlag != remoting.SysTransactionCommit || m.PreparedOffset != half || m.PhysicalOffset == half ||
+			m.QueueOffset != 0 ||
 			m.BornTime != 1700000000000 || m.Flag != 7 {
 			t.Errorf("the message is %+v, its half message at %d", m, half)
 		}
 		for name, want := range map[string]string{
-			"UNIQ_KEY": "U1", "PGROUP": "pg", "TAGS": "paid", "KEYS": "k1", "__transactionId__": "U1", "TRAN_MSG": "true", "DELAY": "", "REAL_TOPIC": "",
+			"UNIQ_KEY": "U1", "PGROUP": "pg", "TAGS": "paid", "KEYS": "k1", "__transactionId__": "U1",
+			"TRAN_MSG": "true", "DELAY": "", "REAL_TOPIC": "",
 		} {
 			if got := property(m.Properties, name); got != want {
 				t.Errorf("property %s is %q, want %q", name, got, want)
 			}
 		}
-		if tagged := messages(t, c.call(pullRequest("T", 0, 0, remoting.Field{Name: "subscription", Value: "paid"}))); len(tagged) != 1 {
+		if tagged := messages(t,
+			c.call(pullRequest("T", 0, 0, remoting.Field{Name: "subscription", Value: "paid"}))); len(tagged) != 1 {
 			t.Errorf("%d messages have the tag", len(tagged))
 		}
 
 		wantCode(t, c.call(end(t, second, remoting.SysTransactionCommit)), remoting.Success)
 		wantCode(t, c.call(end(t, first, remoting.SysTransactionRollback)), remoting.Success)
-		for decided, other := range map[*remoting.Command]int32{first: remoting.SysTransactionCommit, second: remoting.SysTransactionRollback} {
+		for decided, other := range map[*remoting.Command]int32{first: remoting.SysTransactionCommit,
+			second: remoting.SysTransactionRollback} {
 			response := c.call(end(t, decided, other))
 			if wantCode(t, response, remoting.SystemError); !strings.Contains(response.Remark, "already decided") {
 				t.Errorf("remark %q", response.Remark)
@@ -117,15 +124,26 @@ func TestHalfMessageRejections(t *testing.T) {
 		code    remoting.ResponseCode
 		remark  string
 	}{
-		"another group":    {change("producerGroup", "other"), remoting.SystemError, "belongs to producer group \"pg\""},
-		"another number":   {change("tranStateTableOffset", "7"), remoting.SystemError, "tranStateTableOffset is 7"},
-		"another position": {change("commitLogOffset", "77777777"), remoting.SystemError, "no undecided transactional message"},
-		"no position":      {change("commitLogOffset", "-1"), remoting.InvalidParameter, "not a valid message position"},
+		"another group": {
+			change("producerGroup", "other"), remoting.SystemError, "belongs to producer group \"pg\"",
+		},
+		"another number": {change("tranStateTableOffset", "7"), remoting.SystemError, "tranStateTableOffset is 7"},
+		"another position": {
+			change("commitLogOffset", "77777777"), remoting.SystemError, "no undecided transactional message",
+		},
+		"no position": {
+			change("commitLogOffset", "-1"), remoting.InvalidParameter, "not a valid message position",
+		},
 		"no decision":      {change("commitOrRollback", "5"), remoting.InvalidParameter, "invalid commitOrRollback 5"},
 		"no number at all": {change("commitLogOffset", "x"), remoting.InvalidParameter, "commitLogOffset"},
-		"timer":            {sendV2("T", 0, "x", preparedProperties+"TIMER_DELAY_MS\x0150\x02"), remoting.MessageIllegal, "cannot be delayed"},
-		"batch":            {batch, remoting.MessageIllegal, "a batch cannot contain transactional messages"},
-		"asked of us":      {remoting.NewRequest(remoting.CheckTransactionState), remoting.RequestCodeNotSupported, "producers"},
+		"timer": {
+			sendV2("T", 0, "x", preparedProperties+"TIMER_DELAY_MS\x0150\x02"), remoting.MessageIllegal,
+			"cannot be delayed",
+		},
+		"batch": {batch, remoting.MessageIllegal, "a batch cannot contain transactional messages"},
+		"asked of us": {
+			remoting.NewRequest(remoting.CheckTransactionState), remoting.RequestCodeNotSupported, "producers",
+		},
 	} {
 		response := c.call(c2.request)
 		if wantCode(t, response, c2.code); !strings.Contains(response.Remark, c2.remark) {
@@ -164,7 +182,8 @@ func (c *testClient) heartbeatOf(id string) {
 func TestProducerIsChecked(t *testing.T) {
 	fs := vfs.NewMemory()
 	options := func(o *Options) {
-		o.TransactionTimeout, o.TransactionInterval, o.TransactionChecks = 20*time.Millisecond, 30*time.Millisecond, 1000
+		o.TransactionTimeout, o.TransactionInterval, o.TransactionChecks = 20*time.Millisecond, 30*time.Millisecond,
+			1000
 	}
 	n := openNode(t, fs, options)
 	n.topic("T", 1)
@@ -178,17 +197,20 @@ func TestProducerIsChecked(t *testing.T) {
 			t.Fatalf("the server asks %+v", check)
 		}
 		for name, want := range map[string]string{
-			"topic": "T", "msgId": "U1", "transactionId": "U1", "bname": "broker-a", "offsetMsgId": field(t, half, "msgId"), "tranStateTableOffset": "0",
+			"topic": "T", "msgId": "U1", "transactionId": "U1", "bname": "broker-a",
+			"offsetMsgId": field(t, half, "msgId"), "tranStateTableOffset": "0",
 		} {
 			if got := field(t, check, name); got != want {
 				t.Errorf("field %s is %q, want %q", name, got, want)
 			}
 		}
 		m, rest, err := remoting.DecodeMessage(check.Body)
-		if err != nil || len(rest) != 0 || m.Topic != "T" || m.QueueID != 0 || string(m.Body) != "asked about" || m.SysFlag&remoting.SysTransactional != 0 {
+		if err != nil || len(rest) != 0 || m.Topic != "T" || m.QueueID != 0 || string(m.Body) != "asked about" ||
+			m.SysFlag&remoting.SysTransactional != 0 {
 			t.Fatalf("the question brings %+v, %v", m, err)
 		}
-		if property(m.Properties, "PGROUP") != "pg" || property(m.Properties, "TRAN_MSG") != "true" || property(m.Properties, "TAGS") != "paid" ||
+		if property(m.Properties, "PGROUP") != "pg" || property(m.Properties, "TRAN_MSG") != "true" ||
+			property(m.Properties, "TAGS") != "paid" ||
 			property(m.Properties, "REAL_TOPIC") != "T" || property(m.Properties, "REAL_QID") != "0" {
 			t.Errorf("the question's properties are %q", m.Properties)
 		}
@@ -207,7 +229,8 @@ func TestProducerIsChecked(t *testing.T) {
 		m, _, err := remoting.DecodeMessage(check.Body)
 		must.OK(t, err)
 		checks, _ = strconv.Atoi(property(m.Properties, "TRANSACTION_CHECK_TIMES"))
-		wantCode(t, c.call(end(t, check, remoting.SysTransactionCommit, remoting.Field{Name: "fromTransactionCheck", Value: "true"})), remoting.Success)
+		wantCode(t, c.call(end(t, check, remoting.SysTransactionCommit,
+			remoting.Field{Name: "fromTransactionCheck", Value: "true"})), remoting.Success)
 	}()
 	if checks < 3 {
 		t.Errorf("after the restart this is check %d", checks)
@@ -229,7 +252,8 @@ func TestUndecidedMessageIsDiscarded(t *testing.T) {
 	if string(got.Body) != "nobody knows" || got.Topic != discardTopic || got.SysFlag&remoting.SysTransactional != 0 {
 		t.Fatalf("the topic shows %+v", got)
 	}
-	if p := got.Properties; property(p, "REAL_TOPIC") != "T" || property(p, "REAL_QID") != "0" || property(p, "UNIQ_KEY") != "U1" {
+	if p := got.Properties; property(p, "REAL_TOPIC") != "T" || property(p, "REAL_QID") != "0" ||
+		property(p, "UNIQ_KEY") != "U1" {
 		t.Errorf("its properties are %q", p)
 	}
 	if response := c.call(end(t, half, remoting.SysTransactionCommit)); !strings.Contains(response.Remark, "discard") {
@@ -261,15 +285,19 @@ func TestDiscardedMessageIsCheckedAgain(t *testing.T) {
 	wantCode(t, c.call(resume(discarded.PhysicalOffset)), remoting.Success)
 	check := producer.awaitPush()
 	m, _, err := remoting.DecodeMessage(check.Body)
-	if err != nil || remoting.RequestCode(check.Code) != remoting.CheckTransactionState || m.Topic != "T" || string(m.Body) != "forgotten" {
+	if err != nil || remoting.RequestCode(check.Code) != remoting.CheckTransactionState || m.Topic != "T" ||
+		string(m.Body) != "forgotten" {
 		t.Fatalf("the producer is asked %+v about %+v, %v", check, m, err)
 	}
-	wantCode(t, producer.call(end(t, check, remoting.SysTransactionCommit, remoting.Field{Name: "fromTransactionCheck", Value: "true"})), remoting.Success)
+	wantCode(t, producer.call(end(t, check, remoting.SysTransactionCommit,
+		remoting.Field{Name: "fromTransactionCheck", Value: "true"})), remoting.Success)
 	got := pulledFrom(t, c, "T", 0)
-	if len(got) != 1 || string(got[0].Body) != "forgotten" || property(got[0].Properties, "UNIQ_KEY") != "U1" || property(got[0].Properties, "TAGS") != "paid" {
+	if len(got) != 1 || string(got[0].Body) != "forgotten" || property(got[0].Properties, "UNIQ_KEY") != "U1" ||
+		property(got[0].Properties, "TAGS") != "paid" {
 		t.Errorf("the queue shows %+v", got)
 	}
-	if response := c.call(resume(got[0].PhysicalOffset)); remoting.ResponseCode(response.Code) != remoting.SystemError || !strings.Contains(response.Remark, "discarded") {
+	if response := c.call(resume(got[0].PhysicalOffset)); remoting.ResponseCode(response.Code) !=
+		remoting.SystemError || !strings.Contains(response.Remark, "discarded") {
 		t.Errorf("a message that was never discarded is answered with %d %q", response.Code, response.Remark)
 	}
 }
@@ -293,7 +321,8 @@ func (c *testClient) awaitDiscarded() remoting.Message {
 // TestTooManyHalfMessages checks the error for a shard that has reached its limit of half messages.
 func TestTooManyHalfMessages(t *testing.T) {
 	code, text := Explain(&rocketcore.TooManyPreparedError{Limit: 5})
-	if code != remoting.SystemBusy || !strings.Contains(text, "5 undecided transactional messages") || !strings.Contains(text, "rocketmq.transaction.pending.max") {
+	if code != remoting.SystemBusy || !strings.Contains(text, "5 undecided transactional messages") ||
+		!strings.Contains(text, "rocketmq.transaction.pending.max") {
 		t.Errorf("%v %q", code, text)
 	}
 }

@@ -24,23 +24,29 @@ const (
 // Acknowledge applies acknowledgements to a group's leased records. It returns one error per item (nil, ErrNotLeased or
 // ErrAcknowledged), and the offset below which all records are acknowledged. An expired lease can still be acknowledged
 // unless another member has acquired the record.
-func (s *Store) Acknowledge(ctx context.Context, group string, q message.Queue, items []Acknowledgement) ([]error, message.Offset, error) {
+func (s *Store) Acknowledge(
+	ctx context.Context, group string, q message.Queue, items []Acknowledgement,
+) ([]error, message.Offset, error) {
 	result, err := s.run(ctx, &state.Acknowledge{Group: group, Queue: q, Items: items})
 	if err != nil {
 		return nil, 0, fmt.Errorf("acknowledge records of queue %s: %w", q, err)
 	}
 	acked, ok := result.(*state.AcknowledgeResult)
 	if !ok {
-		return nil, 0, fmt.Errorf("acknowledge records of queue %s: unexpected result type %T: %w", q, result, ErrFailed)
+		return nil, 0, fmt.Errorf("acknowledge records of queue %s: unexpected result type %T: %w", q, result,
+			ErrFailed)
 	}
-	s.leaseWatches.notify(state.OffsetKey{Group: group, Queue: q}, slices.ContainsFunc(items, func(i Acknowledgement) bool { return i.Do != Accept }))
+	s.leaseWatches.notify(state.OffsetKey{Group: group, Queue: q},
+		slices.ContainsFunc(items, func(i Acknowledgement) bool { return i.Do != Accept }))
 	return acked.Errs, acked.Until, nil
 }
 
 // MoveLeased atomically appends a copy of a record to another queue of the shard, such as a dead-letter queue, and
 // acknowledges the group's lease. ErrNotLeased means that a member holds the record or that it is already acknowledged.
 // Other errors are those of Append.
-func (s *Store) MoveLeased(ctx context.Context, group string, q message.Queue, at message.Offset, to *Append) (Appended, error) {
+func (s *Store) MoveLeased(
+	ctx context.Context, group string, q message.Queue, at message.Offset, to *Append,
+) (Appended, error) {
 	part := [1]Part{{Batch: to.Batch, Attributes: to.Attributes, TagHash: to.TagHash, HasTagHash: to.HasTagHash}}
 	cmd := state.MoveLeased{Group: group, Queue: q, Offset: at}
 	if _, err := s.checkAppend(&Append{}, part[:], cmd.Bytes()); err != nil {
@@ -53,7 +59,8 @@ func (s *Store) MoveLeased(ctx context.Context, group string, q message.Queue, a
 	}
 	stored, ok := result.(*Appended)
 	if !ok {
-		return Appended{}, fmt.Errorf("move the record at offset %d of queue %s: unexpected result type %T: %w", at, q, result, ErrFailed)
+		return Appended{}, fmt.Errorf("move the record at offset %d of queue %s: unexpected result type %T: %w", at, q,
+			result, ErrFailed)
 	}
 	s.leaseWatches.notify(state.OffsetKey{Group: group, Queue: q}, false)
 	return *stored, nil

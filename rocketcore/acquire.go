@@ -122,7 +122,8 @@ func (s *Store) Acquire(ctx context.Context, a *Acquisition) (*PendingAcquisitio
 		return nil, err
 	}
 	g := collector{store: s, ctx: ctx, Acquisition: a, cmd: state.Acquire{
-		Group: a.Group, Queue: a.Queue, Holder: a.Holder, For: a.For.Milliseconds(), Attempt: a.Attempt, Ordered: a.Ordered,
+		Group: a.Group, Queue: a.Queue, Holder: a.Holder, For: a.For.Milliseconds(), Attempt: a.Attempt,
+		Ordered:       a.Ordered,
 		MaxDeliveries: uint32(min(max(a.MaxDeliveries, 1), math.MaxInt32)), Limit: uint32(a.limit()),
 	}}
 	if err := g.gather(); err != nil {
@@ -134,7 +135,8 @@ func (s *Store) Acquire(ctx context.Context, a *Acquisition) (*PendingAcquisitio
 		return &PendingAcquisition{out: g.out}, nil
 	}
 	name := holderName{key: state.OffsetKey{Group: a.Group, Queue: a.Queue}, holder: a.Holder, member: a.Member}
-	return &PendingAcquisition{ticket: s.propose(state.Propose(&g.cmd)), out: g.out, release: release, store: s, name: name}, nil
+	return &PendingAcquisition{ticket: s.propose(state.Propose(&g.cmd)), out: g.out, release: release, store: s,
+		name: name}, nil
 }
 
 // Proposed reports whether any records are to be acquired or skipped. If not, Wait returns immediately.
@@ -218,12 +220,14 @@ func (g *collector) redeliveries() (again []redelivery, fresh bool) {
 	now, leases := g.store.Now(), &m.state.Leases
 	g.cmd.From, g.cmd.To, g.out.Acknowledged = q.Next, q.Next, leases.Acknowledged(q)
 	add := func(at message.Offset, l *state.Lease) {
-		again = append(again, redelivery{at, int(l.Count), l.Free(now) && (l.Rejected || l.Count >= g.cmd.MaxDeliveries), l.Rejected})
+		again = append(again,
+			redelivery{at, int(l.Count), l.Free(now) && (l.Rejected || l.Count >= g.cmd.MaxDeliveries), l.Rejected})
 	}
 	if g.Attempt != 0 && (g.Ordered || g.Attempt == q.Attempt) {
 		for at, l := range leases.Of(q) {
 			if l.HeldBy(g.Attempt, now) {
-				again = append(again, redelivery{at: at, deliveryCount: int(l.Count) - 1}) // a retry is not a new delivery
+				// a retry is not a new delivery
+				again = append(again, redelivery{at: at, deliveryCount: int(l.Count) - 1})
 			}
 		}
 		if len(again) > 0 {
@@ -253,7 +257,9 @@ func (g *collector) redeliveries() (again []redelivery, fresh bool) {
 
 // readAgain reads a previously delivered record.
 func (g *collector) readAgain(l redelivery) error {
-	got, err := g.store.Read(g.Queue, l.at, ReadOptions{MaxBytes: acquireStepBytes, MinOne: true, MaxRecords: 1, Records: !g.Batches, Isolation: g.isolation()})
+	got, err := g.store.Read(g.Queue, l.at, ReadOptions{
+		MaxBytes: acquireStepBytes, MinOne: true, MaxRecords: 1, Records: !g.Batches, Isolation: g.isolation(),
+	})
 	defer got.Release()
 	if err != nil && !errors.Is(err, ErrOffsetOutOfRange) {
 		return err
@@ -326,7 +332,8 @@ func (g *collector) readNew() error {
 	at, scanned := g.cmd.From, 0
 	for at < end && !g.full && scanned < acquireScanBytes {
 		got, err := g.store.Read(g.Queue, at, ReadOptions{
-			MaxBytes: acquireStepBytes, MinOne: true, MaxRecords: g.Records - g.taken, Want: g.Want, Records: !g.Batches, Isolation: g.isolation(),
+			MaxBytes: acquireStepBytes, MinOne: true, MaxRecords: g.Records - g.taken, Want: g.Want,
+			Records: !g.Batches, Isolation: g.isolation(),
 		})
 		if err != nil && g.taken == 0 {
 			return err

@@ -65,13 +65,15 @@ func TestLeaseModel(t *testing.T) {
 				if len(l.violations) > 0 {
 					t.Error(l.violations[0])
 				}
-				again, late, dead, repeated = again+l.counts.again, late+l.counts.late, dead+l.counts.dead, repeated+l.counts.repeated
+				again, late, dead, repeated = again+l.counts.again, late+l.counts.late, dead+l.counts.dead,
+					repeated+l.counts.repeated
 				overtook += l.counts.overtook
 			})
 		})
 	}
 	if again < 100 || late < 20 || dead < 20 || repeated < 5 {
-		t.Errorf("only %d records came again, %d were settled late, %d are dead letters, and %d acquisitions were made again", again, late, dead, repeated)
+		t.Errorf("only %d records came again, %d were settled late, %d are dead letters, and %d acquisitions were "+
+			"made again", again, late, dead, repeated)
 	}
 	if overtook < 50 {
 		t.Errorf("only %d records were lent while another message group was held", overtook)
@@ -81,7 +83,8 @@ func TestLeaseModel(t *testing.T) {
 // TestLeaseModelDetectsFaults injects faults and expects the model to detect each one.
 func TestLeaseModelDetectsFaults(t *testing.T) {
 	for name, breaks := range map[string]InjectedFaults{
-		"lent twice": {LeaseTwice: true}, "settled and lent": {ForgetAccepted: true}, "not counted": {Uncounted: true}, "dropped": {DropLapsed: true},
+		"lent twice": {LeaseTwice: true}, "settled and lent": {ForgetAccepted: true}, "not counted": {Uncounted: true},
+		"dropped": {DropLapsed: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
@@ -96,9 +99,12 @@ func TestLeaseModelDetectsFaults(t *testing.T) {
 
 func newLeaseModel(t *testing.T, seed uint64, breaks InjectedFaults) *leaseModel {
 	l := &leaseModel{
-		t: t, rng: rand.New(rand.NewPCG(seed, 41)), clock: &skipClock{}, queue: testQueue(1, 0), dead: testQueue(2, 0), disks: map[raftlog.ReplicaID]*vfs.Fault{},
-		groups: []*modelGroup{{name: "free"}, {name: "ordered", ordered: true}, {name: "by message group", ordered: true, byGroup: true}},
-		keys:   map[message.Offset]string{},
+		t: t, rng: rand.New(rand.NewPCG(seed, 41)), clock: &skipClock{}, queue: testQueue(1, 0), dead: testQueue(2, 0),
+		disks: map[raftlog.ReplicaID]*vfs.Fault{},
+		groups: []*modelGroup{
+			{name: "free"}, {name: "ordered", ordered: true}, {name: "by message group", ordered: true, byGroup: true},
+		},
+		keys: map[message.Offset]string{},
 	}
 	for _, g := range l.groups {
 		g.records = map[message.Offset]*modelLease{}
@@ -187,7 +193,8 @@ func (l *leaseModel) writeOf(messageGroup string) {
 		r.Headers = []message.Header{{Key: message.PropertyShardingKey, Value: []byte(messageGroup)}}
 	}
 	l.lead(func(s *Store) error {
-		at, err := s.Append(Append{Queue: l.queue, Batch: message.Build([]message.Record{r}, message.BuildOptions{})}).Wait(context.Background())
+		at, err := s.Append(Append{Queue: l.queue, Batch: message.Build([]message.Record{r}, message.BuildOptions{})}).
+			Wait(context.Background())
 		for ; err == nil && l.end <= at.BaseOffset; l.end++ { // a failed attempt may also have stored it
 			l.keys[l.end] = messageGroup
 		}
@@ -202,8 +209,11 @@ func (l *leaseModel) report(format string, args ...any) {
 // acquire acquires records for a member, and sometimes retries as if the response was lost.
 func (l *leaseModel) acquire(g *modelGroup, n int) (got int) {
 	l.holder++
-	a := Acquisition{Group: g.name, Queue: l.queue, Holder: l.holder, For: time.Duration(1+l.rng.IntN(30)) * time.Second, Ordered: g.ordered, Records: n, MaxDeliveries: maxModelDeliveries,
-		ByMessageGroup: g.byGroup, Limit: 50, Attempt: l.holder, Take: func(*Found, *message.Record, *message.Attributes, message.Offset, int) Choice { return Take }}
+	a := Acquisition{Group: g.name, Queue: l.queue, Holder: l.holder,
+		For: time.Duration(1+l.rng.IntN(30)) * time.Second, Ordered: g.ordered, Records: n,
+		MaxDeliveries:  maxModelDeliveries,
+		ByMessageGroup: g.byGroup, Limit: 50, Attempt: l.holder,
+		Take: func(*Found, *message.Record, *message.Attributes, message.Offset, int) Choice { return Take }}
 	first := l.acquireOnce(g, &a)
 	if len(first.Records) > 0 && l.rng.IntN(8) == 0 {
 		l.counts.repeated++
@@ -243,9 +253,11 @@ func (l *leaseModel) acquireOnce(g *modelGroup, a *Acquisition) (got Acquired) {
 		case r.acked || r.rejected:
 			l.report("group %s: offset %d is lent after it was settled", g.name, leased.Offset)
 		case r.until > now && !repeats:
-			l.report("group %s: offset %d is lent at %d, and somebody has it until %d", g.name, leased.Offset, now, r.until)
+			l.report("group %s: offset %d is lent at %d, and somebody has it until %d", g.name, leased.Offset, now,
+				r.until)
 		case int(leased.Count) != r.deliveries:
-			l.report("group %s: offset %d is lent for the %dth time, want %d", g.name, leased.Offset, leased.Count, r.deliveries)
+			l.report("group %s: offset %d is lent for the %dth time, want %d", g.name, leased.Offset, leased.Count,
+				r.deliveries)
 		case g.ordered && !repeats:
 			l.inOrder(g, leased.Offset, a.Holder)
 		}
@@ -262,7 +274,8 @@ func (l *leaseModel) acquireOnce(g *modelGroup, a *Acquisition) (got Acquired) {
 func (l *leaseModel) inOrder(g *modelGroup, at message.Offset, holder uint64) {
 	overtakes := false
 	for before := range at {
-		if r := g.records[before]; r != nil && (r.acked || r.rejected || r.holder == holder || r.deliveries >= maxModelDeliveries) {
+		if r := g.records[before]; r != nil &&
+			(r.acked || r.rejected || r.holder == holder || r.deliveries >= maxModelDeliveries) {
 			continue
 		}
 		if own, other := l.keys[at], l.keys[before]; !g.byGroup || own == other || own == "" || other == "" {
@@ -284,7 +297,8 @@ func (l *leaseModel) deadLetter(g *modelGroup, s ExhaustedRecord) {
 		return
 	}
 	l.lead(func(store *Store) error {
-		_, err := store.MoveLeased(context.Background(), g.name, l.queue, s.Offset, &Append{Queue: l.dead, Batch: batchOf(1, fmt.Sprint(g.name, s.Offset))})
+		_, err := store.MoveLeased(context.Background(), g.name, l.queue, s.Offset,
+			&Append{Queue: l.dead, Batch: batchOf(1, fmt.Sprint(g.name, s.Offset))})
 		return err
 	})
 	r.acked = true

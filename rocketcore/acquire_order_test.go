@@ -31,7 +31,8 @@ func withFIFOGroup(t *testing.T, messageGroups []string, f func(*testing.T, *fif
 func (g *fifoGroup) request(records int, attempt uint64) *Acquisition {
 	g.holder++
 	return &Acquisition{
-		Group: "g", Queue: g.queue, Holder: g.holder, For: time.Minute, Attempt: attempt, Ordered: true, ByMessageGroup: true, Records: records, MaxDeliveries: 5, Limit: 6,
+		Group: "g", Queue: g.queue, Holder: g.holder, For: time.Minute, Attempt: attempt, Ordered: true,
+		ByMessageGroup: true, Records: records, MaxDeliveries: 5, Limit: 6,
 		Take: func(*Found, *message.Record, *message.Attributes, message.Offset, int) Choice { return Take },
 	}
 }
@@ -58,7 +59,8 @@ func (g *fifoGroup) expect(a *Acquisition, want ...message.Offset) {
 func (g *fifoGroup) accept(offsets ...message.Offset) {
 	g.t.Helper()
 	for _, at := range offsets {
-		errs, _, err := g.store.Acknowledge(g.t.Context(), "g", g.queue, []Acknowledgement{{Offset: at, Holder: g.holders[at], Do: Accept}})
+		errs, _, err := g.store.Acknowledge(g.t.Context(), "g", g.queue,
+			[]Acknowledgement{{Offset: at, Holder: g.holders[at], Do: Accept}})
 		must.OK(g.t, err)
 		must.OK(g.t, errs[0])
 	}

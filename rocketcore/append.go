@@ -136,12 +136,15 @@ func (s *Store) schedule(a *Append) *Pending {
 
 // appendOnce proposes a command that has no effect if its idempotency key exists. The batches are copied.
 func (s *Store) appendOnce(a *Append, cmd state.Command) *Pending {
-	return s.pending(s.propose(state.Propose(&state.Once{Key: a.Idempotency.Key, Note: a.Idempotency.Note, Inner: cmd})), a.Queue)
+	return s.pending(
+		s.propose(state.Propose(&state.Once{Key: a.Idempotency.Key, Note: a.Idempotency.Note, Inner: cmd})), a.Queue)
 }
 
 // command returns the log command for one batch of the append.
 func (a *Append) command(p *Part) state.Append {
-	cmd := state.Append{Queue: a.Queue, LogAppendTime: a.LogAppendTime, Keyless: a.Keyless, Attributes: p.Attributes, Batch: p.Batch}
+	cmd := state.Append{
+		Queue: a.Queue, LogAppendTime: a.LogAppendTime, Keyless: a.Keyless, Attributes: p.Attributes, Batch: p.Batch,
+	}
 	// A hash that exceeds 32 bits is omitted, so readers decode the batch. Java's hash always fits.
 	if cmd.HasTag = p.HasTagHash && p.TagHash == int64(int32(p.TagHash)); cmd.HasTag {
 		cmd.Tag = int32(p.TagHash)
@@ -164,7 +167,8 @@ func (s *Store) checkAppend(a *Append, parts []Part, size int) (records int, err
 		return 0, fmt.Errorf("%d batches with %d records: %w", len(parts), records, ErrInvalidBatch)
 	}
 	if size > s.options.Log.CommandBytes {
-		return 0, fmt.Errorf("append of %d bytes exceeds the limit of %d: %w", size, s.options.Log.CommandBytes, ErrTooLarge)
+		return 0, fmt.Errorf("append of %d bytes exceeds the limit of %d: %w", size, s.options.Log.CommandBytes,
+			ErrTooLarge)
 	}
 	if err := s.admit(a.Queue, parts, size); err != nil {
 		return records, err
@@ -323,7 +327,8 @@ func (o *IdempotencyKey) check() error {
 	case o == nil:
 		return nil
 	case o.Key == "" || len(o.Key) > state.MaxOnceKey || len(o.Note) > state.MaxOnceNote:
-		return fmt.Errorf("idempotency key of %d bytes with a note of %d bytes: %w", len(o.Key), len(o.Note), ErrTooLarge)
+		return fmt.Errorf("idempotency key of %d bytes with a note of %d bytes: %w", len(o.Key), len(o.Note),
+			ErrTooLarge)
 	}
 	return nil
 }

@@ -22,13 +22,17 @@ func TestAppendRejections(t *testing.T) {
 		batch message.Batch
 		want  error
 	}{
-		"nothing":       {nil, ErrInvalidBatch},
-		"cut off":       {batchOf(1, "x")[:62], ErrInvalidBatch},
-		"control":       {build(message.BuildOptions{Control: true}), ErrInvalidBatch},
-		"no producer":   {build(message.BuildOptions{Transactional: true}), ErrInvalidBatch},
-		"transactional": {build(message.BuildOptions{Transactional: true, Producer: &message.Producer{}}), ErrNoTransaction},
-		"no sequence":   {build(message.BuildOptions{Producer: &message.Producer{ID: 5, Sequence: -1}}), ErrInvalidBatch},
-		"too large":     {batchOf(1, strings.Repeat("x", 40<<10)), ErrTooLarge},
+		"nothing":     {nil, ErrInvalidBatch},
+		"cut off":     {batchOf(1, "x")[:62], ErrInvalidBatch},
+		"control":     {build(message.BuildOptions{Control: true}), ErrInvalidBatch},
+		"no producer": {build(message.BuildOptions{Transactional: true}), ErrInvalidBatch},
+		"transactional": {
+			build(message.BuildOptions{Transactional: true, Producer: &message.Producer{}}), ErrNoTransaction,
+		},
+		"no sequence": {
+			build(message.BuildOptions{Producer: &message.Producer{ID: 5, Sequence: -1}}), ErrInvalidBatch,
+		},
+		"too large": {batchOf(1, strings.Repeat("x", 40<<10)), ErrTooLarge},
 	} {
 		p := s.Append(Append{Queue: q, Batch: c.batch})
 		if !ready(p.Done()) && c.want != ErrNoTransaction {

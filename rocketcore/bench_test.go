@@ -58,7 +58,9 @@ func BenchmarkApply(b *testing.B) {
 				}
 				s.machine.Apply(&entry, results)
 				if n%(1<<18) == 0 {
-					s.machine.SegmentClosed(raftlog.SegmentInfo{Sequence: segment, First: entry.Index - 4095, Last: entry.Index, Closed: true})
+					s.machine.SegmentClosed(raftlog.SegmentInfo{
+						Sequence: segment, First: entry.Index - 4095, Last: entry.Index, Closed: true,
+					})
 				}
 			}
 			if err, ok := results[0].(error); ok {
@@ -119,7 +121,8 @@ func BenchmarkAppend(b *testing.B) {
 							return
 						}
 						own := append(message.Batch(nil), batch...)
-						if _, err := s.Append(Append{Queue: keys[int(i)%len(keys)], Batch: own}).Wait(context.Background()); err != nil {
+						if _, err := s.Append(Append{Queue: keys[int(i)%len(keys)], Batch: own}).
+							Wait(context.Background()); err != nil {
 							b.Error(err)
 							return
 						}
@@ -141,7 +144,8 @@ func BenchmarkRead(b *testing.B) {
 			batch := benchBatch(1, 1024)
 			var pending []*Pending
 			for i := range each * min(queues, 10) {
-				pending = append(pending, s.Append(Append{Queue: keys[i%queues], Batch: append(message.Batch(nil), batch...)}))
+				pending = append(pending,
+					s.Append(Append{Queue: keys[i%queues], Batch: append(message.Batch(nil), batch...)}))
 			}
 			for _, p := range pending {
 				if _, err := p.Wait(context.Background()); err != nil {
@@ -175,7 +179,8 @@ func BenchmarkRead(b *testing.B) {
 // expired.
 func BenchmarkReadPacks(b *testing.B) {
 	cfg := Config{
-		FS: vfs.Disk{}, Dir: b.TempDir(), UID: testUID, Replica: 1, Bootstrap: []raftlog.ReplicaID{1}, Options: Options{RetentionInterval: -1},
+		FS: vfs.Disk{}, Dir: b.TempDir(), UID: testUID, Replica: 1, Bootstrap: []raftlog.ReplicaID{1},
+		Options: Options{RetentionInterval: -1},
 	}
 	cfg.Options.Log.Flush, cfg.Options.Log.SegmentBytes = raftlog.FlushAsync, 16<<20
 	s := openStore(b, cfg)
@@ -190,7 +195,8 @@ func BenchmarkReadPacks(b *testing.B) {
 	batch := benchBatch(1, 1024)
 	var pending []*Pending
 	for i := range each * len(keys) {
-		pending = append(pending, s.Append(Append{Queue: keys[i%len(keys)], Batch: append(message.Batch(nil), batch...)}))
+		pending = append(pending,
+			s.Append(Append{Queue: keys[i%len(keys)], Batch: append(message.Batch(nil), batch...)}))
 	}
 	for _, p := range pending {
 		if _, err := p.Wait(context.Background()); err != nil {
@@ -232,7 +238,8 @@ func BenchmarkRestart(b *testing.B) {
 	batch := benchBatch(1, 1024)
 	var pending []*Pending
 	for i := range 400_000 {
-		pending = append(pending, s.Append(Append{Queue: keys[i%len(keys)], Batch: append(message.Batch(nil), batch...)}))
+		pending = append(pending,
+			s.Append(Append{Queue: keys[i%len(keys)], Batch: append(message.Batch(nil), batch...)}))
 	}
 	for _, p := range pending {
 		if _, err := p.Wait(context.Background()); err != nil {
@@ -264,7 +271,8 @@ func BenchmarkLease(b *testing.B) {
 			write := func(records int) {
 				var pending []*Pending
 				for range records / each {
-					pending = append(pending, s.Append(Append{Queue: keys[0], Batch: append(message.Batch(nil), batch...)}))
+					pending = append(pending,
+						s.Append(Append{Queue: keys[0], Batch: append(message.Batch(nil), batch...)}))
 				}
 				for _, p := range pending {
 					if _, err := p.Wait(context.Background()); err != nil {
@@ -277,8 +285,11 @@ func BenchmarkLease(b *testing.B) {
 				holder++
 				began := time.Now()
 				acquiring, err := s.Acquire(context.Background(), &Acquisition{
-					Group: "g", Queue: keys[0], Holder: holder, Member: "member", For: time.Hour, Records: each, MaxDeliveries: 16, Limit: 2 * out,
-					Take: func(*Found, *message.Record, *message.Attributes, message.Offset, int) Choice { return Take },
+					Group: "g", Queue: keys[0], Holder: holder, Member: "member", For: time.Hour, Records: each,
+					MaxDeliveries: 16, Limit: 2 * out,
+					Take: func(*Found, *message.Record, *message.Attributes, message.Offset, int) Choice {
+						return Take
+					},
 				})
 				if err != nil {
 					b.Fatal(err)
@@ -299,14 +310,16 @@ func BenchmarkLease(b *testing.B) {
 			for range out / each {
 				acquire()
 			}
-			b.Logf("%d records were lent in %v, by acquisitions of %v at most", out, time.Since(began).Round(time.Millisecond), longest.Round(time.Microsecond))
+			b.Logf("%d records were lent in %v, by acquisitions of %v at most", out,
+				time.Since(began).Round(time.Millisecond), longest.Round(time.Microsecond))
 			bytes := float64(heapInUse()-before) / float64(out)
 			longest = 0
 			for b.Loop() {
 				b.StopTimer()
 				write(each)
 				b.StartTimer()
-				if errs, _, err := s.Acknowledge(context.Background(), "g", keys[0], acquire()); err != nil || errs[0] != nil {
+				if errs, _, err := s.Acknowledge(context.Background(), "g", keys[0], acquire()); err != nil ||
+					errs[0] != nil {
 					b.Fatal(err, errs)
 				}
 			}

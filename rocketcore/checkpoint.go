@@ -111,7 +111,8 @@ func parsePieceKey(key []byte) (sequence uint64, n int, err error) {
 	return binary.BigEndian.Uint64(key[1:]), int(binary.BigEndian.Uint32(key[9:])), nil
 }
 
-// restorePiece loads a part of a segment's index. Keys ascend, so the pieces come in the order in which they were written.
+// restorePiece loads a part of a segment's index. Keys ascend, so the pieces come in the order in which they were
+// written.
 func (m *machine) restorePiece(key, value []byte) error {
 	sequence, n, err := parsePieceKey(key)
 	if err != nil {

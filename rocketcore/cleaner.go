@@ -63,7 +63,9 @@ const allThreads = 1 << 20
 
 // NewCleaner returns a Cleaner to pass to a node's shards as Config.Cleaner.
 func NewCleaner(o CleanerOptions) *Cleaner {
-	c := &Cleaner{threads: semaphore.NewWeighted(allThreads), share: minShare, reserve: idleReserve(runtime.GOMAXPROCS(0))}
+	c := &Cleaner{
+		threads: semaphore.NewWeighted(allThreads), share: minShare, reserve: idleReserve(runtime.GOMAXPROCS(0)),
+	}
 	c.options.Store(&cleanerOptions{o.withDefaults(), make(chan struct{})})
 	return c
 }

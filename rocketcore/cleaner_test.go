@@ -23,7 +23,8 @@ func TestCleanerYieldsToClients(t *testing.T) {
 		must.OK(t, err)
 		defer thread.end()
 		for _, step := range []struct{ left, least, most float64 }{ // expected duty cycle
-			{2, .95, 1}, {0, .06, .1}, {.3, .06, .08}, {0, .12, .14}, {0, .12, .14}, {.75, .45, .55}, {1, .7, .8}, {4, .95, 1}, {0, .25, .35},
+			{2, .95, 1}, {0, .06, .1}, {.3, .06, .08}, {0, .12, .14}, {0, .12, .14}, {.75, .45, .55}, {1, .7, .8},
+			{4, .95, 1}, {0, .25, .35},
 		} {
 			left = step.left
 			began, all := time.Now(), time.Duration(0)

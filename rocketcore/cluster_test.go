@@ -147,7 +147,8 @@ func (s *Store) sameAs(t *testing.T, leader *Store) {
 			}
 			for i := range r.Batches {
 				f, g := &r.Batches[i], &got.Batches[i]
-				if !bytes.Equal(f.Batch, g.Batch) || f.BaseOffset != g.BaseOffset || f.Position != g.Position || f.Time != g.Time || f.Term != g.Term {
+				if !bytes.Equal(f.Batch, g.Batch) || f.BaseOffset != g.BaseOffset || f.Position != g.Position ||
+					f.Time != g.Time || f.Term != g.Term {
 					t.Fatalf("replica %d has %+v, the leader %+v", s.cfg.Replica, g, f)
 				}
 			}
@@ -174,7 +175,8 @@ func TestReplicasRestart(t *testing.T) {
 		for round := range 6 {
 			leader := n.leader(t)
 			for i := range 100 + 7*round {
-				if _, err := leader.Append(Append{Queue: queue, Batch: batchOf(int64(i), fmt.Sprintf("%4000d", i))}).Wait(ctx); err != nil {
+				if _, err := leader.Append(Append{Queue: queue, Batch: batchOf(int64(i), fmt.Sprintf("%4000d", i))}).
+					Wait(ctx); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -219,10 +221,13 @@ func TestReplicas(t *testing.T) {
 			t.Helper()
 			for i := range rounds {
 				q := queues[i%len(queues)]
-				o := message.BuildOptions{Producer: &message.Producer{ID: int64(i % len(queues)), Sequence: sequence / 3}}
+				o := message.BuildOptions{
+					Producer: &message.Producer{ID: int64(i % len(queues)), Sequence: sequence / 3},
+				}
 				batch := message.Build([]message.Record{{Value: fmt.Appendf(nil, "%4000d", i)}}, o)
 				for range 1 + i%2 { // send every second batch twice
-					if _, err := s.Append(Append{Queue: q, Batch: slices.Clone(batch), LogAppendTime: i%5 == 0}).Wait(ctx); err != nil {
+					if _, err := s.Append(Append{Queue: q, Batch: slices.Clone(batch), LogAppendTime: i%5 == 0}).
+						Wait(ctx); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -234,7 +239,8 @@ func TestReplicas(t *testing.T) {
 			s.sameAs(t, leader)
 		}
 		follower := n.stores[leader.cfg.Replica%3+1]
-		if _, err := follower.Append(Append{Queue: queues[0], Batch: batchOf(1, "x")}).Wait(ctx); !errors.Is(err, ErrNotLeader) {
+		if _, err := follower.Append(Append{Queue: queues[0], Batch: batchOf(1, "x")}).
+			Wait(ctx); !errors.Is(err, ErrNotLeader) {
 			t.Errorf("append to a follower: %v", err)
 		}
 
@@ -255,7 +261,8 @@ func TestReplicas(t *testing.T) {
 		if err := leader.DeleteQueues(ctx, queues[2:]); err != nil {
 			t.Fatal(err)
 		}
-		if err := errors.Join(leader.Log().Checkpoint(), leader.machine.index.Settle(ctx), leader.Retain(ctx)); err != nil {
+		if err := errors.Join(leader.Log().Checkpoint(), leader.machine.index.Settle(ctx),
+			leader.Retain(ctx)); err != nil {
 			t.Fatal(err)
 		}
 		if first := leader.Log().Segments()[0].Sequence; first == 1 {

@@ -28,7 +28,10 @@ func TestCoalescedCommits(t *testing.T) {
 		t.Error("three commits are the limit")
 	}
 	got := l.take(stored)
-	want := []state.Commit{{Group: "g", Queue: a, Offset: 7}, {Group: "g", Queue: b, Offset: 3, Rewind: true}, {Group: "h", Queue: c, Offset: 1}}
+	want := []state.Commit{
+		{Group: "g", Queue: a, Offset: 7}, {Group: "g", Queue: b, Offset: 3, Rewind: true},
+		{Group: "h", Queue: c, Offset: 1},
+	}
 	if !slices.Equal(got, want) || l.len() != 0 {
 		t.Errorf("took %v, want %v", got, want)
 	}

@@ -367,7 +367,9 @@ func (s *Store) compactQueue(ctx context.Context, d *dueQueue) error {
 }
 
 // compactRange rewrites a queue from an offset up to d.to. scanned reports whether all keys were read.
-func (s *Store) compactRange(ctx context.Context, thread *cleanerThread, v *view, d *dueQueue, from message.Offset) (scanned bool, err error) {
+func (s *Store) compactRange(
+	ctx context.Context, thread *cleanerThread, v *view, d *dueQueue, from message.Offset,
+) (scanned bool, err error) {
 	if err := s.trimFiles(v.key, v.id); err != nil { // the output must continue the existing files without a gap
 		return true, err
 	}
@@ -425,7 +427,9 @@ const compactionRead = 1 << 20
 // eachStored visits a queue's retained batches below an offset, as cleaner.Source specifies: first from the compacted
 // files, then from the log. Aborted batches are dropped. last is raised to the newest log entry on which the result
 // depends.
-func (s *Store) eachStored(v *view, to message.Offset, last *uint64, want func(cleaner.Stub) bool, visit func(*compacted.Batch) error) error {
+func (s *Store) eachStored(
+	v *view, to message.Offset, last *uint64, want func(cleaner.Stub) bool, visit func(*compacted.Batch) error,
+) error {
 	if v.logged > v.start {
 		err := v.files.Scan(v.id, int64(v.start), func(b *compacted.Batch) (bool, error) {
 			if b.Base >= int64(v.logged) {
@@ -459,9 +463,13 @@ func (s *Store) eachStored(v *view, to message.Offset, last *uint64, want func(c
 
 // eachLogged visits some batches of the log and returns the next offset. before counts the bytes of all batches ever
 // appended to the queue.
-func (s *Store) eachLogged(v *view, from message.Offset, memory *readBuffers, before *int64, last *uint64, want func(cleaner.Stub) bool,
+func (s *Store) eachLogged(v *view, from message.Offset, memory *readBuffers, before *int64, last *uint64,
+	want func(cleaner.Stub) bool,
 	visit func(*compacted.Batch) error) (message.Offset, error) {
-	p := picker{store: s, view: *v, from: from, options: ReadOptions{MaxBytes: compactionRead, MinOne: true}, next: from, picked: memory.picked[:0]}
+	p := picker{
+		store: s, view: *v, from: from, options: ReadOptions{MaxBytes: compactionRead, MinOne: true}, next: from,
+		picked: memory.picked[:0],
+	}
 	if err := p.pick(); err != nil {
 		return from, err
 	}
@@ -529,7 +537,8 @@ func loggedBatch(p *batchLocation, f *Found, before int64) *compacted.Batch {
 		maxTime = f.Batch.MaxTimestamp()
 	}
 	return &compacted.Batch{
-		Base: int64(f.BaseOffset), Count: f.Count, Records: f.Count, Position: f.Position, Term: uint64(f.Term), Time: f.Time, MaxTime: maxTime,
+		Base: int64(f.BaseOffset), Count: f.Count, Records: f.Count, Position: f.Position, Term: uint64(f.Term),
+		Time: f.Time, MaxTime: maxTime,
 		Before: before, Due: f.Due, Prepared: f.Prepared, Append: f.command,
 	}
 }

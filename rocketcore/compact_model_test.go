@@ -77,7 +77,9 @@ func TestCompactionModelDetectsFaults(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				w := newTable(t, seed, c.breaks)
 				w.run(100)
-				noticed = slices.ContainsFunc(w.violations, func(description string) bool { return strings.Contains(description, c.reason) })
+				noticed = slices.ContainsFunc(w.violations, func(description string) bool {
+					return strings.Contains(description, c.reason)
+				})
 			})
 		}
 		if !noticed {
@@ -93,7 +95,8 @@ func (w *table) violated(format string, args ...any) {
 func newTable(t *testing.T, seed uint64, breaks InjectedFaults) *table {
 	w := &table{
 		t: t, rng: rand.New(rand.NewPCG(seed, 17)), clock: &skipClock{}, queue: testQueue(1, 0), other: testQueue(1, 1),
-		disks: map[raftlog.ReplicaID]*vfs.Fault{}, members: []raftlog.ReplicaID{1, 2, 3}, gone: map[raftlog.ReplicaID]int{},
+		disks: map[raftlog.ReplicaID]*vfs.Fault{}, members: []raftlog.ReplicaID{1, 2, 3},
+		gone: map[raftlog.ReplicaID]int{},
 	}
 	w.setPolicy()
 	w.lag, w.retention = w.policy.Compact.MinLag, w.policy.Compact.DeleteRetention
@@ -123,8 +126,9 @@ func (w *table) setPolicy() {
 	w.policy = RetentionPolicy{
 		SegmentBytes: []int64{0, 500, 5000}[w.rng.IntN(3)], SegmentAge: some(time.Second, time.Minute),
 		Compact: &CompactionPolicy{
-			MinLag: some(0, 0, time.Second, time.Minute), MaxLag: some(0, time.Minute), DeleteRetention: some(0, time.Second, time.Hour),
-			MinDirtyRatio: []float64{0, 0.3, 0.9}[w.rng.IntN(3)],
+			MinLag: some(0, 0, time.Second, time.Minute), MaxLag: some(0, time.Minute),
+			DeleteRetention: some(0, time.Second, time.Hour),
+			MinDirtyRatio:   []float64{0, 0.3, 0.9}[w.rng.IntN(3)],
 		},
 	}
 	w.lag, w.retention = min(w.lag, w.policy.Compact.MinLag), min(w.retention, w.policy.Compact.DeleteRetention)
@@ -252,7 +256,8 @@ func (w *table) check(s *Store) {
 	now := w.clock.now().UnixMilli()
 	have := map[message.Offset]string{}
 	last := map[string]string{}
-	for _, line := range readVersions(w.t, s, w.queue, b.Start, ReadOptions{MaxBytes: 1 + w.rng.IntN(2000), MinOne: true}) {
+	for _, line := range readVersions(w.t, s, w.queue, b.Start,
+		ReadOptions{MaxBytes: 1 + w.rng.IntN(2000), MinOne: true}) {
 		var offset message.Offset
 		offsetText, field, _ := strings.Cut(line, ":")
 		if _, err := fmt.Sscan(offsetText, &offset); err == nil && offset >= b.End {
@@ -275,7 +280,8 @@ func (w *table) check(s *Store) {
 				w.violated("replica %d has %s, which was deleted at offset %d", s.cfg.Replica, l, offset)
 			}
 		case !newest[v.key] && !kept:
-			w.violated("replica %d lost %s at offset %d, the newest of %d to %d", s.cfg.Replica, v.field, offset, b.Start, b.End)
+			w.violated("replica %d lost %s at offset %d, the newest of %d to %d", s.cfg.Replica, v.field, offset,
+				b.Start, b.End)
 		case !kept && now < v.time+w.lag.Milliseconds():
 			w.violated("replica %d lost %s at offset %d, which is young", s.cfg.Replica, v.field, offset)
 		case !kept:

@@ -52,7 +52,9 @@ func (s *Store) pacedRound() {
 
 // dueForSpace reports whether disk pressure calls for compacting a queue, and sets the range if so. Records from limit
 // on belong to open transactions or are younger than min.compaction.lag.ms.
-func (s *Store) dueForSpace(v *view, u *uncompacted, limit message.Offset, level diskspace.Level, d *dueQueue) (bool, error) {
+func (s *Store) dueForSpace(
+	v *view, u *uncompacted, limit message.Offset, level diskspace.Level, d *dueQueue,
+) (bool, error) {
 	// The newest batch stays in the log. Consumers advance by the batches that they receive, and would never reach the
 	// end of a queue whose last batch was removed. Its keys still replace their older versions.
 	to := min(limit, u.newest)

@@ -85,7 +85,8 @@ func compactedStore(t *testing.T, fs vfs.FS) (*Store, message.Queue, []Appended)
 	}
 	var at []Appended
 	for i, fields := range []string{"a=1 b=1", "a=2", "c=1 a=3 d=1", "b-", "e=1", "f=1"} {
-		at = append(at, mustAppend(t, s, Append{Queue: q, Batch: versions(int64(1000*(i+1)), strings.Fields(fields)...)}))
+		at = append(at,
+			mustAppend(t, s, Append{Queue: q, Batch: versions(int64(1000*(i+1)), strings.Fields(fields)...)}))
 	}
 	if err := s.Compact(t.Context()); err != nil {
 		t.Fatal(err)
@@ -100,8 +101,10 @@ func TestCompact(t *testing.T) {
 	s, q, at := compactedStore(t, fs)
 	check := func(where string) {
 		t.Helper()
-		for _, o := range []ReadOptions{{MaxBytes: 1 << 20}, {MaxBytes: 1, MinOne: true}, {MaxBytes: 1 << 20, MaxBatches: 2}, {MaxBytes: 1 << 20, MaxRecords: 1},
-			{MaxBytes: 1 << 20, Records: true}, {MaxBytes: 1 << 20, MaxSkipped: 1, Want: func(int64, bool) bool { return true }}} {
+		for _, o := range []ReadOptions{{MaxBytes: 1 << 20}, {MaxBytes: 1, MinOne: true},
+			{MaxBytes: 1 << 20, MaxBatches: 2}, {MaxBytes: 1 << 20, MaxRecords: 1},
+			{MaxBytes: 1 << 20, Records: true},
+			{MaxBytes: 1 << 20, MaxSkipped: 1, Want: func(int64, bool) bool { return true }}} {
 			if got := strings.Join(readVersions(t, s, q, 0, o), " "); got != compactedWant {
 				t.Errorf("%s, %+v: %s\nwant %s", where, o, got, compactedWant)
 			}
@@ -145,8 +148,10 @@ func TestCompact(t *testing.T) {
 			time     int64
 			offset   message.Offset
 			recorded int64
-		}{{0, 3, 3000}, {2000, 3, 3000}, {3001, 4, 3001}, {3002, 5, 3002}, {3003, 6, 4000}, {5000, 7, 5000}, {5001, 8, 6000}} {
-			if offset, time, ok, err := s.OffsetAt(q, c.time); err != nil || !ok || offset != c.offset || time != c.recorded {
+		}{{0, 3, 3000}, {2000, 3, 3000}, {3001, 4, 3001}, {3002, 5, 3002}, {3003, 6, 4000}, {5000, 7, 5000}, {5001, 8,
+			6000}} {
+			if offset, time, ok, err := s.OffsetAt(q, c.time); err != nil || !ok || offset != c.offset ||
+				time != c.recorded {
 				t.Errorf("at %d: offset %d, time %d, %v %v", c.time, offset, time, ok, err)
 			}
 		}
@@ -323,7 +328,8 @@ func TestSpaceIsFreedBesideCompactedQueue(t *testing.T) {
 				}
 				// The log drops entries below the older of two checkpoints. Two checkpoints without an entry between
 				// them count as one.
-				must.OK(t, errors.Join(s.machine.index.Settle(t.Context()), s.Compact(t.Context()), s.Log().Checkpoint()))
+				must.OK(t,
+					errors.Join(s.machine.index.Settle(t.Context()), s.Compact(t.Context()), s.Log().Checkpoint()))
 				mustAppend(t, s, Append{Queue: events, Batch: batchOf(1, "between")})
 				must.OK(t, errors.Join(s.Log().Checkpoint(), s.Retain(t.Context())))
 				view, err := s.Bounds(table)
@@ -338,7 +344,8 @@ func TestSpaceIsFreedBesideCompactedQueue(t *testing.T) {
 					t.Errorf("after %d records the log has %d bytes, at most %d may stay", n, now, most)
 				}
 			}
-			if got := readVersions(t, s, table, 0, ReadOptions{MaxBytes: 8 << 20}); len(got) != n || got[0] != "0:k0=0" {
+			if got := readVersions(t, s, table, 0, ReadOptions{MaxBytes: 8 << 20}); len(got) != n ||
+				got[0] != "0:k0=0" {
 				t.Errorf("%d of %d records are left", len(got), n)
 			}
 			verifyFiles(t, s)
@@ -427,7 +434,8 @@ func TestSnapshotIncludesCompactedFiles(t *testing.T) {
 		for i := range 300 {
 			write(fmt.Sprintf("k%d=%01000d", i%10, i))
 		}
-		if err := errors.Join(leader.machine.index.Settle(ctx), leader.Compact(ctx), leader.Log().Checkpoint(), leader.Log().Checkpoint(), leader.Retain(ctx)); err != nil {
+		if err := errors.Join(leader.machine.index.Settle(ctx), leader.Compact(ctx), leader.Log().Checkpoint(),
+			leader.Log().Checkpoint(), leader.Retain(ctx)); err != nil {
 			t.Fatal(err)
 		}
 		if leader.Log().Segments()[0].Sequence == 1 {
@@ -445,14 +453,16 @@ func TestSnapshotIncludesCompactedFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		want := readVersions(t, leader, q, 0, ReadOptions{MaxBytes: 64 << 10})
-		if got := readVersions(t, late, q, 0, ReadOptions{MaxBytes: 64 << 10}); len(got) != 21 || !slices.Equal(got, want) {
+		if got := readVersions(t, late, q, 0, ReadOptions{MaxBytes: 64 << 10}); len(got) != 21 ||
+			!slices.Equal(got, want) {
 			t.Errorf("the new replica has %d records, the leader %d", len(got), len(want))
 		}
 		if err := late.Compact(ctx); err != nil {
 			t.Fatal(err)
 		}
 		// The last record of the first writes was still in the log.
-		if got := readVersions(t, late, q, 0, ReadOptions{MaxBytes: 64 << 10}); len(got) != 20 || !strings.HasPrefix(got[9], "299:k9=") {
+		if got := readVersions(t, late, q, 0, ReadOptions{MaxBytes: 64 << 10}); len(got) != 20 ||
+			!strings.HasPrefix(got[9], "299:k9=") {
 			t.Errorf("the new replica has %d records when it has compacted", len(got))
 		}
 	})
@@ -501,7 +511,8 @@ func TestCompactionPowerLoss(t *testing.T) {
 	}
 	// Unneeded segments are dropped in the same step.
 	compact := func(s *Store) error {
-		return errors.Join(s.machine.index.Settle(t.Context()), s.Compact(t.Context()), s.Log().Checkpoint(), s.Retain(t.Context()))
+		return errors.Join(s.machine.index.Settle(t.Context()), s.Compact(t.Context()), s.Log().Checkpoint(),
+			s.Retain(t.Context()))
 	}
 	for _, n := range []int{30, 20} { // the second round starts with existing files
 		write(n)
@@ -509,7 +520,8 @@ func TestCompactionPowerLoss(t *testing.T) {
 			t.Fatal(err)
 		}
 		trials := 0
-		for trial := range (vfs.Plan{Seed: 1, Base: fs, Tears: -1, Losses: []vfs.Loss{vfs.DropUnsynced, vfs.RandomLoss(7)}}).Trials() {
+		for trial := range (vfs.Plan{Seed: 1, Base: fs, Tears: -1,
+			Losses: []vfs.Loss{vfs.DropUnsynced, vfs.RandomLoss(7)}}).Trials() {
 			trials++
 			if s, err := Open(config(trial.FS)); err == nil {
 				_ = compact(s) // the disk fails during compaction

@@ -47,7 +47,8 @@ func TestBacklog(t *testing.T) {
 			return written[batches-1]
 		}
 		got, ok := s.Backlog(q)
-		if want := upTo(step.written) - upTo(step.waiting); !ok || got.Bytes != want || (got.Ratio > 0) != (want > 0) || (got.Ratio > 0 && got.Ratio < 1) != step.left {
+		if want := upTo(step.written) - upTo(step.waiting); !ok || got.Bytes != want || (got.Ratio > 0) != (want > 0) ||
+			(got.Ratio > 0 && got.Ratio < 1) != step.left {
 			t.Errorf("%s: %+v, %v; want %d bytes", step.name, got, ok, want)
 		}
 		if all := s.Backlogs(); all.Ratio != got.Ratio || all.Failed != 0 || all.LastCheck.IsZero() {

@@ -32,7 +32,8 @@ const maxKeyBytes = 1<<16 - 1
 // Put stores a record. value must not be empty.
 func (c *Change) Put(key string, value []byte) {
 	if len(key) > maxKeyBytes || len(value) == 0 {
-		c.fail(fmt.Errorf("record with a key of %d bytes and a value of %d bytes: %w", len(key), len(value), ErrTooLarge))
+		c.fail(fmt.Errorf("record with a key of %d bytes and a value of %d bytes: %w", len(key), len(value),
+			ErrTooLarge))
 		return
 	}
 	c.step(state.Step{Kind: state.StepPut, Name: key, Value: value})
@@ -50,7 +51,8 @@ func (c *Change) Delete(key string) {
 // negative: the coordinator validates it, and Kafka clients commit -1 and -2 to mean the end or start of the queue.
 func (c *Change) Commit(group string, p CommittedOffset) {
 	if len(group) > maxGroupBytes || len(p.Metadata) > maxMetadataBytes {
-		c.fail(fmt.Errorf("offset commit with %d bytes of metadata and a group name of %d bytes: %w", len(p.Metadata), len(group), ErrTooLarge))
+		c.fail(fmt.Errorf("offset commit with %d bytes of metadata and a group name of %d bytes: %w", len(p.Metadata),
+			len(group), ErrTooLarge))
 		return
 	}
 	if p.FromLeases {
@@ -58,7 +60,8 @@ func (c *Change) Commit(group string, p CommittedOffset) {
 	}
 	c.commits = append(c.commits, state.OffsetKey{Group: group, Queue: p.Queue})
 	c.step(state.Step{
-		Kind: state.StepCommit, Name: group, Queue: p.Queue, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Expires: p.Expires,
+		Kind: state.StepCommit, Name: group, Queue: p.Queue, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch,
+		Expires:  p.Expires,
 		Metadata: p.Metadata,
 	})
 }
@@ -116,7 +119,8 @@ func (s *Store) Coordinate(ctx context.Context, c *Change) error {
 		return c.err
 	}
 	if len(c.body) > s.options.Log.CommandBytes {
-		return fmt.Errorf("coordinator change of %d bytes exceeds the limit of %d: %w", len(c.body), s.options.Log.CommandBytes, ErrTooLarge)
+		return fmt.Errorf("coordinator change of %d bytes exceeds the limit of %d: %w", len(c.body),
+			s.options.Log.CommandBytes, ErrTooLarge)
 	}
 	// Offset commits arrive continuously, so they must not use up the reserve that deleting data needs.
 	if err := s.admitToReserve(); err != nil && c.steps > 0 && len(c.commits) == c.steps {

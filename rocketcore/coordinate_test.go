@@ -56,7 +56,8 @@ func TestCoordinate(t *testing.T) {
 	if got := listStates(t, s, "a/"); got != "a/1=one a/2=two" {
 		t.Error(got)
 	}
-	if p, ok := s.CommittedOffset("g", q); !ok || p.Offset != 5 || p.LeaderEpoch != 2 || p.Metadata != "m" || p.Expires != -1 || p.CommitTime == 0 {
+	if p, ok := s.CommittedOffset("g", q); !ok || p.Offset != 5 || p.LeaderEpoch != 2 || p.Metadata != "m" ||
+		p.Expires != -1 || p.CommitTime == 0 {
 		t.Errorf("%+v, %v", p, ok)
 	}
 	if !s.HasOffsets("g") || s.HasOffsets("h") {
@@ -74,12 +75,16 @@ func TestCoordinateBounds(t *testing.T) {
 		step func(*Change)
 		want error
 	}{
-		"key":      {func(c *Change) { c.Put(strings.Repeat("k", maxKeyBytes+1), []byte("v")) }, ErrTooLarge},
-		"empty":    {func(c *Change) { c.Put("k", nil) }, ErrTooLarge},
-		"value":    {func(c *Change) { c.Put("k", make([]byte, s.options.Log.CommandBytes)) }, ErrTooLarge},
-		"group":    {func(c *Change) { c.Commit(strings.Repeat("g", maxGroupBytes+1), CommittedOffset{}) }, ErrTooLarge},
-		"metadata": {func(c *Change) { c.Commit("g", CommittedOffset{Metadata: strings.Repeat("m", maxMetadataBytes+1)}) }, ErrTooLarge},
-		"fits":     {func(c *Change) { c.Put(strings.Repeat("k", 30_000), []byte("v")) }, nil},
+		"key":   {func(c *Change) { c.Put(strings.Repeat("k", maxKeyBytes+1), []byte("v")) }, ErrTooLarge},
+		"empty": {func(c *Change) { c.Put("k", nil) }, ErrTooLarge},
+		"value": {func(c *Change) { c.Put("k", make([]byte, s.options.Log.CommandBytes)) }, ErrTooLarge},
+		"group": {func(c *Change) {
+			c.Commit(strings.Repeat("g", maxGroupBytes+1), CommittedOffset{})
+		}, ErrTooLarge},
+		"metadata": {func(c *Change) {
+			c.Commit("g", CommittedOffset{Metadata: strings.Repeat("m", maxMetadataBytes+1)})
+		}, ErrTooLarge},
+		"fits": {func(c *Change) { c.Put(strings.Repeat("k", 30_000), []byte("v")) }, nil},
 	} {
 		c := NewChange(0)
 		c.Put("before", []byte("v"))

@@ -51,7 +51,9 @@ func (s *Store) Delayed(ctx context.Context, o DelayedOptions) ([]Delayed, error
 	s.machine.mu.RLock()
 	wanted := s.machine.state.Queues.ByID()
 	s.machine.mu.RUnlock()
-	maps.DeleteFunc(wanted, func(_ uint64, k message.Queue) bool { return len(o.Queues) > 0 && !slices.Contains(o.Queues, k) })
+	maps.DeleteFunc(wanted, func(_ uint64, k message.Queue) bool {
+		return len(o.Queues) > 0 && !slices.Contains(o.Queues, k)
+	})
 	after := o.After.key()
 	for _, k := range []state.HiddenKey{s.timerFloor(), {Due: o.From - 1, At: math.MaxUint64}} {
 		if k.Compare(after) > 0 {
@@ -132,7 +134,8 @@ func (s *Store) ReadDelayed(d Delayed) (Found, error) {
 		return Found{}, fmt.Errorf("delayed batch %s: %w", d.Position, ErrNotFound)
 	}
 	p := batchLocation{leaf: leaf, sequence: leaf.Sequence(), Entry: index.Entry{
-		Base: -1, Count: d.Records, Offset: d.row.Offset, Size: d.Bytes, Index: d.Position.Index(), Ordinal: d.Position.Ordinal(),
+		Base: -1, Count: d.Records, Offset: d.row.Offset, Size: d.Bytes, Index: d.Position.Index(),
+		Ordinal: d.Position.Ordinal(),
 		MaxTime: d.Due, Tag: d.row.Tag, HasTag: d.row.HasTag,
 	}}
 	return s.load(&v, p)
@@ -178,7 +181,8 @@ func (s *Store) recall(ctx context.Context, list []Delayed, deliver bool) ([]Rec
 		}
 		outcomes, ok := result.([]RecallOutcome)
 		if !ok || len(outcomes) != len(part) {
-			return out, fmt.Errorf("recall %d delayed batches: unexpected result type %T: %w", len(list), result, ErrFailed)
+			return out, fmt.Errorf("recall %d delayed batches: unexpected result type %T: %w", len(list), result,
+				ErrFailed)
 		}
 		out = append(out, outcomes...)
 	}

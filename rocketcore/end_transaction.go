@@ -34,7 +34,8 @@ const endsPerCommand = 1024
 // errors come from the log.
 func (s *Store) EndTransaction(ctx context.Context, end TransactionEnd, queues []message.Queue) ([]error, error) {
 	if end.ProducerID < 0 || end.ProducerEpoch < 0 {
-		return nil, fmt.Errorf("producer %d with epoch %d cannot have transactions: %w", end.ProducerID, end.ProducerEpoch, ErrInvalidProducerEpoch)
+		return nil, fmt.Errorf("producer %d with epoch %d cannot have transactions: %w", end.ProducerID,
+			end.ProducerEpoch, ErrInvalidProducerEpoch)
 	}
 	term, leads := s.Leadership()
 	if !leads {
@@ -57,7 +58,8 @@ func (s *Store) EndTransaction(ctx context.Context, end TransactionEnd, queues [
 		}
 		again := remaining[n:]
 		for i, at := range remaining[:n] {
-			if out[at] = ended[i]; errors.Is(ended[i], state.ErrStaleEnd) { // a batch was still in flight; its first offset is known now
+			if out[at] = ended[i]; errors.Is(ended[i], state.ErrStaleEnd) {
+				// a batch was still in flight; its first offset is known now
 				again = append(again, at)
 			}
 		}
@@ -66,7 +68,9 @@ func (s *Store) EndTransaction(ctx context.Context, end TransactionEnd, queues [
 	return out, nil
 }
 
-func (s *Store) endTransaction(ctx context.Context, term uint64, end TransactionEnd, queues []message.Queue) (state.Ended, error) {
+func (s *Store) endTransaction(
+	ctx context.Context, term uint64, end TransactionEnd, queues []message.Queue,
+) (state.Ended, error) {
 	e := PendingEnd{queues, s.propose(s.endCommand(term, end, queues))}
 	return e.wait(ctx)
 }
@@ -114,15 +118,20 @@ func (e *PendingEnd) Ended(ctx context.Context) []message.Queue {
 
 func (s *Store) endCommand(term uint64, end TransactionEnd, queues []message.Queue) raftlog.Command {
 	c := state.EndTransaction{
-		Term: term, ProducerID: end.ProducerID, ProducerEpoch: end.ProducerEpoch, CoordinatorEpoch: end.CoordinatorEpoch, Commit: end.Commit, Bumped: end.Bumped,
+		Term: term, ProducerID: end.ProducerID, ProducerEpoch: end.ProducerEpoch,
+		CoordinatorEpoch: end.CoordinatorEpoch, Commit: end.Commit, Bumped: end.Bumped,
 		Queues: make([]state.EndedQueue, len(queues)),
 	}
 	marker := markerBatch(&end, s.Now())
 	s.machine.mu.RLock()
 	for i, q := range queues {
-		c.Queues[i] = state.EndedQueue{Begun: -1, Marker: state.Append{Queue: q, HasTag: true, Keyless: true, Batch: marker}}
+		c.Queues[i] = state.EndedQueue{
+			Begun: -1, Marker: state.Append{Queue: q, HasTag: true, Keyless: true, Batch: marker},
+		}
 		if known := s.machine.state.Queues.Get(q); known != nil {
-			c.Queues[i].Begun, _ = s.machine.state.Producers.Transaction(state.ProducerKey{Queue: known.ID, ID: end.ProducerID})
+			c.Queues[i].Begun, _ = s.machine.state.Producers.Transaction(state.ProducerKey{
+				Queue: known.ID, ID: end.ProducerID,
+			})
 		}
 	}
 	s.machine.mu.RUnlock()
@@ -151,7 +160,8 @@ func markerBatch(end *TransactionEnd, now int64) message.Batch {
 	key := binary.BigEndian.AppendUint16(make([]byte, 2, 4), kind)
 	value := binary.BigEndian.AppendUint32(make([]byte, 2, 6), uint32(end.CoordinatorEpoch))
 	return message.Build([]message.Record{{Timestamp: now, Key: key, Value: value}}, message.BuildOptions{
-		Producer: &message.Producer{ID: end.ProducerID, Epoch: end.ProducerEpoch, Sequence: -1}, Transactional: true, Control: true,
+		Producer: &message.Producer{ID: end.ProducerID, Epoch: end.ProducerEpoch, Sequence: -1}, Transactional: true,
+		Control: true,
 	})
 }
 
@@ -163,7 +173,9 @@ type Verification = state.Verification
 // belongs. If not, the caller must then query the coordinator and pass the result in Append.Verified, with checkedAt as
 // Verification.CheckedAt. A new leader first applies its log, because an earlier transaction end that was applied
 // afterwards would invalidate the verification. Errors are those of Barrier.
-func (s *Store) InTransaction(ctx context.Context, q message.Queue, producer int64, epoch int16) (open bool, checkedAt uint64, err error) {
+func (s *Store) InTransaction(
+	ctx context.Context, q message.Queue, producer int64, epoch int16,
+) (open bool, checkedAt uint64, err error) {
 	if !s.log.Serving() {
 		if err := s.Barrier(ctx); err != nil {
 			return false, 0, err

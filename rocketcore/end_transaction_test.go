@@ -17,7 +17,9 @@ func transactional(id int64, epoch int16, sequence int32, values ...string) mess
 	for _, v := range values {
 		records = append(records, message.Record{Timestamp: 1, Value: []byte(v)})
 	}
-	return message.Build(records, message.BuildOptions{Producer: &message.Producer{ID: id, Epoch: epoch, Sequence: sequence}, Transactional: true})
+	return message.Build(records, message.BuildOptions{
+		Producer: &message.Producer{ID: id, Epoch: epoch, Sequence: sequence}, Transactional: true,
+	})
 }
 
 // appendVerified appends a transactional batch as a front does after the coordinator has verified it.
@@ -59,16 +61,19 @@ func TestEndTransaction(t *testing.T) {
 	}
 	marker := got.Batches[0].Batch
 	records, err := marker.Records(message.Limits{})
-	if err != nil || !marker.IsControl() || !marker.IsTransactional() || marker.ProducerID() != 7 || marker.BaseSequence() != -1 ||
+	if err != nil || !marker.IsControl() || !marker.IsTransactional() || marker.ProducerID() != 7 ||
+		marker.BaseSequence() != -1 ||
 		string(records[0].Key) != "\x00\x00\x00\x01" || string(records[0].Value) != "\x00\x00\x00\x00\x00\x03" {
 		t.Errorf("%x: %+v, %v", []byte(marker), records, err)
 	}
 	older := end
 	older.CoordinatorEpoch--
-	if got, err := s.EndTransaction(testContext(t), older, []message.Queue{a}); err != nil || !errors.Is(got[0], ErrFencedCoordinator) {
+	if got, err := s.EndTransaction(testContext(t), older, []message.Queue{a}); err != nil ||
+		!errors.Is(got[0], ErrFencedCoordinator) {
 		t.Errorf("an older coordinator: %v, %v", got, err)
 	}
-	if _, err := s.Append(Append{Queue: a, Batch: transactional(7, 0, 2, "late")}).Wait(testContext(t)); !errors.Is(err, ErrNoTransaction) {
+	if _, err := s.Append(Append{Queue: a, Batch: transactional(7, 0, 2, "late")}).
+		Wait(testContext(t)); !errors.Is(err, ErrNoTransaction) {
 		t.Errorf("a late batch: %v", err)
 	}
 }
@@ -90,10 +95,13 @@ func TestTransactionInCoordinatorShard(t *testing.T) {
 			return decided
 		}
 		appended := func(term uint64, epoch int16) (Appended, error) {
-			return s.Append(Append{Queue: q, Batch: transactional(7, epoch, 0, "x"), Keyless: true, Verified: Verification{CheckedAt: 1, Strict: true, Term: term}}).
+			return s.Append(Append{Queue: q, Batch: transactional(7, epoch, 0, "x"), Keyless: true,
+				Verified: Verification{CheckedAt: 1, Strict: true, Term: term}}).
 				Wait(t.Context())
 		}
-		end := TransactionEnd{ProducerID: 7, ProducerEpoch: 1, CoordinatorEpoch: int32(term), Commit: true, Bumped: true}
+		end := TransactionEnd{
+			ProducerID: 7, ProducerEpoch: 1, CoordinatorEpoch: int32(term), Commit: true, Bumped: true,
+		}
 		entries := func() uint64 { return s.machine.appliedIndex() }
 
 		before := entries()
@@ -104,7 +112,8 @@ func TestTransactionInCoordinatorShard(t *testing.T) {
 		before = entries()
 		decided := decide(term, "committed")
 		ending := s.EndTransactionLater(term, end, []message.Queue{testQueue(9, 0), q})
-		if got := ending.Ended(t.Context()); !slices.Equal(got, []message.Queue{q}) || decided.Err() != nil || entries() != before+1 {
+		if got := ending.Ended(t.Context()); !slices.Equal(got, []message.Queue{q}) || decided.Err() != nil ||
+			entries() != before+1 {
 			t.Errorf("ended in %v, %v, in %d entries", got, decided.Err(), entries()-before)
 		}
 

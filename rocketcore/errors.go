@@ -48,10 +48,16 @@ var (
 	ErrNotLeader = state.ErrNotLeader
 	// ErrNoMajority means that a majority of the shard's replicas is unreachable. It wraps ErrNotLeader. Nothing was
 	// stored.
-	ErrNoMajority error = &majorityError{ErrNotLeader, "in-sync replicas not enough: a majority of this partition's nodes are unreachable; start them (duolog doctor lists them)"}
+	ErrNoMajority error = &majorityError{
+		ErrNotLeader, "in-sync replicas not enough: a majority of this partition's nodes are unreachable; start them " +
+			"(duolog doctor lists them)",
+	}
 	// ErrMajorityLost means that the majority became unreachable after this replica wrote the command. It wraps
 	// ErrUnknownOutcome.
-	ErrMajorityLost error = &majorityError{ErrUnknownOutcome, "in-sync replicas not enough: a majority of this partition's nodes became unreachable during the write, so it may or may not be stored; start them (duolog doctor lists them)"}
+	ErrMajorityLost error = &majorityError{
+		ErrUnknownOutcome, "in-sync replicas not enough: a majority of this partition's nodes became unreachable " +
+			"during the write, so it may or may not be stored; start them (duolog doctor lists them)",
+	}
 	// ErrUnknownOutcome means that this replica cannot determine whether the command was stored.
 	ErrUnknownOutcome = errors.New("the command's outcome is unknown: it may or may not be stored")
 	// ErrCorrupt means that data on disk differs from the data written. The error names the file and byte offset.
@@ -125,7 +131,8 @@ func (e *DiskFullError) Error() string {
 	if e.Replicas {
 		return "writes stopped: too few replicas have free disk space"
 	}
-	text := fmt.Sprintf("writes stopped: data dir is %d %% full, limit %d %% (log.disk.high.watermark)", e.UsedPercent, e.LimitPercent)
+	text := fmt.Sprintf("writes stopped: data dir is %d %% full, limit %d %% (log.disk.high.watermark)", e.UsedPercent,
+		e.LimitPercent)
 	if e.Reserve > 0 {
 		text = fmt.Sprintf("writes stopped: data dir has %s free, %s are reserved (log.disk.reserve.bytes)",
 			formatBytes(e.Free), formatBytes(e.Reserve))
@@ -182,7 +189,8 @@ func fromLog(err error) error {
 		return ErrMajorityLost
 	}
 	for _, e := range []struct{ log, core error }{
-		{raftlog.ErrUnknownOutcome, ErrUnknownOutcome}, {raftlog.ErrNotLeader, ErrNotLeader}, {raftlog.ErrFull, ErrBusy},
+		{raftlog.ErrUnknownOutcome, ErrUnknownOutcome}, {raftlog.ErrNotLeader, ErrNotLeader},
+		{raftlog.ErrFull, ErrBusy},
 		{raftlog.ErrTooLarge, ErrTooLarge}, {raftlog.ErrClosed, ErrClosed}, {raftlog.ErrFailed, ErrFailed},
 		{raftlog.ErrUndecodable, ErrUndecodable},
 	} {

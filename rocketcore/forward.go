@@ -61,7 +61,8 @@ func (s *Store) Accept(ctx context.Context, kind, version uint8, body []byte) er
 		return fmt.Errorf("%s commands cannot be forwarded: %w", state.Name(kind), ErrUndecodable)
 	}
 	if len(body) > s.options.Log.CommandBytes {
-		return fmt.Errorf("command of %d bytes exceeds the limit of %d: %w", len(body), s.options.Log.CommandBytes, ErrTooLarge)
+		return fmt.Errorf("command of %d bytes exceeds the limit of %d: %w", len(body), s.options.Log.CommandBytes,
+			ErrTooLarge)
 	}
 	_, err := s.propose(raftlog.Command{Kind: kind, Version: version, Body: body}).Wait(ctx)
 	return fromLog(err)

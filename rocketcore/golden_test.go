@@ -41,7 +41,8 @@ func golden(t *testing.T, prefix string, steps func(*script) []goldenStep, kinds
 		results := s.store.apply(e)
 		for i, c := range commands {
 			kinds[c.Kind] = true
-			fmt.Fprintf(&golden, "  kind %d version %d weight %d: %x|%x\n    %s\n", c.Kind, c.Version, c.Weight, c.Head, c.Body, goldenResult(results[i]))
+			fmt.Fprintf(&golden, "  kind %d version %d weight %d: %x|%x\n    %s\n", c.Kind, c.Version, c.Weight, c.Head,
+				c.Body, goldenResult(results[i]))
 			d, err := DescribeCommand(c.Kind, c.Version, c.Head, c.Body, true)
 			fmt.Fprintf(&described, "%s, %v\n", flat(d), err)
 		}
@@ -92,7 +93,8 @@ func compareGolden(t *testing.T, file, got string) {
 	want := strings.Split(string(text), "\n")
 	for i, line := range strings.Split(got, "\n") {
 		if i >= len(want) || line != want[i] {
-			t.Fatalf("%s, line %d: got\n%s\nwant\n%s", file, i+1, line, strings.Join(want[min(i, len(want)):min(i+1, len(want))], ""))
+			t.Fatalf("%s, line %d: got\n%s\nwant\n%s", file, i+1, line,
+				strings.Join(want[min(i, len(want)):min(i+1, len(want))], ""))
 		}
 	}
 }
@@ -146,7 +148,8 @@ func goldenSteps(s *script) (steps []goldenStep) {
 		list := make([]message.Record, records)
 		for i := range list {
 			list[i] = message.Record{
-				Timestamp: start + int64(i), Key: fmt.Append(nil, "key ", i), Value: []byte("value"), Headers: []message.Header{{Key: "h", Value: []byte("x")}},
+				Timestamp: start + int64(i), Key: fmt.Append(nil, "key ", i), Value: []byte("value"),
+				Headers: []message.Header{{Key: "h", Value: []byte("x")}},
 			}
 		}
 		return message.Build(list, message.BuildOptions{Producer: p})
@@ -156,9 +159,12 @@ func goldenSteps(s *script) (steps []goldenStep) {
 	attributes := message.EncodeAttributes([]message.Attributes{{Flag: 5, BornTime: start, ReconsumeTimes: 2}})
 
 	do(state.Propose(&state.OpenQueues{Queues: []message.Queue{a, b, c}}))
-	do(appendOf(state.Append{Queue: a, Batch: batch(1, nil)}), appendOf(state.Append{Queue: b, Tag: -7, HasTag: true, Batch: batch(3, nil), Attributes: attributes}))
-	do(appendOf(state.Append{Queue: a, LogAppendTime: true, Keyless: true, Batch: batch(2, nil)}), appendOf(state.Append{Queue: testQueue(9, 0), Batch: batch(1, nil)}))
-	for _, p := range []message.Producer{{ID: 7}, {ID: 7, Sequence: 2}, {ID: 7, Sequence: 2}, {ID: 7, Sequence: 9}, {ID: 7, Epoch: 1}, {ID: 7, Sequence: 4}, {ID: 8, Epoch: 3, Sequence: 5}} {
+	do(appendOf(state.Append{Queue: a, Batch: batch(1, nil)}),
+		appendOf(state.Append{Queue: b, Tag: -7, HasTag: true, Batch: batch(3, nil), Attributes: attributes}))
+	do(appendOf(state.Append{Queue: a, LogAppendTime: true, Keyless: true, Batch: batch(2, nil)}),
+		appendOf(state.Append{Queue: testQueue(9, 0), Batch: batch(1, nil)}))
+	for _, p := range []message.Producer{{ID: 7}, {ID: 7, Sequence: 2}, {ID: 7, Sequence: 2}, {ID: 7, Sequence: 9},
+		{ID: 7, Epoch: 1}, {ID: 7, Sequence: 4}, {ID: 8, Epoch: 3, Sequence: 5}} {
 		do(appendOf(state.Append{Queue: a, Batch: batch(2, &p)}))
 	}
 
@@ -167,16 +173,29 @@ func goldenSteps(s *script) (steps []goldenStep) {
 	}
 	later := do(schedule(
 		state.ScheduledPart{Append: state.Append{Queue: b, Batch: batch(1, &message.Producer{ID: 9})}},
-		state.ScheduledPart{Due: start + 1000, IDHash: 77, Append: state.Append{Queue: b, Tag: 4, HasTag: true, Batch: batch(2, &message.Producer{ID: 9, Sequence: 1})}},
-		state.ScheduledPart{Due: start + 2000, Append: state.Append{Queue: b, Batch: batch(1, &message.Producer{ID: 9, Sequence: 3})}},
-	), schedule(state.ScheduledPart{Due: start + 3000, Append: state.Append{Queue: a, Attributes: attributes, Batch: batch(1, nil)}}))
+		state.ScheduledPart{
+			Due: start + 1000, IDHash: 77, Append: state.Append{
+				Queue: b, Tag: 4, HasTag: true, Batch: batch(2, &message.Producer{ID: 9, Sequence: 1}),
+			},
+		},
+		state.ScheduledPart{
+			Due: start + 2000, Append: state.Append{Queue: b, Batch: batch(1, &message.Producer{ID: 9, Sequence: 3})},
+		},
+	), schedule(state.ScheduledPart{
+		Due: start + 3000, Append: state.Append{Queue: a, Attributes: attributes, Batch: batch(1, nil)},
+	}))
 	do(schedule(state.ScheduledPart{Due: start + 4000, Append: state.Append{Queue: a, Batch: batch(1, nil)}}))
 	sizeOf := func(records int, p *message.Producer, attributes []byte) uint32 {
 		return uint32(state.AppendHead + len(attributes) + len(batch(records, p)))
 	}
 	queues := []state.QueueID{{Key: a, ID: 1}, {Key: b, ID: 2}}
-	first := state.HiddenBatch{Due: start + 1000, At: later<<20 | 1, Queue: 1, Count: 2, Size: sizeOf(2, &message.Producer{ID: 9}, nil), Tag: 4, HasTag: true}
-	second := state.HiddenBatch{Due: start + 2000, At: later<<20 | 3, Queue: 1, Count: 1, Size: sizeOf(1, &message.Producer{ID: 9}, nil)}
+	first := state.HiddenBatch{
+		Due: start + 1000, At: later<<20 | 1, Queue: 1, Count: 2, Size: sizeOf(2, &message.Producer{ID: 9}, nil),
+		Tag: 4, HasTag: true,
+	}
+	second := state.HiddenBatch{
+		Due: start + 2000, At: later<<20 | 3, Queue: 1, Count: 1, Size: sizeOf(1, &message.Producer{ID: 9}, nil),
+	}
 	third := state.HiddenBatch{Due: start + 3000, At: later<<20 | 4, Count: 1, Size: sizeOf(1, nil, attributes)}
 	recall := func(deliver bool, items ...state.HiddenBatch) raftlog.Command {
 		return state.Propose(&state.Recall{Deliver: deliver, Queues: queues, Batches: items})
@@ -185,7 +204,10 @@ func goldenSteps(s *script) (steps []goldenStep) {
 	now = start + 1000
 	fire := state.Fire{UpTo: first.Key(), Queues: queues, Batches: []state.HiddenBatch{first}}
 	do(state.Propose(&fire), state.Propose(&fire))
-	fire = state.Fire{From: first.Key(), UpTo: state.HiddenKey{Due: start + 2500}, Queues: queues, Batches: []state.HiddenBatch{second}}
+	fire = state.Fire{
+		From: first.Key(), UpTo: state.HiddenKey{Due: start + 2500}, Queues: queues,
+		Batches: []state.HiddenBatch{second},
+	}
 	now = start + 2500
 	do(state.Propose(&fire))
 
@@ -193,29 +215,37 @@ func goldenSteps(s *script) (steps []goldenStep) {
 		a := state.Append{Queue: b, Tag: 9, HasTag: true, Attributes: attributes, Batch: batch(records, nil)}
 		return state.Propose(&state.Prepare{Group: "producers", Immunity: 6000, Limit: 5, Append: a})
 	}
-	half := do(prepare(1, attributes), prepare(2, nil), prepare(1, nil), prepare(1, nil), prepare(1, nil), prepare(1, nil))
+	half := do(prepare(1, attributes), prepare(2, nil), prepare(1, nil), prepare(1, nil), prepare(1, nil),
+		prepare(1, nil))
 	at := func(ordinal uint64) message.Position { return message.Position(half<<20 | ordinal) }
 	do(state.Propose(&state.CheckPrepared{Positions: []message.Position{at(0), at(3), at(99)}}))
 	decide := func(outcome state.Outcome, to uint32, ordinal uint64, records int, attributes []byte) raftlog.Command {
 		d := state.Decide{Outcome: outcome, Queues: queues, Batches: []state.HiddenBatch{{
-			Due: state.PreparedDue, At: uint64(at(ordinal)), Queue: to, Count: uint32(records), Size: sizeOf(records, nil, attributes), Tag: 9, HasTag: true,
+			Due: state.PreparedDue, At: uint64(at(ordinal)), Queue: to, Count: uint32(records),
+			Size: sizeOf(records, nil, attributes), Tag: 9, HasTag: true,
 		}}}
 		return state.Propose(&d)
 	}
-	do(decide(1, 1, 0, 1, attributes), decide(2, 1, 1, 2, nil), decide(3, 0, 3, 1, nil), decide(1, 1, 1, 2, nil), decide(1, 1, 50, 1, nil), decide(9, 1, 4, 1, nil))
+	do(decide(1, 1, 0, 1, attributes), decide(2, 1, 1, 2, nil), decide(3, 0, 3, 1, nil), decide(1, 1, 1, 2, nil),
+		decide(1, 1, 50, 1, nil), decide(9, 1, 4, 1, nil))
 
 	once := func(key string, inner state.Command) raftlog.Command {
 		return state.Propose(&state.Once{Key: key, Note: []byte("note"), Inner: inner})
 	}
 	do(once("once", &state.Append{Queue: a, Batch: batch(1, nil)}))
 	do(once("once", &state.Append{Queue: a, Batch: batch(1, nil)}),
-		once("later", &state.Schedule{Parts: []state.ScheduledPart{{Due: start + 9000, Append: state.Append{Queue: a, Batch: batch(1, nil)}}}}))
+		once("later", &state.Schedule{
+			Parts: []state.ScheduledPart{{Due: start + 9000, Append: state.Append{Queue: a, Batch: batch(1, nil)}}},
+		}))
 
 	do(state.Propose(&state.CommitOffsets{Commits: []state.Commit{
-		{Group: "billing", Queue: a, Offset: 5, LeaderEpoch: -1, Metadata: "meta"}, {Group: "billing", Queue: b, Offset: 2, LeaderEpoch: 4},
-		{Group: "audit", Queue: a, Offset: 9}, {Group: "audit", Queue: a, Offset: 3}, {Group: "audit", Queue: a, Offset: 4, Rewind: true}, {Group: "gone", Queue: c, Offset: 1},
+		{Group: "billing", Queue: a, Offset: 5, LeaderEpoch: -1, Metadata: "meta"},
+		{Group: "billing", Queue: b, Offset: 2, LeaderEpoch: 4},
+		{Group: "audit", Queue: a, Offset: 9}, {Group: "audit", Queue: a, Offset: 3},
+		{Group: "audit", Queue: a, Offset: 4, Rewind: true}, {Group: "gone", Queue: c, Offset: 1},
 	}}))
-	some, all := state.DeleteOffsets{Group: "billing", Queues: []message.Queue{b}}, state.DeleteOffsets{Group: "gone", All: true}
+	some, all := state.DeleteOffsets{Group: "billing", Queues: []message.Queue{b}},
+		state.DeleteOffsets{Group: "gone", All: true}
 	do(state.Propose(&some), state.Propose(&all))
 	change := NewChange(1)
 	change.Put("group/billing", []byte("members"))
@@ -229,12 +259,17 @@ func goldenSteps(s *script) (steps []goldenStep) {
 	change.ForgetAll("all")
 	do(change.proposal(), NewChange(2).proposal())
 
-	do(state.Propose(&state.Trim{Starts: []state.NewStart{{Queue: a, Start: 2, Bytes: 400}, {Queue: b, Start: 1000}, {Queue: a, Start: 1}, {Queue: testQueue(9, 0)}}}))
+	do(state.Propose(&state.Trim{
+		Starts: []state.NewStart{
+			{Queue: a, Start: 2, Bytes: 400}, {Queue: b, Start: 1000}, {Queue: a, Start: 1}, {Queue: testQueue(9, 0)},
+		},
+	}))
 	do(state.Propose(&state.ExpireProducers{Before: start + 100}))
 	do(appendOf(state.Append{Queue: a, Batch: batch(1, &message.Producer{ID: 10, Sequence: 6})}))
 	do(state.Propose(&state.DeleteQueues{Queues: []message.Queue{c, testQueue(9, 0)}}))
 	do(state.Propose(&state.OpenQueues{Queues: []message.Queue{c, a}}))
-	do(raftlog.Command{Kind: state.KindOpenQueues, Version: state.Version, Body: []byte{1}}, raftlog.Command{Kind: state.KindOpenQueues, Version: 2},
+	do(raftlog.Command{Kind: state.KindOpenQueues, Version: state.Version, Body: []byte{1}},
+		raftlog.Command{Kind: state.KindOpenQueues, Version: 2},
 		raftlog.Command{Kind: 99, Version: state.Version})
 	return steps
 }
@@ -262,27 +297,42 @@ func leaseSteps(*script) (steps []goldenStep) {
 	run := func(first message.Offset, count uint32) []state.OffsetRun {
 		return []state.OffsetRun{{First: first, Count: count}}
 	}
-	do(&state.OpenQueues{Queues: []message.Queue{a, dead}}, &state.Append{Queue: a, Batch: batch}, settle(state.Acknowledgement{Do: state.Accept}))
-	do(acquire(7, 1, 6, state.Acquire{New: run(1, 4)}), acquire(8, 1, 6, state.Acquire{New: run(1, 4)}), acquire(8, 6, 9, state.Acquire{New: run(6, 3)}))
-	do(settle(state.Acknowledgement{Offset: 1, Holder: 7, Do: state.Accept}, state.Acknowledgement{Offset: 1, Holder: 7, Do: state.Accept}, state.Acknowledgement{Offset: 2, Holder: 8, Do: state.Accept},
-		state.Acknowledgement{Offset: 2, Holder: 7, Do: state.Release}, state.Acknowledgement{Offset: 3, Holder: 7, Do: state.Extend, For: 5000}, state.Acknowledgement{Offset: 4, Holder: 7, Do: state.Reject}))
-	do(acquire(9, 0, 0, state.Acquire{Again: run(2, 3), Attempt: 5}), acquire(10, 0, 0, state.Acquire{Again: run(2, 3), Attempt: 5}), acquire(11, 0, 0, state.Acquire{Again: run(2, 3), Ordered: true}))
+	do(&state.OpenQueues{Queues: []message.Queue{a, dead}}, &state.Append{Queue: a, Batch: batch},
+		settle(state.Acknowledgement{Do: state.Accept}))
+	do(acquire(7, 1, 6, state.Acquire{New: run(1, 4)}), acquire(8, 1, 6, state.Acquire{New: run(1, 4)}),
+		acquire(8, 6, 9, state.Acquire{New: run(6, 3)}))
+	do(settle(state.Acknowledgement{Offset: 1, Holder: 7, Do: state.Accept}, state.Acknowledgement{Offset: 1, Holder: 7,
+		Do: state.Accept}, state.Acknowledgement{Offset: 2, Holder: 8, Do: state.Accept},
+		state.Acknowledgement{Offset: 2, Holder: 7, Do: state.Release}, state.Acknowledgement{Offset: 3, Holder: 7,
+			Do: state.Extend, For: 5000}, state.Acknowledgement{Offset: 4, Holder: 7, Do: state.Reject}))
+	do(acquire(9, 0, 0, state.Acquire{Again: run(2, 3), Attempt: 5}),
+		acquire(10, 0, 0, state.Acquire{Again: run(2, 3), Attempt: 5}), acquire(11, 0, 0,
+			state.Acquire{Again: run(2, 3), Ordered: true}))
 	now += 2000
-	do(acquire(12, 0, 0, state.Acquire{Again: run(2, 1), Gone: run(3, 1)}), &state.MoveLeased{Group: "g", Queue: a, Offset: 4, Append: state.Append{Queue: dead, Batch: batchOf(1, "dead")}},
-		&state.MoveLeased{Group: "g", Queue: a, Offset: 4, Append: state.Append{Queue: dead, Batch: batchOf(1, "dead")}})
-	do(&state.SeekLeases{Group: "g", Queue: a, Mode: state.Advance, To: 3}, acquire(13, 6, 8, state.Acquire{New: run(6, 2)}), &state.Trim{Starts: []state.NewStart{{Queue: a, Start: 7}}},
+	do(acquire(12, 0, 0, state.Acquire{Again: run(2, 1), Gone: run(3, 1)}), &state.MoveLeased{
+		Group: "g", Queue: a, Offset: 4, Append: state.Append{Queue: dead, Batch: batchOf(1, "dead")},
+	},
+		&state.MoveLeased{
+			Group: "g", Queue: a, Offset: 4, Append: state.Append{Queue: dead, Batch: batchOf(1, "dead")},
+		})
+	do(&state.SeekLeases{Group: "g", Queue: a, Mode: state.Advance, To: 3},
+		acquire(13, 6, 8, state.Acquire{New: run(6, 2)}), &state.Trim{Starts: []state.NewStart{{Queue: a, Start: 7}}},
 		acquire(14, 8, 9, state.Acquire{}))
 	do(&state.SeekLeases{Group: "none", Queue: a, Mode: state.Restart}, &state.CommitOffsets{Commits: []state.Commit{
-		{Group: "g", Queue: a, Offset: 5, Metadata: state.LeaseMetadata, FromLeases: true}, {Group: "g", Queue: a, Offset: 4, Metadata: state.LeaseMetadata},
-		{Group: "g", Queue: a, Offset: 6, Metadata: state.LeaseMetadata, FromLeases: true}, {Group: "g", Queue: a, Offset: 4, Rewind: true},
+		{Group: "g", Queue: a, Offset: 5, Metadata: state.LeaseMetadata, FromLeases: true},
+		{Group: "g", Queue: a, Offset: 4, Metadata: state.LeaseMetadata},
+		{Group: "g", Queue: a, Offset: 6, Metadata: state.LeaseMetadata, FromLeases: true},
+		{Group: "g", Queue: a, Offset: 4, Rewind: true},
 		{Group: "g", Queue: a, Offset: 6, Metadata: state.LeaseMetadata, FromLeases: true},
 	}})
 	// Ordered per message group: the second acquisition would overtake the first, and the third makes that record wait.
 	inOrder := func(holder uint64, from message.Offset, keys ...state.NewKey) state.Command {
-		return &state.Acquire{Group: "fifo", Queue: a, Holder: holder, For: 1000, MaxDeliveries: 2, Limit: 6, Ordered: true, From: from, To: from + message.Offset(len(keys)),
+		return &state.Acquire{Group: "fifo", Queue: a, Holder: holder, For: 1000, MaxDeliveries: 2, Limit: 6,
+			Ordered: true, From: from, To: from + message.Offset(len(keys)),
 			New: run(from, uint32(len(keys))), Keys: keys}
 	}
-	do(inOrder(15, 7, state.NewKey{Key: 1}), inOrder(16, 8, state.NewKey{Key: 1}, state.NewKey{Key: 2}), inOrder(17, 8, state.NewKey{Key: 1, Waits: true}, state.NewKey{Key: 2}))
+	do(inOrder(15, 7, state.NewKey{Key: 1}), inOrder(16, 8, state.NewKey{Key: 1}, state.NewKey{Key: 2}),
+		inOrder(17, 8, state.NewKey{Key: 1, Waits: true}, state.NewKey{Key: 2}))
 	return steps
 }
 
@@ -297,8 +347,12 @@ func transactionSteps(*script) (steps []goldenStep) {
 		steps = append(steps, step)
 	}
 	batch := func(id int64, epoch int16, sequence int32, transactional bool) message.Batch {
-		return message.Build([]message.Record{{Timestamp: start, Value: []byte("a")}, {Timestamp: start, Value: []byte("b")}},
-			message.BuildOptions{Producer: &message.Producer{ID: id, Epoch: epoch, Sequence: sequence}, Transactional: transactional})
+		return message.Build([]message.Record{
+			{Timestamp: start, Value: []byte("a")}, {Timestamp: start, Value: []byte("b")},
+		},
+			message.BuildOptions{
+				Producer: &message.Producer{ID: id, Epoch: epoch, Sequence: sequence}, Transactional: transactional,
+			})
 	}
 	a, b := testQueue(1, 0), testQueue(1, 1)
 	plain := func(id int64, epoch int16, sequence int32, transactional bool) state.Command {
@@ -306,26 +360,41 @@ func transactionSteps(*script) (steps []goldenStep) {
 	}
 	begin := func(checkedAt uint64, strict bool, id int64, epoch int16, sequence int32) state.Command {
 		return &state.BeginTransaction{
-			Verification: state.Verification{CheckedAt: checkedAt, Strict: strict}, Append: state.Append{Queue: a, Batch: batch(id, epoch, sequence, true)},
+			Verification: state.Verification{CheckedAt: checkedAt, Strict: strict},
+			Append:       state.Append{Queue: a, Batch: batch(id, epoch, sequence, true)},
 		}
 	}
 	end := func(e TransactionEnd, begun ...message.Offset) state.Command {
-		c := state.EndTransaction{Term: 1, ProducerID: e.ProducerID, ProducerEpoch: e.ProducerEpoch, CoordinatorEpoch: e.CoordinatorEpoch, Commit: e.Commit, Bumped: e.Bumped}
+		c := state.EndTransaction{
+			Term: 1, ProducerID: e.ProducerID, ProducerEpoch: e.ProducerEpoch, CoordinatorEpoch: e.CoordinatorEpoch,
+			Commit: e.Commit, Bumped: e.Bumped,
+		}
 		for i, at := range begun {
-			marker := state.Append{Queue: []message.Queue{a, b, testQueue(9, 0)}[i], HasTag: true, Keyless: true, Batch: markerBatch(&e, start)}
+			marker := state.Append{
+				Queue: []message.Queue{a, b, testQueue(9, 0)}[i], HasTag: true, Keyless: true,
+				Batch: markerBatch(&e, start),
+			}
 			c.Queues = append(c.Queues, state.EndedQueue{Begun: at, Marker: marker})
 		}
 		return &c
 	}
 	do(&state.OpenQueues{Queues: []message.Queue{a, b}})
-	do(plain(7, 0, 0, true))                                                                               // not verified
-	do(begin(3, false, 7, 0, 0), plain(7, 0, 2, true), plain(7, 0, 4, false))                              // the last is not transactional
-	do(begin(4, true, 8, 0, 5), begin(4, true, 8, 0, 0), plain(9, 0, 0, false))                            // the first does not start at sequence 0
-	do(end(TransactionEnd{7, 0, 5, true, false}, -1))                                                      // stale: the transaction has begun
-	do(end(TransactionEnd{7, 0, 5, true, false}, 0, -1, -1))                                               // one queue does not exist
-	do(end(TransactionEnd{7, 0, 5, true, false}, -1, -1), end(TransactionEnd{7, 0, 4, true, false}, -1))   // again, and by an older coordinator
-	do(end(TransactionEnd{8, 0, 5, false, true}, 4), end(TransactionEnd{8, 1, 5, false, true}, 4))         // not bumped, bumped
-	do(begin(8, false, 8, 0, 2), begin(8, false, 8, 1, 0), begin(9, false, 8, 1, 0), plain(7, 0, 0, true)) // a duplicate
+	// not verified
+	do(plain(7, 0, 0, true))
+	// the last is not transactional
+	do(begin(3, false, 7, 0, 0), plain(7, 0, 2, true), plain(7, 0, 4, false))
+	// the first does not start at sequence 0
+	do(begin(4, true, 8, 0, 5), begin(4, true, 8, 0, 0), plain(9, 0, 0, false))
+	// stale: the transaction has begun
+	do(end(TransactionEnd{7, 0, 5, true, false}, -1))
+	// one queue does not exist
+	do(end(TransactionEnd{7, 0, 5, true, false}, 0, -1, -1))
+	// again, and by an older coordinator
+	do(end(TransactionEnd{7, 0, 5, true, false}, -1, -1), end(TransactionEnd{7, 0, 4, true, false}, -1))
+	// not bumped, bumped
+	do(end(TransactionEnd{8, 0, 5, false, true}, 4), end(TransactionEnd{8, 1, 5, false, true}, 4))
+	// a duplicate
+	do(begin(8, false, 8, 0, 2), begin(8, false, 8, 1, 0), begin(9, false, 8, 1, 0), plain(7, 0, 0, true))
 	do(begin(10, false, 7, 0, 4), begin(10, false, 10, 0, 0))
 	do(end(TransactionEnd{10, 2, 6, false, false}, 14))
 	late := end(TransactionEnd{7, 0, 5, true, false}, 12).(*state.EndTransaction)

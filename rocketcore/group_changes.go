@@ -48,7 +48,8 @@ func (r *recentChanges) add(ms int64, changes []state.Change) {
 	for i := range changes {
 		c := &changes[i]
 		r.newer = append(r.newer, GroupChange{
-			Number: c.Number, Time: ms, Group: c.Key.Group, Offset: committedOffset(c.Key.Queue, c.Committed), Record: c.Record, Value: c.Value, Gone: c.Gone,
+			Number: c.Number, Time: ms, Group: c.Key.Group, Offset: committedOffset(c.Key.Queue, c.Committed),
+			Record: c.Record, Value: c.Value, Gone: c.Gone,
 		})
 		r.bytes += len(c.Key.Group) + len(c.Committed.Metadata) + len(c.Record) + len(c.Value)
 	}

@@ -39,14 +39,16 @@ func TestGroupChangesInOrder(t *testing.T) {
 		t.Fatalf("%d changes: %+v", len(changes), changes)
 	}
 	for i, want := range []GroupChange{
-		{Record: "kafka.group/g", Value: []byte("record")}, {Group: "g", Offset: CommittedOffset{Offset: 5}}, {Group: "g", Offset: CommittedOffset{Offset: 6}},
+		{Record: "kafka.group/g", Value: []byte("record")}, {Group: "g", Offset: CommittedOffset{Offset: 5}},
+		{Group: "g", Offset: CommittedOffset{Offset: 6}},
 		{Record: "kafka.group/g", Gone: true}, {Group: "g", Gone: true},
 	} {
 		got := changes[i]
 		if got.Number < FirstNumber(got.Time) || i > 0 && got.Number != changes[i-1].Number+1 {
 			t.Errorf("change %d has number %d, at %d", i, got.Number, got.Time)
 		}
-		if got.Record != want.Record || string(got.Value) != string(want.Value) || got.Group != want.Group || got.Offset.Offset != want.Offset.Offset ||
+		if got.Record != want.Record || string(got.Value) != string(want.Value) || got.Group != want.Group ||
+			got.Offset.Offset != want.Offset.Offset ||
 			got.Gone != want.Gone || got.Group != "" && got.Offset.Queue != q {
 			t.Errorf("change %d is %+v, want %+v", i, got, want)
 		}
@@ -64,13 +66,16 @@ func TestRecentChangesAreBounded(t *testing.T) {
 		last := int64(0)
 		for ms := int64(11); ms < 40_000; ms++ {
 			last = FirstNumber(ms) + 1
-			r.add(ms, []state.Change{{Number: last - 1, Record: "r", Value: make([]byte, size)}, {Number: last, Record: "s"}})
+			r.add(ms, []state.Change{
+				{Number: last - 1, Record: "r", Value: make([]byte, size)}, {Number: last, Record: "s"},
+			})
 		}
 		all := r.from(0, 1<<30)
 		if len(all) == 0 || len(all) > 2*maxRecentChanges || len(all)*size > 4*maxRecentBytes {
 			t.Errorf("%s: %d changes are kept", name, len(all))
 		}
-		if first := all[0]; first.Time != r.since || first.Number != FirstNumber(r.since) || all[len(all)-1].Number != last {
+		if first := all[0]; first.Time != r.since || first.Number != FirstNumber(r.since) ||
+			all[len(all)-1].Number != last {
 			t.Errorf("%s: they begin with %+v, since %d", name, first, r.since)
 		}
 	}

@@ -44,16 +44,21 @@ func eachCompacted(fs vfs.FS, dir string, visit func(name string, uid raftlog.UI
 
 func describePart(p *compacted.Part) Description {
 	return Description{Name: "part", Fields: []Field{
-		{Name: "queue", Value: p.Queue}, {Name: "from", Value: p.From}, {Name: "to", Value: p.To}, {Name: "made", Value: p.Made},
-		{Name: "batches", Value: p.Batches}, {Name: "records", Value: p.Records}, {Name: "bytes", Value: p.Bytes}, {Name: "horizon", Value: p.Horizon},
+		{Name: "queue", Value: p.Queue}, {Name: "from", Value: p.From}, {Name: "to", Value: p.To},
+		{Name: "made", Value: p.Made},
+		{Name: "batches", Value: p.Batches}, {Name: "records", Value: p.Records}, {Name: "bytes", Value: p.Bytes},
+		{Name: "horizon", Value: p.Horizon},
 	}}
 }
 
 func describeCompacted(b *compacted.Batch, records bool) Description {
 	d := Description{Name: "stored", Fields: []Field{
-		{Name: "offset", Value: b.Base}, {Name: "count", Value: b.Count}, {Name: "records", Value: b.Records}, {Name: "position", Value: b.Position.String()},
-		{Name: "term", Value: b.Term}, {Name: "time", Value: b.Time}, {Name: "max-time", Value: b.MaxTime}, {Name: "before", Value: b.Before},
-		{Name: "horizon", Value: b.Horizon}, {Name: "due", Value: b.Due}, {Name: "prepared", Value: b.Prepared.String()},
+		{Name: "offset", Value: b.Base}, {Name: "count", Value: b.Count}, {Name: "records", Value: b.Records},
+		{Name: "position", Value: b.Position.String()},
+		{Name: "term", Value: b.Term}, {Name: "time", Value: b.Time}, {Name: "max-time", Value: b.MaxTime},
+		{Name: "before", Value: b.Before},
+		{Name: "horizon", Value: b.Horizon}, {Name: "due", Value: b.Due},
+		{Name: "prepared", Value: b.Prepared.String()},
 	}}
 	command, err := state.Describe(state.KindAppend, state.Version, b.Append, nil, records)
 	if err != nil {

@@ -32,7 +32,10 @@ func TestInspectCompacted(t *testing.T) {
 			for b := range state.Batches(e) {
 				base++
 				c := e.Commands[b.Command]
-				err := add(&compacted.Batch{Base: base - 1, Count: 1, Records: 1, Position: b.At, Time: e.Time, Append: slices.Concat(c.Head, c.Body)})
+				err := add(&compacted.Batch{
+					Base: base - 1, Count: 1, Records: 1, Position: b.At, Time: e.Time,
+					Append: slices.Concat(c.Head, c.Body),
+				})
 				if err != nil {
 					return err
 				}
@@ -45,7 +48,8 @@ func TestInspectCompacted(t *testing.T) {
 	}
 	set.Close()
 	closeStore(t, s)
-	if r, err := VerifyCompacted(fs, "shard"); err != nil || len(r.Problems) > 0 || r.Files != 1 || r.Queues != 1 || r.Records != 5 {
+	if r, err := VerifyCompacted(fs, "shard"); err != nil || len(r.Problems) > 0 || r.Files != 1 || r.Queues != 1 ||
+		r.Records != 5 {
 		t.Errorf("they are %+v, %v", r, err)
 	}
 	shown := ""
@@ -60,7 +64,8 @@ func TestInspectCompacted(t *testing.T) {
 	if err := fs.FlipBit(files[0], 100, 1); err != nil {
 		t.Fatal(err)
 	}
-	if r, err := VerifyCompacted(fs, "shard"); err != nil || len(r.Problems) != 1 || !strings.Contains(r.Problems[0].Error(), files[0]) {
+	if r, err := VerifyCompacted(fs, "shard"); err != nil || len(r.Problems) != 1 ||
+		!strings.Contains(r.Problems[0].Error(), files[0]) {
 		t.Errorf("a damaged file: %+v, %v", r, err)
 	}
 }

@@ -27,7 +27,8 @@ func flat(d Description) string {
 
 func TestDescribeCommands(t *testing.T) {
 	q := testQueue(1, 3)
-	batch := message.Build([]message.Record{{Timestamp: 7, Key: []byte("k"), Headers: []message.Header{{Key: "h"}}}}, message.BuildOptions{})
+	batch := message.Build([]message.Record{{Timestamp: 7, Key: []byte("k"), Headers: []message.Header{{Key: "h"}}}},
+		message.BuildOptions{})
 	c := NewChange(3)
 	c.Put("a", []byte("x"))
 	c.Delete("b")
@@ -38,17 +39,30 @@ func TestDescribeCommands(t *testing.T) {
 		command raftlog.Command
 		want    []string
 	}{
-		{state.Propose(&state.Append{Queue: q, Tag: 9, HasTag: true, Batch: batch, Attributes: message.EncodeAttributes([]message.Attributes{{Flag: 5}})}),
+		{state.Propose(&state.Append{
+			Queue: q, Tag: 9, HasTag: true, Batch: batch,
+			Attributes: message.EncodeAttributes([]message.Attributes{{Flag: 5}}),
+		}),
 			[]string{"append topic=AQAA", "queue=3", "tag-hash=9", "crc-ok=true {batch", "codec=none",
 				`{record offset-delta=0 time=7 key="k" value=null {header name=h value=null}}`, "{facts flag=5"}},
-		{state.Propose(&state.OpenQueues{Queues: []message.Queue{q}}), []string{"open-queues {queue topic=AQAA", "queue=3}"}},
-		{state.Propose(&state.Trim{Starts: []state.NewStart{{Queue: q, Start: 5, Bytes: 70}}}), []string{"start=5 bytes-before=70"}},
+		{
+			state.Propose(&state.OpenQueues{Queues: []message.Queue{q}}),
+			[]string{"open-queues {queue topic=AQAA", "queue=3}"},
+		},
+		{
+			state.Propose(&state.Trim{Starts: []state.NewStart{{Queue: q, Start: 5, Bytes: 70}}}),
+			[]string{"start=5 bytes-before=70"},
+		},
 		{state.Propose(&state.CommitOffsets{Commits: []state.Commit{{Group: "g", Queue: q, Offset: 4, Metadata: "m"}}}),
 			[]string{"commit group=g", "offset=4", "rewind=false metadata=m"}},
-		{state.Propose(&state.DeleteOffsets{Group: "g", Queues: []message.Queue{q}}), []string{"delete-progress group=g all=false {queue"}},
+		{
+			state.Propose(&state.DeleteOffsets{Group: "g", Queues: []message.Queue{q}}),
+			[]string{"delete-progress group=g all=false {queue"},
+		},
 		{state.Propose(&state.ExpireProducers{Before: 77}), []string{"expire-producers before=77"}},
-		{c.proposal(), []string{"coordinate term=3 {put name=a value=\"x\"} {delete name=b}", "{commit name=g topic=AQAA",
-			"offset=4", "expires=-1 metadata=m}", "{forget name=g topic=AQAA", "time=9} {forget-all name=g}"}},
+		{c.proposal(),
+			[]string{"coordinate term=3 {put name=a value=\"x\"} {delete name=b}", "{commit name=g topic=AQAA",
+				"offset=4", "expires=-1 metadata=m}", "{forget name=g topic=AQAA", "time=9} {forget-all name=g}"}},
 	} {
 		kind := c.command.Kind
 		d, err := DescribeCommand(kind, 1, c.command.Head, c.command.Body, true)
@@ -119,7 +133,8 @@ func TestInspectors(t *testing.T) {
 	if err := InspectIndex(fs, "shard", func(d Description) error {
 		lines[strings.Fields(d.Name)[0]]++
 		return nil
-	}); err != nil || lines["sidecar"] < 2 || lines["run"] < 2 || lines["entry"] < 40 || lines["time"] < 1 || lines["damage"] > 0 {
+	}); err != nil || lines["sidecar"] < 2 || lines["run"] < 2 || lines["entry"] < 40 || lines["time"] < 1 ||
+		lines["damage"] > 0 {
 		t.Errorf("%v %v", lines, err)
 	}
 	clear(lines)
@@ -144,7 +159,10 @@ func TestVerifyKeys(t *testing.T) {
 	s, q := openStore(t, testConfig(fs)), testQueue(1, 0)
 	openQueues(t, s, q)
 	for i := range 60 {
-		mustAppend(t, s, Append{Queue: q, Batch: batchWithKeys(message.CodecNone, keyed(fmt.Sprint("k", i), "a b", "", strings.Repeat("x", 5000)))})
+		mustAppend(t, s, Append{
+			Queue: q, Batch: batchWithKeys(message.CodecNone,
+				keyed(fmt.Sprint("k", i), "a b", "", strings.Repeat("x", 5000))),
+		})
 	}
 	s.settleKeys(t)
 	closeStore(t, s)

@@ -84,8 +84,10 @@ func TestTransactionModel(t *testing.T) {
 
 func newTransactionModel(t *testing.T, seed uint64) *transactionModel {
 	w := &transactionModel{
-		t: t, rng: rand.New(rand.NewPCG(seed, 23)), clock: &skipClock{}, queues: []message.Queue{testQueue(1, 0), testQueue(2, 0)},
-		disks: map[raftlog.ReplicaID]*vfs.Fault{}, written: map[message.Queue][]modelEntry{}, start: map[message.Queue]message.Offset{},
+		t: t, rng: rand.New(rand.NewPCG(seed, 23)), clock: &skipClock{},
+		queues: []message.Queue{testQueue(1, 0), testQueue(2, 0)},
+		disks:  map[raftlog.ReplicaID]*vfs.Fault{}, written: map[message.Queue][]modelEntry{},
+		start: map[message.Queue]message.Offset{},
 	}
 	for id := range int64(4) {
 		w.producers = append(w.producers, &transactor{id: id, bumps: id%2 == 0, sequence: map[message.Queue]int32{}})
@@ -96,7 +98,9 @@ func newTransactionModel(t *testing.T, seed uint64) *transactionModel {
 		cfg.Cleaner = NewCleaner(CleanerOptions{Backoff: -1, Memory: 1})
 		cfg.Retention = func(q message.Queue) RetentionPolicy {
 			if q == w.queues[1] {
-				return RetentionPolicy{SegmentBytes: 500, SegmentAge: time.Minute, Compact: &CompactionPolicy{DeleteRetention: time.Hour}}
+				return RetentionPolicy{
+					SegmentBytes: 500, SegmentAge: time.Minute, Compact: &CompactionPolicy{DeleteRetention: time.Hour},
+				}
 			}
 			return RetentionPolicy{}
 		}
@@ -147,7 +151,8 @@ func (w *transactionModel) step() {
 			w.t.Errorf("replica %d: %v", id, err)
 		}
 	case n < 88:
-		if err := errors.Join(s.Log().Checkpoint(), s.machine.index.Settle(context.Background()), s.Retain(context.Background())); err != nil {
+		if err := errors.Join(s.Log().Checkpoint(), s.machine.index.Settle(context.Background()),
+			s.Retain(context.Background())); err != nil {
 			w.t.Errorf("replica %d: %v", id, err)
 		}
 		s.packAll(w.t)
@@ -179,9 +184,14 @@ func (w *transactionModel) batch(p *transactor, q message.Queue) ([]modelEntry, 
 	var entries []modelEntry
 	var records []message.Record
 	for range 1 + w.rng.IntN(3) {
-		e := modelEntry{key: fmt.Sprint("k", w.rng.IntN(20)), value: fmt.Sprint(len(w.written[q])+len(entries), " of ", p.id)}
+		e := modelEntry{
+			key: fmt.Sprint("k", w.rng.IntN(20)), value: fmt.Sprint(len(w.written[q])+len(entries), " of ", p.id),
+		}
 		entries = append(entries, e)
-		records = append(records, message.Record{Timestamp: 1000, Key: []byte(e.key), Value: fmt.Append(nil, e.value, " ", string(make([]byte, w.rng.IntN(300))))})
+		records = append(records, message.Record{
+			Timestamp: 1000, Key: []byte(e.key),
+			Value: fmt.Append(nil, e.value, " ", string(make([]byte, w.rng.IntN(300)))),
+		})
 	}
 	return entries, message.Build(records, message.BuildOptions{
 		Transactional: true, Producer: &message.Producer{ID: p.id, Epoch: p.epoch, Sequence: p.sequence[q]},
@@ -193,12 +203,15 @@ func (w *transactionModel) write(p *transactor) {
 	q := w.queues[w.rng.IntN(2)]
 	if w.rng.IntN(4) == 0 {
 		value := fmt.Sprint(len(w.written[q]), " of nobody")
-		batch := message.Build([]message.Record{{Timestamp: 1000, Key: []byte("plain"), Value: []byte(value + " ")}}, message.BuildOptions{})
+		batch := message.Build([]message.Record{{Timestamp: 1000, Key: []byte("plain"), Value: []byte(value + " ")}},
+			message.BuildOptions{})
 		w.append(Append{Queue: q, Batch: batch}, []modelEntry{{key: "plain", value: value}})
 	}
 	entries, batch := w.batch(p, q)
 	if p.open == nil {
-		p.open = &modelTransaction{producer: p.id, first: map[message.Queue]message.Offset{}, last: map[message.Queue]message.Offset{}}
+		p.open = &modelTransaction{
+			producer: p.id, first: map[message.Queue]message.Offset{}, last: map[message.Queue]message.Offset{},
+		}
 	}
 	for i := range entries {
 		entries[i].of = p.open
@@ -215,7 +228,8 @@ func (w *transactionModel) append(a Append, entries []modelEntry) (base message.
 	w.lead(func(s *Store) error {
 		a := a
 		if a.Batch.IsTransactional() {
-			open, checkedAt, err := s.InTransaction(context.Background(), a.Queue, a.Batch.ProducerID(), a.Batch.ProducerEpoch())
+			open, checkedAt, err := s.InTransaction(context.Background(), a.Queue, a.Batch.ProducerID(),
+				a.Batch.ProducerEpoch())
 			if err != nil {
 				return err
 			}
@@ -268,7 +282,8 @@ func (w *transactionModel) end(p *transactor) {
 			_, has := x.first[q]
 			_, ended := x.last[q]
 			if err != nil || b.End > end+1 || (has && !ended) && b.End == end || ended && b.End != end {
-				w.t.Fatalf("queue %s ends at %d after a transaction that ended %t, %v; it was %d", q, b.End, ended, err, end)
+				w.t.Fatalf("queue %s ends at %d after a transaction that ended %t, %v; it was %d", q, b.End, ended, err,
+					end)
 			}
 			if b.End > end {
 				x.last[q] = end
@@ -286,7 +301,8 @@ func (w *transactionModel) late(p *transactor) {
 	q := w.queues[w.rng.IntN(2)]
 	_, batch := w.batch(p, q)
 	w.lead(func(s *Store) error {
-		_, err := s.Append(Append{Queue: q, Batch: batch, Verified: Verification{CheckedAt: p.checkedAt * uint64(w.rng.IntN(2))}}).Wait(context.Background())
+		_, err := s.Append(Append{Queue: q, Batch: batch,
+			Verified: Verification{CheckedAt: p.checkedAt * uint64(w.rng.IntN(2))}}).Wait(context.Background())
 		if errors.Is(err, ErrNoTransaction) {
 			return nil
 		}
@@ -350,7 +366,8 @@ func (w *transactionModel) check(s *Store) {
 			}
 		}
 		if w.outcomes[0] += len(open); b.Stable != stable {
-			w.t.Fatalf("replica %d has queue %s up to %d, and says that it is stable up to %d, want %d", s.cfg.Replica, q, b.End, b.Stable, stable)
+			w.t.Fatalf("replica %d has queue %s up to %d, and says that it is stable up to %d, want %d", s.cfg.Replica,
+				q, b.End, b.Stable, stable)
 		}
 		for _, isolation := range []Isolation{ReadCommitted, ReadMessages} {
 			w.checkRecords(s, q, b, isolation, i == 1)
@@ -365,14 +382,20 @@ func (w *transactionModel) checkRecords(s *Store, q message.Queue, b Bounds, iso
 	w.t.Helper()
 	got := map[message.Offset]bool{}
 	for from := b.Start; from < b.Stable; {
-		r, err := s.Read(q, from, ReadOptions{MaxBytes: 1 + w.rng.IntN(3000), MinOne: true, Isolation: isolation, Records: w.rng.IntN(2) == 0 && isolation == ReadMessages})
+		r, err := s.Read(q, from, ReadOptions{
+			MaxBytes: 1 + w.rng.IntN(3000), MinOne: true, Isolation: isolation, Records: w.rng.IntN(2) == 0 &&
+				isolation == ReadMessages,
+		})
 		if err != nil || r.Next <= from {
-			w.t.Fatalf("replica %d, queue %s, %d of %d: goes on at %d, %v", s.cfg.Replica, q, from, b.Stable, r.Next, err)
+			w.t.Fatalf("replica %d, queue %s, %d of %d: goes on at %d, %v", s.cfg.Replica, q, from, b.Stable, r.Next,
+				err)
 		}
 		w.checkAborted(q, from, &r)
 		for offset := range w.shown(s, &r, from) {
-			if e := &w.written[q][offset]; got[offset] || e.control || e.of != nil && (e.of.aborted || e.of.openAt(q, r.End)) {
-				w.t.Fatalf("replica %d, queue %s, isolation %d shows offset %d: %+v", s.cfg.Replica, q, isolation, offset, e)
+			if e := &w.written[q][offset]; got[offset] || e.control ||
+				e.of != nil && (e.of.aborted || e.of.openAt(q, r.End)) {
+				w.t.Fatalf("replica %d, queue %s, isolation %d shows offset %d: %+v", s.cfg.Replica, q, isolation,
+					offset, e)
 			}
 			got[offset] = true
 		}
@@ -386,7 +409,8 @@ func (w *transactionModel) checkRecords(s *Store, q message.Queue, b Bounds, iso
 			continue
 		}
 		if !got[offset] && !(compacted && newest[e.key]) {
-			w.t.Fatalf("replica %d, queue %s, isolation %d lacks offset %d of %d to %d: %+v", s.cfg.Replica, q, isolation, offset, b.Start, b.Stable, e)
+			w.t.Fatalf("replica %d, queue %s, isolation %d lacks offset %d of %d to %d: %+v", s.cfg.Replica, q,
+				isolation, offset, b.Start, b.Stable, e)
 		}
 		newest[e.key] = true
 	}
@@ -411,7 +435,8 @@ func (w *transactionModel) shown(s *Store, r *ReadResult, from message.Offset) m
 		}
 		err := s.EachRecord(context.Background(), f, from, func(record *message.Record, _ bool) bool {
 			offset := f.offset(record)
-			if e := &w.written[f.Queue][offset]; string(record.Key) != e.key || string(record.Value[:len(e.value)+1]) != e.value+" " {
+			if e := &w.written[f.Queue][offset]; string(record.Key) != e.key ||
+				string(record.Value[:len(e.value)+1]) != e.value+" " {
 				w.t.Fatalf("offset %d is %q %q, want %+v", offset, record.Key, record.Value, e)
 			}
 			out[offset] = true
@@ -448,7 +473,8 @@ func (w *transactionModel) checkAborted(q message.Queue, from message.Offset, r 
 	for _, a := range r.Aborted {
 		got[a] = true
 	}
-	if !maps.Equal(got, want) || !slices.IsSortedFunc(r.Aborted, func(a, b Aborted) int { return int(a.First - b.First) }) {
+	if !maps.Equal(got, want) ||
+		!slices.IsSortedFunc(r.Aborted, func(a, b Aborted) int { return int(a.First - b.First) }) {
 		w.t.Fatalf("queue %s, %d to %d: aborted are %v, want %v", q, from, r.Next, r.Aborted, want)
 	}
 }
@@ -465,8 +491,10 @@ func (w *transactionModel) checkOne(s *Store, q message.Queue, b Bounds, compact
 		return
 	}
 	hidden := e.of != nil && (e.of.aborted || offset >= b.Stable)
-	if f, ordinal, err := s.Lookup(e.at); hidden != errors.Is(err, ErrNotFound) && !compacted || err == nil && f.BaseOffset+message.Offset(ordinal) != offset {
-		w.t.Fatalf("replica %d, queue %s, offset %d, hidden %t: %d, %v", s.cfg.Replica, q, offset, hidden, f.BaseOffset, err)
+	if f, ordinal, err := s.Lookup(e.at); hidden != errors.Is(err, ErrNotFound) && !compacted ||
+		err == nil && f.BaseOffset+message.Offset(ordinal) != offset {
+		w.t.Fatalf("replica %d, queue %s, offset %d, hidden %t: %d, %v", s.cfg.Replica, q, offset, hidden, f.BaseOffset,
+			err)
 	}
 	found, err := s.FindByKey(context.Background(), q.Topic, e.key, FindOptions{Max: 1024})
 	if err != nil {

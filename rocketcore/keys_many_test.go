@@ -39,13 +39,15 @@ func TestLegacyKeyFiles(t *testing.T) {
 	at := mustAppend(t, s, Append{Queue: q, Batch: batchWithKeys(message.CodecNone, traces(400))}).Position
 	finds(s, "7F00000100010000", "7F00000100010399", "own")
 	for range 60 {
-		mustAppend(t, s, Append{Queue: q, Batch: batchWithKeys(message.CodecNone, keyed("", "", "", strings.Repeat("x", 5000)))})
+		mustAppend(t,
+			s, Append{Queue: q, Batch: batchWithKeys(message.CodecNone, keyed("", "", "", strings.Repeat("x", 5000)))})
 	}
 	s.settleKeys(t)
 	finds(s, "7F00000100010000", "7F00000100010399", "own")
 
 	g := s.Log().Segments()[0]
-	old, err := index.OpenKeyFiles(index.Config{FS: fs, Dir: "shard/keys", UID: testUID, CacheBytes: 1 << 20, Files: 1}, index.KeyReads{})
+	old, err := index.OpenKeyFiles(index.Config{FS: fs, Dir: "shard/keys", UID: testUID, CacheBytes: 1 << 20, Files: 1},
+		index.KeyReads{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +61,8 @@ func TestLegacyKeyFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	closeStore(t, s)
-	err = old.Write(index.Segment{Sequence: g.Sequence, First: uint64(g.First), Last: uint64(g.Last), Closed: true}, table)
+	err = old.Write(index.Segment{Sequence: g.Sequence, First: uint64(g.First), Last: uint64(g.Last), Closed: true},
+		table)
 	old.Close()
 	if err != nil {
 		t.Fatal(err)

@@ -64,7 +64,8 @@ func (s *Store) Holders(q message.Queue, below message.Offset) (holders []uint64
 		}
 	}
 	slices.SortFunc(holders, func(a, b uint64) int {
-		return cmp.Or(-cmp.Compare(progress[raftlog.ReplicaID(a)].Match, progress[raftlog.ReplicaID(b)].Match), cmp.Compare(a, b))
+		return cmp.Or(-cmp.Compare(progress[raftlog.ReplicaID(a)].Match, progress[raftlog.ReplicaID(b)].Match),
+			cmp.Compare(a, b))
 	})
 	return holders, nil
 }

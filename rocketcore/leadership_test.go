@@ -77,6 +77,9 @@ func TestHolders(t *testing.T) {
 		n.mu.Unlock()
 		end := message.Offset(11 + 2*maxInSyncLag)
 		until("it is back", func() bool { return follower.HasLeader() && holders(end) == fmt.Sprint(both) })
-		until("it has applied everything", func() bool { b, err := follower.Bounds(q); return err == nil && b.End == end && !follower.CatchesUp() })
+		until("it has applied everything", func() bool {
+			b, err := follower.Bounds(q)
+			return err == nil && b.End == end && !follower.CatchesUp()
+		})
 	})
 }

@@ -79,7 +79,8 @@ func (s *Store) LeaseHolders(group string, queue message.Queue) (holders []Lease
 		}
 		member := names[l.Holder]
 		if _, listed := indexes[member]; !listed {
-			indexes[member], holders = len(holders), append(holders, LeaseHolder{Member: member, First: at, Since: l.Since})
+			indexes[member], holders = len(holders),
+				append(holders, LeaseHolder{Member: member, First: at, Since: l.Since})
 		}
 		h := &holders[indexes[member]]
 		h.Records, h.Since, h.DeliveryCount = h.Records+1, min(h.Since, l.Since), max(h.DeliveryCount, int(l.Count))

@@ -74,7 +74,8 @@ const maxCounted = 10_000
 func (m *machine) leaseProgress(k state.OffsetKey, q *state.LeasedQueue) LeaseProgress {
 	leases := &m.state.Leases
 	out := LeaseProgress{
-		Group: k.Group, Queue: k.Queue, Acknowledged: leases.Acknowledged(q), Next: q.Next, InFlight: leases.Count(q), Acquired: q.Acquired, Holder: q.Holder,
+		Group: k.Group, Queue: k.Queue, Acknowledged: leases.Acknowledged(q), Next: q.Next, InFlight: leases.Count(q),
+		Acquired: q.Acquired, Holder: q.Holder,
 	}
 	for _, l := range leases.Of(q) {
 		out.Since, out.DeliveryCount = l.Since, int(l.Count)

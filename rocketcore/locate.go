@@ -132,7 +132,9 @@ func (s *Store) Resolve(ctx context.Context, p message.Position) (f Found, ordin
 			return f, ordinal, err
 		}
 	} else if s.isPending(row.Key()) {
-		f, err = s.ReadDelayed(Delayed{q, row.Due, message.Position(row.At), int(row.Count), int(row.Size), row.IDHash, row})
+		f, err = s.ReadDelayed(Delayed{
+			q, row.Due, message.Position(row.At), int(row.Count), int(row.Size), row.IDHash, row,
+		})
 		return f, ordinal, err
 	}
 	at, ok, other := s.deliveredAt(ctx, row.Key())
@@ -177,7 +179,8 @@ func (s *Store) deliveredAt(ctx context.Context, k index.HiddenKey) (at message.
 		}
 		usual++
 	}
-	for _, part := range [][]index.Leaf{leaves[usual:], leaves[first:usual]} { // the second part covers early deliveries
+	for _, part := range [][]index.Leaf{leaves[usual:], leaves[first:usual]} {
+		// the second part covers early deliveries
 		for _, l := range part {
 			if ctx.Err() != nil {
 				return 0, false, context.Cause(ctx)

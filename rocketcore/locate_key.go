@@ -63,7 +63,9 @@ func (s *Store) FindByUniqueID(ctx context.Context, topic message.TopicID, id st
 	return s.find(ctx, topic, id, true, o)
 }
 
-func (s *Store) find(ctx context.Context, topic message.TopicID, key string, unique bool, o FindOptions) ([]Match, error) {
+func (s *Store) find(
+	ctx context.Context, topic message.TopicID, key string, unique bool, o FindOptions,
+) ([]Match, error) {
 	if o.Max <= 0 {
 		o.Max = defaultFindMax
 	}
@@ -82,7 +84,10 @@ func (s *Store) find(ctx context.Context, topic message.TopicID, key string, uni
 		if err := s.keys.CatchUp(ctx, applied); err != nil {
 			return nil, fmt.Errorf("the latest keys are not indexed yet, %s: %w", s.keys.Progress(), fromLog(err))
 		}
-		f := finder{store: s, ctx: ctx, topic: topic, key: key, unique: unique, options: o, applied: applied, views: map[int32]*view{}}
+		f := finder{
+			store: s, ctx: ctx, topic: topic, key: key, unique: unique, options: o, applied: applied,
+			views: map[int32]*view{},
+		}
 		err := f.all()
 		if err == nil {
 			err = f.findInFiles()
@@ -136,7 +141,8 @@ func (f *finder) all() error {
 			continue
 		}
 		// The applied time, corrected for the first leader's clock, may be later than the time in the log.
-		if last := max(g.LastTime, leaderships.At(uint64(g.Last)).Time); g.Closed && g.LastTime > 0 && last < f.options.Begin {
+		if last := max(g.LastTime, leaderships.At(uint64(g.Last)).Time); g.Closed && g.LastTime > 0 &&
+			last < f.options.Begin {
 			continue
 		}
 		if f.options.End > 0 && g.FirstTime > f.options.End {

@@ -74,12 +74,14 @@ func TestFindByKey(t *testing.T) {
 	}
 	var stored []Appended
 	for i, b := range []message.Batch{
-		batchWithKeys(message.CodecZstd, keyed("order-1", "", "", "a"), keyed("order-2", "", "", "b"), keyed("order-1", "", "", "c")),
+		batchWithKeys(message.CodecZstd, keyed("order-1", "", "", "a"), keyed("order-2", "", "", "b"),
+			keyed("order-1", "", "", "c")),
 		batchWithKeys(message.CodecNone, keyed("", "order-1 pay-9", "7F0001", "d")),
 		batchWithKeys(message.CodecNone, keyed("two words", "", "order-1", "e")),
 		batchWithKeys(message.CodecNone, keyed("order-1", "", "", "f")),
 	} {
-		stored = append(stored, mustAppend(t, s, Append{Queue: queues[[]int{0, 1, 0, 2}[i]], Batch: b, Attributes: []byte{byte(i)}}))
+		stored = append(stored,
+			mustAppend(t, s, Append{Queue: queues[[]int{0, 1, 0, 2}[i]], Batch: b, Attributes: []byte{byte(i)}}))
 	}
 	for _, c := range []struct {
 		topic  byte
@@ -127,7 +129,8 @@ func TestFindByKey(t *testing.T) {
 	}
 	canceled, cancel := context.WithCancel(ctx)
 	cancel()
-	if _, err := s.FindByKey(canceled, message.TopicID{1}, "order-1", FindOptions{}); !errors.Is(err, context.Canceled) {
+	if _, err := s.FindByKey(canceled, message.TopicID{1}, "order-1", FindOptions{}); !errors.Is(err,
+		context.Canceled) {
 		t.Errorf("canceled: %v", err)
 	}
 }
@@ -143,7 +146,8 @@ func TestFindByTime(t *testing.T) {
 	var times []int64
 	for i := range 300 { // several segments
 		now.Add(10)
-		at := mustAppend(t, s, Append{Queue: q, Batch: batchWithKeys(message.CodecNone, keyed("k", "", "", strings.Repeat("x", 1000)))})
+		at := mustAppend(t, s,
+			Append{Queue: q, Batch: batchWithKeys(message.CodecNone, keyed("k", "", "", strings.Repeat("x", 1000)))})
 		times = append(times, at.Time)
 		if i == 150 {
 			s.settleKeys(t)
@@ -183,7 +187,10 @@ func TestKeyMissReadsOnlyFilters(t *testing.T) {
 	q := testQueue(1, 0)
 	openQueues(t, s, q)
 	for i := range 600 {
-		mustAppend(t, s, Append{Queue: q, Batch: batchWithKeys(message.CodecNone, keyed(fmt.Sprint("order-", i), "", fmt.Sprint("id-", i), strings.Repeat("x", 1000)))})
+		mustAppend(t, s, Append{
+			Queue: q, Batch: batchWithKeys(message.CodecNone,
+				keyed(fmt.Sprint("order-", i), "", fmt.Sprint("id-", i), strings.Repeat("x", 1000))),
+		})
 	}
 	s.settleKeys(t)
 	closed := 0
@@ -205,7 +212,8 @@ func TestKeyMissReadsOnlyFilters(t *testing.T) {
 	if n := counted(t, cfg.Metrics, "duolog_core_find_row_reads_total"); n > float64(misses*closed)/1000*12+24 {
 		t.Errorf("misses read %v rows", n)
 	}
-	if n := counted(t, cfg.Metrics, "duolog_core_find_batch_reads_total") + counted(t, cfg.Metrics, "duolog_core_find_scans_total"); n != 0 {
+	if n := counted(t, cfg.Metrics, "duolog_core_find_batch_reads_total") +
+		counted(t, cfg.Metrics, "duolog_core_find_scans_total"); n != 0 {
 		t.Errorf("misses read the log %v times", n)
 	}
 	if got := values(mustFind(t, s, 1, "order-7", false, FindOptions{})); !strings.HasPrefix(got, "0:7=xxx") {
@@ -262,7 +270,10 @@ func TestFindMetamorphic(t *testing.T) {
 	for i, memory := range []int64{0, 20_000, 4000} {
 		t.Run(fmt.Sprint("table-bytes-", memory), func(t *testing.T) {
 			fs := vfs.NewFault(1)
-			h := &keyHistory{t: t, r: rand.New(rand.NewPCG(uint64(i), 9)), fs: fs, cfg: testConfig(fs), open: map[message.Queue]message.Offset{}}
+			h := &keyHistory{
+				t: t, r: rand.New(rand.NewPCG(uint64(i), 9)), fs: fs, cfg: testConfig(fs),
+				open: map[message.Queue]message.Offset{},
+			}
 			h.cfg.Options.KeyTableBytes = memory
 			h.cfg.Options.KeyCacheBytes = 64 << 10
 			h.s = openStore(t, h.cfg)
@@ -403,17 +414,20 @@ func (h *keyHistory) check(times int) {
 		topic, key, unique, most := byte(1+h.r.IntN(2)), h.key(), h.r.IntN(3) == 0, 1+h.r.IntN(100)
 		var matching []storedKeys
 		for _, k := range h.stored {
-			if k.queue.Topic == (message.TopicID{topic}) && k.offset >= h.open[k.queue] && (!unique && slices.Contains(k.keys, key) || unique && k.unique == key) {
+			if k.queue.Topic == (message.TopicID{topic}) && k.offset >= h.open[k.queue] &&
+				(!unique && slices.Contains(k.keys, key) || unique && k.unique == key) {
 				matching = append(matching, k)
 			}
 		}
 		slices.SortFunc(matching, func(a, b storedKeys) int { return int(b.position - a.position) })
 		var want []Match
 		for _, k := range matching[:min(len(matching), most)] {
-			want = append(want, Match{Batch: Found{Queue: k.queue}, Offset: k.offset, Record: message.Record{Value: []byte(k.value)}})
+			want = append(want,
+				Match{Batch: Found{Queue: k.queue}, Offset: k.offset, Record: message.Record{Value: []byte(k.value)}})
 		}
 		if got := values(mustFind(h.t, h.s, topic, key, unique, FindOptions{Max: most})); got != values(want) {
-			h.t.Fatalf("after %d records: find %q (unique %v) of topic %d:\n%s\nwant\n%s", h.n, key, unique, topic, got, values(want))
+			h.t.Fatalf("after %d records: find %q (unique %v) of topic %d:\n%s\nwant\n%s", h.n, key, unique, topic, got,
+				values(want))
 		}
 	}
 }
@@ -428,11 +442,15 @@ func TestKeysOnFullDisk(t *testing.T) {
 		openQueues(t, s, q)
 		fs.Inject(vfs.Rule{Kind: vfs.OpCreate, Name: "*.keys.tmp", Times: -1, Err: vfs.ErrNoSpace})
 		for i := range 400 {
-			mustAppend(t, s, Append{Queue: q, Batch: batchWithKeys(message.CodecNone, keyed(fmt.Sprint("k", i), "", "", strings.Repeat("x", 1000)))})
+			mustAppend(t, s, Append{
+				Queue: q, Batch: batchWithKeys(message.CodecNone,
+					keyed(fmt.Sprint("k", i), "", "", strings.Repeat("x", 1000))),
+			})
 		}
 		s.settleKeys(t)
 		for i := range 400 {
-			if found := mustFind(t, s, 1, fmt.Sprint("k", i), false, FindOptions{}); len(found) != 1 || found[0].Offset != message.Offset(i) {
+			if found := mustFind(t, s, 1, fmt.Sprint("k", i), false, FindOptions{}); len(found) != 1 ||
+				found[0].Offset != message.Offset(i) {
 				t.Fatalf("k%d: %s", i, values(found))
 			}
 		}
@@ -475,7 +493,8 @@ func TestFindAfterDelivery(t *testing.T) {
 		want("late", "0:1=now")
 		var prepared []message.Position
 		for i, value := range []string{"committed", "rolled back", "undecided"} {
-			at, err := s.Prepare(Preparation{Append: Append{Queue: a, Batch: batch("half", value)}, Group: fmt.Sprint("g", i)}).Wait(t.Context())
+			at, err := s.Prepare(Preparation{Append: Append{Queue: a, Batch: batch("half", value)},
+				Group: fmt.Sprint("g", i)}).Wait(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -483,7 +502,10 @@ func TestFindAfterDelivery(t *testing.T) {
 		}
 		want("half", "")
 		for i := range 200 { // close the segment that holds the bodies
-			mustAppend(t, s, Append{Queue: b, Batch: batchWithKeys(message.CodecNone, keyed(fmt.Sprint("fill-", i), "", "", strings.Repeat("x", 1000)))})
+			mustAppend(t, s, Append{
+				Queue: b, Batch: batchWithKeys(message.CodecNone,
+					keyed(fmt.Sprint("fill-", i), "", "", strings.Repeat("x", 1000))),
+			})
 		}
 		if err := s.Decide(t.Context(), prepared[0], OutcomeCommit, a); err != nil {
 			t.Fatal(err)
@@ -533,7 +555,9 @@ func TestKeylessBatchesAreSkipped(t *testing.T) {
 	q := testQueue(1, 0)
 	openQueues(t, s, q)
 	for i := range 9 {
-		mustAppend(t, s, Append{Queue: q, Batch: batchWithKeys(message.CodecNone, keyed("k", "", "", fmt.Sprint(i))), Keyless: i%4 != 3})
+		mustAppend(t, s, Append{
+			Queue: q, Batch: batchWithKeys(message.CodecNone, keyed("k", "", "", fmt.Sprint(i))), Keyless: i%4 != 3,
+		})
 		if i%2 == 0 {
 			s.settleKeys(t)
 		}

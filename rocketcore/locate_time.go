@@ -275,7 +275,9 @@ func (s *Store) offsetAtIndex(v *view, sequence, entry uint64) (message.Offset, 
 
 // OffsetAtTerm implements Kafka's OffsetForLeaderEpoch. It returns the highest term at or below term in which the shard
 // was written to, and the queue's first offset after that term. ok is false if the retained log begins later.
-func (s *Store) OffsetAtTerm(q message.Queue, term raftlog.Term) (at raftlog.Term, offset message.Offset, ok bool, err error) {
+func (s *Store) OffsetAtTerm(
+	q message.Queue, term raftlog.Term,
+) (at raftlog.Term, offset message.Offset, ok bool, err error) {
 	err = s.withView(q, func(v *view) (err error) {
 		at, offset, ok, err = s.offsetAtTerm(v, term)
 		return err

@@ -105,7 +105,10 @@ func (m *machine) begin(sequence uint64) {
 }
 
 func (m *machine) sizes() gauges {
-	return gauges{int64(m.state.Queues.Len()), m.state.Scheduled.Waiting(), int64(m.state.Prepared.Len()), int64(m.state.Producers.Open()), int64(m.state.Leases.Len())}
+	return gauges{
+		int64(m.state.Queues.Len()), m.state.Scheduled.Waiting(), int64(m.state.Prepared.Len()),
+		int64(m.state.Producers.Open()), int64(m.state.Leases.Len()),
+	}
 }
 
 // show updates the gauges, which sum over all shards of a node, to this machine's sizes.

@@ -23,7 +23,9 @@ func randomCommand(r *rand.Rand, trim func(message.Queue) state.NewStart) raftlo
 	case n < 4:
 		c = &state.Trim{Starts: []state.NewStart{trim(q)}}
 	case n < 7:
-		commit := state.Commit{Group: fmt.Sprint("g", r.IntN(4)), Queue: q, Offset: message.Offset(r.IntN(50)), Rewind: r.IntN(4) == 0}
+		commit := state.Commit{
+			Group: fmt.Sprint("g", r.IntN(4)), Queue: q, Offset: message.Offset(r.IntN(50)), Rewind: r.IntN(4) == 0,
+		}
 		c = &state.CommitOffsets{Commits: []state.Commit{commit}}
 	case n < 8:
 		c = &state.DeleteOffsets{Group: fmt.Sprint("g", r.IntN(4)), All: r.IntN(2) == 0, Queues: []message.Queue{q}}
@@ -38,7 +40,9 @@ func randomCommand(r *rand.Rand, trim func(message.Queue) state.NewStart) raftlo
 	default:
 		o := message.BuildOptions{}
 		if r.IntN(2) == 0 {
-			o.Producer = &message.Producer{ID: int64(r.IntN(4)), Epoch: int16(r.IntN(8) / 7), Sequence: int32(r.IntN(5))}
+			o.Producer = &message.Producer{
+				ID: int64(r.IntN(4)), Epoch: int16(r.IntN(8) / 7), Sequence: int32(r.IntN(5)),
+			}
 		}
 		c = &state.Append{Queue: q, Batch: message.Build(make([]message.Record, 1+r.IntN(3)), o)}
 		if r.IntN(4) == 0 {
@@ -60,7 +64,9 @@ func randomTransaction(r *rand.Rand, q message.Queue) state.Command {
 			Batches: []state.HiddenBatch{{Due: state.PreparedDue, At: uint64(at), Count: 1, Size: 100}},
 		}
 	default:
-		return &state.Prepare{Group: "g", Immunity: r.Int64N(5), Limit: 9, Append: state.Append{Queue: q, Batch: batchOf(1, "v")}}
+		return &state.Prepare{
+			Group: "g", Immunity: r.Int64N(5), Limit: 9, Append: state.Append{Queue: q, Batch: batchOf(1, "v")},
+		}
 	}
 }
 
@@ -70,15 +76,24 @@ func randomLease(r *rand.Rand, q message.Queue) state.Command {
 	run := []state.OffsetRun{{First: at, Count: 1 + uint32(r.IntN(3))}}
 	switch r.IntN(8) {
 	case 0, 1, 2:
-		c := &state.Acquire{Group: group, Queue: q, Holder: holder, For: r.Int64N(300), Attempt: r.Uint64N(3), Ordered: r.IntN(4) == 0, MaxDeliveries: 5, Limit: 20, From: at, To: at + 5, New: run}
+		c := &state.Acquire{
+			Group: group, Queue: q, Holder: holder, For: r.Int64N(300), Attempt: r.Uint64N(3), Ordered: r.IntN(4) == 0,
+			MaxDeliveries: 5, Limit: 20, From: at, To: at + 5, New: run,
+		}
 		if r.IntN(2) == 0 {
 			c.Again, c.New = run, nil
 		}
 		return c
 	case 3, 4, 5:
-		return &state.Acknowledge{Group: group, Queue: q, Items: []state.Acknowledgement{{Offset: at, Holder: holder, Do: state.AckType(1 + r.IntN(4)), For: r.Int64N(300)}}}
+		return &state.Acknowledge{
+			Group: group, Queue: q, Items: []state.Acknowledgement{
+				{Offset: at, Holder: holder, Do: state.AckType(1 + r.IntN(4)), For: r.Int64N(300)},
+			},
+		}
 	case 6:
-		return &state.MoveLeased{Group: group, Queue: q, Offset: at, Append: state.Append{Queue: q, Batch: batchOf(1, "v")}}
+		return &state.MoveLeased{
+			Group: group, Queue: q, Offset: at, Append: state.Append{Queue: q, Batch: batchOf(1, "v")},
+		}
 	default:
 		return &state.SeekLeases{Group: group, Queue: q, Mode: state.SeekMode(1 + r.IntN(3)), To: at}
 	}
@@ -94,7 +109,8 @@ func randomChange(r *rand.Rand, q message.Queue) *Change {
 		case 2:
 			c.Delete(group)
 		case 3:
-			c.Commit(group, CommittedOffset{Queue: q, Offset: message.Offset(r.IntN(50)), Expires: int64(r.IntN(3)) - 1})
+			c.Commit(group,
+				CommittedOffset{Queue: q, Offset: message.Offset(r.IntN(50)), Expires: int64(r.IntN(3)) - 1})
 		case 4:
 			c.Forget(group, q, int64(r.IntN(2000)))
 		case 5:
@@ -187,7 +203,8 @@ func (i interrupted) Records(emit func(k, v []byte) error) error {
 
 // TestRestoreRejectsGarbage feeds a machine malformed checkpoint records.
 func TestRestoreRejectsGarbage(t *testing.T) {
-	for _, key := range []string{"", "x", "m", "q", "q0123", "p12", "g", "g\x00", "g\xff\xff", "r1", "H", "h", "h1234567", "h\xff2345678", "i123", "i12345678", "i123456781234"} {
+	for _, key := range []string{"", "x", "m", "q", "q0123", "p12", "g", "g\x00", "g\xff\xff", "r1", "H", "h",
+		"h1234567", "h\xff2345678", "i123", "i12345678", "i123456781234"} {
 		s := newStore(Config{FS: vfs.NewMemory(), Dir: "shard", UID: testUID, Options: Options{}.WithDefaults()})
 		if err := s.openIndex(); err != nil {
 			t.Fatal(err)

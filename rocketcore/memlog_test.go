@@ -205,7 +205,8 @@ func (m *machine) dump() string {
 	ids := map[uint64]bool{}
 	for _, k := range slices.SortedFunc(maps.Keys(maps.Collect(now.Queues.All())), message.Queue.Compare) {
 		q := *now.Queues.Get(k)
-		fmt.Fprintf(&b, "queue %s id %d opened %d range %d-%d bytes %d-%d max %d\n", k, q.ID, q.Opened, q.Start, q.End, q.Trimmed, q.Bytes, q.MaxTime)
+		fmt.Fprintf(&b, "queue %s id %d opened %d range %d-%d bytes %d-%d max %d\n", k, q.ID, q.Opened, q.Start, q.End,
+			q.Trimmed, q.Bytes, q.MaxTime)
 		ids[q.ID] = true
 	}
 	for _, g := range now.Offsets.Groups() {
@@ -218,20 +219,24 @@ func (m *machine) dump() string {
 		v, _ := now.Records.Get(k)
 		fmt.Fprintf(&b, "record %s %q\n", k, v)
 	}
-	fmt.Fprintf(&b, "producers %d refused %v\n", now.Producers.Len(), slices.Sorted(maps.Keys(now.Rejected.Within(0, now.Applied))))
+	fmt.Fprintf(&b, "producers %d refused %v\n", now.Producers.Len(),
+		slices.Sorted(maps.Keys(now.Rejected.Within(0, now.Applied))))
 	prepared, decided := now.Prepared.Counts()
 	fmt.Fprintf(&b, "transactional messages %d decided %d\n", prepared, decided)
 	for at, h := range now.Prepared.All() {
 		fmt.Fprintf(&b, "waits %s %+v\n", at, h)
 	}
-	for _, k := range slices.SortedFunc(maps.Keys(maps.Collect(now.LeasedQueues.All())), func(a, b state.OffsetKey) int {
-		return cmp.Or(cmp.Compare(a.Group, b.Group), a.Queue.Compare(b.Queue))
-	}) {
+	for _, k := range slices.SortedFunc(maps.Keys(maps.Collect(now.LeasedQueues.All())),
+		func(a, b state.OffsetKey) int {
+			return cmp.Or(cmp.Compare(a.Group, b.Group), a.Queue.Compare(b.Queue))
+		}) {
 		q := now.LeasedQueues.Get(k)
 		earliest, _ := now.Leases.Earliest(q)
-		fmt.Fprintf(&b, "lent %s %s: %d next %d at %d by %d %d, settled %d, earliest %d\n", k.Group, k.Queue, q.ID, q.Next, q.Acquired, q.Attempt, q.Holder, now.Leases.Acknowledged(q), earliest)
+		fmt.Fprintf(&b, "lent %s %s: %d next %d at %d by %d %d, settled %d, earliest %d\n", k.Group, k.Queue, q.ID,
+			q.Next, q.Acquired, q.Attempt, q.Holder, now.Leases.Acknowledged(q), earliest)
 		for at, l := range now.Leases.Of(q) {
-			fmt.Fprintf(&b, "lease %d until %d since %d by %d, %d times, rejected %t\n", at, l.Until, l.Since, l.Holder, l.Count, l.Rejected)
+			fmt.Fprintf(&b, "lease %d until %d since %d by %d, %d times, rejected %t\n", at, l.Until, l.Since, l.Holder,
+				l.Count, l.Rejected)
 		}
 	}
 	m.mu.RUnlock()

@@ -51,11 +51,15 @@ func TestMetamorphic(t *testing.T) {
 		{name: "one segment", segment: 8 << 20, ckpt: 64 << 20},
 		{name: "small segments", segment: 96 << 10, ckpt: 64 << 10},
 		{name: "small segments, restarts", segment: 96 << 10, ckpt: 48 << 10, restart: 60},
-		{name: "small segments, killed", segment: 96 << 10, ckpt: 24 << 10, restart: 40, crash: true, losses: []vfs.Loss{vfs.ProcessCrash}},
+		{
+			name: "small segments, killed", segment: 96 << 10, ckpt: 24 << 10, restart: 40, crash: true,
+			losses: []vfs.Loss{vfs.ProcessCrash},
+		},
 		{name: "power losses", segment: 128 << 10, ckpt: 32 << 10, restart: 40, crash: true,
 			losses: []vfs.Loss{vfs.DropUnsynced, vfs.DropData, vfs.DropEntries, vfs.RandomLoss(1), vfs.RandomLoss(2)}},
 		{name: "damaged index files", segment: 64 << 10, ckpt: 24 << 10, restart: 30, damage: true},
-		{name: "packs, power losses, damaged index files", segment: 64 << 10, ckpt: 24 << 10, restart: 30, crash: true, damage: true, pack: true,
+		{name: "packs, power losses, damaged index files", segment: 64 << 10, ckpt: 24 << 10, restart: 30, crash: true,
+			damage: true, pack: true,
 			losses: []vfs.Loss{vfs.ProcessCrash, vfs.DropUnsynced, vfs.DropEntries, vfs.RandomLoss(3)}},
 	}
 	for _, seed := range seeds {
@@ -78,7 +82,8 @@ func TestMetamorphic(t *testing.T) {
 
 func runHistory(t *testing.T, seed uint64, p variant) []string {
 	w := &world{
-		t: t, rng: rand.New(rand.NewPCG(seed, 7)), faultRNG: rand.New(rand.NewPCG(seed, uint64(p.segment+p.ckpt))), fs: vfs.NewFault(seed), pace: p,
+		t: t, rng: rand.New(rand.NewPCG(seed, 7)), faultRNG: rand.New(rand.NewPCG(seed, uint64(p.segment+p.ckpt))),
+		fs: vfs.NewFault(seed), pace: p,
 		model: model{queues: map[message.Queue]*modelQueue{}, progress: map[state.OffsetKey]CommittedOffset{}},
 	}
 	w.cfg = testConfig(w.fs)
@@ -243,11 +248,16 @@ func (w *world) batch(q message.Queue, idempotent bool) (modelBatch, Append) {
 	for range 1 + w.rng.IntN(4) {
 		time := int64(modelNow - 3*3600_000 + w.rng.IntN(3*60)*60_000 + 30_000) // far from any retention cutoff
 		b.times = append(b.times, time)
-		records = append(records, message.Record{Timestamp: time, Key: []byte("k"), Value: make([]byte, w.rng.IntN(400))})
+		records = append(records,
+			message.Record{Timestamp: time, Key: []byte("k"), Value: make([]byte, w.rng.IntN(400))})
 	}
-	o := message.BuildOptions{Codec: []message.Codec{message.CodecNone, message.CodecLZ4, message.CodecZstd}[w.rng.IntN(3)]}
+	o := message.BuildOptions{
+		Codec: []message.Codec{message.CodecNone, message.CodecLZ4, message.CodecZstd}[w.rng.IntN(3)],
+	}
 	if idempotent {
-		o.Producer = &message.Producer{ID: int64(w.rng.IntN(3)), Epoch: int16(w.rng.IntN(8) / 7), Sequence: int32(w.rng.IntN(6))}
+		o.Producer = &message.Producer{
+			ID: int64(w.rng.IntN(3)), Epoch: int16(w.rng.IntN(8) / 7), Sequence: int32(w.rng.IntN(6)),
+		}
 		if m := w.model.queues[q]; m != nil && m.producers[o.Producer.ID] != nil && w.rng.IntN(4) > 0 {
 			p := m.producers[o.Producer.ID]
 			o.Producer.Epoch, o.Producer.Sequence = p.epoch, p.next
@@ -299,7 +309,10 @@ func (w *world) trim() {
 func (w *world) commit() {
 	group, q := w.group(), w.queue()
 	k := state.OffsetKey{Group: group, Queue: q}
-	p := CommittedOffset{Queue: q, Offset: message.Offset(w.rng.IntN(100)), LeaderEpoch: int32(w.rng.IntN(3)), Metadata: "m", Rewind: w.rng.IntN(3) == 0}
+	p := CommittedOffset{
+		Queue: q, Offset: message.Offset(w.rng.IntN(100)), LeaderEpoch: int32(w.rng.IntN(3)), Metadata: "m",
+		Rewind: w.rng.IntN(3) == 0,
+	}
 	if w.rng.IntN(2) == 0 {
 		w.store.CommitLater(group, p)
 		w.record("flush %v", w.store.FlushOffsets(context.Background()))
@@ -314,7 +327,8 @@ func (w *world) commit() {
 
 func (w *world) checkAll() {
 	w.t.Helper()
-	if got, want := w.store.Queues(), slices.SortedFunc(maps.Keys(w.model.queues), message.Queue.Compare); !slices.Equal(got, want) {
+	if got, want := w.store.Queues(),
+		slices.SortedFunc(maps.Keys(w.model.queues), message.Queue.Compare); !slices.Equal(got, want) {
 		w.t.Fatalf("queues %v, want %v", got, want)
 	}
 	for q := range w.model.queues {
@@ -365,7 +379,8 @@ func (w *world) checkBatches(k message.Queue, q *modelQueue) {
 			if b.logTime {
 				want = b.batch.WithLogAppendTime(b.storedAt)
 			}
-			if f.BaseOffset != b.base || !reflect.DeepEqual(f.Batch, want) || string(f.Attributes) != string(b.attributes) ||
+			if f.BaseOffset != b.base || !reflect.DeepEqual(f.Batch, want) ||
+				string(f.Attributes) != string(b.attributes) ||
 				f.Position != b.position || f.Time != b.storedAt || f.HasTagHash != b.hasTag || f.TagHash != b.tag {
 				w.t.Fatalf("%s at %d: %+v, want %+v", k, from, f, b)
 			}

@@ -35,15 +35,18 @@ type counters struct {
 
 func newCounters(r *metrics.Registry) *counters {
 	outcomes := r.Counters("duolog_half_decided_total", "Transactional messages decided, by outcome.", "outcome")
-	ended := r.Counters("duolog_core_ended_transactions_total", "Kafka transactions committed or aborted, counted once per partition written.", "outcome")
+	ended := r.Counters("duolog_core_ended_transactions_total",
+		"Kafka transactions committed or aborted, counted once per partition written.", "outcome")
 	return &counters{
-		open:      r.Gauge("duolog_core_open_transactions", "Open Kafka transactions, counted once per partition written."),
+		open: r.Gauge("duolog_core_open_transactions",
+			"Open Kafka transactions, counted once per partition written."),
 		committed: ended.With("commit"), aborted: ended.With("abort"),
 		undecided: r.Gauge("duolog_half_pending", "Transactional messages awaiting their producer's decision."),
 		prepared:  r.Counter("duolog_half_prepared_total", "Transactional messages stored."),
 		checks:    r.Counter("duolog_half_checks_total", "Transaction status checks that fell due."),
 		decided: map[state.Outcome]metrics.Counter{
-			state.OutcomeCommit: outcomes.With("commit"), state.OutcomeRollback: outcomes.With("rollback"), state.OutcomeDiscard: outcomes.With("discard"),
+			state.OutcomeCommit: outcomes.With("commit"), state.OutcomeRollback: outcomes.With("rollback"),
+			state.OutcomeDiscard: outcomes.With("discard"),
 		},
 		compactions:        r.Counter("duolog_compaction_rounds_total", "Completed queue compactions."),
 		compactionFailures: r.Counter("duolog_compaction_failures_total", "Failed queue compactions."),
@@ -60,25 +63,28 @@ func newCounters(r *metrics.Registry) *counters {
 		rejected:       r.Counter("duolog_core_refused_total", "Batches rejected when applied, including duplicates."),
 		queues:         r.Gauge("duolog_core_queues", "Queues that the shards of this node hold."),
 		reads:          r.Counter("duolog_core_reads_total", "Reads of log files to fetch batches."),
-		readBytes:      r.Counter("duolog_core_read_bytes_total", "Bytes read from log files to fetch batches, including gaps between batches."),
-		corrupt:        r.Counter("duolog_core_corrupt_total", "Batches that failed an integrity check when read."),
-		decodeHits:     r.Counter("duolog_core_decoded_hits_total", "Hits in the cache of decoded batches."),
-		decodeMisses:   r.Counter("duolog_core_decoded_misses_total", "Misses in the cache of decoded batches."),
-		undecodable:    r.Counter("duolog_core_undecodable_total", "Reads that skipped an undecodable batch."),
-		slowed:         r.Counter("duolog_core_slowed_total", "Proposals that waited for capacity in the log."),
-		pending:        r.Gauge("duolog_timer_pending", "Delayed batches that are not due yet."),
-		scheduled:      r.Counter("duolog_timer_parked_total", "Delayed batches that were stored."),
-		fired:          r.Counter("duolog_timer_fired_total", "Delayed batches that were delivered."),
-		recalled:       r.Counter("duolog_timer_recalled_total", "Delayed batches that were recalled."),
-		lateness: r.Histogram("duolog_timer_lateness_seconds", "How long after its due time a delayed batch became visible.",
+		readBytes: r.Counter("duolog_core_read_bytes_total",
+			"Bytes read from log files to fetch batches, including gaps between batches."),
+		corrupt:      r.Counter("duolog_core_corrupt_total", "Batches that failed an integrity check when read."),
+		decodeHits:   r.Counter("duolog_core_decoded_hits_total", "Hits in the cache of decoded batches."),
+		decodeMisses: r.Counter("duolog_core_decoded_misses_total", "Misses in the cache of decoded batches."),
+		undecodable:  r.Counter("duolog_core_undecodable_total", "Reads that skipped an undecodable batch."),
+		slowed:       r.Counter("duolog_core_slowed_total", "Proposals that waited for capacity in the log."),
+		pending:      r.Gauge("duolog_timer_pending", "Delayed batches that are not due yet."),
+		scheduled:    r.Counter("duolog_timer_parked_total", "Delayed batches that were stored."),
+		fired:        r.Counter("duolog_timer_fired_total", "Delayed batches that were delivered."),
+		recalled:     r.Counter("duolog_timer_recalled_total", "Delayed batches that were recalled."),
+		lateness: r.Histogram("duolog_timer_lateness_seconds",
+			"How long after its due time a delayed batch became visible.",
 			[]float64{.001, .002, .005, .01, .02, .05, .1, .2, .5, 1, 2, 5, 10, 60}),
-		retained:    r.Counter("duolog_core_retained_total", "Advances of a queue's start offset by retention."),
-		leases:      r.Gauge("duolog_lease_pending", "Records acquired by group members and not yet acknowledged."),
-		acquired:    r.Counter("duolog_lease_lent_total", "Records acquired by group members, including redeliveries."),
-		redelivered: r.Counter("duolog_lease_lent_again_total", "Records acquired again after an unacknowledged delivery."),
-		accepted:    r.Counter("duolog_lease_accepted_total", "Acquired records that consumers acknowledged."),
-		finds:       r.Counter("duolog_core_finds_total", "Searches for records by key or unique ID."),
-		findReads:   r.Counter("duolog_core_find_batch_reads_total", "Batches that searches read from the log."),
+		retained: r.Counter("duolog_core_retained_total", "Advances of a queue's start offset by retention."),
+		leases:   r.Gauge("duolog_lease_pending", "Records acquired by group members and not yet acknowledged."),
+		acquired: r.Counter("duolog_lease_lent_total", "Records acquired by group members, including redeliveries."),
+		redelivered: r.Counter("duolog_lease_lent_again_total",
+			"Records acquired again after an unacknowledged delivery."),
+		accepted:  r.Counter("duolog_lease_accepted_total", "Acquired records that consumers acknowledged."),
+		finds:     r.Counter("duolog_core_finds_total", "Searches for records by key or unique ID."),
+		findReads: r.Counter("duolog_core_find_batch_reads_total", "Batches that searches read from the log."),
 	}
 }
 
@@ -94,8 +100,10 @@ func (c *counters) applied(effects *state.Effects) {
 		counter metrics.Counter
 		by      int
 	}{
-		{c.rejected, effects.Rejected}, {c.duplicates, effects.Duplicates}, {c.scheduled, len(effects.Scheduled)}, {c.fired, effects.Fired},
-		{c.recalled, effects.Recalled}, {c.prepared, effects.Prepared}, {c.checks, effects.Checks}, {c.committed, effects.Committed}, {c.aborted, effects.Aborted},
+		{c.rejected, effects.Rejected}, {c.duplicates, effects.Duplicates}, {c.scheduled, len(effects.Scheduled)},
+		{c.fired, effects.Fired},
+		{c.recalled, effects.Recalled}, {c.prepared, effects.Prepared}, {c.checks, effects.Checks},
+		{c.committed, effects.Committed}, {c.aborted, effects.Aborted},
 		{c.acquired, effects.Acquired}, {c.redelivered, effects.Redelivered}, {c.accepted, effects.Accepted},
 	} {
 		if n.by > 0 {
@@ -111,8 +119,10 @@ func (c *counters) applied(effects *state.Effects) {
 
 // AppendBounds are the exclusive upper bounds of the append latency histogram's buckets.
 var AppendBounds = [...]time.Duration{
-	time.Millisecond, 2 * time.Millisecond, 5 * time.Millisecond, 10 * time.Millisecond, 20 * time.Millisecond, 50 * time.Millisecond,
-	100 * time.Millisecond, 200 * time.Millisecond, 500 * time.Millisecond, time.Second, 2 * time.Second, 3 * time.Second, 4 * time.Second,
+	time.Millisecond, 2 * time.Millisecond, 5 * time.Millisecond, 10 * time.Millisecond, 20 * time.Millisecond,
+	50 * time.Millisecond,
+	100 * time.Millisecond, 200 * time.Millisecond, 500 * time.Millisecond, time.Second, 2 * time.Second,
+	3 * time.Second, 4 * time.Second,
 	5 * time.Second, 10 * time.Second,
 }
 

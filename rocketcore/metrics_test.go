@@ -7,7 +7,8 @@ import (
 
 func TestAppendTimes(t *testing.T) {
 	var s Store
-	for _, d := range []time.Duration{0, time.Millisecond - 1, time.Millisecond, 3 * time.Second, time.Minute, 10 * time.Second} {
+	for _, d := range []time.Duration{0, time.Millisecond - 1, time.Millisecond, 3 * time.Second, time.Minute,
+		10 * time.Second} {
 		s.appendTimes.add(d)
 	}
 	want := AppendTimes{Longest: time.Minute}

@@ -51,7 +51,8 @@ func (s *Store) CommitOffsets(ctx context.Context, group string, items []Committ
 
 func commitOf(group string, p *CommittedOffset) state.Commit {
 	c := state.Commit{
-		Group: group, Queue: p.Queue, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Rewind: p.Rewind, Metadata: p.Metadata, FromLeases: p.FromLeases,
+		Group: group, Queue: p.Queue, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Rewind: p.Rewind,
+		Metadata: p.Metadata, FromLeases: p.FromLeases,
 	}
 	if p.FromLeases {
 		c.Metadata = state.LeaseMetadata
@@ -64,7 +65,8 @@ func (s *Store) checkCommit(group string, p *CommittedOffset) error {
 	case len(group) > maxGroupBytes:
 		return fmt.Errorf("group name has %d bytes, the limit is %d: %w", len(group), maxGroupBytes, ErrTooLarge)
 	case len(p.Metadata) > s.limits.Load().MetadataBytes:
-		return fmt.Errorf("metadata of group %q has %d bytes, the limit is %d: %w", group, len(p.Metadata), s.limits.Load().MetadataBytes, ErrTooLarge)
+		return fmt.Errorf("metadata of group %q has %d bytes, the limit is %d: %w", group, len(p.Metadata),
+			s.limits.Load().MetadataBytes, ErrTooLarge)
 	case p.Offset < 0:
 		return fmt.Errorf("group %q cannot commit negative offset %d: %w", group, p.Offset, ErrOffsetOutOfRange)
 	}

@@ -22,7 +22,10 @@ func TestAppendOnce(t *testing.T) {
 		s := openStore(t, cfg)
 		openQueues(t, s, q)
 		once := func(key, value string, delay time.Duration) Appended {
-			a := Append{Queue: q, Batch: batchOf(s.Now(), value), Idempotency: &IdempotencyKey{Key: key, Note: []byte("of " + value[:min(len(value), 9)])}}
+			a := Append{
+				Queue: q, Batch: batchOf(s.Now(), value),
+				Idempotency: &IdempotencyKey{Key: key, Note: []byte("of " + value[:min(len(value), 9)])},
+			}
 			if delay > 0 {
 				a.Due = s.Now() + delay.Milliseconds()
 			}
@@ -33,7 +36,8 @@ func TestAppendOnce(t *testing.T) {
 			key := fmt.Sprint("key ", round)
 			value := fmt.Sprint(round, strings.Repeat("x", 3000))
 			first := once(key, value, 0)
-			if again := once(key, "again", 0); !again.Duplicate || again.BaseOffset != first.BaseOffset || again.Position != first.Position || again.Time != first.Time {
+			if again := once(key, "again", 0); !again.Duplicate || again.BaseOffset != first.BaseOffset ||
+				again.Position != first.Position || again.Time != first.Time {
 				t.Fatalf("%q again is %+v, at first %+v", key, again, first)
 			}
 			want = append(want, fmt.Sprintf("%d=%s", round, value))
@@ -51,11 +55,13 @@ func TestAppendOnce(t *testing.T) {
 		wantValues(t, s, q, want...)
 
 		late := once("late", "late", time.Minute)
-		if again := once("late", "early", 0); !late.Delayed || !again.Duplicate || !again.Delayed || again.Position != late.Position {
+		if again := once("late", "early", 0); !late.Delayed || !again.Duplicate || !again.Delayed ||
+			again.Position != late.Position {
 			t.Errorf("late %+v, again %+v", late, again)
 		}
 		record, ok := s.State("late")
-		if at, note, err := ReadOnce(record); !ok || err != nil || at.Position != late.Position || string(note) != "of late" {
+		if at, note, err := ReadOnce(record); !ok || err != nil || at.Position != late.Position ||
+			string(note) != "of late" {
 			t.Errorf("record %q says %+v, %q, %v", record, at, note, err)
 		}
 		time.Sleep(time.Minute + 10*time.Millisecond)
@@ -73,13 +79,15 @@ func TestAppendOnce(t *testing.T) {
 		wantValues(t, s, q, append(want, "61=anew")...)
 
 		// A rejected append does not record its key.
-		if _, err := s.Append(Append{Queue: testQueue(9, 9), Batch: batchOf(0, "x"), Idempotency: &IdempotencyKey{Key: "r"}}).Wait(t.Context()); !errors.Is(err, ErrUnknownQueue) {
+		if _, err := s.Append(Append{Queue: testQueue(9, 9), Batch: batchOf(0, "x"),
+			Idempotency: &IdempotencyKey{Key: "r"}}).Wait(t.Context()); !errors.Is(err, ErrUnknownQueue) {
 			t.Error(err)
 		}
 		if _, ok := s.State("r"); ok {
 			t.Error("what was refused is remembered")
 		}
-		if _, err := s.Append(Append{Queue: q, Batch: batchOf(0, "x"), Idempotency: &IdempotencyKey{}}).Wait(t.Context()); !errors.Is(err, ErrTooLarge) {
+		if _, err := s.Append(Append{Queue: q, Batch: batchOf(0, "x"), Idempotency: &IdempotencyKey{}}).
+			Wait(t.Context()); !errors.Is(err, ErrTooLarge) {
 			t.Error(err)
 		}
 	})
@@ -94,7 +102,8 @@ func TestOnceIsRebuilt(t *testing.T) {
 	openQueues(t, s, q)
 	for i := range 200 {
 		mustAppend(t, s, Append{
-			Queue: q, Batch: batchOf(int64(i), fmt.Sprint(i, strings.Repeat("y", 2000))), Idempotency: &IdempotencyKey{Key: fmt.Sprint(i / 2)},
+			Queue: q, Batch: batchOf(int64(i), fmt.Sprint(i, strings.Repeat("y", 2000))),
+			Idempotency: &IdempotencyKey{Key: fmt.Sprint(i / 2)},
 		})
 	}
 	want := readAll(t, s, q, 0)

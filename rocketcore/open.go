@@ -154,8 +154,11 @@ func (s *Store) open() error {
 		return err
 	}
 	s.reclaimer = reclaim.New(reclaim.Config{
-		Log: s.log, Index: s.machine.index, Keys: s.keys, State: func() *state.State { return s.machine.state }, Feed: &s.machine.space,
-		Guard: s.machine.mu.RLocker(), Prune: s.machine.prune, Metrics: s.cfg.Metrics, Merge: s.cfg.MergePacks, Keeps: s.keeps,
+		Log: s.log, Index: s.machine.index, Keys: s.keys, State: func() *state.State {
+			return s.machine.state
+		}, Feed: &s.machine.space,
+		Guard: s.machine.mu.RLocker(), Prune: s.machine.prune, Metrics: s.cfg.Metrics, Merge: s.cfg.MergePacks,
+		Keeps: s.keeps,
 		Space: s.space(),
 	})
 	if err := s.dropFiles(); err != nil {

@@ -119,7 +119,8 @@ func TestAppendAndRead(t *testing.T) {
 		t.Fatalf("append to an unknown queue: %v", err)
 	}
 	openQueues(t, s, q)
-	first := mustAppend(t, s, Append{Queue: q, Batch: batchOf(100, "a", "b"), Attributes: []byte("facts"), TagHash: -9, HasTagHash: true})
+	first := mustAppend(t, s,
+		Append{Queue: q, Batch: batchOf(100, "a", "b"), Attributes: []byte("facts"), TagHash: -9, HasTagHash: true})
 	second := mustAppend(t, s, Append{Queue: q, Batch: batchOf(200, "c"), LogAppendTime: true})
 	if first.BaseOffset != 0 || second.BaseOffset != 2 || second.Position <= first.Position {
 		t.Fatalf("stored at %+v and %+v", first, second)
@@ -129,7 +130,8 @@ func TestAppendAndRead(t *testing.T) {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	f, g := r.Batches[0], r.Batches[1]
-	if string(f.Attributes) != "facts" || f.TagHash != -9 || !f.HasTagHash || f.Position != first.Position || f.Time != first.Time || f.Term == 0 {
+	if string(f.Attributes) != "facts" || f.TagHash != -9 || !f.HasTagHash || f.Position != first.Position ||
+		f.Time != first.Time || f.Term == 0 {
 		t.Errorf("first: %+v", f)
 	}
 	if g.HasTagHash || g.Attributes != nil || !g.Batch.IsLogAppendTime() || g.Batch.MaxTimestamp() != second.Time {

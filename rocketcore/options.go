@@ -99,20 +99,29 @@ func (o Options) Validate() error {
 		}
 	}
 	errs = append(errs, o.Log.Validate())
-	check(o.Log.CommandBytes <= maxCommandBytes, "command bytes are %d, the index supports at most %d", o.Log.CommandBytes, maxCommandBytes)
-	check(o.Log.SegmentBytes <= maxSegmentBytes, "segment bytes are %d, the index supports at most %d", o.Log.SegmentBytes, int64(maxSegmentBytes))
+	check(o.Log.CommandBytes <= maxCommandBytes, "command bytes are %d, the index supports at most %d",
+		o.Log.CommandBytes, maxCommandBytes)
+	check(o.Log.SegmentBytes <= maxSegmentBytes, "segment bytes are %d, the index supports at most %d",
+		o.Log.SegmentBytes, int64(maxSegmentBytes))
 	check(o.AppendWait > 0, "append wait is %v, must be positive", o.AppendWait)
 	check(o.IndexFiles > 0, "index files are %d, must be positive", o.IndexFiles)
-	check(o.KeyTableBytes > 0 && o.KeyFiles > 0, "key table bytes %d and key files %d must be positive", o.KeyTableBytes, o.KeyFiles)
-	check(o.DecodeCacheBytes > 0 && o.DecodeBytes > 0, "decode cache bytes %d and decode bytes %d must be positive", o.DecodeCacheBytes, o.DecodeBytes)
-	check(o.ReadBytes > 0 && o.ReadAheadBytes > 0, "read bytes %d and read-ahead bytes %d must be positive", o.ReadBytes, o.ReadAheadBytes)
+	check(o.KeyTableBytes > 0 && o.KeyFiles > 0, "key table bytes %d and key files %d must be positive",
+		o.KeyTableBytes, o.KeyFiles)
+	check(o.DecodeCacheBytes > 0 && o.DecodeBytes > 0, "decode cache bytes %d and decode bytes %d must be positive",
+		o.DecodeCacheBytes, o.DecodeBytes)
+	check(o.ReadBytes > 0 && o.ReadAheadBytes > 0, "read bytes %d and read-ahead bytes %d must be positive",
+		o.ReadBytes, o.ReadAheadBytes)
 	check(o.Readers > 0, "readers are %d, must be positive", o.Readers)
-	check(o.ProducerExpiry > 0 && o.ProducerInterval > 0, "producer expiry %v and interval %v must be positive", o.ProducerExpiry, o.ProducerInterval)
+	check(o.ProducerExpiry > 0 && o.ProducerInterval > 0, "producer expiry %v and interval %v must be positive",
+		o.ProducerExpiry, o.ProducerInterval)
 	check(o.CommitInterval > 0, "commit interval is %v, must be positive", o.CommitInterval)
-	check(o.MaxDelay > 0 && o.TimerWheel > 0 && o.TimerWindow > 0, "max delay %v, timer wheel %d and timer window %v must be positive",
+	check(o.MaxDelay > 0 && o.TimerWheel > 0 && o.TimerWindow > 0,
+		"max delay %v, timer wheel %d and timer window %v must be positive",
 		o.MaxDelay, o.TimerWheel, o.TimerWindow)
-	check(o.MaxPrepared > 0 && o.MaxPrepared <= math.MaxInt32, "max prepared messages are %d, must lie in 1..%d", o.MaxPrepared, math.MaxInt32)
-	check(o.MetadataBytes > 0 && o.MetadataBytes <= maxMetadataBytes, "metadata bytes are %d, must lie in 1..%d", o.MetadataBytes, maxMetadataBytes)
+	check(o.MaxPrepared > 0 && o.MaxPrepared <= math.MaxInt32, "max prepared messages are %d, must lie in 1..%d",
+		o.MaxPrepared, math.MaxInt32)
+	check(o.MetadataBytes > 0 && o.MetadataBytes <= maxMetadataBytes, "metadata bytes are %d, must lie in 1..%d",
+		o.MetadataBytes, maxMetadataBytes)
 	return errors.Join(errs...)
 }
 
@@ -137,14 +146,16 @@ type Limits struct {
 // limits extracts the Limits from the options.
 func (o *Options) limits() *Limits {
 	return &Limits{
-		MaxDelay: o.MaxDelay, MaxPrepared: o.MaxPrepared, MetadataBytes: o.MetadataBytes, RetentionInterval: o.RetentionInterval,
-		Log: o.Log.Live(),
+		MaxDelay: o.MaxDelay, MaxPrepared: o.MaxPrepared, MetadataBytes: o.MetadataBytes,
+		RetentionInterval: o.RetentionInterval,
+		Log:               o.Log.Live(),
 	}
 }
 
 // With returns a copy of the options with the given limits.
 func (o Options) With(l Limits) Options {
-	o.MaxDelay, o.MaxPrepared, o.MetadataBytes, o.RetentionInterval = l.MaxDelay, l.MaxPrepared, l.MetadataBytes, l.RetentionInterval
+	o.MaxDelay, o.MaxPrepared, o.MetadataBytes, o.RetentionInterval = l.MaxDelay, l.MaxPrepared, l.MetadataBytes,
+		l.RetentionInterval
 	o.Log = o.Log.With(l.Log)
 	return o
 }

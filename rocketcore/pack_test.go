@@ -78,7 +78,8 @@ func TestPackingPowerLoss(t *testing.T) {
 	for range 2 {
 		closeStore(t, s)
 		trials := 0
-		for trial := range (vfs.Plan{Seed: 1, Base: fs, Tears: -1, Losses: []vfs.Loss{vfs.DropUnsynced, vfs.RandomLoss(7)}}).Trials() {
+		for trial := range (vfs.Plan{Seed: 1, Base: fs, Tears: -1,
+			Losses: []vfs.Loss{vfs.DropUnsynced, vfs.RandomLoss(7)}}).Trials() {
 			trials++
 			if s, err := Open(config(trial.FS)); err == nil {
 				_, _ = s.tryPackAll() // the disk fails during packing
@@ -146,7 +147,8 @@ func TestPacksFreeTheLog(t *testing.T) {
 		kept := mustAppend(t, s, Append{Queue: q, Batch: batchWithKeys(message.CodecNone, record)})
 		delayed(t, s, q, 40*24*time.Hour, "far")
 		delayed(t, s, q, 2*time.Hour, "near")
-		half, err := s.Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(s.Now(), "half")}, Group: "g"}).Wait(t.Context())
+		half, err := s.Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(s.Now(), "half")}, Group: "g"}).
+			Wait(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -235,7 +237,10 @@ func TestReadWhilePacking(t *testing.T) {
 	packs := 0
 	for i := range 30 {
 		for range 12 {
-			at := mustAppend(t, s, Append{Queue: q, Batch: batchWithKeys(message.CodecNone, keyed(fmt.Sprint("k", i), "", "", strings.Repeat("x", 3000)))})
+			at := mustAppend(t, s, Append{
+				Queue: q, Batch: batchWithKeys(message.CodecNone,
+					keyed(fmt.Sprint("k", i), "", "", strings.Repeat("x", 3000))),
+			})
 			positions <- at.Position
 		}
 		if i%3 == 2 {
@@ -344,7 +349,8 @@ func TestSnapshotIncludesPacks(t *testing.T) {
 			write(gone, strings.Repeat("x", 1000))
 		}
 		_, err := leader.Trim(ctx, gone, 300)
-		if err := errors.Join(err, leader.machine.index.Settle(ctx), leader.Log().Checkpoint(), leader.Retain(ctx)); err != nil {
+		if err := errors.Join(err, leader.machine.index.Settle(ctx), leader.Log().Checkpoint(),
+			leader.Retain(ctx)); err != nil {
 			t.Fatal(err)
 		}
 		if first := leader.Log().Segments()[0]; first.Merged == 0 {
@@ -361,7 +367,8 @@ func TestSnapshotIncludesPacks(t *testing.T) {
 		if err := late.Log().AwaitApplied(ctx, leader.Log().Applied()); err != nil {
 			t.Fatal(err)
 		}
-		if got := readAll(t, late, kept, 0); len(got) != 310 || !slices.Equal(got, readAll(t, leader, kept, 0)) || late.Log().Segments()[0].Merged == 0 {
+		if got := readAll(t, late, kept, 0); len(got) != 310 || !slices.Equal(got, readAll(t, leader, kept, 0)) ||
+			late.Log().Segments()[0].Merged == 0 {
 			t.Errorf("the new replica has %d records", len(got))
 		}
 	})
@@ -376,7 +383,8 @@ func verifyFiles(t *testing.T, s *Store) {
 	log, err := raftlog.Verify(s.cfg.FS, s.cfg.Dir)
 	indexes, err2 := VerifyIndex(s.cfg.FS, s.cfg.Dir)
 	files, err3 := VerifyCompacted(s.cfg.FS, s.cfg.Dir)
-	if err := errors.Join(slices.Concat([]error{err, err2, err3}, log.Problems, indexes.Problems, files.Problems)...); err != nil {
+	if err := errors.Join(slices.Concat([]error{err, err2, err3}, log.Problems, indexes.Problems,
+		files.Problems)...); err != nil {
 		t.Error(err)
 	}
 }

@@ -97,7 +97,8 @@ func (s *Store) planTrim(w TrimRequest, start *message.Offset) (t state.NewStart
 func (s *Store) planTrimOf(v *view, w TrimRequest, start *message.Offset) (state.NewStart, bool, error) {
 	*start = v.start
 	if w.To > v.end || w.To < 0 {
-		return state.NewStart{}, false, fmt.Errorf("trim queue %s, which ends at %d, to %d: %w", w.Queue, v.end, w.To, ErrOffsetOutOfRange)
+		return state.NewStart{}, false, fmt.Errorf("trim queue %s, which ends at %d, to %d: %w", w.Queue, v.end, w.To,
+			ErrOffsetOutOfRange)
 	}
 	if w.To <= v.start {
 		return state.NewStart{}, false, nil
@@ -143,7 +144,8 @@ type Bounds struct {
 // Bounds returns a queue's bounds as applied on this replica. For a linearizable result, call Barrier first.
 func (s *Store) Bounds(q message.Queue) (Bounds, error) {
 	v, err := s.machine.view(q)
-	return Bounds{Start: v.start, End: v.end, Stable: v.stable, MaxTime: v.maxTime, Bytes: v.kept, Written: v.total}, err
+	return Bounds{Start: v.start, End: v.end, Stable: v.stable, MaxTime: v.maxTime, Bytes: v.kept, Written: v.total},
+		err
 }
 
 // Size holds the totals ever appended to a queue.
@@ -194,7 +196,8 @@ func (s *Store) Producers(queues []message.Queue) map[message.Queue][]Producer {
 		from, more = s.machine.someProducers(from, func(id state.ProducerKey, p *state.Producer) {
 			if k, ok := wanted[id.Queue]; ok {
 				found[k] = append(found[k], Producer{
-					ID: id.ID, Epoch: p.Epoch, LastSequence: p.LastSequence(), LastTime: p.Last, Transaction: p.Begun, CoordinatorEpoch: p.CoordinatorEpoch,
+					ID: id.ID, Epoch: p.Epoch, LastSequence: p.LastSequence(), LastTime: p.Last, Transaction: p.Begun,
+					CoordinatorEpoch: p.CoordinatorEpoch,
 				})
 			}
 		})

@@ -121,7 +121,8 @@ func (s *Store) Read(q message.Queue, from message.Offset, o ReadOptions) (ReadR
 		}
 		result := ReadResult{Next: from, Start: v.start, End: v.end, Stable: v.stable, Bytes: v.kept}
 		if from < v.start || from > v.end {
-			return result, fmt.Errorf("offset %d of queue %s, whose range is %d to %d: %w", from, q, v.start, v.end, ErrOffsetOutOfRange)
+			return result, fmt.Errorf("offset %d of queue %s, whose range is %d to %d: %w", from, q, v.start, v.end,
+				ErrOffsetOutOfRange)
 		}
 		if o.Isolation != ReadUncommitted {
 			v.end = v.stable
@@ -141,13 +142,16 @@ func (s *Store) Read(q message.Queue, from message.Offset, o ReadOptions) (ReadR
 // ReadVerified is Read for consumers, which reset their position when an offset is out of range. This replica may be
 // lagging, so it reports an offset beyond its end as out of range only after a barrier has confirmed that. It also
 // returns the errors of Barrier.
-func (s *Store) ReadVerified(ctx context.Context, q message.Queue, from message.Offset, o ReadOptions) (ReadResult, error) {
+func (s *Store) ReadVerified(
+	ctx context.Context, q message.Queue, from message.Offset, o ReadOptions,
+) (ReadResult, error) {
 	got, err := s.Read(q, from, o)
 	if !errors.Is(err, ErrOffsetOutOfRange) || from < got.Start {
 		return got, err
 	}
 	if err := s.Barrier(ctx); err != nil {
-		return ReadResult{Next: from}, fmt.Errorf("offset %d of queue %s, whose range on this replica is %d to %d: %w", from, q, got.Start, got.End, err)
+		return ReadResult{Next: from}, fmt.Errorf("offset %d of queue %s, whose range on this replica is %d to %d: %w",
+			from, q, got.Start, got.End, err)
 	}
 	return s.Read(q, from, o)
 }
@@ -287,5 +291,6 @@ func (p *picker) full(size int) bool {
 }
 
 func (p *picker) hole() error {
-	return fmt.Errorf("index of queue %s has no entry at offset %d, below its end offset %d: %w", p.view.key, p.next, p.view.end, ErrCorrupt)
+	return fmt.Errorf("index of queue %s has no entry at offset %d, below its end offset %d: %w", p.view.key, p.next,
+		p.view.end, ErrCorrupt)
 }

@@ -129,7 +129,8 @@ func (s *Store) endings(v *view, batches []Found) (ends []index.Ending, err erro
 		return more, err
 	})
 	if err == nil && len(open) > 0 && !s.machine.faults.UnstableReads {
-		err = fmt.Errorf("index of queue %s lacks the outcome of %d transactions that wrote to offsets %d to %d: %w", v.key, len(open), next, end-1, ErrCorrupt)
+		err = fmt.Errorf("index of queue %s lacks the outcome of %d transactions that wrote to offsets %d to %d: %w",
+			v.key, len(open), next, end-1, ErrCorrupt)
 	}
 	return ends, err
 }

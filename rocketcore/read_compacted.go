@@ -42,8 +42,10 @@ func (l *loader) compacted(b *compacted.Batch) (Found, error) {
 		cmd.Batch.SetLogAppendTime(b.Time)
 	}
 	return Found{
-		Queue: l.view.key, BaseOffset: message.Offset(b.Base), Count: b.Count, Batch: cmd.Batch, Attributes: cmd.Attributes, Position: b.Position,
-		Prepared: b.Prepared, OriginalQueue: cmd.Queue, Due: b.Due, Time: b.Time, Term: raftlog.Term(b.Term), TagHash: int64(cmd.Tag), HasTagHash: cmd.HasTag,
+		Queue: l.view.key, BaseOffset: message.Offset(b.Base), Count: b.Count, Batch: cmd.Batch,
+		Attributes: cmd.Attributes, Position: b.Position,
+		Prepared: b.Prepared, OriginalQueue: cmd.Queue, Due: b.Due, Time: b.Time, Term: raftlog.Term(b.Term),
+		TagHash: int64(cmd.Tag), HasTagHash: cmd.HasTag,
 		Size: len(b.Append), left: b.Records,
 	}, nil
 }
@@ -103,7 +105,9 @@ func (s *Store) fromFiles(err error) error {
 
 // firstInFiles returns the first batch that find matches in the compacted files. The batch is empty if there is no
 // match below v.logged.
-func (s *Store) firstInFiles(v *view, from message.Offset, find func(from int64) (*compacted.Batch, bool, error)) (*compacted.Batch, bool, error) {
+func (s *Store) firstInFiles(
+	v *view, from message.Offset, find func(from int64) (*compacted.Batch, bool, error),
+) (*compacted.Batch, bool, error) {
 	if from >= v.logged {
 		return &compacted.Batch{}, false, nil
 	}
@@ -129,7 +133,9 @@ func (s *Store) batchInFiles(v *view, from message.Offset) (*compacted.Batch, bo
 
 // storedInFiles returns the first compacted batch stored at or after a log time.
 func (s *Store) storedInFiles(v *view, timeMs int64) (*compacted.Batch, bool, error) {
-	return s.firstInFiles(v, v.start, func(from int64) (*compacted.Batch, bool, error) { return v.files.StoredSince(v.id, from, timeMs) })
+	return s.firstInFiles(v, v.start, func(from int64) (*compacted.Batch, bool, error) {
+		return v.files.StoredSince(v.id, from, timeMs)
+	})
 }
 
 // entryInFiles returns the first compacted batch from a given log entry or a later one. No earlier entry has a log time
@@ -146,7 +152,9 @@ func (s *Store) entryInFiles(v *view, entry uint64, time int64) (*compacted.Batc
 func (s *Store) offsetInFiles(v *view, timeMs int64) (message.Offset, int64, bool, error) {
 	l := loader{store: s, view: v}
 	for after, tries := v.start, 0; ; tries++ {
-		b, ok, err := s.firstInFiles(v, after, func(from int64) (*compacted.Batch, bool, error) { return v.files.Since(v.id, from, timeMs) })
+		b, ok, err := s.firstInFiles(v, after, func(from int64) (*compacted.Batch, bool, error) {
+			return v.files.Since(v.id, from, timeMs)
+		})
 		if err != nil || !ok {
 			return 0, 0, false, err
 		}
@@ -224,7 +232,8 @@ func (s *Store) lookupInFiles(p message.Position) (f Found, ordinal int, passed 
 			return Found{}, 0, false, err
 		}
 		records, err := s.Records(&f)
-		if err == nil && !slices.ContainsFunc(records, func(r message.Record) bool { return int(r.OffsetDelta) == ordinal }) {
+		if err == nil &&
+			!slices.ContainsFunc(records, func(r message.Record) bool { return int(r.OffsetDelta) == ordinal }) {
 			break // superseded by a later record
 		}
 		return f, ordinal, false, nil
@@ -277,7 +286,8 @@ func (f *finder) part(v *view, p compacted.Part, left *int64) (more bool, err er
 			return false, err
 		}
 		has := false
-		_ = cmd.Batch.EachKey(message.Limits{}, func(k []byte, _ int) { has = has || bytes.Equal(k, key) }) // an undecodable batch cannot match
+		// an undecodable batch cannot match
+		_ = cmd.Batch.EachKey(message.Limits{}, func(k []byte, _ int) { has = has || bytes.Equal(k, key) })
 		if has {
 			if len(with) == 2*f.options.Max {
 				with = append(with[:0], with[f.options.Max:]...)

@@ -105,7 +105,8 @@ func (l *loader) inMemory(p *batchLocation) *decodedBatch {
 	if !l.records || p.Count == 1 && p.Size <= inPlaceBytes {
 		return nil
 	}
-	kept, _ := l.store.decoded.get(message.NewPosition(p.Index, p.Ordinal)) // a decode error is reported when the batch is decoded
+	// a decode error is reported when the batch is decoded
+	kept, _ := l.store.decoded.get(message.NewPosition(p.Index, p.Ordinal))
 	if kept == nil || len(kept.records) != p.Count {
 		return nil
 	}

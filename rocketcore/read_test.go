@@ -56,7 +56,10 @@ func TestReadBounds(t *testing.T) {
 		{"three batches", 0, ReadOptions{MaxBytes: 1 << 20, MaxBatches: 3}, "0 2 4", 6},
 		{"tag 1", 0, ReadOptions{MaxBytes: 1 << 20, Want: tag(1)}, "2 4 8 10 14 16", 20},
 		{"tag 1, little room", 0, ReadOptions{MaxBytes: size, Want: tag(1)}, "2", 4},
-		{"tag 7, up to a bound", 6, ReadOptions{MaxBytes: 1 << 20, MaxSkipped: 1, Want: func(h int64, known bool) bool { return false }}, "", 8},
+		{
+			"tag 7, up to a bound", 6, ReadOptions{MaxBytes: 1 << 20, MaxSkipped: 1,
+				Want: func(h int64, known bool) bool { return false }}, "", 8,
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r, err := s.Read(q, c.from, c.o)
@@ -84,7 +87,8 @@ func TestReadBounds(t *testing.T) {
 	}{{0, 1, 1}, {0, 2, 1}, {0, 5, 3}, {1, 1, 1}, {1, 3, 2}, {0, 1000, 10}} {
 		r, err := s.Read(q, test.from, ReadOptions{MaxBytes: 1 << 20, MaxRecords: test.records})
 		if err != nil || len(r.Batches) != test.batches {
-			t.Errorf("%d records from offset %d on: %d batches, want %d; %v", test.records, test.from, len(r.Batches), test.batches, err)
+			t.Errorf("%d records from offset %d on: %d batches, want %d; %v", test.records, test.from, len(r.Batches),
+				test.batches, err)
 		}
 	}
 }
@@ -145,7 +149,8 @@ func TestCorruptionErrorHasLocation(t *testing.T) {
 			}
 			if from = r.Next; err != nil {
 				var corrupt *CorruptError
-				if !errors.As(err, &corrupt) || corrupt.File != file || corrupt.Position > at || at-corrupt.Position > 1000 {
+				if !errors.As(err, &corrupt) || corrupt.File != file || corrupt.Position > at ||
+					at-corrupt.Position > 1000 {
 					t.Fatalf("byte %d flipped: %v", at, err)
 				}
 				found++
@@ -176,7 +181,8 @@ func TestLookup(t *testing.T) {
 			}
 		}
 	}
-	for _, p := range []message.Position{-1, 0, 5, last + 2, message.NewPosition(1<<40, 0), message.NewPosition(last.Index()+1000, 0)} {
+	for _, p := range []message.Position{-1, 0, 5, last + 2, message.NewPosition(1<<40, 0),
+		message.NewPosition(last.Index()+1000, 0)} {
 		if _, _, err := s.Lookup(p); !errors.Is(err, ErrNotFound) {
 			t.Errorf("%s: %v", p, err)
 		}

@@ -35,10 +35,12 @@ func TestReadVerified(t *testing.T) {
 				}
 				away.sameAs(t, leader)
 				n.cut(away)
-				if got, err := away.ReadVerified(ctx, q, 15, ReadOptions{}); !errors.Is(err, ErrNotLeader) || errors.Is(err, ErrOffsetOutOfRange) {
+				if got, err := away.ReadVerified(ctx, q, 15, ReadOptions{}); !errors.Is(err, ErrNotLeader) ||
+					errors.Is(err, ErrOffsetOutOfRange) {
 					t.Errorf("offset 15 at a replica that is cut off: %+v, %v", got, err)
 				}
-				if got, err := away.ReadVerified(ctx, q, 5, ReadOptions{MinOne: true}); err != nil || len(got.Batches) != 1 {
+				if got, err := away.ReadVerified(ctx, q, 5, ReadOptions{MinOne: true}); err != nil ||
+					len(got.Batches) != 1 {
 					t.Errorf("offset 5, which it has: %+v, %v", got, err)
 				}
 				fill(n.leader(t))
@@ -46,10 +48,12 @@ func TestReadVerified(t *testing.T) {
 				n.stores[away.cfg.Replica] = away
 				n.mu.Unlock()
 				away.sameAs(t, n.leader(t))
-				if got, err := away.ReadVerified(ctx, q, 15, ReadOptions{MinOne: true}); err != nil || len(got.Batches) != 1 {
+				if got, err := away.ReadVerified(ctx, q, 15, ReadOptions{MinOne: true}); err != nil ||
+					len(got.Batches) != 1 {
 					t.Errorf("offset 15 with the others: %+v, %v", got, err)
 				}
-				if got, err := away.ReadVerified(ctx, q, 21, ReadOptions{}); !errors.Is(err, ErrOffsetOutOfRange) || got.End != 20 {
+				if got, err := away.ReadVerified(ctx, q, 21, ReadOptions{}); !errors.Is(err, ErrOffsetOutOfRange) ||
+					got.End != 20 {
 					t.Errorf("offset 21, which nobody has: %+v, %v", got, err)
 				}
 			})

@@ -119,7 +119,9 @@ func (r *rebuilder) queue(k message.Queue) *rebuiltQueue {
 	q := &rebuiltQueue{gone: true}
 	r.m.mu.RLock()
 	if live := r.m.state.Queues.Get(k); live != nil {
-		*q = rebuiltQueue{id: live.ID, opened: live.Opened, start: int64(live.Logged()), end: int64(live.End), total: live.Bytes}
+		*q = rebuiltQueue{
+			id: live.ID, opened: live.Opened, start: int64(live.Logged()), end: int64(live.End), total: live.Bytes,
+		}
 	}
 	r.m.mu.RUnlock()
 	r.queues[k] = q
@@ -138,7 +140,8 @@ func (r *rebuilder) fill(m *index.Memory) error {
 		}
 		q.end, q.total = end-q.count, total-q.size
 		if q.end < 0 || q.total < 0 {
-			return fmt.Errorf("segment %d has %d records of queue %s, which ends at %d there: %w", r.segment.Sequence, q.count, k, end, ErrCorrupt)
+			return fmt.Errorf("segment %d has %d records of queue %s, which ends at %d there: %w", r.segment.Sequence,
+				q.count, k, end, ErrCorrupt)
 		}
 	}
 	for _, at := range r.times {

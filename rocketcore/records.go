@@ -32,7 +32,9 @@ const (
 //
 // ErrUndecodableBatch means that the batch can never be decoded; it wraps the cause, message.ErrExpansion or
 // message.ErrInvalidRecord. The error is cached, so repeated calls are cheap.
-func (s *Store) EachRecord(ctx context.Context, f *Found, from message.Offset, do func(r *message.Record, lasting bool) bool) error {
+func (s *Store) EachRecord(
+	ctx context.Context, f *Found, from message.Offset, do func(r *message.Record, lasting bool) bool,
+) error {
 	kept, err := s.decode(ctx, f)
 	if errors.Is(err, message.ErrExpansion) && !errors.Is(err, ErrUndecodableBatch) {
 		return s.eachOfLarge(ctx, f, from, do)
@@ -55,7 +57,9 @@ const inPlaceBytes = 64 << 10
 
 // EachMessage is EachRecord for callers that retain nothing. It passes each record with its RocketMQ attributes, which
 // are nil for Kafka records. Both are valid only during do.
-func (s *Store) EachMessage(ctx context.Context, f *Found, from message.Offset, do func(r *message.Record, encoded *message.Attributes) bool) error {
+func (s *Store) EachMessage(
+	ctx context.Context, f *Found, from message.Offset, do func(r *message.Record, encoded *message.Attributes) bool,
+) error {
 	if f.kept == nil && len(f.Batch) <= inPlaceBytes && f.Batch.Codec() == message.CodecNone {
 		return s.eachInPlace(f, from, do)
 	}
@@ -144,17 +148,22 @@ func (s *Store) decode(ctx context.Context, f *Found) (*decodedBatch, error) {
 	}
 	defer s.decoding.Release(cost)
 	batch := f.Batch
-	if batch.Codec() == message.CodecNone { // the records share the batch's memory, and that may be part of a larger read
+	if batch.Codec() == message.CodecNone {
+		// the records share the batch's memory, and that may be part of a larger read
 		batch = slices.Clone(batch)
 	}
-	records, err := batch.Records(message.Limits{MaxExpandedBytes: int(s.decoded.limit / 4), MaxHeaders: maxKeptHeaders})
+	records, err := batch.Records(message.Limits{
+		MaxExpandedBytes: int(s.decoded.limit / 4), MaxHeaders: maxKeptHeaders,
+	})
 	if errors.Is(err, message.ErrInvalidRecord) {
 		return nil, s.markUndecodable(f, err)
 	}
 	if err != nil {
 		return nil, err
 	}
-	kept = &decodedBatch{position: f.Position, originalQueue: f.OriginalQueue, control: f.Batch.IsControl(), records: records}
+	kept = &decodedBatch{
+		position: f.Position, originalQueue: f.OriginalQueue, control: f.Batch.IsControl(), records: records,
+	}
 	kept.producer, kept.transactional = f.producer()
 	kept.attributes, kept.attributesErr = decodeAttributes(f.Attributes)
 	kept.bytes = decodedBytes(records, len(batch)) + int64(len(kept.attributes))*attributesStructBytes
@@ -164,7 +173,8 @@ func (s *Store) decode(ctx context.Context, f *Found) (*decodedBatch, error) {
 
 // decodeCost returns an upper bound of the memory that decode allocates.
 func (s *Store) decodeCost(f *Found) int64 {
-	cost := int64(len(f.Batch)) + int64(f.Count)*(recordStructBytes+attributesStructBytes) + maxKeptHeaders*headerStructBytes
+	cost := int64(len(f.Batch)) + int64(f.Count)*(recordStructBytes+attributesStructBytes) +
+		maxKeptHeaders*headerStructBytes
 	if f.Batch.Codec() != message.CodecNone {
 		cost += s.decoded.limit / 4
 	}
@@ -172,7 +182,9 @@ func (s *Store) decodeCost(f *Found) int64 {
 }
 
 // eachOfLarge iterates over a batch that is too large to cache. Only one such iteration runs at a time.
-func (s *Store) eachOfLarge(ctx context.Context, f *Found, from message.Offset, do func(*message.Record, bool) bool) error {
+func (s *Store) eachOfLarge(
+	ctx context.Context, f *Found, from message.Offset, do func(*message.Record, bool) bool,
+) error {
 	select {
 	case s.decodingLarge <- struct{}{}:
 		defer func() { <-s.decodingLarge }()
@@ -197,10 +209,12 @@ func (s *Store) eachOfLarge(ctx context.Context, f *Found, from message.Offset, 
 
 // markUndecodable records that a batch cannot be decoded.
 func (s *Store) markUndecodable(f *Found, cause error) error {
-	err := fmt.Errorf("%w: offsets %d to %d of queue %s: %w", ErrUndecodableBatch, f.BaseOffset, f.End()-1, f.Queue, cause)
+	err := fmt.Errorf("%w: offsets %d to %d of queue %s: %w", ErrUndecodableBatch, f.BaseOffset, f.End()-1, f.Queue,
+		cause)
 	s.counters.undecodable.Inc()
 	if s.decoded.markUndecodable(f.Position, err) {
-		s.logger.Warn("skipping undecodable batch", "queue", f.Queue, "first", f.BaseOffset, "records", f.Count, "err", err)
+		s.logger.Warn("skipping undecodable batch", "queue", f.Queue, "first", f.BaseOffset, "records", f.Count, "err",
+			err)
 	}
 	return err
 }
@@ -252,7 +266,10 @@ type decodedBatch struct {
 }
 
 func newDecodeCache(limit int64) *decodeCache {
-	return &decodeCache{limit: limit, batches: lru.New[message.Position, *decodedBatch](limit), undecodable: map[message.Position]error{}}
+	return &decodeCache{
+		limit: limit, batches: lru.New[message.Position, *decodedBatch](limit),
+		undecodable: map[message.Position]error{},
+	}
 }
 
 // get returns a cached batch or its cached decode error. Both are nil on a miss.

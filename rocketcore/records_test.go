@@ -73,7 +73,8 @@ func TestReadOfRecordsInMemory(t *testing.T) {
 		if inMemory := len(f.Batch) == 0; inMemory != (i == 0) {
 			t.Errorf("batch %d comes without its bytes: %t", i, inMemory)
 		}
-		if got, err := s.Records(&f); err != nil || i == 0 && &got[0] != &want[0] || string(got[0].Value) != fmt.Sprint("v", i+3) {
+		if got, err := s.Records(&f); err != nil || i == 0 && &got[0] != &want[0] ||
+			string(got[0].Value) != fmt.Sprint("v", i+3) {
 			t.Errorf("batch %d: %q, %v", i, got[0].Value, err)
 		}
 		plain := first[i]
@@ -156,7 +157,10 @@ func TestEachMessage(t *testing.T) {
 			var records []message.Record
 			var attributes []message.Attributes
 			for i := range 3 {
-				records = append(records, message.Record{Value: append([]byte{byte('a' + i)}, make([]byte, size)...), Headers: []message.Header{{Key: "n", Value: []byte{byte('0' + i)}}}})
+				records = append(records, message.Record{
+					Value:   append([]byte{byte('a' + i)}, make([]byte, size)...),
+					Headers: []message.Header{{Key: "n", Value: []byte{byte('0' + i)}}},
+				})
 				attributes = append(attributes, message.Attributes{Flag: int32(i)})
 			}
 			for _, encoded := range [][]byte{nil, message.EncodeAttributes(attributes)} {
@@ -182,7 +186,9 @@ func TestEachMessage(t *testing.T) {
 		}
 	}
 	broken := found(next+1, seal(append(batchOf(1, "a", "b"), 0)))
-	if err := s.EachMessage(t.Context(), broken, 0, func(*message.Record, *message.Attributes) bool { return true }); !errors.Is(err, ErrUndecodableBatch) {
+	if err := s.EachMessage(t.Context(), broken, 0, func(*message.Record, *message.Attributes) bool {
+		return true
+	}); !errors.Is(err, ErrUndecodableBatch) {
 		t.Errorf("a broken batch: %v", err)
 	}
 }
@@ -201,7 +207,8 @@ func TestUndecodableBatches(t *testing.T) {
 	s := openStore(t, cfg)
 	broken := batchOf(1, "a", "b")
 	broken[len(broken)-1] ^= 0x7f
-	bomb := message.Build([]message.Record{{Value: make([]byte, 65<<20)}}, message.BuildOptions{Codec: message.CodecZstd})
+	bomb := message.Build([]message.Record{{Value: make([]byte, 65<<20)}},
+		message.BuildOptions{Codec: message.CodecZstd})
 	for i, tc := range []struct {
 		batch message.Batch
 		cause error
@@ -209,7 +216,8 @@ func TestUndecodableBatches(t *testing.T) {
 		f := found(message.Position(i+1), tc.batch)
 		for range 3 {
 			_, err := eachValue(t, s, f, 0, 9)
-			if !errors.Is(err, ErrUndecodableBatch) || !errors.Is(err, tc.cause) || !strings.Contains(err.Error(), "offsets 100 to ") {
+			if !errors.Is(err, ErrUndecodableBatch) || !errors.Is(err, tc.cause) ||
+				!strings.Contains(err.Error(), "offsets 100 to ") {
 				t.Errorf("%v", err)
 			}
 			f.Batch = nil // the batch must not be read again
@@ -222,7 +230,8 @@ func TestUndecodableBatches(t *testing.T) {
 	for p := range message.Position(3 * maxUndecodable) {
 		c.markUndecodable(p, ErrUndecodableBatch)
 	}
-	if _, err := c.get(3*maxUndecodable - 1); err == nil || len(c.undecodable) != maxUndecodable || len(c.oldest) != maxUndecodable {
+	if _, err := c.get(3*maxUndecodable - 1); err == nil || len(c.undecodable) != maxUndecodable ||
+		len(c.oldest) != maxUndecodable {
 		t.Errorf("%d broken batches are remembered, the newest: %v", len(c.undecodable), err)
 	}
 }
@@ -231,7 +240,8 @@ func TestUndecodableBatches(t *testing.T) {
 func TestDecodingIsBounded(t *testing.T) {
 	s := openStore(t, testConfig(vfs.NewMemory()))
 	const size = 32 << 20
-	f := found(1, message.Build([]message.Record{{Value: make([]byte, size)}, {Value: []byte("x")}}, message.BuildOptions{Codec: message.CodecZstd}))
+	f := found(1, message.Build([]message.Record{{Value: make([]byte, size)}, {Value: []byte("x")}},
+		message.BuildOptions{Codec: message.CodecZstd}))
 	var before, during runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)

@@ -193,7 +193,8 @@ func (r *round) keptByAge(v *view, policy RetentionPolicy) (message.Offset, erro
 		return from, fmt.Errorf("log time of entry %d: %w", p.Index, orCorrupt(err))
 	}
 	g := datedSegment{
-		maxBytes: policy.SegmentBytes, maxSpan: policy.SegmentAge.Milliseconds(), cutoff: cutoff, appended: appended, begin: from,
+		maxBytes: policy.SegmentBytes, maxSpan: policy.SegmentAge.Milliseconds(), cutoff: cutoff, appended: appended,
+		begin: from,
 	}
 	if from == v.start { // otherwise the trim invalidates the hint
 		g.lookahead = hintLookahead

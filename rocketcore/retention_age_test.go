@@ -50,7 +50,10 @@ func TestRetentionByAge(t *testing.T) {
 	}{
 		{"a right clock", []sent{good, rocket}, [3]message.Offset{0, 0, 2}},
 		{"no time", []sent{{noTime: true}}, [3]message.Offset{0, 0, 1}},
-		{"no time, among old ones", []sent{{clock: -8 * day}, {noTime: true}, {clock: -8 * day}}, [3]message.Offset{1, 1, 3}},
+		{
+			"no time, among old ones", []sent{{clock: -8 * day}, {noTime: true}, {clock: -8 * day}},
+			[3]message.Offset{1, 1, 3},
+		},
 		{"RocketMQ, 1970", []sent{{clock: since1970, rocket: true}}, [3]message.Offset{0, 0, 1}},
 		{"RocketMQ, eight days behind", []sent{{clock: -8 * day, rocket: true}, rocket}, [3]message.Offset{0, 0, 2}},
 		{"RocketMQ, a year ahead", []sent{{clock: year, rocket: true}, rocket}, [3]message.Offset{0, 0, 2}},
@@ -58,9 +61,18 @@ func TestRetentionByAge(t *testing.T) {
 		{"Kafka, beyond what the index holds", []sent{{clock: 280 * year}, good}, [3]message.Offset{0, 0, 2}},
 		{"Kafka, 1970", []sent{{clock: since1970}}, [3]message.Offset{1, 1, 1}},
 		{"Kafka, three days behind", []sent{{clock: -3 * day}, {clock: -3 * day}}, [3]message.Offset{0, 2, 2}},
-		{"Kafka, eight days behind, among good ones", []sent{good, {clock: -8 * day}, good}, [3]message.Offset{0, 0, 3}},
-		{"Kafka, eight days behind, then a message", []sent{{clock: -8 * day}, {clock: -8 * day, rocket: true}}, [3]message.Offset{1, 1, 2}},
-		{"the log's time instead", []sent{{clock: -8 * day, stamp: true}, {clock: year, stamp: true}}, [3]message.Offset{0, 0, 2}},
+		{
+			"Kafka, eight days behind, among good ones", []sent{good, {clock: -8 * day}, good},
+			[3]message.Offset{0, 0, 3},
+		},
+		{
+			"Kafka, eight days behind, then a message", []sent{{clock: -8 * day}, {clock: -8 * day, rocket: true}},
+			[3]message.Offset{1, 1, 2},
+		},
+		{
+			"the log's time instead", []sent{{clock: -8 * day, stamp: true}, {clock: year, stamp: true}},
+			[3]message.Offset{0, 0, 2},
+		},
 		{"due when it came", []sent{{clock: -8 * day, due: -day}}, [3]message.Offset{0, 0, 1}},
 		{"delivered later", []sent{{clock: -8 * day, due: 3 * day}}, [3]message.Offset{0, 0, 0}},
 	}
@@ -96,7 +108,8 @@ func TestRetentionByAge(t *testing.T) {
 			}
 			for i, c := range cases {
 				if b, err := s.Bounds(queues[i]); err != nil || b.Start != c.wants[stage] {
-					t.Errorf("%s: after %d days the queue has %d to %d, want it to begin at %d; %v", c.name, days, b.Start, b.End, c.wants[stage], err)
+					t.Errorf("%s: after %d days the queue has %d to %d, want it to begin at %d; %v", c.name, days,
+						b.Start, b.End, c.wants[stage], err)
 				}
 				if v, err := s.machine.view(queues[i]); err != nil || v.start < v.end && v.expiry == 0 {
 					t.Errorf("%s: after %d days every round looks into the index; %v", c.name, days, err)
@@ -109,7 +122,8 @@ func TestRetentionByAge(t *testing.T) {
 		}
 		for i, c := range cases {
 			if b, err := s.Bounds(queues[i]); err != nil || b.Start != b.End || b.End == 0 {
-				t.Errorf("%s: after thirteen days the queue has %d to %d, want nothing; %v", c.name, b.Start, b.End, err)
+				t.Errorf("%s: after thirteen days the queue has %d to %d, want nothing; %v", c.name, b.Start, b.End,
+					err)
 			}
 		}
 	})

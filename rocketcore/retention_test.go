@@ -94,7 +94,8 @@ func TestDiskFull(t *testing.T) {
 	openQueues(t, s, q)
 	full = &DiskFullError{UsedPercent: 96, LimitPercent: 95, Reclaimable: 14 << 30}
 	_, err := s.Append(Append{Queue: q, Batch: batchOf(1, "x")}).Wait(context.Background())
-	want := "writes stopped: data dir is 96 % full, limit 95 % (log.disk.high.watermark); oldest data that retention may drop: 14 GiB"
+	want := "writes stopped: data dir is 96 % full, limit 95 % (log.disk.high.watermark); oldest data that retention " +
+		"may drop: 14 GiB"
 	if !errors.Is(err, ErrDiskFull) || err.Error() != want {
 		t.Errorf("%v", err)
 	}

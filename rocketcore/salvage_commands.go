@@ -323,7 +323,8 @@ func (s *salvager) Sections(e *raftlog.Entry) (sections []raftlog.Section) {
 		_, err := state.ReadAppend(bytesOf(e, b))
 		length := uint32(len(batch) - message.CRCFrom)
 		sections = append(sections, raftlog.Section{
-			Location: raftlog.Location{Offset: b.Location.Offset + b.Location.Length - length, Length: length}, CRC: batch.CRC(),
+			Location: raftlog.Location{Offset: b.Location.Offset + b.Location.Length - length, Length: length},
+			CRC:      batch.CRC(),
 			Intact: err == nil && state.Corruption(batch,
 				b.Count) == "", Header: message.BatchHeaderBytes - message.CRCFrom,
 		})

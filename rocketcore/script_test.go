@@ -147,7 +147,8 @@ func describe(result any) string {
 	case error:
 		return "error: " + r.Error()
 	case *Appended:
-		text := fmt.Sprintf("offset %d, position %s, time %d, start %d", r.BaseOffset, r.Position, r.Time, r.StartOffset)
+		text := fmt.Sprintf("offset %d, position %s, time %d, start %d", r.BaseOffset, r.Position, r.Time,
+			r.StartOffset)
 		if r.Duplicate {
 			text += ", duplicate"
 		}
@@ -219,7 +220,9 @@ func (s *script) change(w []string) *Change {
 		case "drop":
 			c.Delete(a[1])
 		case "commit":
-			c.Commit(a[1], CommittedOffset{Queue: s.queue(a[2]), Offset: message.Offset(s.number(a[3])), LeaderEpoch: -1, Expires: s.number(a[4])})
+			c.Commit(a[1], CommittedOffset{
+				Queue: s.queue(a[2]), Offset: message.Offset(s.number(a[3])), LeaderEpoch: -1, Expires: s.number(a[4]),
+			})
 		case "forget":
 			c.Forget(a[1], s.queue(a[2]), s.number(a[3]))
 		case "forget-all":
@@ -247,7 +250,9 @@ func (s *script) append(w []string) raftlog.Command {
 	if args["pid"] >= 0 {
 		o.Producer = &message.Producer{ID: args["pid"], Epoch: int16(args["epoch"]), Sequence: int32(args["seq"])}
 	}
-	return state.Propose(&state.Append{Queue: s.queue(w[0]), LogAppendTime: args["logtime"] == 1, Batch: message.Build(records, o)})
+	return state.Propose(&state.Append{
+		Queue: s.queue(w[0]), LogAppendTime: args["logtime"] == 1, Batch: message.Build(records, o),
+	})
 }
 
 func (s *script) roll() {
@@ -294,7 +299,8 @@ func (s *script) state() string {
 	var out strings.Builder
 	for _, k := range s.store.Queues() {
 		b, _ := s.store.Bounds(k)
-		fmt.Fprintf(&out, "%d/%d: %d to %d, %d bytes, max time %d\n", k.Topic[0], k.Number, b.Start, b.End, b.Bytes, b.MaxTime)
+		fmt.Fprintf(&out, "%d/%d: %d to %d, %d bytes, max time %d\n", k.Topic[0], k.Number, b.Start, b.End, b.Bytes,
+			b.MaxTime)
 	}
 	for _, g := range s.store.Groups() {
 		for _, p := range s.store.GroupOffsets(g) {
@@ -324,7 +330,8 @@ func (s *script) read(q message.Queue, from int64) string {
 	}
 	var out strings.Builder
 	for _, f := range r.Batches {
-		fmt.Fprintf(&out, "%d+%d position %s time %d max %d\n", f.BaseOffset, f.Count, f.Position, f.Time, f.Batch.MaxTimestamp())
+		fmt.Fprintf(&out, "%d+%d position %s time %d max %d\n", f.BaseOffset, f.Count, f.Position, f.Time,
+			f.Batch.MaxTimestamp())
 	}
 	fmt.Fprintf(&out, "next %d\n", r.Next)
 	return out.String()

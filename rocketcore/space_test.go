@@ -261,7 +261,10 @@ func TestWritesAcceptedByDiskLevel(t *testing.T) {
 				c.Commit("g", CommittedOffset{Queue: plain, Offset: 2})
 				return d.Coordinate(t.Context(), c)
 			}},
-			{"deletion of records", diskspace.Critical + 1, func() error { _, err := d.Trim(t.Context(), plain, 1); return err }},
+			{"deletion of records", diskspace.Critical + 1, func() error {
+				_, err := d.Trim(t.Context(), plain, 1)
+				return err
+			}},
 		}
 		for _, step := range []struct {
 			free  int64
@@ -269,7 +272,8 @@ func TestWritesAcceptedByDiskLevel(t *testing.T) {
 		}{{1 << 20, diskspace.Normal}, {200 << 10, diskspace.Full}, {8 << 10, diskspace.Critical}} {
 			d.leave(step.free)
 			for _, w := range writes {
-				if err := w.do(); step.level < w.rejected && err != nil || step.level >= w.rejected && !errors.Is(err, ErrDiskFull) {
+				if err := w.do(); step.level < w.rejected && err != nil ||
+					step.level >= w.rejected && !errors.Is(err, ErrDiskFull) {
 					t.Errorf("%s at level %d: %v", w.name, step.level, err)
 				}
 			}

@@ -160,7 +160,8 @@ func (w *timerModel) takeOut(deliver bool) {
 		return
 	}
 	x := w.timers[keys[w.r.IntN(len(keys))]]
-	found, err := w.s.Delayed(w.t.Context(), DelayedOptions{From: x.due, Until: x.due, IDHash: &x.mark, Queues: []message.Queue{x.queue}})
+	found, err := w.s.Delayed(w.t.Context(),
+		DelayedOptions{From: x.due, Until: x.due, IDHash: &x.mark, Queues: []message.Queue{x.queue}})
 	if err != nil || len(found) > 1 {
 		w.t.Fatalf("found %+v, %v", found, err)
 	}

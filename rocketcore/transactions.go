@@ -45,10 +45,12 @@ func (s *Store) Prepare(p Preparation) *Pending {
 		return fail(err)
 	}
 	if p.Batch.ProducerID() >= 0 {
-		return fail(fmt.Errorf("idempotent producer %d cannot send a transactional message: %w", p.Batch.ProducerID(), ErrInvalidBatch))
+		return fail(fmt.Errorf("idempotent producer %d cannot send a transactional message: %w", p.Batch.ProducerID(),
+			ErrInvalidBatch))
 	}
 	c := state.Propose(&state.Prepare{
-		Group: p.Group, Immunity: max(p.Immunity, 0).Milliseconds(), Limit: uint32(s.limits.Load().MaxPrepared), Append: p.command(&part[0]),
+		Group: p.Group, Immunity: max(p.Immunity, 0).Milliseconds(), Limit: uint32(s.limits.Load().MaxPrepared),
+		Append: p.command(&part[0]),
 	})
 	return s.pending(s.propose(c), p.Queue)
 }
@@ -105,8 +107,9 @@ func (s *Store) ReadPrepared(h PreparedMessage) (Found, error) {
 		return Found{}, fmt.Errorf("the segment of the transactional message at %s: %w", h.Position, ErrCorrupt)
 	}
 	p := batchLocation{leaf: leaf, Entry: index.Entry{
-		Base: -1, Count: int(h.Count), Size: int(h.Size), Index: h.Position.Index(), Ordinal: h.Position.Ordinal(), MaxTime: h.Prepared,
-		Tag: h.Tag, HasTag: h.HasTag,
+		Base: -1, Count: int(h.Count), Size: int(h.Size), Index: h.Position.Index(), Ordinal: h.Position.Ordinal(),
+		MaxTime: h.Prepared,
+		Tag:     h.Tag, HasTag: h.HasTag,
 	}}
 	if err := s.resolveHidden(&p, state.HiddenKey{Due: state.PreparedDue, At: uint64(h.Position)}); err != nil {
 		return Found{}, fmt.Errorf("the transactional message at %s: %w", h.Position, err)

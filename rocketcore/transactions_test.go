@@ -94,7 +94,8 @@ func (w *halfWorld) send(q message.Queue) {
 	w.t.Helper()
 	value := fmt.Sprintf("half %d", len(w.log.entries))
 	p := state.Prepare{
-		Group: "g" + value, Immunity: 10, Limit: uint32(w.limit), Append: state.Append{Queue: q, Batch: batchOf(w.time, value)},
+		Group: "g" + value, Immunity: 10, Limit: uint32(w.limit),
+		Append: state.Append{Queue: q, Batch: batchOf(w.time, value)},
 	}
 	switch r := w.do(&p).(type) {
 	case *Appended:
@@ -103,7 +104,8 @@ func (w *halfWorld) send(q message.Queue) {
 		}
 		w.prepared = append(w.prepared, &modelHalf{at: r.Position, queue: q, value: value})
 	case error:
-		if !errors.Is(r, ErrTooManyPrepared) && !errors.Is(r, ErrUnknownQueue) || w.waiting() < w.limit && w.shown[q] != nil {
+		if !errors.Is(r, ErrTooManyPrepared) && !errors.Is(r, ErrUnknownQueue) ||
+			w.waiting() < w.limit && w.shown[q] != nil {
 			w.t.Fatalf("with %d waiting transactional messages: %v", w.waiting(), r)
 		}
 	}
@@ -338,7 +340,8 @@ func TestHalfMessagesAtRandom(t *testing.T) {
 	}
 }
 
-// TestHalfMessageIsWrittenOnce counts bytes: a committed transactional message costs at most a fifth more than a plain one.
+// TestHalfMessageIsWrittenOnce counts bytes: a committed transactional message costs at most a fifth more than a plain
+// one.
 func TestHalfMessageIsWrittenOnce(t *testing.T) {
 	q, value := testQueue(1, 0), string(make([]byte, 1024))
 	written := func(send func(s *Store)) int64 {
@@ -355,7 +358,8 @@ func TestHalfMessageIsWrittenOnce(t *testing.T) {
 	}
 	plain := written(func(s *Store) { mustAppend(t, s, Append{Queue: q, Batch: batchOf(s.Now(), value)}) })
 	half := written(func(s *Store) {
-		at, err := s.Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(s.Now(), value)}, Group: "producers"}).Wait(t.Context())
+		at, err := s.Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(s.Now(), value)}, Group: "producers"}).
+			Wait(t.Context())
 		if err == nil {
 			err = s.Decide(t.Context(), at.Position, OutcomeCommit, message.Queue{})
 		}
@@ -365,7 +369,8 @@ func TestHalfMessageIsWrittenOnce(t *testing.T) {
 	})
 	t.Logf("a plain message takes %d bytes, a committed transactional message %d", plain/200, half/200)
 	if half*10 > plain*12 {
-		t.Errorf("200 committed transactional messages take %d bytes, plain ones %d: more than a fifth on top", half, plain)
+		t.Errorf("200 committed transactional messages take %d bytes, plain ones %d: more than a fifth on top", half,
+			plain)
 	}
 }
 
@@ -387,7 +392,8 @@ func TestDecideTwice(t *testing.T) {
 			t.Fatal(first, err)
 		}
 		for _, second := range []Outcome{OutcomeCommit, OutcomeRollback, OutcomeDiscard} {
-			if err := s.Decide(ctx, at, second, discardQueue); first == second && err != nil || first != second && !errors.Is(err, ErrDecided) {
+			if err := s.Decide(ctx, at, second, discardQueue); first == second && err != nil ||
+				first != second && !errors.Is(err, ErrDecided) {
 				t.Errorf("%s after %s: %v", second, first, err)
 			}
 		}

@@ -27,7 +27,9 @@ type IndexReport struct {
 // must match a batch of its queue in the segment, and each queue's offsets must be contiguous across segments. The
 // shard should be stopped. Corruption is listed in the report.
 func VerifyIndex(fs vfs.FS, dir string) (IndexReport, error) {
-	v := indexVerifier{fs: fs, dir: path.Join(dir, "index"), keys: map[uint64]message.Queue{}, ends: map[uint64]index.Run{}}
+	v := indexVerifier{
+		fs: fs, dir: path.Join(dir, "index"), keys: map[uint64]message.Queue{}, ends: map[uint64]index.Run{},
+	}
 	id, err := raftlog.Identify(fs, dir)
 	if err != nil {
 		return v.report, err
@@ -63,7 +65,8 @@ func VerifyIndex(fs vfs.FS, dir string) (IndexReport, error) {
 		}
 	}
 	err = raftlog.Inspect(fs, dir, raftlog.Inspector{
-		Pack: v.pack, PackedEntry: v.packedEntry, Segment: v.segment, Frame: v.frame, End: func(string, raftlog.FrameStop) { v.end() },
+		Pack: v.pack, PackedEntry: v.packedEntry, Segment: v.segment, Frame: v.frame,
+		End: func(string, raftlog.FrameStop) { v.end() },
 	})
 	return v.report, err
 }
@@ -133,7 +136,8 @@ func (v *indexVerifier) begin(sequence uint64) {
 	err := index.Inspect(v.fs, v.dir, v.uid, n, index.Inspector{
 		Run: func(r index.Run, _ uint16) {
 			if last, ok := v.ends[r.Queue]; ok && (r.Base != last.End || r.Before != last.Before+last.Bytes) {
-				v.problem(fmt.Errorf("%s: queue %d continues at offset %d and byte %d, but ended at %d and %d: %w", n.File(v.dir),
+				v.problem(fmt.Errorf("%s: queue %d continues at offset %d and byte %d, but ended at %d and %d: %w",
+					n.File(v.dir),
 					r.Queue, r.Base, r.Before, last.End, last.Before+last.Bytes, ErrCorrupt))
 			}
 			v.ends[r.Queue] = r
@@ -198,7 +202,8 @@ func (v *indexVerifier) batch(f *storedEntry, b *state.Batch) {
 func (v *indexVerifier) reference(n index.Name, r *index.Ref) {
 	e, ok := v.references[r.At]
 	if !ok || e.queue != r.Queue || e.Base != r.Base || e.Count != int(r.Count) {
-		v.problem(fmt.Errorf("%s: the reference at %s is for offset %d of queue %d, the entry there is %+v: %w", n.File(v.dir),
+		v.problem(fmt.Errorf("%s: the reference at %s is for offset %d of queue %d, the entry there is %+v: %w",
+			n.File(v.dir),
 			message.Position(r.At), r.Base, r.Queue, e, ErrCorrupt))
 		return
 	}
@@ -210,7 +215,8 @@ func (v *indexVerifier) reference(n index.Name, r *index.Ref) {
 func (v *indexVerifier) compare(e *indexed, f *storedEntry, b *state.Batch) {
 	cmd := b.Append
 	want := index.Entry{
-		Base: e.Base, Count: b.Count, Offset: b.Location.Offset, Size: int(b.Location.Length), Index: f.entry, Ordinal: b.At.Ordinal(),
+		Base: e.Base, Count: b.Count, Offset: b.Location.Offset, Size: int(b.Location.Length), Index: f.entry,
+		Ordinal: b.At.Ordinal(),
 		MaxTime: cmd.Batch.MaxTimestamp(), HasTag: cmd.HasTag, Rough: e.Rough,
 		Dated: e.Dated && cmd.Dated(), // the flag is optional
 	}
@@ -224,7 +230,8 @@ func (v *indexVerifier) compare(e *indexed, f *storedEntry, b *state.Batch) {
 	if e.Entry != want || live && key != cmd.Queue {
 		v.problem(&CorruptError{
 			File: f.file, Position: int64(b.Location.Offset),
-			Reason: fmt.Sprintf("the index has %+v of queue %d for a batch of queue %s with %+v", e.Entry, e.queue, cmd.Queue, want),
+			Reason: fmt.Sprintf("the index has %+v of queue %d for a batch of queue %s with %+v", e.Entry, e.queue,
+				cmd.Queue, want),
 		})
 		return
 	}
@@ -241,8 +248,9 @@ func (v *indexVerifier) end() {
 			index.Name{Number: v.sequence}.File(v.dir), e.queue, e.Base, message.Position(at), ErrCorrupt))
 	}
 	for offset, e := range v.left {
-		v.problem(fmt.Errorf("%s: queue %d has an entry for offset %d at byte %d of segment %d, but no batch is there: %w",
-			index.Name{Number: v.sequence}.File(v.dir), e.queue, e.Base, offset, v.sequence, ErrCorrupt))
+		v.problem(
+			fmt.Errorf("%s: queue %d has an entry for offset %d at byte %d of segment %d, but no batch is there: %w",
+				index.Name{Number: v.sequence}.File(v.dir), e.queue, e.Base, offset, v.sequence, ErrCorrupt))
 	}
 }
 
@@ -291,7 +299,8 @@ func (k *segmentKeys) lack(cmd *state.Append, at uint64) (missing error) {
 	seed := index.NewKeySeed(k.uid, cmd.Queue.Topic)
 	_ = cmd.Batch.EachKey(message.Limits{}, func(key []byte, nth int) { // an undecodable batch has no keys
 		if nth < k.bound && !k.rows[keyAt{uint32(seed.Hash(key) >> 32), at}] {
-			missing = fmt.Errorf("%s: key %q of the batch at %s is missing: %w", k.file, key, message.Position(at), ErrCorrupt)
+			missing = fmt.Errorf("%s: key %q of the batch at %s is missing: %w", k.file, key, message.Position(at),
+				ErrCorrupt)
 		}
 	})
 	return missing

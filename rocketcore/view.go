@@ -39,7 +39,8 @@ func (m *machine) view(k message.Queue) (view, error) {
 		return view{}, fmt.Errorf("queue %s: %w", k, ErrUnknownQueue)
 	}
 	return view{
-		key: k, id: q.ID, start: q.Start, end: q.End, stable: m.stable(q), logged: q.Logged(), compacted: q.Compacted, files: m.files,
+		key: k, id: q.ID, start: q.Start, end: q.End, stable: m.stable(q), logged: q.Logged(), compacted: q.Compacted,
+		files: m.files,
 		total: q.Bytes, trimmed: q.Trimmed, kept: q.Kept(), maxTime: q.MaxTime,
 		expiry: q.Expiry, leaderships: m.state.Leaderships, incarnation: m.incarnation,
 	}, nil
@@ -86,7 +87,9 @@ func (s *Store) withView(q message.Queue, do func(v *view) error) error {
 }
 
 // firstEntry returns the queue's first index entry that ends beyond offset after and satisfies match. want prunes runs.
-func (s *Store) firstEntry(v *view, after message.Offset, want func(index.Run) bool, match func(*index.Entry) bool) (batchLocation, bool, error) {
+func (s *Store) firstEntry(
+	v *view, after message.Offset, want func(index.Run) bool, match func(*index.Entry) bool,
+) (batchLocation, bool, error) {
 	var found batchLocation
 	ok := false
 	err := s.machine.index.Visit(v.id, int64(after), want, func(l index.Leaf, r index.Run) (bool, error) {
@@ -124,7 +127,9 @@ func (s *Store) resolve(p *batchLocation) error {
 	}
 	r, ok, err := p.leaf.Ref(p.At())
 	if err != nil || !ok {
-		return errors.Join(err, fmt.Errorf("the reference of the delayed or transactional batch at offset %d is not in the index: %w", p.Base, ErrCorrupt))
+		return errors.Join(err,
+			fmt.Errorf("the reference of the delayed or transactional batch at offset %d is not in the index: %w",
+				p.Base, ErrCorrupt))
 	}
 	return s.resolveHidden(p, state.HiddenKey{Due: r.Due, At: r.Body})
 }
@@ -132,7 +137,8 @@ func (s *Store) resolve(p *batchLocation) error {
 // resolveHidden finds the location of a hidden batch's bytes.
 func (s *Store) resolveHidden(p *batchLocation, k state.HiddenKey) error {
 	missing := func(description string) error {
-		return fmt.Errorf("delayed or transactional batch at offset %d: its %s is not in the index: %w", p.Base, description, ErrCorrupt)
+		return fmt.Errorf("delayed or transactional batch at offset %d: its %s is not in the index: %w", p.Base,
+			description, ErrCorrupt)
 	}
 	leaf, ok := s.machine.index.LeafAt(message.Position(k.At).Index())
 	if !ok {

@@ -53,7 +53,8 @@ func (d *dial) addACL() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&deny, "deny", false, "deny the action; a deny rule overrides allow rules")
-	cmd.Flags().StringVar(&host, "host", image.Wildcard, "apply only to clients at this address or in this range, such as 10.0.0.0/24")
+	cmd.Flags().StringVar(&host, "host", image.Wildcard,
+		"apply only to clients at this address or in this range, such as 10.0.0.0/24")
 	return cmd
 }
 
@@ -106,7 +107,9 @@ func (d *dial) removeACL() *cobra.Command {
 			}
 			args = append(args, "", "")
 			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
-				rules, err := c.RemoveRules(ctx, admin.Rule{Principal: args[0], Operation: args[1], Resource: args[2], Host: host, Permission: permission})
+				rules, err := c.RemoveRules(ctx, admin.Rule{
+					Principal: args[0], Operation: args[1], Resource: args[2], Host: host, Permission: permission,
+				})
 				if err != nil {
 					return err
 				}
@@ -136,7 +139,8 @@ func (d *dial) explainACL() *cobra.Command {
 				if !is.Allowed {
 					may = "may not"
 				}
-				return d.printf(cmd.OutOrStdout(), is, "%s %s %s %s: %s", is.Principal, may, strings.ToLower(is.Operation), is.Resource, is.Reason)
+				return d.printf(cmd.OutOrStdout(), is, "%s %s %s %s: %s", is.Principal, may,
+					strings.ToLower(is.Operation), is.Resource, is.Reason)
 			})
 		},
 	}

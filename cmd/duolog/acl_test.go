@@ -13,31 +13,37 @@ import (
 const authorizerFlag = "--authorizer-class-name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
 func TestACLCommands(t *testing.T) {
-	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts, authorizerFlag, "--super-users", "User:ANONYMOUS;User:root")
+	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts, authorizerFlag, "--super-users",
+		"User:ANONYMOUS;User:root")
 	v := cliRunner{t, n.addresses["PLAINTEXT"]}
-	if got := fields(v.ok("acl", "add", "billing", "read,describe-configs", "topic:orders*"), "billing"); got != "billing yes Read topic:orders* *" {
+	if got := fields(v.ok("acl", "add", "billing", "read,describe-configs", "topic:orders*"),
+		"billing"); got != "billing yes Read topic:orders* *" {
 		t.Errorf("%q", got)
 	}
 	v.ok("acl", "add", "*", "pub", "topic:orders.secret", "--deny", "--host", "10.0.0.1")
 	v.ok("acl", "add", "billing", "all", "cluster")
 	for question, want := range map[string]string{
-		"billing read topic:orders.v1":                        `User:billing may read topic:orders.v1: rule: Allow User:billing Read on Topic "orders" (Prefixed) from *`,
-		"billing describe topic:orders":                       "may describe",
-		"billing write topic:orders":                          "may not write topic:orders: no ACL on the resource allows the operation",
+		"billing read topic:orders.v1":  `User:billing may read topic:orders.v1: rule: Allow User:billing Read on Topic "orders" (Prefixed) from *`,
+		"billing describe topic:orders": "may describe",
+		"billing write topic:orders": "may not write topic:orders: no ACL on the resource " +
+			"allows the operation",
 		"billing write topic:orders.secret --from 10.0.0.1":   `may not write topic:orders.secret: rule: Deny User:* Write`,
 		"billing read topic:audit":                            "may not read topic:audit: no ACL matches the resource",
 		"root delete group:g":                                 "may delete group:g: the user is in super.users",
 		"User:billing idempotent-write cluster:kafka-cluster": "may idempotentwrite cluster",
 	} {
-		if got := v.ok(append([]string{"acl", "explain"}, strings.Fields(question)...)...); !strings.Contains(got, want) {
+		if got := v.ok(append([]string{"acl", "explain"}, strings.Fields(question)...)...); !strings.Contains(got,
+			want) {
 			t.Errorf("%s: %q, want %q", question, got, want)
 		}
 	}
 	var rows []struct{ Principal, Operation, Permission, Resource, Host string }
-	if err := json.Unmarshal([]byte(v.ok("acl", "list", "--about", "topic:orders.secret", "-o", "json")), &rows); err != nil || len(rows) != 3 {
+	if err := json.Unmarshal([]byte(v.ok("acl", "list", "--about", "topic:orders.secret", "-o", "json")),
+		&rows); err != nil || len(rows) != 3 {
 		t.Errorf("%+v, %v", rows, err)
 	}
-	if got := v.ok("acl", "list", "--user", "*"); strings.Count(got, "\n") != 2 || fields(got, "*") != "* no Write topic:orders.secret 10.0.0.1" {
+	if got := v.ok("acl", "list", "--user", "*"); strings.Count(got, "\n") != 2 ||
+		fields(got, "*") != "* no Write topic:orders.secret 10.0.0.1" {
 		t.Errorf("%s", got)
 	}
 	if got := v.ok("acl", "remove", "billing", "sub", "topic:orders*"); strings.Count(got, "\n") != 2 {
@@ -56,7 +62,8 @@ func TestACLsWithoutAuthorizer(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
 	v := cliRunner{t, n.addresses["PLAINTEXT"]}
 	v.fails(1, "authorizer.class.name", "acl", "list")
-	if got := v.ok("acl", "explain", "billing", "read", "topic:orders"); !strings.Contains(got, "may read topic:orders: authorization is disabled") {
+	if got := v.ok("acl", "explain", "billing", "read", "topic:orders"); !strings.Contains(got,
+		"may read topic:orders: authorization is disabled") {
 		t.Errorf("%q", got)
 	}
 }

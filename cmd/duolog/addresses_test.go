@@ -24,7 +24,8 @@ func TestAdvertisedAddressPerListener(t *testing.T) {
 	if code, _, stderr := command(t, "topic", "create", "orders", "--bootstrap", n.addresses["PLAINTEXT"]); code != 0 {
 		t.Fatal(stderr)
 	}
-	for listener, want := range map[string]string{"PLAINTEXT": n.addresses["PLAINTEXT"], "OUTSIDE": "outside.example:1111"} {
+	for listener, want := range map[string]string{"PLAINTEXT": n.addresses["PLAINTEXT"],
+		"OUTSIDE": "outside.example:1111"} {
 		if got := kafkaAddress(t, n.addresses[listener]); got != want {
 			t.Errorf("a Kafka client that came in by %s is told %s, want %s", listener, got, want)
 		}

@@ -18,9 +18,12 @@ var commandAliases = map[string][]string{
 	"duolog produce": {"send", "publish"}, "duolog tail": {"consume", "subscribe", "cat"},
 	"duolog topic": {"topics"}, "duolog group": {"groups"}, "duolog node": {"nodes", "broker", "brokers"},
 	"duolog user": {"users"}, "duolog user add": {"create", "new", "alter"}, "duolog user remove": {"rm", "delete"},
-	"duolog acl": {"acls", "permission", "permissions"}, "duolog acl add": {"create", "new", "allow"}, "duolog acl remove": {"rm", "delete"},
-	"duolog acl explain": {"why", "can"}, "duolog quota": {"quotas"}, "duolog quota set": {"add", "alter"}, "duolog quota remove": {"rm", "delete"},
-	"list": {"ls"}, "describe": {"show", "info"}, "delete": {"rm", "remove"}, "create": {"add", "new"}, "alter": {"update", "set"},
+	"duolog acl": {"acls", "permission", "permissions"}, "duolog acl add": {"create", "new", "allow"},
+	"duolog acl remove":  {"rm", "delete"},
+	"duolog acl explain": {"why", "can"}, "duolog quota": {"quotas"}, "duolog quota set": {"add", "alter"},
+	"duolog quota remove": {"rm", "delete"},
+	"list":                {"ls"}, "describe": {"show", "info"}, "delete": {"rm", "remove"}, "create": {"add", "new"},
+	"alter": {"update", "set"},
 }
 
 // addAliases adds aliases to cmd's subcommands, except those that are the name of a sibling.

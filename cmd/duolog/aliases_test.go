@@ -9,8 +9,9 @@ import (
 // TestAliasesAndHints checks that command aliases work, and that flags of other tools produce a hint.
 func TestAliasesAndHints(t *testing.T) {
 	for line, want := range map[string]string{
-		"--version": "duolog ", "consume --help": "duolog tail TOPIC", "status --help": "duolog health", "topics ls --help": "List all topics",
-		"group rm --help": "duolog group delete NAME", "topic ls --bootstrap-server x --help": "List all topics",
+		"--version": "duolog ", "consume --help": "duolog tail TOPIC", "status --help": "duolog health",
+		"topics ls --help": "List all topics",
+		"group rm --help":  "duolog group delete NAME", "topic ls --bootstrap-server x --help": "List all topics",
 		"topic describe --topic orders":              "duolog topic describe NAME",
 		"topic create orders --replication-factor 3": "omit it",
 		"group reset billing --to-latest --execute":  "unless --dry-run",

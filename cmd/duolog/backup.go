@@ -123,8 +123,10 @@ be deleted in any order. An interrupted backup is resumed. duolog restore create
 		},
 	}
 	b.flags(cmd)
-	cmd.Flags().Var(&b.progress.limit, "rate-limit", "bytes per second to read from the nodes, such as 50MiB; 0: no limit")
-	cmd.Flags().DurationVar(&b.progress.every, "progress", 5*time.Second, "interval of progress lines on stderr; 0: none")
+	cmd.Flags().
+		Var(&b.progress.limit, "rate-limit", "bytes per second to read from the nodes, such as 50MiB; 0: no limit")
+	cmd.Flags().DurationVar(&b.progress.every, "progress", 5*time.Second,
+		"interval of progress lines on stderr; 0: none")
 	cmd.Flags().DurationVar(&b.retryFor, "retry-for", 20*time.Second,
 		"how long to retry after every replica of a log has failed, while nodes restart or repair themselves")
 	return cmd
@@ -231,8 +233,9 @@ func (b *backup) take(ctx context.Context, o *backupOffer, began time.Time) (*pr
 	}
 	for _, e := range b.earlier {
 		if e.manifest.Cluster != "" && e.manifest.Cluster != o.Cluster {
-			return nil, fmt.Errorf("%s contains backups of cluster %s, not %s; use a separate directory for each cluster",
-				b.dir, e.manifest.Cluster, o.Cluster)
+			return nil,
+				fmt.Errorf("%s contains backups of cluster %s, not %s; use a separate directory for each cluster",
+					b.dir, e.manifest.Cluster, o.Cluster)
 		}
 	}
 	var done, total int64
@@ -253,7 +256,8 @@ func (b *backup) take(ctx context.Context, o *backupOffer, began time.Time) (*pr
 	if err := b.fs.MkdirAll(attempt.dir); err != nil {
 		return nil, err
 	}
-	if err := b.writeManifest(attempt.dir, &attempt.manifest); err != nil { // so that the next backup can reuse the files
+	if err := b.writeManifest(attempt.dir, &attempt.manifest); err != nil {
+		// so that the next backup can reuse the files
 		return nil, err
 	}
 	defer func() { b.earlier = slices.Insert(b.earlier, 0, attempt) }()
@@ -294,7 +298,8 @@ func (l *backupLog) bytes() (n int64) {
 // publish gathers the finished logs in the last attempt's directory and gives it its final name.
 func (b *backup) publish(last *priorBackup, final string) (*backupResult, error) {
 	made := &backupResult{
-		Directory: final, Cluster: last.manifest.Cluster, Copied: b.progress.copied, Shards: len(last.manifest.Logs) - 1,
+		Directory: final, Cluster: last.manifest.Cluster, Copied: b.progress.copied,
+		Shards:    len(last.manifest.Logs) - 1,
 		Fallbacks: b.fallbacks,
 	}
 	for _, l := range last.manifest.Logs {

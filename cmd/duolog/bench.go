@@ -29,17 +29,21 @@ func newBench() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bench",
 		Short: "Benchmark a broker over either protocol",
-		Long:  "Generate load on the broker at --bootstrap and measure it from the client side. The broker can be duolog, Apache Kafka\nor Apache RocketMQ. A missing topic is created and is not deleted afterwards.",
+		Long: "Generate load on the broker at --bootstrap and measure it from the client side. The broker can be " +
+			"duolog, Apache Kafka\nor Apache RocketMQ. A missing topic is created and is not deleted afterwards.",
 	}
 	cmd.AddCommand(benchProduce(), benchConsume(), benchLease(), benchLatency(), benchDelay(), benchTransactions())
 	return cmd
 }
 
 // command wires a workload into a subcommand. Each subcommand has its own benchFlags, because the defaults differ.
-func (b *benchFlags) command(cmd *cobra.Command, make func(context.Context, workload.Options, *workload.Progress) (workload.Result, error)) *cobra.Command {
+func (b *benchFlags) command(
+	cmd *cobra.Command, make func(context.Context, workload.Options, *workload.Progress) (workload.Result, error),
+) *cobra.Command {
 	f := cmd.Flags()
 	f.StringVarP(&b.protocol, "protocol", "p", "kafka", "kafka or rocketmq")
-	f.StringVarP(&b.Address, "bootstrap", "b", "", "Kafka address of any node, or a RocketMQ name server (default 127.0.0.1:9092, or 127.0.0.1:9876)")
+	f.StringVarP(&b.Address, "bootstrap", "b", "",
+		"Kafka address of any node, or a RocketMQ name server (default 127.0.0.1:9092, or 127.0.0.1:9876)")
 	b.addSecurity(f)
 	f.StringVar(&b.Topic, "topic", "bench", "topic name")
 	f.IntVar(&b.Topics, "topics", 1, "number of topics, named bench-0, bench-1 and so on")
@@ -54,30 +58,36 @@ func (b *benchFlags) command(cmd *cobra.Command, make func(context.Context, work
 func (b *benchFlags) addProducerFlags(cmd *cobra.Command, rate float64) {
 	f := cmd.Flags()
 	f.IntVar(&b.Clients, "clients", 1, "number of producers, each with its own connection")
-	f.IntVar(&b.InFlight, "in-flight", 0, "maximum in-flight records per producer; 1 waits for each response (default 20,000 for Kafka, 64 for RocketMQ; at most 20 MB)")
+	f.IntVar(&b.InFlight, "in-flight", 0, "maximum in-flight records per producer; 1 waits for each response "+
+		"(default 20,000 for Kafka, 64 for RocketMQ; at most 20 MB)")
 	f.IntVar(&b.Size, "size", 1000, "record size in bytes")
 	f.IntVar(&b.Batch, "batch", 0, "maximum Kafka batch size in bytes (default 1,000,000)")
-	f.IntVar(&b.Request, "request", 0, "maximum Kafka request size in bytes (default 100 MiB, so all in-flight records can share one request)")
+	f.IntVar(&b.Request, "request", 0,
+		"maximum Kafka request size in bytes (default 100 MiB, so all in-flight records can share one request)")
 	f.DurationVar(&b.Time, "time", 10*time.Second, "how long to produce")
 	f.Int64Var(&b.Records, "records", 0, "maximum total number of records; 0 means no limit other than --time")
-	f.Float64Var(&b.Rate, "rate", rate, "records per second, with latency measured from the scheduled send time; 0 means unlimited")
+	f.Float64Var(&b.Rate, "rate", rate,
+		"records per second, with latency measured from the scheduled send time; 0 means unlimited")
 }
 
 // addRawFlag adds the flag that bypasses the client library's per-record work.
 func (b *benchFlags) addRawFlag(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&b.Raw, "raw", false, "process whole Kafka batches instead of single records, to minimize client CPU when the broker is on the same machine")
+	cmd.Flags().BoolVar(&b.Raw, "raw", false, "process whole Kafka batches instead of single records, to minimize "+
+		"client CPU when the broker is on the same machine")
 }
 
 // addGRPCFlag adds the flag that selects RocketMQ 5's gRPC protocol.
 func (b *benchFlags) addGRPCFlag(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&b.GRPC, "grpc", "", "with -p rocketmq: address of the gRPC listener or RocketMQ proxy to use for messages")
+	cmd.Flags().StringVar(&b.GRPC, "grpc", "",
+		"with -p rocketmq: address of the gRPC listener or RocketMQ proxy to use for messages")
 }
 
 func benchProduce() *cobra.Command {
 	b := &benchFlags{}
 	cmd := b.command(&cobra.Command{
 		Use: "produce", Short: "Produce records at maximum or fixed rate",
-		Example: "  duolog bench produce --clients 16 --size 100\n  duolog bench produce -p rocketmq --bootstrap 10.0.0.7:9876 --in-flight 1",
+		Example: "  duolog bench produce --clients 16 --size 100\n  duolog bench produce -p rocketmq --bootstrap " +
+			"10.0.0.7:9876 --in-flight 1",
 	}, workload.Produce)
 	b.addProducerFlags(cmd, 0)
 	b.addRawFlag(cmd)
@@ -99,7 +109,9 @@ func benchLease() *cobra.Command {
 	b := &benchFlags{}
 	cmd := b.command(&cobra.Command{
 		Use: "lease", Short: "Consume a topic with per-record acknowledgement: a share group, POP or gRPC",
-		Long:    "Consume a topic from its start as a new group whose members acquire and acknowledge each record: a share group for\nKafka, POP for RocketMQ, simple consumers with --grpc. A record is counted when the broker confirms its\nacknowledgement. The group is not deleted afterwards.",
+		Long: "Consume a topic from its start as a new group whose members acquire and acknowledge each record: a " +
+			"share group for\nKafka, POP for RocketMQ, simple consumers with --grpc. A record is counted when the " +
+			"broker confirms its\nacknowledgement. The group is not deleted afterwards.",
 		Example: "  duolog bench produce && duolog bench lease\n  duolog bench lease -p rocketmq --grpc 127.0.0.1:8081",
 	}, workload.Lease)
 	cmd.Flags().IntVar(&b.Clients, "clients", 4, "number of members, each with its own connection")
@@ -133,7 +145,9 @@ func benchTransactions() *cobra.Command {
 	b := &benchFlags{}
 	cmd := b.command(&cobra.Command{
 		Use: "transactions", Short: "Commit Kafka transactions in a loop and report commit latency",
-		Long:    "Commit Kafka transactions and measure their rate and the commit latency. Each producer has its own transactional id\nand connection, writes to all partitions of the topic, and waits for each commit before it begins the next transaction.",
+		Long: "Commit Kafka transactions and measure their rate and the commit latency. Each producer has its own " +
+			"transactional id\nand connection, writes to all partitions of the topic, and waits for each commit " +
+			"before it begins the next transaction.",
 		Example: "  duolog bench transactions --clients 16",
 	}, workload.Transactions)
 	f := cmd.Flags()
@@ -141,12 +155,15 @@ func benchTransactions() *cobra.Command {
 	f.IntVar(&b.Each, "records-each", 100, "records per transaction")
 	f.IntVar(&b.Size, "size", 1000, "record size in bytes")
 	f.DurationVar(&b.Time, "time", 10*time.Second, "how long to start new transactions")
-	f.BoolVar(&b.OldTransactions, "old-protocol", false, "add partitions to each transaction explicitly, as clients did before Kafka 4.0")
+	f.BoolVar(&b.OldTransactions, "old-protocol", false,
+		"add partitions to each transaction explicitly, as clients did before Kafka 4.0")
 	return cmd
 }
 
 // run returns the cobra RunE function for a workload.
-func (b *benchFlags) run(make func(context.Context, workload.Options, *workload.Progress) (workload.Result, error)) func(*cobra.Command, []string) error {
+func (b *benchFlags) run(
+	make func(context.Context, workload.Options, *workload.Progress) (workload.Result, error),
+) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, _ []string) error {
 		if err := b.check(); err != nil {
 			return err
@@ -198,7 +215,8 @@ func (b *benchFlags) check() error {
 		return fmt.Errorf("%w: --grpc requires -p rocketmq", errUsage)
 	}
 	if b.Raw && (b.Protocol != workload.Kafka || b.Rate != 0 || b.Records != 0 || b.InFlight != 0) {
-		return fmt.Errorf("%w: --raw sends Kafka batches at maximum rate and cannot be combined with -p rocketmq, --rate, --records or --in-flight", errUsage)
+		return fmt.Errorf("%w: --raw sends Kafka batches at maximum rate and cannot be combined with -p rocketmq, "+
+			"--rate, --records or --in-flight", errUsage)
 	}
 	if b.Address == "" {
 		b.Address = defaults[b.Protocol]
@@ -259,16 +277,19 @@ func (b *benchFlags) print(w writer, r *workload.Result) error {
 	if b.output == "json" {
 		return json.NewEncoder(w).Encode(r)
 	}
-	_, err := fmt.Fprintf(w, "%s by %s: %d records in %.1f s   %.0f records/s   %.1f MB/s\n", r.Description, r.Protocol, r.Records, r.Seconds,
+	_, err := fmt.Fprintf(w, "%s by %s: %d records in %.1f s   %.0f records/s   %.1f MB/s\n", r.Description, r.Protocol,
+		r.Records, r.Seconds,
 		r.PerSecond, float64(r.Bytes)/1e6/r.Seconds)
 	if err == nil && r.Pending > 0 {
 		_, err = fmt.Fprintf(w, "%d more records were still in flight at the end\n", r.Pending)
 	}
 	if err == nil && r.Transactions > 0 {
-		_, err = fmt.Fprintf(w, "%d transactions   %.0f transactions/s; commit latency:\n", r.Transactions, float64(r.Transactions)/r.Seconds)
+		_, err = fmt.Fprintf(w, "%d transactions   %.0f transactions/s; commit latency:\n", r.Transactions,
+			float64(r.Transactions)/r.Seconds)
 	}
 	if l := r.Latency; err == nil && l != nil {
-		_, err = fmt.Fprintf(w, "p50 %.2f ms   p99 %.2f ms   p99.9 %.2f ms   max %.2f ms\n", l.P50, l.P99, l.P999, l.Max)
+		_, err = fmt.Fprintf(w, "p50 %.2f ms   p99 %.2f ms   p99.9 %.2f ms   max %.2f ms\n", l.P50, l.P99, l.P999,
+			l.Max)
 	}
 	return err
 }

@@ -19,7 +19,8 @@ func TestBench(t *testing.T) {
 	bench := func(args ...string) (r workload.Result) {
 		t.Helper()
 		var stdout, stderr bytes.Buffer
-		if code := run(t.Context(), append(append([]string{"bench"}, args...), "-o", "json"), &stdout, &stderr); code != 0 {
+		if code := run(t.Context(), append(append([]string{"bench"}, args...), "-o", "json"), &stdout,
+			&stderr); code != 0 {
 			t.Fatalf("%v: code %d: %s", args, code, &stderr)
 		}
 		if err := json.Unmarshal(stdout.Bytes(), &r); err != nil {
@@ -50,14 +51,17 @@ func TestBench(t *testing.T) {
 	produce("--time", "100ms", "--bootstrap", b.NameServer())
 	produce("--time", "100ms", "--bootstrap", b.Kafka(), "-p", "rocketmq")
 	for _, address := range [][]string{kafka, rocketmq} {
-		if r := bench(with(address, "consume", "--quiet")...); r.Records < written || r.Records > written+pending || r.Bytes != 100*r.Records {
+		if r := bench(with(address, "consume", "--quiet")...); r.Records < written || r.Records > written+pending ||
+			r.Bytes != 100*r.Records {
 			t.Errorf("%v: read %+v, want %d records, and up to %d more", address, r, written, pending)
 		}
 		r := bench(with(address, "latency", "--time", "200ms", "--rate", "200", "--topics", "3", "--topic", "many")...)
-		if r.Records != 40 || r.Latency == nil || r.Latency.Max <= 0 || r.Latency.P50 > r.Latency.P99 || r.Latency.P99 > r.Latency.Max {
+		if r.Records != 40 || r.Latency == nil || r.Latency.Max <= 0 || r.Latency.P50 > r.Latency.P99 ||
+			r.Latency.P99 > r.Latency.Max {
 			t.Errorf("%v: latency %+v %+v", address, r, r.Latency)
 		}
-		if r := bench(with(address, "delay", "--time", "100ms", "--rate", "100", "--delay", "50ms", "--topic", "later")...); r.Records != 10 || r.Latency.Max <= 0 {
+		if r := bench(with(address, "delay", "--time", "100ms", "--rate", "100", "--delay", "50ms", "--topic",
+			"later")...); r.Records != 10 || r.Latency.Max <= 0 {
 			t.Errorf("%v: delay %+v", address, r)
 		}
 	}
@@ -70,7 +74,8 @@ func TestBenchRaw(t *testing.T) {
 	bench := func(line string) (r workload.Result) {
 		t.Helper()
 		var stdout, stderr bytes.Buffer
-		if code := run(t.Context(), strings.Fields("bench "+line+" --quiet -o json --bootstrap "+b.Kafka()), &stdout, &stderr); code != 0 {
+		if code := run(t.Context(), strings.Fields("bench "+line+" --quiet -o json --bootstrap "+b.Kafka()), &stdout,
+			&stderr); code != 0 {
 			t.Fatalf("%s: code %d: %s", line, code, &stderr)
 		}
 		if err := json.Unmarshal(stdout.Bytes(), &r); err != nil {
@@ -81,7 +86,8 @@ func TestBenchRaw(t *testing.T) {
 	for _, topics := range []string{" --topic few", " --topic many --topics 2 --partitions 70"} {
 		written := bench("produce --raw --time 200ms --clients 2 --size 100 --batch 500 --request 2000" + topics)
 		read, raw := bench("consume"+topics), bench("consume --raw"+topics)
-		if written.Records == 0 || read.Records < written.Records || read.Records > written.Records+written.Pending || read.Bytes != 100*read.Records {
+		if written.Records == 0 || read.Records < written.Records || read.Records > written.Records+written.Pending ||
+			read.Bytes != 100*read.Records {
 			t.Errorf("%s: wrote %+v, read %+v", topics, written, read)
 		}
 		if raw.Records != read.Records || raw.Bytes <= read.Bytes {
@@ -95,9 +101,11 @@ func TestBenchLease(t *testing.T) {
 	b := duolog.Start(t)
 	pop := "-p rocketmq --bootstrap " + b.NameServer()
 	grpc := pop + " --grpc " + b.GRPC()
-	for _, line := range []string{"produce --records 300 --size 100 " + grpc, "lease --bootstrap " + b.Kafka(), "lease " + pop, "lease " + grpc} {
+	for _, line := range []string{"produce --records 300 --size 100 " + grpc, "lease --bootstrap " + b.Kafka(),
+		"lease " + pop, "lease " + grpc} {
 		var stdout, stderr bytes.Buffer
-		if code := run(t.Context(), strings.Fields("bench "+line+" --time 1h --quiet -o json"), &stdout, &stderr); code != 0 {
+		if code := run(t.Context(), strings.Fields("bench "+line+" --time 1h --quiet -o json"), &stdout,
+			&stderr); code != 0 {
 			t.Fatalf("%s: code %d: %s", line, code, &stderr)
 		}
 		var r workload.Result
@@ -114,7 +122,8 @@ func TestBenchTransactions(t *testing.T) {
 	bench := func(args ...string) (r workload.Result) {
 		t.Helper()
 		var stdout, stderr bytes.Buffer
-		if code := run(t.Context(), append([]string{"bench"}, append(args, "--quiet", "-o", "json", "--bootstrap", b.Kafka())...), &stdout, &stderr); code != 0 {
+		if code := run(t.Context(), append([]string{"bench"},
+			append(args, "--quiet", "-o", "json", "--bootstrap", b.Kafka())...), &stdout, &stderr); code != 0 {
 			t.Fatalf("%v: code %d: %s", args, code, &stderr)
 		}
 		must.OK(t, json.Unmarshal(stdout.Bytes(), &r))
@@ -123,13 +132,15 @@ func TestBenchTransactions(t *testing.T) {
 	const first = 2 * 10 // warm-up records per producer
 	records := int64(0)
 	for _, more := range [][]string{{}, {"--old-protocol"}} {
-		r := bench(append([]string{"transactions", "--clients", "2", "--records-each", "10", "--size", "100", "--time", "100ms"}, more...)...)
+		r := bench(append([]string{"transactions", "--clients", "2", "--records-each", "10", "--size", "100", "--time",
+			"100ms"}, more...)...)
 		if r.Transactions < 2 || r.Records != 10*r.Transactions || r.Latency == nil || r.Latency.Max <= 0 {
 			t.Errorf("%v: %+v, latency %+v", more, r, r.Latency)
 		}
 		records += r.Records + first
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(b.Kafka()), kgo.ConsumeTopics("bench"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	client, err := kgo.NewClient(kgo.SeedBrokers(b.Kafka()), kgo.ConsumeTopics("bench"),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	must.OK(t, err)
 	defer client.Close()
 	for found := int64(0); found != records; {
@@ -154,7 +165,8 @@ func TestBenchUsageErrors(t *testing.T) {
 		{"latency --rate 0 --bootstrap " + b.Kafka(), "fixed rate"},
 	} {
 		var stdout, stderr bytes.Buffer
-		if code := run(t.Context(), append([]string{"bench"}, strings.Fields(c.args)...), &stdout, &stderr); code == 0 || !strings.Contains(stderr.String(), c.want) {
+		if code := run(t.Context(), append([]string{"bench"}, strings.Fields(c.args)...), &stdout,
+			&stderr); code == 0 || !strings.Contains(stderr.String(), c.want) {
 			t.Errorf("%s: code %d, %s, want %q", c.args, code, &stderr, c.want)
 		}
 	}

@@ -20,7 +20,9 @@ import (
 )
 
 // listenerSettings are the settings that define a node's listeners and advertised addresses.
-var listenerSettings = []string{"listeners", "controller.listener.names", "listener.security.protocol.map", "advertised.listeners"}
+var listenerSettings = []string{
+	"listeners", "controller.listener.names", "listener.security.protocol.map", "advertised.listeners",
+}
 
 // listenersOf reads a node's listeners from its settings.
 func listenersOf(configs []admin.Config) ([]broker.Listener, error) {
@@ -28,7 +30,8 @@ func listenersOf(configs []admin.Config) ([]broker.Listener, error) {
 	for _, name := range listenerSettings {
 		for _, c := range configs {
 			if c.Name == name {
-				given = append(given, broker.GivenSetting{Name: name, Value: valueOf(c.Value), Source: "the node's settings"})
+				given = append(given,
+					broker.GivenSetting{Name: name, Value: valueOf(c.Value), Source: "the node's settings"})
 			}
 		}
 	}
@@ -81,9 +84,11 @@ func (d *dial) connect(ctx context.Context) (*admin.Client, error) {
 	case address != "":
 		return d.kafkaAt(ctx, address)
 	case speaks:
-		return nil, fmt.Errorf("%s is a RocketMQ listener and %w; this command needs one (--bootstrap)", d.bootstrap, errNoKafka)
+		return nil, fmt.Errorf("%s is a RocketMQ listener and %w; this command needs one (--bootstrap)", d.bootstrap,
+			errNoKafka)
 	}
-	return nil, cmp.Or(d.speaksTLS(ctx, d.bootstrap), fmt.Errorf("%w; --bootstrap must be a node's Kafka or RocketMQ address", err))
+	return nil, cmp.Or(d.speaksTLS(ctx, d.bootstrap),
+		fmt.Errorf("%w; --bootstrap must be a node's Kafka or RocketMQ address", err))
 }
 
 // connectRocketMQ dials the node for a command that uses the RocketMQ protocol.
@@ -101,7 +106,8 @@ func (d *dial) connectRocketMQ(ctx context.Context) (*rocketclient.Client, error
 	if err != nil {
 		return nil, withDialHint(err)
 	}
-	if _, err = c.Call(ctx, remoting.NewRequest(remoting.GetBrokerClusterInfo)); !errors.Is(err, rocketclient.ErrProtocol) {
+	if _, err = c.Call(ctx, remoting.NewRequest(remoting.GetBrokerClusterInfo)); !errors.Is(err,
+		rocketclient.ErrProtocol) {
 		return c, nil // the command reports any other error
 	}
 	_ = c.Close() // wrong protocol
@@ -112,14 +118,19 @@ func (d *dial) connectRocketMQ(ctx context.Context) (*rocketclient.Client, error
 		}
 		_ = c.Close()
 	}
-	address, speaks := d.rocketMQAddressOf(ctx, d.bootstrap) // older nodes do not tunnel RocketMQ requests over Kafka listeners
+	// older nodes do not tunnel RocketMQ requests over Kafka listeners
+	address, speaks := d.rocketMQAddressOf(ctx, d.bootstrap)
 	switch {
 	case address != "":
 		return d.dialRocketMQ(ctx, dialer, address)
 	case speaks:
-		return nil, fmt.Errorf("%s is a Kafka listener and advertises no RocketMQ address; this command needs one (--bootstrap)", d.bootstrap)
+		return nil,
+			fmt.Errorf(
+				"%s is a Kafka listener and advertises no RocketMQ address; this command needs one (--bootstrap)",
+				d.bootstrap)
 	}
-	return nil, cmp.Or(d.speaksTLS(ctx, d.bootstrap), fmt.Errorf("%w; --bootstrap must be a node's Kafka or RocketMQ address", err))
+	return nil, cmp.Or(d.speaksTLS(ctx, d.bootstrap),
+		fmt.Errorf("%w; --bootstrap must be a node's Kafka or RocketMQ address", err))
 }
 
 // withDialHint adds a hint to a connection-refused or invalid-address error.
@@ -188,7 +199,8 @@ func (d *dial) rocketMQAddressOf(ctx context.Context, address string) (rocketMQ 
 func matchingRocketMQListener(listeners []broker.Listener, brokers []admin.Broker) (found broker.Listener, ok bool) {
 	var host string
 	for _, l := range listeners {
-		if l.Protocol == broker.Kafka && slices.ContainsFunc(brokers, func(b admin.Broker) bool { return b.Address == advertisedAddress(l) }) {
+		if l.Protocol == broker.Kafka &&
+			slices.ContainsFunc(brokers, func(b admin.Broker) bool { return b.Address == advertisedAddress(l) }) {
 			host = l.AdvertisedHost
 		}
 	}

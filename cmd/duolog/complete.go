@@ -13,7 +13,9 @@ import (
 const completeTimeout = time.Second
 
 // withCompletion makes a command's first argument complete to names from the cluster.
-func (d *dial) withCompletion(cmd *cobra.Command, names func(context.Context, *admin.Client) ([]string, error)) *cobra.Command {
+func (d *dial) withCompletion(
+	cmd *cobra.Command, names func(context.Context, *admin.Client) ([]string, error),
+) *cobra.Command {
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 		if len(args) > 0 {
 			return nil, cobra.ShellCompDirectiveNoFileComp

@@ -91,12 +91,14 @@ func loadOptions(name string, file []byte, flags *pflag.FlagSet, environ []strin
 			return o, err
 		}
 		if len(assignments) == 0 {
-			notes = append(notes, broker.Note{Level: slog.LevelWarn, Text: "configuration file " + name + " contains no settings"})
+			notes = append(notes,
+				broker.Note{Level: slog.LevelWarn, Text: "configuration file " + name + " contains no settings"})
 		}
 		isMounted := name == mountedFile(environ)
 		var inFile []broker.GivenSetting
 		for _, a := range assignments {
-			inFile = append(inFile, broker.GivenSetting{Name: a.Key, Value: a.Value, Source: name + atLine(a.Line), Fallback: isMounted})
+			inFile = append(inFile,
+				broker.GivenSetting{Name: a.Key, Value: a.Value, Source: name + atLine(a.Line), Fallback: isMounted})
 		}
 		if isMounted {
 			given = append(given, inFile...) // overrides only the image's own defaults
@@ -115,12 +117,16 @@ func loadOptions(name string, file []byte, flags *pflag.FlagSet, environ []strin
 		}
 		if commented.MatchString(given[i].Value) {
 			notes = append(notes, broker.Note{Level: slog.LevelWarn, Text: fmt.Sprintf(
-				"%s, %s: value %q appears to contain a comment; comments must be on their own line", given[i].Name, given[i].Source, given[i].Value)})
+				"%s, %s: value %q appears to contain a comment; comments must be on their own line", given[i].Name,
+				given[i].Source, given[i].Value)})
 		}
 	}
 	for _, e := range environ {
 		if tz, ok := strings.CutPrefix(e, "TZ="); ok && checkZone(tz) != nil {
-			notes = append(notes, broker.Note{Level: slog.LevelWarn, Text: fmt.Sprintf("TZ=%q is not a time zone name such as Asia/Shanghai; logging in UTC", tz)})
+			notes = append(notes, broker.Note{
+				Level: slog.LevelWarn,
+				Text:  fmt.Sprintf("TZ=%q is not a time zone name such as Asia/Shanghai; logging in UTC", tz),
+			})
 		}
 	}
 	o, err = broker.MergeSettings(given)
@@ -136,12 +142,15 @@ func normalizeSetting(a broker.GivenSetting) (broker.GivenSetting, error) {
 	a.Name, a.Value = strings.TrimSpace(a.Name), unquoted(strings.TrimSpace(a.Value))
 	for _, text := range []string{a.Name, a.Value} {
 		if !utf8.ValidString(text) || strings.Contains(text, charset.Replacement) {
-			return a, fmt.Errorf("%s, %s: %q is not valid UTF-8; use UTF-8 encoding", a.Name, a.Source, strings.ToValidUTF8(text, charset.Replacement))
+			return a, fmt.Errorf("%s, %s: %q is not valid UTF-8; use UTF-8 encoding", a.Name, a.Source,
+				strings.ToValidUTF8(text, charset.Replacement))
 		}
 	}
-	if s, _, ok := broker.FindSetting(a.Name); ok && runtime.GOOS != "windows" && namesFile(s.Name) && windowsPath.MatchString(a.Value) {
+	if s, _, ok := broker.FindSetting(a.Name); ok && runtime.GOOS != "windows" && namesFile(s.Name) &&
+		windowsPath.MatchString(a.Value) {
 		if _, err := os.Stat(a.Value); err != nil {
-			return a, fmt.Errorf("%s, %s: %q is a Windows path, but the node runs on %s; use a local path such as /var/lib/duolog",
+			return a, fmt.Errorf(
+				"%s, %s: %q is a Windows path, but the node runs on %s; use a local path such as /var/lib/duolog",
 				a.Name, a.Source, a.Value, runtime.GOOS)
 		}
 	}

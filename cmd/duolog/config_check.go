@@ -91,7 +91,8 @@ func (c checkResult) write(w writer) error {
 		}
 	}
 	if c.NewCluster != "" {
-		fmt.Fprintf(w, "a new cluster gets the id %s; an existing data directory keeps its cluster id\n", untruncated(c.NewCluster))
+		fmt.Fprintf(w, "a new cluster gets the id %s; an existing data directory keeps its cluster id\n",
+			untruncated(c.NewCluster))
 	}
 	for _, note := range c.Notes {
 		fmt.Fprintln(w, note)

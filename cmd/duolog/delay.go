@@ -30,7 +30,8 @@ func newDelay() *cobra.Command {
 // flags adds the connection and output flags of commands that use the RocketMQ protocol.
 func (d *delayCommands) flags(cmd *cobra.Command) {
 	d.addSecurity(cmd.PersistentFlags())
-	cmd.PersistentFlags().StringVarP(&d.bootstrap, "bootstrap", "b", "127.0.0.1:10911", "Kafka or RocketMQ address of any node, or a list: a:9092,b:9092")
+	cmd.PersistentFlags().StringVarP(&d.bootstrap, "bootstrap", "b", "127.0.0.1:10911",
+		"Kafka or RocketMQ address of any node, or a list: a:9092,b:9092")
 	cmd.PersistentFlags().StringVarP(&d.output, "output", "o", "text", "text or json")
 }
 
@@ -60,11 +61,14 @@ func (d *delayCommands) list() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return d.print(cmd.OutOrStdout(), list, func(w writer) error { return printDelayed(w, list, time.Now()) })
+				return d.print(cmd.OutOrStdout(), list, func(w writer) error {
+					return printDelayed(w, list, time.Now())
+				})
 			})
 		},
 	}
-	cmd.Flags().StringVar(&key, "key", "", "list only messages with this key or unique id; searches the first 10,000 of each shard")
+	cmd.Flags().StringVar(&key, "key", "",
+		"list only messages with this key or unique id; searches the first 10,000 of each shard")
 	cmd.Flags().IntVar(&limit, "limit", 50, "maximum number of messages")
 	return cmd
 }
@@ -73,7 +77,8 @@ func printDelayed(w writer, list *remoting.DelayedList, now time.Time) error {
 	t := newTable(w, "DUE", "REMAINING", "TOPIC", "PARTITION", "RECORDS", "BYTES", "KEYS", "HANDLE")
 	for _, m := range list.Delayed {
 		due := time.UnixMilli(m.Due)
-		t.row(timestamp(due.UTC()), due.Sub(now).Round(time.Second), m.Topic, admin.PartitionOf(m.Partition, m.QueueID), m.Records, m.Bytes, orDash(m.Keys), untruncated(m.Handle))
+		t.row(timestamp(due.UTC()), due.Sub(now).Round(time.Second), m.Topic, admin.PartitionOf(m.Partition, m.QueueID),
+			m.Records, m.Bytes, orDash(m.Keys), untruncated(m.Handle))
 	}
 	if err := t.flush(); err != nil {
 		return err
@@ -102,7 +107,8 @@ func (d *delayCommands) recall() *cobra.Command {
 					if err != nil {
 						return err
 					}
-					err = d.printf(cmd.OutOrStdout(), map[string]string{"recalled": id, "topic": topic}, "recalled %s of %s", id, topic)
+					err = d.printf(cmd.OutOrStdout(), map[string]string{"recalled": id, "topic": topic},
+						"recalled %s of %s", id, topic)
 					if err != nil {
 						return err
 					}
@@ -129,7 +135,8 @@ func (d *delayCommands) flush() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return d.printf(cmd.OutOrStdout(), map[string]int64{"delivered": sum}, "delivered %s", count(int(sum), "message"))
+				return d.printf(cmd.OutOrStdout(), map[string]int64{"delivered": sum}, "delivered %s",
+					count(int(sum), "message"))
 			})
 		},
 	}

@@ -17,7 +17,8 @@ import (
 func TestDelayCommands(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
 	kafka := n.addresses["PLAINTEXT"]
-	c, err := kgo.NewClient(kgo.SeedBrokers(kafka), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("late"), kgo.ConsumeTopics("late"))
+	c, err := kgo.NewClient(kgo.SeedBrokers(kafka), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("late"),
+		kgo.ConsumeTopics("late"))
 	must.OK(t, err)
 	defer c.Close()
 	for i, delay := range []string{"3600000", "7200000", "10800000", "14400000"} {
@@ -36,16 +37,19 @@ func TestDelayCommands(t *testing.T) {
 		return l
 	}
 	all := list("late")
-	if len(all.Delayed) != 4 || all.Pending != 4 || all.Delayed[1].UniqKey != "second" || all.Delayed[0].Topic != "late" || all.Next != "" {
+	if len(all.Delayed) != 4 || all.Pending != 4 || all.Delayed[1].UniqKey != "second" ||
+		all.Delayed[0].Topic != "late" || all.Next != "" {
 		t.Fatalf("listed %+v", all)
 	}
 	if l := list("--limit", "3"); len(l.Delayed) != 3 || l.Pending != 4 {
 		t.Errorf("three of them are %+v", l)
 	}
-	if text := v.ok("delay", "list"); !strings.Contains(text, all.Delayed[2].Handle) || !strings.Contains(text, "4 listed, 4 pending") {
+	if text := v.ok("delay", "list"); !strings.Contains(text, all.Delayed[2].Handle) ||
+		!strings.Contains(text, "4 listed, 4 pending") {
 		t.Errorf("the list says %q", text)
 	}
-	if got := v.ok("delay", "recall", all.Delayed[0].Handle, all.Delayed[1].Handle); !strings.Contains(got, "recalled second of late\n") {
+	if got := v.ok("delay", "recall", all.Delayed[0].Handle, all.Delayed[1].Handle); !strings.Contains(got,
+		"recalled second of late\n") {
 		t.Errorf("recall says %q", got)
 	}
 	v.fails(1, "is not pending", "delay", "recall", all.Delayed[1].Handle)

@@ -50,7 +50,8 @@ exactly once.`,
 				return err
 			}
 			d := &demo{node: node, out: cmd.OutOrStdout()}
-			fmt.Fprintf(d.out, "node up in %d ms   kafka %s   rocketmq %s   http %s\n", time.Since(began).Milliseconds(), node.Kafka(), node.NameServer(), node.HTTP())
+			fmt.Fprintf(d.out, "node up in %d ms   kafka %s   rocketmq %s   http %s\n",
+				time.Since(began).Milliseconds(), node.Kafka(), node.NameServer(), node.HTTP())
 			if err := d.run(ctx); err != nil {
 				_ = node.Close() // err takes precedence
 				return err
@@ -73,7 +74,8 @@ type demo struct {
 }
 
 func (d *demo) run(ctx context.Context) (err error) {
-	d.kafka, err = kgo.NewClient(kgo.SeedBrokers(d.node.Kafka()), kgo.AllowAutoTopicCreation(), kgo.ConsumeTopics("payments"),
+	d.kafka, err = kgo.NewClient(kgo.SeedBrokers(d.node.Kafka()), kgo.AllowAutoTopicCreation(),
+		kgo.ConsumeTopics("payments"),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.MetadataMinAge(100*time.Millisecond))
 	if err != nil {
 		return err
@@ -100,7 +102,8 @@ func (d *demo) run(ctx context.Context) (err error) {
 		if err != nil {
 			return fmt.Errorf("%s %s %s: %w", step.client, step.arrow, step.topic, err)
 		}
-		fmt.Fprintf(d.out, "%-9s %s %-10s %-66s %5d ms\n", step.client, step.arrow, step.topic, step.what+", "+remark, time.Since(began).Milliseconds())
+		fmt.Fprintf(d.out, "%-9s %s %-10s %-66s %5d ms\n", step.client, step.arrow, step.topic, step.what+", "+remark,
+			time.Since(began).Milliseconds())
 	}
 	return nil
 }
@@ -119,7 +122,8 @@ func tagOf(i int) string { return []string{"created", "paid", "shipped", "return
 func (d *demo) writeOrders(ctx context.Context) (string, error) {
 	records := make([]*kgo.Record, demoOrders)
 	for i := range records {
-		records[i] = &kgo.Record{Topic: "orders", Key: fmt.Append(nil, "order-", i), Value: strconv.AppendInt(nil, int64(i), 10),
+		records[i] = &kgo.Record{Topic: "orders", Key: fmt.Append(nil, "order-", i),
+			Value:   strconv.AppendInt(nil, int64(i), 10),
 			Headers: []kgo.RecordHeader{{Key: "TAGS", Value: []byte(tagOf(i))}}}
 	}
 	return "each with a TAGS header", d.kafka.ProduceSync(ctx, records...).FirstErr()
@@ -129,7 +133,10 @@ func (d *demo) writeReminders(ctx context.Context) (string, error) {
 	records := make([]*kgo.Record, demoReminders)
 	delay := strconv.AppendInt(nil, demoDelay.Milliseconds(), 10)
 	for i := range records {
-		records[i] = &kgo.Record{Topic: "reminders", Value: strconv.AppendInt(nil, int64(i), 10), Headers: []kgo.RecordHeader{{Key: "TIMER_DELAY_MS", Value: delay}}}
+		records[i] = &kgo.Record{
+			Topic: "reminders", Value: strconv.AppendInt(nil, int64(i), 10),
+			Headers: []kgo.RecordHeader{{Key: "TIMER_DELAY_MS", Value: delay}},
+		}
 	}
 	return fmt.Sprintf("header TIMER_DELAY_MS=%s", delay), d.kafka.ProduceSync(ctx, records...).FirstErr()
 }
@@ -168,7 +175,8 @@ func (d *demo) writePayments(ctx context.Context) (string, error) {
 		return "", err
 	}
 	for i := range demoPayments {
-		if _, err := d.rocketmq.Send(ctx, queues[i%len(queues)], &client.Outgoing{Body: strconv.AppendInt(nil, int64(i), 10)}); err != nil {
+		if _, err := d.rocketmq.Send(ctx, queues[i%len(queues)],
+			&client.Outgoing{Body: strconv.AppendInt(nil, int64(i), 10)}); err != nil {
 			return "", err
 		}
 	}

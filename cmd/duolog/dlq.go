@@ -77,7 +77,9 @@ func (d *dlqCommands) show() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return d.print(cmd.OutOrStdout(), admin.ShowAll(found), func(w writer) error { return writeDeadLetters(w, found, sum) })
+				return d.print(cmd.OutOrStdout(), admin.ShowAll(found), func(w writer) error {
+					return writeDeadLetters(w, found, sum)
+				})
 			})
 		},
 	}
@@ -96,7 +98,8 @@ func writeDeadLetters(w writer, found []client.Message, sum int64) error {
 		if len(body) > bodyColumn {
 			body = append(body[:bodyColumn], '…')
 		}
-		table.row(m.Broker+"/"+m.Location(), timestamp(m.Stored), orDash(admin.OriginTopic(m)), orDash(m.Keys), preescaped(body))
+		table.row(m.Broker+"/"+m.Location(), timestamp(m.Stored), orDash(admin.OriginTopic(m)), orDash(m.Keys),
+			preescaped(body))
 	}
 	if err := table.flush(); err != nil {
 		return err
@@ -116,8 +119,9 @@ func (d *dlqCommands) resend() *cobra.Command {
 Messages go to the group's retry topic, so other groups do not receive them again. --to sends them to another topic
 and all its consumers; share groups require it because they have no retry topic. Sent messages are deleted from the
 dead-letter topic, except when selected by LOCATION. An interrupted resend may cause duplicates.`,
-		Example: "  duolog dlq resend billing\n  duolog dlq resend billing broker-0/0@42\n  duolog dlq resend billing --to orders",
-		Args:    atLeast("a group name"),
+		Example: "  duolog dlq resend billing\n  duolog dlq resend billing broker-0/0@42\n  duolog dlq resend " +
+			"billing --to orders",
+		Args: atLeast("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return d.run(cmd, func(ctx context.Context, c *client.Client) error {
 				sent, target, err := admin.ResendDeadLetters(ctx, c, args[0], to, args[1:])

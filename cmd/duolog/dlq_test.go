@@ -21,7 +21,8 @@ func deadLetter(t *testing.T, address, group string, m *rocketclient.Message) {
 	defer func() { _ = c.Close() }() // all responses have been read
 	_, at, err := remoting.ParseOffsetMessageID(m.OffsetID)
 	must.OK(t, err)
-	r := remoting.NewRequest(remoting.ConsumerSendMessageBack).Field("group", group).IntField("offset", at).Field("originTopic", m.Topic).
+	r := remoting.NewRequest(remoting.ConsumerSendMessageBack).Field("group", group).IntField("offset", at).
+		Field("originTopic", m.Topic).
 		Field("originMsgId", m.OffsetID).Field("delayLevel", "-1")
 	if _, err := c.Call(t.Context(), r); err != nil {
 		t.Fatal(err)
@@ -40,7 +41,8 @@ func TestKafkaRecordSurvivesDeadLettering(t *testing.T) {
 	must.OK(t, err)
 	defer client.Close()
 	var headers []kgo.RecordHeader
-	for _, h := range [][2]string{{"zone", "b"}, {"DELAY", "3"}, {"TIMER_DELAY_SEC", "later"}, {"WAIT", "no"}, {"area", "\xff"}, {"zone", "a"}} {
+	for _, h := range [][2]string{{"zone", "b"}, {"DELAY", "3"}, {"TIMER_DELAY_SEC", "later"}, {"WAIT", "no"},
+		{"area", "\xff"}, {"zone", "a"}} {
 		headers = append(headers, kgo.RecordHeader{Key: h[0], Value: []byte(h[1])})
 	}
 	sent := &kgo.Record{Topic: "orders", Key: []byte("New York"), Headers: headers}
@@ -58,7 +60,8 @@ func TestKafkaRecordSurvivesDeadLettering(t *testing.T) {
 	bury("%RETRY%billing")
 	v.ok("dlq", "resend", "billing", "--to", "again")
 	got := client.PollFetches(t.Context()).Records()
-	if len(got) != 1 || string(got[0].Key) != "New York" || got[0].Value != nil || !reflect.DeepEqual(got[0].Headers, headers) {
+	if len(got) != 1 || string(got[0].Key) != "New York" || got[0].Value != nil ||
+		!reflect.DeepEqual(got[0].Headers, headers) {
 		t.Errorf("it comes back as %+v", got)
 	}
 }
@@ -87,7 +90,8 @@ func TestDeadLetters(t *testing.T) {
 	if got := fields(v.ok("dlq", "list"), "billing"); !strings.HasPrefix(got, "billing 3 20") {
 		t.Errorf("the list says %q", got)
 	}
-	if got := v.ok("dlq", "show", "billing", "-n", "1"); !strings.Contains(got, "orders") || !strings.HasSuffix(got, "1 of 3 dead letters\n") {
+	if got := v.ok("dlq", "show", "billing", "-n", "1"); !strings.Contains(got, "orders") ||
+		!strings.HasSuffix(got, "1 of 3 dead letters\n") {
 		t.Errorf("show says %q", got)
 	}
 	letters := read("dlq", "show", "billing")
@@ -99,7 +103,8 @@ func TestDeadLetters(t *testing.T) {
 	if got := v.ok("dlq", "resend", "billing", location, "--to", "again"); got != "1 message sent to again\n" {
 		t.Errorf("resend says %q", got)
 	}
-	if got := read("get", "again", "--key", "k1"); len(got) != 1 || got[0].Tag != "paid" || got[0].Properties["DLQ_ORIGIN_TOPIC"] != "" {
+	if got := read("get", "again", "--key", "k1"); len(got) != 1 || got[0].Tag != "paid" ||
+		got[0].Properties["DLQ_ORIGIN_TOPIC"] != "" {
 		t.Errorf("elsewhere arrived %+v", got)
 	}
 	v.fails(1, "no dead letter at broker-0/0@99", "dlq", "resend", "billing", "broker-0/0@99")
@@ -107,7 +112,8 @@ func TestDeadLetters(t *testing.T) {
 	if got := v.ok("dlq", "resend", "billing"); got != "3 messages sent to %RETRY%billing\n" {
 		t.Errorf("resend says %q", got)
 	}
-	if got := read("get", "%RETRY%billing", "--key", "k1"); len(got) != 3 || got[0].Properties["RETRY_TOPIC"] != "orders" || got[0].Reconsumed != 0 {
+	if got := read("get", "%RETRY%billing", "--key", "k1"); len(got) != 3 ||
+		got[0].Properties["RETRY_TOPIC"] != "orders" || got[0].Reconsumed != 0 {
 		t.Errorf("the group gets %+v", got)
 	}
 	if got := fields(v.ok("dlq", "list"), "billing"); got != "" {

@@ -47,7 +47,8 @@ type doctor struct {
 }
 
 func (d *doctor) note(v verdict, check, remedy, format string, args ...any) {
-	d.findings = append(d.findings, finding{Check: check, Verdict: v, Message: fmt.Sprintf(format, args...), Remedy: remedy})
+	d.findings = append(d.findings,
+		finding{Check: check, Verdict: v, Message: fmt.Sprintf(format, args...), Remedy: remedy})
 }
 
 // errChecksFailed is returned after the failed checks have been printed.
@@ -109,7 +110,8 @@ func (d *doctor) write(w writer) error {
 			fmt.Fprintf(w, "    → %s\n", text.Escape(f.Remedy))
 		}
 	}
-	_, err := fmt.Fprintf(w, "%d ok, %s, %d failed\n", d.count(verdictOK), count(d.count(verdictWarning), "warning"), d.count(verdictWrong))
+	_, err := fmt.Fprintf(w, "%d ok, %s, %d failed\n", d.count(verdictOK), count(d.count(verdictWarning), "warning"),
+		d.count(verdictWrong))
 	return err
 }
 
@@ -117,7 +119,8 @@ func (d *doctor) write(w writer) error {
 func (d *doctor) examine(ctx context.Context) error {
 	c, err := d.connect(ctx)
 	if err != nil {
-		d.note(verdictWrong, "bootstrap address", "start a node (duolog start) or specify its address (--bootstrap)", "%v", err)
+		d.note(verdictWrong, "bootstrap address", "start a node (duolog start) or specify its address (--bootstrap)",
+			"%v", err)
 		d.checkDataDir()
 		return nil
 	}
@@ -128,7 +131,8 @@ func (d *doctor) examine(ctx context.Context) error {
 		return nil
 	}
 	now := d.checkNodes(ctx, c)
-	d.note(verdictOK, "bootstrap address", "", "%s serves cluster %s with %s", d.bootstrap, cluster.ClusterID, count(len(cluster.Brokers), "node"))
+	d.note(verdictOK, "bootstrap address", "", "%s serves cluster %s with %s", d.bootstrap, cluster.ClusterID,
+		count(len(cluster.Brokers), "node"))
 	silent := 0
 	for _, b := range cluster.Brokers {
 		if len(cluster.Brokers) > 1 && !d.isDown(b.ID) && !d.reach(ctx, b) {
@@ -142,8 +146,10 @@ func (d *doctor) examine(ctx context.Context) error {
 	}
 	if d.hasRocketMQ {
 		for _, node := range d.withoutRocketMQ {
-			d.note(verdictWarning, node, "add RocketMQ listeners to its listeners setting, such as ROCKETMQ://:10911,NAMESRV://:9876",
-				"no RocketMQ listeners, unlike other nodes; they forward requests for the partitions that it leads, which adds latency")
+			d.note(verdictWarning, node,
+				"add RocketMQ listeners to its listeners setting, such as ROCKETMQ://:10911,NAMESRV://:9876",
+				"no RocketMQ listeners, unlike other nodes; they forward requests for the partitions that it leads, "+
+					"which adds latency")
 		}
 	}
 	d.checkQuorum(now)
@@ -177,7 +183,8 @@ func (d *doctor) reach(ctx context.Context, b admin.Broker) bool {
 
 func (d *doctor) noteUnreached(b admin.Broker, err error) {
 	d.note(verdictWrong, fmt.Sprintf("node %d", b.ID),
-		"start the node if it is down; otherwise make its address reachable from here or change advertised.listeners on that node",
+		"start the node if it is down; otherwise make its address reachable from here or change advertised.listeners "+
+			"on that node",
 		"advertises %s, but %s", b.Address, unreachable(b.Address, err))
 }
 
@@ -222,11 +229,13 @@ func (d *doctor) checkDataDir() {
 	lock, err := fs.Lock(filepath.Join(full, "lock"), "duolog doctor, pid "+strconv.Itoa(os.Getpid()))
 	switch {
 	case errors.Is(err, vfs.ErrLocked):
-		d.note(verdictWarning, "data directory", "pass that node's address with --bootstrap; its startup output lists the address, and its log shows whether it is still starting",
+		d.note(verdictWarning, "data directory", "pass that node's address with --bootstrap; its startup output "+
+			"lists the address, and its log shows whether it is still starting",
 			"a node is running on %s, but not at %s: %v", full, d.bootstrap, err)
 		return
 	case err != nil:
-		d.note(verdictWrong, "data directory", "make the directory writable by the user that runs the node", "%s is not writable by user %d: %v", full, os.Getuid(), err)
+		d.note(verdictWrong, "data directory", "make the directory writable by the user that runs the node",
+			"%s is not writable by user %d: %v", full, os.Getuid(), err)
 		return
 	}
 	_ = lock.Close() // nothing was written
@@ -258,15 +267,18 @@ func (d *doctor) checkLag(ctx context.Context, c *admin.Client) {
 			d.note(verdictWarning, "group "+g.Name, "start its consumers, or delete it: duolog group delete "+g.Name,
 				"%s behind, with no members", count(int(lag), "record"))
 		} else if lag > 0 && !hasCommitted {
-			d.note(verdictWarning, "group "+g.Name, "unless its consumers have just started, check their logs: they may be failing on the first record",
-				"%s behind, with %s and no committed offsets", count(int(lag), "record"), count(len(described.Members), "member"))
+			d.note(verdictWarning, "group "+g.Name,
+				"unless its consumers have just started, check their logs: they may be failing on the first record",
+				"%s behind, with %s and no committed offsets", count(int(lag), "record"), count(len(described.Members),
+					"member"))
 		}
 	}
 	if worst == "" {
 		d.note(verdictOK, "consumers", "", "%s, no lag", count(len(groups), "group"))
 		return
 	}
-	d.note(verdictOK, "consumers", "", "%s, total lag %s, highest in group %s", count(len(groups), "group"), count(int(total), "record"), worst)
+	d.note(verdictOK, "consumers", "", "%s, total lag %s, highest in group %s", count(len(groups), "group"),
+		count(int(total), "record"), worst)
 }
 
 // unreachable describes why a connection failed.

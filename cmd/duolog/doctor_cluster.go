@@ -79,11 +79,14 @@ func (d *doctor) classifyNodes(now *clusterState, nodes []admin.Node, topics []a
 		switch node := fmt.Sprintf("node %d", id); {
 		case d.isDown(id):
 		case members[id].Rejoining:
-			d.note(verdictWarning, node, wait, "rejoining with a new data directory; copying the metadata log, then its replicas")
+			d.note(verdictWarning, node, wait,
+				"rejoining with a new data directory; copying the metadata log, then its replicas")
 		case fenced[id]:
-			d.note(verdictWarning, node, wait, "starting or shutting down; it responds to other nodes but does not serve clients")
+			d.note(verdictWarning, node, wait,
+				"starting or shutting down; it responds to other nodes but does not serve clients")
 		case behind[id] > 0:
-			d.note(verdictWarning, node+", replicas", wait, "%s out of sync; copying from the leaders", count(behind[id], "partition"))
+			d.note(verdictWarning, node+", replicas", wait, "%s out of sync; copying from the leaders",
+				count(behind[id], "partition"))
 		}
 	}
 }
@@ -114,7 +117,8 @@ func (d *doctor) reportDownNodes(now clusterState) {
 	if len(d.down) > 1 {
 		status, ran, runs = "they do not respond to other nodes", "they", "they run"
 	}
-	remedy := fmt.Sprintf("run duolog start where %s ran, with the same settings; if %s, /readyz there shows the cause", ran, runs)
+	remedy := fmt.Sprintf("run duolog start where %s ran, with the same settings; if %s, /readyz there shows the cause",
+		ran, runs)
 	if verdict == verdictWarning {
 		remedy += fmt.Sprintf("; if a machine is permanently lost: duolog node remove %d", d.down[0])
 	}

@@ -23,13 +23,18 @@ type diskUser struct {
 
 // diskKinds has, for each kind of data, its description and the advice for a topic that is named by %[1]s.
 var diskKinds = map[string]struct{ label, advice string }{
-	broker.UsageCompacted: {"compacted", "%[1]s is compacted, so retention.ms alone does not apply: delete keys with tombstones, " +
-		"lower its min.compaction.lag.ms if set, or expire old keys with cleanup.policy=compact,delete"},
-	broker.UsageRetention: {"limited by retention", "shorten the retention of %[1]s: duolog topic alter %[1]s --config retention.ms=…"},
-	broker.UsageUnlimited: {"unlimited retention", "give %[1]s a retention limit (duolog topic alter %[1]s --config retention.ms=…) " +
-		"or delete its records (duolog topic purge %[1]s)"},
-	broker.UsageDelayed: {"delayed messages", "retention does not apply to the delayed messages of %[1]s until they are due: " +
-		"list them (duolog delay list %[1]s), then recall or flush them"},
+	broker.UsageCompacted: {"compacted",
+		"%[1]s is compacted, so retention.ms alone does not apply: delete keys with tombstones, " +
+			"lower its min.compaction.lag.ms if set, or expire old keys with cleanup.policy=compact,delete"},
+	broker.UsageRetention: {
+		"limited by retention", "shorten the retention of %[1]s: duolog topic alter %[1]s --config retention.ms=…",
+	},
+	broker.UsageUnlimited: {"unlimited retention",
+		"give %[1]s a retention limit (duolog topic alter %[1]s --config retention.ms=…) " +
+			"or delete its records (duolog topic purge %[1]s)"},
+	broker.UsageDelayed: {"delayed messages",
+		"retention does not apply to the delayed messages of %[1]s until they are due: " +
+			"list them (duolog delay list %[1]s), then recall or flush them"},
 }
 
 func (v *nodeCheck) checkDisk(values map[string]float64) {
@@ -37,9 +42,11 @@ func (v *nodeCheck) checkDisk(values map[string]float64) {
 	if !known {
 		return
 	}
-	percent, free, reserve := int(math.Ceil(used*100)), values["duolog_disk_free_bytes"], values["duolog_disk_reserve_bytes"]
+	percent, free, reserve := int(math.Ceil(used*100)), values["duolog_disk_free_bytes"],
+		values["duolog_disk_reserve_bytes"]
 	limit, _ := strconv.Atoi(v.settings["log.disk.high.watermark"])
-	message := fmt.Sprintf("%s is on a disk that is %d %% full, %s free", v.settings["data.dir"], percent, mebibytes(free))
+	message := fmt.Sprintf("%s is on a disk that is %d %% full, %s free", v.settings["data.dir"], percent,
+		mebibytes(free))
 	verdict := verdictWarning
 	switch {
 	case values["duolog_disk_stalled_writes"] > 0:
@@ -47,7 +54,8 @@ func (v *nodeCheck) checkDisk(values map[string]float64) {
 	case percent >= limit:
 		verdict, message = verdictWrong, message+fmt.Sprintf("; writes are rejected at %d %% or more", limit)
 	case free < reserve:
-		verdict, message = verdictWrong, message+fmt.Sprintf("; writes are rejected because %s are reserved", mebibytes(reserve))
+		verdict, message = verdictWrong,
+			message+fmt.Sprintf("; writes are rejected because %s are reserved", mebibytes(reserve))
 	case percent >= limit-broker.DiskAdvicePercent:
 		message += fmt.Sprintf("; writes will be rejected at %d %% or more", limit)
 	case free < reserve*3/2:
@@ -74,7 +82,9 @@ func diskUsers(values map[string]float64) (users []diskUser) {
 			users = append(users, diskUser{m[2], m[1], bytes})
 		}
 	}
-	slices.SortFunc(users, func(a, b diskUser) int { return cmp.Or(cmp.Compare(b.bytes, a.bytes), cmp.Compare(a.topic, b.topic)) })
+	slices.SortFunc(users, func(a, b diskUser) int {
+		return cmp.Or(cmp.Compare(b.bytes, a.bytes), cmp.Compare(a.topic, b.topic))
+	})
 	for i, u := range users {
 		if i == 3 || u.bytes < users[0].bytes/10 {
 			return users[:i]

@@ -16,11 +16,13 @@ func (v *nodeCheck) checkIntegrity(values map[string]float64, metrics string) {
 	repaired := values["duolog_corruptions_repaired_total"]
 	switch {
 	case corrupt > 0:
-		remedy := "repair from another replica is automatic: start the nodes that are down, and see the node's log if it " +
-			"persists (docs/troubleshooting.md#corrupt-files)"
+		remedy :=
+			"repair from another replica is automatic: start the nodes that are down, and see the node's log if it " +
+				"persists (docs/troubleshooting.md#corrupt-files)"
 		reasons, unreplicated := corruptionReasons(metrics)
 		if unreplicated {
-			remedy = "no other replica exists: stop the node and run duolog log repair --data-dir " + v.settings["data.dir"] +
+			remedy = "no other replica exists: stop the node and run duolog log repair --data-dir " +
+				v.settings["data.dir"] +
 				", or restore a backup"
 		}
 		v.note(verdictWrong, what, remedy, "%s: %s", count(int(corrupt), "corrupt file"), strings.Join(reasons, "; "))
@@ -33,7 +35,8 @@ func (v *nodeCheck) checkIntegrity(values map[string]float64, metrics string) {
 		v.note(verdictOK, what, "", "no corruption is known; the scrubber has not completed a pass since the start")
 	default:
 		last := time.Unix(int64(values["duolog_scrub_last_pass_timestamp_seconds"]), 0)
-		v.note(verdictOK, what, "", "no corruption is known; the last scrub ended at %s", last.UTC().Format(time.RFC3339))
+		v.note(verdictOK, what, "", "no corruption is known; the last scrub ended at %s",
+			last.UTC().Format(time.RFC3339))
 	}
 }
 

@@ -17,14 +17,21 @@ func TestDoctorReportsIntegrity(t *testing.T) {
 		says, mend    string
 	}{
 		{"no pass yet", "duolog_corrupt_files 0\n", verdictOK, "has not completed a pass", ""},
-		{"scrubbed", "duolog_corrupt_files 0\nduolog_scrub_last_pass_timestamp_seconds 1.7e+09\n", verdictOK, "2023-11-14T22:13:20Z", ""},
-		{"repaired", "duolog_corrupt_files 0\nduolog_corruptions_repaired_total 2\n", verdictWarning, "2 corrupt files repaired", "disk"},
+		{
+			"scrubbed", "duolog_corrupt_files 0\nduolog_scrub_last_pass_timestamp_seconds 1.7e+09\n", verdictOK,
+			"2023-11-14T22:13:20Z", "",
+		},
+		{
+			"repaired", "duolog_corrupt_files 0\nduolog_corruptions_repaired_total 2\n", verdictWarning,
+			"2 corrupt files repaired", "disk",
+		},
 		{"replicated", row("true"), verdictWrong, reason, "automatic"},
 		{"only replica", row("false"), verdictWrong, reason, "duolog log repair --data-dir /var/lib/duolog"},
 	} {
 		v := &nodeCheck{doctor: &doctor{}, node: "node 1", settings: map[string]string{"data.dir": "/var/lib/duolog"}}
 		v.checkIntegrity(gauges(strings.NewReader(c.metrics)), c.metrics)
-		if f := v.findings[0]; f.Verdict != c.verdict || !strings.Contains(f.Message, c.says) || !strings.Contains(f.Remedy, c.mend) {
+		if f := v.findings[0]; f.Verdict != c.verdict || !strings.Contains(f.Message, c.says) ||
+			!strings.Contains(f.Remedy, c.mend) {
 			t.Errorf("%s: got %+v", c.name, f)
 		}
 	}

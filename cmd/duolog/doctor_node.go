@@ -53,11 +53,14 @@ func (v *nodeCheck) checkListeners(ctx context.Context, configs []admin.Config) 
 		message, err := v.probe(limited, l, address)
 		cancel()
 		if errors.Is(err, admin.ErrHandshake) {
-			v.note(verdictWarning, check, "run doctor with the TLS settings of these clients: --tls-ca, --tls-cert", "%s are directed to %s, but connecting from this machine failed: %v", clientKind(l.Protocol), address, err)
+			v.note(verdictWarning, check, "run doctor with the TLS settings of these clients: --tls-ca, --tls-cert",
+				"%s are directed to %s, but connecting from this machine failed: %v", clientKind(l.Protocol), address,
+				err)
 			continue
 		}
 		if err != nil {
-			v.note(verdictWrong, check, v.addressRemedy(ctx, listeners, i), "%s are directed to %s, but %s; %s", clientKind(l.Protocol), address, unreachable(address, err), symptom(l.Protocol))
+			v.note(verdictWrong, check, v.addressRemedy(ctx, listeners, i), "%s are directed to %s, but %s; %s",
+				clientKind(l.Protocol), address, unreachable(address, err), symptom(l.Protocol))
 			continue
 		}
 		if isLoopback(l.AdvertisedHost) {
@@ -125,7 +128,9 @@ func (v *nodeCheck) tryRocketMQ(ctx context.Context, l broker.Listener, address 
 	if err != nil {
 		return "", err
 	}
-	c, err := rocketmq.DialBy(ctx, func(ctx context.Context, address string) (net.Conn, error) { return security.Dial(ctx, "tcp", address) }, address)
+	c, err := rocketmq.DialBy(ctx, func(ctx context.Context, address string) (net.Conn, error) {
+		return security.Dial(ctx, "tcp", address)
+	}, address)
 	if err != nil {
 		return "", err
 	}
@@ -221,7 +226,9 @@ func (v *nodeCheck) addressRemedy(ctx context.Context, listeners []broker.Listen
 		}
 		all = append(all, other.Name+"://"+address)
 	}
-	return fmt.Sprintf("%s: duolog config set advertised.listeners=%s; clients on different networks need one listener each", advice, strings.Join(all, ","))
+	return fmt.Sprintf(
+		"%s: duolog config set advertised.listeners=%s; clients on different networks need one listener each", advice,
+		strings.Join(all, ","))
 }
 
 func isLoopback(host string) bool {
@@ -279,7 +286,8 @@ func (v *nodeCheck) checkClock(sent, received time.Time, date string) {
 	ahead := max(there.Sub(received), 0)
 	behind := max(sent.Sub(there.Add(time.Second)), 0)
 	if skew := max(ahead, behind); skew > maxSkew {
-		v.note(verdictWrong, "clock", "synchronize both machines with NTP; delayed messages, retention and timestamps use the node's clock",
+		v.note(verdictWrong, "clock",
+			"synchronize both machines with NTP; delayed messages, retention and timestamps use the node's clock",
 			"differs from the local clock by at least %v", skew.Round(time.Second))
 		return
 	}
@@ -295,7 +303,8 @@ func (v *nodeCheck) checkFiles(values map[string]float64) {
 	connections, _ := strconv.ParseFloat(v.settings["max.connections"], 64)
 	message := fmt.Sprintf("the limit is %.0f file descriptors, %.0f in use", limit, values["process_open_fds"])
 	if limit < few || limit < connections {
-		v.note(verdictWarning, "file limit", "raise the limit for the node's process (ulimit -n, LimitNOFILE=, --ulimit nofile=)",
+		v.note(verdictWarning, "file limit",
+			"raise the limit for the node's process (ulimit -n, LimitNOFILE=, --ulimit nofile=)",
 			"%s; max.connections is %.0f", message, connections)
 		return
 	}

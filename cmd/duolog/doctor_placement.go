@@ -44,7 +44,8 @@ func (d *doctor) evaluatePlacement(r *placement.Report) {
 		case s.RackViolation && s.Pinned:
 			d.note(verdictWarning, check, unpin, "rack violation: it is pinned to nodes %s, which share a rack", nodes)
 		case s.RackViolation:
-			d.note(verdictWarning, check, remedy, "rack violation: nodes %s share a rack, although another rack is available", nodes)
+			d.note(verdictWarning, check, remedy,
+				"rack violation: nodes %s share a rack, although another rack is available", nodes)
 		}
 	}
 	for _, n := range r.Nodes {
@@ -54,7 +55,8 @@ func (d *doctor) evaluatePlacement(r *placement.Report) {
 			d.note(verdictWarning, check, "do not stop the node yet", "%s", n.Waiting)
 		}
 	}
-	skew := fmt.Sprintf("nodes differ by up to %s and %s", count(r.ReplicaSkew, "replica"), count(r.LeaderSkew, "preferred leader"))
+	skew := fmt.Sprintf("nodes differ by up to %s and %s", count(r.ReplicaSkew, "replica"),
+		count(r.LeaderSkew, "preferred leader"))
 	balancing := slices.ContainsFunc(r.Moves, func(m placement.MoveReport) bool {
 		return m.Reason == placement.BalanceReplicas || m.Reason == placement.BalanceLeaders
 	})
@@ -65,7 +67,8 @@ func (d *doctor) evaluatePlacement(r *placement.Report) {
 	case max(r.ReplicaSkew, r.LeaderSkew) <= 1:
 		d.note(verdictOK, "placement", "", "%s, balanced and without rack violations", count(len(r.Shards), "shard"))
 	case pinned > 0:
-		d.note(verdictWarning, "placement", "if that is not intended: duolog node rebalance --unpin", "skew: %s, with %s", skew, count(pinned, "pinned shard"))
+		d.note(verdictWarning, "placement", "if that is not intended: duolog node rebalance --unpin",
+			"skew: %s, with %s", skew, count(pinned, "pinned shard"))
 	default:
 		d.note(verdictWarning, "placement", "give all racks the same number of nodes, and all nodes free disk space",
 			"skew: %s, and no move can reduce that", skew)

@@ -36,13 +36,16 @@ func TestDoctorHealthyNode(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts, "--log-disk-high-watermark", "100")
 	v := cliRunner{t, n.addresses["PLAINTEXT"]}
 	found := findings(t, 0, "--bootstrap", v.bootstrap)
-	for _, description := range []string{"bootstrap address", "node 1, listener PLAINTEXT", "node 1, listener ROCKETMQ", "node 1, listener NAMESRV",
-		"node 1, listener HTTP", "node 1, clock", "node 1, disk", "node 1, file limit", "node 1, memory", "metadata quorum", "consumers"} {
+	for _, description := range []string{"bootstrap address", "node 1, listener PLAINTEXT", "node 1, listener ROCKETMQ",
+		"node 1, listener NAMESRV",
+		"node 1, listener HTTP", "node 1, clock", "node 1, disk", "node 1, file limit", "node 1, memory",
+		"metadata quorum", "consumers"} {
 		if f, ok := found[description]; !ok || f.Verdict == verdictWrong || f.Message == "" {
 			t.Errorf("%s: %+v", description, f)
 		}
 	}
-	if text := v.ok("doctor"); !strings.Contains(text, "✔ node 1, listener PLAINTEXT") || !strings.Contains(text, " 0 failed") {
+	if text := v.ok("doctor"); !strings.Contains(text, "✔ node 1, listener PLAINTEXT") ||
+		!strings.Contains(text, " 0 failed") {
 		t.Error(text)
 	}
 }
@@ -53,11 +56,14 @@ func TestDoctorUnreachableListener(t *testing.T) {
 		"--listener-security-protocol-map", "OUTSIDE:PLAINTEXT",
 		"--advertised-listeners", "OUTSIDE://no-such-host.invalid:9092,ROCKETMQ://127.0.0.1:1")
 	found := findings(t, 1, "--bootstrap", n.addresses["PLAINTEXT"])
-	if f := found["node 1, listener OUTSIDE"]; f.Verdict != verdictWrong || !strings.Contains(f.Message, "Kafka clients") ||
-		!strings.Contains(f.Message, "does not resolve on this machine") || !strings.Contains(f.Remedy, "OUTSIDE://"+n.addresses["OUTSIDE"]) {
+	if f := found["node 1, listener OUTSIDE"]; f.Verdict != verdictWrong ||
+		!strings.Contains(f.Message, "Kafka clients") ||
+		!strings.Contains(f.Message, "does not resolve on this machine") ||
+		!strings.Contains(f.Remedy, "OUTSIDE://"+n.addresses["OUTSIDE"]) {
 		t.Errorf("%+v", f)
 	}
-	if f := found["node 1, listener NAMESRV"]; f.Verdict != verdictWrong || !strings.Contains(f.Message, "routes include broker") ||
+	if f := found["node 1, listener NAMESRV"]; f.Verdict != verdictWrong ||
+		!strings.Contains(f.Message, "routes include broker") ||
 		!strings.Contains(f.Message, "the connection was refused") {
 		t.Errorf("%+v", f)
 	}
@@ -71,9 +77,11 @@ func TestDoctorUnreachableNode(t *testing.T) {
 	listeners := freePorts + ",CONTROLLER://127.0.0.1:0"
 	one := startNode(t, "--data-dir", t.TempDir(), "--listeners", listeners)
 	startNode(t, "--node-id", "2", "--data-dir", t.TempDir(), "--listeners", listeners,
-		"--controller-quorum-voters", "1@"+one.addresses["CONTROLLER"], "--advertised-listeners", "PLAINTEXT://127.0.0.1:1")
+		"--controller-quorum-voters", "1@"+one.addresses["CONTROLLER"], "--advertised-listeners",
+		"PLAINTEXT://127.0.0.1:1")
 	found := findings(t, 1, "--bootstrap", one.addresses["PLAINTEXT"])
-	if f := found["node 2"]; f.Verdict != verdictWrong || !strings.Contains(f.Message, "the connection was refused") || !strings.Contains(f.Remedy, "start the node") {
+	if f := found["node 2"]; f.Verdict != verdictWrong || !strings.Contains(f.Message, "the connection was refused") ||
+		!strings.Contains(f.Remedy, "start the node") {
 		t.Errorf("%+v", f)
 	}
 	if f := found["node 1, listener PLAINTEXT"]; f.Verdict != verdictOK {
@@ -94,7 +102,8 @@ func TestDoctorCertificateExpiry(t *testing.T) {
 		writeFile(t, file, key+certificate)
 	}
 	last(10)
-	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts+",CONTROLLER://127.0.0.1:0", "--listener-security-protocol-map", "CONTROLLER:SSL",
+	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts+",CONTROLLER://127.0.0.1:0",
+		"--listener-security-protocol-map", "CONTROLLER:SSL",
 		"--ssl-keystore-location", file, "--ssl-truststore-location", roots)
 	for _, step := range []struct {
 		days int
@@ -111,15 +120,18 @@ func TestDoctorCertificateExpiry(t *testing.T) {
 func TestDoctorWithoutANode(t *testing.T) {
 	dir := t.TempDir()
 	nowhere := []string{"--bootstrap", "127.0.0.1:1", "--data-dir", dir}
-	if f := findings(t, 1, nowhere...); f["bootstrap address"].Verdict != verdictWrong || !strings.Contains(f["data directory"].Message, "contains no node data") {
+	if f := findings(t, 1, nowhere...); f["bootstrap address"].Verdict != verdictWrong ||
+		!strings.Contains(f["data directory"].Message, "contains no node data") {
 		t.Errorf("%+v", f)
 	}
 	n := startNode(t, "--data-dir", dir, "--listeners", freePorts)
-	if f := findings(t, 1, nowhere...)["data directory"]; f.Verdict != verdictWarning || !strings.Contains(f.Message, "a node is running on") || !strings.Contains(f.Message, "pid") {
+	if f := findings(t, 1, nowhere...)["data directory"]; f.Verdict != verdictWarning ||
+		!strings.Contains(f.Message, "a node is running on") || !strings.Contains(f.Message, "pid") {
 		t.Errorf("%+v", f)
 	}
 	n.stop()
-	if f := findings(t, 1, nowhere...)["data directory"]; f.Verdict != verdictOK || !strings.Contains(f.Message, "not in use by a node") {
+	if f := findings(t, 1, nowhere...)["data directory"]; f.Verdict != verdictOK ||
+		!strings.Contains(f.Message, "not in use by a node") {
 		t.Errorf("%+v", f)
 	}
 	startNode(t, "--data-dir", dir, "--listeners", freePorts) // doctor must have left the directory usable
@@ -139,10 +151,13 @@ func TestDoctorCertificateChain(t *testing.T) {
 		writeFile(t, file, key+certificate)
 	}
 	show(ca, "127.0.0.1", -1)
-	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts+",SASL_SSL://127.0.0.1:0", "--ssl-keystore-location", file, "--log-disk-high-watermark", "100")
+	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts+",SASL_SSL://127.0.0.1:0",
+		"--ssl-keystore-location", file, "--log-disk-high-watermark", "100")
 	look := func(code int, want verdict, message string) {
 		t.Helper()
-		if f := findings(t, code, "--bootstrap", n.addresses["PLAINTEXT"])["node 1, listener SASL_SSL, certificate"]; f.Verdict != want || !strings.Contains(f.Message, message) {
+		if f := findings(t, code, "--bootstrap",
+			n.addresses["PLAINTEXT"])["node 1, listener SASL_SSL, certificate"]; f.Verdict != want ||
+			!strings.Contains(f.Message, message) {
 			t.Errorf("%+v, want %v with %q", f, want, message)
 		}
 	}

@@ -46,10 +46,11 @@ func (v *nodeCheck) checkChain(ctx context.Context, l broker.Listener, address s
 		return
 	}
 	var chain []*x509.Certificate
-	d := tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout}, Config: &tls.Config{InsecureSkipVerify: true, VerifyConnection: func(s tls.ConnectionState) error {
-		chain = s.PeerCertificates // received before the server requires a client certificate
-		return nil
-	}}}
+	d := tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout},
+		Config: &tls.Config{InsecureSkipVerify: true, VerifyConnection: func(s tls.ConnectionState) error {
+			chain = s.PeerCertificates // received before the server requires a client certificate
+			return nil
+		}}}
 	if conn, err := d.DialContext(ctx, "tcp", address); err == nil {
 		_ = conn.Close() // probe connection
 	}
@@ -70,36 +71,47 @@ func (v *nodeCheck) hasCertificate(l broker.Listener) bool {
 	case broker.Controller:
 		return false
 	case broker.RocketMQ, broker.NameServer, broker.GRPC:
-		return v.settings["tls.server.certPath"] != "" || v.settings["tls.server.mode"] == "enforcing" && v.settings["ssl.keystore.location"] != ""
+		return v.settings["tls.server.certPath"] != "" ||
+			v.settings["tls.server.mode"] == "enforcing" && v.settings["ssl.keystore.location"] != ""
 	}
 	return l.TLS
 }
 
 // evaluateChain returns the first problem that clients would report, quoting their error messages. Nil roots means the
 // system's CAs.
-func evaluateChain(chain []*x509.Certificate, host string, roots *x509.CertPool, now time.Time) (is verdict, message, remedy string) {
+func evaluateChain(
+	chain []*x509.Certificate, host string, roots *x509.CertPool, now time.Time,
+) (is verdict, message, remedy string) {
 	intermediates := x509.NewCertPool()
 	for _, c := range chain {
 		intermediates.AddCert(c)
 		if now.Before(c.NotBefore) || now.After(c.NotAfter) {
-			return verdictWrong, fmt.Sprintf(`%s is valid from %s to %s; clients report "validity check failed" or "certificate verify failed"`, c.Subject,
-				c.NotBefore.UTC().Format(time.DateTime), c.NotAfter.UTC().Format(time.DateTime)), "replace the certificate; the node reloads it without a restart"
+			return verdictWrong,
+				fmt.Sprintf(
+					`%s is valid from %s to %s; clients report "validity check failed" or "certificate verify failed"`,
+					c.Subject,
+					c.NotBefore.UTC().Format(time.DateTime), c.NotAfter.UTC().Format(time.DateTime)),
+				"replace the certificate; the node reloads it without a restart"
 		}
 	}
 	if err := chain[0].VerifyHostname(host); err != nil {
-		return verdictWarning, fmt.Sprintf(`hostname verification fails: %v; Java clients report "No subject alternative names"`, err),
+		return verdictWarning,
+			fmt.Sprintf(`hostname verification fails: %v; Java clients report "No subject alternative names"`, err),
 			"issue a certificate with that host as a subjectAltName, or advertise another host (advertised.listeners)"
 	}
 	const complaint = `"PKIX path building failed" or "certificate verify failed"`
 	issuer := chain[len(chain)-1].Issuer
-	switch _, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates, CurrentTime: now}); {
+	switch _, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates,
+		CurrentTime: now}); {
 	case err == nil:
 		return verdictOK, "trusted and valid for " + host, ""
 	case roots == nil:
-		return verdictOK, fmt.Sprintf("valid for %s; clients must trust %s, or they report %s (verify with --tls-ca)", host, issuer, complaint), ""
+		return verdictOK, fmt.Sprintf("valid for %s; clients must trust %s, or they report %s (verify with --tls-ca)",
+			host, issuer, complaint), ""
 	default:
 		return verdictWarning, fmt.Sprintf("clients that use the CAs of --tls-ca report %s: %v", complaint, err),
-			fmt.Sprintf("give clients the certificate of %s, or add it to the node's certificate file if it is an intermediate CA", issuer)
+			fmt.Sprintf("give clients the certificate of %s, or add it to the node's certificate file if it is an "+
+				"intermediate CA", issuer)
 	}
 }
 
@@ -112,7 +124,8 @@ func (v *nodeCheck) checkCertificate(values map[string]float64) {
 	const soon = 30 * 24 * time.Hour
 	ends := time.Unix(int64(end), 0)
 	message := "the node's certificate is valid until " + ends.UTC().Format(time.DateOnly)
-	const remedy = "replace the file named by ssl.keystore.location or tls.server.certPath; the node reloads it without a restart"
+	const remedy = "replace the file named by ssl.keystore.location or tls.server.certPath; the node reloads it " +
+		"without a restart"
 	switch left := time.Until(ends); {
 	case left <= 0:
 		v.note(verdictWrong, "certificate", remedy, "%s; other nodes and verifying clients reject it", message)

@@ -94,17 +94,20 @@ func (d *dumper) log(name string) error {
 	}
 	err := raftlog.Inspect(d.fs, dir, raftlog.Inspector{
 		Identity: func(id raftlog.Identity) {
-			d.out.line("log "+name, field{"uid", id.UID.String()}, field{"replica", id.Replica}, field{"generation", id.Generation})
+			d.out.line("log "+name, field{"uid", id.UID.String()}, field{"replica", id.Replica},
+				field{"generation", id.Generation})
 		},
 		Pack: func(file string, g raftlog.SegmentInfo) {
-			d.out.line("pack", field{"file", file}, field{"sequence", g.Sequence}, field{"first", g.First}, field{"last", g.Last},
+			d.out.line("pack", field{"file", file}, field{"sequence", g.Sequence}, field{"first", g.First},
+				field{"last", g.Last},
 				field{"first-time", clock(g.FirstTime)}, field{"last-time", clock(g.LastTime)}, field{"bytes", g.Bytes})
 		},
 		PackedEntry: func(_ string, e *raftlog.Entry) error { return d.packed(name, e) },
 		Segment:     d.segment,
 		Frame:       func(f raftlog.InspectedFrame) error { return d.frame(name, f) },
 		End: func(file string, stop raftlog.FrameStop) {
-			d.out.line("  end", field{"offset", stop.Offset}, field{"why", stop.Reason}, field{"torn", stop.Torn}, field{"damaged", stop.Corrupt})
+			d.out.line("  end", field{"offset", stop.Offset}, field{"why", stop.Reason}, field{"torn", stop.Torn},
+				field{"damaged", stop.Corrupt})
 		},
 	})
 	if err == nil && name != metadataLog {
@@ -127,8 +130,10 @@ func (d *dumper) segment(file string, h raftlog.SegmentHeader) {
 	d.out.line("segment", field{"file", file}, field{"sequence", h.Sequence}, field{"first", h.First},
 		field{"created", clock(h.Created)}, field{"first-time", clock(h.FirstTime)}, field{"term-before", h.TermBefore},
 		field{"term", h.Hard.Term}, field{"vote", h.Hard.Vote}, field{"commit", h.Hard.Commit}, field{"boot", h.BootID},
-		field{"written-through", h.WrittenThrough}, field{"previous-sequence", h.PreviousSequence}, field{"previous-end", h.PreviousEnd},
-		field{"previous-last", h.PreviousLast}, field{"previous-time", clock(h.PreviousTime)}, field{"previous-link", hex32(h.PreviousLink)},
+		field{"written-through", h.WrittenThrough}, field{"previous-sequence", h.PreviousSequence},
+		field{"previous-end", h.PreviousEnd},
+		field{"previous-last", h.PreviousLast}, field{"previous-time", clock(h.PreviousTime)},
+		field{"previous-link", hex32(h.PreviousLink)},
 		field{"crc", hex32(h.HeadCRC)})
 }
 
@@ -140,7 +145,8 @@ func (d *dumper) packed(name string, e *raftlog.Entry) error {
 	if uint64(e.Index) < d.from || uint64(e.Index) > d.to {
 		return nil
 	}
-	d.out.line("  packed", field{"index", e.Index}, field{"term", e.Term}, field{"time", clock(e.Time)}, field{"commands", len(e.Commands)})
+	d.out.line("  packed", field{"index", e.Index}, field{"term", e.Term}, field{"time", clock(e.Time)},
+		field{"commands", len(e.Commands)})
 	for i := range e.Commands {
 		d.command(name, &e.Commands[i])
 	}
@@ -155,11 +161,13 @@ func (d *dumper) frame(name string, f raftlog.InspectedFrame) error {
 	if isEntry && (f.Index < d.from || f.Index > d.to) {
 		return nil
 	}
-	fields := []field{{"offset", f.Offset}, {"bytes", f.Bytes}, {"index", f.Index}, {"term", f.Term}, {"time", clock(f.Time)},
+	fields := []field{{"offset", f.Offset}, {"bytes", f.Bytes}, {"index", f.Index}, {"term", f.Term},
+		{"time", clock(f.Time)},
 		{"commit", f.Commit}, {"synced", f.Synced}, {"type", f.Type}, {"crc", hex32(f.CRC)}, {"link", hex32(f.Link)},
 		{"payload", len(f.Payload)}, {"payload-crc", hex32(f.Check)}}
 	if f.Hard != nil {
-		fields = append(fields, field{"hard-term", f.Hard.Term}, field{"vote", f.Hard.Vote}, field{"hard-commit", f.Hard.Commit})
+		fields = append(fields, field{"hard-term", f.Hard.Term}, field{"vote", f.Hard.Vote},
+			field{"hard-commit", f.Hard.Commit})
 	}
 	if f.BootID != "" {
 		fields = append(fields, field{"boot", f.BootID}, field{"cut", f.Cut})
@@ -226,7 +234,8 @@ func readable(cmd controller.Command) string {
 func (d *dumper) shardCommand(c *raftlog.Applied) {
 	described, err := rocketcore.DescribeCommand(c.Kind, c.Version, c.Head, c.Body, d.records)
 	if err != nil {
-		d.out.line("    command", field{"kind", c.Kind}, field{"version", c.Version}, field{"bytes", len(c.Head) + len(c.Body)}, field{"error", err.Error()})
+		d.out.line("    command", field{"kind", c.Kind}, field{"version", c.Version},
+			field{"bytes", len(c.Head) + len(c.Body)}, field{"error", err.Error()})
 		return
 	}
 	d.described(2, described)

@@ -33,7 +33,8 @@ func TestFormat1(t *testing.T) {
 	unpack(t, "testdata/format-1.tar.gz", dir)
 	want, err := os.ReadFile("testdata/format-1.txt")
 	must.OK(t, err)
-	keep := []string{"--data-dir", dir, "--listeners", freePorts, "--log-segment-bytes", "4194304", "--message-max-bytes", "250000",
+	keep := []string{"--data-dir", dir, "--listeners", freePorts, "--log-segment-bytes", "4194304",
+		"--message-max-bytes", "250000",
 		"--log-retention-ms", "-1", "--offsets-retention-minutes", "134217728"}
 	for _, start := range []string{"first", "second"} {
 		n := startNode(t, keep...)
@@ -83,7 +84,8 @@ func unpack(t *testing.T, archive, dir string) {
 // awaitKey waits until a topic has a record with a key.
 func awaitKey(t *testing.T, address, topic, key string) {
 	t.Helper()
-	c, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	c, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.ConsumeTopics(topic),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	must.OK(t, err)
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -126,11 +128,13 @@ func contents(t *testing.T, kafka, rocketMQ string) string {
 		must.OK(t, err)
 		for _, p := range g.Offsets {
 			if p.Committed >= 0 {
-				fmt.Fprintf(&out, "group %s %s %s/%d %d\n", g.Name, cmp.Or(g.Kind, "-"), p.Topic, p.Partition, p.Committed)
+				fmt.Fprintf(&out, "group %s %s %s/%d %d\n", g.Name, cmp.Or(g.Kind, "-"), p.Topic, p.Partition,
+					p.Committed)
 			}
 		}
 	}
-	for _, verb := range []string{"txn list", "topic config orders", "config get num.partitions", "group describe shipping"} {
+	for _, verb := range []string{"txn list", "topic config orders", "config get num.partitions",
+		"group describe shipping"} {
 		code, stdout, stderr := command(t, append(strings.Fields(verb), "--bootstrap", kafka)...)
 		if code != 0 {
 			t.Fatal(stderr)
@@ -158,7 +162,8 @@ func writeRecords(t *testing.T, out io.Writer, address string, topic *admin.Topi
 		from[p.Number], ends[p.Number] = kgo.NewOffset().At(p.Start), p.End
 		missing += p.End - p.Start
 	}
-	c, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic.Name: from}))
+	c, err := kgo.NewClient(kgo.SeedBrokers(address),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic.Name: from}))
 	must.OK(t, err)
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -170,7 +175,8 @@ func writeRecords(t *testing.T, out io.Writer, address string, topic *admin.Topi
 			if missing--; string(r.Key) == "late-2" {
 				return
 			}
-			fmt.Fprintf(out, "record %s/%d@%d %d %s %d:%08x %t", r.Topic, r.Partition, r.Offset, r.Timestamp.UnixMilli(), r.Key, len(r.Value), crc32.ChecksumIEEE(r.Value), r.Value == nil)
+			fmt.Fprintf(out, "record %s/%d@%d %d %s %d:%08x %t", r.Topic, r.Partition, r.Offset,
+				r.Timestamp.UnixMilli(), r.Key, len(r.Value), crc32.ChecksumIEEE(r.Value), r.Value == nil)
 			for _, h := range r.Headers {
 				fmt.Fprintf(out, " %s=%s", h.Key, h.Value)
 			}
@@ -193,7 +199,8 @@ func writeMessagesOf(t *testing.T, out io.Writer, c *rocketclient.Client, topic 
 				if m.Keys == "late-2" {
 					continue
 				}
-				fmt.Fprintf(out, "message %s/%d@%d %s %d %d %08x", m.Topic, m.Partition, m.Offset, m.ID, m.Flag, m.Born.UnixMilli(), crc32.ChecksumIEEE(m.Body))
+				fmt.Fprintf(out, "message %s/%d@%d %s %d %d %08x", m.Topic, m.Partition, m.Offset, m.ID, m.Flag,
+					m.Born.UnixMilli(), crc32.ChecksumIEEE(m.Body))
 				for _, name := range slices.Sorted(maps.Keys(m.Properties)) {
 					fmt.Fprintf(out, " %s=%s", name, m.Properties[name])
 				}

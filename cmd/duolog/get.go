@@ -22,7 +22,8 @@ type readFlags struct{ dial }
 
 func (d *readFlags) flags(cmd *cobra.Command) {
 	d.addSecurity(cmd.Flags())
-	cmd.Flags().StringVarP(&d.bootstrap, "bootstrap", "b", "127.0.0.1:9876", "Kafka or RocketMQ address of any node, or a list: a:9092,b:9092")
+	cmd.Flags().StringVarP(&d.bootstrap, "bootstrap", "b", "127.0.0.1:9876",
+		"Kafka or RocketMQ address of any node, or a list: a:9092,b:9092")
 	cmd.Flags().StringVarP(&d.output, "output", "o", "text", "text or json")
 }
 
@@ -49,11 +50,14 @@ type getFlags struct {
 func newGet() *cobra.Command {
 	g := &getFlags{}
 	cmd := &cobra.Command{
-		Use:     "get [TOPIC]",
-		Short:   "Show messages by key, id, offset or time",
-		Long:    "Show messages of either protocol, newest first. --key finds RocketMQ messages by one of their KEYS or their unique id,\nand Kafka records by their key or a KEYS header. --id takes a unique id, or an offset message id, which needs no topic.\nExit status 1 means that no message was found.",
-		Example: "  duolog get orders --key order-42\n  duolog get orders --id 7F0000010A2B18B4AAC2\n  duolog get orders --offset 42 --partition 1 -o json\n  duolog get orders --time 2h",
-		Args:    cobra.MaximumNArgs(1),
+		Use:   "get [TOPIC]",
+		Short: "Show messages by key, id, offset or time",
+		Long: "Show messages of either protocol, newest first. --key finds RocketMQ messages by one of their KEYS " +
+			"or their unique id,\nand Kafka records by their key or a KEYS header. --id takes a unique id, or an " +
+			"offset message id, which needs no topic.\nExit status 1 means that no message was found.",
+		Example: "  duolog get orders --key order-42\n  duolog get orders --id 7F0000010A2B18B4AAC2\n  duolog get " +
+			"orders --offset 42 --partition 1 -o json\n  duolog get orders --time 2h",
+		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			topic := strings.Join(args, "")
 			if err := g.check(cmd, topic); err != nil {
@@ -70,7 +74,9 @@ func newGet() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return g.print(cmd.OutOrStdout(), admin.ShowAll(found), func(w writer) error { return writeMessages(w, found) })
+			return g.print(cmd.OutOrStdout(), admin.ShowAll(found), func(w writer) error {
+				return writeMessages(w, found)
+			})
 		},
 	}
 	g.flags(cmd)
@@ -82,8 +88,10 @@ func newGet() *cobra.Command {
 	cmd.MarkFlagsMutuallyExclusive("partition", "queue")
 	cmd.Flags().StringVar(&g.broker, "broker", "", brokerUsage)
 	cmd.Flags().IntVar(&g.limit, "limit", 10, "maximum number of messages; at most 64 per broker")
-	cmd.Flags().StringVar(&g.time, "time", "", "show the first messages stored at or after this time: RFC 3339, or a duration ago such as 2h")
-	cmd.Flags().StringVar(&g.begin, "begin", "", "only messages stored at or after this time: RFC 3339, or a duration ago such as 2h")
+	cmd.Flags().StringVar(&g.time, "time", "",
+		"show the first messages stored at or after this time: RFC 3339, or a duration ago such as 2h")
+	cmd.Flags().StringVar(&g.begin, "begin", "",
+		"only messages stored at or after this time: RFC 3339, or a duration ago such as 2h")
 	cmd.Flags().StringVar(&g.end, "end", "", "only messages stored at or before this time")
 	return cmd
 }
@@ -101,7 +109,8 @@ func (g *getFlags) check(cmd *cobra.Command, topic string) error {
 	case given != 1:
 		return fmt.Errorf("%w: specify exactly one of --key, --id, --offset and --time; got %d", errUsage, given)
 	case topic == "" && (g.id == "" || notOffsetID != nil):
-		return fmt.Errorf("%w: a topic is required (duolog get TOPIC …), except with an offset message id (32 or 56 hexadecimal digits)", errUsage)
+		return fmt.Errorf("%w: a topic is required (duolog get TOPIC …), except with an offset message id (32 or 56 "+
+			"hexadecimal digits)", errUsage)
 	case (cmd.Flags().Changed("queue") || cmd.Flags().Changed("partition")) && !cmd.Flags().Changed("offset"):
 		return fmt.Errorf("%w: --queue and --partition require --offset", errUsage)
 	case g.limit < 1:
@@ -131,7 +140,8 @@ func parseTimeFlag(flag, text string, now time.Time) (time.Time, error) {
 	}
 	t, err := time.Parse(time.RFC3339, text)
 	if err != nil {
-		return t, fmt.Errorf("%w: invalid --%s %q; use a time such as 2026-01-31T09:00:00Z or a duration such as 90m", errUsage, flag, text)
+		return t, fmt.Errorf("%w: invalid --%s %q; use a time such as 2026-01-31T09:00:00Z or a duration such as 90m",
+			errUsage, flag, text)
 	}
 	return t, nil
 }
@@ -160,7 +170,8 @@ const brokerUsage = "interpret --queue as the RocketMQ queue id on this broker"
 func writeMessages(w writer, found []client.Message) error {
 	for i := range found {
 		m := &found[i]
-		if _, err := fmt.Fprintf(w, "%s %s   born %s   stored %s%s\n", m.Topic, m.Location(), timestamp(m.Born), timestamp(m.Stored), keysAndTag(m)); err != nil {
+		if _, err := fmt.Fprintf(w, "%s %s   born %s   stored %s%s\n", m.Topic, m.Location(), timestamp(m.Born),
+			timestamp(m.Stored), keysAndTag(m)); err != nil {
 			return err
 		}
 		fmt.Fprintf(w, "  id %s\n", m.OffsetID)
@@ -170,7 +181,8 @@ func writeMessages(w writer, found []client.Message) error {
 		for _, name := range slices.Sorted(maps.Keys(m.Properties)) {
 			fmt.Fprintf(w, "  %s = %s\n", text.Printable(name), text.Printable(m.Properties[name]))
 		}
-		if _, err := fmt.Fprintf(w, "  %s: %s\n", count(len(m.Body), "byte"), text.Printable(string(m.Body))); err != nil {
+		if _, err := fmt.Fprintf(w, "  %s: %s\n", count(len(m.Body), "byte"),
+			text.Printable(string(m.Body))); err != nil {
 			return err
 		}
 	}

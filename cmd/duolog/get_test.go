@@ -34,7 +34,8 @@ func mixedTopicNode(t *testing.T) (v cliRunner, sent []sentMessage, write func(v
 	write("from Kafka")
 	for i, tag := range []string{"paid", "open"} {
 		sent = append(sent, sendRocketMQ(t, n.addresses["ROCKETMQ"], fmt.Sprint("from RocketMQ ", i),
-			fmt.Sprintf("TAGS\x01%s\x02KEYS\x01order-42 pay-%d\x02UNIQ_KEY\x017F0000010A2B18B4AAC2%02X\x02", tag, i, i)))
+			fmt.Sprintf("TAGS\x01%s\x02KEYS\x01order-42 pay-%d\x02UNIQ_KEY\x017F0000010A2B18B4AAC2%02X\x02", tag,
+				i, i)))
 	}
 	return cliRunner{t, n.addresses["NAMESRV"]}, sent, write
 }
@@ -44,8 +45,10 @@ type sentMessage struct{ MsgID, OffsetMsgID string }
 
 // sendRocketMQ sends a raw request, because the client libraries leak goroutines.
 func sendRocketMQ(t *testing.T, address, body, properties string) sentMessage {
-	r := remoting.NewRequest(remoting.SendMessageV2).Field("a", "pg").Field("b", "orders").Field("c", "TBW102").Field("d", "4").
-		Field("e", "0").Field("f", "0").Field("g", "1700000000000").Field("h", "0").Field("i", properties).Field("j", "0").
+	r := remoting.NewRequest(remoting.SendMessageV2).Field("a", "pg").Field("b", "orders").Field("c", "TBW102").
+		Field("d", "4").
+		Field("e", "0").Field("f", "0").Field("g", "1700000000000").Field("h", "0").Field("i", properties).
+		Field("j", "0").
 		Field("k", "false").Field("l", "0").Field("m", "false")
 	r.Body = []byte(body)
 	response := callRocketMQ(t, address, r)
@@ -90,11 +93,13 @@ func TestGet(t *testing.T) {
 			t.Errorf("get %v: %s, want %s", tt.args, got, tt.want)
 		}
 	}
-	if m := found[0]; m.Topic != "orders" || m.Keys != "order-42" || m.Tag != "paid" || m.Queue != 1 || m.Offset != 0 || m.Properties["source"] != "web" {
+	if m := found[0]; m.Topic != "orders" || m.Keys != "order-42" || m.Tag != "paid" || m.Queue != 1 || m.Offset != 0 ||
+		m.Properties["source"] != "web" {
 		t.Errorf("the Kafka record is %+v", m)
 	}
 	text := v.ok("get", "orders", "--offset", "0", "--queue", "1")
-	for _, want := range []string{"orders 1@0   born ", "   keys order-42   tag paid\n", "\n  source = web\n", "\n  10 bytes: from Kafka\n"} {
+	for _, want := range []string{"orders 1@0   born ", "   keys order-42   tag paid\n", "\n  source = web\n",
+		"\n  10 bytes: from Kafka\n"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("text has no %q: %s", want, text)
 		}
@@ -151,18 +156,22 @@ func (f *follower) Write(p []byte) (int, error) {
 func TestTail(t *testing.T) {
 	v, _, write := mixedTopicNode(t)
 	got := v.ok("tail", "orders", "--follow=false")
-	for _, want := range []string{"1@0", "   keys order-42   tag paid   from Kafka\n", "   keys order-42 pay-1   tag open   from RocketMQ 1\n"} {
+	for _, want := range []string{"1@0", "   keys order-42   tag paid   from Kafka\n",
+		"   keys order-42 pay-1   tag open   from RocketMQ 1\n"} {
 		if !strings.Contains(got, want) || strings.Count(got, "\n") != 3 {
 			t.Errorf("tail has no %q: %s", want, got)
 		}
 	}
-	if got := v.ok("tail", "orders", "--follow=false", "-n", "1"); !strings.HasSuffix(got, "from RocketMQ 1\n") || strings.Count(got, "\n") != 1 {
+	if got := v.ok("tail", "orders", "--follow=false", "-n", "1"); !strings.HasSuffix(got, "from RocketMQ 1\n") ||
+		strings.Count(got, "\n") != 1 {
 		t.Errorf("the last one: %s", got)
 	}
-	if got := v.ok("tail", "orders", "--follow=false", "--tag", "paid", "-o", "json"); strings.Count(got, "\n") != 2 || strings.Contains(got, `"open"`) {
+	if got := v.ok("tail", "orders", "--follow=false", "--tag", "paid", "-o", "json"); strings.Count(got, "\n") != 2 ||
+		strings.Contains(got, `"open"`) {
 		t.Errorf("those with a tag: %s", got)
 	}
-	if got := v.ok("tail", "orders", "--follow=false", "--filter", "TAGS = 'open' AND KEYS CONTAINS 'pay'"); strings.Count(got, "\n") != 1 ||
+	if got := v.ok("tail", "orders", "--follow=false", "--filter",
+		"TAGS = 'open' AND KEYS CONTAINS 'pay'"); strings.Count(got, "\n") != 1 ||
 		!strings.HasSuffix(got, "from RocketMQ 1\n") {
 		t.Errorf("those that match: %s", got)
 	}
@@ -176,7 +185,8 @@ func TestTail(t *testing.T) {
 	out, code := &follower{lines: make(chan string, 100)}, make(chan int)
 	var stderr bytes.Buffer
 	go func() {
-		code <- run(ctx, []string{"tail", "orders", "-n", "1", "--tag", "paid", "--bootstrap", v.bootstrap}, out, &stderr)
+		code <- run(ctx, []string{"tail", "orders", "-n", "1", "--tag", "paid", "--bootstrap", v.bootstrap}, out,
+			&stderr)
 	}()
 	<-out.lines
 	for i := range 3 {

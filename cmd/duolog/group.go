@@ -28,7 +28,8 @@ Groups are shared by both protocols: Kafka and RocketMQ consumers with the same 
 	}
 	d := newDial(cmd)
 	cmd.AddCommand(d.groups())
-	for _, sub := range []*cobra.Command{d.describeGroup(), d.groupMembers(), d.resetGroup(), d.groupConfig(), d.alterGroup(),
+	for _, sub := range []*cobra.Command{d.describeGroup(), d.groupMembers(), d.resetGroup(), d.groupConfig(),
+		d.alterGroup(),
 		d.pauseGroup(), d.resumeGroup(), d.deleteGroup()} {
 		cmd.AddCommand(d.withCompletion(sub, groupNames))
 	}
@@ -66,8 +67,10 @@ func (d *dial) groups() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&lag, "lag", false, "show each group's member count and lag; describes the groups one by one")
-	cmd.Flags().StringSliceVar(&states, "state", nil, "only groups in this state: Stable, Empty, PreparingRebalance, CompletingRebalance, Assigning, Reconciling")
-	cmd.Flags().StringSliceVar(&protocols, "protocol", nil, "only groups with this Kafka protocol: classic, consumer (KIP-848) or share (KIP-932)")
+	cmd.Flags().StringSliceVar(&states, "state", nil,
+		"only groups in this state: Stable, Empty, PreparingRebalance, CompletingRebalance, Assigning, Reconciling")
+	cmd.Flags().StringSliceVar(&protocols, "protocol", nil,
+		"only groups with this Kafka protocol: classic, consumer (KIP-848) or share (KIP-932)")
 	return cmd
 }
 
@@ -164,7 +167,8 @@ func writeGroup(w writer, g *admin.GroupDescription) error {
 			return err
 		}
 		if uncommitted {
-			fmt.Fprintln(w, "without a committed offset (-), LAG counts from the group's start position; Kafka consumers are assumed to start at the first record")
+			fmt.Fprintln(w, "without a committed offset (-), LAG counts from the group's start position; Kafka "+
+				"consumers are assumed to start at the first record")
 		}
 	}
 	return writeMembers(w, g.Members)
@@ -265,7 +269,8 @@ func (d *dial) deleteGroup() *cobra.Command {
 				if err := c.DeleteGroup(ctx, args[0]); err != nil {
 					return explainGroup(ctx, c, args[0], err)
 				}
-				return d.printf(cmd.OutOrStdout(), map[string]string{"deleted": args[0]}, "deleted %s", text.Name(args[0]))
+				return d.printf(cmd.OutOrStdout(), map[string]string{"deleted": args[0]}, "deleted %s",
+					text.Name(args[0]))
 			})
 		},
 	}

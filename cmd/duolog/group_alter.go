@@ -82,7 +82,8 @@ A group with Kafka consumers cannot be paused, because Kafka fetch requests do n
 				if err := c.PauseGroup(ctx, args[0]); err != nil {
 					return err
 				}
-				return d.printf(cmd.OutOrStdout(), map[string]string{"paused": args[0]}, "paused %s", text.Name(args[0]))
+				return d.printf(cmd.OutOrStdout(), map[string]string{"paused": args[0]}, "paused %s",
+					text.Name(args[0]))
 			})
 		},
 	}
@@ -99,7 +100,8 @@ func (d *dial) resumeGroup() *cobra.Command {
 				if err := c.ResumeGroup(ctx, args[0]); err != nil {
 					return err
 				}
-				return d.printf(cmd.OutOrStdout(), map[string]string{"resumed": args[0]}, "resumed %s", text.Name(args[0]))
+				return d.printf(cmd.OutOrStdout(), map[string]string{"resumed": args[0]}, "resumed %s",
+					text.Name(args[0]))
 			})
 		},
 	}

@@ -22,9 +22,11 @@ func TestGroupIsPaused(t *testing.T) {
 	defer func() { _ = c.Close() }() // all responses have been read
 	pull := func() *rocketclient.ResponseError {
 		t.Helper()
-		_, err := c.Call(t.Context(), remoting.NewRequest(remoting.PullMessage).Field("consumerGroup", "billing").Field("topic", "orders").
-			Field("queueId", "0").Field("queueOffset", "0").Field("maxMsgNums", "1").Field("sysFlag", "4").Field("commitOffset", "0").
-			Field("suspendTimeoutMillis", "0").Field("subscription", "*").Field("subVersion", "0"))
+		_, err := c.Call(t.Context(),
+			remoting.NewRequest(remoting.PullMessage).Field("consumerGroup", "billing").Field("topic", "orders").
+				Field("queueId", "0").Field("queueOffset", "0").Field("maxMsgNums", "1").Field("sysFlag", "4").
+				Field("commitOffset", "0").
+				Field("suspendTimeoutMillis", "0").Field("subscription", "*").Field("subVersion", "0"))
 		rejection := new(rocketclient.ResponseError)
 		if !errors.As(err, &rejection) {
 			t.Fatalf("a pull from an empty queue gives %v", err)
@@ -34,7 +36,8 @@ func TestGroupIsPaused(t *testing.T) {
 	if got := v.ok("group", "pause", "billing"); got != "paused billing\n" {
 		t.Errorf("pause says %q", got)
 	}
-	if got := pull(); got.Code != remoting.NoPermission || !strings.Contains(got.Remark, `group "billing" may not consume`) {
+	if got := pull(); got.Code != remoting.NoPermission ||
+		!strings.Contains(got.Remark, `group "billing" may not consume`) {
 		t.Errorf("a paused group gets %v", got)
 	}
 	if got := fields(v.ok("group", "describe", "billing"), "billing"); got != "billing - Empty, paused 0 0 0s" {
@@ -47,7 +50,8 @@ func TestGroupIsPaused(t *testing.T) {
 	if got := pull(); got.Code != remoting.PullNotFound {
 		t.Errorf("a group that was resumed gets %v", got)
 	}
-	if got := fields(v.ok("group", "alter", "billing", "--config", "retry.max=3"), "retry.max"); got != "retry.max 3 group 16" {
+	if got := fields(v.ok("group", "alter", "billing", "--config", "retry.max=3"),
+		"retry.max"); got != "retry.max 3 group 16" {
 		t.Errorf("alter: %q", got)
 	}
 	v.fails(1, `nearest "retry.max"`, "group", "alter", "billing", "--config", "retry.maxx=3")

@@ -13,7 +13,8 @@ func writeInFlight(w writer, queues []remoting.LeasedQueue, now time.Time) error
 	}
 	table := newTable(w, "TOPIC", "PARTITION", "IN FLIGHT", "WAITING", "FIRST OFFSET", "DELIVERIES", "AGE")
 	for _, q := range queues {
-		table.row(q.Topic, q.Partition, q.InFlight, q.Waiting, q.First, q.DeliveryCount, now.Sub(time.UnixMilli(q.Since)).Round(time.Second))
+		table.row(q.Topic, q.Partition, q.InFlight, q.Waiting, q.First, q.DeliveryCount,
+			now.Sub(time.UnixMilli(q.Since)).Round(time.Second))
 	}
 	if err := table.flush(); err != nil {
 		return err
@@ -21,17 +22,21 @@ func writeInFlight(w writer, queues []remoting.LeasedQueue, now time.Time) error
 	if err := writeHolders(w, queues, now); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintln(w, "IN FLIGHT: messages delivered but not acknowledged. WAITING: those of them available for redelivery. FIRST OFFSET: the first in-flight message. DELIVERIES: its delivery count. AGE: time since its last delivery")
+	_, err := fmt.Fprintln(w, "IN FLIGHT: messages delivered but not acknowledged. WAITING: those of them available "+
+		"for redelivery. FIRST OFFSET: the first in-flight message. DELIVERIES: its delivery count. AGE: time since "+
+		"its last delivery")
 	return err
 }
 
 // writeHolders prints the members that hold in-flight messages. Holders of messages delivered by a previous leader are
 // unknown.
 func writeHolders(w writer, queues []remoting.LeasedQueue, now time.Time) error {
-	table, rows := newTable(w, "HELD BY", "TOPIC", "PARTITION", "IN FLIGHT", "FIRST OFFSET", "MAX DELIVERIES", "MAX AGE"), 0
+	table, rows := newTable(w, "HELD BY", "TOPIC", "PARTITION", "IN FLIGHT", "FIRST OFFSET", "MAX DELIVERIES",
+		"MAX AGE"), 0
 	for _, q := range queues {
 		for _, h := range q.Holders {
-			table.row(orDash(h.Member), q.Topic, q.Partition, h.InFlight, h.First, h.DeliveryCount, now.Sub(time.UnixMilli(h.Since)).Round(time.Second))
+			table.row(orDash(h.Member), q.Topic, q.Partition, h.InFlight, h.First, h.DeliveryCount,
+				now.Sub(time.UnixMilli(h.Since)).Round(time.Second))
 			rows++
 		}
 	}

@@ -28,18 +28,23 @@ func TestGroupLocksAreShown(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	request(remoting.HeartBeat, `{"clientID":"c@1","consumerDataSet":[{"groupName":"shipping","consumeType":"CONSUME_PASSIVELY","messageModel":"CLUSTERING",`+
-		`"consumeFromWhere":"CONSUME_FROM_FIRST_OFFSET","subscriptionDataSet":[{"topic":"orders","subString":"*","subVersion":1}]}],"producerDataSet":[]}`)
-	locks := fmt.Sprintf(`{"clientId":"c@1","consumerGroup":"shipping","mqSet":[{"brokerName":%q,"queueId":1,"topic":"orders"}]}`, brokers[0].Name)
+	request(remoting.HeartBeat,
+		`{"clientID":"c@1","consumerDataSet":[{"groupName":"shipping","consumeType":"CONSUME_PASSIVELY","messageModel":"CLUSTERING",`+
+			`"consumeFromWhere":"CONSUME_FROM_FIRST_OFFSET","subscriptionDataSet":[{"topic":"orders","subString":"*","subVersion":1}]}],"producerDataSet":[]}`)
+	locks := fmt.Sprintf(
+		`{"clientId":"c@1","consumerGroup":"shipping","mqSet":[{"brokerName":%q,"queueId":1,"topic":"orders"}]}`,
+		brokers[0].Name)
 	if text := v.ok("group", "members", "shipping", "-o", "json"); strings.Contains(text, "assigned") {
 		t.Errorf("before it has any lock it is described as\n%s", text)
 	}
 	request(remoting.LockBatchMQ, locks)
 	text := strings.Join(strings.Fields(v.ok("group", "describe", "shipping")), " ")
-	if !strings.Contains(text, "orders 0 - 0 0 0s -") || !strings.Contains(text, "orders 1 - 0 0 0s c@1") || !strings.Contains(text, "127.0.0.1 orders:1") {
+	if !strings.Contains(text, "orders 0 - 0 0 0s -") || !strings.Contains(text, "orders 1 - 0 0 0s c@1") ||
+		!strings.Contains(text, "127.0.0.1 orders:1") {
 		t.Errorf("the group is described as\n%s", text)
 	}
-	if text := strings.Join(strings.Fields(v.ok("group", "describe", "shipping", "-o", "json")), ""); !strings.Contains(text, `"assigned":{"orders":[1]}`) {
+	if text := strings.Join(strings.Fields(v.ok("group", "describe", "shipping", "-o", "json")),
+		""); !strings.Contains(text, `"assigned":{"orders":[1]}`) {
 		t.Errorf("the group is described as\n%s", text)
 	}
 	request(remoting.UnlockBatchMQ, locks)

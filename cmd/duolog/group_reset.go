@@ -47,7 +47,9 @@ A topic can be limited to some partitions: orders:0,1. Out-of-range offsets are 
 				if err != nil {
 					return err
 				}
-				return d.print(cmd.OutOrStdout(), moves, func(w writer) error { return writeMoves(w, moves, to.dryRun) })
+				return d.print(cmd.OutOrStdout(), moves, func(w writer) error {
+					return writeMoves(w, moves, to.dryRun)
+				})
 			})
 		},
 	}
@@ -55,8 +57,10 @@ A topic can be limited to some partitions: orders:0,1. Out-of-range offsets are 
 	flags.BoolVar(&to.earliest, "to-earliest", false, "reset to the start of each partition")
 	flags.BoolVar(&to.latest, "to-latest", false, "reset to the end of each partition")
 	flags.Int64Var(&to.offset, "to-offset", 0, "reset to this offset")
-	flags.StringVar(&to.time, "to-time", "", "reset to the first record at or after this time (2026-11-25T09:00:00Z, or Unix milliseconds)")
-	flags.BoolVar(&to.stored, "stored", false, "with --to-time: use the store time, as RocketMQ does, instead of the producer's timestamp")
+	flags.StringVar(&to.time, "to-time", "",
+		"reset to the first record at or after this time (2026-11-25T09:00:00Z, or Unix milliseconds)")
+	flags.BoolVar(&to.stored, "stored", false,
+		"with --to-time: use the store time, as RocketMQ does, instead of the producer's timestamp")
 	flags.Int64Var(&to.shift, "shift", 0, "shift by this many records; negative values move back")
 	flags.StringArrayVar(&to.topics, "topic", nil, "TOPIC or TOPIC:PARTITION,…; can be repeated")
 	flags.BoolVar(&to.dryRun, "dry-run", false, "show the new offsets without committing them")
@@ -66,14 +70,16 @@ A topic can be limited to some partitions: orders:0,1. Out-of-range offsets are 
 func (r *reset) parse() (to admin.Reset, err error) {
 	to = admin.Reset{Offset: &r.offset, Shift: &r.shift, Stored: r.stored, DryRun: r.dryRun}
 	strategies := 0
-	for strategy, chosen := range map[string]bool{"earliest": r.earliest, "latest": r.latest, "offset": r.byOffset, "time": r.time != "", "shift": r.byShift} {
+	for strategy, chosen := range map[string]bool{"earliest": r.earliest, "latest": r.latest, "offset": r.byOffset,
+		"time": r.time != "", "shift": r.byShift} {
 		if chosen {
 			to.To = strategy
 			strategies++
 		}
 	}
 	if strategies != 1 {
-		return to, fmt.Errorf("%w: specify exactly one of --to-earliest, --to-latest, --to-offset, --to-time, --shift", errUsage)
+		return to, fmt.Errorf("%w: specify exactly one of --to-earliest, --to-latest, --to-offset, --to-time, --shift",
+			errUsage)
 	}
 	if r.byOffset && r.offset < 0 {
 		return to, fmt.Errorf("%w: --to-offset is %d, must not be negative", errUsage, r.offset)
@@ -99,7 +105,8 @@ func millis(text string) (int64, error) {
 	}
 	t, err := time.Parse(time.RFC3339, text)
 	if err != nil || t.UnixMilli() < 0 {
-		return 0, fmt.Errorf("%w: invalid --to-time %q; use a time such as 2026-11-25T09:00:00Z or Unix milliseconds", errUsage, text)
+		return 0, fmt.Errorf("%w: invalid --to-time %q; use a time such as 2026-11-25T09:00:00Z or Unix milliseconds",
+			errUsage, text)
 	}
 	return t.UnixMilli(), nil
 }

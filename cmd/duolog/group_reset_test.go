@@ -32,7 +32,8 @@ func TestResetByStoreTime(t *testing.T) {
 			}
 		}
 		if partitions != 4 || passed != way.passed {
-			t.Errorf("%q: %d of %d partitions begin behind a message, want %d of 4", way.args, passed, partitions, way.passed)
+			t.Errorf("%q: %d of %d partitions begin behind a message, want %d of 4", way.args, passed, partitions,
+				way.passed)
 		}
 	}
 	v.fails(2, "--stored requires --to-time", "group", "reset", "billing", "--to-latest", "--stored")

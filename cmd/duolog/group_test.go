@@ -53,7 +53,8 @@ func TestTopicIsAltered(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts, "--log-retention-ms", "5000")
 	v := cliRunner{t, n.addresses["PLAINTEXT"]}
 	v.ok("topic", "create", "orders", "--partitions", "2", "--config", "retention.bytes=1000000")
-	if got := v.ok("topic", "alter", "orders", "--partitions", "3", "--config", "max.message.bytes=2000", "--delete-config", "retention.bytes"); got !=
+	if got := v.ok("topic", "alter", "orders", "--partitions", "3", "--config", "max.message.bytes=2000",
+		"--delete-config", "retention.bytes"); got !=
 		"altered orders: 3 partitions, 2 configs changed\n" {
 		t.Errorf("alter says %q", got)
 	}
@@ -64,11 +65,13 @@ func TestTopicIsAltered(t *testing.T) {
 	if got := fields(configs, "retention.ms"); got != "retention.ms 5000 node 604800000" {
 		t.Errorf("retention.ms: %q", got)
 	}
-	if strings.Contains(configs, "cleanup.policy") || !strings.Contains(v.ok("topic", "config", "orders", "--all"), "cleanup.policy") {
+	if strings.Contains(configs, "cleanup.policy") ||
+		!strings.Contains(v.ok("topic", "config", "orders", "--all"), "cleanup.policy") {
 		t.Errorf("defaults are shown only on demand:\n%s", configs)
 	}
 	var one []admin.Config
-	if err := json.Unmarshal([]byte(v.ok("topic", "config", "orders", "cleanup.policy", "-o", "json")), &one); err != nil || len(one) != 1 ||
+	if err := json.Unmarshal([]byte(v.ok("topic", "config", "orders", "cleanup.policy", "-o", "json")),
+		&one); err != nil || len(one) != 1 ||
 		one[0].Name != "cleanup.policy" || *one[0].Value != "delete" || one[0].IsSet || one[0].Doc == "" {
 		t.Errorf("%+v, %v", one, err)
 	}
@@ -110,7 +113,8 @@ func TestGroupIsReset(t *testing.T) {
 	if got := fields(v.ok("group", "list", "--lag"), "billing"); got != "billing consumer Stable 1 0 0s" {
 		t.Errorf("list: %q", got)
 	}
-	if got := v.ok("group", "members", "billing"); !strings.Contains(got, "127.0.0.1") || !strings.Contains(got, "orders:0,1") {
+	if got := v.ok("group", "members", "billing"); !strings.Contains(got, "127.0.0.1") ||
+		!strings.Contains(got, "orders:0,1") {
 		t.Errorf("members:\n%s", got)
 	}
 	if got := fields(v.ok("group", "describe", "billing"), "billing"); got != "billing consumer Stable 1 0 0s" {
@@ -153,14 +157,17 @@ func TestGroupIsReset(t *testing.T) {
 	v.fails(1, `did you mean "billing"`, "group", "describe", "biling")
 	// Resetting offsets creates a group that does not exist.
 	v.ok("group", "reset", "fresh", "--to-latest", "--topic", "orders:1")
-	if got := strings.Join(strings.Fields(v.ok("group", "describe", "fresh")), " "); !strings.Contains(got, "orders 1 5 5 0 0s -") {
+	if got := strings.Join(strings.Fields(v.ok("group", "describe", "fresh")), " "); !strings.Contains(got,
+		"orders 1 5 5 0 0s -") {
 		t.Errorf("describe: %q", got)
 	}
 	v.ok("group", "reset", "fresh", "--to-earliest", "--topic", "orders:1")
 	var late admin.GroupDescription
-	if err := json.Unmarshal([]byte(v.ok("group", "describe", "fresh", "-o", "json")), &late); err != nil || len(late.Offsets) != 2 ||
+	if err := json.Unmarshal([]byte(v.ok("group", "describe", "fresh", "-o", "json")), &late); err != nil ||
+		len(late.Offsets) != 2 ||
 		late.Offsets[0].Committed != -1 || late.Offsets[0].Lag != 5 ||
-		late.Offsets[1].Lag != 5 || late.Offsets[1].LagMs <= 0 || late.Offsets[1].LagMs > time.Since(begun).Milliseconds() {
+		late.Offsets[1].Lag != 5 || late.Offsets[1].LagMs <= 0 ||
+		late.Offsets[1].LagMs > time.Since(begun).Milliseconds() {
 		t.Errorf("a group that is late is described as %+v, %v", late, err)
 	}
 	v.ok("group", "delete", "fresh")
@@ -176,12 +183,14 @@ func consumeAs(t *testing.T, bootstrap, group, topic string, records int) *kgo.C
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	c, err := kgo.NewClient(kgo.SeedBrokers(bootstrap), kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+	c, err := kgo.NewClient(kgo.SeedBrokers(bootstrap), kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.DisableAutoCommit())
 	must.OK(t, err)
 	t.Cleanup(c.Close)
 	for i := range records {
-		must.OK(t, c.ProduceSync(ctx, &kgo.Record{Topic: topic, Partition: int32(i % 2), Value: []byte("v")}).FirstErr())
+		must.OK(t, c.ProduceSync(ctx, &kgo.Record{Topic: topic, Partition: int32(i % 2), Value: []byte("v")}).
+			FirstErr())
 	}
 	for read := 0; read < records; {
 		fetches := c.PollFetches(ctx)

@@ -29,11 +29,16 @@ func newHealth() *cobra.Command {
 	var clients bool
 	d := &dial{}
 	cmd := &cobra.Command{
-		Use:     "health",
-		Short:   "Check whether a node is ready; exit 1 if it is not",
-		Long:    "Check whether a node is ready. Exit status 0 means that it serves clients and has caught up, so that another node can\nbe stopped. Exit status 1 means that it is not ready; the error gives the reason.\n\nWith --clients, the status is 0 as soon as the node serves clients. Use this for supervisors that restart unhealthy\ncontainers, as the image's health check does.\n\nThe node is found through its data directory, which is configured as for duolog start. Use --http for a remote node.",
-		Example: "  duolog health\n  duolog health --data-dir /var/lib/duolog\n  duolog health --http 10.0.0.5:8080 -o json\n  duolog health --http https://10.0.0.5:8443",
-		Args:    cobra.NoArgs,
+		Use:   "health",
+		Short: "Check whether a node is ready; exit 1 if it is not",
+		Long: "Check whether a node is ready. Exit status 0 means that it serves clients and has caught up, so " +
+			"that another node can\nbe stopped. Exit status 1 means that it is not ready; the error gives the " +
+			"reason.\n\nWith --clients, the status is 0 as soon as the node serves clients. Use this for supervisors " +
+			"that restart unhealthy\ncontainers, as the image's health check does.\n\nThe node is found through its " +
+			"data directory, which is configured as for duolog start. Use --http for a remote node.",
+		Example: "  duolog health\n  duolog health --data-dir /var/lib/duolog\n  duolog health --http 10.0.0.5:8080 " +
+			"-o json\n  duolog health --http https://10.0.0.5:8443",
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), healthTimeout)
 			defer cancel()
@@ -53,7 +58,8 @@ func newHealth() *cobra.Command {
 			return errors.Join(err, printing)
 		},
 	}
-	cmd.Flags().StringVar(&address, "http", "", "address of the node's HTTP listener (default: the address recorded in the data directory, or 127.0.0.1:8080)")
+	cmd.Flags().StringVar(&address, "http", "",
+		"address of the node's HTTP listener (default: the address recorded in the data directory, or 127.0.0.1:8080)")
 	cmd.Flags().StringVar(&dataDir, "data-dir", "", "data directory of the node (default: as for duolog start)")
 	cmd.Flags().BoolVar(&clients, "clients", false, "check only whether the node serves clients")
 	cmd.Flags().StringVarP(&d.output, "output", "o", "text", "text or json")

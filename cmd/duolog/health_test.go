@@ -11,16 +11,20 @@ func TestHealth(t *testing.T) {
 	if code != 0 || stdout == "" {
 		t.Errorf("a node that is ready: exit %d, %q, %q", code, stdout, stderr)
 	}
-	if _, stdout, _ = command(t, "health", "--http", n.addresses["HTTP"], "-o", "json"); !strings.Contains(stdout, `"ready": true`) {
+	if _, stdout, _ = command(t, "health", "--http", n.addresses["HTTP"], "-o", "json"); !strings.Contains(stdout,
+		`"ready": true`) {
 		t.Errorf("as JSON it is %q", stdout)
 	}
-	if code, stdout, _ = command(t, "health", "--http", "127.0.0.1:1", "-o", "json"); code != 1 || !strings.Contains(stdout, `"ready": false`) {
+	if code, stdout, _ = command(t, "health", "--http", "127.0.0.1:1", "-o", "json"); code != 1 ||
+		!strings.Contains(stdout, `"ready": false`) {
 		t.Errorf("nothing there, as JSON: exit %d, %q", code, stdout)
 	}
-	if code, _, stderr = command(t, "health", "--http", "127.0.0.1:1"); code != 1 || !strings.Contains(stderr, "cannot reach a node at 127.0.0.1:1 (--http)") {
+	if code, _, stderr = command(t, "health", "--http", "127.0.0.1:1"); code != 1 ||
+		!strings.Contains(stderr, "cannot reach a node at 127.0.0.1:1 (--http)") {
 		t.Errorf("nothing there: exit %d, %q", code, stderr)
 	}
-	if code, _, stderr = command(t, "health", "--http", "not an address"); code != 2 || !strings.Contains(stderr, "--http") {
+	if code, _, stderr = command(t, "health", "--http", "not an address"); code != 2 ||
+		!strings.Contains(stderr, "--http") {
 		t.Errorf("no address: exit %d, %q", code, stderr)
 	}
 	if code, _, stderr = command(t, "health", "--http", n.addresses["PLAINTEXT"]); code != 1 {

@@ -30,7 +30,8 @@ func TestKafkaOnlyListeners(t *testing.T) {
 		t.Errorf("health: exit %d, %q, %q", code, stdout, stderr)
 	}
 	for _, line := range []string{
-		"produce orders paid --key k1", "get orders --key k1", "delay list", "delay flush orders", "dlq list", "txn list", "tail orders --follow=false",
+		"produce orders paid --key k1", "get orders --key k1", "delay list", "delay flush orders", "dlq list",
+		"txn list", "tail orders --follow=false",
 		"group list", "topic describe orders", "doctor", "quorum status",
 	} {
 		code, stdout, stderr := command(t, append(strings.Fields(line), "--bootstrap", n.addresses["PLAINTEXT"])...)

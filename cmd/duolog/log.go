@@ -106,7 +106,8 @@ LOG is "metadata" or a shard directory such as "shards/0". By default all logs a
 	cmd.Flags().Uint64Var(&d.from, "from", 0, "first index to show")
 	cmd.Flags().Uint64Var(&d.to, "to", 1<<64-1, "last index to show")
 	cmd.Flags().BoolVar(&d.payload, "payload", false, "also show payload bytes in hex")
-	cmd.Flags().BoolVar(&d.records, "records", false, "also show the decompressed records of batches, with keys, values and headers")
+	cmd.Flags().BoolVar(&d.records, "records", false,
+		"also show the decompressed records of batches, with keys, values and headers")
 	cmd.Flags().BoolVar(&d.index, "index", false, "show the index files of shards instead of the log")
 	cmd.Flags().BoolVar(&d.checkpoint, "checkpoint", false, "show the newest checkpoint's records instead of the log")
 	return cmd
@@ -138,7 +139,8 @@ func (l *logs) verify() *cobra.Command {
 				err = fmt.Errorf("%s found", count(problems, "problem"))
 			}
 			if err == nil && l.output != "json" {
-				_, err = fmt.Fprintln(cmd.OutOrStdout(), "no problems found; missing index files are rebuilt at the next start")
+				_, err = fmt.Fprintln(cmd.OutOrStdout(),
+					"no problems found; missing index files are rebuilt at the next start")
 			}
 			return err
 		},
@@ -158,12 +160,16 @@ func (l *logs) verifyOne(out *printer, name string) (int, error) {
 		}
 	}
 	out.line(name,
-		field{"log", r.Identity.UID.String()}, field{"replica", r.Identity.Replica}, field{"generation", r.Identity.Generation},
-		field{"first", r.First}, field{"last", r.Last}, field{"term", r.Term}, field{"vote", r.Vote}, field{"commit", r.Commit},
-		field{"segments", len(r.Segments) - packs}, field{"packs", packs}, field{"bytes", bytes}, field{"checkpoints", r.Checkpoints}, field{"clean", r.Clean},
+		field{"log", r.Identity.UID.String()}, field{"replica", r.Identity.Replica},
+		field{"generation", r.Identity.Generation},
+		field{"first", r.First}, field{"last", r.Last}, field{"term", r.Term}, field{"vote", r.Vote},
+		field{"commit", r.Commit},
+		field{"segments", len(r.Segments) - packs}, field{"packs", packs}, field{"bytes", bytes},
+		field{"checkpoints", r.Checkpoints}, field{"clean", r.Clean},
 		field{"problems", len(r.Problems)})
 	if r.TornBytes > 0 {
-		out.line("  torn tail, which the next start cuts", field{"file", r.TornFile}, field{"offset", r.TornOffset}, field{"bytes", r.TornBytes})
+		out.line("  torn tail, which the next start cuts", field{"file", r.TornFile}, field{"offset", r.TornOffset},
+			field{"bytes", r.TornBytes})
 	}
 	for _, problem := range r.Problems {
 		out.line("  problem", field{"error", problem.Error()})
@@ -189,7 +195,8 @@ func (l *logs) verifyCompacted(out *printer, name string, files int) (int, error
 	if err != nil {
 		return 0, fmt.Errorf("compacted queues: %w", err)
 	}
-	out.line(name+" compacted", field{"files", r.Files}, field{"queues", r.Queues}, field{"batches", r.Batches}, field{"records", r.Records},
+	out.line(name+" compacted", field{"files", r.Files}, field{"queues", r.Queues}, field{"batches", r.Batches},
+		field{"records", r.Records},
 		field{"bytes", r.Bytes}, field{"problems", len(r.Problems)})
 	for _, problem := range r.Problems {
 		out.line("  problem", field{"error", problem.Error()})
@@ -204,7 +211,8 @@ func (l *logs) verifyIndex(out *printer, name string) (int, error) {
 	if err != nil {
 		return 0, fmt.Errorf("index: %w", err)
 	}
-	out.line(name+" index", field{"sidecars", r.Sidecars}, field{"fences", r.Fences}, field{"missing", r.Missing}, field{"key-files", r.KeyFiles}, field{"keys", r.Keys},
+	out.line(name+" index", field{"sidecars", r.Sidecars}, field{"fences", r.Fences}, field{"missing", r.Missing},
+		field{"key-files", r.KeyFiles}, field{"keys", r.Keys},
 		field{"entries", r.Entries}, field{"unindexed", r.Unindexed}, field{"problems", len(r.Problems)})
 	for _, problem := range r.Problems {
 		out.line("  problem", field{"error", problem.Error()})

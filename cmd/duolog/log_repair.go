@@ -140,10 +140,12 @@ func (r *repair) plan(staged *vfs.Staged, name string) (plan rocketcore.SalvageR
 func repairAdvice(err error) string {
 	reason := strings.ReplaceAll(err.Error(), "\n", "; ")
 	if errors.Is(err, raftlog.ErrReplicated) {
-		return reason + ". Start the node: it repairs itself from a peer. Use --force only if no peer has an intact copy"
+		return reason +
+			". Start the node: it repairs itself from a peer. Use --force only if no peer has an intact copy"
 	}
 	if errors.Is(err, raftlog.ErrUnknownEffect) {
-		return reason + ". Restore a backup (duolog restore), or discard the log from the corrupt entry onward with --truncate"
+		return reason +
+			". Restore a backup (duolog restore), or discard the log from the corrupt entry onward with --truncate"
 	}
 	return reason + ". Restore a backup (duolog restore)"
 }

@@ -18,14 +18,16 @@ func written(t *testing.T) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
 	n := startNode(t, "--data-dir", dir, "--listeners", freePorts)
-	client, err := kgo.NewClient(kgo.SeedBrokers(n.addresses["PLAINTEXT"]), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("orders"),
+	client, err := kgo.NewClient(kgo.SeedBrokers(n.addresses["PLAINTEXT"]), kgo.AllowAutoTopicCreation(),
+		kgo.DefaultProduceTopic("orders"),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	must.OK(t, err)
 	defer client.Close()
 	for i := range 10 {
 		must.OK(t, client.ProduceSync(t.Context(), kgo.StringRecord(fmt.Sprintf("a needle %d", i))).FirstErr())
 	}
-	if code, _, stderr := command(t, "log", "verify", "--data-dir", dir); code != 1 || !strings.Contains(stderr, "the node is running") {
+	if code, _, stderr := command(t, "log", "verify", "--data-dir", dir); code != 1 ||
+		!strings.Contains(stderr, "the node is running") {
 		t.Errorf("of a running node: code %d, %q", code, stderr)
 	}
 	if code, stderr := n.stop(); code != 0 {
@@ -40,7 +42,8 @@ func TestInspectors(t *testing.T) {
 	if code != 0 {
 		t.Fatal(stderr)
 	}
-	for _, part := range []string{"log metadata", "Bootstrap", "CreateTopics", "Name:orders", "log shards/0", fmt.Sprintf("%x", "a needle 9"), "clean "} {
+	for _, part := range []string{"log metadata", "Bootstrap", "CreateTopics", "Name:orders", "log shards/0",
+		fmt.Sprintf("%x", "a needle 9"), "clean "} {
 		if !strings.Contains(stdout, part) {
 			t.Errorf("the dump lacks %q", part)
 		}
@@ -52,11 +55,13 @@ func TestInspectors(t *testing.T) {
 		}
 	}
 	for _, how := range []string{"--index", "--checkpoint"} {
-		if code, stdout, stderr := command(t, "log", "dump", how, "--data-dir", dir); code != 0 || !strings.Contains(stdout, "of shards/0") {
+		if code, stdout, stderr := command(t, "log", "dump", how, "--data-dir", dir); code != 0 ||
+			!strings.Contains(stdout, "of shards/0") {
 			t.Errorf("%s: code %d, %q, %q", how, code, stdout, stderr)
 		}
 	}
-	code, stdout, stderr = command(t, "log", "dump", "metadata", "--data-dir", dir, "-o", "json", "--from", "3", "--to", "4")
+	code, stdout, stderr = command(t, "log", "dump", "metadata", "--data-dir", dir, "-o", "json", "--from", "3", "--to",
+		"4")
 	if code != 0 {
 		t.Fatal(stderr)
 	}
@@ -73,10 +78,12 @@ func TestInspectors(t *testing.T) {
 	if entries != 2 {
 		t.Errorf("%d entries are shown from 3 to 4", entries)
 	}
-	if code, stdout, stderr := command(t, "log", "verify", "--data-dir", dir); code != 0 || strings.Count(stdout, "problems=0") != 3 {
+	if code, stdout, stderr := command(t, "log", "verify", "--data-dir", dir); code != 0 ||
+		strings.Count(stdout, "problems=0") != 3 {
 		t.Errorf("verify: code %d, %q, %q", code, stdout, stderr)
 	}
-	for _, args := range [][]string{{"log", "dump", "shards/9", "--data-dir", dir}, {"log", "verify", "--data-dir", t.TempDir()}} {
+	for _, args := range [][]string{{"log", "dump", "shards/9", "--data-dir", dir},
+		{"log", "verify", "--data-dir", t.TempDir()}} {
 		if code, _, stderr := command(t, args...); code != 1 || strings.Count(stderr, "\n") != 1 {
 			t.Errorf("%v: code %d, %q", args, code, stderr)
 		}

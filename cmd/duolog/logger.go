@@ -18,7 +18,8 @@ func newLogger(w writer, o *broker.Options) (log *slog.Logger, relog func(level,
 	}
 	relog(o.LogLevel, o.LogFormat)
 	h := &slog.HandlerOptions{Level: level, ReplaceAttr: shortened}
-	return slog.New(switchableHandler{json, slog.NewJSONHandler(controlEscaper{w}, h), slog.NewTextHandler(w, h)}), relog
+	return slog.New(switchableHandler{json, slog.NewJSONHandler(controlEscaper{w}, h), slog.NewTextHandler(w, h)}),
+		relog
 }
 
 // maxLogged limits a logged value, in bytes. A client id can be 32 KiB long and appears in errors.

@@ -53,9 +53,10 @@ var moreCommands []func() *cobra.Command
 
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
-		Use:           "duolog",
-		Short:         "One message broker for Kafka clients and RocketMQ clients",
-		Long:          "One message broker for Kafka clients and RocketMQ clients, and its tools.\n\nExit status: 0 on success, 1 on failure (with a one-line error), 2 on invalid usage.",
+		Use:   "duolog",
+		Short: "One message broker for Kafka clients and RocketMQ clients",
+		Long: "One message broker for Kafka clients and RocketMQ clients, and its tools.\n\nExit status: 0 " +
+			"on success, 1 on failure (with a one-line error), 2 on invalid usage.",
 		Example:       "  duolog start\n  duolog produce hello world\n  duolog tail hello\n  duolog doctor",
 		SilenceUsage:  true,
 		SilenceErrors: true,

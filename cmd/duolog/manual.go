@@ -21,7 +21,8 @@ func init() {
 				root.RemoveCommand(cmd)
 				root.DisableAutoGenTag = true
 				at := time.Unix(0, 0) // a fixed date keeps the pages reproducible
-				return doc.GenManTree(root, &doc.GenManHeader{Title: "DUOLOG", Section: "1", Source: "duolog", Manual: "duolog", Date: &at}, args[0])
+				return doc.GenManTree(root, &doc.GenManHeader{Title: "DUOLOG", Section: "1", Source: "duolog",
+					Manual: "duolog", Date: &at}, args[0])
 			},
 		}
 	})

@@ -77,7 +77,8 @@ func validateCommand(args []string, inText bool) error {
 		for _, arg := range given {
 			name, _, _ := strings.Cut(arg, "=")
 			_, _, own := broker.FindSetting(name)
-			if _, others := broker.FindCompatSetting(name); !own && !others && name != strings.ToUpper(name) { // upper-case names are placeholders
+			if _, others := broker.FindCompatSetting(name); !own && !others && name != strings.ToUpper(name) {
+				// upper-case names are placeholders
 				return fmt.Errorf("unknown setting %s", name)
 			}
 		}

@@ -50,7 +50,8 @@ func grantedMemory(fs vfs.FS) int64 {
 // In a container, the process's cgroup is the root.
 func memoryLimits(groups string) []string {
 	limits := []string{"/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"}
-	for line := range strings.Lines(groups) { // "0::/system.slice/duolog.service", or "9:memory:/user.slice" in version 1
+	for line := range strings.Lines(groups) {
+		// "0::/system.slice/duolog.service", or "9:memory:/user.slice" in version 1
 		parts := strings.SplitN(strings.TrimSpace(line), ":", 3)
 		if len(parts) < 3 {
 			continue

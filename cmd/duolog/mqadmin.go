@@ -48,20 +48,28 @@ var mqadminCommands = map[string]mqadminCommand{
 
 // mqadminLongOptions maps mqadmin's long options to their letters.
 var mqadminLongOptions = map[string]string{
-	"namesrvAddr": "n", "bootstrap": "n", "topic": "t", "topicName": "t", "groupName": "g", "group": "g", "consumerGroup": "g", "brokerAddr": "b", "brokerName": "b",
-	"broker": "b", "clusterName": "c", "cluster": "c", "writeQueueNums": "w", "readQueueNums": "r", "perm": "p", "order": "o", "attributes": "a",
-	"key": "k", "value": "v", "msgId": "i", "msgKey": "k", "maxNum": "m", "body": "p", "keys": "k", "tags": "c", "timestamp": "s", "offset": "o",
-	"queueId": "i", "qid": "i", "subExpression": "s", "MessageNumber": "c", "force": "f", "removeOffset": "r", "retryMaxTimes": "r",
-	"retryQueueNums": "q", "consumeEnable": "s", "consumeFromMinEnable": "m", "consumeBroadcastEnable": "d", "consumeMessageOrderly": "o",
-	"groupRetryPolicy": "p", "brokerId": "i", "whichBrokerWhenConsumeSlowly": "w", "notifyConsumerIdsChanged": "a",
+	"namesrvAddr": "n", "bootstrap": "n", "topic": "t", "topicName": "t", "groupName": "g", "group": "g",
+	"consumerGroup": "g", "brokerAddr": "b", "brokerName": "b",
+	"broker": "b", "clusterName": "c", "cluster": "c", "writeQueueNums": "w", "readQueueNums": "r", "perm": "p",
+	"order": "o", "attributes": "a",
+	"key": "k", "value": "v", "msgId": "i", "msgKey": "k", "maxNum": "m", "body": "p", "keys": "k", "tags": "c",
+	"timestamp": "s", "offset": "o",
+	"queueId": "i", "qid": "i", "subExpression": "s", "MessageNumber": "c", "force": "f", "removeOffset": "r",
+	"retryMaxTimes":  "r",
+	"retryQueueNums": "q", "consumeEnable": "s", "consumeFromMinEnable": "m", "consumeBroadcastEnable": "d",
+	"consumeMessageOrderly": "o",
+	"groupRetryPolicy":      "p", "brokerId": "i", "whichBrokerWhenConsumeSlowly": "w", "notifyConsumerIdsChanged": "a",
 }
 
 func newMqadmin() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:                "mqadmin COMMAND [OPTION…]",
-		Short:              "Run common RocketMQ mqadmin commands and show their duolog equivalents",
-		Long:               "Run the most common commands of RocketMQ's mqadmin with their original options, and show their duolog equivalents.\nApache RocketMQ's own mqadmin also works with duolog and has more commands. Without -n, the name servers are read from\nNAMESRV_ADDR.\n\n" + mqadminHelp(),
-		Example:            "  duolog mqadmin topicList -n 127.0.0.1:9876\n  duolog mqadmin queryMsgByKey -t orders -k order-42",
+		Use:   "mqadmin COMMAND [OPTION…]",
+		Short: "Run common RocketMQ mqadmin commands and show their duolog equivalents",
+		Long: "Run the most common commands of RocketMQ's mqadmin with their original options, and " +
+			"show their duolog equivalents.\nApache RocketMQ's own mqadmin also works with duolog and has more " +
+			"commands. Without -n, the name servers are read from\nNAMESRV_ADDR.\n\n" + mqadminHelp(),
+		Example: "  duolog mqadmin topicList -n 127.0.0.1:9876\n  duolog mqadmin queryMsgByKey -t orders " +
+			"-k order-42",
 		DisableFlagParsing: true,
 		ValidArgs:          mqadminNames(),
 	}
@@ -120,7 +128,8 @@ func mqadminHelp() string {
 func translate(name string, given options, now time.Time) ([]string, error) {
 	command, known := mqadminCommands[name]
 	if !known {
-		hint := "duolog mqadmin --help lists the supported commands; Apache RocketMQ's own mqadmin also works with duolog"
+		hint :=
+			"duolog mqadmin --help lists the supported commands; Apache RocketMQ's own mqadmin also works with duolog"
 		if near := broker.Nearest(name, mqadminNames()); near != "" {
 			hint = "did you mean " + near + "?"
 		}
@@ -207,12 +216,14 @@ func parseMqadminTime(text string, now time.Time) (string, error) {
 		return fmt.Sprint(now.UnixMilli()), nil
 	}
 	if colon := strings.LastIndexByte(text, ':'); strings.Contains(text, "#") && colon > 0 {
-		if at, err := time.ParseInLocation("2006-01-02#15:04:05.000", text[:colon]+"."+text[colon+1:], time.Local); err == nil {
+		if at, err := time.ParseInLocation("2006-01-02#15:04:05.000", text[:colon]+"."+text[colon+1:],
+			time.Local); err == nil {
 			return fmt.Sprint(at.UnixMilli()), checkZone(os.Getenv("TZ"))
 		}
 	}
 	if _, err := millis(text); err != nil {
-		return "", errors.Join(errUsage, fmt.Errorf("invalid -s %q; use now, Unix milliseconds, or a time such as 2026-01-31#09:00:00:000", text))
+		return "", errors.Join(errUsage,
+			fmt.Errorf("invalid -s %q; use now, Unix milliseconds, or a time such as 2026-01-31#09:00:00:000", text))
 	}
 	return text, nil
 }

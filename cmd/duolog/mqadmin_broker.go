@@ -40,7 +40,9 @@ type options map[string]string
 func (o options) only(command, letters string) error {
 	for _, letter := range slices.Sorted(maps.Keys(o)) {
 		if letter != "n" && !strings.Contains(letters, letter) {
-			return fmt.Errorf("%w: mqadmin %s: option -%s is not supported; Apache RocketMQ's own mqadmin also works with duolog", errUsage, command, letter)
+			return fmt.Errorf(
+				"%w: mqadmin %s: option -%s is not supported; Apache RocketMQ's own mqadmin also works with duolog",
+				errUsage, command, letter)
 		}
 	}
 	return nil
@@ -128,7 +130,9 @@ func runBrokerCommand(cmd *cobra.Command, name string, given options) error {
 		if one != "" && b.Name != one {
 			continue
 		}
-		switch err := send(b.Name, func(r *remoting.Command) (*remoting.Command, error) { return c.CallBroker(ctx, b, r) }); {
+		switch err := send(b.Name, func(r *remoting.Command) (*remoting.Command, error) {
+			return c.CallBroker(ctx, b, r)
+		}); {
 		case err == nil:
 			sent = true
 		case one == "" && lacksTopic(err): // other brokers may have the topic
@@ -156,8 +160,10 @@ func lacksTopic(err error) bool {
 // topicRequest builds the request that creates or updates a topic.
 func topicRequest(t *remoting.TopicConfig, attributes string) *remoting.Command {
 	return remoting.NewRequest(remoting.UpdateAndCreateTopic).Field("topic", t.Name).Field("defaultTopic", "TBW102").
-		IntField("readQueueNums", int64(t.ReadQueues)).IntField("writeQueueNums", int64(t.WriteQueues)).IntField("perm", int64(t.Perm)).
-		Field("topicFilterType", "SINGLE_TAG").IntField("topicSysFlag", 0).BoolField("order", t.Order).Field("attributes", attributes)
+		IntField("readQueueNums", int64(t.ReadQueues)).IntField("writeQueueNums", int64(t.WriteQueues)).
+		IntField("perm", int64(t.Perm)).
+		Field("topicFilterType", "SINGLE_TAG").IntField("topicSysFlag", 0).BoolField("order", t.Order).
+		Field("attributes", attributes)
 }
 
 func setTopic(_ context.Context, _ brokerCaller, given options) (*remoting.Command, error) {
@@ -178,7 +184,8 @@ func setTopic(_ context.Context, _ brokerCaller, given options) (*remoting.Comma
 	if err != nil {
 		return nil, err
 	}
-	return topicRequest(&remoting.TopicConfig{Name: given["t"], ReadQueues: int(read), WriteQueues: int(write), Perm: int(perm), Order: order}, given["a"]), nil
+	return topicRequest(&remoting.TopicConfig{Name: given["t"], ReadQueues: int(read), WriteQueues: int(write),
+		Perm: int(perm), Order: order}, given["a"]), nil
 }
 
 // setPerm changes only the permission of a topic on the broker.
@@ -234,5 +241,6 @@ func setGroup(_ context.Context, _ brokerCaller, given options) (*remoting.Comma
 
 func dropGroup(_ context.Context, _ brokerCaller, given options) (*remoting.Command, error) {
 	offsets, err := given.boolValue("r", false)
-	return remoting.NewRequest(remoting.DeleteSubscriptionGroup).Field("groupName", given["g"]).BoolField("cleanOffset", offsets), err
+	return remoting.NewRequest(remoting.DeleteSubscriptionGroup).Field("groupName", given["g"]).
+		BoolField("cleanOffset", offsets), err
 }

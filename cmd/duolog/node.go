@@ -55,7 +55,9 @@ func (d *dial) listNodes() *cobra.Command {
 }
 
 // withNode completes cmd as a command that runs do on one node and then prints done.
-func (d *dial) withNode(cmd *cobra.Command, done string, do func(context.Context, *admin.Client, int32) error) *cobra.Command {
+func (d *dial) withNode(
+	cmd *cobra.Command, done string, do func(context.Context, *admin.Client, int32) error,
+) *cobra.Command {
 	cmd.Args = exactly("a node id")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		id, err := nodeID(args[0])

@@ -198,7 +198,8 @@ func (d *dial) explainSetting() *cobra.Command {
 		Long: `Describe a setting: its meaning, allowed values and default, when a change takes effect, and its current value and
 source. The last two require a running node. For a Kafka or RocketMQ setting that duolog does not have, describe what
 duolog does instead.`,
-		Example:           "  duolog config explain log.retention.ms\n  duolog config explain fileReservedTime\n  duolog config explain min.insync.replicas",
+		Example: "  duolog config explain log.retention.ms\n  duolog config explain fileReservedTime\n  " +
+			"duolog config explain min.insync.replicas",
 		Args:              exactly("a setting name"),
 		ValidArgsFunction: completeSettings,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -211,7 +212,10 @@ duolog does instead.`,
 				e := explanation{Name: args[0], Meaning: f.Doc, Given: f.Handling()}
 				return d.print(cmd.OutOrStdout(), e, e.write)
 			}
-			e := explanation{Name: s.Name, Meaning: s.Doc, Allowed: s.Range(), Unit: s.Unit, Default: s.Default(), Holds: s.TakesEffect(), OtherNames: s.OtherNames()}
+			e := explanation{
+				Name: s.Name, Meaning: s.Doc, Allowed: s.Range(), Unit: s.Unit, Default: s.Default(),
+				Holds: s.TakesEffect(), OtherNames: s.OtherNames(),
+			}
 			err := d.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				configs, err := c.NodeConfigs(ctx, s.Name)
 				if err == nil && len(configs) == 1 {

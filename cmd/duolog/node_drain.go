@@ -48,7 +48,8 @@ keep waiting. A drained node receives no replicas until the drain is cancelled.`
 				_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s stay on node %d\n", count(partitions, "partition"), id)
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "moving %s from node %d to other nodes\n", count(partitions, "partition"), id)
+			fmt.Fprintf(cmd.OutOrStdout(), "moving %s from node %d to other nodes\n", count(partitions, "partition"),
+				id)
 			if wait <= 0 {
 				return nil
 			}
@@ -56,7 +57,8 @@ keep waiting. A drained node receives no replicas until the drain is cancelled.`
 		},
 	}
 	cmd.Flags().BoolVar(&cancel, "cancel", false, "keep the replicas that have not left yet, and accept new ones again")
-	cmd.Flags().DurationVar(&wait, "wait", time.Hour, "how long to wait until the node can be stopped; 0 returns immediately")
+	cmd.Flags().DurationVar(&wait, "wait", time.Hour,
+		"how long to wait until the node can be stopped; 0 returns immediately")
 	return cmd
 }
 
@@ -89,7 +91,9 @@ const pollInterval = 500 * time.Millisecond
 
 // poll calls check until it returns an empty wait reason, and prints each new reason to standard error. Elections and
 // restarts are normal during a long operation, so retriable errors do not stop it.
-func (d *dial) poll(cmd *cobra.Command, wait time.Duration, check func(context.Context, *admin.Client) (string, error)) error {
+func (d *dial) poll(
+	cmd *cobra.Command, wait time.Duration, check func(context.Context, *admin.Client) (string, error),
+) error {
 	for until, shown := time.Now().Add(wait), ""; ; {
 		waiting, connected := "", false
 		err := d.call(cmd, func(ctx context.Context, c *admin.Client) (err error) {
@@ -98,7 +102,8 @@ func (d *dial) poll(cmd *cobra.Command, wait time.Duration, check func(context.C
 			return err
 		})
 		switch {
-		case err != nil && shown != "" && (!connected || admin.Kind(err) == admin.ErrUnavailable) && cmd.Context().Err() == nil:
+		case err != nil && shown != "" && (!connected || admin.Kind(err) == admin.ErrUnavailable) &&
+			cmd.Context().Err() == nil:
 			waiting = err.Error()
 		case err != nil || waiting == "":
 			return err

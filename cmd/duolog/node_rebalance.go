@@ -60,7 +60,8 @@ func (d *dial) rebalance(cmd *cobra.Command, wait time.Duration) (report *placem
 			return "", err
 		}
 		if len(report.Moves) > 0 {
-			return fmt.Sprintf("%s left; %s", count(len(report.Moves), "move"), cmp.Or(report.Paused, "the next one is starting")), nil
+			return fmt.Sprintf("%s left; %s", count(len(report.Moves), "move"),
+				cmp.Or(report.Paused, "the next one is starting")), nil
 		}
 		return report.Paused, nil
 	})
@@ -85,7 +86,8 @@ func printPlacement(w writer, r *placement.Report) error {
 	}
 	moves := newTable(w, "SHARD", "FROM", "TO", "REASON", "TO COPY")
 	for _, m := range r.Moves {
-		moves.row(cmp.Or(m.Shard, "(new)"), cmp.Or(nodeList(m.From), "-"), nodeList(m.To), m.Reason, mebibytes(float64(m.Bytes)))
+		moves.row(cmp.Or(m.Shard, "(new)"), cmp.Or(nodeList(m.From), "-"), nodeList(m.To), m.Reason,
+			mebibytes(float64(m.Bytes)))
 	}
 	return errors.Join(err, moves.flush())
 }

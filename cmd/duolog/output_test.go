@@ -13,7 +13,9 @@ import (
 )
 
 // hostileNames are client or group names that could break terminal output.
-var hostileNames = []string{"a\nb", "a\tb", "\x1b[2J", "\u009b2J", "caf\xe9", "abc\u202edef", strings.Repeat("語", 10_000), "\r"}
+var hostileNames = []string{
+	"a\nb", "a\tb", "\x1b[2J", "\u009b2J", "caf\xe9", "abc\u202edef", strings.Repeat("語", 10_000), "\r",
+}
 
 // indexControl returns the index of the first terminal control character.
 func indexControl(shown string) int {
@@ -30,21 +32,24 @@ func TestNamesAreEscaped(t *testing.T) {
 		g.Members = []admin.Member{{ID: name, Client: name, Host: "/127.0.0.1"}}
 		g.Offsets = []admin.Progress{{Topic: "orders"}}
 		must.OK(t, writeGroup(&b, g))
-		if lines := strings.Count(b.String(), "\n"); lines != 6 || indexControl(b.String()) >= 0 || len(b.String()) > 5000 {
+		if lines := strings.Count(b.String(), "\n"); lines != 6 || indexControl(b.String()) >= 0 ||
+			len(b.String()) > 5000 {
 			t.Errorf("%.20q makes %d lines: %.300q", name, lines, b.String())
 		}
 		for _, format := range []string{"text", "json"} {
 			b.Reset()
 			log, _ := newLogger(&b, &broker.Options{LogLevel: "info", LogFormat: format})
 			log.Info("a group came", "group", name, "err", errors.New("group "+name+" is odd"))
-			if line := b.String(); strings.Count(line, "\n") != 1 || indexControl(line) >= 0 || len(line) > 3*maxLogged {
+			if line := b.String(); strings.Count(line, "\n") != 1 || indexControl(line) >= 0 ||
+				len(line) > 3*maxLogged {
 				t.Errorf("%.20q in a log of form %s: %.300q", name, format, line)
 			}
 		}
 		b.Reset()
 		must.OK(t, writeJSON(&b, name, ""))
 		var again string
-		if err := json.Unmarshal([]byte(b.String()), &again); err != nil || again != strings.ToValidUTF8(name, "\ufffd") || indexControl(b.String()) >= 0 {
+		if err := json.Unmarshal([]byte(b.String()), &again); err != nil ||
+			again != strings.ToValidUTF8(name, "\ufffd") || indexControl(b.String()) >= 0 {
 			t.Errorf("%.20q as JSON is %.50q and reads %.20q, %v", name, b.String(), again, err)
 		}
 	}

@@ -25,8 +25,10 @@ func TestIdleProcessors(t *testing.T) {
 	} {
 		fs, now := vfs.NewMemory(), time.Unix(0, 0)
 		report := func(idle, waiting, user, system int) {
-			write(t, fs, "/proc/stat", fmt.Sprintf("cpu  5 6 7 %d %d 8 9 0 0 0\ncpu0 5 6 7 1 1 8 9 0 0 0\n", 700+idle, 300+waiting))
-			write(t, fs, "/proc/self/stat", fmt.Sprintf("42 (a (b) c) S 1 1 1 0 -1 4194304 1 0 0 0 %d %d 0 0 20 0 1 0 1 1 1\n", 30+user, 40+system))
+			write(t, fs, "/proc/stat",
+				fmt.Sprintf("cpu  5 6 7 %d %d 8 9 0 0 0\ncpu0 5 6 7 1 1 8 9 0 0 0\n", 700+idle, 300+waiting))
+			write(t, fs, "/proc/self/stat",
+				fmt.Sprintf("42 (a (b) c) S 1 1 1 0 -1 4194304 1 0 0 0 %d %d 0 0 20 0 1 0 1 1 1\n", 30+user, 40+system))
 		}
 		report(0, 0, 0, 0)
 		idle := idleProcessors(fs, func() time.Time { return now })

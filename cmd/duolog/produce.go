@@ -84,7 +84,8 @@ A missing topic is created unless rocketmq.auto.create.topics.enable is false.`,
 	cmd.Flags().StringVarP(&p.key, "key", "k", "", "key of the messages")
 	cmd.Flags().StringVar(&p.tag, "tag", "", "message tag, used by RocketMQ consumers for filtering")
 	cmd.Flags().StringVar(&p.separator, "separator", "", "separator between key and body in each message")
-	cmd.Flags().StringArrayVarP(&p.headers, "header", "H", nil, "Kafka header or RocketMQ property as NAME=VALUE; can be repeated")
+	cmd.Flags().StringArrayVarP(&p.headers, "header", "H", nil,
+		"Kafka header or RocketMQ property as NAME=VALUE; can be repeated")
 	cmd.Flags().DurationVar(&p.delay, "delay", 0, "delivery delay, such as 90s or 2h")
 	cmd.Flags().Int32Var(&p.queue, "partition", -1, "target partition")
 	cmd.Flags().Int32Var(&p.queue, "queue", -1, "alias of --partition, not the broker-local queue id (see --broker)")
@@ -126,7 +127,10 @@ func (s *sender) send(ctx context.Context, body string) error {
 		}
 		key, body = before, after
 	}
-	at, err := s.producer.Send(ctx, &admin.Outgoing{Body: []byte(body), Key: key, Tag: s.tag, Headers: s.properties, Delay: s.delay, Partition: s.queue, Broker: s.broker})
+	at, err := s.producer.Send(ctx, &admin.Outgoing{
+		Body: []byte(body), Key: key, Tag: s.tag, Headers: s.properties, Delay: s.delay, Partition: s.queue,
+		Broker: s.broker,
+	})
 	if err != nil {
 		return err
 	}

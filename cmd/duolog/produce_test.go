@@ -10,11 +10,13 @@ import (
 func TestProduce(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
 	rocket, kafka := cliRunner{t, n.addresses["NAMESRV"]}, cliRunner{t, n.addresses["PLAINTEXT"]}
-	if got := rocket.ok("produce", "orders", "paid", "--key", "order-42", "--tag", "green", "-H", "source=test", "--queue", "2"); got != "orders 2@0\n" {
+	if got := rocket.ok("produce", "orders", "paid", "--key", "order-42", "--tag", "green", "-H", "source=test",
+		"--queue", "2"); got != "orders 2@0\n" {
 		t.Errorf("produce says %q", got)
 	}
 	for _, v := range []cliRunner{rocket, kafka} { // either address works
-		if got := v.ok("get", "orders", "--key", "order-42", "-o", "json"); !strings.Contains(got, `"source": "test"`) || !strings.Contains(got, `"tag": "green"`) {
+		if got := v.ok("get", "orders", "--key", "order-42", "-o",
+			"json"); !strings.Contains(got, `"source": "test"`) || !strings.Contains(got, `"tag": "green"`) {
 			t.Errorf("get says %s", got)
 		}
 	}
@@ -89,10 +91,12 @@ func TestNamesAreCompleted(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
 	v := cliRunner{t, n.addresses["PLAINTEXT"]}
 	v.ok("topic", "create", "orders")
-	if code, stdout, _ := command(t, "__complete", "topic", "describe", "--bootstrap", v.bootstrap, ""); code != 0 || !strings.Contains(stdout, "orders\n") {
+	if code, stdout, _ := command(t, "__complete", "topic", "describe", "--bootstrap", v.bootstrap, ""); code != 0 ||
+		!strings.Contains(stdout, "orders\n") {
 		t.Errorf("topics: %q", stdout)
 	}
-	if code, stdout, _ := command(t, "__complete", "config", "explain", "log.ret"); code != 0 || !strings.Contains(stdout, "log.retention.ms\t") {
+	if code, stdout, _ := command(t, "__complete", "config", "explain", "log.ret"); code != 0 ||
+		!strings.Contains(stdout, "log.retention.ms\t") {
 		t.Errorf("settings: %q", stdout)
 	}
 }

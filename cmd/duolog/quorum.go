@@ -21,17 +21,21 @@ func newQuorum() *cobra.Command {
 	}
 	d := newDial(cmd)
 	add := &cobra.Command{Use: "add NODE", Short: "Promote an observer to voter", Example: "  duolog quorum add 4"}
-	remove := &cobra.Command{Use: "remove NODE", Short: "Demote a voter to observer", Example: "  duolog quorum remove 1"}
+	remove := &cobra.Command{
+		Use: "remove NODE", Short: "Demote a voter to observer", Example: "  duolog quorum remove 1",
+	}
 	cmd.AddCommand(d.quorumStatus(),
-		d.withNode(add, "becomes a voter of the metadata quorum once it has caught up", func(ctx context.Context, c *admin.Client, id int32) error {
-			return c.SetVoter(ctx, id, true)
-		}),
-		d.withNode(remove, "is an observer of the metadata quorum", func(ctx context.Context, c *admin.Client, id int32) error {
-			if err := c.SetVoter(ctx, id, false); err != nil {
-				return err
-			}
-			return awaitDemotion(ctx, c, id)
-		}))
+		d.withNode(add, "becomes a voter of the metadata quorum once it has caught up",
+			func(ctx context.Context, c *admin.Client, id int32) error {
+				return c.SetVoter(ctx, id, true)
+			}),
+		d.withNode(remove, "is an observer of the metadata quorum",
+			func(ctx context.Context, c *admin.Client, id int32) error {
+				if err := c.SetVoter(ctx, id, false); err != nil {
+					return err
+				}
+				return awaitDemotion(ctx, c, id)
+			}))
 	return cmd
 }
 
@@ -43,7 +47,8 @@ func awaitDemotion(ctx context.Context, c *admin.Client, id int32) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("node %d is still a voter; the change remains pending (see duolog quorum status): %w", id, ctx.Err())
+	return fmt.Errorf("node %d is still a voter; the change remains pending (see duolog quorum status): %w", id,
+		ctx.Err())
 }
 
 func (d *dial) quorumStatus() *cobra.Command {
@@ -86,7 +91,8 @@ func nodeNames(nodes []int32, conjunction string) string {
 		return fmt.Sprintf("node %d", nodes[0])
 	}
 	last := len(nodes) - 1
-	return fmt.Sprintf("nodes %s %s %d", strings.Join(strings.Split(numbers(nodes[:last]), ","), ", "), conjunction, nodes[last])
+	return fmt.Sprintf("nodes %s %s %d", strings.Join(strings.Split(numbers(nodes[:last]), ","), ", "), conjunction,
+		nodes[last])
 }
 
 func printQuorum(w writer, q *admin.Quorum) error {

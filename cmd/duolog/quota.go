@@ -37,7 +37,8 @@ func parseEntity(spec string) (map[string]string, error) {
 	for part := range strings.SplitSeq(spec, ",") {
 		kind, name, named := strings.Cut(part, ":")
 		if !named || name == "" || !slices.Contains([]string{"user", "client-id", "ip"}, kind) {
-			return nil, fmt.Errorf("%w: invalid quota entity %q; use user:NAME, client-id:NAME or ip:ADDRESS", errUsage, part)
+			return nil, fmt.Errorf("%w: invalid quota entity %q; use user:NAME, client-id:NAME or ip:ADDRESS", errUsage,
+				part)
 		}
 		if name == "*" {
 			name = ""
@@ -83,7 +84,8 @@ func (d *dial) setQuota() *cobra.Command {
 				if err := c.SetQuota(ctx, q); err != nil {
 					return err
 				}
-				return d.printf(cmd.OutOrStdout(), q, "set quota of %s: %s", text.Escape(args[0]), strings.Join(args[1:], " "))
+				return d.printf(cmd.OutOrStdout(), q, "set quota of %s: %s", text.Escape(args[0]),
+					strings.Join(args[1:], " "))
 			})
 		},
 	}
@@ -145,7 +147,8 @@ func (d *dial) removeQuota() *cobra.Command {
 				if err := c.SetQuota(ctx, admin.Quota{Entity: entity}, gone...); err != nil {
 					return err
 				}
-				return d.printf(cmd.OutOrStdout(), map[string]any{"removed": gone}, "removed quota of %s: %s", text.Escape(args[0]), strings.Join(gone, " "))
+				return d.printf(cmd.OutOrStdout(), map[string]any{"removed": gone}, "removed quota of %s: %s",
+					text.Escape(args[0]), strings.Join(gone, " "))
 			})
 		},
 	}

@@ -7,7 +7,8 @@ func TestQuotaCommands(t *testing.T) {
 	v := cliRunner{t, n.addresses["PLAINTEXT"]}
 	v.ok("quota", "set", "user:alice,client-id:*", "producer_byte_rate=1048576", "request_percentage=12.5")
 	v.ok("quota", "set", "ip:10.0.0.1", "connection_creation_rate=5")
-	if got := fields(v.ok("quota", "list"), "user:alice,client-id:*"); got != "user:alice,client-id:* producer_byte_rate 1048576" {
+	if got := fields(v.ok("quota", "list"),
+		"user:alice,client-id:*"); got != "user:alice,client-id:* producer_byte_rate 1048576" {
 		t.Errorf("%q", got)
 	}
 	v.ok("quota", "remove", "user:alice,client-id:*")

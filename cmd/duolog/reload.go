@@ -26,7 +26,9 @@ type settingsFile struct {
 }
 
 // openSettingsFile reads the file, unless name is empty.
-func openSettingsFile(name string, load func(name string, text []byte) (broker.Options, error)) (f *settingsFile, err error) {
+func openSettingsFile(
+	name string, load func(name string, text []byte) (broker.Options, error),
+) (f *settingsFile, err error) {
 	f = &settingsFile{name: name, load: load}
 	if name != "" {
 		f.text, f.regular, err = readSettingsFile(name)
@@ -49,7 +51,8 @@ func (f *settingsFile) follow(ctx context.Context, log *slog.Logger, node *broke
 		case err != nil:
 			log.Error("configuration reload failed; keeping the previous settings", "file", f.name, "err", err)
 		case len(later) > 0:
-			log.Warn("configuration reloaded; some settings require a restart", "file", f.name, "restart_required", strings.Join(later, ", "))
+			log.Warn("configuration reloaded; some settings require a restart", "file", f.name, "restart_required",
+				strings.Join(later, ", "))
 		default:
 			log.Info("configuration reloaded", "file", f.name)
 		}

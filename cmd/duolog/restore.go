@@ -55,8 +55,9 @@ BACKUP is a backup made by duolog backup, or the parent directory, in which case
 is verified. The node that starts on the data directory forms a single-node cluster with all topics, records, groups
 and settings, regardless of the size of the original cluster. More nodes can then join with empty directories and
 receive replicas.`,
-		Example: "  duolog restore /backups/orders --data-dir /var/lib/duolog\n  duolog start --data-dir /var/lib/duolog",
-		Args:    exactly("a backup"),
+		Example: "  duolog restore /backups/orders --data-dir /var/lib/duolog\n  duolog start --data-dir " +
+			"/var/lib/duolog",
+		Args: exactly("a backup"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if r.node < 0 {
 				return fmt.Errorf("%w: --node-id is %d, must not be negative", errUsage, r.node)
@@ -66,13 +67,16 @@ receive replicas.`,
 			if err != nil {
 				return err
 			}
-			return r.printf(cmd.OutOrStdout(), done, "%s: restored %s of cluster %s as of %s\nstart the node: duolog start --data-dir %[1]s --node-id %[5]d",
-				text.Escape(done.Directory), size(done.Bytes), text.Escape(done.Cluster), done.Time.Local().Format(time.DateTime), done.Node)
+			return r.printf(cmd.OutOrStdout(), done,
+				"%s: restored %s of cluster %s as of %s\nstart the node: duolog start --data-dir %[1]s --node-id %[5]d",
+				text.Escape(done.Directory), size(done.Bytes), text.Escape(done.Cluster), done.Time.Local().
+					Format(time.DateTime), done.Node)
 		},
 	}
 	cmd.Flags().StringVar(&r.dataDir, "data-dir", "data", "data directory to create; must be empty")
 	cmd.Flags().Int32Var(&r.node, "node-id", 1, "id of the node that will use the directory")
-	cmd.Flags().StringVar(&r.clusterID, "cluster-id", "", "new cluster id, for use if the original cluster is still running (default: unchanged)")
+	cmd.Flags().StringVar(&r.clusterID, "cluster-id", "",
+		"new cluster id, for use if the original cluster is still running (default: unchanged)")
 	cmd.Flags().StringVarP(&r.output, "output", "o", "text", "text or json")
 	return cmd
 }
@@ -95,7 +99,8 @@ func (r *restore) make() (*restoreResult, error) {
 		done.Bytes += l.bytes()
 	}
 	if free, _, err := r.fs.Space(r.dataDir); err == nil && free < uint64(done.Bytes) {
-		return nil, fmt.Errorf("%s has %s free, but the backup needs %s: %w", r.dataDir, size(int64(free)), size(done.Bytes), vfs.ErrNoSpace)
+		return nil, fmt.Errorf("%s has %s free, but the backup needs %s: %w", r.dataDir, size(int64(free)),
+			size(done.Bytes), vfs.ErrNoSpace)
 	}
 	metadata, shards, err := planRestore(r.fs, r.from, &manifest, restoreTarget{r.dataDir, r.node, r.clusterID})
 	if err != nil {
@@ -107,7 +112,8 @@ func (r *restore) make() (*restoreResult, error) {
 			return nil, err
 		}
 		config := raftlog.Config{
-			FS: r.fs, Dir: path.Join(r.dataDir, name), UID: s.UID, Replica: s.Replica, Logger: slog.New(slog.DiscardHandler),
+			FS: r.fs, Dir: path.Join(r.dataDir, name), UID: s.UID, Replica: s.Replica,
+			Logger: slog.New(slog.DiscardHandler),
 		}
 		if err := raftlog.Restore(config, s.Term); err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
@@ -135,7 +141,9 @@ type restoreShard struct {
 
 // planRestore reads a backup's metadata and finds the log of every shard. It writes nothing, so duolog backup uses it
 // as a final check.
-func planRestore(fs vfs.FS, from string, manifest *backupManifest, to restoreTarget) (*kraft.Restoration, []restoreShard, error) {
+func planRestore(
+	fs vfs.FS, from string, manifest *backupManifest, to restoreTarget,
+) (*kraft.Restoration, []restoreShard, error) {
 	metadata := &kraft.Restoration{
 		FS: fs, From: path.Join(from, kraft.MetadataDir), Dir: to.dataDir, Node: image.NodeID(to.node),
 		ClusterID: to.clusterID, Rand: rand.Reader,
@@ -196,7 +204,8 @@ func (r *restore) claim() error {
 	if err := vfs.WriteFile(r.fs, path.Join(r.dataDir, restoringFile), []byte("from "+r.from+"\n")); err != nil {
 		return err
 	}
-	return errors.Join(r.fs.RemoveAll(path.Join(r.dataDir, kraft.ShardsDir)), r.fs.RemoveAll(path.Join(r.dataDir, kraft.MetadataDir)))
+	return errors.Join(r.fs.RemoveAll(path.Join(r.dataDir, kraft.ShardsDir)),
+		r.fs.RemoveAll(path.Join(r.dataDir, kraft.MetadataDir)))
 }
 
 // copyLog copies a log's files and verifies them against the manifest.
@@ -220,7 +229,9 @@ func (r *restore) copyLog(l *backupLog) error {
 			return err
 		})
 		if err == nil && (at != f.Bytes || sum != f.CRC) {
-			err = fmt.Errorf("%s is corrupt: %d bytes with checksum %08x, expected %d bytes with checksum %08x; use an older backup", from, at, sum, f.Bytes, f.CRC)
+			err = fmt.Errorf(
+				"%s is corrupt: %d bytes with checksum %08x, expected %d bytes with checksum %08x; use an older backup",
+				from, at, sum, f.Bytes, f.CRC)
 		}
 		if err == nil {
 			err = file.Sync()

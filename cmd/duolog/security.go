@@ -45,7 +45,8 @@ func (s *securityFlags) security() (*admin.Security, error) {
 	case s.passwordFile == "":
 		return nil, fmt.Errorf("%w: --login requires --login-password-file FILE", errUsage)
 	case !slices.Contains(admin.Mechanisms(), security.Mechanism):
-		return nil, fmt.Errorf("%w: invalid --login-mechanism %q; use one of %s", errUsage, s.mechanism, strings.Join(admin.Mechanisms(), ", "))
+		return nil, fmt.Errorf("%w: invalid --login-mechanism %q; use one of %s", errUsage, s.mechanism,
+			strings.Join(admin.Mechanisms(), ", "))
 	case s.password == "":
 		var err error
 		if s.password, err = readPassword(strings.NewReader(""), "--login-password-file", s.passwordFile); err != nil {
@@ -96,7 +97,9 @@ func (d *dial) dialer() (rocketclient.Dialer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return func(ctx context.Context, address string) (net.Conn, error) { return security.Dial(ctx, "tcp", address) }, nil
+	return func(ctx context.Context, address string) (net.Conn, error) {
+		return security.Dial(ctx, "tcp", address)
+	}, nil
 }
 
 // toolsDialer returns a dialer that authenticates on Kafka listeners, for RocketMQ requests sent over them.
@@ -120,12 +123,15 @@ func (d *dial) rocketMQAt(ctx context.Context, address string) (*rocketclient.Cl
 }
 
 // dialRocketMQ dials with the credentials of --login, if set.
-func (d *dial) dialRocketMQ(ctx context.Context, dialer rocketclient.Dialer, address string) (*rocketclient.Client, error) {
+func (d *dial) dialRocketMQ(
+	ctx context.Context, dialer rocketclient.Dialer, address string,
+) (*rocketclient.Client, error) {
 	security, err := d.security()
 	if err != nil {
 		return nil, err
 	}
-	return rocketclient.DialAs(ctx, dialer, rocketclient.Identity{AccessKey: security.User, Secret: security.Password}, address)
+	return rocketclient.DialAs(ctx, dialer, rocketclient.Identity{AccessKey: security.User, Secret: security.Password},
+		address)
 }
 
 // speaksTLS returns an error if the listener at address requires TLS and no TLS flag is set.
@@ -139,7 +145,11 @@ func (d *dial) speaksTLS(ctx context.Context, address string) error {
 
 // webClient performs health checks. It skips certificate verification: the node's identity does not matter here, and
 // certificates rarely cover the dialed address.
-var webClient = &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
+var webClient = &http.Client{
+	Transport: &http.Transport{
+		Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
+	},
+}
 
 // webAddress returns the URL for an HTTP address, which may already be a URL.
 func webAddress(address string) string {

@@ -74,7 +74,8 @@ func readEnvironment(environ []string) ([]broker.GivenSetting, error) {
 			}
 			if isGiven(name, value) {
 				given = append(given, broker.GivenSetting{
-					Name: name, Value: value, Source: "environment variable " + variable, Fallback: prefix == fallbackPrefix,
+					Name: name, Value: value, Source: "environment variable " + variable,
+					Fallback: prefix == fallbackPrefix,
 				})
 			}
 			break
@@ -134,7 +135,8 @@ var (
 )
 
 func isLink(variable, value string) bool {
-	if address := linkAddress.FindStringSubmatch(variable); address != nil && (address[1] != "" || linkURL.MatchString(value)) {
+	if address := linkAddress.FindStringSubmatch(variable); address != nil &&
+		(address[1] != "" || linkURL.MatchString(value)) {
 		return true
 	}
 	return linkHost.MatchString(variable) || linkPort.MatchString(variable) || strings.Contains(variable, "_ENV_") ||

@@ -67,7 +67,8 @@ func parseSettings(name string, file []byte) ([]properties.Property, error) {
 	v := viper.NewWithOptions(viper.KeyDelimiter("\x00"), viper.WithDecoderRegistry(decoders{viper.NewCodecRegistry()}))
 	v.SetConfigType(form)
 	if err := v.ReadConfig(strings.NewReader(text)); err != nil {
-		return nil, fmt.Errorf("%s: cannot parse as %s: %s", name, strings.ToUpper(form), strings.ReplaceAll(unwrapped(err).Error(), "\n", " "))
+		return nil, fmt.Errorf("%s: cannot parse as %s: %s", name, strings.ToUpper(form),
+			strings.ReplaceAll(unwrapped(err).Error(), "\n", " "))
 	}
 	all, err := flatten("", v.AllSettings())
 	if err != nil {
@@ -157,7 +158,8 @@ func decodeYAML(file []byte, into map[string]any) error {
 			return nil
 		}
 		if tab := tabbed.FindIndex(file); tab != nil {
-			return fmt.Errorf("line %d starts with a tab; YAML must be indented with spaces", 1+bytes.Count(file[:tab[0]], []byte("\n")))
+			return fmt.Errorf("line %d starts with a tab; YAML must be indented with spaces",
+				1+bytes.Count(file[:tab[0]], []byte("\n")))
 		}
 		return err
 	}

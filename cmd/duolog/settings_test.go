@@ -23,12 +23,14 @@ func TestConfigCommands(t *testing.T) {
 	n := startNode(t, "--data-dir", dir, "--listeners", freePorts, "--config", file)
 	v := cliRunner{t, n.addresses["PLAINTEXT"]}
 	reported := v.ok("config", "explain", "defaultTopicQueueNums")
-	for _, part := range []string{"num.partitions\n", "default number of partitions", "1 to 100000", "immediately", file + " (line 2)"} {
+	for _, part := range []string{"num.partitions\n", "default number of partitions", "1 to 100000", "immediately",
+		file + " (line 2)"} {
 		if !strings.Contains(reported, part) {
 			t.Errorf("explained without %q:\n%s", part, reported)
 		}
 	}
-	if got := fields(v.ok("config", "set", "num.partitions=7", "fileReservedTime=2"), "log.retention.ms"); got != "log.retention.ms 7200000 node, while it runs 604800000" {
+	if got := fields(v.ok("config", "set", "num.partitions=7", "fileReservedTime=2"),
+		"log.retention.ms"); got != "log.retention.ms 7200000 node, while it runs 604800000" {
 		t.Errorf("set: %s", got)
 	}
 	n.stop()
@@ -39,14 +41,16 @@ func TestConfigCommands(t *testing.T) {
 		t.Errorf("after a restart a topic is %s", got)
 	}
 	var e explanation
-	if err := json.Unmarshal([]byte(v.ok("config", "explain", "num.partitions", "-o", "json")), &e); err != nil || *e.Value != "7" ||
+	if err := json.Unmarshal([]byte(v.ok("config", "explain", "num.partitions", "-o", "json")), &e); err != nil ||
+		*e.Value != "7" ||
 		!strings.Contains(e.SetBy, "administrator") || e.Default != "1" {
 		t.Errorf("%+v, %v", e, err)
 	}
 	if got := fields(v.ok("config", "unset", "num.partitions"), "num.partitions"); got != "num.partitions 6 node 1" {
 		t.Errorf("unset: %s", got)
 	}
-	if got := fields(v.ok("config", "set", "--all-nodes", "group.max.size=9"), "group.max.size"); got != "group.max.size 9 all nodes 2147483647" {
+	if got := fields(v.ok("config", "set", "--all-nodes", "group.max.size=9"),
+		"group.max.size"); got != "group.max.size 9 all nodes 2147483647" {
 		t.Errorf("set on all nodes: %s", got)
 	}
 	v.fails(1, "is a static setting", "config", "set", "data.dir=elsewhere")
@@ -59,10 +63,12 @@ func TestConfigCommands(t *testing.T) {
 // TestDynamicLogSettings changes the settings for the commitlog, for logging, and for the RocketMQ cluster name.
 func TestDynamicLogSettings(t *testing.T) {
 	dir := t.TempDir()
-	n := startNode(t, "--data-dir", dir, "--listeners", freePorts, "--message-max-bytes", "1000000", "--log-segment-bytes", "5000000")
+	n := startNode(t, "--data-dir", dir, "--listeners", freePorts, "--message-max-bytes", "1000000",
+		"--log-segment-bytes", "5000000")
 	v := cliRunner{t, n.addresses["PLAINTEXT"]}
 	v.ok("topic", "create", "orders")
-	v.ok("config", "set", "log.segment.bytes=7000000", "flush=async", "cluster.name=shop", "log.format=json", "log.level=info")
+	v.ok("config", "set", "log.segment.bytes=7000000", "flush=async", "cluster.name=shop", "log.format=json",
+		"log.level=info")
 	if route := rocketRoute(t, n.addresses["NAMESRV"], "orders"); !strings.Contains(route, `"cluster":"shop"`) {
 		t.Errorf("a RocketMQ client is told %s", route)
 	}
@@ -74,7 +80,8 @@ func TestDynamicLogSettings(t *testing.T) {
 	must.OK(t, err)
 	defer client.Close()
 	for range 14 {
-		must.OK(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: make([]byte, 900_000)}).FirstErr())
+		must.OK(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: make([]byte, 900_000)}).
+			FirstErr())
 	}
 	if got := v.ok("config", "set", "flush=sync"); !strings.Contains(got, "sync") {
 		t.Errorf("set: %s", got)
@@ -124,7 +131,8 @@ func TestAdvertisedListenersChange(t *testing.T) {
 	if got := kafkaAddress(t, n.addresses["PLAINTEXT"]); got != n.addresses["PLAINTEXT"] {
 		t.Errorf("a Kafka client is told %s", got)
 	}
-	writeFile(t, file, "listeners="+freePorts+"\nadvertised.listeners=PLAINTEXT://file.example:1\nbrokerIP1=rocket.example\n")
+	writeFile(t, file,
+		"listeners="+freePorts+"\nadvertised.listeners=PLAINTEXT://file.example:1\nbrokerIP1=rocket.example\n")
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	for kafkaAddress(t, n.addresses["PLAINTEXT"]) != "file.example:1" {
@@ -150,13 +158,16 @@ func TestUpdateBrokerConfig(t *testing.T) {
 	if response := update("fileReservedTime=3\ndefaultTopicQueueNums=9\n"); response.Code != 0 {
 		t.Fatalf("%+v", response)
 	}
-	if got := fields(v.ok("config", "get", "log.retention.ms"), "log.retention.ms"); got != "log.retention.ms 10800000 node, while it runs 604800000" {
+	if got := fields(v.ok("config", "get", "log.retention.ms"),
+		"log.retention.ms"); got != "log.retention.ms 10800000 node, while it runs 604800000" {
 		t.Error(got)
 	}
-	if response := update("defaultTopicQueueNums=3\nlistenPort=1"); response.Code == 0 || !strings.Contains(response.Remark, "is a static setting") {
+	if response := update("defaultTopicQueueNums=3\nlistenPort=1"); response.Code == 0 ||
+		!strings.Contains(response.Remark, "is a static setting") {
 		t.Errorf("%+v", response)
 	}
-	if got := fields(v.ok("config", "get", "num.partitions"), "num.partitions"); !strings.HasPrefix(got, "num.partitions 9 ") {
+	if got := fields(v.ok("config", "get", "num.partitions"), "num.partitions"); !strings.HasPrefix(got,
+		"num.partitions 9 ") {
 		t.Errorf("after a refusal: %s", got)
 	}
 }

@@ -40,9 +40,10 @@ sources. duolog config explain KEY describes a setting.`,
 				return errors.Join(err, writeAllSettings(cmd))
 			}
 			began := time.Now()
-			file, err := openSettingsFile(cmp.Or(cmd.Flag("config").Value.String(), mountedFile(os.Environ())), func(name string, text []byte) (broker.Options, error) {
-				return loadOptions(name, text, cmd.Flags(), os.Environ())
-			})
+			file, err := openSettingsFile(cmp.Or(cmd.Flag("config").Value.String(), mountedFile(os.Environ())),
+				func(name string, text []byte) (broker.Options, error) {
+					return loadOptions(name, text, cmd.Flags(), os.Environ())
+				})
 			if err != nil {
 				return err
 			}
@@ -115,7 +116,8 @@ func announce(w writer, node *broker.Broker, took time.Duration) error {
 	if url := node.ConsoleURL(); url != "" {
 		fmt.Fprintln(w, "console", url)
 	}
-	fmt.Fprintf(w, "duolog %s, node %d of cluster %s, data in %s\n", version, node.NodeID(), node.ClusterID(), node.DataDir())
+	fmt.Fprintf(w, "duolog %s, node %d of cluster %s, data in %s\n", version, node.NodeID(), node.ClusterID(),
+		node.DataDir())
 	table := newTable(w, "LISTENER", "PROTOCOL", "BOUND", "ADVERTISED")
 	ready, vip := fmt.Sprintf("ready in %d ms", took.Milliseconds()), node.VIPAddresses()
 	for _, a := range node.Addresses() {
@@ -167,9 +169,11 @@ func printExamples(w writer, addresses []broker.Address) {
 				os.Args[0]+" topic create hello --partitions 4 --bootstrap "+a.Advertised,
 				// kcat's default partitioner would choose a different partition for the key than Java clients and
 				// duolog produce.
-				fmt.Sprintf("echo 'order-42:paid' | kcat -b %s -P -t hello -K: -X partitioner=murmur2_random", a.Advertised))
+				fmt.Sprintf("echo 'order-42:paid' | kcat -b %s -P -t hello -K: -X partitioner=murmur2_random",
+					a.Advertised))
 		case broker.NameServer:
-			hints = append(hints, fmt.Sprintf("a RocketMQ client with the name server address %s, subscribed to hello", a.Advertised))
+			hints = append(hints,
+				fmt.Sprintf("a RocketMQ client with the name server address %s, subscribed to hello", a.Advertised))
 		case broker.HTTP:
 			hints = append(hints, fmt.Sprintf("curl http://%s/metrics", a.Advertised))
 		}

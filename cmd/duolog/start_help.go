@@ -32,7 +32,8 @@ func setStartHelp(cmd *cobra.Command) {
 	cmd.Flags().Bool("help-all", false, "list every setting")
 	cmd.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
 		out, name := cmd.OutOrStdout(), cmd.CommandPath()
-		fmt.Fprintf(out, "%s.\n\nUsage:\n  %s\n  %s --config server.properties\n\nCommon settings:\n", cmd.Short, cmd.UseLine(), name)
+		fmt.Fprintf(out, "%s.\n\nUsage:\n  %s\n  %s --config server.properties\n\nCommon settings:\n", cmd.Short,
+			cmd.UseLine(), name)
 		table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 		for _, s := range commonSettings {
 			f, words := cmd.Flags().Lookup(s.flag), s.words
@@ -44,7 +45,8 @@ func setStartHelp(cmd *cobra.Command) {
 		_ = table.Flush()
 		all := 0
 		cmd.Flags().VisitAll(func(*pflag.Flag) { all++ })
-		fmt.Fprintf(out, "\nIn a configuration file: listeners=…; as a variable: DUOLOG_LISTENERS=…\n%s --help-all lists all %d; duolog config explain KEY describes one.\n", name, all)
+		fmt.Fprintf(out, "\nIn a configuration file: listeners=…; as a variable: DUOLOG_LISTENERS=…\n%s --help-all "+
+			"lists all %d; duolog config explain KEY describes one.\n", name, all)
 	})
 }
 

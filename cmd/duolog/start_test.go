@@ -96,7 +96,8 @@ func command(t *testing.T, args ...string) (code int, stdout, stderr string) {
 }
 
 func TestStartPrintsAddresses(t *testing.T) {
-	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts, "--advertised-listeners", "PLAINTEXT://broker.example:19092")
+	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts, "--advertised-listeners",
+		"PLAINTEXT://broker.example:19092")
 	if len(n.addresses) != 4 {
 		t.Errorf("the ready line names %v", n.addresses)
 	}
@@ -104,12 +105,14 @@ func TestStartPrintsAddresses(t *testing.T) {
 	if first := "console http://" + n.addresses["HTTP"] + "/\n"; !strings.HasPrefix(table, first) {
 		t.Errorf("the output does not begin with %q:\n%s", first, table)
 	}
-	for _, part := range []string{"LISTENER", "broker.example:19092", n.addresses["ROCKETMQ"], "RocketMQ (routes)", "-K: -X partitioner=murmur2_random\n"} {
+	for _, part := range []string{"LISTENER", "broker.example:19092", n.addresses["ROCKETMQ"], "RocketMQ (routes)",
+		"-K: -X partitioner=murmur2_random\n"} {
 		if !strings.Contains(table, part) {
 			t.Errorf("the table lacks %q:\n%s", part, table)
 		}
 	}
-	for path, want := range map[string]string{"/": "<html", "/api/v1/topics": `"total":0`, "/healthz": "ok", "/readyz": "ready", "/metrics": `duolog_log_leader{log="metadata"} 1`} {
+	for path, want := range map[string]string{"/": "<html", "/api/v1/topics": `"total":0`, "/healthz": "ok",
+		"/readyz": "ready", "/metrics": `duolog_log_leader{log="metadata"} 1`} {
 		if got := get(t, "http://"+n.addresses["HTTP"]+path); !strings.Contains(got, want) {
 			t.Errorf("%s answers %q", path, got)
 		}
@@ -205,10 +208,16 @@ func TestStartFailure(t *testing.T) {
 		want string
 	}{
 		{"locked", []string{"--data-dir", running, "--listeners", freePorts}, "in use"},
-		{"port in use", []string{"--data-dir", t.TempDir(), "--listeners", "PLAINTEXT://" + n.addresses["PLAINTEXT"]}, "in use by another program"},
+		{
+			"port in use", []string{"--data-dir", t.TempDir(), "--listeners",
+				"PLAINTEXT://" + n.addresses["PLAINTEXT"]}, "in use by another program",
+		},
 		{"no such address", []string{"--data-dir", t.TempDir(), "--listeners", "PLAINTEXT://192.0.2.1:0"}, "PLAINTEXT"},
 		{"unwritable", []string{"--data-dir", filepath.Join(file, "data"), "--listeners", freePorts}, file},
-		{"another cluster's", []string{"--data-dir", other, "--listeners", freePorts, "--cluster-id", "mine"}, `cluster.id is "mine"`},
+		{
+			"another cluster's", []string{"--data-dir", other, "--listeners", freePorts, "--cluster-id", "mine"},
+			`cluster.id is "mine"`,
+		},
 		{"another node's", []string{"--data-dir", other, "--listeners", freePorts, "--node-id", "7"}, "node.id is 7"},
 		{"shards of another cluster", []string{"--data-dir", mixed, "--listeners", freePorts}, "shard"},
 		{"unknown setting", []string{"--data-dir", t.TempDir(), "--listners", freePorts}, "unknown flag"},
@@ -253,7 +262,8 @@ func TestSignalDuringStart(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	var stdout, stderr bytes.Buffer
-	if code := run(ctx, []string{"start", "--log-level=error", "--data-dir", t.TempDir(), "--listeners", freePorts}, &stdout, &stderr); code != 0 {
+	if code := run(ctx, []string{"start", "--log-level=error", "--data-dir", t.TempDir(), "--listeners", freePorts},
+		&stdout, &stderr); code != 0 {
 		t.Errorf("code %d, %q", code, stderr.String())
 	}
 }

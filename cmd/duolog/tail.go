@@ -39,7 +39,9 @@ func newTail() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "tail TOPIC",
 		Short: "Show a topic's latest messages and follow new ones",
-		Long:  "Show a topic's latest messages, of either protocol, and follow new ones until interrupted. Each line has\npartition@offset, the store time, the keys, the tag and the body. The command does not join a consumer group.",
+		Long: "Show a topic's latest messages, of either protocol, and follow new ones until interrupted. Each line " +
+			"has\npartition@offset, the store time, the keys, the tag and the body. The command does not join a " +
+			"consumer group.",
 		Example: "  duolog tail orders\n  duolog tail orders --tag paid -n 100 --follow=false -o json\n" +
 			"  duolog tail orders --filter \"region = 'eu' AND amount > 100\"",
 		Args: exactly("a topic name"),
@@ -62,7 +64,8 @@ func newTail() *cobra.Command {
 	}
 	t.flags(cmd)
 	cmd.Flags().StringVar(&t.tag, "tag", "*", "only messages with this tag; combine tags as 'a || b'")
-	cmd.Flags().StringVar(&t.filter, "filter", "", "only messages whose properties, or a Kafka record's headers, match an SQL92 expression")
+	cmd.Flags().StringVar(&t.filter, "filter", "",
+		"only messages whose properties, or a Kafka record's headers, match an SQL92 expression")
 	cmd.MarkFlagsMutuallyExclusive("tag", "filter")
 	cmd.Flags().IntVarP(&t.records, "records", "n", 10, "number of existing messages to show")
 	cmd.Flags().BoolVarP(&t.follow, "follow", "f", true, "follow new messages")
@@ -112,9 +115,11 @@ func (t *tailer) followAll(ctx context.Context, c *client.Client, queues []clien
 
 func (t *tailer) followOne(ctx context.Context, c *client.Client, q client.Queue, at int64) error {
 	for {
-		page, err := c.Pull(ctx, q, client.PullOptions{Offset: at, Max: tailPage, Tag: t.tag, SQL: t.filter, Wait: tailWait})
+		page, err := c.Pull(ctx, q,
+			client.PullOptions{Offset: at, Max: tailPage, Tag: t.tag, SQL: t.filter, Wait: tailWait})
 		var rejection *client.ResponseError
-		if errors.As(err, &rejection) && rejection.Code != remoting.SubscriptionParseFailed { // leadership may be changing
+		if errors.As(err, &rejection) && rejection.Code != remoting.SubscriptionParseFailed {
+			// leadership may be changing
 			select {
 			case <-ctx.Done():
 				return ctx.Err()
@@ -141,6 +146,7 @@ func (t *tailer) write(m client.Message) error {
 	if t.output == "json" {
 		return writeJSON(t.out, admin.Show(m), "")
 	}
-	_, err := fmt.Fprintf(t.out, "%-8s %s%s   %s\n", m.Location(), timestamp(m.Stored), keysAndTag(&m), text.Printable(string(m.Body)))
+	_, err := fmt.Fprintf(t.out, "%-8s %s%s   %s\n", m.Location(), timestamp(m.Stored), keysAndTag(&m),
+		text.Printable(string(m.Body)))
 	return err
 }

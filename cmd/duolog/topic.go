@@ -42,9 +42,12 @@ names, except RocketMQ's message.type: NORMAL, FIFO, DELAY, TRANSACTION or MIXED
 	}
 	d := newDial(cmd)
 	cmd.AddCommand(d.create(), d.list())
-	remove := &cobra.Command{Use: "delete NAME", Short: "Delete a topic and its records", Example: "  duolog topic delete orders"}
+	remove := &cobra.Command{
+		Use: "delete NAME", Short: "Delete a topic and its records", Example: "  duolog topic delete orders",
+	}
 	for _, sub := range []*cobra.Command{
-		d.describe(), d.alter(), d.topicConfig(), d.purgeTopic(), d.withTopic(remove, "deleted", (*admin.Client).DeleteTopic),
+		d.describe(), d.alter(), d.topicConfig(), d.purgeTopic(),
+		d.withTopic(remove, "deleted", (*admin.Client).DeleteTopic),
 	} {
 		cmd.AddCommand(d.withCompletion(sub, topicNames))
 	}
@@ -54,7 +57,8 @@ names, except RocketMQ's message.type: NORMAL, FIFO, DELAY, TRANSACTION or MIXED
 // newDial adds the flags shared by a command's subcommands.
 func newDial(cmd *cobra.Command) *dial {
 	d := &dial{}
-	cmd.PersistentFlags().StringVarP(&d.bootstrap, "bootstrap", "b", "127.0.0.1:9092", "Kafka or RocketMQ address of any node, or a list: a:9092,b:9092")
+	cmd.PersistentFlags().StringVarP(&d.bootstrap, "bootstrap", "b", "127.0.0.1:9092",
+		"Kafka or RocketMQ address of any node, or a list: a:9092,b:9092")
 	cmd.PersistentFlags().StringVarP(&d.output, "output", "o", "text", "text or json")
 	d.addSecurity(cmd.PersistentFlags())
 	return d
@@ -110,12 +114,15 @@ func (d *dial) create() *cobra.Command {
 				if err != nil {
 					return fmt.Errorf("topic %q was created, but cannot be described: %w", t.Name, err)
 				}
-				return d.printf(cmd.OutOrStdout(), topic, "created %s, %s", topic.Name, count(len(topic.Partitions), "partition"))
+				return d.printf(cmd.OutOrStdout(), topic, "created %s, %s", topic.Name,
+					count(len(topic.Partitions), "partition"))
 			})
 		},
 	}
-	cmd.Flags().Int32Var(&t.Partitions, "partitions", 0, "number of partitions; alias --queues (default: the node's num.partitions, 1 unless set)")
-	cmd.Flags().StringArrayVar(&configs, "config", nil, "topic config as KEY=VALUE, such as retention.ms or max.message.bytes; can be repeated")
+	cmd.Flags().Int32Var(&t.Partitions, "partitions",
+		0, "number of partitions; alias --queues (default: the node's num.partitions, 1 unless set)")
+	cmd.Flags().StringArrayVar(&configs, "config", nil,
+		"topic config as KEY=VALUE, such as retention.ms or max.message.bytes; can be repeated")
 	return cmd
 }
 
@@ -159,7 +166,8 @@ func (d *dial) describe() *cobra.Command {
 				}
 				return d.print(cmd.OutOrStdout(), topic, func(w writer) error {
 					fmt.Fprintf(w, "%s   id %s\n", topic.Name, topic.ID)
-					table := newTable(w, "PARTITION", "LEADER", "EPOCH", "REPLICAS", "START", "END", "RECORDS", "IN SYNC")
+					table := newTable(w, "PARTITION", "LEADER", "EPOCH", "REPLICAS", "START", "END", "RECORDS",
+						"IN SYNC")
 					var closed []int32
 					for _, p := range topic.Partitions {
 						start, end, records := any(p.Start), any(p.End), any(p.End-p.Start)
@@ -169,7 +177,8 @@ func (d *dial) describe() *cobra.Command {
 						if p.Compaction != nil || topic.Name == image.OffsetsTopic { // offsets have gaps
 							records = "-"
 						}
-						table.row(p.Number, p.Leader, p.LeaderEpoch, numbers(p.Replicas), start, end, records, numbers(p.InSync))
+						table.row(p.Number, p.Leader, p.LeaderEpoch, numbers(p.Replicas), start, end, records,
+							numbers(p.InSync))
 						if !p.Writable() {
 							closed = append(closed, p.Number)
 						}
@@ -181,7 +190,8 @@ func (d *dial) describe() *cobra.Command {
 						return err
 					}
 					if len(closed) > 0 {
-						fmt.Fprintf(w, "%s of %d unavailable for writes: a majority of replicas is unreachable (see duolog doctor)\n", count(len(closed), "partition"), len(topic.Partitions))
+						fmt.Fprintf(w, "%s of %d unavailable for writes: a majority of replicas is unreachable (see "+
+							"duolog doctor)\n", count(len(closed), "partition"), len(topic.Partitions))
 					}
 					if topic.Lacks != "" {
 						fmt.Fprintf(w, "some offsets are unavailable: %s\n", text.Escape(topic.Lacks))
@@ -211,7 +221,8 @@ func showCompactions(w writer, partitions []admin.Partition) error {
 			last = time.UnixMilli(c.LastRound).Format(time.DateTime)
 		}
 		if table.row(p.Number, c.Until, c.BytesBefore, c.BytesAfter, c.Dirty, last); c.Failed != "" {
-			failed = append(failed, fmt.Sprintf("compaction of partition %d failed: %s", p.Number, text.Escape(c.Failed)))
+			failed = append(failed,
+				fmt.Sprintf("compaction of partition %d failed: %s", p.Number, text.Escape(c.Failed)))
 		}
 	}
 	err := table.flush()
@@ -234,7 +245,9 @@ func (d *dial) purgeTopic() *cobra.Command {
 }
 
 // withTopic completes cmd as a command that runs do on one topic and then prints done.
-func (d *dial) withTopic(cmd *cobra.Command, done string, do func(*admin.Client, context.Context, string) error) *cobra.Command {
+func (d *dial) withTopic(
+	cmd *cobra.Command, done string, do func(*admin.Client, context.Context, string) error,
+) *cobra.Command {
 	cmd.Args = exactly("a topic name")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return d.call(cmd, func(ctx context.Context, c *admin.Client) error {

@@ -38,12 +38,15 @@ func (d *dial) alter() *cobra.Command {
 	return cmd
 }
 
-func (d *dial) alterTopic(ctx context.Context, w writer, c *admin.Client, name string, partitions int32, changes []admin.ConfigChange) error {
+func (d *dial) alterTopic(
+	ctx context.Context, w writer, c *admin.Client, name string, partitions int32, changes []admin.ConfigChange,
+) error {
 	topic, err := c.ChangeTopic(ctx, name, partitions, changes)
 	if err != nil {
 		return explain(ctx, c, name, err)
 	}
-	return d.printf(w, topic, "altered %s: %s, %s changed", name, count(len(topic.Partitions), "partition"), count(len(changes), "config"))
+	return d.printf(w, topic, "altered %s: %s, %s changed", name, count(len(topic.Partitions), "partition"),
+		count(len(changes), "config"))
 }
 
 func (d *dial) topicConfig() *cobra.Command {

@@ -48,12 +48,15 @@ with tracing enabled add send and consume durations. Exit status 1 means that no
 			if err != nil {
 				return err
 			}
-			return t.print(cmd.OutOrStdout(), admin.ShowTraces(traces), func(w writer) error { return writeTraces(w, traces) })
+			return t.print(cmd.OutOrStdout(), admin.ShowTraces(traces), func(w writer) error {
+				return writeTraces(w, traces)
+			})
 		},
 	}
 	t.flags(cmd)
 	cmd.Flags().StringVar(&t.options.Topic, "topic", "", "search only this topic")
-	cmd.Flags().StringVar(&t.options.TraceTopic, "trace-topic", "RMQ_SYS_TRACE_TOPIC", "topic to which RocketMQ clients write traces")
+	cmd.Flags().StringVar(&t.options.TraceTopic, "trace-topic", "RMQ_SYS_TRACE_TOPIC",
+		"topic to which RocketMQ clients write traces")
 	cmd.Flags().IntVar(&t.options.Max, "limit", 10, "maximum number of messages, newest first")
 	return cmd
 }
@@ -66,7 +69,8 @@ func writeTraces(w writer, traces []client.Trace) error {
 		}
 		title := "message not stored in the cluster"
 		if m := s.Message; m != nil {
-			title = fmt.Sprintf("%s partition %d%s   %s", m.Topic, m.Partition, keysAndTag(m), count(len(m.Body), "byte"))
+			title = fmt.Sprintf("%s partition %d%s   %s", m.Topic, m.Partition, keysAndTag(m),
+				count(len(m.Body), "byte"))
 		}
 		if _, err := fmt.Fprintln(w, title); err != nil {
 			return err
@@ -96,7 +100,8 @@ func writeLine(t *table, first, description, about string) {
 }
 
 var groupStateLabels = map[string]string{
-	client.ReaderPast: "consumed", client.ReaderBefore: "not consumed", client.ReaderRetries: "retrying", client.ReaderDead: "dead-lettered",
+	client.ReaderPast: "consumed", client.ReaderBefore: "not consumed", client.ReaderRetries: "retrying",
+	client.ReaderDead: "dead-lettered",
 }
 
 func behind(messages int64) string {

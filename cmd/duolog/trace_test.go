@@ -33,28 +33,38 @@ func TestTrace(t *testing.T) {
 	failed := get("k2")
 	_, at, err := remoting.ParseOffsetMessageID(failed.OffsetID)
 	must.OK(t, err)
-	again := remoting.NewRequest(remoting.ConsumerSendMessageBack).Field("group", "billing").IntField("offset", at).Field("originTopic", "orders").
+	again := remoting.NewRequest(remoting.ConsumerSendMessageBack).Field("group", "billing").IntField("offset", at).
+		Field("originTopic", "orders").
 		Field("originMsgId", "U2").Field("delayLevel", "18")
 	if response := callRocketMQ(t, rocketMQ, again); response.Code != 0 {
 		t.Fatalf("%+v", response)
 	}
 	traces := func(keys string, lines ...string) {
-		r := remoting.NewRequest(remoting.SendMessage).Field("producerGroup", "_INNER_TRACE_PRODUCER").Field("topic", "RMQ_SYS_TRACE_TOPIC").
-			Field("defaultTopic", "TBW102").Field("defaultTopicQueueNums", "4").Field("queueId", "0").Field("sysFlag", "0").
+		r := remoting.NewRequest(remoting.SendMessage).Field("producerGroup", "_INNER_TRACE_PRODUCER").
+			Field("topic", "RMQ_SYS_TRACE_TOPIC").
+			Field("defaultTopic", "TBW102").Field("defaultTopicQueueNums", "4").Field("queueId", "0").
+			Field("sysFlag", "0").
 			Field("bornTimestamp", "1700000000000").Field("flag", "0").Field("properties", "KEYS\x01"+keys+"\x02")
 		r.Body = []byte(strings.ReplaceAll(strings.Join(lines, ""), "|", "\x01"))
 		if response := callRocketMQ(t, rocketMQ, r); response.Code != 0 {
 			t.Fatalf("%+v", response)
 		}
 	}
-	traces("U2 k2", "Pub|1700000000000|DefaultRegion|tellers|orders|U2||k2|127.0.0.1:10911|11|3|0|7F|true|127.0.0.1\x02",
+	traces("U2 k2",
+		"Pub|1700000000000|DefaultRegion|tellers|orders|U2||k2|127.0.0.1:10911|11|3|0|7F|true|127.0.0.1\x02",
 		"SubAfter|R1|U2|12|false|k2|1|1700000000500|billing\x02", "Pub|soon\x02", "\x02||")
 	traces("gone", "Recall|1700000000000|DefaultRegion|tellers|orders|gone|true\x02")
 
 	for _, tt := range []struct{ key, want string }{
 		{"k1", "written, stored orders 0@0, dead letter billing %DLQ%billing 0@0; audit past, billing dead letter"},
-		{"U2", "written, sent tellers, consumed billing, stored orders 0@1, waits billing; audit past, billing retries"},
-		{"both", "written, sent tellers, consumed billing, stored orders 0@1, waits billing; audit past, billing retries"},
+		{
+			"U2", "written, sent tellers, consumed billing, stored orders 0@1, waits billing; audit past, billing " +
+				"retries",
+		},
+		{
+			"both", "written, sent tellers, consumed billing, stored orders 0@1, waits billing; audit past, billing " +
+				"retries",
+		},
 		{"k3", "written, waits orders 0; audit before"},
 		{"k-undecided", "written, prepared tellers orders 0; audit before"},
 		{"gone", "recalled tellers; "},
@@ -67,7 +77,8 @@ func TestTrace(t *testing.T) {
 		}
 		var steps, groups []string
 		for _, s := range traces[0].Steps {
-			steps = append(steps, strings.Join(slices.DeleteFunc([]string{s.Event, s.Group, s.Location}, func(s string) bool { return s == "" }), " "))
+			steps = append(steps, strings.Join(slices.DeleteFunc([]string{s.Event, s.Group, s.Location},
+				func(s string) bool { return s == "" }), " "))
 		}
 		for _, g := range traces[0].Groups {
 			groups = append(groups, g.Group+" "+g.State)
@@ -77,7 +88,8 @@ func TestTrace(t *testing.T) {
 		}
 	}
 	text := v.ok("trace", "k2", "--topic", "orders")
-	for _, want := range []string{"orders partition 0   keys k2 both   11 bytes\n", "by billing, at 127.0.0.1:", "took 12ms, failed\n", "  consumed\n", "retrying\n"} {
+	for _, want := range []string{"orders partition 0   keys k2 both   11 bytes\n", "by billing, at 127.0.0.1:",
+		"took 12ms, failed\n", "  consumed\n", "retrying\n"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the text lacks %q:\n%s", want, text)
 		}

@@ -29,9 +29,11 @@ func (v *txnCommands) list() *cobra.Command {
 	var group string
 	var limit int
 	cmd := &cobra.Command{
-		Use:     "list",
-		Short:   "List the open transactions of both protocols",
-		Long:    "List RocketMQ's pending transactional (half) messages, oldest first, and Kafka's open transactions.\nIn JSON output, a message has a position field and a Kafka transaction has a transactionalId field.",
+		Use:   "list",
+		Short: "List the open transactions of both protocols",
+		Long: "List RocketMQ's pending transactional (half) messages, oldest first, and Kafka's open " +
+			"transactions.\nIn JSON output, a message has a position field and a Kafka transaction has a " +
+			"transactionalId field.",
 		Example: "  duolog txn list --group order-service",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -79,7 +81,8 @@ func printPrepared(w writer, waiting []admin.HalfMessage, now time.Time) error {
 	t := newTable(w, "POSITION", "AGE", "CHECKS", "TOPIC", "PARTITION", "BYTES", "KEYS", "PRODUCER GROUP")
 	for i := range waiting {
 		h := &waiting[i]
-		t.row(h.Location(), now.Sub(time.UnixMilli(h.Prepared)).Round(time.Second), h.Checks, h.Topic, admin.PartitionOf(h.Partition, h.QueueID), h.Bytes, orDash(h.Keys), h.Group)
+		t.row(h.Location(), now.Sub(time.UnixMilli(h.Prepared)).Round(time.Second), h.Checks, h.Topic,
+			admin.PartitionOf(h.Partition, h.QueueID), h.Bytes, orDash(h.Keys), h.Group)
 	}
 	return t.flush()
 }
@@ -87,9 +90,10 @@ func printPrepared(w writer, waiting []admin.HalfMessage, now time.Time) error {
 func (v *txnCommands) resolve() *cobra.Command {
 	var commit, rollback bool
 	cmd := &cobra.Command{
-		Use:     "resolve POSITION...",
-		Short:   "Commit or roll back a transactional message on behalf of its producer",
-		Long:    "Commit or roll back a transactional message whose producer will not do so. A committed message is delivered; a\nrolled-back message is discarded. This cannot be undone.",
+		Use:   "resolve POSITION...",
+		Short: "Commit or roll back a transactional message on behalf of its producer",
+		Long: "Commit or roll back a transactional message whose producer will not do so. A committed message is " +
+			"delivered; a\nrolled-back message is discarded. This cannot be undone.",
 		Example: "  duolog txn resolve broker-0/4711.0 --rollback",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, positions []string) error {
@@ -112,7 +116,9 @@ func (v *txnCommands) resolve() *cobra.Command {
 }
 
 // decide commits or rolls back one message and prints the result.
-func (v *txnCommands) decide(ctx context.Context, w writer, c *rocketclient.Client, position string, commit bool) error {
+func (v *txnCommands) decide(
+	ctx context.Context, w writer, c *rocketclient.Client, position string, commit bool,
+) error {
 	topic, err := admin.Resolve(ctx, c, position, commit)
 	if err != nil {
 		return err
@@ -121,5 +127,6 @@ func (v *txnCommands) decide(ctx context.Context, w writer, c *rocketclient.Clie
 	if commit {
 		done = "committed"
 	}
-	return v.printf(w, map[string]string{"position": position, "decision": done, "topic": topic}, "%s %s of topic %s", done, position, topic)
+	return v.printf(w, map[string]string{"position": position, "decision": done, "topic": topic}, "%s %s of topic %s",
+		done, position, topic)
 }

@@ -33,7 +33,8 @@ func printTransactions(w writer, all []admin.Transaction, now time.Time) error {
 		if x.InProgress() {
 			age = now.Sub(time.UnixMilli(x.Started)).Round(time.Second).String()
 		}
-		t.row(x.ID, x.State, age, time.Duration(x.TimeoutMS)*time.Millisecond, fmt.Sprintf("%d/%d", x.ProducerID, x.Epoch), x.Coordinator, orDash(partitionList(x.Partitions)))
+		t.row(x.ID, x.State, age, time.Duration(x.TimeoutMS)*time.Millisecond,
+			fmt.Sprintf("%d/%d", x.ProducerID, x.Epoch), x.Coordinator, orDash(partitionList(x.Partitions)))
 	}
 	return t.flush()
 }
@@ -65,7 +66,9 @@ func (v *txnCommands) describe() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return v.print(cmd.OutOrStdout(), all, func(w writer) error { return printTransactions(w, all, time.Now()) })
+				return v.print(cmd.OutOrStdout(), all, func(w writer) error {
+					return printTransactions(w, all, time.Now())
+				})
 			})
 		},
 	}
@@ -73,9 +76,10 @@ func (v *txnCommands) describe() *cobra.Command {
 
 func (v *txnCommands) abort() *cobra.Command {
 	return &cobra.Command{
-		Use:     "abort TRANSACTIONAL-ID...",
-		Short:   "Abort a Kafka producer's transaction and fence the producer",
-		Long:    "Abort a Kafka producer's open transaction and fence the producer. The application must then create a new producer.\nOnly the producer itself can commit a transaction.",
+		Use:   "abort TRANSACTIONAL-ID...",
+		Short: "Abort a Kafka producer's transaction and fence the producer",
+		Long: "Abort a Kafka producer's open transaction and fence the producer. The application must then create " +
+			"a new producer.\nOnly the producer itself can commit a transaction.",
 		Example: "  duolog txn abort payments-1",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, ids []string) error {
@@ -84,10 +88,11 @@ func (v *txnCommands) abort() *cobra.Command {
 					if err := c.AbortTransaction(ctx, id); err != nil {
 						return err
 					}
-					err := v.print(cmd.OutOrStdout(), map[string]string{"transactionalId": id, "decision": "aborted"}, func(w writer) error {
-						_, err := fmt.Fprintf(w, "aborted %s\n", id)
-						return err
-					})
+					err := v.print(cmd.OutOrStdout(), map[string]string{"transactionalId": id, "decision": "aborted"},
+						func(w writer) error {
+							_, err := fmt.Fprintf(w, "aborted %s\n", id)
+							return err
+						})
 					if err != nil {
 						return err
 					}

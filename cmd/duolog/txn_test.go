@@ -28,7 +28,8 @@ func TestTxnCommands(t *testing.T) {
 		return prepared
 	}
 	all := list()
-	if len(all) != 3 || all[0].UniqKey != "first" || all[0].Keys != "k-first" || all[0].Topic != "orders" || all[0].Group != "tellers" {
+	if len(all) != 3 || all[0].UniqKey != "first" || all[0].Keys != "k-first" || all[0].Topic != "orders" ||
+		all[0].Group != "tellers" {
 		t.Fatalf("listed %+v", all)
 	}
 	if got := list("--limit", "2"); len(got) != 2 || got[1].Position != all[1].Position {
@@ -37,13 +38,16 @@ func TestTxnCommands(t *testing.T) {
 	if got := list("--group", "nobody"); len(got) != 0 {
 		t.Errorf("of another group there are %+v", got)
 	}
-	if text := v.ok("txn", "list"); !strings.Contains(text, all[2].Position) || !strings.Contains(text, "PRODUCER GROUP") {
+	if text := v.ok("txn", "list"); !strings.Contains(text, all[2].Position) ||
+		!strings.Contains(text, "PRODUCER GROUP") {
 		t.Errorf("the list says %q", text)
 	}
-	if got := v.ok("txn", "resolve", all[1].Position, "--commit"); got != "committed "+all[1].Position+" of topic orders\n" {
+	if got := v.ok("txn", "resolve", all[1].Position,
+		"--commit"); got != "committed "+all[1].Position+" of topic orders\n" {
 		t.Errorf("commit says %q", got)
 	}
-	if got := v.ok("txn", "resolve", all[0].Position, "--rollback"); got != "rolled back "+all[0].Position+" of topic orders\n" {
+	if got := v.ok("txn", "resolve", all[0].Position,
+		"--rollback"); got != "rolled back "+all[0].Position+" of topic orders\n" {
 		t.Errorf("rollback says %q", got)
 	}
 	v.fails(1, "no pending transactional message", "txn", "resolve", all[0].Position, "--commit")
@@ -52,7 +56,8 @@ func TestTxnCommands(t *testing.T) {
 	if left := list(); len(left) != 1 || left[0].UniqKey != "third" {
 		t.Errorf("left are %+v", left)
 	}
-	c, err := kgo.NewClient(kgo.SeedBrokers(n.addresses["PLAINTEXT"]), kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	c, err := kgo.NewClient(kgo.SeedBrokers(n.addresses["PLAINTEXT"]), kgo.ConsumeTopics("orders"),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	must.OK(t, err)
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
@@ -72,7 +77,8 @@ func TestTxnListHasBothKinds(t *testing.T) {
 	prepare(t, n.addresses["ROCKETMQ"], "first")
 	before := kafka.ok("txn", "list", "-o", "json")
 
-	c, err := kgo.NewClient(kgo.SeedBrokers(n.addresses["PLAINTEXT"]), kgo.TransactionalID("payments-1"), kgo.DefaultProduceTopic("orders"))
+	c, err := kgo.NewClient(kgo.SeedBrokers(n.addresses["PLAINTEXT"]), kgo.TransactionalID("payments-1"),
+		kgo.DefaultProduceTopic("orders"))
 	must.OK(t, err)
 	defer c.Close()
 	must.OK(t, c.BeginTransaction())
@@ -81,10 +87,12 @@ func TestTxnListHasBothKinds(t *testing.T) {
 		var rows []map[string]any
 		text := v.ok("txn", "list", "-o", "json")
 		must.OK(t, json.Unmarshal([]byte(text), &rows))
-		if len(rows) != 2 || rows[0]["uniqKey"] != "first" || rows[1]["transactionalId"] != "payments-1" || rows[1]["state"] != "Ongoing" {
+		if len(rows) != 2 || rows[0]["uniqKey"] != "first" || rows[1]["transactionalId"] != "payments-1" ||
+			rows[1]["state"] != "Ongoing" {
 			t.Fatalf("listed %s", text)
 		}
-		if message := strings.TrimSuffix(strings.TrimSpace(before), "]"); !strings.HasPrefix(text, strings.TrimSpace(message)) {
+		if message := strings.TrimSuffix(strings.TrimSpace(before), "]"); !strings.HasPrefix(text,
+			strings.TrimSpace(message)) {
 			t.Errorf("the message was listed as\n%s\nand is now\n%s", before, text)
 		}
 	}
@@ -115,9 +123,11 @@ func prepare(t *testing.T, address, id string) {
 	c, err := rocketclient.Dial(t.Context(), address)
 	must.OK(t, err)
 	defer func() { _ = c.Close() }() // all responses have been read
-	r := remoting.NewRequest(remoting.SendMessageV2).Field("a", "tellers").Field("b", "orders").Field("c", "TBW102").Field("d", "4").
+	r := remoting.NewRequest(remoting.SendMessageV2).Field("a", "tellers").Field("b", "orders").Field("c", "TBW102").
+		Field("d", "4").
 		Field("e", "0").Field("f", "4").Field("g", "1700000000000").Field("h", "0").
-		Field("i", "TRAN_MSG\x01true\x02PGROUP\x01tellers\x02UNIQ_KEY\x01"+id+"\x02KEYS\x01k-"+id+"\x02").Field("j", "0").Field("k", "false")
+		Field("i", "TRAN_MSG\x01true\x02PGROUP\x01tellers\x02UNIQ_KEY\x01"+id+"\x02KEYS\x01k-"+id+"\x02").
+		Field("j", "0").Field("k", "false")
 	r.Body = []byte("body-" + id)
 	if _, err := c.Call(t.Context(), r); err != nil {
 		t.Fatal(err)

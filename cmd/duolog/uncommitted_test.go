@@ -29,7 +29,8 @@ func TestLagWithoutCommittedOffsets(t *testing.T) {
 	for i := range 5 {
 		ok("produce", "orders", "paid", "--partition", fmt.Sprint(i%2))
 	}
-	consumer, err := kgo.NewClient(kgo.SeedBrokers(n.addresses["PLAINTEXT"]), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit(),
+	consumer, err := kgo.NewClient(kgo.SeedBrokers(n.addresses["PLAINTEXT"]), kgo.ConsumerGroup("billing"),
+		kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit(),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	must.OK(t, err)
 	defer consumer.Close()
@@ -40,8 +41,9 @@ func TestLagWithoutCommittedOffsets(t *testing.T) {
 	must.OK(t, err)
 	defer func() { _ = rocketmq.Close() }()
 	beat := remoting.NewRequest(remoting.HeartBeat)
-	beat.Body = []byte(`{"clientID":"c","consumerDataSet":[{"groupName":"shipping","consumeType":"CONSUME_PASSIVELY","messageModel":"CLUSTERING",` +
-		`"consumeFromWhere":"CONSUME_FROM_LAST_OFFSET","subscriptionDataSet":[{"topic":"orders","subString":"*","subVersion":1}]}],"producerDataSet":[]}`)
+	beat.Body = []byte(
+		`{"clientID":"c","consumerDataSet":[{"groupName":"shipping","consumeType":"CONSUME_PASSIVELY","messageModel":"CLUSTERING",` +
+			`"consumeFromWhere":"CONSUME_FROM_LAST_OFFSET","subscriptionDataSet":[{"topic":"orders","subString":"*","subVersion":1}]}],"producerDataSet":[]}`)
 	if _, err := rocketmq.Call(t.Context(), beat); err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +51,8 @@ func TestLagWithoutCommittedOffsets(t *testing.T) {
 		if text := ok("group", "describe", group); !strings.Contains(text, "without a committed offset") {
 			t.Errorf("%s is described as\n%s", group, text)
 		}
-		if text := ok("group", "describe", group, "-o", "json"); strings.Count(text, `"committed": -1`) != 2 || !strings.Contains(text, `"lag": 3`) || !strings.Contains(text, `"lag": 2`) {
+		if text := ok("group", "describe", group, "-o", "json"); strings.Count(text, `"committed": -1`) != 2 ||
+			!strings.Contains(text, `"lag": 3`) || !strings.Contains(text, `"lag": 2`) {
 			t.Errorf("%s is described as\n%s", group, text)
 		}
 		row := fmt.Sprintf(`duolog_group_lag_records{group=%q,topic="orders"} 5`, group)
@@ -57,7 +60,8 @@ func TestLagWithoutCommittedOffsets(t *testing.T) {
 			t.Errorf("/metrics has no %s", row)
 		}
 	}
-	if text := ok("doctor"); !strings.Contains(text, "group billing: 5 records behind, with 1 member and no committed offsets") {
+	if text := ok("doctor"); !strings.Contains(text,
+		"group billing: 5 records behind, with 1 member and no committed offsets") {
 		t.Errorf("doctor says\n%s", text)
 	}
 	ok("topic", "purge", "orders") // after a purge, a consumer that starts at the end has no lag

@@ -30,7 +30,8 @@ func wrongArguments(cmd *cobra.Command, args []string, err error) error {
 	if err == nil || errors.Is(err, errUsage) {
 		return err
 	}
-	return fmt.Errorf("%w: %s does not take %s; %s", errUsage, cmd.CommandPath(), count(len(args), "argument"), cmd.UseLine())
+	return fmt.Errorf("%w: %s does not take %s; %s", errUsage, cmd.CommandPath(), count(len(args), "argument"),
+		cmd.UseLine())
 }
 
 // rejectUnknownCommand rejects an argument in the position of a subcommand.
@@ -39,16 +40,19 @@ func rejectUnknownCommand(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	if old, ok := mqadminCommands[args[0]]; ok && !cmd.HasParent() {
-		return fmt.Errorf("%w: the equivalent of mqadmin's %s is duolog %s; duolog mqadmin accepts the original syntax", errUsage, args[0], firstWords(old.template))
+		return fmt.Errorf("%w: the equivalent of mqadmin's %s is duolog %s; duolog mqadmin accepts the original syntax",
+			errUsage, args[0], firstWords(old.template))
 	}
 	var names []string
 	for _, c := range cmd.Commands() {
 		names = append(append(names, c.Name()), c.Aliases...)
 	}
 	if near := broker.Nearest(args[0], names); near != "" {
-		return fmt.Errorf("%w: unknown command %s %s; did you mean %s %s?", errUsage, cmd.CommandPath(), args[0], cmd.CommandPath(), near)
+		return fmt.Errorf("%w: unknown command %s %s; did you mean %s %s?", errUsage, cmd.CommandPath(), args[0],
+			cmd.CommandPath(), near)
 	}
-	return fmt.Errorf("%w: unknown command %s %s (see %s --help)", errUsage, cmd.CommandPath(), args[0], cmd.CommandPath())
+	return fmt.Errorf("%w: unknown command %s %s (see %s --help)", errUsage, cmd.CommandPath(), args[0],
+		cmd.CommandPath())
 }
 
 var unknownFlag = regexp.MustCompile(`^unknown flag: --([^=]+)`)

@@ -54,7 +54,8 @@ from rocketmq.password.key.file.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			name, result := args[0], map[string]string{"user": args[0]}
 			if iterations < scram.MinIterations || iterations > scram.MaxIterations {
-				return fmt.Errorf("%w: --iterations is %d, must be from %d to %d", errUsage, iterations, scram.MinIterations, scram.MaxIterations)
+				return fmt.Errorf("%w: --iterations is %d, must be from %d to %d", errUsage, iterations,
+					scram.MinIterations, scram.MaxIterations)
 			}
 			password := rand.Text()
 			if file != "" {
@@ -66,7 +67,8 @@ from rocketmq.password.key.file.`,
 				result["password"] = password
 			}
 			if signs && cmd.Flags().Changed("iterations") {
-				return fmt.Errorf("%w: --iterations cannot be combined with --rocketmq, which stores the password itself", errUsage)
+				return fmt.Errorf(
+					"%w: --iterations cannot be combined with --rocketmq, which stores the password itself", errUsage)
 			}
 			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				err := error(nil)
@@ -79,14 +81,17 @@ from rocketmq.password.key.file.`,
 					return fmt.Errorf("user %q: %w", name, err)
 				}
 				if file != "" {
-					return d.printf(cmd.OutOrStdout(), result, "set the password of user %s from %s", text.Name(name), text.Name(file))
+					return d.printf(cmd.OutOrStdout(), result, "set the password of user %s from %s", text.Name(name),
+						text.Name(file))
 				}
-				return d.printf(cmd.OutOrStdout(), result, "user %s has the password %s, which will not be shown again", text.Name(name), password)
+				return d.printf(cmd.OutOrStdout(), result, "user %s has the password %s, which will not be shown again",
+					text.Name(name), password)
 			})
 		},
 	}
 	cmd.Flags().StringVar(&file, "password-file", "", "file whose first line is the password; - for standard input")
-	cmd.Flags().BoolVar(&signs, "rocketmq", false, "also allow RocketMQ clients, which sign with the password; the cluster stores it encrypted")
+	cmd.Flags().BoolVar(&signs, "rocketmq", false,
+		"also allow RocketMQ clients, which sign with the password; the cluster stores it encrypted")
 	cmd.Flags().Int32Var(&iterations, "iterations", scram.MinIterations, "SCRAM iteration count, from 4096 to 16384")
 	return cmd
 }
@@ -111,7 +116,8 @@ func readPassword(stdin io.Reader, flag, file string) (string, error) {
 	}
 	password := strings.TrimRight(line, "\r\n")
 	if password == "" || len(password) > maxPasswordBytes {
-		return "", fmt.Errorf("%w: invalid password in the first line of %s: length is %d bytes, must be from 1 to %d", errUsage, flag, len(password), maxPasswordBytes)
+		return "", fmt.Errorf("%w: invalid password in the first line of %s: length is %d bytes, must be from 1 to %d",
+			errUsage, flag, len(password), maxPasswordBytes)
 	}
 	return password, nil
 }
@@ -160,7 +166,8 @@ func (d *dial) removeUser() *cobra.Command {
 				if err != nil {
 					return fmt.Errorf("user %q: %w", args[0], err)
 				}
-				return d.printf(cmd.OutOrStdout(), map[string]string{"removed": args[0]}, "removed %s", text.Name(args[0]))
+				return d.printf(cmd.OutOrStdout(), map[string]string{"removed": args[0]}, "removed %s",
+					text.Name(args[0]))
 			})
 		},
 	}

@@ -17,9 +17,11 @@ func TestSignedRequests(t *testing.T) {
 	key, password := filepath.Join(dir, "key"), filepath.Join(dir, "password")
 	must.OK(t, os.WriteFile(key, []byte("the key of this test"), 0o600))
 	must.OK(t, os.WriteFile(password, []byte("pencil"), 0o600))
-	n := startNode(t, "--data-dir", filepath.Join(dir, "data"), "--listeners", freePorts, "--authenticationEnabled", "--rocketmq-password-key-file", key)
+	n := startNode(t, "--data-dir", filepath.Join(dir, "data"), "--listeners", freePorts, "--authenticationEnabled",
+		"--rocketmq-password-key-file", key)
 	kafka, rocketmq := cliRunner{t, n.addresses["PLAINTEXT"]}, cliRunner{t, n.addresses["ROCKETMQ"]}
-	if got := kafka.ok("user", "add", "alice", "--rocketmq", "--password-file", password); got != "set the password of user alice from "+password+"\n" {
+	if got := kafka.ok("user", "add", "alice", "--rocketmq", "--password-file",
+		password); got != "set the password of user alice from "+password+"\n" {
 		t.Errorf("%q", got)
 	}
 	if got := fields(kafka.ok("user", "list"), "alice"); got != "alice SCRAM-SHA-256 SCRAM-SHA-512" {
@@ -29,20 +31,23 @@ func TestSignedRequests(t *testing.T) {
 	rocketmq.ok("delay", "list", "--login", "alice", "--login-password-file", password)
 	kafka.fails(2, "--iterations", "user", "add", "alice", "--rocketmq", "--iterations", "5000")
 	must.OK(t, os.WriteFile(password, []byte("pen"), 0o600))
-	rocketmq.fails(1, "signature verification failed", "delay", "list", "--login", "alice", "--login-password-file", password)
+	rocketmq.fails(1, "signature verification failed", "delay", "list", "--login", "alice", "--login-password-file",
+		password)
 }
 
 func TestUserCommands(t *testing.T) {
 	dir := t.TempDir()
 	n := startNode(t, "--data-dir", dir, "--listeners", freePorts)
 	v := cliRunner{t, n.addresses["PLAINTEXT"]}
-	made := regexp.MustCompile(`^user alice has the password ([A-Z2-7]{26}), which will not be shown again\n$`).FindStringSubmatch(v.ok("user", "add", "alice"))
+	made := regexp.MustCompile(`^user alice has the password ([A-Z2-7]{26}), which will not be shown again\n$`).
+		FindStringSubmatch(v.ok("user", "add", "alice"))
 	if made == nil {
 		t.Fatal("no password is printed")
 	}
 	file := filepath.Join(t.TempDir(), "password")
 	must.OK(t, os.WriteFile(file, []byte("pencil\r\nmore\n"), 0o600))
-	if got := v.ok("user", "add", "bob", "--password-file", file, "--iterations", "8192"); got != "set the password of user bob from "+file+"\n" {
+	if got := v.ok("user", "add", "bob", "--password-file", file, "--iterations",
+		"8192"); got != "set the password of user bob from "+file+"\n" {
 		t.Errorf("%q", got)
 	}
 	if got := fields(v.ok("user", "list"), "alice"); got != "alice SCRAM-SHA-256 SCRAM-SHA-512" {
@@ -52,7 +57,8 @@ func TestUserCommands(t *testing.T) {
 		User        string
 		Credentials []struct{ Iterations int }
 	}
-	if err := json.Unmarshal([]byte(v.ok("user", "list", "-o", "json")), &users); err != nil || len(users) != 2 || users[1].User != "bob" || users[1].Credentials[0].Iterations != 8192 {
+	if err := json.Unmarshal([]byte(v.ok("user", "list", "-o", "json")), &users); err != nil || len(users) != 2 ||
+		users[1].User != "bob" || users[1].Credentials[0].Iterations != 8192 {
 		t.Errorf("%+v, %v", users, err)
 	}
 	if got := v.ok("user", "remove", "bob"); got != "removed bob\n" {
@@ -69,7 +75,8 @@ func TestUserCommands(t *testing.T) {
 	}
 	// The log dump shows users but never their secrets, neither as text nor as bytes.
 	code, shown, stderr := command(t, "log", "dump", "metadata", "--data-dir", dir, "--payload")
-	if code != 0 || !strings.Contains(shown, "AlterUsers") || !strings.Contains(shown, "User:alice") || !strings.Contains(shown, "StoredKey:[hidden]") {
+	if code != 0 || !strings.Contains(shown, "AlterUsers") || !strings.Contains(shown, "User:alice") ||
+		!strings.Contains(shown, "StoredKey:[hidden]") {
 		t.Errorf("code %d, %s%s", code, shown, stderr)
 	}
 	alter := shown[strings.Index(shown, "AlterUsers"):]

@@ -100,7 +100,8 @@ func Load(root fs.FS) (*Module, error) {
 // ignored reports whether a directory is skipped, as it is by the go tool.
 func ignored(dir string) bool {
 	base := path.Base(dir)
-	return base == "testdata" || base == "vendor" || base == "node_modules" || dir != "." && (base[0] == '.' || base[0] == '_')
+	return base == "testdata" || base == "vendor" || base == "node_modules" ||
+		dir != "." && (base[0] == '.' || base[0] == '_')
 }
 
 func modulePath(goMod []byte) string {

@@ -75,7 +75,10 @@ func TestImports(t *testing.T) {
 		{"raftlog/a.go", "os", ""},
 		// Imports of higher or sibling layers are not.
 		{"kafkacompat/a.go", own + "rocketcompat", "kafkacompat may not import rocketcompat"},
-		{"rocketcompat/filter/a.go", own + "kafkacompat/fetchsession", "rocketcompat may not import kafkacompat/fetchsession"},
+		{
+			"rocketcompat/filter/a.go", own + "kafkacompat/fetchsession",
+			"rocketcompat may not import kafkacompat/fetchsession",
+		},
 		{"kafkacompat/a.go", own + "raftlog", "kafkacompat may not import raftlog"},
 		{"rocketcore/a.go", own + "kraft/image", "rocketcore may not import kraft/image"},
 		{"rocketcore/a.go", own + "protocol/kafka", "rocketcore may not import protocol/kafka"},
@@ -106,7 +109,10 @@ func TestImports(t *testing.T) {
 		{"rocketcore/a_test.go", "github.com/twmb/franz-go/pkg/kmsg", ""},
 		{"rocketcore/a.go", "github.com/twmb/franz-go/pkg/kmsg",
 			"github.com/twmb/franz-go/pkg/kmsg is for protocol/kafka, kafkacompat, admin, cmd/duolog, tests only"},
-		{"protocol/kafka/a.go", "github.com/twmb/franz-go/pkg/kgo", "github.com/twmb/franz-go/pkg/kgo is for admin, cmd/duolog, examples, tests only"},
+		{
+			"protocol/kafka/a.go", "github.com/twmb/franz-go/pkg/kgo",
+			"github.com/twmb/franz-go/pkg/kgo is for admin, cmd/duolog, examples, tests only",
+		},
 		{"kafkacompat/a_test.go", "github.com/twmb/franz-go/pkg/kadm", ""},
 		{"test/lab/a.go", "github.com/IBM/sarama", ""},
 		{"examples/go/a.go", "github.com/IBM/sarama", ""},
@@ -115,7 +121,10 @@ func TestImports(t *testing.T) {
 		{"rocketcompat/a_test.go", "github.com/apache/rocketmq-client-go/v2/primitive",
 			"github.com/apache/rocketmq-client-go/v2/primitive is for examples, test only"},
 		{"rocketcompat/grpcapi/a.go", "google.golang.org/grpc/codes", ""},
-		{"rocketcompat/a.go", "google.golang.org/grpc", "google.golang.org/grpc is for rocketcompat/grpcapi, cmd/duolog/workload, tests only"},
+		{
+			"rocketcompat/a.go", "google.golang.org/grpc",
+			"google.golang.org/grpc is for rocketcompat/grpcapi, cmd/duolog/workload, tests only",
+		},
 	} {
 		want := c.want
 		if want != "" {
@@ -252,8 +261,14 @@ func TestNamesAndComments(t *testing.T) {
 		files map[string]string
 		want  string
 	}{
-		{"one comment is enough", map[string]string{"kraft/a.go": plain, "kraft/b.go": commented, "kraft/c.go": plain}, ""},
-		{"none", map[string]string{"kraft/a.go": plain, "kraft/b.go": plain}, "kraft/a.go:1: package kraft has no package comment"},
+		{
+			"one comment is enough",
+			map[string]string{"kraft/a.go": plain, "kraft/b.go": commented, "kraft/c.go": plain}, "",
+		},
+		{
+			"none", map[string]string{"kraft/a.go": plain, "kraft/b.go": plain},
+			"kraft/a.go:1: package kraft has no package comment",
+		},
 		{"a licence is none", map[string]string{"kraft/a.go": "// Copyright.\n\npackage x\n"},
 			"kraft/a.go:3: package kraft has no package comment"},
 		{"one in a test does not count", map[string]string{"kraft/a_test.go": commented, "kraft/b.go": plain},

@@ -6,7 +6,9 @@ import (
 )
 
 // belowBroker lists the components that broker may import.
-var belowBroker = []string{"kafkacompat", "rocketcompat", "console", "protocol", "rocketcore", "kraft", "raftlog", "internal"}
+var belowBroker = []string{
+	"kafkacompat", "rocketcompat", "console", "protocol", "rocketcore", "kraft", "raftlog", "internal",
+}
 
 // allowedImports defines the layering: a package in the key's component may import its own component and the listed
 // ones. Imports point downward. An upward call goes through an interface of the lower package that broker or a front

@@ -96,7 +96,8 @@ func checkNames(m *Module, report func(*File, token.Pos, string, ...any)) {
 		for _, part := range strings.Split(name, "/") {
 			for _, word := range strings.Split(part, "_") {
 				if slices.Contains(genericNames, word) {
-					report(file, file.syntax.Package, "%q is a generic name: move shared code to the package that owns the concept", part)
+					report(file, file.syntax.Package,
+						"%q is a generic name: move shared code to the package that owns the concept", part)
 				}
 			}
 		}

@@ -18,11 +18,20 @@ type owner struct {
 var owners = []owner{
 	{prefix: "github.com/spf13", dirs: []string{"cmd/duolog"}},
 	{prefix: "go.etcd.io/raft", dirs: []string{"raftlog"}},
-	{prefix: "github.com/twmb/franz-go/pkg/kmsg", dirs: []string{"protocol/kafka", "kafkacompat", "admin", "cmd/duolog"}, tests: true},
-	{prefix: "github.com/twmb/franz-go", except: "github.com/twmb/franz-go/pkg/kmsg", dirs: []string{"admin", "cmd/duolog", "examples"}, tests: true},
+	{
+		prefix: "github.com/twmb/franz-go/pkg/kmsg",
+		dirs:   []string{"protocol/kafka", "kafkacompat", "admin", "cmd/duolog"}, tests: true,
+	},
+	{
+		prefix: "github.com/twmb/franz-go", except: "github.com/twmb/franz-go/pkg/kmsg",
+		dirs: []string{"admin", "cmd/duolog", "examples"}, tests: true,
+	},
 	{prefix: "github.com/IBM/sarama", dirs: []string{"examples", "test"}},
 	{prefix: "github.com/apache/rocketmq-client-go", dirs: []string{"examples", "test"}},
-	{prefix: "github.com/apache/rocketmq-clients", dirs: []string{"rocketcompat/grpcapi", "cmd/duolog/workload", "examples", "test"}},
+	{
+		prefix: "github.com/apache/rocketmq-clients",
+		dirs:   []string{"rocketcompat/grpcapi", "cmd/duolog/workload", "examples", "test"},
+	},
 	{prefix: "github.com/google/jsonschema-go", dirs: []string{"test"}},
 	{prefix: "honnef.co/go/tools", dirs: []string{"test"}},
 	{prefix: "github.com/cockroachdb/datadriven", tests: true},
@@ -60,12 +69,15 @@ func (o owner) allowed() string {
 
 // fileCalls lists the functions that access the file system without going through internal/vfs.
 var fileCalls = map[string]string{
-	"os": "Chdir Chmod Chown Chtimes CopyFS Create CreateTemp DirFS Lchown Link Lstat Mkdir MkdirAll MkdirTemp NewFile Open " +
-		"OpenFile OpenInRoot OpenRoot ReadDir ReadFile Readlink Remove RemoveAll Rename Stat Symlink Truncate WriteFile",
+	"os": "Chdir Chmod Chown Chtimes CopyFS Create CreateTemp DirFS Lchown Link Lstat Mkdir MkdirAll MkdirTemp " +
+		"NewFile Open " +
+		"OpenFile OpenInRoot OpenRoot ReadDir ReadFile Readlink Remove RemoveAll Rename Stat Symlink Truncate " +
+		"WriteFile",
 	"path/filepath": "EvalSymlinks Glob Walk WalkDir",
 	"io/ioutil":     "ReadDir ReadFile TempDir TempFile WriteFile",
 	"syscall":       "Fallocate Fdatasync Fsync Ftruncate Mkdir Open Pread Pwrite Rename Rmdir Truncate Unlink",
-	"golang.org/x/sys/unix": "Fallocate Fdatasync Fsync Ftruncate Mkdir Open Openat Pread Preadv Pwrite Pwritev Rename Rmdir " +
+	"golang.org/x/sys/unix": "Fallocate Fdatasync Fsync Ftruncate Mkdir Open Openat Pread Preadv Pwrite Pwritev " +
+		"Rename Rmdir " +
 		"Truncate Unlink",
 }
 

@@ -29,11 +29,16 @@ func issued(t *testing.T, by *authority.Authority, name string, lasts time.Durat
 	t.Helper()
 	certificate, key, err := by.Issue(name, "127.0.0.1", time.Now().Add(lasts))
 	must.OK(t, err)
-	return Credentials{Key: Text{"node.pem", key, ""}, Chain: Text{"node.pem", certificate, ""}, Authorities: Text{"ca.pem", by.PEM, ""}}
+	return Credentials{
+		Key: Text{"node.pem", key, ""}, Chain: Text{"node.pem", certificate, ""},
+		Authorities: Text{"ca.pem", by.PEM, ""},
+	}
 }
 
 func open(c Credentials) (*Store, error) {
-	return Open(Config{Read: func() (Credentials, error) { return c, nil }, For: ServersAndClients, Peers: "other nodes", Logger: slog.New(slog.DiscardHandler)})
+	return Open(Config{Read: func() (Credentials, error) {
+		return c, nil
+	}, For: ServersAndClients, Peers: "other nodes", Logger: slog.New(slog.DiscardHandler)})
 }
 
 func TestInvalidCredentials(t *testing.T) {
@@ -42,14 +47,22 @@ func TestInvalidCredentials(t *testing.T) {
 	expired, key, err := ca.Issue("old", "127.0.0.1", time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC))
 	must.OK(t, err)
 	for want, change := range map[string]func(c *Credentials){
-		"node.pem was valid until 2026-01-02T03:04:05Z": func(c *Credentials) { c.Chain.Text, c.Key.Text = expired, key },
-		"does not match":                           func(c *Credentials) { c.Key = other.Key },
-		"keytool -importkeystore":                  func(c *Credentials) { c.Chain.Text = "\xfe\xed\xfe\xed\x00\x00" },
-		"ca.p12 is neither a valid PKCS12 store":   func(c *Credentials) { c.Authorities = Text{"ca.p12", "\x30\x82\x10\x00", ""} },
-		"node.p12 is neither a valid PKCS12 store": func(c *Credentials) { c.Chain = Text{"node.p12", "\x30\x82\x10\x00", ""} },
-		"is encrypted; set ssl.key.password":       func(c *Credentials) { c.Key.Text = strings.ReplaceAll(c.Key.Text, "PRIVATE", "ENCRYPTED PRIVATE") },
-		"no PEM private key found in node.pem":     func(c *Credentials) { c.Key.Text = c.Chain.Text },
-		"no PEM certificate found in ca.pem":       func(c *Credentials) { c.Authorities.Text = "" },
+		"node.pem was valid until 2026-01-02T03:04:05Z": func(c *Credentials) {
+			c.Chain.Text, c.Key.Text = expired, key
+		},
+		"does not match":          func(c *Credentials) { c.Key = other.Key },
+		"keytool -importkeystore": func(c *Credentials) { c.Chain.Text = "\xfe\xed\xfe\xed\x00\x00" },
+		"ca.p12 is neither a valid PKCS12 store": func(c *Credentials) {
+			c.Authorities = Text{"ca.p12", "\x30\x82\x10\x00", ""}
+		},
+		"node.p12 is neither a valid PKCS12 store": func(c *Credentials) {
+			c.Chain = Text{"node.p12", "\x30\x82\x10\x00", ""}
+		},
+		"is encrypted; set ssl.key.password": func(c *Credentials) {
+			c.Key.Text = strings.ReplaceAll(c.Key.Text, "PRIVATE", "ENCRYPTED PRIVATE")
+		},
+		"no PEM private key found in node.pem": func(c *Credentials) { c.Key.Text = c.Chain.Text },
+		"no PEM certificate found in ca.pem":   func(c *Credentials) { c.Authorities.Text = "" },
 	} {
 		c := good
 		change(&c)
@@ -74,12 +87,14 @@ func TestStores(t *testing.T) {
 	truststore, err := pkcs12.Modern.EncodeTrustStore([]*x509.Certificate{root}, "secret")
 	must.OK(t, err)
 	stores := Credentials{
-		Key: Text{"node.p12", string(keystore), "secret"}, Chain: Text{"node.p12", string(keystore), "secret"}, Authorities: Text{"ca.p12", string(truststore), "secret"},
+		Key: Text{"node.p12", string(keystore), "secret"}, Chain: Text{"node.p12", string(keystore), "secret"},
+		Authorities: Text{"ca.p12", string(truststore), "secret"},
 	}
 	der, err := pkcs8.MarshalPrivateKey(pair.PrivateKey, []byte("secret"), nil)
 	must.OK(t, err)
 	passphrase := plain
-	passphrase.Key.Text, passphrase.Key.Password = string(pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED PRIVATE KEY", Bytes: der})), "secret"
+	passphrase.Key.Text, passphrase.Key.Password = string(
+		pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED PRIVATE KEY", Bytes: der})), "secret"
 	for name, c := range map[string]Credentials{"PKCS12": stores, "a passphrase": passphrase} {
 		s, err := open(c)
 		if err != nil {
@@ -96,7 +111,8 @@ func TestStores(t *testing.T) {
 		for _, wrong := range []*Text{&c.Key, &c.Chain} {
 			wrong.Password = "guessed"
 		}
-		if _, err := open(c); err == nil || !strings.Contains(err.Error(), "wrong password") || strings.Contains(err.Error(), "guessed") {
+		if _, err := open(c); err == nil || !strings.Contains(err.Error(), "wrong password") ||
+			strings.Contains(err.Error(), "guessed") {
 			t.Errorf("%s, by a wrong password: %v", name, err)
 		}
 	}
@@ -109,7 +125,9 @@ func TestExpiredCertificates(t *testing.T) {
 	now := issued(t, ca, "old", -time.Hour)
 	var log bytes.Buffer
 	s, err := Open(Config{
-		Read: func() (Credentials, error) { return now, nil }, For: Servers, Peers: "clients", AllowExpired: true, Logger: slog.New(slog.NewTextHandler(&log, nil)),
+		Read: func() (Credentials, error) {
+			return now, nil
+		}, For: Servers, Peers: "clients", AllowExpired: true, Logger: slog.New(slog.NewTextHandler(&log, nil)),
 	})
 	must.OK(t, err)
 	for range 3 {

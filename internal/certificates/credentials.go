@@ -56,7 +56,8 @@ func (c *Credentials) load(ends Usage) (*Loaded, error) {
 	}
 	for _, own := range all {
 		for _, usage := range ends.usages {
-			if allowed := own.Leaf.ExtKeyUsage; len(allowed) > 0 && !slices.Contains(allowed, usage) && !slices.Contains(allowed, x509.ExtKeyUsageAny) {
+			if allowed := own.Leaf.ExtKeyUsage; len(allowed) > 0 && !slices.Contains(allowed, usage) &&
+				!slices.Contains(allowed, x509.ExtKeyUsageAny) {
 				return nil, fmt.Errorf("the certificate in %s is not valid for %s", c.Chain.Source, ends.needs)
 			}
 		}
@@ -91,7 +92,8 @@ func (c *Credentials) all() ([]tls.Certificate, error) {
 		}
 		own, ok := pairOf(key, known)
 		if !ok {
-			return nil, fmt.Errorf("key %d of %d in %s has no certificate in %s", i+1, len(keys), c.Key.Source, c.Chain.Source)
+			return nil, fmt.Errorf("key %d of %d in %s has no certificate in %s", i+1, len(keys), c.Key.Source,
+				c.Chain.Source)
 		}
 		all = append(all, own)
 	}
@@ -101,7 +103,8 @@ func (c *Credentials) all() ([]tls.Certificate, error) {
 // pairOf finds the certificate that matches a PEM key.
 func pairOf(key []byte, known []*x509.Certificate) (tls.Certificate, bool) {
 	for _, leaf := range known {
-		if own, err := tls.X509KeyPair(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: leaf.Raw}), key); err == nil {
+		if own, err := tls.X509KeyPair(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: leaf.Raw}),
+			key); err == nil {
 			own.Certificate = chainOf(leaf, known)
 			return own, true
 		}
@@ -123,7 +126,8 @@ func (c *Credentials) own() (tls.Certificate, error) {
 	}
 	own, err := tls.X509KeyPair([]byte(c.Chain.Text), key)
 	if err != nil {
-		return own, fmt.Errorf("the key in %s does not match the first certificate in %s: %w", c.Key.Source, c.Chain.Source, err)
+		return own, fmt.Errorf("the key in %s does not match the first certificate in %s: %w", c.Key.Source,
+			c.Chain.Source, err)
 	}
 	return own, nil
 }
@@ -186,7 +190,8 @@ func (t *Text) find(kind string) (*pem.Block, error) {
 		return all[0], nil
 	}
 	if strings.HasPrefix(t.Text, "\xfe\xed\xfe\xed") {
-		return nil, fmt.Errorf("%s is a Java keystore (JKS), but PKCS12 or PEM is required: keytool -importkeystore -srckeystore %[1]s -destkeystore STORE.p12 -deststoretype PKCS12", t.Source)
+		return nil, fmt.Errorf("%s is a Java keystore (JKS), but PKCS12 or PEM is required: keytool -importkeystore "+
+			"-srckeystore %[1]s -destkeystore STORE.p12 -deststoretype PKCS12", t.Source)
 	}
 	return nil, fmt.Errorf("no PEM %s found in %s", strings.ToLower(kind), t.Source)
 }

@@ -21,7 +21,8 @@ func SelfSigned(hosts ...string) (certificate, key []byte, err error) {
 		return nil, nil, err
 	}
 	c := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "duolog"}, NotBefore: time.Unix(0, 0), NotAfter: time.Now().AddDate(selfSignedYears, 0, 0),
+		Subject: pkix.Name{CommonName: "duolog"}, NotBefore: time.Unix(0, 0),
+		NotAfter: time.Now().AddDate(selfSignedYears, 0, 0),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}
 	for _, host := range hosts {
@@ -36,5 +37,6 @@ func SelfSigned(hosts ...string) (certificate, key []byte, err error) {
 		return nil, nil, err
 	}
 	der, err := x509.MarshalPKCS8PrivateKey(secret)
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signed}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), err
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signed}),
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), err
 }

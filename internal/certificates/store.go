@@ -124,5 +124,7 @@ func (s *Store) Expiry() time.Time {
 	_, _ = s.Current() // picks up a replacement; errors are logged
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.MinFunc(s.current.All, func(a, b tls.Certificate) int { return a.Leaf.NotAfter.Compare(b.Leaf.NotAfter) }).Leaf.NotAfter
+	return slices.MinFunc(s.current.All, func(a, b tls.Certificate) int {
+		return a.Leaf.NotAfter.Compare(b.Leaf.NotAfter)
+	}).Leaf.NotAfter
 }

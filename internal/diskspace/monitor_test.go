@@ -36,7 +36,8 @@ func TestState(t *testing.T) {
 		s := newState(test.free, test.total, Limits{LowPercent: 90, HighPercent: 95, Reserve: test.configured}, 3)
 		if s.Level != test.level || s.Reserve != test.reserve || s.SegmentBytes(256*mib) != test.segmentBytes ||
 			s.PieceBytes() != test.pieces {
-			t.Errorf("%s: %+v, segments of %d bytes, pieces of %d", test.name, s, s.SegmentBytes(256*mib), s.PieceBytes())
+			t.Errorf("%s: %+v, segments of %d bytes, pieces of %d", test.name, s, s.SegmentBytes(256*mib),
+				s.PieceBytes())
 		}
 		if (s.Writable == 0) != (s.Level >= Full) {
 			t.Errorf("%s: %d bytes are writable at level %d", test.name, s.Writable, s.Level)

@@ -3,7 +3,8 @@ package fields
 import "testing"
 
 func TestReader(t *testing.T) {
-	record := AppendText([]byte{1, 2, 0, 3, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1, 0, 0, 0}, "text")
+	record := AppendText([]byte{1, 2, 0, 3, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1, 0, 0, 0},
+		"text")
 	for cut := range len(record) + 1 {
 		r := Reader{Rest: record[:cut]}
 		a, b, c, d, n, s := r.U8(), r.U16(), r.U32(), r.I64(), r.Count(6), r.Text()

@@ -64,7 +64,8 @@ func TestLargePoolDropsUnusedClasses(t *testing.T) {
 		t.Errorf("%d bytes are idle, and %d counted; want %d at most", idle, s.bytes, most)
 	}
 	if len(s.idle[last]) != atOnce || len(s.idle[largeFrom]) != 0 {
-		t.Errorf("%d of the newest pieces are left and %d of the oldest, want all and none", len(s.idle[last]), len(s.idle[largeFrom]))
+		t.Errorf("%d of the newest pieces are left and %d of the oldest, want all and none", len(s.idle[last]),
+			len(s.idle[largeFrom]))
 	}
 }
 

@@ -44,7 +44,9 @@ func TestUntrustedLabelValues(t *testing.T) {
 		t.Errorf("%d rows of %d things", rows, len(names))
 	}
 	for line := range strings.Lines(text) {
-		if strings.ContainsFunc(strings.TrimSuffix(line, "\n"), func(r rune) bool { return r < ' ' || r >= 0x7f && r < 0xa0 }) || len(line) > 600 {
+		if strings.ContainsFunc(strings.TrimSuffix(line, "\n"), func(r rune) bool {
+			return r < ' ' || r >= 0x7f && r < 0xa0
+		}) || len(line) > 600 {
 			t.Errorf("a line of the page is %q", line)
 		}
 	}

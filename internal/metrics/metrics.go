@@ -46,7 +46,10 @@ func (r *Registry) Labeled(name, value string) *Registry {
 	if r == nil {
 		return nil
 	}
-	return &Registry{r.prometheus, prometheus.WrapRegistererWith(prometheus.Labels{name: label(value)}, r.registerer), r.histograms, r.rows}
+	return &Registry{
+		r.prometheus, prometheus.WrapRegistererWith(prometheus.Labels{name: label(value)}, r.registerer), r.histograms,
+		r.rows,
+	}
 }
 
 // Counter registers a counter, or returns the existing one with this name.

@@ -46,7 +46,8 @@ type readers struct {
 
 // Handler serves the registry in the Prometheus text format. An invalid row is dropped without failing the scrape.
 func (r *Registry) Handler() http.Handler {
-	library := promhttp.HandlerFor(r.prometheus, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, DisableCompression: true})
+	library := promhttp.HandlerFor(r.prometheus,
+		promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, DisableCompression: true})
 	return http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		out := io.Writer(w)
 		if acceptsGzip(request) {

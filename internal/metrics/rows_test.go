@@ -23,7 +23,8 @@ func TestRowsAreReadAtTheScrape(t *testing.T) {
 		show(made, 2*n)
 	})
 	scrape(t, r)
-	if text := scrape(t, r); !strings.Contains(text, `duolog_things{how="b",what="a"} 2`) || !strings.Contains(text, "# TYPE duolog_made_total counter\nduolog_made_total 4") {
+	if text := scrape(t, r); !strings.Contains(text, `duolog_things{how="b",what="a"} 2`) ||
+		!strings.Contains(text, "# TYPE duolog_made_total counter\nduolog_made_total 4") {
 		t.Error(text)
 	}
 }

@@ -17,7 +17,8 @@ const callBytes = 1 << 20
 // Read is read(2) for a non-blocking descriptor. It retries on EINTR.
 func Read(fd uintptr, p []byte) (int, error) {
 	for {
-		n, _, errno := syscall.RawSyscall(unix.SYS_READ, fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(min(len(p), callBytes)))
+		n, _, errno := syscall.RawSyscall(unix.SYS_READ, fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))),
+			uintptr(min(len(p), callBytes)))
 		if errno != syscall.EINTR {
 			return outcome(n, errno)
 		}
@@ -29,7 +30,8 @@ func Read(fd uintptr, p []byte) (int, error) {
 func ReadCached(fd uintptr, p []byte, off int64) (int, error) {
 	to := vector(p[:min(len(p), callBytes)])
 	high := uint64(off) >> (bits.UintSize - 1) >> 1 // the offset takes two words
-	n, _, errno := syscall.RawSyscall6(unix.SYS_PREADV2, fd, uintptr(unsafe.Pointer(&to)), 1, uintptr(off), uintptr(high), unix.RWF_NOWAIT)
+	n, _, errno := syscall.RawSyscall6(unix.SYS_PREADV2, fd, uintptr(unsafe.Pointer(&to)), 1, uintptr(off),
+		uintptr(high), unix.RWF_NOWAIT)
 	return outcome(n, errno)
 }
 

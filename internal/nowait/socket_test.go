@@ -92,7 +92,10 @@ func TestErrorsAreThoseOfPackageNet(t *testing.T) {
 		{"write what is closed", closed, flood, net.ErrClosed},
 		{"read at the end", ended, read, io.EOF},
 		{"read after a reset", reset, read, nil},
-		{"write after a reset", func(ours net.Conn, theirs *net.TCPConn) { reset(ours, theirs); _ = read(ours) }, flood, nil},
+		{"write after a reset", func(ours net.Conn, theirs *net.TCPConn) {
+			reset(ours, theirs)
+			_ = read(ours)
+		}, flood, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var words []string

@@ -32,13 +32,15 @@ func TestSealAndOpen(t *testing.T) {
 		user  string
 		opens bool
 	}{
-		{old, "alice", true}, {read(t, second, "", first), "alice", true}, {old, "bob", false}, {read(t, second), "alice", false}, {nil, "alice", false},
+		{old, "alice", true}, {read(t, second, "", first), "alice", true}, {old, "bob", false},
+		{read(t, second), "alice", false}, {nil, "alice", false},
 	} {
 		if got, ok := test.keys.Open(test.user, kept); ok != test.opens || ok && got != "pencil" {
 			t.Errorf("%s: %q, %v", test.user, got, ok)
 		}
 	}
-	for _, broken := range []string{"", "\x01", "\x02" + string(kept[1:]), string(kept[:len(kept)-1]), string(kept) + "x"} {
+	for _, broken := range []string{"", "\x01", "\x02" + string(kept[1:]), string(kept[:len(kept)-1]),
+		string(kept) + "x"} {
 		if _, ok := old.Open("alice", scram.Secret(broken)); ok {
 			t.Errorf("%q is opened", broken)
 		}
@@ -46,7 +48,8 @@ func TestSealAndOpen(t *testing.T) {
 }
 
 func TestBadKeys(t *testing.T) {
-	for text, want := range map[string]string{"": "no key", " \n\n": "no key", "short": "at least 16", strings.Repeat(first+"\n", 17): "more than 16"} {
+	for text, want := range map[string]string{"": "no key", " \n\n": "no key", "short": "at least 16",
+		strings.Repeat(first+"\n", 17): "more than 16"} {
 		if _, err := Read([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", text, err)
 		}

@@ -100,7 +100,8 @@ func unescape(s string) (string, error) {
 			}
 			i += escapeBytes - 2
 			if utf16.IsSurrogate(letter) { // the second surrogate is a separate escape
-				if second, err := unicodeEscape(s[i+1:]); err == nil && utf16.DecodeRune(letter, second) != utf8.RuneError {
+				if second, err := unicodeEscape(s[i+1:]); err == nil &&
+					utf16.DecodeRune(letter, second) != utf8.RuneError {
 					letter = utf16.DecodeRune(letter, second)
 					i += escapeBytes
 				}

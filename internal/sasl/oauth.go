@@ -42,12 +42,14 @@ func (o *oauth) Next(message []byte) ([]byte, error) {
 	}
 	fields := strings.Split(string(message), "\x01")
 	header := strings.Split(fields[0], ",")
-	if len(fields) < 4 || fields[len(fields)-1]+fields[len(fields)-2] != "" || len(header) != 3 || header[0] != "n" && header[0] != "y" || header[2] != "" {
+	if len(fields) < 4 || fields[len(fields)-1]+fields[len(fields)-2] != "" || len(header) != 3 ||
+		header[0] != "n" && header[0] != "y" || header[2] != "" {
 		return nil, ErrMessage
 	}
 	token := ""
 	for _, field := range fields[1 : len(fields)-2] {
-		if scheme, given, ok := strings.Cut(strings.TrimPrefix(field, "auth="), " "); ok && strings.HasPrefix(field, "auth=") && strings.EqualFold(scheme, "bearer") {
+		if scheme, given, ok := strings.Cut(strings.TrimPrefix(field, "auth="), " "); ok &&
+			strings.HasPrefix(field, "auth=") && strings.EqualFold(scheme, "bearer") {
 			token = strings.TrimSpace(given)
 		}
 	}

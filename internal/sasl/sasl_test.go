@@ -79,7 +79,8 @@ func proveAs(t testing.TB, m scram.Mechanism, password, first, response, binding
 	key := sign(salted, "Client Key")
 	stored := m.Hash()()
 	stored.Write(key)
-	withoutProof := "c=" + base64.StdEncoding.EncodeToString([]byte(binding)) + ",r=" + before + strings.TrimPrefix(fields[0], "r=")
+	withoutProof := "c=" + base64.StdEncoding.EncodeToString([]byte(binding)) + ",r=" + before +
+		strings.TrimPrefix(fields[0], "r=")
 	for i, b := range sign(stored.Sum(nil), first+","+response+","+withoutProof) {
 		key[i] ^= b
 	}
@@ -107,14 +108,18 @@ func TestScram(t *testing.T) {
 				t.Errorf("%+v is answered %s, and %q is in", test, response, x.User())
 			}
 			response, err = x.Next([]byte(prove(t, m, test.password, test.first, string(response), test.binding)))
-			if !errors.Is(err, test.want) || x.User() != test.user || (err == nil) != strings.HasPrefix(string(response), "v=") {
+			if !errors.Is(err, test.want) || x.User() != test.user ||
+				(err == nil) != strings.HasPrefix(string(response), "v=") {
 				t.Errorf("%+v: %s, %v, and %q is in", test, response, err, x.User())
 			}
 		}
 	}
 	for first, want := range map[string]error{
-		"p=tls-unique,,n=alice,r=abc": ErrMessage, "n,a=bob,n=alice,r=abc": ErrIdentity, "n,x,n=alice,r=abc": ErrMessage,
-		"n,,n=alice": ErrMessage, "n,,n=,r=abc": ErrMessage, "n,,n=a=2c,r=abc": ErrMessage, "n,,n=alice,r=": ErrMessage, "n,,r=abc,n=alice": ErrMessage,
+		"p=tls-unique,,n=alice,r=abc": ErrMessage, "n,a=bob,n=alice,r=abc": ErrIdentity,
+		"n,x,n=alice,r=abc": ErrMessage,
+		"n,,n=alice":        ErrMessage, "n,,n=,r=abc": ErrMessage, "n,,n=a=2c,r=abc": ErrMessage,
+		"n,,n=alice,r=":    ErrMessage,
+		"n,,r=abc,n=alice": ErrMessage,
 		"n,,n=alice,r=a b": ErrMessage, "": ErrMessage,
 	} {
 		if response, err := Begin(scram.SHA256.String(), users).Next([]byte(first)); !errors.Is(err, want) {
@@ -130,7 +135,8 @@ func TestScram(t *testing.T) {
 		x := Begin(scram.SHA256.String(), users)
 		response, err := x.Next([]byte("n,,n=alice,r=abc"))
 		must.OK(t, err)
-		if _, err := x.Next([]byte(change(prove(t, scram.SHA256, "pencil", "n=alice,r=abc", string(response), "n,,")))); !errors.Is(err, ErrMessage) || x.User() != "" {
+		if _, err := x.Next([]byte(change(prove(t, scram.SHA256, "pencil", "n=alice,r=abc", string(response),
+			"n,,")))); !errors.Is(err, ErrMessage) || x.User() != "" {
 			t.Errorf("%s: %v, and %q is in", name, err, x.User())
 		}
 	}
@@ -141,7 +147,8 @@ func TestScramOfOldLibrdkafka(t *testing.T) {
 	x := Begin(scram.SHA256.String(), testUsers(t, map[string]string{"alice": "pencil"}))
 	response, err := x.Next([]byte("n,,n=alice,r=abc"))
 	must.OK(t, err)
-	if _, err := x.Next([]byte(proveAs(t, scram.SHA256, "pencil", "n=alice,r=abc", string(response), "n,,", "abc"))); err != nil || x.User() != "alice" {
+	if _, err := x.Next([]byte(proveAs(t, scram.SHA256, "pencil", "n=alice,r=abc", string(response), "n,,",
+		"abc"))); err != nil || x.User() != "alice" {
 		t.Errorf("%v, and %q is in", err, x.User())
 	}
 }
@@ -155,7 +162,8 @@ func TestUnknownUserIsIndistinguishable(t *testing.T) {
 		_, salt, _ := strings.Cut(string(response), ",")
 		return salt
 	}
-	if once, again, other := serverFirst("bob"), serverFirst("bob"), serverFirst("carol"); once != again || once == other || len(once) != len(other) {
+	if once, again, other := serverFirst("bob"), serverFirst("bob"), serverFirst("carol"); once != again ||
+		once == other || len(once) != len(other) {
 		t.Errorf("bob is told %s and %s, carol %s", once, again, other)
 	}
 }

@@ -59,7 +59,8 @@ func (x *scramExchange) first(message string) ([]byte, error) {
 	}
 	x.name, x.binding, x.nonce = user, parts[0]+","+parts[1]+",", nonce+rand.Text()
 	x.credential, x.known = find(x.users, user, x.mechanism)
-	response := fmt.Sprintf("r=%s,s=%s,i=%d", x.nonce, base64.StdEncoding.EncodeToString([]byte(x.credential.Salt)), x.credential.Iterations)
+	response := fmt.Sprintf("r=%s,s=%s,i=%d", x.nonce, base64.StdEncoding.EncodeToString([]byte(x.credential.Salt)),
+		x.credential.Iterations)
 	x.exchanged = parts[2] + "," + response
 	return []byte(response), nil
 }
@@ -73,7 +74,8 @@ func (x *scramExchange) last(message string) ([]byte, error) {
 	withoutProof := message[:at]
 	proof, err := base64.StdEncoding.DecodeString(message[at+len(",p="):])
 	fields := strings.Split(withoutProof, ",")
-	if err != nil || len(fields) < 2 || fields[0] != "c="+base64.StdEncoding.EncodeToString([]byte(x.binding)) || !isRepeated(fields[1], x.nonce) {
+	if err != nil || len(fields) < 2 || fields[0] != "c="+base64.StdEncoding.EncodeToString([]byte(x.binding)) ||
+		!isRepeated(fields[1], x.nonce) {
 		return nil, ErrMessage
 	}
 	exchanged := []byte(x.exchanged + "," + withoutProof)
@@ -115,5 +117,6 @@ func unescape(name string) (string, bool) {
 // isNonce reports whether nonce is printable ASCII of bounded length.
 func isNonce(nonce string) bool {
 	const maxLength = 1024
-	return nonce != "" && len(nonce) <= maxLength && !strings.ContainsFunc(nonce, func(r rune) bool { return r < 0x21 || r > 0x7e })
+	return nonce != "" && len(nonce) <= maxLength &&
+		!strings.ContainsFunc(nonce, func(r rune) bool { return r < 0x21 || r > 0x7e })
 }

@@ -27,7 +27,8 @@ func TestRFCExamples(t *testing.T) {
 	must.OK(t, err)
 	c := New(SHA256, decode(salt), salted, 4096)
 	exchange := first + "," + nonce + ",s=" + salt + ",i=4096,c=biws," + nonce
-	if got := sign(SHA256.Hash(), []byte(c.ServerKey), exchange); !hmac.Equal(got, decode("6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=")) {
+	if got := sign(SHA256.Hash(), []byte(c.ServerKey), exchange); !hmac.Equal(got,
+		decode("6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=")) {
 		t.Errorf("the server's proof is %x", got)
 	}
 	proof := decode("dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=")
@@ -65,7 +66,8 @@ func TestSecretsAreHidden(t *testing.T) {
 	c := outer{[]Credential{{Mechanism: SHA256, Salt: "grain", StoredKey: "grain", ServerKey: "grain"}}}
 	written, err := json.Marshal(c)
 	must.OK(t, err)
-	for _, text := range []string{string(written), fmt.Sprint(c), fmt.Sprintf("%+v", &c), fmt.Sprintf("%#v", c), fmt.Sprintf("%q", c), fmt.Sprintf("%x", c)} {
+	for _, text := range []string{string(written), fmt.Sprint(c), fmt.Sprintf("%+v", &c), fmt.Sprintf("%#v", c),
+		fmt.Sprintf("%q", c), fmt.Sprintf("%x", c)} {
 		if strings.Contains(text, "grain") || strings.Contains(text, "6772") {
 			t.Errorf("shown: %s", text)
 		}

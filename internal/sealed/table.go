@@ -89,8 +89,13 @@ func pageSum(seed uint32, number int64, page []byte) uint32 {
 // SealTable appends the table, given as concatenated rows, and makes the file live. entry is the newest log entry from
 // which the file was built. fold merges a row into its page's summary, which starts as the page's first row. After an
 // error the file is removed, except that after a directory sync error it may exist after a restart.
-func (w *Writer) SealTable(rowBytes int, rows []byte, fold func(summary, row []byte), note []byte, entry uint64) (*Content, error) {
-	c := &Content{Number: w.number, Body: w.Bytes(), Rows: int64(len(rows) / rowBytes), Note: note, uid: w.dir.cfg.UID, RowBytes: rowBytes}
+func (w *Writer) SealTable(
+	rowBytes int, rows []byte, fold func(summary, row []byte), note []byte, entry uint64,
+) (*Content, error) {
+	c := &Content{
+		Number: w.number, Body: w.Bytes(), Rows: int64(len(rows) / rowBytes), Note: note, uid: w.dir.cfg.UID,
+		RowBytes: rowBytes,
+	}
 	seed := seed(c.uid, c.Number)
 	var summary []byte
 	for number := int64(0); len(rows) > 0; number++ {
@@ -160,14 +165,16 @@ func readContent(in vfs.File, file string, uid [16]byte, magic string) (*Content
 	}
 	tail := b[len(b)-tailBytes:]
 	c := &Content{
-		Name: path.Base(file), path: file, Bytes: size, Body: int64(le.Uint64(tail)), Rows: int64(le.Uint64(tail[8:])), Number: le.Uint64(tail[16:]),
-		uid: [16]byte(tail[24:40]), RowBytes: int(le.Uint32(tail[40:])),
+		Name: path.Base(file), path: file, Bytes: size, Body: int64(le.Uint64(tail)), Rows: int64(le.Uint64(tail[8:])),
+		Number: le.Uint64(tail[16:]),
+		uid:    [16]byte(tail[24:40]), RowBytes: int(le.Uint32(tail[40:])),
 	}
 	note := int64(le.Uint32(tail[44:]))
 	if c.uid != uid {
 		return nil, corruptError(file, "belongs to another log")
 	}
-	if c.RowBytes <= 0 || c.RowBytes > pageBytes-4 || c.Body < MagicBytes || c.Body > size || c.Rows < 0 || c.Rows > size || c.note()+note+tailBytes != size {
+	if c.RowBytes <= 0 || c.RowBytes > pageBytes-4 || c.Body < MagicBytes || c.Body > size || c.Rows < 0 ||
+		c.Rows > size || c.note()+note+tailBytes != size {
 		return nil, corruptError(file, "size of %d bytes does not match the table layout", size)
 	}
 	if int64(len(b)) < note+tailBytes {
@@ -180,7 +187,8 @@ func readContent(in vfs.File, file string, uid [16]byte, magic string) (*Content
 	if crc32c.Update(seed(uid, c.Number), b[:len(b)-12]) != le.Uint32(b[len(b)-12:]) {
 		return nil, corruptError(file, "tail checksum mismatch")
 	}
-	if v := le.Uint32(tail[48:]); v != tableVersion { // checked after the checksum, so that a bit flip is not taken for a newer format
+	if v := le.Uint32(tail[48:]); v != tableVersion {
+		// checked after the checksum, so that a bit flip is not taken for a newer format
 		return nil, fmt.Errorf("%s: unknown format version %d", file, v)
 	}
 	c.Note = b[:note:note]

@@ -84,7 +84,8 @@ func TestEscape(t *testing.T) {
 }
 
 func TestNumber(t *testing.T) {
-	for n, want := range map[int]string{0: "0", -12: "-12", -123: "-123", -1234: "-1,234", 999: "999", 1000: "1,000", 5_120_233: "5,120,233", 104857600: "104,857,600"} {
+	for n, want := range map[int]string{0: "0", -12: "-12", -123: "-123", -1234: "-1,234", 999: "999", 1000: "1,000",
+		5_120_233: "5,120,233", 104857600: "104,857,600"} {
 		if got := Number(n); got != want {
 			t.Errorf("%d is written %s", n, got)
 		}

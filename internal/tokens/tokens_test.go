@@ -56,11 +56,13 @@ func keySet(t testing.TB, keys map[string]crypto.Signer) string {
 	for id, key := range keys {
 		switch key := key.(type) {
 		case *rsa.PrivateKey:
-			list = append(list, fmt.Sprintf(`{"kty":"RSA","use":"sig","kid":"%s","n":"%s","e":"AQAB"}`, id, b64(key.N.Bytes())))
+			list = append(list,
+				fmt.Sprintf(`{"kty":"RSA","use":"sig","kid":"%s","n":"%s","e":"AQAB"}`, id, b64(key.N.Bytes())))
 		case *ecdsa.PrivateKey:
 			point, err := key.PublicKey.Bytes()
 			must.OK(t, err)
-			list = append(list, fmt.Sprintf(`{"kty":"EC","crv":"P-256","kid":"%s","x":"%s","y":"%s"}`, id, b64(point[1:33]), b64(point[33:])))
+			list = append(list, fmt.Sprintf(`{"kty":"EC","crv":"P-256","kid":"%s","x":"%s","y":"%s"}`, id,
+				b64(point[1:33]), b64(point[33:])))
 		}
 	}
 	return `{"keys":[{"kty":"oct","kid":"other"},` + strings.Join(list, ",") + `]}`
@@ -77,7 +79,9 @@ func TestTokens(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "keys.json")
 	must.OK(t, os.WriteFile(file, []byte(keySet(t, map[string]crypto.Signer{"r": r, "e": e})), 0o600))
 	now := time.Unix(1_000_000, 0)
-	c := New(Options{Keys: "file://" + file, Issuer: "shop", Audience: []string{"kafka"}, Now: func() time.Time { return now }})
+	c := New(Options{Keys: "file://" + file, Issuer: "shop", Audience: []string{"kafka"}, Now: func() time.Time {
+		return now
+	}})
 	claims := func(change ...any) map[string]any {
 		all := map[string]any{"sub": "alice", "iss": "shop", "aud": []string{"web", "kafka"}, "exp": now.Unix() + 60}
 		for i := 0; i < len(change); i += 2 {
@@ -170,7 +174,8 @@ func TestKnownKeysDoNotWait(t *testing.T) {
 	check()
 	now = now.Add(2 * time.Hour)
 	meanwhile <- check
-	if _, _, err := c.Check(token(t, "ES256", "unknown", key, claims)); err == nil || !strings.Contains(err.Error(), "not found in") {
+	if _, _, err := c.Check(token(t, "ES256", "unknown", key, claims)); err == nil ||
+		!strings.Contains(err.Error(), "not found in") {
 		t.Errorf("a token with an unknown key: %v", err)
 	}
 }
@@ -187,7 +192,8 @@ func FuzzTokens(f *testing.F) {
 	f.Add(good, set)
 	f.Add(signed, `{"keys":[{"kty":"RSA","n":"AQAB","e":""}]}`)
 	f.Fuzz(func(t *testing.T, given, set string) {
-		if user, _, err := c.Check(given); err == nil && !strings.HasPrefix(given, signed) || err != nil && given == good {
+		if user, _, err := c.Check(given); err == nil && !strings.HasPrefix(given, signed) ||
+			err != nil && given == good {
 			t.Errorf("user %q, %v", user, err)
 		}
 		if keys, err := parseKeys([]byte(set)); (err == nil) != (len(keys) > 0) {

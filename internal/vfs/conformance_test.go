@@ -305,7 +305,8 @@ var conformance = []struct {
 					name := at(own[:3])
 					if g, err := sys.Create(name); err != nil {
 						t.Error(err)
-					} else if err := errors.Join(g.SyncData(), g.Close(), sys.Remove(name), sys.SyncDir(at(""))); err != nil {
+					} else if err := errors.Join(g.SyncData(), g.Close(), sys.Remove(name),
+						sys.SyncDir(at(""))); err != nil {
 						t.Error(err)
 					}
 				}

@@ -88,7 +88,8 @@ func (Disk) Lock(name, note string) (io.Closer, error) {
 		}
 		return nil, errors.Join(err, f.Close())
 	}
-	if err := writeNote(f, note); err != nil && !errors.Is(diskError(err), ErrNoSpace) { // the lock is valid without its note
+	if err := writeNote(f, note); err != nil && !errors.Is(diskError(err), ErrNoSpace) {
+		// the lock is valid without its note
 		return nil, errors.Join(diskError(err), f.Close())
 	}
 	return f, nil

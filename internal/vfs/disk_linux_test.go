@@ -43,9 +43,12 @@ func TestPartlyCachedRead(t *testing.T) {
 	defer f.Close()
 	ok(t, f.Sync())
 	for _, c := range []struct{ from, length int }{
-		{7, 100}, {7, 3 * mib}, {4*mib - 100, 200}, {4*mib + 5, 100}, {4*mib + 5, 3 * mib}, {size - 10, 10}, {size - 10, 11}, {size, 1}, {0, 0},
+		{7, 100}, {7, 3 * mib}, {4*mib - 100, 200}, {4*mib + 5, 100}, {4*mib + 5, 3 * mib}, {size - 10, 10},
+		{size - 10, 11}, {size, 1}, {0, 0},
 	} {
-		ok(t, f.(*diskFile).control("fadvise", func(fd int) error { return unix.Fadvise(fd, 4*mib, 2*mib, unix.FADV_DONTNEED) }))
+		ok(t, f.(*diskFile).control("fadvise", func(fd int) error {
+			return unix.Fadvise(fd, 4*mib, 2*mib, unix.FADV_DONTNEED)
+		}))
 		got := make([]byte, c.length)
 		n, err := f.ReadAt(got, int64(c.from))
 		if c.from+c.length > size {

@@ -121,7 +121,9 @@ func TestRules(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		rules []Rule
-		want  string // results of five writes of "ab", alternating between x and y: . success, E injected, B boom, and the bytes stored
+		// results of five writes of "ab", alternating between x and y: . success, E injected, B boom, and the bytes
+		// stored
+		want string
 	}{
 		{"none", nil, "2. 2. 2. 2. 2."},
 		{"the next", []Rule{{}}, "0E 2. 2. 2. 2."},

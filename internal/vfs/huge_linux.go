@@ -55,7 +55,8 @@ func populate(fd int, off int64) error {
 
 // hugeError records that the kernel, the file system or a sandbox does not support huge pages.
 func (d *diskFile) hugeError(err error) error {
-	for _, unsupported := range []error{errors.ErrUnsupported, os.ErrPermission, os.ErrNotExist, unix.EINVAL, unix.ENODEV} {
+	for _, unsupported := range []error{errors.ErrUnsupported, os.ErrPermission, os.ErrNotExist, unix.EINVAL,
+		unix.ENODEV} {
 		if errors.Is(err, unsupported) {
 			d.noHugePages.Store(true)
 			return errors.ErrUnsupported

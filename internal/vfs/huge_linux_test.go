@@ -18,7 +18,8 @@ func resident(t *testing.T, f *diskFile, off, size int64) bool {
 	ok(t, err)
 	defer func() { ok(t, unix.Munmap(mapped)) }()
 	pages := make([]byte, (int(size)+os.Getpagesize()-1)/os.Getpagesize())
-	if _, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&mapped[0])), uintptr(size), uintptr(unsafe.Pointer(&pages[0]))); errno != 0 {
+	if _, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&mapped[0])), uintptr(size),
+		uintptr(unsafe.Pointer(&pages[0]))); errno != 0 {
 		t.Fatal(errno)
 	}
 	return !slices.ContainsFunc(pages, func(p byte) bool { return p&1 == 0 })
@@ -34,7 +35,8 @@ func TestHugePages(t *testing.T) {
 	f := opened.(*diskFile)
 	ok(t, f.Sync())
 	ok(t, unix.Fadvise(int(f.f.Fd()), 0, 0, unix.FADV_DONTNEED))
-	before, behind := resident(t, f, 0, HugePage), resident(t, f, 2*HugePage, HugePage) // a memory-backed file system always has them cached
+	// a memory-backed file system always has them cached
+	before, behind := resident(t, f, 0, HugePage), resident(t, f, 2*HugePage, HugePage)
 
 	err = f.LoadHugePage(HugePage)
 	if err == nil {

@@ -54,7 +54,8 @@ func TestLossOfContents(t *testing.T) {
 			c.change(t, sys, f)
 			seen := read(t, f)
 			for loss, want := range map[Loss]string{
-				DropUnsynced: c.dropped, DropData: c.dropped, KeepUnsynced: c.kept, DropEntries: c.kept, ProcessCrash: seen,
+				DropUnsynced: c.dropped, DropData: c.dropped, KeepUnsynced: c.kept, DropEntries: c.kept,
+				ProcessCrash: seen,
 			} {
 				after := sys.Reboot(loss)
 				if got := contents(t, after, "a"); got != want {
@@ -102,7 +103,9 @@ func TestLossOfNames(t *testing.T) {
 		}, "a=a b=b d/", "a= b=b d/"},
 		{"rename", func(t *testing.T, sys FS) { ok(t, sys.Rename("a", "c")) }, "a=a b=b d/", "b=b c=a d/"},
 		{"rename over", func(t *testing.T, sys FS) { ok(t, sys.Rename("a", "b")) }, "a=a b=b d/", "b=a d/"},
-		{"rename to another directory", func(t *testing.T, sys FS) { ok(t, sys.Rename("a", "d/a")) }, "a=a b=b d/", "b=b d/ d/a=a"},
+		{"rename to another directory", func(t *testing.T, sys FS) {
+			ok(t, sys.Rename("a", "d/a"))
+		}, "a=a b=b d/", "b=b d/ d/a=a"},
 		{"rename to another directory, source synced", func(t *testing.T, sys FS) {
 			ok(t, sys.Rename("a", "d/a"))
 			ok(t, sys.SyncDir(""))
@@ -139,7 +142,8 @@ func TestLossOfNames(t *testing.T) {
 			c.change(t, sys)
 			seen := tree(sys)
 			for loss, want := range map[Loss]string{
-				DropUnsynced: c.dropped, DropEntries: c.dropped, KeepUnsynced: c.kept, DropData: c.kept, ProcessCrash: seen,
+				DropUnsynced: c.dropped, DropEntries: c.dropped, KeepUnsynced: c.kept, DropData: c.kept,
+				ProcessCrash: seen,
 			} {
 				after := sys.Reboot(loss)
 				if got := tree(after); got != want {
@@ -205,7 +209,8 @@ func TestOldHandlesAreDead(t *testing.T) {
 	fails(t, err, ErrCrashed)
 	_, err = f.Size()
 	fails(t, err, ErrCrashed)
-	for _, err := range []error{f.Sync(), f.SyncData(), f.Truncate(0), f.Preallocate(9), f.Close(), sys.Rename("a", "b"),
+	for _, err := range []error{f.Sync(), f.SyncData(), f.Truncate(0), f.Preallocate(9), f.Close(),
+		sys.Rename("a", "b"),
 		sys.Remove("a"), sys.RemoveAll("a"), sys.RemoveAll("none"), sys.MkdirAll("d"), sys.SyncDir("")} {
 		fails(t, err, ErrCrashed)
 	}

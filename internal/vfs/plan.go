@@ -40,7 +40,9 @@ type Plan struct {
 
 // AllLosses returns each kind of crash, and two random losses.
 func AllLosses(seed uint64) []Loss {
-	return []Loss{DropUnsynced, ProcessCrash, KeepUnsynced, DropData, DropEntries, RandomLoss(2 * seed), RandomLoss(2*seed + 1)}
+	return []Loss{
+		DropUnsynced, ProcessCrash, KeepUnsynced, DropData, DropEntries, RandomLoss(2 * seed), RandomLoss(2*seed + 1),
+	}
 }
 
 // Trial is one run with at most one fault.

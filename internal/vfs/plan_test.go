@@ -101,7 +101,8 @@ func TestPlanFindsMissingSteps(t *testing.T) {
 			}
 			check(t, strings.Join(slices.Sorted(maps.Keys(found)), " "), c.finds)
 			check(t, len(wordings), trials)
-			if c.skip == "" { // 3 × (create, write with 3 tears, sync, rename, syncdir), each before and after, and the last
+			if c.skip == "" {
+				// 3 × (create, write with 3 tears, sync, rename, syncdir), each before and after, and the last
 				check(t, trials, 3*(5+5+3)+1)
 			}
 		})

@@ -24,7 +24,8 @@ const (
 	OpRead                    // ReadAt; not numbered
 )
 
-var kindNames = [...]string{"any", "create", "write", "truncate", "preallocate", "sync", "rename", "remove", "mkdir", "syncdir",
+var kindNames = [...]string{"any", "create", "write", "truncate", "preallocate", "sync", "rename", "remove", "mkdir",
+	"syncdir",
 	"open", "read"}
 
 func (k Kind) String() string { return kindNames[k] }

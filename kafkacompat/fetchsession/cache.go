@@ -29,7 +29,8 @@ const (
 
 // Options sets a cache's limits. A zero field selects its default.
 type Options struct {
-	Slots      int           // session limit (max.incremental.fetch.session.cache.slots). Default 1000; negative: no sessions
+	// session limit (max.incremental.fetch.session.cache.slots). Default 1000; negative: no sessions
+	Slots      int
 	Partitions int           // partition limit of all sessions together. Default 500,000
 	Age        time.Duration // minimum age or idle time for eviction. Default 2 minutes
 	Random     func() int32  // source of session ids; default math/rand
@@ -56,7 +57,8 @@ func (o Options) WithDefaults() Options {
 // Validate reports invalid options.
 func (o Options) Validate() error {
 	if o.Partitions < 0 || o.Age < 0 {
-		return fmt.Errorf("fetch sessions: partition limit (%d) and eviction age (%v) must not be negative", o.Partitions, o.Age)
+		return fmt.Errorf("fetch sessions: partition limit (%d) and eviction age (%v) must not be negative",
+			o.Partitions, o.Age)
 	}
 	return nil
 }
@@ -99,7 +101,8 @@ func New(o Options) *Cache {
 		sessions:   r.Gauge("duolog_kafka_fetch_sessions", "Active fetch sessions."),
 		partitions: r.Gauge("duolog_kafka_fetch_session_partitions", "Partitions in fetch sessions."),
 		evicted:    r.Counter("duolog_kafka_fetch_sessions_evicted_total", "Fetch sessions evicted for a new session."),
-		rejected:   r.Counter("duolog_kafka_fetch_sessions_refused_total", "Full fetches that got no session because the cache was full."),
+		rejected: r.Counter("duolog_kafka_fetch_sessions_refused_total",
+			"Full fetches that got no session because the cache was full."),
 	}}
 }
 
@@ -140,7 +143,8 @@ func (c *Cache) advance(now time.Time, s *Session, r Request) (*Session, int32, 
 		s.add(p.Topic, p.Number, params)
 		if c.size-s.size+s.count > c.opts.Partitions {
 			c.drop(s)
-			return nil, 0, false, fmt.Errorf("%w: session %d exceeded the partition limit and was closed", ErrNotFound, r.ID)
+			return nil, 0, false, fmt.Errorf("%w: session %d exceeded the partition limit and was closed", ErrNotFound,
+				r.ID)
 		}
 	}
 	for p := range r.Forgotten {
@@ -188,7 +192,8 @@ func (c *Cache) evict(now time.Time, size int) bool {
 		if now.Sub(s.used) > c.opts.Age && (victim == nil || s.used.Before(victim.used)) {
 			victim = s
 		}
-		if now.Sub(s.born) > c.opts.Age && s.size < size && (small == nil || s.size < small.size || s.size == small.size && s.id < small.id) {
+		if now.Sub(s.born) > c.opts.Age && s.size < size &&
+			(small == nil || s.size < small.size || s.size == small.size && s.id < small.id) {
 			small = s
 		}
 	}

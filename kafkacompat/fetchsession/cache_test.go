@@ -46,7 +46,8 @@ func TestEviction(t *testing.T) {
 	old := mustOpen(t, c, start, 5)
 	young := mustOpen(t, c, start.Add(50*time.Second), 2)
 	busy := mustOpen(t, c, start, 3)
-	if s, _, full, err := c.Open(start.Add(55*time.Second), request(0, InitialEpoch, 9)); s != nil || !full || err != nil {
+	if s, _, full, err := c.Open(start.Add(55*time.Second), request(0, InitialEpoch, 9)); s != nil || !full ||
+		err != nil {
 		t.Fatalf("a session where none may go: %v %v", s, err)
 	}
 	now := start.Add(61 * time.Second)
@@ -208,7 +209,8 @@ func TestAgainstModel(t *testing.T) {
 				continue
 			}
 			if s == nil || next != m.epoch || full != (r.Epoch == InitialEpoch) {
-				t.Fatalf("seed %d step %d: session %v, epoch %d, full %t; want epoch %d", seed, step, s, next, full, m.epoch)
+				t.Fatalf("seed %d step %d: session %v, epoch %d, full %t; want epoch %d", seed, step, s, next, full,
+					m.epoch)
 			}
 			if got, want := shown(members(s)), m.shown(); got != want {
 				t.Fatalf("seed %d step %d:\n got %s\nwant %s", seed, step, got, want)
@@ -299,7 +301,9 @@ func (m *sessionModel) respond(t *testing.T, rng *rand.Rand, s *Session, epoch i
 	reported := s.BeginResponse(epoch, full)
 	for _, member := range all {
 		p := Partition{member.Topic.Topic, member.Number}
-		state := State{High: int64(rng.IntN(2)), Start: int64(rng.IntN(2)), Records: rng.IntN(4) == 0, Must: rng.IntN(6) == 0}
+		state := State{
+			High: int64(rng.IntN(2)), Start: int64(rng.IntN(2)), Records: rng.IntN(4) == 0, Must: rng.IntN(6) == 0,
+		}
 		now := fmt.Sprint(state.High, state.Start)
 		want := full || state.Records || state.Must || m.reported[p] != now
 		if got := reported.Include(member, state); got != want {

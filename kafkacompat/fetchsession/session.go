@@ -34,7 +34,8 @@ type Member struct {
 	Topic  *MemberTopic
 	Number int32
 	Params Params // guarded by the session's mu
-	Error  int16  // the last error code reported, until the client requests the partition again; guarded by the session's mu
+	// the last error code reported, until the client requests the partition again; guarded by the session's mu
+	Error int16
 
 	reported   bool // high and start have been reported
 	high       int64

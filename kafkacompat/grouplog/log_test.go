@@ -61,7 +61,10 @@ func (s *shard) commit(group string, offsets ...rocketcore.CommittedOffset) {
 }
 
 func at(topic byte, number int32, offset int) rocketcore.CommittedOffset {
-	return rocketcore.CommittedOffset{Queue: message.Queue{Topic: message.TopicID{topic}, Number: number}, Offset: message.Offset(offset), LeaderEpoch: -1, Rewind: true}
+	return rocketcore.CommittedOffset{
+		Queue: message.Queue{Topic: message.TopicID{topic}, Number: number}, Offset: message.Offset(offset),
+		LeaderEpoch: -1, Rewind: true,
+	}
 }
 
 // reader is a monitoring consumer that tracks its position and the values it has seen.

@@ -74,11 +74,13 @@ func (l *Log) rebuild(from, since int64) *rebuiltRange {
 		}
 	})
 	slices.SortFunc(part.changes, func(a, b rocketcore.GroupChange) int {
-		return cmp.Or(cmp.Compare(a.Time, b.Time), cmp.Compare(a.Number, b.Number), strings.Compare(a.Record, b.Record), strings.Compare(a.Group, b.Group), a.Offset.Queue.Compare(b.Offset.Queue))
+		return cmp.Or(cmp.Compare(a.Time, b.Time), cmp.Compare(a.Number, b.Number), strings.Compare(a.Record, b.Record),
+			strings.Compare(a.Group, b.Group), a.Offset.Queue.Compare(b.Offset.Queue))
 	})
 	number := int64(0)
 	for i := range part.changes {
-		number = max(number+1, part.changes[i].Number) // changes stored by builds before 0.1.0 all carry the first number of their millisecond
+		// changes stored by builds before 0.1.0 all carry the first number of their millisecond
+		number = max(number+1, part.changes[i].Number)
 		part.changes[i].Number = number
 	}
 	return part

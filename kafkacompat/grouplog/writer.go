@@ -71,14 +71,18 @@ func (w *writer) record(c *rocketcore.GroupChange) (Record, bool) {
 	}
 	out := Record{Offset: c.Number, Time: c.Time}
 	if c.Record != "" {
-		key := kmsg.GroupMetadataKey{Version: metadataKeyVersion, Group: text.Decode(strings.TrimPrefix(c.Record, RecordPrefix))}
+		key := kmsg.GroupMetadataKey{
+			Version: metadataKeyVersion, Group: text.Decode(strings.TrimPrefix(c.Record, RecordPrefix)),
+		}
 		if out.Key = key.AppendTo(nil); !c.Gone {
 			out.Value = metadataValue(c.Value)
 		}
 		return out, true
 	}
 	name, _ := w.nameOf(c.Offset.Queue.Topic)
-	key := kmsg.OffsetCommitKey{Version: offsetKeyVersion, Group: text.Decode(c.Group), Topic: name, Partition: c.Offset.Queue.Number}
+	key := kmsg.OffsetCommitKey{
+		Version: offsetKeyVersion, Group: text.Decode(c.Group), Topic: name, Partition: c.Offset.Queue.Number,
+	}
 	if out.Key = key.AppendTo(nil); !c.Gone {
 		out.Value = offsetValue(&c.Offset)
 	}
@@ -87,7 +91,8 @@ func (w *writer) record(c *rocketcore.GroupChange) (Record, bool) {
 
 func offsetValue(o *rocketcore.CommittedOffset) []byte {
 	v := kmsg.NewOffsetCommitValue()
-	v.Version, v.Offset, v.LeaderEpoch, v.Metadata, v.CommitTimestamp = offsetValueVersion, int64(o.Offset), o.LeaderEpoch, short(o.Metadata), o.CommitTime
+	v.Version, v.Offset, v.LeaderEpoch, v.Metadata, v.CommitTimestamp = offsetValueVersion, int64(o.Offset),
+		o.LeaderEpoch, short(o.Metadata), o.CommitTime
 	if o.Expires > 0 {
 		v.Version, v.ExpireTimestamp = expiringVersion, o.Expires
 	}
@@ -111,12 +116,15 @@ func metadataValue(record []byte) []byte {
 		return nil
 	}
 	v := kmsg.NewGroupMetadataValue()
-	v.Version, v.ProtocolType, v.Generation, v.CurrentStateTimestamp = metadataValueVersion, r.ProtocolType, r.Generation, r.Since
+	v.Version, v.ProtocolType, v.Generation, v.CurrentStateTimestamp = metadataValueVersion, r.ProtocolType,
+		r.Generation, r.Since
 	v.Protocol, v.Leader = orNull(r.Protocol), orNull(r.Leader)
 	for i := range r.Members {
 		from, m := &r.Members[i], kmsg.NewGroupMetadataValueMember()
-		m.MemberID, m.InstanceID, m.ClientID, m.ClientHost = from.ID, orNull(from.Instance), from.ClientID, from.ClientHost
-		m.RebalanceTimeoutMillis, m.SessionTimeoutMillis = int32(from.Rebalance.Milliseconds()), int32(from.Session.Milliseconds())
+		m.MemberID, m.InstanceID, m.ClientID, m.ClientHost = from.ID, orNull(from.Instance), from.ClientID,
+			from.ClientHost
+		m.RebalanceTimeoutMillis, m.SessionTimeoutMillis = int32(from.Rebalance.Milliseconds()),
+			int32(from.Session.Milliseconds())
 		m.Subscription, m.Assignment = from.Metadata, from.Assignment
 		v.Members = append(v.Members, m)
 	}

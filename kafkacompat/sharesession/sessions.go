@@ -89,7 +89,10 @@ type Sessions struct {
 
 // New returns an empty set of at most limit sessions.
 func New(limit int, r *metrics.Registry) *Sessions {
-	return &Sessions{limit: limit, all: map[Key]*session{}, count: r.Gauge("duolog_kafka_share_sessions", "Active share sessions: share group members that fetch from this node.")}
+	return &Sessions{
+		limit: limit, all: map[Key]*session{}, count: r.Gauge("duolog_kafka_share_sessions",
+			"Active share sessions: share group members that fetch from this node."),
+	}
 }
 
 // SetLimit changes the session limit. Existing sessions are kept.

@@ -29,7 +29,8 @@ func TestRequests(t *testing.T) {
 	}{
 		{name: "opens", epoch: 0, acknowledgeNew: sharesession.ErrEpoch, have: sharesession.ErrEpoch},
 		{
-			name: "opens and acknowledges", epoch: 0, acknowledges: true, fetchNew: sharesession.ErrAcknowledges, fetch: sharesession.ErrAcknowledges,
+			name: "opens and acknowledges", epoch: 0, acknowledges: true, fetchNew: sharesession.ErrAcknowledges,
+			fetch:          sharesession.ErrAcknowledges,
 			acknowledgeNew: sharesession.ErrEpoch, have: sharesession.ErrEpoch,
 		},
 		{name: "next", epoch: 2, fetchNew: sharesession.ErrNotFound, acknowledgeNew: sharesession.ErrNotFound},
@@ -44,7 +45,9 @@ func TestRequests(t *testing.T) {
 		{name: "closes", epoch: -1, fetchNew: sharesession.ErrNotFound, acknowledgeNew: sharesession.ErrNotFound},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			request := &sharesession.Request{Key: member, Epoch: c.epoch, Acknowledges: c.acknowledges, Conn: t.Context(), Lost: func(uint64) {}}
+			request := &sharesession.Request{
+				Key: member, Epoch: c.epoch, Acknowledges: c.acknowledges, Conn: t.Context(), Lost: func(uint64) {},
+			}
 			for _, try := range []struct {
 				name               string
 				has                bool
@@ -97,14 +100,17 @@ func TestPartitions(t *testing.T) {
 			t.Errorf("request %d fetches %v, want %v", i, got, step.want)
 		}
 	}
-	if got, again := s.Close(member, 0), s.Close(member, 0); !slices.Equal(got, []message.Queue{second}) || again != nil {
+	if got, again := s.Close(member, 0), s.Close(member, 0); !slices.Equal(got, []message.Queue{second}) ||
+		again != nil {
 		t.Errorf("closed a session of %v, and again one of %v", got, again)
 	}
 }
 
 func TestFull(t *testing.T) {
 	s := sessions(t, true)
-	other := &sharesession.Request{Key: sharesession.Key{Group: "group", Member: "other"}, Conn: t.Context(), Lost: func(uint64) {}}
+	other := &sharesession.Request{
+		Key: sharesession.Key{Group: "group", Member: "other"}, Conn: t.Context(), Lost: func(uint64) {},
+	}
 	if _, err := s.Fetch(other); !errors.Is(err, sharesession.ErrFull) {
 		t.Errorf("the second of one: %v", err)
 	}
@@ -119,7 +125,9 @@ func TestLost(t *testing.T) {
 	lost := make(chan uint64, 2)
 	open := func() context.CancelFunc {
 		conn, end := context.WithCancel(t.Context())
-		fetch(t, s, &sharesession.Request{Key: member, Add: []message.Queue{first}, Conn: conn, Lost: func(opened uint64) { lost <- opened }})
+		fetch(t, s, &sharesession.Request{
+			Key: member, Add: []message.Queue{first}, Conn: conn, Lost: func(opened uint64) { lost <- opened },
+		})
 		return end
 	}
 	before, now := open(), open()

@@ -46,7 +46,8 @@ func New(o Options) *Authorizer {
 		o.Logger = slog.Default()
 	}
 	a := &Authorizer{now: o.Now, log: o.Logger, seed: maphash.MakeSeed()}
-	a.denials = o.Metrics.Counters("duolog_authorization_refusals_total", "Denied client operations.", "listener", "operation", "resource")
+	a.denials = o.Metrics.Counters("duolog_authorization_refusals_total", "Denied client operations.", "listener",
+		"operation", "resource")
 	a.settings.Store(&Settings{})
 	return a
 }
@@ -63,7 +64,9 @@ func (a *Authorizer) Authorize(img *image.Image, c Client, o image.Operation, t 
 }
 
 // AuthorizeWithReason is like Authorize but returns the full decision.
-func (a *Authorizer) AuthorizeWithReason(img *image.Image, c Client, o image.Operation, t image.ResourceType, name string) Decision {
+func (a *Authorizer) AuthorizeWithReason(
+	img *image.Image, c Client, o image.Operation, t image.ResourceType, name string,
+) Decision {
 	d := a.Settings().Decide(img, c, o, t, name)
 	if !d.Allowed {
 		a.recordDenial(c, o, t, name, d)
@@ -82,7 +85,9 @@ func (a *Authorizer) AuthorizeAny(img *image.Image, c Client, o image.Operation,
 
 // AuthorizeSilently is like Authorize but records no denial. It is for filtering listings, where the client did not
 // request the resource.
-func (a *Authorizer) AuthorizeSilently(img *image.Image, c Client, o image.Operation, t image.ResourceType, name string) bool {
+func (a *Authorizer) AuthorizeSilently(
+	img *image.Image, c Client, o image.Operation, t image.ResourceType, name string,
+) bool {
 	return a.Settings().Decide(img, c, o, t, name).Allowed
 }
 
@@ -94,7 +99,8 @@ func (a *Authorizer) AuditChange(c Client, request, about string, granted Decisi
 	}
 	limit := &a.changes[maphash.String(a.seed, c.Principal)%auditLines]
 	if skipped, ok := limit.AllowUpTo(a.now(), changeLines); ok {
-		a.log.Info("cluster change authorized", "principal", c.Principal, "client", c.Address, "listener", c.Listener, "request", request,
+		a.log.Info("cluster change authorized", "principal", c.Principal, "client", c.Address, "listener", c.Listener,
+			"request", request,
 			"about", text.Short(about, text.MaxName), "why", granted.String(), "suppressed_since_last_line", skipped)
 	}
 }
@@ -107,6 +113,8 @@ func (a *Authorizer) recordDenial(c Client, o image.Operation, t image.ResourceT
 	if !ok {
 		return
 	}
-	a.log.Warn("authorization denied", "principal", c.Principal, "client", c.Address, "listener", c.Listener, "operation", o.String(),
-		"resource", t.String(), "name", text.Short(name, text.MaxName), "why", d.String(), "denied_since_last_line", skipped)
+	a.log.Warn("authorization denied", "principal", c.Principal, "client", c.Address, "listener", c.Listener,
+		"operation", o.String(),
+		"resource", t.String(), "name", text.Short(name, text.MaxName), "why", d.String(), "denied_since_last_line",
+		skipped)
 }

@@ -119,7 +119,8 @@ func covers(r *image.Rule, o image.Operation) bool {
 	}
 	switch o {
 	case image.DescribeOp:
-		return r.Operation == image.Read || r.Operation == image.Write || r.Operation == image.Delete || r.Operation == image.Alter
+		return r.Operation == image.Read || r.Operation == image.Write || r.Operation == image.Delete ||
+			r.Operation == image.Alter
 	case image.DescribeConfigs:
 		return r.Operation == image.AlterConfigs
 	}
@@ -182,9 +183,13 @@ func dominated(p image.Pattern, denied map[image.Pattern]bool) bool {
 
 // operationsOf lists the operations that each resource type supports (AclEntry.supportedOperations).
 var operationsOf = map[image.ResourceType][]image.Operation{
-	image.TopicResource: {image.Read, image.Write, image.Create, image.Delete, image.Alter, image.DescribeOp, image.DescribeConfigs, image.AlterConfigs},
+	image.TopicResource: {
+		image.Read, image.Write, image.Create, image.Delete, image.Alter, image.DescribeOp, image.DescribeConfigs,
+		image.AlterConfigs,
+	},
 	image.GroupResource: {image.Read, image.Delete, image.DescribeOp, image.DescribeConfigs, image.AlterConfigs},
-	image.ClusterResource: {image.Create, image.Alter, image.DescribeOp, image.ClusterAction, image.DescribeConfigs, image.AlterConfigs,
+	image.ClusterResource: {image.Create, image.Alter, image.DescribeOp, image.ClusterAction, image.DescribeConfigs,
+		image.AlterConfigs,
 		image.IdempotentWrite},
 }
 

@@ -64,7 +64,8 @@ func (c *CreateACLs) encode(w *enc.Writer) {
 func (c *CreateACLs) decode(r *enc.Reader) {
 	for range r.Count(MaxACLsPerCommand) {
 		var a image.ACL
-		a.Type, a.Match, a.Name = image.ResourceType(r.Uint(math.MaxUint8)), image.PatternType(r.Uint(math.MaxUint8)), r.String(maxTextBytes)
+		a.Type, a.Match, a.Name = image.ResourceType(r.Uint(math.MaxUint8)), image.PatternType(r.Uint(math.MaxUint8)),
+			r.String(maxTextBytes)
 		a.Principal, a.Host = r.String(maxTextBytes), r.String(maxTextBytes)
 		a.Operation, a.Permission = image.Operation(r.Uint(math.MaxUint8)), image.Permission(r.Uint(math.MaxUint8))
 		c.ACLs = append(c.ACLs, a)
@@ -88,7 +89,8 @@ func (c *DeleteACLs) encode(w *enc.Writer) {
 func (c *DeleteACLs) decode(r *enc.Reader) {
 	for range r.Count(MaxFiltersPerCommand) {
 		c.Filters = append(c.Filters, ACLFilter{
-			Type: image.ResourceType(r.Uint(math.MaxUint8)), Match: image.PatternType(r.Uint(math.MaxUint8)), Name: r.Optional(maxTextBytes),
+			Type: image.ResourceType(r.Uint(math.MaxUint8)), Match: image.PatternType(r.Uint(math.MaxUint8)),
+			Name:      r.Optional(maxTextBytes),
 			Principal: r.Optional(maxTextBytes), Host: r.Optional(maxTextBytes),
 			Operation: image.Operation(r.Uint(math.MaxUint8)), Permission: image.Permission(r.Uint(math.MaxUint8)),
 		})
@@ -117,7 +119,8 @@ func addRule(d *draft, a *image.ACL) error {
 	case found:
 		return nil
 	case len(next.Rules) >= image.MaxRules:
-		return reject(ErrInvalidRequest, "the limit of %d ACLs on %v %s is reached", len(next.Rules), a.Type, quoted(a.Name))
+		return reject(ErrInvalidRequest, "the limit of %d ACLs on %v %s is reached", len(next.Rules), a.Type,
+			quoted(a.Name))
 	}
 	next.Rules = slices.Insert(next.Rules, at, a.Rule)
 	d.put(next)
@@ -136,11 +139,14 @@ func CheckACL(a *image.ACL) error {
 	case a.Permission != image.Allow && a.Permission != image.Deny:
 		return reject(ErrInvalidRequest, "ACL permission must be allow or deny, not %v", a.Permission)
 	case a.Name == "" || len(a.Name) > image.MaxNameBytes:
-		return reject(ErrInvalidRequest, "ACL resource name must be 1 to %d bytes, got %d", image.MaxNameBytes, len(a.Name))
+		return reject(ErrInvalidRequest, "ACL resource name must be 1 to %d bytes, got %d", image.MaxNameBytes,
+			len(a.Name))
 	case a.Type == image.ClusterResource && a.Name != image.ClusterName:
-		return reject(ErrInvalidRequest, "the cluster resource must be named %s, not %s", image.ClusterName, quoted(a.Name))
+		return reject(ErrInvalidRequest, "the cluster resource must be named %s, not %s", image.ClusterName,
+			quoted(a.Name))
 	case !strings.Contains(a.Principal, ":"):
-		return reject(ErrInvalidRequest, "%s is not a valid principal: it must include a type, as in User:alice", quoted(a.Principal))
+		return reject(ErrInvalidRequest, "%s is not a valid principal: it must include a type, as in User:alice",
+			quoted(a.Principal))
 	case a.Host == "":
 		return reject(ErrInvalidRequest, "ACL host must be an address, or * for all hosts")
 	case len(a.Principal) > image.MaxRuleBytes || len(a.Host) > image.MaxRuleBytes:
@@ -185,9 +191,12 @@ func (f *ACLFilter) remove(d *draft, p image.Pattern) {
 
 // Check rejects a filter with unknown enum values.
 func (f *ACLFilter) Check() error {
-	if f.Type < image.AnyResource || f.Type > image.UserResource || f.Match < image.AnyPattern || f.Match > image.Prefixed ||
-		f.Operation < image.AnyOperation || f.Operation > image.TwoPhaseCommit || f.Permission < image.AnyPermission || f.Permission > image.Allow {
-		return reject(ErrInvalidRequest, "the filter has an unknown resource type, pattern type, operation or permission")
+	if f.Type < image.AnyResource || f.Type > image.UserResource || f.Match < image.AnyPattern ||
+		f.Match > image.Prefixed ||
+		f.Operation < image.AnyOperation || f.Operation > image.TwoPhaseCommit || f.Permission < image.AnyPermission ||
+		f.Permission > image.Allow {
+		return reject(ErrInvalidRequest,
+			"the filter has an unknown resource type, pattern type, operation or permission")
 	}
 	return nil
 }
@@ -223,5 +232,6 @@ func (f *ACLFilter) matchesPattern(p image.Pattern) bool {
 
 func (f *ACLFilter) matches(r image.Rule) bool {
 	return (f.Principal == nil || *f.Principal == r.Principal) && (f.Host == nil || *f.Host == r.Host) &&
-		(f.Operation == image.AnyOperation || f.Operation == r.Operation) && (f.Permission == image.AnyPermission || f.Permission == r.Permission)
+		(f.Operation == image.AnyOperation || f.Operation == r.Operation) &&
+		(f.Permission == image.AnyPermission || f.Permission == r.Permission)
 }

@@ -170,7 +170,8 @@ func (c *AlterGroupConfigs) decide(d *draft) any {
 // planGroup returns the changed group record, its removal if no configs remain, or nil if nothing changes.
 func (c *ConfigChange) planGroup(img *image.Image) (image.Record, error) {
 	if c.Name == "" || len(c.Name) > image.MaxNameBytes {
-		return nil, reject(ErrInvalidRequest, "group name %s: must be 1 to %d bytes", quoted(c.Name), image.MaxNameBytes)
+		return nil, reject(ErrInvalidRequest, "group name %s: must be 1 to %d bytes", quoted(c.Name),
+			image.MaxNameBytes)
 	}
 	var before map[string]string
 	if g, ok := img.Group(c.Name); ok {
@@ -192,7 +193,9 @@ func (c *ConfigChange) planGroup(img *image.Image) (image.Record, error) {
 // apply returns the configs after the change, or nil if none remain. Only new values are validated, so an existing
 // value never blocks a change, even if the request repeats it. brokers lists the brokers on which the topic or group
 // can have overrides.
-func (c *ConfigChange) apply(before map[string]string, table *configTable, check *configCheck, brokers []string) (map[string]string, error) {
+func (c *ConfigChange) apply(
+	before map[string]string, table *configTable, check *configCheck, brokers []string,
+) (map[string]string, error) {
 	configs := map[string]string{}
 	if !c.Replace || c.Broker != "" {
 		maps.Copy(configs, before)
@@ -206,10 +209,12 @@ func (c *ConfigChange) apply(before map[string]string, table *configTable, check
 	twice := repeated(c.Ops, func(op ConfigOp) string { return op.Name })
 	for _, op := range c.Ops {
 		if twice[op.Name] {
-			return nil, reject(ErrDuplicateConfig, "%s: config %s appears twice in the request", check.owner(), quoted(op.Name))
+			return nil, reject(ErrDuplicateConfig, "%s: config %s appears twice in the request", check.owner(),
+				quoted(op.Name))
 		}
 		op.Name = OnBroker(op.Name, c.Broker)
-		if old, set := before[op.Name]; set && op.Op == OpSet && op.Value != nil && *op.Value == old && check.img.FeatureLevel() >= writeBackLevel {
+		if old, set := before[op.Name]; set && op.Op == OpSet && op.Value != nil && *op.Value == old &&
+			check.img.FeatureLevel() >= writeBackLevel {
 			configs[op.Name] = old
 			continue
 		}
@@ -236,7 +241,8 @@ func (op *ConfigOp) apply(configs map[string]string, table *configTable, check *
 		return nil
 	}
 	if op.Value == nil {
-		return reject(ErrInvalidRequest, "%s: config %q cannot be set to null; delete it instead", check.owner(), op.Name)
+		return reject(ErrInvalidRequest, "%s: config %q cannot be set to null; delete it instead", check.owner(),
+			op.Name)
 	}
 	value := table.normalize(op.Name, *op.Value)
 	switch op.Op {

@@ -72,7 +72,9 @@ func checkAssignments(img *image.Image, topic string, list []Assignment, first i
 	bad := func(format string, args ...any) error {
 		return reject(ErrInvalidAssignment, "topic %q: %s", topic, fmt.Sprintf(format, args...))
 	}
-	list = slices.SortedFunc(slices.Values(list), func(a, b Assignment) int { return int(a.Partition) - int(b.Partition) })
+	list = slices.SortedFunc(slices.Values(list), func(a, b Assignment) int {
+		return int(a.Partition) - int(b.Partition)
+	})
 	for i, a := range list {
 		if a.Partition != first+int32(i) {
 			return nil, bad("partitions %d to %d must each be assigned exactly once", first, int(first)+len(list)-1)
@@ -81,10 +83,12 @@ func checkAssignments(img *image.Image, topic string, list []Assignment, first i
 			return nil, bad("partition %d has no replicas", a.Partition)
 		}
 		if len(a.Replicas) > image.MaxReplicas {
-			return nil, bad("partition %d is assigned to %d nodes, but a shard can have at most %d replicas", a.Partition, len(a.Replicas), image.MaxReplicas)
+			return nil, bad("partition %d is assigned to %d nodes, but a shard can have at most %d replicas",
+				a.Partition, len(a.Replicas), image.MaxReplicas)
 		}
 		if len(a.Replicas) != len(list[0].Replicas) {
-			return nil, bad("partition %d is assigned to %d nodes, but partition %d to %d", a.Partition, len(a.Replicas), first, len(list[0].Replicas))
+			return nil, bad("partition %d is assigned to %d nodes, but partition %d to %d", a.Partition,
+				len(a.Replicas), first, len(list[0].Replicas))
 		}
 		for n, node := range a.Replicas {
 			if slices.Contains(a.Replicas[:n], node) {
@@ -99,11 +103,14 @@ func checkAssignments(img *image.Image, topic string, list []Assignment, first i
 }
 
 // assigned appends placements on shards that have the requested replicas.
-func (p *placement) assigned(img *image.Image, topic string, placements []image.Placement, list []Assignment) ([]image.Placement, error) {
+func (p *placement) assigned(
+	img *image.Image, topic string, placements []image.Placement, list []Assignment,
+) ([]image.Placement, error) {
 	for _, a := range list {
 		shard := p.shardFor(img, a.Replicas)
 		if shard == image.NoShard {
-			return nil, reject(ErrInvalidAssignment, "topic %q: no shard has replicas on nodes %v, as requested for partition %d; all partitions of a shard share its replicas", topic, a.Replicas, a.Partition)
+			return nil, reject(ErrInvalidAssignment, "topic %q: no shard has replicas on nodes %v, as requested for "+
+				"partition %d; all partitions of a shard share its replicas", topic, a.Replicas, a.Partition)
 		}
 		placements = append(placements, p.addQueue(shard))
 	}

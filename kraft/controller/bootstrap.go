@@ -66,12 +66,15 @@ func (c *Bootstrap) decide(d *draft) any {
 		return reject(ErrOtherCluster, "this is cluster %q, not %q", id, c.ClusterID)
 	}
 	if c.ClusterID == "" || len(c.ClusterID) > image.MaxNameBytes {
-		return reject(ErrInvalidRequest, "cluster id must be 1 to %d bytes, got %d", image.MaxNameBytes, len(c.ClusterID))
+		return reject(ErrInvalidRequest, "cluster id must be 1 to %d bytes, got %d", image.MaxNameBytes,
+			len(c.ClusterID))
 	}
 	if c.Slots < 1 || c.Slots > image.MaxSlots {
 		return reject(ErrInvalidRequest, "%d coordinator slots requested; must be 1 to %d", c.Slots, image.MaxSlots)
 	}
-	records := []image.Record{&image.Cluster{ID: c.ClusterID, FeatureLevel: c.FeatureLevel, Slots: c.Slots, Created: d.now}}
+	records := []image.Record{
+		&image.Cluster{ID: c.ClusterID, FeatureLevel: c.FeatureLevel, Slots: c.Slots, Created: d.now},
+	}
 	for i := range c.Shards {
 		shard, err := c.Shards[i].record(image.ShardID(i))
 		if err != nil {

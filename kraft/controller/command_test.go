@@ -16,10 +16,16 @@ func pointer(s string) *string { return &s }
 func samples() []Command {
 	changes := []ConfigChange{{
 		Name: "orders", Replace: true,
-		Ops: []ConfigOp{{Name: "a", Op: OpDelete}, {Name: "b", Op: OpAppend, Value: pointer("v")}, {Name: "c", Op: 250, Value: pointer("")}},
+		Ops: []ConfigOp{
+			{Name: "a", Op: OpDelete}, {Name: "b", Op: OpAppend, Value: pointer("v")},
+			{Name: "c", Op: 250, Value: pointer("")},
+		},
 	}}
 	return []Command{
-		&Bootstrap{ClusterID: "c1", FeatureLevel: 1, Slots: 64, Shards: []NewShard{{UID: number(1), Name: "a", Replicas: []image.NodeID{1, 2, 3}}, {UID: number(2)}}},
+		&Bootstrap{
+			ClusterID: "c1", FeatureLevel: 1, Slots: 64,
+			Shards: []NewShard{{UID: number(1), Name: "a", Replicas: []image.NodeID{1, 2, 3}}, {UID: number(2)}},
+		},
 		&CreateTopics{
 			Topics: []NewTopic{{
 				Name: "orders", ID: number(3), Queues: -1, Replicas: -1, Assigned: true, Internal: true,
@@ -30,9 +36,14 @@ func samples() []Command {
 		&DeleteTopics{Topics: []TopicRef{{Name: "orders"}, {ID: number(3)}}},
 		&GrowTopics{Topics: []Growth{{Name: "orders", Queues: 9, Assigned: true}}, ValidateOnly: true},
 		&CreateTopics{Topics: []NewTopic{
-			{Name: "by-hand", Queues: -1, Replicas: -1, Assigned: true, Assignments: []Assignment{{0, []image.NodeID{1, 2}}, {-1, nil}}}, {Name: "other"},
+			{Name: "by-hand", Queues: -1, Replicas: -1, Assigned: true,
+				Assignments: []Assignment{{0, []image.NodeID{1, 2}}, {-1, nil}}}, {Name: "other"},
 		}},
-		&GrowTopics{Topics: []Growth{{Name: "orders", Queues: 9, Assigned: true, Assignments: []Assignment{{8, []image.NodeID{-4}}}}}},
+		&GrowTopics{
+			Topics: []Growth{
+				{Name: "orders", Queues: 9, Assigned: true, Assignments: []Assignment{{8, []image.NodeID{-4}}}},
+			},
+		},
 		&CreateTopics{Topics: []NewTopic{{Name: "one", Queues: 2, Replicas: -1, Broker: "broker-1"}, {Name: "other"}}},
 		&GrowTopics{Topics: []Growth{{Name: "one", Queues: 3, Broker: "broker-1"}}},
 		&DeleteTopics{Topics: []TopicRef{{Name: "one"}}, Broker: "broker-1"},
@@ -44,7 +55,9 @@ func samples() []Command {
 			ClusterID: "c1", Node: 1, Incarnation: number(4), Previous: number(5), Directory: number(6),
 			Listeners: []image.Listener{{Name: "A", Protocol: "B", Host: "h", Port: 65535}},
 		},
-		&RegisterNode{ClusterID: "c1", Node: 1, Incarnation: number(4), Previous: number(5), Directory: number(6), Rack: "west"},
+		&RegisterNode{
+			ClusterID: "c1", Node: 1, Incarnation: number(4), Previous: number(5), Directory: number(6), Rack: "west",
+		},
 		&RegisterNode{ClusterID: "c1", Node: 1, Incarnation: number(4), Directory: number(6), Role: image.BrokerRole},
 		&FenceNode{Node: 1, Incarnation: number(4), Fenced: true},
 		&CreateShard{Shard: NewShard{UID: number(7), Name: "west", Replicas: []image.NodeID{5}}},
@@ -66,10 +79,13 @@ func samples() []Command {
 		&UnpinShards{},
 		&ReportInSync{Shard: 1, Node: 2, Term: 3, Behind: []uint64{4, 5}},
 		&AlterUsers{Changes: []CredentialChange{
-			{User: "alice", Credential: scram.New(scram.SHA256, []byte("salt"), []byte("salted"), 4096)}, {User: "bob", Remove: true, Credential: scram.Credential{Mechanism: 2}},
+			{User: "alice", Credential: scram.New(scram.SHA256, []byte("salt"), []byte("salted"), 4096)},
+			{User: "bob", Remove: true, Credential: scram.Credential{Mechanism: 2}},
 		}},
 		&AlterUsers{
-			Changes:   []CredentialChange{{User: "alice", Credential: scram.New(scram.SHA512, []byte("salt"), []byte("salted"), 4096)}},
+			Changes: []CredentialChange{
+				{User: "alice", Credential: scram.New(scram.SHA512, []byte("salt"), []byte("salted"), 4096)},
+			},
 			Passwords: []EncryptedPassword{{"alice", "sealed"}},
 		},
 		&DisableUser{User: "alice", Disabled: true},
@@ -82,8 +98,14 @@ func samples() []Command {
 			Rule:    image.Rule{Principal: "User:alice", Host: "*", Operation: image.Read, Permission: image.Allow},
 		}}},
 		&DeleteACLs{Filters: []ACLFilter{
-			{Type: image.AnyResource, Match: image.MatchPattern, Operation: image.AnyOperation, Permission: image.AnyPermission},
-			{Type: image.TopicResource, Match: image.Literal, Name: pointer("orders"), Principal: pointer("User:bob"), Host: pointer("*"), Operation: image.Read, Permission: image.Deny},
+			{
+				Type: image.AnyResource, Match: image.MatchPattern, Operation: image.AnyOperation,
+				Permission: image.AnyPermission,
+			},
+			{
+				Type: image.TopicResource, Match: image.Literal, Name: pointer("orders"),
+				Principal: pointer("User:bob"), Host: pointer("*"), Operation: image.Read, Permission: image.Deny,
+			},
 		}},
 	}
 }
@@ -127,7 +149,8 @@ func FuzzDecodeCommand(f *testing.F) {
 		f.Add(kind, version, data)
 	}
 	img := new(image.Image)
-	for _, cmd := range append(samples()[:1:1], &RegisterNode{ClusterID: "c1", Node: 1, Incarnation: number(4), Directory: number(6)},
+	for _, cmd := range append(samples()[:1:1],
+		&RegisterNode{ClusterID: "c1", Node: 1, Incarnation: number(4), Directory: number(6)},
 		&CreateTopics{Topics: []NewTopic{{Name: "orders", ID: number(3), Queues: 3, Replicas: 3}}}) {
 		records, _ := Decide(img, cmd, 1)
 		img = mustApply(img, records...)
@@ -166,7 +189,8 @@ func TestRejectionMessageAndSentinel(t *testing.T) {
 }
 
 func TestConfigTable(t *testing.T) {
-	kafka := strings.Fields(`cleanup.policy compression.type compression.gzip.level compression.lz4.level compression.zstd.level
+	kafka := strings.Fields(
+		`cleanup.policy compression.type compression.gzip.level compression.lz4.level compression.zstd.level
 		delete.retention.ms file.delete.delay.ms flush.messages flush.ms follower.replication.throttled.replicas
 		leader.replication.throttled.replicas index.interval.bytes max.compaction.lag.ms max.message.bytes
 		message.timestamp.after.max.ms message.timestamp.before.max.ms message.timestamp.type min.cleanable.dirty.ratio

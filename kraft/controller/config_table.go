@@ -138,7 +138,8 @@ func (c *configCheck) name(table *configTable, name string) error {
 // count rejects more configs than can be stored.
 func (c *configCheck) count(configs map[string]string) error {
 	if len(configs) > image.MaxOwnConfigs {
-		return reject(ErrInvalidConfig, "%s: %d configs, including per-broker overrides; the limit is %d", c.owner(), len(configs), image.MaxOwnConfigs)
+		return reject(ErrInvalidConfig, "%s: %d configs, including per-broker overrides; the limit is %d", c.owner(),
+			len(configs), image.MaxOwnConfigs)
 	}
 	return nil
 }

@@ -145,7 +145,8 @@ func (c *CreateTopics) decide(d *draft) any {
 			continue
 		}
 		budget -= len(topic.Queues)
-		created.Alias, created.Queues, created.Replicas = topic.Alias, int32(len(topic.Queues)), replicasOf(d.img, topic)
+		created.Alias, created.Queues, created.Replicas = topic.Alias, int32(len(topic.Queues)),
+			replicasOf(d.img, topic)
 		created.Configs = topic.Configs
 		if !c.ValidateOnly {
 			created.ID = topic.ID
@@ -179,7 +180,8 @@ func (c *CreateTopics) plan(img *image.Image, t *NewTopic, budget int, now int64
 		return nil, err
 	}
 	return &image.Topic{
-		ID: t.ID, Name: t.Name, Alias: alias, Queues: placements, Configs: configs, Created: now, Origin: c.Origin, Internal: t.Internal,
+		ID: t.ID, Name: t.Name, Alias: alias, Queues: placements, Configs: configs, Created: now, Origin: c.Origin,
+		Internal: t.Internal,
 	}, nil
 }
 
@@ -208,11 +210,14 @@ func (c *CreateTopics) place(img *image.Image, t *NewTopic, budget int) ([]image
 func (t *NewTopic) placeManually(img *image.Image, placer *placement, budget int) ([]image.Placement, error) {
 	switch {
 	case len(t.Assignments) == 0:
-		return nil, reject(ErrInvalidAssignment, "topic %q: manual assignment requested, but no partitions are assigned", t.Name)
+		return nil, reject(ErrInvalidAssignment,
+			"topic %q: manual assignment requested, but no partitions are assigned", t.Name)
 	case t.Queues != -1 || t.Replicas != -1:
-		return nil, reject(ErrInvalidRequest, "topic %q: with a manual assignment, the partition count and the replication factor must be -1, not %d and %d", t.Name, t.Queues, t.Replicas)
+		return nil, reject(ErrInvalidRequest, "topic %q: with a manual assignment, the partition count and the "+
+			"replication factor must be -1, not %d and %d", t.Name, t.Queues, t.Replicas)
 	case len(t.Assignments) > budget:
-		return nil, reject(ErrTooManyQueues, "topic %q: its %d partitions take the request over the limit of %d; send several requests",
+		return nil, reject(ErrTooManyQueues,
+			"topic %q: its %d partitions take the request over the limit of %d; send several requests",
 			t.Name, len(t.Assignments), MaxQueuesPerCommand)
 	}
 	list, err := checkAssignments(img, t.Name, t.Assignments, 0)
@@ -229,12 +234,15 @@ func queueCount(t *NewTopic, d Defaults, budget int) (int, error) {
 	}
 	switch {
 	case count < 1:
-		return 0, reject(ErrInvalidQueues, "topic %q: %d partitions requested, but at least 1 is required (num.partitions)", t.Name, count)
+		return 0, reject(ErrInvalidQueues,
+			"topic %q: %d partitions requested, but at least 1 is required (num.partitions)", t.Name, count)
 	case int(count) > MaxQueuesPerCommand:
-		return 0, reject(ErrTooManyQueues, "topic %q: %d partitions requested, but one request can create at most %d; create fewer and add the rest later",
+		return 0, reject(ErrTooManyQueues, "topic %q: %d partitions requested, but one request can create at most "+
+			"%d; create fewer and add the rest later",
 			t.Name, count, MaxQueuesPerCommand)
 	case int(count) > budget:
-		return 0, reject(ErrTooManyQueues, "topic %q: its %d partitions take the request over the limit of %d; send several requests",
+		return 0, reject(ErrTooManyQueues,
+			"topic %q: its %d partitions take the request over the limit of %d; send several requests",
 			t.Name, count, MaxQueuesPerCommand)
 	}
 	return int(count), nil
@@ -252,7 +260,8 @@ func checkReplicas(img *image.Image, t *NewTopic) error {
 		maxReplicas = max(maxReplicas, len(s.Replicas))
 	}
 	if t.Replicas < 1 || int(t.Replicas) > maxReplicas {
-		return reject(ErrInvalidReplicas, "topic %q: replication factor %d requested, but this cluster's shards have %d (default.replication.factor)",
+		return reject(ErrInvalidReplicas,
+			"topic %q: replication factor %d requested, but this cluster's shards have %d (default.replication.factor)",
 			t.Name, t.Replicas, maxReplicas)
 	}
 	return nil
@@ -275,7 +284,8 @@ func newConfigs(img *image.Image, t *NewTopic, d Defaults) (map[string]string, e
 	configs := make(map[string]string, len(t.Configs))
 	for _, c := range t.Configs {
 		if _, twice := configs[c.Name]; twice {
-			return nil, reject(ErrDuplicateConfig, "topic %q: config %s appears twice in the request", t.Name, quoted(c.Name))
+			return nil, reject(ErrDuplicateConfig, "topic %q: config %s appears twice in the request", t.Name,
+				quoted(c.Name))
 		}
 		if c.Value == nil {
 			return nil, reject(ErrInvalidConfig, "topic %q: config %s has no value", t.Name, quoted(c.Name))

@@ -52,14 +52,18 @@ func playTopics(t *testing.T, level int32, random *rand.Rand) {
 		switch random.IntN(6) {
 		case 0, 1:
 			ids++
-			run(&CreateTopics{Topics: []NewTopic{{Name: name, ID: number(ids), Queues: 1 + random.Int32N(6), Replicas: -1}}})
+			run(&CreateTopics{
+				Topics: []NewTopic{{Name: name, ID: number(ids), Queues: 1 + random.Int32N(6), Replicas: -1}},
+			})
 		case 2:
 			run(&DeleteTopics{Topics: []TopicRef{{Name: name}}})
 		case 3:
 			run(&GrowTopics{Topics: []Growth{{Name: name, Queues: 1 + random.Int32N(9)}}})
 		default:
 			shard, _ := img.Shard(image.ShardID(random.IntN(3)))
-			run(&ReportLeader{Shard: shard.ID, Node: image.NodeID(1 + random.IntN(3)), Term: shard.Term + 1 + random.Int64N(5)})
+			run(&ReportLeader{
+				Shard: shard.ID, Node: image.NodeID(1 + random.IntN(3)), Term: shard.Term + 1 + random.Int64N(5),
+			})
 		}
 		if img.FeatureLevel() < epochsLevel {
 			for topic := range img.Topics() {
@@ -71,14 +75,17 @@ func playTopics(t *testing.T, level int32, random *rand.Rand) {
 				return
 			}
 			if current.epoch < known.epoch || current.epoch == known.epoch && current.topic != known.topic {
-				t.Fatalf("step %d: clients remember %v of partition %s and are told %v", step, known, partition, current)
+				t.Fatalf("step %d: clients remember %v of partition %s and are told %v", step, known, partition,
+					current)
 			}
 		})
 	}
 }
 
 // refreshClients updates the clients' caches from an image, and calls see for each partition that they already knew.
-func refreshClients(img *image.Image, clients map[string]rememberedLeader, see func(partition string, known, current rememberedLeader)) {
+func refreshClients(
+	img *image.Image, clients map[string]rememberedLeader, see func(partition string, known, current rememberedLeader),
+) {
 	for topic := range img.Topics() {
 		for i, home := range topic.Queues {
 			shard, _ := img.Shard(home.Shard)
@@ -98,7 +105,8 @@ func refreshClients(img *image.Image, clients map[string]rememberedLeader, see f
 // Creating and deleting topics endlessly, at any rate, neither exhausts nor lowers the epochs.
 func TestEpochsAreNotExhausted(t *testing.T) {
 	const year = 365 * 24 * 3600 * 1000
-	img, _, _ := Run(new(image.Image), &Bootstrap{ClusterID: "c", FeatureLevel: FeatureLevel, Slots: 1, Shards: []NewShard{{UID: number(1), Replicas: []image.NodeID{1}}}}, 0)
+	img, _, _ := Run(new(image.Image), &Bootstrap{ClusterID: "c", FeatureLevel: FeatureLevel, Slots: 1,
+		Shards: []NewShard{{UID: number(1), Replicas: []image.NodeID{1}}}}, 0)
 	img, _, _ = Run(img, &ReportLeader{Shard: 0, Node: 1, Term: 1}, 0)
 	for _, c := range []struct {
 		floor int32
@@ -118,10 +126,12 @@ func TestEpochsAreNotExhausted(t *testing.T) {
 		next.EpochFloor = c.floor
 		at, err := img.Apply(&next)
 		must.OK(t, err)
-		at, _, _ = Run(at, &CreateTopics{Topics: []NewTopic{{Name: "a", ID: number(1), Queues: 1, Replicas: -1}}}, c.now)
+		at, _, _ = Run(at, &CreateTopics{Topics: []NewTopic{{Name: "a", ID: number(1), Queues: 1, Replicas: -1}}},
+			c.now)
 		at, _, _ = Run(at, &DeleteTopics{Topics: []TopicRef{{Name: "a"}}}, c.now)
 		if got, _ := at.Cluster(); got.EpochFloor != c.want {
-			t.Errorf("from %d, %d ms after the cluster was made, the floor is %d, want %d", c.floor, c.now, got.EpochFloor, c.want)
+			t.Errorf("from %d, %d ms after the cluster was made, the floor is %d, want %d", c.floor, c.now,
+				got.EpochFloor, c.want)
 		}
 	}
 }

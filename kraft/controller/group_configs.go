@@ -68,28 +68,36 @@ var groupConfigs = newConfigTable([]ConfigDef{
 		Doc: "Whether the group's RocketMQ consumers can consume.",
 	}, {
 		Name: BroadcastEnable, perBroker: true, Type: TypeBoolean, Default: "true", check: oneOf("true", "false"),
-		Doc: "Whether the group's RocketMQ consumers can consume in broadcast mode, in which each receives all messages.",
+		Doc: "Whether the group's RocketMQ consumers can consume in broadcast mode, in which each receives all " +
+			"messages.",
 	}, {
 		Name: OrderlyEnable, perBroker: true, Type: TypeBoolean, Default: "false", check: oneOf("true", "false"),
-		Doc: "Whether the group's gRPC consumers receive a queue's messages in order: the next messages are delivered only after the previous ones are acknowledged.",
+		Doc: "Whether the group's gRPC consumers receive a queue's messages in order: the next messages are " +
+			"delivered only after the previous ones are acknowledged.",
 	}, {
 		Name: FromMinEnable, perBroker: true, Type: TypeBoolean, Default: "true", check: oneOf("true", "false"),
-		Doc: "Whether a new RocketMQ consumer group starts at the beginning of a recent queue, regardless of the clients' start position.",
+		Doc: "Whether a new RocketMQ consumer group starts at the beginning of a recent queue, regardless of the " +
+			"clients' start position.",
 	}, {
 		Name: ForbiddenTopics, perBroker: true, Type: TypeList, check: anyValue,
 		Doc: "Topics that the group's RocketMQ consumers cannot consume.",
 	}, {
 		Name: PopTopics, Type: TypeList, check: since(leasesLevel, checkPopTopics, requiresUpgrade),
-		Doc: "Topics that the group's RocketMQ consumers receive with POP, if they use broker-side rebalancing. With TOPIC:2, each consumer shares its queues with the next two consumers; otherwise all consumers share all queues.",
+		Doc: "Topics that the group's RocketMQ consumers receive with POP, if they use broker-side rebalancing. With " +
+			"TOPIC:2, each consumer shares its queues with the next two consumers; otherwise all consumers share all " +
+			"queues.",
 	}, {
-		Name: ColdReadThreshold, perBroker: true, Type: TypeLong, optional: true, check: since(coldReadsLevel, intAtLeast(64, 0), requiresUpgrade),
-		Doc: "The bytes of cold data that the group's RocketMQ consumers can pull from a broker in five seconds. Overrides rocketmq.cold.read.group.threshold.",
+		Name: ColdReadThreshold, perBroker: true, Type: TypeLong, optional: true,
+		check: since(coldReadsLevel, intAtLeast(64, 0), requiresUpgrade),
+		Doc: "The bytes of cold data that the group's RocketMQ consumers can pull from a broker in five seconds. " +
+			"Overrides rocketmq.cold.read.group.threshold.",
 	}, {
 		Name: MembersNotify, perBroker: true, Type: TypeBoolean, Default: "true", check: oneOf("true", "false"),
 		Doc: "Whether RocketMQ consumers are notified immediately when members join or leave their group.",
 	}, {
 		Name: RetryMax, perBroker: true, Type: TypeInt, Default: "16", check: intAtLeast(32, 0),
-		Doc: "The number of times a message is redelivered after a RocketMQ consumer fails to consume it, before it becomes a dead letter.",
+		Doc: "The number of times a message is redelivered after a RocketMQ consumer fails to consume it, before it " +
+			"becomes a dead letter.",
 	}, {
 		Name: RetryQueues, perBroker: true, Type: TypeInt, Default: "1", check: between(0, MaxRetryQueues),
 		Doc: "The number of queues of the group's retry topic on each broker. 0 drops failed messages.",
@@ -99,38 +107,58 @@ var groupConfigs = newConfigTable([]ConfigDef{
 	},
 	{
 		Name: ConsumerFilter, Type: TypeString, optional: true,
-		check: since(filtersLevel, anyValue, func(string, *configCheck) string { return "not supported until all nodes are upgraded" }),
-		Doc:   "An SQL92 expression over headers, key (KEYS) and tag (TAGS). The group's Kafka consumers receive only matching records. It applies to clients whose client.id is the group's name or the Java consumer's default (consumer-GROUP-1).",
+		check: since(filtersLevel, anyValue, func(string, *configCheck) string {
+			return "not supported until all nodes are upgraded"
+		}),
+		Doc: "An SQL92 expression over headers, key (KEYS) and tag (TAGS). The group's Kafka consumers receive " +
+			"only matching records. It applies to clients whose client.id is the group's name or the Java consumer's " +
+			"default (consumer-GROUP-1).",
 	},
-	consumerTime("consumer.session.timeout.ms", "45000", 1, "A member of a consumer-protocol group (KIP-848) is removed after this time without a heartbeat."),
-	consumerTime("consumer.heartbeat.interval.ms", "5000", 1, "The heartbeat interval of a consumer-protocol group (KIP-848)."),
-	consumerTime("consumer.assignment.interval.ms", "0", 0, "The minimum time between two partition assignments in a consumer-protocol group (KIP-848)."),
-	shareConfig("share.session.timeout.ms", "45000", "A member of a share group is removed after this time without a heartbeat."),
+	consumerTime("consumer.session.timeout.ms", "45000", 1,
+		"A member of a consumer-protocol group (KIP-848) is removed after this time without a heartbeat."),
+	consumerTime("consumer.heartbeat.interval.ms", "5000", 1,
+		"The heartbeat interval of a consumer-protocol group (KIP-848)."),
+	consumerTime("consumer.assignment.interval.ms", "0", 0,
+		"The minimum time between two partition assignments in a consumer-protocol group (KIP-848)."),
+	shareConfig("share.session.timeout.ms", "45000",
+		"A member of a share group is removed after this time without a heartbeat."),
 	shareConfig("share.heartbeat.interval.ms", "5000", "The heartbeat interval of a share group."),
-	shareConfig(ShareLock, "30000", "How long a share group member holds an acquired record. An unacknowledged record then becomes available to other members."),
+	shareConfig(ShareLock, "30000", "How long a share group member holds an acquired record. An unacknowledged "+
+		"record then becomes available to other members."),
 	shareConfig(ShareDeliveries, "5", "The maximum number of delivery attempts of a record to a share group."),
-	shareConfig(ShareLocks, "2000", "The maximum number of records per partition that a share group can have in flight or awaiting redelivery. At this limit it receives no new records."),
+	shareConfig(ShareLocks, "2000", "The maximum number of records per partition that a share group can have in "+
+		"flight or awaiting redelivery. At this limit it receives no new records."),
 	{
-		Name: ShareReset, Type: TypeString, Default: "latest", check: since(leasesLevel, checkOffsetReset, requiresUpgrade),
-		Doc: "The start position of a new share group: latest, earliest, or by_duration:PT1H for records no older than that duration.",
+		Name: ShareReset, Type: TypeString, Default: "latest",
+		check: since(leasesLevel, checkOffsetReset, requiresUpgrade),
+		Doc: "The start position of a new share group: latest, earliest, or by_duration:PT1H for records no older " +
+			"than that duration.",
 	}, {
-		Name: ShareIsolation, Type: TypeString, Default: "read_uncommitted", check: since(leasesLevel, oneOf("read_committed", "read_uncommitted"), requiresUpgrade),
-		Doc: "Whether a share group also receives records of open and aborted transactions.",
+		Name: ShareIsolation, Type: TypeString, Default: "read_uncommitted",
+		check: since(leasesLevel, oneOf("read_committed", "read_uncommitted"), requiresUpgrade),
+		Doc:   "Whether a share group also receives records of open and aborted transactions.",
 	}, {
-		Name: ShareRenew, Type: TypeBoolean, Default: "true", check: since(leasesLevel, oneOf("true", "false"), requiresUpgrade),
-		Doc: "Whether members of a share group can extend a record lock with the RENEW acknowledgement.",
+		Name: ShareRenew, Type: TypeBoolean, Default: "true",
+		check: since(leasesLevel, oneOf("true", "false"), requiresUpgrade),
+		Doc:   "Whether members of a share group can extend a record lock with the RENEW acknowledgement.",
 	}, {
 		Name: DeadLetterTopic, Type: TypeString, optional: true, check: since(leasesLevel, anyValue, requiresUpgrade),
-		Doc: "The topic for records that cannot be delivered to a share group or POP group. The topic must have " + TakesDeadLetters + "=true. If not set, such records go to the " +
+		Doc: "The topic for records that cannot be delivered to a share group or POP group. The topic must have " +
+			TakesDeadLetters + "=true. If not set, such records go to the " +
 			"group's default dead-letter topic.",
 	}, {
-		Name: DeadLetterCopy, Type: TypeBoolean, Default: "false", check: since(leasesLevel, oneOf("true", "false"), requiresUpgrade),
-		Doc: "Whether records in the dead-letter topic include the original key and value, or only a reference to the original record.",
+		Name: DeadLetterCopy, Type: TypeBoolean, Default: "false",
+		check: since(leasesLevel, oneOf("true", "false"), requiresUpgrade),
+		Doc: "Whether records in the dead-letter topic include the original key and value, or only a reference to " +
+			"the original record.",
 	},
 }, nil)
 
 func shareConfig(name, value, doc string) ConfigDef {
-	return ConfigDef{Name: name, Type: TypeInt, Default: value, Synonym: "group." + name, Doc: doc, check: since(leasesLevel, intAtLeast(32, 1), requiresUpgrade)}
+	return ConfigDef{
+		Name: name, Type: TypeInt, Default: value, Synonym: "group." + name, Doc: doc,
+		check: since(leasesLevel, intAtLeast(32, 1), requiresUpgrade),
+	}
 }
 
 func consumerTime(name, value string, low int64, doc string) ConfigDef {
@@ -211,7 +239,8 @@ func SettingsOfGroup(configs map[string]string, broker string) GroupSettings {
 	}
 	return GroupSettings{
 		Consume: text(ConsumeEnable) != "false", Broadcast: text(BroadcastEnable) != "false",
-		Ordered: text(OrderlyEnable) == "true", FromMin: text(FromMinEnable) != "false", Notify: text(MembersNotify) != "false",
+		Ordered: text(OrderlyEnable) == "true", FromMin: text(FromMinEnable) != "false",
+		Notify:    text(MembersNotify) != "false",
 		Forbidden: splitList(text(ForbiddenTopics)),
 		RetryMax:  number(RetryMax, 16), RetryQueues: number(RetryQueues, 1), Retry: policy,
 	}

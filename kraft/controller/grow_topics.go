@@ -106,11 +106,14 @@ func (g *Growth) plan(img *image.Image, budget int) (*image.Topic, int, error) {
 	case added == 0:
 		return nil, 0, reject(ErrInvalidQueues, "topic %q already has %d partitions", g.Name, have)
 	case added < 0:
-		return nil, 0, reject(ErrInvalidQueues, "topic %q has %d partitions and cannot be reduced to %d", g.Name, have, g.Queues)
+		return nil, 0, reject(ErrInvalidQueues, "topic %q has %d partitions and cannot be reduced to %d", g.Name, have,
+			g.Queues)
 	case len(t.Queues)+added > image.MaxQueues:
-		return nil, 0, reject(ErrInvalidQueues, "topic %q: %d partitions requested, but a topic can have at most %d", g.Name, len(t.Queues)+added, image.MaxQueues)
+		return nil, 0, reject(ErrInvalidQueues, "topic %q: %d partitions requested, but a topic can have at most %d",
+			g.Name, len(t.Queues)+added, image.MaxQueues)
 	case added > budget:
-		return nil, 0, reject(ErrTooManyQueues, "topic %q: one request can add at most %d partitions in total; send several requests",
+		return nil, 0, reject(ErrTooManyQueues,
+			"topic %q: one request can add at most %d partitions in total; send several requests",
 			g.Name, MaxQueuesPerCommand)
 	}
 	placer := placeMore(img, t)
@@ -129,16 +132,20 @@ func (g *Growth) plan(img *image.Image, budget int) (*image.Topic, int, error) {
 	return &next, added, err
 }
 
-func (g *Growth) placeManually(img *image.Image, placer *placement, t *image.Topic, added int) ([]image.Placement, error) {
+func (g *Growth) placeManually(
+	img *image.Image, placer *placement, t *image.Topic, added int,
+) ([]image.Placement, error) {
 	if len(g.Assignments) != added {
-		return nil, reject(ErrInvalidAssignment, "topic %q: %d assignments for %d new partitions", g.Name, len(g.Assignments), added)
+		return nil, reject(ErrInvalidAssignment, "topic %q: %d assignments for %d new partitions", g.Name,
+			len(g.Assignments), added)
 	}
 	list, err := checkAssignments(img, g.Name, g.Assignments, int32(len(t.Queues)))
 	if err != nil {
 		return nil, err
 	}
 	if want, have := len(list[0].Replicas), replicasOf(img, t); want != int(have) {
-		return nil, reject(ErrInvalidAssignment, "topic %q: its partitions have %d replicas, but the new assignments have %d", g.Name, have, want)
+		return nil, reject(ErrInvalidAssignment,
+			"topic %q: its partitions have %d replicas, but the new assignments have %d", g.Name, have, want)
 	}
 	return placer.assigned(img, g.Name, slices.Clip(t.Queues), list)
 }

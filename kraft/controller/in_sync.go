@@ -43,7 +43,8 @@ func (c *ReportInSync) decide(d *draft) any {
 		return reject(ErrUnknownShard, "shard %d does not exist", c.Shard)
 	}
 	if s.Leader != c.Node || s.Term != c.Term {
-		return reject(ErrStaleTerm, "shard %d is led by node %d in term %d; the in-sync report of node %d in term %d is stale",
+		return reject(ErrStaleTerm,
+			"shard %d is led by node %d in term %d; the in-sync report of node %d in term %d is stale",
 			c.Shard, s.Leader, s.Term, c.Node, c.Term)
 	}
 	next := *s

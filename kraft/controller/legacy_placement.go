@@ -32,7 +32,8 @@ func legacyDrained(img *image.Image, s *image.Shard, nodes []image.NodeID) (chan
 	for _, node := range nodes {
 		note(node, false)
 	}
-	arrived := s.Before == nil || slices.Contains(s.Before, s.Replicas[0].Node) // otherwise the shard was only moving to the node
+	// otherwise the shard was only moving to the node
+	arrived := s.Before == nil || slices.Contains(s.Before, s.Replicas[0].Node)
 	if first := s.Replicas[0].Node; arrived && !leads[first] && !slices.Contains(nodes, first) {
 		note(first, true)
 	}
@@ -59,12 +60,17 @@ func (c *RemoveNode) legacyDecide(d *draft) any {
 		}
 		next := legacySubstitute(d.img, s, c.Node)
 		if next == nil {
-			return reject(ErrNodeInUse, "node %d has a replica of shard %q, and no other node can replace it", c.Node, s.Name)
+			return reject(ErrNodeInUse, "node %d has a replica of shard %q, and no other node can replace it", c.Node,
+				s.Name)
 		}
 		records = append(records, next)
 	}
 	if q, known := d.img.Quorum(); known {
-		next := &image.Quorum{Next: q.Next, Members: slices.DeleteFunc(slices.Clone(q.Members), func(m image.Member) bool { return m.Node == c.Node })}
+		next := &image.Quorum{
+			Next: q.Next, Members: slices.DeleteFunc(slices.Clone(q.Members), func(m image.Member) bool {
+				return m.Node == c.Node
+			}),
+		}
 		if !slices.ContainsFunc(next.Members, func(m image.Member) bool { return m.Voter }) {
 			return reject(ErrInvalidVoters, "node %d is the last voter of the metadata quorum", c.Node)
 		}

@@ -129,7 +129,8 @@ func NumberedChanges(img *image.Image) bool { return img.FeatureLevel() >= numbe
 func Allowed(img *image.Image, kind, version uint8) error {
 	for _, l := range levels {
 		if uint8(l.kind) == kind && version >= l.version && img.FeatureLevel() < l.level {
-			return reject(ErrFeatureLevel, "%s requires feature level %d, but the cluster has %d: upgrade all nodes, and remove permanently stopped ones",
+			return reject(ErrFeatureLevel, "%s requires feature level %d, but the cluster has %d: upgrade all nodes, "+
+				"and remove permanently stopped ones",
 				l.description, l.level, img.FeatureLevel())
 		}
 	}
@@ -150,7 +151,8 @@ func (c *RaiseLevel) decide(d *draft) any {
 		next := *cluster
 		next.FeatureLevel = c.Level
 		if cluster.FeatureLevel < epochsLevel && c.Level >= epochsLevel {
-			next.EpochFloor = max(next.EpochFloor, highestTerm(d.img)+1) // until now, no leader epoch has exceeded its shard's term
+			// until now, no leader epoch has exceeded its shard's term
+			next.EpochFloor = max(next.EpochFloor, highestTerm(d.img)+1)
 		}
 		d.put(&next)
 		if cluster.FeatureLevel < brokersLevel && c.Level >= brokersLevel {

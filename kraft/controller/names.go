@@ -14,9 +14,10 @@ import (
 // that their tools and clients treat specially. A name that only the other protocol reserves is available, unless the
 // node itself uses it.
 var reserved = map[string]reservation{
-	image.OffsetsTopic:           forAll, // exposes groups to Kafka clients
-	"__cluster_metadata":         forAll, // the name of the metadata quorum's log
-	"TBW102":                     forAll, // its route lists the brokers on which RocketMQ clients can auto-create topics
+	image.OffsetsTopic:   forAll, // exposes groups to Kafka clients
+	"__cluster_metadata": forAll, // the name of the metadata quorum's log
+	// its route lists the brokers on which RocketMQ clients can auto-create topics
+	"TBW102":                     forAll,
 	"TRANS_CHECK_MAX_TIME_TOPIC": forAll, // receives transactional messages that are never resolved
 	"RMQ_SYS_TRACE_TOPIC":        forAll, // created for clients that trace messages
 	"__transaction_state":        forKafka,
@@ -114,10 +115,12 @@ func checkNewName(img *image.Image, name string, origin image.Origin, internal b
 		return errReserved(name)
 	}
 	if other, ok := img.AliasOwner(name); ok {
-		return reject(ErrTopicNameCollision, "topic %q: the name is already the alias of topic %q (%s)", name, other.Name, image.Alias)
+		return reject(ErrTopicNameCollision, "topic %q: the name is already the alias of topic %q (%s)", name,
+			other.Name, image.Alias)
 	}
 	if other, ok := img.Collision(name); ok {
-		return reject(ErrTopicNameCollision, `topic %q collides with topic %q: they differ only in "." and "_", which metric names do not distinguish`,
+		return reject(ErrTopicNameCollision,
+			`topic %q collides with topic %q: they differ only in "." and "_", which metric names do not distinguish`,
 			name, other.Name)
 	}
 	return nil
@@ -146,7 +149,8 @@ func aliasClash(img *image.Image, name, alias string) error {
 		return nil
 	}
 	if other, ok := img.Resolve(alias); ok && other.Name != name {
-		return reject(ErrTopicNameCollision, "topic %q would have the alias %q, which topic %q already uses; set another (%s)",
+		return reject(ErrTopicNameCollision,
+			"topic %q would have the alias %q, which topic %q already uses; set another (%s)",
 			name, alias, other.Name, image.Alias)
 	}
 	return nil

@@ -52,20 +52,23 @@ func (c *ConfigChange) planSettings(img *image.Image) (image.Record, error) {
 	for _, op := range c.Ops {
 		switch {
 		case op.Name == "" || len(op.Name) > image.MaxNameBytes:
-			return nil, reject(ErrInvalidRequest, "setting %s: the name must be 1 to %d bytes", quoted(op.Name), image.MaxNameBytes)
+			return nil, reject(ErrInvalidRequest, "setting %s: the name must be 1 to %d bytes", quoted(op.Name),
+				image.MaxNameBytes)
 		case op.Op == OpDelete:
 			delete(settings, op.Name)
 		case op.Op != OpSet || op.Value == nil:
 			return nil, reject(ErrInvalidRequest, "node setting %q supports only set and delete", op.Name)
 		case len(*op.Value) > image.MaxConfigBytes:
-			return nil, reject(ErrInvalidConfig, "setting %q: the value has %d bytes, the limit is %d", op.Name, len(*op.Value), image.MaxConfigBytes)
+			return nil, reject(ErrInvalidConfig, "setting %q: the value has %d bytes, the limit is %d", op.Name,
+				len(*op.Value), image.MaxConfigBytes)
 		default:
 			settings[op.Name] = *op.Value
 		}
 	}
 	switch {
 	case len(settings) > image.MaxConfigs:
-		return nil, reject(ErrInvalidConfig, "%d settings on one node, the limit is %d", len(settings), image.MaxConfigs)
+		return nil, reject(ErrInvalidConfig, "%d settings on one node, the limit is %d", len(settings),
+			image.MaxConfigs)
 	case maps.Equal(settings, before):
 		return nil, nil
 	case len(settings) == 0:

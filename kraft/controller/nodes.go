@@ -66,7 +66,8 @@ func (c *RegisterNode) decode(r *enc.Reader) {
 	c.Node, c.Incarnation, c.Previous, c.Directory = decodeNodeID(r), r.UUID(), r.UUID(), r.UUID()
 	for range r.Count(image.MaxListeners) {
 		c.Listeners = append(c.Listeners, image.Listener{
-			Name: r.String(image.MaxNameBytes), Protocol: r.String(image.MaxNameBytes), Host: r.String(image.MaxNameBytes),
+			Name: r.String(image.MaxNameBytes), Protocol: r.String(image.MaxNameBytes),
+			Host: r.String(image.MaxNameBytes),
 			Port: int(r.Int(0, math.MaxUint16)),
 		})
 	}
@@ -80,7 +81,8 @@ func (c *RegisterNode) decodeMore(version uint8, r *enc.Reader) {
 
 func (c *RegisterNode) decide(d *draft) any {
 	if c.ClusterID != d.img.ClusterID() {
-		return reject(ErrOtherCluster, "node %d belongs to cluster %q, but this is cluster %q", c.Node, c.ClusterID, d.img.ClusterID())
+		return reject(ErrOtherCluster, "node %d belongs to cluster %q, but this is cluster %q", c.Node, c.ClusterID,
+			d.img.ClusterID())
 	}
 	if err := c.checkListeners(); err != nil {
 		return err
@@ -90,13 +92,15 @@ func (c *RegisterNode) decide(d *draft) any {
 	}
 	for n := range d.img.Nodes() {
 		if n.Directory == c.Directory && n.ID != c.Node {
-			return reject(ErrCopiedDirectory, "node %d has data directory %s, which belongs to node %d: the directory is a copy, or node.id is wrong",
+			return reject(ErrCopiedDirectory,
+				"node %d has data directory %s, which belongs to node %d: the directory is a copy, or node.id is wrong",
 				c.Node, image.FormatUUID(c.Directory), n.ID)
 		}
 	}
 	next := &image.Node{
-		ID: c.Node, Incarnation: c.Incarnation, Directory: c.Directory, Listeners: c.Listeners, Fenced: true, Registered: d.now,
-		Rack: c.Rack, Role: c.Role,
+		ID: c.Node, Incarnation: c.Incarnation, Directory: c.Directory, Listeners: c.Listeners, Fenced: true,
+		Registered: d.now,
+		Rack:       c.Rack, Role: c.Role,
 	}
 	known, ok := d.img.Node(c.Node)
 	if !ok {
@@ -104,7 +108,8 @@ func (c *RegisterNode) decide(d *draft) any {
 		return nil
 	}
 	if known.Directory != c.Directory {
-		return reject(ErrDirectoryMismatch, "node %d is registered with data directory %s, but started with %s; give the new node another node.id",
+		return reject(ErrDirectoryMismatch,
+			"node %d is registered with data directory %s, but started with %s; give the new node another node.id",
 			c.Node, image.FormatUUID(known.Directory), image.FormatUUID(c.Directory))
 	}
 	next.Drained = known.Drained
@@ -114,7 +119,8 @@ func (c *RegisterNode) decide(d *draft) any {
 		return nil
 	}
 	if known.Incarnation != c.Previous {
-		return reject(ErrCopiedDirectory, "node %d has since been started from another copy of this data directory; start that copy, or remove this one",
+		return reject(ErrCopiedDirectory, "node %d has since been started from another copy of this data directory; "+
+			"start that copy, or remove this one",
 			c.Node)
 	}
 	d.put(next)
@@ -131,13 +137,15 @@ func (c *RegisterNode) checkRole(img *image.Image) error {
 			votes = m.Voter
 		}
 		if votes {
-			return reject(ErrNodeInUse, "node %d is a voter in the metadata quorum, but has process.roles=broker: remove its vote first with duolog quorum remove %d",
+			return reject(ErrNodeInUse, "node %d is a voter in the metadata quorum, but has process.roles=broker: "+
+				"remove its vote first with duolog quorum remove %d",
 				c.Node, c.Node)
 		}
 	case image.ControllerRole:
 		for s := range img.Shards() {
 			if _, here := s.KeptOn(c.Node); here {
-				return reject(ErrNodeInUse, "node %d has a replica of shard %q, but has process.roles=controller: drain it first with duolog node drain %d",
+				return reject(ErrNodeInUse, "node %d has a replica of shard %q, but has process.roles=controller: "+
+					"drain it first with duolog node drain %d",
 					c.Node, s.Name, c.Node)
 			}
 		}
@@ -150,12 +158,15 @@ func (c *RegisterNode) checkListeners() error {
 	for _, l := range c.Listeners {
 		switch {
 		case l.Name == "" || names[l.Name]:
-			return reject(ErrInvalidRequest, "node %d: listener name %q is empty or duplicated (advertised.listeners)", c.Node, l.Name)
+			return reject(ErrInvalidRequest, "node %d: listener name %q is empty or duplicated (advertised.listeners)",
+				c.Node, l.Name)
 		case l.Host == "" || l.Host == "0.0.0.0" || l.Host == "::":
-			return reject(ErrInvalidRequest, "node %d: listener %s advertises host %q, which no client can reach (advertised.listeners)",
+			return reject(ErrInvalidRequest,
+				"node %d: listener %s advertises host %q, which no client can reach (advertised.listeners)",
 				c.Node, l.Name, l.Host)
 		case l.Port == 0:
-			return reject(ErrInvalidRequest, "node %d: listener %s advertises port 0 (advertised.listeners)", c.Node, l.Name)
+			return reject(ErrInvalidRequest, "node %d: listener %s advertises port 0 (advertised.listeners)", c.Node,
+				l.Name)
 		}
 		names[l.Name] = true
 	}

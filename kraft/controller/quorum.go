@@ -96,16 +96,22 @@ func (c *AdmitNode) decide(d *draft) any {
 		return &AdmitNodeResult{Replica: old.Replica}
 	}
 	if n, ok := d.img.Node(c.Node); ok && !n.Fenced && same {
-		return reject(ErrNodeInUse, "node %d still has an active session; it is admitted once it has been fenced", c.Node)
+		return reject(ErrNodeInUse, "node %d still has an active session; it is admitted once it has been fenced",
+			c.Node)
 	} else if ok && !n.Fenced {
-		return reject(ErrDirectoryMismatch, "node %d is running with data directory %s, but another node requests admission with %s: two nodes have the same node.id",
+		return reject(ErrDirectoryMismatch, "node %d is running with data directory %s, but another node requests "+
+			"admission with %s: two nodes have the same node.id",
 			c.Node, image.FormatUUID(n.Directory), image.FormatUUID(c.Directory))
 	}
 	if !had && len(q.Members) >= image.MaxMembers {
 		return reject(ErrInvalidVoters, "the metadata quorum already has the maximum of %d members", len(q.Members))
 	}
-	next := &image.Quorum{Next: q.Next + 1, Members: slices.DeleteFunc(slices.Clone(q.Members), func(m image.Member) bool { return m.Node == c.Node })}
-	next.Members = append(next.Members, image.Member{Replica: q.Next, Node: c.Node, Directory: c.Directory, Address: c.Address, Voter: old.Voter})
+	next := &image.Quorum{
+		Next:    q.Next + 1,
+		Members: slices.DeleteFunc(slices.Clone(q.Members), func(m image.Member) bool { return m.Node == c.Node }),
+	}
+	next.Members = append(next.Members,
+		image.Member{Replica: q.Next, Node: c.Node, Directory: c.Directory, Address: c.Address, Voter: old.Voter})
 	records := []image.Record{next}
 	if _, ok := d.img.Node(c.Node); ok {
 		records = append(records, image.RemoveNode(c.Node)) // it registers again with the new directory
@@ -138,12 +144,14 @@ func (c *SetVoter) decode(r *enc.Reader) { c.Node, c.Voter = decodeNodeID(r), r.
 func (c *SetVoter) decide(d *draft) any {
 	q, known := d.img.Quorum()
 	if !known {
-		return reject(ErrQuorumUnknown, "a single node has no other quorum members; other nodes must first join through its CONTROLLER listener")
+		return reject(ErrQuorumUnknown,
+			"a single node has no other quorum members; other nodes must first join through its CONTROLLER listener")
 	}
 	next := &image.Quorum{Next: q.Next, Members: slices.Clone(q.Members)}
 	i := slices.IndexFunc(next.Members, func(m image.Member) bool { return m.Node == c.Node })
 	if i < 0 {
-		return reject(ErrUnknownNode, "node %d is not a member of the metadata quorum: start it with controller.quorum.voters first", c.Node)
+		return reject(ErrUnknownNode,
+			"node %d is not a member of the metadata quorum: start it with controller.quorum.voters first", c.Node)
 	}
 	if next.Members[i].Voter == c.Voter {
 		return nil
@@ -152,7 +160,8 @@ func (c *SetVoter) decide(d *draft) any {
 		return reject(ErrInvalidVoters, "node %d has process.roles=broker and cannot vote", c.Node)
 	}
 	if n, ok := d.img.Node(c.Node); ok && c.Voter && Balances(d.img) && n.Drained && n.Role != image.ControllerRole {
-		return reject(ErrInvalidVoters, "node %d is drained and cannot vote; run duolog node drain %d --cancel first", c.Node, c.Node)
+		return reject(ErrInvalidVoters, "node %d is drained and cannot vote; run duolog node drain %d --cancel first",
+			c.Node, c.Node)
 	}
 	next.Members[i].Voter = c.Voter
 	voters := 0

@@ -52,7 +52,8 @@ func (c *AlterQuotas) decode(r *enc.Reader) {
 	for range r.Count(MaxQuotasPerCommand) {
 		change := QuotaChange{Entity: image.QuotaEntity{User: name(), ClientID: name(), Address: name()}}
 		for range r.Count(image.MaxLimits) {
-			change.Limits = append(change.Limits, LimitChange{r.String(maxTextBytes), r.Bool(), math.Float64frombits(r.Uint(math.MaxUint64))})
+			change.Limits = append(change.Limits,
+				LimitChange{r.String(maxTextBytes), r.Bool(), math.Float64frombits(r.Uint(math.MaxUint64))})
 		}
 		c.Changes = append(c.Changes, change)
 	}
@@ -103,7 +104,8 @@ func (c *QuotaChange) Check() error {
 	e := &c.Entity
 	for _, n := range []image.QuotaName{e.User, e.ClientID, e.Address} {
 		if name, one := n.Name(); one && (name == "" || len(name) > maxQuotaEntityName) {
-			return reject(ErrInvalidRequest, "an entity name must be 1 to %d bytes, got %d", maxQuotaEntityName, len(name))
+			return reject(ErrInvalidRequest, "an entity name must be 1 to %d bytes, got %d", maxQuotaEntityName,
+				len(name))
 		}
 	}
 	of := e.Address != ""

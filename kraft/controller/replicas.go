@@ -128,7 +128,8 @@ func (*UnpinShards) decide(d *draft) any {
 // reassigned validates the nodes and returns the shard with its replicas on them; s itself if nothing changes.
 func reassigned(img *image.Image, s *image.Shard, nodes []image.NodeID) (*image.Shard, error) {
 	if n := len(nodes); n != 1 && n != 3 && n != 5 {
-		return nil, reject(ErrInvalidReplicas, "shard %q: %d replicas requested, but a shard must have 1, 3 or 5", s.Name, n)
+		return nil, reject(ErrInvalidReplicas, "shard %q: %d replicas requested, but a shard must have 1, 3 or 5",
+			s.Name, n)
 	}
 	for i, node := range nodes {
 		if slices.Contains(nodes[:i], node) {
@@ -150,14 +151,15 @@ func reassigned(img *image.Image, s *image.Shard, nodes []image.NodeID) (*image.
 		next.Retiring = slices.DeleteFunc(next.Retiring, func(r image.Replica) bool { return img.Removed(r.Node) })
 	}
 	if len(next.Retiring) > image.MaxReplicas {
-		return nil, reject(ErrInvalidReplicas, "%d replicas of shard %q are already retiring; wait until they are removed", len(s.Retiring), s.Name)
+		return nil, reject(ErrInvalidReplicas,
+			"%d replicas of shard %q are already retiring; wait until they are removed", len(s.Retiring), s.Name)
 	}
 	return next, nil
 }
 
 // moved returns a shard with its replicas on other nodes. A node without a replica gets a new, empty one. A retiring
-// replica is taken back under its old id, because the shard's raft configuration may still count on it. Only the shard's
-// leader knows whether that id was removed already; it then proposes RenewReplica.
+// replica is taken back under its old id, because the shard's raft configuration may still count on it. Only the
+// shard's leader knows whether that id was removed already; it then proposes RenewReplica.
 func moved(img *image.Image, s *image.Shard, nodes []image.NodeID) *image.Shard {
 	next := *s
 	next.Replicas, next.Retiring = nil, nil
@@ -280,7 +282,9 @@ func (c *RenewReplica) decide(d *draft) any {
 		return nil
 	}
 	if leader, ok := d.img.Node(s.Leader); !ok || leader.Fenced || s.Leader == c.Node {
-		return reject(ErrNodeInUse, "shard %q has no leader on another node, so the data of its replica on node %d may still be needed", s.Name, c.Node)
+		return reject(ErrNodeInUse,
+			"shard %q has no leader on another node, so the data of its replica on node %d may still be needed", s.Name,
+			c.Node)
 	}
 	d.put(resetReplica(d.img, s, c.Node))
 	return nil

@@ -34,7 +34,8 @@ const (
 	MaxRetryWait  = 40 * 24 * time.Hour
 )
 
-var errRetryPolicy = errors.New(`must be levels, customized: with comma-separated delays in ms, or exponential: with the initial and maximum delay in ms and a multiplier`)
+var errRetryPolicy = errors.New(
+	`must be levels, customized: with comma-separated delays in ms, or exponential: with the initial and maximum delay in ms and a multiplier`)
 
 // ParseRetryPolicy parses the config RetryPolicy: levels, customized:1000,5000,10000 or exponential:5000,7200000,2.
 // Times are in ms. "" means levels.
@@ -50,7 +51,8 @@ func ParseRetryPolicy(text string) (Policy, error) {
 	first, factor, cut := cutLast(list)
 	waits, err := parseWaits(first)
 	multiplier, bad := strconv.ParseInt(factor, 10, 32)
-	if !ok || !cut || err != nil || bad != nil || len(waits) != 2 || multiplier < 1 || waits[0] == 0 || waits[1] < waits[0] {
+	if !ok || !cut || err != nil || bad != nil || len(waits) != 2 || multiplier < 1 || waits[0] == 0 ||
+		waits[1] < waits[0] {
 		return Policy{}, errRetryPolicy
 	}
 	return Policy{Initial: waits[0], Max: waits[1], Multiplier: multiplier}, nil
@@ -68,7 +70,8 @@ func parseWaits(list string) (waits []time.Duration, err error) {
 	for item := range strings.SplitSeq(list, ",") {
 		ms, err := strconv.ParseInt(strings.TrimSpace(item), 10, 64)
 		if err != nil || ms < 0 || ms > int64(MaxRetryWait/time.Millisecond) || len(waits) == MaxRetryWaits {
-			return nil, fmt.Errorf("%w; at most %d delays of at most %v each are allowed", errRetryPolicy, MaxRetryWaits, MaxRetryWait)
+			return nil, fmt.Errorf("%w; at most %d delays of at most %v each are allowed", errRetryPolicy,
+				MaxRetryWaits, MaxRetryWait)
 		}
 		waits = append(waits, time.Duration(ms)*time.Millisecond)
 	}
@@ -79,7 +82,8 @@ func parseWaits(list string) (waits []time.Duration, err error) {
 func (p Policy) String() string {
 	switch {
 	case p.Initial > 0:
-		return fmt.Sprintf("%s%d,%d,%d", exponentialPolicy, p.Initial.Milliseconds(), p.Max.Milliseconds(), p.Multiplier)
+		return fmt.Sprintf("%s%d,%d,%d", exponentialPolicy, p.Initial.Milliseconds(), p.Max.Milliseconds(),
+			p.Multiplier)
 	case len(p.Customized) > 0:
 		texts := make([]string, len(p.Customized))
 		for i, wait := range p.Customized {
@@ -92,7 +96,8 @@ func (p Policy) String() string {
 
 // Same reports whether two policies are the same.
 func (p Policy) Same(other Policy) bool {
-	return slices.Equal(p.Customized, other.Customized) && p.Initial == other.Initial && p.Max == other.Max && p.Multiplier == other.Multiplier
+	return slices.Equal(p.Customized, other.Customized) && p.Initial == other.Initial && p.Max == other.Max &&
+		p.Multiplier == other.Multiplier
 }
 
 // Wait returns the backoff of a message with the given number of previous failures, or false if the delay levels apply.

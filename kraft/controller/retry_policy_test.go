@@ -24,7 +24,8 @@ func TestRetryPolicies(t *testing.T) {
 			t.Errorf("%q: %v", test.text, err)
 			continue
 		}
-		if again, err := ParseRetryPolicy(p.String()); err != nil || !again.Same(p) || test.text != "" && p.String() != test.text {
+		if again, err := ParseRetryPolicy(p.String()); err != nil || !again.Same(p) ||
+			test.text != "" && p.String() != test.text {
 			t.Errorf("%q is written %q, %v", test.text, p, err)
 		}
 		if _, own := p.Wait(0); own != (test.waits != nil) {
@@ -39,7 +40,8 @@ func TestRetryPolicies(t *testing.T) {
 			t.Errorf("%q waits %v in the long run", test.text, got)
 		}
 	}
-	for _, bad := range []string{"level", "customized:", "customized:-1", "customized:1,,2", "customized:3456000001", "exponential:1,2",
+	for _, bad := range []string{"level", "customized:", "customized:-1", "customized:1,,2", "customized:3456000001",
+		"exponential:1,2",
 		"exponential:0,5,2", "exponential:5,4,2", "exponential:5,6,0", "exponential:1,2,3,4", "5000,12000,2"} {
 		if p, err := ParseRetryPolicy(bad); err == nil {
 			t.Errorf("%q is read as %v", bad, p)
@@ -49,12 +51,15 @@ func TestRetryPolicies(t *testing.T) {
 
 func TestGroupSettings(t *testing.T) {
 	got := SettingsOfGroup(nil, "")
-	if !got.Consume || !got.Broadcast || !got.FromMin || !got.Notify || got.RetryMax != 16 || got.RetryQueues != 1 || got.Forbidden != nil {
+	if !got.Consume || !got.Broadcast || !got.FromMin || !got.Notify || got.RetryMax != 16 || got.RetryQueues != 1 ||
+		got.Forbidden != nil {
 		t.Errorf("defaults are %+v", got)
 	}
-	got = SettingsOfGroup(map[string]string{ConsumeEnable: "false", BroadcastEnable: "false", FromMinEnable: "false", MembersNotify: "false",
-		RetryMax: "3", RetryQueues: "0", ForbiddenTopics: "a, b", RetryPolicy: "customized:7"}, "broker-0")
-	if got.Consume || got.Broadcast || got.FromMin || got.Notify || got.RetryMax != 3 || got.RetryQueues != 0 || len(got.Forbidden) != 2 || len(got.Retry.Customized) != 1 {
+	got = SettingsOfGroup(map[string]string{ConsumeEnable: "false", BroadcastEnable: "false", FromMinEnable: "false",
+		MembersNotify: "false",
+		RetryMax:      "3", RetryQueues: "0", ForbiddenTopics: "a, b", RetryPolicy: "customized:7"}, "broker-0")
+	if got.Consume || got.Broadcast || got.FromMin || got.Notify || got.RetryMax != 3 || got.RetryQueues != 0 ||
+		len(got.Forbidden) != 2 || len(got.Retry.Customized) != 1 {
 		t.Errorf("settings are %+v", got)
 	}
 }

@@ -112,7 +112,8 @@ func formatResult(result any) string {
 				b.WriteString(formatRejection(t.Err))
 				continue
 			}
-			fmt.Fprintf(&b, "%s: queues=%d replicas=%d id=%s alias=%q configs=%v\n", t.Name, t.Queues, t.Replicas, short(t.ID), t.Alias, t.Configs)
+			fmt.Fprintf(&b, "%s: queues=%d replicas=%d id=%s alias=%q configs=%v\n", t.Name, t.Queues, t.Replicas,
+				short(t.ID), t.Alias, t.Configs)
 		}
 	case *DeleteTopicsResult:
 		for _, t := range r.Topics {
@@ -199,7 +200,9 @@ func (s *scriptRun) command(d *datadriven.TestData) Command {
 	node := image.NodeID(num("node", 1))
 	switch d.Cmd {
 	case "bootstrap":
-		cmd := &Bootstrap{ClusterID: arg("id", "c1"), FeatureLevel: int32(num("level", FeatureLevel)), Slots: int32(num("slots", 2))}
+		cmd := &Bootstrap{
+			ClusterID: arg("id", "c1"), FeatureLevel: int32(num("level", FeatureLevel)), Slots: int32(num("slots", 2)),
+		}
 		for i := range num("shards", 1) {
 			cmd.Shards = append(cmd.Shards, NewShard{UID: number(100 + i), Replicas: s.nodes(arg("replicas", "1"))})
 		}
@@ -220,7 +223,8 @@ func (s *scriptRun) command(d *datadriven.TestData) Command {
 	case "found":
 		cmd := &FoundQuorum{}
 		for i, node := range s.nodes(arg("voters", "1")) {
-			cmd.Members = append(cmd.Members, image.Member{Replica: uint64(i + 1), Node: node, Directory: number(int(node)), Voter: true})
+			cmd.Members = append(cmd.Members,
+				image.Member{Replica: uint64(i + 1), Node: node, Directory: number(int(node)), Voter: true})
 		}
 		return cmd
 	case "admit":
@@ -230,12 +234,17 @@ func (s *scriptRun) command(d *datadriven.TestData) Command {
 	case "fence":
 		return &FenceNode{Node: node, Incarnation: number(num("inc", 1)), Fenced: arg("on", "true") == "true"}
 	case "shard":
-		return &CreateShard{Shard: NewShard{UID: number(num("uid", 200)), Name: arg("name", ""), Replicas: s.nodes(arg("replicas", "1"))}}
+		return &CreateShard{
+			Shard: NewShard{
+				UID: number(num("uid", 200)), Name: arg("name", ""), Replicas: s.nodes(arg("replicas", "1")),
+			},
+		}
 	case "place":
 		return &PlaceReplicas{Shard: image.ShardID(num("shard", 0)), Nodes: s.nodes(arg("replicas", ""))}
 	case "move":
 		return &MoveReplicas{
-			Shard: image.ShardID(num("shard", 0)), Version: uint64(num("version", 1)), Nodes: s.nodes(arg("replicas", "")),
+			Shard: image.ShardID(num("shard", 0)), Version: uint64(num("version", 1)),
+			Nodes:    s.nodes(arg("replicas", "")),
 			Optional: d.HasArg("optional"),
 		}
 	case "drain":
@@ -259,16 +268,20 @@ func (s *scriptRun) command(d *datadriven.TestData) Command {
 	case "slots":
 		cmd := &AssignSlots{}
 		for _, a := range d.CmdArgs {
-			cmd.Slots = append(cmd.Slots, image.Slot{Number: int32(s.num(a.Key)), Shard: image.ShardID(s.num(a.Vals[0]))})
+			cmd.Slots = append(cmd.Slots,
+				image.Slot{Number: int32(s.num(a.Key)), Shard: image.ShardID(s.num(a.Vals[0]))})
 		}
 		return cmd
 	case "alter-users":
 		cmd := &AlterUsers{}
 		for _, l := range s.topicLines(d.Input) {
 			m := scram.Mechanism(l.num(s, "mechanism", 1))
-			change := CredentialChange{User: l.name, Remove: l.has("remove"), Credential: scram.Credential{Mechanism: m}}
+			change := CredentialChange{
+				User: l.name, Remove: l.has("remove"), Credential: scram.Credential{Mechanism: m},
+			}
 			if !change.Remove && m.Hash() != nil {
-				change.Credential = scram.New(m, make([]byte, l.num(s, "salt", 24)), []byte("salted"), int32(l.num(s, "iterations", 4096)))
+				change.Credential = scram.New(m, make([]byte, l.num(s, "salt", 24)), []byte("salted"),
+					int32(l.num(s, "iterations", 4096)))
 			}
 			cmd.Changes = append(cmd.Changes, change)
 			if l.has("signs") {
@@ -282,7 +295,9 @@ func (s *scriptRun) command(d *datadriven.TestData) Command {
 			f := s.filter(line)
 			cmd.ACLs = append(cmd.ACLs, image.ACL{
 				Pattern: image.Pattern{Type: f.Type, Match: f.Match, Name: *f.Name},
-				Rule:    image.Rule{Principal: *f.Principal, Host: *f.Host, Operation: f.Operation, Permission: f.Permission},
+				Rule: image.Rule{
+					Principal: *f.Principal, Host: *f.Host, Operation: f.Operation, Permission: f.Permission,
+				},
 			})
 		}
 		return cmd
@@ -322,22 +337,28 @@ func (s *scriptRun) filter(line string) ACLFilter {
 		kind = image.AnyResource
 	}
 	return ACLFilter{
-		Type: kind, Match: image.PatternType(number(of[1], "?", "-", "match", "literal", "prefixed")), Name: text(of[2]), Principal: text(f[1]), Host: text(f[4]),
+		Type: kind, Match: image.PatternType(number(of[1], "?", "-", "match", "literal", "prefixed")),
+		Name: text(of[2]), Principal: text(f[1]), Host: text(f[4]),
 		Operation: operation, Permission: image.Permission(number(f[0], "?", "-", "deny", "allow")),
 	}
 }
 
-func (s *scriptRun) topicCommand(d *datadriven.TestData, arg func(string, string) string, num func(string, int) int) Command {
-	validate, defaults := d.HasArg("validate"), Defaults{Queues: int32(num("queues", 1)), MaxMessageBytes: int32(num("max", 0))}
+func (s *scriptRun) topicCommand(
+	d *datadriven.TestData, arg func(string, string) string, num func(string, int) int,
+) Command {
+	validate, defaults := d.HasArg("validate"),
+		Defaults{Queues: int32(num("queues", 1)), MaxMessageBytes: int32(num("max", 0))}
 	lines := s.topicLines(d.Input)
 	switch d.Cmd {
 	case "create":
 		cmd := &CreateTopics{Defaults: defaults, ValidateOnly: validate}
-		cmd.Origin = map[string]image.Origin{"kafka": image.ByKafka, "rocketmq": image.ByRocketMQ, "broker": image.ByBroker}[arg("by", "kafka")]
+		cmd.Origin = map[string]image.Origin{"kafka": image.ByKafka, "rocketmq": image.ByRocketMQ,
+			"broker": image.ByBroker}[arg("by", "kafka")]
 		for i, l := range lines {
 			cmd.Topics = append(cmd.Topics, NewTopic{
 				Name: l.name, ID: number(l.num(s, "id", int(s.now/100)+i+1)), Queues: int32(l.num(s, "queues", -1)),
-				Replicas: int16(l.num(s, "rf", -1)), Assigned: l.has("assigned"), Assignments: l.assignments(s, 0), Internal: l.has("internal"), Configs: l.configs(),
+				Replicas: int16(l.num(s, "rf", -1)), Assigned: l.has("assigned"), Assignments: l.assignments(s, 0),
+				Internal: l.has("internal"), Configs: l.configs(),
 				Broker: arg("on", ""),
 			})
 		}
@@ -355,7 +376,9 @@ func (s *scriptRun) topicCommand(d *datadriven.TestData, arg func(string, string
 	case "grow":
 		cmd := &GrowTopics{ValidateOnly: validate}
 		for _, l := range lines {
-			g := Growth{Name: l.name, Queues: int32(l.num(s, "queues", 0)), Assigned: l.has("assigned"), Broker: arg("on", "")}
+			g := Growth{
+				Name: l.name, Queues: int32(l.num(s, "queues", 0)), Assigned: l.has("assigned"), Broker: arg("on", ""),
+			}
 			if t, ok := s.img.Topic(l.name); ok {
 				g.Assignments = l.assignments(s, len(t.Queues))
 			}
@@ -365,7 +388,8 @@ func (s *scriptRun) topicCommand(d *datadriven.TestData, arg func(string, string
 	case "alter", "alter-group", "alter-settings":
 		var changes []ConfigChange
 		for _, l := range lines {
-			changes = append(changes, ConfigChange{Name: l.name, Replace: d.HasArg("replace"), Ops: l.ops(), Broker: arg("on", "")})
+			changes = append(changes,
+				ConfigChange{Name: l.name, Replace: d.HasArg("replace"), Ops: l.ops(), Broker: arg("on", "")})
 		}
 		if d.Cmd == "alter" {
 			return &AlterTopicConfigs{Topics: changes, Defaults: defaults, ValidateOnly: validate}

@@ -55,7 +55,8 @@ func checkHolder(img *image.Image, s *image.Shard, node image.NodeID) error {
 		return reject(ErrUnknownNode, "shard %q: node %d is not registered", s.Name, node)
 	}
 	if n.Role == image.ControllerRole {
-		return reject(ErrInvalidReplicas, "shard %q: node %d has process.roles=controller and cannot host replicas", s.Name, node)
+		return reject(ErrInvalidReplicas, "shard %q: node %d has process.roles=controller and cannot host replicas",
+			s.Name, node)
 	}
 	return nil
 }
@@ -67,10 +68,12 @@ func (s *NewShard) record(id image.ShardID) (*image.Shard, error) {
 		name = fmt.Sprintf("broker-%d", id)
 	}
 	if !image.RocketMQLegal(name) {
-		return nil, reject(ErrInvalidRequest, "shard name %q: must be 1 to %d letters, digits, \"_\" or \"-\"", name, image.MaxRocketMQName)
+		return nil, reject(ErrInvalidRequest, "shard name %q: must be 1 to %d letters, digits, \"_\" or \"-\"", name,
+			image.MaxRocketMQName)
 	}
 	if n := len(s.Replicas); n != 1 && n != 3 && n != 5 {
-		return nil, reject(ErrInvalidReplicas, "shard %q: %d replicas requested, but a shard must have 1, 3 or 5", name, n)
+		return nil, reject(ErrInvalidReplicas, "shard %q: %d replicas requested, but a shard must have 1, 3 or 5", name,
+			n)
 	}
 	shard := &image.Shard{
 		ID: id, UID: s.UID, Name: name, Version: 1,
@@ -126,7 +129,8 @@ func (c *ReportLeader) decide(d *draft) any {
 		return nil
 	}
 	if _, ok := shard.KeptOn(c.Node); !ok {
-		return reject(ErrInvalidRequest, "node %d is reported as leader of shard %d, but has no replica of it", c.Node, c.Shard)
+		return reject(ErrInvalidRequest, "node %d is reported as leader of shard %d, but has no replica of it", c.Node,
+			c.Shard)
 	}
 	if c.Term <= shard.Term && shard.Leader != image.NoNode {
 		return reject(ErrStaleTerm, "shard %d is led by node %d in term %d; the report of node %d in term %d is stale",
@@ -162,7 +166,8 @@ func (c *AssignSlots) decide(d *draft) any {
 	var records []image.Record
 	for _, s := range c.Slots {
 		if int(s.Number) >= d.img.SlotCount() {
-			return reject(ErrUnknownSlot, "coordinator slot %d does not exist; the slots are 0 to %d", s.Number, d.img.SlotCount()-1)
+			return reject(ErrUnknownSlot, "coordinator slot %d does not exist; the slots are 0 to %d", s.Number,
+				d.img.SlotCount()-1)
 		}
 		if _, ok := d.img.Shard(s.Shard); !ok {
 			return reject(ErrUnknownShard, "slot %d is assigned to shard %d, which does not exist", s.Number, s.Shard)

@@ -20,11 +20,14 @@ const (
 // Description suffixes, mostly for configs that are accepted because tools send them (Streams, MirrorMaker) but have no
 // effect.
 const (
-	noFiles      = " Accepted and stored, but has no effect: a topic has no files of its own, because its queues share their shard's log."
-	allThrottled = " Accepted and stored, but has no effect: follower.replication.throttled.rate applies to every moving replica."
-	onlyChanged  = " Batches that the producer has already compressed with this codec are stored unchanged."
-	noTiers      = " As in Kafka, it affects only topics with tiered storage, which is not supported."
-	flushed      = " Accepted and stored, but has no effect: an append is flushed before it is acknowledged, or within 200 ms with flush=async."
+	noFiles = " Accepted and stored, but has no effect: a topic has no files of its own, because its queues " +
+		"share their shard's log."
+	allThrottled = " Accepted and stored, but has no effect: follower.replication.throttled.rate applies to every " +
+		"moving replica."
+	onlyChanged = " Batches that the producer has already compressed with this codec are stored unchanged."
+	noTiers     = " As in Kafka, it affects only topics with tiered storage, which is not supported."
+	flushed     = " Accepted and stored, but has no effect: an append is flushed before it is acknowledged, or " +
+		"within 200 ms with flush=async."
 )
 
 // Topic configs for RocketMQ clients (class TopicConfig). Each can be overridden per broker; see OnBroker.
@@ -42,15 +45,21 @@ const TakesDeadLetters = "errors.deadletterqueue.group.enable"
 // its default, unless tools send it routinely and accepting it breaks no guarantee; its description then says so.
 var topicConfigs = newConfigTable([]ConfigDef{
 	{
-		Name: image.RetentionMs, Type: TypeLong, Default: "604800000", Synonym: "log.retention.ms", check: intAtLeast(64, -1),
-		Doc: "Records expire this many milliseconds after they were stored; -1 retains them forever. If Kafka producers set older timestamps, records expire by those, one segment at a time (segment.bytes, segment.ms).",
+		Name: image.RetentionMs, Type: TypeLong, Default: "604800000", Synonym: "log.retention.ms",
+		check: intAtLeast(64, -1),
+		Doc: "Records expire this many milliseconds after they were stored; -1 retains them forever. If Kafka " +
+			"producers set older timestamps, records expire by those, one segment at a time (segment.bytes, " +
+			"segment.ms).",
 	}, {
 		Name: image.RetentionBytes, Type: TypeLong, Default: "-1", Synonym: "log.retention.bytes",
 		check: since(configsLevel, intAtLeast(64, math.MinInt64), intAtLeast(64, -1)),
-		Doc:   "The oldest records of a partition expire when it holds more than this many bytes. 0 retains nothing, and -1 or less means no limit.",
+		Doc: "The oldest records of a partition expire when it holds more than this many bytes. 0 retains nothing, " +
+			"and -1 or less means no limit.",
 	}, {
-		Name: image.MaxMessageBytes, Type: TypeInt, Default: "1048588", Synonym: "message.max.bytes", check: checkMaxMessageBytes,
-		Doc: "The maximum stored size of a record batch, in bytes. It can exceed the node's message.max.bytes, up to the node's capacity: 63 MiB, or less on nodes with under 2 GiB of memory.",
+		Name: image.MaxMessageBytes, Type: TypeInt, Default: "1048588", Synonym: "message.max.bytes",
+		check: checkMaxMessageBytes,
+		Doc: "The maximum stored size of a record batch, in bytes. It can exceed the node's message.max.bytes, up to " +
+			"the node's capacity: 63 MiB, or less on nodes with under 2 GiB of memory.",
 	}, {
 		Name: image.TimestampType, Type: TypeString, Default: image.CreateTime, Synonym: "log.message.timestamp.type",
 		check: oneOf(image.CreateTime, image.LogAppendTime),
@@ -58,43 +67,57 @@ var topicConfigs = newConfigTable([]ConfigDef{
 	}, {
 		Name: image.TimestampBeforeMaxMs, Type: TypeLong, Default: "9223372036854775807",
 		Synonym: "log.message.timestamp.before.max.ms", check: intAtLeast(64, 0),
-		Doc: "With CreateTime, the maximum number of milliseconds by which a record's timestamp can be earlier than the broker's clock.",
+		Doc: "With CreateTime, the maximum number of milliseconds by which a record's timestamp can be earlier than " +
+			"the broker's clock.",
 	}, {
 		Name: image.TimestampAfterMaxMs, Type: TypeLong, Default: "3600000",
 		Synonym: "log.message.timestamp.after.max.ms", check: intAtLeast(64, 0),
-		Doc: "With CreateTime, the maximum number of milliseconds by which a record's timestamp can be later than the broker's clock.",
+		Doc: "With CreateTime, the maximum number of milliseconds by which a record's timestamp can be later than " +
+			"the broker's clock.",
 	}, {
 		Name: image.MessageType, Type: TypeString, Default: image.NormalMessages,
 		check: since(prioritiesLevel, oneOf(append(messageTypes, image.UnspecifiedMessages, image.PriorityMessages)...),
 			since(configsLevel, oneOf(append(messageTypes, image.UnspecifiedMessages)...), oneOf(messageTypes...))),
-		Doc: "The type of RocketMQ messages that the topic accepts. If the topic explicitly sets NORMAL, Kafka record headers are plain data and do not delay delivery. With PRIORITY, POP consumers receive higher priorities first.",
+		Doc: "The type of RocketMQ messages that the topic accepts. If the topic explicitly sets NORMAL, Kafka " +
+			"record headers are plain data and do not delay delivery. With PRIORITY, POP consumers receive higher " +
+			"priorities first.",
 	}, {
 		Name: image.Alias, Type: TypeString, optional: true, check: checkAlias,
 		Doc: "The name that RocketMQ clients use for a topic whose name is not legal in RocketMQ.",
 	}, {
 		Name: image.CleanupPolicy, Type: TypeList, Default: "delete", Synonym: "log.cleanup.policy",
 		check: since(configsLevel, checkCleanup, only("delete", noCompacting)),
-		Doc:   "The cleanup policy for old records. delete removes them according to retention.ms and retention.bytes, compact keeps the latest record of each key, and compact,delete does both. An empty value keeps all records.",
+		Doc: "The cleanup policy for old records. delete removes them according to retention.ms and " +
+			"retention.bytes, compact keeps the latest record of each key, and compact,delete does both. An empty " +
+			"value keeps all records.",
 	}, {
 		Name: image.CompressionType, Type: TypeString, Default: image.ProducerCompression, Synonym: "compression.type",
 		check: oneOf(image.ProducerCompression, image.Uncompressed, "gzip", "snappy", "lz4", "zstd"),
-		Doc:   "The compression of stored batches: producer keeps the producer's compression, and any other value recompresses to that codec.",
+		Doc: "The compression of stored batches: producer keeps the producer's compression, and any other value " +
+			"recompresses to that codec.",
 	}, {
 		Name: image.GzipLevel, Type: TypeInt, Default: "-1", check: checkGzipLevel,
-		Doc: "The compression level used when compression.type=gzip recompresses a batch: 1 to 9, or -1 for gzip's default." + onlyChanged,
+		Doc: "The compression level used when compression.type=gzip recompresses a batch: 1 to 9, or -1 for gzip's " +
+			"default." + onlyChanged,
 	}, {
 		Name: image.LZ4Level, Type: TypeInt, Default: "9", check: between(1, 17),
-		Doc: "The compression level used when compression.type=lz4 recompresses a batch. 9 selects the fast mode; the other levels from 1 to 17 compress more as the level rises." + onlyChanged,
+		Doc: "The compression level used when compression.type=lz4 recompresses a batch. 9 selects the fast mode; " +
+			"the other levels from 1 to 17 compress more as the level rises." + onlyChanged,
 	}, {
 		Name: image.ZstdLevel, Type: TypeInt, Default: "3", check: between(-131072, 22),
-		Doc: "The compression level used when compression.type=zstd recompresses a batch: -131072 to 22, mapped to four encoder levels that start at the minimum, 3, 6 and 10." + onlyChanged,
+		Doc: "The compression level used when compression.type=zstd recompresses a batch: -131072 to 22, mapped to " +
+			"four encoder levels that start at the minimum, 3, 6 and 10." + onlyChanged,
 	}, {
 		Name: "min.insync.replicas", Type: TypeInt, Default: "1", Synonym: "min.insync.replicas", check: checkMinInsync,
-		Doc: "An append is acknowledged when a majority of the shard's replicas have it. This config cannot require more than a majority.",
+		Doc: "An append is acknowledged when a majority of the shard's replicas have it. This config cannot require " +
+			"more than a majority.",
 	}, {
-		Name: "unclean.leader.election.enable", Type: TypeBoolean, Default: "false", Synonym: "unclean.leader.election.enable",
-		check: since(configsLevel, checkBool, only("false", "a shard's leader is elected by a majority and has all acknowledged records")),
-		Doc:   "Whether a replica that lacks acknowledged records can become leader. Accepted and stored, but has no effect: a shard's leader is elected by a majority and has all acknowledged records.",
+		Name: "unclean.leader.election.enable", Type: TypeBoolean, Default: "false",
+		Synonym: "unclean.leader.election.enable",
+		check: since(configsLevel, checkBool,
+			only("false", "a shard's leader is elected by a majority and has all acknowledged records")),
+		Doc: "Whether a replica that lacks acknowledged records can become leader. Accepted and stored, but has no " +
+			"effect: a shard's leader is elected by a majority and has all acknowledged records.",
 	},
 	{
 		Name: Perm, perBroker: true, Type: TypeInt, Default: "6", check: oneOf("0", "2", "4", "6"),
@@ -109,8 +132,11 @@ var topicConfigs = newConfigTable([]ConfigDef{
 		Name: WriteQueues, perBroker: true, Type: TypeInt, Default: "-1", check: intAtLeast(32, -1),
 		Doc: "The number of the topic's queues per broker that RocketMQ producers write to. -1 means all.",
 	}, {
-		Name: image.SegmentBytes, Type: TypeInt, Default: "1073741824", Synonym: "log.segment.bytes", check: intAtLeast(32, 14),
-		Doc: "The size in bytes of a partition's logical segment. The newest segment is not compacted, and when retention.ms uses producer timestamps, the records of a segment expire together. The files on disk belong to the shard (log.segment.bytes).",
+		Name: image.SegmentBytes, Type: TypeInt, Default: "1073741824", Synonym: "log.segment.bytes",
+		check: intAtLeast(32, 14),
+		Doc: "The size in bytes of a partition's logical segment. The newest segment is not compacted, and when " +
+			"retention.ms uses producer timestamps, the records of a segment expire together. The files on disk " +
+			"belong to the shard (log.segment.bytes).",
 	}, {
 		Name: image.SegmentMs, Type: TypeLong, Default: "604800000", Synonym: "log.roll.ms", check: intAtLeast(64, 1),
 		Doc: "The maximum time span, in milliseconds, of the record timestamps in one logical segment (segment.bytes).",
@@ -136,39 +162,56 @@ var topicConfigs = newConfigTable([]ConfigDef{
 		Name: "follower.replication.throttled.replicas", Type: TypeList, check: checkThrottled,
 		Doc: "The replicas that are throttled on the follower during a reassignment." + allThrottled,
 	}, {
-		Name: image.DeleteRetentionMs, Type: TypeLong, Default: "86400000", Synonym: "log.cleaner.delete.retention.ms", check: intAtLeast(64, 0),
-		Doc: "How many milliseconds a tombstone in a compacted topic is retained after its first compaction.",
+		Name: image.DeleteRetentionMs, Type: TypeLong, Default: "86400000", Synonym: "log.cleaner.delete.retention.ms",
+		check: intAtLeast(64, 0),
+		Doc:   "How many milliseconds a tombstone in a compacted topic is retained after its first compaction.",
 	}, {
-		Name: image.DirtyRatio, Type: TypeDouble, Default: "0.5", Synonym: "log.cleaner.min.cleanable.ratio", check: ratio,
-		Doc: "The fraction of uncompacted bytes at which a partition of a compacted topic is compacted.",
+		Name: image.DirtyRatio, Type: TypeDouble, Default: "0.5", Synonym: "log.cleaner.min.cleanable.ratio",
+		check: ratio,
+		Doc:   "The fraction of uncompacted bytes at which a partition of a compacted topic is compacted.",
 	}, {
-		Name: image.MinCompactionLagMs, Type: TypeLong, Default: "0", Synonym: "log.cleaner.min.compaction.lag.ms", check: intAtLeast(64, 0),
-		Doc: "The minimum time, in milliseconds, before a record of a compacted topic can be compacted.",
+		Name: image.MinCompactionLagMs, Type: TypeLong, Default: "0", Synonym: "log.cleaner.min.compaction.lag.ms",
+		check: intAtLeast(64, 0),
+		Doc:   "The minimum time, in milliseconds, before a record of a compacted topic can be compacted.",
 	}, {
-		Name: image.MaxCompactionLagMs, Type: TypeLong, Default: "9223372036854775807", Synonym: "log.cleaner.max.compaction.lag.ms", check: intAtLeast(64, 1),
-		Doc: "A partition of a compacted topic is compacted, regardless of its dirty ratio, when it has an uncompacted record this many milliseconds old.",
+		Name: image.MaxCompactionLagMs, Type: TypeLong, Default: "9223372036854775807",
+		Synonym: "log.cleaner.max.compaction.lag.ms", check: intAtLeast(64, 1),
+		Doc: "A partition of a compacted topic is compacted, regardless of its dirty ratio, when it has an " +
+			"uncompacted record this many milliseconds old.",
 	},
-	noEffectConfig("flush.messages", TypeLong, "9223372036854775807", intAtLeast(64, 1), noFlush, "The number of messages after which the log is flushed."+flushed),
-	noEffectConfig("flush.ms", TypeLong, "9223372036854775807", intAtLeast(64, 0), noFlush, "The time in milliseconds after which the log is flushed."+flushed),
+	noEffectConfig("flush.messages", TypeLong, "9223372036854775807", intAtLeast(64, 1), noFlush,
+		"The number of messages after which the log is flushed."+flushed),
+	noEffectConfig("flush.ms", TypeLong, "9223372036854775807", intAtLeast(64, 0), noFlush,
+		"The time in milliseconds after which the log is flushed."+flushed),
 	fixedConfig("remote.storage.enable", TypeBoolean, "false", noRemote),
-	noEffectConfig("local.retention.ms", TypeLong, "-2", intAtLeast(64, -2), noRemote, "How long records are retained on local disk."+noTiers),
-	noEffectConfig("local.retention.bytes", TypeLong, "-2", intAtLeast(64, -2), noRemote, "How many bytes are retained on local disk."+noTiers),
-	noEffectConfig("remote.log.copy.disable", TypeBoolean, "false", checkBool, noRemote, "Whether copying to remote storage is disabled."+noTiers),
-	noEffectConfig("remote.log.delete.on.disable", TypeBoolean, "false", checkBool, noRemote, "Whether remote data is deleted when tiered storage is disabled for the topic."+noTiers),
-	noEffectConfig("remote.copy.lag.ms", TypeLong, "0", intAtLeast(64, -1), noRemote, "The age at which records are copied to remote storage."+noTiers),
-	noEffectConfig("remote.copy.lag.bytes", TypeLong, "-1", intAtLeast(64, -1), noRemote, "How many bytes can remain uncopied to remote storage."+noTiers),
+	noEffectConfig("local.retention.ms", TypeLong, "-2", intAtLeast(64, -2), noRemote,
+		"How long records are retained on local disk."+noTiers),
+	noEffectConfig("local.retention.bytes", TypeLong, "-2", intAtLeast(64, -2), noRemote,
+		"How many bytes are retained on local disk."+noTiers),
+	noEffectConfig("remote.log.copy.disable", TypeBoolean, "false", checkBool, noRemote,
+		"Whether copying to remote storage is disabled."+noTiers),
+	noEffectConfig("remote.log.delete.on.disable", TypeBoolean, "false", checkBool, noRemote,
+		"Whether remote data is deleted when tiered storage is disabled for the topic."+noTiers),
+	noEffectConfig("remote.copy.lag.ms", TypeLong, "0", intAtLeast(64, -1), noRemote,
+		"The age at which records are copied to remote storage."+noTiers),
+	noEffectConfig("remote.copy.lag.bytes", TypeLong, "-1", intAtLeast(64, -1), noRemote,
+		"How many bytes can remain uncopied to remote storage."+noTiers),
 	{
-		Name: TakesDeadLetters, Type: TypeBoolean, Default: "false", check: since(leasesLevel, checkBool, only("false", "share groups require all nodes to be upgraded")),
-		Doc: "Whether groups can use the topic as their dead-letter topic (" + DeadLetterTopic + ").",
+		Name: TakesDeadLetters, Type: TypeBoolean, Default: "false",
+		check: since(leasesLevel, checkBool, only("false", "share groups require all nodes to be upgraded")),
+		Doc:   "Whether groups can use the topic as their dead-letter topic (" + DeadLetterTopic + ").",
 	},
 }, map[string]string{
-	"message.format.version":              removed,
-	"message.downconversion.enable":       removed,
-	"internal.segment.bytes":              "used only by Kafka's own tests; a topic has no segment files of its own",
-	"message.timestamp.difference.max.ms": removed + "; use " + image.TimestampBeforeMaxMs + " and " + image.TimestampAfterMaxMs,
+	"message.format.version":        removed,
+	"message.downconversion.enable": removed,
+	"internal.segment.bytes":        "used only by Kafka's own tests; a topic has no segment files of its own",
+	"message.timestamp.difference.max.ms": removed + "; use " + image.TimestampBeforeMaxMs + " and " +
+		image.TimestampAfterMaxMs,
 }).withoutDefaults()
 
-var messageTypes = []string{image.NormalMessages, image.FIFOMessages, image.DelayMessages, image.TransactionMessages, image.MixedMessages}
+var messageTypes = []string{
+	image.NormalMessages, image.FIFOMessages, image.DelayMessages, image.TransactionMessages, image.MixedMessages,
+}
 
 // checkCleanup accepts a list of cleanup policies in any order. An empty list keeps all records.
 func checkCleanup(value string, c *configCheck) string {
@@ -194,7 +237,8 @@ func checkCleanup(value string, c *configCheck) string {
 // compactionLags rejects a minimum compaction lag above the maximum, if either has changed.
 func (c *configCheck) compactionLags(before, configs map[string]string) error {
 	shortest, longest := configs[image.MinCompactionLagMs], configs[image.MaxCompactionLagMs]
-	if c.img.FeatureLevel() < configsLevel || shortest == before[image.MinCompactionLagMs] && longest == before[image.MaxCompactionLagMs] {
+	if c.img.FeatureLevel() < configsLevel ||
+		shortest == before[image.MinCompactionLagMs] && longest == before[image.MaxCompactionLagMs] {
 		return nil
 	}
 	minLag, minErr := strconv.ParseInt(shortest, 10, 64)
@@ -202,13 +246,18 @@ func (c *configCheck) compactionLags(before, configs map[string]string) error {
 	if minErr != nil || maxErr != nil || minLag <= maxLag {
 		return nil
 	}
-	return c.reject(image.MinCompactionLagMs+"="+shortest, fmt.Sprintf("cannot exceed %s, which is %s", image.MaxCompactionLagMs, longest))
+	return c.reject(image.MinCompactionLagMs+"="+shortest,
+		fmt.Sprintf("cannot exceed %s, which is %s", image.MaxCompactionLagMs, longest))
 }
 
 // noEffectConfig is a Kafka config that has no effect and breaks no guarantee. Below configsLevel only its default is
 // accepted, for the reason why.
-func noEffectConfig(name string, kind ConfigType, value string, check func(string, *configCheck) string, reason, doc string) ConfigDef {
-	return ConfigDef{Name: name, Type: kind, Default: value, check: since(configsLevel, check, only(value, reason)), Doc: doc}
+func noEffectConfig(
+	name string, kind ConfigType, value string, check func(string, *configCheck) string, reason, doc string,
+) ConfigDef {
+	return ConfigDef{
+		Name: name, Type: kind, Default: value, check: since(configsLevel, check, only(value, reason)), Doc: doc,
+	}
 }
 
 // fixedConfig is an unsupported Kafka config. Its default is accepted, because tools copy whole sets of configs.
@@ -217,7 +266,10 @@ func fixedConfig(name string, kind ConfigType, value, reason string) ConfigDef {
 	if label == "" {
 		label = "empty"
 	}
-	return ConfigDef{Name: name, Type: kind, Default: value, check: only(value, reason), Doc: "Always " + label + ": " + reason + "."}
+	return ConfigDef{
+		Name: name, Type: kind, Default: value, check: only(value, reason),
+		Doc: "Always " + label + ": " + reason + ".",
+	}
 }
 
 // checkThrottled accepts Kafka's syntax: * or a list of partition:node.
@@ -264,7 +316,8 @@ func checkMinInsync(value string, c *configCheck) string {
 	n, _ := strconv.Atoi(value)
 	for s := range c.img.Shards() {
 		if majority := len(s.Replicas)/2 + 1; n > majority {
-			return fmt.Sprintf("an append is acknowledged when %d of a shard's %d replicas have it; a higher value is not supported",
+			return fmt.Sprintf(
+				"an append is acknowledged when %d of a shard's %d replicas have it; a higher value is not supported",
 				majority, len(s.Replicas))
 		}
 	}

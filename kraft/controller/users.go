@@ -69,15 +69,18 @@ func (c *AlterUsers) encode(w *enc.Writer) {
 func (c *AlterUsers) decode(r *enc.Reader) {
 	secret := func() scram.Secret { return scram.Secret(r.String(maxTextBytes)) }
 	for range r.Count(MaxUsersPerCommand) {
-		c.Changes = append(c.Changes, CredentialChange{User: r.String(maxTextBytes), Remove: r.Bool(), Credential: scram.Credential{
-			Mechanism: scram.Mechanism(r.Uint(math.MaxUint8)), Iterations: r.Int32(), Salt: secret(), StoredKey: secret(), ServerKey: secret(),
-		}})
+		c.Changes = append(c.Changes, CredentialChange{User: r.String(maxTextBytes), Remove: r.Bool(),
+			Credential: scram.Credential{
+				Mechanism: scram.Mechanism(r.Uint(math.MaxUint8)), Iterations: r.Int32(), Salt: secret(),
+				StoredKey: secret(), ServerKey: secret(),
+			}})
 	}
 }
 
 func (c *AlterUsers) decodeMore(_ uint8, r *enc.Reader) {
 	for range r.Count(MaxUsersPerCommand) {
-		c.Passwords = append(c.Passwords, EncryptedPassword{User: r.String(maxTextBytes), Password: scram.Secret(r.String(maxTextBytes))})
+		c.Passwords = append(c.Passwords,
+			EncryptedPassword{User: r.String(maxTextBytes), Password: scram.Secret(r.String(maxTextBytes))})
 	}
 }
 
@@ -113,16 +116,18 @@ func (c *CredentialChange) plan(img *image.Image) (image.Record, error) {
 	if u, ok := img.User(c.User); ok {
 		next.Credentials, next.Disabled = slices.Clone(u.Credentials), u.Disabled
 	}
-	i, found := slices.BinarySearchFunc(next.Credentials, c.Credential.Mechanism, func(have scram.Credential, want scram.Mechanism) int {
-		return cmp.Compare(have.Mechanism, want)
-	})
+	i, found := slices.BinarySearchFunc(next.Credentials, c.Credential.Mechanism,
+		func(have scram.Credential, want scram.Mechanism) int {
+			return cmp.Compare(have.Mechanism, want)
+		})
 	switch {
 	case !c.Remove && found:
 		next.Credentials[i] = c.Credential
 	case !c.Remove:
 		next.Credentials = slices.Insert(next.Credentials, i, c.Credential)
 	case !found:
-		return nil, reject(ErrUnknownCredential, "user %s has no credential for %v", quoted(c.User), c.Credential.Mechanism)
+		return nil, reject(ErrUnknownCredential, "user %s has no credential for %v", quoted(c.User),
+			c.Credential.Mechanism)
 	case len(next.Credentials) == 1:
 		return image.RemoveUser(c.User), nil
 	default:
@@ -138,14 +143,18 @@ func (c *CredentialChange) check() error {
 	case c.User == "" || len(c.User) > image.MaxNameBytes:
 		return reject(ErrInvalidCredential, "user name must be 1 to %d bytes, got %d", image.MaxNameBytes, len(c.User))
 	case secrets.Mechanism.Hash() == nil:
-		return reject(ErrUnknownMechanism, "unknown mechanism %v; supported mechanisms are %v and %v", secrets.Mechanism, scram.SHA256, scram.SHA512)
+		return reject(ErrUnknownMechanism, "unknown mechanism %v; supported mechanisms are %v and %v",
+			secrets.Mechanism, scram.SHA256, scram.SHA512)
 	case c.Remove:
 		return nil
 	case secrets.Iterations < scram.MinIterations || secrets.Iterations > scram.MaxIterations:
-		return reject(ErrInvalidCredential, "%d iterations, must be from %d to %d", secrets.Iterations, scram.MinIterations, scram.MaxIterations)
+		return reject(ErrInvalidCredential, "%d iterations, must be from %d to %d", secrets.Iterations,
+			scram.MinIterations, scram.MaxIterations)
 	case len(secrets.Salt) > image.MaxSaltBytes:
-		return reject(ErrInvalidCredential, "the salt has %d bytes, the limit is %d", len(secrets.Salt), image.MaxSaltBytes)
-	case len(secrets.StoredKey) != secrets.Mechanism.KeyBytes() || len(secrets.ServerKey) != secrets.Mechanism.KeyBytes():
+		return reject(ErrInvalidCredential, "the salt has %d bytes, the limit is %d", len(secrets.Salt),
+			image.MaxSaltBytes)
+	case len(secrets.StoredKey) != secrets.Mechanism.KeyBytes() ||
+		len(secrets.ServerKey) != secrets.Mechanism.KeyBytes():
 		return reject(ErrInvalidCredential, "%v keys must be %d bytes", secrets.Mechanism, secrets.Mechanism.KeyBytes())
 	}
 	return nil

@@ -80,9 +80,12 @@ const (
 
 // Names by number, as Kafka's tools print them.
 var (
-	operationNames = []string{"Unknown", "Any", "All", "Read", "Write", "Create", "Delete", "Alter", "Describe", "ClusterAction", "DescribeConfigs",
+	operationNames = []string{"Unknown", "Any", "All", "Read", "Write", "Create", "Delete", "Alter", "Describe",
+		"ClusterAction", "DescribeConfigs",
 		"AlterConfigs", "IdempotentWrite", "CreateTokens", "DescribeTokens", "TwoPhaseCommit"}
-	resourceNames   = []string{"Unknown", "Any", "Topic", "Group", "Cluster", "TransactionalId", "DelegationToken", "User"}
+	resourceNames = []string{
+		"Unknown", "Any", "Topic", "Group", "Cluster", "TransactionalId", "DelegationToken", "User",
+	}
 	patternNames    = []string{"Unknown", "Any", "Match", "Literal", "Prefixed"}
 	permissionNames = []string{"Unknown", "Any", "Deny", "Allow"}
 )
@@ -142,7 +145,8 @@ type ACL struct {
 
 // String formats an ACL for display.
 func (a ACL) String() string {
-	return fmt.Sprintf("%v %s %v on %v %q (%v) from %s", a.Permission, a.Principal, a.Operation, a.Type, a.Name, a.Match, a.Host)
+	return fmt.Sprintf("%v %s %v on %v %q (%v) from %s", a.Permission, a.Principal, a.Operation, a.Type, a.Name,
+		a.Match, a.Host)
 }
 
 // Rules holds all rules of one pattern, sorted by Compare.
@@ -153,7 +157,8 @@ type Rules struct {
 
 // Compare orders rules, with deny rules first.
 func (r Rule) Compare(s Rule) int {
-	return cmp.Or(cmp.Compare(r.Permission, s.Permission), strings.Compare(r.Principal, s.Principal), cmp.Compare(r.Operation, s.Operation),
+	return cmp.Or(cmp.Compare(r.Permission, s.Permission), strings.Compare(r.Principal, s.Principal),
+		cmp.Compare(r.Operation, s.Operation),
 		strings.Compare(r.Host, s.Host))
 }
 

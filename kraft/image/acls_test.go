@@ -31,7 +31,8 @@ func TestMatchingRules(t *testing.T) {
 		kind, resource := ResourceType(2+rng.IntN(3)), name()
 		want, got := map[Pattern]bool{}, map[Pattern]bool{}
 		for r := range img.AllRules() {
-			if r.Type == kind && (r.Match == Literal && (r.Name == resource || r.Name == Wildcard) || r.Match == Prefixed && strings.HasPrefix(resource, r.Name)) {
+			if r.Type == kind && (r.Match == Literal && (r.Name == resource || r.Name == Wildcard) ||
+				r.Match == Prefixed && strings.HasPrefix(resource, r.Name)) {
 				want[r.Pattern] = true
 			}
 		}
@@ -42,7 +43,8 @@ func TestMatchingRules(t *testing.T) {
 			got[r.Pattern] = true
 		}
 		if !maps.Equal(got, want) {
-			t.Fatalf("%v %q: %v, want %v", kind, resource, slices.Collect(maps.Keys(got)), slices.Collect(maps.Keys(want)))
+			t.Fatalf("%v %q: %v, want %v", kind, resource, slices.Collect(maps.Keys(got)),
+				slices.Collect(maps.Keys(want)))
 		}
 	}
 }

@@ -95,7 +95,8 @@ func (i *Image) putCluster(c *Cluster) error {
 		i.slots = slices.Repeat([]ShardID{NoShard}, int(c.Slots))
 	}
 	if len(i.slots) != int(c.Slots) {
-		return fmt.Errorf("%w: the number of coordinator slots changes from %d to %d", ErrBadRecord, len(i.slots), c.Slots)
+		return fmt.Errorf("%w: the number of coordinator slots changes from %d to %d", ErrBadRecord, len(i.slots),
+			c.Slots)
 	}
 	i.cluster = c
 	return nil

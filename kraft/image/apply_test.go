@@ -30,7 +30,8 @@ func TestApplyLeavesTheOldImage(t *testing.T) {
 	topic, _ := before.Topic("orders.v1")
 	grown := *topic
 	grown.Queues = append(slices.Clip(topic.Queues), Placement{Shard: 1})
-	after := mustApply(t, before, &grown, RemoveGroup("billing"), RemoveNode(3), &Slot{Number: 0, Shard: 1}, &ProducerIDs{Next: 4000})
+	after := mustApply(t, before, &grown, RemoveGroup("billing"), RemoveNode(3), &Slot{Number: 0, Shard: 1},
+		&ProducerIDs{Next: 4000})
 	if dump(before) != text {
 		t.Fatalf("the old image was changed:\n%s\nit was\n%s", dump(before), text)
 	}
@@ -106,7 +107,8 @@ func TestSlotOfGroup(t *testing.T) {
 
 func TestApplyRejects(t *testing.T) {
 	img := mustApply(t, new(Image), samples()...)
-	for _, r := range []Record{&Slot{Number: 4}, &Slot{Number: 1, Shard: NoShard}, &Cluster{ID: "c", Slots: 5}, Removal{KindShard, "\x00\x00\x00\x02"}} {
+	for _, r := range []Record{&Slot{Number: 4}, &Slot{Number: 1, Shard: NoShard}, &Cluster{ID: "c", Slots: 5},
+		Removal{KindShard, "\x00\x00\x00\x02"}} {
 		if _, err := img.Apply(r); err == nil {
 			t.Errorf("%s is applied", Describe(r))
 		}
@@ -140,7 +142,8 @@ func TestHashDependsOnRecordsAlone(t *testing.T) {
 	}
 	for shard, queues := range homes {
 		if img.QueuesOn(shard) != queues || again.QueuesOn(shard) != queues {
-			t.Errorf("shard %d has %d queues, counted %d and %d", shard, queues, img.QueuesOn(shard), again.QueuesOn(shard))
+			t.Errorf("shard %d has %d queues, counted %d and %d", shard, queues, img.QueuesOn(shard),
+				again.QueuesOn(shard))
 		}
 	}
 	for _, r := range records {
@@ -179,7 +182,10 @@ func randomRecord(rng *rand.Rand) Record {
 	case 9:
 		return RemoveSettings(NodeID(n%5 - 1))
 	default:
-		return &Topic{ID: id(byte(n)), Name: name, Queues: slices.Repeat([]Placement{{Shard: ShardID(rng.IntN(3))}}, 1+rng.IntN(4)), Created: int64(rng.IntN(99))}
+		return &Topic{
+			ID: id(byte(n)), Name: name, Queues: slices.Repeat([]Placement{{Shard: ShardID(rng.IntN(3))}},
+				1+rng.IntN(4)), Created: int64(rng.IntN(99)),
+		}
 	}
 }
 
@@ -187,7 +193,10 @@ func randomRecord(rng *rand.Rand) Record {
 func BenchmarkApplyTopic(b *testing.B) {
 	img := new(Image)
 	topic := func(n int) *Topic {
-		return &Topic{ID: UUID{byte(n), byte(n >> 8), byte(n >> 16)}, Name: fmt.Sprintf("topic-%d", n), Queues: make([]Placement, 1)}
+		return &Topic{
+			ID: UUID{byte(n), byte(n >> 8), byte(n >> 16)}, Name: fmt.Sprintf("topic-%d", n),
+			Queues: make([]Placement, 1),
+		}
 	}
 	for n := range 10_000 {
 		img = mustApply(b, img, topic(n))
@@ -204,7 +213,8 @@ func BenchmarkApplyTopic(b *testing.B) {
 func BenchmarkTopics(b *testing.B) {
 	img := new(Image)
 	for n := range 10_000 {
-		img = mustApply(b, img, &Topic{ID: UUID{byte(n), byte(n >> 8)}, Name: fmt.Sprintf("topic-%d", n), Queues: make([]Placement, 1)})
+		img = mustApply(b, img,
+			&Topic{ID: UUID{byte(n), byte(n >> 8)}, Name: fmt.Sprintf("topic-%d", n), Queues: make([]Placement, 1)})
 	}
 	for b.Loop() {
 		queues := 0

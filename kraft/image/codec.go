@@ -308,7 +308,10 @@ func checkKey(kind Kind, name []byte) error {
 func decodeFields(kind Kind, name []byte, r *enc.Reader) Record {
 	switch kind {
 	case KindCluster:
-		return &Cluster{ID: r.String(maxClusterBytes), FeatureLevel: r.Int32(), Slots: int32(r.Int(0, MaxSlots)), Created: r.Int64()}
+		return &Cluster{
+			ID: r.String(maxClusterBytes), FeatureLevel: r.Int32(), Slots: int32(r.Int(0, MaxSlots)),
+			Created: r.Int64(),
+		}
 	case KindNode:
 		return decodeNode(NodeID(binary.BigEndian.Uint32(name)), r)
 	case KindShard:
@@ -389,7 +392,8 @@ func decodeTopic(name string, r *enc.Reader) *Topic {
 	t.Queues = make([]Placement, 0, count)
 	for range count {
 		t.Queues = append(t.Queues, Placement{
-			Shard: ShardID(r.Int(0, math.MaxInt32)), LocalID: int32(r.Int(0, math.MaxInt32)), EpochBase: int32(r.Int(0, math.MaxInt32)),
+			Shard: ShardID(r.Int(0, math.MaxInt32)), LocalID: int32(r.Int(0, math.MaxInt32)),
+			EpochBase: int32(r.Int(0, math.MaxInt32)),
 		})
 	}
 	return t

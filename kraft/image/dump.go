@@ -10,7 +10,8 @@ import (
 
 // Dump writes the image as text, one record per line with all its fields, in the order of Records.
 func Dump(w io.Writer, i *Image) error {
-	if _, err := fmt.Fprintf(w, "image version=%d records=%d hash=%016x\n", i.Version(), i.Len(), i.Hash()); err != nil {
+	if _, err := fmt.Fprintf(w, "image version=%d records=%d hash=%016x\n", i.Version(), i.Len(),
+		i.Hash()); err != nil {
 		return err
 	}
 	for r := range i.Records() {

@@ -54,7 +54,8 @@ func TestLegalNames(t *testing.T) {
 
 func TestDeadLetterTopic(t *testing.T) {
 	for group, want := range map[string]string{
-		"billing": "%DLQ%billing", "eu|billing-1": "%DLQ%eu|billing-1", "billing.eu": "%DLQ%billing_eu", "my grüp": "%DLQ%my_gr__p",
+		"billing": "%DLQ%billing", "eu|billing-1": "%DLQ%eu|billing-1", "billing.eu": "%DLQ%billing_eu",
+		"my grüp":                "%DLQ%my_gr__p",
 		strings.Repeat("g", 300): "%DLQ%" + strings.Repeat("g", 250),
 	} {
 		if got := DeadLetterTopic(group); got != want || !RocketMQLegal(got) {
@@ -157,7 +158,8 @@ func TestUUIDText(t *testing.T) {
 
 func TestSettings(t *testing.T) {
 	topic := (&Topic{Name: "t", Configs: map[string]string{
-		RetentionMs: "-1", MaxMessageBytes: "77", TimestampType: LogAppendTime, MessageType: FIFOMessages, RetentionBytes: "nonsense",
+		RetentionMs: "-1", MaxMessageBytes: "77", TimestampType: LogAppendTime, MessageType: FIFOMessages,
+		RetentionBytes: "nonsense",
 	}}).derive()
 	defaults := DefaultSettings()
 	defaults.RetentionBytes = 5

@@ -66,8 +66,8 @@ type Node struct {
 	Registered int64  // log time of this incarnation's registration, ms
 	Rack       string // broker.rack, for rack-aware consumers; "" if not set
 	Role       Role
-	// Drained nodes are being decommissioned: their replicas are moved away, and they receive no new ones. Below feature
-	// level 9 the flag marks a node whose last preferred leadership an operator has moved away.
+	// Drained nodes are being decommissioned: their replicas are moved away, and they receive no new ones. Below
+	// feature level 9 the flag marks a node whose last preferred leadership an operator has moved away.
 	Drained bool
 }
 

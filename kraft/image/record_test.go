@@ -27,8 +27,9 @@ func samples() []Record {
 		},
 		&Node{ID: 4, Incarnation: id(1), Directory: id(2), Rack: "b", Drained: true},
 		&Shard{
-			ID: 2, UID: id(3), Name: "broker-2", Replicas: []Replica{{1, 1}, {3, 9}}, Version: 7, Founders: 3, NextReplica: 10,
-			Leader: NoNode, Term: 12,
+			ID: 2, UID: id(3), Name: "broker-2", Replicas: []Replica{{1, 1}, {3, 9}}, Version: 7, Founders: 3,
+			NextReplica: 10,
+			Leader:      NoNode, Term: 12,
 		},
 		&Slot{Number: 3, Shard: 2},
 		&Topic{
@@ -42,21 +43,43 @@ func samples() []Record {
 		&Node{ID: 5, Role: ControllerRole},
 		&NodeSettings{Node: NoNode, Configs: map[string]string{"log.level": "debug"}},
 		&NodeSettings{Node: 3, Configs: map[string]string{"log.level": "warn"}},
-		&Shard{ID: 3, UID: id(3), Name: "broker-3", Replicas: []Replica{{1, 4}}, Version: 3, Settled: 2, Founders: 3, NextReplica: 5},
 		&Shard{
-			ID: 4, UID: id(3), Name: "broker-4", Replicas: []Replica{{1, 4}}, Version: 3, Settled: 2, Founders: 3, NextReplica: 5,
-			Retiring: []Replica{{2, 2}, {5, 3}}, Before: []NodeID{2, 5},
+			ID: 3, UID: id(3), Name: "broker-3", Replicas: []Replica{{1, 4}}, Version: 3, Settled: 2, Founders: 3,
+			NextReplica: 5,
 		},
-		&Shard{ID: 5, UID: id(3), Name: "broker-5", Replicas: []Replica{{1, 1}, {2, 2}, {3, 3}}, Version: 1, Founders: 3, NextReplica: 4, Behind: []uint64{2, 3}},
+		&Shard{
+			ID: 4, UID: id(3), Name: "broker-4", Replicas: []Replica{{1, 4}}, Version: 3, Settled: 2, Founders: 3,
+			NextReplica: 5,
+			Retiring:    []Replica{{2, 2}, {5, 3}}, Before: []NodeID{2, 5},
+		},
+		&Shard{
+			ID: 5, UID: id(3), Name: "broker-5", Replicas: []Replica{{1, 1}, {2, 2}, {3, 3}}, Version: 1, Founders: 3,
+			NextReplica: 4, Behind: []uint64{2, 3},
+		},
 		&User{Name: "alice", Credentials: []scram.Credential{
 			{Mechanism: scram.SHA256, Iterations: 4096, Salt: "a", StoredKey: "b", ServerKey: "c"},
 			{Mechanism: scram.SHA512, Iterations: 8192, Salt: "d", StoredKey: "e", ServerKey: "f"},
 		}},
-		&User{Name: "bob", Credentials: []scram.Credential{{Mechanism: scram.SHA256, Iterations: 4096, Salt: "a", StoredKey: "b", ServerKey: "c"}}, Password: "sealed"},
-		&User{Name: "carol", Credentials: []scram.Credential{{Mechanism: scram.SHA256, Iterations: 4096, Salt: "a", StoredKey: "b", ServerKey: "c"}}, Disabled: true},
-		&Quota{Entity: QuotaEntity{User: DefaultQuota, ClientID: QuotaOf("billing")}, Limits: map[string]float64{"producer_byte_rate": 1 << 20, "request_percentage": 12.5}},
-		&Quota{Entity: QuotaEntity{Address: QuotaOf("10.0.0.1")}, Limits: map[string]float64{"connection_creation_rate": 5}},
-		&Rules{Pattern: Pattern{TopicResource, Prefixed, "orders."}, Rules: []Rule{{"User:alice", Wildcard, Read, Deny}, {AnyPrincipal, "10.0.0.1", All, Allow}}},
+		&User{
+			Name: "bob", Credentials: []scram.Credential{{Mechanism: scram.SHA256, Iterations: 4096, Salt: "a",
+				StoredKey: "b", ServerKey: "c"}}, Password: "sealed",
+		},
+		&User{
+			Name: "carol", Credentials: []scram.Credential{{Mechanism: scram.SHA256, Iterations: 4096, Salt: "a",
+				StoredKey: "b", ServerKey: "c"}}, Disabled: true,
+		},
+		&Quota{
+			Entity: QuotaEntity{User: DefaultQuota, ClientID: QuotaOf("billing")},
+			Limits: map[string]float64{"producer_byte_rate": 1 << 20, "request_percentage": 12.5},
+		},
+		&Quota{
+			Entity: QuotaEntity{Address: QuotaOf("10.0.0.1")},
+			Limits: map[string]float64{"connection_creation_rate": 5},
+		},
+		&Rules{
+			Pattern: Pattern{TopicResource, Prefixed, "orders."},
+			Rules:   []Rule{{"User:alice", Wildcard, Read, Deny}, {AnyPrincipal, "10.0.0.1", All, Allow}},
+		},
 	}
 }
 
@@ -71,7 +94,8 @@ func TestRecordRoundTrip(t *testing.T) {
 			t.Errorf("%v:\n%s\nis read back as\n%s", r.Kind(), Describe(r), Describe(got))
 		}
 	}
-	for _, r := range []Removal{RemoveTopic("orders"), RemoveGroup("billing"), RemoveNode(3), RemoveUser("alice"), RemoveRules(Pattern{GroupResource, Literal, Wildcard})} {
+	for _, r := range []Removal{RemoveTopic("orders"), RemoveGroup("billing"), RemoveNode(3), RemoveUser("alice"),
+		RemoveRules(Pattern{GroupResource, Literal, Wildcard})} {
 		key, value := EncodeRecord(r)
 		if got, err := DecodeRecord(key, value); err != nil || got != Record(r) {
 			t.Errorf("%s is read back as %v, %v", Describe(r), got, err)
@@ -154,7 +178,8 @@ func FuzzDecodeRecord(f *testing.F) {
 // TestRecordBytes checks the example in docs/format/metadata.md.
 func TestRecordBytes(t *testing.T) {
 	topic := &Topic{
-		Name: "a.b", ID: UUID{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}, Alias: "a_b", Created: 1000, Origin: ByKafka,
+		Name: "a.b", ID: UUID{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}, Alias: "a_b", Created: 1000,
+		Origin:  ByKafka,
 		Configs: map[string]string{RetentionMs: "5"}, Queues: []Placement{{Shard: 0}, {Shard: 1}},
 	}
 	key, value := EncodeRecord(topic)

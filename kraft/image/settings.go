@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Names of the topic configs that Settings reads. All but message.type (RocketMQ's TopicAttributes) and rocketmq.alias are
-// Kafka's (TopicConfig).
+// Names of the topic configs that Settings reads. All but message.type (RocketMQ's TopicAttributes) and rocketmq.alias
+// are Kafka's (TopicConfig).
 const (
 	RetentionMs          = "retention.ms"
 	RetentionBytes       = "retention.bytes"
@@ -73,8 +73,9 @@ type Settings struct {
 	Compression          string // compression.type
 	Levels               CompressionLevels
 	MessageType          string
-	Compact              bool // cleanup.policy includes compact: the latest record of each key is kept, and keys are required
-	Compaction           Compaction
+	// cleanup.policy includes compact: the latest record of each key is kept, and keys are required
+	Compact    bool
+	Compaction Compaction
 }
 
 // Compaction configures when a topic's queues are compacted, and how long tombstones are retained.
@@ -136,7 +137,8 @@ func (t *Topic) Settings(defaults Settings) Settings {
 	pick(&s.Levels.LZ4, o.Levels.LZ4, o.set, hasLZ4Level)
 	pick(&s.Levels.Zstd, o.Levels.Zstd, o.set, hasZstdLevel)
 	pick(&s.MessageType, o.MessageType, o.set, hasMessageType)
-	if t.Internal && s.Compact { // the node's default is for user topics: retries and dead letters may lack keys, and all must be kept
+	if t.Internal && s.Compact {
+		// the node's default is for user topics: retries and dead letters may lack keys, and all must be kept
 		s.Compact, s.KeepAll = false, false
 	}
 	pick(&s.Compact, o.Compact, o.set, hasCleanupPolicy)

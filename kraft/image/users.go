@@ -78,7 +78,8 @@ func decodeUser(name string, r *enc.Reader) *User {
 	for range r.Count(maxCredentials) {
 		u.Credentials = append(u.Credentials, scram.Credential{
 			Mechanism: scram.Mechanism(r.Uint(math.MaxUint8)), Iterations: int32(r.Int(0, math.MaxInt32)),
-			Salt: scram.Secret(r.String(MaxSaltBytes)), StoredKey: scram.Secret(r.String(maxKeyBytes)), ServerKey: scram.Secret(r.String(maxKeyBytes)),
+			Salt: scram.Secret(r.String(MaxSaltBytes)), StoredKey: scram.Secret(r.String(maxKeyBytes)),
+			ServerKey: scram.Secret(r.String(maxKeyBytes)),
 		})
 	}
 	return u

@@ -37,7 +37,10 @@ type Services struct {
 
 // New returns the services of a node. call is nil if there are no other nodes.
 func New(id image.NodeID, img func() *image.Image, call Call) *Services {
-	return &Services{id: id, image: img, call: call, services: map[string]func(context.Context, image.ShardID, []byte) ([]byte, error){}}
+	return &Services{
+		id: id, image: img, call: call,
+		services: map[string]func(context.Context, image.ShardID, []byte) ([]byte, error){},
+	}
 }
 
 // message is the wire form of a request.
@@ -71,7 +74,9 @@ type Service[Request, Response any] struct {
 
 // Provide registers a service. The handler runs on the shard's leader, or on any replica if CallAny is used. It must
 // itself verify that its node has that role.
-func Provide[Request, Response any](all *Services, name string, handle func(ctx context.Context, shard image.ShardID, r *Request) (Response, error)) *Service[Request, Response] {
+func Provide[Request, Response any](
+	all *Services, name string, handle func(ctx context.Context, shard image.ShardID, r *Request) (Response, error),
+) *Service[Request, Response] {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	all.services[name] = func(ctx context.Context, shard image.ShardID, encoded []byte) ([]byte, error) {
@@ -89,7 +94,9 @@ func Provide[Request, Response any](all *Services, name string, handle func(ctx 
 }
 
 // Call sends a request to the shard's leader according to the metadata. It does not retry at another node.
-func (s *Service[Request, Response]) Call(ctx context.Context, id image.ShardID, r *Request) (result Response, err error) {
+func (s *Service[Request, Response]) Call(
+	ctx context.Context, id image.ShardID, r *Request,
+) (result Response, err error) {
 	shard, ok := s.all.image().Shard(id)
 	if !ok || shard.Leader == image.NoNode {
 		return result, fmt.Errorf("%w: shard %d", ErrNone, id)
@@ -98,7 +105,9 @@ func (s *Service[Request, Response]) Call(ctx context.Context, id image.ShardID,
 }
 
 // CallAny sends a request to the shard's leader and, after a failure or timeout, to each other replica in turn.
-func (s *Service[Request, Response]) CallAny(ctx context.Context, id image.ShardID, timeout time.Duration, r *Request) (result Response, err error) {
+func (s *Service[Request, Response]) CallAny(
+	ctx context.Context, id image.ShardID, timeout time.Duration, r *Request,
+) (result Response, err error) {
 	shard, ok := s.all.image().Shard(id)
 	if !ok {
 		return result, fmt.Errorf("%w: shard %d does not exist", ErrNone, id)
@@ -128,7 +137,9 @@ func (s *Service[Request, Response]) CallAny(ctx context.Context, id image.Shard
 }
 
 // callNode sends a request to a node, which may be this one.
-func (s *Service[Request, Response]) callNode(ctx context.Context, node image.NodeID, shard image.ShardID, r *Request) (result Response, err error) {
+func (s *Service[Request, Response]) callNode(
+	ctx context.Context, node image.NodeID, shard image.ShardID, r *Request,
+) (result Response, err error) {
 	switch {
 	case node == s.all.id:
 		return s.handle(ctx, shard, r)

@@ -31,18 +31,21 @@ func newTestCluster(t *testing.T) *testCluster {
 	must.OK(t, err)
 	w := &testCluster{map[image.NodeID]*Services{}, map[image.NodeID]*Service[request, string]{}}
 	for id := image.NodeID(1); id <= 3; id++ {
-		w.nodes[id] = New(id, func() *image.Image { return img }, func(ctx context.Context, to image.NodeID, message []byte) ([]byte, error) {
+		w.nodes[id] = New(id, func() *image.Image {
+			return img
+		}, func(ctx context.Context, to image.NodeID, message []byte) ([]byte, error) {
 			if to == 3 {
 				return nil, errors.New("out of reach")
 			}
 			return w.nodes[to].Serve(ctx, message)
 		})
-		w.services[id] = Provide(w.nodes[id], "double", func(_ context.Context, shard image.ShardID, q *request) (string, error) {
-			if q.Number < 0 {
-				return "", errors.New("too low")
-			}
-			return fmt.Sprintf("node %d, shard %d: %d", id, shard, 2*q.Number), nil
-		})
+		w.services[id] = Provide(w.nodes[id], "double",
+			func(_ context.Context, shard image.ShardID, q *request) (string, error) {
+				if q.Number < 0 {
+					return "", errors.New("too low")
+				}
+				return fmt.Sprintf("node %d, shard %d: %d", id, shard, 2*q.Number), nil
+			})
 	}
 	return w
 }
@@ -69,14 +72,17 @@ func TestCallReachesLeader(t *testing.T) {
 		{2, 9, false, 4, "", "no leader"},
 		{2, 9, true, 4, "", "shard 9 does not exist"},
 	} {
-		service := func() (string, error) { return w.services[tt.from].Call(t.Context(), tt.shard, &request{tt.number}) }
+		service := func() (string, error) {
+			return w.services[tt.from].Call(t.Context(), tt.shard, &request{tt.number})
+		}
 		if tt.any {
 			service = func() (string, error) {
 				return w.services[tt.from].CallAny(t.Context(), tt.shard, time.Minute, &request{tt.number})
 			}
 		}
 		got, err := service()
-		if got != tt.want || (err == nil) != (tt.fails == "") || err != nil && !strings.Contains(err.Error(), tt.fails) {
+		if got != tt.want || (err == nil) != (tt.fails == "") ||
+			err != nil && !strings.Contains(err.Error(), tt.fails) {
 			t.Errorf("%+v: %q, %v", tt, got, err)
 		}
 	}
@@ -85,7 +91,8 @@ func TestCallReachesLeader(t *testing.T) {
 // A malformed message or an unknown service is an error.
 func TestBadMessages(t *testing.T) {
 	w := newTestCluster(t)
-	for _, message := range []string{"", "{", `{"service":"halve","shard":1,"request":{}}`, `{"service":"double","shard":1,"request":[]}`, `{"service":"double","shard":1}`} {
+	for _, message := range []string{"", "{", `{"service":"halve","shard":1,"request":{}}`,
+		`{"service":"double","shard":1,"request":[]}`, `{"service":"double","shard":1}`} {
 		if response, err := w.nodes[1].Serve(t.Context(), []byte(message)); err == nil {
 			t.Errorf("%s is answered with %s", message, response)
 		}

@@ -18,7 +18,8 @@ func parse(nodes, shards string) (c Cluster) {
 	for i, word := range strings.Fields(nodes) {
 		if word != "x" {
 			c.Nodes = append(c.Nodes, Node{
-				ID: image.NodeID(i + 1), Rack: strings.Trim(word, "-!"), Down: strings.HasSuffix(word, "!"), Free: Unlimited,
+				ID: image.NodeID(i + 1), Rack: strings.Trim(word, "-!"), Down: strings.HasSuffix(word, "!"),
+				Free: Unlimited,
 			})
 		}
 	}
@@ -53,9 +54,18 @@ func TestPlan(t *testing.T) {
 		{name: "three founders", nodes: "- - -", want: "create:>123 create:>231 create:>312"},
 		{name: "two nodes keep one replica", nodes: "- -", shards: "1", want: "create:>2"},
 		{name: "balanced", nodes: "a b c", shards: "123 231 312"},
-		{name: "restore spreads leaders", nodes: "- - -", shards: "1 1 1", want: "replicate:1>213 replicate:1>321 replicate:1>123"},
-		{name: "drained nodes are not refilled", nodes: "x x - - -", shards: "234 345 452", want: "evacuate:234>543 evacuate:452>453"},
-		{name: "drain keeps racks apart", nodes: "x b c a b c", shards: "123 456 234 561 345 612", want: "evacuate:123>234 evacuate:561>564 evacuate:612>624"},
+		{
+			name: "restore spreads leaders", nodes: "- - -", shards: "1 1 1",
+			want: "replicate:1>213 replicate:1>321 replicate:1>123",
+		},
+		{
+			name: "drained nodes are not refilled", nodes: "x x - - -", shards: "234 345 452",
+			want: "evacuate:234>543 evacuate:452>453",
+		},
+		{
+			name: "drain keeps racks apart", nodes: "x b c a b c", shards: "123 456 234 561 345 612",
+			want: "evacuate:123>234 evacuate:561>564 evacuate:612>624",
+		},
 		{name: "no replacement", nodes: "x - -", shards: "123 231 312"},
 		{name: "a node that is down gets nothing", nodes: "x - - -!", shards: "123 231 312"},
 		{name: "pinned shards stay", nodes: "a a b c", shards: "123p 123p 123p 123p"},
@@ -282,7 +292,8 @@ func TestPlanRespectsPinsAndFailures(t *testing.T) {
 		end := converge(t, rng, c)
 		for i, s := range c.Shards {
 			for _, id := range s.Nodes {
-				if stays := int(id) <= len(c.Nodes) && (s.Pinned || c.Nodes[id-1].Down); stays && !slices.Contains(end.Shards[i].Nodes, id) {
+				if stays := int(id) <= len(c.Nodes) && (s.Pinned || c.Nodes[id-1].Down); stays &&
+					!slices.Contains(end.Shards[i].Nodes, id) {
 					t.Fatalf("seed %d: shard %+v became %+v", seed, s, end.Shards[i])
 				}
 			}

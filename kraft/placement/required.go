@@ -15,7 +15,8 @@ func (l *layout) require(minShards, factor int) (moves []Move) {
 		switch {
 		case want < usual && (!s.Pinned || want == 1): // even a pinned shard must not stay without redundancy
 			want = usual
-		case factor > 0 && want > factor && want > len(l.nodes): // the factor was lowered so that the cluster can shrink
+		case factor > 0 && want > factor && want > len(l.nodes):
+			// the factor was lowered so that the cluster can shrink
 			want = Replicas(factor, want)
 		}
 		switch {

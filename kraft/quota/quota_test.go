@@ -25,7 +25,10 @@ func imageOf(t *testing.T, quotas ...*image.Quota) *image.Image {
 }
 
 func produces(user, client image.QuotaName, rate float64) *image.Quota {
-	return &image.Quota{Entity: image.QuotaEntity{User: user, ClientID: client}, Limits: map[string]float64{controller.ProducerByteRate: rate}}
+	return &image.Quota{
+		Entity: image.QuotaEntity{User: user, ClientID: client},
+		Limits: map[string]float64{controller.ProducerByteRate: rate},
+	}
 }
 
 // The most specific quota applies, and clients that share it are throttled together.
@@ -33,14 +36,17 @@ func TestQuotaPrecedence(t *testing.T) {
 	own, others := image.QuotaOf, image.DefaultQuota
 	all := []*image.Quota{ // in order of precedence for alice and billing
 		produces(own("alice"), own("billing"), 1), produces(own("alice"), others, 2), produces(own("alice"), "", 3),
-		produces(others, own("billing"), 4), produces(others, others, 5), produces(others, "", 6), produces("", own("billing"), 7), produces("", others, 8),
+		produces(others, own("billing"), 4), produces(others, others, 5), produces(others, "", 6),
+		produces("", own("billing"), 7), produces("", others, 8),
 	}
 	for i := range all {
-		if rate, _, ok := find(imageOf(t, all[i:]...), Client{User: "alice", ID: "billing"}, controller.ProducerByteRate); !ok || rate != float64(i+1) {
+		if rate, _, ok := find(imageOf(t, all[i:]...), Client{User: "alice", ID: "billing"},
+			controller.ProducerByteRate); !ok || rate != float64(i+1) {
 			t.Errorf("of the quotas from %d on, %v counts", i+1, rate)
 		}
 	}
-	if rate, _, _ := find(imageOf(t, all...), Client{User: "alice", NoID: true}, controller.ProducerByteRate); rate != 3 {
+	if rate, _, _ := find(imageOf(t, all...), Client{User: "alice", NoID: true},
+		controller.ProducerByteRate); rate != 3 {
 		t.Errorf("quota %v counts for a client without an id", rate)
 	}
 	img := imageOf(t, produces(own("alice"), "", 1))
@@ -64,7 +70,8 @@ func TestExceedingQuotaThrottles(t *testing.T) {
 	for _, step := range []struct {
 		bytes, wait float64
 		passes      time.Duration
-	}{{900, 0, 0}, {100, 0, 0}, {150, 1.5, time.Second}, {0, 0.5, time.Second}, {50, 0, time.Minute}, {1000, 0, 0}, {1e9, MaxWait.Seconds(), 0}} {
+	}{{900, 0, 0}, {100, 0, 0}, {150, 1.5, time.Second}, {0, 0.5, time.Second}, {50, 0, time.Minute}, {1000, 0, 0},
+		{1e9, MaxWait.Seconds(), 0}} {
 		if got := take(step.bytes); got.Seconds() != step.wait {
 			t.Errorf("after %v bytes: %v, want %v s", step.bytes, got, step.wait)
 		}
@@ -87,7 +94,10 @@ func TestExceedingQuotaThrottles(t *testing.T) {
 func TestConnectionRatePerAddress(t *testing.T) {
 	now := time.Unix(1000, 0)
 	l := Limits{Now: func() time.Time { return now }}
-	img := imageOf(t, &image.Quota{Entity: image.QuotaEntity{Address: image.DefaultQuota}, Limits: map[string]float64{controller.ConnectionRate: 1}})
+	img := imageOf(t, &image.Quota{
+		Entity: image.QuotaEntity{Address: image.DefaultQuota},
+		Limits: map[string]float64{controller.ConnectionRate: 1},
+	})
 	a, b := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("::ffff:10.0.0.2")
 	for i := range 12 {
 		if wait, want := l.Connect(img, a), max(time.Duration(i-9)*time.Second, 0); wait != want {

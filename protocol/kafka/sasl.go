@@ -65,7 +65,9 @@ func (s *Server) Authenticate(w *wire.Conn) error {
 
 // handleAuth handles SASL requests and rejects all other requests from an unauthenticated client. It returns false if
 // the request should be served normally.
-func (s *Server) handleAuth(conn *Conn, frame wire.Frame, row *servedAPI, h Header, body []byte) (handled bool, err error) {
+func (s *Server) handleAuth(
+	conn *Conn, frame wire.Frame, row *servedAPI, h Header, body []byte,
+) (handled bool, err error) {
 	l, now := conn.auth, time.Now()
 	switch {
 	case l.exchange != nil && h.Key == keySASLAuthenticate:
@@ -73,7 +75,8 @@ func (s *Server) handleAuth(conn *Conn, frame wire.Frame, row *servedAPI, h Head
 	case l.exchange != nil && h.Key == int16(kmsg.Metadata):
 		return true, s.rejectMetadata(conn, frame, row, h, body)
 	case l.exchange != nil, l.user == "" && h.Key != keyApiVersions && h.Key != keySASLHandshake:
-		return true, fmt.Errorf("%w: client sent %s before authenticating; check that its security protocol uses SASL", wire.ErrAuth, row.api.Key.Name())
+		return true, fmt.Errorf("%w: client sent %s before authenticating; check that its security protocol uses SASL",
+			wire.ErrAuth, row.api.Key.Name())
 	case h.Key == keySASLHandshake && (l.user == "" || l.session() > 0 && now.Sub(l.since) >= minSession):
 		return true, s.handleSASLHandshake(conn, frame, row, h, body)
 	case l.user != "":
@@ -92,17 +95,22 @@ func (s *Server) rejectMetadata(conn *Conn, frame wire.Frame, row *servedAPI, h 
 	response := kmsg.NewPtrMetadataResponse()
 	response.ErrorCode = errorIllegalState
 	for _, t := range decoded.(*kmsg.MetadataRequest).Topics {
-		response.Topics = append(response.Topics, kmsg.MetadataResponseTopic{ErrorCode: errorIllegalState, Topic: cmp.Or(t.Topic, new("")), TopicID: t.TopicID})
+		response.Topics = append(response.Topics, kmsg.MetadataResponseTopic{
+			ErrorCode: errorIllegalState, Topic: cmp.Or(t.Topic, new("")), TopicID: t.TopicID,
+		})
 	}
-	_, cause := conn.auth.exchange.Next(nil) // every mechanism rejects an empty message; a rejected token yields its reason
-	return cmp.Or(s.queue(frame, row, h, &Request{Conn: conn, Received: time.Now()}, Now(response)), fmt.Errorf("%w: SASL exchange incomplete: %w", wire.ErrAuth, cause))
+	// every mechanism rejects an empty message; a rejected token yields its reason
+	_, cause := conn.auth.exchange.Next(nil)
+	return cmp.Or(s.queue(frame, row, h, &Request{Conn: conn, Received: time.Now()}, Now(response)),
+		fmt.Errorf("%w: SASL exchange incomplete: %w", wire.ErrAuth, cause))
 }
 
 // check returns an error if the session is no longer valid. A password change does not invalidate sessions, because the
 // user's clients pick up the new password one at a time.
 func (l *authState) check() error {
 	if session := l.session(); session > 0 && time.Since(l.since) > session {
-		return fmt.Errorf("%w: session of %s expired without re-authentication (connections.max.reauth.ms)", wire.ErrAuth, l.user)
+		return fmt.Errorf("%w: session of %s expired without re-authentication (connections.max.reauth.ms)",
+			wire.ErrAuth, l.user)
 	}
 	if l.mechanism != sasl.OAuthBearer && !l.Users.Has(l.user) {
 		return fmt.Errorf("%w: user %s was removed or disabled", wire.ErrAuth, l.user)
@@ -120,9 +128,11 @@ func (s *Server) handleSASLHandshake(conn *Conn, frame wire.Frame, row *servedAP
 	response.SupportedMechanisms = l.Mechanisms
 	if !slices.Contains(l.Mechanisms, requested) {
 		response.ErrorCode = errorUnsupportedMechanism
-		err = fmt.Errorf("%w: unsupported SASL mechanism %.64q; listener %s accepts %s (sasl.enabled.mechanisms)", wire.ErrAuth, requested, conn.Listener(), strings.Join(l.Mechanisms, ", "))
+		err = fmt.Errorf("%w: unsupported SASL mechanism %.64q; listener %s accepts %s (sasl.enabled.mechanisms)",
+			wire.ErrAuth, requested, conn.Listener(), strings.Join(l.Mechanisms, ", "))
 	} else if l.exchange, l.raw = l.begin(requested), h.Version == 0; l.user != "" && requested != l.mechanism {
-		l.exchange = sasl.Reject(fmt.Sprintf("cannot change SASL mechanism from %s to %s during re-authentication", l.mechanism, requested))
+		l.exchange = sasl.Reject(fmt.Sprintf("cannot change SASL mechanism from %s to %s during re-authentication",
+			l.mechanism, requested))
 	} else {
 		l.mechanism = requested
 	}

@@ -47,8 +47,12 @@ func newSASLServer(t *testing.T, session time.Duration) *saslServer {
 	kept := scram.New(scram.SHA256, []byte("salt"), salted, scram.MinIterations)
 	table, err := NewTable([]API{
 		{Key: kmsg.ApiVersions, Max: 4, Handle: func(*Request) Reply { return Now(kmsg.NewPtrApiVersionsResponse()) }},
-		{Key: kmsg.SASLHandshake, Max: 1, Handle: func(*Request) Reply { return Now(&kmsg.SASLHandshakeResponse{ErrorCode: 34}) }},
-		{Key: kmsg.SASLAuthenticate, Max: 2, Handle: func(*Request) Reply { return Now(&kmsg.SASLAuthenticateResponse{ErrorCode: 34}) }},
+		{Key: kmsg.SASLHandshake, Max: 1, Handle: func(*Request) Reply {
+			return Now(&kmsg.SASLHandshakeResponse{ErrorCode: 34})
+		}},
+		{Key: kmsg.SASLAuthenticate, Max: 2, Handle: func(*Request) Reply {
+			return Now(&kmsg.SASLAuthenticateResponse{ErrorCode: 34})
+		}},
 		{Key: kmsg.Metadata, Max: 13, Handle: func(r *Request) Reply {
 			g.principals = append(g.principals, r.Conn.wire.Principal())
 			return Now(kmsg.NewPtrMetadataResponse())
@@ -56,12 +60,14 @@ func newSASLServer(t *testing.T, session time.Duration) *saslServer {
 	})
 	must.OK(t, err)
 	server, err := NewServer(table, Options{SASL: func(string) SASLConfig {
-		return SASLConfig{Mechanisms: []string{"PLAIN", "SCRAM-SHA-256"}, Session: session, Delay: time.Second, Users: func(user string, m scram.Mechanism) (scram.Credential, bool) {
-			return kept, user == "alice" && m == scram.SHA256
-		}}
+		return SASLConfig{Mechanisms: []string{"PLAIN", "SCRAM-SHA-256"}, Session: session, Delay: time.Second,
+			Users: func(user string, m scram.Mechanism) (scram.Credential, bool) {
+				return kept, user == "alice" && m == scram.SHA256
+			}}
 	}})
 	must.OK(t, err)
-	l, err := wire.NewListener(g.pipe, wire.Options{Name: "SASL", RequireAuth: true, Logger: slog.New(slog.NewTextHandler(g.log, nil))})
+	l, err := wire.NewListener(g.pipe,
+		wire.Options{Name: "SASL", RequireAuth: true, Logger: slog.New(slog.NewTextHandler(g.log, nil))})
 	must.OK(t, err)
 	go func() { _ = l.Serve(server.Serve) }()
 	t.Cleanup(func() { must.OK(t, l.Close(context.Background())) })
@@ -143,7 +149,8 @@ func TestRequestsRejectedBeforeAuth(t *testing.T) {
 			c := g.dial()
 			before(c)
 			response, ok := roundTrip(t, c, kmsg.NewPtrMetadataRequest(), 13)
-			if ok && response.(*kmsg.MetadataResponse).ErrorCode == errorIllegalState { // sent during an exchange, which then fails
+			if ok && response.(*kmsg.MetadataResponse).ErrorCode == errorIllegalState {
+				// sent during an exchange, which then fails
 				response, ok = roundTrip(t, c, authenticateRequest(rightPassword), 2)
 			}
 			if ok || len(g.principals) > 0 {
@@ -162,16 +169,19 @@ func TestSASLAuthentication(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		g := newSASLServer(t, 0)
 		c := g.dial()
-		if response, _ := roundTrip(t, c, handshakeRequest("PLAIN"), 1); response.(*kmsg.SASLHandshakeResponse).ErrorCode != 0 {
+		if response, _ := roundTrip(t, c, handshakeRequest("PLAIN"),
+			1); response.(*kmsg.SASLHandshakeResponse).ErrorCode != 0 {
 			t.Fatalf("%+v", response)
 		}
-		if response, _ := roundTrip(t, c, authenticateRequest(rightPassword), 2); response.(*kmsg.SASLAuthenticateResponse).ErrorCode != 0 {
+		if response, _ := roundTrip(t, c, authenticateRequest(rightPassword),
+			2); response.(*kmsg.SASLAuthenticateResponse).ErrorCode != 0 {
 			t.Fatalf("%+v", response)
 		}
 		if _, ok := roundTrip(t, c, kmsg.NewPtrMetadataRequest(), 9); !ok || g.principals[0] != "User:alice" {
 			t.Errorf("served: %v, as %q", ok, g.principals)
 		}
-		if response, _ := roundTrip(t, c, handshakeRequest("PLAIN"), 1); response.(*kmsg.SASLHandshakeResponse).ErrorCode != 34 {
+		if response, _ := roundTrip(t, c, handshakeRequest("PLAIN"),
+			1); response.(*kmsg.SASLHandshakeResponse).ErrorCode != 34 {
 			t.Errorf("a second login on a connection without sessions: %+v", response)
 		}
 
@@ -190,13 +200,15 @@ func TestSASLAuthentication(t *testing.T) {
 			roundTrip(t, c, handshakeRequest("PLAIN"), 1)
 			response, _ := roundTrip(t, c, authenticateRequest(message), 2)
 			failed, _ := response.(*kmsg.SASLAuthenticateResponse)
-			if failed == nil || failed.ErrorCode != 58 || *failed.ErrorMessage != wantMessage || time.Since(began) != time.Second {
+			if failed == nil || failed.ErrorCode != 58 || *failed.ErrorMessage != wantMessage ||
+				time.Since(began) != time.Second {
 				t.Errorf("%q is answered %+v after %v", message, failed, time.Since(began))
 			}
 		}
 		c = g.dial()
 		response, _ := roundTrip(t, c, handshakeRequest("GSSAPI"), 1)
-		if rejected := response.(*kmsg.SASLHandshakeResponse); rejected.ErrorCode != 33 || len(rejected.SupportedMechanisms) != 2 {
+		if rejected := response.(*kmsg.SASLHandshakeResponse); rejected.ErrorCode != 33 ||
+			len(rejected.SupportedMechanisms) != 2 {
 			t.Errorf("an unknown mechanism is answered %+v", rejected)
 		}
 	})
@@ -225,13 +237,15 @@ func TestReauthentication(t *testing.T) {
 				g := newSASLServer(t, session)
 				c := g.dial()
 				roundTrip(t, c, handshakeRequest("PLAIN"), 1)
-				if response, _ := roundTrip(t, c, authenticateRequest(rightPassword), 2); response.(*kmsg.SASLAuthenticateResponse).SessionLifetimeMillis != session.Milliseconds() {
+				if response, _ := roundTrip(t, c, authenticateRequest(rightPassword),
+					2); response.(*kmsg.SASLAuthenticateResponse).SessionLifetimeMillis != session.Milliseconds() {
 					t.Errorf("%+v", response)
 				}
 				time.Sleep(test.wait) // virtual time
 				if test.again {
 					response, _ := roundTrip(t, c, handshakeRequest(test.with), 1)
-					if code := response.(*kmsg.SASLHandshakeResponse).ErrorCode; (code == 34) != (test.wait < time.Second) {
+					if code := response.(*kmsg.SASLHandshakeResponse).ErrorCode; (code == 34) !=
+						(test.wait < time.Second) {
 						t.Errorf("the handshake is answered %d", code)
 					}
 					roundTrip(t, c, authenticateRequest(test.as), 2)

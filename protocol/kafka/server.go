@@ -50,7 +50,9 @@ func NewServer(table *Table, o Options) (*Server, error) {
 	for i := range table.rows {
 		row := &table.rows[i]
 		name := row.Key.Name()
-		s.served[int16(row.Key)] = &servedAPI{api: row, flexible: row.firstFlexible(), requests: requests.With(name), seconds: seconds.With(name)}
+		s.served[int16(row.Key)] = &servedAPI{
+			api: row, flexible: row.firstFlexible(), requests: requests.With(name), seconds: seconds.With(name),
+		}
 	}
 	return s, nil
 }
@@ -110,9 +112,11 @@ func (s *Server) serveFrame(conn *Conn, frame wire.Frame) error {
 	case row == nil:
 		return fmt.Errorf("%w: key %d (%s)", ErrUnsupported, h.Key, kmsg.NameForKey(h.Key))
 	case h.Key == keyApiVersions && (h.Version < 0 || h.Version > row.api.Max):
-		return s.queue(frame, row, Header{Key: h.Key, CorrelationID: h.CorrelationID}, &Request{Conn: conn, Received: time.Now()}, Now(row.api.unsupportedVersion()))
+		return s.queue(frame, row, Header{Key: h.Key, CorrelationID: h.CorrelationID},
+			&Request{Conn: conn, Received: time.Now()}, Now(row.api.unsupportedVersion()))
 	case h.Version < row.api.Min || h.Version > row.api.Max:
-		return fmt.Errorf("%w: %s version %d, supported versions are %d to %d", ErrUnsupported, row.api.Key.Name(), h.Version, row.api.Min, row.api.Max)
+		return fmt.Errorf("%w: %s version %d, supported versions are %d to %d", ErrUnsupported, row.api.Key.Name(),
+			h.Version, row.api.Min, row.api.Max)
 	}
 	if conn.auth != nil {
 		if taken, err := s.handleAuth(conn, frame, row, h, body); taken || err != nil {
@@ -145,7 +149,8 @@ func (s *Server) decode(conn *Conn, frame wire.Frame, h Header, body []byte) (km
 		return decodeBody(h, body)
 	}
 	if len(body) > s.opts.MaxControlBytes {
-		return nil, nil, fmt.Errorf("%w: %s of %d bytes, limit %d", ErrOversized, kmsg.NameForKey(h.Key), len(body), s.opts.MaxControlBytes)
+		return nil, nil, fmt.Errorf("%w: %s of %d bytes, limit %d", ErrOversized, kmsg.NameForKey(h.Key), len(body),
+			s.opts.MaxControlBytes)
 	}
 	charge := int64(len(body)) * decodeFactor
 	if err := conn.wire.Reserve(frame, charge); err != nil {
@@ -185,7 +190,10 @@ func (s *Server) queue(frame wire.Frame, row *servedAPI, h Header, r *Request, r
 		took := time.Since(r.Received)
 		row.seconds.Observe(took.Seconds())
 		if s.slow.IsSlow(took, r.RequestedWait) {
-			s.slow.Observe(&wire.CompletedRequest{Name: row.api.Key.Name(), Client: conn, Took: took, ResponseQueue: turn.Sub(queued), RequestTiming: r.RequestTiming})
+			s.slow.Observe(&wire.CompletedRequest{
+				Name: row.api.Key.Name(), Client: conn, Took: took, ResponseQueue: turn.Sub(queued),
+				RequestTiming: r.RequestTiming,
+			})
 		}
 		return reply, err
 	})

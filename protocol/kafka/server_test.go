@@ -111,7 +111,8 @@ func TestResponseHeaders(t *testing.T) {
 		return Now(kmsg.NewPtrMetadataResponse())
 	}})
 	send(t, c, 1, request(kmsg.NewPtrApiVersionsRequest(), 3))
-	if _, body := receive(t, c); body[0] != 0 || body[1] != 0 || body[2] != 1 { // error code, then an empty compact array
+	if _, body := receive(t, c); body[0] != 0 || body[1] != 0 || body[2] != 1 {
+		// error code, then an empty compact array
 		t.Errorf("ApiVersions v3 answer begins with % x", body[:4])
 	}
 	for _, version := range []int16{8, 9} {
@@ -173,20 +174,30 @@ func TestInvalidRequestClosesConnection(t *testing.T) {
 		send func(t *testing.T, c net.Conn)
 		log  string
 	}{
-		"unknown key":     {func(t *testing.T, c net.Conn) { send(t, c, 1, request(kmsg.NewPtrHeartbeatRequest(), 0)) }, "key 12 (Heartbeat)"},
-		"unknown version": {func(t *testing.T, c net.Conn) { send(t, c, 1, request(kmsg.NewPtrMetadataRequest(), 13)) }, "Metadata version 13, supported versions are 1 to 12"},
-		"too low":         {func(t *testing.T, c net.Conn) { send(t, c, 1, request(kmsg.NewPtrMetadataRequest(), 0)) }, "Metadata version 0, supported versions are 1 to 12"},
+		"unknown key": {func(t *testing.T, c net.Conn) {
+			send(t, c, 1, request(kmsg.NewPtrHeartbeatRequest(), 0))
+		}, "key 12 (Heartbeat)"},
+		"unknown version": {func(t *testing.T, c net.Conn) {
+			send(t, c, 1, request(kmsg.NewPtrMetadataRequest(), 13))
+		}, "Metadata version 13, supported versions are 1 to 12"},
+		"too low": {func(t *testing.T, c net.Conn) {
+			send(t, c, 1, request(kmsg.NewPtrMetadataRequest(), 0))
+		}, "Metadata version 0, supported versions are 1 to 12"},
 		"truncated body": {func(t *testing.T, c net.Conn) {
 			_, _ = c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(cut))), cut...))
 		}, "malformed request"},
 		"oversized": {func(t *testing.T, c net.Conn) { send(t, c, 1, request(big, 4)) }, "request too large"},
-		"handler closes": {func(t *testing.T, c net.Conn) { send(t, c, 1, request(kmsg.NewPtrFindCoordinatorRequest(), 0)) },
+		"handler closes": {func(t *testing.T, c net.Conn) {
+			send(t, c, 1, request(kmsg.NewPtrFindCoordinatorRequest(), 0))
+		},
 			"on purpose"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, closeDoor := startServer(t,
 				API{Key: kmsg.Metadata, Min: 1, Max: 12, Handle: func(*Request) Reply { return NoReply }},
-				API{Key: kmsg.FindCoordinator, Max: 1, Handle: func(*Request) Reply { return Close(errors.New("on purpose")) }})
+				API{Key: kmsg.FindCoordinator, Max: 1, Handle: func(*Request) Reply {
+					return Close(errors.New("on purpose"))
+				}})
 			hello := request(kmsg.NewPtrApiVersionsRequest(), 3)
 			hello.ClientSoftwareName, hello.ClientSoftwareVersion = "testware", "1.2"
 			send(t, c, 0, hello)
@@ -237,7 +248,8 @@ func TestWithoutFrame(t *testing.T) {
 			return reply
 		}
 	}
-	c, _ := startServer(t, API{Key: kmsg.JoinGroup, Handle: handle(true)}, API{Key: kmsg.SyncGroup, Handle: handle(false)})
+	c, _ := startServer(t, API{Key: kmsg.JoinGroup, Handle: handle(true)},
+		API{Key: kmsg.SyncGroup, Handle: handle(false)})
 	send(t, c, 1, request(kmsg.NewPtrJoinGroupRequest(), 0))
 	receive(t, c)
 	if got := <-held; got != 0 {

@@ -106,7 +106,8 @@ func TestInvalidUTF8InRequest(t *testing.T) {
 func BenchmarkDecodeStrings(b *testing.B) {
 	request := kmsg.NewPtrProduceRequest()
 	topic := kmsg.NewProduceRequestTopic()
-	topic.Topic, topic.Partitions = "orders", []kmsg.ProduceRequestTopicPartition{{Partition: 3, Records: make([]byte, 100)}}
+	topic.Topic, topic.Partitions = "orders",
+		[]kmsg.ProduceRequestTopicPartition{{Partition: 3, Records: make([]byte, 100)}}
 	request.Topics = append(request.Topics, topic)
 	b.ReportAllocs()
 	for b.Loop() {

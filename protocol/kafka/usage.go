@@ -27,7 +27,8 @@ type software struct{ name, version string }
 
 func newUsage(r *metrics.Registry) *usage {
 	return &usage{software: map[software]bool{}, requests: r.Counters("duolog_kafka_client_requests_total",
-		"Kafka requests by self-reported client software, API and version.", "software", "software_version", "api", "api_version")}
+		"Kafka requests by self-reported client software, API and version.", "software", "software_version", "api",
+		"api_version")}
 }
 
 // admit returns the software labels under which a client is counted.

@@ -137,7 +137,8 @@ type request struct {
 func (r *request) head() []byte {
 	b := append(make([]byte, 0, requestHead), frameRequest, byte(r.service))
 	b = binary.LittleEndian.AppendUint64(b, r.number)
-	return binary.LittleEndian.AppendUint32(b, uint32(min(max(r.timeout, time.Millisecond), maxTimeout)/time.Millisecond))
+	return binary.LittleEndian.AppendUint32(b,
+		uint32(min(max(r.timeout, time.Millisecond), maxTimeout)/time.Millisecond))
 }
 
 func decodeRequest(b []byte) (r request, err error) {

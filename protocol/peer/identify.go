@@ -20,6 +20,7 @@ func (m *Mesh) Identify(ctx context.Context, address string) (Identity, error) {
 	if err != nil {
 		return Identity{}, err
 	}
-	w, err := exchangeHello(conn, hello{oldest: oldestVersion, newest: newestVersion, identity: m.Identity(), target: anyNode}, m.opts.DialTimeout)
+	w, err := exchangeHello(conn, hello{oldest: oldestVersion, newest: newestVersion, identity: m.Identity(),
+		target: anyNode}, m.opts.DialTimeout)
 	return w.identity, errors.Join(err, conn.Close())
 }

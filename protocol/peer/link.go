@@ -219,7 +219,8 @@ func (l *link) open() (net.Conn, error) {
 }
 
 func (l *link) handshake(conn net.Conn, self Identity) error {
-	w, err := exchangeHello(conn, hello{oldest: oldestVersion, newest: newestVersion, identity: self, target: l.key.node}, l.m.opts.DialTimeout)
+	w, err := exchangeHello(conn,
+		hello{oldest: oldestVersion, newest: newestVersion, identity: self, target: l.key.node}, l.m.opts.DialTimeout)
 	switch {
 	case err != nil:
 		return err

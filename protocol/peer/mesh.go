@@ -232,8 +232,10 @@ type counters struct {
 func newCounters(r *metrics.Registry) counters {
 	return counters{
 		messages: r.Counter("duolog_peer_messages_total", "Replicated log messages queued for sending."),
-		dropped:  r.Counter("duolog_peer_dropped_messages_total", "Replicated log messages dropped because the peer was unreachable or the send queue was full."),
-		calls:    r.Counter("duolog_peer_requests_total", "Requests to other nodes."),
-		broken:   r.Counter("duolog_peer_broken_connections_total", "Connections to other nodes that broke or could not be opened."),
+		dropped: r.Counter("duolog_peer_dropped_messages_total",
+			"Replicated log messages dropped because the peer was unreachable or the send queue was full."),
+		calls: r.Counter("duolog_peer_requests_total", "Requests to other nodes."),
+		broken: r.Counter("duolog_peer_broken_connections_total",
+			"Connections to other nodes that broke or could not be opened."),
 	}
 }

@@ -83,7 +83,8 @@ func (b *addressBook) join(t *testing.T, identity Identity, o Options) *member {
 	if secured := b.tls[identity.Node]; secured != nil {
 		socket = secured.Listener(socket)
 	}
-	if m.listener, err = wire.NewListener(socket, wire.Options{Name: "CONTROLLER", Protocol: wire.Nodes, Logger: logger}); err != nil {
+	if m.listener, err = wire.NewListener(socket,
+		wire.Options{Name: "CONTROLLER", Protocol: wire.Nodes, Logger: logger}); err != nil {
 		t.Fatal(err)
 	}
 	b.set(identity.Node, m.listener.Addr().String())
@@ -103,7 +104,8 @@ func (m *member) stop() {
 // itself.
 func TestIdentify(t *testing.T) {
 	var b addressBook
-	one, two := b.join(t, Identity{Node: 1}, Options{}), b.join(t, Identity{Cluster: "c", Node: 2, Directory: [16]byte{2}}, Options{})
+	one, two := b.join(t, Identity{Node: 1}, Options{}),
+		b.join(t, Identity{Cluster: "c", Node: 2, Directory: [16]byte{2}}, Options{})
 	twin := b.join(t, Identity{Cluster: "d", Node: 2}, Options{})
 	for _, m := range []*member{one, two, twin} {
 		identity, err := m.Identify(t.Context(), two.listener.Addr().String())
@@ -119,16 +121,19 @@ func TestIdentify(t *testing.T) {
 
 func TestMessagesAndRequests(t *testing.T) {
 	var b addressBook
-	one, two := b.join(t, Identity{Cluster: "c", Node: 1}, Options{}), b.join(t, Identity{Cluster: "c", Node: 2}, Options{})
+	one, two := b.join(t, Identity{Cluster: "c", Node: 1}, Options{}),
+		b.join(t, Identity{Cluster: "c", Node: 2}, Options{})
 	got, err := one.Call(t.Context(), 2, echo, false, []byte("ping"))
 	if err != nil || string(got) != "1 said ping" {
 		t.Fatalf("%q, %v", got, err)
 	}
 	var remote *RemoteError
-	if _, err := one.Call(t.Context(), 2, echo, true, nil); !errors.As(err, &remote) || remote.Node != 2 || remote.Message != "empty request" {
+	if _, err := one.Call(t.Context(), 2, echo, true, nil); !errors.As(err, &remote) || remote.Node != 2 ||
+		remote.Message != "empty request" {
 		t.Fatal(err)
 	}
-	if _, err := one.Call(t.Context(), 2, 99, false, nil); err == nil || !strings.Contains(err.Error(), "service 99 is not ready") {
+	if _, err := one.Call(t.Context(), 2, 99, false, nil); err == nil ||
+		!strings.Contains(err.Error(), "service 99 is not ready") {
 		t.Fatal(err)
 	}
 	large := bytes.Repeat([]byte("x"), 3<<20)
@@ -158,7 +163,8 @@ func TestHandshakeRejections(t *testing.T) {
 		4: "expected node 4 at this address, found node 1",
 		5: "node 5 has no address",
 	} {
-		if _, err := one.Call(t.Context(), node, echo, false, []byte("x")); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := one.Call(t.Context(), node, echo, false, []byte("x")); err == nil ||
+			!strings.Contains(err.Error(), want) {
 			t.Errorf("node %d: %v", node, err)
 		}
 	}
@@ -193,7 +199,8 @@ func TestNewIdentity(t *testing.T) {
 // connected is not reported.
 func TestGoneNode(t *testing.T) {
 	var b addressBook
-	one, two := b.join(t, Identity{Cluster: "c", Node: 1}, Options{}), b.join(t, Identity{Cluster: "c", Node: 2}, Options{})
+	one, two := b.join(t, Identity{Cluster: "c", Node: 1}, Options{}),
+		b.join(t, Identity{Cluster: "c", Node: 2}, Options{})
 	b.set(3, "127.0.0.1:1") // nothing listens there
 	for _, node := range []int32{2, 3} {
 		if _, err := one.Call(t.Context(), node, echo, false, []byte("x")); (err == nil) != (node == 2) {
@@ -239,7 +246,8 @@ func TestDeadNode(t *testing.T) {
 	}
 	address := two.listener.Addr().String()
 	two.stop()
-	if _, err := one.Call(t.Context(), 2, echo, false, []byte("x")); !errors.Is(err, ErrUnreachable) && !errors.Is(err, ErrNoResponse) {
+	if _, err := one.Call(t.Context(), 2, echo, false, []byte("x")); !errors.Is(err, ErrUnreachable) &&
+		!errors.Is(err, ErrNoResponse) {
 		t.Error(err)
 	}
 	b.set(2, "")
@@ -302,7 +310,8 @@ func FuzzFrames(f *testing.F) {
 // joining node changes it once.
 func TestIdentityChangeWhileConnecting(t *testing.T) {
 	var b addressBook
-	one, two := b.join(t, Identity{Cluster: "c", Node: 1}, Options{MaxBackoff: time.Millisecond}), b.join(t, Identity{Cluster: "c", Node: 2}, Options{})
+	one, two := b.join(t, Identity{Cluster: "c", Node: 1}, Options{MaxBackoff: time.Millisecond}),
+		b.join(t, Identity{Cluster: "c", Node: 2}, Options{})
 	for i := range cap(two.got) {
 		one.Send(2, [16]byte{9}, i%2 == 0, [][]byte{{1}}, nil) // opens the link, even if the message is lost
 		one.SetIdentity(Identity{Cluster: "c", Node: 1, Directory: [16]byte{byte(i), byte(i >> 8)}})
@@ -329,7 +338,8 @@ func TestCloseWhileConnecting(t *testing.T) {
 	dialled := make(chan struct{})
 	signalDialled := sync.OnceFunc(func() { close(dialled) })
 	m := New(Config{
-		Identity: Identity{Cluster: "c", Node: 1}, Address: b.address, Options: Options{DialTimeout: time.Minute}, Logger: slog.New(slog.DiscardHandler),
+		Identity: Identity{Cluster: "c", Node: 1}, Address: b.address, Options: Options{DialTimeout: time.Minute},
+		Logger: slog.New(slog.DiscardHandler),
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			signalDialled()
 			<-ctx.Done()

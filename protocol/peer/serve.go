@@ -87,10 +87,13 @@ func (m *Mesh) checkHello(h *hello, self Identity) error {
 	case h.target == anyNode:
 		return nil
 	case h.identity.Cluster != "" && self.Cluster != "" && h.identity.Cluster != self.Cluster:
-		return fmt.Errorf("cluster id mismatch: node %d belongs to cluster %q, node %d to cluster %q; one of them uses the data directory of another cluster or the address of another node",
+		return fmt.Errorf("cluster id mismatch: node %d belongs to cluster %q, node %d to cluster %q; one of them "+
+			"uses the data directory of another cluster or the address of another node",
 			h.identity.Node, h.identity.Cluster, self.Node, self.Cluster)
 	case h.target != self.Node:
-		return fmt.Errorf("expected node %d at this address, found node %d (controller.quorum.voters, advertised.listeners)", h.target, self.Node)
+		return fmt.Errorf(
+			"expected node %d at this address, found node %d (controller.quorum.voters, advertised.listeners)",
+			h.target, self.Node)
 	case h.identity.Node == self.Node:
 		return fmt.Errorf("duplicate node id %d (node.id)", self.Node)
 	case m.cfg.Accept != nil:
@@ -186,7 +189,8 @@ func (s *session) work(h Handler, r *request, f wire.Frame) {
 func (s *session) handle(ctx context.Context, h Handler, r *request) (body []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			s.m.cfg.Logger.Error("panic in peer request handler", "service", r.service, "panic", p, "stack", string(debug.Stack()))
+			s.m.cfg.Logger.Error("panic in peer request handler", "service", r.service, "panic", p, "stack",
+				string(debug.Stack()))
 			err = fmt.Errorf("internal error in service %d", r.service)
 		}
 	}()

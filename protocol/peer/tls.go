@@ -34,7 +34,9 @@ type TLSConfig struct {
 
 // NewTLS returns an error if the credentials are unusable.
 func NewTLS(cfg TLSConfig) (*TLS, error) {
-	store, err := certificates.Open(certificates.Config{Read: cfg.Read, For: certificates.ServersAndClients, Peers: "other nodes", Logger: cfg.Logger})
+	store, err := certificates.Open(certificates.Config{
+		Read: cfg.Read, For: certificates.ServersAndClients, Peers: "other nodes", Logger: cfg.Logger,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -110,13 +112,16 @@ func (t *TLS) client(ctx context.Context, raw net.Conn, address string) (net.Con
 		return nil, errors.Join(err, raw.Close())
 	}
 	if t.cfg.AnyHost {
-		c.InsecureSkipVerify, c.VerifyConnection = true, func(s tls.ConnectionState) error { return verifyAnyHost(creds.Roots, s) }
+		c.InsecureSkipVerify, c.VerifyConnection = true, func(s tls.ConnectionState) error {
+			return verifyAnyHost(creds.Roots, s)
+		}
 	}
 	s := &tlsConn{Conn: tls.Client(raw, c)}
 	s.out = bufio.NewWriterSize(s.Conn, recordBytes)
 	if err := s.HandshakeContext(ctx); err != nil {
 		if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
-			err = fmt.Errorf("peer closed the connection during the TLS handshake; if it does not use TLS, %s: %w", tlsMismatchAdvice, err)
+			err = fmt.Errorf("peer closed the connection during the TLS handshake; if it does not use TLS, %s: %w",
+				tlsMismatchAdvice, err)
 		}
 		linger(raw)
 		return nil, errors.Join(fmt.Errorf("at %s: %w", address, explain(err)), raw.Close())
@@ -150,7 +155,8 @@ func explain(err error) error {
 	case errors.As(err, &verifyErr) && len(verifyErr.UnverifiedCertificates) > 0:
 		c := verifyErr.UnverifiedCertificates[0]
 		if errors.As(verifyErr.Err, &invalid) && invalid.Reason == x509.Expired {
-			return fmt.Errorf("certificate of %s has expired or is not yet valid: valid from %s to %s", c.Subject, c.NotBefore.Format(time.RFC3339), c.NotAfter.Format(time.RFC3339))
+			return fmt.Errorf("certificate of %s has expired or is not yet valid: valid from %s to %s", c.Subject,
+				c.NotBefore.Format(time.RFC3339), c.NotAfter.Format(time.RFC3339))
 		}
 		return fmt.Errorf("certificate of %s rejected: %w", c.Subject, verifyErr.Err)
 	case errors.As(err, &op) && op.Op == "remote error":
@@ -194,7 +200,8 @@ type inboundConn struct{ tlsConn }
 
 func (g *inboundConn) Read(p []byte) (int, error) {
 	n, err := g.Conn.Read(p)
-	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, net.ErrClosed) || g.ConnectionState().HandshakeComplete {
+	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, os.ErrDeadlineExceeded) ||
+		errors.Is(err, net.ErrClosed) || g.ConnectionState().HandshakeComplete {
 		return n, err
 	}
 	g.reject(err)

@@ -28,7 +28,9 @@ func (d *credentialStore) read() (certificates.Credentials, error) { return *d.L
 func read(file, text string) certificates.Text { return certificates.Text{Source: file, Text: text} }
 
 // put issues credentials that expire after the given duration.
-func (d *credentialStore) put(t *testing.T, by *authority.Authority, name string, lasts time.Duration, known ...*authority.Authority) {
+func (d *credentialStore) put(
+	t *testing.T, by *authority.Authority, name string, lasts time.Duration, known ...*authority.Authority,
+) {
 	t.Helper()
 	certificate, key, err := by.Issue(name, "127.0.0.1", time.Now().Add(lasts))
 	must.OK(t, err)
@@ -36,7 +38,9 @@ func (d *credentialStore) put(t *testing.T, by *authority.Authority, name string
 	for _, a := range known {
 		roots += a.PEM
 	}
-	d.Store(&certificates.Credentials{Key: read("node.pem", key), Chain: read("node.pem", certificate), Authorities: read("ca.pem", roots)})
+	d.Store(&certificates.Credentials{
+		Key: read("node.pem", key), Chain: read("node.pem", certificate), Authorities: read("ca.pem", roots),
+	})
 }
 
 func newCA(t *testing.T, name string) *authority.Authority {
@@ -62,7 +66,8 @@ func pair(t *testing.T, one, two *credentialStore) (a, b *member) {
 			book.tls[node] = secure(t, d, io.Discard)
 		}
 	}
-	return book.join(t, Identity{Cluster: "c", Node: 1}, Options{}), book.join(t, Identity{Cluster: "c", Node: 2}, Options{})
+	return book.join(t, Identity{Cluster: "c", Node: 1}, Options{}), book.join(t, Identity{Cluster: "c", Node: 2},
+		Options{})
 }
 
 func TestTLSMessagesAndRequests(t *testing.T) {
@@ -101,15 +106,28 @@ func TestTLSRejectionIsLogged(t *testing.T) {
 		calls, hears string // expected in the logs of node 1 (the caller) and node 2
 	}{
 		"client certificate of another CA": {credentials(other, ca, other), member,
-			"peer rejected this node's certificate; see its log for the reason: tls: unknown certificate authority", "certificate of CN=node rejected: x509: certificate signed by unknown authority"},
-		"untrusted server CA": {credentials(ca, other), member, "certificate of CN=node rejected: x509: certificate signed by unknown authority", "peer rejected this node's certificate"},
-		"plaintext to TLS":    {nil, member, "listener requires TLS from other nodes; set the same listener.security.protocol.map", "peer does not use TLS"},
-		"TLS to plaintext":    {member, nil, "peer closed the connection during the TLS handshake; if it does not use TLS, set the same listener.security.protocol.map", "received what looks like TLS on a node-to-node listener (CONTROLLER)"},
+			"peer rejected this node's certificate; see its log for the reason: tls: unknown certificate authority",
+			"certificate of CN=node rejected: x509: certificate signed by unknown authority"},
+		"untrusted server CA": {
+			credentials(ca, other), member,
+			"certificate of CN=node rejected: x509: certificate signed by unknown authority",
+			"peer rejected this node's certificate",
+		},
+		"plaintext to TLS": {
+			nil, member, "listener requires TLS from other nodes; set the same listener.security.protocol.map",
+			"peer does not use TLS",
+		},
+		"TLS to plaintext": {
+			member, nil, "peer closed the connection during the TLS handshake; if it does not use TLS, set the same " +
+				"listener.security.protocol.map",
+			"received what looks like TLS on a node-to-node listener (CONTROLLER)",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			one, two := pair(t, test.one, test.two)
 			for range 3 {
-				if _, err := one.Call(t.Context(), 2, echo, false, []byte("x")); !errors.Is(err, ErrUnreachable) || !strings.Contains(err.Error(), test.calls) {
+				if _, err := one.Call(t.Context(), 2, echo, false, []byte("x")); !errors.Is(err, ErrUnreachable) ||
+					!strings.Contains(err.Error(), test.calls) {
 					t.Errorf("the call ends with %v", err)
 				}
 			}

@@ -39,7 +39,8 @@ func DecodeBatch(b []byte, limit int) ([]BatchItem, error) {
 		item.Body = r.take(int64(r.u32()))
 		item.Properties = text.Decode(string(r.take(int64(r.u16()))))
 		if r.short || len(r.b) != 0 {
-			return nil, fmt.Errorf("%w: message %d does not match its declared size of %d bytes", ErrBatch, len(items), size)
+			return nil, fmt.Errorf("%w: message %d does not match its declared size of %d bytes", ErrBatch, len(items),
+				size)
 		}
 		items = append(items, item)
 		b = b[size:]

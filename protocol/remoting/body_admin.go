@@ -18,7 +18,8 @@ type MessageQueue struct {
 
 // Compare orders queues as RocketMQ does (class MessageQueue).
 func (q MessageQueue) Compare(other MessageQueue) int {
-	return cmp.Or(cmp.Compare(q.Topic, other.Topic), cmp.Compare(q.Broker, other.Broker), cmp.Compare(q.QueueID, other.QueueID))
+	return cmp.Or(cmp.Compare(q.Topic, other.Topic), cmp.Compare(q.Broker, other.Broker),
+		cmp.Compare(q.QueueID, other.QueueID))
 }
 
 // appendQueueMap appends a sorted map whose keys are queues, encoded as objects. This is not valid JSON, but fastjson

@@ -23,8 +23,10 @@ type SubscriptionGroup struct {
 // NewSubscriptionGroup returns a group with Java's defaults, which apply to fields that a body omits.
 func NewSubscriptionGroup(name string) SubscriptionGroup {
 	return SubscriptionGroup{
-		Attributes: map[string]string{}, BroadcastEnable: true, ConsumeEnable: true, FromMinEnable: true, ConsumeTimeout: 15,
-		Name: name, RetryPolicy: GroupRetryPolicy{Type: RetryCustomized}, NotifyChange: true, RetryMax: 16, RetryQueues: 1,
+		Attributes: map[string]string{}, BroadcastEnable: true, ConsumeEnable: true, FromMinEnable: true,
+		ConsumeTimeout: 15,
+		Name:           name, RetryPolicy: GroupRetryPolicy{Type: RetryCustomized}, NotifyChange: true, RetryMax: 16,
+		RetryQueues:       1,
 		WhichBrokerIfSlow: 1,
 	}
 }

@@ -34,7 +34,8 @@ func TestHeartbeat(t *testing.T) {
 		t.Fatalf("%+v, %v", h, err)
 	}
 	c := h.Consumers[0]
-	if c.Type != ConsumePassively || c.Model != Clustering || c.From != "CONSUME_FROM_FIRST_OFFSET" || c.Subscriptions[0].Version != 12 || c.UnitMode {
+	if c.Type != ConsumePassively || c.Model != Clustering || c.From != "CONSUME_FROM_FIRST_OFFSET" ||
+		c.Subscriptions[0].Version != 12 || c.UnitMode {
 		t.Errorf("got %+v", c)
 	}
 }
@@ -55,7 +56,8 @@ func TestStrictJSON(t *testing.T) {
 			t.Errorf("%s: got %s, %v, want %s", loose, got, err, want)
 		}
 	}
-	for _, bad := range []string{"", "{", "{a}", `{"a":}`, `{{{a:1}:2}:3}`, "[1", "{} {}", `"a`, strings.Repeat("[", 100) + strings.Repeat("]", 100)} {
+	for _, bad := range []string{"", "{", "{a}", `{"a":}`, `{{{a:1}:2}:3}`, "[1", "{} {}", `"a`,
+		strings.Repeat("[", 100) + strings.Repeat("]", 100)} {
 		if got, err := strictJSON([]byte(bad)); err == nil {
 			t.Errorf("%s became %s", bad, got)
 		}
@@ -93,7 +95,9 @@ func TestNumberAndBool(t *testing.T) {
 
 // The exact bytes of these bodies matter, because rocketmq-client-go parses some of them with string operations.
 func TestBodyEncodingIsExact(t *testing.T) {
-	brokers := []BrokerData{{map[int64]string{0: "h:2"}, "b-b", "C", false}, {map[int64]string{2: "h:3", 0: "h:1"}, "b-a", "C", false}}
+	brokers := []BrokerData{
+		{map[int64]string{0: "h:2"}, "b-b", "C", false}, {map[int64]string{2: "h:3", 0: "h:1"}, "b-a", "C", false},
+	}
 	route := TopicRoute{Brokers: brokers, Queues: []QueueData{{"b-b", 6, 4, 0, 4}, {"b-a", 7, 2, 0, 1}}}
 	for want, got := range map[string][]byte{
 		`{"brokerDatas":[{"brokerAddrs":{"0":"h:1","2":"h:3"},"brokerName":"b-a","cluster":"C","enableActingMaster":false},` +

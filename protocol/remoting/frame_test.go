@@ -31,13 +31,15 @@ func TestDecodeFramesOfGoClient(t *testing.T) {
 	must.OK(t, err)
 	h, err := DecodeSend(c)
 	must.OK(t, err)
-	want := SendHeader{ProducerGroup: "pg", Topic: "T", DefaultTopic: "TBW102", DefaultQueues: 4, BornTime: 1795591473759,
-		Broker: "b-a", HasMaxReconsume: true,
+	want := SendHeader{ProducerGroup: "pg", Topic: "T", DefaultTopic: "TBW102", DefaultQueues: 4,
+		BornTime: 1795591473759,
+		Broker:   "b-a", HasMaxReconsume: true,
 		Properties: "KEYS\x01k1 k2\x02UNIQ_KEY\x01C00002024B97000000007d2f9f680001\x02TAGS\x01ä\"tag\x02"}
 	if h != want {
 		t.Errorf("header is\n%+v, want\n%+v", h, want)
 	}
-	if string(c.Body) != "hello" || c.Language != LanguageGo || c.Version != 317 || c.Opaque != 2 || c.IsOneWay() || c.IsResponse() {
+	if string(c.Body) != "hello" || c.Language != LanguageGo || c.Version != 317 || c.Opaque != 2 || c.IsOneWay() ||
+		c.IsResponse() {
 		t.Errorf("command is %+v", c)
 	}
 
@@ -48,7 +50,8 @@ func TestDecodeFramesOfGoClient(t *testing.T) {
 		t.Errorf("batch header is %+v, %v", h, err)
 	}
 	items, err := DecodeBatch(c.Body, 10)
-	if err != nil || len(items) != 2 || string(items[0].Body) != "one" || items[0].Properties != "TAGS\x01a\x02" || string(items[1].Body) != "two" {
+	if err != nil || len(items) != 2 || string(items[0].Body) != "one" || items[0].Properties != "TAGS\x01a\x02" ||
+		string(items[1].Body) != "two" {
 		t.Errorf("batch is %+v, %v", items, err)
 	}
 }
@@ -56,8 +59,10 @@ func TestDecodeFramesOfGoClient(t *testing.T) {
 func TestCommandRoundTrip(t *testing.T) {
 	commands := map[string]*Command{
 		"empty": {Language: LanguageGo},
-		"full": {Code: 310, Language: LanguageCPP, Version: 479, Opaque: -7, Flag: FlagOneWay, Remark: "why \"not\"\n\u2028\x01é",
-			Fields: Fields{{"a", "1"}, {"i", "k\x01v\x02"}, {"", ""}, {"ü", "\\/\x7f🙂"}, {"a", "again"}}, Body: []byte("body")},
+		"full": {Code: 310, Language: LanguageCPP, Version: 479, Opaque: -7, Flag: FlagOneWay,
+			Remark: "why \"not\"\n\u2028\x01é",
+			Fields: Fields{{"a", "1"}, {"i", "k\x01v\x02"}, {"", ""}, {"ü", "\\/\x7f🙂"}, {"a", "again"}},
+			Body:   []byte("body")},
 	}
 	for name, c := range commands {
 		for _, encoding := range []Encoding{EncodingJSON, EncodingBinary} {
@@ -105,8 +110,12 @@ func TestJSONHeaderDialects(t *testing.T) {
 		{"white space, null, unknown member",
 			` { "code" : 11 , "extFields" : null , "other" : { "a" : [ 1 , { } , "x" ] } , "remark" : null } `,
 			Command{Code: 11, Language: LanguageUnknown}},
-		{"no quotes and single quotes", `{code:11,'language':'JAVA',opaque:'12',extFields:{a:'x"y',b:3,c:true,d:null,e:1.5}}`,
-			Command{Code: 11, Language: LanguageJava, Opaque: 12, Fields: Fields{{"a", `x"y`}, {"b", "3"}, {"c", "true"}, {"e", "1.5"}}}},
+		{"no quotes and single quotes",
+			`{code:11,'language':'JAVA',opaque:'12',extFields:{a:'x"y',b:3,c:true,d:null,e:1.5}}`,
+			Command{
+				Code: 11, Language: LanguageJava, Opaque: 12,
+				Fields: Fields{{"a", `x"y`}, {"b", "3"}, {"c", "true"}, {"e", "1.5"}},
+			}},
 		{"language by ordinal", `{"language":1,"code":1}`, Command{Code: 1, Language: LanguageCPP}},
 		{"new language", `{"language":"NODE_JS","code":1}`, Command{Code: 1, Language: 13}},
 		{"object as field", `{"code":1,"extFields":{"a":{"b":"}"}}}`,
@@ -152,8 +161,14 @@ func TestDecodeRejectsMalformedFrames(t *testing.T) {
 		{"nested deep", mark(0, 2*200+5, `{"a":`+strings.Repeat("[", 200)+strings.Repeat("]", 200)), ErrBadHeader},
 		{"many fields", mark(0, len(many), many), ErrTooManyFields},
 		{"short binary", mark(1, 20, strings.Repeat("\x00", 20)), ErrBadHeader},
-		{"remark beyond the header", mark(1, 21, strings.Repeat("\x00", 13)+"\x00\x00\x00\x09\x00\x00\x00\x00"), ErrBadHeader},
-		{"remark of negative length", mark(1, 21, strings.Repeat("\x00", 13)+"\xff\xff\xff\xff\x00\x00\x00\x00"), ErrBadHeader},
+		{
+			"remark beyond the header", mark(1, 21, strings.Repeat("\x00", 13)+"\x00\x00\x00\x09\x00\x00\x00\x00"),
+			ErrBadHeader,
+		},
+		{
+			"remark of negative length", mark(1, 21, strings.Repeat("\x00", 13)+"\xff\xff\xff\xff\x00\x00\x00\x00"),
+			ErrBadHeader,
+		},
 		{"field name beyond the fields", mark(1, 24, binaryHeaderWith("\x00\x05a")), ErrBadHeader},
 		{"field without a value", mark(1, 24, binaryHeaderWith("\x00\x01a")), ErrBadHeader},
 		{"many binary fields", mark(1, len(manyBinary), manyBinary), ErrTooManyFields},
@@ -183,19 +198,33 @@ func TestAppendFrameRejectsInvalidCommands(t *testing.T) {
 }
 
 func TestFieldReaderErrors(t *testing.T) {
-	c := &Command{Fields: Fields{{"n", "12"}, {"bad", "1x"}, {"big", "3000000000"}, {"yes", "true"}, {"no", "nope"}, {"empty", ""}}}
+	c := &Command{
+		Fields: Fields{
+			{"n", "12"}, {"bad", "1x"}, {"big", "3000000000"}, {"yes", "true"}, {"no", "nope"}, {"empty", ""},
+		},
+	}
 	r := c.Reader()
-	if r.Int32("n") != 12 || r.Int64("big") != 3000000000 || !r.OptionalBool("yes", false) || r.OptionalBool("no", true) ||
-		!r.OptionalBool("gone", true) || r.OptionalInt32("empty", 5) != 5 || r.OptionalString("gone") != "" || r.String("empty") != "" {
+	if r.Int32("n") != 12 || r.Int64("big") != 3000000000 || !r.OptionalBool("yes", false) ||
+		r.OptionalBool("no", true) ||
+		!r.OptionalBool("gone", true) || r.OptionalInt32("empty", 5) != 5 || r.OptionalString("gone") != "" ||
+		r.String("empty") != "" {
 		t.Error("a value was read wrong")
 	}
 	if r.Err() != nil {
 		t.Error(r.Err())
 	}
 	for want, read := range map[string]func(r *FieldReader){
-		`request header: field "gone" is missing`:                              func(r *FieldReader) { r.Int64("gone"); r.Int32("bad") },
-		`request header: field "bad" is "1x", not a number of 32 bits`:         func(r *FieldReader) { r.Int32("bad"); r.String("gone") },
-		`request header: field "big" is "3000000000", not a number of 32 bits`: func(r *FieldReader) { r.OptionalInt32("big", 0) },
+		`request header: field "gone" is missing`: func(r *FieldReader) {
+			r.Int64("gone")
+			r.Int32("bad")
+		},
+		`request header: field "bad" is "1x", not a number of 32 bits`: func(r *FieldReader) {
+			r.Int32("bad")
+			r.String("gone")
+		},
+		`request header: field "big" is "3000000000", not a number of 32 bits`: func(r *FieldReader) {
+			r.OptionalInt32("big", 0)
+		},
 	} {
 		r := c.Reader()
 		read(r)

@@ -17,7 +17,9 @@ func FuzzFrame(f *testing.F) {
 	for _, wire := range []string{goRoute, goSend, goBatch} {
 		f.Add([]byte(wire[4:]))
 	}
-	f.Add([]byte("\x01\x00\x00\x1c\x00\x0a\x09\x01\x3d\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x07\x00\x01a\x00\x00\x00\x00"))
+	f.Add(
+		[]byte(
+			"\x01\x00\x00\x1c\x00\x0a\x09\x01\x3d\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x07\x00\x01a\x00\x00\x00\x00"))
 	f.Fuzz(func(t *testing.T, frame []byte) {
 		c, err := Decode(frame)
 		if err != nil {
@@ -172,8 +174,12 @@ func sameMessage(a, b Message) bool {
 }
 
 var sampleMessages = []Message{
-	{Topic: "T", BornHost: netip.MustParseAddrPort("10.0.0.1:1234"), StoreHost: netip.MustParseAddrPort("10.0.0.2:10911")},
-	{QueueID: 3, Flag: -1, QueueOffset: 1 << 40, PhysicalOffset: 1 << 50, SysFlag: SysTransactionCommit, BornTime: 1700000000000,
+	{
+		Topic: "T", BornHost: netip.MustParseAddrPort("10.0.0.1:1234"),
+		StoreHost: netip.MustParseAddrPort("10.0.0.2:10911"),
+	},
+	{QueueID: 3, Flag: -1, QueueOffset: 1 << 40, PhysicalOffset: 1 << 50, SysFlag: SysTransactionCommit,
+		BornTime: 1700000000000,
 		BornHost: netip.MustParseAddrPort("[2001:db8::1]:1"), StoreTime: 1700000000001,
 		StoreHost: netip.MustParseAddrPort("[::1]:65535"), ReconsumeTimes: 16, PreparedOffset: 77, Body: []byte("body"),
 		Topic: strings.Repeat("t", 200), Properties: "TAGS\x01a\x02"},

@@ -63,7 +63,8 @@ func decodeBinaryFields(b []byte) (Fields, error) {
 			return nil, fmt.Errorf("%w: value of field %d", err, len(fields))
 		}
 		valueEnd := at(next)
-		fields = append(fields, Field{text.Decode(all[nameEnd-len(name) : nameEnd]), text.Decode(all[valueEnd-len(value) : valueEnd])})
+		fields = append(fields,
+			Field{text.Decode(all[nameEnd-len(name) : nameEnd]), text.Decode(all[valueEnd-len(value) : valueEnd])})
 		b = next
 	}
 	return fields, nil

@@ -73,7 +73,8 @@ func (m *Message) AppendTo(dst []byte) ([]byte, error) { return m.AppendWith(dst
 func (m *Message) AppendWith(dst, further []byte) ([]byte, error) {
 	properties := len(further) + len(m.Properties)
 	if len(m.Topic) > math.MaxInt16 || properties > MaxPropertiesBytes || len(m.Body) > math.MaxInt32-1<<17 {
-		return dst, fmt.Errorf("%w: topic %d bytes, properties %d, body %d", ErrLongMessage, len(m.Topic), properties, len(m.Body))
+		return dst, fmt.Errorf("%w: topic %d bytes, properties %d, body %d", ErrLongMessage, len(m.Topic), properties,
+			len(m.Body))
 	}
 	magic := MagicV1
 	if len(m.Topic) > maxTopicV1 {

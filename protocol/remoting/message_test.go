@@ -17,13 +17,17 @@ import (
 // Checks the bytes of one message field by field, to catch a bug shared by the encoder and the decoder.
 func TestMessageBytes(t *testing.T) {
 	m := Message{QueueID: 3, Flag: 7, QueueOffset: 11, PhysicalOffset: 13, SysFlag: SysTransactionCommit, BornTime: 17,
-		BornHost: netip.MustParseAddrPort("10.0.0.1:258"), StoreTime: 19, StoreHost: netip.MustParseAddrPort("10.0.0.2:10911"),
+		BornHost: netip.MustParseAddrPort("10.0.0.1:258"), StoreTime: 19,
+		StoreHost:      netip.MustParseAddrPort("10.0.0.2:10911"),
 		ReconsumeTimes: 23, PreparedOffset: 29, Body: []byte("hello"), Topic: "Top", Properties: "a\x01b\x02"}
 	got, err := m.AppendTo(nil)
 	must.OK(t, err)
-	want := "00000067" + "daa320a7" + crcHex("hello") + "00000003" + "00000007" + "000000000000000b" + "000000000000000d" +
-		"00000008" + "0000000000000011" + "0a00000100000102" + "0000000000000013" + "0a000002" + "00002a9f" + "00000017" +
-		"000000000000001d" + "00000005" + hex.EncodeToString([]byte("hello")) + "03" + hex.EncodeToString([]byte("Top")) +
+	want := "00000067" + "daa320a7" + crcHex("hello") + "00000003" + "00000007" + "000000000000000b" +
+		"000000000000000d" +
+		"00000008" + "0000000000000011" + "0a00000100000102" + "0000000000000013" + "0a000002" + "00002a9f" +
+		"00000017" +
+		"000000000000001d" + "00000005" + hex.EncodeToString([]byte("hello")) + "03" +
+		hex.EncodeToString([]byte("Top")) +
 		"0004" + "61016202"
 	if hex.EncodeToString(got) != want {
 		t.Errorf("got\n%x, want\n%s", got, want)
@@ -126,7 +130,8 @@ func TestDecodeBatchRejectsMalformedInput(t *testing.T) {
 	two := append(append([]byte(nil), good...), good...)
 	long := append([]byte(nil), good...)
 	long[19] = 200 // body length
-	for name, b := range map[string][]byte{"empty": nil, "cut": good[:len(good)-1], "too many": two, "body too long": long, "tiny": {0, 0, 0, 4}} {
+	for name, b := range map[string][]byte{"empty": nil, "cut": good[:len(good)-1], "too many": two,
+		"body too long": long, "tiny": {0, 0, 0, 4}} {
 		if _, err := DecodeBatch(b, 1); !errors.Is(err, ErrBatch) {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -152,7 +157,8 @@ func TestProperties(t *testing.T) {
 			t.Errorf("%q: got %q, want %q", encoded, got, want)
 		}
 	}
-	if got := string(AppendProperty(AppendProperty(nil, "a", "b"), "c", "")); got != "a\x01b\x02c\x01\x02" || len(got) != PropertySize("a", "b")+PropertySize("c", "") {
+	if got := string(AppendProperty(AppendProperty(nil, "a", "b"), "c", "")); got != "a\x01b\x02c\x01\x02" ||
+		len(got) != PropertySize("a", "b")+PropertySize("c", "") {
 		t.Errorf("encoding is %q", got)
 	}
 }
@@ -175,7 +181,8 @@ func TestOffsetMessageID(t *testing.T) {
 			t.Errorf("%s came back as %v, %d, %v", id, gotHost, position, err)
 		}
 	}
-	for _, bad := range []string{"", "xyz", strings.Repeat("0", 30), strings.Repeat("g", 32), "0A000002FFFFFFFF000000000000002A"} {
+	for _, bad := range []string{"", "xyz", strings.Repeat("0", 30), strings.Repeat("g", 32),
+		"0A000002FFFFFFFF000000000000002A"} {
 		if _, _, err := ParseOffsetMessageID(bad); !errors.Is(err, ErrMessageID) {
 			t.Errorf("%q: %v", bad, err)
 		}

@@ -22,11 +22,13 @@ type codeMetrics struct {
 }
 
 func newCounters(r *metrics.Registry, held func() float64) *counters {
-	r.GaugeFunc("duolog_remoting_parked_polls", "RocketMQ pulls that are held until messages arrive (long polls).", held)
+	r.GaugeFunc("duolog_remoting_parked_polls", "RocketMQ pulls that are held until messages arrive (long polls).",
+		held)
 	return &counters{
 		requests: r.Counters("duolog_remoting_requests_total", "RocketMQ remoting requests by code.", "code"),
 		seconds: r.Histograms("duolog_remoting_request_seconds",
-			"Time from decoding a RocketMQ request to queuing its response, including waits.", metrics.Latencies, "code"),
+			"Time from decoding a RocketMQ request to queuing its response, including waits.", metrics.Latencies,
+			"code"),
 	}
 }
 

@@ -122,7 +122,8 @@ func ParsePopHandle(text string) (PopHandle, error) {
 		numbers[i] = n
 	}
 	return PopHandle{
-		StartOffset: numbers[0], PopTime: numbers[1], InvisibleMillis: numbers[2], ReviveQueue: int32(numbers[3]), Retry: fields[4], Broker: fields[5],
+		StartOffset: numbers[0], PopTime: numbers[1], InvisibleMillis: numbers[2], ReviveQueue: int32(numbers[3]),
+		Retry: fields[4], Broker: fields[5],
 		QueueID: int32(numbers[6]), Offset: numbers[7], Position: numbers[8],
 	}, nil
 }

@@ -6,7 +6,10 @@ import (
 )
 
 func TestPopHandles(t *testing.T) {
-	want := PopHandle{StartOffset: 5, PopTime: 1_700_000_000_000, InvisibleMillis: 60_000, ReviveQueue: 7, Retry: "0", Broker: "broker-0", QueueID: 3, Offset: 9}
+	want := PopHandle{
+		StartOffset: 5, PopTime: 1_700_000_000_000, InvisibleMillis: 60_000, ReviveQueue: 7, Retry: "0",
+		Broker: "broker-0", QueueID: 3, Offset: 9,
+	}
 	const short = "5 1700000000000 60000 7 0 broker-0 3 9"
 	for text, position := range map[string]int64{short: 0, short + " 4711": 4711} {
 		want.Position = position
@@ -21,7 +24,8 @@ func TestPopHandles(t *testing.T) {
 	if got, err := ParsePopHandle("5 1700000000000 60000 7 0 broker-0 3"); err != nil || got != want {
 		t.Errorf("without an offset: %+v, %v", got, err)
 	}
-	for _, text := range []string{"", " ", "5", "5 1700000000000 60000 7 0 broker-0 x 9", "5 1700000000000 60000 99999999999 0 broker-0 3 9", "5  60000 7 0 broker-0 3 9", "1 2 3 4 5 6 7 8 9 10"} {
+	for _, text := range []string{"", " ", "5", "5 1700000000000 60000 7 0 broker-0 x 9",
+		"5 1700000000000 60000 99999999999 0 broker-0 3 9", "5  60000 7 0 broker-0 3 9", "1 2 3 4 5 6 7 8 9 10"} {
 		if got, err := ParsePopHandle(text); !errors.Is(err, ErrHandle) {
 			t.Errorf("%q: %+v, %v", text, got, err)
 		}

@@ -14,7 +14,9 @@ type events chan func(quick bool)
 func (e events) Then(f func(quick bool)) { e <- f }
 
 // serveEvents starts a server that calls respond for each request once the test triggers its event.
-func serveEvents(t *testing.T, respond func(context.Context, *Request) *Command) (*wire.Listener, *funcHandler, events) {
+func serveEvents(
+	t *testing.T, respond func(context.Context, *Request) *Command,
+) (*wire.Listener, *funcHandler, events) {
 	e := make(events, 16)
 	l, h := startServer(t, DefaultOptions(), func(r *Request) Result {
 		return Deferred(func(ctx context.Context) *Command { return respond(ctx, r) }).After(e).ReuseRequest()

@@ -124,7 +124,10 @@ func (c *Conn) hold(r *Request) error {
 	}
 	if mine > int64(s.opts.MaxHeld) || all > int64(s.opts.MaxHeldTotal) {
 		leave()
-		return c.send(c.recordRequest(r, r.Response(SystemBusy, fmt.Sprintf("too many long polls: %d on this connection and %d on this listener; limits %d and %d", mine-1, all-1, s.opts.MaxHeld, s.opts.MaxHeldTotal))))
+		return c.send(c.recordRequest(r,
+			r.Response(SystemBusy,
+				fmt.Sprintf("too many long polls: %d on this connection and %d on this listener; limits %d and %d",
+					mine-1, all-1, s.opts.MaxHeld, s.opts.MaxHeldTotal))))
 	}
 	c.running.Add(1)
 	c.wire.Go(func() {
@@ -166,7 +169,9 @@ func (c *Conn) recordRequest(r *Request, response *Command) *Command {
 	took := time.Since(r.began)
 	c.server.counts.of(RequestCode(r.Code)).done(took)
 	if c.server.slow.IsSlow(took, r.RequestedWait) {
-		c.server.slow.Observe(&wire.CompletedRequest{Name: RequestCode(r.Code).String(), Client: c.Remote(), Took: took, RequestTiming: r.RequestTiming})
+		c.server.slow.Observe(&wire.CompletedRequest{
+			Name: RequestCode(r.Code).String(), Client: c.Remote(), Took: took, RequestTiming: r.RequestTiming,
+		})
 	}
 	if r.IsOneWay() {
 		return nil

@@ -109,7 +109,8 @@ func TestResponsesCanBeOutOfOrder(t *testing.T) {
 		p := dial(t, l)
 		p.send(&Command{Code: 1, Opaque: 10, Encoding: encoding})
 		p.send(&Command{Code: 2, Opaque: 11, Encoding: encoding, Body: []byte("payload")})
-		if got := p.receive(); got.Opaque != 11 || got.Remark != "fast" || string(got.Body) != "payload" || got.Encoding != encoding || !got.IsResponse() {
+		if got := p.receive(); got.Opaque != 11 || got.Remark != "fast" || string(got.Body) != "payload" ||
+			got.Encoding != encoding || !got.IsResponse() {
 			t.Errorf("first answer is %+v", got)
 		}
 		gate <- struct{}{}
@@ -198,7 +199,8 @@ func TestLongPollsAreBounded(t *testing.T) {
 	p := dial(t, l)
 	p.send(&Command{Code: 11, Opaque: 1})
 	p.send(&Command{Code: 11, Opaque: 2})
-	if got := p.receive(); got.Opaque != 2 || ResponseCode(got.Code) != SystemBusy || !strings.Contains(got.Remark, "limits 1 and 100000") {
+	if got := p.receive(); got.Opaque != 2 || ResponseCode(got.Code) != SystemBusy ||
+		!strings.Contains(got.Remark, "limits 1 and 100000") {
 		t.Errorf("answer is %+v", got)
 	}
 }
@@ -280,7 +282,8 @@ func TestServerCallsClient(t *testing.T) {
 	c := <-conns
 
 	must.OK(t, c.Push(NewRequest(NotifyConsumerIDsChanged).Field("consumerGroup", "g")))
-	if got := p.receive(); RequestCode(got.Code) != NotifyConsumerIDsChanged || !got.IsOneWay() || got.Encoding != EncodingBinary {
+	if got := p.receive(); RequestCode(got.Code) != NotifyConsumerIDsChanged || !got.IsOneWay() ||
+		got.Encoding != EncodingBinary {
 		t.Errorf("pushed request is %+v", got)
 	}
 

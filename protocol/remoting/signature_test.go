@@ -6,7 +6,8 @@ import (
 	"github.com/duolog/duolog/internal/testing/must"
 )
 
-// FuzzSignature: a signature covers the body and every value that a handler reads, also where a frame has a field twice.
+// FuzzSignature: a signature covers the body and every value that a handler reads, also where a frame has a field
+// twice.
 func FuzzSignature(f *testing.F) {
 	for _, encoding := range []Encoding{EncodingJSON, EncodingBinary} {
 		c := NewRequest(SendMessage).Field("topic", "mine").Field("queueId", "1").Field("topic", "orders")
@@ -29,7 +30,8 @@ func FuzzSignature(f *testing.F) {
 			before, _ := c.Fields.Get(field.Name)
 			c.Fields[i].Value += "x"
 			after, _ := c.Fields.Get(field.Name)
-			if after != before && field.Name != SignatureField && field.Name != uniqueKeyQuery && c.Signature("pencil") == given {
+			if after != before && field.Name != SignatureField && field.Name != uniqueKeyQuery &&
+				c.Signature("pencil") == given {
 				t.Errorf("field %q is not signed", field.Name)
 			}
 			c.Fields[i] = field

@@ -207,13 +207,16 @@ func TestLengthPrefixAllocatesOneChunk(t *testing.T) {
 	c := d.dial(t)
 	mustWrite(t, c, binary.BigEndian.AppendUint32(nil, 100<<20))
 	mustWrite(t, c, make([]byte, chunkBytes+1))
-	bubble.Eventually(t, func() bool { return d.Budget().Used() == clients*chunkBytes+int64(nextBufferSize(chunkBytes, 100<<20)) })
+	bubble.Eventually(t, func() bool {
+		return d.Budget().Used() == clients*chunkBytes+int64(nextBufferSize(chunkBytes, 100<<20))
+	})
 }
 
 // TestLargeFrameCopyOverhead checks that the buffer grows with the bytes received and that most of a frame is read
 // directly into its final buffer.
 func TestLargeFrameCopyOverhead(t *testing.T) {
-	for _, size := range []int{chunkBytes + 1, chunkBytes*growth + 1, 5 << 20, 17 << 20, 20 << 20, 100 << 20, 1<<31 - 1} {
+	for _, size := range []int{chunkBytes + 1, chunkBytes*growth + 1, 5 << 20, 17 << 20, 20 << 20, 100 << 20,
+		1<<31 - 1} {
 		copied := 0
 		for have := chunkBytes; have < size; {
 			next := nextBufferSize(have, size)

@@ -14,7 +14,9 @@ import (
 func lowWatermark(t *testing.T, c *Conn) (mark int) {
 	raw, err := c.socket.(syscall.Conn).SyscallConn()
 	must.OK(t, err)
-	must.OK(t, raw.Control(func(fd uintptr) { mark, err = syscall.GetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVLOWAT) }))
+	must.OK(t, raw.Control(func(fd uintptr) {
+		mark, err = syscall.GetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVLOWAT)
+	}))
 	must.OK(t, err)
 	return mark
 }

@@ -52,8 +52,9 @@ func newConn(l *Listener, socket net.Conn) *Conn {
 	ctx, cancel := context.WithCancelCause(l.ctx)
 	socket = nowait.Socket(socket)
 	c := &Conn{
-		listener: l, socket: socket, stream: socket, in: newInput(socket), remote: addrPort(socket.RemoteAddr()), opened: time.Now(),
-		ctx: ctx, cancel: cancel, principal: Anonymous,
+		listener: l, socket: socket, stream: socket, in: newInput(socket), remote: addrPort(socket.RemoteAddr()),
+		opened: time.Now(),
+		ctx:    ctx, cancel: cancel, principal: Anonymous,
 	}
 	c.writer = c.write
 	return c

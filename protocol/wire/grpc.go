@@ -64,7 +64,9 @@ func (c *Conn) serveGRPCRejection(advice string) {
 		if err != nil {
 			return
 		}
-		socket = tls.Server(socket, &tls.Config{Certificates: []tls.Certificate{certificate}, NextProtos: []string{"h2"}, MinVersion: tls.VersionTLS12})
+		socket = tls.Server(socket, &tls.Config{
+			Certificates: []tls.Certificate{certificate}, NextProtos: []string{"h2"}, MinVersion: tls.VersionTLS12,
+		})
 	}
 	only := &singleConnListener{conn: make(chan net.Conn, 1), closed: make(chan struct{}), addr: c.socket.LocalAddr()}
 	only.conn <- socket

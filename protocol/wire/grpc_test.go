@@ -22,7 +22,8 @@ func TestGRPCClientGetsWrongPortStatus(t *testing.T) {
 					t.Errorf("the call was answered %q", status)
 				}
 				bubble.Eventually(t, func() bool { return d.Connections() == 0 })
-				if want := "received what looks like gRPC on a " + string(speaks) + " listener (TEST); " + advice; !strings.Contains(d.log.String(), want) {
+				if want := "received what looks like gRPC on a " + string(speaks) + " listener (TEST); " +
+					advice; !strings.Contains(d.log.String(), want) {
 					t.Errorf("log says %s", d.log)
 				}
 			})
@@ -38,7 +39,8 @@ func call(t *testing.T, address string) http.Header {
 	protocols.SetUnencryptedHTTP2(true)
 	transport := &http.Transport{Protocols: protocols, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 	defer transport.CloseIdleConnections()
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, address+"/apache.rocketmq.v2.MessagingService/QueryRoute", strings.NewReader("\x00\x00\x00\x00\x00"))
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost,
+		address+"/apache.rocketmq.v2.MessagingService/QueryRoute", strings.NewReader("\x00\x00\x00\x00\x00"))
 	must.OK(t, err)
 	request.Header.Set("Content-Type", "application/grpc")
 	response, err := transport.RoundTrip(request)

@@ -15,7 +15,8 @@ func TestFramesSplitAnywhere(t *testing.T) {
 	var want [][]byte
 	var stream []byte
 	for i := range 400 {
-		body := bytes.Repeat([]byte{byte(i)}, []int{rng.IntN(40), rng.IntN(2000), rng.IntN(3 * inputBytes)}[rng.IntN(3)])
+		body := bytes.Repeat([]byte{byte(i)},
+			[]int{rng.IntN(40), rng.IntN(2000), rng.IntN(3 * inputBytes)}[rng.IntN(3)])
 		want = append(want, body)
 		stream = append(stream, frame(body)...)
 	}
@@ -53,7 +54,8 @@ func TestFramesSplitAnywhere(t *testing.T) {
 			}()
 			for i, w := range want {
 				if g := <-got; !bytes.Equal(g, w) {
-					t.Fatalf("frame %d: %s", i, fmt.Sprintf("%d bytes of %d, want %d of %d", len(g), g[:min(1, len(g))], len(w), w[:min(1, len(w))]))
+					t.Fatalf("frame %d: %s", i, fmt.Sprintf("%d bytes of %d, want %d of %d", len(g), g[:min(1, len(g))],
+						len(w), w[:min(1, len(w))]))
 				}
 			}
 		})

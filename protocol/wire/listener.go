@@ -71,8 +71,9 @@ func NewListener(socket net.Listener, o Options) (*Listener, error) {
 	o = o.withDefaults()
 	ctx, cancel := context.WithCancel(context.Background())
 	return &Listener{
-		opts: o, count: newCounters(o.Metrics, o.Name), socket: socket, budget: NewBudget(o.MaxInFlightBytes), pacer: newPacer(o.PacedBytes),
-		log: o.Logger.With("listener", o.Name), ctx: ctx, cancel: cancel,
+		opts: o, count: newCounters(o.Metrics, o.Name), socket: socket, budget: NewBudget(o.MaxInFlightBytes),
+		pacer: newPacer(o.PacedBytes),
+		log:   o.Logger.With("listener", o.Name), ctx: ctx, cancel: cancel,
 		draining: make(chan struct{}), conns: map[*Conn]struct{}{}, perIP: map[netip.Addr]int{},
 	}, nil
 }
@@ -210,7 +211,8 @@ func (l *Listener) run(c *Conn, handle Handler) {
 		c.awaitWritten()
 		c.sendCloseNotify()
 	}
-	if errors.Is(err, ErrDraining) || errors.Is(err, ErrHandshake) || errors.Is(err, ErrAuth) { // let the client read the reason
+	if errors.Is(err, ErrDraining) || errors.Is(err, ErrHandshake) || errors.Is(err, ErrAuth) {
+		// let the client read the reason
 		c.linger()
 	}
 	c.in.free()

@@ -48,7 +48,8 @@ func NewSlowLog(protocol string, after func() time.Duration, log *slog.Logger, r
 	}
 	return &SlowLog{
 		after: after, log: log,
-		count: r.Counters("duolog_slow_requests_total", "Requests that took longer than slow.request.ms, excluding long-poll waits.",
+		count: r.Counters("duolog_slow_requests_total",
+			"Requests that took longer than slow.request.ms, excluding long-poll waits.",
 			"protocol").With(protocol),
 	}
 }
@@ -80,7 +81,8 @@ func (s *SlowLog) Observe(r *CompletedRequest) {
 	}
 	rest := r.Took - r.RequestedWait - r.ResponseQueue - r.Queued - r.Stored
 	attrs := []any{
-		"request", r.Name, "client", r.Client, "took", round(r.Took - r.RequestedWait), "response_queue", round(r.ResponseQueue),
+		"request", r.Name, "client", r.Client, "took", round(r.Took - r.RequestedWait), "response_queue",
+		round(r.ResponseQueue),
 		"log_queue", round(r.Queued), "log_store", round(r.Stored), "elsewhere", round(max(rest, 0)),
 	}
 	if r.Topic != "" {

@@ -15,9 +15,14 @@ func TestSlowRequestsAreLogged(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		time.Sleep(time.Hour) // move virtual time past its start
 		var lines bytes.Buffer
-		slow := NewSlowLog("kafka", func() time.Duration { return time.Second }, slog.New(slog.NewTextHandler(&lines, nil)), nil)
+		slow := NewSlowLog("kafka", func() time.Duration {
+			return time.Second
+		}, slog.New(slog.NewTextHandler(&lines, nil)), nil)
 		served := func(took, requestedWait time.Duration) *CompletedRequest {
-			r := &CompletedRequest{Name: "Produce", Client: netip.MustParseAddrPort("10.0.0.7:41"), Took: took, ResponseQueue: 100 * time.Millisecond}
+			r := &CompletedRequest{
+				Name: "Produce", Client: netip.MustParseAddrPort("10.0.0.7:41"), Took: took,
+				ResponseQueue: 100 * time.Millisecond,
+			}
 			r.RequestedWait = requestedWait
 			r.RecordAppend(Append{Topic: "orders", Bytes: 70, Queued: 200 * time.Millisecond, Stored: time.Second})
 			r.RecordAppend(Append{Topic: "quick", Bytes: 7, Stored: time.Millisecond})

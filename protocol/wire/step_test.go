@@ -54,7 +54,8 @@ func TestLargeReplyIsWrittenInFewSteps(t *testing.T) {
 			t.Errorf("pieces of %v: %d bytes have left, which are not the reply: %v", tc.sizes, len(socket.bytes), err)
 		}
 		if socket.steps > tc.steps || socket.writes > tc.writes {
-			t.Errorf("pieces of %v: %d steps and %d writes, want at most %d and %d", tc.sizes, socket.steps, socket.writes, tc.steps, tc.writes)
+			t.Errorf("pieces of %v: %d steps and %d writes, want at most %d and %d", tc.sizes, socket.steps,
+				socket.writes, tc.steps, tc.writes)
 		}
 	}
 }

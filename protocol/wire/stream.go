@@ -28,7 +28,8 @@ func (c *Conn) Stream() (net.Conn, error) {
 	c.streamed = true
 	first := bytes.Clone(c.in.buffered())
 	c.in.free()
-	return &stream{Conn: &prefixedConn{Conn: c.stream, first: first}, count: &c.listener.count}, c.socket.SetDeadline(time.Time{})
+	return &stream{Conn: &prefixedConn{Conn: c.stream, first: first}, count: &c.listener.count},
+		c.socket.SetDeadline(time.Time{})
 }
 
 // stream counts the bytes of a connection that is not read in frames.

@@ -30,7 +30,8 @@ func TestStream(t *testing.T) {
 		t.Error(err)
 	}
 	bubble.Eventually(t, func() bool { // logged after the connection closes
-		return strings.Contains(d.log.String(), "received what looks like Kafka on a gRPC listener (TEST); try port 9092")
+		return strings.Contains(d.log.String(),
+			"received what looks like Kafka on a gRPC listener (TEST); try port 9092")
 	})
 	client := d.dial(t)
 	const text = "PRI * HTTP/2.0\r\n\r\nand more"

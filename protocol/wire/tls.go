@@ -72,7 +72,8 @@ func (c *Conn) secure() error {
 // negotiated.
 func (t *TLSOptions) configFor(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	config, err := t.Config(hello)
-	if err == nil && slices.Contains(hello.SupportedProtos, "h2") && !slices.Contains(hello.SupportedProtos, "http/1.1") {
+	if err == nil && slices.Contains(hello.SupportedProtos, "h2") &&
+		!slices.Contains(hello.SupportedProtos, "http/1.1") {
 		config.NextProtos = []string{"h2"}
 	}
 	return config, err
@@ -86,7 +87,8 @@ func (c *Conn) rejectPlaintext() error {
 		}
 	}
 	o := &c.listener.opts
-	message := fmt.Sprintf("plaintext client on listener %s, which requires TLS: configure the client with %s", o.Name, o.clientTLSSetting())
+	message := fmt.Sprintf("plaintext client on listener %s, which requires TLS: configure the client with %s", o.Name,
+		o.clientTLSSetting())
 	if detected, sure := Sniff(c.in.buffered()); sure && detected == HTTP {
 		c.writeHTTPError(message)
 	}
@@ -110,8 +112,10 @@ func explainHandshake(err error) string {
 		c := verifyErr.UnverifiedCertificates[0]
 		return fmt.Sprintf("client certificate of %s rejected: %v", c.Subject, verifyErr.Err)
 	case errors.As(err, &alert) && alert.Op == "remote error":
-		return fmt.Sprintf("client rejected this node's certificate or TLS parameters (%v); check that the client trusts the certificate's CA and that the certificate matches the host name the client uses", alert.Err)
-	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
+		return fmt.Sprintf("client rejected this node's certificate or TLS parameters (%v); check that the client "+
+			"trusts the certificate's CA and that the certificate matches the host name the client uses", alert.Err)
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET),
+		errors.Is(err, syscall.EPIPE):
 		return "client closed the connection; it may not trust this node's certificate"
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return "handshake timed out"

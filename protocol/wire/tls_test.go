@@ -63,7 +63,8 @@ func TestFramesOverTLS(t *testing.T) {
 	d := open(t, Options{TLS: one.server(tls.NoClientCert), MaxQueuedBytes: 1 << 30}, echo)
 	c, err := dialTLS(t, d, &tls.Config{RootCAs: one.roots})
 	must.OK(t, err)
-	for _, size := range []int{0, 1, directFrom, inputBytes - 4, inputBytes + directFrom, copyBytes + 1, chunkBytes + 1, writeBytes + 7, 5 << 20} {
+	for _, size := range []int{0, 1, directFrom, inputBytes - 4, inputBytes + directFrom, copyBytes + 1, chunkBytes + 1,
+		writeBytes + 7, 5 << 20} {
 		body := bytes.Repeat([]byte{byte(size), byte(size >> 8), 3}, size/3+1)[:size]
 		go func() { _, _ = c.Write(frame(body)) }()
 		if got := mustRead(t, c, size+4); !bytes.Equal(got[4:], body) {
@@ -91,7 +92,8 @@ func newCA(t *testing.T) *authority.Authority {
 // anonymous.
 func TestCertificatePrincipal(t *testing.T) {
 	ca, other := newCA(t), newCA(t)
-	node, alice, mallory, stranger := newTLSIdentity(t, ca, "node"), newTLSIdentity(t, ca, "alice"), newTLSIdentity(t, ca, "mallory"), newTLSIdentity(t, other, "alice")
+	node, alice, mallory, stranger := newTLSIdentity(t, ca, "node"), newTLSIdentity(t, ca, "alice"),
+		newTLSIdentity(t, ca, "mallory"), newTLSIdentity(t, other, "alice")
 	name := func(c *Conn) error {
 		if _, err := c.ReadFrame(); err != nil {
 			return err
@@ -109,8 +111,14 @@ func TestCertificatePrincipal(t *testing.T) {
 		{"optional and present", tls.VerifyClientCertIfGiven, []tls.Certificate{alice.own}, "User:alice"},
 		{"required and present", tls.RequireAndVerifyClientCert, []tls.Certificate{alice.own}, "User:alice"},
 		{"required and absent", tls.RequireAndVerifyClientCert, nil, "client didn't provide a certificate"},
-		{"untrusted CA", tls.RequireAndVerifyClientCert, []tls.Certificate{stranger.own}, "client certificate of CN=alice rejected"},
-		{"no principal mapping", tls.RequireAndVerifyClientCert, []tls.Certificate{mallory.own}, "unknown user mallory"},
+		{
+			"untrusted CA", tls.RequireAndVerifyClientCert, []tls.Certificate{stranger.own},
+			"client certificate of CN=alice rejected",
+		},
+		{
+			"no principal mapping", tls.RequireAndVerifyClientCert, []tls.Certificate{mallory.own},
+			"unknown user mallory",
+		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			d := open(t, Options{TLS: node.server(test.asks)}, name)
@@ -118,7 +126,11 @@ func TestCertificatePrincipal(t *testing.T) {
 			if test.shows != nil {
 				shows = test.shows[0]
 			}
-			config := &tls.Config{RootCAs: node.roots, GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &shows, nil }}
+			config := &tls.Config{
+				RootCAs: node.roots, GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+					return &shows, nil
+				},
+			}
 			c, err := dialTLS(t, d, config)
 			must.OK(t, err) // in TLS 1.3, a client learns of a rejection only after its handshake completes
 			_, _ = c.Write(frame([]byte("who am I?")))
@@ -154,8 +166,14 @@ func TestWithAndWithoutTLS(t *testing.T) {
 		dial    func(*testing.T, testListener) (net.Conn, error)
 		want    string // expected log text; empty if the client is served
 	}{
-		{"plain at TLS", Options{Protocol: Kafka, TLS: secured}, plain, "plaintext client on listener TEST, which requires TLS: configure the client with security.protocol=SSL"},
-		{"TLS at plain", Options{Protocol: Kafka, TLSAdvice: "disable TLS"}, byTLS, "received what looks like TLS on a Kafka listener (TEST); disable TLS"},
+		{
+			"plain at TLS", Options{Protocol: Kafka, TLS: secured}, plain,
+			"plaintext client on listener TEST, which requires TLS: configure the client with security.protocol=SSL",
+		},
+		{
+			"TLS at plain", Options{Protocol: Kafka, TLSAdvice: "disable TLS"}, byTLS,
+			"received what looks like TLS on a Kafka listener (TEST); disable TLS",
+		},
 		{"plain at both", Options{Protocol: Kafka, TLS: &both}, plain, ""},
 		{"TLS at both", Options{Protocol: Kafka, TLS: &both}, byTLS, ""},
 		{"client does not trust the CA", Options{TLS: secured}, func(t *testing.T, d testListener) (net.Conn, error) {
@@ -186,7 +204,8 @@ func TestWithAndWithoutTLS(t *testing.T) {
 	d := open(t, Options{Protocol: Kafka, TLS: secured}, echo)
 	browser := d.dial(t)
 	mustWrite(t, browser, []byte("GET / HTTP/1.1\r\n\r\n"))
-	if got := mustBeClosed(t, browser); !strings.Contains(got, "400 Bad Request") || !strings.Contains(got, "requires TLS") {
+	if got := mustBeClosed(t, browser); !strings.Contains(got, "400 Bad Request") ||
+		!strings.Contains(got, "requires TLS") {
 		t.Errorf("a browser is told %q", got)
 	}
 }

@@ -101,7 +101,8 @@ func mustBeClosed(t *testing.T, c net.Conn) string {
 func TestEchoFramesOfEverySize(t *testing.T) {
 	d := open(t, Options{MaxQueuedBytes: 1 << 30}, echo)
 	c := d.dial(t)
-	for _, size := range []int{0, 1, directFrom - 1, directFrom, inputBytes - 5, inputBytes - 4, inputBytes - 3, inputBytes, inputBytes + directFrom - 5, inputBytes + directFrom, copyBytes, copyBytes + 1,
+	for _, size := range []int{0, 1, directFrom - 1, directFrom, inputBytes - 5, inputBytes - 4, inputBytes - 3,
+		inputBytes, inputBytes + directFrom - 5, inputBytes + directFrom, copyBytes, copyBytes + 1,
 		chunkBytes - 1, chunkBytes, chunkBytes + 1, writeBytes + 7, 1 << 20, chunkBytes*growth + 1, 20 << 20} {
 		body := bytes.Repeat([]byte{byte(size), byte(size >> 8), 3}, size/3+1)[:size]
 		go func() { _, _ = c.Write(frame(body)) }()
@@ -146,13 +147,26 @@ func TestWrongProtocolErrorNamesPort(t *testing.T) {
 		bytes  []byte
 		want   string
 	}{
-		"http on kafka":     {Kafka, []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"), "received what looks like HTTP on a Kafka listener (TEST); try port 8080"},
-		"tls on kafka":      {Kafka, []byte{0x16, 0x03, 0x01, 0x02, 0x00, 0x01, 0, 1, 0xfc, 3, 3, 0}, "received what looks like TLS on a Kafka listener (TEST)"},
-		"rocketmq on kafka": {Kafka, append([]byte{0, 0, 0, 100, 0, 0, 0, 96}, `{"code":105,"flag":0}`...), "received what looks like RocketMQ on a Kafka listener (TEST); try port 10911"},
-		"kafka on rocketmq": {RocketMQ, []byte{0, 0, 0, 20, 0, 18, 0, 3, 0, 0, 0, 1, 0, 4}, "received what looks like Kafka on a RocketMQ listener (TEST); try port 9092"},
+		"http on kafka": {
+			Kafka, []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"),
+			"received what looks like HTTP on a Kafka listener (TEST); try port 8080",
+		},
+		"tls on kafka": {
+			Kafka, []byte{0x16, 0x03, 0x01, 0x02, 0x00, 0x01, 0, 1, 0xfc, 3, 3, 0},
+			"received what looks like TLS on a Kafka listener (TEST)",
+		},
+		"rocketmq on kafka": {
+			Kafka, append([]byte{0, 0, 0, 100, 0, 0, 0, 96}, `{"code":105,"flag":0}`...),
+			"received what looks like RocketMQ on a Kafka listener (TEST); try port 10911",
+		},
+		"kafka on rocketmq": {
+			RocketMQ, []byte{0, 0, 0, 20, 0, 18, 0, 3, 0, 0, 0, 1, 0, 4},
+			"received what looks like Kafka on a RocketMQ listener (TEST); try port 9092",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			d := open(t, Options{Protocol: tc.speaks, Ports: map[Protocol]int{HTTP: 8080, Kafka: 9092, RocketMQ: 10911}}, echo)
+			d := open(t,
+				Options{Protocol: tc.speaks, Ports: map[Protocol]int{HTTP: 8080, Kafka: 9092, RocketMQ: 10911}}, echo)
 			c := d.dial(t)
 			mustWrite(t, c, tc.bytes)
 			said := mustBeClosed(t, c)
@@ -255,7 +269,10 @@ func TestRepliesAreSentInOrder(t *testing.T) {
 		}
 		defer f.Release()
 		_ = c.Send([]byte("1"))
-		_ = c.SendDeferred(f, func([]byte) (Reply, error) { <-release; return Reply{Pieces: net.Buffers{[]byte("2")}}, nil })
+		_ = c.SendDeferred(f, func([]byte) (Reply, error) {
+			<-release
+			return Reply{Pieces: net.Buffers{[]byte("2")}}, nil
+		})
 		_ = c.SendDeferred(f, func([]byte) (Reply, error) { return Reply{}, nil })
 		_ = c.Send([]byte("3"))
 		return nil
@@ -360,7 +377,9 @@ func TestBorrowedRepliesKeepOrder(t *testing.T) {
 	large := bytes.Repeat([]byte("a"), 3*writeBytes)
 	d := open(t, Options{MaxQueuedBytes: 1 << 30}, func(c *Conn) error {
 		var inside error
-		err := c.SendBorrowed(func() { inside = errors.Join(c.Send([]byte("b")), c.SendBorrowed(func() {}, []byte("c"))) }, large)
+		err := c.SendBorrowed(func() {
+			inside = errors.Join(c.Send([]byte("b")), c.SendBorrowed(func() {}, []byte("c")))
+		}, large)
 		return errors.Join(err, inside, c.SendBorrowed(func() {}, []byte("d")))
 	})
 	if got, err := io.ReadAll(d.dial(t)); err != nil || string(got) != string(large)+"bcd" {

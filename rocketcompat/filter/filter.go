@@ -55,7 +55,8 @@ func Parse(kind, expression string) (*Filter, error) {
 
 func parseTags(expression string) (*Filter, error) {
 	if len(expression) > maxExpressionBytes {
-		return nil, fmt.Errorf("%w: the expression has %d bytes, the limit is %d", ErrParse, len(expression), maxExpressionBytes)
+		return nil, fmt.Errorf("%w: the expression has %d bytes, the limit is %d", ErrParse, len(expression),
+			maxExpressionBytes)
 	}
 	f := &Filter{expression: expression}
 	if expression == "" || expression == All {

@@ -76,10 +76,12 @@ func TestSQL(t *testing.T) {
 	must.OK(t, err)
 	all, err := Parse(TypeTag, All)
 	must.OK(t, err)
-	if sql.Everything() || sql.ByTag() || !sql.WantsHash(1, true) || !sql.Wants("") || sql.Terms() != 3 || len(sql.Tags())+len(sql.Hashes()) > 0 {
+	if sql.Everything() || sql.ByTag() || !sql.WantsHash(1, true) || !sql.Wants("") || sql.Terms() != 3 ||
+		len(sql.Tags())+len(sql.Hashes()) > 0 {
 		t.Errorf("it declines messages by their tags")
 	}
-	if !sql.Matches(property{"state", "paid"}) || sql.Matches(property{"state", "open"}) || !tag.Matches(property{}) || tag.Terms() != 0 {
+	if !sql.Matches(property{"state", "paid"}) || sql.Matches(property{"state", "open"}) || !tag.Matches(property{}) ||
+		tag.Terms() != 0 {
 		t.Errorf("properties decide wrongly")
 	}
 	again, err := Parse(TypeSQL92, "state = 'paid'")
@@ -112,7 +114,8 @@ func TestParseRejectsInvalidExpressions(t *testing.T) {
 func many(n int) string {
 	tags := make([]string, n)
 	for i := range tags {
-		tags[i] = string(rune('a'+i/1000)) + strings.Repeat("b", i%10) + string(rune('0'+i%10)) + string(rune('0'+i/10%10)) + string(rune('0'+i/100%10))
+		tags[i] = string(rune('a'+i/1000)) + strings.Repeat("b", i%10) + string(rune('0'+i%10)) +
+			string(rune('0'+i/10%10)) + string(rune('0'+i/100%10))
 	}
 	return strings.Join(tags, "||")
 }

@@ -22,7 +22,8 @@ func (l *lease) request(code remoting.RequestCode) (*remoting.Command, error) {
 	if err != nil {
 		return nil, reject(v2.Code_INVALID_RECEIPT_HANDLE, "%v", err)
 	}
-	return remoting.NewRequest(code).Field("consumerGroup", l.group).Field("topic", l.topic).Field("bname", h.Broker).IntField("queueId", int64(h.QueueID)).
+	return remoting.NewRequest(code).Field("consumerGroup", l.group).Field("topic", l.topic).Field("bname", h.Broker).
+		IntField("queueId", int64(h.QueueID)).
 		Field("extraInfo", l.handle).IntField("offset", h.Offset), nil
 }
 
@@ -47,7 +48,8 @@ func (s *service) AckMessage(ctx context.Context, r *v2.AckMessageRequest) (*v2.
 	}
 	response := &v2.AckMessageResponse{}
 	for _, e := range r.GetEntries() {
-		response.Entries = append(response.Entries, &v2.AckMessageResultEntry{MessageId: e.GetMessageId(), ReceiptHandle: e.GetReceiptHandle()})
+		response.Entries = append(response.Entries,
+			&v2.AckMessageResultEntry{MessageId: e.GetMessageId(), ReceiptHandle: e.GetReceiptHandle()})
 	}
 	each(response.Entries, func(e *v2.AckMessageResultEntry) {
 		e.Status = statusOf(c.ack(ctx, &lease{nameOf(r.GetGroup()), nameOf(r.GetTopic()), e.ReceiptHandle}))
@@ -69,11 +71,14 @@ func (c *client) setInvisible(ctx context.Context, l *lease, lasts time.Duration
 }
 
 // ChangeInvisibleDuration extends a lease, or delays redelivery after a failure. The handle does not change.
-func (s *service) ChangeInvisibleDuration(ctx context.Context, r *v2.ChangeInvisibleDurationRequest) (*v2.ChangeInvisibleDurationResponse, error) {
+func (s *service) ChangeInvisibleDuration(
+	ctx context.Context, r *v2.ChangeInvisibleDurationRequest,
+) (*v2.ChangeInvisibleDurationResponse, error) {
 	c, err := s.server.client(ctx)
 	lasts := r.GetInvisibleDuration().AsDuration()
 	if err == nil && (lasts < 0 || lasts > longestInvisible) {
-		err = reject(v2.Code_ILLEGAL_INVISIBLE_TIME, "the invisible duration must be between 0 and %v, not %v", longestInvisible, lasts)
+		err = reject(v2.Code_ILLEGAL_INVISIBLE_TIME, "the invisible duration must be between 0 and %v, not %v",
+			longestInvisible, lasts)
 	}
 	if err == nil {
 		c.renewals.remove(r.GetReceiptHandle())
@@ -100,7 +105,8 @@ func (c *client) deadLetter(ctx context.Context, l *lease) error {
 	if err != nil {
 		return reject(v2.Code_INVALID_RECEIPT_HANDLE, "%v", err)
 	}
-	back := remoting.NewRequest(remoting.ConsumerSendMessageBack).Field("group", l.group).IntField("offset", h.Position).Field("delayLevel", "-1").
+	back := remoting.NewRequest(remoting.ConsumerSendMessageBack).Field("group", l.group).
+		IntField("offset", h.Position).Field("delayLevel", "-1").
 		Field("originTopic", l.topic).Field("maxReconsumeTimes", "0").Field("bname", h.Broker)
 	if _, err := c.do(ctx, back); err != nil {
 		return err

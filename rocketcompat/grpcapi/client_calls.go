@@ -30,7 +30,9 @@ func (c *client) Call(ctx context.Context, request *remoting.Command) (*remoting
 			return nil, err
 		}
 		command = &v2.TelemetryCommand{Command: &v2.TelemetryCommand_VerifyMessageCommand{
-			VerifyMessageCommand: &v2.VerifyMessageCommand{Nonce: nonce, Message: c.server.messageOf(&m, resourceOf(m.Topic))},
+			VerifyMessageCommand: &v2.VerifyMessageCommand{
+				Nonce: nonce, Message: c.server.messageOf(&m, resourceOf(m.Topic)),
+			},
 		}}
 	default:
 		return request.Response(remoting.RequestCodeNotSupported, "this request is not supported by gRPC clients"), nil

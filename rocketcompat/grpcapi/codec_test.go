@@ -60,21 +60,26 @@ func TestPermissions(t *testing.T) {
 
 func TestInvalidMessagesAreRejected(t *testing.T) {
 	good := func() *v2.Message {
-		return &v2.Message{Body: []byte("x"), UserProperties: map[string]string{"colour": "grün"}, SystemProperties: &v2.SystemProperties{
-			MessageId: "id", Tag: proto.String("a"), Keys: []string{"k"}, MessageGroup: proto.String("g"),
-		}}
+		return &v2.Message{Body: []byte("x"), UserProperties: map[string]string{"colour": "grün"},
+			SystemProperties: &v2.SystemProperties{
+				MessageId: "id", Tag: proto.String("a"), Keys: []string{"k"}, MessageGroup: proto.String("g"),
+			}}
 	}
 	if err := checkMessage(good()); err != nil {
 		t.Error(err)
 	}
 	for want, spoil := range map[v2.Code]func(m *v2.Message){
-		v2.Code_MESSAGE_BODY_EMPTY:           func(m *v2.Message) { m.Body = nil },
-		v2.Code_ILLEGAL_MESSAGE_ID:           func(m *v2.Message) { m.SystemProperties = nil },
-		v2.Code_ILLEGAL_MESSAGE_TAG:          func(m *v2.Message) { m.SystemProperties.Tag = proto.String("a||b") },
-		v2.Code_ILLEGAL_MESSAGE_KEY:          func(m *v2.Message) { m.SystemProperties.Keys = []string{" "} },
-		v2.Code_ILLEGAL_MESSAGE_GROUP:        func(m *v2.Message) { m.SystemProperties.MessageGroup = proto.String(strings.Repeat("g", 64)) },
+		v2.Code_MESSAGE_BODY_EMPTY:  func(m *v2.Message) { m.Body = nil },
+		v2.Code_ILLEGAL_MESSAGE_ID:  func(m *v2.Message) { m.SystemProperties = nil },
+		v2.Code_ILLEGAL_MESSAGE_TAG: func(m *v2.Message) { m.SystemProperties.Tag = proto.String("a||b") },
+		v2.Code_ILLEGAL_MESSAGE_KEY: func(m *v2.Message) { m.SystemProperties.Keys = []string{" "} },
+		v2.Code_ILLEGAL_MESSAGE_GROUP: func(m *v2.Message) {
+			m.SystemProperties.MessageGroup = proto.String(strings.Repeat("g", 64))
+		},
 		v2.Code_ILLEGAL_MESSAGE_PROPERTY_KEY: func(m *v2.Message) { m.UserProperties["DELAY"] = "3" },
-		v2.Code_MESSAGE_PROPERTIES_TOO_LARGE: func(m *v2.Message) { m.UserProperties["long"] = strings.Repeat("x", maxPropertyBytes) },
+		v2.Code_MESSAGE_PROPERTIES_TOO_LARGE: func(m *v2.Message) {
+			m.UserProperties["long"] = strings.Repeat("x", maxPropertyBytes)
+		},
 	} {
 		m := good()
 		spoil(m)

@@ -86,7 +86,8 @@ func (s *Server) client(ctx context.Context) (*client, error) {
 	c := connectionOf(ctx)
 	id := header(ctx, "x-mq-client-id")
 	if id == "" || len(id) > maxClientID {
-		return nil, reject(v2.Code_CLIENT_ID_REQUIRED, "the header x-mq-client-id is required and can have at most %d bytes", maxClientID)
+		return nil, reject(v2.Code_CLIENT_ID_REQUIRED,
+			"the header x-mq-client-id is required and can have at most %d bytes", maxClientID)
 	}
 	principal, err := c.identify(ctx)
 	if err != nil {
@@ -99,9 +100,12 @@ func (s *Server) client(ctx context.Context) (*client, error) {
 		return found, nil
 	}
 	if len(c.clients) >= maxClients {
-		return nil, reject(v2.Code_TOO_MANY_REQUESTS, "this connection has reached the limit of %d clients", len(c.clients))
+		return nil, reject(v2.Code_TOO_MANY_REQUESTS, "this connection has reached the limit of %d clients",
+			len(c.clients))
 	}
-	fresh := &client{connection: c, id: id, key: key, principal: principal, language: languageOf(header(ctx, "x-mq-language"))}
+	fresh := &client{
+		connection: c, id: id, key: key, principal: principal, language: languageOf(header(ctx, "x-mq-language")),
+	}
 	if c.clients == nil {
 		return nil, remoting.ErrConnClosed
 	}

@@ -28,8 +28,10 @@ func (s *Server) messageOf(m *remoting.Message, topic *v2.Resource) *v2.Message 
 	}
 	p := &v2.SystemProperties{
 		MessageType: v2.MessageType_NORMAL, BodyEncoding: encoding,
-		BodyDigest:    &v2.Digest{Type: v2.DigestType_MD5, Checksum: fmt.Sprintf("%X", md5.Sum(body))}, // detects corruption; not a security measure
-		BornTimestamp: milliseconds(m.BornTime), BornHost: m.BornHost.String(), StoreTimestamp: milliseconds(m.StoreTime), StoreHost: m.StoreHost.String(),
+		// detects corruption; not a security measure
+		BodyDigest:    &v2.Digest{Type: v2.DigestType_MD5, Checksum: fmt.Sprintf("%X", md5.Sum(body))},
+		BornTimestamp: milliseconds(m.BornTime), BornHost: m.BornHost.String(),
+		StoreTimestamp: milliseconds(m.StoreTime), StoreHost: m.StoreHost.String(),
 		QueueId: m.QueueID, QueueOffset: proto.Int64(m.QueueOffset), DeliveryAttempt: proto.Int32(m.ReconsumeTimes + 1),
 	}
 	out := &v2.Message{Topic: topic, SystemProperties: p, Body: body, UserProperties: map[string]string{}}

@@ -23,8 +23,9 @@ type methodMetrics struct {
 
 func newCounters(r *metrics.Registry) *counters {
 	return &counters{
-		calls:   r.Counters("duolog_grpc_calls_total", "Calls of RocketMQ's gRPC clients by name.", "call"),
-		seconds: r.Histograms("duolog_grpc_call_seconds", "Duration of calls of RocketMQ's gRPC clients, including waits.", metrics.Latencies, "call"),
+		calls: r.Counters("duolog_grpc_calls_total", "Calls of RocketMQ's gRPC clients by name.", "call"),
+		seconds: r.Histograms("duolog_grpc_call_seconds",
+			"Duration of calls of RocketMQ's gRPC clients, including waits.", metrics.Latencies, "call"),
 	}
 }
 

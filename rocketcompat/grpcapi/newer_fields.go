@@ -41,7 +41,8 @@ func priorityOf(p *v2.SystemProperties) (int32, bool) {
 }
 
 func setPriority(p *v2.SystemProperties, priority int32) {
-	p.ProtoReflect().SetUnknown(protowire.AppendVarint(protowire.AppendTag(nil, priorityField, protowire.VarintType), uint64(priority)))
+	p.ProtoReflect().SetUnknown(protowire.AppendVarint(protowire.AppendTag(nil, priorityField, protowire.VarintType),
+		uint64(priority)))
 }
 
 // messagingService returns the generated service plus SyncLiteSubscription, which is rejected with an explanation.
@@ -50,7 +51,8 @@ func messagingService() *grpc.ServiceDesc {
 	service.Methods = append(slices.Clone(service.Methods), grpc.MethodDesc{
 		MethodName: "SyncLiteSubscription",
 		Handler: func(_ any, _ context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
-			return &v2.HeartbeatResponse{Status: statusOf(errLiteTopics)}, decode(&emptypb.Empty{}) // both response types contain only a status
+			// both response types contain only a status
+			return &v2.HeartbeatResponse{Status: statusOf(errLiteTopics)}, decode(&emptypb.Empty{})
 		},
 	})
 	return &service

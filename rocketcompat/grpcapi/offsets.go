@@ -13,7 +13,8 @@ import (
 
 // queueRequest returns a remoting request for a queue.
 func queueRequest(q *v2.MessageQueue, code remoting.RequestCode) *remoting.Command {
-	return remoting.NewRequest(code).Field("topic", nameOf(q.GetTopic())).IntField("queueId", int64(q.GetId())).Field("bname", q.GetBroker().GetName())
+	return remoting.NewRequest(code).Field("topic", nameOf(q.GetTopic())).IntField("queueId", int64(q.GetId())).
+		Field("bname", q.GetBroker().GetName())
 }
 
 // PullMessage reads a queue from an offset, waiting for messages if there are none, and returns the next offset.
@@ -52,12 +53,15 @@ func (c *client) pull(ctx context.Context, r *v2.PullMessageRequest) (*remoting.
 		wait = min(wait, time.Until(end)-responseMargin)
 	}
 	kind, expression := filterOf(r.GetFilterExpression())
-	response := c.start(queueRequest(r.GetMessageQueue(), remoting.PullMessage).Field("consumerGroup", nameOf(r.GetGroup())).
+	response := c.start(queueRequest(r.GetMessageQueue(), remoting.PullMessage).
+		Field("consumerGroup", nameOf(r.GetGroup())).
 		IntField("queueOffset", r.GetOffset()).IntField("maxMsgNums", int64(r.GetBatchSize())).
 		IntField("sysFlag", int64(remoting.PullSuspend|remoting.PullSubscription)).Field("commitOffset", "0").
-		IntField("suspendTimeoutMillis", max(wait, 0).Milliseconds()).Field("subscription", expression).Field("expressionType", kind).Field("subVersion", "0")).Await(ctx)
+		IntField("suspendTimeoutMillis", max(wait, 0).Milliseconds()).Field("subscription", expression).
+		Field("expressionType", kind).Field("subVersion", "0")).Await(ctx)
 	switch code := remoting.ResponseCode(response.Code); code {
-	case remoting.Success, remoting.PullNotFound, remoting.PullRetryImmediately: // the next offset is set even without messages
+	case remoting.Success, remoting.PullNotFound, remoting.PullRetryImmediately:
+		// the next offset is set even without messages
 		return response, nil
 	case remoting.PullOffsetMoved:
 		return nil, reject(v2.Code_ILLEGAL_OFFSET, "the queue has offsets %d to %d; offset %d is out of range",
@@ -71,7 +75,8 @@ func (c *client) pull(ctx context.Context, r *v2.PullMessageRequest) (*remoting.
 func (s *service) UpdateOffset(ctx context.Context, r *v2.UpdateOffsetRequest) (*v2.UpdateOffsetResponse, error) {
 	c, err := s.server.client(ctx)
 	if err == nil {
-		commit := queueRequest(r.GetMessageQueue(), remoting.UpdateConsumerOffset).Field("consumerGroup", nameOf(r.GetGroup())).IntField("commitOffset", r.GetOffset())
+		commit := queueRequest(r.GetMessageQueue(), remoting.UpdateConsumerOffset).
+			Field("consumerGroup", nameOf(r.GetGroup())).IntField("commitOffset", r.GetOffset())
 		_, err = c.do(ctx, commit)
 	}
 	return &v2.UpdateOffsetResponse{Status: statusOf(err)}, nil
@@ -80,7 +85,8 @@ func (s *service) UpdateOffset(ctx context.Context, r *v2.UpdateOffsetRequest) (
 // GetOffset returns a group's committed offset in a queue.
 func (s *service) GetOffset(ctx context.Context, r *v2.GetOffsetRequest) (*v2.GetOffsetResponse, error) {
 	offset, err := s.offset(ctx, func() *remoting.Command {
-		return queueRequest(r.GetMessageQueue(), remoting.QueryConsumerOffset).Field("consumerGroup", nameOf(r.GetGroup())).Field("setZeroIfNotFound", "false")
+		return queueRequest(r.GetMessageQueue(), remoting.QueryConsumerOffset).
+			Field("consumerGroup", nameOf(r.GetGroup())).Field("setZeroIfNotFound", "false")
 	})
 	return &v2.GetOffsetResponse{Status: statusOf(err), Offset: offset}, nil
 }
@@ -94,7 +100,8 @@ func (s *service) QueryOffset(ctx context.Context, r *v2.QueryOffsetRequest) (*v
 		case v2.QueryOffsetPolicy_END:
 			return queueRequest(r.GetMessageQueue(), remoting.GetMaxOffset)
 		}
-		return queueRequest(r.GetMessageQueue(), remoting.SearchOffsetByTimestamp).IntField("timestamp", r.GetTimestamp().AsTime().UnixMilli())
+		return queueRequest(r.GetMessageQueue(), remoting.SearchOffsetByTimestamp).
+			IntField("timestamp", r.GetTimestamp().AsTime().UnixMilli())
 	})
 	return &v2.QueryOffsetResponse{Status: statusOf(err), Offset: offset}, nil
 }

@@ -26,7 +26,9 @@ const (
 // ReceiveMessage leases messages to a consumer, waiting for some if there are none (class ReceiveMessageActivity).
 func (s *service) ReceiveMessage(r *v2.ReceiveMessageRequest, stream v2.MessagingService_ReceiveMessageServer) error {
 	sendStatus := func(err error) error {
-		return stream.Send(&v2.ReceiveMessageResponse{Content: &v2.ReceiveMessageResponse_Status{Status: statusOf(err)}})
+		return stream.Send(&v2.ReceiveMessageResponse{
+			Content: &v2.ReceiveMessageResponse_Status{Status: statusOf(err)},
+		})
 	}
 	c, err := s.server.client(stream.Context())
 	if err != nil {
@@ -40,7 +42,9 @@ func (s *service) ReceiveMessage(r *v2.ReceiveMessageRequest, stream v2.Messagin
 	err = sendStatus(nil)
 	for i := range got.messages {
 		if err == nil {
-			err = stream.Send(&v2.ReceiveMessageResponse{Content: &v2.ReceiveMessageResponse_Message{Message: got.messages[i]}})
+			err = stream.Send(&v2.ReceiveMessageResponse{
+				Content: &v2.ReceiveMessageResponse_Message{Message: got.messages[i]},
+			})
 		}
 	}
 	if err != nil {
@@ -66,7 +70,9 @@ func release(response *remoting.Command) {
 }
 
 // messages iterates over the messages in a response body.
-func (c *client) messages(body []byte, topic *v2.Resource, each func(m *remoting.Message, out *v2.Message) error) error {
+func (c *client) messages(
+	body []byte, topic *v2.Resource, each func(m *remoting.Message, out *v2.Message) error,
+) error {
 	for len(body) > 0 {
 		m, rest, err := remoting.DecodeMessage(body)
 		if err != nil {
@@ -87,7 +93,8 @@ func (c *client) receive(ctx context.Context, r *v2.ReceiveMessageRequest) (*rec
 	case r.GetAutoRenew():
 		invisible = renewedFor
 	case invisible < shortestInvisible || invisible > longestInvisible:
-		return nil, reject(v2.Code_ILLEGAL_INVISIBLE_TIME, "the invisible duration must be between %v and %v, not %v", shortestInvisible, longestInvisible, invisible)
+		return nil, reject(v2.Code_ILLEGAL_INVISIBLE_TIME, "the invisible duration must be between %v and %v, not %v",
+			shortestInvisible, longestInvisible, invisible)
 	}
 	wait := longPollingTime
 	if r.LongPollingTimeout != nil {
@@ -102,15 +109,17 @@ func (c *client) receive(ctx context.Context, r *v2.ReceiveMessageRequest) (*rec
 	if ordered && r.GetAutoRenew() { // push consumers poll each queue; simple consumers name one but mean all
 		queue = int64(r.GetMessageQueue().GetId())
 	}
-	response, broker, err := c.pop(ctx, until, c.brokersFor(r), func(broker string, wait time.Duration) *remoting.Command {
-		pop := remoting.NewRequest(remoting.PopMessage)
-		pop.Fields = make(remoting.Fields, 0, 14)
-		return pop.Field("consumerGroup", group).Field("topic", topic).Field("bname", broker).
-			IntField("queueId", queue).IntField("maxMsgNums", int64(r.GetBatchSize())).
-			IntField("invisibleTime", invisible.Milliseconds()).IntField("pollTime", wait.Milliseconds()).IntField("initMode", remoting.PopFromMax).
-			Field("expType", kind).Field("exp", expression).Field("attemptId", r.GetAttemptId()).
-			BoolField("order", ordered).BoolField(remoting.ByMessageGroupField, ordered)
-	})
+	response, broker, err := c.pop(ctx, until, c.brokersFor(r),
+		func(broker string, wait time.Duration) *remoting.Command {
+			pop := remoting.NewRequest(remoting.PopMessage)
+			pop.Fields = make(remoting.Fields, 0, 14)
+			return pop.Field("consumerGroup", group).Field("topic", topic).Field("bname", broker).
+				IntField("queueId", queue).IntField("maxMsgNums", int64(r.GetBatchSize())).
+				IntField("invisibleTime", invisible.Milliseconds()).IntField("pollTime", wait.Milliseconds()).
+				IntField("initMode", remoting.PopFromMax).
+				Field("expType", kind).Field("exp", expression).Field("attemptId", r.GetAttemptId()).
+				BoolField("order", ordered).BoolField(remoting.ByMessageGroupField, ordered)
+		})
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +135,8 @@ func (c *client) brokersFor(r *v2.ReceiveMessageRequest) []string {
 		return brokers
 	}
 	front := c.server.front
-	route, _ := front.Route(front.Endpoint(c.Listener().Name(), c.Local()), nameOf(r.GetMessageQueue().GetTopic())) // the pop reports any error
+	// the pop reports any error
+	route, _ := front.Route(front.Endpoint(c.Listener().Name(), c.Local()), nameOf(r.GetMessageQueue().GetTopic()))
 	for _, on := range route.Queues {
 		if on.Broker != brokers[0] && on.Perm&remoting.PermRead != 0 && on.ReadQueues > 0 {
 			brokers = append(brokers, on.Broker)
@@ -138,7 +148,9 @@ func (c *client) brokersFor(r *v2.ReceiveMessageRequest) []string {
 // pop polls the brokers in turn until one has messages or the deadline passes. Even a single broker is polled
 // repeatedly, because a forwarded request waits for at most a second.
 func (c *client) pop(
-	ctx context.Context, until time.Time, brokers []string, request func(broker string, wait time.Duration) *remoting.Command,
+	ctx context.Context, until time.Time, brokers []string, request func(
+		broker string, wait time.Duration,
+	) *remoting.Command,
 ) (*remoting.Command, string, error) {
 	for turn := 0; ; turn++ {
 		began, broker := time.Now(), brokers[turn%len(brokers)]
@@ -151,7 +163,8 @@ func (c *client) pop(
 		response, err := c.do(ctx, request(broker, wait))
 		if !hasCode(err, remoting.PollingTimeout) {
 			if err != nil && broker != brokers[0] { // the consumer did not request this broker
-				return c.pop(ctx, until, slices.DeleteFunc(brokers, func(b string) bool { return b == broker }), request)
+				return c.pop(ctx, until, slices.DeleteFunc(brokers, func(b string) bool { return b == broker }),
+					request)
 			}
 			return response, broker, err
 		}
@@ -160,27 +173,34 @@ func (c *client) pop(
 			return nil, "", err
 		default:
 		}
-		if time.Since(began) < min(wait/2, responseMargin) || polledAll && time.Until(until) <= 0 { // the broker did not wait, or the deadline has passed
+		if time.Since(began) < min(wait/2, responseMargin) || polledAll && time.Until(until) <= 0 {
+			// the broker did not wait, or the deadline has passed
 			return nil, "", err
 		}
 	}
 }
 
 // unpack extracts the messages from a pop response.
-func (c *client) unpack(response *remoting.Command, r *v2.ReceiveMessageRequest, broker, group, topic string, invisible time.Duration) (*received, error) {
+func (c *client) unpack(
+	response *remoting.Command, r *v2.ReceiveMessageRequest, broker, group, topic string, invisible time.Duration,
+) (*received, error) {
 	got := &received{response: response}
 	fields := response.Reader()
 	handle := remoting.PopHandle{
-		PopTime: fields.Int64("popTime"), InvisibleMillis: fields.Int64("invisibleTime"), ReviveQueue: fields.Int32("reviveQid"),
-		Retry: remoting.PopNormal, Broker: broker,
+		PopTime: fields.Int64("popTime"), InvisibleMillis: fields.Int64("invisibleTime"),
+		ReviveQueue: fields.Int32("reviveQid"),
+		Retry:       remoting.PopNormal, Broker: broker,
 	}
 	if fields.Err() != nil {
 		return nil, errBadResponse
 	}
 	err := c.messages(response.Body, r.GetMessageQueue().GetTopic(), func(m *remoting.Message, out *v2.Message) error {
-		handle.StartOffset, handle.QueueID, handle.Offset, handle.Position = m.QueueOffset, m.QueueID, m.QueueOffset, m.PhysicalOffset
-		text := cmp.Or(out.SystemProperties.GetReceiptHandle(), handle.String()) // a retry topic message carries its own handle
-		out.SystemProperties.ReceiptHandle, out.SystemProperties.InvisibleDuration = proto.String(text), durationpb.New(invisible)
+		handle.StartOffset, handle.QueueID, handle.Offset, handle.Position = m.QueueOffset, m.QueueID, m.QueueOffset,
+			m.PhysicalOffset
+			// a retry topic message carries its own handle
+		text := cmp.Or(out.SystemProperties.GetReceiptHandle(), handle.String())
+		out.SystemProperties.ReceiptHandle, out.SystemProperties.InvisibleDuration = proto.String(text),
+			durationpb.New(invisible)
 		got.messages = append(got.messages, out)
 		got.leases = append(got.leases, lease{group: group, topic: topic, handle: text})
 		return nil

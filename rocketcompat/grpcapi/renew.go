@@ -140,7 +140,8 @@ func (s *Server) renew() {
 		case <-s.closed:
 			return
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), renewTick) // a shard without a quorum must not delay the next round
+		// a shard without a quorum must not delay the next round
+		ctx, cancel := context.WithTimeout(context.Background(), renewTick)
 		var renewing sync.WaitGroup
 		s.clients.Range(func(key, _ any) bool {
 			c := key.(*client)

@@ -15,7 +15,8 @@ func TestRenewals(t *testing.T) {
 	}
 	r.remove("b")
 	for at := now; at.Sub(now) < renewLimit; at = at.Add(renewedFor - renewBefore + renewTick) {
-		if due := r.due(at.Add(renewedFor - renewBefore + renewTick)); len(due) > 1 || len(due) == 1 && due[0].handle != "a" {
+		if due := r.due(at.Add(renewedFor - renewBefore + renewTick)); len(due) > 1 ||
+			len(due) == 1 && due[0].handle != "a" {
 			t.Fatalf("after %v %v are due", at.Sub(now), due)
 		}
 		r.renewed("a", at)

@@ -65,7 +65,9 @@ func (c *client) endpoints(requested *v2.Endpoints) *v2.Endpoints {
 	if local.Addr().Is6() {
 		scheme = v2.AddressScheme_IPv6
 	}
-	return &v2.Endpoints{Scheme: scheme, Addresses: []*v2.Address{{Host: local.Addr().WithZone("").String(), Port: int32(local.Port())}}}
+	return &v2.Endpoints{
+		Scheme: scheme, Addresses: []*v2.Address{{Host: local.Addr().WithZone("").String(), Port: int32(local.Port())}},
+	}
 }
 
 // permissions returns the permission of each of a topic's queues on a broker. Read-only and write-only queues come
@@ -106,12 +108,16 @@ func messageTypes(config string) []v2.MessageType {
 	case image.PriorityMessages:
 		return []v2.MessageType{priorityMessage}
 	}
-	return []v2.MessageType{v2.MessageType_NORMAL, v2.MessageType_FIFO, v2.MessageType_DELAY, v2.MessageType_TRANSACTION, priorityMessage}
+	return []v2.MessageType{
+		v2.MessageType_NORMAL, v2.MessageType_FIFO, v2.MessageType_DELAY, v2.MessageType_TRANSACTION, priorityMessage,
+	}
 }
 
 // QueryAssignment returns a push consumer's assignments: one per broker, covering all queues, or one per queue if the
 // group consumes in order.
-func (s *service) QueryAssignment(ctx context.Context, r *v2.QueryAssignmentRequest) (*v2.QueryAssignmentResponse, error) {
+func (s *service) QueryAssignment(
+	ctx context.Context, r *v2.QueryAssignmentRequest,
+) (*v2.QueryAssignmentResponse, error) {
 	c, err := s.server.client(ctx)
 	if err != nil {
 		return &v2.QueryAssignmentResponse{Status: statusOf(err)}, nil
@@ -123,7 +129,8 @@ func (s *service) QueryAssignment(ctx context.Context, r *v2.QueryAssignmentRequ
 	response := &v2.QueryAssignmentResponse{Status: statusOf(nil)}
 	assign := func(broker string, queue int32) {
 		response.Assignments = append(response.Assignments, &v2.Assignment{MessageQueue: &v2.MessageQueue{
-			Topic: r.GetTopic(), Id: queue, Permission: v2.Permission_READ, Broker: &v2.Broker{Name: broker, Endpoints: c.endpoints(r.GetEndpoints())},
+			Topic: r.GetTopic(), Id: queue, Permission: v2.Permission_READ,
+			Broker: &v2.Broker{Name: broker, Endpoints: c.endpoints(r.GetEndpoints())},
 		}})
 	}
 	ordered := s.server.front.GroupSettings(nameOf(r.GetGroup())).Ordered

@@ -63,7 +63,8 @@ func (s *service) checkMessages(messages []*v2.Message) error {
 			return errLiteTopics
 		}
 		if kind != v2.MessageType_MESSAGE_TYPE_UNSPECIFIED && !slices.Contains(messageTypes(takes), kind) {
-			return reject(v2.Code_MESSAGE_PROPERTY_CONFLICT_WITH_TYPE, "topic %q accepts messages of type %s (message.type), but this message has type %v",
+			return reject(v2.Code_MESSAGE_PROPERTY_CONFLICT_WITH_TYPE,
+				"topic %q accepts messages of type %s (message.type), but this message has type %v",
 				m.GetTopic().GetName(), takes, kind)
 		}
 		if nameOf(m.GetTopic()) != nameOf(messages[0].GetTopic()) {
@@ -84,7 +85,8 @@ func checkMessage(m *v2.Message) error {
 	for name, value := range m.GetUserProperties() {
 		bytes += len(name) + len(value)
 		if reserved(name) || name == "" || strings.ContainsFunc(name+value, unicode.IsControl) {
-			return reject(v2.Code_ILLEGAL_MESSAGE_PROPERTY_KEY, "property %q has a reserved name, or control characters", name)
+			return reject(v2.Code_ILLEGAL_MESSAGE_PROPERTY_KEY,
+				"property %q has a reserved name, or control characters", name)
 		}
 	}
 	isBad := func(s string) bool { return strings.TrimSpace(s) == "" || strings.ContainsFunc(s, unicode.IsControl) }
@@ -96,9 +98,12 @@ func checkMessage(m *v2.Message) error {
 	case p.Tag != nil && (isBad(p.GetTag()) || strings.Contains(p.GetTag(), "|")):
 		return reject(v2.Code_ILLEGAL_MESSAGE_TAG, "tag %q is blank, or has a | or control characters", p.GetTag())
 	case p.MessageGroup != nil && (isBad(p.GetMessageGroup()) || len(p.GetMessageGroup()) >= maxGroupBytes):
-		return reject(v2.Code_ILLEGAL_MESSAGE_GROUP, "message group %q is blank, has control characters, or has %d bytes or more", p.GetMessageGroup(), maxGroupBytes)
+		return reject(v2.Code_ILLEGAL_MESSAGE_GROUP,
+			"message group %q is blank, has control characters, or has %d bytes or more", p.GetMessageGroup(),
+			maxGroupBytes)
 	case len(m.GetUserProperties()) > maxUserProperties || bytes > maxPropertyBytes:
-		return reject(v2.Code_MESSAGE_PROPERTIES_TOO_LARGE, "the message has %d properties, of %d bytes with its tag and keys; the limits are %d and %d",
+		return reject(v2.Code_MESSAGE_PROPERTIES_TOO_LARGE,
+			"the message has %d properties, of %d bytes with its tag and keys; the limits are %d and %d",
 			len(m.GetUserProperties()), bytes, maxUserProperties, maxPropertyBytes)
 	}
 	for _, key := range p.GetKeys() {
@@ -133,8 +138,10 @@ func (c *client) send(ctx context.Context, m *v2.Message) func() *v2.SendResultE
 	}
 	request := remoting.NewRequest(remoting.SendMessageV2)
 	request.Fields = make(remoting.Fields, 0, 10)
-	request.Field("a", topic).Field("b", topic).Field("c", templateTopic).Field("d", "0").Field("e", strconv.Itoa(queue)).
-		Field("f", strconv.Itoa(int(flag))).IntField("g", born.UnixMilli()).Field("i", propertiesOf(m, topic)).Field("n", broker)
+	request.Field("a", topic).Field("b", topic).Field("c", templateTopic).Field("d", "0").
+		Field("e", strconv.Itoa(queue)).
+		Field("f", strconv.Itoa(int(flag))).IntField("g", born.UnixMilli()).Field("i", propertiesOf(m, topic)).
+		Field("n", broker)
 	request.Body = body
 	started := c.start(request)
 	return func() *v2.SendResultEntry {
@@ -144,7 +151,8 @@ func (c *client) send(ctx context.Context, m *v2.Message) func() *v2.SendResultE
 		}
 		fields := response.Reader()
 		entry := &v2.SendResultEntry{
-			Status: statusOf(nil), MessageId: p.GetMessageId(), Offset: fields.Int64("queueOffset"), RecallHandle: fields.OptionalString("recallHandle"),
+			Status: statusOf(nil), MessageId: p.GetMessageId(), Offset: fields.Int64("queueOffset"),
+			RecallHandle: fields.OptionalString("recallHandle"),
 		}
 		if flag != 0 {
 			entry.TransactionId, err = transactionOf(fields.String("msgId"), entry.Offset, broker)
@@ -218,7 +226,8 @@ func (s *service) RecallMessage(ctx context.Context, r *v2.RecallMessageRequest)
 	if err != nil {
 		return &v2.RecallMessageResponse{Status: statusOf(err)}, nil
 	}
-	request := remoting.NewRequest(remoting.RecallMessage).Field("topic", nameOf(r.GetTopic())).Field("recallHandle", r.GetRecallHandle())
+	request := remoting.NewRequest(remoting.RecallMessage).Field("topic", nameOf(r.GetTopic())).
+		Field("recallHandle", r.GetRecallHandle())
 	response, err := c.do(ctx, request)
 	if err != nil {
 		return &v2.RecallMessageResponse{Status: statusOf(err)}, nil

@@ -76,14 +76,19 @@ type Server struct {
 func NewServer(front *rocketcompat.Front, o Options) *Server {
 	o = o.withDefaults()
 	s := &Server{
-		front: front, opts: o, log: o.Logger, counts: newCounters(o.Metrics), accepted: make(chan *connection), closed: make(chan struct{}),
+		front: front, opts: o, log: o.Logger, counts: newCounters(o.Metrics), accepted: make(chan *connection),
+		closed: make(chan struct{}),
 	}
 	s.grpc = grpc.NewServer(
 		grpc.Creds(accepted{}), grpc.MaxRecvMsgSize(o.MaxRequestBytes), grpc.MaxConcurrentStreams(uint32(o.MaxCalls)),
 		grpc.NumStreamWorkers(callWorkers),
 		grpc.ConnectionTimeout(handshakeTime), grpc.UnaryInterceptor(s.unary), grpc.StreamInterceptor(s.stream),
-		grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionIdle: o.IdleTimeout, Time: pingAfter, Timeout: pingWait}),
-		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minPingInterval, PermitWithoutStream: true}),
+		grpc.KeepaliveParams(keepalive.ServerParameters{
+			MaxConnectionIdle: o.IdleTimeout, Time: pingAfter, Timeout: pingWait,
+		}),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{
+			MinTime: minPingInterval, PermitWithoutStream: true,
+		}),
 	)
 	s.grpc.RegisterService(messagingService(), &service{server: s})
 	s.running.Go(func() { _ = s.grpc.Serve((*handoffListener)(s)) }) // returns on Close
@@ -147,7 +152,9 @@ func (l *handoffListener) Close() error {
 func (l *handoffListener) Addr() net.Addr { return &net.TCPAddr{} }
 
 // unary counts calls and converts a panic into an error, so that it does not affect other calls.
-func (s *Server) unary(ctx context.Context, r any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (response any, err error) {
+func (s *Server) unary(
+	ctx context.Context, r any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler,
+) (response any, err error) {
 	end, err := s.begin(ctx, info.FullMethod)
 	if err != nil {
 		return nil, err
@@ -157,7 +164,9 @@ func (s *Server) unary(ctx context.Context, r any, info *grpc.UnaryServerInfo, n
 	return next(ctx, r)
 }
 
-func (s *Server) stream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) (err error) {
+func (s *Server) stream(
+	srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler,
+) (err error) {
 	end, err := s.begin(stream.Context(), info.FullMethod)
 	if err != nil {
 		return err

@@ -33,13 +33,16 @@ func (c *client) negotiate(ctx context.Context, reported *v2.Settings) (*v2.Sett
 	switch is := settings.GetPubSub().(type) {
 	case *v2.Settings_Publishing:
 		for _, topic := range is.Publishing.GetTopics() {
-			beat.Producers = append(beat.Producers, remoting.ProducerData{Group: nameOf(topic)}) // this group receives the topic's transaction checks
+			// this group receives the topic's transaction checks
+			beat.Producers = append(beat.Producers, remoting.ProducerData{Group: nameOf(topic)})
 		}
 		is.Publishing.MaxBodySize = c.server.front.Options().Topics.MaxMessageBytes
 		is.Publishing.ValidateMessageType = true
-		settings.BackoffPolicy = &v2.RetryPolicy{MaxAttempts: sendAttempts, Strategy: &v2.RetryPolicy_ExponentialBackoff{ExponentialBackoff: &v2.ExponentialBackoff{
-			Initial: durationpb.New(firstSendWait), Max: durationpb.New(longestSendWait), Multiplier: sendWaitMultiply,
-		}}}
+		settings.BackoffPolicy = &v2.RetryPolicy{MaxAttempts: sendAttempts,
+			Strategy: &v2.RetryPolicy_ExponentialBackoff{ExponentialBackoff: &v2.ExponentialBackoff{
+				Initial: durationpb.New(firstSendWait), Max: durationpb.New(longestSendWait),
+				Multiplier: sendWaitMultiply,
+			}}}
 	case *v2.Settings_Subscription:
 		group := nameOf(is.Subscription.GetGroup())
 		beat.Consumers = []remoting.ConsumerData{consumerOf(group, settings.GetClientType(), is.Subscription)}
@@ -63,13 +66,16 @@ func (c *client) negotiate(ctx context.Context, reported *v2.Settings) (*v2.Sett
 }
 
 func consumerOf(group string, kind v2.ClientType, s *v2.Subscription) remoting.ConsumerData {
-	data := remoting.ConsumerData{Group: group, Type: remoting.ConsumePassively, Model: remoting.Clustering, From: remoting.ConsumeFromLast}
+	data := remoting.ConsumerData{
+		Group: group, Type: remoting.ConsumePassively, Model: remoting.Clustering, From: remoting.ConsumeFromLast,
+	}
 	if kind == v2.ClientType_SIMPLE_CONSUMER {
 		data.Type = remoting.ConsumeActively
 	}
 	for _, wanted := range s.GetSubscriptions() {
 		kind, expression := filterOf(wanted.GetExpression())
-		data.Subscriptions = append(data.Subscriptions, remoting.SubscriptionData{Topic: nameOf(wanted.GetTopic()), Expression: expression, ExpressionType: kind})
+		data.Subscriptions = append(data.Subscriptions,
+			remoting.SubscriptionData{Topic: nameOf(wanted.GetTopic()), Expression: expression, ExpressionType: kind})
 	}
 	return data
 }
@@ -131,7 +137,9 @@ func (s *service) Heartbeat(ctx context.Context, _ *v2.HeartbeatRequest) (*v2.He
 }
 
 // NotifyClientTermination unregisters a client that is shutting down.
-func (s *service) NotifyClientTermination(ctx context.Context, _ *v2.NotifyClientTerminationRequest) (*v2.NotifyClientTerminationResponse, error) {
+func (s *service) NotifyClientTermination(
+	ctx context.Context, _ *v2.NotifyClientTerminationRequest,
+) (*v2.NotifyClientTerminationResponse, error) {
 	c, err := s.server.client(ctx)
 	if err == nil {
 		c.forget(c)

@@ -16,7 +16,8 @@ func FuzzSignature(f *testing.F) {
 		f.Add(before + given)
 	}
 	f.Fuzz(func(t *testing.T, header string) {
-		if s := parseSignature(header); s.verify(time, secret) != strings.EqualFold(s.hex, right) || s.verify(time, "pen") {
+		if s := parseSignature(header); s.verify(time, secret) != strings.EqualFold(s.hex, right) ||
+			s.verify(time, "pen") {
 			t.Errorf("%+v is judged wrongly", s)
 		}
 	})

@@ -36,7 +36,8 @@ func parseTransaction(id string) (t transaction, err error) {
 		}
 	}
 	if len(fields) != 4 || err != nil {
-		return t, reject(v2.Code_INVALID_TRANSACTION_ID, "invalid transaction id %q: use the id returned by the send of a transactional message", id)
+		return t, reject(v2.Code_INVALID_TRANSACTION_ID,
+			"invalid transaction id %q: use the id returned by the send of a transactional message", id)
 	}
 	return t, nil
 }
@@ -69,9 +70,12 @@ func (c *client) endTransaction(ctx context.Context, r *v2.EndTransactionRequest
 	case v2.TransactionResolution_ROLLBACK:
 		decision = remoting.SysTransactionRollback
 	}
-	end := remoting.NewRequest(remoting.EndTransaction).Field("producerGroup", nameOf(r.GetTopic())).Field("topic", nameOf(r.GetTopic())).
-		IntField("tranStateTableOffset", t.number).IntField("commitLogOffset", t.position).IntField("commitOrRollback", int64(decision)).
-		BoolField("fromTransactionCheck", t.fromCheck).Field("msgId", r.GetMessageId()).Field("transactionId", r.GetMessageId()).Field("bname", t.broker)
+	end := remoting.NewRequest(remoting.EndTransaction).Field("producerGroup", nameOf(r.GetTopic())).
+		Field("topic", nameOf(r.GetTopic())).
+		IntField("tranStateTableOffset", t.number).IntField("commitLogOffset", t.position).
+		IntField("commitOrRollback", int64(decision)).
+		BoolField("fromTransactionCheck", t.fromCheck).Field("msgId", r.GetMessageId()).
+		Field("transactionId", r.GetMessageId()).Field("bname", t.broker)
 	_, err = c.do(ctx, end)
 	return err
 }
@@ -79,7 +83,10 @@ func (c *client) endTransaction(ctx context.Context, r *v2.EndTransactionRequest
 // checkCommand converts the front's transaction check to a Telemetry command.
 func (s *Server) checkCommand(check *remoting.Command) (*v2.TelemetryCommand, error) {
 	fields := check.Reader()
-	t := transaction{number: fields.Int64("tranStateTableOffset"), position: fields.Int64("commitLogOffset"), fromCheck: true, broker: fields.OptionalString("bname")}
+	t := transaction{
+		number: fields.Int64("tranStateTableOffset"), position: fields.Int64("commitLogOffset"), fromCheck: true,
+		broker: fields.OptionalString("bname"),
+	}
 	if err := fields.Err(); err != nil {
 		return nil, err
 	}
@@ -89,6 +96,8 @@ func (s *Server) checkCommand(check *remoting.Command) (*v2.TelemetryCommand, er
 	}
 	out := s.messageOf(&m, resourceOf(m.Topic))
 	return &v2.TelemetryCommand{Status: statusOf(nil), Command: &v2.TelemetryCommand_RecoverOrphanedTransactionCommand{
-		RecoverOrphanedTransactionCommand: &v2.RecoverOrphanedTransactionCommand{Message: out, TransactionId: t.String()},
+		RecoverOrphanedTransactionCommand: &v2.RecoverOrphanedTransactionCommand{
+			Message: out, TransactionId: t.String(),
+		},
 	}}, nil
 }

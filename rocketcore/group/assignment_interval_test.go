@@ -29,7 +29,8 @@ func newHeartbeatHarness(t *testing.T) *heartbeatHarness {
 func (i *heartbeatHarness) beat(member string, epoch int32, topics []string, owns ...int32) string {
 	i.t.Helper()
 	h := &ConsumerHeartbeat{
-		Group: "g", Member: member, Epoch: epoch, Rebalance: -1, Topics: topics, Subscribes: topics != nil, Owned: Owned{Known: epoch == 0 || owns != nil},
+		Group: "g", Member: member, Epoch: epoch, Rebalance: -1, Topics: topics, Subscribes: topics != nil,
+		Owned:   Owned{Known: epoch == 0 || owns != nil},
 		Session: 45 * time.Second, Interval: 5 * time.Second, AssignmentInterval: time.Second, Metadata: i.topics,
 	}
 	for _, n := range owns {
@@ -82,7 +83,8 @@ func TestAssignmentInterval(t *testing.T) {
 	} {
 		i.now = i.now.Add(step.after)
 		if got := i.beat(step.member, step.epoch, step.topics, step.owns...); got != step.want {
-			t.Fatalf("step %d, %s at %d: %q, want %q\n%s", n, step.member, step.epoch, got, step.want, describeGroup(i.m))
+			t.Fatalf("step %d, %s at %d: %q, want %q\n%s", n, step.member, step.epoch, got, step.want,
+				describeGroup(i.m))
 		}
 	}
 }
@@ -95,11 +97,14 @@ func TestClassicMembersAwaitAssignments(t *testing.T) {
 	m.Version, m.Topics = 1, []string{"orders"}
 	i.now = i.now.Add(300 * time.Millisecond)
 	joined := i.m.Join(i.now, 1, &Join{
-		Group: "g", ClientID: "c", NewID: "k", SessionTimeout: 10 * time.Second, RebalanceTimeout: 20 * time.Second, ProtocolType: ConsumerType,
-		Protocols: []Protocol{{"range", m.AppendTo(nil)}}, Metadata: i.topics,
+		Group: "g", ClientID: "c", NewID: "k", SessionTimeout: 10 * time.Second, RebalanceTimeout: 20 * time.Second,
+		ProtocolType: ConsumerType,
+		Protocols:    []Protocol{{"range", m.AppendTo(nil)}}, Metadata: i.topics,
 	}).Replies[0].Body.(Joined)
-	synced := i.m.Sync(i.now, 1, &Sync{Group: "g", Member: joined.Member, Generation: joined.Generation, Metadata: i.topics}).Replies[0].Body.(Synced)
-	if joined.Err != nil || joined.Generation != 1 || synced.Err != nil || len(readAssignment(synced.Assignment, i.topics)) != 0 {
+	synced := i.m.Sync(i.now, 1, &Sync{Group: "g", Member: joined.Member, Generation: joined.Generation,
+		Metadata: i.topics}).Replies[0].Body.(Synced)
+	if joined.Err != nil || joined.Generation != 1 || synced.Err != nil ||
+		len(readAssignment(synced.Assignment, i.topics)) != 0 {
 		t.Fatalf("%+v, %+v", joined, synced)
 	}
 	beat := &Heartbeat{Group: "g", Member: joined.Member, Generation: joined.Generation}

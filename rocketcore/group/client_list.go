@@ -34,9 +34,10 @@ type Client struct {
 
 // Consumes is a client's membership in a consumer group.
 type Consumes struct {
-	Group   string   `json:"group"`
-	Topics  []string `json:"topics,omitempty"`  // topics whose queues it shares with the other members
-	FromEnd bool     `json:"fromEnd,omitempty"` // without a committed offset it starts at the end, unless the queue still has its first message
+	Group  string   `json:"group"`
+	Topics []string `json:"topics,omitempty"` // topics whose queues it shares with the other members
+	// without a committed offset it starts at the end, unless the queue still has its first message
+	FromEnd bool `json:"fromEnd,omitempty"`
 }
 
 // Cursor is a follower's position in a ClientList.
@@ -152,7 +153,9 @@ func (l *ClientList) After(p Cursor) (Changes, bool) {
 	if out.Whole {
 		p.Change = 0
 	}
-	first, _ := slices.BinarySearchFunc(l.changes, p.Change+1, func(c change, number uint64) int { return cmp.Compare(c.number, number) })
+	first, _ := slices.BinarySearchFunc(l.changes, p.Change+1, func(c change, number uint64) int {
+		return cmp.Compare(c.number, number)
+	})
 	size := 0
 	for _, c := range l.changes[first:] {
 		if l.void(c) {
@@ -189,7 +192,8 @@ func (l *ClientList) Consumers(group string) []Consumer {
 		members = append(members, c)
 	}
 	slices.SortFunc(members, func(a, b *Client) int {
-		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Listener, b.Listener), cmp.Compare(a.Session, b.Session))
+		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Listener, b.Listener),
+			cmp.Compare(a.Session, b.Session))
 	})
 	var out []Consumer
 	var first *Client // first connection with the current id
@@ -263,6 +267,8 @@ func (f *Follower) forget(which func(named bool) bool) (gone []Client) {
 			gone = append(gone, Client{ClientKey: key})
 		}
 	}
-	slices.SortFunc(gone, func(a, b Client) int { return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Session, b.Session)) })
+	slices.SortFunc(gone, func(a, b Client) int {
+		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Session, b.Session))
+	})
 	return gone
 }

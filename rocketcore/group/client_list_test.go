@@ -22,7 +22,8 @@ import (
 //	begin LIST ID                                                     an empty list, as on a restarted node
 func TestClientScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/clients", func(t *testing.T, path string) {
-		datadriven.RunTest(t, path, (&clientScript{lists: map[string]*ClientList{}, followers: map[string]*Follower{}}).run)
+		datadriven.RunTest(t, path,
+			(&clientScript{lists: map[string]*ClientList{}, followers: map[string]*Follower{}}).run)
 	})
 }
 
@@ -119,7 +120,10 @@ func TestFollowersAgree(t *testing.T) {
 			*Follower
 			known map[ClientKey]string
 		}
-		readers := []reader{{NewFollower(), map[ClientKey]string{}}, {NewFollower(), map[ClientKey]string{}}, {NewFollower(), map[ClientKey]string{}}}
+		readers := []reader{
+			{NewFollower(), map[ClientKey]string{}}, {NewFollower(), map[ClientKey]string{}},
+			{NewFollower(), map[ClientKey]string{}},
+		}
 		read := func(r reader) {
 			for {
 				changes, news := l.After(r.cursor)
@@ -158,7 +162,8 @@ func TestFollowersAgree(t *testing.T) {
 			}
 		}
 		if len(l.changes) > 64+2*len(l.clients) || len(l.clients) > 2*len(here)+maxGone+1 {
-			t.Errorf("seed %d: %d changes and %d clients are kept for %d", seed, len(l.changes), len(l.clients), len(here))
+			t.Errorf("seed %d: %d changes and %d clients are kept for %d", seed, len(l.changes), len(l.clients),
+				len(here))
 		}
 	}
 }

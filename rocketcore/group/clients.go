@@ -91,7 +91,9 @@ const followPause = 200 * time.Millisecond
 
 // Follow tracks a list until ctx is done. next polls for the changes after a cursor and may return none; take receives
 // the changed clients.
-func (f *Follower) Follow(ctx context.Context, next func(context.Context, Cursor) (Changes, error), take func([]Client)) {
+func (f *Follower) Follow(
+	ctx context.Context, next func(context.Context, Cursor) (Changes, error), take func([]Client),
+) {
 	for ctx.Err() == nil {
 		changes, err := next(ctx, f.cursor)
 		switch {

@@ -26,7 +26,8 @@ func (c *consumerGroup) join(call Call, j *Join) {
 		return
 	}
 	subscribes := c.updateClassic(mem, j, s)
-	if c.downgrade("member " + mem.id + " rejoined" + reasonSuffix(j.Reason)) { // it replaced the last consumer protocol member
+	if c.downgrade("member " + mem.id + " rejoined" + reasonSuffix(j.Reason)) {
+		// it replaced the last consumer protocol member
 		c.g.update(c.g.byID[mem.id], call, j)
 		c.g.completeIfJoined()
 		return
@@ -36,7 +37,9 @@ func (c *consumerGroup) join(call Call, j *Join) {
 	c.renew(mem, 0)
 	c.g.m.timers.set(&mem.late, c.g.m.now.Add(mem.rebalance)) // deadline for its SyncGroup
 	c.store()
-	c.g.reply(call, Joined{Member: mem.id, Generation: mem.epoch, ProtocolType: ConsumerType, Protocol: mem.classic.protocols[0].Name})
+	c.g.reply(call, Joined{
+		Member: mem.id, Generation: mem.epoch, ProtocolType: ConsumerType, Protocol: mem.classic.protocols[0].Name,
+	})
 }
 
 // joiner finds or admits the joining member. It returns nil without an error if the member must rejoin with its
@@ -53,7 +56,8 @@ func (c *consumerGroup) joiner(j *Join, id string) (*consumerMember, *embeddedSu
 	if j.Instance != "" {
 		mem = c.static[j.Instance]
 	}
-	size := memberCost + len(id) + len(j.Instance) + len(j.ClientID) + len(j.ClientHost) + protocolBytes(j.Protocols) + s.size()
+	size := memberCost + len(id) + len(j.Instance) + len(j.ClientID) + len(j.ClientHost) + protocolBytes(j.Protocols) +
+		s.size()
 	switch {
 	case j.Instance == "" && j.Member == "" && j.KnowsRequired:
 		return nil, nil, nil
@@ -77,7 +81,8 @@ func (c *consumerGroup) joiner(j *Join, id string) (*consumerMember, *embeddedSu
 func (c *consumerGroup) supports(j *Join) bool {
 	return j.ProtocolType == ConsumerType && slices.ContainsFunc(j.Protocols, func(p Protocol) bool {
 		return !slices.ContainsFunc(c.members, func(mem *consumerMember) bool {
-			return mem.classic != nil && mem.id != j.Member && !slices.ContainsFunc(mem.classic.protocols, func(o Protocol) bool { return o.Name == p.Name })
+			return mem.classic != nil && mem.id != j.Member &&
+				!slices.ContainsFunc(mem.classic.protocols, func(o Protocol) bool { return o.Name == p.Name })
 		})
 	})
 }
@@ -139,7 +144,10 @@ func (c *consumerGroup) sync(call Call, s *Sync) error {
 	}
 	c.g.m.timers.stop(&mem.late)
 	c.renew(mem, 0)
-	c.g.reply(call, Synced{ProtocolType: ConsumerType, Protocol: mem.classic.protocols[0].Name, Assignment: appendAssignment(mem, s.Metadata)})
+	c.g.reply(call, Synced{
+		ProtocolType: ConsumerType, Protocol: mem.classic.protocols[0].Name,
+		Assignment: appendAssignment(mem, s.Metadata),
+	})
 	return nil
 }
 

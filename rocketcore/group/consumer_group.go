@@ -89,7 +89,10 @@ const (
 const leftForNow = -2
 
 func newConsumerGroup(g *group) *consumerGroup {
-	return &consumerGroup{g: g, byID: map[string]*consumerMember{}, static: map[string]*consumerMember{}, held: map[message.Queue]*consumerMember{}}
+	return &consumerGroup{
+		g: g, byID: map[string]*consumerMember{}, static: map[string]*consumerMember{},
+		held: map[message.Queue]*consumerMember{},
+	}
 }
 
 // state returns the group's state.
@@ -101,7 +104,9 @@ func (c *consumerGroup) state() State {
 		return Stable
 	case c.epoch > c.assigned:
 		return Assigning
-	case slices.ContainsFunc(c.members, func(mem *consumerMember) bool { return mem.phase != reconciled || mem.epoch != c.assigned }):
+	case slices.ContainsFunc(c.members, func(mem *consumerMember) bool {
+		return mem.phase != reconciled || mem.epoch != c.assigned
+	}):
 		return Reconciling
 	}
 	return Stable
@@ -248,7 +253,8 @@ func (c *consumerGroup) preferred() string {
 // size is a member's contribution to the group's size limit. Partitions are not counted: the cluster limits their
 // number, and each has one owner.
 func (mem *consumerMember) size() int {
-	n := memberCost + len(mem.id) + len(mem.instance) + len(mem.rack) + len(mem.clientID) + len(mem.clientHost) + len(mem.regex) + len(mem.assignor)
+	n := memberCost + len(mem.id) + len(mem.instance) + len(mem.rack) + len(mem.clientID) + len(mem.clientHost) +
+		len(mem.regex) + len(mem.assignor)
 	for _, t := range mem.topics {
 		n += 16 + len(t)
 	}

@@ -108,7 +108,9 @@ func (m *Machine) serveHeartbeat(g *group, h *ConsumerHeartbeat, result *Heartbe
 	m.timers.set(&mem.session, m.now.Add(h.Session))
 	c.store()
 	result.Epoch, result.Interval = mem.epoch, c.interval(mem, h.Interval)
-	if result.Assigned = h.full() || !slices.EqualFunc(before, mem.has, func(a, b ownedPartition) bool { return a.Queue == b.Queue }); result.Assigned {
+	if result.Assigned = h.full() || !slices.EqualFunc(before, mem.has, func(a, b ownedPartition) bool {
+		return a.Queue == b.Queue
+	}); result.Assigned {
 		result.Queues = queuesHeld(mem.has)
 	}
 	return g, nil
@@ -198,7 +200,9 @@ func (mem *consumerMember) isAt(h *ConsumerHeartbeat) bool {
 		return true
 	}
 	return h.Epoch == mem.previous && h.Owned.Known && !slices.ContainsFunc(h.Owned.Queues, func(q message.Queue) bool {
-		_, has := slices.BinarySearchFunc(mem.has, q, func(h ownedPartition, q message.Queue) int { return h.Compare(q) })
+		_, has := slices.BinarySearchFunc(mem.has, q, func(h ownedPartition, q message.Queue) int {
+			return h.Compare(q)
+		})
 		return !has
 	})
 }
@@ -235,7 +239,10 @@ func (c *consumerGroup) replace(mem *consumerMember, id string) {
 
 // size returns the size that a new member would have.
 func (h *ConsumerHeartbeat) size() int {
-	mem := &consumerMember{id: h.Member, instance: h.Instance, rack: h.Rack, clientID: h.ClientID, clientHost: h.ClientHost, topics: h.Topics}
+	mem := &consumerMember{
+		id: h.Member, instance: h.Instance, rack: h.Rack, clientID: h.ClientID, clientHost: h.ClientHost,
+		topics: h.Topics,
+	}
 	if h.Regex != nil {
 		mem.regex = *h.Regex
 	}

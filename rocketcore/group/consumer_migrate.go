@@ -39,7 +39,8 @@ func (g *group) upgrade(h *ConsumerHeartbeat) error {
 			}
 		}
 		for i, mem := range c.members {
-			c.assumeOwned(mem, owned[i]) // it may not have received its assignment yet, and still consume its old partitions
+			// it may not have received its assignment yet, and still consume its old partitions
+			c.assumeOwned(mem, owned[i])
 		}
 		g.note("converted to the consumer protocol")
 	}
@@ -72,7 +73,8 @@ func (g *group) upgrade(h *ConsumerHeartbeat) error {
 func (g *group) canUpgrade(h *ConsumerHeartbeat) error {
 	switch allowed := g.m.opts.Migration; {
 	case allowed != MigrateBoth && allowed != MigrateUp:
-		return fmt.Errorf("%w: the group uses the classic protocol, and group.consumer.migration.policy is %s", ErrUnknownGroup, allowed)
+		return fmt.Errorf("%w: the group uses the classic protocol, and group.consumer.migration.policy is %s",
+			ErrUnknownGroup, allowed)
 	case g.protocolType != ConsumerType:
 		return fmt.Errorf("%w: the group has protocol type %s", ErrUnknownGroup, clip(g.protocolType))
 	case len(g.members) >= g.m.opts.MaxConsumers, g.bytes+h.size() > g.m.opts.MaxGroupBytes:
@@ -94,8 +96,9 @@ func (c *consumerGroup) adopt(from *member, topics Topics) (owned []message.Queu
 		return nil, fmt.Errorf("%w: cannot decode the subscription of member %s", ErrUnknownGroup, clip(from.id))
 	}
 	mem := &consumerMember{
-		id: from.id, instance: from.instance, rack: s.rack, clientID: from.clientID, clientHost: from.clientHost, rebalance: from.rebalance,
-		classic: &classicMember{from.session, from.protocols}, epoch: c.epoch, previous: c.epoch, dirty: true,
+		id: from.id, instance: from.instance, rack: s.rack, clientID: from.clientID, clientHost: from.clientHost,
+		rebalance: from.rebalance,
+		classic:   &classicMember{from.session, from.protocols}, epoch: c.epoch, previous: c.epoch, dirty: true,
 	}
 	mem.subscribe(s.topics)
 	switch {
@@ -137,8 +140,10 @@ func (c *consumerGroup) downgrade(reason string) bool {
 	c.close()
 	for _, mem := range members {
 		g.add(&member{
-			id: mem.id, instance: mem.instance, clientID: mem.clientID, clientHost: mem.clientHost, session: mem.classic.session,
-			rebalance: mem.rebalance, protocols: mem.classic.protocols, held: queuesHeld(slices.Concat(mem.has, mem.revoking)),
+			id: mem.id, instance: mem.instance, clientID: mem.clientID, clientHost: mem.clientHost,
+			session:   mem.classic.session,
+			rebalance: mem.rebalance, protocols: mem.classic.protocols,
+			held: queuesHeld(slices.Concat(mem.has, mem.revoking)),
 		})
 		g.renew(g.byID[mem.id])
 	}
@@ -164,7 +169,9 @@ func (c *consumerGroup) close() {
 // hasSince reports whether a member has owned a partition since epoch or earlier.
 func (mem *consumerMember) hasSince(q message.Queue, epoch int32) bool {
 	for _, held := range [][]ownedPartition{mem.has, mem.revoking} {
-		if i, has := slices.BinarySearchFunc(held, q, func(h ownedPartition, q message.Queue) int { return h.Compare(q) }); has {
+		if i, has := slices.BinarySearchFunc(held, q, func(h ownedPartition, q message.Queue) int {
+			return h.Compare(q)
+		}); has {
 			return held[i].since <= epoch
 		}
 	}

@@ -60,7 +60,10 @@ type world struct {
 }
 
 func newWorld(t *testing.T, seed int) *world {
-	w := &world{t: t, rng: rand.New(rand.NewPCG(uint64(seed), 848)), now: epoch, disk: newFakeStorage(), calls: map[Call]func(any, bool){}}
+	w := &world{
+		t: t, rng: rand.New(rand.NewPCG(uint64(seed), 848)), now: epoch, disk: newFakeStorage(),
+		calls: map[Call]func(any, bool){},
+	}
 	w.opts = Options{InitialRebalanceDelay: -1, MinSessionTimeout: time.Second}.WithDefaults()
 	w.m, w.keeps = New(w.opts), time.Duration(seed%3)*time.Second
 	w.topics = fixedTopics{version: 1, topics: []Topic{{"orders", message.TopicID{1}, 4}}}
@@ -122,7 +125,10 @@ func (w *world) event() {
 		w.restart()
 	case n == 9 && len(w.topics.topics) < 4:
 		id := byte(len(w.topics.topics) + 1)
-		w.topics = fixedTopics{w.topics.version + 1, append(slices.Clone(w.topics.topics), Topic{fmt.Sprint("t", id), message.TopicID{id}, 1 + w.rng.Int32N(5)})}
+		w.topics = fixedTopics{
+			w.topics.version + 1, append(slices.Clone(w.topics.topics),
+				Topic{fmt.Sprint("t", id), message.TopicID{id}, 1 + w.rng.Int32N(5)}),
+		}
 	case n == 10:
 		w.topics = fixedTopics{w.topics.version + 1, slices.Clone(w.topics.topics)}
 		w.topics.topics[w.rng.IntN(len(w.topics.topics))].Partitions++
@@ -186,7 +192,9 @@ func (w *world) restart() {
 		}
 	}
 	must(w.disk.Records(func(name string, record []byte) error { return w.m.Load(w.now, name, record) }))
-	must(w.disk.Members(func(name, member string, record []byte) error { return w.m.LoadMember(w.now, name, member, record) }))
+	must(w.disk.Members(func(name, member string, record []byte) error {
+		return w.m.LoadMember(w.now, name, member, record)
+	}))
 	waiting := w.calls
 	w.calls = map[Call]func(any, bool){}
 	for _, c := range slices.Sorted(maps.Keys(waiting)) {
@@ -208,7 +216,8 @@ func (w *world) check() {
 		}
 		for q := range c.has {
 			if o := readers[q]; o != nil {
-				w.t.Fatalf("round %d, %v: %v is read by %v and %v\n%s", w.round, w.now.Sub(epoch), q, o, c, describeGroup(w.m))
+				w.t.Fatalf("round %d, %v: %v is read by %v and %v\n%s", w.round, w.now.Sub(epoch), q, o, c,
+					describeGroup(w.m))
 			}
 			readers[q] = c
 		}
@@ -229,7 +238,8 @@ func (w *world) settle() {
 	}
 	want := 0
 	for _, t := range w.topics.topics {
-		if t.Name == "orders" || slices.ContainsFunc(w.all, func(c *actor) bool { return c.regex && c.kind == modern }) {
+		if t.Name == "orders" ||
+			slices.ContainsFunc(w.all, func(c *actor) bool { return c.regex && c.kind == modern }) {
 			want += int(t.Partitions)
 		}
 	}
@@ -240,10 +250,12 @@ func (w *world) settle() {
 
 func describeGroup(m *Machine) (out string) {
 	d, _ := m.Describe("g")
-	out = fmt.Sprintf("%v, consumer protocol %v, epoch %d, assigned %d\n", d.State, d.Consumer, d.Generation, d.Assigned)
+	out = fmt.Sprintf("%v, consumer protocol %v, epoch %d, assigned %d\n", d.State, d.Consumer, d.Generation,
+		d.Assigned)
 	for _, mem := range d.Members {
 		if mem.Subscriber != nil {
-			out += fmt.Sprintf("  %s %s epoch %d classic %v has %v target %v\n", mem.ID, mem.Instance, mem.Epoch, mem.Classic, mem.Has, mem.Target)
+			out += fmt.Sprintf("  %s %s epoch %d classic %v has %v target %v\n", mem.ID, mem.Instance, mem.Epoch,
+				mem.Classic, mem.Has, mem.Target)
 		}
 	}
 	return out
@@ -343,8 +355,10 @@ func (c *actor) react(err error) {
 
 func (c *actor) beatModern() {
 	h := &ConsumerHeartbeat{
-		Group: "g", Member: c.id, Instance: c.instance, Epoch: c.epoch, Rebalance: 20 * time.Second, Session: 45 * time.Second, Interval: 5 * time.Second,
-		AssignmentInterval: c.w.keeps, Topics: []string{"orders"}, Subscribes: true, Owned: c.owned(), Metadata: c.w.topics,
+		Group: "g", Member: c.id, Instance: c.instance, Epoch: c.epoch, Rebalance: 20 * time.Second,
+		Session: 45 * time.Second, Interval: 5 * time.Second,
+		AssignmentInterval: c.w.keeps, Topics: []string{"orders"}, Subscribes: true, Owned: c.owned(),
+		Metadata: c.w.topics,
 	}
 	if c.regex {
 		h.Regex = new(".*")
@@ -402,12 +416,15 @@ func (c *actor) join() {
 	m.Version, m.Topics = 1, []string{"orders"}
 	for _, q := range c.owned().Queues {
 		if name, ok := c.w.topics.Name(q.Topic); ok {
-			m.OwnedPartitions = append(m.OwnedPartitions, kmsg.ConsumerMemberMetadataOwnedPartition{Topic: name, Partitions: []int32{q.Number}})
+			m.OwnedPartitions = append(m.OwnedPartitions,
+				kmsg.ConsumerMemberMetadataOwnedPartition{Topic: name, Partitions: []int32{q.Number}})
 		}
 	}
 	j := &Join{
-		Group: "g", Member: c.id, Instance: c.instance, ClientID: "c", ClientHost: "/h", SessionTimeout: 10 * time.Second, RebalanceTimeout: 20 * time.Second,
-		ProtocolType: ConsumerType, Protocols: []Protocol{{"range", m.AppendTo(nil)}}, NewID: c.id, KnowsRequired: true, KnowsSkip: true, Metadata: c.w.topics,
+		Group: "g", Member: c.id, Instance: c.instance, ClientID: "c", ClientHost: "/h",
+		SessionTimeout: 10 * time.Second, RebalanceTimeout: 20 * time.Second,
+		ProtocolType: ConsumerType, Protocols: []Protocol{{"range", m.AppendTo(nil)}}, NewID: c.id, KnowsRequired: true,
+		KnowsSkip: true, Metadata: c.w.topics,
 	}
 	if c.epoch == 0 {
 		c.w.ids++

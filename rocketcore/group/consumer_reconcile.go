@@ -27,7 +27,9 @@ func (o *Owned) any(of []ownedPartition) bool {
 // reconcile advances a member one step toward its target, if possible (Kafka's CurrentAssignmentBuilder).
 func (c *consumerGroup) reconcile(mem *consumerMember, owned *Owned) {
 	if c.share {
-		if !slices.EqualFunc(mem.has, mem.target, func(h ownedPartition, q message.Queue) bool { return h.Queue == q }) {
+		if !slices.EqualFunc(mem.has, mem.target, func(h ownedPartition, q message.Queue) bool {
+			return h.Queue == q
+		}) {
 			mem.has, mem.dirty = held(mem.target, c.assigned), true
 		}
 		mem.enter(c.assigned, reconciled)

@@ -137,7 +137,8 @@ func (c *consumerGroup) protocolType() string {
 func (c *consumerGroup) decode(record []byte) error {
 	r := reader{fields.Reader{Rest: record}}
 	c.share, c.g.state = r.U8() == shareVersion, State(r.U8())
-	c.epoch, c.g.since, c.assigned, c.digest, c.assignor = int32(r.U32()), int64(r.U64()), int32(r.U32()), r.U64(), r.Text()
+	c.epoch, c.g.since, c.assigned, c.digest, c.assignor = int32(r.U32()), int64(r.U64()), int32(r.U32()), r.U64(),
+		r.Text()
 	if c.g.protocolType = c.protocolType(); !r.Done() || c.g.state != Empty && c.g.state != Stable {
 		return ErrMalformed
 	}

@@ -61,7 +61,8 @@ func (w *consumer) run(ctx context.Context, clean func() bool) {
 	if clean() {
 		_ = w.commit()
 		_ = w.retry(func() error {
-			l, _ := w.c.current().Leave(&Leave{Group: "g", Members: []LeavingMember{{Member: w.id}}}).Wait(context.Background(), nil)
+			l, _ := w.c.current().Leave(&Leave{Group: "g", Members: []LeavingMember{{Member: w.id}}}).
+				Wait(context.Background(), nil)
 			return l.Err
 		})
 	}
@@ -82,8 +83,10 @@ func (w *consumer) join() bool {
 	var joined Joined
 	err := w.retry(func() error {
 		j := &Join{
-			Group: "g", Member: w.id, ClientID: w.name, SessionTimeout: 6 * time.Second, RebalanceTimeout: 10 * time.Second,
-			ProtocolType: ConsumerType, Protocols: []Protocol{{"range", subscriptionOf("orders")}}, KnowsRequired: true,
+			Group: "g", Member: w.id, ClientID: w.name, SessionTimeout: 6 * time.Second,
+			RebalanceTimeout: 10 * time.Second,
+			ProtocolType:     ConsumerType, Protocols: []Protocol{{"range", subscriptionOf("orders")}},
+			KnowsRequired: true,
 		}
 		joined, _ = w.c.current().Join(j).Wait(context.Background(), nil)
 		if errors.Is(joined.Err, ErrMemberIDRequired) {
@@ -114,7 +117,8 @@ func (w *consumer) sync(joined Joined) bool {
 	}
 	var synced Synced
 	err := w.retry(func() error {
-		synced, _ = w.c.current().Sync(&Sync{Group: "g", Member: w.id, Generation: w.generation, Assignments: assignments}).
+		synced, _ = w.c.current().
+			Sync(&Sync{Group: "g", Member: w.id, Generation: w.generation, Assignments: assignments}).
 			Wait(context.Background(), nil)
 		return synced.Err
 	})
@@ -182,10 +186,12 @@ func (w *consumer) read() {
 func (w *consumer) commit() error {
 	var offsets []Progress
 	for p, at := range w.positions {
-		offsets = append(offsets, Progress{Queue: queue(p), Offset: message.Offset(at), LeaderEpoch: -1, Expires: ByGroup})
+		offsets = append(offsets,
+			Progress{Queue: queue(p), Offset: message.Offset(at), LeaderEpoch: -1, Expires: ByGroup})
 	}
 	return w.retry(func() error {
-		err, _ := w.c.current().Commit(&Commit{Group: "g", Member: w.id, Generation: w.generation}, offsets).Wait(context.Background(), nil)
+		err, _ := w.c.current().Commit(&Commit{Group: "g", Member: w.id, Generation: w.generation}, offsets).
+			Wait(context.Background(), nil)
 		return err
 	})
 }

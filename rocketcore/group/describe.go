@@ -93,7 +93,8 @@ func (m *Machine) Describe(name string) (Described, bool) {
 	}
 	for i, mem := range g.members {
 		d.Members[i] = DescribedMember{
-			ID: mem.id, Instance: mem.instance, ClientID: mem.clientID, ClientHost: mem.clientHost, Assignment: mem.assignment,
+			ID: mem.id, Instance: mem.instance, ClientID: mem.clientID, ClientHost: mem.clientHost,
+			Assignment: mem.assignment,
 		}
 		if g.state == Stable {
 			d.Members[i].Metadata, _ = mem.metadata(g.protocol)
@@ -110,9 +111,11 @@ func (c *consumerGroup) describe() Described {
 	for i, mem := range c.members {
 		has := queuesHeld(slices.Concat(mem.has, mem.revoking))
 		slices.SortFunc(has, message.Queue.Compare)
-		d.Members[i] = DescribedMember{ID: mem.id, Instance: mem.instance, ClientID: mem.clientID, ClientHost: mem.clientHost, Subscriber: &Subscriber{
-			Epoch: mem.epoch, Rack: mem.rack, Topics: mem.topics, Regex: mem.regex, Classic: mem.classic != nil, Has: has, Target: mem.target,
-		}}
+		d.Members[i] = DescribedMember{ID: mem.id, Instance: mem.instance, ClientID: mem.clientID,
+			ClientHost: mem.clientHost, Subscriber: &Subscriber{
+				Epoch: mem.epoch, Rack: mem.rack, Topics: mem.topics, Regex: mem.regex, Classic: mem.classic != nil,
+				Has: has, Target: mem.target,
+			}}
 	}
 	return d
 }

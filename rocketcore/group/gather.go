@@ -49,7 +49,10 @@ const nodeScanInterval = time.Second
 
 // gather follows the nodes' client lists until ctx is done.
 func gather(ctx context.Context, nodes Nodes, now func() time.Time, spawn func(func())) *clientCollector {
-	g := &clientCollector{Clients: NewClients(rand.Uint64()), nodes: nodes, now: now, ctx: ctx, spawn: spawn, sources: map[int32]*source{}}
+	g := &clientCollector{
+		Clients: NewClients(rand.Uint64()), nodes: nodes, now: now, ctx: ctx, spawn: spawn,
+		sources: map[int32]*source{},
+	}
 	g.scanNodes()
 	spawn(func() {
 		for range ticks.Every(ctx, nodeScanInterval) {
@@ -83,7 +86,9 @@ func (g *clientCollector) scanNodes() {
 func (g *clientCollector) follow(ctx context.Context, node int32, s *source) {
 	defer s.stop()
 	f := NewFollower()
-	f.Follow(ctx, func(ctx context.Context, p Cursor) (Changes, error) { return g.nodes.Clients(ctx, node, p) }, func(clients []Client) {
+	f.Follow(ctx, func(ctx context.Context, p Cursor) (Changes, error) {
+		return g.nodes.Clients(ctx, node, p)
+	}, func(clients []Client) {
 		g.Set(clients...)
 		g.markSynced(s, f.whole)
 	})

@@ -59,7 +59,10 @@ func (n *fakeNodes) Clients(ctx context.Context, node int32, after Cursor) (Chan
 }
 
 func (n *fakeNodes) join(node int32, id string) {
-	n.clients[node].Set(Client{ClientKey: ClientKey{node, 1}, ID: id, Consumes: []Consumes{{Group: "g"}}, Details: json.RawMessage(`"` + id + `"`)})
+	n.clients[node].Set(Client{
+		ClientKey: ClientKey{node, 1}, ID: id, Consumes: []Consumes{{Group: "g"}},
+		Details: json.RawMessage(`"` + id + `"`),
+	})
 }
 
 // listener is a node that follows a coordinator.
@@ -71,7 +74,9 @@ type listener struct {
 
 func follows(ctx context.Context, h func() *Host) *listener {
 	l := &listener{known: map[ClientKey]string{}}
-	go NewFollower().Follow(ctx, func(ctx context.Context, p Cursor) (Changes, error) { return h().Clients(ctx, p) }, func(clients []Client) {
+	go NewFollower().Follow(ctx, func(ctx context.Context, p Cursor) (Changes, error) {
+		return h().Clients(ctx, p)
+	}, func(clients []Client) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		for _, c := range clients {
@@ -124,7 +129,8 @@ func TestCoordinatorGathersClients(t *testing.T) {
 		nodes.join(2, "b")
 		time.Sleep(followPause)
 		l.want(t, "two have joined", "a b")
-		if consumers, err := host.Describe("g"); err != nil || fmt.Sprint(len(consumers.Consumers), consumers.State) != "2 Stable" {
+		if consumers, err := host.Describe("g"); err != nil ||
+			fmt.Sprint(len(consumers.Consumers), consumers.State) != "2 Stable" {
 			t.Errorf("%+v, %v", consumers, err)
 		}
 

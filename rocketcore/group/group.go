@@ -24,7 +24,9 @@ const (
 	Reconciling // consumer protocol: members are converging on their targets
 )
 
-var stateNames = [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Assigning", "Reconciling"}
+var stateNames = [...]string{
+	"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Assigning", "Reconciling",
+}
 
 // States yields all states.
 func States() iter.Seq[State] {

@@ -210,8 +210,10 @@ func (h *Host) load(ctx context.Context, term uint64, clients *clientCollector) 
 	if err := h.cfg.Storage.Barrier(ctx); err != nil {
 		return nil, err
 	}
-	l := &leadership{term: term, machine: New(h.options()), clients: clients, calls: map[Call]pendingCall{}, uncertain: map[string]int{},
-		pending: map[string]map[int64]*pendingOffsets{}, checks: map[int64][]*TransactionCheck{}, locks: NewLockTables()}
+	l := &leadership{term: term, machine: New(h.options()), clients: clients, calls: map[Call]pendingCall{},
+		uncertain: map[string]int{},
+		pending:   map[string]map[int64]*pendingOffsets{}, checks: map[int64][]*TransactionCheck{},
+		locks: NewLockTables()}
 	now := h.cfg.Now()
 	err := h.cfg.Storage.Records(func(name string, record []byte) error {
 		if err := l.machine.Load(now, name, record); err != nil {
@@ -223,7 +225,8 @@ func (h *Host) load(ctx context.Context, term uint64, clients *clientCollector) 
 		err = h.cfg.Storage.Pending(func(name string, producerID int64, record []byte) error {
 			p, err := decodePending(producerID, record)
 			if err != nil {
-				h.log.Error("cannot decode pending transactional offsets; discarding them", "group", clip(name), "producer", producerID, "err", err)
+				h.log.Error("cannot decode pending transactional offsets; discarding them", "group", clip(name),
+					"producer", producerID, "err", err)
 				return nil
 			}
 			l.setPending(name, p)
@@ -241,7 +244,8 @@ func (h *Host) load(ctx context.Context, term uint64, clients *clientCollector) 
 	if err == nil {
 		err = h.cfg.Storage.Locks(func(name string, record []byte) error {
 			if err := l.locks.Load(name, record); err != nil {
-				h.log.Error("cannot decode queue locks; another member may acquire a queue early", "group", clip(name), "err", err)
+				h.log.Error("cannot decode queue locks; another member may acquire a queue early", "group", clip(name),
+					"err", err)
 			}
 			return nil
 		})

@@ -21,7 +21,9 @@ var orders = message.TopicID{1}
 // openHost opens a host on a fake storage, with default sessions and delays.
 func openHost(t *testing.T, k *fakeStorage, o Options) *Host {
 	t.Helper()
-	h, err := Open(Config{Storage: k, Options: o, Topic: func(id message.TopicID) (string, bool) { return "orders", id == orders }})
+	h, err := Open(Config{Storage: k, Options: o, Topic: func(id message.TopicID) (string, bool) {
+		return "orders", id == orders
+	}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,7 +122,8 @@ func shares(members []JoinedMember) (out []Assignment) {
 
 func (w *worker) sync(ctx context.Context) bool {
 	id, generation, _ := w.get()
-	a := w.where().Sync(&Sync{Group: "g", Member: id, Instance: w.instance(), Generation: generation, Assignments: w.shares})
+	a := w.where().
+		Sync(&Sync{Group: "g", Member: id, Instance: w.instance(), Generation: generation, Assignments: w.shares})
 	s, ok := a.Wait(ctx, nil)
 	if !ok {
 		return false
@@ -304,8 +307,10 @@ func TestRepliesWaitForStorage(t *testing.T) {
 		release := k.hold()
 		var joined Joined
 		done := wait(func() {
-			joined, _ = h.Join(&Join{Group: "g", ClientID: "c", SessionTimeout: 10 * time.Second, RebalanceTimeout: time.Minute,
-				ProtocolType: ConsumerType, Protocols: []Protocol{{"range", subscriptionOf("orders")}}}).Wait(t.Context(), nil)
+			joined, _ = h.Join(&Join{Group: "g", ClientID: "c", SessionTimeout: 10 * time.Second,
+				RebalanceTimeout: time.Minute,
+				ProtocolType:     ConsumerType,
+				Protocols:        []Protocol{{"range", subscriptionOf("orders")}}}).Wait(t.Context(), nil)
 		})
 		pending(done)
 		release()
@@ -348,7 +353,8 @@ func TestStoreFails(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		before := c.mustShare("a", "b")
 		k.failNext(errDisk)
-		l, _ := h.Leave(&Leave{Group: "g", Members: []LeavingMember{{Member: c.all["a"].id}, {Member: c.all["b"].id}}}).Wait(t.Context(), nil)
+		l, _ := h.Leave(&Leave{Group: "g", Members: []LeavingMember{{Member: c.all["a"].id}, {Member: c.all["b"].id}}}).
+			Wait(t.Context(), nil)
 		if !errors.Is(l.Err, ErrUnavailable) || !errors.Is(l.Err, errDisk) {
 			t.Errorf("%+v", l)
 		}
@@ -385,7 +391,8 @@ func TestLeadershipMoves(t *testing.T) {
 		}
 		k.lead(0)
 		time.Sleep(2 * time.Second)
-		if err := one.Heartbeat(&Heartbeat{Group: "g", Member: id, Generation: gen}); !errors.Is(err, ErrNotCoordinator) {
+		if err := one.Heartbeat(&Heartbeat{Group: "g", Member: id, Generation: gen}); !errors.Is(err,
+			ErrNotCoordinator) {
 			t.Errorf("%v", err)
 		}
 		k.lead(3)

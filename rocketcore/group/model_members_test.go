@@ -53,7 +53,9 @@ func (g *model) copy() *model {
 	c := newModel(g.opts)
 	c.state, c.gen, c.kind, c.chosen, c.leader, c.exists = g.state, g.gen, g.kind, g.chosen, g.leader, true
 	for _, m := range g.members {
-		n := &modelMember{id: m.id, instance: m.instance, session: m.session, rebalance: m.rebalance, protocols: m.protocols}
+		n := &modelMember{
+			id: m.id, instance: m.instance, session: m.session, rebalance: m.rebalance, protocols: m.protocols,
+		}
 		if g.state == Stable {
 			n.assignment = m.assignment
 		}
@@ -202,7 +204,8 @@ func (g *model) letJoin(c Call, j *Join) {
 		}
 		return
 	}
-	fits := j.ProtocolType == g.kind && slices.ContainsFunc(j.Protocols, func(p Protocol) bool { return g.offeredByAll(p.Name) })
+	fits := j.ProtocolType == g.kind &&
+		slices.ContainsFunc(j.Protocols, func(p Protocol) bool { return g.offeredByAll(p.Name) })
 	if g.state == Empty {
 		fits = j.ProtocolType != "" && len(j.Protocols) > 0
 	}
@@ -240,7 +243,8 @@ func (g *model) newMember(c Call, j *Join, id string) {
 		g.late = true
 	}
 	g.members = append(g.members, &modelMember{
-		id: id, instance: j.Instance, session: j.SessionTimeout, rebalance: j.RebalanceTimeout, protocols: j.Protocols, join: c,
+		id: id, instance: j.Instance, session: j.SessionTimeout, rebalance: j.RebalanceTimeout, protocols: j.Protocols,
+		join:  c,
 		skips: j.KnowsSkip, fresh: true, ends: g.now.Add(g.opts.NewMemberJoinTimeout),
 	})
 	g.rebalance()
@@ -265,7 +269,8 @@ func (g *model) applyJoin(c Call, me *modelMember, j *Join) {
 	if me.join != 0 {
 		g.reply(me.join, "%v (%s)", ErrRebalanceInProgress, me.id)
 	}
-	me.protocols, me.session, me.rebalance, me.join, me.skips = j.Protocols, j.SessionTimeout, j.RebalanceTimeout, c, j.KnowsSkip
+	me.protocols, me.session, me.rebalance, me.join, me.skips = j.Protocols, j.SessionTimeout, j.RebalanceTimeout, c,
+		j.KnowsSkip
 }
 
 func (g *model) takeOver(c Call, j *Join, me *modelMember) {

@@ -192,7 +192,9 @@ func (g *model) Leave(c Call, l *Leave) {
 		me, err := g.member(leaving.Member, leaving.Instance)
 		if leaving.Member == "" {
 			err = ErrUnknownMember
-			if n := slices.IndexFunc(g.members, func(m *modelMember) bool { return leaving.Instance != "" && m.instance == leaving.Instance }); n >= 0 {
+			if n := slices.IndexFunc(g.members, func(m *modelMember) bool {
+				return leaving.Instance != "" && m.instance == leaving.Instance
+			}); n >= 0 {
 				me, err = g.members[n], nil
 			}
 		}

@@ -38,8 +38,9 @@ func TestModel(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(uint64(seed), 7))
 			h := &history{t: t, rng: rng, insts: map[string]string{}, open: map[Call]bool{}}
-			h.opts = Options{InitialRebalanceDelay: []time.Duration{-1, 2 * time.Second}[seed%2], NewMemberJoinTimeout: 20 * time.Second,
-				MaxMembers: 2 + rng.IntN(8)}.WithDefaults()
+			h.opts = Options{InitialRebalanceDelay: []time.Duration{-1, 2 * time.Second}[seed%2],
+				NewMemberJoinTimeout: 20 * time.Second,
+				MaxMembers:           2 + rng.IntN(8)}.WithDefaults()
 			h.m, h.model = New(h.opts), newModel(h.opts)
 			for i := range 1000 {
 				h.where = fmt.Sprintf("seed %d step %d", seed, i)
@@ -134,11 +135,14 @@ func (h *history) join() {
 	// Even and odd milliseconds keep deadlines from coinciding, even when a restart starts them all at once.
 	odd := time.Duration(h.ids%400) * 2 * time.Millisecond
 	j := Join{
-		Group: "g", ClientID: "c", NewID: fmt.Sprint(h.ids), SessionTimeout: time.Duration(6+h.rng.IntN(6))*time.Second + odd,
-		RebalanceTimeout: time.Duration(h.rng.IntN(12))*time.Second + odd + time.Millisecond, ProtocolType: ConsumerType,
-		KnowsRequired: h.rng.IntN(3) > 0, KnowsSkip: h.rng.IntN(2) == 0,
+		Group: "g", ClientID: "c", NewID: fmt.Sprint(h.ids),
+		SessionTimeout:   time.Duration(6+h.rng.IntN(6))*time.Second + odd,
+		RebalanceTimeout: time.Duration(h.rng.IntN(12))*time.Second + odd + time.Millisecond,
+		ProtocolType:     ConsumerType,
+		KnowsRequired:    h.rng.IntN(3) > 0, KnowsSkip: h.rng.IntN(2) == 0,
 		Protocols: [][]Protocol{
-			{{"range", []byte("r")}}, {{"range", []byte("r")}, {"sticky", []byte("s")}}, {{"sticky", []byte("s")}, {"range", []byte("r")}},
+			{{"range", []byte("r")}}, {{"range", []byte("r")}, {"sticky", []byte("s")}},
+			{{"sticky", []byte("s")}, {"range", []byte("r")}},
 			{{"range", fmt.Append(nil, h.rng.IntN(3))}, {"sticky", []byte("s")}}, {{"other", nil}}, {},
 		}[min(h.rng.IntN(20)/4+h.rng.IntN(12)/11, 5)],
 	}
@@ -236,7 +240,8 @@ func (h *history) effects(e Effects) {
 func (h *history) text(body any) string {
 	switch b := body.(type) {
 	case Joined:
-		if b.Member != "" && (b.Err == nil || errors.Is(b.Err, ErrMemberIDRequired)) && !slices.Contains(h.known, b.Member) {
+		if b.Member != "" && (b.Err == nil || errors.Is(b.Err, ErrMemberIDRequired)) &&
+			!slices.Contains(h.known, b.Member) {
 			h.known = append(h.known, b.Member)
 			if !strings.HasPrefix(b.Member, "c-") {
 				h.insts[b.Member] = b.Member[:1]
@@ -302,7 +307,8 @@ func (h *history) stateOfMachine() string {
 	if g == nil {
 		return "none"
 	}
-	text := fmt.Sprintf("%v %d %s %s led by %q, %d pending:", g.state, g.generation, g.protocolType, g.protocol, g.leader, len(g.pending))
+	text := fmt.Sprintf("%v %d %s %s led by %q, %d pending:", g.state, g.generation, g.protocolType, g.protocol,
+		g.leader, len(g.pending))
 	for _, m := range g.members {
 		text += fmt.Sprintf(" %s(%d %d %q %v)", m.id, m.join, m.sync, m.assignment, m.unsynced)
 	}
@@ -314,7 +320,8 @@ func (h *history) stateOfModel() string {
 	if !g.exists {
 		return "none"
 	}
-	text := fmt.Sprintf("%v %d %s %s led by %q, %d pending:", g.state, g.gen, g.kind, g.chosen, g.leader, len(g.pending))
+	text := fmt.Sprintf("%v %d %s %s led by %q, %d pending:", g.state, g.gen, g.kind, g.chosen, g.leader,
+		len(g.pending))
 	for _, m := range g.members {
 		text += fmt.Sprintf(" %s(%d %d %q %v)", m.id, m.join, m.sync, m.assignment, m.unsynced)
 	}

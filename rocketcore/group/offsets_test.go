@@ -73,7 +73,8 @@ func TestCommitFails(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 		mustCommit(t, h, "g", queue(0), 2)
-		if err, _ := h.Commit(&Commit{Group: "g", Generation: 3}, nil).Wait(t.Context(), nil); !errors.Is(err, ErrUnknownMember) {
+		if err, _ := h.Commit(&Commit{Group: "g", Generation: 3}, nil).
+			Wait(t.Context(), nil); !errors.Is(err, ErrUnknownMember) {
 			t.Errorf("a member of a group that has none: %v", err)
 		}
 		k.replace(7)
@@ -122,7 +123,8 @@ func TestRetention(t *testing.T) {
 		c.start("a", false)
 		time.Sleep(5 * time.Second)
 		id, generation, _ := c.all["a"].get()
-		if err, _ := h.Commit(&Commit{Group: "g", Member: id, Generation: generation}, []Progress{{Queue: queue(0), Expires: ByGroup}}).
+		if err, _ := h.Commit(&Commit{Group: "g", Member: id, Generation: generation},
+			[]Progress{{Queue: queue(0), Expires: ByGroup}}).
 			Wait(t.Context(), nil); err != nil {
 			t.Fatal(err)
 		}
@@ -176,7 +178,8 @@ func TestDeletions(t *testing.T) {
 			d, _ := h.DeleteOffsets(group, []OffsetDelete{{"orders", queues}}).Wait(t.Context(), nil)
 			return d
 		}
-		if d := deleteOf("simple", queue(1), queue(7)); d.Err != nil || d.Topics[0] != nil || len(k.GroupOffsets("simple")) != 1 {
+		if d := deleteOf("simple", queue(1), queue(7)); d.Err != nil || d.Topics[0] != nil ||
+			len(k.GroupOffsets("simple")) != 1 {
 			t.Errorf("%+v", d)
 		}
 		if d := deleteOf("g", queue(1)); d.Err != nil || !errors.Is(d.Topics[0], ErrSubscribed) {
@@ -186,7 +189,8 @@ func TestDeletions(t *testing.T) {
 			t.Errorf("%+v", d)
 		}
 		errs, _ := h.Delete([]string{"simple", "g", "nobody"}).Wait(t.Context(), nil)
-		if errs[0] != nil || !errors.Is(errs[1], ErrNonEmptyGroup) || !errors.Is(errs[2], ErrUnknownGroup) || k.HasOffsets("simple") {
+		if errs[0] != nil || !errors.Is(errs[1], ErrNonEmptyGroup) || !errors.Is(errs[2], ErrUnknownGroup) ||
+			k.HasOffsets("simple") {
 			t.Errorf("%v", errs)
 		}
 		if errs, _ := h.Delete([]string{"nobody"}).Wait(t.Context(), nil); !errors.Is(errs[0], ErrUnknownGroup) {

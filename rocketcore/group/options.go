@@ -64,7 +64,8 @@ type Options struct {
 
 // ShareOptions configures share groups (KIP-932). The fields correspond to those of consumer groups.
 type ShareOptions struct {
-	Session, Interval                                time.Duration // (group.share.session.timeout.ms, group.share.heartbeat.interval.ms) Defaults 45 s and 5 s
+	// (group.share.session.timeout.ms, group.share.heartbeat.interval.ms) Defaults 45 s and 5 s
+	Session, Interval                                time.Duration
 	MinSession, MaxSession, MinInterval, MaxInterval time.Duration // Defaults 45 s to 60 s, and 5 s to 15 s
 	MaxMembers                                       int           // (group.share.max.size) Default 200
 }
@@ -135,24 +136,30 @@ func (o Options) Validate() error {
 	check(o.MaxLocks > 0, "queue lock limit is %d, must be positive", o.MaxLocks)
 	check(o.NewMemberJoinTimeout > 0, "new member join timeout is %v, must be positive", o.NewMemberJoinTimeout)
 	ordered := func(kind, setting string, lower, value, upper time.Duration) {
-		check(0 <= lower && lower <= value && value <= upper, "group.%s.%s is %v, must be between group.%[1]s.min.%[2]s (%[4]v) and group.%[1]s.max.%[2]s (%[5]v)",
+		check(0 <= lower && lower <= value && value <= upper,
+			"group.%s.%s is %v, must be between group.%[1]s.min.%[2]s (%[4]v) and group.%[1]s.max.%[2]s (%[5]v)",
 			kind, setting, value, lower, upper)
 	}
 	ordered("consumer", "session.timeout.ms", o.MinConsumerSession, o.ConsumerSession, o.MaxConsumerSession)
 	ordered("consumer", "heartbeat.interval.ms", o.MinConsumerInterval, o.ConsumerInterval, o.MaxConsumerInterval)
-	ordered("consumer", "assignment.interval.ms", o.MinAssignmentInterval, o.AssignmentInterval, o.MaxAssignmentInterval)
-	check(o.ConsumerInterval < o.ConsumerSession, "group.consumer.heartbeat.interval.ms is %v, must be below group.consumer.session.timeout.ms, which is %v",
+	ordered("consumer", "assignment.interval.ms", o.MinAssignmentInterval, o.AssignmentInterval,
+		o.MaxAssignmentInterval)
+	check(o.ConsumerInterval < o.ConsumerSession,
+		"group.consumer.heartbeat.interval.ms is %v, must be below group.consumer.session.timeout.ms, which is %v",
 		o.ConsumerInterval, o.ConsumerSession)
 	check(o.MaxConsumers > 0, "group.consumer.max.size is %d, must be positive", o.MaxConsumers)
 	ordered("share", "session.timeout.ms", o.Share.MinSession, o.Share.Session, o.Share.MaxSession)
 	ordered("share", "heartbeat.interval.ms", o.Share.MinInterval, o.Share.Interval, o.Share.MaxInterval)
-	check(o.Share.Interval < o.Share.Session, "group.share.heartbeat.interval.ms is %v, must be below group.share.session.timeout.ms, which is %v",
+	check(o.Share.Interval < o.Share.Session,
+		"group.share.heartbeat.interval.ms is %v, must be below group.share.session.timeout.ms, which is %v",
 		o.Share.Interval, o.Share.Session)
 	check(o.Share.MaxMembers > 0, "group.share.max.size is %d, must be positive", o.Share.MaxMembers)
 	for _, name := range o.assignors() {
-		check(assignor.ByName[name] != nil, "group.consumer.assignors has unknown assignor %q; use uniform or range", name)
+		check(assignor.ByName[name] != nil, "group.consumer.assignors has unknown assignor %q; use uniform or range",
+			name)
 	}
-	check(slices.Contains(migrations, o.Migration), "group.consumer.migration.policy is %q, must be one of %v", o.Migration, migrations)
+	check(slices.Contains(migrations, o.Migration), "group.consumer.migration.policy is %q, must be one of %v",
+		o.Migration, migrations)
 	check(o.OffsetRetention > 0, "offsets.retention.minutes is %v, must be positive", o.OffsetRetention)
 	check(o.RetentionInterval > 0, "offsets.retention.check.interval.ms is %v, must be positive", o.RetentionInterval)
 	return errors.Join(errs...)

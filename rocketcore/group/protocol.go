@@ -19,7 +19,8 @@ func (g *group) supports(protocolType string, protocols []Protocol) bool {
 	if g.state == Empty {
 		return protocolType != "" && len(protocols) > 0
 	}
-	return protocolType == g.protocolType && slices.ContainsFunc(protocols, func(p Protocol) bool { return g.offeredByAll(p.Name) })
+	return protocolType == g.protocolType &&
+		slices.ContainsFunc(protocols, func(p Protocol) bool { return g.offeredByAll(p.Name) })
 }
 
 func (g *group) offeredByAll(name string) bool { return g.offered[name] == len(g.members) }

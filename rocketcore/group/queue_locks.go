@@ -172,7 +172,10 @@ func LocksKey(shard int32, group string) string { return LocksPrefix(shard) + gr
 func LocksPrefix(shard int32) string { return lockRecords + strconv.Itoa(int(shard)) + "/" }
 
 // EachLocks yields all queue lock records of a shard. states is the shard's States method.
-func EachLocks(states func(prefix string, yield func(key string, value []byte) error) error, yield func(group string, record []byte) error) error {
+func EachLocks(
+	states func(prefix string, yield func(key string, value []byte) error) error,
+	yield func(group string, record []byte) error,
+) error {
 	return states(lockRecords, func(key string, value []byte) error {
 		_, group, _ := strings.Cut(strings.TrimPrefix(key, lockRecords), "/")
 		return yield(group, value)

@@ -61,7 +61,8 @@ func TestQueueLocksInOrder(t *testing.T) {
 		for _, l := range kept {
 			clients = append(clients, l.Client)
 		}
-		if got := fmt.Sprint(clients); got != step.want || !errors.Is(err, step.err) || (stored != nil) != (err == nil) {
+		if got := fmt.Sprint(clients); got != step.want || !errors.Is(err, step.err) ||
+			(stored != nil) != (err == nil) {
 			t.Errorf("%s: %s, %v, stored as %+v; want %s, %v", step.name, got, err, stored, step.want, step.err)
 		}
 	}
@@ -89,7 +90,8 @@ func TestCoordinatorKeepsQueueLocks(t *testing.T) {
 		}
 		k.lead(3)
 		time.Sleep(time.Second)
-		if kept := request(lockQuery(1, 6, 1)); kept.Err != nil || fmt.Sprint(kept.Locks) != fmt.Sprint(locked("a", "b")) {
+		if kept := request(lockQuery(1, 6, 1)); kept.Err != nil ||
+			fmt.Sprint(kept.Locks) != fmt.Sprint(locked("a", "b")) {
 			t.Errorf("the next coordinator answers %+v", kept)
 		}
 		if held := h.leading.locks.of("g"); len(held) != 2 || held["b"][0].Number != 1 {

@@ -89,7 +89,8 @@ func (g *group) complete() {
 		g.remove(mem)
 	}
 	if len(g.members) > 0 && !g.electLeader() {
-		g.m.timers.set(&g.joinTimer, g.m.now.Add(max(g.rebalanceTimeout(), time.Second))) // the rebalance timeout may be zero
+		// the rebalance timeout may be zero
+		g.m.timers.set(&g.joinTimer, g.m.now.Add(max(g.rebalanceTimeout(), time.Second)))
 		return
 	}
 	g.nextGeneration()

@@ -123,14 +123,16 @@ func ReadRecord(record []byte) (Recorded, error) {
 		return Recorded{}, err
 	}
 	out := Recorded{
-		State: g.state, Since: g.since, Generation: g.generation, ProtocolType: g.protocolType, Protocol: g.protocol, Leader: g.leader,
+		State: g.state, Since: g.since, Generation: g.generation, ProtocolType: g.protocolType, Protocol: g.protocol,
+		Leader:  g.leader,
 		Members: make([]RecordedMember, len(g.members)), Consumer: g.consumer != nil,
 		Share: g.consumer != nil && g.consumer.share,
 	}
 	for i, mem := range g.members {
 		metadata, _ := mem.metadata(g.protocol)
 		out.Members[i] = RecordedMember{
-			ID: mem.id, Instance: mem.instance, ClientID: mem.clientID, ClientHost: mem.clientHost, Session: mem.session, Rebalance: mem.rebalance,
+			ID: mem.id, Instance: mem.instance, ClientID: mem.clientID, ClientHost: mem.clientHost,
+			Session: mem.session, Rebalance: mem.rebalance,
 			Metadata: metadata, Assignment: mem.assignment,
 		}
 	}

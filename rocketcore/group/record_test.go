@@ -12,7 +12,8 @@ import (
 func stableGroup(t testing.TB) (*Machine, []byte) {
 	m := New(Options{InitialRebalanceDelay: -1}.WithDefaults())
 	join := func(j Join) Effects {
-		j.Group, j.SessionTimeout, j.RebalanceTimeout, j.ProtocolType = "g", 10*time.Second, 60*time.Second, ConsumerType
+		j.Group, j.SessionTimeout, j.RebalanceTimeout, j.ProtocolType = "g", 10*time.Second, 60*time.Second,
+			ConsumerType
 		j.Protocols = []Protocol{{"range", subscriptionOf("orders+audit")}, {"sticky", []byte{0, 1, 2}}}
 		return m.Join(epoch, 1, &j)
 	}

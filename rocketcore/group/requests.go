@@ -78,7 +78,8 @@ func (h *Host) findMatching(b *ConsumerHeartbeat) {
 	if b.Regex != nil && len(*b.Regex) <= maxRegexBytes {
 		all = append(all, *b.Regex)
 	}
-	_ = h.with(func(l *leadership) { all = append(all, l.machine.regexes(b.Group, b.Metadata)...) }) // without a machine there is nothing to evaluate
+	// without a machine there is nothing to evaluate
+	_ = h.with(func(l *leadership) { all = append(all, l.machine.regexes(b.Group, b.Metadata)...) })
 	for _, regex := range all {
 		_, _ = b.Metadata.Matching(regex) // warms the cache; the machine reports errors
 	}
@@ -216,7 +217,9 @@ func (h *Host) CheckFetch(group, member string, epoch int32) error {
 func (h *Host) Delete(names []string) Future[[]error] {
 	a := newFuture[[]error]()
 	err := h.decide(func(l *leadership) Effects {
-		effects, errs := l.machine.Delete(h.cfg.Now(), names, func(name string) bool { return h.hasOffsets(l, name) || l.locks.has(name) })
+		effects, errs := l.machine.Delete(h.cfg.Now(), names, func(name string) bool {
+			return h.hasOffsets(l, name) || l.locks.has(name)
+		})
 		if len(effects.Writes) == 0 {
 			a.c <- errs
 			return effects

@@ -50,7 +50,10 @@ type script struct {
 var epoch = time.UnixMilli(1_700_000_000_000)
 
 func newScript() *script {
-	s := &script{now: epoch, ids: map[string]int{}, names: map[Call]string{}, stored: map[string][]byte{}, offsets: map[string][]Offset{}}
+	s := &script{
+		now: epoch, ids: map[string]int{}, names: map[Call]string{}, stored: map[string][]byte{},
+		offsets: map[string][]Offset{},
+	}
 	s.opts = Options{}.WithDefaults()
 	s.m = New(s.opts)
 	return s
@@ -67,12 +70,16 @@ func (s *script) run(t *testing.T, d *block) string {
 	case "sync":
 		s.effects(s.m.Sync(s.now, s.call(d), s.sync(d)))
 	case "heartbeat":
-		h := &Heartbeat{Group: arg(d, "group", "g"), Member: arg(d, "member", ""), Instance: arg(d, "instance", ""), Generation: s.gen(d)}
+		h := &Heartbeat{
+			Group: arg(d, "group", "g"), Member: arg(d, "member", ""), Instance: arg(d, "instance", ""),
+			Generation: s.gen(d),
+		}
 		s.printf("%s: %s", d.CmdArgs[0].Key, verdict(s.m.Heartbeat(s.now, h)))
 	case "leave":
 		s.effects(s.m.Leave(s.now, s.call(d), s.leave(d)))
 	case "commit":
-		c := &Commit{Group: arg(d, "group", "g"), Member: arg(d, "member", ""), Instance: arg(d, "instance", ""), Generation: s.gen(d),
+		c := &Commit{Group: arg(d, "group", "g"), Member: arg(d, "member", ""), Instance: arg(d, "instance", ""),
+			Generation:        s.gen(d),
 			KnowsUnknownGroup: s.number(d, "v", 9) >= 9}
 		c.HasOffsets = len(s.offsets[c.Group]) > 0
 		s.printf("%s: %s", d.CmdArgs[0].Key, verdict(s.m.Commit(s.now, c)))
@@ -170,9 +177,11 @@ func (s *script) options(d *block) {
 func (s *script) join(d *block) *Join {
 	version := s.number(d, "v", 9)
 	j := &Join{
-		Group: arg(d, "group", "g"), Member: arg(d, "member", ""), Instance: arg(d, "instance", ""), ClientID: arg(d, "client", "c"),
-		ClientHost: "/127.0.0.1", SessionTimeout: s.duration(d, "session", "10s"), RebalanceTimeout: s.duration(d, "rebalance", "60s"),
-		ProtocolType: arg(d, "type", ConsumerType), Reason: arg(d, "reason", ""),
+		Group: arg(d, "group", "g"), Member: arg(d, "member", ""), Instance: arg(d, "instance", ""),
+		ClientID:   arg(d, "client", "c"),
+		ClientHost: "/127.0.0.1", SessionTimeout: s.duration(d, "session", "10s"),
+		RebalanceTimeout: s.duration(d, "rebalance", "60s"),
+		ProtocolType:     arg(d, "type", ConsumerType), Reason: arg(d, "reason", ""),
 		KnowsRequired: version >= 4, KnowsSkip: version >= 9,
 	}
 	if j.Member == "" {
@@ -209,7 +218,10 @@ func subscriptionOf(topics string) []byte {
 }
 
 func (s *script) sync(d *block) *Sync {
-	out := &Sync{Group: arg(d, "group", "g"), Member: arg(d, "member", ""), Instance: arg(d, "instance", ""), Generation: s.gen(d)}
+	out := &Sync{
+		Group: arg(d, "group", "g"), Member: arg(d, "member", ""), Instance: arg(d, "instance", ""),
+		Generation: s.gen(d),
+	}
 	if v := values(d, "type"); v != nil {
 		out.ProtocolType = &v[0]
 	}
@@ -335,7 +347,8 @@ func joinedText(j Joined) string {
 		}
 		return fmt.Sprintf("%v (%s)", j.Err, j.Member)
 	}
-	text := fmt.Sprintf("%s in generation %d, %s %s, led by %s", j.Member, j.Generation, j.ProtocolType, j.Protocol, j.Leader)
+	text := fmt.Sprintf("%s in generation %d, %s %s, led by %s", j.Member, j.Generation, j.ProtocolType, j.Protocol,
+		j.Leader)
 	if len(j.Members) > 0 {
 		var ids []string
 		for _, m := range j.Members {
@@ -371,9 +384,11 @@ func (s *script) describe(name string) {
 		s.printf("%s: none, %v", name, d.State)
 		return
 	}
-	s.printf("%s: %v generation %d, type %q, protocol %q, led by %q", name, d.State, d.Generation, d.ProtocolType, d.Protocol, d.Leader)
+	s.printf("%s: %v generation %d, type %q, protocol %q, led by %q", name, d.State, d.Generation, d.ProtocolType,
+		d.Protocol, d.Leader)
 	for _, m := range d.Members {
-		s.printf("  %s instance %q, client %q at %s, assigned %q", m.ID, m.Instance, m.ClientID, m.ClientHost, m.Assignment)
+		s.printf("  %s instance %q, client %q at %s, assigned %q", m.ID, m.Instance, m.ClientID, m.ClientHost,
+			m.Assignment)
 	}
 }
 
@@ -484,11 +499,14 @@ func checkConsumers(c *consumerGroup) error {
 				return fmt.Errorf("%v is member %s's and noted for another one", h.Queue, mem.id)
 			}
 		}
-		if mem.phase != revoking && len(mem.revoking) > 0 || mem.phase == revoking && mem.classic == nil && mem.late.slot == 0 {
-			return fmt.Errorf("member %s is in phase %d with %d partitions to give up", mem.id, mem.phase, len(mem.revoking))
+		if mem.phase != revoking && len(mem.revoking) > 0 ||
+			mem.phase == revoking && mem.classic == nil && mem.late.slot == 0 {
+			return fmt.Errorf("member %s is in phase %d with %d partitions to give up", mem.id, mem.phase,
+				len(mem.revoking))
 		}
 	}
-	if held != len(c.held) || len(c.byID) != len(c.members) || bytes != c.g.bytes || (c.g.state == Empty) != (len(c.members) == 0) {
+	if held != len(c.held) || len(c.byID) != len(c.members) || bytes != c.g.bytes ||
+		(c.g.state == Empty) != (len(c.members) == 0) {
 		return fmt.Errorf("%d partitions held, %d noted; %d members, %d noted; %d bytes, %d noted; state %v",
 			held, len(c.held), len(c.members), len(c.byID), bytes, c.g.bytes, c.g.state)
 	}
@@ -528,7 +546,8 @@ func checkGroup(name string, g *group) error {
 	case g.name != name:
 		return fmt.Errorf("it is called %s", g.name)
 	case awaiting != g.awaiting || unsynced != g.unsynced || bytes != g.bytes:
-		return fmt.Errorf("counted %d, %d, %d; noted %d, %d, %d", awaiting, unsynced, bytes, g.awaiting, g.unsynced, g.bytes)
+		return fmt.Errorf("counted %d, %d, %d; noted %d, %d, %d", awaiting, unsynced, bytes, g.awaiting, g.unsynced,
+			g.bytes)
 	case len(g.byID) != len(g.members):
 		return errors.New("members that are none can be found")
 	case (g.leader == "") != (len(g.members) == 0) || g.leader != "" && g.byID[g.leader] == nil:

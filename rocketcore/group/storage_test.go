@@ -31,8 +31,9 @@ type fakeStorage struct {
 }
 
 func newFakeStorage() *fakeStorage {
-	return &fakeStorage{term: 1, records: map[string][]byte{}, members: map[[2]string][]byte{}, progress: map[string]map[message.Queue]Progress{},
-		now: time.Now, pending: map[string]map[int64][]byte{}, locks: map[string]map[int32][]byte{}}
+	return &fakeStorage{term: 1, records: map[string][]byte{}, members: map[[2]string][]byte{},
+		progress: map[string]map[message.Queue]Progress{},
+		now:      time.Now, pending: map[string]map[int64][]byte{}, locks: map[string]map[int32][]byte{}}
 }
 
 func (k *fakeStorage) Leadership() (uint64, bool) {
@@ -243,7 +244,9 @@ func (k *fakeStorage) Progress(group string, q message.Queue) (Progress, bool) {
 func (k *fakeStorage) GroupOffsets(group string) []Progress {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return slices.SortedFunc(maps.Values(k.progress[group]), func(a, b Progress) int { return int(a.Queue.Number - b.Queue.Number) })
+	return slices.SortedFunc(maps.Values(k.progress[group]), func(a, b Progress) int {
+		return int(a.Queue.Number - b.Queue.Number)
+	})
 }
 
 func (k *fakeStorage) HasOffsets(group string) bool {

@@ -100,11 +100,14 @@ func (h *Host) commitPending(l *leadership, c *Commit, offsets []Progress, done 
 		return
 	}
 	l.setPending(c.Group, p)
-	h.enqueue(l, item{group: c.Group, decided: true, done: done, steps: []Step{PutPending{c.Group, t.ProducerID, record}}})
+	h.enqueue(l,
+		item{group: c.Group, decided: true, done: done, steps: []Step{PutPending{c.Group, t.ProducerID, record}}})
 }
 
 func (p *pendingOffsets) find(q message.Queue) (int, bool) {
-	return slices.BinarySearchFunc(p.offsets, q, func(o pendingOffset, q message.Queue) int { return o.Queue.Compare(q) })
+	return slices.BinarySearchFunc(p.offsets, q, func(o pendingOffset, q message.Queue) int {
+		return o.Queue.Compare(q)
+	})
 }
 
 func (l *leadership) setPending(group string, p *pendingOffsets) {
@@ -127,7 +130,8 @@ func (h *Host) EndTransaction(e *TransactionEnd) Future[error] {
 		for _, group := range e.Groups {
 			p := l.pending[group][e.ProducerID]
 			switch {
-			case p == nil || p.ended || p.producerEpoch > e.ProducerEpoch || e.Bumped && p.producerEpoch == e.ProducerEpoch:
+			case p == nil || p.ended || p.producerEpoch > e.ProducerEpoch ||
+				e.Bumped && p.producerEpoch == e.ProducerEpoch:
 				continue
 			case p.coordinatorEpoch > e.CoordinatorEpoch:
 				a.c <- ErrFencedCoordinator

@@ -23,14 +23,20 @@ func inTransaction(t *testing.T, h *Host, producer int64, epoch int16, offsets .
 	return inChecked(t, h, check, producer, epoch, offsets...)
 }
 
-func inChecked(t *testing.T, h *Host, check *TransactionCheck, producer int64, epoch int16, offsets ...message.Offset) error {
+func inChecked(
+	t *testing.T, h *Host, check *TransactionCheck, producer int64, epoch int16, offsets ...message.Offset,
+) error {
 	t.Helper()
 	progress := make([]Progress, len(offsets))
 	for i, o := range offsets {
-		progress[i] = Progress{Queue: message.Queue{Topic: orders, Number: int32(i)}, Offset: o, LeaderEpoch: -1, Expires: ByGroup, Metadata: "m"}
+		progress[i] = Progress{
+			Queue: message.Queue{Topic: orders, Number: int32(i)}, Offset: o, LeaderEpoch: -1, Expires: ByGroup,
+			Metadata: "m",
+		}
 	}
 	err, ok := h.Commit(&Commit{
-		Group: "g", Generation: -1, Transaction: &Transaction{ProducerID: producer, ProducerEpoch: epoch, CoordinatorEpoch: 5, Check: check},
+		Group: "g", Generation: -1,
+		Transaction: &Transaction{ProducerID: producer, ProducerEpoch: epoch, CoordinatorEpoch: 5, Check: check},
 	}, progress).Wait(t.Context(), nil)
 	if !ok {
 		t.Fatal("no answer")
@@ -96,7 +102,8 @@ func TestOffsetsWaitForTheirTransaction(t *testing.T) {
 			must(inTransaction(t, h, 7, 1, 11))
 			mustHave(t, h, "while it is open", nil, []int32{0, 1})
 			again()
-			if err := end(t, h, TransactionEnd{ProducerID: 7, ProducerEpoch: 1, CoordinatorEpoch: 4, Commit: true}); !errors.Is(err, ErrFencedCoordinator) {
+			if err := end(t, h, TransactionEnd{ProducerID: 7, ProducerEpoch: 1, CoordinatorEpoch: 4,
+				Commit: true}); !errors.Is(err, ErrFencedCoordinator) {
 				t.Errorf("a coordinator that was replaced: %v", err)
 			}
 			must(end(t, h, TransactionEnd{ProducerID: 8, ProducerEpoch: 1, CoordinatorEpoch: 5, Commit: true}))
@@ -108,7 +115,8 @@ func TestOffsetsWaitForTheirTransaction(t *testing.T) {
 			must(end(t, h, TransactionEnd{ProducerID: 7, ProducerEpoch: 2, CoordinatorEpoch: 6, Commit: true}))
 			must(inTransaction(t, h, 7, 2, 30, 30))
 			again()
-			must(end(t, h, TransactionEnd{ProducerID: 7, ProducerEpoch: 2, Bumped: true, CoordinatorEpoch: 6, Commit: true}))
+			must(end(t, h,
+				TransactionEnd{ProducerID: 7, ProducerEpoch: 2, Bumped: true, CoordinatorEpoch: 6, Commit: true}))
 			mustHave(t, h, "when the end of the one before has come again", []message.Offset{11, 20}, []int32{0, 1})
 			must(end(t, h, TransactionEnd{ProducerID: 7, ProducerEpoch: 2, CoordinatorEpoch: 6}))
 			mustHave(t, h, "aborted", []message.Offset{11, 20}, nil)
@@ -160,16 +168,19 @@ func TestPlainCommitSupersedesPending(t *testing.T) {
 			t.Fatal(err)
 		}
 		q := func(n int32) message.Queue { return message.Queue{Topic: orders, Number: n} }
-		if err, _ := h.Commit(&Commit{Group: "g", Generation: -1}, []Progress{{Queue: q(1), Offset: 5}}).Wait(t.Context(), nil); err != nil {
+		if err, _ := h.Commit(&Commit{Group: "g", Generation: -1}, []Progress{{Queue: q(1), Offset: 5}}).
+			Wait(t.Context(), nil); err != nil {
 			t.Fatal(err)
 		}
-		if d, _ := h.DeleteOffsets("g", []OffsetDelete{{Topic: "orders", Queues: []message.Queue{q(2)}}}).Wait(t.Context(), nil); d.Err != nil || d.Topics[0] != nil {
+		if d, _ := h.DeleteOffsets("g", []OffsetDelete{{Topic: "orders", Queues: []message.Queue{q(2)}}}).
+			Wait(t.Context(), nil); d.Err != nil || d.Topics[0] != nil {
 			t.Fatal(d)
 		}
 		mustHave(t, h, "before the end", []message.Offset{5}, []int32{0, 1, 2})
 		h.Close()
 		h = openHost(t, k, Options{})
-		if err := end(t, h, TransactionEnd{ProducerID: 7, ProducerEpoch: 1, CoordinatorEpoch: 5, Commit: true}); err != nil {
+		if err := end(t, h,
+			TransactionEnd{ProducerID: 7, ProducerEpoch: 1, CoordinatorEpoch: 5, Commit: true}); err != nil {
 			t.Fatal(err)
 		}
 		mustHave(t, h, "after it", []message.Offset{10, 5}, nil)
@@ -182,7 +193,9 @@ func TestGroupsWithOpenTransactions(t *testing.T) {
 		k := newFakeStorage()
 		h := openHost(t, k, Options{RetentionInterval: time.Hour, OffsetRetention: 2 * time.Hour})
 		defer h.Close()
-		if err, _ := h.Commit(&Commit{Group: "g", Generation: -1}, []Progress{{Queue: message.Queue{Topic: orders}, Offset: 5, Expires: ByGroup}}).Wait(t.Context(), nil); err != nil {
+		if err, _ := h.Commit(&Commit{Group: "g", Generation: -1},
+			[]Progress{{Queue: message.Queue{Topic: orders}, Offset: 5, Expires: ByGroup}}).
+			Wait(t.Context(), nil); err != nil {
 			t.Fatal(err)
 		}
 		if err := inTransaction(t, h, 7, 1, 10); err != nil {
@@ -219,7 +232,8 @@ func TestPendingOffsetsStoreFailure(t *testing.T) {
 			t.Fatal(err)
 		}
 		k.failNext(errDisk)
-		if err := end(t, h, TransactionEnd{ProducerID: 7, ProducerEpoch: 1, CoordinatorEpoch: 5, Commit: true}); !errors.Is(err, errDisk) {
+		if err := end(t, h, TransactionEnd{ProducerID: 7, ProducerEpoch: 1, CoordinatorEpoch: 5,
+			Commit: true}); !errors.Is(err, errDisk) {
 			t.Errorf("a disk that fails at the end: %v", err)
 		}
 		time.Sleep(2 * time.Second)
@@ -231,7 +245,10 @@ func TestPendingOffsetsStoreFailure(t *testing.T) {
 func TestCommitInTransactionByMembers(t *testing.T) {
 	m := New(Options{}.WithDefaults())
 	now := time.UnixMilli(0)
-	m.Join(now, 1, &Join{Group: "g", NewID: "id", ClientID: "c", SessionTimeout: 10 * time.Second, RebalanceTimeout: time.Minute, ProtocolType: ConsumerType, Protocols: []Protocol{{"range", nil}}})
+	m.Join(now, 1, &Join{
+		Group: "g", NewID: "id", ClientID: "c", SessionTimeout: 10 * time.Second, RebalanceTimeout: time.Minute,
+		ProtocolType: ConsumerType, Protocols: []Protocol{{"range", nil}},
+	})
 	at, _ := m.Next()
 	m.Tick(at) // a generation has started and awaits its assignment
 	d, _ := m.Describe("g")
@@ -246,10 +263,19 @@ func TestCommitInTransactionByMembers(t *testing.T) {
 	}{
 		{"a member", Commit{Group: "g", Member: id, Generation: 1}, nil, ErrRebalanceInProgress},
 		{"an old producer, which does not say for whom", Commit{Group: "g", Generation: -1}, nil, ErrUnknownMember},
-		{"an old generation", Commit{Group: "g", Member: id, Generation: 0}, ErrIllegalGeneration, ErrIllegalGeneration},
-		{"a member without generation", Commit{Group: "g", Member: id, Generation: -1}, ErrIllegalGeneration, ErrIllegalGeneration},
+		{
+			"an old generation", Commit{Group: "g", Member: id, Generation: 0}, ErrIllegalGeneration,
+			ErrIllegalGeneration,
+		},
+		{
+			"a member without generation", Commit{Group: "g", Member: id, Generation: -1}, ErrIllegalGeneration,
+			ErrIllegalGeneration,
+		},
 		{"a stranger", Commit{Group: "g", Member: "x", Generation: 1}, ErrUnknownMember, ErrUnknownMember},
-		{"a group that does not exist", Commit{Group: "none", Member: id, Generation: 1}, ErrIllegalGeneration, ErrIllegalGeneration},
+		{
+			"a group that does not exist", Commit{Group: "none", Member: id, Generation: 1}, ErrIllegalGeneration,
+			ErrIllegalGeneration,
+		},
 		{"a group that does not exist, without members", Commit{Group: "none", Generation: -1}, nil, nil},
 	} {
 		if err := m.Commit(at, &c.from); !errors.Is(err, c.w) {
@@ -264,11 +290,15 @@ func TestCommitInTransactionByMembers(t *testing.T) {
 
 func TestPendingRecord(t *testing.T) {
 	p := pendingOffsets{producerID: 9, producerEpoch: 3, coordinatorEpoch: 4, offsets: []pendingOffset{
-		{Progress: Progress{Queue: message.Queue{Topic: orders, Number: 1}, Offset: -2, LeaderEpoch: -1, Metadata: "é", CommitTime: 5, Expires: ByGroup}, void: true},
+		{
+			Progress: Progress{Queue: message.Queue{Topic: orders, Number: 1}, Offset: -2, LeaderEpoch: -1,
+				Metadata: "é", CommitTime: 5, Expires: ByGroup}, void: true,
+		},
 		{Progress: Progress{Queue: message.Queue{Topic: orders, Number: 2}, Offset: 1 << 40, LeaderEpoch: 7}},
 	}}
 	record := p.encode()
-	if got, err := decodePending(9, record); err != nil || !slices.Equal(got.offsets, p.offsets) || got.producerEpoch != 3 || got.coordinatorEpoch != 4 {
+	if got, err := decodePending(9, record); err != nil || !slices.Equal(got.offsets, p.offsets) ||
+		got.producerEpoch != 3 || got.coordinatorEpoch != 4 {
 		t.Errorf("%+v, %v", got, err)
 	}
 	for cut := range record {

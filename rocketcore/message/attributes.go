@@ -13,8 +13,9 @@ import (
 // Attributes holds the fields of a RocketMQ message that have no Kafka counterpart. They are stored in the same log
 // entry as the batch, one set per record, and Kafka consumers never see them.
 type Attributes struct {
-	Flag             int32          // the user's flag
-	SysFlag          int32          // MessageSysFlag without the compression bits, since the body is stored uncompressed
+	Flag int32 // the user's flag
+	// MessageSysFlag without the compression bits, since the body is stored uncompressed
+	SysFlag          int32
 	SentCompression  int32          // the compression bits that the client had set; informational
 	BornTime         int64          // ms
 	BornHost         netip.AddrPort // the producer

@@ -16,7 +16,8 @@ func benchRecords(count, valueBytes int) []Record {
 			value = append(strconv.AppendInt(append(value, `{"order":`...), int64(n*n), 16), `,"state":"paid"},`...)
 		}
 		records[i] = Record{
-			OffsetDelta: int32(i), Timestamp: goldenTime + int64(i), Key: []byte("order-" + strconv.Itoa(i)), Value: value[:valueBytes],
+			OffsetDelta: int32(i), Timestamp: goldenTime + int64(i), Key: []byte("order-" + strconv.Itoa(i)),
+			Value:   value[:valueBytes],
 			Headers: []Header{{"TAGS", []byte("paid")}, {"trace-id", []byte("4bf92f3577b34da6a3ce929d0e0e4736")}},
 		}
 	}

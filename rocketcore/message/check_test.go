@@ -57,13 +57,19 @@ func TestCheckBatch(t *testing.T) {
 		"flipped in a record":   {raw: edited(false, func(b Batch) { b[len(b)-1] ^= 0x80 }), want: ErrCorrupt},
 		"codec 5":               {raw: edited(true, put16(atAttributes, 5)), want: ErrCodec},
 		"codec 7":               {raw: edited(true, put16(atAttributes, 7)), want: ErrCodec},
-		"no records":            {raw: edited(true, func(b Batch) { put32(atCount, 0)(b); put32(atLastOffsetDelta, -1)(b) }), want: ErrInvalidRecord},
-		"count negative":        {raw: edited(true, put32(atCount, -1)), want: ErrInvalidRecord},
-		"count and last delta":  {raw: edited(true, put32(atLastOffsetDelta, 3)), want: ErrInvalidRecord},
-		"last delta negative":   {raw: edited(true, put32(atLastOffsetDelta, -3)), want: ErrInvalidRecord},
-		"more than the bytes":   {raw: edited(true, func(b Batch) { put32(atCount, 100)(b); put32(atLastOffsetDelta, 99)(b) }), want: ErrInvalidRecord},
-		"too many records":      {raw: good, limits: Limits{MaxRecords: 2}, want: ErrExpansion},
-		"control is no matter":  {raw: edited(true, put16(atAttributes, attrControl|attrTransactional))},
+		"no records": {
+			raw:  edited(true, func(b Batch) { put32(atCount, 0)(b); put32(atLastOffsetDelta, -1)(b) }),
+			want: ErrInvalidRecord,
+		},
+		"count negative":       {raw: edited(true, put32(atCount, -1)), want: ErrInvalidRecord},
+		"count and last delta": {raw: edited(true, put32(atLastOffsetDelta, 3)), want: ErrInvalidRecord},
+		"last delta negative":  {raw: edited(true, put32(atLastOffsetDelta, -3)), want: ErrInvalidRecord},
+		"more than the bytes": {
+			raw:  edited(true, func(b Batch) { put32(atCount, 100)(b); put32(atLastOffsetDelta, 99)(b) }),
+			want: ErrInvalidRecord,
+		},
+		"too many records":     {raw: good, limits: Limits{MaxRecords: 2}, want: ErrExpansion},
+		"control is no matter": {raw: edited(true, put16(atAttributes, attrControl|attrTransactional))},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b, err := CheckBatch(c.raw, c.limits)
@@ -79,17 +85,27 @@ func TestCheckProduced(t *testing.T) {
 		change func(Batch)
 		want   error
 	}{
-		"plain":                {func(Batch) {}, nil},
-		"idempotent":           {func(b Batch) { put64(atProducerID, 1)(b); put16(atProducerEpoch, 0)(b); put32(atBaseSequence, 0)(b) }, nil},
-		"sarama":               {put32(atBaseSequence, 0), nil},
-		"base offset":          {put64(atBaseOffset, 1), ErrInvalidRecord},
-		"control":              {put16(atAttributes, attrControl), ErrInvalidRecord},
-		"delete horizon":       {put16(atAttributes, attrDeleteHorizon), ErrInvalidRecord},
-		"unused bit":           {put16(atAttributes, 0x80), ErrInvalidRecord},
-		"sign bit":             {put16(atAttributes, 0x8000), ErrInvalidRecord},
-		"producer id -2":       {put64(atProducerID, -2), ErrInvalidRecord},
-		"no sequence":          {func(b Batch) { put64(atProducerID, 1)(b); put16(atProducerEpoch, 0)(b) }, ErrInvalidRecord},
-		"no epoch":             {func(b Batch) { put64(atProducerID, 1)(b); put32(atBaseSequence, 0)(b) }, ErrInvalidRecord},
+		"plain": {func(Batch) {}, nil},
+		"idempotent": {func(b Batch) {
+			put64(atProducerID, 1)(b)
+			put16(atProducerEpoch, 0)(b)
+			put32(atBaseSequence, 0)(b)
+		}, nil},
+		"sarama":         {put32(atBaseSequence, 0), nil},
+		"base offset":    {put64(atBaseOffset, 1), ErrInvalidRecord},
+		"control":        {put16(atAttributes, attrControl), ErrInvalidRecord},
+		"delete horizon": {put16(atAttributes, attrDeleteHorizon), ErrInvalidRecord},
+		"unused bit":     {put16(atAttributes, 0x80), ErrInvalidRecord},
+		"sign bit":       {put16(atAttributes, 0x8000), ErrInvalidRecord},
+		"producer id -2": {put64(atProducerID, -2), ErrInvalidRecord},
+		"no sequence": {func(b Batch) {
+			put64(atProducerID, 1)(b)
+			put16(atProducerEpoch, 0)(b)
+		}, ErrInvalidRecord},
+		"no epoch": {func(b Batch) {
+			put64(atProducerID, 1)(b)
+			put32(atBaseSequence, 0)(b)
+		}, ErrInvalidRecord},
 		"transaction, no id":   {put16(atAttributes, attrTransactional), ErrInvalidRecord},
 		"base offset negative": {put64(atBaseOffset, -1), ErrInvalidRecord},
 	} {
@@ -137,8 +153,10 @@ func TestLastSequenceWraps(t *testing.T) {
 }
 
 func TestBuildOptions(t *testing.T) {
-	b := Build(goldenRecords()[:1], BuildOptions{Transactional: true, Control: true, Producer: &Producer{ID: 5, Epoch: 6, Sequence: -1}})
-	if !b.IsControl() || !b.IsTransactional() || b.ProducerID() != 5 || b.ProducerEpoch() != 6 || b.LeaderEpoch() != -1 ||
+	b := Build(goldenRecords()[:1],
+		BuildOptions{Transactional: true, Control: true, Producer: &Producer{ID: 5, Epoch: 6, Sequence: -1}})
+	if !b.IsControl() || !b.IsTransactional() || b.ProducerID() != 5 || b.ProducerEpoch() != 6 ||
+		b.LeaderEpoch() != -1 ||
 		b.Magic() != 2 || b.CRC() == 0 || b.Length() != int32(len(b)-12) {
 		t.Errorf("header %x", []byte(b[:BatchHeaderBytes]))
 	}

@@ -69,7 +69,9 @@ func (w *writers[T]) take(level int) (T, func()) {
 }
 
 var (
-	gzipWriters = writers[*gzip.Writer]{make: func(level int) (*gzip.Writer, error) { return gzip.NewWriterLevel(nil, level) }}
+	gzipWriters = writers[*gzip.Writer]{make: func(level int) (*gzip.Writer, error) {
+		return gzip.NewWriterLevel(nil, level)
+	}}
 
 	// Blocks of 64 KiB, independent, without checksums, as Kafka's Java client writes them.
 	lz4Writers = writers[*lz4.Writer]{make: func(level int) (*lz4.Writer, error) {
@@ -79,7 +81,8 @@ var (
 	}}
 
 	zstdWriters = writers[*zstd.Encoder]{make: func(level int) (*zstd.Encoder, error) {
-		return zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(false), zstd.WithWindowSize(1<<20),
+		return zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(false),
+			zstd.WithWindowSize(1<<20),
 			zstd.WithLowerEncoderMem(true), zstd.WithEncoderLevel(zstd.EncoderLevel(level)))
 	}}
 )

@@ -54,10 +54,13 @@ func TestKeep(t *testing.T) {
 					t.Errorf("%+v, %v", records, err)
 				}
 				header := []int64{
-					int64(got.Count()), got.BaseTimestamp(), got.MaxTimestamp(), int64(got.BaseOffset()), int64(got.LastOffsetDelta()),
-					got.ProducerID(), int64(got.ProducerEpoch()), int64(got.BaseSequence()), int64(got.LastSequence()), int64(got.Codec()),
+					int64(got.Count()), got.BaseTimestamp(), got.MaxTimestamp(), int64(got.BaseOffset()),
+					int64(got.LastOffsetDelta()),
+					got.ProducerID(), int64(got.ProducerEpoch()), int64(got.BaseSequence()), int64(got.LastSequence()),
+					int64(got.Codec()),
 				}
-				if want := []int64{int64(len(want)), c.times[0], c.times[1], 4711, 3, 7, 2, 30, 33, int64(codec)}; !slices.Equal(header, want) {
+				if want := []int64{int64(len(want)), c.times[0], c.times[1], 4711, 3, 7, 2, 30, 33,
+					int64(codec)}; !slices.Equal(header, want) {
 					t.Errorf("header %d, want %d", header, want)
 				}
 				if int(got.Length())+batchPrefixBytes != len(got) || got.CRC() != sealed(got) {
@@ -111,9 +114,18 @@ func TestKeyed(t *testing.T) {
 		{"no key", Record{Value: []byte("v"), Headers: keys("k")}, nil, nil, false},
 		{"a message", Record{Key: []byte("k 2"), Value: []byte("v")}, plain, []byte("k 2"), false},
 		{"an empty body", Record{Key: []byte("k"), Value: []byte{}}, plain, []byte("k"), true},
-		{"a message with several KEYS has the last", Record{Value: []byte("v"), Headers: keys("k", "l")}, plain, []byte("l"), false},
-		{"a message whose last KEYS are empty", Record{Value: []byte("v"), Headers: keys("k", "")}, returned, nil, false},
-		{"a Kafka record that a RocketMQ client returned", Record{Value: []byte("v"), Headers: keys("k")}, kafka, nil, false},
+		{
+			"a message with several KEYS has the last", Record{Value: []byte("v"), Headers: keys("k", "l")}, plain,
+			[]byte("l"), false,
+		},
+		{
+			"a message whose last KEYS are empty", Record{Value: []byte("v"), Headers: keys("k", "")}, returned, nil,
+			false,
+		},
+		{
+			"a Kafka record that a RocketMQ client returned", Record{Value: []byte("v"), Headers: keys("k")}, kafka,
+			nil, false,
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			n := 0
@@ -133,12 +145,16 @@ func TestKeyed(t *testing.T) {
 // The same message has the same key, whichever protocol wrote it.
 func TestKeyedOfBothProtocols(t *testing.T) {
 	for _, keys := range []string{"k", "a b", "größe"} {
-		record, attributes, err := ToRecord(Message{Body: []byte("v"), Properties: []Property{{PropertyKeys, keys}, {PropertyTags, "t"}}})
+		record, attributes, err := ToRecord(Message{
+			Body: []byte("v"), Properties: []Property{{PropertyKeys, keys}, {PropertyTags, "t"}},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		got := ""
-		if err := Build([]Record{record}, BuildOptions{}).EachKeyed(Limits{}, []Attributes{attributes}, func(k Keyed) { got = string(k.Key) }); err != nil || got != keys {
+		if err := Build([]Record{record}, BuildOptions{}).EachKeyed(Limits{}, []Attributes{attributes}, func(k Keyed) {
+			got = string(k.Key)
+		}); err != nil || got != keys {
 			t.Errorf("%q is %q, %v", keys, got, err)
 		}
 	}
@@ -152,13 +168,19 @@ func TestKeepRejectsMalformedBatches(t *testing.T) {
 		l    Limits
 		want error
 	}{
-		"too short":   {whole[:20], Limits{}, ErrCorrupt},
-		"cut":         {broken, Limits{}, ErrInvalidRecord},
-		"too large":   {Build(goldenRecords(), BuildOptions{Codec: CodecZstd}), Limits{MaxExpandedBytes: 100}, ErrExpansion},
-		"not a codec": {append(slices.Clone(whole[:atAttributes]), append([]byte{0, 1}, whole[atAttributes+2:]...)...), Limits{}, ErrInvalidRecord},
+		"too short": {whole[:20], Limits{}, ErrCorrupt},
+		"cut":       {broken, Limits{}, ErrInvalidRecord},
+		"too large": {
+			Build(goldenRecords(), BuildOptions{Codec: CodecZstd}), Limits{MaxExpandedBytes: 100}, ErrExpansion,
+		},
+		"not a codec": {
+			append(slices.Clone(whole[:atAttributes]), append([]byte{0, 1}, whole[atAttributes+2:]...)...), Limits{},
+			ErrInvalidRecord,
+		},
 	} {
 		for description, pick := range map[string]func(int) bool{"all": each, "none": func(int) bool { return false }} {
-			if left, err := c.b.Keep(c.l, nil, pick, func(Keyed) bool { return true }); !errors.Is(err, c.want) || left != nil {
+			if left, err := c.b.Keep(c.l, nil, pick, func(Keyed) bool { return true }); !errors.Is(err, c.want) ||
+				left != nil {
 				t.Errorf("%s: %s: %v", name, description, err)
 			}
 		}
@@ -233,7 +255,8 @@ func checkKeep(t *testing.T, b Batch, records []Record, bits uint64) {
 		return
 	}
 	after, err := got.Records(fuzzLimits)
-	if err != nil || !reflect.DeepEqual(after, want) || got.LastOffsetDelta() != b.LastOffsetDelta() || got.CRC() != sealed(got) {
+	if err != nil || !reflect.DeepEqual(after, want) || got.LastOffsetDelta() != b.LastOffsetDelta() ||
+		got.CRC() != sealed(got) {
 		t.Fatalf("keep %d of %d: %d, %v", len(want), len(records), len(after), err)
 	}
 }

@@ -16,7 +16,8 @@ type DelayLevels []time.Duration
 func DefaultDelayLevels() DelayLevels {
 	const m, h = time.Minute, time.Hour
 	return DelayLevels{
-		time.Second, 5 * time.Second, 10 * time.Second, 30 * time.Second, m, 2 * m, 3 * m, 4 * m, 5 * m, 6 * m, 7 * m, 8 * m,
+		time.Second, 5 * time.Second, 10 * time.Second, 30 * time.Second, m, 2 * m, 3 * m, 4 * m, 5 * m, 6 * m, 7 * m,
+		8 * m,
 		9 * m, 10 * m, 20 * m, 30 * m, h, 2 * h,
 	}
 }
@@ -30,7 +31,8 @@ func ParseDelayLevels(text string) (DelayLevels, error) {
 		unit, ok := units[word[len(word)-1]]
 		n, err := strconv.ParseUint(word[:len(word)-1], 10, 31)
 		if err != nil || !ok || int64(n) > math.MaxInt64/int64(unit) {
-			return nil, fmt.Errorf("delay level %d is %.20q, not a number with a unit of s, m, h or d", len(levels)+1, word)
+			return nil, fmt.Errorf("delay level %d is %.20q, not a number with a unit of s, m, h or d", len(levels)+1,
+				word)
 		}
 		levels = append(levels, time.Duration(n)*unit)
 	}

@@ -32,12 +32,14 @@ func TestDue(t *testing.T) {
 		due        int64
 		level      int
 	}{
-		"nothing":          {properties{"TAGS": "5"}, 0, 0},
-		"level":            {properties{"DELAY": "1", "TIMER_DELAY_SEC": "9"}, now + 1000, 1},
-		"level too high":   {properties{"DELAY": "3"}, now + 60_000, 3},
-		"level 0":          {properties{"DELAY": "0", "TIMER_DELAY_MS": "9"}, now + 9, 0},
-		"negative level":   {properties{"DELAY": "-1"}, 0, 0},
-		"seconds first":    {properties{"TIMER_DELAY_SEC": "2", "TIMER_DELAY_MS": "9", "TIMER_DELIVER_MS": "5"}, now + 2000, 0},
+		"nothing":        {properties{"TAGS": "5"}, 0, 0},
+		"level":          {properties{"DELAY": "1", "TIMER_DELAY_SEC": "9"}, now + 1000, 1},
+		"level too high": {properties{"DELAY": "3"}, now + 60_000, 3},
+		"level 0":        {properties{"DELAY": "0", "TIMER_DELAY_MS": "9"}, now + 9, 0},
+		"negative level": {properties{"DELAY": "-1"}, 0, 0},
+		"seconds first": {
+			properties{"TIMER_DELAY_SEC": "2", "TIMER_DELAY_MS": "9", "TIMER_DELIVER_MS": "5"}, now + 2000, 0,
+		},
 		"ms before time":   {properties{"TIMER_DELAY_MS": "9", "TIMER_DELIVER_MS": "2000000"}, now + 9, 0},
 		"time":             {properties{"TIMER_DELIVER_MS": "2000000"}, 2_000_000, 0},
 		"now":              {properties{"TIMER_DELIVER_MS": "1000000"}, 0, 0},
@@ -57,7 +59,8 @@ func TestDue(t *testing.T) {
 			t.Errorf("%s: due %d, level %d, %v; want %d, %d", name, due, level, err, tt.due, tt.level)
 		}
 	}
-	for name := range map[string]bool{PropertyDelay: true, PropertyTimerDelaySec: true, PropertyTimerDelayMs: true, PropertyTimerDeliverMs: true} {
+	for name := range map[string]bool{PropertyDelay: true, PropertyTimerDelaySec: true, PropertyTimerDelayMs: true,
+		PropertyTimerDeliverMs: true} {
 		_, _, err := levels.Due(func(n string) (string, bool) { return "soon", n == name }, now)
 		var bad *DelayValueError
 		if !Delays(name) || !errors.As(err, &bad) || bad.Name != name {

@@ -40,7 +40,8 @@ const separators = "\x01\x02"
 func hasSeparator[T string | []byte](s T) bool {
 	const lowBits, highBits = 0x0101010101010101, 0x8080808080808080
 	for ; len(s) >= 8; s = s[8:] { // skip eight bytes at a time while none is as low as a separator
-		w := uint64(s[0]) | uint64(s[1])<<8 | uint64(s[2])<<16 | uint64(s[3])<<24 | uint64(s[4])<<32 | uint64(s[5])<<40 | uint64(s[6])<<48 | uint64(s[7])<<56
+		w := uint64(s[0]) | uint64(s[1])<<8 | uint64(s[2])<<16 | uint64(s[3])<<24 | uint64(s[4])<<32 |
+			uint64(s[5])<<40 | uint64(s[6])<<48 | uint64(s[7])<<56
 		if (w-3*lowBits)&^w&highBits != 0 {
 			break
 		}
@@ -240,7 +241,8 @@ func restore(m Message) (Record, Form, bool) {
 	for _, form := range []Form{FormKafka, FormReturned} {
 		want := escape(&r, form)
 		if keyMarked && bytes.IndexByte(r.Key, keySeparator) >= 0 && want[0].Name == PropertyKeys {
-			want[0] = Property{keyMark, string(markKey(r.Key))} // the earliest pre-release build marked such keys, and clients may still hold them
+			// the earliest pre-release build marked such keys, and clients may still hold them
+			want[0] = Property{keyMark, string(markKey(r.Key))}
 		}
 		if sameTable(want, m.Properties) {
 			return r, form, true
@@ -324,7 +326,9 @@ func inOrder(found []foundHeader) []Header {
 	headers := make([]Header, len(found))
 	for _, at := range positions {
 		sorted := slices.Clone(at)
-		slices.SortStableFunc(sorted, func(a, b int) int { return cmp.Compare(found[a].occurrence, found[b].occurrence) })
+		slices.SortStableFunc(sorted, func(a, b int) int {
+			return cmp.Compare(found[a].occurrence, found[b].occurrence)
+		})
 		for i := range at {
 			headers[at[i]] = found[sorted[i]].Header
 		}

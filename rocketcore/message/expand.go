@@ -25,7 +25,8 @@ var (
 const (
 	// keptBufferBytes is the maximum size of a pooled buffer.
 	keptBufferBytes = 8 << 20
-	// smallestZstdWindow is a window that every zstd decoder should accept (RFC 8878, 3.1.1.1.2), however small the limit.
+	// smallestZstdWindow is a window that every zstd decoder should accept (RFC 8878, 3.1.1.1.2), however small the
+	// limit.
 	smallestZstdWindow = 8 << 20
 	// snappyRatio is snappy's maximum expansion ratio: three bytes can copy 64.
 	snappyRatio = 22

@@ -104,7 +104,9 @@ func TestBombs(t *testing.T) {
 			b = append(b, bomb.bytes...)
 			b.putHeader(1, 0, 0, BuildOptions{Codec: bomb.codec})
 			var err error
-			elapsed := allocated(func() { _, err = b.CheckRecords(RecordRules{Limits: Limits{MaxExpandedBytes: bombLimit}}) })
+			elapsed := allocated(func() {
+				_, err = b.CheckRecords(RecordRules{Limits: Limits{MaxExpandedBytes: bombLimit}})
+			})
 			if !errors.Is(err, ErrExpansion) && !errors.Is(err, ErrInvalidRecord) {
 				t.Errorf("CheckRecords: %v", err)
 			}
@@ -195,10 +197,14 @@ func TestDecompressBody(t *testing.T) {
 		sysFlag int32
 		bytes   []byte
 	}{
-		"zlib of old clients": {0x1, packed(t, body, func(w io.Writer) (io.WriteCloser, error) { return zlib.NewWriter(w), nil })},
-		"zlib":                {0x301, packed(t, body, func(w io.Writer) (io.WriteCloser, error) { return zlib.NewWriter(w), nil })},
-		"lz4":                 {0x101, packed(t, body, lz4Bomb)},
-		"zstd":                {0x201, packed(t, body, zstdBomb)},
+		"zlib of old clients": {
+			0x1, packed(t, body, func(w io.Writer) (io.WriteCloser, error) { return zlib.NewWriter(w), nil }),
+		},
+		"zlib": {
+			0x301, packed(t, body, func(w io.Writer) (io.WriteCloser, error) { return zlib.NewWriter(w), nil }),
+		},
+		"lz4":  {0x101, packed(t, body, lz4Bomb)},
+		"zstd": {0x201, packed(t, body, zstdBomb)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := Message{Attributes: Attributes{SysFlag: c.sysFlag | 0x18}, Body: c.bytes}
@@ -258,7 +264,8 @@ func TestConcurrentExpansion(t *testing.T) {
 			for range 20 {
 				records := randomRecords(rng, 20)
 				b := Build(records, BuildOptions{Codec: codecs[rng.IntN(len(codecs))]})
-				if got, err := b.Records(Limits{MaxExpandedBytes: 1 << (16 + i)}); err != nil || len(got) != len(records) {
+				if got, err := b.Records(Limits{MaxExpandedBytes: 1 << (16 + i)}); err != nil ||
+					len(got) != len(records) {
 					t.Errorf("%d records, %v", len(got), err)
 				}
 			}

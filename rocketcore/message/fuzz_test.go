@@ -126,14 +126,16 @@ func FuzzAttributes(f *testing.F) {
 	f.Add([]byte{attributesVersion, 0})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, _ = DecodeAttributes(b)
-		attributes, err := DecodeAttributes(binary.LittleEndian.AppendUint32(bytes.Clone(b), crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli))))
+		attributes, err := DecodeAttributes(binary.LittleEndian.AppendUint32(bytes.Clone(b),
+			crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli))))
 		if err != nil {
 			if !errors.Is(err, ErrAttributes) {
 				t.Fatal(err)
 			}
 			return
 		}
-		if again, err := DecodeAttributes(EncodeAttributes(attributes)); err != nil || !reflect.DeepEqual(again, attributes) {
+		if again, err := DecodeAttributes(EncodeAttributes(attributes)); err != nil ||
+			!reflect.DeepEqual(again, attributes) {
 			t.Fatalf("encoded again: %v", err)
 		}
 	})
@@ -180,7 +182,8 @@ func FuzzMapping(f *testing.F) {
 		}
 		back := FromRecord(got, &attributes)
 		if bytes.IndexByte(got.Key, ' ') >= 0 { // it may have a legacy mark; see TestMarkedKeyWithBlanks
-			if i := slices.Index(back.Properties, Property{PropertyKeys, string(got.Key)}); i >= 0 && !slices.Contains(m.Properties, back.Properties[i]) {
+			if i := slices.Index(back.Properties, Property{PropertyKeys, string(got.Key)}); i >= 0 &&
+				!slices.Contains(m.Properties, back.Properties[i]) {
 				back.Properties[i] = Property{keyMark, string(markKey(got.Key))}
 			}
 		}

@@ -27,7 +27,10 @@ func goldenRecords() []Record {
 		{OffsetDelta: 1, Timestamp: goldenTime + 1},
 		{OffsetDelta: 2, Timestamp: goldenTime + 2, Key: []byte{}, Value: []byte{}, Headers: []Header{
 			{"a", nil}, {"a", []byte{}}, {"", []byte("unnamed")}}},
-		{OffsetDelta: 3, Timestamp: goldenTime + 3, Key: []byte("long"), Value: bytes.Repeat([]byte("duolog "), 5715)[:40000]},
+		{
+			OffsetDelta: 3, Timestamp: goldenTime + 3, Key: []byte("long"),
+			Value: bytes.Repeat([]byte("duolog "), 5715)[:40000],
+		},
 	}
 }
 
@@ -61,8 +64,10 @@ func TestGolden(t *testing.T) {
 			if got := (Producer{b.ProducerID(), b.ProducerEpoch(), b.BaseSequence()}); got != wantProducer {
 				t.Errorf("producer %+v", got)
 			}
-			if b.Count() != 4 || b.LastOffset() != 3 || b.BaseTimestamp() != goldenTime || b.IsControl() || b.IsTransactional() {
-				t.Errorf("header: %d records, last offset %d, base time %d", b.Count(), b.LastOffset(), b.BaseTimestamp())
+			if b.Count() != 4 || b.LastOffset() != 3 || b.BaseTimestamp() != goldenTime || b.IsControl() ||
+				b.IsTransactional() {
+				t.Errorf("header: %d records, last offset %d, base time %d", b.Count(), b.LastOffset(),
+					b.BaseTimestamp())
 			}
 			sameRecords(t, b, goldenRecords())
 		})
@@ -71,7 +76,8 @@ func TestGolden(t *testing.T) {
 
 // Without compression, Build writes the same bytes as the clients.
 func TestBuildMatchesClients(t *testing.T) {
-	for file, producer := range map[string]*Producer{"franz-go-none": {ID: 4711, Epoch: 3}, "sarama-none": {ID: -1, Epoch: -1}} {
+	for file, producer := range map[string]*Producer{"franz-go-none": {ID: 4711, Epoch: 3},
+		"sarama-none": {ID: -1, Epoch: -1}} {
 		want, err := os.ReadFile("testdata/golden/" + file + ".batch")
 		if err != nil {
 			t.Fatal(err)
@@ -113,7 +119,10 @@ func franzReads(b Batch, want []Record) error {
 		return fmt.Errorf("%d records of %d, %v", len(got.Records), len(want), got.Err)
 	}
 	for i, r := range got.Records {
-		back := Record{OffsetDelta: int32(r.Offset - int64(b.BaseOffset())), Timestamp: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value}
+		back := Record{
+			OffsetDelta: int32(r.Offset - int64(b.BaseOffset())), Timestamp: r.Timestamp.UnixMilli(), Key: r.Key,
+			Value: r.Value,
+		}
 		for _, h := range r.Headers {
 			back.Headers = append(back.Headers, Header{h.Key, h.Value})
 		}

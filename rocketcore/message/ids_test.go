@@ -14,7 +14,8 @@ func TestTopicID(t *testing.T) {
 	if id.IsZero() || !(TopicID{}).IsZero() {
 		t.Error("only the zero id is zero")
 	}
-	for _, bad := range []string{"", "x", "AAAAAAAAAAAAAAAAAAAAAA==", "AAAAAAAAAAAAAAAAAAAAAAAA", "AAAAAAAAAAAAAAAAAAAA+/"} {
+	for _, bad := range []string{"", "x", "AAAAAAAAAAAAAAAAAAAAAA==", "AAAAAAAAAAAAAAAAAAAAAAAA",
+		"AAAAAAAAAAAAAAAAAAAA+/"} {
 		if _, err := ParseTopicID(bad); err == nil {
 			t.Errorf("ParseTopicID(%q) succeeded", bad)
 		}
@@ -37,7 +38,8 @@ func TestPosition(t *testing.T) {
 	} {
 		p := NewPosition(c.index, c.ordinal)
 		if p != c.want || p.Index() != c.index || p.Ordinal() != c.ordinal || !p.Valid() || p.String() != c.text {
-			t.Errorf("NewPosition(%d, %d) = %d %v, index %d, ordinal %d", c.index, c.ordinal, p, p, p.Index(), p.Ordinal())
+			t.Errorf("NewPosition(%d, %d) = %d %v, index %d, ordinal %d", c.index, c.ordinal, p, p, p.Index(),
+				p.Ordinal())
 		}
 		if back, err := ParsePosition(c.text); err != nil || back != p {
 			t.Errorf("ParsePosition(%q) = %v, %v", c.text, back, err)
@@ -52,7 +54,8 @@ func TestPosition(t *testing.T) {
 		}
 		_ = p.String()
 	}
-	for _, bad := range []string{"", ".", "1.", ".1", "-1", "1.1048576", "8796093022208.0", "9223372036854775808", "1.2.3"} {
+	for _, bad := range []string{"", ".", "1.", ".1", "-1", "1.1048576", "8796093022208.0", "9223372036854775808",
+		"1.2.3"} {
 		if p, err := ParsePosition(bad); err == nil {
 			t.Errorf("ParsePosition(%q) = %v", bad, p)
 		}

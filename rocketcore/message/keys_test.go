@@ -21,7 +21,10 @@ func TestKeysOfRecords(t *testing.T) {
 		{"bytes", Record{Key: []byte{0, 1, 0xff}}, []string{"\x00\x01\xff"}},
 		{"with blanks", Record{Key: []byte(" a  b ")}, []string{" a  b ", "a", "b"}},
 		{"KEYS", Record{Headers: []Header{{"KEYS", []byte("x y")}, {"keys", []byte("z")}}}, []string{"x", "y"}},
-		{"key and KEYS", Record{Key: []byte("k"), Headers: []Header{{"KEYS", []byte("x")}, {"KEYS", nil}}}, []string{"k", "x"}},
+		{
+			"key and KEYS", Record{Key: []byte("k"), Headers: []Header{{"KEYS", []byte("x")}, {"KEYS", nil}}},
+			[]string{"k", "x"},
+		},
 		{"UNIQ_KEY", Record{Headers: []Header{{"UNIQ_KEY", []byte("7F 01")}}}, []string{"7F 01"}},
 		{"too many", Record{Headers: []Header{{"KEYS", []byte(many)}}}, slices.Repeat([]string{"k"}, MaxKeys)},
 		{"an id behind too many", Record{Headers: []Header{{"KEYS", []byte(many)}, {"UNIQ_KEY", []byte("7F01")}}},

@@ -20,37 +20,80 @@ func TestKafkaRecordAsMessage(t *testing.T) {
 		record Record
 		want   properties
 	}{
-		"nothing but a value":   {Record{Value: value}, nil},
-		"key":                   {Record{Key: []byte("order-42"), Value: value}, properties{{"KEYS", "order-42"}}},
-		"key in UTF-8":          {Record{Key: []byte("größe"), Value: value}, properties{{"KEYS", "größe"}}},
-		"empty key":             {Record{Key: []byte{}, Value: value}, properties{{"__kafka.key", ":"}}},
-		"key with a space":      {Record{Key: []byte("a b"), Value: value}, properties{{"KEYS", "a b"}}},
-		"key of spaces":         {Record{Key: []byte("  "), Value: value}, properties{{"KEYS", "  "}}},
-		"key with other blanks": {Record{Key: []byte("a\tb\nc\u00a0d"), Value: value}, properties{{"KEYS", "a\tb\nc\u00a0d"}}},
-		"tombstone of a city":   {Record{Key: []byte("New York")}, properties{{"KEYS", "New York"}, {"__kafka.null", "1"}}},
-		"key with a separator":  {Record{Key: []byte("a\x01b"), Value: value}, properties{{"__kafka.key", ":YQFi"}}},
-		"binary key":            {Record{Key: []byte{0xff, 0xfe}, Value: value}, properties{{"__kafka.key", ":__4"}}},
-		"tombstone":             {Record{Key: []byte("k")}, properties{{"KEYS", "k"}, {"__kafka.null", "1"}}},
-		"empty value":           {Record{Value: []byte{}}, nil},
-		"headers":               {Record{Value: value, Headers: []Header{text("TAGS", "red"), text("trace", "7")}}, properties{{"TAGS", "red"}, {"trace", "7"}}},
-		"steering headers":      {Record{Value: value, Headers: []Header{text("DELAY", "3"), text("UNIQ_KEY", "u")}}, properties{{"DELAY", "3"}, {"UNIQ_KEY", "u"}}},
-		"KEYS header":           {Record{Key: []byte("k"), Value: value, Headers: []Header{text("KEYS", "a b")}}, properties{{"__kafka.key", ":aw"}, {"KEYS", "a b"}}},
-		"KEYS header, no key":   {Record{Value: value, Headers: []Header{text("KEYS", "a b")}}, properties{{"__kafka.key", "-"}, {"KEYS", "a b"}}},
-		"binary KEYS header":    {Record{Key: []byte("k"), Value: value, Headers: []Header{text("KEYS", "\xff")}}, properties{{"KEYS", "k"}, {"__kafka.h.0.b.KEYS", "_w"}}},
-		"null header":           {Record{Value: value, Headers: []Header{{"a", nil}}}, properties{{"__kafka.h.0.n.a", "-"}}},
-		"empty header":          {Record{Value: value, Headers: []Header{text("a", "")}}, properties{{"__kafka.h.0.e.a", "-"}}},
-		"binary header":         {Record{Value: value, Headers: []Header{text("a", "\xff")}}, properties{{"__kafka.h.0.b.a", "_w"}}},
-		"header with separator": {Record{Value: value, Headers: []Header{text("a", "x\x02y")}}, properties{{"__kafka.h.0.b.a", "eAJ5"}}},
-		"empty name":            {Record{Value: value, Headers: []Header{text("", "x")}}, properties{{"__kafka.h.0.tx.", "x"}}},
-		"binary name":           {Record{Value: value, Headers: []Header{text("\xff", "x")}}, properties{{"__kafka.h.0.tx._w", "x"}}},
-		"name with separator":   {Record{Value: value, Headers: []Header{text("a\x01", "\x00\xff")}}, properties{{"__kafka.h.0.bx.YQE", "AP8"}}},
+		"nothing but a value": {Record{Value: value}, nil},
+		"key":                 {Record{Key: []byte("order-42"), Value: value}, properties{{"KEYS", "order-42"}}},
+		"key in UTF-8":        {Record{Key: []byte("größe"), Value: value}, properties{{"KEYS", "größe"}}},
+		"empty key":           {Record{Key: []byte{}, Value: value}, properties{{"__kafka.key", ":"}}},
+		"key with a space":    {Record{Key: []byte("a b"), Value: value}, properties{{"KEYS", "a b"}}},
+		"key of spaces":       {Record{Key: []byte("  "), Value: value}, properties{{"KEYS", "  "}}},
+		"key with other blanks": {
+			Record{Key: []byte("a\tb\nc\u00a0d"), Value: value}, properties{{"KEYS", "a\tb\nc\u00a0d"}},
+		},
+		"tombstone of a city": {
+			Record{Key: []byte("New York")}, properties{{"KEYS", "New York"}, {"__kafka.null", "1"}},
+		},
+		"key with a separator": {Record{Key: []byte("a\x01b"), Value: value}, properties{{"__kafka.key", ":YQFi"}}},
+		"binary key":           {Record{Key: []byte{0xff, 0xfe}, Value: value}, properties{{"__kafka.key", ":__4"}}},
+		"tombstone":            {Record{Key: []byte("k")}, properties{{"KEYS", "k"}, {"__kafka.null", "1"}}},
+		"empty value":          {Record{Value: []byte{}}, nil},
+		"headers": {
+			Record{Value: value, Headers: []Header{text("TAGS", "red"), text("trace", "7")}},
+			properties{{"TAGS", "red"}, {"trace", "7"}},
+		},
+		"steering headers": {
+			Record{Value: value, Headers: []Header{text("DELAY", "3"), text("UNIQ_KEY", "u")}},
+			properties{{"DELAY", "3"}, {"UNIQ_KEY", "u"}},
+		},
+		"KEYS header": {
+			Record{Key: []byte("k"), Value: value, Headers: []Header{text("KEYS", "a b")}},
+			properties{{"__kafka.key", ":aw"}, {"KEYS", "a b"}},
+		},
+		"KEYS header, no key": {
+			Record{Value: value, Headers: []Header{text("KEYS", "a b")}},
+			properties{{"__kafka.key", "-"}, {"KEYS", "a b"}},
+		},
+		"binary KEYS header": {
+			Record{Key: []byte("k"), Value: value, Headers: []Header{text("KEYS", "\xff")}},
+			properties{{"KEYS", "k"}, {"__kafka.h.0.b.KEYS", "_w"}},
+		},
+		"null header": {
+			Record{Value: value, Headers: []Header{{"a", nil}}}, properties{{"__kafka.h.0.n.a", "-"}},
+		},
+		"empty header": {
+			Record{Value: value, Headers: []Header{text("a", "")}}, properties{{"__kafka.h.0.e.a", "-"}},
+		},
+		"binary header": {
+			Record{Value: value, Headers: []Header{text("a", "\xff")}}, properties{{"__kafka.h.0.b.a", "_w"}},
+		},
+		"header with separator": {
+			Record{Value: value, Headers: []Header{text("a", "x\x02y")}}, properties{{"__kafka.h.0.b.a", "eAJ5"}},
+		},
+		"empty name": {
+			Record{Value: value, Headers: []Header{text("", "x")}}, properties{{"__kafka.h.0.tx.", "x"}},
+		},
+		"binary name": {
+			Record{Value: value, Headers: []Header{text("\xff", "x")}}, properties{{"__kafka.h.0.tx._w", "x"}},
+		},
+		"name with separator": {
+			Record{Value: value, Headers: []Header{text("a\x01", "\x00\xff")}},
+			properties{{"__kafka.h.0.bx.YQE", "AP8"}},
+		},
 		"repeated name": {Record{Value: value, Headers: []Header{text("a", "1"), text("b", "2"), text("a", "3")}},
 			properties{{"__kafka.h.0.t.a", "1"}, {"b", "2"}, {"a", "3"}}},
 		"repeated, last binary": {Record{Value: value, Headers: []Header{text("a", "1"), text("a", "\xff")}},
 			properties{{"__kafka.h.0.t.a", "1"}, {"__kafka.h.1.b.a", "_w"}}},
-		"internal name":  {Record{Value: value, Headers: []Header{text("REAL_TOPIC", "x")}}, properties{{"__kafka.h.0.t.REAL_TOPIC", "x"}}},
-		"transient name": {Record{Value: value, Headers: []Header{text("__RMQ.TRANSIENT.T", "x")}}, properties{{"__kafka.h.0.t.__RMQ.TRANSIENT.T", "x"}}},
-		"marked name":    {Record{Value: value, Headers: []Header{text("__kafka.key", ":YQ")}}, properties{{"__kafka.h.0.t.__kafka.key", ":YQ"}}},
+		"internal name": {
+			Record{Value: value, Headers: []Header{text("REAL_TOPIC", "x")}},
+			properties{{"__kafka.h.0.t.REAL_TOPIC", "x"}},
+		},
+		"transient name": {
+			Record{Value: value, Headers: []Header{text("__RMQ.TRANSIENT.T", "x")}},
+			properties{{"__kafka.h.0.t.__RMQ.TRANSIENT.T", "x"}},
+		},
+		"marked name": {
+			Record{Value: value, Headers: []Header{text("__kafka.key", ":YQ")}},
+			properties{{"__kafka.h.0.t.__kafka.key", ":YQ"}},
+		},
 		"twice marked": {Record{Value: value, Headers: []Header{text("__kafka.h.0.t.__kafka.key", "x")}},
 			properties{{"__kafka.h.0.t.__kafka.h.0.t.__kafka.key", "x"}}},
 	} {
@@ -60,7 +103,8 @@ func TestKafkaRecordAsMessage(t *testing.T) {
 			if !slices.Equal(m.Properties, c.want) {
 				t.Errorf("properties %q\nwant       %q", m.Properties, c.want)
 			}
-			if !bytes.Equal(m.Body, c.record.Value) || m.Body == nil || m.BornTime != goldenTime || m.Form != FormKafka {
+			if !bytes.Equal(m.Body, c.record.Value) || m.Body == nil || m.BornTime != goldenTime ||
+				m.Form != FormKafka {
 				t.Errorf("body %q, born %d, form %d", m.Body, m.BornTime, m.Form)
 			}
 			backAgain(t, c.record, m)
@@ -104,25 +148,43 @@ func TestMessageAsKafkaRecord(t *testing.T) {
 		headers []Header
 		form    Form
 	}{
-		"nothing":        {nil, nil, nil, FormPlain},
-		"keys":           {properties{{"KEYS", "k"}}, []byte("k"), nil, FormPlain},
-		"several keys":   {properties{{"TAGS", "t"}, {"KEYS", "k1 k2"}}, []byte("k1 k2"), []Header{text("TAGS", "t")}, FormPlain},
-		"empty keys":     {properties{{"KEYS", ""}}, nil, []Header{text("KEYS", "")}, FormPlain},
-		"keys twice":     {properties{{"KEYS", "a"}, {"KEYS", "b"}}, nil, []Header{text("KEYS", "a"), text("KEYS", "b")}, FormPlain},
+		"nothing": {nil, nil, nil, FormPlain},
+		"keys":    {properties{{"KEYS", "k"}}, []byte("k"), nil, FormPlain},
+		"several keys": {
+			properties{{"TAGS", "t"}, {"KEYS", "k1 k2"}}, []byte("k1 k2"), []Header{text("TAGS", "t")}, FormPlain,
+		},
+		"empty keys": {properties{{"KEYS", ""}}, nil, []Header{text("KEYS", "")}, FormPlain},
+		"keys twice": {
+			properties{{"KEYS", "a"}, {"KEYS", "b"}}, nil, []Header{text("KEYS", "a"), text("KEYS", "b")}, FormPlain,
+		},
 		"keys in binary": {properties{{"KEYS", "\xff"}}, []byte{0xff}, nil, FormPlain},
-		"internal names": {properties{{"TRACE_ON", "true"}, {"REAL_TOPIC", "x"}}, nil, []Header{text("TRACE_ON", "true"), text("REAL_TOPIC", "x")}, FormPlain},
+		"internal names": {
+			properties{{"TRACE_ON", "true"}, {"REAL_TOPIC", "x"}}, nil,
+			[]Header{text("TRACE_ON", "true"), text("REAL_TOPIC", "x")}, FormPlain,
+		},
 		"odd names": {properties{{"", "x"}, {"\xff", "\xfe"}, {"e", ""}, {"d", "1"}, {"d", "2"}}, nil,
 			[]Header{text("", "x"), text("\xff", "\xfe"), text("e", ""), text("d", "1"), text("d", "2")}, FormPlain},
-		"a record returned": {properties{{"__kafka.h.0.n.a", "-"}, {"KEYS", "k"}}, []byte("k"), []Header{{"a", nil}}, FormKafka},
-		"returned with more": {properties{{"__kafka.key", ":YQFi"}, {"TRACE_ON", "true"}, {"UNIQ_KEY", "u"}}, []byte("a\x01b"),
+		"a record returned": {
+			properties{{"__kafka.h.0.n.a", "-"}, {"KEYS", "k"}}, []byte("k"), []Header{{"a", nil}}, FormKafka,
+		},
+		"returned with more": {properties{{"__kafka.key", ":YQFi"}, {"TRACE_ON", "true"}, {"UNIQ_KEY", "u"}},
+			[]byte("a\x01b"),
 			[]Header{text("TRACE_ON", "true"), text("UNIQ_KEY", "u")}, FormReturned},
-		"marked for nothing": {properties{{"__kafka.h.0.t.a", "x"}}, nil, []Header{text("__kafka.h.0.t.a", "x")}, FormPlain},
-		"marked wrongly":     {properties{{"__kafka.h.0.b.a", "!"}}, nil, []Header{text("__kafka.h.0.b.a", "!")}, FormPlain},
-		"mark unknown":       {properties{{"__kafka.later", "x"}}, nil, []Header{text("__kafka.later", "x")}, FormPlain},
-		"bad key mark":       {properties{{"__kafka.key", "YQ"}}, nil, []Header{text("__kafka.key", "YQ")}, FormPlain},
+		"marked for nothing": {
+			properties{{"__kafka.h.0.t.a", "x"}}, nil, []Header{text("__kafka.h.0.t.a", "x")}, FormPlain,
+		},
+		"marked wrongly": {
+			properties{{"__kafka.h.0.b.a", "!"}}, nil, []Header{text("__kafka.h.0.b.a", "!")}, FormPlain,
+		},
+		"mark unknown": {
+			properties{{"__kafka.later", "x"}}, nil, []Header{text("__kafka.later", "x")}, FormPlain,
+		},
+		"bad key mark": {properties{{"__kafka.key", "YQ"}}, nil, []Header{text("__kafka.key", "YQ")}, FormPlain},
 		"key marked and not": {properties{{"__kafka.key", ":YSBi"}, {"KEYS", "k"}, {"KEYS", "l"}}, nil,
 			[]Header{text("__kafka.key", ":YSBi"), text("KEYS", "k"), text("KEYS", "l")}, FormPlain},
-		"tombstone with a body": {properties{{"__kafka.null", "1"}}, nil, []Header{text("__kafka.null", "1")}, FormPlain},
+		"tombstone with a body": {
+			properties{{"__kafka.null", "1"}}, nil, []Header{text("__kafka.null", "1")}, FormPlain,
+		},
 		"internal and marked": {properties{{"__kafka.h.0.t.REAL_TOPIC", "x"}, {"TRACE_ON", "true"}}, nil,
 			[]Header{text("__kafka.h.0.t.REAL_TOPIC", "x"), text("TRACE_ON", "true")}, FormPlain},
 	} {
@@ -153,9 +215,15 @@ func TestMarkedKeyWithBlanks(t *testing.T) {
 		sent, shown properties
 		form        Form
 	}{
-		"unchanged":    {properties{{"__kafka.key", ":TmV3IFlvcms"}}, properties{{"KEYS", "New York"}}, FormKafka},
-		"with another": {properties{{"__kafka.key", ":TmV3IFlvcms"}, {"TRACE_ON", "true"}}, properties{{"KEYS", "New York"}, {"TRACE_ON", "true"}}, FormReturned},
-		"beside KEYS":  {properties{{"__kafka.key", ":TmV3IFlvcms"}, {"KEYS", "x"}}, properties{{"__kafka.key", ":TmV3IFlvcms"}, {"KEYS", "x"}}, FormKafka},
+		"unchanged": {properties{{"__kafka.key", ":TmV3IFlvcms"}}, properties{{"KEYS", "New York"}}, FormKafka},
+		"with another": {
+			properties{{"__kafka.key", ":TmV3IFlvcms"}, {"TRACE_ON", "true"}},
+			properties{{"KEYS", "New York"}, {"TRACE_ON", "true"}}, FormReturned,
+		},
+		"beside KEYS": {
+			properties{{"__kafka.key", ":TmV3IFlvcms"}, {"KEYS", "x"}},
+			properties{{"__kafka.key", ":TmV3IFlvcms"}, {"KEYS", "x"}}, FormKafka,
+		},
 	} {
 		r, f, err := ToRecord(Message{Body: []byte("body"), Properties: c.sent})
 		if err != nil || string(r.Key) != "New York" || f.Form != c.form {
@@ -277,7 +345,9 @@ func TestAnyFormIsSafe(t *testing.T) {
 // A RocketMQ client consumes a Kafka record and resends it with additional properties. A Kafka consumer of the copy
 // sees the original key and headers.
 func TestForwardedRecord(t *testing.T) {
-	r := Record{Timestamp: goldenTime, Key: []byte{0xff}, Headers: []Header{{"a", nil}, {"a", []byte("2")}, {"b", []byte{0}}}}
+	r := Record{
+		Timestamp: goldenTime, Key: []byte{0xff}, Headers: []Header{{"a", nil}, {"a", []byte("2")}, {"b", []byte{0}}},
+	}
 	m := FromRecord(r, nil)
 	added := properties{{"UNIQ_KEY", "u"}, {"WAIT", "true"}, {"MSG_REGION", "DefaultRegion"}, {"TRACE_ON", "true"}}
 	m.Properties = append(m.Properties, added...)

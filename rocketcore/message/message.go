@@ -13,7 +13,8 @@ type Message struct {
 	Properties []Property
 }
 
-// Property is one entry of a message's property table. Neither part may hold \x01 or \x02, which separate them on the wire.
+// Property is one entry of a message's property table. Neither part may hold \x01 or \x02, which separate them on the
+// wire.
 type Property struct {
 	Name, Value string
 }
@@ -73,8 +74,9 @@ func (r *Record) MessageGroup() []byte {
 	return nil
 }
 
-// TagHash is Java's String.hashCode of the tag over UTF-16 units, sign-extended (MessageExtBrokerInner.tagsString2tagsCode);
-// 0 for the empty tag. Bytes that are not UTF-8 count as U+FFFD, which is what Java decodes them to.
+// TagHash is Java's String.hashCode of the tag over UTF-16 units, sign-extended
+// (MessageExtBrokerInner.tagsString2tagsCode); 0 for the empty tag. Bytes that are not UTF-8 count as U+FFFD, which is
+// what Java decodes them to.
 func TagHash(tag string) int64 {
 	var h int32
 	for _, r := range tag {

@@ -46,7 +46,9 @@ func TestMessageProperties(t *testing.T) {
 
 func TestFitProperties(t *testing.T) {
 	table := func() Message {
-		return Message{Properties: properties{{"KEYS", "k"}, {"__kafka.null", "1"}, {"TAGS", "t"}, {"aaa", "1"}, {"bbb", "2"}}}
+		return Message{
+			Properties: properties{{"KEYS", "k"}, {"__kafka.null", "1"}, {"TAGS", "t"}, {"aaa", "1"}, {"bbb", "2"}},
+		}
 	}
 	full := 7 + 15 + 7 + 6 + 6
 	for _, c := range []struct {
@@ -78,12 +80,14 @@ func TestNames(t *testing.T) {
 			t.Errorf("%s is both the user's and internal", name)
 		}
 	}
-	for _, name := range []string{"TAGS", "KEYS", "DELAY", "WAIT", "UNIQ_KEY", "TIMER_DELAY_SEC", "TIMER_DELAY_MS", "TIMER_DELIVER_MS"} {
+	for _, name := range []string{"TAGS", "KEYS", "DELAY", "WAIT", "UNIQ_KEY", "TIMER_DELAY_SEC", "TIMER_DELAY_MS",
+		"TIMER_DELIVER_MS"} {
 		if !IsUserName(name) {
 			t.Errorf("%s is not the user's", name)
 		}
 	}
-	for _, name := range []string{"REAL_TOPIC", "TRAN_MSG", "POP_CK", "__RMQ.TRANSIENT.TOPIC_SYS_FLAG", "TIMER_OUT_MS"} {
+	for _, name := range []string{"REAL_TOPIC", "TRAN_MSG", "POP_CK", "__RMQ.TRANSIENT.TOPIC_SYS_FLAG",
+		"TIMER_OUT_MS"} {
 		if !IsInternalName(name) || IsUserName(name) {
 			t.Errorf("%s is not internal", name)
 		}

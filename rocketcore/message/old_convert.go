@@ -116,7 +116,8 @@ func (c *conversion) convertWrapper(m *oldMessage, size int) (Batch, error) {
 		case one.codec() != CodecNone:
 			return nil, fmt.Errorf("%w: a compressed message in a compressed message", ErrInvalidRecord)
 		case one.magic != m.magic:
-			return nil, fmt.Errorf("%w: a message of format %d in one of format %d", ErrInvalidRecord, one.magic, m.magic)
+			return nil, fmt.Errorf("%w: a message of format %d in one of format %d", ErrInvalidRecord, one.magic,
+				m.magic)
 		}
 		if err := c.addRecord(&one); err != nil {
 			return nil, err

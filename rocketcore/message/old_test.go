@@ -26,9 +26,11 @@ func oldSet(magic int8, attributes int8, records ...Record) []byte {
 func oneOld(magic, attributes int8, offset int64, r Record) []byte {
 	var b []byte
 	if magic == 0 {
-		b = (&kmsg.MessageV0{Offset: offset, Magic: 0, Attributes: attributes, Key: r.Key, Value: r.Value}).AppendTo(nil)
+		b = (&kmsg.MessageV0{Offset: offset, Magic: 0, Attributes: attributes, Key: r.Key, Value: r.Value}).AppendTo(
+			nil)
 	} else {
-		b = (&kmsg.MessageV1{Offset: offset, Magic: 1, Attributes: attributes, Timestamp: r.Timestamp, Key: r.Key, Value: r.Value}).AppendTo(nil)
+		b = (&kmsg.MessageV1{Offset: offset, Magic: 1, Attributes: attributes, Timestamp: r.Timestamp, Key: r.Key,
+			Value: r.Value}).AppendTo(nil)
 	}
 	binary.BigEndian.PutUint32(b[8:], uint32(len(b)-12))
 	return sealOld(b)
@@ -107,35 +109,47 @@ func TestConvertMessageSetRejections(t *testing.T) {
 		set []byte
 		err error
 	}{
-		"nothing":               {nil, ErrCorrupt},
-		"cut short":             {plain[:len(plain)-1], ErrCorrupt},
-		"bytes behind":          {append(bytes.Clone(plain), 0, 1, 2), ErrCorrupt},
-		"wrong CRC":             {bytes.Replace(plain, []byte("value"), []byte("valve"), 1), ErrCorrupt},
-		"size 0":                {make([]byte, 40), ErrCorrupt},
-		"size -1":               {bytes.Repeat([]byte{0xff}, 40), ErrCorrupt},
-		"format 2 among them":   {append(bytes.Clone(plain), edited(plain, 16, 2)...), ErrInvalidRecord},
-		"key too long":          {edited(plain, 29, 99), ErrInvalidRecord},
-		"negative key":          {edited(plain, 26, 0xfe), ErrInvalidRecord},
-		"log-append flag":       {oldSet(1, attrLogAppendTime, r[0]), ErrTimestamp},
-		"log-append wrapper":    {edited(wrapOld(1, CodecGzip, r...), 17, attrLogAppendTime|1), ErrTimestamp},
-		"zstd":                  {edited(wrapOld(1, CodecGzip, r...), 17, 4), ErrCodec},
-		"no codec":              {edited(wrapOld(1, CodecGzip, r...), 17, 7), ErrCodec},
-		"two wrappers":          {append(wrapOld(1, CodecGzip, r...), wrapOld(1, CodecGzip, r...)...), ErrInvalidRecord},
-		"a wrapper behind":      {append(bytes.Clone(plain), wrapOld(1, CodecGzip, r...)...), ErrInvalidRecord},
-		"an empty wrapper":      {wrapOld(1, CodecSnappy), ErrInvalidRecord},
-		"a null wrapper":        {oldSet(1, 1, Record{}), ErrInvalidRecord},
-		"nested":                {oneOld(1, 1, 0, Record{Value: compress(nil, wrapOld(1, CodecGzip, r...), CodecGzip, 0)}), ErrInvalidRecord},
-		"formats mixed":         {oneOld(1, 1, 0, Record{Value: compress(nil, oldSet(0, 0, r...), CodecGzip, 0)}), ErrInvalidRecord},
-		"inner CRC":             {oneOld(1, 1, 0, Record{Value: compress(nil, bytes.Replace(oldSet(1, 0, r...), []byte("long"), []byte("lond"), 1), CodecGzip, 0)}), ErrCorrupt},
-		"broken compression":    {oneOld(1, 3, 0, Record{Value: []byte("not lz4 at all")}), ErrInvalidRecord},
-		"a bomb":                {wrapOld(1, CodecGzip, Record{Value: make([]byte, 2<<20)}), ErrExpansion},
-		"a message too large":   {oldSet(1, 0, Record{Value: make([]byte, 600<<10)}), ErrTooLarge},
-		"messages too large":    {oldSet(0, 0, Record{Value: make([]byte, 300<<10)}, Record{Value: make([]byte, 300<<10)}), ErrTooLarge},
+		"nothing":             {nil, ErrCorrupt},
+		"cut short":           {plain[:len(plain)-1], ErrCorrupt},
+		"bytes behind":        {append(bytes.Clone(plain), 0, 1, 2), ErrCorrupt},
+		"wrong CRC":           {bytes.Replace(plain, []byte("value"), []byte("valve"), 1), ErrCorrupt},
+		"size 0":              {make([]byte, 40), ErrCorrupt},
+		"size -1":             {bytes.Repeat([]byte{0xff}, 40), ErrCorrupt},
+		"format 2 among them": {append(bytes.Clone(plain), edited(plain, 16, 2)...), ErrInvalidRecord},
+		"key too long":        {edited(plain, 29, 99), ErrInvalidRecord},
+		"negative key":        {edited(plain, 26, 0xfe), ErrInvalidRecord},
+		"log-append flag":     {oldSet(1, attrLogAppendTime, r[0]), ErrTimestamp},
+		"log-append wrapper":  {edited(wrapOld(1, CodecGzip, r...), 17, attrLogAppendTime|1), ErrTimestamp},
+		"zstd":                {edited(wrapOld(1, CodecGzip, r...), 17, 4), ErrCodec},
+		"no codec":            {edited(wrapOld(1, CodecGzip, r...), 17, 7), ErrCodec},
+		"two wrappers": {
+			append(wrapOld(1, CodecGzip, r...), wrapOld(1, CodecGzip, r...)...), ErrInvalidRecord,
+		},
+		"a wrapper behind": {append(bytes.Clone(plain), wrapOld(1, CodecGzip, r...)...), ErrInvalidRecord},
+		"an empty wrapper": {wrapOld(1, CodecSnappy), ErrInvalidRecord},
+		"a null wrapper":   {oldSet(1, 1, Record{}), ErrInvalidRecord},
+		"nested": {
+			oneOld(1, 1, 0, Record{Value: compress(nil, wrapOld(1, CodecGzip, r...), CodecGzip, 0)}), ErrInvalidRecord,
+		},
+		"formats mixed": {
+			oneOld(1, 1, 0, Record{Value: compress(nil, oldSet(0, 0, r...), CodecGzip, 0)}), ErrInvalidRecord,
+		},
+		"inner CRC": {
+			oneOld(1, 1, 0, Record{Value: compress(nil,
+				bytes.Replace(oldSet(1, 0, r...), []byte("long"), []byte("lond"), 1), CodecGzip, 0)}), ErrCorrupt,
+		},
+		"broken compression":  {oneOld(1, 3, 0, Record{Value: []byte("not lz4 at all")}), ErrInvalidRecord},
+		"a bomb":              {wrapOld(1, CodecGzip, Record{Value: make([]byte, 2<<20)}), ErrExpansion},
+		"a message too large": {oldSet(1, 0, Record{Value: make([]byte, 600<<10)}), ErrTooLarge},
+		"messages too large": {
+			oldSet(0, 0, Record{Value: make([]byte, 300<<10)}, Record{Value: make([]byte, 300<<10)}), ErrTooLarge,
+		},
 		"too many":              {wrapOld(0, CodecGzip, make([]Record, 3000)...), ErrExpansion},
 		"wrong checksum of lz4": {edited(wrapOld(1, CodecLZ4, r...), 26+8+6, 0xaa), ErrInvalidRecord},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b, err := ConvertMessageSet(tc.set, Limits{MaxBatchBytes: 512 << 10, MaxExpandedBytes: 1 << 20, MaxRecords: 2000})
+			b, err := ConvertMessageSet(tc.set,
+				Limits{MaxBatchBytes: 512 << 10, MaxExpandedBytes: 1 << 20, MaxRecords: 2000})
 			if !errors.Is(err, tc.err) {
 				t.Errorf("%d bytes, %v, want %v", len(b), err, tc.err)
 			}
@@ -159,7 +173,9 @@ func readOld(t *testing.T, set []byte) (offsets []int64, records []Record) {
 			if err := v0.ReadFrom(one); err != nil {
 				t.Fatal(err)
 			}
-			m = kmsg.MessageV1{Offset: v0.Offset, Magic: 0, Attributes: v0.Attributes, Timestamp: -1, Key: v0.Key, Value: v0.Value}
+			m = kmsg.MessageV1{
+				Offset: v0.Offset, Magic: 0, Attributes: v0.Attributes, Timestamp: -1, Key: v0.Key, Value: v0.Value,
+			}
 		} else if err := m.ReadFrom(one); err != nil {
 			t.Fatal(err)
 		}

@@ -9,11 +9,15 @@ import (
 // trickyNames are chosen often, so that names with a special meaning occur together.
 var trickyNames = []string{
 	"TAGS", "TAGS", "KEYS", "KEYS", "DELAY", "UNIQ_KEY", "REAL_TOPIC", "TRAN_MSG", "POP_CK", "__RMQ.TRANSIENT.x",
-	"__kafka.key", "__kafka.null", "__kafka.", "__kafka.x", "__kafka.h.0.t.a", "__kafka.h.0.b.REAL_TOPIC", "__kafka.h.1.n.a",
-	"__kafka.h.0.ex.", "__kafka.h.00.t.a", "__kafka.h.0.tx.YQ", "__kafka.h.0.b.a", "a", "a", "b", "größe", "", " ", "\x00",
+	"__kafka.key", "__kafka.null", "__kafka.", "__kafka.x", "__kafka.h.0.t.a", "__kafka.h.0.b.REAL_TOPIC",
+	"__kafka.h.1.n.a",
+	"__kafka.h.0.ex.", "__kafka.h.00.t.a", "__kafka.h.0.tx.YQ", "__kafka.h.0.b.a", "a", "a", "b", "größe", "", " ",
+	"\x00",
 }
 
-var trickyValues = []string{"", "-", ":", "1", "YQ", ":YQ", ":YQ==", "a b", " ", "a", "größe", "\x00", "\xff", "true", "ÿ￿"}
+var trickyValues = []string{
+	"", "-", ":", "1", "YQ", ":YQ", ":YQ==", "a b", " ", "a", "größe", "\x00", "\xff", "true", "ÿ￿",
+}
 
 // randomRecords makes records with nulls, repeated and odd names, and any bytes.
 func randomRecords(rng *rand.Rand, n int) []Record {
@@ -66,7 +70,8 @@ func randomMessage(rng *rand.Rand) Message {
 	m.SysFlag &^= sysFlagCompression
 	clean := strings.NewReplacer("\x01", "", "\x02", "")
 	for range rng.IntN(8) {
-		m.Properties = append(m.Properties, Property{clean.Replace(randomName(rng)), clean.Replace(string(randomBytes(rng)))})
+		m.Properties = append(m.Properties,
+			Property{clean.Replace(randomName(rng)), clean.Replace(string(randomBytes(rng)))})
 	}
 	return m
 }

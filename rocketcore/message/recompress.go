@@ -40,7 +40,8 @@ func (b Batch) Recompress(codec Codec, level int, l Limits) (Batch, error) {
 		plain = expanded
 	}
 	if codec == CodecNone && BatchHeaderBytes+len(plain) > l.MaxBatchBytes {
-		return nil, fmt.Errorf("%w: %d bytes without compression, limit %d", ErrTooLarge, BatchHeaderBytes+len(plain), l.MaxBatchBytes)
+		return nil, fmt.Errorf("%w: %d bytes without compression, limit %d", ErrTooLarge, BatchHeaderBytes+len(plain),
+			l.MaxBatchBytes)
 	}
 	out := append(make(Batch, 0, BatchHeaderBytes+min(len(plain), len(b))), b[:BatchHeaderBytes]...)
 	out = compress(out, plain, codec, level)

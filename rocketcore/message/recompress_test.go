@@ -19,8 +19,10 @@ func TestRecompress(t *testing.T) {
 			if _, err := CheckBatch(got, Limits{}); err != nil || got.Codec() != to {
 				t.Errorf("%v to %v: %v, codec %v", from, to, err, got.Codec())
 			}
-			if got.ProducerID() != 7 || got.ProducerEpoch() != 2 || got.BaseSequence() != 30 || !got.IsTransactional() ||
-				got.BaseTimestamp() != b.BaseTimestamp() || got.MaxTimestamp() != b.MaxTimestamp() || got.LeaderEpoch() != -1 {
+			if got.ProducerID() != 7 || got.ProducerEpoch() != 2 || got.BaseSequence() != 30 ||
+				!got.IsTransactional() ||
+				got.BaseTimestamp() != b.BaseTimestamp() || got.MaxTimestamp() != b.MaxTimestamp() ||
+				got.LeaderEpoch() != -1 {
 				t.Errorf("%v to %v: the header changed", from, to)
 			}
 			before, _ := b.Records(Limits{})
@@ -36,7 +38,8 @@ func TestRecompress(t *testing.T) {
 func TestCompressionLevels(t *testing.T) {
 	records := make([]Record, 400)
 	for i := range records { // similar lines that are far apart
-		records[i].Value = fmt.Appendf(nil, "order %d of customer %d: %d pieces at %d cents, %x", i, i*i%97, i%7, i*31%1000, i*i*i)
+		records[i].Value = fmt.Appendf(nil, "order %d of customer %d: %d pieces at %d cents, %x", i, i*i%97, i%7,
+			i*31%1000, i*i*i)
 	}
 	plain := Build(records, BuildOptions{})
 	for _, c := range []struct {
@@ -85,7 +88,8 @@ func TestRecompressLimits(t *testing.T) {
 }
 
 func TestCodecNamed(t *testing.T) {
-	for name, want := range map[string]Codec{"uncompressed": CodecNone, "gzip": CodecGzip, "snappy": CodecSnappy, "lz4": CodecLZ4, "zstd": CodecZstd} {
+	for name, want := range map[string]Codec{"uncompressed": CodecNone, "gzip": CodecGzip, "snappy": CodecSnappy,
+		"lz4": CodecLZ4, "zstd": CodecZstd} {
 		if got, ok := CodecNamed(name); !ok || got != want {
 			t.Errorf("%q is %v", name, got)
 		}

@@ -37,14 +37,18 @@ func TestMalformedRecords(t *testing.T) {
 		body  []byte
 		want  error
 	}{
-		"good":                   {1, good, nil},
-		"padded number":          {1, record([]byte{0x80, 0, 0x80, 0}, v(-1, -1, 0)), nil},
-		"bytes behind":           {1, append(bytes.Clone(good), 0), ErrInvalidRecord},
-		"one record missing":     {2, append(bytes.Clone(good), make([]byte, 7)...), ErrInvalidRecord},
-		"length negative":        {1, append(v(-1), make([]byte, 7)...), ErrInvalidRecord},
-		"length too long":        {1, append(v(7), make([]byte, 6)...), ErrInvalidRecord},
-		"length of six bytes":    {1, append([]byte{0x80, 0x80, 0x80, 0x80, 0x80, 0}, make([]byte, 6)...), ErrInvalidRecord},
-		"length beyond 32 bits":  {1, append([]byte{0xff, 0xff, 0xff, 0xff, 0x1f}, make([]byte, 6)...), ErrInvalidRecord},
+		"good":               {1, good, nil},
+		"padded number":      {1, record([]byte{0x80, 0, 0x80, 0}, v(-1, -1, 0)), nil},
+		"bytes behind":       {1, append(bytes.Clone(good), 0), ErrInvalidRecord},
+		"one record missing": {2, append(bytes.Clone(good), make([]byte, 7)...), ErrInvalidRecord},
+		"length negative":    {1, append(v(-1), make([]byte, 7)...), ErrInvalidRecord},
+		"length too long":    {1, append(v(7), make([]byte, 6)...), ErrInvalidRecord},
+		"length of six bytes": {
+			1, append([]byte{0x80, 0x80, 0x80, 0x80, 0x80, 0}, make([]byte, 6)...), ErrInvalidRecord,
+		},
+		"length beyond 32 bits": {
+			1, append([]byte{0xff, 0xff, 0xff, 0xff, 0x1f}, make([]byte, 6)...), ErrInvalidRecord,
+		},
 		"empty record":           {1, append(v(0), make([]byte, 7)...), ErrInvalidRecord},
 		"record too long":        {1, framed(append(good[1:len(good):len(good)], 0)), ErrInvalidRecord},
 		"key runs out":           {1, record(v(0, 0, 5, -1, 0)), ErrInvalidRecord},
@@ -146,14 +150,21 @@ func TestCheckRecords(t *testing.T) {
 		want    error
 		bad     []int
 	}{
-		"in time":            {at(goldenTime, goldenTime-3600000, goldenTime+60000, -1), bounds, nil, nil},
-		"too old, too new":   {at(goldenTime-3600001, goldenTime, goldenTime+60001), bounds, ErrTimestamp, []int{0, 2}},
-		"no bounds":          {at(0, 1<<62), RecordRules{Now: goldenTime}, nil, nil},
-		"far beyond":         {at(-1<<63, 1<<63-1), bounds, ErrTimestamp, []int{0, 1}},
-		"broker's own time":  {at(0), RecordRules{Now: goldenTime, BeforeMax: 1, AfterMax: 1, LogAppendTime: true}, nil, nil},
-		"null key":           {[]Record{{}, {Key: []byte{}}}, RecordRules{}, nil, nil},
-		"null key, compact":  {[]Record{{}, {Key: []byte{}}, {}}, RecordRules{RequireKeys: true}, ErrInvalidRecord, []int{0, 2}},
-		"key before the age": {[]Record{{Timestamp: 1}}, RecordRules{RequireKeys: true, Now: goldenTime, BeforeMax: 1}, ErrInvalidRecord, []int{0}},
+		"in time":          {at(goldenTime, goldenTime-3600000, goldenTime+60000, -1), bounds, nil, nil},
+		"too old, too new": {at(goldenTime-3600001, goldenTime, goldenTime+60001), bounds, ErrTimestamp, []int{0, 2}},
+		"no bounds":        {at(0, 1<<62), RecordRules{Now: goldenTime}, nil, nil},
+		"far beyond":       {at(-1<<63, 1<<63-1), bounds, ErrTimestamp, []int{0, 1}},
+		"broker's own time": {
+			at(0), RecordRules{Now: goldenTime, BeforeMax: 1, AfterMax: 1, LogAppendTime: true}, nil, nil,
+		},
+		"null key": {[]Record{{}, {Key: []byte{}}}, RecordRules{}, nil, nil},
+		"null key, compact": {
+			[]Record{{}, {Key: []byte{}}, {}}, RecordRules{RequireKeys: true}, ErrInvalidRecord, []int{0, 2},
+		},
+		"key before the age": {
+			[]Record{{Timestamp: 1}}, RecordRules{RequireKeys: true, Now: goldenTime, BeforeMax: 1}, ErrInvalidRecord,
+			[]int{0},
+		},
 	} {
 		for _, codec := range codecs {
 			t.Run(name+"/"+codec.String(), func(t *testing.T) {
@@ -166,7 +177,8 @@ func TestCheckRecords(t *testing.T) {
 					t.Fatalf("no list in %v", err)
 				}
 				for i, index := range c.bad {
-					if len(list.Records) != len(c.bad) || list.Records[i].Index != index || list.Records[i].Reason == "" {
+					if len(list.Records) != len(c.bad) || list.Records[i].Index != index ||
+						list.Records[i].Reason == "" {
 						t.Fatalf("records %+v, want %v", list.Records, c.bad)
 					}
 				}

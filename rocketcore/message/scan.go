@@ -65,7 +65,8 @@ func (c *scan) skim(rules *RecordRules, checked *Checked) {
 		offset, at := shortVarint(rest, at)
 		key, at := shortVarint(rest, at)
 		at += max(key, 0)
-		if min(size, delta+shortMax, key+1) < 0 || size > len(rest)-begin || offset != c.index+1 || at >= len(rest)-shortBytes {
+		if min(size, delta+shortMax, key+1) < 0 || size > len(rest)-begin || offset != c.index+1 ||
+			at >= len(rest)-shortBytes {
 			break
 		}
 		value, at := shortVarint(rest, at)

@@ -19,7 +19,8 @@ func someRecords(rng *rand.Rand) []Record {
 	records := make([]Record, 1+rng.IntN(6))
 	for i := range records {
 		r := &records[i]
-		r.Key, r.Value, r.Timestamp = some(), some(), goldenTime+[]int64{0, 1, -70, 1000, -1000, 1001, -1001, 1 << 20, -1 << 20, -goldenTime - 1}[rng.IntN(10)]
+		r.Key, r.Value, r.Timestamp = some(), some(),
+			goldenTime+[]int64{0, 1, -70, 1000, -1000, 1001, -1001, 1 << 20, -1 << 20, -goldenTime - 1}[rng.IntN(10)]
 		for range max(rng.IntN(5)-2, 0) {
 			r.Headers = append(r.Headers, Header{[]string{"", "trace", "trace", "TAGS"}[rng.IntN(4)], some()})
 		}
@@ -39,7 +40,9 @@ func TestCheckRecordsMatchesDecoding(t *testing.T) {
 			at := BatchHeaderBytes + rng.IntN(min(len(b)-BatchHeaderBytes, 400))
 			b[at] ^= 1 << rng.IntN(8)
 		}
-		rules := RecordRules{Now: goldenTime, RequireKeys: rng.IntN(4) == 0, Limits: Limits{MaxHeaders: 1 + rng.IntN(8)}}
+		rules := RecordRules{
+			Now: goldenTime, RequireKeys: rng.IntN(4) == 0, Limits: Limits{MaxHeaders: 1 + rng.IntN(8)},
+		}
 		if rng.IntN(3) == 0 {
 			rules.BeforeMax, rules.AfterMax = time.Second, time.Second
 		}
@@ -54,7 +57,8 @@ func TestCheckRecordsMatchesDecoding(t *testing.T) {
 			for _, h := range r.Headers {
 				want.SystemNames = want.SystemNames || userNames[h.Key]
 			}
-			if rules.RequireKeys && r.Key == nil || rules.AfterMax > 0 && r.Timestamp != -1 && max(r.Timestamp-goldenTime, goldenTime-r.Timestamp) > 1000 {
+			if rules.RequireKeys && r.Key == nil ||
+				rules.AfterMax > 0 && r.Timestamp != -1 && max(r.Timestamp-goldenTime, goldenTime-r.Timestamp) > 1000 {
 				rejected++
 			}
 		}

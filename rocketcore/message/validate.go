@@ -119,7 +119,8 @@ func (c *Checked) observe(r *scanned) {
 func (e *RecordsError) check(r *RecordRules, record *scanned, index int) {
 	switch earliest, latest := r.timeRange(); {
 	case r.RequireKeys && record.nullKey:
-		e.add(ErrInvalidRecord, index, "required message key is missing: the topic is compacted and retains the newest record of each key")
+		e.add(ErrInvalidRecord, index,
+			"required message key is missing: the topic is compacted and retains the newest record of each key")
 	case record.timestamp != -1 && (record.timestamp < earliest || record.timestamp > latest):
 		e.add(ErrTimestamp, index, fmt.Sprintf("timestamp %d is out of range at %d", record.timestamp, r.Now))
 	}

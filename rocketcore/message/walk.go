@@ -114,7 +114,8 @@ func (w *walk) next(r *rawRecord) (bool, error) {
 	w.headers -= int(count)
 	r.headerCount, r.headers = int(count), c.rest
 	if r.offsetDelta <= w.lastDelta || r.offsetDelta > w.maxDelta {
-		return false, fmt.Errorf("%w: offset delta %d after %d, last is %d", ErrInvalidRecord, r.offsetDelta, w.lastDelta, w.maxDelta)
+		return false, fmt.Errorf("%w: offset delta %d after %d, last is %d", ErrInvalidRecord, r.offsetDelta,
+			w.lastDelta, w.maxDelta)
 	}
 	w.lastDelta = r.offsetDelta
 	return true, nil

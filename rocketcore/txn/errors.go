@@ -11,7 +11,8 @@ var (
 	// ErrUnknownProducer means that the transactional id is unknown or has another producer id.
 	ErrUnknownProducer = errors.New("producer id is not assigned to this transactional id")
 	// ErrFenced means that a newer producer has taken over the transactional id, or that the transaction timed out.
-	ErrFenced = errors.New("producer is fenced: a newer producer has the same transactional id, or the transaction timed out")
+	ErrFenced = errors.New(
+		"producer is fenced: a newer producer has the same transactional id, or the transaction timed out")
 	// ErrConcurrent means that the id's previous transaction is still completing. The request can be retried shortly.
 	ErrConcurrent = errors.New("previous transaction is still completing")
 	// ErrInvalidState means that the transaction has not started or already has the opposite outcome.

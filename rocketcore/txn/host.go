@@ -82,7 +82,9 @@ func Open(cfg Config) (*Host, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	h := &Host{cfg: cfg, opts: cfg.Options, log: cfg.Logger, counters: newCounters(cfg.Metrics), reload: notify.NewSignal()}
+	h := &Host{
+		cfg: cfg, opts: cfg.Options, log: cfg.Logger, counters: newCounters(cfg.Metrics), reload: notify.NewSignal(),
+	}
 	h.ctx, h.stop = context.WithCancel(context.Background())
 	h.tasks.Go(func() { cfg.Storage.Lead(h.ctx, h.coordinate) })
 	return h, nil
@@ -154,7 +156,8 @@ func (h *Host) load(ctx context.Context, term uint64) (*leadership, []End, error
 		return nil, nil, err
 	}
 	if n := l.machine.Len(); n > 0 {
-		h.log.Info("transaction coordinator loaded", "ids", n, "ongoing", l.machine.Ongoing(), "ending", len(ends), "term", term)
+		h.log.Info("transaction coordinator loaded", "ids", n, "ongoing", l.machine.Ongoing(), "ending", len(ends),
+			"term", term)
 	}
 	h.counters.loads.Inc()
 	l.ctx, l.end = context.WithCancelCause(ctx)
@@ -253,7 +256,8 @@ func (h *Host) decided(decide func(*leadership) Effects) (l *leadership, after u
 	}
 	for i := range effects.Ends {
 		e := &effects.Ends[i]
-		settled := h.cfg.Storage.EndLocally(l.term, e) // before any wait for the decision, so that one sync makes both durable
+		// before any wait for the decision, so that one sync makes both durable
+		settled := h.cfg.Storage.EndLocally(l.term, e)
 		go func() {
 			defer l.tasks.Done()
 			h.sendMarkers(l, e, settled)

@@ -218,7 +218,8 @@ func TestHost(t *testing.T) {
 			t.Fatal(err)
 		}
 		began := time.Now()
-		if _, err := h.Add(t.Context(), "tx", other, some); !errors.Is(err, ErrConcurrent) || time.Since(began) != completeWait {
+		if _, err := h.Add(t.Context(), "tx", other, some); !errors.Is(err, ErrConcurrent) ||
+			time.Since(began) != completeWait {
 			t.Errorf("while nobody can be told: %v after %v", err, time.Since(began))
 		}
 	})
@@ -244,7 +245,8 @@ func TestHostEndsLocalTransactions(t *testing.T) {
 			}
 			time.Sleep(2 * time.Millisecond) // for the previous transaction's end, and for the following records
 			began = time.Now()
-			if p, err = h.End(t.Context(), &EndRequest{ID: "tx", Producer: p, Commit: true, Bumps: true}); err != nil || time.Since(began) != time.Millisecond {
+			if p, err = h.End(t.Context(), &EndRequest{ID: "tx", Producer: p, Commit: true, Bumps: true}); err != nil ||
+				time.Since(began) != time.Millisecond {
 				t.Fatalf("%v after %v", err, time.Since(began))
 			}
 			synctest.Wait()
@@ -266,7 +268,8 @@ func TestHostFails(t *testing.T) {
 		defer h.Close()
 		p := begin(t, h)
 		s.fail = errors.New("the disk is on fire")
-		if _, err := h.End(t.Context(), &EndRequest{ID: "tx", Producer: p, Commit: true, Bumps: true}); !errors.Is(err, ErrUnavailable) {
+		if _, err := h.End(t.Context(), &EndRequest{ID: "tx", Producer: p, Commit: true, Bumps: true}); !errors.Is(err,
+			ErrUnavailable) {
 			t.Errorf("%v", err)
 		}
 		time.Sleep(2 * reloadInterval)

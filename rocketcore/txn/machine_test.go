@@ -19,7 +19,10 @@ var (
 // at returns a machine in which the id "tx" has the given state, producer id 7 and the given epoch.
 func at(t *testing.T, state State, epoch int16, change func(*transaction)) *Machine {
 	t.Helper()
-	x := &transaction{id: "tx", state: state, producer: Producer{7, epoch}, last: epoch - 1, previous: -1, next: -1, timeout: time.Minute, started: now.UnixMilli(), updated: now.UnixMilli()}
+	x := &transaction{
+		id: "tx", state: state, producer: Producer{7, epoch}, last: epoch - 1, previous: -1, next: -1,
+		timeout: time.Minute, started: now.UnixMilli(), updated: now.UnixMilli(),
+	}
 	if state == Ongoing || state.ending() {
 		x.members = map[Member]struct{}{some[0]: {}}
 	}
@@ -47,17 +50,50 @@ func TestEnd(t *testing.T) {
 		// abort and commit, each with the previous and the current epoch
 		abortAgain, abort, commitAgain, commit outcome
 	}{
-		{Empty, true, outcome{ErrFenced, Empty}, outcome{nil, CompleteAbort}, outcome{ErrFenced, Empty}, outcome{ErrInvalidState, Empty}},
-		{Ongoing, true, outcome{ErrFenced, Ongoing}, outcome{nil, PrepareAbort}, outcome{ErrFenced, Ongoing}, outcome{nil, PrepareCommit}},
-		{PrepareCommit, true, outcome{ErrInvalidState, PrepareCommit}, outcome{ErrConcurrent, PrepareCommit}, outcome{ErrConcurrent, PrepareCommit}, outcome{ErrConcurrent, PrepareCommit}},
-		{PrepareAbort, true, outcome{ErrConcurrent, PrepareAbort}, outcome{ErrConcurrent, PrepareAbort}, outcome{ErrFenced, PrepareAbort}, outcome{ErrConcurrent, PrepareAbort}},
-		{CompleteCommit, true, outcome{ErrInvalidState, CompleteCommit}, outcome{nil, CompleteAbort}, outcome{nil, CompleteCommit}, outcome{ErrInvalidState, CompleteCommit}},
-		{CompleteAbort, true, outcome{nil, CompleteAbort}, outcome{nil, CompleteAbort}, outcome{ErrFenced, CompleteAbort}, outcome{ErrInvalidState, CompleteAbort}},
-		{Empty, false, outcome{ErrFenced, Empty}, outcome{ErrInvalidState, Empty}, outcome{ErrFenced, Empty}, outcome{ErrInvalidState, Empty}},
-		{Ongoing, false, outcome{ErrFenced, Ongoing}, outcome{nil, PrepareAbort}, outcome{ErrFenced, Ongoing}, outcome{nil, PrepareCommit}},
-		{PrepareCommit, false, outcome{ErrFenced, PrepareCommit}, outcome{ErrInvalidState, PrepareCommit}, outcome{ErrFenced, PrepareCommit}, outcome{ErrConcurrent, PrepareCommit}},
-		{CompleteCommit, false, outcome{ErrFenced, CompleteCommit}, outcome{ErrInvalidState, CompleteCommit}, outcome{ErrFenced, CompleteCommit}, outcome{nil, CompleteCommit}},
-		{CompleteAbort, false, outcome{ErrFenced, CompleteAbort}, outcome{nil, CompleteAbort}, outcome{ErrFenced, CompleteAbort}, outcome{ErrInvalidState, CompleteAbort}},
+		{
+			Empty, true, outcome{ErrFenced, Empty}, outcome{nil, CompleteAbort}, outcome{ErrFenced, Empty},
+			outcome{ErrInvalidState, Empty},
+		},
+		{
+			Ongoing, true, outcome{ErrFenced, Ongoing}, outcome{nil, PrepareAbort}, outcome{ErrFenced, Ongoing},
+			outcome{nil, PrepareCommit},
+		},
+		{
+			PrepareCommit, true, outcome{ErrInvalidState, PrepareCommit}, outcome{ErrConcurrent, PrepareCommit},
+			outcome{ErrConcurrent, PrepareCommit}, outcome{ErrConcurrent, PrepareCommit},
+		},
+		{
+			PrepareAbort, true, outcome{ErrConcurrent, PrepareAbort}, outcome{ErrConcurrent, PrepareAbort},
+			outcome{ErrFenced, PrepareAbort}, outcome{ErrConcurrent, PrepareAbort},
+		},
+		{
+			CompleteCommit, true, outcome{ErrInvalidState, CompleteCommit}, outcome{nil, CompleteAbort},
+			outcome{nil, CompleteCommit}, outcome{ErrInvalidState, CompleteCommit},
+		},
+		{
+			CompleteAbort, true, outcome{nil, CompleteAbort}, outcome{nil, CompleteAbort},
+			outcome{ErrFenced, CompleteAbort}, outcome{ErrInvalidState, CompleteAbort},
+		},
+		{
+			Empty, false, outcome{ErrFenced, Empty}, outcome{ErrInvalidState, Empty}, outcome{ErrFenced, Empty},
+			outcome{ErrInvalidState, Empty},
+		},
+		{
+			Ongoing, false, outcome{ErrFenced, Ongoing}, outcome{nil, PrepareAbort}, outcome{ErrFenced, Ongoing},
+			outcome{nil, PrepareCommit},
+		},
+		{
+			PrepareCommit, false, outcome{ErrFenced, PrepareCommit}, outcome{ErrInvalidState, PrepareCommit},
+			outcome{ErrFenced, PrepareCommit}, outcome{ErrConcurrent, PrepareCommit},
+		},
+		{
+			CompleteCommit, false, outcome{ErrFenced, CompleteCommit}, outcome{ErrInvalidState, CompleteCommit},
+			outcome{ErrFenced, CompleteCommit}, outcome{nil, CompleteCommit},
+		},
+		{
+			CompleteAbort, false, outcome{ErrFenced, CompleteAbort}, outcome{nil, CompleteAbort},
+			outcome{ErrFenced, CompleteAbort}, outcome{ErrInvalidState, CompleteAbort},
+		},
 	} {
 		for i, want := range []outcome{tc.abortAgain, tc.abort, tc.commitAgain, tc.commit} {
 			again, commit := i%2 == 0, i >= 2
@@ -66,12 +102,15 @@ func TestEnd(t *testing.T) {
 			if again {
 				requested.Epoch = 4
 			}
-			next, _, err := m.End(now, &EndRequest{ID: "tx", Producer: requested, Commit: commit, Bumps: tc.bumps, Fresh: -1})
+			next, _, err := m.End(now,
+				&EndRequest{ID: "tx", Producer: requested, Commit: commit, Bumps: tc.bumps, Fresh: -1})
 			if d, _ := m.Describe("tx"); !errors.Is(err, want.err) || d.State != want.state {
-				t.Errorf("%v bumps=%t commit=%t again=%t: %v, %v; want %v, %v", tc.state, tc.bumps, commit, again, err, d.State, want.err, want.state)
+				t.Errorf("%v bumps=%t commit=%t again=%t: %v, %v; want %v, %v", tc.state, tc.bumps, commit, again, err,
+					d.State, want.err, want.state)
 			}
 			if raised := next == (Producer{7, requested.Epoch + 1}); raised != (err == nil && tc.bumps) {
-				t.Errorf("%v bumps=%t commit=%t again=%t: the next producer is %v", tc.state, tc.bumps, commit, again, next)
+				t.Errorf("%v bumps=%t commit=%t again=%t: the next producer is %v", tc.state, tc.bumps, commit, again,
+					next)
 			}
 		}
 	}
@@ -83,7 +122,8 @@ func TestEndAfterTakeover(t *testing.T) {
 	for _, state := range []State{Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbort} {
 		for _, commit := range []bool{false, true} {
 			m := at(t, state, 5, nil)
-			if next, _, err := m.End(now, &EndRequest{ID: "tx", Producer: Producer{7, 4}, Commit: commit, Bumps: true, Fresh: -1}); !errors.Is(err, ErrFenced) {
+			if next, _, err := m.End(now, &EndRequest{ID: "tx", Producer: Producer{7, 4}, Commit: commit, Bumps: true,
+				Fresh: -1}); !errors.Is(err, ErrFenced) {
 				t.Errorf("%v commit=%t: %v, %v", state, commit, next, err)
 			}
 		}
@@ -103,22 +143,24 @@ func TestInit(t *testing.T) {
 		want   Producer
 		err    error
 	}{
-		"another process":                     {Empty, 5, nil, NoProducer, -1, Producer{7, 6}, nil},
-		"after a commit":                      {CompleteCommit, 5, nil, NoProducer, -1, Producer{7, 6}, nil},
-		"while a decision is told":            {PrepareCommit, 5, nil, NoProducer, -1, NoProducer, ErrConcurrent},
-		"in the middle of a transaction":      {Ongoing, 5, nil, NoProducer, -1, NoProducer, ErrConcurrent},
-		"the same after an error":             {Empty, 5, nil, Producer{7, 5}, -1, Producer{7, 6}, nil},
-		"the same, which has not heard":       {Empty, 5, nil, Producer{7, 4}, -1, Producer{7, 5}, nil},
-		"one that was fenced":                 {Empty, 5, nil, Producer{7, 3}, -1, NoProducer, ErrFenced},
-		"an epoch to come":                    {Empty, 5, nil, Producer{7, 6}, -1, NoProducer, ErrFenced},
-		"another id":                          {Empty, 5, nil, Producer{8, 5}, -1, NoProducer, ErrFenced},
-		"the last epoch":                      {Empty, last, nil, NoProducer, -1, NoProducer, errNeedsProducerID},
-		"the last epoch, with an id":          {Empty, last, nil, NoProducer, 9, Producer{9, 0}, nil},
-		"the same with the last epoch":        {Empty, last, nil, Producer{7, last}, 9, Producer{9, 0}, nil},
-		"the same, not heard of its new id":   {Empty, 0, rotated, Producer{3, last}, -1, Producer{7, 0}, nil},
-		"fenced with an id before":            {Empty, 0, rotated, Producer{3, last - 1}, -1, NoProducer, ErrFenced},
-		"after the highest epoch, to fence":   {CompleteAbort, math.MaxInt16, nil, NoProducer, 9, Producer{9, 0}, nil},
-		"fenced in the middle by the highest": {CompleteAbort, math.MaxInt16, func(x *transaction) { x.last = -1 }, Producer{7, last}, 9, NoProducer, ErrFenced},
+		"another process":                   {Empty, 5, nil, NoProducer, -1, Producer{7, 6}, nil},
+		"after a commit":                    {CompleteCommit, 5, nil, NoProducer, -1, Producer{7, 6}, nil},
+		"while a decision is told":          {PrepareCommit, 5, nil, NoProducer, -1, NoProducer, ErrConcurrent},
+		"in the middle of a transaction":    {Ongoing, 5, nil, NoProducer, -1, NoProducer, ErrConcurrent},
+		"the same after an error":           {Empty, 5, nil, Producer{7, 5}, -1, Producer{7, 6}, nil},
+		"the same, which has not heard":     {Empty, 5, nil, Producer{7, 4}, -1, Producer{7, 5}, nil},
+		"one that was fenced":               {Empty, 5, nil, Producer{7, 3}, -1, NoProducer, ErrFenced},
+		"an epoch to come":                  {Empty, 5, nil, Producer{7, 6}, -1, NoProducer, ErrFenced},
+		"another id":                        {Empty, 5, nil, Producer{8, 5}, -1, NoProducer, ErrFenced},
+		"the last epoch":                    {Empty, last, nil, NoProducer, -1, NoProducer, errNeedsProducerID},
+		"the last epoch, with an id":        {Empty, last, nil, NoProducer, 9, Producer{9, 0}, nil},
+		"the same with the last epoch":      {Empty, last, nil, Producer{7, last}, 9, Producer{9, 0}, nil},
+		"the same, not heard of its new id": {Empty, 0, rotated, Producer{3, last}, -1, Producer{7, 0}, nil},
+		"fenced with an id before":          {Empty, 0, rotated, Producer{3, last - 1}, -1, NoProducer, ErrFenced},
+		"after the highest epoch, to fence": {CompleteAbort, math.MaxInt16, nil, NoProducer, 9, Producer{9, 0}, nil},
+		"fenced in the middle by the highest": {CompleteAbort, math.MaxInt16, func(x *transaction) {
+			x.last = -1
+		}, Producer{7, last}, 9, NoProducer, ErrFenced},
 	} {
 		m := at(t, tc.state, tc.epoch, tc.change)
 		got, _, err := m.Init(now, &Init{ID: "tx", Timeout: time.Minute, Had: tc.had, Fresh: tc.fresh})
@@ -141,10 +183,12 @@ func TestInit(t *testing.T) {
 			t.Errorf("%s: %v, want %v", name, err, tc.err)
 		}
 	}
-	if p, _, err := m.Init(now, &Init{ID: "x", Timeout: time.Minute, Had: Producer{3, 4}, Fresh: 1}); err != nil || p != (Producer{1, 0}) {
+	if p, _, err := m.Init(now, &Init{ID: "x", Timeout: time.Minute, Had: Producer{3, 4}, Fresh: 1}); err != nil ||
+		p != (Producer{1, 0}) {
 		t.Errorf("a producer of an id that was forgotten: %v, %v", p, err)
 	}
-	if _, _, err := m.Init(now, &Init{ID: "y", Timeout: time.Minute, Had: NoProducer, Fresh: 1}); !errors.Is(err, ErrTooMany) {
+	if _, _, err := m.Init(now, &Init{ID: "y", Timeout: time.Minute, Had: NoProducer, Fresh: 1}); !errors.Is(err,
+		ErrTooMany) {
 		t.Errorf("more ids than allowed: %v", err)
 	}
 }
@@ -153,15 +197,18 @@ func TestInit(t *testing.T) {
 func TestLastEpochs(t *testing.T) {
 	const last = math.MaxInt16 - 1
 	m := at(t, Ongoing, last, nil)
-	if _, _, err := m.End(now, &EndRequest{ID: "tx", Producer: Producer{7, last}, Commit: true, Bumps: true, Fresh: -1}); !errors.Is(err, errNeedsProducerID) {
+	if _, _, err := m.End(now, &EndRequest{ID: "tx", Producer: Producer{7, last}, Commit: true, Bumps: true,
+		Fresh: -1}); !errors.Is(err, errNeedsProducerID) {
 		t.Fatal(err)
 	}
 	next, e, err := m.End(now, &EndRequest{ID: "tx", Producer: Producer{7, last}, Commit: true, Bumps: true, Fresh: 9})
-	if err != nil || next != (Producer{9, 0}) || len(e.Ends) != 1 || e.Ends[0].Producer != (Producer{7, math.MaxInt16}) || !e.Ends[0].Bumped {
+	if err != nil || next != (Producer{9, 0}) || len(e.Ends) != 1 ||
+		e.Ends[0].Producer != (Producer{7, math.MaxInt16}) || !e.Ends[0].Bumped {
 		t.Fatalf("%v, %+v, %v", next, e, err)
 	}
 	m.Ended(now, &e.Ends[0])
-	again, _, err := m.End(now, &EndRequest{ID: "tx", Producer: Producer{7, last}, Commit: true, Bumps: true, Fresh: -1})
+	again, _, err := m.End(now,
+		&EndRequest{ID: "tx", Producer: Producer{7, last}, Commit: true, Bumps: true, Fresh: -1})
 	if err != nil || again != next {
 		t.Errorf("asked again: %v, %v", again, err)
 	}
@@ -201,7 +248,8 @@ func TestMembers(t *testing.T) {
 		if e, err := m.Add(now, "tx", tc.from, more[1:]); err != nil || len(e.Writes) > 0 || e.After == 0 {
 			t.Errorf("%s, once more: %+v, %v", name, e, err)
 		}
-		if has, _, err := m.Verify("tx", p, append(more, Member{Group: "other"})); err != nil || !slices.Equal(has, []bool{true, true, false}) {
+		if has, _, err := m.Verify("tx", p, append(more, Member{Group: "other"})); err != nil ||
+			!slices.Equal(has, []bool{true, true, false}) {
 			t.Errorf("%s: has %v, %v", name, has, err)
 		}
 	}
@@ -223,7 +271,8 @@ func TestTimeoutsAndExpiry(t *testing.T) {
 		t.Errorf("too early: %v", late)
 	}
 	e, late := m.Timeouts(now.Add(time.Minute + time.Millisecond))
-	if len(late) != 1 || len(e.Ends) != 1 || e.Ends[0].Commit || e.Ends[0].Producer != (Producer{7, 6}) || m.Ongoing() != 0 {
+	if len(late) != 1 || len(e.Ends) != 1 || e.Ends[0].Commit || e.Ends[0].Producer != (Producer{7, 6}) ||
+		m.Ongoing() != 0 {
 		t.Fatalf("%v, %+v", late, e)
 	}
 	if e := m.Expire(now.Add(1000 * time.Hour)); len(e.Writes) > 0 {
@@ -239,11 +288,16 @@ func TestTimeoutsAndExpiry(t *testing.T) {
 }
 
 func TestRecord(t *testing.T) {
-	x := &transaction{id: "tx", state: PrepareCommit, producer: Producer{1 << 40, 5}, last: 4, previous: 2, next: 3, timeout: time.Minute, started: 6, updated: 7, bumped: true,
-		members: map[Member]struct{}{{Queue: message.Queue{Topic: message.TopicID{1}, Number: 2}}: {}, {Queue: message.Queue{Number: 3}}: {}, {Group: "g"}: {}}}
+	x := &transaction{id: "tx", state: PrepareCommit, producer: Producer{1 << 40, 5}, last: 4, previous: 2, next: 3,
+		timeout: time.Minute, started: 6, updated: 7, bumped: true,
+		members: map[Member]struct{}{
+			{Queue: message.Queue{Topic: message.TopicID{1}, Number: 2}}: {}, {Queue: message.Queue{Number: 3}}: {},
+			{Group: "g"}: {},
+		}}
 	record := x.encode()
 	got := &transaction{id: "tx"}
-	if err := got.decode(record); err != nil || !slices.Equal(got.encode(), record) || got.producer != x.producer || !got.bumped || len(got.members) != 3 {
+	if err := got.decode(record); err != nil || !slices.Equal(got.encode(), record) || got.producer != x.producer ||
+		!got.bumped || len(got.members) != 3 {
 		t.Errorf("%+v, %v", got, err)
 	}
 	for cut := range record {

@@ -21,7 +21,8 @@ func (m *Machine) Add(now time.Time, id string, p Producer, members []Member) (E
 		return m.take(t), ErrConcurrent
 	case t.state == Ongoing && t.lacks(members) == 0:
 		return m.take(t), nil
-	case t.state == Ongoing && bytesOf(maps.Keys(t.members))+bytesOf(slices.Values(members)) > maxMemberBytes, bytesOf(slices.Values(members)) > maxMemberBytes:
+	case t.state == Ongoing && bytesOf(maps.Keys(t.members))+bytesOf(slices.Values(members)) > maxMemberBytes,
+		bytesOf(slices.Values(members)) > maxMemberBytes:
 		return m.take(t), ErrTooLarge
 	}
 	if t.state != Ongoing {

@@ -23,6 +23,7 @@ func newCounters(r *metrics.Registry) counters {
 		retries: r.Counter("duolog_kafka_transaction_end_retries_total",
 			"Retries of writing Kafka transaction markers to partitions or groups."),
 		ending: r.Histogram("duolog_kafka_transaction_end_seconds",
-			"Time from the decision of a Kafka transaction until all its partitions and groups have the marker.", endingBounds),
+			"Time from the decision of a Kafka transaction until all its partitions and groups have the marker.",
+			endingBounds),
 	}
 }

@@ -83,9 +83,13 @@ type client struct {
 const modelQueues = 3
 
 func newWorld(t *testing.T, seed uint64, f faults) *world {
-	w := &world{t: t, r: rand.New(rand.NewPCG(seed, 1)), now: time.UnixMilli(1_700_000_000_000), disk: map[string][]byte{}, faults: f, fresh: 100}
+	w := &world{
+		t: t, r: rand.New(rand.NewPCG(seed, 1)), now: time.UnixMilli(1_700_000_000_000), disk: map[string][]byte{},
+		faults: f, fresh: 100,
+	}
 	for range modelQueues {
-		w.queues = append(w.queues, &queue{epoch: map[int64]int16{}, term: map[int64]int32{}, open: map[int64][]string{}})
+		w.queues = append(w.queues,
+			&queue{epoch: map[int64]int16{}, term: map[int64]int32{}, open: map[int64][]string{}})
 	}
 	w.start()
 	return w
@@ -250,7 +254,8 @@ func (w *world) act(c *client) {
 		w.write(c)
 	case 4:
 		w.fresh++
-		p, e, err := w.m.End(w.now, &EndRequest{ID: c.id, Producer: c.producer, Commit: c.commit, Bumps: c.bumps, Fresh: w.fresh})
+		p, e, err := w.m.End(w.now,
+			&EndRequest{ID: c.id, Producer: c.producer, Commit: c.commit, Bumps: c.bumps, Fresh: w.fresh})
 		w.respond(c, e, func() {
 			if !w.react(c, err) {
 				return
@@ -411,7 +416,8 @@ func (w *world) judge() error {
 			want[q]++
 		}
 		if p.commit && !maps.Equal(found[tag], want) || !p.commit && len(found[tag]) > 0 {
-			return fmt.Errorf("%s: commit=%t was promised, it wrote %v and the queues have %v", tag, p.commit, want, found[tag])
+			return fmt.Errorf("%s: commit=%t was promised, it wrote %v and the queues have %v", tag, p.commit, want,
+				found[tag])
 		}
 	}
 	for _, l := range w.m.List(w.now, &Filter{Longer: -1}) {

@@ -9,7 +9,8 @@ import (
 
 // Options configures a coordinator. A zero field selects its default; the names in parentheses are Kafka's.
 type Options struct {
-	MaxTimeout time.Duration // upper limit of a producer's transaction timeout (transaction.max.timeout.ms). Default 15 minutes
+	// upper limit of a producer's transaction timeout (transaction.max.timeout.ms). Default 15 minutes
+	MaxTimeout time.Duration
 	// Expiration is how long an idle transactional id is kept (transactional.id.expiration.ms). Default 7 days.
 	Expiration time.Duration
 	// MaxIDs limits the transactional ids of one coordinator. Default 200,000.

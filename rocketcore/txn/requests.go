@@ -54,10 +54,11 @@ func execute[T any](ctx context.Context, h *Host, r request[T]) (T, error) {
 
 // Init assigns a transactional id to a producer; see Machine.Init. It fills in Fresh.
 func (h *Host) Init(ctx context.Context, r *Init) (Producer, error) {
-	return execute(ctx, h, request[Producer]{id: r.ID, decide: func(l *leadership, now time.Time, fresh int64) (Producer, Effects, error) {
-		r.Fresh = fresh
-		return l.machine.Init(now, r)
-	}})
+	return execute(ctx, h, request[Producer]{id: r.ID,
+		decide: func(l *leadership, now time.Time, fresh int64) (Producer, Effects, error) {
+			r.Fresh = fresh
+			return l.machine.Init(now, r)
+		}})
 }
 
 // Add adds queues and groups to a producer's transaction; see Machine.Add. It returns the coordinator epoch.
@@ -73,30 +74,35 @@ func (h *Host) AddBehind(ctx context.Context, id string, p Producer, members []M
 }
 
 func (h *Host) add(ctx context.Context, id string, p Producer, members []Member, behind bool) (term uint64, err error) {
-	return execute(ctx, h, request[uint64]{id: id, behind: behind, decide: func(l *leadership, now time.Time, _ int64) (uint64, Effects, error) {
-		e, err := l.machine.Add(now, id, p, members)
-		return l.term, e, err
-	}})
+	return execute(ctx, h, request[uint64]{id: id, behind: behind,
+		decide: func(l *leadership, now time.Time, _ int64) (uint64, Effects, error) {
+			e, err := l.machine.Add(now, id, p, members)
+			return l.term, e, err
+		}})
 }
 
 // Verify reports for each member whether it belongs to the producer's transaction, and returns the coordinator epoch.
-func (h *Host) Verify(ctx context.Context, id string, p Producer, members []Member) (has []bool, epoch int32, err error) {
-	epoch, err = execute(ctx, h, request[int32]{id: id, decide: func(l *leadership, _ time.Time, _ int64) (int32, Effects, error) {
-		var e Effects
-		var err error
-		has, e, err = l.machine.Verify(id, p, members)
-		return int32(l.term), e, err
-	}})
+func (h *Host) Verify(
+	ctx context.Context, id string, p Producer, members []Member,
+) (has []bool, epoch int32, err error) {
+	epoch, err = execute(ctx, h, request[int32]{id: id,
+		decide: func(l *leadership, _ time.Time, _ int64) (int32, Effects, error) {
+			var e Effects
+			var err error
+			has, e, err = l.machine.Verify(id, p, members)
+			return int32(l.term), e, err
+		}})
 	return has, epoch, err
 }
 
 // End commits or aborts a producer's transaction; see Machine.End. It fills in Fresh. The markers are sent
 // asynchronously.
 func (h *Host) End(ctx context.Context, r *EndRequest) (Producer, error) {
-	return execute(ctx, h, request[Producer]{id: r.ID, decide: func(l *leadership, now time.Time, fresh int64) (Producer, Effects, error) {
-		r.Fresh = fresh
-		return l.machine.End(now, r)
-	}})
+	return execute(ctx, h, request[Producer]{id: r.ID,
+		decide: func(l *leadership, now time.Time, fresh int64) (Producer, Effects, error) {
+			r.Fresh = fresh
+			return l.machine.End(now, r)
+		}})
 }
 
 // List returns the transactions that match a filter.

@@ -51,7 +51,10 @@ type transaction struct {
 
 // end returns the marker for the transaction's members.
 func (t *transaction) end() End {
-	return End{ID: t.id, Producer: t.producer, Bumped: t.bumped, Commit: t.state == PrepareCommit, Members: t.sorted(), Number: t.written}
+	return End{
+		ID: t.id, Producer: t.producer, Bumped: t.bumped, Commit: t.state == PrepareCommit, Members: t.sorted(),
+		Number: t.written,
+	}
 }
 
 func (t *transaction) sorted() []Member {

@@ -55,17 +55,23 @@ func startSecured(t *testing.T, count int) *securedCluster {
 	must.OK(t, err)
 	free, err := node.FreeAddresses(3 * count)
 	must.OK(t, err)
-	c := &securedCluster{cluster: cluster{t: t}, ctx: ctx, dir: t.TempDir(), ca: ca, logins: free[:count], https: free[count : 2*count]}
+	c := &securedCluster{
+		cluster: cluster{t: t}, ctx: ctx, dir: t.TempDir(), ca: ca, logins: free[:count], https: free[count : 2*count],
+	}
 	trusted := c.file("ca.pem", ca.PEM)
 	settings := c.file("server.properties", strings.Join([]string{
-		"ssl.keystore.location=" + c.file("node.pem", issue(t, ca, "first", "127.0.0.1", time.Hour)), "ssl.truststore.location=" + trusted,
+		"ssl.keystore.location=" + c.file("node.pem", issue(t, ca, "first", "127.0.0.1", time.Hour)),
+		"ssl.truststore.location=" + trusted,
 		"ssl.keystore.password=" + secretMark, "ssl.key.password=" + secretMark, "ssl.client.auth=required",
 		"ssl.principal.mapping.rules=RULE:^CN=(.*)$/$1/",
 		"tls.server.need.client.auth=optional", "tls.server.authClient=true", "tls.server.trustCertPath=" + trusted,
-		"sasl.enabled.mechanisms=PLAIN", "authenticationEnabled=true", "rocketmq.password.key.file=" + c.file("passwords.key", "the key is "+secretMark),
-		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS", "http.profile.enable=true", "log.level=debug",
+		"sasl.enabled.mechanisms=PLAIN", "authenticationEnabled=true",
+		"rocketmq.password.key.file=" + c.file("passwords.key", "the key is "+secretMark),
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
+		"http.profile.enable=true", "log.level=debug",
 	}, "\n"))
-	all, err := node.Members(node.Options{DataDir: t.TempDir(), Log: &c.log, Args: []string{"--config", settings, "--ssl-truststore-password", secretMark}}, free[2*count:])
+	all, err := node.Members(node.Options{DataDir: t.TempDir(), Log: &c.log,
+		Args: []string{"--config", settings, "--ssl-truststore-password", secretMark}}, free[2*count:])
 	must.OK(t, err)
 	for i := range all {
 		all[i].Listeners += ",SASL_SSL://" + c.logins[i] + ",HTTPS://" + c.https[i]
@@ -120,7 +126,8 @@ func errorMatches(err error, want string) bool {
 }
 
 func (c *securedCluster) tool(words ...string) ([]byte, error) {
-	out, err := exec.CommandContext(c.ctx, node.Binary, append(words, "--bootstrap", c.nodes[0].Kafka)...).CombinedOutput()
+	out, err := exec.CommandContext(c.ctx, node.Binary, append(words, "--bootstrap", c.nodes[0].Kafka)...).
+		CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("%w: %s", err, out)
 	}
@@ -158,7 +165,8 @@ type session struct {
 func (c *securedCluster) logIn(node int, password string) *session {
 	s := &session{}
 	var err error
-	s.Client, err = kgo.NewClient(kgo.SeedBrokers(c.logins[node]), kgo.SASL(plain.Auth{User: "alice", Pass: password}.AsMechanism()), kgo.DisableClientMetrics(),
+	s.Client, err = kgo.NewClient(kgo.SeedBrokers(c.logins[node]),
+		kgo.SASL(plain.Auth{User: "alice", Pass: password}.AsMechanism()), kgo.DisableClientMetrics(),
 		kgo.RequestTimeoutOverhead(10*time.Minute), kgo.ConnIdleTimeout(10*time.Minute), kgo.MetadataMaxAge(time.Hour),
 		kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
 			s.connections.Add(1)
@@ -185,7 +193,9 @@ func (c *securedCluster) byLogin(password string) func(int) error {
 	}
 }
 
-func (c *securedCluster) callRemoting(node int, own string, as client.Identity, code remoting.RequestCode) (*remoting.Command, error) {
+func (c *securedCluster) callRemoting(
+	node int, own string, as client.Identity, code remoting.RequestCode,
+) (*remoting.Command, error) {
 	dial := func(ctx context.Context, address string) (net.Conn, error) {
 		return c.dialer(own).DialContext(ctx, "tcp", address)
 	}
@@ -210,7 +220,9 @@ func (c *securedCluster) bySignature(password string) func(int) error {
 
 func (c *securedCluster) byHTTPS(own string) func(int) error {
 	return func(node int) error {
-		web := http.Client{Transport: &http.Transport{DialTLSContext: c.dialer(own).DialContext, DisableKeepAlives: true}}
+		web := http.Client{
+			Transport: &http.Transport{DialTLSContext: c.dialer(own).DialContext, DisableKeepAlives: true},
+		}
 		response, err := web.Get("https://" + c.https[node] + "/metrics")
 		if err != nil {
 			return err
@@ -235,7 +247,9 @@ func TestSecurityChangesApplyToAllNodes(t *testing.T) {
 		open = append(open, c.logIn(i, firstPassword))
 		defer open[i].Close()
 	}
-	bySession, own := func(node int) error { return open[node].describe(c.ctx) }, issue(t, c.ca, "alice", "alice", time.Hour)
+	bySession, own := func(node int) error {
+		return open[node].describe(c.ctx)
+	}, issue(t, c.ca, "alice", "alice", time.Hour)
 	others := []func(int) error{c.bySignature(firstPassword), c.byRemoting(own, client.Identity{}), c.byHTTPS(own)}
 	c.everywhere("no rule", denied, bySession)
 	for _, call := range others {
@@ -248,13 +262,15 @@ func TestSecurityChangesApplyToAllNodes(t *testing.T) {
 	}
 	namesake, err := authority.New("shop")
 	must.OK(t, err)
-	for name, own := range map[string]string{"wrong": issue(t, namesake, "alice", "alice", time.Hour), "expired": issue(t, c.ca, "alice", "alice", -time.Hour), "missing": ""} {
+	for name, own := range map[string]string{"wrong": issue(t, namesake, "alice", "alice", time.Hour),
+		"expired": issue(t, c.ca, "alice", "alice", -time.Hour), "missing": ""} {
 		if c.byHTTPS(own)(0) == nil || c.byRemoting(own, client.Identity{})(0) == nil {
 			t.Errorf("a client is served whose certificate is %s", name)
 		}
 	}
 
-	c.file("node.pem", issue(t, c.ca, "second", "127.0.0.1", time.Hour)+issue(t, c.ca, "outside", "shop.example", time.Hour))
+	c.file("node.pem",
+		issue(t, c.ca, "second", "127.0.0.1", time.Hour)+issue(t, c.ca, "outside", "shop.example", time.Hour))
 	for i, n := range c.nodes {
 		for _, address := range []string{c.logins[i], c.https[i], n.RocketMQ, n.NameServer, n.GRPC} {
 			for host, want := range map[string]string{"127.0.0.1": "second", "shop.example": "outside"} {

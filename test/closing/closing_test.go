@@ -68,7 +68,8 @@ func startCluster(ctx context.Context, t *testing.T) *cluster {
 		return all
 	}
 	c.load, err = load.Start(ctx, load.Config{
-		File: filepath.Join(t.ArtifactDir(), "history.log"), Replicas: members, Partitions: 2 * members, Pause: 5 * time.Millisecond,
+		File: filepath.Join(t.ArtifactDir(), "history.log"), Replicas: members, Partitions: 2 * members,
+		Pause:       5 * time.Millisecond,
 		Kafka:       of(func(n *node.Node) string { return n.Kafka }),
 		NameServers: of(func(n *node.Node) string { return n.NameServer }),
 		RocketMQ:    of(func(n *node.Node) string { return n.RocketMQ }),
@@ -128,7 +129,8 @@ func TestSecureOpenCluster(t *testing.T) {
 	must.OK(t, os.WriteFile(filepath.Join(dir, "node.pem"), []byte(key+certificate), 0o600))
 	settings := func(name string, text string) string {
 		file := filepath.Join(dir, name+".properties")
-		must.OK(t, os.WriteFile(file, []byte(strings.ReplaceAll(text, "=node.pem", "="+filepath.Join(dir, "node.pem"))), 0o600))
+		must.OK(t, os.WriteFile(file, []byte(strings.ReplaceAll(text, "=node.pem", "="+filepath.Join(dir, "node.pem"))),
+			0o600))
 		return file
 	}
 	c := startCluster(ctx, t)
@@ -159,7 +161,9 @@ func TestSecureOpenCluster(t *testing.T) {
 		t.Error("the history can't be explained", err)
 	}
 
-	kept := slices.DeleteFunc(strings.SplitAfter(steps["open"], "\n"), func(line string) bool { return strings.HasPrefix(line, "super.users") })
+	kept := slices.DeleteFunc(strings.SplitAfter(steps["open"], "\n"), func(line string) bool {
+		return strings.HasPrefix(line, "super.users")
+	})
 	closed := settings("closed", strings.Join(kept, "")+steps["closed"])
 	for i := range c.nodes {
 		c.restart(ctx, i, func(o *node.Options) {
@@ -173,8 +177,10 @@ func TestSecureOpenCluster(t *testing.T) {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(ca.PEM))
 	write := func(user, password string) error {
-		client, err := kgo.NewClient(kgo.SeedBrokers(secured...), kgo.DialTLSConfig(&tls.Config{RootCAs: roots}), kgo.AllowAutoTopicCreation(),
-			kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()), kgo.RetryTimeout(0), kgo.DisableIdempotentWrite(),
+		client, err := kgo.NewClient(kgo.SeedBrokers(secured...), kgo.DialTLSConfig(&tls.Config{RootCAs: roots}),
+			kgo.AllowAutoTopicCreation(),
+			kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()), kgo.RetryTimeout(0),
+			kgo.DisableIdempotentWrite(),
 			kgo.UnknownTopicRetries(-1)) // the topic is created once the restarted nodes see each other
 		must.OK(t, err)
 		defer client.Close()

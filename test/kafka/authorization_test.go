@@ -49,14 +49,22 @@ var actions = []struct {
 	do   func(ctx context.Context, c actor, name string) error
 	need []permission
 }{
-	{"write", func(ctx context.Context, c actor, name string) error { return c.write(ctx, name) }, []permission{{kadm.OpWrite, "topic"}}},
+	{"write", func(ctx context.Context, c actor, name string) error {
+		return c.write(ctx, name)
+	}, []permission{{kadm.OpWrite, "topic"}}},
 	{"transact", func(ctx context.Context, c actor, name string) error { return c.transact(ctx, name, name) },
 		[]permission{{kadm.OpWrite, "topic"}, {kadm.OpWrite, "id"}}},
 	{"consume", func(ctx context.Context, c actor, name string) error { return c.consume(ctx, name, name) },
 		[]permission{{kadm.OpRead, "topic"}, {kadm.OpRead, "group"}}},
-	{"create", func(ctx context.Context, c actor, name string) error { return c.create(ctx, name+"-new") }, []permission{{kadm.OpCreate, "topic"}}},
-	{"remove", func(ctx context.Context, c actor, name string) error { return c.remove(ctx, name) }, []permission{{kadm.OpDelete, "topic"}}},
-	{"ends", func(ctx context.Context, c actor, name string) error { return c.ends(ctx, name) }, []permission{{kadm.OpDescribe, "topic"}}},
+	{"create", func(ctx context.Context, c actor, name string) error {
+		return c.create(ctx, name+"-new")
+	}, []permission{{kadm.OpCreate, "topic"}}},
+	{"remove", func(ctx context.Context, c actor, name string) error {
+		return c.remove(ctx, name)
+	}, []permission{{kadm.OpDelete, "topic"}}},
+	{"ends", func(ctx context.Context, c actor, name string) error {
+		return c.ends(ctx, name)
+	}, []permission{{kadm.OpDescribe, "topic"}}},
 }
 
 // TestAuthorization: each client can perform each action with all required permissions, and is denied if any one is
@@ -71,13 +79,17 @@ func TestAuthorization(t *testing.T) {
 	must.OK(t, os.WriteFile(filepath.Join(dir, "node.pem"), []byte(key+certificate), 0o600))
 	must.OK(t, os.WriteFile(filepath.Join(dir, "ca.pem"), []byte(ca.PEM), 0o600))
 	n := embedded.Open(t, broker.Options{
-		DataDir:     filepath.Join(dir, "data"),
-		Listeners:   []broker.Listener{{Name: "CLIENTS", Protocol: broker.Kafka, TLS: true, Host: "127.0.0.1"}},
-		TLS:         broker.TLS{Keystore: filepath.Join(dir, "node.pem"), Truststore: filepath.Join(dir, "ca.pem"), ClientAuth: "required"},
+		DataDir:   filepath.Join(dir, "data"),
+		Listeners: []broker.Listener{{Name: "CLIENTS", Protocol: broker.Kafka, TLS: true, Host: "127.0.0.1"}},
+		TLS: broker.TLS{
+			Keystore: filepath.Join(dir, "node.pem"), Truststore: filepath.Join(dir, "ca.pem"), ClientAuth: "required",
+		},
 		Permissions: broker.AuthorizerOptions{On: true, SuperUsers: "User:ANONYMOUS"},
 	})
 	root := kadm.NewClient(franz(t, n))
-	connect := map[string]func(t *testing.T, address string, own *tls.Config) actor{"franz-go": newFranz, "sarama": newSarama}
+	connect := map[string]func(t *testing.T, address string, own *tls.Config) actor{
+		"franz-go": newFranz, "sarama": newSarama,
+	}
 	for kind, open := range connect {
 		for _, action := range actions {
 			for missing := -1; missing < len(action.need); missing++ {
@@ -92,13 +104,15 @@ func TestAuthorization(t *testing.T) {
 					own, err := tls.X509KeyPair([]byte(certificate), []byte(key))
 					must.OK(t, err)
 					create(t, n, name, 1)
-					must.OK(t, franz(t, n).ProduceSync(t.Context(), &kgo.Record{Topic: name, Value: []byte("x")}).FirstErr())
+					must.OK(t, franz(t, n).ProduceSync(t.Context(), &kgo.Record{Topic: name, Value: []byte("x")}).
+						FirstErr())
 					for i, r := range action.need {
 						if i != missing {
 							grant(t, root, name, r)
 						}
 					}
-					err = action.do(t.Context(), open(t, n.Address("CLIENTS"), &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{own}}), name)
+					err = action.do(t.Context(), open(t, n.Address("CLIENTS"),
+						&tls.Config{RootCAs: roots, Certificates: []tls.Certificate{own}}), name)
 					if missing < 0 && err != nil {
 						t.Errorf("refused: %v", err)
 					}
@@ -130,8 +144,10 @@ func grant(t *testing.T, root *kadm.Client, user string, r permission) {
 
 // authorizationErrors are the authorization errors of both clients.
 var authorizationErrors = []error{
-	kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed, kerr.ClusterAuthorizationFailed,
-	sarama.ErrTopicAuthorizationFailed, sarama.ErrGroupAuthorizationFailed, sarama.ErrTransactionalIDAuthorizationFailed, sarama.ErrClusterAuthorizationFailed,
+	kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed,
+	kerr.ClusterAuthorizationFailed,
+	sarama.ErrTopicAuthorizationFailed, sarama.ErrGroupAuthorizationFailed,
+	sarama.ErrTransactionalIDAuthorizationFailed, sarama.ErrClusterAuthorizationFailed,
 }
 
 func isAuthorizationError(err error) bool {
@@ -146,7 +162,9 @@ type franzClient struct {
 }
 
 func newFranz(t *testing.T, address string, own *tls.Config) actor {
-	return &franzClient{t, []kgo.Opt{kgo.SeedBrokers(address), kgo.DialTLSConfig(own), kgo.MetadataMinAge(50 * time.Millisecond)}}
+	return &franzClient{
+		t, []kgo.Opt{kgo.SeedBrokers(address), kgo.DialTLSConfig(own), kgo.MetadataMinAge(50 * time.Millisecond)},
+	}
 }
 
 func (c *franzClient) open(more ...kgo.Opt) *kgo.Client {
@@ -172,7 +190,8 @@ func (c *franzClient) transact(ctx context.Context, topic, id string) error {
 }
 
 func (c *franzClient) consume(ctx context.Context, topic, group string) error {
-	client := c.open(kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	client := c.open(kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	for {
 		fetches := client.PollFetches(ctx)
 		if fetches.NumRecords() > 0 {
@@ -225,7 +244,8 @@ func (c *saramaClient) send(topic string) (err error) {
 	if err = producer.BeginTxn(); err != nil {
 		return err
 	}
-	if _, _, err = producer.SendMessage(&sarama.ProducerMessage{Topic: topic, Value: sarama.StringEncoder("x")}); err != nil {
+	if _, _, err = producer.SendMessage(&sarama.ProducerMessage{Topic: topic, Value: sarama.StringEncoder("x")}); err !=
+		nil {
 		return err
 	}
 	return producer.CommitTxn()

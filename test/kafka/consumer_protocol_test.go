@@ -18,7 +18,8 @@ func openForConsumerGroups(t *testing.T) *embedded.Broker {
 	t.Helper()
 	const often = 20 * time.Millisecond
 	return embedded.Open(t, broker.Options{Groups: group.Options{
-		InitialRebalanceDelay: -1, MinSessionTimeout: 100 * time.Millisecond, ConsumerInterval: often, MinConsumerInterval: often,
+		InitialRebalanceDelay: -1, MinSessionTimeout: 100 * time.Millisecond, ConsumerInterval: often,
+		MinConsumerInterval: often,
 	}})
 }
 
@@ -53,7 +54,8 @@ func TestConsumerProtocol(t *testing.T) {
 	}
 	l.mu.Unlock()
 	d := describeConsumers(t, n, "billing")
-	if d.Err != nil || d.State != "Stable" || d.AssignorName != "uniform" || len(d.Members) != 3 || len(d.AssignedPartitions()["orders"]) != 6 {
+	if d.Err != nil || d.State != "Stable" || d.AssignorName != "uniform" || len(d.Members) != 3 ||
+		len(d.AssignedPartitions()["orders"]) != 6 {
 		t.Errorf("%+v", d)
 	}
 	a.stop()
@@ -64,7 +66,8 @@ func TestConsumerProtocol(t *testing.T) {
 
 // TestOnlineGroupMigration: a running group migrates to the consumer protocol and back, one member at a time.
 func TestOnlineGroupMigration(t *testing.T) {
-	for name, balancer := range map[string]kgo.GroupBalancer{"range": kgo.RangeBalancer(), "cooperative-sticky": kgo.CooperativeStickyBalancer()} {
+	for name, balancer := range map[string]kgo.GroupBalancer{"range": kgo.RangeBalancer(),
+		"cooperative-sticky": kgo.CooperativeStickyBalancer()} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n := openForConsumerGroups(t)

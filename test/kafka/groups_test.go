@@ -35,7 +35,9 @@ type ledger struct {
 }
 
 func newLedger(t *testing.T) *ledger {
-	return &ledger{t: t, owner: map[string]string{}, assigned: map[string]int{}, revoked: map[string]int{}, read: map[string]int{}}
+	return &ledger{
+		t: t, owner: map[string]string{}, assigned: map[string]int{}, revoked: map[string]int{}, read: map[string]int{},
+	}
 }
 
 func (l *ledger) give(member, topic string, partition int32) {
@@ -114,9 +116,13 @@ type franzMember struct {
 	done   chan struct{}
 }
 
-func startFranz(t *testing.T, n *embedded.Broker, l *ledger, name, groupID, topic string, opts ...kgo.Opt) *franzMember {
+func startFranz(
+	t *testing.T, n *embedded.Broker, l *ledger, name, groupID, topic string, opts ...kgo.Opt,
+) *franzMember {
 	t.Helper()
-	each := func(do func(member, topic string, partition int32)) func(context.Context, *kgo.Client, map[string][]int32) {
+	each := func(
+		do func(member, topic string, partition int32),
+	) func(context.Context, *kgo.Client, map[string][]int32) {
 		return func(_ context.Context, _ *kgo.Client, all map[string][]int32) {
 			for topic, partitions := range all {
 				for _, p := range partitions {
@@ -251,7 +257,8 @@ func TestFranzStatic(t *testing.T) {
 	l.once(40)
 	l.mu.Lock()
 	if l.assigned["a"] != assigned || l.revoked["a"] != revoked {
-		t.Errorf("the other member was assigned %d times, was %d; revoked %d, was %d", l.assigned["a"], assigned, l.revoked["a"], revoked)
+		t.Errorf("the other member was assigned %d times, was %d; revoked %d, was %d", l.assigned["a"], assigned,
+			l.revoked["a"], revoked)
 	}
 	l.mu.Unlock()
 	after := describeOne(t, admin, "billing")
@@ -259,7 +266,8 @@ func TestFranzStatic(t *testing.T) {
 		t.Errorf("%+v", after)
 	}
 	for _, m := range after.Members {
-		if m.InstanceID == nil || *m.InstanceID != "a" && *m.InstanceID != "b" || !strings.HasPrefix(m.MemberID, *m.InstanceID+"-") {
+		if m.InstanceID == nil || *m.InstanceID != "a" && *m.InstanceID != "b" ||
+			!strings.HasPrefix(m.MemberID, *m.InstanceID+"-") {
 			t.Errorf("member %+v", m)
 		}
 	}
@@ -375,7 +383,8 @@ func startSarama(t *testing.T, n *embedded.Broker, l *ledger, name string, set f
 	go func() {
 		defer close(done)
 		for ctx.Err() == nil {
-			if err := consumer.Consume(ctx, []string{"orders"}, m); err != nil && !errors.Is(err, sarama.ErrClosedConsumerGroup) {
+			if err := consumer.Consume(ctx, []string{"orders"}, m); err != nil &&
+				!errors.Is(err, sarama.ErrClosedConsumerGroup) {
 				t.Logf("%s: %v", name, err)
 			}
 		}
@@ -461,20 +470,24 @@ func TestOffsetsAreShared(t *testing.T) {
 	produceMany(t, n, "orders", 0, 90)
 
 	about := func(code remoting.RequestCode, queue int64) *remoting.Command {
-		return remoting.NewRequest(code).Field("consumerGroup", "billing").Field("topic", "orders").IntField("queueId", queue)
+		return remoting.NewRequest(code).Field("consumerGroup", "billing").Field("topic", "orders").
+			IntField("queueId", queue)
 	}
 	// committed returns the offset that a RocketMQ consumer would get, or -1 if there is none.
 	committed := func(queue int64) int64 {
 		t.Helper()
-		response, err := rocketmq.Call(t.Context(), about(remoting.QueryConsumerOffset, queue).BoolField("setZeroIfNotFound", false))
-		if rejected := (*client.ResponseError)(nil); errors.As(err, &rejected) && rejected.Code == remoting.QueryNotFound {
+		response, err := rocketmq.Call(t.Context(),
+			about(remoting.QueryConsumerOffset, queue).BoolField("setZeroIfNotFound", false))
+		if rejected := (*client.ResponseError)(nil); errors.As(err, &rejected) &&
+			rejected.Code == remoting.QueryNotFound {
 			return -1
 		}
 		must.OK(t, err)
 		return response.Reader().Int64("offset")
 	}
 	for queue, offset := range []int64{7, 8} {
-		if _, err := rocketmq.Call(t.Context(), about(remoting.UpdateConsumerOffset, int64(queue)).IntField("commitOffset", offset)); err != nil {
+		if _, err := rocketmq.Call(t.Context(),
+			about(remoting.UpdateConsumerOffset, int64(queue)).IntField("commitOffset", offset)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -29,13 +29,15 @@ const hangTimeout = 5 * time.Minute
 // openForGroups opens a broker with fast rebalances and expirations.
 func openForGroups(t *testing.T) *embedded.Broker {
 	t.Helper()
-	return embedded.Open(t, broker.Options{Groups: group.Options{InitialRebalanceDelay: -1, MinSessionTimeout: 100 * time.Millisecond}})
+	return embedded.Open(t,
+		broker.Options{Groups: group.Options{InitialRebalanceDelay: -1, MinSessionTimeout: 100 * time.Millisecond}})
 }
 
 // franz connects a franz-go client that is closed when the test ends.
 func franz(t *testing.T, n *embedded.Broker, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(n.Kafka), kgo.MetadataMinAge(50 * time.Millisecond)}, options...)...)
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(n.Kafka), kgo.MetadataMinAge(50 * time.Millisecond)},
+		options...)...)
 	must.OK(t, err)
 	t.Cleanup(client.Close)
 	return client
@@ -54,7 +56,8 @@ func waitForCoordinator(t *testing.T, n *embedded.Broker) {
 	admin := kadm.NewClient(franz(t, n))
 	bubble.Eventually(t, func() bool {
 		described, err := admin.DescribeGroups(t.Context(), "nobody")
-		return err == nil && (described["nobody"].Err == nil || errors.Is(described["nobody"].Err, kerr.GroupIDNotFound))
+		return err == nil &&
+			(described["nobody"].Err == nil || errors.Is(described["nobody"].Err, kerr.GroupIDNotFound))
 	})
 }
 

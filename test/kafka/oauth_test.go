@@ -35,9 +35,11 @@ func TestOAuthTokens(t *testing.T) {
 	b64 := base64.RawURLEncoding.EncodeToString
 	dir := t.TempDir()
 	keys := filepath.Join(dir, "keys.json")
-	must.OK(t, os.WriteFile(keys, fmt.Appendf(nil, `{"keys":[{"kty":"RSA","kid":"1","n":"%s","e":"AQAB"}]}`, b64(key.N.Bytes())), 0o600))
+	must.OK(t, os.WriteFile(keys,
+		fmt.Appendf(nil, `{"keys":[{"kty":"RSA","kid":"1","n":"%s","e":"AQAB"}]}`, b64(key.N.Bytes())), 0o600))
 	token := func(audience string) string {
-		signed := b64([]byte(`{"alg":"RS256","kid":"1"}`)) + "." + b64(fmt.Appendf(nil, `{"sub":"alice","aud":"%s","exp":%d}`, audience, time.Now().Add(time.Hour).Unix()))
+		signed := b64([]byte(`{"alg":"RS256","kid":"1"}`)) + "." +
+			b64(fmt.Appendf(nil, `{"sub":"alice","aud":"%s","exp":%d}`, audience, time.Now().Add(time.Hour).Unix()))
 		sum := sha256.Sum256([]byte(signed))
 		signature, err := rsa.SignPKCS1v15(nil, key, crypto.SHA256, sum[:])
 		must.OK(t, err)
@@ -46,10 +48,14 @@ func TestOAuthTokens(t *testing.T) {
 	n := embedded.Open(t, broker.Options{
 		DataDir:   filepath.Join(dir, "data"), // on disk, next to the keys
 		Listeners: []broker.Listener{{Name: "CLIENTS", Protocol: broker.Kafka, SASL: true, Host: "127.0.0.1"}},
-		Logins:    broker.SASLOptions{Mechanisms: "OAUTHBEARER", Delay: -1, Tokens: broker.TokenOptions{Keys: "file://" + keys, Audience: "kafka"}},
+		Logins: broker.SASLOptions{
+			Mechanisms: "OAUTHBEARER", Delay: -1,
+			Tokens: broker.TokenOptions{Keys: "file://" + keys, Audience: "kafka"},
+		},
 	})
 	write := func(audience string) error {
-		client, err := kgo.NewClient(kgo.SeedBrokers(n.Address("CLIENTS")), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("orders"),
+		client, err := kgo.NewClient(kgo.SeedBrokers(n.Address("CLIENTS")), kgo.AllowAutoTopicCreation(),
+			kgo.DefaultProduceTopic("orders"),
 			kgo.SASL(oauth.Auth{Token: token(audience)}.AsMechanism()), kgo.RetryTimeout(0))
 		must.OK(t, err)
 		defer client.Close()
@@ -65,7 +71,8 @@ func TestOAuthTokens(t *testing.T) {
 	connect := func(audience string) error {
 		cfg := saramaConfig()
 		cfg.Metadata.Retry.Max = 0
-		cfg.Net.SASL.Enable, cfg.Net.SASL.Mechanism, cfg.Net.SASL.TokenProvider = true, sarama.SASLTypeOAuth, bearer(token(audience))
+		cfg.Net.SASL.Enable, cfg.Net.SASL.Mechanism, cfg.Net.SASL.TokenProvider = true, sarama.SASLTypeOAuth,
+			bearer(token(audience))
 		client, err := sarama.NewClient([]string{n.Address("CLIENTS")}, cfg)
 		if err == nil {
 			must.OK(t, client.Close())

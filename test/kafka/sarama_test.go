@@ -53,8 +53,10 @@ func TestSarama(t *testing.T) {
 			for i := range 100 {
 				value := fmt.Sprintf("value %03d", i)
 				want = append(want, value)
-				_, _, err := producer.SendMessage(&sarama.ProducerMessage{Topic: topic, Key: sarama.StringEncoder(fmt.Sprint(i)),
-					Value: sarama.StringEncoder(value), Headers: []sarama.RecordHeader{{Key: []byte("h"), Value: []byte("v")}}})
+				_, _, err := producer.SendMessage(&sarama.ProducerMessage{Topic: topic,
+					Key:     sarama.StringEncoder(fmt.Sprint(i)),
+					Value:   sarama.StringEncoder(value),
+					Headers: []sarama.RecordHeader{{Key: []byte("h"), Value: []byte("v")}}})
 				must.OK(t, err)
 			}
 			must.OK(t, producer.Close())
@@ -116,7 +118,8 @@ func TestSaramaAdmin(t *testing.T) {
 	defer admin.Close()
 	must.OK(t, admin.CreateTopic("orders", &sarama.TopicDetail{NumPartitions: 3, ReplicationFactor: 1}, false))
 	var exists *sarama.TopicError
-	if err := admin.CreateTopic("orders", &sarama.TopicDetail{NumPartitions: 3, ReplicationFactor: 1}, false); !errors.As(err, &exists) ||
+	if err := admin.CreateTopic("orders", &sarama.TopicDetail{NumPartitions: 3, ReplicationFactor: 1},
+		false); !errors.As(err, &exists) ||
 		exists.Err != sarama.ErrTopicAlreadyExists || !strings.Contains(*exists.ErrMsg, "orders") {
 		t.Errorf("created again: %v", err)
 	}
@@ -149,29 +152,38 @@ func TestSaramaAdminAltersTopic(t *testing.T) {
 					t.Errorf("%s: %v", description, err)
 				}
 			}
-			check("create", adm.CreateTopic("orders", &sarama.TopicDetail{NumPartitions: 2, ReplicationFactor: 1}, false))
+			check("create",
+				adm.CreateTopic("orders", &sarama.TopicDetail{NumPartitions: 2, ReplicationFactor: 1}, false))
 			check("grow, dry", adm.CreatePartitions("orders", 3, nil, true))
 			check("grow", adm.CreatePartitions("orders", 4, nil, false))
 			value := "100000"
-			check("alter", adm.AlterConfig(sarama.TopicResource, "orders", map[string]*string{"retention.ms": &value}, false))
+			check("alter",
+				adm.AlterConfig(sarama.TopicResource, "orders", map[string]*string{"retention.ms": &value}, false))
 			if version.IsAtLeast(sarama.V2_3_0_0) {
-				check("alter more", adm.IncrementalAlterConfig(sarama.TopicResource, "orders", map[string]sarama.IncrementalAlterConfigsEntry{
-					"retention.bytes": {Operation: sarama.IncrementalAlterConfigsOperationSet, Value: &value},
-				}, false))
+				check("alter more", adm.IncrementalAlterConfig(sarama.TopicResource, "orders",
+					map[string]sarama.IncrementalAlterConfigsEntry{
+						"retention.bytes": {Operation: sarama.IncrementalAlterConfigsOperationSet, Value: &value},
+					}, false))
 			}
-			described, err := adm.DescribeConfigs([]*sarama.ConfigResource{{Type: sarama.TopicResource, Name: "orders", ConfigNames: []string{"retention.ms"}}},
+			described, err := adm.DescribeConfigs([]*sarama.ConfigResource{
+				{Type: sarama.TopicResource, Name: "orders", ConfigNames: []string{"retention.ms"}},
+			},
 				sarama.DescribeConfigsOptions{})
-			if err != nil || len(described) != 1 || len(described[0].Configs) != 1 || described[0].Configs[0].Value != value || described[0].Configs[0].Default {
+			if err != nil || len(described) != 1 || len(described[0].Configs) != 1 ||
+				described[0].Configs[0].Value != value || described[0].Configs[0].Default {
 				t.Errorf("%+v, %v", described, err)
 			}
 			producer, err := sarama.NewSyncProducer([]string{n.Kafka}, cfg)
 			must.OK(t, err)
 			defer func() { _ = producer.Close() }()
-			partition, _, err := producer.SendMessage(&sarama.ProducerMessage{Topic: "orders", Value: sarama.StringEncoder("v")})
+			partition, _, err := producer.SendMessage(&sarama.ProducerMessage{
+				Topic: "orders", Value: sarama.StringEncoder("v"),
+			})
 			check("send", err)
 			check("delete records", adm.DeleteRecords("orders", map[int32]int64{partition: 1}))
 			topics, err := adm.ListTopics()
-			if err != nil || topics["orders"].NumPartitions != 4 || *topics["orders"].ConfigEntries["retention.ms"] != value {
+			if err != nil || topics["orders"].NumPartitions != 4 ||
+				*topics["orders"].ConfigEntries["retention.ms"] != value {
 				t.Errorf("%+v, %v", topics, err)
 			}
 			brokers, controller, err := adm.DescribeCluster()
@@ -179,7 +191,8 @@ func TestSaramaAdminAltersTopic(t *testing.T) {
 				t.Errorf("brokers %v, controller %d, %v", brokers, controller, err)
 			}
 			dirs, err := adm.DescribeLogDirs([]int32{1})
-			if err != nil || len(dirs[1]) != 1 || len(dirs[1][0].Topics) != 1 || len(dirs[1][0].Topics[0].Partitions) != 4 {
+			if err != nil || len(dirs[1]) != 1 || len(dirs[1][0].Topics) != 1 ||
+				len(dirs[1][0].Topics[0].Partitions) != 4 {
 				t.Errorf("%+v, %v", dirs, err)
 			}
 			check("delete", adm.DeleteTopic("orders"))
@@ -217,7 +230,8 @@ func TestSaramaWithAuthorizationDisabled(t *testing.T) {
 	admin, err := sarama.NewClusterAdmin([]string{n.Kafka}, saramaConfig())
 	must.OK(t, err)
 	defer admin.Close()
-	if _, err := admin.ListAcls(sarama.AclFilter{ResourceType: sarama.AclResourceAny, Operation: sarama.AclOperationAny, PermissionType: sarama.AclPermissionAny}); err != nil && !errors.Is(err, sarama.ErrSecurityDisabled) {
+	if _, err := admin.ListAcls(sarama.AclFilter{ResourceType: sarama.AclResourceAny, Operation: sarama.AclOperationAny,
+		PermissionType: sarama.AclPermissionAny}); err != nil && !errors.Is(err, sarama.ErrSecurityDisabled) {
 		t.Errorf("%v", err)
 	}
 }

@@ -43,7 +43,8 @@ func TestSaramaOfEveryVersion(t *testing.T) {
 				must.OK(t, err)
 				defer producer.Close()
 				for i := range 3 {
-					if _, at, err := producer.SendMessage(&sarama.ProducerMessage{Topic: topic, Value: sarama.StringEncoder("x")}); err != nil || at != int64(i) {
+					if _, at, err := producer.SendMessage(&sarama.ProducerMessage{Topic: topic,
+						Value: sarama.StringEncoder("x")}); err != nil || at != int64(i) {
 						t.Fatal(at, err)
 					}
 				}
@@ -69,7 +70,8 @@ func TestSaramaOfEveryVersion(t *testing.T) {
 func TestOldSarama(t *testing.T) {
 	n := embedded.Open(t, broker.Options{})
 	codecs := map[string]sarama.CompressionCodec{
-		"none": sarama.CompressionNone, "gzip": sarama.CompressionGZIP, "snappy": sarama.CompressionSnappy, "lz4": sarama.CompressionLZ4,
+		"none": sarama.CompressionNone, "gzip": sarama.CompressionGZIP, "snappy": sarama.CompressionSnappy,
+		"lz4": sarama.CompressionLZ4,
 	}
 	for _, version := range []sarama.KafkaVersion{
 		sarama.V0_8_2_0, sarama.V0_9_0_0, sarama.V0_10_0_0, sarama.V0_10_1_0, sarama.V0_10_2_0, sarama.V0_11_0_0,

@@ -49,11 +49,14 @@ func TestSaramaMutualTLS(t *testing.T) {
 	n := embedded.Open(t, broker.Options{
 		DataDir:   filepath.Join(dir, "data"),
 		Listeners: []broker.Listener{{Name: "SSL", Protocol: broker.Kafka, TLS: true, Host: "127.0.0.1"}},
-		TLS:       broker.TLS{Keystore: filepath.Join(dir, "node.pem"), Truststore: filepath.Join(dir, "ca.pem"), ClientAuth: "required"},
+		TLS: broker.TLS{
+			Keystore: filepath.Join(dir, "node.pem"), Truststore: filepath.Join(dir, "ca.pem"), ClientAuth: "required",
+		},
 	})
 	connect := func(shown ...tls.Certificate) (sarama.Client, error) {
 		cfg := saramaConfig()
-		cfg.Net.TLS.Enable, cfg.Net.TLS.Config, cfg.Metadata.Retry.Max = true, &tls.Config{RootCAs: roots, Certificates: shown}, 0
+		cfg.Net.TLS.Enable, cfg.Net.TLS.Config, cfg.Metadata.Retry.Max = true,
+			&tls.Config{RootCAs: roots, Certificates: shown}, 0
 		return sarama.NewClient([]string{n.Address("SSL")}, cfg)
 	}
 	client, err := connect(own["alice"])
@@ -84,13 +87,17 @@ func TestSASLAuthentication(t *testing.T) {
 	n := embedded.Open(t, broker.Options{
 		Listeners: []broker.Listener{
 			{Name: "CLIENTS", Protocol: broker.Kafka, SASL: true, Host: "127.0.0.1"},
-			{Name: "SESSIONS", Protocol: broker.Kafka, SASL: true, Host: "127.0.0.1", OwnLogins: &broker.SASLOptions{Mechanisms: mechanisms, Session: 4 * time.Second}},
+			{
+				Name: "SESSIONS", Protocol: broker.Kafka, SASL: true, Host: "127.0.0.1",
+				OwnLogins: &broker.SASLOptions{Mechanisms: mechanisms, Session: 4 * time.Second},
+			},
 		},
 		Logins: broker.SASLOptions{Mechanisms: mechanisms},
 	})
 	admin := kadm.NewClient(franz(t, n))
 	for _, m := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
-		altered, err := admin.AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{{User: user, Mechanism: m, Iterations: 4096, Password: password}})
+		altered, err := admin.AlterUserSCRAMs(t.Context(), nil,
+			[]kadm.UpsertSCRAM{{User: user, Mechanism: m, Iterations: 4096, Password: password}})
 		must.OK(t, err)
 		must.OK(t, altered.Error())
 	}
@@ -106,10 +113,12 @@ func TestSASLAuthentication(t *testing.T) {
 				user, password string
 				in             bool
 			}{{user, password, true}, {user, "pencil", false}, {"bob", password, false}} {
-				c, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.SASL(login(try.user, try.password)), kgo.RetryTimeout(0))
+				c, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.SASL(login(try.user, try.password)),
+					kgo.RetryTimeout(0))
 				must.OK(t, err)
 				defer c.Close()
-				if err := c.Ping(t.Context()); (err == nil) != try.in || !try.in && !errors.Is(err, kerr.SaslAuthenticationFailed) {
+				if err := c.Ping(t.Context()); (err == nil) != try.in ||
+					!try.in && !errors.Is(err, kerr.SaslAuthenticationFailed) {
 					t.Errorf("%s with %q: %v", try.user, try.password, err)
 				}
 			}
@@ -118,10 +127,13 @@ func TestSASLAuthentication(t *testing.T) {
 			t.Parallel()
 			for _, version := range []int16{sarama.SASLHandshakeV0, sarama.SASLHandshakeV1} {
 				cfg := saramaConfig()
-				cfg.Net.SASL.Enable, cfg.Net.SASL.Mechanism, cfg.Net.SASL.Version = true, sarama.SASLMechanism(mechanism), version
+				cfg.Net.SASL.Enable, cfg.Net.SASL.Mechanism, cfg.Net.SASL.Version = true,
+					sarama.SASLMechanism(mechanism), version
 				cfg.Net.SASL.User, cfg.Net.SASL.Password, cfg.Metadata.Retry.Max = user, password, 0
 				cfg.ApiVersionsRequest = version != sarama.SASLHandshakeV0
-				cfg.Net.SASL.SCRAMClientGeneratorFunc = func() sarama.SCRAMClient { return &clients.SaramaSCRAM{Mechanism: mechanism} }
+				cfg.Net.SASL.SCRAMClientGeneratorFunc = func() sarama.SCRAMClient {
+					return &clients.SaramaSCRAM{Mechanism: mechanism}
+				}
 				client, err := sarama.NewClient([]string{address}, cfg)
 				must.OK(t, err)
 				must.OK(t, client.Close())
@@ -136,12 +148,14 @@ func TestSASLAuthentication(t *testing.T) {
 	t.Run("sessions", func(t *testing.T) { // franz-go reauthenticates automatically on its existing connection
 		t.Parallel()
 		var logins renewals
-		c, err := kgo.NewClient(kgo.SeedBrokers(n.Address("SESSIONS")), kgo.WithHooks(&logins), kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()))
+		c, err := kgo.NewClient(kgo.SeedBrokers(n.Address("SESSIONS")), kgo.WithHooks(&logins),
+			kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()))
 		must.OK(t, err)
 		defer c.Close()
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 		defer cancel()
-		for range ticks.Every(ctx, 100*time.Millisecond) { // a client that reauthenticates too late gets a new connection; wait for the next session
+		for range ticks.Every(ctx, 100*time.Millisecond) {
+			// a client that reauthenticates too late gets a new connection; wait for the next session
 			if _, err = c.SeedBrokers()[0].Request(ctx, kmsg.NewPtrMetadataRequest()); err == nil && logins.Load() > 1 {
 				return
 			}

@@ -28,7 +28,9 @@ func TestSaramaTransactions(t *testing.T) {
 		must.OK(t, producer.BeginTxn())
 		for k := range 5 {
 			value := fmt.Sprintf("%d.%d", i, k)
-			_, _, err := producer.SendMessage(&sarama.ProducerMessage{Topic: "sarama-txn", Key: sarama.StringEncoder(value), Value: sarama.StringEncoder(value)})
+			_, _, err := producer.SendMessage(&sarama.ProducerMessage{
+				Topic: "sarama-txn", Key: sarama.StringEncoder(value), Value: sarama.StringEncoder(value),
+			})
 			must.OK(t, err)
 			if i%3 != 2 {
 				want[value] = true
@@ -38,7 +40,10 @@ func TestSaramaTransactions(t *testing.T) {
 			must.OK(t, producer.AbortTxn())
 			continue
 		}
-		must.OK(t, producer.AddOffsetsToTxn(map[string][]*sarama.PartitionOffsetMetadata{"sarama-txn": {{Partition: 1, Offset: int64(i)}}}, "sarama-group"))
+		must.OK(t,
+			producer.AddOffsetsToTxn(map[string][]*sarama.PartitionOffsetMetadata{
+				"sarama-txn": {{Partition: 1, Offset: int64(i)}},
+			}, "sarama-group"))
 		must.OK(t, producer.CommitTxn())
 	}
 	client, err := sarama.NewClient([]string{n.Kafka}, cfg)

@@ -44,14 +44,16 @@ func clusterMembers(o node.Options) ([]node.Options, error) {
 }
 
 func listeners(i int) string {
-	return fmt.Sprintf("PLAINTEXT://127.0.0.1:%d,ROCKETMQ://127.0.0.1:%d,NAMESRV://127.0.0.1:%d,HTTP://127.0.0.1:%d,CONTROLLER://127.0.0.1:%d",
+	return fmt.Sprintf(
+		"PLAINTEXT://127.0.0.1:%d,ROCKETMQ://127.0.0.1:%d,NAMESRV://127.0.0.1:%d,HTTP://127.0.0.1:%d,CONTROLLER://127.0.0.1:%d",
 		9092+100*i, 10911+100*i, 9876+i, 8080+i, 9093+100*i)
 }
 
 // extraNode returns the options of an additional node that joins the cluster.
 func extraNode(members []node.Options) node.Options {
 	last := members[len(members)-1]
-	last.DataDir, last.Listeners = filepath.Join(filepath.Dir(last.DataDir), fmt.Sprint("node-", len(members)+1)), listeners(len(members))
+	last.DataDir, last.Listeners = filepath.Join(filepath.Dir(last.DataDir), fmt.Sprint("node-", len(members)+1)),
+		listeners(len(members))
 	last.Args = slices.Clone(last.Args)
 	last.Args[slices.Index(last.Args, "--node-id")+1] = fmt.Sprint(len(members) + 1)
 	return last
@@ -77,14 +79,16 @@ func serveCluster(ctx context.Context, members []node.Options, more node.Options
 		fmt.Fprintf(out, "node %d   kafka %s   rocketmq name server %s   http %s   pid %d   log %s\n",
 			i+1, n.Kafka, n.NameServer, n.HTTP, n.PID(), logFile(&members[i]))
 	}
-	fmt.Fprintf(out, "\nTo test failover, kill a node (kill -9 %d). Ctrl-C stops all nodes. To add a node, run in another terminal:\n  %s\n\n", nodes[0].PID(), more.Command())
+	fmt.Fprintf(out, "\nTo test failover, kill a node (kill -9 %d). Ctrl-C stops all nodes. To add a node, run in "+
+		"another terminal:\n  %s\n\n", nodes[0].PID(), more.Command())
 	var watching sync.WaitGroup
 	for i, n := range nodes {
 		watching.Go(func() {
 			select {
 			case <-n.Exited():
 				again := n.Again()
-				fmt.Fprintf(out, "node %d exited; see %s. To restart it, run in another terminal:\n  %s\n\n", i+1, logFile(&members[i]), again.Command())
+				fmt.Fprintf(out, "node %d exited; see %s. To restart it, run in another terminal:\n  %s\n\n", i+1,
+					logFile(&members[i]), again.Command())
 			case <-ctx.Done():
 			}
 		})

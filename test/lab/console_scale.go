@@ -41,7 +41,8 @@ func runConsoleScale(ctx context.Context, args []string) (err error) {
 	f.IntVar(&s.topics, "topics", 10_000, "number of topics, each with one record")
 	f.IntVar(&s.groups, "groups", 5_000, "number of groups, each with lag in two topics")
 	f.IntVar(&s.records, "records", 100_000_000, "records in one partition")
-	turn := f.Duration("turn", 15*time.Second, "duration of each producer run; three runs with console requests and three without")
+	turn := f.Duration("turn", 15*time.Second,
+		"duration of each producer run; three runs with console requests and three without")
 	hold := f.Duration("hold", 0, "how long to keep the node running afterwards, for use with a browser")
 	_ = f.Parse(args) // exits on error
 	dir, err := os.MkdirTemp("", "duolog-console-")
@@ -62,7 +63,8 @@ func runConsoleScale(ctx context.Context, args []string) (err error) {
 			return err
 		}
 	}
-	fmt.Printf("http://%s/ has %d topics, %d groups and a partition of %d records\n", s.node.HTTP, s.topics, s.groups, s.records)
+	fmt.Printf("http://%s/ has %d topics, %d groups and a partition of %d records\n", s.node.HTTP, s.topics, s.groups,
+		s.records)
 	err = errors.Join(s.timePages(ctx), s.timeProducer(ctx, *turn))
 	select {
 	case <-time.After(*hold):
@@ -139,10 +141,13 @@ func (s *scale) fillGroups(ctx context.Context) error {
 func (s *scale) pages() []string {
 	const messages = "topics/large/messages"
 	return []string{
-		"session overview", "topics?sort=bytes&desc=true", "topics?search=9&offset=3000", "topics/large topics/large/configs groups?topic=large",
-		messages, fmt.Sprint(messages, "?partition=0&offset=", s.records/3), messages + "?time=" + s.middle.UTC().Format(time.RFC3339),
+		"session overview", "topics?sort=bytes&desc=true", "topics?search=9&offset=3000",
+		"topics/large topics/large/configs groups?topic=large",
+		messages, fmt.Sprint(messages, "?partition=0&offset=", s.records/3),
+		messages + "?time=" + s.middle.UTC().Format(time.RFC3339),
 		messages + "?key=needle", messages + "?contains=nowhere", messages + "?filter=a%3D1",
-		"groups?sort=lag&desc=true", "group?group=group-0 group/configs?group=group-0", "delayed delayed/due", "dlq", "transactions",
+		"groups?sort=lag&desc=true", "group?group=group-0 group/configs?group=group-0", "delayed delayed/due", "dlq",
+		"transactions",
 		"trace?key=needle&topic=large", "trace?key=topic-0", "clients", "cluster", "settings", "users quotas",
 	}
 }
@@ -171,7 +176,8 @@ func (s *scale) timePages(ctx context.Context) (slow error) {
 		}
 		took := time.Since(began)
 		after, _ := s.node.CPU()
-		if fmt.Printf("%6d ms %5d ms of the node's CPU  %s\n", took.Milliseconds(), (after - before).Milliseconds(), page); took > pageLimit {
+		if fmt.Printf("%6d ms %5d ms of the node's CPU  %s\n", took.Milliseconds(), (after - before).Milliseconds(),
+			page); took > pageLimit {
 			slow = errors.Join(slow, fmt.Errorf("%s took more than %v", page, pageLimit))
 		}
 	}
@@ -197,7 +203,8 @@ func (s *scale) timeProducer(ctx context.Context, turn time.Duration) error {
 		var err error
 		for range ticks.Every(during, 5*time.Millisecond) {
 			began := time.Now()
-			err = cmp.Or(err, s.kafka.ProduceSync(ctx, &kgo.Record{Topic: "large", Value: make([]byte, 100)}).FirstErr())
+			err = cmp.Or(err,
+				s.kafka.ProduceSync(ctx, &kgo.Record{Topic: "large", Value: make([]byte, 100)}).FirstErr())
 			took[i%2] = append(took[i%2], time.Since(began).Round(time.Microsecond))
 		}
 		stop()
@@ -207,7 +214,8 @@ func (s *scale) timeProducer(ctx context.Context, turn time.Duration) error {
 	}
 	for i, name := range []string{"without the console", "with a page a second"} {
 		if all := slices.Sorted(slices.Values(took[i])); len(all) > 0 {
-			fmt.Printf("produce %-21s p50 %v  p90 %v  p99 %v  (%d records)\n", name, all[len(all)/2], all[len(all)*9/10], all[len(all)*99/100], len(all))
+			fmt.Printf("produce %-21s p50 %v  p90 %v  p99 %v  (%d records)\n", name, all[len(all)/2],
+				all[len(all)*9/10], all[len(all)*99/100], len(all))
 		}
 	}
 	return nil

@@ -81,12 +81,15 @@ func checkExamples(ctx context.Context, binary, cache, only string) (err error) 
 			return err
 		}
 	}
-	if out, err := exec.CommandContext(ctx, "go", "build", "-o", dir+"/", "./examples/go/...").CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(ctx, "go", "build", "-o", dir+"/", "./examples/go/...").
+		CombinedOutput(); err != nil {
 		return fmt.Errorf("build the examples: %w: %s", err, out)
 	}
 	ctx, cancel := context.WithTimeout(ctx, examplesTimeout)
 	defer cancel()
-	n, err := node.Start(ctx, node.Options{Binary: binary, DataDir: filepath.Join(dir, "data"), Args: []string{"--group-initial-rebalance-delay-ms=0"}})
+	n, err := node.Start(ctx, node.Options{
+		Binary: binary, DataDir: filepath.Join(dir, "data"), Args: []string{"--group-initial-rebalance-delay-ms=0"},
+	})
 	if err != nil {
 		return err
 	}
@@ -106,7 +109,8 @@ func checkExamples(ctx context.Context, binary, cache, only string) (err error) 
 // programs lists the examples. It fails if an example has no expected output or no source file.
 func programs(only string) (names []string, err error) {
 	there := map[string]bool{}
-	for _, pattern := range []string{"examples/go/*/main.go", "examples/java/*.java", "examples/python/*.py", "examples/node/*.js"} {
+	for _, pattern := range []string{"examples/go/*/main.go", "examples/java/*.java", "examples/python/*.py",
+		"examples/node/*.js"} {
 		files, err := filepath.Glob(pattern)
 		if err != nil {
 			return nil, err
@@ -142,7 +146,9 @@ func commandOf(name, dir string, home *clients.Installation) []string {
 	case strings.HasPrefix(name, "python/"):
 		return []string{home.Python, "examples/" + name + ".py"}
 	case strings.HasPrefix(name, "node/"):
-		return []string{"env", "NODE_PATH=" + filepath.Join(home.Node, "node_modules"), "node", "examples/" + name + ".js"}
+		return []string{
+			"env", "NODE_PATH=" + filepath.Join(home.Node, "node_modules"), "node", "examples/" + name + ".js",
+		}
 	case strings.HasPrefix(name, "java/Rocket"):
 		jars = home.RocketMQ5
 	case strings.HasPrefix(name, "java/Grpc"):

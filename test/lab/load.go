@@ -26,7 +26,8 @@ func runLoad(ctx context.Context, args []string) error {
 		f.Func(name, usage, func(text string) error { *to = strings.Split(text, ","); return nil })
 	}
 	list("kafka", "addresses of `brokers`, comma separated", &c.Kafka)
-	list("nameserver", "addresses of RocketMQ `name servers`; without them there are no RocketMQ clients", &c.NameServers)
+	list("nameserver", "addresses of RocketMQ `name servers`; without them there are no RocketMQ clients",
+		&c.NameServers)
 	list("rocketmq", "addresses of RocketMQ `brokers`, to commit progress to", &c.RocketMQ)
 	f.StringVar(&c.Name, "name", fmt.Sprintf("load-%d-", time.Now().Unix()), "prefix of topic and group names")
 	f.StringVar(&c.File, "log", "history.log", "where the history is written")

@@ -29,7 +29,10 @@ var commands = []struct {
 }{
 	{"bench", "benchmark a node, or compare two binaries", bench.Run},
 	{"versus", "benchmark Apache Kafka, Apache RocketMQ and duolog under the same workloads", bench.Versus},
-	{nullbroker.Command, "run a broker that stores nothing, to measure the limit of the benchmark client", nullbroker.Run},
+	{
+		nullbroker.Command, "run a broker that stores nothing, to measure the limit of the benchmark client",
+		nullbroker.Run,
+	},
 	{bench.KfakeCommand, "run franz-go's test broker, for comparison with another Go broker", bench.Kfake},
 	{"compaction", "compare log compaction in Apache Kafka and duolog", bench.Compaction},
 	{"soak", "run a mixed workload for an hour; memory, goroutines and disk usage must stay flat", runSoak},
@@ -39,7 +42,10 @@ var commands = []struct {
 	{"mqadmin", "run every mqadmin command against duolog and Apache RocketMQ", conformance.RunMqadmin},
 	{"filtering", "measure the per-message cost of filters in Apache RocketMQ and duolog", filtering.Run},
 	{"differential", "compare duolog's responses with Apache Kafka's, field by field", differential.Run},
-	{"access", "compare every listener, mechanism and credential type with Apache Kafka and Apache RocketMQ", access.Run},
+	{
+		"access", "compare every listener, mechanism and credential type with Apache Kafka and Apache RocketMQ",
+		access.Run,
+	},
 	{"suites", "run the test suites of Kafka client libraries", suites.Run},
 	{"demo", "run clients of both protocols on one log and verify every record", demo.Run},
 	{"browser", "test the web console in Chromium", browser.Run},

@@ -44,7 +44,8 @@ func servePeers(ctx context.Context, cache, dir string, kafkaPort, rocketmqPort 
 		return err
 	}
 	defer func() { err = errors.Join(err, rocketmq.Stop()) }()
-	fmt.Printf("Apache RocketMQ  %s (name server)   %s (broker)   log %s\n", rocketmq.NameServer.Address, rocketmq.Broker.Address, rocketmq.Broker.Log)
+	fmt.Printf("Apache RocketMQ  %s (name server)   %s (broker)   log %s\n", rocketmq.NameServer.Address,
+		rocketmq.Broker.Address, rocketmq.Broker.Log)
 	fmt.Println("ready; Ctrl-C stops them")
 	<-ctx.Done()
 	return nil

@@ -42,7 +42,8 @@ func runRebalance(ctx context.Context, args []string) error {
 		balancer = kgo.Balancers(kgo.CooperativeStickyBalancer())
 	}
 	c := &rebalanceGroup{
-		partitions: *partitions, owners: map[int32]int{}, members: map[int]*kgo.Client{}, changed: make(chan struct{}, 1),
+		partitions: *partitions, owners: map[int32]int{}, members: map[int]*kgo.Client{},
+		changed: make(chan struct{}, 1),
 		options: []kgo.Opt{seeds, kgo.ConsumerGroup(name), kgo.ConsumeTopics(name), balancer, kgo.DisableAutoCommit()},
 	}
 	err = c.measure(ctx, *members, *rounds)
@@ -98,7 +99,8 @@ func (c *rebalanceGroup) measure(ctx context.Context, members, rounds int) error
 				return ctx.Err()
 			}
 		}
-		fmt.Printf("%-20s %5.2f s on average, %5.2f s at most\n", s.name, sum.Seconds()/float64(s.times), longest.Seconds())
+		fmt.Printf("%-20s %5.2f s on average, %5.2f s at most\n", s.name, sum.Seconds()/float64(s.times),
+			longest.Seconds())
 	}
 	if c.doubled > 0 {
 		return fmt.Errorf("%d partitions had two owners at once", c.doubled)

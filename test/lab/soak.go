@@ -33,7 +33,8 @@ func runSoak(ctx context.Context, args []string) error {
 	f := flag.NewFlagSet("soak", flag.ExitOnError)
 	f.StringVar(&s.binary, "binary", "bin/duolog", "the node's binary")
 	f.DurationVar(&s.duration, "time", time.Hour, "how long the load lasts")
-	f.Float64Var(&s.rate, "rate", 2000, "records per second over the Kafka protocol; RocketMQ gets a quarter of this rate and delayed messages a tenth")
+	f.Float64Var(&s.rate, "rate", 2000,
+		"records per second over the Kafka protocol; RocketMQ gets a quarter of this rate and delayed messages a tenth")
 	f.IntVar(&s.samples, "samples", 30, "maximum number of samples to print, at most one per second")
 	_ = f.Parse(args) // exits on error
 	s.samples = min(s.samples, int(s.duration.Seconds()))
@@ -55,8 +56,10 @@ func (s soak) run(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	log := &logWarnings{}
 	n, err := node.Start(ctx, node.Options{Binary: s.binary, DataDir: dir, Log: log, Args: []string{
-		"--log-level=warn", "--log-segment-bytes=16777216", fmt.Sprintf("--log-retention-ms=%d", s.retention().Milliseconds()),
-		fmt.Sprintf("--log-retention-check-interval-ms=%d", max(s.retention()/10, time.Second).Milliseconds()), "--slow-request-ms=30000",
+		"--log-level=warn", "--log-segment-bytes=16777216",
+		fmt.Sprintf("--log-retention-ms=%d", s.retention().Milliseconds()),
+		fmt.Sprintf("--log-retention-check-interval-ms=%d", max(s.retention()/10, time.Second).Milliseconds()),
+		"--slow-request-ms=30000",
 	}})
 	if err != nil {
 		return err
@@ -70,7 +73,8 @@ func (s soak) run(ctx context.Context) (err error) {
 			if err != nil {
 				return fmt.Errorf("%s by %s: %w", o.Topic, o.Protocol, err)
 			}
-			fmt.Printf("%-18s %-9s %10d records   p50 %.1f ms   p99 %.1f ms   max %.0f ms\n", o.Topic, o.Protocol, r.Records, r.Latency.P50, r.Latency.P99, r.Latency.Max)
+			fmt.Printf("%-18s %-9s %10d records   p50 %.1f ms   p99 %.1f ms   max %.0f ms\n", o.Topic, o.Protocol,
+				r.Records, r.Latency.P50, r.Latency.P99, r.Latency.Max)
 			return nil
 		})
 	}

@@ -22,7 +22,8 @@ type series []sample
 
 // watch prints a sample at regular intervals until the workloads finish.
 func (s soak) watch(ctx context.Context, n *node.Node, dir string) (series, error) {
-	fmt.Printf("records are kept for %v\n%10s %12s %12s %12s\n", s.retention(), "after", "resident", "goroutines", "disk")
+	fmt.Printf("records are kept for %v\n%10s %12s %12s %12s\n", s.retention(), "after", "resident", "goroutines",
+		"disk")
 	began := time.Now()
 	ticker := time.NewTicker(s.duration / time.Duration(s.samples+1))
 	defer ticker.Stop()
@@ -46,7 +47,8 @@ func (s soak) watch(ctx context.Context, n *node.Node, dir string) (series, erro
 			return taken, err
 		}
 		now := sample{time.Since(began), resident, int64(goroutines[0]), disk}
-		fmt.Printf("%10v %8d MiB %12d %8d MiB\n", now.at.Round(time.Second), now.resident>>20, now.goroutines, now.disk>>20)
+		fmt.Printf("%10v %8d MiB %12d %8d MiB\n", now.at.Round(time.Second), now.resident>>20, now.goroutines,
+			now.disk>>20)
 		taken = append(taken, now)
 	}
 	return taken, nil

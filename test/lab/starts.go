@@ -74,7 +74,8 @@ func startOnce(ctx context.Context, binary string, kill bool) (ready time.Durati
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	ctx, cancel := context.WithTimeout(ctx, startLimit)
 	defer cancel()
-	n, err := node.Start(ctx, node.Options{Binary: binary, DataDir: dir, Listeners: anyPorts, Args: []string{"--log-level=warn"}})
+	n, err := node.Start(ctx,
+		node.Options{Binary: binary, DataDir: dir, Listeners: anyPorts, Args: []string{"--log-level=warn"}})
 	if err != nil {
 		return 0, err
 	}

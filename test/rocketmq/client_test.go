@@ -50,7 +50,9 @@ type goProducer interface {
 	Start() error
 	Shutdown() error
 	SendSync(ctx context.Context, msgs ...*primitive.Message) (*primitive.SendResult, error)
-	SendAsync(ctx context.Context, f func(context.Context, *primitive.SendResult, error), msgs ...*primitive.Message) error
+	SendAsync(
+		ctx context.Context, f func(context.Context, *primitive.SendResult, error), msgs ...*primitive.Message,
+	) error
 	SendOneWay(ctx context.Context, msgs ...*primitive.Message) error
 }
 
@@ -58,7 +60,8 @@ type goProducer interface {
 func startProducer(t *testing.T, n *embedded.Broker) goProducer {
 	t.Helper()
 	p, err := producer.NewDefaultProducer(producer.WithNameServer([]string{n.NameServer}), producer.WithGroupName("pg"),
-		producer.WithInstanceName("producer of "+t.Name()), producer.WithQueueSelector(producer.NewRoundRobinQueueSelector()),
+		producer.WithInstanceName("producer of "+t.Name()),
+		producer.WithQueueSelector(producer.NewRoundRobinQueueSelector()),
 		producer.WithSendMsgTimeout(time.Minute))
 	must.OK(t, err)
 	must.OK(t, p.Start())
@@ -119,17 +122,22 @@ func (b *inbox) once(t *testing.T, bodies ...string) {
 }
 
 // startConsumer starts an unmodified push consumer.
-func startConsumer(t *testing.T, n *embedded.Broker, group, name, topic, tags string, b *inbox, options ...consumer.Option) *goConsumer {
+func startConsumer(
+	t *testing.T, n *embedded.Broker, group, name, topic, tags string, b *inbox, options ...consumer.Option,
+) *goConsumer {
 	t.Helper()
-	return startConsumerOf(t, n, group, name, topic, consumer.MessageSelector{Type: consumer.TAG, Expression: tags}, b, options...)
+	return startConsumerOf(t, n, group, name, topic, consumer.MessageSelector{Type: consumer.TAG, Expression: tags}, b,
+		options...)
 }
 
 func startConsumerOf(
-	t *testing.T, n *embedded.Broker, group, name, topic string, selector consumer.MessageSelector, b *inbox, options ...consumer.Option,
+	t *testing.T, n *embedded.Broker, group, name, topic string, selector consumer.MessageSelector, b *inbox,
+	options ...consumer.Option,
 ) *goConsumer {
 	t.Helper()
 	options = append([]consumer.Option{
-		consumer.WithNameServer([]string{n.NameServer}), consumer.WithGroupName(group), consumer.WithInstance(name + " of " + t.Name()),
+		consumer.WithNameServer([]string{n.NameServer}), consumer.WithGroupName(group),
+		consumer.WithInstance(name + " of " + t.Name()),
 		consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset),
 	}, options...)
 	c, err := consumer.NewPushConsumer(options...)
@@ -201,11 +209,14 @@ func TestGoProducer(t *testing.T) {
 		t.Errorf("result is %+v, host %v, %v", result, host, err)
 	}
 	done := make(chan error, 1)
-	err = p.SendAsync(ctx, func(_ context.Context, r *primitive.SendResult, err error) { done <- err }, primitive.NewMessage("fresh", []byte("async")))
+	err = p.SendAsync(ctx, func(_ context.Context, r *primitive.SendResult, err error) {
+		done <- err
+	}, primitive.NewMessage("fresh", []byte("async")))
 	must.OK(t, err)
 	must.OK(t, <-done)
 	must.OK(t, p.SendOneWay(ctx, primitive.NewMessage("fresh", []byte("one-way"))))
-	result, err = p.SendSync(ctx, primitive.NewMessage("fresh", []byte("batch 1")), primitive.NewMessage("fresh", []byte("batch 2")))
+	result, err = p.SendSync(ctx, primitive.NewMessage("fresh", []byte("batch 1")),
+		primitive.NewMessage("fresh", []byte("batch 2")))
 	if err != nil || strings.Count(result.OffsetMsgID, ",") != 1 {
 		t.Fatalf("%+v, %v", result, err)
 	}
@@ -246,7 +257,8 @@ func TestGoPushConsumerByTag(t *testing.T) {
 	for _, m := range b.await(len(want)) {
 		var i int
 		_, _ = fmt.Sscanf(string(m.Body), "message %d", &i)
-		if m.GetTags() != tags[i%3] || m.GetKeys() != fmt.Sprintf("key %d", i) || m.Topic != "T" || m.StoreHost != n.RocketMQ ||
+		if m.GetTags() != tags[i%3] || m.GetKeys() != fmt.Sprintf("key %d", i) || m.Topic != "T" ||
+			m.StoreHost != n.RocketMQ ||
 			m.MsgId != m.GetProperty("UNIQ_KEY") || m.GetProperty("CLUSTER") != "duolog" {
 			t.Errorf("message is %v", m)
 		}
@@ -260,7 +272,8 @@ func TestGoPushConsumerBySQL(t *testing.T) {
 	create(t, n, "T", 4)
 	p := startProducer(t, n)
 	b := newInbox()
-	startConsumerOf(t, n, "cg", "c", "T", consumer.MessageSelector{Type: consumer.SQL92, Expression: "region IN ('eu', 'us') AND amount >= 40"}, b)
+	startConsumerOf(t, n, "cg", "c", "T",
+		consumer.MessageSelector{Type: consumer.SQL92, Expression: "region IN ('eu', 'us') AND amount >= 40"}, b)
 	kafka, err := kgo.NewClient(kgo.SeedBrokers(n.Kafka), kgo.DefaultProduceTopic("T"))
 	must.OK(t, err)
 	t.Cleanup(kafka.Close)
@@ -293,7 +306,9 @@ type recordingStrategy struct {
 	changed chan struct{}
 }
 
-func (r *recordingStrategy) allocate(group, client string, queues []*primitive.MessageQueue, clients []string) []*primitive.MessageQueue {
+func (r *recordingStrategy) allocate(
+	group, client string, queues []*primitive.MessageQueue, clients []string,
+) []*primitive.MessageQueue {
 	mine := consumer.AllocateByAveragely(group, client, queues, clients)
 	if len(queues) == 0 || queues[0].Topic != "T" {
 		return mine
@@ -340,7 +355,8 @@ func TestGoConsumersShare(t *testing.T) {
 	r := &recordingStrategy{queues: map[string]int{}, changed: make(chan struct{}, 1)}
 	var members []*goConsumer
 	for i := range 3 {
-		members = append(members, startConsumer(t, n, "cg", fmt.Sprint("member ", i), "T", "*", b, consumer.WithStrategy(r.allocate)))
+		members = append(members,
+			startConsumer(t, n, "cg", fmt.Sprint("member ", i), "T", "*", b, consumer.WithStrategy(r.allocate)))
 	}
 	r.await(3, 8)
 	sendAll(t, p, "T", bodies(0, 80), nil)
@@ -367,7 +383,8 @@ func TestGoBroadcast(t *testing.T) {
 	p := startProducer(t, n)
 	boxes := []*inbox{newInbox(), newInbox()}
 	for i, b := range boxes {
-		startConsumer(t, n, group, fmt.Sprint("member ", i), "T", "*", b, consumer.WithConsumerModel(consumer.BroadCasting))
+		startConsumer(t, n, group, fmt.Sprint("member ", i), "T", "*", b,
+			consumer.WithConsumerModel(consumer.BroadCasting))
 	}
 	sendAll(t, p, "T", bodies(0, 40), nil)
 	for _, b := range boxes {

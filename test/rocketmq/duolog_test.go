@@ -21,15 +21,18 @@ import (
 // duolog.
 func TestBothProtocols(t *testing.T) {
 	b := duolog.Start(t)
-	p, err := rocketmq.NewProducer(producer.WithNameServer(primitive.NamesrvAddr{b.NameServer()}), producer.WithGroupName("g"),
+	p, err := rocketmq.NewProducer(producer.WithNameServer(primitive.NamesrvAddr{b.NameServer()}),
+		producer.WithGroupName("g"),
 		producer.WithInstanceName("producer of "+t.Name()), producer.WithSendMsgTimeout(time.Minute))
 	must.OK(t, err)
 	must.OK(t, p.Start())
 	defer func() { _ = p.Shutdown() }() // no requests are pending
-	if _, err := p.SendSync(t.Context(), primitive.NewMessage("orders", []byte("paid")).WithKeys([]string{"order-42"})); err != nil {
+	if _, err := p.SendSync(t.Context(),
+		primitive.NewMessage("orders", []byte("paid")).WithKeys([]string{"order-42"})); err != nil {
 		t.Fatal(err)
 	}
-	reader, err := kgo.NewClient(kgo.SeedBrokers(b.Kafka()), kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	reader, err := kgo.NewClient(kgo.SeedBrokers(b.Kafka()), kgo.ConsumeTopics("orders"),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	must.OK(t, err)
 	defer reader.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)

@@ -30,7 +30,8 @@ func TestGoDecodesQueryResults(t *testing.T) {
 	}
 	sent := map[string]*primitive.SendResult{}
 	for i := range 3 {
-		m := primitive.NewMessage("T", fmt.Appendf(nil, "m%d", i)).WithKeys([]string{"order-1", fmt.Sprint("pay-", i)}).WithTag("a")
+		m := primitive.NewMessage("T", fmt.Appendf(nil, "m%d", i)).WithKeys([]string{"order-1", fmt.Sprint("pay-", i)}).
+			WithTag("a")
 		result, err := p.SendSync(t.Context(), m)
 		must.OK(t, err)
 		sent[string(m.Body)] = result
@@ -38,11 +39,14 @@ func TestGoDecodesQueryResults(t *testing.T) {
 	kafka, err := kgo.NewClient(kgo.SeedBrokers(n.Kafka))
 	must.OK(t, err)
 	defer kafka.Close()
-	must.OK(t, kafka.ProduceSync(t.Context(), &kgo.Record{Topic: "T", Key: []byte("order-1"), Value: []byte("by Kafka")}).FirstErr())
+	must.OK(t, kafka.ProduceSync(t.Context(),
+		&kgo.Record{Topic: "T", Key: []byte("order-1"), Value: []byte("by Kafka")}).FirstErr())
 
-	found := query(remoting.NewRequest(remoting.QueryMessage).Field("topic", "T").Field("key", "order-1").IntField("maxNum", 32).
+	found := query(remoting.NewRequest(remoting.QueryMessage).Field("topic", "T").Field("key", "order-1").
+		IntField("maxNum", 32).
 		IntField("beginTimestamp", 0).IntField("endTimestamp", math.MaxInt64))
-	if len(found) != 4 || string(found[0].Body) != "by Kafka" || found[0].GetKeys() != "order-1" || found[0].QueueOffset != 3 {
+	if len(found) != 4 || string(found[0].Body) != "by Kafka" || found[0].GetKeys() != "order-1" ||
+		found[0].QueueOffset != 3 {
 		t.Fatalf("found %v", found)
 	}
 	for i, m := range found[1:] { // newest first
@@ -55,8 +59,10 @@ func TestGoDecodesQueryResults(t *testing.T) {
 			t.Fatalf("%s: viewed %v", body, viewed)
 		}
 		for how, m := range map[string]*primitive.MessageExt{"found": m, "viewed": viewed[0]} {
-			if string(m.Body) != body || m.OffsetMsgId != result.OffsetMsgID || m.MsgId != result.MsgID || m.Topic != "T" || m.GetTags() != "a" ||
-				m.GetKeys() != fmt.Sprint("order-1 pay-", 2-i) || m.Queue.QueueId != 0 || m.QueueOffset != result.QueueOffset || m.StoreHost != n.RocketMQ {
+			if string(m.Body) != body || m.OffsetMsgId != result.OffsetMsgID || m.MsgId != result.MsgID ||
+				m.Topic != "T" || m.GetTags() != "a" ||
+				m.GetKeys() != fmt.Sprint("order-1 pay-", 2-i) || m.Queue.QueueId != 0 ||
+				m.QueueOffset != result.QueueOffset || m.StoreHost != n.RocketMQ {
 				t.Errorf("%s %+v, sent as %+v", how, m, result)
 			}
 		}

@@ -28,7 +28,8 @@ func TestGRPCRulesAndQuotas(t *testing.T) {
 	key := filepath.Join(t.TempDir(), "key")
 	must.OK(t, os.WriteFile(key, []byte("the key of this test"), 0o600))
 	n, to := grpcNode(t, broker.Options{
-		DataDir: t.TempDir(), Signatures: broker.Signatures{KeyFile: key}, Permissions: broker.AuthorizerOptions{On: true, SuperUsers: "User:ANONYMOUS"},
+		DataDir: t.TempDir(), Signatures: broker.Signatures{KeyFile: key},
+		Permissions: broker.AuthorizerOptions{On: true, SuperUsers: "User:ANONYMOUS"},
 	})
 	create(t, n, "T", 1)
 	addSigner(t, n.Kafka, "shop", "pencil")
@@ -37,13 +38,15 @@ func TestGRPCRulesAndQuotas(t *testing.T) {
 	defer kafka.Close()
 	admin := kadm.NewClient(kafka)
 	rule := func(b *kadm.ACLBuilder) {
-		created, err := admin.CreateACLs(t.Context(), b.Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral))
+		created, err := admin.CreateACLs(t.Context(),
+			b.Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral))
 		must.OK(t, err)
 		must.OK(t, created[0].Err)
 	}
 	limit := func(rate float64) {
 		altered, err := admin.AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
-			Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("shop")}}, Ops: []kadm.AlterClientQuotaOp{{Key: "consumer_byte_rate", Value: rate}},
+			Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("shop")}},
+			Ops:    []kadm.AlterClientQuotaOp{{Key: "consumer_byte_rate", Value: rate}},
 		}})
 		must.OK(t, err)
 		must.OK(t, altered[0].Err)

@@ -36,7 +36,8 @@ const grpcTimeout = 30 * time.Second
 // grpcNode runs a broker for RocketMQ's gRPC clients, which connect over TLS.
 func grpcNode(t *testing.T, options ...broker.Options) (*embedded.Broker, *rmq.Config) {
 	t.Helper()
-	must.OK(t, os.Setenv("rocketmq.client.logRoot", t.TempDir())) // set globally: the clients' goroutines outlive the clients
+	// set globally: the clients' goroutines outlive the clients
+	must.OK(t, os.Setenv("rocketmq.client.logRoot", t.TempDir()))
 	must.OK(t, os.Setenv("rocketmq.client.logLevel", "error"))
 	rmq.ResetLogger()
 	n := embedded.Open(t, append(options, broker.Options{})[0])
@@ -62,7 +63,9 @@ func setOrderly(t *testing.T, n *embedded.Broker, group string) {
 	request := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	request.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "consume.orderly.enable", Value: kmsg.StringPtr("true")}},
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			{Name: "consume.orderly.enable", Value: kmsg.StringPtr("true")},
+		},
 	}}
 	response, err := request.RequestWith(t.Context(), kafka)
 	must.OK(t, err)
@@ -81,7 +84,8 @@ func grpcProducer(t *testing.T, to *rmq.Config, topic string, options ...rmq.Pro
 
 func grpcConsumer(t *testing.T, to *rmq.Config, topic string, filter *rmq.FilterExpression) rmq.SimpleConsumer {
 	t.Helper()
-	c, err := rmq.NewSimpleConsumer(to, rmq.WithSimpleAwaitDuration(5*time.Second), rmq.WithSimpleSubscriptionExpressions(map[string]*rmq.FilterExpression{topic: filter}))
+	c, err := rmq.NewSimpleConsumer(to, rmq.WithSimpleAwaitDuration(5*time.Second),
+		rmq.WithSimpleSubscriptionExpressions(map[string]*rmq.FilterExpression{topic: filter}))
 	must.OK(t, err)
 	c.SetRequestTimeout(grpcTimeout)
 	must.OK(t, c.Start())
@@ -124,8 +128,10 @@ func TestGRPCSimpleConsumer(t *testing.T) {
 	var seen []string
 	for _, m := range got {
 		seen = append(seen, string(m.GetBody()))
-		if *m.GetTag() != "odd" || len(m.GetKeys()) != 2 || m.GetProperties()["colour"] != "grün" || len(m.GetProperties()) != 1 || m.GetDeliveryAttempt() != 1 {
-			t.Errorf("%v has tag %v, keys %v, properties %v, attempt %d", m.GetMessageId(), m.GetTag(), m.GetKeys(), m.GetProperties(), m.GetDeliveryAttempt())
+		if *m.GetTag() != "odd" || len(m.GetKeys()) != 2 || m.GetProperties()["colour"] != "grün" ||
+			len(m.GetProperties()) != 1 || m.GetDeliveryAttempt() != 1 {
+			t.Errorf("%v has tag %v, keys %v, properties %v, attempt %d", m.GetMessageId(), m.GetTag(), m.GetKeys(),
+				m.GetProperties(), m.GetDeliveryAttempt())
 		}
 	}
 	if slices.Sort(seen); fmt.Sprint(seen) != "[message 1 message 3 message 5 message 7 message 9]" {
@@ -167,7 +173,8 @@ func TestGRPCClientsOverARestart(t *testing.T) {
 		if err != nil {
 			continue
 		}
-		if slices.ContainsFunc(got, func(m *rmq.MessageView) bool { return string(m.GetBody()) != "after" }) { // it may have been sent twice
+		if slices.ContainsFunc(got, func(m *rmq.MessageView) bool { return string(m.GetBody()) != "after" }) {
+			// it may have been sent twice
 			t.Errorf("%v came", got)
 		}
 		must.OK(t, c.ChangeInvisibleDuration(had, time.Minute)) // the consumer is connected again
@@ -215,12 +222,13 @@ func TestGRPCTransactions(t *testing.T) {
 	n, to := grpcNode(t)
 	create(t, n, "T", 1)
 	setMessageType(t, n, "T", "TRANSACTION")
-	p := grpcProducer(t, to, "T", rmq.WithTransactionChecker(&rmq.TransactionChecker{Check: func(m *rmq.MessageView) rmq.TransactionResolution {
-		if string(m.GetBody()) == "asked" {
-			return rmq.COMMIT
-		}
-		return rmq.ROLLBACK
-	}}))
+	p := grpcProducer(t, to, "T",
+		rmq.WithTransactionChecker(&rmq.TransactionChecker{Check: func(m *rmq.MessageView) rmq.TransactionResolution {
+			if string(m.GetBody()) == "asked" {
+				return rmq.COMMIT
+			}
+			return rmq.ROLLBACK
+		}}))
 	for _, body := range []string{"committed", "rolled back", "asked", "given up"} {
 		transaction := p.BeginTransaction()
 		_, err := p.SendWithTransaction(context.Background(), &rmq.Message{Topic: "T", Body: []byte(body)}, transaction)
@@ -247,7 +255,8 @@ func TestGRPCTransactions(t *testing.T) {
 func TestGRPCSignatures(t *testing.T) {
 	key := filepath.Join(t.TempDir(), "key")
 	must.OK(t, os.WriteFile(key, []byte("the key of this test"), 0o600))
-	n, to := grpcNode(t, broker.Options{DataDir: t.TempDir(), Signatures: broker.Signatures{Required: true, KeyFile: key}})
+	n, to := grpcNode(t,
+		broker.Options{DataDir: t.TempDir(), Signatures: broker.Signatures{Required: true, KeyFile: key}})
 	addSigner(t, n.Kafka, "shop", "pencil")
 	for secret, served := range map[string]bool{"pencil": true, "pen": false, "": false} {
 		signing := *to
@@ -273,11 +282,16 @@ func TestGRPCLiteTopics(t *testing.T) {
 	must.OK(t, err)
 	defer func() { _ = conn.Close() }()
 	ctx := metadata.AppendToOutgoingContext(t.Context(), "x-mq-client-id", "test")
-	lite := &v2.SendMessageRequest{Messages: []*v2.Message{{Topic: &v2.Resource{Name: "T"}, SystemProperties: &v2.SystemProperties{MessageType: 5}}}}
+	lite := &v2.SendMessageRequest{
+		Messages: []*v2.Message{
+			{Topic: &v2.Resource{Name: "T"}, SystemProperties: &v2.SystemProperties{MessageType: 5}},
+		},
+	}
 	for _, call := range []string{"SendMessage", "SyncLiteSubscription"} {
 		var response v2.SendMessageResponse
 		must.OK(t, conn.Invoke(ctx, "/apache.rocketmq.v2.MessagingService/"+call, lite, &response))
-		if s := response.GetStatus(); s.GetCode() != v2.Code_NOT_IMPLEMENTED || !strings.Contains(s.GetMessage(), "lite topics are not supported") {
+		if s := response.GetStatus(); s.GetCode() != v2.Code_NOT_IMPLEMENTED ||
+			!strings.Contains(s.GetMessage(), "lite topics are not supported") {
 			t.Errorf("%s: %v", call, s)
 		}
 	}
@@ -289,7 +303,8 @@ func TestGRPCMessageGroupsShareAQueue(t *testing.T) {
 	create(t, n, "T", 1)
 	setMessageType(t, n, "T", "FIFO")
 	setOrderly(t, n, to.ConsumerGroup)
-	p, slow, other := grpcProducer(t, to, "T"), grpcConsumer(t, to, "T", rmq.SUB_ALL), grpcConsumer(t, to, "T", rmq.SUB_ALL)
+	p, slow, other := grpcProducer(t, to, "T"), grpcConsumer(t, to, "T", rmq.SUB_ALL),
+		grpcConsumer(t, to, "T", rmq.SUB_ALL)
 	send := func(group, step string) {
 		t.Helper()
 		m := &rmq.Message{Topic: "T", Body: []byte(group + " " + step)}
@@ -301,7 +316,8 @@ func TestGRPCMessageGroupsShareAQueue(t *testing.T) {
 		t.Helper()
 		got := receive(t, c, 1)
 		if len(got) != 1 || string(got[0].GetBody()) != want || got[0].GetDeliveryAttempt() != 1 {
-			t.Fatalf("%d messages came, first %q in attempt %d; want %q", len(got), got[0].GetBody(), got[0].GetDeliveryAttempt(), want)
+			t.Fatalf("%d messages came, first %q in attempt %d; want %q", len(got), got[0].GetBody(),
+				got[0].GetDeliveryAttempt(), want)
 		}
 		return got[0]
 	}

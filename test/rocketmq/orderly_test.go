@@ -43,7 +43,8 @@ func TestGoOrderlyConsumer(t *testing.T) {
 		return b.take(ctx, msgs...)
 	}
 	start := func(name string) *goConsumer {
-		c, err := consumer.NewPushConsumer(consumer.WithNameServer([]string{n.NameServer}), consumer.WithGroupName("og"),
+		c, err := consumer.NewPushConsumer(consumer.WithNameServer([]string{n.NameServer}),
+			consumer.WithGroupName("og"),
 			consumer.WithInstance(name+" of "+t.Name()), consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset),
 			consumer.WithConsumerOrder(true), consumer.WithSuspendCurrentQueueTimeMillis(1))
 		if err == nil {

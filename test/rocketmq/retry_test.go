@@ -49,18 +49,19 @@ func TestGoConsumerRetries(t *testing.T) {
 		consumer.WithMaxReconsumeTimes(retries))
 	must.OK(t, err)
 	good := newInbox()
-	err = c.Subscribe("T", consumer.MessageSelector{}, func(ctx context.Context, msgs ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
-		for _, m := range msgs {
-			if m.Topic != "T" {
-				t.Errorf("a message comes from topic %s", m.Topic)
+	err = c.Subscribe("T", consumer.MessageSelector{},
+		func(ctx context.Context, msgs ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
+			for _, m := range msgs {
+				if m.Topic != "T" {
+					t.Errorf("a message comes from topic %s", m.Topic)
+				}
+				if m.GetTags() == "later" && m.ReconsumeTimes == 1 {
+					return good.take(ctx, m)
+				}
+				_, _ = failed.take(ctx, m)
 			}
-			if m.GetTags() == "later" && m.ReconsumeTimes == 1 {
-				return good.take(ctx, m)
-			}
-			_, _ = failed.take(ctx, m)
-		}
-		return consumer.ConsumeRetryLater, nil
-	})
+			return consumer.ConsumeRetryLater, nil
+		})
 	if err == nil {
 		err = c.Start()
 	}
@@ -72,7 +73,8 @@ func TestGoConsumerRetries(t *testing.T) {
 	got := map[string]int{}
 	letters := await("%DLQ%rg")
 	for offset := int64(0); offset < 20; {
-		dead, err := reader.Pull(t.Context(), letters, client.PullOptions{Offset: offset, Max: 32, Wait: 20 * time.Second})
+		dead, err := reader.Pull(t.Context(), letters,
+			client.PullOptions{Offset: offset, Max: 32, Wait: 20 * time.Second})
 		must.OK(t, err)
 		for _, m := range dead.Messages {
 			got[string(m.Body)]++

@@ -39,7 +39,10 @@ type packet struct {
 // newStreams returns both directions between two machines.
 func newStreams(n *network, a, b hostID, number int) (there, back *stream) {
 	there = &stream{n: n, from: a, to: b, changed: make(chan struct{}), random: newSharedRand(n.seed, uint64(2*number))}
-	back = &stream{n: n, from: b, to: a, changed: make(chan struct{}), random: newSharedRand(n.seed, uint64(2*number+1)), back: there}
+	back = &stream{
+		n: n, from: b, to: a, changed: make(chan struct{}), random: newSharedRand(n.seed, uint64(2*number+1)),
+		back: there,
+	}
 	there.back = back
 	return there, back
 }

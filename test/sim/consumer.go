@@ -55,13 +55,15 @@ func (c *consumer) visit(partition int32) {
 			break
 		}
 		for _, r := range records {
-			w.log(c.name, history.Event{Op: history.Read, Queue: queue, Offset: r.offset, Record: c.c.parseRecord(r.value)})
+			w.log(c.name,
+				history.Event{Op: history.Read, Queue: queue, Offset: r.offset, Record: c.c.parseRecord(r.value)})
 			next = r.offset + 1
 		}
 	}
 	if c.membership.isStale() { // not recorded as a commit in the history
 		if c.commit(partition, next) == nil {
-			w.violate("%s committed in generation %d of group %s after generation %d had begun", c.name, c.membership.generation, c.group, c.membership.rebalances.known())
+			w.violate("%s committed in generation %d of group %s after generation %d had begun", c.name,
+				c.membership.generation, c.group, c.membership.rebalances.known())
 		}
 		return
 	}

@@ -189,7 +189,8 @@ func (m *consumerMember) heartbeat() error {
 		r.RebalanceTimeoutMillis, r.SubscribedTopicNames = int32(consumerRebalance.Milliseconds()), []string{topic}
 		r.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 		if len(m.owned) > 0 {
-			r.Topics = append(r.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: m.topicID, Partitions: m.owned})
+			r.Topics = append(r.Topics,
+				kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: m.topicID, Partitions: m.owned})
 		}
 	}
 	sent := time.Now()

@@ -200,7 +200,8 @@ func (b *bulkWriter) verify() bool {
 	}
 	for _, key := range slices.Sorted(maps.Keys(b.newest)) {
 		if ok && read[key] != b.newest[key] && !b.repeated[read[key]] {
-			b.kafka.w.violate("key %s of topic %s has value %d, the newest is %d", key, b.kafka.topic, read[key], b.newest[key])
+			b.kafka.w.violate("key %s of topic %s has value %d, the newest is %d", key, b.kafka.topic, read[key],
+				b.newest[key])
 			return false
 		}
 	}

@@ -166,7 +166,8 @@ func (w *World) split(rng *rand.Rand) {
 
 // lag makes the network slow for a while.
 func (w *World) lag(rng *rand.Rand) {
-	delay, length := time.Duration(rng.Int64N(int64(400*time.Millisecond)))+1, time.Duration(rng.Int64N(int64(3*time.Second)))
+	delay, length := time.Duration(rng.Int64N(int64(400*time.Millisecond)))+1,
+		time.Duration(rng.Int64N(int64(3*time.Second)))
 	w.event("packets take up to %v, for %v", delay, length)
 	w.net.setDelay(delay)
 	w.spawn(func() {

@@ -40,7 +40,8 @@ const requestTimeout = 2 * time.Second
 
 func (w *World) newKafka(name string, number int) *kafka {
 	return &kafka{
-		w: w, name: name, net: w.net.attach(hostID(100 + number)), rng: rand.New(rand.NewPCG(w.seed, 100+uint64(number))),
+		w: w, name: name, net: w.net.attach(hostID(100 + number)),
+		rng:   rand.New(rand.NewPCG(w.seed, 100+uint64(number))),
 		conns: map[string]*kafkaConn{}, topic: topic, leaders: map[int32]string{},
 	}
 }
@@ -132,7 +133,8 @@ func (k *kafka) produceAs(version int16, transactionalID *string, partition int3
 		return 0, err
 	}
 	r := kmsg.NewPtrProduceRequest()
-	r.Version, r.TransactionID, r.Acks, r.TimeoutMillis = version, transactionalID, -1, int32(requestTimeout.Milliseconds())
+	r.Version, r.TransactionID, r.Acks, r.TimeoutMillis = version, transactionalID, -1,
+		int32(requestTimeout.Milliseconds())
 	t := kmsg.NewProduceRequestTopic()
 	t.Topic = k.topic
 	p := kmsg.NewProduceRequestTopicPartition()

@@ -30,7 +30,9 @@ type kafkaConn struct {
 
 // newKafkaConn negotiates API versions with the broker. It closes the socket on error.
 func newKafkaConn(ctx context.Context, socket net.Conn, address, clientID string) (*kafkaConn, error) {
-	c := &kafkaConn{socket: socket, address: address, format: kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID))}
+	c := &kafkaConn{
+		socket: socket, address: address, format: kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)),
+	}
 	if err := c.negotiate(ctx); err != nil {
 		_ = socket.Close() // err is the relevant error
 		return nil, err
@@ -63,7 +65,8 @@ func (c *kafkaConn) Request(ctx context.Context, r kmsg.Request) (kmsg.Response,
 	served, ok := c.supported[r.Key()]
 	version := min(r.MaxVersion(), served[1])
 	if !ok || version < served[0] {
-		return nil, fmt.Errorf("%s supports no version of %s that this client supports", c.address, kmsg.NameForKey(r.Key()))
+		return nil, fmt.Errorf("%s supports no version of %s that this client supports", c.address,
+			kmsg.NameForKey(r.Key()))
 	}
 	r.SetVersion(version)
 	return c.Exchange(ctx, r)
@@ -71,7 +74,8 @@ func (c *kafkaConn) Request(ctx context.Context, r kmsg.Request) (kmsg.Response,
 
 // Exchange sends one request, in the version already set on it, and reads its response.
 func (c *kafkaConn) Exchange(ctx context.Context, r kmsg.Request) (kmsg.Response, error) {
-	stop := context.AfterFunc(ctx, func() { _ = c.socket.SetDeadline(time.Unix(1, 0)) }) // fails only on a closed socket
+	// fails only on a closed socket
+	stop := context.AfterFunc(ctx, func() { _ = c.socket.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	c.sent++
 	if _, err := c.socket.Write(c.format.AppendRequest(nil, r, c.sent)); err != nil {

@@ -75,7 +75,9 @@ func (l *ledger) prepare() bool {
 	}
 	admin := l.newKafka("ledger", 80)
 	defer admin.close()
-	return l.c.retry("creating the transaction topic failed", func() error { return admin.createTopic(ledgerPartitions) })
+	return l.c.retry("creating the transaction topic failed", func() error {
+		return admin.createTopic(ledgerPartitions)
+	})
 }
 
 func (l *ledger) start() {
@@ -166,7 +168,8 @@ func (l *ledger) audit() bool {
 				if !l.c.retry("reading a transactional partition failed", func() error {
 					more, err := s.readLedger(partition, p.next)
 					if err == nil && more.next <= p.next {
-						err = fmt.Errorf("%s got no records from partition %d at offset %d, but it ends at %d", s.reader(), partition, p.next, end)
+						err = fmt.Errorf("%s got no records from partition %d at offset %d, but it ends at %d",
+							s.reader(), partition, p.next, end)
 					}
 					if err == nil {
 						p.next, p.records = more.next, append(p.records, more.records...)
@@ -223,14 +226,17 @@ func (l *ledger) check(truth, all []page) {
 	for _, p := range truth {
 		for _, r := range p.records {
 			if before, again := shown[r.value]; again {
-				w.violate("transactions: %q is duplicated, on partition %d at %d and on %d at %d", r.value, before.partition, before.offset, p.partition, r.offset)
+				w.violate("transactions: %q is duplicated, on partition %d at %d and on %d at %d", r.value,
+					before.partition, before.offset, p.partition, r.offset)
 			}
 			shown[r.value] = recordPosition{p.partition, r.offset}
 			x := l.transactions[transactionOf(r.value)]
 			if x == nil {
-				w.violate("transactions: %q, which no client sent, is on partition %d at %d", r.value, p.partition, r.offset)
+				w.violate("transactions: %q, which no client sent, is on partition %d at %d", r.value, p.partition,
+					r.offset)
 			} else if _, known := x.records[r.value]; !known || x.outcome == undecided {
-				w.violate("transactions: %q was not committed, but is visible on partition %d at %d", r.value, p.partition, r.offset)
+				w.violate("transactions: %q was not committed, but is visible on partition %d at %d", r.value,
+					p.partition, r.offset)
 			}
 		}
 	}
@@ -242,7 +248,8 @@ func (l *ledger) check(truth, all []page) {
 			}
 		}
 		if n < len(x.records) && (n > 0 || x.outcome == committed) {
-			w.violate("transactions: only %d of %d records of committed transaction %s are visible", n, len(x.records), name)
+			w.violate("transactions: only %d of %d records of committed transaction %s are visible", n, len(x.records),
+				name)
 		}
 	}
 	for i := range l.pages {
@@ -252,7 +259,8 @@ func (l *ledger) check(truth, all []page) {
 			of = all
 		}
 		if reason := p.differs(of[p.partition].records); reason != "" {
-			w.violate("transactions: %s read partition %d from %d to %d: %s", p.reader, p.partition, p.from, p.next-1, reason)
+			w.violate("transactions: %s read partition %d from %d to %d: %s", p.reader, p.partition, p.from, p.next-1,
+				reason)
 		}
 	}
 }
@@ -319,7 +327,9 @@ func (l *ledger) auditOffsets(c *consumer, made map[string]int) bool {
 		for offset := range max(end, 0) {
 			input := inputOf(c.group, partition, offset)
 			if made[input] != 1 {
-				w.violate("transactions: group %s has committed %d on partition %d, but the output of %s exists %d times", c.group, end, partition, input, made[input])
+				w.violate(
+					"transactions: group %s has committed %d on partition %d, but the output of %s exists %d times",
+					c.group, end, partition, input, made[input])
 			}
 			delete(made, input)
 		}

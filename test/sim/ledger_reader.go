@@ -30,9 +30,12 @@ var ledgerKinds = [...]string{committedKind: "committed", uncommittedKind: "unco
 
 // sources returns one client of each kind.
 func (l *ledger) sources(number int) []ledgerSource {
-	c, u := l.newKafka("ledger-"+ledgerKinds[committedKind], number), l.newKafka("ledger-"+ledgerKinds[uncommittedKind], number+1)
+	c, u := l.newKafka("ledger-"+ledgerKinds[committedKind], number),
+		l.newKafka("ledger-"+ledgerKinds[uncommittedKind], number+1)
 	c.isolation = readCommitted
-	return []ledgerSource{ledgerKafka{c}, ledgerKafka{u}, ledgerRocket{newRocket(l.c, "ledger-"+ledgerKinds[rocketKind], number+2)}}
+	return []ledgerSource{
+		ledgerKafka{c}, ledgerKafka{u}, ledgerRocket{newRocket(l.c, "ledger-"+ledgerKinds[rocketKind], number+2)},
+	}
 }
 
 // ledgerReader reads each partition sequentially, and sometimes seeks back.

@@ -71,7 +71,8 @@ func (m *member) run() {
 			m.kafka.pause()
 			continue
 		}
-		for until := time.Now().Add(time.Duration(m.kafka.rng.Int64N(int64(5 * time.Second)))); !m.c.over() && time.Now().Before(until); {
+		for until := time.Now().Add(time.Duration(m.kafka.rng.Int64N(int64(5 * time.Second)))); !m.c.over() &&
+			time.Now().Before(until); {
 			if len(m.partitions) > 0 {
 				m.visit(faults.Pick(m.kafka.rng, m.partitions...))
 			}
@@ -104,7 +105,8 @@ func (m *member) join() error {
 	known := m.membership.rebalances.known()
 	r := kmsg.NewPtrJoinGroupRequest()
 	r.Version, r.Group, r.MemberID, r.ProtocolType = 5, m.group, m.membership.id, "consumer"
-	r.SessionTimeoutMillis, r.RebalanceTimeoutMillis = int32(sessionTimeout.Milliseconds()), int32(rebalanceTimeout.Milliseconds())
+	r.SessionTimeoutMillis, r.RebalanceTimeoutMillis = int32(sessionTimeout.Milliseconds()),
+		int32(rebalanceTimeout.Milliseconds())
 	subscription := kmsg.NewConsumerMemberMetadata()
 	subscription.Topics = []string{topic}
 	r.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "turns", Metadata: subscription.AppendTo(nil)}}
@@ -122,7 +124,8 @@ func (m *member) join() error {
 		return err
 	}
 	if joined.Generation < known {
-		m.c.w.violate("%s joined generation %d of group %s after generation %d", m.name, joined.Generation, m.group, known)
+		m.c.w.violate("%s joined generation %d of group %s after generation %d", m.name, joined.Generation, m.group,
+			known)
 	}
 	m.membership.rebalances.observe(joined.Generation)
 	m.membership.id, m.membership.generation = joined.MemberID, joined.Generation
@@ -142,7 +145,8 @@ func (m *member) sync(joined *kmsg.JoinGroupResponse) error {
 			of.Partitions = append(of.Partitions, p)
 		}
 		share.Topics = append(share.Topics, of)
-		r.GroupAssignment = append(r.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: to.MemberID, MemberAssignment: share.AppendTo(nil)})
+		r.GroupAssignment = append(r.GroupAssignment,
+			kmsg.SyncGroupRequestGroupAssignment{MemberID: to.MemberID, MemberAssignment: share.AppendTo(nil)})
 	}
 	response, err := m.request(r)
 	if err != nil {

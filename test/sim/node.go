@@ -85,7 +85,9 @@ func (n *node) start() {
 	n.starts++
 	n.injectedErr = nil
 	ctx, cancel := context.WithCancel(context.Background())
-	l := &process{number: n.starts, disk: n.disk, net: n.w.net.attach(n.host), cancel: cancel, over: make(chan struct{})}
+	l := &process{
+		number: n.starts, disk: n.disk, net: n.w.net.attach(n.host), cancel: cancel, over: make(chan struct{}),
+	}
 	l.disk.BeforeOp(n.hook)
 	if bytes := n.capacity.Load(); bytes > 0 {
 		l.disk.SetCapacity(bytes)
@@ -167,11 +169,13 @@ func (n *node) options(l *process) broker.Options {
 			{Name: "ROCKETMQ", Protocol: broker.RocketMQ, Host: host, Port: rocketPort},
 			{Name: "CONTROLLER", Protocol: broker.Controller, Host: host, Port: controllerPort},
 		},
-		SegmentBytes: 3 << 20, HashInterval: 32, MaxMessageBytes: 64 << 10, MemoryBytes: 64 << 20, DrainTimeout: time.Second,
-		Groups: n.w.profile.groups(), KafkaTransactions: txn.Options{InjectedFaults: n.w.profile.txnFaults},
+		SegmentBytes: 3 << 20, HashInterval: 32, MaxMessageBytes: 64 << 10, MemoryBytes: 64 << 20,
+		DrainTimeout: time.Second,
+		Groups:       n.w.profile.groups(), KafkaTransactions: txn.Options{InjectedFaults: n.w.profile.txnFaults},
 		Share:          kafkacompat.ShareOptions{Lock: shareLock, MinLock: shareLock},
 		Cleaner:        rocketcore.CleanerOptions{Backoff: n.w.profile.cleaning},
-		InjectedFaults: n.w.profile.breaks, NoTraceTopic: true, Transactions: broker.Transactions{Timeout: 2 * time.Second, Interval: 2 * time.Second},
+		InjectedFaults: n.w.profile.breaks, NoTraceTopic: true,
+		Transactions: broker.Transactions{Timeout: 2 * time.Second, Interval: 2 * time.Second},
 	}
 	o.Scrub = broker.ScrubOptions{Interval: scrubInterval, InjectedNoRepair: n.w.profile.noRepair}
 	o.DiskReserve = diskReserve
@@ -182,7 +186,8 @@ func (n *node) options(l *process) broker.Options {
 		o.FS = noSyncDisk{l.disk}
 	}
 	for i := range n.w.profile.nodes { // the initial voters, regardless of the current nodes
-		o.Voters = append(o.Voters, broker.Voter{NodeID: int32(i + 1), Address: addressOf(hostID(i+1), controllerPort).String()})
+		o.Voters = append(o.Voters,
+			broker.Voter{NodeID: int32(i + 1), Address: addressOf(hostID(i+1), controllerPort).String()})
 	}
 	return o
 }

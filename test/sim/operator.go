@@ -49,7 +49,9 @@ func (o *operator) try(description string, request func(ctx context.Context, c a
 }
 
 func (o *operator) send(request func(ctx context.Context, c admin.Cluster) error) error {
-	return o.kafka.with(o.kafka.anyNode(), func(ctx context.Context, c *kafkaConn) error { return request(ctx, admin.Cluster{Requestor: c}) })
+	return o.kafka.with(o.kafka.anyNode(), func(ctx context.Context, c *kafkaConn) error {
+		return request(ctx, admin.Cluster{Requestor: c})
+	})
 }
 
 // until sends a request to random nodes until it succeeds.
@@ -120,7 +122,9 @@ func (w *World) retire(rng *rand.Rand) {
 
 func (o *operator) retire(n *node) {
 	id := int32(n.host)
-	if !o.until(fmt.Sprintf("%v is drained", n), func(ctx context.Context, c admin.Cluster) error { return drain(ctx, c, id) }) {
+	if !o.until(fmt.Sprintf("%v is drained", n), func(ctx context.Context, c admin.Cluster) error {
+		return drain(ctx, c, id)
+	}) {
 		return
 	}
 	n.retired.Store(true)
@@ -204,12 +208,15 @@ func (w *World) reassign(rng *rand.Rand) {
 			}
 			r := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 			r.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{
-				Topic: topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: partition, Replicas: replicas}},
+				Topic: topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{
+					{Partition: partition, Replicas: replicas},
+				},
 			}}
-			o.try(fmt.Sprintf("reassign partition %d to %v", partition, replicas), func(ctx context.Context, c admin.Cluster) error {
-				_, err := r.RequestWith(ctx, c)
-				return err
-			})
+			o.try(fmt.Sprintf("reassign partition %d to %v", partition, replicas),
+				func(ctx context.Context, c admin.Cluster) error {
+					_, err := r.RequestWith(ctx, c)
+					return err
+				})
 			w.sleep(time.Duration(rng.Int64N(int64(2 * time.Second))))
 		}
 	})
@@ -220,13 +227,14 @@ func (w *World) reassign(rng *rand.Rand) {
 func (w *World) changeVoters(rng *rand.Rand) {
 	n := w.victim(rng)
 	w.operator.begin(func() {
-		w.operator.until(fmt.Sprintf("the voter status of %v is changed", n), func(ctx context.Context, c admin.Cluster) error {
-			q, err := c.Quorum(ctx)
-			votes := slices.ContainsFunc(q.Voters, func(v admin.QuorumNode) bool { return v.ID == int32(n.host) })
-			if err != nil || votes && len(q.Voters) <= 3 {
-				return err
-			}
-			return errors.Join(undrain(ctx, c, -1), c.SetVoter(ctx, int32(n.host), !votes))
-		})
+		w.operator.until(fmt.Sprintf("the voter status of %v is changed", n),
+			func(ctx context.Context, c admin.Cluster) error {
+				q, err := c.Quorum(ctx)
+				votes := slices.ContainsFunc(q.Voters, func(v admin.QuorumNode) bool { return v.ID == int32(n.host) })
+				if err != nil || votes && len(q.Voters) <= 3 {
+					return err
+				}
+				return errors.Join(undrain(ctx, c, -1), c.SetVoter(ctx, int32(n.host), !votes))
+			})
 	})
 }

@@ -30,20 +30,21 @@ func (w *World) converges() bool {
 	return o.until("explicit assignments are withdrawn", func(ctx context.Context, c admin.Cluster) error {
 		_, err := c.ChangePlacement(ctx, placement.Request{Operation: placement.Unpin})
 		return errors.Join(err, undrain(ctx, c, -1))
-	}) && o.until("the cluster is replicated, rack-safe and balanced", func(ctx context.Context, c admin.Cluster) error {
-		report, err := c.Placement(ctx, false)
-		if err != nil {
-			return err
-		}
-		if report.Paused != "" || len(report.Moves) > 0 {
-			return fmt.Errorf("%w: %d moves are planned; %s", errNotYet, len(report.Moves), report.Paused)
-		}
-		shards, err := shardsOf(ctx, c, len(report.Shards))
-		if err != nil {
-			return err
-		}
-		return errors.Join(w.checkShards(shards), w.checkBalance(shards), w.checkQuorum(ctx, c))
-	})
+	}) &&
+		o.until("the cluster is replicated, rack-safe and balanced", func(ctx context.Context, c admin.Cluster) error {
+			report, err := c.Placement(ctx, false)
+			if err != nil {
+				return err
+			}
+			if report.Paused != "" || len(report.Moves) > 0 {
+				return fmt.Errorf("%w: %d moves are planned; %s", errNotYet, len(report.Moves), report.Paused)
+			}
+			shards, err := shardsOf(ctx, c, len(report.Shards))
+			if err != nil {
+				return err
+			}
+			return errors.Join(w.checkShards(shards), w.checkBalance(shards), w.checkQuorum(ctx, c))
+		})
 }
 
 // shardsOf describes all shards: __consumer_offsets has a partition on each.
@@ -129,7 +130,8 @@ func (w *World) checkQuorum(ctx context.Context, c admin.Cluster) error {
 		return err
 	}
 	members := slices.Concat(q.Voters, q.Observers)
-	if len(q.Voters) < 3 || len(members) != len(w.nodes()) || slices.ContainsFunc(members, func(m admin.QuorumNode) bool { return !m.Active }) {
+	if len(q.Voters) < 3 || len(members) != len(w.nodes()) ||
+		slices.ContainsFunc(members, func(m admin.QuorumNode) bool { return !m.Active }) {
 		return fmt.Errorf("the metadata quorum of the nodes %v is %+v", w.hosts(), q)
 	}
 	return nil

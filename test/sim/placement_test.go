@@ -56,7 +56,9 @@ func TestCancelledDrainRestoresReplicas(t *testing.T) {
 			})
 			w.sleep(pause) // converges cancels the drain
 		}
-		if !slices.ContainsFunc(w.events, func(e string) bool { return strings.Contains(e, "recreating it with a new id") }) {
+		if !slices.ContainsFunc(w.events, func(e string) bool {
+			return strings.Contains(e, "recreating it with a new id")
+		}) {
 			w.violate("no cancellation came after a replica had left")
 		}
 	})
@@ -67,7 +69,8 @@ func TestDrainWaitsForRocketMQRoutes(t *testing.T) {
 		r := newRocket(c, "producer", 1)
 		defer r.close()
 		err := r.with(addressOf(2, rocketPort).String(), func(ctx context.Context, b *client.Client) error {
-			_, err := b.Call(ctx, remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "TBW102")) // all brokers
+			// all brokers
+			_, err := b.Call(ctx, remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", "TBW102"))
 			return err
 		})
 		routed := time.Now()
@@ -83,11 +86,14 @@ func TestBalancerMovesOneShardAtATime(t *testing.T) {
 	script(t, func(w *World, _ *clients) {
 		// observe returns the maximum number of concurrent shard moves, until the plan is empty or the time is up.
 		observe := func(limit time.Duration) (most int) {
-			for end, done := time.Now().Add(limit), false; !done && time.Now().Before(end) && w.sleep(50*time.Millisecond); {
+			for end, done := time.Now().Add(limit), false; !done && time.Now().Before(end) &&
+				w.sleep(50*time.Millisecond); {
 				w.operator.try("report", func(ctx context.Context, c admin.Cluster) error {
 					report, err := c.Placement(ctx, false)
 					if err == nil {
-						moving := slices.DeleteFunc(report.Shards, func(s placement.ShardReport) bool { return !s.Moving })
+						moving := slices.DeleteFunc(report.Shards, func(s placement.ShardReport) bool {
+							return !s.Moving
+						})
 						most, done = max(most, len(moving)), len(report.Moves) == 0
 					}
 					return err

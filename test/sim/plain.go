@@ -35,7 +35,8 @@ func (p *plainProducer) run() {
 
 // send sends a record until it is acknowledged or the producer gives up.
 func (p *plainProducer) send(partition int32, r history.Record) {
-	batch := message.Build([]message.Record{{Value: []byte(r.String()), Timestamp: time.Now().UnixMilli()}}, message.BuildOptions{})
+	batch := message.Build([]message.Record{{Value: []byte(r.String()), Timestamp: time.Now().UnixMilli()}},
+		message.BuildOptions{})
 	for {
 		p.c.w.log(p.name, history.Event{Op: history.Send, Record: r})
 		offset, err := p.kafka.produce(partition, batch)

@@ -37,7 +37,8 @@ func (p *popper) run() {
 		for _, m := range p.pop(faults.Pick(p.rng, queues...), 1+p.rng.IntN(8), invisible, 100*time.Millisecond) {
 			switch n := p.rng.IntN(10); {
 			case n < 2:
-				_ = p.changeInvisibleTime(m, faults.Pick(p.rng, 0, 200*time.Millisecond, 3*time.Second)) // the history allows both outcomes
+				// the history allows both outcomes
+				_ = p.changeInvisibleTime(m, faults.Pick(p.rng, 0, 200*time.Millisecond, 3*time.Second))
 			case n < 9 && !m.task.isPoison():
 				_ = p.ack(m) // as above
 			}
@@ -47,18 +48,21 @@ func (p *popper) run() {
 
 // taskRequest builds a request of the task group for a queue.
 func taskRequest(code remoting.RequestCode, q client.Queue) *remoting.Command {
-	return remoting.NewRequest(code).Field("consumerGroup", taskGroup).Field("topic", q.Topic).IntField("queueId", int64(q.Number)).Field("bname", q.Broker)
+	return remoting.NewRequest(code).Field("consumerGroup", taskGroup).Field("topic", q.Topic).
+		IntField("queueId", int64(q.Number)).Field("bname", q.Broker)
 }
 
 // pop returns nil on failure.
 func (p *popper) pop(q client.Queue, count int, invisible, wait time.Duration) (got []*popped) {
-	request := taskRequest(remoting.PopMessage, q).IntField("maxMsgNums", int64(count)).IntField("invisibleTime", invisible.Milliseconds()).
+	request := taskRequest(remoting.PopMessage, q).IntField("maxMsgNums", int64(count)).
+		IntField("invisibleTime", invisible.Milliseconds()).
 		IntField("pollTime", wait.Milliseconds()).IntField("initMode", remoting.PopFromMin)
 	var response *remoting.Command
 	requested := time.Now()
 	if p.with(p.anyNode(), func(ctx context.Context, b *client.Client) (err error) {
 		response, err = b.Call(ctx, request)
-		if rejected, ok := errors.AsType[*client.ResponseError](err); err != nil && (!ok || rejected.Code != remoting.PollingTimeout) {
+		if rejected, ok := errors.AsType[*client.ResponseError](err); err != nil &&
+			(!ok || rejected.Code != remoting.PollingTimeout) {
 			p.tasks.update(func() { p.tasks.lost++ })
 		}
 		return err
@@ -66,7 +70,9 @@ func (p *popper) pop(q client.Queue, count int, invisible, wait time.Duration) (
 		return nil
 	}
 	fields := response.Reader()
-	handle := remoting.PopHandle{PopTime: fields.Int64("popTime"), ReviveQueue: fields.Int32("reviveQid"), Retry: "0", Broker: q.Broker}
+	handle := remoting.PopHandle{
+		PopTime: fields.Int64("popTime"), ReviveQueue: fields.Int32("reviveQid"), Retry: "0", Broker: q.Broker,
+	}
 	for body := response.Body; len(body) > 0; {
 		m, rest, err := remoting.DecodeMessage(body)
 		if err != nil {
@@ -74,14 +80,17 @@ func (p *popper) pop(q client.Queue, count int, invisible, wait time.Duration) (
 			return nil
 		}
 		handle.QueueID, handle.Offset, body = m.QueueID, m.QueueOffset, rest
-		d := p.tasks.delivered(string(m.Body), &delivery{attempt: int(m.ReconsumeTimes) + 1, requested: requested, until: requested.Add(invisible)})
+		d := p.tasks.delivered(string(m.Body),
+			&delivery{attempt: int(m.ReconsumeTimes) + 1, requested: requested, until: requested.Add(invisible)})
 		got = append(got, &popped{d, q, handle})
 	}
 	return got
 }
 
 func (p *popper) ack(m *popped) error {
-	return p.tasks.accept(m.delivery, func() error { return p.sendWithHandle(m, taskRequest(remoting.AckMessage, m.queue)) })
+	return p.tasks.accept(m.delivery, func() error {
+		return p.sendWithHandle(m, taskRequest(remoting.AckMessage, m.queue))
+	})
 }
 
 // changeInvisibleTime changes the invisible time. Until that is confirmed, only the earlier of the two deadlines is
@@ -91,7 +100,8 @@ func (p *popper) changeInvisibleTime(m *popped, invisible time.Duration) error {
 	if until.Before(m.until) {
 		p.tasks.update(func() { m.until = until })
 	}
-	err := p.sendWithHandle(m, taskRequest(remoting.ChangeMessageInvisibleTime, m.queue).IntField("invisibleTime", invisible.Milliseconds()))
+	err := p.sendWithHandle(m,
+		taskRequest(remoting.ChangeMessageInvisibleTime, m.queue).IntField("invisibleTime", invisible.Milliseconds()))
 	if err == nil {
 		p.tasks.update(func() { m.until = until })
 	}

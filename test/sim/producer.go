@@ -55,8 +55,9 @@ func (p *producer) send(partition int32, count int) {
 	}
 	p.deliver(partition, records, func(offset int64) {
 		for i := range int64(count) {
-			w.log(p.name, history.Event{Op: history.Ack, Record: history.Record{Producer: p.name, Number: first + uint64(i)},
-				Queue: queueName(partition), Offset: offset + i})
+			w.log(p.name, history.Event{Op: history.Ack,
+				Record: history.Record{Producer: p.name, Number: first + uint64(i)},
+				Queue:  queueName(partition), Offset: offset + i})
 		}
 	})
 }
@@ -65,7 +66,8 @@ func (p *producer) send(partition int32, count int) {
 // unknown, in which case the producer cannot continue its sequence.
 func (p *producer) deliver(partition int32, records []message.Record, acknowledged func(offset int64)) bool {
 	w := p.c.w
-	batch := message.Build(records, message.BuildOptions{Producer: &message.Producer{ID: p.id, Epoch: p.epoch, Sequence: p.sequences[partition]}})
+	batch := message.Build(records,
+		message.BuildOptions{Producer: &message.Producer{ID: p.id, Epoch: p.epoch, Sequence: p.sequences[partition]}})
 	p.sequences[partition] += int32(len(records))
 	for acked := history.None; ; {
 		offset, err := p.kafka.produce(partition, batch)
@@ -73,14 +75,16 @@ func (p *producer) deliver(partition int32, records []message.Record, acknowledg
 			if acked == history.None {
 				acknowledged(offset)
 			} else if offset != acked {
-				w.violate("%s got offset %d for a batch on queue %d that is stored at %d", p.name, offset, partition, acked)
+				w.violate("%s got offset %d for a batch on queue %d that is stored at %d", p.name, offset, partition,
+					acked)
 			}
 			if acked = offset; p.kafka.rng.IntN(10) > 0 {
 				return true
 			}
 			continue // resend it
 		}
-		if errors.Is(err, kerr.OutOfOrderSequenceNumber) || errors.Is(err, kerr.UnknownProducerID) || errors.Is(err, kerr.InvalidProducerEpoch) {
+		if errors.Is(err, kerr.OutOfOrderSequenceNumber) || errors.Is(err, kerr.UnknownProducerID) ||
+			errors.Is(err, kerr.InvalidProducerEpoch) {
 			w.violate("%s: an in-sequence batch on queue %d was rejected: %v", p.name, partition, err)
 		}
 		if !p.kafka.pause() || p.givesUp > 0 && p.kafka.rng.IntN(p.givesUp) == 0 {

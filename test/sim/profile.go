@@ -74,8 +74,10 @@ func NewProfile(seed uint64) *Profile {
 	}
 	p.weights = faults.Weigh(rng, usual...)
 	p.setClockError()
-	p.updaters, p.segment = faults.Pick(rng, 0, 1, 2), faults.Pick(rng, 50*time.Millisecond, 300*time.Millisecond, time.Second)
-	p.deletions, p.cleaning = faults.Pick(rng, 3*time.Second, 6*time.Second), faults.Pick(rng, 100*time.Millisecond, 500*time.Millisecond, 2*time.Second)
+	p.updaters, p.segment = faults.Pick(rng, 0, 1, 2),
+		faults.Pick(rng, 50*time.Millisecond, 300*time.Millisecond, time.Second)
+	p.deletions, p.cleaning = faults.Pick(rng, 3*time.Second, 6*time.Second),
+		faults.Pick(rng, 100*time.Millisecond, 500*time.Millisecond, 2*time.Second)
 	p.rocketTable = rng.IntN(2) == 0
 	p.transactors, p.rivals = faults.Pick(rng, 0, 1, 2), faults.Pick(rng, 0, 2)
 	p.consumers, p.processors = faults.Pick(rng, 0, 2, 3), faults.Pick(rng, 0, 0, 2)
@@ -93,7 +95,8 @@ func (p *Profile) ledger() bool { return p.transactors+p.rivals+p.processors > 0
 // idle keeps only the clients that always run: one consumer, and one producer each of delayed and transactional
 // messages.
 func (p *Profile) idle() {
-	p.producers, p.plain, p.members, p.consumers, p.retriers, p.updaters, p.transactors, p.rivals, p.processors = 0, 0, 0, 0, 0, 0, 0, 0, 0
+	p.producers, p.plain, p.members, p.consumers, p.retriers, p.updaters, p.transactors, p.rivals, p.processors = 0, 0,
+		0, 0, 0, 0, 0, 0, 0
 	p.poppers, p.sharers = 0, 0
 }
 
@@ -122,7 +125,8 @@ func (p *Profile) setClockError() {
 func (p *Profile) groups() group.Options {
 	return group.Options{
 		MinSessionTimeout: time.Second, InitialRebalanceDelay: 100 * time.Millisecond,
-		ConsumerSession: consumerSession, MinConsumerSession: consumerSession, ConsumerInterval: consumerInterval, MinConsumerInterval: consumerInterval,
-		InjectedFaults: p.groupFaults,
+		ConsumerSession: consumerSession, MinConsumerSession: consumerSession, ConsumerInterval: consumerInterval,
+		MinConsumerInterval: consumerInterval,
+		InjectedFaults:      p.groupFaults,
 	}
 }

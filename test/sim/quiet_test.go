@@ -21,8 +21,8 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// TestRoutineOperationsLogNoWarnings does an operator's routine work under client load, without faults. No node may log a
-// warning or an error.
+// TestRoutineOperationsLogNoWarnings does an operator's routine work under client load, without faults. No node may log
+// a warning or an error.
 func TestRoutineOperationsLogNoWarnings(t *testing.T) {
 	for name, c := range map[string]struct {
 		founders int

@@ -48,7 +48,8 @@ func (w *World) fill(c *clients, round uint64) bool {
 	for partition := range w.profile.partitions {
 		for i := range uint64(each) {
 			r := history.Record{Producer: "copied-" + queueName(partition).Name, Number: round*each + i + 1}
-			batch := message.Build([]message.Record{{Value: []byte(r.String()), Timestamp: time.Now().UnixMilli()}}, message.BuildOptions{})
+			batch := message.Build([]message.Record{{Value: []byte(r.String()), Timestamp: time.Now().UnixMilli()}},
+				message.BuildOptions{})
 			if !c.retry("writing a record failed", func() error {
 				w.log(r.Producer, history.Event{Op: history.Send, Record: r})
 				_, err := c.admin.produce(partition, batch)

@@ -165,8 +165,10 @@ func (r *retrier) sendBack(q client.Queue, m *client.Message) error {
 		return err
 	}
 	request := remoting.NewRequest(remoting.ConsumerSendMessageBack)
-	request.Field("group", retryGroup).IntField("offset", position).IntField("delayLevel", 1).Field("originMsgId", m.OffsetID).
-		Field("originTopic", topic).BoolField("unitMode", false).IntField("maxReconsumeTimes", retries).Field("bname", q.Broker)
+	request.Field("group", retryGroup).IntField("offset", position).IntField("delayLevel", 1).
+		Field("originMsgId", m.OffsetID).
+		Field("originTopic", topic).BoolField("unitMode", false).IntField("maxReconsumeTimes", retries).
+		Field("bname", q.Broker)
 	return r.with(q.Address(), func(ctx context.Context, b *client.Client) error {
 		_, err := b.Call(ctx, request)
 		return err
@@ -175,13 +177,15 @@ func (r *retrier) sendBack(q client.Queue, m *client.Message) error {
 
 // offsetRequest builds a request about the group's committed offset.
 func offsetRequest(code remoting.RequestCode, q client.Queue) *remoting.Command {
-	return remoting.NewRequest(code).Field("consumerGroup", retryGroup).Field("topic", q.Topic).IntField("queueId", int64(q.Number)).
+	return remoting.NewRequest(code).Field("consumerGroup", retryGroup).Field("topic", q.Topic).
+		IntField("queueId", int64(q.Number)).
 		Field("bname", q.Broker)
 }
 
 func (r *retrier) fetchOffset(q client.Queue) (offset int64, err error) {
 	err = r.with(q.Address(), func(ctx context.Context, b *client.Client) error {
-		response, err := b.Call(ctx, offsetRequest(remoting.QueryConsumerOffset, q).BoolField("setZeroIfNotFound", false))
+		response, err := b.Call(ctx,
+			offsetRequest(remoting.QueryConsumerOffset, q).BoolField("setZeroIfNotFound", false))
 		if err != nil {
 			return err
 		}
@@ -218,7 +222,8 @@ func (a *auditor) audit() bool {
 	for _, name := range []string{retryTopic, deadTopic} {
 		if !a.c.retry("listing the queues of "+name+" failed", func() error {
 			of, err := a.queues(name)
-			if rejected := (*client.ResponseError)(nil); errors.Is(err, errNoQueue) || errors.As(err, &rejected) && rejected.Code == remoting.TopicNotExist {
+			if rejected := (*client.ResponseError)(nil); errors.Is(err, errNoQueue) ||
+				errors.As(err, &rejected) && rejected.Code == remoting.TopicNotExist {
 				return nil // no message has failed
 			}
 			queues = append(queues, of...)

@@ -25,7 +25,8 @@ type rocket struct {
 }
 
 func newRocket(c *clients, name string, number int) *rocket {
-	return &rocket{c: c, name: name, net: c.w.net.attach(hostID(100 + number)), rng: rand.New(rand.NewPCG(c.w.seed, 100+uint64(number))),
+	return &rocket{c: c, name: name, net: c.w.net.attach(hostID(100 + number)),
+		rng:     rand.New(rand.NewPCG(c.w.seed, 100+uint64(number))),
 		brokers: map[string]*client.Client{}}
 }
 
@@ -91,18 +92,23 @@ func (r *rocket) next() history.Record {
 }
 
 // send sends a record once. After an error, it is unknown whether the record was stored.
-func (r *rocket) send(q client.Queue, record history.Record, sysFlag int32, properties ...string) (response *remoting.Command, err error) {
+func (r *rocket) send(
+	q client.Queue, record history.Record, sysFlag int32, properties ...string,
+) (response *remoting.Command, err error) {
 	return r.sendBody(q, []byte(record.String()), sysFlag, properties...)
 }
 
-func (r *rocket) sendBody(q client.Queue, body []byte, sysFlag int32, properties ...string) (response *remoting.Command, err error) {
+func (r *rocket) sendBody(
+	q client.Queue, body []byte, sysFlag int32, properties ...string,
+) (response *remoting.Command, err error) {
 	var encoded []byte
 	for i := 0; i < len(properties); i += 2 {
 		encoded = remoting.AppendProperty(encoded, properties[i], properties[i+1])
 	}
 	request := remoting.NewRequest(remoting.SendMessageV2)
 	request.Field("a", r.name).Field("b", q.Topic).Field("c", "TBW102").IntField("d", 4).IntField("e", int64(q.Number)).
-		IntField("f", int64(sysFlag)).IntField("g", time.Now().UnixMilli()).IntField("h", 0).Field("i", string(encoded)).
+		IntField("f", int64(sysFlag)).IntField("g", time.Now().UnixMilli()).IntField("h", 0).
+		Field("i", string(encoded)).
 		IntField("j", 0).BoolField("k", false).BoolField("m", false).Field("n", q.Broker)
 	request.Body = body
 	err = r.with(q.Address(), func(ctx context.Context, b *client.Client) error {
@@ -132,7 +138,9 @@ func (d delayer) run() {
 func (d delayer) delay(q client.Queue) {
 	w, record := d.c.w, d.next()
 	due := time.Now().Add(time.Duration(d.rng.Int64N(int64(6 * time.Second)))).UnixMilli()
-	w.log(d.name, history.Event{Op: history.Send, Record: record, Due: time.UnixMilli(due).Add(-w.profile.clockError).UnixNano()})
+	w.log(d.name, history.Event{
+		Op: history.Send, Record: record, Due: time.UnixMilli(due).Add(-w.profile.clockError).UnixNano(),
+	})
 	response, err := d.send(q, record, 0, message.PropertyTimerDeliverMs, fmt.Sprint(due))
 	if err == nil && d.rng.IntN(4) == 0 {
 		var recalled bool
@@ -156,11 +164,13 @@ func (d delayer) recall(q client.Queue, sent *remoting.Command) (bool, error) {
 		return false, nil // it was due before it arrived
 	}
 	err := d.with(q.Address(), func(ctx context.Context, b *client.Client) error {
-		_, err := b.Call(ctx, remoting.NewRequest(remoting.RecallMessage).Field("producerGroup", d.name).Field("topic", topic).
-			Field("recallHandle", handle).Field("bname", q.Broker))
+		_, err := b.Call(ctx,
+			remoting.NewRequest(remoting.RecallMessage).Field("producerGroup", d.name).Field("topic", topic).
+				Field("recallHandle", handle).Field("bname", q.Broker))
 		return err
 	})
-	if rejected := (*client.ResponseError)(nil); errors.As(err, &rejected) && rejected.Code == remoting.IllegalOperation {
+	if rejected := (*client.ResponseError)(nil); errors.As(err, &rejected) &&
+		rejected.Code == remoting.IllegalOperation {
 		return false, nil
 	}
 	return err == nil, err
@@ -186,7 +196,8 @@ func (d decider) run() {
 func (d decider) prepare(q client.Queue) {
 	w, record := d.c.w, d.next()
 	w.log(d.name, history.Event{Op: history.Send, Record: record})
-	response, err := d.send(q, record, remoting.SysTransactionPrepared, "TRAN_MSG", "true", "PGROUP", d.name, "UNIQ_KEY", record.String())
+	response, err := d.send(q, record, remoting.SysTransactionPrepared, "TRAN_MSG", "true", "PGROUP", d.name,
+		"UNIQ_KEY", record.String())
 	if err != nil { // it will never be committed
 		w.log(d.name, history.Event{Op: history.Withdraw, Record: record})
 		return
@@ -213,7 +224,8 @@ func (d decider) prepare(q client.Queue) {
 func (d decider) decide(q client.Queue, number, position int64, decision int32) bool {
 	for {
 		request := remoting.NewRequest(remoting.EndTransaction)
-		request.Field("producerGroup", d.name).IntField("tranStateTableOffset", number).IntField("commitLogOffset", position).
+		request.Field("producerGroup", d.name).IntField("tranStateTableOffset", number).
+			IntField("commitLogOffset", position).
 			IntField("commitOrRollback", int64(decision)).Field("bname", q.Broker)
 		err := d.with(q.Address(), func(ctx context.Context, b *client.Client) error {
 			_, err := b.Call(ctx, request)

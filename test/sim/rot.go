@@ -81,7 +81,8 @@ func (w *World) flip(rng *rand.Rand, n *node, dir string) string {
 		return dir
 	}
 	kind := slices.Sorted(maps.Keys(kinds))[rng.IntN(len(kinds))]
-	if often := faults.Pick(rng, "segment", "compacted file", "pack", ""); kinds[often] != nil { // they hold the records
+	if often := faults.Pick(rng, "segment", "compacted file", "pack", ""); kinds[often] != nil {
+		// they hold the records
 		kind = often
 	}
 	file := kinds[kind][rng.IntN(len(kinds[kind]))]

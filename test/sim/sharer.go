@@ -74,9 +74,12 @@ func (s *sharer) acquire(partition int32, count int, wait time.Duration) (got []
 	}
 	s.address, s.partition, s.epoch = address, partition, 0
 	request := &kmsg.ShareFetchRequest{
-		Version: 2, GroupID: new(taskGroup), MemberID: &s.name, MaxWaitMillis: int32(wait.Milliseconds()), MinBytes: 1, MaxBytes: 1 << 16,
+		Version: 2, GroupID: new(taskGroup), MemberID: &s.name, MaxWaitMillis: int32(wait.Milliseconds()), MinBytes: 1,
+		MaxBytes:   1 << 16,
 		MaxRecords: int32(count), ShareAcquireMode: int8(s.rng.IntN(2)),
-		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: s.tasks.id, Partitions: []kmsg.ShareFetchRequestTopicPartition{{Partition: partition}}}},
+		Topics: []kmsg.ShareFetchRequestTopic{
+			{TopicID: s.tasks.id, Partitions: []kmsg.ShareFetchRequestTopicPartition{{Partition: partition}}},
+		},
 	}
 	requested := time.Now()
 	if s.with(address, func(ctx context.Context, c *kafkaConn) error {
@@ -110,7 +113,10 @@ func (s *sharer) unpack(response *kmsg.ShareFetchResponse, requested time.Time) 
 				s.w.violate("leases: offset %d was acquired but is missing from the response: %v", at, err)
 				return nil, err
 			}
-			got = append(got, acquired{s.tasks.delivered(records[i].value, &delivery{attempt: int(run.DeliveryCount), requested: requested}), at})
+			got = append(got, acquired{
+				s.tasks.delivered(records[i].value, &delivery{attempt: int(run.DeliveryCount), requested: requested}),
+				at,
+			})
 		}
 	}
 	return got, err
@@ -123,13 +129,15 @@ func (s *sharer) accept(r acquired) error {
 func (s *sharer) acknowledge(r acquired, kind int8) error {
 	s.epoch++
 	response, err := s.request(s.address, &kmsg.ShareAcknowledgeRequest{
-		Version: 2, GroupID: new(taskGroup), MemberID: &s.name, ShareSessionEpoch: s.epoch, IsRenewAck: kind == shareRenew,
-		Topics: []kmsg.ShareAcknowledgeRequestTopic{{TopicID: s.tasks.id, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{
-			Partition: s.partition,
-			AcknowledgementBatches: []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{
-				{FirstOffset: r.offset, LastOffset: r.offset, AcknowledgeTypes: []int8{kind}},
-			},
-		}}}},
+		Version: 2, GroupID: new(taskGroup), MemberID: &s.name, ShareSessionEpoch: s.epoch,
+		IsRenewAck: kind == shareRenew,
+		Topics: []kmsg.ShareAcknowledgeRequestTopic{{TopicID: s.tasks.id,
+			Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{
+				Partition: s.partition,
+				AcknowledgementBatches: []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{
+					{FirstOffset: r.offset, LastOffset: r.offset, AcknowledgeTypes: []int8{kind}},
+				},
+			}}}},
 	})
 	if err != nil {
 		return err

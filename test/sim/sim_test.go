@@ -18,8 +18,9 @@ var (
 	seeds    = flag.Int("sim.seeds", 4, "number of seeds that TestSim runs")
 	first    = flag.Uint64("sim.from", 1, "first seed")
 	seedFlag = flag.Uint64("sim.seed", 0, "run only this seed; 0 runs -sim.seeds seeds")
-	rate     = flag.Uint64("sim.rate", 0, "number of seeds to try with each injected bug, to measure its detection rate")
-	trace    = flag.Bool("sim.trace", false, "print every event of a simulation")
+	rate     = flag.Uint64("sim.rate", 0,
+		"number of seeds to try with each injected bug, to measure its detection rate")
+	trace = flag.Bool("sim.trace", false, "print every event of a simulation")
 )
 
 // Poison released memory, so that a use after release is detected.
@@ -41,7 +42,8 @@ func TestSim(t *testing.T) {
 			}
 			began := time.Now()
 			r := simulate(t, seed, p)
-			t.Logf("%d faults in %v of virtual time, %v; hash %016x", r.Faults, r.Elapsed.Round(time.Millisecond), time.Since(began).Round(time.Millisecond), r.Hash)
+			t.Logf("%d faults in %v of virtual time, %v; hash %016x", r.Faults, r.Elapsed.Round(time.Millisecond),
+				time.Since(began).Round(time.Millisecond), r.Hash)
 			if len(r.Violations) > 0 {
 				t.Fatalf("%s\nrun it again: make sim-seed SEED=%d", formatTrace(r), seed)
 			}
@@ -127,7 +129,9 @@ func TestSimDetectsAmnesia(t *testing.T) {
 }
 
 func TestSimDetectsLostProducerState(t *testing.T) {
-	expectDetection(t, func(p *Profile) { p.breaks.ForgetProducers = true }, "repeated: idempotent", " for a batch on queue ")
+	expectDetection(t, func(p *Profile) {
+		p.breaks.ForgetProducers = true
+	}, "repeated: idempotent", " for a batch on queue ")
 }
 
 func TestSimDetectsStaleLeaderTimers(t *testing.T) {
@@ -198,8 +202,12 @@ func TestSimDetectsTransactionsWithoutSafeguards(t *testing.T) {
 		breakIt func(*Profile)
 		reasons []string
 	}{
-		{"fenced producer can end transactions", func(p *Profile) { p.txnFaults.EndAnyEpoch = true }, []string{"was fenced, but epoch"}},
-		{"partitions are not verified", func(p *Profile) { p.txnFaults.VerifyAnything = true }, []string{"was fenced, but a batch", "transactions did not complete"}},
+		{"fenced producer can end transactions", func(p *Profile) {
+			p.txnFaults.EndAnyEpoch = true
+		}, []string{"was fenced, but epoch"}},
+		{"partitions are not verified", func(p *Profile) {
+			p.txnFaults.VerifyAnything = true
+		}, []string{"was fenced, but a batch", "transactions did not complete"}},
 		{"decisions are lost in a crash", func(p *Profile) {
 			p.txnFaults.ForgetDecisions = true
 			p.pace, p.recoveryTimeout = 500*time.Millisecond, 20*time.Second
@@ -208,8 +216,12 @@ func TestSimDetectsTransactionsWithoutSafeguards(t *testing.T) {
 			p.groupFaults.CommitPending = true
 			p.producers, p.transactors, p.rivals = 1, 0, 2
 		}, []string{"transactions: group "}},
-		{"aborted transactions are not in the index", func(p *Profile) { p.breaks.ForgetAborted = true }, []string{"was not committed, but is visible"}},
-		{"readers ignore the last stable offset", func(p *Profile) { p.breaks.UnstableReads = true }, []string{"saw unexpected record"}},
+		{"aborted transactions are not in the index", func(p *Profile) {
+			p.breaks.ForgetAborted = true
+		}, []string{"was not committed, but is visible"}},
+		{"readers ignore the last stable offset", func(p *Profile) {
+			p.breaks.UnstableReads = true
+		}, []string{"saw unexpected record"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			expectDetection(t, func(p *Profile) {
@@ -252,5 +264,6 @@ func simulate(t *testing.T, seed uint64, p *Profile) (r *Report) {
 // formatTrace returns the violations and the events that preceded them.
 func formatTrace(r *Report) string {
 	events := r.Events[max(0, len(r.Events)-150):]
-	return strings.Join(events, "\n") + "\n\nviolated:\n" + strings.Join(r.Violations[:min(len(r.Violations), 20)], "\n")
+	return strings.Join(events, "\n") + "\n\nviolated:\n" +
+		strings.Join(r.Violations[:min(len(r.Violations), 20)], "\n")
 }

@@ -71,7 +71,8 @@ func (t *table) prepare() bool {
 	defer admin.close()
 	ms := func(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
 	return t.c.retry("creating the compacted topic failed", func() error {
-		return admin.createTopic(1, [2]string{"cleanup.policy", "compact"}, [2]string{"min.cleanable.dirty.ratio", "0.01"},
+		return admin.createTopic(1, [2]string{"cleanup.policy", "compact"},
+			[2]string{"min.cleanable.dirty.ratio", "0.01"},
 			[2]string{"segment.ms", ms(p.segment)}, [2]string{"delete.retention.ms", ms(p.deletions)})
 	})
 }
@@ -97,9 +98,13 @@ func (t *table) updateByRocket(number int) {
 	for !t.c.over() {
 		if queues, err := r.queues(tableTopic); err == nil {
 			record := r.next()
-			u := &update{name: record.String(), key: fmt.Sprint("key-", r.rng.IntN(tableKeys)), deletion: r.rng.IntN(3) == 0, sent: time.Now(), offset: -1}
+			u := &update{
+				name: record.String(), key: fmt.Sprint("key-", r.rng.IntN(tableKeys)), deletion: r.rng.IntN(3) == 0,
+				sent: time.Now(), offset: -1,
+			}
 			body := t.send([]*update{u})[0].Value
-			if response, err := r.sendBody(queues[0], body, 0, message.PropertyKeys, u.key, nameHeader, u.name); err == nil {
+			if response, err := r.sendBody(queues[0], body, 0, message.PropertyKeys, u.key, nameHeader,
+				u.name); err == nil {
 				t.acknowledged(response, u)
 			}
 		}
@@ -158,7 +163,10 @@ func (t *table) send(updates []*update) (records []message.Record) {
 	defer t.mu.Unlock()
 	for _, u := range updates {
 		t.sent[u.name] = u
-		r := message.Record{Key: []byte(u.key), Headers: []message.Header{{Key: nameHeader, Value: []byte(u.name)}}, Timestamp: u.sent.UnixMilli()}
+		r := message.Record{
+			Key: []byte(u.key), Headers: []message.Header{{Key: nameHeader, Value: []byte(u.name)}},
+			Timestamp: u.sent.UnixMilli(),
+		}
 		if !u.deletion {
 			r.Value = []byte(u.name)
 		}
@@ -214,7 +222,8 @@ func (t *table) audit() bool {
 			t.mu.Lock()
 			last := &t.views[len(t.views)-1]
 			last.end = max(last.end, t.end) // every acknowledged update must be present
-			t.c.w.event("the compacted topic ends at %d; %s received %d updates from %s", last.end, r.source.reader(), r.got, k.leaders[0])
+			t.c.w.event("the compacted topic ends at %d; %s received %d updates from %s", last.end, r.source.reader(),
+				r.got, k.leaders[0])
 			t.mu.Unlock()
 		}
 		if leader := t.nodeAt(k.leaders[0]); round < 2 && leader != nil {
@@ -275,7 +284,8 @@ func (t *table) mismatch(v *view, newest *update) string {
 	if t.c.w.profile.clockError > 0 {
 		sure = 0
 	}
-	switch description := fmt.Sprintf("%s has %s of %s, not %s, which is at offset %d", v.reader, has, newest.key, newest.name, newest.offset); {
+	switch description := fmt.Sprintf("%s has %s of %s, not %s, which is at offset %d", v.reader, has, newest.key,
+		newest.name, newest.offset); {
 	case !newest.deletion && !any && t.mayBeDeleted(newest, v.done.Add(-sure)):
 	case !newest.deletion:
 		return "outdated: " + description

@@ -74,7 +74,9 @@ func (r *tableReader) catchUp() error {
 			return err
 		}
 		if atEnd {
-			r.t.addView(view{reader: r.source.reader(), end: r.next, latest: maps.Clone(r.latest), since: r.since, done: time.Now()})
+			r.t.addView(view{
+				reader: r.source.reader(), end: r.next, latest: maps.Clone(r.latest), since: r.since, done: time.Now(),
+			})
 			r.since, r.reachedEnd = requested, true
 			return nil
 		}
@@ -96,7 +98,8 @@ func (r *tableReader) read() (atEnd bool, err error) {
 	}
 	for _, record := range found {
 		if record.offset < r.next {
-			r.t.c.w.violate("%s got offset %d of the compacted topic after %d", r.source.reader(), record.offset, r.next-1)
+			r.t.c.w.violate("%s got offset %d of the compacted topic after %d", r.source.reader(), record.offset,
+				r.next-1)
 		}
 		r.next, r.got = record.offset+1, r.got+1
 		u := r.t.found(record.offset, record.name)
@@ -104,7 +107,8 @@ func (r *tableReader) read() (atEnd bool, err error) {
 			continue
 		}
 		if r.latest[u.key] = record.offset; u.deletion != record.deletion {
-			r.t.c.w.violate("%s read %s with tombstone=%t, want %t", r.source.reader(), u.name, record.deletion, u.deletion)
+			r.t.c.w.violate("%s read %s with tombstone=%t, want %t", r.source.reader(), u.name, record.deletion,
+				u.deletion)
 		}
 	}
 	r.next = max(r.next, next) // the last records may have been compacted away

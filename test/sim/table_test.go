@@ -18,10 +18,22 @@ func TestUnacknowledgedDeletions(t *testing.T) {
 	}{
 		{"no deletion", &update{name: "a/2", key: "k", sent: start, offset: -1}, nil, true},
 		{"deletion of another key", &update{name: "a/2", key: "l", deletion: true, sent: start, offset: -1}, nil, true},
-		{"deletion with a known offset", &update{name: "a/2", key: "k", deletion: true, sent: start, offset: 3}, nil, true},
-		{"deletion still retained", &update{name: "a/2", key: "k", deletion: true, sent: start.Add(8 * time.Second), offset: -1}, nil, true},
-		{"deletion compacted away", &update{name: "a/2", key: "k", deletion: true, sent: start, offset: -1}, nil, false},
-		{"the reader has an older update", &update{name: "a/2", key: "k", deletion: true, sent: start, offset: -1}, map[string]int64{"k": 5}, true},
+		{
+			"deletion with a known offset", &update{name: "a/2", key: "k", deletion: true, sent: start, offset: 3}, nil,
+			true,
+		},
+		{
+			"deletion still retained", &update{name: "a/2", key: "k", deletion: true, sent: start.Add(8 * time.Second),
+				offset: -1}, nil, true,
+		},
+		{
+			"deletion compacted away", &update{name: "a/2", key: "k", deletion: true, sent: start, offset: -1}, nil,
+			false,
+		},
+		{
+			"the reader has an older update", &update{name: "a/2", key: "k", deletion: true, sent: start, offset: -1},
+			map[string]int64{"k": 5}, true,
+		},
 	} {
 		w := &World{profile: &Profile{deletions: 6 * time.Second}}
 		table := newTable(&clients{w: w})

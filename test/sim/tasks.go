@@ -46,7 +46,9 @@ func (t *tasks) prepare() bool {
 	}
 	k := t.kafka("tasks", 93)
 	defer k.close()
-	return t.c.retry("creating the task topic failed", func() error { return k.createTopic(t.c.w.profile.partitions) }) &&
+	return t.c.retry("creating the task topic failed", func() error {
+		return k.createTopic(t.c.w.profile.partitions)
+	}) &&
 		t.c.retry("configuring the task group failed", func() error { return t.configure(k) }) &&
 		t.c.retry("looking up the task topic id failed", func() error { return t.findID(k) }) &&
 		t.c.w.sleep(time.Second) // every node has applied the configs by then, because no fault has started yet
@@ -59,13 +61,15 @@ func (t *tasks) kafka(name string, number int) *kafka {
 }
 
 func (t *tasks) configure(k *kafka) error {
-	response, err := k.request(k.anyNode(), &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: taskGroup, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-			{Name: controller.RetryMax, Value: new(strconv.Itoa(maxAttempts - 1))},
-			{Name: controller.ShareDeliveries, Value: new(strconv.Itoa(maxAttempts))},
-			{Name: controller.ShareReset, Value: new("earliest")},
-		},
-	}}})
+	response, err := k.request(k.anyNode(),
+		&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: taskGroup,
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+				{Name: controller.RetryMax, Value: new(strconv.Itoa(maxAttempts - 1))},
+				{Name: controller.ShareDeliveries, Value: new(strconv.Itoa(maxAttempts))},
+				{Name: controller.ShareReset, Value: new("earliest")},
+			},
+		}}})
 	if err != nil {
 		return err
 	}
@@ -73,7 +77,8 @@ func (t *tasks) configure(k *kafka) error {
 }
 
 func (t *tasks) findID(k *kafka) error {
-	response, err := k.request(k.anyNode(), &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: new(taskTopic)}}})
+	response, err := k.request(k.anyNode(),
+		&kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: new(taskTopic)}}})
 	if err != nil {
 		return err
 	}
@@ -124,7 +129,8 @@ func (t *tasks) write(k *kafka, count int) {
 	var records []message.Record
 	t.mu.Lock()
 	for range count {
-		records = append(records, message.Record{Value: []byte(strconv.Itoa(len(t.all))), Timestamp: time.Now().UnixMilli()})
+		records = append(records,
+			message.Record{Value: []byte(strconv.Itoa(len(t.all))), Timestamp: time.Now().UnixMilli()})
 		t.all = append(t.all, &task{number: len(t.all)})
 	}
 	sent := t.all[len(t.all)-count:]
@@ -172,7 +178,8 @@ func (t *tasks) checkFinished(r *rocket) error {
 // readDeadLetters reads the dead letters. It returns an error while a task is neither acknowledged nor among them,
 // because a route may briefly lack a broker.
 func (t *tasks) readDeadLetters(r *rocket) error {
-	queues, routeErr := r.queues(image.DeadLetterTopic(taskGroup)) // the topic does not exist before the first dead letter
+	// the topic does not exist before the first dead letter
+	queues, routeErr := r.queues(image.DeadLetterTopic(taskGroup))
 	dead := map[string][]int{}
 	for _, q := range queues {
 		for next, more := int64(0), true; more; {

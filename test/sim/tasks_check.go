@@ -26,7 +26,9 @@ type delivery struct {
 	task                *task
 	attempt             int
 	requested, received time.Time
-	until               time.Time // no other consumer may get the record before this; zero in a share group, where a lost connection ends the lease
+	// no other consumer may get the record before this; zero in a share group, where a lost connection ends the
+	// lease
+	until time.Time
 }
 
 // logTick is the resolution of log time.
@@ -95,11 +97,14 @@ func (t *tasks) check() {
 		case len(one.dead) > 1:
 			t.c.w.violate("leases: task %d has %d dead letters", one.number, len(one.dead))
 		case len(one.dead) == 1 && !one.rejectSent && one.dead[0] != maxAttempts:
-			t.c.w.violate("leases: task %d is a dead letter after %d attempts of %d", one.number, one.dead[0], maxAttempts)
+			t.c.w.violate("leases: task %d is a dead letter after %d attempts of %d", one.number, one.dead[0],
+				maxAttempts)
 		case counted > len(seen)+t.lost:
-			t.c.w.violate("leases: task %d is miscounted: %d attempts, of which %d were seen and %d may be lost", one.number, counted, len(seen), t.lost)
+			t.c.w.violate("leases: task %d is miscounted: %d attempts, of which %d were seen and %d may be lost",
+				one.number, counted, len(seen), t.lost)
 		}
 		deliveries, dead = deliveries+len(one.deliveries), dead+len(one.dead)
 	}
-	t.c.w.event("leases: %d tasks, %d deliveries, %d dead letters, %d acquisitions without a response", len(t.all), deliveries, dead, t.lost)
+	t.c.w.event("leases: %d tasks, %d deliveries, %d dead letters, %d acquisitions without a response", len(t.all),
+		deliveries, dead, t.lost)
 }

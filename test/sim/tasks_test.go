@@ -42,10 +42,14 @@ func TestSimDetectsLeasesWithoutSafeguards(t *testing.T) {
 		breakIt func(*Profile)
 		reason  string
 	}{
-		{"a lease does not hide its record", func(p *Profile) { p.breaks.LeaseTwice = true }, "while another consumer has it"},
+		{"a lease does not hide its record", func(p *Profile) {
+			p.breaks.LeaseTwice = true
+		}, "while another consumer has it"},
 		{"acknowledgements are lost", func(p *Profile) { p.breaks.ForgetAccepted = true }, "after it was acknowledged"},
 		{"attempts are not counted", func(p *Profile) { p.breaks.Uncounted = true }, "is miscounted"},
-		{"an expired lease is dropped", func(p *Profile) { p.breaks.DropLapsed, p.recoveryTimeout = true, 30*time.Second }, "neither acknowledged nor a dead letter"},
+		{"an expired lease is dropped", func(p *Profile) {
+			p.breaks.DropLapsed, p.recoveryTimeout = true, 30*time.Second
+		}, "neither acknowledged nor a dead letter"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			expectDetection(t, func(p *Profile) {

@@ -27,12 +27,13 @@ type transactor struct {
 // identity is a producer's identity and state in the cluster.
 type identity struct {
 	transactionalID string
-	v2              bool // transactions version 2 (KIP-890): brokers add partitions implicitly, and each transaction has its own epoch
-	producer        int64
-	epoch           int16
-	coordinator     string          // address; empty if unknown
-	sequences       map[int32]int32 // next sequence number, by partition
-	added           map[int32]bool  // partitions added to the transaction, for version 1
+	// transactions version 2 (KIP-890): brokers add partitions implicitly, and each transaction has its own epoch
+	v2          bool
+	producer    int64
+	epoch       int16
+	coordinator string          // address; empty if unknown
+	sequences   map[int32]int32 // next sequence number, by partition
+	added       map[int32]bool  // partitions added to the transaction, for version 1
 }
 
 func newTransactor(l *ledger, number int, id string) *transactor {
@@ -75,7 +76,8 @@ func (t *transactor) transact() {
 			t.crash()
 			return
 		case 3:
-			t.l.c.w.sleep(transactionTimeout + time.Duration(rng.Int64N(int64(2*time.Second)))) // then continues, unaware of the timeout
+			// then continues, unaware of the timeout
+			t.l.c.w.sleep(transactionTimeout + time.Duration(rng.Int64N(int64(2*time.Second))))
 		}
 	}
 	t.end(x, rng.IntN(3) > 0)
@@ -92,7 +94,8 @@ func (t *transactor) crash() {
 // recover handles an error as producers do: it aborts or re-initializes.
 func (t *transactor) recover(x *transaction) {
 	ended := t.ready && t.kafka.rng.IntN(2) == 0 && t.end(x, false)
-	t.ready = t.ready && ended && t.self.v2 // in version 1 a batch may still be in flight, so its sequence may or may not be used
+	// in version 1 a batch may still be in flight, so its sequence may or may not be used
+	t.ready = t.ready && ended && t.self.v2
 }
 
 // runZombie lets the old instance continue its transaction after the new one has written. All of its requests must
@@ -105,7 +108,8 @@ func (t *transactor) runZombie() {
 	t.self, t.zombie = *t.zombie, nil
 	partition := t.kafka.rng.Int32N(ledgerPartitions)
 	if offset, err := t.produce(partition, t.l.send(x, partition, "")); err == nil {
-		w.violate("%s was fenced, but a batch of epoch %d is stored on partition %d at %d", t.name, t.self.epoch, partition, offset)
+		w.violate("%s was fenced, but a batch of epoch %d is stored on partition %d at %d", t.name, t.self.epoch,
+			partition, offset)
 	}
 	if err := t.endOnce(true); err == nil {
 		w.violate("%s was fenced, but epoch %d committed a transaction", t.name, t.self.epoch)
@@ -123,12 +127,14 @@ func (t *transactor) open() *transaction {
 // begin initializes the transactional id, which fences its previous owner.
 func (t *transactor) begin() bool {
 	r := kmsg.NewPtrInitProducerIDRequest()
-	r.Version, r.TransactionalID, r.TransactionTimeoutMillis = 4, &t.self.transactionalID, int32(transactionTimeout.Milliseconds())
+	r.Version, r.TransactionalID, r.TransactionTimeoutMillis = 4, &t.self.transactionalID,
+		int32(transactionTimeout.Milliseconds())
 	response, err := t.request(r)
 	if err == nil {
 		result := response.(*kmsg.InitProducerIDResponse)
 		if err = t.checkCode(result.ErrorCode); err == nil {
-			t.self.producer, t.self.epoch, t.self.sequences, t.ready = result.ProducerID, result.ProducerEpoch, map[int32]int32{}, true
+			t.self.producer, t.self.epoch, t.self.sequences, t.ready = result.ProducerID, result.ProducerEpoch,
+				map[int32]int32{}, true
 		}
 	}
 	return err == nil
@@ -162,7 +168,8 @@ func (t *transactor) checkCode(code int16) error {
 // ended.
 func isFinal(err error) bool {
 	for _, final := range []error{
-		kerr.InvalidProducerEpoch, kerr.ProducerFenced, kerr.InvalidProducerIDMapping, kerr.InvalidTxnState, kerr.TransactionAbortable, kerr.UnknownProducerID,
+		kerr.InvalidProducerEpoch, kerr.ProducerFenced, kerr.InvalidProducerIDMapping, kerr.InvalidTxnState,
+		kerr.TransactionAbortable, kerr.UnknownProducerID,
 		kerr.OutOfOrderSequenceNumber,
 	} {
 		if errors.Is(err, final) {
@@ -215,7 +222,8 @@ func (t *transactor) write(x *transaction, partition int32, notes ...string) boo
 
 func (t *transactor) add(partition int32) error {
 	r := kmsg.NewPtrAddPartitionsToTxnRequest()
-	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch = 3, t.self.transactionalID, t.self.producer, t.self.epoch
+	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch = 3, t.self.transactionalID, t.self.producer,
+		t.self.epoch
 	r.Topics = []kmsg.AddPartitionsToTxnRequestTopic{{Topic: ledgerTopic, Partitions: []int32{partition}}}
 	response, err := t.request(r)
 	if err != nil {
@@ -231,7 +239,9 @@ func (t *transactor) produce(partition int32, records []message.Record) (int64, 
 		version = 12
 	}
 	return t.kafka.produceAs(version, &t.self.transactionalID, partition, message.Build(records, message.BuildOptions{
-		Producer:      &message.Producer{ID: t.self.producer, Epoch: t.self.epoch, Sequence: t.self.sequences[partition]},
+		Producer: &message.Producer{
+			ID: t.self.producer, Epoch: t.self.epoch, Sequence: t.self.sequences[partition],
+		},
 		Transactional: true,
 	}))
 }
@@ -259,7 +269,8 @@ func (t *transactor) bumpEpochIfUnsure(unsure bool) { t.ready = t.ready && (t.se
 
 func (t *transactor) endOnce(commit bool) error {
 	r := kmsg.NewPtrEndTxnRequest()
-	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Commit = 4, t.self.transactionalID, t.self.producer, t.self.epoch, commit
+	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Commit = 4, t.self.transactionalID, t.self.producer,
+		t.self.epoch, commit
 	if t.self.v2 {
 		r.Version = 5
 	}

@@ -81,7 +81,8 @@ func (t *transformer) transform(from int32) {
 // commitInput commits an offset in the transaction.
 func (t *transformer) commitInput(partition int32, offset int64) bool {
 	r := kmsg.NewPtrTxnOffsetCommitRequest()
-	r.Version, r.TransactionalID, r.Group, r.ProducerID, r.ProducerEpoch = 3, t.self.transactionalID, t.input.group, t.self.producer, t.self.epoch
+	r.Version, r.TransactionalID, r.Group, r.ProducerID, r.ProducerEpoch = 3, t.self.transactionalID, t.input.group,
+		t.self.producer, t.self.epoch
 	if m := t.input.membership; m != nil {
 		r.MemberID, r.Generation = m.id, m.generation
 	}
@@ -92,7 +93,9 @@ func (t *transformer) commitInput(partition int32, offset int64) bool {
 	}
 	p := kmsg.NewTxnOffsetCommitRequestTopicPartition()
 	p.Partition, p.Offset = partition, offset
-	r.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{p}}}
+	r.Topics = []kmsg.TxnOffsetCommitRequestTopic{
+		{Topic: topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{p}},
+	}
 	unsure, err := t.retry(func() error {
 		response, err := t.input.request(r)
 		if err == nil {
@@ -109,7 +112,8 @@ func (t *transformer) commitInput(partition int32, offset int64) bool {
 
 func (t *transformer) addGroup() error {
 	r := kmsg.NewPtrAddOffsetsToTxnRequest()
-	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group = 3, t.self.transactionalID, t.self.producer, t.self.epoch, t.input.group
+	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group = 3, t.self.transactionalID, t.self.producer,
+		t.self.epoch, t.input.group
 	response, err := t.request(r)
 	if err != nil {
 		return err

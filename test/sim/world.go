@@ -57,7 +57,10 @@ type Report struct {
 
 // newWorld starts the nodes.
 func newWorld(seed uint64, p *Profile, echo func(string)) *World {
-	w := &World{seed: seed, profile: p, random: newSharedRand(seed, 2), start: time.Now(), echo: echo, net: newNetwork(seed, p.delay)}
+	w := &World{
+		seed: seed, profile: p, random: newSharedRand(seed, 2), start: time.Now(), echo: echo,
+		net: newNetwork(seed, p.delay),
+	}
 	w.history = history.NewLog(&w.historyText)
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	w.operator, w.mover = newOperator(w, 90), newOperator(w, 91)
@@ -101,7 +104,8 @@ func (w *World) checkHistory() *history.Report {
 	if err := w.history.Flush(); err != nil {
 		w.violate("writing the history failed: %v", err)
 	}
-	r, err := history.Check(history.Options{}, history.Source{Name: "simulation", Reader: bytes.NewReader(w.historyText.Bytes())})
+	r, err := history.Check(history.Options{},
+		history.Source{Name: "simulation", Reader: bytes.NewReader(w.historyText.Bytes())})
 	if err != nil {
 		w.violate("reading the history failed: %v", err)
 		return nil

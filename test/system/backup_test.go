@@ -96,7 +96,8 @@ func TestBackup(t *testing.T) {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 			defer cancel()
-			nodes, err := node.StartCluster(ctx, node.Options{DataDir: t.TempDir(), Args: []string{"--log-segment-bytes=16777216"}}, size)
+			nodes, err := node.StartCluster(ctx,
+				node.Options{DataDir: t.TempDir(), Args: []string{"--log-segment-bytes=16777216"}}, size)
 			must.OK(t, err)
 			defer killAll(nodes)
 			client := connect(t, kafkaOf(nodes[:1]))
@@ -192,7 +193,8 @@ func readAll(ctx context.Context, t *testing.T, nodes []*node.Node, wanted int) 
 		}
 	})
 
-	reader := connect(t, kafkaOf(nodes[:1]), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	reader := connect(t, kafkaOf(nodes[:1]), kgo.ConsumeTopics(topic),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	byKafka := history.NewTally()
 	for byKafka.Records()+byKafka.Again() < int(total) && ctx.Err() == nil {
 		reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) { byKafka.Got(string(r.Key)) })
@@ -200,7 +202,9 @@ func readAll(ctx context.Context, t *testing.T, nodes []*node.Node, wanted int) 
 	compare(t, "Kafka", byKafka, wanted)
 
 	byRocketMQ := history.NewTally()
-	c := consumeRocketMQ(t, nodes[0].NameServer, fmt.Sprint("check-", len(nodes)), func(m *primitive.MessageExt) { byRocketMQ.Got(m.GetKeys()) },
+	c := consumeRocketMQ(t, nodes[0].NameServer, fmt.Sprint("check-", len(nodes)), func(m *primitive.MessageExt) {
+		byRocketMQ.Got(m.GetKeys())
+	},
 		consumer.WithInstance(t.Name()+fmt.Sprint(len(nodes))))
 	if err := byRocketMQ.Await(ctx, int(total)); err != nil {
 		t.Error(err)

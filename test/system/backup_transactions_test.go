@@ -22,7 +22,8 @@ func TestBackupOfTransactions(t *testing.T) {
 	nodes, err := node.StartCluster(ctx, node.Options{DataDir: t.TempDir()}, members)
 	must.OK(t, err)
 	defer killAll(nodes)
-	l, err := load.Start(ctx, load.Config{File: filepath.Join(t.TempDir(), "history.log"), Kafka: kafkaOf(nodes), Partitions: 2 * members})
+	l, err := load.Start(ctx,
+		load.Config{File: filepath.Join(t.TempDir(), "history.log"), Kafka: kafkaOf(nodes), Partitions: 2 * members})
 	must.OK(t, err)
 	if _, err := l.Await(ctx, l.Watch()); err != nil {
 		t.Fatal(err)

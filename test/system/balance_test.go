@@ -55,7 +55,8 @@ func (c *rackedCluster) add(ctx context.Context, ids ...int32) {
 			DataDir: c.t.TempDir(), Log: log, Env: c.env, Listeners: listeners + ",CONTROLLER://" + controller[0],
 			Args: append([]string{
 				"--node-id", fmt.Sprint(id), "--controller-quorum-voters", c.voters, "--broker-rack", rackOf(id),
-				"--log-segment-bytes=16777216", "--group-initial-rebalance-delay-ms=0", "--rocketmq-transaction-timeout-ms=500",
+				"--log-segment-bytes=16777216", "--group-initial-rebalance-delay-ms=0",
+				"--rocketmq-transaction-timeout-ms=500",
 				"--rocketmq-transaction-check-interval-ms=1000", "--rocketmq-transaction-check-max=1000",
 			}, c.args...),
 		}}
@@ -125,7 +126,8 @@ func TestClusterGrowsAndShrinks(t *testing.T) {
 	var err error
 	c.load, err = load.Start(ctx, load.Config{
 		File: filepath.Join(t.ArtifactDir(), "history.log"), Kafka: []string{first.kafka},
-		NameServers: []string{first.node.NameServer}, RocketMQ: []string{first.node.RocketMQ}, Pause: 20 * time.Millisecond,
+		NameServers: []string{first.node.NameServer}, RocketMQ: []string{first.node.RocketMQ},
+		Pause: 20 * time.Millisecond,
 	})
 	must.OK(t, err)
 	c.unwatch = func() {}
@@ -187,7 +189,8 @@ func TestRebalanceCommand(t *testing.T) {
 	doctor := func(want string) {
 		t.Helper()
 		eventually(ctx, t, "doctor says "+want, func() bool {
-			out, _ := exec.CommandContext(ctx, node.Binary, "doctor", "--bootstrap", first.kafka).Output() // only the output is checked
+			// only the output is checked
+			out, _ := exec.CommandContext(ctx, node.Binary, "doctor", "--bootstrap", first.kafka).Output()
 			return strings.Contains(string(out), want)
 		})
 	}
@@ -199,7 +202,8 @@ func TestRebalanceCommand(t *testing.T) {
 	// Nodes 1 and 4 share a rack.
 	reassign := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	reassign.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{
-		Topic: "orders", Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: []int32{1, 4, 2}}},
+		Topic:      "orders",
+		Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: []int32{1, 4, 2}}},
 	}}
 	resp, err := reassign.RequestWith(ctx, connect(t, []string{first.kafka}))
 	if err != nil || resp.Topics[0].Partitions[0].ErrorCode != 0 {
@@ -214,7 +218,9 @@ func TestRebalanceCommand(t *testing.T) {
 		!slices.ContainsFunc(c.rebalance("--dry-run").Shards, violates) {
 		t.Fatalf("a dry run plans %+v, or has changed something", r.Moves)
 	}
-	if r := c.rebalance("--unpin"); slices.ContainsFunc(r.Shards, func(s placement.ShardReport) bool { return s.RackViolation || s.Pinned }) {
+	if r := c.rebalance("--unpin"); slices.ContainsFunc(r.Shards, func(s placement.ShardReport) bool {
+		return s.RackViolation || s.Pinned
+	}) {
 		t.Fatalf("after --unpin: %+v", r)
 	}
 

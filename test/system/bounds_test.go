@@ -73,7 +73,8 @@ func checkRoundTrip(t *testing.T, n *node.Node) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
-	client, err := kgo.NewClient(kgo.SeedBrokers(n.Kafka), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("ordinary"),
+	client, err := kgo.NewClient(kgo.SeedBrokers(n.Kafka), kgo.AllowAutoTopicCreation(),
+		kgo.DefaultProduceTopic("ordinary"),
 		kgo.ConsumeTopics("ordinary"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	must.OK(t, err)
 	defer client.Close()
@@ -159,7 +160,9 @@ func TestDecompressionBombs(t *testing.T) {
 }
 
 // produceBatch sends a batch and returns the response's error code.
-func produceBatch(ctx context.Context, t *testing.T, client *kgo.Client, to kadm.CreateTopicResponse, batch []byte) int16 {
+func produceBatch(
+	ctx context.Context, t *testing.T, client *kgo.Client, to kadm.CreateTopicResponse, batch []byte,
+) int16 {
 	r := kmsg.NewPtrProduceRequest()
 	r.Acks, r.TimeoutMillis = -1, int32(testTimeout.Milliseconds())
 	topic, partition := kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
@@ -191,7 +194,8 @@ func gzipBomb(t *testing.T, bombBytes int64) []byte {
 	}
 	must.OK(t, w.Close())
 	batch := kmsg.RecordBatch{
-		Length: int32(49 + packed.Len()), PartitionLeaderEpoch: -1, Magic: 2, Attributes: 1, ProducerID: -1, ProducerEpoch: -1,
+		Length: int32(49 + packed.Len()), PartitionLeaderEpoch: -1, Magic: 2, Attributes: 1, ProducerID: -1,
+		ProducerEpoch: -1,
 		FirstSequence: -1, NumRecords: 1, Records: packed.Bytes(),
 		FirstTimestamp: time.Now().UnixMilli(), MaxTimestamp: time.Now().UnixMilli(),
 	}
@@ -211,7 +215,8 @@ func pullEverything(t *testing.T, n *node.Node, topic string) {
 	c := dial(t, n.RocketMQ)
 	pull := remoting.NewRequest(remoting.PullMessage).Field("consumerGroup", "bombed").Field("topic", topic).
 		IntField("queueId", 0).IntField("queueOffset", 0).IntField("maxMsgNums", 32).IntField("sysFlag", 4).
-		IntField("commitOffset", 0).IntField("suspendTimeoutMillis", 0).Field("subscription", "*").IntField("subVersion", 0)
+		IntField("commitOffset", 0).IntField("suspendTimeoutMillis", 0).Field("subscription", "*").
+		IntField("subVersion", 0)
 	frame, err := remoting.AppendFrame(nil, pull)
 	must.OK(t, err)
 	if _, err := c.Write(frame); err != nil {
@@ -221,8 +226,10 @@ func pullEverything(t *testing.T, n *node.Node, topic string) {
 	if err != nil {
 		t.Fatalf("the consumer got no answer: %v", err)
 	}
-	if next, _ := response.Fields.Get("nextBeginOffset"); remoting.ResponseCode(response.Code) != remoting.PullRetryImmediately || next != "1" {
-		t.Errorf("the consumer was answered with code %d and the next offset %q: %s", response.Code, next, response.Remark)
+	if next, _ := response.Fields.Get(
+		"nextBeginOffset"); remoting.ResponseCode(response.Code) != remoting.PullRetryImmediately || next != "1" {
+		t.Errorf("the consumer was answered with code %d and the next offset %q: %s", response.Code, next,
+			response.Remark)
 	}
 }
 

@@ -70,7 +70,8 @@ func startCluster(ctx context.Context, t *testing.T, args ...string) *cluster {
 			o.DataDir = filepath.Join(c.mount(id), "data")
 		}
 		o.Args = append(o.Args, "--node-id", fmt.Sprint(id), "--controller-quorum-voters", strings.Join(voters, ","),
-			"--log-segment-bytes=16777216", "--group-initial-rebalance-delay-ms=0", "--rocketmq-transaction-timeout-ms=500",
+			"--log-segment-bytes=16777216", "--group-initial-rebalance-delay-ms=0",
+			"--rocketmq-transaction-timeout-ms=500",
 			"--rocketmq-transaction-check-interval-ms=1000", "--rocketmq-transaction-check-max=1000")
 		o.Args = append(o.Args, args...)
 		log, err := os.Create(filepath.Join(t.ArtifactDir(), fmt.Sprintf("node-%d.log", id)))

@@ -125,7 +125,8 @@ func TestMembersKeepTheirQueues(t *testing.T) {
 			// A busy node that just started may not see all members in time. In a concurrent group, members then
 			// overlap briefly; in an orderly group, the locks prevent that.
 			if known && now.changes != before.changes && name == "ordered" && !mixed {
-				t.Errorf("%s: %s: partitions changed hands %d times, though nobody has come or gone", name, description, now.changes-before.changes)
+				t.Errorf("%s: %s: partitions changed hands %d times, though nobody has come or gone", name, description,
+					now.changes-before.changes)
 			}
 			hands[name] = now
 			t.Logf("%s: %s: partitions have changed hands %d times", name, description, now.changes)

@@ -47,7 +47,8 @@ func (o *order) begin(d delivery) {
 	defer o.mu.Unlock()
 	q := &o.queues[d.queue]
 	if q.busy != nil {
-		o.t.Errorf("queue %d: %s begins message %d while %s has one in hand", d.queue, d.member.name, d.offset, q.busy.name)
+		o.t.Errorf("queue %d: %s begins message %d while %s has one in hand", d.queue, d.member.name, d.offset,
+			q.busy.name)
 	}
 	back, hands := d.offset < q.next, q.holder != nil && q.holder != d.member
 	switch {
@@ -55,7 +56,8 @@ func (o *order) begin(d delivery) {
 		q.skipped = true
 		o.t.Errorf("queue %d: %s begins message %d, the next is %d", d.queue, d.member.name, d.offset, q.next)
 	case (back || hands) && q.since == o.changes:
-		o.t.Errorf("queue %d: %s begins message %d after %s, the next is %d, though nobody has come or gone since the queue was given anew",
+		o.t.Errorf("queue %d: %s begins message %d after %s, the next is %d, though nobody has come or gone since "+
+			"the queue was given anew",
 			d.queue, d.member.name, d.offset, q.holder.name, q.next)
 	}
 	if back || hands {

@@ -52,8 +52,10 @@ func serve(text string) error {
 		return err
 	}
 	m := &consumerBridge{waiting: map[int]chan string{}}
-	c, err := rocketmq.NewPushConsumer(consumer.WithNameServer(primitive.NamesrvAddr(strings.Split(r.NameServer, ","))), consumer.WithGroupName(r.Group),
-		consumer.WithInstance(r.Name), consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset), consumer.WithConsumerOrder(r.Orderly),
+	c, err := rocketmq.NewPushConsumer(consumer.WithNameServer(primitive.NamesrvAddr(strings.Split(r.NameServer, ","))),
+		consumer.WithGroupName(r.Group),
+		consumer.WithInstance(r.Name), consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset),
+		consumer.WithConsumerOrder(r.Orderly),
 		consumer.WithMaxReconsumeTimes(r.Retries), consumer.WithRebalanceLockInterval(300*time.Millisecond))
 	if err != nil {
 		return err
@@ -82,7 +84,9 @@ type consumerBridge struct {
 	waiting map[int]chan string
 }
 
-func (a *consumerBridge) consume(ctx context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
+func (a *consumerBridge) consume(
+	ctx context.Context, messages ...*primitive.MessageExt,
+) (consumer.ConsumeResult, error) {
 	a.gate.RLock()
 	defer a.gate.RUnlock()
 	if c, ok := primitive.GetConcurrentlyCtx(ctx); ok {

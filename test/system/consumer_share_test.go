@@ -92,7 +92,8 @@ func (w *testBroker) write(producers int) (stop func() int) {
 	done := make(chan struct{})
 	for i := range producers {
 		cfg := sarama.NewConfig()
-		cfg.ClientID, cfg.Producer.Return.Successes, cfg.Producer.RequiredAcks = fmt.Sprint("writer-", i), true, sarama.WaitForAll
+		cfg.ClientID, cfg.Producer.Return.Successes, cfg.Producer.RequiredAcks = fmt.Sprint("writer-", i), true,
+			sarama.WaitForAll
 		p, err := sarama.NewSyncProducer([]string{w.kafka}, cfg)
 		must.OK(w.t, err)
 		writing.Go(func() {
@@ -106,7 +107,8 @@ func (w *testBroker) write(producers int) (stop func() int) {
 					return
 				}
 				number := next.Add(1) - 1
-				if _, _, err := p.SendMessage(&sarama.ProducerMessage{Topic: topic, Value: sarama.StringEncoder(fmt.Sprint(number))}); err != nil {
+				if _, _, err := p.SendMessage(&sarama.ProducerMessage{Topic: topic,
+					Value: sarama.StringEncoder(fmt.Sprint(number))}); err != nil {
 					w.t.Errorf("sarama: %v", err)
 					return
 				}

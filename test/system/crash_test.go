@@ -26,7 +26,8 @@ func TestKillUnderLoad(t *testing.T) {
 	defer cancel()
 	n := start(ctx, t, node.Options{DataDir: t.TempDir(), Args: []string{
 		"--log-segment-bytes=16777216", "--log-level=warn", "--group-initial-rebalance-delay-ms=0",
-		"--rocketmq-transaction-timeout-ms=200", "--rocketmq-transaction-check-interval-ms=500", "--rocketmq-transaction-check-max=1000",
+		"--rocketmq-transaction-timeout-ms=200", "--rocketmq-transaction-check-interval-ms=500",
+		"--rocketmq-transaction-check-max=1000",
 	}})
 	l, err := load.Start(ctx, load.Config{
 		File: filepath.Join(t.ArtifactDir(), "history.log"), Kafka: []string{n.Kafka},

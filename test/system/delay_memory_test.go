@@ -25,7 +25,8 @@ const maxPendingRSS = 400 << 20
 func TestPendingTakesNoMemory(t *testing.T) {
 	t.Parallel()
 	n := start(t.Context(), t, node.Options{DataDir: t.TempDir()})
-	producer := connect(t, []string{n.Kafka}, append(fastRetries, kgo.DefaultProduceTopic("days"), kgo.MaxBufferedRecords(40_000), kgo.ProducerLinger(5*time.Millisecond))...)
+	producer := connect(t, []string{n.Kafka}, append(fastRetries, kgo.DefaultProduceTopic("days"),
+		kgo.MaxBufferedRecords(40_000), kgo.ProducerLinger(5*time.Millisecond))...)
 	began, failed := time.Now(), atomic.Pointer[error]{}
 	r := rand.New(rand.NewPCG(1, 2))
 	for range *pending {
@@ -51,7 +52,8 @@ func TestPendingTakesNoMemory(t *testing.T) {
 		}
 		now, peak, err := n.RSS()
 		must.OK(t, err)
-		t.Logf("%s: %d pending, stored in %v; resident %d MiB, at most %d MiB", when, *pending, took.Round(time.Millisecond), now>>20, peak>>20)
+		t.Logf("%s: %d pending, stored in %v; resident %d MiB, at most %d MiB", when, *pending,
+			took.Round(time.Millisecond), now>>20, peak>>20)
 		if peak > maxPendingRSS {
 			t.Errorf("%s: the node took %d MiB, the limit is %d", when, peak>>20, int64(maxPendingRSS)>>20)
 		}
@@ -60,7 +62,8 @@ func TestPendingTakesNoMemory(t *testing.T) {
 	n.Kill()
 	n = start(t.Context(), t, n.Again())
 	t.Logf("ready after %v", n.Ready)
-	soon := connect(t, []string{n.Kafka}, append(fastRetries, kgo.DefaultProduceTopic("soon"), kgo.ConsumeTopics("soon"))...)
+	soon := connect(t, []string{n.Kafka},
+		append(fastRetries, kgo.DefaultProduceTopic("soon"), kgo.ConsumeTopics("soon"))...)
 	record := kgo.StringRecord("soon")
 	record.Headers = []kgo.RecordHeader{{Key: "TIMER_DELAY_MS", Value: []byte("100")}}
 	must.OK(t, soon.ProduceSync(t.Context(), record).FirstErr())

@@ -82,7 +82,8 @@ func consumeCrowd(t *testing.T, n *node.Node, topic string, got *arrivals) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
-	c := connect(t, []string{n.Kafka}, append(fastRetries, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
+	c := connect(t, []string{n.Kafka},
+		append(fastRetries, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
 	for len(got.lateness) < *crowd && ctx.Err() == nil {
 		got.take(t, c.PollFetches(ctx).Records())
 	}

@@ -17,7 +17,8 @@ func TestDocumentedErrorsHaveTests(t *testing.T) {
 	const root = "../.."
 	page, err := os.ReadFile(filepath.Join(root, "docs/errors.md"))
 	must.OK(t, err)
-	quoted, test := regexp.MustCompile("`([^`]+)`"), regexp.MustCompile("<!-- ([a-z0-9_/]+_test.go) (Test[A-Za-z0-9]+) -->$")
+	quoted, test := regexp.MustCompile("`([^`]+)`"),
+		regexp.MustCompile("<!-- ([a-z0-9_/]+_test.go) (Test[A-Za-z0-9]+) -->$")
 	rows := 0
 	for line := range strings.Lines(string(page)) {
 		cells := strings.Split(strings.Trim(strings.TrimSpace(line), "|"), " | ")

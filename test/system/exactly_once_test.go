@@ -27,7 +27,8 @@ func TestExactlyOnce(t *testing.T) {
 		t.Run(fmt.Sprintf("%d nodes", count), func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 			defer cancel()
-			nodes, err := node.StartCluster(ctx, node.Options{Binary: node.Binary, DataDir: t.TempDir(), Args: []string{"--group-initial-rebalance-delay-ms=0"}}, count)
+			nodes, err := node.StartCluster(ctx, node.Options{Binary: node.Binary, DataDir: t.TempDir(),
+				Args: []string{"--group-initial-rebalance-delay-ms=0"}}, count)
 			must.OK(t, err)
 			defer func() { killAll(nodes) }()
 			seeds := make([]string, count)
@@ -40,7 +41,8 @@ func TestExactlyOnce(t *testing.T) {
 			must.OK(t, err)
 			var records []*kgo.Record
 			for i := range exactlyOnceRecords {
-				records = append(records, &kgo.Record{Topic: "from", Key: []byte(strconv.Itoa(i)), Value: []byte(strconv.Itoa(i))})
+				records = append(records,
+					&kgo.Record{Topic: "from", Key: []byte(strconv.Itoa(i)), Value: []byte(strconv.Itoa(i))})
 			}
 			must.OK(t, fill.ProduceSync(ctx, records...).FirstErr())
 
@@ -87,8 +89,10 @@ func newClient(t *testing.T, seeds []string, opts ...kgo.Opt) *kgo.Client {
 func move(ctx context.Context, t *testing.T, seeds []string, id string, moved, aborted *atomic.Int64) {
 	for ctx.Err() == nil {
 		session, err := kgo.NewGroupTransactSession(
-			kgo.SeedBrokers(seeds...), kgo.TransactionalID(id), kgo.TransactionTimeout(20*time.Second), kgo.ConsumerGroup("movers"),
-			kgo.ConsumeTopics("from"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+			kgo.SeedBrokers(seeds...), kgo.TransactionalID(id), kgo.TransactionTimeout(20*time.Second),
+			kgo.ConsumerGroup("movers"),
+			kgo.ConsumeTopics("from"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+			kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 			kgo.SessionTimeout(6*time.Second), kgo.RecordDeliveryTimeout(10*time.Second),
 		)
 		if err != nil {
@@ -135,7 +139,8 @@ func moveSome(ctx context.Context, session *kgo.GroupTransactSession, moved, abo
 // mustHaveMoved verifies the committed output.
 func mustHaveMoved(ctx context.Context, t *testing.T, seeds []string) {
 	t.Helper()
-	reader := newClient(t, seeds, kgo.ConsumeTopics("to"), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+	reader := newClient(t, seeds, kgo.ConsumeTopics("to"), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.KeepControlRecords()) // each partition ends with a control record
 	ends, err := kadm.NewClient(reader).ListCommittedOffsets(ctx, "to")
 	must.OK(t, errors.Join(err, ends.Error()))

@@ -77,5 +77,6 @@ func (c *cluster) injectFault(ctx context.Context, fault string, harm nodeFault,
 func distribution(rests []time.Duration) string {
 	slices.Sort(rests)
 	at := func(percent int) time.Duration { return rests[(len(rests)-1)*percent/100].Round(time.Millisecond) }
-	return fmt.Sprintf("%d times; writes rested for %v at the median, %v at p90, %v at most", len(rests), at(50), at(90), at(100))
+	return fmt.Sprintf("%d times; writes rested for %v at the median, %v at p90, %v at most", len(rests), at(50),
+		at(90), at(100))
 }

@@ -42,7 +42,8 @@ func TestOffsetsOnMoreNodesThanReplicas(t *testing.T) {
 		for i := range int64(12) {
 			group := fmt.Sprint("group-", i)
 			query := func(code remoting.RequestCode) *remoting.Command {
-				return remoting.NewRequest(code).Field("consumerGroup", group).Field("topic", "four").IntField("queueId", 0)
+				return remoting.NewRequest(code).Field("consumerGroup", group).Field("topic", "four").
+					IntField("queueId", 0)
 			}
 			committed := func(want int64) {
 				t.Helper()
@@ -52,7 +53,8 @@ func TestOffsetsOnMoreNodesThanReplicas(t *testing.T) {
 				}
 			}
 			for _, offset := range []int64{i + 3, i + 2} {
-				_, err := rocketmq.CallBroker(ctx, b, query(remoting.UpdateConsumerOffset).IntField("commitOffset", offset))
+				_, err := rocketmq.CallBroker(ctx, b,
+					query(remoting.UpdateConsumerOffset).IntField("commitOffset", offset))
 				must.OK(t, err)
 				committed(offset)
 			}

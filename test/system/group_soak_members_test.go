@@ -146,9 +146,12 @@ func startFranz(s *soak, at *membership, cooperative bool) *franzMember {
 	}
 	var err error
 	m.client, err = kgo.NewClient(
-		kgo.WithContext(ctx), kgo.Dialer(func(_ context.Context, network, host string) (net.Conn, error) { return m.plug.Dial(network, host) }),
+		kgo.WithContext(ctx), kgo.Dialer(func(_ context.Context, network, host string) (net.Conn, error) {
+			return m.plug.Dial(network, host)
+		}),
 		kgo.SeedBrokers(s.kafka), kgo.ClientID(at.name), kgo.ConsumerGroup(at.group), kgo.ConsumeTopics(topic),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Balancers(balancer), kgo.HeartbeatInterval(200*time.Millisecond),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Balancers(balancer),
+		kgo.HeartbeatInterval(200*time.Millisecond),
 		kgo.SessionTimeout(at.session()), kgo.RebalanceTimeout(30*time.Second), kgo.FetchMaxWait(200*time.Millisecond),
 		kgo.AutoCommitMarks(), kgo.AutoCommitInterval(300*time.Millisecond), kgo.BlockRebalanceOnPoll(),
 		kgo.OnPartitionsAssigned(func(_ context.Context, c *kgo.Client, all map[string][]int32) {
@@ -158,7 +161,9 @@ func startFranz(s *soak, at *membership, cooperative bool) *franzMember {
 		kgo.OnPartitionsRevoked(func(ctx context.Context, c *kgo.Client, all map[string][]int32) {
 			m.revoke(all[topic], func() bool { return c.CommitMarkedOffsets(ctx) == nil })
 		}),
-		kgo.OnPartitionsLost(func(_ context.Context, _ *kgo.Client, all map[string][]int32) { m.revoke(all[topic], nil) }),
+		kgo.OnPartitionsLost(func(_ context.Context, _ *kgo.Client, all map[string][]int32) {
+			m.revoke(all[topic], nil)
+		}),
 	)
 	must.OK(s.t, err)
 	go m.run(ctx)

@@ -36,7 +36,8 @@ var soakGroups = []struct {
 	cooperative bool
 	rough       bool
 }{
-	{"eager-gentle", false, false}, {"cooperative-gentle", true, false}, {"eager-rough", false, true}, {"cooperative-rough", true, true},
+	{"eager-gentle", false, false}, {"cooperative-gentle", true, false}, {"eager-rough", false, true},
+	{"cooperative-rough", true, true},
 }
 
 // Session timeouts. A gentle member must not expire because the machine is busy.
@@ -155,13 +156,14 @@ func (s *soak) produce() (stop func()) {
 				return
 			}
 			for range soakBatch {
-				client.Produce(context.Background(), &kgo.Record{Value: binary.BigEndian.AppendUint64(nil, next)}, func(_ *kgo.Record, err error) {
-					if err != nil {
-						s.t.Errorf("produce: %v", err)
-						return
-					}
-					s.produced.Add(1)
-				})
+				client.Produce(context.Background(), &kgo.Record{Value: binary.BigEndian.AppendUint64(nil, next)},
+					func(_ *kgo.Record, err error) {
+						if err != nil {
+							s.t.Errorf("produce: %v", err)
+							return
+						}
+						s.produced.Add(1)
+					})
 				next++
 			}
 		}

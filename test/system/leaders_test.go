@@ -69,8 +69,11 @@ func (c *cluster) pollLeaders(ctx context.Context, m *member, enough func(leader
 	})
 }
 
-func (c *cluster) pollPartitions(ctx context.Context, m *member, enough func([]kmsg.MetadataResponseTopicPartition) bool) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(m.kafka), kgo.RequestRetries(0), kgo.RequestTimeoutOverhead(time.Second))
+func (c *cluster) pollPartitions(
+	ctx context.Context, m *member, enough func([]kmsg.MetadataResponseTopicPartition) bool,
+) {
+	client, err := kgo.NewClient(kgo.SeedBrokers(m.kafka), kgo.RequestRetries(0),
+		kgo.RequestTimeoutOverhead(time.Second))
 	if err != nil {
 		c.t.Error(err)
 		return

@@ -45,10 +45,13 @@ func TestNodesWithHalfOfTheListeners(t *testing.T) {
 	if err != nil || len(queues) != 6 {
 		t.Fatalf("RocketMQ's clients know of %v, %v", queues, err)
 	}
-	kafka := connect(t, kafkaOf(nodes), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(50*time.Millisecond))
+	kafka := connect(t, kafkaOf(nodes), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.MetadataMinAge(50*time.Millisecond))
 	for _, q := range queues {
 		sendOnce(ctx, t, rocketmq, q, fmt.Sprintf("from RocketMQ to %d", q.Partition))
-		record := &kgo.Record{Topic: topic, Partition: q.Partition, Value: fmt.Appendf(nil, "from Kafka to %d", q.Partition)}
+		record := &kgo.Record{
+			Topic: topic, Partition: q.Partition, Value: fmt.Appendf(nil, "from Kafka to %d", q.Partition),
+		}
 		if err := kafka.ProduceSync(ctx, record).FirstErr(); err != nil {
 			t.Fatalf("partition %d: %v", q.Partition, err)
 		}
@@ -60,7 +63,8 @@ func TestNodesWithHalfOfTheListeners(t *testing.T) {
 			continue
 		}
 		for _, m := range page.Messages {
-			if want := fmt.Sprint(" to ", q.Partition); !strings.HasSuffix(string(m.Body), want) || m.Partition != q.Partition {
+			if want := fmt.Sprint(" to ", q.Partition); !strings.HasSuffix(string(m.Body), want) ||
+				m.Partition != q.Partition {
 				t.Errorf("partition %d has %q, said to be of %d", q.Partition, m.Body, m.Partition)
 			}
 		}
@@ -99,7 +103,8 @@ func sendOnce(ctx context.Context, t *testing.T, c *client.Client, q client.Queu
 			return
 		}
 		if rejected := new(client.ResponseError); !errors.As(err, &rejected) ||
-			!strings.Contains(rejected.Remark, "does not lead") && !strings.Contains(rejected.Remark, "is not the leader") {
+			!strings.Contains(rejected.Remark, "does not lead") &&
+				!strings.Contains(rejected.Remark, "is not the leader") {
 			t.Fatalf("%+v: %v", q, err)
 		}
 		select {

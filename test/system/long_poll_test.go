@@ -29,7 +29,8 @@ func TestLongPollWakes(t *testing.T) {
 		queried := make(chan struct{})
 		go func() {
 			close(queried)
-			page, err := c.Pull(t.Context(), q, client.PullOptions{Offset: int64(i / queues), Max: 1, Wait: 30 * time.Second})
+			page, err := c.Pull(t.Context(), q,
+				client.PullOptions{Offset: int64(i / queues), Max: 1, Wait: 30 * time.Second})
 			if err != nil || len(page.Messages) != 1 {
 				t.Errorf("a pull that waited: %+v, %v", page, err)
 			}
@@ -43,5 +44,6 @@ func TestLongPollWakes(t *testing.T) {
 	}
 	slices.Sort(late)
 	at := func(p float64) time.Duration { return late[int(p*float64(rounds-1))].Round(time.Microsecond) }
-	t.Logf("%d pulls had their message after its acknowledgement by: median %v, p90 %v, p99 %v, most %v", rounds, at(.5), at(.9), at(.99), at(1))
+	t.Logf("%d pulls had their message after its acknowledgement by: median %v, p90 %v, p99 %v, most %v", rounds,
+		at(.5), at(.9), at(.99), at(1))
 }

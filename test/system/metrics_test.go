@@ -28,27 +28,63 @@ type query struct{ where, expr string }
 // thirdPartyQueries come from common dashboards: the kafka_exporter overview (7589), Strimzi's and Confluent's for
 // Kafka's own metrics, and RocketMQ 5's native metrics.
 var thirdPartyQueries = []query{
-	{"kafka_exporter: messages", `sum(rate(kafka_topic_partition_current_offset{instance="$instance", topic=~"$topic"}[1m])) by (topic)`},
-	{"kafka_exporter: lag", `sum(kafka_consumergroup_lag{instance="$instance", topic=~"$topic"}) by (consumergroup, topic)`},
-	{"kafka_exporter: consumption", `sum(delta(kafka_consumergroup_current_offset{instance=~"$instance", topic=~"$topic"}[5m])/5) by (consumergroup, topic)`},
+	{
+		"kafka_exporter: messages",
+		`sum(rate(kafka_topic_partition_current_offset{instance="$instance", topic=~"$topic"}[1m])) by (topic)`,
+	},
+	{
+		"kafka_exporter: lag",
+		`sum(kafka_consumergroup_lag{instance="$instance", topic=~"$topic"}) by (consumergroup, topic)`,
+	},
+	{
+		"kafka_exporter: consumption",
+		`sum(delta(kafka_consumergroup_current_offset{instance=~"$instance", topic=~"$topic"}[5m])/5) by (consumergroup, topic)`,
+	},
 	{"kafka_exporter: partitions", `sum by (topic) (kafka_topic_partitions{instance="$instance", topic=~"$topic"})`},
 	{"kafka_exporter: lag of a group", `kafka_consumergroup_lag_sum{consumergroup="billing", topic="orders"}`},
-	{"kafka_exporter: replicas", `sum(kafka_topic_partition_under_replicated_partition{topic=~"$topic"}) + sum(kafka_topic_partition_in_sync_replica) by (partition)`},
+	{
+		"kafka_exporter: replicas",
+		`sum(kafka_topic_partition_under_replicated_partition{topic=~"$topic"}) + sum(kafka_topic_partition_in_sync_replica) by (partition)`,
+	},
 	{"kafka_exporter: cluster", `kafka_brokers + sum(kafka_consumergroup_members) by (consumergroup)`},
-	{"Strimzi: traffic", `sum(irate(kafka_server_brokertopicmetrics_bytesin_total{topic=~"$topic", topic!=""}[5m])) by (topic)`},
+	{
+		"Strimzi: traffic",
+		`sum(irate(kafka_server_brokertopicmetrics_bytesin_total{topic=~"$topic", topic!=""}[5m])) by (topic)`,
+	},
 	{"Strimzi: traffic out", `sum(irate(kafka_server_brokertopicmetrics_bytesout_total{topic!=""}[5m])) by (topic)`},
 	{"Strimzi: messages", `sum(irate(kafka_server_brokertopicmetrics_messagesin_total{topic!=""}[5m])) by (topic)`},
-	{"Strimzi: replicas", `sum(kafka_server_replicamanager_underreplicatedpartitions) + sum(kafka_server_replicamanager_partitioncount)`},
-	{"Strimzi: controller", `sum(kafka_controller_kafkacontroller_activecontrollercount) + sum(kafka_controller_kafkacontroller_offlinepartitionscount)`},
+	{
+		"Strimzi: replicas",
+		`sum(kafka_server_replicamanager_underreplicatedpartitions) + sum(kafka_server_replicamanager_partitioncount)`,
+	},
+	{
+		"Strimzi: controller",
+		`sum(kafka_controller_kafkacontroller_activecontrollercount) + sum(kafka_controller_kafkacontroller_offlinepartitionscount)`,
+	},
 	{"Strimzi: log size", `sum(kafka_log_log_size{topic=~"$topic", partition=~"$partition"}) by (topic)`},
-	{"Kafka: compaction", `max(kafka_log_logcleanermanager_max_dirty_percent) + max(kafka_log_logcleanermanager_time_since_last_run_ms) + sum(kafka_log_logcleanermanager_uncleanable_partitions_count)`},
-	{"Kafka: request time", `max by (request) (kafka_network_requestmetrics_totaltimems{request=~"Produce|FetchConsumer", quantile="0.99"})`},
+	{
+		"Kafka: compaction",
+		`max(kafka_log_logcleanermanager_max_dirty_percent) + max(kafka_log_logcleanermanager_time_since_last_run_ms) + sum(kafka_log_logcleanermanager_uncleanable_partitions_count)`,
+	},
+	{
+		"Kafka: request time",
+		`max by (request) (kafka_network_requestmetrics_totaltimems{request=~"Produce|FetchConsumer", quantile="0.99"})`,
+	},
 	{"RocketMQ: messages in", `sum(rate(rocketmq_messages_in_total[1m])) by (cluster, node_id, topic)`},
-	{"RocketMQ: messages out", `sum(rate(rocketmq_messages_out_total[1m])) by (cluster, node_id, topic, consumer_group)`},
-	{"RocketMQ: throughput", `sum(rate(rocketmq_throughput_in_total[1m])) + sum(rate(rocketmq_throughput_out_total[1m])) by (node_id)`},
+	{
+		"RocketMQ: messages out",
+		`sum(rate(rocketmq_messages_out_total[1m])) by (cluster, node_id, topic, consumer_group)`,
+	},
+	{
+		"RocketMQ: throughput",
+		`sum(rate(rocketmq_throughput_in_total[1m])) + sum(rate(rocketmq_throughput_out_total[1m])) by (node_id)`,
+	},
 	{"RocketMQ: lag", `sum(rocketmq_consumer_lag_messages) by (cluster, topic, consumer_group)`},
 	{"RocketMQ: lag in time", `max(rocketmq_consumer_lag_latency_milliseconds) by (cluster, topic, consumer_group)`},
-	{"RocketMQ: requests", `sum by (le, request_code) (rate(rocketmq_rpc_latency_milliseconds_bucket{protocol_type="remoting"}[1m]))`},
+	{
+		"RocketMQ: requests",
+		`sum by (le, request_code) (rate(rocketmq_rpc_latency_milliseconds_bucket{protocol_type="remoting"}[1m]))`,
+	},
 }
 
 func TestQueriedMetricsExist(t *testing.T) {
@@ -112,7 +148,8 @@ func missing(expr string, shown map[string]map[string]bool) (complaints []string
 	}
 	for _, by := range grouping.FindAllStringSubmatch(expr, -1) {
 		for _, label := range strings.Split(by[1], ",") {
-			if label = strings.TrimSpace(label); len(complaints) == 0 && !labels[label] && !slices.Contains(fromPrometheus, label) {
+			if label = strings.TrimSpace(label); len(complaints) == 0 && !labels[label] &&
+				!slices.Contains(fromPrometheus, label) {
 				complaints = append(complaints, "nothing has the label "+label)
 			}
 		}
@@ -124,10 +161,12 @@ func missing(expr string, shown map[string]map[string]bool) (complaints []string
 func useBoth(t *testing.T, b *embedded.Broker) {
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
-	kafka := connect(t, []string{b.Kafka()}, kgo.AllowAutoTopicCreation(), kgo.ConsumeTopics("orders"), kgo.ConsumerGroup("billing"),
+	kafka := connect(t, []string{b.Kafka()}, kgo.AllowAutoTopicCreation(), kgo.ConsumeTopics("orders"),
+		kgo.ConsumerGroup("billing"),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.DisableAutoCommit())
 	write := func() {
-		must.OK(t, kafka.ProduceSync(ctx, &kgo.Record{Topic: "orders", Key: []byte("42"), Value: []byte("paid")}).FirstErr())
+		must.OK(t, kafka.ProduceSync(ctx, &kgo.Record{Topic: "orders", Key: []byte("42"), Value: []byte("paid")}).
+			FirstErr())
 	}
 	write()
 	if fetches := kafka.PollFetches(ctx); fetches.NumRecords() == 0 {
@@ -250,7 +289,8 @@ func checkAnnotations(annotations map[string]string) error {
 	}
 	page, anchor, _ := strings.Cut(annotations["runbook"], "#")
 	text, err := os.ReadFile(filepath.Join(grafana, "..", "..", page))
-	if err != nil || !strings.Contains(strings.ToLower(string(text)), "\n## "+strings.ReplaceAll(anchor, "-", " ")+"\n") {
+	if err != nil ||
+		!strings.Contains(strings.ToLower(string(text)), "\n## "+strings.ReplaceAll(anchor, "-", " ")+"\n") {
 		missing = append(missing, fmt.Errorf("links to no runbook: %q", annotations["runbook"]))
 	}
 	return errors.Join(missing...)

@@ -65,7 +65,8 @@ func (w *namespaceNetwork) options(id int32) node.Options {
 	at := w.address(id)
 	return node.Options{
 		Within: []string{"ip", "netns", "exec", w.space(id)},
-		Listeners: fmt.Sprintf("PLAINTEXT://%s:9092,ROCKETMQ://%s:10911,NAMESRV://%s:9876,HTTP://%s:8080,CONTROLLER://%s:9093",
+		Listeners: fmt.Sprintf(
+			"PLAINTEXT://%s:9092,ROCKETMQ://%s:10911,NAMESRV://%s:9876,HTTP://%s:8080,CONTROLLER://%s:9093",
 			at, at, at, at, at),
 	}
 }

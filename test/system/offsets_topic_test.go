@@ -224,7 +224,8 @@ func TestMonitorsReadGroupsOfACluster(t *testing.T) {
 		eventually(ctx, t, description+": groups commit on", func() bool { return c.count.Load() > from+100 })
 	}
 	goesOn("at the start")
-	follower := connect(t, kafkaOf(nodes), kgo.ConsumeTopics(offsetsTopic), kgo.MetadataMinAge(100*time.Millisecond), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	follower := connect(t, kafkaOf(nodes), kgo.ConsumeTopics(offsetsTopic), kgo.MetadataMinAge(100*time.Millisecond),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	following, leave := context.WithCancel(ctx)
 	monitor.Go(func() { c.follow(following, follower) })
 
@@ -260,7 +261,10 @@ func TestMonitorsReadGroupsOfACluster(t *testing.T) {
 	eventually(ctx, t, "the monitor has read each commit", func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		return !slices.ContainsFunc(c.acknowledged, func(one committed) bool { _, seen := c.positions[one]; return !seen })
+		return !slices.ContainsFunc(c.acknowledged, func(one committed) bool {
+			_, seen := c.positions[one]
+			return !seen
+		})
 	})
 	leave()
 	monitor.Wait()

@@ -35,16 +35,26 @@ func (s observation) String() string {
 // is the source of the table in docs/cluster.md.
 func TestOutageDiagnostics(t *testing.T) {
 	t.Parallel()
-	const soon = 30 * time.Second // allows for a busy machine and client timeouts on hung nodes; docs/cluster.md has typical times
+	// allows for a busy machine and client timeouts on hung nodes; docs/cluster.md has typical times
+	const soon = 30 * time.Second
 	for _, test := range []struct {
 		name   string
 		harm   func(c *cluster) error
 		writes bool   // writes continue
 		cure   string // expected in the first line of doctor
 	}{
-		{"one of three is killed", func(c *cluster) error { c.members[0].node.Kill(); return nil }, true, "start node 1"},
-		{"two of three are killed", func(c *cluster) error { c.members[0].node.Kill(); c.members[1].node.Kill(); return nil }, false, "start nodes 1 and 2"},
-		{"two of three hang", func(c *cluster) error { return errors.Join(c.members[0].node.Pause(), c.members[1].node.Pause()) }, false, "start nodes 1 and 2"},
+		{"one of three is killed", func(c *cluster) error {
+			c.members[0].node.Kill()
+			return nil
+		}, true, "start node 1"},
+		{"two of three are killed", func(c *cluster) error {
+			c.members[0].node.Kill()
+			c.members[1].node.Kill()
+			return nil
+		}, false, "start nodes 1 and 2"},
+		{"two of three hang", func(c *cluster) error {
+			return errors.Join(c.members[0].node.Pause(), c.members[1].node.Pause())
+		}, false, "start nodes 1 and 2"},
 		{"the last one is cut off", func(c *cluster) error { return c.net.set(3, true) }, false, "start nodes 1 and 2"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -81,13 +91,15 @@ func TestOutageDiagnostics(t *testing.T) {
 			})
 			probes.Go(func() {
 				offline = until(func() (string, bool) {
-					found := regexp.MustCompile(`(?m)^kafka_controller_kafkacontroller_offlinepartitionscount (\S+)$`).FindStringSubmatch(left.get(ctx, "/metrics"))
+					found := regexp.MustCompile(`(?m)^kafka_controller_kafkacontroller_offlinepartitionscount (\S+)$`).
+						FindStringSubmatch(left.get(ctx, "/metrics"))
 					return fmt.Sprint(found[1:]), (found[1] == "0") == test.writes
 				})
 			})
 			probes.Go(func() {
 				doctor = until(func() (string, bool) {
-					out, _ := exec.CommandContext(ctx, node.Binary, "doctor", "--bootstrap", left.kafka).Output() // exits non-zero when it finds a problem
+					// exits non-zero when it finds a problem
+					out, _ := exec.CommandContext(ctx, node.Binary, "doctor", "--bootstrap", left.kafka).Output()
 					first, _, _ := strings.Cut(string(out), "\n")
 					return first, strings.Contains(first, test.cure)
 				})
@@ -95,18 +107,21 @@ func TestOutageDiagnostics(t *testing.T) {
 			probes.Go(func() {
 				kafka = until(func() (string, bool) {
 					err := left.produceKafka(ctx)
-					return fmt.Sprint(err), test.writes && err == nil || errors.Is(err, kerr.NotEnoughReplicas) || errors.Is(err, kerr.NotEnoughReplicasAfterAppend)
+					return fmt.Sprint(err), test.writes && err == nil || errors.Is(err, kerr.NotEnoughReplicas) ||
+						errors.Is(err, kerr.NotEnoughReplicasAfterAppend)
 				})
 			})
 			probes.Go(func() {
 				rocketMQ = until(func() (string, bool) {
 					err := left.produceRocketMQ(ctx)
-					return fmt.Sprint(err), test.writes && err == nil || err != nil && strings.Contains(err.Error(), "in-sync replicas not enough")
+					return fmt.Sprint(err), test.writes && err == nil ||
+						err != nil && strings.Contains(err.Error(), "in-sync replicas not enough")
 				})
 			})
 			probes.Wait()
 			for description, s := range map[string]observation{
-				"/readyz": readyz, "offline partitions": offline, "doctor": doctor, "a Kafka producer": kafka, "a RocketMQ producer": rocketMQ,
+				"/readyz": readyz, "offline partitions": offline, "doctor": doctor, "a Kafka producer": kafka,
+				"a RocketMQ producer": rocketMQ,
 			} {
 				t.Logf("%s: %s: %v", test.name, description, s)
 				if s.after > soon {
@@ -118,8 +133,10 @@ func TestOutageDiagnostics(t *testing.T) {
 			}
 			for _, args := range [][]string{{"quorum", "status"}, {"topic", "describe", "orders"}} {
 				start := time.Now()
-				out, _ := exec.CommandContext(ctx, node.Binary, append(args, "--bootstrap", left.kafka)...).CombinedOutput() // quorum status exits non-zero without a leader
-				if took := time.Since(start); took > soon || !strings.Contains(string(out), "no leader") && !strings.Contains(string(out), "unavailable for writes") {
+				out, _ := exec.CommandContext(ctx, node.Binary, append(args, "--bootstrap", left.kafka)...).
+					CombinedOutput() // quorum status exits non-zero without a leader
+				if took := time.Since(start); took > soon || !strings.Contains(string(out), "no leader") &&
+					!strings.Contains(string(out), "unavailable for writes") {
 					t.Errorf("%v after %v: %s", args, took, out)
 				}
 			}
@@ -149,7 +166,8 @@ func (m *member) get(ctx context.Context, page string) string {
 func (m *member) produceKafka(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	c, err := kgo.NewClient(kgo.SeedBrokers(m.kafka), kgo.DisableIdempotentWrite(), kgo.RecordRetries(0), kgo.DefaultProduceTopic("orders"))
+	c, err := kgo.NewClient(kgo.SeedBrokers(m.kafka), kgo.DisableIdempotentWrite(), kgo.RecordRetries(0),
+		kgo.DefaultProduceTopic("orders"))
 	if err != nil {
 		return err
 	}

@@ -36,7 +36,8 @@ func TestOverloadSlowsProducers(t *testing.T) {
 		}
 	})
 	b := embedded.Open(t, broker.Options{FS: disk, SegmentBytes: 16 << 20, MemoryBytes: 64 << 20})
-	kafka := connect(t, []string{b.Kafka}, kgo.AllowAutoTopicCreation(), kgo.RecordRetries(0), kgo.ProduceRequestTimeout(time.Minute))
+	kafka := connect(t, []string{b.Kafka}, kgo.AllowAutoTopicCreation(), kgo.RecordRetries(0),
+		kgo.ProduceRequestTimeout(time.Minute))
 	must.OK(t, kafka.ProduceSync(ctx, kgo.StringRecord("the first")).FirstErr())
 	rocketmq, err := client.Dial(ctx, b.NameServer)
 	must.OK(t, err)
@@ -55,7 +56,9 @@ func TestOverloadSlowsProducers(t *testing.T) {
 			return err
 		})
 	}
-	eventually(ctx, t, "the node holds up an append", func() bool { return metric(t, b.HTTP, "duolog_core_slowed_total") > 0 })
+	eventually(ctx, t, "the node holds up an append", func() bool {
+		return metric(t, b.HTTP, "duolog_core_slowed_total") > 0
+	})
 	stuck.Store(nil)
 	close(gate)
 	if err := sending.Wait(); err != nil {

@@ -41,7 +41,8 @@ log.retention.hours=168
 `, i+1, strings.Join(controllers, ","))
 		must.OK(t, os.WriteFile(file, []byte(text), 0o600))
 		all = append(all, node.Options{
-			DataDir: filepath.Join(dir, fmt.Sprint("node-", i+1)), Listeners: listeners + ",CONTROLLER://" + address, Args: []string{"--config", file},
+			DataDir: filepath.Join(dir, fmt.Sprint("node-", i+1)), Listeners: listeners + ",CONTROLLER://" + address,
+			Args: []string{"--config", file},
 		})
 	}
 	short, stop := context.WithTimeout(ctx, time.Second)

@@ -34,11 +34,12 @@ func startStream(ctx context.Context, t *testing.T, nodes []*node.Node) *stream 
 	go func() {
 		n := 0
 		for ; producing.Err() == nil; n++ {
-			client.Produce(ctx, &kgo.Record{Value: fmt.Appendf(nil, "%-*d", valueBytes, n)}, func(_ *kgo.Record, err error) {
-				if err != nil {
-					t.Errorf("record %d: %v", n, err)
-				}
-			})
+			client.Produce(ctx, &kgo.Record{Value: fmt.Appendf(nil, "%-*d", valueBytes, n)},
+				func(_ *kgo.Record, err error) {
+					if err != nil {
+						t.Errorf("record %d: %v", n, err)
+					}
+				})
 		}
 		s.sent <- n
 	}()
@@ -124,7 +125,8 @@ func TestConsumersReadInTheirRack(t *testing.T) {
 	consumer.until(ctx, many)
 	readWithSarama(ctx, t, nodes, rack(other), many)
 	for _, i := range []int{near, other} {
-		if got := metric(t, nodes[i].HTTP, followerBytes); got < many*valueBytes/2 { // the first fetches may go to the leader
+		if got := metric(t, nodes[i].HTTP, followerBytes); got < many*valueBytes/2 {
+			// the first fetches may go to the leader
 			t.Errorf("the replica in %s gave the consumer there %v bytes of %d", rack(i), got, many*valueBytes)
 		}
 	}

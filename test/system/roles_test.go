@@ -39,7 +39,10 @@ func TestControllersAndBrokers(t *testing.T) {
 		must.OK(t, err)
 		options = append(options, node.Options{
 			DataDir: filepath.Join(t.TempDir(), "data"), Listeners: free + ",CONTROLLER://" + address,
-			Args: []string{"--node-id", fmt.Sprint(each + 1 + i), "--controller-quorum-voters", voters, "--process-roles", "broker"},
+			Args: []string{
+				"--node-id", fmt.Sprint(each + 1 + i), "--controller-quorum-voters", voters, "--process-roles",
+				"broker",
+			},
 		})
 	}
 	nodes := startAll(ctx, t, options)
@@ -62,7 +65,8 @@ func TestControllersAndBrokers(t *testing.T) {
 		name, rocket = append(name, b.NameServer), append(rocket, b.RocketMQ)
 	}
 	clients, err := load.Start(ctx, load.Config{
-		File: filepath.Join(t.ArtifactDir(), "history.log"), Kafka: kafkaOf(brokers), NameServers: name, RocketMQ: rocket,
+		File: filepath.Join(t.ArtifactDir(), "history.log"), Kafka: kafkaOf(brokers), NameServers: name,
+		RocketMQ: rocket,
 		Replicas: each, Partitions: 2 * each, Pause: 5 * time.Millisecond,
 	})
 	must.OK(t, err)
@@ -96,7 +100,9 @@ func TestControllersAndBrokers(t *testing.T) {
 	must.OK(t, err)
 	defer back.Kill()
 	eventually(ctx, t, "a topic is made when the quorum is back", func() bool { return create("fourth") == nil })
-	eventually(ctx, t, "the brokers say that all is well", func() bool { return strings.TrimSpace(health(t, brokers[0])) == "ok" })
+	eventually(ctx, t, "the brokers say that all is well", func() bool {
+		return strings.TrimSpace(health(t, brokers[0])) == "ok"
+	})
 	flows("with the quorum")
 	finish(ctx, t, clients)
 }

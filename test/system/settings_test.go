@@ -29,7 +29,8 @@ func TestSettingsOfACluster(t *testing.T) {
 			t.Errorf("node %d: %s", i+1, got)
 		}
 	}
-	if found := c.duolog(c.members[2], "doctor"); strings.Count(found, "listener PLAINTEXT: Kafka clients can reach") != 3 || !strings.Contains(found, "3 of 3 voters") {
+	if found := c.duolog(c.members[2], "doctor"); strings.Count(found,
+		"listener PLAINTEXT: Kafka clients can reach") != 3 || !strings.Contains(found, "3 of 3 voters") {
 		t.Errorf("the doctor says\n%s", found)
 	}
 	c.duolog(c.members[1], "config", "set", "advertised.listeners=PLAINTEXT://moved.example:1234")

@@ -61,7 +61,9 @@ func (g *sharedGroup) byRocketMQ() {
 	}
 	must.OK(g.t, c.Shutdown())
 	// Commits are one-way, so the client's Shutdown does not wait for the last one.
-	eventually(g.t.Context(), g.t, "what the RocketMQ consumer told is what Kafka sees", func() bool { return g.lag() == 0 })
+	eventually(g.t.Context(), g.t, "what the RocketMQ consumer told is what Kafka sees", func() bool {
+		return g.lag() == 0
+	})
 }
 
 // isMember checks that the Kafka admin API shows the RocketMQ consumer in the group and cannot delete the group. A new
@@ -76,10 +78,12 @@ func (g *sharedGroup) isMember() {
 		}
 		return len(described[group].Members) > 0
 	})
-	if got := described[group]; got.Err != nil || got.State != "Stable" || len(got.Members) != 1 || got.Members[0].ClientHost != "/127.0.0.1" {
+	if got := described[group]; got.Err != nil || got.State != "Stable" || len(got.Members) != 1 ||
+		got.Members[0].ClientHost != "/127.0.0.1" {
 		g.t.Errorf("the group is shown as %+v", got)
 	}
-	if deleted, err := g.admin.DeleteGroups(g.t.Context(), group); err != nil || !errors.Is(deleted[group].Err, kerr.NonEmptyGroup) {
+	if deleted, err := g.admin.DeleteGroups(g.t.Context(), group); err != nil ||
+		!errors.Is(deleted[group].Err, kerr.NonEmptyGroup) {
 		g.t.Errorf("a group with a RocketMQ consumer was deleted: %+v, %v", deleted, err)
 	}
 }

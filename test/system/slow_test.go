@@ -27,7 +27,10 @@ func TestSlowWritesAreLogged(t *testing.T) {
 		write          func(t *testing.T, ctx context.Context, b *embedded.Broker, seen func() bool)
 	}{
 		{"kafka", `request=Produce .*log_queue=\S+ log_store=\S*[1-9]\S* .*topic=orders bytes=[1-9]`, writeKafka},
-		{"rocketmq", `request=SEND_MESSAGE .*log_queue=\S+ log_store=\S*[1-9]\S* .*topic=orders bytes=[1-9]`, writeRocketMQ},
+		{
+			"rocketmq", `request=SEND_MESSAGE .*log_queue=\S+ log_store=\S*[1-9]\S* .*topic=orders bytes=[1-9]`,
+			writeRocketMQ,
+		},
 	} {
 		t.Run(c.protocol, func(t *testing.T) {
 			log := &logtext.Text{}
@@ -49,7 +52,8 @@ func writeKafka(t *testing.T, ctx context.Context, b *embedded.Broker, seen func
 }
 
 func writeRocketMQ(t *testing.T, ctx context.Context, b *embedded.Broker, seen func() bool) {
-	p, err := rocketmq.NewProducer(producer.WithGroupName("shop"), producer.WithNameServer(primitive.NamesrvAddr{b.NameServer}),
+	p, err := rocketmq.NewProducer(producer.WithGroupName("shop"),
+		producer.WithNameServer(primitive.NamesrvAddr{b.NameServer}),
 		producer.WithInstanceName(t.Name()), producer.WithSendMsgTimeout(time.Minute))
 	must.OK(t, err)
 	must.OK(t, p.Start())

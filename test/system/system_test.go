@@ -83,24 +83,29 @@ func kafkaOf(nodes []*node.Node) (all []string) {
 // connect creates a client that is closed when the test ends. It produces to topic by default.
 func connect(t *testing.T, kafka []string, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(kafka...), kgo.DefaultProduceTopic(topic)}, options...)...)
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(kafka...), kgo.DefaultProduceTopic(topic)},
+		options...)...)
 	must.OK(t, err)
 	t.Cleanup(client.Close)
 	return client
 }
 
 // consumeRocketMQ starts a push consumer at the topic's first message. take is called concurrently.
-func consumeRocketMQ(t *testing.T, nameServer, group string, take func(*primitive.MessageExt), options ...consumer.Option) rocketmq.PushConsumer {
+func consumeRocketMQ(
+	t *testing.T, nameServer, group string, take func(*primitive.MessageExt), options ...consumer.Option,
+) rocketmq.PushConsumer {
 	t.Helper()
-	c, err := rocketmq.NewPushConsumer(append(options, consumer.WithGroupName(group), consumer.WithNameServer(primitive.NamesrvAddr{nameServer}),
+	c, err := rocketmq.NewPushConsumer(append(options, consumer.WithGroupName(group),
+		consumer.WithNameServer(primitive.NamesrvAddr{nameServer}),
 		consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset))...)
 	must.OK(t, err)
-	must.OK(t, c.Subscribe(topic, consumer.MessageSelector{}, func(_ context.Context, all ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
-		for _, m := range all {
-			take(m)
-		}
-		return consumer.ConsumeSuccess, nil
-	}))
+	must.OK(t, c.Subscribe(topic, consumer.MessageSelector{},
+		func(_ context.Context, all ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
+			for _, m := range all {
+				take(m)
+			}
+			return consumer.ConsumeSuccess, nil
+		}))
 	must.OK(t, c.Start())
 	return c
 }

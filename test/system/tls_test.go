@@ -39,7 +39,8 @@ func TestClusterInTLS(t *testing.T) {
 	}
 	issue(authorities[0], authorities[:]...)
 	c := startCluster(ctx, t, "--listener-security-protocol-map=CONTROLLER:SSL",
-		"--ssl-keystore-location="+filepath.Join(dir, "node.pem"), "--ssl-truststore-location="+filepath.Join(dir, "ca.pem"))
+		"--ssl-keystore-location="+filepath.Join(dir, "node.pem"), "--ssl-truststore-location="+
+			filepath.Join(dir, "ca.pem"))
 	c.startLoad(ctx)
 	c.injectFault(ctx, "kill", nodeFaults["kill"], c.leader(ctx, 0))
 	issue(authorities[1], authorities[:]...)

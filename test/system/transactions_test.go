@@ -23,7 +23,8 @@ import (
 type localDatabase struct{}
 
 var states = map[string]primitive.LocalTransactionState{
-	"committed": primitive.CommitMessageState, "rolled back": primitive.RollbackMessageState, "last": primitive.CommitMessageState,
+	"committed": primitive.CommitMessageState, "rolled back": primitive.RollbackMessageState,
+	"last": primitive.CommitMessageState,
 }
 
 func (localDatabase) ExecuteLocalTransaction(m *primitive.Message) primitive.LocalTransactionState {
@@ -46,8 +47,10 @@ func (localDatabase) CheckLocalTransaction(m *primitive.MessageExt) primitive.Lo
 // sendPrepared sends messages with a new producer of the group.
 func sendPrepared(t *testing.T, nameServer, instance string, bodies ...string) {
 	t.Helper()
-	p, err := rocketmq.NewTransactionProducer(localDatabase{}, producer.WithNameServer(primitive.NamesrvAddr{nameServer}),
-		producer.WithGroupName("orderers"), producer.WithInstanceName(instance), producer.WithSendMsgTimeout(time.Minute))
+	p, err := rocketmq.NewTransactionProducer(localDatabase{},
+		producer.WithNameServer(primitive.NamesrvAddr{nameServer}),
+		producer.WithGroupName("orderers"), producer.WithInstanceName(instance),
+		producer.WithSendMsgTimeout(time.Minute))
 	must.OK(t, err)
 	must.OK(t, p.Start())
 	t.Cleanup(func() { _ = p.Shutdown() })
@@ -65,7 +68,8 @@ func TestHalfMessagesSurviveCrash(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	n := start(ctx, t, node.Options{DataDir: t.TempDir(), Args: []string{
-		"--rocketmq-transaction-timeout-ms=100", "--rocketmq-transaction-check-interval-ms=500", "--rocketmq-transaction-check-max=1000",
+		"--rocketmq-transaction-timeout-ms=100", "--rocketmq-transaction-check-interval-ms=500",
+		"--rocketmq-transaction-check-max=1000",
 	}})
 	sendPrepared(t, n.NameServer, "before", "committed", "rolled back")
 	sendPrepared(t, n.NameServer, "before too", "known, when asked", "failed, when asked")

@@ -40,7 +40,9 @@ func (o *Options) read(ctx context.Context, b broker, p *Progress) (time.Duratio
 	var began time.Time
 	var records int64
 	var bytes atomic.Int64
-	err := b.follow(ctx, o.topics(), true, func(there int64) { began, records = time.Now(), there }, func(value []byte) bool {
+	err := b.follow(ctx, o.topics(), true, func(there int64) {
+		began, records = time.Now(), there
+	}, func(value []byte) bool {
 		bytes.Add(int64(len(value)))
 		return p.Records.Add(1) < records
 	})
@@ -134,6 +136,7 @@ func (r *reader) await(ctx context.Context, written int64, delay time.Duration) 
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	case <-time.After(delay + stallTimeout):
-		return fmt.Errorf("%d records were acknowledged, but %d were not received within %v", written, written-r.progress.Records.Load(), stallTimeout)
+		return fmt.Errorf("%d records were acknowledged, but %d were not received within %v", written,
+			written-r.progress.Records.Load(), stallTimeout)
 	}
 }

@@ -32,12 +32,14 @@ type grpcClient struct {
 // lasts until ctx is done.
 func (b grpcBroker) connect(ctx context.Context, settings *v2.Settings) (*grpcClient, error) {
 	// The dialer handles TLS.
-	conn, err := grpc.NewClient("passthrough:///"+b.options.GRPC, grpc.WithContextDialer(b.options.dial), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := grpc.NewClient("passthrough:///"+b.options.GRPC, grpc.WithContextDialer(b.options.dial),
+		grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		return nil, err
 	}
 	c := &grpcClient{v2.NewMessagingServiceClient(conn), conn, metadata.Pairs(
-		"x-mq-client-id", fmt.Sprintf("%s@%08x", clientID, rand.Uint32()), "x-mq-language", "GO", "x-mq-client-version", "5.1.3", "x-mq-protocol", "v2")}
+		"x-mq-client-id", fmt.Sprintf("%s@%08x", clientID, rand.Uint32()), "x-mq-language", "GO", "x-mq-client-version",
+		"5.1.3", "x-mq-protocol", "v2")}
 	if err := c.announce(ctx, settings); err != nil {
 		return nil, errors.Join(fmt.Errorf("gRPC at %s: %w", b.options.GRPC, err), conn.Close())
 	}
@@ -49,7 +51,8 @@ func (c *grpcClient) announce(ctx context.Context, settings *v2.Settings) error 
 	if err != nil {
 		return err
 	}
-	if err := session.Send(&v2.TelemetryCommand{Command: &v2.TelemetryCommand_Settings{Settings: settings}}); err != nil {
+	if err := session.Send(&v2.TelemetryCommand{Command: &v2.TelemetryCommand_Settings{Settings: settings}}); err !=
+		nil {
 		return err
 	}
 	response, err := session.Recv()
@@ -63,14 +66,17 @@ func (c *grpcClient) withHeaders(ctx context.Context) context.Context {
 
 // outcome returns the error of a call, or the error status in its response.
 func outcome(status *v2.Status, err error) error {
-	if code := status.GetCode(); err == nil && status != nil && code != v2.Code_OK && code != v2.Code_MESSAGE_NOT_FOUND {
+	if code := status.GetCode(); err == nil && status != nil && code != v2.Code_OK &&
+		code != v2.Code_MESSAGE_NOT_FOUND {
 		return fmt.Errorf("%v: %s", code, status.GetMessage())
 	}
 	return err
 }
 
 func (b grpcBroker) producer(ctx context.Context, _ []string, progress *Progress) (producer, error) {
-	c, err := b.connect(ctx, &v2.Settings{ClientType: v2.ClientType_PRODUCER.Enum(), PubSub: &v2.Settings_Publishing{Publishing: &v2.Publishing{}}})
+	c, err := b.connect(ctx, &v2.Settings{
+		ClientType: v2.ClientType_PRODUCER.Enum(), PubSub: &v2.Settings_Publishing{Publishing: &v2.Publishing{}},
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +84,8 @@ func (b grpcBroker) producer(ctx context.Context, _ []string, progress *Progress
 		response, err := c.SendMessage(c.withHeaders(s.ctx), &v2.SendMessageRequest{Messages: []*v2.Message{{
 			Topic: &v2.Resource{Name: s.topic}, Body: s.value,
 			SystemProperties: &v2.SystemProperties{
-				MessageId: fmt.Sprintf("01%032X", rand.Uint64()), MessageType: v2.MessageType_NORMAL, BodyEncoding: v2.Encoding_IDENTITY,
+				MessageId: fmt.Sprintf("01%032X", rand.Uint64()), MessageType: v2.MessageType_NORMAL,
+				BodyEncoding:  v2.Encoding_IDENTITY,
 				BornTimestamp: timestamppb.Now(), BornHost: clientID,
 			},
 		}}})
@@ -90,24 +97,28 @@ func (b grpcBroker) producer(ctx context.Context, _ []string, progress *Progress
 func (b grpcBroker) lease(ctx context.Context, name string, topics []string, acked func(records, bytes int)) error {
 	group := &v2.Resource{Name: name}
 	c, err := b.connect(ctx, &v2.Settings{
-		ClientType: v2.ClientType_SIMPLE_CONSUMER.Enum(), PubSub: &v2.Settings_Subscription{Subscription: &v2.Subscription{Group: group}},
+		ClientType: v2.ClientType_SIMPLE_CONSUMER.Enum(),
+		PubSub:     &v2.Settings_Subscription{Subscription: &v2.Subscription{Group: group}},
 	})
 	if err != nil {
 		return err
 	}
 	defer func() { _ = c.Close() }() // the run is over
-	return b.popAll(c.withHeaders(ctx), topics, acked, func(ctx context.Context, q client.Queue, got func(popped)) error {
-		return c.receive(ctx, group, q, func(m *v2.Message) {
-			got(popped{len(m.GetBody()), func() error { return c.ack(ctx, group, m) }})
+	return b.popAll(c.withHeaders(ctx), topics, acked,
+		func(ctx context.Context, q client.Queue, got func(popped)) error {
+			return c.receive(ctx, group, q, func(m *v2.Message) {
+				got(popped{len(m.GetBody()), func() error { return c.ack(ctx, group, m) }})
+			})
 		})
-	})
 }
 
 func (c *grpcClient) receive(ctx context.Context, group *v2.Resource, q client.Queue, each func(*v2.Message)) error {
 	ctx, cancel := context.WithTimeout(ctx, pullWait+stallTimeout) // the proxy needs a deadline
 	defer cancel()
 	stream, err := c.ReceiveMessage(ctx, &v2.ReceiveMessageRequest{
-		Group: group, MessageQueue: &v2.MessageQueue{Topic: &v2.Resource{Name: q.Topic}, Id: -1, Broker: &v2.Broker{Name: q.Broker}},
+		Group: group, MessageQueue: &v2.MessageQueue{
+			Topic: &v2.Resource{Name: q.Topic}, Id: -1, Broker: &v2.Broker{Name: q.Broker},
+		},
 		FilterExpression: &v2.FilterExpression{Type: v2.FilterType_TAG, Expression: "*"}, BatchSize: pullMessages,
 		InvisibleDuration: durationpb.New(invisible), LongPollingTimeout: durationpb.New(pullWait),
 	})
@@ -131,7 +142,8 @@ func (c *grpcClient) receive(ctx context.Context, group *v2.Resource, q client.Q
 func (c *grpcClient) ack(ctx context.Context, group *v2.Resource, m *v2.Message) error {
 	p := m.GetSystemProperties()
 	response, err := c.AckMessage(ctx, &v2.AckMessageRequest{
-		Group: group, Topic: m.GetTopic(), Entries: []*v2.AckMessageEntry{{MessageId: p.GetMessageId(), ReceiptHandle: p.GetReceiptHandle()}},
+		Group: group, Topic: m.GetTopic(),
+		Entries: []*v2.AckMessageEntry{{MessageId: p.GetMessageId(), ReceiptHandle: p.GetReceiptHandle()}},
 	})
 	return outcome(response.GetStatus(), err)
 }

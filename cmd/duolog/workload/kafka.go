@@ -97,7 +97,9 @@ func (b *kafkaBroker) producer(ctx context.Context, _ []string, _ *Progress) (pr
 		request = kafkaRequest
 	}
 	client, err := kgo.NewClient(b.options.kafka(kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.ProducerBatchMaxBytes(int32(batch)), kgo.BrokerMaxWriteBytes(int32(max(request, batch))), kgo.MaxBufferedRecords(b.options.inFlight(kafkaInFlight)), kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.UniformBytesPartitioner(64<<10, false, false, nil)))...)
+		kgo.ProducerBatchMaxBytes(int32(batch)), kgo.BrokerMaxWriteBytes(int32(max(request, batch))),
+		kgo.MaxBufferedRecords(b.options.inFlight(kafkaInFlight)), kgo.ProducerLinger(0),
+		kgo.RecordPartitioner(kgo.UniformBytesPartitioner(64<<10, false, false, nil)))...)
 	if err != nil {
 		return nil, err
 	}
@@ -133,7 +135,9 @@ func (p kafkaProducer) send(ctx context.Context, sent record) {
 	}
 	r.Record, r.sent = kgo.Record{Topic: sent.topic, Value: sent.value, Timestamp: sent.at}, sent
 	if !sent.due.IsZero() {
-		r.Headers = []kgo.RecordHeader{{Key: "TIMER_DELIVER_MS", Value: strconv.AppendInt(nil, sent.due.UnixMilli(), 10)}}
+		r.Headers = []kgo.RecordHeader{
+			{Key: "TIMER_DELIVER_MS", Value: strconv.AppendInt(nil, sent.due.UnixMilli(), 10)},
+		}
 	}
 	p.client.Produce(ctx, &r.Record, r.promise)
 }
@@ -155,7 +159,9 @@ func (b *kafkaBroker) bounds(ctx context.Context, topics []string) (first, end k
 	return first, end, nil
 }
 
-func (b *kafkaBroker) follow(ctx context.Context, topics []string, fromStart bool, ready func(int64), each func([]byte) bool) error {
+func (b *kafkaBroker) follow(
+	ctx context.Context, topics []string, fromStart bool, ready func(int64), each func([]byte) bool,
+) error {
 	first, end, err := b.bounds(ctx, topics)
 	if err != nil {
 		return err

@@ -33,7 +33,9 @@ func Lease(ctx context.Context, o Options, p *Progress) (Result, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	f := &failures{stop: cancel}
-	silent := time.AfterFunc(stallTimeout, func() { cancel(fmt.Errorf("group %s received no record in %v", group, stallTimeout)) })
+	silent := time.AfterFunc(stallTimeout, func() {
+		cancel(fmt.Errorf("group %s received no record in %v", group, stallTimeout))
+	})
 	defer silent.Stop()
 	began := sync.OnceValue(func() time.Time {
 		silent.Stop()

@@ -89,7 +89,9 @@ type broker interface {
 	probeWrite(ctx context.Context, topic string) error
 	// follow consumes topics from their start or end until ctx is done or each returns false. It calls ready once the
 	// start offsets are fixed.
-	follow(ctx context.Context, topics []string, fromStart bool, ready func(records int64), each func(value []byte) bool) error
+	follow(
+		ctx context.Context, topics []string, fromStart bool, ready func(records int64), each func(value []byte) bool,
+	) error
 	// newGroup creates a group that starts at the topics' first records, and returns the number of records to consume.
 	newGroup(ctx context.Context, group string, topics []string) (records int64, err error)
 	// lease runs one member of that group on its own connection until ctx is done. It calls settled when the broker has

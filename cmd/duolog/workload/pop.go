@@ -69,7 +69,10 @@ type popped struct {
 
 // popAll works like RocketMQ's push consumer: one pop at a time per topic and broker, and one concurrent request per
 // acknowledgement.
-func (b *rocketBroker) popAll(ctx context.Context, topics []string, acked func(records, bytes int), pop func(context.Context, client.Queue, func(popped)) error) error {
+func (b *rocketBroker) popAll(
+	ctx context.Context, topics []string, acked func(records, bytes int),
+	pop func(context.Context, client.Queue, func(popped)) error,
+) error {
 	queues, err := b.queues(ctx, topics)
 	if err != nil {
 		return err

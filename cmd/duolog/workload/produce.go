@@ -84,7 +84,9 @@ func (o *Options) write(ctx context.Context, b broker, run uint64, p *Progress) 
 	var all sync.WaitGroup
 	for i, c := range clients {
 		all.Go(func() {
-			w := writer{options: o, producer: c, topics: topics, run: run, progress: p, failures: f, fill: filler(o.Size)}
+			w := writer{
+				options: o, producer: c, topics: topics, run: run, progress: p, failures: f, fill: filler(o.Size),
+			}
 			w.write(ctx, began, i, len(clients))
 			f.note(flush(ctx, c))
 		})

@@ -99,7 +99,8 @@ func leaderChanged(err error) bool {
 func (b *kafkaBroker) writeToLeaders(ctx context.Context, p *Progress, lasting time.Duration) (time.Duration, error) {
 	o := b.options
 	batch := cmp.Or(o.Batch, kafkaBatch)
-	shares, err := b.partitionSets(ctx, o.topics(), max(min(cmp.Or(o.Request, kafkaRequest), inFlightBytes/rawRequests)/batch, 1))
+	shares, err := b.partitionSets(ctx, o.topics(),
+		max(min(cmp.Or(o.Request, kafkaRequest), inFlightBytes/rawRequests)/batch, 1))
 	if err != nil {
 		return 0, err
 	}
@@ -113,7 +114,10 @@ func (b *kafkaBroker) writeToLeaders(ctx context.Context, p *Progress, lasting t
 		}
 		defer client.Close()
 		for i := range rawRequests {
-			r := &rawProducer{client: client, sets: shares, records: slices.Repeat([]message.Record{{Value: value}}, count), options: o, progress: p}
+			r := &rawProducer{
+				client: client, sets: shares, records: slices.Repeat([]message.Record{{Value: value}}, count),
+				options: o, progress: p,
+			}
 			if len(shares) >= rawRequests {
 				r.sets = shares[i*len(shares)/rawRequests : (i+1)*len(shares)/rawRequests]
 			}
@@ -174,7 +178,9 @@ func (r *rawProducer) send(ctx context.Context, s *partitionSet, batch message.B
 	for _, p := range s.partitions {
 		topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Partition: p, Records: batch})
 	}
-	request := kmsg.ProduceRequest{Acks: -1, TimeoutMillis: int32(stallTimeout.Milliseconds()), Topics: []kmsg.ProduceRequestTopic{topic}}
+	request := kmsg.ProduceRequest{
+		Acks: -1, TimeoutMillis: int32(stallTimeout.Milliseconds()), Topics: []kmsg.ProduceRequestTopic{topic},
+	}
 	records, began := int64(len(s.partitions)*len(r.records)), time.Now()
 	r.progress.sent.Add(records)
 	response, err := request.RequestWith(ctx, r.client.Broker(int(s.leader)))
@@ -284,7 +290,8 @@ func (r *rawReader) count(s *partitionSet, response *kmsg.FetchResponse, next ma
 			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 				return fmt.Errorf("partition %d: %w", p.Partition, err)
 			}
-			for rest := message.Batch(p.RecordBatches); len(rest) >= message.BatchHeaderBytes && next[p.Partition] < r.end[s.topic][p.Partition].Offset; {
+			for rest := message.Batch(p.RecordBatches); len(rest) >= message.BatchHeaderBytes &&
+				next[p.Partition] < r.end[s.topic][p.Partition].Offset; {
 				size := int(rest.Length()) + counted
 				if size < message.BatchHeaderBytes || size > len(rest) {
 					break

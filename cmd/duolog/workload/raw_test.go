@@ -22,12 +22,15 @@ func scripted(t *testing.T, script func(number int64) *kerr.Error) string {
 	var rows []kafka.API
 	var requests atomic.Int64
 	serve := func(key kmsg.Key, from, to int16, response func(*kafka.Request) kafka.Response) {
-		rows = append(rows, kafka.API{Key: key, Min: from, Max: to, Handle: func(r *kafka.Request) kafka.Reply { return kafka.Now(response(r)) }})
+		rows = append(rows, kafka.API{Key: key, Min: from, Max: to, Handle: func(r *kafka.Request) kafka.Reply {
+			return kafka.Now(response(r))
+		}})
 	}
 	serve(kmsg.ApiVersions, 0, 3, func(*kafka.Request) kafka.Response {
 		response := kmsg.NewPtrApiVersionsResponse()
 		for _, row := range rows {
-			response.ApiKeys = append(response.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: int16(row.Key), MinVersion: row.Min, MaxVersion: row.Max})
+			response.ApiKeys = append(response.ApiKeys,
+				kmsg.ApiVersionsResponseApiKey{ApiKey: int16(row.Key), MinVersion: row.Min, MaxVersion: row.Max})
 		}
 		return response
 	})
@@ -36,7 +39,9 @@ func scripted(t *testing.T, script func(number int64) *kerr.Error) string {
 		here := r.Conn.LocalAddr()
 		return &kmsg.MetadataResponse{
 			Brokers: []kmsg.MetadataResponseBroker{{Host: here.Addr().String(), Port: int32(here.Port())}},
-			Topics:  []kmsg.MetadataResponseTopic{{Topic: new("orders"), Partitions: make([]kmsg.MetadataResponseTopicPartition, 1)}},
+			Topics: []kmsg.MetadataResponseTopic{
+				{Topic: new("orders"), Partitions: make([]kmsg.MetadataResponseTopicPartition, 1)},
+			},
 		}
 	})
 	serve(kmsg.Produce, 3, 9, func(*kafka.Request) kafka.Response {
@@ -70,11 +75,14 @@ func TestRawLoadSurvivesLeaderChange(t *testing.T) {
 		}
 		return kerr.InvalidRecord
 	})
-	b, err := newKafka(&Options{Address: address, Topic: "orders", Size: 100, Batch: 1000, Time: time.Hour, Security: &admin.Security{}})
+	b, err := newKafka(&Options{
+		Address: address, Topic: "orders", Size: 100, Batch: 1000, Time: time.Hour, Security: &admin.Security{},
+	})
 	must.OK(t, err)
 	defer b.close()
 	p := NewProgress()
-	if _, err := b.(*kafkaBroker).writeRaw(t.Context(), p); !errors.Is(err, kerr.InvalidRecord) || p.Records.Load() == 0 {
+	if _, err := b.(*kafkaBroker).writeRaw(t.Context(), p); !errors.Is(err, kerr.InvalidRecord) ||
+		p.Records.Load() == 0 {
 		t.Errorf("%v after %d records, want some and then %v", err, p.Records.Load(), kerr.InvalidRecord)
 	}
 }

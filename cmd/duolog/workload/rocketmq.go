@@ -65,7 +65,9 @@ func (b *rocketBroker) producer(ctx context.Context, topics []string, progress *
 	return newSenders(b.options.inFlight(rocketInFlight), c, progress, func(s sendJob) (busy bool, err error) {
 		queues, out := routes[s.topic], client.Outgoing{Body: s.value}
 		if !s.due.IsZero() {
-			out.Properties = []client.Property{{Name: "TIMER_DELIVER_MS", Value: strconv.FormatInt(s.due.UnixMilli(), 10)}}
+			out.Properties = []client.Property{
+				{Name: "TIMER_DELIVER_MS", Value: strconv.FormatInt(s.due.UnixMilli(), 10)},
+			}
 		}
 		_, err = c.Send(s.ctx, queues[next.Add(1)%uint64(len(queues))], &out)
 		rejection, ok := errors.AsType[*client.ResponseError](err)
@@ -80,7 +82,9 @@ const pullMessages = 32
 const pullWait = 15 * time.Second
 
 // follow pulls all queues concurrently, like a push consumer.
-func (b *rocketBroker) follow(ctx context.Context, topics []string, fromStart bool, ready func(int64), each func([]byte) bool) error {
+func (b *rocketBroker) follow(
+	ctx context.Context, topics []string, fromStart bool, ready func(int64), each func([]byte) bool,
+) error {
 	type queueRange struct {
 		queue    client.Queue
 		from, to int64
@@ -113,11 +117,12 @@ func (b *rocketBroker) follow(ctx context.Context, topics []string, fromStart bo
 	for _, p := range ranges {
 		all.Go(func() {
 			for at := p.from; ctx.Err() == nil && (!fromStart || at < p.to); {
-				next, err := b.client.PullBodies(ctx, p.queue, client.PullOptions{Offset: at, Max: pullMessages, Wait: pullWait}, func(body []byte) {
-					if !each(body) {
-						cancel(errDone)
-					}
-				})
+				next, err := b.client.PullBodies(ctx, p.queue,
+					client.PullOptions{Offset: at, Max: pullMessages, Wait: pullWait}, func(body []byte) {
+						if !each(body) {
+							cancel(errDone)
+						}
+					})
 				if err != nil && ctx.Err() == nil {
 					f.note(err)
 					return

@@ -22,7 +22,9 @@ type sendJob struct {
 	record
 }
 
-func newSenders(count int, connection io.Closer, progress *Progress, request func(sendJob) (busy bool, err error)) *senders {
+func newSenders(
+	count int, connection io.Closer, progress *Progress, request func(sendJob) (busy bool, err error),
+) *senders {
 	p := &senders{connection: connection, request: request, progress: progress, work: make(chan sendJob)}
 	for range count {
 		p.running.Go(p.run)

@@ -29,7 +29,8 @@ func TestStallReportsReason(t *testing.T) {
 		if err := context.Cause(ctx); err.Error() != "the broker has accepted no record for 30s: the disk is full" {
 			t.Errorf("the load ended with %v", err)
 		}
-		if waited := time.Since(began) - 10*stallTimeout; waited < stallTimeout-time.Second || waited > stallTimeout+2*time.Second {
+		if waited := time.Since(began) - 10*stallTimeout; waited < stallTimeout-time.Second ||
+			waited > stallTimeout+2*time.Second {
 			t.Errorf("after %v", waited)
 		}
 	})
@@ -105,7 +106,8 @@ func TestLoadEndsOnTime(t *testing.T) {
 			o, p := Options{Time: 10 * time.Second, Rate: 10, Size: 100, Topic: "bench"}, NewProgress()
 			took, err := o.write(t.Context(), slowBroker{latency: c.answer}, 0, p)
 			if err != nil || took.Round(100*time.Millisecond) != c.took || p.Records.Load() != c.records {
-				t.Errorf("answers after %v: took %v, %d records, %v; want %v, %d", c.answer, took, p.Records.Load(), err, c.took, c.records)
+				t.Errorf("answers after %v: took %v, %d records, %v; want %v, %d", c.answer, took, p.Records.Load(),
+					err, c.took, c.records)
 			}
 		})
 	}
@@ -113,7 +115,8 @@ func TestLoadEndsOnTime(t *testing.T) {
 
 // TestInFlightLimit checks that in-flight records are limited by their size, unless InFlight is set.
 func TestInFlightLimit(t *testing.T) {
-	for _, c := range []struct{ size, said, want int }{{100, 0, 20_000}, {1000, 0, 20_000}, {100_000, 0, 200}, {32 << 20, 0, 1}, {100_000, 5000, 5000}} {
+	for _, c := range []struct{ size, said, want int }{{100, 0, 20_000}, {1000, 0, 20_000}, {100_000, 0, 200},
+		{32 << 20, 0, 1}, {100_000, 5000, 5000}} {
 		if got := (&Options{Size: c.size, InFlight: c.said}).inFlight(kafkaInFlight); got != c.want {
 			t.Errorf("%+v: %d", c, got)
 		}

@@ -20,7 +20,8 @@ import (
 )
 
 func main() {
-	kafka, nameServer := cmp.Or(os.Getenv("KAFKA"), "127.0.0.1:9092"), cmp.Or(os.Getenv("NAMESRV_ADDR"), "127.0.0.1:9876")
+	kafka, nameServer := cmp.Or(os.Getenv("KAFKA"), "127.0.0.1:9092"),
+		cmp.Or(os.Getenv("NAMESRV_ADDR"), "127.0.0.1:9876")
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	rlog.SetLogLevel("error")
@@ -36,7 +37,8 @@ func main() {
 	}
 
 	paid := make(chan *primitive.MessageExt)
-	billing, err := rocketmq.NewPushConsumer(consumer.WithGroupName("example-billing"), consumer.WithNameServer(primitive.NamesrvAddr{nameServer}),
+	billing, err := rocketmq.NewPushConsumer(consumer.WithGroupName("example-billing"),
+		consumer.WithNameServer(primitive.NamesrvAddr{nameServer}),
 		consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset))
 	check(err)
 	check(billing.Subscribe("example-both", consumer.MessageSelector{Type: consumer.TAG, Expression: "paid"},

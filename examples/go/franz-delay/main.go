@@ -17,7 +17,8 @@ import (
 func main() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	client, err := kgo.NewClient(kgo.SeedBrokers(cmp.Or(os.Getenv("KAFKA"), "127.0.0.1:9092")), kgo.AllowAutoTopicCreation(),
+	client, err := kgo.NewClient(kgo.SeedBrokers(cmp.Or(os.Getenv("KAFKA"), "127.0.0.1:9092")),
+		kgo.AllowAutoTopicCreation(),
 		kgo.ConsumeTopics("example-franz-delay"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	check(err)
 	defer client.Close()

@@ -17,13 +17,16 @@ import (
 func main() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	client, err := kgo.NewClient(kgo.SeedBrokers(cmp.Or(os.Getenv("KAFKA"), "127.0.0.1:9092")), kgo.AllowAutoTopicCreation(),
-		kgo.ConsumeTopics("example-franz"), kgo.ConsumerGroup("example-franz"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+	client, err := kgo.NewClient(kgo.SeedBrokers(cmp.Or(os.Getenv("KAFKA"), "127.0.0.1:9092")),
+		kgo.AllowAutoTopicCreation(),
+		kgo.ConsumeTopics("example-franz"), kgo.ConsumerGroup("example-franz"),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.DisableAutoCommit())
 	check(err)
 	defer client.Close()
 	for i := range 3 {
-		check(client.ProduceSync(ctx, &kgo.Record{Topic: "example-franz", Key: []byte("order-42"), Value: fmt.Appendf(nil, "step %d", i)}).FirstErr())
+		check(client.ProduceSync(ctx, &kgo.Record{Topic: "example-franz", Key: []byte("order-42"),
+			Value: fmt.Appendf(nil, "step %d", i)}).FirstErr())
 	}
 	for read := 0; read < 3; {
 		fetches := client.PollFetches(ctx)

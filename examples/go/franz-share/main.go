@@ -47,7 +47,8 @@ func main() {
 	var members sync.WaitGroup
 	ctx, finish := context.WithCancel(ctx)
 	for _, memberName := range []string{"one", "two"} {
-		member, err := kgo.NewClient(server, kgo.ShareGroup(name), kgo.ConsumeTopics(name), kgo.ShareMaxRecords(1), kgo.ShareMaxRecordsStrict())
+		member, err := kgo.NewClient(server, kgo.ShareGroup(name), kgo.ConsumeTopics(name), kgo.ShareMaxRecords(1),
+			kgo.ShareMaxRecordsStrict())
 		check(err)
 		members.Go(func() {
 			defer member.Close()

@@ -18,16 +18,20 @@ func main() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	kafka := kgo.SeedBrokers(cmp.Or(os.Getenv("KAFKA"), "127.0.0.1:9092"))
-	client, err := kgo.NewClient(kafka, kgo.AllowAutoTopicCreation(), kgo.ConsumeTopics("example-bills"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+	client, err := kgo.NewClient(kafka, kgo.AllowAutoTopicCreation(), kgo.ConsumeTopics("example-bills"),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted())) // read committed records only
 	check(err)
 	defer client.Close()
 	for i := range 3 {
-		check(client.ProduceSync(ctx, &kgo.Record{Topic: "example-orders", Value: fmt.Appendf(nil, "order %d", i)}).FirstErr())
+		check(client.ProduceSync(ctx, &kgo.Record{Topic: "example-orders", Value: fmt.Appendf(nil, "order %d", i)}).
+			FirstErr())
 	}
 
-	session, err := kgo.NewGroupTransactSession(kafka, kgo.AllowAutoTopicCreation(), kgo.TransactionalID("example-billing-1"),
-		kgo.ConsumerGroup("example-billing"), kgo.ConsumeTopics("example-orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	session, err := kgo.NewGroupTransactSession(kafka, kgo.AllowAutoTopicCreation(),
+		kgo.TransactionalID("example-billing-1"),
+		kgo.ConsumerGroup("example-billing"), kgo.ConsumeTopics("example-orders"),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	check(err)
 	defer session.Close()
 	for billed := 0; billed < 3; {
@@ -35,7 +39,8 @@ func main() {
 		check(orders.Err())
 		check(session.Begin())
 		orders.EachRecord(func(r *kgo.Record) {
-			session.Produce(ctx, &kgo.Record{Topic: "example-bills", Value: append([]byte("bill for "), r.Value...)}, nil)
+			session.Produce(ctx, &kgo.Record{Topic: "example-bills", Value: append([]byte("bill for "), r.Value...)},
+				nil)
 		})
 		committed, err := session.End(ctx, kgo.TryCommit) // commits bills and offsets atomically
 		check(err)

@@ -27,7 +27,8 @@ import (
 const topic = "example-prices"
 
 func main() {
-	kafka, nameServer := cmp.Or(os.Getenv("KAFKA"), "127.0.0.1:9092"), cmp.Or(os.Getenv("NAMESRV_ADDR"), "127.0.0.1:9876")
+	kafka, nameServer := cmp.Or(os.Getenv("KAFKA"), "127.0.0.1:9092"),
+		cmp.Or(os.Getenv("NAMESRV_ADDR"), "127.0.0.1:9876")
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	rlog.SetLogLevel("error")
@@ -52,22 +53,24 @@ func main() {
 	}
 
 	// Each run uses a new group, so that it reads from the beginning.
-	board, err := rocketmq.NewPushConsumer(consumer.WithGroupName(fmt.Sprint("example-prices-", os.Getpid())), consumer.WithNameServer(primitive.NamesrvAddr{nameServer}),
+	board, err := rocketmq.NewPushConsumer(consumer.WithGroupName(fmt.Sprint("example-prices-", os.Getpid())),
+		consumer.WithNameServer(primitive.NamesrvAddr{nameServer}),
 		consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset), consumer.WithConsumerOrder(true))
 	check(err)
 	prices := map[string]string{}
 	read, done := context.WithCancel(ctx)
-	check(board.Subscribe(topic, consumer.MessageSelector{}, func(_ context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
-		for _, m := range messages {
-			if prices[m.GetKeys()] = string(m.Body); len(m.Body) == 0 {
-				delete(prices, m.GetKeys())
+	check(board.Subscribe(topic, consumer.MessageSelector{},
+		func(_ context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
+			for _, m := range messages {
+				if prices[m.GetKeys()] = string(m.Body); len(m.Body) == 0 {
+					delete(prices, m.GetKeys())
+				}
+				if m.QueueOffset == last {
+					done()
+				}
 			}
-			if m.QueueOffset == last {
-				done()
-			}
-		}
-		return consumer.ConsumeSuccess, nil
-	}))
+			return consumer.ConsumeSuccess, nil
+		}))
 	check(board.Start())
 	<-read.Done()
 	check(board.Shutdown())

@@ -30,7 +30,8 @@ func main() {
 	check(err)
 	check(shop.Start())
 	sent := time.Now()
-	_, err = shop.SendSync(ctx, primitive.NewMessage("example-rocketmq-delay", []byte("level 1")).WithDelayTimeLevel(1)) // one second
+	// one second
+	_, err = shop.SendSync(ctx, primitive.NewMessage("example-rocketmq-delay", []byte("level 1")).WithDelayTimeLevel(1))
 	check(err)
 	exact := primitive.NewMessage("example-rocketmq-delay", []byte("to the millisecond"))
 	exact.WithProperty("TIMER_DELIVER_MS", strconv.FormatInt(sent.Add(1700*time.Millisecond).UnixMilli(), 10))

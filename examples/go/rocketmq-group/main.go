@@ -28,17 +28,20 @@ func main() {
 	check(err)
 	check(shop.Start())
 	for i, state := range []string{"open", "paid", "sent"} {
-		m := primitive.NewMessage("example-rocketmq", []byte("42 EUR")).WithTag(state).WithKeys([]string{fmt.Sprintf("order-%d", i)})
+		m := primitive.NewMessage("example-rocketmq", []byte("42 EUR")).WithTag(state).
+			WithKeys([]string{fmt.Sprintf("order-%d", i)})
 		sent, err := shop.SendSync(ctx, m)
 		check(err)
 		fmt.Printf("stored as %s\n", sent.OffsetMsgID)
 	}
 
 	wanted := make(chan *primitive.MessageExt)
-	billing, err := rocketmq.NewPushConsumer(consumer.WithGroupName("example-accounts"), consumer.WithNameServer(nameServer),
+	billing, err := rocketmq.NewPushConsumer(consumer.WithGroupName("example-accounts"),
+		consumer.WithNameServer(nameServer),
 		consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset))
 	check(err)
-	check(billing.Subscribe("example-rocketmq", consumer.MessageSelector{Type: consumer.TAG, Expression: "paid || sent"},
+	check(billing.Subscribe("example-rocketmq",
+		consumer.MessageSelector{Type: consumer.TAG, Expression: "paid || sent"},
 		func(_ context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
 			for _, m := range messages {
 				wanted <- m

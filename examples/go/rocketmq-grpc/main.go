@@ -20,7 +20,8 @@ func main() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	node := &rocketmq.Config{
-		Endpoint: cmp.Or(os.Getenv("GRPC"), "127.0.0.1:8081"), ConsumerGroup: "example-grpc-accounts", Credentials: &credentials.SessionCredentials{},
+		Endpoint: cmp.Or(os.Getenv("GRPC"), "127.0.0.1:8081"), ConsumerGroup: "example-grpc-accounts",
+		Credentials: &credentials.SessionCredentials{},
 	}
 
 	shop, err := rocketmq.NewProducer(node, rocketmq.WithTopics("example-grpc"))
@@ -37,7 +38,9 @@ func main() {
 	}
 
 	billing, err := rocketmq.NewSimpleConsumer(node, rocketmq.WithSimpleAwaitDuration(5*time.Second),
-		rocketmq.WithSimpleSubscriptionExpressions(map[string]*rocketmq.FilterExpression{"example-grpc": rocketmq.NewFilterExpression("paid || sent")}))
+		rocketmq.WithSimpleSubscriptionExpressions(map[string]*rocketmq.FilterExpression{
+			"example-grpc": rocketmq.NewFilterExpression("paid || sent"),
+		}))
 	check(err)
 	billing.SetRequestTimeout(30 * time.Second)
 	check(billing.Start())

@@ -37,15 +37,17 @@ func main() {
 	}
 
 	steps := make(chan string)
-	history, err := rocketmq.NewPushConsumer(consumer.WithGroupName("example-history"), consumer.WithNameServer(nameServer),
+	history, err := rocketmq.NewPushConsumer(consumer.WithGroupName("example-history"),
+		consumer.WithNameServer(nameServer),
 		consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset), consumer.WithConsumerOrder(true))
 	check(err)
-	check(history.Subscribe("example-steps", consumer.MessageSelector{}, func(_ context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
-		for _, m := range messages {
-			steps <- m.GetShardingKey() + " " + string(m.Body)
-		}
-		return consumer.ConsumeSuccess, nil
-	}))
+	check(history.Subscribe("example-steps", consumer.MessageSelector{},
+		func(_ context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
+			for _, m := range messages {
+				steps <- m.GetShardingKey() + " " + string(m.Body)
+			}
+			return consumer.ConsumeSuccess, nil
+		}))
 	check(history.Start())
 	seen := map[string]string{}
 	for range 6 {

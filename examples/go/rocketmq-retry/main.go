@@ -40,23 +40,25 @@ func main() {
 	check(err)
 
 	done := make(chan struct{}, 1)
-	kitchen, err := rocketmq.NewPushConsumer(consumer.WithGroupName("example-kitchen"), consumer.WithNameServer(nameServer),
+	kitchen, err := rocketmq.NewPushConsumer(consumer.WithGroupName("example-kitchen"),
+		consumer.WithNameServer(nameServer),
 		consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset))
 	check(err)
-	check(kitchen.Subscribe("example-meals", consumer.MessageSelector{}, func(ctx context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
-		retry, _ := primitive.GetConcurrentlyCtx(ctx)
-		retry.DelayLevelWhenNextConsume = afterOneSecond
-		tries := messages[0].ReconsumeTimes + 1
-		if tries == 3 {
-			retry.DelayLevelWhenNextConsume = never
-			select {
-			case done <- struct{}{}:
-			default: // already signaled for another message
+	check(kitchen.Subscribe("example-meals", consumer.MessageSelector{},
+		func(ctx context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
+			retry, _ := primitive.GetConcurrentlyCtx(ctx)
+			retry.DelayLevelWhenNextConsume = afterOneSecond
+			tries := messages[0].ReconsumeTimes + 1
+			if tries == 3 {
+				retry.DelayLevelWhenNextConsume = never
+				select {
+				case done <- struct{}{}:
+				default: // already signaled for another message
+				}
 			}
-		}
-		fmt.Printf("%s: failed %d times\n", messages[0].Body, tries)
-		return consumer.ConsumeRetryLater, nil
-	}))
+			fmt.Printf("%s: failed %d times\n", messages[0].Body, tries)
+			return consumer.ConsumeRetryLater, nil
+		}))
 	check(kitchen.Start())
 	<-done
 	time.Sleep(2 * time.Second) // the client reports the result after the callback returns

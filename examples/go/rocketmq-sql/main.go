@@ -36,10 +36,12 @@ func main() {
 	}
 
 	wanted := make(chan *primitive.MessageExt)
-	audit, err := rocketmq.NewPushConsumer(consumer.WithGroupName("example-sql-audit"), consumer.WithNameServer(nameServer),
+	audit, err := rocketmq.NewPushConsumer(consumer.WithGroupName("example-sql-audit"),
+		consumer.WithNameServer(nameServer),
 		consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset))
 	check(err)
-	check(audit.Subscribe("example-sql", consumer.MessageSelector{Type: consumer.SQL92, Expression: "region = 'eu' AND euros >= 100"},
+	check(audit.Subscribe("example-sql",
+		consumer.MessageSelector{Type: consumer.SQL92, Expression: "region = 'eu' AND euros >= 100"},
 		func(_ context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
 			for _, m := range messages {
 				wanted <- m

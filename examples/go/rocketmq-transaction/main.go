@@ -43,7 +43,8 @@ func main() {
 	rlog.SetLogLevel("error")
 	nameServer := primitive.NamesrvAddr{cmp.Or(os.Getenv("NAMESRV_ADDR"), "127.0.0.1:9876")}
 
-	shop, err := rocketmq.NewTransactionProducer(database{}, producer.WithGroupName("example-transactions"), producer.WithNameServer(nameServer))
+	shop, err := rocketmq.NewTransactionProducer(database{}, producer.WithGroupName("example-transactions"),
+		producer.WithNameServer(nameServer))
 	check(err)
 	check(shop.Start())
 	for _, body := range []string{"order 0 is void", "order 1 is paid"} {

@@ -25,7 +25,9 @@ func main() {
 	sent := time.Now()
 	_, _, err = producer.SendMessage(&sarama.ProducerMessage{
 		Topic: "example-sarama-delay", Value: sarama.StringEncoder("remind me"),
-		Headers: []sarama.RecordHeader{{Key: []byte("TIMER_DELIVER_MS"), Value: fmt.Append(nil, sent.Add(1500*time.Millisecond).UnixMilli())}},
+		Headers: []sarama.RecordHeader{
+			{Key: []byte("TIMER_DELIVER_MS"), Value: fmt.Append(nil, sent.Add(1500*time.Millisecond).UnixMilli())},
+		},
 	})
 	check(err)
 	consumer, err := sarama.NewConsumerFromClient(client)

@@ -27,7 +27,8 @@ func main() {
 	check(err)
 	for i := range 3 {
 		partition, offset, err := producer.SendMessage(&sarama.ProducerMessage{
-			Topic: "example-sarama", Key: sarama.StringEncoder("order-42"), Value: sarama.StringEncoder(fmt.Sprintf("step %d", i)),
+			Topic: "example-sarama", Key: sarama.StringEncoder("order-42"),
+			Value: sarama.StringEncoder(fmt.Sprintf("step %d", i)),
 		})
 		check(err)
 		fmt.Printf("stored in partition %d at offset %d\n", partition, offset)

@@ -51,7 +51,8 @@ func FreeAddresses(count int) ([]string, error) {
 		addresses = append(addresses, address)
 	}
 	if len(addresses) < count {
-		return nil, fmt.Errorf("need %d addresses, but only %d of the %d ports from %d are free", count, len(addresses), blockSize, block.first)
+		return nil, fmt.Errorf("need %d addresses, but only %d of the %d ports from %d are free", count, len(addresses),
+			blockSize, block.first)
 	}
 	return addresses, nil
 }

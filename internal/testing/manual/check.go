@@ -138,7 +138,8 @@ func (c *checker) mentions() error {
 			return err
 		case d.IsDir() && skipDir(name):
 			return fs.SkipDir
-		case d.IsDir() || !slices.Contains([]string{".go", ".yaml", ".yml", ".json", ".conf", ".properties", ""}, path.Ext(name)):
+		case d.IsDir() ||
+			!slices.Contains([]string{".go", ".yaml", ".yml", ".json", ".conf", ".properties", ""}, path.Ext(name)):
 			return nil
 		case strings.HasPrefix(name, "internal/testing/manual/"): // its tests reference nonexistent pages
 			return nil

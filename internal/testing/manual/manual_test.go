@@ -23,20 +23,34 @@ func TestPages(t *testing.T) {
 func TestCheck(t *testing.T) {
 	const chinese = "[首页](README.md) [监控](docs/zh-CN/monitoring.md)\n"
 	good := map[string]string{
-		"README.md":                "# duolog\n[monitoring](docs/monitoring.md#what-to-look-at), [all](docs/), [out](https://example.com/x)\n```sh\nmake run # here\n```\n",
-		"README.zh-CN.md":          chinese + "```sh\nmake run # 这里\n```\n",
-		"docs/monitoring.md":       "## What to look at?\n`[no](link.md)`\n```\n[no](link.md)\n```\n## What to look at?\n[second](#what-to-look-at-1)\n",
+		"README.md": "# duolog\n[monitoring](docs/monitoring.md#what-to-look-at), [all](docs/), " +
+			"[out](https://example.com/x)\n```sh\nmake run # here\n```\n",
+		"README.zh-CN.md": chinese + "```sh\nmake run # 这里\n```\n",
+		"docs/monitoring.md": "## What to look at?\n`[no](link.md)`\n```\n[no](link.md)\n```\n## What to look " +
+			"at?\n[second](#what-to-look-at-1)\n",
 		"docs/zh-CN/monitoring.md": "## 看什么\n[上面](#看什么)\n",
 		"broker/http.go":           "// See docs/monitoring.md#what-to-look-at.\n",
 	}
 	for _, c := range []struct{ name, file, text, want string }{
 		{"all is well", "", "", ""},
-		{"a file that is not there", "docs/monitoring.md", "a\n[x](gone.md)", "docs/monitoring.md:2: gone.md: no such file"},
-		{"a heading that is not there", "docs/zh-CN/monitoring.md", "[x](../monitoring.md#gone)", "docs/zh-CN/monitoring.md:1: ../monitoring.md#gone: no such heading"},
+		{
+			"a file that is not there", "docs/monitoring.md", "a\n[x](gone.md)",
+			"docs/monitoring.md:2: gone.md: no such file",
+		},
+		{
+			"a heading that is not there", "docs/zh-CN/monitoring.md", "[x](../monitoring.md#gone)",
+			"docs/zh-CN/monitoring.md:1: ../monitoring.md#gone: no such heading",
+		},
 		{"an unlinked page", "docs/lost.md", "text", "README.md does not link to docs/lost.md"},
 		{"a translation of nothing", "docs/zh-CN/lost.md", "text", "docs/zh-CN/lost.md has no original docs/lost.md"},
-		{"another command in Chinese", "README.zh-CN.md", chinese + "```sh\nmake rum\n```\n", "README.md and README.zh-CN.md have different code, starting at block 1"},
-		{"a comment that names no page", "broker/http.go", "// See docs/watching.md.", "broker/http.go: docs/watching.md: no such file"},
+		{
+			"another command in Chinese", "README.zh-CN.md", chinese + "```sh\nmake rum\n```\n",
+			"README.md and README.zh-CN.md have different code, starting at block 1",
+		},
+		{
+			"a comment that names no page", "broker/http.go", "// See docs/watching.md.",
+			"broker/http.go: docs/watching.md: no such file",
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			root := fstest.MapFS{}
@@ -57,7 +71,8 @@ func TestCheck(t *testing.T) {
 
 // TestCommands checks that invocations are found in every command position.
 func TestCommands(t *testing.T) {
-	page := Parse("x.md", "Run `duolog doctor`, not `duolog`.\n```sh\nbin/duolog produce hello 'it is paid' --key \\\n  order-42   # a comment\n"+
+	page := Parse("x.md", "Run `duolog doctor`, not `duolog`.\n```sh\nbin/duolog produce hello 'it is paid' --key "+
+		"\\\n  order-42   # a comment\n"+
 		"A=1 duolog start & duolog health | grep duolog\necho duolog start\n```\n```go\nduolog x\n```\n")
 	var got []string
 	for _, c := range page.Commands("duolog") {

@@ -285,12 +285,14 @@ func balance[K Key[K], V any](left *node[K, V], key K, value V, right *node[K, V
 		return join(left.left, left.key, left.value, join(left.right, key, value, right))
 	case d > 1:
 		mid := left.right
-		return join(join(left.left, left.key, left.value, mid.left), mid.key, mid.value, join(mid.right, key, value, right))
+		return join(join(left.left, left.key, left.value, mid.left), mid.key, mid.value,
+			join(mid.right, key, value, right))
 	case d < -1 && right.right.treeHeight() >= right.left.treeHeight():
 		return join(join(left, key, value, right.left), right.key, right.value, right.right)
 	case d < -1:
 		mid := right.left
-		return join(join(left, key, value, mid.left), mid.key, mid.value, join(mid.right, right.key, right.value, right.right))
+		return join(join(left, key, value, mid.left), mid.key, mid.value,
+			join(mid.right, right.key, right.value, right.right))
 	default:
 		return join(left, key, value, right)
 	}

@@ -155,7 +155,8 @@ func (c *conn) read() {
 		}
 	}
 	if errors.Is(err, io.EOF) {
-		err = fmt.Errorf("%w: it closed the connection; check that the address is a NAMESRV or ROCKETMQ listener", ErrProtocol)
+		err = fmt.Errorf("%w: it closed the connection; check that the address is a NAMESRV or ROCKETMQ listener",
+			ErrProtocol)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -259,7 +260,9 @@ func (c *Client) broker(ctx context.Context, address string) (*conn, error) {
 }
 
 // callAddress sends a request to an address. It returns an error unless the response code is Success or is in accepted.
-func (c *Client) callAddress(ctx context.Context, address string, r *remoting.Command, accepted ...remoting.ResponseCode) (*remoting.Command, error) {
+func (c *Client) callAddress(
+	ctx context.Context, address string, r *remoting.Command, accepted ...remoting.ResponseCode,
+) (*remoting.Command, error) {
 	b, err := c.broker(ctx, address)
 	if err != nil {
 		return nil, err
@@ -267,7 +270,9 @@ func (c *Client) callAddress(ctx context.Context, address string, r *remoting.Co
 	return callChecked(ctx, b, r, accepted...)
 }
 
-func callChecked(ctx context.Context, b *conn, r *remoting.Command, accepted ...remoting.ResponseCode) (*remoting.Command, error) {
+func callChecked(
+	ctx context.Context, b *conn, r *remoting.Command, accepted ...remoting.ResponseCode,
+) (*remoting.Command, error) {
 	response, err := b.call(ctx, r)
 	if err != nil {
 		return nil, err

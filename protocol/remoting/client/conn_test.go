@@ -43,11 +43,19 @@ func TestMalformedResponses(t *testing.T) {
 	}{
 		"nothing":      {func(*remoting.Command) []byte { return nil }, "closed the connection"},
 		"half a frame": {func(*remoting.Command) []byte { return length(100, "abc") }, "unexpected EOF"},
-		"a huge frame": {func(*remoting.Command) []byte { return length(1<<31, "abc") }, "invalid frame size 2147483648"},
-		"no header":    {func(*remoting.Command) []byte { return length(8, "\x00\x00\x00\xffabcd") }, "does not speak the RocketMQ remoting protocol"},
-		"no route": {func(r *remoting.Command) []byte { return frameOf(r.Response(remoting.TopicNotExist, "no such topic")) },
+		"a huge frame": {func(*remoting.Command) []byte {
+			return length(1<<31, "abc")
+		}, "invalid frame size 2147483648"},
+		"no header": {func(*remoting.Command) []byte {
+			return length(8, "\x00\x00\x00\xffabcd")
+		}, "does not speak the RocketMQ remoting protocol"},
+		"no route": {func(r *remoting.Command) []byte {
+			return frameOf(r.Response(remoting.TopicNotExist, "no such topic"))
+		},
 			"no such topic"},
-		"only a code": {func(r *remoting.Command) []byte { return frameOf(r.Response(remoting.SystemBusy, "")) }, "SYSTEM_BUSY"},
+		"only a code": {func(r *remoting.Command) []byte {
+			return frameOf(r.Response(remoting.SystemBusy, ""))
+		}, "SYSTEM_BUSY"},
 		"no JSON": {func(r *remoting.Command) []byte {
 			a := r.Response(remoting.Success, "")
 			a.Body = []byte("{broken")
@@ -68,7 +76,8 @@ func TestMalformedResponses(t *testing.T) {
 func TestTruncatedMessages(t *testing.T) {
 	whole, err := (&remoting.Message{Topic: "T", Body: []byte("x"), Properties: "KEYS\x01k\x02"}).AppendTo(nil)
 	must.OK(t, err)
-	if list, err := messages(append(whole, whole...), "b"); err != nil || len(list) != 2 || list[0].Keys != "k" || list[0].Broker != "b" {
+	if list, err := messages(append(whole, whole...), "b"); err != nil || len(list) != 2 || list[0].Keys != "k" ||
+		list[0].Broker != "b" {
 		t.Errorf("%+v %v", list, err)
 	}
 	for n := 1; n < len(whole); n++ {

@@ -135,7 +135,9 @@ func (t *tracer) messages(ctx context.Context) ([]Message, error) {
 	if err != nil {
 		return nil, err
 	}
-	others := slices.DeleteFunc(slices.Clone(all), func(topic string) bool { return isCopyTopic(topic) || topic == t.options.TraceTopic })
+	others := slices.DeleteFunc(slices.Clone(all), func(topic string) bool {
+		return isCopyTopic(topic) || topic == t.options.TraceTopic
+	})
 	t.copyTopics = slices.DeleteFunc(all, func(topic string) bool { return !isCopyTopic(topic) })
 	q, found := Query{Key: t.key, Max: t.options.Max}, []Message(nil)
 	if t.options.Topic != "" {
@@ -260,7 +262,10 @@ func initialSteps(m *Message) []Step {
 
 // copyStep returns the step for a copy in a group's retry or dead-letter topic.
 func copyStep(m *Message) Step {
-	s := Step{Time: m.Stored, Event: StepRetried, Group: groupOfCopy(m), Location: m.Topic + " " + m.Location(), Retries: m.Reconsumed}
+	s := Step{
+		Time: m.Stored, Event: StepRetried, Group: groupOfCopy(m), Location: m.Topic + " " + m.Location(),
+		Retries: m.Reconsumed,
+	}
 	if strings.HasPrefix(m.Topic, deadPrefix) {
 		s.Event = StepDead
 		s.Retries--
@@ -380,7 +385,8 @@ func (t *tracer) committed(ctx context.Context, group string, m *Message) (int64
 		if q.Partition != m.Partition {
 			continue
 		}
-		response, err := t.client.callAddress(ctx, q.address, q.request(remoting.QueryConsumerOffset).Field("consumerGroup", group).BoolField("setZeroIfNotFound", false),
+		response, err := t.client.callAddress(ctx, q.address, q.request(remoting.QueryConsumerOffset).
+			Field("consumerGroup", group).BoolField("setZeroIfNotFound", false),
 			remoting.QueryNotFound)
 		if err != nil || remoting.ResponseCode(response.Code) == remoting.QueryNotFound {
 			return 0, err
@@ -399,7 +405,8 @@ func (c *Client) groupsOf(ctx context.Context, topic string) ([]string, error) {
 	}
 	var groups []string
 	for _, b := range brokers {
-		response, err := c.CallBroker(ctx, b, remoting.NewRequest(remoting.QueryTopicConsumeByWho).Field("topic", topic))
+		response, err := c.CallBroker(ctx, b,
+			remoting.NewRequest(remoting.QueryTopicConsumeByWho).Field("topic", topic))
 		if err != nil {
 			return nil, err
 		}

@@ -49,7 +49,8 @@ type Message struct {
 
 // Queues returns the readable queues of a topic.
 func (c *Client) Queues(ctx context.Context, topic string) ([]Queue, error) {
-	response, err := callChecked(ctx, c.bootstrap, remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", topic).Field("acceptStandardJsonOnly", "true").
+	response, err := callChecked(ctx, c.bootstrap, remoting.NewRequest(remoting.GetRouteInfoByTopic).
+		Field("topic", topic).Field("acceptStandardJsonOnly", "true").
 		Field(remoting.PartitionsField, "true"))
 	if err != nil {
 		return nil, err
@@ -123,7 +124,8 @@ func (c *Client) Trim(ctx context.Context, q Queue, to int64) error {
 }
 
 func (q *Queue) request(code remoting.RequestCode) *remoting.Command {
-	return remoting.NewRequest(code).Field("topic", q.Topic).IntField("queueId", int64(q.Number)).Field("bname", q.Broker)
+	return remoting.NewRequest(code).Field("topic", q.Topic).IntField("queueId", int64(q.Number)).
+		Field("bname", q.Broker)
 }
 
 // Bounds returns a queue's start offset and its end offset (the last offset plus one).
@@ -142,7 +144,8 @@ func (c *Client) Bounds(ctx context.Context, q Queue) (first, end int64, err err
 
 // OffsetAt returns the offset of a queue's first message stored at or after a time, or the end offset if there is none.
 func (c *Client) OffsetAt(ctx context.Context, q Queue, at time.Time) (int64, error) {
-	response, err := c.callAddress(ctx, q.address, q.request(remoting.SearchOffsetByTimestamp).IntField("timestamp", at.UnixMilli()))
+	response, err := c.callAddress(ctx, q.address,
+		q.request(remoting.SearchOffsetByTimestamp).IntField("timestamp", at.UnixMilli()))
 	if err != nil {
 		return 0, err
 	}
@@ -158,7 +161,8 @@ func (c *Client) StoredFrom(ctx context.Context, topic string, at time.Time) (ma
 	}
 	offsets := map[int32]int64{}
 	for _, q := range queues {
-		response, err := c.callAddress(ctx, q.address, q.request(remoting.SearchOffsetByTimestamp).IntField("timestamp", at.UnixMilli()))
+		response, err := c.callAddress(ctx, q.address,
+			q.request(remoting.SearchOffsetByTimestamp).IntField("timestamp", at.UnixMilli()))
 		if err != nil {
 			return nil, err
 		}
@@ -214,7 +218,9 @@ func (c *Client) Pull(ctx context.Context, q Queue, o PullOptions) (Page, error)
 
 // PullBodies is a faster Pull that passes only the message bodies to each. A body is valid until each returns.
 // PullBodies returns the next offset.
-func (c *Client) PullBodies(ctx context.Context, q Queue, o PullOptions, each func(body []byte)) (next int64, err error) {
+func (c *Client) PullBodies(
+	ctx context.Context, q Queue, o PullOptions, each func(body []byte),
+) (next int64, err error) {
 	response, next, err := c.pull(ctx, q, o)
 	if err != nil {
 		return 0, err
@@ -244,7 +250,8 @@ func (c *Client) pull(ctx context.Context, q Queue, o PullOptions) (response *re
 	} else {
 		r.Field("subscription", cmp.Or(o.Tag, "*")).Field("expressionType", "TAG")
 	}
-	response, err = c.callAddress(ctx, q.address, r, remoting.PullNotFound, remoting.PullRetryImmediately, remoting.PullOffsetMoved)
+	response, err = c.callAddress(ctx, q.address, r, remoting.PullNotFound, remoting.PullRetryImmediately,
+		remoting.PullOffsetMoved)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -277,7 +284,8 @@ func (c *Client) Find(ctx context.Context, topic string, q Query) ([]Message, er
 	}
 	var found []Message
 	for _, at := range slices.CompactFunc(slices.Clone(queues), func(a, b Queue) bool { return a.Broker == b.Broker }) {
-		r := remoting.NewRequest(remoting.QueryMessage).Field("topic", topic).Field("key", q.Key).IntField("maxNum", int64(q.Max)).
+		r := remoting.NewRequest(remoting.QueryMessage).Field("topic", topic).Field("key", q.Key).
+			IntField("maxNum", int64(q.Max)).
 			IntField("beginTimestamp", begin).IntField("endTimestamp", end).Field("bname", at.Broker)
 		if q.Unique {
 			r.Field("_UNIQUE_KEY_QUERY", "true")
@@ -349,7 +357,8 @@ func locate(all []Message, queues ...Queue) {
 
 func show(m *remoting.Message, broker string) Message {
 	out := Message{
-		Broker: broker, Topic: m.Topic, Partition: m.QueueID, Queue: m.QueueID, QueueID: m.QueueID, Offset: m.QueueOffset, OffsetID: remoting.OffsetMessageID(m.StoreHost, m.PhysicalOffset),
+		Broker: broker, Topic: m.Topic, Partition: m.QueueID, Queue: m.QueueID, QueueID: m.QueueID,
+		Offset: m.QueueOffset, OffsetID: remoting.OffsetMessageID(m.StoreHost, m.PhysicalOffset),
 		Born: time.UnixMilli(m.BornTime).UTC(), Stored: time.UnixMilli(m.StoreTime).UTC(), Reconsumed: m.ReconsumeTimes,
 		Flag: m.Flag, Properties: map[string]string{}, Body: m.Body,
 	}

@@ -29,7 +29,9 @@ func (w *pendingMessage) step() Step {
 	case w.due.IsZero():
 		return Step{Time: w.Stored, Event: StepPrepared, Group: w.group, Location: w.location()}
 	case isCopyTopic(w.Topic):
-		return Step{Time: w.due, Event: StepWaits, Group: strings.TrimPrefix(w.Topic, retryPrefix), Retries: w.Reconsumed}
+		return Step{
+			Time: w.due, Event: StepWaits, Group: strings.TrimPrefix(w.Topic, retryPrefix), Retries: w.Reconsumed,
+		}
 	}
 	return Step{Time: w.due, Event: StepWaits, Location: w.location()}
 }
@@ -46,9 +48,12 @@ func (c *Client) findPending(ctx context.Context, key string) ([]pendingMessage,
 	}
 	var all []pendingMessage
 	for _, b := range brokers {
-		for _, list := range []func(context.Context, Broker, string) ([]pendingMessage, error){c.findDelayed, c.findPrepared} {
+		for _, list := range []func(
+			context.Context, Broker, string,
+		) ([]pendingMessage, error){c.findDelayed, c.findPrepared} {
 			found, err := list(ctx, b, key)
-			if rejected := new(ResponseError); errors.As(err, &rejected) && rejected.Code == remoting.RequestCodeNotSupported {
+			if rejected := new(ResponseError); errors.As(err, &rejected) &&
+				rejected.Code == remoting.RequestCodeNotSupported {
 				continue // not a duolog broker
 			}
 			if err != nil {
@@ -133,7 +138,9 @@ func HasKey(key, id, keys string) bool {
 
 // readPending reads a pending message by its position on a broker. The result is empty if the message has since been
 // delivered or recalled.
-func (c *Client) readPending(ctx context.Context, b Broker, position int64, partition *int32) ([]pendingMessage, error) {
+func (c *Client) readPending(
+	ctx context.Context, b Broker, position int64, partition *int32,
+) ([]pendingMessage, error) {
 	response, err := c.CallBroker(ctx, b, remoting.NewRequest(remoting.ViewMessageByID).IntField("offset", position))
 	if rejected := new(ResponseError); errors.As(err, &rejected) {
 		return nil, nil

@@ -9,7 +9,8 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// StartGroup creates a group with default settings at a queue's broker, and commits the offset at which it starts there.
+// StartGroup creates a group with default settings at a queue's broker, and commits the offset at which it starts
+// there.
 func (c *Client) StartGroup(ctx context.Context, q Queue, group string, offset int64) (err error) {
 	create := remoting.NewRequest(remoting.UpdateAndCreateSubscriptionGroup)
 	if create.Body, err = json.Marshal(map[string]string{"groupName": group}); err != nil {
@@ -18,7 +19,8 @@ func (c *Client) StartGroup(ctx context.Context, q Queue, group string, offset i
 	if _, err := c.callAddress(ctx, q.address, create); err != nil {
 		return err
 	}
-	_, err = c.callAddress(ctx, q.address, q.request(remoting.UpdateConsumerOffset).Field("consumerGroup", group).IntField("commitOffset", offset))
+	_, err = c.callAddress(ctx, q.address,
+		q.request(remoting.UpdateConsumerOffset).Field("consumerGroup", group).IntField("commitOffset", offset))
 	return err
 }
 
@@ -33,7 +35,8 @@ type PopOptions struct {
 func (c *Client) Pop(ctx context.Context, q Queue, o PopOptions, each func(h remoting.PopHandle, body []byte)) error {
 	q.Number = -1
 	r := q.request(remoting.PopMessage).Field("consumerGroup", o.Group).IntField("maxMsgNums", int64(o.Max)).
-		IntField("invisibleTime", o.Invisible.Milliseconds()).IntField("pollTime", o.Wait.Milliseconds()).IntField("bornTime", time.Now().UnixMilli()).
+		IntField("invisibleTime", o.Invisible.Milliseconds()).IntField("pollTime", o.Wait.Milliseconds()).
+		IntField("bornTime", time.Now().UnixMilli()).
 		IntField("initMode", remoting.PopFromMin).Field("expType", "TAG").Field("exp", "*").BoolField("order", false)
 	response, err := c.callAddress(ctx, q.address, r, remoting.PollingTimeout, remoting.PullNotFound)
 	if err != nil || len(response.Body) == 0 {
@@ -42,8 +45,9 @@ func (c *Client) Pop(ctx context.Context, q Queue, o PopOptions, each func(h rem
 	defer response.Memory.Release()
 	fields := response.Reader()
 	h := remoting.PopHandle{
-		PopTime: fields.Int64("popTime"), InvisibleMillis: fields.Int64("invisibleTime"), ReviveQueue: fields.Int32("reviveQid"),
-		Retry: "0", Broker: q.Broker, QueueID: -1,
+		PopTime: fields.Int64("popTime"), InvisibleMillis: fields.Int64("invisibleTime"),
+		ReviveQueue: fields.Int32("reviveQid"),
+		Retry:       "0", Broker: q.Broker, QueueID: -1,
 	}
 	if err := fields.Err(); err != nil {
 		return errors.Join(ErrProtocol, err)
@@ -65,6 +69,7 @@ func (c *Client) Pop(ctx context.Context, q Queue, o PopOptions, each func(h rem
 // Ack acknowledges a message that was popped at q's broker.
 func (c *Client) Ack(ctx context.Context, q Queue, group string, h remoting.PopHandle) error {
 	q.Number = h.QueueID
-	_, err := c.callAddress(ctx, q.address, q.request(remoting.AckMessage).Field("consumerGroup", group).Field("extraInfo", h.String()).IntField("offset", h.Offset))
+	_, err := c.callAddress(ctx, q.address, q.request(remoting.AckMessage).Field("consumerGroup", group).
+		Field("extraInfo", h.String()).IntField("offset", h.Offset))
 	return err
 }

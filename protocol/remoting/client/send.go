@@ -36,8 +36,10 @@ func (c *Client) Send(ctx context.Context, q Queue, m *Outgoing) (int64, error) 
 	}
 	r := remoting.NewRequest(remoting.SendMessageV2)
 	r.Fields = make(remoting.Fields, 0, 14)
-	r.Field("a", producerGroup).Field("b", q.Topic).Field("c", templateTopic).IntField("d", newTopicQueues).IntField("e", int64(q.Number)).
-		IntField("f", 0).IntField("g", time.Now().UnixMilli()).IntField("h", int64(m.Flag)).Field("i", string(properties)).IntField("j", 0).
+	r.Field("a", producerGroup).Field("b", q.Topic).Field("c", templateTopic).IntField("d", newTopicQueues).
+		IntField("e", int64(q.Number)).
+		IntField("f", 0).IntField("g", time.Now().UnixMilli()).IntField("h", int64(m.Flag)).
+		Field("i", string(properties)).IntField("j", 0).
 		BoolField("k", false).BoolField("m", false).Field("n", q.Broker)
 	if m.FromKafka {
 		r.BoolField(remoting.FromKafkaField, true)
@@ -73,7 +75,8 @@ func (c *Client) CreateTopic(ctx context.Context, topic string, queues int) erro
 			continue
 		}
 		requested[b.address] = true
-		r := remoting.NewRequest(remoting.UpdateAndCreateTopic).Field("topic", topic).Field("defaultTopic", templateTopic).
+		r := remoting.NewRequest(remoting.UpdateAndCreateTopic).Field("topic", topic).
+			Field("defaultTopic", templateTopic).
 			IntField("readQueueNums", int64(queues)).IntField("writeQueueNums", int64(queues)).IntField("perm", 6).
 			Field("topicFilterType", "SINGLE_TAG").IntField("topicSysFlag", 0).BoolField("order", false)
 		if _, err := c.callAddress(ctx, b.address, r); err != nil {

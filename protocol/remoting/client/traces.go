@@ -90,10 +90,17 @@ func readTraces(m *Message) []clientTrace {
 		var t clientTrace
 		switch words[0] {
 		case "Pub": // time region group topic id tags keys store-host length took kind offset-id success client
-			t = clientTrace{Step: Step{Time: millis(word(1)), Event: StepSent, Group: word(3), TookMS: number32(word(10))}, id: word(5)}
-			t.Failed = slices.Contains(words[min(12, len(words)):], "false") // older clients omit the offset id before it
+			t = clientTrace{
+				Step: Step{Time: millis(word(1)), Event: StepSent, Group: word(3), TookMS: number32(word(10))},
+				id:   word(5),
+			}
+			// older clients omit the offset id before it
+			t.Failed = slices.Contains(words[min(12, len(words)):], "false")
 		case "SubAfter": // order id took success keys code time group
-			t = clientTrace{Step: Step{Time: millis(word(7)), Event: StepConsumed, Group: word(8), TookMS: number32(word(3)), Failed: word(4) == "false"}, id: word(2)}
+			t = clientTrace{
+				Step: Step{Time: millis(word(7)), Event: StepConsumed, Group: word(8), TookMS: number32(word(3)),
+					Failed: word(4) == "false"}, id: word(2),
+			}
 		case "EndTransaction": // time region group topic id tags keys store-host kind transaction state checked
 			t = clientTrace{Step: Step{Time: millis(word(1)), Event: StepCommitted, Group: word(3)}, id: word(5)}
 			if word(11) == "ROLLBACK_MESSAGE" {
@@ -102,7 +109,10 @@ func readTraces(m *Message) []clientTrace {
 				continue // the transaction is undecided
 			}
 		case "Recall": // time region group topic id success
-			t = clientTrace{Step: Step{Time: millis(word(1)), Event: StepRecalled, Group: word(3), Failed: word(6) == "false"}, id: word(5)}
+			t = clientTrace{
+				Step: Step{Time: millis(word(1)), Event: StepRecalled, Group: word(3), Failed: word(6) == "false"},
+				id:   word(5),
+			}
 		default:
 			continue // includes SubBefore, which adds nothing to SubAfter
 		}

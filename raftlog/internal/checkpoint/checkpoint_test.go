@@ -87,7 +87,9 @@ func TestRandomHistoryReadsBackAfterEveryWrite(t *testing.T) {
 
 func TestMetaSurvivesRestart(t *testing.T) {
 	fs := vfs.NewMemory()
-	want := Meta{UID: [16]byte{1, 2}, Replica: 9, Index: 44, Term: 5, Time: 1234, Hash: 77, Members: []byte("conf"), Top: 12}
+	want := Meta{
+		UID: [16]byte{1, 2}, Replica: 9, Index: 44, Term: 5, Time: 1234, Hash: 77, Members: []byte("conf"), Top: 12,
+	}
 	must.OK(t, open(t, fs).Write(want, emitAll(nil)))
 	got := open(t, fs).Newest().Meta
 	if fmt.Sprint(got) != fmt.Sprint(want) {
@@ -98,8 +100,12 @@ func TestMetaSurvivesRestart(t *testing.T) {
 // TestPowerLossAtEveryOperation checks that after a power failure at any operation, the newest or the previous
 // checkpoint reads back intact.
 func TestPowerLossAtEveryOperation(t *testing.T) {
-	states := []map[string]string{{}, {"a": "1", "b": "2"}, {"a": "1", "b": "3", "c": "4"}, {"c": "4"}, {"c": "5", "d": "6"}}
-	deltas := []map[string]string{{}, {"a": "1", "b": "2"}, {"b": "3", "c": "4"}, {"a": "-", "b": "-"}, {"c": "5", "d": "6"}}
+	states := []map[string]string{
+		{}, {"a": "1", "b": "2"}, {"a": "1", "b": "3", "c": "4"}, {"c": "4"}, {"c": "5", "d": "6"},
+	}
+	deltas := []map[string]string{
+		{}, {"a": "1", "b": "2"}, {"b": "3", "c": "4"}, {"a": "-", "b": "-"}, {"c": "5", "d": "6"},
+	}
 	write := func(fs vfs.FS) (acked int) {
 		s, err := Open(fs, "c")
 		if err != nil || fs.SyncDir(".") != nil {
@@ -142,7 +148,8 @@ func TestEveryFlippedBitIsDetected(t *testing.T) {
 		fs := vfs.NewMemory()
 		s := open(t, fs)
 		for i := range 3 {
-			must.OK(t, s.Write(Meta{Index: uint64(i + 1)}, emitAll(map[string]string{"base": "long enough to stay unfolded ....", fmt.Sprint(i): "x"})))
+			must.OK(t, s.Write(Meta{Index: uint64(i + 1)},
+				emitAll(map[string]string{"base": "long enough to stay unfolded ....", fmt.Sprint(i): "x"})))
 		}
 		return fs
 	}
@@ -255,7 +262,8 @@ func TestPinKeepsFiles(t *testing.T) {
 }
 
 func FuzzManifest(f *testing.F) {
-	f.Add(encodeManifest(Meta{Index: 3, Members: []byte("m")}, []runInfo{{name: "a.run", bytes: 9, records: 1, crc: 5}}))
+	f.Add(encodeManifest(Meta{Index: 3, Members: []byte("m")},
+		[]runInfo{{name: "a.run", bytes: 9, records: 1, crc: 5}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, runs, err := decodeManifest(b)
 		if err != nil {

@@ -44,7 +44,8 @@ func TestSmallChangesDoNotRewriteLargeState(t *testing.T) {
 			written[r.name] = r.bytes
 		}
 		if got := contents(t, s.Newest()); !maps.Equal(got, want) {
-			t.Fatalf("after %d changes there are %d records, want %d; %s is %q", i+1, len(got), len(want), gone, got[gone])
+			t.Fatalf("after %d changes there are %d records, want %d; %s is %q", i+1, len(got), len(want), gone,
+				got[gone])
 		}
 	}
 	var sum int64

@@ -92,7 +92,8 @@ func (w *runWriter) abandon(err error) error { return errors.Join(err, w.f.Close
 // Records yields every live record in key order. A corrupt run causes an error that wraps ErrCorrupt, possibly only
 // after the last record; see Verify.
 func (p *Snapshot) Records(yield func(key, value []byte) error) error {
-	return p.store.merge(p.runs, skipTombstones(func(key, value []byte) error { return yield(bytes.Clone(key), bytes.Clone(value)) }))
+	return p.store.merge(p.runs,
+		skipTombstones(func(key, value []byte) error { return yield(bytes.Clone(key), bytes.Clone(value)) }))
 }
 
 // skipTombstones passes on all records except tombstones.

@@ -97,10 +97,12 @@ func decodeHeader(b []byte, size int64) (header, error) {
 	copy(h.uid[:], b[16:])
 	v := func(i int) uint64 { return le.Uint64(b[32+8*i:]) }
 	h.Info = Info{
-		Sequence: v(0), First: v(1), Last: v(2), FirstTime: int64(v(3)), LastTime: int64(v(4)), Commands: v(5), Bytes: size,
+		Sequence: v(0), First: v(1), Last: v(2), FirstTime: int64(v(3)), LastTime: int64(v(4)), Commands: v(5),
+		Bytes: size,
 	}
 	h.table = int64(v(6))
-	if h.Kept = h.table - headerBytes - commandBytes*int64(h.Commands); h.Commands > math.MaxUint32 || h.table < headerBytes || h.table > math.MaxUint32 || h.Kept < 0 || h.size() != size {
+	if h.Kept = h.table - headerBytes - commandBytes*int64(h.Commands); h.Commands > math.MaxUint32 ||
+		h.table < headerBytes || h.table > math.MaxUint32 || h.Kept < 0 || h.size() != size {
 		return h, fmt.Errorf("file size %d does not match the header", size)
 	}
 	return h, nil

@@ -80,7 +80,8 @@ func (c *Command) encodeMerged(b []byte, seed uint32) []byte {
 
 func (c *Command) decodeMerged(b []byte) {
 	c.Kind, c.Version, c.Head = b[4], b[5], int(le.Uint16(b[6:]))
-	c.Segment, c.Index, c.Term, c.Time = le.Uint64(b[8:]), le.Uint64(b[16:]), le.Uint64(b[24:]), int64(le.Uint64(b[32:]))
+	c.Segment, c.Index, c.Term, c.Time = le.Uint64(b[8:]), le.Uint64(b[16:]), le.Uint64(b[24:]),
+		int64(le.Uint64(b[32:]))
 	c.Offset, c.Note, c.Order = le.Uint32(b[40:]), le.Uint32(b[44:]), le.Uint64(b[52:])
 	c.Bytes = b[mergedCommand:]
 }
@@ -89,7 +90,8 @@ func (c *Command) decodeMerged(b []byte) {
 func (m *merged) note() []byte {
 	b := le.AppendUint64(le.AppendUint64(le.AppendUint64(nil, mergedVersion), m.from), m.to)
 	for _, i := range m.infos {
-		for _, v := range []uint64{i.Sequence, i.First, i.Last, uint64(i.FirstTime), uint64(i.LastTime), i.Commands, uint64(i.Bytes), uint64(i.Kept)} {
+		for _, v := range []uint64{i.Sequence, i.First, i.Last, uint64(i.FirstTime), uint64(i.LastTime), i.Commands,
+			uint64(i.Bytes), uint64(i.Kept)} {
 			b = le.AppendUint64(b, v)
 		}
 	}
@@ -109,7 +111,8 @@ func newMerged(c *sealed.Content) (*merged, error) {
 	for b = b[mergedNote:]; len(b) > 0; b = b[mergedSegment:] {
 		v := func(i int) uint64 { return le.Uint64(b[8*i:]) }
 		i := Info{
-			Sequence: v(0), First: v(1), Last: v(2), FirstTime: int64(v(3)), LastTime: int64(v(4)), Commands: v(5), Bytes: int64(v(6)), Kept: int64(v(7)),
+			Sequence: v(0), First: v(1), Last: v(2), FirstTime: int64(v(3)), LastTime: int64(v(4)), Commands: v(5),
+			Bytes: int64(v(6)), Kept: int64(v(7)),
 			Merged: c.Number,
 		}
 		if i.Sequence < next || i.Sequence > m.to || i.Sequence-m.from > math.MaxUint32 {
@@ -148,7 +151,8 @@ func (w *mergeWriter) add(c *Command) error {
 		w.info++
 	}
 	info := &infos[w.info]
-	if info.Sequence != c.Segment || c.Index < info.First || c.Index > info.Last || c.Index-info.First > math.MaxUint32 {
+	if info.Sequence != c.Segment || c.Index < info.First || c.Index > info.Last ||
+		c.Index-info.First > math.MaxUint32 {
 		return fmt.Errorf("command of entry %d in segment %d is out of order", c.Index, c.Segment)
 	}
 	info.Commands++
@@ -160,7 +164,12 @@ func (w *mergeWriter) add(c *Command) error {
 		}
 		w.arena = make([]byte, 0, max(runBytes, len(c.Bytes)))
 	}
-	kept := pendingCommand{*c, mergedEntry{segment: uint32(c.Segment - w.pack.from), offset: c.Offset, length: uint32(len(c.Bytes)), entry: uint32(c.Index - info.First)}}
+	kept := pendingCommand{
+		*c, mergedEntry{
+			segment: uint32(c.Segment - w.pack.from), offset: c.Offset, length: uint32(len(c.Bytes)),
+			entry: uint32(c.Index - info.First),
+		},
+	}
 	w.arena = append(w.arena, c.Bytes...)
 	kept.Bytes = w.arena[len(w.arena)-len(c.Bytes):]
 	w.run = append(w.run, kept)
@@ -194,12 +203,15 @@ func (w *mergeWriter) finish(publish func() error) error {
 		return errors.Join(err, w.out.Abort())
 	}
 	slices.SortFunc(w.entries, func(a, b mergedEntry) int { // a command may be empty
-		return cmp.Or(cmp.Compare(a.segment, b.segment), cmp.Compare(a.offset, b.offset), cmp.Compare(a.length, b.length))
+		return cmp.Or(cmp.Compare(a.segment, b.segment), cmp.Compare(a.offset, b.offset),
+			cmp.Compare(a.length, b.length))
 	})
 	rows := make([]byte, 0, len(w.entries)*mergedRow)
 	for i := range w.entries {
-		if i > 0 && w.entries[i-1].segment == w.entries[i].segment && w.entries[i-1].end() > int64(w.entries[i].offset) {
-			return errors.Join(fmt.Errorf("two commands overlap at segment offset %d", w.entries[i].offset), w.out.Abort())
+		if i > 0 && w.entries[i-1].segment == w.entries[i].segment &&
+			w.entries[i-1].end() > int64(w.entries[i].offset) {
+			return errors.Join(fmt.Errorf("two commands overlap at segment offset %d", w.entries[i].offset),
+				w.out.Abort())
 		}
 		rows = w.entries[i].append(rows)
 	}
@@ -220,8 +232,9 @@ func (s *Set) Merge(infos []Info, fill func(add func(*Command) error) error, pub
 	m := &merged{from: infos[0].Sequence, to: infos[len(infos)-1].Sequence, infos: slices.Clone(infos)}
 	for i := range m.infos {
 		m.infos[i] = Info{
-			Sequence: infos[i].Sequence, First: infos[i].First, Last: infos[i].Last, FirstTime: infos[i].FirstTime, LastTime: infos[i].LastTime,
-			Merged: out.Number(),
+			Sequence: infos[i].Sequence, First: infos[i].First, Last: infos[i].Last, FirstTime: infos[i].FirstTime,
+			LastTime: infos[i].LastTime,
+			Merged:   out.Number(),
 		}
 	}
 	w := mergeWriter{out: out, pack: m}
@@ -259,7 +272,9 @@ func (s *Set) activate(m *merged) ([]string, error) {
 		}
 	}
 	s.packs = slices.DeleteFunc(s.packs, within)
-	maps.DeleteFunc(s.mergedBySegment, func(sequence uint64, _ *merged) bool { return m.from <= sequence && sequence <= m.to })
+	maps.DeleteFunc(s.mergedBySegment, func(sequence uint64, _ *merged) bool {
+		return m.from <= sequence && sequence <= m.to
+	})
 	for _, i := range m.infos {
 		s.mergedBySegment[i.Sequence] = m
 	}
@@ -270,7 +285,9 @@ func (s *Set) activate(m *merged) ([]string, error) {
 		used[pack.Name] = true
 	}
 	// During Open, newer merged packs have not been loaded yet.
-	old := slices.DeleteFunc(s.files.Names(), func(name string) bool { return used[name] || m.Content != nil && name > m.Name })
+	old := slices.DeleteFunc(s.files.Names(), func(name string) bool {
+		return used[name] || m.Content != nil && name > m.Name
+	})
 	s.handles.Forget(old...)
 	return old, s.sweep()
 }
@@ -311,7 +328,10 @@ func (h mergedHandle) row(i int64) (mergedEntry, error) {
 
 // search returns the first row for which before is false.
 func (h mergedHandle) search(before func(*mergedEntry) bool) (int64, error) {
-	page := int64(sort.Search(int(h.Pages()), func(i int) bool { p := getMergedEntry(h.Summary[i*mergedRow:]); return !before(&p) })) - 1
+	page := int64(sort.Search(int(h.Pages()), func(i int) bool {
+		p := getMergedEntry(h.Summary[i*mergedRow:])
+		return !before(&p)
+	})) - 1
 	if page < 0 {
 		return 0, nil
 	}
@@ -328,7 +348,9 @@ func (h mergedHandle) search(before func(*mergedEntry) bool) (int64, error) {
 // readAt implements Set.ReadAt.
 func (h mergedHandle) readAt(sequence uint64, offset int64, buf []byte) error {
 	segment, end := uint32(sequence-h.pack.from), offset+int64(len(buf))
-	i, err := h.search(func(p *mergedEntry) bool { return p.segment < segment || p.segment == segment && p.end() <= offset })
+	i, err := h.search(func(p *mergedEntry) bool {
+		return p.segment < segment || p.segment == segment && p.end() <= offset
+	})
 	if err != nil {
 		return err
 	}
@@ -347,7 +369,8 @@ func (h mergedHandle) readAt(sequence uint64, offset int64, buf []byte) error {
 			continue
 		}
 		found = true
-		if err := h.ReadSequential(buf[begin-offset:stop-offset], int64(p.at)+mergedCommand+begin-int64(p.offset)); err != nil {
+		if err := h.ReadSequential(buf[begin-offset:stop-offset],
+			int64(p.at)+mergedCommand+begin-int64(p.offset)); err != nil {
 			return err
 		}
 	}
@@ -363,7 +386,9 @@ func (h mergedHandle) scan(info Info, from, to uint64, visit func(*Command) erro
 		return nil
 	}
 	segment, first := uint32(info.Sequence-h.pack.from), uint32(max(from, info.First)-info.First)
-	i, err := h.search(func(p *mergedEntry) bool { return p.segment < segment || p.segment == segment && p.entry < first })
+	i, err := h.search(func(p *mergedEntry) bool {
+		return p.segment < segment || p.segment == segment && p.entry < first
+	})
 	if err != nil {
 		return err
 	}
@@ -376,7 +401,8 @@ func (h mergedHandle) scan(info Info, from, to uint64, visit func(*Command) erro
 		if p.segment != segment || info.First+uint64(p.entry) > to {
 			return nil
 		}
-		if buf = slices.Grow(buf[:0], mergedCommand+int(p.length))[:mergedCommand+int(p.length)]; int64(p.at)+int64(len(buf)) > h.Body {
+		if buf = slices.Grow(buf[:0], mergedCommand+int(p.length))[:mergedCommand+
+			int(p.length)]; int64(p.at)+int64(len(buf)) > h.Body {
 			return h.Corrupt("command at byte %d has invalid length %d", p.at, p.length)
 		}
 		c, err := h.command(buf, int64(p.at))

@@ -18,9 +18,11 @@ import (
 func segmentsOf(r *rand.Rand, first uint64, n, commands int) (infos []Info, all [][]Command) {
 	for i := range n {
 		info, some := sample(r, commands)
-		info.Sequence, info.First, info.Last = first+uint64(i), info.First+1000*(first+uint64(i)), info.Last+1000*(first+uint64(i))
+		info.Sequence, info.First, info.Last = first+uint64(i), info.First+1000*(first+uint64(i)),
+			info.Last+1000*(first+uint64(i))
 		for j := range some {
-			some[j].Segment, some[j].Index, some[j].Order = info.Sequence, some[j].Index+1000*info.Sequence, r.Uint64N(3)
+			some[j].Segment, some[j].Index, some[j].Order = info.Sequence, some[j].Index+1000*info.Sequence,
+				r.Uint64N(3)
 		}
 		infos, all = append(infos, info), append(all, some)
 	}
@@ -47,7 +49,8 @@ func checkAll(s *Set, infos []Info, all [][]Command) error {
 		if len(all[i]) == 0 {
 			continue
 		}
-		if len(have) == 0 || have[0].Sequence != info.Sequence || have[0].First != info.First || have[0].Last != info.Last {
+		if len(have) == 0 || have[0].Sequence != info.Sequence || have[0].First != info.First ||
+			have[0].Last != info.Last {
 			return fmt.Errorf("the next of %d packs is not that of segment %d", len(have), info.Sequence)
 		}
 		have = have[1:]
@@ -104,7 +107,9 @@ func TestMerged(t *testing.T) {
 			}
 			if m.to-m.from == 5 { // fewer live commands, and none in one segment
 				for i := range all {
-					all[i] = slices.DeleteFunc(slices.Clone(all[i]), func(Command) bool { return i == 1 || r.IntN(3) == 0 })
+					all[i] = slices.DeleteFunc(slices.Clone(all[i]), func(Command) bool {
+						return i == 1 || r.IntN(3) == 0
+					})
 				}
 				must.OK(t, merge(s, infos, all))
 			}
@@ -143,8 +148,10 @@ func readBack(t *testing.T, r *rand.Rand, s *Set, commands []Command, n int) {
 		got, want := make([]byte, 1+r.IntN(1000)), segment[at:]
 		err := s.ReadAt(commands[0].Segment, int64(at), got)
 		want = want[:len(got)]
-		if empty := bytes.Equal(want, make([]byte, len(want))); errors.Is(err, ErrMissing) != empty || !empty && !bytes.Equal(got, want) {
-			t.Fatalf("%d bytes at %d of segment %d: %v, nothing was kept there: %t", len(got), at, commands[0].Segment, err, empty)
+		if empty := bytes.Equal(want, make([]byte, len(want))); errors.Is(err, ErrMissing) != empty ||
+			!empty && !bytes.Equal(got, want) {
+			t.Fatalf("%d bytes at %d of segment %d: %v, nothing was kept there: %t", len(got), at, commands[0].Segment,
+				err, empty)
 		}
 	}
 }
@@ -182,7 +189,8 @@ func TestMergedIsSorted(t *testing.T) {
 	for at := int64(sealed.MagicBytes); at < h.Body; {
 		front := make([]byte, mergedCommand)
 		must.OK(t, h.Read(front, at))
-		c, err := mergedHandle{h, s.mergedBySegment[1]}.command(make([]byte, mergedCommand+int(le.Uint32(front[48:]))), at)
+		c, err := mergedHandle{h, s.mergedBySegment[1]}.command(make([]byte, mergedCommand+int(le.Uint32(front[48:]))),
+			at)
 		must.OK(t, err)
 		got = append(got, c)
 		at += int64(mergedCommand + len(c.Bytes))
@@ -222,7 +230,8 @@ func TestMergedPowerLoss(t *testing.T) {
 			}
 			before, once, twice := checkAll(s, infos[:2], all[:2]), checkAll(s, infos, all), checkAll(s, infos, less)
 			if !(before == nil && !mergedOnce || once == nil && !mergedTwice || twice == nil && mergedOnce) {
-				t.Fatalf("%s, %s: merged %t and %t, the packs are none of %v; %v; %v", trial, loss, mergedOnce, mergedTwice, before, once, twice)
+				t.Fatalf("%s, %s: merged %t and %t, the packs are none of %v; %v; %v", trial, loss, mergedOnce,
+					mergedTwice, before, once, twice)
 			}
 		}
 	}

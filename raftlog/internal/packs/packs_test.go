@@ -37,7 +37,8 @@ func sample(r *rand.Rand, n int) (Info, []Command) {
 			b[j] = byte(1 + r.IntN(255))
 		}
 		all = append(all, Command{
-			Segment: info.Sequence, Index: info.Last, Term: 3, Time: int64(i), Offset: offset, Note: uint32(i), Kind: 1, Version: 2, Head: r.IntN(len(b) + 1), Bytes: b,
+			Segment: info.Sequence, Index: info.Last, Term: 3, Time: int64(i), Offset: offset, Note: uint32(i), Kind: 1,
+			Version: 2, Head: r.IntN(len(b) + 1), Bytes: b,
 		})
 		offset += uint32(len(b))
 	}
@@ -90,7 +91,8 @@ func TestPack(t *testing.T) {
 			got, want := make([]byte, 1+r.IntN(1000)), segment[at:]
 			err := s.ReadAt(info.Sequence, int64(at), got)
 			want = want[:len(got)]
-			if empty := bytes.Equal(want, make([]byte, len(want))); errors.Is(err, ErrMissing) != empty || !empty && !bytes.Equal(got, want) {
+			if empty := bytes.Equal(want, make([]byte, len(want))); errors.Is(err, ErrMissing) != empty ||
+				!empty && !bytes.Equal(got, want) {
 				t.Fatalf("%d bytes at %d: %v, nothing was kept there: %t", len(got), at, err, empty)
 			}
 		}
@@ -101,7 +103,8 @@ func TestPack(t *testing.T) {
 					want++
 				}
 			}
-			if err := s.Scan(info.Sequence, from, from+4, func(c *Command) error { want--; return nil }); err != nil || want != 0 {
+			if err := s.Scan(info.Sequence, from, from+4, func(c *Command) error { want--; return nil }); err != nil ||
+				want != 0 {
 				t.Errorf("entries from %d on: %d too few, %v", from, want, err)
 			}
 		}

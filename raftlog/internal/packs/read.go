@@ -131,7 +131,9 @@ func (p *pack) rows(beyond func(*row) bool, visit func(*row) bool) error {
 // ReadAt fills buf with the data that was at offset in the segment file. Bytes that were not retained read as zeros;
 // ErrMissing means that none of them were retained.
 func (s *Set) ReadAt(sequence uint64, offset int64, buf []byte) error {
-	if ok, err := s.withMerged(sequence, func(h mergedHandle, _ Info) error { return h.readAt(sequence, offset, buf) }); ok {
+	if ok, err := s.withMerged(sequence, func(h mergedHandle, _ Info) error {
+		return h.readAt(sequence, offset, buf)
+	}); ok {
 		return err
 	}
 	p, err := s.acquire(sequence)
@@ -256,7 +258,9 @@ func Check(fs vfs.FS, name string, uid [16]byte, visit func(*Command) error) (In
 	}
 	defer p.close()
 	var rows []row
-	if err := p.rows(func(*row) bool { return true }, func(r *row) bool { rows = append(rows, *r); return true }); err != nil {
+	if err := p.rows(func(*row) bool {
+		return true
+	}, func(r *row) bool { rows = append(rows, *r); return true }); err != nil {
 		return p.Info, err
 	}
 	at, n := int64(headerBytes), 0

@@ -46,7 +46,10 @@ func Open(fs vfs.FS, dir string, uid [16]byte, files *sealed.Dir) (*Set, error) 
 	if err != nil {
 		return nil, err
 	}
-	s := &Set{fs: fs, dir: dir, uid: uid, open: map[uint64]*pack{}, files: files, handles: files.Handles(maxOpen), mergedBySegment: map[uint64]*merged{}}
+	s := &Set{
+		fs: fs, dir: dir, uid: uid, open: map[uint64]*pack{}, files: files, handles: files.Handles(maxOpen),
+		mergedBySegment: map[uint64]*merged{},
+	}
 	for _, name := range names {
 		if !strings.HasSuffix(name, suffix) {
 			if err := fs.Remove(path.Join(dir, name)); err != nil {

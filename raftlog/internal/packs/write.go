@@ -30,7 +30,10 @@ type writer struct {
 
 // add adds a command. Commands must be added in segment order.
 func (w *writer) add(c *Command) error {
-	r := row{entry: uint32(c.Index - w.head.First), offset: c.Offset, length: uint32(len(c.Bytes)), at: uint32(w.at) + uint32(len(w.buf))}
+	r := row{
+		entry: uint32(c.Index - w.head.First), offset: c.Offset, length: uint32(len(c.Bytes)),
+		at: uint32(w.at) + uint32(len(w.buf)),
+	}
 	if n := len(w.rows); n > 0 && (w.rows[n-1].end() > int64(r.offset) || w.rows[n-1].entry > r.entry) ||
 		c.Index < w.head.First || c.Index > w.head.Last || c.Index-w.head.First > math.MaxUint32 {
 		return fmt.Errorf("command of entry %d at byte %d is out of order", c.Index, c.Offset)

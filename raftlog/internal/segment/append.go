@@ -44,7 +44,8 @@ func (l *Log) checkAppend(hard *HardState, entries []Entry) error {
 	l.mu.RLock()
 	old, ours, last, commit := l.hard, l.hardAppended, l.last, l.commit
 	l.mu.RUnlock()
-	if hard != nil && ours && (hard.Term < old.Term || hard.Term == old.Term && old.Vote != 0 && hard.Vote != old.Vote) {
+	if hard != nil && ours &&
+		(hard.Term < old.Term || hard.Term == old.Term && old.Vote != 0 && hard.Vote != old.Vote) {
 		return fmt.Errorf("%w: hard state %+v after %+v", ErrInvariant, *hard, old)
 	}
 	if len(entries) == 0 {
@@ -55,7 +56,8 @@ func (l *Log) checkAppend(hard *HardState, entries []Entry) error {
 		return fmt.Errorf("%w: entry %d after entry %d", ErrInvariant, first, last)
 	}
 	if first <= last && first <= commit {
-		return fmt.Errorf("%w: entry %d would overwrite committed entries (commit index %d)", ErrInvariant, first, commit)
+		return fmt.Errorf("%w: entry %d would overwrite committed entries (commit index %d)", ErrInvariant, first,
+			commit)
 	}
 	term, err := l.Term(first - 1) // the superseded entry may have a higher term, from a deposed leader
 	if err != nil {
@@ -127,7 +129,8 @@ func (l *Log) applyRound(hard *HardState) {
 	defer l.mu.Unlock()
 	r, t := &l.round, &l.tail
 	t.seg.end, t.seg.link = r.end, r.link
-	t.table.end, t.table.link = r.end, r.link // otherwise its sidecar is rejected and the segment is scanned on every first access
+	// otherwise its sidecar is rejected and the segment is scanned on every first access
+	t.table.end, t.table.link = r.end, r.link
 	if hard != nil {
 		l.hard, l.hardAppended = *hard, true
 		l.commit = max(l.commit, hard.Commit)

@@ -33,11 +33,17 @@ const benchSegmentBytes = 256 << 20
 // case; fresh files, with and without zero-filling, represent a log's first segments.
 func BenchmarkAppendSync(b *testing.B) {
 	for _, shape := range shapes {
-		b.Run("recycled/"+shape.name, func(b *testing.B) { compareWithBare(b, benchLog(b, 2, 0), shape.entries, shape.bytes) })
+		b.Run("recycled/"+shape.name, func(b *testing.B) {
+			compareWithBare(b, benchLog(b, 2, 0), shape.entries, shape.bytes)
+		})
 	}
 	for _, shape := range shapes {
-		b.Run("fresh/"+shape.name, func(b *testing.B) { compareWithBare(b, benchLog(b, 0, -1), shape.entries, shape.bytes) })
-		b.Run("fresh-zeroed/"+shape.name, func(b *testing.B) { compareWithBare(b, benchLog(b, 0, 0), shape.entries, shape.bytes) })
+		b.Run("fresh/"+shape.name, func(b *testing.B) {
+			compareWithBare(b, benchLog(b, 0, -1), shape.entries, shape.bytes)
+		})
+		b.Run("fresh-zeroed/"+shape.name, func(b *testing.B) {
+			compareWithBare(b, benchLog(b, 0, 0), shape.entries, shape.bytes)
+		})
 	}
 }
 
@@ -118,7 +124,8 @@ func benchLog(b *testing.B, recycled int, zeroAhead int64) *Log {
 		writtenThrough(b, path.Join(dir, fmt.Sprintf("%d%s", i, spareSuffix)))
 	}
 	l, err := Create(Options{
-		FS: vfs.Disk{}, Dir: dir, UID: testUID, SegmentBytes: benchSegmentBytes, ZeroAhead: zeroAhead, Logger: slog.New(slog.NewTextHandler(io.Discard, nil)),
+		FS: vfs.Disk{}, Dir: dir, UID: testUID, SegmentBytes: benchSegmentBytes, ZeroAhead: zeroAhead,
+		Logger: slog.New(slog.NewTextHandler(io.Discard, nil)),
 	}, 1, 1, HardState{})
 	must.OK(b, err)
 	b.Cleanup(func() { l.Abandon() })
@@ -163,7 +170,8 @@ func benchRound(last uint64, n int, payload []byte) []Entry {
 func BenchmarkAppend(b *testing.B) {
 	for _, shape := range shapes {
 		b.Run(shape.name, func(b *testing.B) {
-			l, err := Create(Options{FS: vfs.NewMemory(), Dir: "log", UID: testUID, Logger: slog.New(slog.NewTextHandler(io.Discard, nil))}, 1, 1, HardState{})
+			l, err := Create(Options{FS: vfs.NewMemory(), Dir: "log", UID: testUID,
+				Logger: slog.New(slog.NewTextHandler(io.Discard, nil))}, 1, 1, HardState{})
 			must.OK(b, err)
 			defer l.Abandon()
 			payload := make([]byte, shape.bytes)

@@ -57,7 +57,8 @@ func (f files) with(name string, b []byte) files {
 func smallLog(t testing.TB, end historyStep) (*ledger, files) {
 	g := newLedger(testOptions(vfs.NewMemory()))
 	err := steps(g,
-		add(&HardState{1, 2, 1}, 2, 4, 1, 900), syncing, add(nil, 6, 2, 1, 2500), syncing, add(&HardState{3, 0, 3}, 5, 2, 3, 500),
+		add(&HardState{1, 2, 1}, 2, 4, 1, 900), syncing, add(nil, 6, 2, 1, 2500), syncing, add(&HardState{3, 0, 3}, 5,
+			2, 3, 500),
 		add(nil, 6, 1, 3, 100), syncing, add(&HardState{3, 1, 5}, 7, 1, 3, 3), syncing, end)
 	must.OK(t, err)
 	return g, snapshot(t, g.o.FS, g.o.Dir)

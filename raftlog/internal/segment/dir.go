@@ -218,7 +218,9 @@ func openHeaders(o *Options, l listing) ([]*segment, error) {
 	var segs []*segment
 	for i, n := range l.segments {
 		if i > 0 && l.segments[i-1].sequence == n.sequence {
-			return nil, &CorruptError{File: path.Join(o.Dir, n.name+logSuffix), Index: n.first, Reason: "duplicate segment sequence number"}
+			return nil, &CorruptError{
+				File: path.Join(o.Dir, n.name+logSuffix), Index: n.first, Reason: "duplicate segment sequence number",
+			}
 		}
 		s, err := openHeader(o, n)
 		if err != nil {
@@ -250,7 +252,8 @@ func openHeader(o *Options, n segmentName) (*segment, error) {
 	case err != nil:
 		return nil, fmt.Errorf("%s: %w", path.Join(o.Dir, n.name+logSuffix), err)
 	case h.uid != o.UID:
-		return nil, fmt.Errorf("%w: %s belongs to log %x, this is log %x", ErrWrongLog, path.Join(o.Dir, n.name+logSuffix), h.uid, o.UID)
+		return nil, fmt.Errorf("%w: %s belongs to log %x, this is log %x", ErrWrongLog,
+			path.Join(o.Dir, n.name+logSuffix), h.uid, o.UID)
 	case h.first != n.first || h.sequence != n.sequence:
 		return nil, s.corrupt(o.Dir, 0, n.first, "header belongs to another segment")
 	}

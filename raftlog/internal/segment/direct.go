@@ -82,7 +82,9 @@ func (d *directWriter) follow(t *tail, name string) (err error) {
 		return err
 	}
 	from := blockStart(t.seg.end)
-	s := ringRange{sequence: t.seg.head.sequence, from: from, to: t.seg.end, base: blockEnd(d.newest.base+d.newest.to) - from}
+	s := ringRange{
+		sequence: t.seg.head.sequence, from: from, to: t.seg.end, base: blockEnd(d.newest.base+d.newest.to) - from,
+	}
 	begun := d.reserve(s.base+from, vfs.DirectBlock)[:s.to-from]
 	if n, err := t.file.ReadAt(begun, from); n < len(begun) {
 		return errors.Join(errors.New("cannot read the end of the log"), err)
@@ -136,7 +138,8 @@ func (d *directWriter) read(sequence uint64, off int64, buf []byte) bool {
 	if sequence != s.sequence {
 		s = d.older
 	}
-	if d.ring == nil || sequence != s.sequence || off < s.from || off+int64(len(buf)) > s.to || s.base+off < d.overwritten {
+	if d.ring == nil || sequence != s.sequence || off < s.from || off+int64(len(buf)) > s.to ||
+		s.base+off < d.overwritten {
 		return false
 	}
 	n := copy(buf, d.ring[(s.base+off)%int64(len(d.ring)):])

@@ -60,7 +60,10 @@ func rush(l *Log) { l.traffic.began, l.traffic.direct = l.o.Now(), true }
 // withDirect makes three of four writes use direct I/O once rush has been called.
 func withDirect(o Options) Options {
 	writes := 0
-	o.FS, o.RingBytes, o.NoDirect = &directFS{FS: o.FS}, 2*vfs.DirectBlock, func() bool { writes++; return writes%4 == 0 }
+	o.FS, o.RingBytes, o.NoDirect = &directFS{FS: o.FS}, 2*vfs.DirectBlock, func() bool {
+		writes++
+		return writes%4 == 0
+	}
 	return o
 }
 
@@ -94,10 +97,12 @@ func TestReadsDuringDirectWrites(t *testing.T) {
 		fs     vfs.FS
 		dir    string
 		direct bool
-	}{"memory": {&directFS{FS: vfs.NewMemory()}, "data/log", true}, "disk": {vfs.Disk{}, dir + "/log", hasDirect(dir + "/probe")}} {
+	}{"memory": {&directFS{FS: vfs.NewMemory()}, "data/log", true}, "disk": {vfs.Disk{}, dir + "/log",
+		hasDirect(dir + "/probe")}} {
 		t.Run(name, func(t *testing.T) {
 			o, direct, writes := testOptions(c.fs), new(sum), 0
-			o.Dir, o.SegmentBytes, o.RingBytes, o.ZeroAhead, o.Foreground, o.TailBytes = c.dir, 4<<20, 256<<10, 1<<20, false, -1
+			o.Dir, o.SegmentBytes, o.RingBytes, o.ZeroAhead, o.Foreground, o.TailBytes = c.dir, 4<<20, 256<<10, 1<<20,
+				false, -1
 			o.DirectBytes, o.NoDirect = direct, func() bool { writes++; return writes%40 < 5 }
 			l, err := Create(o, 1, 1, HardState{Term: 1, Commit: 1})
 			must.OK(t, err)
@@ -159,7 +164,8 @@ func TestRingServesTailingReaders(t *testing.T) {
 			t.Fatalf("behind entry %d lies what the ring had before, which recovery might take for frames: %v", i, err)
 		}
 		if i > 12 && (!inRing(i) || !inRing(i-4) || inRing(i-7)) {
-			t.Fatalf("after entry %d the ring has it: %v, the fourth before: %v, the seventh: %v", i, inRing(i), inRing(i-4), inRing(i-7))
+			t.Fatalf("after entry %d the ring has it: %v, the fourth before: %v, the seventh: %v", i, inRing(i),
+				inRing(i-4), inRing(i-7))
 		}
 	}
 	for i, want := range map[uint64]bool{99: false, 95: false, 90: true, 2: true} {
@@ -229,7 +235,8 @@ func TestTrafficCountsSyncs(t *testing.T) {
 			}
 		}
 		if got := direct.Load(); got > 0 != c.direct {
-			t.Errorf("writes of %d bytes with a sync for every %d: %d bytes went past the page cache", c.bytes, c.syncEvery, got)
+			t.Errorf("writes of %d bytes with a sync for every %d: %d bytes went past the page cache", c.bytes,
+				c.syncEvery, got)
 		}
 		must.OK(t, l.Close())
 	}
@@ -246,17 +253,19 @@ func TestTrafficDecides(t *testing.T) {
 		phases []phase
 		direct bool
 	}{
-		"fast":                    {[]phase{fast}, true},
-		"a burst":                 {[]phase{{50 * time.Millisecond, time.Millisecond, mb, 0}}, false},
-		"slow":                    {[]phase{{time.Second, 20 * time.Millisecond, mb, 0}}, false},
-		"fast by small writes":    {[]phase{{time.Second, 100 * time.Microsecond, 50_000, 0}}, false},
-		"the disk slows it down":  {[]phase{fast, {time.Second, 20 * time.Millisecond, mb, 0}}, false},
-		"after a rest":            {[]phase{fast, {time.Minute, time.Minute, mb, 0}}, false},
-		"a reader lags":           {[]phase{fast, {time.Second, time.Millisecond, mb, mb}}, false},
-		"a few old records":       {[]phase{fast, {time.Second, time.Millisecond, mb, mb / 100}}, true},
-		"a reader has just gone":  {[]phase{{time.Second, time.Millisecond, mb, mb}, fast}, false},
-		"a reader went long ago":  {[]phase{{time.Second, time.Millisecond, mb, mb}, fast, fast, fast}, true},
-		"the clock is set back":   {[]phase{{time.Second, time.Millisecond, mb, mb}, {-time.Hour, -time.Hour, mb, 0}, fast}, true},
+		"fast":                   {[]phase{fast}, true},
+		"a burst":                {[]phase{{50 * time.Millisecond, time.Millisecond, mb, 0}}, false},
+		"slow":                   {[]phase{{time.Second, 20 * time.Millisecond, mb, 0}}, false},
+		"fast by small writes":   {[]phase{{time.Second, 100 * time.Microsecond, 50_000, 0}}, false},
+		"the disk slows it down": {[]phase{fast, {time.Second, 20 * time.Millisecond, mb, 0}}, false},
+		"after a rest":           {[]phase{fast, {time.Minute, time.Minute, mb, 0}}, false},
+		"a reader lags":          {[]phase{fast, {time.Second, time.Millisecond, mb, mb}}, false},
+		"a few old records":      {[]phase{fast, {time.Second, time.Millisecond, mb, mb / 100}}, true},
+		"a reader has just gone": {[]phase{{time.Second, time.Millisecond, mb, mb}, fast}, false},
+		"a reader went long ago": {[]phase{{time.Second, time.Millisecond, mb, mb}, fast, fast, fast}, true},
+		"the clock is set back": {
+			[]phase{{time.Second, time.Millisecond, mb, mb}, {-time.Hour, -time.Hour, mb, 0}, fast}, true,
+		},
 		"it was read, and rested": {[]phase{{time.Minute, time.Minute, mb, 1000 * mb}, fast}, true},
 	} {
 		var watch traffic

@@ -56,7 +56,9 @@ func FuzzFrame(f *testing.F) {
 // return cleanly.
 func FuzzRecover(f *testing.F) {
 	g, whole := smallLog(f, func(*ledger, **Log) error { return nil })
-	names := slices.DeleteFunc(slices.Sorted(keys(whole)), func(n string) bool { return !strings.HasSuffix(n, logSuffix) })
+	names := slices.DeleteFunc(slices.Sorted(keys(whole)), func(n string) bool {
+		return !strings.HasSuffix(n, logSuffix)
+	})
 	floor := Floor{Index: 5, Term: 3, Older: 1}
 	f.Add([]byte{2, 0, 0x10, 0x40, 0, 8, 1, 0}, byte(0))
 	f.Add([]byte{1, 1, 0x10, 0x40, 0, 80, 0, 0}, byte(1))
@@ -91,7 +93,8 @@ func checkCorrupt(t *testing.T, g *ledger, fs vfs.FS, floor Floor, forged bool) 
 	o.FS = fs
 	l, rec, err := Open(o, floor)
 	known := func(err error) bool {
-		return errors.Is(err, ErrCorrupt) || errors.Is(err, ErrWrongLog) || errors.Is(err, errNewer) || errors.Is(err, ErrNoLog)
+		return errors.Is(err, ErrCorrupt) || errors.Is(err, ErrWrongLog) || errors.Is(err, errNewer) ||
+			errors.Is(err, ErrNoLog)
 	}
 	if err != nil {
 		if !known(err) {

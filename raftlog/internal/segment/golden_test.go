@@ -14,7 +14,8 @@ import (
 
 func goldenHeader() header {
 	return header{
-		flags: flagWritten, uid: testUID, sequence: 7, first: 1001, termBefore: 4, hard: HardState{5, 2, 990}, created: 1_700_000_000_000,
+		flags: flagWritten, uid: testUID, sequence: 7, first: 1001, termBefore: 4, hard: HardState{5, 2, 990},
+		created:   1_700_000_000_000,
 		firstTime: 1_700_000_000_001, bootID: "0f9d1c9e-6a55-4a38-a4a2-000000000001",
 		prevSequence: 6, prevEnd: 268_000_000, prevLast: 1000, prevTime: 1_699_999_999_999, prevLink: 0xdeadbeef,
 	}
@@ -54,7 +55,8 @@ func TestGoldenFrames(t *testing.T) {
 		{Index: 1001, Term: 5, Time: 1_700_000_000_001, Type: 1, Payload: [][]byte{[]byte("head"), []byte("body!")}},
 		{Index: 1002, Term: 5, Time: 1_700_000_000_002},
 	}
-	r.encode(frame{index: 1000, time: 1_699_999_999_999, commit: 990, synced: 4096}, 4096, 0x01020304, frameSeed(testUID, 7))
+	r.encode(frame{index: 1000, time: 1_699_999_999_999, commit: 990, synced: 4096}, 4096, 0x01020304,
+		frameSeed(testUID, 7))
 	got := bytes.Join(r.bufs, nil)
 	want := unhex(t, `
 		d14962fd180000000403020180000000e8030000000000000500000000000000ff67e5cf8b010000de03000000000000faed98e400100000
@@ -81,8 +83,9 @@ func TestGoldenInternalPayloads(t *testing.T) {
 
 func TestGoldenTable(t *testing.T) {
 	tab := table{
-		first: 1001, offsets: []uint32{4176, 4248, 4304}, lengths: []uint32{9, 0, 100}, runs: []run{{1001, 5}, {1003, 6}},
-		end: 4464, link: 0x0a0b0c0d,
+		first: 1001, offsets: []uint32{4176, 4248, 4304}, lengths: []uint32{9, 0, 100},
+		runs: []run{{1001, 5}, {1003, 6}},
+		end:  4464, link: 0x0a0b0c0d,
 	}
 	got := tab.encode(testUID, 7)
 	want := unhex(t, `

@@ -49,7 +49,8 @@ func (h *header) encode() []byte {
 	le.PutUint32(b[12:], h.flags)
 	copy(b[16:], h.uid[:])
 	for i, v := range []uint64{
-		h.sequence, h.first, h.termBefore, h.hard.Term, h.hard.Vote, h.hard.Commit, uint64(h.created), uint64(h.firstTime),
+		h.sequence, h.first, h.termBefore, h.hard.Term, h.hard.Vote, h.hard.Commit, uint64(h.created),
+		uint64(h.firstTime),
 		h.prevSequence, uint64(h.prevEnd), h.prevLast, uint64(h.prevTime),
 	} {
 		le.PutUint64(b[32+8*i:], v)

@@ -80,8 +80,10 @@ func TestHugePagesCostLittleMoreThanTheySave(t *testing.T) {
 		var h hugeReads
 		c := &pageCache{huge: map[int64]bool{}}
 		plain := c.read(&h, 1, tc.size, interleaved(tc.size, tc.stride))
-		if most := plain + plain/trialShare + maxUnused + int64(len(c.huge))*2*readCost; c.work > most || (c.missed == 0) != tc.allLoaded {
-			t.Errorf("%s: the disk does %d MiB of work for %d, and %d reads miss the cache", tc.name, c.work>>20, plain>>20, c.missed)
+		if most := plain + plain/trialShare + maxUnused + int64(len(c.huge))*2*readCost; c.work > most ||
+			(c.missed == 0) != tc.allLoaded {
+			t.Errorf("%s: the disk does %d MiB of work for %d, and %d reads miss the cache", tc.name, c.work>>20,
+				plain>>20, c.missed)
 		}
 		// After any earlier read pattern, a backlog soon gets huge pages.
 		c = &pageCache{huge: map[int64]bool{}}

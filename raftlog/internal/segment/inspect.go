@@ -117,7 +117,8 @@ func (h *header) export() Header {
 
 func (f *frame) export(off int64, payload []byte) Frame {
 	out := Frame{
-		Offset: off, Bytes: frameSpan(len(payload)), Kind: KindEntry, Type: f.typ, Index: f.index, Term: f.term, Time: f.time,
+		Offset: off, Bytes: frameSpan(len(payload)), Kind: KindEntry, Type: f.typ, Index: f.index, Term: f.term,
+		Time:   f.time,
 		Commit: f.commit, Synced: f.synced, CRC: f.crc, Link: f.link, Check: f.check, Payload: payload,
 	}
 	switch f.typ {

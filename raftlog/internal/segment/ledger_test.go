@@ -102,7 +102,8 @@ func (g *ledger) explain(l *Log, rec Recovered) (int, error) {
 		return 0, err
 	}
 	if rec.First > g.floor.Older+1 && rec.First > g.base.index+1 {
-		return 0, fmt.Errorf("entries from %d on are left, but the older checkpoint ends with %d", rec.First, g.floor.Older)
+		return 0, fmt.Errorf("entries from %d on are left, but the older checkpoint ends with %d", rec.First,
+			g.floor.Older)
 	}
 	if rec.Hard.Commit < g.floor.Index || rec.Hard.Commit > rec.Last {
 		return 0, fmt.Errorf("commit %d with checkpoint %d and last entry %d", rec.Hard.Commit, g.floor.Index, rec.Last)

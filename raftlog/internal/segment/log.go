@@ -62,7 +62,9 @@ func Create(o Options, index, term uint64, hard HardState) (*Log, error) {
 		return nil, err
 	}
 	l.spares.set(spares)
-	h := header{uid: o.UID, sequence: 1, first: index + 1, termBefore: term, hard: hard, created: l.nowMs(), bootID: o.BootID}
+	h := header{
+		uid: o.UID, sequence: 1, first: index + 1, termBefore: term, hard: hard, created: l.nowMs(), bootID: o.BootID,
+	}
 	s, file, err := makeSegment(&l.o, &h, 0, &l.spares)
 	if err != nil {
 		return nil, err
@@ -239,7 +241,9 @@ func (l *Log) bySequence(sequence uint64) (*segment, error) {
 	if l.closed {
 		return nil, ErrClosed
 	}
-	i, found := slices.BinarySearchFunc(l.segs, sequence, func(s *segment, q uint64) int { return cmp.Compare(s.head.sequence, q) })
+	i, found := slices.BinarySearchFunc(l.segs, sequence, func(s *segment, q uint64) int {
+		return cmp.Compare(s.head.sequence, q)
+	})
 	if found {
 		return l.segs[i], nil
 	}

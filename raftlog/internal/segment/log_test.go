@@ -19,14 +19,19 @@ var testUID = [16]byte{'t', 'e', 's', 't'}
 func testOptions(fs vfs.FS) Options {
 	return Options{
 		FS: fs, Dir: "data/log", UID: testUID, BootID: "boot-1", SegmentBytes: 8 << 10, ZeroAhead: -1, Foreground: true,
-		Logger: slog.New(slog.NewTextHandler(io.Discard, nil)), Now: func() time.Time { return time.UnixMilli(1_000_000) },
+		Logger: slog.New(slog.NewTextHandler(io.Discard, nil)), Now: func() time.Time {
+			return time.UnixMilli(1_000_000)
+		},
 	}
 }
 
 // entry returns entry i of a term, with a payload of at least n bytes that names both.
 func entry(i, term uint64, n int) Entry {
 	head := fmt.Appendf(nil, "entry %d of term %d;", i, term)
-	return Entry{Index: i, Term: term, Time: int64(1000 + i), Type: uint8(i % 3), Payload: [][]byte{head, bytes.Repeat([]byte{byte(i)}, max(0, n-len(head)))}}
+	return Entry{
+		Index: i, Term: term, Time: int64(1000 + i), Type: uint8(i % 3),
+		Payload: [][]byte{head, bytes.Repeat([]byte{byte(i)}, max(0, n-len(head)))},
+	}
 }
 
 // entries returns entries [from, to].

@@ -157,7 +157,8 @@ func (d *driver) reopen() {
 	d.must(err)
 	d.log = l
 	want := m.hard
-	if rec.Hard.Term != want.Term || rec.Hard.Vote != want.Vote || rec.Hard.Commit > want.Commit || rec.Hard.Commit < m.floor.index {
+	if rec.Hard.Term != want.Term || rec.Hard.Vote != want.Vote || rec.Hard.Commit > want.Commit ||
+		rec.Hard.Commit < m.floor.index {
 		d.must(fmt.Errorf("recovered %+v, want %+v", rec.Hard, want))
 	}
 	if rec.CleanStop != clean || rec.TornBytes != 0 {

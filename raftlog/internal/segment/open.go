@@ -133,7 +133,8 @@ func (l *Log) resume(f *recovery) error {
 	s, file := l.tail.seg, l.tail.file
 	torn := f.end.erase - f.end.off
 	if torn > 0 {
-		l.o.Logger.Warn("truncating torn tail", "file", l.path(s)+logSuffix, "offset", f.end.off, "bytes", torn, "last", l.last)
+		l.o.Logger.Warn("truncating torn tail", "file", l.path(s)+logSuffix, "offset", f.end.off, "bytes", torn, "last",
+			l.last)
 	}
 	if err := rewrite(file, f.end.synced, f.end.off); err != nil {
 		return err

@@ -72,7 +72,8 @@ func (o Options) Validate() error {
 	case len(o.BootID) > maxBootID:
 		return fmt.Errorf("segment: options: boot id is longer than %d bytes", maxBootID)
 	case o.SegmentBytes != 0 && (o.SegmentBytes < minSegmentBytes || o.SegmentBytes > maxSegmentBytes):
-		return fmt.Errorf("segment: options: segment size %d is not within %d to %d bytes", o.SegmentBytes, minSegmentBytes, maxSegmentBytes)
+		return fmt.Errorf("segment: options: segment size %d is not within %d to %d bytes", o.SegmentBytes,
+			minSegmentBytes, maxSegmentBytes)
 	case o.SegmentBytes%4096 != 0:
 		return fmt.Errorf("segment: options: segment size %d is not a multiple of 4096", o.SegmentBytes)
 	}

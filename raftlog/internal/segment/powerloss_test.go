@@ -19,12 +19,14 @@ var histories = map[string]func(*ledger) error{
 	},
 	"truncate": func(g *ledger) error {
 		return steps(g,
-			add(nil, 2, 4, 1, 100), syncing, add(&HardState{2, 3, 3}, 4, 3, 2, 100), syncing, add(&HardState{4, 0, 4}, 5, 1, 4, 50),
+			add(nil, 2, 4, 1, 100), syncing, add(&HardState{2, 3, 3}, 4, 3, 2, 100), syncing, add(&HardState{4, 0, 4},
+				5, 1, 4, 50),
 			add(nil, 6, 3, 4, 50), syncing, closing)
 	},
 	"roll": func(g *ledger) error {
 		return steps(g,
-			add(nil, 2, 5, 1, 1500), syncing, add(&HardState{1, 1, 4}, 7, 4, 1, 1500), add(nil, 11, 1, 1, 20_000), syncing,
+			add(nil, 2, 5, 1, 1500), syncing, add(&HardState{1, 1, 4}, 7, 4, 1, 1500), add(nil, 11, 1, 1, 20_000),
+			syncing,
 			add(nil, 12, 2, 1, 1500), syncing)
 	},
 	"truncate across segments": func(g *ledger) error {
@@ -35,7 +37,8 @@ var histories = map[string]func(*ledger) error{
 	"compact": func(g *ledger) error {
 		return steps(g,
 			add(nil, 2, 8, 1, 1500), syncing, commit(9), checkpointAt(5), checkpointAt(8), compacting(100), syncing,
-			add(nil, 10, 6, 1, 1500), syncing, commit(15), checkpointAt(14), compacting(13), add(nil, 16, 8, 1, 1500), syncing,
+			add(nil, 10, 6, 1, 1500), syncing, commit(15), checkpointAt(14), compacting(13), add(nil, 16, 8, 1, 1500),
+			syncing,
 			checkpointAt(22), compacting(100), add(nil, 24, 3, 1, 1500), syncing)
 	},
 	"reopen": func(g *ledger) error {
@@ -154,7 +157,8 @@ func TestErrorAtEveryOperation(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			for trial := range (vfs.Plan{
-				Seed: 2, Prepare: prepareDisk, Error: boom, Losses: []vfs.Loss{vfs.ProcessCrash, vfs.DropUnsynced, vfs.KeepUnsynced},
+				Seed: 2, Prepare: prepareDisk, Error: boom,
+				Losses: []vfs.Loss{vfs.ProcessCrash, vfs.DropUnsynced, vfs.KeepUnsynced},
 			}).Trials() {
 				g := newLedger(diskOptions(name, trial.FS))
 				if err := history(g); err != nil && !errors.Is(err, boom) {
@@ -181,7 +185,8 @@ func checkRecovery(t *testing.T, at string, g *ledger, fs *vfs.Fault, again bool
 	t.Helper()
 	if again {
 		for trial := range (vfs.Plan{
-			Seed: 3, Base: fs, Tears: 2, After: true, Losses: []vfs.Loss{vfs.ProcessCrash, vfs.DropUnsynced, vfs.KeepUnsynced, vfs.RandomLoss(4)},
+			Seed: 3, Base: fs, Tears: 2, After: true,
+			Losses: []vfs.Loss{vfs.ProcessCrash, vfs.DropUnsynced, vfs.KeepUnsynced, vfs.RandomLoss(4)},
 		}).Trials() {
 			l, _, err := g.open(trial.FS)
 			if err == nil {

@@ -138,7 +138,8 @@ func verify(b []byte, seed uint32, i uint64, length uint32) (e Entry, reason str
 		return e, string(badHeader)
 	}
 	if f.index != i || f.length != length || !f.isEntry() {
-		return e, fmt.Sprintf("found entry %d with %d bytes and type %#x, expected %d bytes", f.index, f.length, f.typ, length)
+		return e, fmt.Sprintf("found entry %d with %d bytes and type %#x, expected %d bytes", f.index, f.length, f.typ,
+			length)
 	}
 	payload := b[frameBytes:]
 	if crc32c.Sum(payload) != f.check {

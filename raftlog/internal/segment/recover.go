@@ -60,7 +60,8 @@ func (f *recovery) dropUninitialized(o *Options, segs []*segment, l listing) ([]
 			return nil, err
 		}
 		if off > 0 {
-			return nil, s.corrupt(o.Dir, 0, s.head.first, fmt.Sprintf("%v, but there is a frame at byte %d", errZeroHeader, off))
+			return nil, s.corrupt(o.Dir, 0, s.head.first,
+				fmt.Sprintf("%v, but there is a frame at byte %d", errZeroHeader, off))
 		}
 		f.orphan = s.name
 		return segs[:i], nil
@@ -103,11 +104,13 @@ func follow(dir string, prev, s *segment) error {
 	h := &s.head
 	if h.prevSequence != prev.head.sequence {
 		return &CorruptError{File: dir, Index: h.first, Reason: fmt.Sprintf(
-			"segment %d is missing: segment %d follows it, but the previous segment is %d", h.prevSequence, h.sequence, prev.head.sequence)}
+			"segment %d is missing: segment %d follows it, but the previous segment is %d", h.prevSequence, h.sequence,
+			prev.head.sequence)}
 	}
 	if h.prevEnd < headerBytes || h.prevEnd > prev.size || h.prevLast+1 < prev.head.first {
 		return prev.corrupt(dir, prev.size, prev.head.first, fmt.Sprintf(
-			"the next segment's header gives an invalid end for this segment: byte %d, entry %d", h.prevEnd, h.prevLast))
+			"the next segment's header gives an invalid end for this segment: byte %d, entry %d", h.prevEnd,
+			h.prevLast))
 	}
 	prev.end, prev.link, prev.last, prev.lastTime = h.prevEnd, h.prevLink, h.prevLast, h.prevTime
 	return nil

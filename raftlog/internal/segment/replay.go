@@ -29,10 +29,12 @@ func (r *replay) begin(h header) (reason string) {
 		r.last, r.lastTime = h.first-1, h.prevTime
 	}
 	if h.first > r.last+1 {
-		return fmt.Sprintf("the segment begins with entry %d, but the log before it ends with entry %d", h.first, r.last)
+		return fmt.Sprintf("the segment begins with entry %d, but the log before it ends with entry %d", h.first,
+			r.last)
 	}
 	if t := r.table; t != nil && t.holds(h.first-1) && t.term(h.first-1) != h.termBefore {
-		return fmt.Sprintf("the segment follows term %d, but entry %d has term %d", h.termBefore, h.first-1, t.term(h.first-1))
+		return fmt.Sprintf("the segment follows term %d, but entry %d has term %d", h.termBefore, h.first-1,
+			t.term(h.first-1))
 	}
 	r.head, r.table = h, &table{first: h.first, end: headerBytes, link: h.crc}
 	r.hard, r.bootID, r.clean, r.synced = h.hard, h.bootID, false, headerBytes

@@ -44,7 +44,8 @@ func (r *round) encode(f frame, off int64, link uint32, seed uint32) {
 	r.prepare()
 	r.end, r.link = off, link
 	if r.internalType != 0 {
-		f.typ, f.term, f.check, f.length = r.internalType, r.internalTerm, checksum([][]byte{r.internalPayload}), uint32(len(r.internalPayload))
+		f.typ, f.term, f.check, f.length = r.internalType, r.internalTerm, checksum([][]byte{r.internalPayload}),
+			uint32(len(r.internalPayload))
 		r.head(&f, seed)
 		r.buf = append(r.buf, r.internalPayload...)
 		r.pad(len(r.internalPayload))

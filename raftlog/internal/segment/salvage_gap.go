@@ -135,7 +135,9 @@ func (s *salvager) internalFrame(off int64, typ uint8, term uint64) locatedFrame
 
 // truncate ends the log after the scanned frames. segments are this segment and all later ones. The replica keeps the
 // highest term that it had.
-func (s *salvager) truncate(fs *vfs.Staged, dir string, segments []segmentName, floor Floor, dropped func(Frame)) error {
+func (s *salvager) truncate(
+	fs *vfs.Staged, dir string, segments []segmentName, floor Floor, dropped func(Frame),
+) error {
 	end := int64(headerBytes)
 	if n := len(s.frames); n > 0 {
 		end = s.frames[n-1].off + frameSpan(int(s.frames[n-1].length))

@@ -133,7 +133,8 @@ func (s *scanner) scanAhead(from int64) (lookahead, error) {
 // probe checks every 8-byte step of block, which starts at file offset off, where a whole header fits.
 func (s *scanner) probe(block []byte, off, from int64, found *lookahead) {
 	for i := 0; i+frameBytes <= len(block); i += frameAlign {
-		if i%len(zeroBlock) == 0 && i+len(zeroBlock)+frameBytes <= len(block) && bytes.Equal(block[i:i+len(zeroBlock)], zeroBlock[:]) {
+		if i%len(zeroBlock) == 0 && i+len(zeroBlock)+frameBytes <= len(block) &&
+			bytes.Equal(block[i:i+len(zeroBlock)], zeroBlock[:]) {
 			// A header could start only in the last bytes of the zeros, and it would then begin with zeros.
 			i += len(zeroBlock) - frameAlign
 			continue

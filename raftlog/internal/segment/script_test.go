@@ -94,8 +94,10 @@ func (s *script) run(t *testing.T, line string) {
 		a[name] = value
 	}
 	do, ok := map[string]func(args) error{
-		"create": s.create, "open": s.open, "append": s.append, "hard": s.hard, "sync": s.sync, "commit": s.commit, "roll": s.roll,
-		"close": s.close, "power": s.power, "kill": s.kill, "entries": s.entries, "segments": s.segments, "dump": s.dump,
+		"create": s.create, "open": s.open, "append": s.append, "hard": s.hard, "sync": s.sync, "commit": s.commit,
+		"roll":  s.roll,
+		"close": s.close, "power": s.power, "kill": s.kill, "entries": s.entries, "segments": s.segments,
+		"dump":   s.dump,
 		"damage": s.damage, "zero": s.zero, "remove": s.remove, "shorten": s.shorten, "checkpoint": s.checkpoint,
 		"compact": s.compact, "files": s.files, "read": s.read, "verify": s.verify, "fail": s.fail, "begin": s.begin,
 	}[words[0]]
@@ -119,7 +121,9 @@ func (s *script) open(a args) error {
 	if a["uid"] != "" {
 		s.o.UID = [16]byte([]byte(a["uid"] + "................")[:16])
 	}
-	floor := Floor{Index: a.num("floor", 1), Term: a.num("term", 1), Commit: a.num("commit", 0), Older: a.num("older", 0)}
+	floor := Floor{
+		Index: a.num("floor", 1), Term: a.num("term", 1), Commit: a.num("commit", 0), Older: a.num("older", 0),
+	}
 	l, rec, err := Open(s.o, floor)
 	if err != nil {
 		return err
@@ -205,7 +209,8 @@ func (s *script) read(a args) error {
 
 func (s *script) segments(args) error {
 	for _, i := range s.log.Segments() {
-		fmt.Fprintf(&s.out, "%d %s: entries %d to %d, %d bytes, closed %v\n", i.Sequence, i.Name, i.First, i.Last, i.Bytes, i.Closed)
+		fmt.Fprintf(&s.out, "%d %s: entries %d to %d, %d bytes, closed %v\n", i.Sequence, i.Name, i.First, i.Last,
+			i.Bytes, i.Closed)
 	}
 	return nil
 }
@@ -232,7 +237,8 @@ func (s *script) name(a args) string {
 
 func (s *script) dump(a args) error {
 	h, stop, err := Inspect(s.fs, s.name(a), func(f Frame) error {
-		fmt.Fprintf(&s.out, "%5d %-5s index %d term %d commit %d synced %d, %d bytes", f.Offset, f.Kind, f.Index, f.Term, f.Commit, f.Synced, len(f.Payload))
+		fmt.Fprintf(&s.out, "%5d %-5s index %d term %d commit %d synced %d, %d bytes", f.Offset, f.Kind, f.Index,
+			f.Term, f.Commit, f.Synced, len(f.Payload))
 		if f.Hard != nil {
 			fmt.Fprintf(&s.out, " %+v", *f.Hard)
 		}
@@ -243,7 +249,8 @@ func (s *script) dump(a args) error {
 		return nil
 	})
 	fmt.Fprintf(&s.out, "%5d end: %s; torn %d, corrupt %v; first %d after term %d, previous %d to %d at %d\n",
-		stop.Offset, stop.Reason, stop.Torn, stop.Corrupt, h.First, h.TermBefore, h.PreviousSequence, h.PreviousLast, h.PreviousEnd)
+		stop.Offset, stop.Reason, stop.Torn, stop.Corrupt, h.First, h.TermBefore, h.PreviousSequence, h.PreviousLast,
+		h.PreviousEnd)
 	return err
 }
 
@@ -293,7 +300,8 @@ func (s *script) begin(a args) error {
 
 func (s *script) verify(args) error {
 	r, err := Verify(s.fs, s.o.Dir)
-	fmt.Fprintf(&s.out, "%d segments, entries %d to %d, hard state %+v, clean %v, torn %d\n", len(r.Segments), r.First, r.Last, r.Hard, r.Clean, r.Torn.Torn)
+	fmt.Fprintf(&s.out, "%d segments, entries %d to %d, hard state %+v, clean %v, torn %d\n", len(r.Segments), r.First,
+		r.Last, r.Hard, r.Clean, r.Torn.Torn)
 	for _, p := range r.Problems {
 		fmt.Fprintln(&s.out, p)
 	}

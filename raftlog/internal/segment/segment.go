@@ -43,8 +43,9 @@ func (s *segment) supersede(i uint64) {
 
 func (s *segment) info(closed bool) Info {
 	return Info{
-		Sequence: s.head.sequence, Name: s.name + logSuffix, First: s.head.first, Last: s.last, Bytes: s.end, FileBytes: s.size,
-		Closed: closed, FirstTime: s.head.firstTime, LastTime: s.lastTime, Pinned: s.pins,
+		Sequence: s.head.sequence, Name: s.name + logSuffix, First: s.head.first, Last: s.last, Bytes: s.end,
+		FileBytes: s.size,
+		Closed:    closed, FirstTime: s.head.firstTime, LastTime: s.lastTime, Pinned: s.pins,
 	}
 }
 

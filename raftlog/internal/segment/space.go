@@ -74,8 +74,8 @@ func (l *Log) shrinkTail(keep int64) error {
 	return nil
 }
 
-// RollAbove closes the open segment if it holds entries and at least minBytes, so that it can be reclaimed. It does nothing
-// while an append is in progress or if there is no space for the next segment.
+// RollAbove closes the open segment if it holds entries and at least minBytes, so that it can be reclaimed. It does
+// nothing while an append is in progress or if there is no space for the next segment.
 func (l *Log) RollAbove(minBytes int64) error {
 	if !l.writeMu.TryLock() {
 		return nil

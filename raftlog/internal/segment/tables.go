@@ -124,7 +124,8 @@ func rebuildTable(dir string, s *segment, file vfs.File) (*table, error) {
 		return nil, err
 	}
 	if r.table.link != s.link {
-		return nil, s.corrupt(dir, s.end, r.table.last()+1, "the next segment's header does not link to this segment's last frame")
+		return nil, s.corrupt(dir, s.end, r.table.last()+1,
+			"the next segment's header does not link to this segment's last frame")
 	}
 	return r.table, nil
 }

@@ -42,7 +42,8 @@ func (t *traffic) write(now time.Time, bytes int64) bool {
 		if lagging := t.lagging.Swap(0); fast && lagging > t.bytes/laggingShare {
 			t.pause(now)
 		}
-		paused := now.Before(t.paused) && t.paused.Sub(now) <= laggingPause // a longer pause means that the clock was set back
+		// a longer pause means that the clock was set back
+		paused := now.Before(t.paused) && t.paused.Sub(now) <= laggingPause
 		large := int64(directWrite)
 		if t.syncs.Swap(0)*syncedShare < t.writes {
 			large = unsyncedWrite

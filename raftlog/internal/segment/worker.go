@@ -152,7 +152,8 @@ func (l *Log) writeSidecar(job sidecarJob) {
 		return
 	}
 	if err := writeTable(l.o.FS, l.path(job.seg), l.o.UID, job.seg.head.sequence, job.table); err != nil {
-		l.o.Logger.Warn("failed to write offsets table; it will be rebuilt on demand", "file", l.path(job.seg)+tableSuffix, "err", err)
+		l.o.Logger.Warn("failed to write offsets table; it will be rebuilt on demand", "file",
+			l.path(job.seg)+tableSuffix, "err", err)
 	}
 	if err := l.trim(job.seg); err != nil {
 		l.o.Logger.Warn("failed to trim closed segment", "file", l.path(job.seg)+logSuffix, "err", err)

@@ -88,7 +88,8 @@ func (a *zeroFiller) due(end, distance int64) bool {
 
 // isDue implements due. The caller must hold mu.
 func (a *zeroFiller) isDue(end, distance int64) bool {
-	return !a.held && a.busy == 0 && a.perSync <= zeroFillMaxSync && (a.filling || a.zeroed-end <= distance/2) && a.zeroed < min(a.seg.size, end+distance)
+	return !a.held && a.busy == 0 && a.perSync <= zeroFillMaxSync && (a.filling || a.zeroed-end <= distance/2) &&
+		a.zeroed < min(a.seg.size, end+distance)
 }
 
 // next returns the next range to zero, to keep distance bytes zeroed ahead of end. Filling starts when less than half

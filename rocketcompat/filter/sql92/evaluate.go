@@ -177,7 +177,8 @@ func (n *between) evaluate(p Properties) value {
 	}
 	outside := ordered("<", v, n.low.evaluate(p))
 	if outside.kind != failed && !outside.isTrue() {
-		if above := ordered(">", v, n.high.evaluate(p)); outside.kind == boolean || above.kind == failed || above.isTrue() {
+		if above := ordered(">", v, n.high.evaluate(p)); outside.kind == boolean || above.kind == failed ||
+			above.isTrue() {
 			outside = above
 		}
 	}

@@ -23,7 +23,8 @@ const (
 )
 
 var keywords = map[string]bool{
-	"NOT": true, "AND": true, "OR": true, "BETWEEN": true, "IN": true, "TRUE": true, "FALSE": true, "NULL": true, "IS": true,
+	"NOT": true, "AND": true, "OR": true, "BETWEEN": true, "IN": true, "TRUE": true, "FALSE": true, "NULL": true,
+	"IS":       true,
 	"CONTAINS": true, "STARTSWITH": true, "ENDSWITH": true,
 }
 
@@ -32,7 +33,8 @@ var symbols = []string{"<>", ">=", "<=", "=", ">", "<", "(", ")", ",", "+", "-"}
 
 // syntaxHints maps operators from other languages to hints for the error message.
 var syntaxHints = []struct{ written, meant string }{
-	{"&&", "write AND"}, {"||", "write OR"}, {"!=", "write <>"}, {"==", "write ="}, {"!", "write NOT"}, {`"`, "enclose strings in single quotes"},
+	{"&&", "write AND"}, {"||", "write OR"}, {"!=", "write <>"}, {"==", "write ="}, {"!", "write NOT"},
+	{`"`, "enclose strings in single quotes"},
 }
 
 // Error is a syntax error with its position.
@@ -176,7 +178,8 @@ func (p *parser) takeSymbol(rest string) {
 		}
 	}
 	_, size := utf8.DecodeRuneInString(rest)
-	p.fail(p.rest, "unexpected character %q; property names consist of the letters a to z, digits, _ and $", rest[:size])
+	p.fail(p.rest, "unexpected character %q; property names consist of the letters a to z, digits, _ and $",
+		rest[:size])
 }
 
 func isLetter(c byte) bool {

@@ -77,7 +77,10 @@ func TestApacheRocketMQVerdicts(t *testing.T) {
 
 var (
 	modelNames  = []string{"a", "b", "Region"}
-	modelValues = []string{"", "", "1", "5", "5", "5.5", "-3", "abc", "true", "FALSE", "9999999999", "1e3", "NaN", " 5", "5d", "+5", "0", "-0.0"}
+	modelValues = []string{
+		"", "", "1", "5", "5", "5.5", "-3", "abc", "true", "FALSE", "9999999999", "1e3", "NaN", " 5", "5d", "+5", "0",
+		"-0.0",
+	}
 )
 
 // tree is an expression: an operator with its operands, a property, or a constant of a Java type.
@@ -137,11 +140,16 @@ func (g *generator) condition(depth int) *tree {
 	case 5:
 		return &tree{operator: g.one([]string{"is null", "is not null"}), parts: []*tree{g.value(depth - 1)}}
 	case 6:
-		return &tree{operator: g.one([]string{"in", "not in"}), parts: []*tree{g.property()}, list: []string{"5", "abc", "5"}[:1+g.IntN(3)]}
+		return &tree{
+			operator: g.one([]string{"in", "not in"}), parts: []*tree{g.property()},
+			list: []string{"5", "abc", "5"}[:1+g.IntN(3)],
+		}
 	case 7:
 		return &tree{
-			operator: g.one([]string{"contains", "not contains", "startswith", "not startswith", "endswith", "not endswith"}),
-			parts:    []*tree{g.value(depth - 1)}, constant: g.one([]string{"", "5", "b", "abc"}),
+			operator: g.one([]string{
+				"contains", "not contains", "startswith", "not startswith", "endswith", "not endswith",
+			}),
+			parts: []*tree{g.value(depth - 1)}, constant: g.one([]string{"", "5", "b", "abc"}),
 		}
 	case 8:
 		low, high := g.ordered(), g.ordered()
@@ -302,7 +310,8 @@ func modelEvaluate(of *tree, message table) any {
 		}
 		s, _ := part(0).(string)
 		looked := of.constant.(string)
-		return of.operator == "contains" && strings.Contains(s, looked) || of.operator == "startswith" && strings.HasPrefix(s, looked) ||
+		return of.operator == "contains" && strings.Contains(s, looked) ||
+			of.operator == "startswith" && strings.HasPrefix(s, looked) ||
 			of.operator == "endswith" && strings.HasSuffix(s, looked)
 	case "=":
 		l, r := part(0), part(1)

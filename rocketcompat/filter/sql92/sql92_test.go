@@ -32,10 +32,16 @@ func TestVerdicts(t *testing.T) {
 		declined   []string
 	}{
 		{"a=3 and b<>4 And c>5 AND d<=4", []string{"a=3 b=5 c=6 d=1"}, []string{"a=4 b=5 c=6 d=1", "a=3 b=5 c=6", ""}},
-		{"a=3 or b<>4 Or c>5 OR d<=4", []string{"a=3", "a=4 b=5", "a=4 b=4 c=6", "a=4 b=4 c=3 d=2"}, []string{"a=4 b=4 c=3 d=10", ""}},
+		{
+			"a=3 or b<>4 Or c>5 OR d<=4", []string{"a=3", "a=4 b=5", "a=4 b=4 c=6", "a=4 b=4 c=3 d=2"},
+			[]string{"a=4 b=4 c=3 d=10", ""},
+		},
 		{"a in ('3', '4', '5')", []string{"a=3", "a=4", "a=5"}, []string{"a=8", "a=3.0", ""}},
 		{"a not in ('3', '4', '5')", []string{"a=8"}, []string{"a=3", "a=5", ""}},
-		{"(a not in ('6', '4', '5')) or (b in ('3', '4', '5'))", []string{"a=3", "a=6 b=3"}, []string{"a=6", "a=6 b=6"}},
+		{
+			"(a not in ('6', '4', '5')) or (b in ('3', '4', '5'))", []string{"a=3", "a=6 b=3"},
+			[]string{"a=6", "a=6 b=6"},
+		},
 		{"a between 2 and 10", []string{"a=2", "a=3", "a=10"}, []string{"a=1", "a=11", "a=2.5", "a=abc", ""}},
 		{"a not between 2 and 10", []string{"a=1", "a=11"}, []string{"a=2", "a=10", "a=3", ""}},
 		{"(a between 2 and 10) AND (b not between 6 and 9)", []string{"a=2 b=5"}, []string{"a=2 b=6", "a=1 b=5"}},
@@ -48,11 +54,17 @@ func TestVerdicts(t *testing.T) {
 		{"a > 3.1E10", []string{"a=3.1415E10"}, []string{"a=3.1E10", "a=31"}},
 		{"a > 3.14", []string{"a=3.1415"}, []string{"a=3.14", "a=3"}},
 		{"a > b", []string{"a=20 b=10", "a=1.5 b=1"}, []string{"a=10 b=20", "a=10 b=9x", "a=1", "b=1"}},
-		{"a between low and high", []string{"a=3.14 low=3 high=4"}, []string{"a=3.14 low=low high=high", "a=3.14", "a=5 low=6", "a=5 low=1"}},
+		{
+			"a between low and high", []string{"a=3.14 low=3 high=4"},
+			[]string{"a=3.14 low=low high=high", "a=3.14", "a=5 low=6", "a=5 low=1"},
+		},
 		{"key is not null and key between 0 and 100", []string{"key=50"}, []string{"key=con", ""}},
 		{"a=b", []string{"a=3.14 b=3.14", ""}, []string{"a=3.14 b=3.140", "a=1", "b=1"}},
 		{"a<>b", []string{"a=3.14 b=3.141", "a=1"}, []string{"a=3.14 b=3.14", "b=1", ""}},
-		{"a not in ('4', '4', '5') and b between 3 and 10 and c not contains 'axbc'", []string{"a=3 b=3 c=axbdc"}, []string{"a=3 b=3 c=axbc"}},
+		{
+			"a not in ('4', '4', '5') and b between 3 and 10 and c not contains 'axbc'", []string{"a=3 b=3 c=axbdc"},
+			[]string{"a=3 b=3 c=axbc"},
+		},
 		{"c contains 'x'", []string{"c=axb"}, []string{"c=abb", "c=X", ""}},
 		{"c not contains 'x'", []string{"c=abb"}, []string{"c=axb", ""}},
 		{"c startswith 'ax' and c endswith 'xb'", []string{"c=axb"}, []string{"c=abb", ""}},
@@ -64,7 +76,10 @@ func TestVerdicts(t *testing.T) {
 
 		// Quirks.
 		{"a > 5", []string{"a=6", "a=+6"}, []string{"a=5.5", "a=6.0", "a=·6", "a=99999999999", "a=six"}},
-		{"a > 5.0", []string{"a=5.5", "a=·6·", "a=6d", "a=0x1p3", "a=Infinity", "a=NaN"}, []string{"a=5", "a=infinity", "a=1_0", "a=6L"}},
+		{
+			"a > 5.0", []string{"a=5.5", "a=·6·", "a=6d", "a=0x1p3", "a=Infinity", "a=NaN"},
+			[]string{"a=5", "a=infinity", "a=1_0", "a=6L"},
+		},
 		{"a > 99999999999", []string{"a=100000000000"}, []string{"a=1", "a=1e12"}},
 		{"a = 5", []string{"a=5", "a=05"}, []string{"a=5.0"}},
 		{"a = '5'", []string{"a=5"}, []string{"a=05"}},
@@ -174,7 +189,8 @@ func TestErrors(t *testing.T) {
 func names(count int) []string {
 	list := make([]string, count)
 	for i := range list {
-		list[i] = "'" + strings.Repeat("x", i%4) + string(rune('a'+i/26%26)) + string(rune('a'+i%26)) + string(rune('a'+i/676)) + "'"
+		list[i] = "'" + strings.Repeat("x", i%4) + string(rune('a'+i/26%26)) + string(rune('a'+i%26)) +
+			string(rune('a'+i/676)) + "'"
 	}
 	return list
 }
@@ -202,9 +218,11 @@ func (c countingProperties) Property(string) []byte {
 }
 
 func BenchmarkMatches(b *testing.B) {
-	message := properties("KEYS=order-1 TAGS=paid UNIQ_KEY=C00002024B97000000007d2f9f680001 WAIT=true region=eu amount=42")
+	message := properties(
+		"KEYS=order-1 TAGS=paid UNIQ_KEY=C00002024B97000000007d2f9f680001 WAIT=true region=eu amount=42")
 	for name, expression := range map[string]string{
-		"one string": "region = 'us'", "usual": "region IN ('eu', 'us') AND amount BETWEEN 10 AND 99 AND TAGS <> 'open'",
+		"one string": "region = 'us'",
+		"usual":      "region IN ('eu', 'us') AND amount BETWEEN 10 AND 99 AND TAGS <> 'open'",
 	} {
 		b.Run(name, func(b *testing.B) {
 			e, err := Parse(expression)
@@ -226,7 +244,8 @@ func BenchmarkMatches(b *testing.B) {
 
 func FuzzParse(f *testing.F) {
 	for _, seed := range []string{
-		"a=3 and b<>4 Or c>5.5E1 AND d<=-4L", "a not in ('3', '''4') or not (b is not null)", "a between low and 10 -- x\n", "/**/ TRUE = (x contains 'y')",
+		"a=3 and b<>4 Or c>5.5E1 AND d<=-4L", "a not in ('3', '''4') or not (b is not null)",
+		"a between low and 10 -- x\n", "/**/ TRUE = (x contains 'y')",
 		"a startswith '", "((((", "a = 9999999999999999999", "- - + a IS NULL", "ä", "a\x00", "a in ('", "1.5e400 > a",
 	} {
 		f.Add(seed, "5", "abc")

@@ -46,21 +46,60 @@ func TestAssignors(t *testing.T) {
 		members  []Member
 		want     string
 	}{
-		{"ranges of both topics meet", "range", topicsOf(3, 3), []Member{{ID: "m0", Topics: both}, {ID: "m1", Topics: both}}, "a0 a1 b0 b1 | a2 b2"},
-		{"static members first", "range", topicsOf(3), []Member{{ID: "a", Topics: both[:1]}, {ID: "z", Instance: "i", Topics: both[:1]}}, "a2 | a0 a1"},
-		{"ranges among readers only", "range", topicsOf(2, 3), []Member{{ID: "m0", Topics: both}, {ID: "m1", Topics: both[1:]}}, "a0 a1 b0 b1 | b2"},
-		{"more members than partitions", "range", topicsOf(1), []Member{{ID: "m0", Topics: both[:1]}, {ID: "m1", Topics: both[:1]}}, "a0 | "},
-		{"some of each topic", "uniform", topicsOf(2, 2), []Member{{ID: "m0", Topics: both}, {ID: "m1", Topics: both}}, "a0 b0 | a1 b1"},
-		{"a third member", "uniform", topicsOf(6), []Member{{Topics: both[:1], Has: had("a0 a1 a2")}, {Topics: both[:1], Has: had("a3 a4 a5")}, {Topics: both[:1]}},
+		{
+			"ranges of both topics meet", "range", topicsOf(3, 3),
+			[]Member{{ID: "m0", Topics: both}, {ID: "m1", Topics: both}}, "a0 a1 b0 b1 | a2 b2",
+		},
+		{
+			"static members first", "range", topicsOf(3),
+			[]Member{{ID: "a", Topics: both[:1]}, {ID: "z", Instance: "i", Topics: both[:1]}}, "a2 | a0 a1",
+		},
+		{
+			"ranges among readers only", "range", topicsOf(2, 3),
+			[]Member{{ID: "m0", Topics: both}, {ID: "m1", Topics: both[1:]}}, "a0 a1 b0 b1 | b2",
+		},
+		{
+			"more members than partitions", "range", topicsOf(1),
+			[]Member{{ID: "m0", Topics: both[:1]}, {ID: "m1", Topics: both[:1]}}, "a0 | ",
+		},
+		{
+			"some of each topic", "uniform", topicsOf(2, 2),
+			[]Member{{ID: "m0", Topics: both}, {ID: "m1", Topics: both}}, "a0 b0 | a1 b1",
+		},
+		{"a third member", "uniform", topicsOf(6),
+			[]Member{
+				{Topics: both[:1], Has: had("a0 a1 a2")}, {Topics: both[:1], Has: had("a3 a4 a5")}, {Topics: both[:1]},
+			},
 			"a0 a1 | a3 a4 | a2 a5"},
-		{"what is gone or no longer read", "uniform", topicsOf(2, 2), []Member{{Topics: both[:1], Has: had("a0 a7 b0 c0")}, {Topics: both[1:]}}, "a0 a1 | b0 b1"},
-		{"what two claim", "uniform", topicsOf(2), []Member{{Topics: both[:1], Has: had("a0")}, {Topics: both[:1], Has: had("a0 a1")}}, "a0 | a1"},
-		{"different topics", "uniform", topicsOf(4, 2), []Member{{Topics: both}, {Topics: both[:1]}}, "a2 b0 b1 | a0 a1 a3"},
+		{
+			"what is gone or no longer read", "uniform", topicsOf(2, 2),
+			[]Member{{Topics: both[:1], Has: had("a0 a7 b0 c0")}, {Topics: both[1:]}}, "a0 a1 | b0 b1",
+		},
+		{
+			"what two claim", "uniform", topicsOf(2),
+			[]Member{{Topics: both[:1], Has: had("a0")}, {Topics: both[:1], Has: had("a0 a1")}}, "a0 | a1",
+		},
+		{
+			"different topics", "uniform", topicsOf(4, 2), []Member{{Topics: both}, {Topics: both[:1]}},
+			"a2 b0 b1 | a0 a1 a3",
+		},
 		{"one partition for all", "simple", topicsOf(1), []Member{{Topics: both[:1]}, {Topics: both[:1]}}, "a0 | a0"},
-		{"more partitions than sharers", "simple", topicsOf(3), []Member{{Topics: both[:1]}, {Topics: both[:1]}}, "a0 a2 | a1"},
-		{"fewer partitions than sharers", "simple", topicsOf(2), []Member{{Topics: both[:1]}, {Topics: both[:1]}, {Topics: both[:1]}}, "a0 a1 | a1 | a0"},
-		{"sharers keep what they have", "simple", topicsOf(4), []Member{{Topics: both[:1], Has: had("a0 a1 a2 a3")}, {Topics: both[:1]}}, "a0 a1 | a2 a3"},
-		{"sharers of different topics", "simple", topicsOf(2, 1), []Member{{Topics: both}, {Topics: both[1:]}}, "a0 a1 b0 | b0"},
+		{
+			"more partitions than sharers", "simple", topicsOf(3), []Member{{Topics: both[:1]}, {Topics: both[:1]}},
+			"a0 a2 | a1",
+		},
+		{
+			"fewer partitions than sharers", "simple", topicsOf(2),
+			[]Member{{Topics: both[:1]}, {Topics: both[:1]}, {Topics: both[:1]}}, "a0 a1 | a1 | a0",
+		},
+		{
+			"sharers keep what they have", "simple", topicsOf(4),
+			[]Member{{Topics: both[:1], Has: had("a0 a1 a2 a3")}, {Topics: both[:1]}}, "a0 a1 | a2 a3",
+		},
+		{
+			"sharers of different topics", "simple", topicsOf(2, 1), []Member{{Topics: both}, {Topics: both[1:]}},
+			"a0 a1 b0 | b0",
+		},
 		{"a topic that nobody reads", "uniform", topicsOf(2, 2), []Member{{Topics: both[:1]}}, "a0 a1"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -129,7 +168,8 @@ func check(t *testing.T, topics []Topic, members []Member, shares [][]message.Qu
 	for i, share := range shares {
 		for _, q := range share {
 			owners[q]++
-			if topic := int(q.Topic[15]); !slices.Contains(members[i].Topics, topic) || q.Number >= topics[topic].Partitions || owners[q] > 1 {
+			if topic := int(q.Topic[15]); !slices.Contains(members[i].Topics, topic) ||
+				q.Number >= topics[topic].Partitions || owners[q] > 1 {
 				t.Fatalf("%v is not for member %d alone: %s", q, i, shown(shares))
 			}
 		}
@@ -152,7 +192,9 @@ func checkEven(t *testing.T, topics []Topic, members []Member, shares [][]messag
 			if len(shares[i]) < len(shares[k])+2 {
 				continue
 			}
-			if alike || slices.ContainsFunc(shares[i], func(q message.Queue) bool { return slices.Contains(members[k].Topics, int(q.Topic[15])) }) {
+			if alike || slices.ContainsFunc(shares[i], func(q message.Queue) bool {
+				return slices.Contains(members[k].Topics, int(q.Topic[15]))
+			}) {
 				t.Fatalf("member %d could give to %d: %s", i, k, shown(shares))
 			}
 		}

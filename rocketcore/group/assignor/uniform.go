@@ -40,8 +40,9 @@ type uniform struct {
 
 func newUniform(topics []Topic, members []Member) *uniform {
 	u := &uniform{
-		topics: topics, members: members, index: make(map[message.TopicID]int, len(topics)), shares: make([][]message.Queue, len(members)),
-		taken: make([][]bool, len(topics)),
+		topics: topics, members: members, index: make(map[message.TopicID]int, len(topics)),
+		shares: make([][]message.Queue, len(members)),
+		taken:  make([][]bool, len(topics)),
 	}
 	for i, t := range topics {
 		u.index[t.ID] = i

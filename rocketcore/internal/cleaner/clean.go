@@ -96,7 +96,8 @@ func Scan(ctx context.Context, source Source, o Options) (*Round, error) {
 		return nil, err
 	}
 	r.newest = newest{
-		table: newTable(o.Memory / 2), spill: spill{fs: o.FS, name: o.Temporary}, pay: r.pay, maxWords: int(max(o.Memory/2/8, 1)),
+		table: newTable(o.Memory / 2), spill: spill{fs: o.FS, name: o.Temporary}, pay: r.pay,
+		maxWords: int(max(o.Memory/2/8, 1)),
 	}
 	err = source(nil, func(b *compacted.Batch) error {
 		if err := r.mark(stubOf(b)); err != nil {
@@ -151,7 +152,8 @@ func (r *Round) learn(h *hasher, b *compacted.Batch) error {
 		case err != nil:
 			return err
 		case ordinal != first+uint32(b.Records):
-			return fmt.Errorf("the batch at offset %d has %d records, not %d: %w", b.Base, ordinal-first, b.Records, compacted.ErrCorrupt)
+			return fmt.Errorf("the batch at offset %d has %d records, not %d: %w", b.Base, ordinal-first, b.Records,
+				compacted.ErrCorrupt)
 		}
 	}
 	if inspect {

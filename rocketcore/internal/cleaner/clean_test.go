@@ -36,7 +36,8 @@ func script(lines ...string) (queue []*compacted.Batch) {
 				}
 			}
 			records = append(records, r)
-			attributes = append(attributes, message.Attributes{Form: message.FormPlain, Flag: int32(len(attributes) + 1)})
+			attributes = append(attributes,
+				message.Attributes{Form: message.FormPlain, Flag: int32(len(attributes) + 1)})
 		}
 		queue = append(queue, batchOf(offset, int64(i+1), records, attributes, rocket, message.Codec(i%5)))
 		offset += int64(len(records))
@@ -44,13 +45,16 @@ func script(lines ...string) (queue []*compacted.Batch) {
 	return queue
 }
 
-func batchOf(offset, index int64, records []message.Record, attributes []message.Attributes, rocket bool, codec message.Codec) *compacted.Batch {
+func batchOf(
+	offset, index int64, records []message.Record, attributes []message.Attributes, rocket bool, codec message.Codec,
+) *compacted.Batch {
 	a := state.Append{Batch: message.Build(records, message.BuildOptions{Codec: codec})}
 	if rocket {
 		a.Attributes = message.EncodeAttributes(attributes)
 	}
 	return &compacted.Batch{
-		Base: offset, Count: len(records), Records: len(records), Position: message.NewPosition(uint64(index), 0), Time: a.Batch.MaxTimestamp(), MaxTime: a.Batch.MaxTimestamp(),
+		Base: offset, Count: len(records), Records: len(records), Position: message.NewPosition(uint64(index), 0),
+		Time: a.Batch.MaxTimestamp(), MaxTime: a.Batch.MaxTimestamp(),
 		Append: append(a.Head(), a.Batch...),
 	}
 }
@@ -152,7 +156,10 @@ func TestClean(t *testing.T) {
 		{"the newest stays where it was", []string{"a=1 b=1 a=2", "b=2", "c=1 a=3 c=2"}, "3:b=2; 5:a=3 6:c=2"},
 		{"a batch goes as a whole", []string{"a=1", "a=2", "a=3"}, "2:a=3"},
 		{"what has no key goes", []string{"=1 a=1", "=2", "^=3 =4 b=5"}, "1:a=1; 5:b=5"},
-		{"a tombstone takes what is older, and stays for a while", []string{"a=1 b=1", "a-"}, "1:b=1; 2:a- until 10500"},
+		{
+			"a tombstone takes what is older, and stays for a while", []string{"a=1 b=1", "a-"},
+			"1:b=1; 2:a- until 10500",
+		},
 		{"a value takes the tombstone before it", []string{"a=1", "a-", "a=2"}, "2:a=2"},
 		{"an empty body is a tombstone", []string{"a=1 b=1", "^a- c=1"}, "1:b=1; 2:a- 3:c=1 until 10500"},
 		{"either protocol's key", []string{"^a=1 b=1", "a=2", "^b=2 c=3"}, "2:a=2; 3:b=2 4:c=3"},
@@ -259,7 +266,8 @@ func TestTransactions(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		batch := message.Build(records, message.BuildOptions{Transactional: true, Control: control, Producer: &message.Producer{ID: id}})
+		batch := message.Build(records,
+			message.BuildOptions{Transactional: true, Control: control, Producer: &message.Producer{ID: id}})
 		b.Append = append((&state.Append{}).Head(), batch...)
 	}
 	for _, c := range []struct {
@@ -307,7 +315,8 @@ func randomHistory(rng *rand.Rand, records, keys int) (h history) {
 			}
 			h.records, batch = append(h.records, v), append(batch, r)
 		}
-		h.queue = append(h.queue, batchOf(base, int64(len(h.queue)+1), batch, nil, false, message.Codec(rng.IntN(5)*rng.IntN(2))))
+		h.queue = append(h.queue,
+			batchOf(base, int64(len(h.queue)+1), batch, nil, false, message.Codec(rng.IntN(5)*rng.IntN(2))))
 	}
 	return h
 }
@@ -348,7 +357,8 @@ func TestAgainstMap(t *testing.T) {
 	spilled := 0
 	for seed := range uint64(60) {
 		rng := rand.New(rand.NewPCG(seed, 1))
-		h := randomHistory(rng, rng.IntN(1+[]int{50, 5000, 20_000}[seed%3]), 1+rng.IntN([]int{10, 3000, 20_000}[seed%3]))
+		h := randomHistory(rng, rng.IntN(1+[]int{50, 5000, 20_000}[seed%3]),
+			1+rng.IntN([]int{10, 3000, 20_000}[seed%3]))
 		o := options()
 		o.Memory = int64(1024 << rng.IntN(10)) // the minimum is the smallest table and a partial bitmap
 		fs := vfs.NewFault(seed)
@@ -361,7 +371,8 @@ func TestAgainstMap(t *testing.T) {
 		if got := offsetsOf(t, left); !slices.Equal(got, want) {
 			t.Fatalf("seed %d: %d of %d records are left, want %d", seed, len(got), len(h.records), len(want))
 		}
-		if r.Read.Records != int64(len(h.records)) || r.Kept.Records != int64(len(want)) || r.Kept.Batches != int64(len(left)) {
+		if r.Read.Records != int64(len(h.records)) || r.Kept.Records != int64(len(want)) ||
+			r.Kept.Batches != int64(len(left)) {
 			t.Errorf("seed %d: read %+v, kept %+v", seed, r.Read, r.Kept)
 		}
 		if again, _ := clean(t, left, o); show(t, again) != show(t, left) {
@@ -425,7 +436,8 @@ func TestFailures(t *testing.T) {
 			}
 			var got []*compacted.Batch
 			err := attempt(ctx, h.queue, o, &got)
-			if left < 0 && !errors.Is(err, context.Canceled) || left >= 0 && (err != nil || !slices.Equal(offsetsOf(t, got), want)) {
+			if left < 0 && !errors.Is(err, context.Canceled) ||
+				left >= 0 && (err != nil || !slices.Equal(offsetsOf(t, got), want)) {
 				t.Errorf("after %d: %v", paid, err)
 			}
 			cancel()
@@ -466,7 +478,10 @@ func TestChanged(t *testing.T) {
 			t.Fatal(err)
 		}
 		added := 0
-		if err := r.Copy(sourceOf(after), func(*compacted.Batch) error { added++; return nil }); !errors.Is(err, ErrChanged) {
+		if err := r.Copy(sourceOf(after), func(*compacted.Batch) error {
+			added++
+			return nil
+		}); !errors.Is(err, ErrChanged) {
 			t.Errorf("%s: %v", name, err)
 		}
 		if name == "a batch less in the front" && added > markedBatches {

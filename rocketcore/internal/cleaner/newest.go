@@ -130,7 +130,8 @@ func (n *newest) mark() {
 	}
 }
 
-// merge finds the newest versions, one range of hashes after another. It returns false if one does not fit into the table.
+// merge finds the newest versions, one range of hashes after another. It returns false if one does not fit into the
+// table.
 func (n *newest) merge(ranges uint64) (bool, error) {
 	n.spill.rewind()
 	for number := range ranges {

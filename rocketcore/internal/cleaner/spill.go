@@ -107,7 +107,9 @@ func (s *spill) read(r *run, pay func(int) error, take func(version) bool) error
 		}
 		for ; r.skip < count; r.skip++ {
 			b := s.page[pageHead+r.skip*versionBytes:]
-			v := version{binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint32(b[8:]), binary.LittleEndian.Uint32(b[12:])}
+			v := version{
+				binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint32(b[8:]), binary.LittleEndian.Uint32(b[12:]),
+			}
 			if !take(v) {
 				return nil
 			}

@@ -33,7 +33,8 @@ func history(r *rand.Rand, base int64, n, size int) (all []Batch) {
 	position, time, before := message.NewPosition(uint64(10+base), 0), 1000+base, 100*base
 	for range n {
 		b := Batch{
-			Base: base, Count: 1 + r.IntN(20), Position: position, Term: 1 + uint64(base)/100, Time: time, MaxTime: time - 500 + r.Int64N(1000), Before: before,
+			Base: base, Count: 1 + r.IntN(20), Position: position, Term: 1 + uint64(base)/100, Time: time,
+			MaxTime: time - 500 + r.Int64N(1000), Before: before,
 			Append: make([]byte, r.IntN(size)),
 		}
 		b.Records = 1 + r.IntN(b.Count)
@@ -121,14 +122,21 @@ func (m model) find(s *Set, queue uint64, all []Batch, from int64, r *rand.Rand)
 		got  func() (*Batch, bool, error)
 		want func(*Batch) bool
 	}{
-		"position":    {func() (*Batch, bool, error) { return s.At(queue, position) }, func(b *Batch) bool { return b.Position <= position && position < b.Position+message.Position(b.Count) }},
-		"log time":    {func() (*Batch, bool, error) { return s.StoredSince(queue, from, ms) }, func(b *Batch) bool { return b.End() > from && b.Time >= ms }},
-		"record time": {func() (*Batch, bool, error) { return s.Since(queue, from, ms) }, func(b *Batch) bool { return b.End() > from && b.MaxTime >= ms }},
+		"position": {func() (*Batch, bool, error) {
+			return s.At(queue, position)
+		}, func(b *Batch) bool { return b.Position <= position && position < b.Position+message.Position(b.Count) }},
+		"log time": {func() (*Batch, bool, error) {
+			return s.StoredSince(queue, from, ms)
+		}, func(b *Batch) bool { return b.End() > from && b.Time >= ms }},
+		"record time": {func() (*Batch, bool, error) {
+			return s.Since(queue, from, ms)
+		}, func(b *Batch) bool { return b.End() > from && b.MaxTime >= ms }},
 	} {
 		i := slices.IndexFunc(all, func(b Batch) bool { return find.want(&b) })
 		got, ok, err := find.got()
 		if err != nil || ok != (i >= 0) || ok && got.text() != all[i].text() {
-			return fmt.Errorf("queue %d by %s, from %d, time %d, position %s: found %t, want number %d: %w", queue, description, from, ms, position, ok, i, err)
+			return fmt.Errorf("queue %d by %s, from %d, time %d, position %s: found %t, want number %d: %w", queue,
+				description, from, ms, position, ok, i, err)
 		}
 	}
 	return nil
@@ -265,7 +273,8 @@ func TestPowerLoss(t *testing.T) {
 				t.Fatalf("%s, %s: %v", trial, loss, err)
 			}
 			if rounds > 0 && s.End(7) != end || rounds > 0 && !mixed(got) {
-				t.Fatalf("%s, %s: after %d rounds there are %d batches up to %d", trial, loss, rounds, len(got), s.End(7))
+				t.Fatalf("%s, %s: after %d rounds there are %d batches up to %d", trial, loss, rounds, len(got),
+					s.End(7))
 			}
 			if rounds == 0 && len(got) > len(first) {
 				t.Fatalf("%s, %s: there are %d batches, of %d", trial, loss, len(got), len(first))
@@ -330,7 +339,8 @@ func TestCorruption(t *testing.T) {
 				t.Errorf("byte %d of %d is damaged, and shown", at, size)
 			}
 			if err == nil && len(got) < len(want) {
-				t.Errorf("byte %d of %d is damaged: %d of %d batches are shown, and no error", at, size, len(got), len(want))
+				t.Errorf("byte %d of %d is damaged: %d of %d batches are shown, and no error", at, size, len(got),
+					len(want))
 			}
 			s.Close()
 		}
@@ -404,8 +414,14 @@ var update = flag.Bool("update", false, "update the golden file")
 // TestGolden compares a file with one in the first format version, which later versions must read.
 func TestGolden(t *testing.T) {
 	batches := []Batch{
-		{Base: 3, Count: 2, Records: 1, Position: message.NewPosition(9, 4), Term: 2, Time: 1000, MaxTime: 990, Before: 55, Horizon: 5000, Append: []byte("first")},
-		{Base: 9, Count: 1, Records: 1, Position: message.NewPosition(12, 0), Term: 3, Time: 1003, MaxTime: 1003, Before: 99, Due: 1002, Prepared: message.NewPosition(8, 1), Append: []byte("second")},
+		{
+			Base: 3, Count: 2, Records: 1, Position: message.NewPosition(9, 4), Term: 2, Time: 1000, MaxTime: 990,
+			Before: 55, Horizon: 5000, Append: []byte("first"),
+		},
+		{
+			Base: 9, Count: 1, Records: 1, Position: message.NewPosition(12, 0), Term: 3, Time: 1003, MaxTime: 1003,
+			Before: 99, Due: 1002, Prepared: message.NewPosition(8, 1), Append: []byte("second"),
+		},
 	}
 	fs := vfs.NewMemory()
 	s, err := open(fs, Options{})

@@ -116,8 +116,9 @@ func (b *Batch) decode(raw []byte, seed uint32) error {
 	}
 	v := func(at int) int64 { return int64(le.Uint64(raw[at:])) }
 	*b = Batch{
-		Base: v(8), Position: message.Position(v(16)), Count: int(flags & (1<<countBits - 1)), Records: int(le.Uint32(raw[28:])),
-		Term: uint64(v(32)), Time: v(40), MaxTime: v(48), Before: v(56), Append: raw[front:],
+		Base: v(8), Position: message.Position(v(16)), Count: int(flags & (1<<countBits - 1)),
+		Records: int(le.Uint32(raw[28:])),
+		Term:    uint64(v(32)), Time: v(40), MaxTime: v(48), Before: v(56), Append: raw[front:],
 	}
 	at := batchBytes
 	take := func(flag uint32) (value int64) {
@@ -188,7 +189,8 @@ func (x *extent) take(b *Batch) {
 }
 
 func (x *extent) put(b []byte) {
-	for i, v := range []int64{int64(x.queue), x.from, x.to, x.batches, x.records, x.bytes, x.maxTime, x.horizon, x.position, x.time, x.begin, x.end} {
+	for i, v := range []int64{int64(x.queue), x.from, x.to, x.batches, x.records, x.bytes, x.maxTime, x.horizon,
+		x.position, x.time, x.begin, x.end} {
 		le.PutUint64(b[8*i:], uint64(v))
 	}
 	le.PutUint32(b[96:], x.firstRow)
@@ -198,7 +200,8 @@ func (x *extent) put(b []byte) {
 func getExtent(b []byte) extent {
 	v := func(i int) int64 { return int64(le.Uint64(b[8*i:])) }
 	return extent{
-		queue: uint64(v(0)), from: v(1), to: v(2), batches: v(3), records: v(4), bytes: v(5), maxTime: v(6), horizon: v(7),
+		queue: uint64(v(0)), from: v(1), to: v(2), batches: v(3), records: v(4), bytes: v(5), maxTime: v(6),
+		horizon:  v(7),
 		position: v(8), time: v(9), begin: v(10), end: v(11), firstRow: le.Uint32(b[96:]), rows: le.Uint32(b[100:]),
 	}
 }

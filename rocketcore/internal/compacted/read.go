@@ -47,7 +47,10 @@ func (h handle) seek(x *extent, before func(*row) bool) (at int64, err error) {
 	}
 	first, end := h.pages(x)
 	// The first page may begin with another queue's rows.
-	number := first + int64(sort.Search(int(end-first-1), func(i int) bool { r := h.summary(first + 1 + int64(i)); return !before(&r) }))
+	number := first + int64(sort.Search(int(end-first-1), func(i int) bool {
+		r := h.summary(first + 1 + int64(i))
+		return !before(&r)
+	}))
 	rows, err := h.page(x, number)
 	if err != nil {
 		return 0, err
@@ -80,7 +83,8 @@ func (h handle) reaching(x *extent, from, ms int64) (at, end int64, ok bool, err
 				continue
 			}
 			if end <= rows[i].at || end > x.end {
-				return 0, 0, false, h.Corrupt("the batches of a row begin at byte %d and end at byte %d", rows[i].at, end)
+				return 0, 0, false, h.Corrupt("the batches of a row begin at byte %d and end at byte %d", rows[i].at,
+					end)
 			}
 			return rows[i].at, end, true, nil
 		}
@@ -153,7 +157,9 @@ func (s *Set) pieceAt(queue uint64, from int64) (piece, bool) {
 
 // each visits the pieces of a queue from an offset on that want accepts, each with its file open. If a piece is
 // replaced before its file is opened, the lookup is repeated.
-func (s *Set) each(queue uint64, from int64, want func(*extent) bool, visit func(h handle, p *piece) (more bool, err error)) error {
+func (s *Set) each(
+	queue uint64, from int64, want func(*extent) bool, visit func(h handle, p *piece) (more bool, err error),
+) error {
 	for {
 		p, ok := s.pieceAt(queue, from)
 		if !ok {
@@ -212,7 +218,9 @@ func (s *Set) At(queue uint64, position message.Position) (found *Batch, ok bool
 		if err != nil {
 			return false, err
 		}
-		found, err = h.first(at, p.extent.end, p, func(b *Batch) bool { return b.Position+message.Position(b.Count) > position })
+		found, err = h.first(at, p.extent.end, p, func(b *Batch) bool {
+			return b.Position+message.Position(b.Count) > position
+		})
 		return found == nil, err
 	})
 	if err != nil || found == nil || found.Position > position {

@@ -192,7 +192,8 @@ func (p *piece) part() Part {
 		return int64(float64(n) * float64(p.to-p.from) / float64(x.to-x.from))
 	}
 	return Part{
-		Number: p.file.Number, Queue: x.queue, From: p.from, To: p.to, Batches: share(x.batches), Records: share(x.records), Bytes: share(x.bytes),
+		Number: p.file.Number, Queue: x.queue, From: p.from, To: p.to, Batches: share(x.batches),
+		Records: share(x.records), Bytes: share(x.bytes),
 		MaxTime: x.maxTime, Made: p.file.made, Horizon: x.horizon,
 	}
 }

@@ -30,7 +30,8 @@ var ErrOrder = errors.New("out of order")
 // a crash, the first new files may exist while older files hold the rest. An empty range also gets a file.
 func (s *Set) Write(span Span, fill func(add func(*Batch) error) error, ready func() error) error {
 	if from := s.End(span.Queue); span.From >= span.To || from > 0 && span.From > from {
-		return fmt.Errorf("offsets %d to %d of queue %d, which has files up to %d: %w", span.From, span.To, span.Queue, from, ErrOrder)
+		return fmt.Errorf("offsets %d to %d of queue %d, which has files up to %d: %w", span.From, span.To, span.Queue,
+			from, ErrOrder)
 	}
 	w := writer{set: s, span: span, ready: ready}
 	if err := w.begin(); err != nil {
@@ -76,7 +77,8 @@ func (w *writer) abort() error {
 }
 
 func (w *writer) add(b *Batch) error {
-	if b.Base < w.next || b.End() <= w.span.From || b.Base >= w.span.To || b.Count <= 0 || b.Count >= 1<<countBits || int64(b.Position) <= w.after {
+	if b.Base < w.next || b.End() <= w.span.From || b.Base >= w.span.To || b.Count <= 0 || b.Count >= 1<<countBits ||
+		int64(b.Position) <= w.after {
 		return fmt.Errorf("%d offsets from %d on at position %s: %w", b.Count, b.Base, b.Position, ErrOrder)
 	}
 	size := w.file.Bytes() + int64(len(b.Append))
@@ -131,7 +133,8 @@ func (w *writer) finish(to int64) error {
 	out := w.file
 	w.file = nil // a file that fails to seal is removed
 	var err error
-	if f.Content, err = out.SealTable(rowBytes, w.rows, foldRow, encodeNote(f.made, f.extents), w.span.Last); err != nil {
+	if f.Content, err = out.SealTable(rowBytes, w.rows, foldRow, encodeNote(f.made, f.extents),
+		w.span.Last); err != nil {
 		return err
 	}
 	w.set.mu.Lock()

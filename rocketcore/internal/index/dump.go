@@ -40,13 +40,17 @@ func (m *Memory) Dump(from, to uint64, emit func(piece []byte) error) error {
 	if err := d.moments(); err != nil {
 		return err
 	}
-	if err := dumpRows(&d, hiddenQueue, hiddenBytes, &m.hidden, func(p *Hidden) uint64 { return p.At }, putHidden); err != nil {
+	if err := dumpRows(&d, hiddenQueue, hiddenBytes, &m.hidden, func(p *Hidden) uint64 {
+		return p.At
+	}, putHidden); err != nil {
 		return err
 	}
 	if err := dumpRows(&d, refsQueue, refBytes, &m.refs, func(r *Ref) uint64 { return r.At }, putRef); err != nil {
 		return err
 	}
-	if err := dumpRows(&d, endingsQueue, endingBytes, &m.endings, func(e *Ending) uint64 { return e.At }, putEnding); err != nil {
+	if err := dumpRows(&d, endingsQueue, endingBytes, &m.endings, func(e *Ending) uint64 {
+		return e.At
+	}, putEnding); err != nil {
 		return err
 	}
 	return d.flush()

@@ -42,8 +42,9 @@ func putEnding(b []byte, e *Ending) {
 func getEnding(b []byte) Ending {
 	le := binary.LittleEndian
 	return Ending{
-		Queue: le.Uint64(b), Last: int64(le.Uint64(b[8:])), First: int64(le.Uint64(b[16:])), Producer: int64(le.Uint64(b[24:])),
-		At: le.Uint64(b[32:]), Aborted: le.Uint64(b[40:])&endingAborted != 0,
+		Queue: le.Uint64(b), Last: int64(le.Uint64(b[8:])), First: int64(le.Uint64(b[16:])),
+		Producer: int64(le.Uint64(b[24:])),
+		At:       le.Uint64(b[32:]), Aborted: le.Uint64(b[40:])&endingAborted != 0,
 	}
 }
 

@@ -55,7 +55,8 @@ const (
 	packedBytes = 32
 )
 
-// packed is an Entry in 32 bytes without pointers. Base and index are relative to the run's base and the segment's origin.
+// packed is an Entry in 32 bytes without pointers. Base and index are relative to the run's base and the segment's
+// origin.
 //
 //	0: base delta 32 | offset in the file 32
 //	1: flags 18 | count 20 | size 26

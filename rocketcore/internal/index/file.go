@@ -172,8 +172,8 @@ func (r *rowReader) row(i uint64) ([]byte, error) {
 func (f *file) find(queue uint64, after int64) (Run, bool, error) {
 	s := f.head.section(sectionRuns)
 	n := s.perBlock()
-	// The block before the first one that begins at or above (queue, after) may end with the run that holds after; the run wanted may
-	// also be the first of the next block.
+	// The block before the first one that begins at or above (queue, after) may end with the run that holds after; the
+	// run wanted may also be the first of the next block.
 	i := sort.Search(len(f.firstKeys), func(i int) bool {
 		k := f.firstKeys[i]
 		return k.queue > queue || k.queue == queue && k.base > after

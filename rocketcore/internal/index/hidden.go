@@ -73,8 +73,10 @@ func putHidden(b []byte, p *Hidden) {
 func getHidden(b []byte) Hidden {
 	le := binary.LittleEndian
 	return Hidden{
-		Due: int64(le.Uint64(b)), At: le.Uint64(b[8:]), Queue: le.Uint64(b[16:]), Offset: le.Uint32(b[24:]), Size: le.Uint32(b[28:]),
-		Count: le.Uint32(b[32:]), Tag: int32(le.Uint32(b[36:])), IDHash: le.Uint32(b[40:]), HasTag: le.Uint32(b[44:])&hiddenHasTag != 0,
+		Due: int64(le.Uint64(b)), At: le.Uint64(b[8:]), Queue: le.Uint64(b[16:]), Offset: le.Uint32(b[24:]),
+		Size:  le.Uint32(b[28:]),
+		Count: le.Uint32(b[32:]), Tag: int32(le.Uint32(b[36:])), IDHash: le.Uint32(b[40:]),
+		HasTag: le.Uint32(b[44:])&hiddenHasTag != 0,
 	}
 }
 

@@ -126,7 +126,8 @@ func (f *file) inspectKeys(in Inspector) error {
 		}
 		high, r := getKeyRow(row)
 		r.Key = Key(high) << 32
-		if i > 0 && (r.Key < last.Key || r.Key == last.Key && r.At < last.At) || r.At>>ordinalBits < f.head.first || r.At>>ordinalBits > f.head.last {
+		if i > 0 && (r.Key < last.Key || r.Key == last.Key && r.At < last.At) || r.At>>ordinalBits < f.head.first ||
+			r.At>>ordinalBits > f.head.last {
 			return f.corruptf("key row %d is out of order", i)
 		}
 		last = r

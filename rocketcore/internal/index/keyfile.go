@@ -179,7 +179,8 @@ func (k *KeyFiles) Find(s Segment, key Key, below uint64, dst []KeyRow) (int, er
 	}
 	defer k.files.put(f)
 	if f.head.first != s.First || f.head.last != s.Last {
-		return 0, f.corruptf("the file covers entries %d to %d, the segment has %d to %d", f.head.first, f.head.last, s.First, s.Last)
+		return 0, f.corruptf("the file covers entries %d to %d, the segment has %d to %d", f.head.first, f.head.last,
+			s.First, s.Last)
 	}
 	rows, pages := f.head.section(sectionKeys), f.head.section(sectionFilter)
 	if (pages.rows == 0) != (rows.rows == 0) {

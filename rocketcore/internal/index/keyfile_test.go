@@ -14,7 +14,8 @@ import (
 
 func openKeyFiles(t testing.TB, fs vfs.FS) *KeyFiles {
 	t.Helper()
-	k, err := OpenKeyFiles(Config{FS: fs, Dir: "keys", UID: testUID, CacheBytes: 1 << 20, Files: 8}, KeyReads{func() {}, func() {}})
+	k, err := OpenKeyFiles(Config{FS: fs, Dir: "keys", UID: testUID, CacheBytes: 1 << 20, Files: 8},
+		KeyReads{func() {}, func() {}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +38,8 @@ func newKeyModel(r *rand.Rand, segments, rows, distinct int) *keyModel {
 			next += uint64(r.IntN(3))
 			// Some keys differ only in the half of the hash that files do not store.
 			key := Key(r.IntN(distinct))<<32*0x9e3779b1 | Key(r.IntN(2))
-			m.rows[sequence] = append(m.rows[sequence], KeyRow{Key: key, At: next<<ordinalBits | uint64(r.IntN(9)), Queue: uint32(r.IntN(5))})
+			m.rows[sequence] = append(m.rows[sequence],
+				KeyRow{Key: key, At: next<<ordinalBits | uint64(r.IntN(9)), Queue: uint32(r.IntN(5))})
 			next++
 		}
 		m.segments = append(m.segments, Segment{Sequence: sequence, First: first, Last: next, Closed: true})
@@ -72,7 +74,9 @@ func (m *keyModel) want(sequence uint64, key Key, below uint64, whole bool) (at 
 }
 
 // found collects all results of find, a few at a time.
-func found(key Key, below uint64, find func(key Key, below uint64, dst []KeyRow) (int, error)) (at []uint64, err error) {
+func found(
+	key Key, below uint64, find func(key Key, below uint64, dst []KeyRow) (int, error),
+) (at []uint64, err error) {
 	for dst := make([]KeyRow, 3); ; {
 		n, err := find(key, below, dst)
 		if err != nil {
@@ -93,7 +97,8 @@ func TestKeysOfSegments(t *testing.T) {
 	for _, c := range []struct {
 		rows, distinct int
 		memory         int64
-	}{{0, 1, 1}, {1, 1, 1}, {700, 40, 1 << 20}, {700, 40, 1}, {9000, 9000, 1}, {600, 1, 1}, {40_000, 900, 1 << 30}, {50_000, 50_000, 100_000}} {
+	}{{0, 1, 1}, {1, 1, 1}, {700, 40, 1 << 20}, {700, 40, 1}, {9000, 9000, 1}, {600, 1, 1}, {40_000, 900, 1 << 30},
+		{50_000, 50_000, 100_000}} {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
 			k, m := openKeyFiles(t, vfs.NewMemory()), newKeyModel(r, 2, c.rows, c.distinct)
 			for _, s := range m.segments {
@@ -109,10 +114,13 @@ func TestKeysOfSegments(t *testing.T) {
 					if i%2 == 1 && c.rows > 0 {
 						below = m.rows[s.Sequence][r.IntN(c.rows)].At
 					}
-					got, err := found(key, below, func(key Key, below uint64, dst []KeyRow) (int, error) { return k.Find(s, key, below, dst) })
+					got, err := found(key, below, func(key Key, below uint64, dst []KeyRow) (int, error) {
+						return k.Find(s, key, below, dst)
+					})
 					want := m.want(s.Sequence, key, below, false)
 					// The filter uses the full hash, so a file without the exact key may return nothing.
-					if none := len(m.want(s.Sequence, key, 1<<63, true)) == 0 && len(got) == 0; err != nil || !none && !slices.Equal(got, want) {
+					if none := len(m.want(s.Sequence, key, 1<<63, true)) == 0 && len(got) == 0; err != nil ||
+						!none && !slices.Equal(got, want) {
 						t.Fatalf("segment %d, key %x below %x: %x %v, want %x", s.Sequence, key, below, got, err, want)
 					}
 					got, err = found(key, below, table.Find)
@@ -131,7 +139,8 @@ func TestKeysOfSegments(t *testing.T) {
 // TestFilterMisses measures the filter's false positive rate, and checks that rows are read only on a filter hit.
 func TestFilterMisses(t *testing.T) {
 	fs, rows := vfs.NewMemory(), 0
-	k, err := OpenKeyFiles(Config{FS: fs, Dir: "keys", UID: testUID, CacheBytes: 1 << 20, Files: 8}, KeyReads{func() {}, func() { rows++ }})
+	k, err := OpenKeyFiles(Config{FS: fs, Dir: "keys", UID: testUID, CacheBytes: 1 << 20, Files: 8},
+		KeyReads{func() {}, func() { rows++ }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -165,7 +174,8 @@ func TestHashesOfKeys(t *testing.T) {
 	a, b := KeySeed{1}, KeySeed{2}
 	seen := map[Key]string{}
 	for i := range 40 {
-		for _, s := range []string{string(make([]byte, i)), string(bytes.Repeat([]byte{'x'}, i)), fmt.Sprint("order-", i)} {
+		for _, s := range []string{string(make([]byte, i)), string(bytes.Repeat([]byte{'x'}, i)),
+			fmt.Sprint("order-", i)} {
 			h := a.Hash([]byte(s))
 			if other, ok := seen[h]; ok && other != s {
 				t.Errorf("%q and %q have the same hash", s, other)
@@ -202,12 +212,17 @@ func TestPowerLossOfKeys(t *testing.T) {
 					continue
 				}
 				for i := range Key(30) {
-					got, err := found(i<<32*0x9e3779b1, 1<<63, func(key Key, below uint64, dst []KeyRow) (int, error) { return k.Find(s, key, below, dst) })
+					got, err := found(i<<32*0x9e3779b1, 1<<63, func(key Key, below uint64, dst []KeyRow) (int, error) {
+						return k.Find(s, key, below, dst)
+					})
 					if IsCorrupt(err) && !written[s.Sequence] {
 						continue
 					}
-					if want := m.want(s.Sequence, i<<32*0x9e3779b1, 1<<63, false); err != nil || len(got) > 0 && !slices.Equal(got, want) || len(got) == 0 && len(m.want(s.Sequence, i<<32*0x9e3779b1, 1<<63, true)) > 0 {
-						t.Fatalf("%s, %s: segment %d, key %d: %x %v, want %x", trial, loss, s.Sequence, i, got, err, want)
+					if want := m.want(s.Sequence, i<<32*0x9e3779b1, 1<<63, false); err != nil ||
+						len(got) > 0 && !slices.Equal(got, want) ||
+						len(got) == 0 && len(m.want(s.Sequence, i<<32*0x9e3779b1, 1<<63, true)) > 0 {
+						t.Fatalf("%s, %s: segment %d, key %d: %x %v, want %x", trial, loss, s.Sequence, i, got, err,
+							want)
 					}
 				}
 			}
@@ -218,7 +233,8 @@ func TestPowerLossOfKeys(t *testing.T) {
 
 func (m *keyModel) writeAll(fs vfs.FS) (written map[uint64]bool) {
 	written = map[uint64]bool{}
-	k, err := OpenKeyFiles(Config{FS: fs, Dir: "keys", UID: testUID, CacheBytes: 1 << 20, Files: 8}, KeyReads{func() {}, func() {}})
+	k, err := OpenKeyFiles(Config{FS: fs, Dir: "keys", UID: testUID, CacheBytes: 1 << 20, Files: 8},
+		KeyReads{func() {}, func() {}})
 	if err != nil {
 		return written
 	}
@@ -250,12 +266,15 @@ func TestBitFlipsInKeys(t *testing.T) {
 		}
 		for i := range Key(30) {
 			key := i << 32 * 0x9e3779b1
-			got, err := found(key, 1<<63, func(key Key, below uint64, dst []KeyRow) (int, error) { return k.Find(s, key, below, dst) })
+			got, err := found(key, 1<<63, func(key Key, below uint64, dst []KeyRow) (int, error) {
+				return k.Find(s, key, below, dst)
+			})
 			if IsCorrupt(err) {
 				damaged++
 				continue
 			}
-			if want := m.want(1, key, 1<<63, false); err != nil || len(m.want(1, key, 1<<63, true)) > 0 && !slices.Equal(got, want) {
+			if want := m.want(1, key, 1<<63, false); err != nil ||
+				len(m.want(1, key, 1<<63, true)) > 0 && !slices.Equal(got, want) {
 				t.Fatalf("key %d: %x %v, want %x", i, got, err, want)
 			}
 		}
@@ -307,7 +326,8 @@ func FuzzKeyFile(f *testing.F) {
 		b = append(b[:len(b):len(b)], make([]byte, (blockBytes-len(b)%blockBytes)%blockBytes)...)
 		for i := range len(b) / blockBytes {
 			block := b[i*blockBytes : (i+1)*blockBytes]
-			binary.LittleEndian.PutUint32(block[blockPayload:], blockCRC(seed(testUID, KeysName(1)), uint64(i), block[:blockPayload]))
+			binary.LittleEndian.PutUint32(block[blockPayload:],
+				blockCRC(seed(testUID, KeysName(1)), uint64(i), block[:blockPayload]))
 		}
 		fs := vfs.NewMemory()
 		k := openKeyFiles(t, fs)

@@ -31,8 +31,8 @@ func (l Leaf) Find(queue uint64, after int64) (r Run, ok bool, err error) {
 	return r, ok, err
 }
 
-// Entries copies a run's entries from the i-th into dst and returns how many; fewer than len(dst) means the run's end. The
-// run must come from this leaf.
+// Entries copies a run's entries from the i-th into dst and returns how many; fewer than len(dst) means the run's end.
+// The run must come from this leaf.
 func (l Leaf) Entries(r Run, i int, dst []Entry) (n int, err error) {
 	if l.memory != nil {
 		return l.memory.Entries(r, i, dst)

@@ -16,7 +16,10 @@ func TestLongRuns(t *testing.T) {
 	}
 	m := s.Begin(1, 2, noLock{})
 	at := func(queue uint64, i int) Entry {
-		e := Entry{Base: int64(i), Count: 1, Index: uint64(i) + 2, Offset: uint32(i * 100), Size: 100 + i%50 + int(queue), MaxTime: 1000}
+		e := Entry{
+			Base: int64(i), Count: 1, Index: uint64(i) + 2, Offset: uint32(i * 100), Size: 100 + i%50 + int(queue),
+			MaxTime: 1000,
+		}
 		if queue == 2 {
 			e.Index, e.Ordinal = uint64(i*every)+2, 1
 		}

@@ -35,7 +35,8 @@ type modelEntry struct {
 }
 
 func newModel() *model {
-	return &model{next: 2, time: 1000, ends: map[uint64]int64{}, bytes: map[uint64]int64{}, entries: map[uint64][]modelEntry{},
+	return &model{next: 2, time: 1000, ends: map[uint64]int64{}, bytes: map[uint64]int64{},
+		entries: map[uint64][]modelEntry{},
 		moments: map[uint64]int64{}}
 }
 
@@ -55,7 +56,8 @@ func (l *model) fill(r *rand.Rand, sequence uint64, n, queues int, m *Memory) {
 		for range 1 + r.IntN(3) {
 			q := uint64(1 + r.IntN(queues))
 			e := Entry{
-				Base: l.ends[q], Count: 1 + r.IntN(5), Offset: offset, Size: 100 + r.IntN(1000), Index: l.next, Ordinal: ordinal,
+				Base: l.ends[q], Count: 1 + r.IntN(5), Offset: offset, Size: 100 + r.IntN(1000), Index: l.next,
+				Ordinal: ordinal,
 				MaxTime: l.time + int64(r.IntN(50)), Tag: int32(r.Uint32()), HasTag: r.IntN(2) == 0,
 			}
 			if !e.HasTag {
@@ -170,7 +172,8 @@ func (l *model) checkWalk(t *testing.T, s *Set, q uint64, list []modelEntry) {
 				}
 				time, until, ok, err := leaf.TimeOf(e.Index)
 				if err != nil || !ok || time != l.moments[e.Index] || until <= e.Index || l.moments[until-1] != time {
-					t.Fatalf("time of %d: %d until %d, %t %v, want %d", e.Index, time, until, ok, err, l.moments[e.Index])
+					t.Fatalf("time of %d: %d until %d, %t %v, want %d", e.Index, time, until, ok, err,
+						l.moments[e.Index])
 				}
 				at++
 			}

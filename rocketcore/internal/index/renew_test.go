@@ -17,7 +17,8 @@ func TestEntriesOfRenewedFile(t *testing.T) {
 		t.Helper()
 		m := NewMemory(1, 2)
 		for i := from; i < 10; i++ {
-			m.Add(7, &Entry{Base: int64(2 * i), Count: 2, Size: 100 + i, Index: uint64(2 + i), Offset: uint32(1000 * i)}, int64(100*i+i*(i-1)/2), 0)
+			m.Add(7, &Entry{Base: int64(2 * i), Count: 2, Size: 100 + i, Index: uint64(2 + i),
+				Offset: uint32(1000 * i)}, int64(100*i+i*(i-1)/2), 0)
 		}
 		if err := writeSidecar(fs, "index", testUID, m, 2, 11); err != nil {
 			t.Fatal(err)
@@ -45,7 +46,8 @@ func TestEntriesOfRenewedFile(t *testing.T) {
 			bytes := 0
 			for i, e := range dst[:n] {
 				bytes += e.Size
-				if at+i >= left && (e.Base != int64(2*(at+i)) || e.Offset != uint32(1000*(at+i))) || at+i < left && e.Count != 0 {
+				if at+i >= left && (e.Base != int64(2*(at+i)) || e.Offset != uint32(1000*(at+i))) ||
+					at+i < left && e.Count != 0 {
 					t.Errorf("%d entries are left: number %d is %+v", 10-left, at+i, e)
 				}
 			}

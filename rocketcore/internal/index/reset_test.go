@@ -25,7 +25,8 @@ func TestReset(t *testing.T) {
 		if err := s.Reset(); err != nil {
 			t.Fatal(err)
 		}
-		log.ends, log.bytes, log.entries, log.segments, log.moments = next.ends, next.bytes, next.entries, next.segments, next.moments
+		log.ends, log.bytes, log.entries, log.segments, log.moments = next.ends, next.bytes, next.entries,
+			next.segments, next.moments
 		if err := s.Reconcile(log.segments, next.next-1); err != nil {
 			t.Fatal(err)
 		}

@@ -14,7 +14,8 @@ func verifyBlocks(fs vfs.FS, cfg *Config, n Name, of *Segment) error {
 	}
 	defer f.close()
 	if of != nil && (f.head.first != of.First || f.head.last != of.Last) {
-		return f.corruptf("the file covers entries %d to %d, the segment has %d to %d", f.head.first, f.head.last, of.First, of.Last)
+		return f.corruptf("the file covers entries %d to %d, the segment has %d to %d", f.head.first, f.head.last,
+			of.First, of.Last)
 	}
 	for i := range f.head.blocks() {
 		if _, err := f.read(i); err != nil {

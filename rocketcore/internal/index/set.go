@@ -212,7 +212,9 @@ func (s *Set) hasSegment(sequence uint64) bool {
 
 // state finds a segment. The caller holds mu.
 func (s *Set) state(sequence uint64) *state {
-	i, ok := slices.BinarySearchFunc(s.states, sequence, func(st *state, q uint64) int { return cmp.Compare(st.Sequence, q) })
+	i, ok := slices.BinarySearchFunc(s.states, sequence, func(st *state, q uint64) int {
+		return cmp.Compare(st.Sequence, q)
+	})
 	if !ok {
 		return nil
 	}
@@ -250,8 +252,8 @@ func (s *Set) leavesOf(out []Leaf, st *state) []Leaf {
 	return out
 }
 
-// widest returns the merged file of the highest level that begins at states[i] and covers only segments with sidecars, and how
-// many it covers.
+// widest returns the merged file of the highest level that begins at states[i] and covers only segments with sidecars,
+// and how many it covers.
 func (s *Set) widest(i int) (Name, int) {
 	var best Name
 	covered := 0

@@ -310,7 +310,9 @@ func (s *Set) next() (func() error, Name) {
 		case st.complete():
 			return func() error { return s.once(n, func() error { return s.makeSidecar(n.Number, false) }) }, n
 		case s.ready:
-			return func() error { return s.repair(n, &corruptionError{n, path.Join(s.cfg.Dir, n.file()), reasonMissing}) }, n
+			return func() error {
+				return s.repair(n, &corruptionError{n, path.Join(s.cfg.Dir, n.file()), reasonMissing})
+			}, n
 		}
 	}
 	if n, ok := s.nextMerged(); ok && s.ready {

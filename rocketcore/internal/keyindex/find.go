@@ -121,7 +121,8 @@ func (x *Index) scan(ctx context.Context, s *Search, from, to uint64, below *uin
 			return nil
 		}
 		has := false
-		_ = b.Batch.EachKey(message.Limits{}, func(k []byte, _ int) { has = has || string(k) == s.Key }) // an undecodable batch cannot match
+		// an undecodable batch cannot match
+		_ = b.Batch.EachKey(message.Limits{}, func(k []byte, _ int) { has = has || string(k) == s.Key })
 		if has {
 			if len(rows) == 2*scanRows { // keep the newest
 				rows = append(rows[:0], rows[scanRows:]...)

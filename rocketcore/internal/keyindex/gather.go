@@ -153,7 +153,8 @@ func (x *Index) part(ctx context.Context, g *raftlog.SegmentInfo, t *table, goal
 		t.full = true // the table may be bad: read the log next time
 		x.delay = min(max(2*x.delay, firstRetry), lastRetry)
 		x.retryAt = time.Now().Add(x.delay)
-		x.cfg.Logger.Error("cannot write key index file, will retry", "segment", g.Sequence, "after", x.delay, "err", err)
+		x.cfg.Logger.Error("cannot write key index file, will retry", "segment", g.Sequence, "after", x.delay, "err",
+			err)
 		return nil // searches use the table
 	}
 	if err != nil {

@@ -103,7 +103,8 @@ type table struct {
 func Open(cfg Config) (*Index, error) {
 	x := &Index{cfg: cfg, counters: newCounters(cfg.Metrics), tables: map[uint64]*table{}}
 	files, err := index.OpenKeyFiles(index.Config{
-		FS: cfg.FS, Dir: cfg.Dir, UID: cfg.UID, CacheBytes: cfg.CacheBytes, Files: cfg.Files, RecordKeys: message.MaxKeys,
+		FS: cfg.FS, Dir: cfg.Dir, UID: cfg.UID, CacheBytes: cfg.CacheBytes, Files: cfg.Files,
+		RecordKeys: message.MaxKeys,
 	}, index.KeyReads{Filter: x.counters.filterReads.Inc, Row: x.counters.rowReads.Inc})
 	if err != nil {
 		return nil, err

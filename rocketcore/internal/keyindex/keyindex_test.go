@@ -20,7 +20,8 @@ func TestFindContinuesAfterCorruption(t *testing.T) {
 	segment := raftlog.SegmentInfo{Sequence: 1, First: 1, Last: last, Closed: true}
 	fs, feed, read := vfs.NewFault(1), NewFeed(), 0
 	x, err := Open(Config{
-		FS: fs, Dir: "keys", CacheBytes: 1 << 20, Files: 1, TableBytes: 1 << 20, Feed: &feed, Logger: slog.New(slog.DiscardHandler),
+		FS: fs, Dir: "keys", CacheBytes: 1 << 20, Files: 1, TableBytes: 1 << 20, Feed: &feed,
+		Logger:   slog.New(slog.DiscardHandler),
 		Applied:  func() Applied { return Applied{Entry: last, Keyed: last} },
 		Segments: func() []raftlog.SegmentInfo { return []raftlog.SegmentInfo{segment} },
 		Batches: func(from, to uint64, visit func(*Batch) error) error {
@@ -76,7 +77,8 @@ func TestCorruptSpillFile(t *testing.T) {
 	segment := raftlog.SegmentInfo{Sequence: 1, First: 1, Last: last}
 	fs, feed := vfs.NewFault(1), NewFeed()
 	x, err := Open(Config{
-		FS: fs, Dir: "keys", CacheBytes: 1 << 20, Files: 1, TableBytes: 20_000, Feed: &feed, Logger: slog.New(slog.DiscardHandler),
+		FS: fs, Dir: "keys", CacheBytes: 1 << 20, Files: 1, TableBytes: 20_000, Feed: &feed,
+		Logger:   slog.New(slog.DiscardHandler),
 		Applied:  func() Applied { return Applied{Entry: last, Keyed: last} },
 		Segments: func() []raftlog.SegmentInfo { return []raftlog.SegmentInfo{segment} },
 		Batches: func(from, to uint64, visit func(*Batch) error) error {

@@ -9,10 +9,14 @@ type counters struct {
 
 func newCounters(r *metrics.Registry) counters {
 	return counters{
-		filterReads: r.Counter("duolog_core_find_filter_reads_total", "Bloom filter blocks read by searches, one per key index file."),
-		rowReads:    r.Counter("duolog_core_find_row_reads_total", "Key index rows read by searches after a filter hit."),
-		scans:       r.Counter("duolog_core_find_scans_total", "Segments that searches scanned because their keys were not indexed."),
-		files:       r.Counter("duolog_core_key_files_total", "Key index files written."),
-		lost:        r.Counter("duolog_core_key_files_lost_total", "Key index files rebuilt because they were corrupt."),
+		filterReads: r.Counter("duolog_core_find_filter_reads_total",
+			"Bloom filter blocks read by searches, one per key index file."),
+		rowReads: r.Counter("duolog_core_find_row_reads_total",
+			"Key index rows read by searches after a filter hit."),
+		scans: r.Counter("duolog_core_find_scans_total",
+			"Segments that searches scanned because their keys were not indexed."),
+		files: r.Counter("duolog_core_key_files_total", "Key index files written."),
+		lost: r.Counter("duolog_core_key_files_lost_total",
+			"Key index files rebuilt because they were corrupt."),
 	}
 }

@@ -48,7 +48,8 @@ func (r *Reclaimer) liveRecords(g index.Segment) (*liveRecords, error) {
 			err = raftlog.ErrCorrupt
 		}
 		if err != nil {
-			return false, fmt.Errorf("the batch at %s, which was delivered at %s: %w", message.Position(ref.Body), message.Position(ref.At), err)
+			return false, fmt.Errorf("the batch at %s, which was delivered at %s: %w", message.Position(ref.Body),
+				message.Position(ref.At), err)
 		}
 		out.add(row.At, int(row.Size))
 		return true, nil
@@ -125,7 +126,8 @@ func (k *liveRecords) choose(e *raftlog.Entry, keep func(command int, note uint3
 // done returns an error unless all live batches were found in the log.
 func (k *liveRecords) done() error {
 	if k.next < len(k.at) {
-		return fmt.Errorf("no command contains the retained record at %s: %w", message.Position(k.at[k.next]), raftlog.ErrCorrupt)
+		return fmt.Errorf("no command contains the retained record at %s: %w", message.Position(k.at[k.next]),
+			raftlog.ErrCorrupt)
 	}
 	return nil
 }

@@ -160,7 +160,8 @@ func (r *Reclaimer) withPacks(packs []unit, group *unit) *unit {
 	for i := len(packs) - 1; i >= 0; i-- {
 		front := packs[i]
 		if group != nil {
-			if front.live > packGrowth*max(group.live, minPackBytes) || front.live+group.live > r.cfg.Space.State().PieceBytes() {
+			if front.live > packGrowth*max(group.live, minPackBytes) ||
+				front.live+group.live > r.cfg.Space.State().PieceBytes() {
 				break
 			}
 			front.segments = slices.Clone(front.segments)
@@ -189,7 +190,8 @@ func (r *Reclaimer) sparseSegments(next uint64) (*unit, error) {
 			break
 		}
 		all.longLived = 2*lasting >= all.live
-		if g.Sequence >= next && u.worthPacking() && all.worthPacking() { // copying a mostly live last segment would gain nothing
+		if g.Sequence >= next && u.worthPacking() && all.worthPacking() {
+			// copying a mostly live last segment would gain nothing
 			found := all
 			found.segments = slices.Clone(all.segments)
 			best = &found
@@ -229,7 +231,8 @@ func (r *Reclaimer) unit(g raftlog.SegmentInfo) (unit, error) {
 		bytes, packs = g.Kept, 1
 	}
 	return unit{
-		segments: []raftlog.SegmentInfo{g}, bytes: bytes, live: v.live, longLived: v.until-now >= (v.until-g.LastTime)/ageShare, packs: packs,
+		segments: []raftlog.SegmentInfo{g}, bytes: bytes, live: v.live,
+		longLived: v.until-now >= (v.until-g.LastTime)/ageShare, packs: packs,
 	}, err
 }
 
@@ -322,7 +325,9 @@ func (r *Reclaimer) measure(g *raftlog.SegmentInfo) (*liveRecords, error) {
 	if err != nil {
 		return nil, fmt.Errorf("find live data of segment %d: %w", g.Sequence, err)
 	}
-	r.estimates[g.Sequence] = liveEstimate{live: n.bytes, batches: int64(len(n.at)), freed: freed, until: r.estimates[g.Sequence].until}
+	r.estimates[g.Sequence] = liveEstimate{
+		live: n.bytes, batches: int64(len(n.at)), freed: freed, until: r.estimates[g.Sequence].until,
+	}
 	return n, nil
 }
 
@@ -345,7 +350,9 @@ func (r *Reclaimer) packPiece(segments []raftlog.SegmentInfo, needed map[uint64]
 
 func (r *Reclaimer) write(segments []raftlog.SegmentInfo, needed map[uint64]*liveRecords) error {
 	if r.cfg.Merge == nil || r.cfg.Merge() {
-		return r.cfg.Log.MergePacks(segments, func(g raftlog.SegmentInfo) raftlog.Chooser { return needed[g.Sequence].choose }, func() error {
+		return r.cfg.Log.MergePacks(segments, func(g raftlog.SegmentInfo) raftlog.Chooser {
+			return needed[g.Sequence].choose
+		}, func() error {
 			for _, n := range needed {
 				if err := n.done(); err != nil {
 					return err

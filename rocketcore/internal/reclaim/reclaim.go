@@ -90,8 +90,10 @@ type Reclaimer struct {
 func New(cfg Config) *Reclaimer {
 	return &Reclaimer{
 		cfg: cfg, referred: map[uint64]uint64{}, estimates: map[uint64]liveEstimate{},
-		packs:       cfg.Metrics.Counter("duolog_core_packs_total", "Packs written or rewritten with the live data of segments."),
-		packedBytes: cfg.Metrics.Counter("duolog_core_packed_bytes_total", "Bytes of batches that were copied into packs."),
+		packs: cfg.Metrics.Counter("duolog_core_packs_total",
+			"Packs written or rewritten with the live data of segments."),
+		packedBytes: cfg.Metrics.Counter("duolog_core_packed_bytes_total",
+			"Bytes of batches that were copied into packs."),
 	}
 }
 

@@ -122,7 +122,8 @@ func (i *Acknowledgement) apply(s *applyContext, q *LeasedQueue) error {
 func (c *Acknowledge) describe(d *Description, _ []byte, _ bool) {
 	d.Fields = append(append(d.Fields, Field{"group", c.Group}), queueFields(c.Queue)...)
 	for _, i := range c.Items {
-		d.part("record", Field{"offset", int64(i.Offset)}, Field{"holder", i.Holder}, Field{"do", i.Do.String()}, Field{"for", i.For})
+		d.part("record", Field{"offset", int64(i.Offset)}, Field{"holder", i.Holder}, Field{"do", i.Do.String()},
+			Field{"for", i.For})
 	}
 }
 

@@ -286,8 +286,10 @@ func (s *applyContext) leasedQueue(k OffsetKey, begin message.Offset) *LeasedQue
 }
 
 func (c *Acquire) describe(d *Description, _ []byte, _ bool) {
-	d.Fields = append(append(append(d.Fields, Field{"group", c.Group}), queueFields(c.Queue)...), Field{"holder", c.Holder}, Field{"for", c.For},
-		Field{"attempt", c.Attempt}, Field{"ordered", c.Ordered}, Field{"times", c.MaxDeliveries}, Field{"limit", c.Limit}, Field{"from", int64(c.From)}, Field{"to", int64(c.To)})
+	d.Fields = append(append(append(d.Fields, Field{"group", c.Group}), queueFields(c.Queue)...),
+		Field{"holder", c.Holder}, Field{"for", c.For},
+		Field{"attempt", c.Attempt}, Field{"ordered", c.Ordered}, Field{"times", c.MaxDeliveries},
+		Field{"limit", c.Limit}, Field{"from", int64(c.From)}, Field{"to", int64(c.To)})
 	for _, list := range [...]struct {
 		name string
 		runs []OffsetRun

@@ -40,8 +40,8 @@ type Appended struct {
 	Duplicate bool
 }
 
-// AppendHead is the size of the fixed part: 0 topic, 16 queue number, 20 flags (2), 22 hints (2), 24 tag, 28 length of the
-// attributes, 32 CRC-32C of all before it and of the attributes.
+// AppendHead is the size of the fixed part: 0 topic, 16 queue number, 20 flags (2), 22 hints (2), 24 tag, 28 length of
+// the attributes, 32 CRC-32C of all before it and of the attributes.
 const AppendHead = 36
 
 const (
@@ -116,8 +116,9 @@ func (a *Append) decode(head, body []byte) error {
 	}
 	flags, n := binary.LittleEndian.Uint16(head[20:]), int(binary.LittleEndian.Uint32(head[28:]))
 	*a = Append{
-		Tag: int32(binary.LittleEndian.Uint32(head[24:])), HasTag: flags&flagTag != 0, LogAppendTime: flags&flagLogTime != 0,
-		Keyless: binary.LittleEndian.Uint16(head[22:])&hintKeyless != 0, Lost: flags&flagLost != 0,
+		Tag: int32(binary.LittleEndian.Uint32(head[24:])), HasTag: flags&flagTag != 0,
+		LogAppendTime: flags&flagLogTime != 0,
+		Keyless:       binary.LittleEndian.Uint16(head[22:])&hintKeyless != 0, Lost: flags&flagLost != 0,
 	}
 	copy(a.Queue.Topic[:], head)
 	a.Queue.Number = int32(binary.LittleEndian.Uint32(head[16:]))
@@ -169,7 +170,8 @@ func (a *Append) stores(r *entryReader) error {
 	if err != nil {
 		return err
 	}
-	r.batches = append(r.batches, Batch{Command: r.command, At: at, Group: at, Queue: a.Queue, Count: count, Append: a, Location: r.location})
+	r.batches = append(r.batches,
+		Batch{Command: r.command, At: at, Group: at, Queue: a.Queue, Count: count, Append: a, Location: r.location})
 	return nil
 }
 
@@ -193,7 +195,9 @@ func (a *Append) apply(s *applyContext) any {
 	}
 	e := b.Entry(s.time)
 	s.store(q, &e, a.Keyless)
-	return s.newResult(Appended{BaseOffset: message.Offset(e.Base), Position: b.At, Time: s.time, StartOffset: q.value.Start})
+	return s.newResult(Appended{
+		BaseOffset: message.Offset(e.Base), Position: b.At, Time: s.time, StartOffset: q.value.Start,
+	})
 }
 
 func (a *Append) describe(d *Description, whole []byte, records bool) {

@@ -151,7 +151,8 @@ func (s *State) decodeMeta(b []byte) error {
 	le := binary.LittleEndian
 	s.hash, s.NextQueue, s.Time = le.Uint64(b[1:]), le.Uint64(b[9:]), int64(le.Uint64(b[17:]))
 	for b = b[header:]; len(b) > 0; b = b[24:] {
-		s.Leaderships = append(s.Leaderships, Leadership{raftlog.Term(le.Uint64(b)), le.Uint64(b[8:]), int64(le.Uint64(b[16:]))})
+		s.Leaderships = append(s.Leaderships,
+			Leadership{raftlog.Term(le.Uint64(b)), le.Uint64(b[8:]), int64(le.Uint64(b[16:]))})
 	}
 	return nil
 }

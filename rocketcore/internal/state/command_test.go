@@ -24,7 +24,8 @@ func appendOf(records int, attributes []byte) Append {
 		list[i] = message.Record{Timestamp: 5, Value: []byte("v")}
 	}
 	return Append{
-		Queue: q1, Tag: -7, HasTag: true, LogAppendTime: true, Keyless: attributes == nil, Attributes: attributes, Batch: message.Build(list, message.BuildOptions{}),
+		Queue: q1, Tag: -7, HasTag: true, LogAppendTime: true, Keyless: attributes == nil, Attributes: attributes,
+		Batch: message.Build(list, message.BuildOptions{}),
 	}
 }
 
@@ -34,14 +35,18 @@ func scheduleOf(counts ...int) *Schedule {
 	offset := uint32(ScheduleHead(len(counts)))
 	for i, n := range counts {
 		a := appendOf(n, []byte("attributes"))
-		c.Parts = append(c.Parts, ScheduledPart{Due: int64(i) * 1000, IDHash: uint32(i), Append: a, Offset: offset, Size: uint32(a.Bytes())})
+		c.Parts = append(c.Parts,
+			ScheduledPart{Due: int64(i) * 1000, IDHash: uint32(i), Append: a, Offset: offset, Size: uint32(a.Bytes())})
 		offset += uint32(a.Bytes())
 	}
 	return c
 }
 
 func prepareOf(attributes []byte) *Prepare {
-	return &Prepare{Group: "producers", Immunity: 6000, Limit: 10, Append: appendOf(1, attributes), Offset: uint32(PrepareBytes("producers"))}
+	return &Prepare{
+		Group: "producers", Immunity: 6000, Limit: 10, Append: appendOf(1, attributes),
+		Offset: uint32(PrepareBytes("producers")),
+	}
 }
 
 func fireOf() *Fire {
@@ -49,14 +54,16 @@ func fireOf() *Fire {
 		From: HiddenKey{Due: 5, At: 7 << 20}, UpTo: HiddenKey{Due: 9, At: 8 << 20},
 		Queues: []QueueID{{q1, 1}, {q2, 4}},
 		Batches: []HiddenBatch{
-			{Due: 5, At: 9 << 20, Queue: 1, Count: 1, Size: 100, Tag: -5, HasTag: true}, {Due: 9, At: 8 << 20, Count: 3, Size: 1},
+			{Due: 5, At: 9 << 20, Queue: 1, Count: 1, Size: 100, Tag: -5, HasTag: true},
+			{Due: 9, At: 8 << 20, Count: 3, Size: 1},
 		},
 	}
 }
 
 func decideOf() *Decide {
 	return &Decide{Outcome: OutcomeDiscard, Queues: []QueueID{{q1, 7}, {q2, 8}}, Batches: []HiddenBatch{
-		{Due: PreparedDue, At: 5 << 20, Queue: 1, Count: 2, Size: 100, Tag: -1, HasTag: true}, {Due: PreparedDue, At: 6 << 20, Count: 1, Size: 1},
+		{Due: PreparedDue, At: 5 << 20, Queue: 1, Count: 2, Size: 100, Tag: -1, HasTag: true},
+		{Due: PreparedDue, At: 6 << 20, Count: 1, Size: 1},
 	}}
 }
 
@@ -73,15 +80,18 @@ func coordinateOf() *Coordinate {
 func endOf(commit, bumped bool, queues ...message.Queue) *EndTransaction {
 	c := &EndTransaction{Term: 2, ProducerID: 7, ProducerEpoch: 3, CoordinatorEpoch: 5, Commit: commit, Bumped: bumped}
 	for i, q := range queues {
-		c.Queues = append(c.Queues, EndedQueue{Begun: message.Offset(i - 1), Marker: Append{Queue: q, Batch: appendOf(1, nil).Batch}})
+		c.Queues = append(c.Queues,
+			EndedQueue{Begun: message.Offset(i - 1), Marker: Append{Queue: q, Batch: appendOf(1, nil).Batch}})
 	}
 	return c
 }
 
 func acquireOf() *Acquire {
 	return &Acquire{
-		Group: "g", Queue: q1, Holder: 7, For: 60_000, Attempt: 9, Ordered: true, MaxDeliveries: 16, Limit: 100, Again: []OffsetRun{{3, 1}, {5, 2}}, Gone: []OffsetRun{{4, 1}},
-		From: 10, To: 20, New: []OffsetRun{{10, 4}, {15, 5}}, Keys: append(make([]NewKey, 7), NewKey{Key: 3, Waits: true}, NewKey{Key: 4}),
+		Group: "g", Queue: q1, Holder: 7, For: 60_000, Attempt: 9, Ordered: true, MaxDeliveries: 16, Limit: 100,
+		Again: []OffsetRun{{3, 1}, {5, 2}}, Gone: []OffsetRun{{4, 1}},
+		From: 10, To: 20, New: []OffsetRun{{10, 4}, {15, 5}},
+		Keys: append(make([]NewKey, 7), NewKey{Key: 3, Waits: true}, NewKey{Key: 4}),
 	}
 }
 
@@ -97,16 +107,20 @@ func samples() []Command {
 		&with, &without, &OpenQueues{Queues: queues}, &DeleteQueues{Queues: queues},
 		&Trim{Starts: []NewStart{{q1, 5, 1000}, {q2, 1 << 60, 0}}},
 		&CommitOffsets{Commits: []Commit{
-			{"a", q1, 1, -1, false, "", false}, {"a", q2, 1 << 40, 7, true, "meta", false}, {"", q1, 0, 0, false, "\x00", false}, {"a", q1, 2, 2, false, "", true},
+			{"a", q1, 1, -1, false, "", false}, {"a", q2, 1 << 40, 7, true, "meta", false},
+			{"", q1, 0, 0, false, "\x00", false}, {"a", q1, 2, 2, false, "", true},
 		}},
 		&DeleteOffsets{Group: "group", All: true, Queues: []message.Queue{}}, &DeleteOffsets{Queues: queues},
 		&ExpireProducers{Before: -5}, coordinateOf(), scheduleOf(1), scheduleOf(1, 3, 2), fireOf(),
 		&Recall{Deliver: true, Queues: fireOf().Queues, Batches: fireOf().Batches},
 		&Once{Key: "a key", Note: []byte("note"), Inner: &with}, &Once{Key: "k", Note: []byte{}, Inner: scheduleOf(1)},
-		prepareOf(nil), prepareOf([]byte("attributes")), decideOf(), &CheckPrepared{Positions: []message.Position{5 << 20, 7<<20 | 3}},
-		&BeginTransaction{Verification{CheckedAt: 77, Strict: true}, with}, &BeginTransaction{Verification{CheckedAt: 1}, without},
+		prepareOf(nil), prepareOf([]byte("attributes")), decideOf(),
+		&CheckPrepared{Positions: []message.Position{5 << 20, 7<<20 | 3}},
+		&BeginTransaction{Verification{CheckedAt: 77, Strict: true}, with},
+		&BeginTransaction{Verification{CheckedAt: 1}, without},
 		endOf(true, false, q1), endOf(false, true, q1, q2),
-		acquireOf(), &Acquire{Queue: q2, Holder: 1}, moveLeasedOf(nil), moveLeasedOf([]byte("attributes")), &SeekLeases{Group: "g", Queue: q1, Mode: Restart, To: 5},
+		acquireOf(), &Acquire{Queue: q2, Holder: 1}, moveLeasedOf(nil), moveLeasedOf([]byte("attributes")),
+		&SeekLeases{Group: "g", Queue: q1, Mode: Restart, To: 5},
 		&Acknowledge{Group: "g", Queue: q1, Items: []Acknowledgement{{5, 7, Accept, 0}, {6, 7, Extend, 1000}}},
 		&Skip{Records: 3},
 	}
@@ -237,9 +251,11 @@ func TestImpossibleCommands(t *testing.T) {
 		"lent backwards":      &Acquire{Queue: q1, Holder: 1, To: 9, New: []OffsetRun{{5, 1}, {4, 1}}},
 		"lent behind the end": &Acquire{Queue: q1, Holder: 1, To: 5, New: []OffsetRun{{5, 1}}},
 		"no offsets":          &Acquire{Queue: q1, Holder: 1, Again: []OffsetRun{{5, 0}}},
-		"too many offsets":    &Acquire{Queue: q1, Holder: 1, Again: []OffsetRun{{5, MaxAcquired}}, Gone: []OffsetRun{{5, 1}}},
-		"no verdict":          &Acknowledge{Queue: q1, Items: []Acknowledgement{{5, 7, 0, 0}}},
-		"placed nowhere":      &SeekLeases{Queue: q1},
+		"too many offsets": &Acquire{
+			Queue: q1, Holder: 1, Again: []OffsetRun{{5, MaxAcquired}}, Gone: []OffsetRun{{5, 1}},
+		},
+		"no verdict":     &Acknowledge{Queue: q1, Items: []Acknowledgement{{5, 7, 0, 0}}},
+		"placed nowhere": &SeekLeases{Queue: q1},
 	} {
 		if _, err := decode(c.Kind(), Version, nil, whole(c)); !errors.Is(err, ErrUndecodable) {
 			t.Errorf("%s: %v", name, err)
@@ -306,12 +322,14 @@ func FuzzRecords(f *testing.F) {
 	for i := range int32(7) {
 		_, _ = s.Producers.offer(ProducerKey{1, 1}, sent(0, i, 1), int64(i), 3, uint64(i))
 	}
-	s.Offsets.commit(OffsetKey{"g", q1}, Offset{Offset: 1, LeaderEpoch: 2, Time: 3, Expires: -1, Metadata: "meta"}, false)
+	s.Offsets.commit(OffsetKey{"g", q1}, Offset{Offset: 1, LeaderEpoch: 2, Time: 3, Expires: -1, Metadata: "meta"},
+		false)
 	s.Queues.add(q1, Queue{ID: 1, End: 5, MaxTime: -1})
 	s.Prepared.prepare(5<<20, PreparedMessage{Key: q1, Queue: 1, Group: "g", Count: 1, Size: 1}, 9)
 	s.Rejected.add(5 << 20)
 	s.Scheduled.recall(HiddenKey{Due: 5})
-	s.Leases.set(&s.LeasedQueues.add(OffsetKey{"g", q1}, LeasedQueue{ID: 2, Next: 9}).value, 5, Lease{Until: 7, Since: 6, Holder: 3, Count: 2, Rejected: true})
+	s.Leases.set(&s.LeasedQueues.add(OffsetKey{"g", q1}, LeasedQueue{ID: 2, Next: 9}).value, 5,
+		Lease{Until: 7, Since: 6, Holder: 3, Count: 2, Rejected: true})
 	s.Freeze()
 	if err := s.Write(noLock{}, func(key, value []byte) error { f.Add(key, value); return nil }); err != nil {
 		f.Fatal(err)

@@ -86,7 +86,9 @@ func (c *CommitOffsets) apply(s *applyContext) any {
 		if before, ok := s.Offsets.Get(k); c.FromLeases && (!ok || before.Metadata != LeaseMetadata) {
 			continue
 		}
-		item := Offset{Offset: c.Offset, LeaderEpoch: c.LeaderEpoch, order: s.nextOrder(), Time: s.time, Metadata: c.Metadata}
+		item := Offset{
+			Offset: c.Offset, LeaderEpoch: c.LeaderEpoch, order: s.nextOrder(), Time: s.time, Metadata: c.Metadata,
+		}
 		if s.Offsets.commit(k, item, c.Rewind) {
 			s.mixCommit(k, &item)
 			s.changed(Change{Key: k, Committed: item})
@@ -105,7 +107,8 @@ func (s *applyContext) mixCommit(k OffsetKey, o *Offset) {
 func (c *CommitOffsets) describe(d *Description, _ []byte, _ bool) {
 	for _, c := range c.Commits {
 		fields := append([]Field{{"group", c.Group}}, queueFields(c.Queue)...)
-		fields = append(fields, Field{"offset", int64(c.Offset)}, Field{"leader-epoch", c.LeaderEpoch}, Field{"rewind", c.Rewind}, Field{"metadata", c.Metadata})
+		fields = append(fields, Field{"offset", int64(c.Offset)}, Field{"leader-epoch", c.LeaderEpoch},
+			Field{"rewind", c.Rewind}, Field{"metadata", c.Metadata})
 		if c.FromLeases {
 			fields = append(fields, Field{"lent", true})
 		}

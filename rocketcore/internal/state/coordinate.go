@@ -57,8 +57,9 @@ func (c *Coordinate) encode() (head, body []byte) {
 // AppendTerm begins a command: the term (8). Steps follow.
 func AppendTerm(b []byte, term uint64) []byte { return binary.LittleEndian.AppendUint64(b, term) }
 
-// AppendStep writes a step: kind (1), length of the name (2), the name, and then for a put: length (4) and value; a commit:
-// queue (20), offset (8), leader epoch (4), expires (8), length of metadata (2), metadata; a forget: queue (20), time (8).
+// AppendStep writes a step: kind (1), length of the name (2), the name, and then for a put: length (4) and value; a
+// commit: queue (20), offset (8), leader epoch (4), expires (8), length of metadata (2), metadata; a forget: queue
+// (20), time (8).
 func AppendStep(b []byte, s *Step) []byte {
 	le := binary.LittleEndian
 	b = fields.AppendText(append(b, s.Kind), s.Name)
@@ -132,7 +133,10 @@ func (c *Step) apply(s *applyContext) {
 			s.changed(Change{Record: c.Name, Gone: true})
 		}
 	case StepCommit:
-		o := Offset{Offset: c.Offset, LeaderEpoch: c.LeaderEpoch, order: s.nextOrder(), Time: s.time, Expires: c.Expires, Metadata: c.Metadata}
+		o := Offset{
+			Offset: c.Offset, LeaderEpoch: c.LeaderEpoch, order: s.nextOrder(), Time: s.time, Expires: c.Expires,
+			Metadata: c.Metadata,
+		}
 		s.Offsets.commit(k, o, true)
 		s.mixCommit(k, &o)
 		s.mix(uint64(c.Expires))

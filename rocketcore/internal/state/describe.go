@@ -57,8 +57,10 @@ func KeyFields(prefix string, k HiddenKey) []Field {
 
 func describeBatch(b message.Batch, records bool) Description {
 	d := Description{Name: "batch", Fields: []Field{
-		{"bytes", len(b)}, {"base-offset", int64(b.BaseOffset())}, {"length", b.Length()}, {"leader-epoch", b.LeaderEpoch()},
-		{"magic", b.Magic()}, {"crc", fmt.Sprintf("%08x", b.CRC())}, {"attributes", b.Attributes()}, {"codec", b.Codec().String()},
+		{"bytes", len(b)}, {"base-offset", int64(b.BaseOffset())}, {"length", b.Length()},
+		{"leader-epoch", b.LeaderEpoch()},
+		{"magic", b.Magic()}, {"crc", fmt.Sprintf("%08x", b.CRC())}, {"attributes", b.Attributes()},
+		{"codec", b.Codec().String()},
 		{"transactional", b.IsTransactional()}, {"control", b.IsControl()}, {"last-offset-delta", b.LastOffsetDelta()},
 		{"base-time", b.BaseTimestamp()}, {"max-time", b.MaxTimestamp()}, {"producer", b.ProducerID()},
 		{"producer-epoch", b.ProducerEpoch()}, {"base-sequence", b.BaseSequence()}, {"count", b.Count()},
@@ -83,7 +85,8 @@ func describeBatch(b message.Batch, records bool) Description {
 
 func describeRecord(r *message.Record) Description {
 	d := Description{Name: "record", Fields: []Field{
-		{"offset-delta", r.OffsetDelta}, {"time", r.Timestamp}, {"key", bytesOrNull(r.Key)}, {"value", bytesOrNull(r.Value)},
+		{"offset-delta", r.OffsetDelta}, {"time", r.Timestamp}, {"key", bytesOrNull(r.Key)},
+		{"value", bytesOrNull(r.Value)},
 	}}
 	for _, h := range r.Headers {
 		d.part("header", Field{"name", h.Key}, Field{"value", bytesOrNull(h.Value)})
@@ -108,7 +111,8 @@ func describeAttributes(encoded []byte) (parts []Description) {
 		f := &attributes[i]
 		parts = append(parts, Description{Name: "facts", Fields: []Field{
 			{"flag", f.Flag}, {"sys-flag", f.SysFlag}, {"sent-compression", f.SentCompression}, {"born", f.BornTime},
-			{"born-host", f.BornHost.String()}, {"store-host", f.StoreHost.String()}, {"reconsume-times", f.ReconsumeTimes},
+			{"born-host", f.BornHost.String()}, {"store-host", f.StoreHost.String()},
+			{"reconsume-times", f.ReconsumeTimes},
 			{"prepared", f.PreparedPosition.String()}, {"form", int(f.Form)},
 		}})
 	}

@@ -88,7 +88,8 @@ func (c *EndTransaction) decode(head, body []byte) error {
 		c.Queues[i].Begun = message.Offset(r.I64())
 	}
 	crc := r.U32()
-	if r.Failed || flags&^(flagCommit|flagBumped) != 0 || len(c.Queues) == 0 || uint64(len(r.Rest)) != uint64(size)*uint64(len(c.Queues)) ||
+	if r.Failed || flags&^(flagCommit|flagBumped) != 0 || len(c.Queues) == 0 ||
+		uint64(len(r.Rest)) != uint64(size)*uint64(len(c.Queues)) ||
 		crc != crc32c.Sum(whole[:c.offset(0, 0)-4]) {
 		return ErrUndecodable
 	}
@@ -182,7 +183,8 @@ func (c *EndTransaction) end(s *applyContext, i int) error {
 }
 
 func (c *EndTransaction) describe(d *Description, whole []byte, records bool) {
-	d.Fields = append(d.Fields, Field{"term", c.Term}, Field{"producer", c.ProducerID}, Field{"producer-epoch", c.ProducerEpoch}, Field{"coordinator-epoch", c.CoordinatorEpoch},
+	d.Fields = append(d.Fields, Field{"term", c.Term}, Field{"producer", c.ProducerID},
+		Field{"producer-epoch", c.ProducerEpoch}, Field{"coordinator-epoch", c.CoordinatorEpoch},
 		Field{"commit", c.Commit}, Field{"bumped", c.Bumped})
 	for i := range c.Queues {
 		q := &c.Queues[i]

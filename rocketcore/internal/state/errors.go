@@ -34,7 +34,8 @@ var (
 type TooManyPreparedError struct{ Limit int }
 
 func (e *TooManyPreparedError) Error() string {
-	return fmt.Sprintf("this shard has reached its limit of %d undecided transactional messages (rocketmq.transaction.pending.max): their producers must commit them or roll them back", e.Limit)
+	return fmt.Sprintf("this shard has reached its limit of %d undecided transactional messages "+
+		"(rocketmq.transaction.pending.max): their producers must commit them or roll them back", e.Limit)
 }
 
 // Is makes errors.Is(err, ErrTooManyPrepared) true.

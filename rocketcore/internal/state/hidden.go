@@ -88,7 +88,8 @@ func (r *reader) hidden() ([]QueueID, []HiddenBatch) {
 		t := HiddenBatch{Due: k.Due, At: k.At, Queue: r.U32(), Count: r.U32(), Size: r.U32(), Tag: int32(r.U32())}
 		hasTag := r.U32()
 		t.HasTag = hasTag == 1
-		r.Failed = r.Failed || hasTag > 1 || int(t.Queue) >= len(queues) || t.Count == 0 || t.Count > message.MaxOrdinal ||
+		r.Failed = r.Failed || hasTag > 1 || int(t.Queue) >= len(queues) || t.Count == 0 ||
+			t.Count > message.MaxOrdinal ||
 			t.Size == 0 || t.Size > index.MaxSize
 		batches[i] = t
 	}
@@ -147,7 +148,8 @@ func (d *Description) hidden(queues []QueueID, batches []HiddenBatch) {
 	for i := range batches {
 		t := &batches[i]
 		q := queues[t.Queue]
-		d.part("parked", append(append(KeyFields("", t.Key()), queueFields(q.Key)...), Field{"queue-id", q.ID}, Field{"records", t.Count},
+		d.part("parked", append(append(KeyFields("", t.Key()), queueFields(q.Key)...), Field{"queue-id", q.ID},
+			Field{"records", t.Count},
 			Field{"bytes", t.Size}, Field{"has-tag", t.HasTag}, Field{"tag-hash", t.Tag})...)
 	}
 }

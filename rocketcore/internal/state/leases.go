@@ -83,11 +83,14 @@ func newLeasedQueues() LeasedQueues {
 				return k, q, ErrRecord
 			}
 			v := func(i int) uint64 { return binary.LittleEndian.Uint64(value[8*i:]) }
-			return k, LeasedQueue{ID: v(0), Next: message.Offset(v(1)), Acquired: int64(v(2)), Attempt: v(3), Holder: v(4)}, nil
+			return k, LeasedQueue{ID: v(0), Next: message.Offset(v(1)), Acquired: int64(v(2)), Attempt: v(3),
+				Holder: v(4)}, nil
 		},
 		describe: func(k OffsetKey, q *LeasedQueue) Description {
-			return Description{Name: "leased-queue", Fields: append(append([]Field{{"group", k.Group}}, queueFields(k.Queue)...),
-				Field{"id", q.ID}, Field{"next", int64(q.Next)}, Field{"acquired", q.Acquired}, Field{"attempt", q.Attempt}, Field{"holder", q.Holder})}
+			return Description{Name: "leased-queue",
+				Fields: append(append([]Field{{"group", k.Group}}, queueFields(k.Queue)...),
+					Field{"id", q.ID}, Field{"next", int64(q.Next)}, Field{"acquired", q.Acquired},
+					Field{"attempt", q.Attempt}, Field{"holder", q.Holder})}
 		},
 	})}
 }
@@ -113,13 +116,16 @@ func newLeases() Leases {
 			k = LeaseKey{binary.BigEndian.Uint64(key), message.Offset(binary.BigEndian.Uint64(key[8:]))}
 			le := binary.LittleEndian
 			return k, Lease{
-				Until: int64(le.Uint64(value)), Since: int64(le.Uint64(value[8:])), Holder: le.Uint64(value[16:]), Attempt: le.Uint64(value[24:]),
-				Count: le.Uint32(value[32:]), Key: OrderKey(le.Uint32(value[36:])), Rejected: value[leaseForm-1] == 1,
+				Until: int64(le.Uint64(value)), Since: int64(le.Uint64(value[8:])), Holder: le.Uint64(value[16:]),
+				Attempt: le.Uint64(value[24:]),
+				Count:   le.Uint32(value[32:]), Key: OrderKey(le.Uint32(value[36:])), Rejected: value[leaseForm-1] == 1,
 			}, nil
 		},
 		describe: func(k LeaseKey, l *Lease) Description {
-			return Description{Name: "lease", Fields: []Field{{"leased-queue", k.Queue}, {"offset", int64(k.Offset)}, {"until", l.Until},
-				{"since", l.Since}, {"holder", l.Holder}, {"attempt", l.Attempt}, {"count", l.Count}, {"order-key", uint32(l.Key)}, {"rejected", l.Rejected}}}
+			return Description{Name: "lease",
+				Fields: []Field{{"leased-queue", k.Queue}, {"offset", int64(k.Offset)}, {"until", l.Until},
+					{"since", l.Since}, {"holder", l.Holder}, {"attempt", l.Attempt}, {"count", l.Count},
+					{"order-key", uint32(l.Key)}, {"rejected", l.Rejected}}}
 		},
 	})}
 }

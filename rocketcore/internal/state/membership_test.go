@@ -17,13 +17,19 @@ func TestMembership(t *testing.T) {
 		want  error
 	}{
 		"outside of any": {membership{}, ended, 5, nil},
-		"without a transaction, while one is open":    {membership{}, open, 5, ErrOpenTransaction},
-		"of the open one":                             {membership{transactional: true}, open, 5, nil},
-		"nobody was asked":                            {membership{transactional: true}, ended, 5, ErrNoTransaction},
-		"asked after the end":                         {membership{true, Verification{CheckedAt: 10}}, ended, 5, nil},
-		"asked before the end: it may be late":        {membership{true, Verification{CheckedAt: 9}}, ended, 5, ErrNoTransaction},
-		"asked before the end, with an epoch of ours": {membership{true, Verification{CheckedAt: 9, Strict: true}}, ended, 5, nil},
-		"taken in by this very log":                   {membership{true, Verification{Strict: true, Term: 3}}, ended, 5, nil},
+		"without a transaction, while one is open": {membership{}, open, 5, ErrOpenTransaction},
+		"of the open one":                          {membership{transactional: true}, open, 5, nil},
+		"nobody was asked":                         {membership{transactional: true}, ended, 5, ErrNoTransaction},
+		"asked after the end":                      {membership{true, Verification{CheckedAt: 10}}, ended, 5, nil},
+		"asked before the end: it may be late": {
+			membership{true, Verification{CheckedAt: 9}}, ended, 5, ErrNoTransaction,
+		},
+		"asked before the end, with an epoch of ours": {
+			membership{true, Verification{CheckedAt: 9, Strict: true}}, ended, 5, nil,
+		},
+		"taken in by this very log": {
+			membership{true, Verification{Strict: true, Term: 3}}, ended, 5, nil,
+		},
 	} {
 		if err := tc.m.check(tc.p, tc.epoch); !errors.Is(err, tc.want) {
 			t.Errorf("%s: %v, want %v", name, err, tc.want)

@@ -74,7 +74,8 @@ func (c *MoveLeased) apply(s *applyContext) any {
 }
 
 func (c *MoveLeased) describe(d *Description, whole []byte, records bool) {
-	d.Fields = append(append(append(d.Fields, Field{"group", c.Group}), queueFields(c.Queue)...), Field{"offset", int64(c.Offset)})
+	d.Fields = append(append(append(d.Fields, Field{"group", c.Group}), queueFields(c.Queue)...),
+		Field{"offset", int64(c.Offset)})
 	inner := Description{Name: Name(KindAppend)}
 	c.Append.describe(&inner, whole[c.Bytes():], records)
 	d.Parts = append(d.Parts, inner)

@@ -71,9 +71,10 @@ func newOffsets() Offsets {
 		},
 		parse: decodeOffset,
 		describe: func(k OffsetKey, o *Offset) Description {
-			return Description{Name: "progress", Fields: append(append([]Field{{"group", k.Group}}, queueFields(k.Queue)...),
-				Field{"offset", int64(o.Offset)}, Field{"leader-epoch", o.LeaderEpoch}, Field{"time", o.Time},
-				Field{"expires", o.Expires}, Field{"metadata", o.Metadata})}
+			return Description{Name: "progress",
+				Fields: append(append([]Field{{"group", k.Group}}, queueFields(k.Queue)...),
+					Field{"offset", int64(o.Offset)}, Field{"leader-epoch", o.LeaderEpoch}, Field{"time", o.Time},
+					Field{"expires", o.Expires}, Field{"metadata", o.Metadata})}
 		},
 	})}
 }
@@ -103,7 +104,8 @@ func decodeOffset(key, value []byte) (k OffsetKey, o Offset, err error) {
 	}
 	le := binary.LittleEndian
 	o = Offset{
-		Offset: message.Offset(le.Uint64(value)), LeaderEpoch: int32(le.Uint32(value[8:])), Time: int64(le.Uint64(value[12:])),
+		Offset: message.Offset(le.Uint64(value)), LeaderEpoch: int32(le.Uint32(value[8:])),
+		Time:    int64(le.Uint64(value[12:])),
 		Expires: int64(le.Uint64(value[20:])), Metadata: string(value[offsetForm:]),
 	}
 	if o.Time > 0 {

@@ -19,7 +19,8 @@ func TestCommitLowersOffsetOnlyWithRewind(t *testing.T) {
 		stored bool
 		want   message.Offset
 	}{
-		{5, false, true, 5}, {5, false, true, 5}, {4, false, false, 5}, {9, false, true, 9}, {2, true, true, 2}, {3, false, true, 3},
+		{5, false, true, 5}, {5, false, true, 5}, {4, false, false, 5}, {9, false, true, 9}, {2, true, true, 2},
+		{3, false, true, 3},
 		{0, false, false, 3},
 	} {
 		if stored := table.commit(k, Offset{Offset: c.offset}, c.rewind); stored != c.stored {

@@ -30,7 +30,8 @@ func (c *Once) records() int { return c.Inner.records() }
 // Bytes returns the command's size without the inner command.
 func (c *Once) Bytes() int { return 1 + 2 + len(c.Key) + 2 + len(c.Note) }
 
-// encode writes the kind of the inner command (1), length of the key (2), key, length of the note (2), note, and the inner command.
+// encode writes the kind of the inner command (1), length of the key (2), key, length of the note (2), note, and the
+// inner command.
 func (c *Once) encode() (head, body []byte) {
 	head, body = c.Inner.encode()
 	b := make([]byte, 0, c.Bytes()+len(head)+len(body))
@@ -44,7 +45,8 @@ func (c *Once) decode(head, body []byte) (err error) {
 	kind := r.U8()
 	c.Key = r.Text()
 	c.Note = r.Bytes(int(r.U16()))
-	if r.Failed || c.Key == "" || len(c.Key) > MaxOnceKey || len(c.Note) > MaxOnceNote || kind != KindAppend && kind != KindSchedule {
+	if r.Failed || c.Key == "" || len(c.Key) > MaxOnceKey || len(c.Note) > MaxOnceNote ||
+		kind != KindAppend && kind != KindSchedule {
 		return ErrUndecodable
 	}
 	c.Inner, err = decode(kind, Version, r.Rest, nil)
@@ -112,7 +114,8 @@ func ReadOnce(record []byte) (Appended, []byte, error) {
 	}
 	le := binary.LittleEndian
 	at := Appended{
-		BaseOffset: message.Offset(le.Uint64(record[1:])), Position: message.Position(le.Uint64(record[9:])), Time: int64(le.Uint64(record[17:])),
+		BaseOffset: message.Offset(le.Uint64(record[1:])), Position: message.Position(le.Uint64(record[9:])),
+		Time: int64(le.Uint64(record[17:])),
 	}
 	at.Delayed = at.BaseOffset < 0
 	return at, record[onceBytes:], nil

@@ -76,7 +76,8 @@ func (c *Prepare) stores(r *entryReader) error {
 	here := r.location
 	here.Offset, here.Length = here.Offset+c.Offset, here.Length-c.Offset
 	r.batches = append(r.batches, Batch{
-		Command: r.command, At: at, Group: at, Queue: c.Append.Queue, Count: count, Append: &c.Append, Location: here, Due: PreparedDue, Waits: true,
+		Command: r.command, At: at, Group: at, Queue: c.Append.Queue, Count: count, Append: &c.Append, Location: here,
+		Due: PreparedDue, Waits: true,
 	})
 	return nil
 }

@@ -73,9 +73,10 @@ const (
 )
 
 func newPrepared() PreparedMessages {
-	return PreparedMessages{groups: map[string]*preparedGroup{}, table: newTable(rowCodec[message.Position, preparedRow]{
-		kind: 'h', key: positionKey, value: encodePrepared, parse: decodePrepared, describe: describePrepared,
-	})}
+	return PreparedMessages{groups: map[string]*preparedGroup{},
+		table: newTable(rowCodec[message.Position, preparedRow]{
+			kind: 'h', key: positionKey, value: encodePrepared, parse: decodePrepared, describe: describePrepared,
+		})}
 }
 
 func encodePrepared(m *preparedRow) []byte {
@@ -111,7 +112,8 @@ func decodePrepared(key, value []byte) (at message.Position, m preparedRow, err 
 		}
 	case formWaits:
 		p := &PreparedMessage{
-			Key: r.queue(), Queue: r.U64(), Number: r.I64(), Prepared: r.I64(), FirstCheck: r.I64(), Checks: int(r.U32()), Checked: r.I64(),
+			Key: r.queue(), Queue: r.U64(), Number: r.I64(), Prepared: r.I64(), FirstCheck: r.I64(),
+			Checks: int(r.U32()), Checked: r.I64(),
 			Count: r.U32(), Size: r.U32(), Tag: int32(r.U32()),
 		}
 		hasTag := r.U8()
@@ -130,7 +132,8 @@ func describePrepared(at message.Position, m *preparedRow) Description {
 	d := Description{Name: "half", Fields: []Field{{"position", at.String()}, {"outcome", m.outcome.String()}}}
 	if p := m.waits; p != nil {
 		d.Fields = append(append(d.Fields, queueFields(p.Key)...), Field{"queue-id", p.Queue}, Field{"group", p.Group},
-			Field{"number", p.Number}, Field{"prepared", p.Prepared}, Field{"first-check", p.FirstCheck}, Field{"checks", p.Checks},
+			Field{"number", p.Number}, Field{"prepared", p.Prepared}, Field{"first-check", p.FirstCheck},
+			Field{"checks", p.Checks},
 			Field{"checked", p.Checked}, Field{"records", p.Count}, Field{"bytes", p.Size}, Field{"has-tag", p.HasTag},
 			Field{"tag-hash", p.Tag})
 	}

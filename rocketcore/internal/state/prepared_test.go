@@ -12,7 +12,8 @@ func at(n int) message.Position { return message.NewPosition(uint64(n), n%3) }
 
 func messageOf(group string) PreparedMessage {
 	return PreparedMessage{
-		Key: message.Queue{Topic: message.TopicID{1}, Number: 2}, Queue: 3, Group: group, Prepared: 100, FirstCheck: 106, Count: 1, Size: 50,
+		Key: message.Queue{Topic: message.TopicID{1}, Number: 2}, Queue: 3, Group: group, Prepared: 100,
+		FirstCheck: 106, Count: 1, Size: 50,
 		Tag: -5, HasTag: true,
 	}
 }
@@ -131,7 +132,8 @@ func TestMalformedMessages(t *testing.T) {
 	noTag := slices.Clone(whole)
 	noTag[77] = 2
 	key := positionKey(nil, at(1))
-	for _, form := range [][]byte{nil, {}, {0}, {formWaits}, whole[:waitsBytes-1], noTag, {formDecided, 0, 0, 0, 0, 0, 0, 0, 0, 9}} {
+	for _, form := range [][]byte{nil, {}, {0}, {formWaits}, whole[:waitsBytes-1], noTag,
+		{formDecided, 0, 0, 0, 0, 0, 0, 0, 0, 9}} {
 		if _, _, err := decodePrepared(key, form); err == nil {
 			t.Errorf("%x was accepted", form)
 		}

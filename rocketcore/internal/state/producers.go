@@ -93,15 +93,20 @@ func encodeProducer(p *Producer) []byte {
 }
 
 func decodeProducer(key, value []byte) (k ProducerKey, p Producer, err error) {
-	if len(key) != 16 || len(value) < producerForm || value[18] > knownBatches || len(value) < producerForm+int(value[18])*knownForm {
+	if len(key) != 16 || len(value) < producerForm || value[18] > knownBatches ||
+		len(value) < producerForm+int(value[18])*knownForm {
 		return k, p, ErrRecord
 	}
 	le := binary.LittleEndian
 	k = ProducerKey{Queue: binary.BigEndian.Uint64(key), ID: int64(binary.BigEndian.Uint64(key[8:]))}
-	p = Producer{at: le.Uint64(value), Last: int64(le.Uint64(value[8:])), Epoch: int16(le.Uint16(value[16:])), count: value[18]}
+	p = Producer{
+		at: le.Uint64(value), Last: int64(le.Uint64(value[8:])), Epoch: int16(le.Uint16(value[16:])), count: value[18],
+	}
 	for i := range int(p.count) {
 		b := value[producerForm+i*knownForm:]
-		p.known[i] = knownBatch{int32(le.Uint32(b)), int32(le.Uint32(b[4:])), int64(le.Uint64(b[8:])), int64(le.Uint64(b[16:]))}
+		p.known[i] = knownBatch{
+			int32(le.Uint32(b)), int32(le.Uint32(b[4:])), int64(le.Uint64(b[8:])), int64(le.Uint64(b[16:])),
+		}
 	}
 	p.transactions, err = decodeTransactions(value[producerForm+int(p.count)*knownForm:])
 	if p.count == 0 && p.ended == 0 {
@@ -112,13 +117,16 @@ func decodeProducer(key, value []byte) (k ProducerKey, p Producer, err error) {
 
 func describeProducer(k ProducerKey, p *Producer) Description {
 	d := Description{Name: "producer", Fields: []Field{
-		{"queue-id", k.Queue}, {"producer", k.ID}, {"epoch", p.Epoch}, {"last", p.Last}, {"position", message.Position(p.at).String()},
+		{"queue-id", k.Queue}, {"producer", k.ID}, {"epoch", p.Epoch}, {"last", p.Last},
+		{"position", message.Position(p.at).String()},
 	}}
 	if p.transactions != noTransactions {
-		d.Fields = append(d.Fields, Field{"transaction-start", int64(p.Begun)}, Field{"coordinator-epoch", p.CoordinatorEpoch}, Field{"ended-by", p.ended})
+		d.Fields = append(d.Fields, Field{"transaction-start", int64(p.Begun)},
+			Field{"coordinator-epoch", p.CoordinatorEpoch}, Field{"ended-by", p.ended})
 	}
 	for _, b := range p.known[:p.count] {
-		d.part("batch", Field{"first-sequence", b.first}, Field{"last-sequence", b.last}, Field{"base-offset", b.base}, Field{"time", b.time})
+		d.part("batch", Field{"first-sequence", b.first}, Field{"last-sequence", b.last}, Field{"base-offset", b.base},
+			Field{"time", b.time})
 	}
 	return d
 }
@@ -165,7 +173,8 @@ func (s *applyContext) checkProducer(q *queueRow, b *Batch, count int, base mess
 		return nil, err
 	}
 	if before != nil {
-		return &Appended{BaseOffset: message.Offset(before.base), Time: before.time, StartOffset: q.value.Start, Duplicate: true}, nil
+		return &Appended{BaseOffset: message.Offset(before.base), Time: before.time, StartOffset: q.value.Start,
+			Duplicate: true}, nil
 	}
 	s.mix(uint64(id), uint64(sent.epoch), uint64(sent.first))
 	return nil, nil

@@ -56,7 +56,10 @@ func TestOffer(t *testing.T) {
 		{"in sequence", []step{{0, 0, 3, taken, 0}, {0, 3, 2, taken, 0}, {0, 5, 1, taken, 0}}},
 		{"unknown producer begins anywhere", []step{{0, 17, 3, taken, 0}, {0, 20, 1, taken, 0}}},
 		{"gap", []step{{0, 0, 3, taken, 0}, {0, 4, 1, outOfOrder, 0}, {0, 3, 1, taken, 0}}},
-		{"older than the last, and no duplicate", []step{{0, 0, 3, taken, 0}, {0, 1, 2, outOfOrder, 0}, {0, 0, 2, outOfOrder, 0}}},
+		{
+			"older than the last, and no duplicate",
+			[]step{{0, 0, 3, taken, 0}, {0, 1, 2, outOfOrder, 0}, {0, 0, 2, outOfOrder, 0}},
+		},
 		{"duplicate of the last", []step{{0, 0, 3, taken, 0}, {0, 3, 2, taken, 0}, {0, 3, 2, duplicate, 100}}},
 		{"duplicates of all five", []step{
 			{0, 0, 1, taken, 0}, {0, 1, 1, taken, 0}, {0, 2, 1, taken, 0}, {0, 3, 1, taken, 0}, {0, 4, 1, taken, 0},
@@ -71,12 +74,18 @@ func TestOffer(t *testing.T) {
 		{"wrap does not skip", []step{{0, top, 1, taken, 0}, {0, 1, 1, outOfOrder, 0}, {0, 0, 1, taken, 0}}},
 		{"older epoch", []step{{3, 0, 1, taken, 0}, {2, 1, 1, fenced, 0}, {2, 0, 1, fenced, 0}, {3, 1, 1, taken, 0}}},
 		{"newer epoch begins at 0", []step{
-			{0, 0, 1, taken, 0}, {1, 1, 1, outOfOrder, 0}, {0, 1, 1, taken, 0}, {1, 0, 1, taken, 0}, {0, 2, 1, fenced, 0},
+			{0, 0, 1, taken, 0}, {1, 1, 1, outOfOrder, 0}, {0, 1, 1, taken, 0}, {1, 0, 1, taken, 0},
+			{0, 2, 1, fenced, 0},
 		}},
 		{"newer epoch forgets the old batches", []step{
-			{0, 0, 1, taken, 0}, {1, 0, 1, taken, 0}, {1, 0, 1, duplicate, 100}, {1, 1, 1, taken, 0}, {1, 0, 1, duplicate, 100},
+			{0, 0, 1, taken, 0}, {1, 0, 1, taken, 0}, {1, 0, 1, duplicate, 100}, {1, 1, 1, taken, 0},
+			{1, 0, 1, duplicate, 100},
 		}},
-		{"expired", []step{{0, 0, 3, taken, 0}, {}, {0, 0, 3, taken, 0}, {}, {0, 9, 1, taken, 0}, {0, 8, 1, outOfOrder, 0}}},
+		{
+			"expired", []step{
+				{0, 0, 3, taken, 0}, {}, {0, 0, 3, taken, 0}, {}, {0, 9, 1, taken, 0}, {0, 8, 1, outOfOrder, 0},
+			},
+		},
 		{"expired, lower epoch", []step{{5, 0, 3, taken, 0}, {}, {4, 7, 3, taken, 0}}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -107,7 +116,8 @@ func TestProducersAreIndependent(t *testing.T) {
 			t.Fatalf("%v: %d", k, got)
 		}
 	}
-	if before, err := table.offer(ProducerKey{1, 2}, sent(0, 0, 2), 9, 5, 9); err != nil || before.base != 1 || before.time != 5 {
+	if before, err := table.offer(ProducerKey{1, 2}, sent(0, 0, 2), 9, 5, 9); err != nil || before.base != 1 ||
+		before.time != 5 {
 		t.Fatalf("%+v, %v", before, err)
 	}
 	table.deleteQueues(map[uint64]bool{1: true})
@@ -139,7 +149,8 @@ func TestRestoredProducersAreTheSame(t *testing.T) {
 	for i := range 20000 {
 		k := ProducerKey{uint64(r.IntN(3)), int64(r.IntN(10))}
 		b := sent(int16(r.IntN(2)), int32(r.IntN(8)), 1+r.IntN(2))
-		if p := one.Producers.get(k); p != nil && r.IntN(2) == 0 { // the next in sequence, so that something is accepted
+		if p := one.Producers.get(k); p != nil && r.IntN(2) == 0 {
+			// the next in sequence, so that something is accepted
 			b.epoch, b.first = p.Epoch, int32((int64(p.LastSequence())+1)&math.MaxInt32)
 		}
 		got, at := one.Producers.offered(k, b, int64(i), int64(i/3), uint64(i))

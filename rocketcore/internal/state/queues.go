@@ -82,9 +82,11 @@ func newQueues() Queues {
 			return message.Queue{Topic: k.Topic, Number: int32(number / pageKeys)}, int(number % pageKeys)
 		},
 		describe: func(k message.Queue, q *Queue) Description {
-			return Description{Name: "queue", Fields: append(queueFields(k), Field{"id", q.ID}, Field{"opened", q.Opened},
-				Field{"start", int64(q.Start)}, Field{"end", int64(q.End)}, Field{"bytes", q.Bytes}, Field{"trimmed", q.Trimmed},
-				Field{"max-time", q.MaxTime}, Field{"parked", q.Scheduled})}
+			return Description{Name: "queue",
+				Fields: append(queueFields(k), Field{"id", q.ID}, Field{"opened", q.Opened},
+					Field{"start", int64(q.Start)}, Field{"end", int64(q.End)}, Field{"bytes", q.Bytes},
+					Field{"trimmed", q.Trimmed},
+					Field{"max-time", q.MaxTime}, Field{"parked", q.Scheduled})}
 		},
 	})}
 }
@@ -92,7 +94,8 @@ func newQueues() Queues {
 func encodeQueue(q *Queue) []byte {
 	b := make([]byte, 0, queueForm)
 	for _, v := range [...]uint64{
-		q.ID, q.Opened, uint64(q.Start), uint64(q.End), uint64(q.Bytes), uint64(q.Trimmed), uint64(q.MaxTime), uint64(q.Scheduled),
+		q.ID, q.Opened, uint64(q.Start), uint64(q.End), uint64(q.Bytes), uint64(q.Trimmed), uint64(q.MaxTime),
+		uint64(q.Scheduled),
 	} {
 		b = binary.LittleEndian.AppendUint64(b, v)
 	}
@@ -108,7 +111,8 @@ func decodeQueue(key, value []byte) (k message.Queue, q Queue, err error) {
 	}
 	v := func(i int) uint64 { return binary.LittleEndian.Uint64(value[8*i:]) }
 	q = Queue{
-		ID: v(0), Opened: v(1), Start: message.Offset(v(2)), End: message.Offset(v(3)), Bytes: int64(v(4)), Trimmed: int64(v(5)),
+		ID: v(0), Opened: v(1), Start: message.Offset(v(2)), End: message.Offset(v(3)), Bytes: int64(v(4)),
+		Trimmed: int64(v(5)),
 		MaxTime: int64(v(6)), Scheduled: int64(v(7)),
 	}
 	if q.Start < 0 || q.End < q.Start {

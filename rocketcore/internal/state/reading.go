@@ -124,8 +124,9 @@ func (b *Batch) Entry(time int64) index.Entry {
 // Hidden returns the index row of a hidden batch.
 func (b *Batch) Hidden(queue uint64) index.Hidden {
 	return index.Hidden{
-		Due: b.Due, At: uint64(b.At), Queue: queue, Offset: b.Location.Offset, Size: b.Location.Length, Count: uint32(b.Count),
-		Tag: b.Append.Tag, HasTag: b.Append.HasTag, IDHash: b.IDHash,
+		Due: b.Due, At: uint64(b.At), Queue: queue, Offset: b.Location.Offset, Size: b.Location.Length,
+		Count: uint32(b.Count),
+		Tag:   b.Append.Tag, HasTag: b.Append.HasTag, IDHash: b.IDHash,
 	}
 }
 
@@ -138,5 +139,7 @@ func (b *Batch) Ending(queue uint64, base int64) index.Ending {
 
 // Ref returns the index row that points to the bytes of a delivered batch.
 func (b *Batch) Ref(queue uint64, base int64) index.Ref {
-	return index.Ref{At: uint64(b.At), Body: b.Delivers.At, Due: b.Delivers.Due, Queue: queue, Base: base, Count: b.Delivers.Count}
+	return index.Ref{
+		At: uint64(b.At), Body: b.Delivers.At, Due: b.Delivers.Due, Queue: queue, Base: base, Count: b.Delivers.Count,
+	}
 }

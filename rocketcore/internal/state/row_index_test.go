@@ -23,7 +23,8 @@ func TestRowIndexMatchesMap(t *testing.T) {
 		"with pages, late places":    {inRow, late, keys / pageKeys},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r, p, want := rand.New(rand.NewPCG(1, 0)), rowIndex[int]{split: c.split, of: map[int]rowOrPage{}}, map[int]uint32{}
+			r, p, want := rand.New(rand.NewPCG(1, 0)), rowIndex[int]{split: c.split, of: map[int]rowOrPage{}},
+				map[int]uint32{}
 			for turn := range uint32(10_000) {
 				k, filling := r.IntN(keys), turn/500%2 == 0
 				rowID, there := want[k]
@@ -38,7 +39,8 @@ func TestRowIndexMatchesMap(t *testing.T) {
 					p.remove(k)
 					delete(want, k)
 				}
-				if got := slices.Sorted(p.all()); p.count != len(want) || !slices.Equal(got, slices.Sorted(maps.Values(want))) {
+				if got := slices.Sorted(p.all()); p.count != len(want) ||
+					!slices.Equal(got, slices.Sorted(maps.Values(want))) {
 					t.Fatalf("turn %d: %d keys have the places %v, want %v", turn, p.count, got, want)
 				}
 			}

@@ -120,7 +120,8 @@ func (c *Schedule) stores(r *entryReader) error {
 		here.Offset, here.Length = here.Offset+p.Offset, p.Size
 		n := p.Append.Batch.Count()
 		r.batches = append(r.batches, Batch{
-			Command: r.command, At: at, Group: first, Queue: p.Append.Queue, Count: n, Append: &p.Append, Location: here, Due: p.Due,
+			Command: r.command, At: at, Group: first, Queue: p.Append.Queue, Count: n, Append: &p.Append,
+			Location: here, Due: p.Due,
 			Waits: p.Due > r.time, IDHash: p.IDHash,
 		})
 		at += message.Position(n)

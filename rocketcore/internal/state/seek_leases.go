@@ -73,5 +73,6 @@ func (c *SeekLeases) apply(s *applyContext) any {
 
 func (c *SeekLeases) describe(d *Description, _ []byte, _ bool) {
 	how := [...]string{"", "advance", "restart", "forget"}[c.Mode]
-	d.Fields = append(append(append(d.Fields, Field{"group", c.Group}), queueFields(c.Queue)...), Field{"how", how}, Field{"to", int64(c.To)})
+	d.Fields = append(append(append(d.Fields, Field{"group", c.Group}), queueFields(c.Queue)...), Field{"how", how},
+		Field{"to", int64(c.To)})
 }

@@ -100,7 +100,8 @@ type Effects struct {
 // New returns the state of an empty shard.
 func New(faults Faults) *State {
 	s := &State{
-		NextQueue: 1, Queues: newQueues(), Producers: newProducers(DefaultProducers), Offsets: newOffsets(), Records: newRecords(),
+		NextQueue: 1, Queues: newQueues(), Producers: newProducers(DefaultProducers), Offsets: newOffsets(),
+		Records:   newRecords(),
 		Numbers:   newNumbers(),
 		Scheduled: newScheduled(), Prepared: newPrepared(), Rejected: newRejected(), faults: faults,
 		LeasedQueues: newLeasedQueues(), Leases: newLeases(),
@@ -108,7 +109,8 @@ func New(faults Faults) *State {
 	s.current.State = s
 	s.Offsets.numbers, s.Leases.queues = &s.Numbers, &s.LeasedQueues
 	s.kinds = []recordKind{
-		&single{'m', s.encodeMeta, s.decodeMeta, s.describeMeta, nil}, &s.Queues, &s.Producers, &s.Offsets, &s.Records, &s.Rejected,
+		&single{'m', s.encodeMeta, s.decodeMeta, s.describeMeta, nil}, &s.Queues, &s.Producers, &s.Offsets, &s.Records,
+		&s.Rejected,
 		&single{'t', s.Scheduled.encodeMeta, s.Scheduled.decodeMeta, s.Scheduled.describeMeta, nil}, &s.Scheduled,
 		&single{'N', s.Numbers.encodeLast, s.Numbers.decodeLast, s.Numbers.describeLast, nil}, &s.Numbers,
 		&single{'H', s.Prepared.encodeMeta, s.Prepared.decodeMeta, s.Prepared.describeMeta, nil}, &s.Prepared,
@@ -137,9 +139,12 @@ func (s *State) Apply(e *raftlog.Entry, results []any) *Effects {
 		s.mix(uint64(e.Term), uint64(e.Index))
 	}
 	a := &s.current
-	a.entry, a.time, a.term, a.next, a.size, a.results = uint64(e.Index), e.Time, uint64(e.Term), 0, len(e.Commands), nil
+	a.entry, a.time, a.term, a.next, a.size, a.results = uint64(e.Index), e.Time, uint64(e.Term), 0, len(e.Commands),
+		nil
 	clear(a.effects.Changes)
-	a.effects = Effects{Scheduled: a.effects.Scheduled[:0], Changes: a.effects.Changes[:0], Watched: a.effects.Watched[:0]}
+	a.effects = Effects{
+		Scheduled: a.effects.Scheduled[:0], Changes: a.effects.Changes[:0], Watched: a.effects.Watched[:0],
+	}
 	for i := range e.Commands {
 		results[i] = a.command(i, &e.Commands[i])
 	}

@@ -84,7 +84,9 @@ func TestShortLivedRowsLeaveNothing(t *testing.T) {
 		table.remove(k)
 	}
 	table.freeze()
-	if err := table.write(&sync.Mutex{}, func(key, _ []byte) error { return fmt.Errorf("%s is written", key) }); err != nil {
+	if err := table.write(&sync.Mutex{}, func(key, _ []byte) error {
+		return fmt.Errorf("%s is written", key)
+	}); err != nil {
 		t.Error(err)
 	}
 }

@@ -132,7 +132,9 @@ func (t *Producers) Transaction(k ProducerKey) (begun message.Offset, epoch int1
 }
 
 // end applies the end of a transaction. fresh reports that it is not a repeat, and therefore needs a control batch.
-func (t *Producers) end(k ProducerKey, c *EndTransaction, begun message.Offset, time int64, at message.Position) (fresh bool, err error) {
+func (t *Producers) end(
+	k ProducerKey, c *EndTransaction, begun message.Offset, time int64, at message.Position,
+) (fresh bool, err error) {
 	r := t.row(k)
 	if r == nil {
 		if begun >= 0 {
@@ -141,7 +143,10 @@ func (t *Producers) end(k ProducerKey, c *EndTransaction, begun message.Offset, 
 		if !t.ensureCapacity() {
 			return false, ErrTooManyTransactions
 		}
-		p := Producer{Last: time, at: uint64(at), Epoch: c.ProducerEpoch, transactions: transactions{-1, c.CoordinatorEpoch, at.Index()}}
+		p := Producer{
+			Last: time, at: uint64(at), Epoch: c.ProducerEpoch,
+			transactions: transactions{-1, c.CoordinatorEpoch, at.Index()},
+		}
 		t.link(&t.idle, t.add(k, p))
 		return true, nil
 	}

@@ -12,7 +12,9 @@ import (
 
 // begun is a batch that begins a transaction.
 func begun(first int32) sentBatch {
-	return sentBatch{first: first, count: 1, in: membership{transactional: true, Verification: Verification{CheckedAt: 1}}}
+	return sentBatch{
+		first: first, count: 1, in: membership{transactional: true, Verification: Verification{CheckedAt: 1}},
+	}
 }
 
 func stableOf(t *Producers, queue uint64) message.Offset {
@@ -29,7 +31,8 @@ func TestOpenTransactionsAreKept(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if n := s.Producers.expire(math.MaxInt64); n != 0 || s.Producers.Open() != 3 || stableOf(&s.Producers, 1) != 0 || stableOf(&s.Producers, 2) != 1000 {
+	if n := s.Producers.expire(math.MaxInt64); n != 0 || s.Producers.Open() != 3 || stableOf(&s.Producers, 1) != 0 ||
+		stableOf(&s.Producers, 2) != 1000 {
 		t.Errorf("%d expired, %d are open, stable up to %d", n, s.Producers.Open(), stableOf(&s.Producers, 1))
 	}
 	for _, b := range []sentBatch{begun(0), sent(0, 0, 1)} {
@@ -58,9 +61,11 @@ func TestOpenTransactionsAreKept(t *testing.T) {
 			stable    message.Offset
 			stillOpen int
 		}{{3, 10, 0, 2}, {5, 0, 20, 1}, {4, 20, 1000, 0}} { // after each end, the first remaining transaction counts
-			fresh, err := p.end(ProducerKey{1, step.id}, &EndTransaction{ProducerID: step.id}, step.begun, 5, message.NewPosition(uint64(20+step.id), 0))
+			fresh, err := p.end(ProducerKey{1, step.id}, &EndTransaction{ProducerID: step.id}, step.begun, 5,
+				message.NewPosition(uint64(20+step.id), 0))
 			if err != nil || !fresh || stableOf(p, 1) != step.stable || p.Open() != step.stillOpen {
-				t.Errorf("producer %d ended: %t, %v, stable up to %d, %d are open, want %+v", step.id, fresh, err, stableOf(p, 1), p.Open(), step)
+				t.Errorf("producer %d ended: %t, %v, stable up to %d, %d are open, want %+v", step.id, fresh, err,
+					stableOf(p, 1), p.Open(), step)
 			}
 		}
 		if n := p.expire(math.MaxInt64); n != 3 || p.Len() != 0 {
@@ -94,8 +99,14 @@ func TestEnds(t *testing.T) {
 	}{
 		{"of the transaction", EndTransaction{ProducerEpoch: 0, CoordinatorEpoch: 7}, 10, true, nil},
 		{"by a newer epoch", EndTransaction{ProducerEpoch: 1, CoordinatorEpoch: 9, Bumped: true}, 10, true, nil},
-		{"late, after the next has begun", EndTransaction{ProducerEpoch: 0, Bumped: true, CoordinatorEpoch: 7}, 10, false, ErrInvalidProducerEpoch},
-		{"by an older coordinator", EndTransaction{ProducerEpoch: 0, CoordinatorEpoch: 6}, 10, false, ErrFencedCoordinator},
+		{
+			"late, after the next has begun", EndTransaction{ProducerEpoch: 0, Bumped: true, CoordinatorEpoch: 7}, 10,
+			false, ErrInvalidProducerEpoch,
+		},
+		{
+			"by an older coordinator", EndTransaction{ProducerEpoch: 0, CoordinatorEpoch: 6}, 10, false,
+			ErrFencedCoordinator,
+		},
 		{"begun elsewhere", EndTransaction{ProducerEpoch: 0, CoordinatorEpoch: 7}, -1, false, ErrStaleEnd},
 	} {
 		p, k := newProducers(DefaultProducers), ProducerKey{1, 5}
@@ -104,16 +115,19 @@ func TestEnds(t *testing.T) {
 		if _, err := p.offer(k, first, 0, 1, 2<<20); err != nil {
 			t.Fatal(err)
 		}
-		if fresh, err := p.end(k, &EndTransaction{CoordinatorEpoch: 7}, 0, 1, message.NewPosition(3, 0)); err != nil || !fresh {
+		if fresh, err := p.end(k, &EndTransaction{CoordinatorEpoch: 7}, 0, 1, message.NewPosition(3, 0)); err != nil ||
+			!fresh {
 			t.Fatal(fresh, err)
 		}
-		if fresh, err := p.end(k, &EndTransaction{CoordinatorEpoch: 7}, -1, 1, message.NewPosition(3, 1)); err != nil || fresh {
+		if fresh, err := p.end(k, &EndTransaction{CoordinatorEpoch: 7}, -1, 1, message.NewPosition(3, 1)); err != nil ||
+			fresh {
 			t.Errorf("the same end again: %t, %v", fresh, err)
 		}
 		if _, err := p.offer(k, second, 10, 1, 4<<20); err != nil {
 			t.Fatal(err)
 		}
-		if fresh, err := p.end(k, &c.end, c.begun, 1, message.NewPosition(5, 0)); fresh != c.fresh || !errors.Is(err, c.err) {
+		if fresh, err := p.end(k, &c.end, c.begun, 1, message.NewPosition(5, 0)); fresh != c.fresh ||
+			!errors.Is(err, c.err) {
 			t.Errorf("%s: %t, %v", c.reason, fresh, err)
 		}
 	}

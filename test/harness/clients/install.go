@@ -102,13 +102,18 @@ func script(file string) func(dir string) [][]string {
 func makeVenv(dir string) [][]string {
 	return [][]string{
 		{"python3", "-m", "venv", "--clear", filepath.Join(dir, "venv")},
-		{filepath.Join(dir, "venv/bin/pip"), "install", "--quiet", "--retries", "8", "--timeout", "60", "-r", filepath.Join(dir, "requirements.txt")},
+		{
+			filepath.Join(dir, "venv/bin/pip"), "install", "--quiet", "--retries", "8", "--timeout", "60", "-r",
+			filepath.Join(dir, "requirements.txt"),
+		},
 	}
 }
 
 // copyJars runs Maven to copy a pom's dependencies next to it.
 func copyJars(dir string) [][]string {
-	return [][]string{{"mvn", "-B", "-q", "-ntp", "-Dmaven.wagon.http.retryHandler.count=8", "-Daether.connector.http.retryHandler.count=8", "-f", filepath.Join(dir, "pom.xml"), "dependency:copy-dependencies",
+	return [][]string{{"mvn", "-B", "-q", "-ntp", "-Dmaven.wagon.http.retryHandler.count=8",
+		"-Daether.connector.http.retryHandler.count=8", "-f", filepath.Join(dir, "pom.xml"),
+		"dependency:copy-dependencies",
 		"-DincludeScope=runtime", "-DoutputDirectory=" + filepath.Join(dir, "jars")}}
 }
 
@@ -131,11 +136,16 @@ func Install(ctx context.Context, scope Scope, dir string, progress io.Writer) (
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}
-	home := &Installation{Dir: dir, Python: filepath.Join(dir, "python/venv/bin/python"), Node: filepath.Join(dir, "node"), Kafka: filepath.Join(dir, "kafka/jars"),
+	home := &Installation{Dir: dir, Python: filepath.Join(dir, "python/venv/bin/python"),
+		Node: filepath.Join(dir, "node"), Kafka: filepath.Join(dir, "kafka/jars"),
 		RocketMQ: filepath.Join(dir, "rocketmq/jars"), RocketMQ4: filepath.Join(dir, "rocketmq-client-4/jars"),
-		RocketMQ5: filepath.Join(dir, "rocketmq-client-5/jars"), RocketMQGRPC: filepath.Join(dir, "rocketmq-client-grpc/jars"), RocketMQTools: filepath.Join(dir, "rocketmq-tools/jars"),
-		Ecosystem: filepath.Join(dir, "ecosystem/jars"), Spring: filepath.Join(dir, "spring/jars"), Flink: filepath.Join(dir, "flink/jars"), Quix: filepath.Join(dir, "quixstreams/venv/bin/python"), PostgreSQL: filepath.Join(dir, "postgresql"),
-		RocketMQSpring: filepath.Join(dir, "rocketmq-spring/jars"), Librdkafka: filepath.Join(dir, "librdkafka/deps/librdkafka")}
+		RocketMQ5: filepath.Join(dir, "rocketmq-client-5/jars"), RocketMQGRPC: filepath.Join(dir,
+			"rocketmq-client-grpc/jars"), RocketMQTools: filepath.Join(dir, "rocketmq-tools/jars"),
+		Ecosystem: filepath.Join(dir, "ecosystem/jars"), Spring: filepath.Join(dir, "spring/jars"),
+		Flink: filepath.Join(dir, "flink/jars"), Quix: filepath.Join(dir, "quixstreams/venv/bin/python"),
+		PostgreSQL:     filepath.Join(dir, "postgresql"),
+		RocketMQSpring: filepath.Join(dir, "rocketmq-spring/jars"),
+		Librdkafka:     filepath.Join(dir, "librdkafka/deps/librdkafka")}
 	home.Kcat, err = exec.LookPath("kcat")
 	return home, err
 }
@@ -198,7 +208,8 @@ func (i *installer) packages(ctx context.Context, missing []string) error {
 	if err := i.runWithRetry(ctx, "apt-get", "update", "-qq", "-o", "Acquire::Retries=8"); err != nil {
 		return err
 	}
-	install := append([]string{"apt-get", "install", "-qq", "-y", "--no-install-recommends", "-o", "Acquire::Retries=8", "-o", "DPkg::Lock::Timeout=300"}, missing...)
+	install := append([]string{"apt-get", "install", "-qq", "-y", "--no-install-recommends", "-o", "Acquire::Retries=8",
+		"-o", "DPkg::Lock::Timeout=300"}, missing...)
 	if err := i.runWithRetry(ctx, install...); err != nil {
 		return err
 	}

@@ -106,8 +106,10 @@ type audit struct{ first, next int64 }
 func newChecker(o Options) *checker {
 	c := &checker{
 		report: &Report{Counts: map[string]int{}}, facts: sorter{limit: o.Facts, dir: o.Dir},
-		guarantees: map[name]guarantees{}, member: map[name]name{}, sessions: map[pair]*session{}, known: map[name]int64{},
-		endQueries: map[pair]int64{}, offsets: map[pair]*groupOffsets{}, offsetQueries: map[triple]offsetQuery{}, audits: map[name]*audit{},
+		guarantees: map[name]guarantees{}, member: map[name]name{}, sessions: map[pair]*session{},
+		known:      map[name]int64{},
+		endQueries: map[pair]int64{}, offsets: map[pair]*groupOffsets{}, offsetQueries: map[triple]offsetQuery{},
+		audits:  map[name]*audit{},
 		ordered: map[pair]uint64{},
 	}
 	c.transactions = newTransactions(c)
@@ -183,7 +185,9 @@ func (c *checker) observe(queue name, offset int64) {
 // end checks a reported end offset.
 func (c *checker) end(client, queue name, e *Event) {
 	if minEnd, queried := c.endQueries[pair{client, queue}]; queried && e.Offset < minEnd {
-		c.report.addViolation(ruleStale, e.Time, "%v ended at %d, though it was known to reach %d before the query by %s", e.Queue, e.Offset, minEnd, e.Client)
+		c.report.addViolation(ruleStale, e.Time,
+			"%v ended at %d, though it was known to reach %d before the query by %s", e.Queue, e.Offset, minEnd,
+			e.Client)
 	}
 	delete(c.endQueries, pair{client, queue})
 	c.known[queue] = max(c.known[queue], e.Offset)
@@ -212,11 +216,14 @@ func (c *checker) found(queue name, e *Event) error {
 	if c.guarantees[producer].ordered {
 		last := pair{producer, queue}
 		if before, any := c.ordered[last]; any && e.Record.Number < before {
-			c.report.addViolation(ruleOrder, e.Time, "%v at offset %d of %v comes after number %d", e.Record, e.Offset, e.Queue, before)
+			c.report.addViolation(ruleOrder, e.Time, "%v at offset %d of %v comes after number %d", e.Record, e.Offset,
+				e.Queue, before)
 		}
 		c.ordered[last] = e.Record.Number
 	}
-	return c.facts.add(fact{producer: producer, number: e.Record.Number, kind: wasFound, queue: queue, offset: e.Offset, time: e.Time})
+	return c.facts.add(fact{
+		producer: producer, number: e.Record.Number, kind: wasFound, queue: queue, offset: e.Offset, time: e.Time,
+	})
 }
 
 // finish runs the checks that need the complete history.
@@ -224,7 +231,8 @@ func (c *checker) finish() {
 	c.transactions.finish()
 	for queue, a := range c.audits {
 		if minEnd := c.known[queue]; a.next < minEnd {
-			c.report.addViolation(ruleDense, 0, "%s ends at %d, though it was known to reach %d", c.queues.strings[queue], a.next, minEnd)
+			c.report.addViolation(ruleDense, 0, "%s ends at %d, though it was known to reach %d",
+				c.queues.strings[queue], a.next, minEnd)
 		}
 	}
 	for of, p := range c.offsets {

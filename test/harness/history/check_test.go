@@ -68,15 +68,22 @@ func TestGoodHistories(t *testing.T) {
 		"everything": good,
 		"nothing":    "",
 		"a plain producer's record is there twice": "a send a/1\na ack a/1 t 0 1\nz found t 0 0 a/1\nz found t 0 1 a/1",
-		"a counted record was sent twice":          "a is counted\na send a/1\na fail a/1 -\na send a/1\na ack a/1 t 0 1\nz found t 0 0 a/1\nz found t 0 1 a/1",
-		"an unanswered record is there":            "a is once\na send a/1\nz found t 0 0 a/1",
-		"an unanswered record is not there":        "a is once\na send a/1",
-		"what came late is not asked for":          "p look t 0\na send a/1\na ack a/1 t 0 0\np end t 0 0\nz found t 0 0 a/1",
-		"a lost commit takes effect late":          "a commit g t 0 5\nb commit g t 0 6\nb committed g t 0 6\np ask g t 0\np told g t 0 5",
-		"a client goes back by itself":             "a commit g t 0 5\na committed g t 0 5\na commit g t 0 2\na committed g t 0 2\np ask g t 0\np told g t 0 2",
-		"retention has begun":                      "a send a/1\na ack a/1 t 0 0\na send a/2\na ack a/2 t 0 1\nz start t 0 1\nz found t 0 1 a/2",
-		"a group that lost a member reads again":   "c join g\nc read t 0 0 -\nd join g\nd read t 0 0 -\nz found t 0 0 -",
-		"a group is read in any order":             "r send r/1\nr send r/2\nc join g\nc read t 0 1 r/2\nc read t 0 0 r/1\nz found t 0 0 r/1\nz found t 0 1 r/2",
+		"a counted record was sent twice": "a is counted\na send a/1\na fail a/1 -\na send a/1\na ack a/1 t " +
+			"0 1\nz found t 0 0 a/1\nz found t 0 1 a/1",
+		"an unanswered record is there":     "a is once\na send a/1\nz found t 0 0 a/1",
+		"an unanswered record is not there": "a is once\na send a/1",
+		"what came late is not asked for": "p look t 0\na send a/1\na ack a/1 t 0 0\np end t 0 0\nz found t " +
+			"0 0 a/1",
+		"a lost commit takes effect late": "a commit g t 0 5\nb commit g t 0 6\nb committed g t 0 6\np ask " +
+			"g t 0\np told g t 0 5",
+		"a client goes back by itself": "a commit g t 0 5\na committed g t 0 5\na commit g t 0 2\na " +
+			"committed g t 0 2\np ask g t 0\np told g t 0 2",
+		"retention has begun": "a send a/1\na ack a/1 t 0 0\na send a/2\na ack a/2 t 0 1\nz " +
+			"start t 0 1\nz found t 0 1 a/2",
+		"a group that lost a member reads again": "c join g\nc read t 0 0 -\nd join g\nd read t 0 0 -\nz found t 0 " +
+			"0 -",
+		"a group is read in any order": "r send r/1\nr send r/2\nc join g\nc read t 0 1 r/2\nc read t 0 " +
+			"0 r/1\nz found t 0 0 r/1\nz found t 0 1 r/2",
 	} {
 		report, err := Check(Options{}, script(text))
 		if err != nil {
@@ -97,29 +104,79 @@ func TestBadHistories(t *testing.T) {
 		{"dense", "z found t 0 0 -\nz found t 0 2 -", "t/0 has nothing from offset 1 to 2"},
 		{"dense", "z found t 0 1 -\nz found t 0 1 -", "t/0 has nothing from offset 2 to 1"},
 		{"dense", "p look t 0\np end t 0 2\nz found t 0 0 -", "t/0 ends at 1, though it was known to reach 2"},
-		{"dense", "c start t 0 0\nc read t 0 1 -\nz found t 0 0 -\nz found t 0 1 -", "c read t/0 at 1, where 0 was next"},
-		{"lost", "a send a/1\na ack a/1 t 1 0\nz found t 0 0 -", "a/1 was acknowledged at t/1 offset 0, and is missing"},
-		{"lost", "a send a/1\na ack a/1 t 0 1\nz found t 0 0 a/1\nz found t 0 1 -", "a/1 was acknowledged at t/0 offset 1, and is at t/0 offset 0"},
+		{
+			"dense", "c start t 0 0\nc read t 0 1 -\nz found t 0 0 -\nz found t 0 1 -",
+			"c read t/0 at 1, where 0 was next",
+		},
+		{
+			"lost", "a send a/1\na ack a/1 t 1 0\nz found t 0 0 -",
+			"a/1 was acknowledged at t/1 offset 0, and is missing",
+		},
+		{
+			"lost", "a send a/1\na ack a/1 t 0 1\nz found t 0 0 a/1\nz found t 0 1 -",
+			"a/1 was acknowledged at t/0 offset 1, and is at t/0 offset 0",
+		},
 		{"lost", "a send a/1\na ack a/1 - - -", "a/1 was acknowledged and is missing"},
-		{"lost", "a send a/1\na ack a/1 t e:0 0\na send a/2\na ack a/2 t e:0 1\nz found t 0 0 a/1\nz found t 1 1 a/2\nz found t 0 1 -",
+		{"lost", "a send a/1\na ack a/1 t e:0 0\na send a/2\na ack a/2 t e:0 1\nz found t 0 0 a/1\nz found t 1 1 " +
+			"a/2\nz found t 0 1 -",
 			"a/2 was acknowledged at t/e:0 offset 1, and is at t/1 offset 1"},
-		{"repeated", "a is once\na send a/1\nz found t 0 0 a/1\nz found t 1 0 a/1", "a/1 is there 2 times, and is at t/0 offset 0 and t/1 offset 0"},
-		{"repeated", "a is counted\na send a/1\nz found t 0 0 a/1\nz found t 0 1 a/1", "a/1 is there 2 times, and is at t/0 offset 0 and t/0 offset 1"},
+		{
+			"repeated", "a is once\na send a/1\nz found t 0 0 a/1\nz found t 1 0 a/1",
+			"a/1 is there 2 times, and is at t/0 offset 0 and t/1 offset 0",
+		},
+		{
+			"repeated", "a is counted\na send a/1\nz found t 0 0 a/1\nz found t 0 1 a/1",
+			"a/1 is there 2 times, and is at t/0 offset 0 and t/0 offset 1",
+		},
 		{"invented", "z found t 0 0 a/1", "a/1 was never sent, and is at t/0 offset 0"},
-		{"changed", "a send a/1\na send a/2\nc read t 0 0 a/1\nz found t 0 0 a/2", "a/1 was read at t/0 offset 0, and is missing"},
+		{
+			"changed", "a send a/1\na send a/2\nc read t 0 0 a/1\nz found t 0 0 a/2",
+			"a/1 was read at t/0 offset 0, and is missing",
+		},
 		{"damaged", "z damaged t 0 0 a/1", "a/1 at t/0 offset 0"},
-		{"order", "a is ordered\na send a/1\na send a/2\nz found t 0 0 a/2\nz found t 0 1 a/1", "a/1 at offset 1 of t/0 comes after number 2"},
-		{"stale", "a send a/1\na ack a/1 t 0 0\np look t 0\np end t 0 0\nz found t 0 0 a/1", "t/0 ended at 0, though it was known to reach 1 before the query by p"},
-		{"stale", "p look t 0\np end t 0 1\np look t 0\np end t 0 0\nz found t 0 0 -", "t/0 ended at 0, though it was known to reach 1 before the query by p"},
-		{"committed", "a commit g t 0 5\na committed g t 0 5\np ask g t 0\np told g t 0 4", "group g was at 4 on t/0, after 5 had been committed"},
-		{"committed", "a commit g t 0 5\na committed g t 0 5\np ask g t 0\np told g t 0 -1", "group g was at -1 on t/0, after 5 had been committed"},
-		{"committed", "a commit g t 0 5\np ask g t 0\np told g t 0 6", "group g was at 6 on t/0, but the highest commit was 5"},
-		{"committed", "c join g\nc read t 0 0 -\nc commit g t 0 1\nc committed g t 0 1\nc start t 0 -\nc read t 0 0 -\nz found t 0 0 -",
+		{
+			"order", "a is ordered\na send a/1\na send a/2\nz found t 0 0 a/2\nz found t 0 1 a/1",
+			"a/1 at offset 1 of t/0 comes after number 2",
+		},
+		{
+			"stale", "a send a/1\na ack a/1 t 0 0\np look t 0\np end t 0 0\nz found t 0 0 a/1",
+			"t/0 ended at 0, though it was known to reach 1 before the query by p",
+		},
+		{
+			"stale", "p look t 0\np end t 0 1\np look t 0\np end t 0 0\nz found t 0 0 -",
+			"t/0 ended at 0, though it was known to reach 1 before the query by p",
+		},
+		{
+			"committed", "a commit g t 0 5\na committed g t 0 5\np ask g t 0\np told g t 0 4",
+			"group g was at 4 on t/0, after 5 had been committed",
+		},
+		{
+			"committed", "a commit g t 0 5\na committed g t 0 5\np ask g t 0\np told g t 0 -1",
+			"group g was at -1 on t/0, after 5 had been committed",
+		},
+		{
+			"committed", "a commit g t 0 5\np ask g t 0\np told g t 0 6",
+			"group g was at 6 on t/0, but the highest commit was 5",
+		},
+		{"committed", "c join g\nc read t 0 0 -\nc commit g t 0 1\nc committed g t 0 1\nc start t 0 -\nc read t 0 0 " +
+			"-\nz found t 0 0 -",
 			"c began to read t/0 at 0, though its group had committed 1 before"},
-		{"skipped", "c join g\nc read t 0 0 -\nc commit g t 0 2\nz found t 0 0 -", "c commits 2 for group g on t/0, which has got offsets below 1 only"},
-		{"skipped", "c join g\nc read t 0 0 -\nc read t 0 2 -\nz found t 0 0 -\nz found t 0 1 -\nz found t 0 2 -", "group g never got offsets 1 to 1 of t/0"},
-		{"skipped", "c join g\nc read t 0 1 -\nz found t 0 0 -\nz found t 0 1 -", "group g never got offsets 0 to 0 of t/0"},
-		{"again", "c is once\nc join g\nd join g\nd read t 0 0 -\nc read t 0 0 -\nz found t 0 0 -", "c read t/0 at 0, which its group had got before"},
+		{
+			"skipped", "c join g\nc read t 0 0 -\nc commit g t 0 2\nz found t 0 0 -",
+			"c commits 2 for group g on t/0, which has got offsets below 1 only",
+		},
+		{
+			"skipped", "c join g\nc read t 0 0 -\nc read t 0 2 -\nz found t 0 0 -\nz found t 0 1 -\nz found t 0 2 -",
+			"group g never got offsets 1 to 1 of t/0",
+		},
+		{
+			"skipped", "c join g\nc read t 0 1 -\nz found t 0 0 -\nz found t 0 1 -",
+			"group g never got offsets 0 to 0 of t/0",
+		},
+		{
+			"again", "c is once\nc join g\nd join g\nd read t 0 0 -\nc read t 0 0 -\nz found t 0 0 -",
+			"c read t/0 at 0, which its group had got before",
+		},
 		{"early", "a send a/1 3\nc read t 0 0 a/1\nz found t 0 0 a/1", "a/1 was seen 1ns before its due time"},
 		{"withdrawn", "a send a/1\na withdraw a/1\nz found t 0 0 a/1", "a/1 was seen at t/0 offset 0"},
 	}, badTransactions...) {

@@ -51,16 +51,20 @@ func (c *checker) read(client, queue name, e *Event) error {
 		switch {
 		case s.next == None && s.was != nil:
 			if e.Offset < s.minOffset && !s.was.allows(e.Offset, s.minOffset, s.reset) {
-				c.report.addViolation(ruleCommitted, e.Time, "%s began to read %v at %d, though its group had committed %d before", e.Client, e.Queue, e.Offset, s.minOffset)
+				c.report.addViolation(ruleCommitted, e.Time,
+					"%s began to read %v at %d, though its group had committed %d before", e.Client, e.Queue, e.Offset,
+					s.minOffset)
 			}
 		case s.next != None && e.Offset != s.next:
-			c.report.addViolation(ruleDense, e.Time, "%s read %v at %d, where %d was next", e.Client, e.Queue, e.Offset, s.next)
+			c.report.addViolation(ruleDense, e.Time, "%s read %v at %d, where %d was next", e.Client, e.Queue, e.Offset,
+				s.next)
 		}
 		s.next = e.Offset + 1
 	}
 	if group, is := c.member[client]; is {
 		if fresh := c.offsetsOf(group, queue).delivered.add(e.Offset); !fresh && c.guarantees[client].once {
-			c.report.addViolation(ruleAgain, e.Time, "%s read %v at %d, which its group had got before", e.Client, e.Queue, e.Offset)
+			c.report.addViolation(ruleAgain, e.Time, "%s read %v at %d, which its group had got before", e.Client,
+				e.Queue, e.Offset)
 		}
 	}
 	c.observe(queue, e.Offset)
@@ -115,7 +119,8 @@ func (c *checker) committed(client, group, queue name, e *Event) {
 		p.open[e.Offset] = true
 		p.highest = max(p.highest, e.Offset)
 		if _, member := c.member[client]; member && !p.delivered.covers(e.Offset) {
-			c.report.addViolation(ruleSkipped, e.Time, "%s commits %d for group %s on %v, which has got offsets below %d only",
+			c.report.addViolation(ruleSkipped, e.Time,
+				"%s commits %d for group %s on %v, which has got offsets below %d only",
 				e.Client, e.Offset, e.Group, e.Queue, p.delivered.reach())
 		}
 	case Committed:
@@ -128,9 +133,11 @@ func (c *checker) committed(client, group, queue name, e *Event) {
 		delete(c.offsetQueries, query)
 		switch {
 		case is && !p.allows(e.Offset, before.acked, before.resets):
-			c.report.addViolation(ruleCommitted, e.Time, "group %s was at %d on %v, after %d had been committed", e.Group, e.Offset, e.Queue, before.acked)
+			c.report.addViolation(ruleCommitted, e.Time, "group %s was at %d on %v, after %d had been committed",
+				e.Group, e.Offset, e.Queue, before.acked)
 		case e.Offset > p.highest:
-			c.report.addViolation(ruleCommitted, e.Time, "group %s was at %d on %v, but the highest commit was %d", e.Group, e.Offset, e.Queue, p.highest)
+			c.report.addViolation(ruleCommitted, e.Time, "group %s was at %d on %v, but the highest commit was %d",
+				e.Group, e.Offset, e.Queue, p.highest)
 		}
 	}
 }

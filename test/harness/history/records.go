@@ -74,11 +74,13 @@ func (j *recordChecker) take(r *record, f *fact) {
 		case f.offset == None && r.found == 0:
 			j.report.addViolation(ruleLost, 0, "%v was acknowledged and is missing", j.name(r))
 		case f.offset != None && !j.isAt(r, f):
-			j.report.addViolation(ruleLost, 0, "%v was acknowledged at %s offset %d, %s", j.name(r), j.queues.strings[f.queue], f.offset, j.describeLocations(r))
+			j.report.addViolation(ruleLost, 0, "%v was acknowledged at %s offset %d, %s", j.name(r),
+				j.queues.strings[f.queue], f.offset, j.describeLocations(r))
 		}
 	case wasRead:
 		if !j.isAt(r, f) {
-			j.report.addViolation(ruleChanged, f.time, "%v was read at %s offset %d, %s", j.name(r), j.queues.strings[f.queue], f.offset, j.describeLocations(r))
+			j.report.addViolation(ruleChanged, f.time, "%v was read at %s offset %d, %s", j.name(r),
+				j.queues.strings[f.queue], f.offset, j.describeLocations(r))
 		}
 		j.onTime(r, f)
 	}
@@ -87,10 +89,12 @@ func (j *recordChecker) take(r *record, f *fact) {
 // onTime checks that a record was allowed to be visible when it was read.
 func (j *recordChecker) onTime(r *record, f *fact) {
 	if f.time < r.due {
-		j.report.addViolation(ruleEarly, f.time, "%v was seen %v before its due time", j.name(r), time.Duration(r.due-f.time))
+		j.report.addViolation(ruleEarly, f.time, "%v was seen %v before its due time", j.name(r),
+			time.Duration(r.due-f.time))
 	}
 	if r.withdrawn {
-		j.report.addViolation(ruleWithdrawn, f.time, "%v was seen at %s offset %d", j.name(r), j.queues.strings[f.queue], f.offset)
+		j.report.addViolation(ruleWithdrawn, f.time, "%v was seen at %s offset %d", j.name(r),
+			j.queues.strings[f.queue], f.offset)
 	}
 }
 

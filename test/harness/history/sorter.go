@@ -52,7 +52,8 @@ func (f *fact) encode(b *[factBytes]byte) {
 
 func (f *fact) decode(b *[factBytes]byte) {
 	*f = fact{
-		producer: name(binary.LittleEndian.Uint32(b[0:])), number: binary.LittleEndian.Uint64(b[4:]), kind: factKind(b[12]),
+		producer: name(binary.LittleEndian.Uint32(b[0:])), number: binary.LittleEndian.Uint64(b[4:]),
+		kind:  factKind(b[12]),
 		queue: name(binary.LittleEndian.Uint32(b[13:])), offset: int64(binary.LittleEndian.Uint64(b[17:])),
 		time: int64(binary.LittleEndian.Uint64(b[25:])),
 	}

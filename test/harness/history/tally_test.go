@@ -13,7 +13,8 @@ func TestTally(t *testing.T) {
 	for _, r := range []string{"0", "1", "2", "1"} {
 		tally.Got(r)
 	}
-	if err := tally.Await(t.Context(), 3); err != nil || tally.Records() != 3 || tally.Again() != 1 || tally.Times("1") != 2 {
+	if err := tally.Await(t.Context(), 3); err != nil || tally.Records() != 3 || tally.Again() != 1 ||
+		tally.Times("1") != 2 {
 		t.Errorf("%d records, %d again: %v", tally.Records(), tally.Again(), err)
 	}
 	for _, c := range []struct {

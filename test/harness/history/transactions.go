@@ -87,7 +87,10 @@ type (
 )
 
 func newTransactions(c *checker) *transactions {
-	return &transactions{checker: c, named: map[string]int32{}, latest: map[name]int32{}, logs: map[name]*txnLog{}, next: map[pair]int64{}, joint: map[triple]position{}}
+	return &transactions{
+		checker: c, named: map[string]int32{}, latest: map[name]int32{}, logs: map[name]*txnLog{},
+		next: map[pair]int64{}, joint: map[triple]position{},
+	}
 }
 
 // process handles the next event of a transactional client.
@@ -223,7 +226,8 @@ func (t *transactions) fetchedOffset(client name, e *Event) {
 		return
 	}
 	if x.inferred != undecided && x.inferred != shows {
-		t.report.addViolation(rulePartial, e.Time, "%s has committed only a part of its offsets: group %s is at %d on %v", x.name, e.Group, e.Offset, e.Queue)
+		t.report.addViolation(rulePartial, e.Time,
+			"%s has committed only a part of its offsets: group %s is at %d on %v", x.name, e.Group, e.Offset, e.Queue)
 	}
 	if x.inferred != undecided {
 		return
@@ -249,7 +253,8 @@ func (t *transactions) log(queue name) *txnLog {
 func (t *transactions) read(client, queue name, e *Event) {
 	audit, log, session := e.Op == Found, t.log(queue), pair{client, queue}
 	if next, any := t.next[session]; any && e.Offset < next {
-		t.report.addViolation(ruleBack, e.Time, "%s read %v at %d, and had come to %d before", e.Client, e.Queue, e.Offset, next)
+		t.report.addViolation(ruleBack, e.Time, "%s read %v at %d, and had come to %d before", e.Client, e.Queue,
+			e.Offset, next)
 	} else if any && e.Offset > next && !audit {
 		t.passed = append(t.passed, skippedRange{client, queue, next, e.Offset, e.Time})
 	}
@@ -264,7 +269,8 @@ func (t *transactions) read(client, queue name, e *Event) {
 	}
 	i, known := t.named[e.Record.Producer]
 	if !known || e.Record.Number == 0 || e.Record.Number > uint64(len(t.all[i].records)) {
-		t.report.addViolation(ruleInvented, e.Time, "%v was never sent, and is at %v offset %d", e.Record, e.Queue, e.Offset)
+		t.report.addViolation(ruleInvented, e.Time, "%v was never sent, and is at %v offset %d", e.Record, e.Queue,
+			e.Offset)
 		return
 	}
 	x, id := &t.all[i], recordID{i, int32(e.Record.Number)}
@@ -272,7 +278,8 @@ func (t *transactions) read(client, queue name, e *Event) {
 	case any && before.recordID != id:
 		before.found = before.found || audit
 		log.seen[e.Offset] = before
-		t.report.addViolation(ruleChanged, e.Time, "%s read %v at %v offset %d, where %s had read %s", e.Client, e.Record, e.Queue, e.Offset,
+		t.report.addViolation(ruleChanged, e.Time, "%s read %v at %v offset %d, where %s had read %s", e.Client,
+			e.Record, e.Queue, e.Offset,
 			t.clients.strings[before.reader], t.record(before.recordID))
 	case !any || audit:
 		log.seen[e.Offset] = observation{id, client, audit}
@@ -283,9 +290,12 @@ func (t *transactions) read(client, queue name, e *Event) {
 	}
 	switch {
 	case x.requested == aborted || x.ended == aborted || x.inferred == aborted:
-		t.report.addViolation(ruleUncommitted, e.Time, "%s read %v at %v offset %d, whose transaction was aborted", e.Client, e.Record, e.Queue, e.Offset)
+		t.report.addViolation(ruleUncommitted, e.Time, "%s read %v at %v offset %d, whose transaction was aborted",
+			e.Client, e.Record, e.Queue, e.Offset)
 	case x.requested == undecided:
-		t.report.addViolation(ruleUncommitted, e.Time, "%s read %v at %v offset %d before its transaction requested a commit", e.Client, e.Record, e.Queue, e.Offset)
+		t.report.addViolation(ruleUncommitted, e.Time,
+			"%s read %v at %v offset %d before its transaction requested a commit", e.Client, e.Record, e.Queue,
+			e.Offset)
 	}
 }
 

@@ -14,10 +14,12 @@ func (t *transactions) found(x *transaction, id recordID, queue name, e *Event) 
 	if r.times++; r.times == 1 {
 		r.found = location{queue, e.Offset}
 	} else {
-		t.report.addViolation(ruleRepeated, e.Time, "%v is there %d times, at %s and %v offset %d", e.Record, r.times, t.describe(r.found), e.Queue, e.Offset)
+		t.report.addViolation(ruleRepeated, e.Time, "%v is there %d times, at %s and %v offset %d", e.Record, r.times,
+			t.describe(r.found), e.Queue, e.Offset)
 	}
 	if last, any := log.last[x.client]; any && (last.of > id.of || last.of == id.of && last.number > id.number) {
-		t.report.addViolation(ruleOrder, e.Time, "%v at offset %d of %v comes after %v", e.Record, e.Offset, e.Queue, t.record(last))
+		t.report.addViolation(ruleOrder, e.Time, "%v at offset %d of %v comes after %v", e.Record, e.Offset, e.Queue,
+			t.record(last))
 	}
 	log.last[x.client] = id
 }
@@ -34,7 +36,8 @@ func (t *transactions) finish() {
 	for queue, log := range t.logs {
 		for offset, s := range log.seen {
 			if !s.found {
-				t.report.addViolation(ruleChanged, 0, "%s read %v at %s, and in the end it is not there", t.clients.strings[s.reader], t.record(s.recordID),
+				t.report.addViolation(ruleChanged, 0, "%s read %v at %s, and in the end it is not there",
+					t.clients.strings[s.reader], t.record(s.recordID),
 					t.describe(location{queue, offset}))
 			}
 		}
@@ -44,7 +47,8 @@ func (t *transactions) finish() {
 		log := t.log(p.queue)
 		if i, _ := slices.BinarySearch(log.found, p.from); i < len(log.found) && log.found[i] < p.to {
 			missed := log.found[i]
-			t.report.addViolation(rulePassed, p.time, "%s went from offset %d to %d of %s and passed over %v at %d", t.clients.strings[p.reader], p.from, p.to,
+			t.report.addViolation(rulePassed, p.time, "%s went from offset %d to %d of %s and passed over %v at %d",
+				t.clients.strings[p.reader], p.from, p.to,
 				t.queues.strings[p.queue], t.record(log.seen[missed].recordID), missed)
 		}
 	}
@@ -63,7 +67,8 @@ func (t *transactions) conclude(x *transaction) {
 		default:
 			there = append(there, fmt.Sprintf("number %d at %s", i+1, t.describe(r.found)))
 			if r.acked.offset != None && r.acked != r.found {
-				t.report.addViolation(ruleLost, 0, "%s/%d was acknowledged at %s, and is at %s", x.name, i+1, t.describe(r.acked), t.describe(r.found))
+				t.report.addViolation(ruleLost, 0, "%s/%d was acknowledged at %s, and is at %s", x.name, i+1,
+					t.describe(r.acked), t.describe(r.found))
 			}
 		}
 	}
@@ -89,7 +94,8 @@ func (t *transactions) conclude(x *transaction) {
 	case x.requested == aborted || x.ended == aborted:
 		t.report.addViolation(ruleUncommitted, 0, "%s was aborted, and has %s", x.name, list(there))
 	case x.inferred == aborted:
-		t.report.addViolation(rulePartial, 0, "the cluster has shown that %s was aborted, and it has %s", x.name, list(there))
+		t.report.addViolation(rulePartial, 0, "the cluster has shown that %s was aborted, and it has %s", x.name,
+			list(there))
 	case len(missing) > 0:
 		t.report.addViolation(rulePartial, 0, "%s has %s, and lacks %s", x.name, list(there), list(missing))
 	}

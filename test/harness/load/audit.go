@@ -50,7 +50,8 @@ func (w *Workload) read(ctx context.Context, reader string, topics []string, opt
 	for awaited := w.markFound(history.Record{}); awaited > 0 || short(next, ends) != ""; {
 		fetches := c.PollFetches(ctx)
 		if ctx.Err() != nil {
-			return fmt.Errorf("%w; %d delayed or transactional messages not received%s", ctx.Err(), awaited, short(next, ends))
+			return fmt.Errorf("%w; %d delayed or transactional messages not received%s", ctx.Err(), awaited,
+				short(next, ends))
 		}
 		fetches.EachRecord(func(r *kgo.Record) {
 			q := partition(r.Topic, r.Partition)
@@ -81,7 +82,9 @@ func (w *Workload) ends(ctx context.Context, client string, topics []string) (ma
 	return ends, nil
 }
 
-func listed(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error), topics []string) (kadm.ListedOffsets, error) {
+func listed(
+	ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error), topics []string,
+) (kadm.ListedOffsets, error) {
 	listed, err := list(ctx, topics...)
 	if err == nil {
 		err = listed.Error()

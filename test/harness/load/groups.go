@@ -90,12 +90,16 @@ func (w *Workload) consumeFranz(name, topic string, members ...string) error {
 	for _, member := range members {
 		client := w.name(member)
 		c, err := kgo.NewClient(append(w.franzOptions(member), kgo.ConsumerGroup(g.name), kgo.ConsumeTopics(g.topic),
-			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.SessionTimeout(sessionTimeout), kgo.HeartbeatInterval(clientTimeout/2),
-			kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.KeepControlRecords(), kgo.FetchMaxWait(clientTimeout/2),
+			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.SessionTimeout(sessionTimeout),
+			kgo.HeartbeatInterval(clientTimeout/2),
+			kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.KeepControlRecords(),
+			kgo.FetchMaxWait(clientTimeout/2),
 			kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, assigned map[string][]int32) {
 				for topic, partitions := range assigned {
 					for _, p := range partitions {
-						w.log.Add(history.Event{Client: client, Op: history.Start, Queue: partition(topic, p), Offset: history.None})
+						w.log.Add(history.Event{
+							Client: client, Op: history.Start, Queue: partition(topic, p), Offset: history.None,
+						})
 					}
 				}
 			}))...)
@@ -139,22 +143,25 @@ func (w *Workload) takeRecords(c *kgo.Client, client string, g *group) {
 func (w *Workload) commitFranz(c *kgo.Client, client string, g *group, next map[string]map[int32]kgo.EpochOffset) {
 	for topic, partitions := range next {
 		for p, at := range partitions {
-			w.log.Add(history.Event{Client: client, Op: history.Commit, Group: g.name, Queue: partition(topic, p), Offset: at.Offset})
+			w.log.Add(history.Event{
+				Client: client, Op: history.Commit, Group: g.name, Queue: partition(topic, p), Offset: at.Offset,
+			})
 		}
 	}
-	c.CommitOffsetsSync(w.end, next, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
-		if err != nil {
-			return // its outcome stays unknown
-		}
-		for _, topic := range resp.Topics {
-			for _, p := range topic.Partitions {
-				if p.ErrorCode == 0 {
-					w.log.Add(history.Event{Client: client, Op: history.Committed, Group: g.name,
-						Queue: partition(g.topic, p.Partition), Offset: next[g.topic][p.Partition].Offset})
+	c.CommitOffsetsSync(w.end, next,
+		func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
+			if err != nil {
+				return // its outcome stays unknown
+			}
+			for _, topic := range resp.Topics {
+				for _, p := range topic.Partitions {
+					if p.ErrorCode == 0 {
+						w.log.Add(history.Event{Client: client, Op: history.Committed, Group: g.name,
+							Queue: partition(g.topic, p.Partition), Offset: next[g.topic][p.Partition].Offset})
+					}
 				}
 			}
-		}
-	})
+		})
 }
 
 // consumeSarama starts one member. sarama does not report whether commits succeed.
@@ -208,7 +215,9 @@ func (m *saramaMember) ConsumeClaim(s sarama.ConsumerGroupSession, c sarama.Cons
 			m.group.got(q, r.Offset)
 			s.MarkMessage(r, "")
 			if len(c.Messages()) == 0 {
-				m.w.log.Add(history.Event{Client: m.client, Op: history.Commit, Group: m.group.name, Queue: q, Offset: r.Offset + 1})
+				m.w.log.Add(history.Event{
+					Client: m.client, Op: history.Commit, Group: m.group.name, Queue: q, Offset: r.Offset + 1,
+				})
 				s.Commit()
 			}
 		case <-s.Context().Done():

@@ -44,7 +44,9 @@ func (w *Workload) sender(client, topic, promises string) *sender {
 
 // record allocates the next record and logs its send event.
 func (s *sender) record(due time.Time) history.Record {
-	e := history.Event{Client: s.client, Op: history.Send, Record: history.Record{Producer: s.client, Number: s.next.Add(1)}}
+	e := history.Event{
+		Client: s.client, Op: history.Send, Record: history.Record{Producer: s.client, Number: s.next.Add(1)},
+	}
 	if !due.IsZero() {
 		e.Due = due.UnixNano()
 	}
@@ -85,7 +87,8 @@ func isRetriable(err error) bool {
 	var rocket int // the client exposes the code only in the error text
 	switch {
 	case errors.As(err, &kafka):
-		return kafka.Retriable || kafka == kerr.ConcurrentTransactions // clients retry it, although franz-go does not mark it retriable
+		// clients retry it, although franz-go does not mark it retriable
+		return kafka.Retriable || kafka == kerr.ConcurrentTransactions
 	case errors.As(err, &ibm):
 		return kerr.IsRetriable(kerr.ErrorForCode(int16(ibm)))
 	}
@@ -107,7 +110,8 @@ func (w *Workload) franzOptions(client string) []kgo.Opt {
 
 func (w *Workload) produceFranz(name, topic string, idempotent bool) error {
 	promises := ""
-	options := append(w.franzOptions(name), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.DefaultProduceTopic(w.name(topic)),
+	options := append(w.franzOptions(name), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()),
+		kgo.DefaultProduceTopic(w.name(topic)),
 		kgo.MaxBufferedRecords(inFlight), kgo.ProducerLinger(0), kgo.ProduceRequestTimeout(clientTimeout))
 	if idempotent {
 		promises = history.Once + "," + history.Ordered
@@ -149,7 +153,8 @@ func (w *Workload) saramaConfig(client string) *sarama.Config {
 	config := sarama.NewConfig()
 	config.ClientID = w.name(client)
 	config.Version = sarama.V2_8_0_0
-	config.Net.DialTimeout, config.Net.ReadTimeout, config.Net.WriteTimeout = clientTimeout, 2*clientTimeout, clientTimeout
+	config.Net.DialTimeout, config.Net.ReadTimeout, config.Net.WriteTimeout = clientTimeout, 2*clientTimeout,
+		clientTimeout
 	config.Metadata.Retry.Backoff = backoff
 	config.Metadata.Retry.Max = 500
 	return config
@@ -206,7 +211,8 @@ func (w *Workload) produceSarama(name, topic string, idempotent bool) error {
 			}
 			record := s.record(time.Time{})
 			p.Input() <- &sarama.ProducerMessage{
-				Topic: s.topic, Key: sarama.StringEncoder(record.String()), Value: sarama.ByteEncoder(body(record, w.cfg.MaxBytes)),
+				Topic: s.topic, Key: sarama.StringEncoder(record.String()),
+				Value:    sarama.ByteEncoder(body(record, w.cfg.MaxBytes)),
 				Metadata: sending{record, time.Now()},
 			}
 		}

@@ -50,7 +50,9 @@ func (w *Workload) pollEndOffsets() {
 		}
 		ends.Each(func(o kadm.ListedOffset) {
 			if o.Err == nil && o.Partition >= 0 {
-				w.log.Add(history.Event{Client: client, Op: history.End, Queue: partition(o.Topic, o.Partition), Offset: o.Offset})
+				w.log.Add(history.Event{
+					Client: client, Op: history.End, Queue: partition(o.Topic, o.Partition), Offset: o.Offset,
+				})
 			}
 		})
 	})

@@ -33,7 +33,9 @@ func partition(topic string, number int32) history.Queue {
 }
 
 // arrived logs a received record as an event of the given type.
-func (w *Workload) arrived(client string, verb history.Op, q history.Queue, offset int64, key string, value []byte) history.Record {
+func (w *Workload) arrived(
+	client string, verb history.Op, q history.Queue, offset int64, key string, value []byte,
+) history.Record {
 	record, err := history.ParseRecord(key)
 	if err != nil {
 		record = history.Record{}

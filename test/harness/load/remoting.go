@@ -12,7 +12,9 @@ import (
 // commitRocket commits increasing group offsets over the RocketMQ protocol, and fetches them. It speaks the protocol
 // directly, because the client library's commits are one-way and so never acknowledged.
 func (w *Workload) commitRocket() {
-	c := &rocketCommitter{w: w, client: w.name("rocket-committer"), group: w.name("collecting"), topic: w.name(messages)}
+	c := &rocketCommitter{
+		w: w, client: w.name("rocket-committer"), group: w.name("collecting"), topic: w.name(messages),
+	}
 	next := 0 // index of the next address
 	var conn *client.Client
 	w.every(pollInterval, func(ctx context.Context) {
@@ -45,7 +47,8 @@ func (c *rocketCommitter) once(ctx context.Context, conn *client.Client) error {
 	q := partition(c.topic, 0)
 	c.w.log.Add(history.Event{Client: c.client, Op: history.Commit, Group: c.group, Queue: q, Offset: c.offset})
 	var rejected *client.ResponseError
-	if _, err := conn.Call(ctx, c.request(remoting.UpdateConsumerOffset).IntField("commitOffset", c.offset)); err == nil {
+	if _, err := conn.Call(ctx,
+		c.request(remoting.UpdateConsumerOffset).IntField("commitOffset", c.offset)); err == nil {
 		c.w.log.Add(history.Event{Client: c.client, Op: history.Committed, Group: c.group, Queue: q, Offset: c.offset})
 	} else if !errors.As(err, &rejected) {
 		return err

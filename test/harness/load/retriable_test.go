@@ -8,7 +8,8 @@ import (
 )
 
 func TestRetriableKafkaErrors(t *testing.T) {
-	for err, want := range map[error]bool{kerr.NotCoordinator: true, kerr.ConcurrentTransactions: true, kerr.InvalidTxnState: false} {
+	for err, want := range map[error]bool{kerr.NotCoordinator: true, kerr.ConcurrentTransactions: true,
+		kerr.InvalidTxnState: false} {
 		if got := isRetriable(fmt.Errorf("offsets: %w", err)); got != want {
 			t.Errorf("%v is retried: %v, want %v", err, got, want)
 		}

@@ -112,7 +112,8 @@ func isWithdrawn(r history.Record) bool { return r.Number%4 == 0 }
 
 func (d decisions) ExecuteLocalTransaction(m *primitive.Message) primitive.LocalTransactionState {
 	record, err := history.ParseRecord(m.GetKeys())
-	if err == nil && !isWithdrawn(record) { // the half message is stored, so it will be delivered even if this decision is lost
+	if err == nil && !isWithdrawn(record) {
+		// the half message is stored, so it will be delivered even if this decision is lost
 		d.s.w.expect(record)
 		d.s.acked(record, history.Queue{}, history.None)
 	}
@@ -134,7 +135,8 @@ func (d decisions) CheckLocalTransaction(m *primitive.MessageExt) primitive.Loca
 func (w *Workload) sendTransactional(name, topic string) error {
 	s := w.sender(name, topic, history.Once)
 	start := func(instance string) (rocketmq.TransactionProducer, error) {
-		p, err := rocketmq.NewTransactionProducer(decisions{s}, append(w.rocketOptions(name), producer.WithInstanceName(w.instance(instance)))...)
+		p, err := rocketmq.NewTransactionProducer(decisions{s},
+			append(w.rocketOptions(name), producer.WithInstanceName(w.instance(instance)))...)
 		if err != nil {
 			return nil, err
 		}
@@ -213,7 +215,8 @@ func (w *Workload) startRocketMember(g *group, member string) (rocketmq.PushCons
 	client := w.name(member)
 	w.log.Add(history.Event{Client: client, Op: history.Join, Group: g.name})
 	c, err := rocketmq.NewPushConsumer(consumer.WithGroupName(g.name), consumer.WithInstance(w.instance(member)),
-		consumer.WithNameServer(primitive.NamesrvAddr(w.cfg.NameServers)), consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset))
+		consumer.WithNameServer(primitive.NamesrvAddr(w.cfg.NameServers)),
+		consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset))
 	if err != nil {
 		return nil, err
 	}

@@ -50,7 +50,10 @@ type unfinished struct {
 
 // transact starts one transactor.
 func (w *Workload) transact(name, topic string, id [16]byte) error {
-	t := &transactor{w: w, client: w.name(name), group: w.name(name + "-group"), topic: w.name(topic), topicID: id, committed: map[int32]int64{}}
+	t := &transactor{
+		w: w, client: w.name(name), group: w.name(name + "-group"), topic: w.name(topic), topicID: id,
+		committed: map[int32]int64{},
+	}
 	w.log.Add(history.Event{Client: t.client, Op: history.Is, Words: history.Transactional})
 	w.producers.Go(func() {
 		defer t.responses.Wait()
@@ -80,7 +83,8 @@ func (t *transactor) note(err error) {
 // cluster was unavailable for too long.
 func isExpected(err error) bool {
 	for _, expected := range []error{
-		errCrashed, errReplaced, context.DeadlineExceeded, kgo.ErrRecordTimeout, kerr.InvalidProducerEpoch, kerr.ProducerFenced,
+		errCrashed, errReplaced, context.DeadlineExceeded, kgo.ErrRecordTimeout, kerr.InvalidProducerEpoch,
+		kerr.ProducerFenced,
 		kerr.OperationNotAttempted, kerr.TransactionAbortable,
 	} {
 		if errors.Is(err, expected) {
@@ -97,7 +101,8 @@ var (
 )
 
 func (t *transactor) connect() (*kgo.Client, error) {
-	return kgo.NewClient(append(t.w.franzOptions(t.client), kgo.TransactionalID(t.client), kgo.TransactionTimeout(transactionTimeout),
+	return kgo.NewClient(append(t.w.franzOptions(t.client), kgo.TransactionalID(t.client),
+		kgo.TransactionTimeout(transactionTimeout),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.ProduceRequestTimeout(clientTimeout),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxWait(clientTimeout/2))...)
 }
@@ -153,7 +158,9 @@ func (t *transactor) takeOver(c *kgo.Client) error {
 		return fmt.Errorf("taking over: %w", err)
 	}
 	for p := range t.w.cfg.Partitions {
-		t.w.log.Add(history.Event{Client: t.client, Op: history.FetchOffset, Group: t.group, Queue: partition(t.topic, p)})
+		t.w.log.Add(history.Event{
+			Client: t.client, Op: history.FetchOffset, Group: t.group, Queue: partition(t.topic, p),
+		})
 	}
 	reported, err := kadm.NewClient(c).FetchOffsets(ctx, t.group)
 	if err == nil {
@@ -168,7 +175,9 @@ func (t *transactor) takeOver(c *kgo.Client) error {
 			offset = at.At
 		}
 		t.committed[p] = max(offset, 0)
-		t.w.log.Add(history.Event{Client: t.client, Op: history.FetchedOffset, Group: t.group, Queue: partition(t.topic, p), Offset: offset})
+		t.w.log.Add(history.Event{
+			Client: t.client, Op: history.FetchedOffset, Group: t.group, Queue: partition(t.topic, p), Offset: offset,
+		})
 	}
 	return nil
 }
@@ -292,7 +301,9 @@ func (t *transactor) commitOffsets(ctx context.Context, c *kgo.Client, reached m
 		partitionOf := kmsg.NewTxnOffsetCommitRequestTopicPartition()
 		partitionOf.Partition, partitionOf.Offset = p, offset
 		topic.Partitions = append(topic.Partitions, partitionOf)
-		t.w.log.Add(history.Event{Client: t.client, Op: history.Commit, Group: t.group, Queue: partition(t.topic, p), Offset: offset})
+		t.w.log.Add(history.Event{
+			Client: t.client, Op: history.Commit, Group: t.group, Queue: partition(t.topic, p), Offset: offset,
+		})
 	}
 	if len(topic.Partitions) == 0 {
 		return nil
@@ -362,12 +373,17 @@ func (a *appends) append(ctx context.Context) {
 	log.Add(history.Event{Client: a.t.client, Op: history.Send, Record: record})
 	a.pending.Add(1)
 	a.t.responses.Add(1)
-	r := &kgo.Record{Topic: a.t.topic, Partition: p, Key: []byte(record.String()), Value: body(record, a.t.w.cfg.MaxBytes)}
+	r := &kgo.Record{
+		Topic: a.t.topic, Partition: p, Key: []byte(record.String()), Value: body(record, a.t.w.cfg.MaxBytes),
+	}
 	a.c.Produce(ctx, r, func(r *kgo.Record, err error) {
 		defer a.t.responses.Done()
 		defer a.pending.Done()
 		if err == nil {
-			log.Add(history.Event{Client: a.t.client, Op: history.Ack, Record: record, Queue: partition(r.Topic, r.Partition), Offset: r.Offset})
+			log.Add(history.Event{
+				Client: a.t.client, Op: history.Ack, Record: record, Queue: partition(r.Topic, r.Partition),
+				Offset: r.Offset,
+			})
 			return
 		}
 		log.Add(history.Event{Client: a.t.client, Op: history.Fail, Record: record, Words: err.Error()})

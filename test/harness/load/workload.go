@@ -121,7 +121,8 @@ func (w *Workload) Note(words string) {
 }
 
 func (w *Workload) start(ctx context.Context) error {
-	created, err := w.admin.CreateTopics(ctx, w.cfg.Partitions, w.cfg.Replicas, nil, append(w.topics(), w.name(appended))...)
+	created, err := w.admin.CreateTopics(ctx, w.cfg.Partitions, w.cfg.Replicas, nil,
+		append(w.topics(), w.name(appended))...)
 	if err == nil {
 		err = created.Error()
 	}
@@ -253,7 +254,9 @@ type Wave struct {
 
 // Watch starts a wave over the queues that Kafka clients write.
 func (w *Workload) Watch() *Wave {
-	wave := &Wave{since: time.Now(), done: make(chan struct{}), left: map[history.Queue]bool{}, txns: map[history.Queue]bool{}}
+	wave := &Wave{
+		since: time.Now(), done: make(chan struct{}), left: map[history.Queue]bool{}, txns: map[history.Queue]bool{},
+	}
 	for p := range w.cfg.Partitions {
 		wave.left[partition(w.name(idempotent), p)] = true
 		wave.left[partition(w.name(plain), p)] = true

@@ -39,7 +39,8 @@ func Members(o Options, controllers []string) ([]Options, error) {
 		all[i] = o
 		all[i].DataDir = filepath.Join(o.DataDir, fmt.Sprint("node-", i+1))
 		all[i].Listeners = free + ",CONTROLLER://" + address
-		all[i].Args = append([]string{"--node-id", fmt.Sprint(i + 1), "--controller-quorum-voters", strings.Join(voters, ",")}, o.Args...)
+		all[i].Args = append([]string{"--node-id", fmt.Sprint(i + 1), "--controller-quorum-voters",
+			strings.Join(voters, ",")}, o.Args...)
 	}
 	return all, nil
 }

@@ -36,7 +36,8 @@ func FreeListeners() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("PLAINTEXT://%s,NAMESRV://%s,HTTP://%s,GRPC://%s,ROCKETMQ://%s", a[0], a[1], a[2], a[3], a[4]), nil
+	return fmt.Sprintf("PLAINTEXT://%s,NAMESRV://%s,HTTP://%s,GRPC://%s,ROCKETMQ://%s", a[0], a[1], a[2], a[3], a[4]),
+		nil
 }
 
 // Node is a running process of the binary.
@@ -64,10 +65,14 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 		o.Binary = Binary
 	}
 	if o.Older {
-		o.Listeners = strings.Join(slices.DeleteFunc(strings.Split(o.Listeners, ","), func(l string) bool { return strings.HasPrefix(l, "GRPC://") }), ",")
+		o.Listeners = strings.Join(slices.DeleteFunc(strings.Split(o.Listeners, ","), func(l string) bool {
+			return strings.HasPrefix(l, "GRPC://")
+		}), ",")
 	}
 	argv := o.argv()
-	n := &Node{options: o, process: exec.Command(argv[0], argv[1:]...), log: &tail{also: o.Log}, exited: make(chan struct{})}
+	n := &Node{
+		options: o, process: exec.Command(argv[0], argv[1:]...), log: &tail{also: o.Log}, exited: make(chan struct{}),
+	}
 	n.process.Env = append(os.Environ(), o.Env...)
 	n.process.Stderr = n.log
 	n.process.SysProcAttr = DieWithParent()

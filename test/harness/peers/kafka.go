@@ -56,7 +56,9 @@ rootLogger.appenderRef.out.ref=out
 
 // StartKafka formats a data directory below dir and runs Apache Kafka on it. Port 0 selects a free port. Settings are
 // additional configuration lines that take precedence; {broker} and {controller} expand to the listener addresses.
-func StartKafka(ctx context.Context, home *clients.Installation, dir string, wanted int, settings ...string) (*Process, error) {
+func StartKafka(
+	ctx context.Context, home *clients.Installation, dir string, wanted int, settings ...string,
+) (*Process, error) {
 	nodes, err := startKafkas(ctx, home, filepath.Join(dir, "kafka"), 1, wanted, settings...)
 	if err != nil {
 		return nil, err
@@ -65,7 +67,9 @@ func StartKafka(ctx context.Context, home *clients.Installation, dir string, wan
 }
 
 // StartKafkaCluster runs an Apache Kafka cluster that replicates to every node. Settings are as in StartKafka.
-func StartKafkaCluster(ctx context.Context, home *clients.Installation, dir string, count int, settings ...string) ([]*Process, error) {
+func StartKafkaCluster(
+	ctx context.Context, home *clients.Installation, dir string, count int, settings ...string,
+) ([]*Process, error) {
 	return startKafkas(ctx, home, filepath.Join(dir, "kafka-cluster"), count, 0, settings...)
 }
 
@@ -74,7 +78,9 @@ func kafkaID(description string, number int) string {
 	return base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, "duolog-%4s-%04d", description, number))
 }
 
-func startKafkas(ctx context.Context, home *clients.Installation, dir string, count, wanted int, settings ...string) (_ []*Process, err error) {
+func startKafkas(
+	ctx context.Context, home *clients.Installation, dir string, count, wanted int, settings ...string,
+) (_ []*Process, err error) {
 	addresses, err := node.FreeAddresses(2 * count)
 	if err != nil {
 		return nil, err
@@ -98,13 +104,16 @@ func startKafkas(ctx context.Context, home *clients.Installation, dir string, co
 		starting.Go(func() {
 			home := filepath.Join(dir, fmt.Sprint("node-", i+1))
 			conf := filepath.Join(home, "server.properties")
-			properties := fmt.Appendf(nil, kafkaProperties, i+1, strings.Join(controllers, ","), brokers[i], controllers[i], filepath.Join(home, "data"), count)
-			properties = append(properties, strings.NewReplacer("{broker}", brokers[i], "{controller}", controllers[i]).Replace(strings.Join(settings, "\n"))...)
+			properties := fmt.Appendf(nil, kafkaProperties, i+1, strings.Join(controllers, ","), brokers[i],
+				controllers[i], filepath.Join(home, "data"), count)
+			properties = append(properties, strings.NewReplacer("{broker}", brokers[i], "{controller}", controllers[i]).
+				Replace(strings.Join(settings, "\n"))...)
 			if errs[i] = errors.Join(os.MkdirAll(home, 0o755), os.WriteFile(conf, properties, 0o644)); errs[i] != nil {
 				return
 			}
 			format := slices.Concat(flags, []string{
-				"kafka.tools.StorageTool", "format", "-t", kafkaID("peer", 1), "-c", conf, "--initial-controllers", strings.Join(voters, ","),
+				"kafka.tools.StorageTool", "format", "-t", kafkaID("peer", 1), "-c", conf, "--initial-controllers",
+				strings.Join(voters, ","),
 			})
 			if out, err := exec.CommandContext(ctx, "java", format...).CombinedOutput(); err != nil {
 				errs[i] = fmt.Errorf("format Kafka's data directory: %w: %s", err, out)

@@ -36,7 +36,9 @@ const (
 
 // start runs a JVM in dir and waits until address accepts connections.
 func start(ctx context.Context, name, address, dir string, env, args []string) (*Process, error) {
-	p := &Process{Name: name, Address: address, Log: filepath.Join(dir, name+".out"), env: env, exited: make(chan struct{})}
+	p := &Process{
+		Name: name, Address: address, Log: filepath.Join(dir, name+".out"), env: env, exited: make(chan struct{}),
+	}
 	log, err := os.Create(p.Log)
 	if err != nil {
 		return nil, err

@@ -49,7 +49,9 @@ type RocketMQ struct {
 
 // StartRocketMQ runs a name server on the wanted port (0 for a free one) and a broker, with their data below dir.
 // Settings are additional broker configuration lines that take precedence.
-func StartRocketMQ(ctx context.Context, home *clients.Installation, dir string, wanted int, settings ...string) (*RocketMQ, error) {
+func StartRocketMQ(
+	ctx context.Context, home *clients.Installation, dir string, wanted int, settings ...string,
+) (*RocketMQ, error) {
 	dir = filepath.Join(dir, "rocketmq")
 	store := filepath.Join(dir, "store")
 	if err := os.MkdirAll(store, 0o755); err != nil {
@@ -74,7 +76,8 @@ func StartRocketMQ(ctx context.Context, home *clients.Installation, dir string, 
 	var r RocketMQ
 	var err error
 	if r.NameServer, err = start(ctx, "namesrv", address, dir, env,
-		append([]string{"-Xmx256m"}, rocketmqFlags(home, dir, "org.apache.rocketmq.namesrv.NamesrvStartup", "namesrv.conf")...)); err != nil {
+		append([]string{"-Xmx256m"},
+			rocketmqFlags(home, dir, "org.apache.rocketmq.namesrv.NamesrvStartup", "namesrv.conf")...)); err != nil {
 		return nil, err
 	}
 	if r.Broker, err = start(ctx, "broker", fmt.Sprintf("127.0.0.1:%d", ports[1]), dir, env,
@@ -123,14 +126,17 @@ func rocketmqFlags(home *clients.Installation, dir, class, conf string) []string
 	for _, pkg := range []string{"java.lang", "java.nio", "java.util"} {
 		flags = append(flags, "--add-opens=java.base/"+pkg+"=ALL-UNNAMED")
 	}
-	flags = append(flags, "--add-opens=java.base/sun.nio.ch=ALL-UNNAMED", "--add-exports=java.base/sun.nio.ch=ALL-UNNAMED",
+	flags = append(flags, "--add-opens=java.base/sun.nio.ch=ALL-UNNAMED",
+		"--add-exports=java.base/sun.nio.ch=ALL-UNNAMED",
 		"--add-exports=java.base/jdk.internal.ref=ALL-UNNAMED")
 	return append(flags, "-cp", home.RocketMQ+"/*", class, "-c", filepath.Join(dir, conf))
 }
 
 // StartProxy runs RocketMQ's proxy, which serves gRPC clients. Its ports have no address setting. Settings are
 // additional JSON members of its configuration.
-func StartProxy(ctx context.Context, home *clients.Installation, dir string, r *RocketMQ, settings ...string) (*Process, error) {
+func StartProxy(
+	ctx context.Context, home *clients.Installation, dir string, r *RocketMQ, settings ...string,
+) (*Process, error) {
 	dir = filepath.Join(dir, "rocketmq")
 	var ports [2]int
 	for i := range ports {
@@ -139,13 +145,15 @@ func StartProxy(ctx context.Context, home *clients.Installation, dir string, r *
 			return nil, err
 		}
 	}
-	own := fmt.Sprintf(`"rocketMQClusterName":"DefaultCluster","grpcServerPort":%d,"remotingListenPort":%d`, ports[0], ports[1])
+	own := fmt.Sprintf(`"rocketMQClusterName":"DefaultCluster","grpcServerPort":%d,"remotingListenPort":%d`, ports[0],
+		ports[1])
 	conf := "{" + strings.Join(append([]string{own}, settings...), ",") + "}"
 	if err := os.WriteFile(filepath.Join(dir, "proxy.json"), []byte(conf), 0o644); err != nil {
 		return nil, err
 	}
 	flags := rocketmqFlags(home, dir, "org.apache.rocketmq.proxy.ProxyStartup", "proxy.json")
-	flags = append([]string{"-Xmx512m", "-Dcom.rocketmq.proxy.configPath=" + filepath.Join(dir, "proxy.json")}, flags[:len(flags)-2]...)
+	flags = append([]string{"-Xmx512m", "-Dcom.rocketmq.proxy.configPath=" + filepath.Join(dir, "proxy.json")},
+		flags[:len(flags)-2]...)
 	return start(ctx, "proxy", fmt.Sprintf("127.0.0.1:%d", ports[0]), dir, []string{"ROCKETMQ_HOME=" + dir},
 		append(flags, "-pm", "cluster", "-n", r.NameServer.Address, "-pc", filepath.Join(dir, "proxy.json")))
 }

@@ -30,7 +30,8 @@ haMaxTimeSlaveNotCatchup=300000
 haHousekeepingInterval=300000
 `
 
-// ControlledRocketMQ is Apache RocketMQ in controller mode: one broker with a master, whose id is 1, and a slave, whose id is 2.
+// ControlledRocketMQ is Apache RocketMQ in controller mode: one broker with a master, whose id is 1, and a slave, whose
+// id is 2.
 type ControlledRocketMQ struct {
 	RocketMQ
 	Slave      *Process
@@ -39,7 +40,9 @@ type ControlledRocketMQ struct {
 
 // StartControlledRocketMQ runs RocketMQ in controller mode with its data below dir. Settings are additional broker
 // configuration lines. It is not suitable for benchmarks.
-func StartControlledRocketMQ(ctx context.Context, home *clients.Installation, dir string, settings ...string) (*ControlledRocketMQ, error) {
+func StartControlledRocketMQ(
+	ctx context.Context, home *clients.Installation, dir string, settings ...string,
+) (*ControlledRocketMQ, error) {
 	var ports [6]int
 	var err error
 	for i := range ports {
@@ -49,7 +52,8 @@ func StartControlledRocketMQ(ctx context.Context, home *clients.Installation, di
 	}
 	run := func(name, class, conf string, port int) (*Process, error) {
 		dir := filepath.Join(dir, name)
-		if err := errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, name+".conf"), []byte(conf), 0o644)); err != nil {
+		if err := errors.Join(os.MkdirAll(dir, 0o755),
+			os.WriteFile(filepath.Join(dir, name+".conf"), []byte(conf), 0o644)); err != nil {
 			return nil, err
 		}
 		return start(ctx, name, fmt.Sprint("127.0.0.1:", port), dir, []string{"ROCKETMQ_HOME=" + dir},
@@ -61,7 +65,8 @@ func StartControlledRocketMQ(ctx context.Context, home *clients.Installation, di
 			fmt.Sprintf(controlledConf, r.Controller) + strings.Join(settings, "\n")
 		return run(name, "org.apache.rocketmq.broker.BrokerStartup", conf, port)
 	}
-	r.NameServer, err = run("namesrv", "org.apache.rocketmq.namesrv.NamesrvStartup", fmt.Sprintf(controllerConf, ports[0], r.Controller), ports[0])
+	r.NameServer, err = run("namesrv", "org.apache.rocketmq.namesrv.NamesrvStartup",
+		fmt.Sprintf(controllerConf, ports[0], r.Controller), ports[0])
 	if err == nil {
 		r.Broker, err = broker("master", ports[2], ports[3])
 	}

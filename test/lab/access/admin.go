@@ -40,7 +40,8 @@ func until(ctx context.Context, done func() error) (err error) {
 func addKafkaUser(ctx context.Context, c *kgo.Client) error {
 	for _, credentials := range []string{expired, right} {
 		for _, m := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
-			altered, err := kadm.NewClient(c).AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: user, Mechanism: m, Iterations: 4096, Password: passwords[credentials]}})
+			altered, err := kadm.NewClient(c).AlterUserSCRAMs(ctx, nil,
+				[]kadm.UpsertSCRAM{{User: user, Mechanism: m, Iterations: 4096, Password: passwords[credentials]}})
 			if err = errors.Join(err, altered.Error()); err != nil {
 				return err
 			}
@@ -54,7 +55,8 @@ func addKafkaUser(ctx context.Context, c *kgo.Client) error {
 func addKafkaACLs(ctx context.Context, c *kgo.Client) error {
 	admin := kadm.NewClient(c)
 	for _, rule := range []*kadm.ACLBuilder{
-		kadm.NewACLs().Topics(allowed, unknown).Operations(kadm.OpWrite), kadm.NewACLs().Topics(denied).Operations(kadm.OpDescribe),
+		kadm.NewACLs().Topics(allowed, unknown).Operations(kadm.OpWrite),
+		kadm.NewACLs().Topics(denied).Operations(kadm.OpDescribe),
 	} {
 		created, err := admin.CreateACLs(ctx, rule.Allow("User:"+user).ResourcePatternType(kadm.ACLPatternLiteral))
 		for _, one := range created {
@@ -96,15 +98,22 @@ func setUpRocketMQ(ctx context.Context, r *peers.RocketMQ) error {
 		return remoting.AccessEntry{Resource: "Topic:" + topic, Actions: []string{action}, Decision: "Allow"}
 	}
 	create := func(topic string) *remoting.Command {
-		return remoting.NewRequest(remoting.UpdateAndCreateTopic).Field("topic", topic).Field("defaultTopic", "TBW102").IntField("readQueueNums", 1).
-			IntField("writeQueueNums", 1).IntField("perm", 6).Field("topicFilterType", "SINGLE_TAG").BoolField("order", false).Field("attributes", "+message.type=NORMAL")
+		return remoting.NewRequest(remoting.UpdateAndCreateTopic).Field("topic", topic).Field("defaultTopic", "TBW102").
+			IntField("readQueueNums", 1).
+			IntField("writeQueueNums", 1).IntField("perm", 6).Field("topicFilterType", "SINGLE_TAG").
+			BoolField("order", false).Field("attributes", "+message.type=NORMAL")
 	}
 	for _, request := range []*remoting.Command{
 		withBody(remoting.AuthCreateUser, remoting.AccessUser{Name: user, Password: passwords[expired]}),
 		withBody(remoting.AuthUpdateUser, remoting.AccessUser{Name: user, Password: passwords[right]}),
-		withBody(remoting.AuthCreateACL, remoting.AccessRules{Subject: "User:" + user, Policies: []remoting.AccessPolicy{
-			{Type: "Custom", Entries: []remoting.AccessEntry{entry(allowed, "Pub"), entry(unknown, "Pub"), entry(denied, "Sub")}},
-		}}),
+		withBody(remoting.AuthCreateACL, remoting.AccessRules{Subject: "User:" + user,
+			Policies: []remoting.AccessPolicy{
+				{
+					Type: "Custom", Entries: []remoting.AccessEntry{
+						entry(allowed, "Pub"), entry(unknown, "Pub"), entry(denied, "Sub"),
+					},
+				},
+			}}),
 		create(allowed), create(denied),
 	} {
 		if err := call(r.Broker.Address, request); err != nil {

@@ -19,10 +19,14 @@ const open = "PLAINTEXT"
 // kafkaSettings returns the settings shared by duolog and Apache Kafka.
 func (l *lab) kafkaSettings() []string {
 	return []string{
-		"ssl.keystore.type=PEM", "ssl.keystore.location=" + l.secrets.node, "ssl.truststore.type=PEM", "ssl.truststore.location=" + l.secrets.authority,
-		"ssl.client.auth=required", "ssl.principal.mapping.rules=RULE:^CN=(.*)$/$1/", "sasl.enabled.mechanisms=" + strings.Join(saslMechanisms, ","),
-		"sasl.oauthbearer.jwks.endpoint.url=file://" + l.secrets.keySet, "sasl.oauthbearer.expected.audience=kafka", "sasl.oauthbearer.expected.issuer=shop",
-		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS", "auto.create.topics.enable=false",
+		"ssl.keystore.type=PEM", "ssl.keystore.location=" + l.secrets.node, "ssl.truststore.type=PEM",
+		"ssl.truststore.location=" + l.secrets.authority,
+		"ssl.client.auth=required", "ssl.principal.mapping.rules=RULE:^CN=(.*)$/$1/",
+		"sasl.enabled.mechanisms=" + strings.Join(saslMechanisms, ","),
+		"sasl.oauthbearer.jwks.endpoint.url=file://" + l.secrets.keySet, "sasl.oauthbearer.expected.audience=kafka",
+		"sasl.oauthbearer.expected.issuer=shop",
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
+		"auto.create.topics.enable=false",
 	}
 }
 
@@ -38,7 +42,8 @@ func (l *lab) securedListeners() (list string, err error) {
 }
 
 func (l *lab) noteRocketMQ(nameServer, grpc string) {
-	l.listeners["remoting"], l.listeners["remoting+TLS"], l.listeners["gRPC"], l.listeners["gRPC+TLS"] = nameServer, nameServer, grpc, grpc
+	l.listeners["remoting"], l.listeners["remoting+TLS"], l.listeners["gRPC"], l.listeners["gRPC+TLS"] = nameServer,
+		nameServer, grpc, grpc
 }
 
 // startNode starts a duolog node. One user and the Kafka ACLs apply to clients of all protocols.
@@ -46,18 +51,24 @@ func (l *lab) startNode(ctx context.Context, binary string) error {
 	plain, err := node.FreeListeners()
 	secured, also := l.securedListeners()
 	key, file := filepath.Join(l.dir, "passwords.key"), filepath.Join(l.dir, "server.properties")
-	settings := append(l.kafkaSettings(), "authenticationEnabled=true", "autoCreateTopicEnable=false", "rocketmq.password.key.file="+key)
-	if err := errors.Join(err, also, os.WriteFile(key, []byte("the key of this run"), 0o600), os.WriteFile(file, []byte(strings.Join(settings, "\n")), 0o600)); err != nil {
+	settings := append(l.kafkaSettings(), "authenticationEnabled=true", "autoCreateTopicEnable=false",
+		"rocketmq.password.key.file="+key)
+	if err := errors.Join(err, also, os.WriteFile(key, []byte("the key of this run"), 0o600),
+		os.WriteFile(file, []byte(strings.Join(settings, "\n")), 0o600)); err != nil {
 		return err
 	}
-	n, err := node.Start(ctx, node.Options{Binary: binary, DataDir: filepath.Join(l.dir, "node"), Listeners: plain + secured, Args: []string{"--config", file}})
+	n, err := node.Start(ctx, node.Options{
+		Binary: binary, DataDir: filepath.Join(l.dir, "node"), Listeners: plain + secured,
+		Args: []string{"--config", file},
+	})
 	if err != nil {
 		return err
 	}
 	l.stops, l.listeners[open] = append(l.stops, n.Stop), n.Kafka
 	l.noteRocketMQ(n.NameServer, n.GRPC)
 	for _, credentials := range []string{expired, right} {
-		add := exec.CommandContext(ctx, binary, "user", "add", user, "--rocketmq", "--password-file", "-", "--bootstrap", n.Kafka)
+		add := exec.CommandContext(ctx, binary, "user", "add", user, "--rocketmq", "--password-file", "-",
+			"--bootstrap", n.Kafka)
 		add.Stdin = strings.NewReader(passwords[credentials])
 		if out, err := add.CombinedOutput(); err != nil {
 			return fmt.Errorf("duolog user add: %w: %s", err, out)
@@ -68,7 +79,8 @@ func (l *lab) startNode(ctx context.Context, binary string) error {
 
 func (l *lab) startKafka(ctx context.Context) error {
 	secured, err := l.securedListeners()
-	if err := errors.Join(err, os.Setenv("JDK_JAVA_OPTIONS", "-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=file://"+l.secrets.keySet)); err != nil {
+	if err := errors.Join(err, os.Setenv("JDK_JAVA_OPTIONS",
+		"-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=file://"+l.secrets.keySet)); err != nil {
 		return err
 	}
 	listeners := "PLAINTEXT://{broker},CONTROLLER://{controller}" + secured
@@ -77,11 +89,13 @@ func (l *lab) startKafka(ctx context.Context) error {
 	const security = "org.apache.kafka.common.security."
 	for _, of := range []string{"listener.name.sasl_plaintext.", "listener.name.sasl_ssl."} {
 		settings = append(settings,
-			of+"plain.sasl.jaas.config="+security+fmt.Sprintf("plain.PlainLoginModule required user_%s=%q;", user, passwords[right]),
+			of+"plain.sasl.jaas.config="+security+
+				fmt.Sprintf("plain.PlainLoginModule required user_%s=%q;", user, passwords[right]),
 			of+"scram-sha-256.sasl.jaas.config="+security+"scram.ScramLoginModule required;",
 			of+"scram-sha-512.sasl.jaas.config="+security+"scram.ScramLoginModule required;",
 			of+"oauthbearer.sasl.jaas.config="+security+"oauthbearer.OAuthBearerLoginModule required;",
-			of+"oauthbearer.sasl.server.callback.handler.class="+security+"oauthbearer.OAuthBearerValidatorCallbackHandler")
+			of+"oauthbearer.sasl.server.callback.handler.class="+security+
+				"oauthbearer.OAuthBearerValidatorCallbackHandler")
 	}
 	kafka, err := peers.StartKafka(ctx, l.installed, l.dir, 0, settings...)
 	if err != nil {
@@ -94,10 +108,12 @@ func (l *lab) startKafka(ctx context.Context) error {
 func (l *lab) startRocketMQ(ctx context.Context) error {
 	const auth = "org.apache.rocketmq.auth."
 	inner := fmt.Sprintf(`{"accessKey":%q,"secretKey":%q}`, root, rootSecret)
-	rocketmq, err := peers.StartRocketMQ(ctx, l.installed, l.dir, 0, "authenticationEnabled=true", "authorizationEnabled=true",
+	rocketmq, err := peers.StartRocketMQ(ctx, l.installed, l.dir, 0, "authenticationEnabled=true",
+		"authorizationEnabled=true",
 		"authenticationMetadataProvider="+auth+"authentication.provider.LocalAuthenticationMetadataProvider",
 		"authorizationMetadataProvider="+auth+"authorization.provider.LocalAuthorizationMetadataProvider",
-		fmt.Sprintf(`initAuthenticationUser={"username":%q,"password":%q}`, root, rootSecret), "innerClientAuthenticationCredentials="+inner)
+		fmt.Sprintf(`initAuthenticationUser={"username":%q,"password":%q}`, root, rootSecret),
+		"innerClientAuthenticationCredentials="+inner)
 	if err != nil {
 		return err
 	}
@@ -105,7 +121,8 @@ func (l *lab) startRocketMQ(ctx context.Context) error {
 	if err := setUpRocketMQ(ctx, rocketmq); err != nil {
 		return err
 	}
-	proxy, err := peers.StartProxy(ctx, l.installed, l.dir, rocketmq, `"authenticationEnabled":true`, `"authorizationEnabled":true`,
+	proxy, err := peers.StartProxy(ctx, l.installed, l.dir, rocketmq, `"authenticationEnabled":true`,
+		`"authorizationEnabled":true`,
 		`"authenticationMetadataProvider":"org.apache.rocketmq.proxy.auth.ProxyAuthenticationMetadataProvider"`,
 		`"authorizationMetadataProvider":"org.apache.rocketmq.proxy.auth.ProxyAuthorizationMetadataProvider"`,
 		`"enableAclRpcHookForClusterMode":true`, fmt.Sprintf(`"innerClientAuthenticationCredentials":%q`, inner))

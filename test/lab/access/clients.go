@@ -87,7 +87,8 @@ func inProcess(write func(context.Context, attempt) (int, error)) writer {
 }
 
 func (l *lab) java(jars, source string) writer {
-	return l.program("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Duser.home="+l.dir, "-Dlog4j2.level=OFF", "-cp", jars+"/*", folder+"programs/"+source)
+	return l.program("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Duser.home="+l.dir, "-Dlog4j2.level=OFF",
+		"-cp", jars+"/*", folder+"programs/"+source)
 }
 
 // program returns a writer that runs an external program. The program takes the user and the CA file as arguments,
@@ -109,7 +110,8 @@ func (l *lab) program(name string, args ...string) writer {
 			}
 		}
 		if err != nil || len(codes) != len(tries) {
-			return nil, fmt.Errorf("got %d results for %d attempts, %v:\n%s", len(codes), len(tries), cmd.ProcessState, &stderr)
+			return nil, fmt.Errorf("got %d results for %d attempts, %v:\n%s", len(codes), len(tries), cmd.ProcessState,
+				&stderr)
 		}
 		return codes, nil
 	}

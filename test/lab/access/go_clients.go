@@ -49,11 +49,15 @@ func (l *lab) franz(ctx context.Context, t attempt) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	options := []kgo.Opt{kgo.SeedBrokers(t.address), kgo.DialTLSConfig(secured), kgo.DialTimeout(time.Minute), kgo.RequestTimeoutOverhead(time.Minute), kgo.UnknownTopicRetries(0)}
+	options := []kgo.Opt{
+		kgo.SeedBrokers(t.address), kgo.DialTLSConfig(secured), kgo.DialTimeout(time.Minute),
+		kgo.RequestTimeoutOverhead(time.Minute), kgo.UnknownTopicRetries(0),
+	}
 	if t.usesSASL() {
 		salted := scram.Auth{User: user, Pass: t.secret}
 		options = append(options, kgo.SASL(map[string]sasl.Mechanism{
-			"PLAIN": plain.Auth{User: user, Pass: t.secret}.AsMechanism(), oauthBearer: oauth.Auth{Token: t.secret}.AsMechanism(),
+			"PLAIN":         plain.Auth{User: user, Pass: t.secret}.AsMechanism(),
+			oauthBearer:     oauth.Auth{Token: t.secret}.AsMechanism(),
 			"SCRAM-SHA-256": salted.AsSha256Mechanism(), "SCRAM-SHA-512": salted.AsSha512Mechanism(),
 		}[t.mechanism]))
 	}
@@ -77,13 +81,17 @@ func (b bearer) Token() (*sarama.AccessToken, error) {
 
 func (l *lab) sarama(_ context.Context, t attempt) (code int, err error) {
 	cfg := sarama.NewConfig()
-	cfg.Producer.Return.Successes, cfg.Producer.Retry.Max, cfg.Metadata.Retry.Max, cfg.Net.TLS.Enable = true, 0, 0, t.tls()
+	cfg.Producer.Return.Successes, cfg.Producer.Retry.Max, cfg.Metadata.Retry.Max, cfg.Net.TLS.Enable = true, 0, 0,
+		t.tls()
 	if cfg.Net.TLS.Config, err = l.tlsOf(t); err != nil {
 		return 0, err
 	}
 	if login := &cfg.Net.SASL; t.usesSASL() {
-		login.Enable, login.Mechanism, login.User, login.Password, login.TokenProvider = true, sarama.SASLMechanism(t.mechanism), user, t.secret, bearer(t.secret)
-		login.SCRAMClientGeneratorFunc = func() sarama.SCRAMClient { return &clients.SaramaSCRAM{Mechanism: t.mechanism} }
+		login.Enable, login.Mechanism, login.User, login.Password, login.TokenProvider = true,
+			sarama.SASLMechanism(t.mechanism), user, t.secret, bearer(t.secret)
+		login.SCRAMClientGeneratorFunc = func() sarama.SCRAMClient {
+			return &clients.SaramaSCRAM{Mechanism: t.mechanism}
+		}
 	}
 	p, err := sarama.NewSyncProducer([]string{t.address}, cfg)
 	if err != nil {
@@ -99,7 +107,8 @@ func rocketGo(ctx context.Context, t attempt) (int, error) {
 	if t.usesSASL() {
 		as = primitive.Credentials{AccessKey: user, SecretKey: t.secret}
 	}
-	a, err := admin.NewAdmin(admin.WithResolver(primitive.NewPassthroughResolver([]string{t.address})), admin.WithCredentials(as), admin.WithTls(t.tls()))
+	a, err := admin.NewAdmin(admin.WithResolver(primitive.NewPassthroughResolver([]string{t.address})),
+		admin.WithCredentials(as), admin.WithTls(t.tls()))
 	if err != nil {
 		return 0, err
 	}
@@ -107,7 +116,8 @@ func rocketGo(ctx context.Context, t attempt) (int, error) {
 	if _, err := a.FetchPublishMessageQueues(ctx, t.topic); err != nil {
 		return codeOf(err), nil
 	}
-	p, err := producer.NewDefaultProducer(producer.WithNameServer([]string{t.address}), producer.WithInstanceName(t.row()+t.topic), producer.WithRetry(0),
+	p, err := producer.NewDefaultProducer(producer.WithNameServer([]string{t.address}),
+		producer.WithInstanceName(t.row()+t.topic), producer.WithRetry(0),
 		producer.WithSendMsgTimeout(time.Minute), producer.WithCredentials(as), producer.WithTls(t.tls()))
 	if err == nil {
 		err = p.Start()

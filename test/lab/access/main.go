@@ -125,11 +125,13 @@ func compare(tries []attempt, got, want table) error {
 	for _, t := range tries {
 		switch ours, original := got[t.row()][t.topic], want[t.row()][t.topic]; {
 		case ours != t.expected(original):
-			failures = append(failures, fmt.Errorf("%s, topic %s: got %s, Apache result is %q", t.row(), t.topic, ours, original))
+			failures = append(failures,
+				fmt.Errorf("%s, topic %s: got %s, Apache result is %q", t.row(), t.topic, ours, original))
 		case ours == original:
 			same++
 		}
 	}
-	fmt.Printf("%d attempts: %d match Apache, %d differ intentionally, %d failed\n", len(tries), same, len(tries)-same-len(failures), len(failures))
+	fmt.Printf("%d attempts: %d match Apache, %d differ intentionally, %d failed\n", len(tries), same,
+		len(tries)-same-len(failures), len(failures))
 	return errors.Join(failures...)
 }

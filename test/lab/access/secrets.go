@@ -59,7 +59,8 @@ func (s *secrets) issueCertificates(dir string) error {
 	}
 	s.node = issue(ca, "node", "node", time.Hour)
 	s.certificates = map[string]string{
-		right: issue(ca, right, user, time.Hour), wrong: issue(namesake, wrong, user, time.Hour), expired: issue(ca, expired, user, -time.Hour),
+		right: issue(ca, right, user, time.Hour), wrong: issue(namesake, wrong, user, time.Hour),
+		expired: issue(ca, expired, user, -time.Hour),
 	}
 	return errors.Join(err, os.WriteFile(s.authority, []byte(ca.PEM), 0o600))
 }
@@ -72,13 +73,17 @@ func (s *secrets) issueTokens() error {
 	}
 	b64 := base64.RawURLEncoding.EncodeToString
 	issue := func(by *rsa.PrivateKey, lasts time.Duration) string {
-		claims := fmt.Appendf(nil, `{"sub":%q,"iss":"shop","aud":"kafka","iat":%d,"exp":%d}`, user, time.Now().Add(-2*time.Hour).Unix(), time.Now().Add(lasts).Unix())
+		claims := fmt.Appendf(nil, `{"sub":%q,"iss":"shop","aud":"kafka","iat":%d,"exp":%d}`, user,
+			time.Now().Add(-2*time.Hour).Unix(), time.Now().Add(lasts).Unix())
 		signed := b64([]byte(`{"alg":"RS256","kid":"1"}`)) + "." + b64(claims)
 		sum := sha256.Sum256([]byte(signed))
 		signature, signing := rsa.SignPKCS1v15(nil, by, crypto.SHA256, sum[:])
 		err = errors.Join(err, signing)
 		return signed + "." + b64(signature)
 	}
-	s.tokens = map[string]string{right: issue(key, time.Hour), wrong: issue(other, time.Hour), expired: issue(key, -time.Hour)}
-	return errors.Join(err, os.WriteFile(s.keySet, fmt.Appendf(nil, `{"keys":[{"kty":"RSA","kid":"1","n":"%s","e":"AQAB"}]}`, b64(key.N.Bytes())), 0o600))
+	s.tokens = map[string]string{
+		right: issue(key, time.Hour), wrong: issue(other, time.Hour), expired: issue(key, -time.Hour),
+	}
+	return errors.Join(err, os.WriteFile(s.keySet,
+		fmt.Appendf(nil, `{"keys":[{"kty":"RSA","kid":"1","n":"%s","e":"AQAB"}]}`, b64(key.N.Bytes())), 0o600))
 }

@@ -50,7 +50,8 @@ type attempt struct {
 func attemptsOf(client, listener, mechanism, address string, s *secrets) (all []attempt) {
 	for _, credentials := range []string{right, wrong, expired, missing} {
 		for _, topic := range topics {
-			all = append(all, attempt{client, listener, mechanism, credentials, topic, address, s.of(mechanism)[credentials]})
+			all = append(all,
+				attempt{client, listener, mechanism, credentials, topic, address, s.of(mechanism)[credentials]})
 		}
 	}
 	return all
@@ -76,7 +77,8 @@ func (t attempt) timeoutMillis() int {
 
 // String returns the input line for external programs. They send the row key as the message.
 func (t attempt) String() string {
-	return fmt.Sprintf("%s\t%s\t%t\t%s\t%s\t%s\t%d", t.row(), t.address, t.tls(), t.mechanism, t.secret, t.topic, t.timeoutMillis())
+	return fmt.Sprintf("%s\t%s\t%t\t%s\t%s\t%s\t%d", t.row(), t.address, t.tls(), t.mechanism, t.secret, t.topic,
+		t.timeoutMillis())
 }
 
 // expected returns the outcome required of duolog, given the Apache broker's outcome.

@@ -55,7 +55,8 @@ func measureAllocations(ctx context.Context, s settings) error {
 			if err != nil {
 				return err
 			}
-			row(load.what, fmt.Sprintf("%.1f objects", (after[0]-before[0])/requests), fmt.Sprintf("%.0f bytes", (after[1]-before[1])/requests))
+			row(load.what, fmt.Sprintf("%.1f objects", (after[0]-before[0])/requests),
+				fmt.Sprintf("%.0f bytes", (after[1]-before[1])/requests))
 			if s.profile != "" {
 				if err := s.saveAllocations(ctx, n, "allocations-"+load.name); err != nil {
 					return err

@@ -23,23 +23,37 @@ import (
 // bareLimits measures loops that perform only a broker's system calls.
 func (s settings) bareLimits() (string, error) {
 	var b strings.Builder
-	b.WriteString("### Hardware limits\n\n| bare loop | MB/s, or thousands of 1000 B records a second | p99 of a step, ms | time in steps that stall, % |\n|---|---|---|---|\n")
+	b.WriteString("### Hardware limits\n\n| bare loop | MB/s, or thousands of 1000 B records a second | p99 of a " +
+		"step, ms | time in steps that stall, % |\n|---|---|---|---|\n")
 	// The loops that fill the page cache run last, because freeing their memory stalls the machine for a while.
 	for _, loop := range []struct {
 		name  string
 		run   func() (loopStats, error)
 		fills bool
 	}{
-		{name: "write 24 KiB over existing data, `fdatasync`, as duolog does for 20 small messages", run: s.overwriteLoop},
+		{
+			name: "write 24 KiB over existing data, `fdatasync`, as duolog does for 20 small messages",
+			run:  s.overwriteLoop,
+		},
 		{name: "… while all CPUs are busy", run: busy(s.overwriteLoop)},
 		{name: "write 4 MiB with direct I/O, `fdatasync`", run: s.directLoop},
 		{name: "… while all CPUs are busy", run: busy(s.directLoop)},
 		{name: "write 1 MiB to a loopback socket, read it", run: s.loopbackLoop},
-		{name: "send a cached file to that socket by `sendfile`, as Apache Kafka does", run: func() (loopStats, error) { return s.fileLoop(sendFile, false) }},
-		{name: "the same by `pread`, CRC-32C and `write`, as duolog does", run: func() (loopStats, error) { return s.fileLoop(sendChecked(), false) }},
-		{name: "send an uncached file by `sendfile`", run: func() (loopStats, error) { return s.fileLoop(sendFile, true) }},
-		{name: "append 64 KiB to a file, `fsync`", run: func() (loopStats, error) { return s.diskLoop(64 << 10) }, fills: true},
-		{name: "append 8 MiB to a file, `fsync`", run: func() (loopStats, error) { return s.diskLoop(8 << 20) }, fills: true},
+		{name: "send a cached file to that socket by `sendfile`, as Apache Kafka does", run: func() (loopStats, error) {
+			return s.fileLoop(sendFile, false)
+		}},
+		{name: "the same by `pread`, CRC-32C and `write`, as duolog does", run: func() (loopStats, error) {
+			return s.fileLoop(sendChecked(), false)
+		}},
+		{name: "send an uncached file by `sendfile`", run: func() (loopStats, error) {
+			return s.fileLoop(sendFile, true)
+		}},
+		{name: "append 64 KiB to a file, `fsync`", run: func() (loopStats, error) {
+			return s.diskLoop(64 << 10)
+		}, fills: true},
+		{name: "append 8 MiB to a file, `fsync`", run: func() (loopStats, error) {
+			return s.diskLoop(8 << 20)
+		}, fills: true},
 	} {
 		rates, tails, stalls := make([]float64, s.rounds), make([]float64, s.rounds), make([]float64, s.rounds)
 		for i := range rates {
@@ -56,7 +70,8 @@ func (s settings) bareLimits() (string, error) {
 			rates[i], tails[i], stalls[i] = p.mbPerSecond, p.p99.Seconds()*1000, 100*p.stalled
 		}
 		fmt.Fprintf(&b, "| %s | %.0f (%.0f to %.0f) | %.1f (%.1f to %.1f) | %.0f |\n", loop.name,
-			median(rates), slices.Min(rates), slices.Max(rates), median(tails), slices.Min(tails), slices.Max(tails), median(stalls))
+			median(rates), slices.Min(rates), slices.Max(rates), median(tails), slices.Min(tails), slices.Max(tails),
+			median(stalls))
 	}
 	return b.String(), nil
 }
@@ -109,7 +124,8 @@ func (s settings) repeat(size int, step func([]byte) error) (loopStats, error) {
 			stalled += took
 		}
 	}
-	return loopStats{float64(len(steps)) * float64(size) / 1e6 / sum.Seconds(), steps[len(steps)*99/100], stalled.Seconds() / sum.Seconds()}, nil
+	return loopStats{float64(len(steps)) * float64(size) / 1e6 / sum.Seconds(), steps[len(steps)*99/100],
+		stalled.Seconds() / sum.Seconds()}, nil
 }
 
 func (s settings) diskLoop(size int) (loopStats, error) {

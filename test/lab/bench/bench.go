@@ -44,7 +44,8 @@ type settings struct {
 func (s *settings) flags(name string) *flag.FlagSet {
 	f := flag.NewFlagSet(name, flag.ExitOnError)
 	f.StringVar(&s.binary, "binary", "bin/duolog", "the node's binary, and the generator")
-	f.StringVar(&s.dir, "dir", "", "parent of the data directories; must be on a real disk (default: the system's temporary directory)")
+	f.StringVar(&s.dir, "dir", "",
+		"parent of the data directories; must be on a real disk (default: the system's temporary directory)")
 	return f
 }
 
@@ -52,12 +53,14 @@ func (s *settings) flags(name string) *flag.FlagSet {
 func Run(ctx context.Context, args []string) error {
 	var s settings
 	f := s.flags("bench")
-	f.StringVar(&s.against, "against", "", "second binary to compare with; reports the ratio of node CPU time per record for each workload")
+	f.StringVar(&s.against, "against", "",
+		"second binary to compare with; reports the ratio of node CPU time per record for each workload")
 	f.IntVar(&s.rounds, "rounds", 1, "runs per workload; the median is reported")
 	f.DurationVar(&s.duration, "time", 10*time.Second, "how long each load lasts")
 	f.IntVar(&s.starts, "starts", 20, "number of times to start an empty node")
 	f.Float64Var(&s.logGiB, "log-gib", 1, "size of the log for the restart and for find, in GiB")
-	f.StringVar(&s.only, "only", "", "run only the measurements with these comma-separated name prefixes: "+measurementNames())
+	f.StringVar(&s.only, "only", "",
+		"run only the measurements with these comma-separated name prefixes: "+measurementNames())
 	f.StringVar(&s.args, "args", "", "additional node flags, space separated")
 	f.StringVar(&s.profile, "profile", "", "directory for a CPU profile of the node under each load")
 	_ = f.Parse(args) // exits on error
@@ -79,7 +82,8 @@ func Run(ctx context.Context, args []string) error {
 
 // wants reports whether a measurement is selected.
 func (s *settings) wants(name string) bool {
-	return s.only == "" || slices.ContainsFunc(strings.Split(s.only, ","), func(p string) bool { return strings.HasPrefix(name, p) })
+	return s.only == "" ||
+		slices.ContainsFunc(strings.Split(s.only, ","), func(p string) bool { return strings.HasPrefix(name, p) })
 }
 
 // A measurement prints its own lines.
@@ -92,9 +96,11 @@ type measurement struct {
 func measurements() []measurement {
 	all := []measurement{{"start", measureStarts}}
 	for _, c := range scenarios {
-		all = append(all, measurement{c.name, func(ctx context.Context, s settings) error { return s.measureScenario(ctx, c) }})
+		all = append(all,
+			measurement{c.name, func(ctx context.Context, s settings) error { return s.measureScenario(ctx, c) }})
 	}
-	return append(all, measurement{"allocations", measureAllocations}, measurement{"queues", measureQueues}, measurement{"restart", measureRestart},
+	return append(all, measurement{"allocations", measureAllocations}, measurement{"queues", measureQueues},
+		measurement{"restart", measureRestart},
 		measurement{"find", measureFind})
 }
 

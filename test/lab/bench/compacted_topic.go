@@ -86,7 +86,8 @@ const (
 func (t *compactedTopic) create(ctx context.Context) error {
 	policy, ratio := "compact", never
 	return t.admin(func(a *kadm.Client) error {
-		_, err := a.CreateTopic(ctx, 1, 1, map[string]*string{"cleanup.policy": &policy, dirtyRatio: &ratio}, compactedName)
+		_, err := a.CreateTopic(ctx, 1, 1, map[string]*string{"cleanup.policy": &policy, dirtyRatio: &ratio},
+			compactedName)
 		return err
 	})
 }
@@ -196,7 +197,8 @@ func (t *compactedTopic) wait(ctx context.Context) error {
 // check reads the topic back. It must contain the newest record of each key and, apart from the newest marker, nothing
 // else.
 func (t *compactedTopic) check(ctx context.Context) (records int64, err error) {
-	client, err := t.client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{compactedName: {0: kgo.NewOffset().AtStart()}}))
+	client, err := t.client(
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{compactedName: {0: kgo.NewOffset().AtStart()}}))
 	if err != nil {
 		return 0, err
 	}
@@ -224,7 +226,8 @@ func (t *compactedTopic) check(ctx context.Context) (records int64, err error) {
 			default:
 				number := binary.BigEndian.Uint32(r.Value)
 				if k := t.keyOf(number); t.newest[k] != number+1 {
-					err = fmt.Errorf("offset %d has record %d of a key whose newest is %d", r.Offset, number, int64(t.newest[k])-1)
+					err = fmt.Errorf("offset %d has record %d of a key whose newest is %d", r.Offset, number,
+						int64(t.newest[k])-1)
 				}
 				records++
 			}

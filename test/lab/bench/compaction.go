@@ -33,13 +33,16 @@ func Compaction(ctx context.Context, args []string) error {
 	var c compaction
 	f := c.flags("compaction")
 	f.Float64Var(&c.gib, "gib", 1, "GiB to write to each server in turn; needs 1.5 times as much disk space")
-	f.Int64Var(&c.keys, "keys", 0, "number of keys, each with 20 records; determines the record size (default: 500,000 per GiB)")
+	f.Int64Var(&c.keys, "keys", 0,
+		"number of keys, each with 20 records; determines the record size (default: 500,000 per GiB)")
 	f.IntVar(&c.batch, "batch", 64<<10, "maximum producer batch size in bytes")
-	f.Float64Var(&c.further, "further-gib", 2, "GiB to compact during each workload run; the compaction must outlast the run")
+	f.Float64Var(&c.further, "further-gib", 2,
+		"GiB to compact during each workload run; the compaction must outlast the run")
 	f.DurationVar(&c.duration, "time", 5*time.Second, "how long each load of producers lasts")
 	f.IntVar(&c.rounds, "rounds", 3, "number of workload runs with and without compaction; 0 disables the workload")
 	f.StringVar(&c.only, "only", "", "only one server: kafka or duolog")
-	f.StringVar(&c.kafkaSettings, "kafka-settings", "", "additional Apache Kafka properties, one per line, such as log.cleaner.dedupe.buffer.size=402653184")
+	f.StringVar(&c.kafkaSettings, "kafka-settings", "",
+		"additional Apache Kafka properties, one per line, such as log.cleaner.dedupe.buffer.size=402653184")
 	f.StringVar(&c.profile, "profile", "", "directory for a CPU profile of duolog during compaction")
 	_ = f.Parse(args) // exits on error
 	c.keys = cmp.Or(c.keys, int64(c.gib*500_000))
@@ -83,8 +86,10 @@ func (c *compaction) run(ctx context.Context) (err error) {
 		}
 		all = append(all, one)
 	}
-	fmt.Printf("\nTaken on %s with %s, %s, Apache Kafka %s with 1 GiB of heap. %d records of %d bytes, %d keys, batches of up to %d KiB.\n\n%s",
-		began.Format("2006-01-02"), machine(), ownVersion(c.binary), clients.Version("kafka"), c.records(), c.recordBytes(), c.keys, c.batch>>10, compactedTable(all))
+	fmt.Printf("\nTaken on %s with %s, %s, Apache Kafka %s with 1 GiB of heap. %d records of %d bytes, %d keys, "+
+		"batches of up to %d KiB.\n\n%s",
+		began.Format("2006-01-02"), machine(), ownVersion(c.binary), clients.Version("kafka"), c.records(),
+		c.recordBytes(), c.keys, c.batch>>10, compactedTable(all))
 	return nil
 }
 
@@ -93,13 +98,17 @@ func (c *compaction) records() int64 { return c.keys * versionsPerKey }
 func (c *compaction) recordBytes() int { return int(c.gib * (1 << 30) / float64(c.records())) }
 
 // measure fills a fresh server, runs compaction and removes the server's data.
-func (c *compaction) measure(ctx context.Context, start func(context.Context) (*compactor, error)) (out compactionResult, err error) {
+func (c *compaction) measure(
+	ctx context.Context, start func(context.Context) (*compactor, error),
+) (out compactionResult, err error) {
 	v, err := start(ctx)
 	if err != nil {
 		return out, err
 	}
 	defer func() { err = errors.Join(err, v.stop(), os.RemoveAll(v.dir)) }()
-	t := &compactedTopic{server: v, batch: c.batch, value: c.recordBytes() - keyBytes - frameBytes, newest: make([]uint32, c.keys)}
+	t := &compactedTopic{
+		server: v, batch: c.batch, value: c.recordBytes() - keyBytes - frameBytes, newest: make([]uint32, c.keys),
+	}
 	out.name = v.name
 	if err := t.create(ctx); err != nil {
 		return out, err
@@ -248,14 +257,20 @@ func compactedTable(all []compactionResult) string {
 	}
 	line("", func(c *compactionResult) string { return c.name })
 	line("---", func(*compactionResult) string { return "---" })
-	line("time until all is compacted", func(c *compactionResult) string { return fmt.Sprintf("%.1f s", c.took.Seconds()) })
+	line("time until all is compacted", func(c *compactionResult) string {
+		return fmt.Sprintf("%.1f s", c.took.Seconds())
+	})
 	line("CPU of the server", func(c *compactionResult) string { return fmt.Sprintf("%.1f s", c.cpu.Seconds()) })
-	line("resident memory, before and at most", func(c *compactionResult) string { return fmt.Sprintf("%d, %d MiB", c.idle>>20, c.most>>20) })
+	line("resident memory, before and at most", func(c *compactionResult) string {
+		return fmt.Sprintf("%d, %d MiB", c.idle>>20, c.most>>20)
+	})
 	line("bytes on the disk, before and after", func(c *compactionResult) string {
 		return fmt.Sprintf("%d, %d MiB after %.0f s", c.disk>>20, c.left>>20, c.spaceAfter.Seconds())
 	})
 	line("records left", func(c *compactionResult) string { return fmt.Sprint(c.records) })
-	line("produce 1000 B to another topic, without → with a compaction", func(c *compactionResult) string { return c.produce.String() })
+	line("produce 1000 B to another topic, without → with a compaction", func(c *compactionResult) string {
+		return c.produce.String()
+	})
 	line("consume 1000 B from it", func(c *compactionResult) string { return c.consume.String() })
 	return b.String()
 }

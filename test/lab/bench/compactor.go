@@ -43,7 +43,8 @@ func (c *compaction) ours(ctx context.Context) (*compactor, error) {
 		return nil, err
 	}
 	o := c.node(dir)
-	o.Args = append(o.Args, "--log-cleaner-backoff-ms", cleanerBackoffMs, "--log-retention-check-interval-ms", retentionPeriodMs)
+	o.Args = append(o.Args, "--log-cleaner-backoff-ms", cleanerBackoffMs, "--log-retention-check-interval-ms",
+		retentionPeriodMs)
 	v := &compactor{server: server{name: ours, dir: dir}, until: byLogDirs}
 	v.start = func(ctx context.Context) error {
 		n, err := start(ctx, o)
@@ -88,11 +89,14 @@ func (c *compaction) kafka(ctx context.Context) (*compactor, error) {
 		return nil, err
 	}
 	p, err := peers.StartKafka(ctx, home, dir, 0, "log.cleaner.backoff.ms="+cleanerBackoffMs,
-		"log.retention.check.interval.ms="+retentionPeriodMs, "log.segment.delete.delay.ms="+retentionPeriodMs, c.kafkaSettings)
+		"log.retention.check.interval.ms="+retentionPeriodMs, "log.segment.delete.delay.ms="+
+			retentionPeriodMs, c.kafkaSettings)
 	if err != nil {
 		return nil, err
 	}
-	v := &compactor{server: server{name: "Apache Kafka", dir: dir, kafka: p.Address, pids: []int{p.PID()}, stop: p.Stop}}
+	v := &compactor{
+		server: server{name: "Apache Kafka", dir: dir, kafka: p.Address, pids: []int{p.PID()}, stop: p.Stop},
+	}
 	v.start = func(ctx context.Context) error {
 		again, err := p.Again(ctx)
 		if err == nil {

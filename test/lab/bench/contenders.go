@@ -68,7 +68,8 @@ func rocketMQ(flush string) starter {
 		if err != nil {
 			return nil, err
 		}
-		return &server{nameServer: p.NameServer.Address, jvm: true, busyWhenIdle: true, pids: []int{p.Broker.PID()}, stop: p.Stop}, nil
+		return &server{nameServer: p.NameServer.Address, jvm: true, busyWhenIdle: true, pids: []int{p.Broker.PID()},
+			stop: p.Stop}, nil
 	}
 }
 

@@ -25,7 +25,8 @@ const (
 
 // findReads names the metrics that count the reads of key lookups.
 var findReads = []string{
-	"duolog_core_find_filter_reads_total", "duolog_core_find_row_reads_total", "duolog_core_find_batch_reads_total", "duolog_core_find_scans_total",
+	"duolog_core_find_filter_reads_total", "duolog_core_find_row_reads_total", "duolog_core_find_batch_reads_total",
+	"duolog_core_find_scans_total",
 }
 
 // measureFind fills a log of -log-gib with keyed records and looks up single keys over the RocketMQ protocol, both
@@ -48,11 +49,14 @@ func measureFind(ctx context.Context, s settings) error {
 		if err := awaitIndexed(ctx, c, records); err != nil {
 			return err
 		}
-		row("key index complete after the last record", fmt.Sprintf("%d ms", time.Since(began).Milliseconds()), fmt.Sprintf("%d records in %.1f GiB", records, s.logGiB))
+		row("key index complete after the last record", fmt.Sprintf("%d ms", time.Since(began).Milliseconds()),
+			fmt.Sprintf("%d records in %.1f GiB", records, s.logGiB))
 		r := rand.New(rand.NewPCG(1, 2))
 		return errors.Join(
 			measureKeys(ctx, n, c, "lookup of an existing key", 1, func() string { return keyOf(r.Int64N(records)) }),
-			measureKeys(ctx, n, c, "lookup of a missing key", 0, func() string { return keyOf(records + r.Int64N(1<<40)) }))
+			measureKeys(ctx, n, c, "lookup of a missing key", 0, func() string {
+				return keyOf(records + r.Int64N(1<<40))
+			}))
 	})
 }
 
@@ -60,7 +64,8 @@ func keyOf(i int64) string { return fmt.Sprintf("order-%d", i) }
 
 // fillWithKeys writes records with unique keys up to the given total size.
 func fillWithKeys(ctx context.Context, n *node.Node, bytes int64) (int64, error) {
-	producer, err := kgo.NewClient(kgo.SeedBrokers(n.Kafka), kgo.DefaultProduceTopic("find"), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+	producer, err := kgo.NewClient(kgo.SeedBrokers(n.Kafka), kgo.DefaultProduceTopic("find"),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(20_000))
 	if err != nil {
 		return 0, err
@@ -72,7 +77,9 @@ func fillWithKeys(ctx context.Context, n *node.Node, bytes int64) (int64, error)
 	value := make([]byte, findBytes)
 	records := int64(0)
 	for ; records*findBytes < bytes && !stop.Load(); records++ {
-		one := &kgo.Record{Key: []byte(keyOf(records)), Value: value, Partition: int32(records / findStripe % findQueues)}
+		one := &kgo.Record{
+			Key: []byte(keyOf(records)), Value: value, Partition: int32(records / findStripe % findQueues),
+		}
 		producer.Produce(ctx, one, func(_ *kgo.Record, err error) {
 			if err != nil {
 				failure.Do(func() { failed = err })
@@ -97,7 +104,9 @@ func awaitIndexed(ctx context.Context, c *client.Client, records int64) error {
 	}
 }
 
-func measureKeys(ctx context.Context, n *node.Node, c *client.Client, description string, want int, key func() string) error {
+func measureKeys(
+	ctx context.Context, n *node.Node, c *client.Client, description string, want int, key func() string,
+) error {
 	before, err := node.Metrics(ctx, n.HTTP, findReads...)
 	if err != nil {
 		return err
@@ -121,7 +130,8 @@ func measureKeys(ctx context.Context, n *node.Node, c *client.Client, descriptio
 	per := func(i int) float64 { return (after[i] - before[i]) / findTimes }
 	slices.Sort(took)
 	row(description+", median", fmt.Sprintf("%.2f ms", ms(took[len(took)/2])),
-		fmt.Sprintf("p99 %.2f ms; target 50 ms; reads for each: %.1f blocks of filters, %.2f rows of keys, %.2f batches, %.2f scans",
+		fmt.Sprintf("p99 %.2f ms; target 50 ms; reads for each: %.1f blocks of filters, %.2f rows of keys, %.2f "+
+			"batches, %.2f scans",
 			ms(took[len(took)*99/100]), per(0), per(1), per(2), per(3)))
 	return nil
 }

@@ -26,8 +26,10 @@ import (
 func (s settings) javaPrograms(ctx context.Context) (text string, err error) {
 	contenders := []contender{{"RocketMQ, ASYNC_FLUSH", rocketMQ("ASYNC_FLUSH")}, ourAsync, ourSync, bareSync, null}
 	t := table{part: part{
-		title: "RocketMQ benchmark programs", servers: contenders, pairs: slices.Concat(defaults, []pair{{bareSync.name, 3, 0}, limit(4)}),
-		method: "Each program runs until JIT compilation settles and is then measured for ten seconds. Apache RocketMQ gets a warm-up run.",
+		title: "RocketMQ benchmark programs", servers: contenders,
+		pairs: slices.Concat(defaults, []pair{{bareSync.name, 3, 0}, limit(4)}),
+		method: "Each program runs until JIT compilation settles and is then measured for ten seconds. Apache " +
+			"RocketMQ gets a warm-up run.",
 	}}
 	servers, stop, err := s.startServers(ctx, &t)
 	if err != nil {
@@ -61,8 +63,14 @@ type program struct {
 }
 
 var programs = []program{
-	{load{name: "send 1000 B, 64 synchronous threads", args: words("Producer -t bench -w 64 -s 1000"), bare: true}, false, sendRate, 4},
-	{load{name: "push consumer, 100 B sent in batches of 32", args: words("Consumer -t backlog -p false")}, true, consumeRate, 3},
+	{
+		load{name: "send 1000 B, 64 synchronous threads", args: words("Producer -t bench -w 64 -s 1000"), bare: true},
+		false, sendRate, 4,
+	},
+	{
+		load{name: "push consumer, 100 B sent in batches of 32", args: words("Consumer -t backlog -p false")}, true,
+		consumeRate, 3,
+	},
 }
 
 // warmUp returns how long a program runs before the measured ten seconds.
@@ -106,7 +114,8 @@ func (s settings) drive(ctx context.Context, servers []*server, p *program) (run
 
 // javaArgs returns the arguments that start a program. Each consumer run uses its own group.
 func (s settings) javaArgs(p *program, v *server, turn int) []string {
-	args := slices.Concat([]string{"-Xms512m", "-Xmx512m", "-XX:+UseG1GC", "-Duser.home=" + s.dir, "-cp", s.installed.RocketMQ + "/*",
+	args := slices.Concat([]string{"-Xms512m", "-Xmx512m", "-XX:+UseG1GC", "-Duser.home=" + s.dir, "-cp",
+		s.installed.RocketMQ + "/*",
 		"org.apache.rocketmq.example.benchmark." + p.args[0], "-n", v.nameServer}, p.args[1:])
 	if p.backlog {
 		args = append(args, "-g", groupOf(turn))
@@ -193,8 +202,10 @@ const (
 )
 
 func preload(ctx context.Context, nameServer string) error {
-	p, err := rocketmq.NewProducer(producer.WithGroupName("preload"), producer.WithNameServer(primitive.NamesrvAddr{nameServer}),
-		producer.WithInstanceName("preload "+nameServer), producer.WithCompressMsgBodyOverHowmuch(4<<20), producer.WithSendMsgTimeout(20*time.Second))
+	p, err := rocketmq.NewProducer(producer.WithGroupName("preload"),
+		producer.WithNameServer(primitive.NamesrvAddr{nameServer}),
+		producer.WithInstanceName("preload "+nameServer), producer.WithCompressMsgBodyOverHowmuch(4<<20),
+		producer.WithSendMsgTimeout(20*time.Second))
 	if err != nil {
 		return err
 	}
@@ -210,7 +221,8 @@ func preload(ctx context.Context, nameServer string) error {
 				messages := make([]*primitive.Message, batch)
 				for i := range messages {
 					messages[i] = primitive.NewMessage("backlog", make([]byte, 100))
-					messages[i].WithProperty(primitive.PropertyUniqueClientMessageIdKeyIndex, primitive.CreateUniqID()) // as Java clients do
+					// as Java clients do
+					messages[i].WithProperty(primitive.PropertyUniqueClientMessageIdKeyIndex, primitive.CreateUniqID())
 				}
 				if _, err := p.SendSync(ctx, messages...); err != nil {
 					return fmt.Errorf("the backlog: %w", err)

@@ -68,5 +68,6 @@ func startNull(ctx context.Context, flags ...string) (*server, error) {
 		return nil, err
 	}
 	v := &server{name: nullName, stub: true, kafka: at[0], nameServer: at[1]}
-	return v, v.startLab(ctx, v.nameServer, append([]string{nullbroker.Command, "-kafka", v.kafka, "-rocketmq", v.nameServer}, flags...))
+	return v, v.startLab(ctx, v.nameServer,
+		append([]string{nullbroker.Command, "-kafka", v.kafka, "-rocketmq", v.nameServer}, flags...))
 }

@@ -7,16 +7,17 @@ import (
 
 // A load is one row of a table.
 type load struct {
-	name    string
-	args    []string // for duolog bench; grpcAddress is a placeholder for the server's address
-	fill    []string // writes the data that this and later loads read
-	cold    bool     // evict the files from the page cache first
-	half    bool     // run at half the slowest server's rate; never bulk, because freeing memory would distort p99
-	warm    bool     // warm up each server until its rate is steady
-	bulk    bool     // fills the page cache at hundreds of MB/s (see warmer); if it writes, all topics are deleted after each run
-	bare    bool     // also run against the bare broker
-	long    bool     // run longTimes as long as other loads
-	flatOut bool     // the target rate is unreachable; the achieved rate is the result
+	name string
+	args []string // for duolog bench; grpcAddress is a placeholder for the server's address
+	fill []string // writes the data that this and later loads read
+	cold bool     // evict the files from the page cache first
+	half bool     // run at half the slowest server's rate; never bulk, because freeing memory would distort p99
+	warm bool     // warm up each server until its rate is steady
+	// fills the page cache at hundreds of MB/s (see warmer); if it writes, all topics are deleted after each run
+	bulk    bool
+	bare    bool // also run against the bare broker
+	long    bool // run longTimes as long as other loads
+	flatOut bool // the target rate is unreachable; the achieved rate is the result
 }
 
 const grpcAddress = "ADDRESS"
@@ -48,7 +49,8 @@ var (
 	ourCluster  = contender{ours, ourNodes(clusterNodes)}
 	apacheKafka = contender{"Apache Kafka", kafkaNodes(1)}
 	secured     = []contender{
-		{"Apache Kafka, secured", securedKafka}, {ours + ", secured, `flush=async`", securedNode("--flush=async")}, {ours + ", secured", securedNode()},
+		{"Apache Kafka, secured", securedKafka}, {ours + ", secured, `flush=async`", securedNode("--flush=async")},
+		{ours + ", secured", securedNode()},
 	}
 )
 
@@ -58,21 +60,43 @@ const clusterNodes = 3
 var words = strings.Fields
 
 var (
-	produceOne   = load{name: "produce 1000 B, 1 producer", args: words("produce --topic large"), warm: true, bulk: true}
-	produceMany  = load{name: "produce 1000 B, 16 producers", args: words("produce --topic large --clients 16"), bulk: true}
-	produceSmall = load{name: "produce 100 B, 16 producers", args: words("produce --topic small --size 100 --clients 16"), bulk: true}
-	produceRead  = load{name: "produce 1000 B while a consumer reads", args: words("latency --topic latency --rate 1e8 --records 1000000"), bulk: true, flatOut: true, bare: true}
-	consumeCold  = load{name: "consume 1000 B, uncached", args: consume.args, cold: true, bulk: true}
-	endToEnd     = load{name: "end to end 1000 B, at half load", args: words("latency --topic latency"), half: true, bare: true}
-	consume      = load{name: "consume 1000 B, cached", args: words("consume --topic read"), fill: words("produce --topic read --records 1000000"), warm: true, bare: true}
-	consumeWide  = load{
+	produceOne = load{
+		name: "produce 1000 B, 1 producer", args: words("produce --topic large"), warm: true, bulk: true,
+	}
+	produceMany = load{
+		name: "produce 1000 B, 16 producers", args: words("produce --topic large --clients 16"), bulk: true,
+	}
+	produceSmall = load{
+		name: "produce 100 B, 16 producers", args: words("produce --topic small --size 100 --clients 16"), bulk: true,
+	}
+	produceRead = load{
+		name: "produce 1000 B while a consumer reads",
+		args: words("latency --topic latency --rate 1e8 --records 1000000"), bulk: true, flatOut: true, bare: true,
+	}
+	consumeCold = load{name: "consume 1000 B, uncached", args: consume.args, cold: true, bulk: true}
+	endToEnd    = load{
+		name: "end to end 1000 B, at half load", args: words("latency --topic latency"), half: true, bare: true,
+	}
+	consume = load{
+		name: "consume 1000 B, cached", args: words("consume --topic read"),
+		fill: words("produce --topic read --records 1000000"), warm: true, bare: true,
+	}
+	consumeWide = load{
 		name: "consume 64 partitions, uncached", args: words("consume --topic wide"), cold: true, bulk: true,
 		fill: words("produce --topic wide --records 1000000 --partitions 64"),
 	}
 
-	send        = load{name: "send 1000 B, 64 synchronous threads", args: words("produce -p rocketmq"), warm: true, bare: true}
-	sendAndPull = load{name: "end to end, at half load", args: words("latency -p rocketmq --topic latency --in-flight 256"), half: true, bare: true}
-	pull        = load{name: "consume 1000 B", args: words("consume -p rocketmq --topic read"), fill: words("produce -p rocketmq --topic read --records 300000"), warm: true, bare: true}
+	send = load{
+		name: "send 1000 B, 64 synchronous threads", args: words("produce -p rocketmq"), warm: true, bare: true,
+	}
+	sendAndPull = load{
+		name: "end to end, at half load", args: words("latency -p rocketmq --topic latency --in-flight 256"),
+		half: true, bare: true,
+	}
+	pull = load{
+		name: "consume 1000 B", args: words("consume -p rocketmq --topic read"),
+		fill: words("produce -p rocketmq --topic read --records 300000"), warm: true, bare: true,
+	}
 )
 
 // raw returns a variant of a load that bypasses the client library's per-record work. It must follow the original load,
@@ -105,29 +129,40 @@ func smallBatches(l load) load {
 var parts = []part{
 	{
 		name: "kafka", title: "Kafka protocol", pairs: slices.Concat(syncPairs, limits(4)),
-		servers: []contender{apacheKafka, {"Kafka, `flush.messages=1`", kafkaNodes(1, "log.flush.interval.messages=1")}, ourAsync, ourSync, bareAsync, bareSync, null},
+		servers: []contender{
+			apacheKafka, {"Kafka, `flush.messages=1`", kafkaNodes(1, "log.flush.interval.messages=1")}, ourAsync,
+			ourSync, bareAsync, bareSync, null,
+		},
 		loads: []load{
-			produceOne, endToEnd, produceMany, produceSmall, produceRead, raw(produceOne), raw(produceMany), raw(produceSmall),
+			produceOne, endToEnd, produceMany, produceSmall, produceRead, raw(produceOne), raw(produceMany),
+			raw(produceSmall),
 			consume, raw(consume), consumeCold,
 		},
 	},
 	{
 		name: "sustained", title: "Sustained produce",
-		method:  "These runs last ten times as long. They exceed the kernel's dirty page limit, so Apache Kafka's writeback happens within the run.",
+		method: "These runs last ten times as long. They exceed the kernel's dirty page limit, so Apache Kafka's " +
+			"writeback happens within the run.",
 		servers: []contender{apacheKafka, ourAsync, ourSync}, pairs: defaults,
 		loads: []load{sustained(produceOne), sustained(produceMany)},
 	},
 	{
 		name: "batches", title: "Batches of 16 KiB",
-		method:  "16 KiB is the Java producer's default batch size. The other sections use franz-go's default of up to 1 MB.",
-		servers: []contender{apacheKafka, ourAsync, ourSync, bareAsync, bareSync, null}, pairs: slices.Concat(defaults, limits(3)),
-		loads: []load{smallBatches(produceOne), smallBatches(produceSmall), smallBatches(consume), consumeCold, smallBatches(consumeWide)},
+		method: "16 KiB is the Java producer's default batch size. The other sections use franz-go's default of up " +
+			"to 1 MB.",
+		servers: []contender{apacheKafka, ourAsync, ourSync, bareAsync, bareSync, null},
+		pairs:   slices.Concat(defaults, limits(3)),
+		loads: []load{
+			smallBatches(produceOne), smallBatches(produceSmall), smallBatches(consume), consumeCold,
+			smallBatches(consumeWide),
+		},
 	},
 	{
 		name: "go", title: "Another broker in Go",
 		method:  "kfake is franz-go's test broker, here with file storage. It runs in one process and has no replicas.",
-		servers: []contender{{"kfake", kfakeNode()}, {"kfake, `SyncWrites`", kfakeNode("-sync")}, ourAsync, ourSync}, pairs: syncPairs,
-		loads: []load{produceOne, produceMany, produceSmall, consume},
+		servers: []contender{{"kfake", kfakeNode()}, {"kfake, `SyncWrites`", kfakeNode("-sync")}, ourAsync, ourSync},
+		pairs:   syncPairs,
+		loads:   []load{produceOne, produceMany, produceSmall, consume},
 	},
 	{
 		name: "tls", title: "TLS and ACLs",
@@ -144,7 +179,8 @@ var parts = []part{
 	},
 	{
 		name: "transactions", title: "Kafka transactions of 100 records",
-		method:  "Each producer writes to four partitions, commits, waits for the response and starts the next transaction.",
+		method: "Each producer writes to four partitions, commits, waits for the response and starts the next " +
+			"transaction.",
 		servers: []contender{apacheKafka, ourAsync, ourSync}, pairs: defaults,
 		loads: []load{
 			{name: "1000 B, 16 producers", args: words("transactions --clients 16"), warm: true},
@@ -156,33 +192,58 @@ var parts = []part{
 		method:  "Four members acknowledge the records of each poll and wait for the broker's confirmation.",
 		servers: []contender{apacheKafka, ourAsync, ourSync}, pairs: defaults,
 		loads: []load{
-			{name: "100 B, in batches of 16 KiB", args: words("lease --topic small"), fill: words("produce --topic small --size 100 --batch 16384 --records 4000000"), warm: true},
-			{name: "1000 B, in batches of 16 KiB", args: words("lease --topic large"), fill: words("produce --topic large --batch 16384 --records 1000000")},
+			{
+				name: "100 B, in batches of 16 KiB", args: words("lease --topic small"),
+				fill: words("produce --topic small --size 100 --batch 16384 --records 4000000"), warm: true,
+			},
+			{
+				name: "1000 B, in batches of 16 KiB", args: words("lease --topic large"),
+				fill: words("produce --topic large --batch 16384 --records 1000000"),
+			},
 		},
 	},
 	{
 		name: "rocketmq", title: "RocketMQ protocol", pairs: slices.Concat(syncPairs, limits(4)),
-		servers: []contender{{"RocketMQ, ASYNC_FLUSH", rocketMQ("ASYNC_FLUSH")}, {"RocketMQ, SYNC_FLUSH", rocketMQ("SYNC_FLUSH")}, ourAsync, ourSync, bareAsync, bareSync, null},
+		servers: []contender{
+			{"RocketMQ, ASYNC_FLUSH", rocketMQ("ASYNC_FLUSH")}, {"RocketMQ, SYNC_FLUSH", rocketMQ("SYNC_FLUSH")},
+			ourAsync, ourSync, bareAsync, bareSync, null,
+		},
 		loads: []load{
 			send, sendAndPull, pull,
-			{name: "delayed by 1 s, 500 a second", args: words("delay -p rocketmq --topic delay --rate 500 --delay 1s")},
+			{
+				name: "delayed by 1 s, 500 a second",
+				args: words("delay -p rocketmq --topic delay --rate 500 --delay 1s"),
+			},
 		},
 	},
 	{
 		name: "pop", title: "POP and gRPC",
-		method:  "Four consumers receive 32 messages at a time and acknowledge each in a separate request. RocketMQ's CPU and memory include the proxy.",
+		method: "Four consumers receive 32 messages at a time and acknowledge each in a separate request. " +
+			"RocketMQ's CPU and memory include the proxy.",
 		servers: []contender{{"RocketMQ with its proxy", rocketMQWithProxy}, ourAsync, ourSync}, pairs: defaults,
 		loads: []load{
-			{name: "POP 1000 B", args: words("lease -p rocketmq --topic read"), fill: words("produce -p rocketmq --topic read --records 300000"), warm: true},
-			{name: "gRPC: send 1000 B, 64 synchronous threads", args: words("produce -p rocketmq --grpc " + grpcAddress), warm: true},
-			{name: "gRPC: receive 1000 B", args: words("lease -p rocketmq --topic read --grpc " + grpcAddress), warm: true},
+			{
+				name: "POP 1000 B", args: words("lease -p rocketmq --topic read"),
+				fill: words("produce -p rocketmq --topic read --records 300000"), warm: true,
+			},
+			{
+				name: "gRPC: send 1000 B, 64 synchronous threads",
+				args: words("produce -p rocketmq --grpc " + grpcAddress), warm: true,
+			},
+			{
+				name: "gRPC: receive 1000 B", args: words("lease -p rocketmq --topic read --grpc " + grpcAddress),
+				warm: true,
+			},
 		},
 	},
 	{
 		name: "cluster", title: "Three nodes, three replicas, Kafka protocol",
-		method:  "The null broker is one process, and replicates nothing.",
-		servers: []contender{{apacheKafka.name, kafkaNodes(clusterNodes)}, {ourAsync.name, ourNodes(clusterNodes, "--flush=async")}, ourCluster, null},
-		pairs:   slices.Concat(defaults, []pair{limit(3)}),
-		loads:   []load{produceOne, endToEnd, produceMany, produceSmall, raw(produceSmall), consume},
+		method: "The null broker is one process, and replicates nothing.",
+		servers: []contender{
+			{apacheKafka.name, kafkaNodes(clusterNodes)}, {ourAsync.name, ourNodes(clusterNodes, "--flush=async")},
+			ourCluster, null,
+		},
+		pairs: slices.Concat(defaults, []pair{limit(3)}),
+		loads: []load{produceOne, endToEnd, produceMany, produceSmall, raw(produceSmall), consume},
 	},
 }

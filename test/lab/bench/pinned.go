@@ -23,7 +23,8 @@ func pinned(all ...contender) []contender {
 				return nil, err
 			}
 			for _, pid := range v.pids {
-				if said, err := exec.CommandContext(ctx, "taskset", "--all-tasks", "--cpu-list", "--pid", "0", fmt.Sprint(pid)).CombinedOutput(); err != nil {
+				if said, err := exec.CommandContext(ctx, "taskset", "--all-tasks", "--cpu-list", "--pid", "0",
+					fmt.Sprint(pid)).CombinedOutput(); err != nil {
 					return nil, errors.Join(fmt.Errorf("taskset: %w: %s", err, said), v.stop())
 				}
 			}

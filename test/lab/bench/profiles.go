@@ -56,7 +56,8 @@ var subjects = []subject{
 // profiles reports the nodes' CPU breakdown for each subject.
 func (s settings) profiles(ctx context.Context) (string, error) {
 	var b strings.Builder
-	b.WriteString("### CPU profiles\n\nGo's CPU profile of each load, with duolog's defaults. Kernel time is attributed to the calling function.\n\n" +
+	b.WriteString("### CPU profiles\n\nGo's CPU profile of each load, with duolog's defaults. Kernel time is " +
+		"attributed to the calling function.\n\n" +
 		"| load | client CPU vs. node CPU | node CPU |\n|---|---|---|\n")
 	s.args += " --http-profile-enable"
 	var all []string
@@ -76,7 +77,8 @@ func (s settings) profiles(ctx context.Context) (string, error) {
 	if s.pgo == "" {
 		return b.String(), nil
 	}
-	sum, err := pprof(ctx, "-proto", append([]string{s.binary}, all...)) // otherwise the profile contains the binary's full path
+	// otherwise the profile contains the binary's full path
+	sum, err := pprof(ctx, "-proto", append([]string{s.binary}, all...))
 	if err != nil {
 		return "", err
 	}
@@ -102,7 +104,9 @@ func (s settings) profileOf(ctx context.Context, subject subject) (files []strin
 				return nil, m, err
 			}
 		}
-		return s.profileWhile(ctx, v, p.warmUp(), func() (measured, error) { return p.run(ctx, v, s.javaArgs(p, v, 0)) })
+		return s.profileWhile(ctx, v, p.warmUp(), func() (measured, error) {
+			return p.run(ctx, v, s.javaArgs(p, v, 0))
+		})
 	}
 	l := subject.load
 	l.warm = false
@@ -115,7 +119,9 @@ func (s settings) profileOf(ctx context.Context, subject subject) (files []strin
 	var w warmer
 	for range s.rounds {
 		err := l.run(v, &w, func() error {
-			more, last, err := s.profileWhile(ctx, v, 0, func() (measured, error) { return s.bench(ctx, v, timed(l.args, s.duration)...) })
+			more, last, err := s.profileWhile(ctx, v, 0, func() (measured, error) {
+				return s.bench(ctx, v, timed(l.args, s.duration)...)
+			})
 			files, m = append(files, more...), last
 			return err
 		})
@@ -127,7 +133,9 @@ func (s settings) profileOf(ctx context.Context, subject subject) (files []strin
 }
 
 // profileWhile profiles each node for settings.duration, starting the given time after the run begins.
-func (s settings) profileWhile(ctx context.Context, v *server, after time.Duration, run func() (measured, error)) ([]string, measured, error) {
+func (s settings) profileWhile(
+	ctx context.Context, v *server, after time.Duration, run func() (measured, error),
+) ([]string, measured, error) {
 	dir, err := os.MkdirTemp(s.dir, "profile-")
 	if err != nil {
 		return nil, measured{}, err
@@ -139,7 +147,8 @@ func (s settings) profileWhile(ctx context.Context, v *server, after time.Durati
 		files = append(files, file)
 		profiling.Go(func() error {
 			time.Sleep(after)
-			profile, err := node.Get(ctx, address, fmt.Sprintf("/debug/pprof/profile?seconds=%.0f", max(s.duration.Seconds(), 1)))
+			profile, err := node.Get(ctx, address,
+				fmt.Sprintf("/debug/pprof/profile?seconds=%.0f", max(s.duration.Seconds(), 1)))
 			if err != nil {
 				return err
 			}

@@ -34,12 +34,15 @@ type queuesResult struct {
 
 // spread returns the generator's arguments for a load over count queues.
 func spread(count int, load []string) []string {
-	return append([]string{"produce", "--topic", fmt.Sprintf("queues-%d", count), "--topics", fmt.Sprint(max(count/topicQueues, 1)),
+	return append([]string{"produce", "--topic", fmt.Sprintf("queues-%d", count), "--topics",
+		fmt.Sprint(max(count/topicQueues, 1)),
 		"--partitions", fmt.Sprint(min(count, topicQueues))}, load...)
 }
 
 // overQueues alternates the same load between queue counts and returns the runs by server, count and round.
-func (s settings) overQueues(ctx context.Context, servers []*server, counts []int, load []string) ([][][]measured, error) {
+func (s settings) overQueues(
+	ctx context.Context, servers []*server, counts []int, load []string,
+) ([][][]measured, error) {
 	runs := make([][][]measured, len(servers))
 	warmers := make([][]warmer, len(servers))
 	for j := range runs {
@@ -83,7 +86,8 @@ func measureQueues(ctx context.Context, s settings) error {
 			for i, m := range loads {
 				m.print(fmt.Sprintf("1 KB records over %d queues, 64 in a batch", queueCounts[i]))
 			}
-			row("10,000 queues against 10", fmt.Sprintf("%.1f %%", 100*loads[1].PerSecond/loads[0].PerSecond), "target 90 % or more; "+requests.remark)
+			row("10,000 queues against 10", fmt.Sprintf("%.1f %%", 100*loads[1].PerSecond/loads[0].PerSecond),
+				"target 90 % or more; "+requests.remark)
 		}
 		return nil
 	})

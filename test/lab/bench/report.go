@@ -44,7 +44,9 @@ func medians(rows [][]measured) []measured {
 		if len(runs) == 0 {
 			continue
 		}
-		sorted := slices.SortedFunc(slices.Values(runs), func(a, b measured) int { return cmp.Compare(a.score(), b.score()) })
+		sorted := slices.SortedFunc(slices.Values(runs), func(a, b measured) int {
+			return cmp.Compare(a.score(), b.score())
+		})
 		picked[i] = sorted[len(runs)/2]
 	}
 	return picked
@@ -130,7 +132,8 @@ func (t *table) writeMeasurements(b *strings.Builder) {
 	b.WriteString(" – |\n")
 }
 
-// against compares two servers round by round: the median ratio, its range, and the median ratio of the CPU for a record.
+// against compares two servers round by round: the median ratio, its range, and the median ratio of the CPU for a
+// record.
 func against(own, other []measured) string {
 	if len(own) == 0 {
 		return "–"
@@ -140,7 +143,8 @@ func against(own, other []measured) string {
 		stats = append(stats, own[i].score()/other[i].score())
 		cpus = append(cpus, own[i].cpuPerMillion()/max(other[i].cpuPerMillion(), 1e-9))
 	}
-	text := fmt.Sprintf("**%.2f ×** (%.2f to %.2f), CPU %.2f ×", median(stats), slices.Min(stats), slices.Max(stats), median(cpus))
+	text := fmt.Sprintf("**%.2f ×** (%.2f to %.2f), CPU %.2f ×", median(stats), slices.Min(stats), slices.Max(stats),
+		median(cpus))
 	if own[0].paced() {
 		return "p99 " + text
 	}
@@ -153,7 +157,8 @@ func (m *measured) cell() string {
 		return "–"
 	}
 	if n := float64(m.Transactions); n > 0 {
-		return fmt.Sprintf("%s transactions/s, %.2f ms; p99 of a commit %.1f ms", short(n/m.Seconds), 1000*m.cpu.Seconds()/n, m.Latency.P99)
+		return fmt.Sprintf("%s transactions/s, %.2f ms; p99 of a commit %.1f ms", short(n/m.Seconds),
+			1000*m.cpu.Seconds()/n, m.Latency.P99)
 	}
 	text := fmt.Sprintf("%s/s, %.2f µs", short(m.PerSecond), m.cpuPerMillion())
 	if m.paced() {
@@ -192,11 +197,13 @@ func short(n float64) string {
 
 func (c *queuesResult) markdown() string {
 	var b strings.Builder
-	b.WriteString("### Many queues on one node\n\n| load | duolog | vs. 10 queues | null broker | vs. 10 queues |\n|---|---|---|---|---|\n")
+	b.WriteString("### Many queues on one node\n\n| load | duolog | vs. 10 queues | null broker | vs. 10 queues " +
+		"|\n|---|---|---|---|---|\n")
 	for _, l := range []struct {
 		name string
 		runs [][][]measured
-	}{{"produce 1000 B, 64 in a batch, 1 MiB in a request", c.loads}, {"raw: 4 in a batch, 10 batches in a request", c.raw}} {
+	}{{"produce 1000 B, 64 in a batch, 1 MiB in a request", c.loads}, {"raw: 4 in a batch, 10 batches in a request",
+		c.raw}} {
 		for i, count := range queueCounts {
 			fmt.Fprintf(&b, "| %s, over %d queues |", l.name, count)
 			for _, runs := range l.runs {

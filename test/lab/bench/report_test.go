@@ -15,7 +15,8 @@ import (
 func fakeRuns(description string, p99 float64, rates ...float64) (runs []measured) {
 	for _, rate := range rates {
 		m := measured{cpu: time.Second, clientCPU: time.Second, rss: int64(rate) << 10, Result: workload.Result{
-			Description: description, Records: int64(rate), Seconds: 1, PerSecond: rate, Latency: &workload.Latency{P50: p99 / 2, P99: p99},
+			Description: description, Records: int64(rate), Seconds: 1, PerSecond: rate,
+			Latency: &workload.Latency{P50: p99 / 2, P99: p99},
 		}}
 		if description == "transactions" {
 			m.Transactions = m.Records / 100
@@ -41,7 +42,8 @@ func TestTableReportsMediansAndRange(t *testing.T) {
 	}).markdown()
 	for _, want := range []string{
 		"`produce --topic large` | 100 k/s, 10.00 µs | 200 k/s, 5.00 µs |", "| **2.00 ×** (1.02 to 3.00), CPU 0.50 × |",
-		"| p50 3.0, p99 6.0 ms at 1.0 k/s", "| p99 **0.75 ×**", "| 500 transactions/s, 2.00 ms", "| 400, 195 MiB | 20, 200 MiB |",
+		"| p50 3.0, p99 6.0 ms at 1.0 k/s", "| p99 **0.75 ×**", "| 500 transactions/s, 2.00 ms",
+		"| 400, 195 MiB | 20, 200 MiB |",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the table lacks %q:\n%s", want, text)
@@ -50,13 +52,16 @@ func TestTableReportsMediansAndRange(t *testing.T) {
 }
 
 func TestPublishReplacesOnlyItsSection(t *testing.T) {
-	s := settings{binary: "no-such-binary", document: filepath.Join(t.TempDir(), "page.md"), rounds: 3, duration: time.Second}
+	s := settings{
+		binary: "no-such-binary", document: filepath.Join(t.TempDir(), "page.md"), rounds: 3, duration: time.Second,
+	}
 	other := beginMark("pop") + "popped\n" + endMark
 	must.OK(t, os.WriteFile(s.document, []byte("above\n"+beginMark("tls")+"outdated\n"+endMark+other), 0o600))
 	must.OK(t, s.publish("tls", "current\n"))
 	bytes, err := os.ReadFile(s.document)
 	must.OK(t, err)
-	if page := string(bytes); !strings.HasPrefix(page, "above\n"+beginMark("tls")+"\ncurrent\n") || !strings.HasSuffix(page, endMark+other) ||
+	if page := string(bytes); !strings.HasPrefix(page, "above\n"+beginMark("tls")+"\ncurrent\n") ||
+		!strings.HasSuffix(page, endMark+other) ||
 		strings.Contains(page, "outdated") || !strings.Contains(page, "-only tls -rounds 3 -time 1s") {
 		t.Errorf("the page is:\n%s", page)
 	}

@@ -34,7 +34,10 @@ var scenarios = []scenario{
 		{name: "transactions of 100 × 1000 B, 16 producers", args: []string{"transactions", "--clients", "16"}},
 	}},
 	{"session", []load{
-		{name: "end to end, 1,000 partitions, 2,000/s", args: []string{"latency", "--partitions", "1000", "--rate", "2000", "--size", "100"}},
+		{
+			name: "end to end, 1,000 partitions, 2,000/s",
+			args: []string{"latency", "--partitions", "1000", "--rate", "2000", "--size", "100"},
+		},
 	}},
 	{"cold", []load{
 		{name: "1 producer, 1 GB", args: []string{"produce", "--records", "1000000", "--time", "1h"}},
@@ -45,7 +48,10 @@ var scenarios = []scenario{
 		{name: "RocketMQ: pull 1000 B", args: []string{"consume", "-p", "rocketmq"}},
 	}},
 	{"rocketmq", []load{
-		{name: "RocketMQ: 1024 sends in flight, 1000 B", args: []string{"produce", "-p", "rocketmq", "--in-flight", "1024"}},
+		{
+			name: "RocketMQ: 1024 sends in flight, 1000 B",
+			args: []string{"produce", "-p", "rocketmq", "--in-flight", "1024"},
+		},
 		{name: "RocketMQ: pull 1000 B, sent so", args: []string{"consume", "-p", "rocketmq"}},
 	}},
 	{"share", []load{
@@ -61,7 +67,10 @@ var scenarios = []scenario{
 		{name: "gRPC: receive 1000 B", args: words("lease -p rocketmq --grpc " + grpcAddress)},
 	}},
 	{"delay", []load{
-		{name: "RocketMQ: delayed by 1 s, 2,000/s", args: []string{"delay", "-p", "rocketmq", "--delay", "1s", "--rate", "2000"}},
+		{
+			name: "RocketMQ: delayed by 1 s, 2,000/s",
+			args: []string{"delay", "-p", "rocketmq", "--delay", "1s", "--rate", "2000"},
+		},
 	}},
 }
 
@@ -129,7 +138,8 @@ func (s settings) measureScenario(ctx context.Context, c scenario) error {
 
 // print writes rate, throughput, cost and latency.
 func (m *measured) print(description string) {
-	remark := fmt.Sprintf("%7.1f MB/s   %6.2f µs CPU/record   %4d MiB", float64(m.Bytes)/1e6/m.Seconds, m.cpuPerMillion(), m.rss>>20)
+	remark := fmt.Sprintf("%7.1f MB/s   %6.2f µs CPU/record   %4d MiB", float64(m.Bytes)/1e6/m.Seconds,
+		m.cpuPerMillion(), m.rss>>20)
 	if m.Transactions > 0 {
 		remark += fmt.Sprintf("   %.0f transactions/s, and a commit takes", float64(m.Transactions)/m.Seconds)
 	}
@@ -170,7 +180,8 @@ func (s settings) compareBinaries(ctx context.Context) error {
 				ratios = append(ratios, own.cpuPerMillion()/other.cpuPerMillion())
 				rates = append(rates, own.PerSecond/other.PerSecond)
 			}
-			fmt.Printf("%-42s %10.2f against %6.2f   %.2f × (%.2f to %.2f)%8s %.2f ×\n", l.name, median(cpus[0]), median(cpus[1]),
+			fmt.Printf("%-42s %10.2f against %6.2f   %.2f × (%.2f to %.2f)%8s %.2f ×\n", l.name, median(cpus[0]),
+				median(cpus[1]),
 				median(ratios), slices.Min(ratios), slices.Max(ratios), "", median(rates))
 		}
 	}

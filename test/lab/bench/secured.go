@@ -42,8 +42,10 @@ func newSecuredListener(dir string) (*securedListener, error) {
 	return &securedListener{
 		address: addresses[0],
 		properties: []string{
-			"ssl.keystore.type=PEM", "ssl.keystore.location=" + pem("node"), "ssl.truststore.type=PEM", "ssl.truststore.location=" + pem("ca"),
-			"ssl.client.auth=required", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
+			"ssl.keystore.type=PEM", "ssl.keystore.location=" + pem("node"), "ssl.truststore.type=PEM",
+			"ssl.truststore.location=" + pem("ca"),
+			"ssl.client.auth=required", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+			"super.users=User:ANONYMOUS",
 		},
 		flags: []string{"--tls-ca", pem("ca"), "--tls-cert", pem("client")},
 	}, err
@@ -62,7 +64,8 @@ func (l *securedListener) use(ctx context.Context, v *server) (*server, error) {
 	for len(topics) < ruleCount {
 		topics = append(topics, fmt.Sprint("other-", len(topics)))
 	}
-	rules := kadm.NewACLs().Topics(topics...).ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:CN=client").Operations(kadm.OpAll)
+	rules := kadm.NewACLs().Topics(topics...).ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:CN=client").
+		Operations(kadm.OpAll)
 	results, err := kadm.NewClient(client).CreateACLs(ctx, rules)
 	for i := 0; i < len(results) && err == nil; i++ {
 		err = results[i].Err

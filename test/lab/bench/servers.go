@@ -63,7 +63,9 @@ const ours = "duolog"
 // serverOf wraps running duolog nodes as a server.
 func serverOf(nodes ...*node.Node) *server {
 	first := nodes[0]
-	v := &server{name: ours, kafka: first.Kafka, nameServer: first.NameServer, grpc: first.GRPC, stop: func() error { return node.StopAll(nodes) }}
+	v := &server{name: ours, kafka: first.Kafka, nameServer: first.NameServer, grpc: first.GRPC, stop: func() error {
+		return node.StopAll(nodes)
+	}}
 	for _, n := range nodes {
 		v.pids, v.http = append(v.pids, n.PID()), append(v.http, n.HTTP)
 	}

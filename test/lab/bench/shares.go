@@ -13,7 +13,10 @@ import (
 // function.
 var activities = []struct{ name, functions string }{
 	{"memory", "runtime.mallocgc runtime.gcBgMarkWorker runtime.bgsweep runtime.bgscavenge runtime._GC"},
-	{"goroutine scheduling", "runtime.mcall runtime.schedule runtime.ready runtime.wakep runtime.mstart runtime.exitsyscall runtime._System"},
+	{
+		"goroutine scheduling", "runtime.mcall runtime.schedule runtime.ready runtime.wakep runtime.mstart " +
+			"runtime.exitsyscall runtime._System",
+	},
 	{"checksums", "hash/crc32. internal/crc32c."},
 	{"AES-GCM", "/gcm."},
 	{"syncing", "vfs.(*diskFile).Sync"},
@@ -51,7 +54,9 @@ func shares(traces string) string {
 	delete(elapsed, "")
 	var named []string
 	rest := 100
-	for _, name := range slices.SortedFunc(maps.Keys(elapsed), func(a, b string) int { return cmp.Or(cmp.Compare(elapsed[b], elapsed[a]), cmp.Compare(a, b)) }) {
+	for _, name := range slices.SortedFunc(maps.Keys(elapsed), func(a, b string) int {
+		return cmp.Or(cmp.Compare(elapsed[b], elapsed[a]), cmp.Compare(a, b))
+	}) {
 		if share := int((100*elapsed[name] + total/2) / total); share >= minShare {
 			named, rest = append(named, fmt.Sprintf("%s %d %%", name, share)), rest-share
 		}

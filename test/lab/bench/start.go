@@ -29,7 +29,8 @@ func measureStarts(ctx context.Context, s settings) error {
 	}
 	slices.Sort(took)
 	row("empty start until ready, median", fmt.Sprintf("%d ms", took[len(took)/2].Milliseconds()),
-		fmt.Sprintf("of %d, slowest %d ms; target 200 ms; CPU until ready %d ms", len(took), took[len(took)-1].Milliseconds(),
+		fmt.Sprintf("of %d, slowest %d ms; target 200 ms; CPU until ready %d ms", len(took),
+			took[len(took)-1].Milliseconds(),
 			cpu.Milliseconds()/int64(len(took))))
 	return withNode(ctx, s, func(n *node.Node) error {
 		before, err := n.CPU()
@@ -59,7 +60,12 @@ func measureRestart(ctx context.Context, s settings) error {
 	if err != nil {
 		return err
 	}
-	fill := load{name: "fill", args: []string{"produce", "--partitions", "16", "--size", "1024", "--records", fmt.Sprint(int64(s.logGiB * (1 << 20))), "--time", "24h"}}
+	fill := load{
+		name: "fill", args: []string{
+			"produce", "--partitions", "16", "--size", "1024", "--records", fmt.Sprint(int64(s.logGiB * (1 << 20))),
+			"--time", "24h",
+		},
+	}
 	l, err := s.load(ctx, n, fill)
 	if err != nil {
 		n.Kill()

@@ -48,12 +48,16 @@ func (v *server) tidy(ctx context.Context) (err error) {
 	if err = cmp.Or(err, deleted.Error()); err != nil {
 		return fmt.Errorf("%s: deleting topics: %w", v.name, err)
 	}
-	if len(v.http) > 0 { // duolog only, and temporarily: during a run, retention would copy new records out of segments shared with deleted ones
-		if err := alter(ctx, admin, kadm.AlterConfig{Op: kadm.SetConfig, Name: retentionInterval, Value: new("100")}); err != nil {
+	if len(v.http) > 0 {
+		// duolog only, and temporarily: during a run, retention would copy new records out of segments shared with
+		// deleted ones
+		if err := alter(ctx, admin,
+			kadm.AlterConfig{Op: kadm.SetConfig, Name: retentionInterval, Value: new("100")}); err != nil {
 			return err
 		}
 		defer func() {
-			err = errors.Join(err, alter(ctx, admin, kadm.AlterConfig{Op: kadm.SetConfig, Name: retentionInterval, Value: new("3600000")}))
+			err = errors.Join(err, alter(ctx, admin,
+				kadm.AlterConfig{Op: kadm.SetConfig, Name: retentionInterval, Value: new("3600000")}))
 		}()
 	}
 	return v.awaitRemoval(ctx)

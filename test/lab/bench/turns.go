@@ -78,7 +78,9 @@ func timed(args []string, d time.Duration) []string {
 
 // runRounds returns the runs by server and round, omitting servers that do not support the load. Each round starts with
 // a different server.
-func (s settings) runRounds(ctx context.Context, servers []*server, l load, args []string) (runs [][]measured, err error) {
+func (s settings) runRounds(
+	ctx context.Context, servers []*server, l load, args []string,
+) (runs [][]measured, err error) {
 	defer func() { err = errors.Join(err, resumeAll(ctx, servers)) }()
 	runs = make([][]measured, len(servers))
 	if err := l.tidy(ctx, servers...); err != nil {
@@ -146,7 +148,8 @@ func (l *load) tidy(ctx context.Context, servers ...*server) error {
 }
 
 func (m *measured) log(description string, v *server) {
-	fmt.Printf("%s   %-40s %-32s %9.0f records/s %8.2f µs\n", time.Now().Format("15:04:05"), description, v.name, m.PerSecond, m.cpuPerMillion())
+	fmt.Printf("%s   %-40s %-32s %9.0f records/s %8.2f µs\n", time.Now().Format("15:04:05"), description, v.name,
+		m.PerSecond, m.cpuPerMillion())
 }
 
 // prepare writes the data that a load reads, and warms up the servers.
@@ -199,7 +202,9 @@ func (s settings) warmUp(ctx context.Context, v *server, args []string) error {
 // maxEndToEndRate returns the end-to-end rate of the slowest server. Consumers share the machine with producers, so it
 // is far below offered, the produce-only rate. Half of offered can saturate the machine, and the latency would then
 // measure queueing in the generator.
-func (s settings) maxEndToEndRate(ctx context.Context, servers []*server, l load, args []string, offered float64) (float64, error) {
+func (s settings) maxEndToEndRate(
+	ctx context.Context, servers []*server, l load, args []string, offered float64,
+) (float64, error) {
 	args = append(slices.Clone(args), "--rate", fmt.Sprint(int(offered)))
 	most := offered
 	for _, v := range servers {

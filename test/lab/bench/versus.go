@@ -22,7 +22,8 @@ func Versus(ctx context.Context, args []string) (err error) {
 	var s settings
 	f := s.flags("versus")
 	f.StringVar(&s.cache, "cache", ".cache/conformance", "where Apache Kafka and Apache RocketMQ are installed")
-	f.StringVar(&s.document, "document", "docs/benchmark-details.md", "the page in which each part replaces its section; empty: only print")
+	f.StringVar(&s.document, "document", "docs/benchmark-details.md",
+		"the page in which each part replaces its section; empty: only print")
 	f.DurationVar(&s.duration, "time", 3*time.Second, "how long each load lasts; a second needs up to 4 GB of disk")
 	f.IntVar(&s.rounds, "rounds", 3, "number of rounds per load")
 	f.StringVar(&s.only, "only", "", "only these parts, comma separated: "+strings.Join(names, ", "))

@@ -22,7 +22,8 @@ func (o order) record(topic string) *kgo.Record {
 }
 
 func (s *shop) kafkaClient(id string, options ...kgo.Opt) (*kgo.Client, error) {
-	return kgo.NewClient(append(options, kgo.SeedBrokers(s.node.Kafka), kgo.ClientID(id), kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(200*time.Millisecond))...)
+	return kgo.NewClient(append(options, kgo.SeedBrokers(s.node.Kafka), kgo.ClientID(id), kgo.UnknownTopicRetries(-1),
+		kgo.MetadataMinAge(200*time.Millisecond))...)
 }
 
 func (s *shop) createTopics(ctx context.Context) (err error) {
@@ -30,7 +31,10 @@ func (s *shop) createTopics(ctx context.Context) (err error) {
 		return err
 	}
 	configs := map[string]map[string]*string{"customers": {"cleanup.policy": new("compact")}}
-	partitions := map[string]int32{"orders": 6, "payments": 3, "reminders": 3, "refunds": 1, "ledger": 1, "invoices": 1, "customers": 3, "unusual": 1}
+	partitions := map[string]int32{
+		"orders": 6, "payments": 3, "reminders": 3, "refunds": 1, "ledger": 1, "invoices": 1, "customers": 3,
+		"unusual": 1,
+	}
 	partitions["very"+strings.Repeat("_long", 24)] = 1
 	for topic, count := range partitions {
 		err := await(ctx, "create "+topic, func() error {
@@ -49,7 +53,10 @@ func (s *shop) createTopics(ctx context.Context) (err error) {
 
 func (s *shop) writeRecords(ctx context.Context) error {
 	records := []*kgo.Record{
-		{Topic: "unusual", Key: []byte(markup), Value: []byte(markup), Headers: []kgo.RecordHeader{{Key: markup, Value: []byte(markup)}}},
+		{
+			Topic: "unusual", Key: []byte(markup), Value: []byte(markup),
+			Headers: []kgo.RecordHeader{{Key: markup, Value: []byte(markup)}},
+		},
 		{Topic: "unusual", Key: []byte("=1+1"), Value: []byte(`{"id":9007199254740993}`)},
 		{Topic: "unusual", Key: []byte("binary"), Value: []byte{0xff, 0, 'h', 'i'}},
 		{Topic: "unusual", Key: []byte(strings.Repeat("k", 300)), Value: []byte(strings.Repeat("large ", 50_000))},
@@ -65,7 +72,8 @@ func (s *shop) writeRecords(ctx context.Context) error {
 	random := rand.New(rand.NewPCG(1, 1))
 	for o := range order(150) {
 		reminder, seconds := (o + 500).record("reminders"), 7200+random.IntN(36_000)+random.IntN(36_000)
-		reminder.Headers = append(reminder.Headers, kgo.RecordHeader{Key: "TIMER_DELAY_SEC", Value: fmt.Append(nil, seconds)})
+		reminder.Headers = append(reminder.Headers,
+			kgo.RecordHeader{Key: "TIMER_DELAY_SEC", Value: fmt.Append(nil, seconds)})
 		if err := s.kafka.ProduceSync(ctx, reminder).FirstErr(); err != nil {
 			return err
 		}
@@ -82,7 +90,9 @@ func (s *shop) commitOffsets(ctx context.Context) error {
 	} {
 		var offsets kadm.Offsets
 		offsets.AddOffset(at.Topic, 0, at.At, -1)
-		if err := await(ctx, "commit for "+group, func() error { return kadm.NewClient(s.kafka).CommitAllOffsets(ctx, group, offsets) }); err != nil {
+		if err := await(ctx, "commit for "+group, func() error {
+			return kadm.NewClient(s.kafka).CommitAllOffsets(ctx, group, offsets)
+		}); err != nil {
 			return err
 		}
 	}
@@ -101,7 +111,8 @@ func (s *shop) beginTransaction(ctx context.Context) error {
 }
 
 func (s *shop) joinKafkaGroups(context.Context) error {
-	for id, group := range map[string]kgo.Opt{"analytics-1": kgo.ConsumerGroup("analytics"), "packer-1": kgo.ShareGroup("packers")} {
+	for id, group := range map[string]kgo.Opt{"analytics-1": kgo.ConsumerGroup("analytics"),
+		"packer-1": kgo.ShareGroup("packers")} {
 		client, err := s.kafkaClient(id, group, kgo.ConsumeTopics("orders"))
 		if err != nil {
 			return err

@@ -90,7 +90,8 @@ func (s *shop) sendHalfMessages(ctx context.Context) error {
 func (s *shop) joinRocketMQGroups(context.Context) error {
 	for group, topic := range map[string]string{"billing": "payments", "shipping": "orders"} {
 		c, err := rocketmq.NewPushConsumer(consumer.WithGroupName(group), consumer.WithInstance(group+"-"+s.name),
-			consumer.WithNameServer(primitive.NamesrvAddr{s.node.NameServer}), consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset))
+			consumer.WithNameServer(primitive.NamesrvAddr{s.node.NameServer}),
+			consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset))
 		if err != nil {
 			return err
 		}

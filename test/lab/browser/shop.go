@@ -94,5 +94,6 @@ func (o order) region() string { return []string{"eu", "us", "cn", "br"}[o%4] }
 
 func (o order) body() []byte {
 	customer := []string{"Ann", "李雷", "Omar", "Sofía", "Kenji"}[o%5]
-	return fmt.Appendf(nil, `{"order":%d,"customer":%q,"total":%d.90,"items":[{"sku":"A-%d","count":%d}]}`, o, customer, 9+o*37%200, 100+o%17, 1+o%3)
+	return fmt.Appendf(nil, `{"order":%d,"customer":%q,"total":%d.90,"items":[{"sku":"A-%d","count":%d}]}`, o, customer,
+		9+o*37%200, 100+o%17, 1+o%3)
 }

@@ -26,7 +26,8 @@ func compactedTopic(s *stage) {
 	var records []*kgo.Record
 	var left []string
 	for i := range keys * rounds {
-		records = append(records, &kgo.Record{Topic: topic, Key: fmt.Appendf(nil, "key-%d", i%keys), Value: fmt.Appendf(nil, "value-%d", i)})
+		records = append(records,
+			&kgo.Record{Topic: topic, Key: fmt.Appendf(nil, "key-%d", i%keys), Value: fmt.Appendf(nil, "value-%d", i)})
 		if i >= keys*(rounds-1)+2 {
 			left = append(left, fmt.Sprintf("%d key-%d value-%d", i, i%keys, i))
 		}
@@ -38,14 +39,18 @@ func compactedTopic(s *stage) {
 
 	client, ticks := s.franz(), 0
 	s.eventually("kcat output for the compacted topic", left, func() (any, error) {
-		if err := client.ProduceSync(s.ctx, &kgo.Record{Topic: topic, Key: []byte("tick"), Value: []byte("…")}).FirstErr(); err != nil {
+		if err := client.ProduceSync(s.ctx, &kgo.Record{Topic: topic, Key: []byte("tick"), Value: []byte("…")}).
+			FirstErr(); err != nil {
 			return nil, err
 		}
 		ticks++
-		return withoutTicks(s.mustKcat("", "-C", "-t", topic, "-p", "0", "-o", "beginning", "-e", "-q", "-f", "%o %k %s\n")), nil
+		return withoutTicks(s.mustKcat("", "-C", "-t", topic, "-p", "0", "-o", "beginning", "-e", "-q", "-f",
+			"%o %k %s\n")), nil
 	})
-	out := s.mustTool("consumer.ConsoleConsumer", "--topic", topic, "--from-beginning", "--max-messages", fmt.Sprint(len(left)),
-		"--formatter-property", "print.offset=true", "--formatter-property", "print.key=true", "--formatter-property", "key.separator= ")
+	out := s.mustTool("consumer.ConsoleConsumer", "--topic", topic, "--from-beginning", "--max-messages",
+		fmt.Sprint(len(left)),
+		"--formatter-property", "print.offset=true", "--formatter-property", "print.key=true", "--formatter-property",
+		"key.separator= ")
 	s.equal("console consumer output", withoutTicks(strings.ReplaceAll(out, "Offset:", "")), left)
 
 	ends, err := s.admin().ListEndOffsets(s.ctx, topic)

@@ -25,7 +25,9 @@ const waitTimeout = 3 * time.Minute
 
 // launch starts a command as a companion. Its output is appended to a log file shared by all companions of that name.
 func (s *stage) launch(name string, command *exec.Cmd) *companion {
-	c := &companion{s: s, name: name, log: filepath.Join(s.dir, name+".log"), command: command, exited: make(chan struct{})}
+	c := &companion{
+		s: s, name: name, log: filepath.Join(s.dir, name+".log"), command: command, exited: make(chan struct{}),
+	}
 	log, err := os.OpenFile(c.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	s.check(err, "a log for %s", name)
 	command.Stdout, command.Stderr = log, log
@@ -52,7 +54,8 @@ func (s *stage) launchJVM(name, class string, args ...string) *companion {
 // launcher returns the java arguments that run class with args, using the flags of s.jvm and a heap large enough for a
 // server.
 func (s *stage) launcher(classes, class string, args ...string) []string {
-	return append([]string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx400m", "-Dfile.encoding=UTF-8", "-Dlog4j2.level=WARN",
+	return append([]string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx400m", "-Dfile.encoding=UTF-8",
+		"-Dlog4j2.level=WARN",
 		"-cp", classes, class}, args...)
 }
 

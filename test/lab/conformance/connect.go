@@ -51,7 +51,8 @@ func (s *stage) connect(settings ...string) *connectWorker {
 	addresses, err := node.FreeAddresses(1)
 	s.check(err, "a port for Connect")
 	w := &connectWorker{address: addresses[0]}
-	properties := fmt.Sprintf(connectProperties, s.runner.kafka, s.own("connect"), w.address) + strings.Join(settings, "\n")
+	properties := fmt.Sprintf(connectProperties, s.runner.kafka, s.own("connect"), w.address) +
+		strings.Join(settings, "\n")
 	w.properties = s.file("worker.properties", properties)
 	w.begin(s)
 	return w
@@ -139,8 +140,11 @@ func connectFiles(s *stage) {
 		})
 	}
 	arrived("the first half of the file")
-	w.hasCommitted("source", fmt.Sprintf(`{"offsets":[{"offset":{"position":%d},"partition":{"filename":%q}}]}`, lines.Len(), in))
-	w.hasCommitted("sink", fmt.Sprintf(`{"offsets":[{"offset":{"kafka_offset":%d},"partition":{"kafka_partition":0,"kafka_topic":%q}}]}`, connectLines/2, topic))
+	w.hasCommitted("source",
+		fmt.Sprintf(`{"offsets":[{"offset":{"position":%d},"partition":{"filename":%q}}]}`, lines.Len(), in))
+	w.hasCommitted("sink",
+		fmt.Sprintf(`{"offsets":[{"offset":{"kafka_offset":%d},"partition":{"kafka_partition":0,"kafka_topic":%q}}]}`,
+			connectLines/2, topic))
 	w.kill()
 	write(connectLines/2, connectLines)
 	w.begin(s)
@@ -168,7 +172,8 @@ func connectExactlyOnce(s *stage) {
 	}
 	copied := s.follow(topic, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	w := s.connect("exactly.once.source.support=enabled")
-	w.add("source", "connector.class", "FileStreamSource", "file", in.Name(), "topic", topic, "exactly.once.support", "required")
+	w.add("source", "connector.class", "FileStreamSource", "file", in.Name(), "topic", topic, "exactly.once.support",
+		"required")
 	for kill := range connectKills {
 		before := len(copied())
 		w.expect(fmt.Sprint("new lines before kill ", kill+1), true, func() (any, error) {

@@ -41,7 +41,10 @@ func (s *stage) postgreSQL() *database {
 	addresses, err := node.FreeAddresses(1)
 	s.check(err, "a port for PostgreSQL")
 	_, port, _ := strings.Cut(addresses[0], ":")
-	db := &database{programs: found[0], port: port, env: append(os.Environ(), "LD_LIBRARY_PATH="+strings.Join(libraries, ":"), "LC_ALL=C")}
+	db := &database{
+		programs: found[0], port: port,
+		env: append(os.Environ(), "LD_LIBRARY_PATH="+strings.Join(libraries, ":"), "LC_ALL=C"),
+	}
 	data := filepath.Join(root, "data")
 	s.check(os.Mkdir(data, 0o700), "a folder for the data")
 	if os.Geteuid() == 0 {
@@ -50,8 +53,9 @@ func (s *stage) postgreSQL() *database {
 	initdb := db.command("initdb", "-D", data, "-A", "trust", "-U", "postgres", "-E", "UTF8", "--no-sync")
 	out, err := initdb.CombinedOutput()
 	s.check(err, "initdb: %s", out)
-	db.companion = s.launch("postgresql", db.command("postgres", "-D", data, "-p", port, "-c", "listen_addresses=127.0.0.1",
-		"-c", "unix_socket_directories=", "-c", "wal_level=logical", "-c", "fsync=off"))
+	db.companion = s.launch("postgresql",
+		db.command("postgres", "-D", data, "-p", port, "-c", "listen_addresses=127.0.0.1",
+			"-c", "unix_socket_directories=", "-c", "wal_level=logical", "-c", "fsync=off"))
 	db.expect("the database is ready", "1", func() (any, error) { return db.query("SELECT 1") })
 	return db
 }
@@ -60,7 +64,8 @@ func (s *stage) postgreSQL() *database {
 func (db *database) command(program string, args ...string) *exec.Cmd {
 	args = append([]string{filepath.Join(db.programs, program)}, args...)
 	if os.Geteuid() == 0 { // changing the user clears the parent death signal, so set it again
-		args = append([]string{"setpriv", "--reuid", unprivilegedUID, "--regid", unprivilegedUID, "--clear-groups", "--pdeathsig", "KILL"}, args...)
+		args = append([]string{"setpriv", "--reuid", unprivilegedUID, "--regid", unprivilegedUID, "--clear-groups",
+			"--pdeathsig", "KILL"}, args...)
 	}
 	command := exec.Command(args[0], args[1:]...)
 	command.Env, command.Dir = db.env, "/"
@@ -69,7 +74,8 @@ func (db *database) command(program string, args ...string) *exec.Cmd {
 
 // query runs statements and returns the result of the last one.
 func (db *database) query(statements string) (string, error) {
-	out, err := db.command("psql", "-h", "127.0.0.1", "-p", db.port, "-U", "postgres", "-X", "-q", "-A", "-t", "-v", "ON_ERROR_STOP=1", "-c", statements).CombinedOutput()
+	out, err := db.command("psql", "-h", "127.0.0.1", "-p", db.port, "-U", "postgres", "-X", "-q", "-A", "-t", "-v",
+		"ON_ERROR_STOP=1", "-c", statements).CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("%w: %s", err, out)
 	}
@@ -85,11 +91,13 @@ func (db *database) do(statements string) {
 // Kafka, a Kafka consumer does.
 func debeziumPostgreSQL(s *stage) {
 	db := s.postgreSQL()
-	db.do("CREATE TABLE orders (id int PRIMARY KEY, state text); INSERT INTO orders VALUES (1, 'new'), (2, 'neu'), (3, '新')")
+	db.do("CREATE TABLE orders (id int PRIMARY KEY, state text); INSERT INTO orders VALUES (1, 'new'), (2, 'neu'), " +
+		"(3, '新')")
 	w := s.connect()
 	prefix := s.own("shop")
 	w.add("orders", "connector.class", "io.debezium.connector.postgresql.PostgresConnector", "plugin.name", "pgoutput",
-		"database.hostname", "127.0.0.1", "database.port", db.port, "database.user", "postgres", "database.password", "none", "database.dbname", "postgres",
+		"database.hostname", "127.0.0.1", "database.port", db.port, "database.user", "postgres", "database.password",
+		"none", "database.dbname", "postgres",
 		"topic.prefix", prefix, "topic.delimiter", "_", "table.include.list", "public.orders",
 		"topic.creation.default.partitions", "1", "topic.creation.default.replication.factor", "1")
 	topic := prefix + "_public_orders"
@@ -99,7 +107,8 @@ func debeziumPostgreSQL(s *stage) {
 	db.do("INSERT INTO orders VALUES (4, 'new')")
 	db.do("UPDATE orders SET state = 'paid' WHERE id = 4")
 	db.do("DELETE FROM orders WHERE id = 1")
-	w.expect("changes after an insert, an update and a delete", append(snapshot, `{"id":4} c new`, `{"id":4} u paid`, `{"id":1} d `, `{"id":1} tombstone`), changes)
+	w.expect("changes after an insert, an update and a delete",
+		append(snapshot, `{"id":4} c new`, `{"id":4} u paid`, `{"id":1} d `, `{"id":1} tombstone`), changes)
 }
 
 // changes reads a Debezium topic and returns each record's key, operation ("r" for a snapshot row) and new row state.

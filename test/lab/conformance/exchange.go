@@ -62,8 +62,11 @@ func (s *stage) filtered(r kafkaClient) {
 	writeFranz(s, all)
 	group := s.own("group")
 	const expression = "h1 STARTSWITH 'value-' OR KEYS = 'key-0'"
-	s.must("", s.runner.binary, "group", "alter", group, "--config", "consumer.filter="+expression, "--bootstrap", s.runner.kafka)
-	want := slices.DeleteFunc(all, func(w record) bool { return len(w.Headers) < 2 && (w.Key == nil || *w.Key != "key-0") })
+	s.must("", s.runner.binary, "group", "alter", group, "--config", "consumer.filter="+expression, "--bootstrap",
+		s.runner.kafka)
+	want := slices.DeleteFunc(all, func(w record) bool {
+		return len(w.Headers) < 2 && (w.Key == nil || *w.Key != "key-0")
+	})
 	s.sameRecords("read by "+r.name, r.read(s, group, len(want), topics), want)
 }
 

@@ -27,7 +27,10 @@ func writeFranzBatch(s *stage, codec string, records []record) []record {
 	client := s.franz(kgo.ProducerBatchCompression(franzCodec(codec)), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	batch := make([]*kgo.Record, len(records))
 	for i, r := range records {
-		batch[i] = &kgo.Record{Topic: r.Topic, Partition: r.Partition, Key: bytesOf(r.Key), Value: bytesOf(r.Value), Timestamp: time.UnixMilli(r.Timestamp)}
+		batch[i] = &kgo.Record{
+			Topic: r.Topic, Partition: r.Partition, Key: bytesOf(r.Key), Value: bytesOf(r.Value),
+			Timestamp: time.UnixMilli(r.Timestamp),
+		}
 		for _, h := range r.Headers {
 			batch[i].Headers = append(batch[i].Headers, kgo.RecordHeader{Key: *h[0], Value: bytesOf(h[1])})
 		}
@@ -41,7 +44,8 @@ func writeFranzBatch(s *stage, codec string, records []record) []record {
 }
 
 func readFranz(s *stage, group string, n int, topics []string) []record {
-	client := s.franz(kgo.ClientID(group), kgo.ConsumerGroup(group), kgo.ConsumeTopics(topics...), kgo.DisableAutoCommit(),
+	client := s.franz(kgo.ClientID(group), kgo.ConsumerGroup(group), kgo.ConsumeTopics(topics...),
+		kgo.DisableAutoCommit(),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	records := s.poll(client, n)
 	s.check(client.CommitUncommittedOffsets(s.ctx), "franz-go commits")

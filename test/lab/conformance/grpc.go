@@ -19,13 +19,17 @@ type grpcClient struct {
 
 var grpcClients = []grpcClient{
 	{"rocketmq-grpc-java", func(s *stage) []string {
-		return []string{"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-Xshare:auto", "-Dfile.encoding=UTF-8", "-Duser.home=" + s.dir,
-			"-Drocketmq.log.root=" + s.dir, "-cp", s.runner.programs.grpc + ":" + s.runner.installed.RocketMQGRPC + "/*", "GrpcClient"}
+		return []string{"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-Xshare:auto",
+			"-Dfile.encoding=UTF-8", "-Duser.home=" + s.dir,
+			"-Drocketmq.log.root=" + s.dir, "-cp",
+			s.runner.programs.grpc + ":" + s.runner.installed.RocketMQGRPC + "/*", "GrpcClient"}
 	}},
 	{"rocketmq-grpc-python", func(s *stage) []string {
 		return []string{s.runner.installed.Python, filepath.Join(s.runner.installed.Dir, "programs/rocketmq_grpc.py")}
 	}},
-	{"rocketmq-grpc-node", func(s *stage) []string { return []string{"node", filepath.Join(s.runner.installed.Node, "grpc.js")} }},
+	{"rocketmq-grpc-node", func(s *stage) []string {
+		return []string{"node", filepath.Join(s.runner.installed.Node, "grpc.js")}
+	}},
 }
 
 // A grpcCase is a test case that each gRPC client runs against duolog and Apache RocketMQ's proxy, with identical
@@ -42,12 +46,16 @@ var grpcCases = []grpcCase{
 	{name: "tag", want: []string{"messages", `["Wert-1","Wert-3","Wert-5","Wert-7","Wert-9"]`}},
 	{name: "sql", want: []string{"messages", `["Wert-6","Wert-9"]`}},
 	{name: "returns", want: []string{"again", `["lapses, attempt 2"]`, "not before its time", `["true"]`}},
-	{name: "fifo", messageType: "FIFO", group: `"consumeMessageOrderly":true`, want: []string{"a", `["0123456789"]`, "b", `["0123456789"]`, "c", `["0123456789"]`}},
+	{
+		name: "fifo", messageType: "FIFO", group: `"consumeMessageOrderly":true`,
+		want: []string{"a", `["0123456789"]`, "b", `["0123456789"]`, "c", `["0123456789"]`},
+	},
 	{name: "delay", messageType: "DELAY", want: []string{"delivered", `["later not early"]`}},
 	{name: "recall", messageType: "DELAY", want: []string{"recalled the message", `["true"]`}},
 	{name: "transactions", messageType: "TRANSACTION", want: []string{"messages", `["asked, committed","committed"]`}},
 	{name: "push", group: twoQuickRetries, want: []string{
-		"attempts", `["bad, attempt 1","bad, attempt 2","bad, attempt 3","good at last, attempt 1","good at last, attempt 2","good, attempt 1"]`,
+		"attempts",
+		`["bad, attempt 1","bad, attempt 2","bad, attempt 3","good at last, attempt 1","good at last, attempt 2","good, attempt 1"]`,
 	}},
 }
 
@@ -61,7 +69,8 @@ func grpcMessages() string {
 		if i%3 == 0 {
 			colour = "red"
 		}
-		all = append(all, fmt.Sprintf("Wert-%d %s all,key-%d {colour=%s, number=%d} 1", i, []string{"even", "odd"}[i%2], i, colour, i))
+		all = append(all, fmt.Sprintf("Wert-%d %s all,key-%d {colour=%s, number=%d} 1", i, []string{"even", "odd"}[i%2],
+			i, colour, i))
 	}
 	return compact(all)
 }
@@ -116,9 +125,12 @@ func (s *stage) rocketSetUp(messageType, settings string) (topic, group string) 
 	brokers, err := c.Brokers(s.ctx)
 	s.check(err, "list the brokers")
 	for _, b := range brokers {
-		_, err := c.CallBroker(s.ctx, b, remoting.NewRequest(remoting.UpdateAndCreateTopic).Field("topic", topic).Field("defaultTopic", "TBW102").
-			IntField("readQueueNums", queues).IntField("writeQueueNums", queues).IntField("perm", remoting.PermRead|remoting.PermWrite).
-			Field("topicFilterType", "SINGLE_TAG").BoolField("order", false).Field("attributes", "+message.type="+cmp.Or(messageType, "NORMAL")))
+		_, err := c.CallBroker(s.ctx, b,
+			remoting.NewRequest(remoting.UpdateAndCreateTopic).Field("topic", topic).Field("defaultTopic", "TBW102").
+				IntField("readQueueNums", queues).IntField("writeQueueNums", queues).
+				IntField("perm", remoting.PermRead|remoting.PermWrite).
+				Field("topicFilterType", "SINGLE_TAG").BoolField("order", false).
+				Field("attributes", "+message.type="+cmp.Or(messageType, "NORMAL")))
 		s.check(err, "create %s", topic)
 		create := remoting.NewRequest(remoting.UpdateAndCreateSubscriptionGroup)
 		create.Body = fmt.Appendf(nil, `{"groupName":%q%s}`, group, settings)

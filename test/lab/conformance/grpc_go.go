@@ -25,9 +25,10 @@ type grpcGo struct {
 
 // grpcGoCases omits "recall", which the client does not support.
 var grpcGoCases = map[string]func(*grpcGo){
-	"sends": (*grpcGo).sends, "returns": (*grpcGo).returns, "fifo": (*grpcGo).fifo, "delay": (*grpcGo).delay, "transactions": (*grpcGo).transactions,
-	"push": (*grpcGo).push,
-	"tag":  func(g *grpcGo) { g.filter(rmq.NewFilterExpression("odd"), 5) },
+	"sends": (*grpcGo).sends, "returns": (*grpcGo).returns, "fifo": (*grpcGo).fifo, "delay": (*grpcGo).delay,
+	"transactions": (*grpcGo).transactions,
+	"push":         (*grpcGo).push,
+	"tag":          func(g *grpcGo) { g.filter(rmq.NewFilterExpression("odd"), 5) },
 	"sql": func(g *grpcGo) {
 		g.filter(rmq.NewFilterExpressionWithType("colour = 'red' AND number > 3", rmq.SQL92), 2)
 	},
@@ -47,7 +48,10 @@ func (s *stage) grpcGo(topic, group string) *grpcGo {
 		s.check(os.Setenv("rocketmq.client.logRoot", s.runner.dir), "set the client log directory")
 		rmq.ResetLogger()
 	})
-	return &grpcGo{s, &rmq.Config{Endpoint: s.runner.grpc, ConsumerGroup: group, Credentials: &credentials.SessionCredentials{}}, topic, findings{}}
+	return &grpcGo{
+		s, &rmq.Config{Endpoint: s.runner.grpc, ConsumerGroup: group, Credentials: &credentials.SessionCredentials{}},
+		topic, findings{},
+	}
 }
 
 // start starts a client, which stops with the scenario.
@@ -168,7 +172,8 @@ func (g *grpcGo) sends() {
 			properties = append(properties, name+"="+m.GetProperties()[name])
 		}
 		keys := strings.Join(slices.Sorted(slices.Values(m.GetKeys())), ",")
-		return fmt.Sprintf("%s %s %s {%s} %d", m.GetBody(), *m.GetTag(), keys, strings.Join(properties, ", "), m.GetDeliveryAttempt())
+		return fmt.Sprintf("%s %s %s {%s} %d", m.GetBody(), *m.GetTag(), keys, strings.Join(properties, ", "),
+			m.GetDeliveryAttempt())
 	})
 }
 
@@ -222,12 +227,13 @@ func (g *grpcGo) delay() {
 }
 
 func (g *grpcGo) transactions() {
-	p := g.producer(rmq.WithTransactionChecker(&rmq.TransactionChecker{Check: func(m *rmq.MessageView) rmq.TransactionResolution {
-		if strings.HasSuffix(grpcBody(m), "committed") {
-			return rmq.COMMIT
-		}
-		return rmq.ROLLBACK
-	}}))
+	p := g.producer(
+		rmq.WithTransactionChecker(&rmq.TransactionChecker{Check: func(m *rmq.MessageView) rmq.TransactionResolution {
+			if strings.HasSuffix(grpcBody(m), "committed") {
+				return rmq.COMMIT
+			}
+			return rmq.ROLLBACK
+		}}))
 	for _, body := range []string{"committed", "rolled back", "asked, rolled back", "asked, committed"} {
 		transaction := p.BeginTransaction()
 		_, err := p.SendWithTransaction(g.ctx, g.message(body), transaction)

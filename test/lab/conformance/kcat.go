@@ -19,7 +19,8 @@ func kcatScenarios() []scenario {
 
 // kcat runs Debian's kcat against the broker.
 func (s *stage) kcat(stdin string, args ...string) result {
-	return s.run(stdin, s.runner.installed.Kcat, append([]string{"-b", s.runner.kafka, "-X", "client.id=conformance-kcat"}, args...)...)
+	return s.run(stdin, s.runner.installed.Kcat,
+		append([]string{"-b", s.runner.kafka, "-X", "client.id=conformance-kcat"}, args...)...)
 }
 
 // mustKcat runs kcat and fails the scenario on a nonzero exit code.
@@ -32,7 +33,8 @@ func (s *stage) mustKcat(stdin string, args ...string) string {
 func kcatMetadata(s *stage) {
 	topic := s.newTopic("topic", 3)
 	out := s.mustKcat("", "-L", "-t", topic)
-	s.contains("kcat -L", out, fmt.Sprintf(" %d brokers:\n", s.runner.nodes), " (controller)\n", fmt.Sprintf("topic \"%s\" with 3 partitions:\n", topic))
+	s.contains("kcat -L", out, fmt.Sprintf(" %d brokers:\n", s.runner.nodes), " (controller)\n",
+		fmt.Sprintf("topic \"%s\" with 3 partitions:\n", topic))
 	s.matches("kcat -L", out, `partition 2, leader (\d+), replicas: [\d,]+, isrs: [\d,]+$`)
 
 	var seen struct {
@@ -58,7 +60,8 @@ func kcatWrites(s *stage) {
 	headers := [][]*string{{text("colour"), text("grün")}, {text("none"), nil}}
 	for range allCodecs {
 		for _, kv := range [][2]*string{{text("k1"), text("eins")}, {text("k2"), nil}, {text("k3"), text("drei")}} {
-			want = append(want, record{Topic: topic, Offset: int64(len(want)), Key: kv[0], Value: kv[1], Headers: headers})
+			want = append(want,
+				record{Topic: topic, Offset: int64(len(want)), Key: kv[0], Value: kv[1], Headers: headers})
 		}
 	}
 	got := s.fetchAll(len(want), topic)
@@ -84,7 +87,8 @@ func kcatReads(s *stage) {
 	}
 	out := s.mustKcat("", "-C", "-t", topics[0], "-e", "-q", "-J", "-o", "beginning")
 	s.equal("lines of kcat -J", strings.Count(out, "\n"), sampleCount)
-	s.matches("kcat -J", out, `"partition":0,"offset":0,"tstype":"create","ts":1760000000000,.*"key":"key-0","payload":"Wert-0 `)
+	s.matches("kcat -J", out,
+		`"partition":0,"offset":0,"tstype":"create","ts":1760000000000,.*"key":"key-0","payload":"Wert-0 `)
 }
 
 func byTopic(records []record, topic string) []record {
@@ -120,7 +124,8 @@ func kcatOffsets(s *stage) {
 	for _, q := range []struct {
 		at   string
 		want int
-	}{{"-2", 0}, {"-1", 14}, {fmt.Sprint(sampleTime), 0}, {fmt.Sprint(sampleTime + 4), 2}, {fmt.Sprint(sampleTime + 39), 13}} {
+	}{{"-2", 0}, {"-1", 14}, {fmt.Sprint(sampleTime), 0}, {fmt.Sprint(sampleTime + 4), 2}, {fmt.Sprint(sampleTime + 39),
+		13}} {
 		out := s.mustKcat("", "-Q", "-t", topic+":0:"+q.at)
 		s.equal("kcat -Q at "+q.at, strings.TrimSpace(out), fmt.Sprintf("%s [0] offset %d", topic, q.want))
 	}
@@ -130,7 +135,8 @@ func kcatOffsets(s *stage) {
 	}
 	s.equal("kcat -o -3", read("-3"), "11 12 13 ")
 	s.equal("kcat -o 12", read("12"), "12 13 ")
-	s.equal("kcat -o s@time -o e@time", read(fmt.Sprintf("s@%d", sampleTime+6), "-o", fmt.Sprintf("e@%d", sampleTime+12)), "2 3 ")
+	s.equal("kcat -o s@time -o e@time",
+		read(fmt.Sprintf("s@%d", sampleTime+6), "-o", fmt.Sprintf("e@%d", sampleTime+12)), "2 3 ")
 	s.equal("kcat -c 2", read("beginning", "-c", "2"), "0 1 ")
 }
 
@@ -139,7 +145,8 @@ func kcatGroup(s *stage) {
 	records := samples(topic, "none", sampleCount)
 	writeFranz(s, records)
 	group := s.own("group")
-	out := s.mustKcat("", "-G", group, "-X", "auto.offset.reset=earliest", "-c", fmt.Sprint(sampleCount), "-q", "-f", "%p/%o\n", topic)
+	out := s.mustKcat("", "-G", group, "-X", "auto.offset.reset=earliest", "-c", fmt.Sprint(sampleCount), "-q", "-f",
+		"%p/%o\n", topic)
 	s.equal("lines of kcat -G", strings.Count(out, "\n"), sampleCount)
 	s.committed(group, records)
 }

@@ -40,7 +40,8 @@ func pythonTopics(s *stage) {
 		"created", asJSON(a, "ok", b, "ok"),
 		"created again", asJSON(a, "TOPIC_ALREADY_EXISTS"),
 		"dry run", asJSON(prefix+"-dry", "ok"),
-		"refused", asJSON("bad name", "TOPIC_EXCEPTION", prefix+"-c", "INVALID_CONFIG", prefix+"-p", "INVALID_PARTITIONS",
+		"refused", asJSON("bad name", "TOPIC_EXCEPTION", prefix+"-c", "INVALID_CONFIG", prefix+"-p",
+			"INVALID_PARTITIONS",
 			prefix+"-r", "INVALID_REPLICATION_FACTOR"),
 		"listed", fmt.Sprintf(`{"%s":3,"%s":1}`, a, b),
 		"described", fmt.Sprintf(`[[0,true,%[1]d,%[1]d],[1,true,%[1]d,%[1]d],[2,true,%[1]d,%[1]d]]`, s.runner.nodes),
@@ -94,7 +95,8 @@ func pythonCooperative(s *stage) {
 	want := samples(topic, "none", sampleCount)
 	writeFranz(s, want)
 	group := s.own("group")
-	s.sameRecords("read", s.decodeLines(s.python("", "read", group, fmt.Sprint(len(want)), "cooperative-sticky", topic).stdout), want)
+	s.sameRecords("read",
+		s.decodeLines(s.python("", "read", group, fmt.Sprint(len(want)), "cooperative-sticky", topic).stdout), want)
 	s.committed(group, want)
 }
 
@@ -106,7 +108,8 @@ func jsTopics(s *stage) {
 		"created again", `false`,
 		"refused", `["INVALID_TOPIC_EXCEPTION"]`,
 		"listed", fmt.Sprintf(`[%q]`, topic),
-		"metadata", fmt.Sprintf(`[[%[1]q,[[0,0,%[2]d,%[2]d],[0,1,%[2]d,%[2]d],[0,2,%[2]d,%[2]d]]]]`, topic, s.runner.nodes),
+		"metadata", fmt.Sprintf(`[[%[1]q,[[0,0,%[2]d,%[2]d],[0,1,%[2]d,%[2]d],[0,2,%[2]d,%[2]d]]]]`, topic,
+			s.runner.nodes),
 		"offsets", `[[0,"0","0"],[1,"0","0"],[2,"0","0"]]`,
 		"cluster", fmt.Sprintf(`[%d,true,true]`, s.runner.nodes),
 		"deleted again", `["UNKNOWN_TOPIC_OR_PARTITION"]`)
@@ -158,7 +161,8 @@ func javaSeeks(s *stage) {
 
 func javaRejected(s *stage) {
 	topic := s.newTopic("t", 1)
-	s.expect(s.found(s.java("", "refuse", topic)), "refused", `["RecordTooLargeException","TimeoutException","InvalidTopicException"]`)
+	s.expect(s.found(s.java("", "refuse", topic)), "refused",
+		`["RecordTooLargeException","TimeoutException","InvalidTopicException"]`)
 }
 
 // javaCooperative consumes as a static member with the cooperative rebalance protocol.
@@ -184,6 +188,7 @@ func pythonClientMetrics(s *stage) {
 
 // javaClientMetrics runs the same check with the Java client, with warnings enabled.
 func javaClientMetrics(s *stage) {
-	r := s.must("", "java", s.launcher(s.runner.programs.java, "Client", "client-metrics", s.runner.kafka, s.newTopic("t", 1))...)
+	r := s.must("", "java",
+		s.launcher(s.runner.programs.java, "Client", "client-metrics", s.runner.kafka, s.newTopic("t", 1))...)
 	s.equal("the client's output", r.all(), "=\tid\t\"ok\"\n")
 }

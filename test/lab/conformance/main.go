@@ -106,7 +106,8 @@ func runOnNodes(ctx context.Context, r *runner, o options, chosen func() []scena
 	for _, n := range nodes {
 		fmt.Printf("node up in %d ms   kafka %s\n", n.Ready.Milliseconds(), n.Kafka)
 	}
-	r.kafka, r.nameServer, r.grpc, r.nodes, r.binary = nodes[0].Kafka, nodes[0].NameServer, nodes[0].GRPC, o.nodes, o.binary
+	r.kafka, r.nameServer, r.grpc, r.nodes, r.binary = nodes[0].Kafka, nodes[0].NameServer, nodes[0].GRPC, o.nodes,
+		o.binary
 	if err := r.run(ctx, chosen()); err != nil {
 		for i, n := range nodes {
 			n.Kill()
@@ -199,6 +200,8 @@ func (r *runner) selected(prefixes string) []scenario {
 // startingWith returns the scenarios whose names start with one of the prefixes.
 func startingWith(all []scenario, prefixes string) []scenario {
 	return slices.DeleteFunc(all, func(s scenario) bool {
-		return !slices.ContainsFunc(strings.Split(prefixes, ","), func(prefix string) bool { return strings.HasPrefix(s.name, prefix) })
+		return !slices.ContainsFunc(strings.Split(prefixes, ","), func(prefix string) bool {
+			return strings.HasPrefix(s.name, prefix)
+		})
 	})
 }

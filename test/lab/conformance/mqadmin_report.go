@@ -68,8 +68,10 @@ func writeCommandTable(page string, ours, theirs []commandResult) error {
 		rows = append(rows, fmt.Sprintf("| %s | %s | %s | %s |\n", v.name, apache, verdict, note))
 	}
 	slices.Sort(rows)
-	summary := fmt.Sprintf("%d of %d commands work: %d the same, %d with a difference. %d are rejected, and %d do not apply.",
-		count["the same"]+count["different"], len(adminCommands), count["the same"], count["different"], count["rejected"], count["does not apply"])
+	summary := fmt.Sprintf(
+		"%d of %d commands work: %d the same, %d with a difference. %d are rejected, and %d do not apply.",
+		count["the same"]+count["different"], len(adminCommands), count["the same"], count["different"],
+		count["rejected"], count["does not apply"])
 	fmt.Println(summary)
 	old, err := os.ReadFile(page)
 	if err = errors.Join(failed, err); err != nil {
@@ -79,6 +81,7 @@ func writeCommandTable(page string, ours, theirs []commandResult) error {
 	if at == nil {
 		return fmt.Errorf("%s has no marker for the table", page)
 	}
-	return os.WriteFile(page, fmt.Appendf(nil, "%s\n%s\n\n| Command | Apache RocketMQ %s | duolog | Notes |\n|---|---|---|---|\n%s\n%s",
-		old[:at[3]], summary, clients.Version("rocketmq"), strings.Join(rows, ""), old[at[4]:]), 0o644)
+	return os.WriteFile(page,
+		fmt.Appendf(nil, "%s\n%s\n\n| Command | Apache RocketMQ %s | duolog | Notes |\n|---|---|---|---|\n%s\n%s",
+			old[:at[3]], summary, clients.Version("rocketmq"), strings.Join(rows, ""), old[at[4]:]), 0o644)
 }

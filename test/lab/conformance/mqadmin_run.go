@@ -42,7 +42,8 @@ func RunMqadmin(ctx context.Context, args []string) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
-	apache, err := peers.StartControlledRocketMQ(ctx, home, filepath.Join(dir, "apache"), "enableLmq=true", "enableMultiDispatch=true",
+	apache, err := peers.StartControlledRocketMQ(ctx, home, filepath.Join(dir, "apache"), "enableLmq=true",
+		"enableMultiDispatch=true",
 		"authenticationMetadataProvider=org.apache.rocketmq.auth.authentication.provider.LocalAuthenticationMetadataProvider",
 		"authorizationMetadataProvider=org.apache.rocketmq.auth.authorization.provider.LocalAuthorizationMetadataProvider")
 	if err != nil {
@@ -58,15 +59,19 @@ func RunMqadmin(ctx context.Context, args []string) (err error) {
 	var results [2][]commandResult
 	var g errgroup.Group
 	for i, vars := range []map[string]string{{
-		"name": "duolog", "namesrv": nodes[0].NameServer, "controller": nodes[0].NameServer, "export": "node-1/export/0",
+		"name": "duolog", "namesrv": nodes[0].NameServer, "controller": nodes[0].NameServer,
+		"export":        "node-1/export/0",
 		"controllerKey": "auto.leader.rebalance.enable", "parentType": "NORMAL",
 	}, {
-		"name": "apache", "namesrv": apache.NameServer.Address, "controller": apache.Controller, "export": "master/store/config",
-		"controllerKey": "notifyBrokerRoleChanged", "parentType": "LITE", "bind": "--attributes\t+lite.bind.topic=parent",
+		"name": "apache", "namesrv": apache.NameServer.Address, "controller": apache.Controller,
+		"export":        "master/store/config",
+		"controllerKey": "notifyBrokerRoleChanged", "parentType": "LITE",
+		"bind": "--attributes\t+lite.bind.topic=parent",
 	}} {
 		vars["dir"], vars["source"] = filepath.Join(dir, vars["name"]), apache.Slave.Address
 		g.Go(func() (err error) {
-			results[i], err = runAdminCommands(ctx, classes+":"+home.RocketMQ+"/*", vars, filepath.Join(*logs, "mqadmin-"+vars["name"]+".log"))
+			results[i], err = runAdminCommands(ctx, classes+":"+home.RocketMQ+"/*", vars,
+				filepath.Join(*logs, "mqadmin-"+vars["name"]+".log"))
 			return err
 		})
 	}
@@ -79,7 +84,8 @@ func RunMqadmin(ctx context.Context, args []string) (err error) {
 // startMqadminCluster starts four nodes, so that a replica can move to the spare node.
 func startMqadminCluster(ctx context.Context, binary, dir string) ([]*node.Node, error) {
 	key := filepath.Join(dir, "passwords.key")
-	if err := errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(key, []byte("the key of the run of mqadmin"), 0o600)); err != nil {
+	if err := errors.Join(os.MkdirAll(dir, 0o755),
+		os.WriteFile(key, []byte("the key of the run of mqadmin"), 0o600)); err != nil {
 		return nil, err
 	}
 	controllers, err := node.FreeAddresses(4)
@@ -89,7 +95,8 @@ func startMqadminCluster(ctx context.Context, binary, dir string) ([]*node.Node,
 	members, err := node.Members(node.Options{Binary: binary, DataDir: dir, Args: []string{
 		fmt.Sprintf("--controller-quorum-voters=1@%s,2@%s,3@%s", controllers[0], controllers[1], controllers[2]),
 		"--cluster-name=DefaultCluster", "--rocketmq-password-key-file=" + key,
-		"--authorizer-class-name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "--super-users=User:ANONYMOUS",
+		"--authorizer-class-name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"--super-users=User:ANONYMOUS",
 	}}, controllers)
 	if err != nil {
 		return nil, err
@@ -103,7 +110,9 @@ type commandResult struct {
 	err    error
 }
 
-func runAdminCommands(ctx context.Context, classPath string, vars map[string]string, logFile string) (results []commandResult, err error) {
+func runAdminCommands(
+	ctx context.Context, classPath string, vars map[string]string, logFile string,
+) (results []commandResult, err error) {
 	log, err := os.Create(logFile)
 	if err != nil {
 		return nil, err

@@ -33,14 +33,17 @@ const monitorLog = `<configuration>
 func startShell(ctx context.Context, classPath string, vars map[string]string, log io.Writer) (*shell, error) {
 	dir := vars["dir"]
 	for name, content := range map[string]string{
-		"log.xml": monitorLog, "topics.json": `[{"topicName":"listed","readQueueNums":2,"writeQueueNums":2}]`, "groups.json": `[{"groupName":"audit","retryMaxTimes":7}]`,
+		"log.xml": monitorLog, "topics.json": `[{"topicName":"listed","readQueueNums":2,"writeQueueNums":2}]`,
+		"groups.json": `[{"groupName":"audit","retryMaxTimes":7}]`,
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o644); err != nil {
 			return nil, err
 		}
 	}
-	cmd := exec.CommandContext(ctx, "java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx512m", "-Duser.home="+dir, "-Djava.io.tmpdir="+dir, "-Drocketmq.home.dir="+dir,
-		"-Drmq.logback.configurationFile="+filepath.Join(dir, "log.xml"), "-Drocketmq.namesrv.addr="+vars["namesrv"], "-cp", classPath, "Shell")
+	cmd := exec.CommandContext(ctx, "java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx512m",
+		"-Duser.home="+dir, "-Djava.io.tmpdir="+dir, "-Drocketmq.home.dir="+dir,
+		"-Drmq.logback.configurationFile="+filepath.Join(dir, "log.xml"), "-Drocketmq.namesrv.addr="+
+			vars["namesrv"], "-cp", classPath, "Shell")
 	cmd.Dir, cmd.Stderr = dir, os.Stderr
 	in, err := cmd.StdinPipe()
 	if err != nil {

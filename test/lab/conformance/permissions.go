@@ -4,11 +4,15 @@ package conformance
 // scenarios are unaffected. The anonymous user is a super user because Apache Kafka's brokers connect to each other
 // anonymously.
 var permissionSettings = []string{
-	"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true", "super.users=User:ANONYMOUS",
+	"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+	"allow.everyone.if.no.acl.found=true", "super.users=User:ANONYMOUS",
 }
 
 func permissionScenarios() []scenario {
-	return []scenario{{"kcat/permissions", kcatPermissions}, {"java/permissions", javaPermissions}, {"tools/acls", aclTool}, {"tools/quotas", quotasTool}}
+	return []scenario{
+		{"kcat/permissions", kcatPermissions}, {"java/permissions", javaPermissions}, {"tools/acls", aclTool},
+		{"tools/quotas", quotasTool},
+	}
 }
 
 // acls changes or lists ACLs with kafka-acls.
@@ -28,8 +32,10 @@ const alice = "User:CN=alice"
 func kcatPermissions(s *stage) {
 	topic, secured := s.closed("topic"), s.runner.secured
 	write := func(value string) result {
-		return s.run(value+"\n", s.runner.installed.Kcat, "-b", secured.ssl, "-t", topic, "-P", "-X", kcatTimeout, "-X", "security.protocol=ssl",
-			"-X", "ssl.ca.location="+secured.authority, "-X", "ssl.certificate.location="+secured.own, "-X", "ssl.key.location="+secured.own)
+		return s.run(value+"\n", s.runner.installed.Kcat, "-b", secured.ssl, "-t", topic, "-P", "-X", kcatTimeout, "-X",
+			"security.protocol=ssl",
+			"-X", "ssl.ca.location="+secured.authority, "-X", "ssl.certificate.location="+
+				secured.own, "-X", "ssl.key.location="+secured.own)
 	}
 	r := write("refused")
 	s.equal("kcat's exit code without a permission", r.code, 1)
@@ -44,31 +50,39 @@ func kcatPermissions(s *stage) {
 // javaPermissions runs the same check with the Java client, and also consumes as a group member.
 func javaPermissions(s *stage) {
 	topic, group, secured := s.closed("topic"), s.own("group"), s.runner.secured
-	config := s.file("client.properties", javaTimeout+"security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location="+secured.authority+
-		"\nssl.keystore.type=PEM\nssl.keystore.location="+secured.own+"\n")
+	config := s.file("client.properties",
+		javaTimeout+"security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location="+secured.authority+
+			"\nssl.keystore.type=PEM\nssl.keystore.location="+secured.own+"\n")
 	tool := func(stdin, class string, args ...string) result {
-		return s.run(stdin, "java", append(append(s.jvm(toolPackage+class), "--bootstrap-server", secured.ssl, "--command-config", config), args...)...)
+		return s.run(stdin, "java", append(append(s.jvm(toolPackage+class), "--bootstrap-server", secured.ssl,
+			"--command-config", config), args...)...)
 	}
 	read := func() result {
-		return tool("", "consumer.ConsoleConsumer", "--topic", topic, "--group", group, "--from-beginning", "--max-messages", "1", "--timeout-ms", "60000")
+		return tool("", "consumer.ConsoleConsumer", "--topic", topic, "--group", group, "--from-beginning",
+			"--max-messages", "1", "--timeout-ms", "60000")
 	}
-	s.contains("writing without a permission", tool("refused\n", "ConsoleProducer", "--topic", topic, "--sync").all(), "TopicAuthorizationException")
+	s.contains("writing without a permission", tool("refused\n", "ConsoleProducer", "--topic", topic, "--sync").all(),
+		"TopicAuthorizationException")
 	s.acls("--add", "--allow-principal", alice, "--producer", "--topic", topic)
-	s.equal("the console producer's exit code", tool("allowed\n", "ConsoleProducer", "--topic", topic, "--sync").code, 0)
+	s.equal("the console producer's exit code", tool("allowed\n", "ConsoleProducer", "--topic", topic, "--sync").code,
+		0)
 	s.contains("reading without a permission", read().all(), "TopicAuthorizationException")
 	s.acls("--add", "--allow-principal", "User:somebody", "--operation", "Read", "--group", group)
 	s.acls("--add", "--allow-principal", alice, "--operation", "Read", "--topic", topic)
 	s.contains("joining without a permission", read().all(), "GroupAuthorizationException")
-	s.acls("--add", "--allow-principal", alice, "--operation", "Read", "--group", s.own("gr"), "--resource-pattern-type", "prefixed")
+	s.acls("--add", "--allow-principal", alice, "--operation", "Read", "--group", s.own("gr"),
+		"--resource-pattern-type", "prefixed")
 	s.equal("console consumer output", read().stdout, "allowed\n")
 }
 
 // aclTool adds, lists and removes ACLs.
 func aclTool(s *stage) {
 	topic := s.own("topic")
-	out := s.acls("--add", "--allow-principal", "User:alice", "--allow-host", "10.0.0.1", "--operation", "Read", "--operation", "DescribeConfigs", "--topic", topic)
+	out := s.acls("--add", "--allow-principal", "User:alice", "--allow-host", "10.0.0.1", "--operation", "Read",
+		"--operation", "DescribeConfigs", "--topic", topic)
 	s.contains("added ACL", out, "(principal=User:alice, host=10.0.0.1, operation=READ, permissionType=ALLOW)")
-	s.acls("--add", "--deny-principal", "User:bob", "--operation", "All", "--topic", s.own("to"), "--resource-pattern-type", "prefixed")
+	s.acls("--add", "--deny-principal", "User:bob", "--operation", "All", "--topic", s.own("to"),
+		"--resource-pattern-type", "prefixed")
 	out = s.acls("--list", "--topic", topic, "--resource-pattern-type", "match")
 	for _, rule := range []string{
 		"(principal=User:alice, host=10.0.0.1, operation=READ, permissionType=ALLOW)",
@@ -77,7 +91,8 @@ func aclTool(s *stage) {
 	} {
 		s.contains("ACL list", out, rule)
 	}
-	s.acls("--remove", "--force", "--allow-principal", "User:alice", "--allow-host", "10.0.0.1", "--operation", "Read", "--topic", topic)
+	s.acls("--remove", "--force", "--allow-principal", "User:alice", "--allow-host", "10.0.0.1", "--operation", "Read",
+		"--topic", topic)
 	out = s.acls("--list", "--topic", topic)
 	s.contains("remaining entries", out, "operation=DESCRIBE_CONFIGS")
 	s.lacks("remaining entries", out, "operation=READ")

@@ -18,7 +18,8 @@ func (s *stage) setPop(topic, group string) {
 	set.Body = remoting.EncodeBody(remoting.RequestMode{Group: group, Topic: topic, Mode: remoting.ModePop})
 	brokers, err := c.Brokers(s.ctx)
 	s.check(err, "list the brokers")
-	_, err = c.CallBroker(s.ctx, brokers[0], set) // Apache RocketMQ has one broker here; duolog applies the mode cluster-wide
+	// Apache RocketMQ has one broker here; duolog applies the mode cluster-wide
+	_, err = c.CallBroker(s.ctx, brokers[0], set)
 	s.check(err, "switch %s to POP", group)
 }
 
@@ -26,7 +27,8 @@ func (s *stage) setPop(topic, group string) {
 func popKinds(s *stage) {
 	topic, group := s.rocketSetUp("NORMAL", "") // brokers accept any message type from remoting clients
 	s.setPop(topic, group)
-	s.expect(s.found(s.rocket(rocketClients[1], "pop-kinds", topic)), "messages", `["asked, committed","committed","lapses","later"]`, "early", "false")
+	s.expect(s.found(s.rocket(rocketClients[1], "pop-kinds", topic)), "messages",
+		`["asked, committed","committed","lapses","later"]`, "early", "false")
 }
 
 // popWorker starts a Java POP consumer that runs until the scenario ends. The returned function waits until it has
@@ -56,7 +58,9 @@ func popDeadLetter(s *stage) {
 	s.eventually("dead letters", 1, s.deadLetters(group))
 	s.duolog("dlq", "resend", group)
 	awaitGot("fails once, 0 times before", "fails once, 0 times before")
-	s.eventually("the group has acknowledged it", true, func() (any, error) { return !strings.Contains(s.duolog("group", "describe", group), "WAITING"), nil })
+	s.eventually("the group has acknowledged it", true, func() (any, error) {
+		return !strings.Contains(s.duolog("group", "describe", group), "WAITING"), nil
+	})
 }
 
 // rocketSharesWithKafka puts a gRPC consumer, a share consumer and a POP consumer in one group. A message released by

@@ -44,7 +44,8 @@ func preparePrograms(ctx context.Context, home *clients.Installation) (*programs
 	p.rocket = filepath.Join(dir, "rocket")
 	p.grpc = filepath.Join(dir, "grpc")
 	for name, path := range map[string]string{
-		"client.py": p.python, "client.js": p.js, "grpc/client.py": filepath.Join(dir, "rocketmq_grpc.py"), "grpc/client.js": filepath.Join(home.Node, "grpc.js"),
+		"client.py": p.python, "client.js": p.js, "grpc/client.py": filepath.Join(dir, "rocketmq_grpc.py"),
+		"grpc/client.js": filepath.Join(home.Node, "grpc.js"),
 	} {
 		if _, err := writeSource(name, path); err != nil {
 			return nil, err
@@ -102,14 +103,16 @@ func compileJava(ctx context.Context, folder, classes, jars string) error {
 		return nil
 	}
 	if out, err := exec.CommandContext(ctx, "javac", args...).CombinedOutput(); err != nil {
-		return errors.Join(fmt.Errorf("javac: %w: %s", err, out), os.RemoveAll(classes)) // or the next run would use stale classes
+		// or the next run would use stale classes
+		return errors.Join(fmt.Errorf("javac: %w: %s", err, out), os.RemoveAll(classes))
 	}
 	return nil
 }
 
 // python runs the confluent-kafka driver.
 func (s *stage) python(stdin, command string, args ...string) result {
-	return s.must(stdin, s.runner.installed.Python, append([]string{s.runner.programs.python, command, s.runner.kafka}, args...)...)
+	return s.must(stdin, s.runner.installed.Python,
+		append([]string{s.runner.programs.python, command, s.runner.kafka}, args...)...)
 }
 
 // js runs the kafkajs driver.

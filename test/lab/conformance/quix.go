@@ -25,7 +25,8 @@ func quixCount(s *stage) {
 			records[i] = &kgo.Record{Topic: topic, Key: []byte(word), Value: []byte("one more")}
 		}
 		s.write(s.runner.kafka, records...)
-		r := s.must("", s.runner.installed.Quix, s.runner.programs.python, s.runner.kafka, group, topic, filepath.Join(s.dir, fmt.Sprint("state-", run)),
+		r := s.must("", s.runner.installed.Quix, s.runner.programs.python, s.runner.kafka, group, topic,
+			filepath.Join(s.dir, fmt.Sprint("state-", run)),
 			fmt.Sprint(len(words)))
 		s.equal(fmt.Sprint("counts of run ", run+1), s.found(r), step.counts)
 	}

@@ -24,15 +24,18 @@ func quotasTool(s *stage) {
 	// One record exceeds the quota of a whole window, so throttling does not depend on the client's speed.
 	write := func() time.Duration {
 		throttled := &throttleHook{}
-		client := s.franz(kgo.ClientID(id), kgo.WithHooks(throttled), kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(kgo.NoCompression()))
+		client := s.franz(kgo.ClientID(id), kgo.WithHooks(throttled), kgo.DefaultProduceTopic(topic),
+			kgo.ProducerBatchCompression(kgo.NoCompression()))
 		s.check(client.ProduceSync(s.ctx, &kgo.Record{Value: make([]byte, 500_000)}).FirstErr(), "write")
 		return time.Duration(throttled.longest.Load())
 	}
 	s.equal("throttle time without a quota", write(), time.Duration(0))
 	configs("--alter", "--add-config", "producer_byte_rate=20000,consumer_byte_rate=30000")
-	s.matches("the quota", configs("--describe"), "^Quota configs for client-id '"+id+"' are consumer_byte_rate=30000.0, producer_byte_rate=20000.0$")
+	s.matches("the quota", configs("--describe"),
+		"^Quota configs for client-id '"+id+"' are consumer_byte_rate=30000.0, producer_byte_rate=20000.0$")
 	s.equal("throttled with a quota", write() > 0, true)
-	s.contains("invalid quota key", s.tool("", "kafka.admin.ConfigCommand", append(entity, "--alter", "--add-config", "odd=1")...).all(), "odd")
+	s.contains("invalid quota key",
+		s.tool("", "kafka.admin.ConfigCommand", append(entity, "--alter", "--add-config", "odd=1")...).all(), "odd")
 	configs("--alter", "--delete-config", "producer_byte_rate,consumer_byte_rate")
 	s.lacks("nothing", configs("--describe"), "byte_rate")
 }

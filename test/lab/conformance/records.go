@@ -39,7 +39,10 @@ func samples(topic, codec string, n int) []record {
 	records := make([]record, n)
 	counts := [samplePartitions]int64{}
 	for i := range records {
-		r := record{Topic: topic, Partition: int32(i % samplePartitions), Timestamp: sampleTime + int64(i), Headers: [][]*string{}, Codec: codec}
+		r := record{
+			Topic: topic, Partition: int32(i % samplePartitions), Timestamp: sampleTime + int64(i),
+			Headers: [][]*string{}, Codec: codec,
+		}
 		r.Offset = counts[r.Partition]
 		counts[r.Partition]++
 		if i%5 != 1 {

@@ -53,8 +53,10 @@ func rocketScenarios(kafka bool) []scenario {
 	}
 	list = append(list, scenario{"rocketmq-java-5/pop", rocketPop}, scenario{"rocketmq-java-5/pop-kinds", popKinds})
 	if kafka {
-		list = append(list, scenario{"rocketmq-go/kafka-tools", rocketGroupByKafkaTools}, scenario{"rocketmq-java-5/kafka-share", rocketSharesWithKafka},
-			scenario{"franz-go/share-dead-letters", shareDeadLetters}, scenario{"rocketmq-java-5/pop-dead-letter", popDeadLetter},
+		list = append(list, scenario{"rocketmq-go/kafka-tools", rocketGroupByKafkaTools},
+			scenario{"rocketmq-java-5/kafka-share", rocketSharesWithKafka},
+			scenario{"franz-go/share-dead-letters", shareDeadLetters},
+			scenario{"rocketmq-java-5/pop-dead-letter", popDeadLetter},
 			scenario{"rocketmq-grpc-go/resend", grpcResend})
 	}
 	return list
@@ -72,8 +74,10 @@ func (s *stage) rocketBy(c rocketClient, properties []string, command, topic str
 
 // rocketArguments returns the java arguments that run the driver.
 func (s *stage) rocketArguments(c rocketClient, command, topic string) []string {
-	jvm := []string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-Xshare:auto", "-Dfile.encoding=UTF-8", "-Duser.home=" + s.dir,
-		"-Drocketmq.client.logRoot=" + s.dir, fmt.Sprint("-Dcom.rocketmq.heartbeat.v2=", command == "push"), // covers both heartbeat versions; the 5.x client supports both
+	jvm := []string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-Xshare:auto", "-Dfile.encoding=UTF-8",
+		"-Duser.home=" + s.dir,
+		// covers both heartbeat versions; the 5.x client supports both
+		"-Drocketmq.client.logRoot=" + s.dir, fmt.Sprint("-Dcom.rocketmq.heartbeat.v2=", command == "push"),
 		"-cp", s.runner.programs.rocket + ":" + c.jars(s) + "/*", "RocketClient"}
 	return append(jvm, command, s.runner.nameServer, topic, s.rocketName("group"))
 }
@@ -107,7 +111,8 @@ func (s *stage) rocketSend(c rocketClient, topic string) {
 		g := s.rocketGo(topic)
 		p := g.producer("producers")
 		for i := range rocketCount {
-			m := primitive.NewMessage(topic, fmt.Appendf(nil, "Wert-%d 世界", i)).WithKeys([]string{fmt.Sprint("key-", i)})
+			m := primitive.NewMessage(topic, fmt.Appendf(nil, "Wert-%d 世界", i)).
+				WithKeys([]string{fmt.Sprint("key-", i)})
 			s.equal("state", g.send(p, m), "SEND_OK")
 		}
 		return
@@ -174,9 +179,13 @@ func (s *stage) rocketToKafka(c rocketClient) {
 	topic = s.newTopic("by-kafka", samplePartitions)
 	client := s.franz(kgo.DefaultProduceTopic(topic))
 	for i := range rocketCount {
-		record := &kgo.Record{Key: []byte(fmt.Sprint("key-", i)), Value: fmt.Appendf(nil, "Wert-%d 世界", i), Timestamp: time.Now()}
+		record := &kgo.Record{
+			Key: []byte(fmt.Sprint("key-", i)), Value: fmt.Appendf(nil, "Wert-%d 世界", i), Timestamp: time.Now(),
+		}
 		tag := []string{"even", "odd"}[i%2]
-		record.Headers = []kgo.RecordHeader{{Key: "TAGS", Value: []byte(tag)}, {Key: "colour", Value: []byte(fmt.Sprint("grün-", i))}}
+		record.Headers = []kgo.RecordHeader{
+			{Key: "TAGS", Value: []byte(tag)}, {Key: "colour", Value: []byte(fmt.Sprint("grün-", i))},
+		}
 		s.check(client.ProduceSync(s.ctx, record).FirstErr(), "franz-go writes")
 	}
 	if c.jars == nil {
@@ -185,6 +194,8 @@ func (s *stage) rocketToKafka(c rocketClient) {
 	}
 	r := s.rocket(c, "push", topic, fmt.Sprint(rocketCount), "*")
 	for i := range rocketCount {
-		s.contains("record produced by Kafka", r.stdout, fmt.Sprintf(`"tag":"%s","body":"Wert-%d 世界","colour":"grün-%d","times":0`, []string{"even", "odd"}[i%2], i, i))
+		s.contains("record produced by Kafka", r.stdout,
+			fmt.Sprintf(`"tag":"%s","body":"Wert-%d 世界","colour":"grün-%d","times":0`, []string{"even", "odd"}[i%2], i,
+				i))
 	}
 }

@@ -18,13 +18,15 @@ type rocketCase struct {
 var rocketCases = []rocketCase{
 	{name: "sends", want: []string{
 		"states", `["SEND_OK"]`,
-		"messages", `{"account 0":5,"account 1":5,"account 2":5,"account 3":5,"async":5,"batch":5,"long":3,"one-way":5,"sync":5}`,
+		"messages",
+		`{"account 0":5,"account 1":5,"account 2":5,"account 3":5,"async":5,"batch":5,"long":3,"one-way":5,"sync":5}`,
 		"accounts in order, each in a queue", "true",
 		"long bodies", `{"LZ4":1,"ZLIB":1,"ZSTD":1,"short":40}`,
 	}},
 	{name: "request", want: []string{"answer", `"answer to What time is it?"`, "silence", "10006"}},
 	{name: "transactions", want: []string{
-		"states", `{"asked, committed":"UNKNOW","asked, rolled back":"UNKNOW","committed":"COMMIT_MESSAGE","rolled back":"ROLLBACK_MESSAGE"}`,
+		"states",
+		`{"asked, committed":"UNKNOW","asked, rolled back":"UNKNOW","committed":"COMMIT_MESSAGE","rolled back":"ROLLBACK_MESSAGE"}`,
 		"asked", `["asked, committed of true","asked, rolled back of true"]`,
 		"messages", `{"asked, committed [transaction]":1,"committed [transaction]":1,"plain":1}`,
 	}},
@@ -53,8 +55,10 @@ var rocketCases = []rocketCase{
 	}},
 	{name: "delay", want: []string{
 		"fifty days", "13",
-		"delays", `{"level 1":"in time","level 2":"in time","milliseconds":"in time","seconds":"in time","time":"in time","time that has passed":"in time"}`,
-		"messages", `{"at once":1,"level 1":1,"level 2":1,"milliseconds":1,"seconds":1,"time":1,"time that has passed":1}`,
+		"delays",
+		`{"level 1":"in time","level 2":"in time","milliseconds":"in time","seconds":"in time","time":"in time","time that has passed":"in time"}`,
+		"messages",
+		`{"at once":1,"level 1":1,"level 2":1,"milliseconds":1,"seconds":1,"time":1,"time that has passed":1}`,
 	}},
 	{name: "properties", want: []string{"properties", compact(deliveryProperties)}},
 	{name: "recall", want: []string{"recalled", "true", "kept", `"SEND_OK"`, "messages", `{"at once":1,"kept":1}`}},
@@ -69,14 +73,21 @@ var rocketCases = []rocketCase{
 // deliveryProperties are the system properties that consumers see after delays and retries. Values that vary between
 // runs are omitted.
 var deliveryProperties = map[string]string{
-	"at once, 0 times before":   "KEYS=at-once MSG_REGION=DefaultRegion TRACE_ON=true WAIT=true",
-	"bad level, 0 times before": "DELAY=1 KEYS=bad-level MSG_REGION=DefaultRegion REAL_QID REAL_TOPIC=TOPIC TRACE_ON=true WAIT=true",
-	"bad level, 1 times before": "DELAY=2 KEYS=bad-level MSG_REGION=DefaultRegion ORIGIN_MESSAGE_ID REAL_QID REAL_TOPIC=%RETRY%GROUP RETRY_TOPIC=TOPIC TRACE_ON=true WAIT=false",
-	"bad, 0 times before":       "KEYS=bad MSG_REGION=DefaultRegion REAL_QID REAL_TOPIC=TOPIC TIMER_DELAY_MS=1500 TIMER_DEQUEUE_MS TIMER_ENQUEUE_MS TIMER_OUT_MS TRACE_ON=true WAIT=true",
-	"bad, 1 times before":       "DELAY=2 KEYS=bad MSG_REGION=DefaultRegion ORIGIN_MESSAGE_ID REAL_QID REAL_TOPIC=%RETRY%GROUP RETRY_TOPIC=TOPIC TIMER_DEQUEUE_MS TIMER_ENQUEUE_MS TIMER_OUT_MS TRACE_ON=true WAIT=false",
-	"level 0, 0 times before":   "DELAY=0 KEYS=level-0 MSG_REGION=DefaultRegion TRACE_ON=true WAIT=true",
-	"level, 0 times before":     "DELAY=1 KEYS=level MSG_REGION=DefaultRegion REAL_QID REAL_TOPIC=TOPIC TRACE_ON=true WAIT=true",
-	"seconds, 0 times before":   "KEYS=seconds MSG_REGION=DefaultRegion REAL_QID REAL_TOPIC=TOPIC TIMER_DELAY_SEC=2 TIMER_DEQUEUE_MS TIMER_ENQUEUE_MS TIMER_OUT_MS TRACE_ON=true WAIT=true",
+	"at once, 0 times before": "KEYS=at-once MSG_REGION=DefaultRegion TRACE_ON=true WAIT=true",
+	"bad level, 0 times before": "DELAY=1 KEYS=bad-level MSG_REGION=DefaultRegion REAL_QID REAL_TOPIC=TOPIC " +
+		"TRACE_ON=true WAIT=true",
+	"bad level, 1 times before": "DELAY=2 KEYS=bad-level MSG_REGION=DefaultRegion ORIGIN_MESSAGE_ID REAL_QID " +
+		"REAL_TOPIC=%RETRY%GROUP RETRY_TOPIC=TOPIC TRACE_ON=true WAIT=false",
+	"bad, 0 times before": "KEYS=bad MSG_REGION=DefaultRegion REAL_QID REAL_TOPIC=TOPIC TIMER_DELAY_MS=1500 " +
+		"TIMER_DEQUEUE_MS TIMER_ENQUEUE_MS TIMER_OUT_MS TRACE_ON=true WAIT=true",
+	"bad, 1 times before": "DELAY=2 KEYS=bad MSG_REGION=DefaultRegion ORIGIN_MESSAGE_ID REAL_QID " +
+		"REAL_TOPIC=%RETRY%GROUP RETRY_TOPIC=TOPIC TIMER_DEQUEUE_MS TIMER_ENQUEUE_MS TIMER_OUT_MS TRACE_ON=true " +
+		"WAIT=false",
+	"level 0, 0 times before": "DELAY=0 KEYS=level-0 MSG_REGION=DefaultRegion TRACE_ON=true WAIT=true",
+	"level, 0 times before": "DELAY=1 KEYS=level MSG_REGION=DefaultRegion REAL_QID REAL_TOPIC=TOPIC " +
+		"TRACE_ON=true WAIT=true",
+	"seconds, 0 times before": "KEYS=seconds MSG_REGION=DefaultRegion REAL_QID REAL_TOPIC=TOPIC TIMER_DELAY_SEC=2 " +
+		"TIMER_DEQUEUE_MS TIMER_ENQUEUE_MS TIMER_OUT_MS TRACE_ON=true WAIT=true",
 }
 
 func compact(v any) string {
@@ -89,7 +100,8 @@ func compact(v any) string {
 
 // retried is the expected result, with two retries, for one message that fails once and one that always fails.
 var retried = []string{
-	"failures", `{"bad, 0 times before":1,"bad, 1 times before":1,"bad, 2 times before":1,"good at last, 0 times before":1}`,
+	"failures",
+	`{"bad, 0 times before":1,"bad, 1 times before":1,"bad, 2 times before":1,"good at last, 0 times before":1}`,
 	"successes", `{"good at last, 1 times before":1}`,
 	"under another topic", "false",
 	"dead letters", `{"bad of the topic: true":1}`,
@@ -126,7 +138,8 @@ func (s *stage) runRocketCase(c rocketClient, tc rocketCase) {
 // rocketPop switches a group to POP mode with mqadmin and consumes with it.
 func rocketPop(s *stage) {
 	topic, group := s.rocketSetUp("NORMAL", "")
-	s.contains("the mode", s.mqadmin("setConsumeMode", "-c", s.runner.cluster(), "-t", topic, "-g", group, "-m", "POP"), "consume mode[POP]")
+	s.contains("the mode", s.mqadmin("setConsumeMode", "-c", s.runner.cluster(), "-t", topic, "-g", group, "-m", "POP"),
+		"consume mode[POP]")
 	s.expect(s.found(s.rocket(rocketClients[1], "pop", topic)),
 		"failures", `{"good at last, 0 times before":1}`,
 		"successes", `{"good at last, 1 times before":1,"plain, 0 times before":39}`,
@@ -138,7 +151,8 @@ func rocketPop(s *stage) {
 func (s *stage) rocketRetriesKafka(c rocketClient) {
 	topic := s.newTopic("by-kafka", 1)
 	writer := s.franz(kgo.DefaultProduceTopic(topic))
-	s.check(writer.ProduceSync(s.ctx, kgo.StringRecord("good at last"), kgo.StringRecord("bad")).FirstErr(), "franz-go writes")
+	s.check(writer.ProduceSync(s.ctx, kgo.StringRecord("good at last"), kgo.StringRecord("bad")).FirstErr(),
+		"franz-go writes")
 	if c.jars == nil {
 		g := s.rocketGo(topic)
 		g.makeKnown()

@@ -107,7 +107,8 @@ type listener = func(ctx context.Context, messages ...*primitive.MessageExt) (co
 func (g *rocketGo) consumer(group, topic string, l listener, options ...consumer.Option) rocketmq.PushConsumer {
 	options = append([]consumer.Option{
 		consumer.WithNameServer(g.nameServers()), consumer.WithGroupName(group),
-		consumer.WithInstance(fmt.Sprint(group, "-", time.Now().UnixNano())), consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset),
+		consumer.WithInstance(fmt.Sprint(group, "-", time.Now().UnixNano())),
+		consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset),
 	}, options...)
 	c, err := rocketmq.NewPushConsumer(options...)
 	g.check(err, "a consumer")

@@ -20,10 +20,12 @@ func (g *rocketGo) broadcast() {
 	p := g.producer("producers")
 	g.send(p, g.message("0"))
 	boxes := make([]inbox, 2)
-	group := fmt.Sprint(g.group, time.Now().Unix()) // unique name: the client stores offsets in the home directory, across runs
+	// unique name: the client stores offsets in the home directory, across runs
+	group := fmt.Sprint(g.group, time.Now().Unix())
 	g.atEnd(func() { _ = os.RemoveAll(filepath.Join(os.Getenv("HOME"), ".rocketmq_client_go", group)) })
 	for i := range boxes {
-		g.consumer(group, g.topic, boxes[i].take, consumer.WithConsumerModel(consumer.BroadCasting), consumer.WithInstance(fmt.Sprint(g.group, i)))
+		g.consumer(group, g.topic, boxes[i].take, consumer.WithConsumerModel(consumer.BroadCasting),
+			consumer.WithInstance(fmt.Sprint(g.group, i)))
 	}
 	for i := 1; i < 20; i++ {
 		g.send(p, g.message(strconv.Itoa(i)))
@@ -43,7 +45,8 @@ func (g *rocketGo) progress() {
 	}
 	begun := map[string]map[string]int{}
 	for name, where := range map[string]consumer.ConsumeFromWhere{
-		"CONSUME_FROM_LAST_OFFSET": consumer.ConsumeFromLastOffset, "CONSUME_FROM_TIMESTAMP": consumer.ConsumeFromTimestamp,
+		"CONSUME_FROM_LAST_OFFSET": consumer.ConsumeFromLastOffset,
+		"CONSUME_FROM_TIMESTAMP":   consumer.ConsumeFromTimestamp,
 	} {
 		var b inbox
 		c := g.consumer(g.group+"-"+name, g.topic, b.take, consumer.WithConsumeFromWhere(where))
@@ -75,20 +78,21 @@ func (g *rocketGo) retry() {
 func (g *rocketGo) fails() {
 	var good, failed inbox
 	var strange words
-	g.consumer(g.group, g.topic, func(ctx context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
-		if c, ok := primitive.GetConcurrentlyCtx(ctx); ok {
-			c.DelayLevelWhenNextConsume = 1
-		}
-		m := messages[0]
-		if m.Topic != g.topic {
-			strange.add(m.Topic)
-		}
-		if strings.HasPrefix(body(m), "good") && m.ReconsumeTimes > 0 {
-			return good.take(ctx, m)
-		}
-		failed.add(m)
-		return consumer.ConsumeRetryLater, nil
-	}, consumer.WithMaxReconsumeTimes(2))
+	g.consumer(g.group, g.topic,
+		func(ctx context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
+			if c, ok := primitive.GetConcurrentlyCtx(ctx); ok {
+				c.DelayLevelWhenNextConsume = 1
+			}
+			m := messages[0]
+			if m.Topic != g.topic {
+				strange.add(m.Topic)
+			}
+			if strings.HasPrefix(body(m), "good") && m.ReconsumeTimes > 0 {
+				return good.take(ctx, m)
+			}
+			failed.add(m)
+			return consumer.ConsumeRetryLater, nil
+		}, consumer.WithMaxReconsumeTimes(2))
 	g.await(&good, 1)
 	g.await(&failed, 4)
 	times := func(m *primitive.MessageExt) string {
@@ -136,22 +140,23 @@ func (g *rocketGo) orderly() {
 	var b inbox
 	var mu sync.Mutex
 	at, disorder := map[primitive.MessageQueue]int64{}, false
-	g.consumer(g.group, g.topic, func(_ context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
-		mu.Lock()
-		defer mu.Unlock()
-		m := messages[0]
-		next := at[*m.Queue]
-		if m.ReconsumeTimes > 0 {
-			next--
-		}
-		disorder = disorder || m.QueueOffset != next
-		at[*m.Queue] = m.QueueOffset + 1
-		b.add(m)
-		if body(m) == "bad" || body(m) == "patience" && m.ReconsumeTimes < 2 {
-			return consumer.SuspendCurrentQueueAMoment, nil
-		}
-		return consumer.ConsumeSuccess, nil
-	}, consumer.WithConsumerOrder(true), consumer.WithMaxReconsumeTimes(2), // retries once more than configured, unlike the Java client
+	g.consumer(g.group, g.topic,
+		func(_ context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
+			mu.Lock()
+			defer mu.Unlock()
+			m := messages[0]
+			next := at[*m.Queue]
+			if m.ReconsumeTimes > 0 {
+				next--
+			}
+			disorder = disorder || m.QueueOffset != next
+			at[*m.Queue] = m.QueueOffset + 1
+			b.add(m)
+			if body(m) == "bad" || body(m) == "patience" && m.ReconsumeTimes < 2 {
+				return consumer.SuspendCurrentQueueAMoment, nil
+			}
+			return consumer.ConsumeSuccess, nil
+		}, consumer.WithConsumerOrder(true), consumer.WithMaxReconsumeTimes(2), // retries once more than configured, unlike the Java client
 		consumer.WithSuspendCurrentQueueTimeMillis(50*time.Millisecond))
 	g.report("dead letters", g.deadLetters(1))
 	g.await(&b, 38+3+4)
@@ -166,14 +171,15 @@ func (g *rocketGo) delay() {
 	var b inbox
 	var mu sync.Mutex
 	came := map[string]time.Time{}
-	g.consumer(g.group, g.topic, func(ctx context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
-		mu.Lock()
-		defer mu.Unlock()
-		for _, m := range messages {
-			came[body(m)] = time.Now()
-		}
-		return b.take(ctx, messages...)
-	})
+	g.consumer(g.group, g.topic,
+		func(ctx context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
+			mu.Lock()
+			defer mu.Unlock()
+			for _, m := range messages {
+				came[body(m)] = time.Now()
+			}
+			return b.take(ctx, messages...)
+		})
 	begin := time.Now()
 	all := []struct {
 		name, property, value string

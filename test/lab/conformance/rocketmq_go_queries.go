@@ -26,7 +26,8 @@ func (g *rocketGo) tags() {
 	selector := consumer.MessageSelector{Type: consumer.TAG, Expression: "red || blue"}
 
 	var pushed, polled inbox
-	push, err := rocketmq.NewPushConsumer(consumer.WithNameServer(g.nameServers()), consumer.WithGroupName(g.group+"-push"),
+	push, err := rocketmq.NewPushConsumer(consumer.WithNameServer(g.nameServers()),
+		consumer.WithGroupName(g.group+"-push"),
 		consumer.WithInstance(g.group+"-push"), consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset))
 	g.check(err, "a push consumer")
 	g.check(push.Subscribe(g.topic, selector, pushed.take), "subscribe")
@@ -35,7 +36,8 @@ func (g *rocketGo) tags() {
 	g.await(&pushed, 20)
 	g.report("pushed", pushed.count(byTag))
 
-	pull, err := rocketmq.NewPullConsumer(consumer.WithNameServer(g.nameServers()), consumer.WithGroupName(g.group+"-pull"),
+	pull, err := rocketmq.NewPullConsumer(consumer.WithNameServer(g.nameServers()),
+		consumer.WithGroupName(g.group+"-pull"),
 		consumer.WithInstance(g.group+"-pull"), consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset))
 	g.check(err, "a pull consumer")
 	g.check(pull.Subscribe(g.topic, selector), "subscribe")
@@ -92,8 +94,9 @@ func (g *rocketGo) reset() {
 	g.consumer(g.group, g.topic, b.take)
 	g.await(&b, 8)
 	for _, broker := range g.brokers() {
-		_, err := g.tools(broker).Call(g.ctx, remoting.NewRequest(remoting.InvokeBrokerToResetOffset).Field("topic", g.topic).
-			Field("group", g.group).IntField("timestamp", 0).BoolField("isForce", true))
+		_, err := g.tools(broker).
+			Call(g.ctx, remoting.NewRequest(remoting.InvokeBrokerToResetOffset).Field("topic", g.topic).
+				Field("group", g.group).IntField("timestamp", 0).BoolField("isForce", true))
 		g.check(err, "reset the group")
 	}
 	g.await(&b, 16)
@@ -110,8 +113,9 @@ func (g *rocketGo) tools(address string) *client.Client {
 
 // brokers returns the addresses of the brokers that host the topic.
 func (g *rocketGo) brokers() []string {
-	response, err := g.tools(g.runner.nameServer).Call(g.ctx, remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", g.topic).
-		BoolField("acceptStandardJsonOnly", true))
+	response, err := g.tools(g.runner.nameServer).
+		Call(g.ctx, remoting.NewRequest(remoting.GetRouteInfoByTopic).Field("topic", g.topic).
+			BoolField("acceptStandardJsonOnly", true))
 	g.check(err, "the topic's route")
 	var route struct {
 		BrokerDatas []struct{ BrokerAddrs map[string]string }

@@ -122,18 +122,19 @@ func inOrder(messages []*primitive.MessageExt) bool {
 func (g *rocketGo) request() {
 	requester, responder := g.producer("asking"), g.producer("answering")
 	g.send(requester, g.message("first")) // creates the topic
-	g.consumer(g.group, g.topic, func(ctx context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
-		for _, m := range messages {
-			if !strings.HasPrefix(body(m), "What") {
-				continue
+	g.consumer(g.group, g.topic,
+		func(ctx context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
+			for _, m := range messages {
+				if !strings.HasPrefix(body(m), "What") {
+					continue
+				}
+				if response, err := consumer.CreateReplyMessage(m, nil); err == nil {
+					response.Body = []byte("answer to " + body(m))
+					_, _ = responder.SendSync(ctx, response) // the requester retries
+				}
 			}
-			if response, err := consumer.CreateReplyMessage(m, nil); err == nil {
-				response.Body = []byte("answer to " + body(m))
-				_, _ = responder.SendSync(ctx, response) // the requester retries
-			}
-		}
-		return consumer.ConsumeSuccess, nil
-	})
+			return consumer.ConsumeSuccess, nil
+		})
 	var response *primitive.Message
 	// The client sends its first heartbeat one second after startup. Replies cannot reach it before then.
 	g.until("a request gets a reply", func() (replied bool) {
@@ -183,7 +184,8 @@ func (g *rocketGo) transactions() {
 	g.check(p.Start(), "start it")
 	g.atEnd(func() { _ = p.Shutdown() })
 	names := map[primitive.LocalTransactionState]string{
-		primitive.CommitMessageState: "COMMIT_MESSAGE", primitive.RollbackMessageState: "ROLLBACK_MESSAGE", primitive.UnkonwnState: "UNKNOW",
+		primitive.CommitMessageState: "COMMIT_MESSAGE", primitive.RollbackMessageState: "ROLLBACK_MESSAGE",
+		primitive.UnkonwnState: "UNKNOW",
 	}
 	states := map[string]string{}
 	for _, text := range []string{"committed", "rolled back", "asked, committed", "asked, rolled back"} {

@@ -28,7 +28,8 @@ func (s *stage) newRocketTopics(topics ...string) {
 func (s *stage) rocketNamespaces(c rocketClient) {
 	g, namespaces := s.rocketGo(s.rocketName("topic")), []string{"east", "west"}
 	for _, namespace := range namespaces {
-		s.newRocketTopics(namespace+"%"+g.topic, "%RETRY%"+namespace+"%"+g.group) // otherwise clients discover them only after 30 s
+		// otherwise clients discover them only after 30 s
+		s.newRocketTopics(namespace+"%"+g.topic, "%RETRY%"+namespace+"%"+g.group)
 	}
 	if c.jars == nil {
 		g.namespaces(namespaces)
@@ -47,13 +48,14 @@ func (g *rocketGo) namespaces(namespaces []string) {
 	inboxes := make([]inbox, len(namespaces))
 	for i, namespace := range namespaces {
 		g.send(g.producer(namespace, producer.WithNamespace(namespace)), g.message(namespace))
-		g.consumer(g.group, g.topic, func(ctx context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
-			if c, ok := primitive.GetConcurrentlyCtx(ctx); ok && messages[0].ReconsumeTimes == 0 {
-				c.DelayLevelWhenNextConsume = 1
-				return consumer.ConsumeRetryLater, nil
-			}
-			return inboxes[i].take(ctx, messages...)
-		}, consumer.WithNamespace(namespace))
+		g.consumer(g.group, g.topic,
+			func(ctx context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
+				if c, ok := primitive.GetConcurrentlyCtx(ctx); ok && messages[0].ReconsumeTimes == 0 {
+					c.DelayLevelWhenNextConsume = 1
+					return consumer.ConsumeRetryLater, nil
+				}
+				return inboxes[i].take(ctx, messages...)
+			}, consumer.WithNamespace(namespace))
 	}
 	for i, namespace := range namespaces {
 		g.await(&inboxes[i], 1)
@@ -65,12 +67,14 @@ func (g *rocketGo) namespaces(namespaces []string) {
 func rocketDottedNames(s *stage) {
 	dotted := s.newTopic("orders.v1", 1)
 	g := s.rocketGo(s.own("orders_v1"))
-	s.check(s.franz(kgo.DefaultProduceTopic(dotted)).ProduceSync(s.ctx, kgo.StringRecord("by Kafka")).FirstErr(), "franz-go writes")
+	s.check(s.franz(kgo.DefaultProduceTopic(dotted)).ProduceSync(s.ctx, kgo.StringRecord("by Kafka")).FirstErr(),
+		"franz-go writes")
 	g.exists(g.topic)
 	g.send(g.producer("producers"), g.message("by RocketMQ"))
 	var b inbox
 	g.consumer(g.group, g.topic, b.take)
 	g.until("both messages have arrived", func() bool { return len(b.count(body)) >= 2 })
-	s.equal("messages consumed by the RocketMQ client", slices.Sorted(maps.Keys(b.count(body))), []string{"by Kafka", "by RocketMQ"})
+	s.equal("messages consumed by the RocketMQ client", slices.Sorted(maps.Keys(b.count(body))),
+		[]string{"by Kafka", "by RocketMQ"})
 	s.equal("records consumed by the Kafka client", *s.fetchAll(2, dotted)[1].Value, "by RocketMQ")
 }

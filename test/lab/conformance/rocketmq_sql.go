@@ -11,7 +11,9 @@ import (
 )
 
 // sqlMessages lists the properties of each test message.
-var sqlMessages = []string{"", "n=5 region=eu", "n=5.5 region=us", "n=abc", "n=-3 m=5", "n=5 m=5", "n=99999999999", "n=true m=false"}
+var sqlMessages = []string{
+	"", "n=5 region=eu", "n=5.5 region=us", "n=abc", "n=-3 m=5", "n=5 m=5", "n=99999999999", "n=true m=false",
+}
 
 // sqlCases lists expressions and the indexes of the messages that they match.
 var sqlCases = []struct{ expression, found string }{
@@ -65,12 +67,14 @@ func (s *stage) rocketSQL(c rocketClient) {
 		push, err := rocketmq.NewPushConsumer(consumer.WithNameServer(g.nameServers()), consumer.WithGroupName(g.group),
 			consumer.WithInstance(g.group), consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset))
 		g.check(err, "a push consumer")
-		g.check(push.Subscribe(topic, consumer.MessageSelector{Type: consumer.SQL92, Expression: first}, b.take), "subscribe")
+		g.check(push.Subscribe(topic, consumer.MessageSelector{Type: consumer.SQL92, Expression: first}, b.take),
+			"subscribe")
 		g.check(push.Start(), "start it")
 		g.atEnd(func() { _ = push.Shutdown() })
 		g.await(&b, 2)
 		g.until("the consumer has caught up", func() bool { return push.GetOffsetDiffMap()[topic] == 0 })
-		s.equal("messages", compact(b.count(func(m *primitive.MessageExt) string { return body(m) })), `{"message 5":1,"message 8":1}`)
+		s.equal("messages", compact(b.count(func(m *primitive.MessageExt) string { return body(m) })),
+			`{"message 5":1,"message 8":1}`)
 		return
 	}
 	args, want := append(slices.Clone(sqlMessages), "--"), []string{

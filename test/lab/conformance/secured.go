@@ -31,7 +31,8 @@ func newSecurity(dir string, brokers int) (*security, error) {
 		return nil, err
 	}
 	s := &security{ssl: addresses[0], sasl: addresses[1], addresses: addresses,
-		node: filepath.Join(dir, "node.pem"), own: filepath.Join(dir, "alice.pem"), authority: filepath.Join(dir, "ca.pem")}
+		node: filepath.Join(dir, "node.pem"), own: filepath.Join(dir, "alice.pem"),
+		authority: filepath.Join(dir, "ca.pem")}
 	err = os.WriteFile(s.authority, []byte(ca.PEM), 0o600)
 	for name, file := range map[string]string{"node": s.node, "alice": s.own} {
 		certificate, key, issuing := ca.Issue(name, "127.0.0.1", time.Now().Add(24*time.Hour))
@@ -42,8 +43,10 @@ func newSecurity(dir string, brokers int) (*security, error) {
 
 // settings returns the security settings shared by duolog and Apache Kafka.
 func (s *security) settings() []string {
-	return append([]string{"ssl.keystore.type=PEM", "ssl.keystore.location=" + s.node, "ssl.truststore.type=PEM", "ssl.truststore.location=" + s.authority,
-		"ssl.client.auth=requested", "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"}, permissionSettings...)
+	return append([]string{"ssl.keystore.type=PEM", "ssl.keystore.location=" + s.node, "ssl.truststore.type=PEM",
+		"ssl.truststore.location=" + s.authority,
+		"ssl.client.auth=requested",
+		"sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"}, permissionSettings...)
 }
 
 // flags returns the settings as flags of duolog start.
@@ -85,7 +88,9 @@ const (
 const plainUser = "carol"
 
 func securedScenarios() []scenario {
-	return []scenario{{"kcat/tls", kcatTLS}, {"java/tls", javaTLS}, {"kcat/login", kcatLogin}, {"java/login", javaLogin}}
+	return []scenario{
+		{"kcat/tls", kcatTLS}, {"java/tls", javaTLS}, {"kcat/login", kcatLogin}, {"java/login", javaLogin},
+	}
 }
 
 // kcatTLS produces and consumes over TLS with librdkafka, and checks that connections fail if the CA is untrusted or
@@ -93,7 +98,8 @@ func securedScenarios() []scenario {
 func kcatTLS(s *stage) {
 	topic, secured := s.newTopic("topic", 1), s.runner.secured
 	kcat := func(stdin string, args ...string) result {
-		return s.run(stdin, s.runner.installed.Kcat, append([]string{"-b", secured.ssl, "-t", topic, "-X", kcatTimeout}, args...)...)
+		return s.run(stdin, s.runner.installed.Kcat,
+			append([]string{"-b", secured.ssl, "-t", topic, "-X", kcatTimeout}, args...)...)
 	}
 	byTLS := []string{"-X", "security.protocol=ssl", "-X", "ssl.ca.location=" + secured.authority}
 	own := append(byTLS, "-X", "ssl.certificate.location="+secured.own, "-X", "ssl.key.location="+secured.own)
@@ -105,7 +111,8 @@ func kcatTLS(s *stage) {
 	s.equal("kcat's exit code without the CA", r.code, 1)
 	s.contains("unknown CA", r.stderr, "certificate verify failed")
 	s.equal("kcat's exit code without TLS", kcat("four\n", "-P").code, 1)
-	r = s.run("five\n", s.runner.installed.Kcat, append([]string{"-b", s.runner.kafka, "-t", topic, "-P", "-X", kcatTimeout}, byTLS...)...)
+	r = s.run("five\n", s.runner.installed.Kcat,
+		append([]string{"-b", s.runner.kafka, "-t", topic, "-P", "-X", kcatTimeout}, byTLS...)...)
 	s.equal("kcat's exit code with TLS on a plaintext listener", r.code, 1)
 	s.equal("final topic content", kcat("", append(byTLS, "-C", "-e", "-q")...).stdout, "one\ntwo\n")
 }
@@ -113,13 +120,17 @@ func kcatTLS(s *stage) {
 // javaTLS runs the same checks with the Java client, through Kafka's tools.
 func javaTLS(s *stage) {
 	topic, secured := s.newTopic("topic", 1), s.runner.secured
-	config := s.file("client.properties", javaTimeout+"security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location="+secured.authority+
-		"\nssl.keystore.type=PEM\nssl.keystore.location="+secured.own+"\n")
+	config := s.file("client.properties",
+		javaTimeout+"security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location="+secured.authority+
+			"\nssl.keystore.type=PEM\nssl.keystore.location="+secured.own+"\n")
 	tool := func(stdin, class string, args ...string) result {
-		return s.run(stdin, "java", append(append(s.jvm(toolPackage+class), "--bootstrap-server", secured.ssl), args...)...)
+		return s.run(stdin, "java",
+			append(append(s.jvm(toolPackage+class), "--bootstrap-server", secured.ssl), args...)...)
 	}
-	s.equal("the console producer's exit code", tool("one\ntwo\n", "ConsoleProducer", "--topic", topic, "--sync", "--command-config", config).code, 0)
-	r := tool("", "consumer.ConsoleConsumer", "--topic", topic, "--from-beginning", "--max-messages", "2", "--command-config", config)
+	s.equal("the console producer's exit code",
+		tool("one\ntwo\n", "ConsoleProducer", "--topic", topic, "--sync", "--command-config", config).code, 0)
+	r := tool("", "consumer.ConsoleConsumer", "--topic", topic, "--from-beginning", "--max-messages", "2",
+		"--command-config", config)
 	s.equal("console consumer output", r.stdout, "one\ntwo\n")
 	r = tool("", "TopicCommand", "--list", "--command-config", s.file("stranger.properties", "security.protocol=SSL\n"))
 	s.equal("exit code without the CA", r.code, 1)
@@ -138,7 +149,8 @@ func (s *stage) newUser(mechanism string) string {
 		}
 		mechanism = "SCRAM-SHA-256" // duolog uses the SCRAM credential for PLAIN too
 	}
-	s.mustTool("kafka.admin.ConfigCommand", "--entity-type", "users", "--entity-name", user, "--alter", "--add-config", mechanism+"=[password=pencil]")
+	s.mustTool("kafka.admin.ConfigCommand", "--entity-type", "users", "--entity-name", user, "--alter", "--add-config",
+		mechanism+"=[password=pencil]")
 	return user
 }
 
@@ -148,15 +160,18 @@ func kcatLogin(s *stage) {
 	for _, mechanism := range mechanisms {
 		user := s.newUser(mechanism)
 		write := func(password string) result {
-			return s.run("by "+mechanism+"\n", s.runner.installed.Kcat, "-b", secured.sasl, "-t", topic, "-P", "-X", kcatTimeout, "-X", "security.protocol=sasl_ssl",
-				"-X", "ssl.ca.location="+secured.authority, "-X", "sasl.mechanisms="+mechanism, "-X", "sasl.username="+user, "-X", "sasl.password="+password)
+			return s.run("by "+mechanism+"\n", s.runner.installed.Kcat, "-b", secured.sasl, "-t", topic, "-P", "-X",
+				kcatTimeout, "-X", "security.protocol=sasl_ssl",
+				"-X", "ssl.ca.location="+secured.authority, "-X", "sasl.mechanisms="+mechanism, "-X", "sasl.username="+
+					user, "-X", "sasl.password="+password)
 		}
 		s.equal("kcat's exit code, by "+mechanism, write("pencil").code, 0)
 		r := write("pen")
 		s.equal("kcat's exit code with a wrong password, by "+mechanism, r.code, 1)
 		s.contains("a wrong password", r.stderr, "SASL authentication error")
 	}
-	s.equal("stored records", s.mustKcat("", "-C", "-t", topic, "-e", "-q"), "by PLAIN\nby SCRAM-SHA-256\nby SCRAM-SHA-512\n")
+	s.equal("stored records", s.mustKcat("", "-C", "-t", topic, "-e", "-q"),
+		"by PLAIN\nby SCRAM-SHA-256\nby SCRAM-SHA-512\n")
 }
 
 // javaLogin runs the same checks with the Java client.
@@ -168,14 +183,20 @@ func javaLogin(s *stage) {
 			module = "plain.Plain"
 		}
 		write := func(password string) result {
-			config := s.file("client.properties", javaTimeout+"security.protocol=SASL_SSL\nssl.truststore.type=PEM\nssl.truststore.location="+secured.authority+"\nsasl.mechanism="+mechanism+
-				"\nsasl.jaas.config=org.apache.kafka.common.security."+module+`LoginModule required username="`+user+`" password="`+password+"\";\n")
-			return s.run("by "+mechanism+"\n", "java", append(s.jvm(toolPackage+"ConsoleProducer"), "--bootstrap-server", secured.sasl, "--topic", topic, "--sync", "--command-config", config)...)
+			config := s.file("client.properties",
+				javaTimeout+"security.protocol=SASL_SSL\nssl.truststore.type=PEM\nssl.truststore.location="+
+					secured.authority+"\nsasl.mechanism="+mechanism+
+					"\nsasl.jaas.config=org.apache.kafka.common.security."+module+`LoginModule required username="`+
+					user+
+					`" password="`+password+"\";\n")
+			return s.run("by "+mechanism+"\n", "java", append(s.jvm(toolPackage+"ConsoleProducer"),
+				"--bootstrap-server", secured.sasl, "--topic", topic, "--sync", "--command-config", config)...)
 		}
 		s.equal("the console producer's exit code, by "+mechanism, write("pencil").code, 0)
 		s.contains("a wrong password", write("pen").all(), "SaslAuthenticationException")
 	}
-	s.equal("stored records", s.mustKcat("", "-C", "-t", topic, "-e", "-q"), "by PLAIN\nby SCRAM-SHA-256\nby SCRAM-SHA-512\n")
+	s.equal("stored records", s.mustKcat("", "-C", "-t", topic, "-e", "-q"),
+		"by PLAIN\nby SCRAM-SHA-256\nby SCRAM-SHA-512\n")
 }
 
 // rocketTLS sends and consumes over TLS, on the port that also serves plaintext clients.

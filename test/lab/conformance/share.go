@@ -30,7 +30,8 @@ func shareScenarios() []scenario {
 // its first member joins.
 func (s *stage) shareFromStart(group string) {
 	s.configure(kmsg.ConfigResourceTypeGroupConfig, group, "share.auto.offset.reset", "earliest")
-	s.configure(kmsg.ConfigResourceTypeGroupConfig, group, "share.record.lock.duration.ms", "60000") // the maximum, for slow machines
+	// the maximum, for slow machines
+	s.configure(kmsg.ConfigResourceTypeGroupConfig, group, "share.record.lock.duration.ms", "60000")
 }
 
 // configure sets a config of a topic or a group.
@@ -106,7 +107,10 @@ func franzShare(s *stage) {
 	}
 	s.produceValues(topic, values...)
 	s.shareFromStart(group)
-	members := []*kgo.Client{s.franz(kgo.ShareGroup(group), kgo.ConsumeTopics(topic)), s.franz(kgo.ShareGroup(group), kgo.ConsumeTopics(topic))}
+	members := []*kgo.Client{
+		s.franz(kgo.ShareGroup(group), kgo.ConsumeTopics(topic)),
+		s.franz(kgo.ShareGroup(group), kgo.ConsumeTopics(topic)),
+	}
 	type got struct {
 		value string
 		times int32
@@ -163,7 +167,8 @@ func consoleShare(s *stage) {
 	topic, group := s.newTopic("topic", 1), s.own("group")
 	s.produceValues(topic, "one", "two", "three")
 	s.shareFromStart(group)
-	out := s.mustTool("consumer.ConsoleShareConsumer", "--topic", topic, "--group", group, "--max-messages", "3", "--formatter-property", "print.delivery=true")
+	out := s.mustTool("consumer.ConsoleShareConsumer", "--topic", topic, "--group", group, "--max-messages", "3",
+		"--formatter-property", "print.delivery=true")
 	s.equal("console share consumer output", out, "Delivery:1\tone\nDelivery:1\ttwo\nDelivery:1\tthree\n")
 	s.awaitShareLag(group, topic, 0)
 }
@@ -186,7 +191,8 @@ func shareGroupsTool(s *stage) {
 	s.awaitShareLag(group, topic, 0)
 	s.matches("list --state", s.mustTool(shareTool, "--list", "--state"), `^GROUP +STATE *$`, `^`+group+` +Stable *$`)
 	s.matches("describe --members", s.mustTool(shareTool, "--describe", "--group", group, "--members"),
-		`^GROUP +CONSUMER-ID +HOST +CLIENT-ID +#PARTITIONS +ASSIGNMENT *$`, `^`+group+` +\S+ +/127\.0\.0\.1 +conformance +1 +`+topic+`:0 *$`)
+		`^GROUP +CONSUMER-ID +HOST +CLIENT-ID +#PARTITIONS +ASSIGNMENT *$`, `^`+group+
+			` +\S+ +/127\.0\.0\.1 +conformance +1 +`+topic+`:0 *$`)
 	r := s.tool("", shareTool, "--delete", "--group", group)
 	s.contains("delete of a live group", r.all(), "Share group '"+group+"' is not EMPTY.")
 	member.Close()
@@ -197,12 +203,16 @@ func shareGroupsTool(s *stage) {
 	})
 	r = s.tool("", shareTool, "--describe", "--members", "--group", group)
 	s.contains("describe --members", r.all(), "Share group '"+group+"' has no active members.")
-	s.matches("describe", s.mustTool(shareTool, "--describe", "--group", group), `^GROUP +TOPIC +PARTITION +START-OFFSET +LAG *$`, `^`+group+` +`+topic+` +0 +\d +0 *$`)
-	s.sameRows("reset", s.mustTool(shareTool, "--reset-offsets", "--group", group, "--topic", topic, "--to-earliest", "--execute"),
+	s.matches("describe", s.mustTool(shareTool, "--describe", "--group", group),
+		`^GROUP +TOPIC +PARTITION +START-OFFSET +LAG *$`, `^`+group+` +`+topic+` +0 +\d +0 *$`)
+	s.sameRows("reset",
+		s.mustTool(shareTool, "--reset-offsets", "--group", group, "--topic", topic, "--to-earliest", "--execute"),
 		[]string{"GROUP TOPIC PARTITION NEW-OFFSET", fmt.Sprintf("%s %s 0 0", group, topic)})
 	s.awaitShareLag(group, topic, 3)
-	s.matches("delete-offsets", s.mustTool(shareTool, "--delete-offsets", "--group", group, "--topic", topic), `^`+topic+` +Successful *$`)
-	s.contains("delete", s.mustTool(shareTool, "--delete", "--group", group), "Deletion of requested share groups ('"+group+"') was successful.")
+	s.matches("delete-offsets", s.mustTool(shareTool, "--delete-offsets", "--group", group, "--topic", topic),
+		`^`+topic+` +Successful *$`)
+	s.contains("delete", s.mustTool(shareTool, "--delete", "--group", group),
+		"Deletion of requested share groups ('"+group+"') was successful.")
 	s.lacks("list", s.mustTool(shareTool, "--list"), group+"\n")
 }
 
@@ -246,7 +256,8 @@ func shareLapses(s *stage) {
 	hangs := s.shareSession(group, topic)
 	began := time.Now()
 	s.equal("the first delivery", hangs.fetch(), "0-0, delivery 1")
-	out := s.mustTool("consumer.ConsoleShareConsumer", "--topic", topic, "--group", group, "--max-messages", "1", "--formatter-property", "print.delivery=true")
+	out := s.mustTool("consumer.ConsoleShareConsumer", "--topic", topic, "--group", group, "--max-messages", "1",
+		"--formatter-property", "print.delivery=true")
 	s.matches("a later delivery", out, `^Delivery:[2-5]\tlapses$`)
 	s.equal("redelivered only after the lock expired", time.Since(began) > 14*time.Second, true)
 }
@@ -259,7 +270,8 @@ func shareLostMember(s *stage) {
 	lost := s.shareSession(group, topic)
 	s.equal("the first delivery", lost.fetch(), "0-0, delivery 1")
 	lost.client.Close()
-	s.equal("the delivery count", s.nextShared(s.franz(kgo.ShareGroup(group), kgo.ConsumeTopics(topic))).DeliveryCount(), int32(2))
+	s.equal("the delivery count",
+		s.nextShared(s.franz(kgo.ShareGroup(group), kgo.ConsumeTopics(topic))).DeliveryCount(), int32(2))
 }
 
 // inTransaction writes a value in a transaction of its own.
@@ -293,14 +305,16 @@ func firstByFranz(s *stage, topic, group string) string {
 // shareDeadLetters rejects a record of an aborted transaction, then another record after the group has configured a
 // dead-letter topic (KIP-1191, in Apache Kafka since 4.4).
 func shareDeadLetters(s *stage) {
-	topic, named, group := s.newTopic("topic", 1), s.newTopic("named", int32(s.runner.nodes)), s.own("group") // a partition for each shard
+	// a partition for each shard
+	topic, named, group := s.newTopic("topic", 1), s.newTopic("named", int32(s.runner.nodes)), s.own("group")
 	s.shareFromStart(group)
 	s.inTransaction(topic, "first", kgo.TryAbort)
 	first := s.shareSession(group, topic)
 	s.equal("the record", first.fetch(), "0-0, delivery 1")
 	first.acknowledge(0, kgo.AckReject) // no fetch follows
 	s.equal("the dead letter", *s.fetchAll(1, "dlq."+group)[0].Value, "first")
-	s.contains("a resend to the group", s.run("", s.runner.binary, "dlq", "resend", group, "--bootstrap", s.runner.kafka).all(), "is a share group", "--to "+topic)
+	s.contains("a resend to the group", s.run("", s.runner.binary, "dlq", "resend", group, "--bootstrap",
+		s.runner.kafka).all(), "is a share group", "--to "+topic)
 	s.matches("the list of dead letters", s.duolog("dlq", "list"), `^`+group+` +1 `)
 	s.configure(kmsg.ConfigResourceTypeTopic, named, "errors.deadletterqueue.group.enable", "true")
 	s.configure(kmsg.ConfigResourceTypeGroupConfig, group, "errors.deadletterqueue.topic.name", named)
@@ -316,6 +330,7 @@ func shareDeadLetters(s *stage) {
 		headers = append(headers, strings.TrimPrefix(*h[0], "__dlq.errors.")+"="+*h[1])
 	}
 	s.equal("its headers", headers, []string{
-		"topic=" + topic, "partition=0", "offset=2", "group=" + group, "delivery.count=1", "message=Offset rejected by client.",
+		"topic=" + topic, "partition=0", "offset=2", "group=" + group, "delivery.count=1",
+		"message=Offset rejected by client.",
 	})
 }

@@ -26,7 +26,10 @@ func (s *stage) shareSession(group, topic string) *shareSession {
 	s.check(err, "look for %s", topic)
 	id := make([]byte, 16)
 	_, _ = rand.Read(id) // never fails
-	m := &shareSession{stage: s, client: s.franz(), group: group, member: base64.RawURLEncoding.EncodeToString(id), topic: topics[topic].ID}
+	m := &shareSession{
+		stage: s, client: s.franz(), group: group, member: base64.RawURLEncoding.EncodeToString(id),
+		topic: topics[topic].ID,
+	}
 	m.leader = m.client.Broker(int(topics[topic].Partitions[0].Leader))
 	beat := &kmsg.ShareGroupHeartbeatRequest{GroupID: group, MemberID: m.member, SubscribedTopicNames: []string{topic}}
 	s.eventually("the member has an assignment", true, func() (any, error) {
@@ -41,10 +44,15 @@ func (s *stage) shareSession(group, topic string) *shareSession {
 }
 
 // request sends the session's next ShareFetch and returns the partition's response.
-func (m *shareSession) request(records int32, acks ...kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch) (p kmsg.ShareFetchResponseTopicPartition) {
+func (m *shareSession) request(
+	records int32, acks ...kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch,
+) (p kmsg.ShareFetchResponseTopicPartition) {
 	req := &kmsg.ShareFetchRequest{
-		GroupID: &m.group, MemberID: &m.member, ShareSessionEpoch: m.epoch, MaxWaitMillis: 500, MinBytes: 1, MaxBytes: 1 << 20, MaxRecords: records, BatchSize: records,
-		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: m.topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{{AcknowledgementBatches: acks}}}},
+		GroupID: &m.group, MemberID: &m.member, ShareSessionEpoch: m.epoch, MaxWaitMillis: 500, MinBytes: 1,
+		MaxBytes: 1 << 20, MaxRecords: records, BatchSize: records,
+		Topics: []kmsg.ShareFetchRequestTopic{
+			{TopicID: m.topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{{AcknowledgementBatches: acks}}},
+		},
 	}
 	m.epoch++
 	resp, err := req.RequestWith(m.ctx, m.leader)
@@ -67,6 +75,8 @@ func (m *shareSession) fetch() string {
 
 // acknowledge acknowledges an offset without fetching.
 func (m *shareSession) acknowledge(offset int64, how kgo.AckStatus) {
-	p := m.request(0, kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{FirstOffset: offset, LastOffset: offset, AcknowledgeTypes: []int8{int8(how)}})
+	p := m.request(0, kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{
+		FirstOffset: offset, LastOffset: offset, AcknowledgeTypes: []int8{int8(how)},
+	})
 	m.check(kerr.ErrorForCode(p.AcknowledgeErrorCode), "%v", how)
 }

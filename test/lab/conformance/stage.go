@@ -119,7 +119,8 @@ func (s *stage) run(stdin, program string, args ...string) result {
 	err := cmd.Run()
 	r := result{stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}
 	shown := strings.ReplaceAll(strings.Join(args, " "), s.runner.installed.Dir, "…")
-	fmt.Fprintf(&s.transcript, "$ %s %s   → exit %d\n%s%s", filepath.Base(program), shown, r.code, clip(r.stdout), clip(r.stderr))
+	fmt.Fprintf(&s.transcript, "$ %s %s   → exit %d\n%s%s", filepath.Base(program), shown, r.code, clip(r.stdout),
+		clip(r.stderr))
 	if exit := (*exec.ExitError)(nil); err != nil && !errors.As(err, &exit) {
 		s.fatal("%s: %v", program, err)
 	}
@@ -149,7 +150,8 @@ func clip(text string) string {
 
 // franz returns a franz-go client for scenario setup and verification.
 func (s *stage) franz(opts ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(s.runner.kafka), kgo.ClientID("conformance")}, opts...)...)
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(s.runner.kafka), kgo.ClientID("conformance")},
+		opts...)...)
 	s.check(err, "franz-go")
 	s.atEnd(client.Close)
 	return client

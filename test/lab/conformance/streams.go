@@ -82,7 +82,8 @@ func exactlyOnce(s *stage, produced map[string]int64) {
 		word := string(r.Key)
 		next[word]++
 		if got, err := count(r); err != nil || got != next[word] {
-			s.fatal("record %d of what is committed has the count %d of %q, expected %d (%v)", i, got, word, next[word], err)
+			s.fatal("record %d of what is committed has the count %d of %q, expected %d (%v)", i, got, word, next[word],
+				err)
 		}
 	}
 	w.end()
@@ -102,7 +103,9 @@ type wordCount struct {
 
 // countWords prepares the example. produced holds the word counts already in the topic, and produce updates it.
 func (s *stage) countWords(guarantee string, produced map[string]int64) *wordCount {
-	w := &wordCount{s: s, id: s.own(guarantee), state: filepath.Join(s.dir, guarantee), produced: produced, input: s.franz()}
+	w := &wordCount{
+		s: s, id: s.own(guarantee), state: filepath.Join(s.dir, guarantee), produced: produced, input: s.franz(),
+	}
 	w.conf = s.file(guarantee+".properties", fmt.Sprintf(streamsProperties, s.runner.kafka, w.id, w.state, guarantee))
 	ends, err := s.admin().ListEndOffsets(s.ctx, streamsOutput)
 	s.check(err, "list end offsets of %s", streamsOutput)

@@ -55,7 +55,8 @@ func (s *stage) mustTool(class string, args ...string) string {
 // consoleTools produces with the console producer and consumes with the console consumer.
 func consoleTools(s *stage) {
 	topic := s.newTopic("topic", 1)
-	r := s.tool("h1:v1,h2:NULL\tk1\tone\nNULL\tNULL\ttwo\nh3:v3\tk3\tNULL\n", "ConsoleProducer", "--topic", topic, "--sync",
+	r := s.tool("h1:v1,h2:NULL\tk1\tone\nNULL\tNULL\ttwo\nh3:v3\tk3\tNULL\n", "ConsoleProducer", "--topic", topic,
+		"--sync",
 		"--compression-codec", "lz4", "--reader-property", "parse.key=true", "--reader-property", "parse.headers=true",
 		"--reader-property", "null.marker=NULL", "--request-required-acks", "all")
 	s.equal("the console producer's exit code", r.code, 0)
@@ -76,14 +77,17 @@ func consoleConsumer(s *stage) {
 	topic := s.newTopic("topic", samplePartitions)
 	records := samples(topic, "zstd", sampleCount)
 	writeFranz(s, records)
-	r := s.tool("", "consumer.ConsoleConsumer", "--topic", topic, "--partition", "2", "--offset", "12", "--timeout-ms", "15000",
+	r := s.tool("", "consumer.ConsoleConsumer", "--topic", topic, "--partition", "2", "--offset", "12", "--timeout-ms",
+		"15000",
 		"--formatter-property", "print.offset=true", "--formatter-property", "print.value=false")
 	s.contains("offsets read", r.stdout, "Offset:12\nOffset:13\n")
 	s.contains("after the time-out", r.stderr, "Processed a total of 2 messages")
 
 	group := s.own("group")
-	out := s.mustTool("consumer.ConsoleConsumer", "--include", topic[:len(topic)-2]+".*", "--group", group, "--from-beginning",
-		"--max-messages", fmt.Sprint(sampleCount), "--formatter-property", "print.partition=true", "--formatter-property", "print.value=false")
+	out := s.mustTool("consumer.ConsoleConsumer", "--include", topic[:len(topic)-2]+".*", "--group", group,
+		"--from-beginning",
+		"--max-messages", fmt.Sprint(sampleCount), "--formatter-property", "print.partition=true",
+		"--formatter-property", "print.value=false")
 	s.equal("lines of the console consumer", strings.Count(out, "\n"), sampleCount)
 	s.equal("lines of partition 1", strings.Count(out, "Partition:1\n"), sampleCount/samplePartitions)
 	s.committed(group, records)
@@ -101,8 +105,10 @@ func getOffsets(s *stage) {
 	}
 	s.equal("latest", s.mustTool("GetOffsetShell", "--topic", topic), lines(14, 14, 13))
 	s.equal("earliest", s.mustTool("GetOffsetShell", "--topic", topic, "--time", "earliest"), lines(0, 0, 0))
-	s.equal("max-timestamp", s.mustTool("GetOffsetShell", "--topic", topic, "--time", "max-timestamp"), lines(13, 13, 12))
-	s.equal("by time", s.mustTool("GetOffsetShell", "--topic-partitions", topic+":0-2", "--time", fmt.Sprint(sampleTime+10)), lines(4, 3))
+	s.equal("max-timestamp", s.mustTool("GetOffsetShell", "--topic", topic, "--time", "max-timestamp"),
+		lines(13, 13, 12))
+	s.equal("by time", s.mustTool("GetOffsetShell", "--topic-partitions", topic+":0-2", "--time",
+		fmt.Sprint(sampleTime+10)), lines(4, 3))
 	r := s.tool("", "GetOffsetShell", "--topic", s.own("missing"))
 	s.equal("exit code for a missing topic", r.code, 1)
 	s.contains("a missing topic", r.all(), "Could not match any topic-partitions with the specified filters")
@@ -127,7 +133,8 @@ func logDirs(s *stage) {
 	topic := s.newTopic("topic", samplePartitions)
 	writeFranz(s, samples(topic, "none", sampleCount))
 	out := s.mustTool("LogDirsCommand", "--describe", "--topic-list", topic)
-	s.contains("log-dirs", out, "Querying brokers for log directories information", `{"brokers":[{"broker":`, `"error":null,"logDir":"`)
+	s.contains("log-dirs", out, "Querying brokers for log directories information", `{"brokers":[{"broker":`,
+		`"error":null,"logDir":"`)
 	s.matches("log-dirs", out, `{"partition":"`+topic+`-0","size":[1-9]\d{4,},"offsetLag":0,"isFuture":false}`)
 }
 
@@ -141,8 +148,10 @@ func brokerAPIVersions(s *stage) {
 // perfTools runs the producer and consumer performance tools. Throughput is not checked.
 func perfTools(s *stage) {
 	topic := s.newTopic("topic", 2)
-	r := s.must("", "java", append(s.jvm(toolPackage+"ProducerPerformance"), "--bootstrap-server", s.runner.kafka, "--topic", topic,
-		"--num-records", "20000", "--record-size", "100", "--throughput", "-1", "--command-property", "acks=all")...)
+	r := s.must("", "java",
+		append(s.jvm(toolPackage+"ProducerPerformance"), "--bootstrap-server", s.runner.kafka, "--topic", topic,
+			"--num-records", "20000", "--record-size", "100", "--throughput", "-1", "--command-property",
+			"acks=all")...)
 	s.matches("producer-perf", r.stdout, `^20000 records sent, [\d.,]+ records/sec .* ms 99\.9th\.$`)
 	out := s.mustTool("ConsumerPerformance", "--topic", topic, "--num-records", "20000", "--timeout", "120000")
 	s.matches("consumer-perf", out, `^start\.time, end\.time, `, `^20\d\d-.*, 20000, \d+`)
@@ -154,19 +163,25 @@ func verifiableTools(s *stage) {
 	out := s.mustTool("VerifiableProducer", "--topic", topic, "--max-messages", "500", "--acks", "-1")
 	s.equal("acknowledged", strings.Count(out, `"name":"producer_send_success"`), 500)
 	s.contains("verifiable producer", out, `"sent":500,"acked":500`)
-	out = s.mustTool("VerifiableConsumer", "--topic", topic, "--group-id", s.own("group"), "--max-messages", "500", "--reset-policy", "earliest")
-	s.contains("verifiable consumer", out, `"name":"partitions_assigned"`, `"name":"records_consumed"`, `"success":true`, `"name":"shutdown_complete"`)
+	out = s.mustTool("VerifiableConsumer", "--topic", topic, "--group-id", s.own("group"), "--max-messages", "500",
+		"--reset-policy", "earliest")
+	s.contains("verifiable consumer", out, `"name":"partitions_assigned"`, `"name":"records_consumed"`,
+		`"success":true`, `"name":"shutdown_complete"`)
 }
 
 // clusterTools describes the metadata quorum, the cluster id and the features.
 func clusterTools(s *stage) {
 	out := s.mustTool("MetadataQuorumCommand", "describe", "--status")
-	s.matches("quorum status", out, `^ClusterId: +\S{22}$`, `^LeaderId: +\d+$`, `^LeaderEpoch: +\d+$`, `^HighWatermark: +\d+$`, `^CurrentVoters: +\[\{"id": `+s.brokerID()+`,`)
+	s.matches("quorum status", out, `^ClusterId: +\S{22}$`, `^LeaderId: +\d+$`, `^LeaderEpoch: +\d+$`,
+		`^HighWatermark: +\d+$`, `^CurrentVoters: +\[\{"id": `+s.brokerID()+`,`)
 	out = s.mustTool("MetadataQuorumCommand", "describe", "--replication")
-	s.matches("quorum replication", out, `^NodeId\s+DirectoryId\s+LogEndOffset\s+Lag\s`, `^\d+\s+\S+\s+\d+\s+0\s.*Leader`)
-	r := s.must("", "java", append(s.jvm(toolPackage+"ClusterTool"), "cluster-id", "--bootstrap-server", s.runner.kafka)...)
+	s.matches("quorum replication", out, `^NodeId\s+DirectoryId\s+LogEndOffset\s+Lag\s`,
+		`^\d+\s+\S+\s+\d+\s+0\s.*Leader`)
+	r := s.must("", "java",
+		append(s.jvm(toolPackage+"ClusterTool"), "cluster-id", "--bootstrap-server", s.runner.kafka)...)
 	s.matches("cluster-id", r.stdout, `^Cluster ID: \S{22}$`)
-	r = s.must("", "java", append(s.jvm(toolPackage+"FeatureCommand"), "--bootstrap-server", s.runner.kafka, "describe")...)
+	r = s.must("", "java",
+		append(s.jvm(toolPackage+"FeatureCommand"), "--bootstrap-server", s.runner.kafka, "describe")...)
 	s.matches("features", r.stdout, `^Feature: metadata\.version +SupportedMinVersion: .*FinalizedVersionLevel: `)
 }
 
@@ -175,14 +190,17 @@ func leaderTools(s *stage) {
 	topic := s.newTopic("topic", 2)
 	out := s.mustTool("LeaderElectionCommand", "--election-type", "preferred", "--topic", topic, "--partition", "0")
 	s.contains("leader-election", out, "Valid replica already elected for partitions "+topic+"-0")
-	file := s.file("move.json", fmt.Sprintf(`{"version":1,"partitions":[{"topic":%q,"partition":0,"replicas":[%s]}]}`, topic, s.replicas(topic)))
+	file := s.file("move.json", fmt.Sprintf(`{"version":1,"partitions":[{"topic":%q,"partition":0,"replicas":[%s]}]}`,
+		topic, s.replicas(topic)))
 	const reassign = "reassign.ReassignPartitionsCommand"
-	s.contains("reassign", s.mustTool(reassign, "--reassignment-json-file", file, "--execute", "--throttle", "50000000"),
+	s.contains("reassign",
+		s.mustTool(reassign, "--reassignment-json-file", file, "--execute", "--throttle", "50000000"),
 		"Successfully started partition reassignment for "+topic+"-0")
 	s.contains("reassign --list", s.mustTool(reassign, "--list"), "No partition reassignments found.")
 	s.contains("reassign --verify", s.mustTool(reassign, "--reassignment-json-file", file, "--verify"),
 		"Reassignment of partition "+topic+"-0 is completed.")
-	file = s.file("away.json", fmt.Sprintf(`{"version":1,"partitions":[{"topic":%q,"partition":0,"replicas":[99]}]}`, topic))
+	file = s.file("away.json",
+		fmt.Sprintf(`{"version":1,"partitions":[{"topic":%q,"partition":0,"replicas":[99]}]}`, topic))
 	r := s.tool("", reassign, "--reassignment-json-file", file, "--execute")
 	s.equal("exit code of a reassignment to an unknown broker", r.code, 1)
 	s.contains("reassignment to an unknown broker", r.all(), "Unknown broker id 99")
@@ -202,7 +220,8 @@ func (s *stage) replicas(topic string) string {
 // latency writes records one by one and reads each back.
 func latency(s *stage) {
 	topic := s.newTopic("topic", 1)
-	r := s.must("", "java", append(s.jvm(toolPackage+"EndToEndLatency"), "--bootstrap-server", s.runner.kafka, "--topic", topic,
-		"--num-records", "200", "--producer-acks", "all", "--record-size", "128")...)
+	r := s.must("", "java",
+		append(s.jvm(toolPackage+"EndToEndLatency"), "--bootstrap-server", s.runner.kafka, "--topic", topic,
+			"--num-records", "200", "--producer-acks", "all", "--record-size", "128")...)
 	s.matches("end-to-end latency", r.stdout, `^Avg latency: [\d.]+ ms$`, `^Percentiles: 50th = `)
 }

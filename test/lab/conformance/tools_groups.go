@@ -53,9 +53,11 @@ func consumerGroups(s *stage) {
 	}
 	s.sameRows("describe", r.stdout, want)
 	s.matches("describe --state", s.mustTool(groupsTool, "--describe", "--group", group, "--state"),
-		`^GROUP +COORDINATOR \(ID\) +ASSIGNMENT-STRATEGY +STATE +#MEMBERS`, `^`+group+` +127\.0\.0\.1:\d+ +\(\d+\) +(- +)?Empty +0`)
+		`^GROUP +COORDINATOR \(ID\) +ASSIGNMENT-STRATEGY +STATE +#MEMBERS`, `^`+group+
+			` +127\.0\.0\.1:\d+ +\(\d+\) +(- +)?Empty +0`)
 	r = s.tool("", groupsTool, "--describe", "--group", s.own("missing"))
-	s.contains("a missing group", r.all(), "org.apache.kafka.common.errors.GroupIdNotFoundException: Group "+s.own("missing")+" not found.")
+	s.contains("a missing group", r.all(),
+		"org.apache.kafka.common.errors.GroupIdNotFoundException: Group "+s.own("missing")+" not found.")
 }
 
 // sameRows compares a table whose rows may come in any order.
@@ -77,7 +79,8 @@ func consumerGroupsMembers(s *stage) {
 	writeFranz(s, samples(topic, "none", sampleCount))
 	group := s.own("group")
 	member := func(instance string) *kgo.Client {
-		return s.franz(kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.InstanceID(instance), kgo.DisableAutoCommit(),
+		return s.franz(kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.InstanceID(instance),
+			kgo.DisableAutoCommit(),
 			kgo.Balancers(kgo.RangeBalancer()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	}
 	one, two := member("one"), member("two")
@@ -90,13 +93,16 @@ func consumerGroupsMembers(s *stage) {
 	})
 	r := s.tool("", groupsTool, "--describe", "--group", group)
 	s.matches("describe", r.stdout, `^`+group+` +`+topic+` +0 +- +14 +- +one-\S+ +/127\.0\.0\.1 +conformance *$`)
-	s.matches("describe --members --verbose", s.mustTool(groupsTool, "--describe", "--group", group, "--members", "--verbose"),
+	s.matches("describe --members --verbose",
+		s.mustTool(groupsTool, "--describe", "--group", group, "--members", "--verbose"),
 		`^GROUP +CONSUMER-ID +GROUP-INSTANCE-ID +HOST +CLIENT-ID +#PARTITIONS +CURRENT-EPOCH +CURRENT-ASSIGNMENT `,
 		`^`+group+` +one-\S+ +one +/127\.0\.0\.1 +conformance +2 +- +`+topic+`:0,1 `,
 		`^`+group+` +two-\S+ +two +/127\.0\.0\.1 +conformance +1 +- +`+topic+`:2 `)
-	s.matches("describe --state", s.mustTool(groupsTool, "--describe", "--group", group, "--state"), ` range +Stable +2 *$`)
+	s.matches("describe --state", s.mustTool(groupsTool, "--describe", "--group", group, "--state"),
+		` range +Stable +2 *$`)
 	r = s.tool("", groupsTool, "--reset-offsets", "--group", group, "--topic", topic, "--to-earliest", "--execute")
-	s.contains("reset of a live group", r.all(), "Assignments can only be reset if the group '"+group+"' is inactive, but the current state is Stable.")
+	s.contains("reset of a live group", r.all(),
+		"Assignments can only be reset if the group '"+group+"' is inactive, but the current state is Stable.")
 	r = s.tool("", groupsTool, "--delete", "--group", group)
 	s.contains("delete of a live group", r.all(), "Deletion of some consumer groups failed", "GroupNotEmptyException")
 	stop()
@@ -134,7 +140,8 @@ func (s *stage) reset(group, topic string, execute bool, want [samplePartitions]
 		mode = "--execute"
 	}
 	before := s.offsets(group)
-	out := s.mustTool(groupsTool, append([]string{"--reset-offsets", "--group", group, "--topic", topic, mode}, how...)...)
+	out := s.mustTool(groupsTool,
+		append([]string{"--reset-offsets", "--group", group, "--topic", topic, mode}, how...)...)
 	description := strings.Join(append(how, mode), " ")
 	table, committed := []string{"GROUP TOPIC PARTITION NEW-OFFSET"}, map[string]int64{}
 	for p, offset := range want {
@@ -172,7 +179,8 @@ func resetTimes(s *stage) {
 // resetFile exports a reset plan, edits it, and applies it.
 func resetFile(s *stage) {
 	group, topic := s.emptyGroup("topic")
-	out := s.mustTool(groupsTool, "--reset-offsets", "--group", group, "--topic", topic, "--to-earliest", "--dry-run", "--export")
+	out := s.mustTool(groupsTool, "--reset-offsets", "--group", group, "--topic", topic, "--to-earliest", "--dry-run",
+		"--export")
 	for p := range samplePartitions {
 		s.contains("the exported plan", out, fmt.Sprintf("%q,%d,0\n", topic, p))
 	}
@@ -186,7 +194,8 @@ func deleteGroups(s *stage) {
 	out := s.mustTool(groupsTool, "--delete-offsets", "--group", group, "--topic", topic+":1")
 	s.matches("delete-offsets", out, `^Request succeeded(?:.*)for deleting offsets `, `^`+topic+` +1 +Successful *$`)
 	s.equal("committed after delete-offsets", s.offsets(group), map[string]int64{topic + "/0": 5, topic + "/2": 5})
-	s.contains("delete", s.mustTool(groupsTool, "--delete", "--group", group), "Deletion of requested consumer groups ('"+group+"') was successful.")
+	s.contains("delete", s.mustTool(groupsTool, "--delete", "--group", group),
+		"Deletion of requested consumer groups ('"+group+"') was successful.")
 	s.lacks("list", s.mustTool(groupsTool, "--list"), group+"\n")
 	r := s.tool("", groupsTool, "--delete", "--group", group)
 	s.contains("a second delete", r.all(), "GroupIdNotFoundException")
@@ -195,7 +204,8 @@ func deleteGroups(s *stage) {
 // groupRecords reads __consumer_offsets with Kafka's message formatters, which print no newline between records.
 func groupRecords(s *stage) {
 	group, topic := s.emptyGroup("topic")
-	member := s.franz(kgo.ConsumerGroup(s.own("live")), kgo.ConsumeTopics(topic), kgo.InstanceID("one"), kgo.DisableAutoCommit())
+	member := s.franz(kgo.ConsumerGroup(s.own("live")), kgo.ConsumeTopics(topic), kgo.InstanceID("one"),
+		kgo.DisableAutoCommit())
 	stop := s.pollInBackground(member)
 	defer stop()
 	s.until("the member has partitions", func() bool {
@@ -204,13 +214,17 @@ func groupRecords(s *stage) {
 		return described[s.own("live")].State == "Stable"
 	})
 	read := func(formatter string) string {
-		return s.tool("", "consumer.ConsoleConsumer", "--topic", "__consumer_offsets", "--from-beginning", "--timeout-ms", "15000",
+		return s.tool("", "consumer.ConsoleConsumer", "--topic", "__consumer_offsets", "--from-beginning",
+			"--timeout-ms", "15000",
 			"--formatter", toolPackage+"consumer."+formatter).stdout
 	}
 	out := read("OffsetsMessageFormatter")
 	for p := range samplePartitions {
-		s.matches("committed offsets", out, fmt.Sprintf(`{"key":{"type":1,"data":{"group":%q,"topic":%q,"partition":%d}},"value":{"version":\d,"data":{"offset":5,[^}]*"commitTimestamp":\d+`, group, topic, p))
+		s.matches("committed offsets", out,
+			fmt.Sprintf(
+				`{"key":{"type":1,"data":{"group":%q,"topic":%q,"partition":%d}},"value":{"version":\d,"data":{"offset":5,[^}]*"commitTimestamp":\d+`, group, topic, p))
 	}
 	s.matches("members", read("GroupMetadataMessageFormatter"),
-		fmt.Sprintf(`{"key":{"type":2,"data":{"group":%q}},"value":{"version":\d,"data":{"protocolType":"consumer",.*"groupInstanceId":"one"`, s.own("live")))
+		fmt.Sprintf(
+			`{"key":{"type":2,"data":{"group":%q}},"value":{"version":\d,"data":{"protocolType":"consumer",.*"groupInstanceId":"one"`, s.own("live")))
 }

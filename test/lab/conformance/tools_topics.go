@@ -9,7 +9,8 @@ import (
 func topicsTool(s *stage) {
 	topic := s.own("topic")
 	create := []string{"--create", "--topic", topic, "--partitions", "2", "--replication-factor", "1"}
-	s.equal("create", s.mustTool("TopicCommand", append(create, "--config", "retention.ms=3600000")...), "Created topic "+topic+".\n")
+	s.equal("create", s.mustTool("TopicCommand", append(create, "--config", "retention.ms=3600000")...),
+		"Created topic "+topic+".\n")
 	r := s.tool("", "TopicCommand", create...)
 	s.equal("exit code of a second create", r.code, 1)
 	s.contains("a second create", r.all(), "Topic '"+topic+"' already exists.")
@@ -34,7 +35,8 @@ func topicsTool(s *stage) {
 // topicsDescribe tests the describe filters of kafka-topics and its error cases.
 func topicsDescribe(s *stage) {
 	topic := s.newTopic("topic", 2)
-	for _, filter := range []string{"--unavailable-partitions", "--under-replicated-partitions", "--under-min-isr-partitions"} {
+	for _, filter := range []string{"--unavailable-partitions", "--under-replicated-partitions",
+		"--under-min-isr-partitions"} {
 		s.equal(filter, s.mustTool("TopicCommand", "--describe", "--topic", topic, filter), "")
 	}
 	r := s.tool("", "TopicCommand", "--describe", "--topic", s.own("missing"))
@@ -60,9 +62,11 @@ func configsTool(s *stage) {
 	}
 	configs("--alter", "--delete-config", "retention.ms") // set by newTopic
 	s.equal("untouched", configs("--describe"), "Dynamic configs for topic "+topic+" are:\n")
-	s.equal("alter", configs("--alter", "--add-config", "retention.ms=60000,max.message.bytes=2000"), "Completed updating config for topic "+topic+".\n")
+	s.equal("alter", configs("--alter", "--add-config", "retention.ms=60000,max.message.bytes=2000"),
+		"Completed updating config for topic "+topic+".\n")
 	out := configs("--describe")
-	s.matches("altered", out, `^  retention\.ms=60000 sensitive=false synonyms=\{DYNAMIC_TOPIC_CONFIG:retention\.ms=60000`,
+	s.matches("altered", out,
+		`^  retention\.ms=60000 sensitive=false synonyms=\{DYNAMIC_TOPIC_CONFIG:retention\.ms=60000`,
 		`^  max\.message\.bytes=2000 sensitive=false synonyms=\{DYNAMIC_TOPIC_CONFIG:max\.message\.bytes=2000, (STATIC_BROKER_CONFIG:message\.max\.bytes=\d+, )?DEFAULT_CONFIG:message\.max\.bytes=\d+\}$`)
 	r := s.kcat("x\n", "-P", "-t", topic, "-p", "0", "-X", "message.timeout.ms=5000")
 	s.equal("exit code below the limit", r.code, 0)
@@ -72,25 +76,31 @@ func configsTool(s *stage) {
 
 	configs("--alter", "--delete-config", "retention.ms")
 	s.lacks("one deleted", configs("--describe"), "retention.ms")
-	s.matches("all configs", configs("--describe", "--all"), `^  retention\.ms=604800000 `, `^  cleanup\.policy=delete `)
+	s.matches("all configs", configs("--describe", "--all"), `^  retention\.ms=604800000 `,
+		`^  cleanup\.policy=delete `)
 	r = s.tool("", "kafka.admin.ConfigCommand", append(entity, "--alter", "--add-config", "retention.ms=often")...)
 	s.equal("exit code of a bad value", r.code, 1)
 	s.contains("a bad value", r.all(), "InvalidConfigurationException")
-	out = s.mustTool("kafka.admin.ConfigCommand", "--entity-type", "brokers", "--entity-name", s.brokerID(), "--describe", "--all")
+	out = s.mustTool("kafka.admin.ConfigCommand", "--entity-type", "brokers", "--entity-name", s.brokerID(),
+		"--describe", "--all")
 	s.matches("broker configs", out, `^All configs for broker \d+ are:$`, `^  message\.max\.bytes=4194304 `)
 }
 
 // brokersTool changes per-broker and cluster-wide dynamic configs with kafka-configs.
 func brokersTool(s *stage) {
-	for _, entity := range [][]string{{"--entity-type", "brokers", "--entity-name", s.brokerID()}, {"--entity-type", "brokers", "--entity-default"}} {
+	for _, entity := range [][]string{{"--entity-type", "brokers", "--entity-name", s.brokerID()},
+		{"--entity-type", "brokers", "--entity-default"}} {
 		configs := func(args ...string) string {
 			return s.mustTool("kafka.admin.ConfigCommand", append(entity, args...)...)
 		}
-		configs("--alter", "--add-config", "log.retention.bytes=987654321012") // large enough not to affect other scenarios
-		s.matches("altered", configs("--describe"), `^  log\.retention\.bytes=987654321012 sensitive=false synonyms=\{DYNAMIC_(DEFAULT_)?BROKER_CONFIG:log\.retention\.bytes=987654321012`)
+		// large enough not to affect other scenarios
+		configs("--alter", "--add-config", "log.retention.bytes=987654321012")
+		s.matches("altered", configs("--describe"),
+			`^  log\.retention\.bytes=987654321012 sensitive=false synonyms=\{DYNAMIC_(DEFAULT_)?BROKER_CONFIG:log\.retention\.bytes=987654321012`)
 		configs("--alter", "--delete-config", "log.retention.bytes")
 		s.lacks("deleted", configs("--describe"), "log.retention.bytes")
-		r := s.tool("", "kafka.admin.ConfigCommand", append(entity, "--alter", "--add-config", "log.retention.bytes=much")...)
+		r := s.tool("", "kafka.admin.ConfigCommand",
+			append(entity, "--alter", "--add-config", "log.retention.bytes=much")...)
 		s.equal("exit code of a bad value", r.code, 1)
 		r = s.tool("", "kafka.admin.ConfigCommand", append(entity, "--alter", "--add-config", "node.id=7")...)
 		s.equal("exit code for a read-only config", r.code, 1)

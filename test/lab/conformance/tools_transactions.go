@@ -18,10 +18,12 @@ const transactionsCommand = "TransactionsCommand"
 // leaveTransactions opens one transaction per id on both partitions of a topic and abandons it.
 func leaveTransactions(s *stage, address, topic string, timeout time.Duration, ids ...string) {
 	for _, id := range ids {
-		c, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.TransactionalID(id), kgo.TransactionTimeout(timeout), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		c, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.TransactionalID(id), kgo.TransactionTimeout(timeout),
+			kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		s.check(err, "franz-go")
 		s.check(c.BeginTransaction(), "begin a transaction of %s", id)
-		s.check(c.ProduceSync(s.ctx, &kgo.Record{Topic: topic, Partition: 0, Value: []byte(id)}, &kgo.Record{Topic: topic, Partition: 1, Value: []byte(id)}).FirstErr(),
+		s.check(c.ProduceSync(s.ctx, &kgo.Record{Topic: topic, Partition: 0, Value: []byte(id)},
+			&kgo.Record{Topic: topic, Partition: 1, Value: []byte(id)}).FirstErr(),
 			"write in a transaction of %s", id)
 		c.Close()
 	}
@@ -32,9 +34,12 @@ func transactionsTool(s *stage) {
 	topic, id := s.newTopic("orders", 2), s.own("payments")
 	leaveTransactions(s, s.runner.kafka, topic, 10*time.Minute, id)
 	s.matches("the list", s.mustTool(transactionsCommand, "list"), `^`+id+`\s+\d+\s+\d+\s+Ongoing`)
-	s.matches("the description", s.mustTool(transactionsCommand, "describe", "--transactional-id", id), `\sOngoing\s.*`+topic+`-[01],`+topic+`-[01]`)
-	s.matches("the producers", s.mustTool(transactionsCommand, "describe-producers", "--topic", topic, "--partition", "1"), `^\d+\s+\d+\s+-?\d+\s+0\s+\d+\s+0\s*$`)
-	s.equal("hanging transactions while the coordinator has their state", hanging(s, s.runner.kafka, topic), []string(nil))
+	s.matches("the description", s.mustTool(transactionsCommand, "describe", "--transactional-id", id),
+		`\sOngoing\s.*`+topic+`-[01],`+topic+`-[01]`)
+	s.matches("the producers", s.mustTool(transactionsCommand, "describe-producers", "--topic", topic, "--partition",
+		"1"), `^\d+\s+\d+\s+-?\d+\s+0\s+\d+\s+0\s*$`)
+	s.equal("hanging transactions while the coordinator has their state", hanging(s, s.runner.kafka, topic),
+		[]string(nil))
 }
 
 // hanging returns the partition and first offset of each transaction that the tool reports as hanging.
@@ -50,13 +55,16 @@ func hanging(s *stage, address, topic string) (found []string) {
 
 // toolAt is like mustTool, for another broker.
 func (s *stage) toolAt(address, class string, args ...string) string {
-	return s.must("", "java", append(append(s.jvm(toolPackage+class), "--bootstrap-server", address), args...)...).stdout
+	return s.must("", "java", append(append(s.jvm(toolPackage+class), "--bootstrap-server", address), args...)...).
+		stdout
 }
 
 // hangingTransactions replaces one shard's directory with an older copy. Transactions that it coordinated remain open
 // on the other shard, unknown to any coordinator. kafka-transactions must find and abort them.
 func hangingTransactions(s *stage) {
-	options := node.Options{Binary: s.runner.binary, DataDir: filepath.Join(s.dir, "node"), Args: []string{"--shards-per-node=2"}}
+	options := node.Options{
+		Binary: s.runner.binary, DataDir: filepath.Join(s.dir, "node"), Args: []string{"--shards-per-node=2"},
+	}
 	start := func(o node.Options) *node.Node {
 		n, err := node.Start(s.ctx, o)
 		s.check(err, "start a node with two shards")
@@ -93,7 +101,8 @@ func hangingTransactions(s *stage) {
 	}
 	for _, at := range found {
 		partition, offset, _ := strings.Cut(at, " ")
-		s.toolAt(n.Kafka, transactionsCommand, "abort", "--topic", topic, "--partition", partition, "--start-offset", offset)
+		s.toolAt(n.Kafka, transactionsCommand, "abort", "--topic", topic, "--partition", partition, "--start-offset",
+			offset)
 	}
 	s.equal("hanging transactions after aborting all", hanging(s, n.Kafka, topic), []string(nil))
 	ends, err := admin.ListEndOffsets(s.ctx, topic)

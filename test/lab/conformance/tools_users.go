@@ -14,14 +14,19 @@ func usersTool(s *stage) {
 	must("--alter", "--add-config", "SCRAM-SHA-256=[iterations=8192,password=pencil]")
 	must("--alter", "--add-config", "SCRAM-SHA-512=[password=pencil]")
 	out := must("--describe")
-	s.matches("the user", out, "^SCRAM credential configs for user-principal '"+user+"' are SCRAM-SHA-(256=iterations=8192|512=iterations=4096), SCRAM-SHA-(256=iterations=8192|512=iterations=4096)$")
+	s.matches("the user", out, "^SCRAM credential configs for user-principal '"+user+
+		"' are SCRAM-SHA-(256=iterations=8192|512=iterations=4096), "+
+		"SCRAM-SHA-(256=iterations=8192|512=iterations=4096)$")
 	s.lacks("the user", out, "pencil")
 
-	s.contains("both at once", configs("--alter", "--add-config", "SCRAM-SHA-256=[password=a],SCRAM-SHA-512=[password=b]").all(), "DuplicateResourceException")
+	s.contains("both at once", configs("--alter", "--add-config",
+		"SCRAM-SHA-256=[password=a],SCRAM-SHA-512=[password=b]").all(), "DuplicateResourceException")
 
 	must("--alter", "--delete-config", "SCRAM-SHA-256")
-	s.matches("the user", must("--describe"), "^SCRAM credential configs for user-principal '"+user+"' are SCRAM-SHA-512=iterations=4096$")
-	s.contains("deleted credential", configs("--alter", "--delete-config", "SCRAM-SHA-256").all(), "ResourceNotFoundException")
+	s.matches("the user", must("--describe"),
+		"^SCRAM credential configs for user-principal '"+user+"' are SCRAM-SHA-512=iterations=4096$")
+	s.contains("deleted credential", configs("--alter", "--delete-config", "SCRAM-SHA-256").all(),
+		"ResourceNotFoundException")
 	must("--alter", "--delete-config", "SCRAM-SHA-512")
 	s.lacks("nobody", must("--describe"), "SCRAM-SHA")
 }

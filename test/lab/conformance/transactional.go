@@ -46,9 +46,12 @@ func copiesInTransactions(copies copier, fenced, late string) func(*stage) {
 		s.write(s.runner.kafka, records...)
 		s.expect(copies(s, from, to, group), "fenced", fenced, "late", late)
 		s.equal("the group's offsets", s.offsets(group), map[string]int64{from + "/0": 2})
-		s.awaitValues("committed records", to, kgo.ReadCommitted(), [2][]string{{"0", "second", "after"}, {"1", "second", "after"}})
+		s.awaitValues("committed records", to, kgo.ReadCommitted(),
+			[2][]string{{"0", "second", "after"}, {"1", "second", "after"}})
 		everything := s.follow(to, kgo.FetchIsolationLevel(kgo.ReadUncommitted()))
-		s.eventually("all records", [2][]string{{"0", "2", "fenced", "second", "late", "after"}, {"1", "3", "fenced", "second", "late", "after"}},
+		s.eventually("all records", [2][]string{
+			{"0", "2", "fenced", "second", "late", "after"}, {"1", "3", "fenced", "second", "late", "after"},
+		},
 			func() (any, error) {
 				var got [2][]string
 				for _, r := range everything() {
@@ -67,7 +70,10 @@ const pace = 100 * time.Millisecond
 
 func copyFranz(s *stage, from, to, group string) findings {
 	opts := func(id string, timeout time.Duration) []kgo.Opt {
-		return []kgo.Opt{kgo.SeedBrokers(s.runner.kafka), kgo.TransactionalID(id), kgo.TransactionTimeout(timeout), kgo.RecordPartitioner(kgo.ManualPartitioner())}
+		return []kgo.Opt{
+			kgo.SeedBrokers(s.runner.kafka), kgo.TransactionalID(id), kgo.TransactionTimeout(timeout),
+			kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		}
 	}
 	begin := func(id string, timeout time.Duration) *kgo.Client {
 		client := s.franz(opts(id, timeout)...)
@@ -75,9 +81,11 @@ func copyFranz(s *stage, from, to, group string) findings {
 		return client
 	}
 	put := func(client *kgo.Client, value string) error {
-		return client.ProduceSync(s.ctx, &kgo.Record{Topic: to, Value: []byte(value)}, &kgo.Record{Topic: to, Partition: 1, Value: []byte(value)}).FirstErr()
+		return client.ProduceSync(s.ctx, &kgo.Record{Topic: to, Value: []byte(value)},
+			&kgo.Record{Topic: to, Partition: 1, Value: []byte(value)}).FirstErr()
 	}
-	first, err := kgo.NewGroupTransactSession(append(opts(group, time.Minute), kgo.ConsumerGroup(group), kgo.ConsumeTopics(from),
+	first, err := kgo.NewGroupTransactSession(append(opts(group, time.Minute), kgo.ConsumerGroup(group),
+		kgo.ConsumeTopics(from),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
 	s.check(err, "franz-go's session")
 	s.atEnd(first.Close)
@@ -88,7 +96,8 @@ func copyFranz(s *stage, from, to, group string) findings {
 			s.check(fetched.Err(), "franz-go reads")
 			value := fetched.Records()[0].Value
 			s.equal("the record read", string(value), fmt.Sprint(2*i+int(partition)))
-			s.check(first.ProduceSync(s.ctx, &kgo.Record{Topic: to, Partition: partition, Value: value}).FirstErr(), "franz-go writes")
+			s.check(first.ProduceSync(s.ctx, &kgo.Record{Topic: to, Partition: partition, Value: value}).FirstErr(),
+				"franz-go writes")
 		}
 		committed, err := first.End(s.ctx, commit)
 		s.check(err, "franz-go ends a transaction")
@@ -126,7 +135,8 @@ func franzError(err error) string {
 func copySarama(s *stage, from, to, group string) findings {
 	open := func(id string, timeout time.Duration) sarama.SyncProducer {
 		config := saramaConfig()
-		config.Producer.RequiredAcks, config.Producer.Idempotent, config.Net.MaxOpenRequests = sarama.WaitForAll, true, 1
+		config.Producer.RequiredAcks, config.Producer.Idempotent, config.Net.MaxOpenRequests = sarama.WaitForAll, true,
+			1
 		config.Producer.Partitioner, config.Producer.Return.Successes = sarama.NewManualPartitioner, true
 		config.Producer.Transaction.ID, config.Producer.Transaction.Timeout = id, timeout
 		producer, err := sarama.NewSyncProducer([]string{s.runner.kafka}, config)
@@ -138,7 +148,8 @@ func copySarama(s *stage, from, to, group string) findings {
 	put := func(producer sarama.SyncProducer, values ...string) error {
 		var messages []*sarama.ProducerMessage
 		for partition, value := range values {
-			messages = append(messages, &sarama.ProducerMessage{Topic: to, Partition: int32(partition), Value: sarama.StringEncoder(value)})
+			messages = append(messages,
+				&sarama.ProducerMessage{Topic: to, Partition: int32(partition), Value: sarama.StringEncoder(value)})
 		}
 		return producer.SendMessages(messages)
 	}

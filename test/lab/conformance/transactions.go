@@ -13,7 +13,8 @@ const springTransactions = 9
 // transactions.
 func springInTransaction(s *stage) {
 	topic := s.newTopic("orders", 2)
-	s.must("", "java", s.launcher(s.runner.programs.spring+":"+s.runner.installed.Spring+"/*", "InTransaction", s.runner.kafka, topic, fmt.Sprint(springTransactions))...)
+	s.must("", "java", s.launcher(s.runner.programs.spring+":"+s.runner.installed.Spring+"/*", "InTransaction",
+		s.runner.kafka, topic, fmt.Sprint(springTransactions))...)
 	var all, committed [2][]string
 	for i := range springTransactions {
 		for partition, place := range []string{"first", "second"} {
@@ -53,8 +54,11 @@ func flinkExactlyOnce(s *stage) {
 		records[i] = &kgo.Record{Topic: from, Value: fmt.Append(nil, i)}
 	}
 	s.write(s.runner.kafka, records...)
-	opens := []string{"--add-opens", "java.base/java.util=ALL-UNNAMED", "--add-opens", "java.base/java.lang=ALL-UNNAMED"}
-	r := s.must("", "java", append(opens, s.launcher(s.runner.programs.flink+":"+s.runner.installed.Flink+"/*", "ExactlyOnce", s.runner.kafka, from, to)...)...)
+	opens := []string{
+		"--add-opens", "java.base/java.util=ALL-UNNAMED", "--add-opens", "java.base/java.lang=ALL-UNNAMED",
+	}
+	r := s.must("", "java", append(opens, s.launcher(s.runner.programs.flink+":"+s.runner.installed.Flink+"/*",
+		"ExactlyOnce", s.runner.kafka, from, to)...)...)
 	s.expect(s.found(r), "failures", "1")
 	copied := s.follow(to, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	s.eventually("records that Flink has committed", flinkRecords, func() (any, error) { return len(copied()), nil })

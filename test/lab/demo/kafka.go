@@ -31,7 +31,8 @@ func produceSarama(ctx context.Context, address string) error {
 	if err != nil {
 		return err
 	}
-	if err := admin.CreateTopic(orders, &sarama.TopicDetail{NumPartitions: partitions, ReplicationFactor: 1}, false); err != nil {
+	if err := admin.CreateTopic(orders, &sarama.TopicDetail{NumPartitions: partitions, ReplicationFactor: 1},
+		false); err != nil {
 		return err
 	}
 	producer, err := sarama.NewAsyncProducerFromClient(client)
@@ -79,7 +80,9 @@ func produceFranz(ctx context.Context, address string) error {
 	records := make([]*kgo.Record, franzRecords)
 	for i := range records {
 		o := order{"franz", i}
-		records[i] = &kgo.Record{Key: []byte(o.key()), Value: o.body(), Headers: []kgo.RecordHeader{{Key: "TAGS", Value: []byte(o.tag())}}}
+		records[i] = &kgo.Record{
+			Key: []byte(o.key()), Value: o.body(), Headers: []kgo.RecordHeader{{Key: "TAGS", Value: []byte(o.tag())}},
+		}
 		for _, h := range o.headers() {
 			records[i].Headers = append(records[i].Headers, kgo.RecordHeader{Key: h[0], Value: []byte(h[1])})
 		}

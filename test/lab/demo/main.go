@@ -69,7 +69,8 @@ func run(ctx context.Context, binary string, verbose bool) error {
 	if err != nil {
 		return err
 	}
-	fmt.Printf("node up in %d ms   kafka %s   rocketmq %s   http %s\n", n.Ready.Milliseconds(), n.Kafka, n.NameServer, n.HTTP)
+	fmt.Printf("node up in %d ms   kafka %s   rocketmq %s   http %s\n", n.Ready.Milliseconds(), n.Kafka, n.NameServer,
+		n.HTTP)
 	if err := runClients(ctx, n); err != nil {
 		n.Kill()
 		return fmt.Errorf("%w\nthe node's log:\n%s", err, n.Log())
@@ -109,7 +110,8 @@ func runClients(ctx context.Context, n *node.Node) error {
 	if err != nil {
 		return fmt.Errorf("rocketmq ← %s: %w", orders, err)
 	}
-	report("rocketmq", "←", orders, saramaRecords+franzRecords, "messages", fmt.Sprintf("tag %q kept %s", wantedTag, text.Number(paid)), began)
+	report("rocketmq", "←", orders, saramaRecords+franzRecords, "messages",
+		fmt.Sprintf("tag %q kept %s", wantedTag, text.Number(paid)), began)
 
 	began = time.Now()
 	if err := produceRocketMQ(ctx, n.NameServer); err != nil {
@@ -127,5 +129,6 @@ func runClients(ctx context.Context, n *node.Node) error {
 
 func report(client, arrow, topic string, n int, noun, remark string, began time.Time) {
 	description := strings.TrimSuffix(noun+", "+remark, ", ")
-	fmt.Printf("%-10s %s %-9s %6s %-38s %6d ms\n", client, arrow, topic, text.Number(n), description, time.Since(began).Milliseconds())
+	fmt.Printf("%-10s %s %-9s %6s %-38s %6d ms\n", client, arrow, topic, text.Number(n), description,
+		time.Since(began).Milliseconds())
 }

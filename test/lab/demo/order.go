@@ -26,7 +26,8 @@ func (o order) key() string { return fmt.Sprintf("order-%s-%d", o.source, o.numb
 func (o order) tag() string { return tags[o.number%len(tags)] }
 
 func (o order) body() []byte {
-	return fmt.Appendf(nil, `{"source":%q,"number":%d,"note":%q}`, o.source, o.number, strings.Repeat("grüße ", o.number%7))
+	return fmt.Appendf(nil, `{"source":%q,"number":%d,"note":%q}`, o.source, o.number,
+		strings.Repeat("grüße ", o.number%7))
 }
 
 // headers returns the record's headers other than TAGS, in order.

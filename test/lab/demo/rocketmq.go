@@ -62,12 +62,14 @@ func startPush(nameServer string, r *groupTally, expression string) (rocketmq.Pu
 		return nil, err
 	}
 	selector := consumer.MessageSelector{Type: consumer.TAG, Expression: expression}
-	err = c.Subscribe(orders, selector, func(_ context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
-		for _, m := range messages {
-			_ = r.take(m.GetKeys(), m.Body, m.GetTags(), m.GetProperty) // the tally reports the error to the waiting goroutine
-		}
-		return consumer.ConsumeSuccess, nil
-	})
+	err = c.Subscribe(orders, selector,
+		func(_ context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
+			for _, m := range messages {
+				// the tally reports the error to the waiting goroutine
+				_ = r.take(m.GetKeys(), m.Body, m.GetTags(), m.GetProperty)
+			}
+			return consumer.ConsumeSuccess, nil
+		})
 	if err != nil {
 		return nil, err
 	}

@@ -33,7 +33,8 @@ func (f *Finding) String() string {
 	if f.As != "" {
 		as = " of a client that " + f.As
 	}
-	return fmt.Sprintf("%s %s%s, %s: %s: Kafka %s, duolog %s", f.API, ranges(f.Versions), as, f.Probe, f.Path, f.Kafka, f.Ours)
+	return fmt.Sprintf("%s %s%s, %s: %s: Kafka %s, duolog %s", f.API, ranges(f.Versions), as, f.Probe, f.Path, f.Kafka,
+		f.Ours)
 }
 
 // ranges formats 0,1,2,5 as v0–2, v5.
@@ -88,7 +89,8 @@ func Compare(ctx context.Context, kafka, ours, only string) ([]*Finding, int, er
 // newComparison creates the fixture on both brokers.
 func newComparison(ctx context.Context, kafka, ours string) (*comparison, error) {
 	c := &comparison{
-		kafka: &broker{name: "Apache Kafka", address: kafka}, ours: &broker{name: "duolog", address: ours}, findings: map[string]*Finding{},
+		kafka: &broker{name: "Apache Kafka", address: kafka}, ours: &broker{name: "duolog", address: ours},
+		findings: map[string]*Finding{},
 	}
 	for _, b := range []*broker{c.kafka, c.ours} {
 		if err := b.prepare(ctx); err != nil {
@@ -113,7 +115,9 @@ func (c *comparison) probes(ctx context.Context, only string) error {
 // sortedFindings returns the findings with their known reasons.
 func (c *comparison) sortedFindings() []*Finding {
 	list := slices.Collect(maps.Values(c.findings))
-	slices.SortFunc(list, func(a, b *Finding) int { return strings.Compare(a.API+a.Probe+a.Path+a.As, b.API+b.Probe+b.Path+b.As) })
+	slices.SortFunc(list, func(a, b *Finding) int {
+		return strings.Compare(a.API+a.Probe+a.Path+a.As, b.API+b.Probe+b.Path+b.As)
+	})
 	for _, f := range list {
 		f.Known = reason(f)
 	}
@@ -180,7 +184,8 @@ func noResponse(err error) flat {
 // compare records every path at which the two responses differ.
 func (c *comparison) compare(api, name string, version int16, kafka, ours flat) {
 	if kafka["connection"] != ours["connection"] { // no other field is comparable
-		c.note(&Finding{API: api, Probe: name, Path: "connection", Kafka: or(kafka["connection"], "answers"), Ours: or(ours["connection"], "answers")}, version)
+		c.note(&Finding{API: api, Probe: name, Path: "connection", Kafka: or(kafka["connection"], "answers"),
+			Ours: or(ours["connection"], "answers")}, version)
 		return
 	}
 	paths := maps.Clone(kafka)
@@ -230,7 +235,8 @@ var ofVersion = regexp.MustCompile(`-v\d+`)
 func (c *comparison) note(f *Finding, version int16) {
 	f.Path = ofVersion.ReplaceAllString(f.Path, "")
 	f.As = c.as
-	key := strings.Join([]string{f.API, f.As, f.Probe, f.Path, comparable(f.Path, f.Kafka), comparable(f.Path, f.Ours)}, "\x00")
+	key := strings.Join([]string{f.API, f.As, f.Probe, f.Path, comparable(f.Path, f.Kafka), comparable(f.Path, f.Ours)},
+		"\x00")
 	if had, ok := c.findings[key]; ok {
 		if !slices.Contains(had.Versions, version) {
 			had.Versions = append(had.Versions, version)
@@ -249,7 +255,8 @@ func (c *comparison) advertised() {
 		k, has := c.kafka.versions[key]
 		o, have := c.ours.versions[key]
 		if k != o || has != have {
-			c.note(&Finding{API: "ApiVersions", Probe: "advertised", Path: kmsg.NameForKey(key), Kafka: k.show(has), Ours: o.show(have)}, 0)
+			c.note(&Finding{API: "ApiVersions", Probe: "advertised", Path: kmsg.NameForKey(key), Kafka: k.show(has),
+				Ours: o.show(have)}, 0)
 		}
 	}
 }

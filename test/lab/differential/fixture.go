@@ -120,7 +120,9 @@ func (b *broker) learnTopic(ctx context.Context, admin *kadm.Client, name string
 func sampleBatch(n int) []byte {
 	records := make([]message.Record, n)
 	for i := range records {
-		records[i] = message.Record{Timestamp: firstTime + int64(i)*1000, Key: fmt.Append(nil, "key-", i), Value: fmt.Append(nil, "value-", i)}
+		records[i] = message.Record{
+			Timestamp: firstTime + int64(i)*1000, Key: fmt.Append(nil, "key-", i), Value: fmt.Append(nil, "value-", i),
+		}
 	}
 	return message.Build(records, message.BuildOptions{})
 }

@@ -90,7 +90,8 @@ func (f flattener) list(path string, v reflect.Value) {
 	if v.Len() == 0 {
 		f.flat[path] = "null or empty"
 	}
-	if members, ok := v.Interface().([]kmsg.DescribeGroupsResponseGroupMember); ok { // member ids and order are arbitrary
+	if members, ok := v.Interface().([]kmsg.DescribeGroupsResponseGroupMember); ok {
+		// member ids and order are arbitrary
 		members = slices.Clone(members)
 		slices.SortFunc(members, func(a, b kmsg.DescribeGroupsResponseGroupMember) int {
 			return bytes.Compare(a.MemberAssignment, b.MemberAssignment)
@@ -113,7 +114,10 @@ func withoutEpochs(b []byte) []byte {
 }
 
 // identity lists the fields that identify a list element, in order of preference.
-var identity = []string{"Topic", "TopicName", "Name", "TopicID", "Partition", "PartitionIndex", "Group", "ResourceName", "ConfigName", "NodeID", "Key"}
+var identity = []string{
+	"Topic", "TopicName", "Name", "TopicID", "Partition", "PartitionIndex", "Group", "ResourceName", "ConfigName",
+	"NodeID", "Key",
+}
 
 func (f flattener) elementName(v reflect.Value, at int) string {
 	if v.Kind() != reflect.Struct {
@@ -133,7 +137,8 @@ func (f flattener) elementName(v reflect.Value, at int) string {
 			if topic := f.broker.nameOf(field.Interface().([16]byte)); topic != "" {
 				return topic
 			}
-		case field.Kind() == reflect.String && field.Len() == 0 && v.FieldByName("TopicID").IsValid() && !v.FieldByName("TopicID").IsZero(): // named by its id
+		case field.Kind() == reflect.String && field.Len() == 0 && v.FieldByName("TopicID").IsValid() &&
+			!v.FieldByName("TopicID").IsZero(): // named by its id
 		default:
 			return fmt.Sprint(field.Interface())
 		}

@@ -16,7 +16,8 @@ func TestDifferencesDocument(t *testing.T) {
 	var table bytes.Buffer
 	table.WriteString("| API | Where | What | Kafka → duolog | Why |\n|---|---|---|---|---|\n")
 	for _, d := range Differences {
-		fmt.Fprintf(&table, "| %s | %s | %s | %s → %s | %s |\n", cell(d.API), cell(d.Probe), cell(d.Path), cell(d.Kafka), cell(d.Ours), d.Reason)
+		fmt.Fprintf(&table, "| %s | %s | %s | %s → %s | %s |\n", cell(d.API), cell(d.Probe), cell(d.Path),
+			cell(d.Kafka), cell(d.Ours), d.Reason)
 	}
 	generated.Part(t, "README.md", "differences", table.String())
 }

@@ -41,8 +41,10 @@ var rounds = []struct {
 		{"User:other", kmsg.ACLOperationAll, kmsg.ACLResourceTypeTopic, "*", ""},
 		{"User:other", kmsg.ACLOperationAll, kmsg.ACLResourceTypeGroup, "*", ""},
 		{"User:other", kmsg.ACLOperationAll, kmsg.ACLResourceTypeTransactionalId, "*", ""},
-		{anonymous, kmsg.ACLOperationClusterAction, kmsg.ACLResourceTypeCluster, "kafka-cluster", ""},    // Apache Kafka's nodes are anonymous, too
-		{anonymous, kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster, "kafka-cluster", administrator}, // for adding the ACLs of later rounds
+		// Apache Kafka's nodes are anonymous, too
+		{anonymous, kmsg.ACLOperationClusterAction, kmsg.ACLResourceTypeCluster, "kafka-cluster", ""},
+		// for adding the ACLs of later rounds
+		{anonymous, kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster, "kafka-cluster", administrator},
 	}},
 	{"may read a topic", []allowACL{
 		{anonymous, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, orders, ""},
@@ -63,7 +65,8 @@ func (b *broker) createACLs(ctx context.Context, acls []allowACL) error {
 	for _, r := range acls {
 		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
 			ResourceType: r.kind, ResourceName: r.name, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
-			Principal: r.principal, Host: cmp.Or(r.host, "*"), Operation: r.operation, PermissionType: kmsg.ACLPermissionTypeAllow,
+			Principal: r.principal, Host: cmp.Or(r.host, "*"), Operation: r.operation,
+			PermissionType: kmsg.ACLPermissionTypeAllow,
 		})
 	}
 	admin := *b

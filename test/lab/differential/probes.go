@@ -12,7 +12,8 @@ var unknownID = [16]byte{0xde, 0xad, 1}
 
 // probes returns all requests, with those that modify state last.
 func probes() []probe {
-	return slices.Concat(metadataProbes(), readProbes(), groupProbes(), describeProbes(), featureProbes(), writeProbes(), adminProbes())
+	return slices.Concat(metadataProbes(), readProbes(), groupProbes(), describeProbes(), featureProbes(),
+		writeProbes(), adminProbes())
 }
 
 // rawProbes returns malformed frames, each with its length prefix.
@@ -142,10 +143,12 @@ func describeProbes() []probe {
 	}
 	return []probe{
 		configs("a topic's", kmsg.ConfigResourceTypeTopic, orders),
-		configs("a topic's that are set", kmsg.ConfigResourceTypeTopic, small, "max.message.bytes", "retention.ms", "no.such"),
+		configs("a topic's that are set", kmsg.ConfigResourceTypeTopic, small, "max.message.bytes", "retention.ms",
+			"no.such"),
 		configs("a missing topic's", kmsg.ConfigResourceTypeTopic, missing),
 		configs("those of a topic with a bad name", kmsg.ConfigResourceTypeTopic, "bad name"),
-		configs("the broker's", kmsg.ConfigResourceTypeBroker, "1", "message.max.bytes", "num.partitions", "log.retention.ms", "no.such"),
+		configs("the broker's", kmsg.ConfigResourceTypeBroker, "1", "message.max.bytes", "num.partitions",
+			"log.retention.ms", "no.such"),
 		configs("all brokers'", kmsg.ConfigResourceTypeBroker, ""),
 		configs("another broker's", kmsg.ConfigResourceTypeBroker, "99"),
 		configs("those of a broker that is no number", kmsg.ConfigResourceTypeBroker, "x"),
@@ -219,7 +222,9 @@ func describeProbes() []probe {
 			}
 			return req
 		}, 0},
-		{"reassignments", func(*broker, int16) kmsg.Request { return kmsg.NewPtrListPartitionReassignmentsRequest() }, 0},
+		{"reassignments", func(*broker, int16) kmsg.Request {
+			return kmsg.NewPtrListPartitionReassignmentsRequest()
+		}, 0},
 		{"the quorum of another topic", func(*broker, int16) kmsg.Request {
 			req := kmsg.NewPtrDescribeQuorumRequest()
 			t := kmsg.NewDescribeQuorumRequestTopic()

@@ -31,14 +31,18 @@ func createProbes() []probe {
 	assign := func(t *topic, replicas ...[]int32) {
 		t.NumPartitions, t.ReplicationFactor = -1, -1
 		for i, r := range replicas {
-			t.ReplicaAssignment = append(t.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(i), Replicas: r})
+			t.ReplicaAssignment = append(t.ReplicaAssignment,
+				kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(i), Replicas: r})
 		}
 	}
 	return []probe{
 		create("a topic", func(*request, *topic) {}),
 		create("a topic that is there", func(_ *request, t *topic) { t.Topic = orders }),
 		create("validate only", func(r *request, t *topic) { r.ValidateOnly, t.Topic = true, "d-tried" }),
-		create("with the broker's defaults", func(_ *request, t *topic) { t.Topic += "-defaults"; t.NumPartitions, t.ReplicationFactor = -1, -1 }),
+		create("with the broker's defaults", func(_ *request, t *topic) {
+			t.Topic += "-defaults"
+			t.NumPartitions, t.ReplicationFactor = -1, -1
+		}),
 		create("a bad name", func(_ *request, t *topic) { t.Topic = "bad name" }),
 		create("an empty name", func(_ *request, t *topic) { t.Topic = "" }),
 		create("a name of dots", func(_ *request, t *topic) { t.Topic = ".." }),
@@ -51,7 +55,10 @@ func createProbes() []probe {
 		create("an unknown config", func(_ *request, t *topic) { set(t, "no.such", kmsg.StringPtr("1")) }),
 		create("a config without a value", func(_ *request, t *topic) { set(t, "retention.ms", nil) }),
 		create("a bad config", func(_ *request, t *topic) { set(t, "retention.ms", kmsg.StringPtr("soon")) }),
-		create("an assignment", func(_ *request, t *topic) { t.Topic += "-assigned"; assign(t, []int32{1}, []int32{1}) }),
+		create("an assignment", func(_ *request, t *topic) {
+			t.Topic += "-assigned"
+			assign(t, []int32{1}, []int32{1})
+		}),
 		create("an assignment to an unknown broker", func(_ *request, t *topic) { assign(t, []int32{99}) }),
 		create("an assignment twice to one broker", func(_ *request, t *topic) { assign(t, []int32{1, 1}) }),
 		create("an assignment and a number", func(_ *request, t *topic) { assign(t, []int32{1}); t.NumPartitions = 2 }),
@@ -84,7 +91,8 @@ func changeProbes() []probe {
 			req := kmsg.NewPtrElectLeadersRequest()
 			req.ElectionType, req.TimeoutMillis = kind, 5000
 			for _, pl := range places {
-				req.Topics = append(req.Topics, kmsg.ElectLeadersRequestTopic{Topic: pl.topic, Partitions: []int32{pl.partition}})
+				req.Topics = append(req.Topics,
+					kmsg.ElectLeadersRequestTopic{Topic: pl.topic, Partitions: []int32{pl.partition}})
 			}
 			return req
 		}, min}
@@ -114,7 +122,9 @@ func changeProbes() []probe {
 			req.TimeoutMillis = 5000
 			for _, pl := range places {
 				req.Topics = append(req.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: pl.topic,
-					Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: pl.partition, Replicas: replicas}}})
+					Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{
+						{Partition: pl.partition, Replicas: replicas},
+					}})
 			}
 			return req
 		}, min}
@@ -130,7 +140,8 @@ func changeProbes() []probe {
 		reassign("to an unknown broker", 0, []int32{99}, topicPartition{orders, 0}),
 		reassign("to no broker", 0, []int32{}, topicPartition{orders, 0}),
 		reassign("to one broker twice", 0, []int32{1, 1}, topicPartition{orders, 0}),
-		reassign("of missing topics and partitions", 0, []int32{1}, topicPartition{missing, 0}, topicPartition{orders, 99}),
+		reassign("of missing topics and partitions", 0, []int32{1}, topicPartition{missing, 0},
+			topicPartition{orders, 99}),
 		reassign("cancellation without a reassignment", 0, nil, topicPartition{orders, 0}),
 		{"all", func(*broker, int16) kmsg.Request { return kmsg.NewPtrListConfigResourcesRequest() }, 0},
 		{"those of topics", func(*broker, int16) kmsg.Request {
@@ -155,7 +166,9 @@ func changeProbes() []probe {
 		elect("an unknown kind", 1, 7, topicPartition{orders, 0}),
 		producerID("no transaction", func(*kmsg.InitProducerIDRequest) {}),
 		producerID("an id without an epoch", func(r *kmsg.InitProducerIDRequest) { r.ProducerID = 5 }),
-		producerID("an empty transactional id", func(r *kmsg.InitProducerIDRequest) { r.TransactionalID = kmsg.StringPtr("") }),
+		producerID("an empty transactional id", func(r *kmsg.InitProducerIDRequest) {
+			r.TransactionalID = kmsg.StringPtr("")
+		}),
 	}
 }
 
@@ -163,24 +176,30 @@ func configProbes() []probe {
 	alter := func(name string, kind kmsg.ConfigResourceType, resource, config string, value *string) probe {
 		return probe{name, func(*broker, int16) kmsg.Request {
 			req := kmsg.NewPtrAlterConfigsRequest()
-			req.Resources = append(req.Resources, kmsg.AlterConfigsRequestResource{ResourceType: kind, ResourceName: resource,
-				Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: config, Value: value}}})
+			req.Resources = append(req.Resources, kmsg.AlterConfigsRequestResource{ResourceType: kind,
+				ResourceName: resource,
+				Configs:      []kmsg.AlterConfigsRequestResourceConfig{{Name: config, Value: value}}})
 			return req
 		}, 0}
 	}
-	change := func(name string, kind kmsg.ConfigResourceType, resource, config string, op kmsg.IncrementalAlterConfigOp, value *string, more ...string) probe {
+	change := func(
+		name string, kind kmsg.ConfigResourceType, resource, config string, op kmsg.IncrementalAlterConfigOp,
+		value *string, more ...string,
+	) probe {
 		return probe{name, func(*broker, int16) kmsg.Request {
 			req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 			r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: resource}
 			for _, c := range append([]string{config}, more...) {
-				r.Configs = append(r.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: c, Op: op, Value: value})
+				r.Configs = append(r.Configs,
+					kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: c, Op: op, Value: value})
 			}
 			req.Resources = append(req.Resources, r)
 			return req
 		}, 0}
 	}
 	const topic, broker = kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeBroker
-	const set, del, add = kmsg.IncrementalAlterConfigOpSet, kmsg.IncrementalAlterConfigOpDelete, kmsg.IncrementalAlterConfigOpAppend
+	const set, del, add = kmsg.IncrementalAlterConfigOpSet, kmsg.IncrementalAlterConfigOpDelete,
+		kmsg.IncrementalAlterConfigOpAppend
 	v := kmsg.StringPtr
 	return []probe{
 		alter("a topic's", topic, empty, "retention.ms", v("60000")),
@@ -232,7 +251,9 @@ func deleteProbes() []probe {
 		}, 0}
 	}
 	return []probe{
-		topics("a topic", 0, false, func(_ *broker, v int16) []string { return []string{versioned("d-new", min(v, 7))} }),
+		topics("a topic", 0, false, func(_ *broker, v int16) []string {
+			return []string{versioned("d-new", min(v, 7))}
+		}),
 		topics("a missing topic", 0, false, func(*broker, int16) []string { return []string{missing, "bad name", ""} }),
 		topics("by an unknown id", 6, true, func(*broker, int16) []string { return []string{missing} }),
 		topics("one topic twice", 0, false, func(*broker, int16) []string { return []string{missing, missing} }),

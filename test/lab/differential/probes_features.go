@@ -10,8 +10,10 @@ func featureProbes() []probe {
 	}
 	v := kmsg.StringPtr
 	creation := kmsg.NewCreateACLsRequestCreation()
-	creation.ResourceType, creation.ResourceName, creation.ResourcePatternType = kmsg.ACLResourceTypeTopic, orders, kmsg.ACLResourcePatternTypeLiteral
-	creation.Principal, creation.Host, creation.Operation, creation.PermissionType = "User:alice", "*", kmsg.ACLOperationRead, kmsg.ACLPermissionTypeAllow
+	creation.ResourceType, creation.ResourceName, creation.ResourcePatternType = kmsg.ACLResourceTypeTopic, orders,
+		kmsg.ACLResourcePatternTypeLiteral
+	creation.Principal, creation.Host, creation.Operation, creation.PermissionType = "User:alice", "*",
+		kmsg.ACLOperationRead, kmsg.ACLPermissionTypeAllow
 	filter := kmsg.NewDeleteACLsRequestFilter()
 	filter.ResourceType, filter.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
 	filter.Operation, filter.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
@@ -29,12 +31,15 @@ func featureProbes() []probe {
 		return req
 	}
 	return []probe{
-		newProbe("permissions", 0, &kmsg.DescribeACLsRequest{ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
-			Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny}),
-		newProbe("two new permissions", 0, &kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{creation, creation}}),
+		newProbe("permissions", 0, &kmsg.DescribeACLsRequest{ResourceType: kmsg.ACLResourceTypeAny,
+			ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
+			Operation:           kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny}),
+		newProbe("two new permissions", 0,
+			&kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{creation, creation}}),
 		newProbe("permissions that match", 0, &kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{filter}}),
 		newProbe("a login", 0, &kmsg.SASLHandshakeRequest{Mechanism: "PLAIN"}),
-		newProbe("a login without a handshake", 0, &kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("\x00alice\x00secret")}),
+		newProbe("a login without a handshake", 0,
+			&kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("\x00alice\x00secret")}),
 		newProbe("a token", 0, &kmsg.CreateDelegationTokenRequest{MaxLifetimeMillis: -1}),
 		newProbe("token renewal", 0, &kmsg.RenewDelegationTokenRequest{HMAC: []byte("hmac"), RenewTimeMillis: -1}),
 		newProbe("token expiry", 0, &kmsg.ExpireDelegationTokenRequest{HMAC: []byte("hmac"), ExpiryPeriodMillis: -1}),
@@ -45,11 +50,15 @@ func featureProbes() []probe {
 		newProbe("all users", 0, users()),
 		newProbe("a user", 0, users("alice")),
 		newProbe("one user twice", 0, users("alice", "alice")),
-		newProbe("credential removal", 0, &kmsg.AlterUserSCRAMCredentialsRequest{Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "alice", Mechanism: 1}}}),
+		newProbe("credential removal", 0, &kmsg.AlterUserSCRAMCredentialsRequest{
+			Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "alice", Mechanism: 1}},
+		}),
 		newProbe("all transactions", 0, kmsg.NewPtrListTransactionsRequest()),
-		newProbe("transactions in some states", 0, &kmsg.ListTransactionsRequest{StateFilters: []string{"Ongoing", "Nonsense"}, DurationFilterMillis: -1}),
+		newProbe("transactions in some states", 0,
+			&kmsg.ListTransactionsRequest{StateFilters: []string{"Ongoing", "Nonsense"}, DurationFilterMillis: -1}),
 		newProbe("some transactions", 0, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{"tx", ""}}),
-		newProbe("to another directory", 0, &kmsg.AlterReplicaLogDirsRequest{Dirs: []kmsg.AlterReplicaLogDirsRequestDir{{Dir: "/no/such",
-			Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: orders, Partitions: []int32{0, 99}}}}}}),
+		newProbe("to another directory", 0,
+			&kmsg.AlterReplicaLogDirsRequest{Dirs: []kmsg.AlterReplicaLogDirsRequestDir{{Dir: "/no/such",
+				Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: orders, Partitions: []int32{0, 99}}}}}}),
 	}
 }

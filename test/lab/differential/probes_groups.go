@@ -35,7 +35,8 @@ func memberProbes() []probe {
 	join := func(name string, min int16, change func(*kmsg.JoinGroupRequest)) probe {
 		return probe{name, func(_ *broker, version int16) kmsg.Request {
 			req := kmsg.NewPtrJoinGroupRequest()
-			req.Group, req.SessionTimeoutMillis, req.RebalanceTimeoutMillis, req.ProtocolType = versioned("d-join", version), 10000, 10000, "consumer"
+			req.Group, req.SessionTimeoutMillis, req.RebalanceTimeoutMillis, req.ProtocolType = versioned("d-join",
+				version), 10000, 10000, "consumer"
 			p := kmsg.NewJoinGroupRequestProtocol()
 			p.Name, p.Metadata = "range", []byte{0, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff}
 			req.Protocols = append(req.Protocols, p)
@@ -91,7 +92,10 @@ func memberProbes() []probe {
 }
 
 func offsetProbes() []probe {
-	commit := func(name string, min int16, offset int64, metadata string, change func(*kmsg.OffsetCommitRequest), places ...topicPartition) probe {
+	commit := func(
+		name string, min int16, offset int64, metadata string, change func(*kmsg.OffsetCommitRequest),
+		places ...topicPartition,
+	) probe {
 		return probe{name, func(b *broker, version int16) kmsg.Request {
 			req := kmsg.NewPtrOffsetCommitRequest()
 			req.Group, req.Generation = versioned("d-commit", version), -1
@@ -117,8 +121,11 @@ func offsetProbes() []probe {
 				req.Topics, g.Topics = []kmsg.OffsetFetchRequestTopic{}, []kmsg.OffsetFetchRequestGroupTopic{}
 			}
 			for _, pl := range places {
-				req.Topics = append(req.Topics, kmsg.OffsetFetchRequestTopic{Topic: pl.topic, Partitions: []int32{pl.partition}})
-				g.Topics = append(g.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: pl.topic, TopicID: b.id(pl.topic), Partitions: []int32{pl.partition}})
+				req.Topics = append(req.Topics,
+					kmsg.OffsetFetchRequestTopic{Topic: pl.topic, Partitions: []int32{pl.partition}})
+				g.Topics = append(g.Topics, kmsg.OffsetFetchRequestGroupTopic{
+					Topic: pl.topic, TopicID: b.id(pl.topic), Partitions: []int32{pl.partition},
+				})
 			}
 			req.Groups = append(req.Groups, g)
 			return req
@@ -128,18 +135,26 @@ func offsetProbes() []probe {
 	first := topicPartition{orders, 0}
 	return []probe{
 		commit("from outside", 1, 3, "a note", as, first),
-		commit("missing topics and partitions", 1, 3, "", as, topicPartition{missing, 0}, topicPartition{orders, 99}, topicPartition{empty, -1}),
+		commit("missing topics and partitions", 1, 3, "", as, topicPartition{missing, 0}, topicPartition{orders, 99},
+			topicPartition{empty, -1}),
 		commit("too much metadata", 1, 3, strings.Repeat("x", 5000), as, first),
 		commit("a negative offset", 1, -1, "", as, topicPartition{orders, 1}),
-		commit("an unknown member", 1, 3, "", func(r *kmsg.OffsetCommitRequest) { r.Generation, r.MemberID = 1, "nobody" }, first),
-		commit("a generation without a member", 1, 3, "", func(r *kmsg.OffsetCommitRequest) { r.Generation = 1 }, first),
-		commit("a member of a missing group", 1, 3, "", func(r *kmsg.OffsetCommitRequest) { r.Group, r.Generation, r.MemberID = missing, 1, "nobody" }, first),
+		commit("an unknown member", 1, 3, "", func(r *kmsg.OffsetCommitRequest) {
+			r.Generation, r.MemberID = 1, "nobody"
+		}, first),
+		commit("a generation without a member", 1, 3, "", func(r *kmsg.OffsetCommitRequest) {
+			r.Generation = 1
+		}, first),
+		commit("a member of a missing group", 1, 3, "", func(r *kmsg.OffsetCommitRequest) {
+			r.Group, r.Generation, r.MemberID = missing, 1, "nobody"
+		}, first),
 		commit("no group", 1, 3, "", func(r *kmsg.OffsetCommitRequest) { r.Group = "" }, first),
 		commit("no topics", 1, 3, "", as),
 		fetch("some", 1, group, false, first, topicPartition{orders, 1}),
 		fetch("all", 2, group, true),
 		fetch("no topics", 2, group, false),
-		fetch("missing topics and partitions", 1, group, false, topicPartition{missing, 0}, topicPartition{orders, 99}, topicPartition{empty, -1}),
+		fetch("missing topics and partitions", 1, group, false, topicPartition{missing, 0}, topicPartition{orders, 99},
+			topicPartition{empty, -1}),
 		fetch("a missing group's", 1, missing, false, first),
 		fetch("all of a missing group", 2, missing, true),
 		fetch("no group's", 1, "", false, first),

@@ -50,7 +50,8 @@ func listProbes() []probe {
 		list("by time", 0, firstTime+1500, -1, 0, first),
 		list("by a time before all", 0, 1, -1, 0, first),
 		list("by a time after all", 0, firstTime+1_000_000, -1, 0, first, topicPartition{empty, 0}),
-		list("missing topics and partitions", 0, -1, -1, 0, topicPartition{missing, 0}, topicPartition{orders, 99}, topicPartition{empty, -1}),
+		list("missing topics and partitions", 0, -1, -1, 0, topicPartition{missing, 0}, topicPartition{orders, 99},
+			topicPartition{empty, -1}),
 		list("the same partition twice", 0, -1, -1, 0, first, first),
 		list("with an epoch of the future", 4, -1, 1000, 0, first),
 	}
@@ -81,7 +82,11 @@ func epochProbes() []probe {
 }
 
 func fetchProbes() []probe {
-	fetch := func(name string, min int16, places []topicPartition, change func(*kmsg.FetchRequest, *kmsg.FetchRequestTopicPartition)) probe {
+	fetch := func(
+		name string, min int16, places []topicPartition, change func(
+			*kmsg.FetchRequest, *kmsg.FetchRequestTopicPartition,
+		),
+	) probe {
 		return probe{name, func(b *broker, version int16) kmsg.Request {
 			req := kmsg.NewPtrFetchRequest()
 			req.MaxBytes, req.SessionEpoch = 1<<20, -1
@@ -109,17 +114,31 @@ func fetchProbes() []probe {
 		fetch("at the end", 0, first, func(_ *kmsg.FetchRequest, p *partition) { p.FetchOffset = recordCount }),
 		fetch("beyond the end", 0, first, func(_ *kmsg.FetchRequest, p *partition) { p.FetchOffset = 1000 }),
 		fetch("from a negative offset", 0, first, func(_ *kmsg.FetchRequest, p *partition) { p.FetchOffset = -1 }),
-		fetch("of one byte", 0, first, func(r *kmsg.FetchRequest, p *partition) { r.MaxBytes, p.PartitionMaxBytes = 1, 1 }),
+		fetch("of one byte", 0, first, func(r *kmsg.FetchRequest, p *partition) {
+			r.MaxBytes, p.PartitionMaxBytes = 1, 1
+		}),
 		fetch("with read_committed", 0, first, func(r *kmsg.FetchRequest, _ *partition) { r.IsolationLevel = 1 }),
 		fetch("missing topics and partitions", 0, []topicPartition{{missing, 0}, {orders, 99}, {empty, -1}}, plain),
 		fetch("nothing", 0, nil, plain),
 		fetch("one partition twice", 0, []topicPartition{{orders, 0}, {orders, 0}}, plain),
-		fetch("with a future last fetched epoch", 12, first, func(_ *kmsg.FetchRequest, p *partition) { p.LastFetchedEpoch, p.FetchOffset = 1000, 3 }),
-		fetch("no bytes at all", 0, first, func(r *kmsg.FetchRequest, p *partition) { r.MaxBytes, p.PartitionMaxBytes = 0, 0 }),
-		fetch("a negative number of bytes", 0, first, func(r *kmsg.FetchRequest, p *partition) { r.MaxBytes, p.PartitionMaxBytes = -1, -1 }),
-		fetch("with an epoch of the future", 9, first, func(_ *kmsg.FetchRequest, p *partition) { p.CurrentLeaderEpoch = 1000 }),
-		fetch("in an unknown session", 7, first, func(r *kmsg.FetchRequest, _ *partition) { r.SessionID, r.SessionEpoch = 12345, 3 }),
-		fetch("in no session with a wrong epoch", 7, first, func(r *kmsg.FetchRequest, _ *partition) { r.SessionEpoch = 3 }),
+		fetch("with a future last fetched epoch", 12, first, func(_ *kmsg.FetchRequest, p *partition) {
+			p.LastFetchedEpoch, p.FetchOffset = 1000, 3
+		}),
+		fetch("no bytes at all", 0, first, func(r *kmsg.FetchRequest, p *partition) {
+			r.MaxBytes, p.PartitionMaxBytes = 0, 0
+		}),
+		fetch("a negative number of bytes", 0, first, func(r *kmsg.FetchRequest, p *partition) {
+			r.MaxBytes, p.PartitionMaxBytes = -1, -1
+		}),
+		fetch("with an epoch of the future", 9, first, func(_ *kmsg.FetchRequest, p *partition) {
+			p.CurrentLeaderEpoch = 1000
+		}),
+		fetch("in an unknown session", 7, first, func(r *kmsg.FetchRequest, _ *partition) {
+			r.SessionID, r.SessionEpoch = 12345, 3
+		}),
+		fetch("in no session with a wrong epoch", 7, first, func(r *kmsg.FetchRequest, _ *partition) {
+			r.SessionEpoch = 3
+		}),
 	}
 }
 
@@ -154,9 +173,11 @@ func writeProbes() []probe {
 	as := func(*kmsg.ProduceRequest) {}
 	large := message.Build(record(func(r *message.Record) { r.Value = make([]byte, 2000) }), message.BuildOptions{})
 	old := message.Build(record(func(r *message.Record) { r.Timestamp = -1 }), message.BuildOptions{})
-	future := message.Build(record(func(r *message.Record) { r.Timestamp = now + 48*3600*1000 }), message.BuildOptions{})
+	future := message.Build(record(func(r *message.Record) { r.Timestamp = now + 48*3600*1000 }),
+		message.BuildOptions{})
 	zstd := message.Build(record(func(*message.Record) {}), message.BuildOptions{Codec: message.CodecZstd})
-	producer := message.Build(record(func(*message.Record) {}), message.BuildOptions{Producer: &message.Producer{ID: 987654, Epoch: 0, Sequence: 5}})
+	producer := message.Build(record(func(*message.Record) {}),
+		message.BuildOptions{Producer: &message.Producer{ID: 987654, Epoch: 0, Sequence: 5}})
 	return []probe{
 		write("a record", empty, 0, plain, as),
 		write("a record with acks=1", empty, 0, plain, func(r *kmsg.ProduceRequest) { r.Acks = 1 }),

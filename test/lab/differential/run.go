@@ -81,7 +81,8 @@ func report(findings []*Finding, pairs int, all, some bool) error {
 	for _, d := range stale {
 		fmt.Printf("STALE  %s, %s, %s: no difference found\n", d.API, d.Probe, d.Path)
 	}
-	fmt.Printf("%d response pairs compared, %d known differences, %d unlisted, %d stale entries\n", pairs, len(findings)-unlisted, unlisted, len(stale))
+	fmt.Printf("%d response pairs compared, %d known differences, %d unlisted, %d stale entries\n", pairs,
+		len(findings)-unlisted, unlisted, len(stale))
 	if unlisted+len(stale) > 0 {
 		return errors.New("the responses do not match the list of known differences")
 	}

@@ -68,7 +68,8 @@ func (s *scenarioRun) start(description string, req kmsg.Request) func() kmsg.Re
 			a.flat = s.broker.flatten(r.resp)
 		}
 		if fetch, ok := req.(*kmsg.FetchRequest); ok && fetch.MaxWaitMillis > 0 && a.flat != nil {
-			a.flat["answered"] = map[bool]string{true: "after its wait", false: "at once"}[time.Since(sent) >= time.Duration(fetch.MaxWaitMillis)*time.Millisecond]
+			a.flat["answered"] = map[bool]string{true: "after its wait",
+				false: "at once"}[time.Since(sent) >= time.Duration(fetch.MaxWaitMillis)*time.Millisecond]
 		}
 		s.responses[at] = a
 		return r.resp

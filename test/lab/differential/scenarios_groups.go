@@ -64,7 +64,8 @@ func (c groupRun) sync(description string, m member, change func(*kmsg.SyncGroup
 		req.InstanceID = kmsg.StringPtr(m.instance)
 	}
 	for _, a := range assigned {
-		req.GroupAssignment = append(req.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: a.id, MemberAssignment: []byte("yours")})
+		req.GroupAssignment = append(req.GroupAssignment,
+			kmsg.SyncGroupRequestGroupAssignment{MemberID: a.id, MemberAssignment: []byte("yours")})
 	}
 	if change != nil {
 		change(req)
@@ -136,7 +137,9 @@ func (c groupRun) remove(description string) {
 func (c groupRun) removeOffsets(description string) {
 	req := kmsg.NewPtrOffsetDeleteRequest()
 	req.Group = c.group
-	req.Topics = []kmsg.OffsetDeleteRequestTopic{{Topic: orders, Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{Partition: 0}}},
+	req.Topics = []kmsg.OffsetDeleteRequestTopic{{
+		Topic: orders, Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{Partition: 0}},
+	},
 		{Topic: empty, Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{Partition: 0}}}}
 	c.request(description, req)
 }
@@ -156,8 +159,12 @@ func oneMember(s *scenarioRun) {
 	c.heartbeat("heartbeat before sync", m)
 	c.commit("it commits before it has synced", m)
 	c.inspect("before it has synced")
-	c.sync("it syncs by another protocol", m, func(r *kmsg.SyncGroupRequest) { r.Protocol = kmsg.StringPtr("sticky") }, m)
-	c.sync("it syncs as another type", m, func(r *kmsg.SyncGroupRequest) { r.ProtocolType = kmsg.StringPtr("connect") }, m)
+	c.sync("it syncs by another protocol", m, func(r *kmsg.SyncGroupRequest) {
+		r.Protocol = kmsg.StringPtr("sticky")
+	}, m)
+	c.sync("it syncs as another type", m, func(r *kmsg.SyncGroupRequest) {
+		r.ProtocolType = kmsg.StringPtr("connect")
+	}, m)
 	c.sync("it syncs", m, nil, m)
 	c.sync("it syncs again", m, nil)
 	c.heartbeat("heartbeat", m)

@@ -67,7 +67,8 @@ func (s *scenarioRun) until(otherwise string, done func() bool) {
 		select {
 		case <-again.C:
 		case <-ctx.Done():
-			s.err = fmt.Errorf("%s: %w; last response: %v", otherwise, ctx.Err(), s.responses[max(len(s.responses)-1, 0):])
+			s.err = fmt.Errorf("%s: %w; last response: %v", otherwise, ctx.Err(),
+				s.responses[max(len(s.responses)-1, 0):])
 		}
 	}
 }
@@ -83,7 +84,8 @@ func (s *scenarioRun) gone(name string) bool {
 	p.Timestamp, p.CurrentLeaderEpoch = -1, -1
 	list.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
 	listed, _ := s.arrange(list).(*kmsg.ListOffsetsResponse)
-	return seen != nil && seen.Topics[0].ErrorCode != 0 && listed != nil && listed.Topics[0].Partitions[0].ErrorCode != 0
+	return seen != nil && seen.Topics[0].ErrorCode != 0 && listed != nil &&
+		listed.Topics[0].Partitions[0].ErrorCode != 0
 }
 
 // ready reports whether all partitions of a topic are readable. Apache Kafka lists them in metadata slightly earlier.
@@ -197,8 +199,11 @@ func sessionOfDeletedTopic(s *scenarioRun) {
 		}
 		epoch++
 	}
-	gone := kmsg.FetchRequestTopic{Topic: goes, TopicID: old, Partitions: []kmsg.FetchRequestTopicPartition{partition(0), partition(1)}}
-	fetch("both are there", kmsg.FetchRequestTopic{Topic: stays, TopicID: s.broker.id(stays), Partitions: []kmsg.FetchRequestTopicPartition{partition(0)}}, gone)
+	gone := kmsg.FetchRequestTopic{
+		Topic: goes, TopicID: old, Partitions: []kmsg.FetchRequestTopicPartition{partition(0), partition(1)},
+	}
+	fetch("both are there", kmsg.FetchRequestTopic{Topic: stays, TopicID: s.broker.id(stays),
+		Partitions: []kmsg.FetchRequestTopicPartition{partition(0)}}, gone)
 	s.delete(goes)
 	fetch("one was deleted")
 	fetch("the deleted topic is requested again", gone)
@@ -218,7 +223,8 @@ func fetchLongPoll(s *scenarioRun) {
 	session, epoch := int32(0), int32(-1)
 	fetch := func(description string, topics ...kmsg.FetchRequestTopic) {
 		req := kmsg.NewPtrFetchRequest()
-		req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionID, req.SessionEpoch, req.Topics = 1500, 1, 1<<20, session, epoch, topics
+		req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionID, req.SessionEpoch, req.Topics = 1500, 1, 1<<20,
+			session, epoch, topics
 		if resp, ok := s.request(description, req).(*kmsg.FetchResponse); ok && epoch >= 0 {
 			session, epoch = resp.SessionID, epoch+1
 		}
@@ -226,7 +232,9 @@ func fetchLongPoll(s *scenarioRun) {
 	partitionAt := func(name string, number int32, offset int64, epoch int32) kmsg.FetchRequestTopic {
 		p := kmsg.NewFetchRequestTopicPartition()
 		p.Partition, p.PartitionMaxBytes, p.CurrentLeaderEpoch, p.FetchOffset = number, 1<<20, epoch, offset
-		return kmsg.FetchRequestTopic{Topic: name, TopicID: s.broker.id(name), Partitions: []kmsg.FetchRequestTopicPartition{p}}
+		return kmsg.FetchRequestTopic{
+			Topic: name, TopicID: s.broker.id(name), Partitions: []kmsg.FetchRequestTopicPartition{p},
+		}
 	}
 	quiet, unknown := partitionAt(topic, 0, 0, -1), partitionAt(missing, 0, 0, -1)
 	fetch("nothing is there", quiet)
@@ -304,7 +312,8 @@ func topicLifecycle(s *scenarioRun) {
 	create := kmsg.NewPtrCreateTopicsRequest()
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = name, 1, 1
-	t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: "retention.ms", Value: kmsg.StringPtr("86400000000")})
+	t.Configs = append(t.Configs,
+		kmsg.CreateTopicsRequestTopicConfig{Name: "retention.ms", Value: kmsg.StringPtr("86400000000")})
 	create.Topics, create.TimeoutMillis = append(create.Topics, t), 10000
 	s.request("it is created", create)
 	s.learn(name, 1)
@@ -319,7 +328,9 @@ func topicLifecycle(s *scenarioRun) {
 			req.ReplicaID = -1
 			p := kmsg.NewListOffsetsRequestTopicPartition()
 			p.Timestamp, p.CurrentLeaderEpoch = at, -1
-			req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
+			req.Topics = []kmsg.ListOffsetsRequestTopic{
+				{Topic: name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}},
+			}
 			s.request(description, req)
 		}
 	}
@@ -339,7 +350,9 @@ func topicLifecycle(s *scenarioRun) {
 	offsets("with records")
 	trim := kmsg.NewPtrDeleteRecordsRequest()
 	trim.TimeoutMillis = 5000
-	trim.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: 4}}}}
+	trim.Topics = []kmsg.DeleteRecordsRequestTopic{
+		{Topic: name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: 4}}},
+	}
 	s.request("some records are deleted", trim)
 	offsets("when some records are gone")
 	fetch("from below the start", 2)
@@ -352,15 +365,17 @@ func topicLifecycle(s *scenarioRun) {
 	metadata("when it has grown")
 	alter := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	for _, c := range []struct{ name, value string }{{"max.message.bytes", "1000"}, {"cleanup.policy", "delete"}} {
-		alter.Resources = append(alter.Resources, kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name,
-			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: c.name, Value: &c.value}}})
+		alter.Resources = append(alter.Resources,
+			kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name,
+				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: c.name, Value: &c.value}}})
 	}
 	s.request("its configs change, in two entries of one request", alter)
 	alter.Resources = alter.Resources[:1]
 	s.request("its configs change", alter)
 	describe := kmsg.NewPtrDescribeConfigsRequest()
 	r := kmsg.NewDescribeConfigsRequestResource()
-	r.ResourceType, r.ResourceName, r.ConfigNames = kmsg.ConfigResourceTypeTopic, name, []string{"max.message.bytes", "retention.ms", "cleanup.policy"}
+	r.ResourceType, r.ResourceName, r.ConfigNames = kmsg.ConfigResourceTypeTopic, name,
+		[]string{"max.message.bytes", "retention.ms", "cleanup.policy"}
 	describe.Resources, describe.IncludeSynonyms = append(describe.Resources, r), true
 	s.until("the configs of "+name+" do not change", func() bool {
 		seen, _ := s.arrange(describe).(*kmsg.DescribeConfigsResponse)

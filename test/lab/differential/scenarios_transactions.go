@@ -17,7 +17,8 @@ type writer struct {
 
 func (s *scenarioRun) writer(name string) *writer {
 	w := &writer{scenarioRun: s, id: fmt.Sprintf("d-%s-v%d", name, s.age), producerID: -1, epoch: -1}
-	w.retry("the coordinator of its id", func() kmsg.Request { // Apache Kafka creates its transaction state topic on first use
+	w.retry("the coordinator of its id", func() kmsg.Request {
+		// Apache Kafka creates its transaction state topic on first use
 		return &kmsg.FindCoordinatorRequest{CoordinatorType: 1, CoordinatorKey: w.id, CoordinatorKeys: []string{w.id}}
 	}, func(r kmsg.Response) int16 {
 		if resp := r.(*kmsg.FindCoordinatorResponse); len(resp.Coordinators) > 0 {
@@ -70,7 +71,8 @@ func (w *writer) add(description string, verify bool, topic string, partitions .
 		req := kmsg.NewPtrAddPartitionsToTxnRequest()
 		req.TransactionalID, req.ProducerID, req.ProducerEpoch = w.id, w.producerID, w.epoch
 		req.Topics = []kmsg.AddPartitionsToTxnRequestTopic{{Topic: topic, Partitions: partitions}}
-		req.Transactions = []kmsg.AddPartitionsToTxnRequestTransaction{{TransactionalID: w.id, ProducerID: w.producerID, ProducerEpoch: w.epoch, VerifyOnly: verify,
+		req.Transactions = []kmsg.AddPartitionsToTxnRequestTransaction{{TransactionalID: w.id, ProducerID: w.producerID,
+			ProducerEpoch: w.epoch, VerifyOnly: verify,
 			Topics: []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Topic: topic, Partitions: partitions}}}}
 		return req
 	}, func(r kmsg.Response) int16 {
@@ -84,13 +86,17 @@ func (w *writer) add(description string, verify bool, topic string, partitions .
 
 func (w *writer) addGroup(description, group string) {
 	w.retry(description, func() kmsg.Request {
-		return &kmsg.AddOffsetsToTxnRequest{TransactionalID: w.id, ProducerID: w.producerID, ProducerEpoch: w.epoch, Group: group}
+		return &kmsg.AddOffsetsToTxnRequest{
+			TransactionalID: w.id, ProducerID: w.producerID, ProducerEpoch: w.epoch, Group: group,
+		}
 	}, func(r kmsg.Response) int16 { return r.(*kmsg.AddOffsetsToTxnResponse).ErrorCode })
 }
 
 func (w *writer) end(description string, commit bool) {
 	resp, _ := w.retry(description, func() kmsg.Request {
-		return &kmsg.EndTxnRequest{TransactionalID: w.id, ProducerID: w.producerID, ProducerEpoch: w.epoch, Commit: commit}
+		return &kmsg.EndTxnRequest{
+			TransactionalID: w.id, ProducerID: w.producerID, ProducerEpoch: w.epoch, Commit: commit,
+		}
 	}, func(r kmsg.Response) int16 { return r.(*kmsg.EndTxnResponse).ErrorCode }).(*kmsg.EndTxnResponse)
 	if resp != nil && resp.ErrorCode == 0 && resp.Version >= 5 {
 		w.producerID, w.epoch = resp.ProducerID, resp.ProducerEpoch
@@ -101,9 +107,11 @@ func (w *writer) commitOffset(description, group string, change func(*kmsg.TxnOf
 	w.retry(description, func() kmsg.Request {
 		req := kmsg.NewPtrTxnOffsetCommitRequest()
 		req.TransactionalID, req.Group, req.ProducerID, req.ProducerEpoch = w.id, group, w.producerID, w.epoch
-		req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: orders, TopicID: w.broker.id(orders), Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{
-			{Partition: 0, Offset: 7, LeaderEpoch: -1, Metadata: kmsg.StringPtr("note")}, {Partition: 99, LeaderEpoch: -1},
-		}}}
+		req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: orders, TopicID: w.broker.id(orders),
+			Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{
+				{Partition: 0, Offset: 7, LeaderEpoch: -1, Metadata: kmsg.StringPtr("note")},
+				{Partition: 99, LeaderEpoch: -1},
+			}}}
 		if change != nil {
 			change(req)
 		}
@@ -126,7 +134,8 @@ func (w *writer) inspect(description, group string) {
 	fetch.Group, fetch.RequireStable = group, true
 	fetch.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: orders, Partitions: []int32{0, 1}}}
 	g := kmsg.NewOffsetFetchRequestGroup()
-	g.Group, g.Topics = group, []kmsg.OffsetFetchRequestGroupTopic{{Topic: orders, TopicID: w.broker.id(orders), Partitions: []int32{0, 1}}}
+	g.Group, g.Topics = group,
+		[]kmsg.OffsetFetchRequestGroupTopic{{Topic: orders, TopicID: w.broker.id(orders), Partitions: []int32{0, 1}}}
 	fetch.Groups = append(fetch.Groups, g)
 	w.request(description, fetch)
 }
@@ -164,7 +173,9 @@ func oneTransaction(s *scenarioRun) {
 	group := w.id + "-group"
 	w.init("without an id", func(r *kmsg.InitProducerIDRequest) { r.TransactionalID = kmsg.StringPtr("") })
 	w.init("without a time-out", func(r *kmsg.InitProducerIDRequest) { r.TransactionTimeoutMillis = 0 })
-	w.init("with a time-out that is too long", func(r *kmsg.InitProducerIDRequest) { r.TransactionTimeoutMillis = 900_001 })
+	w.init("with a time-out that is too long", func(r *kmsg.InitProducerIDRequest) {
+		r.TransactionTimeoutMillis = 900_001
+	})
 	w.add("before it has begun", false, orders, 0)
 	w.end("before it has begun", true)
 	w.init("it begins", nil)
@@ -195,7 +206,9 @@ func oneTransaction(s *scenarioRun) {
 	w.commitOffset("offsets before the group was added", group, nil)
 	w.addGroup("a group", group)
 	w.commitOffset("offsets", group, nil)
-	w.commitOffset("offsets of a member that is none", group, func(r *kmsg.TxnOffsetCommitRequest) { r.MemberID, r.Generation = "stranger", 3 })
+	w.commitOffset("offsets of a member that is none", group, func(r *kmsg.TxnOffsetCommitRequest) {
+		r.MemberID, r.Generation = "stranger", 3
+	})
 	w.commitOffset("offsets of no group", "", nil)
 	w.inspect("with offsets", group)
 	before := *w

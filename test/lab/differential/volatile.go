@@ -5,7 +5,8 @@ import "strings"
 // volatileFields differ between any two clusters. They are compared only for null and empty, so an id that only one
 // side returns is still a difference.
 var volatileFields = map[string]bool{
-	"ClusterID": true, "TopicID": true, "MemberID": true, "Port": true, "LogDir": true, "Dir": true, "ProducerID": true, "Host": true,
+	"ClusterID": true, "TopicID": true, "MemberID": true, "Port": true, "LogDir": true, "Dir": true, "ProducerID": true,
+	"Host":         true,
 	"ErrorMessage": true, "ErrMsg": true, "Rack": true, "Size": true, "TotalBytes": true, "UsableBytes": true,
 	"CoordinatorPort": true, "Documentation": true, "LeaderID": true, "IncarnationID": true, "ReplicaDirectoryID": true,
 	"LastFetchTimestamp": true, "LastCaughtUpTimestamp": true, "FinalizedFeaturesEpoch": true,

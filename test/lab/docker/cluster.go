@@ -23,7 +23,8 @@ func clusterUp(ctx context.Context, e *engine) error {
 // clusterClients runs both kinds of clients against the third node.
 func clusterClients(suffix string) func(context.Context, *engine) error {
 	return func(ctx context.Context, e *engine) error {
-		_, err := e.run(ctx, "go", "run", "./test/lab", "demo", "-kafka", "127.0.0.1:9292", "-rocketmq", "127.0.0.1:9878", "-suffix", suffix)
+		_, err := e.run(ctx, "go", "run", "./test/lab", "demo", "-kafka", "127.0.0.1:9292", "-rocketmq",
+			"127.0.0.1:9878", "-suffix", suffix)
 		return err
 	}
 }

@@ -37,7 +37,8 @@ func install(ctx context.Context) error {
 			continue
 		}
 		if !updated {
-			_ = command(ctx, "apt-get", "update", "-q").Run() // a stale package list may suffice; if not, the install fails
+			// a stale package list may suffice; if not, the install fails
+			_ = command(ctx, "apt-get", "update", "-q").Run()
 			updated = true
 		}
 		out, err := command(ctx, "apt-get", "install", "-y", "-q", "--no-install-recommends", p.name).CombinedOutput()
@@ -66,7 +67,8 @@ func startEngine(ctx context.Context) (*engine, error) {
 		return nil, err
 	}
 	e.daemon = exec.Command("dockerd", "--host", e.host(), "--data-root", filepath.Join(dir, "data"), "--exec-root",
-		filepath.Join(dir, "exec"), "--pidfile", filepath.Join(dir, "pid"), "--config-file", filepath.Join(dir, "none.json"))
+		filepath.Join(dir, "exec"), "--pidfile", filepath.Join(dir, "pid"), "--config-file", filepath.Join(dir,
+			"none.json"))
 	e.daemon.Stdout, e.daemon.Stderr = log, log
 	if err := os.WriteFile(filepath.Join(dir, "none.json"), []byte("{}"), 0o600); err != nil {
 		return nil, err
@@ -79,7 +81,10 @@ func startEngine(ctx context.Context) (*engine, error) {
 		_ = log.Close()
 		close(e.ended)
 	}()
-	if err := e.await(ctx, "the engine", func() error { _, err := e.run(ctx, "docker", "version"); return err }); err != nil {
+	if err := e.await(ctx, "the engine", func() error {
+		_, err := e.run(ctx, "docker", "version")
+		return err
+	}); err != nil {
 		text, _ := os.ReadFile(e.log)
 		e.stop()
 		return nil, fmt.Errorf("%w\ndockerd's log:\n%s", err, last(text))
@@ -108,7 +113,8 @@ func (e *engine) probe(ctx context.Context) error {
 		return err
 	}
 	for name, text := range map[string]string{
-		"main.go": "package main\n\nfunc main() {}\n", "Dockerfile": "FROM scratch\nCOPY probe /probe\nENTRYPOINT [\"/probe\"]\n",
+		"main.go":    "package main\n\nfunc main() {}\n",
+		"Dockerfile": "FROM scratch\nCOPY probe /probe\nENTRYPOINT [\"/probe\"]\n",
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			return err

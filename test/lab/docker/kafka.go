@@ -44,7 +44,8 @@ func kafkaService(ctx context.Context, e *engine, file, binary, address string) 
 		return err
 	}
 	for partition := range 6 {
-		err := e.await(ctx, "partition "+fmt.Sprint(partition), func() error { // a new cluster is still moving shard leadership
+		err := e.await(ctx, "partition "+fmt.Sprint(partition), func() error {
+			// a new cluster is still moving shard leadership
 			_, err := tool("produce", "orders", "paid", "--partition", fmt.Sprint(partition))
 			return err
 		})

@@ -41,7 +41,8 @@ func Run(ctx context.Context, args []string) error {
 		return nil
 	}
 	if err == nil {
-		fmt.Println("OK  clients inside and outside of the compose network, a node that was killed, a secured one, a cluster that lost one, and Kafka's services")
+		fmt.Println("OK  clients inside and outside of the compose network, a node that was killed, a secured one, a " +
+			"cluster that lost one, and Kafka's services")
 	}
 	return err
 }
@@ -181,7 +182,8 @@ func fromInside(ctx context.Context, e *engine) error {
 	if err := os.MkdirAll(filepath.Join(dir, "tmp"), 0o755); err != nil {
 		return err
 	}
-	if err := os.WriteFile(filepath.Join(dir, "Dockerfile"), []byte("FROM scratch\nCOPY lab /lab\nCOPY tmp /tmp\nENTRYPOINT [\"/lab\", \"demo\"]\n"), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "Dockerfile"),
+		[]byte("FROM scratch\nCOPY lab /lab\nCOPY tmp /tmp\nENTRYPOINT [\"/lab\", \"demo\"]\n"), 0o600); err != nil {
 		return err
 	}
 	build := command(ctx, "go", "build", "-o", filepath.Join(dir, "lab"), "./test/lab")

@@ -228,7 +228,8 @@ func TestComposeCluster(t *testing.T) {
 			}
 			for i := range ports {
 				if published[l.AdvertisedPort+i] != l.Port+i {
-					t.Errorf("%s: port %d of listener %s is not published at %d", name, l.Port+i, l.Name, l.AdvertisedPort+i)
+					t.Errorf("%s: port %d of listener %s is not published at %d", name, l.Port+i, l.Name,
+						l.AdvertisedPort+i)
 				}
 			}
 		}
@@ -253,7 +254,8 @@ func TestSecuredManifests(t *testing.T) {
 	inPod := map[string]string{"DUOLOG_NODE_ID": "0"}
 	for _, variable := range list(objects[len(objects)-1], "spec", "template", "spec", "containers", 0, "env") {
 		if value, ok := at(variable, "value").(string); ok {
-			inPod[at(variable, "name").(string)] = strings.NewReplacer("$(POD_NAME)", "duolog-0", "$(POD_NAMESPACE)", "shop").Replace(value)
+			inPod[at(variable, "name").(string)] = strings.NewReplacer("$(POD_NAME)", "duolog-0", "$(POD_NAMESPACE)",
+				"shop").Replace(value)
 		}
 	}
 	for name, environment := range map[string]map[string]string{"compose": inCompose, "Kubernetes": inPod} {

@@ -25,7 +25,8 @@ const securedFile = "docker/compose.secured.yaml"
 func securedNode(ctx context.Context, e *engine) error {
 	text, err := os.ReadFile(securedFile)
 	file, key := filepath.Join(e.dir, filepath.Base(securedFile)), filepath.Join(e.dir, "passwords.key")
-	if err = errors.Join(err, os.WriteFile(file, text, 0o600), os.WriteFile(key, []byte(rand.Text()), 0o600), os.Chmod(key, 0o644)); err != nil {
+	if err = errors.Join(err, os.WriteFile(file, text, 0o600), os.WriteFile(key, []byte(rand.Text()), 0o600),
+		os.Chmod(key, 0o644)); err != nil {
 		return err
 	}
 	if err := allHealthy(ctx, e, file); err != nil {
@@ -65,7 +66,10 @@ func securedNode(ctx context.Context, e *engine) error {
 }
 
 func writeByKafka(ctx context.Context, user, password string) error {
-	options := []kgo.Opt{kgo.SeedBrokers("127.0.0.1:9094"), kgo.AllowAutoTopicCreation(), kgo.DisableIdempotentWrite(), kgo.RequestTimeoutOverhead(time.Minute)}
+	options := []kgo.Opt{
+		kgo.SeedBrokers("127.0.0.1:9094"), kgo.AllowAutoTopicCreation(), kgo.DisableIdempotentWrite(),
+		kgo.RequestTimeoutOverhead(time.Minute),
+	}
 	if user != "" {
 		options = append(options, kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()))
 	}
@@ -81,7 +85,8 @@ func writeByKafka(ctx context.Context, user, password string) error {
 }
 
 func writeByRocketMQ(ctx context.Context, user, password string) error {
-	p, err := producer.NewDefaultProducer(producer.WithNameServer([]string{"127.0.0.1:9876"}), producer.WithInstanceName(rand.Text()),
+	p, err := producer.NewDefaultProducer(producer.WithNameServer([]string{"127.0.0.1:9876"}),
+		producer.WithInstanceName(rand.Text()),
 		producer.WithCredentials(primitive.Credentials{AccessKey: user, SecretKey: password}))
 	if err == nil {
 		err = p.Start()

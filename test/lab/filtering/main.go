@@ -52,14 +52,18 @@ func Run(ctx context.Context, args []string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, apache.Stop()) }()
-	ours, err := node.Start(ctx, node.Options{Binary: *binary, DataDir: filepath.Join(dir, "node"), Args: []string{"--flush=async"}})
+	ours, err := node.Start(ctx,
+		node.Options{Binary: *binary, DataDir: filepath.Join(dir, "node"), Args: []string{"--flush=async"}})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, ours.Stop()) }()
 	servers := []*server{
 		{name: "duolog", address: ours.RocketMQ, pid: ours.PID()},
-		{name: "Apache RocketMQ " + clients.Version("rocketmq"), address: apache.Broker.Address, pid: apache.Broker.PID()},
+		{
+			name: "Apache RocketMQ " + clients.Version("rocketmq"), address: apache.Broker.Address,
+			pid: apache.Broker.PID(),
+		},
 	}
 	for _, s := range servers {
 		if err := s.fill(ctx); err != nil {
@@ -87,7 +91,8 @@ func compare(ctx context.Context, servers []*server, warm, rounds int) error {
 		}
 		fmt.Println()
 	}
-	fmt.Printf("\nBroker CPU time per stored message in µs: median (min to max)\n\n| Subscription | %s | %s |\n|---|---|---|\n", servers[0].name, servers[1].name)
+	fmt.Printf("\nBroker CPU time per stored message in µs: median (min to max)\n\n| Subscription | %s | %s "+
+		"|\n|---|---|---|\n", servers[0].name, servers[1].name)
 	for _, sub := range subscriptions {
 		fmt.Printf("| %s |", sub.name)
 		for _, s := range servers {

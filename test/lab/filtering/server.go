@@ -77,9 +77,12 @@ func (s *server) fill(ctx context.Context) error {
 	body := bytes.Repeat([]byte("x"), bodyBytes)
 	return s.eachQueue(ctx, func(c connection, queue int64) error {
 		for i := range perQueue {
-			r := remoting.NewRequest(remoting.SendMessageV2).Field("a", "shop").Field("b", topic).Field("c", "TBW102").IntField("d", queues).IntField("e", queue).
+			r := remoting.NewRequest(remoting.SendMessageV2).Field("a", "shop").Field("b", topic).Field("c", "TBW102").
+				IntField("d", queues).IntField("e", queue).
 				Field("f", "0").IntField("g", time.Now().UnixMilli()).Field("h", "0").
-				Field("i", fmt.Sprintf("TAGS\x01tag-%d\x02UNIQ_KEY\x01%016X%016X\x02region\x01eu\x02customer\x01c-%d\x02euros\x01%d\x02", i%100, queue, i, i, i%100))
+				Field("i",
+					fmt.Sprintf(
+						"TAGS\x01tag-%d\x02UNIQ_KEY\x01%016X%016X\x02region\x01eu\x02customer\x01c-%d\x02euros\x01%d\x02", i%100, queue, i, i, i%100))
 			r.Body = body
 			if _, err := c.call(r, remoting.Success); err != nil {
 				return err
@@ -112,17 +115,21 @@ func (sub subscription) read(c connection, queue int64) error {
 		tags = fmt.Sprintf(`,"tagsSet":[%q],"codeSet":[%d]`, sub.expression, message.TagHash(sub.expression))
 	}
 	beat := remoting.NewRequest(remoting.HeartBeat)
-	beat.Body = fmt.Appendf(nil, `{"clientID":%q,"consumerDataSet":[{"groupName":%q,"consumeType":"CONSUME_PASSIVELY","messageModel":"CLUSTERING",`+
-		`"consumeFromWhere":"CONSUME_FROM_FIRST_OFFSET","subscriptionDataSet":[{"topic":%q,"expressionType":%q,"subString":%q,"subVersion":1%s}]}]}`,
+	beat.Body = fmt.Appendf(nil,
+		`{"clientID":%q,"consumerDataSet":[{"groupName":%q,"consumeType":"CONSUME_PASSIVELY","messageModel":"CLUSTERING",`+
+			`"consumeFromWhere":"CONSUME_FROM_FIRST_OFFSET","subscriptionDataSet":[{"topic":%q,"expressionType":%q,"subString":%q,"subVersion":1%s}]}]}`,
 		c.LocalAddr().String(), group, topic, sub.kind, sub.expression, tags)
 	if _, err := c.call(beat, remoting.Success); err != nil {
 		return err
 	}
 	got := 0
 	for offset := int64(0); offset < perQueue; {
-		response, err := c.call(remoting.NewRequest(remoting.PullMessage).Field("consumerGroup", group).Field("topic", topic).IntField("queueId", queue).
-			IntField("queueOffset", offset).Field("maxMsgNums", "32").Field("sysFlag", "0").Field("commitOffset", "0").Field("suspendTimeoutMillis", "0").
-			Field("subVersion", "1").Field("expressionType", sub.kind), remoting.Success, remoting.PullRetryImmediately, remoting.PullNotFound)
+		response, err := c.call(remoting.NewRequest(remoting.PullMessage).Field("consumerGroup", group).
+			Field("topic", topic).IntField("queueId", queue).
+			IntField("queueOffset", offset).Field("maxMsgNums", "32").Field("sysFlag", "0").Field("commitOffset", "0").
+			Field("suspendTimeoutMillis", "0").
+			Field("subVersion", "1").Field("expressionType", sub.kind), remoting.Success, remoting.PullRetryImmediately,
+			remoting.PullNotFound)
 		if err != nil {
 			return err
 		}

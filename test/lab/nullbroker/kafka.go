@@ -54,11 +54,12 @@ func newKafka(log *Log) (*kafka.Server, error) {
 	k := &kafkaFront{topics: map[string]*topic{}, log: log}
 	var rows []kafka.API
 	handle := func(key kmsg.Key, from, to int16, reply kafka.Handler) {
-		rows = append(rows, kafka.API{Key: key, Min: from, Max: to, ReuseRequest: key == kmsg.Produce, Handle: func(r *kafka.Request) kafka.Reply {
-			k.mu.Lock()
-			defer k.mu.Unlock()
-			return reply(r)
-		}})
+		rows = append(rows, kafka.API{Key: key, Min: from, Max: to, ReuseRequest: key == kmsg.Produce,
+			Handle: func(r *kafka.Request) kafka.Reply {
+				k.mu.Lock()
+				defer k.mu.Unlock()
+				return reply(r)
+			}})
 	}
 	serve := func(key kmsg.Key, from, to int16, response func(*kafka.Request) kafka.Response) {
 		handle(key, from, to, func(r *kafka.Request) kafka.Reply { return kafka.Now(response(r)) })
@@ -66,7 +67,8 @@ func newKafka(log *Log) (*kafka.Server, error) {
 	serve(kmsg.ApiVersions, 0, 3, func(*kafka.Request) kafka.Response {
 		response := kmsg.NewPtrApiVersionsResponse()
 		for _, row := range rows {
-			response.ApiKeys = append(response.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: int16(row.Key), MinVersion: row.Min, MaxVersion: row.Max})
+			response.ApiKeys = append(response.ApiKeys,
+				kmsg.ApiVersionsResponseApiKey{ApiKey: int16(row.Key), MinVersion: row.Min, MaxVersion: row.Max})
 		}
 		return response
 	})
@@ -88,7 +90,8 @@ func newKafka(log *Log) (*kafka.Server, error) {
 
 func (k *kafkaFront) metadata(r *kafka.Request) kafka.Response {
 	request, response, here := r.Body.(*kmsg.MetadataRequest).Topics, kmsg.NewPtrMetadataResponse(), r.Conn.LocalAddr()
-	response.ControllerID, response.Brokers = 0, []kmsg.MetadataResponseBroker{{Host: here.Addr().String(), Port: int32(here.Port())}}
+	response.ControllerID, response.Brokers = 0,
+		[]kmsg.MetadataResponseBroker{{Host: here.Addr().String(), Port: int32(here.Port())}}
 	var names []string
 	if request == nil {
 		names = slices.Collect(maps.Keys(k.topics))
@@ -102,7 +105,9 @@ func (k *kafkaFront) metadata(r *kafka.Request) kafka.Response {
 		if t := k.topics[name]; t != nil {
 			reported.ErrorCode = 0
 			for p := range int32(len(t.sent)) {
-				reported.Partitions = append(reported.Partitions, kmsg.MetadataResponseTopicPartition{Partition: p, LeaderEpoch: -1, Replicas: replicas, ISR: replicas})
+				reported.Partitions = append(reported.Partitions, kmsg.MetadataResponseTopicPartition{
+					Partition: p, LeaderEpoch: -1, Replicas: replicas, ISR: replicas,
+				})
 			}
 		}
 		response.Topics = append(response.Topics, reported)
@@ -114,7 +119,9 @@ func (k *kafkaFront) createTopics(r *kafka.Request) kafka.Response {
 	response := kmsg.NewPtrCreateTopicsResponse()
 	for _, t := range r.Body.(*kmsg.CreateTopicsRequest).Topics {
 		if k.topics[t.Topic] == nil {
-			k.topics[t.Topic] = &topic{sent: make([]int64, max(t.NumPartitions, 1)), kept: make([]queue, max(t.NumPartitions, 1))}
+			k.topics[t.Topic] = &topic{
+				sent: make([]int64, max(t.NumPartitions, 1)), kept: make([]queue, max(t.NumPartitions, 1)),
+			}
 		}
 		response.Topics = append(response.Topics, kmsg.CreateTopicsResponseTopic{Topic: t.Topic})
 	}
@@ -146,7 +153,9 @@ func (k *kafkaFront) produce(r *kafka.Request) kafka.Reply {
 	for _, sent := range r.Body.(*kmsg.ProduceRequest).Topics {
 		t, reported := k.topics[sent.Topic], kmsg.ProduceResponseTopic{Topic: sent.Topic}
 		for _, p := range sent.Partitions {
-			at := kmsg.ProduceResponseTopicPartition{Partition: p.Partition, LogAppendTime: -1, ErrorCode: kerr.UnknownTopicOrPartition.Code}
+			at := kmsg.ProduceResponseTopicPartition{
+				Partition: p.Partition, LogAppendTime: -1, ErrorCode: kerr.UnknownTopicOrPartition.Code,
+			}
 			if batch := message.Batch(p.Records); t.has(p.Partition) && len(batch) > message.BatchHeaderBytes {
 				at.ErrorCode, at.BaseOffset = 0, t.sent[p.Partition]
 				t.sent[p.Partition] += int64(batch.Count())
@@ -206,7 +215,8 @@ func (k *kafkaFront) read(r *kmsg.FetchRequest) (response fetchResponse, bytes i
 			var batches [][]byte
 			if k.log == nil || !t.has(p.Partition) {
 				batches = t.repeat(&p)
-			} else if batches, err = k.log.read(&t.kept[p.Partition], p.FetchOffset, math.MaxInt, int64(p.PartitionMaxBytes)); err != nil {
+			} else if batches, err = k.log.read(&t.kept[p.Partition], p.FetchOffset, math.MaxInt,
+				int64(p.PartitionMaxBytes)); err != nil {
 				return nil, 0, err
 			}
 			end, size := t.end(p.Partition), 0
@@ -214,8 +224,10 @@ func (k *kafkaFront) read(r *kmsg.FetchRequest) (response fetchResponse, bytes i
 				size += len(b)
 			}
 			head := be.AppendUint16(be.AppendUint32(nil, uint32(p.Partition)), 0)
-			head = be.AppendUint64(be.AppendUint64(head, uint64(end)), uint64(end)) // high watermark, last stable offset
-			head = be.AppendUint32(be.AppendUint64(head, 0), 0)                     // log start offset, no aborted transactions
+			// high watermark, last stable offset
+			head = be.AppendUint64(be.AppendUint64(head, uint64(end)), uint64(end))
+			// log start offset, no aborted transactions
+			head = be.AppendUint32(be.AppendUint64(head, 0), 0)
 			response, bytes = append(append(response, be.AppendUint32(head, uint32(size))), batches...), bytes+size
 		}
 	}
@@ -228,8 +240,10 @@ const offsetBytes = 8
 // repeat returns as many copies of the topic's batch as fit in the fetch.
 func (t *topic) repeat(p *kmsg.FetchRequestTopicPartition) (pieces [][]byte) {
 	end, size := t.end(p.Partition), 0
-	for at := p.FetchOffset; at < end && (size == 0 || size+len(t.batch) <= int(p.PartitionMaxBytes)); at += int64(t.batch.Count()) {
-		pieces, size = append(pieces, binary.BigEndian.AppendUint64(nil, uint64(at)), t.batch[offsetBytes:]), size+len(t.batch)
+	for at := p.FetchOffset; at < end &&
+		(size == 0 || size+len(t.batch) <= int(p.PartitionMaxBytes)); at += int64(t.batch.Count()) {
+		pieces, size = append(pieces, binary.BigEndian.AppendUint64(nil, uint64(at)), t.batch[offsetBytes:]),
+			size+len(t.batch)
 	}
 	return pieces
 }

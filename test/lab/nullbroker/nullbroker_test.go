@@ -19,7 +19,8 @@ func startBroker(t *testing.T, log *Log) []workload.Options {
 	go func() { served <- b.Serve(t.Context()) }()
 	t.Cleanup(func() { must.OK(t, <-served) })
 	kafka := workload.Options{
-		Protocol: workload.Kafka, Address: b.Kafka.Addr().String(), Topic: "orders", Queues: queues, Size: size, Records: records, Time: time.Minute,
+		Protocol: workload.Kafka, Address: b.Kafka.Addr().String(), Topic: "orders", Queues: queues, Size: size,
+		Records: records, Time: time.Minute,
 		Security: &admin.Security{},
 	}
 	rocketMQ := kafka
@@ -37,8 +38,10 @@ func TestClientsReadAsMuchAsTheyWrote(t *testing.T) {
 		must.OK(t, err)
 		read, err := workload.Consume(t.Context(), o, nil)
 		must.OK(t, err)
-		if wrote.Records != records || read.Records < records || read.Records > records+queues*batch || read.Bytes != read.Records*size {
-			t.Errorf("%s: %d records written, %d read with %d bytes", o.Protocol, wrote.Records, read.Records, read.Bytes)
+		if wrote.Records != records || read.Records < records || read.Records > records+queues*batch ||
+			read.Bytes != read.Records*size {
+			t.Errorf("%s: %d records written, %d read with %d bytes", o.Protocol, wrote.Records, read.Records,
+				read.Bytes)
 		}
 	}
 }
@@ -56,7 +59,8 @@ func TestBareBrokerStoresRecords(t *testing.T) {
 		read, err := workload.Consume(t.Context(), o, nil)
 		must.OK(t, err)
 		if passed.Records != records || read.Records != records || read.Bytes != records*size {
-			t.Errorf("%s: %d records passed on, %d read again with %d bytes", o.Protocol, passed.Records, read.Records, read.Bytes)
+			t.Errorf("%s: %d records passed on, %d read again with %d bytes", o.Protocol, passed.Records, read.Records,
+				read.Bytes)
 		}
 	}
 	if _, err := log.read(&queue{{at: 0, size: size, end: 1}}, 0, 1, size); !errors.Is(err, errOverwritten) {

@@ -53,7 +53,8 @@ func (f *rocketFront) Handle(r *remoting.Request) remoting.Result {
 	case remoting.SendMessage, remoting.SendMessageV2, remoting.SendBatchMessage:
 		var last *round
 		if last, err = f.send(r, response); last != nil {
-			return remoting.Deferred(func(context.Context) *remoting.Command { return response }).After(last).ReuseRequest()
+			return remoting.Deferred(func(context.Context) *remoting.Command { return response }).After(last).
+				ReuseRequest()
 		}
 	case remoting.PullMessage:
 		var h remoting.PullHeader
@@ -62,8 +63,15 @@ func (f *rocketFront) Handle(r *remoting.Request) remoting.Result {
 		}
 	case remoting.GetRouteInfoByTopic:
 		response.Body = remoting.TopicRoute{
-			Brokers: []remoting.BrokerData{{Addresses: map[int64]string{0: r.Conn.Local().String()}, Name: brokerName, Cluster: brokerName}},
-			Queues:  []remoting.QueueData{{Broker: brokerName, Perm: remoting.PermRead | remoting.PermWrite, ReadQueues: queues, WriteQueues: queues}},
+			Brokers: []remoting.BrokerData{
+				{Addresses: map[int64]string{0: r.Conn.Local().String()}, Name: brokerName, Cluster: brokerName},
+			},
+			Queues: []remoting.QueueData{
+				{
+					Broker: brokerName, Perm: remoting.PermRead | remoting.PermWrite, ReadQueues: queues,
+					WriteQueues: queues,
+				},
+			},
 		}.Encode()
 	case remoting.GetMinOffset, remoting.QueryConsumerOffset:
 		response.IntField("offset", 0)
@@ -97,12 +105,14 @@ func (f *rocketFront) send(r *remoting.Request, response *remoting.Command) (las
 	}
 	t, q := f.topic(h.Topic), uint32(h.QueueID)%queues
 	response.Fields = make(remoting.Fields, 0, 5)
-	response.Field("msgId", remoting.OffsetMessageID(r.Conn.Local(), t.sent[q])).IntField("queueId", int64(h.QueueID)).IntField("queueOffset", t.sent[q]).
+	response.Field("msgId", remoting.OffsetMessageID(r.Conn.Local(), t.sent[q])).IntField("queueId", int64(h.QueueID)).
+		IntField("queueOffset", t.sent[q]).
 		Field("MSG_REGION", "DefaultRegion").BoolField("TRACE_ON", true)
 	for i := 0; i < len(items) && (f.log != nil || t.message == nil); i++ {
 		m := remoting.Message{
-			Topic: h.Topic, QueueID: h.QueueID, QueueOffset: t.sent[q] + int64(i), Body: items[i].Body, Properties: items[i].Properties,
-			BornTime: h.BornTime, StoreTime: h.BornTime,
+			Topic: h.Topic, QueueID: h.QueueID, QueueOffset: t.sent[q] + int64(i), Body: items[i].Body,
+			Properties: items[i].Properties,
+			BornTime:   h.BornTime, StoreTime: h.BornTime,
 		}
 		block := new(memory.Block)
 		if t.message, err = m.AppendTo(block.Allocate(m.Size())[:0]); err != nil {
@@ -158,7 +168,8 @@ func (f *rocketFront) read(h *remoting.PullHeader, response *remoting.Command) b
 	} else {
 		response.Body = joined(found, response.Memory)
 	}
-	response.IntField("suggestWhichBrokerId", 0).IntField("nextBeginOffset", h.Offset+count).IntField("minOffset", 0).IntField("maxOffset", t.sent[q])
+	response.IntField("suggestWhichBrokerId", 0).IntField("nextBeginOffset", h.Offset+count).IntField("minOffset", 0).
+		IntField("maxOffset", t.sent[q])
 	return true
 }
 

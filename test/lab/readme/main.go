@@ -64,7 +64,8 @@ func followAll(ctx context.Context, home *clients.Installation, only string) (er
 	count := 0
 	for _, page := range pages {
 		folder := path.Dir(page.Path)
-		if !strings.HasPrefix(page.Path, only) || folder != "." && folder != "docs" || !slices.ContainsFunc(page.Blocks, runnable) {
+		if !strings.HasPrefix(page.Path, only) || folder != "." && folder != "docs" ||
+			!slices.ContainsFunc(page.Blocks, runnable) {
 			continue
 		}
 		fmt.Println(page.Path)

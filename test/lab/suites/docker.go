@@ -28,7 +28,8 @@ func Docker(args []string) int {
 	body, err := json.Marshal(args)
 	if err == nil {
 		var response *http.Response
-		if response, err = http.Post("http://"+os.Getenv(dockerAddress), "application/json", bytes.NewReader(body)); err == nil {
+		if response, err = http.Post("http://"+os.Getenv(dockerAddress), "application/json",
+			bytes.NewReader(body)); err == nil {
 			defer func() { _ = response.Body.Close() }() // already read
 			_, err = io.Copy(os.Stdout, response.Body)
 			if response.StatusCode != http.StatusOK {

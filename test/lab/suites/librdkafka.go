@@ -36,7 +36,8 @@ func (at folders) kafka() string { return filepath.Join(at.own, "kafka") }
 
 func (at folders) layKafka(jars string) error {
 	bin := filepath.Join(at.kafka(), "bin")
-	if err := errors.Join(os.RemoveAll(at.kafka()), os.MkdirAll(bin, 0o755), os.Symlink(jars, filepath.Join(at.kafka(), "libs"))); err != nil {
+	if err := errors.Join(os.RemoveAll(at.kafka()), os.MkdirAll(bin, 0o755),
+		os.Symlink(jars, filepath.Join(at.kafka(), "libs"))); err != nil {
 		return err
 	}
 	for name, script := range kafkaScripts {
@@ -58,7 +59,8 @@ func (librdkafka) build(ctx context.Context, at folders) (version string, err er
 	if err != nil {
 		return "", err
 	}
-	if err := errors.Join(os.RemoveAll(at.source()), os.Symlink(home.Librdkafka, at.source()), at.layKafka(home.Kafka)); err != nil {
+	if err := errors.Join(os.RemoveAll(at.source()), os.Symlink(home.Librdkafka, at.source()),
+		at.layKafka(home.Kafka)); err != nil {
 		return "", err
 	}
 	header, err := os.ReadFile(filepath.Join(home.Librdkafka, "src/rdkafka.h"))
@@ -117,7 +119,8 @@ func runNumber(ctx context.Context, at folders, number string, env []string) ([]
 	test := exec.CommandContext(ctx, "./test-runner", "-L", "-p1")
 	test.Dir = filepath.Join(at.source(), "tests")
 	// With CI=true the tests use longer timeouts.
-	test.Env = slices.Concat(env, []string{"TESTS=" + number, "RDKAFKA_TEST_CONF=" + at.conf(), "KAFKA_PATH=" + at.kafka(),
+	test.Env = slices.Concat(env, []string{"TESTS=" + number, "RDKAFKA_TEST_CONF=" + at.conf(),
+		"KAFKA_PATH=" + at.kafka(),
 		"TEST_KAFKA_VERSION=" + rdkafkaBroker, "CI=true", "LD_LIBRARY_PATH=../src:../src-cpp"})
 	test.SysProcAttr = node.DieWithParent()
 	return test.CombinedOutput()
@@ -142,7 +145,8 @@ func rdkafkaResults(number string, output []byte, ended error) map[string]string
 	if len(results) == 0 {
 		results[number] = "SKIP"
 	}
-	if ended != nil && !slices.Contains(slices.Collect(maps.Values(results)), "FAIL") { // the process failed outside any test
+	if ended != nil && !slices.Contains(slices.Collect(maps.Values(results)), "FAIL") {
+		// the process failed outside any test
 		for test := range results {
 			results[test] = "FAIL"
 		}

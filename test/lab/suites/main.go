@@ -103,7 +103,9 @@ func (s *suite) check(ctx context.Context, o options) (err error) {
 
 // startDuolog starts a cluster and its proxy, and returns the run configuration for the tests. The caller must call
 // stop, even on error.
-func (s *suite) startDuolog(ctx context.Context, o options, at folders, data string) (_ run, stop func() error, err error) {
+func (s *suite) startDuolog(
+	ctx context.Context, o options, at folders, data string,
+) (_ run, stop func() error, err error) {
 	stop = func() error { return nil }
 	var front *proxy
 	var reported []string
@@ -113,7 +115,8 @@ func (s *suite) startDuolog(ctx context.Context, o options, at folders, data str
 		}
 		reported = front.listens
 	}
-	nodes, err := startCluster(ctx, node.Options{Binary: o.binary, DataDir: data, Args: s.settings}, s.nodes, reported, s.logins)
+	nodes, err := startCluster(ctx, node.Options{Binary: o.binary, DataDir: data, Args: s.settings}, s.nodes, reported,
+		s.logins)
 	if err != nil {
 		return run{}, stop, err
 	}
@@ -138,7 +141,9 @@ func (s *suite) startDuolog(ctx context.Context, o options, at folders, data str
 }
 
 // startKafka does the same for Apache Kafka, which uses the same setting names.
-func (s *suite) startKafka(ctx context.Context, o options, _ folders, data string) (_ run, stop func() error, err error) {
+func (s *suite) startKafka(
+	ctx context.Context, o options, _ folders, data string,
+) (_ run, stop func() error, err error) {
 	stop = func() error { return nil }
 	if s.proxied {
 		return run{}, stop, errors.New("the suite stops nodes, which is supported only for duolog")
@@ -166,7 +171,8 @@ func (s *suite) startKafka(ctx context.Context, o options, _ folders, data strin
 func (s *suite) newRun(nodes, logins []string, proxy string) run {
 	r := run{brokers: strings.Join(nodes, ","), env: os.Environ()}
 	for variable, value := range s.env {
-		r.env = append(r.env, variable+"="+strings.NewReplacer("ADDRESSES", r.brokers, "PROXY", proxy, "LOGINS", strings.Join(logins, ",")).Replace(value))
+		r.env = append(r.env, variable+"="+strings.NewReplacer("ADDRESSES", r.brokers, "PROXY", proxy, "LOGINS",
+			strings.Join(logins, ",")).Replace(value))
 	}
 	return r
 }

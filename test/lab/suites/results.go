@@ -50,7 +50,8 @@ func (s *suite) report(results map[string]string, some bool) error {
 			fmt.Printf("STALE  %s: no test has result %s\n", e.tests, e.how)
 		}
 	}
-	fmt.Printf("%d passed, %d failed, %d skipped; %d mismatches with the list of exceptions\n", count["PASS"], count["FAIL"], count["SKIP"], wrong)
+	fmt.Printf("%d passed, %d failed, %d skipped; %d mismatches with the list of exceptions\n", count["PASS"],
+		count["FAIL"], count["SKIP"], wrong)
 	if wrong > 0 {
 		return errors.New("the results and the list of exceptions disagree")
 	}

@@ -8,13 +8,14 @@ import (
 
 // suite is one client's tests and the cluster that they need.
 type suite struct {
-	name       string
-	tests      tests
-	settings   []string          // flags of `duolog start`
-	nodes      int               // cluster size that the tests expect
-	env        map[string]string // test environment; ADDRESSES, PROXY and LOGINS expand to the node, toxiproxy and SASL addresses
-	logins     bool              // add a SASL listener and loginUser
-	proxied    bool              // the nodes are reached through toxiproxy, and tests may stop them
+	name     string
+	tests    tests
+	settings []string // flags of `duolog start`
+	nodes    int      // cluster size that the tests expect
+	// test environment; ADDRESSES, PROXY and LOGINS expand to the node, toxiproxy and SASL addresses
+	env        map[string]string
+	logins     bool // add a SASL listener and loginUser
+	proxied    bool // the nodes are reached through toxiproxy, and tests may stop them
 	exceptions []exception
 }
 
@@ -50,13 +51,18 @@ type exception struct {
 var suites = []suite{
 	{
 		name: "sarama", nodes: 5, proxied: true,
-		tests: goTests{module: "github.com/IBM/sarama", pkg: ".", tags: "functional", edits: []edit{ // ports are assigned dynamically
+		tests: goTests{module: "github.com/IBM/sarama", pkg: ".", tags: "functional", edits: []edit{
+			// ports are assigned dynamically
 			{"functional_test.go", `fmt.Sprintf("127.0.0.1:%d", 29090+i)`, "proxy.ListenAddr"},
 		}},
 		settings: []string{"--auto-create-topics-enable=false", "--group-initial-rebalance-delay-ms=1"},
 		env:      map[string]string{"TOXIPROXY_ADDR": "http://PROXY", "KAFKA_VERSION": "4.3.1"},
 		exceptions: []exception{
-			{"TestFuncAdminAlterPartitionReassignments", "FAIL", "the test assigns replicas per partition; in duolog a partition uses its shard's replicas and cannot be placed on a single node"},
+			{
+				"TestFuncAdminAlterPartitionReassignments", "FAIL",
+				"the test assigns replicas per partition; in duolog a partition uses its shard's replicas and cannot " +
+					"be placed on a single node",
+			},
 			{"TestFuncJavaInterop.*|TestJava.*", "SKIP", "the tests run Java programs in Kafka broker containers"},
 			{"TestReadOnlyAndAllCommittedMessages", "SKIP", "disabled in sarama"},
 		},
@@ -66,20 +72,28 @@ var suites = []suite{
 		tests:    goTests{module: "github.com/twmb/franz-go", pkg: "./pkg/kgo"},
 		settings: []string{"--message-max-bytes=10485760"}, // one of them produces 9 MiB
 		env: map[string]string{"KGO_SEEDS": "ADDRESSES", "KGO_TEST_RF": "3", "KGO_TEST_RECORDS": "50000",
-			"KGO_TEST_MAX_TOPIC_PARTS": "8", "KGO_TEST_UNSAFE": "1", "KGO_TEST_SCRAM_SEEDS": "LOGINS", "KGO_TEST_SCRAM": loginUser + ":" + loginPassword},
+			"KGO_TEST_MAX_TOPIC_PARTS": "8", "KGO_TEST_UNSAFE": "1", "KGO_TEST_SCRAM_SEEDS": "LOGINS",
+			"KGO_TEST_SCRAM": loginUser + ":" + loginPassword},
 		logins: true,
 		exceptions: []exception{
 			{"TestOAuthAuth", "SKIP", "requires a broker that accepts unsigned tokens"},
-			{"TestIssueProduceBrokerTooOldFailsRecords", "SKIP", "requires a broker that rejects the oldest Produce versions"},
+			{
+				"TestIssueProduceBrokerTooOldFailsRecords", "SKIP",
+				"requires a broker that rejects the oldest Produce versions",
+			},
 		},
 	},
 	{
-		name: "librdkafka", nodes: 3, tests: librdkafka{groups + transactions + offsets + "0045 0132"}, settings: rdkafkaNodes,
-		env: map[string]string{"BROKERS": "ADDRESSES"}, // for Kafka's tools
+		name: "librdkafka", nodes: 3, tests: librdkafka{groups + transactions + offsets + "0045 0132"},
+		settings: rdkafkaNodes,
+		env:      map[string]string{"BROKERS": "ADDRESSES"}, // for Kafka's tools
 	},
-	{ // 0045 is excluded as flaky: with any broker, a client that unsubscribes before handling a revocation never rejoins
-		name: "librdkafka-consumer", nodes: 3, tests: librdkafka{groups + transactions + offsets}, settings: rdkafkaNodes,
-		env: map[string]string{"BROKERS": "ADDRESSES", "TEST_CONSUMER_GROUP_PROTOCOL": "consumer"},
+	{
+		// 0045 is excluded as flaky: with any broker, a client that unsubscribes before handling a revocation never
+		// rejoins
+		name: "librdkafka-consumer", nodes: 3, tests: librdkafka{groups + transactions + offsets},
+		settings: rdkafkaNodes,
+		env:      map[string]string{"BROKERS": "ADDRESSES", "TEST_CONSUMER_GROUP_PROTOCOL": "consumer"},
 	},
 	{
 		name: "librdkafka-noautocreate", nodes: 3, tests: librdkafka{topics + "0045"}, settings: rdkafkaNoAutoCreate,
@@ -87,7 +101,9 @@ var suites = []suite{
 	},
 	{
 		name: "librdkafka-noautocreate-consumer", nodes: 3, tests: librdkafka{topics}, settings: rdkafkaNoAutoCreate,
-		env: map[string]string{"BROKERS": "ADDRESSES", "TEST_SCENARIO": "noautocreate", "TEST_CONSUMER_GROUP_PROTOCOL": "consumer"},
+		env: map[string]string{
+			"BROKERS": "ADDRESSES", "TEST_SCENARIO": "noautocreate", "TEST_CONSUMER_GROUP_PROTOCOL": "consumer",
+		},
 	},
 }
 

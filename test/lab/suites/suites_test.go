@@ -18,7 +18,8 @@ func TestSuitesDocument(t *testing.T) {
 	for _, s := range suites {
 		for _, e := range s.exceptions {
 			how := map[string]string{"FAIL": "fail", "SKIP": "skipped"}[e.how]
-			fmt.Fprintf(&table, "| %s | `%s` | %s | %s |\n", s.name, strings.ReplaceAll(e.tests, "|", `\|`), how, e.reason)
+			fmt.Fprintf(&table, "| %s | `%s` | %s | %s |\n", s.name, strings.ReplaceAll(e.tests, "|", `\|`), how,
+				e.reason)
 		}
 	}
 	generated.Part(t, "README.md", "suites of clients", table.String())
@@ -69,9 +70,13 @@ func TestRdkafkaResults(t *testing.T) {
 			map[string]string{"0103_transactions": "PASS", "0103_more": "SKIP"}},
 		{begun + "=== Test 0103_transactions PASSED ===\n### Test \"0103_more\" failed\n", errors.New("exit status 1"),
 			map[string]string{"0103_transactions": "PASS", "0103_more": "FAIL"}},
-		{begun + "=== Test 0103_transactions PASSED ===\n== Test 0103_more PASSED ==\nthreads are left\n", errors.New("exit status 1"),
+		{begun + "=== Test 0103_transactions PASSED ===\n== Test 0103_more PASSED ==\nthreads are left\n",
+			errors.New("exit status 1"),
 			map[string]string{"0103_transactions": "FAIL", "0103_more": "FAIL"}},
-		{"[0103_transactions_local/0.000s] WARN: SKIPPING TEST: Filtered due to negative test flags\n", nil, map[string]string{"0103": "SKIP"}},
+		{
+			"[0103_transactions_local/0.000s] WARN: SKIPPING TEST: Filtered due to negative test flags\n", nil,
+			map[string]string{"0103": "SKIP"},
+		},
 		{"error while loading shared libraries\n", errors.New("exit status 127"), map[string]string{"0103": "FAIL"}},
 	} {
 		got := rdkafkaResults("0103", []byte(c.said), c.ended)

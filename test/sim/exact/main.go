@@ -100,21 +100,34 @@ func growArena() {
 	arenaMapped += n
 }
 `},
-	{"runtime/malloc.go", "	// It's possible for any malloc to trigger sweeping, which may in\n", `	if useArena() {
+	{"runtime/malloc.go", "	// It's possible for any malloc to trigger sweeping, which may in\n",
+		`	if useArena() {
 		return allocate(size)
 	}
 	// It's possible for any malloc to trigger sweeping, which may in
 `},
 	{"runtime/mgc.go", "memstats.enablegc = true", "memstats.enablegc = false"},
 	// Keep the runtime's own allocations for the running goroutine out of the arena, or disable them.
-	{"runtime/panic.go", "	releasem(mp)\n	mp, pp = nil, nil\n\n	if d == nil {\n", "	if d == nil {\n		d = new(_defer)\n	}\n	releasem(mp)\n	if d == nil {\n"},
+	{
+		"runtime/panic.go", "	releasem(mp)\n	mp, pp = nil, nil\n\n	if d == nil {\n",
+		"	if d == nil {\n		d = new(_defer)\n	}\n	releasem(mp)\n	if d == nil {\n",
+	},
 	{"internal/abi/switch.go", "		return true\n	default:\n", "		return false\n	default:\n"},
 	// Finalizers, weak pointers and bubbles look up object metadata in the collector's heap, which excludes the arena.
 	{"runtime/mfinal.go", "	// 0-length objects are okay.\n", "	if inArena(p) {\n		return true\n	}\n"},
-	{"runtime/synctest.go", "		// This is probably a package var.\n", "		if inArena(p) {\n			return bubbleAssocCurrentBubble\n		}\n"},
-	{"runtime/synctest.go", "	removespecial(p, _KindSpecialBubble)\n", "	if !inArena(p) {\n		removespecial(p, _KindSpecialBubble)\n	}\n"},
+	{
+		"runtime/synctest.go", "		// This is probably a package var.\n",
+		"		if inArena(p) {\n			return bubbleAssocCurrentBubble\n		}\n",
+	},
+	{
+		"runtime/synctest.go", "	removespecial(p, _KindSpecialBubble)\n",
+		"	if !inArena(p) {\n		removespecial(p, _KindSpecialBubble)\n	}\n",
+	},
 	// Fix the random values drawn at program start, such as hash seeds.
-	{"runtime/rand.go", "	globalRand.state.Init(*seed)\n", "	*seed = [32]byte{1}\n	globalRand.state.Init(*seed)\n"},
+	{
+		"runtime/rand.go", "	globalRand.state.Init(*seed)\n",
+		"	*seed = [32]byte{1}\n	globalRand.state.Init(*seed)\n",
+	},
 	{"runtime/rand.go", "	mp := getg().m\n	c := &mp.chacha8\n", `	if gp := getg(); gp != gp.m.g0 {
 		if gp.bubble != nil {
 			return draw(&choices)
@@ -124,7 +137,10 @@ func growArena() {
 	mp := getg().m
 	c := &mp.chacha8
 `},
-	{"runtime/select.go", "j := cheaprandn(uint32(norder + 1))", "j := uint32(uint64(choose()) * uint64(norder+1) >> 32)"},
+	{
+		"runtime/select.go", "j := cheaprandn(uint32(norder + 1))",
+		"j := uint32(uint64(choose()) * uint64(norder+1) >> 32)",
+	},
 	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = choose()"},
 	{"runtime/sema.go", "s.ticket = cheaprand() | 1", "s.ticket = choose() | 1"},
 	// As on WebAssembly: one processor, no preemption, and goroutines run in the order in which they became runnable.
@@ -165,7 +181,8 @@ func run(dir string, from, seeds uint64, trace bool) error {
 			output, err := simulate(program, seed, trace)
 			if err == nil && seed < from+twice {
 				var again string
-				if again, err = simulate(program, seed, !trace); err == nil && hash.FindString(again) != hash.FindString(output) {
+				if again, err = simulate(program, seed, !trace); err == nil &&
+					hash.FindString(again) != hash.FindString(output) {
 					err = fmt.Errorf("the second run was not identical: %s", hash.FindString(again))
 				}
 			}
@@ -229,10 +246,12 @@ func writeOverlay(dir string) (name string, err error) {
 			return "", err
 		}
 		if strings.Count(string(text), c.old) != 1 {
-			return "", fmt.Errorf("%s of %s has changed: %q does not occur exactly once", c.file, runtime.Version(), c.old)
+			return "", fmt.Errorf("%s of %s has changed: %q does not occur exactly once", c.file, runtime.Version(),
+				c.old)
 		}
 		replace[original] = filepath.Join(dir, strings.ReplaceAll(c.file, "/", "-"))
-		if err := os.WriteFile(replace[original], []byte(strings.Replace(string(text), c.old, c.new, 1)), 0o600); err != nil {
+		if err := os.WriteFile(replace[original], []byte(strings.Replace(string(text), c.old, c.new, 1)),
+			0o600); err != nil {
 			return "", err
 		}
 	}
