@@ -147,10 +147,11 @@ func packageName(imported string) string {
 // Check returns all violations, sorted by position.
 func (m *Module) Check() []Finding {
 	found := checkModFile(m)
-	for _, law := range []func(*Module, func(*File, token.Pos, string, ...any)){
-		checkRooms, checkOwners, checkFileCalls, checkSleeps, checkBubbles, checkSkips, checkNames, checkComments,
+	for _, rule := range []func(*Module, func(*File, token.Pos, string, ...any)){
+		checkImports, checkOwners, checkFileCalls, checkSleeps, checkBubbles, checkSkips, checkNames, checkComments,
+		checkLanguage,
 	} {
-		law(m, func(file *File, at token.Pos, format string, args ...any) {
+		rule(m, func(file *File, at token.Pos, format string, args ...any) {
 			found = append(found, Finding{file.Name, m.fset.Position(at).Line, fmt.Sprintf(format, args...)})
 		})
 	}
@@ -170,7 +171,7 @@ func withinAny(name string, prefixes []string) bool {
 }
 
 // localName returns the name under which a file imports a package, or "" if it has no import or a blank one.
-func (f *File) called(imported string) string {
+func (f *File) localName(imported string) string {
 	for _, i := range f.Imports {
 		if i.Path == imported && i.Name != "_" {
 			return i.Name
