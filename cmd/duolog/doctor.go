@@ -286,6 +286,7 @@ func unreachable(address string, err error) string {
 	var resolving *net.DNSError
 	host, _, _ := net.SplitHostPort(address)
 	switch {
+	case errors.As(err, new(*routeError)): // describes another address
 	case errors.As(err, &resolving):
 		return fmt.Sprintf("the name %s does not resolve on this machine", host)
 	case errors.Is(err, context.DeadlineExceeded), os.IsTimeout(err):

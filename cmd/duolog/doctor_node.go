@@ -155,11 +155,22 @@ func (v *nodeCheck) tryRocketMQ(ctx context.Context, l broker.Listener, address 
 			case err == nil:
 				reached++
 			case !someDown:
-				return "", fmt.Errorf("routes include broker %s at %s, but %s", name, broker, unreachable(broker, err))
+				return "", &routeError{name, broker, err}
 			}
 		}
 	}
 	return "responds; " + count(reached, "broker") + " in its routes reachable", nil
+}
+
+// routeError reports that a name server responds, but a broker in its routes is unreachable.
+type routeError struct {
+	broker, address string
+	cause           error
+}
+
+func (e *routeError) Error() string {
+	return fmt.Sprintf("its routes include broker %s at %s, where %s", e.broker, e.address,
+		unreachable(e.address, e.cause))
 }
 
 // probeTCP opens a TCP connection and closes it.
