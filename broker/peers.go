@@ -22,7 +22,7 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 )
 
-// Peer services, in addition to peer.Introductions.
+// Peer services, in addition to peer.JoinService.
 const (
 	serviceMetadata  peer.Service = 1 // metadata quorum requests
 	serviceFiles     peer.Service = 2 // files of a log's snapshot
