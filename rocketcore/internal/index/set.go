@@ -203,8 +203,8 @@ func (s *Set) Renew(sequence uint64) error {
 	return err
 }
 
-// hasSegment reports whether a segment is part of the index.
-func (s *Set) hasSegment(sequence uint64) bool {
+// HasSegment reports whether a segment is part of the index.
+func (s *Set) HasSegment(sequence uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.state(sequence) != nil

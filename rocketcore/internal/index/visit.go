@@ -123,7 +123,7 @@ func (w *walk) visitMerged(n Name) (bool, error) {
 		child := n.child(i)
 		t := top{merged: child}
 		if child.Level == 0 {
-			if !w.set.hasSegment(child.Number) {
+			if !w.set.HasSegment(child.Number) {
 				continue // dropped since the merged file was written
 			}
 			t = top{leaf: Leaf{set: w.set, sequence: child.Number}}

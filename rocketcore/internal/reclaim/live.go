@@ -2,6 +2,7 @@ package reclaim
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -59,6 +60,16 @@ func (r *Reclaimer) liveRecords(g index.Segment) (*liveRecords, error) {
 	slices.Sort(out.at)
 	out.at = slices.Compact(out.at)
 	return out, nil
+}
+
+var errHasCommands = errors.New("segment has commands")
+
+// withoutCommands reports whether a closed segment is empty or has only raft's own entries. Such a segment has no
+// index and no live data. A missing index alone does not prove that, since a failed snapshot installation leaves the
+// index incomplete, so the log is checked too.
+func (r *Reclaimer) withoutCommands(g *raftlog.SegmentInfo) bool {
+	return !r.cfg.Index.HasSegment(g.Sequence) &&
+		r.cfg.Log.ScanTo(g.First, g.Last, func(*raftlog.Entry) error { return errHasCommands }) == nil
 }
 
 func (k *liveRecords) add(at uint64, size int) {

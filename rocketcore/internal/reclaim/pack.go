@@ -249,6 +249,9 @@ func (r *Reclaimer) estimate(g *raftlog.SegmentInfo) (liveEstimate, error) {
 		return v, nil
 	}
 	v := liveEstimate{freed: freed, until: math.MaxInt64}
+	if r.withoutCommands(g) {
+		return v, nil
+	}
 	kept := map[int64]int64{} // bytes by expiry time; there are few distinct times
 	err := r.eachRun(g.Sequence, func(run index.Run) bool {
 		if start := r.startOf(run); run.End > start {
@@ -320,6 +323,9 @@ func (r *Reclaimer) pack(segments []raftlog.SegmentInfo) error {
 
 // measure finds the exact live data of a segment and updates the estimate.
 func (r *Reclaimer) measure(g *raftlog.SegmentInfo) (*liveRecords, error) {
+	if r.withoutCommands(g) {
+		return &liveRecords{}, nil
+	}
 	freed := r.freed()
 	n, err := r.liveRecords(index.Segment{Sequence: g.Sequence, First: uint64(g.First), Last: uint64(g.Last)})
 	if err != nil {
