@@ -38,6 +38,7 @@ const (
 	serviceRelay       peer.Service = 11 // Kafka requests of HTTP API callers
 	serviceStats       peer.Service = 12 // statistics for the HTTP API
 	serviceRepair      peer.Service = 13 // repair of corrupt files (raftlog.RepairPeer)
+	serviceNodes       peer.Service = 14 // ids of the cluster's nodes
 )
 
 // Voter is an initial member of a new cluster's metadata quorum.
@@ -93,6 +94,7 @@ func newPeers(b *Broker) *peers {
 	p.mesh.Handle(serviceRepair, p.serveRepair)
 	p.mesh.Handle(serviceDiskSpace, p.handleDiskSpace)
 	p.mesh.Handle(serviceAddress, p.handleAddress)
+	p.mesh.Handle(serviceNodes, p.handleNodes)
 	p.mesh.Handle(serviceBackup, p.handleBackup)
 	p.mesh.Handle(serviceLag, p.handleLag)
 	return p

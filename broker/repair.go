@@ -2,10 +2,13 @@ package broker
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/duolog/duolog/internal/metrics"
@@ -49,15 +52,52 @@ var _ raftlog.RepairTransport = (*transport)(nil)
 
 // RepairPeers returns all other nodes: a node whose metadata log is corrupt cannot look up which of them has a replica.
 func (t *transport) RepairPeers() (peers []raftlog.RepairPeer) {
-	if t.p.b.metadata.Load() == nil && len(t.p.b.opts.Bootstrap) > 0 {
-		t.p.bootstrapAddress(t.p.b.opts.NodeID) // discovers the nodes at the bootstrap addresses
+	nodes := t.p.others()
+	if t.p.b.metadata.Load() == nil {
+		nodes = t.p.discoverNodes()
 	}
-	for _, node := range t.p.others() {
+	for _, node := range nodes {
 		peers = append(peers, func(ctx context.Context, request []byte) ([]byte, error) {
 			return t.p.mesh.Call(ctx, node, serviceRepair, true, append(t.uid[:len(t.uid):len(t.uid)], request...))
 		})
 	}
 	return peers
+}
+
+// nodeListTimeout limits the request for another node's node list.
+const nodeListTimeout = time.Second
+
+// discoverNodes returns all other nodes while this node has no metadata: the configured ones, and those that they know.
+// A node that joined later may be the leader, or a voter whose term the repair must confirm.
+func (p *peers) discoverNodes() []int32 {
+	if len(p.b.opts.Bootstrap) > 0 {
+		p.bootstrapAddress(p.b.opts.NodeID) // discovers the nodes at the bootstrap addresses
+	}
+	ctx, cancel := context.WithTimeout(p.b.ctx, nodeListTimeout)
+	defer cancel()
+	nodes := p.others()
+	lists := make([][]byte, len(nodes))
+	var calls sync.WaitGroup
+	for i, node := range nodes {
+		// A node that is down or runs an earlier release contributes nothing.
+		calls.Go(func() { lists[i], _ = p.mesh.Call(ctx, node, serviceNodes, false, nil) })
+	}
+	calls.Wait()
+	for _, list := range lists {
+		for ; len(list) >= 4; list = list[4:] {
+			nodes = append(nodes, int32(binary.LittleEndian.Uint32(list)))
+		}
+	}
+	slices.Sort(nodes)
+	return slices.DeleteFunc(slices.Compact(nodes), func(n int32) bool { return n == p.b.opts.NodeID })
+}
+
+// handleNodes serves the ids of all other nodes that this node knows.
+func (p *peers) handleNodes(context.Context, peer.Identity, []byte) (list []byte, _ error) {
+	for _, node := range p.others() {
+		list = binary.LittleEndian.AppendUint32(list, uint32(node))
+	}
+	return list, nil
 }
 
 // serveRepair passes a repair request to the log that it names.

@@ -1,10 +1,13 @@
 package sim
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/duolog/duolog/admin"
 )
 
 func rotOnly(p *Profile) {
@@ -46,4 +49,42 @@ func TestSimDetectsMissingRepair(t *testing.T) {
 		rotOnly(p)
 		p.noRepair, p.recoveryTimeout = true, 20*time.Second
 	}, "is still corrupt", "KAFKA_STORAGE_ERROR")
+}
+
+// A node that has lost the end of its metadata log needs the term of every voter, including those that are not in its
+// controller.quorum.voters.
+func TestMetadataRepairFindsJoinedVoter(t *testing.T) {
+	script(t, func(w *World, _ *clients) {
+		n, joined := w.nodes()[0], w.nodes()[3]
+		w.operator.until("the new node votes", func(ctx context.Context, c admin.Cluster) error {
+			if err := c.SetVoter(ctx, int32(joined.host), true); err != nil {
+				return err
+			}
+			q, err := c.Quorum(ctx)
+			if err == nil && len(q.Voters) < 4 {
+				return errNotYet
+			}
+			return err
+		})
+		n.stop()
+		for _, file := range filesUnder(n.disk, "data/metadata") {
+			if kindOf(file) != "metadata segment" {
+				continue
+			}
+			for off := range int64(64) { // more than the header's checksum can correct
+				if err := n.disk.FlipBit(file, off, 0); err != nil {
+					w.violate("corrupt %s: %v", file, err)
+				}
+			}
+		}
+		n.start()
+		for end := time.Now().Add(30 * time.Second); !n.serves() && w.sleep(100*time.Millisecond); {
+			if time.Now().After(end) {
+				w.violate("%v has not repaired its metadata log", n)
+			}
+		}
+		if !slices.ContainsFunc(w.events, func(e string) bool { return strings.Contains(e, "replaced by a copy") }) {
+			w.violate("the metadata log was not replaced")
+		}
+	})
 }
