@@ -128,8 +128,8 @@ func checkRemaining(img *image.Image, leaving image.NodeID, factor int) error {
 	}
 	for s := range img.Shards() {
 		if _, here := s.ReplicaOn(leaving); here && remaining < min(len(s.Replicas), max(factor, 1)) {
-			return reject(ErrNodeInUse, "node %d has a replica of shard %q, and no other node can take its replicas; "+
-				"add a node, or cancel the drain of another", leaving, s.Name)
+			return reject(ErrNodeInUse, "node %d has a replica of shard %q, and no other node can take the replicas; "+
+				"add a node, or cancel another node's drain", leaving, s.Name)
 		}
 	}
 	return nil
