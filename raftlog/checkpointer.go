@@ -75,15 +75,15 @@ func (s *checkpointer) begin(a *applier) error {
 			a.unpublished.Add(-bytes)
 			a.l.inbox.wake.Notify()
 		}
-		retry := a.l.canRetryCheckpoint(err)
-		if retry {
+		postponed, retry := a.l.canRetryCheckpoint(err), false
+		if postponed {
 			a.l.warnSpace("checkpoint postponed: not enough free disk space", "err", err)
-			a.l.opt.Space.Wait(a.l.ctx)
+			retry = a.l.opt.Space.Wait(a.l.ctx) // fails without a delay once the node is shutting down
 		}
 		s.mu.Lock()
 		s.running = false
-		if retry {
-			s.wanted, s.unsaved = true, bytes
+		if postponed {
+			s.wanted, s.unsaved = s.wanted || retry, bytes
 		} else if err != nil {
 			s.failed = err
 		}
