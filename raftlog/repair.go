@@ -164,14 +164,22 @@ func (l *Log) repairClosed(cause error) error {
 	if !inSegment {
 		return l.replaceClosed(peers, true)
 	}
-	notPatched := segment.Patch(l.cfg.FS, l.cfg.UID, at, l.entrySource(peers))
+	notPatched := l.patchClosed(at, peers)
 	if notPatched == nil {
-		l.logger.Info("segment repaired in place", "file", at.File, "position", at.Offset)
 		return nil
 	}
 	// An error that names the directory means that segments are missing, possibly including the newest.
 	if err := l.replaceClosed(peers, path.Ext(at.File) == ".log"); err != nil {
 		return errors.Join(notPatched, err)
 	}
+	return nil
+}
+
+// patchClosed repairs one frame or segment header of a closed replica in place.
+func (l *Log) patchClosed(at *segment.CorruptError, peers []*remote) error {
+	if err := segment.Patch(l.cfg.FS, l.cfg.UID, at, l.entrySource(peers)); err != nil {
+		return err
+	}
+	l.logger.Info("segment repaired in place", "file", at.File, "position", at.Offset)
 	return nil
 }

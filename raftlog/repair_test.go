@@ -146,6 +146,23 @@ func TestRepairBetweenClosedReplicas(t *testing.T) {
 	})
 }
 
+// TestRepairOfCheckpointsAndSuffix covers a majority that fails to open because of its checkpoints and also has a
+// corrupt entry in the active segment. No leader can be elected, so the entries must be patched before the copy.
+func TestRepairOfCheckpointsAndSuffix(t *testing.T) {
+	runRepairCluster(t, 3, func(c *repairCluster) {
+		c.stop(1, 2, 3)
+		for _, n := range c.nodes[:2] {
+			n.flipPayload(43 + int(n.id))
+			n.flipPayload(45 + int(n.id))
+			for _, file := range n.files("ckpt", ".ckpt") {
+				n.flip(file, 30)
+			}
+		}
+		c.start(1, 2, 3)
+		c.awaitHealthy(1, 2, 3)
+	})
+}
+
 func TestRepairWithoutHealthyReplicaKeepsData(t *testing.T) {
 	runRepairCluster(t, 3, func(c *repairCluster) {
 		for _, n := range c.nodes[:3] {

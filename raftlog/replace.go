@@ -82,6 +82,10 @@ func (l *Log) replaceClosed(peers []*remote, complete bool) error {
 		return l.withSuffix(index, func(own *segment.Log) error { return checkSuffix(own, index) })
 	})
 	if errors.Is(err, errSuffixLost) {
+		// The error of Open may have been about another file, so the suffix may still be repairable in place.
+		if at, ok := errors.AsType[*segment.CorruptError](err); ok && l.patchClosed(at, peers) == nil {
+			return l.replaceClosed(peers, true)
+		}
 		return l.replaceWithoutSuffix(peers)
 	}
 	if err != nil {
