@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/internal/testing/bubble"
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/message"
@@ -387,4 +388,51 @@ func verifyFiles(t *testing.T, s *Store) {
 		files.Problems)...); err != nil {
 		t.Error(err)
 	}
+}
+
+// TestUnchangedPackIsNotRewritten covers packs whose commands are much larger than their live batches. Under disk
+// pressure every rewrite triggers the next round, so a rewrite that frees nothing would repeat forever.
+func TestUnchangedPackIsNotRewritten(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cfg, small, waiting := testConfig(vfs.NewMemory()), testQueue(1, 0), testQueue(1, 1)
+		cfg.Options.Log.SegmentBytes = 64 << 10
+		s := openStore(t, cfg)
+		openQueues(t, s, small, waiting)
+		const records = 1500
+		for i := range records {
+			mustAppend(t, s, Append{Queue: small, Batch: batchOf(1, "x")})
+			if i%10 == 0 {
+				// The group name is stored in the command, outside the batch.
+				half := Append{Queue: waiting, Batch: batchOf(s.Now(), "half")}
+				_, err := s.Prepare(Preparation{Append: half, Group: strings.Repeat("g", 200)}).Wait(t.Context())
+				must.OK(t, err)
+			}
+		}
+		for range 2 { // the log drops entries below the older of two checkpoints
+			must.OK(t, s.log.Checkpoint())
+		}
+		if s.packAll(t) == 0 {
+			t.Fatal("no pack was written")
+		}
+		packFile := func() uint64 { return s.log.Segments()[0].Merged }
+		reclaimRewrites := func() bool {
+			before := packFile()
+			must.OK(t, s.reclaimer.Pack(t.Context()))
+			_, err := s.reclaimer.Squeeze(t.Context())
+			must.OK(t, err)
+			return packFile() != before
+		}
+		if reclaimRewrites() {
+			t.Error("a pack without expired data was rewritten")
+		}
+		_, err := s.Trim(t.Context(), small, records)
+		must.OK(t, err)
+		if !reclaimRewrites() {
+			t.Error("a pack of mostly expired data was not rewritten")
+		}
+		if reclaimRewrites() {
+			t.Error("a pack of transactional messages was rewritten")
+		}
+		closeStore(t, s)
+	})
 }

@@ -41,7 +41,24 @@ const (
 
 // liveEstimate is a segment's live data at a given count of freed bytes, and the log time at which a quarter of it
 // expires.
-type liveEstimate struct{ live, batches, freed, until int64 }
+type liveEstimate struct {
+	live, batches, freed, until int64
+	// written is the weight when the segment's pack was written, or 0 if that was before the last start.
+	written int64
+}
+
+// weight measures live data. Batches count too, because those that only refer to stored bytes have no size.
+func (v liveEstimate) weight() int64 { return v.live + v.batches }
+
+// liveBytes is how much of a segment or its pack is live. A pack holds whole commands, which are larger than their
+// batches. Only what has expired since it was written counts as reclaimable; otherwise a pack of small batches would
+// be rewritten in every round.
+func (v liveEstimate) liveBytes(g *raftlog.SegmentInfo) int64 {
+	if !g.Packed || v.written == 0 {
+		return v.live
+	}
+	return int64(float64(g.Kept) * min(float64(v.weight())/float64(v.written), 1))
+}
 
 // unit is a candidate for packing: one or more segments, or the content of a pack.
 type unit struct {
@@ -128,12 +145,18 @@ func (r *Reclaimer) packable() []raftlog.SegmentInfo {
 	return segments
 }
 
-// sparsePack finds a pack with too little live data. Like the other selectors, it considers only the runs of queues;
-// pack finds the remaining live data.
+// sparsePack finds a pack with too little live data. It confirms the estimate by an exact count, because the estimate
+// omits delayed and transactional messages.
 func (r *Reclaimer) sparsePack(next uint64) (*unit, error) {
 	packs, err := r.packUnits()
 	for i := range packs {
-		if packs[i].first() >= next && packs[i].worthPacking() {
+		if packs[i].first() < next || !packs[i].worthPacking() {
+			continue
+		}
+		if err := r.recount(&packs[i]); err != nil {
+			return nil, err
+		}
+		if packs[i].worthPacking() {
 			return &packs[i], err
 		}
 	}
@@ -231,7 +254,7 @@ func (r *Reclaimer) unit(g raftlog.SegmentInfo) (unit, error) {
 		bytes, packs = g.Kept, 1
 	}
 	return unit{
-		segments: []raftlog.SegmentInfo{g}, bytes: bytes, live: v.live,
+		segments: []raftlog.SegmentInfo{g}, bytes: bytes, live: v.liveBytes(&g),
 		longLived: v.until-now >= (v.until-g.LastTime)/ageShare, packs: packs,
 	}, err
 }
@@ -248,7 +271,7 @@ func (r *Reclaimer) estimate(g *raftlog.SegmentInfo) (liveEstimate, error) {
 	if v, ok := r.estimates[g.Sequence]; ok && freed-v.freed < g.Bytes/r.rescanShare {
 		return v, nil
 	}
-	v := liveEstimate{freed: freed, until: math.MaxInt64}
+	v := liveEstimate{freed: freed, until: math.MaxInt64, written: r.estimates[g.Sequence].written}
 	if r.withoutCommands(g) {
 		return v, nil
 	}
@@ -331,9 +354,9 @@ func (r *Reclaimer) measure(g *raftlog.SegmentInfo) (*liveRecords, error) {
 	if err != nil {
 		return nil, fmt.Errorf("find live data of segment %d: %w", g.Sequence, err)
 	}
-	r.estimates[g.Sequence] = liveEstimate{
-		live: n.bytes, batches: int64(len(n.at)), freed: freed, until: r.estimates[g.Sequence].until,
-	}
+	v := r.estimates[g.Sequence]
+	v.live, v.batches, v.freed = n.bytes, int64(len(n.at)), freed
+	r.estimates[g.Sequence] = v
 	return n, nil
 }
 
@@ -345,6 +368,12 @@ func (r *Reclaimer) packPiece(segments []raftlog.SegmentInfo, needed map[uint64]
 	}
 	if err := r.write(segments, needed); err != nil {
 		return fmt.Errorf("pack segments %d to %d: %w", segments[0].Sequence, segments[len(segments)-1].Sequence, err)
+	}
+	for _, g := range segments {
+		if v, ok := r.estimates[g.Sequence]; ok {
+			v.written = v.weight()
+			r.estimates[g.Sequence] = v
+		}
 	}
 	r.packs.Inc()
 	r.packedBytes.Add(float64(bytes))

@@ -83,11 +83,11 @@ func (r *Reclaimer) Squeeze(ctx context.Context) (more bool, err error) {
 func (r *Reclaimer) recount(u *unit) error {
 	u.live = 0
 	for i := range u.segments {
-		n, err := r.measure(&u.segments[i])
-		if err != nil {
+		g := &u.segments[i]
+		if _, err := r.measure(g); err != nil {
 			return err
 		}
-		u.live += n.bytes
+		u.live += r.estimates[g.Sequence].liveBytes(g)
 	}
 	return nil
 }
