@@ -26,6 +26,7 @@ type rotState struct {
 	// beyondPatch means that a corrupted file can be repaired only by a full copy of another replica.
 	beyondPatch bool
 	copying     []corruptLog // the replicas that need such a copy
+	soleCopy    []corruptLog // the replicas in which an entry that no other replica has is corrupt
 }
 
 type corruptLog struct {
@@ -87,15 +88,22 @@ func (w *World) flip(rng *rand.Rand, n *node, dir string) string {
 	}
 	file := kinds[kind][rng.IntN(len(kinds[kind]))]
 	off, ok := w.position(rng, durable, file)
+	hit := corruptLog{n, logOf(file)}
+	soleCopy := ok && path.Ext(file) == ".log" && w.isSoleCopy(n, durable, file, off)
+	if soleCopy && !w.mayLoseEntry(hit) {
+		return dir
+	}
 	if !ok || n.disk.FlipBit(file, off, rng.UintN(8)) != nil {
 		return dir
 	}
 	w.event("%v: bit flipped at byte %d of %s %s", n, off, kind, file)
-	hit := corruptLog{n, logOf(file)}
+	if soleCopy {
+		w.corruption.soleCopy = append(w.corruption.soleCopy, hit)
+	}
 	if !slices.Contains(w.corruption.logs, hit) {
 		w.corruption.logs = append(w.corruption.logs, hit)
 	}
-	if needsCopy(kind) && !slices.Contains(w.corruption.copying, hit) {
+	if (soleCopy || needsCopy(kind)) && !slices.Contains(w.corruption.copying, hit) {
 		w.corruption.copying, w.corruption.beyondPatch = append(w.corruption.copying, hit), true
 	}
 	return hit.dir
@@ -111,6 +119,45 @@ func (w *World) mayNeedCopy(n *node, dir string) bool {
 		}
 	}
 	return !w.nodeLost && (others == 0 || others == 1 && !w.profile.smallSegments)
+}
+
+// mayLoseEntry reports whether a replica can recover from the loss of an entry that no peer can supply. If it then
+// fails to open, it does not know what it acknowledged, and the other replicas must elect a leader without it.
+func (w *World) mayLoseEntry(hit corruptLog) bool {
+	return w.mayNeedCopy(hit.node, hit.dir) && !slices.ContainsFunc(w.corruption.soleCopy, func(other corruptLog) bool {
+		return other.dir == hit.dir && other.node != hit.node
+	})
+}
+
+// isSoleCopy reports whether a byte of one of n's segments is in the payload of an entry that no other node has in its
+// segments. The caller must hold n.mu.
+func (w *World) isSoleCopy(n *node, fs vfs.FS, file string, off int64) bool {
+	frames, _ := readFrames(fs, file)
+	i := slices.IndexFunc(frames, func(f frame) bool {
+		return f.entry && off >= f.off+frameHeaderBytes && off < f.off+f.bytes
+	})
+	return i >= 0 && !slices.ContainsFunc(w.nodes(), func(other *node) bool {
+		return other != n && other.hasEntry(logOf(file), frames[i].index, frames[i].term)
+	})
+}
+
+// hasEntry reports whether the segments of the log in dir durably hold an entry that is not superseded.
+func (n *node) hasEntry(dir string, index, term uint64) (found bool) {
+	n.mu.Lock()
+	fs := n.disk.Copy(vfs.DropUnsynced)
+	n.mu.Unlock()
+	for _, file := range filesUnder(fs, dir) {
+		if path.Ext(file) != ".log" {
+			continue
+		}
+		frames, _ := readFrames(fs, file)
+		for _, f := range frames {
+			if f.entry && f.index <= index {
+				found = f.index == index && f.term == term
+			}
+		}
+	}
+	return found
 }
 
 // position picks a byte of a file. In a segment it avoids frames that no later frame declares durable, because recovery
@@ -146,36 +193,46 @@ func (w *World) position(rng *rand.Rand, fs vfs.FS, file string) (off int64, ok 
 const (
 	segmentHeaderBytes = 4096
 	frameHeaderBytes   = 56
+	maxEntryType       = 0x7f
 )
 
 type frame struct {
-	off, bytes int64
-	index      uint64
+	off, bytes  int64
+	index, term uint64
+	entry       bool
 }
 
-// durableFrames lists the frames of a segment that a later one declares durable. It stops at a broken link, so also at
-// an earlier flip in a header.
-func durableFrames(fs vfs.FS, file string) (frames []frame) {
+// durableFrames lists the frames of a segment that a later one declares durable.
+func durableFrames(fs vfs.FS, file string) []frame {
+	frames, synced := readFrames(fs, file)
+	return slices.DeleteFunc(frames, func(f frame) bool { return f.off+f.bytes > synced })
+}
+
+// readFrames returns the frames of a segment and the number of bytes that they declare durable. It stops at a broken
+// link, so also at an earlier flip in a header.
+func readFrames(fs vfs.FS, file string) (frames []frame, synced int64) {
 	f, err := fs.Open(file)
 	if err != nil {
-		return nil
+		return nil, 0
 	}
 	defer func() { _ = f.Close() }() // read-only
 	le, head := binary.LittleEndian, make([]byte, frameHeaderBytes)
 	if _, err := f.ReadAt(head[:4], segmentHeaderBytes-4); err != nil {
-		return nil
+		return nil, 0
 	}
-	synced := int64(0)
 	for off := int64(segmentHeaderBytes); ; {
 		link := le.Uint32(head)
 		if _, err := f.ReadAt(head, off); err != nil || le.Uint32(head[8:]) != link || link == 0 {
 			break
 		}
-		next := frame{off, frameHeaderBytes + int64(le.Uint32(head[4:])), le.Uint64(head[16:])}
+		next := frame{
+			off: off, bytes: frameHeaderBytes + int64(le.Uint32(head[4:])),
+			index: le.Uint64(head[16:]), term: le.Uint64(head[24:]), entry: head[12] <= maxEntryType,
+		}
 		frames, synced = append(frames, next), min(off, int64(le.Uint32(head[52:])))
 		off += (next.bytes + 7) &^ 7
 	}
-	return slices.DeleteFunc(frames, func(f frame) bool { return f.off+f.bytes > synced })
+	return frames, synced
 }
 
 // kindOf classifies a file of a log. It returns "" for a file without data.
