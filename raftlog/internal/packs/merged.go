@@ -129,13 +129,13 @@ func newMerged(c *sealed.Content) (*merged, error) {
 
 // mergeWriter writes a merged pack.
 type mergeWriter struct {
-	out     *sealed.Writer
-	pack    *merged
-	info    int // index in pack.infos of the last command's segment
-	run     []pendingCommand
-	arena   []byte // backs the commands in run
-	entries []mergedEntry
-	header  []byte
+	out      *sealed.Writer
+	pack     *merged
+	info     int // index in pack.infos of the last command's segment
+	run      []pendingCommand
+	buffered int // bytes of the commands in run
+	entries  []mergedEntry
+	header   []byte
 }
 
 // pendingCommand is a command of the run being buffered.
@@ -158,11 +158,10 @@ func (w *mergeWriter) add(c *Command) error {
 	info.Commands++
 	info.Bytes += int64(mergedCommand + mergedRow + len(c.Bytes))
 	info.Kept += int64(len(c.Bytes))
-	if len(w.arena)+len(c.Bytes) > cap(w.arena) {
+	if w.buffered+len(c.Bytes) > runBytes {
 		if err := w.flush(); err != nil {
 			return err
 		}
-		w.arena = make([]byte, 0, max(runBytes, len(c.Bytes)))
 	}
 	kept := pendingCommand{
 		*c, mergedEntry{
@@ -170,8 +169,8 @@ func (w *mergeWriter) add(c *Command) error {
 			entry: uint32(c.Index - info.First),
 		},
 	}
-	w.arena = append(w.arena, c.Bytes...)
-	kept.Bytes = w.arena[len(w.arena)-len(c.Bytes):]
+	kept.Bytes = slices.Clone(c.Bytes)
+	w.buffered += len(c.Bytes)
 	w.run = append(w.run, kept)
 	return nil
 }
@@ -190,7 +189,7 @@ func (w *mergeWriter) flush() error {
 		}
 	}
 	clear(w.run)
-	w.run, w.arena = w.run[:0], w.arena[:0]
+	w.run, w.buffered = w.run[:0], 0
 	return nil
 }
 
