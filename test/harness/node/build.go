@@ -22,8 +22,8 @@ var Binary string
 //
 //	func TestMain(m *testing.M) { node.Main(m) }
 //
-// The binary is compiled before the first test, so that no test is charged for the build. It is built like a release,
-// without the race detector, but with memory poisoning.
+// The binary is compiled before the first test, so that no test is charged for the build. It has memory poisoning
+// and default compiler flags, so that it reuses the packages that go test has compiled.
 func Main(m *testing.M) { os.Exit(withBinary(m)) }
 
 func withBinary(m *testing.M) int {
@@ -44,8 +44,7 @@ func withBinary(m *testing.M) int {
 // package, and passes the binary to cp instead of running it.
 func build(dir string) (string, error) {
 	binary := filepath.Join(dir, "duolog")
-	run := exec.Command("go", "run", "-trimpath", "-ldflags", poison, "-exec", "cp", command, binary)
-	run.Env = append(os.Environ(), "CGO_ENABLED=0")
+	run := exec.Command("go", "run", "-ldflags", poison, "-exec", "cp", command, binary)
 	if out, err := run.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build: %w: %s", err, out)
 	}
