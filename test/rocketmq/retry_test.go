@@ -14,6 +14,7 @@ import (
 
 	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/internal/testing/must"
+	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/protocol/remoting/client"
 	"github.com/duolog/duolog/test/harness/embedded"
 )
@@ -75,6 +76,10 @@ func TestGoConsumerRetries(t *testing.T) {
 	for offset := int64(0); offset < 20; {
 		dead, err := reader.Pull(t.Context(), letters,
 			client.PullOptions{Offset: offset, Max: 32, Wait: 20 * time.Second})
+		if rejected, ok := errors.AsType[*client.ResponseError](err); ok && offset == 0 &&
+			rejected.Code == remoting.TopicNotExist {
+			continue // a new topic has a route shortly before its queue is open
+		}
 		must.OK(t, err)
 		for _, m := range dead.Messages {
 			got[string(m.Body)]++
