@@ -93,13 +93,10 @@ func (b *bulkWriter) awaitInSync() bool {
 	})
 }
 
-func (w *World) expectEvent(text string) {
+func (w *World) hasEvent(text string) bool {
 	w.mu.Lock()
-	found := slices.ContainsFunc(w.events, func(e string) bool { return strings.Contains(e, text) })
-	w.mu.Unlock()
-	if !found {
-		w.violate("no event says %q", text)
-	}
+	defer w.mu.Unlock()
+	return slices.ContainsFunc(w.events, func(e string) bool { return strings.Contains(e, text) })
 }
 
 // Live keys take half of the disk, and all of them are overwritten repeatedly.
@@ -175,25 +172,32 @@ func TestFollowerWithSmallDiskCatchesUp(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			diskScenario(t, 3, func(w *World) {
-				filler := w.newBulkWriter("filler", 1)
-				defer filler.kafka.close()
-				filler.create()
-				w.shrinkDisks(w.nodes()[2:], diskHeadroom)
-				filler.write("key", 400, 400)
-				var kept []*bulkWriter
-				for i := range 3 { // one in each shard
-					b := w.newBulkWriter(fmt.Sprint("kept-", i), 2+i)
-					defer b.kafka.close()
-					_ = b.create() && b.write("key", 28, 28)
-					kept = append(kept, b)
-				}
-				test.recover(w, filler)
-				for _, b := range kept {
-					_ = b.awaitInSync() && b.verify()
-				}
-				w.expectEvent(test.event)
-			})
+			// Every run must recover. Goroutine scheduling decides by which path: sometimes the snapshot just fits.
+			covered := false
+			for run := 0; run < 10 && !covered; run++ {
+				diskScenario(t, 3, func(w *World) {
+					filler := w.newBulkWriter("filler", 1)
+					defer filler.kafka.close()
+					filler.create()
+					w.shrinkDisks(w.nodes()[2:], diskHeadroom)
+					filler.write("key", 400, 400)
+					var kept []*bulkWriter
+					for i := range 3 { // one in each shard
+						b := w.newBulkWriter(fmt.Sprint("kept-", i), 2+i)
+						defer b.kafka.close()
+						_ = b.create() && b.write("key", 28, 28)
+						kept = append(kept, b)
+					}
+					test.recover(w, filler)
+					for _, b := range kept {
+						_ = b.awaitInSync() && b.verify()
+					}
+					covered = w.hasEvent(test.event)
+				})
+			}
+			if !covered {
+				t.Errorf("no run logged %q", test.event)
+			}
 		})
 	}
 }
