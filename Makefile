@@ -19,12 +19,16 @@ IMAGE    ?= duolog:latest
 IMAGE_ARCH ?= $(shell $(GO) env GOARCH)
 
 # The packages of all three modules; ./... is the product alone.
-PACKAGES := ./... ./test/... ./examples/go/...
+PACKAGES := ./test/... ./... ./examples/go/...
 # Packages that start duolog processes and run in real time.
 SYSTEM   := ./test/system ./test/closing ./test/lab
 # Concurrent packages. The race detector would only slow down the others.
 RACY     := ./raftlog ./rocketcore ./rocketcore/group ./rocketcore/txn ./kraft ./protocol/... ./kafkacompat/... \
 	./rocketcompat/... ./broker/... ./internal/testing/bubble ./test/kafka
+
+# Many tests wait for timeouts, so two packages run per CPU. make lint runs vet. A larger heap saves a fifth of the CPU
+# time of the compiler and the tests.
+GOTEST   := GOGC=400 $(GO) test -vet=off -timeout 30m -p $$((2 * $$(getconf _NPROCESSORS_ONLN)))
 
 .DEFAULT_GOAL := help
 .PHONY: $(shell sed -n 's/^\([a-z-]*\):.*/\1/p' Makefile)
@@ -64,7 +68,7 @@ clean: ## remove bin
 ##@ Checks that CI runs on every commit
 
 test: ## unit and in-process integration tests; needs only Go
-	$(GO) test -timeout 25m $$($(GO) list $(PACKAGES) | grep -vxF "$$($(GO) list $(SYSTEM) $(EXCEPT))")
+	$(GOTEST) $$($(GO) list $(PACKAGES) | grep -vxF "$$($(GO) list $(SYSTEM))")
 
 lint: ## gofmt, go vet and staticcheck
 	@unformatted=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go')); \
@@ -73,10 +77,10 @@ lint: ## gofmt, go vet and staticcheck
 	$(GO) tool staticcheck $(PACKAGES)
 
 race: ## the concurrent packages under the race detector (SUITE=all: every package); needs a C compiler
-	CGO_ENABLED=1 $(GO) test -race -timeout 30m $(if $(filter all,$(SUITE)),$(PACKAGES),$(RACY))
+	CGO_ENABLED=1 $(GOTEST) -race $(if $(filter all,$(SUITE)),$(PACKAGES),$(RACY))
 
 test-system: ## real processes that are killed, paused and disconnected
-	$(GO) test -timeout 25m $(SYSTEM)
+	$(GO) test -vet=off -timeout 30m $(SYSTEM)
 
 test-console: console-lint console-test ## type-check and lint the console, then use every page in Chromium
 
