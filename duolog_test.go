@@ -23,7 +23,7 @@ func TestAddresses(t *testing.T) {
 		b := duolog.Start(t)
 		for _, a := range []string{b.Kafka(), b.NameServer(), b.RocketMQ(), b.HTTP()} {
 			if a == "" || addresses[a] {
-				t.Errorf("%q is nobody's or another's address", a)
+				t.Errorf("address %q is empty or duplicated", a)
 			}
 			addresses[a] = true
 		}

@@ -192,7 +192,7 @@ func TestLeadersChange(t *testing.T) {
 		return nil
 	}))
 	if q, err := c.Quorum(t.Context()); err != nil || q.Leader != 7 || responses != 2 {
-		t.Errorf("after %d answers: %+v, %v", responses, q, err)
+		t.Errorf("after %d responses: %+v, %v", responses, q, err)
 	}
 	// When the context is done, the last error is returned.
 	ctx, cancel := context.WithCancel(t.Context())

@@ -257,7 +257,7 @@ func TestRetentionFollowsTheImage(t *testing.T) {
 		}
 	}
 	if p := b.shards.retention(message.Queue{Topic: message.TopicID{9}}); p != (rocketcore.RetentionPolicy{}) {
-		t.Errorf("of a queue that nobody knows: %+v", p)
+		t.Errorf("unknown queue: %+v", p)
 	}
 }
 

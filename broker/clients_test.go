@@ -110,7 +110,7 @@ func (c *rocketClient) call(request *remoting.Command) *remoting.Command {
 	case got := <-response:
 		return got
 	case <-testContext(c.t).Done():
-		c.t.Fatalf("%s gets no answer to %v", c.id, remoting.RequestCode(request.Code))
+		c.t.Fatalf("%s gets no response to %v", c.id, remoting.RequestCode(request.Code))
 		return nil
 	}
 }
@@ -127,7 +127,7 @@ func (c *rocketClient) must(request *remoting.Command) *remoting.Command {
 		select {
 		case <-time.After(10 * time.Millisecond):
 		case <-ctx.Done():
-			c.t.Fatalf("%v of %s is answered with %v %q", remoting.RequestCode(request.Code), c.id,
+			c.t.Fatalf("%v from %s: response %v %q", remoting.RequestCode(request.Code), c.id,
 				remoting.ResponseCode(response.Code), response.Remark)
 		}
 	}
@@ -155,7 +155,7 @@ func (c *rocketClient) awaitPush(code remoting.RequestCode) *remoting.Command {
 				return got
 			}
 		case <-ctx.Done():
-			c.t.Fatalf("%s is never told %v", c.id, code)
+			c.t.Fatalf("%s never received %v", c.id, code)
 		}
 	}
 }
@@ -225,7 +225,7 @@ func TestClientsOfSeveralNodes(t *testing.T) {
 			return string(by.must(r).Body)
 		}
 		if got := lock(a); !strings.Contains(got, brokers[2]) {
-			t.Errorf("a lock that nobody has is refused: %s", got)
+			t.Errorf("request for a free lock was rejected: %s", got)
 		}
 		if got := lock(b); strings.Contains(got, brokers[2]) {
 			t.Errorf("two have a lock: %s", got)
@@ -238,7 +238,7 @@ func TestClientsOfSeveralNodes(t *testing.T) {
 		request := remoting.NewRequest(remoting.GetConsumerRunningInfo).Field("consumerGroup", "billing").
 			Field("clientId", "a")
 		if got := string(c.must(request).Body); got != "I am a" {
-			t.Errorf("the client answers %q", got)
+			t.Errorf("client response is %q", got)
 		}
 	})
 	t.Run("transactions", func(t *testing.T) { testProducerElsewhere(t, a, c, brokers[2]) })

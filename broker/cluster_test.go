@@ -84,7 +84,7 @@ func putAnywhere(t *testing.T, nodes []*Broker, topic *image.Topic, number int) 
 		select {
 		case <-time.After(10 * time.Millisecond):
 		case <-ctx.Done():
-			t.Fatalf("nobody takes a record for queue %d", number)
+			t.Fatalf("no node accepts a record for queue %d", number)
 		}
 	}
 }
@@ -182,7 +182,7 @@ func TestReplicaWithLostTailIsRecreated(t *testing.T) {
 		}
 		shard, _ := back.meta.Image().Shard(topic.Queues[number].Shard)
 		if r, _ := shard.ReplicaOn(3); r.ID > shard.Founders { // the other shards were synced in time
-			t.Logf("shard %d has begun anew as replica %d", shard.ID, r.ID)
+			t.Logf("shard %d was recreated as replica %d", shard.ID, r.ID)
 		}
 	}
 }

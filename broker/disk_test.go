@@ -71,7 +71,7 @@ func TestWritesStopAtTheWatermark(t *testing.T) {
 		fs.set(step.free, step.err)
 		d.measure()
 		if got := d.full(); (got != nil) != step.rejects || got != nil && !errors.Is(got, rocketcore.ErrDiskFull) {
-			t.Errorf("step %d: refused with %v, wanted to be refused: %v", i, got, step.rejects)
+			t.Errorf("step %d: rejected with %v, want rejection: %v", i, got, step.rejects)
 		}
 		if got := text.String(); (step.says == "") != (got == "") || !strings.Contains(got, step.says) {
 			t.Errorf("step %d: the log says %q, want %q", i, got, step.says)
@@ -105,7 +105,7 @@ func TestNearlyFullDiskIsCleaned(t *testing.T) {
 		go d.relieve(ctx, clean)
 		time.Sleep(time.Minute)
 		if rounds > 0 {
-			t.Fatal("a disk with room was cleaned")
+			t.Fatal("a disk with free space was cleaned")
 		}
 		fs.set(9, nil)
 		time.Sleep(31 * time.Second)

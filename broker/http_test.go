@@ -44,10 +44,10 @@ func TestProbes(t *testing.T) {
 	for _, step := range steps {
 		step.change()
 		if code, text := probe("/healthz"); code != step.healthy {
-			t.Errorf("%s: /healthz answers %d: %s", step.name, code, text)
+			t.Errorf("%s: /healthz returned %d: %s", step.name, code, text)
 		}
 		if code, text := probe("/readyz"); code != step.served || !strings.Contains(text, step.says) {
-			t.Errorf("%s: /readyz answers %d: %s", step.name, code, text)
+			t.Errorf("%s: /readyz returned %d: %s", step.name, code, text)
 		}
 	}
 }
@@ -73,7 +73,7 @@ func TestRecoveryProgressIsReported(t *testing.T) {
 	recovery := b.shards.opening.Recovery()
 	if recovery.Checked == 0 || recovery.Checked != recovery.Bytes || recovery.Entries < 20 ||
 		recovery.Applied != recovery.Entries {
-		t.Errorf("an opened log tells %+v", recovery)
+		t.Errorf("recovery progress of an opened log is %+v", recovery)
 	}
 }
 
@@ -99,7 +99,7 @@ func TestGRPCOnTheHTTPListener(t *testing.T) {
 		_ = response.Body.Close()
 		if got := response.Header.Get("Grpc-Message"); response.StatusCode != http.StatusOK ||
 			!strings.HasPrefix(got, want) || (got == "") != (want == "") {
-			t.Errorf("%q is answered %d, %q", kind, response.StatusCode, got)
+			t.Errorf("%q returned %d, %q", kind, response.StatusCode, got)
 		}
 	}
 }

@@ -46,7 +46,7 @@ func TestKVConfigsOnNodesWithoutReplica(t *testing.T) {
 	response, err := kv(far[1], remoting.GetKVConfig, "")
 	must.OK(t, err)
 	if value, _ := response.Fields.Get("value"); value != "broker-0:1" {
-		t.Errorf("the other node tells %q", value)
+		t.Errorf("the other node returned %q", value)
 	}
 	_, err = far[0].Call(testContext(t),
 		remoting.NewRequest(remoting.WipeWritePermOfBroker).Field("brokerName", "broker-1"))

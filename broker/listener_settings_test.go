@@ -49,7 +49,7 @@ func TestAdvertisedWithoutAHost(t *testing.T) {
 	})
 	must.OK(t, err)
 	if host, port := o.advertised(o.Listeners[0], 1); host != "127.0.0.1" || port != 9092 {
-		t.Errorf("clients are told %s:%d", host, port)
+		t.Errorf("advertised address is %s:%d", host, port)
 	}
 	if got := (advertisedField{}).get(&o); got != "PLAINTEXT://:9092" {
 		t.Errorf("it is shown as %q", got)

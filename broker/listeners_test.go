@@ -28,7 +28,7 @@ func TestAdvertisedAddress(t *testing.T) {
 	o := Options{RocketMQHost: "rocket.example"}
 	for _, test := range tests {
 		if host, port := o.advertised(test.l, bound); host != test.host || port != test.port {
-			t.Errorf("%+v tells %s:%s", test.l, host, strconv.Itoa(port))
+			t.Errorf("%+v advertises %s:%s", test.l, host, strconv.Itoa(port))
 		}
 	}
 	if net.ParseIP(ownAddress()) == nil {

@@ -120,7 +120,7 @@ func TestReplicaMoves(t *testing.T) {
 	await(t, "the shard moves back", settled)
 	again, _ := shard(nodes[1]).ReplicaOn(1)
 	if again.ID <= old.ID {
-		t.Errorf("the replica that came again has the id %d, the one that left had %d", again.ID, old.ID)
+		t.Errorf("the re-added replica has id %d, the removed replica had %d", again.ID, old.ID)
 	}
 	await(t, "the new replica is open", func() bool { return holds(nodes[0], again.ID) })
 	putAnywhere(t, nodes, topic, number)

@@ -67,7 +67,7 @@ func TestStoredInvalidUTF8Names(t *testing.T) {
 	page := httptest.NewRecorder()
 	b.metrics.Handler().ServeHTTP(page, httptest.NewRequest("GET", "/metrics", nil))
 	if page.Code != 200 {
-		t.Errorf("/metrics answers %d: %.200s", page.Code, page.Body)
+		t.Errorf("/metrics returned %d: %.200s", page.Code, page.Body)
 	}
 	if got := strings.Join(rowsOf(b, "duolog_group_members"), " "); got != `{group="caf�"} 0` {
 		t.Errorf("groups %s", got)

@@ -29,7 +29,7 @@ func TestNameServersByHTTP(t *testing.T) {
 		got, _ := netip.ParseAddrPort(strings.TrimSpace(string(text)))
 		if err != nil || response.StatusCode != http.StatusOK ||
 			!strings.HasSuffix(want, ":"+strconv.Itoa(int(got.Port()))) {
-			t.Errorf("%s answers %d %q, %v; want %s", path, response.StatusCode, text, err, want)
+			t.Errorf("%s returned %d %q, %v; want %s", path, response.StatusCode, text, err, want)
 		}
 	}
 	http.DefaultClient.CloseIdleConnections()

@@ -71,7 +71,7 @@ func TestTwoOfThreeNodesAreDown(t *testing.T) {
 	batch := message.Build([]message.Record{{Value: []byte("v"), Timestamp: 1}}, message.BuildOptions{})
 	for number, home := range topic.Queues {
 		// Clients are routed to this node and get an error that explains the outage.
-		await(t, "the node answers for all partitions", func() bool {
+		await(t, "the node responds for all partitions", func() bool {
 			shard, _ := node{left}.Image().Shard(home.Shard)
 			return shard.Leader == 3 && len(node{left}.Image().InSync(shard)) == 1
 		})

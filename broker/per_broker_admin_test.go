@@ -52,7 +52,7 @@ func (a *admin) send(broker int, r *remoting.Command) remoting.ResponseCode {
 func (a *admin) must(broker int, r *remoting.Command) {
 	a.t.Helper()
 	if code := a.send(broker, r); code != remoting.Success {
-		a.t.Fatalf("%v at broker %d is answered with %v", remoting.RequestCode(r.Code), broker, code)
+		a.t.Fatalf("%v at broker %d returned %v", remoting.RequestCode(r.Code), broker, code)
 	}
 }
 
@@ -208,7 +208,7 @@ func TestPerBrokerGroupAdmin(t *testing.T) {
 				Field("subscription", "*").IntField("subVersion", 0)).String())
 		}
 		if got := strings.Join(codes, " "); got != want {
-			t.Errorf("pulls are answered with %s, want %s", got, want)
+			t.Errorf("pulls returned %s, want %s", got, want)
 		}
 	}
 	a.must(1, setGroup(`,"consumeEnable":false`))
@@ -218,7 +218,7 @@ func TestPerBrokerGroupAdmin(t *testing.T) {
 	pulls("NO_PERMISSION NO_PERMISSION NO_PERMISSION")
 	if g, _ := a.nodes[0].meta.Image().Group("g"); g == nil || g.Configs["consume.enable"] != "false" ||
 		len(g.Configs) != 6 {
-		t.Errorf("all brokers were told the same, and the group is %+v", g)
+		t.Errorf("after the same update on all brokers the group is %+v", g)
 	}
 	remove := remoting.NewRequest(remoting.DeleteSubscriptionGroup).Field("groupName", "g").Field("cleanOffset", "true")
 	a.must(2, remove)
@@ -232,7 +232,7 @@ func TestPerBrokerGroupAdmin(t *testing.T) {
 				Field("setZeroIfNotFound", "false")).String())
 		}
 		if got := strings.Join(codes, " "); got != want {
-			t.Errorf("progress is answered with %s, want %s", got, want)
+			t.Errorf("offset requests returned %s, want %s", got, want)
 		}
 	}
 	progress := func(want string) { t.Helper(); progressOf("g", want) }

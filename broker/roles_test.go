@@ -53,7 +53,7 @@ func TestBrokersServeWithoutController(t *testing.T) {
 		return s.Leader
 	}
 	for _, b := range brokers {
-		until("a broker says what it lacks", func() bool {
+		until("a broker reports the missing quorum leader", func() bool {
 			return strings.Contains(b.quorumProblem(), "no reachable leader")
 		})
 	}

@@ -60,7 +60,7 @@ func TestSettingsTableIsValid(t *testing.T) {
 			t.Errorf("%s: set to %q it is %q, %v", s.Name, normal, s.Of(&o), err)
 		}
 		if !strings.HasSuffix(s.Doc, ".") {
-			t.Errorf("%s: %q is no sentence", s.Name, s.Doc)
+			t.Errorf("%s: %q does not end with a period", s.Name, s.Doc)
 		}
 		for _, name := range append([]string{s.Name}, s.OtherNames()...) {
 			if folded := strings.ToLower(name); seen[folded] {
@@ -95,14 +95,14 @@ func TestCompatTableIsValid(t *testing.T) {
 	for _, section := range CompatSettings() {
 		for _, f := range section.Settings {
 			if !strings.HasSuffix(f.Doc, ".") {
-				t.Errorf("%s: %q is no sentence", f.Names, f.Doc)
+				t.Errorf("%s: %q does not end with a period", f.Names, f.Doc)
 			}
 			for _, name := range strings.Fields(f.Names) {
 				if _, err := path.Match(name, ""); err != nil {
 					t.Errorf("%s: %v", name, err)
 				}
 				if _, _, ok := FindSetting(name); ok || seen[strings.ToLower(name)] {
-					t.Errorf("%s stands twice, or is a setting", name)
+					t.Errorf("%s is listed twice, or is a setting", name)
 				}
 				seen[strings.ToLower(name)] = true
 			}
@@ -312,7 +312,7 @@ func TestTLSSettings(t *testing.T) {
 	}
 	if _, err := assemble(nodes, "ssl.keystore.key=one", "ssl.keystore.key=two"); err == nil ||
 		strings.Contains(err.Error(), "two in") {
-		t.Errorf("a key is told: %v", err)
+		t.Errorf("want an error that does not reveal the key, got %v", err)
 	}
 }
 

@@ -96,7 +96,7 @@ func TestMetricSeriesAreContiguous(t *testing.T) {
 	for line := range strings.Lines(w.Body.String()) {
 		if name, ok := strings.CutPrefix(line, "# TYPE "); ok {
 			if seen[name] {
-				t.Errorf("%s stands twice", strings.TrimSpace(name))
+				t.Errorf("%s appears twice", strings.TrimSpace(name))
 			}
 			seen[name] = true
 		}

@@ -83,7 +83,7 @@ func TestVIPPortSelection(t *testing.T) {
 		v := b.bindVIP(newBoundListener(Listener{Protocol: RocketMQ, Port: test.port}, socket))
 		if v.advertised != test.told || len(v.sockets) != len(test.bound) ||
 			len(ports.taken) != before+len(test.bound) {
-			t.Errorf("port %d beside %v: told %d with %v, %d ports are taken", test.port, test.taken, v.advertised,
+			t.Errorf("port %d with %v in use: advertised %d with %v, %d ports in use", test.port, test.taken, v.advertised,
 				v.sockets, len(ports.taken)-before)
 		}
 		for _, p := range test.bound {
@@ -142,7 +142,7 @@ func oldClient(t *testing.T, b *Broker) (advertised map[string]int) {
 			config := string(call(net.JoinHostPort(host, strconv.Itoa(port)), remoting.GetBrokerConfig))
 			if !strings.Contains(config, "brokerName="+name+"\n") ||
 				!strings.Contains(config, fmt.Sprintf("listenPort=%d\n", advertised[name])) {
-				t.Errorf("%s is told at port %d, and at %d is %s", name, advertised[name], port, config)
+				t.Errorf("%s is advertised at port %d, but the config at port %d is %s", name, advertised[name], port, config)
 			}
 		}
 	}
@@ -154,7 +154,7 @@ func TestOldClientsFindEachBroker(t *testing.T) {
 	port := freePort(t)
 	advertised := oldClient(t, onPort(t, port, &logtext.Text{}))
 	if len(advertised) != 3 || advertised["broker-0"] != port || advertised["broker-2"] == port+2 {
-		t.Errorf("told %v, the listener has %d", advertised, port)
+		t.Errorf("advertised %v, the listener has %d", advertised, port)
 	}
 }
 
@@ -179,14 +179,14 @@ func TestVIPPortYieldsToOtherListeners(t *testing.T) {
 	first := onPort(t, port+2, log)
 	advertised := oldClient(t, first)
 	if advertised["broker-0"] == port+2 || !strings.Contains(log.String(), "advertising another port") {
-		t.Errorf("told %v, the log says %s", advertised, log)
+		t.Errorf("advertised %v, log: %s", advertised, log)
 	}
 	must.OK(t, other.Close(testContext(t)))
 	for range 2 {
 		second := onPort(t, advertised["broker-0"]-vipBelow, &logtext.Text{})
 		oldClient(t, second)
 		if advertised = oldClient(t, first); len(advertised) != 3 {
-			t.Errorf("the first node tells %v", advertised)
+			t.Errorf("the first node advertises %v", advertised)
 		}
 	}
 }

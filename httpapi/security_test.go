@@ -119,7 +119,7 @@ func TestSessions(t *testing.T) {
 	c, root, _ := secured(t)
 	if wrong, unknown := c.as("alice", "pen").want(401, "GET /topics"),
 		c.as("bob", "pen").want(401, "GET /topics"); wrong.body != unknown.body {
-		t.Errorf("answers tell whether a user exists: %s%s", wrong.body, unknown.body)
+		t.Errorf("responses reveal whether a user exists: %s%s", wrong.body, unknown.body)
 	}
 	c.want(401, "POST /session {}", "login_failed")
 	for _, end := range []func(browser caller){

@@ -24,7 +24,7 @@ func TestCreatePartitions(t *testing.T) {
 		req.Topics, req.ValidateOnly = topics, dry
 		got := roundTrip(t, c, req, version, kmsg.NewPtrCreatePartitionsResponse()).Topics
 		if len(got) != len(topics) {
-			t.Fatalf("%d answers to %d questions", len(got), len(topics))
+			t.Fatalf("%d results for %d requested items", len(got), len(topics))
 		}
 		return got
 	}
@@ -186,7 +186,7 @@ func TestDeleteRecords(t *testing.T) {
 	}
 	if got := fetchOne(t, c, 12, fetchRequest(orders, 0, 3, 0)); got.ErrorCode != offsetOutOfRange ||
 		got.LogStartOffset != 20 {
-		t.Errorf("a fetch of what was deleted: %+v", got)
+		t.Errorf("fetch of deleted records: %+v", got)
 	}
 	if base := mustProduce(t, c, orders, 0, aBatchNow(message.BuildOptions{}, "next")); base != 20 {
 		t.Errorf("the next record has offset %d", base)
@@ -236,7 +236,7 @@ func TestDescribeLogDirs(t *testing.T) {
 	_, sizes := dirs(2, kmsg.DescribeLogDirsRequestTopic{Topic: "orders", Partitions: []int32{1, 1, 7, -1}},
 		kmsg.DescribeLogDirsRequestTopic{Topic: "nowhere", Partitions: []int32{0}})
 	if len(sizes) != 1 || len(sizes["orders"]) != 1 {
-		t.Errorf("what was asked for: %v", sizes)
+		t.Errorf("sizes of the requested partitions: %v", sizes)
 	}
 	before := sizes["orders"][1]
 	req := kmsg.NewPtrDeleteRecordsRequest()

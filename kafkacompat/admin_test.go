@@ -137,7 +137,7 @@ func TestMetadataByID(t *testing.T) {
 				t.Errorf("got %+v", got)
 			}
 			if name == "unknown" && (got.Topic != nil || got.TopicID != tc.topic.TopicID) {
-				t.Errorf("an unknown id is answered with %+v", got)
+				t.Errorf("response for an unknown id: %+v", got)
 			}
 		})
 	}
@@ -152,7 +152,7 @@ func TestAutoCreate(t *testing.T) {
 		code    int16
 	}{
 		"allowed by both":    {false, 9, true, "fresh", 0},
-		"not asked for":      {false, 9, false, "fresh", unknownTopicOrPartition},
+		"not requested":      {false, 9, false, "fresh", unknownTopicOrPartition},
 		"off on the broker":  {true, 9, true, "fresh", unknownTopicOrPartition},
 		"implied before v4":  {false, 1, false, "fresh", 0},
 		"illegal name":       {false, 9, true, "no spaces", invalidTopic},
@@ -169,7 +169,7 @@ func TestAutoCreate(t *testing.T) {
 				}
 			}
 			if len(got) != 2 {
-				t.Errorf("%d answers to 2 questions", len(got))
+				t.Errorf("%d results for 2 requested items", len(got))
 			}
 		})
 	}
@@ -212,7 +212,7 @@ func TestCreateAndDeleteTopics(t *testing.T) {
 					got[i].ErrorMessage)
 			}
 			if want[i] != 0 && got[i].ErrorMessage == nil {
-				t.Errorf("v%d %q: no sentence", version, got[i].Topic)
+				t.Errorf("v%d %q: no error message", version, got[i].Topic)
 			}
 		}
 		if version >= 5 && (got[0].NumPartitions != 3 || got[0].ReplicationFactor != 1 || len(got[0].Configs) < 5 ||

@@ -34,13 +34,13 @@ func TestCatalogue(t *testing.T) {
 	known := map[string]map[string]bool{}
 	for i, l := range lessons {
 		if want := lessonID(i); l.id != want {
-			t.Errorf("%s stands where %s should", l.id, want)
+			t.Errorf("id is %s, want %s", l.id, want)
 		}
 		if len(l.tests) == 0 {
 			t.Errorf("%s has no test: %s", l.id, l.rule)
 		}
 		if !strings.HasSuffix(l.rule, ".") || l.unserved != "" && !strings.HasSuffix(l.unserved, ".") {
-			t.Errorf("%s is no sentence: %s %s", l.id, l.rule, l.unserved)
+			t.Errorf("%s does not end with a period: %s %s", l.id, l.rule, l.unserved)
 		}
 		for from := range strings.SplitSeq(l.from, ", ") {
 			if !source.MatchString(from) {

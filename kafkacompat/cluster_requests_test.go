@@ -201,7 +201,7 @@ func TestPartitionReassignments(t *testing.T) {
 		replicas  []int32
 		code      int16
 	}{
-		"what it has":         {0, false, "orders", 0, []int32{1}, 0},
+		"current assignment":  {0, false, "orders", 0, []int32{1}, 0},
 		"none":                {0, false, "orders", 0, []int32{}, invalidReplicaAssignment},
 		"twice":               {0, false, "orders", 0, []int32{1, 1}, invalidReplicaAssignment},
 		"no such node":        {0, false, "orders", 0, []int32{9}, invalidReplicaAssignment},
@@ -340,7 +340,7 @@ func TestFeatures(t *testing.T) {
 		"no kind":                  {4, 7, []string{"metadata.version"}, invalidUpdateVersion},
 		"transactions as they are": {1, 2, []string{"transaction.version"}, 0},
 		"one that is not there":    {1, 1, []string{"share.version"}, invalidUpdateVersion},
-		"off what is off":          {2, 0, []string{"share.version"}, 0},
+		"disable when disabled":    {2, 0, []string{"share.version"}, 0},
 		"twice":                    {1, 7, []string{"metadata.version", "metadata.version"}, invalidRequest},
 	} {
 		for version := int16(0); version <= 2; version++ {
@@ -424,7 +424,7 @@ func TestTooManyPartitions(t *testing.T) {
 	req := kmsg.NewPtrElectLeadersRequest()
 	req.Topics = []kmsg.ElectLeadersRequestTopic{{Topic: "orders", Partitions: make([]int32, maxRequestPartitions+1)}}
 	if responds(t, c, req) {
-		t.Error("it was answered")
+		t.Error("the oversized request received a response")
 	}
 	bubble.Eventually(t, func() bool { return strings.Contains(d.log.String(), "the limit is 100000") })
 }

@@ -24,7 +24,7 @@ func describeResources(
 	req.Resources, req.IncludeSynonyms, req.IncludeDocumentation = resources, true, true
 	got := roundTrip(t, c, req, version, kmsg.NewPtrDescribeConfigsResponse()).Resources
 	if len(got) != len(resources) {
-		t.Fatalf("%d answers to %d questions", len(got), len(resources))
+		t.Fatalf("%d results for %d requested items", len(got), len(resources))
 	}
 	return got
 }
@@ -259,15 +259,15 @@ func TestLargeDescriptions(t *testing.T) {
 	}
 	cost := describeCost(many(50), nil)
 	if cost < smallResponseBytes || cost > d.front.large.limit {
-		t.Fatalf("the answer would take %d bytes", cost)
+		t.Fatalf("the response would take %d bytes", cost)
 	}
 	for range 2 {
 		got := roundTrip(t, d.dial(t), many(50), 4, kmsg.NewPtrDescribeConfigsResponse())
 		if len(got.Resources) != 50 || len(got.Resources[49].Configs) != len(controller.TopicConfigs()) {
-			t.Errorf("%d answers", len(got.Resources))
+			t.Errorf("%d results", len(got.Resources))
 		}
 		if taken := int64(len(got.AppendTo(nil))); cost < taken {
-			t.Errorf("the answer has %d bytes on the wire alone, and was thought to take %d", taken, cost)
+			t.Errorf("the response has %d bytes on the wire alone, but its estimated cost is %d", taken, cost)
 		}
 	}
 	whole := func() bool {
@@ -279,20 +279,20 @@ func TestLargeDescriptions(t *testing.T) {
 	}
 	bubble.Eventually(t, whole)
 	if !d.front.large.free.TryAcquire(d.front.large.limit) {
-		t.Fatal("somebody holds room")
+		t.Fatal("response memory is still reserved")
 	}
 	c := d.dial(t)
 	send(t, c, many(50), 4)
 	if got := roundTrip(t, d.dial(t), many(1), 4, kmsg.NewPtrDescribeConfigsResponse()); len(got.Resources) != 1 {
-		t.Errorf("a small answer waited for room: %+v", got)
+		t.Errorf("a small response waited for memory: %+v", got)
 	}
 	d.front.large.free.Release(d.front.large.limit)
 	if got := receive(t, c, 4, kmsg.NewPtrDescribeConfigsResponse()); len(got.Resources) != 50 {
-		t.Errorf("%d answers", len(got.Resources))
+		t.Errorf("%d results", len(got.Resources))
 	}
 	bubble.Eventually(t, whole)
 	if responds(t, d.dial(t), many(500)) {
-		t.Error("an answer that can't fit was given")
+		t.Error("a response above the memory limit was returned")
 	}
 	bubble.Eventually(t, func() bool { return strings.Contains(d.log.String(), "request fewer at a time") })
 }
@@ -314,7 +314,7 @@ func TestPlainTopicsShareTheirConfigs(t *testing.T) {
 			}
 			got := roundTrip(t, d.dial(t), req, version, kmsg.NewPtrDescribeConfigsResponse()).Resources
 			if len(got) != len(req.Resources) {
-				t.Fatalf("version %d: %d answers about %d", version, len(got), len(req.Resources))
+				t.Fatalf("version %d: %d results for %d", version, len(got), len(req.Resources))
 			}
 			one := describeResources(t, d.dial(t), version, resource(ofTopic, "orders", "retention.ms"))[0]
 			for i := range got {
@@ -430,7 +430,7 @@ func TestIncrementalAlterConfigs(t *testing.T) {
 	}
 	if got := settings.requests(); len(got) != 4 ||
 		got[0] != "1 log.retention.ms 0 dry=true" && got[0] != "-1 log.retention.ms 0 dry=true" {
-		t.Errorf("asked for settings: %q", got)
+		t.Errorf("requested settings: %q", got)
 	}
 	orders := func() string {
 		topic, _ := d.node.Image().Topic("orders")

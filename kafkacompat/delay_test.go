@@ -105,7 +105,7 @@ func TestApplicationHeadersDoNotDelay(t *testing.T) {
 	}
 	if lines := strings.Count(d.log.String(), "not a delay level"); lines != 1 ||
 		!strings.Contains(d.log.String(), "topic=flights") {
-		t.Errorf("%d lines of the log tell of it: %s", lines, d.log.String())
+		t.Errorf("logged %d times: %s", lines, d.log.String())
 	}
 	delayed := &kgo.Record{Topic: "flights", Headers: []kgo.RecordHeader{{Key: "DELAY", Value: []byte("3")}}}
 	if err := client.ProduceSync(t.Context(), delayed).FirstErr(); err != nil || delayed.Offset != -1 {

@@ -43,7 +43,7 @@ func TestCodeOf(t *testing.T) {
 		}
 	}
 	if errorMessage(nil) != nil {
-		t.Error("success has a sentence")
+		t.Error("success has an error message")
 	}
 }
 

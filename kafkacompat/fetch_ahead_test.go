@@ -91,7 +91,7 @@ func TestReadAheadDoesNotChangeResponse(t *testing.T) {
 		}, 3, 1 << 20, "error 0, [3 4 5] of 0 to 11", 1},
 		"older ones are gone": {deleteUpTo(3), 3, 1 << 20, "error 0, [3 4 5] of 3 to 10", 1},
 		"these are gone":      {deleteUpTo(4), 3, 1 << 20, "error 1, [] of 4 to 10", 0},
-		"less is asked for":   {nil, 3, 700 << 10, "error 0, [3 4] of 0 to 10", 0},
+		"smaller request":     {nil, 3, 700 << 10, "error 0, [3 4] of 0 to 10", 0},
 		"another offset":      {nil, 4, 1 << 20, "error 0, [4 5 6] of 0 to 10", 0},
 	} {
 		t.Run(name, func(t *testing.T) {

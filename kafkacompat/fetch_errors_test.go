@@ -69,8 +69,8 @@ func TestFetchSessionReportsErrorOnce(t *testing.T) {
 		offset int64
 		code   Code
 	}{
-		"what is missing": {deleted, 0, unknownTopicID},
-		"out of range":    {orders, 99, offsetOutOfRange},
+		"missing topic": {deleted, 0, unknownTopicID},
+		"out of range":  {orders, 99, offsetOutOfRange},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := d.dial(t)
@@ -92,7 +92,7 @@ func TestFetchSessionReportsErrorOnce(t *testing.T) {
 			requested := fetchTopics(tc.topic, tc.offset, 0)
 			request(time.Hour, requested...)
 			if took := request(50 * time.Millisecond); took < 50*time.Millisecond {
-				t.Errorf("told again after %v", took)
+				t.Errorf("error reported again after %v", took)
 			}
 			request(time.Hour, requested...)
 		})

@@ -93,7 +93,7 @@ func TestFilterMatchesNoRecords(t *testing.T) {
 	must.OK(t, err)
 	if len(batches) != 1 || len(batches[0]) != message.BatchHeaderBytes || batches[0].Count() != 0 ||
 		batches[0].LastOffset() != 3 {
-		t.Errorf("the answer has the batches %v", batches)
+		t.Errorf("the response has the batches %v", batches)
 	}
 	if old := fetchOne(t, c, 3, fetchRequest(orders, 0, 0, 0)); len(old.RecordBatches) < 4*30 {
 		t.Errorf("an old client gets %d bytes", len(old.RecordBatches))

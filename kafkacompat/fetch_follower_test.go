@@ -54,7 +54,7 @@ func TestFetchFromAFollower(t *testing.T) {
 	}
 	if got := request(12, "west", 4, time.Minute); got.ErrorCode != offsetOutOfRange || got.HighWatermark != 3 ||
 		got.LogStartOffset != 0 {
-		t.Errorf("beyond what the follower has: %+v", got)
+		t.Errorf("fetch beyond the follower's end offset: %+v", got)
 	}
 
 	arrived, began := make(chan kmsg.FetchResponseTopicPartition), time.Now()
@@ -65,7 +65,7 @@ func TestFetchFromAFollower(t *testing.T) {
 		t.Errorf("a fetch that waited for the follower: %+v", got)
 	}
 	if time.Since(began) >= most {
-		t.Error("nobody told the fetch that something had come")
+		t.Error("the fetch was not notified of new records")
 	}
 
 	self, _ := d.node.Image().Node(1)

@@ -40,7 +40,7 @@ func (s *sessionClient) fetch(topics []kmsg.FetchRequestTopic, forgotten ...kmsg
 	if s.epoch == 0 {
 		s.id = resp.SessionID
 	} else if s.epoch > 0 && resp.SessionID != s.id {
-		s.t.Errorf("session %d was answered as %d", s.id, resp.SessionID)
+		s.t.Errorf("session %d was returned as %d", s.id, resp.SessionID)
 	}
 	s.epoch++
 	var reported []string
@@ -76,7 +76,7 @@ func fetchTopics(topic *image.Topic, offset int64, numbers ...int32) []kmsg.Fetc
 func (s *sessionClient) want(got, want string) {
 	s.t.Helper()
 	if got != want {
-		s.t.Errorf("answered %q, want %q", got, want)
+		s.t.Errorf("got %q, want %q", got, want)
 	}
 }
 

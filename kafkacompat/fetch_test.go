@@ -34,7 +34,7 @@ func TestFetchInEveryVersion(t *testing.T) {
 		}
 		empty := fetchOne(t, c, version, fetchRequest(orders, 0, 0, 0))
 		if empty.ErrorCode != 0 || empty.RecordBatches == nil || len(empty.RecordBatches) != 0 {
-			t.Errorf("v%d: an empty partition is answered with %+v", version, empty)
+			t.Errorf("v%d: response for an empty partition: %+v", version, empty)
 		}
 	}
 }
@@ -119,7 +119,7 @@ func TestFetchWaits(t *testing.T) {
 			t.Errorf("%d bytes", len(got.RecordBatches))
 		}
 	})
-	t.Run("until its time is over", func(t *testing.T) {
+	t.Run("until the timeout", func(t *testing.T) {
 		c := d.dial(t)
 		req := fetchRequest(orders, 0, 4, 50*time.Millisecond)
 		begun := time.Now()
@@ -340,7 +340,7 @@ func TestListOffsets(t *testing.T) {
 	send(t, c, req, 6)
 	for _, got := range receive(t, c, 6, kmsg.NewPtrListOffsetsResponse()).Topics[0].Partitions {
 		if got.ErrorCode != invalidRequest {
-			t.Errorf("asked twice: %+v", got)
+			t.Errorf("requested twice: %+v", got)
 		}
 	}
 }

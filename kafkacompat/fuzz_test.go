@@ -249,7 +249,7 @@ func responds(t *testing.T, c net.Conn, request kmsg.Request) bool {
 		var head [8]byte
 		if _, err := io.ReadFull(c, head[:]); err != nil {
 			if timeout, ok := err.(net.Error); ok && timeout.Timeout() {
-				t.Fatalf("%s version %d: neither answer nor close: %+v", kmsg.NameForKey(request.Key()),
+				t.Fatalf("%s version %d: no response and no close: %+v", kmsg.NameForKey(request.Key()),
 					request.GetVersion(), request)
 			}
 			return false
@@ -273,7 +273,7 @@ func checkResponse(t *testing.T, request kmsg.Request, body []byte) {
 		body = body[1:]
 	}
 	if err := response.ReadFrom(body); err != nil {
-		t.Fatalf("%s version %d: the answer can't be decoded: %v", kmsg.NameForKey(request.Key()), request.GetVersion(),
+		t.Fatalf("%s version %d: the response cannot be decoded: %v", kmsg.NameForKey(request.Key()), request.GetVersion(),
 			err)
 	}
 }

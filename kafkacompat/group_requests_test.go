@@ -44,7 +44,7 @@ func mustJoin(t *testing.T, c net.Conn, version int16, req *kmsg.JoinGroupReques
 	resp := roundTrip(t, c, req, version, kmsg.NewPtrJoinGroupResponse())
 	if resp.ErrorCode == memberIDRequired {
 		if version < 4 {
-			t.Fatalf("v%d: asked to come again", version)
+			t.Fatalf("v%d: unexpected MEMBER_ID_REQUIRED", version)
 		}
 		req.MemberID = resp.MemberID
 		resp = roundTrip(t, c, req, version, kmsg.NewPtrJoinGroupResponse())
@@ -253,7 +253,7 @@ func fetchInVersion(t *testing.T, c net.Conn, version int16, name string, topic 
 			t.Errorf("v%d: fetch of all\n%s, want\n%s", version, got, want)
 		}
 		if got := offsetsText(fetch(true, "nobody"), version, 0); got != "" {
-			t.Errorf("v%d: fetch of nobody's: %s", version, got)
+			t.Errorf("v%d: fetch for an unknown group: %s", version, got)
 		}
 	}
 	if version >= 8 {

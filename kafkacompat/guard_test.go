@@ -294,7 +294,7 @@ func TestPartialAuthorization(t *testing.T) {
 	for _, topic := range some.Topics {
 		got[deref(topic.Topic)] = topic.ErrorCode
 		if topic.ErrorCode != none && topic.TopicID != (image.UUID{}) {
-			t.Errorf("%s: its id is told", deref(topic.Topic))
+			t.Errorf("%s: its id is disclosed", deref(topic.Topic))
 		}
 	}
 	if len(got) != 3 || got["hidden"] != topicAuthorizationFailed || got["orders"] != none ||

@@ -103,7 +103,7 @@ func TestProduceWithoutAMajority(t *testing.T) {
 	d.loseMajority(t, func() {
 		if got := produceOne(t, c, 9, topic, 0, -1, records); got.ErrorCode != notEnoughReplicasAfter ||
 			!strings.Contains(*got.ErrorMessage, "may or may not be stored") {
-			t.Errorf("of what was under way: %+v", got)
+			t.Errorf("in-flight produce request: %+v", got)
 		}
 	})
 	for _, acks := range []int16{-1, 1} {

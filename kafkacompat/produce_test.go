@@ -129,7 +129,7 @@ func TestProduceRejections(t *testing.T) {
 			c := d.dial(t)
 			got := produceOne(t, c, tc.version, tc.topic, tc.partition, tc.acks, tc.records)
 			if got.ErrorMessage == nil {
-				t.Fatalf("no sentence: %+v", got)
+				t.Fatalf("no error message: %+v", got)
 			}
 			if got.ErrorCode != tc.code || !strings.Contains(*got.ErrorMessage, tc.says) {
 				t.Errorf("error %d %q", got.ErrorCode, *got.ErrorMessage)
@@ -182,7 +182,7 @@ func TestAcksZero(t *testing.T) {
 	// Closing the connection is the only way to report a failure.
 	send(t, c, produceRequest(orders, 5, 0, aBatchNow(message.BuildOptions{}, "x")), 9)
 	if rest, _ := io.ReadAll(c); len(rest) > 0 {
-		t.Errorf("acks=0 was answered with % x", rest)
+		t.Errorf("acks=0 received the response % x", rest)
 	}
 }
 
@@ -225,7 +225,7 @@ func TestPipelinedProduce(t *testing.T) {
 	for i := range n {
 		got := receive(t, c, 9, kmsg.NewPtrProduceResponse()).Topics[0].Partitions[0]
 		if got.ErrorCode != 0 || got.BaseOffset != int64(i) {
-			t.Fatalf("answer %d: %+v", i, got)
+			t.Fatalf("response %d: %+v", i, got)
 		}
 	}
 }
@@ -320,7 +320,7 @@ func TestRejectedProducersAreLogged(t *testing.T) {
 	wait()
 	produceOne(t, c, 9, orders, 7, -1, aBatchNow(message.BuildOptions{}, "x"))
 	if n := strings.Count(d.log.String(), "produce failed"); n != 2 {
-		t.Errorf("%d lines; an unknown partition is nobody's fault", n)
+		t.Errorf("%d log lines; an unknown partition must not be logged as a failure", n)
 	}
 	bad := kmsg.NewPtrApiVersionsRequest()
 	bad.ClientSoftwareName, bad.ClientSoftwareVersion = "no spaces", "1"

@@ -450,7 +450,7 @@ func TestLeaderEpochsRise(t *testing.T) {
 				t.Errorf("the epoch before, %d, which ended at %d: %+v", last, end, got)
 			}
 			if got := endOf(c, last, last); got.ErrorCode != fencedLeaderEpoch {
-				t.Errorf("asked by an epoch that is over: %+v", got)
+				t.Errorf("request with a stale epoch: %+v", got)
 			}
 			req := fetchRequest(orders, 0, 0, 0)
 			req.Topics[0].Partitions[0].CurrentLeaderEpoch = last
@@ -459,7 +459,7 @@ func TestLeaderEpochsRise(t *testing.T) {
 			}
 		}
 		if got := endOf(c, epoch, epoch+1); got.ErrorCode != unknownLeaderEpoch {
-			t.Errorf("asked by an epoch to come: %+v", got)
+			t.Errorf("request with a future epoch: %+v", got)
 		}
 		end = mustProduce(t, c, orders, 0, aBatchNow(message.BuildOptions{}, "x")) + 1
 		got := fetchOne(t, c, 12, fetchRequest(orders, 0, end-1, 0))
@@ -530,7 +530,7 @@ func TestMetadataWithoutNodesCloses(t *testing.T) {
 	c := d.dial(t)
 	send(t, c, kmsg.NewPtrMetadataRequest(), 9)
 	if rest, err := io.ReadAll(c); err != nil || len(rest) > 0 {
-		t.Errorf("answered % x, %v", rest, err)
+		t.Errorf("response % x, %v", rest, err)
 	}
 	bubble.Eventually(t, func() bool {
 		return strings.Contains(d.log.String(), "has not registered an address for this listener yet")
@@ -601,7 +601,7 @@ func disconnectReason(t *testing.T, d *testServer, frame []byte) string {
 		t.Fatal(err)
 	}
 	if rest, _ := io.ReadAll(c); len(rest) > 0 { // a reset counts as a close
-		t.Errorf("answered % x", rest)
+		t.Errorf("response % x", rest)
 	}
 	var line string
 	bubble.Eventually(t, func() bool {

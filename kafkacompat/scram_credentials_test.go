@@ -93,7 +93,7 @@ func TestInvalidCredentialsAreRejected(t *testing.T) {
 			nil, []upsert{{Name: "alice", Mechanism: 1, Iterations: 4096},
 				{Name: "alice", Mechanism: 2, Iterations: 4096}}, duplicateResource, "2 times",
 		},
-		"a user who goes and comes": {
+		"user deleted and upserted": {
 			[]remove{{Name: "alice", Mechanism: 1}}, []upsert{{Name: "alice", Mechanism: 1, Iterations: 4096}},
 			duplicateResource, "2 times",
 		},

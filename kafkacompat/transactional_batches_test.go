@@ -90,7 +90,7 @@ func TestIsolation(t *testing.T) {
 	mustProduce(t, x.conn, x.topic, 0, aBatchNow(message.BuildOptions{}, "plain")) // 3
 	x.must(7, "a2")                                                                // 4
 	if want := []string{"tx 7 0 1 false", "tx 8 0 1 false"}; !slices.Equal(c.requests, want) {
-		t.Errorf("the coordinator was asked %q, want %q", c.requests, want)
+		t.Errorf("the coordinator received %q, want %q", c.requests, want)
 	}
 	listed := func(isolation int8, timestamp int64) int64 {
 		req := kmsg.NewPtrListOffsetsRequest()
@@ -192,7 +192,7 @@ func TestProduceVerifiesTransaction(t *testing.T) {
 	c.result = nil
 	c.requests = nil
 	if got := x.send(12, 7, "x"); got.ErrorCode != none || !slices.Equal(c.requests, []string{"tx 7 0 1 true"}) {
-		t.Errorf("%+v, the coordinator was asked %q", got, c.requests)
+		t.Errorf("%+v, the coordinator received %q", got, c.requests)
 	}
 	plain := aBatchNow(message.BuildOptions{Producer: &message.Producer{ID: 7, Sequence: 1}}, "not part of it")
 	if got := produceOne(t, x.conn, 9, x.topic, 0, -1, plain); got.ErrorCode != invalidTxnState {

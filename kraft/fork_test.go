@@ -35,10 +35,10 @@ func TestDivergedCopiesConverge(t *testing.T) {
 		c.start(t, 3)
 		odd := c.nodes[3]
 		if _, ok := odd.Image().Topic("later"); !ok {
-			t.Error("the node with the youngest copy lacks what the others have")
+			t.Error("the node with the newest copy lacks a topic that the other nodes have")
 		}
 		if _, ok := odd.Image().Topic("before-copy-3"); ok {
-			t.Error("it has what the others lack")
+			t.Error("the node has a topic that the other nodes lack")
 		}
 		for range 600 {
 			leader, _ := c.leader(t)

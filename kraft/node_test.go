@@ -116,7 +116,7 @@ func TestNewClusterAndRestart(t *testing.T) {
 	moved := []image.Listener{{Name: "PLAINTEXT", Protocol: "PLAINTEXT", Host: "elsewhere", Port: 1}}
 	must.OK(t, n.Register(t.Context(), moved))
 	if again, _ := n.Image().Node(1); again.Incarnation != second.Incarnation || again.Listeners[0] != moved[0] {
-		t.Errorf("registered anew as %+v", again)
+		t.Errorf("registered again as %+v", again)
 	}
 }
 
@@ -215,7 +215,7 @@ func TestOneCommandManyCallers(t *testing.T) {
 		wg.Go(func() {
 			created[i] = create(t.Context(), n, "orders", 4)
 			if _, ok := n.Image().Topic("orders"); !ok {
-				t.Error("an answer came before the image")
+				t.Error("a response arrived before the image")
 			}
 		})
 	}
@@ -382,7 +382,7 @@ func TestFencing(t *testing.T) {
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		if !fenced(1) {
-			t.Error("node 1 shows itself although it was told to hide")
+			t.Error("node 1 is not fenced although fencing was requested")
 		}
 		stop(t, n)
 	})

@@ -251,7 +251,7 @@ func (c *cluster) leader(t *testing.T) (leader, follower *Node) {
 		}
 		<-time.After(10 * time.Millisecond) // virtual time
 	}
-	t.Fatal("nobody leads the quorum")
+	t.Fatal("the quorum has no leader")
 	return nil, nil
 }
 
@@ -273,7 +273,7 @@ func TestQuorumOfThree(t *testing.T) {
 		// A change proposed on a follower is in its image when the call returns, and rejections arrive unchanged.
 		must.OK(t, create(t.Context(), follower, "orders", 3))
 		if _, ok := follower.Image().Topic("orders"); !ok {
-			t.Error("the follower that was asked does not have the topic")
+			t.Error("the follower that received the request does not have the topic")
 		}
 		if err := create(t.Context(), follower, "orders", 3); !errors.Is(err, controller.ErrTopicExists) {
 			t.Errorf("created again: %v", err)
@@ -298,7 +298,7 @@ func TestQuorumOfThree(t *testing.T) {
 		}
 		c.start(t, dead)
 		if _, ok := c.nodes[dead].Image().Topic("more"); !ok {
-			t.Error("the node came back without what it missed")
+			t.Error("the node restarted without catching up")
 		}
 		if n, _ := c.nodes[dead].Image().Node(dead); n.Fenced {
 			t.Error("the node is back and hidden")

@@ -57,7 +57,7 @@ func (w *simWorld) awaitLeader(t *testing.T) (*simNode, *Log) {
 		}
 		w.sleep(50 * time.Millisecond)
 	}
-	t.Fatalf("nobody leads:\n%s", strings.Join(w.describe(), "\n"))
+	t.Fatalf("no leader:\n%s", strings.Join(w.describe(), "\n"))
 	return nil, nil
 }
 
@@ -123,7 +123,7 @@ func TestClusterReplicates(t *testing.T) {
 				_, err := follower.Propose(Command{Kind: simKind}).Wait(t.Context())
 				var hint *NotLeaderError
 				if !errors.As(err, &hint) || hint.Leader != l.cfg.Replica {
-					t.Fatalf("a follower answers %v, want the leader %d", err, l.cfg.Replica)
+					t.Fatalf("a follower returned %v, want the leader %d", err, l.cfg.Replica)
 				}
 				if err := follower.ReadIndex(t.Context()); err != nil {
 					t.Fatalf("barrier at a follower: %v", err)

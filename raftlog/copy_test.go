@@ -49,7 +49,7 @@ func TestCopy(t *testing.T) {
 	fetch(t, l, c, fs)
 	l.ReleaseCopy(c.ID)
 	if _, err := l.ReadCopy(c.ID, c.Files[len(c.Files)-1].Name, 0, make([]byte, 1)); !errors.Is(err, ErrCopyExpired) {
-		t.Errorf("a copy that has ended answers %v", err)
+		t.Errorf("reading a released copy returned %v", err)
 	}
 	if r, err := Verify(fs, "shard"); err != nil || len(r.Problems) > 0 || r.Last != c.Index {
 		t.Fatalf("the copy is %+v: %v", r, err)

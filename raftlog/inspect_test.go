@@ -110,7 +110,7 @@ func TestCommittedCorruptionIsReported(t *testing.T) {
 		l, err := Open(loneConfig(fs, m))
 		if err == nil {
 			if e, err := l.ReadEntry(index); !errors.Is(err, segment.ErrCorrupt) {
-				t.Fatalf("segment %d: damaged entry %d is served: %v %v", s.Sequence, index, e, err)
+				t.Fatalf("segment %d: corrupt entry %d is served: %v %v", s.Sequence, index, e, err)
 			}
 			l.Crash()
 		} else if !errors.Is(err, segment.ErrCorrupt) {
@@ -118,7 +118,7 @@ func TestCommittedCorruptionIsReported(t *testing.T) {
 		}
 		flipByte(t, fs, file, at)
 		if i == len(r.Segments)-1 && err == nil {
-			t.Fatal("Open read a damaged segment above its checkpoint and said nothing")
+			t.Fatal("Open read a corrupt segment above its checkpoint and did not report it")
 		}
 	}
 }

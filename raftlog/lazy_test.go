@@ -42,7 +42,7 @@ func TestLazyCommands(t *testing.T) {
 
 		awaited, began := l.Propose(lazy), time.Now()
 		if index(awaited); time.Since(began) > 0 {
-			t.Errorf("who waited for it had to do so for %v", time.Since(began))
+			t.Errorf("waiting for the lazy proposal took %v", time.Since(began))
 		}
 
 		left := l.Propose(lazy)

@@ -64,14 +64,14 @@ func TestLeadFollowsTheLeadership(t *testing.T) {
 			synctest.Wait()
 			_, term := l.Leader()
 			if began, leading := all[old].now(); !leading || began[len(began)-1] != term {
-				t.Fatalf("%v leads in term %d, Lead has told of %v, leading %v", old, term, began, leading)
+				t.Fatalf("%v leads in term %d, Lead reported %v, leading %v", old, term, began, leading)
 			}
 			changed := l.LeaderChanged()
 			must.OK(t, l.Transfer(t.Context(), 0))
 			select {
 			case <-changed:
 			default:
-				t.Error("the old leader does not tell that another one leads")
+				t.Error("the old leader does not report the new leader")
 			}
 			synctest.Wait()
 			if _, leading := all[old].now(); leading {

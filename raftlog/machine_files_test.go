@@ -94,7 +94,7 @@ func TestMachineFilesInCopies(t *testing.T) {
 	l.ReleaseCopy(c.ID)
 	must.OK(t, l.Compact(0))
 	if _, err := l.cfg.FS.Size(l.Files().Path(name)); !errors.Is(err, vfs.ErrNotExist) {
-		t.Errorf("the file stays when nobody copies it any more: %v", err)
+		t.Errorf("the file remains after its last copy finished: %v", err)
 	}
 	if r, err := Verify(fs, "shard"); err != nil || len(r.Problems) > 0 || r.Files != 1 || r.FileBytes == 0 {
 		t.Fatalf("the copy is %+v: %v", r, err)
@@ -109,10 +109,10 @@ func TestMachineFilesInCopies(t *testing.T) {
 	must.OK(t, err)
 	flipByte(t, fs, files[0], 3)
 	if r, err := Verify(fs, "shard"); err != nil || len(r.Problems) != 1 {
-		t.Errorf("a damaged file: %+v, %v", r, err)
+		t.Errorf("a corrupt file: %+v, %v", r, err)
 	}
 	if err := Restore(config, 1); !errors.Is(err, sealed.ErrCorrupt) {
-		t.Errorf("a damaged file is restored: %v", err)
+		t.Errorf("a corrupt file is restored: %v", err)
 	}
 	must.OK(t, errors.Join(vfs.WriteFile(fs, files[0], whole), Restore(config, 1)))
 	back, err := Open(config)
@@ -140,10 +140,10 @@ func TestOfferAfterCorruptCheckpoint(t *testing.T) {
 	l, _ = openLone(t, fs)
 	defer closeLog(t, l)
 	if l.ckpt().Newest().Index >= newest {
-		t.Fatal("the damaged checkpoint is used")
+		t.Fatal("the corrupt checkpoint is used")
 	}
 	if _, _, err := l.makeOffer(); err == nil {
-		t.Error("a snapshot without what its files were made of is offered")
+		t.Error("a snapshot is offered without the source data of its files")
 	}
 	if c, err := l.Copy(t.Context()); err != nil || uint64(c.Index) < newest { // Copy writes a checkpoint first
 		t.Errorf("a copy: %+v, %v", c, err)

@@ -125,7 +125,7 @@ func FuzzMessage(f *testing.F) {
 		m := first.message
 		second, err := decodeMessage(encodeMessage(m))
 		if err != nil {
-			t.Fatalf("what was decoded cannot be encoded: %v", err)
+			t.Fatalf("the decoded message cannot be encoded: %v", err)
 		}
 		if m.Snapshot.GetMetadata().GetIndex() == 0 {
 			m.Snapshot = nil // not encoded

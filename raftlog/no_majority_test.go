@@ -23,10 +23,10 @@ func TestQuorumLoss(t *testing.T) {
 			_, ticket := w.propose(l, simKey{client: 1, sequence: w.ledger.serial + 1}, make([]byte, size))
 			if _, err := ticket.Wait(t.Context()); !errors.Is(err, ErrMajorityLost) ||
 				!errors.Is(err, ErrUnknownOutcome) {
-				t.Errorf("a command of %d bytes that a majority can't get: %v", size, err)
+				t.Errorf("a command of %d bytes that cannot reach a majority: %v", size, err)
 			}
 			if took := time.Since(began); took > 6*time.Second {
-				t.Errorf("it was answered after %v", took)
+				t.Errorf("the response arrived after %v", took)
 			}
 			if _, err := l.Propose(Command{Kind: simKind}).Wait(t.Context()); !errors.Is(err, ErrNoMajority) ||
 				!errors.Is(err, ErrNotLeader) {

@@ -30,7 +30,7 @@ func TestThen(t *testing.T) {
 			ticket.Then(func(stored bool) { reported = append(reported, stored) })
 			synctest.Wait()
 			if !slices.Equal(reported, []bool{c.stored}) {
-				t.Errorf("%s: told %v, want %v once", name, reported, c.stored)
+				t.Errorf("%s: reported %v, want %v once", name, reported, c.stored)
 			}
 		}
 	})

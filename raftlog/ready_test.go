@@ -152,7 +152,7 @@ func TestUnstoredCommandsRetryInOrder(t *testing.T) {
 		}}
 	h.backlog = []*Ticket{ticket("new")}
 	if got := h.resolveWaiting(9, 4); got != nil {
-		t.Fatal("nobody waits for entry 9")
+		t.Fatal("no waiter for entry 9")
 	}
 	if got := h.resolveWaiting(10, 6); got == nil || string(got.tickets[0].command.Head) != "d" {
 		t.Fatalf("entry 10 of term 6 is %v", got)
@@ -176,7 +176,7 @@ func TestUnstoredCommandsRetryInOrder(t *testing.T) {
 	h.requeueRetries()
 	var hint *NotLeaderError
 	if _, err := lost.Wait(t.Context()); !errors.As(err, &hint) || hint.Leader != 2 {
-		t.Fatalf("a follower answers %v", err)
+		t.Fatalf("a follower returned %v", err)
 	}
 }
 
@@ -190,7 +190,7 @@ func TestStaleReadIndexResponseIsIgnored(t *testing.T) {
 	now, c := newQueue(78)
 	now.states([]raft.ReadState{{Index: 5, RequestCtx: before.mark()}})
 	if len(c) != 0 {
-		t.Fatal("an old answer is taken")
+		t.Fatal("a stale response was accepted")
 	}
 	now.states([]raft.ReadState{{Index: 9, RequestCtx: now.mark()}})
 	if a := <-c; a.index != 9 || a.err != nil {

@@ -56,7 +56,7 @@ func TestPowerLossAfterKill(t *testing.T) {
 					}
 				}
 				if values["100"] == "" || values["101"] == "" {
-					t.Fatalf("%s, then %s: what the second process acknowledged is gone", trial, loss)
+					t.Fatalf("%s, then %s: writes acknowledged by the second process were lost", trial, loss)
 				}
 				l.Crash()
 			}

@@ -170,7 +170,7 @@ func (p *simPort) Send(to ReplicaID, m Message) {
 func (p *simPort) watch(b []byte) {
 	in, err := decodeMessage(b)
 	if err != nil {
-		p.node.w.violate("replica %d sends what cannot be decoded: %v", p.node.id, err)
+		p.node.w.violate("replica %d sends an undecodable message: %v", p.node.id, err)
 		return
 	}
 	m := in.message

@@ -109,7 +109,7 @@ func TestAsyncAcksDoNotWaitForSync(t *testing.T) {
 		select {
 		case <-ticket.Done():
 		default:
-			t.Error("the answer waits for the disk")
+			t.Error("the response waits for the disk")
 		}
 		release()
 		time.Sleep(l.opt.FlushInterval)

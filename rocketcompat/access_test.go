@@ -74,7 +74,7 @@ func TestUsersOfRocketMQ(t *testing.T) {
 	}
 	alice, _ := n.Image().User("alice")
 	if c, ok := alice.Credential(scram.SHA256); !ok || !c.Matches("pencil") {
-		t.Error("the user can't log in by Kafka's protocol")
+		t.Error("the user cannot authenticate over the Kafka protocol")
 	}
 	if code, remark := access(t, c, remoting.AuthDeleteUser, "", "username", "alice"); code != remoting.Success {
 		t.Error(code, remark)
@@ -201,7 +201,7 @@ func TestAccountsOfRocketMQ4(t *testing.T) {
 	}
 	if !may(image.Write, image.TopicResource, "a") || !may(image.Read, image.GroupResource, "any") ||
 		may(image.Read, image.TopicResource, "b") || may(image.Read, image.TopicResource, "c") {
-		t.Error("the rules are not what the account has")
+		t.Error("the ACLs do not match the account")
 	}
 	if code, remark := access(t, c, remoting.GetBrokerClusterACLInfo, ""); code != remoting.Success {
 		t.Error(code, remark)

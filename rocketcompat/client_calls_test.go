@@ -49,7 +49,7 @@ func TestClientCallTimeouts(t *testing.T) {
 		} {
 			began := time.Now()
 			if code := test.query(); code != remoting.ConsumeMessageTimeout || time.Since(began) != test.want {
-				t.Errorf("%s: after %v the answer is %v", name, time.Since(began), code)
+				t.Errorf("%s: after %v the response is %v", name, time.Since(began), code)
 			}
 		}
 	})

@@ -65,7 +65,7 @@ func wantNotified(t *testing.T, when string, want map[*fakeSession]int) {
 	t.Helper()
 	for s, n := range want {
 		if got := s.takeNotified(); got != n {
-			t.Errorf("%s: %s was told %d times, want %d", when, s.name, got, n)
+			t.Errorf("%s: %s was notified %d times, want %d", when, s.name, got, n)
 		}
 	}
 }
@@ -173,7 +173,7 @@ func TestSubscriptionOfAPull(t *testing.T) {
 	}{
 		{"its own", a, "T", 10, remoting.Success},
 		{"an older one", a, "T", 9, remoting.Success},
-		{"not told yet", a, "T", 11, remoting.SubscriptionNotLatest},
+		{"version not registered yet", a, "T", 11, remoting.SubscriptionNotLatest},
 		{"says no version", a, "T", 0, remoting.Success},
 		{"another topic", a, "U", 0, remoting.SubscriptionNotExist},
 		{"no member", stranger, "T", 0, remoting.Success},
@@ -192,7 +192,7 @@ func TestSubscriptionOfAPull(t *testing.T) {
 	bad.Consumers[0].Subscriptions[0].ExpressionType = "SQL92"
 	register(c, a, bad)
 	if _, err := c.subscription(a, "g", "T", 0); err == nil {
-		t.Error("a wish that can't be parsed was served")
+		t.Error("an unparsable subscription was served")
 	}
 }
 
@@ -218,11 +218,11 @@ func TestResubscribe(t *testing.T) {
 			[]remoting.SubscriptionData{{Topic: test.topic, Expression: test.expression, Version: test.version}})
 		if got := c.consumers["g"][a].subscriptions[test.topic].data.Expression; got != test.wants ||
 			len(changes) > 0 != test.shared {
-			t.Errorf("%+v: it wants %q, told are %v", test, got, changes)
+			t.Errorf("%+v: subscription is %q, notifications are %v", test, got, changes)
 		}
 	}
 	if changes := c.resubscribe(&fakeSession{name: "stranger"}, "g", nil); changes != nil {
-		t.Errorf("a stranger makes others share anew: %v", changes)
+		t.Errorf("a non-member triggered a rebalance: %v", changes)
 	}
 }
 

@@ -140,7 +140,7 @@ func TestGroupSettingsTakeEffect(t *testing.T) {
 	wantCode(t, other.call(heartbeatRequest("m@2", "cg", "*")), remoting.Success)
 	wantCode(t, c.call(query), remoting.QueryNotFound)
 	if len(c.pushed) != 0 {
-		t.Errorf("the member was told: %+v", c.pushed[0])
+		t.Errorf("the member was notified: %+v", c.pushed[0])
 	}
 }
 
@@ -160,7 +160,7 @@ func TestGroupAutoCreationDisabled(t *testing.T) {
 	must.OK(t, n.front.Configure(o))
 	wantCode(t, c.call(heartbeatRequest("m@1", "new", "*")), remoting.Success)
 	if n.front.clients.has("new") {
-		t.Error("a group that nobody set up has members")
+		t.Error("an unknown group has members")
 	}
 	pull := func(group string) *remoting.Command {
 		return c.call(pullRequest("T", 0, 0, with("consumerGroup", group)))

@@ -104,22 +104,22 @@ func TestHeartbeatsWithoutSubscriptions(t *testing.T) {
 	}
 	c := dial(t, n.broker(), remoting.EncodingJSON)
 	if beat(c, 5, false) || beat(c, 5, true) {
-		t.Error("known subscriptions are asked for")
+		t.Error("known subscriptions are requested")
 	}
 	if got := pullCode(c); got != remoting.PullNotFound {
 		t.Errorf("a pull by the heartbeat's subscription: %v", got)
 	}
 	if !beat(c, 6, true) {
-		t.Error("other subscriptions are not asked for")
+		t.Error("other subscriptions are not requested")
 	}
 	c = dial(t, n.broker(), remoting.EncodingJSON)
 	if !beat(c, 5, true) {
-		t.Error("subscriptions of a new connection are not asked for")
+		t.Error("subscriptions of a new connection are not requested")
 	}
 	if got := pullCode(c); got != remoting.PullNotFound {
 		t.Errorf("a pull before they came, beside a member that has them: %v", got)
 	}
 	if beat(c, 5, false) || beat(c, 5, true) {
-		t.Error("known subscriptions are asked for")
+		t.Error("known subscriptions are requested")
 	}
 }

@@ -30,19 +30,19 @@ func TestLockTable(t *testing.T) {
 	}{
 		{name: "a takes two", caller: a, queues: []int32{0, 1}, granted: []int32{0, 1}, changed: true},
 		{name: "a renews", caller: a, queues: []int32{0, 1}, granted: []int32{0, 1}},
-		{name: "b gets what is left", caller: b, queues: []int32{1, 2}, granted: []int32{2}, changed: true},
-		{name: "b can't release what is a's", caller: b, release: true, queues: []int32{0, 1}},
-		{name: "who is called like a is not a", caller: twin, queues: []int32{0}},
+		{name: "b gets the remaining queue", caller: b, queues: []int32{1, 2}, granted: []int32{2}, changed: true},
+		{name: "b cannot release a's locks", caller: b, release: true, queues: []int32{0, 1}},
+		{name: "another client with a's id is not a", caller: twin, queues: []int32{0}},
 		{name: "a reconnects", die: one, caller: again, queues: []int32{0}, granted: []int32{0}},
 		{name: "b waits a's time", after: 59 * time.Second, caller: b, queues: []int32{0, 2}, granted: []int32{2}},
 		{
-			name: "what a did not renew is free", after: time.Second, caller: b, queues: []int32{1},
+			name: "a lock that a did not renew is free", after: time.Second, caller: b, queues: []int32{1},
 			granted: []int32{1}, changed: true,
 		},
 		{name: "so is the rest", caller: b, queues: []int32{0}, granted: []int32{0}, changed: true},
 		{name: "b releases", caller: b, release: true, queues: []int32{0, 1, 2}, changed: true},
 		{name: "a takes over", caller: again, queues: []int32{2}, granted: []int32{2}, changed: true},
-		{name: "time alone changes what is stored", after: time.Hour, caller: b, release: true, changed: true},
+		{name: "expiry alone changes the stored state", after: time.Hour, caller: b, release: true, changed: true},
 	}
 	for _, step := range steps {
 		now = now.Add(step.after)

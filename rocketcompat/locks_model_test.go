@@ -367,7 +367,7 @@ func TestLocksAreExclusiveUnderFaults(t *testing.T) {
 		}
 	}
 	if granted < 50 {
-		t.Errorf("in the end of all histories members have %d queues: nobody gets any", granted)
+		t.Errorf("members hold only %d queues at the end of all histories: too few locks are granted", granted)
 	}
 }
 
@@ -385,7 +385,7 @@ func TestLocksNeedTheirSafeguards(t *testing.T) {
 			bad = w.play(lockEvents)
 		}
 		if bad == "" {
-			t.Errorf("nobody misses %s", description)
+			t.Errorf("no history detects the absence of %s", description)
 		} else {
 			t.Logf("without %s %s", description, bad)
 		}

@@ -173,7 +173,7 @@ func TestLocksSurviveRestart(t *testing.T) {
 		b.want("a again", got, err, 2)
 	}
 	if b.requests != 2 {
-		t.Errorf("the coordinator was asked %d times, once for what there is and once to keep the locks would do",
+		t.Errorf("the coordinator received %d requests, want one to load the locks and one to store them",
 			b.requests)
 	}
 	b.forget()
@@ -191,7 +191,7 @@ func TestLocksSurviveRestart(t *testing.T) {
 	b.pass(61 * time.Second)
 	b.locks.sweep(t.Context())
 	if len(b.groups.records) != 0 {
-		t.Errorf("what has expired is stored still: %q", b.groups.records)
+		t.Errorf("expired locks are still stored: %q", b.groups.records)
 	}
 	if s := b.locks.shards[queueShard]; len(s.groups) != 0 || s.held != 0 {
 		t.Errorf("%d groups and %d locks are left in memory", len(s.groups), s.held)
@@ -219,18 +219,18 @@ func TestLocksWithoutACoordinator(t *testing.T) {
 	got, err = b.lock("g", a, lockQueue(0), lockQueue(1))
 	b.want("a by another connection", got, err, 2)
 	if b.requests != requests {
-		t.Errorf("the coordinator was asked %d times", b.requests-requests)
+		t.Errorf("the coordinator received %d requests", b.requests-requests)
 	}
 	got, err = b.lock("g", a, lockQueue(0), lockQueue(1), lockQueue(2))
-	b.want("a asks for more", got, err, 2)
+	b.want("a requests more queues", got, err, 2)
 	if got, err = b.lock("g", other, lockQueue(2)); err == nil || got != 0 {
-		t.Errorf("b gets what is free: %d, %v", got, err)
+		t.Errorf("b locks a free queue: %d, %v", got, err)
 	}
 	if err := b.unlock("g", a, lockQueue(1)); err == nil {
-		t.Error("a lock is given back, though nobody has heard it")
+		t.Error("unlock succeeded without confirmation from the coordinator")
 	}
 	if got, err = b.lock("g", a, lockQueue(1)); err == nil || got != 0 { // the coordinator may have applied it
-		t.Errorf("a takes back what it has given up: %d, %v", got, err)
+		t.Errorf("a relocks a released queue: %d, %v", got, err)
 	}
 	busy, err := b.locks.busy(t.Context(), queueShard, b.shard, "g")
 	if idle, failed := b.locks.busy(t.Context(), queueShard, b.shard, "h"); !busy || idle || err != nil ||
@@ -274,7 +274,7 @@ func TestUnpersistedLocksAreNotGranted(t *testing.T) {
 	}
 	b.shard.records[legacyLockRecords+"bad"] = "?"
 	if _, err := b.lock("bad", a, lockQueue(0)); !errors.Is(err, group.ErrLockRecord) {
-		t.Errorf("a damaged record: %v", err)
+		t.Errorf("a corrupt record: %v", err)
 	}
 }
 
@@ -288,7 +288,7 @@ func TestLocksMoveToTheCoordinator(t *testing.T) {
 		got, err := b.lock("g", a, lockQueue(0))
 		b.want("a", got, err, 1)
 		if b.requests != 0 || len(b.shard.records) != 1 {
-			t.Errorf("%s: the coordinator was asked %d times, and the shard has %q", next, b.requests, b.shard.records)
+			t.Errorf("%s: %d coordinator requests, and the shard has %q", next, b.requests, b.shard.records)
 		}
 		b.mixed = false
 		if next == "another leader" {
@@ -381,7 +381,7 @@ func orderlyHistory(t *testing.T, random *rand.Rand) {
 				idle[q] = b.now()
 			}
 			if since := b.now().Sub(idle[q]); since > 150*second {
-				t.Fatalf("queue %d was read by nobody for %v", q, since)
+				t.Fatalf("queue %d had no consumer for %v", q, since)
 			}
 		}
 	}
@@ -471,7 +471,7 @@ func TestLockWait(t *testing.T) {
 		b.want("b", got, err, 1)
 		must.OK(t, b.unlock("g", a, lockQueue(0)))
 		if group := <-b.notified; group != "g" || time.Since(begin) != 0 {
-			t.Errorf("%q was told after %v that a queue is free", group, time.Since(begin))
+			t.Errorf("%q was notified after %v that a queue is free", group, time.Since(begin))
 		}
 		got, err = b.lock("g", other, lockQueue(0))
 		b.want("b again", got, err, 1)
@@ -479,10 +479,10 @@ func TestLockWait(t *testing.T) {
 		b.want("a while b holds it", got, err, 0)
 		<-b.notified // b has died
 		if waited := time.Since(begin); waited != b.locks.options().LockExpiry {
-			t.Errorf("the group was told after %v, the lock ended after %v", waited, b.locks.options().LockExpiry)
+			t.Errorf("the group was notified after %v, the lock expired after %v", waited, b.locks.options().LockExpiry)
 		}
 		if len(b.notified) != 0 {
-			t.Errorf("the group was told %d times more", len(b.notified))
+			t.Errorf("the group was notified %d more times", len(b.notified))
 		}
 	})
 }

@@ -249,11 +249,11 @@ func (c *testClient) await(opaque int32) *remoting.Command {
 			c.pushed = append(c.pushed, command)
 		case command.Opaque == opaque:
 			if command.Encoding != c.encoding {
-				c.t.Errorf("answer in encoding %d to a request in %d", command.Encoding, c.encoding)
+				c.t.Errorf("response in encoding %d to a request in %d", command.Encoding, c.encoding)
 			}
 			return command
 		default:
-			c.t.Errorf("answer to request %d while %d was asked", command.Opaque, opaque)
+			c.t.Errorf("response to request %d, want %d", command.Opaque, opaque)
 		}
 	}
 }
@@ -269,7 +269,7 @@ func (c *testClient) awaitPush() *remoting.Command {
 	if len(c.pushed) == 0 {
 		command := c.next()
 		if command.IsResponse() {
-			c.t.Fatalf("an answer came where a request was expected: %+v", command)
+			c.t.Fatalf("got a response, want a request: %+v", command)
 		}
 		c.pushed = append(c.pushed, command)
 	}
@@ -281,7 +281,7 @@ func (c *testClient) awaitPush() *remoting.Command {
 func wantCode(t testing.TB, response *remoting.Command, want remoting.ResponseCode) {
 	t.Helper()
 	if got := remoting.ResponseCode(response.Code); got != want {
-		t.Fatalf("answer is %v %q, want %v", got, response.Remark, want)
+		t.Fatalf("response is %v %q, want %v", got, response.Remark, want)
 	}
 }
 
@@ -289,7 +289,7 @@ func field(t testing.TB, c *remoting.Command, name string) string {
 	t.Helper()
 	value, ok := c.Fields.Get(name)
 	if !ok {
-		t.Fatalf("answer has no field %q: %+v", name, c.Fields)
+		t.Fatalf("response has no field %q: %+v", name, c.Fields)
 	}
 	return value
 }

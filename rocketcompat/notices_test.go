@@ -26,7 +26,7 @@ func TestMemberNotificationsAreDebounced(t *testing.T) {
 				n.notify(t)
 			}
 			if i == 0 && s.takeNotified() != 1 {
-				t.Error("the first member is not told at once")
+				t.Error("the first member is not notified immediately")
 			}
 			time.Sleep(time.Millisecond)
 			synctest.Wait()
@@ -36,13 +36,13 @@ func TestMemberNotificationsAreDebounced(t *testing.T) {
 			sum += s.takeNotified()
 		}
 		if sum > 2*members {
-			t.Errorf("%d members that come one after the other are told %d times", members, sum)
+			t.Errorf("%d members that join in sequence are notified %d times", members, sum)
 		}
 		time.Sleep(maxNoticePause)
 		synctest.Wait()
 		for i, s := range sessions {
 			if notified := s.takeNotified(); notified != 1 {
-				t.Fatalf("member %d is told %d times of the last ones", i, notified)
+				t.Fatalf("member %d is notified %d times of the last joins", i, notified)
 			}
 		}
 		time.Sleep(maxNoticePause)

@@ -61,7 +61,7 @@ func TestOldNodesAnnounceClients(t *testing.T) {
 		{"all that it has", clientsMessage(t, 1, 6, true, "a", "b"), false, "[a b]"},
 		{"one goes", clientsMessage(t, 1, 8, false, ""), false, "[b]"},
 		{"an older message comes late", clientsMessage(t, 1, 7, false, "a"), false, "[b]"},
-		{"the node has started anew", clientsMessage(t, 2, 1, true, "c"), false, "[c]"},
+		{"the node restarted", clientsMessage(t, 2, 1, true, "c"), false, "[c]"},
 		{"one has another name", clientsMessage(t, 2, 2, false, "d"), false, "[d]"},
 	} {
 		if _, err := n.front.ServePeer(t.Context(), 2, step.message); (err != nil) != step.fails {
@@ -81,13 +81,13 @@ func TestBadPeerMessages(t *testing.T) {
 	whole, err := pull.encode()
 	must.OK(t, err)
 	if _, err := n.front.ServePeer(t.Context(), 2, whole); err == nil {
-		t.Error("a node that is alone answers")
+		t.Error("a standalone node responds")
 	}
 	n.front.Join(unreachablePeers{})
 	n.topic("T", 1)
 	response, err := n.front.ServePeer(t.Context(), 2, whole)
 	if got, _ := decodeCommand(response); err != nil || got == nil || got.Code != int32(remoting.PullNotFound) {
-		t.Errorf("a pull is answered with %+v, %v", got, err)
+		t.Errorf("a pull returned %+v, %v", got, err)
 	}
 	for end := range whole {
 		if _, err := n.front.ServePeer(t.Context(), 2, whole[:end]); err == nil {
@@ -99,7 +99,7 @@ func TestBadPeerMessages(t *testing.T) {
 	response, err = n.front.ServePeer(t.Context(), 2, b)
 	if got, _ := decodeCommand(response); err != nil || got == nil ||
 		got.Code != int32(remoting.RequestCodeNotSupported) {
-		t.Errorf("a heartbeat that is no node's to pass on is answered with %+v, %v", got, err)
+		t.Errorf("a heartbeat, which nodes must not forward, returned %+v, %v", got, err)
 	}
 }
 
@@ -151,7 +151,7 @@ func TestClientsAreAnnouncedToOldNodes(t *testing.T) {
 	m := <-old.received
 	var state clientState
 	if m.Full || len(m.Clients) != 1 || json.Unmarshal(m.Clients[0], &state) != nil || state.Beat != nil {
-		t.Errorf("of a client that is gone it is told %+v", m)
+		t.Errorf("update for a disconnected client is %+v", m)
 	}
 }
 
@@ -173,7 +173,7 @@ func TestForwardedPullsCarrySubscriptions(t *testing.T) {
 	}
 	for _, h := range []remoting.PullHeader{pull("T", "2"), pull("U", "1")} {
 		if h.SysFlag&remoting.PullSubscription != 0 {
-			t.Errorf("it brings what its client has not said: %+v", h)
+			t.Errorf("the pull carries a subscription that its client did not send: %+v", h)
 		}
 	}
 }

@@ -54,7 +54,7 @@ func popAll(t testing.TB, c *testClient, r *remoting.Command) (list []poppedOne)
 	for _, m := range messages(t, response) {
 		queue, at := fmt.Sprint(m.QueueID), fmt.Sprint(m.QueueOffset)
 		if !slices.Contains(offsets[queue], at) {
-			t.Errorf("the answer names %v of queue %s, and brings %s", offsets[queue], queue, at)
+			t.Errorf("the response lists offsets %v of queue %s, but contains %s", offsets[queue], queue, at)
 		}
 		list = append(list, poppedOne{m,
 			strings.Join([]string{starts[queue], field(t, response, "popTime"), field(t, response, "invisibleTime"),
@@ -134,11 +134,11 @@ func TestPop(t *testing.T) {
 			again = append(again,
 				popAll(t, c, popRequest("g", "T", with("pollTime", "20000"), with("maxMsgNums", "1")))...)
 			if len(again) != 2 || again[0].ReconsumeTimes != 1 || again[1].ReconsumeTimes != 1 {
-				t.Fatalf("what failed came again as %s", bodies(again))
+				t.Fatalf("the failed message was redelivered as %s", bodies(again))
 			}
 			if response := c.call(ackRequest(remoting.AckMessage, "g", "T", &first[0])); response.Code !=
 				int32(remoting.NoMessage) || !strings.Contains(response.Remark, "has expired") {
-				t.Errorf("who has lost a message may acknowledge it: %v %s", remoting.ResponseCode(response.Code),
+				t.Errorf("acknowledgement with an expired lease: %v %s", remoting.ResponseCode(response.Code),
 					response.Remark)
 			}
 			n.close()
@@ -209,7 +209,7 @@ func TestPopFollowsOffsets(t *testing.T) {
 	wantCode(t, c.call(commit), remoting.Success)
 	list := popAll(t, c, popRequest("g", "T"))
 	if bodies(list) != "2/0 3/0 4/0" {
-		t.Fatalf("behind what was pulled comes %s", bodies(list))
+		t.Fatalf("messages after the pulled offset are %s", bodies(list))
 	}
 	for i := range list {
 		wantCode(t, c.call(ackRequest(remoting.AckMessage, "g", "T", &list[i])), remoting.Success)
@@ -314,7 +314,7 @@ func TestPopInOrder(t *testing.T) {
 	list := popAll(t, c, popRequest("g", "T", ordered...))
 	again := popAll(t, c, popRequest("g", "T", ordered...))
 	if bodies(list) != "0/0 1/0" || bodies(again) != "0/0 1/0" {
-		t.Fatalf("the first got %s, and when it asked again %s", bodies(list), bodies(again))
+		t.Fatalf("the first consumer got %s, and on its next request %s", bodies(list), bodies(again))
 	}
 	if other := popAll(t, c, popRequest("g", "T", with("order", "true"), with("attemptId", "b"))); other != nil {
 		t.Errorf("meanwhile another one got %s", bodies(other))
@@ -434,7 +434,7 @@ func TestRequestModes(t *testing.T) {
 		}
 		if stranger := assigned(3, "AVG"); step.mode == "POP" && step.share == 0 && stranger != "POP -1" ||
 			step.mode == "" && stranger != "" {
-			t.Errorf("%s: a member that nobody has heard of has %q", step.mode, stranger)
+			t.Errorf("%s: an unknown member is assigned %q", step.mode, stranger)
 		}
 		all := string(clients[0].call(remoting.NewRequest(remoting.GetAllMessageRequestMode)).Body)
 		if strings.Contains(all, `"mode":"POP"`) != (step.mode == "POP") {
@@ -442,7 +442,7 @@ func TestRequestModes(t *testing.T) {
 		}
 	}
 	if got := assigned(0, "BY_MOON"); got != "" {
-		t.Errorf("by a strategy that nobody knows: %s", got)
+		t.Errorf("unknown strategy: %s", got)
 	}
 	for body, code := range map[string]remoting.ResponseCode{
 		`{"consumerGroup":"g","mode":"PUSH","topic":"T"}`:       remoting.InvalidParameter,

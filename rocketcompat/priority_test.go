@@ -39,7 +39,7 @@ func TestPriority(t *testing.T) {
 	wantCode(t, response, remoting.MessageIllegal)
 	if !strings.Contains(response.Remark,
 		`"chat-7": lite topics are not supported: use an ordinary topic, and a tag in place of the lite topic's name`) {
-		t.Errorf("the client is told %q", response.Remark)
+		t.Errorf("the client received %q", response.Remark)
 	}
 }
 

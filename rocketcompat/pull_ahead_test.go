@@ -85,7 +85,7 @@ func TestReadAheadDoesNotChangeResponses(t *testing.T) {
 				if rng.IntN(2) == 0 { // the other pulls race with the reader
 					responses, bytes := n.awaitReadAhead()
 					if waited += responses; responses > aheadResponses || bytes > 2*aheadBytes {
-						t.Fatalf("%d answers of %d bytes wait", responses, bytes)
+						t.Fatalf("%d responses of %d bytes are buffered", responses, bytes)
 					}
 				}
 				at = number(t, wantAsUnexpected(t, c, at, changes...), "nextBeginOffset")
@@ -130,14 +130,14 @@ func TestPullSeesChangesAfterReadAhead(t *testing.T) {
 			client.call(pullRequest("T", 0, 0))
 			client.call(pullRequest("T", 0, defaultPullMessages))
 			if responses, _ := n.awaitReadAhead(); responses != aheadResponses {
-				t.Fatalf("%d answers wait, want %d", responses, aheadResponses)
+				t.Fatalf("%d responses are buffered, want %d", responses, aheadResponses)
 			}
 			if c.meanwhile != nil {
 				c.meanwhile(n, client)
 			}
 			wantAsUnexpected(t, client, c.offset, c.changes...)
 			if got := used.n.Load() > 0; got != c.used {
-				t.Errorf("the early answer was used: %v, want %v", got, c.used)
+				t.Errorf("the read-ahead response was used: %v, want %v", got, c.used)
 			}
 		})
 	}
@@ -168,12 +168,12 @@ func TestExpectedPullsAreBoundedAndExpire(t *testing.T) {
 	e.leave()
 	late := began.Add(expectedWithin + 1)
 	if b, inTime := e.arrived(key(-2), late); b != nil || inTime {
-		t.Error("a late pull gets old answers")
+		t.Error("a late pull gets stale responses")
 	}
 	if !e.add(key(-3), nil, late) || !e.add(key(-4), nil, late) || len(e.pulls) != 2 {
 		t.Errorf("%d pulls are expected, of which only two are not late", len(e.pulls))
 	}
 	if e.expire(began.Add(-time.Hour)); len(e.pulls) != 0 {
-		t.Error("a clock that was set back keeps answers")
+		t.Error("responses are kept after the clock was set back")
 	}
 }

@@ -122,7 +122,7 @@ func TestSubscriptionBySQL(t *testing.T) {
 	response = c.call(pullRequest("T", 0, 0, with("sysFlag", "0")))
 	wantCode(t, response, remoting.FilterDataNotExist)
 	if !strings.Contains(response.Remark, "at character 13") {
-		t.Errorf("the consumer is told %q", response.Remark)
+		t.Errorf("the consumer received %q", response.Remark)
 	}
 }
 

@@ -152,10 +152,10 @@ func TestLongPollWakes(t *testing.T) {
 		n.awaitHeld(0)
 	}
 	slices.Sort(delays)
-	t.Logf("half have their message %v after its producer is answered, all within %v", delays[len(delays)/2],
+	t.Logf("half of the consumers have their message %v after the send response, all within %v", delays[len(delays)/2],
 		delays[len(delays)-1])
 	if delays[0] > time.Second { // other load on the machine can delay any single one
-		t.Errorf("a waiting consumer gets a message %v after its producer is answered", delays[0])
+		t.Errorf("a waiting consumer gets a message %v after the send response", delays[0])
 	}
 }
 

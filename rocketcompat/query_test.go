@@ -163,7 +163,7 @@ func TestQueryIsCapped(t *testing.T) {
 	found := messages(t, c.call(queryRequest("T", "large")))
 	if len(found) != 2 || property(found[0].Properties, "UNIQ_KEY") != "4" ||
 		property(found[1].Properties, "UNIQ_KEY") != "3" {
-		t.Errorf("%d large messages in one answer", len(found))
+		t.Errorf("%d large messages in one response", len(found))
 	}
 }
 

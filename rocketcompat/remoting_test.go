@@ -112,7 +112,7 @@ func TestMembersAreNotifiedImmediately(t *testing.T) {
 		notice := c.awaitPush()
 		if remoting.RequestCode(notice.Code) != remoting.NotifyConsumerIDsChanged ||
 			field(t, notice, "consumerGroup") != "g" || !notice.IsOneWay() {
-			t.Errorf("the server asks %+v", notice)
+			t.Errorf("the server sent the request %+v", notice)
 		}
 		if took := time.Since(since); took > time.Minute { // otherwise the notification came from heartbeat expiry
 			t.Errorf("members hear of each other after %v", took)
@@ -189,7 +189,7 @@ func TestSubscriptionFromHeartbeat(t *testing.T) {
 		relayed := c.awaitPush()
 		if remoting.RequestCode(relayed.Code) != remoting.GetConsumerRunningInfo ||
 			field(t, relayed, "consumerGroup") != "cg" || field(t, relayed, "clientId") != "a@1" {
-			t.Fatalf("the client is asked %+v", relayed)
+			t.Fatalf("the client received the request %+v", relayed)
 		}
 		reported := relayed.Response(remoting.Success, "")
 		reported.Body = []byte(test.reported)
@@ -312,7 +312,7 @@ func TestMalformedFrames(t *testing.T) {
 			t.Fatal(err)
 		}
 		if b, _ := io.ReadAll(c.in); len(b) != 0 {
-			t.Errorf("%q was answered %q", rubbish, b)
+			t.Errorf("%q returned %q", rubbish, b)
 		}
 	}
 	wantCode(t, good.call(sendV2("T", 0, "x", "")), remoting.Success)

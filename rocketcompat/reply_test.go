@@ -44,7 +44,7 @@ func TestReply(t *testing.T) {
 	response := responder.await(replying)
 	wantCode(t, response, remoting.Success)
 	if number(t, response, "queueOffset") != 0 || field(t, response, "msgId") == "0" {
-		t.Errorf("answer is %+v", response)
+		t.Errorf("response is %+v", response)
 	}
 	if stored := messages(t, responder.call(pullRequest(topic, 0, 0))); len(stored) != 1 ||
 		string(stored[0].Body) != "the answer" {
@@ -54,7 +54,7 @@ func TestReply(t *testing.T) {
 	requester.reply(requester.awaitPush().Response(remoting.SystemError, "too late"))
 	if response := responder.await(replying); remoting.ResponseCode(response.Code) != remoting.SystemError ||
 		!strings.Contains(response.Remark, "too late") {
-		t.Errorf("answer is %+v", response)
+		t.Errorf("response is %+v", response)
 	}
 	for want, r := range map[string]*remoting.Command{"does not name the requesting client": reply(""),
 		"not connected": reply("nobody@1")} {
@@ -118,6 +118,6 @@ func TestCheckClientConfig(t *testing.T) {
 	wrong := check("SQL92", "a > 1 und b = 2")
 	wantCode(t, wrong, remoting.SubscriptionParseFailed)
 	if !strings.Contains(wrong.Remark, `at character 7: AND or OR was expected, not "und"`) {
-		t.Errorf("the client is told %q", wrong.Remark)
+		t.Errorf("the client received %q", wrong.Remark)
 	}
 }

@@ -120,14 +120,14 @@ func TestSendBackDestination(t *testing.T) {
 		{"given up", ``, -1, "16", dead},
 		{"the client allows no retry", ``, 0, "0", dead},
 		{"the group allows no retry", `,"retryMaxTimes":0`, 0, "", dead},
-		{"and the client says what it says by default", `,"retryMaxTimes":0`, 0, "16", dead},
+		{"and the client sends its default limit", `,"retryMaxTimes":0`, 0, "16", dead},
 		{"and the client allows one", `,"retryMaxTimes":0`, 0, "1", retry},
 		{
 			"the group has a policy",
 			`,"groupRetryPolicy":{"type":"CUSTOMIZED","customizedRetryPolicy":{"next":[3600000,3600000,1]}}`, 0, "",
 			retry,
 		},
-		{"the group drops what fails", `,"retryQueueNums":0`, 0, "", dropped},
+		{"the group drops failed messages", `,"retryQueueNums":0`, 0, "", dropped},
 	}
 	for i, test := range tests {
 		group := fmt.Sprint("g", i)
@@ -264,7 +264,7 @@ func TestSendBackUnderTheConsumersName(t *testing.T) {
 			want = "a_b"
 		}
 		if got := property(pullAll(t, c, "%RETRY%"+group, 1)[0].Properties, "RETRY_TOPIC"); got != want {
-			t.Errorf("consumed as %q, it comes again as %q", called, got)
+			t.Errorf("consumed as %q, redelivered as %q", called, got)
 		}
 	}
 }
@@ -333,7 +333,7 @@ func TestResend(t *testing.T) {
 	response := c.call(resendRequest("g", 16, 3, "A", "A"))
 	wantCode(t, response, remoting.Success)
 	if field(t, response, "msgId") == "" || field(t, response, "transactionId") != "A" {
-		t.Errorf("answer is %+v", response)
+		t.Errorf("response is %+v", response)
 	}
 	if m := pullAll(t, c, "%RETRY%g", 1)[0]; m.ReconsumeTimes != 16 || property(m.Properties, "DELAY") != "3" ||
 		property(m.Properties, "REAL_TOPIC") != "%RETRY%g" {

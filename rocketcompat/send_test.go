@@ -46,7 +46,7 @@ func TestSendAndPull(t *testing.T) {
 		if response.Remark != "FOUND" || number(t, response, "nextBeginOffset") != 1 ||
 			number(t, response, "minOffset") != 0 ||
 			number(t, response, "maxOffset") != 1 || number(t, response, "suggestWhichBrokerId") != 0 {
-			t.Errorf("%s: answer is %+v", name, response)
+			t.Errorf("%s: response is %+v", name, response)
 		}
 		list := messages(t, response)
 		if len(list) != 1 {
@@ -108,7 +108,7 @@ func TestSendBatch(t *testing.T) {
 	wantCode(t, response, remoting.Success)
 	ids := strings.Split(field(t, response, "msgId"), ",")
 	if len(ids) != 3 || number(t, response, "queueOffset") != 1 {
-		t.Fatalf("answer is %+v", response.Fields)
+		t.Fatalf("response is %+v", response.Fields)
 	}
 	list := messages(t, c.call(pullRequest("T", 0, 1)))
 	if len(list) != 3 {
@@ -161,7 +161,7 @@ func TestOneWaySend(t *testing.T) {
 	// The one-way send gets no response, so the first response belongs to the next send.
 	response := c.call(sendV2("T", 0, "loud", ""))
 	if number(t, response, "queueOffset") != 1 {
-		t.Errorf("answer is %+v", response)
+		t.Errorf("response is %+v", response)
 	}
 }
 

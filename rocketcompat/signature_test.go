@@ -50,7 +50,7 @@ func TestSignatures(t *testing.T) {
 	}{
 		{"a super user", signed(newRequest(), "alice", "password of alice"), ""},
 		{"fields that are added after the signature by old clients", old.Field("_UNIQUE_KEY_QUERY", "true"), ""},
-		{"somebody without rules", signed(newRequest(), "bob", "password of bob"), "User:bob is not authorized"},
+		{"user without ACLs", signed(newRequest(), "bob", "password of bob"), "User:bob is not authorized"},
 		{"another secret", signed(newRequest(), "alice", "password of bob"), "signature verification failed"},
 		{"nobody", signed(newRequest(), "carol", "password of carol"), "signature verification failed"},
 		{"no secret", signed(newRequest(), "alice", ""), "signature verification failed"},

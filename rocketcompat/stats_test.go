@@ -168,11 +168,11 @@ func TestResetWhileAPullWaits(t *testing.T) {
 	response := member.await(pulling)
 	if wantCode(t, response, remoting.PullOffsetMoved); response.Remark != "OFFSET_RESET" ||
 		number(t, response, "nextBeginOffset") != 0 {
-		t.Errorf("the pull is answered %+v", response)
+		t.Errorf("the pull returned %+v", response)
 	}
 	wantCode(t, other.call(heartbeatRequest("b@2", "cg", "*")), remoting.Success)
 	if notice := member.awaitPush(); remoting.RequestCode(notice.Code) != remoting.NotifyConsumerIDsChanged {
-		t.Errorf("the member is told %v", remoting.RequestCode(notice.Code))
+		t.Errorf("the member received %v", remoting.RequestCode(notice.Code))
 	}
 }
 
@@ -205,7 +205,7 @@ func TestResetOffset(t *testing.T) {
 	notice := c.awaitPush()
 	if remoting.RequestCode(notice.Code) != remoting.ResetConsumerClientOffset || field(t, notice, "group") != "cg" ||
 		string(notice.Body) != want {
-		t.Errorf("the member is told %+v", notice)
+		t.Errorf("the member received %+v", notice)
 	}
 	commitOffset(t, c, "cg", "T", 0, 9)
 	wantCode(t, c.call(pullRequest("T", 0, 9, with("sysFlag", "5"), with("commitOffset", "9"))),
@@ -216,7 +216,7 @@ func TestResetOffset(t *testing.T) {
 	response = c.call(pullRequest("T", 0, 9))
 	wantCode(t, response, remoting.PullOffsetMoved)
 	if response.Remark != "OFFSET_RESET" || number(t, response, "nextBeginOffset") != 0 {
-		t.Errorf("the pull is answered %+v", response)
+		t.Errorf("the pull returned %+v", response)
 	}
 	commitOffset(t, c, "cg", "T", 0, 0)
 	wantCode(t, c.call(pullRequest("T", 0, 0)), remoting.Success)
@@ -267,7 +267,7 @@ func TestRequestsAreRelayedToClients(t *testing.T) {
 		pending := tool.start(test.request)
 		relayed := c.awaitPush()
 		if remoting.RequestCode(relayed.Code) != test.relayed || relayed.IsOneWay() {
-			t.Errorf("the client is asked %+v", relayed)
+			t.Errorf("the client received the request %+v", relayed)
 		}
 		response := relayed.Response(remoting.Success, "")
 		response.Body = []byte(test.response)
@@ -275,7 +275,7 @@ func TestRequestsAreRelayedToClients(t *testing.T) {
 		got := tool.await(pending)
 		wantCode(t, got, remoting.Success)
 		if string(got.Body) != test.relay {
-			t.Errorf("the answer is %s, want %s", got.Body, test.relay)
+			t.Errorf("the response is %s, want %s", got.Body, test.relay)
 		}
 	}
 	sent := tool.call(sendV2("T", 0, "consume me", ""))
@@ -286,13 +286,13 @@ func TestRequestsAreRelayedToClients(t *testing.T) {
 	relayed := c.awaitPush()
 	if m, _, err := remoting.DecodeMessage(relayed.Body); err != nil || string(m.Body) != "consume me" ||
 		field(t, relayed, "brokerName") != "broker-a" {
-		t.Errorf("the client is asked %+v", relayed)
+		t.Errorf("the client received the request %+v", relayed)
 	}
 	verdict := relayed.Response(remoting.Success, "")
 	verdict.Body = []byte(`{"consumeResult":"CR_SUCCESS"}`)
 	c.reply(verdict)
 	if response := tool.await(pending); string(response.Body) != string(verdict.Body) {
-		t.Errorf("the answer is %+v", response)
+		t.Errorf("the response is %+v", response)
 	}
 	wantCode(t, tool.call(remoting.NewRequest(remoting.ConsumeMessageDirectly).Field("consumerGroup", "cg").
 		Field("clientId", "a@1").

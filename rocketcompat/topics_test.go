@@ -106,7 +106,7 @@ func TestNameServerConfigs(t *testing.T) {
 	response := kv(remoting.GetKVConfig, "T", "")
 	wantCode(t, response, remoting.Success)
 	if field(t, response, "value") != "broker-a:1" {
-		t.Errorf("answer is %+v", response)
+		t.Errorf("response is %+v", response)
 	}
 	if response = kv(remoting.GetKVListByNamespace, "",
 		""); string(response.Body) != `{"table":{"T":"broker-a:1","U":"broker-a:2"}}` {
@@ -122,7 +122,7 @@ func TestNameServerConfigs(t *testing.T) {
 	response = c.call(remoting.NewRequest(remoting.WipeWritePermOfBroker).Field("brokerName", "broker-a"))
 	wantCode(t, response, remoting.Success)
 	if number(t, response, "wipeTopicCount") != 1 {
-		t.Errorf("answer is %+v", response)
+		t.Errorf("response is %+v", response)
 	}
 	if got := route(); strings.Contains(got, "orderTopicConf") || !strings.Contains(got, `"perm":4`) {
 		t.Errorf("route is %s", got)
@@ -224,7 +224,7 @@ func TestTopicsNamedAfterTheCluster(t *testing.T) {
 		wantCode(t, got, remoting.Success)
 		if m, _, err := remoting.DecodeMessage(got.Body); err != nil || string(m.Body) != "to "+name || m.Topic == "" ||
 			strings.Contains("%|", m.Topic) {
-			t.Errorf("what was sent to %s is %+v, %v", name, m, err)
+			t.Errorf("messages sent to %s: %+v, %v", name, m, err)
 		}
 		pulled := c.call(pullRequest(name, int32(queues-1), 0))
 		wantCode(t, pulled, remoting.Success)

@@ -57,7 +57,7 @@ func TestHalfMessage(t *testing.T) {
 		first, second := c.prepare("T", "first"), c.prepare("T", "second")
 		if number(t, first, "queueOffset") != 0 || number(t, second, "queueOffset") != 1 ||
 			field(t, first, "transactionId") != "U1" {
-			t.Errorf("answered %+v and %+v", first.Fields, second.Fields)
+			t.Errorf("responses are %+v and %+v", first.Fields, second.Fields)
 		}
 		wantCode(t, c.call(pullRequest("T", 0, 0)), remoting.PullNotFound)
 		wantCode(t, c.call(end(t, first, 0)), remoting.Success)
@@ -141,7 +141,7 @@ func TestHalfMessageRejections(t *testing.T) {
 			"cannot be delayed",
 		},
 		"batch": {batch, remoting.MessageIllegal, "a batch cannot contain transactional messages"},
-		"asked of us": {
+		"server-to-client request": {
 			remoting.NewRequest(remoting.CheckTransactionState), remoting.RequestCodeNotSupported, "producers",
 		},
 	} {
@@ -194,7 +194,7 @@ func TestProducerIsChecked(t *testing.T) {
 	for range 2 {
 		check := c.awaitPush()
 		if remoting.RequestCode(check.Code) != remoting.CheckTransactionState || !check.IsOneWay() {
-			t.Fatalf("the server asks %+v", check)
+			t.Fatalf("the server sent the request %+v", check)
 		}
 		for name, want := range map[string]string{
 			"topic": "T", "msgId": "U1", "transactionId": "U1", "bname": "broker-a",
@@ -215,7 +215,7 @@ func TestProducerIsChecked(t *testing.T) {
 			t.Errorf("the question's properties are %q", m.Properties)
 		}
 		if times, err := strconv.Atoi(property(m.Properties, "TRANSACTION_CHECK_TIMES")); err != nil || times < 1 {
-			t.Errorf("it was asked %d times, %v", times, err)
+			t.Errorf("the transaction was checked %d times, %v", times, err)
 		}
 		wantCode(t, c.call(end(t, check, 0)), remoting.Success) // outcome still unknown
 	}
@@ -257,7 +257,7 @@ func TestUndecidedMessageIsDiscarded(t *testing.T) {
 		t.Errorf("its properties are %q", p)
 	}
 	if response := c.call(end(t, half, remoting.SysTransactionCommit)); !strings.Contains(response.Remark, "discard") {
-		t.Errorf("a late commit is answered with %d %q", response.Code, response.Remark)
+		t.Errorf("a late commit returned %d %q", response.Code, response.Remark)
 	}
 	wantCode(t, c.call(pullRequest("T", 0, 0)), remoting.PullNotFound)
 }
@@ -287,7 +287,7 @@ func TestDiscardedMessageIsCheckedAgain(t *testing.T) {
 	m, _, err := remoting.DecodeMessage(check.Body)
 	if err != nil || remoting.RequestCode(check.Code) != remoting.CheckTransactionState || m.Topic != "T" ||
 		string(m.Body) != "forgotten" {
-		t.Fatalf("the producer is asked %+v about %+v, %v", check, m, err)
+		t.Fatalf("the producer received the check %+v for %+v, %v", check, m, err)
 	}
 	wantCode(t, producer.call(end(t, check, remoting.SysTransactionCommit,
 		remoting.Field{Name: "fromTransactionCheck", Value: "true"})), remoting.Success)
@@ -298,7 +298,7 @@ func TestDiscardedMessageIsCheckedAgain(t *testing.T) {
 	}
 	if response := c.call(resume(got[0].PhysicalOffset)); remoting.ResponseCode(response.Code) !=
 		remoting.SystemError || !strings.Contains(response.Remark, "discarded") {
-		t.Errorf("a message that was never discarded is answered with %d %q", response.Code, response.Remark)
+		t.Errorf("response for a message that was never discarded: %d %q", response.Code, response.Remark)
 	}
 }
 

@@ -72,19 +72,19 @@ func TestLeaseModel(t *testing.T) {
 		})
 	}
 	if again < 100 || late < 20 || dead < 20 || repeated < 5 {
-		t.Errorf("only %d records came again, %d were settled late, %d are dead letters, and %d acquisitions were "+
+		t.Errorf("only %d records were redelivered, %d acknowledged late, %d dead-lettered, and %d acquisitions were "+
 			"made again", again, late, dead, repeated)
 	}
 	if overtook < 50 {
-		t.Errorf("only %d records were lent while another message group was held", overtook)
+		t.Errorf("only %d records were leased while another message group was held", overtook)
 	}
 }
 
 // TestLeaseModelDetectsFaults injects faults and expects the model to detect each one.
 func TestLeaseModelDetectsFaults(t *testing.T) {
 	for name, breaks := range map[string]InjectedFaults{
-		"lent twice": {LeaseTwice: true}, "settled and lent": {ForgetAccepted: true}, "not counted": {Uncounted: true},
-		"dropped": {DropLapsed: true},
+		"leased twice": {LeaseTwice: true}, "acknowledged and leased": {ForgetAccepted: true},
+		"not counted": {Uncounted: true}, "dropped": {DropLapsed: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
@@ -221,7 +221,7 @@ func (l *leaseModel) acquire(g *modelGroup, n int) (got int) {
 		a.Holder = l.holder
 		again := l.acquireOnce(g, &a)
 		if len(again.Records) != len(first.Records) {
-			l.report("group %s: %v was lent, and when the answer was lost %v", g.name, first.Records, again.Records)
+			l.report("group %s: leased %v, and after a lost response %v", g.name, first.Records, again.Records)
 		}
 	}
 	for _, s := range first.Exhausted {
@@ -251,12 +251,12 @@ func (l *leaseModel) acquireOnce(g *modelGroup, a *Acquisition) (got Acquired) {
 		}
 		switch {
 		case r.acked || r.rejected:
-			l.report("group %s: offset %d is lent after it was settled", g.name, leased.Offset)
+			l.report("group %s: offset %d is leased after it was acknowledged", g.name, leased.Offset)
 		case r.until > now && !repeats:
-			l.report("group %s: offset %d is lent at %d, and somebody has it until %d", g.name, leased.Offset, now,
+			l.report("group %s: offset %d is leased at %d, but is already leased until %d", g.name, leased.Offset, now,
 				r.until)
 		case int(leased.Count) != r.deliveries:
-			l.report("group %s: offset %d is lent for the %dth time, want %d", g.name, leased.Offset, leased.Count,
+			l.report("group %s: offset %d is leased for the %dth time, want %d", g.name, leased.Offset, leased.Count,
 				r.deliveries)
 		case g.ordered && !repeats:
 			l.inOrder(g, leased.Offset, a.Holder)
@@ -279,7 +279,7 @@ func (l *leaseModel) inOrder(g *modelGroup, at message.Offset, holder uint64) {
 			continue
 		}
 		if own, other := l.keys[at], l.keys[before]; !g.byGroup || own == other || own == "" || other == "" {
-			l.report("group %s: offset %d is lent before %d is settled", g.name, at, before)
+			l.report("group %s: offset %d is leased before %d is acknowledged", g.name, at, before)
 			return
 		}
 		overtakes = true
@@ -293,7 +293,7 @@ func (l *leaseModel) inOrder(g *modelGroup, at message.Offset, holder uint64) {
 func (l *leaseModel) deadLetter(g *modelGroup, s ExhaustedRecord) {
 	r := g.records[s.Offset]
 	if r == nil || r.acked || r.deliveries < maxModelDeliveries && !r.rejected {
-		l.report("group %s: offset %d, %+v, is called spent", g.name, s.Offset, r)
+		l.report("group %s: offset %d, %+v, is reported as exhausted", g.name, s.Offset, r)
 		return
 	}
 	l.lead(func(store *Store) error {
@@ -339,7 +339,7 @@ func (l *leaseModel) acknowledge(g *modelGroup) {
 	})
 	valid := !r.acked && r.holder != 0 && item.Holder == r.holder
 	if (errs[0] == nil) != valid {
-		l.report("group %s: %+v of %+v is answered %v", g.name, item, r, errs[0])
+		l.report("group %s: %+v of %+v returned %v", g.name, item, r, errs[0])
 		return
 	}
 	if !valid {
@@ -397,7 +397,7 @@ func (l *leaseModel) finish() {
 		}
 		leased, ok := l.net.leader(l.t).LeaseProgress(g.name, l.queue)
 		if l.end > 0 && (!ok || leased.Acknowledged != l.end || leased.InFlight != 0) {
-			l.report("group %s has settled all, and stands so: %+v", g.name, leased)
+			l.report("group %s acknowledged all records, but its state is %+v", g.name, leased)
 		}
 	}
 	l.lead(func(s *Store) error {

@@ -48,11 +48,11 @@ func (g *fifoGroup) expect(a *Acquisition, want ...message.Offset) {
 	for _, r := range acquired.Records {
 		got, g.holders[r.Offset] = append(got, r.Offset), a.Holder
 		if r.Count != 1 {
-			g.t.Errorf("offset %d is lent for the %dth time", r.Offset, r.Count)
+			g.t.Errorf("offset %d is leased for the %dth time", r.Offset, r.Count)
 		}
 	}
 	if !slices.Equal(got, want) {
-		g.t.Fatalf("offsets %v are lent, want %v", got, want)
+		g.t.Fatalf("offsets %v are leased, want %v", got, want)
 	}
 }
 

@@ -36,7 +36,7 @@ func TestAppendRejections(t *testing.T) {
 	} {
 		p := s.Append(Append{Queue: q, Batch: c.batch})
 		if !ready(p.Done()) && c.want != ErrNoTransaction {
-			t.Errorf("%s: the answer is known at once", name)
+			t.Errorf("%s: the result is available immediately", name)
 		}
 		if _, err := p.Wait(context.Background()); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
@@ -81,7 +81,7 @@ func TestAppendBackpressure(t *testing.T) {
 		time.AfterFunc(20*time.Millisecond, func() { close(open) })
 		late := s.Append(Append{Queue: q, Batch: batchOf(1, "waited for room")})
 		if _, err := late.Wait(testContext(t)); err != nil {
-			t.Errorf("an append that found room in time: %v", err)
+			t.Errorf("an append that got capacity in time: %v", err)
 		}
 		for _, p := range pending[:len(pending)-1] {
 			if _, err := p.Wait(testContext(t)); err != nil {

@@ -310,7 +310,7 @@ func BenchmarkLease(b *testing.B) {
 			for range out / each {
 				acquire()
 			}
-			b.Logf("%d records were lent in %v, by acquisitions of %v at most", out,
+			b.Logf("%d records were leased in %v, by acquisitions of %v at most", out,
 				time.Since(began).Round(time.Millisecond), longest.Round(time.Microsecond))
 			bytes := float64(heapInUse()-before) / float64(out)
 			longest = 0

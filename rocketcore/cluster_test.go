@@ -117,7 +117,7 @@ func (n *network) leader(t *testing.T) *Store {
 		n.mu.Unlock()
 		<-time.After(100 * time.Millisecond) // virtual time
 	}
-	t.Fatal("nobody leads")
+	t.Fatal("no leader")
 	return nil
 }
 

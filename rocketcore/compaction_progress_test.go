@@ -28,7 +28,7 @@ func TestBacklog(t *testing.T) {
 		{"a second one", 1, "b=1", 0, 1, false},
 		{"a third one", 1, "b=2", 0, 2, false},
 		{"all but the newest are compacted", 0, "c=1", 3, 3, false},
-		{"what came since then", 1, "c=2", 3, 4, true},
+		{"records appended since then", 1, "c=2", 3, 4, true},
 	} {
 		policy.Compact.MinDirtyRatio = step.ratio
 		mustAppend(t, s, Append{Queue: q, Batch: versions(1000, step.key)})

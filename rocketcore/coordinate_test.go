@@ -61,7 +61,7 @@ func TestCoordinate(t *testing.T) {
 		t.Errorf("%+v, %v", p, ok)
 	}
 	if !s.HasOffsets("g") || s.HasOffsets("h") {
-		t.Error("who has progress?")
+		t.Error("HasOffsets must be true for g and false for h")
 	}
 	stop := errors.New("stop")
 	if err := s.States("", func(string, []byte) error { return stop }); !errors.Is(err, stop) {

@@ -66,6 +66,6 @@ func TestInspectCompacted(t *testing.T) {
 	}
 	if r, err := VerifyCompacted(fs, "shard"); err != nil || len(r.Problems) != 1 ||
 		!strings.Contains(r.Problems[0].Error(), files[0]) {
-		t.Errorf("a damaged file: %+v, %v", r, err)
+		t.Errorf("a corrupt file: %+v, %v", r, err)
 	}
 }

@@ -57,8 +57,8 @@ func TestMetamorphic(t *testing.T) {
 		},
 		{name: "power losses", segment: 128 << 10, ckpt: 32 << 10, restart: 40, crash: true,
 			losses: []vfs.Loss{vfs.DropUnsynced, vfs.DropData, vfs.DropEntries, vfs.RandomLoss(1), vfs.RandomLoss(2)}},
-		{name: "damaged index files", segment: 64 << 10, ckpt: 24 << 10, restart: 30, damage: true},
-		{name: "packs, power losses, damaged index files", segment: 64 << 10, ckpt: 24 << 10, restart: 30, crash: true,
+		{name: "corrupt index files", segment: 64 << 10, ckpt: 24 << 10, restart: 30, damage: true},
+		{name: "packs, power losses, corrupt index files", segment: 64 << 10, ckpt: 24 << 10, restart: 30, crash: true,
 			damage: true, pack: true,
 			losses: []vfs.Loss{vfs.ProcessCrash, vfs.DropUnsynced, vfs.DropEntries, vfs.RandomLoss(3)}},
 	}
@@ -72,7 +72,7 @@ func TestMetamorphic(t *testing.T) {
 				}
 				for i := range min(len(want), len(got)) {
 					if got[i] != want[i] {
-						t.Fatalf("step %d answered %q, in the first run %q", i, got[i], want[i])
+						t.Fatalf("step %d returned %q, in the first run %q", i, got[i], want[i])
 					}
 				}
 			})

@@ -109,6 +109,6 @@ func TestFlushOffsetsHonorsContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := s.FlushOffsets(ctx); !errors.Is(err, context.Canceled) {
-		t.Errorf("%v, want that the context has ended", err)
+		t.Errorf("%v, want a context error", err)
 	}
 }

@@ -84,7 +84,7 @@ func TestAppendOnce(t *testing.T) {
 			t.Error(err)
 		}
 		if _, ok := s.State("r"); ok {
-			t.Error("what was refused is remembered")
+			t.Error("a rejected append is remembered")
 		}
 		if _, err := s.Append(Append{Queue: q, Batch: batchOf(0, "x"), Idempotency: &IdempotencyKey{}}).
 			Wait(t.Context()); !errors.Is(err, ErrTooLarge) {

@@ -72,7 +72,7 @@ func TestPackingPowerLoss(t *testing.T) {
 		}
 		for _, d := range list {
 			if f, err := s.ReadDelayed(d); err != nil || valueOf(t, f.Batch) != "later" {
-				t.Fatalf("%s: what waits is %+v, %v", where, f, err)
+				t.Fatalf("%s: the delayed batch is %+v, %v", where, f, err)
 			}
 		}
 	}

@@ -55,7 +55,7 @@ func TestReadBounds(t *testing.T) {
 		{"none fits, but one at least", 2, ReadOptions{MaxBytes: size - 1, MinOne: true}, "2", 4},
 		{"three batches", 0, ReadOptions{MaxBytes: 1 << 20, MaxBatches: 3}, "0 2 4", 6},
 		{"tag 1", 0, ReadOptions{MaxBytes: 1 << 20, Want: tag(1)}, "2 4 8 10 14 16", 20},
-		{"tag 1, little room", 0, ReadOptions{MaxBytes: size, Want: tag(1)}, "2", 4},
+		{"tag 1, small byte limit", 0, ReadOptions{MaxBytes: size, Want: tag(1)}, "2", 4},
 		{
 			"tag 7, up to a bound", 6, ReadOptions{MaxBytes: 1 << 20, MaxSkipped: 1,
 				Want: func(h int64, known bool) bool { return false }}, "", 8,

@@ -54,7 +54,7 @@ func TestReadVerified(t *testing.T) {
 				}
 				if got, err := away.ReadVerified(ctx, q, 21, ReadOptions{}); !errors.Is(err, ErrOffsetOutOfRange) ||
 					got.End != 20 {
-					t.Errorf("offset 21, which nobody has: %+v, %v", got, err)
+					t.Errorf("nonexistent offset 21: %+v, %v", got, err)
 				}
 			})
 		})

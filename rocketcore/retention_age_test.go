@@ -58,7 +58,7 @@ func TestRetentionByAge(t *testing.T) {
 		{"RocketMQ, eight days behind", []sent{{clock: -8 * day, rocket: true}, rocket}, [3]message.Offset{0, 0, 2}},
 		{"RocketMQ, a year ahead", []sent{{clock: year, rocket: true}, rocket}, [3]message.Offset{0, 0, 2}},
 		{"Kafka, a year ahead", []sent{{clock: year}, good}, [3]message.Offset{0, 0, 2}},
-		{"Kafka, beyond what the index holds", []sent{{clock: 280 * year}, good}, [3]message.Offset{0, 0, 2}},
+		{"Kafka, beyond the range of the index", []sent{{clock: 280 * year}, good}, [3]message.Offset{0, 0, 2}},
 		{"Kafka, 1970", []sent{{clock: since1970}}, [3]message.Offset{1, 1, 1}},
 		{"Kafka, three days behind", []sent{{clock: -3 * day}, {clock: -3 * day}}, [3]message.Offset{0, 2, 2}},
 		{

@@ -206,7 +206,7 @@ func (s *script) command(w []string) raftlog.Command {
 		}
 		return c
 	}
-	s.t.Fatalf("what is %q?", w[0])
+	s.t.Fatalf("unknown script word %q", w[0])
 	return raftlog.Command{}
 }
 
@@ -228,7 +228,7 @@ func (s *script) change(w []string) *Change {
 		case "forget-all":
 			c.ForgetAll(a[1])
 		default:
-			s.t.Fatalf("what is %q?", word)
+			s.t.Fatalf("unknown script word %q", word)
 		}
 	}
 	return c

@@ -54,12 +54,12 @@ func TestDelayedBatchesAppearWhenDue(t *testing.T) {
 		openQueues(t, s, q)
 		at := delayed(t, s, q, time.Minute, "c")
 		if !at.Delayed || at.BaseOffset != -1 || !at.Position.Valid() {
-			t.Errorf("answered %+v, want a parked batch without an offset", at)
+			t.Errorf("got %+v, want a parked batch without an offset", at)
 		}
 		delayed(t, s, q, 10*time.Second, "a1", "a2")
 		delayed(t, s, q, 40*24*time.Hour, "d")
 		if at := delayed(t, s, q, 0, "now"); at.Delayed || at.BaseOffset != 0 {
-			t.Errorf("answered %+v, want it stored at once", at)
+			t.Errorf("got %+v, want the batch stored immediately", at)
 		}
 		start := s.Now()
 		clock.skipTo(start+9_990, time.Sleep)

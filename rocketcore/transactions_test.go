@@ -137,7 +137,7 @@ func (w *halfWorld) decide(h *modelHalf, o Outcome) {
 	switch {
 	case h.gone:
 		if !errors.Is(err, ErrNotPrepared) {
-			w.t.Fatalf("%s of what went with its queue: %v", o, err)
+			w.t.Fatalf("%s of a message whose queue was deleted: %v", o, err)
 		}
 	case h.outcome == state.Undecided && w.shown[to] == nil:
 		if !errors.Is(err, ErrUnknownQueue) {

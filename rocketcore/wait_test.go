@@ -110,7 +110,7 @@ func TestWatches(t *testing.T) {
 	s.store.Watch(&watches[0], bell, names[0], 1, ReadUncommitted)
 	s.store.Watch(&watches[3], bell, names[3], 0, ReadUncommitted)
 	if !rung() || which() != "3" {
-		t.Errorf("what has arrived before rang: %s", which())
+		t.Errorf("watches notified of existing records: %s", which())
 	}
 	watches[1].Stop()
 	watches[1].Stop()
@@ -145,7 +145,7 @@ func TestArrivalWakesReaders(t *testing.T) {
 		select {
 		case <-c:
 		case <-time.After(time.Minute):
-			t.Fatalf("nobody told that offset %d has arrived", i)
+			t.Fatalf("no notification for offset %d", i)
 		}
 		cancel()
 	}

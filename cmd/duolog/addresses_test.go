@@ -27,7 +27,7 @@ func TestAdvertisedAddressPerListener(t *testing.T) {
 	for listener, want := range map[string]string{"PLAINTEXT": n.addresses["PLAINTEXT"],
 		"OUTSIDE": "outside.example:1111"} {
 		if got := kafkaAddress(t, n.addresses[listener]); got != want {
-			t.Errorf("a Kafka client that came in by %s is told %s, want %s", listener, got, want)
+			t.Errorf("address advertised to a Kafka client connected through %s is %s, want %s", listener, got, want)
 		}
 	}
 	for listener, want := range map[string]string{
@@ -35,7 +35,7 @@ func TestAdvertisedAddressPerListener(t *testing.T) {
 		"NAMESRV_OUTSIDE": "outside.example:2222", "ROCKETMQ_OUTSIDE": "outside.example:2222",
 	} {
 		if route := rocketRoute(t, n.addresses[listener], "orders"); !strings.Contains(route, strconv.Quote(want)) {
-			t.Errorf("a RocketMQ client that came in by %s is told %s, want %s", listener, route, want)
+			t.Errorf("address advertised to a RocketMQ client connected through %s is %s, want %s", listener, route, want)
 		}
 	}
 }

@@ -117,7 +117,7 @@ func TestDeadLetters(t *testing.T) {
 		t.Errorf("the group gets %+v", got)
 	}
 	if got := fields(v.ok("dlq", "list"), "billing"); got != "" {
-		t.Errorf("what was sent again is still listed: %q", got)
+		t.Errorf("resent messages are still listed: %q", got)
 	}
 
 	for _, m := range read("get", "%RETRY%billing", "--key", "k1") { // dead-letter them again

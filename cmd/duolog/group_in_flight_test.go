@@ -40,6 +40,6 @@ func TestPoppedMessagesAreShown(t *testing.T) {
 	modes, err := c.Call(t.Context(), remoting.NewRequest(remoting.GetAllMessageRequestMode))
 	must.OK(t, err)
 	if !strings.Contains(string(modes.Body), `"mode":"POP","popShareQueueNum":1`) {
-		t.Errorf("the group is set to POP, and tools are told %s", modes.Body)
+		t.Errorf("the group is set to POP, but tools receive %s", modes.Body)
 	}
 }

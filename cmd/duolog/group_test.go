@@ -83,7 +83,7 @@ func TestTopicIsAltered(t *testing.T) {
 	v.fails(1, `did you mean "orders"`, "topic", "alter", "ordrs", "--partitions", "9")
 	v.fails(1, `did you mean "orders"`, "topic", "config", "ordrs")
 	if got := v.ok("topic", "describe", "orders", "-o", "json"); strings.Count(got, `"partition"`) != 3 {
-		t.Errorf("after refusals the topic is %s", got)
+		t.Errorf("after rejected commands the topic is %s", got)
 	}
 
 	set := v.ok("config", "diff")

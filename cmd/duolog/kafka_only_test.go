@@ -24,7 +24,7 @@ func TestKafkaOnlyListeners(t *testing.T) {
 		t.Errorf("the start says\n%s", text)
 	}
 	if got := get(t, "http://"+n.addresses["HTTP"]+"/metrics"); !strings.Contains(got, "duolog_") {
-		t.Errorf("/metrics answers %.200q", got)
+		t.Errorf("/metrics returned %.200q", got)
 	}
 	if code, stdout, stderr := command(t, "health"); code != 0 || !strings.Contains(stdout, "ready") {
 		t.Errorf("health: exit %d, %q, %q", code, stdout, stderr)
@@ -43,7 +43,7 @@ func TestKafkaOnlyListeners(t *testing.T) {
 		t.Errorf("it ended with %d: %s", code, stderr)
 	}
 	if code, _, _ := command(t, "health"); code != 1 {
-		t.Errorf("of a node that has ended, health exits with %d", code)
+		t.Errorf("health exits with %d for a stopped node", code)
 	}
 }
 

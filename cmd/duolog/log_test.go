@@ -102,7 +102,7 @@ func TestCorruptionIsReported(t *testing.T) {
 	must.OK(t, err)
 	at := strings.Index(string(content), "a needle 4")
 	if at < 0 {
-		t.Fatal("the log does not hold what was written")
+		t.Fatal("the log does not contain the written data")
 	}
 	f, err := os.OpenFile(files[0], os.O_WRONLY, 0)
 	must.OK(t, err)
@@ -116,6 +116,6 @@ func TestCorruptionIsReported(t *testing.T) {
 	}
 	code, _, stderr = command(t, "start", "--log-level=error", "--data-dir", dir, "--listeners", freePorts)
 	if code != 1 || !strings.Contains(stderr, filepath.Base(files[0])) {
-		t.Errorf("a start over a damaged log: code %d, %q", code, stderr)
+		t.Errorf("start with a corrupt log: code %d, %q", code, stderr)
 	}
 }

@@ -190,7 +190,7 @@ func TestMqadminBrokerCommands(t *testing.T) {
 		code, _, stderr := command(t, append(append([]string{"mqadmin"}, strings.Fields(c.line)...), "-n", address)...)
 		mu.Lock()
 		if got := strings.Join(received, "; "); got != c.want || code != c.code {
-			t.Errorf("%s: code %d, told %q, want %q; %s", c.line, code, got, c.want, stderr)
+			t.Errorf("%s: code %d, received %q, want %q; %s", c.line, code, got, c.want, stderr)
 		}
 		mu.Unlock()
 	}

@@ -42,7 +42,7 @@ func TestIdleProcessors(t *testing.T) {
 		}
 	}
 	if got := idleProcessors(vfs.NewMemory(), time.Now)(); got < 1 {
-		t.Errorf("a system that tells nothing has %v idle ones", got)
+		t.Errorf("a system without CPU statistics has %v idle processors", got)
 	}
 }
 

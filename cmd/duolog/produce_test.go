@@ -80,7 +80,7 @@ func TestEveryCommandHasHelp(t *testing.T) {
 	for _, c := range root.Commands() {
 		for _, c := range append(c.Commands(), c) {
 			if c.Short == "" || strings.Contains(c.Use, " ") && c.Example == "" {
-				t.Errorf("%s lacks a sentence or an example", c.CommandPath())
+				t.Errorf("%s lacks a description or an example", c.CommandPath())
 			}
 		}
 	}

@@ -70,7 +70,7 @@ func TestDynamicLogSettings(t *testing.T) {
 	v.ok("config", "set", "log.segment.bytes=7000000", "flush=async", "cluster.name=shop", "log.format=json",
 		"log.level=info")
 	if route := rocketRoute(t, n.addresses["NAMESRV"], "orders"); !strings.Contains(route, `"cluster":"shop"`) {
-		t.Errorf("a RocketMQ client is told %s", route)
+		t.Errorf("route returned to a RocketMQ client is %s", route)
 	}
 	async := filepath.Join(dir, "shards", "0", "async")
 	if _, err := os.Stat(async); err != nil {
@@ -122,14 +122,14 @@ func TestAdvertisedListenersChange(t *testing.T) {
 	v.ok("topic", "create", "orders")
 	v.ok("config", "set", "advertised.listeners=PLAINTEXT://mapped.example:32781,ROCKETMQ://mapped.example:32782")
 	if got := kafkaAddress(t, n.addresses["PLAINTEXT"]); got != "mapped.example:32781" {
-		t.Errorf("a Kafka client is told %s", got)
+		t.Errorf("address advertised to a Kafka client is %s", got)
 	}
 	if route := rocketRoute(t, n.addresses["NAMESRV"], "orders"); !strings.Contains(route, `"mapped.example:32782"`) {
-		t.Errorf("a RocketMQ client is told %s", route)
+		t.Errorf("route returned to a RocketMQ client is %s", route)
 	}
 	v.ok("config", "unset", "advertised.listeners")
 	if got := kafkaAddress(t, n.addresses["PLAINTEXT"]); got != n.addresses["PLAINTEXT"] {
-		t.Errorf("a Kafka client is told %s", got)
+		t.Errorf("address advertised to a Kafka client is %s", got)
 	}
 	writeFile(t, file,
 		"listeners="+freePorts+"\nadvertised.listeners=PLAINTEXT://file.example:1\nbrokerIP1=rocket.example\n")
@@ -141,7 +141,7 @@ func TestAdvertisedListenersChange(t *testing.T) {
 		}
 	}
 	if route := rocketRoute(t, n.addresses["NAMESRV"], "orders"); !strings.Contains(route, `"rocket.example:`) {
-		t.Errorf("a RocketMQ client is told %s", route)
+		t.Errorf("route returned to a RocketMQ client is %s", route)
 	}
 }
 
@@ -168,7 +168,7 @@ func TestUpdateBrokerConfig(t *testing.T) {
 	}
 	if got := fields(v.ok("config", "get", "num.partitions"), "num.partitions"); !strings.HasPrefix(got,
 		"num.partitions 9 ") {
-		t.Errorf("after a refusal: %s", got)
+		t.Errorf("after a rejection: %s", got)
 	}
 }
 

@@ -114,7 +114,7 @@ func TestStartPrintsAddresses(t *testing.T) {
 	for path, want := range map[string]string{"/": "<html", "/api/v1/topics": `"total":0`, "/healthz": "ok",
 		"/readyz": "ready", "/metrics": `duolog_log_leader{log="metadata"} 1`} {
 		if got := get(t, "http://"+n.addresses["HTTP"]+path); !strings.Contains(got, want) {
-			t.Errorf("%s answers %q", path, got)
+			t.Errorf("%s returned %q", path, got)
 		}
 	}
 	if code, stderr := n.stop(); code != 0 {

@@ -72,7 +72,7 @@ func TestTrace(t *testing.T) {
 		var traces []rocketclient.Trace
 		must.OK(t, json.Unmarshal([]byte(v.ok("trace", tt.key, "-o", "json")), &traces))
 		if len(traces) != 1 {
-			t.Errorf("%s has the stories %+v", tt.key, traces)
+			t.Errorf("%s has the traces %+v", tt.key, traces)
 			continue
 		}
 		var steps, groups []string
@@ -84,7 +84,7 @@ func TestTrace(t *testing.T) {
 			groups = append(groups, g.Group+" "+g.State)
 		}
 		if got := fmt.Sprint(strings.Join(steps, ", "), "; ", strings.Join(groups, ", ")); got != tt.want {
-			t.Errorf("of %s it tells\n%s, want\n%s", tt.key, got, tt.want)
+			t.Errorf("trace of %s is\n%s, want\n%s", tt.key, got, tt.want)
 		}
 	}
 	text := v.ok("trace", "k2", "--topic", "orders")

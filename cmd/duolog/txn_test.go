@@ -101,7 +101,7 @@ func TestTxnListHasBothKinds(t *testing.T) {
 	}
 	must.OK(t, c.EndTransaction(t.Context(), kgo.TryCommit))
 	if text := kafka.ok("txn", "list", "-o", "json"); text != before {
-		t.Errorf("when it has ended, the list is\n%s\nwant\n%s", text, before)
+		t.Errorf("after the transaction ended, the list is\n%s\nwant\n%s", text, before)
 	}
 }
 

@@ -136,7 +136,7 @@ func TestExpiredCertificates(t *testing.T) {
 		}
 	}
 	if n := strings.Count(log.String(), "peers that verify it reject it"); n != 1 {
-		t.Errorf("the log says %d times that the certificate has ended:\n%s", n, log.String())
+		t.Errorf("certificate expiry was logged %d times:\n%s", n, log.String())
 	}
 	now = issued(t, ca, "new", 50*24*time.Hour)
 	if left := time.Until(s.Expiry()); left < 49*24*time.Hour {
@@ -144,6 +144,6 @@ func TestExpiredCertificates(t *testing.T) {
 	}
 	now = issued(t, ca, "older", -2*time.Hour)
 	if left := time.Until(s.Expiry()); left < 49*24*time.Hour {
-		t.Errorf("a certificate that has ended has taken the place of one that has not")
+		t.Errorf("an expired certificate replaced a valid certificate")
 	}
 }

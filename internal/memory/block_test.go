@@ -22,7 +22,7 @@ func TestClassesHoldTheirSizes(t *testing.T) {
 	for _, size := range []int{0, 1, smallest, smallest + 1, 1 << 20, 32 << 20, 32<<20 + 1} {
 		var b Block
 		if got := b.Allocate(size); len(got) != size || cap(got) != size {
-			t.Errorf("asked for %d bytes, got %d with room for %d", size, len(got), cap(got))
+			t.Errorf("requested %d bytes, got %d with capacity %d", size, len(got), cap(got))
 		}
 		b.Release()
 	}
@@ -42,7 +42,7 @@ func TestReleasedMemoryIsPoisoned(t *testing.T) {
 	piece := b.piece
 	b.Release()
 	if piece.bytes[0] == 1 || piece.bytes[999] == 2 { // nothing else in this test takes it from the pool
-		t.Fatal("a block that nobody holds keeps its bytes")
+		t.Fatal("a released block keeps its bytes")
 	}
 	defer func() {
 		if recover() == nil {
@@ -86,7 +86,7 @@ func TestGrowPreservesContents(t *testing.T) {
 		small := b.Allocate(sizes[0])
 		fill(small, 7)
 		if got := b.Grow(sizes[1], small); len(got) != sizes[1] || bytes.Count(got[:sizes[0]], []byte{7}) != sizes[0] {
-			t.Errorf("%d bytes, grown to %d, are not what they were", sizes[0], sizes[1])
+			t.Errorf("growing %d bytes to %d changed the contents", sizes[0], sizes[1])
 		}
 		b.Release()
 	}

@@ -11,7 +11,7 @@ func scrape(t *testing.T, r *Registry) string {
 	w := httptest.NewRecorder()
 	r.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	if w.Code != 200 {
-		t.Fatalf("scrape answered %d: %s", w.Code, w.Body)
+		t.Fatalf("scrape returned %d: %s", w.Code, w.Body)
 	}
 	return w.Body.String()
 }

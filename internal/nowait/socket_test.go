@@ -88,8 +88,8 @@ func TestErrorsAreThoseOfPackageNet(t *testing.T) {
 	}{
 		{"read until the deadline", soon, read, os.ErrDeadlineExceeded},
 		{"write until the deadline", soon, flood, os.ErrDeadlineExceeded},
-		{"read what is closed", closed, read, net.ErrClosed},
-		{"write what is closed", closed, flood, net.ErrClosed},
+		{"read from a closed socket", closed, read, net.ErrClosed},
+		{"write to a closed socket", closed, flood, net.ErrClosed},
 		{"read at the end", ended, read, io.EOF},
 		{"read after a reset", reset, read, nil},
 		{"write after a reset", func(ours net.Conn, theirs *net.TCPConn) {

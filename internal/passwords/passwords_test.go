@@ -25,7 +25,7 @@ func TestSealAndOpen(t *testing.T) {
 	old := read(t, first)
 	kept := old.Seal("alice", "pencil")
 	if strings.Contains(string(kept), "pencil") || kept == old.Seal("alice", "pencil") {
-		t.Error("what is kept shows the password, or that it is the same")
+		t.Error("the sealed value contains the password or is deterministic")
 	}
 	for _, test := range []struct {
 		keys  *Keys

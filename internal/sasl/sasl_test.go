@@ -105,7 +105,7 @@ func TestScram(t *testing.T) {
 			response, err := x.Next([]byte(test.binding + test.first))
 			must.OK(t, err)
 			if !strings.HasPrefix(string(response), "r=abc") || x.User() != "" {
-				t.Errorf("%+v is answered %s, and %q is in", test, response, x.User())
+				t.Errorf("%+v: response %s, authenticated user %q", test, response, x.User())
 			}
 			response, err = x.Next([]byte(prove(t, m, test.password, test.first, string(response), test.binding)))
 			if !errors.Is(err, test.want) || x.User() != test.user ||
@@ -123,7 +123,7 @@ func TestScram(t *testing.T) {
 		"n,,n=alice,r=a b": ErrMessage, "": ErrMessage,
 	} {
 		if response, err := Begin(scram.SHA256.String(), users).Next([]byte(first)); !errors.Is(err, want) {
-			t.Errorf("%q is answered %s, %v", first, response, err)
+			t.Errorf("%q: response %s, %v", first, response, err)
 		}
 	}
 	for name, change := range map[string]func(string) string{
@@ -164,7 +164,7 @@ func TestUnknownUserIsIndistinguishable(t *testing.T) {
 	}
 	if once, again, other := serverFirst("bob"), serverFirst("bob"), serverFirst("carol"); once != again ||
 		once == other || len(once) != len(other) {
-		t.Errorf("bob is told %s and %s, carol %s", once, again, other)
+		t.Errorf("bob received %s and %s, carol %s", once, again, other)
 	}
 }
 

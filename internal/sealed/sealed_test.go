@@ -101,7 +101,7 @@ func TestPinned(t *testing.T) {
 	}
 	later, unpin := d.Pin()
 	if !slices.Equal(later, []string{b}) {
-		t.Errorf("who copies later gets %q", later)
+		t.Errorf("a later Pin returned %q", later)
 	}
 	release()
 	release()
@@ -127,7 +127,7 @@ func TestCheck(t *testing.T) {
 	for at := range size {
 		must.OK(t, fs.FlipBit(d.Path(name), at, uint(at)%8))
 		if err := Check(fs, d.Path(name), testUID); !errors.Is(err, ErrCorrupt) {
-			t.Errorf("byte %d is damaged: %v", at, err)
+			t.Errorf("byte %d is corrupt: %v", at, err)
 		}
 		must.OK(t, fs.FlipBit(d.Path(name), at, uint(at)%8))
 	}
@@ -177,7 +177,7 @@ func TestTable(t *testing.T) {
 		sum := func(summary, row []byte) { summary[7] += row[7] }
 		c, err := w.SealTable(8, rows, sum, note, entry)
 		if reached != entry || (entry == 0) != errors.Is(err, errNoCheckpoint) {
-			t.Fatalf("made of entry %d, asked for %d: %v", entry, reached, err)
+			t.Fatalf("sealed at entry %d, requested %d: %v", entry, reached, err)
 		}
 		if err != nil {
 			break

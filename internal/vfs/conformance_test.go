@@ -93,7 +93,7 @@ var conformance = []struct {
 		check(t, read(t, f), string(want))
 		ok(t, f.Close())
 	}},
-	{"create empties what exists", func(t *testing.T, sys FS, at func(string) string) {
+	{"create truncates an existing file", func(t *testing.T, sys FS, at func(string) string) {
 		put(t, sys, at("a"), "long content")
 		put(t, sys, at("a"), "x")
 		check(t, contents(t, sys, at("a")), "x")
@@ -158,7 +158,7 @@ var conformance = []struct {
 		check(t, read(t, f), "aXc")
 		ok(t, f.Close())
 	}},
-	{"a closed file refuses", func(t *testing.T, sys FS, at func(string) string) {
+	{"a closed file rejects operations", func(t *testing.T, sys FS, at func(string) string) {
 		f := create(t, sys, at("a"))
 		ok(t, f.Close())
 		_, err := f.ReadAt(make([]byte, 1), 0)
@@ -230,7 +230,7 @@ var conformance = []struct {
 		ok(t, err)
 		check(t, strings.Join(names, " "), "other")
 	}},
-	{"MkdirAll makes parents and accepts what exists", func(t *testing.T, sys FS, at func(string) string) {
+	{"MkdirAll creates parents and accepts an existing directory", func(t *testing.T, sys FS, at func(string) string) {
 		ok(t, sys.MkdirAll(at("d/e/f")))
 		ok(t, sys.MkdirAll(at("d/e/f")))
 		put(t, sys, at("a"), "A")

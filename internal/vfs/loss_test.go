@@ -46,7 +46,7 @@ func TestLossOfContents(t *testing.T) {
 			ok(t, f.Sync())
 		}, "012\x00\x00x", "012\x00\x00x"},
 		{"longer", func(t *testing.T, _ FS, f File) { ok(t, f.Preallocate(12)) }, "0123456789", "0123456789\x00\x00"},
-		{"created anew", func(t *testing.T, sys FS, f File) { put(t, sys, "a", "new") }, "0123456789", "new"},
+		{"recreated", func(t *testing.T, sys FS, f File) { put(t, sys, "a", "new") }, "0123456789", "new"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			sys := NewFault(1)

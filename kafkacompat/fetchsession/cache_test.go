@@ -79,7 +79,7 @@ func TestPartitionsAreBounded(t *testing.T) {
 		t.Error("eleven partitions")
 	}
 	if s, _, _, _ := c.Open(start.Add(time.Hour), request(0, InitialEpoch, 11)); s != nil || !alive(c, first) {
-		t.Error("a session went for one that can't be")
+		t.Error("a session was evicted for a session that cannot fit")
 	}
 	mustOpen(t, c, start, 4)
 	grow := request(first.id, 1, 7)
@@ -318,6 +318,6 @@ func (m *sessionModel) respond(t *testing.T, rng *rand.Rand, s *Session, epoch i
 	}
 	reported.End()
 	if now := members(s); !slices.Equal(now[len(now)-len(last):], last) {
-		t.Fatal("what had records is not last")
+		t.Fatal("partitions that returned records are not last")
 	}
 }

@@ -159,7 +159,7 @@ func TestOffsetsOutliveARestart(t *testing.T) {
 			t.Errorf("from the beginning: %v, want %v", first.seen, follower.seen)
 		}
 		if got := s.log.Read(follower.next, 1<<20); len(got) > 0 {
-			t.Errorf("who had read all gets %d records again", len(got))
+			t.Errorf("a caught-up reader received %d records again", len(got))
 		}
 		s.commit("billing", at(1, 0, 100))
 		if got := follower.read(t, s.log); !slices.Equal(got, []string{"billing/orders/0=100"}) {

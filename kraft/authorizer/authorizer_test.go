@@ -24,7 +24,7 @@ func TestDenialsAreRecorded(t *testing.T) {
 	img, c := new(image.Image),
 		Client{Principal: "User:mallory", Address: netip.MustParseAddr("10.0.0.7"), Listener: "CLIENTS"}
 	if !a.Authorize(img, c, image.Read, image.TopicResource, "orders") {
-		t.Error("an authorizer that is off refuses")
+		t.Error("a disabled authorizer denies access")
 	}
 	a.Configure(Settings{On: true})
 	for range 5 {
@@ -54,6 +54,6 @@ func TestDenialsAreRecorded(t *testing.T) {
 	registry.Handler().ServeHTTP(page, httptest.NewRequest("GET", "/metrics", nil))
 	if row :=
 		`duolog_authorization_refusals_total{listener="CLIENTS",operation="Read",resource="Topic"} 5`; !strings.Contains(page.Body.String(), row) {
-		t.Error("the refusals are not counted")
+		t.Error("denials are not counted")
 	}
 }

@@ -167,12 +167,12 @@ func FuzzDecodeCommand(f *testing.F) {
 		for _, img := range []*image.Image{img, new(image.Image)} {
 			next, records, _ := Run(img, cmd, 7)
 			if next.Hash() != mustApply(img, records...).Hash() {
-				t.Fatalf("%+v: the records are not what was decided", cmd)
+				t.Fatalf("%+v: the records do not match the decision", cmd)
 			}
 			for _, r := range records {
 				if key, value := image.EncodeRecord(r); value != nil {
 					if _, err := image.DecodeRecord(key, value); err != nil {
-						t.Fatalf("%s can't be read back: %v", image.Describe(r), err)
+						t.Fatalf("%s cannot be read back: %v", image.Describe(r), err)
 					}
 				}
 			}
@@ -202,7 +202,7 @@ func TestConfigTable(t *testing.T) {
 		_, accepted := topicConfigs.accepted[name]
 		_, rejected := topicConfigs.rejected[name]
 		if accepted == rejected {
-			t.Errorf("%s: accepted %v, refused %v", name, accepted, rejected)
+			t.Errorf("%s: accepted %v, rejected %v", name, accepted, rejected)
 		}
 	}
 	check := &configCheck{img: new(image.Image), topic: "orders"}
@@ -214,7 +214,7 @@ func TestConfigTable(t *testing.T) {
 			continue
 		}
 		if wrong := def.check(def.Default, check); wrong != "" {
-			t.Errorf("%s: its default %s is refused: %s", def.Name, def.Default, wrong)
+			t.Errorf("%s: its default %s is rejected: %s", def.Name, def.Default, wrong)
 		}
 	}
 	upgraded, err := check.img.Apply(&image.Cluster{ID: "c", FeatureLevel: FeatureLevel, Slots: 1})
@@ -224,7 +224,7 @@ func TestConfigTable(t *testing.T) {
 	check.img = upgraded
 	for _, def := range GroupConfigs() {
 		if def.Doc == "" || def.Type == 0 || def.Default != "" && def.check(def.Default, check) != "" {
-			t.Errorf("%s is not described, or its default %q is refused", def.Name, def.Default)
+			t.Errorf("%s is not described, or its default %q is rejected", def.Name, def.Default)
 		}
 	}
 	if _, ok := TopicConfig("message.format.version"); ok {

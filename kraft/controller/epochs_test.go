@@ -75,7 +75,7 @@ func playTopics(t *testing.T, level int32, random *rand.Rand) {
 				return
 			}
 			if current.epoch < known.epoch || current.epoch == known.epoch && current.topic != known.topic {
-				t.Fatalf("step %d: clients remember %v of partition %s and are told %v", step, known, partition,
+				t.Fatalf("step %d: clients cached %v for partition %s and receive %v", step, known, partition,
 					current)
 			}
 		})

@@ -61,6 +61,6 @@ func TestOperationNames(t *testing.T) {
 		}
 	}
 	if _, ok := ParseOperation("any"); ok || Operation(99).String() != "99" {
-		t.Error("what is for filters can't be done")
+		t.Error("a filter-only operation was parsed, or an unknown operation has a name")
 	}
 }

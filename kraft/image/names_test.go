@@ -172,6 +172,6 @@ func TestSettings(t *testing.T) {
 	defaults.LogAppendTime = true
 	back := (&Topic{Configs: map[string]string{TimestampType: CreateTime}}).derive()
 	if back.Settings(defaults).LogAppendTime {
-		t.Error("a topic can't go back to CreateTime")
+		t.Error("a topic cannot go back to CreateTime")
 	}
 }

@@ -94,7 +94,7 @@ func TestBadMessages(t *testing.T) {
 	for _, message := range []string{"", "{", `{"service":"halve","shard":1,"request":{}}`,
 		`{"service":"double","shard":1,"request":[]}`, `{"service":"double","shard":1}`} {
 		if response, err := w.nodes[1].Serve(t.Context(), []byte(message)); err == nil {
-			t.Errorf("%s is answered with %s", message, response)
+			t.Errorf("%s returned %s", message, response)
 		}
 	}
 }

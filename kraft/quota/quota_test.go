@@ -56,7 +56,7 @@ func TestQuotaPrecedence(t *testing.T) {
 		t.Errorf("the clients of a user don't share its quota: %v, %v", a, b)
 	}
 	if _, _, ok := find(img, Client{User: "bob", ID: "one"}, controller.ProducerByteRate); ok {
-		t.Error("somebody else's quota counts")
+		t.Error("another user's quota applies")
 	}
 }
 

@@ -154,7 +154,7 @@ func TestRequestsRejectedBeforeAuth(t *testing.T) {
 				response, ok = roundTrip(t, c, authenticateRequest(rightPassword), 2)
 			}
 			if ok || len(g.principals) > 0 {
-				t.Errorf("after %s a request is answered %+v", name, response)
+				t.Errorf("after %s a request returned %+v", name, response)
 			}
 		}
 		if !strings.Contains(g.log.String(), "wire: authentication failed") {
@@ -188,7 +188,7 @@ func TestSASLAuthentication(t *testing.T) {
 		c = g.dial()
 		roundTrip(t, c, handshakeRequest("PLAIN"), 0)
 		if response, ok := token(c, []byte(rightPassword)); !ok || len(response) > 0 {
-			t.Errorf("without headers it is answered %q, %v", response, ok)
+			t.Errorf("response without headers: %q, %v", response, ok)
 		}
 		if _, ok := roundTrip(t, c, kmsg.NewPtrMetadataRequest(), 9); !ok || len(g.principals) != 2 {
 			t.Errorf("served: %v, as %q", ok, g.principals)
@@ -202,14 +202,14 @@ func TestSASLAuthentication(t *testing.T) {
 			failed, _ := response.(*kmsg.SASLAuthenticateResponse)
 			if failed == nil || failed.ErrorCode != 58 || *failed.ErrorMessage != wantMessage ||
 				time.Since(began) != time.Second {
-				t.Errorf("%q is answered %+v after %v", message, failed, time.Since(began))
+				t.Errorf("%q returned %+v after %v", message, failed, time.Since(began))
 			}
 		}
 		c = g.dial()
 		response, _ := roundTrip(t, c, handshakeRequest("GSSAPI"), 1)
 		if rejected := response.(*kmsg.SASLHandshakeResponse); rejected.ErrorCode != 33 ||
 			len(rejected.SupportedMechanisms) != 2 {
-			t.Errorf("an unknown mechanism is answered %+v", rejected)
+			t.Errorf("response to an unknown mechanism: %+v", rejected)
 		}
 	})
 }
@@ -246,7 +246,7 @@ func TestReauthentication(t *testing.T) {
 					response, _ := roundTrip(t, c, handshakeRequest(test.with), 1)
 					if code := response.(*kmsg.SASLHandshakeResponse).ErrorCode; (code == 34) !=
 						(test.wait < time.Second) {
-						t.Errorf("the handshake is answered %d", code)
+						t.Errorf("the handshake returned %d", code)
 					}
 					roundTrip(t, c, authenticateRequest(test.as), 2)
 				}
@@ -264,7 +264,7 @@ func TestLargeFrameRejectedBeforeAuth(t *testing.T) {
 		g := newSASLServer(t, 0)
 		c := g.dial()
 		if response, ok := token(c, make([]byte, maxAuthBytes+1)); ok {
-			t.Errorf("it is answered %q", response)
+			t.Errorf("response is %q", response)
 		}
 		if !strings.Contains(g.log.String(), wire.ErrFrameTooLarge.Error()) {
 			t.Errorf("the log does not say why:\n%s", g.log)

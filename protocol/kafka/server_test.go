@@ -113,7 +113,7 @@ func TestResponseHeaders(t *testing.T) {
 	send(t, c, 1, request(kmsg.NewPtrApiVersionsRequest(), 3))
 	if _, body := receive(t, c); body[0] != 0 || body[1] != 0 || body[2] != 1 {
 		// error code, then an empty compact array
-		t.Errorf("ApiVersions v3 answer begins with % x", body[:4])
+		t.Errorf("ApiVersions v3 response begins with % x", body[:4])
 	}
 	for _, version := range []int16{8, 9} {
 		send(t, c, 2, request(kmsg.NewPtrMetadataRequest(), version))
@@ -156,7 +156,7 @@ func TestResponsesKeepRequestOrder(t *testing.T) {
 	close(turn)
 	for _, want := range []int32{1, 3} {
 		if id, _ := receive(t, c); id != want {
-			t.Errorf("answer %d came where %d should", id, want)
+			t.Errorf("got response %d, want %d", id, want)
 		}
 	}
 }
@@ -204,7 +204,7 @@ func TestInvalidRequestClosesConnection(t *testing.T) {
 			receive(t, c)
 			tc.send(t, c)
 			if rest, _ := io.ReadAll(c); len(rest) > 0 {
-				t.Errorf("answered % x", rest)
+				t.Errorf("response % x", rest)
 			}
 			text := closeDoor()
 			for _, want := range []string{tc.log, `\"tester\"`, `\"testware\" \"1.2\"`, "client=127.0.0.1:"} {

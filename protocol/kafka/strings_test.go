@@ -61,7 +61,7 @@ func TestStringsAreValidUTF8(t *testing.T) {
 		spelled.restore(response)
 		eachString(v, func(s reflect.Value) {
 			if len(spelled) > 0 && s.String() != "caf\xe9" {
-				t.Errorf("the answer to %s has a string %q", kmsg.NameForKey(request.Key()), s)
+				t.Errorf("the response to %s has a string %q", kmsg.NameForKey(request.Key()), s)
 			}
 		})
 	})
@@ -94,7 +94,7 @@ func TestInvalidUTF8InRequest(t *testing.T) {
 	}
 	spelled.restore(described)
 	if g := described.Groups; g[0].Group != "\xd6\xd0\xb9\xfa" || g[1].Group != "other" || g[2].Group != g[0].Group {
-		t.Errorf("an answer names %+v", g)
+		t.Errorf("a response contains %+v", g)
 	}
 	// Each invalid byte becomes three bytes, so the name would not fit in a response.
 	join.Group = strings.Repeat("\xff", 1<<15-1)

@@ -115,7 +115,7 @@ func TestIdentify(t *testing.T) {
 	}
 	one.stop()
 	if identity, err := two.Identify(t.Context(), one.listener.Addr().String()); err == nil {
-		t.Errorf("%+v answers after its end", identity)
+		t.Errorf("%+v responds after it stopped", identity)
 	}
 }
 
@@ -319,7 +319,7 @@ func TestIdentityChangeWhileConnecting(t *testing.T) {
 	for {
 		if got, err := one.Call(t.Context(), 2, echo, false, []byte("ping")); err == nil {
 			if string(got) != "1 said ping" {
-				t.Errorf("%d answers %q", two.Identity().Node, got)
+				t.Errorf("%d returned %q", two.Identity().Node, got)
 			}
 			return
 		}

@@ -44,7 +44,7 @@ func TestResponsesAreSentAfterTheirEvents(t *testing.T) {
 		t.Helper()
 		for _, n := range numbers {
 			if got := p.receive(); got.Opaque != n || len(got.Body) != 1000*int(n) {
-				t.Fatalf("request %d is answered with %d bytes, want request %d", got.Opaque, len(got.Body), n)
+				t.Fatalf("request %d received a response of %d bytes, want request %d", got.Opaque, len(got.Body), n)
 			}
 		}
 	}
@@ -74,7 +74,7 @@ func TestDisconnectAbandonsEvents(t *testing.T) {
 	<-h.closed
 	happen(true)
 	if err := <-ended; err == nil || len(ended) > 0 || l.Budget().Used() != 0 {
-		t.Errorf("the answer is made with %v, %d more times, and %d bytes are held", err, len(ended), l.Budget().Used())
+		t.Errorf("the response was built with %v, %d more times, and %d bytes are held", err, len(ended), l.Budget().Used())
 	}
 }
 
@@ -92,7 +92,7 @@ func TestDrainingWaitsForEvents(t *testing.T) {
 	<-(<-conns).Draining()
 	happen(true)
 	if got := p.receive(); got.Remark != "stored" {
-		t.Errorf("answer is %+v", got)
+		t.Errorf("response is %+v", got)
 	}
 	p.expectEnd()
 	_ = p.Close()
@@ -114,6 +114,6 @@ func TestPanicAfterEventClosesConnection(t *testing.T) {
 func TestThenClearsEvent(t *testing.T) {
 	a := Deferred(func(context.Context) *Command { return nil }).After(make(events))
 	if a.Then(func(context.Context, *Command) {}).event != nil {
-		t.Error("the answer still counts as quick")
+		t.Error("Then did not clear the event of the response")
 	}
 }

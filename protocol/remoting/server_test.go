@@ -111,11 +111,11 @@ func TestResponsesCanBeOutOfOrder(t *testing.T) {
 		p.send(&Command{Code: 2, Opaque: 11, Encoding: encoding, Body: []byte("payload")})
 		if got := p.receive(); got.Opaque != 11 || got.Remark != "fast" || string(got.Body) != "payload" ||
 			got.Encoding != encoding || !got.IsResponse() {
-			t.Errorf("first answer is %+v", got)
+			t.Errorf("first response is %+v", got)
 		}
 		gate <- struct{}{}
 		if got := p.receive(); got.Opaque != 10 || got.Remark != "slow" {
-			t.Errorf("second answer is %+v", got)
+			t.Errorf("second response is %+v", got)
 		}
 	}
 }
@@ -132,7 +132,7 @@ func TestOneWayRequestsGetNoResponse(t *testing.T) {
 	p.send(&Command{Code: 2, Opaque: 2, Flag: FlagOneWay})
 	p.send(&Command{Code: 2, Opaque: 3})
 	if got := p.receive(); got.Opaque != 3 {
-		t.Errorf("answer is %+v", got)
+		t.Errorf("response is %+v", got)
 	}
 }
 
@@ -201,7 +201,7 @@ func TestLongPollsAreBounded(t *testing.T) {
 	p.send(&Command{Code: 11, Opaque: 2})
 	if got := p.receive(); got.Opaque != 2 || ResponseCode(got.Code) != SystemBusy ||
 		!strings.Contains(got.Remark, "limits 1 and 100000") {
-		t.Errorf("answer is %+v", got)
+		t.Errorf("response is %+v", got)
 	}
 }
 
@@ -257,11 +257,11 @@ func TestDraining(t *testing.T) {
 	closed := make(chan error, 1)
 	go func() { closed <- l.Close(context.Background()) }()
 	if got := p.receive(); got.Opaque != 1 || got.Remark != "draining" {
-		t.Errorf("answer is %+v", got)
+		t.Errorf("response is %+v", got)
 	}
 	close(gate)
 	if got := p.receive(); got.Opaque != 2 || got.Remark != "done" {
-		t.Errorf("answer is %+v", got)
+		t.Errorf("response is %+v", got)
 	}
 	p.expectEnd()
 	if err := <-closed; err != nil {
@@ -339,7 +339,7 @@ func TestMalformedFrameClosesOnlyItsConnection(t *testing.T) {
 		}
 		if name == "other protocol" {
 			if b, _ := io.ReadAll(p.in); !strings.HasPrefix(string(b), "HTTP/1.1 400") {
-				t.Errorf("a browser is told %q", b)
+				t.Errorf("a browser received %q", b)
 			}
 			continue
 		}
@@ -347,7 +347,7 @@ func TestMalformedFrameClosesOnlyItsConnection(t *testing.T) {
 	}
 	good.send(&Command{Code: 1, Opaque: 5})
 	if got := good.receive(); got.Opaque != 5 {
-		t.Errorf("answer is %+v", got)
+		t.Errorf("response is %+v", got)
 	}
 }
 
@@ -373,7 +373,7 @@ func TestFragmentedFrame(t *testing.T) {
 		}
 	}
 	if got := p.receive(); got.Opaque != 9 || string(got.Body) != "body" {
-		t.Errorf("answer is %+v", got)
+		t.Errorf("response is %+v", got)
 	}
 }
 

@@ -256,7 +256,7 @@ func TestBudgetDoesNotDeadlock(t *testing.T) {
 			halves.Wait()
 			_, _ = c.Write(body[100:])
 			if got, err := io.ReadAll(c); string(got) != "ok" {
-				t.Errorf("answer %q, %v", got, err)
+				t.Errorf("response %q, %v", got, err)
 			}
 		})
 	}

@@ -19,7 +19,7 @@ func TestGRPCClientGetsWrongPortStatus(t *testing.T) {
 				status := call(t, scheme+"://"+d.Addr().String())
 				const advice = "gRPC clients must use port 8081"
 				if status.Get("Grpc-Status") != "12" || status.Get("Grpc-Message") != advice {
-					t.Errorf("the call was answered %q", status)
+					t.Errorf("the call returned %q", status)
 				}
 				bubble.Eventually(t, func() bool { return d.Connections() == 0 })
 				if want := "received what looks like gRPC on a " + string(speaks) + " listener (TEST); " +

@@ -18,7 +18,7 @@ func TestPacer(t *testing.T) {
 		size   int
 		waits  time.Duration
 	}{
-		"room":                   {1, true, 0, large, 0},
+		"free capacity":          {1, true, 0, large, 0},
 		"a small frame":          {2, true, 0, pacedFrom - 1, 0},
 		"larger than the limit":  {1, true, 0, 100 * limit, 0},
 		"a busy node":            {4, true, 5 * time.Millisecond, large, 10 * time.Millisecond},

@@ -44,7 +44,7 @@ func TestSockets(t *testing.T) {
 	}
 	for i, s := range sockets {
 		if !responds(s) {
-			t.Errorf("no answer by socket %d", i)
+			t.Errorf("no response on socket %d", i)
 		}
 	}
 	must.OK(t, sockets[1].Close())

@@ -206,6 +206,6 @@ func TestWithAndWithoutTLS(t *testing.T) {
 	mustWrite(t, browser, []byte("GET / HTTP/1.1\r\n\r\n"))
 	if got := mustBeClosed(t, browser); !strings.Contains(got, "400 Bad Request") ||
 		!strings.Contains(got, "requires TLS") {
-		t.Errorf("a browser is told %q", got)
+		t.Errorf("a browser received %q", got)
 	}
 }

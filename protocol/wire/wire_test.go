@@ -175,7 +175,7 @@ func TestWrongProtocolErrorNamesPort(t *testing.T) {
 				t.Errorf("log says %s", d.log)
 			}
 			if strings.HasPrefix(name, "http") != strings.Contains(said, tc.want) {
-				t.Errorf("client was told %q", said)
+				t.Errorf("client received %q", said)
 			}
 		})
 	}

@@ -44,7 +44,7 @@ func TestParse(t *testing.T) {
 		}
 		if f.Wants("other") != f.Everything() || f.Wants("") != f.Everything() || !f.WantsHash(12345, false) ||
 			f.WantsHash(12345, true) != f.Everything() {
-			t.Errorf("%q wants what it does not name", tt.expression)
+			t.Errorf("%q matches a tag that it does not list", tt.expression)
 		}
 	}
 }
@@ -54,7 +54,7 @@ func TestCollidingHashes(t *testing.T) {
 	f, err := Parse(TypeTag, "Aa")
 	must.OK(t, err)
 	if !f.WantsHash(message.TagHash("BB"), true) || f.Wants("BB") {
-		t.Error("BB was not told apart from Aa in the second look")
+		t.Error("the exact tag check did not distinguish BB from Aa")
 	}
 }
 

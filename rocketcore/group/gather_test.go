@@ -189,7 +189,7 @@ func TestUnknownGroupWhileSyncing(t *testing.T) {
 		defer h.Close()
 		synctest.Wait()
 		if _, err := h.Describe("g"); !errors.Is(err, ErrLoading) {
-			t.Errorf("while a node does not answer: %v", err)
+			t.Errorf("while a node does not respond: %v", err)
 		}
 		nodes.set(func() { nodes.hangs[2] = false })
 		time.Sleep(followPause)

@@ -295,7 +295,7 @@ func TestRepliesWaitForStorage(t *testing.T) {
 			synctest.Wait()
 			select {
 			case <-c:
-				t.Fatal("it was answered before it was stored")
+				t.Fatal("the response was sent before the state was stored")
 			default:
 			}
 		}
@@ -387,7 +387,7 @@ func TestLeadershipMoves(t *testing.T) {
 		id, gen, _ := c.all["a"].get()
 		l, _ := one.Leave(&Leave{Group: "g", Members: []LeavingMember{{Member: id}}}).Wait(t.Context(), nil)
 		if !errors.Is(l.Err, ErrNotCoordinator) {
-			t.Errorf("a leader that is none answers %+v", l)
+			t.Errorf("a deposed leader returned %+v", l)
 		}
 		k.lead(0)
 		time.Sleep(2 * time.Second)
@@ -446,7 +446,7 @@ func TestClose(t *testing.T) {
 		quit := make(chan struct{})
 		close(quit)
 		if _, ok := a.Wait(t.Context(), quit); ok {
-			t.Error("there is an answer")
+			t.Error("unexpected response")
 		}
 		h.Close()
 		if j, ok := a.Wait(t.Context(), nil); !ok || !errors.Is(j.Err, ErrNotCoordinator) {

@@ -230,7 +230,7 @@ func (h *history) effects(e Effects) {
 	}
 	for _, r := range e.Replies {
 		if !h.open[r.Call] {
-			h.t.Errorf("%s: call %d is answered twice: %+v", h.where, r.Call, r.Body)
+			h.t.Errorf("%s: call %d received two responses: %+v", h.where, r.Call, r.Body)
 		}
 		delete(h.open, r.Call)
 		h.got.replies = append(h.got.replies, fmt.Sprintf("%d: %s", r.Call, h.text(r.Body)))

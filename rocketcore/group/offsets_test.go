@@ -52,7 +52,7 @@ func TestCommitsAreStoredTogether(t *testing.T) {
 			t.Errorf("%+v after %d writes", p, k.stores)
 		}
 		if p, ok := k.Progress("g", queue(1)); !ok || p.Offset != 5 {
-			t.Errorf("what was taken without an answer is not there: %+v", p)
+			t.Errorf("the offset accepted without a response is missing: %+v", p)
 		}
 		for _, a := range futures {
 			if err, ok := a.Wait(t.Context(), nil); !ok || err != nil {

@@ -41,15 +41,15 @@ func TestQueueLocksInOrder(t *testing.T) {
 		want  string
 		err   error
 	}{
-		{"nobody has a lock", "g", lockQuery(1, 5, 1), "[]", nil},
+		{"no locks are held", "g", lockQuery(1, 5, 1), "[]", nil},
 		{"a gets two", "g", lockChange(1, 5, 2, "a", "a"), "[a a]", nil},
 		{"the same request comes twice", "g", lockChange(1, 5, 2, "a", "a"), "[a a]", nil},
 		{"an earlier one comes late", "g", lockChange(1, 5, 1), "[]", ErrLateLocks},
 		{"another group", "h", lockChange(1, 5, 3, "b"), "[b]", nil},
 		{"queues of another shard", "g", lockChange(2, 1, 1, "c"), "[c]", nil},
-		{"the next leader asks", "g", lockQuery(1, 6, 1), "[a a]", nil},
+		{"the next leader queries", "g", lockQuery(1, 6, 1), "[a a]", nil},
 		{"the one before does not know it", "g", lockChange(1, 5, 9, "b", "b"), "[]", ErrLateLocks},
-		{"nor may it ask", "g", lockQuery(1, 5, 10), "[]", ErrLateLocks},
+		{"the previous leader cannot query", "g", lockQuery(1, 5, 10), "[]", ErrLateLocks},
 		{"too many", "g", lockChange(1, 6, 2, "a", "a", "a"), "[]", ErrTooManyLocks},
 		{"another member", "g", lockChange(1, 6, 2, "a", "b"), "[a b]", nil},
 		{"long names", "h", lockChange(1, 6, 2, string(make([]byte, 500))), "[]", ErrTooLarge},
@@ -86,13 +86,13 @@ func TestCoordinatorKeepsQueueLocks(t *testing.T) {
 		}
 		k.replace(2) // another node is the coordinator, and this one has not noticed
 		if kept := request(lockQuery(1, 6, 1)); !errors.Is(kept.Err, ErrNotCoordinator) {
-			t.Errorf("who coordinates no more answers %+v", kept)
+			t.Errorf("a deposed coordinator returned %+v", kept)
 		}
 		k.lead(3)
 		time.Sleep(time.Second)
 		if kept := request(lockQuery(1, 6, 1)); kept.Err != nil ||
 			fmt.Sprint(kept.Locks) != fmt.Sprint(locked("a", "b")) {
-			t.Errorf("the next coordinator answers %+v", kept)
+			t.Errorf("the next coordinator returned %+v", kept)
 		}
 		if held := h.leading.locks.of("g"); len(held) != 2 || held["b"][0].Number != 1 {
 			t.Errorf("held are %v", held)

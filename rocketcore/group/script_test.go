@@ -298,7 +298,7 @@ func (s *script) effects(e Effects) {
 		s.stored[w.Group] = w.Record
 		m := New(s.opts)
 		if err := m.Load(s.now, w.Group, w.Record); err != nil {
-			s.t.Errorf("what is stored can't be loaded: %v", err)
+			s.t.Errorf("the stored state cannot be loaded: %v", err)
 			continue
 		}
 		g := m.groups[w.Group]
@@ -312,7 +312,7 @@ func (s *script) effects(e Effects) {
 func (s *script) reply(r Reply) {
 	name := s.names[r.Call]
 	if name == "" {
-		s.t.Errorf("call %d is answered twice, or never was made: %+v", r.Call, r.Body)
+		s.t.Errorf("call %d received two responses, or was never made: %+v", r.Call, r.Body)
 	}
 	delete(s.names, r.Call)
 	after := ""
@@ -492,7 +492,7 @@ func checkConsumers(c *consumerGroup) error {
 	for _, mem := range c.members {
 		bytes += mem.size()
 		if c.byID[mem.id] != mem || mem.instance != "" && c.static[mem.instance] != mem || mem.session.slot == 0 {
-			return fmt.Errorf("member %s can't be found, or nobody watches it", mem.id)
+			return fmt.Errorf("member %s cannot be found, or has no timer", mem.id)
 		}
 		for _, h := range slices.Concat(mem.has, mem.revoking) {
 			if held++; c.held[h.Queue] != mem {
@@ -527,10 +527,10 @@ func checkGroup(name string, g *group) error {
 		}
 		bytes += mem.size()
 		if g.byID[mem.id] != mem || mem.instance != "" && g.static[mem.instance] != mem {
-			return fmt.Errorf("member %s can't be found", mem.id)
+			return fmt.Errorf("member %s cannot be found", mem.id)
 		}
 		if mem.timer.slot == 0 && mem.join == 0 && mem.sync == 0 {
-			return fmt.Errorf("nobody watches member %s", mem.id)
+			return fmt.Errorf("member %s has no timer", mem.id)
 		}
 		if mem.join != 0 && g.state != PreparingRebalance || mem.sync != 0 && g.state != CompletingRebalance {
 			return fmt.Errorf("member %s waits in state %v", mem.id, g.state)
@@ -539,7 +539,7 @@ func checkGroup(name string, g *group) error {
 	for _, p := range g.pending {
 		bytes += p.bytes
 		if p.timer.slot == 0 {
-			return errors.New("nobody watches a pending member")
+			return errors.New("a pending member has no timer")
 		}
 	}
 	switch {
@@ -557,9 +557,9 @@ func checkGroup(name string, g *group) error {
 	case (g.state == PreparingRebalance) != (g.joinTimer.slot > 0):
 		return fmt.Errorf("join timer in state %v", g.state)
 	case g.state == CompletingRebalance && g.syncTimer.slot == 0 && unsynced > 0:
-		return errors.New("nobody waits for syncs")
+		return errors.New("the sync timer is not set")
 	case g.state == Empty && !g.stored && len(g.pending) == 0:
-		return errors.New("nobody has ever joined it")
+		return errors.New("no member has ever joined the group")
 	}
 	return nil
 }

@@ -39,7 +39,7 @@ func inChecked(
 		Transaction: &Transaction{ProducerID: producer, ProducerEpoch: epoch, CoordinatorEpoch: 5, Check: check},
 	}, progress).Wait(t.Context(), nil)
 	if !ok {
-		t.Fatal("no answer")
+		t.Fatal("no response")
 	}
 	return err
 }
@@ -49,7 +49,7 @@ func end(t *testing.T, h *Host, e TransactionEnd) error {
 	e.Groups = []string{"g", "another"}
 	err, ok := h.EndTransaction(&e).Wait(t.Context(), nil)
 	if !ok {
-		t.Fatal("no answer")
+		t.Fatal("no response")
 	}
 	return err
 }

@@ -44,7 +44,7 @@ func TestKeep(t *testing.T) {
 					return
 				}
 				if len(c.stay) == len(all) && &got[0] != &b[0] {
-					t.Error("the batch was made anew, and nothing went")
+					t.Error("the batch was rebuilt although no record was removed")
 				}
 				var want []Record
 				for _, delta := range c.stay {

@@ -50,7 +50,7 @@ func TestDue(t *testing.T) {
 	} {
 		due, level, err := levels.Due(func(name string) (string, bool) {
 			if !Delays(name) {
-				t.Errorf("Due asks for %s, but a send with that alone is not looked at", name)
+				t.Errorf("Due reads property %s, but Delays does not recognize it", name)
 			}
 			v, ok := tt.properties[name]
 			return v, ok

@@ -85,7 +85,7 @@ func TestBuildMatchesClients(t *testing.T) {
 		got := Build(goldenRecords(), BuildOptions{Producer: producer})
 		got.SetLeaderEpoch(Batch(want).LeaderEpoch())
 		if !bytes.Equal(got, want) {
-			t.Errorf("%s: Build differs from what the client wrote", file)
+			t.Errorf("%s: Build differs from the client's encoding", file)
 		}
 	}
 }

@@ -310,14 +310,14 @@ func convertAndBack(t *testing.T, set []byte) {
 		return
 	}
 	if _, err := CheckBatch(b, fuzzLimits); err != nil {
-		t.Fatalf("the batch is refused: %v", err)
+		t.Fatalf("the batch is rejected: %v", err)
 	}
 	records, err := b.Records(fuzzLimits)
 	if err != nil {
-		t.Fatalf("the batch can't be decoded: %v", err)
+		t.Fatalf("the batch cannot be decoded: %v", err)
 	}
 	if _, err := b.CheckRecords(RecordRules{Limits: fuzzLimits}); err != nil {
-		t.Fatalf("the records are refused: %v", err)
+		t.Fatalf("the records are rejected: %v", err)
 	}
 	w := NewOldWriter(1)
 	if err := w.Begin(b, 0); err != nil {
@@ -331,7 +331,7 @@ func convertAndBack(t *testing.T, set []byte) {
 	roomy.MaxBatchBytes, roomy.MaxExpandedBytes = 16<<20, 16<<20
 	again, err := ConvertMessageSet(w.Bytes(), roomy)
 	if err != nil {
-		t.Fatalf("written in format 1 and refused: %v", err)
+		t.Fatalf("written in format 1 and rejected: %v", err)
 	}
 	if got, err := again.Records(roomy); err != nil || !reflect.DeepEqual(got, records) {
 		t.Fatalf("%v: %+v became %+v", err, records, got)

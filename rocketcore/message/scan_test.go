@@ -66,7 +66,7 @@ func TestCheckRecordsMatchesDecoding(t *testing.T) {
 		switch {
 		case broken != nil:
 			if err == nil || listed {
-				t.Fatalf("round %d: %v, but the records can't be read: %v", round, err, broken)
+				t.Fatalf("round %d: %v, but the records cannot be read: %v", round, err, broken)
 			}
 		case rejected > 0:
 			if !listed || len(list.Records) != rejected {

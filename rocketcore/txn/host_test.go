@@ -145,7 +145,7 @@ func (s *fakeShard) sendMarkers(_ context.Context, _ int32, e *End) ([]Member, e
 	defer s.mu.Unlock()
 	x := &transaction{}
 	if err := x.decode(s.records[e.ID]); err != nil || !x.state.ending() {
-		panic("a decision is told before it is stored")
+		panic("a decision was sent before it was stored")
 	}
 	if s.failedSends > 0 {
 		s.failedSends--
@@ -204,11 +204,11 @@ func TestHost(t *testing.T) {
 			t.Errorf("the next transaction does not wait for the end of the last: %v", err)
 		}
 		if len(s.sent) != 1 || !s.sent[0].Commit {
-			t.Errorf("told: %+v", s.sent)
+			t.Errorf("sent: %+v", s.sent)
 		}
 		other, err := h.Init(t.Context(), &Init{ID: "tx", Timeout: time.Minute, Had: NoProducer})
 		if err != nil || other.Epoch != next.Epoch+2 || len(s.sent) != 2 || s.sent[1].Commit {
-			t.Errorf("another producer: %v, %v, told %+v", other, err, s.sent)
+			t.Errorf("another producer: %v, %v, sent %+v", other, err, s.sent)
 		}
 		s.failedSends = 1000
 		if _, err := h.Add(t.Context(), "tx", other, some); err != nil {
@@ -220,7 +220,7 @@ func TestHost(t *testing.T) {
 		began := time.Now()
 		if _, err := h.Add(t.Context(), "tx", other, some); !errors.Is(err, ErrConcurrent) ||
 			time.Since(began) != completeWait {
-			t.Errorf("while nobody can be told: %v after %v", err, time.Since(began))
+			t.Errorf("while the decision cannot be sent: %v after %v", err, time.Since(began))
 		}
 	})
 }
@@ -252,7 +252,7 @@ func TestHostEndsLocalTransactions(t *testing.T) {
 			synctest.Wait()
 		}
 		if len(s.endedLocally) != 3 || len(s.sent) > 0 {
-			t.Errorf("%d were settled and %d told", len(s.endedLocally), len(s.sent))
+			t.Errorf("%d ended locally and %d were sent", len(s.endedLocally), len(s.sent))
 		}
 		if _, err := h.AddBehind(t.Context(), "tx", Producer{p.ID, p.Epoch - 1}, some); !errors.Is(err, ErrFenced) {
 			t.Errorf("an old producer: %v", err)
@@ -274,10 +274,10 @@ func TestHostFails(t *testing.T) {
 		}
 		time.Sleep(2 * reloadInterval)
 		if d, err := h.Describe("tx"); err != nil || d.State != Ongoing || len(s.sent) > 0 {
-			t.Errorf("%+v, %v, told %v", d, err, s.sent)
+			t.Errorf("%+v, %v, sent %v", d, err, s.sent)
 		}
 		if _, err := h.End(t.Context(), &EndRequest{ID: "tx", Producer: p, Commit: true, Bumps: true}); err != nil {
-			t.Errorf("asked again: %v", err)
+			t.Errorf("repeated request: %v", err)
 		}
 	})
 }
@@ -305,14 +305,14 @@ func TestHostMoves(t *testing.T) {
 		s.lead(2)
 		time.Sleep(time.Second)
 		if d, err := h.Describe("tx"); err != nil || d.State != CompleteCommit || len(s.sent) != 1 {
-			t.Errorf("%+v, %v, told %v", d, err, s.sent)
+			t.Errorf("%+v, %v, sent %v", d, err, s.sent)
 		}
 		if _, err := h.Add(t.Context(), "tx", p, some); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute + 3*timeoutInterval)
 		if d, err := h.Describe("tx"); err != nil || d.State != CompleteAbort || len(s.sent) != 2 {
-			t.Errorf("after its time-out: %+v, %v, told %v", d, err, s.sent)
+			t.Errorf("after its timeout: %+v, %v, sent %v", d, err, s.sent)
 		}
 		time.Sleep(8 * 24 * time.Hour)
 		if _, err := h.Describe("tx"); !errors.Is(err, ErrUnknownID) {

@@ -145,7 +145,7 @@ func TestInit(t *testing.T) {
 	}{
 		"another process":                   {Empty, 5, nil, NoProducer, -1, Producer{7, 6}, nil},
 		"after a commit":                    {CompleteCommit, 5, nil, NoProducer, -1, Producer{7, 6}, nil},
-		"while a decision is told":          {PrepareCommit, 5, nil, NoProducer, -1, NoProducer, ErrConcurrent},
+		"while a decision is sent":          {PrepareCommit, 5, nil, NoProducer, -1, NoProducer, ErrConcurrent},
 		"in the middle of a transaction":    {Ongoing, 5, nil, NoProducer, -1, NoProducer, ErrConcurrent},
 		"the same after an error":           {Empty, 5, nil, Producer{7, 5}, -1, Producer{7, 6}, nil},
 		"the same, which has not heard":     {Empty, 5, nil, Producer{7, 4}, -1, Producer{7, 5}, nil},
@@ -210,7 +210,7 @@ func TestLastEpochs(t *testing.T) {
 	again, _, err := m.End(now,
 		&EndRequest{ID: "tx", Producer: Producer{7, last}, Commit: true, Bumps: true, Fresh: -1})
 	if err != nil || again != next {
-		t.Errorf("asked again: %v, %v", again, err)
+		t.Errorf("repeated request: %v, %v", again, err)
 	}
 	if _, err := m.Add(now, "tx", next, some); err != nil {
 		t.Errorf("the next transaction: %v", err)

@@ -190,7 +190,7 @@ func (w *world) deliver(i int, q int32) {
 	id, epoch := e.Producer.ID, e.Producer.Epoch
 	switch {
 	case e.term < to.term[id]:
-		w.notef("queue %d refuses coordinator %d for %v, has %d", q, e.term, e.Producer, to.term[id])
+		w.notef("queue %d rejects coordinator %d for %v, has %d", q, e.term, e.Producer, to.term[id])
 	case epoch < to.epoch[id], e.Bumped && epoch == to.epoch[id] && e.term == to.term[id]:
 		w.notef("queue %d has heard of %s %v", q, e.ID, e.Producer)
 	default:
@@ -263,7 +263,7 @@ func (w *world) act(c *client) {
 			if c.bumps {
 				c.producer = p
 			}
-			w.notef("%s is told: %s commit=%t", c.id, c.tag, c.commit)
+			w.notef("%s is notified: %s commit=%t", c.id, c.tag, c.commit)
 			w.acknowledged(c)
 			c.step = 1
 		})
@@ -289,7 +289,7 @@ func (w *world) write(c *client) {
 	w.writes = append(w.writes, step{do: func() {
 		c.next = nil
 		if c.behind > 0 && c.behind != w.term && !w.unbound {
-			w.notef("%s %v has to ask again", c.id, c.producer)
+			w.notef("%s %v has to retry", c.id, c.producer)
 			c.step = 2
 			return
 		}
@@ -320,7 +320,7 @@ func (w *world) react(c *client, err error) bool {
 		return true
 	case errors.Is(err, ErrConcurrent):
 	default:
-		w.notef("%s %v is refused: %v", c.id, c.producer, err)
+		w.notef("%s %v is rejected: %v", c.id, c.producer, err)
 		c.step = 0
 	}
 	return false

@@ -114,7 +114,7 @@ func (c *securedCluster) everywhere(description, want string, call func(node int
 	for i := range c.nodes {
 		c.until(description, func() error {
 			if err := call(i); !errorMatches(err, want) {
-				return fmt.Errorf("node %d answers %v", i+1, err)
+				return fmt.Errorf("node %d returned %v", i+1, err)
 			}
 			return nil
 		})

@@ -158,7 +158,7 @@ func TestSecureOpenCluster(t *testing.T) {
 	report, err := c.load.Finish(ctx)
 	must.OK(t, err)
 	if err := report.Print(t.Output()); err != nil || !report.OK() {
-		t.Error("the history can't be explained", err)
+		t.Error("the history is inconsistent", err)
 	}
 
 	kept := slices.DeleteFunc(strings.SplitAfter(steps["open"], "\n"), func(line string) bool {
@@ -191,9 +191,9 @@ func TestSecureOpenCluster(t *testing.T) {
 	}
 	must.OK(t, write("admin", passwords["admin"]))
 	if err := write("billing", passwords["billing"]); !errors.Is(err, kerr.TopicAuthorizationFailed) {
-		t.Errorf("a user who may only read writes: %v", err)
+		t.Errorf("write by a read-only user: %v", err)
 	}
 	if err := write("admin", "guessed"); !errors.Is(err, kerr.SaslAuthenticationFailed) {
-		t.Errorf("whoever has another password is let in: %v", err)
+		t.Errorf("authentication with a wrong password: %v", err)
 	}
 }

@@ -114,10 +114,10 @@ func TestAuthorization(t *testing.T) {
 					err = action.do(t.Context(), open(t, n.Address("CLIENTS"),
 						&tls.Config{RootCAs: roots, Certificates: []tls.Certificate{own}}), name)
 					if missing < 0 && err != nil {
-						t.Errorf("refused: %v", err)
+						t.Errorf("denied: %v", err)
 					}
 					if missing >= 0 && !isAuthorizationError(err) {
-						t.Errorf("not refused: %v", err)
+						t.Errorf("not denied: %v", err)
 					}
 				})
 			}

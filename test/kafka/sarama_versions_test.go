@@ -26,7 +26,7 @@ func TestSaramaOfEveryVersion(t *testing.T) {
 		}
 		minors[minor] = true
 		for _, probes := range []bool{true, false} {
-			t.Run(fmt.Sprint(version, " asks ", probes), func(t *testing.T) {
+			t.Run(fmt.Sprint(version, " probes ", probes), func(t *testing.T) {
 				t.Parallel()
 				cfg := saramaConfig()
 				cfg.Version, cfg.ApiVersionsRequest = version, probes

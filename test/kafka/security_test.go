@@ -162,13 +162,13 @@ func TestSASLAuthentication(t *testing.T) {
 		}
 		t.Errorf("no connection has outlived its first session: %v", err)
 	})
-	t.Run("without a login", func(t *testing.T) {
+	t.Run("unauthenticated", func(t *testing.T) {
 		t.Parallel()
 		c, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.RetryTimeout(0))
 		must.OK(t, err)
 		defer c.Close()
 		if _, err := kadm.NewClient(c).ListTopics(t.Context()); err == nil {
-			t.Error("topics are told to who has not logged in")
+			t.Error("topics are disclosed to an unauthenticated client")
 		}
 	})
 }

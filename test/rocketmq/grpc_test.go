@@ -143,10 +143,10 @@ func TestGRPCSimpleConsumer(t *testing.T) {
 	must.OK(t, c.ChangeInvisibleDuration(got[0], time.Millisecond))
 	again := receive(t, c, 1)
 	if len(again) != 1 || string(again[0].GetBody()) != string(got[0].GetBody()) || again[0].GetDeliveryAttempt() != 2 {
-		t.Fatalf("%d messages came again, attempt %d", len(again), again[0].GetDeliveryAttempt())
+		t.Fatalf("%d messages were redelivered, attempt %d", len(again), again[0].GetDeliveryAttempt())
 	}
 	if err := c.ChangeInvisibleDuration(got[0], time.Minute); err == nil { // Ack does not report errors
-		t.Error("a message that somebody has got since could be kept")
+		t.Error("the lease of a redelivered message was extended with a stale handle")
 	}
 	must.OK(t, c.Ack(t.Context(), again[0]))
 }

@@ -116,7 +116,7 @@ func TestHangingConsumer(t *testing.T) {
 					t.Fatalf("its task was delivered %d times", len(got))
 				}
 				late := got[1].received.Sub(due)
-				if t.Logf("its task came again %v after its time", late); late < -logTick || late > 100*ms {
+				if t.Logf("its task was redelivered %v after its due time", late); late < -logTick || late > 100*ms {
 					t.Error("that is not within 100 ms")
 				}
 			})

@@ -175,7 +175,7 @@ func readAll(ctx context.Context, t *testing.T, nodes []*node.Node, wanted int) 
 	admin := kadm.NewClient(connect(t, kafkaOf(nodes[:1])))
 	var ends kadm.ListedOffsets
 	var committed kadm.OffsetResponses
-	eventually(ctx, t, "offsets are told, though a node may just have gone", func() bool {
+	eventually(ctx, t, "offsets are returned, though a node may have just stopped", func() bool {
 		var err error
 		if ends, err = admin.ListEndOffsets(ctx, topic); err == nil {
 			err = ends.Error()

@@ -144,13 +144,13 @@ func TestDecompressionBombs(t *testing.T) {
 	for range 8 {
 		producers.Go(func() {
 			if code := produceBatch(ctx, t, client, created, rejected); code != 10 {
-				t.Errorf("the producer of a batch that expands too far was answered with code %d", code)
+				t.Errorf("the producer of a batch that expands too far received code %d", code)
 			}
 		})
 	}
 	producers.Wait()
 	if code := produceBatch(ctx, t, client, created, accepted); code != 0 {
-		t.Fatalf("the producer of a batch within the bound was answered with code %d", code)
+		t.Fatalf("the producer of a batch within the bound received code %d", code)
 	}
 	var consumers sync.WaitGroup
 	for range 8 {
@@ -224,11 +224,11 @@ func pullEverything(t *testing.T, n *node.Node, topic string) {
 	}
 	response, err := client.ReadCommand(c)
 	if err != nil {
-		t.Fatalf("the consumer got no answer: %v", err)
+		t.Fatalf("the consumer got no response: %v", err)
 	}
 	if next, _ := response.Fields.Get(
 		"nextBeginOffset"); remoting.ResponseCode(response.Code) != remoting.PullRetryImmediately || next != "1" {
-		t.Errorf("the consumer was answered with code %d and the next offset %q: %s", response.Code, next,
+		t.Errorf("the consumer received code %d and the next offset %q: %s", response.Code, next,
 			response.Remark)
 	}
 }

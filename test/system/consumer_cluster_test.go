@@ -120,12 +120,12 @@ func TestMembersKeepTheirQueues(t *testing.T) {
 			now := o.settle(t, name+": "+description)
 			before, known := hands[name]
 			if known && now.by != before.by && !mixed {
-				t.Errorf("%s: %s: partitions have other owners, though nobody has come or gone", name, description)
+				t.Errorf("%s: %s: partitions have other owners without a membership change", name, description)
 			}
 			// A busy node that just started may not see all members in time. In a concurrent group, members then
 			// overlap briefly; in an orderly group, the locks prevent that.
 			if known && now.changes != before.changes && name == "ordered" && !mixed {
-				t.Errorf("%s: %s: partitions changed hands %d times, though nobody has come or gone", name, description,
+				t.Errorf("%s: %s: partitions changed owner %d times without a membership change", name, description,
 					now.changes-before.changes)
 			}
 			hands[name] = now

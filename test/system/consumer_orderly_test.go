@@ -56,8 +56,8 @@ func (o *order) begin(d delivery) {
 		q.skipped = true
 		o.t.Errorf("queue %d: %s begins message %d, the next is %d", d.queue, d.member.name, d.offset, q.next)
 	case (back || hands) && q.since == o.changes:
-		o.t.Errorf("queue %d: %s begins message %d after %s, the next is %d, though nobody has come or gone since "+
-			"the queue was given anew",
+		o.t.Errorf("queue %d: %s begins message %d after %s, the next is %d, though membership is unchanged since "+
+			"the queue was reassigned",
 			d.queue, d.member.name, d.offset, q.holder.name, q.next)
 	}
 	if back || hands {

@@ -101,7 +101,7 @@ func move(ctx context.Context, t *testing.T, seeds []string, id string, moved, a
 		}
 		err = moveSome(ctx, session, moved, aborted)
 		if ctx.Err() == nil {
-			t.Logf("%s begins anew: %v", id, err)
+			t.Logf("%s restarts: %v", id, err)
 		}
 		session.Close()
 	}

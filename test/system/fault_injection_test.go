@@ -53,7 +53,7 @@ func (c *cluster) mount(id int32) string {
 	c.t.Helper()
 	dir := c.t.TempDir()
 	if err := runProgram("mount", "-t", "tmpfs", "-o", "size="+diskSize, "duolog-faults", dir); err != nil {
-		c.t.Fatalf("a small file system can't be mounted, which needs root: %v", err)
+		c.t.Fatalf("a small file system cannot be mounted, which needs root: %v", err)
 	}
 	c.t.Cleanup(func() {
 		if err := runProgram("umount", dir); err != nil {

@@ -142,6 +142,6 @@ func (l *ledger) check() {
 		l.t.Errorf("%s: %v", l.group, b)
 	}
 	if l.greatest < 2 {
-		l.t.Errorf("%s: nobody came and went: generation %d", l.group, l.greatest)
+		l.t.Errorf("%s: no membership changes: generation %d", l.group, l.greatest)
 	}
 }

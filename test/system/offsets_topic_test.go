@@ -187,7 +187,7 @@ func (c *commits) check(ctx context.Context, nodes []*node.Node, rng *rand.Rand)
 		got := c.from(ctx, nodes, begin)
 		for key, at := range newest {
 			if at.offset >= begin[at.partition] && got[key] != at {
-				c.t.Errorf("who begins at %v finds %+v at %+v, want %+v", begin, key, got[key], at)
+				c.t.Errorf("a consumer that starts at %v finds %+v at %+v, want %+v", begin, key, got[key], at)
 			}
 		}
 	}

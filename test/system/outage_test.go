@@ -125,7 +125,7 @@ func TestOutageDiagnostics(t *testing.T) {
 			} {
 				t.Logf("%s: %s: %v", test.name, description, s)
 				if s.after > soon {
-					t.Errorf("%s: %s takes %v to tell", test.name, description, s.after)
+					t.Errorf("%s: %s takes %v to return", test.name, description, s.after)
 				}
 			}
 			if test.writes {

@@ -51,7 +51,7 @@ func TestControllersAndBrokers(t *testing.T) {
 	admin := kadm.NewClient(connect(t, kafkaOf(brokers)))
 	known, err := admin.BrokerMetadata(ctx)
 	if err != nil || fmt.Sprint(known.Brokers.NodeIDs()) != "[4 5 6]" {
-		t.Errorf("clients are told the brokers %v: %v", known.Brokers.NodeIDs(), err)
+		t.Errorf("advertised brokers are %v: %v", known.Brokers.NodeIDs(), err)
 	}
 	create := func(name string) error {
 		limited, cancel := context.WithTimeout(ctx, 5*time.Second)

@@ -17,7 +17,7 @@ func TestSettingsOfACluster(t *testing.T) {
 	c := startCluster(ctx, t)
 	c.duolog(c.members[0], "config", "set", "--all-nodes", "num.partitions=7")
 	for i, m := range c.members {
-		eventually(ctx, t, "a node goes by what is set on all", func() bool {
+		eventually(ctx, t, "a node applies the cluster-wide setting", func() bool {
 			return strings.Contains(c.duolog(m, "config", "get", "num.partitions"), " 7 ")
 		})
 		if i == 1 {
@@ -35,7 +35,7 @@ func TestSettingsOfACluster(t *testing.T) {
 	}
 	c.duolog(c.members[1], "config", "set", "advertised.listeners=PLAINTEXT://moved.example:1234")
 	client := connect(t, []string{c.members[0].kafka})
-	eventually(ctx, t, "node 1 tells the new address of node 2", func() bool {
+	eventually(ctx, t, "node 1 advertises the new address of node 2", func() bool {
 		brokers, err := kadm.NewClient(client).ListBrokers(ctx)
 		return err == nil && len(brokers) == 3 && brokers[1].Host == "moved.example" && brokers[1].Port == 1234
 	})

@@ -61,7 +61,7 @@ func (g *sharedGroup) byRocketMQ() {
 	}
 	must.OK(g.t, c.Shutdown())
 	// Commits are one-way, so the client's Shutdown does not wait for the last one.
-	eventually(g.t.Context(), g.t, "what the RocketMQ consumer told is what Kafka sees", func() bool {
+	eventually(g.t.Context(), g.t, "Kafka sees the offsets that the RocketMQ consumer committed", func() bool {
 		return g.lag() == 0
 	})
 }
@@ -130,7 +130,7 @@ func TestBothProtocolsShareAGroup(t *testing.T) {
 	if n := g.rocketRead.Load(); n != 130 {
 		t.Errorf("%d were read by the RocketMQ consumer", n)
 	}
-	eventually(t.Context(), t, "nobody is in the group", g.left)
+	eventually(t.Context(), t, "the group is empty", g.left)
 	groups, err := g.admin.ListGroups(t.Context())
 	if err != nil || groups[group].ProtocolType != "consumer" || groups[group].State != "Empty" {
 		t.Errorf("%+v, %v", groups, err)

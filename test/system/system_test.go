@@ -156,7 +156,7 @@ func finish(ctx context.Context, t *testing.T, clients *load.Workload) {
 	}
 	if report != nil {
 		if err := report.Print(t.Output()); err != nil || !report.OK() {
-			t.Error("the history can't be explained", err)
+			t.Error("the history is inconsistent", err)
 		}
 	}
 }

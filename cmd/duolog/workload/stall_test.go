@@ -106,7 +106,7 @@ func TestLoadEndsOnTime(t *testing.T) {
 			o, p := Options{Time: 10 * time.Second, Rate: 10, Size: 100, Topic: "bench"}, NewProgress()
 			took, err := o.write(t.Context(), slowBroker{latency: c.answer}, 0, p)
 			if err != nil || took.Round(100*time.Millisecond) != c.took || p.Records.Load() != c.records {
-				t.Errorf("answers after %v: took %v, %d records, %v; want %v, %d", c.answer, took, p.Records.Load(),
+				t.Errorf("latency %v: took %v, %d records, %v; want %v, %d", c.answer, took, p.Records.Load(),
 					err, c.took, c.records)
 			}
 		})

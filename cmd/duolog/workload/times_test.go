@@ -21,10 +21,10 @@ func TestHistogramPrecision(t *testing.T) {
 		var one Histogram
 		one.Add(d)
 		if got := one.At(.5); got != d {
-			t.Errorf("one of %v is told as %v", d, got)
+			t.Errorf("median of the single sample %v is %v", d, got)
 		}
 	}
 	if l := new(Histogram).Latency(); l != (Latency{}) {
-		t.Errorf("nothing is told as %+v", l)
+		t.Errorf("latency of an empty histogram is %+v", l)
 	}
 }

@@ -201,7 +201,7 @@ func TestCorruptNewestFallsBackToPrevious(t *testing.T) {
 	flip(t, fs, path.Join("c", manifestName(2)), 20)
 	s = open(t, fs)
 	if len(s.Corruptions()) != 1 || !errors.Is(s.Corruptions()[0], ErrCorrupt) {
-		t.Fatalf("damaged: %v", s.Corruptions())
+		t.Fatalf("corrupt: %v", s.Corruptions())
 	}
 	if got := contents(t, s.Newest()); got["k"] != "0" || s.Newest().Index != 1 {
 		t.Fatalf("newest is %d with %v", s.Newest().Index, got)
@@ -257,7 +257,7 @@ func TestPinKeepsFiles(t *testing.T) {
 	release()
 	write(40)
 	if err := pinned.Verify(); err == nil {
-		t.Fatal("released checkpoint still stands")
+		t.Fatal("released checkpoint still exists")
 	}
 }
 

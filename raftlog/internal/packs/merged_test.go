@@ -252,11 +252,11 @@ func TestMergedCorruption(t *testing.T) {
 		s, err := open(fs)
 		if err == nil {
 			if err = checkAll(s, infos, all); err == nil && sealed.Check(fs, name, testUID) == nil {
-				t.Errorf("byte %d of %d is damaged, and nobody says so", at, size)
+				t.Errorf("byte %d of %d is corrupt, but no error was reported", at, size)
 			}
 			s.Close()
 		} else if !errors.Is(err, sealed.ErrCorrupt) {
-			t.Errorf("byte %d of %d is damaged: %v", at, size, err)
+			t.Errorf("byte %d of %d is corrupt: %v", at, size, err)
 		}
 		must.OK(t, fs.FlipBit(name, at, 3))
 	}

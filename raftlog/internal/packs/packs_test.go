@@ -166,7 +166,7 @@ func TestWriteErrors(t *testing.T) {
 		must.OK(t, errors.Join(err, write(s, info, all)))
 		fs.Inject(vfs.Rule{Kind: kind, Name: "*", Times: 1})
 		if err := write(s, info, all[:1]); err == nil {
-			t.Errorf("%v failed, and nobody said so", kind)
+			t.Errorf("%v failed, but no error was reported", kind)
 		}
 		if err := check(s, info, all); err != nil {
 			t.Errorf("%v failed: %v", kind, err)
@@ -187,7 +187,7 @@ func TestCorruption(t *testing.T) {
 	for at := int64(0); at < size; at += 1 + int64(r.IntN(61)) {
 		must.OK(t, fs.FlipBit(name, at, 3))
 		if _, err := Check(fs, name, testUID, nil); !errors.Is(err, ErrCorrupt) {
-			t.Errorf("byte %d of %d is damaged: %v", at, size, err)
+			t.Errorf("byte %d of %d is corrupt: %v", at, size, err)
 		}
 		must.OK(t, fs.FlipBit(name, at, 3))
 	}

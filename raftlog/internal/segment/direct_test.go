@@ -161,7 +161,7 @@ func TestRingServesTailingReaders(t *testing.T) {
 		must.OK(t, l.Append(nil, entries(i, i, 1, 10_000)))
 		behind := make([]byte, blockEnd(l.tail.seg.end)-l.tail.seg.end)
 		if _, err := l.tail.file.ReadAt(behind, l.tail.seg.end); err != nil || len(bytes.Trim(behind, "\x00")) > 0 {
-			t.Fatalf("behind entry %d lies what the ring had before, which recovery might take for frames: %v", i, err)
+			t.Fatalf("stale ring data follows entry %d, and recovery might read it as frames: %v", i, err)
 		}
 		if i > 12 && (!inRing(i) || !inRing(i-4) || inRing(i-7)) {
 			t.Fatalf("after entry %d the ring has it: %v, the fourth before: %v, the seventh: %v", i, inRing(i),

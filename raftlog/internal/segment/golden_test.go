@@ -103,7 +103,7 @@ func TestGoldenTable(t *testing.T) {
 		bad := bytes.Clone(got)
 		bad[i] ^= 4
 		if _, err := decodeTable(bad, testUID, 7, 1001); err == nil {
-			t.Fatalf("damage of byte %d was not seen", i)
+			t.Fatalf("corruption of byte %d was not detected", i)
 		}
 	}
 	for i := range got {

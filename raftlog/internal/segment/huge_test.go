@@ -98,7 +98,7 @@ func TestNoUnneededHugePageLoads(t *testing.T) {
 	batches := interleaved(16_000, 1)
 	cached := &pageCache{all: true}
 	if cached.read(new(hugeReads), 1, 16_000, batches); cached.work > 0 || cached.probes > len(batches)/20 {
-		t.Errorf("%d reads of what is cached: %d questions, %d bytes of work", len(batches), cached.probes, cached.work)
+		t.Errorf("%d cached reads: %d probes, %d bytes of work", len(batches), cached.probes, cached.work)
 	}
 	unsupported := &pageCache{err: errors.ErrUnsupported}
 	if plain := unsupported.read(new(hugeReads), 1, 16_000, batches); unsupported.work != plain {
@@ -116,7 +116,7 @@ func TestHugePagesOverTime(t *testing.T) {
 	}
 	clear(c.huge)
 	if c.read(&h, 1, 16_000, batches[len(batches)-100:]); c.missed > 0 {
-		t.Errorf("%d reads of what has left the cache miss it", c.missed)
+		t.Errorf("%d reads of evicted data miss the cache", c.missed)
 	}
 }
 

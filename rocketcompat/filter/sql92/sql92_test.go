@@ -206,7 +206,7 @@ func TestTermsAreLinear(t *testing.T) {
 	must.OK(t, err)
 	lookups := 0
 	if !e.Matches(countingProperties{&lookups}) || lookups != 1 || e.Terms() > len(text) {
-		t.Errorf("the property was asked for %d times; %d terms", lookups, e.Terms())
+		t.Errorf("the property was looked up %d times; %d terms", lookups, e.Terms())
 	}
 }
 

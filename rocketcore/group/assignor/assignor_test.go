@@ -72,11 +72,11 @@ func TestAssignors(t *testing.T) {
 			},
 			"a0 a1 | a3 a4 | a2 a5"},
 		{
-			"what is gone or no longer read", "uniform", topicsOf(2, 2),
+			"deleted or unsubscribed partitions", "uniform", topicsOf(2, 2),
 			[]Member{{Topics: both[:1], Has: had("a0 a7 b0 c0")}, {Topics: both[1:]}}, "a0 a1 | b0 b1",
 		},
 		{
-			"what two claim", "uniform", topicsOf(2),
+			"partition claimed by two members", "uniform", topicsOf(2),
 			[]Member{{Topics: both[:1], Has: had("a0")}, {Topics: both[:1], Has: had("a0 a1")}}, "a0 | a1",
 		},
 		{
@@ -93,14 +93,14 @@ func TestAssignors(t *testing.T) {
 			[]Member{{Topics: both[:1]}, {Topics: both[:1]}, {Topics: both[:1]}}, "a0 a1 | a1 | a0",
 		},
 		{
-			"sharers keep what they have", "simple", topicsOf(4),
+			"share members keep their partitions", "simple", topicsOf(4),
 			[]Member{{Topics: both[:1], Has: had("a0 a1 a2 a3")}, {Topics: both[:1]}}, "a0 a1 | a2 a3",
 		},
 		{
 			"sharers of different topics", "simple", topicsOf(2, 1), []Member{{Topics: both}, {Topics: both[1:]}},
 			"a0 a1 b0 | b0",
 		},
-		{"a topic that nobody reads", "uniform", topicsOf(2, 2), []Member{{Topics: both[:1]}}, "a0 a1"},
+		{"topic without subscribers", "uniform", topicsOf(2, 2), []Member{{Topics: both[:1]}}, "a0 a1"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			assign := ByName[c.assignor]

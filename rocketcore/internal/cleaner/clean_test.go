@@ -155,9 +155,9 @@ func TestClean(t *testing.T) {
 		{"one of each key", []string{"a=1 b=1", "c=1"}, "0:a=1 1:b=1; 2:c=1"},
 		{"the newest stays where it was", []string{"a=1 b=1 a=2", "b=2", "c=1 a=3 c=2"}, "3:b=2; 5:a=3 6:c=2"},
 		{"a batch goes as a whole", []string{"a=1", "a=2", "a=3"}, "2:a=3"},
-		{"what has no key goes", []string{"=1 a=1", "=2", "^=3 =4 b=5"}, "1:a=1; 5:b=5"},
+		{"records without a key are removed", []string{"=1 a=1", "=2", "^=3 =4 b=5"}, "1:a=1; 5:b=5"},
 		{
-			"a tombstone takes what is older, and stays for a while", []string{"a=1 b=1", "a-"},
+			"a tombstone removes older records and is retained for a while", []string{"a=1 b=1", "a-"},
 			"1:b=1; 2:a- until 10500",
 		},
 		{"a value takes the tombstone before it", []string{"a=1", "a-", "a=2"}, "2:a=2"},

@@ -296,7 +296,7 @@ func TestErrors(t *testing.T) {
 		}
 		fs.Inject(vfs.Rule{Kind: kind, Name: "*", Times: 1})
 		if err := write(s, 7, 0, end, all[:1]); err == nil {
-			t.Errorf("%v failed, and nobody said so", kind)
+			t.Errorf("%v failed, but no error was reported", kind)
 		}
 		if got, err := scan(s, 7, 0, math.MaxInt); err != nil || len(got) != len(all) {
 			t.Errorf("%v failed: %d of %d batches are there: %v", kind, len(got), len(all), err)
@@ -336,16 +336,16 @@ func TestCorruption(t *testing.T) {
 		if err == nil {
 			var got []string
 			if got, err = scan(s, 7, 0, math.MaxInt); !slices.Equal(got, want[:len(got)]) {
-				t.Errorf("byte %d of %d is damaged, and shown", at, size)
+				t.Errorf("byte %d of %d is corrupt, but was returned", at, size)
 			}
 			if err == nil && len(got) < len(want) {
-				t.Errorf("byte %d of %d is damaged: %d of %d batches are shown, and no error", at, size, len(got),
+				t.Errorf("byte %d of %d is corrupt: %d of %d batches returned, no error", at, size, len(got),
 					len(want))
 			}
 			s.Close()
 		}
 		if err != nil && !errors.Is(err, ErrCorrupt) {
-			t.Errorf("byte %d of %d is damaged: %v", at, size, err)
+			t.Errorf("byte %d of %d is corrupt: %v", at, size, err)
 		}
 		if err := fs.FlipBit(name, at, 5); err != nil {
 			t.Fatal(err)
@@ -405,7 +405,7 @@ func TestReadDuringReplace(t *testing.T) {
 	}
 	s.Close()
 	if _, err := scan(s, 7, 0, 1); !errors.Is(err, ErrGone) {
-		t.Errorf("a closed set answers %v", err)
+		t.Errorf("a closed set returned %v", err)
 	}
 }
 

@@ -280,7 +280,7 @@ func TestBitFlipsInKeys(t *testing.T) {
 		}
 	}
 	if damaged == 0 {
-		t.Error("no damage was seen")
+		t.Error("no corruption was detected")
 	}
 }
 

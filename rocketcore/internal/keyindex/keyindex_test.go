@@ -60,10 +60,10 @@ func TestFindContinuesAfterCorruption(t *testing.T) {
 			},
 		})
 		if !more || err != nil || next != 0 {
-			t.Errorf("damaged %v: it ended before entry %d, %v, %v", damaged, next, more, err)
+			t.Errorf("corrupt %v: the search ended before entry %d, %v, %v", damaged, next, more, err)
 		}
 		if scanned := read - before; (scanned > 0) != damaged || scanned == last {
-			t.Errorf("damaged %v: %d entries of the log were read", damaged, scanned)
+			t.Errorf("corrupt %v: %d entries of the log were read", damaged, scanned)
 		}
 	}
 }

@@ -176,7 +176,7 @@ func TestHeadsAreChecked(t *testing.T) {
 			flipped := bytes.Clone(b)
 			flipped[i/8] ^= 1 << (i % 8)
 			if read(flipped) == nil {
-				t.Errorf("%s: bit %d of the head flipped, nobody noticed", name, i)
+				t.Errorf("%s: flipped bit %d of the header was not detected", name, i)
 			}
 		}
 	}
@@ -227,30 +227,30 @@ func TestImpossibleCommands(t *testing.T) {
 	a := appendOf(1, nil)
 	for name, c := range map[string]Command{
 		"no parts": &Schedule{}, "two queues": twoQueues,
-		"at the floor":        fire(func(c *Fire) { c.Batches[0].At = 7 << 20 }),
-		"beyond the end":      fire(func(c *Fire) { c.Batches[1].At++ }),
-		"out of order":        fire(func(c *Fire) { slices.Reverse(c.Batches) }),
-		"backwards":           fire(func(c *Fire) { c.Batches, c.UpTo.Due = nil, 4 }),
-		"unknown queue":       fire(func(c *Fire) { c.Batches[1].Queue = 2 }),
-		"no records":          fire(func(c *Fire) { c.Batches[1].Count = 0 }),
-		"no bytes":            fire(func(c *Fire) { c.Batches[1].Size = 0 }),
-		"too many bytes":      fire(func(c *Fire) { c.Batches[1].Size = index.MaxSize + 1 }),
-		"a batch twice":       fire(func(c *Fire) { c.Batches[1] = c.Batches[0] }),
-		"a due time":          decide(func(b *HiddenBatch) { b.Due = 5 }),
-		"no position":         decide(func(b *HiddenBatch) { b.At = 1 << 63 }),
-		"decided, no queue":   decide(func(b *HiddenBatch) { b.Queue = 2 }),
-		"decided, no records": decide(func(b *HiddenBatch) { b.Count = 0 }),
-		"an empty value":      &Coordinate{Steps: []Step{{Kind: StepPut, Name: "empty"}}},
-		"step 0":              &Coordinate{Steps: []Step{{Kind: 0}}},
-		"step 6":              &Coordinate{Steps: []Step{{Kind: 6}}},
-		"no key":              &Once{Inner: &a},
-		"a long key":          &Once{Key: string(make([]byte, MaxOnceKey+1)), Inner: &a},
-		"a long note":         &Once{Key: "k", Note: make([]byte, MaxOnceNote+1), Inner: &a},
-		"once a fire":         &Once{Key: "k", Inner: fireOf()},
-		"lent to nobody":      &Acquire{Queue: q1},
-		"lent backwards":      &Acquire{Queue: q1, Holder: 1, To: 9, New: []OffsetRun{{5, 1}, {4, 1}}},
-		"lent behind the end": &Acquire{Queue: q1, Holder: 1, To: 5, New: []OffsetRun{{5, 1}}},
-		"no offsets":          &Acquire{Queue: q1, Holder: 1, Again: []OffsetRun{{5, 0}}},
+		"at the floor":            fire(func(c *Fire) { c.Batches[0].At = 7 << 20 }),
+		"beyond the end":          fire(func(c *Fire) { c.Batches[1].At++ }),
+		"out of order":            fire(func(c *Fire) { slices.Reverse(c.Batches) }),
+		"backwards":               fire(func(c *Fire) { c.Batches, c.UpTo.Due = nil, 4 }),
+		"unknown queue":           fire(func(c *Fire) { c.Batches[1].Queue = 2 }),
+		"no records":              fire(func(c *Fire) { c.Batches[1].Count = 0 }),
+		"no bytes":                fire(func(c *Fire) { c.Batches[1].Size = 0 }),
+		"too many bytes":          fire(func(c *Fire) { c.Batches[1].Size = index.MaxSize + 1 }),
+		"a batch twice":           fire(func(c *Fire) { c.Batches[1] = c.Batches[0] }),
+		"a due time":              decide(func(b *HiddenBatch) { b.Due = 5 }),
+		"no position":             decide(func(b *HiddenBatch) { b.At = 1 << 63 }),
+		"decided, no queue":       decide(func(b *HiddenBatch) { b.Queue = 2 }),
+		"decided, no records":     decide(func(b *HiddenBatch) { b.Count = 0 }),
+		"an empty value":          &Coordinate{Steps: []Step{{Kind: StepPut, Name: "empty"}}},
+		"step 0":                  &Coordinate{Steps: []Step{{Kind: 0}}},
+		"step 6":                  &Coordinate{Steps: []Step{{Kind: 6}}},
+		"no key":                  &Once{Inner: &a},
+		"a long key":              &Once{Key: string(make([]byte, MaxOnceKey+1)), Inner: &a},
+		"a long note":             &Once{Key: "k", Note: make([]byte, MaxOnceNote+1), Inner: &a},
+		"once a fire":             &Once{Key: "k", Inner: fireOf()},
+		"leased without a holder": &Acquire{Queue: q1},
+		"leased out of order":     &Acquire{Queue: q1, Holder: 1, To: 9, New: []OffsetRun{{5, 1}, {4, 1}}},
+		"leased past the end":     &Acquire{Queue: q1, Holder: 1, To: 5, New: []OffsetRun{{5, 1}}},
+		"no offsets":              &Acquire{Queue: q1, Holder: 1, Again: []OffsetRun{{5, 0}}},
 		"too many offsets": &Acquire{
 			Queue: q1, Holder: 1, Again: []OffsetRun{{5, MaxAcquired}}, Gone: []OffsetRun{{5, 1}},
 		},

@@ -19,12 +19,12 @@ func TestMembership(t *testing.T) {
 		"outside of any": {membership{}, ended, 5, nil},
 		"without a transaction, while one is open": {membership{}, open, 5, ErrOpenTransaction},
 		"of the open one":                          {membership{transactional: true}, open, 5, nil},
-		"nobody was asked":                         {membership{transactional: true}, ended, 5, ErrNoTransaction},
-		"asked after the end":                      {membership{true, Verification{CheckedAt: 10}}, ended, 5, nil},
-		"asked before the end: it may be late": {
+		"not verified":                             {membership{transactional: true}, ended, 5, ErrNoTransaction},
+		"verified after the end":                   {membership{true, Verification{CheckedAt: 10}}, ended, 5, nil},
+		"verified before the end: may be late": {
 			membership{true, Verification{CheckedAt: 9}}, ended, 5, ErrNoTransaction,
 		},
-		"asked before the end, with an epoch of ours": {
+		"verified before the end, with a strict epoch": {
 			membership{true, Verification{CheckedAt: 9, Strict: true}}, ended, 5, nil,
 		},
 		"taken in by this very log": {

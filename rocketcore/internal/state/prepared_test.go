@@ -31,7 +31,7 @@ func TestPreparedLimit(t *testing.T) {
 	}
 	table.decide(at(2), OutcomeRollback)
 	if n, ok := table.prepare(at(5), messageOf("g"), 3); !ok || n != 3 {
-		t.Error("no room after one was decided:", n, ok)
+		t.Error("no capacity after a message was decided:", n, ok)
 	}
 }
 
@@ -65,10 +65,10 @@ func TestChecksFallDue(t *testing.T) {
 		}
 	}
 	if due, _ := table.Due(1000, 30, 0); len(due) != 0 {
-		t.Errorf("with no room %v are due", due)
+		t.Errorf("with a limit of 0, %v are due", due)
 	}
 	if n := table.check(at(1), 1000); n != 0 {
-		t.Errorf("%d checks of what was decided", n)
+		t.Errorf("%d checks of a decided message", n)
 	}
 }
 
@@ -101,7 +101,7 @@ func TestOldDecisionsAreEvicted(t *testing.T) {
 		t.Errorf("%d prepared, %d decided, %d wait", prepared, decided, table.Len())
 	}
 	if len(table.groups) != 0 {
-		t.Errorf("groups %v are held by nobody", table.groups)
+		t.Errorf("unreferenced groups remain: %v", table.groups)
 	}
 }
 
@@ -116,7 +116,7 @@ func TestQueueDeletionRemovesPreparedMessages(t *testing.T) {
 		t.Errorf("%d wait", table.Len())
 	}
 	if table.decide(at(1), OutcomeCommit) || table.Outcome(at(1)) != Undecided {
-		t.Error("decided about what went with its queue")
+		t.Error("decided a message whose queue was deleted")
 	}
 	if p, ok := table.WaitsWithin(2, 2); !ok || p != at(2) {
 		t.Error(p, ok)

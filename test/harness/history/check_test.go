@@ -70,9 +70,9 @@ func TestGoodHistories(t *testing.T) {
 		"a plain producer's record is there twice": "a send a/1\na ack a/1 t 0 1\nz found t 0 0 a/1\nz found t 0 1 a/1",
 		"a counted record was sent twice": "a is counted\na send a/1\na fail a/1 -\na send a/1\na ack a/1 t " +
 			"0 1\nz found t 0 0 a/1\nz found t 0 1 a/1",
-		"an unanswered record is there":     "a is once\na send a/1\nz found t 0 0 a/1",
-		"an unanswered record is not there": "a is once\na send a/1",
-		"what came late is not asked for": "p look t 0\na send a/1\na ack a/1 t 0 0\np end t 0 0\nz found t " +
+		"an unacknowledged record is present": "a is once\na send a/1\nz found t 0 0 a/1",
+		"an unacknowledged record is absent":  "a is once\na send a/1",
+		"a late record is not required": "p look t 0\na send a/1\na ack a/1 t 0 0\np end t 0 0\nz found t " +
 			"0 0 a/1",
 		"a lost commit takes effect late": "a commit g t 0 5\nb commit g t 0 6\nb committed g t 0 6\np ask " +
 			"g t 0\np told g t 0 5",

@@ -69,13 +69,13 @@ func TestTransactions(t *testing.T) {
 			"a try a.1 abort\na done a.1 abort\nb try b.1 commit\nb done b.1 commit\nz found t 0 1 b.1/1",
 		"one is given up": sent +
 			"b try b.1 commit\nb done b.1 commit\nc start t 0 0\nc read t 0 1 b.1/1\nz found t 0 1 b.1/1",
-		"nobody heard of a commit, and it is there":     sent + "a try a.1 commit\nb try b.1 commit" + whole,
-		"nobody heard of a commit, and it is not there": sent + "a try a.1 commit\nb try b.1 commit",
-		"a commit that is under way is read": sent +
+		"an unacknowledged commit is present": sent + "a try a.1 commit\nb try b.1 commit" + whole,
+		"an unacknowledged commit is absent":  sent + "a try a.1 commit\nb try b.1 commit",
+		"an in-flight commit is read": sent +
 			"a try a.1 commit\nc start t 0 0\nc read t 0 0 a.1/1\nb try b.1 commit\na done a.1 commit" + whole,
 		"one reads another's": ended +
 			"b begin b.2\nb start t 0 0\nb read t 0 0 a.1/1\nb try b.2 commit\nb done b.2 commit" + whole,
-		"offsets came with a commit that nobody heard of": sent + `
+		"offsets of an unacknowledged commit": sent + `
 			a commit g s 0 5
 			a try a.1 commit
 			b try b.1 commit

@@ -268,7 +268,7 @@ func TestSecuredManifests(t *testing.T) {
 			case l.Host == "127.0.0.1" || l.Protocol == broker.Controller:
 			case o.Signatures.Required && (l.Protocol == broker.RocketMQ || l.Protocol == broker.NameServer):
 			case !l.SASL:
-				t.Errorf("%s: whoever reaches listener %s is let in", name, l.Name)
+				t.Errorf("%s: listener %s accepts unauthenticated clients", name, l.Name)
 			default:
 				doors++
 			}

@@ -51,10 +51,10 @@ func TestReport(t *testing.T) {
 	}
 	one := map[string]string{"TestA": "PASS"}
 	if s.report(one, true) != nil || s.report(one, false) == nil {
-		t.Error("what is listed must be among all tests, and need not be among some")
+		t.Error("listed tests must be required in a full run and optional in a partial run")
 	}
 	if s.report(map[string]string{"TestA": "PASS", "TestA/848": "SKIP"}, true) == nil {
-		t.Error("a test within a test skips itself and nobody says why")
+		t.Error("a subtest is skipped without a listed reason")
 	}
 }
 
