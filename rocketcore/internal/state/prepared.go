@@ -163,7 +163,7 @@ func (t *PreparedMessages) describeMeta() Description {
 // restored counts the messages of each group and orders the decisions.
 func (t *PreparedMessages) restored() {
 	var decisions []*row[message.Position, preparedRow]
-	for rowID := range t.rowIDs.all() {
+	for _, rowID := range t.rowIDs {
 		if r := t.at(rowID); r.value.waits == nil {
 			decisions = append(decisions, r)
 		} else {

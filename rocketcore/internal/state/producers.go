@@ -70,9 +70,6 @@ func newProducers(limit int) Producers {
 			return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, k.Queue), uint64(k.ID))
 		},
 		value: encodeProducer, parse: decodeProducer, describe: describeProducer,
-		split: func(k ProducerKey) (ProducerKey, int) {
-			return ProducerKey{k.Queue / pageKeys, k.ID}, int(k.Queue % pageKeys)
-		},
 	})}
 }
 
@@ -134,7 +131,7 @@ func describeProducer(k ProducerKey, p *Producer) Description {
 // restored rebuilds the producers' lists.
 func (t *Producers) restored() {
 	var silent, open []*producerRow
-	for rowID := range t.rowIDs.all() {
+	for _, rowID := range t.rowIDs {
 		if r := t.at(rowID); r.value.Begun >= 0 {
 			open = append(open, r)
 		} else {

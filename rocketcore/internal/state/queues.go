@@ -77,10 +77,6 @@ const (
 func newQueues() Queues {
 	return Queues{newTable(rowCodec[message.Queue, Queue]{
 		kind: queueRecord, key: queueKey, value: encodeQueue, parse: decodeQueue,
-		split: func(k message.Queue) (message.Queue, int) {
-			number := uint32(k.Number) // a command may name a negative one
-			return message.Queue{Topic: k.Topic, Number: int32(number / pageKeys)}, int(number % pageKeys)
-		},
 		describe: func(k message.Queue, q *Queue) Description {
 			return Description{Name: "queue",
 				Fields: append(queueFields(k), Field{"id", q.ID}, Field{"opened", q.Opened},

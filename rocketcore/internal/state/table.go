@@ -9,7 +9,7 @@ import "iter"
 // value of a row that changes during the write. touch must therefore precede every change of a row's value.
 type table[K comparable, V any] struct {
 	form   rowCodec[K, V]
-	rowIDs rowIndex[K]
+	rowIDs map[K]uint32
 	slabs  [][]row[K, V]
 	free   []uint32
 	used   uint32
@@ -34,23 +34,22 @@ type rowCodec[K comparable, V any] struct {
 	value    func(v *V) []byte // never nil
 	parse    func(key, value []byte) (K, V, error)
 	describe func(k K, v *V) Description
-	split    func(k K) (page K, slot int) // see rowIndex; may be nil
 }
 
 const slabRows = 256
 
 func newTable[K comparable, V any](f rowCodec[K, V]) table[K, V] {
-	return table[K, V]{form: f, rowIDs: rowIndex[K]{split: f.split, of: map[K]rowOrPage{}}}
+	return table[K, V]{form: f, rowIDs: map[K]uint32{}}
 }
 
 // Len is the number of rows.
-func (t *table[K, V]) Len() int { return t.rowIDs.count }
+func (t *table[K, V]) Len() int { return len(t.rowIDs) }
 
 func (t *table[K, V]) at(rowID uint32) *row[K, V] { return &t.slabs[rowID/slabRows][rowID%slabRows] }
 
 // row returns a row, or nil. The pointer is valid until the row is removed.
 func (t *table[K, V]) row(k K) *row[K, V] {
-	rowID, ok := t.rowIDs.get(k)
+	rowID, ok := t.rowIDs[k]
 	if !ok {
 		return nil
 	}
@@ -90,7 +89,7 @@ func (t *table[K, V]) insert(k K, v V) *row[K, V] {
 	} else if t.used++; int(rowID) == len(t.slabs)*slabRows {
 		t.slabs = append(t.slabs, make([]row[K, V], slabRows))
 	}
-	t.rowIDs.add(k, rowID)
+	t.rowIDs[k] = rowID
 	r := t.at(rowID)
 	*r = row[K, V]{key: k, value: v, id: rowID}
 	return r
@@ -104,7 +103,7 @@ func (t *table[K, V]) remove(k K) bool {
 	}
 	t.touch(r)
 	t.changed.remove(k, r.id)
-	t.rowIDs.remove(k)
+	delete(t.rowIDs, k)
 	t.free = append(t.free, r.id)
 	*r = row[K, V]{}
 	return true
@@ -124,7 +123,7 @@ func (t *table[K, V]) touch(r *row[K, V]) {
 // all yields the rows in no order.
 func (t *table[K, V]) all() iter.Seq2[K, *V] {
 	return func(yield func(K, *V) bool) {
-		for rowID := range t.rowIDs.all() {
+		for _, rowID := range t.rowIDs {
 			if r := t.at(rowID); !yield(r.key, &r.value) {
 				return
 			}
@@ -144,7 +143,7 @@ func (t *table[K, V]) keys() iter.Seq[K] {
 func (t *table[K, V]) Some(from, count uint32, yield func(K, *V)) (next uint32, more bool) {
 	for ; count > 0 && from < t.used; from, count = from+1, count-1 {
 		r := t.at(from)
-		if rowID, taken := t.rowIDs.get(r.key); taken && rowID == from {
+		if rowID, taken := t.rowIDs[r.key]; taken && rowID == from {
 			yield(r.key, &r.value)
 		}
 	}

@@ -149,8 +149,8 @@ func (s *State) touchAll() {
 }
 
 func touchAll[K comparable, V any](t *table[K, V]) {
-	for place := range t.rowIDs.all() {
-		t.touch(t.at(place))
+	for _, rowID := range t.rowIDs {
+		t.touch(t.at(rowID))
 	}
 }
 
