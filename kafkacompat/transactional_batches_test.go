@@ -2,7 +2,6 @@ package kafkacompat
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -238,7 +237,7 @@ func TestHangingTransaction(t *testing.T) {
 	gone.Add("nowhere", 0)
 	if written, err = adm.WriteTxnMarkers(t.Context(), kadm.TxnMarkers{ProducerID: 7, Topics: gone}); err == nil &&
 		written[7].Topics["nowhere"].Partitions[0].Err == nil {
-		t.Error(errors.New("a topic that does not exist has ended a transaction"))
+		t.Error("a transaction marker for an unknown topic was accepted")
 	}
 }
 
