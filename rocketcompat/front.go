@@ -120,7 +120,6 @@ type Front struct {
 	counters            *counters
 	resets              resets
 	pops                pops
-	expected            *expectedPulls
 	traffic             *traffic
 	started             time.Time
 	disk                func() DiskSpace
@@ -215,8 +214,6 @@ func New(cfg Config) (*Front, error) {
 	f.locks = newLocks(lockNode{f, cfg.Locks}, f.options, cfg.Now, f.clients.isConnected, func(group string) {
 		f.notices.notify(f.clients.all(group))
 	})
-	f.expected = newExpectedPulls()
-	f.expected.startReaders(f.ctx, &f.stopped)
 	f.stopped.Add(4)
 	go f.followRouteConfig()
 	go f.watchTraffic()
@@ -277,7 +274,6 @@ func (f *Front) sweep() {
 	ctx, cancel := context.WithTimeout(context.Background(), f.options().MetadataWait)
 	defer cancel()
 	f.resets.expire(f.now())
-	f.expected.expire(f.now())
 	f.forgetFailures(ctx)
 	f.sweepLeases(ctx)
 }

@@ -9,7 +9,7 @@ type counters struct {
 
 	retries, dead, repeated metrics.Counter
 
-	coldHeld, readAhead metrics.Counter
+	coldHeld metrics.Counter
 
 	oversized, relayed, declined, unsigned metrics.Counter
 
@@ -18,6 +18,8 @@ type counters struct {
 }
 
 func newCounters(r *metrics.Registry) *counters {
+	// Released metrics stay, so that existing queries keep working.
+	r.Counter("duolog_rocketmq_pulls_read_ahead_total", "Deprecated and always 0: pulls are not prefetched.")
 	return &counters{
 		duplicateIDs: r.Counter("duolog_rocketmq_client_id_clashes_total",
 			"Times that a group member registered with the client id of another member."),
@@ -29,8 +31,6 @@ func newCounters(r *metrics.Registry) *counters {
 			"Messages read for RocketMQ consumers that did not match their SQL92 expressions."),
 		coldHeld: r.Counter("duolog_rocketmq_cold_pulls_held_total",
 			"Cold data pulls delayed because their group or broker exceeded its threshold."),
-		readAhead: r.Counter("duolog_rocketmq_pulls_read_ahead_total",
-			"Pulls whose messages were read ahead while the consumer processed the previous batch."),
 		unsigned: r.Counter("duolog_rocketmq_refused_signatures_total",
 			"RocketMQ requests rejected because the signature is missing or invalid."),
 		relayed: r.Counter("duolog_rocketmq_relayed_requests_total",

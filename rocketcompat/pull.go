@@ -41,7 +41,7 @@ func pull(r *request) remoting.Result {
 		body := messageBody{
 			front: r.front, host: r.front.storeHost(r.front.cluster.Image(), p.Endpoint), expected: p.MaxMessages,
 		}
-		p.Take, p.body = body.add, &body
+		p.Take = body.add
 		pulled, err := r.front.Pull(ctx, p)
 		if err == nil {
 			err = body.failed
@@ -105,8 +105,6 @@ type Pull struct {
 	// Take is called with each message, which is valid until Take returns. It returns false if the message does not
 	// fit, which ends the pull before that message. The first message must fit.
 	Take func(m *Delivered) bool
-
-	body *messageBody // the body that Take appends to, if any; required for read-ahead
 }
 
 // defaultPullMessages is the clients' default batch size and Apache RocketMQ's default limit.
@@ -163,7 +161,7 @@ func (f *Front) Pull(ctx context.Context, p *Pull) (Pulled, error) {
 	if err := f.afterPop(ctx, pull); err != nil {
 		return Pulled{}, err
 	}
-	pulled, err := pull.readFirst(ctx)
+	pulled, err := pull.readLimited(ctx)
 	if err == nil && p.Suspend > 0 && pulled.Code == remoting.PullNotFound {
 		began := time.Now()
 		pulled, err = pull.wait(ctx, pulled)

@@ -79,9 +79,6 @@ func parseTags(expression string) (*Filter, error) {
 	return f, nil
 }
 
-// Expression is the text that was parsed.
-func (f *Filter) Expression() string { return f.expression }
-
 // Everything reports whether the filter matches every message.
 func (f *Filter) Everything() bool { return f.tags == nil && f.sql == nil }
 

@@ -29,8 +29,8 @@ func TestParse(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%q: %v", tt.expression, err)
 		}
-		if f.Everything() != (tt.tags == nil) || f.Expression() != tt.expression {
-			t.Errorf("%q: everything %v, expression %q", tt.expression, f.Everything(), f.Expression())
+		if f.Everything() != (tt.tags == nil) {
+			t.Errorf("%q: everything %v", tt.expression, f.Everything())
 		}
 		got := f.Tags()
 		slices.Sort(got)
@@ -78,7 +78,7 @@ func TestSQL(t *testing.T) {
 	must.OK(t, err)
 	if sql.Everything() || sql.ByTag() || !sql.WantsHash(1, true) || !sql.Wants("") || sql.Terms() != 3 ||
 		len(sql.Tags())+len(sql.Hashes()) > 0 {
-		t.Errorf("it declines messages by their tags")
+		t.Errorf("an SQL92 filter rejects messages by tag")
 	}
 	if !sql.Matches(property{"state", "paid"}) || sql.Matches(property{"state", "open"}) || !tag.Matches(property{}) ||
 		tag.Terms() != 0 {
