@@ -154,7 +154,7 @@ func commandOf(name, dir string, home *clients.Installation) []string {
 	case strings.HasPrefix(name, "java/Grpc"):
 		jars = home.RocketMQGRPC
 	}
-	return []string{"java", "-cp", jars + "/*", "examples/" + name + ".java"}
+	return []string{"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", jars + "/*", "examples/" + name + ".java"}
 }
 
 func runExample(ctx context.Context, n *node.Node, name string, command []string) error {

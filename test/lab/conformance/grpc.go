@@ -19,10 +19,8 @@ type grpcClient struct {
 
 var grpcClients = []grpcClient{
 	{"rocketmq-grpc-java", func(s *stage) []string {
-		return []string{"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-Xshare:auto",
-			"-Dfile.encoding=UTF-8", "-Duser.home=" + s.dir,
-			"-Drocketmq.log.root=" + s.dir, "-cp",
-			s.runner.programs.grpc + ":" + s.runner.installed.RocketMQGRPC + "/*", "GrpcClient"}
+		return append([]string{"java"}, quickStart("-Duser.home="+s.dir, "-Drocketmq.log.root="+s.dir, "-cp",
+			s.runner.programs.grpc+":"+s.runner.installed.RocketMQGRPC+"/*", "GrpcClient")...)
 	}},
 	{"rocketmq-grpc-python", func(s *stage) []string {
 		return []string{s.runner.installed.Python, filepath.Join(s.runner.installed.Dir, "programs/rocketmq_grpc.py")}

@@ -37,7 +37,7 @@ func Run(ctx context.Context, args []string) error {
 	f.StringVar(&o.kafka, "kafka", "", "test the running broker at this address instead of starting duolog")
 	f.StringVar(&o.peer, "peer", "", "start and test this Apache broker instead of duolog: kafka or rocketmq")
 	f.StringVar(&o.only, "only", "", "run only scenarios whose names start with one of these, separated by commas")
-	f.IntVar(&o.workers, "workers", 3, "number of scenarios to run in parallel")
+	f.IntVar(&o.workers, "workers", 4, "number of scenarios to run in parallel")
 	f.IntVar(&o.nodes, "nodes", 1, "number of duolog nodes in the cluster")
 	f.BoolVar(&o.signed, "signed", false, "require signed RocketMQ requests and run the signature scenarios")
 	f.BoolVar(&o.verbose, "v", false, "print the node logs")

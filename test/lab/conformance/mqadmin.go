@@ -35,10 +35,10 @@ func (s *stage) mqadmin(args ...string) string {
 
 // tryMqadmin runs an mqadmin command that may fail.
 func (s *stage) tryMqadmin(args ...string) result {
-	jvm := []string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-Xshare:auto", "-Duser.home=" + s.dir,
-		"-Drocketmq.client.logRoot=" + s.dir,
+	tool := []string{"-Duser.home=" + s.dir, "-Drocketmq.client.logRoot=" + s.dir,
 		"-Drocketmq.namesrv.addr=" + s.runner.nameServer, "-Drocketmq.home.dir=" + s.runner.dir, "-cp",
 		s.runner.installed.RocketMQTools + "/*", "org.apache.rocketmq.tools.command.MQAdminStartup"}
+	jvm := append(quickStart(s.runner.mqadminClasses.option(s, append(tool, "clusterList")...)), tool...)
 	r := s.must("", "java", append(jvm, args...)...)
 	for range 4 {
 		if !starved.MatchString(r.all()) {

@@ -39,7 +39,7 @@ func preparePrograms(ctx context.Context, home *clients.Installation) (*programs
 	p := &programs{
 		python: filepath.Join(dir, "client.py"),
 		js:     filepath.Join(home.Node, "client.js"), // Node resolves modules from the script's directory upward
-		java:   filepath.Join(dir, "classes") + ":" + home.Kafka + "/*",
+		java:   home.Kafka + "/*:" + filepath.Join(dir, "classes"),
 	}
 	p.rocket = filepath.Join(dir, "rocket")
 	p.grpc = filepath.Join(dir, "grpc")
@@ -123,12 +123,6 @@ func (s *stage) js(stdin, command string, args ...string) result {
 // java runs the Java client driver.
 func (s *stage) java(stdin, command string, args ...string) result {
 	return s.must(stdin, "java", append(s.jvm("Client"), append([]string{command, s.runner.kafka}, args...)...)...)
-}
-
-// jvm returns the java arguments that run class, tuned for fast startup and minimal logging.
-func (s *stage) jvm(class string) []string {
-	return []string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-Xshare:auto", "-Dfile.encoding=UTF-8",
-		"-Dlog4j2.level=ERROR", "-cp", s.runner.programs.java, class}
 }
 
 // findings are a driver's results, as JSON by name. A driver prints each as a tab-separated line: "=", name, value.

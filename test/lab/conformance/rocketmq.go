@@ -74,11 +74,10 @@ func (s *stage) rocketBy(c rocketClient, properties []string, command, topic str
 
 // rocketArguments returns the java arguments that run the driver.
 func (s *stage) rocketArguments(c rocketClient, command, topic string) []string {
-	jvm := []string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-Xshare:auto", "-Dfile.encoding=UTF-8",
-		"-Duser.home=" + s.dir,
+	jvm := quickStart("-Duser.home="+s.dir,
 		// covers both heartbeat versions; the 5.x client supports both
-		"-Drocketmq.client.logRoot=" + s.dir, fmt.Sprint("-Dcom.rocketmq.heartbeat.v2=", command == "push"),
-		"-cp", s.runner.programs.rocket + ":" + c.jars(s) + "/*", "RocketClient"}
+		"-Drocketmq.client.logRoot="+s.dir, fmt.Sprint("-Dcom.rocketmq.heartbeat.v2=", command == "push"),
+		"-cp", s.runner.programs.rocket+":"+c.jars(s)+"/*", "RocketClient")
 	return append(jvm, command, s.runner.nameServer, topic, s.rocketName("group"))
 }
 

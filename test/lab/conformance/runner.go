@@ -43,6 +43,8 @@ type runner struct {
 
 	other string // address of a second broker, Apache Kafka; ecosystem scenarios only
 
+	kafkaClasses, mqadminClasses classArchive
+
 	mu     sync.Mutex // guards failed and serializes output
 	failed []string
 	passed int
