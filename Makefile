@@ -18,6 +18,10 @@ OLDER    ?= 6f7fe4a
 IMAGE    ?= duolog:latest
 IMAGE_ARCH ?= $(shell $(GO) env GOARCH)
 
+# All builds use the same compiler settings, so that tests, tools and other checkouts share compiled packages.
+export CGO_ENABLED := 0
+export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS) -trimpath)
+
 # The packages of all three modules; ./... is the product alone.
 PACKAGES := ./test/... ./... ./examples/go/...
 # Packages that start duolog processes and run in real time.
@@ -40,7 +44,7 @@ help:
 ##@ Build and run
 
 build: ## compile bin/duolog, one static binary
-	GOWORK=off CGO_ENABLED=0 $(GO) build -trimpath -pgo $(PGO) -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/duolog
+	GOGC=400 GOWORK=off $(GO) build -pgo $(PGO) -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/duolog
 
 run: build ## start a node on 127.0.0.1 with its data in ./data
 	$(BIN) start
@@ -60,7 +64,7 @@ console: $(CONSOLE_TOOLS) ## format the web console and compile it to console/di
 	cd console/web && npm run --silent format && npm run --silent build
 
 release: ## write archives, Debian packages, images and checksums to bin/release
-	$(GO) run ./release -version $(VERSION)
+	$(GO) run ./release -version $(VERSION) -pgo $(PGO)
 
 clean: ## remove bin
 	rm -rf bin
@@ -73,8 +77,8 @@ test: ## unit and in-process integration tests; needs only Go
 lint: ## gofmt, go vet and staticcheck
 	@unformatted=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go')); \
 	if [ -n "$$unformatted" ]; then echo "not formatted by gofmt:"; echo "$$unformatted"; exit 1; fi
-	$(GO) vet $(PACKAGES)
-	$(GO) tool staticcheck $(PACKAGES)
+	GOGC=400 $(GO) vet $(PACKAGES)
+	GOGC=400 $(GO) tool staticcheck $(PACKAGES)
 
 race: ## the concurrent packages under the race detector (SUITE=all: every package); needs a C compiler
 	CGO_ENABLED=1 $(GOTEST) -race $(if $(filter all,$(SUITE)),$(PACKAGES),$(RACY))
@@ -106,7 +110,7 @@ fuzz: ## run every fuzz target for FUZZTIME (10m)
 upgrade: ## rolling upgrade under load from the commit OLDER (the previous release)
 	rm -rf bin/older && mkdir -p bin/older/source
 	git archive $(OLDER) | tar -x -C bin/older/source
-	cd bin/older/source && GOWORK=off CGO_ENABLED=0 $(GO) build -trimpath -o ../duolog ./cmd/duolog
+	cd bin/older/source && GOWORK=off $(GO) build -o ../duolog ./cmd/duolog
 	rm -rf bin/older/source
 	$(GO) test ./test/system -run 'TestFaults|TestMembersKeepTheirQueues' -count 1 -v -timeout 30m -rounds 6 -faults restart -older $(CURDIR)/bin/older/duolog
 
@@ -131,7 +135,7 @@ readme-test:
 
 # Needs dpkg.
 release-test:
-	$(GO) run ./release -version $(VERSION) -to bin/release-test -try
+	$(GO) run ./release -version $(VERSION) -pgo $(PGO) -to bin/release-test -try
 
 # Needs root, to start a Docker engine.
 docker-test:
@@ -224,7 +228,7 @@ peers:
 
 # Loads the image into a Docker engine as IMAGE.
 image:
-	$(GO) run ./release -image -version $(VERSION) -to bin/image -platforms linux/$(IMAGE_ARCH) -name $(IMAGE)
+	$(GO) run ./release -image -version $(VERSION) -pgo $(PGO) -to bin/image -platforms linux/$(IMAGE_ARCH) -name $(IMAGE)
 	docker load -i bin/image/duolog_$(VERSION)_linux_$(IMAGE_ARCH)_image.tar.gz
 
 cluster-up:

@@ -28,6 +28,7 @@ type release struct {
 	version string
 	to      string
 	image   string // image name
+	profile string // for go build -pgo
 	at      time.Time
 	sums    []string
 }
@@ -41,6 +42,7 @@ func main() {
 	flag.StringVar(&r.version, "version", buildinfo.Version, "version that the binaries report")
 	flag.StringVar(&r.to, "to", "bin/release", "output directory")
 	flag.StringVar(&r.image, "name", "duolog:latest", "image name")
+	flag.StringVar(&r.profile, "pgo", "cmd/duolog/cpu.pprof", `profile for profile-guided optimisation, or "off"`)
 	flag.Parse()
 	err := r.run(strings.Split(*platforms, ","), *imageOnly, *try)
 	if err != nil {
@@ -103,7 +105,7 @@ const noWorkspace = "GOWORK=off"
 func (r *release) build(system, processor string) ([]byte, error) {
 	name := filepath.Join(r.to, "duolog.building")
 	defer func() { _ = os.Remove(name) }() // the archives contain a copy
-	c := exec.Command("go", "build", "-trimpath", "-pgo", "cmd/duolog/cpu.pprof", "-ldflags",
+	c := exec.Command("go", "build", "-trimpath", "-pgo", r.profile, "-ldflags",
 		"-s -w -X main.version="+r.version, "-o", name, "./cmd/duolog")
 	c.Env = append(os.Environ(), noWorkspace, "CGO_ENABLED=0", "GOOS="+system, "GOARCH="+processor)
 	if out, err := c.CombinedOutput(); err != nil {

@@ -128,7 +128,7 @@ func makeImage(ctx context.Context, e *engine) error {
 func makeOther(ctx context.Context, e *engine) error {
 	other := map[string]string{"amd64": "arm64", "arm64": "amd64"}[runtime.GOARCH]
 	const name = "duolog:other"
-	if _, err := e.run(ctx, "make", "image", "IMAGE="+name, "IMAGE_ARCH="+other); err != nil {
+	if _, err := e.run(ctx, "make", "image", "IMAGE="+name, "IMAGE_ARCH="+other, "PGO=off"); err != nil {
 		return err
 	}
 	made, err := e.run(ctx, "docker", "image", "inspect", "-f", "{{.Os}}/{{.Architecture}}", name)
