@@ -19,6 +19,7 @@ func TestDocumentedErrorsHaveTests(t *testing.T) {
 	must.OK(t, err)
 	quoted, test := regexp.MustCompile("`([^`]+)`"),
 		regexp.MustCompile("<!-- ([a-z0-9_/]+_test.go) (Test[A-Za-z0-9]+) -->$")
+	concatenation := regexp.MustCompile(`" \+\s+"`) // a long message is wrapped over several literals
 	rows := 0
 	for line := range strings.Lines(string(page)) {
 		cells := strings.Split(strings.Trim(strings.TrimSpace(line), "|"), " | ")
@@ -36,7 +37,7 @@ func TestDocumentedErrorsHaveTests(t *testing.T) {
 			t.Error(err)
 			continue
 		}
-		text := string(source)
+		text := concatenation.ReplaceAllString(string(source), "")
 		if !strings.Contains(text, "func "+named[2]+"(") {
 			t.Errorf("%s: %s has no %s", cells[0], named[1], named[2])
 		}
