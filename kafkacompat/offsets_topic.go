@@ -41,7 +41,9 @@ func (f *Front) ensureOffsetsTopic(ctx context.Context) {
 	switch {
 	case errors.Is(err, context.DeadlineExceeded): // an election can take longer than the request may wait
 		f.log.Info("creation of the offsets topic is still pending", "topic", offsetsTopic, "err", err)
-	case err != nil && !errors.Is(err, controller.ErrTopicExists):
+	case errors.Is(err, controller.ErrTopicExists), ok && errors.Is(err, controller.ErrInvalidQueues):
+		// a concurrent request has created or extended the topic
+	case err != nil:
 		f.log.Warn("failed to create or extend the offsets topic", "topic", offsetsTopic, "err", err)
 	}
 }
