@@ -139,9 +139,16 @@ func searchFrom(n, guess int, beyond func(int) bool) int {
 	return low + sort.Search(high-low, func(i int) bool { return beyond(low + i) })
 }
 
-// Runs walks the runs of a segment's sidecar in order of queues, until visit says stop.
-func (s *Set) Runs(sequence uint64, visit func(Run) bool) error {
-	return s.with(Name{0, sequence}, func(f *file) error {
+// Runs visits the leaf's runs until visit returns false.
+func (l Leaf) Runs(visit func(Run) bool) error {
+	if l.memory != nil {
+		for i := 0; ; i++ {
+			if r, ok := l.memory.runAt(i); !ok || !visit(r) {
+				return nil
+			}
+		}
+	}
+	return l.set.with(Name{0, l.sequence}, func(f *file) error {
 		c := runCursor{file: f}
 		for {
 			r, ok, err := c.peek()

@@ -217,6 +217,18 @@ func (m *Memory) Find(queue uint64, after int64) (Run, bool, error) {
 	return r, true, nil
 }
 
+// runAt returns the i-th run in order of creation.
+func (m *Memory) runAt(i int) (Run, bool) {
+	m.guard.Lock()
+	defer m.guard.Unlock()
+	if i >= len(m.runs) {
+		return Run{}, false
+	}
+	r := m.runs[i].Run
+	r.first = uint32(i)
+	return r, true
+}
+
 // Entries copies a run's entries from the i-th into dst and returns how many; fewer than len(dst) means the end.
 func (m *Memory) Entries(r Run, i int, dst []Entry) (int, error) {
 	m.guard.Lock()

@@ -72,7 +72,7 @@ func (r *Reclaimer) keptIn(l index.Leaf, out *liveRecords) error {
 		start int64
 	}
 	var runs []kept
-	err := r.cfg.Index.Runs(l.Sequence(), func(run index.Run) bool {
+	err := l.Runs(func(run index.Run) bool {
 		if start := r.startOf(run); run.End > start {
 			runs = append(runs, kept{run, start})
 		}

@@ -239,7 +239,7 @@ func (r *Reclaimer) estimate(g *raftlog.SegmentInfo) (survey, error) {
 	}
 	v := survey{freed: freed, until: math.MaxInt64}
 	kept := map[int64]int64{} // bytes by the time until which they are kept: few differ
-	err := r.cfg.Index.Runs(g.Sequence, func(run index.Run) bool {
+	err := r.eachRun(g.Sequence, func(run index.Run) bool {
 		if start := r.startOf(run); run.End > start {
 			bytes := run.Bytes * (run.End - max(run.Base, start)) / (run.End - run.Base)
 			kept[r.keptUntil(g, &run)] += bytes

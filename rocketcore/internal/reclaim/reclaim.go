@@ -190,8 +190,20 @@ func (r *Reclaimer) Free() error {
 	return r.compact()
 }
 
+// eachRun visits the runs of a segment until visit returns false.
+func (r *Reclaimer) eachRun(sequence uint64, visit func(index.Run) bool) error {
+	leaves, err := r.cfg.Index.Leaf(sequence)
+	for i, more := 0, true; i < len(leaves) && more && err == nil; i++ {
+		err = leaves[i].Runs(func(run index.Run) bool {
+			more = visit(run)
+			return more
+		})
+	}
+	return err
+}
+
 func (r *Reclaimer) probeRuns(sequence uint64) (p probe, ok bool, err error) {
-	err = r.cfg.Index.Runs(sequence, func(run index.Run) bool {
+	err = r.eachRun(sequence, func(run index.Run) bool {
 		if k, known := r.queueOf(run.Queue); known {
 			p = probe{key: k, id: run.Queue, end: run.End}
 			ok = r.lives(p)
