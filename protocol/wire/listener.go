@@ -333,10 +333,10 @@ func (l *Listener) Close(ctx context.Context) error {
 		return nil
 	case <-ctx.Done():
 	}
-	l.cancel()
 	l.mu.Lock()
-	conns = l.snapshot()
+	conns = l.snapshot() // before the cancellation, which makes handlers return
 	l.mu.Unlock()
+	l.cancel()
 	for _, c := range conns {
 		c.Close(ErrDraining)
 	}
