@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/internal/notify"
-	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft"
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
@@ -48,8 +47,9 @@ type shards struct {
 	assign  *assigner
 	cleaner *rocketcore.Cleaner // of all of them
 
-	opening *raftlog.Opening // of the shard that was opened last; by the goroutine that opens
-	started bool             // the shards of the start are open; by the same
+	opening *raftlog.Opening       // of the shard that was opened last; by the goroutine that opens
+	stored  map[image.ShardID]bool // shards that may have a directory here; by the same
+	started bool                   // the shards of the start are open; by the same
 
 	ready chan struct{} // closed when the start is done: from then on this node does what leaders do
 	again notify.Signal // follow shall look at once
@@ -73,6 +73,7 @@ type shards struct {
 func newShards(b *Broker) *shards {
 	s := &shards{b: b, ready: make(chan struct{}), again: notify.NewSignal(), leaderChanged: notify.NewSignal(), losses: map[image.ShardID]loss{}}
 	s.open.Store(&map[image.ShardID]*rocketcore.Store{})
+	s.stored = map[image.ShardID]bool{}
 	s.repairing = map[image.ShardID]bool{}
 	s.assign = newAssigner(s)
 	s.cleaner = rocketcore.NewCleaner(b.cleanerOptions(b.now()))
@@ -98,12 +99,13 @@ func (s *shards) openAll(img *image.Image) error {
 	for shard := range img.Shards() {
 		replica, kept := shard.KeptOn(s.b.id())
 		if store, isOpen := s.store(shard.ID); isOpen && kept && store.Log().Status().Replica != raftlog.ReplicaID(replica.ID) {
-			if err := s.drop(shard, store); err != nil { // it has retired, and a new one is wanted here before that was noticed
+			if err := s.drop(shard); err != nil { // it has retired, and a new one is wanted here before that was noticed
 				return err
 			}
 		} else if !kept || isOpen || s.isRepairing(shard.ID) {
 			continue
 		}
+		s.stored[shard.ID] = true
 		open := s.openOne
 		if why := s.lost(shard.ID, replica); why != nil {
 			open = func(shard *image.Shard, replica image.Replica) error { return s.renew(shard, replica, why) }
@@ -115,62 +117,48 @@ func (s *shards) openAll(img *image.Image) error {
 	return s.dropSurplus(img)
 }
 
-// dropSurplus closes the replicas that this node should not have any more and deletes their data, once their shard does without
-// them.
+// dropSurplus deletes the replicas, open or not, that their shards no longer have on this node. A replica that was
+// removed while the node was down is never opened.
 func (s *shards) dropSurplus(img *image.Image) error {
-	for id, store := range *s.open.Load() {
-		shard, ok := img.Shard(id)
-		if !ok || shard.Settled != shard.Version {
+	for shard := range img.Shards() {
+		_, assigned := shard.ReplicaOn(s.b.id())
+		if assigned || shard.Settled != shard.Version || !s.stored[shard.ID] || s.isRepairing(shard.ID) {
 			continue
 		}
-		if _, here := shard.ReplicaOn(s.b.id()); here {
-			continue
-		}
-		if err := s.drop(shard, store); err != nil {
+		if err := s.drop(shard); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// drop closes a replica that its shard does without, and deletes its data.
-func (s *shards) drop(shard *image.Shard, store *rocketcore.Store) error {
-	s.b.log.Info("this node has no replica of a shard any more; its data is deleted", "shard", shard.Name)
-	s.remove(shard.ID)
-	if s.b.peers != nil {
-		s.b.peers.detach(raftlog.UID(shard.UID))
+// drop closes this node's replica of a shard, if it is open, and deletes its data.
+func (s *shards) drop(shard *image.Shard) (err error) {
+	s.b.log.Info("deleting a replica that its shard no longer has", "shard", shard.Name)
+	if store, isOpen := s.store(shard.ID); isOpen {
+		s.remove(shard.ID)
+		if s.b.peers != nil {
+			s.b.peers.detach(raftlog.UID(shard.UID))
+		}
+		err = store.Close()
 	}
-	if err := errors.Join(store.Close(), s.b.opts.FS.RemoveAll(s.dir(shard.ID))); err != nil {
+	if err := errors.Join(err, s.b.opts.FS.RemoveAll(s.dir(shard.ID))); err != nil {
 		return fmt.Errorf("shard %s: %w", shard.Name, err)
 	}
+	delete(s.stored, shard.ID)
 	s.b.integrity.Forget(s.dir(shard.ID))
 	return nil
 }
 
-// dropLeftovers deletes what dropSurplus could not, because the node was down.
-func (s *shards) dropLeftovers(img *image.Image) error {
+// findStored records the shards that have a directory on this node.
+func (s *shards) findStored() error {
 	names, err := s.b.opts.FS.List(path.Join(s.b.opts.DataDir, kraft.ShardsDir))
-	if errors.Is(err, vfs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
 	for _, name := range names {
-		id, err := strconv.ParseInt(name, 10, 32)
-		shard, ok := img.Shard(image.ShardID(id))
-		if err != nil || !ok || shard.Settled != shard.Version {
-			continue
-		}
-		if _, here := shard.ReplicaOn(s.b.id()); here {
-			continue
-		}
-		s.b.log.Info("this node has no replica of a shard any more; its data is deleted", "shard", shard.Name)
-		if err := s.b.opts.FS.RemoveAll(s.dir(shard.ID)); err != nil {
-			return err
+		if id, err := strconv.ParseInt(name, 10, 32); err == nil {
+			s.stored[image.ShardID(id)] = true
 		}
 	}
-	return nil
+	return err
 }
 
 func (s *shards) dir(id image.ShardID) string {
@@ -187,7 +175,10 @@ func (s *shards) start(ctx context.Context, img *image.Image) error {
 	if err := s.makeHome(); err != nil {
 		return err
 	}
-	if err := s.dropLeftovers(img); err != nil {
+	if err := s.findStored(); err != nil {
+		return err
+	}
+	if err := s.dropSurplus(img); err != nil { // first, because opening needs free space
 		return err
 	}
 	if err := s.openAll(img); err != nil {
