@@ -109,7 +109,8 @@ func TestANearlyFullDiskIsCleaned(t *testing.T) {
 		time.Sleep(31 * time.Second)
 		stop()
 		synctest.Wait()
-		if rounds < 30 || rounds > 35 {
+		// One round per measurement, and a few for changes of level and for starvedInterval.
+		if rounds < 30 || rounds > 40 {
 			t.Errorf("%d rounds in half a minute", rounds)
 		}
 		if text := d.full().Error(); !strings.HasSuffix(text, "; oldest data that retention may drop: 14 GiB") {
