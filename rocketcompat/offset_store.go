@@ -22,7 +22,10 @@ import (
 type offsetStore struct {
 	front *Front
 	shard *image.Shard
-	local *rocketcore.Store // nil: this node has no replica
+	local *rocketcore.Store // nil: requests go to the leader
+	// bypassed is this node's replica while it is not used. It may still hold earlier commits.
+	bypassed  *rocketcore.Store
+	forwarded bool // the request came from a flush or query of another node, or of this one
 }
 
 func (f *Front) offsetsOf(group string) (offsetStore, error) {
@@ -35,7 +38,11 @@ func (f *Front) offsetsOf(group string) (offsetStore, error) {
 	if !here && f.peers == nil {
 		return offsetStore{}, refuse(remoting.ServiceNotAvailable, "broker %q, which is led by node %d, coordinates group %q", s.Name, leaderOf(s), group)
 	}
-	return offsetStore{f, s, store}, nil
+	// While a shard moves, a follower may be far behind, or be closed at any moment.
+	if here && f.peers != nil && s.Settled != s.Version && !f.leads(s) {
+		return offsetStore{front: f, shard: s, bypassed: store}, nil
+	}
+	return offsetStore{front: f, shard: s, local: store}, nil
 }
 
 // all returns what a group has committed, all before the call included.
@@ -82,7 +89,7 @@ func (o offsetStore) one(ctx context.Context, group string, q message.Queue) (at
 
 // catchUp returns when this node's replica has all that was committed before the call.
 func (o offsetStore) catchUp(ctx context.Context) error {
-	if err := o.local.FlushOffsets(ctx); err != nil {
+	if err := o.flush(ctx); err != nil {
 		return err
 	}
 	return o.local.Barrier(ctx)
@@ -99,10 +106,21 @@ func (o offsetStore) commitLater(group string, item rocketcore.CommittedOffset) 
 
 // flush stores what commitLater took.
 func (o offsetStore) flush(ctx context.Context) error {
-	if o.local != nil {
-		return o.local.FlushOffsets(ctx)
+	// Commits from before a move began or ended are buffered on the other path, and are stored first.
+	if o.local == nil {
+		if o.bypassed != nil {
+			if err := o.bypassed.FlushOffsets(ctx); err != nil {
+				return err
+			}
+		}
+		return o.front.peers.flushCommits(ctx, o.shard.ID)
 	}
-	return o.front.peers.flushCommits(ctx, o.shard.ID)
+	if peers := o.front.peers; peers != nil && !o.forwarded && peers.commits.has(o.shard.ID) {
+		if err := peers.flushCommits(ctx, o.shard.ID); err != nil {
+			return err
+		}
+	}
+	return o.local.FlushOffsets(ctx)
 }
 
 // set stores offsets of a group, whether they are higher or lower than those before.
@@ -202,7 +220,7 @@ func (f *Front) answerOffsets(ctx context.Context, shard image.ShardID, m *offse
 	if !ok || !here {
 		return answer, fmt.Errorf("this node has no replica of shard %d", shard)
 	}
-	o := offsetStore{f, s, store}
+	o := offsetStore{front: f, shard: s, local: store, forwarded: true}
 	switch m.Do {
 	case listOffsets:
 		answer.Queues, err = o.list(ctx, m.Group)
@@ -294,6 +312,12 @@ func (c *remoteCommits) giveBack(shard image.ShardID, all map[remoteCommit]rocke
 	}
 	c.shards[shard] = all
 	c.n += len(all) - len(since)
+}
+
+func (c *remoteCommits) has(shard image.ShardID) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.shards[shard]) > 0
 }
 
 func (c *remoteCommits) waiting() []image.ShardID {
