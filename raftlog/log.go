@@ -47,6 +47,7 @@ type Log struct {
 	waiters applyWaiters
 
 	leaderChanged notify.Broadcast
+	switching     turn          // see HoldGeneration
 	replacement   chan struct{} // see ReplacementReady
 
 	segmentBytes atomic.Int64 // Options.SegmentBytes, as it is now
@@ -114,7 +115,7 @@ func prepare(cfg Config) (*Log, error) {
 		cfg.Options.BootID = hostBootID(cfg.FS)
 	}
 	l := &Log{
-		cfg: cfg, opt: cfg.Options, configuring: newTurn(),
+		cfg: cfg, opt: cfg.Options, configuring: newTurn(), switching: newTurn(),
 		logger: cfg.Logger.With("log_uid", cfg.UID.String()[:8], "replica", uint64(cfg.Replica)),
 	}
 	l.segmentBytes.Store(l.opt.SegmentBytes)

@@ -41,6 +41,14 @@ const PackOverhead = packs.Overhead
 // Settled is the last entry that the older of the two checkpoints has: segments up to there can be compacted and packed.
 func (l *Log) Settled() Index { return Index(l.seg().Limit()) }
 
+// HoldGeneration delays the installation of snapshots until release is called, and excludes other holders. A snapshot
+// brings its sender's segment numbers and starts a new generation, so a caller that decides by segment numbers must
+// hold the generation until it has acted, and must discard what it knows of other generations.
+func (l *Log) HoldGeneration() (generation int, release func()) {
+	l.switching.lock()
+	return l.files.Load().generation, l.switching.unlock
+}
+
 // Pack puts those commands of a segment into a pack that are still needed, so that Compact may drop the segment, or makes a
 // segment's pack smaller. Reads find in the pack what it has, at the places where it lay.
 //

@@ -569,6 +569,8 @@ func (l *Log) installSnapshot(p *prepared, hard *segment.HardState) error {
 	if p == nil {
 		return fmt.Errorf("raft accepted a snapshot whose files are not here")
 	}
+	_, release := l.HoldGeneration()
+	defer release()
 	seg, _, err := segment.Open(l.segmentOptions(p.generation), segment.Floor{Index: p.index, Term: p.term, Commit: p.index})
 	if err != nil {
 		return err

@@ -70,13 +70,12 @@ type Reclaimer struct {
 	cfg                Config
 	packs, packedBytes metrics.Counter
 
-	// round is held during a round and guards the rest. It is a channel because it is held across file operations,
-	// which take virtual time in a simulation.
-	round   chan struct{}
-	queues  map[uint64]message.Queue // by their numbers, as this round has found them; nil: not looked for yet
-	dead    uint64                   // segments below it hold nothing that is kept
-	segment uint64                   // of the probe, 0: none
-	probe   probe
+	// The remaining fields are guarded by Log.HoldGeneration, and are valid for this generation only.
+	generation int
+	queues     map[uint64]message.Queue // by their numbers, as this round has found them; nil: not looked for yet
+	dead       uint64                   // segments below it hold nothing that is kept
+	segment    uint64                   // of the probe, 0: none
+	probe      probe
 	// referred is the first entry of the log that a later segment's references name, of those that have a sidecar.
 	referred map[uint64]uint64
 
@@ -88,7 +87,7 @@ type Reclaimer struct {
 // New returns a Reclaimer that has not looked at anything yet.
 func New(cfg Config) *Reclaimer {
 	return &Reclaimer{
-		cfg: cfg, referred: map[uint64]uint64{}, surveys: map[uint64]survey{}, round: make(chan struct{}, 1),
+		cfg: cfg, referred: map[uint64]uint64{}, surveys: map[uint64]survey{},
 		packs:       cfg.Metrics.Counter("duolog_core_packs_total", "Packs that were made of what is needed of segments, and made anew."),
 		packedBytes: cfg.Metrics.Counter("duolog_core_packed_bytes_total", "Bytes of batches that were copied into packs."),
 	}
@@ -96,11 +95,16 @@ func New(cfg Config) *Reclaimer {
 
 // begin begins a round, which ends with the function that it returns.
 func (r *Reclaimer) begin() (end func()) {
-	r.round <- struct{}{}
+	generation, release := r.cfg.Log.HoldGeneration()
+	if generation != r.generation {
+		r.generation, r.dead, r.segment = generation, 0, 0
+		clear(r.referred)
+		clear(r.surveys)
+	}
 	r.surveyShare = surveyShare
 	return func() {
 		r.queues = nil
-		<-r.round
+		release()
 	}
 }
 
