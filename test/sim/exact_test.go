@@ -5,4 +5,4 @@ package sim
 import "runtime"
 
 // seedRuntime seeds the random choices of the ./exact runtime. Only the first seed of a process replays exactly.
-func exactly(seed uint64) { runtime.SeedBubbles(seed) }
+func seedRuntime(seed uint64) { runtime.SeedBubbles(seed) }
