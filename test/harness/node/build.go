@@ -22,8 +22,8 @@ var Binary string
 //
 //	func TestMain(m *testing.M) { node.Main(m) }
 //
-// The binary is compiled before the first test, so that no test is charged for the build. It has memory poisoning
-// and default compiler flags, so that it reuses the packages that go test has compiled.
+// The binary is compiled before the first test, so that build time is excluded from test timings. Memory poisoning is
+// enabled. The build uses the same compiler flags as go test, to reuse its compiled packages.
 func Main(m *testing.M) { os.Exit(withBinary(m)) }
 
 func withBinary(m *testing.M) int {

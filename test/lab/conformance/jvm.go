@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// quickStart returns java arguments for a short-lived JVM, followed by more.
+// quickStart returns JVM options that minimize startup time, with more appended.
 func quickStart(more ...string) []string {
 	return append([]string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-Dfile.encoding=UTF-8"}, more...)
 }
@@ -20,7 +20,8 @@ type classArchive struct {
 }
 
 // option returns the java option that uses the archive. The first call creates it from the classes that java loads
-// when it runs with args. The class path of args must consist of jars, and be a prefix of each user's class path.
+// when it runs with args. The class path of args must consist of jars, and be a prefix of the class path of every
+// JVM that uses the archive.
 func (a *classArchive) option(s *stage, args ...string) string {
 	a.once.Do(func() {
 		file := filepath.Join(s.runner.dir, s.name+".jsa")
