@@ -147,9 +147,9 @@ readme-test:
 release-test:
 	$(GO) run ./release -version $(VERSION) -pgo $(PGO) -to bin/release-test -try
 
-# Needs root, to start a Docker engine.
+# Needs root, to start a Docker engine. CROSS=false leaves the image of the other CPU architecture to the nightly job.
 docker-test:
-	$(GO) run ./test/lab docker $(DOCKERFLAGS)
+	$(GO) run ./test/lab docker -cross=$(or $(CROSS),true) $(DOCKERFLAGS)
 
 # Tests docker/grafana/alerts.yaml. Needs Prometheus' promtool.
 alerts-test:

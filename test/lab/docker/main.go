@@ -32,10 +32,11 @@ var (
 func Run(ctx context.Context, args []string) error {
 	f := flag.NewFlagSet("docker", flag.ExitOnError)
 	optional := f.Bool("optional", false, "succeed with a notice if no Docker engine can run containers")
+	cross := f.Bool("cross", true, "also build the image for the other CPU architecture, which compiles everything")
 	_ = f.Parse(args) // exits on error
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	err := run(ctx)
+	err := run(ctx, *cross)
 	if *optional && errors.Is(err, errNoEngine) {
 		fmt.Println("NOT RUN ", oneLine(err))
 		return nil
@@ -76,7 +77,13 @@ func prepare(ctx context.Context) (*engine, error) {
 	return e, nil
 }
 
-func run(ctx context.Context) error {
+// A step is one check, which can rely on the steps before it.
+type step struct {
+	name string
+	do   func(ctx context.Context, e *engine) error
+}
+
+func run(ctx context.Context, cross bool) error {
 	began := time.Now()
 	e, err := prepare(ctx)
 	if err != nil {
@@ -84,12 +91,8 @@ func run(ctx context.Context) error {
 	}
 	defer e.stop()
 	fmt.Printf("%-48s %6d ms\n", "a Docker engine that runs containers", time.Since(began).Milliseconds())
-	for _, step := range []struct {
-		name string
-		do   func(ctx context.Context, e *engine) error
-	}{
+	steps := []step{
 		{"make image", makeImage},
-		{"make image for the other architecture", makeOther},
 		{"compose up, until healthy", composeUp},
 		{"clients on this machine", fromOutside},
 		{"an MQTT client on this machine", mqttClient("127.0.0.1:1883")},
@@ -104,7 +107,11 @@ func run(ctx context.Context) error {
 		{"an MQTT client of the remaining nodes", mqttClient("127.0.0.1:1885")},
 		{"cluster shutdown", clusterDown},
 		{"services made for Apache Kafka's image", kafkaServices},
-	} {
+	}
+	if cross {
+		steps = append(steps, step{"make image for the other architecture", makeOther})
+	}
+	for _, step := range steps {
 		began := time.Now()
 		if err := step.do(ctx, e); err != nil {
 			logs, _ := e.run(ctx, "docker", "logs", "--tail", "30", node(ctx, e)) // best effort, for the error message
