@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -18,6 +19,9 @@ type load struct {
 	bare    bool // also run against the bare broker
 	long    bool // run longTimes as long as other loads
 	flatOut bool // the target rate is unreachable; the achieved rate is the result
+
+	tool    *tool // the client, if it is not the generator
+	readers int   // clients that each read the whole topic at the same time; 0 means one
 }
 
 const grpcAddress = "ADDRESS"
@@ -125,8 +129,39 @@ func smallBatches(l load) load {
 	return l
 }
 
+// waiting returns a load of producers that each wait for the response to every record.
+func waiting(name string, producers int) load {
+	args := words(fmt.Sprint("produce --topic waiting --in-flight 1 --clients ", producers))
+	return load{name: name, args: args, warm: true, bare: true}
+}
+
 // Loads that write in bulk come before those that need a topic filled.
 var parts = []part{
+	{
+		name: "clients", title: "Java's client and librdkafka with their defaults",
+		method: "Each run transfers a million records of 1000 B, and includes the client's warm-up. The consumers " +
+			"read batches of 16 KiB from the page cache.",
+		servers: []contender{apacheKafka, ourAsync, ourSync}, pairs: defaults,
+		loads: []load{
+			{
+				name: "Java producer", args: words("produce --topic large --batch 16384"), tool: javaProducer,
+				warm: true, bulk: true,
+			},
+			{name: "librdkafka producer", args: produceOne.args, tool: kcatProducer, bulk: true},
+			{
+				name: "Java consumer", args: consume.args, fill: smallBatches(consume).fill, tool: javaConsumer,
+				warm: true,
+			},
+			{name: "4 Java consumers", args: consume.args, tool: javaConsumer, readers: 4},
+			{name: "librdkafka consumer", args: consume.args, tool: kcatConsumer},
+		},
+	},
+	{
+		name: "waiting", title: "Producers that wait for each record",
+		servers: []contender{apacheKafka, ourAsync, ourSync, bareAsync, bareSync, null},
+		pairs:   slices.Concat(defaults, limits(3)),
+		loads:   []load{waiting("1 producer", 1), waiting("200 producers", 200)},
+	},
 	{
 		name: "kafka", title: "Kafka protocol", pairs: slices.Concat(syncPairs, limits(4)),
 		servers: []contender{
@@ -153,7 +188,8 @@ var parts = []part{
 		servers: []contender{apacheKafka, ourAsync, ourSync, bareAsync, bareSync, null},
 		pairs:   slices.Concat(defaults, limits(3)),
 		loads: []load{
-			smallBatches(produceOne), smallBatches(produceSmall), smallBatches(consume), consumeCold,
+			smallBatches(produceOne), smallBatches(produceSmall), smallBatches(produceRead), smallBatches(consume),
+			{name: "4 readers, cached", args: consume.args, readers: 4, bare: true}, consumeCold,
 			smallBatches(consumeWide),
 		},
 	},
@@ -209,7 +245,9 @@ var parts = []part{
 			ourAsync, ourSync, bareAsync, bareSync, null,
 		},
 		loads: []load{
-			send, sendAndPull, pull,
+			send, sendAndPull,
+			{name: "send 1000 B, 1 synchronous thread", args: words("produce -p rocketmq --in-flight 1"), bare: true},
+			pull,
 			{
 				name: "delayed by 1 s, 500 a second",
 				args: words("delay -p rocketmq --topic delay --rate 500 --delay 1s"),

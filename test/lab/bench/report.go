@@ -120,7 +120,11 @@ func (t *table) writeMeasurements(b *strings.Builder) {
 	fmt.Fprintf(b, " client limit |\n|---|---|%s\n", strings.Repeat("---|", len(t.servers)))
 	most := make([]int64, len(t.servers))
 	for i, l := range t.loads {
-		fmt.Fprintf(b, "| %s: `%s` |", l.name, strings.Join(l.args, " "))
+		client := strings.Join(l.args, " ")
+		if l.tool != nil {
+			client = l.tool.name
+		}
+		fmt.Fprintf(b, "| %s: `%s` |", l.name, client)
 		typical := medians(t.runs[i])
 		for j, m := range typical {
 			fmt.Fprintf(b, " %s |", m.cell())

@@ -25,6 +25,15 @@ var scenarios = []scenario{
 		{name: "1 producer, 100 B", args: []string{"produce", "--size", "100"}},
 		{name: "consume 100 B", args: []string{"consume"}},
 	}},
+	{"readers", []load{
+		{name: "1 producer, batches of 16 KiB", args: words("produce --batch 16384 --records 1000000 --time 1h")},
+		{name: "1 reader", args: words("consume")},
+		{name: "4 readers", args: words("consume"), readers: 4},
+	}},
+	{"readers", []load{
+		{name: "RocketMQ: 300,000 messages", args: words("produce -p rocketmq --records 300000 --time 1h")},
+		{name: "RocketMQ: 4 readers", args: words("consume -p rocketmq"), readers: 4},
+	}},
 	{"kafka-16", []load{{name: "16 producers, 1000 B", args: words("produce --clients 16")}}},
 	{"producers", []load{synchronous(1)}},
 	{"producers", []load{synchronous(16)}},
@@ -112,7 +121,7 @@ func (s settings) load(ctx context.Context, n *node.Node, l load) (m measured, e
 		}
 	}
 	err = s.profiled(ctx, n, strings.ReplaceAll(l.name, " ", "-"), func() error {
-		m, err = s.bench(ctx, v, args...)
+		m, err = s.runLoad(ctx, v, &l, args)
 		return err
 	})
 	return m, err

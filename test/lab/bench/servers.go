@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/duolog/duolog/cmd/duolog/workload"
 	"github.com/duolog/duolog/test/harness/node"
 )
@@ -130,14 +132,62 @@ type measured struct {
 
 func (m *measured) cpuPerMillion() float64 { return m.cpu.Seconds() / float64(max(m.Records, 1)) * 1e6 }
 
-// bench runs the generator against a server. It syncs the disk first, because a server without fsync leaves a gigabyte
-// of writeback for the next server's run.
+// bench runs the generator against a server.
 func (s settings) bench(ctx context.Context, v *server, args ...string) (measured, error) {
+	return v.measure(1, func() (measured, error) { return s.generate(ctx, v, args) })
+}
+
+// runLoad runs a load's clients against a server.
+func (s settings) runLoad(ctx context.Context, v *server, l *load, args []string) (measured, error) {
+	client := func() (measured, error) { return s.generate(ctx, v, args) }
+	if l.tool != nil {
+		topic := args[slices.Index(args, "--topic")+1]
+		if args[0] == "produce" { // the generator creates the topic
+			if _, err := s.generate(ctx, v, words("produce --records 1 --topic "+topic)); err != nil {
+				return measured{}, err
+			}
+		}
+		client = func() (measured, error) { return l.tool.run(ctx, s, v, topic) }
+	}
+	return v.measure(max(l.readers, 1), client)
+}
+
+// measure runs clients side by side and adds up their results. It syncs the disk first, because a server without fsync
+// leaves a gigabyte of writeback for the next server's run.
+func (v *server) measure(clients int, client func() (measured, error)) (measured, error) {
 	syscall.Sync()
 	before, err := v.cpu()
 	if err != nil {
 		return measured{}, err
 	}
+	runs := make([]measured, clients)
+	var all errgroup.Group
+	for i := range runs {
+		all.Go(func() (err error) {
+			runs[i], err = client()
+			return err
+		})
+	}
+	if err := all.Wait(); err != nil {
+		return measured{}, err
+	}
+	m := runs[0]
+	for _, other := range runs[1:] {
+		m.Records, m.Bytes, m.clientCPU = m.Records+other.Records, m.Bytes+other.Bytes, m.clientCPU+other.clientCPU
+		m.Seconds = max(m.Seconds, other.Seconds)
+		m.PerSecond = float64(m.Records) / m.Seconds
+	}
+	after, err := v.cpu()
+	if err != nil {
+		return measured{}, err
+	}
+	m.cpu = after - before
+	m.rss, err = v.resident()
+	return m, err
+}
+
+// generate runs the generator once.
+func (s settings) generate(ctx context.Context, v *server, args []string) (measured, error) {
 	var stdout, stderr bytes.Buffer
 	line := slices.Concat(v.clientBy, []string{cmp.Or(s.generator, s.binary)}, v.command(args))
 	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
@@ -145,15 +195,9 @@ func (s settings) bench(ctx context.Context, v *server, args ...string) (measure
 	if err := cmd.Run(); err != nil {
 		return measured{}, fmt.Errorf("%s: %v: %w: %s", v.name, args, err, &stderr)
 	}
-	m := measured{pinned: v.clientBy != nil}
+	m := measured{pinned: v.clientBy != nil, clientCPU: cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()}
 	if err := json.Unmarshal(stdout.Bytes(), &m.Result); err != nil {
 		return measured{}, fmt.Errorf("%s: %v: %w: %s", v.name, args, err, &stdout)
 	}
-	after, err := v.cpu()
-	if err != nil {
-		return measured{}, err
-	}
-	m.cpu, m.clientCPU = after-before, cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()
-	m.rss, err = v.resident()
-	return m, err
+	return m, nil
 }

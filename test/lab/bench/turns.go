@@ -98,7 +98,7 @@ func (s settings) runRounds(
 			}
 			var m measured
 			err := l.run(servers[i], &warmers[i], func() (err error) {
-				m, err = s.bench(ctx, servers[i], args...)
+				m, err = s.runLoad(ctx, servers[i], &l, args)
 				return err
 			})
 			if err != nil {
@@ -165,6 +165,11 @@ func (s settings) prepare(ctx context.Context, servers []*server, l load) error 
 		}
 		if l.warm {
 			if err := s.warmUp(ctx, v, l.args); err != nil {
+				return err
+			}
+		}
+		if l.tool != nil && v.jvm { // the tool sends other requests than the generator
+			if _, err := s.runLoad(ctx, v, &l, l.args); err != nil {
 				return err
 			}
 		}
