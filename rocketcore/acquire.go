@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/internal/crc32c"
+	"github.com/duolog/duolog/internal/notify"
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
@@ -56,6 +57,8 @@ type Acquisition struct {
 	Take func(f *Found, r *message.Record, attributes *message.Attributes, at message.Offset, times int) Choice
 	// Try returns ErrBusy instead of waiting for another acquisition of the group in this queue.
 	Try bool
+	// Loaded, if not nil, keeps the acquisition from waiting for the object store; see Acquired.Loading.
+	Loaded notify.Signal
 }
 
 // orderedWindow limits a queue's records that are in flight or waiting for their message group. Every ordered
@@ -100,6 +103,8 @@ type Acquired struct {
 	Left int64
 	// Withheld is set if Take has withheld a record. The record stays available, so a LeaseWaiter would not block.
 	Withheld bool
+	// Loading is set if the next records are being downloaded. Acquisition.Loaded is then notified.
+	Loading bool
 }
 
 // ExhaustedRecord is a record that must not be delivered again.
@@ -265,8 +270,13 @@ func (g *collector) redeliveries() (again []redelivery, fresh bool) {
 func (g *collector) readAgain(l redelivery) error {
 	got, err := g.store.Read(g.ctx, g.Queue, l.at, ReadOptions{
 		MaxBytes: acquireStepBytes, MinOne: true, MaxRecords: 1, Records: !g.Batches, Isolation: g.isolation(),
+		Loaded: g.Loaded,
 	})
 	defer got.Release()
+	if errors.Is(err, ErrLoading) {
+		g.out.Loading, g.full = true, true
+		return nil
+	}
 	if err != nil && !errors.Is(err, ErrOffsetOutOfRange) {
 		return err
 	}
@@ -341,9 +351,9 @@ func (g *collector) readNew() error {
 	for at < end && !g.full && scanned < acquireScanBytes {
 		got, err := g.store.Read(g.ctx, g.Queue, at, ReadOptions{
 			MaxBytes: acquireStepBytes, MinOne: true, MaxRecords: g.Records - g.taken, Want: g.Want,
-			Records: !g.Batches, Isolation: g.isolation(),
+			Records: !g.Batches, Isolation: g.isolation(), Loaded: g.Loaded,
 		})
-		if err != nil && g.taken == 0 {
+		if g.out.Loading = errors.Is(err, ErrLoading); err != nil && g.taken == 0 && !g.out.Loading {
 			return err
 		}
 		if err != nil || got.Next == at {

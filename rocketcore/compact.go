@@ -167,7 +167,7 @@ func (s *Store) trimFiles(k message.Queue, id uint64) error {
 		if v.id != id {
 			return nil
 		}
-		if err := v.files.Drop(id, int64(v.start)); err != nil {
+		if err := v.files.Drop(id, int64(v.local().start)); err != nil {
 			return err
 		}
 		return s.noteFiles(v)
@@ -229,6 +229,9 @@ func (s *Store) compactable() (due []dueQueue, failed error) {
 	for _, k := range s.machine.queueKeys() {
 		policy := s.cfg.Retention(k)
 		if policy.Compact == nil {
+			continue
+		}
+		if tiers, _ := s.Tiers(k); tiers.RemoteEnd > 0 { // tiered storage was just disabled
 			continue
 		}
 		err := s.withView(k, func(v *view) error {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/internal/state"
+	"github.com/duolog/duolog/rocketcore/internal/tiered"
 )
 
 // Errors of the engine. They are wrapped with context, and each front maps them to its error codes in one place.
@@ -83,6 +84,11 @@ var (
 	// ErrUndecodableBatch means that the records of a stored batch can never be decoded: they are malformed or
 	// decompress beyond message.DefaultLimits. Readers that need records skip the batch.
 	ErrUndecodableBatch = errors.New("the batch cannot be decoded")
+	// ErrRemote means that records in the object store cannot be read: it is unavailable or not configured, or an
+	// object is missing or corrupt.
+	ErrRemote = errors.New("cannot read remote data")
+	// ErrLoading means that remote data is being downloaded; see ReadOptions.Loaded.
+	ErrLoading = tiered.ErrLoading
 	// ErrFailed means that the shard's replica has stopped after a disk failure or a violated invariant.
 	ErrFailed = errors.New("the shard's replica has stopped after a failure")
 )

@@ -14,8 +14,16 @@ import (
 )
 
 // Lookup finds the batch that holds the committed record at p, and the record's ordinal in the batch as originally
-// stored. The record's offset is the batch's base offset plus the ordinal. Errors: ErrNotFound, ErrCorrupt.
+// stored. The record's offset is the batch's base offset plus the ordinal. Errors: ErrNotFound, ErrCorrupt, ErrRemote.
 func (s *Store) Lookup(ctx context.Context, p message.Position) (f Found, ordinal int, err error) {
+	if f, ordinal, err = s.lookupLocal(ctx, p); errors.Is(err, ErrNotFound) {
+		return s.lookupRemote(ctx, p, false)
+	}
+	return f, ordinal, err
+}
+
+// lookupLocal is Lookup for records on local disks.
+func (s *Store) lookupLocal(ctx context.Context, p message.Position) (f Found, ordinal int, err error) {
 	for {
 		var passed bool
 		f, ordinal, passed, err = s.lookup(ctx, p)
@@ -117,7 +125,15 @@ func (s *Store) entryAt(v *view, segment uint64, p message.Position) (batchLocat
 // stored: a waiting delayed batch or transactional message (with BaseOffset -1), or its location in the queue if it has
 // been delivered. Recalled, rolled-back and deleted batches are not found.
 func (s *Store) Resolve(ctx context.Context, p message.Position) (f Found, ordinal int, err error) {
-	f, ordinal, err = s.Lookup(ctx, p)
+	if f, ordinal, err = s.resolveLocal(ctx, p); errors.Is(err, ErrNotFound) {
+		return s.lookupRemote(ctx, p, true)
+	}
+	return f, ordinal, err
+}
+
+// resolveLocal is Resolve for records on local disks.
+func (s *Store) resolveLocal(ctx context.Context, p message.Position) (f Found, ordinal int, err error) {
+	f, ordinal, err = s.lookupLocal(ctx, p)
 	if !errors.Is(err, ErrNotFound) || !p.Valid() || p.Index() > s.machine.appliedIndex() {
 		return f, ordinal, err
 	}

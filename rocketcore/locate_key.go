@@ -54,7 +54,7 @@ func (m *Match) Position() message.Position {
 // the parts of the KEYS header, and the UNIQ_KEY header, so it finds records of both protocols. It covers every entry
 // applied on this replica at the time of the call, and waits until their keys are indexed or ctx is done.
 //
-// Errors: ctx's error, ErrClosed, ErrFailed, and ErrCorrupt if the only candidates are corrupt.
+// Errors: ctx's error, ErrClosed, ErrFailed, and ErrCorrupt or ErrRemote if the only candidates are unreadable.
 func (s *Store) FindByKey(ctx context.Context, topic message.TopicID, key string, o FindOptions) ([]Match, error) {
 	return s.find(ctx, topic, key, false, o)
 }
@@ -92,6 +92,9 @@ func (s *Store) find(
 		err := f.all()
 		if err == nil {
 			err = f.findInFiles()
+		}
+		if err == nil {
+			err = f.findInRemote()
 		}
 		s.machine.mu.RLock()
 		same := incarnation == s.machine.incarnation

@@ -32,6 +32,10 @@ func (s *Store) offsetAt(ctx context.Context, v *view, timeMs int64) (message.Of
 	if v.maxTime < timeMs {
 		return 0, 0, false, nil
 	}
+	if offset, time, ok, err := s.offsetInRemote(ctx, v, timeMs); err != nil || ok {
+		return offset, time, ok, err
+	}
+	v = v.local()
 	if offset, time, ok, err := s.offsetInFiles(ctx, v, timeMs); err != nil || ok {
 		return offset, time, ok, err
 	}
@@ -131,8 +135,11 @@ func (s *Store) offsetOfMaxTime(ctx context.Context, v *view) (message.Offset, i
 			})
 			return true, errors.Join(err, failed)
 		})
-	if err == nil && v.logged > v.start {
-		best, any, err = s.maxTimeInFiles(ctx, v, best, any)
+	if local := v.local(); err == nil && v.logged > local.start {
+		best, any, err = s.maxTimeInFiles(ctx, local, best, any)
+	}
+	if err == nil && v.remote != nil {
+		best, any, err = s.maxTimeInRemote(ctx, v, best, any)
 	}
 	if err != nil || !any {
 		return 0, 0, false, err
@@ -182,6 +189,10 @@ func (s *Store) OffsetAtStoreTime(
 }
 
 func (s *Store) offsetAtStoreTime(ctx context.Context, v *view, timeMs int64) (message.Offset, bool, error) {
+	if offset, ok, err := s.storedInRemote(ctx, v, timeMs); err != nil || ok {
+		return offset, ok, err
+	}
+	v = v.local()
 	if b, ok, err := s.storedInFiles(ctx, v, timeMs); err != nil || ok {
 		return max(message.Offset(b.Base), v.start), ok, err
 	}
@@ -222,22 +233,29 @@ func (s *Store) storedSince(timeMs int64) (logLocation, bool, error) {
 }
 
 // StoredAt returns the log time in ms at which the record at an offset, or the next retained record, was stored. ok is
-// false if there is none.
+// false if there is none. It never waits for the object store: the time of a remote record is interpolated.
 func (s *Store) StoredAt(ctx context.Context, q message.Queue, offset message.Offset) (time int64, ok bool, err error) {
-	err = s.withView(q, func(v *view) error {
-		if time, ok = 0, false; offset >= v.end {
-			return nil
-		}
-		if b, found, err := s.batchInFiles(ctx, v, max(offset, v.start)); err != nil || found {
-			time, ok = b.Time, found
-			return err
-		}
-		p, found, err := s.firstEntry(v, max(offset, v.logged), nil, func(*index.Entry) bool { return true })
-		if err == nil && found {
-			time, _, ok, err = p.leaf.TimeOf(p.Index)
-		}
+	err = s.withView(q, func(v *view) (err error) {
+		time, ok, err = s.storedAt(ctx, v, max(offset, v.start))
 		return err
 	})
+	return time, ok, err
+}
+
+func (s *Store) storedAt(ctx context.Context, v *view, offset message.Offset) (time int64, ok bool, err error) {
+	if offset >= v.end {
+		return 0, false, nil
+	}
+	if r := v.rangeAt(offset); r != nil {
+		return r.FirstTime + interpolate(r.LastTime-r.FirstTime, offset-r.From, r.To-1-r.From), true, nil
+	}
+	if b, found, err := s.batchInFiles(ctx, v, offset); err != nil || found {
+		return b.Time, found, err
+	}
+	p, found, err := s.firstEntry(v, max(offset, v.logged), nil, func(*index.Entry) bool { return true })
+	if err == nil && found {
+		time, _, ok, err = p.leaf.TimeOf(p.Index)
+	}
 	return time, ok, err
 }
 
@@ -297,6 +315,9 @@ func (s *Store) OffsetAtTerm(
 func (s *Store) offsetAtTerm(
 	ctx context.Context, v *view, term raftlog.Term,
 ) (raftlog.Term, message.Offset, bool, error) {
+	if v.remote != nil {
+		return s.offsetAtRemoteTerm(ctx, v, term)
+	}
 	i := sort.Search(len(v.leaderships), func(i int) bool { return v.leaderships[i].Term > term })
 	at := term // for records in compacted files, if the log has only later terms
 	switch {
@@ -327,7 +348,11 @@ func (s *Store) offsetAtTerm(
 }
 
 // bytesBefore returns the total size of all batches ever appended to the queue before the batch that holds an offset.
+// Within a remote range it is interpolated.
 func (s *Store) bytesBefore(ctx context.Context, v *view, offset message.Offset) (int64, error) {
+	if r := v.rangeAt(offset); r != nil {
+		return min(r.Before+interpolate(r.Bytes, offset-r.From, r.To-r.From), v.evicted.Before), nil
+	}
 	if b, ok, err := s.batchInFiles(ctx, v, offset); err != nil || ok {
 		return b.Before, err
 	}

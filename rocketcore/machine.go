@@ -30,8 +30,9 @@ type machine struct {
 	scheduled func(*index.Hidden)
 	space     reclaim.Feed  // reports freed space
 	keys      keyindex.Feed // notifies the key index
-	covered   uint64        // the checkpoint's index: entries above it were applied since Restore
-	keyed     uint64        // no later entry added records with keys to a queue
+	uploads   uploadFeed
+	covered   uint64 // the checkpoint's index: entries above it were applied since Restore
+	keyed     uint64 // no later entry added records with keys to a queue
 	// delayedIn and delayedOut count the delayed batches stored and delivered since the machine was created.
 	delayedIn, delayedOut int64
 
@@ -84,6 +85,7 @@ func (m *machine) apply(e *raftlog.Entry, results []any) (woken []*waiter) {
 	m.space.Freed(effects.Freed, effects.MayReclaim)
 	m.delayedIn += int64(len(effects.Scheduled))
 	m.delayedOut += int64(effects.Delivered)
+	m.uploads.stored(effects.Bytes)
 	m.counters.applied(effects)
 	m.show(m.sizes())
 	if effects.Keyed {

@@ -42,6 +42,7 @@ type Config struct {
 	// Cleaner is the compaction pool shared by the shards of a node. If nil, the store creates its own with default
 	// options.
 	Cleaner *Cleaner
+	Tier    TierConfig
 	// MergePacks reports whether all replicas support packs that span several segments, which older nodes do not. nil
 	// means true.
 	MergePacks func() bool
@@ -83,6 +84,7 @@ type Store struct {
 	holders       holderNames
 	timers        timers
 	compaction    compaction
+	tiering       tiering
 	keys          *keyindex.Index
 	reclaimer     *reclaim.Reclaimer
 	retaining     sync.Mutex // held during a round of retention
@@ -122,6 +124,10 @@ func newStore(cfg Config) *Store {
 	s.deferred.init()
 	s.timers.init(cfg.Options.TimerWheel)
 	s.compaction.init(cfg.Cleaner)
+	s.tiering.wake, s.tiering.uploading = notify.NewSignal(), map[string]uint64{}
+	if cfg.Tier.Tier != nil {
+		s.machine.uploads = uploadFeed{wake: s.tiering.wake, every: cfg.Tier.options.ObjectBytes / 2}
+	}
 	s.ctx, s.stop = context.WithCancelCause(context.Background())
 	return s
 }
@@ -166,6 +172,9 @@ func (s *Store) open() error {
 	s.task(s.compactLoop)
 	s.task(func() { s.keys.Follow(s.ctx) })
 	s.task(s.flushDeferred)
+	if s.cfg.Tier.Tier != nil {
+		s.task(func() { s.Lead(s.ctx, s.runUploads) })
+	}
 	s.task(func() { s.Lead(s.ctx, s.runTimers) })
 	return nil
 }

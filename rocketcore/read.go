@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/duolog/duolog/internal/notify"
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/internal/index"
 	"github.com/duolog/duolog/rocketcore/message"
@@ -34,6 +35,9 @@ type ReadOptions struct {
 	Records bool
 	// Isolation is the isolation level for Kafka transactions.
 	Isolation Isolation
+	// Loaded, if not nil, keeps the read from waiting for the object store. The read starts the download and fails with
+	// ErrLoading, and Loaded is notified when a retry can make progress.
+	Loaded notify.Signal
 }
 
 const defaultMaxSkipped = 16384
@@ -92,6 +96,11 @@ type Found struct {
 	// Dated indicates that a Kafka producer set the batch's timestamps and requested no delay. It may be false anyway.
 	Dated bool
 
+	keyless   bool             // no record has an indexable key; may be false anyway
+	remote    bool             // read from the object store
+	aborted   bool             // remote, and part of an aborted transaction
+	scheduled message.Position // position at which a delayed batch was stored
+
 	lost    bool          // an offline repair has removed its records
 	left    int           // remaining records, if the batch was compacted
 	command []byte        // the whole append command, if loader.whole is set
@@ -113,9 +122,9 @@ func (f *Found) End() message.Offset { return f.BaseOffset + message.Offset(f.Co
 // never waits for new records. If from is inside a batch, the whole batch is returned. If from equals the end offset,
 // the result is empty.
 //
-// Errors: ErrUnknownQueue; ErrOffsetOutOfRange (the result's Start and End are set); ErrCorrupt; ctx's error, if ctx
-// is done and the read needs the disk. Corrupt bytes are never returned: this call returns the batches before an error,
-// and the next call returns the error.
+// Errors: ErrUnknownQueue; ErrOffsetOutOfRange (the result's Start and End are set); ErrCorrupt; ErrRemote;
+// ErrLoading (the bounds are set); ctx's error, if ctx is done and the read needs the disk. Corrupt bytes are never
+// returned: this call returns the batches before an error, and the next call returns the error.
 func (s *Store) Read(ctx context.Context, q message.Queue, from message.Offset, o ReadOptions) (ReadResult, error) {
 	for {
 		v, err := s.machine.view(q)
@@ -162,6 +171,9 @@ func (s *Store) ReadVerified(
 // readView reads from a view. It is a separate function so that polling a queue without new records does not allocate.
 func (s *Store) readView(ctx context.Context, v view, from message.Offset, o ReadOptions, result *ReadResult) error {
 	if from < v.logged {
+		if from < v.evicted.Until {
+			return s.readRemote(ctx, &v, from, o, result)
+		}
 		err := s.readFiles(ctx, &v, from, o, result)
 		if err != nil || len(result.Batches) > 0 || result.Next < v.logged || v.logged >= v.end {
 			return err

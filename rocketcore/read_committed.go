@@ -143,8 +143,8 @@ func (s *Store) committed(v *view, f *Found) (bool, error) {
 	if f.End() > v.stable || f.IsControl() {
 		return false, nil
 	}
-	if f.left > 0 {
-		return true, nil // compaction removes aborted batches
+	if f.left > 0 || f.remote { // compaction removes aborted batches, and objects mark them
+		return !f.aborted, nil
 	}
 	ends, err := s.endings(v, []Found{*f})
 	return err == nil && !ends[len(ends)-1].Aborted, err

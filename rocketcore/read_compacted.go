@@ -1,7 +1,6 @@
 package rocketcore
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -225,7 +224,7 @@ func (s *Store) lookupInFiles(ctx context.Context, p message.Position) (f Found,
 		}
 		known, _ := s.machine.queuesByID()
 		v, err := s.machine.view(known[id])
-		if ordinal = int(p - b.Position); err != nil || v.id != id || b.Base+int64(ordinal) < int64(v.start) {
+		if ordinal = int(p - b.Position); err != nil || v.id != id || b.Base+int64(ordinal) < int64(v.local().start) {
 			break
 		}
 		l := loader{store: s, view: &v}
@@ -276,8 +275,7 @@ const findFileBytes = 256 << 20
 // part searches one part of a compacted queue for the key. It returns false when a limit is reached.
 func (f *finder) part(v *view, p compacted.Part, left *int64) (more bool, err error) {
 	var with []int64 // offsets of the latest batches that have the key
-	key := []byte(f.key)
-	err = v.files.Scan(f.ctx, v.id, max(p.From, int64(v.start)), func(b *compacted.Batch) (bool, error) {
+	err = v.files.Scan(f.ctx, v.id, max(p.From, int64(v.local().start)), func(b *compacted.Batch) (bool, error) {
 		if b.Base >= min(p.To, int64(v.logged)) || *left < 0 {
 			return false, nil
 		}
@@ -286,10 +284,7 @@ func (f *finder) part(v *view, p compacted.Part, left *int64) (more bool, err er
 		if err != nil {
 			return false, err
 		}
-		has := false
-		// an undecodable batch cannot match
-		_ = cmd.Batch.EachKey(message.Limits{}, func(k []byte, _ int) { has = has || bytes.Equal(k, key) })
-		if has {
+		if hasKey(cmd.Batch, f.key) {
 			if len(with) == 2*f.options.Max {
 				with = append(with[:0], with[f.options.Max:]...)
 			}

@@ -208,7 +208,7 @@ func (l *loader) verify(p *batchLocation, b []byte, out []Found) ([]Found, error
 	if cmd.LogAppendTime {
 		cmd.Batch.SetLogAppendTime(f.Time)
 	}
-	f.Batch, f.Attributes = cmd.Batch, cmd.Attributes
+	f.Batch, f.Attributes, f.keyless = cmd.Batch, cmd.Attributes, cmd.Keyless
 	if l.whole {
 		f.command = b
 	}
@@ -228,7 +228,7 @@ func (l *loader) found(p *batchLocation, original message.Queue, out []Found) ([
 	f.BaseOffset, f.Count, f.Size = message.Offset(p.Base), p.Count, p.Size
 	f.Position, f.Time, f.Term = message.NewPosition(p.Index, p.Ordinal), time, l.view.leaderships.At(p.Index).Term
 	f.TagHash, f.HasTagHash, f.Prepared, f.Due = int64(p.Tag), p.HasTag, p.prepared, p.due
-	f.Dated = p.Dated
+	f.Dated, f.scheduled = p.Dated, p.origin
 	return out, nil
 }
 

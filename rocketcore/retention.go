@@ -1,6 +1,7 @@
 package rocketcore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,6 +31,8 @@ type RetentionPolicy struct {
 	// Compact retains the newest record of each key (cleanup.policy=compact). If nil, the queue is not compacted. The
 	// limits above are set together with it only for the policy "compact,delete".
 	Compact *CompactionPolicy
+	// Tier moves records to the object store. The limits above apply to both tiers together.
+	Tier TierPolicy
 }
 
 // CompactionPolicy determines when a queue is compacted and how long its tombstones are retained. All times are log
@@ -65,15 +68,18 @@ func (s *Store) trimExpired(ctx context.Context) error {
 	if s.cfg.Retention == nil || !s.log.IsLeader() {
 		return nil
 	}
-	return s.retainQueues(ctx)
+	return errors.Join(s.retainQueues(ctx), s.retainTiers(ctx))
 }
 
-// keeps returns a queue's retention time and size. 0 means unlimited.
+// keeps returns a queue's local retention time and size. 0 means unlimited.
 func (s *Store) keeps(q message.Queue) (age time.Duration, bytes int64) {
 	if s.cfg.Retention == nil {
 		return 0, 0
 	}
 	p := s.cfg.Retention(q)
+	if p.Tier.Mode == TierOn {
+		return cmp.Or(p.Tier.LocalAge, p.MaxAge), cmp.Or(p.Tier.LocalBytes, p.MaxBytes)
+	}
 	return p.MaxAge, p.MaxBytes
 }
 
@@ -168,6 +174,10 @@ func (r *round) keptByAge(v *view, policy RetentionPolicy) (message.Offset, erro
 	if v.expiry >= cutoff {
 		return v.start, nil
 	}
+	if kept := v.remoteSince(cutoff); kept != nil { // a range expires as a whole, by append time
+		return max(kept.From, v.start), nil
+	}
+	v = v.local()
 	if b, ok, err := r.store.storedInFiles(context.Background(), v, cutoff); err != nil {
 		return v.start, err
 	} else if ok { // compacted batches expire only by append time
@@ -279,6 +289,10 @@ func (m *machine) hint(v *view, time int64) {
 // remainder is at least limit bytes. Compacted data is deleted a file at a time, like Kafka's segments, because the
 // retained size of a partial file is unknown.
 func (s *Store) keptBySize(v *view, limit int64) (message.Offset, error) {
+	if to, ok := v.remoteKeptBySize(limit); ok {
+		return to, nil
+	}
+	v = v.local()
 	to, err := v.start, error(nil)
 	if v.logged > v.start {
 		if v.compacted.Before == 0 {
@@ -322,7 +336,7 @@ func (s *Store) Dropped() int64 {
 	s.machine.mu.RLock()
 	defer s.machine.mu.RUnlock()
 	for _, q := range s.machine.state.Queues.All() {
-		closed -= q.Bytes - max(q.Trimmed, q.Compacted.Before)
+		closed -= q.Bytes - max(q.Trimmed, q.Compacted.Before, q.Evicted.Before)
 	}
 	return max(closed, 0)
 }

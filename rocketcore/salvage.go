@@ -268,7 +268,7 @@ func (s *salvager) losses() (joined []Loss) {
 		if t == nil {
 			continue
 		}
-		start, first := q.Start, q.End-message.Offset(t.records)
+		start, first := q.LocalStart(), q.End-message.Offset(t.records)
 		for _, span := range s.spans {
 			if span.Queue == q.ID { // below that, the queue is read from its files
 				start = max(start, message.Offset(span.To))

@@ -179,7 +179,7 @@ func (s *salvager) kept(r *row) bool {
 		return true
 	}
 	q := s.state.Queues.Get(s.keys[r.queue])
-	return q != nil && q.ID == r.queue && r.End() > int64(q.Start)
+	return q != nil && q.ID == r.queue && r.End() > int64(q.LocalStart())
 }
 
 // rebuild builds commands for rows of one entry. stored returns the bytes at a row's location.

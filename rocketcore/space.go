@@ -80,6 +80,7 @@ func (s *Store) onlyTombstones(q message.Queue, parts []Part) bool {
 // waits for a command to commit, so it also works while the log is waiting for space.
 func (s *Store) Relieve(ctx context.Context) (more bool, err error) {
 	s.retainNow.Notify()
+	s.tiering.wake.Notify()
 	s.compaction.hurry()
 	return s.reclaim(ctx)
 }
@@ -125,7 +126,7 @@ func (s *Store) Usage(ctx context.Context) (all []Usage) {
 	for from, more := uint32(0), true; more; {
 		m.mu.RLock()
 		from, more = m.state.Queues.Some(from, sizesPerScan, func(k message.Queue, q *state.Queue) {
-			if u := (Usage{k, q.Kept(), q.Scheduled * bytes / max(sampled, 1)}); u.Kept+u.Delayed > 0 {
+			if u := (Usage{k, q.LocalBytes(), q.Scheduled * bytes / max(sampled, 1)}); u.Kept+u.Delayed > 0 {
 				all = append(all, u)
 			}
 		})

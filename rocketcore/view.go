@@ -19,6 +19,8 @@ type view struct {
 	logged      message.Offset // first offset read from the log; earlier offsets are in compacted files
 	compacted   state.Compacted
 	files       *compacted.Set // hold the offsets below logged
+	evicted     state.Eviction
+	remote      *state.Remote // holds the offsets below evicted.Until; nil if there are none
 	total       int64
 	trimmed     int64
 	kept        int64 // bytes
@@ -38,9 +40,13 @@ func (m *machine) view(k message.Queue) (view, error) {
 	if q == nil {
 		return view{}, fmt.Errorf("queue %s: %w", k, ErrUnknownQueue)
 	}
+	var remote *state.Remote
+	if q.Evicted.Until > q.Start {
+		remote = m.state.Tiers.Of(q.ID)
+	}
 	return view{
 		key: k, id: q.ID, start: q.Start, end: q.End, stable: m.stable(q), logged: q.Logged(), compacted: q.Compacted,
-		files: m.files,
+		files: m.files, evicted: q.Evicted, remote: remote,
 		total: q.Bytes, trimmed: q.Trimmed, kept: q.Kept(), maxTime: q.MaxTime,
 		expiry: q.Expiry, leaderships: m.state.Leaderships, incarnation: m.incarnation,
 	}, nil
@@ -60,16 +66,17 @@ func (m *machine) moved(v *view, offset message.Offset) bool {
 	defer m.mu.RUnlock()
 	q := m.state.Queues.Get(v.key)
 	return q == nil || q.ID != v.id || m.incarnation != v.incarnation ||
-		q.Start > offset || q.Compacted.Until > max(v.compacted.Until, offset)
+		q.Start > offset || q.Compacted.Until > max(v.compacted.Until, offset) ||
+		q.Evicted.Until > max(v.evicted.Until, offset)
 }
 
-// compacted reports whether part of the queue has moved from the log to compacted files since the view was taken, so
-// that a lookup in the log may have missed it.
+// compacted reports whether part of the queue has moved from the log to compacted files or the object store since the
+// view was taken, so that a lookup in the log may have missed it.
 func (m *machine) compacted(v *view) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	q := m.state.Queues.Get(v.key)
-	return q != nil && q.ID == v.id && q.Compacted.Until > v.compacted.Until
+	return q != nil && q.ID == v.id && (q.Compacted.Until > v.compacted.Until || q.Evicted.Until > v.evicted.Until)
 }
 
 // withView calls do with a view of a queue. It retries if retention, compaction or a snapshot changed the queue during
@@ -118,6 +125,7 @@ type batchLocation struct {
 	queue    uint64           // ID of the queue for which a hidden batch was stored
 	prepared message.Position // position as a transactional message
 	due      int64            // due time of a delayed batch
+	origin   message.Position // position at which a delayed batch was stored
 }
 
 // resolve finds the location of the batch's bytes.
@@ -152,7 +160,7 @@ func (s *Store) resolveHidden(p *batchLocation, k state.HiddenKey) error {
 	if k.Due == state.PreparedDue {
 		p.prepared = message.Position(k.At)
 	} else {
-		p.due = k.Due
+		p.due, p.origin = k.Due, message.Position(k.At)
 	}
 	return nil
 }

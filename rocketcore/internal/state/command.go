@@ -36,6 +36,12 @@ const (
 	KindMoveLeased  = 42
 	KindSeekLeases  = 43
 
+	// Proposed only if all nodes support them: controller.Tiers.
+	KindRecordObject  = 48
+	KindEvict         = 49
+	KindDiscardRemote = 50
+	KindAdoptRanges   = 51
+
 	// Never proposed: an offline repair writes it.
 	KindSkip = raftlog.KindPadding
 )
@@ -68,6 +74,11 @@ var commands = [...]struct {
 	KindAcknowledge: {"settle", func() Command { return new(Acknowledge) }},
 	KindMoveLeased:  {"move-lent", func() Command { return new(MoveLeased) }},
 	KindSeekLeases:  {"place-leases", func() Command { return new(SeekLeases) }},
+
+	KindRecordObject:  {"record-object", func() Command { return new(RecordObject) }},
+	KindEvict:         {"evict", func() Command { return new(Evict) }},
+	KindDiscardRemote: {"discard-remote", func() Command { return new(DiscardRemote) }},
+	KindAdoptRanges:   {"adopt-ranges", func() Command { return new(AdoptRanges) }},
 
 	KindSkip: {"skip", func() Command { return new(Skip) }},
 }

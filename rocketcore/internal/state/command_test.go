@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/duolog/duolog/rocketcore/internal/index"
+	"github.com/duolog/duolog/rocketcore/internal/tiered"
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
@@ -99,6 +100,10 @@ func moveLeasedOf(attributes []byte) *MoveLeased {
 	return &MoveLeased{Group: "g", Queue: q2, Offset: 5, Append: appendOf(1, attributes)}
 }
 
+func rangeOf(from, to message.Offset) tiered.Range {
+	return tiered.Range{From: from, To: to, Span: uint32(to - from), Bytes: 100, TableBytes: 60, Object: "a/b"}
+}
+
 // samples are commands of every kind.
 func samples() []Command {
 	with, without := appendOf(1, []byte("attributes")), appendOf(2, nil)
@@ -122,6 +127,9 @@ func samples() []Command {
 		acquireOf(), &Acquire{Queue: q2, Holder: 1}, moveLeasedOf(nil), moveLeasedOf([]byte("attributes")),
 		&SeekLeases{Group: "g", Queue: q1, Mode: Restart, To: 5},
 		&Acknowledge{Group: "g", Queue: q1, Items: []Acknowledgement{{5, 7, Accept, 0}, {6, 7, Extend, 1000}}},
+		&RecordObject{Term: 3, Ranges: []UploadedRange{{7, tiered.Placed{Queue: q1, Range: rangeOf(5, 9)}}}},
+		&Evict{Starts: []NewStart{{q1, 5, 1000}}}, &DiscardRemote{Queues: queues},
+		&AdoptRanges{Queue: q1, Ranges: []tiered.Range{rangeOf(0, 5), rangeOf(5, 9)}},
 		&Skip{Records: 3},
 	}
 }

@@ -28,6 +28,7 @@ func (c *DeleteQueues) apply(s *applyContext) any {
 		s.Scheduled.count(-q.Scheduled)
 		s.mix(q.ID, ^uint64(0))
 		s.notify(q)
+		s.Tiers.drop(q, q.End)
 		s.Queues.remove(k)
 	}
 	s.deleteLeases(c.Queues)

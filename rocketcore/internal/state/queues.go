@@ -16,6 +16,8 @@ type Queue struct {
 	Trimmed    int64 // the part of Bytes below Start
 	MaxTime    int64 // highest record timestamp ever; -1 if there was none
 	Scheduled  int64 // batches that are not due yet
+	// Evicted is the part that is only in the object store. Tiers checkpoints it.
+	Evicted Eviction
 
 	// The fields below are local to the replica.
 
@@ -38,14 +40,21 @@ type Compacted struct {
 
 // Logged returns the first offset that is read from the log. A replica that lost its newest checkpoint may have files
 // with records that it has not replayed yet.
-func (q *Queue) Logged() message.Offset { return max(q.Start, min(q.Compacted.Until, q.End)) }
+func (q *Queue) Logged() message.Offset { return max(q.LocalStart(), min(q.Compacted.Until, q.End)) }
+
+// LocalStart returns the first offset on local disks.
+func (q *Queue) LocalStart() message.Offset { return max(q.Start, q.Evicted.Until) }
 
 // Kept returns the size of the queue's retained data, in bytes.
-func (q *Queue) Kept() int64 {
-	if q.Compacted.Before > q.Trimmed {
+func (q *Queue) Kept() int64 { return q.LocalBytes() + max(q.Evicted.Before-q.Trimmed, 0) }
+
+// LocalBytes returns the part of Kept that is on local disks.
+func (q *Queue) LocalBytes() int64 {
+	gone := max(q.Trimmed, q.Evicted.Before)
+	if q.Compacted.Before > gone {
 		return q.Bytes - q.Compacted.Before + q.Compacted.Left
 	}
-	return q.Bytes - q.Trimmed
+	return q.Bytes - gone
 }
 
 // Queues is the table of the shard's queues.

@@ -28,6 +28,7 @@ type State struct {
 	Scheduled   Scheduled
 	Prepared    PreparedMessages
 	Rejected    Rejected
+	Tiers       Tiers
 
 	LeasedQueues LeasedQueues
 	Leases       Leases
@@ -107,6 +108,8 @@ func New(faults Faults) *State {
 		LeasedQueues: newLeasedQueues(), Leases: newLeases(),
 	}
 	s.current.State = s
+	s.Tiers = newTiers()
+	s.Tiers.queues = &s.Queues
 	s.Offsets.numbers, s.Leases.queues = &s.Numbers, &s.LeasedQueues
 	s.kinds = []recordKind{
 		&single{'m', func() bool { return true }, s.metaFields, s.describeMeta, nil},
@@ -114,6 +117,8 @@ func New(faults Faults) *State {
 		&single{'t', s.Scheduled.hasMeta, s.Scheduled.metaFields, s.Scheduled.describeMeta, nil}, &s.Scheduled,
 		&single{'N', s.Numbers.hasLast, s.Numbers.lastFields, s.Numbers.describeLast, nil}, &s.Numbers,
 		&single{'H', s.Prepared.hasMeta, s.Prepared.metaFields, s.Prepared.describeMeta, nil}, &s.Prepared,
+		&s.Tiers, &s.Tiers.evictions,
+		&single{'B', s.Tiers.hasAdoptions, s.Tiers.adoptionFields, s.Tiers.describeAdoptions, nil},
 		&s.LeasedQueues, &s.Leases,
 	}
 	return s

@@ -33,8 +33,10 @@ func (*Trim) Kind() uint8 { return KindTrim }
 
 const startBytes = queueBytes + 16
 
-func (c *Trim) fields(f *fields.Codec) {
-	fields.List(f, &c.Starts, startBytes, func(t *NewStart) {
+func (c *Trim) fields(f *fields.Codec) { startList(f, &c.Starts) }
+
+func startList(f *fields.Codec, starts *[]NewStart) {
+	fields.List(f, starts, startBytes, func(t *NewStart) {
 		t.Queue.Fields(f)
 		fields.Int64(f, &t.Start)
 		fields.Int64(f, &t.Bytes)
@@ -60,6 +62,7 @@ func (c *Trim) apply(s *applyContext) any {
 			before := q.Trimmed
 			q.Trimmed = max(q.Trimmed, min(t.Bytes, q.Bytes))
 			s.effects.Freed += q.Trimmed - before
+			s.Tiers.drop(q, q.Start)
 			s.mix(q.ID, uint64(q.Start), uint64(q.Trimmed))
 			s.notify(q)
 		}
@@ -68,8 +71,10 @@ func (c *Trim) apply(s *applyContext) any {
 	return out
 }
 
-func (c *Trim) describe(d *Description, _ []byte, _ bool) {
-	for _, t := range c.Starts {
+func (c *Trim) describe(d *Description, _ []byte, _ bool) { d.starts(c.Starts) }
+
+func (d *Description) starts(starts []NewStart) {
+	for _, t := range starts {
 		d.part("queue", append(queueFields(t.Queue), Field{"start", int64(t.Start)}, Field{"bytes-before", t.Bytes})...)
 	}
 }

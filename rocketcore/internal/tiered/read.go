@@ -1,0 +1,121 @@
+package tiered
+
+import (
+	"context"
+	"unsafe"
+
+	"github.com/duolog/duolog/internal/crc32c"
+	"github.com/duolog/duolog/internal/fields"
+	"github.com/duolog/duolog/internal/notify"
+	"github.com/duolog/duolog/rocketcore/message"
+)
+
+// The results of reads are shared and read-only. If a read's signal is not nil, the read does not wait for the store:
+// it starts the download, returns ErrLoading, and notifies the signal when a retry can make progress.
+
+func tablePart(r *Range) part {
+	return part{key{r.Object, r.At + int64(r.DataBytes)}, int(r.TableBytes), func(data []byte) (any, int64, bool) {
+		var blocks []Block
+		ok := crc32c.Sum(data) == r.TableCRC && fields.Decode(data, func(f *fields.Codec) {
+			fields.Rest(f, &blocks, func(b *Block) { b.fields(f) })
+		})
+		at, ordinal := r.At, uint32(0)
+		for i := range blocks {
+			b := &blocks[i]
+			b.At, b.Ordinal, at, ordinal = at, ordinal, at+int64(b.Bytes), ordinal+b.Span
+		}
+		return blocks, int64(len(data) + len(blocks)*int(unsafe.Sizeof(Block{}))), ok
+	}}
+}
+
+func blockPart(r *Range, k *Block) part {
+	return part{key{r.Object, k.At}, int(k.Bytes), func(data []byte) (any, int64, bool) {
+		if crc32c.Sum(data) != k.CRC || int(k.Batches) > len(data) {
+			return nil, 0, false
+		}
+		batches, in, ordinal := make([]Batch, k.Batches), fields.Reader{Rest: data}, k.Ordinal
+		for i := range batches {
+			batches[i].read(&in)
+			batches[i].Ordinal, ordinal = ordinal, ordinal+uint32(batches[i].Count)
+		}
+		return batches, int64(len(data) + len(batches)*int(unsafe.Sizeof(Batch{}))), in.Done()
+	}}
+}
+
+// Table returns the blocks of a range.
+func (c *Cache) Table(ctx context.Context, r *Range, loaded notify.Signal) ([]Block, error) {
+	value, err := c.get(ctx, tablePart(r), loaded)
+	blocks, _ := value.([]Block)
+	return blocks, err
+}
+
+// Block returns the batches of a block.
+func (c *Cache) Block(ctx context.Context, r *Range, k *Block, loaded notify.Signal) ([]Batch, error) {
+	value, err := c.get(ctx, blockPart(r, k), loaded)
+	batches, _ := value.([]Batch)
+	return batches, err
+}
+
+func (c *Cache) match(ctx context.Context, object string, at int64, size int, hash uint64) (Match, error) {
+	if size <= 4 {
+		return Match{}, nil
+	}
+	offset, length := pageOf(hash, size)
+	at += int64(offset)
+	value, err := c.get(ctx, part{key{object, at}, length, func(data []byte) (any, int64, bool) {
+		page := data[:length-4]
+		return page, int64(length), pageCRC(object, at, page) == le.Uint32(data[length-4:])
+	}}, nil)
+	page, _ := value.([]byte)
+	return Match{hash, page}, err
+}
+
+// MatchKey finds the blocks of a range that may have a record with a key.
+func (c *Cache) MatchKey(ctx context.Context, r *Range, key string) (Match, error) {
+	at := r.At + int64(r.DataBytes) + int64(r.TableBytes)
+	return c.match(ctx, r.Object, at, int(r.KeyBytes), hashKey([]byte(key)))
+}
+
+// MatchPosition finds the ranges of r's object, by slot, that may have the record at a position.
+func (c *Cache) MatchPosition(ctx context.Context, r *Range, p message.Position) (Match, error) {
+	return c.match(ctx, r.Object, r.PositionsAt, int(r.PositionBytes), hashPosition(p))
+}
+
+// maxAhead is the number of blocks and tables that are loaded ahead of a steady reader.
+const maxAhead = 32
+
+// ReadAhead reports that a sequential reader has got block i of ranges[0], whose table is blocks. It starts loading the
+// following blocks below an offset: one at first, and twice as many with each block that the reader reaches in order.
+func (c *Cache) ReadAhead(ranges []*Range, blocks []Block, i int, below message.Offset) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	current := c.entries[key{ranges[0].Object, blocks[i].At}]
+	if current == nil || current.followed {
+		return
+	}
+	current.followed = true
+	window := min(max(2*current.window, 1), maxAhead)
+	for left, next := window, i+1; left > 0; left-- {
+		if next >= len(blocks) {
+			if ranges = ranges[1:]; len(ranges) == 0 || ranges[0].From >= below {
+				return
+			}
+			table := c.prefetch(tablePart(ranges[0]))
+			if table == nil {
+				return
+			}
+			next = 0
+			if blocks, _ = table.value.([]Block); blocks == nil { // still loading
+				continue
+			}
+		}
+		if next > 0 && blocks[next-1].End >= below {
+			return
+		}
+		e := c.prefetch(blockPart(ranges[0], &blocks[next]))
+		if e == nil {
+			return
+		}
+		e.window, next = max(e.window, window), next+1
+	}
+}

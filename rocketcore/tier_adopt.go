@@ -1,0 +1,52 @@
+package rocketcore
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/duolog/duolog/rocketcore/internal/state"
+	"github.com/duolog/duolog/rocketcore/internal/tiered"
+	"github.com/duolog/duolog/rocketcore/message"
+)
+
+// TieredRange is a range of a queue's offsets in one object.
+type TieredRange = tiered.Range
+
+// TieredRanges returns the remote part of a queue, in offset order. The first range may begin below the queue's start.
+// Errors: ErrUnknownQueue.
+func (s *Store) TieredRanges(q message.Queue) (ranges []TieredRange, err error) {
+	v, err := s.machine.view(q)
+	if remote := s.machine.remote(&v); err == nil && remote != nil {
+		for _, r := range remote.Ranges {
+			ranges = append(ranges, *r)
+		}
+	}
+	return ranges, err
+}
+
+// AdoptRanges makes another shard's TieredRanges the content of a queue without local records, from offset start on.
+// The queue then ends where the last range does. No data is copied: the objects are kept as long as any shard names
+// them. The call can be repeated. Errors: ErrUnknownQueue, ErrOffsetOutOfRange if the ranges do not continue the queue,
+// and the log's errors.
+func (s *Store) AdoptRanges(ctx context.Context, q message.Queue, start message.Offset, ranges []TieredRange) error {
+	if len(ranges) == 0 {
+		return nil
+	}
+	for rest := ranges; len(rest) > 0; {
+		n, span := 1, rest[0].Span
+		for ; n < min(len(rest), s.rangesPerCommand(len(rest[0].Object))) && span+rest[n].Span <= tiered.MaxSpan; n++ {
+			span += rest[n].Span
+		}
+		if _, err := s.run(ctx, &state.AdoptRanges{Queue: q, Ranges: rest[:n]}); err != nil {
+			return fmt.Errorf("adopt offsets %d to %d of queue %s: %w", rest[0].From, rest[n-1].To, q, err)
+		}
+		rest = rest[n:]
+	}
+	_, err := s.Trim(ctx, q, min(start, ranges[len(ranges)-1].To))
+	return err
+}
+
+// rangesPerCommand limits the ranges in one command, given the length of an object's name.
+func (s *Store) rangesPerCommand(nameBytes int) int {
+	return max(min(s.options.Log.CommandBytes/2/(tiered.RangeBytes+32+nameBytes), 4096), 1)
+}

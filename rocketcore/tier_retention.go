@@ -1,0 +1,140 @@
+package rocketcore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sort"
+
+	"github.com/duolog/duolog/rocketcore/internal/state"
+	"github.com/duolog/duolog/rocketcore/internal/tiered"
+	"github.com/duolog/duolog/rocketcore/message"
+)
+
+// Retention decides from the replicated state alone, so it never waits for the object store.
+
+// retainTiers, on the leader, applies local retention, and discards the remote data of queues with TierOff.
+func (s *Store) retainTiers(ctx context.Context) (failed error) {
+	var evictions []state.NewStart
+	var disabled []message.Queue
+	now := s.Now()
+	for _, remote := range s.machine.remotes() {
+		policy := s.cfg.Retention(remote.Key).Tier
+		if policy.Mode == TierOff {
+			disabled = append(disabled, remote.Key)
+		}
+		if policy.Mode != TierOn || s.cfg.Tier.Tier == nil { // without the store, evicted records are unreadable
+			continue
+		}
+		e := state.NewStart{Queue: remote.Key}
+		err := s.withView(remote.Key, func(whole *view) error {
+			v := whole.local()
+			to, err := s.olderThan(ctx, v, now, policy.LocalAge, policy.LocalBytes)
+			if e.Start = min(to, remote.Last().To); err != nil || e.Start <= v.start {
+				e.Start = 0
+				return err
+			}
+			e.Bytes, err = s.bytesBefore(ctx, v, e.Start)
+			return err
+		})
+		if err == nil && e.Start > 0 {
+			evictions = append(evictions, e)
+		} else if err != nil && !errors.Is(err, ErrUnknownQueue) {
+			failed = cmp.Or(failed, fmt.Errorf("local retention of queue %s: %w", remote.Key, err))
+		}
+	}
+	for part := range slices.Chunk(evictions, s.rangesPerCommand(0)) {
+		if _, err := s.run(ctx, &state.Evict{Starts: part}); err != nil {
+			return fmt.Errorf("local retention of %d queues: %w", len(evictions), err)
+		}
+	}
+	return errors.Join(failed, s.discardRemote(ctx, disabled))
+}
+
+// discardRemote removes the remote parts of those queues that still have TierOff once the policies are confirmed.
+func (s *Store) discardRemote(ctx context.Context, queues []message.Queue) error {
+	if len(queues) > 0 && s.cfg.Tier.Confirm != nil {
+		if err := s.cfg.Tier.Confirm(ctx); err != nil {
+			return fmt.Errorf("confirm that tiered storage is disabled: %w", err)
+		}
+	}
+	queues = slices.DeleteFunc(queues, func(q message.Queue) bool { return s.cfg.Retention(q).Tier.Mode != TierOff })
+	for part := range slices.Chunk(queues, s.rangesPerCommand(0)) {
+		if _, err := s.run(ctx, &state.DiscardRemote{Queues: part}); err != nil {
+			return fmt.Errorf("discard the remote data of %d queues: %w", len(queues), err)
+		}
+	}
+	return nil
+}
+
+// remotes returns the remote parts of all queues, in order of queues.
+func (m *machine) remotes() []*state.Remote {
+	m.mu.RLock()
+	all := slices.Collect(m.state.Tiers.Remotes())
+	m.mu.RUnlock()
+	slices.SortFunc(all, func(a, b *state.Remote) int { return a.Key.Compare(b.Key) })
+	return all
+}
+
+// remote returns the current remote part of a view's queue, or nil. Unlike view.remote, it also exists if nothing is
+// evicted.
+func (m *machine) remote(v *view) *state.Remote {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.state.Tiers.Of(v.id)
+}
+
+// local returns the view without its evicted part.
+func (v *view) local() *view {
+	if v.remote == nil {
+		return v
+	}
+	l := *v
+	l.start, l.trimmed, l.remote = v.evicted.Until, max(v.trimmed, v.evicted.Before), nil
+	l.kept -= l.trimmed - v.trimmed
+	return &l
+}
+
+// evictedRanges returns the ranges that hold evicted records from an offset on.
+func (v *view) evictedRanges(from message.Offset) []*tiered.Range {
+	if v.remote == nil || from >= v.evicted.Until {
+		return nil
+	}
+	ranges := v.remote.From(from)
+	return ranges[:sort.Search(len(ranges), func(i int) bool { return ranges[i].From >= v.evicted.Until })]
+}
+
+// rangeAt returns the range that holds an offset, or nil if the offset is not evicted.
+func (v *view) rangeAt(offset message.Offset) *tiered.Range {
+	return firstRange(v.evictedRanges(offset), func(*tiered.Range) bool { return true })
+}
+
+// remoteSince returns the first range with evicted records whose last batch was stored at or after a log time, or nil.
+func (v *view) remoteSince(timeMs int64) *tiered.Range {
+	return firstRange(v.evictedRanges(v.start), func(r *tiered.Range) bool { return r.LastTime >= timeMs })
+}
+
+// firstRange returns the first range for which a monotonic condition holds, or nil.
+func firstRange(ranges []*tiered.Range, holds func(*tiered.Range) bool) *tiered.Range {
+	if i := sort.Search(len(ranges), func(i int) bool { return holds(ranges[i]) }); i < len(ranges) {
+		return ranges[i]
+	}
+	return nil
+}
+
+// remoteKeptBySize is keptBySize for evicted records, which are deleted a range at a time. ok is false if none is kept.
+func (v *view) remoteKeptBySize(limit int64) (to message.Offset, ok bool) {
+	excess := v.total - limit
+	r := firstRange(v.evictedRanges(v.start), func(r *tiered.Range) bool { return r.Before+r.Bytes > excess })
+	if r == nil || v.evicted.Before <= excess {
+		return 0, false
+	}
+	return max(r.From, v.start), true
+}
+
+// interpolate returns the share of a total that corresponds to part of whole.
+func interpolate(total int64, part, whole message.Offset) int64 {
+	return int64(float64(total) * float64(max(part, 0)) / float64(max(whole, 1)))
+}
