@@ -213,6 +213,7 @@ var errorCodes = []struct {
 	{rocketcore.ErrTooManyTransactions, requestTimedOut},
 	{rocketcore.ErrInvalidBatch, invalidRecord},
 	{rocketcore.ErrDelayTooLong, invalidRecord},
+	{rocketcore.ErrReadOnly, policyViolation},
 	{rocketcore.ErrTooLarge, messageTooLarge},
 	{rocketcore.ErrBusy, requestTimedOut},
 	{rocketcore.ErrUnknownOutcome, requestTimedOut},

@@ -379,7 +379,7 @@ func (p *fetchPartition) stamp(e *env.Env) (bytes int) {
 		b := &p.found.Batches[i]
 		b.Batch = delivery.KafkaBatch(e, b)
 		b.Batch.SetBaseOffset(b.BaseOffset)
-		b.Batch.SetLeaderEpoch(p.partition.EpochAt(int64(b.Term)))
+		b.Batch.SetLeaderEpoch(p.partition.EpochOf(b))
 		bytes += len(b.Batch)
 	}
 	return bytes

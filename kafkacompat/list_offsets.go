@@ -166,7 +166,7 @@ func (p *partition) epochOf(ctx context.Context, offset message.Offset) int32 {
 	if err != nil || len(got.Batches) == 0 {
 		return p.Epoch()
 	}
-	return p.EpochAt(int64(got.Batches[0].Term))
+	return p.EpochOf(&got.Batches[0])
 }
 
 // barriers runs each shard's barrier at most once per request.

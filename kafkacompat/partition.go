@@ -166,8 +166,20 @@ func (p *partition) checkEpoch(known int32) error {
 // endOfEpoch returns the greatest leader epoch at or below the given one that has records, and its end offset. If the
 // retained log starts later, the epoch ends at the log start offset, as in Kafka (LeaderEpochFileCache.endOffsetFor).
 // The same holds for an epoch of a deleted topic with the same name: its consumers continue at the start of the new
-// topic.
+// topic. The epochs of a mirrored partition begin with those of its source.
 func (p *partition) endOfEpoch(ctx context.Context, epoch int32) (int32, message.Offset, error) {
+	copied, mirrored := p.store.MirroredEpoch(p.queue, epoch)
+	if mirrored && (copied.Epoch == epoch || copied.End < copied.Until) {
+		return copied.Epoch, copied.End, nil
+	}
+	own, end, err := p.endOfOwnEpoch(ctx, epoch)
+	if mirrored {
+		return max(own, copied.Epoch), max(end, copied.Until), err
+	}
+	return own, end, err
+}
+
+func (p *partition) endOfOwnEpoch(ctx context.Context, epoch int32) (int32, message.Offset, error) {
 	bounds, err := p.store.Bounds(p.queue)
 	if requested, ok := p.TermOf(epoch); ok && err == nil {
 		// The shard has terms from before the partition's first record, which are not epochs of the partition.

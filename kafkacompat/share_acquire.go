@@ -159,7 +159,7 @@ func (p *sharePartition) add(found *rocketcore.Found, b message.Batch) {
 	p.batches = append(p.batches, b...)
 	batch := message.Batch(p.batches[at:])
 	batch.SetBaseOffset(found.BaseOffset)
-	batch.SetLeaderEpoch(p.partition.EpochAt(int64(found.Term)))
+	batch.SetLeaderEpoch(p.partition.EpochOf(found))
 }
 
 // finish records the offsets acquired in one partition.

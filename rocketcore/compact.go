@@ -481,7 +481,9 @@ func (s *Store) eachLogged(v *view, from message.Offset, memory *readBuffers, be
 			return from, err
 		}
 		forgotten := s.cfg.InjectedFaults.ForgetNewest && one.End() == int64(v.end)
-		if !forgotten && (want == nil || want(cleaner.Stub{Base: one.Base, Records: one.Count})) {
+		if one.Empty {
+			*last = max(*last, one.Index)
+		} else if !forgotten && (want == nil || want(cleaner.Stub{Base: one.Base, Records: one.Count})) {
 			wanted, befores = append(wanted, *one), append(befores, *before)
 		}
 		*before += int64(one.Size)

@@ -71,6 +71,13 @@ var (
 	ErrNotLeased = state.ErrNotLeased
 	// ErrAcknowledged means that the group has already acknowledged the record.
 	ErrAcknowledged = state.ErrAcknowledged
+	// ErrReadOnly means that the queue is a mirror, and accepts only copied batches until it is promoted. Nothing was
+	// stored.
+	ErrReadOnly = state.ErrReadOnly
+	// ErrStaleMirror means that a MirrorWriter is outdated: the queue has another generation or end, or was promoted.
+	ErrStaleMirror = state.ErrStaleMirror
+	// ErrNotEmpty means that a queue cannot become a mirror because it has been written to.
+	ErrNotEmpty = state.ErrNotEmpty
 	// ErrTooManyPrepared means that the limit of undecided transactional messages is reached. TooManyPreparedError has
 	// the limit. Nothing was stored.
 	ErrTooManyPrepared = state.ErrTooManyPrepared

@@ -71,7 +71,7 @@ func (s *Store) recordAt(
 // recordSince finds a batch's first retained record at or after a time. maxTime is the batch's timestamp in the index.
 func recordSince(v *view, f *Found, maxTime, timeMs int64) (message.Offset, int64, bool, error) {
 	if f.Batch.IsLogAppendTime() {
-		return max(f.BaseOffset, v.start), f.Time, f.Time >= timeMs, nil
+		return max(f.BaseOffset, v.start), f.Batch.MaxTimestamp(), f.Batch.MaxTimestamp() >= timeMs, nil
 	}
 	it, err := f.Batch.Iterate(message.Limits{})
 	if err != nil {
@@ -182,6 +182,17 @@ func (s *Store) OffsetAtStoreTime(
 }
 
 func (s *Store) offsetAtStoreTime(ctx context.Context, v *view, timeMs int64) (message.Offset, bool, error) {
+	if v.mirrored > v.start {
+		if offset, err := s.mirroredSince(ctx, v, timeMs); err != nil || offset < v.mirrored {
+			return offset, err == nil, err
+		}
+	}
+	offset, ok, err := s.offsetAtLogTime(ctx, v, timeMs)
+	offset = max(offset, v.mirrored)
+	return offset, ok && offset < v.end, err
+}
+
+func (s *Store) offsetAtLogTime(ctx context.Context, v *view, timeMs int64) (message.Offset, bool, error) {
 	if b, ok, err := s.storedInFiles(ctx, v, timeMs); err != nil || ok {
 		return max(message.Offset(b.Base), v.start), ok, err
 	}
@@ -227,6 +238,11 @@ func (s *Store) StoredAt(ctx context.Context, q message.Queue, offset message.Of
 	err = s.withView(q, func(v *view) error {
 		if time, ok = 0, false; offset >= v.end {
 			return nil
+		}
+		if from := max(offset, v.start); from < v.mirrored {
+			f, found, err := s.summaryAt(ctx, v, from)
+			time, ok = f.Time, found
+			return err
 		}
 		if b, found, err := s.batchInFiles(ctx, v, max(offset, v.start)); err != nil || found {
 			time, ok = b.Time, found

@@ -8,6 +8,7 @@ import (
 
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/internal/index"
+	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
@@ -84,7 +85,7 @@ type Found struct {
 	Prepared      message.Position
 	OriginalQueue message.Queue
 	Due           int64        // due time of a delayed batch, ms
-	Time          int64        // log time, ms
+	Time          int64        // log time, ms; for a mirrored batch, its store time at the source
 	Term          raftlog.Term // leader term when stored; determines Kafka's leader epoch
 	TagHash       int64
 	HasTagHash    bool
@@ -92,7 +93,8 @@ type Found struct {
 	// Dated indicates that a Kafka producer set the batch's timestamps and requested no delay. It may be false anyway.
 	Dated bool
 
-	lost    bool          // an offline repair has removed its records
+	origin  *state.Origin // if the batch was mirrored
+	lost    bool          // an offline repair has removed its records, or it fills a gap of a mirrored queue
 	left    int           // remaining records, if the batch was compacted
 	command []byte        // the whole append command, if loader.whole is set
 	kept    *decodedBatch // cached records, if the batch was not read from disk

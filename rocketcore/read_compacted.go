@@ -47,7 +47,7 @@ func (l *loader) compacted(b *compacted.Batch) (Found, error) {
 		Attributes: cmd.Attributes, Position: b.Position,
 		Prepared: b.Prepared, OriginalQueue: cmd.Queue, Due: b.Due, Time: b.Time, Term: raftlog.Term(b.Term),
 		TagHash: int64(cmd.Tag), HasTagHash: cmd.HasTag,
-		Size: len(b.Append), left: b.Records,
+		Size: len(b.Append), left: b.Records, origin: cmd.Origin,
 	}, nil
 }
 

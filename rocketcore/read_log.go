@@ -85,6 +85,7 @@ func (l *loader) load(ctx context.Context, locations []batchLocation) ([]Found, 
 		if kept := l.inMemory(&locations[0]); kept != nil {
 			if out, err = l.found(&locations[0], kept.originalQueue, out); err == nil {
 				out[len(out)-1].kept = kept
+				out[len(out)-1].setOrigin(kept.origin)
 			}
 		} else {
 			n = l.store.together(locations)
@@ -201,7 +202,8 @@ func (l *loader) verify(p *batchLocation, b []byte, out []Found) ([]Found, error
 		return out, err
 	}
 	f := &out[len(out)-1]
-	if cmd.Lost {
+	f.setOrigin(cmd.Origin)
+	if cmd.Lost || p.Empty {
 		f.setLost() // without a command, so that compaction drops it
 		return out, nil
 	}

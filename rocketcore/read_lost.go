@@ -10,8 +10,8 @@ import (
 // An offline repair leaves a placeholder for each batch that it removes: it keeps the batch's offsets, size and
 // position, so the index does not change. Readers see a gap, as in a compacted queue.
 
-// errLost is the result of looking up a batch that a repair has removed.
-var errLost = fmt.Errorf("the batch was corrupt and has been removed: %w", ErrNotFound)
+// errLost is the result of looking up a batch that a repair has removed, or a gap in a mirrored queue.
+var errLost = fmt.Errorf("the batch has been removed: %w", ErrNotFound)
 
 // setLost makes f a batch without records.
 func (f *Found) setLost() {

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/duolog/duolog/internal/lru"
+	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
@@ -163,6 +164,7 @@ func (s *Store) decode(ctx context.Context, f *Found) (*decodedBatch, error) {
 	}
 	kept = &decodedBatch{
 		position: f.Position, originalQueue: f.OriginalQueue, control: f.Batch.IsControl(), records: records,
+		origin: f.origin,
 	}
 	kept.producer, kept.transactional = f.producer()
 	kept.attributes, kept.attributesErr = decodeAttributes(f.Attributes)
@@ -256,6 +258,7 @@ const maxUndecodable = 1024
 type decodedBatch struct {
 	position      message.Position
 	originalQueue message.Queue // queue for which the batch was stored
+	origin        *state.Origin
 	control       bool
 	producer      int64 // producer ID
 	transactional bool

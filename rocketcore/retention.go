@@ -168,6 +168,9 @@ func (r *round) keptByAge(v *view, policy RetentionPolicy) (message.Offset, erro
 	if v.expiry >= cutoff {
 		return v.start, nil
 	}
+	if to, ok, err := r.store.keptMirrored(v, cutoff); err != nil || ok {
+		return to, err
+	}
 	if b, ok, err := r.store.storedInFiles(context.Background(), v, cutoff); err != nil {
 		return v.start, err
 	} else if ok { // compacted batches expire only by append time

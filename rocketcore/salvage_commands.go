@@ -264,6 +264,8 @@ func (s *salvager) storage(rows []row, time int64, stored func(*row) []byte) fun
 		hidden, oneQueue = hidden || r.hidden != nil, oneQueue && r.queue == rows[0].queue
 	}
 	switch first := rows[0]; {
+	case first.Mirrored:
+		return fixed(&state.Mirror{Append: appends[0]})
 	case first.hidden != nil && first.hidden.Due == state.PreparedDue:
 		return func(slack int) raftlog.Command {
 			return state.Propose(&state.Prepare{Group: strings.Repeat("-", slack), Limit: math.MaxInt32,
@@ -299,6 +301,17 @@ func (s *salvager) storage(rows []row, time int64, stored func(*row) []byte) fun
 // it to find the end of a transaction. Any other batch becomes a placeholder.
 func (s *salvager) replacement(r *row, queue message.Queue, time int64) state.Append {
 	a := state.Append{Queue: queue, Tag: r.Tag, HasTag: r.HasTag, Keyless: true}
+	if r.Mirrored {
+		a.Origin = &state.Origin{Base: message.Offset(r.Base), Span: r.Count, Begun: -1, Time: r.MaxTime, Epoch: -1}
+		if r.ending != nil {
+			a.Origin.Begun, a.Origin.Commit = message.Offset(r.ending.First), !r.ending.Aborted
+		}
+	}
+	overhead := a.Bytes()
+	if r.Mirrored && r.Size == overhead+message.BatchHeaderBytes {
+		a.Batch = message.Gap(r.Count)
+		return a
+	}
 	if e := r.ending; e != nil {
 		if a.Batch = markerBatch(&TransactionEnd{ProducerID: e.Producer, Commit: !e.Aborted},
 			r.MaxTime); a.Bytes() == r.Size {
@@ -309,7 +322,7 @@ func (s *salvager) replacement(r *row, queue message.Queue, time int64) state.Ap
 		time = r.MaxTime
 	}
 	s.removed[message.Position(r.At())] = true
-	a.Lost, a.LogAppendTime, a.Batch = true, !r.Dated, message.Blank(r.Size-state.AppendHead, r.Count, time)
+	a.Lost, a.LogAppendTime, a.Batch = true, !r.Dated, message.Blank(r.Size-overhead, r.Count, time)
 	return a
 }
 
@@ -351,6 +364,7 @@ func (s *salvager) Blank(e *raftlog.Entry) error {
 		}
 		r := row{Entry: b.Entry(e.Time), ending: b.Ends}
 		a := s.replacement(&r, b.Queue, e.Time)
+		a.Origin = b.Append.Origin
 		if a.Lost {
 			a.Batch.TakeProducer(batch)
 		}

@@ -26,6 +26,7 @@ type view struct {
 	expiry      int64
 	leaderships state.Leaderships
 	incarnation uint64
+	mirrored    message.Offset // the batches below it were copied from another log
 }
 
 func (m *machine) view(k message.Queue) (view, error) {
@@ -43,6 +44,7 @@ func (m *machine) view(k message.Queue) (view, error) {
 		files: m.files,
 		total: q.Bytes, trimmed: q.Trimmed, kept: q.Kept(), maxTime: q.MaxTime,
 		expiry: q.Expiry, leaderships: m.state.Leaderships, incarnation: m.incarnation,
+		mirrored: m.state.Mirrors.Until(k, q),
 	}, nil
 }
 

@@ -74,6 +74,9 @@ func (b Batch) LastOffsetDelta() int32 { return int32(binary.BigEndian.Uint32(b[
 // LastOffset is the offset of the last record.
 func (b Batch) LastOffset() Offset { return b.BaseOffset() + Offset(b.LastOffsetDelta()) }
 
+// Span is the number of offsets that the batch covers. It exceeds Count if compaction has removed records.
+func (b Batch) Span() int { return int(b.LastOffsetDelta()) + 1 }
+
 // Count is the number of records.
 func (b Batch) Count() int { return int(int32(binary.BigEndian.Uint32(b[atCount:]))) }
 

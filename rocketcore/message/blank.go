@@ -19,6 +19,9 @@ func Blank(size, count int, maxTime int64) Batch {
 	return b
 }
 
+// Gap returns Kafka's empty batch for span offsets.
+func Gap(span int) Batch { return Blank(BatchHeaderBytes, span, 0).WithoutRecords() }
+
 // TakeProducer gives the batch the producer id, epoch, sequence and transactional attribute of another one.
 func (b Batch) TakeProducer(from Batch) {
 	copy(b[atProducerID:atCount], from[atProducerID:atCount])

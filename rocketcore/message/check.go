@@ -18,6 +18,31 @@ const minRecordBytes = 7
 // Errors: ErrCorrupt, ErrTooLarge, ErrMagic, ErrCodec, ErrInvalidRecord, ErrExpansion.
 func CheckBatch(b []byte, l Limits) (Batch, error) {
 	l = l.orDefaults()
+	batch, err := checkFrame(b, l)
+	if err == nil {
+		err = batch.checkCount(l)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return batch, nil
+}
+
+// CheckFetched is CheckBatch for a batch from a broker's log, which compaction may have left with fewer records than
+// offsets, or with none.
+func CheckFetched(b []byte, l Limits) (Batch, error) {
+	batch, err := checkFrame(b, l.orDefaults())
+	if err != nil {
+		return nil, err
+	}
+	if batch.Count() < 0 || batch.Count() > batch.Span() || batch.Span() <= 0 || batch.BaseOffset() < 0 {
+		return nil, fmt.Errorf("%w: %d records in %d offsets from %d", ErrInvalidRecord, batch.Count(), batch.Span(),
+			batch.BaseOffset())
+	}
+	return batch, nil
+}
+
+func checkFrame(b []byte, l Limits) (Batch, error) {
 	if len(b) <= atMagic {
 		return nil, fmt.Errorf("%w: %d bytes", ErrCorrupt, len(b))
 	}
@@ -39,9 +64,6 @@ func CheckBatch(b []byte, l Limits) (Batch, error) {
 	}
 	if !batch.Codec().Known() {
 		return nil, fmt.Errorf("%w: %d", ErrCodec, batch.Codec())
-	}
-	if err := batch.checkCount(l); err != nil {
-		return nil, err
 	}
 	return batch, nil
 }

@@ -75,6 +75,7 @@ var kinds = []struct {
 		message.ErrBody, message.ErrBodyTooLarge, rocketfmt.ErrLongProperties,
 	}},
 	{NotLeased, []error{rocketcore.ErrNotLeased}},
+	{Forbidden, []error{rocketcore.ErrReadOnly}},
 	{InvalidFilter, []error{filter.ErrParse}},
 	{TopicExists, []error{controller.ErrTopicExists}},
 	{Invalid, []error{

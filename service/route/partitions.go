@@ -1,6 +1,9 @@
 package route
 
-import "github.com/duolog/duolog/kraft/image"
+import (
+	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/rocketcore"
+)
 
 // Partition is the location of a queue that is addressed by its number within the topic, as in Kafka.
 type Partition struct {
@@ -27,4 +30,12 @@ func (p *Partition) EpochAt(term int64) int32 { return p.placement.LeaderEpoch(t
 // TermOf returns the shard's term in a leader epoch, or false if the epoch belongs to a deleted topic of the same name.
 func (p *Partition) TermOf(epoch int32) (int64, bool) {
 	return int64(epoch - p.placement.EpochBase), epoch >= p.placement.EpochBase
+}
+
+// EpochOf returns the leader epoch of a batch. A mirrored batch keeps the epoch that it had at its source.
+func (p *Partition) EpochOf(f *rocketcore.Found) int32 {
+	if epoch, ok := f.SourceEpoch(); ok {
+		return epoch
+	}
+	return p.EpochAt(int64(f.Term))
 }

@@ -16,7 +16,7 @@ import (
 // Stub is the metadata of a batch that is available before it is read.
 type Stub struct {
 	Base    int64
-	Records int
+	Records int // for a mirrored batch, an upper bound
 }
 
 // Source visits the batches of a queue in offset order. It yields the same batches on every call, or fails. A batch is
@@ -151,7 +151,7 @@ func (r *Round) learn(h *hasher, b *compacted.Batch) error {
 			inspect, r.hashed = true, r.hashed[:0]
 		case err != nil:
 			return err
-		case ordinal != first+uint32(b.Records):
+		case ordinal > first+uint32(b.Records), ordinal < first+uint32(b.Records) && a.Origin == nil:
 			return fmt.Errorf("the batch at offset %d has %d records, not %d: %w", b.Base, ordinal-first, b.Records,
 				compacted.ErrCorrupt)
 		}

@@ -20,6 +20,9 @@ type Entry struct {
 	// Refers indicates that the batch is stored elsewhere: Leaf.Ref of the entry's position identifies the hidden
 	// batch. Offset is 0.
 	Refers bool
+	// Mirrored indicates that the batch was copied from another log, and may have fewer records than Count. Empty
+	// indicates that it has none, and only fills a gap in the offsets.
+	Mirrored, Empty bool
 }
 
 // At is the position of the entry's first record.
@@ -52,6 +55,9 @@ const (
 	flagRefers = 1 << 2
 	flagDated  = 1 << 3
 
+	flagMirrored = 1 << 4
+	flagEmpty    = 1 << 5
+
 	packedBytes = 32
 )
 
@@ -80,6 +86,12 @@ func pack(e *Entry, base int64, origin uint64) (packed, bool) {
 	if e.Dated {
 		flags |= flagDated
 	}
+	if e.Mirrored {
+		flags |= flagMirrored
+	}
+	if e.Empty {
+		flags |= flagEmpty
+	}
 	t := min(max(e.MaxTime, minTime), maxTime)
 	if e.Rough || t != e.MaxTime {
 		flags |= flagRough
@@ -107,6 +119,9 @@ func (p *packed) unpack(base int64, origin uint64) Entry {
 		Rough:   flags&flagRough != 0,
 		Refers:  flags&flagRefers != 0,
 		Dated:   flags&flagDated != 0,
+
+		Mirrored: flags&flagMirrored != 0,
+		Empty:    flags&flagEmpty != 0,
 	}
 }
 

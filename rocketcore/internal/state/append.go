@@ -20,6 +20,8 @@ type Append struct {
 	Lost          bool // an offline repair has removed the records: the batch is a header and zeros
 	Attributes    []byte
 	Batch         message.Batch
+	// Origin is set only in a Mirror. It is encoded before the attributes, and counted and checksummed with them.
+	Origin *Origin
 }
 
 // Appended is the result of an append: where the batch was stored.
@@ -48,6 +50,7 @@ const (
 	flagTag     = 1 << 0
 	flagLogTime = 1 << 1
 	flagLost    = 1 << 2
+	flagOrigin  = 1 << 3
 )
 
 // hintKeyless lets key indexing skip the batch. Hints are optional: readers ignore unknown ones, and older builds set
@@ -60,7 +63,7 @@ func (*Append) Kind() uint8 { return KindAppend }
 func (a *Append) records() int { return a.Batch.Count() }
 
 // Bytes is the command's size.
-func (a *Append) Bytes() int { return AppendHead + len(a.Attributes) + len(a.Batch) }
+func (a *Append) Bytes() int { return AppendHead + a.Origin.bytes() + len(a.Attributes) + len(a.Batch) }
 
 // Propose encodes the command for the log. The batch's CRC has been verified, so the log can reuse it.
 func (a *Append) Propose() raftlog.Command {
@@ -82,7 +85,7 @@ func (a *Append) encode() (head, body []byte) {
 
 // Head encodes everything but the batch.
 func (a *Append) Head() []byte {
-	b := make([]byte, 0, AppendHead+len(a.Attributes))
+	b := make([]byte, 0, AppendHead+a.Origin.bytes()+len(a.Attributes))
 	b = appendQueue(b, a.Queue)
 	flags := uint16(0)
 	if a.HasTag {
@@ -94,6 +97,9 @@ func (a *Append) Head() []byte {
 	if a.Lost {
 		flags |= flagLost
 	}
+	if a.Origin != nil {
+		flags |= flagOrigin
+	}
 	hints := uint16(0)
 	if a.Keyless {
 		hints |= hintKeyless
@@ -101,10 +107,10 @@ func (a *Append) Head() []byte {
 	b = binary.LittleEndian.AppendUint16(b, flags)
 	b = binary.LittleEndian.AppendUint16(b, hints)
 	b = binary.LittleEndian.AppendUint32(b, uint32(a.Tag))
-	b = binary.LittleEndian.AppendUint32(b, uint32(len(a.Attributes)))
-	crc := crc32c.Update(crc32c.Sum(b), a.Attributes)
-	b = binary.LittleEndian.AppendUint32(b, crc)
-	return append(b, a.Attributes...)
+	b = binary.LittleEndian.AppendUint32(b, uint32(a.Origin.bytes()+len(a.Attributes)))
+	b = append(a.Origin.appendTo(b[:AppendHead]), a.Attributes...)
+	binary.LittleEndian.PutUint32(b[AppendHead-4:], crc32c.Update(crc32c.Sum(b[:AppendHead-4]), b[AppendHead:]))
+	return b
 }
 
 // decode parses the command. It may be split anywhere, as long as the fixed part and the batch are each contiguous. The
@@ -133,10 +139,15 @@ func (a *Append) decode(head, body []byte) error {
 	default:
 		return ErrUndecodable
 	}
+	if flags&flagOrigin != 0 {
+		if a.Origin, a.Attributes = cutOrigin(a.Attributes); a.Origin == nil {
+			return ErrUndecodable
+		}
+	}
 	if len(a.Attributes) == 0 {
 		a.Attributes = nil
 	}
-	if flags&^(flagTag|flagLogTime|flagLost) != 0 || len(a.Batch) < message.BatchHeaderBytes {
+	if flags&^(flagTag|flagLogTime|flagLost|flagOrigin) != 0 || len(a.Batch) < message.BatchHeaderBytes {
 		return ErrUndecodable
 	}
 	return nil
@@ -148,7 +159,7 @@ func ReadAppend(b []byte) (a Append, err error) {
 	if err := a.decode(b, nil); err != nil {
 		return a, err
 	}
-	crc := crc32c.Update(crc32c.Sum(b[:AppendHead-4]), a.Attributes)
+	crc := crc32c.Update(crc32c.Sum(b[:AppendHead-4]), b[AppendHead:len(b)-len(a.Batch)])
 	if crc != binary.LittleEndian.Uint32(b[AppendHead-4:]) {
 		return Append{}, ErrUndecodable
 	}
@@ -163,7 +174,7 @@ func (a *Append) Dated() bool {
 
 func (a *Append) stores(r *entryReader) error {
 	count := a.Batch.Count()
-	if !storable(count, r.location.Length) {
+	if !storable(count, r.location.Length) || a.Origin != nil {
 		return ErrInvalidBatch
 	}
 	at, err := r.number(count)
@@ -211,6 +222,9 @@ func (a *Append) describe(d *Description, whole []byte, records bool) {
 	d.add("crc-ok", sound == nil)
 	if a.Lost {
 		d.add("lost", true)
+	}
+	if a.Origin != nil {
+		d.Parts = append(d.Parts, a.Origin.describe())
 	}
 	d.Parts = append(d.Parts, describeBatch(a.Batch, records && !a.Lost))
 	if len(a.Attributes) > 0 {

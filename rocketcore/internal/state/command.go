@@ -36,6 +36,10 @@ const (
 	KindMoveLeased  = 42
 	KindSeekLeases  = 43
 
+	// Proposed only if all nodes support them: controller.Mirrors.
+	KindMirror        = 56
+	KindControlMirror = 57
+
 	// Never proposed: an offline repair writes it.
 	KindSkip = raftlog.KindPadding
 )
@@ -68,6 +72,9 @@ var commands = [...]struct {
 	KindAcknowledge: {"settle", func() Command { return new(Acknowledge) }},
 	KindMoveLeased:  {"move-lent", func() Command { return new(MoveLeased) }},
 	KindSeekLeases:  {"place-leases", func() Command { return new(SeekLeases) }},
+
+	KindMirror:        {"mirror", func() Command { return new(Mirror) }},
+	KindControlMirror: {"control-mirror", func() Command { return new(ControlMirror) }},
 
 	KindSkip: {"skip", func() Command { return new(Skip) }},
 }

@@ -99,6 +99,10 @@ func (c *Decide) decide(s *applyContext, i int) error {
 		}
 		return s.Prepared.verdict(at)
 	}
+	if err := s.writable(to.Key); err != nil {
+		deliver(false)
+		return err
+	}
 	fresh := s.Prepared.decide(at, c.Outcome)
 	deliver(fresh)
 	if !fresh {

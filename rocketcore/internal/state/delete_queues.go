@@ -29,6 +29,7 @@ func (c *DeleteQueues) apply(s *applyContext) any {
 		s.mix(q.ID, ^uint64(0))
 		s.notify(q)
 		s.Queues.remove(k)
+		s.Mirrors.remove(k)
 	}
 	s.deleteLeases(c.Queues)
 	if len(gone) > 0 {

@@ -128,7 +128,7 @@ func Corruption(b message.Batch, count int) string {
 		return "the batch's length does not match the command"
 	case b.Magic() != 2:
 		return "the batch's format version is not 2"
-	case b.Count() != count:
+	case b.Count() != count && b.Span() != count:
 		return fmt.Sprintf("the batch has %d records, the index says %d", b.Count(), count)
 	case checksum(b[message.CRCFrom:]) != b.CRC():
 		return "the batch does not match its checksum"

@@ -152,6 +152,10 @@ func (c *EndTransaction) end(s *applyContext, i int) error {
 	if row == nil {
 		return ErrUnknownQueue
 	}
+	if err := s.writable(b.Queue); err != nil {
+		s.reject(b)
+		return err
+	}
 	q := &row.value
 	fresh, err := s.Producers.end(ProducerKey{Queue: q.ID, ID: c.ProducerID}, c, c.Queues[i].Begun, s.time, b.At)
 	if !fresh {

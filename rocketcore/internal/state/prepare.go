@@ -91,14 +91,17 @@ func (c *Prepare) apply(s *applyContext) any {
 	if q == nil {
 		return ErrUnknownQueue
 	}
+	if err := s.writable(b.Queue); err != nil {
+		s.reject(b)
+		return err
+	}
 	hidden := b.Hidden(q.ID)
 	number, ok := s.Prepared.prepare(b.At, PreparedMessage{
 		Key: b.Queue, Queue: q.ID, Group: c.Group, Prepared: s.time, FirstCheck: s.time + max(c.Immunity, 0),
 		Count: hidden.Count, Size: hidden.Size, Tag: hidden.Tag, HasTag: hidden.HasTag,
 	}, int(c.Limit))
 	if !ok {
-		s.Rejected.add(b.At)
-		s.effects.Rejected++
+		s.reject(b)
 		return &TooManyPreparedError{int(c.Limit)}
 	}
 	s.Index.Hide(&hidden)

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"iter"
 
 	"github.com/duolog/duolog/raftlog"
@@ -123,6 +124,12 @@ func (b *Batch) Entry(time int64) index.Entry {
 		e.Tag, e.HasTag = b.Append.Tag, true
 	}
 	e.Dated = b.Append.Dated() && b.Due == 0 // retention of a delayed batch counts from its delivery
+	if o := b.Append.Origin; o != nil {
+		e.Mirrored, e.Empty = true, b.Append.Batch.Count() == 0
+		if o.Due != 0 || o.Prepared { // as at the source
+			e.MaxTime, e.Dated = cmp.Or(o.Due, o.Time), false
+		}
+	}
 	return e
 }
 

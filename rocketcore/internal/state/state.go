@@ -32,6 +32,8 @@ type State struct {
 	LeasedQueues LeasedQueues
 	Leases       Leases
 
+	Mirrors Mirrors
+
 	// Index is the index of the current entry's segment, to which apply adds the stored batches.
 	Index *index.Memory
 
@@ -105,6 +107,7 @@ func New(faults Faults) *State {
 		Numbers:   newNumbers(),
 		Scheduled: newScheduled(), Prepared: newPrepared(), Rejected: newRejected(), faults: faults,
 		LeasedQueues: newLeasedQueues(), Leases: newLeases(),
+		Mirrors: newMirrors(),
 	}
 	s.current.State = s
 	s.Offsets.numbers, s.Leases.queues = &s.Numbers, &s.LeasedQueues
@@ -115,6 +118,7 @@ func New(faults Faults) *State {
 		&single{'N', s.Numbers.hasLast, s.Numbers.lastFields, s.Numbers.describeLast, nil}, &s.Numbers,
 		&single{'H', s.Prepared.hasMeta, s.Prepared.metaFields, s.Prepared.describeMeta, nil}, &s.Prepared,
 		&s.LeasedQueues, &s.Leases,
+		&s.Mirrors,
 	}
 	return s
 }
@@ -184,19 +188,24 @@ func (s *applyContext) offer(q *queueRow, b *Batch, count int, base message.Offs
 	var err error
 	if stored, done := s.done(); done {
 		before = stored
-	} else {
+	} else if err = s.writable(b.Queue); err == nil {
 		before, err = s.checkProducer(q, b, count, base)
 	}
 	if err == nil && before == nil {
 		return nil
 	}
-	s.Rejected.add(b.At)
-	s.effects.Rejected++
+	s.reject(b)
 	if err != nil {
 		return err
 	}
 	s.effects.Duplicates++
 	return s.newResult(*before)
+}
+
+// reject records that a batch of an existing queue is in the log but was not stored.
+func (s *applyContext) reject(b *Batch) {
+	s.Rejected.add(b.At)
+	s.effects.Rejected++
 }
 
 // store assigns a batch its offsets at the end of the queue.
