@@ -23,6 +23,7 @@ func TestGolden(t *testing.T) {
 	golden(t, "", goldenSteps, kinds)
 	golden(t, "transactions-", transactionSteps, kinds)
 	golden(t, "leases-", leaseSteps, kinds)
+	golden(t, "mirror-", mirrorSteps, kinds)
 	golden(t, "repair-", repairSteps, kinds)
 	for kind := range uint8(128) {
 		if state.Name(kind) != "unknown" && !kinds[kind] {

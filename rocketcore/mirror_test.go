@@ -13,6 +13,8 @@ import (
 	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/raftlog"
+	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
@@ -218,4 +220,32 @@ func TestSalvageMirror(t *testing.T) {
 			}
 		}
 	})
+}
+
+// mirrorSteps is the golden history of a promoted mirror and of one with an open transaction.
+func mirrorSteps(*script) []goldenStep {
+	q, other := testQueue(1, 0), testQueue(1, 1)
+	control := func(do state.MirrorAction, q message.Queue, end, start message.Offset) raftlog.Command {
+		return state.Propose(&state.ControlMirror{Do: do, Queue: q, Generation: 3, End: end, Start: start})
+	}
+	copied := func(q message.Queue, base, begun message.Offset, epoch int32, b message.Batch) raftlog.Command {
+		return (&state.Mirror{Append: state.Append{Queue: q, Batch: b, Origin: &state.Origin{
+			Generation: 3, Base: base, Span: b.Span(), Begun: begun, Commit: begun >= 0, Time: 900, Epoch: epoch,
+		}}}).Propose()
+	}
+	marker := markerBatch(&TransactionEnd{ProducerID: 7, Commit: true}, 900)
+	return []goldenStep{
+		{1000, []raftlog.Command{
+			control(state.BeginMirror, q, 0, 0), control(state.BeginMirror, other, 0, 0),
+			control(state.RestartMirror, q, 0, 100),
+		}},
+		{1001, []raftlog.Command{
+			copied(q, 100, -1, 4, transactional(7, 0, 0, "a")), copied(q, 100, -1, 4, batchOf(1, "repeated")),
+			copied(q, 101, -1, -1, message.Gap(9)), copied(other, 0, -1, 0, transactional(7, 0, 0, "b")),
+		}},
+		{1002, []raftlog.Command{
+			control(state.PromoteMirror, q, 110, 0), copied(q, 110, 100, 5, marker),
+			control(state.PromoteMirror, q, 111, 0),
+		}},
+	}
 }

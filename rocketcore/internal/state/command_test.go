@@ -122,6 +122,10 @@ func samples() []Command {
 		acquireOf(), &Acquire{Queue: q2, Holder: 1}, moveLeasedOf(nil), moveLeasedOf([]byte("attributes")),
 		&SeekLeases{Group: "g", Queue: q1, Mode: Restart, To: 5},
 		&Acknowledge{Group: "g", Queue: q1, Items: []Acknowledgement{{5, 7, Accept, 0}, {6, 7, Extend, 1000}}},
+		&Mirror{Append{Queue: q1, Batch: with.Batch, Attributes: with.Attributes, Origin: &Origin{
+			Generation: 2, Base: 9, Span: with.Batch.Span(), Begun: 3, Commit: true, Time: 5, Epoch: -1, Prepared: true,
+		}}},
+		&ControlMirror{Do: RestartMirror, Queue: q1, Generation: 2, End: 4, Start: 8},
 		&Skip{Records: 3},
 	}
 }
@@ -152,6 +156,9 @@ func TestCommandsRoundTrip(t *testing.T) {
 		}
 		if slices.Contains([]uint8{KindAppend, KindPrepare, KindOnce, KindBeginTransaction, KindMoveLeased}, c.Kind()) {
 			continue // ends with a batch, which has its own length
+		}
+		if c.Kind() == KindMirror {
+			continue // also ends with a batch
 		}
 		if c.Kind() == KindSkip {
 			continue // doubles as padding of any length
