@@ -75,7 +75,7 @@ func (s *Store) recordAt(
 // recordSince finds a batch's first retained record at or after a time. maxTime is the batch's timestamp in the index.
 func recordSince(v *view, f *Found, maxTime, timeMs int64) (message.Offset, int64, bool, error) {
 	if f.Batch.IsLogAppendTime() {
-		return max(f.BaseOffset, v.start), f.Time, f.Time >= timeMs, nil
+		return max(f.BaseOffset, v.start), f.Batch.MaxTimestamp(), f.Batch.MaxTimestamp() >= timeMs, nil
 	}
 	it, err := f.Batch.Iterate(message.Limits{})
 	if err != nil {
@@ -193,6 +193,17 @@ func (s *Store) offsetAtStoreTime(ctx context.Context, v *view, timeMs int64) (m
 		return offset, ok, err
 	}
 	v = v.local()
+	if v.mirrored > v.start {
+		if offset, err := s.mirroredSince(ctx, v, timeMs); err != nil || offset < v.mirrored {
+			return offset, err == nil, err
+		}
+	}
+	offset, ok, err := s.offsetAtLogTime(ctx, v, timeMs)
+	offset = max(offset, v.mirrored)
+	return offset, ok && offset < v.end, err
+}
+
+func (s *Store) offsetAtLogTime(ctx context.Context, v *view, timeMs int64) (message.Offset, bool, error) {
 	if b, ok, err := s.storedInFiles(ctx, v, timeMs); err != nil || ok {
 		return max(message.Offset(b.Base), v.start), ok, err
 	}
@@ -249,6 +260,15 @@ func (s *Store) storedAt(ctx context.Context, v *view, offset message.Offset) (t
 	if r := v.rangeAt(offset); r != nil {
 		return r.FirstTime + interpolate(r.LastTime-r.FirstTime, offset-r.From, r.To-1-r.From), true, nil
 	}
+	if offset < v.mirrored {
+		f, found, err := s.summaryAt(ctx, v, offset)
+		return f.Time, found, err
+	}
+	return s.loggedAt(ctx, v, offset)
+}
+
+// loggedAt returns the log time of the first local batch that ends after an offset.
+func (s *Store) loggedAt(ctx context.Context, v *view, offset message.Offset) (time int64, ok bool, err error) {
 	if b, found, err := s.batchInFiles(ctx, v, offset); err != nil || found {
 		return b.Time, found, err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/duolog/duolog/internal/notify"
 	"github.com/duolog/duolog/raftlog"
+	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/internal/tiered"
 	"github.com/duolog/duolog/rocketcore/message"
 )
@@ -163,6 +164,11 @@ func (l *loader) remote(in *tiered.Range, b *tiered.Batch) Found {
 	if b.Prepared {
 		if f.Prepared, f.OriginalQueue = b.Origin, b.OriginalQueue; in.Adopted {
 			f.Prepared = f.Position
+		}
+	}
+	if b.Mirrored {
+		f.origin = &state.Origin{
+			Base: b.Base, Span: b.Count, Begun: -1, Time: b.Time, Epoch: b.Epoch, Due: b.Due, Prepared: b.Prepared,
 		}
 	}
 	if records := b.Batch.Count(); records < b.Count {

@@ -105,7 +105,7 @@ func (s *Store) pendingOf(ctx context.Context, whole *view, policy *TierPolicy, 
 			return p, err
 		}
 	}
-	oldest, ok, err := s.storedAt(ctx, v, p.from)
+	oldest, ok, err := s.loggedAt(ctx, v, p.from)
 	if err != nil || !ok {
 		return pendingRange{}, err
 	}

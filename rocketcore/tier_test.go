@@ -181,8 +181,9 @@ func (h *mixedHistory) write(t *testing.T, s *Store, r *rand.Rand, steps int) {
 }
 
 func describeFound(f *Found) string {
+	epoch, _ := f.SourceEpoch()
 	return fmt.Sprint(f.Queue, f.BaseOffset, f.Count, f.Position, f.Prepared, f.OriginalQueue, f.Due, f.Time, f.Term,
-		f.TagHash, f.HasTagHash, f.Size, f.Attributes, f.Batch.CRC(), len(f.Batch))
+		f.TagHash, f.HasTagHash, f.Size, f.Attributes, f.Batch.CRC(), len(f.Batch), epoch)
 }
 
 // answers asks a store every kind of question.
@@ -291,6 +292,30 @@ func TestTieringChangesNoResult(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestTieringChangesNoResultOfMirror(t *testing.T) {
+	tierTest(t, func(w *tierWorld) {
+		w.set(RetentionPolicy{})
+		q := testQueue(1, 0)
+		s := w.open(vfs.NewMemory())
+		h, writer := &mixedHistory{queues: []message.Queue{q}}, beginMirror(w.T, s, q, 1)
+		for range 4 {
+			writeMirror(w.T, writer, 60)
+			applied, _ := s.Applied()
+			for i := range 14 {
+				h.positions, h.times = append(h.positions, applied-1<<20+message.Position(i)), append(h.times, int64(i*100))
+			}
+		}
+		want := h.answers(w.T, s)
+		w.set(RetentionPolicy{Tier: evictAll})
+		w.offload(s)
+		w.freeLog(s)
+		if b, _ := s.Bounds(q); w.tiers(s, q).LocalStart != b.End {
+			w.Errorf("%+v of %+v", w.tiers(s, q), b)
+		}
+		sameAnswers(w.T, "evicted", h.answers(w.T, s), want)
+	})
 }
 
 func TestRequestsGrowWithBytes(t *testing.T) {

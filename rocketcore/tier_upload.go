@@ -163,6 +163,7 @@ func (u *uploadRound) upload(ranges []pendingRange) ([]pendingRange, error) {
 	}
 	command := &state.RecordObject{Term: u.term}
 	for i := range placed {
+		placed[i].LastTime = min(placed[i].LastTime, s.Now()) // a mirrored time in the future must not prevent expiry
 		command.Ranges = append(command.Ranges, state.UploadedRange{QueueID: b.queues[i], Placed: placed[i]})
 	}
 	previous, done := u.last, make(chan error, 1)
@@ -304,6 +305,9 @@ func tieredBatch(f *Found, ends []index.Ending) tiered.Batch {
 		Base: f.BaseOffset, Count: f.Count, Position: f.Position, Time: f.Time, Size: f.Size, Tag: int32(f.TagHash),
 		HasTag: f.HasTagHash, Origin: cmp.Or(f.Prepared, f.scheduled), Due: f.Due, Prepared: f.Prepared != 0,
 		OriginalQueue: f.OriginalQueue, Attributes: f.Attributes, Batch: f.Batch,
+	}
+	if f.origin != nil {
+		b.Mirrored, b.Epoch = true, f.origin.Epoch
 	}
 	if producer, transactional := f.producer(); transactional && !f.IsControl() {
 		own := func(e index.Ending) bool { return e.Producer == producer && e.Last > int64(f.BaseOffset) }

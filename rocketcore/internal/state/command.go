@@ -42,6 +42,10 @@ const (
 	KindDiscardRemote = 50
 	KindAdoptRanges   = 51
 
+	// Proposed only if all nodes support them: controller.Mirrors.
+	KindMirror        = 56
+	KindControlMirror = 57
+
 	// Never proposed: an offline repair writes it.
 	KindSkip = raftlog.KindPadding
 )
@@ -79,6 +83,9 @@ var commands = [...]struct {
 	KindEvict:         {"evict", func() Command { return new(Evict) }},
 	KindDiscardRemote: {"discard-remote", func() Command { return new(DiscardRemote) }},
 	KindAdoptRanges:   {"adopt-ranges", func() Command { return new(AdoptRanges) }},
+
+	KindMirror:        {"mirror", func() Command { return new(Mirror) }},
+	KindControlMirror: {"control-mirror", func() Command { return new(ControlMirror) }},
 
 	KindSkip: {"skip", func() Command { return new(Skip) }},
 }

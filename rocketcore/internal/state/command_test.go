@@ -130,6 +130,10 @@ func samples() []Command {
 		&RecordObject{Term: 3, Ranges: []UploadedRange{{7, tiered.Placed{Queue: q1, Range: rangeOf(5, 9)}}}},
 		&Evict{Starts: []NewStart{{q1, 5, 1000}}}, &DiscardRemote{Queues: queues},
 		&AdoptRanges{Queue: q1, Ranges: []tiered.Range{rangeOf(0, 5), rangeOf(5, 9)}},
+		&Mirror{Append{Queue: q1, Batch: with.Batch, Attributes: with.Attributes, Origin: &Origin{
+			Generation: 2, Base: 9, Span: with.Batch.Span(), Begun: 3, Commit: true, Time: 5, Epoch: -1, Prepared: true,
+		}}},
+		&ControlMirror{Do: RestartMirror, Queue: q1, Generation: 2, End: 4, Start: 8},
 		&Skip{Records: 3},
 	}
 }
@@ -160,6 +164,9 @@ func TestCommandsRoundTrip(t *testing.T) {
 		}
 		if slices.Contains([]uint8{KindAppend, KindPrepare, KindOnce, KindBeginTransaction, KindMoveLeased}, c.Kind()) {
 			continue // ends with a batch, which has its own length
+		}
+		if c.Kind() == KindMirror {
+			continue // also ends with a batch
 		}
 		if c.Kind() == KindSkip {
 			continue // doubles as padding of any length

@@ -30,6 +30,7 @@ func (c *DeleteQueues) apply(s *applyContext) any {
 		s.notify(q)
 		s.Tiers.drop(q, q.End)
 		s.Queues.remove(k)
+		s.Mirrors.remove(k)
 	}
 	s.deleteLeases(c.Queues)
 	if len(gone) > 0 {

@@ -33,6 +33,8 @@ type State struct {
 	LeasedQueues LeasedQueues
 	Leases       Leases
 
+	Mirrors Mirrors
+
 	// Index is the index of the current entry's segment, to which apply adds the stored batches.
 	Index *index.Memory
 
@@ -106,6 +108,7 @@ func New(faults Faults) *State {
 		Numbers:   newNumbers(),
 		Scheduled: newScheduled(), Prepared: newPrepared(), Rejected: newRejected(), faults: faults,
 		LeasedQueues: newLeasedQueues(), Leases: newLeases(),
+		Mirrors: newMirrors(),
 	}
 	s.current.State = s
 	s.Tiers = newTiers()
@@ -120,6 +123,7 @@ func New(faults Faults) *State {
 		&s.Tiers, &s.Tiers.evictions,
 		&single{'B', s.Tiers.hasAdoptions, s.Tiers.adoptionFields, s.Tiers.describeAdoptions, nil},
 		&s.LeasedQueues, &s.Leases,
+		&s.Mirrors,
 	}
 	return s
 }
@@ -189,19 +193,24 @@ func (s *applyContext) offer(q *queueRow, b *Batch, count int, base message.Offs
 	var err error
 	if stored, done := s.done(); done {
 		before = stored
-	} else {
+	} else if err = s.writable(b.Queue); err == nil {
 		before, err = s.checkProducer(q, b, count, base)
 	}
 	if err == nil && before == nil {
 		return nil
 	}
-	s.Rejected.add(b.At)
-	s.effects.Rejected++
+	s.reject(b)
 	if err != nil {
 		return err
 	}
 	s.effects.Duplicates++
 	return s.newResult(*before)
+}
+
+// reject records that a batch of an existing queue is in the log but was not stored.
+func (s *applyContext) reject(b *Batch) {
+	s.Rejected.add(b.At)
+	s.effects.Rejected++
 }
 
 // store assigns a batch its offsets at the end of the queue.

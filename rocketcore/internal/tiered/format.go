@@ -102,6 +102,10 @@ type Batch struct {
 	Due           int64
 	Prepared      bool
 	OriginalQueue message.Queue
+	// Mirrored indicates a batch that was copied from another log, where it had the leader epoch Epoch and the store
+	// time Time.
+	Mirrored bool
+	Epoch    int32
 
 	Attributes []byte
 	Batch      message.Batch
@@ -117,10 +121,10 @@ func (b *Batch) End() message.Offset { return b.Base + message.Offset(b.Count) }
 // a delayed or transactional message.
 func (b *Batch) MaxTime() int64 {
 	switch {
-	case b.Prepared:
-		return b.Time
 	case b.Due != 0:
 		return b.Due
+	case b.Prepared:
+		return b.Time
 	}
 	return b.Batch.MaxTimestamp()
 }
@@ -131,12 +135,13 @@ const (
 	isAborted
 	isDelayed
 	isPrepared
+	isMirrored
 	knownFlags = 1<<iota - 1
 )
 
 func (b *Batch) appendTo(out []byte) []byte {
 	flags := uint32(0)
-	for i, set := range [...]bool{b.HasTag, b.Aborted, b.Due != 0, b.Prepared} {
+	for i, set := range [...]bool{b.HasTag, b.Aborted, b.Due != 0, b.Prepared, b.Mirrored} {
 		if set {
 			flags |= 1 << i
 		}
@@ -157,6 +162,9 @@ func (b *Batch) appendTo(out []byte) []byte {
 		out = append(le.AppendUint64(out, uint64(b.Origin)), b.OriginalQueue.Topic[:]...)
 		out = le.AppendUint32(out, uint32(b.OriginalQueue.Number))
 	}
+	if b.Mirrored {
+		out = le.AppendUint32(out, uint32(b.Epoch))
+	}
 	return append(append(out, b.Attributes...), b.Batch...)
 }
 
@@ -175,6 +183,9 @@ func (b *Batch) read(r *fields.Reader) {
 		b.Origin = message.Position(r.I64())
 		copy(b.OriginalQueue.Topic[:], r.Bytes(16))
 		b.OriginalQueue.Number = int32(r.U32())
+	}
+	if b.Mirrored = flags&isMirrored != 0; b.Mirrored {
+		b.Epoch = int32(r.U32())
 	}
 	if attributes > 0 {
 		b.Attributes = r.Bytes(attributes)
