@@ -7,6 +7,7 @@ import (
 
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/internal/state"
+	"github.com/duolog/duolog/rocketcore/internal/tiered"
 )
 
 // Errors of the engine. They are wrapped with context, and each front maps them to its error codes in one place.
@@ -71,6 +72,13 @@ var (
 	ErrNotLeased = state.ErrNotLeased
 	// ErrAcknowledged means that the group has already acknowledged the record.
 	ErrAcknowledged = state.ErrAcknowledged
+	// ErrReadOnly means that the queue is a mirror, and accepts only copied batches until it is promoted. Nothing was
+	// stored.
+	ErrReadOnly = state.ErrReadOnly
+	// ErrStaleMirror means that a MirrorWriter is outdated: the queue has another generation or end, or was promoted.
+	ErrStaleMirror = state.ErrStaleMirror
+	// ErrNotEmpty means that a queue cannot become a mirror because it has been written to.
+	ErrNotEmpty = state.ErrNotEmpty
 	// ErrTooManyPrepared means that the limit of undecided transactional messages is reached. TooManyPreparedError has
 	// the limit. Nothing was stored.
 	ErrTooManyPrepared = state.ErrTooManyPrepared
@@ -83,6 +91,11 @@ var (
 	// ErrUndecodableBatch means that the records of a stored batch can never be decoded: they are malformed or
 	// decompress beyond message.DefaultLimits. Readers that need records skip the batch.
 	ErrUndecodableBatch = errors.New("the batch cannot be decoded")
+	// ErrRemote means that records in the object store cannot be read: it is unavailable or not configured, or an
+	// object is missing or corrupt.
+	ErrRemote = errors.New("cannot read remote data")
+	// ErrLoading means that remote data is being downloaded; see ReadOptions.Loaded.
+	ErrLoading = tiered.ErrLoading
 	// ErrFailed means that the shard's replica has stopped after a disk failure or a violated invariant.
 	ErrFailed = errors.New("the shard's replica has stopped after a failure")
 )

@@ -85,6 +85,7 @@ func (l *loader) load(ctx context.Context, locations []batchLocation) ([]Found, 
 		if kept := l.inMemory(&locations[0]); kept != nil {
 			if out, err = l.found(&locations[0], kept.originalQueue, out); err == nil {
 				out[len(out)-1].kept = kept
+				out[len(out)-1].setOrigin(kept.origin)
 			}
 		} else {
 			n = l.store.together(locations)
@@ -201,14 +202,15 @@ func (l *loader) verify(p *batchLocation, b []byte, out []Found) ([]Found, error
 		return out, err
 	}
 	f := &out[len(out)-1]
-	if cmd.Lost {
+	f.setOrigin(cmd.Origin)
+	if cmd.Lost || p.Empty {
 		f.setLost() // without a command, so that compaction drops it
 		return out, nil
 	}
 	if cmd.LogAppendTime {
 		cmd.Batch.SetLogAppendTime(f.Time)
 	}
-	f.Batch, f.Attributes = cmd.Batch, cmd.Attributes
+	f.Batch, f.Attributes, f.keyless = cmd.Batch, cmd.Attributes, cmd.Keyless
 	if l.whole {
 		f.command = b
 	}
@@ -228,7 +230,7 @@ func (l *loader) found(p *batchLocation, original message.Queue, out []Found) ([
 	f.BaseOffset, f.Count, f.Size = message.Offset(p.Base), p.Count, p.Size
 	f.Position, f.Time, f.Term = message.NewPosition(p.Index, p.Ordinal), time, l.view.leaderships.At(p.Index).Term
 	f.TagHash, f.HasTagHash, f.Prepared, f.Due = int64(p.Tag), p.HasTag, p.prepared, p.due
-	f.Dated = p.Dated
+	f.Dated, f.scheduled = p.Dated, p.origin
 	return out, nil
 }
 
