@@ -20,6 +20,8 @@ func (n *Node) Change(ctx context.Context, r placement.Request) error {
 		return n.drain(ctx, r.Node, r.Operation == placement.CancelDrain)
 	case placement.Rebalance:
 		return n.Rebalance(ctx)
+	case placement.MovePartitions, placement.CancelMoves:
+		return n.movePartitions(ctx, &r)
 	case placement.Unpin:
 		_, err := n.Propose(ctx, &controller.UnpinShards{})
 		return err

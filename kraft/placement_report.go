@@ -37,13 +37,14 @@ func (n *Node) Placement(ctx context.Context, unpinned bool) (*placement.Report,
 		}
 		r.Moves = append(r.Moves, moveReport(img, m, bytes[m.Shard]))
 	}
+	n.reportPartitions(r, img, usage, unpinned)
 	for node := range img.Nodes() {
 		out := placement.NodeReport{ID: node.ID, Rack: node.Rack, Drained: node.Drained}
 		for _, s := range r.Shards {
 			if i := slices.Index(s.Replicas, node.ID); i >= 0 {
 				out.Replicas, out.Bytes = out.Replicas+1, out.Bytes+s.Bytes
 				if i == 0 {
-					out.Leaders++
+					out.Leaders, out.Partitions = out.Leaders+1, out.Partitions+s.Partitions
 				}
 			}
 		}

@@ -23,6 +23,13 @@ func (n *Node) Propose(ctx context.Context, cmd controller.Command) (any, error)
 			}
 		}
 	}
+	if move, ok := cmd.(*controller.MovePartitions); ok {
+		for i := range move.Moves {
+			if len(move.Moves[i].Nodes) > 0 {
+				move.Moves[i].UID = n.NewID()
+			}
+		}
+	}
 	kind, version, data := controller.EncodeCommand(cmd)
 	if err := controller.Allowed(n.Image(), kind, version); err != nil {
 		return nil, err

@@ -20,6 +20,11 @@ type Usage struct {
 	// NoBalancer is set if this node's settings disable the balancer. One such node stops it for the whole cluster, so
 	// that the setting does not depend on which node leads the quorum.
 	NoBalancer bool `json:"noBalancer"`
+	// NoPartitionBalancer is the same for the moves of single partitions.
+	NoPartitionBalancer bool `json:"noPartitionBalancer,omitempty"`
+	// Loads are those of the shards that this node leads, and Moves the partition moves into them.
+	Loads map[image.ShardID]ShardLoad `json:"loads,omitempty"`
+	Moves []MoveProgress              `json:"moves,omitempty"`
 	// Routes is how much longer clients may use the routes to each node that this node has given them.
 	Routes map[image.NodeID]time.Duration `json:"routes"`
 }

@@ -94,7 +94,9 @@ func (p *placement) assigned(
 			return nil, reject(ErrInvalidAssignment, "topic %q: no shard has replicas on nodes %v, as requested for "+
 				"partition %d; all partitions of a shard share its replicas", topic, a.Replicas, a.Partition)
 		}
-		placements = append(placements, p.addQueue(shard))
+		placed := p.addQueue(shard)
+		placed.Pinned = MovesPartitions(img)
+		placements = append(placements, placed)
 	}
 	return placements, nil
 }

@@ -49,6 +49,12 @@ const (
 	KindRegisterSchema   Kind = 60
 	KindDeleteSchemas    Kind = 61
 	KindConfigureSubject Kind = 62
+
+	KindMovePartitions   Kind = 85
+	KindAdvanceMove      Kind = 86
+	KindExpireDepartures Kind = 87
+	KindMarkRocketMQ     Kind = 88
+	KindRetireShard      Kind = 89
 )
 
 // Limits of one command. A larger command is rejected before it reaches the log.
@@ -193,6 +199,11 @@ var commandTypes = map[Kind]reflect.Type{
 	KindDrainNode:           reflect.TypeFor[DrainNode](),
 	KindMoveReplicas:        reflect.TypeFor[MoveReplicas](),
 	KindUnpinShards:         reflect.TypeFor[UnpinShards](),
+	KindMovePartitions:      reflect.TypeFor[MovePartitions](),
+	KindAdvanceMove:         reflect.TypeFor[AdvanceMove](),
+	KindExpireDepartures:    reflect.TypeFor[ExpireDepartures](),
+	KindMarkRocketMQ:        reflect.TypeFor[MarkRocketMQ](),
+	KindRetireShard:         reflect.TypeFor[RetireShard](),
 	KindRegisterSchema:      reflect.TypeFor[RegisterSchema](),
 	KindDeleteSchemas:       reflect.TypeFor[DeleteSchemas](),
 	KindConfigureSubject:    reflect.TypeFor[ConfigureSubject](),

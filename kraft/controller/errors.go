@@ -39,9 +39,10 @@ var (
 	ErrInvalidVoters        = errors.New("invalid voter set for the metadata quorum")
 	ErrNodeInUse            = errors.New("the node is in use")
 	ErrStalePlan            = errors.New("the placement has changed since the move was planned")
-	ErrInvalidCredential    = errors.New("invalid credential")              // UNACCEPTABLE_CREDENTIAL
-	ErrUnknownMechanism     = errors.New("unknown SASL mechanism")          // UNSUPPORTED_SASL_MECHANISM
-	ErrUnknownCredential    = errors.New("the user has no such credential") // RESOURCE_NOT_FOUND
+	ErrUnconfirmedMove      = errors.New("the move affects RocketMQ clients and is not confirmed") // POLICY_VIOLATION
+	ErrInvalidCredential    = errors.New("invalid credential")                                     // UNACCEPTABLE_CREDENTIAL
+	ErrUnknownMechanism     = errors.New("unknown SASL mechanism")                                 // UNSUPPORTED_SASL_MECHANISM
+	ErrUnknownCredential    = errors.New("the user has no such credential")                        // RESOURCE_NOT_FOUND
 	ErrFeatureLevel         = errors.New("not supported until all nodes are upgraded")
 	ErrProducerIDsExhausted = errors.New("producer ids are exhausted")
 )

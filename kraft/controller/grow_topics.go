@@ -70,6 +70,9 @@ func (c *GrowTopics) decide(d *draft) any {
 			continue
 		}
 		grown, added, err := g.plan(d.img, budget)
+		if err == nil {
+			err = checkGrowth(grown, grown.Queues[len(grown.Queues)-added:], d.now)
+		}
 		if outcome.Err = err; err != nil {
 			continue
 		}

@@ -87,11 +87,13 @@ const (
 	// Shard leaders store MQTT sessions and retained messages.
 	mqttLevel = 11
 
+	// Partitions move between shards, and surplus shards are retired.
+	partitionMovesLevel = 13
 	// RecordSendsLevel: every node accepts record batches from duolog's tools over the remoting protocol.
 	RecordSendsLevel = 11
 
 	// FeatureLevel is the highest level that this version supports.
-	FeatureLevel = 11
+	FeatureLevel = 13
 )
 
 // levels lists the commands that require more than the first feature level.
@@ -119,6 +121,11 @@ var levels = []struct {
 	{KindDrainNode, 1, placementLevel, "draining a node"},
 	{KindMoveReplicas, 1, placementLevel, "balancing shards"},
 	{KindUnpinShards, 1, placementLevel, "unpinning shards"},
+	{KindMovePartitions, 1, partitionMovesLevel, "moving a partition to another shard"},
+	{KindAdvanceMove, 1, partitionMovesLevel, "moving a partition to another shard"},
+	{KindExpireDepartures, 1, partitionMovesLevel, "moving a partition to another shard"},
+	{KindMarkRocketMQ, 1, partitionMovesLevel, "recording the protocols of a topic's clients"},
+	{KindRetireShard, 1, partitionMovesLevel, "retiring a shard"},
 	{KindRegisterSchema, 1, schemasLevel, "registering a schema"},
 	{KindDeleteSchemas, 1, schemasLevel, "deleting a schema"},
 	{KindConfigureSubject, 1, schemasLevel, "configuring the schema registry"},
@@ -126,6 +133,9 @@ var levels = []struct {
 
 // Balances reports whether all nodes support the commands that drain nodes and balance shards.
 func Balances(img *image.Image) bool { return img.FeatureLevel() >= placementLevel }
+
+// MovesPartitions reports whether all nodes support moving partitions between shards.
+func MovesPartitions(img *image.Image) bool { return img.FeatureLevel() >= partitionMovesLevel }
 
 // UserTombstones reports whether all nodes keep a tombstone of a removed user.
 func UserTombstones(img *image.Image) bool { return img.FeatureLevel() >= tombstonesLevel }
@@ -200,6 +210,9 @@ func (c *RaiseLevel) decide(d *draft) any {
 		}
 		if cluster.FeatureLevel < placementLevel && c.Level >= placementLevel {
 			migrateDrained(d)
+		}
+		if cluster.FeatureLevel < partitionMovesLevel && c.Level >= partitionMovesLevel {
+			d.markRocketMQTopics()
 		}
 	}
 	return nil

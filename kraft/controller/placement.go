@@ -7,8 +7,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// placement distributes queues over the shards round-robin. A topic's local ids on a shard stay dense and in partition
-// order.
+// placement distributes queues over the shards round-robin. A topic's local ids on a shard stay dense.
 type placement struct {
 	img    *image.Image
 	shards []image.ShardID
@@ -45,7 +44,7 @@ func placeMore(img *image.Image, t *image.Topic) *placement {
 
 func newPlacement(img *image.Image) *placement {
 	p := &placement{img: img, have: map[image.ShardID]int32{}, even: img.FeatureLevel() >= movesLevel}
-	for s := range img.Shards() {
+	for s := range img.OpenShards() {
 		p.shards = append(p.shards, s.ID)
 	}
 	if len(p.shards) == 0 {
@@ -62,6 +61,9 @@ func (p *placement) only(img *image.Image, topic, broker string) error {
 	s, ok := img.ShardByName(broker)
 	if !ok {
 		return reject(ErrUnknownShard, "topic %q: unknown broker %s", topic, quoted(broker))
+	}
+	if img.Closing(s.ID) {
+		return reject(ErrInvalidRequest, "topic %q: broker %q is being retired", topic, broker)
 	}
 	p.shards, p.turn = []image.ShardID{s.ID}, 0
 	return nil

@@ -37,3 +37,5 @@ func (*DeleteACLs) resultType(*DeleteACLsResult)          {}
 func (*CreateShard) resultType(*CreateShardResult)        {}
 func (*AdmitNode) resultType(*AdmitNodeResult)            {}
 func (*AllocateProducerIDs) resultType(*ProducerIDs)      {}
+func (*MovePartitions) resultType(*MovePartitionsResult)  {}
+func (*AdvanceMove) resultType(*AdvanceMoveResult)        {}

@@ -98,7 +98,7 @@ func (c *MoveReplicas) decide(d *draft) any {
 	return nil
 }
 
-// UnpinShards lets the balancer move all shards again. Its result is nil.
+// UnpinShards lets the balancer move all shards and partitions again. Its result is nil.
 type UnpinShards struct{}
 
 // Kind implements Command.
@@ -114,6 +114,7 @@ func (*UnpinShards) decide(d *draft) any {
 			d.put(&next)
 		}
 	}
+	d.unpinPartitions()
 	return nil
 }
 

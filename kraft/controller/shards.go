@@ -28,9 +28,15 @@ func (c *CreateShard) decide(d *draft) any {
 		}
 		next = s.ID + 1
 	}
+	for r := range d.img.Retirements() {
+		next = max(next, r.Shard+1)
+	}
 	shard, err := c.Shard.record(next)
 	if err != nil {
 		return err
+	}
+	if d.img.RetiredName(shard.Name) {
+		return reject(ErrShardExists, "a retired shard had the name %q", shard.Name)
 	}
 	for s := range d.img.Shards() {
 		if err := checkDistinct(shard, s); err != nil {

@@ -35,8 +35,8 @@ const (
 const (
 	Perm        = "rocketmq.perm"
 	Order       = "rocketmq.order"
-	ReadQueues  = "rocketmq.read.queues"
-	WriteQueues = "rocketmq.write.queues"
+	ReadQueues  = image.ReadQueues
+	WriteQueues = image.WriteQueues
 )
 
 // TakesDeadLetters controls whether groups can use a topic for their dead letters; see DeadLetterTopic.
@@ -132,6 +132,11 @@ var topicConfigs = newConfigTable([]ConfigDef{
 	}, {
 		Name: WriteQueues, perBroker: true, Type: TypeInt, Default: "-1", check: intAtLeast(32, -1),
 		Doc: "The number of the topic's queues per broker that RocketMQ producers write to. -1 means all.",
+	}, {
+		Name: image.RocketMQMoves, Type: TypeBoolean, Default: "false", Level: partitionMovesLevel, check: checkBool,
+		Doc: "Whether the balancer and Kafka's reassignment tools may move partitions to other shards although " +
+			"RocketMQ clients use the topic. A move changes which queue a key selects, and orphans the local offsets " +
+			"of broadcast consumers.",
 	}, {
 		Name: image.SegmentBytes, Type: TypeInt, Default: "1073741824", Synonym: "log.segment.bytes",
 		check: intAtLeast(32, 14),

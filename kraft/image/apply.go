@@ -66,6 +66,8 @@ func (i *Image) put(r Record) error {
 		i.users = i.users.Set(ordered.String(r.Name), r)
 	case *Quota:
 		i.quotas = i.quotas.Set(ordered.String(r.key()), r)
+	case *Retirement:
+		i.retirements = i.retirements.Set(ordered.Int(r.Shard), r)
 	case Removal:
 		return i.remove(r)
 	default:
@@ -78,6 +80,10 @@ func (i *Image) remove(r Removal) error {
 	switch r.kind {
 	case KindNode:
 		i.nodes = i.nodes.Delete(ordered.Int(binary.BigEndian.Uint32(r.key())))
+	case KindShard:
+		i.shards = i.shards.Delete(ordered.Int(binary.BigEndian.Uint32(r.key())))
+	case KindRetirement:
+		i.retirements = i.retirements.Delete(ordered.Int(binary.BigEndian.Uint32(r.key())))
 	case KindTopic:
 		i.dropTopic(r.name)
 	case KindGroup:
@@ -123,6 +129,9 @@ func (i *Image) putTopic(t *Topic) {
 	if t.Alias != "" {
 		i.aliases = i.aliases.Set(ordered.String(t.Alias), t)
 	}
+	if i.moveEpochs += t.MoveEpoch; t.HasMoves() {
+		i.moving = i.moving.Set(ordered.UUID(t.ID), t)
+	}
 	i.countQueues(t, 1)
 }
 
@@ -144,6 +153,9 @@ func (i *Image) dropTopic(name string) {
 	i.collapsed = i.collapsed.Delete(ordered.String(Collapse(name)))
 	if t.Alias != "" {
 		i.aliases = i.aliases.Delete(ordered.String(t.Alias))
+	}
+	if i.moveEpochs -= t.MoveEpoch; t.HasMoves() {
+		i.moving = i.moving.Delete(ordered.UUID(t.ID))
 	}
 	i.countQueues(t, -1)
 }
@@ -221,6 +233,10 @@ func (i *Image) find(kind Kind, name []byte) Record {
 		if q, ok := i.quotas.Get(ordered.String(name)); ok {
 			return q
 		}
+	case KindRetirement:
+		if r, ok := i.retirements.Get(ordered.Int(binary.BigEndian.Uint32(name))); ok {
+			return r
+		}
 	case KindSchema, KindSchemaVersion, KindSubjectConfig, KindSchemaContext:
 		return i.Schemas().find(kind, name)
 	}
@@ -236,7 +252,8 @@ func (i *Image) Records() iter.Seq[Record] {
 			(i.producers == nil || yield(i.producers)) &&
 			each(i.settings.Values(), yield) && (i.quorum == nil || yield(i.quorum)) &&
 			each(i.users.Values(), yield) && each(i.AllRules(), yield) && each(i.Quotas(), yield) &&
-			i.Schemas().records(yield)
+			i.Schemas().records(yield) &&
+			each(i.Retirements(), yield)
 	}
 }
 

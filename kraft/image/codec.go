@@ -32,6 +32,7 @@ const (
 	movingVersion   = 3 // shard: adds Settled, Retiring and Before
 	behindVersion   = 4 // shard: as movingVersion, and adds Behind
 	pinnedVersion   = 5 // shard: as behindVersion, and implies Pinned
+	movesVersion    = 2 // topic: adds the fields of partition moves
 	floorVersion    = 2 // cluster: adds EpochFloor
 	signerVersion   = 2 // user: adds Password
 	disabledVersion = 3 // user: adds Password, even if empty, and implies Disabled
@@ -43,6 +44,10 @@ func versionOf(r Record) uint64 {
 	case *Cluster:
 		if r.EpochFloor > 0 {
 			return floorVersion
+		}
+	case *Topic:
+		if r.needsMovesVersion() {
+			return movesVersion
 		}
 	case *User:
 		if r.Disabled {
@@ -87,6 +92,8 @@ func newestVersion(kind Kind) uint64 {
 		return pinnedVersion
 	case KindNode:
 		return drainedVersion
+	case KindTopic:
+		return movesVersion
 	case KindUser:
 		return disabledVersion
 	default:
@@ -142,7 +149,7 @@ func checkKey(kind Kind, name []byte) error {
 	switch kind {
 	case KindCluster, KindProducerIDs, KindQuorum:
 		ok = len(name) == 0
-	case KindNode, KindShard, KindSlot:
+	case KindNode, KindShard, KindSlot, KindRetirement:
 		ok = len(name) == 4 && name[0] < 0x80
 	case KindSettings:
 		ok = len(name) == 0 || len(name) == 4 && name[0] < 0x80
@@ -175,6 +182,8 @@ func newRecord(kind Kind, name []byte, version uint64) Record {
 		return &Shard{ID: ShardID(binary.BigEndian.Uint32(name)), Pinned: version == pinnedVersion}
 	case KindSlot:
 		return &Slot{Number: int32(binary.BigEndian.Uint32(name))}
+	case KindRetirement:
+		return &Retirement{Shard: ShardID(binary.BigEndian.Uint32(name))}
 	case KindTopic:
 		return &Topic{Name: string(name)}
 	case KindGroup:
@@ -286,6 +295,9 @@ func (t *Topic) fields(e *enc.Codec) {
 		enc.NonNegative(e, &p.LocalID)
 		enc.NonNegative(e, &p.EpochBase)
 	})
+	if e.Version >= movesVersion {
+		t.moveFields(e)
+	}
 }
 
 func configFields(e *enc.Codec, configs *map[string]string) {

@@ -39,6 +39,8 @@ func Describe(r Record) string {
 		return fmt.Sprintf("slot %d shard=%d", r.Number, r.Shard)
 	case *Topic:
 		return describeTopic(r)
+	case *Retirement:
+		return fmt.Sprintf("retirement shard=%d name=%q", r.Shard, r.Name)
 	case *Group:
 		return fmt.Sprintf("group %q%s", r.Name, describeConfigs(r.Configs))
 	case *ProducerIDs:
@@ -162,7 +164,14 @@ func describeTopic(t *Topic) string {
 		if h.EpochBase != 0 {
 			fmt.Fprintf(&b, "+%d", h.EpochBase)
 		}
+		if h.Since != 0 {
+			fmt.Fprintf(&b, "@%d", h.Since)
+		}
+		if h.Pinned {
+			b.WriteString(",pinned")
+		}
 	}
+	describeMoves(&b, t)
 	return b.String()
 }
 

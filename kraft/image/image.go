@@ -22,7 +22,10 @@ type Image struct {
 	collapsed     ordered.Map[ordered.String, *Topic]
 	nodes         ordered.Map[ordered.Int, *Node]
 	shards        ordered.Map[ordered.Int, *Shard]
-	queuesByShard ordered.Map[ordered.Int, int] // number of queues per shard
+	queuesByShard ordered.Map[ordered.Int, int]     // number of queues per shard
+	moving        ordered.Map[ordered.UUID, *Topic] // see Topic.HasMoves
+	moveEpochs    uint64                            // the sum of Topic.MoveEpoch
+	retirements   ordered.Map[ordered.Int, *Retirement]
 	slots         []ShardID
 	groups        ordered.Map[ordered.String, *Group]
 	producers     *ProducerIDs

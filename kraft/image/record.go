@@ -30,6 +30,8 @@ const (
 	KindSchemaVersion Kind = 41
 	KindSubjectConfig Kind = 42
 	KindSchemaContext Kind = 43
+
+	KindRetirement Kind = 60
 )
 
 var kindNames = map[Kind]string{
@@ -50,6 +52,8 @@ var kindNames = map[Kind]string{
 	KindSchemaVersion: "schema-version",
 	KindSubjectConfig: "subject-config",
 	KindSchemaContext: "schema-context",
+
+	KindRetirement: "retirement",
 }
 
 // String returns the kind's name as it appears in a dump.
@@ -68,8 +72,8 @@ var (
 )
 
 // Record is the complete new state of one object, or its Removal. The types are *Cluster, *Node, *Shard, *Slot, *Topic,
-// *Group, *ProducerIDs, *NodeSettings, *Quorum, *User, *Rules, *RuleSet, *Quota, those of schema_records.go, and
-// Removal. A record must not be modified after it is applied.
+// *Group, *ProducerIDs, *NodeSettings, *Quorum, *User, *Rules, *RuleSet, *Quota, *Retirement, those of
+// schema_records.go, and Removal. A record must not be modified after it is applied.
 type Record interface {
 	// Kind returns the record's type.
 	Kind() Kind

@@ -1,5 +1,10 @@
 package image
 
+import (
+	"cmp"
+	"slices"
+)
+
 // Topic is a topic with the placement of its queues. It is immutable once it is in an Image.
 type Topic struct {
 	ID   UUID
@@ -12,6 +17,12 @@ type Topic struct {
 	Created  int64 // log time, ms
 	Origin   Origin
 	Internal bool // created by the broker for itself: retry, dead-letter or trace topic
+	RocketMQ bool // RocketMQ clients have used the topic
+	// Moves are the partition moves in progress, by partition, and Departures the recently completed ones, oldest
+	// first. MoveEpoch is the last number that was issued for a move or one of its steps.
+	Moves      []Move
+	Departures []Departure
+	MoveEpoch  uint64
 
 	// Derived when the topic enters an image.
 	overrides overrides
@@ -21,11 +32,16 @@ type Topic struct {
 // Placement is the location of a queue on a shard.
 type Placement struct {
 	Shard ShardID
-	// LocalID is the RocketMQ queueId: a topic's queues on one shard are 0..n-1, in partition order.
+	// LocalID is the RocketMQ queueId: a topic's queues on one shard are 0..n-1, in partition order unless
+	// partitions have moved.
 	LocalID int32
 	// EpochBase is added to the shard's term to give Kafka's leader epoch, so that the epoch never decreases for a
 	// topic name. Clients cache it by name, even if the topic is deleted and recreated.
 	EpochBase int32
+	// Since is the log time at which a move gave the partition this shard or this LocalID, or 0.
+	Since int64
+	// Pinned partitions were placed by an operator. The balancer does not move them.
+	Pinned bool
 }
 
 // Origin is the protocol through which a topic was created.
@@ -89,6 +105,9 @@ func (t *Topic) derive() *Topic {
 	c.onShard = make(map[ShardID][]int32)
 	for p, placed := range t.Queues {
 		c.onShard[placed.Shard] = append(c.onShard[placed.Shard], int32(p))
+	}
+	for _, on := range c.onShard {
+		slices.SortStableFunc(on, func(a, b int32) int { return cmp.Compare(t.Queues[a].LocalID, t.Queues[b].LocalID) })
 	}
 	return &c
 }

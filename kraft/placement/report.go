@@ -13,7 +13,10 @@ const (
 	Drain       Operation = "drain"
 	CancelDrain Operation = "cancel-drain"
 	Rebalance   Operation = "rebalance" // start the next optional move, if the cluster is stable
-	Unpin       Operation = "unpin"     // let the balancer move all shards again
+	Unpin       Operation = "unpin"     // let the balancer move all shards and partitions again
+
+	MovePartitions Operation = "move-partitions" // to Shard or, if that is empty, to a shard that Node leads
+	CancelMoves    Operation = "cancel-moves"
 )
 
 // Request specifies an operation. The response is a Report of the resulting state.
@@ -22,6 +25,12 @@ type Request struct {
 	Node      image.NodeID `json:"node"`
 	// Unpinned plans as if no shard were pinned. It is for reports only.
 	Unpinned bool `json:"unpinned,omitempty"`
+
+	Topic      string  `json:"topic,omitempty"`
+	Partitions []int32 `json:"partitions,omitempty"`
+	Shard      string  `json:"shard,omitempty"`
+	// Confirmed accepts the effects of a partition move on RocketMQ clients.
+	Confirmed bool `json:"confirmed,omitempty"`
 }
 
 // MaxReportedMoves bounds Report.Moves.
@@ -37,16 +46,23 @@ type Report struct {
 	// ReplicaSkew and LeaderSkew are the differences between the most and the least loaded node.
 	ReplicaSkew int `json:"replicaSkew"`
 	LeaderSkew  int `json:"leaderSkew"`
+
+	// Moving are the partition moves in progress, and PartitionMoves those that the balancer would start next.
+	Moving           []PartitionMoveReport `json:"moving"`
+	PartitionMoves   []PartitionMoveReport `json:"partitionMoves"`
+	PartitionSkew    int                   `json:"partitionSkew"`
+	PinnedPartitions int                   `json:"pinnedPartitions"`
 }
 
 // NodeReport is the load of a node.
 type NodeReport struct {
-	ID       image.NodeID `json:"id"`
-	Rack     string       `json:"rack"`
-	Replicas int          `json:"replicas"`
-	Leaders  int          `json:"leaders"` // shards of which it is the preferred leader
-	Bytes    int64        `json:"bytes"`
-	Drained  bool         `json:"drained"`
+	ID         image.NodeID `json:"id"`
+	Rack       string       `json:"rack"`
+	Replicas   int          `json:"replicas"`
+	Leaders    int          `json:"leaders"`    // shards of which it is the preferred leader
+	Partitions int          `json:"partitions"` // in those shards
+	Bytes      int64        `json:"bytes"`
+	Drained    bool         `json:"drained"`
 	// CanStop is true when the cluster and its clients no longer depend on this drained node. Until then, Waiting
 	// describes what the drain is waiting for, and Blocked means that the operator must intervene.
 	CanStop bool   `json:"canStop"`
@@ -64,6 +80,8 @@ type ShardReport struct {
 	Moving        bool           `json:"moving"`
 	Pinned        bool           `json:"pinned"`
 	RackViolation bool           `json:"rackViolation"`
+	Surplus       bool           `json:"surplus"` // the balancer empties and retires it
+	Blocked       int            `json:"blocked"` // partitions that the balancer may not move, mostly because of RocketMQ clients
 }
 
 // MoveReport is a planned move.
@@ -74,6 +92,38 @@ type MoveReport struct {
 	Reason Reason         `json:"reason"`
 	Bytes  int64          `json:"bytes"` // to be copied
 }
+
+// PartitionMoveReport is the move of a partition between two shards.
+type PartitionMoveReport struct {
+	Topic     string           `json:"topic"`
+	Partition int32            `json:"partition"`
+	From      string           `json:"from"`
+	To        string           `json:"to"`
+	Reason    image.MoveReason `json:"reason"`
+	Started   int64            `json:"started,omitempty"` // ms
+	Progress
+}
+
+// Progress is how far a partition move has come.
+type Progress struct {
+	State  MoveState `json:"state"`
+	Bytes  int64     `json:"bytes"`            // the partition's size
+	Copied int64     `json:"copied"`           // bytes
+	Lag    int64     `json:"lag"`              // offsets that are not copied yet
+	Detail string    `json:"detail,omitempty"` // what the move waits for, or its last error
+}
+
+// MoveState is the state of a partition move.
+type MoveState string
+
+// The states.
+const (
+	Planned   MoveState = "planned"
+	Queued    MoveState = "queued" // the target has no leader, or is busy with other moves
+	Copying   MoveState = "copying"
+	Waiting   MoveState = "waiting" // for RocketMQ clients, or for another move
+	Switching MoveState = "switching"
+)
 
 // Skew is the difference between the most and the least loaded node, in replicas and in preferred leaderships.
 func Skew(c Cluster) (replicaSkew, leaderSkew int) {

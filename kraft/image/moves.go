@@ -1,0 +1,171 @@
+package image
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/duolog/duolog/kraft/internal/enc"
+)
+
+// Move is the move of a partition to another shard, from its start until it switches or is cancelled. See
+// docs/decisions/partition-moves.md.
+type Move struct {
+	Partition int32
+	ID        uint64 // a value of Topic.MoveEpoch
+	To        ShardID
+	Reason    MoveReason
+	Confirmed bool  // the operator accepts the effects on RocketMQ clients
+	Started   int64 // log time, ms
+	// Withdrawn is the log time since which routes hide the partition's queue id, and all higher ones of its broker,
+	// from RocketMQ consumers. 0 means that they do not.
+	Withdrawn int64
+	// Attempt is the only handover that may switch the partition, or 0 if there is none. It is a value of
+	// Topic.MoveEpoch.
+	Attempt uint64
+}
+
+// MoveReason is why a partition is moved.
+type MoveReason string
+
+// The reasons. They are stored in records.
+const (
+	MoveByOperator MoveReason = "operator"
+	MoveToRetire   MoveReason = "retire" // its shard is surplus
+	MoveForCount   MoveReason = "count"
+	MoveForTraffic MoveReason = "traffic"
+	MoveForBytes   MoveReason = "bytes"
+)
+
+// MoveReasons lists all reasons.
+var MoveReasons = []MoveReason{MoveByOperator, MoveToRetire, MoveForCount, MoveForTraffic, MoveForBytes}
+
+// Departure is a completed move. It is kept while clients may still use routes from before it.
+type Departure struct {
+	Partition int32
+	From, To  ShardID
+	LocalID   int32 // the partition's queue id on From
+	// Vacated is the queue id that From has lost, its highest. Renumbered is the partition that had this id: Partition
+	// itself, or the one that took over LocalID.
+	Vacated, Renumbered int32
+	Time                int64  // log time, ms
+	Version             uint64 // the last image version without the move
+}
+
+// RouteLifetime is how long a RocketMQ client may use a queue after it has left the route, in ms. Clients refresh
+// routes every 30 s and rebalance every 20 s, and an orderly consumer keeps a queue for 20 s more.
+const RouteLifetime = 90_000
+
+// Topic configs that determine whether partitions can move.
+const (
+	// RocketMQMoves is the operator's standing confirmation that partitions may move under RocketMQ clients.
+	RocketMQMoves = "rocketmq.partition.moves.enable"
+	ReadQueues    = "rocketmq.read.queues"
+	WriteQueues   = "rocketmq.write.queues"
+)
+
+// MoveOf returns the move of a partition, if it has one.
+func (t *Topic) MoveOf(partition int32) (*Move, bool) {
+	i, ok := slices.BinarySearchFunc(t.Moves, partition, func(m Move, p int32) int {
+		return cmp.Compare(m.Partition, p)
+	})
+	if !ok {
+		return nil, false
+	}
+	return &t.Moves[i], true
+}
+
+// HasMoves reports whether a partition is moving or has moved within RouteLifetime.
+func (t *Topic) HasMoves() bool { return len(t.Moves)+len(t.Departures) > 0 }
+
+// UsesQueueIDs reports whether RocketMQ clients may address the topic's partitions by broker and queue id.
+func (t *Topic) UsesQueueIDs() bool { return t.RocketMQ || t.Internal }
+
+// NeedsConfirmation reports whether a move requires the operator's confirmation. Retry and dead-letter topics need
+// none, because no key selects their queues and broadcast consumers do not use them.
+func (t *Topic) NeedsConfirmation() bool {
+	return t.RocketMQ && !t.Internal && !strings.EqualFold(t.Configs[RocketMQMoves], "true")
+}
+
+// MoveObstacle explains why no partition of a topic can move, even with a confirmation, or returns "".
+func (i *Image) MoveObstacle(t *Topic) string {
+	if t.Name == OffsetsTopic {
+		return "each of its partitions presents the groups of one shard"
+	}
+	if t.Internal {
+		return ""
+	}
+	if t.Configs[MessageType] == PriorityMessages {
+		return "its queue ids are message priorities (message.type=PRIORITY)"
+	}
+	for name, value := range t.Configs {
+		if value != "-1" && (strings.HasPrefix(name, ReadQueues) || strings.HasPrefix(name, WriteQueues)) {
+			return fmt.Sprintf("it hides queues from RocketMQ clients by their id (%s, %s)", ReadQueues, WriteQueues)
+		}
+	}
+	return ""
+}
+
+// TopicsWithMoves yields the topics for which HasMoves is true, by id.
+func (i *Image) TopicsWithMoves() iter.Seq[*Topic] { return i.moving.Values() }
+
+// MoveEpochs changes whenever a move of any topic starts, is attempted or switches.
+func (i *Image) MoveEpochs() uint64 { return i.moveEpochs }
+
+// needsMovesVersion reports whether the record has a field that the first version lacks.
+func (t *Topic) needsMovesVersion() bool {
+	return t.RocketMQ || t.MoveEpoch > 0 || slices.ContainsFunc(t.Queues, func(p Placement) bool { return p.Pinned })
+}
+
+// maxReasonBytes bounds a MoveReason.
+const maxReasonBytes = 32
+
+// ReasonFields describes a reason, in a record or a command.
+func ReasonFields(e *enc.Codec, r *MoveReason) { enc.String(e, r, maxReasonBytes) }
+
+func (t *Topic) moveFields(e *enc.Codec) {
+	for i := range t.Queues {
+		enc.NonNegative(e, &t.Queues[i].Since)
+		enc.Bool(e, &t.Queues[i].Pinned)
+	}
+	enc.Bool(e, &t.RocketMQ)
+	enc.Uint(e, &t.MoveEpoch)
+	last := int64(len(t.Queues)) - 1
+	enc.List(e, &t.Moves, MaxQueues, func(m *Move) {
+		enc.IntBetween(e, &m.Partition, 0, last)
+		enc.Uint(e, &m.ID)
+		enc.NonNegative(e, &m.To)
+		ReasonFields(e, &m.Reason)
+		enc.Bool(e, &m.Confirmed)
+		enc.Int(e, &m.Started)
+		enc.Int(e, &m.Withdrawn)
+		enc.Uint(e, &m.Attempt)
+	})
+	enc.List(e, &t.Departures, MaxQueues, func(d *Departure) {
+		enc.IntBetween(e, &d.Partition, 0, last)
+		enc.NonNegative(e, &d.From)
+		enc.NonNegative(e, &d.To)
+		enc.NonNegative(e, &d.LocalID)
+		enc.NonNegative(e, &d.Vacated)
+		enc.IntBetween(e, &d.Renumbered, 0, last)
+		enc.Int(e, &d.Time)
+		enc.Uint(e, &d.Version)
+	})
+}
+
+func describeMoves(b *strings.Builder, t *Topic) {
+	if t.RocketMQ {
+		b.WriteString(" rocketmq")
+	}
+	if t.MoveEpoch > 0 {
+		fmt.Fprintf(b, " move-epoch=%d", t.MoveEpoch)
+	}
+	for _, m := range t.Moves {
+		fmt.Fprintf(b, " move=%+v", m)
+	}
+	for _, d := range t.Departures {
+		fmt.Fprintf(b, " departure=%+v", d)
+	}
+}

@@ -1,0 +1,303 @@
+package placement
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+
+	"github.com/duolog/duolog/kraft/image"
+)
+
+// The partition policy runs when whole shards are balanced. It looks at the partitions that each node leads, through
+// the shards of which it is the preferred leader. In order of priority, it empties a surplus shard, evens out the
+// number of partitions, and evens out traffic and bytes without making the numbers uneven again.
+
+// Partitions is the input of the partition policy.
+type Partitions struct {
+	Shards []PartitionShard // by id
+	// Surplus is the shard to empty, or image.NoShard.
+	Surplus image.ShardID
+}
+
+// PartitionShard is a shard and its partitions.
+type PartitionShard struct {
+	ID         image.ShardID
+	Nodes      []image.NodeID // the preferred leader first
+	Pinned     bool           // it neither gives nor takes partitions, unless it is surplus
+	Closing    bool
+	Free       int64 // bytes that all of its nodes have available, or Unlimited
+	Partitions []Partition
+}
+
+// Partition is a partition and its load.
+type Partition struct {
+	Topic  *image.Topic
+	Number int32
+	Load
+	// Blocked partitions cannot move without the operator, or not at all. They are left out of the counts, so that
+	// they do not crowd the other topics onto the remaining nodes. The same holds for internal topics.
+	Blocked bool
+	Pinned  bool
+	Recent  bool // it has moved recently, so its load does not move it again
+}
+
+// Load is the size and the write traffic of a partition or a shard.
+type Load struct {
+	Bytes int64 `json:"bytes"`
+	Rate  int64 `json:"rate"` // bytes per second
+}
+
+// PartitionMove gives a partition another shard.
+type PartitionMove struct {
+	*Partition
+	From, To image.ShardID
+	Reason   image.MoveReason
+}
+
+func (p *Partition) counted() bool { return !p.Blocked && !p.Topic.Internal }
+
+// PartitionsFromImage describes the partitions of an image as they will be after the moves in progress. Loads are
+// unknown, and no shard is surplus; the caller may set those fields.
+func PartitionsFromImage(img *image.Image) Partitions {
+	c, at := Partitions{Surplus: image.NoShard}, map[image.ShardID]int{}
+	for s := range img.Shards() {
+		at[s.ID] = len(c.Shards)
+		c.Shards = append(c.Shards, PartitionShard{
+			ID: s.ID, Nodes: s.Nodes(), Pinned: s.Pinned, Closing: img.Closing(s.ID), Free: Unlimited,
+			Partitions: make([]Partition, 0, img.QueuesOn(s.ID)),
+		})
+	}
+	for t := range img.Topics() {
+		if t.Name == image.OffsetsTopic {
+			continue
+		}
+		blocked := t.NeedsConfirmation() || img.MoveObstacle(t) != ""
+		for number, placed := range t.Queues {
+			p := Partition{Topic: t, Number: int32(number), Blocked: blocked, Pinned: placed.Pinned}
+			if m, moving := t.MoveOf(p.Number); moving {
+				placed.Shard, p.Pinned = m.To, true
+			}
+			s := &c.Shards[at[placed.Shard]]
+			s.Partitions = append(s.Partitions, p)
+		}
+	}
+	return c
+}
+
+// leader is a node and the partitions that it leads, while they are being planned.
+type leader struct {
+	id     image.NodeID
+	shards []*host // those that take partitions
+	count  int     // of counted partitions
+	load   Load
+	topics map[*image.Topic]*topicShare
+	shares []*topicShare // the values of topics, in a fixed order
+}
+
+// host is a shard while it is being planned.
+type host struct {
+	*PartitionShard
+	partitions int
+	free       int64
+}
+
+// topicShare is the part of a topic that a node leads.
+type topicShare struct {
+	topic   *image.Topic
+	count   int
+	movable []candidate // the smallest last
+}
+
+type candidate struct {
+	*Partition
+	from *host
+}
+
+type partitionLayout struct {
+	leaders []*leader // the nodes that can take partitions, by id
+	surplus *host
+}
+
+func newPartitionLayout(c Partitions) *partitionLayout {
+	l, byID := &partitionLayout{}, map[image.NodeID]*leader{}
+	for i := range c.Shards {
+		h := &host{&c.Shards[i], len(c.Shards[i].Partitions), c.Shards[i].Free}
+		if h.ID == c.Surplus {
+			l.surplus = h
+			continue
+		}
+		n := byID[h.Nodes[0]]
+		if n == nil {
+			n = &leader{id: h.Nodes[0], topics: map[*image.Topic]*topicShare{}}
+			byID[n.id] = n
+		}
+		if !h.Pinned && !h.Closing {
+			if n.shards = append(n.shards, h); len(n.shards) == 1 {
+				l.leaders = append(l.leaders, n)
+			}
+		}
+		for j := range h.Partitions {
+			p := &h.Partitions[j]
+			if share := n.add(p, 1); p.counted() && !p.Pinned && !h.Pinned {
+				share.movable = append(share.movable, candidate{p, h})
+			}
+		}
+	}
+	slices.SortFunc(l.leaders, func(a, b *leader) int { return cmp.Compare(a.id, b.id) })
+	for _, n := range l.leaders {
+		for _, share := range n.shares {
+			// Among equals, the highest queue id leaves first, which renumbers no other queue.
+			slices.SortStableFunc(share.movable, func(a, b candidate) int { return cmp.Compare(b.Bytes, a.Bytes) })
+		}
+	}
+	return l
+}
+
+// add adds a partition to the node's load, or subtracts it.
+func (n *leader) add(p *Partition, sign int) *topicShare {
+	share := n.topics[p.Topic]
+	if share == nil {
+		share = &topicShare{topic: p.Topic}
+		n.topics[p.Topic], n.shares = share, append(n.shares, share)
+	}
+	share.count += sign
+	n.load.Bytes, n.load.Rate = n.load.Bytes+int64(sign)*p.Bytes, n.load.Rate+int64(sign)*p.Rate
+	if p.counted() {
+		n.count += sign
+	}
+	return share
+}
+
+func (n *leader) countOf(t *image.Topic) int {
+	if share := n.topics[t]; share != nil {
+		return share.count
+	}
+	return 0
+}
+
+// hostFor returns the node's shard for a partition, or nil if none has enough replicas and disk space.
+func (n *leader) hostFor(c candidate) (best *host) {
+	for _, h := range n.shards {
+		if len(h.Nodes) >= len(c.from.Nodes) && h.free > c.Bytes && (best == nil || h.partitions < best.partitions) {
+			best = h
+		}
+	}
+	return best
+}
+
+// place plans a move to a node that has a shard for it. from is nil for a partition of the surplus shard.
+func place(c candidate, from, to *leader, reason image.MoveReason) PartitionMove {
+	h := to.hostFor(c)
+	h.partitions, h.free, c.from.partitions = h.partitions+1, h.free-c.Bytes, c.from.partitions-1
+	if to.add(c.Partition, 1); from != nil {
+		from.add(c.Partition, -1)
+	}
+	return PartitionMove{c.Partition, c.from.ID, h.ID, reason}
+}
+
+// PlanPartitions yields the partition moves of the first criterion that needs any. No partition moves twice, so the
+// moves may run concurrently. Its time is linear in the partitions, plus those of one node for each move.
+func PlanPartitions(c Partitions) iter.Seq[PartitionMove] {
+	return func(yield func(PartitionMove) bool) {
+		l, planned := newPartitionLayout(c), false
+		emit := func(m PartitionMove) bool {
+			planned = true
+			return yield(m)
+		}
+		for _, plan := range []func(func(PartitionMove) bool){l.evacuate, l.levelCounts, l.levelLoad} {
+			if plan(emit); planned {
+				return
+			}
+		}
+	}
+}
+
+// evacuate empties the surplus shard. Internal topics leave only when it is closing, because the other partitions need
+// their retry and dead-letter queues on the same shard.
+func (l *partitionLayout) evacuate(yield func(PartitionMove) bool) {
+	if l.surplus == nil {
+		return
+	}
+	for i := range slices.Backward(l.surplus.Partitions) {
+		c := candidate{&l.surplus.Partitions[i], l.surplus}
+		if c.Blocked || c.Topic.Internal && !l.surplus.Closing {
+			continue
+		}
+		var to *leader
+		for _, n := range l.leaders {
+			if n.hostFor(c) != nil && (to == nil || cmp.Or(cmp.Compare(n.count, to.count),
+				cmp.Compare(n.countOf(c.Topic), to.countOf(c.Topic))) < 0) {
+				to = n
+			}
+		}
+		if to != nil && !yield(place(c, nil, to, image.MoveToRetire)) {
+			return
+		}
+	}
+}
+
+// countTolerance is the difference between the nodes' partition counts that causes no move: 2, or a tenth of the mean.
+// A move copies data, so small differences are not worth it.
+func (l *partitionLayout) countTolerance() int {
+	total := 0
+	for _, n := range l.leaders {
+		total += n.count
+	}
+	return max(2, total/max(len(l.leaders), 1)/10)
+}
+
+// levelCounts starts beyond the tolerance, and then continues until the counts differ by one. Each move lowers the sum
+// of the squared counts, so it terminates.
+func (l *partitionLayout) levelCounts(yield func(PartitionMove) bool) {
+	nodes := slices.Clone(l.leaders)
+	for gap := l.countTolerance() + 1; ; gap = 2 {
+		slices.SortFunc(nodes, func(a, b *leader) int { return cmp.Or(a.count-b.count, int(a.id-b.id)) })
+		if m, ok := countStep(nodes, gap); !ok || !yield(m) {
+			return
+		}
+	}
+}
+
+// countStep moves a partition between two nodes, sorted by count, that differ by at least gap.
+func countStep(nodes []*leader, gap int) (PartitionMove, bool) {
+	for _, from := range slices.Backward(nodes) {
+		for _, to := range nodes {
+			if from.count-to.count < gap {
+				break
+			}
+			if share := from.mostUneven(to); share != nil {
+				c := share.movable[len(share.movable)-1]
+				share.movable = share.movable[:len(share.movable)-1]
+				return place(c, from, to, image.MoveForCount), true
+			}
+		}
+	}
+	return PartitionMove{}, false
+}
+
+// mostUneven returns the topic of which the node has the most partitions more than another, so that each topic spreads
+// too. It is nil if no partition can move there.
+func (n *leader) mostUneven(to *leader) (best *topicShare) {
+	bestLead, bestBytes := 0, int64(0)
+	for _, share := range n.shares {
+		if len(share.movable) == 0 {
+			continue
+		}
+		c, lead := share.movable[len(share.movable)-1], share.count-to.countOf(share.topic)
+		if (best == nil || lead > bestLead || lead == bestLead && c.Bytes < bestBytes) && to.hostFor(c) != nil {
+			best, bestLead, bestBytes = share, lead, c.Bytes
+		}
+	}
+	return best
+}
+
+// PartitionSkew is the difference between the most and the fewest partitions that a node leads, as far as the policy
+// counts them.
+func PartitionSkew(c Partitions) int {
+	nodes := newPartitionLayout(c).leaders
+	if len(nodes) == 0 {
+		return 0
+	}
+	byCount := func(a, b *leader) int { return a.count - b.count }
+	return slices.MaxFunc(nodes, byCount).count - slices.MinFunc(nodes, byCount).count
+}

@@ -1,0 +1,53 @@
+package placement
+
+import (
+	"slices"
+
+	"github.com/duolog/duolog/kraft/image"
+)
+
+// Surplus returns the shard to retire from a cluster that needs the given number of shards, or image.NoShard. It is the
+// closing shard, or else the one with the fewest partitions among those that the balancer may empty. Pinned shards are
+// not counted against the needed ones, because reassignments create them; they are retired only when they are empty.
+func Surplus(c Partitions, needed int) image.ShardID {
+	if len(c.Shards) <= needed {
+		return image.NoShard
+	}
+	unpinned := 0
+	for i := range c.Shards {
+		if !c.Shards[i].Pinned {
+			unpinned++
+		}
+	}
+	var best *PartitionShard
+	for i := range c.Shards {
+		s := &c.Shards[i]
+		switch {
+		case s.ID == 0 || s.held():
+		case s.Closing:
+			return s.ID
+		case s.Pinned && s.UserPartitions() > 0, !s.Pinned && unpinned <= needed:
+		case best == nil || s.UserPartitions() <= best.UserPartitions():
+			best = s
+		}
+	}
+	if best == nil {
+		return image.NoShard
+	}
+	return best.ID
+}
+
+// held reports whether the shard has a partition that the balancer may not take away.
+func (s *PartitionShard) held() bool {
+	return slices.ContainsFunc(s.Partitions, func(p Partition) bool { return p.Blocked || p.Pinned })
+}
+
+// UserPartitions is the number of the shard's partitions, without those of internal topics.
+func (s *PartitionShard) UserPartitions() (n int) {
+	for i := range s.Partitions {
+		if !s.Partitions[i].Topic.Internal {
+			n++
+		}
+	}
+	return n
+}
