@@ -74,6 +74,7 @@ func newFronts(b *Broker) (_ *fronts, err error) {
 		Logger:           b.log, Metrics: b.metrics,
 	})
 	b.serving.Store(f)
+	close(b.shards.serving)
 	return f, nil
 }
 
@@ -82,7 +83,7 @@ func serviceOptions(o *config.Options) env.Options {
 	r := env.DefaultOptions()
 	r.ClusterName, r.AutoCreate, r.DefaultQueues = o.ClusterName, !o.NoRocketMQAutoCreate, o.Queues
 	r.Topics, r.DefaultPartitions = o.TopicDefaults(), o.Partitions
-	r.NoClusterAlias = o.NoClusterAlias
+	r.NoClusterAlias, r.MoveBytesPerSecond = o.NoClusterAlias, o.MoveBytesPerSecond
 	r.NoAutoCreateGroups, r.TraceOn = o.NoRocketMQAutoGroups, !o.NoRocketMQTraces
 	r.TraceTopic, r.LockExpiry, r.PullMessages = !o.NoTraceTopic, o.LockExpiry, o.PullMessages
 	r.DelayLevels, _ = o.ParseDelayLevels() // already validated

@@ -29,7 +29,7 @@ func (s *shards) leadOne(ctx context.Context, id image.ShardID, store *rocketcor
 	store.Lead(ctx, func(ctx context.Context, term uint64) {
 		s.again.Notify() // the previous leader may have left queues to open or delete
 		l := &leadership{s, id, store, term}
-		tasks := []func(context.Context){l.report}
+		tasks := []func(context.Context){l.report, l.movePartitions}
 		if s.b.peers != nil {
 			tasks = append(tasks, l.reconfigure, l.reportInSync, l.transfer)
 		}
@@ -39,6 +39,15 @@ func (s *shards) leadOne(ctx context.Context, id image.ShardID, store *rocketcor
 		}
 		running.Wait()
 	})
+}
+
+// movePartitions carries out the partition moves into and out of the shard.
+func (l *leadership) movePartitions(ctx context.Context) {
+	select {
+	case <-l.serving:
+		l.b.serving.Load().service.Moves.Lead(ctx, l.id, l.store)
+	case <-ctx.Done():
+	}
 }
 
 const (

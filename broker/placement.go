@@ -37,6 +37,13 @@ func (b *Broker) withPlacement(c kraft.Config) kraft.Config {
 			}
 			return n
 		})
+	gauge("duolog_partitions_moving", "Partitions of the cluster that are moving to another shard.",
+		func(img *image.Image) (n int) {
+			for t := range img.TopicsWithMoves() {
+				n += len(t.Moves)
+			}
+			return n
+		})
 	gauge("duolog_shards_rack_violations", "Shards of the cluster that could be spread more evenly across racks.",
 		func(img *image.Image) int { return len(placement.RackViolations(placement.FromImage(img))) })
 	gauge("duolog_replica_skew", "Difference between the highest and lowest number of shard replicas per node.",
@@ -49,6 +56,7 @@ func (b *Broker) withPlacement(c kraft.Config) kraft.Config {
 // usage reports only the space below the low watermark as free, so that a move does not bring the disk near its limit.
 func (b *Broker) usage() kraft.Usage {
 	u := kraft.Usage{Free: placement.Unlimited, Shards: map[image.ShardID]int64{}}
+	u.NoPartitionBalancer = b.now().NoPartitionBalancer
 	if s := b.disk.monitor.State(); s.Total > 0 {
 		// An empty shard fits as long as writes are accepted.
 		u.Free = min(max(s.Free-s.Total/100*int64(100-b.now().LowWatermark()), smallShard), s.Writable)
@@ -57,6 +65,10 @@ func (b *Broker) usage() kraft.Usage {
 		u.Routes = f.clients.CachedRoutes()
 		for id, store := range *b.shards.open.Load() {
 			u.Shards[id] = store.DiskBytes()
+		}
+		u.Loads = b.shards.load.measure(*b.shards.open.Load(), 4*b.now().BalancerInterval)
+		for _, p := range f.service.Moves.Progress() {
+			u.Moves = append(u.Moves, kraft.MoveProgress(p))
 		}
 	}
 	return u

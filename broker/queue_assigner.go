@@ -102,13 +102,12 @@ func (a *assigner) addChanges(img *image.Image) {
 			}
 			continue
 		}
-		had := 0
-		if before != nil {
-			had = len(before.Queues)
-		}
-		for number := had; number < len(topic.Queues); number++ {
-			t := at(topic.Queues[number].Shard)
-			t.open = append(t.open, queue(topic, number))
+		// A move brings its own queue, but a partition of the offsets topic leaves a retired shard without one.
+		for number, home := range topic.Queues {
+			if before == nil || number >= len(before.Queues) || before.Queues[number].Shard != home.Shard {
+				t := at(home.Shard)
+				t.open = append(t.open, queue(topic, number))
+			}
 		}
 	}
 	a.noted = img
@@ -158,8 +157,10 @@ func (a *assigner) perform(ctx context.Context, t *task, img *image.Image, id im
 		t.term = term
 	}
 	t.open = slices.DeleteFunc(t.open, func(q message.Queue) bool {
-		_, exists := img.TopicByID(image.UUID(q.Topic))
-		return !exists // deleted before it was opened
+		return !belongs(img, id, q) // deleted or moved before it was opened
+	})
+	t.gone = slices.DeleteFunc(t.gone, func(q message.Queue) bool {
+		return t.store.MoveOf(q).Phase != rocketcore.NotMoving // package move deletes it
 	})
 	if len(t.open)+len(t.gone) == 0 {
 		return nil

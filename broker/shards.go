@@ -34,8 +34,10 @@ type shards struct {
 	stored  map[image.ShardID]bool // shards that may have a directory here; by the same
 	started bool                   // the initial shards are open; owned by the opening goroutine
 
-	ready chan struct{} // closed after startup; leader tasks wait for it
-	again notify.Signal // wakes follow
+	ready   chan struct{} // closed after startup; leader tasks wait for it
+	serving chan struct{} // closed when the fronts exist
+	again   notify.Signal // wakes follow
+	load    loadMeter
 
 	leaderChanged notify.Signal // a local replica saw a new leader
 	observed      current[observedImage]
@@ -56,7 +58,7 @@ type shards struct {
 func newShards(b *Broker) *shards {
 	s := &shards{
 		b: b, ready: make(chan struct{}), again: notify.NewSignal(), leaderChanged: notify.NewSignal(),
-		losses: map[image.ShardID]loss{},
+		losses: map[image.ShardID]loss{}, serving: make(chan struct{}),
 	}
 	s.open.Store(&map[image.ShardID]*rocketcore.Store{})
 	s.stored = map[image.ShardID]bool{}
@@ -104,12 +106,28 @@ func (s *shards) openAll(img *image.Image) error {
 // dropSurplus deletes the replicas, open or not, that their shards no longer have on this node. A replica that was
 // removed while the node was down is never opened.
 func (s *shards) dropSurplus(img *image.Image) error {
+	if err := s.dropRetired(img); err != nil {
+		return err
+	}
 	for shard := range img.Shards() {
 		_, assigned := shard.ReplicaOn(s.b.id())
 		if assigned || shard.Settled != shard.Version || !s.stored[shard.ID] || s.isRepairing(shard.ID) {
 			continue
 		}
 		if err := s.drop(shard); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// dropRetired deletes the replicas of retired shards.
+func (s *shards) dropRetired(img *image.Image) error {
+	for r := range img.Retirements() {
+		if !img.Retired(r.Shard) || !s.stored[r.Shard] || s.isRepairing(r.Shard) {
+			continue
+		}
+		if err := s.drop(&image.Shard{ID: r.Shard, Name: r.Name, UID: r.UID}); err != nil {
 			return err
 		}
 	}
@@ -200,7 +218,8 @@ func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
 	c := rocketcore.Config{
 		FS: s.b.opts.FS, Dir: s.dir(shard.ID),
 		UID: raftlog.UID(shard.UID), Replica: raftlog.ReplicaID(replica.ID), Bootstrap: initial,
-		Options: s.b.now().StoreOptions(), Retention: s.retention, Disk: s.b.disk.full, Cleaner: s.cleaner,
+		Options: s.b.now().StoreOptions(), Disk: s.b.disk.full, Cleaner: s.cleaner,
+		Retention:     func(q message.Queue) rocketcore.RetentionPolicy { return s.retention(shard.ID, q) },
 		MergePacks:    func() bool { return controller.MergedPacks(s.b.meta.Image()) },
 		NumberChanges: func() bool { return controller.NumberedChanges(s.b.meta.Image()) },
 		Metrics:       s.b.metrics, LogMetrics: s.b.metrics.Labeled("log", shard.Name),
@@ -314,13 +333,16 @@ func (s *shards) follow(ctx context.Context) {
 }
 
 // retention returns a queue's retention policy from the image.
-func (s *shards) retention(q message.Queue) rocketcore.RetentionPolicy {
+func (s *shards) retention(id image.ShardID, q message.Queue) rocketcore.RetentionPolicy {
 	img := s.b.meta.Image()
 	topic, ok := img.TopicByID(image.UUID(q.Topic))
-	if !ok {
-		return rocketcore.RetentionPolicy{} // the queue is about to be deleted
+	if !ok || !belongs(img, id, q) {
+		return rocketcore.RetentionPolicy{} // the queue is about to be deleted, or follows the source of its move
 	}
 	policy := retentionPolicy(topic.Settings(s.b.now().TopicDefaults()))
+	if _, moving := topic.MoveOf(q.Number); moving {
+		policy.Compact = nil // otherwise the copy would have to start again
+	}
 	if !controller.Compacts(img) { // a node without compaction support might receive a copy
 		policy.Compact = nil
 	}

@@ -232,6 +232,7 @@ var errorCodes = []struct {
 	{controller.ErrTooManyQueues, policyViolation},
 	{controller.ErrInvalidReplicas, invalidReplicationFactor},
 	{controller.ErrInvalidAssignment, invalidReplicaAssignment},
+	{controller.ErrUnconfirmedMove, policyViolation},
 	{controller.ErrNoReassignment, noReassignmentInProgress},
 	{controller.ErrInvalidConfig, invalidConfig},
 	{controller.ErrDuplicateConfig, invalidRequest},

@@ -1,6 +1,9 @@
 package kafkacompat
 
-import "github.com/duolog/duolog/kraft/image"
+import (
+	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/service/route"
+)
 
 // leaderHints redirects clients that reached the wrong node, saving them a Metadata request (KIP-951).
 type leaderHints struct {
@@ -21,15 +24,20 @@ func (h *leaderHints) of(p *partition) (leader, epoch int32) {
 	if p.Shard == nil {
 		return -1, -1
 	}
-	shard, ok := h.img.Shard(p.Shard.ID)
-	if !ok || shard.Leader == image.NoNode {
+	topic, ok := h.img.TopicByID(p.topic.ID)
+	if !ok {
 		return -1, -1
 	}
+	now, ok := route.PartitionOf(h.img, topic, p.queue.Number)
+	if !ok || now.Shard.Leader == image.NoNode {
+		return -1, -1
+	}
+	shard := now.Shard
 	address, ok := endpoint(h.img, shard.Leader, h.listener)
 	if !ok {
 		return -1, -1
 	}
-	leader, epoch = int32(shard.Leader), p.EpochAt(shard.Term)
+	leader, epoch = int32(shard.Leader), now.Epoch()
 	for _, n := range h.nodes {
 		if n.id == leader {
 			return leader, epoch

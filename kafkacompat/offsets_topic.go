@@ -64,7 +64,7 @@ func (f *Front) createOffsetsTopic(ctx context.Context, queues int) error {
 
 // shardsWithoutOffsets counts the shards on which the offsets topic has no partition.
 func shardsWithoutOffsets(img *image.Image) (n int) {
-	for s := range img.Shards() {
+	for s := range img.OpenShards() {
 		if len(offsetsQueues(img, s.ID)) == 0 {
 			n++
 		}

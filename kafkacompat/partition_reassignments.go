@@ -7,7 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/kafka"
 	"github.com/duolog/duolog/service/route"
@@ -15,11 +14,9 @@ import (
 
 // AlterPartitionReassignments, v0-v1, and ListPartitionReassignments, v0 (KIP-455): move partitions to other replicas.
 //
-// v1 may forbid changing the replication factor (KIP-860). A partition has the replicas of its shard, so all partitions
-// of a shard move together, including those of other topics. Conflicting assignments for one shard are rejected with an
-// error message. A reassignment is listed until the shard has removed its old replicas; until then it can be canceled
-// or replaced.
-
+// v1 may forbid changing the replication factor (KIP-860). A partition has the replicas of its shard, so it moves to a
+// shard that has the requested ones, or together with its shard; see reassignment_plan.go. A reassignment is listed
+// until it is complete; until then it can be canceled or replaced.
 func (f *Front) alterPartitionReassignments(ctx context.Context, r *kafka.Request) (kafka.Response, error) {
 	req := r.Body.(*kmsg.AlterPartitionAssignmentsRequest)
 	if err := tooManyPartitions(req.Topics, func(t *kmsg.AlterPartitionAssignmentsRequestTopic) int {
@@ -37,23 +34,23 @@ func (f *Front) alterPartitionReassignments(ctx context.Context, r *kafka.Reques
 		return resp, nil
 	}
 	// The moves begin after all partitions are checked, because a later one may conflict with an earlier one.
-	moves, keepsFactor := moves{}, req.Version >= 1 && !req.AllowReplicationFactorChange
-	var planned []*move // by partition
+	keepsFactor := req.Version >= 1 && !req.AllowReplicationFactorChange
+	var planned []*reassignment
 	for _, t := range req.Topics {
 		topic, unknown := f.topicNamed(img, t.Topic)
 		for _, p := range t.Partitions {
-			m := &move{err: unknown}
-			if m.err == nil {
-				m.err = checkReassignment(img, topic, &p, keepsFactor)
+			r := &reassignment{topic: topic, partition: p.Partition, nodes: convertIDs[image.NodeID](p.Replicas)}
+			if r.err = unknown; r.err == nil {
+				r.err = checkReassignment(img, topic, &p, keepsFactor)
 			}
-			if m.err == nil {
+			if r.err == nil {
 				at, _ := route.PartitionOf(img, topic, p.Partition)
-				m = moves.add(at.Shard.ID, p.Replicas)
+				r.shard = at.Shard
 			}
-			planned = append(planned, m)
+			planned = append(planned, r)
 		}
 	}
-	moves.begin(ctx, f.svc, img)
+	reassign(ctx, f.svc, img, planned)
 	for _, t := range req.Topics {
 		out := kmsg.AlterPartitionAssignmentsResponseTopic{Topic: t.Topic}
 		for i, p := range t.Partitions {
@@ -64,40 +61,6 @@ func (f *Front) alterPartitionReassignments(ctx context.Context, r *kafka.Reques
 		resp.Topics, planned = append(resp.Topics, out), planned[len(t.Partitions):]
 	}
 	return resp, nil
-}
-
-// moves holds a request's target nodes by shard.
-type moves map[image.ShardID]*move
-
-type move struct {
-	nodes []int32 // nil: cancel the reassignment
-	err   error
-}
-
-func (m moves) add(shard image.ShardID, nodes []int32) *move {
-	existing := m[shard]
-	switch {
-	case existing == nil:
-		m[shard] = &move{nodes: nodes}
-	case !slices.Equal(existing.nodes, nodes):
-		existing.err = faultf(invalidReplicaAssignment,
-			"partitions of one shard move together, but were assigned to nodes %v and %v", existing.nodes, nodes)
-	}
-	return m[shard]
-}
-
-// begin starts moving the shards that are not on their target nodes. Those that are already there are pinned as well,
-// or the balancer would move them to make up for the others.
-func (m moves) begin(ctx context.Context, node controller.Proposer, img *image.Image) {
-	for id, move := range m {
-		shard, ok := img.Shard(id)
-		if !ok || move.err != nil ||
-			slices.Equal(convertIDs[int32](shard.Nodes()), move.nodes) && (shard.Pinned || !controller.Balances(img)) {
-			continue
-		}
-		nodes := convertIDs[image.NodeID](move.nodes)
-		_, move.err = node.Propose(ctx, &controller.PlaceReplicas{Shard: id, Nodes: nodes})
-	}
 }
 
 // checkReassignment validates a partition's target replicas, or the cancellation of its reassignment.
@@ -112,7 +75,7 @@ func checkReassignment(
 	}
 	shard := p.Shard
 	if requested.Replicas == nil {
-		if shard.Before == nil {
+		if before, _ := reassignmentOf(img, topic, requested.Partition); before == nil {
 			return faultf(noReassignmentInProgress, "partition %d of %q has no reassignment in progress",
 				requested.Partition, name)
 		}
@@ -169,11 +132,11 @@ func (f *Front) listPartitionReassignments(ctx context.Context, r *kafka.Request
 		out := kmsg.NewListPartitionReassignmentsResponseTopic()
 		out.Topic, _ = topic.KafkaName()
 		for number := range int32(len(topic.Queues)) {
-			p, ok := route.PartitionOf(img, topic, number)
-			if !ok || p.Shard.Before == nil || !wanted(number) {
+			from, to := reassignmentOf(img, topic, number)
+			if from == nil || !wanted(number) {
 				continue
 			}
-			nodes, before := convertIDs[int32](p.Shard.Nodes()), convertIDs[int32](p.Shard.Before)
+			nodes, before := convertIDs[int32](to), convertIDs[int32](from)
 			removing := missing(before, nodes)
 			out.Partitions = append(out.Partitions, kmsg.ListPartitionReassignmentsResponseTopicPartition{
 				Partition: number, Replicas: slices.Concat(nodes, removing),

@@ -15,6 +15,7 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/service/produce"
+	"github.com/duolog/duolog/service/route"
 )
 
 // Produce, v0-v13: one record batch of format 2 per partition. Before v3, message sets of format 0 and 1 are also
@@ -37,6 +38,9 @@ type partitionAppend struct {
 func (f *Front) produce(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.ProduceRequest)
 	img := f.svc.Image()
+	if img.HasMoves() {
+		img = f.awaitArrivals(r.Conn.Context(), img, req)
+	}
 	requestErr := checkProduce(img, req)
 	buffers := &produceBuffers{}
 	appends := buffers.appends[:0]
@@ -79,6 +83,19 @@ func (f *Front) produce(r *kafka.Request) kafka.Reply {
 		}
 		return f.produceResponse(ctx, r, req, appends, buffers), nil
 	})
+}
+
+// awaitArrivals waits for the request's partitions that this node is about to take over, and returns the image then.
+func (f *Front) awaitArrivals(ctx context.Context, img *image.Image, req *kmsg.ProduceRequest) *image.Image {
+	ctx, cancel := context.WithTimeout(ctx, route.HandoverWait)
+	defer cancel()
+	for i := range req.Topics {
+		topic, err := f.topicOf(img, req.Topics[i].Topic, req.Topics[i].TopicID, req.Version >= 13)
+		for j := 0; err == nil && topic.HasMoves() && j < len(req.Topics[i].Partitions); j++ {
+			f.svc.AwaitArrival(ctx, img, topic, req.Topics[i].Partitions[j].Partition)
+		}
+	}
+	return f.svc.Image()
 }
 
 // produceBuffers holds the memory of a single-partition request in one allocation.
@@ -192,6 +209,7 @@ func (f *Front) produceResponse(
 			part.Partition = req.Topics[i].Partitions[j].Partition
 			f.finishAppend(ctx, r, &appends[next], part)
 			if part.ErrorCode == notLeaderOrFollower && req.Version >= 10 {
+				leaders.img = f.svc.Image() // the partition may have moved during the wait
 				part.CurrentLeader.LeaderID, part.CurrentLeader.LeaderEpoch = leaders.of(&appends[next].partition)
 			}
 			next++
@@ -224,6 +242,9 @@ func (f *Front) finishAppend(
 			}
 			return
 		}
+	}
+	if errors.Is(err, rocketcore.ErrMoving) { // the response can then name the next leader
+		route.AwaitHandover(ctx, a.partition.store, a.partition.queue)
 	}
 	f.logAppendError(r, a, part.Partition, err)
 	part.ErrorCode, part.ErrorMessage = codeForVersion(r.Version, storageErrorInProduce, codeOf(err)), errorMessage(err)

@@ -144,6 +144,7 @@ func (n *Node) initialBrokers(img *image.Image) (nodes []placement.Node) {
 type balancer struct {
 	since time.Time        // start of the stable period; zero while the cluster is unstable
 	nodes []placement.Node // the nodes at that time
+	partitionPacing
 }
 
 // balance starts the next optional move when the cluster has been stable for the policy's interval.
@@ -155,13 +156,13 @@ func (n *Node) balance(ctx context.Context, b *balancer) error {
 		*b = balancer{}
 		return nil
 	case b.since.IsZero() || !slices.Equal(b.nodes, c.Nodes):
-		*b = balancer{time.Now(), c.Nodes}
+		*b = balancer{since: time.Now(), nodes: c.Nodes}
 		return nil
 	case time.Since(b.since) < policy.Interval:
 		return nil
 	}
 	b.since = time.Now()
-	return n.balanceOnce(ctx, img, false)
+	return n.balanceOnce(ctx, img, &b.partitionPacing)
 }
 
 // Rebalance starts the next optional move at once, even if the balancer is disabled. It does nothing while the cluster
@@ -177,13 +178,15 @@ func (n *Node) Rebalance(ctx context.Context) error {
 	if unstable(img, n.cluster(img)) != "" {
 		return nil
 	}
-	return n.balanceOnce(ctx, img, true)
+	return n.balanceOnce(ctx, img, nil)
 }
 
-func (n *Node) balanceOnce(ctx context.Context, img *image.Image, requested bool) error {
-	c := n.cluster(img)
+// balanceOnce starts the next optional move. pacing is nil if an operator has requested it.
+func (n *Node) balanceOnce(ctx context.Context, img *image.Image, pacing *partitionPacing) error {
+	c, requested := n.cluster(img), pacing == nil
 	if _, ok := firstMove(c); !ok {
-		return nil // sizes only choose among moves, so a balanced cluster needs no requests for them
+		// Sizes only choose among the moves of shards, so balanced shards need no requests for them.
+		return n.balancePartitions(ctx, img, pacing)
 	}
 	usage := n.usage(ctx, img)
 	m, ok := firstMove(usage.sized(c))

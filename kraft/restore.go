@@ -68,6 +68,12 @@ func (r *Restoration) Read() ([]RestoredShard, error) {
 		next.ID = r.identity.ClusterID
 		changes = append(changes, &next)
 	}
+	// The copy of a move's target may be newer than that of its source.
+	for t := range m.img.TopicsWithMoves() {
+		next := *t
+		next.Moves, next.Departures = nil, nil
+		changes = append(changes, &next)
+	}
 	var shards []RestoredShard
 	for s := range m.img.Shards() {
 		next := *s

@@ -22,24 +22,37 @@ func startsAt(partitions []cluster.Queue, time int64) (all []cluster.Start) {
 func (s *session) locate(
 	starts []cluster.Start, shared *subscription, scans []cluster.Scan,
 ) func() ([]cluster.Result, error) {
+	op := cluster.Op{Kind: cluster.Locate, Stream: s.connection.Number, Starts: starts, Scans: scans}
+	if shared != nil {
+		op.Owner, op.Groups = s.owner, []string{shared.Filter}
+	}
+	return s.locateByShard(op)
+}
+
+func (s *session) locateByShard(op cluster.Op) func() ([]cluster.Result, error) {
 	c, byShard := s.front.cluster, map[image.ShardID][]cluster.Start{}
-	for _, start := range starts {
+	for _, start := range op.Starts {
 		if shard := c.ShardOfQueue(start.Queue); shard != image.NoShard {
 			byShard[shard] = append(byShard[shard], start)
 		}
 	}
-	var waits []func(context.Context) cluster.Result
+	var waits []func() ([]cluster.Result, error)
 	for shard, starts := range byShard {
-		op := cluster.Op{Kind: cluster.Locate, Stream: s.connection.Number, Starts: starts, Scans: scans}
-		if shared != nil {
-			op.Owner, op.Groups = s.owner, []string{shared.Filter}
-		}
-		waits = append(waits, c.Begin(shard, op))
+		part := op
+		part.Starts = starts
+		wait := c.Begin(shard, part)
+		waits = append(waits, func() ([]cluster.Result, error) {
+			result := wait(s.ctx)
+			if result.Moved() && cluster.Sleep(s.ctx, cluster.RetryDelay) {
+				return s.locateByShard(part)()
+			}
+			return []cluster.Result{result}, result.Err()
+		})
 	}
 	return func() (results []cluster.Result, err error) {
 		for _, wait := range waits {
-			result := wait(s.ctx)
-			results, err = append(results, result), cmp.Or(err, result.Err())
+			more, failed := wait()
+			results, err = append(results, more...), cmp.Or(err, failed)
 		}
 		return results, err
 	}

@@ -21,8 +21,8 @@ import (
 type inbox struct {
 	pending []*incoming
 	bytes   int
-	// unreleased has the shard that deduplicates each QoS 2 message, or image.NoShard if that may be any.
-	unreleased map[uint16]image.ShardID
+	// unreleased has the partition that deduplicates each QoS 2 message, or the zero value if that may be any.
+	unreleased map[uint16]cluster.Queue
 	open       int // QoS 1 publishes without PUBACK, and releases without PUBCOMP
 	limit      int // of open and unreleased together
 	broken     atomic.Bool
@@ -70,7 +70,7 @@ func (s *session) publish(p *mqtt.Publish, frame wire.Frame) error {
 	shard, err := f.route(s.ctx, &s.caller, acl, p.Topic, p.Retain, &call.Op)
 	if p.QoS == 2 {
 		call.Owner, call.PacketID = s.owner, p.ID
-		s.expectRelease(p, shard)
+		s.expectRelease(p, call.Queue)
 	}
 	if err != nil {
 		s.complete(in, err, false)
@@ -170,7 +170,7 @@ func (f *Front) route(
 	op.Name = name
 	for other := range f.svc.Image().Shards() { // the name had another partition before the topic grew
 		if other.ID != shard && len(t.OnShard(other.ID)) > 0 {
-			f.cluster.Submit(other.ID, &cluster.Call{Op: cluster.Op{Kind: cluster.Unretain, Name: name}})
+			f.cluster.Submit(other.ID, &cluster.Call{Op: cluster.Op{Kind: cluster.Unretain, Name: name, Queue: op.Queue}})
 		}
 	}
 	return shard, nil
@@ -178,38 +178,39 @@ func (f *Front) route(
 
 // expectRelease records where the packet identifier of a QoS 2 message must be released. An earlier connection may have
 // stored a repeated message in another shard.
-func (s *session) expectRelease(p *mqtt.Publish, shard image.ShardID) {
+func (s *session) expectRelease(p *mqtt.Publish, q cluster.Queue) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if p.Dup {
-		shard = image.NoShard
+		q = cluster.Queue{}
 	}
 	if s.inbox.unreleased == nil {
-		s.inbox.unreleased = map[uint16]image.ShardID{}
+		s.inbox.unreleased = map[uint16]cluster.Queue{}
 	}
-	s.inbox.unreleased[p.ID] = shard
+	s.inbox.unreleased[p.ID] = q
 }
 
 // release handles PUBREL. PUBCOMP follows the commit, because the client may then reuse the identifier.
 func (s *session) release(id uint16) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	shard, known := s.inbox.unreleased[id]
+	q, known := s.inbox.unreleased[id]
 	if !known && !s.resumed {
 		s.send(&mqtt.Ack{Kind: mqtt.TypePubComp, ID: id, Reason: mqtt.PacketIDNotFound}, nil)
 		return
 	}
-	if delete(s.inbox.unreleased, id); !known {
-		shard = image.NoShard
-	}
+	delete(s.inbox.unreleased, id)
 	in := &incoming{response: mqtt.TypePubComp, id: id, counted: known}
 	s.inbox.push(in)
-	in.calls = s.submitRelease(id, shard, func(r *cluster.Result) { s.complete(in, r.Err(), true) })
+	in.calls = s.submitRelease(id, q, func(r *cluster.Result) { s.complete(in, r.Err(), true) })
 }
 
-// submitRelease releases an identifier in one shard or, with image.NoShard, in all. It returns the number of calls.
-func (s *session) submitRelease(id uint16, shard image.ShardID, done func(*cluster.Result)) (calls int) {
+// submitRelease releases an identifier in the shard of a partition or, if there is no such partition, in all shards.
+// It returns the number of calls.
+func (s *session) submitRelease(id uint16, q cluster.Queue, done func(*cluster.Result)) (calls int) {
 	op := cluster.Op{Kind: cluster.Release, Stream: s.connection.Number, Owner: s.owner, PacketID: id}
+	op.Since = s.front.svc.Image().Version()
+	shard := s.front.cluster.ShardOfQueue(q)
 	for other := range s.front.svc.Image().Shards() {
 		if shard == image.NoShard || shard == other.ID {
 			s.front.cluster.Submit(other.ID, &cluster.Call{Op: op, Done: done, Broken: &s.inbox.broken})
@@ -273,7 +274,7 @@ func (s *session) respond(in *incoming) {
 		}
 	case open:
 		if in.qos == 2 && in.dup { // an earlier copy may be stored, and the client will not send PUBREL
-			s.submitRelease(in.id, image.NoShard, nil)
+			s.submitRelease(in.id, cluster.Queue{}, nil)
 		}
 		ack := &mqtt.Ack{Kind: in.response, ID: in.id, Reason: cause.Reason}
 		if delete(s.inbox.unreleased, in.id); !s.terse {

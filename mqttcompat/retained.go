@@ -73,6 +73,7 @@ func (s *session) continueRetained() bool {
 			s.queueRetained(r, &cluster.Page{})
 			continue
 		}
+		s.splitRetained(r, shard)
 		r.fetching = true
 		scan := cluster.Scan{Filter: r.Filter, After: r.fetched, Before: r.Before}
 		op := cluster.Op{Kind: cluster.Locate, Scans: []cluster.Scan{scan}}
@@ -82,14 +83,32 @@ func (s *session) continueRetained() bool {
 	return false
 }
 
+// splitRetained leaves a scan the partitions of one shard, and starts another for those that have moved elsewhere.
+func (s *session) splitRetained(r *retainedScan, shard image.ShardID) {
+	var here, moved cluster.Positions
+	for _, at := range r.Before {
+		if s.front.cluster.ShardOfQueue(at.Queue) == shard {
+			here = append(here, at)
+		} else {
+			moved = append(moved, at)
+		}
+	}
+	if len(moved) > 0 {
+		other := &retainedScan{retainedRange: r.retainedRange, fetched: r.fetched}
+		r.Before, other.Before, s.retained = here, moved, append(s.retained, other)
+	}
+}
+
 func (s *session) receiveRetained(r *retainedScan, result *cluster.Result) {
-	if err := result.Err(); err != nil {
+	if err := result.Err(); err != nil && !result.Moved() {
 		s.Close(err)
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.closed && slices.Contains(s.retained, r) {
+	if result.Moved() {
+		r.fetching = false
+	} else if !s.closed && slices.Contains(s.retained, r) {
 		s.queueRetained(r, &result.Pages[0])
 	}
 	s.resume()

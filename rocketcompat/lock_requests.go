@@ -19,6 +19,10 @@ import (
 // lockWait is the timeout for persisting a lock. Clients time out after one to three seconds.
 const lockWait = 3 * time.Second
 
+// clientLockLifetime is how long a consumer trusts a lock that it cannot renew. Locks are per broker, so a queue that
+// has moved is not locked for this long: its former owner may still be consuming buffered messages.
+const clientLockLifetime = 30 * time.Second
+
 // lockQueues serves LOCK_BATCH_MQ (class AdminBrokerProcessor): it grants a client the queues that no other member of
 // its group holds. A lock expires after LockExpiry unless it is renewed. Queues that do not exist or are led by another
 // node are omitted.
@@ -73,7 +77,7 @@ func eachLocked(ctx context.Context, r *handler.Request, do func(context.Context
 	img, shards := r.Node.Image(), map[image.ShardID]*shardLocks{}
 	for _, q := range req.Queues {
 		at, err := r.Node.Find(img, new(r.Ref(q.Topic, q.Broker, q.QueueID)))
-		if err != nil {
+		if err != nil || at.ArrivedSince(at.Store.Now()-clientLockLifetime.Milliseconds()) {
 			continue
 		}
 		p := shards[at.Shard.ID]

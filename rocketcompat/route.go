@@ -46,6 +46,9 @@ func topicRoute(r *handler.Request) remoting.Result {
 		}
 		out := remoting.TopicRoute{OrderConf: found.OrderConf}
 		for _, b := range found.Brokers {
+			if !numbered {
+				b.Read -= b.Withdrawn
+			}
 			out.Brokers = append(out.Brokers, translate.Broker(cluster, b.Name, b.Address))
 			out.Queues = append(out.Queues,
 				remoting.QueueData{Broker: b.Name, ReadQueues: b.Read, WriteQueues: b.Write, Perm: b.Perm})

@@ -33,6 +33,8 @@ type DelayedOptions struct {
 	From, Until int64
 	// Queues, if not empty, restricts the list to these queues.
 	Queues []message.Queue
+	// StoredAfter and StoredUntil bound the position, the latter included; StoredUntil 0 means no bound.
+	StoredAfter, StoredUntil message.Position
 	// IDHash, if not nil, selects batches by Append.IDHash.
 	IDHash *uint32
 	// Limit is the maximum number of batches. The default and upper limit is 1000.
@@ -47,12 +49,12 @@ func (s *Store) Delayed(ctx context.Context, o DelayedOptions) ([]Delayed, error
 		o.Limit = maxDelayedList
 	}
 	o.Until = cmp.Or(o.Until, math.MaxInt64)
-	s.machine.mu.RLock()
-	wanted := s.machine.state.Queues.ByID()
-	s.machine.mu.RUnlock()
-	maps.DeleteFunc(wanted, func(_ uint64, k message.Queue) bool {
-		return len(o.Queues) > 0 && !slices.Contains(o.Queues, k)
-	})
+	wanted := s.machine.ids(o.Queues)
+	if len(o.Queues) == 0 {
+		wanted, _ = s.machine.queuesByID()
+		moving, _ := s.Moves()
+		maps.DeleteFunc(wanted, func(_ uint64, k message.Queue) bool { return moving[k].Arriving() })
+	}
 	after := o.After.key()
 	for _, k := range []state.HiddenKey{s.timerFloor(), {Due: o.From - 1, At: math.MaxUint64}} {
 		if k.Compare(after) > 0 {
@@ -60,7 +62,11 @@ func (s *Store) Delayed(ctx context.Context, o DelayedOptions) ([]Delayed, error
 		}
 	}
 	g := wheel.NewGather(o.Limit, state.HiddenKey{Due: o.Until, At: math.MaxUint64})
-	err := s.eachHidden(ctx, after, func(r *index.Hidden) bool {
+	o.StoredUntil = cmp.Or(o.StoredUntil, math.MaxInt64)
+	err := s.eachHidden(ctx, s.sequenceAt(o.StoredAfter.Index()), after, func(r *index.Hidden) bool {
+		if at := message.Position(r.At); at <= o.StoredAfter || at > o.StoredUntil {
+			return g.Wants(r)
+		}
 		if _, ok := wanted[r.Queue]; !ok || o.IDHash != nil && r.IDHash != *o.IDHash || !s.isPending(r.Key()) {
 			return g.Wants(r)
 		}
@@ -86,9 +92,15 @@ func (s *Store) isPending(k state.HiddenKey) bool {
 	return s.machine.state.Scheduled.Waits(k)
 }
 
-// eachHidden visits the hidden batches with keys above after, segment by segment; see index.Leaf.EachHidden.
-func (s *Store) eachHidden(ctx context.Context, after state.HiddenKey, visit func(*index.Hidden) bool) error {
+// eachHidden visits the hidden batches with keys above after, segment by segment from the given one; see
+// index.Leaf.EachHidden.
+func (s *Store) eachHidden(
+	ctx context.Context, segment uint64, after state.HiddenKey, visit func(*index.Hidden) bool,
+) error {
 	for _, l := range s.machine.index.Leaves() {
+		if l.Sequence() < segment {
+			continue
+		}
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}

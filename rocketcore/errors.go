@@ -78,6 +78,11 @@ var (
 	ErrStaleMirror = state.ErrStaleMirror
 	// ErrNotEmpty means that a queue cannot become a mirror because it has been written to.
 	ErrNotEmpty = state.ErrNotEmpty
+	// ErrMoving means that the queue is being handed over to or from another shard. It wraps ErrNotLeader. Nothing was
+	// stored.
+	ErrMoving = state.ErrMoving
+	// ErrStaleMove means that a step of a move found the queue in another state.
+	ErrStaleMove = state.ErrStaleMove
 	// ErrTooManyPrepared means that the limit of undecided transactional messages is reached. TooManyPreparedError has
 	// the limit. Nothing was stored.
 	ErrTooManyPrepared = state.ErrTooManyPrepared

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/duolog/duolog/internal/notify"
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/internal/compacted"
 	"github.com/duolog/duolog/rocketcore/internal/index"
@@ -34,6 +35,8 @@ type machine struct {
 	keyed     uint64        // no later entry added records with keys to a queue
 	// delayedIn and delayedOut count the delayed batches stored and delivered since the machine was created.
 	delayedIn, delayedOut int64
+
+	moves notify.Broadcast // the state of a queue in a move has changed
 
 	recent      recentChanges
 	pieces      map[uint64]*pieces // of segments without a sidecar
@@ -80,6 +83,9 @@ func (m *machine) apply(e *raftlog.Entry, results []any) (woken []*waiter) {
 	}
 	for i := range effects.Scheduled {
 		m.scheduled(&effects.Scheduled[i])
+	}
+	if effects.Moved {
+		m.moves.Notify()
 	}
 	m.space.Freed(effects.Freed, effects.MayReclaim)
 	m.delayedIn += int64(len(effects.Scheduled))
@@ -173,6 +179,7 @@ func (m *machine) Restore(c raftlog.Checkpoint) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.wakeAll()
+	m.moves.Notify()
 	again := m.covered > 0 || m.state.Applied > 0
 	m.state, m.pieces = state.New(m.faults), map[uint64]*pieces{}
 	m.state.Numbers.Known = m.numbered

@@ -150,19 +150,22 @@ type Size struct {
 	Records int64
 	Bytes   int64
 	Delayed int64 // batches that are not due yet
+	Kept    int64 // the part of Bytes that is retained
 }
 
 // sizesPerScan limits the queues visited per lock acquisition, because the lock blocks apply.
 const sizesPerScan = 256
 
-// EachSize visits all queues in no particular order. visit runs under the store's lock: it must be fast and must not
-// call the store.
+// EachSize visits all queues in no particular order, except those that are moving into the shard. visit runs under the
+// store's lock: it must be fast and must not call the store.
 func (s *Store) EachSize(visit func(Size)) {
 	m := s.machine
 	for from, more := uint32(0), true; more; {
 		m.mu.RLock()
 		from, more = m.state.Queues.Some(from, sizesPerScan, func(k message.Queue, q *state.Queue) {
-			visit(Size{k, int64(q.End), q.Bytes, q.Scheduled})
+			if !m.state.Moves.Of(k).Arriving() {
+				visit(Size{k, int64(q.End), q.Bytes, q.Scheduled, q.Kept()})
+			}
 		})
 		m.mu.RUnlock()
 	}

@@ -114,7 +114,7 @@ func (s *Store) Usage(ctx context.Context) (all []Usage) {
 	var sampled, bytes int64
 	if s.Pending() > 0 {
 		// An error only makes the sample smaller.
-		_ = s.eachHidden(ctx, s.timerFloor(), func(h *index.Hidden) bool {
+		_ = s.eachHidden(ctx, 0, s.timerFloor(), func(h *index.Hidden) bool {
 			if h.Due != state.PreparedDue {
 				sampled, bytes = sampled+1, bytes+int64(h.Size)
 			}

@@ -305,7 +305,7 @@ func (s *Store) loadTimers() {
 // gatherTimers reads the first timers beyond a key from the index.
 func (s *Store) gatherTimers(from, until state.HiddenKey, capacity int) ([]wheel.Row, state.HiddenKey, error) {
 	g := wheel.NewGather(capacity, until)
-	if err := s.eachHidden(s.ctx, from, g.Add); err != nil {
+	if err := s.eachHidden(s.ctx, 0, from, g.Add); err != nil {
 		return nil, from, err
 	}
 	rows, horizon := g.Done()

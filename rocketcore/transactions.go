@@ -145,8 +145,9 @@ func (s *Store) DueChecks(interval time.Duration, limit int) (due []PreparedMess
 	defer s.machine.mu.RUnlock()
 	positions, oldest := s.machine.state.Prepared.Due(now, interval.Milliseconds(), limit)
 	for _, at := range positions {
-		h, _ := s.machine.state.Prepared.Get(at)
-		due = append(due, PreparedMessage{at, h})
+		if h, _ := s.machine.state.Prepared.Get(at); s.machine.state.Moves.Of(h.Key).Phase == NotMoving {
+			due = append(due, PreparedMessage{at, h})
+		}
 	}
 	if oldest > 0 {
 		age = time.Duration(max(now-oldest, 0)) * time.Millisecond

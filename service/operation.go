@@ -115,6 +115,9 @@ func ForwardError(leader image.NodeID, err error) error {
 // have more information. It never forwards, so requests cannot circulate.
 func (o *Operation[T, P, Result]) serve(ctx context.Context, _ rpc.Origin, r *T) (none Result, err error) {
 	ref, poll := P(r).Ref(), pollOf(r)
+	if err := o.service.AwaitMetadata(ctx, ref.Metadata); err != nil {
+		return none, err
+	}
 	ref.Topic = o.service.Resolve(o.service.Image(), ref.Topic.Name)
 	poll.Suspend = min(poll.Suspend, route.ForwardedPoll)
 	if err := o.authorize(r); err != nil {

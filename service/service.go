@@ -11,6 +11,8 @@
 package service
 
 import (
+	"context"
+
 	"github.com/duolog/duolog/internal/metrics"
 	"github.com/duolog/duolog/service/access"
 	"github.com/duolog/duolog/service/consume"
@@ -18,6 +20,7 @@ import (
 	"github.com/duolog/duolog/service/deadletter"
 	"github.com/duolog/duolog/service/env"
 	"github.com/duolog/duolog/service/lease"
+	"github.com/duolog/duolog/service/move"
 	"github.com/duolog/duolog/service/offsets"
 	"github.com/duolog/duolog/service/produce"
 	"github.com/duolog/duolog/service/route"
@@ -43,6 +46,8 @@ type Service struct {
 	Produce     *produce.Service
 	// Coordinators hosts the group and transaction coordinators.
 	Coordinators *coordinator.Service
+	// Moves moves partitions between shards.
+	Moves *move.Service
 
 	Operations
 	// Forwarded counts the requests that this node has passed on to a leader.
@@ -67,7 +72,13 @@ func New(c Config) (*Service, error) {
 	s.Produce.Verifier, s.Consume.Claimer = s.Coordinators, s.Coordinators
 	s.Forwarded = e.Metrics.Counter("duolog_rocketmq_relayed_requests_total",
 		"Requests forwarded to the node that leads their broker.")
+	s.Moves = move.New(s.Router)
 	s.defineOperations()
+	s.Produce.Redirects = produce.Redirects{Send: s.Send.Do, Recall: s.Recall.Do}
+	s.Consume.RedirectAck = func(ctx context.Context, a *consume.Ack) error {
+		_, err := s.Acknowledge.Do(ctx, a)
+		return err
+	}
 	return s, nil
 }
 

@@ -61,11 +61,12 @@ type Options struct {
 	Voters []Voter
 	// Bootstrap lists the CONTROLLER addresses (host:port) of the nodes that bootstrap a new cluster, including this
 	// one, or of some members of an existing cluster. It replaces Voters when the node ids are unknown.
-	Bootstrap         []string
-	ShardsPerNode     int           // shards that each node leads; must be the same on all nodes. Default 1
-	ReplicationFactor int           // replicas of a shard, given enough nodes: 3 (the default) or 5
-	NoBalancer        bool          // do not move shards to improve the balance
-	BalancerInterval  time.Duration // how long the cluster must be stable before each such move. Default 5 s
+	Bootstrap           []string
+	ShardsPerNode       int           // shards that each node leads; must be the same on all nodes. Default 1
+	ReplicationFactor   int           // replicas of a shard, given enough nodes: 3 (the default) or 5
+	NoBalancer          bool          // do not move shards to improve the balance
+	NoPartitionBalancer bool          // move only whole shards, and retire none
+	BalancerInterval    time.Duration // how long the cluster must be stable before each such move. Default 5 s
 	// MoveBytesPerSecond limits the rate at which a new local replica is copied from other nodes. Default 64 MiB/s.
 	MoveBytesPerSecond int64
 	KeepLeaders        bool // do not transfer shards back to their preferred leaders

@@ -207,13 +207,17 @@ var storageSection = Section{"Storage", []Setting{{
 	Doc: "Move shards, one at a time, to spread them across racks and to balance replicas and preferred leaders. " +
 		"Use the same value on all nodes.",
 }, {
+	Name: "balancer.partitions.enable", field: negated(func(o *Options) *bool { return &o.NoPartitionBalancer }),
+	Doc: "Let the balancer also move single partitions between shards, to balance their number, traffic and size, " +
+		"and to retire surplus shards. Use the same value on all nodes.",
+}, {
 	Name: "balancer.interval.ms", Unit: "ms", Min: 1, Max: maxSetting,
 	field: millis(func(o *Options) *time.Duration { return &o.BalancerInterval }),
 	Doc:   "How long all nodes must be up and all replicas in sync before each balancer move.",
 }, {
 	Name: "follower.replication.throttled.rate", Unit: "bytes", Min: 1, Max: math.MaxInt64,
 	field:   number(func(o *Options) *int64 { return &o.MoveBytesPerSecond }),
-	Doc:     "The maximum rate per shard at which moved or lost replicas are copied to this node.",
+	Doc:     "The maximum rate per shard at which moved or lost replicas, and moved partitions, are copied to this node.",
 	Aliases: []Alias{{Name: "leader.replication.throttled.rate"}},
 }, {
 	Name: "log.disk.high.watermark", Unit: "%", Min: 1, Max: 100,

@@ -42,7 +42,7 @@ func (c *RetireShard) decide(d *draft) any {
 	case c.Shard == 0:
 		return reject(ErrInvalidRequest, "shard %q serves the listener's own port and cannot be retired", s.Name)
 	case c.Step == CloseShard && !closing:
-		d.put(&image.Retirement{Shard: s.ID, Name: s.Name})
+		d.put(&image.Retirement{Shard: s.ID, UID: s.UID, Name: s.Name})
 	case c.Step == ReopenShard && closing:
 		d.put(image.RemoveRetirement(s.ID))
 	case c.Step == RemoveShard:

@@ -40,7 +40,7 @@ const (
 )
 
 // TakesDeadLetters controls whether groups can use a topic for their dead letters; see DeadLetterTopic.
-const TakesDeadLetters = "errors.deadletterqueue.group.enable"
+const TakesDeadLetters = image.TakesDeadLetters
 
 // topicConfigs holds every topic config of Kafka 4 (TopicConfig), and duolog's own. An unsupported config accepts only
 // its default, unless tools send it routinely and accepting it breaks no guarantee; its description then says so.

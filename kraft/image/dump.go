@@ -40,7 +40,7 @@ func Describe(r Record) string {
 	case *Topic:
 		return describeTopic(r)
 	case *Retirement:
-		return fmt.Sprintf("retirement shard=%d name=%q", r.Shard, r.Name)
+		return fmt.Sprintf("retirement shard=%d uid=%s name=%q", r.Shard, FormatUUID(r.UID), r.Name)
 	case *Group:
 		return fmt.Sprintf("group %q%s", r.Name, describeConfigs(r.Configs))
 	case *ProducerIDs:

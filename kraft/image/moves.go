@@ -64,6 +64,8 @@ const (
 	RocketMQMoves = "rocketmq.partition.moves.enable"
 	ReadQueues    = "rocketmq.read.queues"
 	WriteQueues   = "rocketmq.write.queues"
+	// TakesDeadLetters makes a topic grow to every shard that stores a dead letter in it.
+	TakesDeadLetters = "errors.deadletterqueue.group.enable"
 )
 
 // MoveOf returns the move of a partition, if it has one.
@@ -79,6 +81,10 @@ func (t *Topic) MoveOf(partition int32) (*Move, bool) {
 
 // HasMoves reports whether a partition is moving or has moved within RouteLifetime.
 func (t *Topic) HasMoves() bool { return len(t.Moves)+len(t.Departures) > 0 }
+
+// OnEveryShard reports whether the topic gets a partition on every shard that needs one, so that balancing its
+// partitions would make it grow.
+func (t *Topic) OnEveryShard() bool { return t.Internal || t.Configs[TakesDeadLetters] == "true" }
 
 // UsesQueueIDs reports whether RocketMQ clients may address the topic's partitions by broker and queue id.
 func (t *Topic) UsesQueueIDs() bool { return t.RocketMQ || t.Internal }
@@ -110,6 +116,9 @@ func (i *Image) MoveObstacle(t *Topic) string {
 
 // TopicsWithMoves yields the topics for which HasMoves is true, by id.
 func (i *Image) TopicsWithMoves() iter.Seq[*Topic] { return i.moving.Values() }
+
+// HasMoves reports whether Topic.HasMoves is true for any topic.
+func (i *Image) HasMoves() bool { return i.moving.Len() > 0 }
 
 // MoveEpochs changes whenever a move of any topic starts, is attempted or switches.
 func (i *Image) MoveEpochs() uint64 { return i.moveEpochs }

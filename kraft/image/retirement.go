@@ -12,13 +12,18 @@ import (
 // name.
 type Retirement struct {
 	Shard ShardID
+	UID   UUID
 	Name  string
 }
 
 // Kind implements Record.
-func (*Retirement) Kind() Kind            { return KindRetirement }
-func (r *Retirement) key() []byte         { return number(int32(r.Shard)) }
-func (r *Retirement) fields(e *enc.Codec) { enc.String(e, &r.Name, MaxNameBytes) }
+func (*Retirement) Kind() Kind    { return KindRetirement }
+func (r *Retirement) key() []byte { return number(int32(r.Shard)) }
+
+func (r *Retirement) fields(e *enc.Codec) {
+	enc.UUID(e, &r.UID)
+	enc.String(e, &r.Name, MaxNameBytes)
+}
 
 // RemoveRetirement reopens a closing shard.
 func RemoveRetirement(id ShardID) Removal { return Removal{KindRetirement, string(number(int32(id)))} }

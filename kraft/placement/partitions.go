@@ -54,7 +54,7 @@ type PartitionMove struct {
 	Reason   image.MoveReason
 }
 
-func (p *Partition) counted() bool { return !p.Blocked && !p.Topic.Internal }
+func (p *Partition) counted() bool { return !p.Blocked && !p.Topic.OnEveryShard() }
 
 // PartitionsFromImage describes the partitions of an image as they will be after the moves in progress. Loads are
 // unknown, and no shard is surplus; the caller may set those fields.
@@ -220,7 +220,7 @@ func (l *partitionLayout) evacuate(yield func(PartitionMove) bool) {
 	}
 	for i := range slices.Backward(l.surplus.Partitions) {
 		c := candidate{&l.surplus.Partitions[i], l.surplus}
-		if c.Blocked || c.Topic.Internal && !l.surplus.Closing {
+		if c.Blocked || c.Topic.OnEveryShard() && !l.surplus.Closing {
 			continue
 		}
 		var to *leader

@@ -45,7 +45,7 @@ func (s *PartitionShard) held() bool {
 // UserPartitions is the number of the shard's partitions, without those of internal topics.
 func (s *PartitionShard) UserPartitions() (n int) {
 	for i := range s.Partitions {
-		if !s.Partitions[i].Topic.Internal {
+		if !s.Partitions[i].Topic.OnEveryShard() {
 			n++
 		}
 	}

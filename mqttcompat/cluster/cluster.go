@@ -55,6 +55,8 @@ type Cluster struct {
 	acquireCalls *rpc.Method[Acquisition, Records]
 	settleCalls  *rpc.Method[Settlement, service.None]
 
+	diverting sync.Mutex // orders publishes while partitions move; locked before mu and the links
+
 	mu    sync.Mutex // guards the maps, and orders Go with Close
 	links map[image.ShardID]*link
 	hosts map[image.ShardID]*host

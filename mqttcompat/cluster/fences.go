@@ -149,29 +149,37 @@ func (f *fences) clear() {
 	f.epochs, f.generation = nil, f.generation+1
 }
 
-// loadOwned indexes a record that belongs to a session. Its key has the session id, a field and the client id.
+// loadOwned indexes a record that belongs to a session.
 func (l *leader) loadOwned(key string) error {
-	rest, member := strings.CutPrefix(key, memberRecords)
-	rest, once := strings.CutPrefix(rest, onceRecords)
-	if !member && !once {
+	if !strings.HasPrefix(key, memberRecords) && !strings.HasPrefix(key, onceRecords) {
 		return nil
 	}
-	parts := strings.SplitN(rest, "/", 3)
+	owner, group, err := parseOwned(key)
+	if err != nil {
+		return err
+	}
+	if l.owned[key] = owner; group != "" {
+		l.members[group]++
+	}
+	return nil
+}
+
+// parseOwned parses the key of such a record: the session id, a field, the client id and, for a member, its group.
+func parseOwned(key string) (o Owner, group string, err error) {
+	rest, member := strings.CutPrefix(key, memberRecords)
+	parts := strings.SplitN(strings.TrimPrefix(rest, onceRecords), "/", 3)
 	if len(parts) < 3 {
-		return errors.New("truncated key")
+		return o, "", errors.New("truncated key")
 	}
-	id, err := strconv.ParseUint(parts[0], 16, 64)
-	client := parts[2]
-	if member {
+	if o.Client = parts[2]; member {
 		n, err := strconv.ParseUint(parts[1], 16, 16)
-		if err != nil || int(n) > len(client) {
-			return errors.New("invalid length of the client id")
+		if err != nil || int(n) > len(o.Client) {
+			return o, "", errors.New("invalid length of the client id")
 		}
-		l.members[client[n:]]++
-		client = client[:n]
+		o.Client, group = o.Client[:n], o.Client[n:]
 	}
-	l.owned[key] = Owner{Client: client, ID: id}
-	return err
+	o.ID, err = strconv.ParseUint(parts[0], 16, 64)
+	return o, group, err
 }
 
 // sweepInterval is the period at which a leader deletes the records of ended sessions and expired retained messages.

@@ -43,6 +43,9 @@ type leader struct {
 	wills    willQueue
 	sweeping bool
 
+	completedMoves uint64 // when the records were indexed; see rocketcore.Store.Moves
+	startsMerged   bool
+
 	eventsMu sync.Mutex
 	events   []func(*round) // guarded by eventsMu
 	posted   notify.Signal
@@ -98,6 +101,8 @@ const (
 
 func (l *leader) load() error {
 	l.stopTimers()
+	_, l.completedMoves = l.store.Moves()
+	l.startsMerged = false
 	l.sessions, l.retained = map[string]*entry{}, retainedIndex{}
 	l.owned, l.members = map[string]Owner{}, map[string]int{}
 	return l.store.States(allRecords, func(key string, value []byte) error {
@@ -116,7 +121,7 @@ func (l *leader) serve() error {
 		}
 	})
 	var live map[Connection]bool
-	changed := notify.Closed
+	changed, moved := notify.Closed, l.store.MovesChanged()
 	for {
 		r := &round{leader: l}
 		select {
@@ -125,6 +130,8 @@ func (l *leader) serve() error {
 		case e := <-l.requests:
 			r.envelopes = append(r.envelopes, e)
 		case <-l.posted:
+		case <-moved:
+			moved = l.store.MovesChanged()
 		case <-changed:
 			img := l.svc.Image()
 			changed, live = l.svc.Changed(img.Version()), r.disconnectOrphans(img, live)
@@ -171,12 +178,8 @@ func (c *Cluster) serveApply(ctx context.Context, from rpc.Origin, r *request) (
 	if r.Term != l.term {
 		return response{Term: l.term}, nil
 	}
-	for known := c.svc.Image().Version(); known < r.Metadata; known = c.svc.Image().Version() {
-		select {
-		case <-c.svc.Changed(known):
-		case <-ctx.Done():
-			return response{}, fault.New(fault.Unavailable, "the metadata of node %d is behind", c.svc.ID())
-		}
+	if err := c.svc.AwaitMetadata(ctx, r.Metadata); err != nil {
+		return response{}, err
 	}
 	e := &envelope{request: r, checked: l.checkOwners(ctx, r.Ops), done: make(chan struct{})}
 	select {

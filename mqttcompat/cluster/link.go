@@ -55,23 +55,42 @@ type link struct {
 	cluster *Cluster
 	shard   image.ShardID
 
-	mu      sync.Mutex // guards queue and sending
-	queue   []*Call
-	sending bool
+	mu       sync.Mutex // guards queue, sending and diverted
+	queue    []*Call
+	sending  bool
+	diverted uint64 // the metadata version of the last divert
 
 	term, sequence uint64 // owned by the sending goroutine
 }
 
 // Submit queues an operation for a shard. It does not block, and never calls Done itself unless the cluster is closed.
 func (c *Cluster) Submit(shard image.ShardID, call *Call) {
+	call.deadline = time.Now().Add(OpTimeout)
+	switch img := c.svc.Image(); {
+	case call.Kind == Publish && img.HasMoves():
+		c.diverting.Lock()
+		defer c.diverting.Unlock()
+		c.linkForPublish(shard, call.Queue).enqueue(call)
+		return
+	case call.Since == 0 && (call.Kind == Release || call.Kind == Unretain || call.Kind == Leave):
+		call.Since = img.Version()
+	}
+	c.linkTo(shard).enqueue(call)
+}
+
+func (c *Cluster) linkTo(shard image.ShardID) *link {
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	l := c.links[shard]
 	if l == nil {
 		l = &link{cluster: c, shard: shard}
 		c.links[shard] = l
 	}
-	c.mu.Unlock()
-	call.deadline = time.Now().Add(OpTimeout)
+	return l
+}
+
+func (l *link) enqueue(call *Call) {
+	c := l.cluster
 	l.mu.Lock()
 	l.queue = append(l.queue, call)
 	idle := !l.sending
@@ -107,6 +126,7 @@ var (
 
 func (l *link) run(ctx context.Context) {
 	for {
+		l.divert()
 		calls := l.take()
 		if len(calls) == 0 {
 			return
@@ -190,6 +210,8 @@ func (l *link) send(ctx context.Context, calls []*Call) (again []*Call, cause er
 		switch {
 		case err == nil:
 			result = &resp.Results[i]
+		case c.svc.Image().Retired(l.shard) && call.Kind != Publish && call.Kind < Claim:
+			result = &Result{Pages: make([]Page, len(call.Scans))} // it was sent to all shards, and this one was empty
 		case mayHaveRun(err):
 			result.Status = uncertain
 		}
@@ -203,7 +225,7 @@ func (l *link) send(ctx context.Context, calls []*Call) (again []*Call, cause er
 			call.fail(result.Err())
 		default:
 			result.Uncertain = call.uncertain
-			call.finish(result)
+			c.follow(call, result)
 		}
 	}
 	if err == nil {

@@ -25,7 +25,7 @@ const (
 	Publish Kind = iota + 1
 	// Release ends the QoS 2 exchange of Owner's PacketID.
 	Release
-	// Unretain deletes the retained message of Name.
+	// Unretain deletes the retained message of Name, unless it belongs to Queue.
 	Unretain
 	// Locate resolves Starts to offsets, adds Owner to the shared subscriptions Groups at those offsets, and returns
 	// the first page of each of Scans.
@@ -56,6 +56,8 @@ type Op struct {
 	// Stream, if not 0, identifies operations that must not overtake one that is retried.
 	Stream uint64 `json:"s,omitzero"`
 	Owner  Owner  `json:"o,omitzero"`
+	// Since is the metadata version by which the sender chose the shard of a Release, Unretain or Leave.
+	Since uint64 `json:"since,omitzero"`
 
 	Queue    Queue          `json:"q,omitzero"`
 	Record   message.Record `json:"-"`
@@ -146,6 +148,10 @@ type Result struct {
 	Pages    []Page     `json:"pages,omitzero"`
 	Sessions []*Session `json:"sessions,omitzero"`
 	Stored   *Update    `json:"stored,omitzero"`
+
+	// Follow lists the shards on which the operation must be repeated, with this Since, because partitions have moved.
+	Follow []image.ShardID `json:"follow,omitzero"`
+	Since  uint64          `json:"since,omitzero"`
 }
 
 func failure(err error) Result {

@@ -45,7 +45,7 @@ func (r *round) target(q Queue) *target {
 		t = &target{}
 		if at, ok := route.Locate(r.svc.Image(), message.Queue(q)); ok {
 			_, err := r.store.Bounds(at.Queue)
-			t.open, t.settings = err == nil, r.svc.SettingsOf(at.Topic)
+			t.open, t.settings = err == nil && !r.isMoving(q), r.svc.SettingsOf(at.Topic)
 		}
 		if r.appends.queues == nil {
 			r.appends.queues = map[Queue]*target{}
@@ -56,7 +56,7 @@ func (r *round) target(q Queue) *target {
 }
 
 // unopened returns the result of an operation on a partition that the shard does not have. The queues of a new topic
-// open shortly after it appears in the metadata.
+// open shortly after it appears in the metadata, and the link diverts a publish whose partition has moved.
 func (r *round) unopened(q Queue) Result {
 	if _, ok := route.Locate(r.svc.Image(), message.Queue(q)); ok {
 		return Result{Status: retry}
@@ -101,7 +101,7 @@ func (r *round) proposeAppends() {
 			Batch: message.Build(records, message.BuildOptions{Codec: codec, Level: settings.CompressionLevel()}),
 		}
 		if first.Owner.Epoch != 0 {
-			a.Idempotency = &rocketcore.IdempotencyKey{Key: onceKey(first.Owner, first.PacketID)}
+			a.Idempotency = &rocketcore.IdempotencyKey{Key: onceKey(first.Owner, first.PacketID), Note: first.Queue.text()}
 			r.owned[a.Idempotency.Key] = first.Owner
 		}
 		// An append is not bound to a term. In a later term, it would be unfenced.

@@ -16,6 +16,12 @@ import (
 
 // locate resolves the offsets of a Locate, and joins its shared subscriptions.
 func (r *round) locate(op *Op, result *Result) {
+	for _, q := range op.queues() {
+		if unavailable, is := r.unavailable(q); is {
+			*result = unavailable
+			return
+		}
+	}
 	for _, s := range op.Starts {
 		bounds, err := r.store.Bounds(message.Queue(s.Queue))
 		offset := bounds.End
@@ -34,6 +40,19 @@ func (r *round) locate(op *Op, result *Result) {
 	for _, group := range op.Groups {
 		r.join(op.Owner, group, result.Offsets)
 	}
+}
+
+// queues returns the partitions that the shard of a Locate must serve.
+func (o *Op) queues() (queues []Queue) {
+	for _, s := range o.Starts {
+		queues = append(queues, s.Queue)
+	}
+	for _, s := range o.Scans {
+		for i := 0; !s.Visible && i < len(s.Before); i++ { // an administrator's scan goes to all shards
+			queues = append(queues, s.Before[i].Queue)
+		}
+	}
+	return queues
 }
 
 // ReadRequest selects committed records of a partition.

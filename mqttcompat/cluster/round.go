@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/service/fault"
 )
 
@@ -20,6 +21,7 @@ type round struct {
 	envelopes []*envelope
 	now       int64 // ms
 
+	moving        map[message.Queue]rocketcore.QueueMove // at the beginning of the round
 	appends       appends
 	changes       []*rocketcore.Change
 	changeBytes   int  // of the last change
@@ -85,7 +87,9 @@ func (r *round) run() (err error) {
 			close(e.done)
 		}
 	}()
-	for _, event := range r.takeEvents() {
+	events := r.takeEvents() // first, so that the round knows every seal that precedes an event
+	r.followMoves()
+	for _, event := range events {
 		event(r)
 		r.split()
 	}
@@ -148,6 +152,9 @@ func (r *round) accept(e *envelope) {
 }
 
 func (r *round) apply(op *Op, result *Result, budget *responseBudget) {
+	if (op.Kind == Release || op.Kind == Unretain || op.Kind == Leave) && !r.admitShardWide(op, result) {
+		return
+	}
 	if op.Kind != Publish || op.Name != "" {
 		r.dependent = append(r.dependent, result)
 	}
@@ -157,7 +164,11 @@ func (r *round) apply(op *Op, result *Result, budget *responseBudget) {
 	case Release:
 		r.release(op)
 	case Unretain:
-		r.second = append(r.second, func() { result.Deleted = r.unretain(op.Name) })
+		r.second = append(r.second, func() {
+			if e := r.retained.get(op.Name); e != nil && e.Queue != op.Queue {
+				result.Deleted = r.unretain(op.Name)
+			}
+		})
 	case Locate:
 		r.second = append(r.second, func() { r.locate(op, result) })
 		r.reads = append(r.reads, func() { r.scan(op, result, budget) })

@@ -66,6 +66,11 @@ func (r *round) join(o Owner, group string, offsets Positions) {
 		r.members[group]++
 		r.put(key, []byte{1})
 	}
+	r.addStarts(group, offsets)
+}
+
+// addStarts gives a group first offsets in the partitions where it has none.
+func (r *round) addStarts(group string, offsets Positions) {
 	starts := r.startsOf(group)
 	known := len(starts)
 	for _, at := range offsets {

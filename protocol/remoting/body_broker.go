@@ -117,6 +117,7 @@ type Follower struct {
 const KafkaAddress = "kafkaAddress"
 
 // PartitionField is an extra field of the SEARCH_OFFSET_BY_TIMESTAMP response: the queue's Kafka partition number.
+// In a request that names a queue, it makes the request fail if the queue id denotes another partition.
 const PartitionField = "partition"
 
 // PartitionsField, if true in a GET_ROUTEINFO_BY_TOPIC request, adds a field of the same name to the response: the

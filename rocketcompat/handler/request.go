@@ -4,6 +4,7 @@ package handler
 import (
 	"context"
 	"net/netip"
+	"strconv"
 	"time"
 
 	"github.com/duolog/duolog/kraft/image"
@@ -52,8 +53,14 @@ func (r *Request) View() *access.View { return new(r.Node.Guard.View(&r.Caller))
 
 // Ref returns the reference to a queue on a broker.
 func (r *Request) Ref(topic, broker string, queueID int32) route.QueueRef {
-	return route.QueueRef{Target: route.Target{Caller: r.Caller, Broker: broker}, Topic: r.Resolve(topic),
+	ref := route.QueueRef{Target: route.Target{Caller: r.Caller, Broker: broker}, Topic: r.Resolve(topic),
 		QueueID: queueID}
+	if text, ok := r.Fields.Get(remoting.PartitionField); ok {
+		if number, err := strconv.ParseInt(text, 10, 32); err == nil {
+			ref.Partition = new(int32(number))
+		}
+	}
+	return ref
 }
 
 // Queue reads the fields that name a queue.

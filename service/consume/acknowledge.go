@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/internal/rocketfmt"
+	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/service/fault"
@@ -26,6 +27,10 @@ type Ack struct {
 	Undelivered bool
 	// Abandoned marks a release by the node itself. It needs no authorization, which the consumer may have lost.
 	Abandoned bool
+	// Redirected means that the queue is named by its current address, and not by the one in the handle.
+	Redirected bool `json:",omitempty"`
+
+	retried bool
 }
 
 // Acknowledge applies an acknowledgement. Duplicate acknowledgements are not errors.
@@ -38,6 +43,11 @@ func (s *Service) Acknowledge(ctx context.Context, a *Ack) error {
 	if topic, named := route.PopRetryOrigin(a.Group, a.Topic.Name); named || a.Handle.Retry == rocketfmt.PopRetryV1 ||
 		a.Handle.Retry == rocketfmt.PopRetryV2 {
 		ref.Topic = route.ResolvePopRetry(img, a.Group, s.Resolve(img, topic), a.Handle.Retry)
+	}
+	if t := ref.Topic.Topic; t != nil && t.MoveEpoch > 0 && !a.Redirected {
+		if moved, err := s.redirectAck(ctx, img, a, ref); moved || err != nil {
+			return err
+		}
 	}
 	at, err := s.Find(img, &ref)
 	if err != nil || len(a.Offsets) == 0 {
@@ -62,6 +72,12 @@ func (s *Service) Acknowledge(ctx context.Context, a *Ack) error {
 		}
 	}
 	errs, _, err := at.Store.Acknowledge(ctx, a.Group, at.Queue, items)
+	if errors.Is(err, rocketcore.ErrMoving) && !a.retried {
+		route.AwaitHandover(ctx, at.Store, at.Queue)
+		again := *a
+		again.Topic, again.retried = s.Resolve(s.Image(), a.Topic.Name), true
+		return s.Acknowledge(ctx, &again)
+	}
 	switch {
 	case errors.Is(err, rocketcore.ErrNotLeased):
 		errs = []error{err}
@@ -78,4 +94,21 @@ func (s *Service) Acknowledge(ctx context.Context, a *Ack) error {
 		}
 	}
 	return nil
+}
+
+// redirectAck passes an acknowledgement on if a move has changed the address of its partition since the pop. ref is the
+// queue that the handle names.
+func (s *Service) redirectAck(ctx context.Context, img *image.Image, a *Ack, ref route.QueueRef) (bool, error) {
+	shard, err := s.Shard(img, ref.Caller.Endpoint, ref.Broker)
+	if err != nil {
+		return false, err
+	}
+	number, moved, err := route.PartitionAt(ref.Topic.Topic, shard, ref.QueueID, a.Handle.PopTime)
+	if !moved {
+		return false, err
+	}
+	redirected := *a
+	redirected.Redirected, redirected.Partition = true, nil
+	s.Readdress(img, &redirected.QueueRef, ref.Topic.Topic, number)
+	return true, s.RedirectAck(ctx, &redirected)
 }

@@ -29,7 +29,7 @@ func (s *Service) Committed(ctx context.Context, r *GroupOffset) (int64, error) 
 	if err := route.CheckGroup(r.Group); err != nil {
 		return 0, err
 	}
-	at, err := s.Find(s.Image(), &r.QueueRef)
+	at, _, err := s.FindFormer(s.Image(), &r.QueueRef)
 	if isUnknown(err) {
 		err = fault.New(fault.NotFound,
 			"group %q has no committed offset in queue %d of topic %q: the queue does not exist",
@@ -71,11 +71,13 @@ func (s *Service) Commit(r *GroupOffset) error {
 	if err := route.CheckGroup(r.Group); err != nil {
 		return err
 	}
-	at, err := s.Find(s.Image(), &r.QueueRef)
+	// The last commit for a queue that has moved may come after its next consumer has made progress.
+	at, moved, err := s.FindFormer(s.Image(), &r.QueueRef)
 	if err != nil {
 		return err
 	}
-	return s.leases.CommitPulled(&at, r.Group, r.Offset, !r.Routine || !s.leases.FollowsLeases(&at, r.Group, r.Offset))
+	rewind := !moved && (!r.Routine || !s.leases.FollowsLeases(&at, r.Group, r.Offset))
+	return s.leases.CommitPulled(&at, r.Group, r.Offset, rewind)
 }
 
 // commitWait is the timeout of a synchronous commit. Clients time out after three to five seconds.

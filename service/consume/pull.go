@@ -31,6 +31,8 @@ import (
 type Service struct {
 	*route.Router
 	Claimer Claimer // may be nil
+	// RedirectAck runs an acknowledgement on the leader of its broker, for a partition that has moved there.
+	RedirectAck func(context.Context, *Ack) error
 
 	guard   *access.Guard
 	offsets *offsets.Service
@@ -244,6 +246,10 @@ func (s *Service) open(ctx context.Context, r *Read, queueID int32) (out reader,
 	}
 	t, err := s.Require(&r.Caller, r.Topic)
 	if err == nil {
+		err = route.CheckPartition(t, shard, &r.QueueRef)
+	}
+	if err == nil {
+		s.NoteClient(t, &r.QueueRef, r.Group)
 		out.at, err = s.QueueOn(img, t, shard, queueID)
 	}
 	if err == nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
@@ -77,6 +78,7 @@ func (s *Service) Query(ctx context.Context, q *Query) (Queried, error) {
 		if err != nil {
 			return Queried{}, err
 		}
+		found = slices.DeleteFunc(found, func(m rocketcore.Match) bool { return !route.Holds(t, on, m.Batch.Queue) })
 		if out.Messages, err = s.matches(t, q, found); err != nil {
 			return Queried{}, err
 		}
@@ -105,9 +107,6 @@ func (s *Service) matches(t *image.Topic, q *Query, found []rocketcore.Match) ([
 	out, copies := make([]delivery.Message, 0, len(found)), s.guard.Copies(&q.Caller, t)
 	for i := range found {
 		m := &found[i]
-		if int(m.Batch.Queue.Number) >= len(t.Queues) {
-			continue // the queue is newer than this image
-		}
 		if !copies.Visible(&m.Batch, &m.Record) {
 			continue
 		}
@@ -145,7 +144,8 @@ func (s *Service) View(ctx context.Context, v *View) (delivery.Message, error) {
 		return delivery.Message{}, err
 	}
 	// Apache RocketMQ also returns SYSTEM_ERROR here, with the offset in the remark.
-	missing := fault.New(fault.Internal, "broker %q has no message at physical offset %d; it may have been deleted",
+	missing := fault.New(fault.Internal,
+		"broker %q has no message at physical offset %d; it may have been deleted, or its partition has moved",
 		on.Name, int64(at))
 	found, ordinal, err := store.Resolve(ctx, at)
 	if errors.Is(err, rocketcore.ErrNotFound) {
@@ -155,7 +155,7 @@ func (s *Service) View(ctx context.Context, v *View) (delivery.Message, error) {
 		return delivery.Message{}, err
 	}
 	t, ok := img.TopicByID(image.UUID(found.Queue.Topic))
-	if !ok || int(found.Queue.Number) >= len(t.Queues) {
+	if !ok || !route.Holds(t, on, found.Queue) {
 		return delivery.Message{}, missing
 	}
 	if v.Topic.Topic == nil || v.Topic.Topic.ID != t.ID {

@@ -14,6 +14,8 @@ import (
 
 // Options are the settings and limits of the service layer.
 type Options struct {
+	// MoveBytesPerSecond limits the rate at which partitions are copied into each shard.
+	MoveBytesPerSecond int64
 	// ClusterName is the cluster's name for RocketMQ clients.
 	ClusterName string
 	// NoClusterAlias keeps ApacheDefaultCluster from being a second name of DefaultClusterName.
@@ -129,6 +131,8 @@ func DefaultOptions() Options {
 		ColdReads:        ColdReadOptions{HotBytes: 1 << 30, GroupThreshold: 3 << 20, Threshold: 100 << 20},
 		MaxLocks:         1_000_000,
 
+		MoveBytesPerSecond: 64 << 20,
+
 		TransactionTimeout: 6 * time.Second, TransactionInterval: 30 * time.Second, TransactionChecks: 15,
 
 		MetadataWait: 2500 * time.Millisecond, // clients time out after 3 s
@@ -153,8 +157,8 @@ func (o Options) Validate() error {
 		return fmt.Errorf("service: Topics.MaxMessageBytes, MaxExpandedBytes and MaxBatch must be positive")
 	case o.PullMessages < 1 || o.PullBytes < 1 || o.MaxSuspend < 0:
 		return fmt.Errorf("service: PullMessages and PullBytes must be positive, MaxSuspend not negative")
-	case o.MaxPopped < 1:
-		return fmt.Errorf("service: MaxPopped must be positive")
+	case o.MaxPopped < 1 || o.MoveBytesPerSecond < 1:
+		return fmt.Errorf("service: MaxPopped and MoveBytesPerSecond must be positive")
 	case o.QueryMessages < 1:
 		return fmt.Errorf("service: QueryMessages must be positive")
 	case o.FailureMemory <= 0:

@@ -19,6 +19,9 @@ import (
 type Recall struct {
 	route.QueueRef
 	Handle string
+	// Moved asks Broker, which is not that of the handle, because the message's partition may have moved there. The
+	// error is of kind NotFound unless the message is pending or was delivered there.
+	Moved bool `json:",omitempty"`
 }
 
 // Recall cancels a delayed message and returns its UNIQ_KEY. It fails if the message has already been delivered.
@@ -36,13 +39,24 @@ func (p *Service) Recall(ctx context.Context, r *Recall) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if r.Moved {
+		h.Broker = r.Broker
+	}
 	shard, store, err := p.Led(p.Image(), r.Caller.Endpoint, h.Broker)
 	if err != nil {
 		return "", err
 	}
-	found, err := FindDelayed(ctx, store, route.QueuesOn(t, shard.ID), h)
-	if err != nil {
-		return "", err
+	queues := route.QueuesOn(t, shard.ID)
+	var found *rocketcore.Delayed
+	if len(queues) > 0 {
+		if found, err = FindDelayed(ctx, store, queues, h); err != nil {
+			return "", err
+		}
+	}
+	if found == nil && slices.ContainsFunc(queues, func(q message.Queue) bool {
+		return store.MoveOf(q).Phase == rocketcore.Departed // this node's metadata is behind
+	}) {
+		return "", rocketcore.ErrMoving
 	}
 	outcome := rocketcore.RecallTooLate
 	if found != nil {
@@ -61,12 +75,22 @@ func (p *Service) Recall(ctx context.Context, r *Recall) (string, error) {
 			time.UnixMilli(h.Due).UTC().Format(time.RFC3339Nano))
 	}
 	if _, byPosition := h.position(); found == nil && !byPosition {
+		if !r.Moved {
+			if known, err := p.recallElsewhere(ctx, r, t, shard); err != nil {
+				return "", err
+			} else if known {
+				return h.UniqKey, nil
+			}
+		}
 		// Only an operator can deliver a message before it is due, so any other message has been recalled.
 		delivered, err := store.FindByUniqueID(ctx, message.TopicID(t.ID), h.UniqKey, rocketcore.FindOptions{})
 		if err != nil {
 			return "", err
 		}
 		if !slices.ContainsFunc(delivered, func(m rocketcore.Match) bool { return m.Batch.Due == h.Due }) {
+			if r.Moved {
+				return "", fault.New(fault.NotFound, "broker %q does not have the message", shard.Name)
+			}
 			return h.UniqKey, nil
 		}
 	}

@@ -28,7 +28,8 @@ import (
 // Service stores messages. It is safe for concurrent use.
 type Service struct {
 	*route.Router
-	Verifier Verifier // verifies transactional record batches
+	Verifier  Verifier // verifies transactional record batches
+	Redirects Redirects
 
 	dead  *deadletter.Service
 	meter *traffic.Meter
@@ -129,7 +130,10 @@ func (s *PendingSend) Wait(ctx context.Context) (sent Sent, err error) {
 	case s.err == nil && topic.Topic == nil:
 		err = topics.AutoCreate(ctx, p.Router, &s.send.Caller, topic, s.send.Template)
 	default:
-		if sent, err = s.stored(ctx); topic.Topic == nil || !errors.Is(err, rocketcore.ErrUnknownQueue) {
+		if sent, err = s.stored(ctx); err != nil && topic.Topic != nil && s.mayHaveMoved(err) {
+			return s.followMove(ctx, err)
+		}
+		if topic.Topic == nil || !errors.Is(err, rocketcore.ErrUnknownQueue) {
 			return sent, err
 		}
 		// Another client's send is creating the topic: it is in the metadata, but its queues are not open yet.
@@ -316,6 +320,10 @@ func (p *Service) sendQueue(img *image.Image, s *Send) (at route.Queue, err erro
 	if err != nil {
 		return at, err
 	}
+	if err := route.CheckPartition(t, shard, &s.QueueRef); err != nil {
+		return at, err
+	}
+	p.NoteClient(t, &s.QueueRef, s.ProducerGroup)
 	queueID := s.QueueID
 	if queueID < 0 || s.priority > 0 {
 		switch n := route.ShapeOf(t, shard).Write; {

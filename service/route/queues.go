@@ -6,6 +6,7 @@ package route
 
 import (
 	"iter"
+	"sync"
 	"sync/atomic"
 
 	"github.com/duolog/duolog/internal/loglimit"
@@ -27,6 +28,7 @@ type Router struct {
 
 	searches loglimit.Limit // for suggestions
 	config   routeConfig
+	marking  sync.Map // ids of the topics that NoteRocketMQ is recording
 	host     atomic.Pointer[knownHost]
 }
 
@@ -60,6 +62,9 @@ func (r *Router) Find(img *image.Image, ref *QueueRef) (Queue, error) {
 		return Queue{}, err
 	}
 	s, err := r.Shard(img, ref.Caller.Endpoint, ref.Broker)
+	if err == nil {
+		err = CheckPartition(t, s, ref)
+	}
 	if err != nil {
 		return Queue{}, err
 	}
@@ -117,6 +122,10 @@ func (r *Router) Shard(img *image.Image, endpoint Endpoint, broker string) (*ima
 			return s, nil
 		}
 	}
+	// Another shard would take a position in the request for one of its own.
+	if img.RetiredName(broker) || img.Retired(endpoint.Shard) {
+		return nil, fault.New(fault.NotLeader, "the broker was retired and its queues have moved; refresh routes")
+	}
 	if endpoint.Shard != image.NoShard {
 		if s, ok := img.Shard(endpoint.Shard); ok {
 			return s, nil
@@ -166,6 +175,10 @@ func (r *Router) Led(img *image.Image, endpoint Endpoint, broker string) (*image
 // noQueue returns the error for an unknown queue id on a broker. If the broker lacks the topic entirely, the code makes
 // producers retry on another broker.
 func noQueue(t *image.Topic, s *image.Shard, queueID int32) error {
+	if _, moved := Vacated(t, s, queueID); moved {
+		return fault.New(fault.NotLeader, "queue %d of topic %q has left broker %q; refresh routes", queueID, t.Name,
+			s.Name)
+	}
 	if !controller.ServedOn(t, s) {
 		return fault.New(fault.UnknownTopic, "topic %q is not on broker %q; refresh routes", t.Name, s.Name)
 	}

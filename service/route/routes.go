@@ -19,6 +19,8 @@ type Route struct {
 type Broker struct {
 	Name, Address string
 	Shape
+	// Withdrawn is the number of readable queues, the last ones, to hide from consumers that keep offsets by queue id.
+	Withdrawn int
 }
 
 const readWrite = rocketfmt.PermRead | rocketfmt.PermWrite
@@ -47,7 +49,7 @@ func (r *Router) Route(img *image.Image, c *Caller, res Resource) (Route, error)
 	route := Route{OrderConf: r.orderConf(res.Name)}
 	for s, shape := range r.Shapes(img, t) {
 		if address, ok := r.BrokerAddress(img, endpoint, s); ok {
-			route.Brokers = append(route.Brokers, Broker{s.Name, address, shape})
+			route.Brokers = append(route.Brokers, Broker{s.Name, address, shape, min(withdrawn(t, s), shape.Read)})
 		}
 	}
 	if len(route.Brokers) == 0 {
@@ -74,10 +76,10 @@ func (r *Router) Shapes(img *image.Image, t *image.Topic) iter.Seq2[*image.Shard
 
 // Uniform returns a synthetic route with the given number of queues on every broker, or only on the named one.
 func (r *Router) Uniform(img *image.Image, endpoint Endpoint, only string, queues, perm int) (route Route, err error) {
-	for s := range img.Shards() {
+	for s := range img.OpenShards() {
 		if address, ok := r.BrokerAddress(img, endpoint, s); ok && (only == "" || s.Name == only) {
 			route.Brokers = append(route.Brokers,
-				Broker{s.Name, address, Shape{Read: queues, Write: queues, Perm: perm}})
+				Broker{s.Name, address, Shape{Read: queues, Write: queues, Perm: perm}, 0})
 		}
 	}
 	if len(route.Brokers) == 0 {

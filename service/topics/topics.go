@@ -74,12 +74,14 @@ func ensure(ctx context.Context, r *route.Router, t controller.NewTopic, by imag
 }
 
 // PerBroker converts RocketMQ's queue count per broker to the total that gives a topic that many queues on every shard.
-func PerBroker(img *image.Image, queues int32) int32 { return queues * int32(max(img.ShardCount(), 1)) }
+func PerBroker(img *image.Image, queues int32) int32 {
+	return queues * int32(max(img.OpenShardCount(), 1))
+}
 
 // missingQueues returns how many queues a topic needs to reach the given count on every shard. Shards may have been
 // added after the topic was created.
 func missingQueues(img *image.Image, t *image.Topic, queues int32) (n int32) {
-	for s := range img.Shards() {
+	for s := range img.OpenShards() {
 		n += max(queues-int32(len(t.OnShard(s.ID))), 0)
 	}
 	return n

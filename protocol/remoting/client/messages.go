@@ -24,6 +24,7 @@ type Queue struct {
 	RecordBatches bool   // the cluster supports SendRecords
 	Nodes         string // see remoting.NodesField; "" from older nodes
 	address       string
+	numbered      bool // the broker has reported Partition
 }
 
 // Address returns the address of the queue's broker.
@@ -100,12 +101,12 @@ func decodeRoute(topic string, response *remoting.Command) ([]Queue, error) {
 	batches := response.Reader().OptionalBool(remoting.RecordBatchField, false)
 	for _, q := range route.QueueDatas {
 		for n := range q.ReadQueueNums {
-			partition := n
-			if on := partitions[q.BrokerName]; int(n) < len(on) {
+			partition, on := n, partitions[q.BrokerName]
+			if int(n) < len(on) {
 				partition = on[n]
 			}
 			queues = append(queues,
-				Queue{topic, q.BrokerName, n, partition, offline, batches, nodes, addresses[q.BrokerName]})
+				Queue{topic, q.BrokerName, n, partition, offline, batches, nodes, addresses[q.BrokerName], int(n) < len(on)})
 		}
 	}
 	slices.SortFunc(queues, func(a, b Queue) int {
@@ -142,8 +143,16 @@ func (c *Client) Trim(ctx context.Context, q Queue, to int64) error {
 }
 
 func (q *Queue) request(code remoting.RequestCode) *remoting.Command {
-	return remoting.NewRequest(code).Field("topic", q.Topic).IntField("queueId", int64(q.Number)).
-		Field("bname", q.Broker)
+	return q.expect(remoting.NewRequest(code).Field("topic", q.Topic).IntField("queueId", int64(q.Number)).
+		Field("bname", q.Broker))
+}
+
+// expect makes a request fail if a move has given the queue's id to another partition.
+func (q *Queue) expect(r *remoting.Command) *remoting.Command {
+	if q.numbered {
+		r.IntField(remoting.PartitionField, int64(q.Partition))
+	}
+	return r
 }
 
 // Bounds returns a queue's start offset and its end offset (the last offset plus one).

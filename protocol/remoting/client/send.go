@@ -67,7 +67,7 @@ func (c *Client) send(ctx context.Context, q Queue, m *Outgoing, records bool) (
 		r.BoolField(remoting.RecordBatchField, true)
 	}
 	r.Body = m.Body
-	response, err := c.callAddress(ctx, q.address, r)
+	response, err := c.callAddress(ctx, q.address, q.expect(r))
 	if err != nil {
 		return 0, err
 	}

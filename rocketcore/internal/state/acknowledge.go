@@ -73,6 +73,9 @@ func (c *Acknowledge) decode(head, body []byte) error {
 }
 
 func (c *Acknowledge) apply(s *applyContext) any {
+	if s.Moves.Get(c.Queue).Phase != NotMoving { // the leases of a departed queue are not lost
+		return ErrMoving
+	}
 	k := OffsetKey{c.Group, c.Queue}
 	q := s.LeasedQueues.get(k)
 	if q == nil {

@@ -154,6 +154,9 @@ func (c *Acquire) apply(s *applyContext) any {
 	if queue == nil {
 		return ErrUnknownQueue
 	}
+	if err := s.settled(c.Queue); err != nil {
+		return err
+	}
 	q := s.leasedQueue(OffsetKey{c.Group, c.Queue}, c.From)
 	if q.Next < queue.Start { // skip records that retention has deleted
 		q.Next = queue.Start

@@ -40,6 +40,12 @@ const (
 	KindMirror        = 56
 	KindControlMirror = 57
 
+	// Proposed only if all nodes support them: controller.MovesPartitions.
+	KindChangeMove    = 64
+	KindInstallState  = 65
+	KindCopyScheduled = 66
+	KindCopyPrepared  = 67
+
 	// Never proposed: an offline repair writes it.
 	KindSkip = raftlog.KindPadding
 )
@@ -75,6 +81,11 @@ var commands = [...]struct {
 
 	KindMirror:        {"mirror", func() Command { return new(Mirror) }},
 	KindControlMirror: {"control-mirror", func() Command { return new(ControlMirror) }},
+
+	KindChangeMove:    {"change-move", func() Command { return new(ChangeMove) }},
+	KindInstallState:  {"install-state", func() Command { return new(InstallState) }},
+	KindCopyScheduled: {"copy-scheduled", func() Command { return new(CopyScheduled) }},
+	KindCopyPrepared:  {"copy-prepared", func() Command { return new(CopyPrepared) }},
 
 	KindSkip: {"skip", func() Command { return new(Skip) }},
 }

@@ -87,7 +87,7 @@ func (c *ControlMirror) open(s *applyContext) {
 // restart replaces a queue that has index entries, because the offsets under one queue ID are contiguous.
 func (c *ControlMirror) restart(s *applyContext, q *Queue) {
 	if q.Bytes > 0 {
-		(&DeleteQueues{Queues: []message.Queue{c.Queue}}).apply(s)
+		s.deleteQueues([]message.Queue{c.Queue})
 		c.open(s)
 	}
 	q = s.Queues.change(c.Queue)

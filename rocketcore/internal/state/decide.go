@@ -99,7 +99,11 @@ func (c *Decide) decide(s *applyContext, i int) error {
 		}
 		return s.Prepared.verdict(at)
 	}
-	if err := s.writable(to.Key); err != nil {
+	err := s.writable(to.Key)
+	if h, waits := s.Prepared.Get(at); waits && err == nil {
+		err = s.settled(h.Key) // a discard names another queue
+	}
+	if err != nil {
 		deliver(false)
 		return err
 	}

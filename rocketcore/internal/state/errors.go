@@ -33,6 +33,18 @@ var (
 	ErrAcknowledged         = errors.New("the group has already acknowledged the record")
 )
 
+// Errors of partition moves.
+var (
+	ErrMoving    error = movingError{}
+	ErrStaleMove       = errors.New("the queue is in another state of its move")
+)
+
+// movingError wraps ErrNotLeader, because clients must react in the same way: find the leader, and retry.
+type movingError struct{}
+
+func (movingError) Error() string { return "the partition is moving to another shard" }
+func (movingError) Unwrap() error { return ErrNotLeader }
+
 // TooManyPreparedError is ErrTooManyPrepared with a message for users.
 type TooManyPreparedError struct{ Limit int }
 

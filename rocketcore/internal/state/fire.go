@@ -3,7 +3,8 @@ package state
 import "github.com/duolog/duolog/internal/fields"
 
 // Fire delivers the delayed batches that are due: all with keys in (From, UpTo]. It is rejected unless exactly the
-// batches up to From have been delivered when it is applied.
+// batches up to From have been delivered when it is applied. It is also rejected while one of its queues is in a
+// handover, because it is not known yet which shard delivers that queue's batches.
 type Fire struct {
 	From, UpTo HiddenKey
 	Queues     []QueueID
@@ -34,7 +35,7 @@ func (c *Fire) apply(s *applyContext) any {
 	if err := c.stores(&s.entryReader); err != nil {
 		return err
 	}
-	stale := c.From != s.Scheduled.Floor() && !s.faults.StaleFires
+	stale := c.From != s.Scheduled.Floor() && !s.faults.StaleFires || s.handingOver(c.Queues)
 	delivered := 0
 	for i := range s.batches {
 		b := &s.batches[i]

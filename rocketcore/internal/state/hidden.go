@@ -108,7 +108,13 @@ func (s *applyContext) deliver(b *Batch, allowed bool) *Queue {
 
 // deliverScheduled assigns offsets to a delayed batch if allowed is set.
 func (s *applyContext) deliverScheduled(b *Batch, allowed bool) bool {
-	q := s.deliver(b, allowed)
+	dropped := allowed && s.Moves.Of(b.Queue).Phase == Incoming // the source delivers it
+	q := s.deliver(b, allowed && !dropped)
+	if dropped && s.Queues.Get(b.Queue).ID == b.QueueID {
+		s.Queues.change(b.Queue).Scheduled--
+		s.Scheduled.count(-1)
+		s.effects.Freed += int64(b.Delivers.Size)
+	}
 	if q == nil {
 		return false
 	}

@@ -89,6 +89,9 @@ func (t *Mirrors) Until(k message.Queue, q *Queue) message.Offset {
 
 // writable returns an error if a queue does not accept the records of clients.
 func (s *State) writable(k message.Queue) error {
+	if err := s.settled(k); err != nil {
+		return err
+	}
 	if m := s.Mirrors.Get(k); m != nil && m.Active {
 		return ErrReadOnly
 	}

@@ -52,7 +52,7 @@ func (c *MoveLeased) apply(s *applyContext) any {
 	if q != nil {
 		lease = s.Leases.row(LeaseKey{q.ID, c.Offset})
 	}
-	if lease == nil || !lease.value.Free(s.time) {
+	if lease == nil || !lease.value.Free(s.time) || s.settled(c.Queue) != nil {
 		if err := c.stores(&s.entryReader); err != nil {
 			return err
 		}

@@ -5,7 +5,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// OpenQueues creates the queues that do not exist yet.
+// OpenQueues creates the queues that do not exist yet, unless they have moved to another shard.
 type OpenQueues struct {
 	storesNothing
 	Queues []message.Queue
@@ -22,7 +22,7 @@ func queueList(f *fields.Codec, queues *[]message.Queue) {
 
 func (c *OpenQueues) apply(s *applyContext) any {
 	for _, k := range c.Queues {
-		if s.Queues.Get(k) != nil {
+		if s.Queues.Get(k) != nil || s.Moves.Get(k).Phase == Departed {
 			continue
 		}
 		q := Queue{ID: s.NextQueue, Opened: s.Applied<<20 | uint64(s.next), MaxTime: -1}

@@ -82,7 +82,10 @@ func (c *Prepare) stores(r *entryReader) error {
 	return nil
 }
 
-func (c *Prepare) apply(s *applyContext) any {
+func (c *Prepare) apply(s *applyContext) any { return c.store(s, s.writable(c.Append.Queue)) }
+
+// store stores the message unless there is a rejection.
+func (c *Prepare) store(s *applyContext, rejection error) any {
 	if err := c.stores(&s.entryReader); err != nil {
 		return err
 	}
@@ -91,9 +94,9 @@ func (c *Prepare) apply(s *applyContext) any {
 	if q == nil {
 		return ErrUnknownQueue
 	}
-	if err := s.writable(b.Queue); err != nil {
+	if rejection != nil {
 		s.reject(b)
-		return err
+		return rejection
 	}
 	hidden := b.Hidden(q.ID)
 	number, ok := s.Prepared.prepare(b.At, PreparedMessage{

@@ -40,6 +40,14 @@ func (c *Recall) apply(s *applyContext) any {
 	if err := c.stores(&s.entryReader); err != nil {
 		return err
 	}
+	for _, q := range c.Queues { // a move recalls its own copies
+		if m := s.Moves.Of(q.Key); m.Phase == Sealed || c.Deliver && m.Arriving() {
+			for i := range s.batches {
+				s.deliver(&s.batches[i], false)
+			}
+			return ErrMoving
+		}
+	}
 	out := make([]RecallOutcome, len(c.Batches))
 	for i := range c.Batches {
 		t := &c.Batches[i]
@@ -49,6 +57,7 @@ func (c *Recall) apply(s *applyContext) any {
 			out[i] = RecallTooLate
 		} else if out[i] = s.Scheduled.recall(t.Key()); out[i] == Recalled {
 			s.mix(uint64(t.Due), t.At)
+			s.RecentRecalls.add(RecentRecall{s.entry, to.ID, t.Due})
 		}
 		switch {
 		case c.Deliver:

@@ -153,16 +153,22 @@ func (c *Schedule) apply(s *applyContext) any {
 			s.store(row, &e, false)
 			continue
 		}
-		hidden := b.Hidden(q.ID)
-		s.Index.Hide(&hidden)
-		s.Queues.touch(row)
-		q.Scheduled++
-		s.Scheduled.count(1)
-		s.mix(q.ID, uint64(hidden.Due), hidden.At)
-		s.effects.Scheduled = append(s.effects.Scheduled, hidden)
+		s.hide(row, b)
 		result.Delayed = true
 	}
 	return s.newResult(result)
+}
+
+// hide stores a batch that waits for its due time.
+func (s *applyContext) hide(row *queueRow, b *Batch) {
+	q := &row.value
+	hidden := b.Hidden(q.ID)
+	s.Index.Hide(&hidden)
+	s.Queues.touch(row)
+	q.Scheduled++
+	s.Scheduled.count(1)
+	s.mix(q.ID, uint64(hidden.Due), hidden.At)
+	s.effects.Scheduled = append(s.effects.Scheduled, hidden)
 }
 
 func (c *Schedule) describe(d *Description, whole []byte, records bool) {

@@ -39,6 +39,9 @@ func (c *SeekLeases) fields(f *fields.Codec) {
 }
 
 func (c *SeekLeases) apply(s *applyContext) any {
+	if err := s.settled(c.Queue); err != nil {
+		return err
+	}
 	k := OffsetKey{c.Group, c.Queue}
 	q := s.LeasedQueues.change(k)
 	if q == nil {

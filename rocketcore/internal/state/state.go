@@ -34,6 +34,9 @@ type State struct {
 
 	Mirrors Mirrors
 
+	Moves         Moves
+	RecentRecalls RecentRecalls
+
 	// Index is the index of the current entry's segment, to which apply adds the stored batches.
 	Index *index.Memory
 
@@ -93,6 +96,8 @@ type Effects struct {
 	Changes []Change
 	// Watched lists the IDs of watched queues that changed or were deleted. Their Watched flag has been cleared.
 	Watched []uint64
+	// Moved indicates that the state of a queue in a move has changed.
+	Moved bool
 	// Freed is the size of the batches that are no longer needed. MayReclaim indicates that a whole segment may be
 	// free.
 	Freed      int64
@@ -108,6 +113,7 @@ func New(faults Faults) *State {
 		Scheduled: newScheduled(), Prepared: newPrepared(), Rejected: newRejected(), faults: faults,
 		LeasedQueues: newLeasedQueues(), Leases: newLeases(),
 		Mirrors: newMirrors(),
+		Moves:   newMoves(),
 	}
 	s.current.State = s
 	s.Offsets.numbers, s.Leases.queues = &s.Numbers, &s.LeasedQueues
@@ -119,6 +125,7 @@ func New(faults Faults) *State {
 		&single{'H', s.Prepared.hasMeta, s.Prepared.metaFields, s.Prepared.describeMeta, nil}, &s.Prepared,
 		&s.LeasedQueues, &s.Leases,
 		&s.Mirrors,
+		&s.Moves,
 	}
 	return s
 }

@@ -51,6 +51,8 @@ func (c *Trim) apply(s *applyContext) any {
 		}
 		q := &row.value
 		switch {
+		case s.Moves.Of(t.Queue).Phase == Sealed:
+			out[i].Err = ErrMoving
 		case t.Start > q.End:
 			out[i].Err = ErrOffsetOutOfRange
 		case t.Start > q.Start:

@@ -1,0 +1,244 @@
+package rocketcore
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/duolog/duolog/raftlog"
+	"github.com/duolog/duolog/rocketcore/internal/state"
+	"github.com/duolog/duolog/rocketcore/message"
+)
+
+// A queue moves to another shard in the steps of docs/decisions/partition-moves.md. The engine stores each shard's part
+// in a move and enforces it; the caller decides the steps. The target copies records with a MirrorWriter whose
+// generation is the move's number.
+
+// QueueMove is the state of a queue that is moving into or out of the shard. The zero value means that it is not.
+type QueueMove = state.QueueMove
+
+// Phases of a QueueMove.
+const (
+	NotMoving  = state.NotMoving
+	Incoming   = state.Incoming   // a mirror of the source
+	Installing = state.Installing // receives the last records and the state of a sealed source
+	Sealed     = state.Sealed     // rejects all changes with ErrMoving
+	Departed   = state.Departed   // deleted, and not opened again by OpenQueues
+)
+
+// MovedRecord is a coordinator record that moves with a queue.
+type MovedRecord = state.MovedRecord
+
+// MoveOf returns a queue's state in a move, as applied on this replica.
+func (s *Store) MoveOf(q message.Queue) QueueMove {
+	s.machine.mu.RLock()
+	defer s.machine.mu.RUnlock()
+	return s.machine.state.Moves.Get(q)
+}
+
+// Moves returns the queues that are moving. completed changes whenever a queue has arrived or departed.
+func (s *Store) Moves() (moving map[message.Queue]QueueMove, completed uint64) {
+	s.machine.mu.RLock()
+	defer s.machine.mu.RUnlock()
+	return s.machine.state.Moves.Active(), s.machine.state.Moves.Completed
+}
+
+// Tombstones returns the queues that have departed.
+func (s *Store) Tombstones() map[message.Queue]QueueMove {
+	s.machine.mu.RLock()
+	defer s.machine.mu.RUnlock()
+	departed := map[message.Queue]QueueMove{}
+	for q, m := range s.machine.state.Moves.All() {
+		if m.Phase == Departed {
+			departed[q] = *m
+		}
+	}
+	return departed
+}
+
+// MovesChanged returns a channel that is closed when the state of any queue in a move changes.
+func (s *Store) MovesChanged() <-chan struct{} { return s.machine.moves.Next() }
+
+// AwaitHandover waits until a queue is neither sealed nor installing, or until ctx is done.
+func (s *Store) AwaitHandover(ctx context.Context, q message.Queue) {
+	for changed := s.MovesChanged(); s.MoveOf(q).InHandover(); changed = s.MovesChanged() {
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		case <-s.ctx.Done():
+			return
+		}
+	}
+}
+
+// ChangeMove takes a queue from one state to another:
+//
+//	NotMoving, Departed → Incoming   creates the queue, which must not exist
+//	Incoming → Installing            stops dropping due batches
+//	Installing → Incoming            drops the installed state
+//	Installing → NotMoving           makes the queue writable
+//	NotMoving, Sealed → Sealed, Sealed → NotMoving
+//	Incoming, Installing, Sealed → Departed   deletes the queue
+//	Departed → NotMoving             removes the tombstone
+//
+// Errors: ErrStaleMove if the queue is not in state from, ErrUnknownQueue, ErrReadOnly, and the log's errors.
+func (s *Store) ChangeMove(ctx context.Context, q message.Queue, from, to QueueMove) error {
+	if _, err := s.run(ctx, &state.ChangeMove{Queue: q, From: from, To: to}); err != nil {
+		return fmt.Errorf("change queue %s from %s to %s: %w", q, from.Phase, to.Phase, err)
+	}
+	return nil
+}
+
+// Depart deletes a sealed queue that now belongs to another shard, and the coordinator records that left with it.
+func (s *Store) Depart(ctx context.Context, q message.Queue, sealed QueueMove, records []string) error {
+	for {
+		n, bytes := 0, 0
+		for ; n < len(records) && bytes < departBytes; n++ {
+			bytes += 2 + len(records[n])
+		}
+		c := &state.ChangeMove{Queue: q, From: sealed, To: sealed, Records: records[:n]}
+		if records = records[n:]; len(records) == 0 {
+			c.To.Phase = Departed
+		}
+		if _, err := s.run(ctx, c); err != nil {
+			return fmt.Errorf("delete queue %s after its move: %w", q, err)
+		}
+		if len(records) == 0 {
+			return nil
+		}
+	}
+}
+
+// departBytes limits the keys in one command.
+const departBytes = 256 << 10
+
+// Settle returns when all earlier proposals of this replica are applied or lost, including those whose outcome was
+// unknown.
+func (s *Store) Settle(ctx context.Context) error {
+	_, err := s.run(ctx, &state.OpenQueues{})
+	return err
+}
+
+// ExportState returns a sealed queue's producers and leases, and the given records, as the parts for InstallState.
+// Errors: ErrStaleMove unless the queue is sealed for the attempt.
+func (s *Store) ExportState(q message.Queue, attempt uint64, records []MovedRecord) ([][]byte, error) {
+	s.machine.mu.RLock()
+	defer s.machine.mu.RUnlock()
+	if m := s.machine.state.Moves.Of(q); m.Phase != Sealed || m.Attempt != attempt {
+		return nil, fmt.Errorf("export queue %s: %w", q, ErrStaleMove)
+	}
+	return s.machine.state.Export(q, records), nil
+}
+
+// InstallState stores a part of ExportState in the installing queue. Parts must be installed in order.
+func (s *Store) InstallState(ctx context.Context, part []byte) error {
+	c, err := state.DecodeInstallState(part)
+	if err == nil {
+		_, err = s.run(ctx, c)
+	}
+	if err != nil {
+		return fmt.Errorf("install the state of a moving queue: %w", err)
+	}
+	return nil
+}
+
+// HiddenCopy is a delayed batch or an undecided transactional message of a moving queue.
+type HiddenCopy struct {
+	Part
+	// Prepared marks a transactional message of a producer group. Due is then the time of its first status check.
+	Prepared bool
+	Group    string
+}
+
+// CopyHidden stores hidden batches in an arriving queue, in order. After an error, any of them may have been stored.
+func (s *Store) CopyHidden(ctx context.Context, q message.Queue, batches []HiddenCopy) (err error) {
+	tickets := make([]*raftlog.Ticket, 0, len(batches))
+	for i := range batches {
+		h := &batches[i]
+		stored := (&Append{Queue: q}).command(&h.Part)
+		if err = s.admit(q, []Part{h.Part}, stored.Bytes()); err != nil {
+			break
+		}
+		var c state.Command = &state.CopyScheduled{Schedule: state.Schedule{
+			Parts: []state.ScheduledPart{{Due: h.Due, IDHash: h.IDHash, Append: stored}},
+		}}
+		if h.Prepared { // the source has applied the limit
+			c = &state.CopyPrepared{Prepare: state.Prepare{
+				Group: h.Group, Immunity: max(h.Due-s.Now(), 0), Limit: 1<<31 - 1, Append: stored,
+			}}
+		}
+		tickets = append(tickets, s.propose(state.Propose(c)))
+	}
+	for _, t := range tickets {
+		if _, failed := t.Wait(ctx); failed != nil && err == nil {
+			err = fromLog(failed)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("copy hidden batches to queue %s: %w", q, err)
+	}
+	return nil
+}
+
+// QueueSummary describes a queue for its move.
+type QueueSummary struct {
+	Bounds
+	Delayed int64 // batches that are not due yet
+	// Compacted is the offset below which this replica has compacted the queue.
+	Compacted message.Offset
+	// Applied is a position after all stored batches, and before all future ones.
+	Applied message.Position
+}
+
+// Summary describes a queue as applied on this replica.
+func (s *Store) Summary(q message.Queue) (QueueSummary, error) {
+	m := s.machine
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	known := m.state.Queues.Get(q)
+	if known == nil {
+		return QueueSummary{}, fmt.Errorf("queue %s: %w", q, ErrUnknownQueue)
+	}
+	return QueueSummary{
+		Bounds: Bounds{
+			Start: known.Start, End: known.End, Stable: m.stable(known), MaxTime: known.MaxTime, Bytes: known.Kept(),
+			Written: known.Bytes,
+		},
+		Delayed: known.Scheduled, Compacted: known.Compacted.Until,
+		Applied: message.NewPosition(m.state.Applied, message.MaxOrdinal),
+	}, nil
+}
+
+// RecalledSince returns the distinct due times of a queue's batches that were recalled after a QueueSummary.Applied.
+// complete is false if this replica does not remember all of them.
+func (s *Store) RecalledSince(q message.Queue, applied message.Position) (dues []int64, complete bool) {
+	s.machine.mu.RLock()
+	defer s.machine.mu.RUnlock()
+	known, recent := s.machine.state.Queues.Get(q), &s.machine.state.RecentRecalls
+	if known == nil || applied.Index() < max(recent.Since, s.machine.covered) {
+		return nil, false
+	}
+	for _, r := range slices.Backward(recent.List) {
+		if r.Entry <= applied.Index() {
+			break
+		}
+		if r.Queue == known.ID {
+			dues = append(dues, r.Due)
+		}
+	}
+	slices.Sort(dues)
+	return slices.Compact(dues), true
+}
+
+// PreparedIn lists a queue's undecided transactional messages in the order in which they were stored.
+func (s *Store) PreparedIn(q message.Queue) (list []PreparedMessage) {
+	s.machine.mu.RLock()
+	defer s.machine.mu.RUnlock()
+	for at, h := range s.machine.state.Prepared.All() {
+		if h.Key == q {
+			list = append(list, PreparedMessage{at, h})
+		}
+	}
+	return list
+}

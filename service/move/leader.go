@@ -1,0 +1,252 @@
+package move
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/duolog/duolog/internal/notify"
+	"github.com/duolog/duolog/kraft/controller"
+	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/service/route"
+)
+
+const (
+	// maxCopiers is the number of moves that a shard receives at a time.
+	maxCopiers = 4
+	// sealTimeout is how long a sealed source waits for the target's next call before it abandons the handover.
+	sealTimeout = 2 * time.Second
+)
+
+// leader is the leadership of a shard in one term.
+type leader struct {
+	*Service
+	shard image.ShardID
+	store *rocketcore.Store
+	wake  notify.Signal
+
+	copiers   map[message.Queue]*copier // guarded by Service.mu
+	seals     map[message.Queue]*seal   // guarded by Service.mu
+	nextRead  time.Time                 // guarded by Service.mu; when the throttle allows the next copy
+	chargedAt int64                     // guarded by Service.mu; the rate by which nextRead was computed
+
+	copying sync.WaitGroup
+	checked *image.Image // against which the tombstones were last checked
+}
+
+// Lead carries out the moves into and out of a shard until ctx is done. It is called once for each term in which this
+// node leads the shard.
+func (s *Service) Lead(ctx context.Context, shard image.ShardID, store *rocketcore.Store) {
+	l := &leader{
+		Service: s, shard: shard, store: store, wake: notify.NewSignal(),
+		copiers: map[message.Queue]*copier{}, seals: map[message.Queue]*seal{},
+	}
+	s.mu.Lock()
+	s.leaders[shard] = l
+	s.mu.Unlock()
+	defer func() {
+		l.copying.Wait()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.leaders[shard] == l {
+			delete(s.leaders, shard)
+		}
+	}()
+	for ctx.Err() == nil {
+		moved, img := store.MovesChanged(), s.Image()
+		changed := s.Changed(img.Version())
+		again, err := l.reconcile(ctx, img)
+		if err != nil && ctx.Err() == nil {
+			s.Log.Debug("failed to advance partition moves; retrying", "shard", shard, "err", err)
+			again = retryDelay
+		}
+		var timeout <-chan time.Time
+		if again > 0 {
+			timeout = time.After(again)
+		}
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		case <-moved:
+		case <-l.wake:
+		case <-timeout:
+		}
+	}
+}
+
+// reconcile takes the next steps. It returns when to call it again even without a change, or 0.
+func (l *leader) reconcile(ctx context.Context, img *image.Image) (again time.Duration, err error) {
+	l.startCopiers(ctx, img)
+	ctx, cancel := context.WithTimeout(ctx, sealTimeout)
+	defer cancel()
+	moving, _ := l.store.Moves()
+	errs := make([]error, len(moving))
+	var resolving sync.WaitGroup
+	for i, q := range slices.SortedFunc(maps.Keys(moving), message.Queue.Compare) {
+		if moving[q].Phase == rocketcore.Sealed {
+			again = sealTimeout / 4
+		}
+		resolving.Go(func() { errs[i] = l.resolve(ctx, img, q, moving[q]) })
+	}
+	resolving.Wait()
+	l.forgetSeals()
+	expiry, err := l.expireDepartures(ctx, img)
+	return cmp.Or(again, expiry), errors.Join(errors.Join(errs...), err, l.checkTombstones(ctx, img))
+}
+
+// moveOf returns the move of a queue, or nil.
+func moveOf(img *image.Image, q message.Queue) *image.Move {
+	if t, ok := img.TopicByID(image.UUID(q.Topic)); ok {
+		m, _ := t.MoveOf(q.Number)
+		return m
+	}
+	return nil
+}
+
+func (l *leader) holds(img *image.Image, q message.Queue) bool {
+	at, ok := route.Locate(img, q)
+	return ok && at.Shard.ID == l.shard
+}
+
+// resolve ends a queue's part in a move that has switched, or can no longer do so. The metadata must be at least as new
+// as the queue's state: once a move or an attempt is over, it stays over.
+func (l *leader) resolve(ctx context.Context, img *image.Image, q message.Queue, state rocketcore.QueueMove) error {
+	if t, ok := img.TopicByID(image.UUID(q.Topic)); !ok || t.MoveEpoch < max(state.Move, state.Attempt) {
+		if err := l.Barrier(ctx); err != nil {
+			return err
+		}
+		img = l.Image()
+	}
+	m, sealed := moveOf(img, q), state.Phase == rocketcore.Sealed
+	switch {
+	case sealed && m != nil && m.Attempt == state.Attempt:
+		return l.watchSeal(ctx, q, state)
+	case !sealed && m != nil && m.ID == state.Move:
+		return nil // its copier is at work
+	case l.holds(img, q):
+		return l.store.ChangeMove(ctx, q, state, rocketcore.QueueMove{})
+	case !sealed:
+		return l.store.ChangeMove(ctx, q, state, rocketcore.QueueMove{Phase: rocketcore.Departed, Move: state.Move})
+	}
+	_, leaving, err := l.attached(ctx, q)
+	if err != nil {
+		return err
+	}
+	return l.store.Depart(ctx, q, state, leaving)
+}
+
+func (l *leader) attached(ctx context.Context, q message.Queue) ([]rocketcore.MovedRecord, []string, error) {
+	if l.Attachments == nil {
+		return nil, nil, nil
+	}
+	return l.Attachments.Attached(ctx, l.shard, l.store, q)
+}
+
+// watchSeal abandons a handover whose target has gone silent, so that writes resume.
+func (l *leader) watchSeal(ctx context.Context, q message.Queue, state rocketcore.QueueMove) error {
+	l.mu.Lock()
+	idle := time.Since(l.sealOf(q, state.Attempt).lastCall)
+	l.mu.Unlock()
+	if idle < sealTimeout {
+		return nil
+	}
+	l.Log.Warn("abandoning partition handover: the target does not respond", "queue", q, "shard", l.shard)
+	_, err := l.Propose(ctx, &controller.AdvanceMove{
+		Topic: image.UUID(q.Topic), Partition: q.Number, Move: state.Move, Attempt: state.Attempt,
+		Step: controller.AbandonHandover,
+	})
+	return err
+}
+
+// startCopiers starts the moves into the shard that have a free slot, and stops those that have ended.
+func (l *leader) startCopiers(ctx context.Context, img *image.Image) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	busy := 0
+	for q, c := range l.copiers {
+		if m := moveOf(img, q); (m == nil || m.ID != c.move) && !l.holds(img, q) { // otherwise it is completing
+			c.stop()
+		}
+		if !c.waiting() {
+			busy++
+		}
+	}
+	for t := range img.TopicsWithMoves() {
+		for _, m := range slices.Backward(t.Moves) { // a broker's last queue has to go first
+			q := message.Queue{Topic: message.TopicID(t.ID), Number: m.Partition}
+			if m.To != l.shard || l.copiers[q] != nil || busy >= maxCopiers {
+				continue
+			}
+			c := newCopier(l, img, t, &m)
+			running, stop := context.WithCancel(ctx)
+			l.copiers[q], c.stop, busy = c, stop, busy+1
+			l.copying.Go(func() {
+				defer l.wake.Notify()
+				defer stop()
+				c.run(running)
+				l.mu.Lock()
+				defer l.mu.Unlock()
+				delete(l.copiers, q)
+			})
+		}
+	}
+}
+
+// expireDepartures removes the expired records of moves into the shard, and returns the time until the next is due.
+func (l *leader) expireDepartures(ctx context.Context, img *image.Image) (next time.Duration, err error) {
+	for t := range img.TopicsWithMoves() {
+		for _, d := range t.Departures {
+			if d.To != l.shard && !(l.shard == 0 && img.Retired(d.To)) {
+				continue
+			}
+			// The clocks of the shard and the metadata differ, so the command may come early and is then repeated.
+			left := time.Duration(d.Time+image.RouteLifetime-l.store.Now()) * time.Millisecond
+			if left <= 0 {
+				_, err = l.Propose(ctx, &controller.ExpireDepartures{})
+				return time.Second, err
+			}
+			next = min(cmp.Or(next, left), left)
+		}
+	}
+	return next, nil
+}
+
+// checkTombstones removes those of deleted topics. A mirror may create a topic again with the same id, so the same
+// holds for a queue that belongs to the shard.
+func (l *leader) checkTombstones(ctx context.Context, img *image.Image) error {
+	needed := l.checked == nil
+	if !needed {
+		for before, after := range img.TopicChanges(l.checked) {
+			needed = needed || after == nil || before != nil && before.Created != after.Created
+		}
+	}
+	obsolete := func(img *image.Image, q message.Queue) bool {
+		_, exists := route.Locate(img, q)
+		return !exists || l.holds(img, q)
+	}
+	if needed {
+		tombstones := l.store.Tombstones()
+		maps.DeleteFunc(tombstones, func(q message.Queue, _ rocketcore.QueueMove) bool { return !obsolete(img, q) })
+		if len(tombstones) > 0 {
+			if err := l.Barrier(ctx); err != nil {
+				return err
+			}
+		}
+		for _, q := range slices.SortedFunc(maps.Keys(tombstones), message.Queue.Compare) {
+			if !obsolete(l.Image(), q) {
+				continue
+			}
+			if err := l.store.ChangeMove(ctx, q, tombstones[q], rocketcore.QueueMove{}); err != nil {
+				return err
+			}
+		}
+	}
+	l.checked = img
+	return nil
+}
