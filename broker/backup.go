@@ -62,7 +62,7 @@ type copySource interface {
 // OfferBackup creates copies of all logs and returns their description as JSON.
 func (b *Broker) OfferBackup(ctx context.Context) ([]byte, error) {
 	backup := Backup{Cluster: b.ClusterID(), Version: b.opts.Version}
-	for {
+	for placed := placementVersion(b.meta.Image()); ; {
 		shards, err := b.copyShards(ctx, backup.Logs)
 		backup.Logs = append(backup.Logs, shards...)
 		var metadata *raftlog.Copy
@@ -75,14 +75,21 @@ func (b *Broker) OfferBackup(ctx context.Context) ([]byte, error) {
 			b.endCopies(ctx, backup.Logs)
 			return nil, err
 		}
-		if len(backup.Logs) == b.meta.Image().ShardCount() {
+		if now := placementVersion(b.meta.Image()); now != placed {
+			b.endCopies(ctx, backup.Logs)
+			backup.Logs, placed = nil, now
+		} else if len(backup.Logs) == b.meta.Image().ShardCount() {
 			last := BackupLog{Log: kraft.MetadataDir, Name: kraft.MetadataDir, Node: &b.opts.NodeID, Copy: *metadata}
 			backup.Logs = append(backup.Logs, last)
 			return json.Marshal(backup)
 		}
-		b.meta.ReleaseCopy(metadata.ID) // a shard was created in the meantime
+		b.meta.ReleaseCopy(metadata.ID) // a shard was created, or state has moved, in the meantime
 	}
 }
+
+// placementVersion grows whenever state may pass from one shard to another. If it changes while the shards are copied,
+// that state may be in neither copy.
+func placementVersion(img *image.Image) uint64 { return img.SlotEpochs() }
 
 // endCopies unpins the files of an offer that has failed, so that they do not hold up retention and packing.
 func (b *Broker) endCopies(ctx context.Context, logs []BackupLog) {

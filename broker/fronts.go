@@ -46,6 +46,7 @@ func newFronts(b *Broker) (_ *fronts, err error) {
 		return nil, err
 	}
 	f := &fronts{service: s, clients: clients.New(s, b.shardOf), registry: registry.New(s)}
+	s.Coordinators.AfterSlotStep = b.opts.AfterSlotStep
 	s.Start()
 	f.mqtt = mqttcompat.New(s, b.mqttOptions())
 	rocket := rocketcompat.New(rocketcompat.Config{

@@ -10,6 +10,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/service/coordinator"
 )
 
 // reconcileRestored runs at the first start after a restore, and rewinds committed offsets that lie beyond the end of
@@ -18,6 +19,9 @@ import (
 func (b *Broker) reconcileRestored(ctx context.Context) error {
 	if !b.restored() {
 		return nil
+	}
+	if err := coordinator.SettleSlots(ctx, b.meta.Image(), *b.shards.open.Load()); err != nil {
+		return fmt.Errorf("coordinator slots after a restore: %w", err)
 	}
 	lowered := 0
 	for _, store := range *b.shards.open.Load() {

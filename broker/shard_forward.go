@@ -20,6 +20,7 @@ const (
 	forwardNotLeader = 1 // not stored: this node does not lead the shard
 	forwardUnknown   = 2 // the outcome is unknown
 	forwardRejected  = 3
+	forwardSlotMoved = 4 // not stored for the groups of closed coordinator slots
 )
 
 // forward returns the function with which a local replica forwards commands to its shard's leader.
@@ -45,6 +46,8 @@ func (s *shards) forward(id image.ShardID) rocketcore.Forward {
 			return rocketcore.ErrUnknownOutcome
 		case response[0] == forwardNotLeader:
 			return rocketcore.ErrNotLeader
+		case response[0] == forwardSlotMoved:
+			return rocketcore.ErrSlotMoved
 		case response[0] == forwardRejected:
 			return fmt.Errorf("shard leader rejected the command: %s", response[1:])
 		}
@@ -69,6 +72,8 @@ func (s *shards) handleForward(ctx context.Context, _ peer.Identity, body []byte
 		return []byte{forwardNotLeader}, nil
 	case errors.Is(err, rocketcore.ErrUnknownOutcome), errors.Is(err, rocketcore.ErrClosed):
 		return []byte{forwardUnknown}, nil
+	case errors.Is(err, rocketcore.ErrSlotMoved):
+		return []byte{forwardSlotMoved}, nil
 	}
 	return append([]byte{forwardRejected}, err.Error()...), nil
 }

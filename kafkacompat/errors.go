@@ -161,6 +161,7 @@ var errorCodes = []struct {
 	{group.ErrFencedCoordinator, coordinatorFenced},
 	{group.ErrLoading, coordinatorLoading},
 	{group.ErrNotCoordinator, notCoordinator},
+	{rocketcore.ErrSlotMoved, notCoordinator},
 	{group.ErrUnavailable, coordinatorNotAvailable},
 
 	{txn.ErrNoID, invalidRequest},

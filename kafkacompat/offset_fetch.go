@@ -147,6 +147,9 @@ func (x *offsetLookup) group(
 			x.topic(&out.Topics[i], host, requested.Group, &requested.Topics[i], unstable)
 		}
 	}
+	if now, _ := x.front.svc.Coordinators.GroupHost(requested.Group); err == nil && now != host {
+		out.Topics, out.ErrorCode = nil, notCoordinator // a move may have deleted the offsets since the barrier
+	}
 	return out
 }
 

@@ -20,6 +20,8 @@ func (n *Node) Change(ctx context.Context, r placement.Request) error {
 		return n.drain(ctx, r.Node, r.Operation == placement.CancelDrain)
 	case placement.Rebalance:
 		return n.Rebalance(ctx)
+	case placement.MoveCoordinators:
+		return n.moveCoordinators(ctx, r.Groups, r.Shard)
 	case placement.Unpin:
 		_, err := n.Propose(ctx, &controller.UnpinShards{})
 		return err

@@ -55,6 +55,7 @@ func (n *Node) Placement(ctx context.Context, unpinned bool) (*placement.Report,
 		}
 		r.Nodes = append(r.Nodes, out)
 	}
+	reportSlots(img, r)
 	return r, nil
 }
 

@@ -181,6 +181,9 @@ func (n *Node) Rebalance(ctx context.Context) error {
 }
 
 func (n *Node) balanceOnce(ctx context.Context, img *image.Image, requested bool) error {
+	if err := n.balanceSlots(ctx, img, requested); err != nil {
+		return err
+	}
 	c := n.cluster(img)
 	if _, ok := firstMove(c); !ok {
 		return nil // sizes only choose among moves, so a balanced cluster needs no requests for them
@@ -216,6 +219,9 @@ func unstable(img *image.Image, c placement.Cluster) string {
 		case len(s.Behind) > 0:
 			return fmt.Sprintf("a replica of shard %s is catching up", s.Name)
 		}
+	}
+	if img.MovingSlots() > 0 {
+		return "coordinator slots are moving"
 	}
 	return ""
 }

@@ -8,6 +8,7 @@ import (
 	"path"
 
 	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/raftlog"
 )
@@ -67,6 +68,11 @@ func (r *Restoration) Read() ([]RestoredShard, error) {
 		next := *cluster
 		next.ID = r.identity.ClusterID
 		changes = append(changes, &next)
+	}
+	for s := range m.img.Slots() {
+		if s.Phase == image.SlotCopying { // the target's copy may be newer than the source's
+			changes = append(changes, controller.CancelSlots.Apply(s))
+		}
 	}
 	var shards []RestoredShard
 	for s := range m.img.Shards() {

@@ -3,6 +3,7 @@ package rocketcore
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,14 +13,16 @@ import (
 	"github.com/duolog/duolog/internal/notify"
 	"github.com/duolog/duolog/internal/worktime"
 	"github.com/duolog/duolog/rocketcore/internal/state"
+	"github.com/duolog/duolog/rocketcore/message"
 )
 
 // deferredCommits buffers the commits of CommitLater. mu is not held while they are stored.
 type deferredCommits struct {
-	mu      sync.Mutex
-	pending *coalescedCommits
-	full    notify.Signal
-	flush   chan struct{} // serializes flushes, so that an older value is never proposed after a newer one
+	mu       sync.Mutex
+	pending  *coalescedCommits
+	full     notify.Signal
+	restored notify.Signal // a flush has left commits in the buffer
+	flush    chan struct{} // serializes flushes, so that an older value is never proposed after a newer one
 }
 
 // maxDeferredCommits is the number of buffered commits that triggers an early flush.
@@ -27,6 +30,7 @@ const maxDeferredCommits = 16384
 
 func (l *deferredCommits) init() {
 	l.pending, l.full, l.flush = newCoalesced(maxDeferredCommits), notify.NewSignal(), make(chan struct{}, 1)
+	l.restored = notify.NewSignal()
 }
 
 // CommitLater buffers an offset commit that needs no response. If the offset changed, it is stored within
@@ -45,8 +49,43 @@ func (s *Store) CommitLater(group string, item CommittedOffset) {
 }
 
 // FlushOffsets stores the commits buffered by CommitLater. A flush that waits for the shard's leader blocks other
-// flushes until their ctx is done.
-func (s *Store) FlushOffsets(ctx context.Context) error {
+// flushes until their ctx is done. The commits of closed slots stay buffered until the slot is opened, or until
+// WithdrawCommits; the error is ErrSlotMoved if a slot was closed during the flush.
+func (s *Store) FlushOffsets(ctx context.Context) (err error) {
+	paused := s.PauseFlushes(ctx, func() {
+		s.deferred.mu.Lock()
+		s.machine.mu.RLock()
+		slots := &s.machine.state.Slots
+		waiting := s.deferred.pending.withdraw(func(group string, _ message.Queue) bool { return !slots.Holds(group) })
+		commits := s.deferred.pending.take(s.machine.state.Offsets.Get)
+		s.machine.mu.RUnlock()
+		s.deferred.restore(waiting)
+		s.deferred.mu.Unlock()
+		if err = s.commit(ctx, commits); errors.Is(err, ErrSlotMoved) {
+			s.deferred.mu.Lock()
+			defer s.deferred.mu.Unlock()
+			s.deferred.restore(commits)
+		}
+	})
+	return cmp.Or(paused, err)
+}
+
+// restore buffers commits again, ordered before any that arrived since. The caller holds mu.
+func (l *deferredCommits) restore(commits []state.Commit) {
+	for _, c := range commits {
+		k := state.OffsetKey{Group: c.Group, Queue: c.Queue}
+		later, ok := l.pending.pending[k]
+		if l.pending.pending[k] = c; ok {
+			l.pending.put(later)
+		}
+	}
+	if len(commits) > 0 {
+		l.restored.Notify()
+	}
+}
+
+// PauseFlushes runs f while no other flush is in progress.
+func (s *Store) PauseFlushes(ctx context.Context, f func()) error {
 	defer worktime.Pause(ctx).Resume()
 	select {
 	case s.deferred.flush <- struct{}{}:
@@ -54,12 +93,27 @@ func (s *Store) FlushOffsets(ctx context.Context) error {
 	case <-ctx.Done():
 		return fmt.Errorf("commit offsets: %w", context.Cause(ctx))
 	}
+	f()
+	return nil
+}
+
+// BufferedCommit is a commit that CommitLater has not stored yet.
+type BufferedCommit struct {
+	Group  string
+	Offset CommittedOffset
+}
+
+// WithdrawCommits removes the selected commits from the buffer, and returns them.
+func (s *Store) WithdrawCommits(selected func(group string, q message.Queue) bool) (commits []BufferedCommit) {
 	s.deferred.mu.Lock()
-	s.machine.mu.RLock()
-	commits := s.deferred.pending.take(s.machine.state.Offsets.Get)
-	s.machine.mu.RUnlock()
-	s.deferred.mu.Unlock()
-	return s.commit(ctx, commits)
+	defer s.deferred.mu.Unlock()
+	for _, c := range s.deferred.pending.withdraw(selected) {
+		commits = append(commits, BufferedCommit{c.Group, CommittedOffset{
+			Queue: c.Queue, Offset: c.Offset, LeaderEpoch: c.LeaderEpoch, Metadata: c.Metadata, Rewind: c.Rewind,
+			FromLeases: c.FromLeases,
+		}})
+	}
+	return commits
 }
 
 // flushDeferred is the goroutine that stores buffered commits: one interval after the first commit, or immediately when
@@ -80,9 +134,12 @@ func (s *Store) flushDeferred() {
 				timer.Reset(s.options.CommitInterval)
 				continue
 			}
+		case <-s.deferred.restored:
+			timer.Reset(s.options.CommitInterval)
+			continue
 		case <-timer.C:
 		}
-		if err := s.FlushOffsets(s.ctx); err != nil && s.ctx.Err() == nil {
+		if err := s.FlushOffsets(s.ctx); err != nil && s.ctx.Err() == nil && !errors.Is(err, ErrSlotMoved) {
 			s.logger.Warn("cannot store one-way offset commits", "err", err)
 		}
 	}
@@ -126,6 +183,17 @@ func (l *coalescedCommits) put(c state.Commit) bool {
 
 // drop removes a buffered commit.
 func (l *coalescedCommits) drop(k state.OffsetKey) { delete(l.pending, k) }
+
+// withdraw removes and returns the selected commits.
+func (l *coalescedCommits) withdraw(selected func(group string, q message.Queue) bool) (out []state.Commit) {
+	for k, c := range l.pending {
+		if selected(k.Group, k.Queue) {
+			out = append(out, c)
+			delete(l.pending, k)
+		}
+	}
+	return out
+}
 
 // len returns the number of buffered commits.
 func (l *coalescedCommits) len() int { return len(l.pending) }

@@ -20,8 +20,8 @@ type Change struct {
 	err     error
 }
 
-// NewChange begins a change. term is the leader term in which the change was decided, as reported by Leadership. If the
-// term differs when the change is applied, nothing is stored. 0 matches any term.
+// NewChange begins a change. term is the coordinator epoch in which the change was decided; see Slots.Epoch. If the
+// epoch differs when the change is applied, nothing is stored. 0 matches any epoch.
 func NewChange(term uint64) *Change {
 	return &Change{body: state.AppendTerm(nil, term), term: term}
 }
@@ -112,8 +112,8 @@ func (c *Change) Each(yield func(key string, value []byte)) error {
 	return nil
 }
 
-// Coordinate stores a change and returns when it is committed. Errors: ErrNotLeader if the term has changed,
-// ErrTooLarge if the change exceeds a limit, and the log's errors.
+// Coordinate stores a change and returns when it is committed. Errors: ErrNotLeader if the epoch has changed,
+// ErrSlotMoved, ErrTooLarge if the change exceeds a limit, and the log's errors.
 func (s *Store) Coordinate(ctx context.Context, c *Change) error {
 	if c.err != nil {
 		return c.err
@@ -193,14 +193,15 @@ func (s *Store) StateNumber(key string) int64 {
 	return s.machine.state.Numbers.Of(key)
 }
 
-// States yields the coordinator records whose keys begin with prefix, in order. A record that changes concurrently may
-// be omitted or yielded with its new value.
+// States yields the coordinator records whose keys begin with prefix, in order, except those of closed slots. A record
+// that changes concurrently may be omitted or yielded with its new value.
 func (s *Store) States(prefix string, yield func(key string, value []byte) error) error {
 	s.machine.mu.RLock()
 	keys := s.machine.state.Records.Keys(prefix)
+	slots := s.machine.state.Slots
 	s.machine.mu.RUnlock()
 	for _, key := range keys {
-		if value, ok := s.State(key); ok {
+		if value, ok := s.State(key); ok && slots.HoldsRecord(key) {
 			if err := yield(key, value); err != nil {
 				return err
 			}

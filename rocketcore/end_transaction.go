@@ -37,7 +37,7 @@ func (s *Store) EndTransaction(ctx context.Context, end TransactionEnd, queues [
 		return nil, fmt.Errorf("producer %d with epoch %d cannot have transactions: %w", end.ProducerID,
 			end.ProducerEpoch, ErrInvalidProducerEpoch)
 	}
-	term, leads := s.Leadership()
+	term, leads := s.CoordinatorEpoch()
 	if !leads {
 		return nil, ErrNotLeader
 	}
@@ -74,7 +74,7 @@ type PendingEnd struct {
 	ticket *raftlog.Ticket
 }
 
-// EndTransactionLater is an asynchronous EndTransaction bound to a term. It covers the given queues that belong to this
+// EndTransactionLater is an asynchronous EndTransaction bound to a coordinator epoch. It covers the given queues that belong to this
 // shard, up to the limit of one command, and returns nil if there are none. Like the CoordinateLater change that
 // precedes it in the log, it is flushed when a caller waits for it.
 func (s *Store) EndTransactionLater(term uint64, end TransactionEnd, queues []message.Queue) *PendingEnd {

@@ -46,6 +46,9 @@ var (
 	ErrClosed = errors.New("the store is closed")
 	// ErrNotLeader means that another replica leads the shard. Nothing was stored.
 	ErrNotLeader = state.ErrNotLeader
+	// ErrSlotMoved means that the coordinator slot of a group or record is moving, or has left the shard. The state
+	// of the slot was not changed.
+	ErrSlotMoved = state.ErrSlotMoved
 	// ErrNoMajority means that a majority of the shard's replicas is unreachable. It wraps ErrNotLeader. Nothing was
 	// stored.
 	ErrNoMajority error = &majorityError{

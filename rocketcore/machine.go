@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/internal/compacted"
@@ -21,6 +22,7 @@ type machine struct {
 	counters *counters
 	faults   InjectedFaults
 	numbered func() bool // Config.NumberChanges
+	slots    atomic.Pointer[Slots]
 
 	mu    sync.RWMutex
 	state *state.State   // Restore replaces it
@@ -52,10 +54,12 @@ func newMachine(c *counters, cfg *Config) *machine {
 		numbered = func() bool { return true }
 	}
 	faults := cfg.InjectedFaults
-	return &machine{
+	m := &machine{
 		counters: c, faults: faults, numbered: numbered, state: state.New(faults), scheduled: func(*index.Hidden) {},
 		keys: keyindex.NewFeed(), pieces: map[uint64]*pieces{}, waiters: map[uint64]*waiter{},
 	}
+	m.slots.Store(newSlots(state.Slots{}))
+	return m
 }
 
 // Apply applies one entry. Package state defines the results.
@@ -71,6 +75,7 @@ func (m *machine) apply(e *raftlog.Entry, results []any) (woken []*waiter) {
 	m.begin(e.Commands[0].Location.Segment)
 	m.state.Index.Tick(uint64(e.Index), e.Time)
 	effects := m.state.Apply(e, results)
+	m.publishSlots()
 	for _, id := range effects.Watched {
 		woken = m.wake(id, woken)
 	}
@@ -197,6 +202,7 @@ func (m *machine) Restore(c raftlog.Checkpoint) error {
 		return err
 	}
 	m.state.Restored()
+	m.publishSlots()
 	m.recent.restart(m.state.Time)
 	m.show(m.sizes())
 	if m.log == nil {

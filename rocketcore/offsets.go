@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
@@ -136,11 +137,12 @@ func (s *Store) HasOffsets(group string) bool {
 	return s.machine.state.Offsets.Has(group)
 }
 
-// Groups lists the groups that have committed offsets, in order.
+// Groups lists the groups that have committed offsets, in order, except those of closed slots.
 func (s *Store) Groups() []string {
 	s.machine.mu.RLock()
 	defer s.machine.mu.RUnlock()
-	return s.machine.state.Offsets.Groups()
+	st := s.machine.state
+	return slices.DeleteFunc(st.Offsets.Groups(), func(group string) bool { return !st.Slots.Holds(group) })
 }
 
 // DeleteOffsets deletes a group's committed offsets in the given queues, or in all queues if queues is nil.

@@ -63,6 +63,8 @@ func (d *doctor) evaluatePlacement(r *placement.Report) {
 	switch {
 	case balancing:
 		d.note(verdictWarning, "placement", remedy, "skew: %s", skew)
+	case len(r.SlotMoves) > 0:
+		d.note(verdictWarning, "placement", remedy, "group and transaction coordinators are not spread evenly")
 	case d.count(verdictWarning) > before:
 	case max(r.ReplicaSkew, r.LeaderSkew) <= 1:
 		d.note(verdictOK, "placement", "", "%s, balanced and without rack violations", count(len(r.Shards), "shard"))

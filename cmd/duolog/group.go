@@ -30,7 +30,7 @@ Groups are shared by both protocols: Kafka and RocketMQ consumers with the same 
 	d := newDial(cmd)
 	cmd.AddCommand(d.groups())
 	for _, sub := range []*cobra.Command{d.describeGroup(), d.groupMembers(), d.resetGroup(), d.groupConfig(),
-		d.alterGroup(),
+		d.alterGroup(), d.moveGroup(),
 		d.pauseGroup(), d.resumeGroup(), d.deleteGroup()} {
 		cmd.AddCommand(d.withCompletion(sub, groupNames))
 	}

@@ -22,7 +22,7 @@ func (d *dial) rebalanceNodes() *cobra.Command {
 		Use:   "rebalance",
 		Short: "Spread shards evenly over racks and nodes",
 		Long: `Spread shards over the racks, then even out the nodes' replicas and preferred leaders. Shards move one
-at a time.
+at a time. Coordinator slots, which hold groups and transactions, are spread evenly over the shards.
 
 The balancer does the same by itself unless balancer.enable is false. Shards that were assigned explicitly, for instance
 with kafka-reassign-partitions.sh, are pinned and stay where they are, unless --unpin is given. If this command is
@@ -60,8 +60,8 @@ func (d *dial) rebalance(cmd *cobra.Command, wait time.Duration) (report *placem
 		if report, err = c.ChangePlacement(ctx, placement.Request{Operation: placement.Rebalance}); err != nil {
 			return "", err
 		}
-		if len(report.Moves) > 0 {
-			return fmt.Sprintf("%s left; %s", count(len(report.Moves), "move"),
+		if left := len(report.Moves) + len(report.SlotMoves); left > 0 {
+			return fmt.Sprintf("%s left; %s", count(left, "move"),
 				cmp.Or(report.Paused, "the next one is starting")), nil
 		}
 		return report.Paused, nil
@@ -70,9 +70,10 @@ func (d *dial) rebalance(cmd *cobra.Command, wait time.Duration) (report *placem
 }
 
 func printPlacement(w writer, r *placement.Report) error {
-	nodes := newTable(w, "NODE", "RACK", "REPLICAS", "LEADERS", "SIZE", "DRAINED")
+	nodes := newTable(w, "NODE", "RACK", "REPLICAS", "LEADERS", "SIZE", "DRAINED", "SLOTS")
 	for _, n := range r.Nodes {
-		nodes.row(n.ID, cmp.Or(n.Rack, "-"), n.Replicas, n.Leaders, mebibytes(float64(n.Bytes)), yesNo(n.Drained))
+		nodes.row(n.ID, cmp.Or(n.Rack, "-"), n.Replicas, n.Leaders, mebibytes(float64(n.Bytes)), yesNo(n.Drained),
+			n.Slots)
 	}
 	err := nodes.flush()
 	fmt.Fprintln(w)
@@ -81,9 +82,14 @@ func printPlacement(w writer, r *placement.Report) error {
 			fmt.Fprintf(w, "shard %s is pinned to nodes %s\n", s.Name, nodeList(s.Replicas))
 		}
 	}
-	if len(r.Moves) == 0 {
+	for _, m := range r.SlotMoves {
+		fmt.Fprintf(w, "%s to move from shard %s to shard %s\n", count(m.Slots, "coordinator slot"), m.From, m.To)
+	}
+	if len(r.Moves)+len(r.SlotMoves) == 0 {
 		_, last := fmt.Fprintln(w, "no moves are needed")
 		return errors.Join(err, last)
+	} else if len(r.Moves) == 0 {
+		return err
 	}
 	moves := newTable(w, "SHARD", "FROM", "TO", "REASON", "TO COPY")
 	for _, m := range r.Moves {

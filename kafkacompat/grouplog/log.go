@@ -79,6 +79,9 @@ func (l *Log) End() (end, seen int64) {
 	if l.last.Number > 0 && !l.writer.shows(&l.last) {
 		l.next = -1 // its topic was deleted
 	}
+	if _, since := l.source.GroupChanges(0, 0); l.last.Number > 0 && l.last.Time < since && l.hasLeft(&l.last) {
+		l.next = -1
+	}
 	for {
 		changes, since := l.source.GroupChanges(max(l.next, 0), changesPerRead)
 		if l.next < rocketcore.FirstNumber(since) { // some changes left the history before they were scanned
@@ -99,6 +102,17 @@ func (l *Log) End() (end, seen int64) {
 		end = l.last.Number + 1
 	}
 	return end, l.next
+}
+
+// hasLeft reports whether a change's group has moved to another shard, which leaves no tombstone.
+func (l *Log) hasLeft(c *rocketcore.GroupChange) bool {
+	switch {
+	case c.Gone:
+		return false
+	case c.Record != "":
+		return l.source.StateNumber(c.Record) == 0
+	}
+	return len(l.source.GroupOffsets(c.Group)) == 0
 }
 
 // Last returns the last record, or false if there is none.

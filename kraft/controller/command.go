@@ -49,6 +49,9 @@ const (
 	KindRegisterSchema   Kind = 60
 	KindDeleteSchemas    Kind = 61
 	KindConfigureSubject Kind = 62
+
+	KindMoveSlots    Kind = 95
+	KindAdvanceSlots Kind = 96
 )
 
 // Limits of one command. A larger command is rejected before it reaches the log.
@@ -173,6 +176,8 @@ var commandTypes = map[Kind]reflect.Type{
 	KindFenceNode:           reflect.TypeFor[FenceNode](),
 	KindCreateShard:         reflect.TypeFor[CreateShard](),
 	KindReportLeader:        reflect.TypeFor[ReportLeader](),
+	KindMoveSlots:           reflect.TypeFor[MoveSlots](),
+	KindAdvanceSlots:        reflect.TypeFor[AdvanceSlots](),
 	KindAssignSlots:         reflect.TypeFor[AssignSlots](),
 	KindAllocateProducerIDs: reflect.TypeFor[AllocateProducerIDs](),
 	KindAlterNodeSettings:   reflect.TypeFor[AlterNodeSettings](),

@@ -64,6 +64,8 @@ func samples() []Command {
 		&CreateShard{Shard: NewShard{UID: number(7), Name: "west", Replicas: []image.NodeID{5}}},
 		&ReportLeader{Shard: 1, Node: 2, Term: 1 << 40},
 		&AssignSlots{Slots: []image.Slot{{Number: 1, Shard: 2}, {Number: 3, Shard: 4}}},
+		&MoveSlots{Moves: []SlotMove{{Slot: 1, Epoch: 2, To: 3}}},
+		&AdvanceSlots{Step: CancelSlots, Slots: []SlotEpoch{{Number: 1, Epoch: 3}}},
 		&AllocateProducerIDs{Node: 1, Incarnation: number(4)},
 		&AlterNodeSettings{Nodes: changes},
 		&FoundQuorum{Members: []image.Member{{Replica: 1, Node: 2, Directory: number(5), Address: "", Voter: true}}},

@@ -90,8 +90,11 @@ const (
 	// RecordSendsLevel: every node accepts record batches from duolog's tools over the remoting protocol.
 	RecordSendsLevel = 11
 
+	// Coordinator slots move between shards.
+	slotMovesLevel = 13
+
 	// FeatureLevel is the highest level that this version supports.
-	FeatureLevel = 11
+	FeatureLevel = 13
 )
 
 // levels lists the commands that require more than the first feature level.
@@ -119,6 +122,8 @@ var levels = []struct {
 	{KindDrainNode, 1, placementLevel, "draining a node"},
 	{KindMoveReplicas, 1, placementLevel, "balancing shards"},
 	{KindUnpinShards, 1, placementLevel, "unpinning shards"},
+	{KindMoveSlots, 1, slotMovesLevel, "moving a coordinator"},
+	{KindAdvanceSlots, 1, slotMovesLevel, "moving a coordinator"},
 	{KindRegisterSchema, 1, schemasLevel, "registering a schema"},
 	{KindDeleteSchemas, 1, schemasLevel, "deleting a schema"},
 	{KindConfigureSubject, 1, schemasLevel, "configuring the schema registry"},
@@ -126,6 +131,9 @@ var levels = []struct {
 
 // Balances reports whether all nodes support the commands that drain nodes and balance shards.
 func Balances(img *image.Image) bool { return img.FeatureLevel() >= placementLevel }
+
+// MovesSlots reports whether all nodes support moving coordinator slots between shards.
+func MovesSlots(img *image.Image) bool { return img.FeatureLevel() >= slotMovesLevel }
 
 // UserTombstones reports whether all nodes keep a tombstone of a removed user.
 func UserTombstones(img *image.Image) bool { return img.FeatureLevel() >= tombstonesLevel }

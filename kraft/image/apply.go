@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"iter"
-	"slices"
 
 	"github.com/duolog/duolog/kraft/internal/ordered"
 )
@@ -96,23 +95,13 @@ func (i *Image) remove(r Removal) error {
 
 func (i *Image) putCluster(c *Cluster) error {
 	if i.cluster == nil {
-		i.slots = slices.Repeat([]ShardID{NoShard}, int(c.Slots))
+		i.slots = make([]*Slot, c.Slots)
 	}
 	if len(i.slots) != int(c.Slots) {
 		return fmt.Errorf("%w: the number of coordinator slots changes from %d to %d", ErrBadRecord, len(i.slots),
 			c.Slots)
 	}
 	i.cluster = c
-	return nil
-}
-
-// putSlot assigns a slot. An unassigned slot has no record, so slots are never removed.
-func (i *Image) putSlot(s *Slot) error {
-	if int(s.Number) >= len(i.slots) || s.Shard < 0 {
-		return fmt.Errorf("%w: slot %d of %d is assigned to shard %d", ErrBadRecord, s.Number, len(i.slots), s.Shard)
-	}
-	i.slots = slices.Clone(i.slots)
-	i.slots[s.Number] = s.Shard
 	return nil
 }
 
@@ -186,8 +175,8 @@ func (i *Image) find(kind Kind, name []byte) Record {
 			return s
 		}
 	case KindSlot:
-		if n := int32(binary.BigEndian.Uint32(name)); i.SlotShard(int(n)) != NoShard {
-			return &Slot{Number: n, Shard: i.slots[n]}
+		if s, ok := i.SlotByNumber(int(binary.BigEndian.Uint32(name))); ok {
+			return s
 		}
 	case KindTopic:
 		if t, ok := i.Topic(string(name)); ok {
@@ -231,7 +220,7 @@ func (i *Image) find(kind Kind, name []byte) Record {
 func (i *Image) Records() iter.Seq[Record] {
 	return func(yield func(Record) bool) {
 		_ = (i.cluster == nil || yield(i.cluster)) &&
-			each(i.Nodes(), yield) && each(i.Shards(), yield) && i.eachSlot(yield) &&
+			each(i.Nodes(), yield) && each(i.Shards(), yield) && each(i.Slots(), yield) &&
 			each(i.Topics(), yield) && each(i.Groups(), yield) &&
 			(i.producers == nil || yield(i.producers)) &&
 			each(i.settings.Values(), yield) && (i.quorum == nil || yield(i.quorum)) &&
@@ -243,15 +232,6 @@ func (i *Image) Records() iter.Seq[Record] {
 func each[R Record](records iter.Seq[R], yield func(Record) bool) bool {
 	for r := range records {
 		if !yield(r) {
-			return false
-		}
-	}
-	return true
-}
-
-func (i *Image) eachSlot(yield func(Record) bool) bool {
-	for n, shard := range i.slots {
-		if shard != NoShard && !yield(&Slot{Number: int32(n), Shard: shard}) {
 			return false
 		}
 	}

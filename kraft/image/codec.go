@@ -37,12 +37,19 @@ const (
 	disabledVersion = 3 // user: adds Password, even if empty, and implies Disabled
 )
 
+// slotEpochVersion of a slot adds Epoch, Phase and Peer.
+const slotEpochVersion = 2
+
 // versionOf returns the oldest version that can represent a record.
 func versionOf(r Record) uint64 {
 	switch r := r.(type) {
 	case *Cluster:
 		if r.EpochFloor > 0 {
 			return floorVersion
+		}
+	case *Slot:
+		if r.Epoch > 0 {
+			return slotEpochVersion
 		}
 	case *User:
 		if r.Disabled {
@@ -83,6 +90,8 @@ func newestVersion(kind Kind) uint64 {
 	switch kind {
 	case KindCluster:
 		return floorVersion
+	case KindSlot:
+		return slotEpochVersion
 	case KindShard:
 		return pinnedVersion
 	case KindNode:
@@ -199,7 +208,6 @@ func newRecord(kind Kind, name []byte, version uint64) Record {
 }
 
 func (Removal) fields(*enc.Codec)           {}
-func (s *Slot) fields(e *enc.Codec)         { enc.NonNegative(e, &s.Shard) }
 func (p *ProducerIDs) fields(e *enc.Codec)  { enc.NonNegative(e, &p.Next) }
 func (g *Group) fields(e *enc.Codec)        { configFields(e, &g.Configs) }
 func (s *NodeSettings) fields(e *enc.Codec) { configFields(e, &s.Configs) }

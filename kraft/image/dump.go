@@ -36,7 +36,7 @@ func Describe(r Record) string {
 	case *Shard:
 		return describeShard(r)
 	case *Slot:
-		return fmt.Sprintf("slot %d shard=%d", r.Number, r.Shard)
+		return describeSlot(r)
 	case *Topic:
 		return describeTopic(r)
 	case *Group:

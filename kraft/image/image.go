@@ -1,7 +1,6 @@
 package image
 
 import (
-	"hash/fnv"
 	"iter"
 
 	"github.com/duolog/duolog/kraft/internal/ordered"
@@ -23,7 +22,8 @@ type Image struct {
 	nodes         ordered.Map[ordered.Int, *Node]
 	shards        ordered.Map[ordered.Int, *Shard]
 	queuesByShard ordered.Map[ordered.Int, int] // number of queues per shard
-	slots         []ShardID
+	slots         []*Slot                       // by number; nil if unassigned
+	slotEpochs    uint64
 	groups        ordered.Map[ordered.String, *Group]
 	producers     *ProducerIDs
 	settings      ordered.Map[ordered.Int, *NodeSettings]
@@ -166,31 +166,6 @@ func (i *Image) Shards() iter.Seq[*Shard] { return i.shards.Values() }
 
 // ShardCount is the number of shards.
 func (i *Image) ShardCount() int { return i.shards.Len() }
-
-// SlotCount is the number of coordinator slots, fixed at bootstrap; 0 before.
-func (i *Image) SlotCount() int { return len(i.slots) }
-
-// SlotNumber is the coordinator slot of a group: the 64-bit FNV-1a hash of its name, modulo the number of slots. It is
-// -1 before bootstrap. This function must never change, because a group's offsets are stored in its slot's shard.
-func (i *Image) SlotNumber(group string) int {
-	if len(i.slots) == 0 {
-		return -1
-	}
-	h := fnv.New64a()
-	h.Write([]byte(group))
-	return int(h.Sum64() % uint64(len(i.slots)))
-}
-
-// Slot is the shard that coordinates a group and stores its offsets, or NoShard if none is assigned.
-func (i *Image) Slot(group string) ShardID { return i.SlotShard(i.SlotNumber(group)) }
-
-// SlotShard is the shard of a coordinator slot, NoShard if there is none.
-func (i *Image) SlotShard(slot int) ShardID {
-	if slot < 0 || slot >= len(i.slots) {
-		return NoShard
-	}
-	return i.slots[slot]
-}
 
 // Group returns a group's configs; false if none was ever set.
 func (i *Image) Group(name string) (*Group, bool) { return i.groups.Get(ordered.String(name)) }

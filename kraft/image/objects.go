@@ -206,12 +206,6 @@ func on(node NodeID, replicas []Replica) (Replica, bool) {
 	return replicas[i], true
 }
 
-// Slot assigns a coordinator slot to the shard that stores its groups' offsets.
-type Slot struct {
-	Number int32
-	Shard  ShardID
-}
-
 // Group holds a consumer group's configs.
 type Group struct {
 	Name    string

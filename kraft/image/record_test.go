@@ -31,6 +31,7 @@ func samples() []Record {
 			Leader:      NoNode, Term: 12,
 		},
 		&Slot{Number: 3, Shard: 2},
+		&Slot{Number: 3, Shard: 2, Epoch: 5, Phase: SlotCopying, Peer: 1},
 		&Topic{
 			ID: id(4), Name: "orders.v1", Alias: "orders_v1", Created: 9, Origin: ByRocketMQ, Internal: true,
 			Queues:  []Placement{{2, 0, 0}, {0, 0, 5}, {2, 1, 0}},

@@ -14,12 +14,16 @@ const (
 	CancelDrain Operation = "cancel-drain"
 	Rebalance   Operation = "rebalance" // start the next optional move, if the cluster is stable
 	Unpin       Operation = "unpin"     // let the balancer move all shards again
+	// MoveCoordinators moves the coordinator slots of Request.Groups to Request.Shard.
+	MoveCoordinators Operation = "move-coordinators"
 )
 
 // Request specifies an operation. The response is a Report of the resulting state.
 type Request struct {
 	Operation Operation    `json:"operation"`
 	Node      image.NodeID `json:"node"`
+	Groups    []string     `json:"groups,omitempty"`
+	Shard     string       `json:"shard,omitempty"`
 	// Unpinned plans as if no shard were pinned. It is for reports only.
 	Unpinned bool `json:"unpinned,omitempty"`
 }
@@ -37,6 +41,22 @@ type Report struct {
 	// ReplicaSkew and LeaderSkew are the differences between the most and the least loaded node.
 	ReplicaSkew int `json:"replicaSkew"`
 	LeaderSkew  int `json:"leaderSkew"`
+	// Slots are the coordinator slots, by number.
+	Slots     []SlotReport     `json:"slots"`
+	SlotMoves []SlotMoveReport `json:"slotMoves"`
+}
+
+// SlotReport is the placement of a coordinator slot.
+type SlotReport struct {
+	Shard  string `json:"shard"`
+	Moving bool   `json:"moving,omitempty"`
+}
+
+// SlotMoveReport is a planned move of coordinator slots between two shards.
+type SlotMoveReport struct {
+	From  string `json:"from"`
+	To    string `json:"to"`
+	Slots int    `json:"slots"`
 }
 
 // NodeReport is the load of a node.
@@ -45,6 +65,7 @@ type NodeReport struct {
 	Rack     string       `json:"rack"`
 	Replicas int          `json:"replicas"`
 	Leaders  int          `json:"leaders"` // shards of which it is the preferred leader
+	Slots    int          `json:"slots"`   // coordinator slots of those shards
 	Bytes    int64        `json:"bytes"`
 	Drained  bool         `json:"drained"`
 	// CanStop is true when the cluster and its clients no longer depend on this drained node. Until then, Waiting
@@ -60,6 +81,7 @@ type ShardReport struct {
 	Replicas      []image.NodeID `json:"replicas"`
 	Leaving       []image.NodeID `json:"leaving"` // nodes that keep a replica until the move is complete
 	Partitions    int            `json:"partitions"`
+	Slots         int            `json:"slots"` // coordinator slots
 	Bytes         int64          `json:"bytes"`
 	Moving        bool           `json:"moving"`
 	Pinned        bool           `json:"pinned"`

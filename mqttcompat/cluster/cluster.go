@@ -173,7 +173,11 @@ func (c *Cluster) host(shard image.ShardID) *host {
 		h = &host{store: store}
 		c.hosts[shard] = h
 		c.goLocked(func(ctx context.Context) {
-			store.Lead(ctx, func(ctx context.Context, term uint64) { h.lead(ctx, c, shard, term) })
+			store.Lead(ctx, func(ctx context.Context, term uint64) {
+				for ctx.Err() == nil {
+					h.lead(ctx, c, shard, term)
+				}
+			})
 		})
 	}
 	return h

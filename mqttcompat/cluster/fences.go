@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/service/rpc"
 )
@@ -68,11 +69,14 @@ func (c *Cluster) serveOwners(ctx context.Context, from rpc.Origin, clients *[]s
 	if err != nil {
 		return nil, err
 	}
-	owners := make([]Ownership, len(*clients))
+	owners, slots := make([]Ownership, len(*clients)), store.Slots()
 	for i, client := range *clients {
 		var s Session
 		if record, ok := store.State(sessionRecords + client); ok && json.Unmarshal(record, &s) == nil {
 			owners[i] = Ownership{s.ID, s.Epoch, s.Disconnected == 0}
+		}
+		if store.Slots() != slots || !slots.Holds(client) {
+			return nil, rocketcore.ErrSlotMoved
 		}
 	}
 	return owners, nil

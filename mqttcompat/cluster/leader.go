@@ -15,20 +15,21 @@ import (
 	"github.com/duolog/duolog/service/rpc"
 )
 
-// host runs a leader for each term in which a local replica leads its shard.
+// host runs a leader for each coordinator epoch in which a local replica leads its shard.
 type host struct {
 	store  *rocketcore.Store
 	leader atomic.Pointer[leader] // nil on a follower
 }
 
-// leader decides all changes of a shard's MQTT state in one term. Its goroutine owns the fields that have no lock. The
+// leader decides all changes of a shard's MQTT state in one epoch. Its goroutine owns the fields that have no lock. The
 // tables in memory are an index of the stored records, and are reloaded after a failed write.
 type leader struct {
 	*Cluster
 	shard    image.ShardID
 	store    *rocketcore.Store
-	term     uint64
-	ctx      context.Context // ends with the term
+	slots    *rocketcore.Slots
+	term     uint64          // the coordinator epoch
+	ctx      context.Context // ends with the epoch
 	requests chan *envelope
 	helpers  sync.WaitGroup
 
@@ -58,29 +59,34 @@ type envelope struct {
 	done    chan struct{}
 }
 
+// lead returns when ctx is done or the shard's slots have changed. A slot change does not interrupt a round, whose
+// publishes would become uncertain.
 func (h *host) lead(ctx context.Context, c *Cluster, shard image.ShardID, term uint64) {
+	ctx, cancel := context.WithCancel(ctx)
+	slots := h.store.Slots()
 	l := &leader{
-		Cluster: c, shard: shard, store: h.store, term: term, ctx: ctx, requests: make(chan *envelope),
-		sequences: map[uint64]uint64{}, posted: notify.NewSignal(),
+		Cluster: c, shard: shard, store: h.store, slots: slots, term: slots.Epoch(term), ctx: ctx,
+		requests: make(chan *envelope), sequences: map[uint64]uint64{}, posted: notify.NewSignal(),
 	}
 	h.leader.Store(l)
 	defer h.leader.Store(nil)
 	defer l.helpers.Wait()
+	defer cancel()
 	defer l.stopTimers()
 	for settle := l.store.Barrier; ; {
 		err := settle(ctx)
 		if err == nil {
 			err = l.load()
 		}
-		if err == nil {
+		if err == nil && l.store.Slots() == slots {
 			err = l.serve()
 		}
-		if !Sleep(ctx, time.Second) {
+		if l.store.Slots() != slots || !Sleep(ctx, time.Second) {
 			return
 		}
 		c.svc.Log.Warn("failed to store MQTT state; reloading it", "shard", shard, "err", err)
 		// An empty change follows all earlier proposals, whose outcome may have been unknown.
-		settle = func(ctx context.Context) error { return l.store.Coordinate(ctx, rocketcore.NewChange(term)) }
+		settle = func(ctx context.Context) error { return l.store.Coordinate(ctx, rocketcore.NewChange(l.term)) }
 	}
 }
 
@@ -108,7 +114,7 @@ func (l *leader) load() error {
 	})
 }
 
-// serve runs rounds until the term ends or a write fails.
+// serve runs rounds until the epoch ends or a write fails.
 func (l *leader) serve() error {
 	l.post(func(r *round) {
 		for _, e := range l.sessions {
@@ -122,6 +128,8 @@ func (l *leader) serve() error {
 		select {
 		case <-l.ctx.Done():
 			return l.ctx.Err()
+		case <-l.slots.Replaced():
+			return rocketcore.ErrSlotMoved
 		case e := <-l.requests:
 			r.envelopes = append(r.envelopes, e)
 		case <-l.posted:

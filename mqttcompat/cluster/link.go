@@ -64,6 +64,11 @@ type link struct {
 
 // Submit queues an operation for a shard. It does not block, and never calls Done itself unless the cluster is closed.
 func (c *Cluster) Submit(shard image.ShardID, call *Call) {
+	call.deadline = time.Now().Add(OpTimeout)
+	c.enqueue(shard, call)
+}
+
+func (c *Cluster) enqueue(shard image.ShardID, call *Call) {
 	c.mu.Lock()
 	l := c.links[shard]
 	if l == nil {
@@ -71,7 +76,6 @@ func (c *Cluster) Submit(shard image.ShardID, call *Call) {
 		c.links[shard] = l
 	}
 	c.mu.Unlock()
-	call.deadline = time.Now().Add(OpTimeout)
 	l.mu.Lock()
 	l.queue = append(l.queue, call)
 	idle := !l.sending
@@ -117,13 +121,27 @@ func (l *link) run(ctx context.Context) {
 			}
 			continue
 		}
-		if again, cause := l.send(ctx, calls); len(again) > 0 {
+		again, cause := l.send(ctx, calls)
+		if again = slices.DeleteFunc(again, l.redirect); len(again) > 0 {
 			l.requeue(again, cause)
 			if cause != nil {
 				Sleep(ctx, RetryDelay)
 			}
 		}
 	}
+}
+
+// redirect passes a call to another link if its session has moved to another shard.
+func (l *link) redirect(call *Call) bool {
+	client, ok := call.session()
+	if !ok {
+		return false
+	}
+	shard := l.cluster.ShardOf(client)
+	if shard != l.shard {
+		l.cluster.enqueue(shard, call)
+	}
+	return shard != l.shard
 }
 
 // take removes the calls of the next request from the queue. If there are none, the link becomes idle.

@@ -78,6 +78,17 @@ type Op struct {
 	Limit   int      `json:"limit,omitzero"`
 }
 
+// session returns the client id whose slot determines the operation's shard, if there is one.
+func (o *Op) session() (client string, ok bool) {
+	switch o.Kind {
+	case Claim:
+		return o.Session.Client, true
+	case Save, Close, Describe, Delete:
+		return o.Owner.Client, true
+	}
+	return "", false
+}
+
 // size estimates the bytes that the operation adds to a request.
 func (o *Op) size() int {
 	size := 128 + len(o.Name) + len(o.Owner.Client) + RecordBytes(&o.Record) + 64*len(o.Starts)

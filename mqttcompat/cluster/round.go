@@ -130,7 +130,7 @@ func (r *round) accept(e *envelope) {
 	var stalled map[uint64]bool
 	for i := range e.Ops {
 		op, result := &e.Ops[i], &e.results[i]
-		if stale || stalled[op.Stream] {
+		if client, ok := op.session(); stale || stalled[op.Stream] || ok && !r.slots.Holds(client) {
 			result.Status = retry
 			continue
 		}

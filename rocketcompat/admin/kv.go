@@ -161,7 +161,10 @@ func currentKVs(ctx context.Context, f *handler.Node) (*rocketcore.Store, error)
 	if err != nil {
 		return nil, err
 	}
-	return store, store.Barrier(ctx)
+	if err = store.Barrier(ctx); err == nil && !store.Slots().Holds(route.KVSlot) {
+		err = rocketcore.ErrSlotMoved
+	}
+	return store, err
 }
 
 // CloseBroker serves WIPE_WRITE_PERM_OF_BROKER: routes stop directing producers to the broker. Messages that are still

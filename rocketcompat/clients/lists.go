@@ -19,8 +19,9 @@ import (
 
 // clientLists publishes the clients connected to this node to the coordinators of their groups.
 type clientLists struct {
-	node    image.NodeID
-	shardOf func(group string) image.ShardID // returns the group's coordinator shard
+	node image.NodeID
+	// shardsOf returns the group's coordinator shard, and the previous one during a handover.
+	shardsOf func(group string) (current, previous image.ShardID)
 
 	mu sync.Mutex
 	// guarded by mu; clients by coordinator shard; allShards lists the clients of all groups
@@ -42,8 +43,8 @@ type clientState struct {
 	Beat      *remoting.Heartbeat `json:"beat,omitempty"`
 }
 
-func newClientLists(node image.NodeID, shardOf func(group string) image.ShardID) *clientLists {
-	return &clientLists{node: node, shardOf: shardOf, shards: map[image.ShardID]*group.Clients{}}
+func newClientLists(node image.NodeID, shardsOf func(group string) (current, previous image.ShardID)) *clientLists {
+	return &clientLists{node: node, shardsOf: shardsOf, shards: map[image.ShardID]*group.Clients{}}
 }
 
 // begin returns a shard's list, creating it if necessary, and reports whether it was created.
@@ -76,11 +77,11 @@ func (l *clientLists) update(c *table, cl *client) {
 		return
 	}
 	shards := map[image.ShardID]bool{}
-	for name := range cl.consumes {
-		shards[l.shardOf(name)] = true
-	}
-	for name := range cl.produces {
-		shards[l.shardOf(name)] = true
+	for _, groups := range []map[string]struct{}{cl.consumes, cl.produces} {
+		for name := range groups {
+			current, previous := l.shardsOf(name)
+			shards[current], shards[previous] = true, true
+		}
 	}
 	l.mu.Lock()
 	if l.shards[allShards] != nil && len(shards) > 0 {
@@ -96,7 +97,8 @@ func (l *clientLists) update(c *table, cl *client) {
 		listed := group.Client{ClientKey: group.ClientKey{Node: int32(l.node), Session: s.number}}
 		if takesPart {
 			c.describe(cl, &listed, s.number, func(name string) bool {
-				return shard == allShards || l.shardOf(name) == shard
+				current, previous := l.shardsOf(name)
+				return shard == allShards || shard == current || shard == previous
 			})
 		}
 		l.of(shard).Set(listed)
@@ -189,6 +191,9 @@ type coordinatorNodes struct {
 }
 
 func (c coordinatorNodes) Serving() (nodes []int32) {
+	if c.registry.service.Image().SlotsOn(c.shard) == 0 {
+		return nil // the shard coordinates no group
+	}
 	for _, node := range c.registry.service.Serving() {
 		nodes = append(nodes, int32(node))
 	}

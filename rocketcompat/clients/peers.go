@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/duolog/duolog/internal/ticks"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/service/rpc"
@@ -52,9 +51,20 @@ func newPeers(f *Registry, serve ServeFunc) *peers {
 const refreshInterval = time.Second
 
 func (n *peers) run() {
-	n.refresh()
-	for range ticks.Every(n.ctx, refreshInterval) {
+	ticker := time.NewTicker(refreshInterval)
+	defer ticker.Stop()
+	for service := n.registry.service; n.ctx.Err() == nil; {
+		img := service.Image()
 		n.refresh()
+		var switched <-chan struct{}
+		if img.MovingSlots() > 0 {
+			switched = service.Changed(img.Version())
+		}
+		select {
+		case <-n.ctx.Done():
+		case <-ticker.C:
+		case <-switched:
+		}
 	}
 }
 

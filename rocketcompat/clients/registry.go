@@ -23,6 +23,7 @@ type Registry struct {
 	*table
 	service      *service.Service
 	shardOf      func(listener string) image.ShardID
+	slots        slotView
 	lists        *clientLists
 	listCalls    *rpc.Method[listRequest, group.Changes]
 	notices      *notices
@@ -46,7 +47,8 @@ func New(s *service.Service, shardOf func(listener string) image.ShardID) *Regis
 		shardOf = func(string) image.ShardID { return image.NoShard }
 	}
 	f := &Registry{table: newTable(s.Log, s.Now, s.Metrics), service: s, shardOf: shardOf}
-	f.lists = newClientLists(s.ID(), func(group string) image.ShardID { return s.Image().Slot(group) })
+	f.slots.image = s.Image
+	f.lists = newClientLists(s.ID(), f.slots.shardsOf)
 	f.update, f.notices = f.lists.update, newNotices(f.notify, f.all)
 	f.isGRPC = s.IsGRPC
 	f.listCalls = rpc.Provide(s.Calls, "client lists", f.serveList)

@@ -19,8 +19,13 @@ import (
 // full membership, notifies its own clients of changes, and can reach clients of other nodes through remote sessions.
 // While a group has no coordinator, its last known membership applies.
 
-// refresh starts following the coordinators of all shards or, if there are legacy nodes, announces clients instead.
+// refresh follows the coordinators of the shards that have slots or, if there are legacy nodes, announces clients.
 func (n *peers) refresh() {
+	img := n.registry.service.Image()
+	changed, settled := n.registry.slots.advance(img, time.Now())
+	if changed {
+		n.registry.updateAll()
+	}
 	if n.findOld() {
 		n.stopFollowing()
 		n.announce()
@@ -29,11 +34,18 @@ func (n *peers) refresh() {
 	n.endAnnouncements()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for shard := range n.registry.service.Image().Shards() {
-		if n.followed[shard.ID] == nil && n.ctx.Err() == nil {
+	for shard, stop := range n.followed {
+		// After a handover, a full listing removes the members that have left meanwhile.
+		if img.SlotsOn(shard) == 0 || slices.Contains(settled, shard) {
+			stop()
+			delete(n.followed, shard)
+		}
+	}
+	for slot := range img.Slots() {
+		if n.followed[slot.Shard] == nil && n.ctx.Err() == nil {
 			ctx, stop := context.WithCancel(n.ctx)
-			n.followed[shard.ID] = stop
-			n.running.Go(func() { n.follow(ctx, shard.ID) })
+			n.followed[slot.Shard] = stop
+			n.running.Go(func() { n.follow(ctx, slot.Shard) })
 		}
 	}
 }
@@ -50,7 +62,10 @@ func (n *peers) stopFollowing() {
 // follow replicates the client list of a shard's coordinator.
 func (n *peers) follow(ctx context.Context, shard image.ShardID) {
 	c := n.registry.table
-	in := func(group string) bool { return n.registry.lists.shardOf(group) == shard }
+	in := func(group string) bool {
+		current, previous := n.registry.slots.shardsOf(group)
+		return current == shard && previous == shard
+	}
 	f := group.NewFollower(c.remote(in)...)
 	f.Follow(ctx, func(ctx context.Context, after group.Cursor) (group.Changes, error) {
 		return n.registry.fetchGathered(ctx, shard, after)
@@ -92,7 +107,8 @@ func (f *Registry) MembersSynced(group string) <-chan struct{} {
 	if f.peers == nil || f.HasOldPeers() {
 		return nil
 	}
-	synced := f.peers.syncedChan(f.lists.shardOf(group))
+	shard, _ := f.slots.shardsOf(group)
+	synced := f.peers.syncedChan(shard)
 	select {
 	case <-synced:
 		return nil

@@ -36,7 +36,7 @@ func (s *shardLocks) readLegacy(name string, oldNodes bool) (kept []group.QueueL
 
 // persistLegacy stores a group's locks on the queues' shard. An empty list deletes the record.
 func (s *shardLocks) persistLegacy(ctx context.Context, name string, kept []group.QueueLock) error {
-	c := rocketcore.NewChange(s.leadership)
+	c := rocketcore.NewChange(s.store.Slots().Epoch(s.leadership))
 	if len(kept) > 0 {
 		c.Put(legacyLockRecords+name, group.AppendLocks([]byte{legacyLockVersion}, kept))
 	} else {

@@ -61,6 +61,7 @@ type Coordinator interface {
 // lockStore is a replica of a shard.
 type lockStore interface {
 	Leadership() (term uint64, leads bool)
+	Slots() *rocketcore.Slots
 	Barrier(ctx context.Context) error
 	State(key string) ([]byte, bool)
 	States(prefix string, yield func(key string, value []byte) error) error

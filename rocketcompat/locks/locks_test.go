@@ -30,6 +30,7 @@ type lockShard struct {
 	records map[string]string
 }
 
+func (*lockShard) Slots() *rocketcore.Slots        { return nil }
 func (s *lockShard) Leadership() (uint64, bool)    { return s.term, !s.lost }
 func (s *lockShard) Barrier(context.Context) error { return nil }
 

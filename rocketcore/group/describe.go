@@ -130,7 +130,8 @@ func (h *Host) List(states []State) ([]Listed, error) {
 		others := slices.Concat(h.cfg.Storage.Groups(), slices.Collect(maps.Keys(consumers)))
 		slices.Sort(others)
 		for _, name := range slices.Compact(others) {
-			if !l.machine.Knows(name) {
+			// nodes also report RocketMQ consumers to a group's previous coordinator
+			if !l.machine.Knows(name) && (h.cfg.Holds == nil || h.cfg.Holds(name)) {
 				out = append(out, Listed{Group: name, State: Empty})
 			}
 		}

@@ -26,6 +26,8 @@ type Config struct {
 	Topics func() Topics
 	// Setting returns a group's config override, or "" if it has none. nil: no group has overrides.
 	Setting func(group, name string) string
+	// Holds reports whether a group belongs to this coordinator. nil: all do.
+	Holds   func(group string) bool
 	Now     func() time.Time // default time.Now
 	Logger  *slog.Logger
 	Metrics *metrics.Registry // may be nil

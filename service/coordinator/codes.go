@@ -31,7 +31,7 @@ var codes = []struct {
 	errors []error
 }{
 	{14, []error{txn.ErrLoading, group.ErrLoading}},
-	{notCoordinator, []error{txn.ErrNotCoordinator, group.ErrNotCoordinator}},
+	{notCoordinator, []error{txn.ErrNotCoordinator, group.ErrNotCoordinator, rocketcore.ErrSlotMoved}},
 	{unavailable, []error{txn.ErrUnavailable, group.ErrUnavailable}},
 	{10, []error{rocketcore.ErrTooLarge, group.ErrTooLarge}},
 	{24, []error{group.ErrInvalidGroup}},

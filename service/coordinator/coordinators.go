@@ -27,6 +27,9 @@ type Service struct {
 	members          members
 	subscribable     subscribable
 	producerIDs      producerIDs
+	mover            slotMover
+	// AfterSlotStep, if not nil, is called after each of SlotMoveSteps, so that a simulation can crash the node there.
+	AfterSlotStep func(step string)
 
 	mu      sync.Mutex // guards the fields below; not held while closing a host
 	hosts   map[image.ShardID]*shardHosts
@@ -34,11 +37,13 @@ type Service struct {
 	stopped error // why no host can open; nil between Start and Close
 }
 
-// shardHosts are the coordinators of one shard.
+// shardHosts are the coordinators of one shard, for one view of its slots.
 type shardHosts struct {
 	groups       *group.Host
 	transactions *txn.Host
 	store        *rocketcore.Store
+	slots        *rocketcore.Slots
+	closed       chan struct{}
 }
 
 // New returns the service, which coordinates nothing until Start.
@@ -48,6 +53,7 @@ func New(r *route.Router) *Service {
 	c.lockCalls = rpc.Provide(r.Calls, "queue locks", c.serveLockRequest)
 	c.members.claimCalls = rpc.Provide(r.Calls, "claim topic", c.serveClaim)
 	c.members.membershipCalls = rpc.Provide(r.Calls, "memberships", c.serveMemberships)
+	c.initSlotMover(r.Metrics)
 	return c
 }
 
@@ -65,6 +71,7 @@ func (c *Service) Start() {
 	c.mu.Unlock()
 	c.reconcile()
 	c.Every(shardsInterval, func(context.Context) { c.reconcile() })
+	c.Go(c.runSlotMoves)
 }
 
 // shardsInterval is the period of the scan for new shards. A request for a new shard opens its hosts immediately.
@@ -91,11 +98,21 @@ func (c *Service) Host(shard image.ShardID) (*group.Host, error) {
 
 // GroupHost returns the Host of a group's shard.
 func (c *Service) GroupHost(name string) (*group.Host, error) {
-	host, err := c.Host(c.Image().Slot(name))
+	found, err := c.holder(c.Image().Slot(name), name)
 	if err != nil {
 		return nil, fmt.Errorf("group %.100q: %w", name, err)
 	}
-	return host, nil
+	return found.groups, nil
+}
+
+// holder returns a shard's hosts if they serve a group or transactional id. They do so for as long as they run, because
+// a slot change replaces them.
+func (c *Service) holder(shard image.ShardID, name string) (*shardHosts, error) {
+	found, err := c.find(shard)
+	if err == nil && !found.slots.Holds(name) {
+		return nil, group.ErrNotCoordinator
+	}
+	return found, err
 }
 
 func (c *Service) find(shard image.ShardID) (*shardHosts, error) {
@@ -104,12 +121,12 @@ func (c *Service) find(shard image.ShardID) (*shardHosts, error) {
 		return nil, group.ErrNotCoordinator
 	}
 	c.mu.Lock()
-	previous := c.hosts[shard]
+	previous, slots := c.hosts[shard], store.Slots()
 	if err := c.stopped; err != nil {
 		c.mu.Unlock()
 		return nil, err
 	}
-	if previous != nil && previous.store == store {
+	if previous != nil && previous.store == store && previous.slots == slots {
 		c.mu.Unlock()
 		return previous, nil
 	}
@@ -118,27 +135,36 @@ func (c *Service) find(shard image.ShardID) (*shardHosts, error) {
 		nodes = c.clients(shard)
 	}
 	host, err := group.Open(group.Config{
-		Storage: groupStorage{c.Node, shard, store}, Nodes: nodes, Options: c.Options().Groups, Topic: c.TopicName,
-		Topics: c.Topics, Setting: c.groupSetting, Now: c.Now, Logger: c.Log.With("shard", shard),
-		Metrics: c.Metrics,
+		Storage: groupStorage{c.Node, shard, slotStorage{store, slots}}, Nodes: nodes, Options: c.Options().Groups,
+		Topic: c.TopicName, Topics: c.Topics, Setting: c.groupSetting, Holds: slots.Holds, Now: c.Now,
+		Logger: c.Log.With("shard", shard), Metrics: c.Metrics,
 	})
 	var transactions *txn.Host
 	if err == nil {
-		transactions, err = c.openTransactions(shard, store)
+		transactions, err = c.openTransactions(shard, slotStorage{store, slots})
 	}
 	var found *shardHosts
 	if err == nil {
-		found = &shardHosts{host, transactions, store}
+		found = &shardHosts{host, transactions, store, slots, make(chan struct{})}
 		c.hosts[shard] = found
+		c.Go(func(context.Context) { c.replaceAfterSlotChange(shard, found) })
+		if previous != nil {
+			c.Go(func(context.Context) { previous.close() }) // the caller may be one of its tasks
+		}
 	}
 	c.mu.Unlock()
-	if previous != nil {
-		previous.close() // its store is closed
-	}
 	return found, err
 }
 
-func (c *Service) openTransactions(shard image.ShardID, store *rocketcore.Store) (*txn.Host, error) {
+func (c *Service) replaceAfterSlotChange(shard image.ShardID, h *shardHosts) {
+	select {
+	case <-h.slots.Replaced():
+		_, _ = c.find(shard) // reconcile retries
+	case <-h.closed:
+	}
+}
+
+func (c *Service) openTransactions(shard image.ShardID, store slotStorage) (*txn.Host, error) {
 	return txn.Open(txn.Config{
 		Storage: transactionStorage{store}, Options: c.Options().KafkaTransactions, NewProducerID: c.NewProducerID,
 		SendMarkers: c.sendMarkers, Now: c.Now, Logger: c.Log.With("shard", shard), Metrics: c.Metrics,
@@ -149,6 +175,7 @@ func (c *Service) openTransactions(shard image.ShardID, store *rocketcore.Store)
 func (h *shardHosts) close() {
 	h.transactions.Close()
 	h.groups.Close()
+	close(h.closed)
 }
 
 // drop stops the hosts of a shard whose local replica is closed.

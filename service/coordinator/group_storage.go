@@ -20,7 +20,7 @@ import (
 type groupStorage struct {
 	node  env.Node
 	shard image.ShardID
-	store *rocketcore.Store
+	slotStorage
 }
 
 var _ group.Storage = groupStorage{}
@@ -36,15 +36,8 @@ func pendingKey(group string, producerID int64) string {
 	return pendingRecords + strconv.FormatInt(producerID, 10) + "/" + group
 }
 
-func (k groupStorage) Leadership() (term uint64, leads bool) { return k.store.Leadership() }
-func (k groupStorage) Barrier(ctx context.Context) error     { return k.store.Barrier(ctx) }
-func (k groupStorage) Flush(ctx context.Context) error       { return k.store.FlushOffsets(ctx) }
-func (k groupStorage) Groups() []string                      { return k.groupsWithOld(k.store.Groups()) }
-
-// Lead runs f for each term in which this node leads the shard.
-func (k groupStorage) Lead(ctx context.Context, f func(ctx context.Context, term uint64)) {
-	k.store.Lead(ctx, f)
-}
+func (k groupStorage) Flush(ctx context.Context) error { return k.store.FlushOffsets(ctx) }
+func (k groupStorage) Groups() []string                { return k.groupsWithOld(k.store.Groups()) }
 
 func (k groupStorage) HasOffsets(name string) bool {
 	return k.store.HasOffsets(name) || len(k.withOld(name, nil)) > 0
@@ -139,7 +132,7 @@ func (k groupStorage) Store(ctx context.Context, term uint64, steps []group.Step
 	if errors.Is(err, rocketcore.ErrNoMajority) {
 		return fmt.Errorf("%w: %w", group.ErrUnavailable, err)
 	}
-	if errors.Is(err, rocketcore.ErrNotLeader) || errors.Is(err, rocketcore.ErrClosed) {
+	if lostCoordination(err) {
 		return fmt.Errorf("%w: %w", group.ErrNotCoordinator, err)
 	}
 	return err

@@ -60,7 +60,7 @@ func (c *Service) RequestLocks(ctx context.Context, name string, r *group.LockRe
 func (c *Service) serveLockRequest(
 	ctx context.Context, from rpc.Origin, r *lockRequest,
 ) (response lockResponse, err error) {
-	host, err := c.Host(from.Shard)
+	found, err := c.holder(from.Shard, r.Group)
 	if err != nil {
 		return response, err
 	}
@@ -68,7 +68,8 @@ func (c *Service) serveLockRequest(
 	if err != nil {
 		return response, err
 	}
-	kept, ok := host.SyncLocks(r.Group, &group.LockRequest{ShardLocks: *locks, Read: r.Read}).Wait(ctx, nil)
+	request := &group.LockRequest{ShardLocks: *locks, Read: r.Read}
+	kept, ok := found.groups.SyncLocks(r.Group, request).Wait(ctx, nil)
 	switch {
 	case !ok:
 		return response, ctx.Err()

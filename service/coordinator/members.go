@@ -10,6 +10,7 @@ import (
 	"github.com/duolog/duolog/internal/worktime"
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/group"
 	"github.com/duolog/duolog/service/fault"
 	"github.com/duolog/duolog/service/rpc"
@@ -72,9 +73,9 @@ func (c *Service) Claim(ctx context.Context, claim group.Claim) error {
 }
 
 func (c *Service) serveClaim(_ context.Context, from rpc.Origin, claim *group.Claim) (claimResponse, error) {
-	host, err := c.Host(from.Shard)
+	found, err := c.holder(from.Shard, claim.Group)
 	if err == nil {
-		err = host.Claim(claim)
+		err = found.groups.Claim(claim)
 	}
 	if errors.Is(err, group.ErrInconsistentProtocol) {
 		return claimResponse{Rejected: err.Error()}, nil
@@ -85,6 +86,8 @@ func (c *Service) serveClaim(_ context.Context, from rpc.Origin, claim *group.Cl
 type membershipRequest struct {
 	ClientID   string `json:"clientId"`
 	ClientHost string `json:"clientHost"`
+	// Slots is the SlotEpochs of the caller's image.
+	Slots uint64 `json:"slots,omitempty"`
 }
 
 // Memberships asks all coordinators for the Kafka consumers with a client id and host. It also returns the shards whose
@@ -97,9 +100,14 @@ func (c *Service) Memberships(
 	defer cancel()
 	var mu sync.Mutex // guards the results
 	var calls sync.WaitGroup
-	for shard := range c.Image().Shards() {
+	img := c.Image()
+	request := &membershipRequest{clientID, clientHost, img.SlotEpochs()}
+	for shard := range img.Shards() {
+		if img.SlotsOn(shard.ID) == 0 {
+			continue
+		}
 		calls.Go(func() {
-			some, err := c.members.membershipCalls.Call(ctx, shard.ID, &membershipRequest{clientID, clientHost})
+			some, err := c.members.membershipCalls.Call(ctx, shard.ID, request)
 			mu.Lock()
 			defer mu.Unlock()
 			if found = append(found, some...); err != nil {
@@ -118,5 +126,13 @@ func (c *Service) serveMemberships(
 	if err != nil {
 		return nil, err
 	}
-	return host.Memberships(r.ClientID, r.ClientHost)
+	found, err := host.Memberships(r.ClientID, r.ClientHost)
+	// The members of a moving slot are known to neither shard, and must not be taken for absent.
+	img := c.Image()
+	for s := range img.Slots() {
+		if img.SlotEpochs() != r.Slots || s.Phase != image.SlotStable && s.Involves(from.Shard) {
+			return nil, rocketcore.ErrSlotMoved
+		}
+	}
+	return found, err
 }

@@ -38,7 +38,7 @@ func (c *Service) SettleTransactions(ctx context.Context) (ended int, err error)
 		if !here {
 			continue
 		}
-		err := transactionStorage{store}.Records(func(id string, record []byte) error {
+		err := transactionStorage{currentSlots(store)}.Records(func(id string, record []byte) error {
 			s, err := txn.ReadRecord(id, record)
 			if s.Ongoing {
 				ongoing[id] = s
@@ -91,7 +91,8 @@ func (c *Service) openIn(
 			}
 		}
 	}
-	err := groupStorage{c.Node, shard, store}.Pending(func(name string, producerID int64, record []byte) error {
+	storage := groupStorage{c.Node, shard, currentSlots(store)}
+	err := storage.Pending(func(name string, producerID int64, record []byte) error {
 		epoch, coordinatorEpoch, err := group.PendingEpochs(record)
 		open = append(open,
 			restoredTransaction{txn.Member{Group: name}, txn.Producer{ID: producerID, Epoch: epoch}, coordinatorEpoch})

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/duolog/duolog/kraft/image"
@@ -93,6 +94,10 @@ func (c *Service) endLocally(
 		} else {
 			groups = append(groups, member.Group)
 		}
+	}
+	if slices.ContainsFunc(groups, func(name string) bool { return !found.slots.Holds(name) }) {
+		fail(len(queues), len(members), group.ErrNotCoordinator) // the retry finds the groups' current shards
+		groups = nil
 	}
 	var ended group.Future[error]
 	if len(groups) > 0 {

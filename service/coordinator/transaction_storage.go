@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -12,20 +11,12 @@ import (
 )
 
 // transactionStorage adapts a shard to the storage interface of the transaction coordinator.
-type transactionStorage struct{ store *rocketcore.Store }
+type transactionStorage struct{ slotStorage }
 
 var _ txn.Storage = transactionStorage{}
 
 // transactionRecords is the key prefix of transactional id records in a shard's state.
 const transactionRecords = "kafka.transaction/"
-
-func (k transactionStorage) Leadership() (term uint64, leads bool) { return k.store.Leadership() }
-func (k transactionStorage) Barrier(ctx context.Context) error     { return k.store.Barrier(ctx) }
-
-// Lead runs f for each term in which this node leads the shard.
-func (k transactionStorage) Lead(ctx context.Context, f func(ctx context.Context, term uint64)) {
-	k.store.Lead(ctx, f)
-}
 
 // Records yields the records of all transactional ids.
 func (k transactionStorage) Records(yield func(id string, record []byte) error) error {
@@ -57,7 +48,7 @@ type transactionWrite struct{ *rocketcore.Coordination }
 func (s transactionWrite) Err() error { return txnCoordinatorError(s.Coordination.Err()) }
 
 func txnCoordinatorError(err error) error {
-	if errors.Is(err, rocketcore.ErrNotLeader) || errors.Is(err, rocketcore.ErrClosed) {
+	if lostCoordination(err) {
 		return fmt.Errorf("%w: %w", txn.ErrNotCoordinator, err)
 	}
 	return err

@@ -15,7 +15,7 @@ import (
 // TransactionHost returns a transactional id's host. The host exists if this node has a replica of the id's shard;
 // the host itself checks leadership.
 func (c *Service) TransactionHost(id string) (*txn.Host, error) {
-	found, err := c.find(c.Image().Slot(id))
+	found, err := c.holder(c.Image().Slot(id), id)
 	if err != nil {
 		return nil, fmt.Errorf("transactional id %.100q: %w", id, txn.ErrNotCoordinator)
 	}
@@ -36,11 +36,11 @@ func Members(queues []message.Queue) []txn.Member {
 // the addition need not be durable first, because the batches follow it in the same log.
 //
 // store is the shard of all the queues, or nil if they span several. There is one error per queue. A non-zero term
-// means that the result is valid only for appends to that shard in that term.
+// means that the result is valid only for appends to that shard in that coordinator epoch.
 func (c *Service) VerifyQueues(
 	ctx context.Context, id string, p txn.Producer, queues []message.Queue, add bool, store *rocketcore.Store,
 ) (term uint64, errs []error) {
-	found, err := c.find(c.Image().Slot(id))
+	found, err := c.holder(c.Image().Slot(id), id)
 	if !add || err != nil || found.store != store {
 		_, errs := c.Verify(ctx, id, p, Members(queues), add)
 		return 0, errs

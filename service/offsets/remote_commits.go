@@ -95,23 +95,32 @@ func (c *remoteCommits) waiting() []image.ShardID {
 	return slices.Collect(maps.Keys(c.shards))
 }
 
-// flushCommits sends a shard's buffered commits to another node. Flushes are serialized, so that offsets are stored in
-// commit order.
-func (s *Service) flushCommits(ctx context.Context, shard image.ShardID) error {
+// lockFlushes serializes flushes, so that offsets are stored in commit order.
+func (s *Service) lockFlushes(ctx context.Context) (release func(), err error) {
 	defer worktime.Pause(ctx).Resume()
 	select {
 	case s.flushing <- struct{}{}:
-		defer func() { <-s.flushing }()
+		return func() { <-s.flushing }, nil
 	case <-ctx.Done():
-		return ctx.Err()
+		return nil, ctx.Err()
+	}
+}
+
+// flushCommits sends a shard's buffered commits to another node. The commits of the moved groups stay buffered.
+func (s *Service) flushCommits(ctx context.Context, shard image.ShardID) (moved []string, err error) {
+	release, err := s.lockFlushes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	defer worktime.Pause(ctx).Resume()
+	on, ok := s.Image().Shard(shard)
+	if !ok {
+		return nil, nil // reroute transfers the commits
 	}
 	all := s.commits.take(shard)
 	if len(all) == 0 {
-		return nil
-	}
-	on, ok := s.Image().Shard(shard)
-	if !ok {
-		return nil
+		return nil, nil
 	}
 	m := &offsetsMessage{Do: commitOffsets}
 	for key, item := range all {
@@ -119,16 +128,25 @@ func (s *Service) flushCommits(ctx context.Context, shard image.ShardID) error {
 			key.group, key.queue.Topic[:], key.queue.Number, int64(item.Offset), item.Rewind, item.FromLeases,
 		})
 	}
-	_, err := Store{service: s, shard: on}.call(ctx, m)
-	if err != nil {
+	response, err := Store{service: s, shard: on}.call(ctx, m)
+	if err == nil {
+		maps.DeleteFunc(all, func(key remoteCommit, _ rocketcore.CommittedOffset) bool {
+			_, kept := slices.BinarySearch(response.Moved, key.group)
+			return !kept
+		})
+	}
+	if len(all) > 0 {
 		s.commits.requeue(shard, all)
 	}
-	return err
+	return response.Moved, err
 }
 
 func (s *Service) sendCommits(ctx context.Context) {
+	if s.reroute(ctx) != nil {
+		return // the node is stopping
+	}
 	for _, shard := range s.commits.waiting() {
-		if err := s.flushCommits(ctx, shard); err != nil && ctx.Err() == nil {
+		if _, err := s.flushCommits(ctx, shard); err != nil && ctx.Err() == nil {
 			s.Log.Warn("failed to store one-way offset commits; retrying", "shard", shard, "err", err)
 		}
 	}

@@ -5,6 +5,7 @@ package offsets
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -23,6 +24,7 @@ type Service struct {
 	Resets   Resets
 	calls    *rpc.Method[offsetsMessage, offsetsMessage]
 	commits  remoteCommits
+	routes   routes
 	flushing chan struct{} // holds a token while commits are being flushed
 }
 
@@ -33,6 +35,7 @@ func New(r *route.Router) *Service {
 	s.calls = rpc.Provide(r.Calls, "offsets", s.serveOffsets)
 	r.Every(r.Options().SweepInterval(), func(context.Context) { s.Resets.expire(s.Now()) })
 	if r.Calls.Clustered() {
+		s.routes.init(r.Image())
 		r.Every(remoteCommitInterval, s.sendCommits)
 	}
 	return s
@@ -55,6 +58,7 @@ func (s *Service) Committed(ctx context.Context, group string) (map[message.Queu
 // Store gives access to the shard that stores a group's offsets.
 type Store struct {
 	service *Service
+	group   string
 	shard   *image.Shard
 	local   *rocketcore.Store // nil: requests go to the leader
 	// bypassed is this node's replica while it is not used. It may still hold earlier commits.
@@ -69,16 +73,21 @@ func (s *Service) Of(group string) (Store, error) {
 	if !ok {
 		return Store{}, fault.New(fault.Unavailable, "no coordinator is available for group %q", group)
 	}
-	store, here := s.Store(on.ID)
-	if !here && !s.Calls.Clustered() {
+	o := s.storeOn(on, group)
+	if o.local == nil && !s.Calls.Clustered() {
 		return Store{}, fault.New(fault.Unavailable,
 			"group %q is coordinated by broker %q, which is led by node %d", group, on.Name, route.LeaderOf(on))
 	}
+	return o, nil
+}
+
+func (s *Service) storeOn(on *image.Shard, group string) Store {
+	store, here := s.Store(on.ID)
 	// While a shard moves, a follower may be far behind, or be closed at any moment.
 	if here && s.Calls.Clustered() && on.Settled != on.Version && !s.Leads(on) {
-		return Store{service: s, shard: on, bypassed: store}, nil
+		return Store{service: s, group: group, shard: on, bypassed: store}
 	}
-	return Store{service: s, shard: on, local: store}, nil
+	return Store{service: s, group: group, shard: on, local: store}
 }
 
 // All returns a group's committed offsets, including every commit made before the call.
@@ -93,71 +102,109 @@ func (o Store) All(ctx context.Context, group string) (map[message.Queue]int64, 
 
 // List is like All, but also reports which offsets were committed from leases.
 func (o Store) List(ctx context.Context, group string) (list []Offset, err error) {
-	if o.local == nil {
-		if err := o.Flush(ctx); err != nil {
-			return nil, err
+	err = o.follow(ctx, func(o Store) error {
+		if o.local == nil {
+			list, err = o.listRemote(ctx)
+			return err
 		}
-		response, err := o.call(ctx, &offsetsMessage{Do: listOffsets, Group: group})
-		return response.Queues, err
-	}
-	if err := o.catchUp(ctx); err != nil {
+		return o.read(ctx, func() {
+			list = nil
+			for _, p := range o.local.GroupOffsets(group) {
+				list = append(list, Offset{
+					Topic: p.Queue.Topic[:], Queue: p.Queue.Number, Offset: int64(p.Offset), Leased: p.FromLeases,
+				})
+			}
+		})
+	})
+	return list, err
+}
+
+func (o Store) listRemote(ctx context.Context) ([]Offset, error) {
+	if err := o.flush(ctx); err != nil {
 		return nil, err
 	}
-	for _, p := range o.local.GroupOffsets(group) {
-		list = append(list,
-			Offset{Topic: p.Queue.Topic[:], Queue: p.Queue.Number, Offset: int64(p.Offset), Leased: p.FromLeases})
-	}
-	return list, nil
+	response, err := o.call(ctx, &offsetsMessage{Do: listOffsets, Group: o.group})
+	return response.Queues, err
 }
 
 // One returns a group's committed offset in a queue, including every commit made before the call.
 func (o Store) One(ctx context.Context, group string, q message.Queue) (at int64, ok bool, err error) {
-	if o.local == nil {
-		offsets, err := o.All(ctx, group)
-		at, ok = offsets[q]
-		return at, ok, err
-	}
-	if err := o.catchUp(ctx); err != nil {
-		return 0, false, err
-	}
-	had, ok := o.local.CommittedOffset(group, q)
-	return int64(had.Offset), ok, nil
+	err = o.follow(ctx, func(o Store) error {
+		if o.local == nil {
+			list, err := o.listRemote(ctx)
+			at, ok = (&offsetsMessage{Queues: list}).offsets()[q]
+			return err
+		}
+		return o.read(ctx, func() {
+			had, found := o.local.CommittedOffset(group, q)
+			at, ok = int64(had.Offset), found
+		})
+	})
+	return at, ok && err == nil, err
 }
 
-// catchUp waits until this node's replica has applied every commit made before the call.
-func (o Store) catchUp(ctx context.Context) error {
-	if err := o.Flush(ctx); err != nil {
+// read calls f when this node's replica has applied every commit made before the call.
+func (o Store) read(ctx context.Context, f func()) error {
+	return o.whileHeld(func() error {
+		err := o.flush(ctx)
+		if err == nil {
+			err = o.local.Barrier(ctx)
+		}
+		if err == nil {
+			f()
+		}
 		return err
-	}
-	return o.local.Barrier(ctx)
+	})
 }
 
 // CommitLater is rocketcore.Store.CommitLater.
 func (o Store) CommitLater(group string, item rocketcore.CommittedOffset) {
-	if o.local != nil {
+	s := o.service
+	if !s.Calls.Clustered() {
 		o.local.CommitLater(group, item)
 		return
 	}
-	o.service.commits.put(o.shard.ID, group, item)
+	s.routes.mu.RLock()
+	defer s.routes.mu.RUnlock()
+	img := s.Image()
+	s.buffer(img, s.routes.of(img, group, o.shard.ID), group, item)
 }
 
 // Flush persists the offsets queued by CommitLater.
 func (o Store) Flush(ctx context.Context) error {
-	// Commits from before a move began or ended are buffered on the other path, and are stored first.
-	if o.local == nil {
-		if o.bypassed != nil {
-			if err := o.bypassed.FlushOffsets(ctx); err != nil {
-				return err
-			}
-		}
-		return o.service.flushCommits(ctx, o.shard.ID)
+	return o.follow(ctx, func(o Store) error { return o.flush(ctx) })
+}
+
+func (o Store) flush(ctx context.Context) error {
+	if o.forwarded || !o.service.Calls.Clustered() {
+		return o.flushReplica(ctx, o.local)
 	}
-	if !o.forwarded && o.service.commits.has(o.shard.ID) {
-		if err := o.service.flushCommits(ctx, o.shard.ID); err != nil {
-			return err
+	if err := o.service.reroute(ctx); err != nil {
+		return err
+	}
+	// Commits from before a replica move began or ended are buffered on the other path, and are stored first.
+	err := o.flushReplica(ctx, o.bypassed)
+	if err == nil && (o.local == nil || o.service.commits.has(o.shard.ID)) {
+		var moved []string
+		if moved, err = o.service.flushCommits(ctx, o.shard.ID); slices.Contains(moved, o.group) {
+			err = o.moved()
 		}
 	}
-	return o.local.FlushOffsets(ctx)
+	if err == nil {
+		err = o.flushReplica(ctx, o.local)
+	}
+	if err == nil && !o.isRouted() {
+		return o.moved() // the commits were transferred to another shard's buffer
+	}
+	return err
+}
+
+// flushReplica flushes the buffer of a local replica, if there is one.
+func (o Store) flushReplica(ctx context.Context, replica *rocketcore.Store) error {
+	if o.local = replica; replica == nil {
+		return nil
+	}
+	return o.whileHeld(func() error { return replica.FlushOffsets(ctx) })
 }
 
 // Set stores offsets of a group, whether they are higher or lower than those before.
@@ -167,33 +214,39 @@ func (o Store) Set(ctx context.Context, group string, offsets map[message.Queue]
 
 // Put is like Set. If leased is true, the offsets follow the group's leases from then on.
 func (o Store) Put(ctx context.Context, group string, offsets map[message.Queue]int64, leased bool) error {
-	if o.local == nil {
-		if err := o.Flush(ctx); err != nil { // otherwise queued commits would be applied afterwards
+	return o.follow(ctx, func(o Store) error {
+		if o.local == nil || !o.forwarded && !o.isRouted() {
+			if err := o.flush(ctx); err != nil { // otherwise queued commits would be applied afterwards
+				return err
+			}
+		}
+		if o.local == nil {
+			_, err := o.call(ctx,
+				&offsetsMessage{Do: setOffsets, Group: group, Queues: queueOffsets(offsets), Leased: leased})
 			return err
 		}
-		_, err := o.call(ctx,
-			&offsetsMessage{Do: setOffsets, Group: group, Queues: queueOffsets(offsets), Leased: leased})
-		return err
-	}
-	change := rocketcore.NewChange(0)
-	for q, at := range offsets {
-		change.Commit(group,
-			rocketcore.CommittedOffset{Queue: q, Offset: message.Offset(at), LeaderEpoch: -1, FromLeases: leased})
-	}
-	return o.local.Coordinate(ctx, change)
+		change := rocketcore.NewChange(0)
+		for q, at := range offsets {
+			change.Commit(group,
+				rocketcore.CommittedOffset{Queue: q, Offset: message.Offset(at), LeaderEpoch: -1, FromLeases: leased})
+		}
+		return o.local.Coordinate(ctx, change)
+	})
 }
 
 // Delete deletes a group's offsets in the given queues, or in all if queues is nil.
 func (o Store) Delete(ctx context.Context, group string, queues []message.Queue) error {
-	if o.local != nil {
-		return o.local.DeleteOffsets(ctx, group, queues)
-	}
 	m := &offsetsMessage{Do: deleteOffsets, Group: group, All: queues == nil}
 	for _, q := range queues {
 		m.Queues = append(m.Queues, Offset{Topic: q.Topic[:], Queue: q.Number})
 	}
-	_, err := o.call(ctx, m)
-	return err
+	return o.follow(ctx, func(o Store) error {
+		if o.local != nil {
+			return o.local.DeleteOffsets(ctx, group, queues)
+		}
+		_, err := o.call(ctx, m)
+		return err
+	})
 }
 
 // Operations of an offsetsMessage.
@@ -212,6 +265,8 @@ type offsetsMessage struct {
 	All    bool     `json:"all,omitempty"`  // for delete: all queues
 	Leased bool     `json:"lent,omitempty"` // for set
 	Queues []Offset `json:"queues,omitempty"`
+	// Moved, in a response, lists the groups that were not served because their slot is moving or has left.
+	Moved []string `json:"moved,omitempty"`
 }
 
 // Offset is a committed offset.
@@ -251,6 +306,8 @@ func (o Store) call(ctx context.Context, m *offsetsMessage) (offsetsMessage, err
 	response, err := o.service.calls.CallAny(ctx, o.shard.ID, rpc.Timeout, m)
 	if err != nil {
 		err = fmt.Errorf("cannot reach the offsets stored on broker %q: %w", o.shard.Name, err)
+	} else if m.Do != commitOffsets && len(response.Moved) > 0 {
+		err = o.moved()
 	}
 	return response, err
 }
@@ -265,19 +322,12 @@ func (s *Service) serveOffsets(
 	if !ok || !here {
 		return response, fmt.Errorf("this node has no replica of shard %d", shard)
 	}
-	o := Store{service: s, shard: on, local: store, forwarded: true}
+	o := Store{service: s, group: m.Group, shard: on, local: store, forwarded: true}
 	switch m.Do {
 	case listOffsets:
 		response.Queues, err = o.List(ctx, m.Group)
 	case commitOffsets:
-		for i := range m.Queues {
-			q := &m.Queues[i]
-			o.CommitLater(q.Group, rocketcore.CommittedOffset{
-				Queue: q.QueueID(), Offset: message.Offset(q.Offset), LeaderEpoch: -1, Rewind: q.Rewind,
-				FromLeases: q.Leased,
-			})
-		}
-		err = o.Flush(ctx)
+		response.Moved, err = o.storeForwarded(ctx, m.Queues)
 	case setOffsets:
 		err = o.Put(ctx, m.Group, m.offsets(), m.Leased)
 	case deleteOffsets:
@@ -288,6 +338,9 @@ func (s *Service) serveOffsets(
 		err = o.Delete(ctx, m.Group, queues)
 	default:
 		err = fmt.Errorf("unknown offsets operation %q", m.Do)
+	}
+	if errors.Is(err, rocketcore.ErrSlotMoved) {
+		return offsetsMessage{Moved: []string{m.Group}}, nil
 	}
 	return response, err
 }

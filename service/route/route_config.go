@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/service/rpc"
 )
 
@@ -71,7 +72,7 @@ func (r *Router) serveRouteConfig(_ context.Context, from rpc.Origin, _ *noReque
 	if !ok {
 		return nil, fmt.Errorf("this node has no replica of shard %d", shard)
 	}
-	notes, size := map[string][]byte{}, 0
+	notes, size, slots := map[string][]byte{}, 0, store.Slots()
 	for _, prefix := range []string{ClosedRecords, orderRecords} {
 		if err := store.States(prefix, func(record string, value []byte) error {
 			if size += len(record) + len(value); size <= maxRouteConfigBytes {
@@ -81,6 +82,9 @@ func (r *Router) serveRouteConfig(_ context.Context, from rpc.Origin, _ *noReque
 		}); err != nil {
 			return nil, err
 		}
+	}
+	if store.Slots() != slots || !slots.Holds(KVSlot) {
+		return nil, rocketcore.ErrSlotMoved
 	}
 	return notes, nil
 }

@@ -39,6 +39,8 @@ var allFaults = []fault{
 	{"vote", 2, (*World).changeVoters},
 	{"cancel drain", 2, (*World).cancelDrain},
 	{"reassign", 2, (*World).reassign},
+	{"move slots", 2, (*World).moveSlots},
+	{"crash slot move", 2, (*World).crashSlotMove},
 }
 
 // injectFaults injects random faults for the profile's duration.

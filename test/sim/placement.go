@@ -43,7 +43,7 @@ func (w *World) converges() bool {
 			if err != nil {
 				return err
 			}
-			return errors.Join(w.checkShards(shards), w.checkBalance(shards), w.checkQuorum(ctx, c))
+			return errors.Join(w.checkShards(shards), w.checkBalance(shards), w.checkQuorum(ctx, c), checkSlots(report))
 		})
 }
 

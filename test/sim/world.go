@@ -25,6 +25,8 @@ type World struct {
 	random      *sharedRand // for node events; other components have their own sources
 	operator    *operator
 	mover       *operator // reassigns partitions concurrently with operator
+	slotMover   *operator // moves coordinator slots concurrently with both
+	slotCrash   slotCrash
 	history     *history.Log
 	historyText bytes.Buffer // the encoded history
 	start       time.Time
@@ -64,6 +66,7 @@ func newWorld(seed uint64, p *Profile, echo func(string)) *World {
 	w.history = history.NewLog(&w.historyText)
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	w.operator, w.mover = newOperator(w, 90), newOperator(w, 91)
+	w.slotMover = newOperator(w, 95)
 	for i := range p.nodes {
 		w.machines = append(w.machines, newNode(w, hostID(i+1)))
 	}
@@ -144,6 +147,7 @@ func (w *World) end() {
 // calm ends all faults, and waits until every node serves.
 func (w *World) calm() {
 	w.event("calm")
+	w.slotCrash.disarm()
 	w.net.calm()
 	for {
 		for _, n := range w.nodes() { // includes nodes added in the meantime

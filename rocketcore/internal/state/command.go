@@ -36,6 +36,9 @@ const (
 	KindMoveLeased  = 42
 	KindSeekLeases  = 43
 
+	// Proposed only if all nodes support it: controller.MovesSlots.
+	KindChangeSlots = 72
+
 	// Never proposed: an offline repair writes it.
 	KindSkip = raftlog.KindPadding
 )
@@ -68,6 +71,8 @@ var commands = [...]struct {
 	KindAcknowledge: {"settle", func() Command { return new(Acknowledge) }},
 	KindMoveLeased:  {"move-lent", func() Command { return new(MoveLeased) }},
 	KindSeekLeases:  {"place-leases", func() Command { return new(SeekLeases) }},
+
+	KindChangeSlots: {"change-slots", func() Command { return new(ChangeSlots) }},
 
 	KindSkip: {"skip", func() Command { return new(Skip) }},
 }

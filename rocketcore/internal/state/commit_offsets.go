@@ -7,7 +7,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// CommitOffsets stores committed offsets of groups. The commit time is the entry's log time.
+// CommitOffsets stores committed offsets of groups. The commit time is the entry's log time. It skips the groups of
+// closed slots, and then results in ErrSlotMoved.
 type CommitOffsets struct {
 	storesNothing
 	Commits []Commit
@@ -80,8 +81,12 @@ func (c *CommitOffsets) decode(head, body []byte) error {
 	return r.end()
 }
 
-func (c *CommitOffsets) apply(s *applyContext) any {
+func (c *CommitOffsets) apply(s *applyContext) (result any) {
 	for _, c := range c.Commits {
+		if !s.Slots.Holds(c.Group) {
+			result = ErrSlotMoved
+			continue
+		}
 		k := OffsetKey{Group: c.Group, Queue: c.Queue}
 		if before, ok := s.Offsets.Get(k); c.FromLeases && (!ok || before.Metadata != LeaseMetadata) {
 			continue
@@ -94,7 +99,7 @@ func (c *CommitOffsets) apply(s *applyContext) any {
 			s.changed(Change{Key: k, Committed: item})
 		}
 	}
-	return nil
+	return result
 }
 
 func (s *applyContext) mixCommit(k OffsetKey, o *Offset) {

@@ -8,8 +8,8 @@ import (
 )
 
 // Coordinate atomically applies a coordinator's update: its own records, and committed offsets of groups. It is
-// rejected if the entry's term is not Term, because the coordinator then belongs to another leadership. Term 0 matches
-// any term.
+// rejected if the coordinator epoch is not Term, because the coordinator then has been replaced, and if it would change
+// a closed slot. Term 0 matches any epoch.
 type Coordinate struct {
 	storesNothing
 	Term  uint64
@@ -110,8 +110,13 @@ func (c *Coordinate) decode(head, body []byte) error {
 }
 
 func (c *Coordinate) apply(s *applyContext) any {
-	if c.Term != 0 && c.Term != s.term {
+	if c.Term != 0 && c.Term != s.epoch() {
 		return ErrNotLeader
+	}
+	for i := range c.Steps {
+		if !s.Slots.holdsStep(&c.Steps[i]) {
+			return ErrSlotMoved
+		}
 	}
 	for i := range c.Steps {
 		c.Steps[i].apply(s)
@@ -154,6 +159,10 @@ func (c *Step) apply(s *applyContext) {
 
 func (c *Coordinate) describe(d *Description, _ []byte, _ bool) {
 	d.add("term", c.Term)
+	c.describeSteps(d)
+}
+
+func (c *Coordinate) describeSteps(d *Description) {
 	for _, s := range c.Steps {
 		fields := []Field{{"name", s.Name}}
 		switch s.Kind {

@@ -23,6 +23,9 @@ func (c *DeleteOffsets) fields(f *fields.Codec) {
 }
 
 func (c *DeleteOffsets) apply(s *applyContext) any {
+	if !s.Slots.Holds(c.Group) {
+		return ErrSlotMoved
+	}
 	queues := c.Queues
 	if c.All {
 		queues = s.Offsets.Queues(c.Group)

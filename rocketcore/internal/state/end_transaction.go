@@ -10,7 +10,7 @@ import (
 
 // EndTransaction ends a producer's transaction in queues by appending a control batch to each. Its result is an Ended.
 type EndTransaction struct {
-	// Term is the leader term in which the coordinator sent the request. In any other term the command is rejected,
+	// Term is this shard's coordinator epoch when it got the request. In any other epoch the command is rejected,
 	// because the producer may have begun another transaction since.
 	Term             uint64
 	ProducerID       int64
@@ -132,7 +132,7 @@ func (c *EndTransaction) apply(s *applyContext) any {
 	if err := c.stores(&s.entryReader); err != nil {
 		return err
 	}
-	if c.Term != s.term {
+	if c.Term != s.epoch() {
 		for i := range s.batches {
 			s.Rejected.add(s.batches[i].At)
 		}

@@ -22,6 +22,7 @@ var (
 	ErrStaleEnd             = errors.New("the first offset of the producer's transaction has changed")
 	ErrBusy                 = errors.New("the shard has too many pending writes")
 	ErrNotLeader            = errors.New("this replica does not lead the shard")
+	ErrSlotMoved            = errors.New("the coordinator is moving to another shard; try again")
 	ErrStaleFire            = errors.New("the delayed batches in this range were already delivered")
 	ErrTooManyPrepared      = errors.New("too many undecided transactional messages")
 	ErrNotPrepared          = errors.New("no undecided transactional message at this position")

@@ -159,7 +159,7 @@ func (s *applyContext) checkProducer(q *queueRow, b *Batch, count int, base mess
 		return nil, nil
 	}
 	sent := sentBatch{epoch: header.ProducerEpoch(), first: header.BaseSequence(), count: count}
-	if !s.verified.holds(s.term) {
+	if !s.verified.holds(s.epoch()) {
 		return nil, ErrNotLeader
 	}
 	if header.IsTransactional() {

@@ -28,6 +28,7 @@ type State struct {
 	Scheduled   Scheduled
 	Prepared    PreparedMessages
 	Rejected    Rejected
+	Slots       Slots
 
 	LeasedQueues LeasedQueues
 	Leases       Leases
@@ -65,6 +66,8 @@ type Faults struct {
 	Uncounted bool
 	// DropLapsed acknowledges a record whose lease has expired, instead of redelivering it.
 	DropLapsed bool
+	// SkipImports loses the state of coordinator slots that move to the shard.
+	SkipImports bool
 }
 
 // Effects holds the side effects of an entry: notifications and counts for metrics. They are not part of the state.
@@ -115,6 +118,7 @@ func New(faults Faults) *State {
 		&single{'N', s.Numbers.hasLast, s.Numbers.lastFields, s.Numbers.describeLast, nil}, &s.Numbers,
 		&single{'H', s.Prepared.hasMeta, s.Prepared.metaFields, s.Prepared.describeMeta, nil}, &s.Prepared,
 		&s.LeasedQueues, &s.Leases,
+		&single{'S', s.Slots.exists, s.Slots.fields, s.Slots.describe, nil},
 	}
 	return s
 }

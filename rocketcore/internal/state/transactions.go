@@ -57,8 +57,8 @@ type Verification struct {
 	CheckedAt uint64
 	// Strict indicates that each transaction has its own epoch, so an unknown producer must begin with sequence 0.
 	Strict bool
-	// Term, if nonzero, is the leader term in which the coordinator added the queue to the transaction, by a command in
-	// this log that may not have been durable yet. In another term that command may be missing, so the batch is
+	// Term, if nonzero, is the coordinator epoch in which the queue was added to the transaction, by a command in
+	// this log that may not have been durable yet. In another epoch that command may be missing, so the batch is
 	// rejected. Term requires Strict, and CheckedAt is then ignored.
 	Term uint64
 }

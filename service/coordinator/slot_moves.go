@@ -1,0 +1,260 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/duolog/duolog/internal/loglimit"
+	"github.com/duolog/duolog/internal/metrics"
+	"github.com/duolog/duolog/kraft/controller"
+	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/service/rpc"
+)
+
+// The leader of a slot's shard runs the current phase of the slot's move; see docs/decisions/coordinator-slots.md. It
+// keeps no state of its own: after any failure, the shard's leader starts the phase again.
+
+// SlotMoveSteps lists the steps of a successful move, in order.
+var SlotMoveSteps = []string{"prepare", "seal", "import", "switch", "open", "drop", "finish"}
+
+const (
+	// slotStepTimeout limits one step. The slots are unavailable for that long if the target hangs.
+	slotStepTimeout = 3 * time.Second
+	// slotRetryInterval is the delay before a failed phase is repeated.
+	slotRetryInterval = 200 * time.Millisecond
+)
+
+// slotMover holds the state of the moves that this node runs.
+type slotMover struct {
+	calls    *rpc.Method[slotRequest, struct{}]
+	ended    func(result string, slots int)
+	failures loglimit.Limit
+	running  sync.Map // slotBatch → nil
+}
+
+// slotBatch identifies the slots that go through a phase together.
+type slotBatch struct {
+	shard, peer image.ShardID
+	phase       image.SlotPhase
+}
+
+type slotRequest struct{ rocketcore.SlotChange }
+
+// Bodies keeps the state out of the request's JSON.
+func (r *slotRequest) Bodies() []*[]byte { return []*[]byte{&r.State} }
+
+func (c *Service) initSlotMover(m *metrics.Registry) {
+	c.mover.calls = rpc.Provide(c.Calls, "coordinator slots", c.serveSlotChange).Bulk()
+	moves := m.Counters("duolog_coordinator_slot_moves_total",
+		"Coordinator slots that this node has moved out of its shards, or whose move it has cancelled.", "result")
+	moves.With("moved")
+	moves.With("cancelled")
+	c.mover.ended = func(result string, slots int) { moves.With(result).Add(float64(slots)) }
+	m.GaugeFunc("duolog_coordinator_slots_moving", "Coordinator slots of the cluster whose move is not finished.",
+		func() float64 { return float64(c.Image().MovingSlots()) })
+	m.GaugeFunc("duolog_coordinator_slots", "Coordinator slots in the shards that this node leads.",
+		func() (n float64) {
+			img := c.Image()
+			for slot := range img.Slots() {
+				if s, ok := img.Shard(slot.Shard); ok && s.Leader == c.ID() {
+					n++
+				}
+			}
+			return n
+		})
+}
+
+// slotBatches groups the moving slots.
+func slotBatches(img *image.Image) map[slotBatch][]rocketcore.SlotEpoch {
+	batches := map[slotBatch][]rocketcore.SlotEpoch{}
+	for s := range img.Slots() {
+		if s.Phase != image.SlotStable {
+			b := slotBatch{s.Shard, s.Peer, s.Phase}
+			batches[b] = append(batches[b], rocketcore.SlotEpoch{Number: s.Number, Epoch: s.Epoch})
+		}
+	}
+	return batches
+}
+
+// runSlotMoves runs the phases of the shards that this node leads, until ctx is done.
+func (c *Service) runSlotMoves(ctx context.Context) {
+	var phases sync.WaitGroup
+	defer phases.Wait()
+	for ctx.Err() == nil {
+		img := c.Image()
+		var retry <-chan time.Time
+		if img.MovingSlots() > 0 {
+			retry = time.After(slotRetryInterval)
+			c.startSlotPhases(ctx, img, &phases)
+		}
+		select {
+		case <-ctx.Done():
+		case <-c.Changed(img.Version()):
+		case <-retry:
+		}
+	}
+}
+
+func (c *Service) startSlotPhases(ctx context.Context, img *image.Image, phases *sync.WaitGroup) {
+	for batch, slots := range slotBatches(img) {
+		store, ok := c.Store(batch.shard)
+		if !ok {
+			continue
+		}
+		if _, leads := store.Leadership(); !leads {
+			continue
+		}
+		if _, running := c.mover.running.LoadOrStore(batch, nil); running {
+			continue
+		}
+		phases.Go(func() {
+			defer c.mover.running.Delete(batch)
+			m := &slotMove{Service: c, slotBatch: batch, store: store, count: int32(img.SlotCount()), slots: slots}
+			m.run(ctx)
+		})
+	}
+}
+
+// slotMove is one attempt at a phase.
+type slotMove struct {
+	*Service
+	slotBatch
+	store *rocketcore.Store
+	count int32
+	slots []rocketcore.SlotEpoch
+}
+
+func (m *slotMove) run(ctx context.Context) {
+	phase := m.copy
+	if m.phase == image.SlotFinishing {
+		phase = m.finish
+	}
+	err := phase(ctx)
+	if err == nil || ctx.Err() != nil || errors.Is(err, controller.ErrStalePlan) ||
+		errors.Is(err, rocketcore.ErrSlotMoved) {
+		return // a stale phase was completed by another attempt
+	}
+	if skipped, ok := m.mover.failures.Allow(m.Now()); ok {
+		m.Log.Warn("coordinator slot move interrupted; retrying", "shard", m.shard, "peer", m.peer, "phase", m.phase,
+			"err", err, "suppressed", skipped)
+	}
+}
+
+// copy seals the slots, imports them into the target and switches. It cancels the move if the target fails.
+func (m *slotMove) copy(ctx context.Context) error {
+	if err := m.step(ctx, "prepare", m.atPeer(m.change(rocketcore.CloseSlots))); err != nil {
+		return m.cancel(ctx, err)
+	}
+	began, bytes := m.Now(), 0
+	var imports []*rocketcore.SlotChange
+	if err := m.step(ctx, "seal", func(ctx context.Context) (err error) {
+		imports, err = m.store.SealSlots(ctx, m.count, m.slots)
+		return err
+	}); err != nil {
+		return err
+	}
+	for _, chunk := range imports {
+		if err := m.step(ctx, "import", m.atPeer(chunk)); err != nil {
+			return m.cancel(ctx, err)
+		}
+		bytes += len(chunk.State)
+	}
+	if err := m.step(ctx, "switch", m.advance(controller.SwitchSlots)); err != nil {
+		return err
+	}
+	m.mover.ended("moved", len(m.slots))
+	m.Log.Info("coordinator slots moved", "from", m.shard, "to", m.peer, "slots", len(m.slots), "bytes", bytes,
+		"duration", m.Now().Sub(began).Round(time.Millisecond))
+	return nil
+}
+
+func (m *slotMove) cancel(ctx context.Context, cause error) error {
+	if err := m.step(ctx, "cancel", m.advance(controller.CancelSlots)); err != nil {
+		return err
+	}
+	m.mover.ended("cancelled", len(m.slots))
+	m.Log.Warn("coordinator slot move cancelled", "from", m.shard, "to", m.peer, "slots", len(m.slots), "err", cause)
+	return nil
+}
+
+// finish opens the slots in their shard, and deletes the other shard's copy.
+func (m *slotMove) finish(ctx context.Context) error {
+	if err := m.step(ctx, "open", func(ctx context.Context) error {
+		return m.store.ChangeSlots(ctx, m.change(rocketcore.OpenSlots))
+	}); err != nil {
+		return err
+	}
+	if err := m.step(ctx, "drop", m.atPeer(m.change(rocketcore.DropSlots))); err != nil {
+		return err
+	}
+	return m.step(ctx, "finish", m.advance(controller.FinishSlots))
+}
+
+func (m *slotMove) step(ctx context.Context, name string, do func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, slotStepTimeout)
+	defer cancel()
+	if err := do(ctx); err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	if m.AfterSlotStep != nil {
+		m.AfterSlotStep(name)
+	}
+	return nil
+}
+
+func (m *slotMove) change(action rocketcore.SlotAction) *rocketcore.SlotChange {
+	return &rocketcore.SlotChange{Action: action, Count: m.count, Slots: m.slots}
+}
+
+func (m *slotMove) atPeer(change *rocketcore.SlotChange) func(context.Context) error {
+	return func(ctx context.Context) error {
+		_, err := m.mover.calls.Call(ctx, m.peer, &slotRequest{*change})
+		return err
+	}
+}
+
+func (m *slotMove) advance(step controller.SlotStep) func(context.Context) error {
+	cmd := &controller.AdvanceSlots{Step: step}
+	for _, s := range m.slots {
+		cmd.Slots = append(cmd.Slots, controller.SlotEpoch(s))
+	}
+	return func(ctx context.Context) error {
+		_, err := m.Propose(ctx, cmd)
+		return err
+	}
+}
+
+func (c *Service) serveSlotChange(ctx context.Context, from rpc.Origin, r *slotRequest) (struct{}, error) {
+	store, ok := c.Store(from.Shard)
+	if !ok {
+		return struct{}{}, rocketcore.ErrNotLeader
+	}
+	return struct{}{}, store.ChangeSlots(ctx, &r.SlotChange)
+}
+
+// SettleSlots opens the slots that were moving in a backup, and deletes their second copies. The restore has already
+// cancelled the moves that had not switched. This node must lead every shard.
+func SettleSlots(ctx context.Context, img *image.Image, stores map[image.ShardID]*rocketcore.Store) error {
+	for batch, slots := range slotBatches(img) {
+		if batch.phase != image.SlotFinishing {
+			continue
+		}
+		for shard, action := range map[image.ShardID]rocketcore.SlotAction{
+			batch.shard: rocketcore.OpenSlots, batch.peer: rocketcore.DropSlots,
+		} {
+			store, ok := stores[shard]
+			if !ok {
+				return fmt.Errorf("shard %d of a moving coordinator slot is not open", shard)
+			}
+			change := &rocketcore.SlotChange{Action: action, Count: int32(img.SlotCount()), Slots: slots}
+			if err := store.ChangeSlots(ctx, change); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
