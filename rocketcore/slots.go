@@ -90,7 +90,7 @@ func (s *Store) ChangeSlots(ctx context.Context, c *SlotChange) error {
 	return nil
 }
 
-// slotChunkBytes is the size of the state in one command of an import.
+// slotChunkBytes limits the state in one command of an import.
 const slotChunkBytes = 512 << 10
 
 // SealSlots closes slots, and returns the steps that import their state into another shard.
@@ -107,7 +107,8 @@ func (s *Store) SealSlots(ctx context.Context, count int32, slots []SlotEpoch) (
 	sealed := s.machine.state // stays intact if a snapshot replaces it
 	s.machine.mu.RUnlock()
 	var imports []*SlotChange
-	for _, chunk := range sealed.ExportSlots(s.machine.mu.RLocker(), seal, slotChunkBytes) {
+	chunkBytes := min(slotChunkBytes, s.options.Log.CommandBytes/2)
+	for _, chunk := range sealed.ExportSlots(s.machine.mu.RLocker(), seal, chunkBytes) {
 		imports = append(imports,
 			&SlotChange{Action: CloseSlots, Count: count, Slots: slots, Floor: floor, State: chunk})
 	}

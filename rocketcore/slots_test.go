@@ -47,7 +47,9 @@ func TestSlotMove(t *testing.T) {
 		before, _ := source.CoordinatorEpoch()
 		c, stays := NewChange(before), append(slotKeys(staying), "mqtt.retained/"+moving)
 		for _, key := range slices.Concat(slotKeys(moving), stays) {
-			c.Put(key, []byte(strings.Repeat("v", slotChunkBytes/3)))
+			put := NewChange(0)
+			put.Put(key, []byte(strings.Repeat("v", source.options.Log.CommandBytes/5)))
+			must.OK(t, source.Coordinate(ctx, put))
 		}
 		offset := CommittedOffset{Queue: q, Offset: 5, LeaderEpoch: 2, Metadata: "m", Expires: -1}
 		c.Commit(moving, offset)

@@ -31,7 +31,6 @@ func samples() []Record {
 			Leader:      NoNode, Term: 12,
 		},
 		&Slot{Number: 3, Shard: 2},
-		&Slot{Number: 3, Shard: 2, Epoch: 5, Phase: SlotCopying, Peer: 1},
 		&Topic{
 			ID: id(4), Name: "orders.v1", Alias: "orders_v1", Created: 9, Origin: ByRocketMQ, Internal: true,
 			Queues:  []Placement{{2, 0, 0}, {0, 0, 5}, {2, 1, 0}},
@@ -87,6 +86,7 @@ func samples() []Record {
 		&SchemaVersion{Subject: ":.eu:orders-value", Version: 2, ID: 7, Deleted: true, Created: 9},
 		&SubjectConfig{Configs: map[string]string{"compatibility": "FULL"}},
 		&SchemaContext{Name: ".eu", LastID: 7},
+		&Slot{Number: 3, Shard: 2, Epoch: 5, Phase: SlotCopying, Peer: 1},
 	}
 }
 
