@@ -22,6 +22,8 @@ func (n *Node) Change(ctx context.Context, r placement.Request) error {
 		return n.Rebalance(ctx)
 	case placement.MovePartitions, placement.CancelMoves:
 		return n.movePartitions(ctx, &r)
+	case placement.MoveCoordinators:
+		return n.moveCoordinators(ctx, r.Groups, r.Shard)
 	case placement.Unpin:
 		_, err := n.Propose(ctx, &controller.UnpinShards{})
 		return err

@@ -184,6 +184,9 @@ func (n *Node) Rebalance(ctx context.Context) error {
 // balanceOnce starts the next optional move. pacing is nil if an operator has requested it.
 func (n *Node) balanceOnce(ctx context.Context, img *image.Image, pacing *partitionPacing) error {
 	c, requested := n.cluster(img), pacing == nil
+	if err := n.balanceSlots(ctx, img, requested); err != nil {
+		return err
+	}
 	if _, ok := firstMove(c); !ok {
 		// Sizes only choose among the moves of shards, so balanced shards need no requests for them.
 		return n.balancePartitions(ctx, img, pacing)
@@ -219,6 +222,9 @@ func unstable(img *image.Image, c placement.Cluster) string {
 		case len(s.Behind) > 0:
 			return fmt.Sprintf("a replica of shard %s is catching up", s.Name)
 		}
+	}
+	if img.MovingSlots() > 0 {
+		return "coordinator slots are moving"
 	}
 	return ""
 }

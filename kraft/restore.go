@@ -8,6 +8,7 @@ import (
 	"path"
 
 	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/raftlog"
 )
@@ -73,6 +74,11 @@ func (r *Restoration) Read() ([]RestoredShard, error) {
 		next := *t
 		next.Moves, next.Departures = nil, nil
 		changes = append(changes, &next)
+	}
+	for s := range m.img.Slots() {
+		if s.Phase == image.SlotCopying { // the target's copy may be newer than the source's
+			changes = append(changes, controller.CancelSlots.Apply(s))
+		}
 	}
 	var shards []RestoredShard
 	for s := range m.img.Shards() {

@@ -55,6 +55,8 @@ const (
 	KindExpireDepartures Kind = 87
 	KindMarkRocketMQ     Kind = 88
 	KindRetireShard      Kind = 89
+	KindMoveSlots        Kind = 95
+	KindAdvanceSlots     Kind = 96
 )
 
 // Limits of one command. A larger command is rejected before it reaches the log.
@@ -179,6 +181,8 @@ var commandTypes = map[Kind]reflect.Type{
 	KindFenceNode:           reflect.TypeFor[FenceNode](),
 	KindCreateShard:         reflect.TypeFor[CreateShard](),
 	KindReportLeader:        reflect.TypeFor[ReportLeader](),
+	KindMoveSlots:           reflect.TypeFor[MoveSlots](),
+	KindAdvanceSlots:        reflect.TypeFor[AdvanceSlots](),
 	KindAssignSlots:         reflect.TypeFor[AssignSlots](),
 	KindAllocateProducerIDs: reflect.TypeFor[AllocateProducerIDs](),
 	KindAlterNodeSettings:   reflect.TypeFor[AlterNodeSettings](),

@@ -92,6 +92,9 @@ const (
 	// RecordSendsLevel: every node accepts record batches from duolog's tools over the remoting protocol.
 	RecordSendsLevel = 11
 
+	// Coordinator slots move between shards.
+	slotMovesLevel = 13
+
 	// FeatureLevel is the highest level that this version supports.
 	FeatureLevel = 13
 )
@@ -126,6 +129,8 @@ var levels = []struct {
 	{KindExpireDepartures, 1, partitionMovesLevel, "moving a partition to another shard"},
 	{KindMarkRocketMQ, 1, partitionMovesLevel, "recording the protocols of a topic's clients"},
 	{KindRetireShard, 1, partitionMovesLevel, "retiring a shard"},
+	{KindMoveSlots, 1, slotMovesLevel, "moving a coordinator"},
+	{KindAdvanceSlots, 1, slotMovesLevel, "moving a coordinator"},
 	{KindRegisterSchema, 1, schemasLevel, "registering a schema"},
 	{KindDeleteSchemas, 1, schemasLevel, "deleting a schema"},
 	{KindConfigureSubject, 1, schemasLevel, "configuring the schema registry"},
@@ -136,6 +141,9 @@ func Balances(img *image.Image) bool { return img.FeatureLevel() >= placementLev
 
 // MovesPartitions reports whether all nodes support moving partitions between shards.
 func MovesPartitions(img *image.Image) bool { return img.FeatureLevel() >= partitionMovesLevel }
+
+// MovesSlots reports whether all nodes support moving coordinator slots between shards.
+func MovesSlots(img *image.Image) bool { return img.FeatureLevel() >= slotMovesLevel }
 
 // UserTombstones reports whether all nodes keep a tombstone of a removed user.
 func UserTombstones(img *image.Image) bool { return img.FeatureLevel() >= tombstonesLevel }

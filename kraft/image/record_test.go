@@ -86,6 +86,7 @@ func samples() []Record {
 		&SchemaVersion{Subject: ":.eu:orders-value", Version: 2, ID: 7, Deleted: true, Created: 9},
 		&SubjectConfig{Configs: map[string]string{"compatibility": "FULL"}},
 		&SchemaContext{Name: ".eu", LastID: 7},
+		&Slot{Number: 3, Shard: 2, Epoch: 5, Phase: SlotCopying, Peer: 1},
 	}
 }
 

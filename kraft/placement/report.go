@@ -17,18 +17,22 @@ const (
 
 	MovePartitions Operation = "move-partitions" // to Shard or, if that is empty, to a shard that Node leads
 	CancelMoves    Operation = "cancel-moves"
+
+	// MoveCoordinators moves the coordinator slots of Request.Groups to Request.Shard.
+	MoveCoordinators Operation = "move-coordinators"
 )
 
 // Request specifies an operation. The response is a Report of the resulting state.
 type Request struct {
 	Operation Operation    `json:"operation"`
 	Node      image.NodeID `json:"node"`
+	Groups    []string     `json:"groups,omitempty"`
+	Shard     string       `json:"shard,omitempty"`
 	// Unpinned plans as if no shard were pinned. It is for reports only.
 	Unpinned bool `json:"unpinned,omitempty"`
 
 	Topic      string  `json:"topic,omitempty"`
 	Partitions []int32 `json:"partitions,omitempty"`
-	Shard      string  `json:"shard,omitempty"`
 	// Confirmed accepts the effects of a partition move on RocketMQ clients.
 	Confirmed bool `json:"confirmed,omitempty"`
 }
@@ -52,6 +56,22 @@ type Report struct {
 	PartitionMoves   []PartitionMoveReport `json:"partitionMoves"`
 	PartitionSkew    int                   `json:"partitionSkew"`
 	PinnedPartitions int                   `json:"pinnedPartitions"`
+	// Slots are the coordinator slots, by number.
+	Slots     []SlotReport     `json:"slots"`
+	SlotMoves []SlotMoveReport `json:"slotMoves"`
+}
+
+// SlotReport is the placement of a coordinator slot.
+type SlotReport struct {
+	Shard  string `json:"shard"`
+	Moving bool   `json:"moving,omitempty"`
+}
+
+// SlotMoveReport is a planned move of coordinator slots between two shards.
+type SlotMoveReport struct {
+	From  string `json:"from"`
+	To    string `json:"to"`
+	Slots int    `json:"slots"`
 }
 
 // NodeReport is the load of a node.
@@ -61,6 +81,7 @@ type NodeReport struct {
 	Replicas   int          `json:"replicas"`
 	Leaders    int          `json:"leaders"`    // shards of which it is the preferred leader
 	Partitions int          `json:"partitions"` // in those shards
+	Slots      int          `json:"slots"`      // coordinator slots of those shards
 	Bytes      int64        `json:"bytes"`
 	Drained    bool         `json:"drained"`
 	// CanStop is true when the cluster and its clients no longer depend on this drained node. Until then, Waiting
@@ -76,6 +97,7 @@ type ShardReport struct {
 	Replicas      []image.NodeID `json:"replicas"`
 	Leaving       []image.NodeID `json:"leaving"` // nodes that keep a replica until the move is complete
 	Partitions    int            `json:"partitions"`
+	Slots         int            `json:"slots"` // coordinator slots
 	Bytes         int64          `json:"bytes"`
 	Moving        bool           `json:"moving"`
 	Pinned        bool           `json:"pinned"`

@@ -137,13 +137,27 @@ func (l *link) run(ctx context.Context) {
 			}
 			continue
 		}
-		if again, cause := l.send(ctx, calls); len(again) > 0 {
+		again, cause := l.send(ctx, calls)
+		if again = slices.DeleteFunc(again, l.redirect); len(again) > 0 {
 			l.requeue(again, cause)
 			if cause != nil {
 				Sleep(ctx, RetryDelay)
 			}
 		}
 	}
+}
+
+// redirect passes a call to another link if its session has moved to another shard.
+func (l *link) redirect(call *Call) bool {
+	client, ok := call.session()
+	if !ok {
+		return false
+	}
+	shard := l.cluster.ShardOf(client)
+	if shard != l.shard {
+		l.cluster.linkTo(shard).enqueue(call)
+	}
+	return shard != l.shard
 }
 
 // take removes the calls of the next request from the queue. If there are none, the link becomes idle.

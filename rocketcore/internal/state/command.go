@@ -45,6 +45,8 @@ const (
 	KindInstallState  = 65
 	KindCopyScheduled = 66
 	KindCopyPrepared  = 67
+	// Proposed only if all nodes support it: controller.MovesSlots.
+	KindChangeSlots = 72
 
 	// Never proposed: an offline repair writes it.
 	KindSkip = raftlog.KindPadding
@@ -86,6 +88,7 @@ var commands = [...]struct {
 	KindInstallState:  {"install-state", func() Command { return new(InstallState) }},
 	KindCopyScheduled: {"copy-scheduled", func() Command { return new(CopyScheduled) }},
 	KindCopyPrepared:  {"copy-prepared", func() Command { return new(CopyPrepared) }},
+	KindChangeSlots:   {"change-slots", func() Command { return new(ChangeSlots) }},
 
 	KindSkip: {"skip", func() Command { return new(Skip) }},
 }

@@ -28,6 +28,7 @@ type State struct {
 	Scheduled   Scheduled
 	Prepared    PreparedMessages
 	Rejected    Rejected
+	Slots       Slots
 
 	LeasedQueues LeasedQueues
 	Leases       Leases
@@ -70,6 +71,8 @@ type Faults struct {
 	Uncounted bool
 	// DropLapsed acknowledges a record whose lease has expired, instead of redelivering it.
 	DropLapsed bool
+	// SkipImports loses the state of coordinator slots that move to the shard.
+	SkipImports bool
 }
 
 // Effects holds the side effects of an entry: notifications and counts for metrics. They are not part of the state.
@@ -126,6 +129,7 @@ func New(faults Faults) *State {
 		&s.LeasedQueues, &s.Leases,
 		&s.Mirrors,
 		&s.Moves,
+		&single{'S', s.Slots.exists, s.Slots.fields, s.Slots.describe, nil},
 	}
 	return s
 }
