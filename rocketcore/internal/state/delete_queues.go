@@ -36,6 +36,7 @@ func (s *applyContext) deleteQueues(queues []message.Queue) {
 		s.Scheduled.count(-q.Scheduled)
 		s.mix(q.ID, ^uint64(0))
 		s.notify(q)
+		s.Tiers.drop(q, q.End)
 		s.Queues.remove(k)
 		s.Mirrors.remove(k)
 	}
