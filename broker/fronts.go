@@ -46,7 +46,7 @@ func newFronts(b *Broker) (_ *fronts, err error) {
 		return nil, err
 	}
 	f := &fronts{service: s, clients: clients.New(s, b.shardOf), registry: registry.New(s)}
-	s.Coordinators.AfterSlotStep = b.opts.AfterSlotStep
+	s.Coordinators.AfterMoveStep, s.Moves.AfterStep = b.opts.AfterMoveStep, b.opts.AfterMoveStep
 	s.Start()
 	f.mqtt = mqttcompat.New(s, b.mqttOptions())
 	rocket := rocketcompat.New(rocketcompat.Config{

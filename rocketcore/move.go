@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sort"
 
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/internal/state"
@@ -113,6 +114,32 @@ func (s *Store) Depart(ctx context.Context, q message.Queue, sealed QueueMove, r
 // departBytes limits the keys in one command.
 const departBytes = 256 << 10
 
+// EpochStart is the first offset of a leader epoch.
+type EpochStart = state.EpochStart
+
+// MirroredEpochs returns the leader epochs of the records that a queue has copied from another log, and the offset at
+// which these records end.
+func (s *Store) MirroredEpochs(q message.Queue) ([]EpochStart, message.Offset) {
+	v, _ := s.machine.view(q) // an unknown queue has none
+	return slices.Clone(v.epochs), v.mirrored
+}
+
+// epochAt returns the leader epoch of a copied record, or -1.
+func (v *view) epochAt(offset message.Offset) int32 {
+	if next := sort.Search(len(v.epochs), func(i int) bool { return v.epochs[i].Start > offset }); next > 0 {
+		return v.epochs[next-1].Epoch
+	}
+	return -1
+}
+
+// AdoptEpochs records the source's leader epochs for the ranges that an incoming queue adopts next.
+func (s *Store) AdoptEpochs(ctx context.Context, q message.Queue, incoming QueueMove, epochs []EpochStart) error {
+	if _, err := s.run(ctx, &state.ChangeMove{Queue: q, From: incoming, To: incoming, Epochs: epochs}); err != nil {
+		return fmt.Errorf("adopt the leader epochs of queue %s: %w", q, err)
+	}
+	return nil
+}
+
 // Settle returns when all earlier proposals of this replica are applied or lost, including those whose outcome was
 // unknown.
 func (s *Store) Settle(ctx context.Context) error {
@@ -185,6 +212,7 @@ func (s *Store) CopyHidden(ctx context.Context, q message.Queue, batches []Hidde
 type QueueSummary struct {
 	Bounds
 	Delayed int64 // batches that are not due yet
+	Local   int64 // the part of Bytes that is not only in the object store
 	// Compacted is the offset below which this replica has compacted the queue.
 	Compacted message.Offset
 	// Applied is a position after all stored batches, and before all future ones.
@@ -205,7 +233,7 @@ func (s *Store) Summary(q message.Queue) (QueueSummary, error) {
 			Start: known.Start, End: known.End, Stable: m.stable(known), MaxTime: known.MaxTime, Bytes: known.Kept(),
 			Written: known.Bytes,
 		},
-		Delayed: known.Scheduled, Compacted: known.Compacted.Until,
+		Delayed: known.Scheduled, Local: known.LocalBytes(), Compacted: known.Compacted.Until,
 		Applied: message.NewPosition(m.state.Applied, message.MaxOrdinal),
 	}, nil
 }

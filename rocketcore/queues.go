@@ -150,7 +150,7 @@ type Size struct {
 	Records int64
 	Bytes   int64
 	Delayed int64 // batches that are not due yet
-	Kept    int64 // the part of Bytes that is retained
+	Local   int64 // the part of Bytes that is retained on local disks
 }
 
 // sizesPerScan limits the queues visited per lock acquisition, because the lock blocks apply.
@@ -164,7 +164,7 @@ func (s *Store) EachSize(visit func(Size)) {
 		m.mu.RLock()
 		from, more = m.state.Queues.Some(from, sizesPerScan, func(k message.Queue, q *state.Queue) {
 			if !m.state.Moves.Of(k).Arriving() {
-				visit(Size{k, int64(q.End), q.Bytes, q.Scheduled, q.Kept()})
+				visit(Size{k, int64(q.End), q.Bytes, q.Scheduled, q.LocalBytes()})
 			}
 		})
 		m.mu.RUnlock()

@@ -166,9 +166,12 @@ func (l *loader) remote(in *tiered.Range, b *tiered.Batch) Found {
 			f.Prepared = f.Position
 		}
 	}
-	if b.Mirrored {
+	if b.Mirrored || in.Adopted {
 		f.origin = &state.Origin{
 			Base: b.Base, Span: b.Count, Begun: -1, Time: b.Time, Epoch: b.Epoch, Due: b.Due, Prepared: b.Prepared,
+		}
+		if in.Adopted { // the term is that of another shard
+			f.origin.Epoch = l.view.epochAt(b.Base)
 		}
 	}
 	if records := b.Batch.Count(); records < b.Count {

@@ -28,7 +28,8 @@ type view struct {
 	expiry      int64
 	leaderships state.Leaderships
 	incarnation uint64
-	mirrored    message.Offset // the batches below it were copied from another log
+	mirrored    message.Offset     // the batches below it were copied from another log
+	epochs      []state.EpochStart // of those batches
 }
 
 func (m *machine) view(k message.Queue) (view, error) {
@@ -50,7 +51,7 @@ func (m *machine) view(k message.Queue) (view, error) {
 		files: m.files, evicted: q.Evicted, remote: remote,
 		total: q.Bytes, trimmed: q.Trimmed, kept: q.Kept(), maxTime: q.MaxTime,
 		expiry: q.Expiry, leaderships: m.state.Leaderships, incarnation: m.incarnation,
-		mirrored: m.state.Mirrors.Until(k, q),
+		mirrored: m.state.Mirrors.Until(k, q), epochs: m.state.Mirrors.EpochsOf(k),
 	}, nil
 }
 

@@ -141,7 +141,7 @@ type Options struct {
 	DiskReserve   int64 // free bytes that ordinary writes may not use. Default: diskspace.DefaultReserve
 
 	InjectedFaults rocketcore.InjectedFaults // used only by test/sim
-	AfterSlotStep  func(step string)         // used only by tests, to interrupt a move of coordinator slots
+	AfterMoveStep  func(step string)         // used only by tests, to interrupt a move of slots or of a partition
 
 	// Kafka clients.
 

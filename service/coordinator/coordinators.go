@@ -28,8 +28,8 @@ type Service struct {
 	subscribable     subscribable
 	producerIDs      producerIDs
 	mover            slotMover
-	// AfterSlotStep, if not nil, is called after each of SlotMoveSteps, so that a simulation can crash the node there.
-	AfterSlotStep func(step string)
+	// AfterMoveStep, if not nil, is called after each of SlotMoveSteps, so that a simulation can crash the node there.
+	AfterMoveStep func(step string)
 
 	mu      sync.Mutex // guards the fields below; not held while closing a host
 	hosts   map[image.ShardID]*shardHosts

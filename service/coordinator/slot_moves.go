@@ -200,8 +200,8 @@ func (m *slotMove) step(ctx context.Context, name string, do func(context.Contex
 	if err := do(ctx); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
-	if m.AfterSlotStep != nil {
-		m.AfterSlotStep(name)
+	if m.AfterMoveStep != nil {
+		m.AfterMoveStep(name)
 	}
 	return nil
 }

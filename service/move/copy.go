@@ -124,6 +124,7 @@ func (c *copier) resume(ctx context.Context) (err error) {
 		if err := c.copyTimers(ctx, got); err != nil {
 			return err
 		}
+		c.after(stepCopied)
 		if rounds++; time.Since(began) > shortRound && rounds < maxRounds {
 			continue
 		}
@@ -158,6 +159,7 @@ func (c *copier) prepare(ctx context.Context) (err error) {
 		return errors.New("the target shard is still completing an earlier move of the partition")
 	}
 	if err == nil {
+		c.after(stepOpened)
 		c.writer, err = c.store.MirrorWriter(c.queue, c.move)
 	}
 	return err
@@ -213,8 +215,9 @@ func (c *copier) copyRecords(ctx context.Context) (*records, error) {
 	if err != nil {
 		return nil, err
 	}
-	got, err := callSource(ctx, c, c.records,
-		&recordsRequest{call: c.call(), From: w.End(), Bytes: size, Recalls: c.timers.applied})
+	got, err := callSource(ctx, c, c.records, &recordsRequest{
+		call: c.call(), From: w.End(), Bytes: size, Recalls: c.timers.applied, Adopt: own.Local == 0 && c.attempt == 0,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -224,6 +227,9 @@ func (c *copier) copyRecords(ctx context.Context) (*records, error) {
 		return nil, fmt.Errorf("%w, which was compacted or truncated", errDiverged)
 	}
 	c.compacted = by
+	if len(got.Ranges) > 0 {
+		return &got, c.adopt(ctx, &got)
+	}
 	if w.End() < got.Start { // retention has overtaken the copy, or it has just begun
 		first := got.Start
 		if len(got.batches) > 0 {

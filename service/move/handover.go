@@ -32,20 +32,24 @@ func (c *copier) handOver(ctx context.Context) (waiting string, err error) {
 		return begun.Waiting, nil
 	}
 	c.report(placement.Switching, "")
+	c.after(stepAttempted)
 	installing := rocketcore.QueueMove{Phase: rocketcore.Installing, Move: c.move, Attempt: begun.Attempt}
 	if err := c.store.ChangeMove(ctx, c.queue, c.incoming(), installing); err != nil {
 		return "", err
 	}
+	c.after(stepInstalling)
 	c.attempt = begun.Attempt
 	defer func() { c.attempt = 0 }()
 	term, err := c.install(ctx)
 	if err == nil {
+		c.after(stepInstalled)
 		var switched *controller.AdvanceMoveResult
 		if switched, err = c.advance(ctx, controller.SwitchShard, c.attempt, term); err == nil {
 			waiting = switched.Waiting
 		}
 	}
 	if err == nil && waiting == "" {
+		c.after(stepSwitched)
 		return "", nil
 	}
 	// Writes resume now, and not only after the pause before the next round. That round repeats this if it fails.
@@ -69,6 +73,7 @@ func (c *copier) install(ctx context.Context) (term int64, err error) {
 	if err := c.copyHidden(ctx, hiddenRequest{Prepared: true}); err != nil {
 		return 0, err
 	}
+	c.after(stepDrained)
 	for part, more := 0, true; more; part++ {
 		state, err := callSource(ctx, c, c.state, &stateRequest{c.call(), part})
 		if err == nil && len(state.Part) > 0 {

@@ -130,6 +130,7 @@ func (l *leader) resolve(ctx context.Context, img *image.Image, q message.Queue,
 	case !sealed && m != nil && m.ID == state.Move:
 		return nil // its copier is at work
 	case l.holds(img, q):
+		defer l.after(stepResumed)
 		return l.store.ChangeMove(ctx, q, state, rocketcore.QueueMove{})
 	case !sealed:
 		return l.store.ChangeMove(ctx, q, state, rocketcore.QueueMove{Phase: rocketcore.Departed, Move: state.Move})
@@ -138,6 +139,7 @@ func (l *leader) resolve(ctx context.Context, img *image.Image, q message.Queue,
 	if err != nil {
 		return err
 	}
+	defer l.after(stepDeparted)
 	return l.store.Depart(ctx, q, state, leaving)
 }
 

@@ -28,6 +28,9 @@ type recordsHead struct {
 	// Recalled is the result of rocketcore.Store.RecalledSince.
 	Recalled     []int64
 	RecallsKnown bool
+	// Ranges, with the Epochs of their records, replace the batches if the target can adopt them.
+	Ranges []rocketcore.TieredRange
+	Epochs []rocketcore.EpochStart
 }
 
 func (r *records) bytes() (n int) {

@@ -32,6 +32,8 @@ type Service struct {
 	*route.Router
 	// Attachments may be nil. It must be set before Lead is called.
 	Attachments Attachments
+	// AfterStep, if not nil, is called after each of Steps, so that a simulation can crash the node there.
+	AfterStep func(step string)
 
 	records *rpc.Method[recordsRequest, records]
 	hidden  *rpc.Method[hiddenRequest, hiddenPage]
@@ -67,6 +69,32 @@ func New(r *route.Router) *Service {
 	s.hidden = rpc.Provide(r.Calls, "move hidden", s.serveHidden).Bulk()
 	s.state = rpc.Provide(r.Calls, "move state", s.serveState).Bulk()
 	return s
+}
+
+// The steps of a move, each of which ends with a commit.
+const (
+	stepOpened     = "queue opened"
+	stepCopied     = "records copied"
+	stepAttempted  = "handover begun"
+	stepInstalling = "queue installing"
+	stepSealed     = "queue sealed"
+	stepDrained    = "last records copied"
+	stepInstalled  = "state installed"
+	stepSwitched   = "partition switched"
+	stepResumed    = "writes resumed"
+	stepDeparted   = "queue departed"
+)
+
+// Steps lists the arguments of Service.AfterStep.
+var Steps = []string{
+	stepOpened, stepCopied, stepAttempted, stepInstalling, stepSealed, stepDrained, stepInstalled, stepSwitched,
+	stepResumed, stepDeparted,
+}
+
+func (s *Service) after(step string) {
+	if s.AfterStep != nil {
+		s.AfterStep(step)
+	}
 }
 
 // Progress is the progress of a move into a shard that this node leads.

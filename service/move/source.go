@@ -96,6 +96,7 @@ func (s *Service) open(ctx context.Context, shard image.ShardID, c *call) (sourc
 		if err := l.store.ChangeMove(ctx, c.Queue, state, sealed); err != nil {
 			return source{}, err
 		}
+		s.after(stepSealed)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -108,6 +109,7 @@ type recordsRequest struct {
 	call
 	From  message.Offset
 	Bytes int
+	Adopt bool // the target has no local records, and can adopt ranges in the object store
 	// Recalls asks for the due times of the delayed batches that were recalled after this position, unless it is 0.
 	Recalls message.Position
 }
@@ -128,6 +130,12 @@ func (s *Service) serveRecords(ctx context.Context, from rpc.Origin, r *recordsR
 	}
 	if out.Next = max(r.From, out.Start); out.Next >= out.End {
 		return out, nil
+	}
+	if r.Adopt {
+		if out.Ranges, out.Epochs = src.tiered(r.Queue, r.From); len(out.Ranges) > 0 {
+			out.Next = out.Ranges[len(out.Ranges)-1].To
+			return out, nil
+		}
 	}
 	// The result is not released: a target on this node takes over its memory.
 	got, err := src.store.Read(ctx, r.Queue, out.Next, rocketcore.ReadOptions{MaxBytes: r.Bytes, MinOne: true})

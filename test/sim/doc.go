@@ -10,10 +10,10 @@
 //
 // A [World] starts the nodes, runs clients that produce and consume through both protocols, and injects faults into
 // both until the fault phase ends. Meanwhile an operator adds machines, drains and removes one, cancels drains,
-// reassigns shards, moves coordinator slots, and changes the voters of the metadata quorum. Nodes also crash between
-// the steps of a slot move. Simulations with an even seed have three racks. Then
-// all faults end, every node must serve again, and an audit reads all queues. Clients record their operations, and
-// package history checks them.
+// reassigns shards, moves coordinator slots and single partitions, and changes the voters of the metadata quorum. Nodes
+// also crash between the steps of both kinds of move. Simulations with an even seed have three racks. Then all faults
+// end, every node must serve again, and an audit reads all queues. Clients record their operations, and package history
+// checks them.
 //
 // # Invariants
 //

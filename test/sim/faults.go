@@ -41,6 +41,8 @@ var allFaults = []fault{
 	{"reassign", 2, (*World).reassign},
 	{"move slots", 2, (*World).moveSlots},
 	{"crash slot move", 2, (*World).crashSlotMove},
+	{"move partitions", 2, (*World).movePartitions},
+	{"crash partition move", 2, (*World).crashPartitionMove},
 }
 
 // injectFaults injects random faults for the profile's duration.

@@ -181,7 +181,7 @@ func (n *node) options(l *process) config.Options {
 	}
 	o.Scrub = config.ScrubOptions{Interval: scrubInterval, InjectedNoRepair: n.w.profile.noRepair}
 	o.DiskReserve = diskReserve
-	o.AfterSlotStep = func(step string) { n.afterSlotStep(l, step) }
+	o.AfterMoveStep = func(step string) { n.afterMoveStep(l, step) }
 	if n.w.profile.smallSegments {
 		o.SegmentBytes, o.RetentionInterval = 64<<10, time.Second
 	}

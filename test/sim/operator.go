@@ -190,13 +190,13 @@ func (w *World) cancelDrain(rng *rand.Rand) {
 	})
 }
 
-// reassign moves a partition's shard several times in quick succession, as kafka-reassign-partitions.sh does, and may
-// cancel a move. A second operator does it, so the moves overlap with drains and removals.
+// reassign moves a shard several times in quick succession, as kafka-reassign-partitions.sh does for the offsets topic,
+// and may cancel a move. A second operator does it, so the moves overlap with drains and removals.
 func (w *World) reassign(rng *rand.Rand) {
 	if len(w.nodes()) == w.profile.nodes {
 		w.join(rng)
 	}
-	o, partition := w.mover, rng.Int32N(w.profile.partitions)
+	o, partition := w.mover, rng.Int32N(int32(w.profile.nodes))
 	o.begin(func() {
 		rng := o.kafka.rng
 		for range 2 + rng.IntN(3) {
@@ -208,14 +208,15 @@ func (w *World) reassign(rng *rand.Rand) {
 			}
 			r := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 			r.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{
-				Topic: topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{
+				Topic: image.OffsetsTopic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{
 					{Partition: partition, Replicas: replicas},
 				},
 			}}
 			o.try(fmt.Sprintf("reassign partition %d to %v", partition, replicas),
 				func(ctx context.Context, c admin.Cluster) error {
+					_, missing := offsetsTopicRequest().RequestWith(ctx, c)
 					_, err := r.RequestWith(ctx, c)
-					return err
+					return errors.Join(missing, err)
 				})
 			w.sleep(time.Duration(rng.Int64N(int64(2 * time.Second))))
 		}

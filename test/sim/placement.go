@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/kraft/placement"
 )
 
@@ -39,7 +40,10 @@ func (w *World) converges() bool {
 			if report.Paused != "" || len(report.Moves) > 0 {
 				return fmt.Errorf("%w: %d moves are planned; %s", errNotYet, len(report.Moves), report.Paused)
 			}
-			shards, err := shardsOf(ctx, c, len(report.Shards))
+			if err := w.checkMoves(ctx, c, report); err != nil {
+				return err
+			}
+			shards, err := shardsOf(ctx, c, report.Shards)
 			if err != nil {
 				return err
 			}
@@ -47,18 +51,37 @@ func (w *World) converges() bool {
 		})
 }
 
-// shardsOf describes all shards: __consumer_offsets has a partition on each.
-func shardsOf(ctx context.Context, c admin.Cluster, count int) ([]kmsg.MetadataResponseTopicPartition, error) {
+// offsetsTopicRequest describes __consumer_offsets, which creates its missing partitions.
+func offsetsTopicRequest() *kmsg.MetadataRequest {
 	r := kmsg.NewPtrMetadataRequest()
-	r.Topics = []kmsg.MetadataRequestTopic{{Topic: new("__consumer_offsets")}}
-	resp, err := r.RequestWith(ctx, c)
+	r.Topics = []kmsg.MetadataRequestTopic{{Topic: new(image.OffsetsTopic)}}
+	return r
+}
+
+// shardsOf describes all shards: __consumer_offsets has a partition on each. Those of retired shards are on the first.
+func shardsOf(
+	ctx context.Context, c admin.Cluster, shards []placement.ShardReport,
+) ([]kmsg.MetadataResponseTopicPartition, error) {
+	resp, err := offsetsTopicRequest().RequestWith(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != count {
-		return nil, fmt.Errorf("the metadata do not show %d shards: %+v", count, resp.Topics)
+	if len(resp.Topics) != 1 {
+		return nil, fmt.Errorf("the metadata show %d topics", len(resp.Topics))
 	}
-	return resp.Topics[0].Partitions, nil
+	surplus := len(resp.Topics[0].Partitions) - len(shards)
+	partitions := slices.DeleteFunc(resp.Topics[0].Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
+		retired := surplus > 0 &&
+			slices.EqualFunc(p.Replicas, shards[0].Replicas, func(a int32, b image.NodeID) bool { return a == int32(b) })
+		if retired {
+			surplus--
+		}
+		return retired
+	})
+	if surplus != 0 {
+		return nil, fmt.Errorf("the metadata do not show %d shards: %+v", len(shards), partitions)
+	}
+	return partitions, nil
 }
 
 func (w *World) checkShards(shards []kmsg.MetadataResponseTopicPartition) error {

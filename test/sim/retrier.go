@@ -74,9 +74,12 @@ func (r *retrier) missing() (copies []history.Record) {
 	return copies
 }
 
+// rocketQueueName names a queue by its partition, because a move changes its broker and id.
+func rocketQueueName(q client.Queue) string { return fmt.Sprint("queue-", q.Partition) }
+
 // visit consumes from one queue.
 func (r *retrier) visit(q client.Queue) {
-	w, queue := r.c.w, history.Queue{Topic: q.Topic, Name: fmt.Sprintf("%s:%d", q.Broker, q.Number)}
+	w, queue := r.c.w, history.Queue{Topic: q.Topic, Name: rocketQueueName(q)}
 	w.log(r.name, history.Event{Op: history.FetchOffset, Group: retryGroup, Queue: queue})
 	next, err := r.fetchOffset(q)
 	if err != nil {
@@ -115,7 +118,8 @@ func (r *retrier) consume(q client.Queue, m *client.Message) bool {
 		return true
 	}
 	failed := copyOf(original, m.Reconsumed+1)
-	if !r.declared[failed.Producer] {
+	// A failure that is reported again after its partition has moved is retried twice.
+	if !r.declared[failed.Producer] && !w.profile.movesPartitions() {
 		r.declared[failed.Producer] = true
 		w.log(failed.Producer, history.Event{Op: history.Is, Words: history.Once})
 	}
@@ -179,7 +183,7 @@ func (r *retrier) sendBack(q client.Queue, m *client.Message) error {
 // offsetRequest builds a request about the group's committed offset.
 func offsetRequest(code remoting.RequestCode, q client.Queue) *remoting.Command {
 	return remoting.NewRequest(code).Field("consumerGroup", retryGroup).Field("topic", q.Topic).
-		IntField("queueId", int64(q.Number)).
+		IntField("queueId", int64(q.Number)).IntField(remoting.PartitionField, int64(q.Partition)).
 		Field("bname", q.Broker)
 }
 
@@ -237,7 +241,7 @@ func (a *auditor) audit() bool {
 }
 
 func (a *auditor) read(q client.Queue) bool {
-	queue := history.Queue{Topic: q.Topic, Name: fmt.Sprintf("%s:%d", q.Broker, q.Number)}
+	queue := history.Queue{Topic: q.Topic, Name: rocketQueueName(q)}
 	if _, known := a.next[queue]; !known {
 		a.c.w.log(a.name, history.Event{Op: history.Start, Queue: queue})
 	}

@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
+	"slices"
 	"time"
 
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/internal/rocketfmt"
 	"github.com/duolog/duolog/internal/testing/faults"
 	"github.com/duolog/duolog/protocol/remoting"
@@ -215,20 +218,21 @@ func (d decider) prepare(q client.Queue) {
 		decision = rocketfmt.SysTransactionRollback
 		w.log(d.name, history.Event{Op: history.Withdraw, Record: record})
 	}
-	if d.decide(q, number, position, decision) && decision == rocketfmt.SysTransactionCommit {
+	if d.decide(q, record, number, position, decision) && decision == rocketfmt.SysTransactionCommit {
 		d.c.await(record)
 		w.log(d.name, history.Event{Op: history.Ack, Record: record, Offset: history.None})
 	}
 }
 
-// decide sends the decision to the shard's current leader.
-func (d decider) decide(q client.Queue, number, position int64, decision int32) bool {
-	for {
+// decide sends the decision to the shard's current leader. A half message that has moved with its partition has another
+// position, which a real producer would get with a transaction check.
+func (d decider) decide(q client.Queue, record history.Record, number, position int64, decision int32) bool {
+	for name, address := q.Broker, q.Address(); ; {
 		request := remoting.NewRequest(remoting.EndTransaction)
 		request.Field("producerGroup", d.name).IntField("tranStateTableOffset", number).
 			IntField("commitLogOffset", position).
-			IntField("commitOrRollback", int64(decision)).Field("bname", q.Broker)
-		err := d.with(q.Address(), func(ctx context.Context, b *client.Client) error {
+			IntField("commitOrRollback", int64(decision)).Field("bname", name)
+		err := d.with(address, func(ctx context.Context, b *client.Client) error {
 			_, err := b.Call(ctx, request)
 			return err
 		})
@@ -239,12 +243,18 @@ func (d decider) decide(q client.Queue, number, position int64, decision int32) 
 		if !d.c.w.sleep(time.Duration(d.rng.Int64N(int64(200 * time.Millisecond)))) {
 			return false
 		}
-		if queues, err := d.queues(topic); err == nil {
-			for _, now := range queues {
-				if now.Broker == q.Broker {
-					q = now
+		_ = d.with(d.anyNode(), func(ctx context.Context, b *client.Client) error { // the next round retries
+			brokers, err := b.Brokers(ctx)
+			pending, failed := admin.HalfMessages(ctx, b, d.name, math.MaxInt)
+			for _, h := range pending {
+				if h.UniqKey == record.String() {
+					name, number, position = h.Broker, h.TranStateTableOffset, h.CommitLogOffset
 				}
 			}
-		}
+			if i := slices.IndexFunc(brokers, func(b client.Broker) bool { return b.Name == name }); i >= 0 {
+				address = brokers[i].Address()
+			}
+			return errors.Join(err, failed)
+		})
 	}
 }

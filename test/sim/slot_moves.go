@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 
 	"github.com/duolog/duolog/admin"
@@ -12,8 +13,8 @@ import (
 	"github.com/duolog/duolog/service/coordinator"
 )
 
-// slotCrash is a crash that waits for a step of a slot move.
-type slotCrash struct {
+// stepCrash is a crash that waits for a step of a slot move or a partition move.
+type stepCrash struct {
 	mu      sync.Mutex
 	step    string // "": none is armed
 	victims crashVictims
@@ -53,19 +54,23 @@ func (w *World) moveSlots(rng *rand.Rand) {
 
 // crashSlotMove moves slots, and crashes nodes between two steps. It takes the steps in turn.
 func (w *World) crashSlotMove(rng *rand.Rand) {
-	c, steps := &w.slotCrash, coordinator.SlotMoveSteps
-	c.mu.Lock()
-	if c.step == "" {
-		c.step = steps[(int(w.seed%uint64(len(steps)))+c.next)%len(steps)]
-		c.victims = crashVictims(rng.IntN(int(victimKinds)))
-		c.next++
-	}
-	c.mu.Unlock()
+	w.stepCrash.arm(w.seed, coordinator.SlotMoveSteps, rng)
 	w.moveSlots(rng)
 }
 
+// arm arms the next of the steps, unless one of them is armed.
+func (c *stepCrash) arm(seed uint64, steps []string, rng *rand.Rand) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !slices.Contains(steps, c.step) {
+		c.step = steps[(int(seed%uint64(len(steps)))+c.next)%len(steps)]
+		c.victims = crashVictims(rng.IntN(int(victimKinds)))
+		c.next++
+	}
+}
+
 // take disarms the crash, and reports whether it was armed for the step.
-func (c *slotCrash) take(step string) (crashVictims, bool) {
+func (c *stepCrash) take(step string) (crashVictims, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.step != step {
@@ -75,22 +80,22 @@ func (c *slotCrash) take(step string) (crashVictims, bool) {
 	return c.victims, true
 }
 
-func (c *slotCrash) disarm() {
+func (c *stepCrash) disarm() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.step = ""
 }
 
-// afterSlotStep is called by a process that has completed a step of a slot move.
-func (n *node) afterSlotStep(l *process, step string) {
+// afterMoveStep is called by a process that has completed a step of a move.
+func (n *node) afterMoveStep(l *process, step string) {
 	if n.running() != l {
 		return
 	}
-	victims, armed := n.w.slotCrash.take(step)
+	victims, armed := n.w.stepCrash.take(step)
 	if !armed {
 		return
 	}
-	n.w.event("%v: crash after slot step %s", n, step)
+	n.w.event("%v: crash after step %s", n, step)
 	for _, other := range n.w.nodes() {
 		if (victims == crashAll || (other == n) == (victims == crashDriver)) && other.crash(n.w.random.loss()) {
 			n.w.later(other.start)

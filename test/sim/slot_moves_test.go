@@ -38,7 +38,7 @@ func TestSimSlotMoves(t *testing.T) {
 		}
 		events := strings.Join(r.Events, "\n")
 		maps.DeleteFunc(missed, func(step string, _ bool) bool {
-			return strings.Contains(events, "crash after slot step "+step)
+			return strings.Contains(events, "crash after step "+step)
 		})
 	}
 }

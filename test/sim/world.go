@@ -19,21 +19,22 @@ import (
 
 // World is one simulation. It runs in a synctest bubble.
 type World struct {
-	seed        uint64
-	profile     *Profile
-	net         *network
-	random      *sharedRand // for node events; other components have their own sources
-	operator    *operator
-	mover       *operator // reassigns partitions concurrently with operator
-	slotMover   *operator // moves coordinator slots concurrently with both
-	slotCrash   slotCrash
-	history     *history.Log
-	historyText bytes.Buffer // the encoded history
-	start       time.Time
-	faults      int
-	bulk        *bulkWriter // set once the disks have been shrunk
-	corruption  rotState
-	nodeLost    bool // a machine's data has been, or will be, lost or removed
+	seed           uint64
+	profile        *Profile
+	net            *network
+	random         *sharedRand // for node events; other components have their own sources
+	operator       *operator
+	mover          *operator // reassigns partitions concurrently with operator
+	slotMover      *operator // moves coordinator slots concurrently with both
+	partitionMover *operator // moves single partitions concurrently with all of them
+	stepCrash      stepCrash
+	history        *history.Log
+	historyText    bytes.Buffer // the encoded history
+	start          time.Time
+	faults         int
+	bulk           *bulkWriter // set once the disks have been shrunk
+	corruption     rotState
+	nodeLost       bool // a machine's data has been, or will be, lost or removed
 
 	ctx   context.Context // canceled when the simulation ends or fails
 	stop  context.CancelFunc
@@ -66,7 +67,7 @@ func newWorld(seed uint64, p *Profile, echo func(string)) *World {
 	w.history = history.NewLog(&w.historyText)
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	w.operator, w.mover = newOperator(w, 90), newOperator(w, 91)
-	w.slotMover = newOperator(w, 95)
+	w.slotMover, w.partitionMover = newOperator(w, 95), newOperator(w, 96)
 	for i := range p.nodes {
 		w.machines = append(w.machines, newNode(w, hostID(i+1)))
 	}
@@ -147,7 +148,7 @@ func (w *World) end() {
 // calm ends all faults, and waits until every node serves.
 func (w *World) calm() {
 	w.event("calm")
-	w.slotCrash.disarm()
+	w.stepCrash.disarm()
 	w.net.calm()
 	for {
 		for _, n := range w.nodes() { // includes nodes added in the meantime

@@ -15,6 +15,8 @@ type ChangeMove struct {
 	From, To QueueMove
 	// Records are the keys of coordinator records to delete, because they have left with a sealed queue.
 	Records []string
+	// Epochs are the source's leader epochs for the records that an incoming queue adopts from the object store.
+	Epochs []EpochStart
 }
 
 // Kind returns the command's kind.
@@ -25,6 +27,10 @@ func (c *ChangeMove) fields(f *fields.Codec) {
 	c.From.fields(f)
 	c.To.fields(f)
 	fields.List(f, &c.Records, 2, func(key *string) { f.Text(key) })
+	fields.List(f, &c.Epochs, 4+8, func(e *EpochStart) {
+		fields.Int32(f, &e.Epoch)
+		fields.Int64(f, &e.Start)
+	})
 }
 
 func (c *ChangeMove) apply(s *applyContext) any {
@@ -52,6 +58,11 @@ func (c *ChangeMove) transition(s *applyContext, q *Queue) error {
 	case from == Departed && to == NotMoving:
 	case q == nil:
 		return ErrUnknownQueue
+	case from == Incoming && to == Incoming:
+		for _, e := range c.Epochs {
+			s.Mirrors.change(c.Queue).note(&Origin{Epoch: e.Epoch, Base: e.Start}, q.Start)
+			s.mix(uint64(e.Epoch), uint64(e.Start))
+		}
 	case from == Incoming && to == Installing, from == Sealed && (to == Sealed || to == NotMoving):
 	case from == NotMoving && to == Sealed:
 		return s.writable(c.Queue)
@@ -110,5 +121,8 @@ func (c *ChangeMove) describe(d *Description, _ []byte, _ bool) {
 		c.To.describe("to-")...)
 	for _, key := range c.Records {
 		d.part("delete", Field{"name", key})
+	}
+	for _, e := range c.Epochs {
+		d.part("epoch", Field{"leader-epoch", e.Epoch}, Field{"start", int64(e.Start)})
 	}
 }

@@ -140,7 +140,7 @@ func (s *applyContext) installGroup(queue message.Queue, g *MovedGroup) {
 	q := s.leasedQueue(OffsetKey{g.Name, queue}, g.Next)
 	q.Acquired, q.Attempt, q.Holder = g.Acquired, g.Attempt, g.Holder
 	s.mix(q.ID, uint64(q.Next))
-	for i := range g.Leases {
+	for i := 0; i < len(g.Leases) && !s.faults.ForgetMovedLeases; i++ {
 		l := &g.Leases[i]
 		s.Leases.set(q, l.Offset, l.Lease)
 		s.mix(uint64(l.Offset), uint64(l.Until), l.Holder, uint64(l.Count))

@@ -87,6 +87,14 @@ func (t *Mirrors) Until(k message.Queue, q *Queue) message.Offset {
 	}
 }
 
+// EpochsOf returns the source's leader epochs of a queue. The result must not be modified.
+func (t *Mirrors) EpochsOf(k message.Queue) []EpochStart {
+	if m := t.Get(k); m != nil {
+		return m.Epochs
+	}
+	return nil
+}
+
 // writable returns an error if a queue does not accept the records of clients.
 func (s *State) writable(k message.Queue) error {
 	if err := s.settled(k); err != nil {

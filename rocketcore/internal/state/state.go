@@ -70,6 +70,8 @@ type Faults struct {
 	ForgetAccepted bool
 	// Uncounted does not increment delivery counts.
 	Uncounted bool
+	// ForgetMovedLeases does not install the leases of a queue that moves.
+	ForgetMovedLeases bool
 	// DropLapsed acknowledges a record whose lease has expired, instead of redelivering it.
 	DropLapsed bool
 	// SkipImports loses the state of coordinator slots that move to the shard.
