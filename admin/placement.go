@@ -24,47 +24,56 @@ var (
 // Placement reports where the replicas of all shards are, and which moves would improve that. With unpinned, the moves
 // are planned as if no shard were pinned.
 func (c Cluster) Placement(ctx context.Context, unpinned bool) (*placement.Report, error) {
+	resp, err := c.readPlacement(ctx, placement.Request{Unpinned: unpinned})
+	return resp.Report, err
+}
+
+func (c Cluster) readPlacement(ctx context.Context, request placement.Request) (out placement.Response, _ error) {
 	r := kmsg.NewPtrListPartitionReassignmentsRequest()
 	r.TimeoutMillis, r.Topics = int32(electionTimeout.Milliseconds()), []kmsg.ListPartitionReassignmentsRequestTopic{}
-	if err := kafka.SetExtension(&r.UnknownTags, placement.Request{Unpinned: unpinned}); err != nil {
-		return nil, err
+	if err := kafka.SetExtension(&r.UnknownTags, request); err != nil {
+		return out, err
 	}
 	resp, err := r.RequestWith(ctx, c)
 	if err != nil {
-		return nil, err
+		return out, err
 	}
 	return readReport(resp.ErrorCode, resp.ErrorMessage, &resp.UnknownTags)
 }
 
 // ChangePlacement executes a placement operation and returns the resulting placement.
 func (c Cluster) ChangePlacement(ctx context.Context, change placement.Request) (*placement.Report, error) {
+	resp, err := c.changePlacement(ctx, change)
+	return resp.Report, err
+}
+
+func (c Cluster) changePlacement(ctx context.Context, change placement.Request) (out placement.Response, _ error) {
 	r := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	r.TimeoutMillis = int32(changeTimeout.Milliseconds())
 	if err := kafka.SetExtension(&r.UnknownTags, change); err != nil {
-		return nil, err
+		return out, err
 	}
 	resp, err := r.RequestWith(ctx, c)
 	if err != nil {
-		return nil, err
+		return out, err
 	}
 	return readReport(resp.ErrorCode, resp.ErrorMessage, &resp.UnknownTags)
 }
 
-func readReport(code int16, message *string, tags *kmsg.Tags) (*placement.Report, error) {
+func readReport(code int16, message *string, tags *kmsg.Tags) (out placement.Response, _ error) {
 	err := responseCodeError(code, message)
 	if errors.Is(err, kerr.InvalidReplicaAssignment) {
-		return nil, &messageError{ErrNoTargetNode, err.Error()}
+		return out, &messageError{ErrNoTargetNode, err.Error()}
 	}
 	if err != nil {
-		return nil, err
+		return out, err
 	}
-	report := new(placement.Report)
-	if found, err := kafka.Extension(tags, report); err != nil {
-		return nil, err
-	} else if !found {
-		return nil, ErrNoPlacement
+	if found, err := kafka.Extension(tags, &out); err != nil {
+		return out, err
+	} else if !found || out.Report == nil {
+		return out, ErrNoPlacement
 	}
-	return report, nil
+	return out, nil
 }
 
 // Drain begins to move a node's replicas and its vote to other nodes, and returns how many partitions are leaving it.
@@ -87,8 +96,12 @@ func (c Cluster) CancelDrain(ctx context.Context, id int32) (partitions int, err
 	if err != nil || before == nil {
 		return 0, err
 	}
-	for i, s := range before.Shards {
-		if slices.Contains(s.Leaving, image.NodeID(id)) && slices.Contains(after.Shards[i].Replicas, image.NodeID(id)) {
+	stays := map[string]bool{}
+	for _, s := range after.Shards {
+		stays[s.Name] = slices.Contains(s.Replicas, image.NodeID(id))
+	}
+	for _, s := range before.Shards {
+		if slices.Contains(s.Leaving, image.NodeID(id)) && stays[s.Name] {
 			partitions += s.Partitions
 		}
 	}

@@ -206,7 +206,7 @@ func TestRetentionFollowsTheImage(t *testing.T) {
 	o.RetentionTime, o.RetentionBytes = time.Hour, 1000
 	b := open(t, o)
 	topic := ensure(t, b, "orders", 1)
-	policy := func() rocketcore.RetentionPolicy { return b.shards.retention(queue(topic, 0)) }
+	policy := func() rocketcore.RetentionPolicy { return b.shards.retention(0, queue(topic, 0)) }
 	const week = 7 * 24 * time.Hour
 	if p := policy(); p.MaxAge != time.Hour || p.MaxBytes != 1000 || p.SegmentBytes != o.SegmentBytes ||
 		p.SegmentAge != week {
@@ -257,7 +257,7 @@ func TestRetentionFollowsTheImage(t *testing.T) {
 			t.Errorf("%s=%s: %+v, want %+v", step.name, step.value, p, step.want)
 		}
 	}
-	if p := b.shards.retention(message.Queue{Topic: message.TopicID{9}}); p != (rocketcore.RetentionPolicy{}) {
+	if p := b.shards.retention(0, message.Queue{Topic: message.TopicID{9}}); p != (rocketcore.RetentionPolicy{}) {
 		t.Errorf("unknown queue: %+v", p)
 	}
 }

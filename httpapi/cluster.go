@@ -67,6 +67,13 @@ func getCluster(c *call, k *admin.Client, _ none) (cluster, error) {
 			out.Moving += img.QueuesOn(s.ID)
 		}
 	}
+	for t := range img.TopicsWithMoves() {
+		for _, m := range t.Moves {
+			if s, _ := img.Shard(t.Queues[m.Partition].Shard); s.Before == nil {
+				out.Moving++
+			}
+		}
+	}
 	if out.Quorum, err = k.Quorum(c.ctx); len(out.Quorum.Voters) > 0 {
 		err = nil // the result shows that there is no leader
 	}

@@ -358,6 +358,61 @@ paths:
       responses:
         "204": {description: Done}
         default: {$ref: "#/components/responses/Error"}
+  /topics/{topic}/placement:
+    get:
+      operationId: getPartitionPlacements
+      tags: [topics]
+      summary: List the shard and the move of each partition
+      parameters:
+        - {name: topic, in: path, required: true, schema: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/PartitionPlacement"}}
+        default: {$ref: "#/components/responses/Error"}
+  /topics/{topic}/moves:
+    post:
+      operationId: movePartitions
+      tags: [topics]
+      summary: Start to move partitions to another shard
+      description: Requires either shard or node. If one partition cannot move, none does.
+      parameters:
+        - {name: topic, in: path, required: true, schema: {type: string}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [partitions]
+              properties:
+                partitions: {type: array, items: {type: integer}}
+                shard: {type: string}
+                node: {type: integer, description: Selects a shard with this preferred leader}
+                confirmRocketMQ: {type: boolean, description: Accepts that the queue ids of RocketMQ clients change}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/PartitionPlacement"}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: cancelPartitionMoves
+      tags: [topics]
+      summary: Cancel partition moves
+      parameters:
+        - {name: topic, in: path, required: true, schema: {type: string}}
+        - {name: partition, in: query, schema: {type: integer}, description: Defaults to all moving partitions}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/PartitionPlacement"}}
+        default: {$ref: "#/components/responses/Error"}
   /topics/{topic}/messages:
     get:
       operationId: readMessages
@@ -1241,12 +1296,13 @@ components:
         nodes: {type: array, items: {$ref: "#/components/schemas/Node"}}
         shards: {type: array, items: {$ref: "#/components/schemas/Shard"}}
         quorum: {$ref: "#/components/schemas/Quorum"}
-        moving: {type: integer, description: Partitions whose replicas are moving}
+        moving: {type: integer, description: Partitions that are moving alone or with their shard}
         placement: {$ref: "#/components/schemas/Placement"}
     Placement:
       type: object
       description: Absent while the metadata quorum has no leader
-      required: [balancer, paused, nodes, shards, moves, replicaSkew, leaderSkew]
+      required: [balancer, paused, nodes, shards, moves, replicaSkew, leaderSkew, moving, partitionMoves, partitionSkew,
+        excessShards, pinnedPartitions, partitionBalancer, slots, slotMoves]
       properties:
         balancer: {type: boolean, description: Whether the moves are made automatically}
         paused: {type: string, description: Why no balancing move can start now. Empty if one can}
@@ -1255,14 +1311,67 @@ components:
         moves: {type: array, items: {$ref: "#/components/schemas/ShardMove"}, description: The first 200 planned moves}
         replicaSkew: {type: integer, description: Replicas on the most loaded node minus those on the least loaded}
         leaderSkew: {type: integer, description: Like replicaSkew for preferred leaders}
+        moving: {type: array, items: {$ref: "#/components/schemas/PartitionMove"}, description: The partition moves in progress}
+        partitionMoves: {type: array, items: {$ref: "#/components/schemas/PartitionMove"}, description: The first 200 planned partition moves}
+        partitionSkew: {type: integer, description: Like replicaSkew for the partitions that the balancer may move}
+        excessShards: {type: integer, description: Unpinned shards above the number that the nodes need}
+        pinnedPartitions: {type: integer}
+        partitionBalancer: {type: boolean, description: Whether partition moves are made automatically}
+        slots:
+          type: array
+          description: The coordinator slots by number
+          items:
+            type: object
+            required: [shard]
+            properties:
+              shard: {type: string}
+              moving: {type: boolean}
+        slotMoves:
+          type: array
+          description: The planned moves of coordinator slots
+          items:
+            type: object
+            required: [from, to, slots]
+            properties:
+              from: {type: string}
+              to: {type: string}
+              slots: {type: integer}
+    PartitionPlacement:
+      type: object
+      required: [topic, partition, shard, queueId, replicas, pinned]
+      properties:
+        topic: {type: string}
+        partition: {type: integer}
+        shard: {type: string, description: The broker name for RocketMQ clients}
+        queueId: {type: integer, description: The queue id for RocketMQ clients}
+        replicas: {type: array, items: {type: integer}}
+        pinned: {type: boolean, description: Assigned explicitly; the balancer does not move it}
+        move: {$ref: "#/components/schemas/PartitionMove"}
+    PartitionMove:
+      type: object
+      required: [topic, partition, from, to, reason, state, bytes, copied, lag]
+      properties:
+        topic: {type: string}
+        partition: {type: integer}
+        from: {type: string}
+        to: {type: string}
+        reason: {type: string, enum: [operator, retire, count, traffic, bytes]}
+        started: {type: integer, format: int64, description: Unix time in milliseconds}
+        state: {type: string, enum: [planned, queued, copying, waiting, switching]}
+        bytes: {type: integer, format: int64, description: The size of the partition}
+        copied: {type: integer, format: int64, description: Bytes}
+        lag: {type: integer, format: int64, description: Offsets that are not copied yet}
+        detail: {type: string, description: What the move waits for or its last error}
     NodePlacement:
       type: object
-      required: [id, rack, replicas, leaders, bytes, drained, canStop]
+      required: [id, rack, replicas, leaders, partitions, slots, bytes, drained, canStop]
       properties:
         id: {type: integer}
         rack: {type: string}
         replicas: {type: integer}
         leaders: {type: integer, description: Number of shards with this node as preferred leader}
+        partitions: {type: integer, description: Partitions in those shards}
+        slots: {type: integer, description: Coordinator slots in those shards}
         bytes: {type: integer, format: int64}
         drained: {type: boolean}
         canStop: {type: boolean, description: The drain is complete}
@@ -1270,7 +1379,7 @@ components:
         blocked: {type: boolean, description: The drain requires operator action}
     ShardPlacement:
       type: object
-      required: [name, replicas, leaving, partitions, bytes, moving, pinned, rackViolation]
+      required: [name, replicas, leaving, partitions, slots, bytes, moving, pinned, rackViolation, surplus, closing, blocked]
       properties:
         name: {type: string}
         replicas: {type: array, items: {type: integer}}
@@ -1280,6 +1389,10 @@ components:
         moving: {type: boolean}
         pinned: {type: boolean, description: Assigned explicitly; the balancer does not move it}
         rackViolation: {type: boolean}
+        slots: {type: integer, description: Coordinator slots}
+        surplus: {type: boolean, description: The balancer empties and retires it}
+        closing: {type: boolean, description: It is surplus and holds only internal topics and coordinator slots}
+        blocked: {type: integer, description: Partitions that the balancer may not move}
     ShardMove:
       type: object
       required: [shard, from, to, reason, bytes]

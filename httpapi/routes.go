@@ -50,6 +50,9 @@ func routes() []endpoint {
 		on("DELETE /topics/{topic}", withKafka(deleteTopic)),
 		on("GET /topics/{topic}/configs", withKafka(getTopicConfigs)),
 		on("POST /topics/{topic}/purge", withKafka(purgeTopic)),
+		on("GET /topics/{topic}/placement", withKafka(getPartitionPlacements)),
+		on("POST /topics/{topic}/moves", withKafka(movePartitions)),
+		on("DELETE /topics/{topic}/moves", withKafka(cancelPartitionMoves)),
 
 		on("GET /topics/{topic}/messages", readMessages),
 		frequent(on("POST /topics/{topic}/messages", produceMessages)),

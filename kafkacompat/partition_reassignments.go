@@ -29,7 +29,7 @@ func (f *Front) alterPartitionReassignments(ctx context.Context, r *kafka.Reques
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(max(req.TimeoutMillis, 1))*time.Millisecond)
 	defer cancel()
-	if served, err := f.servePlacement(ctx, &req.UnknownTags, &resp.UnknownTags, true); served {
+	if served, err := f.servePlacement(ctx, r, &req.UnknownTags, &resp.UnknownTags, true); served {
 		resp.ErrorCode, resp.ErrorMessage = codeOf(err), errorMessage(err)
 		return resp, nil
 	}
@@ -119,7 +119,7 @@ func (f *Front) listPartitionReassignments(ctx context.Context, r *kafka.Request
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(max(req.TimeoutMillis, 1))*time.Millisecond)
 	defer cancel()
 	resp := kmsg.NewPtrListPartitionReassignmentsResponse()
-	served, err := f.servePlacement(ctx, &req.UnknownTags, &resp.UnknownTags, false)
+	served, err := f.servePlacement(ctx, r, &req.UnknownTags, &resp.UnknownTags, false)
 	if !served {
 		err = f.svc.Barrier(ctx)
 	}

@@ -24,16 +24,25 @@ type Placement interface {
 // servePlacement serves the placement.Request in a request's tagged fields, if there is one, and puts the report into
 // those of the response.
 func (f *Front) servePlacement(
-	ctx context.Context, request, response *kmsg.Tags, change bool,
+	ctx context.Context, from *kafka.Request, request, response *kmsg.Tags, change bool,
 ) (served bool, err error) {
 	var r placement.Request
 	found, err := kafka.Extension(request, &r)
-	p := f.options().Placement
+	p, hidden := f.options().Placement, func(string) bool { return false }
+	if a := f.accessCheckerFor(from); a != nil {
+		hidden = f.svc.Guard.ClusterView(&a.caller).HidesTopic
+	}
+	name := r.Topic
+	if t, ok := f.svc.Image().Resolve(name); ok {
+		name = t.Name
+	}
 	switch {
 	case !found || p == nil:
 		return false, nil
 	case err != nil:
 		return true, faultf(invalidRequest, "malformed placement request: %v", err)
+	case name != "" && hidden(name):
+		return true, faultf(topicAuthorizationFailed, "authorization denied for topic %.255q", r.Topic)
 	case change:
 		err = p.Change(ctx, r)
 	}
@@ -47,5 +56,7 @@ func (f *Front) servePlacement(
 	if err != nil {
 		return true, err
 	}
-	return true, kafka.SetExtension(response, report)
+	out := placement.Response{Report: report, Topic: placement.ReportTopic(f.svc.Image(), r.Topic)}
+	out.OmitTopics(hidden)
+	return true, kafka.SetExtension(response, out)
 }

@@ -32,17 +32,24 @@ type partitionPacing struct {
 	rounds, surplusRounds int
 }
 
-// partitions is the input of the partition policy, without loads.
-func (n *Node) partitions(img *image.Image) placement.Partitions {
-	c, brokers := placement.PartitionsFromImage(img), 0
+// neededShards is the number of shards above which one is surplus.
+func (n *Node) neededShards(img *image.Image) int {
+	brokers := 0
 	for node := range img.Nodes() { // a drained node counts until it is removed
 		if node.Role != image.ControllerRole {
 			brokers++
 		}
 	}
-	if brokers >= minRetiringNodes {
-		c.Surplus = placement.Surplus(c, brokers*n.cfg.Options.ShardsPerNode)
+	if brokers < minRetiringNodes {
+		return img.ShardCount()
 	}
+	return brokers * n.cfg.Options.ShardsPerNode
+}
+
+// partitions is the input of the partition policy, without loads.
+func (n *Node) partitions(img *image.Image) placement.Partitions {
+	c := placement.PartitionsFromImage(img)
+	c.Surplus = placement.Surplus(c, n.neededShards(img))
 	recent := n.log.LogTime() - loadCooldown.Milliseconds()
 	for i := range c.Shards {
 		for j := range c.Shards[i].Partitions {
@@ -242,10 +249,12 @@ func (n *Node) reportPartitions(r *placement.Report, img *image.Image, usage usa
 		}
 	}
 	c := usage.loaded(n.partitions(img))
-	r.PartitionSkew = placement.PartitionSkew(c)
+	r.PartitionSkew, r.PartitionBalancer = placement.PartitionSkew(c), usage.partitionBalancer()
+	r.ExcessShards = placement.Excess(c, n.neededShards(img))
 	for i := range c.Shards {
 		s := &c.Shards[i]
 		r.Shards[i].Surplus = s.ID == c.Surplus
+		r.Shards[i].Closing = s.ID == c.Surplus && s.UserPartitions() == 0
 		s.Pinned = s.Pinned && !unpinned
 		for j := range s.Partitions {
 			p := &s.Partitions[j]

@@ -25,6 +25,7 @@ func TestGolden(t *testing.T) {
 	golden(t, "leases-", leaseSteps, kinds)
 	golden(t, "tier-", tierSteps, kinds)
 	golden(t, "mirror-", mirrorSteps, kinds)
+	golden(t, "move-", moveSteps, kinds)
 	golden(t, "repair-", repairSteps, kinds)
 	for kind := range uint8(128) {
 		if state.Name(kind) != "unknown" && !kinds[kind] {

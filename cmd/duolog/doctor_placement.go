@@ -19,6 +19,30 @@ func (d *doctor) checkPlacement(ctx context.Context, c *admin.Client) {
 		d.note(verdictWarning, "placement", "", "cannot check placement: %v", err)
 	case len(r.Nodes) > 1:
 		d.evaluatePlacement(r)
+		d.evaluatePartitions(r)
+	}
+}
+
+// evaluatePartitions reports partition moves, and shards that cannot be retired.
+func (d *doctor) evaluatePartitions(r *placement.Report) {
+	const check = "partition moves"
+	stalled := slices.IndexFunc(r.Moving, func(m placement.PartitionMoveReport) bool {
+		return m.Detail != "" && m.State != placement.Waiting
+	})
+	switch {
+	case stalled >= 0:
+		d.note(verdictWarning, check, "if this persists, check both shards, or cancel it: duolog partition cancel",
+			"%s", summarizeMoves(r.Moving[stalled:stalled+1]))
+	case len(r.Moving) > 0:
+		d.note(verdictOK, check, "", "%s in progress; see duolog partition moves", count(len(r.Moving), "move"))
+	case len(r.PartitionMoves) > 0 && !r.PartitionBalancer:
+		d.note(verdictWarning, check, "run duolog node rebalance, or enable balancer.enable and "+
+			"balancer.partitions.enable on all nodes", "%s would even out the nodes",
+			count(len(r.PartitionMoves), "move"))
+	}
+	if r.ExcessShards > 0 && !slices.ContainsFunc(r.Shards, func(s placement.ShardReport) bool { return s.Surplus }) {
+		d.note(verdictOK, "surplus shards", "", "%s kept for pinned partitions or RocketMQ clients; see "+
+			"duolog partition move", count(r.ExcessShards, "shard"))
 	}
 }
 

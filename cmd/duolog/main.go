@@ -104,6 +104,7 @@ func newRoot() *cobra.Command {
 		newProfile(),
 		newCluster(),
 		newTopic(),
+		newPartition(),
 		newProduce(),
 		newConsume(),
 		newTail(),

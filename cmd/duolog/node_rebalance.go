@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,13 +21,15 @@ func (d *dial) rebalanceNodes() *cobra.Command {
 	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:   "rebalance",
-		Short: "Spread shards evenly over racks and nodes",
+		Short: "Spread shards and partitions evenly over racks and nodes",
 		Long: `Spread shards over the racks, then even out the nodes' replicas and preferred leaders. Shards move one
-at a time. Coordinator slots, which hold groups and transactions, are spread evenly over the shards.
+at a time. Coordinator slots, which hold groups and transactions, are spread evenly over the shards. Then single
+partitions move, to even out their number, traffic and size, and shards that the cluster no longer needs are retired.
+Partitions that RocketMQ clients use stay where they are.
 
-The balancer does the same by itself unless balancer.enable is false. Shards that were assigned explicitly, for instance
-with kafka-reassign-partitions.sh, are pinned and stay where they are, unless --unpin is given. If this command is
-interrupted, the move in progress is completed.`,
+The balancer does the same by itself unless balancer.enable is false. Shards and partitions that were assigned
+explicitly, for instance with kafka-reassign-partitions.sh, are pinned and stay where they are, unless --unpin is given.
+If this command is interrupted, the moves in progress are completed.`,
 		Example: "  duolog node rebalance --dry-run\n  duolog node rebalance",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -49,8 +52,9 @@ interrupted, the move in progress is completed.`,
 		},
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the placement and the planned moves, and change nothing")
-	cmd.Flags().BoolVar(&unpin, "unpin", false, "also move shards that were assigned explicitly, now and in the future")
-	cmd.Flags().DurationVar(&wait, "wait", 24*time.Hour, "how long to keep moving shards")
+	cmd.Flags().BoolVar(&unpin, "unpin", false,
+		"also move shards and partitions that were assigned explicitly, now and in the future")
+	cmd.Flags().DurationVar(&wait, "wait", 24*time.Hour, "how long to keep moving shards and partitions")
 	return cmd
 }
 
@@ -64,16 +68,32 @@ func (d *dial) rebalance(cmd *cobra.Command, wait time.Duration) (report *placem
 			return fmt.Sprintf("%s left; %s", count(left, "move"),
 				cmp.Or(report.Paused, "the next one is starting")), nil
 		}
-		return report.Paused, nil
+		return cmp.Or(report.Paused, partitionWork(report)), nil
 	})
 	return report, err
 }
 
+// partitionWork describes what the partition balancer has left to do, or returns "".
+func partitionWork(r *placement.Report) string {
+	if len(r.Moving) > 0 {
+		return summarizeMoves(r.Moving)
+	}
+	if len(r.PartitionMoves) > 0 {
+		return count(len(r.PartitionMoves), "partition move") + " left"
+	}
+	for _, s := range r.Shards {
+		if s.Closing {
+			return fmt.Sprintf("shard %s is being retired, which takes a few minutes", s.Name)
+		}
+	}
+	return ""
+}
+
 func printPlacement(w writer, r *placement.Report) error {
-	nodes := newTable(w, "NODE", "RACK", "REPLICAS", "LEADERS", "SIZE", "DRAINED", "SLOTS")
+	nodes := newTable(w, "NODE", "RACK", "REPLICAS", "LEADERS", "SIZE", "DRAINED", "SLOTS", "PARTITIONS")
 	for _, n := range r.Nodes {
 		nodes.row(n.ID, cmp.Or(n.Rack, "-"), n.Replicas, n.Leaders, mebibytes(float64(n.Bytes)), yesNo(n.Drained),
-			n.Slots)
+			n.Slots, n.Partitions)
 	}
 	err := nodes.flush()
 	fmt.Fprintln(w)
@@ -81,15 +101,28 @@ func printPlacement(w writer, r *placement.Report) error {
 		if s.Pinned {
 			fmt.Fprintf(w, "shard %s is pinned to nodes %s\n", s.Name, nodeList(s.Replicas))
 		}
+		if s.Surplus {
+			fmt.Fprintf(w, "shard %s is surplus, and is to be emptied and retired\n", s.Name)
+		}
+	}
+	if r.PinnedPartitions > 0 {
+		fmt.Fprintf(w, "pinned: %s\n", count(r.PinnedPartitions, "partition"))
 	}
 	for _, m := range r.SlotMoves {
 		fmt.Fprintf(w, "%s to move from shard %s to shard %s\n", count(m.Slots, "coordinator slot"), m.From, m.To)
 	}
-	if len(r.Moves)+len(r.SlotMoves) == 0 {
+	partitions := slices.Concat(r.Moving, r.PartitionMoves)
+	if len(partitions) > 0 {
+		err = errors.Join(err, printPartitionMoves(w, partitions))
+	}
+	if len(r.Moves)+len(r.SlotMoves)+len(partitions) == 0 {
 		_, last := fmt.Fprintln(w, "no moves are needed")
 		return errors.Join(err, last)
 	} else if len(r.Moves) == 0 {
 		return err
+	}
+	if len(partitions) > 0 {
+		fmt.Fprintln(w)
 	}
 	moves := newTable(w, "SHARD", "FROM", "TO", "REASON", "TO COPY")
 	for _, m := range r.Moves {

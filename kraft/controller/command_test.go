@@ -80,6 +80,14 @@ func samples() []Command {
 		&DrainNode{Node: 2, Cancel: true, ReplicationFactor: 5},
 		&MoveReplicas{Shard: 1, Version: 7, Nodes: []image.NodeID{1, 3, 4}, Optional: true},
 		&UnpinShards{},
+		&MovePartitions{Reason: image.MoveByOperator, Confirmed: true, Moves: []PartitionMove{
+			{Topic: number(3), Partition: 2, From: 1, To: image.NoShard, Nodes: []image.NodeID{3, 1}, UID: number(8)},
+			{Topic: number(3), To: 1},
+		}},
+		&AdvanceMove{Topic: number(3), Partition: 2, Move: 4, Step: SwitchShard, Attempt: 5, Term: 6},
+		&ExpireDepartures{},
+		&MarkRocketMQ{Topic: number(3)},
+		&RetireShard{Shard: 1, Step: RemoveShard},
 		&ReportInSync{Shard: 1, Node: 2, Term: 3, Behind: []uint64{4, 5}},
 		&AlterUsers{Changes: []CredentialChange{
 			{User: "alice", Credential: scram.New(scram.SHA256, []byte("salt"), []byte("salted"), 4096)},

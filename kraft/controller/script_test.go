@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -53,6 +54,9 @@ type scriptRun struct {
 
 func (s *scriptRun) run(t *testing.T, d *datadriven.TestData) string {
 	s.t = t
+	if output, ok := s.moveScript(d); ok {
+		return output
+	}
 	switch d.Cmd {
 	case "image":
 		var b strings.Builder
@@ -138,6 +142,12 @@ func formatResult(result any) string {
 				fmt.Fprintln(&b, " ", a)
 			}
 		}
+	case *MovePartitionsResult:
+		for _, err := range r.Errs {
+			b.WriteString(formatResult(err))
+		}
+	case *AdvanceMoveResult:
+		fmt.Fprintln(&b, cmp.Or(r.Waiting, "ok"))
 	case *CreateShardResult:
 		fmt.Fprintf(&b, "shard %d\n", r.ID)
 	case *ProducerIDs:

@@ -33,7 +33,7 @@ func samples() []Record {
 		&Slot{Number: 3, Shard: 2},
 		&Topic{
 			ID: id(4), Name: "orders.v1", Alias: "orders_v1", Created: 9, Origin: ByRocketMQ, Internal: true,
-			Queues:  []Placement{{2, 0, 0}, {0, 0, 5}, {2, 1, 0}},
+			Queues:  []Placement{{Shard: 2}, {EpochBase: 5}, {Shard: 2, LocalID: 1}},
 			Configs: map[string]string{RetentionMs: "1000", MessageType: FIFOMessages},
 		},
 		&Group{Name: "billing", Configs: map[string]string{"consume.enable": "false"}},
@@ -87,6 +87,13 @@ func samples() []Record {
 		&SubjectConfig{Configs: map[string]string{"compatibility": "FULL"}},
 		&SchemaContext{Name: ".eu", LastID: 7},
 		&Slot{Number: 3, Shard: 2, Epoch: 5, Phase: SlotCopying, Peer: 1},
+		&Topic{
+			ID: id(4), Name: "moving", RocketMQ: true, MoveEpoch: 12,
+			Queues:     []Placement{{Shard: 2, Since: 8, Pinned: true}, {}},
+			Moves:      []Move{{1, 11, 2, MoveForCount, true, 9, 10, 12}},
+			Departures: []Departure{{0, 1, 2, 3, 4, 1, 8, 7}},
+		},
+		&Retirement{Shard: 2, UID: id(3), Name: "broker-2"},
 	}
 }
 
@@ -113,7 +120,7 @@ func TestRecordRoundTrip(t *testing.T) {
 func TestDecodeRecordRejects(t *testing.T) {
 	topicKey, topicValue := EncodeRecord(samples()[5])
 	newer := bytes.Clone(topicValue)
-	newer[0] = 2
+	newer[0] = 99
 	_, manyQueues := EncodeRecord(&Topic{Name: "t", Queues: make([]Placement, MaxQueues+1)})
 	tests := []struct {
 		name       string

@@ -1,6 +1,10 @@
 package placement
 
-import "github.com/duolog/duolog/kraft/image"
+import (
+	"slices"
+
+	"github.com/duolog/duolog/kraft/image"
+)
 
 // Request and Report are the placement API between duolog's tools and any node. They travel as JSON, in a tagged field
 // of Kafka's reassignment requests.
@@ -22,7 +26,7 @@ const (
 	MoveCoordinators Operation = "move-coordinators"
 )
 
-// Request specifies an operation. The response is a Report of the resulting state.
+// Request specifies an operation. The Response reports the resulting state.
 type Request struct {
 	Operation Operation    `json:"operation"`
 	Node      image.NodeID `json:"node"`
@@ -31,6 +35,7 @@ type Request struct {
 	// Unpinned plans as if no shard were pinned. It is for reports only.
 	Unpinned bool `json:"unpinned,omitempty"`
 
+	// Topic is the topic whose partitions are moved, and reported in Response.Topic.
 	Topic      string  `json:"topic,omitempty"`
 	Partitions []int32 `json:"partitions,omitempty"`
 	// Confirmed accepts the effects of a partition move on RocketMQ clients.
@@ -55,10 +60,59 @@ type Report struct {
 	Moving           []PartitionMoveReport `json:"moving"`
 	PartitionMoves   []PartitionMoveReport `json:"partitionMoves"`
 	PartitionSkew    int                   `json:"partitionSkew"`
+	ExcessShards     int                   `json:"excessShards"` // more than the nodes need, not counting pinned ones
 	PinnedPartitions int                   `json:"pinnedPartitions"`
+	// PartitionBalancer is whether partition moves are made automatically.
+	PartitionBalancer bool `json:"partitionBalancer"`
+
 	// Slots are the coordinator slots, by number.
 	Slots     []SlotReport     `json:"slots"`
 	SlotMoves []SlotMoveReport `json:"slotMoves"`
+}
+
+// Response is the response to a Request.
+type Response struct {
+	*Report
+	// Topic is nil unless the request names a topic that exists.
+	Topic *TopicReport `json:"topic,omitempty"`
+}
+
+// OmitTopics removes the topics that hidden selects.
+func (r *Response) OmitTopics(hidden func(name string) bool) {
+	ofHidden := func(m PartitionMoveReport) bool { return hidden(m.Topic) }
+	r.Moving, r.PartitionMoves = slices.DeleteFunc(r.Moving, ofHidden), slices.DeleteFunc(r.PartitionMoves, ofHidden)
+	if r.Topic != nil && hidden(r.Topic.Name) {
+		r.Topic = nil
+	}
+}
+
+// TopicReport is the placement of a topic's partitions.
+type TopicReport struct {
+	Name       string            `json:"name"`
+	Partitions []PartitionReport `json:"partitions"`
+}
+
+// PartitionReport is the placement of a partition.
+type PartitionReport struct {
+	Partition int32          `json:"partition"`
+	Shard     string         `json:"shard"`
+	QueueID   int32          `json:"queueId"`
+	Replicas  []image.NodeID `json:"replicas"`
+	Pinned    bool           `json:"pinned"`
+}
+
+// ReportTopic returns the placement of a topic, or nil if it does not exist.
+func ReportTopic(img *image.Image, name string) *TopicReport {
+	t, ok := img.Resolve(name)
+	if !ok {
+		return nil
+	}
+	r := &TopicReport{Name: t.Name}
+	for number, p := range t.Queues {
+		s, _ := img.Shard(p.Shard)
+		r.Partitions = append(r.Partitions, PartitionReport{int32(number), s.Name, p.LocalID, s.Nodes(), p.Pinned})
+	}
+	return r
 }
 
 // SlotReport is the placement of a coordinator slot.
@@ -103,7 +157,8 @@ type ShardReport struct {
 	Pinned        bool           `json:"pinned"`
 	RackViolation bool           `json:"rackViolation"`
 	Surplus       bool           `json:"surplus"` // the balancer empties and retires it
-	Blocked       int            `json:"blocked"` // partitions that the balancer may not move, mostly because of RocketMQ clients
+	Closing       bool           `json:"closing"` // it is surplus, and only internal topics and slots are left
+	Blocked       int            `json:"blocked"` // partitions that the balancer may not move
 }
 
 // MoveReport is a planned move.

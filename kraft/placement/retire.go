@@ -13,12 +13,7 @@ func Surplus(c Partitions, needed int) image.ShardID {
 	if len(c.Shards) <= needed {
 		return image.NoShard
 	}
-	unpinned := 0
-	for i := range c.Shards {
-		if !c.Shards[i].Pinned {
-			unpinned++
-		}
-	}
+	excess := Excess(c, needed)
 	var best *PartitionShard
 	for i := range c.Shards {
 		s := &c.Shards[i]
@@ -26,7 +21,7 @@ func Surplus(c Partitions, needed int) image.ShardID {
 		case s.ID == 0 || s.held():
 		case s.Closing:
 			return s.ID
-		case s.Pinned && s.UserPartitions() > 0, !s.Pinned && unpinned <= needed:
+		case s.Pinned && s.UserPartitions() > 0, !s.Pinned && excess == 0:
 		case best == nil || s.UserPartitions() <= best.UserPartitions():
 			best = s
 		}
@@ -35,6 +30,16 @@ func Surplus(c Partitions, needed int) image.ShardID {
 		return image.NoShard
 	}
 	return best.ID
+}
+
+// Excess is the number of unpinned shards above the needed number.
+func Excess(c Partitions, needed int) int {
+	for i := range c.Shards {
+		if !c.Shards[i].Pinned {
+			needed--
+		}
+	}
+	return max(-needed, 0)
 }
 
 // held reports whether the shard has a partition that the balancer may not take away.

@@ -44,6 +44,9 @@ func httpEntries() []entry {
 		web("DELETE /topics/{topic}", denied, topic, "").changing(),
 		web("GET /topics/{topic}/configs", denied, topic, ""),
 		web("POST /topics/{topic}/purge", denied, topic, "").changing(),
+		web("GET /topics/{topic}/placement", denied, topic, "").byCluster(),
+		web("POST /topics/{topic}/moves", denied, topic, ` {"partitions":[0],"shard":"$broker"}`).byCluster(),
+		web("DELETE /topics/{topic}/moves", denied, topic, "").byCluster().accepting("is moving"),
 
 		web("GET /topics/{topic}/messages", deniedRead, topic, ""),
 		web("GET /topics/{topic}/messages", deniedRead, topic, "?key=qzkey"),

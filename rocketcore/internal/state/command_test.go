@@ -134,6 +134,15 @@ func samples() []Command {
 			Generation: 2, Base: 9, Span: with.Batch.Span(), Begun: 3, Commit: true, Time: 5, Epoch: -1, Prepared: true,
 		}}},
 		&ControlMirror{Do: RestartMirror, Queue: q1, Generation: 2, End: 4, Start: 8},
+		&ChangeMove{
+			Queue: q1, From: QueueMove{Sealed, 3, 4}, To: QueueMove{Departed, 3, 4}, Records: []string{"key"},
+			Epochs: []EpochStart{{Epoch: 2, Start: 7}},
+		},
+		&InstallState{
+			Queue: q1, Attempt: 4, Records: []MovedRecord{{"key", []byte("value")}},
+			Groups: []MovedGroup{{"g", 9, 1, 2, 3, []MovedLease{{8, Lease{Until: 5, Count: 2, Rejected: true}}}}},
+		},
+		&CopyScheduled{*scheduleOf(1)}, &CopyPrepared{*prepareOf(nil)},
 		&Skip{Records: 3},
 	}
 }
@@ -165,7 +174,7 @@ func TestCommandsRoundTrip(t *testing.T) {
 		if slices.Contains([]uint8{KindAppend, KindPrepare, KindOnce, KindBeginTransaction, KindMoveLeased}, c.Kind()) {
 			continue // ends with a batch, which has its own length
 		}
-		if c.Kind() == KindMirror {
+		if c.Kind() == KindMirror || c.Kind() == KindCopyPrepared {
 			continue // also ends with a batch
 		}
 		if c.Kind() == KindSkip {

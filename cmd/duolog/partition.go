@@ -1,0 +1,247 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/kraft/placement"
+)
+
+func newPartition() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "partition",
+		Short: "Move partitions between shards",
+		Long: `Show which shard holds a partition, and move it to another while clients keep working.
+
+The balancer moves partitions by itself, except those that RocketMQ clients use.`,
+		Example: `  duolog partition list orders
+  duolog partition move orders 3 --node 2
+  duolog partition moves`,
+	}
+	d := newDial(cmd)
+	for _, sub := range []*cobra.Command{d.listPartitions(), d.movePartitions(), d.cancelMoves()} {
+		cmd.AddCommand(d.withCompletion(sub, topicNames))
+	}
+	cmd.AddCommand(d.listMoves())
+	return cmd
+}
+
+func (d *dial) listPartitions() *cobra.Command {
+	return &cobra.Command{
+		Use:     "list TOPIC",
+		Short:   "List a topic's partitions with their shards and RocketMQ queue ids",
+		Example: "  duolog partition list orders",
+		Args:    exactly("a topic name"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+				all, err := c.PartitionPlacements(ctx, args[0])
+				if err != nil {
+					return err
+				}
+				return d.printPlacements(cmd, all)
+			})
+		},
+	}
+}
+
+func (d *dial) listMoves() *cobra.Command {
+	return &cobra.Command{
+		Use:     "moves",
+		Short:   "Show the progress of all partition moves",
+		Example: "  duolog partition moves",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+				report, err := c.Placement(ctx, false)
+				if err != nil {
+					return err
+				}
+				moves := append([]placement.PartitionMoveReport{}, report.Moving...)
+				return d.print(cmd.OutOrStdout(), moves, func(w writer) error {
+					if len(moves) > 0 {
+						return printPartitionMoves(w, moves)
+					}
+					_, err := fmt.Fprintln(w, "no partition is moving")
+					return err
+				})
+			})
+		},
+	}
+}
+
+func (d *dial) movePartitions() *cobra.Command {
+	var to admin.MoveTarget
+	var node int32
+	var wait time.Duration
+	cmd := &cobra.Command{
+		Use:   "move TOPIC PARTITION… (--shard SHARD | --node NODE)",
+		Short: "Move partitions to another shard",
+		Long: `Move partitions to another shard, with their offsets, producer state, open transactions, delayed and half
+messages and in-flight records. Writes pause briefly at the end. The move continues if this command is interrupted, and
+after any crash. The setting follower.replication.throttled.rate limits the copy.
+
+The partitions are pinned: the balancer leaves them there until "duolog node rebalance --unpin".
+
+RocketMQ queue ids are per broker, so a move changes which queue a key selects, and orphans the local offsets of
+broadcast consumers. A topic that RocketMQ clients use therefore moves only with --confirm-rocketmq.`,
+		Example: "  duolog partition move orders 3 --node 2\n  duolog partition move orders 4 5 --shard broker-1 --wait 0",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) < 2 {
+				return fmt.Errorf("%w: %s takes a topic name and partition numbers", errUsage, cmd.CommandPath())
+			}
+			partitions, err := partitionNumbers(args[1:])
+			if err != nil {
+				return err
+			}
+			if cmd.Flags().Changed("node") {
+				to.Node = &node
+			}
+			if (to.Shard == "") == (to.Node == nil) {
+				return fmt.Errorf("%w: give either --shard or --node", errUsage)
+			}
+			var placed []admin.PartitionPlacement
+			err = d.call(cmd, func(ctx context.Context, c *admin.Client) (err error) {
+				placed, err = c.MovePartitions(ctx, args[0], partitions, to)
+				return err
+			})
+			if err == nil && wait > 0 {
+				placed, err = d.awaitMoves(cmd, placed, wait)
+			}
+			if err != nil {
+				return err
+			}
+			return d.printPlacements(cmd, placed)
+		},
+	}
+	cmd.Flags().StringVar(&to.Shard, "shard", "", "the `name` of the target shard")
+	cmd.Flags().Int32Var(&node, "node", 0, "move to a shard whose preferred leader has this `id`")
+	cmd.Flags().BoolVar(&to.ConfirmRocketMQ, "confirm-rocketmq", false,
+		"accept that the queue ids of RocketMQ clients change")
+	cmd.Flags().DurationVar(&wait, "wait", 24*time.Hour, "how long to wait for the moves; 0 returns immediately")
+	return cmd
+}
+
+// awaitMoves returns the placement of partitions after their moves, or an error if one has not reached its target.
+func (d *dial) awaitMoves(
+	cmd *cobra.Command, started []admin.PartitionPlacement, wait time.Duration,
+) (placed []admin.PartitionPlacement, err error) {
+	var partitions []int32
+	for _, p := range started {
+		partitions = append(partitions, p.Partition)
+	}
+	err = d.poll(cmd, wait, func(ctx context.Context, c *admin.Client) (_ string, err error) {
+		if placed, err = c.PartitionPlacements(ctx, started[0].Topic, partitions...); err != nil {
+			return "", err
+		}
+		var moving []placement.PartitionMoveReport
+		for i, p := range placed {
+			if p.Move != nil {
+				moving = append(moving, *p.Move)
+			} else if m := started[i].Move; m != nil && p.Shard != m.To {
+				return "", fmt.Errorf("the move of partition %d was cancelled or replaced; it is in shard %s",
+					p.Partition, p.Shard)
+			}
+		}
+		return summarizeMoves(moving), nil
+	})
+	return placed, err
+}
+
+func (d *dial) cancelMoves() *cobra.Command {
+	return &cobra.Command{
+		Use:   "cancel TOPIC [PARTITION…]",
+		Short: "Cancel the moves of some or all of a topic's partitions",
+		Long: `Cancel the moves of some or all of a topic's partitions. They stay where they are, and their copies are deleted.
+
+Cancelling a move of the balancer pins the partition, so that the move does not start again.`,
+		Example: "  duolog partition cancel orders 3",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return fmt.Errorf("%w: %s takes a topic name", errUsage, cmd.CommandPath())
+			}
+			partitions, err := partitionNumbers(args[1:])
+			if err != nil {
+				return err
+			}
+			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+				placed, err := c.CancelMoves(ctx, args[0], partitions...)
+				if err != nil {
+					return err
+				}
+				return d.printPlacements(cmd, placed)
+			})
+		},
+	}
+}
+
+// partitionNumbers accepts separate arguments and lists with commas.
+func partitionNumbers(args []string) (partitions []int32, err error) {
+	for _, arg := range args {
+		for word := range strings.SplitSeq(arg, ",") {
+			n, err := strconv.ParseUint(strings.TrimSpace(word), 10, 31)
+			if err != nil {
+				return nil, fmt.Errorf("%w: %.40q is not a partition number", errUsage, word)
+			}
+			partitions = append(partitions, int32(n))
+		}
+	}
+	return partitions, nil
+}
+
+func (d *dial) printPlacements(cmd *cobra.Command, all []admin.PartitionPlacement) error {
+	return d.print(cmd.OutOrStdout(), all, func(w writer) error {
+		t := newTable(w, "PARTITION", "SHARD", "QUEUE ID", "NODES", "PINNED", "MOVE")
+		for _, p := range all {
+			move := "-"
+			if p.Move != nil {
+				move = fmt.Sprintf("to %s, %s", p.Move.To, moveProgress(p.Move.Progress))
+			}
+			t.row(p.Partition, p.Shard, p.QueueID, nodeList(p.Replicas), yesNo(p.Pinned), move)
+		}
+		return t.flush()
+	})
+}
+
+func printPartitionMoves(w writer, moves []placement.PartitionMoveReport) error {
+	t := newTable(w, "TOPIC", "PARTITION", "FROM", "TO", "REASON", "SIZE", "STATE")
+	for _, m := range moves {
+		t.row(m.Topic, m.Partition, m.From, m.To, m.Reason, size(m.Bytes), moveProgress(m.Progress))
+	}
+	return t.flush()
+}
+
+func moveProgress(p placement.Progress) string {
+	text := string(p.State)
+	if p.State == placement.Copying && p.Bytes > 0 {
+		text += fmt.Sprintf(" %d%%", min(100*p.Copied/p.Bytes, 99))
+	}
+	if p.Detail != "" {
+		text += ": " + p.Detail
+	}
+	return text
+}
+
+// summarizeMoves describes moves in one line, by the first that has started. It returns "" for none.
+func summarizeMoves(moves []placement.PartitionMoveReport) string {
+	if len(moves) == 0 {
+		return ""
+	}
+	first := moves[0]
+	for _, m := range moves {
+		if m.State != placement.Queued {
+			first = m
+			break
+		}
+	}
+	text := fmt.Sprintf("partition %d of %s to %s, %s", first.Partition, first.Topic, first.To, moveProgress(first.Progress))
+	if len(moves) > 1 {
+		text += fmt.Sprintf(" (and %d more)", len(moves)-1)
+	}
+	return text
+}

@@ -1,0 +1,88 @@
+package controller
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/cockroachdb/datadriven"
+
+	"github.com/duolog/duolog/kraft/image"
+)
+
+// moveScript runs the script commands for partition moves. They print the topic's queues instead of its record.
+//
+//	move-partitions topic=NAME partitions=N,N [to=SHARD | replicas=N,N] [reason=REASON] [confirmed]
+//	advance    topic=NAME partition=N step=begin|abandon|switch [stale]
+//	retire     shard=N step=close|reopen|remove
+//	mark       topic=NAME
+//	expire     lets image.RouteLifetime pass
+func (s *scriptRun) moveScript(d *datadriven.TestData) (output string, known bool) {
+	arg := func(key, otherwise string) string {
+		if a, ok := d.Arg(key); ok {
+			return strings.Join(a.Vals, ",")
+		}
+		return otherwise
+	}
+	t, _ := s.img.Topic(arg("topic", ""))
+	var cmd Command
+	switch d.Cmd {
+	case "move-partitions":
+		c := &MovePartitions{Reason: image.MoveReason(arg("reason", "operator")), Confirmed: d.HasArg("confirmed")}
+		for _, p := range s.nodes(arg("partitions", "")) {
+			c.Moves = append(c.Moves, PartitionMove{
+				Topic: t.ID, Partition: int32(p), To: image.ShardID(s.num(arg("to", "-1"))),
+				Nodes: s.nodes(arg("replicas", "")), UID: number(300),
+			})
+		}
+		cmd = c
+	case "advance":
+		c := &AdvanceMove{Topic: t.ID, Partition: int32(s.num(arg("partition", "0"))), Term: 3}
+		c.Step = map[string]MoveStep{"abandon": AbandonHandover, "switch": SwitchShard}[arg("step", "")]
+		if m, ok := t.MoveOf(c.Partition); ok {
+			c.Move, c.Attempt = m.ID, m.Attempt
+		}
+		if d.HasArg("stale") {
+			c.Attempt--
+		}
+		cmd = c
+	case "retire":
+		return s.decide(&RetireShard{
+			Shard: image.ShardID(s.num(arg("shard", "0"))),
+			Step:  map[string]RetireStep{"reopen": ReopenShard, "remove": RemoveShard}[arg("step", "")],
+		}), true
+	case "mark":
+		cmd = &MarkRocketMQ{Topic: t.ID}
+	case "expire":
+		s.now += image.RouteLifetime
+		cmd = &ExpireDepartures{}
+	default:
+		return "", false
+	}
+	var b strings.Builder
+	for line := range strings.Lines(s.decide(cmd)) {
+		if !strings.HasPrefix(line, "+ topic") {
+			b.WriteString(line)
+		}
+	}
+	if t != nil {
+		t, _ = s.img.TopicByID(t.ID)
+		b.WriteString(describeQueues(t))
+	}
+	return b.String(), true
+}
+
+func describeQueues(t *image.Topic) string {
+	var b strings.Builder
+	for number, p := range t.Queues {
+		fmt.Fprintf(&b, "%d: shard %d queue %d epoch-base %d", number, p.Shard, p.LocalID, p.EpochBase)
+		if p.Pinned {
+			b.WriteString(" pinned")
+		}
+		if m, ok := t.MoveOf(int32(number)); ok {
+			fmt.Fprintf(&b, " -> shard %d (%s, handover %v, withdrawn %v)", m.To, m.Reason, m.Attempt > 0,
+				m.Withdrawn > 0)
+		}
+		b.WriteString("\n")
+	}
+	return b.String()
+}
