@@ -120,7 +120,7 @@ upgrade: ## rolling upgrade under load from the commit OLDER (the previous relea
 	rm -rf bin/older/source
 	$(GO) test ./test/system -run 'TestFaults|TestMembersKeepTheirQueues' -count 1 -v -timeout 30m -rounds 6 -faults restart -older $(CURDIR)/bin/older/duolog
 
-soak: $(if $(SUITE),soak-$(SUITE),soak-load) ## mixed load for MINUTES (60); SUITE=groups|members|faults|starts
+soak: $(if $(SUITE),soak-$(SUITE),soak-load) ## mixed load for MINUTES (60); SUITE=groups|members|faults|starts|scale-out
 
 bench: $(if $(SUITE),bench-$(SUITE),bench-node) ## benchmarks; SUITE=peers|rocketmq|mqtt|compaction|filtering|schemas|profile
 
@@ -219,6 +219,10 @@ pgo: build
 
 soak-load: build
 	$(GO) run ./test/lab soak -binary $(BIN) -time $(MINUTES)m
+
+# From one node to three and six. SCALEFLAGS='-partitions 40 -groups 3000' changes the size.
+soak-scale-out: build
+	$(GO) run ./test/lab scale-out -binary $(BIN) $(SCALEFLAGS)
 
 soak-groups:
 	$(GO) test ./test/system -run TestSoak -count 1 -v -timeout 10m -soak.members 50 -soak.time 2m

@@ -30,7 +30,7 @@ func (f *Front) servePlacement(
 	found, err := kafka.Extension(request, &r)
 	p, hidden := f.options().Placement, func(string) bool { return false }
 	if a := f.accessCheckerFor(from); a != nil {
-		hidden = f.svc.Guard.ClusterView(&a.caller).HidesTopic
+		hidden = new(f.svc.Guard.ClusterView(&a.caller)).HidesTopic
 	}
 	name := r.Topic
 	if t, ok := f.svc.Image().Resolve(name); ok {

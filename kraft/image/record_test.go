@@ -87,6 +87,12 @@ func samples() []Record {
 		&SubjectConfig{Configs: map[string]string{"compatibility": "FULL"}},
 		&SchemaContext{Name: ".eu", LastID: 7},
 		&Slot{Number: 3, Shard: 2, Epoch: 5, Phase: SlotCopying, Peer: 1},
+	}
+}
+
+// moveSamples are the records of partition moves, which do not fit into one image with the others.
+func moveSamples() []Record {
+	return []Record{
 		&Topic{
 			ID: id(4), Name: "moving", RocketMQ: true, MoveEpoch: 12,
 			Queues:     []Placement{{Shard: 2, Since: 8, Pinned: true}, {}},
@@ -98,7 +104,7 @@ func samples() []Record {
 }
 
 func TestRecordRoundTrip(t *testing.T) {
-	for _, r := range samples() {
+	for _, r := range append(samples(), moveSamples()...) {
 		key, value := EncodeRecord(r)
 		got, err := DecodeRecord(key, value)
 		if err != nil {
@@ -150,7 +156,7 @@ func TestDecodeRecordRejects(t *testing.T) {
 
 // FuzzDecodeRecord checks that decoding never panics and that a decoded record round-trips.
 func FuzzDecodeRecord(f *testing.F) {
-	for _, r := range samples() {
+	for _, r := range append(samples(), moveSamples()...) {
 		key, value := EncodeRecord(r)
 		f.Add(key, value)
 	}

@@ -62,6 +62,7 @@ var commands = []struct {
 	{"cluster", "run three nodes on 127.0.0.1 until Ctrl-C", runCluster},
 	{"peers", "run Apache Kafka and Apache RocketMQ on 127.0.0.1 until Ctrl-C", runPeers},
 	{"rebalance", "measure the rebalance time of a large group", runRebalance},
+	{"scale-out", "grow a cluster from one node to six under checked load, and measure write pauses", runScaleOut},
 	{"console-scale", "measure console request latency on a large node, and its effect on a producer", runConsoleScale},
 	{"schema-scale", "measure lookups, memory and start time of a node with many schema versions", runSchemaScale},
 	{"load", "run real clients against a cluster and check their history", runLoad},

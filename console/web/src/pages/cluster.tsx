@@ -11,6 +11,7 @@ import { Card, Page, Stat } from '../ui/layout'
 import { Loaded, Notice } from '../ui/status'
 import { Table, type Column } from '../ui/table'
 import { Badge, Stacked } from '../ui/values'
+import { PartitionMoves } from './topics/moves'
 
 type Cluster = Schema['Cluster']
 type Node = Schema['Node']
@@ -39,6 +40,7 @@ export function ClusterPage() {
               )}
               <Stat label={t('Feature level')}>{cluster.featureLevel}</Stat>
             </div>
+            {!!cluster.placement?.moving.length && <PartitionMoves moves={cluster.placement.moving} />}
             <Nodes {...cluster} />
             <div class="columns">
               <Shards {...cluster} />
@@ -51,17 +53,19 @@ export function ClusterPage() {
   )
 }
 
-function PlacementNotices({ balancer, paused, moves, nodes, shards }: Schema['Placement']) {
+function PlacementNotices({ balancer, paused, moves, partitionMoves, partitionBalancer, nodes, shards }: Schema['Placement']) {
   const violations = shards.filter((shard) => shard.rackViolation).map((shard) => shard.name)
+  const planned = moves.length + partitionMoves.length
+  const automatic = moves.length > 0 ? balancer : partitionBalancer
   return (
     <>
       {violations.length > 0 && (
         <Notice tone="warn">{t('Replicas share a rack although another is available: {shards}', { shards: violations.join(', ') })}</Notice>
       )}
-      {moves.length > 0 && (
+      {planned > 0 && (
         <Notice tone="warn">
-          {t('The cluster is not balanced. Planned moves: {count}.', { count: moves.length })}{' '}
-          {balancer ? paused && t('The balancer is waiting: {reason}.', { reason: paused }) : <code>{cli('node rebalance', [])}</code>}
+          {t('The cluster is not balanced. Planned moves: {count}.', { count: planned })}{' '}
+          {automatic ? paused && t('The balancer is waiting: {reason}.', { reason: paused }) : <code>{cli('node rebalance', [])}</code>}
         </Notice>
       )}
       {nodes
@@ -212,6 +216,7 @@ function Shards({ shards, placement }: Cluster) {
                 {name}
                 {shardPlacement(name)?.rackViolation && <Badge tone="warn">{t('Rack violation')}</Badge>}
                 {shardPlacement(name)?.pinned && <Badge>{t('Pinned')}</Badge>}
+                {shardPlacement(name)?.surplus && <Badge tone="warn">{t('Being retired')}</Badge>}
               </div>
             ),
           },

@@ -13,6 +13,7 @@ import { Input } from '../../ui/form'
 import { Card } from '../../ui/layout'
 import { Table } from '../../ui/table'
 import { replicaColumns } from '../cluster'
+import { MovePartition } from './moves'
 
 type Partition = Schema['Partition']
 
@@ -47,11 +48,20 @@ export function Partitions({ name: topic, partitions, ...details }: Schema['Topi
           canOnCluster('describe') && { label: t('Size'), kind: 'number', cell: (p) => bytes(p.bytes ?? 0) },
         ]}
         actions={
-          can('delete', details) &&
+          (can('delete', details) || canOnCluster('alter')) &&
           ((p) => (
-            <DialogButton label={t('Purge')} kind="danger">
-              <PurgePartition topic={topic} {...p} />
-            </DialogButton>
+            <>
+              {canOnCluster('alter') && (
+                <DialogButton label={t('Move')}>
+                  <MovePartition topic={topic} partition={p.partition} />
+                </DialogButton>
+              )}
+              {can('delete', details) && (
+                <DialogButton label={t('Purge')} kind="danger">
+                  <PurgePartition topic={topic} {...p} />
+                </DialogButton>
+              )}
+            </>
           ))
         }
       />
