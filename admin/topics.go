@@ -40,6 +40,8 @@ type Partition struct {
 	Bytes       int64   `json:"bytes,omitempty"` // on the leader
 	// Compaction is the compaction progress on the leader, or nil if the topic is not compacted.
 	Compaction *kafka.Compaction `json:"compaction,omitempty"`
+	// Tiers is the local and remote extent, or nil without tiered storage. Bytes covers both tiers.
+	Tiers *kafka.Tiers `json:"tiers,omitempty"`
 
 	// movingWithMajority is set while the partition is reassigned and a majority of its previous replicas is available.
 	movingWithMajority bool
@@ -235,6 +237,9 @@ func (c *Client) addSizes(ctx context.Context, topics ...Topic) {
 				for _, reported := range t.Partitions {
 					if p := leaders[replica{t.Topic, reported.Partition, shard.Meta.NodeID}]; p != nil {
 						p.Bytes, p.Compaction, p.sized = reported.Size, kafka.CompactionIn(&reported.UnknownTags), true
+						if p.Tiers = kafka.TiersIn(&reported.UnknownTags); p.Tiers != nil {
+							p.Bytes = p.Tiers.Bytes
+						}
 					}
 				}
 			}

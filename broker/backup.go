@@ -28,6 +28,10 @@ type Backup struct {
 	Cluster string      `json:"cluster"`
 	Version string      `json:"version"` // the node's version
 	Logs    []BackupLog `json:"logs"`    // the metadata log is last
+	// History is the cluster's history, if it has tiered storage. Warning explains why the backup's tiered data may be
+	// deleted.
+	History string `json:"history,omitempty"`
+	Warning string `json:"warning,omitempty"`
 }
 
 // BackupLog is the copy of one log.
@@ -61,7 +65,15 @@ type copySource interface {
 
 // OfferBackup creates copies of all logs and returns their description as JSON.
 func (b *Broker) OfferBackup(ctx context.Context) ([]byte, error) {
-	backup := Backup{Cluster: b.ClusterID(), Version: b.opts.Version}
+	backup, err := b.remote.offerHeld(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(backup)
+}
+
+func (b *Broker) offer(ctx context.Context) (*Backup, error) {
+	backup := &Backup{Cluster: b.ClusterID(), Version: b.opts.Version}
 	for {
 		shards, err := b.copyShards(ctx, backup.Logs)
 		backup.Logs = append(backup.Logs, shards...)
@@ -78,7 +90,7 @@ func (b *Broker) OfferBackup(ctx context.Context) ([]byte, error) {
 		if len(backup.Logs) == b.meta.Image().ShardCount() {
 			last := BackupLog{Log: kraft.MetadataDir, Name: kraft.MetadataDir, Node: &b.opts.NodeID, Copy: *metadata}
 			backup.Logs = append(backup.Logs, last)
-			return json.Marshal(backup)
+			return backup, nil
 		}
 		b.meta.ReleaseCopy(metadata.ID) // a shard was created in the meantime
 	}

@@ -56,6 +56,7 @@ type Broker struct {
 	peers     *peers    // nil without a controller listener
 	calls     *rpc.Registry
 	shards    *shards
+	remote    *remote
 	fronts    *fronts
 	stats     *stats.Collector
 
@@ -182,6 +183,9 @@ func (b *Broker) open(ctx context.Context) error {
 	if b.calls = newCalls(b); b.peers != nil {
 		b.peers.open(b.listener(config.Controller))
 	}
+	if b.remote, err = openRemote(b); err != nil {
+		return err
+	}
 	b.health.setDegradedCheck(b.quorumProblem)
 	if b.peers != nil {
 		b.run(b.watchQuorum)
@@ -229,6 +233,7 @@ func (b *Broker) open(ctx context.Context) error {
 	if err := b.reconcileRestored(ctx); err != nil {
 		return err
 	}
+	b.remote.start(ctx)
 	b.run(b.shards.follow)
 	close(b.shards.ready)
 	b.run(b.shards.watchOutage)
@@ -395,6 +400,9 @@ func (b *Broker) close() error {
 	b.checkpointForSalvage()
 	if b.shards != nil {
 		errs = append(errs, b.shards.close())
+	}
+	if b.remote != nil {
+		b.remote.close()
 	}
 	if b.meta != nil {
 		errs = append(errs, b.meta.Close())

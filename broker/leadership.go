@@ -29,7 +29,7 @@ func (s *shards) leadOne(ctx context.Context, id image.ShardID, store *rocketcor
 	store.Lead(ctx, func(ctx context.Context, term uint64) {
 		s.again.Notify() // the previous leader may have left queues to open or delete
 		l := &leadership{s, id, store, term}
-		tasks := []func(context.Context){l.report}
+		tasks := append(s.b.remote.leaderTasks(id, store), l.report)
 		if s.b.peers != nil {
 			tasks = append(tasks, l.reconfigure, l.reportInSync, l.transfer)
 		}

@@ -205,6 +205,7 @@ func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
 		NumberChanges: func() bool { return controller.NumberedChanges(s.b.meta.Image()) },
 		Metrics:       s.b.metrics, LogMetrics: s.b.metrics.Labeled("log", shard.Name),
 		Logger:  s.b.log.With("shard", shard.Name),
+		Tier:    s.b.remote.shardConfig(shard.ID),
 		Opening: s.opening, InjectedFaults: s.b.opts.InjectedFaults,
 	}
 	c.Options.Log.Integrity = s.b.integrity
@@ -320,7 +321,9 @@ func (s *shards) retention(q message.Queue) rocketcore.RetentionPolicy {
 	if !ok {
 		return rocketcore.RetentionPolicy{} // the queue is about to be deleted
 	}
-	policy := retentionPolicy(topic.Settings(s.b.now().TopicDefaults()))
+	o := s.b.now()
+	policy := retentionPolicy(topic.Settings(o.TopicDefaults()))
+	policy.Tier = tierPolicy(topic.Tiering(o.Remote.LocalMs, o.Remote.LocalBytes), &policy)
 	if !controller.Compacts(img) { // a node without compaction support might receive a copy
 		policy.Compact = nil
 	}

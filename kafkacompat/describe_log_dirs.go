@@ -77,6 +77,13 @@ func (f *Front) addSizes(img *image.Image, dir *kmsg.DescribeLogDirsResponseDir,
 			continue
 		}
 		p := kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: number, Size: bounds.Bytes}
+		if t, _ := store.Tiers(message.Queue{Topic: topic.ID, Number: number}); t.Enabled {
+			p.Size = t.LocalBytes // as in Kafka
+			(&kafka.Tiers{
+				LocalStart: int64(t.LocalStart), RemoteEnd: int64(t.RemoteEnd), LocalBytes: t.LocalBytes,
+				RemoteBytes: t.RemoteBytes, Bytes: bounds.Bytes,
+			}).AddTo(&p.UnknownTags)
+		}
 		if compacted {
 			addCompaction(&p, store, message.Queue{Topic: topic.ID, Number: number})
 		}

@@ -218,6 +218,7 @@ var errorCodes = []struct {
 	{rocketcore.ErrBusy, requestTimedOut},
 	{rocketcore.ErrUnknownOutcome, requestTimedOut},
 	{rocketcore.ErrCorrupt, storageError},
+	{rocketcore.ErrRemote, storageError},
 	{rocketcore.ErrDiskFull, storageError},
 	{rocketcore.ErrFailed, storageError},
 

@@ -69,6 +69,8 @@ type fetch struct {
 	reserved  int64            // bytes reserved from Front.fetchMemory
 	hints     leaderHints
 	notify    notify.Signal // signals partitions with new records
+	loaded    notify.Signal // signals a finished download of remote data
+	loading   bool          // the latest pass has skipped a partition whose records are being downloaded
 
 	// Buffers for encoding the response. They are reused by the next fetch, as are parts and notify.
 	cuts   []cut
@@ -170,7 +172,7 @@ func (f *Front) newFetch(r *kafka.Request, req *kmsg.FetchRequest) (*fetch, erro
 		front: f, version: req.Version, listener: r.Conn.Listener(), rack: req.Rack,
 		maxBytes: min(int(req.MaxBytes), f.options().MaxFetchBytes), minBytes: int(req.MinBytes),
 		deadline: r.Received.Add(wait), isolation: isolationOf(req.IsolationLevel), full: true, parts: x.parts[:0],
-		notify: x.notify, conn: r.Conn, clientID: deref(r.ClientID),
+		notify: x.notify, loaded: x.loaded, conn: r.Conn, clientID: deref(r.ClientID),
 		cuts: x.cuts, pieces: x.pieces,
 	}
 	if req.Version >= sessionsSince {
@@ -215,7 +217,7 @@ func (x *fetch) takeTopics(req *kmsg.FetchRequest) {
 func (x *fetch) pass(ctx context.Context) {
 	x.drop()
 	x.budget.Settle(0)
-	x.lookedUp, x.withheld = false, false
+	x.lookedUp, x.withheld, x.loading = false, false, false
 	x.bytes, x.urgent, x.credit = 0, false, x.budget.Available()
 	img := x.front.svc.Image()
 	x.hints = leaderHints{img: img, listener: x.listener}
@@ -320,8 +322,11 @@ func (x *fetch) readPartition(
 	limit := x.reserve(ctx, want, first)
 	first = first && (limit > 0 || want == 0) // without memory, return only the bounds and no batch
 	got, err := x.front.ahead.read(ctx, aheadKey{p.partition.store, p.partition.queue, p.from, x.isolation}, limit,
-		first)
+		first, x.loaded)
 	p.start, p.end, p.stable, p.stored = got.Start, got.End, got.Stable, got.Bytes
+	if errors.Is(err, rocketcore.ErrLoading) {
+		x.loading, err = true, nil
+	}
 	if err != nil {
 		x.unreserve(limit)
 		if !errors.Is(err, rocketcore.ErrOffsetOutOfRange) {
@@ -461,7 +466,7 @@ func (x *fetch) Release() {
 	if cap(x.parts) > maxPooledParts || cap(x.cuts) > maxPooledParts {
 		x.parts, x.cuts, x.pieces = nil, nil, nil
 	}
-	*x = fetch{parts: x.parts[:0], notify: x.notify, cuts: x.cuts[:0], pieces: x.pieces[:0]}
+	*x = fetch{parts: x.parts[:0], notify: x.notify, loaded: x.loaded, cuts: x.cuts[:0], pieces: x.pieces[:0]}
 	fetches.Put(x)
 }
 

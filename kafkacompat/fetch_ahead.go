@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/internal/metrics"
+	"github.com/duolog/duolog/internal/notify"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
 )
@@ -97,7 +98,7 @@ func (a *readAheadCache) begin(key aheadKey, limit int) {
 		// the fetch then repeats the read, where a panic is logged and closes one connection
 		defer func() { _ = recover() }()
 		if found, err := key.store.Read(context.Background(), key.queue, key.from,
-			rocketcore.ReadOptions{MaxBytes: limit, Isolation: key.isolation}); err == nil {
+			rocketcore.ReadOptions{MaxBytes: limit, Isolation: key.isolation, Loaded: rocketcore.NoWait}); err == nil {
 			r.found = found
 		}
 	})
@@ -125,7 +126,7 @@ func (a *readAheadCache) waste(r *readAhead) {
 
 // read is Store.ReadVerified, using a read-ahead result where possible.
 func (a *readAheadCache) read(
-	ctx context.Context, key aheadKey, limit int, minOne bool,
+	ctx context.Context, key aheadKey, limit int, minOne bool, loaded notify.Signal,
 ) (rocketcore.ReadResult, error) {
 	if r := a.remove(key, func(r *readAhead) bool { return r.limit <= limit }); r != nil {
 		<-r.done
@@ -137,7 +138,7 @@ func (a *readAheadCache) read(
 		a.waste(r)
 	}
 	return key.store.ReadVerified(ctx, key.queue, key.from,
-		rocketcore.ReadOptions{MaxBytes: limit, MinOne: minOne, Isolation: key.isolation})
+		rocketcore.ReadOptions{MaxBytes: limit, MinOne: minOne, Isolation: key.isolation, Loaded: loaded})
 }
 
 // close prevents new reads and waits for running ones.

@@ -24,7 +24,11 @@ const skippedBytes = 16 << 20
 func (x *fetch) convertNext(ctx context.Context, p *fetchPartition, next message.Offset, limit int) (int, error) {
 	for skipped := 0; skipped < skippedBytes; {
 		got, err := p.partition.store.Read(ctx, p.partition.queue, next,
-			rocketcore.ReadOptions{MaxBytes: limit, MinOne: true, Isolation: x.isolation})
+			rocketcore.ReadOptions{MaxBytes: limit, MinOne: true, Isolation: x.isolation, Loaded: x.loaded})
+		if errors.Is(err, rocketcore.ErrLoading) {
+			x.loading, p.records, p.bytes = true, 0, 0
+			return 0, nil
+		}
 		if err != nil {
 			return 0, err
 		}

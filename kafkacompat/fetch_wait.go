@@ -4,9 +4,11 @@ import (
 	"context"
 	"time"
 
+	"github.com/duolog/duolog/internal/notify"
 	"github.com/duolog/duolog/internal/worktime"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/service/lease"
 )
 
 // run reads until MinBytes are available or the deadline passes.
@@ -16,8 +18,17 @@ import (
 // A waiting fetch holds no data: the result of its first pass is dropped and read again on completion. Otherwise a few
 // clients with large requests and long waits could hold all fetch memory. Queue sizes show when another read is
 // worthwhile, so a large MinBytes does not cost one read per append.
+//
+// A pass never waits for the object store. It starts the downloads of all remote partitions, which count as empty until
+// their data has arrived.
 func (x *fetch) run(ctx context.Context, draining <-chan struct{}) error {
 	x.pass(ctx)
+	if x.loading && x.bytes == 0 { // an immediate empty response would look like the end of the partition
+		x.minBytes = max(x.minBytes, 1)
+		if earliest := time.Now().Add(lease.RemoteWait); x.deadline.Before(earliest) {
+			x.deadline = earliest
+		}
+	}
 	for again := true; again && ctx.Err() == nil; {
 		left, minBytes := time.Until(x.deadline), min(x.minBytes, x.credit)
 		if x.urgent || len(x.parts) == 0 || x.bytes >= minBytes || left <= 0 {
@@ -30,7 +41,7 @@ func (x *fetch) run(ctx context.Context, draining <-chan struct{}) error {
 		x.drop()
 		x.budget.Settle(0)
 		began := time.Now()
-		again = x.await(ctx, missing, left, draining) && x.withheld
+		again = x.await(ctx, missing, left, draining)
 		if x.waited += time.Since(began); ctx.Err() == nil {
 			x.pass(ctx)
 		}
@@ -38,8 +49,9 @@ func (x *fetch) run(ctx context.Context, draining <-chan struct{}) error {
 	return ctx.Err()
 }
 
-// await blocks until the partitions have grown by some bytes, or another pass is due for another reason.
-func (x *fetch) await(ctx context.Context, bytes int, timeout time.Duration, draining <-chan struct{}) (timedOut bool) {
+// await blocks until the partitions have grown by some bytes, or another pass is due for another reason. It reports
+// whether the fetch may wait again after that pass.
+func (x *fetch) await(ctx context.Context, bytes int, timeout time.Duration, draining <-chan struct{}) (again bool) {
 	for i := range x.parts {
 		x.parts[i].waitFor(x.isolation)
 	}
@@ -48,13 +60,19 @@ func (x *fetch) await(ctx context.Context, bytes int, timeout time.Duration, dra
 	x.watch()
 	defer x.stopWatching()
 	defer worktime.Pause(ctx).Resume()
+	var loaded notify.Signal
+	if x.loading {
+		loaded = x.loaded
+	}
 	for created := x.created(x.hints.img); ; {
 		select {
 		case <-x.notify:
 			if grown, gone := x.grown(); gone || grown >= bytes {
-				return false
+				return x.loading && !gone
 			}
 			x.watch()
+		case <-loaded:
+			return true
 		case <-created:
 			img := x.front.svc.Image()
 			if x.found(img) {
@@ -62,7 +80,7 @@ func (x *fetch) await(ctx context.Context, bytes int, timeout time.Duration, dra
 			}
 			created = x.created(img)
 		case <-timer.C:
-			return true
+			return x.withheld
 		case <-draining:
 			return false
 		case <-ctx.Done():

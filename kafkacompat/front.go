@@ -63,7 +63,9 @@ func New(svc *service.Service, node Node, o Options) (*Front, error) {
 	f.filtered = svc.Metrics.Counter("duolog_kafka_declined_records_total",
 		"Records withheld from Kafka consumer groups by their filters (consumer.filter).")
 	f.opts.Store(&o)
-	f.fetches = &sync.Pool{New: func() any { return &fetch{notify: make(chan struct{}, 1)} }}
+	f.fetches = &sync.Pool{New: func() any {
+		return &fetch{notify: make(chan struct{}, 1), loaded: make(chan struct{}, 1)}
+	}}
 	f.ahead = newReadAheadCache(o.FetchMemoryBytes/8, svc.Metrics)
 	f.sessions = fetchsession.New(fetchsession.Options{
 		Slots: o.FetchSessions, Partitions: o.SessionPartitions, Metrics: svc.Metrics,

@@ -13,8 +13,8 @@ import (
 )
 
 // ListOffsets, v0-v11: offsets by timestamp, exact to the record. Special timestamps: -1 latest; -2 earliest; -3 max
-// timestamp (v7); -4 earliest local (v8), which equals earliest; -5 latest tiered (v9) and -6 earliest pending upload
-// (v11), which do not exist without tiered storage.
+// timestamp (v7); -4 earliest local (v8); -5 latest tiered (v9), the last uploaded offset; -6 earliest pending upload
+// (v11). The last two are -1 without tiered storage.
 //
 // v0 lists segment base offsets (list_offsets_old.go). v2 isolation level: read_committed hides offsets from the last
 // stable offset on; v4 leader epochs in request and response; v6 flexible; v10 timeout. Every lookup except the
@@ -133,7 +133,7 @@ func (p *partition) offsetFor(
 	var ok bool
 	var err error
 	switch timestamp {
-	case latestOffset, earliestOffset, earliestLocal:
+	case latestOffset, earliestOffset:
 		b, err := p.store.Bounds(p.queue)
 		switch {
 		case timestamp != latestOffset:
@@ -142,8 +142,9 @@ func (p *partition) offsetFor(
 			return b.Stable, -1, err
 		}
 		return b.End, -1, err
-	case latestTiered, earliestPending:
-		return -1, -1, nil
+	case earliestLocal, latestTiered, earliestPending:
+		offset, err = p.tierOffset(timestamp)
+		return offset, -1, err
 	case maxTimestampOffset:
 		offset, at, ok, err = p.store.OffsetOfMaxTime(ctx, p.queue)
 	default:
@@ -160,8 +161,28 @@ func (p *partition) offsetFor(
 	return offset, at, nil
 }
 
+// tierOffset returns the offset for one of the special timestamps of tiered storage, or -1 if there is none.
+func (p *partition) tierOffset(timestamp int64) (message.Offset, error) {
+	t, err := p.store.Tiers(p.queue)
+	switch {
+	case timestamp == earliestLocal:
+		return t.LocalStart, err
+	case timestamp == latestTiered:
+		return t.RemoteEnd - 1, err
+	case !t.Enabled:
+		return -1, err
+	}
+	return max(t.RemoteEnd, t.LocalStart), err
+}
+
 // epochOf returns the leader epoch of the record at offset, or the current epoch if there is no such record.
 func (p *partition) epochOf(ctx context.Context, offset message.Offset) int32 {
+	if term, remote := p.store.RemoteTerm(p.queue, offset); remote { // monitoring tools ask often, so read no object
+		if term == 0 {
+			return -1
+		}
+		return p.EpochAt(int64(term))
+	}
 	got, err := p.store.Read(ctx, p.queue, offset, rocketcore.ReadOptions{MinOne: true, MaxBatches: 1})
 	if err != nil || len(got.Batches) == 0 {
 		return p.Epoch()

@@ -63,11 +63,11 @@ func (r *Restoration) Read() ([]RestoredShard, error) {
 		return nil, err
 	}
 	changes := r.singleNodeRecords(m.img)
-	if r.identity.ClusterID != cluster.ID {
-		next := *cluster
-		next.ID = r.identity.ClusterID
-		changes = append(changes, &next)
+	restored := *cluster
+	if restored.ID = r.identity.ClusterID; restored.Histories != "" {
+		restored.BeginHistory(r.identity.Directory) // the original may still run, and must keep its objects
 	}
+	changes = append(changes, &restored)
 	var shards []RestoredShard
 	for s := range m.img.Shards() {
 		next := *s
@@ -137,6 +137,9 @@ func (r *Restoration) Write() error {
 
 // Cluster returns the id of the restored cluster.
 func (r *Restoration) Cluster() string { return r.identity.ClusterID }
+
+// Histories returns the histories of the restored cluster; see image.Image.Histories.
+func (r *Restoration) Histories() []string { return r.img.Histories() }
 
 // savedImage is a checkpoint in a directory that no node uses.
 type savedImage struct {

@@ -148,14 +148,15 @@ func (s *Store) offsetAtRemoteTerm(
 	return at, offset, ok, err
 }
 
-// RemoteTerm returns the term in which an evicted record was stored, without reading it. ok is false if the record is
-// not evicted.
-func (s *Store) RemoteTerm(q message.Queue, offset message.Offset) (term raftlog.Term, ok bool) {
+// RemoteTerm returns the term in which an evicted record was stored, without reading it, or 0 if it was mirrored. remote
+// is false if the record is not evicted.
+func (s *Store) RemoteTerm(q message.Queue, offset message.Offset) (term raftlog.Term, remote bool) {
 	v, _ := s.machine.view(q)
-	if r := v.rangeAt(offset); r != nil {
-		return raftlog.Term(r.Term), true
+	r := v.rangeAt(offset)
+	if r == nil || offset < v.mirrored {
+		return 0, r != nil
 	}
-	return 0, false
+	return raftlog.Term(r.Term), true
 }
 
 // lookupRemote is Lookup for evicted records. With origins, it also finds delayed and transactional messages by the

@@ -21,8 +21,8 @@ import (
 // errNoStore is the cause of ErrRemote on a node without an object store.
 var errNoStore = errors.New("tiered storage is not configured on this node (remote.log.storage.system.enable)")
 
-// unobserved is the signal of reads that neither wait for a download nor retry.
-var unobserved = notify.NewSignal()
+// NoWait is the ReadOptions.Loaded of a read that neither waits for a download nor retries.
+var NoWait = notify.NewSignal()
 
 // remoteCache returns the node's cache of remote data.
 func (s *Store) remoteCache() (*tiered.Cache, error) {
@@ -99,7 +99,7 @@ func (r *remoteRead) run(ctx context.Context, v *view) error {
 				return nil
 			}
 			if loaded == nil && r.taken > 0 {
-				loaded = unobserved
+				loaded = NoWait
 			}
 		}
 		r.next = max(r.next, ranges[0].To)

@@ -112,6 +112,8 @@ type tiering struct {
 
 // Tiers describes where a queue's records are stored. The two parts may overlap.
 type Tiers struct {
+	// Enabled indicates that the queue's policy is TierOn, or that it has remote data.
+	Enabled bool
 	// LocalStart is the first offset on local disks.
 	LocalStart message.Offset
 	// RemoteEnd is the offset after the last uploaded record, or 0 if the queue has no remote data.
@@ -121,17 +123,17 @@ type Tiers struct {
 
 // Tiers returns the local and remote extent of a queue. Errors: ErrUnknownQueue.
 func (s *Store) Tiers(k message.Queue) (Tiers, error) {
-	m := s.machine
+	m, enabled := s.machine, s.cfg.Retention != nil && s.cfg.Retention(k).Tier.Mode == TierOn
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	q := m.state.Queues.Get(k)
 	if q == nil {
 		return Tiers{}, fmt.Errorf("queue %s: %w", k, ErrUnknownQueue)
 	}
-	t := Tiers{LocalStart: q.LocalStart(), LocalBytes: q.LocalBytes()}
+	t := Tiers{Enabled: enabled, LocalStart: q.LocalStart(), LocalBytes: q.LocalBytes()}
 	if remote := m.state.Tiers.Of(q.ID); remote != nil {
 		last := remote.Last()
-		t.RemoteEnd, t.RemoteBytes = last.To, max(last.Before+last.Bytes-q.Trimmed, 0)
+		t.Enabled, t.RemoteEnd, t.RemoteBytes = true, last.To, max(last.Before+last.Bytes-q.Trimmed, 0)
 	}
 	return t, nil
 }

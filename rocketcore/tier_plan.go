@@ -116,7 +116,7 @@ func (s *Store) pendingOf(ctx context.Context, whole *view, policy *TierPolicy, 
 	until, err := s.bytesBefore(ctx, v, p.to)
 	p.bytes = until - before
 
-	wait := min(o.MaxWait+policy.CopyLag, cmp.Or(policy.LocalAge, 1<<62)).Milliseconds()
+	wait := min(o.MaxWait.Milliseconds()+policy.CopyLag.Milliseconds(), cmp.Or(policy.LocalAge.Milliseconds(), 1<<62))
 	small, exceeds := p.bytes < o.ObjectBytes/smallShare, policy.LocalBytes > 0 && p.bytes > policy.LocalBytes
 	if exceeds || !small && max(s.space().State().Level, s.log.QuorumSpace()) > diskspace.Normal {
 		wait = min(wait, max(now-oldest, 0))

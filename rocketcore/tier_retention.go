@@ -102,7 +102,7 @@ func (v *view) evictedRanges(from message.Offset) []*tiered.Range {
 	if v.remote == nil || from >= v.evicted.Until {
 		return nil
 	}
-	ranges := v.remote.From(from)
+	ranges := v.remote.From(max(from, v.start))
 	return ranges[:sort.Search(len(ranges), func(i int) bool { return ranges[i].From >= v.evicted.Until })]
 }
 

@@ -62,10 +62,6 @@ var compatTable = []CompatSection{
 		Doc: "Variables in values (${env:NAME}) are not expanded. Write the values directly, or set them through " +
 			"environment variables.",
 	}, {
-		Names:  "remote.log.storage.system.enable",
-		Unless: isOneOf("false"), Action: CompatWarn,
-		Doc: "Tiered storage is not supported: all data is stored on the nodes' local disks.",
-	}, {
 		Names:  "zookeeper.connect",
 		Unless: isInCluster, Action: CompatWarn,
 		Doc: "ZooKeeper is not used. Nodes form a cluster through controller.quorum.voters; without it, this node is " +
@@ -213,8 +209,9 @@ var compatTable = []CompatSection{
 		Names: "log.cleaner.*",
 		Doc:   "Use log.cleaner.dedupe.buffer.size to set the memory for compaction.",
 	}, {
-		Names: "remote.* log.local.retention.bytes log.local.retention.ms rsm.config.* rlmm.config.*",
-		Doc:   "Tiered storage is not supported.",
+		Names: "remote.log.manager.* remote.log.metadata.* remote.log.storage.manager.* remote.log.reader.* " +
+			"remote.log.index.* remote.fetch.* remote.list.* rsm.config.* rlmm.config.*",
+		Doc: "Tiered storage is built in and needs no plugin. Set remote.log.storage.url.",
 	}, {
 		Names: "quota.window.num quota.window.size.seconds",
 		Doc:   "Quotas use a fixed averaging window of ten seconds.",
@@ -363,8 +360,7 @@ var compatTable = []CompatSection{
 	}, {
 		Names:  "messageStorePlugIn",
 		Unless: isOneOf(""), Action: CompatWarn,
-		Doc: "Java classes cannot be loaded, and tiered storage is not supported: all data is stored on the nodes' " +
-			"local disks.",
+		Doc: "Java classes cannot be loaded, and tiered storage is built in: see remote.log.storage.system.enable.",
 	}, {
 		Names:  "storePathCommitLog",
 		Unless: dataDirIsSet, Action: CompatWarn,
@@ -516,7 +512,7 @@ var compatTable = []CompatSection{
 		Doc:   "Light message queues are not supported.",
 	}, {
 		Names: "tieredStor* tieredBackendServiceProvider tieredMetadataServiceProvider objectStore*",
-		Doc:   "Tiered storage is not supported.",
+		Doc:   "Tiered storage is configured by remote.log.storage.system.enable and remote.log.storage.url.",
 	}, {
 		Names: "compaction*",
 		Doc:   "Compacted data is stored in the shard's files.",

@@ -139,6 +139,8 @@ type Options struct {
 	DiskCleaning  int   // disk usage in percent at which retention runs immediately. Default DiskWatermark - 5
 	DiskReserve   int64 // free bytes that ordinary writes may not use. Default: diskspace.DefaultReserve
 
+	Remote Remote // tiered storage
+
 	InjectedFaults rocketcore.InjectedFaults // used only by test/sim
 
 	// Kafka clients.
@@ -301,6 +303,7 @@ func (o Options) WithDefaults() Options {
 	o.DelayLevels = cmp.Or(o.DelayLevels, defaultDelayLevels)
 	o.FetchSessions = cmp.Or(o.FetchSessions, 1000)
 	o.MQTT = o.mqttDefaults()
+	o.Remote = o.remoteDefaults()
 	o.LogLevel = cmp.Or(o.LogLevel, "info")
 	o.LogFormat = cmp.Or(o.LogFormat, "text")
 	if o.Logger == nil {
@@ -369,7 +372,7 @@ func (o Options) Validate() error {
 		}
 		names[l.Name] = true
 	}
-	if err := errors.Join(o.validateVoters(), o.validateTLS(), o.validateLogins()); err != nil {
+	if err := errors.Join(o.validateVoters(), o.validateTLS(), o.validateLogins(), o.validateRemote()); err != nil {
 		return err
 	}
 	if !slices.ContainsFunc([]Protocol{Kafka, RocketMQ, GRPC}, o.hasListener) && o.Role != image.ControllerRole {

@@ -26,6 +26,7 @@ var sections = withListenerAliases([]Section{
 	topicSection,
 	compactionSection,
 	storageSection,
+	remoteSection,
 	delaySection,
 	consumerGroupSection,
 	{"Share groups", shareSettings()},

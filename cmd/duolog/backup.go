@@ -12,10 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/duolog/duolog/broker/backups"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft"
-	"github.com/duolog/duolog/raftlog"
 )
 
 // A backup directory has one subdirectory per backup, named by its timestamp. Each backup is complete: unchanged files
@@ -23,35 +23,16 @@ import (
 // reuses its files.
 
 const (
-	backupLayout      = "20060102T150405.000Z"
-	partialSuffix     = ".partial"
-	backupFormat      = 1
-	backupChunk       = 1 << 20
-	maxBackupManifest = 1 << 30
+	backupLayout  = backups.TimeLayout
+	partialSuffix = ".partial"
+	backupChunk   = 1 << 20
 )
 
-// backupManifest is the JSON content of kraft.BackupFile.
-type backupManifest struct {
-	Format  int         `json:"format"`
-	Cluster string      `json:"cluster"`
-	Version string      `json:"version"` // version of the source node
-	Time    time.Time   `json:"time"`    // all writes acknowledged before this time are included
-	Logs    []backupLog `json:"logs"`
-}
-
-type backupLog struct {
-	Log    string        `json:"log"`
-	Name   string        `json:"name"`
-	Source string        `json:"source"`
-	Index  raftlog.Index `json:"index"`
-	Files  []backupFile  `json:"files"`
-}
-
-type backupFile struct {
-	Name  string `json:"name"`
-	Bytes int64  `json:"bytes"`
-	CRC   uint32 `json:"crc32c"`
-}
+type (
+	backupManifest = backups.Manifest // the content of kraft.BackupFile
+	backupLog      = backups.Log
+	backupFile     = backups.File
+)
 
 // backup holds the state of one run of duolog backup.
 type backup struct {
@@ -60,6 +41,10 @@ type backup struct {
 	dir      string        // parent directory of all backups
 	retryFor time.Duration // how long to keep trying after every node has failed
 	progress backupProgress
+	bucket   bucketFlags
+	staging  string        // the directory for a backup to a bucket; "": a temporary one
+	keep     time.Duration // how long backups in a bucket are kept; 0: forever
+	warning  string        // of the last offer
 
 	nodes     []string         // addresses, in the order in which they are tried
 	nodeIDs   map[string]int32 // by address, where known
@@ -91,23 +76,32 @@ type backupResult struct {
 	Shards    int    `json:"shards"`
 	// Fallbacks are the failures that the backup has worked around.
 	Fallbacks []*backupFailure `json:"fallbacks,omitempty"`
+	// ID identifies a backup in a bucket. Directory is then the bucket's URL, and Copied counts the uploaded bytes.
+	ID      string `json:"id,omitempty"`
+	Warning string `json:"warning,omitempty"`
 }
 
 func newBackup() *cobra.Command {
 	b := &backup{finished: map[string]finishedLog{}, failures: map[string]*backupFailure{}}
 	cmd := &cobra.Command{
-		Use:   "backup DIRECTORY",
-		Short: "Back up a running cluster's records, groups and settings to a directory",
-		Long: `Back up a running cluster's records, groups and settings to a directory. Clients are not interrupted.
+		Use:   "backup DIRECTORY|s3://BUCKET/PREFIX",
+		Short: "Back up a running cluster's records, groups and settings to a directory or bucket",
+		Long: `Back up a running cluster's records, groups and settings to a directory or bucket. Clients are not interrupted.
 
 Each backup is a timestamped subdirectory of DIRECTORY and contains every write acknowledged before it started. Exit
 status 0 means that the backup is restorable: every checksum of every file was verified. If a replica is corrupt or
 its node fails, the log is copied from another replica.
 
 Files that have not changed since the last backup from the same node are verified and hard-linked, so old backups can
-be deleted in any order. An interrupted backup is resumed. duolog restore creates a data directory from a backup.`,
+be deleted in any order. An interrupted backup is resumed. duolog restore creates a data directory from a backup.
+
+A backup to a bucket is verified in a local staging directory, and only its new parts are uploaded. Keys come from
+AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from ~/.aws/credentials. Records that are only in tiered storage are
+not copied: the cluster keeps them for remote.backup.retention.ms. For backups on a schedule, set
+remote.backup.interval.ms.`,
 		Example: `  duolog backup /backups/orders
-  duolog backup /backups/orders --bootstrap broker.example:10911 --rate-limit 50MiB -o json`,
+  duolog backup /backups/orders --bootstrap broker.example:10911 --rate-limit 50MiB -o json
+  duolog backup s3://backups/orders --s3-endpoint http://127.0.0.1:9000 --keep 168h`,
 		Args: exactly("the directory for backups"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if isTerminal(cmd.ErrOrStderr()) && b.progress.every > 0 {
@@ -116,7 +110,16 @@ be deleted in any order. An interrupted backup is resumed. duolog restore create
 				b.progress.line, b.progress.every = line, min(b.progress.every, time.Second/2)
 			}
 			b.dir, b.progress.out = args[0], cmd.ErrOrStderr()
-			made, err := b.make(cmd.Context())
+			var made *backupResult
+			var err error
+			switch {
+			case isURL(args[0]):
+				made, err = b.toBucket(cmd.Context(), args[0])
+			case b.keep != 0 || b.staging != "":
+				return fmt.Errorf("%w: --keep and --staging-dir apply only to a bucket", errUsage)
+			default:
+				made, err = b.make(cmd.Context())
+			}
 			if errors.Is(err, vfs.ErrNoSpace) {
 				err = fmt.Errorf("%w: free some space and run the same command again to resume", err)
 			}
@@ -124,10 +127,14 @@ be deleted in any order. An interrupted backup is resumed. duolog restore create
 				return err
 			}
 			return b.printf(cmd.OutOrStdout(), made, "%s: %s, %s of them new",
-				text.Escape(made.Directory), size(made.Bytes), size(min(made.Copied, made.Bytes)))
+				text.Escape(strings.TrimSpace(made.Directory+" "+made.ID)), size(made.Bytes), size(min(made.Copied, made.Bytes)))
 		},
 	}
 	b.flags(cmd)
+	b.bucket.add(cmd)
+	cmd.Flags().StringVar(&b.staging, "staging-dir", "",
+		"keep local copies of backups to a bucket here, so that the next one reads only new data (default: temporary)")
+	cmd.Flags().DurationVar(&b.keep, "keep", 0, "delete this cluster's backups in the bucket that are older; 0: none")
 	cmd.Flags().
 		Var(&b.progress.limit, "rate-limit", "bytes per second to read from the nodes, such as 50MiB; 0: no limit")
 	cmd.Flags().DurationVar(&b.progress.every, "progress", 5*time.Second,
@@ -194,17 +201,11 @@ func (b *backup) findEarlier() error {
 
 func readBackupManifest(fs vfs.FS, dir string) (f backupManifest, err error) {
 	name := path.Join(dir, kraft.BackupFile)
-	data, err := vfs.ReadFile(fs, name, maxBackupManifest)
+	data, err := vfs.ReadFile(fs, name, backups.MaxManifestBytes)
 	if err != nil {
 		return f, err
 	}
-	if err := json.Unmarshal(data, &f); err != nil {
-		return f, fmt.Errorf("cannot parse %s: %w", name, err)
-	}
-	if f.Format != backupFormat {
-		return f, fmt.Errorf("%s has format %d; this version supports format %d", name, f.Format, backupFormat)
-	}
-	return f, nil
+	return backups.Parse(name, data)
 }
 
 func (b *backup) writeManifest(dir string, manifest *backupManifest) error {
@@ -234,7 +235,7 @@ func (b *backup) freeTime() time.Time {
 func (b *backup) take(ctx context.Context, o *backupOffer, began time.Time) (*priorBackup, error) {
 	attempt := &priorBackup{
 		dir:      path.Join(b.dir, b.freeTime().Format(backupLayout)+partialSuffix),
-		manifest: backupManifest{Format: backupFormat, Cluster: o.Cluster, Version: o.Version, Time: began},
+		manifest: o.Manifest(began),
 	}
 	for _, e := range b.earlier {
 		if e.manifest.Cluster != "" && e.manifest.Cluster != o.Cluster {
@@ -244,18 +245,17 @@ func (b *backup) take(ctx context.Context, o *backupOffer, began time.Time) (*pr
 		}
 	}
 	var done, total int64
-	for i, l := range o.Logs {
-		log := backupLog{Log: l.Log, Name: l.Name, Source: l.Source, Index: l.Index}
-		for _, f := range l.Files {
-			log.Files = append(log.Files, backupFile{Name: f.Name, Bytes: f.Bytes})
-		}
-		if finished, ok := b.finished[l.Log]; ok {
-			log = finished.backupLog
-			done += log.bytes()
+	for i := range attempt.manifest.Logs {
+		log := &attempt.manifest.Logs[i]
+		if finished, ok := b.finished[log.Log]; ok {
+			*log = finished.backupLog
+			done += log.Bytes()
 			o.end(ctx, i)
 		}
-		total += log.bytes()
-		attempt.manifest.Logs = append(attempt.manifest.Logs, log)
+		total += log.Bytes()
+	}
+	if b.warning = o.Warning; o.Warning != "" {
+		b.progress.warn("%s", o.Warning)
 	}
 	b.progress.begin(done, total)
 	if err := b.fs.MkdirAll(attempt.dir); err != nil {
@@ -293,22 +293,15 @@ func (b *backup) take(ctx context.Context, o *backupOffer, began time.Time) (*pr
 	return attempt, nil
 }
 
-func (l *backupLog) bytes() (n int64) {
-	for _, f := range l.Files {
-		n += f.Bytes
-	}
-	return n
-}
-
 // publish gathers the finished logs in the last attempt's directory and gives it its final name.
 func (b *backup) publish(last *priorBackup, final string) (*backupResult, error) {
 	made := &backupResult{
 		Directory: final, Cluster: last.manifest.Cluster, Copied: b.progress.copied,
 		Shards:    len(last.manifest.Logs) - 1,
-		Fallbacks: b.fallbacks,
+		Fallbacks: b.fallbacks, Warning: b.warning,
 	}
 	for _, l := range last.manifest.Logs {
-		made.Bytes += l.bytes()
+		made.Bytes += l.Bytes()
 		if from := b.finished[l.Log].dir; from != last.dir {
 			to := path.Join(last.dir, l.Log)
 			if err := b.fs.MkdirAll(path.Dir(to)); err != nil {

@@ -233,12 +233,6 @@ func (c *logCopier) relative(err error) string {
 	return strings.ReplaceAll(err.Error(), c.into+"/", "")
 }
 
-// cleanName reports whether name is a clean relative path that stays inside its parent directory.
-func cleanName(name string) bool {
-	return name != "" && path.Clean(name) == name && !path.IsAbs(name) && name != ".." &&
-		!strings.HasPrefix(name, "../")
-}
-
 // syncTree syncs a directory and its subdirectories.
 func syncTree(fs vfs.FS, dir string) error {
 	names, err := fs.List(dir)

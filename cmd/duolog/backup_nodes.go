@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/broker"
+	"github.com/duolog/duolog/broker/backups"
 	"github.com/duolog/duolog/internal/hostport"
 	"github.com/duolog/duolog/kraft"
 	"github.com/duolog/duolog/protocol/remoting"
@@ -227,7 +228,7 @@ func (o *backupOffer) decode(body []byte) error {
 			return fmt.Errorf("invalid response: log %q has no files", l.Log)
 		}
 		for _, f := range l.Files {
-			if !cleanName(l.Log) || !cleanName(f.Name) {
+			if !backups.CleanName(l.Log) || !backups.CleanName(f.Name) {
 				return fmt.Errorf("invalid response: file name %q", path.Join(l.Log, f.Name))
 			}
 		}

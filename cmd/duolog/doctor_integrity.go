@@ -1,7 +1,6 @@
 package main
 
 import (
-	"strconv"
 	"strings"
 	"time"
 )
@@ -46,9 +45,7 @@ func corruptionReasons(metrics string) (reasons []string, unreplicated bool) {
 		if !strings.HasPrefix(line, "duolog_corrupt_file_info{") {
 			continue
 		}
-		_, label, _ := strings.Cut(line, "error=")
-		quoted, _ := strconv.QuotedPrefix(label)
-		if reason, err := strconv.Unquote(quoted); err == nil {
+		if reason := labelIn(line, "error"); reason != "" {
 			reasons = append(reasons, reason)
 		}
 		unreplicated = unreplicated || strings.Contains(line, `replicated="false"`)

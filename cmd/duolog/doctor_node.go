@@ -284,6 +284,7 @@ func (v *nodeCheck) checkProcess(ctx context.Context, l config.Listener, address
 	values := gauges(io.TeeReader(response.Body, &page))
 	v.checkIntegrity(values, page.String())
 	v.checkDisk(values)
+	v.checkRemote(values, page.String())
 	v.checkFiles(values)
 	v.checkMemory(values)
 	v.checkCertificate(values)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -12,7 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/duolog/duolog/broker/backups"
 	"github.com/duolog/duolog/internal/crc32c"
+	"github.com/duolog/duolog/internal/objectstore"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft"
@@ -29,6 +32,11 @@ type restore struct {
 	node      int32
 	clusterID string
 
+	bucket bucketFlags
+	store  objectstore.Store // nil if from is a backup directory
+	id     string            // of the backup in the store; "": the newest
+	list   bool
+
 	progress      *activity
 	copied, total int64
 }
@@ -36,6 +44,9 @@ type restore struct {
 // restoringFile marks a directory in which a restore is in progress. Until the identity file exists, no node starts
 // from it.
 const restoringFile = "restoring"
+
+// stagedMetadata is the directory that holds the metadata log of a backup from an object store during the restore.
+const stagedMetadata = "restoring.metadata"
 
 // restoreResult is the output of duolog restore.
 type restoreResult struct {
@@ -45,49 +56,73 @@ type restoreResult struct {
 	Time      time.Time `json:"time"` // of the backup
 	Bytes     int64     `json:"bytes"`
 	Shards    int       `json:"shards"`
+	// History is the restored cluster's own history, if it has tiered storage.
+	History string `json:"history,omitempty"`
 }
 
 func newRestore() *cobra.Command {
 	r := &restore{}
 	cmd := &cobra.Command{
-		Use:   "restore BACKUP",
+		Use:   "restore BACKUP|s3://BUCKET/PREFIX",
 		Short: "Create a node's data directory from a backup",
 		Long: `Create a node's data directory from a backup.
 
 BACKUP is a backup made by duolog backup, or the parent directory, in which case the newest backup is used. Every byte
 is verified. The node that starts on the data directory forms a single-node cluster with all topics, records, groups
 and settings, regardless of the size of the original cluster. More nodes can then join with empty directories and
-receive replicas.`,
+receive replicas.
+
+BACKUP can also be a bucket, or the directory of an object store with scheduled backups. Tiered data is not downloaded:
+start the node with the original's remote.log.storage settings. The restored cluster reads the original's objects, and
+deletes none of them unless remote.log.sole.history says that the original is gone.`,
 		Example: "  duolog restore /backups/orders --data-dir /var/lib/duolog\n  duolog start --data-dir " +
-			"/var/lib/duolog",
+			"/var/lib/duolog\n  duolog restore s3://backups/orders --list",
 		Args: exactly("a backup"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if r.node < 0 {
 				return fmt.Errorf("%w: --node-id is %d, must not be negative", errUsage, r.node)
 			}
-			progress, stop := startActivity(cmd, "reading the backup")
-			defer stop()
-			r.from, r.progress = args[0], progress
-			done, err := r.make()
+			r.from = args[0]
+			closeStore, err := r.openStore(cmd.Context())
 			if err != nil {
 				return err
 			}
+			defer closeStore()
+			if r.list {
+				return r.listStored(cmd.Context(), cmd.OutOrStdout())
+			}
+			progress, stop := startActivity(cmd, "reading the backup")
+			defer stop()
+			r.progress = progress
+			done, err := r.make(cmd.Context())
+			if err != nil {
+				return err
+			}
+			tiered := ""
+			if done.History != "" {
+				tiered = "\ntiered data stays in the object store: give the node the original's remote.log.storage " +
+					"settings\nif the original cluster is gone for good: duolog config set remote.log.sole.history=" +
+					done.History
+			}
 			return r.printf(cmd.OutOrStdout(), done,
-				"%s: restored %s of cluster %s as of %s\nstart the node: duolog start --data-dir %[1]s --node-id %[5]d",
+				"%s: restored %s of cluster %s as of %s\nstart the node: duolog start --data-dir %[1]s --node-id %[5]d%s",
 				text.Escape(done.Directory), size(done.Bytes), text.Escape(done.Cluster), done.Time.Local().
-					Format(time.DateTime), done.Node)
+					Format(time.DateTime), done.Node, tiered)
 		},
 	}
 	cmd.Flags().StringVar(&r.dataDir, "data-dir", "data", "data directory to create; must be empty")
 	cmd.Flags().Int32Var(&r.node, "node-id", 1, "id of the node that will use the directory")
 	cmd.Flags().StringVar(&r.clusterID, "cluster-id", "",
 		"new cluster id, for use if the original cluster is still running (default: unchanged)")
+	cmd.Flags().StringVar(&r.id, "backup", "", "id of the backup in a bucket (default: the newest)")
+	cmd.Flags().BoolVar(&r.list, "list", false, "list the backups in a bucket instead of restoring one")
+	r.bucket.add(cmd)
 	cmd.Flags().StringVarP(&r.output, "output", "o", "text", "text or json")
 	return cmd
 }
 
-func (r *restore) make() (*restoreResult, error) {
-	manifest, err := r.choose()
+func (r *restore) make(ctx context.Context) (*restoreResult, error) {
+	manifest, err := r.choose(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -100,21 +135,27 @@ func (r *restore) make() (*restoreResult, error) {
 	}
 	defer func() { _ = lock.Close() }()
 	done := &restoreResult{Directory: r.dataDir, Node: r.node, Time: manifest.Time, Shards: len(manifest.Logs) - 1}
-	for _, l := range manifest.Logs {
-		done.Bytes += l.bytes()
-	}
+	done.Bytes = manifest.Bytes()
 	r.total = done.Bytes
 	if free, _, err := r.fs.Space(r.dataDir); err == nil && free < uint64(done.Bytes) {
 		return nil, fmt.Errorf("%s has %s free, but the backup needs %s: %w", r.dataDir, size(int64(free)),
 			size(done.Bytes), vfs.ErrNoSpace)
 	}
-	metadata, shards, err := planRestore(r.fs, r.from, &manifest, restoreTarget{r.dataDir, r.node, r.clusterID})
+	from, staged := r.from, path.Join(r.dataDir, stagedMetadata)
+	for i := range manifest.Logs {
+		if l := &manifest.Logs[i]; r.store != nil && l.Log == kraft.MetadataDir {
+			if from, err = staged, r.copyLog(ctx, l, staged); err != nil {
+				return nil, err
+			}
+		}
+	}
+	metadata, shards, err := planRestore(r.fs, from, &manifest, restoreTarget{r.dataDir, r.node, r.clusterID})
 	if err != nil {
 		return nil, err
 	}
 	for _, s := range shards {
 		name := s.log.Log
-		if err := r.copyLog(s.log); err != nil {
+		if err := r.copyLog(ctx, s.log, r.dataDir); err != nil {
 			return nil, err
 		}
 		config := raftlog.Config{
@@ -125,10 +166,13 @@ func (r *restore) make() (*restoreResult, error) {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	if err := errors.Join(syncTree(r.fs, path.Join(r.dataDir, kraft.ShardsDir)), metadata.Write()); err != nil {
+	if err := errors.Join(r.fs.RemoveAll(staged), syncTree(r.fs, path.Join(r.dataDir, kraft.ShardsDir)),
+		metadata.Write()); err != nil {
 		return nil, err
 	}
-	done.Cluster = metadata.Cluster()
+	if done.Cluster = metadata.Cluster(); len(metadata.Histories()) > 0 {
+		done.History = metadata.Histories()[0]
+	}
 	return done, errors.Join(r.fs.Remove(path.Join(r.dataDir, restoringFile)), r.fs.SyncDir(r.dataDir))
 }
 
@@ -171,7 +215,10 @@ func planRestore(
 }
 
 // choose finds the backup: the newest one if r.from contains several.
-func (r *restore) choose() (backupManifest, error) {
+func (r *restore) choose(ctx context.Context) (backupManifest, error) {
+	if r.store != nil {
+		return r.chooseStored(ctx)
+	}
 	if _, err := r.fs.Size(path.Join(r.from, kraft.BackupFile)); errors.Is(err, vfs.ErrNotExist) {
 		names, err := r.fs.List(r.from)
 		if err != nil {
@@ -211,16 +258,16 @@ func (r *restore) claim() error {
 		return err
 	}
 	return errors.Join(r.fs.RemoveAll(path.Join(r.dataDir, kraft.ShardsDir)),
-		r.fs.RemoveAll(path.Join(r.dataDir, kraft.MetadataDir)))
+		r.fs.RemoveAll(path.Join(r.dataDir, stagedMetadata)), r.fs.RemoveAll(path.Join(r.dataDir, kraft.MetadataDir)))
 }
 
-// copyLog copies a log's files and verifies them against the manifest.
-func (r *restore) copyLog(l *backupLog) error {
+// copyLog copies a log's files below dir and verifies them against the manifest.
+func (r *restore) copyLog(ctx context.Context, l *backupLog, dir string) error {
 	for _, f := range l.Files {
-		if !cleanName(l.Log) || !cleanName(f.Name) {
+		if !backups.CleanName(l.Log) || !backups.CleanName(f.Name) {
 			return fmt.Errorf("invalid file name %q in the backup", path.Join(l.Log, f.Name))
 		}
-		from, to := path.Join(r.from, l.Log, f.Name), path.Join(r.dataDir, l.Log, f.Name)
+		from, to := path.Join(r.from, l.Log, f.Name), path.Join(dir, l.Log, f.Name)
 		if err := r.fs.MkdirAll(path.Dir(to)); err != nil {
 			return err
 		}
@@ -229,13 +276,18 @@ func (r *restore) copyLog(l *backupLog) error {
 			return err
 		}
 		at, sum := int64(0), uint32(0)
-		err = readParts(r.fs, from, func(p []byte) error {
+		put := func(p []byte) error {
 			_, err := file.WriteAt(p, at)
 			at, sum = at+int64(len(p)), crc32c.Update(sum, p)
 			r.copied += int64(len(p))
 			r.progress.set("%s of %s, %s", size(r.copied), size(r.total), l.Log)
 			return err
-		})
+		}
+		if r.store != nil {
+			from, err = path.Join(l.Log, f.Name), backups.Download(ctx, r.store, &f, put)
+		} else {
+			err = readParts(r.fs, from, put)
+		}
 		if err == nil && (at != f.Bytes || sum != f.CRC) {
 			err = fmt.Errorf(
 				"%s is corrupt: %d bytes with checksum %08x, expected %d bytes with checksum %08x; use an older backup",

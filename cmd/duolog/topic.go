@@ -177,7 +177,8 @@ func writeTopic(w writer, topic *admin.Topic) error {
 			closed++
 		}
 	}
-	if err := cmp.Or(table.flush(), showCompactions(w, topic.Partitions)); err != nil {
+	if err := cmp.Or(table.flush(), showCompactions(w, topic.Partitions),
+		showTiers(w, topic.Partitions)); err != nil {
 		return err
 	}
 	if closed > 0 {
@@ -217,6 +218,21 @@ func showCompactions(w writer, partitions []admin.Partition) error {
 		fmt.Fprintln(w, line)
 	}
 	return err
+}
+
+// showTiers prints the local and remote extent of a tiered topic's partitions.
+func showTiers(w writer, partitions []admin.Partition) error {
+	if !slices.ContainsFunc(partitions, func(p admin.Partition) bool { return p.Tiers != nil }) {
+		return nil
+	}
+	fmt.Fprintln(w)
+	table := newTable(w, "PARTITION", "LOCAL FROM", "LOCAL SIZE", "UPLOADED BELOW", "REMOTE SIZE")
+	for _, p := range partitions {
+		if t := p.Tiers; t != nil {
+			table.row(p.Number, t.LocalStart, size(t.LocalBytes), t.RemoteEnd, size(t.RemoteBytes))
+		}
+	}
+	return table.flush()
 }
 
 // keyValues parses KEY=VALUE arguments.

@@ -43,6 +43,7 @@ var owners = []owner{
 	{prefix: "github.com/jhump/protoreflect", dirs: []string{"schema"}},
 	{prefix: "github.com/santhosh-tekuri/jsonschema", dirs: []string{"schema"}},
 	{prefix: "github.com/pmezard/go-difflib", dirs: []string{"cmd/duolog"}},
+	{prefix: "github.com/minio", dirs: []string{"internal/objectstore/s3"}},
 	{prefix: "github.com/youmark/pkcs8", dirs: []string{"internal/certificates"}},
 	{prefix: "google.golang.org/grpc", dirs: []string{"rocketcompat/grpcapi", "cmd/duolog/workload"}, tests: true},
 	{prefix: "github.com/coder/websocket", dirs: []string{"mqttcompat", "cmd/duolog"}, tests: true},

@@ -198,6 +198,9 @@ func (c *ConfigChange) apply(
 		}
 	}
 	table.mergeOverrides(configs, brokers)
+	if err := check.tiers(before, configs); err != nil {
+		return nil, err
+	}
 	if len(configs) == 0 {
 		return nil, nil
 	}

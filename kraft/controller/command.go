@@ -49,6 +49,8 @@ const (
 	KindRegisterSchema   Kind = 60
 	KindDeleteSchemas    Kind = 61
 	KindConfigureSubject Kind = 62
+
+	KindBeginHistory Kind = 70
 )
 
 // Limits of one command. A larger command is rejected before it reaches the log.
@@ -183,6 +185,7 @@ var commandTypes = map[Kind]reflect.Type{
 	KindPlaceReplicas:       reflect.TypeFor[PlaceReplicas](),
 	KindSettleReplicas:      reflect.TypeFor[SettleReplicas](),
 	KindRenewReplica:        reflect.TypeFor[RenewReplica](),
+	KindBeginHistory:        reflect.TypeFor[BeginHistory](),
 	KindRaiseLevel:          reflect.TypeFor[RaiseLevel](),
 	KindReportInSync:        reflect.TypeFor[ReportInSync](),
 	KindAlterUsers:          reflect.TypeFor[AlterUsers](),

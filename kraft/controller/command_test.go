@@ -74,7 +74,7 @@ func samples() []Command {
 		&PlaceReplicas{Shard: 1, Nodes: []image.NodeID{1, 3, 4}},
 		&SettleReplicas{Shard: 1, Version: 2},
 		&RenewReplica{Shard: 1, Node: 2, Replica: 3},
-		&RaiseLevel{Level: 2},
+		&RaiseLevel{Level: 2}, &BeginHistory{ID: image.UUID{15: 1}},
 		&DrainNode{Node: 2, Cancel: true, ReplicationFactor: 5},
 		&MoveReplicas{Shard: 1, Version: 7, Nodes: []image.NodeID{1, 3, 4}, Optional: true},
 		&UnpinShards{},

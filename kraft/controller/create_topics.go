@@ -275,6 +275,9 @@ func newConfigs(img *image.Image, t *NewTopic, d Defaults) (map[string]string, e
 	if len(configs) == 0 {
 		return nil, nil
 	}
+	if err := check.tiers(nil, configs); err != nil {
+		return nil, err
+	}
 	if err := check.compactionLags(nil, configs); err != nil {
 		return nil, err
 	}

@@ -76,6 +76,9 @@ const (
 	// Dead-letter topics and POP retry topics have names that no two groups share.
 	groupTopicsLevel = 10
 
+	// Shards keep records in an object store.
+	tiersLevel = 12
+
 	// The metadata stores schemas, and topics can validate them.
 	schemasLevel = 11
 
@@ -91,7 +94,7 @@ const (
 	RecordSendsLevel = 11
 
 	// FeatureLevel is the highest level that this version supports.
-	FeatureLevel = 11
+	FeatureLevel = 12
 )
 
 // levels lists the commands that require more than the first feature level.
@@ -119,6 +122,7 @@ var levels = []struct {
 	{KindDrainNode, 1, placementLevel, "draining a node"},
 	{KindMoveReplicas, 1, placementLevel, "balancing shards"},
 	{KindUnpinShards, 1, placementLevel, "unpinning shards"},
+	{KindBeginHistory, 1, tiersLevel, "tiered storage"},
 	{KindRegisterSchema, 1, schemasLevel, "registering a schema"},
 	{KindDeleteSchemas, 1, schemasLevel, "deleting a schema"},
 	{KindConfigureSubject, 1, schemasLevel, "configuring the schema registry"},

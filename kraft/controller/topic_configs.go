@@ -13,7 +13,7 @@ import (
 // Reasons for rejecting values of Kafka's configs.
 const (
 	noFlush      = "flushing is a node setting (flush) that applies to all topics of a shard"
-	noRemote     = "tiered storage is not supported"
+	noRemote     = "tiered storage requires all nodes to be upgraded"
 	noCompacting = "compaction requires all nodes to be upgraded"
 	removed      = "removed in Kafka 4"
 )
@@ -26,7 +26,6 @@ const (
 	allThrottled = " Accepted and stored, but has no effect: follower.replication.throttled.rate applies to every " +
 		"moving replica."
 	onlyChanged = " Batches that the producer has already compressed with this codec are stored unchanged."
-	noTiers     = " As in Kafka, it affects only topics with tiered storage, which is not supported."
 	flushed     = " Accepted and stored, but has no effect: an append is flushed before it is acknowledged, or " +
 		"within 200 ms with flush=async."
 )
@@ -44,7 +43,7 @@ const TakesDeadLetters = "errors.deadletterqueue.group.enable"
 
 // topicConfigs holds every topic config of Kafka 4 (TopicConfig), and duolog's own. An unsupported config accepts only
 // its default, unless tools send it routinely and accepting it breaks no guarantee; its description then says so.
-var topicConfigs = newConfigTable([]ConfigDef{
+var topicConfigs = newConfigTable(append([]ConfigDef{
 	{
 		Name: image.RetentionMs, Type: TypeLong, Default: "604800000", Synonym: "log.retention.ms",
 		check: intAtLeast(64, -1),
@@ -184,19 +183,6 @@ var topicConfigs = newConfigTable([]ConfigDef{
 		"The number of messages after which the log is flushed."+flushed),
 	noEffectConfig("flush.ms", TypeLong, "9223372036854775807", intAtLeast(64, 0), noFlush,
 		"The time in milliseconds after which the log is flushed."+flushed),
-	fixedConfig("remote.storage.enable", TypeBoolean, "false", noRemote),
-	noEffectConfig("local.retention.ms", TypeLong, "-2", intAtLeast(64, -2), noRemote,
-		"How long records are retained on local disk."+noTiers),
-	noEffectConfig("local.retention.bytes", TypeLong, "-2", intAtLeast(64, -2), noRemote,
-		"How many bytes are retained on local disk."+noTiers),
-	noEffectConfig("remote.log.copy.disable", TypeBoolean, "false", checkBool, noRemote,
-		"Whether copying to remote storage is disabled."+noTiers),
-	noEffectConfig("remote.log.delete.on.disable", TypeBoolean, "false", checkBool, noRemote,
-		"Whether remote data is deleted when tiered storage is disabled for the topic."+noTiers),
-	noEffectConfig("remote.copy.lag.ms", TypeLong, "0", intAtLeast(64, -1), noRemote,
-		"The age at which records are copied to remote storage."+noTiers),
-	noEffectConfig("remote.copy.lag.bytes", TypeLong, "-1", intAtLeast(64, -1), noRemote,
-		"How many bytes can remain uncopied to remote storage."+noTiers),
 	{
 		Name: TakesDeadLetters, Type: TypeBoolean, Default: "false",
 		check: since(leasesLevel, checkBool, only("false", "share groups require all nodes to be upgraded")),
@@ -209,7 +195,7 @@ var topicConfigs = newConfigTable([]ConfigDef{
 		Doc: "Whether a record is rejected unless its value is null or has the id of a schema of the subject " +
 			"TOPIC-value.",
 	},
-}, map[string]string{
+}, tierConfigs...), map[string]string{
 	"message.format.version":        removed,
 	"message.downconversion.enable": removed,
 	"internal.segment.bytes":        "used only by Kafka's own tests; a topic has no segment files of its own",

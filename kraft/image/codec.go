@@ -33,6 +33,7 @@ const (
 	behindVersion   = 4 // shard: as movingVersion, and adds Behind
 	pinnedVersion   = 5 // shard: as behindVersion, and implies Pinned
 	floorVersion    = 2 // cluster: adds EpochFloor
+	historyVersion  = 3 // cluster: adds EpochFloor and Histories
 	signerVersion   = 2 // user: adds Password
 	disabledVersion = 3 // user: adds Password, even if empty, and implies Disabled
 )
@@ -41,6 +42,9 @@ const (
 func versionOf(r Record) uint64 {
 	switch r := r.(type) {
 	case *Cluster:
+		if r.Histories != "" {
+			return historyVersion
+		}
 		if r.EpochFloor > 0 {
 			return floorVersion
 		}
@@ -82,7 +86,7 @@ func versionOf(r Record) uint64 {
 func newestVersion(kind Kind) uint64 {
 	switch kind {
 	case KindCluster:
-		return floorVersion
+		return historyVersion
 	case KindShard:
 		return pinnedVersion
 	case KindNode:
@@ -211,6 +215,9 @@ func (c *Cluster) fields(e *enc.Codec) {
 	enc.Int(e, &c.Created)
 	if e.Version >= floorVersion {
 		enc.NonNegative(e, &c.EpochFloor)
+	}
+	if e.Version >= historyVersion {
+		enc.String(e, &c.Histories, maxHistoryBytes)
 	}
 }
 

@@ -30,6 +30,9 @@ func Describe(r Record) string {
 		if r.EpochFloor > 0 {
 			text += fmt.Sprintf(" epoch-floor=%d", r.EpochFloor)
 		}
+		if r.Histories != "" {
+			text += fmt.Sprintf(" histories=%q", r.Histories)
+		}
 		return text
 	case *Node:
 		return describeNode(r)

@@ -29,6 +29,9 @@ type Cluster struct {
 	// EpochFloor is the minimum initial leader epoch of new queues, above every epoch of a deleted topic. It is 0 if no
 	// topic was deleted since the feature level introduced the floor.
 	EpochFloor int32
+	// Histories lists ids in the object store of tiered storage, separated by spaces: the one under which the cluster
+	// writes, and those of the clusters that it was restored from. It is empty until a node has such a store.
+	Histories string
 }
 
 // Role is a node's role, Kafka's process.roles. Every node replicates the metadata.

@@ -22,11 +22,12 @@ func (r *round) locate(op *Op, result *Result) {
 		if s.Time == AtStart {
 			offset = bounds.Start
 		} else if err == nil && s.Time != AtEnd {
-			offset, _, err = r.store.OffsetAtStoreTime(r.ctx, message.Queue(s.Queue), s.Time)
+			offset, err = r.offsetAt(message.Queue(s.Queue), bounds.Start, s.Time)
 		}
 		if err == nil {
 			result.Offsets = append(result.Offsets, Position{s.Queue, offset})
-		} else if r.unopened(s.Queue).Status == retry { // a deleted partition is left out
+		} else if errors.Is(err, rocketcore.ErrRemote) || errors.Is(err, context.DeadlineExceeded) ||
+			r.unopened(s.Queue).Status == retry { // a deleted partition is left out
 			*result = Result{Status: retry}
 			return
 		}
@@ -34,6 +35,22 @@ func (r *round) locate(op *Op, result *Result) {
 	for _, group := range op.Groups {
 		r.join(op.Owner, group, result.Offsets)
 	}
+}
+
+// remotePause is how long a round, which other clients share, waits for the object store. The download continues, so a
+// retry finds its result.
+const remotePause = 20 * time.Millisecond
+
+// offsetAt returns the first offset stored at or after a time.
+func (r *round) offsetAt(q message.Queue, start message.Offset, timeMs int64) (message.Offset, error) {
+	ctx := r.ctx
+	if tiers, _ := r.store.Tiers(q); tiers.LocalStart > start {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, remotePause)
+		defer cancel()
+	}
+	offset, _, err := r.store.OffsetAtStoreTime(ctx, q, timeMs)
+	return offset, err
 }
 
 // ReadRequest selects committed records of a partition.

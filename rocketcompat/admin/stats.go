@@ -292,6 +292,10 @@ func storeTime(ctx context.Context, store *rocketcore.Store, q message.Queue, of
 	if offset < 0 {
 		return 0
 	}
+	if _, remote := store.RemoteTerm(q, offset); remote { // statistics must not wait for the object store
+		at, _, _ := store.StoredAt(ctx, q, offset)
+		return at
+	}
 	got, err := store.Read(ctx, q, offset, rocketcore.ReadOptions{MaxBytes: 1, MinOne: true, MaxBatches: 1})
 	if err != nil || len(got.Batches) == 0 {
 		return 0

@@ -76,7 +76,7 @@ func (s *Service) Pop(ctx context.Context, r *Pop) (Popped, error) {
 	}
 	fetch := &lease.Fetch{Consumer: p, Budget: p.budget}
 	done, err := s.leases.Try(ctx, fetch)
-	if err == nil && !done && r.Suspend > 0 {
+	if err == nil && !done && (r.Suspend > 0 || fetch.Loading()) {
 		k := pollKey{r.Group, r.Topic.Name, max(r.QueueID, -1)}
 		if p.Full = !s.pops.enter(k); !p.Full {
 			defer s.pops.leave(k)

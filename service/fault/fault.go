@@ -65,7 +65,7 @@ var kinds = []struct {
 	{Internal, []error{rocketcore.ErrNoMajority}},
 	{UnknownOutcome, []error{rocketcore.ErrUnknownOutcome}},
 	{NotLeader, []error{rocketcore.ErrNotLeader, rocketcore.ErrClosed}},
-	{Unavailable, []error{rocketcore.ErrDiskFull, rocketcore.ErrFailed}},
+	{Unavailable, []error{rocketcore.ErrDiskFull, rocketcore.ErrFailed, rocketcore.ErrRemote}},
 	{Busy, []error{rocketcore.ErrBusy, rocketcore.ErrTooManyPrepared}},
 	{Internal, []error{
 		rocketcore.ErrNotPrepared, rocketcore.ErrDecided, rocketcore.ErrCorrupt, rocketcore.ErrNotFound,

@@ -9,9 +9,11 @@ package lease
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/duolog/duolog/internal/notify"
 	"github.com/duolog/duolog/internal/worktime"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
@@ -67,12 +69,26 @@ type Fetch struct {
 	// Budget is the quota to which the consumer charges its records. Wait makes no pass while it is in debt.
 	Budget  *access.Budget
 	sources []*Source // of the latest pass
+	loaded  notify.Signal
+}
+
+// RemoteWait is the minimum time that a request waits for a download from the object store if it has no other records,
+// like Kafka's remote.fetch.max.wait.ms.
+const RemoteWait = 500 * time.Millisecond
+
+// Loading reports whether the latest pass has skipped a queue whose records are being downloaded.
+func (f *Fetch) Loading() bool {
+	return slices.ContainsFunc(f.sources, func(s *Source) bool { return s.Acquired.Loading })
 }
 
 func (f *Fetch) acquisition(i int) (rocketcore.Acquisition, bool) {
 	a, more := f.Consumer.Acquisition(i)
 	s := f.sources[i]
 	a.Group, a.Queue, a.Begin = s.Group, s.Queue.Queue, s.begin
+	if f.loaded == nil {
+		f.loaded = notify.NewSignal()
+	}
+	a.Loaded = f.loaded
 	return a, more
 }
 
@@ -111,19 +127,25 @@ func (m *Manager) Try(ctx context.Context, f *Fetch) (done bool, err error) {
 	return done, nil
 }
 
-// withheldInterval is how often a waiting consumer polls a queue with records that it may not read.
+// withheldInterval is how often a waiting consumer polls a queue with records that it may not or cannot read.
 const withheldInterval = time.Second
 
 // Wait follows a Try that was not done. It makes another pass whenever records may be available, until one is done or
 // the poll ends.
 func (m *Manager) Wait(ctx context.Context, f *Fetch, poll route.Poll) (err error) {
+	if f.Loading() {
+		poll.Suspend = max(poll.Suspend, RemoteWait)
+	}
 	deadline, end := time.Now().Add(poll.Suspend), time.NewTimer(poll.Suspend)
 	defer end.Stop()
 	for over, done := poll.Suspend <= 0, false; !over && !done && err == nil; {
 		changed, waiter := f.Consumer.Changed(), rocketcore.NewLeaseWaiter()
 		var recheck <-chan time.Time
 		for i, s := range f.sources {
-			if s.Acquired.Withheld {
+			if s.Acquired.Loading {
+				continue
+			}
+			if s.Acquired.Withheld || errors.Is(s.Err, rocketcore.ErrRemote) {
 				recheck = time.After(withheldInterval)
 				continue
 			}
@@ -133,6 +155,7 @@ func (m *Manager) Wait(ctx context.Context, f *Fetch, poll route.Poll) (err erro
 		idle := worktime.Pause(ctx)
 		select {
 		case <-waiter.Ready():
+		case <-f.loaded:
 		case <-changed:
 		case <-recheck:
 		case <-end.C:

@@ -1,0 +1,177 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/duolog/duolog/broker/tiering"
+	"github.com/duolog/duolog/internal/metrics"
+	"github.com/duolog/duolog/internal/objectstore"
+	"github.com/duolog/duolog/internal/objectstore/s3"
+	"github.com/duolog/duolog/kraft/controller"
+	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/service/rpc"
+)
+
+// remote is the node's connection to the object store of tiered storage.
+type remote struct {
+	b       *Broker
+	store   objectstore.Store // nil if tiered storage is disabled
+	tier    *rocketcore.Tier  // likewise
+	bucket  *s3.Store         // nil unless the store is a bucket
+	objects *rpc.Method[objectsRequest, tiering.Page]
+
+	probed     atomic.Pointer[error]         // result of the last probe
+	swept      atomic.Pointer[tiering.Swept] // while this node runs the collector
+	sweepError atomic.Pointer[error]
+	lastBackup atomic.Pointer[backupStatus] // while this node runs the schedule
+	deleted    metrics.Counter
+}
+
+// openRemote opens the object store without contacting it, so that a node also starts during an outage.
+func openRemote(b *Broker) (*remote, error) {
+	r, o := &remote{b: b}, &b.opts.Remote
+	r.objects = rpc.Provide(b.calls, "tiering.objects", r.serveObjects).Bulk()
+	b.metrics.Rows(r.report)
+	if !o.Enable || !b.isBroker() {
+		return r, nil
+	}
+	store, location := o.Store, b.opts.RemoteLocation()
+	if store == nil && strings.HasPrefix(location, s3.Scheme) {
+		var err error
+		if r.bucket, err = s3.Open(o.S3); err != nil {
+			return nil, fmt.Errorf("remote.log.storage.url: %w", err)
+		}
+		store = r.bucket
+	} else if store == nil {
+		store = objectstore.Directory(b.opts.FS, location)
+	}
+	r.store = objectstore.Limit(store, o.Timeout, b.metrics)
+	r.tier = rocketcore.NewTier(rocketcore.TierOptions{
+		Store: r.store, ObjectBytes: o.ObjectBytes, Uploads: o.Uploads, CacheBytes: o.CacheBytes, Interval: o.Interval,
+		MaxWait: o.UploadWait, Metrics: b.metrics,
+	})
+	r.deleted = b.metrics.Counter("duolog_remote_deleted_objects_total",
+		"Objects that this node deleted because no partition or backup needs them.")
+	return r, nil
+}
+
+func (r *remote) close() {
+	if r.tier != nil {
+		r.tier.Close()
+	}
+	if r.bucket != nil {
+		r.bucket.Close()
+	}
+}
+
+// history returns the cluster's history, or "" if it has none yet.
+func (r *remote) history() string {
+	if all := r.b.meta.Image().Histories(); len(all) > 0 {
+		return all[0]
+	}
+	return ""
+}
+
+// shardConfig connects a shard to the store.
+func (r *remote) shardConfig(id image.ShardID) rocketcore.TierConfig {
+	return rocketcore.TierConfig{Tier: r.tier, Confirm: r.b.meta.Barrier, Prefix: func() string {
+		if history := r.history(); history != "" {
+			return tiering.ShardPrefix(history, int32(id))
+		}
+		return ""
+	}}
+}
+
+// tierPolicy converts a topic's configs. total is its retention policy.
+func tierPolicy(t image.Tiering, total *rocketcore.RetentionPolicy) (p rocketcore.TierPolicy) {
+	if !t.Enabled {
+		return rocketcore.TierPolicy{Mode: rocketcore.TierOff}
+	}
+	if t.CopyDisabled {
+		return rocketcore.TierPolicy{Mode: rocketcore.TierReadOnly}
+	}
+	p.Mode = rocketcore.TierOn
+	if t.LocalMs >= 0 {
+		p.LocalAge = max(retentionTime(t.LocalMs), time.Millisecond)
+	}
+	if p.LocalBytes = max(t.LocalBytes, 0); t.LocalBytes == 0 {
+		p.LocalAge = time.Millisecond
+	}
+	if t.CopyLagMs == 0 || t.CopyLagBytes == 0 {
+		return p
+	}
+	if p.CopyLag, p.CopyLagBytes = retentionTime(t.CopyLagMs), t.CopyLagBytes; t.CopyLagBytes < 0 {
+		p.CopyLagBytes = cmp.Or(p.LocalBytes, total.MaxBytes)
+	}
+	if t.CopyLagMs < 0 {
+		p.CopyLag = cmp.Or(p.LocalAge, total.MaxAge)
+	}
+	return p
+}
+
+// start gives the cluster a history, at once if its feature level allows, and starts the probes.
+func (r *remote) start(ctx context.Context) {
+	if r.store == nil {
+		return
+	}
+	r.beginHistory(ctx)
+	r.b.run(func(ctx context.Context) {
+		for r.history() == "" {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(time.Second):
+				r.beginHistory(ctx)
+			}
+		}
+		r.probe(ctx)
+	})
+}
+
+func (r *remote) beginHistory(ctx context.Context) {
+	if meta := r.b.meta; r.history() == "" && controller.Tiers(meta.Image()) {
+		ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+		defer cancel()
+		_, _ = meta.Propose(ctx, &controller.BeginHistory{ID: meta.NewID()}) // the caller repeats it
+	}
+}
+
+// probe checks the store periodically. A failure is reported once it has lasted for a few quick attempts, because the
+// first heartbeat may not be written yet.
+func (r *remote) probe(ctx context.Context) {
+	const attempts = 5
+	for failures := 0; ; {
+		err, pause := tiering.Probe(ctx, r.store, r.history()), r.b.opts.Remote.Interval
+		if failures++; err == nil {
+			failures = 0
+		}
+		if failures == attempts && ctx.Err() == nil {
+			r.b.log.Warn("cannot read from the object store", "store", r.b.opts.RemoteLocation(), "err", err)
+		}
+		if failures == 0 || failures >= attempts {
+			r.probed.Store(&err)
+		} else {
+			pause = min(pause, time.Second)
+		}
+		if !sleep(ctx, pause) {
+			return
+		}
+	}
+}
+
+// sleep waits, and reports whether ctx is still not done.
+func sleep(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-ctx.Done():
+	case <-timer.C:
+	}
+	return ctx.Err() == nil
+}

@@ -1,0 +1,160 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/duolog/duolog/broker/backups"
+	"github.com/duolog/duolog/broker/tiering"
+	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/service/rpc"
+)
+
+// The leader of the cluster's first shard runs the collector and the scheduled backups.
+
+// leaderTasks returns the tasks of a shard's leader.
+func (r *remote) leaderTasks(id image.ShardID, store *rocketcore.Store) []func(context.Context) {
+	for first := range r.b.meta.Image().Shards() {
+		if r.store != nil && first.ID == id {
+			return []func(context.Context){
+				func(ctx context.Context) { r.collect(ctx, store) }, func(ctx context.Context) { r.schedule(ctx, store) },
+			}
+		}
+		break
+	}
+	return nil
+}
+
+// awaitHistory waits until the cluster has a history, and reports whether ctx is still not done.
+func (r *remote) awaitHistory(ctx context.Context) bool {
+	for ctx.Err() == nil {
+		changed := r.b.meta.Changed(r.b.meta.Image().Version())
+		if r.history() != "" {
+			break
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err() == nil
+}
+
+// sweepRetry is the longest delay after a failed sweep.
+const sweepRetry = 10 * time.Second
+
+// collect sweeps the store until ctx is done. clock provides the cluster's time.
+func (r *remote) collect(ctx context.Context, clock *rocketcore.Store) {
+	if !r.awaitHistory(ctx) {
+		return
+	}
+	defer r.swept.Store(nil)
+	defer r.sweepError.Store(nil)
+	c := &tiering.Collector{
+		Store: r.store, Cluster: r, Histories: r.b.meta.Image().Histories(), Delay: r.b.opts.Remote.DeleteDelay,
+	}
+	for failures := 0; ; {
+		err, pause := r.sweep(ctx, c, time.UnixMilli(clock.Now())), c.Delay
+		if failures++; err == nil {
+			failures = 0
+		} else if pause = min(pause, sweepRetry<<min(failures-1, 10)); failures == 1 {
+			err = nil // usually another shard has no leader yet
+		} else if ctx.Err() == nil {
+			r.b.log.Warn("cannot delete unused objects, will retry", "err", err)
+		}
+		if r.sweepError.Store(&err); !sleep(ctx, pause) {
+			return
+		}
+	}
+}
+
+func (r *remote) sweep(ctx context.Context, c *tiering.Collector, now time.Time) error {
+	o := r.b.now().Remote
+	swept, err := c.Sweep(ctx, tiering.SweepOptions{
+		Now: now, KeepNewestHold: o.BackupInterval > 0, Sole: o.SoleHistory == c.Histories[0],
+	})
+	if err != nil {
+		return err
+	}
+	r.deleted.Add(float64(swept.Deleted))
+	if last := r.swept.Swap(&swept); len(swept.InUse) > 0 && (last == nil || !slices.Equal(last.InUse, swept.InUse)) {
+		r.b.log.Info("keeping the objects of earlier histories until the heartbeats of their clusters have stopped",
+			"histories", swept.InUse)
+	}
+	for _, history := range swept.Inherited {
+		if err := backups.Prune(ctx, r.store, history, now, o.BackupRetention, false); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+type objectsRequest struct {
+	After string `json:"after"`
+	Limit int    `json:"limit"`
+}
+
+func (r *remote) serveObjects(ctx context.Context, from rpc.Origin, request *objectsRequest) (tiering.Page, error) {
+	if r.b.serving.Load() == nil { // the shards may not be open yet
+		return tiering.Page{}, rocketcore.ErrNotLeader
+	}
+	store, ok := r.b.shards.store(from.Shard)
+	if !ok {
+		return tiering.Page{}, rocketcore.ErrNotLeader
+	}
+	names, adoptions, err := store.TieredObjects(ctx)
+	return tiering.PageOf(names, adoptions, request.After, max(request.Limit, 0)), err
+}
+
+// clusterCallTimeout bounds a request of the collector to the metadata quorum or to a shard.
+const clusterCallTimeout = 10 * time.Second
+
+// Shards implements tiering.Cluster.
+func (r *remote) Shards(ctx context.Context) (ids []int32, err error) {
+	ctx, cancel := context.WithTimeout(ctx, clusterCallTimeout)
+	defer cancel()
+	err = r.b.meta.Barrier(ctx)
+	for shard := range r.b.meta.Image().Shards() {
+		ids = append(ids, int32(shard.ID))
+	}
+	return ids, err
+}
+
+// Objects implements tiering.Cluster.
+func (r *remote) Objects(ctx context.Context, shard int32, after string, limit int) (tiering.Page, error) {
+	return r.objects.CallAny(ctx, image.ShardID(shard), clusterCallTimeout, &objectsRequest{after, limit})
+}
+
+// offerHeld creates the copies of a backup, and keeps the tiered data that they refer to from being deleted. If only
+// that fails, the backup is returned with a warning, because a backup to a directory must work without the store.
+func (r *remote) offerHeld(ctx context.Context) (*Backup, error) {
+	history := r.history()
+	if history == "" || r.store == nil {
+		return r.b.offer(ctx)
+	}
+	// A copy may name an object that is released just after it, or recorded just before it.
+	before, _ := tiering.Named(ctx, r)
+	backup, err := r.b.offer(ctx)
+	if err != nil {
+		return nil, err
+	}
+	backup.History = history
+	named, err := tiering.Named(ctx, r)
+	if err == nil {
+		if maps.Copy(named, before); len(named) > 0 {
+			until := time.UnixMilli(backup.Logs[0].Time)
+			if now := r.b.opts.Now(); now.After(until) {
+				until = now
+			}
+			err = tiering.Hold(ctx, r.store, history, named, until.Add(r.b.now().Remote.BackupRetention))
+		}
+	}
+	if err != nil {
+		backup.Warning = fmt.Sprintf("the backup's tiered data is not protected from deletion: %v", err)
+	}
+	return backup, nil
+}
