@@ -78,7 +78,7 @@ clean: ## remove bin
 ##@ Checks that CI runs on every commit
 
 test: ## unit and in-process integration tests; needs only Go
-	$(GOTEST) $$($(GO) list $(PACKAGES) | grep -vxF "$$($(GO) list $(SYSTEM))")
+	$(GOTEST) $$($(GO) list $(PACKAGES) | grep -vxF "$$($(GO) list $(SYSTEM) ./test/tiered)")
 
 lint: ## gofmt, go vet and staticcheck
 	@unformatted=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go')); \
@@ -92,6 +92,9 @@ race: ## the concurrent packages under the race detector (SUITE=all: every packa
 test-system: ## real processes that are killed, paused and disconnected
 	$(GO) test -vet=off -timeout 30m $(SYSTEM)
 
+test-tiered: ## tiered storage and backups against MinIO, which micromamba installs unless MINIO is set
+	$(GO) test -vet=off -timeout 20m ./test/tiered
+
 test-console: console-lint console-test ## type-check and lint the console, then use every page in Chromium
 
 test-docs: examples readme-test ## run the examples, and the commands of the README and docs in a fresh clone
@@ -101,6 +104,9 @@ test-release: release-test docker-test ## install and use the Debian package and
 conformance: $(if $(SUITE),conformance-$(SUITE),conformance-clients) ## third-party clients; SUITE=ecosystem|peers|oldest|nginx|suites|access|mqadmin|avro
 
 ##@ Long runs
+
+bench-tiering: build ## tiered storage: cost to producers, remote reads, disk replacement; SIZE=1024 MiB
+	$(GO) run ./test/lab tiering -binary $(BIN) -size $(or $(SIZE),1024)
 
 sim: ## simulate faults for SEEDS (500) seeds; SEED=n traces one
 ifdef SEED

@@ -129,6 +129,11 @@ func (r *remote) Objects(ctx context.Context, shard int32, after string, limit i
 	return r.objects.CallAny(ctx, image.ShardID(shard), clusterCallTimeout, &objectsRequest{after, limit})
 }
 
+// TieredObjects returns the objects of tiered storage that the cluster's shards need.
+func (b *Broker) TieredObjects(ctx context.Context) (map[string]bool, error) {
+	return tiering.Named(ctx, b.remote)
+}
+
 // offerHeld creates the copies of a backup, and keeps the tiered data that they refer to from being deleted. If only
 // that fails, the backup is returned with a warning, because a backup to a directory must work without the store.
 func (r *remote) offerHeld(ctx context.Context) (*Backup, error) {
@@ -137,13 +142,13 @@ func (r *remote) offerHeld(ctx context.Context) (*Backup, error) {
 		return r.b.offer(ctx)
 	}
 	// A copy may name an object that is released just after it, or recorded just before it.
-	before, _ := tiering.Named(ctx, r)
+	before, _ := r.b.TieredObjects(ctx)
 	backup, err := r.b.offer(ctx)
 	if err != nil {
 		return nil, err
 	}
 	backup.History = history
-	named, err := tiering.Named(ctx, r)
+	named, err := r.b.TieredObjects(ctx)
 	if err == nil {
 		if maps.Copy(named, before); len(named) > 0 {
 			until := time.UnixMilli(backup.Logs[0].Time)

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"path/filepath"
 
 	"github.com/duolog/duolog/test/harness/clients"
 	"github.com/duolog/duolog/test/lab/docker"
@@ -23,6 +24,9 @@ func runInstall(ctx context.Context, args []string) error {
 	}
 	if _, err := clients.Browser(ctx, os.Stdout); err != nil {
 		return err
+	}
+	if _, err := clients.MinIO(ctx, filepath.Dir(*cache), os.Stdout); err != nil {
+		fmt.Println("MinIO is not installed:", err) // make test-tiered fails without it
 	}
 	if err := docker.Install(ctx); err != nil {
 		fmt.Println("Docker is not installed:", err) // the Docker check decides whether that is a failure

@@ -23,6 +23,7 @@ import (
 	"github.com/duolog/duolog/test/lab/quotas"
 	"github.com/duolog/duolog/test/lab/readme"
 	"github.com/duolog/duolog/test/lab/suites"
+	"github.com/duolog/duolog/test/lab/tiering"
 )
 
 // commands lists the subcommands. Each parses its own flags.
@@ -53,6 +54,7 @@ var commands = []struct {
 	},
 	{"avro", "compare Avro's stored text, compatibility and encoding with Apache Avro's Java library", avro.Run},
 	{"quotas", "measure produce and consume rates under a quota in Apache Kafka and duolog", quotas.Run},
+	{"tiering", "measure tiered storage: producers, remote reads and disk replacement", tiering.Run},
 	{"suites", "run the test suites of Kafka client libraries", suites.Run},
 	{"demo", "run clients of both protocols on one log and verify every record", demo.Run},
 	{"browser", "test the web console in Chromium", browser.Run},

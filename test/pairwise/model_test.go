@@ -121,6 +121,9 @@ func (s *scenario) checkLog() {
 			s.t.Errorf("record is missing or not at its reported offset: %v", r)
 		}
 	}
+	if s.tiered() && s.listOffset(s.kafkaName, -4) == 0 {
+		s.t.Error("no record was evicted")
+	}
 	if left, _ := s.fetchAll(s.kafkaName, 0, false); s.has(compaction) && len(left) >= len(s.visible()) {
 		s.t.Errorf("compaction left %d records of %d committed ones", len(left), len(s.visible()))
 	}

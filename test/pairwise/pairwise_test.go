@@ -33,10 +33,11 @@ const (
 	namespaces   feature = "namespaces"
 	aliases      feature = "aliases"
 	recreation   feature = "recreation"
+	tiering      feature = "tiering"
 )
 
 var features = []feature{
-	delay, transactions, compaction, filters, leases, deadLetters, namespaces, aliases, recreation,
+	delay, transactions, compaction, filters, leases, deadLetters, namespaces, aliases, recreation, tiering,
 }
 
 func TestPairs(t *testing.T) {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/internal/objectstore"
 	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
@@ -40,6 +41,7 @@ type scenario struct {
 	random   *rand.Rand
 	features []feature
 	network  *network
+	bucket   objectstore.Fault
 
 	kafkaName, rocketName, grpcName string // each protocol's name for the topic
 	namespace                       string // prefix of RocketMQ's topic and group names
@@ -105,6 +107,7 @@ func newScenario(t *testing.T, random *rand.Rand, with ...feature) *scenario {
 	if s.grpcName = s.rocketName; s.has(aliases) { // RocketMQ clients can use both names
 		s.grpcName = s.kafkaName
 	}
+	s.bucketDoes(objectstore.Behavior{Delay: bucketLatency})
 	s.startNodes()
 	s.kafka = s.newKafkaClient()
 	s.admin = kadm.NewClient(s.kafka)
@@ -143,6 +146,7 @@ func (s *scenario) startNodes() {
 			Transactions: config.Transactions{Timeout: time.Hour},
 			// The model allows no duplicates, but franz-go drops pending acknowledgements when the leader moves.
 			KeepLeaders: true, NoBalancer: true,
+			Remote: config.Remote{Enable: s.has(tiering), Store: &s.bucket, Interval: 500 * time.Millisecond},
 		}
 		for _, p := range protocols {
 			if p != config.Controller || *nodes > 1 {
@@ -167,6 +171,9 @@ func (s *scenario) createTopic() {
 		configs["cleanup.policy"], configs["segment.ms"] = new("compact"), new("1000")
 		configs["min.cleanable.dirty.ratio"] = new("0")
 		configs["min.compaction.lag.ms"] = new(strconv.FormatInt(compactionLag.Milliseconds(), 10))
+	}
+	if s.tiered() {
+		configs["remote.storage.enable"], configs["local.retention.ms"] = new("true"), new("1")
 	}
 	if s.has(namespaces) {
 		_, err := s.call(s.queuesOf(copiesTopic)[0], remoting.NewRequest(remoting.UpdateAndCreateTopic).

@@ -31,8 +31,9 @@ func newClients(w *World) *clients {
 
 // prepare waits until the cluster has the topics.
 func (c *clients) prepare() bool {
-	return c.retry("topic creation failed", func() error { return c.admin.createTopic(c.w.profile.partitions) }) &&
-		c.table.prepare() && c.ledger.prepare() && c.tasks.prepare()
+	return c.retry("topic creation failed", func() error {
+		return c.admin.createTopic(c.w.profile.partitions, c.w.tierSettings()...)
+	}) && c.table.prepare() && c.ledger.prepare() && c.tasks.prepare()
 }
 
 // retry retries until try succeeds or the recovery timeout expires.

@@ -76,7 +76,7 @@ func (l *ledger) prepare() bool {
 	admin := l.newKafka("ledger", 80)
 	defer admin.close()
 	return l.c.retry("creating the transaction topic failed", func() error {
-		return admin.createTopic(ledgerPartitions)
+		return admin.createTopic(ledgerPartitions, l.c.w.tierSettings()...)
 	})
 }
 

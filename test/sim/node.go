@@ -180,7 +180,7 @@ func (n *node) options(l *process) config.Options {
 		Transactions: config.Transactions{Timeout: 2 * time.Second, Interval: 2 * time.Second},
 	}
 	o.Scrub = config.ScrubOptions{Interval: scrubInterval, InjectedNoRepair: n.w.profile.noRepair}
-	o.DiskReserve = diskReserve
+	o.DiskReserve, o.Remote = diskReserve, n.w.remoteOptions()
 	if n.w.profile.smallSegments {
 		o.SegmentBytes, o.RetentionInterval = 64<<10, time.Second
 	}

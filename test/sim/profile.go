@@ -37,6 +37,7 @@ type Profile struct {
 	poppers         int            // POP consumers of tasks
 	sharers         int            // Kafka share consumers in the same group
 	mqtt            bool           // MQTT clients with persistent sessions
+	tiered          bool           // topics use tiered storage; see bucket.go
 	think           time.Duration  // maximum pause between a client's batches
 	weights         faults.Weights // fault weights
 	copied          bool           // the cluster starts from copies of its disks; see World.restore

@@ -37,7 +37,7 @@ func TestSim(t *testing.T) {
 	for seed := from; seed <= to; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			p := NewProfile(seed)
-			p.mqtt = seed%3 == 0
+			p.mqtt, p.tiered = seed%3 == 0, seed%5 == 0
 			if *seedFlag == 0 {
 				// These runs are not exactly reproducible and must pass everywhere. Bugs that take many seeds to find
 				// are left to make sim.

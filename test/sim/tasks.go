@@ -47,7 +47,7 @@ func (t *tasks) prepare() bool {
 	k := t.kafka("tasks", 93)
 	defer k.close()
 	return t.c.retry("creating the task topic failed", func() error {
-		return k.createTopic(t.c.w.profile.partitions)
+		return k.createTopic(t.c.w.profile.partitions, t.c.w.tierSettings()...)
 	}) &&
 		t.c.retry("configuring the task group failed", func() error { return t.configure(k) }) &&
 		t.c.retry("looking up the task topic id failed", func() error { return t.findID(k) }) &&

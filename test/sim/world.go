@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/duolog/duolog/internal/objectstore"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/test/harness/history"
 )
@@ -31,6 +32,7 @@ type World struct {
 	faults      int
 	bulk        *bulkWriter // set once the disks have been shrunk
 	corruption  rotState
+	bucket      objectstore.Fault
 	nodeLost    bool // a machine's data has been, or will be, lost or removed
 
 	ctx   context.Context // canceled when the simulation ends or fails
@@ -79,12 +81,14 @@ func Run(seed uint64, p *Profile, echo func(string)) *Report {
 	w, r := newWorld(seed, p, echo), &Report{}
 	if clients := newClients(w); clients.prepare() && (!p.copied || w.restore(clients)) {
 		clients.start()
+		w.breakBucket()
 		w.injectFaults()
 		w.calm()
 		if clients.finish() && clients.audit() && clients.table.audit() && clients.ledger.audit() {
 			clients.table.check()
 			clients.tasks.check()
 			r.History = w.checkHistory()
+			w.auditBucket()
 			w.awaitRepair()
 			w.converges()
 			w.outgrowDisks()
@@ -145,6 +149,7 @@ func (w *World) end() {
 func (w *World) calm() {
 	w.event("calm")
 	w.net.calm()
+	w.bucket.Inject(nil)
 	for {
 		for _, n := range w.nodes() { // includes nodes added in the meantime
 			n.calm()

@@ -18,6 +18,7 @@ const sections = () => ({
   Topics: t('Topics'),
   Compaction: t('Compaction'),
   Storage: t('Storage'),
+  'Tiered storage': t('Tiered storage'),
   'Delayed messages': t('Delayed messages'),
   'Kafka consumer groups': t('Kafka consumer groups'),
   'Share groups': t('Share groups'),

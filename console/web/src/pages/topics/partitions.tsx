@@ -22,6 +22,7 @@ export function Partitions({ name: topic, partitions, ...details }: Schema['Topi
   const counts = partitions.map(records)
   const largest = counts.reduce((a, b) => Math.max(a, b), 0)
   const mean = sum(counts) / counts.length
+  const tiered = partitions.some((p) => p.tiers)
   const skew = (p: Partition) => (mean > 0 ? (records(p) > mean ? '+' : '') + percent(records(p) / mean - 1) : '')
   return (
     <Card
@@ -45,6 +46,8 @@ export function Partitions({ name: topic, partitions, ...details }: Schema['Topi
           { label: t('Messages'), kind: 'number', cell: (p) => <Meter share={records(p) / largest}>{number(records(p))}</Meter> },
           { label: t('Skew'), kind: 'number', cell: skew },
           canOnCluster('describe') && { label: t('Size'), kind: 'number', cell: (p) => bytes(p.bytes ?? 0) },
+          tiered && { label: t('Local size'), kind: 'number', cell: (p) => bytes(p.tiers?.localBytes ?? 0) },
+          tiered && { label: t('Remote size'), kind: 'number', cell: (p) => bytes(p.tiers?.remoteBytes ?? 0) },
         ]}
         actions={
           can('delete', details) &&

@@ -79,6 +79,12 @@ function Totals({ partitions, bytes: size }: Topic) {
     <div class="stats">
       <Stat label={t('Messages')}>{number(sum(partitions.map(records)))}</Stat>
       <Stat label={t('Size')}>{bytes(size)}</Stat>
+      {partitions.some((p) => p.tiers) && (
+        <>
+          <Stat label={t('Local size')}>{bytes(sum(partitions.map((p) => p.tiers?.localBytes ?? 0)))}</Stat>
+          <Stat label={t('Remote size')}>{bytes(sum(partitions.map((p) => p.tiers?.remoteBytes ?? 0)))}</Stat>
+        </>
+      )}
       <Stat label={t('Partitions')}>{number(partitions.length)}</Stat>
       <Stat label={t('Replicas in sync')}>
         {number(sum(partitions.map((p) => p.inSync.length)))} / {number(sum(partitions.map((p) => p.replicas.length)))}

@@ -1,0 +1,30 @@
+package mqtt
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/duolog/duolog/internal/testing/bubble"
+	"github.com/duolog/duolog/internal/testing/must"
+)
+
+func TestSessionResumesFromTieredStorage(t *testing.T) {
+	settings := []string{"remote.log.storage.system.enable=true", "remote.log.manager.task.interval.ms=100"}
+	run(t, 1, settings, func(c *cluster) {
+		c.connect(0, "reader", persistent).subscribe("a/#", 1).disconnect()
+		c.connect(0, "writer").publish(1, "a/1=x", "a/2=y")
+		admin := kadm.NewClient(c.kafka())
+		_, err := admin.AlterTopicConfigs(c.t.Context(), []kadm.AlterConfig{
+			{Name: "remote.storage.enable", Value: new("true")}, {Name: "local.retention.ms", Value: new("1")},
+		}, "mqtt")
+		must.OK(c.t, err)
+		bubble.Sleep(2 * time.Second)
+		before := c.metric(`duolog_remote_cache_reads_total{result="miss"}`)
+		c.resume(0, "reader").receiveUnordered("a/1=x", "a/2=y")
+		if c.metric(`duolog_remote_cache_reads_total{result="miss"}`) == before {
+			c.t.Error("the messages were not read from the object store")
+		}
+	})
+}
