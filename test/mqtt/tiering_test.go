@@ -22,7 +22,7 @@ func TestSessionResumesFromTieredStorage(t *testing.T) {
 		must.OK(c.t, err)
 		bubble.Sleep(2 * time.Second)
 		before := c.metric(`duolog_remote_cache_reads_total{result="miss"}`)
-		c.resume(0, "reader").receiveUnordered("a/1=x", "a/2=y")
+		c.resume(0, "reader").receiveUnordered("a/1=x q1", "a/2=y q1")
 		if c.metric(`duolog_remote_cache_reads_total{result="miss"}`) == before {
 			c.t.Error("the messages were not read from the object store")
 		}

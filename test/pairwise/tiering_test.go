@@ -189,6 +189,7 @@ func TestTierConfigsAndOffsets(t *testing.T) {
 		alter("remote.log.copy.disable=true local.retention.ms=-2", "")
 		s.produceTo(0)
 		bubble.Sleep(15 * time.Minute)
+		s.dialRemoting() // the idle connection was closed
 		if want(wideTopic, 0, 1, 0, 1); len(s.pullAt(s.queuesOf(wideTopic)[0], 0)) != 1 {
 			s.t.Error("remote data is unreadable while copying is disabled")
 		}

@@ -152,7 +152,7 @@ func TestRestoredClusterDeletesNothingOfOriginal(t *testing.T) {
 	n, r := w.restore("--backup", first.ID)
 	w.readBack(n.Kafka, n.NameServer, w.written)
 	w.duolog("config", "set", "remote.log.sole.history="+r.History, "--bootstrap", n.Kafka) // mistakenly
-	w.duolog("topic", "delete", topic, "--yes", "--bootstrap", n.Kafka)
+	w.duolog("topic", "delete", topic, "--bootstrap", n.Kafka)
 	// The copy deletes an orphan of its own only after two sweeps, so each round proves that it has swept.
 	for range 5 {
 		w.ok(w.store.Put(w.ctx, "data/"+r.History+"/0/orphan", []byte{1}))
