@@ -224,6 +224,7 @@ func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
 		NumberChanges: func() bool { return controller.NumberedChanges(s.b.meta.Image()) },
 		Metrics:       s.b.metrics, LogMetrics: s.b.metrics.Labeled("log", shard.Name),
 		Logger:  s.b.log.With("shard", shard.Name),
+		Tier:    s.b.remote.shardConfig(shard.ID),
 		Opening: s.opening, InjectedFaults: s.b.opts.InjectedFaults,
 	}
 	c.Options.Log.Integrity = s.b.integrity
@@ -339,7 +340,9 @@ func (s *shards) retention(id image.ShardID, q message.Queue) rocketcore.Retenti
 	if !ok || !belongs(img, id, q) {
 		return rocketcore.RetentionPolicy{} // the queue is about to be deleted, or follows the source of its move
 	}
-	policy := retentionPolicy(topic.Settings(s.b.now().TopicDefaults()))
+	o := s.b.now()
+	policy := retentionPolicy(topic.Settings(o.TopicDefaults()))
+	policy.Tier = tierPolicy(topic.Tiering(o.Remote.LocalMs, o.Remote.LocalBytes), &policy)
 	if _, moving := topic.MoveOf(q.Number); moving {
 		policy.Compact = nil // otherwise the copy would have to start again
 	}

@@ -64,11 +64,11 @@ func (r *Restoration) Read() ([]RestoredShard, error) {
 		return nil, err
 	}
 	changes := r.singleNodeRecords(m.img)
-	if r.identity.ClusterID != cluster.ID {
-		next := *cluster
-		next.ID = r.identity.ClusterID
-		changes = append(changes, &next)
+	restored := *cluster
+	if restored.ID = r.identity.ClusterID; restored.Histories != "" {
+		restored.BeginHistory(r.identity.Directory) // the original may still run, and must keep its objects
 	}
+	changes = append(changes, &restored)
 	// The copy of a move's target may be newer than that of its source.
 	for t := range m.img.TopicsWithMoves() {
 		next := *t
@@ -149,6 +149,9 @@ func (r *Restoration) Write() error {
 
 // Cluster returns the id of the restored cluster.
 func (r *Restoration) Cluster() string { return r.identity.ClusterID }
+
+// Histories returns the histories of the restored cluster; see image.Image.Histories.
+func (r *Restoration) Histories() []string { return r.img.Histories() }
 
 // savedImage is a checkpoint in a directory that no node uses.
 type savedImage struct {

@@ -50,6 +50,8 @@ const (
 	KindDeleteSchemas    Kind = 61
 	KindConfigureSubject Kind = 62
 
+	KindBeginHistory Kind = 70
+
 	KindMovePartitions   Kind = 85
 	KindAdvanceMove      Kind = 86
 	KindExpireDepartures Kind = 87
@@ -193,6 +195,7 @@ var commandTypes = map[Kind]reflect.Type{
 	KindPlaceReplicas:       reflect.TypeFor[PlaceReplicas](),
 	KindSettleReplicas:      reflect.TypeFor[SettleReplicas](),
 	KindRenewReplica:        reflect.TypeFor[RenewReplica](),
+	KindBeginHistory:        reflect.TypeFor[BeginHistory](),
 	KindRaiseLevel:          reflect.TypeFor[RaiseLevel](),
 	KindReportInSync:        reflect.TypeFor[ReportInSync](),
 	KindAlterUsers:          reflect.TypeFor[AlterUsers](),

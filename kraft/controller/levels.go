@@ -76,6 +76,9 @@ const (
 	// Dead-letter topics and POP retry topics have names that no two groups share.
 	groupTopicsLevel = 10
 
+	// Shards keep records in an object store.
+	tiersLevel = 12
+
 	// The metadata stores schemas, and topics can validate them.
 	schemasLevel = 11
 
@@ -124,6 +127,7 @@ var levels = []struct {
 	{KindDrainNode, 1, placementLevel, "draining a node"},
 	{KindMoveReplicas, 1, placementLevel, "balancing shards"},
 	{KindUnpinShards, 1, placementLevel, "unpinning shards"},
+	{KindBeginHistory, 1, tiersLevel, "tiered storage"},
 	{KindMovePartitions, 1, partitionMovesLevel, "moving a partition to another shard"},
 	{KindAdvanceMove, 1, partitionMovesLevel, "moving a partition to another shard"},
 	{KindExpireDepartures, 1, partitionMovesLevel, "moving a partition to another shard"},

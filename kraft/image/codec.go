@@ -34,6 +34,7 @@ const (
 	pinnedVersion   = 5 // shard: as behindVersion, and implies Pinned
 	movesVersion    = 2 // topic: adds the fields of partition moves
 	floorVersion    = 2 // cluster: adds EpochFloor
+	historyVersion  = 3 // cluster: adds EpochFloor and Histories
 	signerVersion   = 2 // user: adds Password
 	disabledVersion = 3 // user: adds Password, even if empty, and implies Disabled
 )
@@ -45,6 +46,9 @@ const slotEpochVersion = 2
 func versionOf(r Record) uint64 {
 	switch r := r.(type) {
 	case *Cluster:
+		if r.Histories != "" {
+			return historyVersion
+		}
 		if r.EpochFloor > 0 {
 			return floorVersion
 		}
@@ -94,7 +98,7 @@ func versionOf(r Record) uint64 {
 func newestVersion(kind Kind) uint64 {
 	switch kind {
 	case KindCluster:
-		return floorVersion
+		return historyVersion
 	case KindSlot:
 		return slotEpochVersion
 	case KindShard:
@@ -228,6 +232,9 @@ func (c *Cluster) fields(e *enc.Codec) {
 	enc.Int(e, &c.Created)
 	if e.Version >= floorVersion {
 		enc.NonNegative(e, &c.EpochFloor)
+	}
+	if e.Version >= historyVersion {
+		enc.String(e, &c.Histories, maxHistoryBytes)
 	}
 }
 

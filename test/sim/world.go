@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/duolog/duolog/internal/objectstore"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/test/harness/history"
 )
@@ -35,6 +36,7 @@ type World struct {
 	bulk           *bulkWriter // set once the disks have been shrunk
 	corruption     rotState
 	nodeLost       bool // a machine's data has been, or will be, lost or removed
+	bucket         objectstore.Fault
 
 	ctx   context.Context // canceled when the simulation ends or fails
 	stop  context.CancelFunc
@@ -83,12 +85,14 @@ func Run(seed uint64, p *Profile, echo func(string)) *Report {
 	w, r := newWorld(seed, p, echo), &Report{}
 	if clients := newClients(w); clients.prepare() && (!p.copied || w.restore(clients)) {
 		clients.start()
+		w.breakBucket()
 		w.injectFaults()
 		w.calm()
 		if clients.finish() && clients.audit() && clients.table.audit() && clients.ledger.audit() {
 			clients.table.check()
 			clients.tasks.check()
 			r.History = w.checkHistory()
+			w.auditBucket()
 			w.awaitRepair()
 			w.converges()
 			w.outgrowDisks()
@@ -150,6 +154,7 @@ func (w *World) calm() {
 	w.event("calm")
 	w.stepCrash.disarm()
 	w.net.calm()
+	w.bucket.Inject(nil)
 	for {
 		for _, n := range w.nodes() { // includes nodes added in the meantime
 			n.calm()
