@@ -48,7 +48,7 @@ func (s *scenario) sendMessage(m *v2.Message) *v2.SendResultEntry {
 type grpcWriter struct{ *scenario }
 
 func (w grpcWriter) write(records []*record, transactional bool) func(bool) {
-	topic := &v2.Resource{Name: w.grpcName}
+	topic, moves := &v2.Resource{Name: w.grpcName}, w.moves
 	var ends []*v2.EndTransactionRequest
 	for _, r := range records {
 		p := &v2.SystemProperties{
@@ -69,6 +69,10 @@ func (w grpcWriter) write(records []*record, transactional bool) func(bool) {
 		ends = append(ends, &v2.EndTransactionRequest{Topic: topic, MessageId: r.id, TransactionId: sent.TransactionId})
 	}
 	return func(commit bool) {
+		if w.moves != moves {
+			w.answerChecks(records, commit)
+			return
+		}
 		for _, r := range ends {
 			if r.Resolution = v2.TransactionResolution_ROLLBACK; commit {
 				r.Resolution = v2.TransactionResolution_COMMIT

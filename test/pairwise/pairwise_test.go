@@ -34,10 +34,11 @@ const (
 	aliases      feature = "aliases"
 	recreation   feature = "recreation"
 	tiering      feature = "tiering"
+	moves        feature = "moves"
 )
 
 var features = []feature{
-	delay, transactions, compaction, filters, leases, deadLetters, namespaces, aliases, recreation, tiering,
+	delay, transactions, compaction, filters, leases, deadLetters, namespaces, aliases, recreation, tiering, moves,
 }
 
 func TestPairs(t *testing.T) {
@@ -71,6 +72,9 @@ func (s *scenario) run() {
 		}
 		for _, i := range s.random.Perm(len(s.writers)) {
 			s.write(s.writers[i])
+		}
+		if s.has(moves) && round%3 == 1 {
+			s.move()
 		}
 		s.endTransactions(false)
 		s.advance(time.Duration(s.random.IntN(4)) * time.Second)

@@ -63,7 +63,7 @@ func (s *scenario) send(q client.Queue, group, body string, properties map[strin
 type remotingWriter struct{ *scenario }
 
 func (w remotingWriter) write(records []*record, transactional bool) func(bool) {
-	group, q := w.namespace+"producers", w.queue
+	group, q, moves := w.namespace+"producers", w.queue, w.moves
 	var ends []*remoting.Command
 	for _, r := range records {
 		properties := r.headers()
@@ -79,6 +79,10 @@ func (w remotingWriter) write(records []*record, transactional bool) func(bool) 
 			IntField("tranStateTableOffset", offset).IntField("commitLogOffset", position).Field("msgId", r.id))
 	}
 	return func(commit bool) {
+		if w.moves != moves {
+			w.answerChecks(records, commit)
+			return
+		}
 		decision := int64(rocketfmt.SysTransactionRollback)
 		if commit {
 			decision = int64(rocketfmt.SysTransactionCommit)

@@ -56,6 +56,7 @@ type scenario struct {
 
 	records             map[string]*record
 	open                []transaction
+	moves               int   // of the topic's partition
 	observed, copiesEnd int64 // next offsets of the topic and of copiesTopic
 }
 
@@ -147,6 +148,12 @@ func (s *scenario) startNodes() {
 			// The model allows no duplicates, but franz-go drops pending acknowledgements when the leader moves.
 			KeepLeaders: true, NoBalancer: true,
 			Remote: config.Remote{Enable: s.has(tiering), Store: &s.bucket, Interval: 500 * time.Millisecond},
+		}
+		if s.has(moves) {
+			o.Remote.DeleteDelay = 2 * time.Second
+		}
+		if s.has(moves) && *nodes == 1 {
+			o.ShardsPerNode = 2
 		}
 		for _, p := range protocols {
 			if p != config.Controller || *nodes > 1 {
