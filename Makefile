@@ -251,6 +251,12 @@ bench-filtering: build
 bench-schemas: build
 	$(GO) run ./test/lab schema-scale -binary $(BIN)
 
+scale: ## measure simulated clusters of SCALE_NODES (10,30,100) nodes with 1,000 partitions per node
+	$(GO) test ./test/sim -run 'TestScale$$' -count 1 -v -timeout 1h -sim.nodes $(SCALE_NODES) \
+		-sim.partitions 1000
+
+SCALE_NODES ?= 10,30,100
+
 sim-seed:
 	$(GO) run ./test/sim/exact -from $(SEED) -seeds 1 -trace
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -34,7 +33,8 @@ type Broker struct {
 	log        *slog.Logger
 	metrics    *metrics.Registry
 	health     *health
-	disk       *diskWatch
+	dirs       *logDirs
+	disk       *diskWatch // of the data directory
 	integrity  *raftlog.Integrity
 	scrubber   *scrubber
 	settings   *settings
@@ -46,7 +46,6 @@ type Broker struct {
 	// held while an HTTP password is verified, so that brute-force attempts use at most one CPU
 	hashing sync.Mutex
 
-	lock      io.Closer
 	listeners []*boundListener
 	http      *httpServer
 	web       func(*API) http.Handler
@@ -110,7 +109,7 @@ func Open(ctx context.Context, o config.Options, web func(*API) http.Handler) (*
 func openOnce(ctx context.Context, o config.Options, web func(*API) http.Handler) (*Broker, error) {
 	b := &Broker{opts: o, log: o.Logger, metrics: metrics.New(), health: newHealth(), failed: make(chan struct{})}
 	b.opts.FixMessageCapacity()
-	b.web = web
+	b.web, b.dirs = web, newLogDirs(b)
 	b.integrity, b.scrubber = newIntegrity(&b.opts, b.metrics), newScrubber(b)
 	b.settings = newSettings(b)
 	b.authorizer = newAuthorizer(b)
@@ -144,7 +143,7 @@ func (b *Broker) openUnlessFailed(ctx context.Context) error {
 
 // open runs the startup steps in order. Close undoes the completed ones.
 func (b *Broker) open(ctx context.Context) error {
-	if err := b.lockDirectory(); err != nil {
+	if err := b.dirs.lock(); err != nil {
 		return err
 	}
 	var err error
@@ -167,8 +166,12 @@ func (b *Broker) open(ctx context.Context) error {
 	// A start that waits for disk space must end when it is cancelled.
 	waits, stopWaits := context.WithCancel(b.ctx)
 	defer context.AfterFunc(ctx, stopWaits)()
-	b.disk = newDiskWatch(waits, b.opts, b.now, b.metrics)
-	b.run(b.disk.watch)
+	for _, d := range b.dirs.all {
+		d.disk = newDiskWatch(waits, b.opts, d.path, b.now)
+		b.run(d.disk.watch)
+	}
+	b.disk = b.dirs.all[0].disk
+	registerDiskMetrics(b.metrics, b.dirs.fullest)
 
 	if _, any := b.certificateExpiry(); any {
 		b.metrics.GaugeFunc("duolog_certificate_end_timestamp_seconds",
@@ -221,7 +224,10 @@ func (b *Broker) open(ctx context.Context) error {
 	if b.peers != nil {
 		b.peers.mesh.Handle(serviceShard, b.shards.handleForward)
 	}
-	b.run(func(ctx context.Context) { b.disk.relieve(ctx, b.shards.relieve) }) // catching up may need space
+	for _, d := range b.dirs.all { // catching up may need space
+		b.run(func(ctx context.Context) { d.disk.relieve(ctx, b.shards.relieve) })
+	}
+	b.metrics.Rows(b.shards.reportDirs)
 	b.metrics.Rows(b.shards.reportUsage)
 	if err := b.shards.start(ctx, meta.Image()); err != nil {
 		return err
@@ -232,6 +238,9 @@ func (b *Broker) open(ctx context.Context) error {
 	b.run(b.shards.follow)
 	close(b.shards.ready)
 	b.run(b.shards.watchOutage)
+	for _, d := range b.dirs.all[1:] {
+		b.run(func(ctx context.Context) { b.shards.watchDir(ctx, d) })
+	}
 	b.run(b.scrubber.run)
 	b.health.setDegradedCheck(b.degradedReason)
 	if b.peers != nil {
@@ -288,7 +297,7 @@ func (b *Broker) awaitShards(ctx context.Context) error {
 func (b *Broker) quorum() kraft.Config {
 	c := kraft.Config{
 		FS: b.opts.FS, Dir: b.opts.DataDir, NodeID: image.NodeID(b.opts.NodeID), Rack: b.opts.Rack, Role: b.opts.Role,
-		ClusterID: b.opts.ClusterID, NewClusterID: b.opts.NewClusterID,
+		ClusterID: b.opts.ClusterID, NewClusterID: b.opts.NewClusterID, Previous: b.dirs.previous(),
 		Logger:  b.log,
 		Metrics: b.metrics.Labeled("log", "metadata"),
 	}
@@ -358,8 +367,8 @@ func (b *Broker) NodeID() int32 { return b.opts.NodeID }
 // ClusterID returns the cluster id, which is generated at the first start.
 func (b *Broker) ClusterID() string { return b.meta.Image().ClusterID() }
 
-// DataDir returns the data directory.
-func (b *Broker) DataDir() string { return b.opts.DataDir }
+// LogDirs returns the data directory and the node's other log directories.
+func (b *Broker) LogDirs() []string { return b.opts.LogDirs() }
 
 // Close stops the node: it stops advertising itself to clients, completes in-flight requests, closes the logs and
 // unlocks the data directory. It can be called after a failure and more than once.
@@ -406,10 +415,7 @@ func (b *Broker) close() error {
 		b.removeHTTPFile()
 		errs = append(errs, b.http.close())
 	}
-	if b.lock != nil {
-		errs = append(errs, b.lock.Close())
-	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, b.dirs.unlock())...)
 }
 
 // hideShare limits fencing to a fifth of the drain timeout, because the metadata quorum may already have stopped.

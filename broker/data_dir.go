@@ -3,6 +3,7 @@ package broker
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -25,8 +26,11 @@ func (b *Broker) withCommand(msg string) string {
 	if !strings.Contains(msg, emptyDirAdvice) {
 		return msg
 	}
-	dir, _, _ := node{b}.DataDir()
-	return fmt.Sprintf("%s (mv %s %s.old)", msg, dir, dir)
+	var commands []string
+	for _, d := range b.dirs.all {
+		commands = append(commands, fmt.Sprintf("mv %s %[1]s.old", d.absolute))
+	}
+	return fmt.Sprintf("%s (%s)", msg, strings.Join(commands, "; "))
 }
 
 // explainStaleDirectory adds advice to the error of a metadata log that has lost acknowledged entries. Shard replicas
@@ -42,24 +46,22 @@ func (b *Broker) explainStaleDirectory(err error) error {
 // lockFile is the file in the data directory that a running node locks.
 const lockFile = "lock"
 
-// lockDirectory creates the data directory if necessary and locks it.
-func (b *Broker) lockDirectory() error {
-	dir := b.opts.DataDir
+// lockDirectory creates a log directory if necessary and locks it.
+func (b *Broker) lockDirectory(dir string) (io.Closer, error) {
 	if err := b.opts.FS.MkdirAll(dir); err != nil {
-		return fmt.Errorf("cannot create data directory %s as user %d: %w%s", dir, os.Getuid(), err,
+		return nil, fmt.Errorf("cannot create data directory %s as user %d: %w%s", dir, os.Getuid(), err,
 			permissionHint(dir, err))
 	}
 	note := fmt.Sprintf("pid %d since %s", os.Getpid(), time.Now().Format("2006-01-02 15:04:05"))
 	lock, err := b.opts.FS.Lock(path.Join(dir, lockFile), note)
 	if errors.Is(err, vfs.ErrLocked) {
-		return fmt.Errorf("data directory %s is in use: %w", dir, err)
+		return nil, fmt.Errorf("data directory %s is in use: %w", dir, err)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot write to data directory %s as user %d: %w%s", dir, os.Getuid(), err,
+		return nil, fmt.Errorf("cannot write to data directory %s as user %d: %w%s", dir, os.Getuid(), err,
 			permissionHint(dir, err))
 	}
-	b.lock = lock
-	return nil
+	return lock, nil
 }
 
 // permissionHint returns advice for a data directory that the node's user cannot write, which is common for volumes

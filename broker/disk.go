@@ -23,7 +23,7 @@ const (
 	starvedInterval = 15 * time.Second
 )
 
-// diskWatch monitors the data directory's disk: it rejects writes when the disk is full, and has the shards reclaim
+// diskWatch monitors a log directory's disk: it rejects writes when the disk is full, and has the shards reclaim
 // space when it is nearly full. Nothing is deleted that retention would keep.
 type diskWatch struct {
 	monitor *diskspace.Monitor
@@ -33,22 +33,30 @@ type diskWatch struct {
 	pressure    notify.Signal // the disk is nearly full or worse
 	reclaimable atomic.Int64  // bytes that retention has dropped and that are still on the disk; -1: unknown
 
+	reliefWarned time.Time // time of the last reclaim warning; owned by the relieve goroutine
+
 	mu           sync.Mutex // guards logged and usageUnknown
 	logged       diskspace.Level
 	usageUnknown bool
 }
 
 // newDiskWatch measures the disk for the first time. Writes stop waiting for space when ctx is done.
-func newDiskWatch(ctx context.Context, o config.Options, now func() *config.Options, m *metrics.Registry) *diskWatch {
-	d := &diskWatch{dir: o.DataDir, log: o.Logger, pressure: notify.NewSignal()}
+func newDiskWatch(ctx context.Context, o config.Options, dir string, now func() *config.Options) *diskWatch {
+	d := &diskWatch{dir: dir, log: o.Logger, pressure: notify.NewSignal()}
 	d.reclaimable.Store(-1)
-	d.monitor = diskspace.New(ctx, o.FS, o.DataDir, func() diskspace.Limits {
+	d.monitor = diskspace.New(ctx, o.FS, dir, func() diskspace.Limits {
 		o := now()
 		return diskspace.Limits{LowPercent: o.LowWatermark(), HighPercent: o.DiskWatermark, Reserve: o.DiskReserve}
 	})
+	d.measure()
+	return d
+}
+
+// registerDiskMetrics exports the state of the fullest disk.
+func registerDiskMetrics(m *metrics.Registry, fullest func() *diskWatch) {
 	show := func(name, help string, read func(*diskspace.State) int64) {
 		m.GaugeFunc(name, help, func() float64 {
-			if s := d.monitor.State(); s.Total > 0 {
+			if s := fullest().monitor.State(); s.Total > 0 {
 				return float64(read(s))
 			}
 			return 0
@@ -66,7 +74,7 @@ func newDiskWatch(ctx context.Context, o config.Options, now func() *config.Opti
 	show("duolog_disk_writable_bytes", "Bytes that can be written before ordinary writes are rejected.",
 		func(s *diskspace.State) int64 { return s.Writable })
 	show("duolog_disk_stalled_writes", "Log writes and checkpoints that are waiting for free disk space.",
-		func(*diskspace.State) int64 { return int64(d.monitor.Waiting()) })
+		func(*diskspace.State) int64 { return int64(fullest().monitor.Waiting()) })
 	show("duolog_disk_refusing", "1 while writes are rejected because the disk is full.",
 		func(s *diskspace.State) int64 {
 			if s.Level >= diskspace.Full {
@@ -75,11 +83,9 @@ func newDiskWatch(ctx context.Context, o config.Options, now func() *config.Opti
 			return 0
 		})
 	m.GaugeFunc("duolog_disk_used_ratio", "Used fraction of the data directory's disk, from 0 to 1.", func() float64 {
-		space := d.space()
+		space := fullest().space()
 		return space.Used()
 	})
-	d.measure()
-	return d
 }
 
 // space returns the disk's size and free space; both are 0 if they are unknown.
@@ -152,7 +158,7 @@ func (d *diskWatch) measure() {
 
 // relieve calls round while there is disk pressure, and every starvedInterval, until ctx ends. Round returns how many
 // dropped bytes are still on the disk, and whether another round would free more.
-func (d *diskWatch) relieve(ctx context.Context, round func(context.Context) (dropped int64, more bool)) {
+func (d *diskWatch) relieve(ctx context.Context, round func(context.Context, *diskWatch) (dropped int64, more bool)) {
 	ticker := time.NewTicker(starvedInterval)
 	defer ticker.Stop()
 	for {
@@ -162,7 +168,7 @@ func (d *diskWatch) relieve(ctx context.Context, round func(context.Context) (dr
 		case <-d.pressure:
 		case <-ticker.C:
 		}
-		dropped, more := round(ctx)
+		dropped, more := round(ctx, d)
 		d.reclaimable.Store(dropped)
 		if more && d.monitor.State().Level > diskspace.Normal {
 			d.pressure.Notify()
@@ -170,16 +176,16 @@ func (d *diskWatch) relieve(ctx context.Context, round func(context.Context) (dr
 	}
 }
 
-// relieve runs one round of reclaiming in the shards that need it; see diskWatch.relieve. Shards take turns, because
-// they share the reserve.
-func (s *shards) relieve(ctx context.Context) (dropped int64, more bool) {
+// relieve runs one round of reclaiming in a disk's shards that need it; see diskWatch.relieve. Shards take turns,
+// because they share the reserve.
+func (s *shards) relieve(ctx context.Context, d *diskWatch) (dropped int64, more bool) {
 	for id, store := range *s.open.Load() {
-		if s.b.disk.monitor.State().Level == diskspace.Normal && !store.Log().FollowerStarved() {
+		if s.b.dirs.of(id).disk != d || d.monitor.State().Level == diskspace.Normal && !store.Log().FollowerStarved() {
 			continue
 		}
 		again, err := store.Relieve(ctx)
-		if err != nil && ctx.Err() == nil && time.Since(s.reliefWarned) > time.Minute {
-			s.reliefWarned = time.Now()
+		if err != nil && ctx.Err() == nil && time.Since(d.reliefWarned) > time.Minute {
+			d.reliefWarned = time.Now()
 			s.b.log.Warn("failed to reclaim disk space", "shard", id, "err", err)
 		}
 		dropped, more = dropped+store.Dropped(), more || again

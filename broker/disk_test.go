@@ -49,7 +49,7 @@ func TestWritesStopAtTheWatermark(t *testing.T) {
 	fs := &spaceFS{free: 50}
 	d := newDiskWatch(t.Context(),
 		config.Options{FS: fs, DataDir: "d", Logger: slog.New(slog.NewTextHandler(&text, nil))},
-		func() *config.Options { return &config.Options{DiskWatermark: 95} }, nil)
+		"d", func() *config.Options { return &config.Options{DiskWatermark: 95} })
 	steps := []struct {
 		free    uint64
 		err     error
@@ -92,9 +92,9 @@ func TestNearlyFullDiskIsCleaned(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		fs := &spaceFS{free: 50}
 		d := newDiskWatch(t.Context(), config.Options{FS: fs, DataDir: "d", Logger: slog.New(slog.DiscardHandler)},
-			func() *config.Options { return &config.Options{DiskWatermark: 95} }, nil)
+			"d", func() *config.Options { return &config.Options{DiskWatermark: 95} })
 		rounds := 0
-		clean := func(context.Context) (int64, bool) {
+		clean := func(context.Context, *diskWatch) (int64, bool) {
 			if d.monitor.State().Level == diskspace.Normal {
 				return 0, false
 			}
@@ -128,7 +128,7 @@ func TestReserveRejectsWritesBelowWatermark(t *testing.T) {
 		FS: &spaceFS{free: 20}, DataDir: "d", Logger: slog.New(slog.DiscardHandler), DiskWatermark: 95,
 		DiskReserve: 30 << 30,
 	}
-	err := newDiskWatch(t.Context(), o, func() *config.Options { return &o }, nil).full()
+	err := newDiskWatch(t.Context(), o, "d", func() *config.Options { return &o }).full()
 	if !errors.Is(err, rocketcore.ErrDiskFull) ||
 		err.Error() != "writes stopped: data dir has 20 GiB free, 30 GiB are reserved (log.disk.reserve.bytes)" {
 		t.Error(err)

@@ -40,13 +40,15 @@ type topicUsage struct {
 
 // reportUsage reports disk usage by topic. Unlike other topic metrics, it includes follower replicas.
 func (s *shards) reportUsage(show metrics.Show) {
-	disk := s.b.disk.monitor.State()
+	disk := s.b.dirs.fullest().monitor.State()
 	if disk.Level == diskspace.Normal && disk.UsedPercent < disk.HighPercent-DiskAdvicePercent {
 		return
 	}
 	var data int64
-	for _, store := range *s.open.Load() {
-		data += store.DiskBytes()
+	for id, store := range *s.open.Load() {
+		if s.b.dirs.of(id).disk == s.b.dirs.fullest() {
+			data += store.DiskBytes()
+		}
 	}
 	show(diskData, float64(data))
 	usage := s.usage(s.b.ctx)

@@ -51,7 +51,7 @@ func (l *leadership) transfer(ctx context.Context) {
 		if !ok {
 			continue
 		}
-		if l.b.disk.full() != nil {
+		if l.b.dirs.of(l.id).disk.full() != nil {
 			l.transferToAny(ctx, shard, shard.Replicas, "disk full")
 		}
 		if !l.hasKafkaListener(l.b.id()) {
@@ -149,7 +149,7 @@ func (p *peers) handleDiskSpace(_ context.Context, _ peer.Identity, log []byte) 
 	if err := p.checkReplica(log); err != nil {
 		return nil, err
 	}
-	return nil, p.b.disk.full()
+	return nil, p.b.diskOf(log).full()
 }
 
 // handOver transfers all of this node's leaderships before shutdown. A failure costs one election, and is expected when

@@ -2,11 +2,8 @@ package broker
 
 import (
 	"context"
-	"math"
-	"path/filepath"
 	"time"
 
-	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kafkacompat"
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
@@ -69,15 +66,8 @@ func (n node) Propose(ctx context.Context, cmd controller.Command) (any, error) 
 
 // DataDir returns the data directory and the free and total bytes of its disk, or -1 if they are unknown.
 func (n node) DataDir() (dir string, free, total int64) {
-	dir = n.b.opts.DataDir
-	if full, err := filepath.Abs(dir); err == nil && n.b.opts.FS == (vfs.Disk{}) {
-		dir = full
-	}
-	f, t, err := n.b.opts.FS.Space(n.b.opts.DataDir)
-	if err != nil {
-		return dir, -1, -1
-	}
-	return dir, int64(min(f, math.MaxInt64)), int64(min(t, math.MaxInt64))
+	free, total = n.b.space(n.b.opts.DataDir)
+	return n.b.dirs.all[0].absolute, free, total
 }
 
 // quorumTimeout limits the status request to the quorum leader.

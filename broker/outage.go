@@ -27,6 +27,7 @@ type outage struct {
 	partitions []string // the names of the first few partitions
 	count, all int
 	held       int            // affected partitions with a local replica
+	lost       bool           // one of the shards was in a log directory that is missing
 	local      bool           // this node has a replica of one of the shards
 	down       []image.NodeID // the nodes that must come back
 }
@@ -91,6 +92,8 @@ func (s *shards) findOutage() *outage {
 		o.shards[shard.ID], o.names = true, append(o.names, shard.Name)
 		if _, here := s.store(shard.ID); here {
 			o.local = true
+		} else if own, kept := shard.KeptOn(s.b.id()); kept && s.b.dirs.missing(shard.ID, own) != nil {
+			o.lost = true
 		}
 		for _, r := range shard.Replicas {
 			if slices.Contains(down, r.Node) && !slices.Contains(o.down, r.Node) {
@@ -130,6 +133,9 @@ func (s *shards) acceptsWrites(shard *image.Shard, down []image.NodeID) bool {
 		case !s.b.meta.QuorumReachable() || member && !shard.Lags(own):
 			return false
 		}
+	} else if own, kept := shard.KeptOn(s.b.id()); kept && shard.Leader == own.Node &&
+		s.b.dirs.missing(shard.ID, own) != nil {
+		return false // no other replica has taken over
 	}
 	return hasMajority(shard, down)
 }
@@ -190,6 +196,9 @@ func (o *outage) String() string {
 		}
 		description += ")"
 	}
+	if len(o.down) == 0 && o.lost {
+		return description + ": a log directory with their data is offline or missing"
+	}
 	if len(o.down) == 0 {
 		return description + ": the replicas have not elected a leader; check the logs of their nodes"
 	}
@@ -217,10 +226,11 @@ func (b *Broker) shutdownLevel() slog.Level {
 // degradedReason describes what is unavailable although this node is running.
 func (b *Broker) degradedReason() string {
 	partitions, quorum := b.shards.outage.Load().String(), b.quorumProblem()
-	if partitions == "" || quorum == "" {
-		return partitions + quorum
+	if partitions != "" && quorum != "" {
+		quorum = leaderlessQuorum // partitions already includes the remedy
 	}
-	return partitions + "; " + leaderlessQuorum // partitions already includes the remedy
+	reasons := []string{b.dirs.problem(), partitions, quorum}
+	return strings.Join(slices.DeleteFunc(reasons, func(s string) bool { return s == "" }), "; ")
 }
 
 const leaderlessQuorum = "the metadata quorum has no reachable leader: topics, group settings and nodes cannot be " +

@@ -46,13 +46,19 @@ func (b *Broker) withPlacement(c kraft.Config) kraft.Config {
 	return c
 }
 
-// usage reports only the space below the low watermark as free, so that a move does not bring the disk near its limit.
-func (b *Broker) usage() kraft.Usage {
-	u := kraft.Usage{Free: placement.Unlimited, Shards: map[image.ShardID]int64{}}
-	if s := b.disk.monitor.State(); s.Total > 0 {
-		// An empty shard fits as long as writes are accepted.
-		u.Free = min(max(s.Free-s.Total/100*int64(100-b.now().LowWatermark()), smallShard), s.Writable)
+// roomOn returns only the space below the low watermark, so that a new replica does not bring the disk near its limit.
+func (b *Broker) roomOn(d *logDir) int64 {
+	s := d.disk.monitor.State()
+	if s.Total <= 0 {
+		return placement.Unlimited
 	}
+	// An empty shard fits as long as writes are accepted.
+	return min(max(s.Free-s.Total/100*int64(100-b.now().LowWatermark()), smallShard), s.Writable)
+}
+
+// usage reports the free space of the directory that the next replica would get.
+func (b *Broker) usage() kraft.Usage {
+	u := kraft.Usage{Free: b.roomOn(b.dirs.next()), Shards: map[image.ShardID]int64{}}
 	if f := b.serving.Load(); f != nil {
 		u.Routes = f.clients.CachedRoutes()
 		for id, store := range *b.shards.open.Load() {

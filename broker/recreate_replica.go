@@ -72,6 +72,10 @@ func (s *shards) watch(ctx context.Context, shard *image.Shard, store *rocketcor
 	if open, _ := s.store(shard.ID); reason == nil || ctx.Err() != nil || open != store {
 		return // closed deliberately
 	}
+	if s.b.dirs.failsWith(s.b.dirs.of(shard.ID), reason) {
+		s.closeOffline()
+		return
+	}
 	if s.canRepair(reason) {
 		s.reopen(ctx, shard, store)
 		return

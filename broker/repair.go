@@ -28,6 +28,9 @@ func newIntegrity(o *config.Options, registry *metrics.Registry) *raftlog.Integr
 	in := &raftlog.Integrity{
 		OfflineRepair: "duolog log repair --data-dir " + o.DataDir, InjectedNoRepair: o.Scrub.InjectedNoRepair,
 	}
+	if len(o.ExtraDirs) > 0 {
+		in.OfflineRepair = "duolog log repair --data-dir LOG_DIRECTORY"
+	}
 	registry.GaugeFunc("duolog_corrupt_files", "Corrupt files on this node that are not repaired yet.",
 		func() float64 { return float64(len(in.Corruptions())) })
 	registry.CounterFunc("duolog_corruptions_detected_total", "Files that failed verification.",
@@ -158,7 +161,7 @@ func (s *shards) reopen(ctx context.Context, shard *image.Shard, store *rocketco
 	s.b.peers.detach(raftlog.UID(shard.UID))
 	s.remove(shard.ID)
 	if err := store.Close(); err != nil {
-		s.b.fail(fmt.Errorf("shard %s: %w", shard.Name, err))
+		s.failShard(shard.ID, fmt.Errorf("shard %s: %w", shard.Name, err))
 	} else if cause := store.Log().Failed(); raftlog.IsCorrupt(cause) {
 		s.repairClosed(ctx, shard, uint64(store.Log().Status().Replica), cause)
 	}
@@ -186,7 +189,7 @@ func (s *shards) repairClosed(ctx context.Context, shard *image.Shard, replica u
 	defer cancel()
 	s.b.run(func(context.Context) {
 		for range ticks.Every(ctx, time.Second) {
-			if !s.keeps(shard.ID, replica) {
+			if !s.keeps(shard.ID, replica) || s.b.dirs.of(shard.ID).offline() {
 				cancel()
 			}
 		}
@@ -201,10 +204,10 @@ func (s *shards) repairClosed(ctx context.Context, shard *image.Shard, replica u
 	if err != nil && !s.keeps(shard.ID, replica) {
 		s.b.log.Info("deleting a corrupt replica that its shard no longer has", "shard", shard.Name)
 		s.b.integrity.Forget(dir)
-		err = s.b.opts.FS.RemoveAll(dir)
+		err = s.b.dirs.remove(shard.ID)
 	}
 	if err != nil && s.b.ctx.Err() == nil {
-		s.b.fail(fmt.Errorf("shard %s: %w", shard.Name, errors.Join(cause, err)))
+		s.failShard(shard.ID, fmt.Errorf("shard %s: %w", shard.Name, errors.Join(cause, err)))
 	}
 }
 

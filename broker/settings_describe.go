@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -54,6 +55,11 @@ func (b *Broker) describeSettings(h *configSnapshot) map[string]kafkacompat.Node
 			all[name] = c
 		}
 	}
+	if dirs := all["log.dirs"]; len(b.dirs.all) > 1 {
+		dirs.Values = slices.Clone(dirs.Values)
+		dirs.Values[0].Value = strings.Join(shown.LogDirs(), ",")
+		all[dirs.Name] = dirs
+	}
 	voters := kafkacompat.NodeConfig{
 		Name: "controller.quorum.voters", Type: controller.TypeList, Doc: "The voters of the metadata quorum.",
 	}
@@ -82,12 +88,15 @@ var kafkaNames = map[string][]string{
 	"follower.replication.throttled.rate": {"leader.replication.throttled.rate"},
 }
 
-// effectiveOptions returns o with resolved values: the bound ports, the advertised addresses and the absolute path of
-// the data directory.
+// effectiveOptions returns o with resolved values: the bound ports, the advertised addresses and the absolute paths of
+// the log directories.
 func (b *Broker) effectiveOptions(o *config.Options) config.Options {
 	shown := *o
 	shown.DataDir, _, _ = node{b}.DataDir()
-	shown.Listeners = nil
+	shown.ExtraDirs, shown.Listeners = nil, nil
+	for _, d := range b.dirs.all[1:] {
+		shown.ExtraDirs = append(shown.ExtraDirs, d.absolute)
+	}
 	for i, advertised := range b.addresses(o) {
 		l := o.Listeners[i]
 		l.Port, l.AdvertisedHost, l.AdvertisedPort = b.listeners[i].port(), advertised.Host, advertised.Port

@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,7 +13,6 @@ import (
 	"github.com/duolog/duolog/broker/config"
 	"github.com/duolog/duolog/broker/stats"
 	"github.com/duolog/duolog/internal/notify"
-	"github.com/duolog/duolog/kraft"
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/raftlog"
@@ -48,7 +45,7 @@ type shards struct {
 	// repairing are the shards that are closed for a repair.
 	repairing map[image.ShardID]bool
 
-	reliefWarned time.Time // time of the last reclaim warning; owned by the relieve goroutine
+	closing sync.Mutex // serializes closeOffline
 
 	renewed atomic.Int64 // number of recreated replicas
 }
@@ -90,6 +87,10 @@ func (s *shards) openAll(img *image.Image) error {
 			continue
 		}
 		s.stored[shard.ID] = true
+		if cause := s.b.dirs.missing(shard.ID, replica); cause != nil {
+			s.rebuildInBackground(shard, replica, cause)
+			continue
+		}
 		open := s.openOne
 		if reason := s.lost(shard.ID, replica); reason != nil {
 			open = func(shard *image.Shard, replica image.Replica) error { return s.recreate(shard, replica, reason) }
@@ -126,42 +127,25 @@ func (s *shards) drop(shard *image.Shard) (err error) {
 		}
 		err = store.Close()
 	}
-	if err := errors.Join(err, s.b.opts.FS.RemoveAll(s.dir(shard.ID))); err != nil {
+	dir := s.dir(shard.ID)
+	if err := errors.Join(err, s.b.dirs.remove(shard.ID)); err != nil {
 		return fmt.Errorf("shard %s: %w", shard.Name, err)
 	}
 	delete(s.stored, shard.ID)
-	s.b.integrity.Forget(s.dir(shard.ID))
+	s.b.integrity.Forget(dir)
 	return nil
 }
 
-// findStored records the shards that have a directory on this node.
-func (s *shards) findStored() error {
-	names, err := s.b.opts.FS.List(path.Join(s.b.opts.DataDir, kraft.ShardsDir))
-	for _, name := range names {
-		if id, err := strconv.ParseInt(name, 10, 32); err == nil {
-			s.stored[image.ShardID(id)] = true
-		}
-	}
-	return err
-}
-
-func (s *shards) dir(id image.ShardID) string {
-	return path.Join(s.b.opts.DataDir, kraft.ShardsDir, strconv.Itoa(int(id)))
-}
-
-// createShardsDir creates the parent directory of the shards and syncs its entry. Each shard syncs only its own entry.
-func (s *shards) createShardsDir() error {
-	return errors.Join(s.b.opts.FS.MkdirAll(path.Join(s.b.opts.DataDir, kraft.ShardsDir)),
-		s.b.opts.FS.SyncDir(s.b.opts.DataDir))
-}
+func (s *shards) dir(id image.ShardID) string { return s.b.dirs.of(id).shardDir(id) }
 
 // start opens the shards and their queues, and waits until this node's replicas are up to date.
 func (s *shards) start(ctx context.Context, img *image.Image) error {
-	if err := s.createShardsDir(); err != nil {
+	stored, err := s.b.dirs.scan(img)
+	if err != nil {
 		return err
 	}
-	if err := s.findStored(); err != nil {
-		return err
+	for _, id := range stored {
+		s.stored[id] = true
 	}
 	if err := s.dropSurplus(img); err != nil { // first, because opening needs free space
 		return err
@@ -180,7 +164,7 @@ func (s *shards) start(ctx context.Context, img *image.Image) error {
 	if err := s.reportAll(ctx); err != nil {
 		return err
 	}
-	_, err := s.assign.reconcile(ctx, img)
+	_, err = s.assign.reconcile(ctx, img)
 	return err
 }
 
@@ -197,10 +181,11 @@ func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
 	if !s.started {
 		s.b.health.setRecovering(shard.Name, s.opening.Recovery)
 	}
+	dir := s.b.dirs.place(shard.ID)
 	c := rocketcore.Config{
-		FS: s.b.opts.FS, Dir: s.dir(shard.ID),
+		FS: s.b.opts.FS, Dir: dir.shardDir(shard.ID),
 		UID: raftlog.UID(shard.UID), Replica: raftlog.ReplicaID(replica.ID), Bootstrap: initial,
-		Options: s.b.now().StoreOptions(), Retention: s.retention, Disk: s.b.disk.full, Cleaner: s.cleaner,
+		Options: s.b.now().StoreOptions(), Retention: s.retention, Disk: dir.disk.full, Cleaner: s.cleaner,
 		MergePacks:    func() bool { return controller.MergedPacks(s.b.meta.Image()) },
 		NumberChanges: func() bool { return controller.NumberedChanges(s.b.meta.Image()) },
 		Metrics:       s.b.metrics, LogMetrics: s.b.metrics.Labeled("log", shard.Name),
@@ -208,7 +193,7 @@ func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
 		Opening: s.opening, InjectedFaults: s.b.opts.InjectedFaults,
 	}
 	c.Options.Log.Integrity = s.b.integrity
-	c.Options.Log.Space = s.b.disk.monitor
+	c.Options.Log.Space = dir.disk.monitor
 	if s.b.peers != nil {
 		c.Transport = s.b.peers.Transport(c.UID, func(id raftlog.ReplicaID) image.NodeID {
 			return s.nodeOf(shard.ID, id)
@@ -220,6 +205,15 @@ func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
 		if err = s.b.opts.FS.RemoveAll(c.Dir); err == nil {
 			store, err = rocketcore.Open(c)
 		}
+	}
+	if err == nil {
+		if err = s.b.dirs.opened(shard.ID, replica.ID, dir); err != nil {
+			return errors.Join(err, store.Close())
+		}
+	} else if s.b.dirs.failsWith(dir, err) {
+		s.closeOffline()
+		s.again.Notify()
+		return nil
 	}
 	if s.canRecreate(err) {
 		return s.recreate(shard, replica, err)
@@ -377,7 +371,8 @@ func (s *shards) catchUp(ctx context.Context) error {
 		waiting.Go(func() {
 			err := awaitLeader(ctx, store)
 			open, _ := s.store(id)
-			if reason := store.Log().Failed(); s.canRecreate(reason) || s.canRepair(reason) || open != store {
+			if reason := store.Log().Failed(); s.canRecreate(reason) || s.canRepair(reason) || open != store ||
+				reason != nil && s.b.dirs.failsWith(s.b.dirs.of(id), reason) {
 				return // handled by follow
 			}
 			if err != nil && ctx.Err() != nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/duolog/duolog/broker/config"
 	"github.com/duolog/duolog/broker/stats"
+	"github.com/duolog/duolog/internal/diskspace"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
 )
@@ -13,7 +14,8 @@ import (
 // newStats creates the node's statistics collector. The shards must exist.
 func newStats(b *Broker) *stats.Collector {
 	return stats.New(b.ctx, stats.Node{
-		Options: b.now, Metadata: b.meta, Disk: b.disk.monitor, DataDir: node{b}.DataDir, Listeners: b.clientListeners,
+		Options: b.now, Metadata: b.meta, DataDir: b.fullestDir, Listeners: b.clientListeners,
+		Disk:   func() *diskspace.Monitor { return b.dirs.fullest().monitor },
 		Stores: func() map[image.ShardID]*rocketcore.Store { return *b.shards.open.Load() },
 		Outage: func() (all, local int) {
 			o := cmp.Or(b.shards.outage.Load(), &outage{})

@@ -2,6 +2,7 @@ package kafkacompat
 
 import (
 	"path/filepath"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -9,8 +10,8 @@ import (
 	"github.com/duolog/duolog/protocol/kafka"
 )
 
-// AlterReplicaLogDirs, v0-v2: moves partitions between a node's log directories (KIP-113). A node has only one. Moving
-// a local partition to that directory succeeds; any other directory yields LOG_DIR_NOT_FOUND.
+// AlterReplicaLogDirs, v0-v2: moves partitions between a node's log directories (KIP-113). A partition cannot leave
+// its shard's directory, so naming that one succeeds, and another of the node's yields POLICY_VIOLATION.
 
 func (f *Front) alterReplicaLogDirs(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.AlterReplicaLogDirsRequest)
@@ -23,13 +24,16 @@ func (f *Front) alterReplicaLogDirs(r *kafka.Request) kafka.Reply {
 	if err := checkEntries(requested); err != nil {
 		return kafka.Close(err)
 	}
-	here, _, _ := f.node.DataDir()
-	img := f.svc.Image()
+	dirs, img := f.node.LogDirs(), f.svc.Image()
 	return kafka.Now(logDirsResponse(req, func(dir, topic string, number int32) Code {
-		if filepath.Clean(dir) != filepath.Clean(here) {
+		i := slices.IndexFunc(dirs, func(d LogDir) bool { return filepath.Clean(d.Path) == filepath.Clean(dir) })
+		switch {
+		case i < 0:
 			return logDirNotFound
+		case dirs[i].Offline:
+			return storageError
 		}
-		return codeOf(f.checkLocalReplica(img, topic, number))
+		return codeOf(f.checkLocalReplica(img, &dirs[i], topic, number))
 	}))
 }
 
@@ -50,8 +54,8 @@ func logDirsResponse(req *kmsg.AlterReplicaLogDirsRequest, move func(dir, topic 
 	return resp
 }
 
-// checkLocalReplica returns an error unless this node has a replica of the partition.
-func (f *Front) checkLocalReplica(img *image.Image, name string, number int32) error {
+// checkLocalReplica returns an error unless this node has a replica of the partition in a directory.
+func (f *Front) checkLocalReplica(img *image.Image, dir *LogDir, name string, number int32) error {
 	topic, err := f.topicNamed(img, name)
 	if err != nil {
 		return err
@@ -62,6 +66,9 @@ func (f *Front) checkLocalReplica(img *image.Image, name string, number int32) e
 	}
 	if _, here := f.svc.Store(p.Shard.ID); !here {
 		return faultf(notLeaderOrFollower, "partition %d of %q has no replica on this node", number, name)
+	}
+	if !slices.Contains(dir.Shards, p.Shard.ID) {
+		return faultf(policyViolation, "partition %d of %q is in another log directory", number, name)
 	}
 	return nil
 }

@@ -1,6 +1,8 @@
 package kafkacompat
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/duolog/duolog/kraft/image"
@@ -10,29 +12,40 @@ import (
 	"github.com/duolog/duolog/service/route"
 )
 
-// DescribeLogDirs, v0-v5 (KIP-113): this node's log directory and the size of each local partition.
+// DescribeLogDirs, v0-v5 (KIP-113): this node's log directories and the size of each local partition.
 //
 // v2 flexible; v3 a top-level error; v4 total and usable bytes of the disk (KIP-827); v5 cordoned directories
 // (KIP-1066).
 //
-// A node has one data directory. A partition's size is the size of its retained records in the shard's log. The log
+// A partition is in its shard's directory. Its size is the size of its retained records in the shard's log. The log
 // files hold the records of many partitions and, for a while, deleted records.
 
+// LogDir is a directory for shard replicas.
+type LogDir struct {
+	Path        string
+	Free, Total int64 // bytes of its disk; -1 if unknown
+	Offline     bool
+	Shards      []image.ShardID
+}
+
 func (f *Front) describeLogDirs(r *kafka.Request) kafka.Reply {
-	req := r.Body.(*kmsg.DescribeLogDirsRequest)
-	dir := kmsg.NewDescribeLogDirsResponseDir()
-	dir.Dir, dir.UsableBytes, dir.TotalBytes = f.node.DataDir()
-	img := f.svc.Image()
-	if req.Topics == nil {
-		for topic := range img.Topics() {
-			f.addSizes(img, &dir, topic, nil)
+	req, img := r.Body.(*kmsg.DescribeLogDirsRequest), f.svc.Image()
+	resp, requested := kmsg.NewPtrDescribeLogDirsResponse(), f.requestedPartitions(img, req)
+	for _, d := range f.node.LogDirs() {
+		dir := kmsg.NewDescribeLogDirsResponseDir()
+		if dir.Dir, dir.UsableBytes, dir.TotalBytes = d.Path, d.Free, d.Total; d.Offline {
+			dir.ErrorCode = storageError
 		}
+		if req.Topics == nil {
+			for topic := range img.Topics() {
+				f.addSizes(img, &dir, d.Shards, topic, nil)
+			}
+		}
+		for topic, wanted := range requested {
+			f.addSizes(img, &dir, d.Shards, topic, wanted)
+		}
+		resp.Dirs = append(resp.Dirs, dir)
 	}
-	for topic, wanted := range f.requestedPartitions(img, req) {
-		f.addSizes(img, &dir, topic, wanted)
-	}
-	resp := kmsg.NewPtrDescribeLogDirsResponse()
-	resp.Dirs = append(resp.Dirs, dir)
 	return kafka.Now(resp)
 }
 
@@ -56,8 +69,10 @@ func (f *Front) requestedPartitions(img *image.Image, req *kmsg.DescribeLogDirsR
 	return requested
 }
 
-// addSizes adds a topic's wanted partitions (nil: all) that have a replica on this node.
-func (f *Front) addSizes(img *image.Image, dir *kmsg.DescribeLogDirsResponseDir, topic *image.Topic, wanted []bool) {
+// addSizes adds a topic's wanted partitions (nil: all) that are in the shards of a directory.
+func (f *Front) addSizes(
+	img *image.Image, dir *kmsg.DescribeLogDirsResponseDir, shards []image.ShardID, topic *image.Topic, wanted []bool,
+) {
 	name, ok := topic.KafkaName()
 	if !ok {
 		return
@@ -65,7 +80,7 @@ func (f *Front) addSizes(img *image.Image, dir *kmsg.DescribeLogDirsResponseDir,
 	out, compacted := kmsg.DescribeLogDirsResponseDirTopic{Topic: name}, f.svc.SettingsOf(topic).Compact
 	for number := range int32(len(topic.Queues)) {
 		at, ok := route.PartitionOf(img, topic, number)
-		if !ok || wanted != nil && !wanted[number] {
+		if !ok || wanted != nil && !wanted[number] || !slices.Contains(shards, at.Shard.ID) {
 			continue
 		}
 		store, here := f.svc.Store(at.Shard.ID)

@@ -18,8 +18,8 @@ import (
 
 // Node is the node state that the service layer does not provide. All methods are safe for concurrent use.
 type Node interface {
-	// DataDir returns the data directory and the free and total bytes of its disk, -1 if unknown.
-	DataDir() (path string, free, total int64)
+	// LogDirs returns the node's log directories.
+	LogDirs() []LogDir
 	// Quorum returns this node's view of the metadata quorum.
 	Quorum() Quorum
 }

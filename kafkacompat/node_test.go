@@ -203,7 +203,13 @@ func (n *testNode) Quorum() Quorum {
 	}
 }
 
-func (n *testNode) DataDir() (string, int64, int64) { return "/data", 1 << 30, 4 << 30 }
+func (n *testNode) LogDirs() []LogDir {
+	dir := LogDir{Path: "/data", Free: 1 << 30, Total: 4 << 30}
+	for s := range n.Image().Shards() {
+		dir.Shards = append(dir.Shards, s.ID)
+	}
+	return []LogDir{dir}
+}
 
 func (n *testNode) AllocateProducerIDs(context.Context) (int64, int, error) {
 	node, _ := n.Image().Node(1)

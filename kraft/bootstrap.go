@@ -179,11 +179,17 @@ func (n *Node) join(ctx context.Context) error {
 			// the other nodes' lists may still lead to a cluster
 			missing, err = append(missing, err.Error()), nil
 		}
-		if err != nil {
+		if err != nil && n.cfg.Previous == nil {
 			return err
 		}
 		reason := strings.Join(missing, "; ")
-		if needsAdmission {
+		if n.cfg.Previous != nil {
+			if err = n.readmit(ctx, responses); err == nil {
+				return nil
+			}
+			reason = err.Error()
+			logWaiting("waiting for the cluster to replace this node's metadata log", reason)
+		} else if needsAdmission {
 			replica, err := n.requestAdmission(ctx, c.Node, 0)
 			if err == nil {
 				return n.saveMembership(c, replica)

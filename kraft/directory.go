@@ -40,7 +40,7 @@ func openDirectory(cfg *Config) (Identity, error) {
 			"%s is a backup, not a data directory; restore it with duolog restore %s --data-dir DIR", cfg.Dir, cfg.Dir)
 	}
 	if !found {
-		if hasLog || hasShards {
+		if hasLog || hasShards && cfg.Previous == nil {
 			return id, reject(ErrIdentityMissing,
 				"%s holds logs but no %s; restore that file or start with an empty directory",
 				cfg.Dir, IdentityFile)
@@ -75,6 +75,15 @@ func makeDirectory(cfg *Config) (Identity, error) {
 	if id.Directory, err = newID(cfg.Rand); err != nil {
 		return id, err
 	}
+	if p := cfg.Previous; p != nil {
+		if cfg.alone() {
+			return id, reject(ErrMetadataMissing, "%s has no metadata, but other log directories hold shards of "+
+				"cluster %s; bring its disk back, or name the cluster's other nodes in "+
+				"controller.quorum.bootstrap.servers, or empty all directories and restore a backup", cfg.Dir,
+				p.ClusterID)
+		}
+		id.Directory = p.Directory
+	}
 	if cfg.alone() {
 		id.ClusterID, id.MetadataReplica, id.Bare = cmp.Or(cfg.ClusterID, cfg.NewClusterID), 1,
 			cfg.Role == image.ControllerRole
@@ -89,15 +98,15 @@ func makeDirectory(cfg *Config) (Identity, error) {
 	if err := cfg.FS.MkdirAll(cfg.Dir); err != nil {
 		return id, fmt.Errorf("creating data directory %s: %w", cfg.Dir, err)
 	}
-	if err := syncParents(cfg.FS, cfg.Dir); err != nil {
+	if err := SyncParents(cfg.FS, cfg.Dir); err != nil {
 		return id, fmt.Errorf("creating data directory %s: %w", cfg.Dir, err)
 	}
 	return id, writeIdentity(cfg.FS, cfg.Dir, id)
 }
 
-// syncParents syncs every ancestor of a directory, because they may have been created with it. An unreadable ancestor
+// SyncParents syncs every ancestor of a directory, because they may have been created with it. An unreadable ancestor
 // was not created by this user.
-func syncParents(files vfs.FS, dir string) error {
+func SyncParents(files vfs.FS, dir string) error {
 	for dir = path.Clean(dir); dir != "." && dir != "/"; {
 		dir = path.Dir(dir)
 		err := files.SyncDir(dir)

@@ -29,6 +29,8 @@ type Config struct {
 	ClusterID string
 	// NewClusterID is the id of a new cluster if ClusterID is empty.
 	NewClusterID string
+	// Previous is the identity that the node's other disks record, or nil. It applies if Dir has lost its own.
+	Previous *PreviousIdentity
 	// Voters are the 1, 3 or 5 initial voters of a new cluster, in ascending order. If it is empty, this node is the
 	// only voter.
 	Voters []image.NodeID

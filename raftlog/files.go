@@ -139,6 +139,11 @@ func (l *Log) readCurrent() (int, error) {
 
 const identityFormat = "duolog-log 1\nlog %s\nreplica %d\ngeneration %d\n"
 
+// ReadIdentity returns the identity of the replica in a directory. The error is vfs.ErrNotExist if there is none.
+func ReadIdentity(fs vfs.FS, dir string) (Identity, error) {
+	return readIdentity(fs, path.Join(dir, currentFile))
+}
+
 // readIdentity reads a file that switchTo has written.
 func readIdentity(fs vfs.FS, name string) (Identity, error) {
 	const maxBytes = 200

@@ -105,11 +105,11 @@ var compatTable = []CompatSection{
 	}, {
 		Names:  "metadata.log.dir",
 		Unless: isOneOf(""), Action: CompatWarn,
-		Doc: "A node stores all data, including metadata, in one data directory (data.dir).",
+		Doc: "A node stores its metadata in the first directory of log.dirs (data.dir).",
 	}, {
 		Names:  "cordoned.log.dirs",
 		Unless: isOneOf(""), Action: CompatWarn,
-		Doc: "A node has one data directory. Use duolog node drain to keep new partitions off the node.",
+		Doc: "Directories cannot be cordoned. Use duolog node drain to keep new partitions off the node.",
 	}, {
 		Names:  "metric.reporters kafka.metrics.reporters",
 		Unless: isOneOf("", "org.apache.kafka.common.metrics.JmxReporter"), Action: CompatWarn,

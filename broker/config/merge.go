@@ -47,6 +47,9 @@ func MergeSettings(given []GivenSetting) (o Options, err error) {
 			o.Listeners[i].Implicit = o.Listeners[i].Protocol == GRPC
 		}
 	}
+	if err := o.addExtraDirs(given, chosen[mustFind("data.dir")]); err != nil {
+		return o, err
+	}
 	o.addMQTTListener(chosen)
 	if err := o.resolveHTTPListener(given, chosen); err != nil {
 		return o, err

@@ -35,13 +35,14 @@ import (
 type Options struct {
 	// The node and its environment.
 
-	FS      vfs.FS           // default the disk
-	Network Network          // default TCP
-	Now     func() time.Time // wall clock from which logs derive log time. Default time.Now
-	DataDir string           // default "data"
-	NodeID  int32            // default 1
-	Role    image.Role       // default image.BothRoles
-	Rack    string           // the node's rack, for Kafka's fetch from follower
+	FS        vfs.FS           // default the disk
+	Network   Network          // default TCP
+	Now       func() time.Time // wall clock from which logs derive log time. Default time.Now
+	DataDir   string           // default "data"
+	ExtraDirs []string         // more directories for shard replicas
+	NodeID    int32            // default 1
+	Role      image.Role       // default image.BothRoles
+	Rack      string           // the node's rack, for Kafka's fetch from follower
 	// MemoryBytes is the process's memory budget. A small budget lowers the limits on memory that clients can tie up.
 	// Default 8 GiB.
 	MemoryBytes    int64
@@ -323,7 +324,7 @@ func (o Options) Validate() error {
 	if err := errors.Join(o.Groups.Validate(), o.Share.Validate(), o.KafkaTransactions.Validate()); err != nil {
 		return err
 	}
-	if err := errors.Join(o.Permissions.validate(), o.Signatures.validate()); err != nil {
+	if err := errors.Join(o.Permissions.validate(), o.Signatures.validate(), o.validateLogDirs()); err != nil {
 		return err
 	}
 	if o.ClusterName == "" || !isText(o.ClusterName) || strings.ContainsFunc(o.ClusterName, unicode.IsControl) {

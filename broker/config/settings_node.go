@@ -7,11 +7,15 @@ import (
 
 var nodeSection = Section{"Node", []Setting{{
 	Name: "data.dir", Static: true, field: text(func(o *Options) *string { return &o.DataDir }),
-	Doc: "The directory for all of the node's data.",
+	Doc: "The directory for the node's data. If log.dirs lists several, it is the first.",
 	Aliases: []Alias{
-		{Name: "log.dirs", read: oneDirectory}, {Name: "log.dir", read: oneDirectory, Yields: []string{"log.dirs"}},
+		{Name: "log.dirs", read: firstLogDir}, {Name: "log.dir", read: firstLogDir, Yields: []string{"log.dirs"}},
 		{Name: "storePathRootDir"},
 	},
+}, {
+	Name: extraDirsSetting, Static: true, field: extraDirsField,
+	Doc: "More directories for shard replicas, one for each further disk: the rest of log.dirs. If such a disk " +
+		"fails, the node recreates its replicas on the others.",
 }, {
 	Name: "node.id", Static: true, Max: maxSetting, field: number(func(o *Options) *int32 { return &o.NodeID }),
 	Doc: "The id of this node, unique in its cluster.", Aliases: []Alias{{Name: "broker.id", read: readBrokerID}},

@@ -195,7 +195,8 @@ var storageSection = Section{"Storage", []Setting{{
 	Name: "shards.per.node", Static: true, Min: 1, Max: 64,
 	field: number(func(o *Options) *int { return &o.ShardsPerNode }),
 	Doc: "The number of shards (commitlogs written in parallel) that each node leads. It must be the same on all " +
-		"nodes. It can be raised with a restart; new topics then use the new shards.",
+		"nodes. It can be raised with a restart; new topics then use the new shards. A single node has one " +
+		"for each log directory by default.",
 }, {
 	Name: "shard.replication.factor", Min: 3, Max: 5, field: replicationField,
 	Doc: "The number of replicas of each shard, once the cluster has enough nodes: 3 or 5. Raising it adds " +

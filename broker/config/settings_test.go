@@ -236,13 +236,18 @@ func TestAliasPrecedence(t *testing.T) {
 	}
 }
 
-// A list in log.dirs is rejected, unless it is the name of an existing data directory.
+// log.dirs is a list, unless it is the name of an existing data directory.
 func TestLogDirsList(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "a,b")
 	given := []GivenSetting{{Name: "log.dirs", Value: name, Source: "p"}}
-	if _, err := MergeSettings(given); err == nil ||
-		!strings.Contains(err.Error(), "a node uses a single data directory, but 2 are listed") {
-		t.Errorf("%v", err)
+	if o, err := MergeSettings(given); err != nil || strings.Join(o.LogDirs(), ",") != name || o.ShardsPerNode != 2 {
+		t.Errorf("%q with %d shards, %v", o.LogDirs(), o.ShardsPerNode, err)
+	}
+	for list, want := range map[string]string{"a,b,a/": "are the same", "a,a/b": "one contains the other"} {
+		if _, err := MergeSettings([]GivenSetting{{Name: "log.dirs", Value: list}}); err == nil ||
+			!strings.Contains(err.Error(), want) {
+			t.Errorf("log.dirs=%s: %v", list, err)
+		}
 	}
 	must.OK(t, os.MkdirAll(name, 0o755))
 	must.OK(t, os.WriteFile(filepath.Join(name, kraft.IdentityFile), nil, 0o644))

@@ -30,7 +30,7 @@ type Node struct {
 	Options   func() *config.Options
 	Metadata  *kraft.Node
 	Stores    func() map[image.ShardID]*rocketcore.Store // the open replicas; the map is immutable
-	Disk      *diskspace.Monitor
+	Disk      func() *diskspace.Monitor                  // of the fullest log directory, which DataDir describes
 	DataDir   func() (dir string, free, total int64)
 	Outage    func() (all, local int) // unavailable partitions, and those with a local replica
 	Listeners func() []Listener

@@ -33,7 +33,7 @@ type Rate struct {
 }
 
 func (s *Collector) nodeStats() NodeStats {
-	o, disk := s.node.Options(), s.node.Disk.Refresh()
+	o, disk := s.node.Options(), s.node.Disk().Refresh()
 	n := NodeStats{ID: o.NodeID, Version: o.Version, DiskFull: disk.Level >= diskspace.Full}
 	n.DataDir, n.DiskFree, n.DiskTotal = s.node.DataDir()
 	n.DiskNearlyFull = disk.Level > diskspace.Normal

@@ -24,6 +24,9 @@ func (v *nodeCheck) checkIntegrity(values map[string]float64, metrics string) {
 			remedy = "no other replica exists: stop the node and run duolog log repair --data-dir " +
 				v.settings["data.dir"] +
 				", or restore a backup"
+			if extra := v.settings["data.extra.dirs"]; extra != "" {
+				remedy += "; repair " + extra + " in the same way"
+			}
 		}
 		v.note(verdictWrong, what, remedy, "%s: %s", count(int(corrupt), "corrupt file"), strings.Join(reasons, "; "))
 	case repaired > 0:

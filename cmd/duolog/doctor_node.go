@@ -23,10 +23,11 @@ import (
 // nodeCheck holds the state for checking one node.
 type nodeCheck struct {
 	*doctor
-	node     string // "node 1"
-	cluster  admin.Members
-	settings map[string]string
-	remote   bool // the node runs on another machine
+	fullestDir string // of several log directories
+	node       string // "node 1"
+	cluster    admin.Members
+	settings   map[string]string
+	remote     bool // the node runs on another machine
 }
 
 func (v *nodeCheck) note(verdict verdict, check, remedy, format string, args ...any) {
@@ -283,6 +284,7 @@ func (v *nodeCheck) checkProcess(ctx context.Context, l config.Listener, address
 	var page bytes.Buffer
 	values := gauges(io.TeeReader(response.Body, &page))
 	v.checkIntegrity(values, page.String())
+	v.checkLogDirs(values, page.String())
 	v.checkDisk(values)
 	v.checkFiles(values)
 	v.checkMemory(values)

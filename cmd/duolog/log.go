@@ -9,6 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/duolog/duolog/broker"
+	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft"
 	"github.com/duolog/duolog/raftlog"
@@ -30,10 +32,23 @@ func newLog() *cobra.Command {
 		Short: "Inspect and repair the logs of a stopped node",
 	}
 	l := &logs{fs: vfs.Disk{}}
-	cmd.PersistentFlags().StringVar(&l.dataDir, "data-dir", "data", "data directory of the node")
+	cmd.PersistentFlags().StringVar(&l.dataDir, "data-dir", "data",
+		"data directory of the node, or another of its log directories")
 	cmd.PersistentFlags().StringVarP(&l.output, "output", "o", "text", "text, or json with one object per line")
-	cmd.AddCommand(l.dump(), l.verify(), l.repair())
+	for _, sub := range []*cobra.Command{l.dump(), l.verify(), l.repair()} {
+		sub.PreRun = l.noteOtherDirs
+		cmd.AddCommand(sub)
+	}
 	return cmd
+}
+
+// noteOtherDirs names the log directories that the command does not cover. It does not follow the manifest's paths,
+// because the directory may be a copy.
+func (l *logs) noteOtherDirs(cmd *cobra.Command, _ []string) {
+	if m, _ := broker.ReadLogDirManifest(l.fs, l.dataDir); m != nil && len(m.Dirs) > 1 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "note: the node has the log directories %s; run this command for each\n",
+			text.Escape(strings.Join(m.Dirs, ", ")))
+	}
 }
 
 // metadataLog is the name of the metadata log. Shard logs are named by their directory, such as shards/0.
@@ -45,10 +60,13 @@ func (l *logs) names() ([]string, error) {
 	if errors.Is(err, vfs.ErrNotExist) {
 		_, err = l.fs.Size(path.Join(l.dataDir, kraft.BackupFile))
 	}
-	if err != nil {
-		return nil, fmt.Errorf("%s is not a duolog data directory: %w", l.dataDir, err)
-	}
 	names := []string{metadataLog}
+	if err != nil {
+		if _, none := l.fs.Size(path.Join(l.dataDir, broker.LogDirManifestFile)); none != nil {
+			return nil, fmt.Errorf("%s is not a duolog data directory: %w", l.dataDir, err)
+		}
+		names = nil // another log directory has the metadata
+	}
 	shards, err := l.fs.List(path.Join(l.dataDir, kraft.ShardsDir))
 	if err != nil && !errors.Is(err, vfs.ErrNotExist) {
 		return nil, err

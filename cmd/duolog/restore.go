@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/internal/crc32c"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/internal/vfs"
@@ -26,6 +27,7 @@ type restore struct {
 	fs        vfs.Disk
 	from      string
 	dataDir   string
+	extraDirs []string
 	node      int32
 	clusterID string
 
@@ -72,13 +74,20 @@ receive replicas.`,
 			if err != nil {
 				return err
 			}
+			extra := ""
+			if len(r.extraDirs) > 0 {
+				extra = " --data-extra-dirs " + text.Escape(strings.Join(r.extraDirs, ","))
+			}
 			return r.printf(cmd.OutOrStdout(), done,
-				"%s: restored %s of cluster %s as of %s\nstart the node: duolog start --data-dir %[1]s --node-id %[5]d",
+				"%s: restored %s of cluster %s as of %s\nstart the node: duolog start --data-dir %[1]s%[6]s "+
+					"--node-id %[5]d",
 				text.Escape(done.Directory), size(done.Bytes), text.Escape(done.Cluster), done.Time.Local().
-					Format(time.DateTime), done.Node)
+					Format(time.DateTime), done.Node, extra)
 		},
 	}
 	cmd.Flags().StringVar(&r.dataDir, "data-dir", "data", "data directory to create; must be empty")
+	cmd.Flags().StringSliceVar(&r.extraDirs, "data-extra-dirs", nil,
+		"more empty `directories`, on other disks, to spread the shards over")
 	cmd.Flags().Int32Var(&r.node, "node-id", 1, "id of the node that will use the directory")
 	cmd.Flags().StringVar(&r.clusterID, "cluster-id", "",
 		"new cluster id, for use if the original cluster is still running (default: unchanged)")
@@ -91,20 +100,22 @@ func (r *restore) make() (*restoreResult, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := r.claim(); err != nil {
-		return nil, err
+	for _, dir := range r.logDirs() {
+		if err := r.claim(dir); err != nil {
+			return nil, err
+		}
+		lock, err := r.fs.Lock(path.Join(dir, "lock"), "a restore (duolog restore)")
+		if err != nil {
+			return nil, fmt.Errorf("data directory: %w", err)
+		}
+		defer func() { _ = lock.Close() }()
 	}
-	lock, err := r.fs.Lock(path.Join(r.dataDir, "lock"), "a restore (duolog restore)")
-	if err != nil {
-		return nil, fmt.Errorf("data directory: %w", err)
-	}
-	defer func() { _ = lock.Close() }()
 	done := &restoreResult{Directory: r.dataDir, Node: r.node, Time: manifest.Time, Shards: len(manifest.Logs) - 1}
 	for _, l := range manifest.Logs {
 		done.Bytes += l.bytes()
 	}
 	r.total = done.Bytes
-	if free, _, err := r.fs.Space(r.dataDir); err == nil && free < uint64(done.Bytes) {
+	if free, _, err := r.fs.Space(r.dataDir); err == nil && free < uint64(done.Bytes) && len(r.extraDirs) == 0 {
 		return nil, fmt.Errorf("%s has %s free, but the backup needs %s: %w", r.dataDir, size(int64(free)),
 			size(done.Bytes), vfs.ErrNoSpace)
 	}
@@ -112,24 +123,34 @@ func (r *restore) make() (*restoreResult, error) {
 	if err != nil {
 		return nil, err
 	}
+	assigned, err := r.distribute(shards)
+	if err != nil {
+		return nil, err
+	}
 	for _, s := range shards {
 		name := s.log.Log
-		if err := r.copyLog(s.log); err != nil {
+		if err := r.copyLog(s.log, assigned[s.ID]); err != nil {
 			return nil, err
 		}
 		config := raftlog.Config{
-			FS: r.fs, Dir: path.Join(r.dataDir, name), UID: s.UID, Replica: s.Replica,
+			FS: r.fs, Dir: path.Join(assigned[s.ID], name), UID: s.UID, Replica: s.Replica,
 			Logger: slog.New(slog.DiscardHandler),
 		}
 		if err := raftlog.Restore(config, s.Term); err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	if err := errors.Join(syncTree(r.fs, path.Join(r.dataDir, kraft.ShardsDir)), metadata.Write()); err != nil {
+	done.Cluster = metadata.Cluster()
+	if err := r.finishDirs(done.Cluster, shards, assigned); err != nil {
 		return nil, err
 	}
-	done.Cluster = metadata.Cluster()
-	return done, errors.Join(r.fs.Remove(path.Join(r.dataDir, restoringFile)), r.fs.SyncDir(r.dataDir))
+	if err := metadata.Write(); err != nil {
+		return nil, err
+	}
+	for _, dir := range r.logDirs() {
+		err = errors.Join(err, r.fs.Remove(path.Join(dir, restoringFile)), r.fs.SyncDir(dir))
+	}
+	return done, err
 }
 
 // restoreTarget is the node that a backup is restored to.
@@ -193,34 +214,35 @@ func (r *restore) choose() (backupManifest, error) {
 	return readBackupManifest(r.fs, r.from)
 }
 
-// claim marks the data directory as being restored. The directory must be empty or left by an interrupted restore.
-func (r *restore) claim() error {
-	if err := r.fs.MkdirAll(r.dataDir); err != nil {
+// claim marks a directory as being restored. The directory must be empty or left by an interrupted restore.
+func (r *restore) claim(dir string) error {
+	if err := r.fs.MkdirAll(dir); err != nil {
 		return err
 	}
-	names, err := r.fs.List(r.dataDir)
+	names, err := r.fs.List(dir)
 	if err != nil {
 		return err
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return name == "lost+found" })
 	interrupted := slices.Contains(names, restoringFile) && !slices.Contains(names, kraft.IdentityFile)
 	if len(names) > 0 && !interrupted {
-		return fmt.Errorf("%s is not empty; use another --data-dir or move its contents away", r.dataDir)
+		return fmt.Errorf("%s is not empty; use another --data-dir or move its contents away", dir)
 	}
-	if err := vfs.WriteFile(r.fs, path.Join(r.dataDir, restoringFile), []byte("from "+r.from+"\n")); err != nil {
+	if err := vfs.WriteFile(r.fs, path.Join(dir, restoringFile), []byte("from "+r.from+"\n")); err != nil {
 		return err
 	}
-	return errors.Join(r.fs.RemoveAll(path.Join(r.dataDir, kraft.ShardsDir)),
-		r.fs.RemoveAll(path.Join(r.dataDir, kraft.MetadataDir)))
+	return errors.Join(r.fs.RemoveAll(path.Join(dir, kraft.ShardsDir)),
+		r.fs.RemoveAll(path.Join(dir, broker.LogDirManifestFile)),
+		r.fs.RemoveAll(path.Join(dir, kraft.MetadataDir)))
 }
 
 // copyLog copies a log's files and verifies them against the manifest.
-func (r *restore) copyLog(l *backupLog) error {
+func (r *restore) copyLog(l *backupLog, dir string) error {
 	for _, f := range l.Files {
 		if !cleanName(l.Log) || !cleanName(f.Name) {
 			return fmt.Errorf("invalid file name %q in the backup", path.Join(l.Log, f.Name))
 		}
-		from, to := path.Join(r.from, l.Log, f.Name), path.Join(r.dataDir, l.Log, f.Name)
+		from, to := path.Join(r.from, l.Log, f.Name), path.Join(dir, l.Log, f.Name)
 		if err := r.fs.MkdirAll(path.Dir(to)); err != nil {
 			return err
 		}

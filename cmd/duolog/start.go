@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -118,7 +119,7 @@ func announce(w writer, node *broker.Broker, took time.Duration) error {
 		fmt.Fprintln(w, "console", url)
 	}
 	fmt.Fprintf(w, "duolog %s, node %d of cluster %s, data in %s\n", version, node.NodeID(), node.ClusterID(),
-		node.DataDir())
+		strings.Join(node.LogDirs(), ", "))
 	table := newTable(w, "LISTENER", "PROTOCOL", "BOUND", "ADVERTISED")
 	ready, vip := fmt.Sprintf("ready in %d ms", took.Milliseconds()), node.VIPAddresses()
 	for _, a := range node.Addresses() {

@@ -113,7 +113,7 @@ func TestRecordRoundTrip(t *testing.T) {
 func TestDecodeRecordRejects(t *testing.T) {
 	topicKey, topicValue := EncodeRecord(samples()[5])
 	newer := bytes.Clone(topicValue)
-	newer[0] = 2
+	newer[0] = 99
 	_, manyQueues := EncodeRecord(&Topic{Name: "t", Queues: make([]Placement, MaxQueues+1)})
 	tests := []struct {
 		name       string

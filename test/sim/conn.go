@@ -177,6 +177,7 @@ func (c *conn) Write(b []byte) (int, error) {
 		err, changed := c.out.broken, c.out.changed
 		if err == nil && (c.out.size == 0 || c.out.size+len(b) <= window) {
 			if len(b) > 0 {
+				c.owner.n.sent[byte(c.owner.host)].Add(int64(len(b)))
 				c.out.send(append([]byte(nil), b...), latency)
 			}
 			c.out.mu.Unlock()

@@ -41,6 +41,7 @@ var allFaults = []fault{
 	{"reassign", 2, (*World).reassign},
 	{"move slots", 2, (*World).moveSlots},
 	{"crash slot move", 2, (*World).crashSlotMove},
+	{"lose disk", 1, (*World).loseDisk},
 }
 
 // injectFaults injects random faults for the profile's duration.

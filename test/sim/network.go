@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -29,6 +30,7 @@ type network struct {
 	conns      map[*conn]struct{} // both ends of each connection
 	delay      time.Duration      // maximum packet delay
 	ports      int                // ports assigned so far
+	sent       [256]atomic.Int64  // bytes, by host
 }
 
 func newNetwork(seed uint64, delay time.Duration) *network {
@@ -43,6 +45,14 @@ func (n *network) hosts() []hostID {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.Sorted(maps.Keys(n.known))
+}
+
+// sentBytes returns the payload bytes that each machine has sent.
+func (n *network) sentBytes() (byHost [256]int64) {
+	for host := range n.sent {
+		byHost[host] = n.sent[host].Load()
+	}
+	return byHost
 }
 
 // maxDelay returns the maximum packet delay.

@@ -53,6 +53,7 @@ type process struct {
 	cancel        context.CancelFunc // cancels a startup in progress
 	over          chan struct{}      // closed when the process has fully stopped
 	stopRequested atomic.Bool        // a stop was requested
+	extraFailed   atomic.Bool        // its second disk has failed
 	broker        atomic.Pointer[broker.Broker]
 }
 
@@ -191,6 +192,9 @@ func (n *node) options(l *process) config.Options {
 	}
 	if n.w.profile.noSync {
 		o.FS = noSyncDisk{l.disk}
+	}
+	if n.w.profile.extraDisk {
+		o.FS, o.ExtraDirs = twoDisks{o.FS, &l.extraFailed}, []string{extraDir}
 	}
 	for i := range n.w.profile.nodes { // the initial voters, regardless of the current nodes
 		o.Voters = append(o.Voters,

@@ -65,10 +65,7 @@ func (w *World) checkShards(shards []kmsg.MetadataResponseTopicPartition) error 
 	racks, stored := map[string]bool{}, map[string][]int32{}
 	for _, n := range w.nodes() {
 		racks[w.rackOf(n.host)] = true
-		n.mu.Lock()
-		names, _ := n.disk.List("data/shards") // a node without the directory stores nothing
-		n.mu.Unlock()
-		for _, name := range names {
+		for _, name := range n.storedShards() {
 			if _, err := strconv.Atoi(name); err == nil {
 				stored[name] = append(stored[name], int32(n.host))
 			}

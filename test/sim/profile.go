@@ -41,6 +41,8 @@ type Profile struct {
 	weights         faults.Weights // fault weights
 	copied          bool           // the cluster starts from copies of its disks; see World.restore
 
+	// extraDisk gives every node a second log directory.
+	extraDisk bool
 	// smallSegments makes logs roll and drop segments, so that there are sidecars and packs.
 	smallSegments bool
 
