@@ -88,7 +88,7 @@ func (d twoDisks) open(name string, open func(string) (vfs.File, error)) (vfs.Fi
 	if err != nil {
 		return nil, err
 	}
-	return failingFile{f, func() error { return d.check(name) }}, nil
+	return &failingFile{f, func() error { return d.check(name) }}, nil
 }
 
 func (d twoDisks) Create(name string) (vfs.File, error) { return d.open(name, d.FS.Create) }
