@@ -71,7 +71,7 @@ func (f *Front) apis() []kafka.API {
 		{Key: kmsg.AlterConfigs, Min: 0, Max: 2, Handle: f.alterConfigs,
 			Note: "topics, groups and dynamic broker configs"},
 		{Key: kmsg.DescribeLogDirs, Min: 0, Max: 5, Handle: f.describeLogDirs,
-			Note: "one directory; a partition's size is the size of its retained records in the shard's log"},
+			Note: "a partition's size is the size of its retained records in the shard's log"},
 		{Key: kmsg.CreatePartitions, Min: 0, Max: 3, Handle: f.createPartitions,
 			Note: "a manual assignment is accepted if a shard has exactly those replicas"},
 		{Key: kmsg.IncrementalAlterConfigs, Min: 0, Max: 1, Handle: f.incrementalAlterConfigs,
@@ -143,7 +143,7 @@ func (f *Front) optionalAPIs() []kafka.API {
 		{Key: kmsg.DeleteACLs, Min: 0, Max: 3, Handle: deferred(f.deleteACLs), Note: noACLs},
 		{
 			Key: kmsg.AlterReplicaLogDirs, Min: 0, Max: 2, Handle: f.alterReplicaLogDirs,
-			Note: "a node has one log directory; any other is LOG_DIR_NOT_FOUND",
+			Note: "a partition stays in its shard's directory; another is POLICY_VIOLATION",
 		},
 		{Key: kmsg.CreateDelegationToken, Min: 0, Max: 3, Handle: f.createDelegationToken, Note: noTokens},
 		{Key: kmsg.RenewDelegationToken, Min: 0, Max: 2, Handle: f.renewDelegationToken, Note: noTokens},

@@ -368,7 +368,7 @@ var compatTable = []CompatSection{
 	}, {
 		Names:  "storePathCommitLog",
 		Unless: dataDirIsSet, Action: CompatWarn,
-		Doc: "A node stores all data in one data directory, set by storePathRootDir.",
+		Doc: "Commitlogs are in the data directory, set by storePathRootDir. For more disks, use data.extra.dirs.",
 	}, {
 		Names:  "metricsExporterType",
 		Unless: isOneOf("", "0", "DISABLE"), Action: CompatWarn,

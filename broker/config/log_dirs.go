@@ -40,8 +40,8 @@ func firstLogDir(o *Options, list string) (string, error) {
 	return first, nil
 }
 
-// addExtraDirs sets data.extra.dirs from the rest of log.dirs. A node that cannot have peers gets a shard for each
-// directory. In a cluster, the number must not depend on the node that leads the quorum.
+// addExtraDirs sets data.extra.dirs from the rest of log.dirs. A node that is configured as the only voter gets a
+// shard for each directory. With several voters, the number would depend on the one that leads the quorum.
 func (o *Options) addExtraDirs(given []GivenSetting, dataDir GivenSetting) error {
 	for _, a := range given {
 		_, alias, _ := FindSetting(a.Name)

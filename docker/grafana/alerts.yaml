@@ -22,6 +22,13 @@ groups:
           summary: "{{ $labels.instance }} is rejecting writes: disk usage is above log.disk.high.watermark, or only log.disk.reserve.bytes are free"
           description: "lower retention.ms of large topics, or add disk space; unexpired data is never deleted automatically"
           runbook: docs/troubleshooting.md#the-disk-is-full
+      - alert: DuologLogDirectoryOffline
+        expr: duolog_log_dir_offline == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "log directory {{ $labels.dir }} of {{ $labels.instance }} has failed"
+          description: "replace the disk and restart the node; duolog doctor shows whether its replicas were recreated"
+          runbook: docs/disks.md#when-a-disk-fails
       - alert: DuologDiskNearlyFull
         expr: duolog_disk_used_ratio > 0.85
         for: 5m

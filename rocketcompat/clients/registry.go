@@ -65,6 +65,8 @@ func (f *Registry) Join(serve ServeFunc) {
 	if f.service.Calls.Clustered() {
 		f.peers = newPeers(f, serve)
 		f.peers.running.Go(f.peers.run)
+	} else {
+		f.service.OnSlotMoves(func(context.Context) { f.updateAll() })
 	}
 }
 

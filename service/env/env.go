@@ -115,6 +115,23 @@ func (e *Env) Every(interval time.Duration, f func(ctx context.Context)) {
 	})
 }
 
+// OnSlotMoves calls f after coordinator slots have started or ended a phase of a move, until Close.
+func (e *Env) OnSlotMoves(f func(ctx context.Context)) {
+	img := e.Image()
+	e.Go(func(ctx context.Context) {
+		for seen := img.SlotEpochs(); ; seen = img.SlotEpochs() {
+			select {
+			case <-ctx.Done():
+				return
+			case <-e.Changed(img.Version()):
+			}
+			if img = e.Image(); img.SlotEpochs() != seen {
+				f(ctx)
+			}
+		}
+	})
+}
+
 // Close stops all background work.
 func (e *Env) Close() {
 	e.stop()

@@ -34,8 +34,9 @@ func New(r *route.Router) *Service {
 	s.commits.shards = map[image.ShardID]map[remoteCommit]rocketcore.CommittedOffset{}
 	s.calls = rpc.Provide(r.Calls, "offsets", s.serveOffsets)
 	r.Every(r.Options().SweepInterval(), func(context.Context) { s.Resets.expire(s.Now()) })
+	s.routes.init(r.Image())
+	r.OnSlotMoves(func(ctx context.Context) { _ = s.reroute(ctx) }) // fails only when the node stops
 	if r.Calls.Clustered() {
-		s.routes.init(r.Image())
 		r.Every(remoteCommitInterval, s.sendCommits)
 	}
 	return s
@@ -160,10 +161,6 @@ func (o Store) read(ctx context.Context, f func()) error {
 // CommitLater is rocketcore.Store.CommitLater.
 func (o Store) CommitLater(group string, item rocketcore.CommittedOffset) {
 	s := o.service
-	if !s.Calls.Clustered() {
-		o.local.CommitLater(group, item)
-		return
-	}
 	s.routes.mu.RLock()
 	defer s.routes.mu.RUnlock()
 	img := s.Image()
@@ -176,7 +173,7 @@ func (o Store) Flush(ctx context.Context) error {
 }
 
 func (o Store) flush(ctx context.Context) error {
-	if o.forwarded || !o.service.Calls.Clustered() {
+	if o.forwarded {
 		return o.flushReplica(ctx, o.local)
 	}
 	if err := o.service.reroute(ctx); err != nil {

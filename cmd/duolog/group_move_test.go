@@ -1,0 +1,66 @@
+package main
+
+import (
+	"log/slog"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/duolog/duolog/broker"
+	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/internal/testing/must"
+	"github.com/duolog/duolog/service/coordinator"
+)
+
+// TestBackupDuringGroupMove takes a backup after each step of a move, and restores it to two directories.
+func TestBackupDuringGroupMove(t *testing.T) {
+	dir := t.TempDir()
+	o, err := config.MergeSettings([]config.GivenSetting{
+		{Name: "log.dirs", Value: dir + "/a," + dir + "/b"}, {Name: "listeners", Value: freePorts},
+		{Name: "log.segment.bytes", Value: "1048576"},
+	})
+	must.OK(t, err)
+	succeed := func(args ...string) string {
+		code, stdout, stderr := command(t, args...)
+		if code != 0 {
+			t.Errorf("%v: code %d: %s", args, code, stderr)
+		}
+		return stdout
+	}
+	address, finished := make(chan string, 1), make(chan struct{})
+	o.Logger = slog.New(slog.DiscardHandler)
+	o.AfterSlotStep = func(step string) {
+		a := <-address
+		succeed("backup", filepath.Join(dir, step), "-b", a)
+		if address <- a; step == "finish" {
+			close(finished)
+		}
+	}
+	node, err := broker.Open(t.Context(), o, nil)
+	must.OK(t, err)
+	defer func() { must.OK(t, node.Close()) }()
+	kafka := node.Addresses()[0].Bound
+	address <- kafka
+	produceNumbered(t, kafka, 0, 3)
+	succeed("group", "reset", "billing", "--topic", "orders", "--to-offset", "2", "-b", kafka)
+	want := succeed("group", "describe", "billing", "-b", kafka)
+	// FNV-1a puts billing into slot 28, which starts in the first shard.
+	if out := succeed("group", "move", "billing", "--shard", "broker-1", "-b", kafka); t.Failed() ||
+		!strings.Contains(out, "coordinated by shard broker-1") {
+		t.Fatal(out)
+	}
+	<-finished
+	for _, step := range coordinator.SlotMoveSteps {
+		first, second := filepath.Join(dir, step+"-1"), filepath.Join(dir, step+"-2")
+		succeed("restore", filepath.Join(dir, step), "--data-dir", first, "--data-extra-dirs", second)
+		if out := succeed("log", "verify", "--data-dir", second); !strings.Contains(out, "shards/") {
+			t.Errorf("after %s, the second directory has no shard: %s", step, out)
+		}
+		restored := startNode(t, "--data-dir", first, "--data-extra-dirs", second, "--listeners", freePorts,
+			"--log-segment-bytes", "1048576")
+		if got := succeed("group", "describe", "billing", "-b", restored.addresses["PLAINTEXT"]); got != want {
+			t.Errorf("restored after %s:\n%s\nwant:\n%s", step, got, want)
+		}
+		restored.stop()
+	}
+}
