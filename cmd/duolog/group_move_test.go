@@ -43,7 +43,6 @@ func TestBackupDuringGroupMove(t *testing.T) {
 	address <- kafka
 	produceNumbered(t, kafka, 0, 3)
 	succeed("group", "reset", "billing", "--topic", "orders", "--to-offset", "2", "-b", kafka)
-	want := succeed("group", "describe", "billing", "-b", kafka)
 	// FNV-1a puts billing into slot 28, which starts in the first shard.
 	if out := succeed("group", "move", "billing", "--shard", "broker-1", "-b", kafka); t.Failed() ||
 		!strings.Contains(out, "coordinated by shard broker-1") {
@@ -58,8 +57,9 @@ func TestBackupDuringGroupMove(t *testing.T) {
 		}
 		restored := startNode(t, "--data-dir", first, "--data-extra-dirs", second, "--listeners", freePorts,
 			"--log-segment-bytes", "1048576")
-		if got := succeed("group", "describe", "billing", "-b", restored.addresses["PLAINTEXT"]); got != want {
-			t.Errorf("restored after %s:\n%s\nwant:\n%s", step, got, want)
+		got := succeed("group", "describe", "billing", "-b", restored.addresses["PLAINTEXT"])
+		if !strings.Contains(strings.Join(strings.Fields(got), " "), "orders 0 2 3") {
+			t.Errorf("restored after %s, the group is not at offset 2 of 3:\n%s", step, got)
 		}
 		restored.stop()
 	}

@@ -39,7 +39,7 @@ func (r *restore) logDirs() []string { return append([]string{r.dataDir}, r.extr
 
 // finishDirs syncs the shards. With several directories it lists them in a manifest, so that a node that is started
 // without one does not create empty shards.
-func (r *restore) finishDirs(cluster string, shards []restoreShard, assigned map[image.ShardID]string) error {
+func (r *restore) finishDirs(cluster string, shards []restoreShard, assigned map[image.ShardID]string) (err error) {
 	manifest := broker.LogDirManifest{
 		Cluster: cluster, Node: image.NodeID(r.node), Replicas: map[image.ShardID]broker.StoredReplica{},
 	}
@@ -56,8 +56,10 @@ func (r *restore) finishDirs(cluster string, shards []restoreShard, assigned map
 			}
 		}
 	}
-	if len(r.extraDirs) == 0 {
-		return nil
+	for _, dir := range r.logDirs() {
+		if len(r.extraDirs) > 0 {
+			err = errors.Join(err, manifest.Write(r.fs, dir))
+		}
 	}
-	return manifest.Write(r.fs, r.dataDir)
+	return err
 }

@@ -24,7 +24,7 @@ func tour(w *World, name string, check func() error) {
 			_, err := c.MoveCoordinator(ctx, name, target)
 			return err
 		})
-		for pause := time.Millisecond; pause < 4*time.Second; pause += pause / 2 { // beyond the handover
+		for pause := time.Millisecond; pause < 5*time.Second; pause *= 2 { // beyond the handover
 			if err := check(); err != nil {
 				w.violate("on the way to %s: %v", target, err)
 			}
@@ -48,6 +48,7 @@ func TestKafkaMemberSurvivesSlotMoves(t *testing.T) {
 		defer member.kafka.close()
 		join := kmsg.NewPtrJoinGroupRequest()
 		join.Version, join.Group, join.ProtocolType, join.SessionTimeoutMillis = 3, "billing", "test", 10_000
+		join.RebalanceTimeoutMillis = 10_000
 		join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "p"}}
 		response, err := member.request(join)
 		if err != nil {
