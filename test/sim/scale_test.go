@@ -11,10 +11,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/kraft"
+	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/kraft/placement"
 )
@@ -67,7 +70,7 @@ func TestScale(t *testing.T) {
 func measureCluster(t *testing.T, nodes int) (s scale, img *image.Image) {
 	p := NewProfile(1)
 	p.idle()
-	p.delay, p.diskTime, p.recoveryTimeout, p.smallSegments = time.Millisecond, 0, 10*time.Minute, false
+	p.delay, p.diskTime, p.recoveryTimeout, p.smallSegments = 200*time.Microsecond, 0, 10*time.Minute, false
 	var echo func(string)
 	if *trace {
 		echo = func(line string) { fmt.Println(line) }
@@ -123,10 +126,19 @@ func growTo(w *World, nodes int) bool {
 	if !w.awaitNodes(w.nodes()...) || !o.until("all shards exist", balanced) {
 		return false
 	}
+	var topics []kmsg.CreateTopicsRequestTopic
 	for i := range nodes * *scalePartitions / partitionsPerTopic {
-		o.kafka.topic = fmt.Sprintf("topic-%05d", i)
-		for o.kafka.createTopic(partitionsPerTopic) != nil && o.kafka.pause() {
-		}
+		topics = append(topics, kmsg.CreateTopicsRequestTopic{
+			Topic: fmt.Sprintf("topic-%05d", i), NumPartitions: partitionsPerTopic, ReplicationFactor: -1,
+		})
+	}
+	for some := range slices.Chunk(topics, controller.MaxQueuesPerCommand/partitionsPerTopic) {
+		o.until("topics exist", func(ctx context.Context, c admin.Cluster) error {
+			r := kmsg.NewPtrCreateTopicsRequest()
+			r.Topics = some
+			_, err := r.RequestWith(ctx, c) // measureCluster counts the partitions
+			return err
+		})
 	}
 	return o.until("the cluster is balanced", balanced)
 }

@@ -68,7 +68,7 @@ func TestKafkaMemberSurvivesSlotMoves(t *testing.T) {
 			}
 			synced := response.(*kmsg.SyncGroupResponse)
 			switch err := kerr.ErrorForCode(synced.ErrorCode); {
-			case errors.Is(err, kerr.NotCoordinator), errors.Is(err, kerr.CoordinatorNotAvailable):
+			case kerr.IsRetriable(err):
 				member.coordinator = ""
 			case err != nil || string(synced.MemberAssignment) != "mine":
 				return fmt.Errorf("the member has %q, %v", synced.MemberAssignment, err)
