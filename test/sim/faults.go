@@ -43,6 +43,7 @@ var allFaults = []fault{
 	{"crash slot move", 2, (*World).crashSlotMove},
 	{"move partitions", 2, (*World).movePartitions},
 	{"crash partition move", 2, (*World).crashPartitionMove},
+	{"lose disk", 1, (*World).loseDisk},
 }
 
 // injectFaults injects random faults for the profile's duration.
