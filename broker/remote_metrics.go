@@ -16,6 +16,8 @@ var (
 		Help: "How long the most overdue record of a shard that this node leads has been due for upload."}
 	remoteFailure = &metrics.Family{Name: "duolog_remote_failure", Labels: []string{"task", "error"},
 		Help: "1 for each task whose last attempt failed: probe, upload, sweep or backup."}
+	remoteFailing = &metrics.Family{Name: "duolog_remote_failing_tasks",
+		Help: "The number of rows of duolog_remote_failure."}
 	remoteObjects = &metrics.Family{Name: "duolog_remote_stored_objects",
 		Help: "The cluster's objects of tiered data at the last sweep. Reported by one node."}
 	remoteBytes = &metrics.Family{Name: "duolog_remote_stored_bytes",
@@ -35,14 +37,11 @@ func (r *remote) report(show metrics.Show) {
 	if meta == nil || r.b.serving.Load() == nil {
 		return
 	}
-	history := r.history()
-	if r.store == nil {
-		if history != "" && r.b.isBroker() { // other nodes have a store, or this one had
-			show(remoteInfo, 1, "", history)
-		}
-		return
+	if history := r.history(); r.store != nil {
+		show(remoteInfo, 1, r.b.opts.RemoteLocation(), history)
+	} else if history != "" { // other nodes have a store, or this one had
+		show(remoteInfo, 1, "", history)
 	}
-	show(remoteInfo, 1, r.b.opts.RemoteLocation(), history)
 	var failures [][2]string
 	failed := func(task string, err *error) {
 		if err != nil && *err != nil {
@@ -78,6 +77,7 @@ func (r *remote) report(show metrics.Show) {
 		show(backupTime, float64(max(backup.last.Unix(), 0)))
 		show(backupInterval, r.b.now().Remote.BackupInterval.Seconds())
 	}
+	show(remoteFailing, float64(len(failures)))
 	for _, f := range failures {
 		show(remoteFailure, 1, f[0], text.Short(f[1], maxErrorLabel))
 	}

@@ -22,7 +22,7 @@ func (f *Front) apis() []kafka.API {
 			Note: "fetch sessions. Before version 4, batches are down-converted to message sets without headers; " +
 				"zstd batches cannot be converted"},
 		{Key: kmsg.ListOffsets, Min: 0, Max: 11, Handle: deferred(f.listOffsets),
-			Note: "by timestamp, exact to the record; latest, earliest, max timestamp; no tiered storage"},
+			Note: "by timestamp, exact to the record; latest, earliest, max timestamp, and the offsets of tiers"},
 		{Key: kmsg.Metadata, Min: 0, Max: 13, Handle: deferred(f.metadata),
 			Note: "auto-creates topics if both the broker and the request allow it, and responds when they are ready"},
 		{Key: kmsg.OffsetCommit, Min: 0, Max: 10, Handle: f.offsetCommit,

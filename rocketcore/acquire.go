@@ -203,18 +203,26 @@ type redelivery struct {
 
 func (g *collector) gather() error {
 	again, fresh := g.redeliveries()
+	var unreadable error // a remote record that cannot be redelivered does not hold up the local ones
 	for _, l := range again {
 		if g.full {
 			break
 		}
-		if err := g.readAgain(l); err != nil {
+		if err := g.readAgain(l); errors.Is(err, ErrRemote) && !g.Ordered {
+			unreadable = err
+		} else if err != nil {
 			return err
 		}
 	}
-	if !fresh || g.full || g.taken >= g.Records {
+	if fresh && !g.full && g.taken < g.Records {
+		if err := g.readNew(); err != nil {
+			return err
+		}
+	}
+	if g.taken > 0 {
 		return nil
 	}
-	return g.readNew()
+	return unreadable
 }
 
 // redeliveries lists the records that are available again, and reports whether new records may be acquired too. It also
@@ -274,7 +282,7 @@ func (g *collector) readAgain(l redelivery) error {
 	})
 	defer got.Release()
 	if errors.Is(err, ErrLoading) {
-		g.out.Loading, g.full = true, true
+		g.out.Loading, g.full = true, g.Ordered
 		return nil
 	}
 	if err != nil && !errors.Is(err, ErrOffsetOutOfRange) {
@@ -353,7 +361,9 @@ func (g *collector) readNew() error {
 			MaxBytes: acquireStepBytes, MinOne: true, MaxRecords: g.Records - g.taken, Want: g.Want,
 			Records: !g.Batches, Isolation: g.isolation(), Loaded: g.Loaded,
 		})
-		if g.out.Loading = errors.Is(err, ErrLoading); err != nil && g.taken == 0 && !g.out.Loading {
+		if errors.Is(err, ErrLoading) {
+			g.out.Loading = true
+		} else if err != nil && g.taken == 0 {
 			return err
 		}
 		if err != nil || got.Next == at {

@@ -264,7 +264,7 @@ type keyedRange struct {
 // finds nothing.
 func (f *finder) findInRemote() error {
 	ranges, err := f.remoteRanges()
-	if err != nil || len(ranges) == 0 || len(f.found) == f.options.Max {
+	if err != nil || len(ranges) == 0 || len(f.found) == f.options.Max || f.unique && len(f.found) > 0 {
 		return err
 	}
 	cache, err := f.store.remoteCache()

@@ -108,6 +108,7 @@ type tiering struct {
 	uploading map[string]uint64
 	due       int64 // log time since which an upload is due, or 0
 	failure   string
+	planning  time.Duration // of the last round
 }
 
 // Tiers describes where a queue's records are stored. The two parts may overlap.

@@ -207,6 +207,41 @@ func TestOutageAffectsOnlyRemoteReads(t *testing.T) {
 	})
 }
 
+func TestRemoteRedeliveryDelaysNoNewRecord(t *testing.T) {
+	tierTest(t, func(w *tierWorld) {
+		q, loaded := testQueue(1, 0), notify.NewSignal()
+		s := w.open(vfs.NewMemory(), q)
+		acquire := func() (Acquired, error) {
+			p, err := s.Acquire(w.Context(), &Acquisition{
+				Group: "g", Queue: q, Holder: 1, For: time.Hour, Records: 10, MaxDeliveries: 5, Limit: 10, Loaded: loaded,
+				Take: func(*Found, *message.Record, *message.Attributes, message.Offset, int) Choice { return Take },
+			})
+			if err != nil {
+				return Acquired{}, err
+			}
+			return p.Wait(w.Context())
+		}
+		w.fill(s, q, 1)
+		_, err := acquire()
+		must.OK(w, err)
+		w.offload(s)
+		bubble.Sleep(2 * time.Hour)
+		w.fail("", objectstore.Behavior{Hang: true})
+		for offset := range message.Offset(2) { // while the download hangs, and after it has failed
+			w.fill(s, q, 1)
+			if got, err := acquire(); err != nil || len(got.Records) != 1 || got.Records[0].Offset != offset+1 {
+				w.Errorf("acquired %+v, %v", got, err)
+			}
+			if offset == 0 {
+				<-loaded
+			}
+		}
+		if _, err := acquire(); !errors.Is(err, ErrRemote) {
+			w.Errorf("without other records: %v", err)
+		}
+	})
+}
+
 // apache/rocketmq#10462 and #9080.
 func TestRemoteReadsAreBounded(t *testing.T) {
 	tierTest(t, func(w *tierWorld) {

@@ -21,6 +21,8 @@ const (
 	objectsPerRound = 8
 	// firstUploadRetry is the delay after a failed round. It doubles up to TierOptions.Interval.
 	firstUploadRetry = time.Second
+	// Planning takes at most about 1/planningShare of the time.
+	planningShare = 20
 )
 
 // runUploads uploads and evicts during one leader term, until ctx is done.
@@ -35,6 +37,7 @@ func (s *Store) runUploads(ctx context.Context, _ uint64) {
 			return
 		case <-pause.c:
 		case <-wake:
+			t.pace(ctx)
 		}
 		err := s.Offload(ctx)
 		if err == nil || ctx.Err() != nil {
@@ -48,6 +51,20 @@ func (s *Store) runUploads(ctx context.Context, _ uint64) {
 		}
 		pause.timer.Reset(min(retry, interval))
 		wake, retry = nil, min(2*retry, interval) // new records do not shorten the backoff
+	}
+}
+
+// pace delays a round that appends have triggered, because planning visits every queue of the shard.
+func (t *tiering) pace(ctx context.Context) {
+	t.mu.Lock()
+	wait := t.planning * planningShare
+	t.mu.Unlock()
+	if wait < burst {
+		return
+	}
+	select {
+	case <-ctx.Done():
+	case <-time.After(wait):
 	}
 }
 
@@ -73,9 +90,10 @@ func (s *Store) Offload(ctx context.Context) error {
 		return nil
 	}
 	for {
+		began := time.Now()
 		plan, failed := s.planUploads(ctx)
 		t.mu.Lock()
-		t.due = plan.due
+		t.due, t.planning = plan.due, time.Since(began)
 		t.mu.Unlock()
 		u := uploadRound{store: s, ctx: ctx, term: term, prefix: s.cfg.Tier.Prefix(), now: plan.now}
 		err := errors.Join(u.run(plan.classes), s.retainTiers(ctx))

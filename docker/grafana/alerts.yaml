@@ -139,3 +139,19 @@ groups:
           summary: "a transactional message on {{ $labels.instance }} has been unresolved for {{ $value | humanizeDuration }}"
           description: "run duolog txn list"
           runbook: docs/troubleshooting.md#a-transactional-message-stays-undecided
+      - alert: DuologUploadLag
+        expr: duolog_remote_upload_lag_seconds > 1800
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "uploads of shard {{ $labels.shard }} on {{ $labels.instance }} are {{ $value | humanizeDuration }} behind"
+          description: "records stay on local disks until they are uploaded; duolog doctor shows the last error"
+          runbook: docs/tiered-storage.md#troubleshooting
+      - alert: DuologObjectStoreFailing
+        expr: duolog_remote_failing_tasks > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot read, upload, delete or back up in the object store"
+          description: "duolog doctor shows the task and its error"
+          runbook: docs/tiered-storage.md#troubleshooting

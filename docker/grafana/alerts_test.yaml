@@ -85,3 +85,27 @@ tests:
               summary: "two:8080 has unrepaired corrupt files"
               description: "duolog doctor lists the files; the node's log reports why the repair is blocked"
               runbook: docs/troubleshooting.md#corrupt-files
+  - name: uploads stop
+    interval: 1m
+    input_series:
+      - {series: 'duolog_remote_upload_lag_seconds{instance="one:8080",shard="broker-0"}', values: '0+60x100'}
+      - {series: 'duolog_remote_failing_tasks{instance="one:8080"}', values: '0 1x100'}
+    alert_rule_test:
+      - {eval_time: 35m, alertname: DuologUploadLag, exp_alerts: []}
+      - eval_time: 45m
+        alertname: DuologUploadLag
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: "one:8080", shard: broker-0}
+            exp_annotations:
+              summary: "uploads of shard broker-0 on one:8080 are 45m 0s behind"
+              description: "records stay on local disks until they are uploaded; duolog doctor shows the last error"
+              runbook: docs/tiered-storage.md#troubleshooting
+      - {eval_time: 10m, alertname: DuologObjectStoreFailing, exp_alerts: []}
+      - eval_time: 20m
+        alertname: DuologObjectStoreFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: "one:8080"}
+            exp_annotations:
+              summary: "one:8080 cannot read, upload, delete or back up in the object store"
+              description: "duolog doctor shows the task and its error"
+              runbook: docs/tiered-storage.md#troubleshooting

@@ -40,7 +40,7 @@ var attributes = map[string]attribute{
 	},
 	"reserve.time": {
 		"", map[string]string{"-1": ""},
-		"tiered storage is not supported; " + image.RetentionMs + " controls retention, and only -1 is accepted",
+		image.RetentionMs + " controls retention, also with tiered storage; only -1 is accepted",
 	},
 	"lite.topic.expiration": {"", map[string]string{"-1": ""}, "lite topics are not supported; only -1 is accepted"},
 }

@@ -142,10 +142,7 @@ func (m *Manager) Wait(ctx context.Context, f *Fetch, poll route.Poll) (err erro
 		changed, waiter := f.Consumer.Changed(), rocketcore.NewLeaseWaiter()
 		var recheck <-chan time.Time
 		for i, s := range f.sources {
-			if s.Acquired.Loading {
-				continue
-			}
-			if s.Acquired.Withheld || errors.Is(s.Err, rocketcore.ErrRemote) {
+			if s.Acquired.Withheld || s.Acquired.Loading || errors.Is(s.Err, rocketcore.ErrRemote) {
 				recheck = time.After(withheldInterval)
 				continue
 			}

@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -21,9 +22,9 @@ func TestSessionResumesFromTieredStorage(t *testing.T) {
 		}, "mqtt")
 		must.OK(c.t, err)
 		bubble.Sleep(2 * time.Second)
-		before := c.metric(`duolog_remote_cache_reads_total{result="miss"}`)
 		c.resume(0, "reader").receiveUnordered("a/1=x q1", "a/2=y q1")
-		if c.metric(`duolog_remote_cache_reads_total{result="miss"}`) == before {
+		if _, page := c.request(0, "GET /metrics"); strings.Contains(page, `cache_reads_total{result="miss"} 0`) ||
+			!strings.Contains(page, "duolog_remote_uploads_total 1") {
 			c.t.Error("the messages were not read from the object store")
 		}
 	})

@@ -321,3 +321,21 @@ func publish(t *testing.T, published map[int]int, ports string) {
 		published[outside+i] = inside + i
 	}
 }
+
+func TestComposeTiered(t *testing.T) {
+	text, err := os.ReadFile("../../../docker/compose.tiered.yaml")
+	must.OK(t, err)
+	services, environment := at(documents(t, text)[0], "services"), map[string]string{}
+	for variable, value := range at(services, "duolog", "environment").(object) {
+		if strings.HasPrefix(variable, "DUOLOG_") {
+			environment[variable] = value.(string)
+		}
+	}
+	r := options(t, environment).Remote
+	creates := list(services, "minio", "entrypoint")[2].(string)
+	if !r.Enable || r.BackupInterval == 0 || !strings.Contains(creates, "/data/"+strings.TrimPrefix(r.S3.URL, "s3://")) ||
+		at(services, "duolog", "environment", "AWS_SECRET_ACCESS_KEY") !=
+			at(services, "minio", "environment", "MINIO_ROOT_PASSWORD") {
+		t.Errorf("the node's store is %s at %s, and MinIO runs %q", r.S3.URL, r.S3.Endpoint, creates)
+	}
+}
