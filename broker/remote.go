@@ -3,6 +3,7 @@ package broker
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -26,6 +27,9 @@ type remote struct {
 	bucket  *s3.Store         // nil unless the store is a bucket
 	objects *rpc.Method[objectsRequest, tiering.Page]
 
+	// shared is set while the store is known to be the cluster's. Records in any other store would be lost to the other
+	// nodes, so nothing is uploaded until then.
+	shared     atomic.Bool
 	probed     atomic.Pointer[error]         // result of the last probe
 	swept      atomic.Pointer[tiering.Swept] // while this node runs the collector
 	sweepError atomic.Pointer[error]
@@ -81,7 +85,7 @@ func (r *remote) history() string {
 // shardConfig connects a shard to the store.
 func (r *remote) shardConfig(id image.ShardID) rocketcore.TierConfig {
 	return rocketcore.TierConfig{Tier: r.tier, Confirm: r.b.meta.Barrier, Prefix: func() string {
-		if history := r.history(); history != "" {
+		if history := r.history(); history != "" && r.shared.Load() {
 			return tiering.ShardPrefix(history, int32(id))
 		}
 		return ""
@@ -148,6 +152,9 @@ func (r *remote) probe(ctx context.Context) {
 	const attempts = 5
 	for failures := 0; ; {
 		err, pause := tiering.Probe(ctx, r.store, r.history()), r.b.opts.Remote.Interval
+		if err == nil || errors.Is(err, tiering.ErrForeignStore) {
+			r.shared.Store(err == nil)
+		}
 		if failures++; err == nil {
 			failures = 0
 		}
@@ -157,7 +164,7 @@ func (r *remote) probe(ctx context.Context) {
 		if failures == 0 || failures >= attempts {
 			r.probed.Store(&err)
 		} else {
-			pause = min(pause, time.Second)
+			pause = min(pause, 100*time.Millisecond<<failures)
 		}
 		if !sleep(ctx, pause) {
 			return

@@ -1417,6 +1417,17 @@ components:
         end: {type: integer, format: int64}
         bytes: {type: integer, format: int64, description: Absent if it is 0 or the caller lacks Describe on the cluster}
         compaction: {$ref: "#/components/schemas/Compaction"}
+        tiers: {$ref: "#/components/schemas/Tiers"}
+    Tiers:
+      type: object
+      description: The local and remote extent of a partition with tiered storage. Uploaded records that are still local count in both
+      required: [localStart, remoteEnd, localBytes, remoteBytes, bytes]
+      properties:
+        localStart: {type: integer, format: int64, description: The first offset on local disks}
+        remoteEnd: {type: integer, format: int64, description: The offset after the last uploaded record}
+        localBytes: {type: integer, format: int64}
+        remoteBytes: {type: integer, format: int64}
+        bytes: {type: integer, format: int64}
     Compaction:
       type: object
       required: [until, bytesBefore, bytesAfter, bytesDirty, lastRound]

@@ -13,10 +13,14 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/duolog/duolog/internal/charset"
+	"github.com/duolog/duolog/internal/vfs"
 )
 
 // rereadAfter is how long the credentials of a file are used before it is read again, so that they can be rotated.
 const rereadAfter = time.Minute
+
+// maxFileBytes limits a file of credentials or certificates.
+const maxFileBytes = 4 << 20
 
 // credentialsOf returns the first source of credentials that is configured. It does not use the library's default
 // chain or its reader of AWS's file, which contact the instance metadata service and SSO portals, and run programs.
@@ -61,7 +65,7 @@ func (f *credentialsFile) RetrieveWithCredContext(*credentials.CredContext) (cre
 }
 
 func (f *credentialsFile) Retrieve() (credentials.Value, error) {
-	data, err := os.ReadFile(f.name)
+	data, err := vfs.ReadFile(vfs.Disk{}, f.name, maxFileBytes)
 	if err != nil {
 		return credentials.Value{}, err
 	}

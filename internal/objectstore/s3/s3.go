@@ -21,6 +21,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/duolog/duolog/internal/objectstore"
+	"github.com/duolog/duolog/internal/vfs"
 )
 
 // Scheme begins the URL of a bucket.
@@ -114,7 +115,7 @@ func Open(c Config) (*Store, error) {
 }
 
 func trust(file string) (*x509.CertPool, error) {
-	pem, err := os.ReadFile(file)
+	pem, err := vfs.ReadFile(vfs.Disk{}, file, maxFileBytes)
 	if err != nil {
 		return nil, err
 	}
