@@ -21,7 +21,8 @@ func (r *remote) leaderTasks(id image.ShardID, store *rocketcore.Store) []func(c
 	for first := range r.b.meta.Image().Shards() {
 		if r.store != nil && first.ID == id {
 			return []func(context.Context){
-				func(ctx context.Context) { r.collect(ctx, store) }, func(ctx context.Context) { r.schedule(ctx, store) },
+				func(ctx context.Context) { r.collect(ctx, store) },
+				func(ctx context.Context) { r.schedule(ctx, store) },
 			}
 		}
 		break

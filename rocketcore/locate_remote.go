@@ -148,8 +148,8 @@ func (s *Store) offsetAtRemoteTerm(
 	return at, offset, ok, err
 }
 
-// RemoteTerm returns the term in which an evicted record was stored, without reading it, or 0 if it was mirrored. remote
-// is false if the record is not evicted.
+// RemoteTerm returns the term in which an evicted record was stored, without reading it, or 0 if it was mirrored.
+// remote is false if the record is not evicted.
 func (s *Store) RemoteTerm(q message.Queue, offset message.Offset) (term raftlog.Term, remote bool) {
 	v, _ := s.machine.view(q)
 	r := v.rangeAt(offset)

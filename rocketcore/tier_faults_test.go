@@ -101,12 +101,14 @@ func TestNewLeaderContinuesAtTieredEnd(t *testing.T) {
 		want = append(want, w.fill(s, q, 10)...)
 		late := state.UploadedRange{QueueID: 1, Placed: tiered.Placed{Queue: q, Range: ranges[0]}}
 		term, _ := s.Leadership()
-		if _, err := s.run(w.Context(), &state.RecordObject{Term: term, Ranges: []state.UploadedRange{late}}); err != nil {
+		repeated := &state.RecordObject{Term: term, Ranges: []state.UploadedRange{late}}
+		if _, err := s.run(w.Context(), repeated); err != nil {
 			w.Error(err)
 		}
 		late.From, late.To = 500, 510
 		if _, err := s.run(w.Context(), &state.RecordObject{Term: term - 1,
-			Ranges: []state.UploadedRange{late}}); !errors.Is(err, ErrNotLeader) || w.tiers(s, q).RemoteBytes != stale.RemoteBytes {
+			Ranges: []state.UploadedRange{late}}); !errors.Is(err, ErrNotLeader) ||
+			w.tiers(s, q).RemoteBytes != stale.RemoteBytes {
 			w.Errorf("a repeated range and one of an old term: %v, %+v", err, w.tiers(s, q))
 		}
 		w.offload(s)
@@ -213,8 +215,9 @@ func TestRemoteRedeliveryDelaysNoNewRecord(t *testing.T) {
 		s := w.open(vfs.NewMemory(), q)
 		acquire := func() (Acquired, error) {
 			p, err := s.Acquire(w.Context(), &Acquisition{
-				Group: "g", Queue: q, Holder: 1, For: time.Hour, Records: 10, MaxDeliveries: 5, Limit: 10, Loaded: loaded,
-				Take: func(*Found, *message.Record, *message.Attributes, message.Offset, int) Choice { return Take },
+				Group: "g", Queue: q, Holder: 1, For: time.Hour, Records: 10, MaxDeliveries: 5, Limit: 10,
+				Loaded: loaded,
+				Take:   func(*Found, *message.Record, *message.Attributes, message.Offset, int) Choice { return Take },
 			})
 			if err != nil {
 				return Acquired{}, err

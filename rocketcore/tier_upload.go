@@ -123,7 +123,8 @@ type uploadRound struct {
 
 func (u *uploadRound) run(classes [][]pendingRange) (err error) {
 	for _, ranges := range classes {
-		for err == nil && u.prefix != "" && u.objects < objectsPerRound && !u.failed.Load() && u.worthUploading(ranges) {
+		for err == nil && u.prefix != "" && u.objects < objectsPerRound && !u.failed.Load() &&
+			u.worthUploading(ranges) {
 			ranges, err = u.upload(ranges)
 		}
 	}

@@ -160,11 +160,12 @@ var remoteSection = Section{"Tiered storage", []Setting{{
 }, {
 	Name: "remote.log.sole.history", field: text(func(o *Options) *string { return &o.Remote.SoleHistory }),
 	Doc: "Set this to a restored cluster's own history id, which duolog restore prints, to declare that the original " +
-		"cluster is gone for good. The restored cluster then also deletes the original's unused objects.",
+		"cluster is gone for good. The restored cluster then also deletes the original's unused objects. Set it on " +
+		"all nodes.",
 }, {
 	Name: "remote.backup.interval.ms", Unit: "ms", Min: 0, Max: math.MaxInt64,
 	field: millis(func(o *Options) *time.Duration { return &o.Remote.BackupInterval }),
-	Doc:   "The interval between backups of the cluster to the object store. 0 disables them.",
+	Doc:   "The interval between backups of the cluster to the object store. 0 disables them. Set it on all nodes.",
 }, {
 	Name: "remote.backup.retention.ms", Unit: "ms", Min: 1000, Max: 100 * 365 * 24 * hourMs,
 	field: millis(func(o *Options) *time.Duration { return &o.Remote.BackupRetention }),

@@ -86,7 +86,8 @@ func newBackup() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup DIRECTORY|s3://BUCKET/PREFIX",
 		Short: "Back up a running cluster's records, groups and settings to a directory or bucket",
-		Long: `Back up a running cluster's records, groups and settings to a directory or bucket. Clients are not interrupted.
+		Long: `Back up a running cluster's records, groups and settings to a directory or bucket.
+Clients are not interrupted.
 
 Each backup is a timestamped subdirectory of DIRECTORY and contains every write acknowledged before it started. Exit
 status 0 means that the backup is restorable: every checksum of every file was verified. If a replica is corrupt or
@@ -127,7 +128,8 @@ remote.backup.interval.ms.`,
 				return err
 			}
 			return b.printf(cmd.OutOrStdout(), made, "%s: %s, %s of them new",
-				text.Escape(strings.TrimSpace(made.Directory+" "+made.ID)), size(made.Bytes), size(min(made.Copied, made.Bytes)))
+				text.Escape(strings.TrimSpace(made.Directory+" "+made.ID)), size(made.Bytes),
+				size(min(made.Copied, made.Bytes)))
 		},
 	}
 	b.flags(cmd)

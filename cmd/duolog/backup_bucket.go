@@ -27,9 +27,11 @@ type bucketFlags struct{ s3.Config }
 
 func (b *bucketFlags) add(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&b.Endpoint, "s3-endpoint", "", "URL of an S3-compatible service (default: AWS_ENDPOINT_URL, or Amazon S3)")
+	f.StringVar(&b.Endpoint, "s3-endpoint", "",
+		"URL of an S3-compatible service (default: AWS_ENDPOINT_URL, or Amazon S3)")
 	f.StringVar(&b.Region, "s3-region", "", "region of the bucket (default: AWS_REGION, or us-east-1)")
-	f.StringVar(&b.Addressing, "s3-addressing", "auto", "path, virtual or auto: where the bucket's name is in a request")
+	f.StringVar(&b.Addressing, "s3-addressing", "auto",
+		"path, virtual or auto: where the bucket's name is in a request")
 	f.StringVar(&b.CAFile, "s3-ca", "", "PEM file with additional certificates to trust for the endpoint")
 	f.BoolVar(&b.Role, "s3-role", false, "use the IAM role of the pod, container or instance instead of keys")
 }
@@ -118,7 +120,8 @@ func (r *restore) openStore(ctx context.Context) (closeStore func(), err error) 
 	if all, _ := backups.List(ctx, store, ""); len(all) > 0 {
 		r.store = store
 	} else if r.id != "" || r.list {
-		return nil, fmt.Errorf("%s is not an object store with backups; --backup and --list apply only to those", r.from)
+		return nil, fmt.Errorf("%s is not an object store with backups; --backup and --list apply only to those",
+			r.from)
 	}
 	return func() {}, nil
 }

@@ -35,13 +35,14 @@ func (v *nodeCheck) checkRemote(values map[string]float64, metrics string) {
 	scheduled := v.settings["remote.backup.interval.ms"]
 	switch _, probed := values["duolog_remote_up"]; {
 	case store == "" && tiered:
-		v.note(verdictWarning, what, enable, "the cluster has used tiered storage, but this node cannot read or upload "+
-			"remote data")
+		v.note(verdictWarning, what, enable,
+			"the cluster has used tiered storage, but this node cannot read or upload remote data")
 	case store == "" && scheduled != "" && scheduled != "0" && v.settings["process.roles"] != "controller":
 		v.note(verdictWrong, what, enable, "remote.backup.interval.ms is set, but backups need an object store")
 	case store == "" || failures > 0:
 	case lag > uploadLagLimit.Seconds():
-		v.note(verdictWarning, what, "raise remote.log.upload.concurrency if the lag does not shrink ("+remoteRunbook+")",
+		v.note(verdictWarning, what,
+			"raise remote.log.upload.concurrency if the lag does not shrink ("+remoteRunbook+")",
 			"uploads to %s are %s behind", store, time.Duration(lag)*time.Second)
 	case !probed:
 		v.note(verdictWarning, what, "upgrade all nodes, or run duolog doctor again in a minute",

@@ -101,11 +101,12 @@ deletes none of them unless remote.log.sole.history says that the original is go
 			tiered := ""
 			if done.History != "" {
 				tiered = "\ntiered data stays in the object store: give the node the original's remote.log.storage " +
-					"settings\nif the original cluster is gone for good: duolog config set remote.log.sole.history=" +
-					done.History
+					"settings\nif the original cluster is gone for good: duolog config set --all-nodes " +
+					"remote.log.sole.history=" + done.History
 			}
 			return r.printf(cmd.OutOrStdout(), done,
-				"%s: restored %s of cluster %s as of %s\nstart the node: duolog start --data-dir %[1]s --node-id %[5]d%s",
+				"%s: restored %s of cluster %s as of %s\n"+
+					"start the node: duolog start --data-dir %[1]s --node-id %[5]d%s",
 				text.Escape(done.Directory), size(done.Bytes), text.Escape(done.Cluster), done.Time.Local().
 					Format(time.DateTime), done.Node, tiered)
 		},

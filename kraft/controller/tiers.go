@@ -44,7 +44,8 @@ var tierConfigs = []ConfigDef{
 		noRemote, "How many milliseconds uploaded records stay on local disks. -2 means retention.ms."+tiersOnly)),
 	withSynonym("log.local.retention.bytes", noEffectConfig(image.LocalRetentionBytes, TypeLong, "-2",
 		intAtLeast(64, -2), noRemote,
-		"How many bytes of a partition stay on local disks once they are uploaded. -2 means retention.bytes."+tiersOnly)),
+		"How many bytes of a partition stay on local disks once they are uploaded. -2 means retention.bytes."+
+			tiersOnly)),
 	noEffectConfig(image.RemoteCopyDisable, TypeBoolean, "false", checkBool, noRemote,
 		"Whether uploads are stopped. Remote data stays readable, and new records stay on local disks."+tiersOnly),
 	noEffectConfig(image.RemoteDeleteOnDisable, TypeBoolean, "false", checkBool, noRemote,

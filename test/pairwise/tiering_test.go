@@ -43,7 +43,8 @@ func (s *scenario) listOffset(topic string, timestamp int64) int64 {
 
 func (s *scenario) produceTo(partition int32) {
 	producer := s.newKafkaClient(kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	s.ok(producer.ProduceSync(s.ctx, &kgo.Record{Topic: wideTopic, Partition: partition, Value: []byte("v")}).FirstErr())
+	record := &kgo.Record{Topic: wideTopic, Partition: partition, Value: []byte("v")}
+	s.ok(producer.ProduceSync(s.ctx, record).FirstErr())
 }
 
 // widen creates a topic, enables tiering on it, and waits until the one record of each partition is evicted.

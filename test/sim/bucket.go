@@ -78,8 +78,8 @@ func (w *World) auditBucket() {
 			}
 		}
 		if err == nil && len(named) > 0 && slices.Equal(stored, slices.Sorted(maps.Keys(named))) {
-			w.event("the bucket has %d objects after %d uploads and %d downloads", len(stored), w.bucket.Requests("put"),
-				w.bucket.Requests("get"))
+			w.event("the bucket has %d objects after %d uploads and %d downloads", len(stored),
+				w.bucket.Requests("put"), w.bucket.Requests("get"))
 			return
 		}
 		if time.Now().After(deadline) {

@@ -111,7 +111,7 @@ func TestClusterIsRestoredFromBucket(t *testing.T) {
 	w.duolog("topic", "alter", topic, "--config", "local.retention.ms=3600000", "--bootstrap", nodes[0].Kafka)
 	w.write(producer, 50) // these stay local
 	acknowledged := time.Now()
-	w.duolog("config", "set", "remote.backup.interval.ms=1000", "--bootstrap", nodes[0].Kafka)
+	w.duolog("config", "set", "--all-nodes", "remote.backup.interval.ms=1000", "--bootstrap", nodes[0].Kafka)
 	w.eventually("a scheduled backup is complete", func() bool {
 		var all []struct{ Time time.Time }
 		w.ok(json.Unmarshal([]byte(w.duolog("restore", w.url, "--list", "-o", "json")), &all))
@@ -151,7 +151,7 @@ func TestRestoredClusterDeletesNothingOfOriginal(t *testing.T) {
 
 	n, r := w.restore("--backup", first.ID)
 	w.readBack(n.Kafka, n.NameServer, w.written)
-	w.duolog("config", "set", "remote.log.sole.history="+r.History, "--bootstrap", n.Kafka) // mistakenly
+	w.duolog("config", "set", "--all-nodes", "remote.log.sole.history="+r.History, "--bootstrap", n.Kafka) // mistakenly
 	w.duolog("topic", "delete", topic, "--bootstrap", n.Kafka)
 	// The copy deletes an orphan of its own only after two sweeps, so each round proves that it has swept.
 	for range 5 {

@@ -37,7 +37,8 @@ func TestS3Store(t *testing.T) {
 		t.Error("a range beyond the end was read")
 	}
 	w.ok(objectstore.DeleteAll(w.ctx, w.store, append(names, "missing")))
-	if _, err := w.store.Get(w.ctx, "p/0123", 0, 1); !errors.Is(err, objectstore.ErrNotFound) || len(w.objects("")) > 0 {
+	if _, err := w.store.Get(w.ctx, "p/0123", 0, 1); !errors.Is(err, objectstore.ErrNotFound) ||
+		len(w.objects("")) > 0 {
 		t.Errorf("after the deletion: %v, %d objects", err, len(w.objects("")))
 	}
 	for code, spoil := range map[string]func(*s3.Config){

@@ -65,7 +65,8 @@ func TestCredentialSources(t *testing.T) {
 
 func TestInvalidLocations(t *testing.T) {
 	for _, c := range []Config{
-		{URL: "s3://"}, {URL: "gs://bucket"}, {URL: "s3://key:hunter2@bucket"}, {URL: "s3://bucket", Endpoint: "host:9000"},
+		{URL: "s3://"}, {URL: "gs://bucket"}, {URL: "s3://key:hunter2@bucket"},
+		{URL: "s3://bucket", Endpoint: "host:9000"},
 		{URL: "s3://bucket", Endpoint: "http://key:hunter2@host"}, {URL: "s3://bucket", Endpoint: "http://host/bucket"},
 	} {
 		c.AccessKey, c.SecretKey = "k", "s"
@@ -87,7 +88,8 @@ func TestRequests(t *testing.T) {
 			}
 		}
 		body, _ := io.ReadAll(r.Body)
-		if sum := md5.Sum(body); len(body) > 0 && r.Header.Get("Content-Md5") != base64.StdEncoding.EncodeToString(sum[:]) {
+		sum := md5.Sum(body)
+		if len(body) > 0 && r.Header.Get("Content-Md5") != base64.StdEncoding.EncodeToString(sum[:]) {
 			t.Errorf("%s has no valid Content-MD5", r.Method)
 		}
 		switch {
@@ -110,7 +112,8 @@ func TestRequests(t *testing.T) {
 	if err := s.Delete(t.Context(), []string{"x"}); err == nil || !strings.Contains(err.Error(), "AccessDenied") {
 		t.Errorf("a denied deletion: %v", err)
 	}
-	if got, want := strings.Join(requests, ", "), "PUT /bucket/a/b/x, GET /bucket/a/b/x, POST /bucket/?delete="; got != want {
+	const want = "PUT /bucket/a/b/x, GET /bucket/a/b/x, POST /bucket/?delete="
+	if got := strings.Join(requests, ", "); got != want {
 		t.Errorf("requests: %s, want %s", got, want)
 	}
 }

@@ -333,7 +333,8 @@ func TestComposeTiered(t *testing.T) {
 	}
 	r := options(t, environment).Remote
 	creates := list(services, "minio", "entrypoint")[2].(string)
-	if !r.Enable || r.BackupInterval == 0 || !strings.Contains(creates, "/data/"+strings.TrimPrefix(r.S3.URL, "s3://")) ||
+	if !r.Enable || r.BackupInterval == 0 ||
+		!strings.Contains(creates, "/data/"+strings.TrimPrefix(r.S3.URL, "s3://")) ||
 		at(services, "duolog", "environment", "AWS_SECRET_ACCESS_KEY") !=
 			at(services, "minio", "environment", "MINIO_ROOT_PASSWORD") {
 		t.Errorf("the node's store is %s at %s, and MinIO runs %q", r.S3.URL, r.S3.Endpoint, creates)

@@ -131,8 +131,8 @@ func (l *lab) readRate() error {
 	return nil
 }
 
-// replaceTime empties the data directory of one of three nodes, with a history of one and of ten units, and measures the
-// time until its replicas are in sync again.
+// replaceTime empties the data directory of one of three nodes, with a history of one and of ten units, and measures
+// the time until its replicas are in sync again.
 func (l *lab) replaceTime() error {
 	nodes, err := node.StartCluster(l.ctx, l.options(l.minio.Endpoint), 3)
 	if err != nil {
