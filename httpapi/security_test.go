@@ -38,6 +38,7 @@ func eachRoute(do func(r endpoint, request string)) {
 		"POST /group/commit":      group + ` {"topic":"orders","cursor":"0-1"}`,
 		"GET /group/running-info": group + "&client=c",
 		"POST /dlq/resend":        group + " {}", "POST /delayed/recall": ` {"handles":["` + handle + `"]}`,
+		"POST /topics/orders/moves":  ` {"partitions":[0],"node":1}`,
 		"POST /delayed/deliver":      ` {"topic":"orders"}`,
 		"POST /transactions/resolve": ` {"position":"1","decision":"commit"}`,
 		"POST /transactions/abort":   ` {"transactionalId":"x"}`,

@@ -101,12 +101,14 @@ func TestNewLeaderContinuesAtTieredEnd(t *testing.T) {
 		want = append(want, w.fill(s, q, 10)...)
 		late := state.UploadedRange{QueueID: 1, Placed: tiered.Placed{Queue: q, Range: ranges[0]}}
 		term, _ := s.Leadership()
-		if _, err := s.run(w.Context(), &state.RecordObject{Term: term, Ranges: []state.UploadedRange{late}}); err != nil {
+		repeated := &state.RecordObject{Term: term, Ranges: []state.UploadedRange{late}}
+		if _, err := s.run(w.Context(), repeated); err != nil {
 			w.Error(err)
 		}
 		late.From, late.To = 500, 510
 		if _, err := s.run(w.Context(), &state.RecordObject{Term: term - 1,
-			Ranges: []state.UploadedRange{late}}); !errors.Is(err, ErrNotLeader) || w.tiers(s, q).RemoteBytes != stale.RemoteBytes {
+			Ranges: []state.UploadedRange{late}}); !errors.Is(err, ErrNotLeader) ||
+			w.tiers(s, q).RemoteBytes != stale.RemoteBytes {
 			w.Errorf("a repeated range and one of an old term: %v, %+v", err, w.tiers(s, q))
 		}
 		w.offload(s)
@@ -203,6 +205,42 @@ func TestOutageAffectsOnlyRemoteReads(t *testing.T) {
 		bubble.Sleep(time.Second)
 		if got := readAll(w, s, q, 1); len(got) != 102 {
 			w.Errorf("read %d records after the outage", len(got))
+		}
+	})
+}
+
+func TestRemoteRedeliveryDelaysNoNewRecord(t *testing.T) {
+	tierTest(t, func(w *tierWorld) {
+		q, loaded := testQueue(1, 0), notify.NewSignal()
+		s := w.open(vfs.NewMemory(), q)
+		acquire := func() (Acquired, error) {
+			p, err := s.Acquire(w.Context(), &Acquisition{
+				Group: "g", Queue: q, Holder: 1, For: time.Hour, Records: 10, MaxDeliveries: 5, Limit: 10,
+				Loaded: loaded,
+				Take:   func(*Found, *message.Record, *message.Attributes, message.Offset, int) Choice { return Take },
+			})
+			if err != nil {
+				return Acquired{}, err
+			}
+			return p.Wait(w.Context())
+		}
+		w.fill(s, q, 1)
+		_, err := acquire()
+		must.OK(w, err)
+		w.offload(s)
+		bubble.Sleep(2 * time.Hour)
+		w.fail("", objectstore.Behavior{Hang: true})
+		for offset := range message.Offset(2) { // while the download hangs, and after it has failed
+			w.fill(s, q, 1)
+			if got, err := acquire(); err != nil || len(got.Records) != 1 || got.Records[0].Offset != offset+1 {
+				w.Errorf("acquired %+v, %v", got, err)
+			}
+			if offset == 0 {
+				<-loaded
+			}
+		}
+		if _, err := acquire(); !errors.Is(err, ErrRemote) {
+			w.Errorf("without other records: %v", err)
 		}
 	})
 }

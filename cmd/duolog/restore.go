@@ -103,8 +103,8 @@ deletes none of them unless remote.log.sole.history says that the original is go
 			tiered := ""
 			if done.History != "" {
 				tiered = "\ntiered data stays in the object store: give the node the original's remote.log.storage " +
-					"settings\nif the original cluster is gone for good: duolog config set remote.log.sole.history=" +
-					done.History
+					"settings\nif the original cluster is gone for good: duolog config set --all-nodes " +
+					"remote.log.sole.history=" + done.History
 			}
 			extra := ""
 			if len(r.extraDirs) > 0 {
