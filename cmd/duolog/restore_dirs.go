@@ -18,18 +18,18 @@ import (
 func (r *restore) distribute(shards []restoreShard) (map[image.ShardID]string, error) {
 	dirs, used, assigned := r.logDirs(), map[string]int64{}, map[image.ShardID]string{}
 	for _, s := range slices.SortedStableFunc(slices.Values(shards), func(a, b restoreShard) int {
-		return cmp.Compare(b.log.bytes(), a.log.bytes())
+		return cmp.Compare(b.log.Bytes(), a.log.Bytes())
 	}) {
 		slices.SortStableFunc(dirs, func(a, b string) int { return cmp.Compare(used[a], used[b]) })
 		i := slices.IndexFunc(dirs, func(dir string) bool {
 			free, _, err := r.fs.Space(dir)
-			return err != nil || free >= uint64(used[dir]+s.log.bytes())
+			return err != nil || free >= uint64(used[dir]+s.log.Bytes())
 		})
 		if i < 0 {
 			return nil, fmt.Errorf("no directory has room for shard %s, which needs %s: %w", s.Name,
-				size(s.log.bytes()), vfs.ErrNoSpace)
+				size(s.log.Bytes()), vfs.ErrNoSpace)
 		}
-		used[dirs[i]] += s.log.bytes()
+		used[dirs[i]] += s.log.Bytes()
 		assigned[s.ID] = dirs[i]
 	}
 	return assigned, nil
