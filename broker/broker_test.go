@@ -253,6 +253,7 @@ func TestRetentionFollowsTheImage(t *testing.T) {
 			Name: "orders", Ops: []controller.ConfigOp{{Name: step.name, Op: controller.OpSet, Value: &step.value}},
 		}
 		must.OK(t, controller.AlterTopic(testContext(t), node{b}, change))
+		step.want.Tier.Mode = rocketcore.TierOff
 		if p := policy(); p != step.want {
 			t.Errorf("%s=%s: %+v, want %+v", step.name, step.value, p, step.want)
 		}
