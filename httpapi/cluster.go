@@ -10,6 +10,7 @@ import (
 	"github.com/duolog/duolog/broker/stats"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/kraft/placement"
+	"github.com/duolog/duolog/service/route"
 )
 
 type cluster struct {
@@ -69,7 +70,7 @@ func getCluster(c *call, k *admin.Client, _ none) (cluster, error) {
 	}
 	for t := range img.TopicsWithMoves() {
 		for _, m := range t.Moves {
-			if s, _ := img.Shard(t.Queues[m.Partition].Shard); s.Before == nil {
+			if p, ok := route.PartitionOf(img, t, m.Partition); ok && p.Shard.Before == nil {
 				out.Moving++
 			}
 		}

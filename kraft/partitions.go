@@ -149,8 +149,8 @@ func retirementStep(img *image.Image, c placement.Partitions) *controller.Retire
 
 func (n *Node) retire(ctx context.Context, img *image.Image, step *controller.RetireShard) error {
 	_, err := n.Propose(ctx, step)
-	if errors.Is(err, controller.ErrStalePlan) {
-		return nil
+	if errors.Is(err, controller.ErrStalePlan) || errors.Is(err, controller.ErrUnknownShard) {
+		return nil // an operator's rebalance and the balancer may take the same step
 	}
 	if s, ok := img.Shard(step.Shard); ok && err == nil {
 		events := map[controller.RetireStep]string{

@@ -29,7 +29,7 @@ func TestBackupDuringGroupMove(t *testing.T) {
 	}
 	address, finished := make(chan string, 1), make(chan struct{})
 	o.Logger = slog.New(slog.DiscardHandler)
-	o.AfterSlotStep = func(step string) {
+	o.AfterMoveStep = func(step string) {
 		a := <-address
 		succeed("backup", filepath.Join(dir, step), "-b", a)
 		if address <- a; step == "finish" {

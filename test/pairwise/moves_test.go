@@ -224,6 +224,8 @@ func TestReassignmentMovesSinglePartitions(t *testing.T) {
 		_, err = s.cluster().MovePartitions(s.ctx, wideTopic, together[1:2], admin.MoveTarget{Shard: "broker-0"})
 		s.ok(err)
 		for began := time.Now(); len(s.placement().Shards) > 3; bubble.Sleep(10 * time.Second) {
+			_, err := s.admin.ListGroups(s.ctx)
+			s.ok(err)
 			report, err := s.cluster().ChangePlacement(s.ctx, placement.Request{Operation: placement.Rebalance})
 			if s.ok(err); time.Since(began) > 4*time.Minute {
 				s.t.Fatalf("the empty shard is not retired: %+v", report.Shards)
