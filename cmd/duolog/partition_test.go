@@ -50,7 +50,7 @@ func TestBackupDuringPartitionMove(t *testing.T) {
 	dir := t.TempDir()
 	o, err := config.MergeSettings([]config.GivenSetting{
 		{Name: "log.dirs", Value: dir + "/data"}, {Name: "listeners", Value: freePorts},
-		{Name: "log.segment.bytes", Value: "1048576"}, {Name: "shards.per.node", Value: "2"},
+		{Name: "log.segment.bytes", Value: "1048576"}, {Name: "shards.per.node", Value: "2", Source: "the test"},
 	})
 	must.OK(t, err)
 	succeed := func(args ...string) string {

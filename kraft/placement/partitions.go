@@ -92,6 +92,7 @@ type leader struct {
 	load   Load
 	topics map[*image.Topic]*topicShare
 	shares []*topicShare // the values of topics, in a fixed order
+	turn   int           // index of the share that mostUneven considers next
 }
 
 // host is a shard while it is being planned.
@@ -275,14 +276,23 @@ func countStep(nodes []*leader, gap int) (PartitionMove, bool) {
 	return PartitionMove{}, false
 }
 
+// comparedTopics limits the topics among which one move chooses. Comparing all would make a plan quadratic in the number
+// of topics.
+const comparedTopics = 32
+
 // mostUneven returns the topic of which the node has the most partitions more than another, so that each topic spreads
-// too. It is nil if no partition can move there.
+// too. Successive calls take turns through the node's topics. It is nil if no partition can move there.
 func (n *leader) mostUneven(to *leader) (best *topicShare) {
-	bestLead, bestBytes := 0, int64(0)
-	for _, share := range n.shares {
-		if len(share.movable) == 0 {
+	bestLead, bestBytes, compared := 0, int64(0), 0
+	for range n.shares {
+		if compared >= comparedTopics && best != nil {
+			break
+		}
+		share := n.shares[n.turn]
+		if n.turn = (n.turn + 1) % len(n.shares); len(share.movable) == 0 {
 			continue
 		}
+		compared++
 		c, lead := share.movable[len(share.movable)-1], share.count-to.countOf(share.topic)
 		if (best == nil || lead > bestLead || lead == bestLead && c.Bytes < bestBytes) && to.hostFor(c) != nil {
 			best, bestLead, bestBytes = share, lead, c.Bytes
