@@ -28,7 +28,9 @@ func (f *Front) consumerGroupHeartbeat(r *kafka.Request) kafka.Reply {
 	completeRejoin(req)
 	host, err := f.consumerCoordinator(req)
 	if err != nil {
-		f.clientErrors.warn(r.Conn, "consumer heartbeat rejected", "group", req.Group, "err", err)
+		if !coordinatorChanged(err) {
+			f.clientErrors.warn(r.Conn, "consumer heartbeat rejected", "group", req.Group, "err", err)
+		}
 		return kafka.Now(consumerHeartbeatResponse(group.HeartbeatResult{Err: err}))
 	}
 	beat := consumerHeartbeatOf(req)

@@ -310,6 +310,12 @@ func coordinatorCode(err error) Code {
 	}
 }
 
+// coordinatorChanged reports whether an error is the routine result of a leader change or a slot move.
+func coordinatorChanged(err error) bool {
+	code := codeOf(err)
+	return code == notCoordinator || code == coordinatorLoading
+}
+
 // errorMessage returns the error_message field of a response, or nil on success.
 func errorMessage(err error) *string {
 	if err == nil {

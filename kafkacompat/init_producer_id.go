@@ -27,8 +27,10 @@ func (f *Front) initProducerID(ctx context.Context, r *kafka.Request) (kafka.Res
 	resp.ProducerID, resp.ProducerEpoch = -1, -1
 	p, err := f.initProducer(ctx, req)
 	if err != nil {
-		f.log.Warn("cannot initialize producer id", "client", r.Conn.RemoteAddr(), "client_info", r.Conn.String(),
-			"err", err)
+		if !coordinatorChanged(err) {
+			f.log.Warn("cannot initialize producer id", "client", r.Conn.RemoteAddr(),
+				"client_info", r.Conn.String(), "err", err)
+		}
 		resp.ErrorCode = codeOf(err)
 		if req.TransactionalID != nil {
 			resp.ErrorCode = fencedBefore(req.Version, 4, coordinatorCode(err))

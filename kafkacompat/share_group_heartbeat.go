@@ -17,7 +17,9 @@ func (f *Front) shareGroupHeartbeat(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.ShareGroupHeartbeatRequest)
 	host, err := f.shareCoordinator(req)
 	if err != nil {
-		f.clientErrors.warn(r.Conn, "share group heartbeat rejected", "group", req.GroupID, "err", err)
+		if !coordinatorChanged(err) {
+			f.clientErrors.warn(r.Conn, "share group heartbeat rejected", "group", req.GroupID, "err", err)
+		}
 		return kafka.Now(shareHeartbeatResponse(group.HeartbeatResult{Err: err}))
 	}
 	return awaitHeartbeat(r, host, &group.ConsumerHeartbeat{

@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -79,9 +81,16 @@ const shardsInterval = 5 * time.Second
 
 // reconcile opens and closes hosts to match the local replicas.
 func (c *Service) reconcile() {
+	c.mu.Lock()
+	shards := slices.Collect(maps.Keys(c.hosts)) // some may have been retired
+	c.mu.Unlock()
 	for shard := range c.Image().Shards() {
-		if _, err := c.find(shard.ID); err != nil {
-			c.drop(shard.ID)
+		shards = append(shards, shard.ID)
+	}
+	slices.Sort(shards)
+	for _, shard := range slices.Compact(shards) {
+		if _, err := c.find(shard); err != nil {
+			c.drop(shard)
 		}
 	}
 }

@@ -32,17 +32,11 @@ func (r *routes) init(img *image.Image) {
 		r.shards = append(r.shards, img.SlotShard(slot))
 	}
 	r.epochs.Store(img.SlotEpochs())
-	if slices.Contains(r.shards, image.NoShard) {
-		r.epochs.Store(unrouted)
-	}
 }
-
-// unrouted stands for the epochs of a cluster whose slots are not assigned yet.
-const unrouted = ^uint64(0)
 
 // of returns a group's route, or otherwise if it has none. The caller holds mu.
 func (r *routes) of(img *image.Image, group string, otherwise image.ShardID) image.ShardID {
-	if slot := img.SlotNumber(group); slot >= 0 && slot < len(r.shards) {
+	if slot := img.SlotNumber(group); slot >= 0 && slot < len(r.shards) && r.shards[slot] != image.NoShard {
 		return r.shards[slot]
 	}
 	return otherwise
@@ -89,9 +83,7 @@ func (s *Service) reroute(ctx context.Context) error {
 			return err
 		}
 	}
-	if img.SlotShard(0) != image.NoShard {
-		s.routes.epochs.Store(img.SlotEpochs())
-	}
+	s.routes.epochs.Store(img.SlotEpochs())
 	return nil
 }
 
