@@ -254,6 +254,7 @@ bench-schemas: build
 scale: ## measure simulated clusters of SCALE_NODES (10,30,100) nodes with 1,000 partitions per node
 	$(GO) test ./test/sim -run 'TestScale$$' -count 1 -v -timeout 1h -sim.nodes $(SCALE_NODES) \
 		-sim.partitions 1000
+	$(GO) test ./kraft/placement -run NONE -bench Planning
 
 SCALE_NODES ?= 10,30,100
 

@@ -9,7 +9,6 @@ import (
 	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/broker/config"
 	"github.com/duolog/duolog/internal/testing/must"
-	"github.com/duolog/duolog/service/coordinator"
 )
 
 // TestBackupDuringGroupMove takes a backup after each step of a move, and restores it to two directories.
@@ -28,9 +27,11 @@ func TestBackupDuringGroupMove(t *testing.T) {
 		return stdout
 	}
 	address, finished := make(chan string, 1), make(chan struct{})
+	var steps []string
 	o.Logger = slog.New(slog.DiscardHandler)
 	o.AfterSlotStep = func(step string) {
 		a := <-address
+		steps = append(steps, step)
 		succeed("backup", filepath.Join(dir, step), "-b", a)
 		if address <- a; step == "finish" {
 			close(finished)
@@ -49,7 +50,10 @@ func TestBackupDuringGroupMove(t *testing.T) {
 		t.Fatal(out)
 	}
 	<-finished
-	for _, step := range coordinator.SlotMoveSteps {
+	if len(steps) != 7 {
+		t.Fatalf("the move had the steps %v", steps)
+	}
+	for _, step := range steps {
 		first, second := filepath.Join(dir, step+"-1"), filepath.Join(dir, step+"-2")
 		succeed("restore", filepath.Join(dir, step), "--data-dir", first, "--data-extra-dirs", second)
 		if out := succeed("log", "verify", "--data-dir", second); !strings.Contains(out, "shards/") {

@@ -40,6 +40,22 @@ func (l *layout) apply(st *step) {
 // improve returns a step that improves the first criterion that can be improved, and leaves the criteria before it
 // unchanged; nil if there is none.
 func (l *layout) improve(in scope) (*step, Reason) {
+	if len(l.nodes) > likelyTargets {
+		// Comparing every replica with every node is quadratic, and the least loaded nodes nearly always suffice.
+		st, reason := l.improveWith(in, slices.SortedStableFunc(slices.Values(l.nodes), compareLoad)[:likelyTargets])
+		if reason == SpreadRacks ||
+			reason == BalanceReplicas && st.replicaGain() > 0 && !slices.ContainsFunc(l.shards, l.violatesRacks) {
+			return st, reason
+		}
+	}
+	return l.improveWith(in, l.nodes)
+}
+
+// likelyTargets is the number of nodes that improve tries first.
+const likelyTargets = 8
+
+// improveWith is improve for steps that copy replicas only to the targets.
+func (l *layout) improveWith(in scope, targets []*node) (*step, Reason) {
 	var spreading, neutral, leading []*step
 	even := l.skew(replicas) <= 1
 	for _, s := range l.shards {
@@ -54,7 +70,7 @@ func (l *layout) improve(in scope) (*step, Reason) {
 			if !in(s, id) || even && l.rackMates(s, n, id) == 0 {
 				continue
 			}
-			for _, to := range l.nodes {
+			for _, to := range targets {
 				if !to.accepts(s) {
 					continue
 				}

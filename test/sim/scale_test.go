@@ -19,7 +19,6 @@ import (
 	"github.com/duolog/duolog/kraft"
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
-	"github.com/duolog/duolog/kraft/placement"
 )
 
 var (
@@ -41,15 +40,15 @@ type scale struct {
 }
 
 // TestScale measures idle clusters of several sizes; see make scale. Sizes and traffic must grow no faster than the
-// number of nodes. Planning times are only reported, because they depend on the machine.
+// number of nodes. BenchmarkPlanning in kraft/placement measures the balancer.
 func TestScale(t *testing.T) {
 	var previous scale
 	for size := range strings.SplitSeq(*scaleNodes, ",") {
 		nodes, err := strconv.Atoi(size)
 		must.OK(t, err)
-		s, img := measureCluster(t, nodes)
-		t.Logf("%d nodes, %d partitions: metadata %d bytes; idle traffic per node %d bytes/s, at most %d; %s", s.nodes,
-			s.partitions, s.metadataBytes, s.medianTraffic, s.maxTraffic, timePlans(img))
+		s := measureCluster(t, nodes)
+		t.Logf("%d nodes, %d partitions: metadata %d bytes; idle traffic per node %d bytes/s, at most %d", s.nodes,
+			s.partitions, s.metadataBytes, s.medianTraffic, s.maxTraffic)
 		if previous.nodes > 0 {
 			// A node has one peer fewer than the cluster has nodes, and ids take more bytes in a large cluster.
 			limit := 1.25 * float64(s.nodes-1) / float64(previous.nodes-1)
@@ -67,7 +66,8 @@ func TestScale(t *testing.T) {
 	}
 }
 
-func measureCluster(t *testing.T, nodes int) (s scale, img *image.Image) {
+func measureCluster(t *testing.T, nodes int) (s scale) {
+	var img *image.Image
 	p := NewProfile(1)
 	p.idle()
 	p.delay, p.diskTime, p.recoveryTimeout, p.smallSegments = 200*time.Microsecond, 0, 10*time.Minute, false
@@ -91,19 +91,11 @@ func measureCluster(t *testing.T, nodes int) (s scale, img *image.Image) {
 	if s.nodes != nodes || img.ShardCount() != nodes || s.partitions < nodes**scalePartitions {
 		t.Fatalf("the cluster has %d nodes, %d shards and %d partitions", s.nodes, img.ShardCount(), s.partitions)
 	}
-	var shown []image.Record // the nodes have stopped
-	for n := range img.Nodes() {
-		running := *n
-		running.Fenced = false
-		shown = append(shown, &running)
-	}
-	img, err := img.Apply(shown...)
-	must.OK(t, err)
 	for r := range img.Records() {
 		key, value := image.EncodeRecord(r)
 		s.metadataBytes += len(key) + len(value)
 	}
-	return s, img
+	return s
 }
 
 // growTo adds nodes and topics, and waits until the balancer has nothing left to do.
@@ -154,31 +146,4 @@ func idleTraffic(w *World) (median, highest int64) {
 	}
 	slices.Sort(rates)
 	return rates[len(rates)/2], slices.Max(rates)
-}
-
-// timePlans times the quorum leader's planning: in a balanced cluster, and after a tenth more nodes have joined.
-func timePlans(img *image.Image) string {
-	fastest := func(plan func()) time.Duration {
-		times := make([]time.Duration, 5)
-		for i := range times {
-			began := time.Now()
-			plan()
-			times[i] = time.Since(began)
-		}
-		return slices.Min(times).Round(time.Microsecond)
-	}
-	shards := func(joined int) func() {
-		return func() {
-			c := placement.FromImage(img)
-			for i := range joined {
-				c.Nodes = append(c.Nodes, placement.Node{ID: image.NodeID(1000 + i), Free: placement.Unlimited})
-			}
-			c.MinShards, c.ReplicationFactor = len(c.Nodes), 3
-			for range placement.Plan(c) {
-			}
-			placement.PlanSlots(img, func(*image.Shard) bool { return false })
-		}
-	}
-	return fmt.Sprintf("planning shards and slots %v, after growth %v", fastest(shards(0)),
-		fastest(shards(img.NodeCount()/10+1)))
 }
