@@ -21,6 +21,7 @@ import (
 func TestGolden(t *testing.T) {
 	kinds := map[uint8]bool{}
 	golden(t, "", goldenSteps, kinds)
+	golden(t, "slots-", slotSteps, kinds)
 	golden(t, "transactions-", transactionSteps, kinds)
 	golden(t, "leases-", leaseSteps, kinds)
 	golden(t, "repair-", repairSteps, kinds)
@@ -133,6 +134,32 @@ func goldenErrors(errs []error) (text string) {
 type goldenStep struct {
 	time     int64
 	commands []raftlog.Command
+}
+
+// slotSteps imports and opens both slots, rejects a stale step, and then closes and drops one slot.
+func slotSteps(*script) (steps []goldenStep) {
+	q := testQueue(1, 0)
+	imported := state.AppendTerm(nil, 0)
+	for _, group := range []string{"a", "b"} {
+		imported = state.AppendStep(imported,
+			&state.Step{Kind: state.StepCommit, Name: group, Queue: q, Offset: 5, LeaderEpoch: -1, Metadata: "m"})
+	}
+	both := func(epoch uint64) []state.SlotEpoch {
+		return []state.SlotEpoch{{Number: 0, Epoch: epoch}, {Number: 1, Epoch: epoch}}
+	}
+	commit := &state.CommitOffsets{Commits: []state.Commit{{Group: "a", Queue: q, Offset: 7}}}
+	for i, c := range []state.Command{
+		&state.ChangeSlots{Action: state.CloseSlots, Count: 2, Slots: both(1), Floor: 9, State: imported},
+		commit,
+		&state.ChangeSlots{Action: state.OpenSlots, Count: 2, Slots: both(2)},
+		commit,
+		&state.ChangeSlots{Action: state.CloseSlots, Count: 2, Slots: both(1)},
+		&state.ChangeSlots{Action: state.CloseSlots, Count: 2, Slots: both(3)[:1]},
+		&state.ChangeSlots{Action: state.DropSlots, Count: 2, Slots: both(4)[:1]},
+	} {
+		steps = append(steps, goldenStep{1_700_000_000_000 + int64(i), []raftlog.Command{state.Propose(c)}})
+	}
+	return steps
 }
 
 // goldenSteps covers every kind of command, and a rejected case for most kinds.

@@ -111,6 +111,7 @@ func samples() []Command {
 			{"", q1, 0, 0, false, "\x00", false}, {"a", q1, 2, 2, false, "", true},
 		}},
 		&DeleteOffsets{Group: "group", All: true}, &DeleteOffsets{Queues: queues},
+		&ChangeSlots{Action: CloseSlots, Count: 64, Slots: []SlotEpoch{{0, 1}, {63, 9}}, Floor: 7, State: []byte("s")},
 		&ExpireProducers{Before: -5}, coordinateOf(), scheduleOf(1), scheduleOf(1, 3, 2), fireOf(),
 		&Recall{Deliver: true, Queues: fireOf().Queues, Batches: fireOf().Batches},
 		&Once{Key: "a key", Note: []byte("note"), Inner: &with}, &Once{Key: "k", Note: []byte{}, Inner: scheduleOf(1)},
