@@ -6,6 +6,7 @@ import (
 
 	"github.com/duolog/duolog/broker/config"
 	"github.com/duolog/duolog/kafkacompat"
+	"github.com/duolog/duolog/mirror"
 	"github.com/duolog/duolog/mqttcompat"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/protocol/wire"
@@ -48,10 +49,13 @@ func newFronts(b *Broker) (_ *fronts, err error) {
 	f := &fronts{service: s, clients: clients.New(s, b.shardOf), registry: registry.New(s)}
 	s.Start()
 	f.mqtt = mqttcompat.New(s, b.mqttOptions())
+	mirrors := mirror.New(mirror.Config{
+		Service: s, Dial: b.opts.Network.Dial, NewID: b.meta.NewID, MaxMessageBytes: b.topicMessageBytes,
+	})
 	rocket := rocketcompat.New(rocketcompat.Config{
 		Service: s, Clients: f.clients, Locks: s.Coordinators, Host: handler.Host{
 			Settings: b.settings, Backups: b, Elections: node{b}, Disk: b.disk.space, ReleasePort: b.GiveUpPort,
-			Export: (&exporter{b: b}).write, MQTT: f.mqtt,
+			Export: (&exporter{b: b}).write, MQTT: f.mqtt, Mirrors: mirrors,
 		},
 	})
 	connections := remoting.DefaultOptions()

@@ -191,7 +191,7 @@ func (a *assigner) apply(ctx context.Context, t *task, id image.ShardID) error {
 	defer cancel()
 	for len(t.open) > 0 {
 		n := min(len(t.open), batch)
-		if err := t.store.OpenQueues(ctx, t.open[:n]); err != nil {
+		if err := a.openQueues(ctx, t.store, t.open[:n]); err != nil {
 			return fmt.Errorf("opening queues: %w", err)
 		}
 		t.open = t.open[n:]

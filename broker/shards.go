@@ -321,6 +321,9 @@ func (s *shards) retention(q message.Queue) rocketcore.RetentionPolicy {
 		return rocketcore.RetentionPolicy{} // the queue is about to be deleted
 	}
 	policy := retentionPolicy(topic.Settings(s.b.now().TopicDefaults()))
+	if img.IsReadOnlyMirror(topic) { // it follows the start offsets of its source
+		policy.MaxAge, policy.MaxBytes, policy.KeepNothing = 0, 0, false
+	}
 	if !controller.Compacts(img) { // a node without compaction support might receive a copy
 		policy.Compact = nil
 	}

@@ -880,6 +880,135 @@ paths:
       responses:
         "204": {description: Done}
         default: {$ref: "#/components/responses/Error"}
+  /mirrors:
+    get:
+      operationId: listMirrors
+      tags: [Mirrors]
+      summary: List mirrors
+      description: Requires Alter on the cluster.
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/MirrorSummary"}}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      operationId: createMirror
+      tags: [Mirrors]
+      summary: Check a source and create a mirror
+      description: Requires Alter on the cluster. Nothing is created in a dry run or if the result has errors.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/NewMirror"}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/MirrorPreflight"}
+        default: {$ref: "#/components/responses/Error"}
+  /mirrors/{mirror}:
+    get:
+      operationId: getMirror
+      tags: [Mirrors]
+      summary: Describe a mirror and its topics
+      description: Requires Alter on the cluster.
+      parameters:
+        - {name: mirror, in: path, required: true, schema: {type: string}}
+        - {name: topic, in: query, schema: {type: string}, description: "Only this topic; default: all"}
+        - {name: pattern, in: query, schema: {type: string}, description: Only the topics whose whole name matches}
+        - {name: partitions, in: query, schema: {type: boolean}, description: Also list the partitions}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/MirrorStatus"}
+        default: {$ref: "#/components/responses/Error"}
+    patch:
+      operationId: updateMirror
+      tags: [Mirrors]
+      summary: Change the throttle or the connection settings
+      description: Requires Alter on the cluster.
+      parameters:
+        - {name: mirror, in: path, required: true, schema: {type: string}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/MirrorUpdate"}
+      responses:
+        "204": {description: Done}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: deleteMirror
+      tags: [Mirrors]
+      summary: Delete a mirror or remove topics from it
+      description: Requires Alter on the cluster.
+      parameters:
+        - {name: mirror, in: path, required: true, schema: {type: string}}
+        - {name: topic, in: query, schema: {type: string}, description: "Only this topic; default: all"}
+        - {name: pattern, in: query, schema: {type: string}, description: Only the topics whose whole name matches}
+        - {name: deleteTopics, in: query, schema: {type: boolean}, description: Also delete the copies that are not promoted}
+        - {name: force, in: query, schema: {type: boolean}, description: Give up the messages that a RocketMQ source still holds}
+      responses:
+        "204": {description: Done}
+        default: {$ref: "#/components/responses/Error"}
+  /mirrors/{mirror}/pause:
+    post:
+      operationId: pauseMirror
+      tags: [Mirrors]
+      summary: Stop copying
+      description: Requires Alter on the cluster.
+      parameters:
+        - {name: mirror, in: path, required: true, schema: {type: string}}
+        - {name: topic, in: query, schema: {type: string}, description: "Only this topic; default: all"}
+        - {name: pattern, in: query, schema: {type: string}, description: Only the topics whose whole name matches}
+      responses:
+        "204": {description: Done}
+        default: {$ref: "#/components/responses/Error"}
+  /mirrors/{mirror}/resume:
+    post:
+      operationId: resumeMirror
+      tags: [Mirrors]
+      summary: Continue copying or cancel a waiting promotion
+      description: Requires Alter on the cluster.
+      parameters:
+        - {name: mirror, in: path, required: true, schema: {type: string}}
+        - {name: topic, in: query, schema: {type: string}, description: "Only this topic; default: all"}
+        - {name: pattern, in: query, schema: {type: string}, description: Only the topics whose whole name matches}
+      responses:
+        "204": {description: Done}
+        default: {$ref: "#/components/responses/Error"}
+  /mirrors/{mirror}/promote:
+    post:
+      operationId: promoteMirror
+      tags: [Mirrors]
+      summary: Make the copies writable once the source is idle and fully copied
+      description: Requires Alter on the cluster. Poll the mirror until the topics are promoted.
+      parameters:
+        - {name: mirror, in: path, required: true, schema: {type: string}}
+        - {name: topic, in: query, schema: {type: string}, description: "Only this topic; default: all"}
+        - {name: pattern, in: query, schema: {type: string}, description: Only the topics whose whole name matches}
+      responses:
+        "204": {description: Done}
+        default: {$ref: "#/components/responses/Error"}
+  /mirrors/{mirror}/failover:
+    post:
+      operationId: failoverMirror
+      tags: [Mirrors]
+      summary: Make the copies writable without the source
+      description: Requires Alter on the cluster. Poll the mirror until the topics are promoted.
+      parameters:
+        - {name: mirror, in: path, required: true, schema: {type: string}}
+        - {name: topic, in: query, schema: {type: string}, description: "Only this topic; default: all"}
+        - {name: pattern, in: query, schema: {type: string}, description: Only the topics whose whole name matches}
+      responses:
+        "204": {description: Done}
+        default: {$ref: "#/components/responses/Error"}
   /mqtt/sessions:
     get:
       operationId: listMqttSessions
@@ -1707,6 +1836,161 @@ components:
         counts: {type: array, items: {type: integer, format: int64}}
         partial: {type: boolean, description: Counting stopped at 200000 batches of a shard}
         silent: {type: array, items: {type: integer}, description: Nodes that did not respond. Their statistics are missing}
+    MirrorSource:
+      type: object
+      required: [protocol, addresses]
+      properties:
+        protocol: {type: string, enum: [kafka, rocketmq]}
+        addresses: {type: array, items: {type: string}}
+        user: {type: string}
+        password: {type: string}
+        mechanism: {type: string}
+        tls: {type: boolean}
+        tlsInsecure: {type: boolean}
+        tlsAnyHost: {type: boolean}
+        ca: {type: string, description: PEM or base64 of PKCS12}
+        caPassword: {type: string}
+        certificate: {type: string, description: PEM or base64 of PKCS12}
+        certificatePassword: {type: string}
+        key: {type: string}
+        keyPassword: {type: string}
+    NewMirror:
+      type: object
+      required: [name, source]
+      properties:
+        name: {type: string}
+        source: {$ref: "#/components/schemas/MirrorSource"}
+        topics: {type: array, items: {type: string}}
+        pattern: {type: string}
+        exclude: {type: string}
+        bytesPerSecond: {type: integer, description: 0 is unlimited}
+        noAcls: {type: boolean}
+        noQuotas: {type: boolean}
+        keepBrokerNames: {type: boolean}
+        dryRun: {type: boolean}
+    MirrorUpdate:
+      type: object
+      properties:
+        source: {$ref: "#/components/schemas/MirrorSource"}
+        bytesPerSecond: {type: integer, description: 0 is unlimited}
+    MirrorPending:
+      type: object
+      required: [delayed, half]
+      properties:
+        delayed: {type: integer}
+        half: {type: integer}
+    MirrorPlannedTopic:
+      type: object
+      required: [name, partitions, offsets]
+      properties:
+        name: {type: string}
+        partitions: {type: integer}
+        offsets: {type: integer}
+        configs: {type: object, additionalProperties: {type: string}}
+    MirrorPreflight:
+      type: object
+      required: [created, topics, groups, acls, quotas, errors, warnings]
+      properties:
+        created: {type: boolean}
+        topics: {type: array, items: {$ref: "#/components/schemas/MirrorPlannedTopic"}}
+        groups: {type: array, items: {type: string}}
+        acls: {type: integer}
+        quotas: {type: integer}
+        pending: {$ref: "#/components/schemas/MirrorPending"}
+        errors: {type: array, items: {type: string}}
+        warnings: {type: array, items: {type: string}}
+    MirrorSummary:
+      type: object
+      required: [name, protocol, addresses, tls, created, state, topicStates, bytesPerSecond, lag, lagMs, lost, problems]
+      properties:
+        name: {type: string}
+        protocol: {type: string, enum: [kafka, rocketmq]}
+        addresses: {type: array, items: {type: string}}
+        user: {type: string}
+        tls: {type: boolean}
+        created: {type: string, format: date-time}
+        state: {type: string, enum: [mirroring, paused, promoting, switching, promoted, failed]}
+        topicStates: {type: object, additionalProperties: {type: integer}}
+        bytesPerSecond: {type: integer, description: 0 is unlimited}
+        lag: {type: integer, description: Offsets that are not copied or -1 if unknown}
+        lagMs: {type: integer, description: Age of the last copied record if there are later ones}
+        lost: {type: integer, description: Offsets that the source deleted before they were copied}
+        lastContact: {type: string, format: date-time}
+        problems: {type: array, items: {type: string}}
+    MirrorSelection:
+      type: object
+      properties:
+        topics: {type: array, items: {type: string}}
+        pattern: {type: string}
+    MirrorStatus:
+      type: object
+      required: [name, protocol, addresses, tls, created, state, topicStates, bytesPerSecond, lag, lagMs, lost, problems, selection, topics, groups, warnings, waiting]
+      properties:
+        name: {type: string}
+        protocol: {type: string, enum: [kafka, rocketmq]}
+        addresses: {type: array, items: {type: string}}
+        user: {type: string}
+        tls: {type: boolean}
+        created: {type: string, format: date-time}
+        state: {type: string, enum: [mirroring, paused, promoting, switching, promoted, failed]}
+        topicStates: {type: object, additionalProperties: {type: integer}}
+        bytesPerSecond: {type: integer, description: 0 is unlimited}
+        lag: {type: integer, description: Offsets that are not copied or -1 if unknown}
+        lagMs: {type: integer, description: Age of the last copied record if there are later ones}
+        lost: {type: integer, description: Offsets that the source deleted before they were copied}
+        lastContact: {type: string, format: date-time}
+        problems: {type: array, items: {type: string}}
+        selection: {$ref: "#/components/schemas/MirrorSelection"}
+        exclude: {type: string}
+        topics: {type: array, items: {$ref: "#/components/schemas/MirrorTopic"}}
+        groups: {type: array, items: {$ref: "#/components/schemas/MirrorGroup"}}
+        pending: {$ref: "#/components/schemas/MirrorPending"}
+        warnings: {type: array, items: {type: string}}
+        waiting: {type: array, items: {type: string}, description: What a promotion waits for}
+    MirrorTopic:
+      type: object
+      required: [name, state, partitions, lag, lagMs, lost]
+      properties:
+        name: {type: string}
+        state: {type: string, enum: [mirroring, paused, promoting, switching, promoted, failed]}
+        failover: {type: boolean}
+        partitions: {type: integer}
+        lag: {type: integer, description: Offsets that are not copied or -1 if unknown}
+        lagMs: {type: integer, description: Age of the last copied record if there are later ones}
+        lost: {type: integer, description: Offsets that the source deleted before they were copied}
+        lagAtSwitch: {type: integer, description: Last known lag when the copy ended or -1}
+        late: {type: integer, description: Messages read from a RocketMQ source after the promotion}
+        aborted: {type: array, items: {$ref: "#/components/schemas/MirrorTransaction"}}
+        events: {type: array, items: {$ref: "#/components/schemas/MirrorEvent"}}
+        details: {type: array, items: {$ref: "#/components/schemas/MirrorPartition"}}
+    MirrorPartition:
+      type: object
+      required: [partition, source, copied, sourceEnd]
+      properties:
+        partition: {type: integer}
+        source: {type: string}
+        copied: {type: integer}
+        sourceEnd: {type: integer}
+        error: {type: string}
+    MirrorTransaction:
+      type: object
+      required: [partition, producerId, firstOffset]
+      properties:
+        partition: {type: integer}
+        producerId: {type: integer}
+        firstOffset: {type: integer}
+    MirrorEvent:
+      type: object
+      required: [time, text]
+      properties:
+        time: {type: string, format: date-time}
+        text: {type: string}
+    MirrorGroup:
+      type: object
+      required: [name, state]
+      properties:
+        name: {type: string}
+        state: {type: string, enum: [copied, clamped, moved, failed]}
     MqttSession:
       type: object
       required: [clientId, principal, connected, node, address, listener, version, connectedAt, expiryMs]

@@ -4,6 +4,8 @@ import (
 	_ "embed" // for the OpenAPI file
 	"reflect"
 	"strings"
+
+	"github.com/duolog/duolog/protocol/mirrorapi"
 )
 
 //go:embed openapi.yaml
@@ -89,6 +91,16 @@ func routes() []endpoint {
 		on("DELETE /mqtt/subscription", withRocketMQ(deleteMQTTSubscription)),
 		on("GET /mqtt/retained", withRocketMQ(listRetained)),
 		on("DELETE /mqtt/retained", withRocketMQ(deleteRetained)),
+
+		on("GET /mirrors", withRocketMQ(listMirrors)),
+		on("POST /mirrors", withRocketMQ(createMirror)),
+		on("GET /mirrors/{mirror}", withRocketMQ(getMirror)),
+		on("PATCH /mirrors/{mirror}", withRocketMQ(updateMirror)),
+		on("DELETE /mirrors/{mirror}", withRocketMQ(deleteMirror)),
+		on("POST /mirrors/{mirror}/pause", withRocketMQ(controlMirror(mirrorapi.Pause))),
+		on("POST /mirrors/{mirror}/resume", withRocketMQ(controlMirror(mirrorapi.Resume))),
+		on("POST /mirrors/{mirror}/promote", withRocketMQ(controlMirror(mirrorapi.Promote))),
+		on("POST /mirrors/{mirror}/failover", withRocketMQ(controlMirror(mirrorapi.Failover))),
 
 		on("GET /users", withKafka(listUsers)),
 		on("POST /users", withKafka(setUser)),

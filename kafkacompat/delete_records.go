@@ -101,6 +101,9 @@ func (f *Front) checkRecordsDeletable(topic *image.Topic) error {
 	if topic.Name == offsetsTopic {
 		return faultf(invalidTopic, "cannot delete records of internal topic %q", topic.Name)
 	}
+	if f.svc.Image().IsReadOnlyMirror(topic) {
+		return rocketcore.ErrReadOnly
+	}
 	if s := f.svc.SettingsOf(topic); s.Compact && s.KeepAll {
 		return faultf(policyViolation, "cannot delete records of compacted topic %q (%s=%s); write a newer record or "+
 			"a tombstone for the key instead",

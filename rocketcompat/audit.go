@@ -27,6 +27,7 @@ var auditedRequests = map[remoting.RequestCode]bool{
 	remoting.UpdateAndCreateACLConfig: true, remoting.DeleteACLConfig: true,
 	remoting.DeliverDelayed: true, remoting.TrimQueue: true, remoting.OfferBackup: true,
 	remoting.SetMessageRequestMode: true, remoting.DeleteMQTTSession: true, remoting.DeleteMQTTSubscription: true,
+	remoting.CreateMirror: true, remoting.AlterMirror: true,
 }
 
 // maxAuditNames limits the resource names in one audit log entry.
@@ -43,7 +44,7 @@ func audit(r *handler.Request) {
 	}
 	var about []string
 	for _, field := range []string{"topic", "group", "groupName", "destGroup", "username", "subject", "accessKey",
-		"resource", "brokerName", "clientId"} {
+		"resource", "brokerName", "clientId", "mirror"} {
 		if name, ok := r.Fields.Get(field); ok && name != "" {
 			about = append(about, name)
 		}

@@ -171,6 +171,10 @@ var permissions = map[remoting.RequestCode]permission{
 	remoting.ReadBackup:       onCluster(image.ClusterAction),
 	remoting.ReleasePort:      unrestricted("nothing: it is accepted only from the local machine"),
 
+	remoting.DescribeMirrors: onCluster(image.Alter), // a status names all topics and groups of the source
+	remoting.CreateMirror:    onCluster(image.Alter),
+	remoting.AlterMirror:     onCluster(image.Alter),
+
 	remoting.ListMQTTSessions:       onCluster(image.DescribeOp),
 	remoting.DescribeMQTTSession:    onCluster(image.DescribeOp),
 	remoting.DeleteMQTTSession:      onCluster(image.Alter),

@@ -74,6 +74,12 @@ var table = withUnsupported(map[remoting.RequestCode]entry{
 		"duolog extension: lists retained MQTT messages"),
 	remoting.DeleteMQTTRetained: serves(deferred(admin.DeleteMQTTRetained),
 		"duolog extension: deletes a retained MQTT message"),
+	remoting.DescribeMirrors: serves(deferred(admin.DescribeMirrors),
+		"duolog extension: lists mirrors, or describes one"),
+	remoting.CreateMirror: serves(deferred(admin.CreateMirror),
+		"duolog extension: checks a source and creates a mirror"),
+	remoting.AlterMirror: serves(deferred(admin.AlterMirror),
+		"duolog extension: updates, pauses, resumes, promotes or deletes a mirror"),
 	remoting.PullMessage:     serves(pull, "long polling; filters by tag and by SQL92").of(handler.Named),
 	remoting.LitePullMessage: serves(pull, "as PULL_MESSAGE").of(handler.Named),
 

@@ -141,7 +141,8 @@ func (w *MirrorWriter) Append(b MirrorBatch) {
 	switch {
 	case w.err != nil || end <= w.end:
 	case b.Batch.Count() == 0:
-		w.SkipTo(end)
+		w.SkipTo(b.Base)
+		w.skip(end, b.Epoch)
 	case b.Base < w.end:
 		w.err = fmt.Errorf("offsets %d to %d overlap the end of the mirror at %d: %w", b.Base, end-1, w.end,
 			ErrInvalidBatch)
@@ -158,13 +159,15 @@ func (w *MirrorWriter) Append(b MirrorBatch) {
 const maxGap = 1 << 38
 
 // SkipTo advances the end to an offset without records.
-func (w *MirrorWriter) SkipTo(offset message.Offset) {
+func (w *MirrorWriter) SkipTo(offset message.Offset) { w.skip(offset, -1) }
+
+func (w *MirrorWriter) skip(offset message.Offset, epoch int32) {
 	if w.err == nil && offset-w.end > maxGap {
 		w.err = fmt.Errorf("the gap from offset %d to %d exceeds %d offsets: %w", w.end, offset, maxGap, ErrTooLarge)
 	}
 	for w.err == nil && w.end < offset {
 		gap := message.Gap(int(min(offset-w.end, message.MaxOrdinal)))
-		w.append(&MirrorBatch{Batch: gap, HasTagHash: true, Keyless: true, Epoch: -1})
+		w.append(&MirrorBatch{Batch: gap, HasTagHash: true, Keyless: true, Epoch: epoch})
 	}
 }
 

@@ -114,6 +114,7 @@ func newRoot() *cobra.Command {
 		newDelay(),
 		newTxn(),
 		newMQTT(),
+		newMirror(),
 		newUser(),
 		newACL(),
 		newTLS(),

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -109,17 +108,7 @@ func (o connectionOptions) tlsConfig() (*tls.Config, error) {
 		return nil, err
 	}
 	if config.InsecureSkipVerify = o["tls-insecure"] == "true"; !config.InsecureSkipVerify && o[anyHostOption] != "" {
-		config.InsecureSkipVerify = true // replaced by a verification without the host name
-		config.VerifyConnection = func(s tls.ConnectionState) error {
-			options := x509.VerifyOptions{Roots: config.RootCAs, Intermediates: x509.NewCertPool()}
-			for _, c := range s.PeerCertificates[1:] {
-				options.Intermediates.AddCert(c)
-			}
-			if _, err := s.PeerCertificates[0].Verify(options); err != nil {
-				return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates, Err: err}
-			}
-			return nil
-		}
+		certificates.AcceptAnyHost(config)
 	}
 	return config, nil
 }

@@ -112,10 +112,11 @@ func TestImports(t *testing.T) {
 		{"kafkacompat/fetchsession/a.go", "github.com/twmb/franz-go/pkg/kmsg", ""},
 		{"rocketcore/a_test.go", "github.com/twmb/franz-go/pkg/kmsg", ""},
 		{"rocketcore/a.go", "github.com/twmb/franz-go/pkg/kmsg",
-			"github.com/twmb/franz-go/pkg/kmsg is for protocol/kafka, kafkacompat, admin, cmd/duolog, tests only"},
+			"github.com/twmb/franz-go/pkg/kmsg is for protocol/kafka, kafkacompat, admin, cmd/duolog, " +
+				"mirror/kafkasource, tests only"},
 		{
 			"protocol/kafka/a.go", "github.com/twmb/franz-go/pkg/kgo",
-			"github.com/twmb/franz-go/pkg/kgo is for admin, cmd/duolog, examples, tests only",
+			"github.com/twmb/franz-go/pkg/kgo is for admin, cmd/duolog, mirror/kafkasource, examples, tests only",
 		},
 		{"kafkacompat/a_test.go", "github.com/twmb/franz-go/pkg/kadm", ""},
 		{"test/lab/a.go", "github.com/IBM/sarama", ""},

@@ -10,7 +10,7 @@ import (
 // belowBroker lists the components that broker may import.
 var belowBroker = []string{
 	"kafkacompat", "rocketcompat", "console", "service", "protocol", "rocketcore", "kraft", "raftlog", "internal",
-	"mqttcompat", "registry",
+	"mqttcompat", "registry", "mirror",
 }
 
 // allowedImports defines the layering: a package in the key's component may import its own component and the listed
@@ -26,6 +26,7 @@ var allowedImports = map[string][]string{
 	"kafkacompat":  {"service", "protocol", "rocketcore", "kraft", "internal"},
 	"rocketcompat": {"service", "protocol", "rocketcore", "kraft", "internal"},
 	"mqttcompat":   {"service", "protocol", "rocketcore", "kraft", "internal"},
+	"mirror":       {"service", "protocol", "rocketcore", "kraft", "internal"},
 	"service":      {"rocketcore", "kraft", "internal"}, // no wire types
 	// The gRPC front shares the client registry with the remoting front, and does not call that front.
 	"rocketcompat/grpcapi": {

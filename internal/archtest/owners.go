@@ -20,11 +20,11 @@ var owners = []owner{
 	{prefix: "go.etcd.io/raft", dirs: []string{"raftlog"}},
 	{
 		prefix: "github.com/twmb/franz-go/pkg/kmsg",
-		dirs:   []string{"protocol/kafka", "kafkacompat", "admin", "cmd/duolog"}, tests: true,
+		dirs:   []string{"protocol/kafka", "kafkacompat", "admin", "cmd/duolog", "mirror/kafkasource"}, tests: true,
 	},
 	{
 		prefix: "github.com/twmb/franz-go", except: "github.com/twmb/franz-go/pkg/kmsg",
-		dirs: []string{"admin", "cmd/duolog", "examples"}, tests: true,
+		dirs: []string{"admin", "cmd/duolog", "mirror/kafkasource", "examples"}, tests: true,
 	},
 	{prefix: "github.com/IBM/sarama", dirs: []string{"examples", "test"}},
 	{prefix: "github.com/apache/rocketmq-client-go", dirs: []string{"examples", "test"}},

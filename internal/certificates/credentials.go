@@ -62,6 +62,21 @@ func (c *Credentials) ClientConfig() (config *tls.Config, err error) {
 	return config, err
 }
 
+// AcceptAnyHost makes a client verify a server's certificate without its host names.
+func AcceptAnyHost(config *tls.Config) {
+	config.InsecureSkipVerify = true // replaced by the verification below
+	config.VerifyConnection = func(s tls.ConnectionState) error {
+		options := x509.VerifyOptions{Roots: config.RootCAs, Intermediates: x509.NewCertPool()}
+		for _, c := range s.PeerCertificates[1:] {
+			options.Intermediates.AddCert(c)
+		}
+		if _, err := s.PeerCertificates[0].Verify(options); err != nil {
+			return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates, Err: err}
+		}
+		return nil
+	}
+}
+
 // load parses and validates credentials.
 func (c *Credentials) load(ends Usage) (*Loaded, error) {
 	all, err := c.all()

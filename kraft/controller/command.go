@@ -49,6 +49,12 @@ const (
 	KindRegisterSchema   Kind = 60
 	KindDeleteSchemas    Kind = 61
 	KindConfigureSubject Kind = 62
+
+	KindPutMirror      Kind = 75
+	KindMirrorTopics   Kind = 76
+	KindControlMirror  Kind = 77
+	KindReportMirror   Kind = 78
+	KindOwnMirrorRules Kind = 79
 )
 
 // Limits of one command. A larger command is rejected before it reaches the log.
@@ -196,6 +202,12 @@ var commandTypes = map[Kind]reflect.Type{
 	KindRegisterSchema:      reflect.TypeFor[RegisterSchema](),
 	KindDeleteSchemas:       reflect.TypeFor[DeleteSchemas](),
 	KindConfigureSubject:    reflect.TypeFor[ConfigureSubject](),
+
+	KindPutMirror:      reflect.TypeFor[PutMirror](),
+	KindMirrorTopics:   reflect.TypeFor[MirrorTopics](),
+	KindControlMirror:  reflect.TypeFor[ControlMirror](),
+	KindReportMirror:   reflect.TypeFor[ReportMirror](),
+	KindOwnMirrorRules: reflect.TypeFor[OwnMirrorRules](),
 }
 
 // newCommand returns a zero command, or nil for an unknown kind.

@@ -38,6 +38,8 @@ var (
 	ErrQuorumUnknown        = errors.New("the members of the metadata quorum are not recorded yet")
 	ErrInvalidVoters        = errors.New("invalid voter set for the metadata quorum")
 	ErrNodeInUse            = errors.New("the node is in use")
+	ErrUnknownMirror        = errors.New("the mirror does not exist")
+	ErrMirrorState          = errors.New("not possible in the mirror's current state")
 	ErrStalePlan            = errors.New("the placement has changed since the move was planned")
 	ErrInvalidCredential    = errors.New("invalid credential")              // UNACCEPTABLE_CREDENTIAL
 	ErrUnknownMechanism     = errors.New("unknown SASL mechanism")          // UNSUPPORTED_SASL_MECHANISM

@@ -84,6 +84,9 @@ func (c *GrowTopics) decide(d *draft) any {
 // plan returns the grown topic's record and the number of added queues.
 func (g *Growth) plan(img *image.Image, budget int) (*image.Topic, int, error) {
 	t, err := find(img, TopicRef{Name: g.Name})
+	if err == nil {
+		err = checkGrowable(img, t)
+	}
 	if err != nil {
 		return nil, 0, err
 	}

@@ -79,6 +79,9 @@ const (
 	// The metadata stores schemas, and topics can validate them.
 	schemasLevel = 11
 
+	// The metadata stores mirrors, and shards store mirrored queues.
+	mirrorsLevel = 12
+
 	// Joining nodes report their security settings.
 	joinSecurityLevel = 10
 
@@ -91,7 +94,7 @@ const (
 	RecordSendsLevel = 11
 
 	// FeatureLevel is the highest level that this version supports.
-	FeatureLevel = 11
+	FeatureLevel = 12
 )
 
 // levels lists the commands that require more than the first feature level.
@@ -119,6 +122,11 @@ var levels = []struct {
 	{KindDrainNode, 1, placementLevel, "draining a node"},
 	{KindMoveReplicas, 1, placementLevel, "balancing shards"},
 	{KindUnpinShards, 1, placementLevel, "unpinning shards"},
+	{KindPutMirror, 1, mirrorsLevel, "creating a mirror"},
+	{KindMirrorTopics, 1, mirrorsLevel, "mirroring a topic"},
+	{KindControlMirror, 1, mirrorsLevel, "changing a mirror"},
+	{KindReportMirror, 1, mirrorsLevel, "reporting the state of a mirror"},
+	{KindOwnMirrorRules, 1, mirrorsLevel, "mirroring ACLs and quotas"},
 	{KindRegisterSchema, 1, schemasLevel, "registering a schema"},
 	{KindDeleteSchemas, 1, schemasLevel, "deleting a schema"},
 	{KindConfigureSubject, 1, schemasLevel, "configuring the schema registry"},
@@ -135,6 +143,9 @@ func LargeMessages(img *image.Image) bool { return img.FeatureLevel() >= configs
 
 // ComparesSecurity reports whether all nodes report their security settings when they join.
 func ComparesSecurity(img *image.Image) bool { return img.FeatureLevel() >= joinSecurityLevel }
+
+// Mirrors reports whether all nodes support mirrors.
+func Mirrors(img *image.Image) bool { return img.FeatureLevel() >= mirrorsLevel }
 
 // Compacts reports whether all nodes support compacted queues.
 func Compacts(img *image.Image) bool { return img.FeatureLevel() >= compactionLevel }

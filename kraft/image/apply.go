@@ -66,6 +66,10 @@ func (i *Image) put(r Record) error {
 		i.users = i.users.Set(ordered.String(r.Name), r)
 	case *Quota:
 		i.quotas = i.quotas.Set(ordered.String(r.key()), r)
+	case *Mirror:
+		i.mirrors = i.mirrors.Set(ordered.String(r.Name), r)
+	case *MirrorTopic:
+		i.mirrorTopics = i.mirrorTopics.Set(ordered.String(r.Name), r)
 	case Removal:
 		return i.remove(r)
 	default:
@@ -86,6 +90,10 @@ func (i *Image) remove(r Removal) error {
 		i.settings = i.settings.Delete(ordered.Int(settingsOf(r.key())))
 	case KindUser:
 		i.users = i.users.Delete(ordered.String(r.name))
+	case KindMirror:
+		i.mirrors = i.mirrors.Delete(ordered.String(r.name))
+	case KindMirrorTopic:
+		i.mirrorTopics = i.mirrorTopics.Delete(ordered.String(r.name))
 	case KindQuota:
 		i.quotas = i.quotas.Delete(ordered.String(r.name))
 	default:
@@ -221,6 +229,14 @@ func (i *Image) find(kind Kind, name []byte) Record {
 		if q, ok := i.quotas.Get(ordered.String(name)); ok {
 			return q
 		}
+	case KindMirror:
+		if m, ok := i.Mirror(string(name)); ok {
+			return m
+		}
+	case KindMirrorTopic:
+		if t, ok := i.MirrorTopic(string(name)); ok {
+			return t
+		}
 	case KindSchema, KindSchemaVersion, KindSubjectConfig, KindSchemaContext:
 		return i.Schemas().find(kind, name)
 	}
@@ -236,7 +252,8 @@ func (i *Image) Records() iter.Seq[Record] {
 			(i.producers == nil || yield(i.producers)) &&
 			each(i.settings.Values(), yield) && (i.quorum == nil || yield(i.quorum)) &&
 			each(i.users.Values(), yield) && each(i.AllRules(), yield) && each(i.Quotas(), yield) &&
-			i.Schemas().records(yield)
+			i.Schemas().records(yield) &&
+			each(i.Mirrors(), yield) && each(i.mirrorTopics.Values(), yield)
 	}
 }
 

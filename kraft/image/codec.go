@@ -146,7 +146,7 @@ func checkKey(kind Kind, name []byte) error {
 		ok = len(name) == 4 && name[0] < 0x80
 	case KindSettings:
 		ok = len(name) == 0 || len(name) == 4 && name[0] < 0x80
-	case KindTopic, KindGroup, KindUser:
+	case KindTopic, KindGroup, KindUser, KindMirror, KindMirrorTopic:
 		ok = len(name) > 0 && len(name) <= MaxNameBytes
 	case KindRules:
 		ok = len(name) > 2 && len(name) <= 2+MaxNameBytes
@@ -181,6 +181,10 @@ func newRecord(kind Kind, name []byte, version uint64) Record {
 		return &Group{Name: string(name)}
 	case KindSettings:
 		return &NodeSettings{Node: settingsOf(name)}
+	case KindMirror:
+		return &Mirror{Name: string(name)}
+	case KindMirrorTopic:
+		return &MirrorTopic{Name: string(name)}
 	case KindQuorum:
 		return &Quorum{}
 	case KindUser:

@@ -53,6 +53,10 @@ func Describe(r Record) string {
 		return describeRules(r)
 	case *RuleSet:
 		return describeRules(r.Rules())
+	case *Mirror:
+		return describeMirror(r)
+	case *MirrorTopic:
+		return describeMirrorTopic(r)
 	case *Quota:
 		return describeQuota(r)
 	case *Schema, *SchemaVersion, *SubjectConfig, *SchemaContext:
@@ -176,7 +180,7 @@ func describeConfigs(configs map[string]string) string {
 
 func describeRemoval(r Removal) string {
 	switch r.kind {
-	case KindTopic, KindGroup, KindUser:
+	case KindTopic, KindGroup, KindUser, KindMirror, KindMirrorTopic:
 		return fmt.Sprintf("%v %q removed", r.kind, r.name)
 	case KindRules:
 		return fmt.Sprintf("rules %v %v %q removed", ResourceType(r.name[0]), PatternType(r.name[1]), r.name[2:])

@@ -32,6 +32,9 @@ type Image struct {
 	rules         ordered.Map[ordered.String, *RuleSet]
 	quotas        ordered.Map[ordered.String, *Quota]
 	schemas       *Schemas // nil until the registry is used
+
+	mirrors      ordered.Map[ordered.String, *Mirror]
+	mirrorTopics ordered.Map[ordered.String, *MirrorTopic]
 }
 
 // Version is the index of the last metadata log entry that changed the image, or 0.

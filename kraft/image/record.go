@@ -30,6 +30,9 @@ const (
 	KindSchemaVersion Kind = 41
 	KindSubjectConfig Kind = 42
 	KindSchemaContext Kind = 43
+
+	KindMirror      Kind = 55
+	KindMirrorTopic Kind = 56
 )
 
 var kindNames = map[Kind]string{
@@ -50,6 +53,9 @@ var kindNames = map[Kind]string{
 	KindSchemaVersion: "schema-version",
 	KindSubjectConfig: "subject-config",
 	KindSchemaContext: "schema-context",
+
+	KindMirror:      "mirror",
+	KindMirrorTopic: "mirror-topic",
 }
 
 // String returns the kind's name as it appears in a dump.

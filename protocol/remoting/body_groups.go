@@ -1,6 +1,10 @@
 package remoting
 
-import "encoding/json"
+import (
+	"encoding/json"
+	"strconv"
+	"strings"
+)
 
 // SubscriptionGroup is the configuration of a consumer group (class SubscriptionGroupConfig).
 type SubscriptionGroup struct {
@@ -100,4 +104,28 @@ type GroupForbidden struct {
 	Group    string `json:"group"`
 	Readable bool   `json:"readable"`
 	Topic    string `json:"topic"`
+}
+
+// Text returns the policy as the value of a group config, or levels if it has no delays of its own. An exponential
+// policy without parameters uses Apache RocketMQ's defaults: 5 s, doubled up to 2 h.
+func (p *GroupRetryPolicy) Text(levels string) string {
+	switch e := p.Exponential; {
+	case p.Type == RetryExponential && e == nil:
+		return "exponential:5000,7200000,2"
+	case p.Type == RetryExponential:
+		return "exponential:" + joinNumbers(e.Initial, e.Max, e.Multiplier)
+	case p.Type != "" && p.Type != RetryCustomized:
+		return p.Type
+	case p.Customized != nil && len(p.Customized.Next) > 0:
+		return "customized:" + joinNumbers(p.Customized.Next...)
+	}
+	return levels
+}
+
+func joinNumbers(numbers ...int64) string {
+	texts := make([]string, len(numbers))
+	for i, n := range numbers {
+		texts[i] = strconv.FormatInt(n, 10)
+	}
+	return strings.Join(texts, ",")
 }

@@ -46,6 +46,17 @@ func DecodeBody(body []byte, v any) error {
 	return wrapBody(json.Unmarshal(body, v))
 }
 
+// DecodeResponse is DecodeBody for the response of a broker, which may list all its topics or groups. Only the frame
+// size limits it.
+func DecodeResponse(body []byte, v any) (err error) {
+	if body = text.DecodeBytes(body); !json.Valid(body) {
+		if body, err = strictJSON(body); err != nil {
+			return err
+		}
+	}
+	return json.Unmarshal(body, v)
+}
+
 func wrapBody(err error) error {
 	if err == nil {
 		return nil

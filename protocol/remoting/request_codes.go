@@ -207,6 +207,10 @@ const (
 	DeleteMQTTSubscription RequestCode = 70023
 	ListMQTTRetained       RequestCode = 70024
 	DeleteMQTTRetained     RequestCode = 70025
+
+	DescribeMirrors RequestCode = 70040
+	CreateMirror    RequestCode = 70041
+	AlterMirror     RequestCode = 70042
 )
 
 var requestNames = map[RequestCode]string{
@@ -224,6 +228,9 @@ var requestNames = map[RequestCode]string{
 	DeleteMQTTSubscription:               "DUOLOG_DELETE_MQTT_SUBSCRIPTION",
 	ListMQTTRetained:                     "DUOLOG_LIST_MQTT_RETAINED",
 	DeleteMQTTRetained:                   "DUOLOG_DELETE_MQTT_RETAINED",
+	DescribeMirrors:                      "DUOLOG_DESCRIBE_MIRRORS",
+	CreateMirror:                         "DUOLOG_CREATE_MIRROR",
+	AlterMirror:                          "DUOLOG_ALTER_MIRROR",
 	SendMessage:                          "SEND_MESSAGE",
 	PullMessage:                          "PULL_MESSAGE",
 	QueryMessage:                         "QUERY_MESSAGE",

@@ -46,7 +46,7 @@ func DeleteTopic(ctx context.Context, r *handler.Request) error {
 		!errors.Is(err, controller.ErrUnknownTopic) {
 		return err
 	}
-	if _, left := f.Image().TopicByID(topic.ID); !left || s == nil {
+	if _, left := f.Image().TopicByID(topic.ID); !left || s == nil || img.IsReadOnlyMirror(topic) {
 		return nil
 	}
 	return empty(ctx, f, topic, s)
@@ -90,6 +90,9 @@ func TrimQueue(ctx context.Context, r *handler.Request) *remoting.Command {
 	at, err := r.Node.Find(r.Node.Image(), new(r.Ref(topic, broker, queue)))
 	if err := cmp.Or(h.Err(), err); err != nil {
 		return r.Fail(err)
+	}
+	if r.Node.Image().IsReadOnlyMirror(at.Topic) {
+		return r.Fail(rocketcore.ErrReadOnly)
 	}
 	trimmed := at.Store.TrimAll(ctx, []rocketcore.TrimRequest{{Queue: at.Queue, To: message.Offset(to)}})[0]
 	return r.WithOffset(int64(trimmed.Start), trimmed.Err)

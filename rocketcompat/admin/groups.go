@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/duolog/duolog/kraft/controller"
@@ -67,7 +66,7 @@ func setGroup(ctx context.Context, f *handler.Node, endpoint route.Endpoint, g r
 	if err := cmp.Or(route.CheckGroup(g.Name), checkUnsupportedFields(&g)); err != nil {
 		return err
 	}
-	policy, err := policyOf(&g.RetryPolicy)
+	policy, err := controller.ParseRetryPolicy(g.RetryPolicy.Text(controller.LevelPolicy))
 	if err != nil {
 		return fault.New(fault.Invalid, "group %q: groupRetryPolicy: %v", g.Name, err)
 	}
@@ -116,32 +115,6 @@ func checkUnsupportedFields(g *remoting.SubscriptionGroup) error {
 		return fault.New(fault.Invalid, "group %q: %s; the value would have no effect", g.Name, description)
 	}
 	return nil
-}
-
-// policyOf converts a retry policy. An exponential policy without parameters uses Apache RocketMQ's defaults: 5 s,
-// doubled up to 2 h.
-func policyOf(p *remoting.GroupRetryPolicy) (controller.Policy, error) {
-	text := controller.LevelPolicy
-	switch {
-	case p.Type == remoting.RetryExponential && p.Exponential == nil:
-		text = "exponential:5000,7200000,2"
-	case p.Type == remoting.RetryExponential:
-		e := p.Exponential
-		text = "exponential:" + joinNumbers(e.Initial, e.Max, e.Multiplier)
-	case p.Type != "" && p.Type != remoting.RetryCustomized:
-		text = p.Type
-	case p.Customized != nil && len(p.Customized.Next) > 0:
-		text = "customized:" + joinNumbers(p.Customized.Next...)
-	}
-	return controller.ParseRetryPolicy(text)
-}
-
-func joinNumbers(numbers ...int64) string {
-	texts := make([]string, len(numbers))
-	for i, n := range numbers {
-		texts[i] = strconv.FormatInt(n, 10)
-	}
-	return strings.Join(texts, ",")
 }
 
 func showPolicy(p controller.Policy) remoting.GroupRetryPolicy {

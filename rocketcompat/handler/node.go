@@ -6,6 +6,7 @@ import (
 
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/protocol/mirrorapi"
 	"github.com/duolog/duolog/protocol/mqtt/report"
 	"github.com/duolog/duolog/rocketcompat/clients"
 	"github.com/duolog/duolog/rocketcompat/locks"
@@ -28,6 +29,7 @@ type Host struct {
 	Backups   Backups
 	Elections Elections
 	MQTT      MQTT
+	Mirrors   Mirrors
 	// Disk returns the space on the data directory's disk.
 	Disk func() DiskSpace
 	// ReleasePort closes a port that exists only for old clients, and returns false for any other port.
@@ -82,4 +84,12 @@ type MQTT interface {
 	DeleteSubscription(ctx context.Context, client, filter string) error
 	Retained(ctx context.Context, c *route.Caller, filter, after string, limit int) (report.RetainedPage, error)
 	DeleteRetained(ctx context.Context, c *route.Caller, name string) error
+}
+
+// Mirrors administers the mirrors of the cluster.
+type Mirrors interface {
+	Create(ctx context.Context, r *mirrorapi.Create) (*mirrorapi.Preflight, error)
+	List(ctx context.Context) ([]mirrorapi.Summary, error)
+	Status(ctx context.Context, name string, q *mirrorapi.Query) (*mirrorapi.Status, error)
+	Alter(ctx context.Context, name string, r *mirrorapi.Alter) error
 }

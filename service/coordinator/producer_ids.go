@@ -22,7 +22,7 @@ func (c *Service) NewProducerID(ctx context.Context) (int64, error) {
 	p := &c.producerIDs
 	for {
 		p.mu.Lock()
-		if p.left > 0 {
+		if p.left > 0 && p.next >= c.Image().LowestProducerID() {
 			id := p.next
 			p.next++
 			p.left--

@@ -83,6 +83,8 @@ var kinds = []struct {
 		controller.ErrTopicNameCollision, controller.ErrInvalidQueues, controller.ErrTooManyQueues,
 		controller.ErrInvalidConfig, controller.ErrInvalidRequest,
 	}},
+	{NotFound, []error{controller.ErrUnknownMirror}},
+	{Illegal, []error{controller.ErrMirrorState}},
 	{Unavailable, []error{controller.ErrNoShards, controller.ErrNoCluster}},
 	{Busy, []error{context.DeadlineExceeded}},
 }

@@ -218,6 +218,7 @@ func remotingEntries() []entry {
 		remoting.GetSystemTopicListFromBroker, remoting.GetBrokerRuntimeInfo, remoting.GetBrokerHAStatus,
 		remoting.GetAllDelayOffset, remoting.GetTimerCheckPoint, remoting.GetUnitTopicList,
 		remoting.GetHasUnitSubTopicList, remoting.GetHasUnitSubUnunitTopicList, remoting.ListMQTTSessions,
+		remoting.DescribeMirrors, remoting.CreateMirror, remoting.AlterMirror,
 		remoting.DescribeMQTTSession, remoting.DeleteMQTTSession, remoting.DeleteMQTTSubscription,
 	} {
 		entries = append(entries, rocket(code, clusterOnly, 0, ""))

@@ -44,7 +44,7 @@ func (c *Client) Brokers(ctx context.Context) (all []Broker, _ error) {
 			Addresses map[string]string `json:"brokerAddrs"`
 		} `json:"brokerAddrTable"`
 	}
-	if err := remoting.DecodeBody(response.Body, &info); err != nil {
+	if err := remoting.DecodeResponse(response.Body, &info); err != nil {
 		return nil, errors.Join(ErrProtocol, err)
 	}
 	for name, b := range info.Brokers {
@@ -54,7 +54,20 @@ func (c *Client) Brokers(ctx context.Context) (all []Broker, _ error) {
 	return all, nil
 }
 
-// CallBroker is like Call, but sends the request to b and sets the broker name in the header.
-func (c *Client) CallBroker(ctx context.Context, b Broker, r *remoting.Command) (*remoting.Command, error) {
-	return c.callAddress(ctx, b.address, r.Field("bname", b.Name))
+// CallBroker is like Call, but sends the request to b and sets the broker name in the header. Response codes in
+// accepted are not errors.
+func (c *Client) CallBroker(
+	ctx context.Context, b Broker, r *remoting.Command, accepted ...remoting.ResponseCode,
+) (*remoting.Command, error) {
+	return c.callAddress(ctx, b.address, r.Field("bname", b.Name), accepted...)
+}
+
+// Disconnect closes the connection to a broker, so that the next request opens a new one.
+func (c *Client) Disconnect(b Broker) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if conn := c.brokers[b.address]; conn != nil {
+		_ = conn.socket.Close() // its pending requests fail
+		delete(c.brokers, b.address)
+	}
 }

@@ -27,7 +27,7 @@ var (
 	ErrNotPrepared          = errors.New("no undecided transactional message at this position")
 	ErrDecided              = errors.New("the transactional message is already decided")
 	ErrNotLeased            = errors.New("the record is not in flight, or another consumer has acquired it")
-	ErrReadOnly             = errors.New("the partition is a read-only mirror")
+	ErrReadOnly             = errors.New("the topic is a read-only mirror until it is promoted (duolog mirror promote)")
 	ErrStaleMirror          = errors.New("the queue is not mirrored in this generation, or ends at another offset")
 	ErrNotEmpty             = errors.New("the queue has records of its own and cannot become a mirror")
 	ErrAcknowledged         = errors.New("the group has already acknowledged the record")

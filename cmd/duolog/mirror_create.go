@@ -1,0 +1,197 @@
+package main
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/internal/charset"
+	"github.com/duolog/duolog/internal/text"
+	"github.com/duolog/duolog/protocol/mirrorapi"
+	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
+)
+
+// sourcePrefix starts the flags that are the connection flags of a mirror's source.
+const sourcePrefix = "source-"
+
+func addSourceFlags(flags *pflag.FlagSet) {
+	flags.String("from-kafka", "", "bootstrap servers of a Kafka or duolog source: a:9092,b:9092")
+	flags.String("from-rocketmq", "", "name servers of a RocketMQ or duolog source: a:9876,b:9876")
+	flags.String("throttle", "", "maximum bytes per second for the whole cluster, such as 50MiB; 0 is unlimited")
+	security := pflag.NewFlagSet("", pflag.ContinueOnError)
+	addSecurityOptions(security)
+	security.VisitAll(func(f *pflag.Flag) {
+		f.Name, f.Usage = sourcePrefix+f.Name, "for the source: "+strings.ReplaceAll(f.Usage, "--", "--"+sourcePrefix)
+		flags.AddFlag(f)
+	})
+}
+
+// sourceOf reads the source's settings and files. It returns nil if no source flag is given.
+func sourceOf(cmd *cobra.Command) (*mirrorapi.Source, error) {
+	given, s := connectionOptions{}, &mirrorapi.Source{Protocol: mirrorapi.Kafka}
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		if name, ok := strings.CutPrefix(f.Name, sourcePrefix); ok {
+			given[name] = f.Value.String()
+		} else if protocol, ok := strings.CutPrefix(f.Name, "from-"); ok {
+			given["bootstrap"], s.Protocol = f.Value.String(), protocol
+		}
+	})
+	if len(given) == 0 {
+		return nil, nil
+	}
+	o := connectionOptions{}
+	if file := given["command-config"]; file != "" {
+		var err error
+		if o, err = optionsInProperties(file); err != nil {
+			return nil, fmt.Errorf("%w: --source-command-config: %w", errUsage, err)
+		}
+	}
+	o.override(given)
+	s.Addresses = strings.FieldsFunc(o["bootstrap"], func(r rune) bool { return r == ',' || r == ';' || r == ' ' })
+	for i, address := range s.Addresses {
+		if _, after, ok := strings.Cut(address, "://"); ok { // Kafka's clients accept a listener name
+			s.Addresses[i] = after
+		}
+	}
+	if len(s.Addresses) == 0 {
+		return nil, errNoSource
+	}
+	s.User, s.Password, s.Mechanism = o["login"], o[passwordOption], o["login-mechanism"]
+	s.TLS, s.TLSInsecure, s.TLSAnyHost = o["tls"] == "true", o["tls-insecure"] == "true", o[anyHostOption] != ""
+	s.CAPassword, s.CertificatePassword, s.KeyPassword = o[caPasswordOption], o[certPasswordOption], o[keyPasswordOption]
+	var err error
+	if file := o["login-password-file"]; file != "" {
+		if s.Password, err = readPassword(cmd.InOrStdin(), "--source-login-password-file", file); err != nil {
+			return nil, err
+		}
+	}
+	for option, to := range map[string]*string{"tls-ca": &s.CA, "tls-cert": &s.Certificate, "tls-key": &s.Key} {
+		if *to = o[option+"-pem"]; o[option] == "" {
+			continue
+		}
+		content, err := os.ReadFile(o[option])
+		if err != nil {
+			return nil, fmt.Errorf("%w: --%s%s: %w", errUsage, sourcePrefix, option, err)
+		}
+		if *to = charset.Decode(content); !strings.Contains(*to, "-----BEGIN") {
+			*to = base64.StdEncoding.EncodeToString(content)
+		}
+	}
+	return s, nil
+}
+
+var errNoSource = fmt.Errorf("%w: name the source with --from-kafka or --from-rocketmq", errUsage)
+
+// throttleOf returns nil if --throttle is not given.
+func throttleOf(cmd *cobra.Command) (*int64, error) {
+	f := cmd.Flags().Lookup("throttle")
+	if !f.Changed {
+		return nil, nil
+	}
+	rate, err := parseBytes(strings.TrimSuffix(f.Value.String(), "/s"))
+	if err != nil {
+		return nil, fmt.Errorf("%w: --throttle: %w", errUsage, err)
+	}
+	return &rate, nil
+}
+
+func (m *mirrorCommands) create() *cobra.Command {
+	var r mirrorapi.Create
+	cmd := &cobra.Command{
+		Use: "create NAME", Short: "Check a source, and start copying its topics and group offsets",
+		Long: `Check a source, and start copying its topics with their offsets. The copies are read-only until they are promoted.
+Topic configs, new partitions, new matching topics, group offsets, ACLs and quotas follow the source.
+The nodes connect to the source, so its addresses must be reachable from them. Passwords and client keys are stored
+encrypted, which requires rocketmq.password.key.file on all nodes. For RocketMQ, the login is the access key.`,
+		Example: "  duolog mirror create old --from-kafka kafka-1:9092 --dry-run\n" +
+			"  duolog mirror create old --from-rocketmq namesrv:9876 --pattern 'order.*' --throttle 50MiB",
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			source, err := sourceOf(cmd)
+			if err != nil {
+				return err
+			} else if source == nil {
+				return errNoSource
+			}
+			r.Name, r.Source = args[0], *source
+			if rate, err := throttleOf(cmd); err != nil {
+				return err
+			} else if rate != nil {
+				r.BytesPerSecond = *rate
+			}
+			return m.call(cmd, func(ctx context.Context, c *rocketclient.Client) error {
+				p, err := admin.CreateMirror(ctx, c, &r)
+				if err == nil {
+					err = m.print(cmd.OutOrStdout(), p, func(w writer) error { return printPreflight(w, r.Name, &p) })
+				}
+				if err == nil && len(p.Errors) > 0 {
+					err = fmt.Errorf("the check found %s; fix the causes, or leave topics out with --exclude",
+						count(len(p.Errors), "error"))
+				}
+				return err
+			})
+		},
+	}
+	flags := cmd.Flags()
+	addSourceFlags(flags)
+	addSelection(cmd, &r.Selection)
+	flags.StringVar(&r.Exclude, "exclude", "", "leave out the topics whose whole name matches this regular expression")
+	flags.BoolVar(&r.DryRun, "dry-run", false, "list what would be copied and what cannot be, and change nothing")
+	flags.BoolVar(&r.NoACLs, "no-acls", false, "do not copy ACLs")
+	flags.BoolVar(&r.NoQuotas, "no-quotas", false, "do not copy quotas")
+	flags.BoolVar(&r.KeepBrokerNames, "keep-broker-names", false, "create a shard named after each RocketMQ broker")
+	cmd.MarkFlagsMutuallyExclusive("from-kafka", "from-rocketmq")
+	return cmd
+}
+
+func printPreflight(w writer, name string, p *mirrorapi.Preflight) error {
+	t := newTable(w, "TOPIC", "PARTITIONS", "OFFSETS", "CONFIGS")
+	for _, topic := range p.Topics {
+		t.row(untruncated(topic.Name), topic.Partitions, topic.Offsets, len(topic.Configs))
+	}
+	if err := t.flush(); err != nil {
+		return err
+	}
+	fmt.Fprintf(w, "\ngroups: %s\n", text.Printable(orDash(strings.Join(p.Groups, ", "))))
+	fmt.Fprintf(w, "ACLs: %d, quotas: %d\n", p.ACLs, p.Quotas)
+	printPending(w, p.Pending)
+	printLines(w, "warning", p.Warnings)
+	printLines(w, "error", p.Errors)
+	outcome := "nothing was changed"
+	if p.Created {
+		outcome = fmt.Sprintf("created mirror %q; watch it with duolog mirror status %s", name, name)
+	}
+	_, err := fmt.Fprintln(w, outcome)
+	return err
+}
+
+func (m *mirrorCommands) update() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "update NAME", Short: "Change a mirror's throttle, or the addresses and credentials of its source",
+		Long: `Change a mirror's throttle, or the addresses and credentials of its source. The source flags replace all previous
+ones, so repeat those that stay.`,
+		Example: "  duolog mirror update old --throttle 200MiB", Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			r := mirrorapi.Alter{Action: mirrorapi.Update}
+			if r.Source, err = sourceOf(cmd); err != nil {
+				return err
+			}
+			if r.BytesPerSecond, err = throttleOf(cmd); err != nil {
+				return err
+			}
+			if err := m.alter(cmd, args[0], r); err != nil {
+				return err
+			}
+			return m.done(cmd, "updated", args[0], &r.Selection)
+		},
+	}
+	addSourceFlags(cmd.Flags())
+	cmd.MarkFlagsMutuallyExclusive("from-kafka", "from-rocketmq")
+	return cmd
+}

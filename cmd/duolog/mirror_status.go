@@ -1,0 +1,185 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/internal/text"
+	"github.com/duolog/duolog/protocol/mirrorapi"
+	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
+)
+
+func (m *mirrorCommands) list() *cobra.Command {
+	return &cobra.Command{
+		Use: "list", Short: "List mirrors with their lag", Example: "  duolog mirror list", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return m.call(cmd, func(ctx context.Context, c *rocketclient.Client) error {
+				all, err := admin.Mirrors(ctx, c)
+				if err != nil {
+					return err
+				}
+				return m.print(cmd.OutOrStdout(), all, func(w writer) error {
+					t := newTable(w, "MIRROR", "STATE", "SOURCE", "TOPICS", "LAG", "PROBLEMS")
+					for _, s := range all {
+						t.row(untruncated(s.Name), s.State, mirrorSource(&s), countsByState(s.TopicStates), mirrorLag(s.Lag),
+							len(s.Problems))
+					}
+					return t.flush()
+				})
+			})
+		},
+	}
+}
+
+func (m *mirrorCommands) fetchStatus(cmd *cobra.Command, name string, q mirrorapi.Query) (s mirrorapi.Status, err error) {
+	err = m.call(cmd, func(ctx context.Context, c *rocketclient.Client) (err error) {
+		s, err = admin.MirrorStatus(ctx, c, name, q)
+		return err
+	})
+	return s, err
+}
+
+func (m *mirrorCommands) status() *cobra.Command {
+	var q mirrorapi.Query
+	cmd := &cobra.Command{
+		Use: "status NAME", Short: "Show a mirror's lag, its problems, and what a promotion would wait for",
+		Example: "  duolog mirror status old\n  duolog mirror status old --topic orders --partitions",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s, err := m.fetchStatus(cmd, args[0], q)
+			if err != nil {
+				return err
+			}
+			return m.print(cmd.OutOrStdout(), s, func(w writer) error { return printMirror(w, &s) })
+		},
+	}
+	addSelection(cmd, &q.Selection)
+	cmd.Flags().BoolVar(&q.Partitions, "partitions", false, "also list the partitions")
+	return cmd
+}
+
+func mirrorSource(s *mirrorapi.Summary) string {
+	return s.Protocol + " " + strings.Join(s.Addresses, ",")
+}
+
+func countsByState(counts map[string]int) string {
+	var parts []string
+	for _, state := range slices.Sorted(maps.Keys(counts)) {
+		parts = append(parts, fmt.Sprint(counts[state], " ", state))
+	}
+	return orDash(strings.Join(parts, ", "))
+}
+
+func offsetOrUnknown(n int64) string {
+	if n < 0 {
+		return "unknown"
+	}
+	return fmt.Sprint(n)
+}
+
+func mirrorLag(l mirrorapi.Lag) string {
+	if l.Ms < 1000 {
+		return offsetOrUnknown(l.Offsets)
+	}
+	return fmt.Sprintf("%s (%s)", offsetOrUnknown(l.Offsets), formatDuration(time.Duration(l.Ms/1000)*time.Second))
+}
+
+func printLines(w writer, label string, lines []string) {
+	for _, line := range lines {
+		fmt.Fprintf(w, "%s: %s\n", label, text.Escape(line))
+	}
+}
+
+func printPending(w writer, p *mirrorapi.Pending) {
+	if p != nil {
+		fmt.Fprintf(w, "pending at the source: %d delayed and %d half messages\n", p.Delayed, p.Half)
+	}
+}
+
+func printMirror(w writer, s *mirrorapi.Status) error {
+	contact, throttle, groups := "never", "none", map[string]int{}
+	if !s.LastContact.IsZero() {
+		contact = timestamp(s.LastContact)
+	}
+	if s.BytesPerSecond > 0 {
+		throttle = formatBytes(s.BytesPerSecond) + "/s"
+	}
+	for _, g := range s.Groups {
+		groups[g.State]++
+	}
+	t := newTable(w)
+	t.row("mirror", untruncated(s.Name))
+	t.row("state", s.State)
+	t.row("source", untruncated(mirrorSource(&s.Summary)))
+	t.row("last contact", contact)
+	t.row("throttle", throttle)
+	t.row("lag", mirrorLag(s.Lag))
+	t.row("groups", countsByState(groups))
+	if err := t.flush(); err != nil {
+		return err
+	}
+	fmt.Fprintln(w)
+	t = newTable(w, "TOPIC", "STATE", "PARTITIONS", "LAG", "LOST")
+	for _, topic := range s.Topics {
+		t.row(untruncated(topic.Name), topic.State, topic.Partitions, mirrorLag(topic.Lag), topic.Lost)
+	}
+	if err := t.flush(); err != nil {
+		return err
+	}
+	if err := printMirrorPartitions(w, s.Topics); err != nil {
+		return err
+	}
+	for i := range s.Topics {
+		printLines(w, s.Topics[i].Name, topicNotes(&s.Topics[i]))
+	}
+	for _, g := range s.Groups {
+		if g.State == mirrorapi.GroupClamped {
+			printLines(w, "group "+text.Name(g.Name), []string{"has consumed records that are not copied"})
+		}
+	}
+	printPending(w, s.Pending)
+	printLines(w, "warning", s.Warnings)
+	printLines(w, "problem", s.Problems)
+	printLines(w, "a promotion waits", s.Waiting)
+	return nil
+}
+
+func printMirrorPartitions(w writer, topics []mirrorapi.Topic) error {
+	if !slices.ContainsFunc(topics, func(t mirrorapi.Topic) bool { return len(t.Details) > 0 }) {
+		return nil
+	}
+	fmt.Fprintln(w)
+	t := newTable(w, "TOPIC", "PARTITION", "AT THE SOURCE", "COPIED", "SOURCE END", "ERROR")
+	for _, topic := range topics {
+		for _, p := range topic.Details {
+			t.row(untruncated(topic.Name), p.Partition, p.Source, offsetOrUnknown(p.Copied), offsetOrUnknown(p.SourceEnd),
+				untruncated(orDash(p.Error)))
+		}
+	}
+	return t.flush()
+}
+
+// topicNotes lists a topic's losses and the outcome of its failover.
+func topicNotes(t *mirrorapi.Topic) (notes []string) {
+	for _, e := range t.Events {
+		notes = append(notes, timestamp(e.Time)+" "+e.Text)
+	}
+	if t.Failover && t.LagAtSwitch != nil {
+		notes = append(notes, "the last known lag at the failover was "+offsetOrUnknown(*t.LagAtSwitch))
+	}
+	for _, x := range t.Aborted {
+		notes = append(notes, fmt.Sprintf("aborted the transaction of producer %d in partition %d from offset %d",
+			x.ProducerID, x.Partition, x.FirstOffset))
+	}
+	if t.Late > 0 {
+		notes = append(notes, count(int(t.Late), "message")+" arrived from the source after the promotion")
+	}
+	return notes
+}

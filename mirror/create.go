@@ -1,0 +1,162 @@
+package mirror
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/duolog/duolog/kraft/controller"
+	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/mirror/source"
+	"github.com/duolog/duolog/protocol/mirrorapi"
+	"github.com/duolog/duolog/service/fault"
+)
+
+// preflightTimeout ends a preflight check before its client gives up.
+const preflightTimeout = 25 * time.Second
+
+// Create checks a source, and creates the mirror unless the check finds errors or the request is a dry run.
+func (s *Service) Create(ctx context.Context, r *mirrorapi.Create) (*mirrorapi.Preflight, error) {
+	m := image.Mirror{
+		Name: r.Name, ID: s.NewID(), Topics: r.Topics, Pattern: r.Pattern, Exclude: r.Exclude,
+		BytesPerSecond: r.BytesPerSecond, NoACLs: r.NoACLs, NoQuotas: r.NoQuotas, KeepBrokerNames: r.KeepBrokerNames,
+	}
+	var err error
+	if m.Source, err = s.sealSource(m.ID, &r.Source); err != nil {
+		return nil, err
+	}
+	switch {
+	case r.BytesPerSecond < 0:
+		return nil, invalid("the throttle must not be negative")
+	case len(r.Topics) > image.MaxMirrorNames || max(len(r.Pattern), len(r.Exclude)) > image.MaxMirrorText,
+		slices.ContainsFunc(r.Topics, func(name string) bool { return len(name) > image.MaxNameBytes }):
+		return nil, invalid("a mirror can list %d topics with names of %d bytes, and a pattern can have %d bytes",
+			image.MaxMirrorNames, image.MaxNameBytes, image.MaxMirrorText)
+	}
+	cmd, img := &controller.PutMirror{Mirror: m}, s.current(ctx)
+	if err := controller.Allowed(img, uint8(cmd.Kind()), 1); err != nil {
+		return nil, fault.New(fault.Illegal, "%v", err)
+	}
+	img, _, rejected := controller.Run(img, cmd, 0)
+	if err, ok := rejected.(error); ok {
+		return nil, err
+	}
+	if _, err := selectionOf(img, &m); err != nil {
+		return nil, err
+	}
+	p, err := s.preflight(ctx, img, &m)
+	if err != nil {
+		return nil, unreadable(&m, err)
+	}
+	if r.DryRun || len(p.Errors) > 0 {
+		return p, nil
+	}
+	if err := s.propose(ctx, cmd); err != nil {
+		return nil, err
+	}
+	s.Log.Info("mirror created", "mirror", m.Name, "source", m.Source.Addresses, "topics", len(p.Topics))
+	p.Created = true
+	return p, nil
+}
+
+func unreadable(m *image.Mirror, err error) error {
+	return invalid("cannot read the %v source at %s: %v; check its address, TLS settings and credentials",
+		m.Source.Protocol, fault.Clip(strings.Join(m.Source.Addresses, ",")), err)
+}
+
+// preflight runs the first round of a mirror on img, a private image that contains the mirror.
+func (s *Service) preflight(ctx context.Context, img *image.Image, m *image.Mirror) (*mirrorapi.Preflight, error) {
+	ctx, cancel := context.WithTimeout(ctx, preflightTimeout)
+	defer cancel()
+	from, err := s.open(m)
+	if err != nil {
+		return nil, err
+	}
+	defer from.Close()
+	catalog, err := readCatalog(ctx, from, img, m)
+	if err != nil {
+		return nil, err
+	}
+	var f findings
+	img = s.checkCatalog(img, m, catalog, &f)
+	commands, _ := s.planTopics(img, m, catalog, &f)
+	for _, cmd := range commands {
+		cmd.Topics = accepted(img, cmd, &f)
+		img, _, _ = controller.Run(img, cmd, 0)
+	}
+	p := &mirrorapi.Preflight{Topics: []mirrorapi.PlannedTopic{}, Groups: []string{}, Pending: catalog.Pending}
+	for _, t := range catalog.Topics {
+		if planned, ok := img.MirrorTopic(t.Name); ok && planned.Mirror == m.Name {
+			topic := mirrorapi.PlannedTopic{Name: t.Name, Partitions: len(t.Partitions), Configs: planned.Configs}
+			for _, partition := range t.Partitions {
+				topic.Offsets += partition.End - partition.Start
+			}
+			p.Topics = append(p.Topics, topic)
+		}
+	}
+	groups, err := readGroups(ctx, from, img, m, &f)
+	if err != nil {
+		return nil, err
+	}
+	newGroups(img, groups, &f)
+	for _, g := range groups {
+		p.Groups = append(p.Groups, g.Name)
+	}
+	access, err := s.readAccess(ctx, from, img, m, &f)
+	if err != nil {
+		return nil, err
+	}
+	(&accessPlan{kept: map[uint64]bool{}}).addQuotas(img, access, &f)
+	p.ACLs, p.Quotas, p.Errors, p.Warnings = len(access.ACLs), len(access.Quotas), clipped(f.problems), clipped(f.warnings)
+	return p, nil
+}
+
+// checkCatalog makes the checks that only a new mirror needs, and returns the image with the shards that it would add.
+func (s *Service) checkCatalog(img *image.Image, m *image.Mirror, c *source.Catalog, f *findings) *image.Image {
+	if c.ClusterID == img.ClusterID() {
+		f.problemf("the source is this cluster")
+	}
+	found, replicas, sourceReplicas := map[string]bool{}, 0, 0
+	for _, t := range c.Topics {
+		found[t.SourceName], sourceReplicas = true, max(sourceReplicas, t.Replicas)
+	}
+	for _, name := range m.Topics {
+		if !found[name] {
+			f.problemf("topic %q does not exist at the source, is excluded or internal, or may not be described", name)
+		}
+	}
+	for shard := range img.Shards() {
+		replicas = max(replicas, len(shard.Replicas))
+	}
+	switch {
+	case len(c.Topics) == 0:
+		f.warnf("no topic of the source is selected; new topics that match will be mirrored")
+	case sourceReplicas > replicas:
+		f.warnf("topics have up to %d replicas at the source, but will have %d here", sourceReplicas, replicas)
+	}
+	if found["_schemas"] {
+		f.warnf(`topic "_schemas" is copied as data: to serve its schemas from here, use duolog schema import`)
+	}
+	if !m.KeepBrokerNames {
+		if names := unknownBrokers(img, c); len(names) > 0 {
+			f.warnf("the queues of %s get other broker names, so clients that store offsets by broker name, such as "+
+				"broadcast consumers, lose them; --keep-broker-names avoids that", strings.Join(names, ", "))
+		}
+		return img
+	}
+	for _, cmd := range s.missingShards(img, c) {
+		var result any
+		if img, _, result = controller.Run(img, cmd, 0); isError(result) {
+			f.problemf("the shard for broker %q cannot be created: %v", cmd.Shard.Name, result)
+		} else {
+			f.warnf("shard %q is created, and needs a RocketMQ port of its own on each of its nodes", cmd.Shard.Name)
+		}
+	}
+	return img
+}
+
+func isError(result any) bool {
+	_, failed := result.(error)
+	return failed
+}

@@ -1,0 +1,104 @@
+package mirror
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"strings"
+
+	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/mirror/source"
+	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/rocketcore/message"
+)
+
+// A RocketMQ source delivers delayed and half messages after the promotion, at offsets that local producers have taken.
+// They are appended as ordinary messages, each under an idempotency key. One change then advances the read position and
+// deletes the keys. Both are coordinator records of the queue's shard; see docs/format/coordinate.md.
+
+const latePrefix = "mirror.late/"
+
+func lateKey(q message.Queue) string {
+	return fmt.Sprintf("%s%s/%d", latePrefix, image.FormatUUID(image.UUID(q.Topic)), q.Number)
+}
+
+// lateOffset returns the next offset to read from the source of a promoted partition.
+func lateOffset(store *rocketcore.Store, q message.Queue, p *image.MirrorPartition) int64 {
+	if value, ok := store.State(lateKey(q)); ok && len(value) == 8 {
+		return int64(binary.LittleEndian.Uint64(value))
+	}
+	return p.End
+}
+
+// appendLate appends the messages of a chunk once.
+func (p *partition) appendLate(ctx context.Context, chunk *source.Chunk) error {
+	store, next := p.copier.store, max(p.cursor.Offset, chunk.Start, chunk.Next)
+	change := rocketcore.NewChange(0)
+	var pending []*rocketcore.Pending
+	for _, b := range chunk.Batches {
+		if int64(b.Base) < p.cursor.Offset {
+			continue
+		}
+		if err := ctx.Err(); err != nil { // another leader may have deleted the keys by now
+			return err
+		}
+		key := fmt.Sprintf("%s/%d", lateKey(p.queue), b.Base)
+		pending = append(pending, store.Append(rocketcore.Append{
+			Queue: p.queue, Batch: b.Batch, Attributes: b.Attributes, TagHash: b.TagHash, HasTagHash: b.HasTagHash,
+			Idempotency: &rocketcore.IdempotencyKey{Key: key},
+		}))
+		change.Delete(key)
+		next = max(next, int64(b.Base)+1)
+	}
+	for _, stored := range pending {
+		if _, err := stored.Wait(ctx); err != nil {
+			return err
+		}
+	}
+	if next == p.cursor.Offset {
+		return nil
+	}
+	change.Put(lateKey(p.queue), binary.LittleEndian.AppendUint64(nil, uint64(next)))
+	if err := store.Coordinate(ctx, change); err != nil {
+		return err
+	}
+	p.cursor.Offset = next
+	return nil
+}
+
+// lateRecordsPerChange limits the deletions in one change.
+const lateRecordsPerChange = 1000
+
+// dropLateRecords deletes the records of topics that are no longer followed. After a failure they stay until the next
+// change of a mirror.
+func (s *Service) dropLateRecords(ctx context.Context, store *rocketcore.Store) {
+	obsolete := func() (keys []string) {
+		img := s.Image()
+		_ = store.States(latePrefix, func(key string, _ []byte) error { // the function never fails
+			encoded, _, _ := strings.Cut(key[len(latePrefix):], "/")
+			id, _ := image.ParseUUID(encoded)
+			if topic, ok := img.TopicByID(id); ok {
+				if t, ok := img.MirrorOf(topic); ok && !t.Detached {
+					return nil
+				}
+			}
+			keys = append(keys, key)
+			return nil
+		})
+		return keys
+	}
+	ctx, cancel := s.WithMetadataWait(ctx)
+	defer cancel()
+	if len(obsolete()) == 0 || s.Barrier(ctx) != nil { // this node may not know the topic yet
+		return
+	}
+	for keys := obsolete(); len(keys) > 0; keys = keys[min(len(keys), lateRecordsPerChange):] {
+		change := rocketcore.NewChange(0)
+		for _, key := range keys[:min(len(keys), lateRecordsPerChange)] {
+			change.Delete(key)
+		}
+		if store.Coordinate(ctx, change) != nil {
+			return
+		}
+	}
+}
