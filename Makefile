@@ -98,7 +98,7 @@ test-docs: examples readme-test ## run the examples, and the commands of the REA
 
 test-release: release-test docker-test ## install and use the Debian package and the container image
 
-conformance: $(if $(SUITE),conformance-$(SUITE),conformance-clients) ## third-party clients; SUITE=ecosystem|peers|oldest|nginx|suites|access|mqadmin|avro
+conformance: $(if $(SUITE),conformance-$(SUITE),conformance-clients) ## third-party clients; SUITE=ecosystem|peers|oldest|nginx|suites|access|mqadmin|avro|migration
 
 ##@ Long runs
 
@@ -108,6 +108,7 @@ ifdef SEED
 else
 	$(GO) test ./raftlog -run TestSim -count 1 -v -timeout 2h -sim.seeds $(SEEDS)
 	$(GO) run ./test/sim/exact -seeds $(SEEDS)
+	$(GO) test ./test/sim -run TestMirror -count 1 -v -timeout 2h -sim.seeds $(SEEDS)
 endif
 
 fuzz: ## run every fuzz target for FUZZTIME (10m)
@@ -181,6 +182,16 @@ conformance-nginx: build
 conformance-ecosystem: ecosystem
 ecosystem: build
 	$(GO) run ./test/lab ecosystem -binary $(BIN) $(ECOSYSTEMFLAGS)
+
+# The migration guides with Apache Kafka and Apache RocketMQ 5 and 4.9 as sources. The second target is the short form.
+migration: build
+	$(GO) run ./test/lab migration -binary $(BIN) $(MIGRATIONFLAGS)
+conformance-migration: build
+	$(GO) run ./test/lab migration -binary $(BIN) -sources kafka,rocketmq -kills 1
+
+# A mirror against MirrorMaker 2. MIRRORFLAGS='-mb 500' sets the size.
+mirror-speed: build
+	$(GO) run ./test/lab mirror-speed -binary $(BIN) $(MIRRORFLAGS)
 
 # The test suites of franz-go, sarama and librdkafka. Needs a C++ compiler.
 conformance-suites: client-suites

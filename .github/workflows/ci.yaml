@@ -43,6 +43,7 @@ jobs:
           - conformance-nginx
           - conformance-access
           - conformance-avro
+          - conformance-migration
           - upgrade
     steps:
       - uses: actions/checkout@v4

@@ -161,8 +161,8 @@ func printPreflight(w writer, name string, p *mirrorapi.Preflight) error {
 	fmt.Fprintf(w, "\ngroups: %s\n", text.Printable(orDash(strings.Join(p.Groups, ", "))))
 	fmt.Fprintf(w, "ACLs: %d, quotas: %d\n", p.ACLs, p.Quotas)
 	printPending(w, p.Pending)
-	printLines(w, "warning", p.Warnings)
-	printLines(w, "error", p.Errors)
+	printLabeled(w, "warning", p.Warnings)
+	printLabeled(w, "error", p.Errors)
 	outcome := "nothing was changed"
 	if p.Created {
 		outcome = fmt.Sprintf("created mirror %q; watch it with duolog mirror status %s", name, name)

@@ -91,7 +91,7 @@ func mirrorLag(l mirrorapi.Lag) string {
 	return fmt.Sprintf("%s (%s)", offsetOrUnknown(l.Offsets), formatDuration(time.Duration(l.Ms/1000)*time.Second))
 }
 
-func printLines(w writer, label string, lines []string) {
+func printLabeled(w writer, label string, lines []string) {
 	for _, line := range lines {
 		fmt.Fprintf(w, "%s: %s\n", label, text.Escape(line))
 	}
@@ -137,17 +137,17 @@ func printMirror(w writer, s *mirrorapi.Status) error {
 		return err
 	}
 	for i := range s.Topics {
-		printLines(w, s.Topics[i].Name, topicNotes(&s.Topics[i]))
+		printLabeled(w, s.Topics[i].Name, topicNotes(&s.Topics[i]))
 	}
 	for _, g := range s.Groups {
 		if g.State == mirrorapi.GroupClamped {
-			printLines(w, "group "+text.Name(g.Name), []string{"has consumed records that are not copied"})
+			printLabeled(w, "group "+text.Name(g.Name), []string{"has consumed records that are not copied"})
 		}
 	}
 	printPending(w, s.Pending)
-	printLines(w, "warning", s.Warnings)
-	printLines(w, "problem", s.Problems)
-	printLines(w, "a promotion waits", s.Waiting)
+	printLabeled(w, "warning", s.Warnings)
+	printLabeled(w, "problem", s.Problems)
+	printLabeled(w, "a promotion waits", s.Waiting)
 	return nil
 }
 

@@ -115,6 +115,16 @@ func httpEntries() []entry {
 		web("GET /mqtt/retained", filtered, 0, ""),
 		web("GET /mqtt/retained", filtered, 0, "?filter=hidden/retained"),
 		retaining(web("DELETE /mqtt/retained", denied, 0, "?name=hidden/deleted")),
+		web("GET /mirrors", clusterOnly, 0, ""),
+		web("POST /mirrors", clusterOnly, 0, ` {"name":"old","source":{"protocol":"kafka","addresses":[]}}`),
+		web("GET /mirrors/{mirror}", clusterOnly, 0, ""),
+		web("PATCH /mirrors/{mirror}", clusterOnly, 0, ` {"bytesPerSecond":1}`),
+		web("DELETE /mirrors/{mirror}", clusterOnly, 0, ""),
+		web("POST /mirrors/{mirror}/pause", clusterOnly, 0, ""),
+		web("POST /mirrors/{mirror}/resume", clusterOnly, 0, ""),
+		web("POST /mirrors/{mirror}/promote", clusterOnly, 0, ""),
+		web("POST /mirrors/{mirror}/failover", clusterOnly, 0, ""),
+
 		web("GET /mqtt/sessions", clusterOnly, 0, ""),
 		web("GET /mqtt/session", clusterOnly, 0, "?client="+ownersClient),
 		web("DELETE /mqtt/session", clusterOnly, 0, "?client=unknown"),
@@ -170,7 +180,8 @@ func (c *cluster) checkLookups() {
 
 // web returns an entry for a route. rest is the query and, after a space, the body; see target.expand.
 func web(route string, want expectation, hide scope, rest string) entry {
-	path := strings.NewReplacer("{topic}", "$topic", "{partition}", "0", "{offset}", "0", "{node}", "9").Replace(route)
+	path := strings.NewReplacer("{topic}", "$topic", "{partition}", "0", "{offset}", "0", "{node}", "9",
+		"{mirror}", "unknown").Replace(route)
 	return entry{request: route, want: want, hide: hide, build: func(t *target) call {
 		t.sync() // lists are cached
 		return t.httpCall(t.expand(path + rest))

@@ -19,6 +19,7 @@ import (
 	"github.com/duolog/duolog/test/lab/differential"
 	"github.com/duolog/duolog/test/lab/docker"
 	"github.com/duolog/duolog/test/lab/filtering"
+	"github.com/duolog/duolog/test/lab/migration"
 	"github.com/duolog/duolog/test/lab/nullbroker"
 	"github.com/duolog/duolog/test/lab/quotas"
 	"github.com/duolog/duolog/test/lab/readme"
@@ -44,6 +45,8 @@ var commands = []struct {
 	{"install", "install the clients, the browser and the Docker engine that the checks use", runInstall},
 	{"conformance", "test a broker with third-party clients", conformance.Run},
 	{"ecosystem", "test a broker with Kafka ecosystem programs that need compacted topics", conformance.RunEcosystem},
+	{"migration", "follow the migration guides with Apache Kafka and Apache RocketMQ under load", migration.Run},
+	{"mirror-speed", "compare the copy rate of a mirror with that of MirrorMaker 2", migration.Speed},
 	{"mqadmin", "run every mqadmin command against duolog and Apache RocketMQ", conformance.RunMqadmin},
 	{"filtering", "measure the per-message cost of filters in Apache RocketMQ and duolog", filtering.Run},
 	{"differential", "compare duolog's responses with Apache Kafka's or RocketMQ's, field by field", differential.Run},

@@ -44,6 +44,8 @@
 //     it becomes one dead letter: tasks.
 //   - MQTT: no session and no acknowledged message is lost, and a QoS 2 message is stored and delivered exactly once:
 //     clients.runMQTT.
+//   - Mirrors, in simulations of their own that are not replayed bit for bit: after a promotion or failover, every
+//     committed record and the group's offset equal those of the source, and a late message is stored once: migrate.
 //   - Without intervention, the cluster ends fully replicated, rack-safe and balanced: World.converges.
 //
 // For most invariants, a test injects a bug that breaks it and expects the simulation to fail.

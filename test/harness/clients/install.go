@@ -42,7 +42,9 @@ type Installation struct {
 	HiveMQ    string // jar directory of HiveMQ's MQTT client
 	Mosquitto string // directory with mosquitto, mosquitto_pub and mosquitto_sub
 
-	RocketMQ string // jar directory of Apache RocketMQ; only with Servers
+	RocketMQ string // jar directory of Apache RocketMQ; only with Servers and Migration
+
+	RocketMQ4Servers string // jar directory of Apache RocketMQ 4.9; only with Migration
 
 	// Only with Ecosystem:
 	Ecosystem  string // jar directory of Connect, Debezium, MirrorMaker and Streams
@@ -68,6 +70,7 @@ const (
 	Oldest                  // the oldest versions of the conformance clients in common use; see Installation.Oldest
 	Avro                    // Apache Avro's Java library
 	Mosquitto               // Mosquitto alone
+	Migration               // the sources of mirrors, MirrorMaker and Streams
 )
 
 // attempts is the maximum number of download attempts.
@@ -85,7 +88,7 @@ type recipe struct {
 var table = []recipe{
 	{"confluent-kafka", []Scope{Clients}, "python", "requirements.txt", makeVenv},
 	{"kafkajs", []Scope{Clients}, "node", "package.json", npmInstall},
-	{"Apache Kafka", []Scope{Clients, Servers, Ecosystem, Kafka, Librdkafka}, "kafka", "pom.xml", copyJars},
+	{"Apache Kafka", []Scope{Clients, Servers, Ecosystem, Kafka, Librdkafka, Migration}, "kafka", "pom.xml", copyJars},
 	{"RocketMQ's client 4", []Scope{Clients}, "rocketmq-client-4", "pom.xml", copyJars},
 	{"RocketMQ's client 5", []Scope{Clients}, "rocketmq-client-5", "pom.xml", copyJars},
 	{"RocketMQ's gRPC client", []Scope{Clients}, "rocketmq-client-grpc", "pom.xml", copyJars},
@@ -101,8 +104,9 @@ var table = []recipe{
 	{"old gRPC client", []Scope{Clients, Oldest}, "oldest/rocketmq-client-grpc", "pom.xml", copyJars},
 	{"old rocketmq-spring", []Scope{Oldest}, "oldest/rocketmq-spring", "pom.xml", copyJars},
 	{"old v5 starter", []Scope{Oldest}, "oldest/rocketmq-spring-grpc", "pom.xml", copyJars},
-	{"Apache RocketMQ", []Scope{Servers}, "rocketmq", "pom.xml", copyJars},
-	{"Kafka's ecosystem", []Scope{Ecosystem}, "ecosystem", "pom.xml", copyJars},
+	{"Apache RocketMQ", []Scope{Servers, Migration}, "rocketmq", "pom.xml", copyJars},
+	{"Apache RocketMQ 4", []Scope{Migration}, "rocketmq-4", "pom.xml", copyJars},
+	{"Kafka's ecosystem", []Scope{Ecosystem, Migration}, "ecosystem", "pom.xml", copyJars},
 	{"Spring for Kafka", []Scope{Ecosystem}, "spring", "pom.xml", copyJars},
 	{"Apache Flink", []Scope{Ecosystem}, "flink", "pom.xml", copyJars},
 	{"Quix Streams", []Scope{Ecosystem}, "quixstreams", "requirements.txt", makeVenv},
@@ -170,6 +174,7 @@ func Install(ctx context.Context, scope Scope, dir string, progress io.Writer) (
 		Ecosystem: filepath.Join(dir, "ecosystem/jars"), Spring: filepath.Join(dir, "spring/jars"),
 		Flink: filepath.Join(dir, "flink/jars"), Quix: filepath.Join(dir, "quixstreams/venv/bin/python"),
 		Avro:               filepath.Join(dir, "avro/jars"),
+		RocketMQ4Servers:   filepath.Join(dir, "rocketmq-4/jars"),
 		PostgreSQL:         filepath.Join(dir, "postgresql"),
 		HiveMQ:             filepath.Join(dir, "hivemq/jars"),
 		Mosquitto:          filepath.Join(dir, "mosquitto/bin"),

@@ -7,6 +7,8 @@ import { DeadLettersPage, DeadLetterGroupsPage } from '../pages/dead-letters'
 import { DelayedPage } from '../pages/delayed'
 import { GroupPage } from '../pages/groups/group'
 import { GroupsPage } from '../pages/groups/list'
+import { MirrorsPage } from '../pages/mirrors/list'
+import { MirrorPage } from '../pages/mirrors/mirror'
 import { MqttPage } from '../pages/mqtt'
 import { OverviewPage } from '../pages/overview'
 import { SchemasPage } from '../pages/schemas/list'
@@ -58,6 +60,12 @@ export const allSections = (): Section[] => [
   { name: 'mqtt', label: 'MQTT', needs: ['describe'], page: ([tab]) => <MqttPage tab={tab} /> },
   { name: 'clients', label: t('Clients'), needs: ['describe'], page: () => <ClientsPage /> },
   { name: 'cluster', label: t('Cluster'), needs: ['describe'], page: () => <ClusterPage /> },
+  {
+    name: 'mirrors',
+    label: t('Mirrors'),
+    needs: ['alter'],
+    page: ([mirror]) => (mirror ? <MirrorPage key={mirror} mirror={mirror} /> : <MirrorsPage />),
+  },
   { name: 'security', label: t('Security'), needs: ['describe', 'describeConfigs'], page: ([tab]) => <SecurityPage tab={tab} /> },
   { name: 'settings', label: t('Settings'), needs: ['describeConfigs'], page: () => <SettingsPage /> },
 ]

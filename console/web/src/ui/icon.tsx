@@ -7,6 +7,7 @@ const paths = {
   transactions: 'M4 8h16l-4-4M20 16H4l4 4',
   trace: 'M5 3a2 2 0 100 4 2 2 0 000-4M7 5h9c5 0 5 7 0 7H8c-5 0-5 7 0 7h9M19 17a2 2 0 100 4 2 2 0 000-4',
   schemas: 'M9 4C4 4 9 12 3 12c6 0 1 8 6 8M15 4c5 0 0 8 6 8-6 0-1 8-6 8',
+  mirrors: 'M12 3v18M8 7l-5 5 5 5zM16 7l5 5-5 5z',
   mqtt: 'M5 19h.01M5 12a7 7 0 017 7M5 5a14 14 0 0114 14',
   clients: 'M3 5h18v11H3zM8 20h8M12 16v4',
   cluster: 'M3 4h18v6H3zM3 14h18v6H3zM7 7h.01M7 17h.01',
