@@ -36,7 +36,7 @@ const emptyForm = {
   throttle: '',
   user: '',
   password: '',
-  mechanism: '',
+  mechanism: 'SCRAM-SHA-256',
   tls: false,
   ca: '',
   access: true,
@@ -64,7 +64,7 @@ const commandOf = ({ name, source, ...request }: Schema['NewMirror']) =>
     'no-quotas': request.noQuotas,
     'source-login': source.user,
     'source-login-password-file': source.password && 'password.txt',
-    'source-login-mechanism': source.mechanism,
+    'source-login-mechanism': source.user && source.protocol === 'kafka' && source.mechanism,
     'source-tls': source.tls,
     'source-tls-ca': source.ca && 'ca.pem',
   })
@@ -130,7 +130,7 @@ export function CreateMirror() {
         <Input label={t('User at the source')} {...bind('user')} />
         {form.user && <Input label={t('Password')} type="password" autocomplete="new-password" required {...bind('password')} />}
         {form.user && form.protocol === 'kafka' && (
-          <Input label={t('SASL mechanism')} placeholder={t('Automatic')} {...bind('mechanism')} />
+          <Select label={t('SASL mechanism')} options={['SCRAM-SHA-256', 'SCRAM-SHA-512', 'PLAIN']} {...bind('mechanism')} />
         )}
         <Checkbox label={t('Use TLS')} {...bind('tls')} />
         {form.tls && <TextArea label={t('CA certificates (PEM)')} {...bind('ca')} />}
