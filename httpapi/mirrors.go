@@ -38,7 +38,9 @@ type mirrorQuery struct {
 }
 
 func getMirror(c *call, r *client.Client, in mirrorQuery) (mirrorapi.Status, error) {
-	return admin.MirrorStatus(c.ctx, r, in.Mirror, mirrorapi.Query{Selection: in.selection(), Partitions: in.Partitions})
+	return admin.MirrorStatus(c.ctx, r, in.Mirror, mirrorapi.Query{
+		Selection: in.selection(), Partitions: in.Partitions,
+	})
 }
 
 type mirrorUpdate struct {
@@ -57,7 +59,8 @@ func updateMirror(c *call, r *client.Client, in mirrorUpdate) (none, error) {
 // controlMirror returns the handler of an action without further parameters.
 func controlMirror(action string) func(*call, *client.Client, ofMirrorTopics) (none, error) {
 	return func(c *call, r *client.Client, in ofMirrorTopics) (none, error) {
-		return none{}, admin.AlterMirror(c.ctx, r, in.Mirror, mirrorapi.Alter{Action: action, Selection: in.selection()})
+		return none{}, admin.AlterMirror(c.ctx, r, in.Mirror,
+			mirrorapi.Alter{Action: action, Selection: in.selection()})
 	}
 }
 

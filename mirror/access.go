@@ -61,7 +61,8 @@ func (s *Service) readAccess(
 			f.warnf("an ACL of %s is not copied: %v", acl.Principal, err)
 			return true
 		}
-		if acl.Type != image.TopicResource || acl.Name == image.Wildcard || len(m.Topics) == 0 && m.Pattern+m.Exclude == "" {
+		if acl.Type != image.TopicResource || acl.Name == image.Wildcard ||
+			len(m.Topics) == 0 && m.Pattern+m.Exclude == "" {
 			return false
 		}
 		i, listed := slices.BinarySearch(topics, acl.Name)
@@ -69,7 +70,9 @@ func (s *Service) readAccess(
 	})
 	for _, q := range a.Quotas {
 		maps.DeleteFunc(q.Limits, func(name string, value float64) bool {
-			change := controller.QuotaChange{Entity: q.Entity, Limits: []controller.LimitChange{{Name: name, Value: value}}}
+			change := controller.QuotaChange{
+				Entity: q.Entity, Limits: []controller.LimitChange{{Name: name, Value: value}},
+			}
 			err := change.Check()
 			if err != nil {
 				f.warnf("a quota is not copied: %v", err)

@@ -60,7 +60,9 @@ func (s *Service) Alter(ctx context.Context, name string, r *mirrorapi.Alter) er
 }
 
 // checkDrained returns an error if a RocketMQ source may still have messages for promoted topics.
-func (s *Service) checkDrained(ctx context.Context, img *image.Image, m *image.Mirror, topics []*image.MirrorTopic) error {
+func (s *Service) checkDrained(
+	ctx context.Context, img *image.Image, m *image.Mirror, topics []*image.MirrorTopic,
+) error {
 	followed := map[string]bool{}
 	for _, t := range topics {
 		if t.State == image.Promoted && !t.Detached && m.Source.Protocol == image.ByRocketMQ {
@@ -74,13 +76,16 @@ func (s *Service) checkDrained(ctx context.Context, img *image.Image, m *image.M
 	status := s.status(ctx, img, m, followed)
 	switch p := status.Pending; {
 	case p == nil || s.Now().Sub(status.LastContact) > roundTimeout:
-		return fault.New(fault.Illegal, "the source does not say whether it still holds delayed or half messages"+advice)
+		return fault.New(fault.Illegal,
+			"the source does not say whether it still holds delayed or half messages"+advice)
 	case p.Delayed+p.Half > 0:
-		return fault.New(fault.Illegal, "the source still holds %d delayed and %d half messages"+advice, p.Delayed, p.Half)
+		return fault.New(fault.Illegal, "the source still holds %d delayed and %d half messages"+advice, p.Delayed,
+			p.Half)
 	}
 	for _, t := range status.Topics {
 		if t.Offsets != 0 {
-			return fault.New(fault.Illegal, "topic %q has messages at the source that are not copied yet"+advice, t.Name)
+			return fault.New(fault.Illegal, "topic %q has messages at the source that are not copied yet"+advice,
+				t.Name)
 		}
 	}
 	return nil
@@ -102,7 +107,8 @@ func (s *Service) update(ctx context.Context, img *image.Image, m image.Mirror, 
 			return err
 		}
 		if sealed.Protocol != m.Source.Protocol {
-			return invalid("the source of mirror %q uses the %v protocol, which cannot change", m.Name, m.Source.Protocol)
+			return invalid("the source of mirror %q uses the %v protocol, which cannot change", m.Name,
+				m.Source.Protocol)
 		}
 		m.Source = sealed
 		if err := s.probe(ctx, img, &m); err != nil {

@@ -44,9 +44,9 @@ var protocols = map[string]image.Origin{mirrorapi.Kafka: image.ByKafka, mirrorap
 // sealSource validates connection settings and returns their stored form.
 func (s *Service) sealSource(id image.UUID, in *mirrorapi.Source) (out image.MirrorSource, err error) {
 	out = image.MirrorSource{
-		Protocol: protocols[in.Protocol], Addresses: in.Addresses, TLSInsecure: in.TLSInsecure, TLSAnyHost: in.TLSAnyHost,
+		Protocol: protocols[in.Protocol], Addresses: in.Addresses, TLSInsecure: in.TLSInsecure,
+		TLSAnyHost: in.TLSAnyHost, CA: in.CA, User: in.User, Mechanism: strings.ToUpper(in.Mechanism),
 		TLS: in.TLS || in.TLSInsecure || in.TLSAnyHost || in.CA+in.Certificate+in.Key != "",
-		CA:  in.CA, User: in.User, Mechanism: strings.ToUpper(in.Mechanism),
 	}
 	hidden := secrets{in.Password, in.CAPassword, in.Certificate, in.CertificatePassword, in.Key, in.KeyPassword}
 	switch {

@@ -68,7 +68,9 @@ func (s *Service) newCopier(img *image.Image, m *image.Mirror, shard image.Shard
 	for t := range img.MirrorTopics(m.Name) {
 		job := jobOf(m, t)
 		for i := 0; i < len(t.Partitions) && job != none; i++ {
-			p := &partition{copier: c, job: job, topic: t, placed: &t.Partitions[i], queue: queueOf(t, &t.Partitions[i])}
+			p := &partition{
+				copier: c, job: job, topic: t, placed: &t.Partitions[i], queue: queueOf(t, &t.Partitions[i]),
+			}
 			at, exists := route.Locate(img, p.queue)
 			if exists && job != stopping {
 				reading++
@@ -224,7 +226,9 @@ func (c *copier) stopPartitions(ctx context.Context) error {
 		stopped := image.MirrorPartition{Partition: p.queue.Number, End: int64(w.End())}
 		open := w.Transactions()
 		for _, t := range open[:min(len(open), image.MaxMirrorTransactions)] {
-			stopped.Aborted = append(stopped.Aborted, image.MirrorTransaction{Producer: t.Producer, First: int64(t.First)})
+			stopped.Aborted = append(stopped.Aborted, image.MirrorTransaction{
+				Producer: t.Producer, First: int64(t.First),
+			})
 		}
 		if n := len(reports); n == 0 || reports[n-1].TopicID != p.topic.TopicID {
 			reports = append(reports, controller.MirrorReport{TopicID: p.topic.TopicID})

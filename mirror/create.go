@@ -108,7 +108,8 @@ func (s *Service) preflight(ctx context.Context, img *image.Image, m *image.Mirr
 		return nil, err
 	}
 	(&accessPlan{kept: map[uint64]bool{}}).addQuotas(img, access, &f)
-	p.ACLs, p.Quotas, p.Errors, p.Warnings = len(access.ACLs), len(access.Quotas), clipped(f.problems), clipped(f.warnings)
+	p.ACLs, p.Quotas, p.Errors, p.Warnings = len(access.ACLs), len(access.Quotas), clipped(f.problems),
+		clipped(f.warnings)
 	return p, nil
 }
 

@@ -74,7 +74,8 @@ func (s *Service) serveOffsets(ctx context.Context, _ rpc.Origin, r *offsetsRequ
 	for i := range r.Offsets {
 		switch o, here := &r.Offsets[i], committed[r.Offsets[i].queue()]; {
 		case here == nil, here.Offset < o.Offset, here.Offset == o.Previous:
-			// Without an epoch, consumers do not validate the offset. It must not expire while the group is at the source.
+			// Without an epoch, consumers do not validate the offset. It must not expire while the group is at the
+			// source.
 			offsets = append(offsets, group.Progress{
 				Queue: o.queue(), Offset: message.Offset(o.Offset), LeaderEpoch: -1, Metadata: string(o.Metadata),
 				Expires: group.Never,
@@ -119,7 +120,9 @@ func targetsOf(img *image.Image, mirror string) map[sourceQueue]target {
 
 // readGroups returns the source's groups that consume a mirrored topic or, if the mirror selects all topics, that have
 // configs.
-func readGroups(ctx context.Context, from source.Source, img *image.Image, m *image.Mirror, f *findings) ([]source.Group, error) {
+func readGroups(
+	ctx context.Context, from source.Source, img *image.Image, m *image.Mirror, f *findings,
+) ([]source.Group, error) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	groups, err := from.Groups(ctx)
@@ -222,7 +225,9 @@ func (g *manager) planGroup(
 		case !known && to.topic.State == image.Promoted:
 			copied[key] = offset // only later changes count: an operator may have reset or deleted the group here
 		default:
-			c.Offsets = append(c.Offsets, copiedOffset{to.topic.TopicID, key.queue.Number, offset, []byte(o.Metadata), previous})
+			c.Offsets = append(c.Offsets, copiedOffset{
+				to.topic.TopicID, key.queue.Number, offset, []byte(o.Metadata), previous,
+			})
 		}
 	}
 }
@@ -247,7 +252,8 @@ func newGroups(img *image.Image, groups []source.Group, f *findings) (changes []
 		for _, name := range slices.Sorted(maps.Keys(from.Configs)) {
 			change.Ops = append(change.Ops, controller.ConfigOp{Name: name, Value: new(from.Configs[name])})
 		}
-		_, decided := controller.Decide(img, &controller.AlterGroupConfigs{Groups: []controller.ConfigChange{change}}, 0)
+		cmd := &controller.AlterGroupConfigs{Groups: []controller.ConfigChange{change}}
+		_, decided := controller.Decide(img, cmd, 0)
 		if result, ok := decided.(*controller.AlterConfigsResult); ok && result.Outcomes[0].Err != nil {
 			f.warnf("the configs of a group are not copied: %v", result.Outcomes[0].Err)
 		} else {

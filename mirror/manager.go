@@ -34,7 +34,8 @@ const (
 // observation is what a manager knows about its source.
 type observation struct {
 	LastContact time.Time `json:"lastContact"`
-	// Ends holds the source's last known end offsets by topic id, in the order of MirrorTopic.Partitions; -1 is unknown.
+	// Ends holds the source's last known end offsets by topic id, in the order of MirrorTopic.Partitions; -1 is
+	// unknown.
 	Ends     map[string][]int64 `json:"ends"`
 	Groups   []mirrorapi.Group  `json:"groups"`
 	Pending  *mirrorapi.Pending `json:"pending"`
@@ -150,7 +151,8 @@ func (g *manager) round(ctx context.Context, m *image.Mirror) {
 	defer g.mu.Unlock()
 	switch had := g.summary != nil && len(g.summary.Problems) > 0; {
 	case len(summary.Problems) > 0 && (!had || g.summary.Problems[0] != summary.Problems[0]):
-		g.Log.Warn("mirror has problems", "mirror", m.Name, "count", len(summary.Problems), "first", summary.Problems[0])
+		g.Log.Warn("mirror has problems", "mirror", m.Name, "count", len(summary.Problems), "first",
+			summary.Problems[0])
 	case len(summary.Problems) == 0 && had:
 		g.Log.Info("mirror has recovered", "mirror", m.Name)
 	}
@@ -190,7 +192,8 @@ func (g *manager) follow(ctx context.Context, m *image.Mirror, seen *observation
 	} else {
 		seen.Groups = groups
 	}
-	if m.State != image.Paused && m.State != image.Promoted && (switching || time.Since(g.accessCopied) > accessInterval) {
+	if m.State != image.Paused && m.State != image.Promoted &&
+		(switching || time.Since(g.accessCopied) > accessInterval) {
 		g.access, g.accessCopied = findings{}, time.Now()
 		if err := g.copyAccess(ctx, &g.access); err != nil {
 			g.access.problemf("ACLs and quotas are not copied: %v", err)
@@ -198,7 +201,9 @@ func (g *manager) follow(ctx context.Context, m *image.Mirror, seen *observation
 		}
 	}
 	if seen.Waiting = clipped(waiting); switching && len(waiting) == 0 {
-		cmd := &controller.ControlMirror{Mirror: controller.RefOf(m), Do: controller.Switch, All: m.State == image.Promoting}
+		cmd := &controller.ControlMirror{
+			Mirror: controller.RefOf(m), Do: controller.Switch, All: m.State == image.Promoting,
+		}
 		for _, t := range promoting {
 			cmd.Topics = append(cmd.Topics, controller.ControlledTopic{Name: t.Name, SourceEnds: ends[t.TopicID]})
 		}
@@ -313,7 +318,10 @@ func (g *manager) completePromotions(ctx context.Context) {
 		cmd := &controller.ControlMirror{Mirror: controller.RefOf(m), Do: controller.Complete}
 		for _, t := range switching {
 			if _, exists := img.TopicByID(t.TopicID); !exists || !slices.ContainsFunc(t.Partitions,
-				func(p image.MirrorPartition) bool { at := progress[queueOf(t, &p)]; return at == nil || !at.Writable }) {
+				func(p image.MirrorPartition) bool {
+					at := progress[queueOf(t, &p)]
+					return at == nil || !at.Writable
+				}) {
 				cmd.Topics = append(cmd.Topics, controller.ControlledTopic{Name: t.Name})
 			}
 		}

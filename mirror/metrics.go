@@ -31,7 +31,8 @@ func gauge(name, help string) metrics.Family {
 
 func (s *Service) registerMetrics() {
 	s.counters = counters{
-		bytes:   s.Metrics.Counters("duolog_mirror_bytes_total", "Bytes of batches read from a mirror's source.", "mirror"),
+		bytes: s.Metrics.Counters("duolog_mirror_bytes_total", "Bytes of batches read from a mirror's source.",
+			"mirror"),
 		records: s.Metrics.Counters("duolog_mirror_records_total", "Records read from a mirror's source.", "mirror"),
 	}
 	s.Metrics.Rows(func(show metrics.Show) {

@@ -79,7 +79,9 @@ func (s *Service) watchShards(ctx context.Context) {
 		for shard := range img.Shards() {
 			if store, ok := s.Store(shard.ID); again != nil && ok && watched[shard.ID] != store {
 				watched[shard.ID] = store
-				running.Go(func() { store.Lead(ctx, func(ctx context.Context, _ uint64) { s.lead(ctx, shard.ID, store) }) })
+				running.Go(func() {
+					store.Lead(ctx, func(ctx context.Context, _ uint64) { s.lead(ctx, shard.ID, store) })
+				})
 			}
 		}
 		select {
@@ -168,7 +170,9 @@ func firstShard(img *image.Image) image.ShardID {
 }
 
 // plan returns the tasks of a shard. A key contains everything that its task reads only once.
-func (s *Service) plan(img *image.Image, shard image.ShardID, store *rocketcore.Store) map[string]func(context.Context) {
+func (s *Service) plan(
+	img *image.Image, shard image.ShardID, store *rocketcore.Store,
+) map[string]func(context.Context) {
 	tasks := map[string]func(context.Context){}
 	for m := range img.Mirrors() {
 		if c := s.newCopier(img, m, shard, store); len(c.assigned) > 0 {

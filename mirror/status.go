@@ -78,8 +78,8 @@ func (s *Service) Status(ctx context.Context, name string, q *mirrorapi.Query) (
 		shown[t.Name], partitions = q.Partitions, partitions+len(t.Partitions)
 	}
 	if q.Partitions && partitions > maxDetails {
-		return nil, invalid("the topics have %d partitions, and at most %d can be listed: select fewer topics", partitions,
-			maxDetails)
+		return nil, invalid("the topics have %d partitions, and at most %d can be listed: select fewer topics",
+			partitions, maxDetails)
 	}
 	return s.status(ctx, img, m, shown), nil
 }
@@ -101,7 +101,9 @@ func (s *Service) observe(
 	return &seen, progress, problems
 }
 
-func (s *Service) status(ctx context.Context, img *image.Image, m *image.Mirror, shown map[string]bool) *mirrorapi.Status {
+func (s *Service) status(
+	ctx context.Context, img *image.Image, m *image.Mirror, shown map[string]bool,
+) *mirrorapi.Status {
 	seen, progress, problems := s.observe(ctx, img, m)
 	return s.report(img, m, seen, progress, problems, shown)
 }
@@ -209,7 +211,9 @@ func (s *Service) reportTopic(
 		}
 	}
 	for _, e := range t.Events {
-		r.Lost, r.Events = r.Lost+e.Lost, append(r.Events, mirrorapi.Event{Time: time.UnixMilli(e.Time).UTC(), Text: e.Text})
+		r.Lost, r.Events = r.Lost+e.Lost, append(r.Events, mirrorapi.Event{
+			Time: time.UnixMilli(e.Time).UTC(), Text: e.Text,
+		})
 	}
 	if t.State == image.Promoted {
 		r.LagAtSwitch = &atSwitch.Offsets

@@ -100,7 +100,8 @@ func (s *Service) planTopics(
 			continue
 		}
 		configs := supportedConfigs(img, t, defaults, f)
-		if exists && len(old.Partitions) >= len(t.Partitions) && maps.Equal(old.Configs, configs) && !hasNewQueue(old, t) {
+		if exists && len(old.Partitions) >= len(t.Partitions) && maps.Equal(old.Configs, configs) &&
+			!hasNewQueue(old, t) {
 			continue
 		}
 		if slices.ContainsFunc(t.Partitions, func(p source.Partition) bool { return p.End < 0 }) {

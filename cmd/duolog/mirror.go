@@ -32,7 +32,8 @@ func newMirror() *cobra.Command {
 // addSelection adds the flags that select topics. An empty value is rejected, because it would select all topics.
 func addSelection(cmd *cobra.Command, s *mirrorapi.Selection) {
 	cmd.Flags().StringSliceVar(&s.Topics, "topic", nil, "topics to select, separated by commas (default: all)")
-	cmd.Flags().StringVar(&s.Pattern, "pattern", "", "also select the topics whose whole name matches this regular expression")
+	cmd.Flags().StringVar(&s.Pattern, "pattern", "",
+		"also select the topics whose whole name matches this regular expression")
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		if cmd.Flags().Changed("topic") && len(s.Topics) == 0 || cmd.Flags().Changed("pattern") && s.Pattern == "" {
 			return fmt.Errorf("%w: --topic and --pattern must not be empty; omit them to select all topics", errUsage)
@@ -42,7 +43,9 @@ func addSelection(cmd *cobra.Command, s *mirrorapi.Selection) {
 }
 
 func (m *mirrorCommands) alter(cmd *cobra.Command, name string, r mirrorapi.Alter) error {
-	return m.call(cmd, func(ctx context.Context, c *rocketclient.Client) error { return admin.AlterMirror(ctx, c, name, r) })
+	return m.call(cmd, func(ctx context.Context, c *rocketclient.Client) error {
+		return admin.AlterMirror(ctx, c, name, r)
+	})
 }
 
 // done reports a completed action.
@@ -86,7 +89,8 @@ ACLs and quotas. The source is not changed.`,
 	}
 	addSelection(cmd, &r.Selection)
 	cmd.Flags().BoolVar(&r.DeleteTopics, "delete-topics", false, "also delete the copies that are not promoted")
-	cmd.Flags().BoolVar(&r.Force, "force", false, "give up the delayed and half messages that a RocketMQ source still holds")
+	cmd.Flags().BoolVar(&r.Force, "force", false,
+		"give up the delayed and half messages that a RocketMQ source still holds")
 	return cmd
 }
 
@@ -137,8 +141,8 @@ func (m *mirrorCommands) takeOver(cmd *cobra.Command, action string) *cobra.Comm
 			case waiting == "":
 				return m.print(cmd.OutOrStdout(), s, func(w writer) error { return printMirror(w, &s) })
 			case time.Now().After(until):
-				return fmt.Errorf("after %v, the promotion is still waiting: %s (duolog mirror resume cancels it)", *wait,
-					waiting)
+				return fmt.Errorf("after %v, the promotion is still waiting: %s (duolog mirror resume cancels it)",
+					*wait, waiting)
 			case waiting != shown:
 				fmt.Fprintln(cmd.ErrOrStderr(), "waiting:", waiting)
 				shown = waiting
@@ -162,7 +166,8 @@ func waitingFor(s *mirrorapi.Status, all bool) (string, error) {
 		case mirrorapi.Promoting, mirrorapi.Switching:
 			complete = false
 		default:
-			return "", fmt.Errorf("the promotion has stopped: topic %q is %s; see duolog mirror status", t.Name, t.State)
+			return "", fmt.Errorf("the promotion has stopped: topic %q is %s; see duolog mirror status", t.Name,
+				t.State)
 		}
 	}
 	switch n := min(len(s.Waiting), 3); {

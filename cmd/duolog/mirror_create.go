@@ -64,7 +64,8 @@ func sourceOf(cmd *cobra.Command) (*mirrorapi.Source, error) {
 	}
 	s.User, s.Password, s.Mechanism = o["login"], o[passwordOption], o["login-mechanism"]
 	s.TLS, s.TLSInsecure, s.TLSAnyHost = o["tls"] == "true", o["tls-insecure"] == "true", o[anyHostOption] != ""
-	s.CAPassword, s.CertificatePassword, s.KeyPassword = o[caPasswordOption], o[certPasswordOption], o[keyPasswordOption]
+	s.CAPassword, s.CertificatePassword, s.KeyPassword = o[caPasswordOption], o[certPasswordOption],
+		o[keyPasswordOption]
 	var err error
 	if file := o["login-password-file"]; file != "" {
 		if s.Password, err = readPassword(cmd.InOrStdin(), "--source-login-password-file", file); err != nil {

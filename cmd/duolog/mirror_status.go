@@ -28,8 +28,8 @@ func (m *mirrorCommands) list() *cobra.Command {
 				return m.print(cmd.OutOrStdout(), all, func(w writer) error {
 					t := newTable(w, "MIRROR", "STATE", "SOURCE", "TOPICS", "LAG", "PROBLEMS")
 					for _, s := range all {
-						t.row(untruncated(s.Name), s.State, mirrorSource(&s), countsByState(s.TopicStates), mirrorLag(s.Lag),
-							len(s.Problems))
+						t.row(untruncated(s.Name), s.State, mirrorSource(&s), countsByState(s.TopicStates),
+							mirrorLag(s.Lag), len(s.Problems))
 					}
 					return t.flush()
 				})
@@ -38,7 +38,9 @@ func (m *mirrorCommands) list() *cobra.Command {
 	}
 }
 
-func (m *mirrorCommands) fetchStatus(cmd *cobra.Command, name string, q mirrorapi.Query) (s mirrorapi.Status, err error) {
+func (m *mirrorCommands) fetchStatus(
+	cmd *cobra.Command, name string, q mirrorapi.Query,
+) (s mirrorapi.Status, err error) {
 	err = m.call(cmd, func(ctx context.Context, c *rocketclient.Client) (err error) {
 		s, err = admin.MirrorStatus(ctx, c, name, q)
 		return err
@@ -159,8 +161,8 @@ func printMirrorPartitions(w writer, topics []mirrorapi.Topic) error {
 	t := newTable(w, "TOPIC", "PARTITION", "AT THE SOURCE", "COPIED", "SOURCE END", "ERROR")
 	for _, topic := range topics {
 		for _, p := range topic.Details {
-			t.row(untruncated(topic.Name), p.Partition, p.Source, offsetOrUnknown(p.Copied), offsetOrUnknown(p.SourceEnd),
-				untruncated(orDash(p.Error)))
+			t.row(untruncated(topic.Name), p.Partition, p.Source, offsetOrUnknown(p.Copied),
+				offsetOrUnknown(p.SourceEnd), untruncated(orDash(p.Error)))
 		}
 	}
 	return t.flush()

@@ -175,7 +175,8 @@ func (l *lane) request(cursors []*source.Cursor, maxBytes int) *kmsg.FetchReques
 			r.Topics = append(r.Topics, kmsg.FetchRequestTopic{Topic: c.Topic, TopicID: l.ids[c.Topic]})
 		}
 		p, t := kmsg.NewFetchRequestTopicPartition(), &r.Topics[len(r.Topics)-1]
-		p.Partition, p.CurrentLeaderEpoch, p.FetchOffset, p.PartitionMaxBytes = c.Queue.Number, l.epochs[c], c.Offset, each
+		p.Partition, p.CurrentLeaderEpoch, p.FetchOffset, p.PartitionMaxBytes = c.Queue.Number, l.epochs[c], c.Offset,
+			each
 		t.Partitions = append(t.Partitions, p)
 	}
 	return r

@@ -72,7 +72,9 @@ func (s *Source) Groups(ctx context.Context) (all []source.Group, _ error) {
 
 // shareGroup returns the start offsets of a share group.
 func (s *Source) shareGroup(ctx context.Context, name string) (source.Group, error) {
-	g := source.Group{Name: name, Warning: "records that were acknowledged beyond its start offsets are delivered again"}
+	g := source.Group{
+		Name: name, Warning: "records that were acknowledged beyond its start offsets are delivered again",
+	}
 	r := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	r.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: name}}
 	response, err := r.RequestWith(ctx, s.client)
@@ -131,8 +133,9 @@ func (s *Source) addACLs(ctx context.Context, a *source.Access) error {
 		for _, rule := range resource.ACLs {
 			a.ACLs = append(a.ACLs, image.ACL{
 				Pattern: image.Pattern{
-					Type: image.ResourceType(resource.ResourceType), Match: image.PatternType(resource.ResourcePatternType),
-					Name: resource.ResourceName,
+					Type:  image.ResourceType(resource.ResourceType),
+					Match: image.PatternType(resource.ResourcePatternType),
+					Name:  resource.ResourceName,
 				},
 				Rule: image.Rule{
 					Principal: rule.Principal, Host: rule.Host, Operation: image.Operation(rule.Operation),
@@ -151,7 +154,9 @@ func (s *Source) addQuotas(ctx context.Context, a *source.Access) error {
 	}
 	for _, d := range described {
 		q := image.Quota{Limits: map[string]float64{}}
-		parts := map[string]*image.QuotaName{"user": &q.Entity.User, "client-id": &q.Entity.ClientID, "ip": &q.Entity.Address}
+		parts := map[string]*image.QuotaName{
+			"user": &q.Entity.User, "client-id": &q.Entity.ClientID, "ip": &q.Entity.Address,
+		}
 		for _, c := range d.Entity {
 			switch part := parts[c.Type]; {
 			case part == nil:
@@ -180,8 +185,8 @@ func (s *Source) addUsers(ctx context.Context, a *source.Access) error {
 		names = append(names, u.User)
 	}
 	if len(names) > 0 {
-		a.Warnings = append(a.Warnings, "passwords cannot be read from the source; create these users with duolog user add: "+
-			strings.Join(names, ", "))
+		a.Warnings = append(a.Warnings, "passwords cannot be read from the source; "+
+			"create these users with duolog user add: "+strings.Join(names, ", "))
 	}
 	return err
 }

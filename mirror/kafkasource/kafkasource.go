@@ -36,7 +36,8 @@ func New(c source.Config) (*Source, error) {
 		kgo.SeedBrokers(c.Addresses...), kgo.ClientID(c.ClientID), kgo.DisableClientMetrics(),
 		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return c.Dial(ctx, address) }),
 		kgo.RequestTimeoutOverhead(source.RequestTimeout), kgo.RetryTimeout(retryTimeout),
-		kgo.RetryBackoffFn(func(int) time.Duration { return retryTimeout / 8 }), kgo.MetadataMinAge(100 * time.Millisecond),
+		kgo.RetryBackoffFn(func(int) time.Duration { return retryTimeout / 8 }),
+		kgo.MetadataMinAge(100 * time.Millisecond),
 	}
 	switch credentials := (scram.Auth{User: c.User, Pass: c.Password}); {
 	case c.User == "":
@@ -69,7 +70,8 @@ func (s *Source) metadata(ctx context.Context, topics ...string) (*kmsg.Metadata
 	if err != nil {
 		return nil, err
 	}
-	response.Topics = slices.DeleteFunc(response.Topics, func(t kmsg.MetadataResponseTopic) bool { return t.Topic == nil })
+	response.Topics = slices.DeleteFunc(response.Topics,
+		func(t kmsg.MetadataResponseTopic) bool { return t.Topic == nil })
 	return response, nil
 }
 

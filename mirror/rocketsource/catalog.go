@@ -137,7 +137,8 @@ func (s *Source) Catalog(ctx context.Context, selection *source.Selection) (*sou
 	})
 	for i := 1; i < len(c.Topics); i++ {
 		if t, other := &c.Topics[i], &c.Topics[i-1]; t.Name == other.Name {
-			t.Name, t.Unsupported = t.SourceName, fmt.Sprintf("%q holds the retries of the same group", other.SourceName)
+			t.Name, t.Unsupported = t.SourceName, fmt.Sprintf("%q holds the retries of the same group",
+				other.SourceName)
 		}
 	}
 	return c, addOffsets(ctx, brokers, c.Topics)
@@ -147,7 +148,8 @@ func (s *Source) Catalog(ctx context.Context, selection *source.Selection) (*sou
 func (b *brokerState) addTo(t *source.Topic) (warnings []string) {
 	config := b.Topics[t.SourceName]
 	warn := func(format string, args ...any) {
-		warnings = append(warnings, fmt.Sprintf("topic %q on broker %q ", t.SourceName, b.Name)+fmt.Sprintf(format, args...))
+		warnings = append(warnings,
+			fmt.Sprintf("topic %q on broker %q ", t.SourceName, b.Name)+fmt.Sprintf(format, args...))
 	}
 	switch {
 	case b.Static[t.SourceName] != nil:
@@ -163,7 +165,8 @@ func (b *brokerState) addTo(t *source.Topic) (warnings []string) {
 	case config.Perm&rocketfmt.PermWrite == 0:
 		warn("is read-only (perm=%d), but will accept writes after the promotion", config.Perm)
 	case config.WriteQueues < config.ReadQueues:
-		warn("takes writes in %d of %d queues, but will in all after the promotion", config.WriteQueues, config.ReadQueues)
+		warn("takes writes in %d of %d queues, but will in all after the promotion", config.WriteQueues,
+			config.ReadQueues)
 	}
 	for id := range int32(min(config.ReadQueues, image.MaxQueues+1)) {
 		t.Partitions = append(t.Partitions, source.Partition{Queue: source.Queue{Broker: b.Name, Number: id}})

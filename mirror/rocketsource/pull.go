@@ -47,7 +47,9 @@ func (s *Source) Lanes(ctx context.Context, cursors []*source.Cursor) (lanes []s
 }
 
 // pull reads without committing an offset, in a group that every broker knows.
-func (l *lane) pull(ctx context.Context, c *source.Cursor, offset int64, messages, waitMs int) (*remoting.Command, error) {
+func (l *lane) pull(
+	ctx context.Context, c *source.Cursor, offset int64, messages, waitMs int,
+) (*remoting.Command, error) {
 	flags := int64(remoting.PullSubscription)
 	if waitMs > 0 {
 		flags |= int64(remoting.PullSuspend)
@@ -131,7 +133,8 @@ var deliveryProperties = map[string]bool{"CLUSTER": true, "MSG_REGION": true, "T
 func convert(from *remoting.Message) (rocketcore.MirrorBatch, error) {
 	m := message.Message{Body: from.Body, Attributes: message.Attributes{
 		Flag: from.Flag, SysFlag: from.SysFlag &^ (rocketfmt.SysBornHostV6 | rocketfmt.SysStoreHostV6),
-		BornTime: from.BornTime, BornHost: from.BornHost, StoreHost: from.StoreHost, ReconsumeTimes: from.ReconsumeTimes,
+		BornTime: from.BornTime, BornHost: from.BornHost, StoreHost: from.StoreHost,
+		ReconsumeTimes: from.ReconsumeTimes,
 	}}
 	for name, value := range rocketfmt.Properties(from.Properties) {
 		if !deliveryProperties[name] {

@@ -152,7 +152,8 @@ func Brokenf(format string, args ...any) error { return &BrokenError{fmt.Sprintf
 
 // Truncated returns the error for a source that has lost the records from an offset on, which the copy has.
 func Truncated(c *Cursor, from int64) error {
-	return Brokenf("the source was truncated or recreated: it no longer has the copied offsets %d to %d", from, c.Offset-1)
+	return Brokenf("the source was truncated or recreated: it no longer has the copied offsets %d to %d", from,
+		c.Offset-1)
 }
 
 // ErrRecreated means that the source's topic has another id than when it was first copied.

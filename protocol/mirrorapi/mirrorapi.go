@@ -144,7 +144,8 @@ type Summary struct {
 
 // Lag is the distance between a copy and its source.
 type Lag struct {
-	// Offsets is -1 if the source's end is unknown. After a promotion, it counts the source's offsets that are not here.
+	// Offsets is -1 if the source's end is unknown. After a promotion, it counts the source's offsets that are not
+	// here.
 	Offsets int64 `json:"lag"`
 	// Ms is the age of the last copied record, if there are later ones.
 	Ms int64 `json:"lagMs"`

@@ -43,7 +43,8 @@ func withMirrorBody[T any](r *handler.Request, serve func(name string, body *T) 
 	name := h.OptionalString("mirror")
 	return withJSON(r, h, func() (any, error) {
 		if len(r.Body) > remoting.MaxJSONBody {
-			return nil, fault.New(fault.Invalid, "the request has %d bytes, the limit is %d", len(r.Body), remoting.MaxJSONBody)
+			return nil, fault.New(fault.Invalid, "the request has %d bytes, the limit is %d", len(r.Body),
+				remoting.MaxJSONBody)
 		}
 		var body T
 		d := json.NewDecoder(bytes.NewReader(r.Body))

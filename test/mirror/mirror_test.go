@@ -259,7 +259,8 @@ func TestThrottle(t *testing.T) {
 }
 
 var authorized = []string{
-	"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS;User:copier",
+	"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+	"super.users=User:ANONYMOUS;User:copier",
 }
 
 func TestFollowsOnlyItsOwnACLsAndQuotas(t *testing.T) {
@@ -301,7 +302,8 @@ func TestSecuredSource(t *testing.T) {
 			source.api(`POST /topics {"name":"orders","partitions":1}`)
 			source.produce("orders", "a")
 			connection := func(password, ca string) string {
-				return fmt.Sprintf(`"source":{"protocol":%q,"addresses":[%q],"user":"copier","password":%q,"tls":true,"ca":%q}`,
+				return fmt.Sprintf(
+					`"source":{"protocol":%q,"addresses":[%q],"user":"copier","password":%q,"tls":true,"ca":%q}`,
 					protocol, source.address(listener), password, ca)
 			}
 			create := func(password, ca string) string {

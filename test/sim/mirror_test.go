@@ -24,7 +24,9 @@ import (
 
 // migrationKinds are the ways in which a mirror copies and ends.
 var migrationKinds = []struct{ protocol, action string }{
-	{mirrorapi.Kafka, mirrorapi.Promote}, {mirrorapi.RocketMQ, mirrorapi.Promote}, {mirrorapi.Kafka, mirrorapi.Failover},
+	{mirrorapi.Kafka, mirrorapi.Promote},
+	{mirrorapi.RocketMQ, mirrorapi.Promote},
+	{mirrorapi.Kafka, mirrorapi.Failover},
 }
 
 // TestMirrorUnderFaults migrates into three nodes while faults are injected.
@@ -121,7 +123,9 @@ func migrate(t *testing.T, seed uint64, p *Profile, rounds int, startFaults func
 func (m *migration) kafka(host hostID, options ...kgo.Opt) *kgo.Client {
 	k, err := kgo.NewClient(append(options, kgo.SeedBrokers(addressOf(host, kafkaPort).String()),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DefaultProduceTopic(mirroredTopic),
-		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return m.net.Dial(ctx, address) }))...)
+		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) {
+			return m.net.Dial(ctx, address)
+		}))...)
 	if err != nil {
 		panic(err) // the options are constant
 	}
@@ -130,7 +134,8 @@ func (m *migration) kafka(host hostID, options ...kgo.Opt) *kgo.Client {
 
 // retry repeats f, with each node in turn, until it succeeds.
 func (m *migration) retry(f func(ctx context.Context, host hostID) error) (err error) {
-	for i, deadline := 0, time.Now().Add(m.profile.duration+m.profile.recoveryTimeout); time.Now().Before(deadline); i++ {
+	deadline := time.Now().Add(m.profile.duration + m.profile.recoveryTimeout)
+	for i := 0; time.Now().Before(deadline); i++ {
 		ctx, cancel := context.WithTimeout(m.ctx, 10*time.Second)
 		err = f(ctx, hostID(1+i%m.profile.nodes))
 		if cancel(); err == nil || !m.sleep(500*time.Millisecond) {
@@ -166,9 +171,8 @@ func (m *migration) run(rounds int, startFaults func(*World)) error {
 		if s.Name != "" {
 			return nil
 		}
-		p, err := admin.CreateMirror(ctx, c, &mirrorapi.Create{
-			Name: "old", Source: mirrorapi.Source{Protocol: m.protocol, Addresses: []string{addressOf(sourceHost, port).String()}},
-		})
+		source := mirrorapi.Source{Protocol: m.protocol, Addresses: []string{addressOf(sourceHost, port).String()}}
+		p, err := admin.CreateMirror(ctx, c, &mirrorapi.Create{Name: "old", Source: source})
 		return fmt.Errorf("the mirror does not exist: %+v, %w", p, err)
 	})
 	if err != nil {
@@ -264,7 +268,9 @@ func (m *migration) sendLate(count int) error {
 
 // committedRecords writes a last record to each partition, and returns all committed records before it.
 func (m *migration) committedRecords(ctx context.Context, host hostID) (all []string, _ error) {
-	k := m.kafka(host, kgo.ConsumeTopics(mirroredTopic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	// The client holds a mutex while it requests a producer id, which would stop the virtual time.
+	k := m.kafka(host, kgo.ConsumeTopics(mirroredTopic), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.DisableIdempotentWrite())
 	defer k.Close()
 	last := []byte("last")
 	if err := k.ProduceSync(ctx, &kgo.Record{Key: last}, &kgo.Record{Key: last, Partition: 1}).FirstErr(); err != nil {
@@ -278,7 +284,8 @@ func (m *migration) committedRecords(ctx context.Context, host hostID) (all []st
 			case strings.HasPrefix(string(r.Value), "late"):
 				all = append(all, string(r.Value))
 			default:
-				all = append(all, fmt.Sprintf("%d@%d %s=%s %d", r.Partition, r.Offset, r.Key, r.Value, r.Timestamp.UnixMilli()))
+				all = append(all,
+					fmt.Sprintf("%d@%d %s=%s %d", r.Partition, r.Offset, r.Key, r.Value, r.Timestamp.UnixMilli()))
 			}
 		}
 	}

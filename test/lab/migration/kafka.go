@@ -102,7 +102,8 @@ func (l *lab) fromKafka(kills int) {
 	for _, r := range orders {
 		require(billing[string(r.Value)] == 1, "the group consumed %q %d times", r.Value, billing[string(r.Value)])
 	}
-	require(0 < before && before < len(orders)-1, "the group consumed %d of %d records at the source", before, len(orders))
+	require(0 < before && before < len(orders)-1, "the group consumed %d of %d records at the source", before,
+		len(orders))
 	l.logf("the group consumed each of %d records once, %d of them at the source", len(orders), before)
 
 	stopStreams = words.start(target, "streams-after") // without local state, so it restores the copied changelog
@@ -117,7 +118,8 @@ func (l *lab) fromKafka(kills int) {
 func (l *lab) loadKafka(address string, words *wordCount) (stop func()) {
 	var producers []*kgo.Client
 	for _, codec := range []kgo.CompressionCodec{
-		kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression(),
+		kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(),
+		kgo.ZstdCompression(),
 	} {
 		producers = append(producers, l.kafka(address, kgo.ProducerBatchCompression(codec), kgo.ProducerLinger(0)))
 	}
@@ -198,8 +200,11 @@ func (l *lab) compareKafka(source, topic string) {
 		for i, address := range []string{source, l.node.Kafka} {
 			for _, r := range l.records(address, topic, isolation) {
 				at := fmt.Sprint(r.Partition, "@", r.Offset)
-				sides[i][at] = fmt.Sprintf("%q %q %t %q %d %v %d/%d epoch %d", r.Key, r.Value, r.Value == nil, r.Headers,
-					r.Timestamp.UnixMilli(), r.Attrs, r.ProducerID, r.ProducerEpoch, r.LeaderEpoch)
+				// Each side's compaction sets the attribute for the delete horizon.
+				attributes := []any{r.Attrs.CompressionType(), r.Attrs.IsTransactional(), r.Attrs.IsControl()}
+				sides[i][at] = fmt.Sprintf("%q %q %t %q %d %v %d/%d epoch %d", r.Key, r.Value, r.Value == nil,
+					r.Headers, r.Timestamp.UnixMilli(), attributes, r.ProducerID, r.ProducerEpoch,
+					r.LeaderEpoch)
 				if !r.Attrs.IsControl() {
 					latest[i][fmt.Sprint(r.Partition, r.Key)] = at
 				}

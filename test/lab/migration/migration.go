@@ -110,7 +110,10 @@ func Run(ctx context.Context, args []string) error {
 		if scenarios[name] == nil {
 			return fmt.Errorf("unknown source %q", name)
 		}
-		errs = append(errs, run(ctx, *binary, "migration from "+name, scenarios[name]))
+		if err := run(ctx, *binary, "migration from "+name, scenarios[name]); err != nil {
+			fmt.Println(err)
+			errs = append(errs, err)
+		}
 	}
 	return errors.Join(errs...)
 }
@@ -249,7 +252,8 @@ func (l *lab) java(name, heap, class, properties string) (pid int, stop func()) 
 	file := filepath.Join(l.dir, name+".properties")
 	check(os.WriteFile(file, []byte(properties), 0o644))
 	log := must(os.Create(filepath.Join(l.dir, name+".log")))
-	cmd := exec.CommandContext(l.ctx, "java", "-Xmx"+heap, "-Dlog4j2.level=WARN", "-cp", l.home.Ecosystem+"/*", class, file)
+	cmd := exec.CommandContext(l.ctx, "java", "-Xmx"+heap, "-Dlog4j2.level=WARN", "-cp", l.home.Ecosystem+"/*", class,
+		file)
 	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = log, log, node.DieWithParent()
 	check(errors.Join(cmd.Start(), log.Close()))
 	return cmd.Process.Pid, func() {

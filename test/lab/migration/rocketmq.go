@@ -3,6 +3,8 @@ package migration
 import (
 	"fmt"
 	"maps"
+	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -30,6 +32,12 @@ func outgoing(body string, properties ...string) *client.Outgoing {
 func (l *lab) fromRocketMQ(jars string, timers bool, kills int) {
 	home := *l.home
 	home.RocketMQ = jars
+	conf := filepath.Join(l.dir, "rocketmq", "conf")
+	check(os.MkdirAll(conf, 0o755))
+	for _, name := range []string{"logback_namesrv.xml", "logback_broker.xml"} { // version 4 requires them
+		const quiet = `<configuration><root level="OFF"/></configuration>`
+		check(os.WriteFile(filepath.Join(conf, name), []byte(quiet), 0o644))
+	}
 	const lateDelay = 20 * time.Second // outlasts the promotion
 	servers := must(peers.StartRocketMQ(l.ctx, &home, l.dir, 0, fmt.Sprint("messageDelayLevel=1s ", lateDelay),
 		"transactionTimeOut=600000", "mappedFileSizeCommitLog=67108864"))
@@ -153,8 +161,11 @@ func (l *lab) compareQueues(source, target *client.Client) (total int) {
 		maps.DeleteFunc(m.Properties, func(name, _ string) bool { // these describe the cluster that serves the message
 			return name == "CLUSTER" || name == "MSG_REGION" || name == "TRACE_ON"
 		})
-		return fmt.Sprintf("%d %q %s %q %q %d %s %d %d %d %v", m.Offset, m.Body, m.ID, m.Tag, m.Keys, m.Born.UnixMilli(),
-			m.BornHost, m.Stored.UnixMilli(), m.Flag, m.Reconsumed, m.Properties)
+		if level, delayed := m.Properties["DELAY"]; delayed { // see docs/delayed-messages.md
+			m.Properties["DELAY"] = strings.TrimPrefix(level, "+0")
+		}
+		return fmt.Sprintf("%d %q %s %q %q %d %s %d %d %d %v", m.Offset, m.Body, m.ID, m.Tag, m.Keys,
+			m.Born.UnixMilli(), m.BornHost, m.Stored.UnixMilli(), m.Flag, m.Reconsumed, m.Properties)
 	}
 	copies := must(target.Queues(l.ctx, "orders"))
 	for i, q := range must(source.Queues(l.ctx, "orders")) {

@@ -94,7 +94,8 @@ func (l *lab) discardNode() {
 // fill writes incompressible records, in runs of 100 per partition.
 func (l *lab) fill(address, topic string, partitions int, records int64) {
 	l.createTopic(address, topic, int32(partitions))
-	k := l.kafka(address, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	k := l.kafka(address, kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	value, first := make([]byte, recordBytes), kgo.AbortingFirstErrPromise(k)
 	must(rand.Read(value))
 	for i := range records {
