@@ -105,6 +105,23 @@ func samples() []Command {
 		&RegisterSchema{SubjectChange: SubjectChange{Subject: "a"}},
 		&DeleteSchemas{SubjectChange: subject, Version: 3, Permanent: true},
 		&ConfigureSubject{SubjectChange: subject, Configs: map[string]string{"mode": "IMPORT"}},
+		&PutMirror{Mirror: image.Mirror{
+			Name: "old", ID: number(7), Topics: []string{"a"}, Pattern: "b.*", Exclude: "bc", BytesPerSecond: 9,
+			Source: image.MirrorSource{Protocol: image.ByKafka, Addresses: []string{"a:1"}, TLS: true, Secrets: "x"},
+		}},
+		&MirrorTopics{Mirror: MirrorRef{"old", number(7)}, Topics: []SourceTopic{{
+			Name: "a", ID: number(8), SourceName: "a", SourceID: number(9), Epoch: 3,
+			Partitions: []SourcePartition{{Broker: "b", Queue: 1, Start: 5, Shard: 1}},
+			Configs:    map[string]string{"retention.ms": "1"},
+		}}},
+		&ControlMirror{
+			Mirror: MirrorRef{"old", number(7)}, Do: FailOver, All: true, Topics: []ControlledTopic{{"a", []int64{-1}}},
+		},
+		&ReportMirror{Reports: []MirrorReport{{
+			TopicID: number(8), Failed: true, Events: []image.MirrorEvent{{Partition: -1, Lost: 2, Text: "lost"}},
+			Stopped: []image.MirrorPartition{{End: 6, Aborted: []image.MirrorTransaction{{Producer: 1, First: 5}}}},
+		}}},
+		&OwnMirrorRules{Mirror: MirrorRef{"old", number(7)}, Owned: []uint64{1, 1 << 63}},
 		&DeleteACLs{Filters: []ACLFilter{
 			{
 				Type: image.AnyResource, Match: image.MatchPattern, Operation: image.AnyOperation,

@@ -86,6 +86,16 @@ func samples() []Record {
 		&SchemaVersion{Subject: ":.eu:orders-value", Version: 2, ID: 7, Deleted: true, Created: 9},
 		&SubjectConfig{Configs: map[string]string{"compatibility": "FULL"}},
 		&SchemaContext{Name: ".eu", LastID: 7},
+		&Mirror{
+			Name: "old", ID: id(7), Created: 1, State: Paused, Topics: []string{"a"}, Pattern: "b.*", NoACLs: true,
+			Source:      MirrorSource{Protocol: ByRocketMQ, Addresses: []string{"a:1"}, User: "u", Secrets: "x"},
+			ProducerIDs: 1 << 40, Owned: []uint64{3},
+		},
+		&MirrorTopic{
+			Name: "a", Mirror: "old", TopicID: id(8), SourceName: "a", State: Promoted, Forced: true, Changed: 2,
+			Partitions: []MirrorPartition{{Broker: "b", Stopped: true, Aborted: []MirrorTransaction{{1, 5}}}},
+			Configs:    map[string]string{"retention.ms": "1"}, Events: []MirrorEvent{{3, -1, 2, "lost"}},
+		},
 	}
 }
 

@@ -107,8 +107,7 @@ func (l *lab) fromRocketMQ(jars string, timers bool, kills int) {
 	require(0 < before && len(billing) == total, "the group consumed %d messages, want %d", len(billing), total)
 	l.logf("the group consumed each of %d messages once, %d at the source and %d late", total, before, len(late))
 	g.before("delete")
-	g.commands[0] += " --force" // no producer is connected to answer checks, so the source still counts half messages
-	g.next()
+	l.eventually(g.next) // until the source has noticed that its half messages are decided
 }
 
 // sendHalf sends a half message to queue 0, and returns the function that decides it.
