@@ -77,7 +77,9 @@ func TestMirrorKeepsOffsets(t *testing.T) {
 		want := writeMirror(t, w, 300)
 		check := func(when string) {
 			t.Helper()
-			got := readVersions(t, s, q, mirrorStart, ReadOptions{MaxBytes: 1 << 10, MinOne: true, Isolation: ReadMessages})
+			got := readVersions(t, s, q, mirrorStart, ReadOptions{
+				MaxBytes: 1 << 10, MinOne: true, Isolation: ReadMessages,
+			})
 			if !slices.Equal(got, want) {
 				t.Fatalf("%s: got %d records, want %d", when, len(got), len(want))
 			}
@@ -152,9 +154,11 @@ func TestMirrorFencesWriters(t *testing.T) {
 	wantError(t, "mirror a promoted queue", errs[0], ErrStaleMirror)
 
 	// The same producer ID and sequence as at the source are not a duplicate.
-	own := message.Build([]message.Record{{Value: []byte("own")}}, message.BuildOptions{Producer: &message.Producer{ID: 3}})
+	own := message.Build([]message.Record{{Value: []byte("own")}},
+		message.BuildOptions{Producer: &message.Producer{ID: 3}})
 	mustAppend(t, s, Append{Queue: q, Batch: own})
-	if got := readVersions(t, s, q, 0, ReadOptions{MinOne: true, Isolation: ReadMessages}); fmt.Sprint(got) != "[2:=own]" {
+	messages := ReadOptions{MinOne: true, Isolation: ReadMessages}
+	if got := readVersions(t, s, q, 0, messages); fmt.Sprint(got) != "[2:=own]" {
 		t.Errorf("read %v", got)
 	}
 }

@@ -144,9 +144,6 @@ func LargeMessages(img *image.Image) bool { return img.FeatureLevel() >= configs
 // ComparesSecurity reports whether all nodes report their security settings when they join.
 func ComparesSecurity(img *image.Image) bool { return img.FeatureLevel() >= joinSecurityLevel }
 
-// Mirrors reports whether all nodes support mirrors.
-func Mirrors(img *image.Image) bool { return img.FeatureLevel() >= mirrorsLevel }
-
 // Compacts reports whether all nodes support compacted queues.
 func Compacts(img *image.Image) bool { return img.FeatureLevel() >= compactionLevel }
 

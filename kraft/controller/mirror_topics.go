@@ -137,7 +137,8 @@ func (s *SourceTopic) addPartitions(img *image.Image, topic *image.Topic, state 
 	case len(s.Partitions) == 0:
 		return reject(ErrInvalidQueues, "topic %q has no readable partitions at the source", s.Name)
 	case s.Epoch > maxEpochFloor:
-		return reject(ErrInvalidRequest, "topic %q has leader epoch %d, the limit is %d", s.Name, s.Epoch, maxEpochFloor)
+		return reject(ErrInvalidRequest, "topic %q has leader epoch %d, the limit is %d", s.Name, s.Epoch,
+			maxEpochFloor)
 	}
 	have := map[SourcePartition]bool{}
 	for _, p := range state.Partitions {
@@ -204,7 +205,8 @@ func CheckTopicConfig(img *image.Image, topic, name, value string, d Defaults) e
 // topics of RocketMQ are exempt: they need a queue on every broker as soon as their group connects.
 func checkGrowable(img *image.Image, t *image.Topic) error {
 	if m, ok := img.MirrorOf(t); ok && m.ReadOnly() && !image.GroupTopic(t.Name) {
-		return reject(ErrInvalidQueues, "topic %q is a copy of mirror %q: add the partitions at the source, or promote it",
+		return reject(ErrInvalidQueues,
+			"topic %q is a copy of mirror %q: add the partitions at the source, or promote it",
 			t.Name, m.Mirror)
 	}
 	return nil

@@ -272,7 +272,8 @@ func describeMirror(m *Mirror) string {
 
 func describeMirrorTopic(t *MirrorTopic) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "mirror-topic %q mirror=%q id=%s source=%q source-id=%s state=%v forced=%v detached=%v changed=%d%s",
+	fmt.Fprintf(&b,
+		"mirror-topic %q mirror=%q id=%s source=%q source-id=%s state=%v forced=%v detached=%v changed=%d%s",
 		t.Name, t.Mirror, FormatUUID(t.TopicID), t.SourceName, FormatUUID(t.SourceID), t.State, t.Forced, t.Detached,
 		t.Changed, describeConfigs(t.Configs))
 	for _, p := range t.Partitions {

@@ -43,7 +43,8 @@ func ConvertFetched(b []byte, l Limits) ([]Batch, error) {
 			return nil, fmt.Errorf("%w: the message at offset %d is nested, out of order or beyond the record limit",
 				ErrInvalidRecord, offset)
 		}
-		records, offsets = append(records, Record{Timestamp: m.timestamp, Key: m.key, Value: m.value}), append(offsets, offset)
+		records, offsets = append(records, Record{Timestamp: m.timestamp, Key: m.key, Value: m.value}),
+			append(offsets, offset)
 		inner = rest
 	}
 	return outer.batches(Offset(binary.BigEndian.Uint64(b)), records, offsets), nil

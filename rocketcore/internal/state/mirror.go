@@ -118,7 +118,9 @@ func (c *Mirror) stores(r *entryReader) error {
 	}
 	b := Batch{Command: r.command, At: at, Group: at, Queue: a.Queue, Count: o.Span, Append: a, Location: r.location}
 	if o.Begun >= 0 {
-		b.Ends = &index.Ending{First: int64(o.Begun), Producer: a.Batch.ProducerID(), At: uint64(at), Aborted: !o.Commit}
+		b.Ends = &index.Ending{
+			First: int64(o.Begun), Producer: a.Batch.ProducerID(), At: uint64(at), Aborted: !o.Commit,
+		}
 	}
 	r.batches = append(r.batches, b)
 	return nil
