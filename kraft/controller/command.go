@@ -50,6 +50,8 @@ const (
 	KindDeleteSchemas    Kind = 61
 	KindConfigureSubject Kind = 62
 
+	KindBeginHistory Kind = 70
+
 	KindPutMirror      Kind = 75
 	KindMirrorTopics   Kind = 76
 	KindControlMirror  Kind = 77
@@ -189,6 +191,7 @@ var commandTypes = map[Kind]reflect.Type{
 	KindPlaceReplicas:       reflect.TypeFor[PlaceReplicas](),
 	KindSettleReplicas:      reflect.TypeFor[SettleReplicas](),
 	KindRenewReplica:        reflect.TypeFor[RenewReplica](),
+	KindBeginHistory:        reflect.TypeFor[BeginHistory](),
 	KindRaiseLevel:          reflect.TypeFor[RaiseLevel](),
 	KindReportInSync:        reflect.TypeFor[ReportInSync](),
 	KindAlterUsers:          reflect.TypeFor[AlterUsers](),

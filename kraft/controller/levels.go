@@ -76,6 +76,9 @@ const (
 	// Dead-letter topics and POP retry topics have names that no two groups share.
 	groupTopicsLevel = 10
 
+	// Shards keep records in an object store.
+	tiersLevel = 12
+
 	// The metadata stores schemas, and topics can validate them.
 	schemasLevel = 11
 
@@ -122,6 +125,7 @@ var levels = []struct {
 	{KindDrainNode, 1, placementLevel, "draining a node"},
 	{KindMoveReplicas, 1, placementLevel, "balancing shards"},
 	{KindUnpinShards, 1, placementLevel, "unpinning shards"},
+	{KindBeginHistory, 1, tiersLevel, "tiered storage"},
 	{KindPutMirror, 1, mirrorsLevel, "creating a mirror"},
 	{KindMirrorTopics, 1, mirrorsLevel, "mirroring a topic"},
 	{KindControlMirror, 1, mirrorsLevel, "changing a mirror"},
