@@ -5,9 +5,12 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/duolog/duolog/protocol/mirrorapi"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/protocol/remoting/client"
 	"github.com/duolog/duolog/test/harness/peers"
@@ -28,7 +31,8 @@ func outgoing(body string, properties ...string) *client.Outgoing {
 	return m
 }
 
-// fromRocketMQ moves a topic and a group, and then delayed and half messages that the source delivers late.
+// fromRocketMQ moves a topic and a group with its retries and dead letters, and
+// then delayed and half messages that the source delivers late.
 func (l *lab) fromRocketMQ(jars string, timers bool, kills int) {
 	home := *l.home
 	home.RocketMQ = jars
@@ -70,6 +74,12 @@ func (l *lab) fromRocketMQ(jars string, timers bool, kills int) {
 	g := l.readGuide("migrate-from-rocketmq.md", "namesrv-1:9876", servers.NameServer.Address)
 	g.before("status")
 	l.killRepeatedly(kills)
+	failed := l.messages(source, queues[1], 0)[0]
+	for _, level := range []int64{1, -1} { // a retry and a dead letter
+		must(l.rocket(servers.Broker.Address).Call(l.ctx, remoting.NewRequest(remoting.ConsumerSendMessageBack).
+			Field("group", "billing").IntField("offset", positionOf(failed.OffsetID)).IntField("delayLevel", level).
+			Field("originMsgId", failed.ID).Field("originTopic", "orders").IntField("maxReconsumeTimes", 16)))
+	}
 	g.before("promote")
 	stopBilling() // before the producers, so that the group has a backlog
 	l.sleep(500 * time.Millisecond)
@@ -85,13 +95,19 @@ func (l *lab) fromRocketMQ(jars string, timers bool, kills int) {
 
 	status, target := l.status(), l.rocket(l.node.NameServer)
 	require(status.Pending.Delayed >= int64(len(late)-1) && status.Pending.Half > 0, "pending: %+v", *status.Pending)
-	total := l.compareQueues(source, target)
+	for _, topic := range []string{"%RETRY%billing", "%DLQ%billing"} {
+		require(l.compareQueues(source, target, topic) == 1, "%s must have one message", topic)
+	}
+	total := l.compareQueues(source, target, "orders")
 	for _, q := range must(target.Queues(l.ctx, "orders")) {
 		must(target.Send(l.ctx, q, outgoing(fmt.Sprint("after ", q.Partition))))
 	}
 	total += len(queues) + len(late)
 	commit(true)
-	l.eventually(func() { require(l.status().Topics[0].Late > 0, "the late half message has not arrived") })
+	l.eventually(func() {
+		require(slices.ContainsFunc(l.status().Topics, func(t mirrorapi.Topic) bool { return t.Late > 0 }),
+			"the late half message has not arrived")
+	})
 	l.restartNode()
 	target, before := l.rocket(l.node.NameServer), len(billing)
 	l.eventually(func() {
@@ -120,8 +136,7 @@ func (l *lab) sendHalf(broker, body string) (end func(commit bool)) {
 		Field("properties", fmt.Sprintf("TRAN_MSG\x01true\x02PGROUP\x01payer\x02UNIQ_KEY\x01%X\x02", body))
 	send.Body = []byte(body)
 	fields := must(c.Call(l.ctx, send)).Reader()
-	var position int64
-	must(fmt.Sscanf(fields.String("msgId")[16:], "%X", &position))
+	position := positionOf(fields.String("msgId"))
 	return func(commit bool) {
 		decision := map[bool]int64{true: committed, false: rolledBack}[commit]
 		must(c.Call(l.ctx, remoting.NewRequest(remoting.EndTransaction).Field("producerGroup", "payer").
@@ -131,6 +146,9 @@ func (l *lab) sendHalf(broker, body string) (end func(commit bool)) {
 		check(c.Close())
 	}
 }
+
+// positionOf returns the commit log position in an offset message id with an IPv4 address.
+func positionOf(id string) int64 { return must(strconv.ParseInt(id[16:], 16, 64)) }
 
 // messages reads a queue from an offset to its end.
 func (l *lab) messages(c *client.Client, q client.Queue, offset int64) (all []client.Message) {
@@ -155,7 +173,7 @@ func (l *lab) consumeQueues(c *client.Client, seen map[string]int) {
 }
 
 // compareQueues checks that each message of the source is at the same offset here, and returns their number.
-func (l *lab) compareQueues(source, target *client.Client) (total int) {
+func (l *lab) compareQueues(source, target *client.Client, topic string) (total int) {
 	describe := func(m client.Message) string {
 		maps.DeleteFunc(m.Properties, func(name, _ string) bool { // these describe the cluster that serves the message
 			return name == "CLUSTER" || name == "MSG_REGION" || name == "TRACE_ON"
@@ -166,8 +184,8 @@ func (l *lab) compareQueues(source, target *client.Client) (total int) {
 		return fmt.Sprintf("%d %q %s %q %q %d %s %d %d %d %v", m.Offset, m.Body, m.ID, m.Tag, m.Keys,
 			m.Born.UnixMilli(), m.BornHost, m.Stored.UnixMilli(), m.Flag, m.Reconsumed, m.Properties)
 	}
-	copies := must(target.Queues(l.ctx, "orders"))
-	for i, q := range must(source.Queues(l.ctx, "orders")) {
+	copies := must(target.Queues(l.ctx, topic))
+	for i, q := range must(source.Queues(l.ctx, topic)) {
 		want, got := l.messages(source, q, 0), l.messages(target, copies[i], 0)
 		require(len(got) == len(want), "queue %d has %d messages, but %d at the source", i, len(got), len(want))
 		for j := range want {
@@ -176,6 +194,6 @@ func (l *lab) compareQueues(source, target *client.Client) (total int) {
 		}
 		total += len(want)
 	}
-	l.logf("orders: %d messages are equal, with their properties and store times", total)
+	l.logf("%s: %d messages are equal, with their properties and store times", topic, total)
 	return total
 }
