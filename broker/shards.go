@@ -337,6 +337,9 @@ func (s *shards) retention(id image.ShardID, q message.Queue) rocketcore.Retenti
 	o := s.b.now()
 	policy := retentionPolicy(topic.Settings(o.TopicDefaults()))
 	policy.Tier = tierPolicy(topic.Tiering(o.Remote.LocalMs, o.Remote.LocalBytes), &policy)
+	if img.IsReadOnlyMirror(topic) { // it follows the start offsets of its source
+		policy.MaxAge, policy.MaxBytes, policy.KeepNothing = 0, 0, false
+	}
 	if _, moving := topic.MoveOf(q.Number); moving {
 		policy.Compact = nil // otherwise the copy would have to start again
 	}

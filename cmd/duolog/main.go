@@ -115,6 +115,7 @@ func newRoot() *cobra.Command {
 		newDelay(),
 		newTxn(),
 		newMQTT(),
+		newMirror(),
 		newUser(),
 		newACL(),
 		newTLS(),

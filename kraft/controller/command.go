@@ -52,6 +52,12 @@ const (
 
 	KindBeginHistory Kind = 70
 
+	KindPutMirror      Kind = 75
+	KindMirrorTopics   Kind = 76
+	KindControlMirror  Kind = 77
+	KindReportMirror   Kind = 78
+	KindOwnMirrorRules Kind = 79
+
 	KindMovePartitions   Kind = 85
 	KindAdvanceMove      Kind = 86
 	KindExpireDepartures Kind = 87
@@ -214,6 +220,12 @@ var commandTypes = map[Kind]reflect.Type{
 	KindRegisterSchema:      reflect.TypeFor[RegisterSchema](),
 	KindDeleteSchemas:       reflect.TypeFor[DeleteSchemas](),
 	KindConfigureSubject:    reflect.TypeFor[ConfigureSubject](),
+
+	KindPutMirror:      reflect.TypeFor[PutMirror](),
+	KindMirrorTopics:   reflect.TypeFor[MirrorTopics](),
+	KindControlMirror:  reflect.TypeFor[ControlMirror](),
+	KindReportMirror:   reflect.TypeFor[ReportMirror](),
+	KindOwnMirrorRules: reflect.TypeFor[OwnMirrorRules](),
 }
 
 // newCommand returns a zero command, or nil for an unknown kind.

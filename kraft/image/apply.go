@@ -65,6 +65,10 @@ func (i *Image) put(r Record) error {
 		i.users = i.users.Set(ordered.String(r.Name), r)
 	case *Quota:
 		i.quotas = i.quotas.Set(ordered.String(r.key()), r)
+	case *Mirror:
+		i.mirrors = i.mirrors.Set(ordered.String(r.Name), r)
+	case *MirrorTopic:
+		i.mirrorTopics = i.mirrorTopics.Set(ordered.String(r.Name), r)
 	case *Retirement:
 		i.retirements = i.retirements.Set(ordered.Int(r.Shard), r)
 	case Removal:
@@ -91,6 +95,10 @@ func (i *Image) remove(r Removal) error {
 		i.settings = i.settings.Delete(ordered.Int(settingsOf(r.key())))
 	case KindUser:
 		i.users = i.users.Delete(ordered.String(r.name))
+	case KindMirror:
+		i.mirrors = i.mirrors.Delete(ordered.String(r.name))
+	case KindMirrorTopic:
+		i.mirrorTopics = i.mirrorTopics.Delete(ordered.String(r.name))
 	case KindQuota:
 		i.quotas = i.quotas.Delete(ordered.String(r.name))
 	default:
@@ -222,6 +230,14 @@ func (i *Image) find(kind Kind, name []byte) Record {
 		if q, ok := i.quotas.Get(ordered.String(name)); ok {
 			return q
 		}
+	case KindMirror:
+		if m, ok := i.Mirror(string(name)); ok {
+			return m
+		}
+	case KindMirrorTopic:
+		if t, ok := i.MirrorTopic(string(name)); ok {
+			return t
+		}
 	case KindRetirement:
 		if r, ok := i.retirements.Get(ordered.Int(binary.BigEndian.Uint32(name))); ok {
 			return r
@@ -242,6 +258,7 @@ func (i *Image) Records() iter.Seq[Record] {
 			each(i.settings.Values(), yield) && (i.quorum == nil || yield(i.quorum)) &&
 			each(i.users.Values(), yield) && each(i.AllRules(), yield) && each(i.Quotas(), yield) &&
 			i.Schemas().records(yield) &&
+			each(i.Mirrors(), yield) && each(i.mirrorTopics.Values(), yield) &&
 			each(i.Retirements(), yield)
 	}
 }

@@ -103,6 +103,9 @@ func (i *Image) MoveObstacle(t *Topic) string {
 	if t.Internal {
 		return ""
 	}
+	if m, ok := i.MirrorOf(t); ok {
+		return fmt.Sprintf("its topic belongs to mirror %q; promote the topic and delete the mirror first", m.Mirror)
+	}
 	if t.Configs[MessageType] == PriorityMessages {
 		return "its queue ids are message priorities (message.type=PRIORITY)"
 	}

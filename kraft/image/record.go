@@ -31,7 +31,9 @@ const (
 	KindSubjectConfig Kind = 42
 	KindSchemaContext Kind = 43
 
-	KindRetirement Kind = 60
+	KindMirror      Kind = 55
+	KindMirrorTopic Kind = 56
+	KindRetirement  Kind = 60
 )
 
 var kindNames = map[Kind]string{
@@ -53,7 +55,9 @@ var kindNames = map[Kind]string{
 	KindSubjectConfig: "subject-config",
 	KindSchemaContext: "schema-context",
 
-	KindRetirement: "retirement",
+	KindMirror:      "mirror",
+	KindMirrorTopic: "mirror-topic",
+	KindRetirement:  "retirement",
 }
 
 // String returns the kind's name as it appears in a dump.
