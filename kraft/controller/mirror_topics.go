@@ -117,6 +117,7 @@ func (s *SourceTopic) begin(d *draft, m *image.Mirror) (*image.Topic, *image.Mir
 	alias, err := aliasFor(d.img, s.Name, "", internal)
 	topic := &image.Topic{
 		ID: s.ID, Name: s.Name, Alias: alias, Created: d.now, Origin: m.Source.Protocol, Internal: internal,
+		RocketMQ: m.Source.Protocol == image.ByRocketMQ && !internal && MovesPartitions(d.img),
 	}
 	state := &image.MirrorTopic{
 		Name: s.Name, Mirror: m.Name, TopicID: s.ID, SourceName: s.SourceName, SourceID: s.SourceID, State: m.State,

@@ -1,8 +1,10 @@
 package controller
 
 import (
+	"errors"
 	"fmt"
 	"strings"
+	"testing"
 
 	"github.com/cockroachdb/datadriven"
 
@@ -85,4 +87,27 @@ func describeQueues(t *image.Topic) string {
 		b.WriteString("\n")
 	}
 	return b.String()
+}
+
+func TestMirroredTopicDoesNotMove(t *testing.T) {
+	img := new(image.Image)
+	records, _ := Decide(img, samples()[0], 1)
+	img = mustApply(img, records...)
+	cluster := *img.Find(image.RecordKey(&image.Cluster{})).(*image.Cluster)
+	cluster.FeatureLevel = FeatureLevel
+	img = mustApply(img, &cluster,
+		&image.Mirror{Name: "old", ID: number(5), Source: image.MirrorSource{Protocol: image.ByRocketMQ}})
+	img, _, _ = Run(img, &MirrorTopics{Mirror: MirrorRef{Name: "old", ID: number(5)}, Topics: []SourceTopic{
+		{Name: "orders", ID: number(6), Partitions: []SourcePartition{{Broker: "a"}}},
+	}}, 2)
+	if topic, ok := img.Topic("orders"); !ok || !topic.NeedsConfirmation() {
+		t.Fatalf("the copy of a RocketMQ topic is %+v", topic)
+	}
+	_, result := Decide(img, &MovePartitions{
+		Reason: image.MoveByOperator, Confirmed: true, Moves: []PartitionMove{{Topic: number(6), To: 1}},
+	}, 3)
+	if err := result.(*MovePartitionsResult).Errs[0]; !errors.Is(err, ErrInvalidAssignment) ||
+		!strings.Contains(err.Error(), `mirror "old"`) {
+		t.Errorf("the move returned %v", err)
+	}
 }

@@ -100,11 +100,11 @@ func (i *Image) MoveObstacle(t *Topic) string {
 	if t.Name == OffsetsTopic {
 		return "each of its partitions presents the groups of one shard"
 	}
-	if t.Internal {
-		return ""
-	}
 	if m, ok := i.MirrorOf(t); ok {
 		return fmt.Sprintf("its topic belongs to mirror %q; promote the topic and delete the mirror first", m.Mirror)
+	}
+	if t.Internal {
+		return ""
 	}
 	if t.Configs[MessageType] == PriorityMessages {
 		return "its queue ids are message priorities (message.type=PRIORITY)"
