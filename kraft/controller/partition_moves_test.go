@@ -90,12 +90,10 @@ func describeQueues(t *image.Topic) string {
 }
 
 func TestMirroredTopicDoesNotMove(t *testing.T) {
-	img := new(image.Image)
-	records, _ := Decide(img, samples()[0], 1)
-	img = mustApply(img, records...)
-	cluster := *img.Find(image.RecordKey(&image.Cluster{})).(*image.Cluster)
-	cluster.FeatureLevel = FeatureLevel
-	img = mustApply(img, &cluster,
+	img, _, _ := Run(new(image.Image), &Bootstrap{ClusterID: "c", FeatureLevel: FeatureLevel, Slots: 2, Shards: []NewShard{
+		{UID: number(1), Replicas: []image.NodeID{1}}, {UID: number(2), Replicas: []image.NodeID{1}},
+	}}, 1)
+	img = mustApply(img,
 		&image.Mirror{Name: "old", ID: number(5), Source: image.MirrorSource{Protocol: image.ByRocketMQ}})
 	img, _, _ = Run(img, &MirrorTopics{Mirror: MirrorRef{Name: "old", ID: number(5)}, Topics: []SourceTopic{
 		{Name: "orders", ID: number(6), Partitions: []SourcePartition{{Broker: "a"}}},
