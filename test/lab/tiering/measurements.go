@@ -61,7 +61,8 @@ func (l *lab) produceCost() error {
 	return nil
 }
 
-// readRate compares one Kafka consumer of a remote backlog with parallel reads of the same objects.
+// readRate compares one Kafka consumer of a remote backlog with parallel reads of the same objects. A local
+// backlog shows the limit of the consumer itself.
 func (l *lab) readRate() error {
 	const latency, readers, piece = 30 * time.Millisecond, 16, 4 * mib
 	endpoint, stop, err := l.delayed(latency)
@@ -116,19 +117,35 @@ func (l *lab) readRate() error {
 		return err
 	}
 	bare := float64(total.Load()) / mib / time.Since(began).Seconds()
-	began = time.Now()
-	k.AddConsumeTopics("backlog")
+	remote, err := l.consume(k, "backlog")
+	if err == nil {
+		err = l.createTopic(k, "local")
+	}
+	if err == nil {
+		_, _, err = l.produce(k, "local", l.bytes, 0)
+	}
+	if err != nil {
+		return err
+	}
+	local, err := l.consume(k, "local")
+	fmt.Printf("read, %s per request: %d parallel readers %.0f MiB/s; one consumer %.0f MiB/s; ratio %.2f; "+
+		"the same consumer on a local topic %.0f MiB/s\n", latency, readers, bare, remote, remote/bare, local)
+	return err
+}
+
+// consume reads one unit from the start of a topic, and returns the rate in MiB per second.
+func (l *lab) consume(k *kgo.Client, topic string) (float64, error) {
+	began := time.Now()
+	k.AddConsumeTopics(topic)
+	defer k.PurgeTopicsFromConsuming(topic)
 	for left := l.bytes >> 10; left > 0; {
 		fetches := k.PollFetches(l.ctx)
 		if err := fetches.Err(); err != nil {
-			return err
+			return 0, err
 		}
 		left -= int64(fetches.NumRecords())
 	}
-	consumed := float64(total.Load()) / mib / time.Since(began).Seconds()
-	fmt.Printf("read, %s per request: %d parallel readers %.0f MiB/s; one consumer %.0f MiB/s; ratio %.2f\n", latency,
-		readers, bare, consumed, consumed/bare)
-	return nil
+	return float64(l.bytes) / mib / time.Since(began).Seconds(), nil
 }
 
 // replaceTime empties the data directory of one of three nodes, with a history of one and of ten units, and measures
