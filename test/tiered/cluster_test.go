@@ -85,13 +85,19 @@ func TestClusterIsRestoredFromBucket(t *testing.T) {
 	rocket, err := client.Dial(w.ctx, nodes[0].NameServer)
 	w.ok(err)
 	defer func() { _ = rocket.Close() }()
-	found, err := rocket.Find(w.ctx, topic, client.Query{Key: keyOf(1, 77)})
-	if w.ok(err); len(found) != 1 || found[0].Offset != 77 {
-		t.Fatalf("a search by key found %d messages", len(found))
-	}
-	if m, err := rocket.View(w.ctx, found[0].OffsetID); err != nil || m.Keys != keyOf(1, 77) {
-		t.Errorf("a look-up by message id found %q: %v", m.Keys, err)
-	}
+	// An id names the leader's address, and a new cluster may still move leaders to their preferred nodes.
+	w.eventually("a message is found by its key and then by its id", func() bool {
+		found, err := rocket.Find(w.ctx, topic, client.Query{Key: keyOf(1, 77)})
+		if err != nil || len(found) != 1 || found[0].Offset != 77 {
+			t.Logf("a search by key found %d messages: %v", len(found), err)
+			return false
+		}
+		m, err := rocket.View(w.ctx, found[0].OffsetID)
+		if err != nil {
+			t.Logf("look-up by message id: %v", err)
+		}
+		return err == nil && m.Keys == keyOf(1, 77)
+	})
 	page, err := node.Get(w.ctx, nodes[2].HTTP, "/api/v1/topics/"+topic+"/messages?partition=2&offset=5&limit=1")
 	if err != nil || !strings.Contains(string(page), keyOf(2, 5)) {
 		t.Errorf("the HTTP API returned %.200s: %v", page, err)
