@@ -324,6 +324,9 @@ func (s *shards) retention(q message.Queue) rocketcore.RetentionPolicy {
 	o := s.b.now()
 	policy := retentionPolicy(topic.Settings(o.TopicDefaults()))
 	policy.Tier = tierPolicy(topic.Tiering(o.Remote.LocalMs, o.Remote.LocalBytes), &policy)
+	if img.IsReadOnlyMirror(topic) { // it follows the start offsets of its source
+		policy.MaxAge, policy.MaxBytes, policy.KeepNothing = 0, 0, false
+	}
 	if !controller.Compacts(img) { // a node without compaction support might receive a copy
 		policy.Compact = nil
 	}

@@ -82,6 +82,9 @@ const (
 	// The metadata stores schemas, and topics can validate them.
 	schemasLevel = 11
 
+	// The metadata stores mirrors, and shards store mirrored queues.
+	mirrorsLevel = 12
+
 	// Joining nodes report their security settings.
 	joinSecurityLevel = 10
 
@@ -123,6 +126,11 @@ var levels = []struct {
 	{KindMoveReplicas, 1, placementLevel, "balancing shards"},
 	{KindUnpinShards, 1, placementLevel, "unpinning shards"},
 	{KindBeginHistory, 1, tiersLevel, "tiered storage"},
+	{KindPutMirror, 1, mirrorsLevel, "creating a mirror"},
+	{KindMirrorTopics, 1, mirrorsLevel, "mirroring a topic"},
+	{KindControlMirror, 1, mirrorsLevel, "changing a mirror"},
+	{KindReportMirror, 1, mirrorsLevel, "reporting the state of a mirror"},
+	{KindOwnMirrorRules, 1, mirrorsLevel, "mirroring ACLs and quotas"},
 	{KindRegisterSchema, 1, schemasLevel, "registering a schema"},
 	{KindDeleteSchemas, 1, schemasLevel, "deleting a schema"},
 	{KindConfigureSubject, 1, schemasLevel, "configuring the schema registry"},
