@@ -170,7 +170,8 @@ func (s *SourceTopic) addPartitions(img *image.Image, topic *image.Topic, state 
 }
 
 // followConfigs applies the changes of the source's configs since the last command, so that a config that an operator
-// has set here stays until the source changes it. It skips the configs that CheckTopicConfig rejects.
+// has set here stays until the source changes it. It skips the configs that CheckTopicConfig rejects, and
+// compaction of a tiered copy.
 func (s *SourceTopic) followConfigs(img *image.Image, topic *image.Topic, state *image.MirrorTopic, d Defaults) {
 	configs := map[string]string{}
 	maps.Copy(configs, topic.Configs)
@@ -181,6 +182,10 @@ func (s *SourceTopic) followConfigs(img *image.Image, topic *image.Topic, state 
 	}
 	for name, value := range s.Configs {
 		if old, set := state.Configs[name]; set && old == value || name == image.Alias {
+			continue
+		}
+		if compacts, _ := image.ParseCleanupPolicy(value); name == image.CleanupPolicy && compacts &&
+			configs[image.RemoteStorage] == "true" {
 			continue
 		}
 		if CheckTopicConfig(img, s.Name, name, value, d) == nil {

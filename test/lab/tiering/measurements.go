@@ -149,9 +149,19 @@ func (l *lab) consume(k *kgo.Client, topic string) (float64, error) {
 }
 
 // replaceTime empties the data directory of one of three nodes, with a history of one and of ten units, and measures
-// the time until its replicas are in sync again.
+// the time until its replicas are in sync again. Each history has its own cluster, because a leader keeps the segments
+// of a snapshot, and all later ones, for ten minutes after it was copied.
 func (l *lab) replaceTime() error {
-	nodes, err := node.StartCluster(l.ctx, l.options(l.minio.Endpoint), 3)
+	if err := l.replaceAfter(1); err != nil {
+		return err
+	}
+	return l.replaceAfter(10)
+}
+
+func (l *lab) replaceAfter(units int64) error {
+	o := l.options(l.minio.Endpoint)
+	o.DataDir += fmt.Sprint("-", units)
+	nodes, err := node.StartCluster(l.ctx, o, 3)
 	if err != nil {
 		return err
 	}
@@ -168,18 +178,16 @@ func (l *lab) replaceTime() error {
 	if err := l.createTopic(k, "history", tiered, evictSoon); err != nil {
 		return err
 	}
-	for units := 1; units <= 10; units++ {
+	for range units {
 		if _, _, err = l.produce(k, "history", l.bytes, 0); err == nil {
 			err = l.awaitEviction(k)
-		}
-		if err == nil && (units == 1 || units == 10) {
-			err = l.replace(k, nodes, int64(units)*l.bytes)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return nil
+	<-time.After(3 * time.Second) // retention drops the evicted segments
+	return l.replace(k, nodes, units*l.bytes)
 }
 
 func (l *lab) replace(k *kgo.Client, nodes []*node.Node, history int64) error {
