@@ -44,18 +44,16 @@ function Overview(status: Status) {
       <Lines tone="bad" lines={status.problems} />
       {status.state === 'promoting' && <Lines tone="warn" lines={status.waiting} />}
       <Lines tone="warn" lines={status.warnings} />
-      <Card>
-        <Details
-          entries={[
-            [t('State'), <MirrorState {...status} />],
-            [t('Source'), <MirrorSource {...status} />],
-            [t('Last contact'), lastContact ? <Time at={lastContact} /> : none],
-            [t('Lag'), <MirrorLag {...status} />],
-            [t('Throttle'), bytesPerSecond ? t('{n}/s', { n: bytes(bytesPerSecond) }) : t('Unlimited')],
-            [t('Delayed and half messages at the source'), pending && number(pending.delayed + pending.half)],
-          ]}
-        />
-      </Card>
+      <Details
+        entries={[
+          [t('State'), <MirrorState {...status} />],
+          [t('Source'), <MirrorSource {...status} />],
+          [t('Last contact'), lastContact ? <Time at={lastContact} /> : none],
+          [t('Lag'), <MirrorLag {...status} />],
+          [t('Throttle'), bytesPerSecond ? t('{n}/s', { n: bytes(bytesPerSecond) }) : t('Unlimited')],
+          [t('Delayed and half messages at the source'), pending && number(pending.delayed + pending.half)],
+        ]}
+      />
       <Card title={t('Topics')}>
         <Table
           rows={status.topics}
