@@ -85,17 +85,20 @@ func TestCleanupPolicyOverride(t *testing.T) {
 	}
 	const day, segment = 24 * time.Hour, 256 << 20
 	admin.must([]string{"log.retention.ms=86400000", "log.segment.bytes=268435456"})
+	off := rocketcore.TierPolicy{Mode: rocketcore.TierOff}
 	want := []rocketcore.RetentionPolicy{
-		{MaxAge: 5 * time.Second, SegmentBytes: segment, SegmentAge: 7 * day},
-		{SegmentBytes: segment, SegmentAge: 7 * day}, {MaxAge: day, SegmentBytes: segment, SegmentAge: 7 * day},
+		{MaxAge: 5 * time.Second, SegmentBytes: segment, SegmentAge: 7 * day, Tier: off},
+		{SegmentBytes: segment, SegmentAge: 7 * day, Tier: off},
+		{MaxAge: day, SegmentBytes: segment, SegmentAge: 7 * day, Tier: off},
 	}
 	if got := policies(); !slices.Equal(got, want) {
 		t.Errorf("old records go by %+v, want %+v", got, want)
 	}
 	admin.must([]string{"log.cleanup.policy=", "log.roll.ms=60000"})
 	want = []rocketcore.RetentionPolicy{
-		{SegmentBytes: segment, SegmentAge: time.Minute}, {SegmentBytes: segment, SegmentAge: time.Minute},
-		{MaxAge: day, SegmentBytes: segment, SegmentAge: time.Minute},
+		{SegmentBytes: segment, SegmentAge: time.Minute, Tier: off},
+		{SegmentBytes: segment, SegmentAge: time.Minute, Tier: off},
+		{MaxAge: day, SegmentBytes: segment, SegmentAge: time.Minute, Tier: off},
 	}
 	if got := policies(); !slices.Equal(got, want) {
 		t.Errorf("where the node deletes nothing they go by %+v, want %+v", got, want)
