@@ -225,7 +225,7 @@ func (n *node) status(parts ...string) {
 // contents returns the contents of a file, or of all files below a directory.
 func (n *node) contents(name string) string {
 	content, _ := vfs.ReadFile(n.disk, name, 1<<30) // fails for a directory
-	entries, _ := n.disk.List(name)          // fails for a file
+	entries, _ := n.disk.List(name)                 // fails for a file
 	for _, entry := range entries {
 		content = append(content, n.contents(name+"/"+entry)...)
 	}
