@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"strconv"
@@ -251,14 +250,6 @@ func noEffectConfig(
 ) ConfigDef {
 	return ConfigDef{
 		Name: name, Type: kind, Default: value, check: since(configsLevel, check, only(value, reason)), Doc: doc,
-	}
-}
-
-// fixedConfig is an unsupported Kafka config. Its default is accepted, because tools copy whole sets of configs.
-func fixedConfig(name string, kind ConfigType, value, reason string) ConfigDef {
-	return ConfigDef{
-		Name: name, Type: kind, Default: value, check: only(value, reason),
-		Doc: "Always " + cmp.Or(value, "empty") + ": " + reason + ".",
 	}
 }
 
