@@ -23,7 +23,9 @@ func moveSteps(s *script) []goldenStep {
 	delayed := state.Propose(&state.CopyScheduled{Schedule: state.Schedule{
 		Parts: []state.ScheduledPart{{Due: 9000, IDHash: 3, Append: stored}},
 	}})
-	half := state.Propose(&state.CopyPrepared{Prepare: state.Prepare{Group: "g", Immunity: 6, Limit: 9, Append: stored}})
+	half := state.Propose(&state.CopyPrepared{
+		Prepare: state.Prepare{Group: "g", Immunity: 6, Limit: 9, Append: stored},
+	})
 
 	// The installed producer is exported by another state machine.
 	source := newScript(s.t)

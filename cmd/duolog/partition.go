@@ -90,7 +90,8 @@ The partitions are pinned: the balancer leaves them there until "duolog node reb
 
 RocketMQ queue ids are per broker, so a move changes which queue a key selects, and orphans the local offsets of
 broadcast consumers. A topic that RocketMQ clients use therefore moves only with --confirm-rocketmq.`,
-		Example: "  duolog partition move orders 3 --node 2\n  duolog partition move orders 4 5 --shard broker-1 --wait 0",
+		Example: `  duolog partition move orders 3 --node 2
+  duolog partition move orders 4 5 --shard broker-1 --wait 0`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 2 {
 				return fmt.Errorf("%w: %s takes a topic name and partition numbers", errUsage, cmd.CommandPath())
@@ -239,7 +240,8 @@ func summarizeMoves(moves []placement.PartitionMoveReport) string {
 			break
 		}
 	}
-	text := fmt.Sprintf("partition %d of %s to %s, %s", first.Partition, first.Topic, first.To, moveProgress(first.Progress))
+	text := fmt.Sprintf("partition %d of %s to %s, %s", first.Partition, first.Topic, first.To,
+		moveProgress(first.Progress))
 	if len(moves) > 1 {
 		text += fmt.Sprintf(" (and %d more)", len(moves)-1)
 	}

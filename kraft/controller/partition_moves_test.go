@@ -90,9 +90,9 @@ func describeQueues(t *image.Topic) string {
 }
 
 func TestMirroredTopicDoesNotMove(t *testing.T) {
-	img, _, _ := Run(new(image.Image), &Bootstrap{ClusterID: "c", FeatureLevel: FeatureLevel, Slots: 2, Shards: []NewShard{
-		{UID: number(1), Replicas: []image.NodeID{1}}, {UID: number(2), Replicas: []image.NodeID{1}},
-	}}, 1)
+	shards := []NewShard{{UID: number(1), Replicas: []image.NodeID{1}}, {UID: number(2), Replicas: []image.NodeID{1}}}
+	img, _, _ := Run(new(image.Image),
+		&Bootstrap{ClusterID: "c", FeatureLevel: FeatureLevel, Slots: 2, Shards: shards}, 1)
 	img = mustApply(img,
 		&image.Mirror{Name: "old", ID: number(5), Source: image.MirrorSource{Protocol: image.ByRocketMQ}})
 	img, _, _ = Run(img, &MirrorTopics{Mirror: MirrorRef{Name: "old", ID: number(5)}, Topics: []SourceTopic{

@@ -12,7 +12,8 @@ import (
 func TestPartitionMoves(t *testing.T) {
 	run(t, 3, nil, func(c *cluster) {
 		c.createTopic("mqtt", 3)
-		online, member := c.connect(0, "online").subscribe("a/#", 1), c.connect(1, "member").subscribe("$share/g/a/#", 1)
+		online := c.connect(0, "online").subscribe("a/#", 1)
+		member := c.connect(1, "member").subscribe("$share/g/a/#", 1)
 		c.connect(2, "offline", persistent).subscribe("a/#", 1).disconnect()
 		p := c.connect(2, "p").retain(numbered("kept/%d=v", 10)...)
 		for round := range 3 {

@@ -117,7 +117,8 @@ func TestHandlesSurviveMove(t *testing.T) {
 		if id, _, err := admin.Recall(s.ctx, s.remoting, delayed.Delayed[0].Handle); err != nil || id != "recalled" {
 			s.t.Errorf("the recall returned %q, %v", id, err)
 		}
-		if _, err := s.call(old, remoting.NewRequest(remoting.ViewMessageByID).IntField("offset", position)); err == nil {
+		view := remoting.NewRequest(remoting.ViewMessageByID).IntField("offset", position)
+		if _, err := s.call(old, view); err == nil {
 			s.t.Error("an offset message id of the former shard finds a message")
 		}
 		s.queue = moved

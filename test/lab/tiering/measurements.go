@@ -61,7 +61,8 @@ func (l *lab) produceCost() error {
 	return nil
 }
 
-// readRate compares one Kafka consumer of a remote backlog with parallel reads of the same objects.
+// readRate compares one Kafka consumer of a remote backlog with parallel reads of the same objects. A local
+// backlog shows the limit of the consumer itself.
 func (l *lab) readRate() error {
 	const latency, readers, piece = 30 * time.Millisecond, 16, 4 * mib
 	endpoint, stop, err := l.delayed(latency)
@@ -116,25 +117,51 @@ func (l *lab) readRate() error {
 		return err
 	}
 	bare := float64(total.Load()) / mib / time.Since(began).Seconds()
-	began = time.Now()
-	k.AddConsumeTopics("backlog")
+	remote, err := l.consume(k, "backlog")
+	if err == nil {
+		err = l.createTopic(k, "local")
+	}
+	if err == nil {
+		_, _, err = l.produce(k, "local", l.bytes, 0)
+	}
+	if err != nil {
+		return err
+	}
+	local, err := l.consume(k, "local")
+	fmt.Printf("read, %s per request: %d parallel readers %.0f MiB/s; one consumer %.0f MiB/s; ratio %.2f; "+
+		"the same consumer on a local topic %.0f MiB/s\n", latency, readers, bare, remote, remote/bare, local)
+	return err
+}
+
+// consume reads one unit from the start of a topic, and returns the rate in MiB per second.
+func (l *lab) consume(k *kgo.Client, topic string) (float64, error) {
+	began := time.Now()
+	k.AddConsumeTopics(topic)
+	defer k.PurgeTopicsFromConsuming(topic)
 	for left := l.bytes >> 10; left > 0; {
 		fetches := k.PollFetches(l.ctx)
 		if err := fetches.Err(); err != nil {
-			return err
+			return 0, err
 		}
 		left -= int64(fetches.NumRecords())
 	}
-	consumed := float64(total.Load()) / mib / time.Since(began).Seconds()
-	fmt.Printf("read, %s per request: %d parallel readers %.0f MiB/s; one consumer %.0f MiB/s; ratio %.2f\n", latency,
-		readers, bare, consumed, consumed/bare)
-	return nil
+	return float64(l.bytes) / mib / time.Since(began).Seconds(), nil
 }
 
 // replaceTime empties the data directory of one of three nodes, with a history of one and of ten units, and measures
-// the time until its replicas are in sync again.
+// the time until its replicas are in sync again. Each history has its own cluster, because a leader keeps the segments
+// of a snapshot, and all later ones, for ten minutes after it was copied.
 func (l *lab) replaceTime() error {
-	nodes, err := node.StartCluster(l.ctx, l.options(l.minio.Endpoint), 3)
+	if err := l.replaceAfter(1); err != nil {
+		return err
+	}
+	return l.replaceAfter(10)
+}
+
+func (l *lab) replaceAfter(units int64) error {
+	o := l.options(l.minio.Endpoint)
+	o.DataDir += fmt.Sprint("-", units)
+	nodes, err := node.StartCluster(l.ctx, o, 3)
 	if err != nil {
 		return err
 	}
@@ -151,18 +178,16 @@ func (l *lab) replaceTime() error {
 	if err := l.createTopic(k, "history", tiered, evictSoon); err != nil {
 		return err
 	}
-	for units := 1; units <= 10; units++ {
+	for range units {
 		if _, _, err = l.produce(k, "history", l.bytes, 0); err == nil {
 			err = l.awaitEviction(k)
-		}
-		if err == nil && (units == 1 || units == 10) {
-			err = l.replace(k, nodes, int64(units)*l.bytes)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return nil
+	<-time.After(3 * time.Second) // retention drops the evicted segments
+	return l.replace(k, nodes, units*l.bytes)
 }
 
 func (l *lab) replace(k *kgo.Client, nodes []*node.Node, history int64) error {
