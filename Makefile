@@ -78,7 +78,7 @@ clean: ## remove bin
 ##@ Checks that CI runs on every commit
 
 test: ## unit and in-process integration tests; needs only Go
-	$(GOTEST) $$($(GO) list $(PACKAGES) | grep -vxF "$$($(GO) list $(SYSTEM))")
+	$(GOTEST) $$($(GO) list $(PACKAGES) | grep -vxF "$$($(GO) list $(SYSTEM) ./test/tiered)")
 
 lint: ## gofmt, go vet and staticcheck
 	@unformatted=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go')); \
@@ -92,15 +92,21 @@ race: ## the concurrent packages under the race detector (SUITE=all: every packa
 test-system: ## real processes that are killed, paused and disconnected
 	$(GO) test -vet=off -timeout 30m $(SYSTEM)
 
+test-tiered: ## tiered storage and backups against MinIO, which micromamba installs unless MINIO is set
+	$(GO) test -vet=off -timeout 20m ./test/tiered
+
 test-console: console-lint console-test ## type-check and lint the console, then use every page in Chromium
 
 test-docs: examples readme-test ## run the examples, and the commands of the README and docs in a fresh clone
 
 test-release: release-test docker-test ## install and use the Debian package and the container image
 
-conformance: $(if $(SUITE),conformance-$(SUITE),conformance-clients) ## third-party clients; SUITE=ecosystem|peers|oldest|nginx|suites|access|mqadmin|avro
+conformance: $(if $(SUITE),conformance-$(SUITE),conformance-clients) ## third-party clients; SUITE=ecosystem|peers|oldest|nginx|suites|access|mqadmin|avro|migration
 
 ##@ Long runs
+
+bench-tiering: build ## tiered storage: cost to producers, remote reads, disk replacement; SIZE=1024 MiB
+	$(GO) run ./test/lab tiering -binary $(BIN) -size $(or $(SIZE),1024)
 
 sim: ## simulate faults for SEEDS (500) seeds; SEED=n traces one
 ifdef SEED
@@ -108,6 +114,7 @@ ifdef SEED
 else
 	$(GO) test ./raftlog -run TestSim -count 1 -v -timeout 2h -sim.seeds $(SEEDS)
 	$(GO) run ./test/sim/exact -seeds $(SEEDS)
+	$(GO) test ./test/sim -run TestMirror -count 1 -v -timeout 2h -sim.seeds $(SEEDS)
 endif
 
 fuzz: ## run every fuzz target for FUZZTIME (10m)
@@ -120,7 +127,7 @@ upgrade: ## rolling upgrade under load from the commit OLDER (the previous relea
 	rm -rf bin/older/source
 	$(GO) test ./test/system -run 'TestFaults|TestMembersKeepTheirQueues' -count 1 -v -timeout 30m -rounds 6 -faults restart -older $(CURDIR)/bin/older/duolog
 
-soak: $(if $(SUITE),soak-$(SUITE),soak-load) ## mixed load for MINUTES (60); SUITE=groups|members|faults|starts
+soak: $(if $(SUITE),soak-$(SUITE),soak-load) ## mixed load for MINUTES (60); SUITE=groups|members|faults|starts|scale-out
 
 bench: $(if $(SUITE),bench-$(SUITE),bench-node) ## benchmarks; SUITE=peers|rocketmq|mqtt|compaction|filtering|schemas|profile
 
@@ -182,6 +189,16 @@ conformance-ecosystem: ecosystem
 ecosystem: build
 	$(GO) run ./test/lab ecosystem -binary $(BIN) $(ECOSYSTEMFLAGS)
 
+# The migration guides with Apache Kafka and Apache RocketMQ 5 and 4.9 as sources. The second target is the short form.
+migration: build
+	$(GO) run ./test/lab migration -binary $(BIN) $(MIGRATIONFLAGS)
+conformance-migration: build
+	$(GO) run ./test/lab migration -binary $(BIN) -sources kafka,rocketmq -kills 1
+
+# A mirror against MirrorMaker 2. MIRRORFLAGS='-mb 500' sets the size.
+mirror-speed: build
+	$(GO) run ./test/lab mirror-speed -binary $(BIN) $(MIRRORFLAGS)
+
 # The test suites of franz-go, sarama and librdkafka. Needs a C++ compiler.
 conformance-suites: client-suites
 client-suites: build
@@ -220,6 +237,10 @@ pgo: build
 soak-load: build
 	$(GO) run ./test/lab soak -binary $(BIN) -time $(MINUTES)m
 
+# From one node to three and six. SCALEFLAGS='-partitions 40 -groups 3000' changes the size.
+soak-scale-out: build
+	$(GO) run ./test/lab scale-out -binary $(BIN) $(SCALEFLAGS)
+
 soak-groups:
 	$(GO) test ./test/system -run TestSoak -count 1 -v -timeout 10m -soak.members 50 -soak.time 2m
 
@@ -250,6 +271,13 @@ bench-filtering: build
 
 bench-schemas: build
 	$(GO) run ./test/lab schema-scale -binary $(BIN)
+
+scale: ## measure simulated clusters of SCALE_NODES (10,30,100) nodes with 1,000 partitions per node
+	$(GO) test ./test/sim -run 'TestScale$$' -count 1 -v -timeout 1h -sim.nodes $(SCALE_NODES) \
+		-sim.partitions 1000
+	$(GO) test ./kraft/placement -run NONE -bench Planning
+
+SCALE_NODES ?= 10,30,100
 
 sim-seed:
 	$(GO) run ./test/sim/exact -from $(SEED) -seeds 1 -trace

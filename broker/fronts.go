@@ -6,6 +6,7 @@ import (
 
 	"github.com/duolog/duolog/broker/config"
 	"github.com/duolog/duolog/kafkacompat"
+	"github.com/duolog/duolog/mirror"
 	"github.com/duolog/duolog/mqttcompat"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/protocol/wire"
@@ -46,12 +47,17 @@ func newFronts(b *Broker) (_ *fronts, err error) {
 		return nil, err
 	}
 	f := &fronts{service: s, clients: clients.New(s, b.shardOf), registry: registry.New(s)}
+	s.Coordinators.AfterMoveStep, s.Moves.AfterStep = b.opts.AfterMoveStep, b.opts.AfterMoveStep
 	s.Start()
 	f.mqtt = mqttcompat.New(s, b.mqttOptions())
+	mirrors := mirror.New(mirror.Config{
+		Service: s, Dial: b.opts.Network.Dial, NewID: b.meta.NewID, MaxMessageBytes: b.topicMessageBytes,
+	})
 	rocket := rocketcompat.New(rocketcompat.Config{
 		Service: s, Clients: f.clients, Locks: s.Coordinators, Host: handler.Host{
-			Settings: b.settings, Backups: b, Elections: node{b}, Disk: b.disk.space, ReleasePort: b.GiveUpPort,
-			Export: (&exporter{b: b}).write, MQTT: f.mqtt,
+			Settings: b.settings, Backups: b, Elections: node{b}, ReleasePort: b.GiveUpPort,
+			Disk:   func() handler.DiskSpace { return b.dirs.fullest().space() },
+			Export: (&exporter{b: b}).write, MQTT: f.mqtt, Mirrors: mirrors,
 		},
 	})
 	connections := remoting.DefaultOptions()
@@ -74,6 +80,7 @@ func newFronts(b *Broker) (_ *fronts, err error) {
 		Logger:           b.log, Metrics: b.metrics,
 	})
 	b.serving.Store(f)
+	close(b.shards.serving)
 	return f, nil
 }
 
@@ -82,7 +89,7 @@ func serviceOptions(o *config.Options) env.Options {
 	r := env.DefaultOptions()
 	r.ClusterName, r.AutoCreate, r.DefaultQueues = o.ClusterName, !o.NoRocketMQAutoCreate, o.Queues
 	r.Topics, r.DefaultPartitions = o.TopicDefaults(), o.Partitions
-	r.NoClusterAlias = o.NoClusterAlias
+	r.NoClusterAlias, r.MoveBytesPerSecond = o.NoClusterAlias, o.MoveBytesPerSecond
 	r.NoAutoCreateGroups, r.TraceOn = o.NoRocketMQAutoGroups, !o.NoRocketMQTraces
 	r.TraceTopic, r.LockExpiry, r.PullMessages = !o.NoTraceTopic, o.LockExpiry, o.PullMessages
 	r.DelayLevels, _ = o.ParseDelayLevels() // already validated

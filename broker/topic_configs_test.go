@@ -59,7 +59,7 @@ func TestTopicConfigsOverrideNode(t *testing.T) {
 		t.Errorf("larger than can be stored: %v", err)
 	}
 	kept, _ := node{b}.Image().Topic("kept")
-	if policy := b.shards.retention(queue(kept, 0)); policy.MaxAge != 0 || policy.MaxBytes != 0 || policy.KeepNothing {
+	if policy := b.shards.retention(0, queue(kept, 0)); policy.MaxAge != 0 || policy.MaxBytes != 0 || policy.KeepNothing {
 		t.Errorf("without a policy old records go by %+v", policy)
 	}
 }
@@ -71,7 +71,7 @@ func TestCleanupPolicyOverride(t *testing.T) {
 	policies := func() (all []rocketcore.RetentionPolicy) {
 		for _, name := range []string{"own", "kept", "delete"} {
 			topic, _ := node{b}.Image().Topic(name)
-			all = append(all, b.shards.retention(queue(topic, 0)))
+			all = append(all, b.shards.retention(0, queue(topic, 0)))
 		}
 		return all
 	}
@@ -85,17 +85,20 @@ func TestCleanupPolicyOverride(t *testing.T) {
 	}
 	const day, segment = 24 * time.Hour, 256 << 20
 	admin.must([]string{"log.retention.ms=86400000", "log.segment.bytes=268435456"})
+	off := rocketcore.TierPolicy{Mode: rocketcore.TierOff}
 	want := []rocketcore.RetentionPolicy{
-		{MaxAge: 5 * time.Second, SegmentBytes: segment, SegmentAge: 7 * day},
-		{SegmentBytes: segment, SegmentAge: 7 * day}, {MaxAge: day, SegmentBytes: segment, SegmentAge: 7 * day},
+		{MaxAge: 5 * time.Second, SegmentBytes: segment, SegmentAge: 7 * day, Tier: off},
+		{SegmentBytes: segment, SegmentAge: 7 * day, Tier: off},
+		{MaxAge: day, SegmentBytes: segment, SegmentAge: 7 * day, Tier: off},
 	}
 	if got := policies(); !slices.Equal(got, want) {
 		t.Errorf("old records go by %+v, want %+v", got, want)
 	}
 	admin.must([]string{"log.cleanup.policy=", "log.roll.ms=60000"})
 	want = []rocketcore.RetentionPolicy{
-		{SegmentBytes: segment, SegmentAge: time.Minute}, {SegmentBytes: segment, SegmentAge: time.Minute},
-		{MaxAge: day, SegmentBytes: segment, SegmentAge: time.Minute},
+		{SegmentBytes: segment, SegmentAge: time.Minute, Tier: off},
+		{SegmentBytes: segment, SegmentAge: time.Minute, Tier: off},
+		{MaxAge: day, SegmentBytes: segment, SegmentAge: time.Minute, Tier: off},
 	}
 	if got := policies(); !slices.Equal(got, want) {
 		t.Errorf("where the node deletes nothing they go by %+v, want %+v", got, want)

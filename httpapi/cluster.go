@@ -10,6 +10,7 @@ import (
 	"github.com/duolog/duolog/broker/stats"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/kraft/placement"
+	"github.com/duolog/duolog/service/route"
 )
 
 type cluster struct {
@@ -65,6 +66,13 @@ func getCluster(c *call, k *admin.Client, _ none) (cluster, error) {
 	for s := range img.Shards() {
 		if s.Before != nil {
 			out.Moving += img.QueuesOn(s.ID)
+		}
+	}
+	for t := range img.TopicsWithMoves() {
+		for _, m := range t.Moves {
+			if p, ok := route.PartitionOf(img, t, m.Partition); ok && p.Shard.Before == nil {
+				out.Moving++
+			}
 		}
 	}
 	if out.Quorum, err = k.Quorum(c.ctx); len(out.Quorum.Voters) > 0 {

@@ -161,6 +161,7 @@ var errorCodes = []struct {
 	{group.ErrFencedCoordinator, coordinatorFenced},
 	{group.ErrLoading, coordinatorLoading},
 	{group.ErrNotCoordinator, notCoordinator},
+	{rocketcore.ErrSlotMoved, notCoordinator},
 	{group.ErrUnavailable, coordinatorNotAvailable},
 
 	{txn.ErrNoID, invalidRequest},
@@ -218,6 +219,7 @@ var errorCodes = []struct {
 	{rocketcore.ErrBusy, requestTimedOut},
 	{rocketcore.ErrUnknownOutcome, requestTimedOut},
 	{rocketcore.ErrCorrupt, storageError},
+	{rocketcore.ErrRemote, storageError},
 	{rocketcore.ErrDiskFull, storageError},
 	{rocketcore.ErrFailed, storageError},
 
@@ -232,6 +234,7 @@ var errorCodes = []struct {
 	{controller.ErrTooManyQueues, policyViolation},
 	{controller.ErrInvalidReplicas, invalidReplicationFactor},
 	{controller.ErrInvalidAssignment, invalidReplicaAssignment},
+	{controller.ErrUnconfirmedMove, policyViolation},
 	{controller.ErrNoReassignment, noReassignmentInProgress},
 	{controller.ErrInvalidConfig, invalidConfig},
 	{controller.ErrDuplicateConfig, invalidRequest},
@@ -308,6 +311,12 @@ func coordinatorCode(err error) Code {
 	default:
 		return code
 	}
+}
+
+// coordinatorChanged reports whether an error is the routine result of a leader change or a slot move.
+func coordinatorChanged(err error) bool {
+	code := codeOf(err)
+	return code == notCoordinator || code == coordinatorLoading
 }
 
 // errorMessage returns the error_message field of a response, or nil on success.

@@ -18,8 +18,8 @@ import (
 
 // Node is the node state that the service layer does not provide. All methods are safe for concurrent use.
 type Node interface {
-	// DataDir returns the data directory and the free and total bytes of its disk, -1 if unknown.
-	DataDir() (path string, free, total int64)
+	// LogDirs returns the node's log directories.
+	LogDirs() []LogDir
 	// Quorum returns this node's view of the metadata quorum.
 	Quorum() Quorum
 }
@@ -63,7 +63,9 @@ func New(svc *service.Service, node Node, o Options) (*Front, error) {
 	f.filtered = svc.Metrics.Counter("duolog_kafka_declined_records_total",
 		"Records withheld from Kafka consumer groups by their filters (consumer.filter).")
 	f.opts.Store(&o)
-	f.fetches = &sync.Pool{New: func() any { return &fetch{notify: make(chan struct{}, 1)} }}
+	f.fetches = &sync.Pool{New: func() any {
+		return &fetch{notify: make(chan struct{}, 1), loaded: make(chan struct{}, 1)}
+	}}
 	f.ahead = newReadAheadCache(o.FetchMemoryBytes/8, svc.Metrics)
 	f.sessions = fetchsession.New(fetchsession.Options{
 		Slots: o.FetchSessions, Partitions: o.SessionPartitions, Metrics: svc.Metrics,

@@ -8,6 +8,7 @@ import (
 	"path"
 
 	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/raftlog"
 )
@@ -63,10 +64,21 @@ func (r *Restoration) Read() ([]RestoredShard, error) {
 		return nil, err
 	}
 	changes := r.singleNodeRecords(m.img)
-	if r.identity.ClusterID != cluster.ID {
-		next := *cluster
-		next.ID = r.identity.ClusterID
+	restored := *cluster
+	if restored.ID = r.identity.ClusterID; restored.Histories != "" {
+		restored.BeginHistory(r.identity.Directory) // the original may still run, and must keep its objects
+	}
+	changes = append(changes, &restored)
+	// The copy of a move's target may be newer than that of its source.
+	for t := range m.img.TopicsWithMoves() {
+		next := *t
+		next.Moves, next.Departures = nil, nil
 		changes = append(changes, &next)
+	}
+	for s := range m.img.Slots() {
+		if s.Phase == image.SlotCopying { // the target's copy may be newer than the source's
+			changes = append(changes, controller.CancelSlots.Apply(s))
+		}
 	}
 	var shards []RestoredShard
 	for s := range m.img.Shards() {
@@ -137,6 +149,9 @@ func (r *Restoration) Write() error {
 
 // Cluster returns the id of the restored cluster.
 func (r *Restoration) Cluster() string { return r.identity.ClusterID }
+
+// Histories returns the histories of the restored cluster; see image.Image.Histories.
+func (r *Restoration) Histories() []string { return r.img.Histories() }
 
 // savedImage is a checkpoint in a directory that no node uses.
 type savedImage struct {

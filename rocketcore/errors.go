@@ -47,6 +47,9 @@ var (
 	ErrClosed = errors.New("the store is closed")
 	// ErrNotLeader means that another replica leads the shard. Nothing was stored.
 	ErrNotLeader = state.ErrNotLeader
+	// ErrSlotMoved means that the coordinator slot of a group or record is moving, or has left the shard. The state
+	// of the slot was not changed.
+	ErrSlotMoved = state.ErrSlotMoved
 	// ErrNoMajority means that a majority of the shard's replicas is unreachable. It wraps ErrNotLeader. Nothing was
 	// stored.
 	ErrNoMajority error = &majorityError{
@@ -79,6 +82,11 @@ var (
 	ErrStaleMirror = state.ErrStaleMirror
 	// ErrNotEmpty means that a queue cannot become a mirror because it has been written to.
 	ErrNotEmpty = state.ErrNotEmpty
+	// ErrMoving means that the queue is being handed over to or from another shard. It wraps ErrNotLeader. Nothing was
+	// stored.
+	ErrMoving = state.ErrMoving
+	// ErrStaleMove means that a step of a move found the queue in another state.
+	ErrStaleMove = state.ErrStaleMove
 	// ErrTooManyPrepared means that the limit of undecided transactional messages is reached. TooManyPreparedError has
 	// the limit. Nothing was stored.
 	ErrTooManyPrepared = state.ErrTooManyPrepared

@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
+	"github.com/duolog/duolog/internal/notify"
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/internal/compacted"
 	"github.com/duolog/duolog/rocketcore/internal/index"
@@ -21,6 +23,7 @@ type machine struct {
 	counters *counters
 	faults   InjectedFaults
 	numbered func() bool // Config.NumberChanges
+	slots    atomic.Pointer[Slots]
 
 	mu    sync.RWMutex
 	state *state.State   // Restore replaces it
@@ -35,6 +38,8 @@ type machine struct {
 	keyed     uint64 // no later entry added records with keys to a queue
 	// delayedIn and delayedOut count the delayed batches stored and delivered since the machine was created.
 	delayedIn, delayedOut int64
+
+	moves notify.Broadcast // the state of a queue in a move has changed
 
 	recent      recentChanges
 	pieces      map[uint64]*pieces // of segments without a sidecar
@@ -53,10 +58,12 @@ func newMachine(c *counters, cfg *Config) *machine {
 		numbered = func() bool { return true }
 	}
 	faults := cfg.InjectedFaults
-	return &machine{
+	m := &machine{
 		counters: c, faults: faults, numbered: numbered, state: state.New(faults), scheduled: func(*index.Hidden) {},
 		keys: keyindex.NewFeed(), pieces: map[uint64]*pieces{}, waiters: map[uint64]*waiter{},
 	}
+	m.slots.Store(newSlots(state.Slots{}))
+	return m
 }
 
 // Apply applies one entry. Package state defines the results.
@@ -72,6 +79,7 @@ func (m *machine) apply(e *raftlog.Entry, results []any) (woken []*waiter) {
 	m.begin(e.Commands[0].Location.Segment)
 	m.state.Index.Tick(uint64(e.Index), e.Time)
 	effects := m.state.Apply(e, results)
+	m.publishSlots()
 	for _, id := range effects.Watched {
 		woken = m.wake(id, woken)
 	}
@@ -81,6 +89,9 @@ func (m *machine) apply(e *raftlog.Entry, results []any) (woken []*waiter) {
 	}
 	for i := range effects.Scheduled {
 		m.scheduled(&effects.Scheduled[i])
+	}
+	if effects.Moved {
+		m.moves.Notify()
 	}
 	m.space.Freed(effects.Freed, effects.MayReclaim)
 	m.delayedIn += int64(len(effects.Scheduled))
@@ -175,6 +186,7 @@ func (m *machine) Restore(c raftlog.Checkpoint) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.wakeAll()
+	m.moves.Notify()
 	again := m.covered > 0 || m.state.Applied > 0
 	m.state, m.pieces = state.New(m.faults), map[uint64]*pieces{}
 	m.state.Numbers.Known = m.numbered
@@ -199,6 +211,7 @@ func (m *machine) Restore(c raftlog.Checkpoint) error {
 		return err
 	}
 	m.state.Restored()
+	m.publishSlots()
 	m.recent.restart(m.state.Time)
 	m.show(m.sizes())
 	if m.log == nil {

@@ -21,8 +21,8 @@ import (
 // errNoStore is the cause of ErrRemote on a node without an object store.
 var errNoStore = errors.New("tiered storage is not configured on this node (remote.log.storage.system.enable)")
 
-// unobserved is the signal of reads that neither wait for a download nor retry.
-var unobserved = notify.NewSignal()
+// NoWait is the ReadOptions.Loaded of a read that neither waits for a download nor retries.
+var NoWait = notify.NewSignal()
 
 // remoteCache returns the node's cache of remote data.
 func (s *Store) remoteCache() (*tiered.Cache, error) {
@@ -99,7 +99,7 @@ func (r *remoteRead) run(ctx context.Context, v *view) error {
 				return nil
 			}
 			if loaded == nil && r.taken > 0 {
-				loaded = unobserved
+				loaded = NoWait
 			}
 		}
 		r.next = max(r.next, ranges[0].To)
@@ -166,9 +166,12 @@ func (l *loader) remote(in *tiered.Range, b *tiered.Batch) Found {
 			f.Prepared = f.Position
 		}
 	}
-	if b.Mirrored {
+	if b.Mirrored || in.Adopted {
 		f.origin = &state.Origin{
 			Base: b.Base, Span: b.Count, Begun: -1, Time: b.Time, Epoch: b.Epoch, Due: b.Due, Prepared: b.Prepared,
+		}
+		if in.Adopted { // the term is that of another shard
+			f.origin.Epoch = l.view.epochAt(b.Base)
 		}
 	}
 	if records := b.Batch.Count(); records < b.Count {

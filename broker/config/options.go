@@ -35,13 +35,14 @@ import (
 type Options struct {
 	// The node and its environment.
 
-	FS      vfs.FS           // default the disk
-	Network Network          // default TCP
-	Now     func() time.Time // wall clock from which logs derive log time. Default time.Now
-	DataDir string           // default "data"
-	NodeID  int32            // default 1
-	Role    image.Role       // default image.BothRoles
-	Rack    string           // the node's rack, for Kafka's fetch from follower
+	FS        vfs.FS           // default the disk
+	Network   Network          // default TCP
+	Now       func() time.Time // wall clock from which logs derive log time. Default time.Now
+	DataDir   string           // default "data"
+	ExtraDirs []string         // more directories for shard replicas
+	NodeID    int32            // default 1
+	Role      image.Role       // default image.BothRoles
+	Rack      string           // the node's rack, for Kafka's fetch from follower
 	// MemoryBytes is the process's memory budget. A small budget lowers the limits on memory that clients can tie up.
 	// Default 8 GiB.
 	MemoryBytes    int64
@@ -61,11 +62,12 @@ type Options struct {
 	Voters []Voter
 	// Bootstrap lists the CONTROLLER addresses (host:port) of the nodes that bootstrap a new cluster, including this
 	// one, or of some members of an existing cluster. It replaces Voters when the node ids are unknown.
-	Bootstrap         []string
-	ShardsPerNode     int           // shards that each node leads; must be the same on all nodes. Default 1
-	ReplicationFactor int           // replicas of a shard, given enough nodes: 3 (the default) or 5
-	NoBalancer        bool          // do not move shards to improve the balance
-	BalancerInterval  time.Duration // how long the cluster must be stable before each such move. Default 5 s
+	Bootstrap           []string
+	ShardsPerNode       int           // shards that each node leads; must be the same on all nodes. Default 1
+	ReplicationFactor   int           // replicas of a shard, given enough nodes: 3 (the default) or 5
+	NoBalancer          bool          // do not move shards to improve the balance
+	NoPartitionBalancer bool          // move only whole shards, and retire none
+	BalancerInterval    time.Duration // how long the cluster must be stable before each such move. Default 5 s
 	// MoveBytesPerSecond limits the rate at which a new local replica is copied from other nodes. Default 64 MiB/s.
 	MoveBytesPerSecond int64
 	KeepLeaders        bool // do not transfer shards back to their preferred leaders
@@ -139,7 +141,10 @@ type Options struct {
 	DiskCleaning  int   // disk usage in percent at which retention runs immediately. Default DiskWatermark - 5
 	DiskReserve   int64 // free bytes that ordinary writes may not use. Default: diskspace.DefaultReserve
 
+	Remote Remote // tiered storage
+
 	InjectedFaults rocketcore.InjectedFaults // used only by test/sim
+	AfterMoveStep  func(step string)         // used only by tests, to interrupt a move of slots or of a partition
 
 	// Kafka clients.
 
@@ -301,6 +306,7 @@ func (o Options) WithDefaults() Options {
 	o.DelayLevels = cmp.Or(o.DelayLevels, defaultDelayLevels)
 	o.FetchSessions = cmp.Or(o.FetchSessions, 1000)
 	o.MQTT = o.mqttDefaults()
+	o.Remote = o.remoteDefaults()
 	o.LogLevel = cmp.Or(o.LogLevel, "info")
 	o.LogFormat = cmp.Or(o.LogFormat, "text")
 	if o.Logger == nil {
@@ -322,7 +328,7 @@ func (o Options) Validate() error {
 	if err := errors.Join(o.Groups.Validate(), o.Share.Validate(), o.KafkaTransactions.Validate()); err != nil {
 		return err
 	}
-	if err := errors.Join(o.Permissions.validate(), o.Signatures.validate()); err != nil {
+	if err := errors.Join(o.Permissions.validate(), o.Signatures.validate(), o.validateLogDirs()); err != nil {
 		return err
 	}
 	if o.ClusterName == "" || !isText(o.ClusterName) || strings.ContainsFunc(o.ClusterName, unicode.IsControl) {
@@ -369,7 +375,7 @@ func (o Options) Validate() error {
 		}
 		names[l.Name] = true
 	}
-	if err := errors.Join(o.validateVoters(), o.validateTLS(), o.validateLogins()); err != nil {
+	if err := errors.Join(o.validateVoters(), o.validateTLS(), o.validateLogins(), o.validateRemote()); err != nil {
 		return err
 	}
 	if !slices.ContainsFunc([]Protocol{Kafka, RocketMQ, GRPC}, o.hasListener) && o.Role != image.ControllerRole {

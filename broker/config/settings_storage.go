@@ -195,7 +195,8 @@ var storageSection = Section{"Storage", []Setting{{
 	Name: "shards.per.node", Static: true, Min: 1, Max: 64,
 	field: number(func(o *Options) *int { return &o.ShardsPerNode }),
 	Doc: "The number of shards (commitlogs written in parallel) that each node leads. It must be the same on all " +
-		"nodes. It can be raised with a restart; new topics then use the new shards.",
+		"nodes. It can be raised with a restart; new topics then use the new shards. A single node has one " +
+		"for each log directory by default.",
 }, {
 	Name: "shard.replication.factor", Min: 3, Max: 5, field: replicationField,
 	Doc: "The number of replicas of each shard, once the cluster has enough nodes: 3 or 5. Raising it adds " +
@@ -207,13 +208,17 @@ var storageSection = Section{"Storage", []Setting{{
 	Doc: "Move shards, one at a time, to spread them across racks and to balance replicas and preferred leaders. " +
 		"Use the same value on all nodes.",
 }, {
+	Name: "balancer.partitions.enable", field: negated(func(o *Options) *bool { return &o.NoPartitionBalancer }),
+	Doc: "Let the balancer also move single partitions between shards, to balance their number, traffic and size, " +
+		"and to retire surplus shards. Use the same value on all nodes.",
+}, {
 	Name: "balancer.interval.ms", Unit: "ms", Min: 1, Max: maxSetting,
 	field: millis(func(o *Options) *time.Duration { return &o.BalancerInterval }),
 	Doc:   "How long all nodes must be up and all replicas in sync before each balancer move.",
 }, {
 	Name: "follower.replication.throttled.rate", Unit: "bytes", Min: 1, Max: math.MaxInt64,
 	field:   number(func(o *Options) *int64 { return &o.MoveBytesPerSecond }),
-	Doc:     "The maximum rate per shard at which moved or lost replicas are copied to this node.",
+	Doc:     "The maximum rate per shard at which moved or lost replicas, and moved partitions, are copied to this node.",
 	Aliases: []Alias{{Name: "leader.replication.throttled.rate"}},
 }, {
 	Name: "log.disk.high.watermark", Unit: "%", Min: 1, Max: 100,

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"strconv"
 	"strings"
 	"time"
 )
@@ -24,6 +23,9 @@ func (v *nodeCheck) checkIntegrity(values map[string]float64, metrics string) {
 			remedy = "no other replica exists: stop the node and run duolog log repair --data-dir " +
 				v.settings["data.dir"] +
 				", or restore a backup"
+			if extra := v.settings["data.extra.dirs"]; extra != "" {
+				remedy += "; repair " + extra + " in the same way"
+			}
 		}
 		v.note(verdictWrong, what, remedy, "%s: %s", count(int(corrupt), "corrupt file"), strings.Join(reasons, "; "))
 	case repaired > 0:
@@ -46,9 +48,7 @@ func corruptionReasons(metrics string) (reasons []string, unreplicated bool) {
 		if !strings.HasPrefix(line, "duolog_corrupt_file_info{") {
 			continue
 		}
-		_, label, _ := strings.Cut(line, "error=")
-		quoted, _ := strconv.QuotedPrefix(label)
-		if reason, err := strconv.Unquote(quoted); err == nil {
+		if reason := labelIn(line, "error"); reason != "" {
 			reasons = append(reasons, reason)
 		}
 		unreplicated = unreplicated || strings.Contains(line, `replicated="false"`)

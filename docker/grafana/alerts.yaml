@@ -22,6 +22,13 @@ groups:
           summary: "{{ $labels.instance }} is rejecting writes: disk usage is above log.disk.high.watermark, or only log.disk.reserve.bytes are free"
           description: "lower retention.ms of large topics, or add disk space; unexpired data is never deleted automatically"
           runbook: docs/troubleshooting.md#the-disk-is-full
+      - alert: DuologLogDirectoryOffline
+        expr: duolog_log_dir_offline == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "log directory {{ $labels.dir }} of {{ $labels.instance }} has failed"
+          description: "replace the disk and restart the node; duolog doctor shows whether its replicas were recreated"
+          runbook: docs/disks.md#when-a-disk-fails
       - alert: DuologDiskNearlyFull
         expr: duolog_disk_used_ratio > 0.85
         for: 5m
@@ -139,3 +146,19 @@ groups:
           summary: "a transactional message on {{ $labels.instance }} has been unresolved for {{ $value | humanizeDuration }}"
           description: "run duolog txn list"
           runbook: docs/troubleshooting.md#a-transactional-message-stays-undecided
+      - alert: DuologUploadLag
+        expr: duolog_remote_upload_lag_seconds > 1800
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "uploads of shard {{ $labels.shard }} on {{ $labels.instance }} are {{ $value | humanizeDuration }} behind"
+          description: "records stay on local disks until they are uploaded; duolog doctor shows the last error"
+          runbook: docs/tiered-storage.md#troubleshooting
+      - alert: DuologObjectStoreFailing
+        expr: duolog_remote_failing_tasks > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot read, upload, delete or back up in the object store"
+          description: "duolog doctor shows the task and its error"
+          runbook: docs/tiered-storage.md#troubleshooting

@@ -20,11 +20,11 @@ var owners = []owner{
 	{prefix: "go.etcd.io/raft", dirs: []string{"raftlog"}},
 	{
 		prefix: "github.com/twmb/franz-go/pkg/kmsg",
-		dirs:   []string{"protocol/kafka", "kafkacompat", "admin", "cmd/duolog"}, tests: true,
+		dirs:   []string{"protocol/kafka", "kafkacompat", "admin", "cmd/duolog", "mirror/kafkasource"}, tests: true,
 	},
 	{
 		prefix: "github.com/twmb/franz-go", except: "github.com/twmb/franz-go/pkg/kmsg",
-		dirs: []string{"admin", "cmd/duolog", "examples"}, tests: true,
+		dirs: []string{"admin", "cmd/duolog", "mirror/kafkasource", "examples"}, tests: true,
 	},
 	{prefix: "github.com/IBM/sarama", dirs: []string{"examples", "test"}},
 	{prefix: "github.com/apache/rocketmq-client-go", dirs: []string{"examples", "test"}},
@@ -43,6 +43,7 @@ var owners = []owner{
 	{prefix: "github.com/jhump/protoreflect", dirs: []string{"schema"}},
 	{prefix: "github.com/santhosh-tekuri/jsonschema", dirs: []string{"schema"}},
 	{prefix: "github.com/pmezard/go-difflib", dirs: []string{"cmd/duolog"}},
+	{prefix: "github.com/minio", dirs: []string{"internal/objectstore/s3"}},
 	{prefix: "github.com/youmark/pkcs8", dirs: []string{"internal/certificates"}},
 	{prefix: "google.golang.org/grpc", dirs: []string{"rocketcompat/grpcapi", "cmd/duolog/workload"}, tests: true},
 	{prefix: "github.com/coder/websocket", dirs: []string{"mqttcompat", "cmd/duolog"}, tests: true},

@@ -49,6 +49,22 @@ const (
 	KindRegisterSchema   Kind = 60
 	KindDeleteSchemas    Kind = 61
 	KindConfigureSubject Kind = 62
+
+	KindBeginHistory Kind = 70
+
+	KindPutMirror      Kind = 75
+	KindMirrorTopics   Kind = 76
+	KindControlMirror  Kind = 77
+	KindReportMirror   Kind = 78
+	KindOwnMirrorRules Kind = 79
+
+	KindMovePartitions   Kind = 85
+	KindAdvanceMove      Kind = 86
+	KindExpireDepartures Kind = 87
+	KindMarkRocketMQ     Kind = 88
+	KindRetireShard      Kind = 89
+	KindMoveSlots        Kind = 95
+	KindAdvanceSlots     Kind = 96
 )
 
 // Limits of one command. A larger command is rejected before it reaches the log.
@@ -173,6 +189,8 @@ var commandTypes = map[Kind]reflect.Type{
 	KindFenceNode:           reflect.TypeFor[FenceNode](),
 	KindCreateShard:         reflect.TypeFor[CreateShard](),
 	KindReportLeader:        reflect.TypeFor[ReportLeader](),
+	KindMoveSlots:           reflect.TypeFor[MoveSlots](),
+	KindAdvanceSlots:        reflect.TypeFor[AdvanceSlots](),
 	KindAssignSlots:         reflect.TypeFor[AssignSlots](),
 	KindAllocateProducerIDs: reflect.TypeFor[AllocateProducerIDs](),
 	KindAlterNodeSettings:   reflect.TypeFor[AlterNodeSettings](),
@@ -183,6 +201,7 @@ var commandTypes = map[Kind]reflect.Type{
 	KindPlaceReplicas:       reflect.TypeFor[PlaceReplicas](),
 	KindSettleReplicas:      reflect.TypeFor[SettleReplicas](),
 	KindRenewReplica:        reflect.TypeFor[RenewReplica](),
+	KindBeginHistory:        reflect.TypeFor[BeginHistory](),
 	KindRaiseLevel:          reflect.TypeFor[RaiseLevel](),
 	KindReportInSync:        reflect.TypeFor[ReportInSync](),
 	KindAlterUsers:          reflect.TypeFor[AlterUsers](),
@@ -193,9 +212,20 @@ var commandTypes = map[Kind]reflect.Type{
 	KindDrainNode:           reflect.TypeFor[DrainNode](),
 	KindMoveReplicas:        reflect.TypeFor[MoveReplicas](),
 	KindUnpinShards:         reflect.TypeFor[UnpinShards](),
+	KindMovePartitions:      reflect.TypeFor[MovePartitions](),
+	KindAdvanceMove:         reflect.TypeFor[AdvanceMove](),
+	KindExpireDepartures:    reflect.TypeFor[ExpireDepartures](),
+	KindMarkRocketMQ:        reflect.TypeFor[MarkRocketMQ](),
+	KindRetireShard:         reflect.TypeFor[RetireShard](),
 	KindRegisterSchema:      reflect.TypeFor[RegisterSchema](),
 	KindDeleteSchemas:       reflect.TypeFor[DeleteSchemas](),
 	KindConfigureSubject:    reflect.TypeFor[ConfigureSubject](),
+
+	KindPutMirror:      reflect.TypeFor[PutMirror](),
+	KindMirrorTopics:   reflect.TypeFor[MirrorTopics](),
+	KindControlMirror:  reflect.TypeFor[ControlMirror](),
+	KindReportMirror:   reflect.TypeFor[ReportMirror](),
+	KindOwnMirrorRules: reflect.TypeFor[OwnMirrorRules](),
 }
 
 // newCommand returns a zero command, or nil for an unknown kind.

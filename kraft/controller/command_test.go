@@ -64,6 +64,8 @@ func samples() []Command {
 		&CreateShard{Shard: NewShard{UID: number(7), Name: "west", Replicas: []image.NodeID{5}}},
 		&ReportLeader{Shard: 1, Node: 2, Term: 1 << 40},
 		&AssignSlots{Slots: []image.Slot{{Number: 1, Shard: 2}, {Number: 3, Shard: 4}}},
+		&MoveSlots{Moves: []SlotMove{{Slot: 1, Epoch: 2, To: 3}}},
+		&AdvanceSlots{Step: CancelSlots, Slots: []SlotEpoch{{Number: 1, Epoch: 3}}},
 		&AllocateProducerIDs{Node: 1, Incarnation: number(4)},
 		&AlterNodeSettings{Nodes: changes},
 		&FoundQuorum{Members: []image.Member{{Replica: 1, Node: 2, Directory: number(5), Address: "", Voter: true}}},
@@ -74,10 +76,18 @@ func samples() []Command {
 		&PlaceReplicas{Shard: 1, Nodes: []image.NodeID{1, 3, 4}},
 		&SettleReplicas{Shard: 1, Version: 2},
 		&RenewReplica{Shard: 1, Node: 2, Replica: 3},
-		&RaiseLevel{Level: 2},
+		&RaiseLevel{Level: 2}, &BeginHistory{ID: image.UUID{15: 1}},
 		&DrainNode{Node: 2, Cancel: true, ReplicationFactor: 5},
 		&MoveReplicas{Shard: 1, Version: 7, Nodes: []image.NodeID{1, 3, 4}, Optional: true},
 		&UnpinShards{},
+		&MovePartitions{Reason: image.MoveByOperator, Confirmed: true, Moves: []PartitionMove{
+			{Topic: number(3), Partition: 2, From: 1, To: image.NoShard, Nodes: []image.NodeID{3, 1}, UID: number(8)},
+			{Topic: number(3), To: 1},
+		}},
+		&AdvanceMove{Topic: number(3), Partition: 2, Move: 4, Step: SwitchShard, Attempt: 5, Term: 6},
+		&ExpireDepartures{},
+		&MarkRocketMQ{Topic: number(3)},
+		&RetireShard{Shard: 1, Step: RemoveShard},
 		&ReportInSync{Shard: 1, Node: 2, Term: 3, Behind: []uint64{4, 5}},
 		&AlterUsers{Changes: []CredentialChange{
 			{User: "alice", Credential: scram.New(scram.SHA256, []byte("salt"), []byte("salted"), 4096)},
@@ -105,6 +115,23 @@ func samples() []Command {
 		&RegisterSchema{SubjectChange: SubjectChange{Subject: "a"}},
 		&DeleteSchemas{SubjectChange: subject, Version: 3, Permanent: true},
 		&ConfigureSubject{SubjectChange: subject, Configs: map[string]string{"mode": "IMPORT"}},
+		&PutMirror{Mirror: image.Mirror{
+			Name: "old", ID: number(7), Topics: []string{"a"}, Pattern: "b.*", Exclude: "bc", BytesPerSecond: 9,
+			Source: image.MirrorSource{Protocol: image.ByKafka, Addresses: []string{"a:1"}, TLS: true, Secrets: "x"},
+		}},
+		&MirrorTopics{Mirror: MirrorRef{"old", number(7)}, Topics: []SourceTopic{{
+			Name: "a", ID: number(8), SourceName: "a", SourceID: number(9), Epoch: 3,
+			Partitions: []SourcePartition{{Broker: "b", Queue: 1, Start: 5, Shard: 1}},
+			Configs:    map[string]string{"retention.ms": "1"},
+		}}},
+		&ControlMirror{
+			Mirror: MirrorRef{"old", number(7)}, Do: FailOver, All: true, Topics: []ControlledTopic{{"a", []int64{-1}}},
+		},
+		&ReportMirror{Reports: []MirrorReport{{
+			TopicID: number(8), Failed: true, Events: []image.MirrorEvent{{Partition: -1, Lost: 2, Text: "lost"}},
+			Stopped: []image.MirrorPartition{{End: 6, Aborted: []image.MirrorTransaction{{Producer: 1, First: 5}}}},
+		}}},
+		&OwnMirrorRules{Mirror: MirrorRef{"old", number(7)}, Owned: []uint64{1, 1 << 63}},
 		&DeleteACLs{Filters: []ACLFilter{
 			{
 				Type: image.AnyResource, Match: image.MatchPattern, Operation: image.AnyOperation,

@@ -76,8 +76,14 @@ const (
 	// Dead-letter topics and POP retry topics have names that no two groups share.
 	groupTopicsLevel = 10
 
+	// Shards keep records in an object store.
+	tiersLevel = 12
+
 	// The metadata stores schemas, and topics can validate them.
 	schemasLevel = 11
+
+	// The metadata stores mirrors, and shards store mirrored queues.
+	mirrorsLevel = 12
 
 	// Joining nodes report their security settings.
 	joinSecurityLevel = 10
@@ -87,11 +93,16 @@ const (
 	// Shard leaders store MQTT sessions and retained messages.
 	mqttLevel = 11
 
+	// Partitions move between shards, and surplus shards are retired.
+	partitionMovesLevel = 13
 	// RecordSendsLevel: every node accepts record batches from duolog's tools over the remoting protocol.
 	RecordSendsLevel = 11
 
+	// Coordinator slots move between shards.
+	slotMovesLevel = 13
+
 	// FeatureLevel is the highest level that this version supports.
-	FeatureLevel = 11
+	FeatureLevel = 13
 )
 
 // levels lists the commands that require more than the first feature level.
@@ -119,6 +130,19 @@ var levels = []struct {
 	{KindDrainNode, 1, placementLevel, "draining a node"},
 	{KindMoveReplicas, 1, placementLevel, "balancing shards"},
 	{KindUnpinShards, 1, placementLevel, "unpinning shards"},
+	{KindBeginHistory, 1, tiersLevel, "tiered storage"},
+	{KindPutMirror, 1, mirrorsLevel, "creating a mirror"},
+	{KindMirrorTopics, 1, mirrorsLevel, "mirroring a topic"},
+	{KindControlMirror, 1, mirrorsLevel, "changing a mirror"},
+	{KindReportMirror, 1, mirrorsLevel, "reporting the state of a mirror"},
+	{KindOwnMirrorRules, 1, mirrorsLevel, "mirroring ACLs and quotas"},
+	{KindMovePartitions, 1, partitionMovesLevel, "moving a partition to another shard"},
+	{KindAdvanceMove, 1, partitionMovesLevel, "moving a partition to another shard"},
+	{KindExpireDepartures, 1, partitionMovesLevel, "moving a partition to another shard"},
+	{KindMarkRocketMQ, 1, partitionMovesLevel, "recording the protocols of a topic's clients"},
+	{KindRetireShard, 1, partitionMovesLevel, "retiring a shard"},
+	{KindMoveSlots, 1, slotMovesLevel, "moving a coordinator"},
+	{KindAdvanceSlots, 1, slotMovesLevel, "moving a coordinator"},
 	{KindRegisterSchema, 1, schemasLevel, "registering a schema"},
 	{KindDeleteSchemas, 1, schemasLevel, "deleting a schema"},
 	{KindConfigureSubject, 1, schemasLevel, "configuring the schema registry"},
@@ -126,6 +150,12 @@ var levels = []struct {
 
 // Balances reports whether all nodes support the commands that drain nodes and balance shards.
 func Balances(img *image.Image) bool { return img.FeatureLevel() >= placementLevel }
+
+// MovesPartitions reports whether all nodes support moving partitions between shards.
+func MovesPartitions(img *image.Image) bool { return img.FeatureLevel() >= partitionMovesLevel }
+
+// MovesSlots reports whether all nodes support moving coordinator slots between shards.
+func MovesSlots(img *image.Image) bool { return img.FeatureLevel() >= slotMovesLevel }
 
 // UserTombstones reports whether all nodes keep a tombstone of a removed user.
 func UserTombstones(img *image.Image) bool { return img.FeatureLevel() >= tombstonesLevel }
@@ -200,6 +230,9 @@ func (c *RaiseLevel) decide(d *draft) any {
 		}
 		if cluster.FeatureLevel < placementLevel && c.Level >= placementLevel {
 			migrateDrained(d)
+		}
+		if cluster.FeatureLevel < partitionMovesLevel && c.Level >= partitionMovesLevel {
+			d.markRocketMQTopics()
 		}
 	}
 	return nil

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"iter"
-	"slices"
 
 	"github.com/duolog/duolog/kraft/internal/ordered"
 )
@@ -66,6 +65,12 @@ func (i *Image) put(r Record) error {
 		i.users = i.users.Set(ordered.String(r.Name), r)
 	case *Quota:
 		i.quotas = i.quotas.Set(ordered.String(r.key()), r)
+	case *Mirror:
+		i.mirrors = i.mirrors.Set(ordered.String(r.Name), r)
+	case *MirrorTopic:
+		i.mirrorTopics = i.mirrorTopics.Set(ordered.String(r.Name), r)
+	case *Retirement:
+		i.retirements = i.retirements.Set(ordered.Int(r.Shard), r)
 	case Removal:
 		return i.remove(r)
 	default:
@@ -78,6 +83,10 @@ func (i *Image) remove(r Removal) error {
 	switch r.kind {
 	case KindNode:
 		i.nodes = i.nodes.Delete(ordered.Int(binary.BigEndian.Uint32(r.key())))
+	case KindShard:
+		i.shards = i.shards.Delete(ordered.Int(binary.BigEndian.Uint32(r.key())))
+	case KindRetirement:
+		i.retirements = i.retirements.Delete(ordered.Int(binary.BigEndian.Uint32(r.key())))
 	case KindTopic:
 		i.dropTopic(r.name)
 	case KindGroup:
@@ -86,6 +95,10 @@ func (i *Image) remove(r Removal) error {
 		i.settings = i.settings.Delete(ordered.Int(settingsOf(r.key())))
 	case KindUser:
 		i.users = i.users.Delete(ordered.String(r.name))
+	case KindMirror:
+		i.mirrors = i.mirrors.Delete(ordered.String(r.name))
+	case KindMirrorTopic:
+		i.mirrorTopics = i.mirrorTopics.Delete(ordered.String(r.name))
 	case KindQuota:
 		i.quotas = i.quotas.Delete(ordered.String(r.name))
 	default:
@@ -96,7 +109,7 @@ func (i *Image) remove(r Removal) error {
 
 func (i *Image) putCluster(c *Cluster) error {
 	if i.cluster == nil {
-		i.slots = slices.Repeat([]ShardID{NoShard}, int(c.Slots))
+		i.slots = make([]*Slot, c.Slots)
 	}
 	if len(i.slots) != int(c.Slots) {
 		return fmt.Errorf("%w: the number of coordinator slots changes from %d to %d", ErrBadRecord, len(i.slots),
@@ -106,22 +119,15 @@ func (i *Image) putCluster(c *Cluster) error {
 	return nil
 }
 
-// putSlot assigns a slot. An unassigned slot has no record, so slots are never removed.
-func (i *Image) putSlot(s *Slot) error {
-	if int(s.Number) >= len(i.slots) || s.Shard < 0 {
-		return fmt.Errorf("%w: slot %d of %d is assigned to shard %d", ErrBadRecord, s.Number, len(i.slots), s.Shard)
-	}
-	i.slots = slices.Clone(i.slots)
-	i.slots[s.Number] = s.Shard
-	return nil
-}
-
 func (i *Image) putTopic(t *Topic) {
 	i.topics = i.topics.Set(ordered.String(t.Name), t)
 	i.ids = i.ids.Set(ordered.UUID(t.ID), t)
 	i.collapsed = i.collapsed.Set(ordered.String(Collapse(t.Name)), t)
 	if t.Alias != "" {
 		i.aliases = i.aliases.Set(ordered.String(t.Alias), t)
+	}
+	if i.moveEpochs += t.MoveEpoch; t.HasMoves() {
+		i.moving = i.moving.Set(ordered.UUID(t.ID), t)
 	}
 	i.countQueues(t, 1)
 }
@@ -144,6 +150,9 @@ func (i *Image) dropTopic(name string) {
 	i.collapsed = i.collapsed.Delete(ordered.String(Collapse(name)))
 	if t.Alias != "" {
 		i.aliases = i.aliases.Delete(ordered.String(t.Alias))
+	}
+	if i.moveEpochs -= t.MoveEpoch; t.HasMoves() {
+		i.moving = i.moving.Delete(ordered.UUID(t.ID))
 	}
 	i.countQueues(t, -1)
 }
@@ -186,8 +195,8 @@ func (i *Image) find(kind Kind, name []byte) Record {
 			return s
 		}
 	case KindSlot:
-		if n := int32(binary.BigEndian.Uint32(name)); i.SlotShard(int(n)) != NoShard {
-			return &Slot{Number: n, Shard: i.slots[n]}
+		if s, ok := i.SlotByNumber(int(binary.BigEndian.Uint32(name))); ok {
+			return s
 		}
 	case KindTopic:
 		if t, ok := i.Topic(string(name)); ok {
@@ -221,6 +230,18 @@ func (i *Image) find(kind Kind, name []byte) Record {
 		if q, ok := i.quotas.Get(ordered.String(name)); ok {
 			return q
 		}
+	case KindMirror:
+		if m, ok := i.Mirror(string(name)); ok {
+			return m
+		}
+	case KindMirrorTopic:
+		if t, ok := i.MirrorTopic(string(name)); ok {
+			return t
+		}
+	case KindRetirement:
+		if r, ok := i.retirements.Get(ordered.Int(binary.BigEndian.Uint32(name))); ok {
+			return r
+		}
 	case KindSchema, KindSchemaVersion, KindSubjectConfig, KindSchemaContext:
 		return i.Schemas().find(kind, name)
 	}
@@ -231,27 +252,20 @@ func (i *Image) find(kind Kind, name []byte) Record {
 func (i *Image) Records() iter.Seq[Record] {
 	return func(yield func(Record) bool) {
 		_ = (i.cluster == nil || yield(i.cluster)) &&
-			each(i.Nodes(), yield) && each(i.Shards(), yield) && i.eachSlot(yield) &&
+			each(i.Nodes(), yield) && each(i.Shards(), yield) && each(i.Slots(), yield) &&
 			each(i.Topics(), yield) && each(i.Groups(), yield) &&
 			(i.producers == nil || yield(i.producers)) &&
 			each(i.settings.Values(), yield) && (i.quorum == nil || yield(i.quorum)) &&
 			each(i.users.Values(), yield) && each(i.AllRules(), yield) && each(i.Quotas(), yield) &&
-			i.Schemas().records(yield)
+			i.Schemas().records(yield) &&
+			each(i.Mirrors(), yield) && each(i.mirrorTopics.Values(), yield) &&
+			each(i.Retirements(), yield)
 	}
 }
 
 func each[R Record](records iter.Seq[R], yield func(Record) bool) bool {
 	for r := range records {
 		if !yield(r) {
-			return false
-		}
-	}
-	return true
-}
-
-func (i *Image) eachSlot(yield func(Record) bool) bool {
-	for n, shard := range i.slots {
-		if shard != NoShard && !yield(&Slot{Number: int32(n), Shard: shard}) {
 			return false
 		}
 	}

@@ -32,17 +32,33 @@ const (
 	movingVersion   = 3 // shard: adds Settled, Retiring and Before
 	behindVersion   = 4 // shard: as movingVersion, and adds Behind
 	pinnedVersion   = 5 // shard: as behindVersion, and implies Pinned
+	movesVersion    = 2 // topic: adds the fields of partition moves
 	floorVersion    = 2 // cluster: adds EpochFloor
+	historyVersion  = 3 // cluster: adds EpochFloor and Histories
 	signerVersion   = 2 // user: adds Password
 	disabledVersion = 3 // user: adds Password, even if empty, and implies Disabled
 )
+
+// slotEpochVersion of a slot adds Epoch, Phase and Peer.
+const slotEpochVersion = 2
 
 // versionOf returns the oldest version that can represent a record.
 func versionOf(r Record) uint64 {
 	switch r := r.(type) {
 	case *Cluster:
+		if r.Histories != "" {
+			return historyVersion
+		}
 		if r.EpochFloor > 0 {
 			return floorVersion
+		}
+	case *Topic:
+		if r.needsMovesVersion() {
+			return movesVersion
+		}
+	case *Slot:
+		if r.Epoch > 0 {
+			return slotEpochVersion
 		}
 	case *User:
 		if r.Disabled {
@@ -82,11 +98,15 @@ func versionOf(r Record) uint64 {
 func newestVersion(kind Kind) uint64 {
 	switch kind {
 	case KindCluster:
-		return floorVersion
+		return historyVersion
+	case KindSlot:
+		return slotEpochVersion
 	case KindShard:
 		return pinnedVersion
 	case KindNode:
 		return drainedVersion
+	case KindTopic:
+		return movesVersion
 	case KindUser:
 		return disabledVersion
 	default:
@@ -142,11 +162,11 @@ func checkKey(kind Kind, name []byte) error {
 	switch kind {
 	case KindCluster, KindProducerIDs, KindQuorum:
 		ok = len(name) == 0
-	case KindNode, KindShard, KindSlot:
+	case KindNode, KindShard, KindSlot, KindRetirement:
 		ok = len(name) == 4 && name[0] < 0x80
 	case KindSettings:
 		ok = len(name) == 0 || len(name) == 4 && name[0] < 0x80
-	case KindTopic, KindGroup, KindUser:
+	case KindTopic, KindGroup, KindUser, KindMirror, KindMirrorTopic:
 		ok = len(name) > 0 && len(name) <= MaxNameBytes
 	case KindRules:
 		ok = len(name) > 2 && len(name) <= 2+MaxNameBytes
@@ -175,12 +195,18 @@ func newRecord(kind Kind, name []byte, version uint64) Record {
 		return &Shard{ID: ShardID(binary.BigEndian.Uint32(name)), Pinned: version == pinnedVersion}
 	case KindSlot:
 		return &Slot{Number: int32(binary.BigEndian.Uint32(name))}
+	case KindRetirement:
+		return &Retirement{Shard: ShardID(binary.BigEndian.Uint32(name))}
 	case KindTopic:
 		return &Topic{Name: string(name)}
 	case KindGroup:
 		return &Group{Name: string(name)}
 	case KindSettings:
 		return &NodeSettings{Node: settingsOf(name)}
+	case KindMirror:
+		return &Mirror{Name: string(name)}
+	case KindMirrorTopic:
+		return &MirrorTopic{Name: string(name)}
 	case KindQuorum:
 		return &Quorum{}
 	case KindUser:
@@ -199,7 +225,6 @@ func newRecord(kind Kind, name []byte, version uint64) Record {
 }
 
 func (Removal) fields(*enc.Codec)           {}
-func (s *Slot) fields(e *enc.Codec)         { enc.NonNegative(e, &s.Shard) }
 func (p *ProducerIDs) fields(e *enc.Codec)  { enc.NonNegative(e, &p.Next) }
 func (g *Group) fields(e *enc.Codec)        { configFields(e, &g.Configs) }
 func (s *NodeSettings) fields(e *enc.Codec) { configFields(e, &s.Configs) }
@@ -211,6 +236,9 @@ func (c *Cluster) fields(e *enc.Codec) {
 	enc.Int(e, &c.Created)
 	if e.Version >= floorVersion {
 		enc.NonNegative(e, &c.EpochFloor)
+	}
+	if e.Version >= historyVersion {
+		enc.String(e, &c.Histories, maxHistoryBytes)
 	}
 }
 
@@ -286,6 +314,9 @@ func (t *Topic) fields(e *enc.Codec) {
 		enc.NonNegative(e, &p.LocalID)
 		enc.NonNegative(e, &p.EpochBase)
 	})
+	if e.Version >= movesVersion {
+		t.moveFields(e)
+	}
 }
 
 func configFields(e *enc.Codec, configs *map[string]string) {

@@ -30,15 +30,20 @@ func Describe(r Record) string {
 		if r.EpochFloor > 0 {
 			text += fmt.Sprintf(" epoch-floor=%d", r.EpochFloor)
 		}
+		if r.Histories != "" {
+			text += fmt.Sprintf(" histories=%q", r.Histories)
+		}
 		return text
 	case *Node:
 		return describeNode(r)
 	case *Shard:
 		return describeShard(r)
 	case *Slot:
-		return fmt.Sprintf("slot %d shard=%d", r.Number, r.Shard)
+		return describeSlot(r)
 	case *Topic:
 		return describeTopic(r)
+	case *Retirement:
+		return fmt.Sprintf("retirement shard=%d uid=%s name=%q", r.Shard, FormatUUID(r.UID), r.Name)
 	case *Group:
 		return fmt.Sprintf("group %q%s", r.Name, describeConfigs(r.Configs))
 	case *ProducerIDs:
@@ -53,6 +58,10 @@ func Describe(r Record) string {
 		return describeRules(r)
 	case *RuleSet:
 		return describeRules(r.Rules())
+	case *Mirror:
+		return describeMirror(r)
+	case *MirrorTopic:
+		return describeMirrorTopic(r)
 	case *Quota:
 		return describeQuota(r)
 	case *Schema, *SchemaVersion, *SubjectConfig, *SchemaContext:
@@ -162,7 +171,14 @@ func describeTopic(t *Topic) string {
 		if h.EpochBase != 0 {
 			fmt.Fprintf(&b, "+%d", h.EpochBase)
 		}
+		if h.Since != 0 {
+			fmt.Fprintf(&b, "@%d", h.Since)
+		}
+		if h.Pinned {
+			b.WriteString(",pinned")
+		}
 	}
+	describeMoves(&b, t)
 	return b.String()
 }
 
@@ -176,7 +192,7 @@ func describeConfigs(configs map[string]string) string {
 
 func describeRemoval(r Removal) string {
 	switch r.kind {
-	case KindTopic, KindGroup, KindUser:
+	case KindTopic, KindGroup, KindUser, KindMirror, KindMirrorTopic:
 		return fmt.Sprintf("%v %q removed", r.kind, r.name)
 	case KindRules:
 		return fmt.Sprintf("rules %v %v %q removed", ResourceType(r.name[0]), PatternType(r.name[1]), r.name[2:])

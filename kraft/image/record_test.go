@@ -33,7 +33,7 @@ func samples() []Record {
 		&Slot{Number: 3, Shard: 2},
 		&Topic{
 			ID: id(4), Name: "orders.v1", Alias: "orders_v1", Created: 9, Origin: ByRocketMQ, Internal: true,
-			Queues:  []Placement{{2, 0, 0}, {0, 0, 5}, {2, 1, 0}},
+			Queues:  []Placement{{Shard: 2}, {EpochBase: 5}, {Shard: 2, LocalID: 1}},
 			Configs: map[string]string{RetentionMs: "1000", MessageType: FIFOMessages},
 		},
 		&Group{Name: "billing", Configs: map[string]string{"consume.enable": "false"}},
@@ -86,11 +86,35 @@ func samples() []Record {
 		&SchemaVersion{Subject: ":.eu:orders-value", Version: 2, ID: 7, Deleted: true, Created: 9},
 		&SubjectConfig{Configs: map[string]string{"compatibility": "FULL"}},
 		&SchemaContext{Name: ".eu", LastID: 7},
+		&Mirror{
+			Name: "old", ID: id(7), Created: 1, State: Paused, Topics: []string{"a"}, Pattern: "b.*", NoACLs: true,
+			Source:      MirrorSource{Protocol: ByRocketMQ, Addresses: []string{"a:1"}, User: "u", Secrets: "x"},
+			ProducerIDs: 1 << 40, Owned: []uint64{3},
+		},
+		&MirrorTopic{
+			Name: "a", Mirror: "old", TopicID: id(8), SourceName: "a", State: Promoted, Forced: true, Changed: 2,
+			Partitions: []MirrorPartition{{Broker: "b", Stopped: true, Aborted: []MirrorTransaction{{1, 5}}}},
+			Configs:    map[string]string{"retention.ms": "1"}, Events: []MirrorEvent{{3, -1, 2, "lost"}},
+		},
+		&Slot{Number: 3, Shard: 2, Epoch: 5, Phase: SlotCopying, Peer: 1},
+	}
+}
+
+// moveSamples are the records of partition moves, which do not fit into one image with the others.
+func moveSamples() []Record {
+	return []Record{
+		&Topic{
+			ID: id(4), Name: "moving", RocketMQ: true, MoveEpoch: 12,
+			Queues:     []Placement{{Shard: 2, Since: 8, Pinned: true}, {}},
+			Moves:      []Move{{1, 11, 2, MoveForCount, true, 9, 10, 12}},
+			Departures: []Departure{{0, 1, 2, 3, 4, 1, 8, 7}},
+		},
+		&Retirement{Shard: 2, UID: id(3), Name: "broker-2"},
 	}
 }
 
 func TestRecordRoundTrip(t *testing.T) {
-	for _, r := range samples() {
+	for _, r := range append(samples(), moveSamples()...) {
 		key, value := EncodeRecord(r)
 		got, err := DecodeRecord(key, value)
 		if err != nil {
@@ -112,7 +136,7 @@ func TestRecordRoundTrip(t *testing.T) {
 func TestDecodeRecordRejects(t *testing.T) {
 	topicKey, topicValue := EncodeRecord(samples()[5])
 	newer := bytes.Clone(topicValue)
-	newer[0] = 2
+	newer[0] = 99
 	_, manyQueues := EncodeRecord(&Topic{Name: "t", Queues: make([]Placement, MaxQueues+1)})
 	tests := []struct {
 		name       string
@@ -142,7 +166,7 @@ func TestDecodeRecordRejects(t *testing.T) {
 
 // FuzzDecodeRecord checks that decoding never panics and that a decoded record round-trips.
 func FuzzDecodeRecord(f *testing.F) {
-	for _, r := range samples() {
+	for _, r := range append(samples(), moveSamples()...) {
 		key, value := EncodeRecord(r)
 		f.Add(key, value)
 	}

@@ -55,6 +55,8 @@ type Cluster struct {
 	acquireCalls *rpc.Method[Acquisition, Records]
 	settleCalls  *rpc.Method[Settlement, service.None]
 
+	diverting sync.Mutex // orders publishes while partitions move; locked before mu and the links
+
 	mu    sync.Mutex // guards the maps, and orders Go with Close
 	links map[image.ShardID]*link
 	hosts map[image.ShardID]*host
@@ -173,7 +175,11 @@ func (c *Cluster) host(shard image.ShardID) *host {
 		h = &host{store: store}
 		c.hosts[shard] = h
 		c.goLocked(func(ctx context.Context) {
-			store.Lead(ctx, func(ctx context.Context, term uint64) { h.lead(ctx, c, shard, term) })
+			store.Lead(ctx, func(ctx context.Context, term uint64) {
+				for ctx.Err() == nil {
+					h.lead(ctx, c, shard, term)
+				}
+			})
 		})
 	}
 	return h

@@ -16,17 +16,24 @@ import (
 
 // locate resolves the offsets of a Locate, and joins its shared subscriptions.
 func (r *round) locate(op *Op, result *Result) {
+	for _, q := range op.queues() {
+		if unavailable, is := r.unavailable(q); is {
+			*result = unavailable
+			return
+		}
+	}
 	for _, s := range op.Starts {
 		bounds, err := r.store.Bounds(message.Queue(s.Queue))
 		offset := bounds.End
 		if s.Time == AtStart {
 			offset = bounds.Start
 		} else if err == nil && s.Time != AtEnd {
-			offset, _, err = r.store.OffsetAtStoreTime(r.ctx, message.Queue(s.Queue), s.Time)
+			offset, err = r.offsetAt(message.Queue(s.Queue), bounds.Start, s.Time)
 		}
 		if err == nil {
 			result.Offsets = append(result.Offsets, Position{s.Queue, offset})
-		} else if r.unopened(s.Queue).Status == retry { // a deleted partition is left out
+		} else if errors.Is(err, rocketcore.ErrRemote) || errors.Is(err, context.DeadlineExceeded) ||
+			r.unopened(s.Queue).Status == retry { // a deleted partition is left out
 			*result = Result{Status: retry}
 			return
 		}
@@ -34,6 +41,35 @@ func (r *round) locate(op *Op, result *Result) {
 	for _, group := range op.Groups {
 		r.join(op.Owner, group, result.Offsets)
 	}
+}
+
+// queues returns the partitions that the shard of a Locate must serve.
+func (o *Op) queues() (queues []Queue) {
+	for _, s := range o.Starts {
+		queues = append(queues, s.Queue)
+	}
+	for _, s := range o.Scans {
+		for i := 0; !s.Visible && i < len(s.Before); i++ { // an administrator's scan goes to all shards
+			queues = append(queues, s.Before[i].Queue)
+		}
+	}
+	return queues
+}
+
+// remotePause is how long a round, which other clients share, waits for the object store. The download continues, so a
+// retry finds its result.
+const remotePause = 20 * time.Millisecond
+
+// offsetAt returns the first offset stored at or after a time.
+func (r *round) offsetAt(q message.Queue, start message.Offset, timeMs int64) (message.Offset, error) {
+	ctx := r.ctx
+	if tiers, _ := r.store.Tiers(q); tiers.LocalStart > start {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, remotePause)
+		defer cancel()
+	}
+	offset, _, err := r.store.OffsetAtStoreTime(ctx, q, timeMs)
+	return offset, err
 }
 
 // ReadRequest selects committed records of a partition.

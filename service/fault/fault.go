@@ -65,7 +65,7 @@ var kinds = []struct {
 	{Internal, []error{rocketcore.ErrNoMajority}},
 	{UnknownOutcome, []error{rocketcore.ErrUnknownOutcome}},
 	{NotLeader, []error{rocketcore.ErrNotLeader, rocketcore.ErrClosed}},
-	{Unavailable, []error{rocketcore.ErrDiskFull, rocketcore.ErrFailed}},
+	{Unavailable, []error{rocketcore.ErrDiskFull, rocketcore.ErrFailed, rocketcore.ErrRemote, rocketcore.ErrSlotMoved}},
 	{Busy, []error{rocketcore.ErrBusy, rocketcore.ErrTooManyPrepared}},
 	{Internal, []error{
 		rocketcore.ErrNotPrepared, rocketcore.ErrDecided, rocketcore.ErrCorrupt, rocketcore.ErrNotFound,
@@ -83,6 +83,8 @@ var kinds = []struct {
 		controller.ErrTopicNameCollision, controller.ErrInvalidQueues, controller.ErrTooManyQueues,
 		controller.ErrInvalidConfig, controller.ErrInvalidRequest,
 	}},
+	{NotFound, []error{controller.ErrUnknownMirror}},
+	{Illegal, []error{controller.ErrMirrorState}},
 	{Unavailable, []error{controller.ErrNoShards, controller.ErrNoCluster}},
 	{Busy, []error{context.DeadlineExceeded}},
 }

@@ -19,10 +19,12 @@ import (
 	"github.com/duolog/duolog/test/lab/differential"
 	"github.com/duolog/duolog/test/lab/docker"
 	"github.com/duolog/duolog/test/lab/filtering"
+	"github.com/duolog/duolog/test/lab/migration"
 	"github.com/duolog/duolog/test/lab/nullbroker"
 	"github.com/duolog/duolog/test/lab/quotas"
 	"github.com/duolog/duolog/test/lab/readme"
 	"github.com/duolog/duolog/test/lab/suites"
+	"github.com/duolog/duolog/test/lab/tiering"
 )
 
 // commands lists the subcommands. Each parses its own flags.
@@ -44,6 +46,8 @@ var commands = []struct {
 	{"install", "install the clients, the browser and the Docker engine that the checks use", runInstall},
 	{"conformance", "test a broker with third-party clients", conformance.Run},
 	{"ecosystem", "test a broker with Kafka ecosystem programs that need compacted topics", conformance.RunEcosystem},
+	{"migration", "follow the migration guides with Apache Kafka and Apache RocketMQ under load", migration.Run},
+	{"mirror-speed", "compare the copy rate of a mirror with that of MirrorMaker 2", migration.Speed},
 	{"mqadmin", "run every mqadmin command against duolog and Apache RocketMQ", conformance.RunMqadmin},
 	{"filtering", "measure the per-message cost of filters in Apache RocketMQ and duolog", filtering.Run},
 	{"differential", "compare duolog's responses with Apache Kafka's or RocketMQ's, field by field", differential.Run},
@@ -53,6 +57,7 @@ var commands = []struct {
 	},
 	{"avro", "compare Avro's stored text, compatibility and encoding with Apache Avro's Java library", avro.Run},
 	{"quotas", "measure produce and consume rates under a quota in Apache Kafka and duolog", quotas.Run},
+	{"tiering", "measure tiered storage: producers, remote reads and disk replacement", tiering.Run},
 	{"suites", "run the test suites of Kafka client libraries", suites.Run},
 	{"demo", "run clients of both protocols on one log and verify every record", demo.Run},
 	{"browser", "test the web console in Chromium", browser.Run},
@@ -62,6 +67,7 @@ var commands = []struct {
 	{"cluster", "run three nodes on 127.0.0.1 until Ctrl-C", runCluster},
 	{"peers", "run Apache Kafka and Apache RocketMQ on 127.0.0.1 until Ctrl-C", runPeers},
 	{"rebalance", "measure the rebalance time of a large group", runRebalance},
+	{"scale-out", "grow a cluster from one node to six under checked load, and measure write pauses", runScaleOut},
 	{"console-scale", "measure console request latency on a large node, and its effect on a producer", runConsoleScale},
 	{"schema-scale", "measure lookups, memory and start time of a node with many schema versions", runSchemaScale},
 	{"load", "run real clients against a cluster and check their history", runLoad},

@@ -33,10 +33,12 @@ const (
 	namespaces   feature = "namespaces"
 	aliases      feature = "aliases"
 	recreation   feature = "recreation"
+	tiering      feature = "tiering"
+	moves        feature = "moves"
 )
 
 var features = []feature{
-	delay, transactions, compaction, filters, leases, deadLetters, namespaces, aliases, recreation,
+	delay, transactions, compaction, filters, leases, deadLetters, namespaces, aliases, recreation, tiering, moves,
 }
 
 func TestPairs(t *testing.T) {
@@ -70,6 +72,9 @@ func (s *scenario) run() {
 		}
 		for _, i := range s.random.Perm(len(s.writers)) {
 			s.write(s.writers[i])
+		}
+		if s.has(moves) && round%3 == 1 {
+			s.move()
 		}
 		s.endTransactions(false)
 		s.advance(time.Duration(s.random.IntN(4)) * time.Second)

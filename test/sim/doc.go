@@ -10,9 +10,10 @@
 //
 // A [World] starts the nodes, runs clients that produce and consume through both protocols, and injects faults into
 // both until the fault phase ends. Meanwhile an operator adds machines, drains and removes one, cancels drains,
-// reassigns shards, and changes the voters of the metadata quorum. Simulations with an even seed have three racks. Then
-// all faults end, every node must serve again, and an audit reads all queues. Clients record their operations, and
-// package history checks them.
+// reassigns shards, moves coordinator slots and single partitions, and changes the voters of the metadata quorum. Nodes
+// also crash between the steps of both kinds of move. Simulations with an even seed have three racks. Then all faults
+// end, every node must serve again, and an audit reads all queues. Clients record their operations, and package history
+// checks them.
 //
 // # Invariants
 //
@@ -44,6 +45,8 @@
 //     it becomes one dead letter: tasks.
 //   - MQTT: no session and no acknowledged message is lost, and a QoS 2 message is stored and delivered exactly once:
 //     clients.runMQTT.
+//   - Mirrors, in simulations of their own that are not replayed bit for bit: after a promotion or failover, every
+//     committed record and the group's offset equal those of the source, and a late message is stored once: migrate.
 //   - Without intervention, the cluster ends fully replicated, rack-safe and balanced: World.converges.
 //
 // For most invariants, a test injects a bug that breaks it and expects the simulation to fail.

@@ -39,6 +39,11 @@ var allFaults = []fault{
 	{"vote", 2, (*World).changeVoters},
 	{"cancel drain", 2, (*World).cancelDrain},
 	{"reassign", 2, (*World).reassign},
+	{"move slots", 2, (*World).moveSlots},
+	{"crash slot move", 2, (*World).crashSlotMove},
+	{"move partitions", 2, (*World).movePartitions},
+	{"crash partition move", 2, (*World).crashPartitionMove},
+	{"lose disk", 1, (*World).loseDisk},
 }
 
 // injectFaults injects random faults for the profile's duration.

@@ -37,10 +37,13 @@ type Profile struct {
 	poppers         int            // POP consumers of tasks
 	sharers         int            // Kafka share consumers in the same group
 	mqtt            bool           // MQTT clients with persistent sessions
+	tiered          bool           // topics use tiered storage; see bucket.go
 	think           time.Duration  // maximum pause between a client's batches
 	weights         faults.Weights // fault weights
 	copied          bool           // the cluster starts from copies of its disks; see World.restore
 
+	// extraDisk gives every node a second log directory.
+	extraDisk bool
 	// smallSegments makes logs roll and drop segments, so that there are sidecars and packs.
 	smallSegments bool
 

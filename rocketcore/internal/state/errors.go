@@ -22,16 +22,29 @@ var (
 	ErrStaleEnd             = errors.New("the first offset of the producer's transaction has changed")
 	ErrBusy                 = errors.New("the shard has too many pending writes")
 	ErrNotLeader            = errors.New("this replica does not lead the shard")
+	ErrSlotMoved            = errors.New("the coordinator is moving to another shard; try again")
 	ErrStaleFire            = errors.New("the delayed batches in this range were already delivered")
 	ErrTooManyPrepared      = errors.New("too many undecided transactional messages")
 	ErrNotPrepared          = errors.New("no undecided transactional message at this position")
 	ErrDecided              = errors.New("the transactional message is already decided")
 	ErrNotLeased            = errors.New("the record is not in flight, or another consumer has acquired it")
-	ErrReadOnly             = errors.New("the partition is a read-only mirror")
+	ErrReadOnly             = errors.New("the topic is a read-only mirror until it is promoted (duolog mirror promote)")
 	ErrStaleMirror          = errors.New("the queue is not mirrored in this generation, or ends at another offset")
 	ErrNotEmpty             = errors.New("the queue has records of its own and cannot become a mirror")
 	ErrAcknowledged         = errors.New("the group has already acknowledged the record")
 )
+
+// Errors of partition moves.
+var (
+	ErrMoving    error = movingError{}
+	ErrStaleMove       = errors.New("the queue is in another state of its move")
+)
+
+// movingError wraps ErrNotLeader, because clients must react in the same way: find the leader, and retry.
+type movingError struct{}
+
+func (movingError) Error() string { return "the partition is moving to another shard" }
+func (movingError) Unwrap() error { return ErrNotLeader }
 
 // TooManyPreparedError is ErrTooManyPrepared with a message for users.
 type TooManyPreparedError struct{ Limit int }

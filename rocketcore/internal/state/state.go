@@ -28,12 +28,16 @@ type State struct {
 	Scheduled   Scheduled
 	Prepared    PreparedMessages
 	Rejected    Rejected
+	Slots       Slots
 	Tiers       Tiers
 
 	LeasedQueues LeasedQueues
 	Leases       Leases
 
 	Mirrors Mirrors
+
+	Moves         Moves
+	RecentRecalls RecentRecalls
 
 	// Index is the index of the current entry's segment, to which apply adds the stored batches.
 	Index *index.Memory
@@ -66,8 +70,12 @@ type Faults struct {
 	ForgetAccepted bool
 	// Uncounted does not increment delivery counts.
 	Uncounted bool
+	// ForgetMovedLeases does not install the leases of a queue that moves.
+	ForgetMovedLeases bool
 	// DropLapsed acknowledges a record whose lease has expired, instead of redelivering it.
 	DropLapsed bool
+	// SkipImports loses the state of coordinator slots that move to the shard.
+	SkipImports bool
 }
 
 // Effects holds the side effects of an entry: notifications and counts for metrics. They are not part of the state.
@@ -94,6 +102,8 @@ type Effects struct {
 	Changes []Change
 	// Watched lists the IDs of watched queues that changed or were deleted. Their Watched flag has been cleared.
 	Watched []uint64
+	// Moved indicates that the state of a queue in a move has changed.
+	Moved bool
 	// Freed is the size of the batches that are no longer needed. MayReclaim indicates that a whole segment may be
 	// free.
 	Freed      int64
@@ -109,6 +119,7 @@ func New(faults Faults) *State {
 		Scheduled: newScheduled(), Prepared: newPrepared(), Rejected: newRejected(), faults: faults,
 		LeasedQueues: newLeasedQueues(), Leases: newLeases(),
 		Mirrors: newMirrors(),
+		Moves:   newMoves(),
 	}
 	s.current.State = s
 	s.Tiers = newTiers()
@@ -124,6 +135,8 @@ func New(faults Faults) *State {
 		&single{'B', s.Tiers.hasAdoptions, s.Tiers.adoptionFields, s.Tiers.describeAdoptions, nil},
 		&s.LeasedQueues, &s.Leases,
 		&s.Mirrors,
+		&s.Moves,
+		&single{'S', s.Slots.exists, s.Slots.fields, s.Slots.describe, nil},
 	}
 	return s
 }
