@@ -64,6 +64,16 @@ func TestStoredInvalidUTF8Names(t *testing.T) {
 	}
 	must.OK(t, b.Close())
 	b = open(t, o)
+	admin := operate(t, b)
+	offsetOf := func() int64 {
+		had, err := admin.FetchOffsets(testContext(t), "caf\xe9")
+		must.OK(t, err)
+		if at, ok := had.Lookup("orders", 0); ok {
+			return at.At
+		}
+		return -1
+	}
+	offsetOf() // waits until the coordinator has loaded its groups
 	page := httptest.NewRecorder()
 	b.metrics.Handler().ServeHTTP(page, httptest.NewRequest("GET", "/metrics", nil))
 	if page.Code != 200 {
@@ -75,19 +85,10 @@ func TestStoredInvalidUTF8Names(t *testing.T) {
 	if got := b.now().ClusterName; got != "duolog" {
 		t.Errorf("the cluster is called %q", got)
 	}
-	admin := operate(t, b)
 	if shown := admin.describe("cluster.name"); !strings.HasPrefix(shown, "caf� ") {
 		t.Errorf("cluster.name is shown as %q", shown)
 	}
 	// The group keeps its offsets and can be deleted.
-	offsetOf := func() int64 {
-		had, err := admin.FetchOffsets(testContext(t), "caf\xe9")
-		must.OK(t, err)
-		if at, ok := had.Lookup("orders", 0); ok {
-			return at.At
-		}
-		return -1
-	}
 	if at := offsetOf(); at != 4 { // the later of the two
 		t.Errorf("the group is at %d", at)
 	}
