@@ -114,7 +114,7 @@ ifdef SEED
 else
 	$(GO) test ./raftlog -run TestSim -count 1 -v -timeout 2h -sim.seeds $(SEEDS)
 	$(GO) run ./test/sim/exact -seeds $(SEEDS)
-	$(GO) test ./test/sim -run TestMirror -count 1 -v -timeout 2h -sim.seeds $(SEEDS)
+	$(GO) test ./test/sim -run 'TestMirror|TestSim(PartitionMoves|SlotMoves|Tiered|DiskLoss)$$' -count 1 -v -timeout 2h -sim.seeds $(SEEDS)
 endif
 
 fuzz: ## run every fuzz target for FUZZTIME (10m)

@@ -43,7 +43,9 @@ jobs:
           - conformance-nginx
           - conformance-access
           - conformance-avro
-          - conformance-migration
+          - migration
+          - soak SUITE=scale-out
+          - scale
           - upgrade
     steps:
       - uses: actions/checkout@v4
