@@ -100,8 +100,8 @@ func (b *Broker) offer(ctx context.Context) (*Backup, error) {
 	}
 }
 
-// placementVersion changes whenever state may pass from one shard to another. If it changes while the shards are copied,
-// that state may be in neither copy.
+// placementVersion changes whenever state may pass from one shard to another. If it changes while the shards are
+// copied, that state may be in neither copy.
 func placementVersion(img *image.Image) uint64 { return img.SlotEpochs() + img.MoveEpochs() }
 
 // endCopies unpins the files of an offer that has failed, so that they do not hold up retention and packing.

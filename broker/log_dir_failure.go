@@ -77,7 +77,8 @@ func (l *logDirs) missing(id image.ShardID, replica image.Replica) error {
 	if !l.tracked || stored.ID != replica.ID || at.dir != nil && !at.dir.offline() && at.replica >= replica.ID {
 		return nil
 	}
-	return fmt.Errorf("the replica was in log directory %s, which is offline, empty or no longer configured", stored.Dir)
+	return fmt.Errorf("the replica was in log directory %s, which is offline, empty or no longer configured",
+		stored.Dir)
 }
 
 // watchDir probes a directory until it is offline, and then closes its replicas.

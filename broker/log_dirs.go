@@ -87,7 +87,8 @@ func (l *logDirs) lock() error {
 			return failures[i]
 		}
 		if i > 0 && l.hasIdentity(d) {
-			return fmt.Errorf("log directory %s holds a node's metadata: list it first in log.dirs, or empty it", d.path)
+			return fmt.Errorf("log directory %s holds a node's metadata: list it first in log.dirs, or empty it",
+				d.path)
 		}
 		if m := d.manifest; m != nil {
 			if m.Node != l.b.id() {

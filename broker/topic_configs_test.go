@@ -59,7 +59,8 @@ func TestTopicConfigsOverrideNode(t *testing.T) {
 		t.Errorf("larger than can be stored: %v", err)
 	}
 	kept, _ := node{b}.Image().Topic("kept")
-	if policy := b.shards.retention(0, queue(kept, 0)); policy.MaxAge != 0 || policy.MaxBytes != 0 || policy.KeepNothing {
+	if policy := b.shards.retention(0, queue(kept, 0)); policy.MaxAge != 0 || policy.MaxBytes != 0 ||
+		policy.KeepNothing {
 		t.Errorf("without a policy old records go by %+v", policy)
 	}
 }

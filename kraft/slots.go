@@ -107,7 +107,9 @@ func reportSlots(img *image.Image, r *placement.Report) {
 	}
 	for _, m := range planSlots(img) {
 		from, to := name(m.Slot.Shard), name(m.To)
-		i := slices.IndexFunc(r.SlotMoves, func(o placement.SlotMoveReport) bool { return o.From == from && o.To == to })
+		i := slices.IndexFunc(r.SlotMoves, func(o placement.SlotMoveReport) bool {
+			return o.From == from && o.To == to
+		})
 		if i < 0 {
 			i, r.SlotMoves = len(r.SlotMoves), append(r.SlotMoves, placement.SlotMoveReport{From: from, To: to})
 		}

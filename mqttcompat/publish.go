@@ -170,7 +170,8 @@ func (f *Front) route(
 	op.Name = name
 	for other := range f.svc.Image().Shards() { // the name had another partition before the topic grew
 		if other.ID != shard && len(t.OnShard(other.ID)) > 0 {
-			f.cluster.Submit(other.ID, &cluster.Call{Op: cluster.Op{Kind: cluster.Unretain, Name: name, Queue: op.Queue}})
+			f.cluster.Submit(other.ID,
+				&cluster.Call{Op: cluster.Op{Kind: cluster.Unretain, Name: name, Queue: op.Queue}})
 		}
 	}
 	return shard, nil

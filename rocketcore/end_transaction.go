@@ -74,9 +74,9 @@ type PendingEnd struct {
 	ticket *raftlog.Ticket
 }
 
-// EndTransactionLater is an asynchronous EndTransaction bound to a coordinator epoch. It covers the given queues that belong to this
-// shard, up to the limit of one command, and returns nil if there are none. Like the CoordinateLater change that
-// precedes it in the log, it is flushed when a caller waits for it.
+// EndTransactionLater is an asynchronous EndTransaction bound to a coordinator epoch. It covers the given queues that
+// belong to this shard, up to the limit of one command, and returns nil if there are none. Like the CoordinateLater
+// change that precedes it in the log, it is flushed when a caller waits for it.
 func (s *Store) EndTransactionLater(term uint64, end TransactionEnd, queues []message.Queue) *PendingEnd {
 	var here []message.Queue
 	s.machine.mu.RLock()

@@ -42,7 +42,8 @@ func tierSteps(*script) []goldenStep {
 	record := func(term, id uint64, q message.Queue, slots ...int) raftlog.Command {
 		c := &state.RecordObject{Term: term}
 		for _, i := range slots {
-			c.Ranges = append(c.Ranges, state.UploadedRange{QueueID: id, Placed: tiered.Placed{Queue: q, Range: placed[i].Range}})
+			c.Ranges = append(c.Ranges, state.UploadedRange{QueueID: id,
+				Placed: tiered.Placed{Queue: q, Range: placed[i].Range}})
 		}
 		return state.Propose(c)
 	}
@@ -58,13 +59,15 @@ func tierSteps(*script) []goldenStep {
 		{1001, []raftlog.Command{
 			state.Propose(&state.Append{Queue: q, Batch: six}), state.Propose(&state.Append{Queue: off, Batch: six}),
 		}},
-		{1002, []raftlog.Command{record(99, 1, q, 0), record(1, 1, q, 1, 0, 0, 1), record(1, 2, off, 0), record(1, 9, q, 2)}},
+		{1002, []raftlog.Command{record(99, 1, q, 0), record(1, 1, q, 1, 0, 0, 1), record(1, 2, off, 0),
+			record(1, 9, q, 2)}},
 		{1003, []raftlog.Command{
 			evict(q, 5), evict(q, 3), evict(off, 2), state.Propose(&state.DiscardRemote{Queues: []message.Queue{off}}),
 			state.Propose(&state.Trim{Starts: []state.NewStart{{Queue: q, Start: 2, Bytes: 20}}}),
 		}},
 		{1004, []raftlog.Command{
-			adopt(adopting, 1), adopt(adopting, 1), adopt(adopting, 2), state.Propose(&state.Append{Queue: adopting, Batch: six}),
+			adopt(adopting, 1), adopt(adopting, 1), adopt(adopting, 2),
+			state.Propose(&state.Append{Queue: adopting, Batch: six}),
 		}},
 	}
 }

@@ -304,7 +304,8 @@ func TestTieringChangesNoResultOfMirror(t *testing.T) {
 			writeMirror(w.T, writer, 60)
 			applied, _ := s.Applied()
 			for i := range 14 {
-				h.positions, h.times = append(h.positions, applied-1<<20+message.Position(i)), append(h.times, int64(i*100))
+				h.positions, h.times = append(h.positions, applied-1<<20+message.Position(i)),
+					append(h.times, int64(i*100))
 			}
 		}
 		want := h.answers(w.T, s)
@@ -500,7 +501,8 @@ func TestAdoptedRangesGetNewPositions(t *testing.T) {
 			got, err := target.Read(w.Context(), q, offset, ReadOptions{MinOne: true})
 			must.OK(w, err)
 			p := got.Batches[0].Position
-			if f, _, err := target.Lookup(w.Context(), p); err != nil || f.Queue != q || f.BaseOffset != offset || p <= last {
+			if f, _, err := target.Lookup(w.Context(), p); err != nil || f.Queue != q || f.BaseOffset != offset ||
+				p <= last {
 				w.Fatalf("position %s of offset %d finds offset %d of %s: %v", p, offset, f.BaseOffset, f.Queue, err)
 			}
 			last = p

@@ -80,7 +80,8 @@ func TestEveryRequestHasDeadline(t *testing.T) {
 		} {
 			began := time.Now()
 			err := c.do()
-			if !errors.Is(err, ErrTimeout) || !strings.HasPrefix(err.Error(), operation) || time.Since(began) != c.want {
+			if !errors.Is(err, ErrTimeout) || !strings.HasPrefix(err.Error(), operation) ||
+				time.Since(began) != c.want {
 				t.Errorf("%s: %v after %s, want a timeout after %s", operation, err, time.Since(began), c.want)
 			}
 		}

@@ -130,7 +130,8 @@ func (c *MovePartitions) decideOne(e *moveEdit, m *PartitionMove) error {
 		placed.Pinned = placed.Pinned || c.Reason == image.MoveByOperator && current.Reason != image.MoveByOperator
 		return nil
 	}
-	if c.Reason != image.MoveByOperator && (moving || placed.Shard != m.From || placed.Pinned && !e.img.Closing(m.From)) {
+	if c.Reason != image.MoveByOperator &&
+		(moving || placed.Shard != m.From || placed.Pinned && !e.img.Closing(m.From)) {
 		return reject(ErrStalePlan, "partition %d of %q was reassigned after the move was planned", m.Partition, t.Name)
 	}
 	to := m.To

@@ -276,8 +276,8 @@ func countStep(nodes []*leader, gap int) (PartitionMove, bool) {
 	return PartitionMove{}, false
 }
 
-// comparedTopics limits the topics among which one move chooses. Comparing all would make a plan quadratic in the number
-// of topics.
+// comparedTopics limits the topics among which one move chooses. Comparing all would make a plan quadratic in the
+// number of topics.
 const comparedTopics = 32
 
 // mostUneven returns the topic of which the node has the most partitions more than another, so that each topic spreads

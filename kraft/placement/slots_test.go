@@ -27,7 +27,8 @@ func TestPlanSlots(t *testing.T) {
 			count := int32(0)
 			for id, slots := range tt.slots {
 				records = append(records,
-					&image.Shard{ID: image.ShardID(id), Replicas: []image.Replica{{Node: image.NodeID(id / tt.perNode)}}})
+					&image.Shard{ID: image.ShardID(id),
+						Replicas: []image.Replica{{Node: image.NodeID(id / tt.perNode)}}})
 				for range slots {
 					records, count = append(records, &image.Slot{Number: count, Shard: image.ShardID(id)}), count+1
 				}

@@ -52,7 +52,8 @@ func (c *Cluster) Attached(
 			group := key[len(shareRecords):]
 			if offset, ok := storedStarts(store, group).Of(q); ok {
 				start, _ := json.Marshal(Position{q, offset}) // all fields can be encoded
-				records, groups[group] = append(records, rocketcore.MovedRecord{Key: starts + group, Value: start}), true
+				records = append(records, rocketcore.MovedRecord{Key: starts + group, Value: start})
+				groups[group] = true
 			}
 		}
 		if moves {

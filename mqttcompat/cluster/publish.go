@@ -101,7 +101,9 @@ func (r *round) proposeAppends() {
 			Batch: message.Build(records, message.BuildOptions{Codec: codec, Level: settings.CompressionLevel()}),
 		}
 		if first.Owner.Epoch != 0 {
-			a.Idempotency = &rocketcore.IdempotencyKey{Key: onceKey(first.Owner, first.PacketID), Note: first.Queue.text()}
+			a.Idempotency = &rocketcore.IdempotencyKey{
+				Key: onceKey(first.Owner, first.PacketID), Note: first.Queue.text(),
+			}
 			r.owned[a.Idempotency.Key] = first.Owner
 		}
 		// An append is not bound to a term. In a later term, it would be unfenced.

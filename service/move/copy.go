@@ -182,7 +182,8 @@ func (c *copier) discard(ctx context.Context) error {
 	if err := c.prepare(ctx); err != nil {
 		return err
 	}
-	return c.store.ChangeMove(ctx, c.queue, c.incoming(), rocketcore.QueueMove{Phase: rocketcore.Departed, Move: c.move})
+	return c.store.ChangeMove(ctx, c.queue, c.incoming(),
+		rocketcore.QueueMove{Phase: rocketcore.Departed, Move: c.move})
 }
 
 func (c *copier) call() call {

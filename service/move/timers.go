@@ -77,7 +77,9 @@ func (c *copier) copyTimers(ctx context.Context, got *records) error {
 
 // recallCopies drops the copied batches that are due in a range.
 func (c *copier) recallCopies(ctx context.Context, r timerRange) error {
-	o := rocketcore.DelayedOptions{Queues: []message.Queue{c.queue}, From: r.DueFrom, Until: r.DueUntil, Limit: pageTimers}
+	o := rocketcore.DelayedOptions{
+		Queues: []message.Queue{c.queue}, From: r.DueFrom, Until: r.DueUntil, Limit: pageTimers,
+	}
 	for {
 		list, err := c.store.Delayed(ctx, o)
 		if err == nil && len(list) > 0 {

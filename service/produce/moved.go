@@ -20,7 +20,8 @@ type Redirects struct {
 func (s *PendingSend) mayHaveMoved(err error) bool {
 	t, ok := s.service.Image().TopicByID(s.send.Topic.Topic.ID)
 	return errors.Is(err, rocketcore.ErrMoving) ||
-		ok && len(t.Departures) > 0 && (fault.KindOf(err) == fault.NotLeader || errors.Is(err, rocketcore.ErrUnknownQueue))
+		ok && len(t.Departures) > 0 &&
+			(fault.KindOf(err) == fault.NotLeader || errors.Is(err, rocketcore.ErrUnknownQueue))
 }
 
 // followMove repeats a send once its partition is handed over, on the broker that has it then. A producer would use its
@@ -65,8 +66,8 @@ func (s *PendingSend) resend(
 	return s.stored(ctx)
 }
 
-// recallElsewhere looks for a delayed message on the other brokers to which partitions of its topic have moved. found is
-// false if none of them knows the message.
+// recallElsewhere looks for a delayed message on the other brokers to which partitions of its topic have moved. found
+// is false if none of them knows the message.
 func (p *Service) recallElsewhere(
 	ctx context.Context, r *Recall, t *image.Topic, own *image.Shard,
 ) (found bool, err error) {

@@ -193,7 +193,8 @@ func (r *Router) NoteRocketMQ(t *image.Topic) {
 	})
 }
 
-// NoteClient is NoteRocketMQ for the request of a producer or consumer group. It ignores tools, which keep no queue ids.
+// NoteClient is NoteRocketMQ for the request of a producer or consumer group. It ignores tools, which keep no queue
+// ids.
 func (r *Router) NoteClient(t *image.Topic, ref *QueueRef, group string) {
 	if !t.UsesQueueIDs() && ref.Partition == nil && group != ToolsGroup && group != toolsProducerGroup {
 		r.NoteRocketMQ(t)

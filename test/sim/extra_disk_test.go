@@ -40,7 +40,8 @@ func replicasOf(n *node, dir string) map[string]raftlog.ReplicaID {
 	return ids
 }
 
-// TestDiskLossCostsOnlyItsReplicas checks that the replicas of a lost disk get new ids, and that the others keep theirs.
+// TestDiskLossCostsOnlyItsReplicas checks that the replicas of a lost disk get new ids, and that the others keep
+// theirs.
 func TestDiskLossCostsOnlyItsReplicas(t *testing.T) {
 	for loss := range diskLosses {
 		t.Run(fmt.Sprint(loss), func(t *testing.T) {

@@ -72,7 +72,8 @@ func shardsOf(
 	surplus := len(resp.Topics[0].Partitions) - len(shards)
 	partitions := slices.DeleteFunc(resp.Topics[0].Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
 		retired := surplus > 0 &&
-			slices.EqualFunc(p.Replicas, shards[0].Replicas, func(a int32, b image.NodeID) bool { return a == int32(b) })
+			slices.EqualFunc(p.Replicas, shards[0].Replicas,
+				func(a int32, b image.NodeID) bool { return a == int32(b) })
 		if retired {
 			surplus--
 		}

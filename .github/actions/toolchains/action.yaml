@@ -16,6 +16,7 @@ runs:
     - uses: actions/setup-python@v5
       with:
         python-version: "3.11"
+    - uses: mamba-org/setup-micromamba@v2 # installs MinIO for the tests of tiered storage
     - name: Use the runner's Chrome for the console tests
       shell: bash
       run: |

@@ -106,7 +106,8 @@ func decodeRoute(topic string, response *remoting.Command) ([]Queue, error) {
 				partition = on[n]
 			}
 			queues = append(queues,
-				Queue{topic, q.BrokerName, n, partition, offline, batches, nodes, addresses[q.BrokerName], int(n) < len(on)})
+				Queue{topic, q.BrokerName, n, partition, offline, batches, nodes, addresses[q.BrokerName],
+					int(n) < len(on)})
 		}
 	}
 	slices.SortFunc(queues, func(a, b Queue) int {

@@ -40,7 +40,8 @@ func (c *RecordObject) apply(s *applyContext) any {
 		if q == nil || q.ID != r.QueueID || r.To > q.End || r.To <= q.Start {
 			continue
 		}
-		if remote := s.Tiers.Of(q.ID); remote == nil && r.From <= q.Start || remote != nil && r.From == remote.Last().To {
+		if remote := s.Tiers.Of(q.ID); remote == nil && r.From <= q.Start ||
+			remote != nil && r.From == remote.Last().To {
 			s.Tiers.extend(r.Queue, q, r.Range)
 			s.mix(q.ID, uint64(r.To), uint64(r.TableCRC))
 		}

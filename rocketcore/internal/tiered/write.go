@@ -90,7 +90,9 @@ func (w *Writer) Add(b *Batch, keyless bool) {
 	}
 	if !keyless && !b.Aborted {
 		// an undecodable batch has no keys
-		_ = b.Batch.EachKey(message.Limits{}, func(key []byte, _ int) { w.keys.add(hashKey(key), uint32(len(w.blocks))) })
+		_ = b.Batch.EachKey(message.Limits{}, func(key []byte, _ int) {
+			w.keys.add(hashKey(key), uint32(len(w.blocks)))
+		})
 	}
 }
 

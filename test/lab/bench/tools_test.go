@@ -4,7 +4,7 @@ import "testing"
 
 func TestParseToolReports(t *testing.T) {
 	const (
-		progress = "400000 records sent, 80000.0 records/sec (76.29 MB/sec), 9.1 ms avg latency, 310.0 ms max latency.\n"
+		progress = "400000 records sent, 80000.0 records/sec (76.29 MB/sec), 9 ms avg latency, 310 ms max latency.\n"
 		summary  = " records sent, 149000.5 records/sec (142.10 MB/sec), 5.21 ms avg latency, 310.00 ms max latency, " +
 			"1 ms 50th, 30 ms 95th, 70 ms 99th, 90 ms 99.9th.\n"
 		columns = "start.time, end.time, data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, " +
