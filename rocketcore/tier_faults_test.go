@@ -288,7 +288,7 @@ func TestReadAheadHidesLatency(t *testing.T) {
 		began := time.Now()
 		w.wantRecords(s, q, want)
 		requests := w.bucket.Requests("get")
-		if rounds := int(time.Since(began) / latency); rounds*10 > requests || requests > 600 {
+		if rounds := int(time.Since(began) / latency); rounds > 45 || requests > 260 {
 			w.Errorf("%d requests took %d round trips", requests, rounds)
 		}
 	})

@@ -1,6 +1,7 @@
 package tiered
 
 import (
+	"bytes"
 	"container/list"
 	"context"
 	"errors"
@@ -162,7 +163,7 @@ func (c *Cache) try(p part, loaded notify.Signal) (any, error) {
 			c.blocked.add(loaded)
 			return nil, ErrLoading
 		}
-		e = c.start(p)
+		e = c.start(p)[0]
 	}
 	c.unused, e.unused = c.unused-e.unused, 0
 	if e.element == nil {
@@ -175,53 +176,82 @@ func (c *Cache) try(p part, loaded notify.Signal) (any, error) {
 	return e.value, nil
 }
 
-// prefetch starts a download unless the part is known. It returns nil if the limits do not allow it. The caller holds
-// mu.
-func (c *Cache) prefetch(p part) *entry {
-	if e := c.entries[p.key]; e != nil {
-		return e
-	}
-	size := int64(p.length)
+// prefetch starts one download for adjacent parts that are not known yet. It returns nil if the limits do not allow it.
+// The caller holds mu.
+func (c *Cache) prefetch(parts ...part) []*entry {
+	size := int64(lengthOf(parts))
 	if c.ctx.Err() != nil || c.downloads >= maxDownloads/2 || c.loading+size > c.limit/4 || c.unused+size > c.limit/2 {
 		return nil
 	}
-	e := c.start(p)
-	e.unused, c.unused = size, c.unused+size
-	return e
+	entries := c.start(parts...)
+	for i, e := range entries {
+		e.unused = int64(parts[i].length)
+	}
+	c.unused += size
+	return entries
 }
 
-// start begins a download. The caller holds mu.
-func (c *Cache) start(p part) *entry {
-	e := &entry{key: p.key}
-	c.entries[p.key], c.loading, c.downloads = e, c.loading+int64(p.length), c.downloads+1
+func lengthOf(parts []part) (length int) {
+	for _, p := range parts {
+		length += p.length
+	}
+	return length
+}
+
+// start begins the download of adjacent parts with one request. The caller holds mu.
+func (c *Cache) start(parts ...part) []*entry {
+	entries, length := make([]*entry, len(parts)), lengthOf(parts)
+	for i, p := range parts {
+		entries[i] = &entry{key: p.key}
+		c.entries[p.key] = entries[i]
+	}
+	c.loading, c.downloads = c.loading+int64(length), c.downloads+1
 	c.evict()
 	c.running.Go(func() {
-		value, cost, err := c.download(p)
+		results := c.download(parts, length)
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.loading, c.downloads = c.loading-int64(p.length), c.downloads-1
-		e.value, e.cost, e.err, e.failedAt = value, cost+entryBytes, err, time.Now()
-		e.element, c.cached = c.order.PushFront(e), c.cached+e.cost
-		if err != nil && e.waiters == nil { // a failed read-ahead concerns no reader
-			c.remove(e)
+		c.loading, c.downloads = c.loading-int64(length), c.downloads-1
+		for i, e := range entries {
+			r := results[i]
+			e.value, e.cost, e.err, e.failedAt = r.value, r.cost+entryBytes, r.err, time.Now()
+			e.element, c.cached = c.order.PushFront(e), c.cached+e.cost
+			if r.err != nil && e.waiters == nil { // a failed read-ahead concerns no reader
+				c.remove(e)
+			}
+			e.waiters.notify()
 		}
 		c.evict()
-		e.waiters.notify()
 		c.blocked.notify()
 	})
-	return e
+	return entries
 }
 
-func (c *Cache) download(p part) (value any, cost int64, err error) {
-	data, err := c.store.Get(c.ctx, p.object, p.at, p.length)
-	if err != nil {
-		return nil, 0, err
+// downloaded is a verified part, or the reason why it is not available.
+type downloaded struct {
+	value any
+	cost  int64
+	err   error
+}
+
+func (c *Cache) download(parts []part, length int) []downloaded {
+	results := make([]downloaded, len(parts))
+	all, err := c.store.Get(c.ctx, parts[0].object, parts[0].at, length)
+	for i, p := range parts {
+		if results[i].err = err; err != nil {
+			continue
+		}
+		data := all[p.at-parts[0].at:][:p.length]
+		if len(parts) > 1 {
+			data = bytes.Clone(data) // parts are evicted separately
+		}
+		if value, cost, ok := p.parse(data); ok {
+			results[i] = downloaded{value: value, cost: cost}
+		} else {
+			results[i].err = fmt.Errorf("object %s, %d bytes at %d: %w", p.object, p.length, p.at, ErrCorrupt)
+		}
 	}
-	value, cost, ok := p.parse(data)
-	if !ok {
-		return nil, 0, fmt.Errorf("object %s, %d bytes at %d: %w", p.object, p.length, p.at, ErrCorrupt)
-	}
-	return value, cost, nil
+	return results
 }
 
 // evict removes the least recently used entries. It keeps the newest, whose readers may not have run yet.

@@ -95,27 +95,72 @@ func (c *Cache) ReadAhead(ranges []*Range, blocks []Block, i int, below message.
 	}
 	current.followed = true
 	window := min(max(2*current.window, 1), maxAhead)
+	run := aheadRun{cache: c, window: window}
+	defer func() {
+		// A reader with a large window has enough in flight, and completes the run with its next blocks.
+		if window < 2*joinedBlocks {
+			run.start()
+		}
+	}()
 	for left, next := window, i+1; left > 0; left-- {
 		if next >= len(blocks) {
-			if ranges = ranges[1:]; len(ranges) == 0 || ranges[0].From >= below {
+			if ranges = ranges[1:]; !run.start() || len(ranges) == 0 || ranges[0].From >= below {
 				return
 			}
-			table := c.prefetch(tablePart(ranges[0]))
-			if table == nil {
+			table := tablePart(ranges[0])
+			if c.entries[table.key] == nil && c.prefetch(table) == nil {
 				return
 			}
 			next = 0
-			if blocks, _ = table.value.([]Block); blocks == nil { // still loading
+			if blocks, _ = c.entries[table.key].value.([]Block); blocks == nil { // still loading
 				continue
 			}
 		}
 		if next > 0 && blocks[next-1].End >= below {
+			run.start()
 			return
 		}
-		e := c.prefetch(blockPart(ranges[0], &blocks[next]))
-		if e == nil {
+		if !run.add(blockPart(ranges[0], &blocks[next])) {
 			return
 		}
-		e.window, next = max(e.window, window), next+1
+		next++
 	}
+}
+
+// joinedBlocks is the number of adjacent blocks that are read ahead with one request. Stores charge per request, in
+// money and in CPU time.
+const joinedBlocks = 4
+
+// aheadRun collects adjacent blocks for one download. Its methods return false if the cache's limits are reached.
+type aheadRun struct {
+	cache  *Cache
+	window int
+	parts  []part
+}
+
+func (r *aheadRun) add(p part) bool {
+	if e := r.cache.entries[p.key]; e != nil {
+		e.window = max(e.window, r.window)
+		return r.start()
+	}
+	// A small cache allows only single blocks.
+	if n := len(r.parts); n > 0 && (r.parts[n-1].at+int64(r.parts[n-1].length) != p.at ||
+		int64(lengthOf(r.parts)+p.length) > r.cache.limit/16) && !r.start() {
+		return false
+	}
+	r.parts = append(r.parts, p)
+	return len(r.parts) < joinedBlocks || r.start()
+}
+
+// start begins the download of the collected blocks.
+func (r *aheadRun) start() bool {
+	if len(r.parts) == 0 {
+		return true
+	}
+	entries := r.cache.prefetch(r.parts...)
+	for _, e := range entries {
+		e.window = r.window
+	}
+	r.parts = nil
+	return entries != nil
 }
