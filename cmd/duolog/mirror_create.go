@@ -132,7 +132,7 @@ encrypted, which requires rocketmq.password.key.file on all nodes. For RocketMQ,
 					err = m.print(cmd.OutOrStdout(), p, func(w writer) error { return printPreflight(w, r.Name, &p) })
 				}
 				if err == nil && len(p.Errors) > 0 {
-					err = fmt.Errorf("the check found %s; fix the causes, or leave topics out with --exclude",
+					err = fmt.Errorf("preflight check failed with %s; fix the causes, or skip topics with --exclude",
 						count(len(p.Errors), "error"))
 				}
 				return err

@@ -13,7 +13,7 @@ import (
 	"github.com/duolog/duolog/service/coordinator"
 )
 
-// stepCrash is a crash that waits for a step of a slot move or a partition move.
+// stepCrash injects a crash after a given step of a slot move or a partition move.
 type stepCrash struct {
 	mu      sync.Mutex
 	step    string // "": none is armed
