@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/internal/state"
@@ -124,6 +125,22 @@ func TestVerifyIndex(t *testing.T) {
 	}
 	if r, err := VerifyIndex(fs, "shard"); err != nil || len(r.Problems) > 0 || r.Missing != report.Missing+1 {
 		t.Errorf("a sidecar removed: %+v %v", r, err)
+	}
+}
+
+// A rebuilt sidecar omits deleted queues, whose offsets then jump between the sidecars around it.
+func TestVerifyIndexAcceptsGapInDeletedQueue(t *testing.T) {
+	fs := stopped(t)
+	s := openStore(t, testConfig(fs))
+	must.OK(t, s.DeleteQueues(t.Context(), []message.Queue{testQueue(1, 0)}))
+	must.OK(t, errors.Join(s.log.Checkpoint(), s.Close()))
+	must.OK(t, fs.Remove("shard/index/0000000000000002.sidecar"))
+	s = openStore(t, testConfig(fs))
+	must.OK(t, errors.Join(s.machine.index.Settle(t.Context()), s.Close()))
+
+	r, err := VerifyIndex(fs, "shard")
+	if err != nil || len(r.Problems) > 0 || r.Sidecars < 3 || r.Missing > 1 {
+		t.Errorf("%+v %v", r, err)
 	}
 }
 

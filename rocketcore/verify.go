@@ -24,8 +24,8 @@ type IndexReport struct {
 }
 
 // VerifyIndex compares the index files of a shard's directory with its log, without modifying them. Each index entry
-// must match a batch of its queue in the segment, and each queue's offsets must be contiguous across segments. The
-// shard should be stopped. Corruption is listed in the report.
+// must match a batch of its queue in the segment, and the offsets of each queue in the checkpoint must be contiguous
+// across segments. The shard should be stopped. Corruption is listed in the report.
 func VerifyIndex(fs vfs.FS, dir string) (IndexReport, error) {
 	v := indexVerifier{
 		fs: fs, dir: path.Join(dir, "index"), keys: map[uint64]message.Queue{}, ends: map[uint64]index.Run{},
@@ -135,7 +135,8 @@ func (v *indexVerifier) begin(sequence uint64) {
 	v.report.Sidecars++
 	err := index.Inspect(v.fs, v.dir, v.uid, n, index.Inspector{
 		Run: func(r index.Run, _ uint16) {
-			if last, ok := v.ends[r.Queue]; ok && (r.Base != last.End || r.Before != last.Before+last.Bytes) {
+			_, live := v.keys[r.Queue] // a rebuilt sidecar omits deleted queues, which leaves gaps in them
+			if last, ok := v.ends[r.Queue]; ok && live && (r.Base != last.End || r.Before != last.Before+last.Bytes) {
 				v.problem(fmt.Errorf("%s: queue %d continues at offset %d and byte %d, but ended at %d and %d: %w",
 					n.File(v.dir),
 					r.Queue, r.Base, r.Before, last.End, last.Before+last.Bytes, ErrCorrupt))
