@@ -231,8 +231,12 @@ func (w *World) changeVoters(rng *rand.Rand) {
 		w.operator.until(fmt.Sprintf("the voter status of %v is changed", n),
 			func(ctx context.Context, c admin.Cluster) error {
 				q, err := c.Quorum(ctx)
-				votes := slices.ContainsFunc(q.Voters, func(v admin.QuorumNode) bool { return v.ID == int32(n.host) })
-				if err != nil || votes && len(q.Voters) <= 3 {
+				voters := map[int32]bool{} // a node that replaces its disk has two votes for a moment
+				for _, v := range q.Voters {
+					voters[v.ID] = true
+				}
+				votes := voters[int32(n.host)]
+				if err != nil || votes && len(voters) <= 3 {
 					return err
 				}
 				return errors.Join(undrain(ctx, c, -1), c.SetVoter(ctx, int32(n.host), !votes))
