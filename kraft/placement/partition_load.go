@@ -54,7 +54,7 @@ func (l *partitionLayout) levelLoad(yield func(PartitionMove) bool) {
 		nodes := slices.Clone(l.leaders)
 		slices.SortStableFunc(nodes, func(a, b *leader) int { return cmp.Compare(d.of(a.load), d.of(b.load)) })
 		for _, from := range slices.Backward(nodes) {
-			if float64(d.of(from.load)) < overload*float64(d.of(mean)) {
+			if load := d.of(from.load); load < d.floor || float64(load) < overload*float64(d.of(mean)) {
 				break
 			}
 			x := l.bestExchange(d, mean, from, nodes[:min(len(nodes), lightestNodes)])
@@ -97,6 +97,7 @@ func (l *partitionLayout) bestExchange(d dimension, mean Load, from *leader, tar
 
 // candidates returns the partitions that load may move, the lightest first.
 func (n *leader) candidates(d dimension) (all []candidate) {
+	n.index()
 	for _, share := range n.shares {
 		for _, c := range share.movable {
 			if !c.Recent {

@@ -87,12 +87,15 @@ func PartitionsFromImage(img *image.Image) Partitions {
 // leader is a node and the partitions that it leads, while they are being planned.
 type leader struct {
 	id     image.NodeID
-	shards []*host // those that take partitions
+	led    []*host
+	shards []*host // those of led that take partitions
 	count  int     // of counted partitions
 	load   Load
-	topics map[*image.Topic]*topicShare
-	shares []*topicShare // the values of topics, in a fixed order
-	turn   int           // index of the share that mostUneven considers next
+
+	// Built by index, because a balanced cluster needs neither.
+	shares []topicShare
+	topics map[*image.Topic]int // index in shares
+	turn   int                  // index of the share that mostUneven considers next
 }
 
 // host is a shard while it is being planned.
@@ -129,49 +132,75 @@ func newPartitionLayout(c Partitions) *partitionLayout {
 		}
 		n := byID[h.Nodes[0]]
 		if n == nil {
-			n = &leader{id: h.Nodes[0], topics: map[*image.Topic]*topicShare{}}
+			n = &leader{id: h.Nodes[0]}
 			byID[n.id] = n
 		}
-		if !h.Pinned && !h.Closing {
+		if n.led = append(n.led, h); !h.Pinned && !h.Closing {
 			if n.shards = append(n.shards, h); len(n.shards) == 1 {
 				l.leaders = append(l.leaders, n)
 			}
 		}
 		for j := range h.Partitions {
-			p := &h.Partitions[j]
-			if share := n.add(p, 1); p.counted() && !p.Pinned && !h.Pinned {
-				share.movable = append(share.movable, candidate{p, h})
-			}
+			n.add(&h.Partitions[j], 1)
 		}
 	}
 	slices.SortFunc(l.leaders, func(a, b *leader) int { return cmp.Compare(a.id, b.id) })
-	for _, n := range l.leaders {
-		for _, share := range n.shares {
-			// Among equals, the highest queue id leaves first, which renumbers no other queue.
-			slices.SortStableFunc(share.movable, func(a, b candidate) int { return cmp.Compare(b.Bytes, a.Bytes) })
-		}
-	}
 	return l
 }
 
 // add adds a partition to the node's load, or subtracts it.
-func (n *leader) add(p *Partition, sign int) *topicShare {
-	share := n.topics[p.Topic]
-	if share == nil {
-		share = &topicShare{topic: p.Topic}
-		n.topics[p.Topic], n.shares = share, append(n.shares, share)
-	}
-	share.count += sign
+func (n *leader) add(p *Partition, sign int) {
 	n.load.Bytes, n.load.Rate = n.load.Bytes+int64(sign)*p.Bytes, n.load.Rate+int64(sign)*p.Rate
 	if p.counted() {
 		n.count += sign
 	}
-	return share
+}
+
+// index groups the node's partitions by topic, once. In a large cluster most topics have one partition per node, so the
+// memory is allocated for that case.
+func (n *leader) index() {
+	if n.topics != nil {
+		return
+	}
+	total := 0
+	for _, h := range n.led {
+		total += len(h.Partitions)
+	}
+	n.shares, n.topics = make([]topicShare, 0, total), make(map[*image.Topic]int, total)
+	firsts := make([]candidate, total)
+	for _, h := range n.led {
+		for j := range h.Partitions {
+			p := &h.Partitions[j]
+			share := n.shareOf(p.Topic)
+			if share.count++; share.count == 1 {
+				share.movable, firsts = firsts[:0:1], firsts[1:]
+			}
+			if p.counted() && !p.Pinned && !h.Pinned {
+				share.movable = append(share.movable, candidate{p, h})
+			}
+		}
+	}
+	for _, share := range n.shares {
+		// Among equals, the highest queue id leaves first, which renumbers no other queue.
+		slices.SortStableFunc(share.movable, func(a, b candidate) int { return cmp.Compare(b.Bytes, a.Bytes) })
+	}
+}
+
+// shareOf returns the node's share of a topic. It is valid until the next call.
+func (n *leader) shareOf(t *image.Topic) *topicShare {
+	n.index()
+	i, ok := n.topics[t]
+	if !ok {
+		i = len(n.shares)
+		n.topics[t], n.shares = i, append(n.shares, topicShare{topic: t})
+	}
+	return &n.shares[i]
 }
 
 func (n *leader) countOf(t *image.Topic) int {
-	if share := n.topics[t]; share != nil {
-		return share.count
+	n.index()
+	if i, ok := n.topics[t]; ok {
+		return n.shares[i].count
 	}
 	return 0
 }
@@ -190,8 +219,10 @@ func (n *leader) hostFor(c candidate) (best *host) {
 func place(c candidate, from, to *leader, reason image.MoveReason) PartitionMove {
 	h := to.hostFor(c)
 	h.partitions, h.free, c.from.partitions = h.partitions+1, h.free-c.Bytes, c.from.partitions-1
-	if to.add(c.Partition, 1); from != nil {
+	to.add(c.Partition, 1)
+	if to.shareOf(c.Topic).count++; from != nil {
 		from.add(c.Partition, -1)
+		from.shareOf(c.Topic).count--
 	}
 	return PartitionMove{c.Partition, c.from.ID, h.ID, reason}
 }
@@ -250,26 +281,44 @@ func (l *partitionLayout) countTolerance() int {
 // levelCounts starts beyond the tolerance, and then continues until the counts differ by one. Each move lowers the sum
 // of the squared counts, so it terminates.
 func (l *partitionLayout) levelCounts(yield func(PartitionMove) bool) {
-	nodes := slices.Clone(l.leaders)
+	nodes := slices.SortedFunc(slices.Values(l.leaders), byCount)
 	for gap := l.countTolerance() + 1; ; gap = 2 {
-		slices.SortFunc(nodes, func(a, b *leader) int { return cmp.Or(a.count-b.count, int(a.id-b.id)) })
 		if m, ok := countStep(nodes, gap); !ok || !yield(m) {
 			return
 		}
 	}
 }
 
-// countStep moves a partition between two nodes, sorted by count, that differ by at least gap.
+func byCount(a, b *leader) int {
+	if a.count != b.count {
+		return a.count - b.count
+	}
+	return int(a.id - b.id)
+}
+
+// reposition restores the order by count after the count of nodes[i] has changed.
+func reposition(nodes []*leader, i int) {
+	n := nodes[i]
+	others := slices.Delete(nodes, i, i+1)
+	at, _ := slices.BinarySearchFunc(others, n, byCount)
+	_ = slices.Insert(others, at, n) // within the capacity of nodes
+}
+
+// countStep moves a partition between two nodes, sorted by count, that differ by at least gap, and keeps
+// them sorted.
 func countStep(nodes []*leader, gap int) (PartitionMove, bool) {
-	for _, from := range slices.Backward(nodes) {
-		for _, to := range nodes {
+	for i, from := range slices.Backward(nodes) {
+		for j, to := range nodes {
 			if from.count-to.count < gap {
 				break
 			}
 			if share := from.mostUneven(to); share != nil {
 				c := share.movable[len(share.movable)-1]
 				share.movable = share.movable[:len(share.movable)-1]
-				return place(c, from, to, image.MoveForCount), true
+				m := place(c, from, to, image.MoveForCount)
+				reposition(nodes[j+1:], i-j-1) // from still has at least as many as to had
+				reposition(nodes, j)
+				return m, true
 			}
 		}
 	}
@@ -283,12 +332,13 @@ const comparedTopics = 32
 // mostUneven returns the topic of which the node has the most partitions more than another, so that each topic spreads
 // too. Successive calls take turns through the node's topics. It is nil if no partition can move there.
 func (n *leader) mostUneven(to *leader) (best *topicShare) {
+	n.index()
 	bestLead, bestBytes, compared := 0, int64(0), 0
 	for range n.shares {
 		if compared >= comparedTopics && best != nil {
 			break
 		}
-		share := n.shares[n.turn]
+		share := &n.shares[n.turn]
 		if n.turn = (n.turn + 1) % len(n.shares); len(share.movable) == 0 {
 			continue
 		}
@@ -308,6 +358,5 @@ func PartitionSkew(c Partitions) int {
 	if len(nodes) == 0 {
 		return 0
 	}
-	byCount := func(a, b *leader) int { return a.count - b.count }
 	return slices.MaxFunc(nodes, byCount).count - slices.MinFunc(nodes, byCount).count
 }
