@@ -33,6 +33,7 @@ import (
 type partitionAppend struct {
 	produce.BatchAppend
 	partition partition
+	inline    bool // see rocketcore.Append
 }
 
 func (f *Front) produce(r *kafka.Request) kafka.Reply {
@@ -44,9 +45,12 @@ func (f *Front) produce(r *kafka.Request) kafka.Reply {
 	requestErr := checkProduce(img, req)
 	buffers := &produceBuffers{}
 	appends := buffers.appends[:0]
-	if n := countPartitions(req); n > len(buffers.appends) {
-		appends = make([]partitionAppend, 0, n)
+	partitions := countPartitions(req)
+	if partitions > len(buffers.appends) {
+		appends = make([]partitionAppend, 0, partitions)
 	}
+	// Several partitions share one round of the log. A quota would count the wait for the disk as request time.
+	inline := partitions == 1 && !img.HasQuotas()
 	var held []*produce.BatchAppend
 	for i := range req.Topics {
 		topic, err := (*image.Topic)(nil), requestErr
@@ -59,7 +63,7 @@ func (f *Front) produce(r *kafka.Request) kafka.Reply {
 			}
 		}
 		for j := range req.Topics[i].Partitions {
-			appends = append(appends, partitionAppend{}) // never reallocates, so held stays valid
+			appends = append(appends, partitionAppend{inline: inline}) // never reallocates, so held stays valid
 			a := &appends[len(appends)-1]
 			if a.Err = err; err == nil {
 				f.startAppend(a, img, topic, r, &req.Topics[i].Partitions[j])
@@ -72,6 +76,7 @@ func (f *Front) produce(r *kafka.Request) kafka.Reply {
 	if len(held) > 0 {
 		f.appendHeld(r, req, held)
 	}
+	r.RespondInline = inline && appends[0].Pending.StoredInline()
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		if !allDone(appends) { // a timeout is needed only for pending appends
 			waiting, cancel := context.WithTimeout(ctx, f.timeout(req.TimeoutMillis))
@@ -156,7 +161,7 @@ func (f *Front) startAppend(
 	}
 	b := produce.RecordBatch{
 		To: a.partition.located(), Name: a.partition.name, Bytes: part.Records, Memory: r.Memory,
-		MessageSet: r.Version < 3 && message.IsOldFormat(part.Records),
+		MessageSet: r.Version < 3 && message.IsOldFormat(part.Records), Inline: a.inline,
 	}
 	if !b.MessageSet {
 		if err := checkForm(b.Bytes, r.Version); err != nil {

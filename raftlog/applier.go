@@ -38,7 +38,7 @@ type applier struct {
 	ended bool // stopped; accepts no more work
 	wake  notify.Signal
 
-	// Owned by the goroutine in run.
+	applying     chanMutex // guards the following fields, and the state machine
 	index, term  uint64
 	time         int64
 	conf         *raftpb.ConfState
@@ -58,8 +58,8 @@ type applier struct {
 
 func newApplier(l *Log, newest *checkpoint.Snapshot, conf *raftpb.ConfState) *applier {
 	a := &applier{
-		l: l, wake: notify.NewSignal(), index: newest.Index, term: newest.Term, time: newest.Time,
-		conf: proto.Clone(conf).(*raftpb.ConfState), maxReplicaID: newest.Top,
+		l: l, wake: notify.NewSignal(), applying: newChanMutex(), index: newest.Index, term: newest.Term,
+		time: newest.Time, conf: proto.Clone(conf).(*raftpb.ConfState), maxReplicaID: newest.Top,
 	}
 	for _, s := range l.seg().Segments() {
 		if s.Closed && s.Last <= newest.Index {
@@ -71,6 +71,7 @@ func newApplier(l *Log, newest *checkpoint.Snapshot, conf *raftpb.ConfState) *ap
 	return a
 }
 
+// put queues work. The caller must cause a drain.
 func (a *applier) put(w *applyWork) {
 	a.busy.Add(1)
 	a.mu.Lock()
@@ -81,13 +82,14 @@ func (a *applier) put(w *applyWork) {
 	a.mu.Unlock()
 	if ended {
 		a.abandon([]*applyWork{w})
-		return
 	}
-	a.wake.Notify()
 }
 
-// do runs f between two entries, on the applier's goroutine. f does not run if the applier has stopped.
-func (a *applier) do(f func()) { a.put(&applyWork{call: f}) }
+// do runs f between two entries. f does not run if the applier has stopped.
+func (a *applier) do(f func()) {
+	a.put(&applyWork{call: f})
+	a.wake.Notify()
+}
 
 func (a *applier) close() {
 	a.mu.Lock()
@@ -97,31 +99,37 @@ func (a *applier) close() {
 }
 
 func (a *applier) run() {
-	for {
-		a.mu.Lock()
-		items, done := a.queue, a.done
-		a.queue = nil
-		a.mu.Unlock()
-		if done {
-			a.end(items)
-			return
+	for a.drain(true) {
+		<-a.wake
+	}
+}
+
+// drain performs the queued work. It returns false once the applier has stopped. Without wakeHost, the caller must run
+// a turn of the host afterwards.
+func (a *applier) drain(wakeHost bool) bool {
+	a.applying.lock()
+	defer a.applying.unlock()
+	a.mu.Lock()
+	items, done := a.queue, a.done || a.ended
+	a.queue = nil
+	a.mu.Unlock()
+	if done {
+		a.end(items)
+		return false
+	}
+	for i, w := range items {
+		err := a.perform(w)
+		a.busy.Add(-1)
+		if err != nil {
+			a.l.fail(err)
+			a.end(items[i:])
+			return false
 		}
-		for i, w := range items {
-			err := a.perform(w)
-			a.busy.Add(-1)
-			if err != nil {
-				a.l.fail(err)
-				a.end(items[i:])
-				return
-			}
-		}
-		if len(items) > 0 {
-			a.l.inbox.wake.Notify() // the host may be waiting for the results to trigger new proposals
-		}
-		if len(items) == 0 {
-			<-a.wake
+		if wakeHost { // also after a call: the host starts no round while the applier is busy
+			a.l.inbox.wake.Notify()
 		}
 	}
+	return true
 }
 
 // end abandons the given work items, the queued ones, and all later ones.

@@ -22,7 +22,8 @@
 // payload replaces the placeholder when the library hands the entry out. The writer writes the entries and syncs once,
 // the host reports them as stable, the library reports the commit index, and the applier applies the entries and
 // resolves the tickets. If a ticket's index is applied with a different term, its command was not stored: the leader
-// proposes it again, and any other replica returns ErrNotLeader.
+// proposes it again, and any other replica returns ErrNotLeader. On an idle log without other members, the proposer
+// can run these stages itself (Command.Inline).
 //
 // # Memory ownership
 //

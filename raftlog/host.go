@@ -21,7 +21,8 @@ import (
 // entryKey identifies an entry. Raft never has two different entries with the same index and term.
 type entryKey struct{ index, term uint64 }
 
-// host drives the raft library. The goroutine in run owns all of its state.
+// host drives the raft library. The holder of turning owns all of its state: the goroutine in run, or a
+// proposer in an inline round.
 //
 // Group commit: small proposals are taken only while no append is in flight and the applier is idle. They accumulate in
 // the meantime, including new ones from callers that just got their results, and share one write and sync; see
@@ -33,6 +34,10 @@ type host struct {
 	rn    *raft.RawNode
 	store *storage
 	clock *clock
+
+	turning chanMutex
+	next    stage // the stage that the caller of turn runs next, and that therefore need not be woken
+	ended   bool
 
 	backlog []*Ticket          // proposals taken from the inbox, not yet proposed to raft
 	placing map[uint64]*bundle // by serial: proposed, not yet seen in a Ready
@@ -73,7 +78,7 @@ type host struct {
 func newHost(l *Log, newest *checkpoint.Snapshot, conf *raftpb.ConfState) (*host, error) {
 	h := &host{
 		l: l, placing: map[uint64]*bundle{}, waiting: map[uint64][]*bundle{}, pending: map[entryKey]*payload{},
-		buffers: raftBuffers{},
+		buffers: raftBuffers{}, turning: newChanMutex(),
 		changes: map[uint64]chan<- error{}, flow: flow{peers: map[uint64]peerSpace{}},
 		clock: newClock(uint64(l.cfg.Replica), l.opt.Now, l.opt.MaxClockStep, newest.Time), swept: newest.Term,
 		incarnation: newIncarnation(),
@@ -118,9 +123,11 @@ func (h *host) run() {
 	defer ticker.Stop()
 	defer h.end()
 	if h.l.loneVoter() {
+		h.turning.lock()
 		h.campaign()
+		h.turning.unlock()
 	}
-	h.turn(false)
+	h.turn(false, noStage)
 	for {
 		tick := false
 		select {
@@ -130,7 +137,7 @@ func (h *host) run() {
 		case <-h.l.ctx.Done():
 			return
 		}
-		h.turn(tick)
+		h.turn(tick, noStage)
 	}
 }
 
@@ -151,7 +158,12 @@ func (h *host) recoverPanic() {
 }
 
 // turn runs one iteration of the host loop: it drains the inbox and processes the resulting Readys.
-func (h *host) turn(tick bool) {
+func (h *host) turn(tick bool, next stage) {
+	h.turning.lock()
+	defer h.turning.unlock()
+	if h.next = next; h.ended {
+		return
+	}
 	defer h.recoverPanic()
 	in := h.l.inbox.take()
 	if in.written > 0 {
@@ -287,7 +299,7 @@ func (h *host) lastIndex() uint64 { return max(h.l.seg().Last(), h.l.writer.hand
 // turn out not to be stored, and those must go first.
 //
 // A round that follows a write does not linger: its commands have accumulated during the write, and the written
-// commands need this turn to complete.
+// commands need this turn to complete. Neither does an inline round.
 func (h *host) propose(afterWrite bool) {
 	h.requeueRetries()
 	if !h.canStartRound() {
@@ -295,7 +307,7 @@ func (h *host) propose(afterWrite bool) {
 	}
 	urgent := h.l.inbox.takeUrgent()
 	if len(h.backlog) == 0 {
-		if !afterWrite {
+		if !afterWrite && h.next != writeStage {
 			h.l.inbox.linger()
 		}
 		h.backlog = h.l.inbox.gather()
@@ -464,6 +476,9 @@ func (h *host) notStored(index uint64, b *bundle) {
 
 // end fails all pending operations.
 func (h *host) end() {
+	h.turning.lock()
+	defer h.turning.unlock()
+	h.ended = true
 	err := h.l.Failed()
 	if err == nil {
 		err = ErrClosed

@@ -13,8 +13,7 @@ import (
 	"github.com/duolog/duolog/internal/worktime"
 )
 
-// inbox holds the input from other goroutines to the host goroutine. It is guarded by mu; the host drains it all at
-// once.
+// inbox holds the input from other goroutines to the host. It is guarded by mu; the host drains it all at once.
 type inbox struct {
 	mu            sync.Mutex
 	proposals     []*Ticket
@@ -22,6 +21,7 @@ type inbox struct {
 	queued        atomic.Int64 // total cost of proposals
 	added         uint64       // number of proposals ever added
 	taken         uint64       // number of those that the host has taken
+	alone         uint64       // number of consecutive proposals that found the log idle
 	flushNeeded   atomic.Bool  // a proposal is not lazy, or a caller is waiting for a lazy one
 	hostIdle      atomic.Bool  // the host is waiting for proposals; otherwise it checks when the current round ends
 	bytes         int64        // cost of all unresolved tickets, including taken ones
@@ -60,6 +60,7 @@ func (in *inbox) addProposal(t *Ticket, budget int64) error {
 		in.wake.Notify() // if a round is in progress, the host checks again when it ends
 		return nil
 	}
+	t.inline = in.admitsInline() && t.command.Inline
 	queued := in.queued.Add(t.cost())
 	in.proposals = append(in.proposals, t)
 	in.added++
@@ -68,7 +69,7 @@ func (in *inbox) addProposal(t *Ticket, budget int64) error {
 		return nil
 	}
 	in.flushNeeded.Store(true)
-	if in.hostIdle.Load() || queued >= in.overlap {
+	if !t.inline && (in.hostIdle.Load() || queued >= in.overlap) {
 		in.wake.Notify()
 	}
 	return nil
@@ -153,16 +154,16 @@ func (in *inbox) addMessage(m *incoming, size, limit int) {
 	in.wake.Notify()
 }
 
-// addWritten reports completed append work items and the responses that they release.
+// addWritten reports completed append work items and the responses that they release. The caller must cause a turn of
+// the host.
 func (in *inbox) addWritten(items int, responses []*raftpb.Message) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.written += items
 	in.responses = append(in.responses, responses...)
-	in.wake.Notify()
 }
 
-// call runs f on the host goroutine. It returns false if the host has stopped.
+// call runs f in a turn of the host. It returns false if the host has stopped.
 func (in *inbox) call(f func()) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()

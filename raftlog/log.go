@@ -49,6 +49,7 @@ type Log struct {
 
 	leaderChanged notify.Broadcast
 	switching     chanMutex     // see HoldGeneration
+	inline        chanMutex     // held during an inline round
 	replacement   chan struct{} // see ReplacementReady
 
 	segmentBytes atomic.Int64 // current Options.SegmentBytes
@@ -115,7 +116,7 @@ func prepare(cfg Config) (*Log, error) {
 		cfg.Options.BootID = hostBootID(cfg.FS)
 	}
 	l := &Log{
-		cfg: cfg, opt: cfg.Options, configuring: newChanMutex(), switching: newChanMutex(),
+		cfg: cfg, opt: cfg.Options, configuring: newChanMutex(), switching: newChanMutex(), inline: newChanMutex(),
 		logger: cfg.Logger.With("log_uid", cfg.UID.String()[:8], "replica", uint64(cfg.Replica)),
 	}
 	l.segmentBytes.Store(l.opt.SegmentBytes)
@@ -127,6 +128,8 @@ func prepare(cfg Config) (*Log, error) {
 	l.times = newLatencies(cfg.Metrics)
 	l.counters.direct = cfg.Metrics.Counter("duolog_log_direct_bytes_total",
 		"Bytes written with direct I/O, bypassing the page cache.")
+	l.counters.inline = cfg.Metrics.Counter("duolog_log_inline_rounds_total",
+		"Write rounds that a request ran on its own goroutine, because the log was idle and has no other replicas.")
 	l.counters.hugePages = cfg.Metrics.Counter("duolog_log_huge_page_bytes_total",
 		"Bytes read from disk into huge pages for lagging readers.")
 	l.ctx, l.stop = context.WithCancelCause(context.Background())
@@ -218,10 +221,7 @@ func (l *Log) Stopped() <-chan struct{} { return l.ctx.Done() }
 // appended but not applied get ErrUnknownOutcome.
 func (l *Log) Close() error {
 	l.closing.Do(func() {
-		l.stop(ErrClosed)
-		l.inbox.wake.Notify()
-		l.tasks.Wait()
-		l.applier.awaitCheckpoint()
+		l.halt()
 		l.installReplacement()
 		// applied entries are stored locally; a higher index might refer to entries that are not
 		l.seg().SetCommit(l.applied.Load())
@@ -237,9 +237,16 @@ func (l *Log) Close() error {
 // Crash abandons the replica as a process kill would: nothing more is written, synced or marked. Only simulations use
 // it.
 func (l *Log) Crash() {
+	l.halt()
+	l.files.Load().abandon()
+}
+
+// halt stops the log's goroutines and waits for them.
+func (l *Log) halt() {
 	l.stop(ErrClosed)
 	l.inbox.wake.Notify()
 	l.tasks.Wait()
+	l.inline.lock() // waits for an inline round; later ones find every stage stopped
+	l.inline.unlock()
 	l.applier.awaitCheckpoint()
-	l.files.Load().abandon()
 }

@@ -13,6 +13,7 @@ type counters struct {
 	syncs                  atomic.Int64
 	checkpoints            atomic.Int64
 	snapshots              atomic.Int64
+	inline                 metrics.Counter // rounds
 	direct, hugePages      metrics.Counter // bytes
 }
 

@@ -25,6 +25,7 @@ type Ticket struct {
 
 	inbox  *inbox // may still hold a lazy command
 	number uint64 // position in the inbox; 0 if the command is not lazy
+	inline bool
 
 	began          time.Time
 	queued, stored time.Duration // see Times
@@ -100,9 +101,9 @@ func failedTicket(err error) *Ticket {
 	return t
 }
 
-// Propose submits a command to the log. It never blocks. One caller's commands are stored in call order, but see
-// Command.Lane. The ticket returns the errors: ErrTooLarge, ErrFull (see WaitCapacity), ErrNotLeader, ErrClosed,
-// ErrFailed.
+// Propose submits a command to the log. It never blocks, except for Command.Inline. One caller's commands are stored in
+// call order, but see Command.Lane. The ticket returns the errors: ErrTooLarge, ErrFull (see WaitCapacity),
+// ErrNotLeader, ErrClosed, ErrFailed.
 func (l *Log) Propose(c Command) *Ticket {
 	if c.Kind == 0 || c.Kind >= firstInternalKind {
 		return failedTicket(fmt.Errorf("command kind %d is outside 1..%d: %w", c.Kind, firstInternalKind-1,
@@ -112,6 +113,7 @@ func (l *Log) Propose(c Command) *Ticket {
 		return failedTicket(fmt.Errorf("%w: %d bytes with a head of %d, limits %d and %d",
 			ErrTooLarge, c.Size(), len(c.Head), l.opt.CommandBytes, MaxHead))
 	}
+	c.Inline = c.Inline && !l.isLarge(&c) && l.loneVoter()
 	t := &Ticket{command: c, done: make(chan struct{}), began: time.Now(), inbox: l.inbox}
 	if l.isLarge(&c) {
 		t.bodyCRC = bodyCRC(&c)
@@ -120,6 +122,8 @@ func (l *Log) Propose(c Command) *Ticket {
 	if err := l.inbox.addProposal(t, l.opt.ProposalBytes); err != nil {
 		t.resolve(nil, err)
 		c.Memory.Release()
+	} else if t.inline {
+		l.runRound()
 	}
 	return t
 }

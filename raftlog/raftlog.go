@@ -48,6 +48,9 @@ type Command struct {
 	// tick. It is exempt from Options.ProposalBytes. It is for coordinator records: a coordinator cannot undo a
 	// decision, so it waits for capacity before deciding.
 	Lazy bool
+	// Inline allows Propose to write and apply the command on the calling goroutine, if the command is small, and the
+	// log is idle and has no other members. Propose then blocks for the disk, and the caller must hold no locks.
+	Inline bool
 	// Lane, if not 0, means that the command's order matters only relative to commands of the same lane and commands
 	// without a lane. Within an entry, each lane's commands are stored contiguously, so that reading one lane reads
 	// little of the others.

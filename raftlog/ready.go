@@ -173,7 +173,9 @@ func (h *host) toWriter(m *raftpb.Message) {
 		h.appendAt = time.Now()
 	}
 	h.inFlight++
-	h.l.writer.put(w)
+	if h.l.writer.put(w); h.next != writeStage {
+		h.l.writer.wake.Notify()
+	}
 }
 
 // toApplier passes committed entries, with their waiting tickets, to the applier.
@@ -192,5 +194,7 @@ func (h *host) toApplier(m *raftpb.Message) {
 		c.bundle = h.resolveWaiting(key.index, key.term)
 		w.entries[i] = c
 	}
-	h.l.applier.put(w)
+	if h.l.applier.put(w); h.next != applyStage {
+		h.l.applier.wake.Notify()
+	}
 }

@@ -54,6 +54,15 @@ func newChanMutex() chanMutex { return make(chanMutex, 1) }
 func (t chanMutex) lock()     { t <- struct{}{} }
 func (t chanMutex) unlock()   { <-t }
 
+func (t chanMutex) tryLock() bool {
+	select {
+	case t <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
 func newWriter(l *Log) *writer {
 	w := &writer{
 		l: l, wake: notify.NewSignal(), early: notify.NewSignal(), writing: newChanMutex(), syncing: newChanMutex(),
@@ -67,6 +76,7 @@ func newWriter(l *Log) *writer {
 	return w
 }
 
+// put queues work. The caller must cause a round.
 func (w *writer) put(work *appendWork) {
 	if n := len(work.entries); n > 0 {
 		w.handed.Store(work.entries[n-1].Index)
@@ -77,7 +87,6 @@ func (w *writer) put(work *appendWork) {
 	w.mu.Lock()
 	w.queue = append(w.queue, work)
 	w.mu.Unlock()
-	w.wake.Notify()
 }
 
 func (w *writer) close() {
@@ -85,16 +94,6 @@ func (w *writer) close() {
 	w.done = true
 	w.mu.Unlock()
 	w.wake.Notify()
-}
-
-// take waits for work. It returns nil when the writer must stop. The caller must hold writing.
-func (w *writer) take() []*appendWork {
-	for {
-		if items, done := w.queued(); done || len(items) > 0 {
-			return items
-		}
-		<-w.wake
-	}
 }
 
 // queued takes the queued work without waiting. done is true if the writer must stop.
@@ -116,7 +115,9 @@ func (w *writer) run() {
 	flusher.Go(func() { w.flushAtIntervals(ended) })
 	for range 2 {
 		both.Go(func() {
-			for w.round() {
+			defer w.close() // also stops the other goroutine
+			for more := true; more; more, _ = w.round(true) {
+				<-w.wake
 			}
 		})
 	}
@@ -140,14 +141,14 @@ func (w *writer) flushAtIntervals(ended <-chan struct{}) {
 	}
 }
 
-// round writes and syncs one batch of work. It returns false when the writer must stop.
-func (w *writer) round() bool {
+// round writes and syncs the queued work, if there is any. more is false when the writer must stop. Without wakeHost,
+// the caller must run a turn of the host if wrote is true.
+func (w *writer) round(wakeHost bool) (more, wrote bool) {
 	w.writing.lock()
-	items := w.take()
-	if len(items) == 0 || w.l.Failed() != nil {
-		w.close() // also stops the other goroutine
+	items, done := w.queued()
+	if done = done || w.l.Failed() != nil; done || len(items) == 0 {
 		w.writing.unlock()
-		return false
+		return !done, false
 	}
 	alone := slices.ContainsFunc(items, (*appendWork).replacesLog)
 	if alone {
@@ -164,13 +165,13 @@ func (w *writer) round() bool {
 	}
 	w.writing.unlock()
 	if err == nil {
-		err = w.syncAndRespond(items)
+		err = w.syncAndRespond(items, wakeHost)
 	}
 	w.syncing.unlock()
 	if err != nil {
 		w.l.fail(err)
 	}
-	return err == nil
+	return err == nil, true
 }
 
 // writeAll writes work items in order. The caller must hold writing, and also syncing if an item replaces the log.
@@ -193,14 +194,14 @@ func (w *writer) writeAll(items []*appendWork) error {
 
 // syncAndRespond syncs if the work requires it, then sends its responses: first to peers, then to this replica. The
 // caller must hold syncing.
-func (w *writer) syncAndRespond(items []*appendWork) error {
+func (w *writer) syncAndRespond(items []*appendWork, wakeHost bool) error {
 	mustSync, always := false, false
 	for _, work := range items {
 		always = always || work.voted || work.changesMembers()
 		mustSync = mustSync || always || !w.async.Load() && (len(work.entries) > 0 || len(work.responses) > 0)
 	}
 	if mustSync && !always && w.l.faults.ackBeforeSync {
-		w.respond(items, len(items))
+		w.respond(items, true)
 		return w.sync()
 	}
 	if mustSync {
@@ -208,12 +209,12 @@ func (w *writer) syncAndRespond(items []*appendWork) error {
 			return err
 		}
 	}
-	w.respond(items, len(items))
+	w.respond(items, wakeHost)
 	return nil
 }
 
 // respond sends the responses of the work items and reports the appends as done.
-func (w *writer) respond(items []*appendWork, appends int) {
+func (w *writer) respond(items []*appendWork, wakeHost bool) {
 	var own []*raftpb.Message
 	for _, work := range items {
 		for _, m := range work.responses {
@@ -225,7 +226,9 @@ func (w *writer) respond(items []*appendWork, appends int) {
 			}
 		}
 	}
-	w.l.inbox.addWritten(appends, own)
+	if w.l.inbox.addWritten(len(items), own); wakeHost {
+		w.l.inbox.wake.Notify()
+	}
 }
 
 func (w *writer) write(work *appendWork) error {

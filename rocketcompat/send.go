@@ -27,6 +27,9 @@ func send(r *handler.Request) remoting.Result {
 	if err != nil {
 		return remoting.Reply(r.Fail(err))
 	}
+	// A forwarded request shares its connection with other clients. A quota would count the wait for the disk as request
+	// time.
+	s.Inline = r.Conn != nil && !r.Node.Image().HasQuotas()
 	sending := r.Node.Produce.Start(s)
 	result := remoting.Deferred(func(ctx context.Context) *remoting.Command {
 		sent, err := sending.Wait(ctx)
@@ -36,7 +39,9 @@ func send(r *handler.Request) remoting.Result {
 		r.RecordAppend(wire.Append{Topic: s.Topic.Name, Bytes: sent.Bytes, Queued: sent.Queued, Stored: sent.Stored})
 		return sentResponse(r, &sent)
 	}).ReuseRequest()
-	if pending := sending.Appending(); pending != nil {
+	if pending := sending.Appending(); pending.StoredInline() {
+		return result.Inline()
+	} else if pending != nil {
 		return result.After(pending)
 	}
 	return result

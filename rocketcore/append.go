@@ -45,6 +45,8 @@ type Append struct {
 	// Memory is the pooled block, if any, that holds the batches and attributes. The store retains it as long as it
 	// needs them.
 	Memory *memory.Block
+	// Inline allows Store.Append to store the batch on the calling goroutine; see raftlog.Command.Inline.
+	Inline bool
 	// Parts replaces Batch and its related fields with several batches of one producer, with consecutive sequence
 	// numbers and individual due times. They are stored atomically.
 	Parts []Part
@@ -78,9 +80,9 @@ func (s *Store) pending(t *raftlog.Ticket, q message.Queue) *Pending {
 	return p
 }
 
-// Append proposes a batch to the log. Each queue stores batches in call order. Append returns immediately unless more
-// than Options.Log.ProposalBytes are in flight. In that case it blocks for at most Options.AppendWait, so that the
-// calling connection stops reading its socket.
+// Append proposes a batch to the log. Each queue stores batches in call order. Unless it is Inline, Append returns
+// immediately while less than Options.Log.ProposalBytes are in flight. Otherwise it blocks for at most
+// Options.AppendWait, so that the calling connection stops reading its socket.
 //
 // The Pending reports all errors: ErrUnknownQueue, ErrInvalidBatch, ErrTooLarge, ErrOutOfOrderSequence,
 // ErrInvalidProducerEpoch, ErrNoTransaction, ErrOpenTransaction, ErrTooManyTransactions, ErrDelayTooLong, ErrDiskFull,
@@ -104,7 +106,7 @@ func (s *Store) Append(a Append) *Pending {
 	} else if !a.Batch.IsTransactional() {
 		c.Lane = laneOf(a.Queue)
 	}
-	c.Memory = a.Memory
+	c.Memory, c.Inline = a.Memory, a.Inline
 	return s.submit(c, a.Queue, part[:])
 }
 
@@ -274,6 +276,10 @@ func await[T any](ctx context.Context, t *raftlog.Ticket) (T, error) {
 func runFor[T any](ctx context.Context, s *Store, c state.Command) (T, error) {
 	return await[T](ctx, s.propose(state.Propose(c)))
 }
+
+// StoredInline reports whether Store.Append stored the batch on the calling goroutine, so that Wait returns its location
+// at once.
+func (p *Pending) StoredInline() bool { return p != nil && p.ticket != nil && p.ticket.StoredInline() }
 
 // Done is closed when the outcome is known.
 func (p *Pending) Done() <-chan struct{} {

@@ -30,6 +30,9 @@ type Request struct {
 	originals     originalStrings // original bytes of strings that were not valid UTF-8
 	charge        *charge         // nil for a cheap request
 
+	// RespondInline is set by a handler whose deferred reply does not block. The reader goroutine then writes it.
+	RespondInline bool
+
 	Decoding time.Duration            // the time that decoding took
 	Encoded  func(took time.Duration) // if set, called after the response is encoded
 

@@ -160,7 +160,11 @@ func (s *Server) queue(frame wire.Frame, row *servedAPI, h Header, r *Request, r
 		frame.Release()
 	}
 	queued, conn := time.Now(), r.Conn
-	return conn.wire.SendDeferred(frame, r.charge.cover(conn.Context(), func(scratch []byte) (wire.Reply, error) {
+	send := (*wire.Conn).SendDeferred
+	if r.RespondInline {
+		send = (*wire.Conn).SendInline
+	}
+	return send(conn.wire, frame, r.charge.cover(conn.Context(), func(scratch []byte) (wire.Reply, error) {
 		turn := time.Now()
 		response, err := reply.wait(conn.wire.Context())
 		if err != nil {

@@ -10,7 +10,7 @@ import (
 // A Handler processes requests. Its methods are called concurrently by many connections.
 type Handler interface {
 	// Handle starts a request and returns its Result. The connection's read goroutine calls it in arrival order, so it
-	// must not block. Slow work belongs in a deferred Result.
+	// must not wait for other requests or nodes. Slow work belongs in a deferred Result.
 	Handle(r *Request) Result
 	// Closed is called once per connection, after its last request has finished.
 	Closed(c *Conn)
@@ -33,11 +33,12 @@ type Request struct {
 // Result specifies how a request completes: with an immediate response, a deferred response, or no response (the zero
 // value).
 type Result struct {
-	now   *Command
-	wait  func(ctx context.Context) *Command
-	event Event // the event that wait blocks on, if known
-	held  bool
-	reuse bool
+	now    *Command
+	wait   func(ctx context.Context) *Command
+	event  Event // the event that wait blocks on, if known
+	held   bool
+	reuse  bool
+	inline bool
 }
 
 // Reply returns a Result with an immediate response.
@@ -51,6 +52,13 @@ func Deferred(f func(ctx context.Context) *Command) Result { return Result{wait:
 // called when the event has occurred or the connection has closed.
 func (a Result) After(e Event) Result {
 	a.event = e
+	return a
+}
+
+// Inline declares that the function of a Deferred result does not block. The connection's read goroutine then calls it
+// and writes the response.
+func (a Result) Inline() Result {
+	a.inline = true
 	return a
 }
 
@@ -71,7 +79,7 @@ func (a Result) Ready() bool { return a.wait == nil }
 // Instead returns a Result of the same kind whose response is produced by f, which usually wraps a.Await. f may block
 // and must not depend on the request's frame.
 func (a Result) Instead(f func(ctx context.Context) *Command) Result {
-	a.now, a.event, a.wait = nil, nil, f
+	a.now, a.event, a.wait, a.inline = nil, nil, f, false
 	return a
 }
 

@@ -100,9 +100,12 @@ func (c *Conn) start(r *Request, frame wire.Frame) error {
 		return c.hold(r, len(frame.Bytes))
 	}
 	r.frame = frame
-	if c.begin(r); r.result.event != nil {
+	switch c.begin(r); {
+	case r.result.inline:
+		c.respondBatch([]*Request{r})
+	case r.result.event != nil:
 		c.await(r)
-	} else {
+	default:
 		c.respondAsync(r)
 	}
 	return nil

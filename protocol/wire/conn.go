@@ -47,7 +47,7 @@ type Conn struct {
 	queue          []queued
 	queuedBytes    int64
 	pendingReplies int           // replies queued or being written
-	writing        bool          // the writer goroutine is running, or a SendBorrowed caller is writing
+	writing        bool          // the writer goroutine is running, or a sender is writing inline
 	writeErr       error         // the error that stopped writing, if any
 	spaceFreed     chan struct{} // closed when the queue shrinks or the writer stops; nil without waiters
 }

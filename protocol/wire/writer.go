@@ -53,6 +53,20 @@ func (c *Conn) SendBorrowed(done func(), bytes ...[]byte) error {
 	if !c.becomeWriter(q.size) {
 		return c.enqueue(q, true)
 	}
+	return c.writeInline(q)
+}
+
+// SendInline is like SendDeferred, for a reply that does not block. If no other reply is being written, the caller
+// builds and writes it, which saves a goroutine switch.
+func (c *Conn) SendInline(f Frame, reply Deferred) error {
+	if !c.becomeWriter(0) {
+		return c.SendDeferred(f, reply)
+	}
+	return c.writeInline(queued{deferred: reply, frame: f})
+}
+
+// writeInline writes one reply after becomeWriter.
+func (c *Conn) writeInline(q queued) error {
 	buf := writeBuffers.Get().(*writeBuffer)
 	defer writeBuffers.Put(buf)
 	buf.bytes = buf.bytes[:0]

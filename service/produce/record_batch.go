@@ -22,6 +22,7 @@ type RecordBatch struct {
 	// MessageSet marks Bytes as a message set of format 0 or 1, which is converted to a batch.
 	MessageSet bool
 	Memory     *memory.Block // backs Bytes; may be nil
+	Inline     bool          // see rocketcore.Append
 }
 
 // BatchAppend is the append of a RecordBatch.
@@ -64,6 +65,7 @@ func (p *Service) AppendBatch(b *RecordBatch) BatchAppend {
 	out.Delayed = a.Due != 0 || a.Parts != nil
 	switch {
 	case !batch.IsTransactional():
+		a.Inline = b.Inline
 		out.Pending = b.To.Store.Append(a)
 	case out.Delayed:
 		out.Err = invalidBatch(message.ErrInvalidRecord, "topic %q: transactional records cannot be delayed", b.Name)

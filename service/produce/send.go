@@ -71,6 +71,7 @@ type Send struct {
 	Batch         bool
 	// FromKafka marks the properties as headers written by a Kafka client, which are not interpreted.
 	FromKafka bool
+	Inline    bool // see rocketcore.Append
 
 	// For a consumer's copy of a failed message: its failure count, the retry limit (negative: none), and a function
 	// that reports whether the group holds queue locks on the shard (nil: it does not).
@@ -194,6 +195,7 @@ func (s *PendingSend) append(img *image.Image) {
 		s.pending = s.to.Store.Prepare(rocketcore.Preparation{Append: a, Group: half.group, Immunity: half.immunity})
 		return
 	}
+	a.Inline = s.send.Inline
 	s.pending = s.to.Store.Append(a)
 	a.Memory.Release() // the log holds its own reference
 }
