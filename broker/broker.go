@@ -74,6 +74,9 @@ type Broker struct {
 	stop    context.CancelFunc
 	running sync.WaitGroup // goroutines of this package
 
+	spaceWaits     context.Context // cancelled when writes must no longer wait for disk space
+	stopSpaceWaits context.CancelFunc
+
 	failed  chan struct{} // closed when err is set
 	failure sync.Once
 	err     error
@@ -117,6 +120,7 @@ func openOnce(ctx context.Context, o config.Options, web func(*API) http.Handler
 	b.quotas.Waits = b.metrics.Counters("duolog_quota_waits_total", "Throttled requests and connections, by quota.",
 		"quota")
 	b.ctx, b.stop = context.WithCancel(context.Background())
+	b.spaceWaits, b.stopSpaceWaits = context.WithCancel(b.ctx)
 	b.metrics.Info("duolog_build_info", "Build information.", map[string]string{"version": o.Version})
 	if err := b.openUnlessFailed(ctx); err != nil {
 		return nil, errors.Join(err, b.Close())
@@ -165,10 +169,9 @@ func (b *Broker) open(ctx context.Context) error {
 	b.serveHTTP()
 	b.writeHTTPFile()
 	// A start that waits for disk space must end when it is cancelled.
-	waits, stopWaits := context.WithCancel(b.ctx)
-	defer context.AfterFunc(ctx, stopWaits)()
+	defer context.AfterFunc(ctx, b.stopSpaceWaits)()
 	for _, d := range b.dirs.all {
-		d.disk = newDiskWatch(waits, b.opts, d.path, b.now)
+		d.disk = newDiskWatch(b.spaceWaits, b.opts, d.path, b.now)
 		b.run(d.disk.watch)
 	}
 	b.disk = b.dirs.all[0].disk
@@ -400,6 +403,7 @@ func (b *Broker) close() error {
 	if b.api != nil {
 		b.api.close(ctx)
 	}
+	context.AfterFunc(ctx, b.stopSpaceWaits) // a connection may be blocked in an inline round of a log
 	b.closeListeners(ctx)
 	if b.fronts != nil {
 		b.fronts.close()

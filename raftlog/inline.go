@@ -3,14 +3,14 @@ package raftlog
 import (
 	"fmt"
 	"runtime/debug"
+
+	"github.com/duolog/duolog/internal/diskspace"
 )
 
 // A round normally takes five goroutine switches: to the host, the writer, the host, the applier and the proposer. On
 // an idle node each switch wakes a thread, and together they cost more than the round's work. A proposer that has the
 // log to itself therefore runs these stages inline. It holds the lock of one stage at a time, as that stage's goroutine
 // does, so the host keeps ticking while the proposer waits for the disk.
-//
-// Logs with other members have no inline rounds, because a majority may commit while the local disk stalls.
 
 const (
 	// inlineAfter is the number of consecutive proposals that must find the log idle before rounds run inline.
@@ -37,6 +37,12 @@ func (t *Ticket) StoredInline() bool {
 	default:
 		return false
 	}
+}
+
+// allowsInline excludes rounds that are likely to block for long, because the proposer cannot time out meanwhile. With
+// other members, a majority may commit while the local disk stalls.
+func (l *Log) allowsInline(c *Command) bool {
+	return !l.isLarge(c) && l.loneVoter() && l.opt.Space.State().Level == diskspace.Normal
 }
 
 // admitsInline counts a proposal that is about to be queued, and reports whether its round may run inline. The caller

@@ -113,7 +113,7 @@ func (l *Log) Propose(c Command) *Ticket {
 		return failedTicket(fmt.Errorf("%w: %d bytes with a head of %d, limits %d and %d",
 			ErrTooLarge, c.Size(), len(c.Head), l.opt.CommandBytes, MaxHead))
 	}
-	c.Inline = c.Inline && !l.isLarge(&c) && l.loneVoter()
+	c.Inline = c.Inline && l.allowsInline(&c)
 	t := &Ticket{command: c, done: make(chan struct{}), began: time.Now(), inbox: l.inbox}
 	if l.isLarge(&c) {
 		t.bodyCRC = bodyCRC(&c)
