@@ -137,10 +137,13 @@ func (c *commits) follow(ctx context.Context, client *kgo.Client) {
 // from reads the topic from the given offsets to its end in small fetches, and returns the latest commit of each key.
 func (c *commits) from(ctx context.Context, nodes []*node.Node, begin map[int32]int64) map[committed]position {
 	c.t.Helper()
-	ends, err := kadm.NewClient(connect(c.t, kafkaOf(nodes))).ListEndOffsets(ctx, offsetsTopic)
-	if err := errors.Join(err, ends.Error()); err != nil {
-		c.t.Fatal(err)
-	}
+	admin := kadm.NewClient(connect(c.t, kafkaOf(nodes)))
+	var ends kadm.ListedOffsets
+	eventually(ctx, c.t, "every partition has a leader", func() bool { // leaders still change after a restart
+		var err error
+		ends, err = admin.ListEndOffsets(ctx, offsetsTopic)
+		return errors.Join(err, ends.Error()) == nil
+	})
 	at := map[int32]kgo.Offset{}
 	ends.Each(func(o kadm.ListedOffset) {
 		if begin[o.Partition] < o.Offset {
