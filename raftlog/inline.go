@@ -54,7 +54,7 @@ func (in *inbox) admitsInline() bool {
 	return in.alone > inlineAfter && in.alone%inlineProbe != 0
 }
 
-// runRound runs a round on the calling goroutine. A stage that leaves work for any but the next one wakes its goroutine.
+// runRound runs a round on the calling goroutine. Work beyond this round wakes the goroutine of its stage.
 func (l *Log) runRound() {
 	if !l.inline.tryLock() {
 		l.inbox.wake.Notify()

@@ -126,8 +126,12 @@ func TestStalledInlineRound(t *testing.T) {
 				close(resume)
 				_, first := (<-stalled).Wait(t.Context())
 				_, second := next.Wait(t.Context())
-				if closes && (!errors.Is(first, ErrUnknownOutcome) || !errors.Is(second, ErrClosed) || <-closed != nil) ||
-					!closes && (first != nil || second != nil || m.value("a") != "3") {
+				ok := first == nil && second == nil && m.value("a") == "3"
+				if closes {
+					must.OK(t, <-closed)
+					ok = errors.Is(first, ErrUnknownOutcome) && errors.Is(second, ErrClosed)
+				}
+				if !ok {
 					t.Errorf("errors %v and %v, a=%s", first, second, m.value("a"))
 				}
 			})

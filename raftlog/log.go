@@ -21,9 +21,9 @@ import (
 // from a snapshot, which gives it the membership.
 const genesis = 1
 
-// Log is one replica of a replicated log. It runs five goroutines: the host owns the raft library, the writer owns the
-// tail of the segments, the applier owns the state machine, a fourth writes checkpoints, and a fifth repairs
-// corruption. All methods may be called from any goroutine.
+// Log is one replica of a replicated log. The host owns the raft library, the writer owns the tail of the segments, and
+// the applier owns the state machine. Each has its goroutines, and others write checkpoints and repair corruption. All
+// methods may be called from any goroutine.
 type Log struct {
 	cfg    Config
 	opt    Options

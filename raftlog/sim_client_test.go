@@ -107,7 +107,9 @@ func (c *simClient) try(ctx context.Context, batch []simKey) (again []simKey) {
 func (w *simWorld) propose(l *Log, key simKey, body []byte) (*simAttempt, *Ticket) {
 	a := w.ledger.propose(key)
 	body = append(a.memory.Allocate(len(body))[:0], body...)
-	t := l.Propose(Command{Kind: simKind, Version: 1, Head: a.command.head(), Body: body, Memory: &a.memory, Inline: true})
+	t := l.Propose(Command{
+		Kind: simKind, Version: 1, Head: a.command.head(), Body: body, Memory: &a.memory, Inline: true,
+	})
 	w.spawn(func() {
 		defer a.memory.Release()
 		select {

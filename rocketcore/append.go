@@ -277,8 +277,8 @@ func runFor[T any](ctx context.Context, s *Store, c state.Command) (T, error) {
 	return await[T](ctx, s.propose(state.Propose(c)))
 }
 
-// StoredInline reports whether Store.Append stored the batch on the calling goroutine, so that Wait returns its location
-// at once.
+// StoredInline reports whether Store.Append stored the batch on the calling goroutine. Wait then returns its
+// location at once.
 func (p *Pending) StoredInline() bool { return p != nil && p.ticket != nil && p.ticket.StoredInline() }
 
 // Done is closed when the outcome is known.
