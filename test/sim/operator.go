@@ -23,6 +23,8 @@ type operator struct {
 	w     *World
 	kafka *kafka
 	busy  atomic.Bool
+	// demoted is set once the operator has removed a vote. It may have counted one that was being handed over.
+	demoted atomic.Bool
 }
 
 func newOperator(w *World, number int) *operator {
@@ -231,15 +233,26 @@ func (w *World) changeVoters(rng *rand.Rand) {
 		w.operator.until(fmt.Sprintf("the voter status of %v is changed", n),
 			func(ctx context.Context, c admin.Cluster) error {
 				q, err := c.Quorum(ctx)
-				voters := map[int32]bool{} // a node that replaces its disk has two votes for a moment
-				for _, v := range q.Voters {
-					voters[v.ID] = true
-				}
-				votes := voters[int32(n.host)]
-				if err != nil || votes && len(voters) <= 3 {
+				votes := slices.ContainsFunc(q.Voters, func(v admin.QuorumNode) bool { return v.ID == int32(n.host) })
+				if err != nil || votes && len(q.Voters) <= 3 {
 					return err
+				}
+				if votes {
+					w.operator.demoted.Store(true)
 				}
 				return errors.Join(undrain(ctx, c, -1), c.SetVoter(ctx, int32(n.host), !votes))
 			})
 	})
+}
+
+// restoreVoters promotes an observer if the operator's own demotion has left fewer than three voters.
+func (o *operator) restoreVoters(ctx context.Context, c admin.Cluster) error {
+	if !o.demoted.Load() {
+		return nil
+	}
+	q, err := c.Quorum(ctx)
+	if err != nil || len(q.Voters) >= 3 || len(q.Observers) == 0 {
+		return err
+	}
+	return c.SetVoter(ctx, q.Observers[0].ID, true)
 }

@@ -24,7 +24,7 @@ func (w *World) rackOf(host hostID) string {
 }
 
 // converges checks that the cluster, without intervention, ends fully replicated, rack-safe and balanced. The operator
-// only withdraws the explicit assignments. The checks use Kafka's metadata and the disks, not the placement policy.
+// only undoes its own changes. The checks use Kafka's metadata and the disks, not the placement policy.
 func (w *World) converges() bool {
 	o := w.operator
 	defer o.kafka.close()
@@ -34,7 +34,7 @@ func (w *World) converges() bool {
 	}) &&
 		o.until("the cluster is replicated, rack-safe and balanced", func(ctx context.Context, c admin.Cluster) error {
 			report, err := c.Placement(ctx, false)
-			if err != nil {
+			if err = errors.Join(err, o.restoreVoters(ctx, c)); err != nil {
 				return err
 			}
 			if report.Paused != "" || len(report.Moves) > 0 {

@@ -42,14 +42,15 @@ func (r *retrier) run() {
 	w := r.c.w
 	w.log(r.name, history.Event{Op: history.Join, Group: retryGroup})
 	var deadline time.Time // for the copies still missing after the faults
+	known := -1            // number of copies when the deadline was set
 	for w.ctx.Err() == nil {
 		if r.c.over() {
 			missing := r.missing()
 			if len(missing) == 0 {
 				return
 			}
-			if deadline.IsZero() {
-				deadline = time.Now().Add(w.profile.recoveryTimeout / 2)
+			if known < len(r.received) { // a backlog still causes new copies
+				known, deadline = len(r.received), time.Now().Add(w.profile.recoveryTimeout/2)
 			}
 			if time.Now().After(deadline) {
 				w.violate("failed messages were not redelivered: %v", missing)
