@@ -19,14 +19,7 @@ import (
 )
 
 // movesPartitions reports whether the simulation confirms moves of the topics that RocketMQ clients use.
-func (p *Profile) movesPartitions() bool {
-	for i, f := range allFaults {
-		if (f.name == "move partitions" || f.name == "crash partition move") && p.weights[i] > 0 {
-			return true
-		}
-	}
-	return false
-}
+func (p *Profile) movesPartitions() bool { return p.enables("move partitions", "crash partition move") }
 
 // movePartitions moves a partition of each topic to a random shard, and sometimes cancels the moves.
 func (w *World) movePartitions(*rand.Rand) {

@@ -56,6 +56,7 @@ type Profile struct {
 	amnesia     bool // nodes restart with their shards as of their previous start, and still vote
 
 	clockError time.Duration // how early a timer may fire, because clocks may be wrong
+	fillsDisks bool
 }
 
 // NewProfile generates the profile of a seed.
@@ -77,7 +78,7 @@ func NewProfile(seed uint64) *Profile {
 		usual = append(usual, f.weight)
 	}
 	p.weights = faults.Weigh(rng, usual...)
-	p.setClockError()
+	p.derive()
 	p.updaters, p.segment = faults.Pick(rng, 0, 1, 2),
 		faults.Pick(rng, 50*time.Millisecond, 300*time.Millisecond, time.Second)
 	p.deletions, p.cleaning = faults.Pick(rng, 3*time.Second, 6*time.Second),
@@ -112,18 +113,29 @@ func (p *Profile) only(names ...string) {
 			p.weights[i] = 1
 		}
 	}
-	p.setClockError()
+	p.derive()
 }
 
-// setClockError sets the tolerated clock error, which is zero unless clock faults are enabled.
-func (p *Profile) setClockError() {
-	p.clockError = 0
-	for i, f := range allFaults {
-		if f.name == "clock" && p.weights[i] > 0 {
-			p.clockError = 6 * time.Second // a log trusts a clock that is up to 5 s ahead of the others
-		}
+// derive sets the fields that follow from the enabled faults.
+func (p *Profile) derive() {
+	p.fillsDisks = p.enables("full", "pressure")
+	if p.clockError = 0; p.enables("clock") {
+		p.clockError = 6 * time.Second // a log trusts a clock that is up to 5 s ahead of the others
 	}
 }
+
+// enables reports whether any of the named faults can occur.
+func (p *Profile) enables(names ...string) bool {
+	for i, f := range allFaults {
+		if p.weights[i] > 0 && slices.Contains(names, f.name) {
+			return true
+		}
+	}
+	return false
+}
+
+// dropsSegments reports whether logs may drop segments during the simulation.
+func (p *Profile) dropsSegments() bool { return p.smallSegments || p.fillsDisks }
 
 // groups returns the group coordinator settings, with timeouts short enough for a simulation.
 func (p *Profile) groups() group.Options {

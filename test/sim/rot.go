@@ -23,7 +23,7 @@ const scrubInterval = 8 * time.Second
 type rotState struct {
 	logs    []corruptLog
 	entries map[frameID]bool // entries of which one copy is corrupt
-	// beyondPatch means that a corrupted file can be repaired only by a full copy of another replica.
+	// beyondPatch means that a corrupted file may be repairable only by a full copy of another replica.
 	beyondPatch bool
 	copying     []corruptLog // the replicas that need such a copy
 	soleCopy    []corruptLog // the replicas in which an entry that no other replica has is corrupt
@@ -90,13 +90,17 @@ func (w *World) flip(rng *rand.Rand, n *node, dir string) string {
 	off, ok := w.position(rng, durable, file)
 	hit := corruptLog{n, logOf(file)}
 	soleCopy := ok && path.Ext(file) == ".log" && w.isSoleCopy(n, durable, file, off)
-	if soleCopy && !w.mayLoseEntry(hit) {
+	// The peers may drop their copies of the entry before it is repaired. The replica then needs a leader, which a
+	// cluster that has also lost a disk cannot elect.
+	perishable := path.Ext(file) == ".log" && w.profile.dropsSegments()
+	if soleCopy && !w.mayLoseEntry(hit) || perishable && w.nodeLost {
 		return dir
 	}
 	if !ok || n.disk.FlipBit(file, off, rng.UintN(8)) != nil {
 		return dir
 	}
 	w.event("%v: bit flipped at byte %d of %s %s", n, off, kind, file)
+	w.corruption.beyondPatch = w.corruption.beyondPatch || perishable
 	if soleCopy {
 		w.corruption.soleCopy = append(w.corruption.soleCopy, hit)
 	}
