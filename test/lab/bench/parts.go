@@ -115,7 +115,7 @@ const longTimes = 10
 
 // sustained returns a variant of a load that runs until the page cache no longer helps.
 func sustained(l load) load {
-	l.long = true
+	l.long, l.warm = true, true
 	return l
 }
 
@@ -168,18 +168,14 @@ var parts = []part{
 			apacheKafka, {"Kafka, `flush.messages=1`", kafkaNodes(1, "log.flush.interval.messages=1")}, ourAsync,
 			ourSync, bareAsync, bareSync, null,
 		},
-		loads: []load{
-			produceOne, endToEnd, produceMany, produceSmall, produceRead, raw(produceOne), raw(produceMany),
-			raw(produceSmall),
-			consume, raw(consume), consumeCold,
-		},
+		loads: []load{produceOne, endToEnd, produceMany, produceSmall, produceRead, consume, consumeCold},
 	},
 	{
 		name: "sustained", title: "Sustained produce",
 		method: "These runs last ten times as long. They exceed the kernel's dirty page limit, so Apache Kafka's " +
 			"writeback happens within the run.",
 		servers: []contender{apacheKafka, ourAsync, ourSync}, pairs: defaults,
-		loads: []load{sustained(produceOne), sustained(produceMany)},
+		loads: []load{sustained(produceMany)},
 	},
 	{
 		name: "batches", title: "Batches of 16 KiB",
@@ -205,7 +201,7 @@ var parts = []part{
 		method:  "Clients present a certificate, and each request is authorized by one of 1,000 ACLs.",
 		servers: slices.Concat(secured, []contender{{ours + ", unsecured", ourNodes(1)}, securedNull}),
 		pairs:   slices.Concat([]pair{{"duolog secured vs. unsecured", 2, 3}}, defaults, []pair{limit(4)}),
-		loads:   []load{produceOne, raw(produceOne), consume},
+		loads:   []load{produceOne, consume},
 	},
 	{
 		name: "pinned", title: "TLS and ACLs, with one CPU each for broker and client",
@@ -282,6 +278,6 @@ var parts = []part{
 			ourCluster, null,
 		},
 		pairs: slices.Concat(defaults, []pair{limit(3)}),
-		loads: []load{produceOne, endToEnd, produceMany, produceSmall, raw(produceSmall), consume},
+		loads: []load{produceOne, endToEnd, produceMany, produceSmall, consume},
 	},
 }
