@@ -2,4 +2,4 @@
 package buildinfo
 
 // Version is the release of this source tree. CHANGELOG.md has a section for it.
-const Version = "0.1.0"
+const Version = "0.2.0"
