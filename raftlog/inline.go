@@ -8,8 +8,8 @@ import (
 )
 
 // A round normally takes five goroutine switches: to the host, the writer, the host, the applier and the proposer. On
-// an idle node each switch wakes a thread, and together they cost more than the round's work. A proposer that has the
-// log to itself therefore runs these stages inline. It holds the lock of one stage at a time, as that stage's goroutine
+// an idle node each switch wakes a thread, and together they cost more than the round's work. The only proposer
+// of an idle log therefore runs these stages inline. It holds the lock of one stage at a time, as that stage's goroutine
 // does, so the host keeps ticking while the proposer waits for the disk.
 
 const (
@@ -54,7 +54,7 @@ func (in *inbox) admitsInline() bool {
 	return in.alone > inlineAfter && in.alone%inlineProbe != 0
 }
 
-// runRound runs a round on the calling goroutine. Work beyond this round wakes the goroutine of its stage.
+// runRound runs a round on the calling goroutine. Any further work is left to the background goroutines.
 func (l *Log) runRound() {
 	if !l.inline.tryLock() {
 		l.inbox.wake.Notify()

@@ -132,7 +132,7 @@ func TestStalledInlineRound(t *testing.T) {
 					ok = errors.Is(first, ErrUnknownOutcome) && errors.Is(second, ErrClosed)
 				}
 				if !ok {
-					t.Errorf("errors %v and %v, a=%s", first, second, m.value("a"))
+					t.Errorf("stalled proposal: %v; next proposal: %v; a=%q", first, second, m.value("a"))
 				}
 			})
 		})

@@ -128,7 +128,7 @@ func TestVerifyIndex(t *testing.T) {
 	}
 }
 
-// A rebuilt sidecar omits deleted queues, whose offsets then jump between the sidecars around it.
+// A rebuilt sidecar omits deleted queues, which leaves a gap in their offsets. Verification must accept that gap.
 func TestVerifyIndexAcceptsGapInDeletedQueue(t *testing.T) {
 	fs := stopped(t)
 	s := openStore(t, testConfig(fs))
@@ -140,7 +140,7 @@ func TestVerifyIndexAcceptsGapInDeletedQueue(t *testing.T) {
 
 	r, err := VerifyIndex(fs, "shard")
 	if err != nil || len(r.Problems) > 0 || r.Sidecars < 3 || r.Missing > 1 {
-		t.Errorf("%+v %v", r, err)
+		t.Errorf("VerifyIndex() = %+v, %v; want three sidecars and no problems", r, err)
 	}
 }
 

@@ -92,15 +92,15 @@ func (w *World) flip(rng *rand.Rand, n *node, dir string) string {
 	soleCopy := ok && path.Ext(file) == ".log" && w.isSoleCopy(n, durable, file, off)
 	// The peers may drop their copies of the entry before it is repaired. The replica then needs a leader, which a
 	// cluster that has also lost a disk cannot elect.
-	perishable := path.Ext(file) == ".log" && w.profile.dropsSegments()
-	if soleCopy && !w.mayLoseEntry(hit) || perishable && w.nodeLost {
+	mayLoseCopies := path.Ext(file) == ".log" && w.profile.dropsSegments()
+	if soleCopy && !w.mayLoseEntry(hit) || mayLoseCopies && w.nodeLost {
 		return dir
 	}
 	if !ok || n.disk.FlipBit(file, off, rng.UintN(8)) != nil {
 		return dir
 	}
 	w.event("%v: bit flipped at byte %d of %s %s", n, off, kind, file)
-	w.corruption.beyondPatch = w.corruption.beyondPatch || perishable
+	w.corruption.beyondPatch = w.corruption.beyondPatch || mayLoseCopies
 	if soleCopy {
 		w.corruption.soleCopy = append(w.corruption.soleCopy, hit)
 	}
