@@ -102,7 +102,7 @@ const (
 	slotMovesLevel = 13
 
 	// FeatureLevel is the highest level that this version supports.
-	FeatureLevel = 13
+	FeatureLevel = 14
 )
 
 // levels lists the commands that require more than the first feature level.
