@@ -197,7 +197,7 @@ func (b *Broker) open(ctx context.Context) error {
 		b.run(b.watchQuorum)
 	}
 	b.health.setPhase("opening the metadata log")
-	meta, err := kraft.Open(ctx, b.withPlacement(b.quorum()))
+	meta, err := kraft.Open(ctx, b.withUpgrades(b.withPlacement(b.quorum())))
 	if err != nil {
 		return b.explainStaleDirectory(err)
 	}

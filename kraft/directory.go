@@ -27,6 +27,9 @@ func openDirectory(cfg *Config) (Identity, error) {
 	if err != nil {
 		return id, err
 	}
+	if err := checkLevel(cfg.Dir, id.FeatureLevel, cfg.maxLevel); err != nil {
+		return id, err
+	}
 	hasLog, err := exists(cfg.FS, path.Join(cfg.Dir, MetadataDir))
 	if err != nil {
 		return id, err

@@ -29,6 +29,10 @@ const (
 	requestQuorum    = 3
 	requestLevel     = 4
 	requestUsage     = 5
+	// The following require controller.FinalizationLevel of the receiver.
+	requestUpgrade  = 6
+	requestFinalize = 7
+	requestPrepare  = 8
 )
 
 // The leader's status for a proposal: the first byte of a response.
@@ -55,6 +59,12 @@ func (n *Node) handleRequest(ctx context.Context, body []byte) ([]byte, error) {
 		return n.ownLevel(), nil
 	case requestUsage:
 		return json.Marshal(n.ownUsage())
+	case requestUpgrade:
+		return json.Marshal(n.ownUpgradeReport())
+	case requestFinalize:
+		return n.handleFinalize(ctx)
+	case requestPrepare:
+		return n.handlePrepare(ctx, body[1:])
 	default:
 		return nil, fmt.Errorf("unknown request type %d", body[0])
 	}

@@ -44,6 +44,13 @@ type Identity struct {
 	Founders []Founder
 	// Bare means that the cluster starts without shards, because one of its founders is a dedicated controller.
 	Bare bool
+	// FeatureLevel is the level that a release must support to open the directory, or 0 below
+	// controller.FinalizationLevel. It is written before the cluster's level is raised.
+	FeatureLevel int32
+	// UpgradeLevel is the highest level that the node supports, and UpgradeTime when it first started with that level,
+	// in Unix milliseconds. Both are 0 unless an upgrade is in progress.
+	UpgradeLevel int32
+	UpgradeTime  int64
 }
 
 // founder returns the directory's replica id as an initial voter, or 0 if it is not one.
@@ -135,8 +142,14 @@ func writeIdentity(fs vfs.FS, dir string, id Identity) error {
 }
 
 func formatIdentity(id Identity) string {
+	version := "1"
+	if id.FeatureLevel > 0 {
+		// Releases up to 0.2.0 report any other version as corrupt, but quote it, so the value carries the explanation.
+		version = fmt.Sprintf("2 (feature level %d: this release is too old for the data directory, which is intact; "+
+			"start a newer release)", id.FeatureLevel)
+	}
 	lines := []string{
-		"version=1",
+		"version=" + version,
 		"cluster.id=" + id.ClusterID,
 		"node.id=" + strconv.Itoa(int(id.NodeID)),
 		"directory.id=" + image.FormatUUID(id.Directory),
@@ -153,6 +166,13 @@ func formatIdentity(id Identity) string {
 	}
 	if id.Bare {
 		lines = append(lines, "metadata.bare=true")
+	}
+	if id.FeatureLevel > 0 {
+		lines = append(lines, fmt.Sprintf("feature.level=%d", id.FeatureLevel))
+	}
+	if id.UpgradeLevel > 0 {
+		lines = append(lines, fmt.Sprintf("upgrade.level=%d", id.UpgradeLevel),
+			fmt.Sprintf("upgrade.time.ms=%d", id.UpgradeTime))
 	}
 	return strings.Join(append(lines, ""), "\n")
 }
@@ -184,8 +204,10 @@ func parseIdentity(text string) (id Identity, err error) {
 		}
 		values[strings.TrimSpace(key)] = strings.TrimSpace(value)
 	}
-	if v := values["version"]; v != "1" {
-		return id, fmt.Errorf("version=%q, but this build supports only version 1: %w", v, ErrIdentityCorrupt)
+	version, _, _ := strings.Cut(values["version"], " ")
+	if version != "1" && version != "2" {
+		return id, fmt.Errorf("version=%q, but this build supports only versions 1 and 2: %w", values["version"],
+			ErrIdentityCorrupt)
 	}
 	var errs []error
 	read := func(key string, parse func(string) error) {
@@ -195,6 +217,13 @@ func parseIdentity(text string) (id Identity, err error) {
 	}
 	uuid := func(into *image.UUID) func(string) error {
 		return func(v string) (err error) { *into, err = image.ParseUUID(v); return err }
+	}
+	level := func(into *int32) func(string) error {
+		return func(v string) error {
+			n, err := strconv.ParseUint(v, 10, 31)
+			*into = int32(n)
+			return err
+		}
 	}
 	read("cluster.id", func(v string) error {
 		id.ClusterID = v
@@ -221,6 +250,16 @@ func parseIdentity(text string) (id Identity, err error) {
 	read("previous.incarnation.id", uuid(&id.Previous))
 	if values["metadata.founders"] != "" {
 		read("metadata.founders", func(v string) (err error) { id.Founders, err = parseFounders(v); return err })
+	}
+	if version == "2" {
+		read("feature.level", level(&id.FeatureLevel))
+	}
+	if values["upgrade.level"] != "" {
+		read("upgrade.level", level(&id.UpgradeLevel))
+		read("upgrade.time.ms", func(v string) (err error) {
+			id.UpgradeTime, err = strconv.ParseInt(v, 10, 64)
+			return err
+		})
 	}
 	id.Bare = values["metadata.bare"] == "true"
 	return id, errors.Join(errs...)

@@ -29,6 +29,8 @@ func TestIdentityText(t *testing.T) {
 	}
 	for _, damage := range []struct{ from, to string }{
 		{"version=1", "version=2"},
+		{"version=1", "version=3"},
+		{"version=1", "version=1\nupgrade.level=14"},
 		{"version=1", ""},
 		{"cluster.id=4L6g3nShT-eMCtK--X86sw", "cluster.id="},
 		{"node.id=7", "node.id=-7"},
@@ -137,7 +139,7 @@ func TestOpenDirectoryRejects(t *testing.T) {
 			says: `data holds logs but no meta.properties; restore that file or start with an empty directory`},
 		{name: "identity emptied", prepare: []func(vfs.FS) error{mkdir("data"), write("data/meta.properties")},
 			want: ErrIdentityCorrupt,
-			says: `data/meta.properties: version="", but this build supports only version 1`},
+			says: `data/meta.properties: version="", but this build supports only versions 1 and 2`},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -89,7 +89,7 @@ func (n *Node) reconcileCluster(ctx context.Context, b *balancer) error {
 	}
 	// A failed change of the quorum's membership must not hold up the shards.
 	_, err := n.log.Reconfigure(ctx, members)
-	return errors.Join(err, n.raiseLevel(ctx), n.applyRequiredMoves(ctx), n.evacuateSlots(ctx), n.balance(ctx, b))
+	return errors.Join(err, n.applyRequiredMoves(ctx), n.evacuateSlots(ctx), n.balance(ctx, b))
 }
 
 // founders returns the initial members of the quorum.

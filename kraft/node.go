@@ -33,6 +33,8 @@ type Node struct {
 	watchMu sync.Mutex
 	watch   sessions // guarded by watching; the other nodes' heartbeats, while this one leads the quorum
 
+	upgrade upgradeState
+
 	registerLock chan struct{} // semaphore that serializes registration changes
 
 	mu       sync.Mutex
@@ -60,6 +62,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	n := &Node{cfg: cfg, machine: newMachine(), registerLock: make(chan struct{}, 1), identity: identity}
 	n.watch.timeout, n.began = cfg.Options.Session, time.Now()
 	n.watch.lead(0)
+	n.upgrade.requests = make(chan chan error)
 	n.initial.Store(&bootstrapState{voters: cfg.Voters})
 	if _, err := io.ReadFull(cfg.Rand, n.process[:]); err != nil {
 		return nil, err
@@ -136,7 +139,7 @@ func (n *Node) begin(ctx context.Context) error {
 			return fmt.Errorf("bootstrapping the cluster: %w", err)
 		}
 	}
-	if err := n.checkLevel(ctx); err != nil {
+	if err := checkLevel("its metadata", n.Image().FeatureLevel(), n.cfg.maxLevel); err != nil {
 		return err
 	}
 	return checkDirectory(n.cfg.Dir, n.identity, n.Image())
@@ -159,7 +162,7 @@ func (n *Node) awaitQuorum(ctx context.Context) error {
 // a crash before the commit, the next start proposes it again.
 func (n *Node) bootstrap(ctx context.Context) error {
 	cmd := &controller.Bootstrap{
-		ClusterID: n.identity.ClusterID, FeatureLevel: n.cfg.maxLevel, Slots: int32(n.cfg.Options.Slots),
+		ClusterID: n.identity.ClusterID, FeatureLevel: n.cfg.InitialLevel, Slots: int32(n.cfg.Options.Slots),
 	}
 	if n.Identity().Bare {
 		_, err := n.Propose(ctx, cmd) // the reconciler creates the shards later

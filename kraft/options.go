@@ -15,6 +15,7 @@ import (
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/kraft/placement"
+	"github.com/duolog/duolog/kraft/upgrade"
 	"github.com/duolog/duolog/raftlog"
 )
 
@@ -50,7 +51,15 @@ type Config struct {
 	// Usage returns this node's current usage. Default: unknown.
 	Usage func() Usage
 	// Moved is called for each move of a shard that this node starts; may be nil.
-	Moved   func(placement.Reason)
+	Moved func(placement.Reason)
+	// FinalizeDelay returns the current time between the upgrade of the last node and automatic finalization; negative:
+	// never. Default upgrade.DefaultDelay.
+	FinalizeDelay func() time.Duration
+	// InitialLevel is the feature level of a new cluster. Default: the highest. Tests lower it to get a cluster whose
+	// upgrade is not finalized.
+	InitialLevel int32
+	// Version is the node's release, for the upgrade status.
+	Version string
 	Options Options
 	Logger  *slog.Logger      // default slog.Default
 	Metrics *metrics.Registry // registry for the log's metrics; may be nil
@@ -151,6 +160,10 @@ func (c Config) withDefaults() Config {
 		c.Rand = rand.Reader
 	}
 	c.maxLevel = cmp.Or(c.maxLevel, controller.FeatureLevel)
+	c.InitialLevel = cmp.Or(c.InitialLevel, c.maxLevel)
+	if c.FinalizeDelay == nil {
+		c.FinalizeDelay = func() time.Duration { return upgrade.DefaultDelay }
+	}
 	if c.Policy == nil {
 		c.Policy = defaultPolicy
 	}

@@ -91,7 +91,7 @@ func (n *Node) balancePartitions(ctx context.Context, img *image.Image, pacing *
 	}
 	usage := n.usage(ctx, img)
 	switch {
-	case pacing != nil && !usage.partitionBalancer():
+	case pacing != nil && !usage.partitionBalancer(), usage.observingClients():
 		return nil
 	case step != nil:
 		return n.retire(ctx, img, step)

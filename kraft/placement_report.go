@@ -22,8 +22,11 @@ func (n *Node) Placement(ctx context.Context, unpinned bool) (*placement.Report,
 	usage := n.usage(ctx, img)
 	c := usage.sized(n.cluster(img))
 	r := &placement.Report{
-		Balancer: usage.balancer(), Paused: unstable(img, c),
+		Balancer: usage.balancer(), Paused: n.balancerPaused(img, c),
 		Nodes: []placement.NodeReport{}, Shards: shardReports(img, c), Moves: []placement.MoveReport{},
+	}
+	if r.Paused == "" && usage.observingClients() {
+		r.Paused = observingReason
 	}
 	r.ReplicaSkew, r.LeaderSkew = placement.Skew(c)
 	bytes := map[image.ShardID]int64{}

@@ -152,7 +152,7 @@ func (n *Node) balance(ctx context.Context, b *balancer) error {
 	img, policy := n.Image(), n.cfg.Policy()
 	c := n.cluster(img)
 	switch {
-	case !policy.Balance || unstable(img, c) != "":
+	case !policy.Balance || n.balancerPaused(img, c) != "":
 		*b = balancer{}
 		return nil
 	case b.since.IsZero() || !slices.Equal(b.nodes, c.Nodes):
@@ -175,7 +175,7 @@ func (n *Node) Rebalance(ctx context.Context) error {
 	if err := controller.Allowed(img, uint8(controller.KindMoveReplicas), 1); err != nil {
 		return err
 	}
-	if unstable(img, n.cluster(img)) != "" {
+	if n.balancerPaused(img, n.cluster(img)) != "" {
 		return nil
 	}
 	return n.balanceOnce(ctx, img, nil)
@@ -202,11 +202,22 @@ func (n *Node) balanceOnce(ctx context.Context, img *image.Image, pacing *partit
 	return nil
 }
 
+// observingReason is why the balancer is paused after an upgrade is finalized; see observingClients.
+const observingReason = "the upgrade was just finalized, and running clients may not have been seen yet"
+
+// balancerPaused returns the reason why the balancer may not start a move, or "".
+func (n *Node) balancerPaused(img *image.Image, c placement.Cluster) string {
+	if n.observingClients() {
+		return observingReason
+	}
+	return unstable(img, c)
+}
+
 // unstable returns the reason why no optional move may start, or "". A move adds load and removes a replica, which
 // would harm a cluster that is recovering from a failure.
 func unstable(img *image.Image, c placement.Cluster) string {
 	if !controller.Balances(img) {
-		return "not all nodes are upgraded"
+		return "the upgrade is not finalized; run duolog upgrade finalize"
 	}
 	for _, node := range c.Nodes {
 		if node.Down {

@@ -45,7 +45,7 @@ func (n *Node) Register(ctx context.Context, listeners []image.Listener) error {
 	}
 	identity, presence := n.registrationState()
 	if presence == unregistered {
-		if identity, err = n.newIncarnation(identity, register); err != nil {
+		if identity, err = n.newIncarnation(n.beginUpgrade(identity), register); err != nil {
 			return err
 		}
 	}
@@ -55,6 +55,7 @@ func (n *Node) Register(ctx context.Context, listeners []image.Listener) error {
 	if presence == unregistered {
 		n.setRegistrationState(identity, hidden)
 		n.heartbeats.Go(n.runHeartbeats)
+		n.heartbeats.Go(n.followUpgrade)
 		n.heartbeats.Go(func() { n.log.Lead(n.ctx, n.lead) })
 	}
 	return nil
@@ -173,6 +174,7 @@ func (n *Node) runHeartbeats() {
 func (n *Node) lead(ctx context.Context, _ raftlog.Term) {
 	var tasks sync.WaitGroup
 	tasks.Go(func() { n.watchNodes(ctx) })
+	tasks.Go(func() { n.runFinalizer(ctx) })
 	if n.cfg.Network != nil {
 		tasks.Go(func() { n.runReconciler(ctx) })
 	}

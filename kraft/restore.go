@@ -59,7 +59,10 @@ func (r *Restoration) Read() ([]RestoredShard, error) {
 	if !ok {
 		return nil, fmt.Errorf("%s: the backup contains no cluster metadata", r.From)
 	}
-	var err error
+	err := checkLevel("the backup", cluster.FeatureLevel, controller.FeatureLevel)
+	if err != nil {
+		return nil, err
+	}
 	if r.identity, err = r.identify(m.img); err != nil {
 		return nil, err
 	}
@@ -105,6 +108,7 @@ func (r *Restoration) Read() ([]RestoredShard, error) {
 // identify creates the new directory's identity, with a metadata replica id that was never used.
 func (r *Restoration) identify(img *image.Image) (id Identity, err error) {
 	id = Identity{ClusterID: cmp.Or(r.ClusterID, img.ClusterID()), NodeID: r.Node, MetadataReplica: 2}
+	id.FeatureLevel = recordedLevel(img.FeatureLevel())
 	if q, known := img.Quorum(); known {
 		id.MetadataReplica = raftlog.ReplicaID(q.Next)
 	}

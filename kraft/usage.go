@@ -22,6 +22,8 @@ type Usage struct {
 	NoBalancer bool `json:"noBalancer"`
 	// NoPartitionBalancer is the same for the moves of single partitions.
 	NoPartitionBalancer bool `json:"noPartitionBalancer,omitempty"`
+	// ObservingClients is set until this node has seen its clients at a new feature level.
+	ObservingClients bool `json:"observingClients,omitempty"`
 	// Loads are those of the shards that this node leads, and Moves the partition moves into them.
 	Loads map[image.ShardID]ShardLoad `json:"loads,omitempty"`
 	Moves []MoveProgress              `json:"moves,omitempty"`
@@ -38,6 +40,7 @@ type usages map[image.NodeID]Usage
 func (n *Node) ownUsage() Usage {
 	u := n.cfg.Usage()
 	u.NoBalancer = !n.cfg.Policy().Balance
+	u.ObservingClients = n.observingClients()
 	return u
 }
 
@@ -93,6 +96,16 @@ func (all usages) balancer() bool {
 		}
 	}
 	return true
+}
+
+// observingClients reports whether any node has yet to see its clients at a new feature level.
+func (all usages) observingClients() bool {
+	for _, u := range all {
+		if u.ObservingClients {
+			return true
+		}
+	}
+	return false
 }
 
 // routesTo returns how much longer any client may use a cached route to a node.

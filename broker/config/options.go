@@ -21,6 +21,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kafkacompat"
 	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/kraft/upgrade"
 	"github.com/duolog/duolog/mqttcompat"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/protocol/wire"
@@ -71,6 +72,11 @@ type Options struct {
 	// MoveBytesPerSecond limits the rate at which a new local replica is copied from other nodes. Default 64 MiB/s.
 	MoveBytesPerSecond int64
 	KeepLeaders        bool // do not transfer shards back to their preferred leaders
+	// FinalizeDelay is the time between the upgrade of the last node and automatic finalization. Default 24 hours;
+	// negative: never.
+	FinalizeDelay time.Duration
+	// InitialFeatureLevel is used only by tests, to start a new cluster as if its upgrade were not finalized.
+	InitialFeatureLevel int32
 
 	// Listeners and connections.
 
@@ -266,6 +272,7 @@ func (o Options) WithDefaults() Options {
 	o.ShardsPerNode = cmp.Or(o.ShardsPerNode, 1)
 	o.ReplicationFactor = cmp.Or(o.ReplicationFactor, 3)
 	o.BalancerInterval = cmp.Or(o.BalancerInterval, 5*time.Second)
+	o.FinalizeDelay = cmp.Or(o.FinalizeDelay, upgrade.DefaultDelay)
 	o.MoveBytesPerSecond = cmp.Or(o.MoveBytesPerSecond, 64<<20)
 	o.DiskWatermark = cmp.Or(o.DiskWatermark, 95)
 	o.MetricsTopics = cmp.Or(o.MetricsTopics, 1000)

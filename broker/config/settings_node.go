@@ -41,6 +41,11 @@ var nodeSection = Section{"Node", []Setting{{
 	Doc: "Selects the replica from which a Kafka consumer with a client.rack fetches: a replica in its rack or, " +
 		"with none, always the leader.",
 }, {
+	Name: "upgrade.finalize.delay.ms", Unit: "ms", Min: -1, AllowUnlimited: true, Max: MaxRetentionMs, Capped: true,
+	field: millis(func(o *Options) *time.Duration { return &o.FinalizeDelay }),
+	Doc: "How long after the upgrade of its last node the cluster finalizes the upgrade, which rules out a " +
+		"rollback. With -1, only duolog upgrade finalize does. The longest delay of any node applies.",
+}, {
 	Name: "log.level", Choices: []string{"debug", "info", "warn", "error"},
 	field: text(func(o *Options) *string { return &o.LogLevel }),
 	Doc:   "The minimum severity of log messages.",

@@ -5,9 +5,9 @@ import (
 	"github.com/duolog/duolog/kraft/internal/enc"
 )
 
-// The cluster's feature level is stored in its image. While nodes run different versions, it is the highest level that
-// all of them support, so that all decide identically. The quorum leader raises it after the last node is upgraded.
-// Until then, commands of a higher level are rejected, and changed rules keep their previous behavior.
+// The cluster's feature level is stored in its image. All nodes support it, so that all decide identically. It is
+// raised when an upgrade is finalized. Until then, commands of a higher level are rejected, and changed rules keep
+// their previous behavior, so that the previous release can still open the data.
 const (
 	// Departing replicas retire first, and nodes can be drained. Racks, roles and replica throttling. A topic's new
 	// queues go to the shards where it has the fewest.
@@ -100,6 +100,9 @@ const (
 
 	// Coordinator slots move between shards.
 	slotMovesLevel = 13
+
+	// FinalizationLevel: nodes take part in the finalization of an upgrade, and record the level in their directories.
+	FinalizationLevel = 14
 
 	// FeatureLevel is the highest level that this version supports.
 	FeatureLevel = 14
