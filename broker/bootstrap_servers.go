@@ -72,12 +72,16 @@ func (p *peers) probe(ctx context.Context) []probeResult {
 		})
 	}
 	wg.Wait()
+	cluster := p.mesh.Identity().Cluster
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.lastProbe = time.Now()
 	for _, f := range all {
-		if f.err == nil {
-			maps.DeleteFunc(p.bootstrapAddrs, func(_ int32, address string) bool { return address == f.address })
+		if f.err != nil {
+			continue
+		}
+		maps.DeleteFunc(p.bootstrapAddrs, func(_ int32, address string) bool { return address == f.address })
+		if foreign := cluster != "" && f.Cluster != "" && f.Cluster != cluster; !foreign {
 			p.bootstrapAddrs[f.Node] = f.address
 		}
 	}

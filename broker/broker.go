@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -45,6 +43,8 @@ type Broker struct {
 	failedLogins loglimit.Limit // limits log lines about failed HTTP authentication
 	// held while an HTTP password is verified, so that brute-force attempts use at most one CPU
 	hashing sync.Mutex
+
+	connections *connectionLimits
 
 	listeners []*boundListener
 	http      *httpServer
@@ -116,6 +116,7 @@ func openOnce(ctx context.Context, o config.Options, web func(*API) http.Handler
 	b.web, b.dirs = web, newLogDirs(b)
 	b.integrity, b.scrubber = newIntegrity(&b.opts, b.metrics), newScrubber(b)
 	b.settings = newSettings(b)
+	b.connections = newConnectionLimits(b)
 	b.authorizer = newAuthorizer(b)
 	b.quotas.Waits = b.metrics.Counters("duolog_quota_waits_total", "Throttled requests and connections, by quota.",
 		"quota")
@@ -195,7 +196,9 @@ func (b *Broker) open(ctx context.Context) error {
 	b.health.setDegradedCheck(b.quorumProblem)
 	if b.peers != nil {
 		b.run(b.watchQuorum)
+		b.run(b.peers.announce)
 	}
+	b.run(b.connections.watch)
 	b.health.setPhase("opening the metadata log")
 	meta, err := kraft.Open(ctx, b.withUpgrades(b.withPlacement(b.quorum())))
 	if err != nil {
@@ -313,9 +316,7 @@ func (b *Broker) quorum() kraft.Config {
 	c.Options.Log.Integrity = b.integrity
 	c.Options.Log.Space, c.Options.Log.UseReserve = b.disk.monitor, true
 	if b.peers != nil {
-		d := b.listener(config.Controller)
-		host, port := b.opts.Advertised(d.Listener, d.port())
-		c.Network, c.Address = b.peers, net.JoinHostPort(host, strconv.Itoa(port))
+		c.Network, c.Address = b.peers, b.peerAddress()
 	}
 	for _, v := range b.opts.Voters {
 		c.Voters = append(c.Voters, image.NodeID(v.NodeID))

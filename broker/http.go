@@ -25,7 +25,6 @@ import (
 
 // Limits of the HTTP listener.
 const (
-	maxHTTPConnections = 256
 	maxHTTPStreams     = 8 // concurrent requests per HTTP/2 connection
 	maxHTTPHeaderBytes = 16 << 10
 	httpTimeout        = 10 * time.Second
@@ -92,14 +91,15 @@ func (b *Broker) serveHTTP() {
 			return context.WithValue(context.Background(), listenerKey{}, l.(*httpListener).of)
 		},
 		ReadTimeout: httpTimeout, WriteTimeout: profileTimeout, IdleTimeout: httpIdleTimeout,
-		MaxHeaderBytes: maxHTTPHeaderBytes,
+		MaxHeaderBytes: maxHTTPHeaderBytes, ConnState: trackIdle,
 	}}
 	for _, d := range b.listeners {
 		if d.Protocol != config.HTTP {
 			continue
 		}
-		bounded := &boundedListener{
-			Listener: d.socket, slots: make(chan struct{}, maxHTTPConnections), closed: make(chan struct{}),
+		bounded := &pooledListener{
+			Listener: d.socket, admit: b.connections.admitEvicting(b.connections.http, d.Name),
+			closed: make(chan struct{}),
 		}
 		accepting := &httpListener{Listener: bounded, of: d}
 		if d.tls != nil {
@@ -174,44 +174,6 @@ func (s *httpServer) close() error {
 		err = s.server.Close()
 	}
 	s.serving.Wait()
-	return err
-}
-
-// boundedListener limits the number of open connections to the capacity of slots.
-type boundedListener struct {
-	net.Listener
-	slots  chan struct{}
-	closed chan struct{}
-	once   sync.Once
-}
-
-func (l *boundedListener) Accept() (net.Conn, error) {
-	select {
-	case l.slots <- struct{}{}:
-	case <-l.closed:
-		return nil, net.ErrClosed
-	}
-	c, err := l.Listener.Accept()
-	if err != nil {
-		<-l.slots
-		return nil, err
-	}
-	return &boundedConn{Conn: c, release: sync.OnceFunc(func() { <-l.slots })}, nil
-}
-
-func (l *boundedListener) Close() error {
-	l.once.Do(func() { close(l.closed) })
-	return l.Listener.Close()
-}
-
-type boundedConn struct {
-	net.Conn
-	release func()
-}
-
-func (c *boundedConn) Close() error {
-	err := c.Conn.Close()
-	c.release()
 	return err
 }
 

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/internal/descriptors"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/protocol/wire"
@@ -166,10 +167,12 @@ func (b *Broker) wireOptions(d *boundListener, ports map[wire.Protocol]int) wire
 		}
 	case config.Controller:
 		o.Protocol = wire.Nodes
+		o.Admit = b.connections.admitEvicting(b.connections.handshakes, d.Name)
 		b.opts.LimitPeers(&o)
 		return o
 	}
 	o.Delay, o.Directory = b.delay, func() wire.Directory { return b.directory(d) }
+	o.Admit = b.connections.admitClient
 	b.opts.LimitClients(&o)
 	return o
 }
@@ -337,7 +340,8 @@ func (d *boundListener) limit(o *config.Options) {
 	switch {
 	case d.wire == nil:
 	case d.Protocol == config.Controller:
-		d.wire.SetMaxConnections(o.MaxConnections, o.MaxConnections, nil)
+		total := o.MaxConnections + descriptors.MaxHandshakes // idle connections must not lock out other nodes
+		d.wire.SetMaxConnections(total, total, nil)
 	default:
 		own, _ := config.ParseConnectionOverrides(o.MaxConnectionsOf) // validated when it was set
 		d.wire.SetMaxConnections(o.MaxConnections, o.MaxConnectionsPerIP, own)

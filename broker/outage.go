@@ -229,7 +229,7 @@ func (b *Broker) degradedReason() string {
 	if partitions != "" && quorum != "" {
 		quorum = leaderlessQuorum // partitions already includes the remedy
 	}
-	reasons := []string{b.dirs.problem(), partitions, quorum}
+	reasons := []string{b.dirs.problem(), partitions, quorum, b.connections.problem()}
 	return strings.Join(slices.DeleteFunc(reasons, func(s string) bool { return s == "" }), "; ")
 }
 
@@ -252,7 +252,8 @@ func (b *Broker) quorumProblem() string {
 		}
 		err := b.peers.mesh.ConnError(int32(v))
 		if rejected := (*peer.RejectedError)(nil); errors.As(err, &rejected) {
-			return fmt.Sprintf("node %d rejects this node: %s", v, b.withCommand(rejected.Message))
+			return fmt.Sprintf("node %d rejects this node: %s", v, b.withCommand(rejected.Message)) +
+				b.peers.addressAdvice(v)
 		}
 		if err != nil {
 			down = append(down, v)
@@ -260,7 +261,7 @@ func (b *Broker) quorumProblem() string {
 	}
 	switch {
 	case len(down) > 0:
-		return leaderlessQuorum + ": " + describeUnreachable(down)
+		return leaderlessQuorum + ": " + describeUnreachable(down) + b.peers.addressAdvice(down...)
 	case meta == nil:
 		return "" // startup is still looking for the quorum
 	}

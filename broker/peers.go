@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -38,6 +36,8 @@ const (
 	serviceNodes  peer.Service = 14 // ids of the cluster's nodes
 
 	serviceSecurity peer.Service = 20 // the node's security profile
+
+	serviceAnnounce peer.Service = 30 // exchange of the nodes' current addresses
 )
 
 // peers connects this node to the other nodes. It carries the raft messages of the metadata log and of all shards, and
@@ -50,6 +50,9 @@ type peers struct {
 
 	joinRejections metrics.Counter
 	joinWarnings   loglimit.Limit
+
+	book      addressBook
+	switchLog loglimit.Limit
 
 	mu           sync.RWMutex
 	logs         map[raftlog.UID]*raftlog.Log // guarded by mu
@@ -83,6 +86,7 @@ func newPeers(b *Broker) *peers {
 	p.mesh = peer.New(peer.Config{
 		Identity: peer.Identity{Node: b.opts.NodeID}, Address: p.address, Dial: b.opts.Network.Dial, TLS: b.tls,
 		Deliver: p.deliver, Accept: p.accept, Gone: p.peerExited,
+		Failed:  func(node int32, address string) { p.switchAddress(node, address) },
 		Options: peer.Options{BulkBytes: b.opts.PeerQueueBytes()},
 		Logger:  b.log, Metrics: b.metrics,
 	})
@@ -90,6 +94,7 @@ func newPeers(b *Broker) *peers {
 	p.mesh.Handle(serviceRepair, p.serveRepair)
 	p.mesh.Handle(serviceDiskSpace, p.handleDiskSpace)
 	p.mesh.Handle(serviceAddress, p.handleAddress)
+	p.mesh.Handle(serviceAnnounce, p.handleAnnounce)
 	p.mesh.Handle(serviceNodes, p.handleNodes)
 	p.mesh.Handle(serviceBackup, p.handleBackup)
 	p.mesh.Handle(serviceSecurity, p.handleSecurity)
@@ -105,6 +110,9 @@ const addressLookupTimeout = time.Second
 // address resolves a node's address, querying other nodes if necessary. The node may have joined while this one was
 // down, and if it now leads the quorum, this node must respond to it before it can receive any metadata.
 func (p *peers) address(node int32) (string, error) {
+	if announced, _ := p.book.lookup(node); announced != "" {
+		return announced, nil
+	}
 	if address, ok := p.bootstrapAddress(node); ok {
 		return address, nil
 	}
@@ -156,24 +164,11 @@ func (p *peers) handleAddress(_ context.Context, _ peer.Identity, body []byte) (
 // knownAddress returns a node's address from controller.quorum.voters, its registration, or its admission to the
 // quorum.
 func (p *peers) knownAddress(node int32) (string, error) {
-	for _, v := range p.b.opts.Voters {
-		if v.NodeID == node {
-			return v.Address, nil
-		}
+	if address, ok := p.configuredAddress(node); ok {
+		return address, nil
 	}
-	if meta := p.b.metadata.Load(); meta != nil {
-		if n, ok := meta.Image().Node(image.NodeID(node)); ok {
-			for _, l := range n.Listeners {
-				if l.Protocol == string(config.Controller) {
-					return net.JoinHostPort(l.Host, strconv.Itoa(l.Port)), nil
-				}
-			}
-		}
-		if q, ok := meta.Image().Quorum(); ok {
-			if m, ok := q.Member(image.NodeID(node)); ok && m.Address != "" {
-				return m.Address, nil
-			}
-		}
+	if address, ok := p.storedAddress(node); ok {
+		return address, nil
 	}
 	return "", fmt.Errorf("node %d is not registered and not in controller.quorum.voters", node)
 }

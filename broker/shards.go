@@ -281,6 +281,7 @@ func (s *shards) remove(id image.ShardID) {
 	next := maps.Clone(*s.open.Load())
 	delete(next, id)
 	s.open.Store(&next)
+	s.b.connections.setShards(len(next))
 }
 
 func (s *shards) add(id image.ShardID, store *rocketcore.Store) {
@@ -289,6 +290,7 @@ func (s *shards) add(id image.ShardID, store *rocketcore.Store) {
 	next := map[image.ShardID]*rocketcore.Store{id: store}
 	maps.Copy(next, *s.open.Load())
 	s.open.Store(&next)
+	s.b.connections.setShards(len(next))
 }
 
 // assignInterval is the polling interval while another node has queues to open.

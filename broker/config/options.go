@@ -17,6 +17,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/duolog/duolog/internal/descriptors"
 	"github.com/duolog/duolog/internal/hostport"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kafkacompat"
@@ -44,6 +45,9 @@ type Options struct {
 	NodeID    int32            // default 1
 	Role      image.Role       // default image.BothRoles
 	Rack      string           // the node's rack, for Kafka's fetch from follower
+	// DescriptorLimit returns the limit on open files and sockets. Default: that of the process, or none with a custom
+	// Network.
+	DescriptorLimit func() int
 	// MemoryBytes is the process's memory budget. A small budget lowers the limits on memory that clients can tie up.
 	// Default 8 GiB.
 	MemoryBytes    int64
@@ -235,6 +239,12 @@ func (o Options) WithDefaults() Options {
 	}
 	if o.FS == nil {
 		o.FS = vfs.Disk{}
+	}
+	if o.DescriptorLimit == nil {
+		o.DescriptorLimit = descriptors.Limit
+		if o.Network != nil {
+			o.DescriptorLimit = func() int { return descriptors.Unlimited }
+		}
 	}
 	if o.Network == nil {
 		o.Network = tcp{}

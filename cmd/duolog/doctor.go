@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -133,6 +134,11 @@ func (d *doctor) examine(ctx context.Context) error {
 			err)
 		return nil
 	}
+	if err != nil && closesConnections(ctx, d.bootstrap) {
+		d.note(verdictWrong, "bootstrap address", connectionLimitRemedy,
+			"%s accepts connections and closes them at once, as a node at its connection limit does", d.bootstrap)
+		return nil
+	}
 	if err != nil {
 		d.note(verdictWrong, "bootstrap address", "start a node (duolog start) or specify its address (--bootstrap)",
 			"%v", err)
@@ -183,6 +189,26 @@ func (d *doctor) examine(ctx context.Context) error {
 	}
 	d.checkLag(ctx, c)
 	return nil
+}
+
+const connectionLimitRemedy = "the node's log names the limit; close idle clients, or raise max.connections or the " +
+	"open file limit (ulimit -n, LimitNOFILE=, --ulimit nofile=). If the address is a proxy, check that its node runs"
+
+// closesConnections reports whether the first of the addresses closes a connection before it has received anything.
+func closesConnections(ctx context.Context, addresses string) bool {
+	address, _, _ := strings.Cut(addresses, ",")
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = conn.Close() }() // nothing was sent
+	if err := conn.SetReadDeadline(time.Now().Add(time.Second)); err != nil {
+		return false
+	}
+	_, err = conn.Read(make([]byte, 1))
+	return errors.Is(err, io.EOF)
 }
 
 // reach dials a broker's advertised address. An unreachable node is reported here so that its failure is not attributed

@@ -332,15 +332,23 @@ func (v *nodeCheck) checkFiles(values map[string]float64) {
 		return
 	}
 	const few = 4096
+	const remedy = "raise the limit for the node's process (ulimit -n, LimitNOFILE=, --ulimit nofile=)"
 	connections, _ := strconv.ParseFloat(v.settings["max.connections"], 64)
 	message := fmt.Sprintf("the limit is %.0f file descriptors, %.0f in use", limit, values["process_open_fds"])
-	if limit < few || limit < connections {
-		v.note(verdictWarning, "file limit",
-			"raise the limit for the node's process (ulimit -n, LimitNOFILE=, --ulimit nofile=)",
-			"%s; max.connections is %.0f", message, connections)
-		return
+	open := values["duolog_client_connections"]
+	room, reported := values["duolog_client_connections_limit"] // earlier releases have no such limit
+	if reported {
+		message += fmt.Sprintf("; %.0f of at most %.0f client connections are open", open, room)
 	}
-	v.note(verdictOK, "file limit", "", "%s", message)
+	switch rejected := values["duolog_client_connections_rejected_total"]; {
+	case rejected > 0:
+		v.note(verdictWarning, "file limit", remedy+", or find the client that leaks connections",
+			"%s; %.0f were rejected since the node started", message, rejected)
+	case limit < few || limit < connections || reported && open >= 0.9*room:
+		v.note(verdictWarning, "file limit", remedy, "%s; max.connections is %.0f", message, connections)
+	default:
+		v.note(verdictOK, "file limit", "", "%s", message)
+	}
 }
 
 func (v *nodeCheck) checkMemory(values map[string]float64) {

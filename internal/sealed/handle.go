@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/duolog/duolog/internal/crc32c"
+	"github.com/duolog/duolog/internal/descriptors"
 	"github.com/duolog/duolog/internal/vfs"
 )
 
@@ -237,18 +238,18 @@ func (s *Handles) forget(name string) {
 	}
 }
 
-// evict closes the file that was idle longest, if too many are open. The caller holds mu.
+// evict closes the files that were idle longest, while too many are open. The caller holds mu.
 func (s *Handles) evict() {
-	if len(s.open) < s.limit {
-		return
-	}
-	var idle []string
-	for name, h := range s.open {
-		if h.users == 0 {
-			idle = append(idle, name)
+	for descriptors.CacheFull(len(s.open), s.limit) {
+		var idle []string
+		for name, h := range s.open {
+			if h.users == 0 {
+				idle = append(idle, name)
+			}
 		}
-	}
-	if len(idle) > 0 {
+		if len(idle) == 0 {
+			return
+		}
 		s.forget(slices.MinFunc(idle, func(a, b string) int { return cmp.Compare(s.open[a].used, s.open[b].used) }))
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/duolog/duolog/internal/descriptors"
 	"github.com/duolog/duolog/internal/nowait"
 )
 
@@ -148,6 +149,7 @@ func openDisk(name string, flag int) (File, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
+	descriptors.FileOpened()
 	return &diskFile{f: f, raw: raw}, nil
 }
 
@@ -195,7 +197,13 @@ func (d *diskFile) WriteAt(p []byte, off int64) (int, error) {
 	return n, diskError(err)
 }
 
-func (d *diskFile) Close() error { return diskError(d.f.Close()) }
+func (d *diskFile) Close() error {
+	err := d.f.Close()
+	if !errors.Is(err, os.ErrClosed) {
+		descriptors.FileClosed()
+	}
+	return diskError(err)
+}
 
 func (d *diskFile) Sync() error { return diskError(d.f.Sync()) }
 

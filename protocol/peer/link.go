@@ -195,9 +195,17 @@ func (l *link) disconnect() {
 // open connects and performs the handshake.
 func (l *link) open() (net.Conn, error) {
 	address, err := l.m.cfg.Address(l.key.node)
-	if err != nil {
-		return nil, err
+	var conn net.Conn
+	if err == nil {
+		conn, err = l.openAt(address)
 	}
+	if err != nil && l.m.cfg.Failed != nil {
+		l.m.cfg.Failed(l.key.node, address)
+	}
+	return conn, err
+}
+
+func (l *link) openAt(address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(l.m.ctx, l.m.opts.DialTimeout)
 	defer cancel()
 	conn, err := l.m.dial(ctx, address)

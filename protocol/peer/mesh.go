@@ -58,6 +58,9 @@ type Config struct {
 	Identity Identity
 	// Address resolves the address of a node. It is called for every connection attempt.
 	Address func(node int32) (string, error)
+	// Failed, if set, is called when a node could not be reached at an address, or rejected the connection. The address
+	// is empty if none is known.
+	Failed func(node int32, address string)
 	// Dial connects to an address. Default TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// TLS, if set, secures outbound connections. Inbound connections are secured by its Listener.
@@ -175,6 +178,17 @@ func (m *Mesh) ConnError(node int32) error {
 	defer l.mu.Unlock()
 	l.wake.Notify()
 	return l.down
+}
+
+// Disconnect closes the connections to a node, so that its address is resolved again.
+func (m *Mesh) Disconnect(node int32) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for key, l := range m.links {
+		if key.node == node {
+			l.disconnect()
+		}
+	}
 }
 
 // link returns the connection for a node, nil after Close.

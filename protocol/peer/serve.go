@@ -28,6 +28,9 @@ func (m *Mesh) Serve(c *wire.Conn) error {
 	}()
 	s := &session{m: m, c: c, from: from, sameCluster: from.Cluster != "" && from.Cluster == self.Cluster,
 		slots: make(chan struct{}, m.opts.Requests)}
+	if s.sameCluster && from.Node != self.Node {
+		c.ReleaseSlot() // idle connections to the listener must not displace a member of the cluster
+	}
 	for {
 		f, err := c.ReadFrame()
 		if err != nil {
@@ -152,7 +155,7 @@ func (s *session) startRequest(r *request, f wire.Frame) error {
 	outcome, reason := byte(outcomeFailed), ""
 	switch {
 	case !s.sameCluster && r.service != JoinService:
-		reason = "nodes are not in the same cluster yet"
+		reason = notJoined
 	case h == nil:
 		reason = notServed(r.service)
 	default:
@@ -206,6 +209,15 @@ func (s *session) respond(r *request, outcome byte, body []byte) error {
 // sendFrame queues a frame with its length.
 func sendFrame(c *wire.Conn, pieces ...[]byte) error {
 	return c.Send(append([][]byte{frameLength(pieces)}, pieces...)...)
+}
+
+// notJoined is the error message for a request between nodes of which one has no cluster.
+const notJoined = "nodes are not in the same cluster yet"
+
+// NotJoined reports whether a call failed because one of the two nodes has not joined a cluster.
+func NotJoined(err error) bool {
+	remote, ok := errors.AsType[*RemoteError](err)
+	return ok && remote.Message == notJoined
 }
 
 // notServed is the error message for a service without a handler. Nodes of all releases send and match it.

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/duolog/duolog/internal/descriptors"
 	"github.com/duolog/duolog/internal/nowait"
 	"github.com/duolog/duolog/internal/sasl"
 )
@@ -26,6 +27,7 @@ type Conn struct {
 	cork     *corkedConn // between stream and socket; nil without TLS
 	remote   netip.AddrPort
 	opened   time.Time
+	slot     *descriptors.Slot // nil without Options.Admit
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
 
@@ -107,6 +109,9 @@ func (c *Conn) CheckAuth() error {
 	}
 	return c.authCheck()
 }
+
+// ReleaseSlot exempts the connection from the limit of Options.Admit, because its descriptor is accounted for elsewhere.
+func (c *Conn) ReleaseSlot() { c.slot.Release() }
 
 // Go runs f, which handles a request, on a pooled goroutine. The handler must not return before f does.
 func (c *Conn) Go(f func()) { c.listener.workers.run(f) }

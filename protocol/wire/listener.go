@@ -151,14 +151,32 @@ func (l *Listener) isClosed() bool {
 // socket.
 func (l *Listener) Admit(socket net.Conn, handle Handler) {
 	c := newConn(l, socket)
-	if reason := l.register(c); reason != "" {
+	reason := l.acquireSlot(c)
+	if reason == "" {
+		reason = l.register(c)
+	}
+	if reason != "" {
 		l.count.rejected.Inc()
 		c.Close(ErrClosed)
+		c.slot.Release()
 		l.logRejection(c, reason)
 		return
 	}
 	l.count.accepted.Inc()
 	go l.run(c, handle)
+}
+
+// acquireSlot applies Options.Admit and returns "", or returns the reason for rejecting the connection.
+func (l *Listener) acquireSlot(c *Conn) string {
+	if l.opts.Admit == nil {
+		return ""
+	}
+	slot, err := l.opts.Admit(l.draining, func() { c.Close(ErrClosed) })
+	if err != nil {
+		return err.Error()
+	}
+	c.slot = slot
+	return ""
 }
 
 // register registers the connection and returns "", or returns the reason for rejecting it. running is incremented
@@ -221,6 +239,7 @@ func (l *Listener) run(c *Conn, handle Handler) {
 	c.in.free()
 	cause := context.Cause(c.ctx) // set if the writer or Close closed the connection first
 	c.Close(err)
+	c.slot.Release()
 	l.logClose(c, err, cause)
 	l.count.closed.Inc()
 	l.mu.Lock()

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/duolog/duolog/internal/descriptors"
 	"github.com/duolog/duolog/internal/metrics"
 )
 
@@ -44,6 +45,10 @@ type Options struct {
 
 	MaxConnections      int // total open connections
 	MaxConnectionsPerIP int // open connections per address; see also Listener.SetMaxConnections
+
+	// Admit acquires a descriptor slot for a new connection, or returns the reason to reject it. It may wait until done
+	// is closed. evict closes the connection. Nil admits all connections.
+	Admit func(done <-chan struct{}, evict func()) (*descriptors.Slot, error)
 
 	// Delay returns how long a new connection from an address waits before it is served. Nil means no delay.
 	Delay func(netip.Addr) time.Duration

@@ -37,6 +37,9 @@ type sniffedConn struct {
 	sniffed  bool
 }
 
+// NetConn returns the underlying connection, as the method of tls.Conn does.
+func (c *sniffedConn) NetConn() net.Conn { return c.Conn }
+
 func (c *sniffedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if c.sniffed {

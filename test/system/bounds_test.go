@@ -246,7 +246,7 @@ const idleConnections = 10_000
 
 func TestTenThousandIdleConnections(t *testing.T) {
 	t.Parallel()
-	want := raiseFileLimit(t, idleConnections+1000) - 1000
+	want := raiseFileLimit(t, 2*idleConnections)/2 - 100 // the node keeps a reserve
 	n := startBoundedNode(t, 128<<20)
 	for i := range min(idleConnections, want) {
 		dial(t, []string{n.Kafka, n.RocketMQ}[i%2])

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/duolog/duolog/internal/descriptors"
 	"github.com/duolog/duolog/internal/sealed"
 	"github.com/duolog/duolog/internal/vfs"
 )
@@ -259,18 +260,18 @@ func (s *Set) forget(sequence uint64) {
 	}
 }
 
-// evict closes the least recently used idle pack if too many are open. The caller holds mu.
+// evict closes the least recently used idle packs while too many are open. The caller holds mu.
 func (s *Set) evict() {
-	if len(s.open) < maxOpen {
-		return
-	}
-	oldest, found := uint64(0), false
-	for sequence, p := range s.open {
-		if p.users == 0 && (!found || p.used < s.open[oldest].used) {
-			oldest, found = sequence, true
+	for descriptors.CacheFull(len(s.open), maxOpen) {
+		oldest, found := uint64(0), false
+		for sequence, p := range s.open {
+			if p.users == 0 && (!found || p.used < s.open[oldest].used) {
+				oldest, found = sequence, true
+			}
 		}
-	}
-	if found {
+		if !found {
+			return
+		}
 		s.forget(oldest)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"path"
 	"sync"
 
+	"github.com/duolog/duolog/internal/descriptors"
 	"github.com/duolog/duolog/internal/vfs"
 )
 
@@ -140,6 +141,7 @@ func (h *handles) release(s *segment) {
 func (h *handles) adopt(s *segment, f vfs.File) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.evict()
 	h.open = append(h.open, s)
 	h.tick++
 	s.handle = handle{file: f, refs: 1, used: h.tick}
@@ -164,12 +166,18 @@ func (h *handles) retire(s *segment) (busy bool) {
 	return s.handle.refs > 0
 }
 
-// evict closes the least recently used idle file if too many are open. The caller holds h.mu, and its own segment has
-// no open file.
+// evict closes the least recently used idle files while too many are open. The caller holds h.mu, and its own segment
+// has no open file.
 func (h *handles) evict() {
-	if len(h.open) < maxOpenFiles {
-		return
+	for descriptors.CacheFull(len(h.open), maxOpenFiles) {
+		if !h.evictOldest() {
+			return
+		}
 	}
+}
+
+// evictOldest closes the least recently used idle file. It returns false if there is none.
+func (h *handles) evictOldest() bool {
 	oldest := -1
 	for i, s := range h.open {
 		s.handle.mu.Lock()
@@ -179,7 +187,7 @@ func (h *handles) evict() {
 		s.handle.mu.Unlock()
 	}
 	if oldest < 0 {
-		return
+		return false
 	}
 	s := h.open[oldest]
 	s.handle.mu.Lock()
@@ -188,6 +196,7 @@ func (h *handles) evict() {
 		s.handle.close()
 		h.open = append(h.open[:oldest], h.open[oldest+1:]...)
 	}
+	return true
 }
 
 // advise updates the kernel's read-ahead advice if it has changed. The caller must hold the handle's mutex.

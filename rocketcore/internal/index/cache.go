@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"sync"
 
+	"github.com/duolog/duolog/internal/descriptors"
 	"github.com/duolog/duolog/internal/lru"
 )
 
@@ -81,7 +82,7 @@ func (f *files) get(n Name, make func(Name) (*file, error)) (*file, error) {
 	}
 	made.users = 1
 	f.open[n] = f.order.PushFront(made)
-	for e := f.order.Back(); e != nil && len(f.open) > f.limit; {
+	for e := f.order.Back(); e != nil && descriptors.CacheFull(len(f.open)-1, f.limit); {
 		idle, before := e.Value.(*file), e.Prev()
 		if idle.users == 0 {
 			f.remove(e)

@@ -36,7 +36,7 @@ const (
 	// mqttListeners is the number of listeners per server. Each has its own range of client ports.
 	mqttListeners = 4
 	// spareDescriptors are left to a server for its files and listeners.
-	spareDescriptors = 1000
+	spareDescriptors = 3000
 	// idleHold lets the memory of the connection setup be reused or released.
 	idleHold = 5 * time.Second
 )

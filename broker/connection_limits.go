@@ -1,0 +1,195 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/internal/descriptors"
+	"github.com/duolog/duolog/internal/loglimit"
+	"github.com/duolog/duolog/internal/metrics"
+	"github.com/duolog/duolog/internal/ticks"
+)
+
+// connectionLimits keeps connections within the process's descriptor limit. Clients, HTTP and other nodes have separate
+// pools, so that probes and peers still connect when clients have filled theirs.
+type connectionLimits struct {
+	b                         *Broker
+	clients, http, handshakes *descriptors.Pool
+	shards                    atomic.Int64 // local shard replicas
+
+	rejected     metrics.Counter
+	lastRejected atomic.Pointer[time.Time]
+	evicted      *metrics.CounterFamily
+	evictionLog  loglimit.Limit
+}
+
+const raiseLimitAdvice = "raise the open file limit of the node's process (ulimit -n, LimitNOFILE=, --ulimit nofile=)"
+
+func newConnectionLimits(b *Broker) *connectionLimits {
+	c := &connectionLimits{
+		b: b,
+		rejected: b.metrics.Counter("duolog_client_connections_rejected_total",
+			"Client connections rejected or closed because the open file limit leaves no room for them."),
+		evicted: b.metrics.Counters("duolog_idle_connections_evicted_total",
+			"Idle connections to an HTTP or controller listener that were closed to admit a new one.", "listener"),
+	}
+	c.clients = descriptors.NewPool(func() int { return c.plan().Clients })
+	c.http = descriptors.NewPool(func() int { return c.plan().HTTP })
+	c.handshakes = descriptors.NewPool(func() int { return c.plan().Handshakes })
+	b.metrics.GaugeFunc("duolog_client_connections", "Open connections on all client listeners.",
+		func() float64 { return float64(c.clients.Len()) })
+	b.metrics.GaugeFunc("duolog_client_connections_limit",
+		"Connections on all client listeners that the open file limit leaves room for.",
+		func() float64 { return float64(c.plan().Clients) })
+	return c
+}
+
+// plan returns the current shares. They follow the limit, the shards and the nodes.
+func (c *connectionLimits) plan() descriptors.Plan {
+	o := &c.b.opts
+	needs := descriptors.Needs{
+		Shards: int(c.shards.Load()), Listeners: len(o.Listeners), OpenFiles: descriptors.OpenFiles(),
+	}
+	for _, l := range o.Listeners {
+		if l.Protocol == config.HTTP {
+			needs.HTTPListeners++
+		}
+	}
+	if meta := c.b.metadata.Load(); meta != nil {
+		for range meta.Image().Nodes() {
+			needs.Nodes++
+		}
+	}
+	return descriptors.Divide(o.DescriptorLimit(), needs)
+}
+
+// admitClient implements wire.Options.Admit for client listeners.
+func (c *connectionLimits) admitClient(_ <-chan struct{}, evict func()) (*descriptors.Slot, error) {
+	if slot := c.clients.TryAcquire(evict); slot != nil {
+		return slot, nil
+	}
+	c.countRejected(1)
+	return nil, fmt.Errorf("node has reached its limit of %s", c.describeLimit())
+}
+
+func (c *connectionLimits) countRejected(n int) {
+	for range n {
+		c.rejected.Inc()
+	}
+	c.lastRejected.Store(new(time.Now()))
+}
+
+func (c *connectionLimits) describeLimit() string {
+	p := c.plan()
+	return fmt.Sprintf("%d client connections, which follows from its limit of %d open files; %s", p.Clients, p.Limit,
+		raiseLimitAdvice)
+}
+
+// admitEvicting returns the wire.Options.Admit of a listener on which a new connection replaces an idle one.
+func (c *connectionLimits) admitEvicting(pool *descriptors.Pool, listener string) admitFunc {
+	evicted := c.evicted.With(listener)
+	return func(done <-chan struct{}, evict func()) (*descriptors.Slot, error) {
+		slot := pool.Acquire(done, func() {
+			evict()
+			evicted.Inc()
+			if skipped, ok := c.evictionLog.Allow(time.Now()); ok {
+				c.b.log.Warn("connection limit reached; closed an idle connection to admit a new one. Check for a "+
+					"client that leaks connections", "listener", listener, "limit", pool.Len()+1,
+					"open_file_limit", c.plan().Limit, "suppressed", skipped)
+			}
+		})
+		if slot == nil {
+			return nil, net.ErrClosed
+		}
+		return slot, nil
+	}
+}
+
+type admitFunc = func(done <-chan struct{}, evict func()) (*descriptors.Slot, error)
+
+// setShards records the number of local shard replicas, and makes room for their files.
+func (c *connectionLimits) setShards(n int) {
+	c.shards.Store(int64(n))
+	c.trim()
+}
+
+// trimTolerance keeps files that are open only briefly from closing client connections.
+const trimTolerance = 16
+
+// trim closes the newest client connections if the reserve has grown, or the limit was lowered, since they were
+// admitted.
+func (c *connectionLimits) trim() {
+	if n := c.clients.Trim(trimTolerance); n > 0 {
+		c.countRejected(n)
+		c.b.log.Warn("closed the newest client connections to keep descriptors for the logs", "closed", n,
+			"limit", c.describeLimit())
+	}
+}
+
+func (c *connectionLimits) watch(ctx context.Context) {
+	for range ticks.Every(ctx, time.Second) {
+		c.trim()
+	}
+}
+
+// problem describes a recent rejection, or returns "".
+func (c *connectionLimits) problem() string {
+	const recent = time.Minute
+	if last := c.lastRejected.Load(); last == nil || time.Since(*last) > recent {
+		return ""
+	}
+	return "connections were rejected in the last minute at the limit of " + c.describeLimit()
+}
+
+// pooledListener admits the connections of an HTTP listener to a pool.
+type pooledListener struct {
+	net.Listener
+	admit  admitFunc
+	closed chan struct{}
+	once   sync.Once
+}
+
+func (l *pooledListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	closeConn := func() { _ = conn.Close() } // no request is in flight
+	slot, err := l.admit(l.closed, closeConn)
+	if err != nil {
+		closeConn()
+		return nil, err
+	}
+	return &pooledConn{Conn: conn, slot: slot}, nil
+}
+
+func (l *pooledListener) Close() error {
+	l.once.Do(func() { close(l.closed) })
+	return l.Listener.Close()
+}
+
+type pooledConn struct {
+	net.Conn
+	slot *descriptors.Slot
+}
+
+func (c *pooledConn) Close() error {
+	defer c.slot.Release()
+	return c.Conn.Close()
+}
+
+// trackIdle implements http.Server.ConnState: a connection can be evicted unless it has a request in flight.
+func trackIdle(conn net.Conn, state http.ConnState) {
+	if wrapper, ok := conn.(interface{ NetConn() net.Conn }); ok {
+		conn = wrapper.NetConn()
+	}
+	if pooled, ok := conn.(*pooledConn); ok {
+		pooled.slot.SetIdle(state == http.StateNew || state == http.StateIdle)
+	}
+}
