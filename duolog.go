@@ -31,7 +31,8 @@ import (
 
 // Options configures a broker. The zero value runs an in-memory broker on free ports with automatic topic creation.
 type Options struct {
-	// Dir is the data directory. It is created if missing. If Dir is empty, all data is kept in memory.
+	// Dir is the data directory. It is created if missing. If Dir is empty, all data is kept in memory. A directory
+	// of an older version keeps its feature level for 24 hours, or until `duolog upgrade finalize`.
 	Dir string
 	// Partitions is the partition count of topics that are created without one. Default 4.
 	Partitions int

@@ -108,6 +108,7 @@ func (b *Broker) kafkaOptions() kafkacompat.Options {
 		NoAutoCreate: o.NoKafkaAutoCreate, NoDeleteTopics: o.NoDeleteTopics, Partitions: o.Partitions, Share: o.Share,
 		MaxOffsetMetadata: o.MaxOffsetMetadata, FetchSessions: o.FetchSessions, ReadLeaders: o.ReadLeaders,
 		SlowAfter: o.SlowRequest, Logins: o.KafkaLogins(), Settings: b.settings, Placement: b.meta,
+		Upgrades: b.meta,
 	}
 	k.FetchMemoryBytes, k.MaxFetchBytes = o.FetchLimits()
 	k.RequestBytes, k.SessionPartitions = o.KafkaRequestBytes(), o.SessionPartitions()

@@ -10,6 +10,7 @@ import (
 	"github.com/duolog/duolog/broker/stats"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/kraft/placement"
+	"github.com/duolog/duolog/kraft/upgrade"
 	"github.com/duolog/duolog/service/route"
 )
 
@@ -22,6 +23,8 @@ type cluster struct {
 	Moving       int          `json:"moving"`
 	// Placement is absent while the metadata quorum has no leader.
 	Placement *placement.Report `json:"placement,omitempty"`
+	// Upgrade is absent while the metadata quorum has no leader.
+	Upgrade *upgrade.Status `json:"upgrade,omitempty"`
 }
 
 type node struct {
@@ -80,6 +83,7 @@ func getCluster(c *call, k *admin.Client, _ none) (cluster, error) {
 	}
 	if err == nil && out.Quorum.Leader >= 0 {
 		out.Placement, _ = k.Placement(c.ctx, false) // the rest is useful without it
+		out.Upgrade, _ = k.Cluster.UpgradeStatus(c.ctx)
 	}
 	return out, err
 }

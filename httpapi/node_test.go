@@ -44,7 +44,10 @@ func start(t *testing.T, settings ...string) caller {
 	return c
 }
 
-func open(t *testing.T, settings ...string) (c caller, err error) {
+func open(t *testing.T, settings ...string) (caller, error) { return openAtLevel(t, 0, settings...) }
+
+// openAtLevel starts a node of a new cluster with a feature level; 0 selects the highest.
+func openAtLevel(t *testing.T, level int32, settings ...string) (c caller, err error) {
 	var given []config.GivenSetting
 	for _, s := range settings {
 		name, value, _ := strings.Cut(s, "=")
@@ -59,6 +62,7 @@ func open(t *testing.T, settings ...string) (c caller, err error) {
 		header: http.Header{"Content-Type": {"application/json"}},
 	}
 	o.DataDir, o.Logger, o.DiskWatermark, o.DiskCleaning = t.TempDir(), slog.New(slog.DiscardHandler), 100, 100
+	o.InitialFeatureLevel = level
 	web := func(a *broker.API) http.Handler {
 		c.handler = New(a)
 		return c.handler

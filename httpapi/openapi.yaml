@@ -147,6 +147,30 @@ paths:
       responses:
         "204": {description: Done}
         default: {$ref: "#/components/responses/Error"}
+  /upgrade:
+    get:
+      operationId: getUpgrade
+      tags: [cluster]
+      summary: Show the feature level and the state of an upgrade
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Upgrade"}
+        default: {$ref: "#/components/responses/Error"}
+  /upgrade/finalize:
+    post:
+      operationId: finalizeUpgrade
+      tags: [cluster]
+      summary: Raise the feature level, which rules out a rollback
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Upgrade"}
+        default: {$ref: "#/components/responses/Error"}
   /settings:
     get:
       operationId: getSettings
@@ -1427,6 +1451,27 @@ components:
         quorum: {$ref: "#/components/schemas/Quorum"}
         moving: {type: integer, description: Partitions that are moving alone or with their shard}
         placement: {$ref: "#/components/schemas/Placement"}
+        upgrade: {$ref: "#/components/schemas/Upgrade"}
+    Upgrade:
+      type: object
+      required: [state, featureLevel, targetLevel, automatic, nodes]
+      properties:
+        state: {type: string, enum: [finalized, blocked, ready], description: A rollback is possible unless finalized}
+        featureLevel: {type: integer}
+        targetLevel: {type: integer, description: The highest level that any running node supports}
+        reason: {type: string, description: Why the upgrade is blocked}
+        automatic: {type: boolean, description: Whether the settings of all nodes allow automatic finalization}
+        finalizeAt: {type: integer, format: int64, description: Time of automatic finalization in Unix milliseconds}
+        nodes: {type: array, items: {$ref: "#/components/schemas/NodeUpgrade"}}
+    NodeUpgrade:
+      type: object
+      required: [id, up]
+      properties:
+        id: {type: integer}
+        up: {type: boolean}
+        version: {type: string, description: Absent for releases up to 0.2.0}
+        supportedLevel: {type: integer, description: Absent if the node is down}
+        upgradedAt: {type: integer, format: int64, description: First start with the target level in Unix milliseconds}
     Placement:
       type: object
       description: Absent while the metadata quorum has no leader

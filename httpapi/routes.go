@@ -39,6 +39,8 @@ func routes() []endpoint {
 		on("DELETE /nodes/{node}", withKafka(removeNode)),
 		on("PUT /quorum/voters/{node}", withKafka(addVoter)),
 		on("DELETE /quorum/voters/{node}", withKafka(removeVoter)),
+		on("GET /upgrade", withKafka(getUpgrade)),
+		on("POST /upgrade/finalize", withKafka(finalizeUpgrade)),
 		on("GET /settings", withKafka(getSettings)),
 		on("PATCH /settings", withKafka(changeSettings)),
 		on("GET /clients", listClients),

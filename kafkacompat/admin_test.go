@@ -23,11 +23,12 @@ func TestApiVersionsFollowsTheTable(t *testing.T) {
 		if p := got.ApiKeys[0]; p.ApiKey != 0 || p.MinVersion != 0 || p.MaxVersion != 13 {
 			t.Errorf("Produce is advertised as %+v", p)
 		}
-		if version >= 3 && (len(got.SupportedFeatures) != 4 || len(got.FinalizedFeatures) != 4 ||
+		if version >= 3 && (len(got.SupportedFeatures) != 5 || len(got.FinalizedFeatures) != 5 ||
 			got.FinalizedFeatures[0].MaxVersionLevel != 7 ||
 			got.FinalizedFeatures[1].Name != "transaction.version" || got.FinalizedFeatures[1].MaxVersionLevel != 2 ||
 			got.FinalizedFeatures[2].Name != "group.version" || got.FinalizedFeatures[2].MaxVersionLevel != 1 ||
 			got.FinalizedFeatures[3].Name != "share.version" || got.FinalizedFeatures[3].MaxVersionLevel != 1 ||
+			got.FinalizedFeatures[4].Name != "duolog.version" ||
 			got.FinalizedFeaturesEpoch != int64(d.node.Image().Version())) {
 			t.Errorf("v%d: features %+v", version, got)
 		}
@@ -313,7 +314,8 @@ func TestFindCoordinator(t *testing.T) {
 	// Until all nodes support transactions, transactional ids are rejected. librdkafka sends version 2 and treats only
 	// authorization errors as fatal.
 	d.node.image.Store(newOldTestNode(t, d.Port(), 3).Image())
-	const why = `transactions require all nodes to be upgraded: transactional id "tx"`
+	const why = `a transaction requires a higher feature level: upgrade all nodes and run duolog upgrade finalize ` +
+		`(transactional id "tx")`
 	for version := int16(1); version <= 6; version++ {
 		send(t, c, req, version)
 		resp := receive(t, c, version, kmsg.NewPtrFindCoordinatorResponse())

@@ -228,8 +228,7 @@ func checkGroupFilter(img *image.Image, ops []controller.ConfigOp) error {
 		case err != nil:
 			return faultf(invalidConfig, "%s: %v", op.Name, err)
 		case parsed.HasQuotedNames() && !controller.QuotedFilterNames(img):
-			return faultf(invalidConfig, "%s: older nodes cannot parse quoted property names; upgrade all nodes",
-				op.Name)
+			return faultf(invalidConfig, "%s: a quoted property name %s", op.Name, controller.NeedsHigherLevel)
 		}
 	}
 	return nil

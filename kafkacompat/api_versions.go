@@ -48,7 +48,7 @@ func (f *Front) apiVersions(r *kafka.Request) kafka.Reply {
 	resp.FinalizedFeaturesEpoch = int64(img.Version())
 	for _, known := range features(img) {
 		resp.SupportedFeatures = append(resp.SupportedFeatures, kmsg.ApiVersionsResponseSupportedFeature{
-			Name: known.name, MinVersion: known.level, MaxVersion: known.level,
+			Name: known.name, MinVersion: known.lowest, MaxVersion: known.highest,
 		})
 		resp.FinalizedFeatures = append(resp.FinalizedFeatures, kmsg.ApiVersionsResponseFinalizedFeature{
 			Name: known.name, MinVersionLevel: known.level, MaxVersionLevel: known.level,

@@ -341,6 +341,9 @@ func TestFeatures(t *testing.T) {
 		"transactions as they are": {1, 2, []string{"transaction.version"}, 0},
 		"one that is not there":    {1, 1, []string{"streams.version"}, invalidUpdateVersion},
 		"disable when disabled":    {2, 0, []string{"streams.version"}, 0},
+		"feature level as it is":   {1, controller.FeatureLevel, []string{"duolog.version"}, 0},
+		"feature level down":       {3, controller.FeatureLevel - 1, []string{"duolog.version"}, invalidUpdateVersion},
+		"feature level unknown":    {1, controller.FeatureLevel + 1, []string{"duolog.version"}, invalidUpdateVersion},
 		"twice":                    {1, 7, []string{"metadata.version", "metadata.version"}, invalidRequest},
 	} {
 		for version := int16(0); version <= 2; version++ {

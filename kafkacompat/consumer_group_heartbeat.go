@@ -71,8 +71,8 @@ func completeRejoin(req *kmsg.ConsumerGroupHeartbeatRequest) {
 
 func (f *Front) consumerCoordinator(req *kmsg.ConsumerGroupHeartbeatRequest) (*group.Host, error) {
 	if !controller.ConsumerGroups(f.svc.Image()) {
-		return nil, faultf(unsupportedVersion, "not all nodes support the consumer group protocol (KIP-848) yet; "+
-			"upgrade them, or set group.protocol=classic in the client")
+		return nil, faultf(unsupportedVersion, "the consumer group protocol (KIP-848) %s, or set "+
+			"group.protocol=classic in the client", controller.NeedsHigherLevel)
 	}
 	if reason := validateHeartbeat(req); reason != "" {
 		return nil, faultf(invalidRequest, "%s", reason)

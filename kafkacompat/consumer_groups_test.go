@@ -247,7 +247,8 @@ func TestConsumerProtocolRejectedWithOlderNodes(t *testing.T) {
 	}
 	n.node.image.Store(img)
 	r := beat(t, n.dial(), consumerHeartbeat("a", 0, nil))
-	const why = "not all nodes support the consumer group protocol (KIP-848) yet; upgrade them, or set " +
+	const why = "the consumer group protocol (KIP-848) requires a higher feature level: upgrade all nodes and " +
+		"run duolog upgrade finalize, or set " +
 		"group.protocol=classic in the client"
 	if r.ErrorCode != unsupportedVersion || deref(r.ErrorMessage) != why {
 		t.Errorf("%+v: %s", r, deref(r.ErrorMessage))

@@ -33,7 +33,7 @@ type QuorumMember struct {
 	LastCaughtUp int64
 }
 
-func (f *Front) describeQuorum(_ context.Context, r *kafka.Request) (kafka.Response, error) {
+func (f *Front) describeQuorum(ctx context.Context, r *kafka.Request) (kafka.Response, error) {
 	req := r.Body.(*kmsg.DescribeQuorumRequest)
 	quorum, img := f.node.Quorum(), f.svc.Image()
 	resp, requested := kmsg.NewPtrDescribeQuorumResponse(), seen[topicPartition]{}
@@ -52,6 +52,8 @@ func (f *Front) describeQuorum(_ context.Context, r *kafka.Request) (kafka.Respo
 			resp.Nodes = append(resp.Nodes, quorumNode(img, m.Node, r.Conn.Listener()))
 		}
 	}
+	err := f.describeUpgrade(ctx, &req.UnknownTags, &resp.UnknownTags)
+	resp.ErrorCode, resp.ErrorMessage = codeOf(err), errorMessage(err)
 	return resp, nil
 }
 

@@ -99,6 +99,7 @@ const (
 	duplicateResource                  Code = 92
 	unacceptableCredential             Code = 93
 	invalidUpdateVersion               Code = 95
+	featureUpdateFailed                Code = 96
 	unknownTopicID                     Code = 100
 	brokerIDNotRegistered              Code = 102
 	staleBrokerEpoch                   Code = 77
@@ -247,6 +248,7 @@ var errorCodes = []struct {
 	{controller.ErrUnknownMechanism, unsupportedSASLMechanism},
 	{controller.ErrUnknownCredential, resourceNotFound},
 	{controller.ErrFeatureLevel, unsupportedVersion},
+	{controller.ErrUpgradeBlocked, featureUpdateFailed},
 	{controller.ErrStaleIncarnation, staleBrokerEpoch},
 	{controller.ErrOtherCluster, inconsistentClusterID},
 

@@ -87,7 +87,7 @@ func findCoordinatorOf(
 		}
 	case kind == transactionCoordinator:
 		if keyType = "transactional id"; !controller.Transactions(img) {
-			return 0, image.Listener{}, faultf(unsupportedVersion, "%s: transactional id %.100q", noTransactionsYet,
+			return 0, image.Listener{}, faultf(unsupportedVersion, "%s (transactional id %.100q)", noTransactionsYet,
 				key)
 		}
 	default:

@@ -51,7 +51,7 @@ func (f *Front) initProducer(ctx context.Context, req *kmsg.InitProducerIDReques
 	case id != nil && *id == "":
 		return txn.NoProducer, txn.ErrNoID
 	case id != nil && !controller.Transactions(f.svc.Image()):
-		return txn.NoProducer, faultf(transactionalIDAuthorizationFailed, "%s: transactional id %.100q",
+		return txn.NoProducer, faultf(transactionalIDAuthorizationFailed, "%s (transactional id %.100q)",
 			noTransactionsYet, *id)
 	case id != nil:
 		host, err := f.svc.Coordinators.TransactionHost(*id)

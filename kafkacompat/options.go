@@ -29,6 +29,8 @@ type Options struct {
 
 	// Placement serves the placement requests of duolog's own tools; nil: they are ignored.
 	Placement Placement
+	// Upgrades serves the requests about the feature level; nil: it can only be described.
+	Upgrades Upgrades
 
 	// Logins configures the listeners that require SASL authentication, by name.
 	Logins map[string]Login

@@ -131,7 +131,7 @@ func checkProduce(img *image.Image, req *kmsg.ProduceRequest) error {
 	case req.Acks < -1 || req.Acks > 1:
 		return faultf(invalidRequiredAcks, "acks is %d, must be -1, 0 or 1", req.Acks)
 	case req.TransactionID != nil && !controller.Transactions(img):
-		return faultf(transactionalIDAuthorizationFailed, "%s: transactional id %.100q", noTransactionsYet,
+		return faultf(transactionalIDAuthorizationFailed, "%s (transactional id %.100q)", noTransactionsYet,
 			*req.TransactionID)
 	}
 	return nil

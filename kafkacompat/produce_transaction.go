@@ -5,12 +5,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/protocol/kafka"
 	"github.com/duolog/duolog/service/produce"
 )
 
-// noTransactionsYet is the error message for a transactional id while the cluster has older nodes.
-const noTransactionsYet = "transactions require all nodes to be upgraded"
+// noTransactionsYet is the error message for a transactional id below the feature level of transactions.
+const noTransactionsYet = "a transaction " + controller.NeedsHigherLevel
 
 // The first Produce version that supports TRANSACTION_ABORTABLE, and the first in which the broker adds partitions to a
 // transaction implicitly and each transaction has its own epoch.

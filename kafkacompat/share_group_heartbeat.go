@@ -29,8 +29,8 @@ func (f *Front) shareGroupHeartbeat(r *kafka.Request) kafka.Reply {
 	}, shareHeartbeatResponse)
 }
 
-// noSharesYet is the error message for share group requests while the cluster has older nodes.
-const noSharesYet = "not all nodes support share groups (KIP-932) yet; upgrade them"
+// noSharesYet is the error message for share group requests below their feature level.
+const noSharesYet = "a share group (KIP-932) " + controller.NeedsHigherLevel
 
 func (f *Front) shareCoordinator(req *kmsg.ShareGroupHeartbeatRequest) (*group.Host, error) {
 	if !controller.Leases(f.svc.Image()) {

@@ -193,7 +193,7 @@ func (n *Node) balanceOnce(ctx context.Context, img *image.Image, pacing *partit
 	}
 	usage := n.usage(ctx, img)
 	m, ok := firstMove(usage.sized(c))
-	if !ok || m.Reason.Required() || !requested && !usage.balancer() {
+	if !ok || m.Reason.Required() || usage.observingClients() || !requested && !usage.balancer() {
 		return nil
 	}
 	if err := n.move(ctx, img, m); !errors.Is(err, controller.ErrStalePlan) {

@@ -35,7 +35,10 @@ func (n *Node) evacuateSlots(ctx context.Context) error {
 // balanceSlots starts all planned slot moves at once, because they copy little.
 func (n *Node) balanceSlots(ctx context.Context, img *image.Image, requested bool) error {
 	moves := planSlots(img)
-	if len(moves) == 0 || !requested && !n.usage(ctx, img).balancer() {
+	if len(moves) == 0 {
+		return nil
+	}
+	if usage := n.usage(ctx, img); usage.observingClients() || !requested && !usage.balancer() {
 		return nil
 	}
 	return n.moveSlots(ctx, moves)

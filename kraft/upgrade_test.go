@@ -85,7 +85,7 @@ func TestRollingUpgrade(t *testing.T) {
 		expectLevel(t, follower, 1)
 		follower.cfg.Rack = "west"
 		const want = "a node with a rack or a single role (broker.rack, process.roles) requires feature level 2, " +
-			"but the cluster has 1"
+			"but the cluster has 1: upgrade all nodes and run duolog upgrade finalize"
 		if err := follower.Register(t.Context(), address); !errors.Is(err, controller.ErrFeatureLevel) ||
 			!strings.Contains(err.Error(), want) {
 			t.Errorf("a rack before finalization: %v", err)
@@ -273,33 +273,52 @@ func TestSingleNodeFinalization(t *testing.T) {
 	}
 }
 
+// The topic's partitions are unbalanced when partition moves become available, but its RocketMQ clients cannot have
+// been recorded yet.
 func TestBalancerWaitsForClientsAfterFinalization(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := upgradedCluster(t, nil)
+		c := newCluster()
 		defer c.stop(t)
-		paused := func() string {
-			report, err := c.nodes[1].Placement(t.Context(), false)
-			must.OK(t, err)
-			return report.Paused
+		c.adapt = func(cfg *Config) { cfg.maxLevel = 8 }
+		c.start(t, 1, 2, 3)
+		_, err := c.nodes[1].Propose(t.Context(), &controller.CreateTopics{Origin: image.ByKafka,
+			Topics: []controller.NewTopic{{Name: "orders", Queues: 12, Replicas: -1, Broker: "broker-0"}}})
+		must.OK(t, err)
+		withBalancer := func(cfg *Config) {
+			cfg.Policy = func() Policy { return Policy{ReplicationFactor: 3, Balance: true, Interval: time.Second} }
 		}
-		if paused() == observingReason {
-			t.Error("the balancer is paused before finalization")
+		c.restart(t, withBalancer, 1, 2, 3)
+		time.Sleep(5 * time.Second)
+		leader, follower := c.leader(t)
+		term := int64(0)
+		electShardLeaders := func() {
+			term++
+			for s := range leader.Image().Shards() {
+				must.OK(t, leader.ReportLeader(t.Context(), s.ID, s.Replicas[0].Node, term))
+			}
 		}
-		must.OK(t, c.nodes[1].FinalizeUpgrade(t.Context()))
+		electShardLeaders()
+
+		must.OK(t, leader.FinalizeUpgrade(t.Context()))
 		time.Sleep(observationPeriod / 2)
-		if paused() != observingReason {
-			t.Error("the balancer is not paused after finalization")
+		must.OK(t, leader.Rebalance(t.Context()))
+		report, err := leader.Placement(t.Context(), false)
+		must.OK(t, err)
+		if balancerMoving(leader.Image()) || report.Paused != observingReason || len(report.PartitionMoves) == 0 {
+			t.Fatalf("the balancer does not wait after finalization: %+v", report)
 		}
-		c.restart(t, nil, 2)
-		time.Sleep(observationPeriod/2 + 10*time.Second)
-		if !c.nodes[1].usage(t.Context(), c.nodes[1].Image()).observingClients() {
-			t.Error("the restarted node does not observe its clients again")
+
+		c.restart(t, withBalancer, follower.ID())
+		electShardLeaders()
+		time.Sleep(observationPeriod - 10*time.Second)
+		if balancerMoving(leader.Image()) {
+			t.Fatal("the balancer does not wait for the clients of a restarted node")
 		}
-		time.Sleep(observationPeriod / 2)
-		if c.nodes[1].usage(t.Context(), c.nodes[1].Image()).observingClients() || paused() == observingReason {
-			t.Error("the balancer is still paused")
+		time.Sleep(20 * time.Second)
+		if !balancerMoving(leader.Image()) {
+			t.Error("the balancer does not resume")
 		}
-		if text := identityText(t, c.nodes[2]); strings.Contains(text, "upgrade.") {
+		if text := identityText(t, leader); strings.Contains(text, "upgrade.") {
 			t.Errorf("the identity file still describes an upgrade:\n%s", text)
 		}
 	})

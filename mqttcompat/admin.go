@@ -48,8 +48,7 @@ func (s *session) details() report.SessionDetails {
 // checkLevel returns an error while some node may not serve MQTT state.
 func (f *Front) checkLevel() error {
 	if img := f.svc.Image(); !controller.MQTT(img) {
-		return fault.New(fault.Unavailable, "MQTT needs a higher feature level than the cluster's %d; finish the upgrade",
-			img.FeatureLevel())
+		return fault.New(fault.Unavailable, "MQTT %s", controller.NeedsHigherLevel)
 	}
 	return nil
 }

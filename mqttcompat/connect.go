@@ -167,7 +167,7 @@ func (s *session) claim(claimed *cluster.Session, clean bool) (cluster.Result, e
 	switch {
 	case !controller.MQTT(img):
 		return cluster.Result{}, mqtt.Errorf(mqtt.ServerUnavailable,
-			"MQTT needs a higher feature level than the cluster's %d; finish the upgrade", img.FeatureLevel())
+			"MQTT %s", controller.NeedsHigherLevel)
 	case !registered || node.Fenced:
 		return cluster.Result{}, errFenced
 	}

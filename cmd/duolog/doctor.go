@@ -178,6 +178,7 @@ func (d *doctor) examine(ctx context.Context) error {
 	d.checkQuorum(now)
 	if now.leaderless == nil && now.denied == nil {
 		d.checkPlacement(ctx, c)
+		d.checkUpgrade(ctx, c)
 	}
 	switch {
 	case now.closed > 0:

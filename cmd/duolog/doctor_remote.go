@@ -45,7 +45,7 @@ func (v *nodeCheck) checkRemote(values map[string]float64, metrics string) {
 			"raise remote.log.upload.concurrency if the lag does not shrink ("+remoteRunbook+")",
 			"uploads to %s are %s behind", store, time.Duration(lag)*time.Second)
 	case !probed:
-		v.note(verdictWarning, what, "upgrade all nodes, or run duolog doctor again in a minute",
+		v.note(verdictWarning, what, "see duolog upgrade status, or run duolog doctor again in a minute",
 			"%s has not been checked yet", store)
 	default:
 		v.note(verdictOK, what, "", "%s is readable, and no upload or deletion is failing", store)

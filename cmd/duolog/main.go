@@ -123,6 +123,7 @@ func newRoot() *cobra.Command {
 		newSchema(),
 		newConfig(),
 		newQuorum(),
+		newUpgrade(),
 		newBench(),
 		newLog(),
 		newBackup(),

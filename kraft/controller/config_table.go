@@ -125,7 +125,7 @@ func (c *configCheck) value(table *configTable, name, value string) error {
 // name validates a config's name.
 func (c *configCheck) name(table *configTable, name string) error {
 	if def, ok := table.find(name); ok && c.img.FeatureLevel() < def.Level {
-		return c.reject(name, "not supported until all nodes are upgraded")
+		return c.reject(name, NeedsHigherLevel)
 	} else if ok {
 		return c.broker(name)
 	}
@@ -154,7 +154,7 @@ func (c *configCheck) broker(name string) error {
 		return nil
 	}
 	if !PerBroker(c.img) {
-		return c.reject(quoted(name), "per-broker configs require all nodes to be upgraded")
+		return c.reject(quoted(name), "a per-broker config "+NeedsHigherLevel)
 	}
 	if _, ok := c.img.ShardByName(broker); !ok {
 		return c.reject(quoted(name), fmt.Sprintf("unknown broker %s", quoted(broker)))
@@ -219,10 +219,14 @@ func checkBool(value string, c *configCheck) string { return oneOf("true", "fals
 // decision.
 func since(level int32, now, before func(string, *configCheck) string) func(string, *configCheck) string {
 	return func(value string, c *configCheck) string {
-		if c.img.FeatureLevel() < level {
-			return before(value, c)
+		if c.img.FeatureLevel() >= level {
+			return now(value, c)
 		}
-		return now(value, c)
+		problem := before(value, c)
+		if problem != "" && !strings.Contains(problem, FinalizeAdvice) && now(value, c) == "" {
+			return NeedsHigherLevel
+		}
+		return problem
 	}
 }
 

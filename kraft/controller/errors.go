@@ -45,7 +45,7 @@ var (
 	ErrInvalidCredential    = errors.New("invalid credential")                                     // UNACCEPTABLE_CREDENTIAL
 	ErrUnknownMechanism     = errors.New("unknown SASL mechanism")                                 // UNSUPPORTED_SASL_MECHANISM
 	ErrUnknownCredential    = errors.New("the user has no such credential")                        // RESOURCE_NOT_FOUND
-	ErrFeatureLevel         = errors.New("not supported until all nodes are upgraded")
+	ErrFeatureLevel         = errors.New("the request " + NeedsHigherLevel)
 	ErrUpgradeBlocked       = errors.New("the upgrade cannot be finalized") // FEATURE_UPDATE_FAILED
 	ErrProducerIDsExhausted = errors.New("producer ids are exhausted")
 )

@@ -107,9 +107,7 @@ var groupConfigs = newConfigTable([]ConfigDef{
 	},
 	{
 		Name: ConsumerFilter, Type: TypeString, optional: true,
-		check: since(filtersLevel, anyValue, func(string, *configCheck) string {
-			return "not supported until all nodes are upgraded"
-		}),
+		check: since(filtersLevel, anyValue, requiresUpgrade),
 		Doc: "An SQL92 expression over headers, key (KEYS) and tag (TAGS). The group's Kafka consumers receive " +
 			"only matching records. It applies to clients whose client.id is the group's name or the Java consumer's " +
 			"default (consumer-GROUP-1).",
@@ -169,7 +167,7 @@ func consumerTime(name, value string, low int64, doc string) ConfigDef {
 }
 
 func requiresUpgrade(string, *configCheck) string {
-	return "not supported until all nodes are upgraded"
+	return NeedsHigherLevel
 }
 
 // PopTopic is one item of PopTopics: a topic, and the number of following members with which each member shares its

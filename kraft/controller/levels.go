@@ -199,13 +199,19 @@ func QuotedFilterNames(img *image.Image) bool { return img.FeatureLevel() >= quo
 // MQTT reports whether all nodes serve the state of MQTT clients for the shards that they lead.
 func MQTT(img *image.Image) bool { return img.FeatureLevel() >= mqttLevel }
 
+const (
+	// FinalizeAdvice belongs in every error for a request that needs a higher feature level.
+	FinalizeAdvice = "upgrade all nodes and run duolog upgrade finalize"
+	// NeedsHigherLevel follows the name of a feature in such an error.
+	NeedsHigherLevel = "requires a higher feature level: " + FinalizeAdvice
+)
+
 // Allowed returns an error if the cluster's feature level is too low for a command.
 func Allowed(img *image.Image, kind, version uint8) error {
 	for _, l := range levels {
 		if uint8(l.kind) == kind && version >= l.version && img.FeatureLevel() < l.level {
-			return reject(ErrFeatureLevel, "%s requires feature level %d, but the cluster has %d: upgrade all nodes, "+
-				"and remove permanently stopped ones",
-				l.description, l.level, img.FeatureLevel())
+			return reject(ErrFeatureLevel, "%s requires feature level %d, but the cluster has %d: %s",
+				l.description, l.level, img.FeatureLevel(), FinalizeAdvice)
 		}
 	}
 	return nil

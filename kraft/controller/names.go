@@ -112,7 +112,7 @@ func checkNewName(img *image.Image, name string, origin image.Origin, internal b
 		return err
 	}
 	if !internal && Reserved(name) && img.FeatureLevel() < configsLevel { // older nodes reject it
-		return errReserved(name)
+		return reject(ErrReservedTopicName, "topic name %q is reserved; using it %s", name, NeedsHigherLevel)
 	}
 	if other, ok := img.AliasOwner(name); ok {
 		return reject(ErrTopicNameCollision, "topic %q: the name is already the alias of topic %q (%s)", name,

@@ -12,8 +12,8 @@ import (
 // Reasons for rejecting values of Kafka's configs.
 const (
 	noFlush      = "flushing is a node setting (flush) that applies to all topics of a shard"
-	noRemote     = "tiered storage requires all nodes to be upgraded"
-	noCompacting = "compaction requires all nodes to be upgraded"
+	noRemote     = "tiered storage " + NeedsHigherLevel
+	noCompacting = "compaction " + NeedsHigherLevel
 	removed      = "removed in Kafka 4"
 )
 
@@ -189,7 +189,7 @@ var topicConfigs = newConfigTable(append([]ConfigDef{
 		"The time in milliseconds after which the log is flushed."+flushed),
 	{
 		Name: TakesDeadLetters, Type: TypeBoolean, Default: "false",
-		check: since(leasesLevel, checkBool, only("false", "share groups require all nodes to be upgraded")),
+		check: since(leasesLevel, checkBool, only("false", "a share group "+NeedsHigherLevel)),
 		Doc:   "Whether groups can use the topic as their dead-letter topic (" + DeadLetterTopic + ").",
 	}, {
 		Name: image.KeySchemaValidation, Type: TypeBoolean, Default: "false", Level: schemasLevel, check: checkBool,
@@ -261,7 +261,7 @@ func noEffectConfig(
 // checkThrottled accepts Kafka's syntax: * or a list of partition:node.
 func checkThrottled(value string, c *configCheck) string {
 	if value != "" && c.img.FeatureLevel() < movesLevel {
-		return "not supported until all nodes are upgraded"
+		return NeedsHigherLevel
 	}
 	if value == "" || value == "*" {
 		return ""

@@ -37,6 +37,11 @@ type Member struct {
 	Report
 }
 
+// Request asks for a Status in the tagged fields of Kafka's DescribeQuorum.
+type Request struct {
+	UpgradeStatus bool `json:"upgradeStatus"`
+}
+
 // State summarizes a Status.
 type State string
 

@@ -126,7 +126,7 @@ func (s *Service) popper(ctx context.Context, r *Pop) (*popper, error) {
 			maxPopMessages)
 	case !controller.Leases(img):
 		return nil,
-			fault.New(fault.Unavailable, "POP consumption is unavailable until all nodes of the cluster are upgraded")
+			fault.New(fault.Unavailable, "POP consumption %s", controller.NeedsHigherLevel)
 	}
 	first, err := s.open(ctx, &r.Read, max(r.QueueID, 0))
 	if err != nil {

@@ -176,7 +176,11 @@ func CheckPartition(t *image.Topic, s *image.Shard, ref *QueueRef) error {
 // NoteRocketMQ records that a RocketMQ client uses a topic, so that its partitions move only with the operator's
 // confirmation. It does not wait.
 func (r *Router) NoteRocketMQ(t *image.Topic) {
-	if t.UsesQueueIDs() || !controller.MovesPartitions(r.Image()) {
+	if t.UsesQueueIDs() {
+		return
+	}
+	if !controller.MovesPartitions(r.Image()) {
+		r.deferMark(t)
 		return
 	}
 	if _, pending := r.marking.LoadOrStore(t.ID, true); pending {

@@ -29,6 +29,7 @@ type Router struct {
 	searches loglimit.Limit // for suggestions
 	config   routeConfig
 	marking  sync.Map // ids of the topics that NoteRocketMQ is recording
+	deferred deferredMarks
 	host     atomic.Pointer[knownHost]
 }
 

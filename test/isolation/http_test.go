@@ -140,7 +140,7 @@ func httpEntries() []entry {
 		"GET /session", "POST /session", "DELETE /session", "GET /openapi.yaml", "GET /cluster",
 		"POST /nodes/{node}/drain", "DELETE /nodes/{node}/drain", "DELETE /nodes/{node}", "PUT /quorum/voters/{node}",
 		"DELETE /quorum/voters/{node}", "GET /settings", "PATCH /settings", "GET /clients", "GET /clients/by-id",
-		"DELETE /clients",
+		"DELETE /clients", "GET /upgrade", "POST /upgrade/finalize",
 		"GET /users", "POST /users", "DELETE /users", "POST /acls", "DELETE /acls", "GET /quotas", "PATCH /quotas",
 	} {
 		entries = append(entries, web(route, unrelated, 0, ""))

@@ -182,7 +182,8 @@ func clusterTools(s *stage) {
 	s.matches("cluster-id", r.stdout, `^Cluster ID: \S{22}$`)
 	r = s.must("", "java",
 		append(s.jvm(toolPackage+"FeatureCommand"), "--bootstrap-server", s.runner.kafka, "describe")...)
-	s.matches("features", r.stdout, `^Feature: metadata\.version +SupportedMinVersion: .*FinalizedVersionLevel: `)
+	s.matches("features", r.stdout, `^Feature: metadata\.version +SupportedMinVersion: .*FinalizedVersionLevel: `,
+		`^Feature: duolog\.version +SupportedMinVersion: 1 .*FinalizedVersionLevel: \d\d`)
 }
 
 // leaderTools runs a leader election and reassigns partitions to their current replicas.

@@ -12,6 +12,7 @@ import { Loaded, Notice } from '../ui/status'
 import { Table, type Column } from '../ui/table'
 import { Badge, Stacked } from '../ui/values'
 import { PartitionMoves } from './topics/moves'
+import { Upgrade } from './upgrade'
 
 type Cluster = Schema['Cluster']
 type Node = Schema['Node']
@@ -24,7 +25,7 @@ export function ClusterPage() {
         {(cluster) => (
           <>
             {new Set(cluster.nodes.map((node) => node.version).filter(Boolean)).size > 1 && (
-              <Notice tone="warn">{t('The nodes run different versions. New features are enabled after all nodes are upgraded.')}</Notice>
+              <Notice tone="warn">{t('The nodes run different versions. New features are enabled after the upgrade is finalized.')}</Notice>
             )}
             {cluster.placement && <PlacementNotices {...cluster.placement} />}
             <div class="stats">
@@ -40,6 +41,7 @@ export function ClusterPage() {
               )}
               <Stat label={t('Feature level')}>{cluster.featureLevel}</Stat>
             </div>
+            {cluster.upgrade && <Upgrade {...cluster.upgrade} />}
             {!!cluster.placement?.moving.length && <PartitionMoves moves={cluster.placement.moving} />}
             <Nodes {...cluster} />
             <div class="columns">
