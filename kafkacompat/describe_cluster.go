@@ -35,7 +35,8 @@ func (f *Front) describeCluster(_ context.Context, r *kafka.Request) (kafka.Resp
 		resp.ErrorCode, resp.ErrorMessage = codeOf(err), errorMessage(err)
 		return resp, nil
 	}
-	if f.clusterBrokers(req, resp, r.Conn.Listener()); len(resp.Brokers) == 0 {
+	f.clusterBrokers(req, resp, r.Conn.Listener())
+	if len(resp.Brokers) == 0 {
 		return nil, errNoAddress
 	}
 	return resp, nil
@@ -47,11 +48,8 @@ func (f *Front) clusterBrokers(req *kmsg.DescribeClusterRequest, resp *kmsg.Desc
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = clusterOperations
 	}
-	for n := range img.Nodes() {
-		address, ok := n.Listener(listener)
-		if !ok || n.Fenced && !req.IncludeFencedBrokers {
-			continue
-		}
+	for _, n := range listedBrokers(img, listener, req.IncludeFencedBrokers) {
+		address, _ := n.Listener(listener)
 		resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{
 			NodeID: int32(n.ID), Host: address.Host, Port: int32(address.Port), IsFenced: n.Fenced,
 			Rack: orNull(n.Rack),

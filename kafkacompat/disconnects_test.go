@@ -12,13 +12,34 @@ import (
 
 	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/kraft/controller"
+	"github.com/duolog/duolog/kraft/image"
 )
+
+// TestMetadataListsFencedCluster: a node keeps answering while the whole cluster stops.
+func TestMetadataListsFencedCluster(t *testing.T) {
+	d := openServer(t, setup{})
+	one, _ := d.node.Image().Node(1)
+	d.node.decide(&controller.FenceNode{Node: 1, Incarnation: one.Incarnation, Fenced: true})
+	c := d.dial(t)
+	metadata := roundTrip(t, c, kmsg.NewPtrMetadataRequest(), 9, kmsg.NewPtrMetadataResponse())
+	if len(metadata.Brokers) != 1 || metadata.Brokers[0].NodeID != 1 {
+		t.Errorf("Metadata lists %+v, want node 1", metadata.Brokers)
+	}
+	cluster := roundTrip(t, c, kmsg.NewPtrDescribeClusterRequest(), 2, kmsg.NewPtrDescribeClusterResponse())
+	if len(cluster.Brokers) != 1 || !cluster.Brokers[0].IsFenced {
+		t.Errorf("DescribeCluster lists %+v, want node 1 as fenced", cluster.Brokers)
+	}
+}
 
 // TestMetadataWithoutNodesCloses: clients forget a cluster that has no nodes (I-45).
 func TestMetadataWithoutNodesCloses(t *testing.T) {
 	d := openServer(t, setup{})
 	one, _ := d.node.Image().Node(1)
-	d.node.decide(&controller.FenceNode{Node: 1, Incarnation: one.Incarnation, Fenced: true})
+	other := []image.Listener{{Name: "OTHER", Protocol: one.Listeners[0].Protocol, Host: "127.0.0.1", Port: 1}}
+	d.node.decide(&controller.RegisterNode{
+		ClusterID: d.node.Image().ClusterID(), Node: 1, Directory: one.Directory, Incarnation: one.Incarnation,
+		Listeners: other,
+	})
 	c := d.dial(t)
 	send(t, c, kmsg.NewPtrMetadataRequest(), 9)
 	if rest, err := io.ReadAll(c); err != nil || len(rest) > 0 {

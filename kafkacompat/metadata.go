@@ -57,11 +57,8 @@ func (f *Front) metadataOf(img *image.Image, listener string) *kmsg.MetadataResp
 	cluster := img.ClusterID()
 	resp.ClusterID = &cluster
 	resp.ControllerID = -1
-	for n := range img.Nodes() {
-		address, ok := endpoint(img, n.ID, listener)
-		if !ok {
-			continue
-		}
+	for _, n := range listedBrokers(img, listener, false) {
+		address, _ := n.Listener(listener)
 		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{
 			NodeID: int32(n.ID), Host: address.Host, Port: int32(address.Port), Rack: orNull(n.Rack),
 		})
@@ -70,6 +67,25 @@ func (f *Front) metadataOf(img *image.Image, listener string) *kmsg.MetadataResp
 		}
 	}
 	return resp
+}
+
+// listedBrokers returns the nodes that clients of a listener are told about. Fenced nodes are left out, unless all are
+// fenced, as while a whole cluster stops: clients then keep the addresses at which it will return.
+func listedBrokers(img *image.Image, listener string, includeFenced bool) []*image.Node {
+	var all, unfenced []*image.Node
+	for n := range img.Nodes() {
+		if _, ok := n.Listener(listener); !ok {
+			continue
+		}
+		all = append(all, n)
+		if !n.Fenced {
+			unfenced = append(unfenced, n)
+		}
+	}
+	if includeFenced || len(unfenced) == 0 {
+		return all
+	}
+	return unfenced
 }
 
 // createMissing auto-creates the missing topics that a request names, if both broker and request allow it, and returns
