@@ -73,10 +73,7 @@ func (n *Node) rejoin(ctx context.Context) error {
 		return err
 	}
 	n.setIdentity(id)
-	if err := n.log.Close(); err != nil {
-		return fmt.Errorf("metadata log: %w", err)
-	}
-	return n.openLog(ctx)
+	return n.reopenLog(ctx, nil)
 }
 
 // replaceLost assigns a new replica id to a directory if this node leads the quorum with a majority. The request is not

@@ -68,25 +68,20 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n.ctx, n.stop = context.WithCancel(context.Background())
-	if err := n.openLog(ctx); err != nil {
+	if err := n.openLog(ctx, nil); err != nil {
 		n.stop()
 		return nil, err
 	}
-	err = n.begin(ctx)
-	for errors.Is(err, errForked) && ctx.Err() == nil {
-		if err = n.rejoin(ctx); err == nil {
-			err = n.begin(ctx)
-		}
-	}
-	if err != nil {
+	if err := n.beginRepaired(ctx); err != nil {
 		return nil, errors.Join(err, n.Close())
 	}
 	n.lastHeartbeatAck.Store(int64(n.uptime()))
 	return n, nil
 }
 
-// openLog opens the metadata log. A node without a cluster first joins or bootstraps one.
-func (n *Node) openLog(ctx context.Context) (err error) {
+// openLog opens the metadata log. A node without a cluster first joins or bootstraps one. See openRepaired for
+// corrupt.
+func (n *Node) openLog(ctx context.Context, corrupt error) error {
 	if n.cfg.Network != nil {
 		n.cfg.Network.Identify(n.identity)
 		n.cfg.Network.Serve(n.introduce, n.notReady)
@@ -106,15 +101,16 @@ func (n *Node) openLog(ctx context.Context) (err error) {
 	if n.cfg.Network != nil {
 		config.Transport = n.cfg.Network.Transport(config.UID, n.nodeOf)
 	}
-	n.log, err = openRepaired(ctx, config)
+	log, err := openRepaired(ctx, config, corrupt)
 	if errors.Is(err, raftlog.ErrReplaced) { // the directory has been assigned a new replica id
 		if err = n.cfg.FS.RemoveAll(config.Dir); err == nil {
-			n.log, err = raftlog.Open(config)
+			log, err = raftlog.Open(config)
 		}
 	}
 	if err != nil {
 		return fmt.Errorf("metadata log: %w", err)
 	}
+	n.log = log // a failed reopening leaves the closed log in place for Close
 	n.opened.Store(true)
 	if n.cfg.Network != nil {
 		n.cfg.Network.Locate(n)

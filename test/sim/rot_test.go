@@ -4,10 +4,12 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/internal/vfs"
 )
 
 func rotOnly(p *Profile) {
@@ -23,6 +25,19 @@ func TestSimRepairsBitRot(t *testing.T) {
 		p.smallSegments = small
 		if r := simulate(t, 1, p); len(r.Violations) > 0 {
 			t.Error(formatTrace(r))
+		}
+	}
+}
+
+// TestSimRepairsDespiteIOErrors fails file operations and crashes nodes while they repair bit rot.
+func TestSimRepairsDespiteIOErrors(t *testing.T) {
+	for seed := *first; seed < *first+uint64(max(1, *seeds/4)); seed++ {
+		p := NewProfile(seed)
+		p.only("rot", "fail", "kill")
+		p.idle()
+		p.mqtt, p.pace = true, 500*time.Millisecond
+		if r := simulate(t, seed, p); len(r.Violations) > 0 {
+			t.Errorf("seed %d: %s", seed, formatTrace(r))
 		}
 	}
 }
@@ -87,4 +102,47 @@ func TestMetadataRepairFindsJoinedVoter(t *testing.T) {
 			w.violate("the metadata log was not replaced")
 		}
 	})
+}
+
+// TestMetadataRotDuringStart corrupts an entry of the metadata log at each file operation of a start, so also after the
+// log was verified and before the entry is replayed. The node must repair the entry and serve.
+func TestMetadataRotDuringStart(t *testing.T) {
+	script(t, func(w *World, _ *clients) {
+		n := w.nodes()[0]
+		for at := int32(1); ; at++ {
+			n.crash(vfs.ProcessCrash)
+			file, off := lastMetadataPayload(n.disk)
+			var operations atomic.Int32
+			n.start()
+			disk := n.running().disk
+			disk.BeforeOp(func(op vfs.Op) {
+				if op.Name != file || n.serves() || operations.Add(1) != at {
+					return
+				}
+				if err := disk.FlipBit(file, off, 0); err != nil {
+					w.violate("corrupt %s: %v", file, err)
+				}
+			})
+			if !w.awaitNodes(n) || operations.Load() < at {
+				return
+			}
+			w.sleep(2 * scrubInterval) // repairs an entry that was corrupted after its replay
+		}
+	})
+}
+
+// lastMetadataPayload returns the position of the last byte of the newest metadata entry that is known to be durable.
+func lastMetadataPayload(fs vfs.FS) (file string, off int64) {
+	for _, name := range filesUnder(fs, "data/metadata") {
+		if kindOf(name) != "metadata segment" {
+			continue
+		}
+		for _, f := range durableFrames(fs, name) {
+			if f.entry && f.bytes > frameHeaderBytes {
+				file = name
+				off = f.off + f.bytes - 1
+			}
+		}
+	}
+	return file, off
 }
