@@ -7,8 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/protocol/remoting"
 	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
@@ -100,6 +102,12 @@ func TestTxnListHasBothKinds(t *testing.T) {
 		t.Errorf("of a group of RocketMQ's there is\n%s\nwant\n%s", text, before)
 	}
 	must.OK(t, c.EndTransaction(t.Context(), kgo.TryCommit))
+	// As in Kafka, a commit is acknowledged when the decision is stored. It is open until its markers are written.
+	bubble.Eventually(t, func() bool {
+		described, err := kadm.NewClient(c).DescribeTransactions(t.Context(), "payments-1")
+		must.OK(t, err)
+		return described["payments-1"].State == "CompleteCommit"
+	})
 	if text := kafka.ok("txn", "list", "-o", "json"); text != before {
 		t.Errorf("after the transaction ended, the list is\n%s\nwant\n%s", text, before)
 	}
