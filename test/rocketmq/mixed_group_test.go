@@ -92,16 +92,28 @@ func (m *groupMember) poll(ctx context.Context, options ...kgo.Opt) {
 	}
 }
 
-// register sends a remoting heartbeat. The member stays registered until ctx is done, also after an error.
+// register sends a remoting heartbeat to the member's node and, as RocketMQ's clients do, to every broker: a broker
+// attributes a request to a member by its connection. The member stays registered until ctx is done, also after an
+// error.
 func (m *groupMember) register(ctx context.Context, kind, model string) (*client.Client, []client.Queue) {
 	r := m.remoting(ctx, m.node)
-	beat := remoting.NewRequest(remoting.HeartBeat)
-	beat.Body = fmt.Appendf(nil, `{"clientID":%q,"consumerDataSet":[{"groupName":%q,"consumeType":%q,`+
-		`"messageModel":%q,"subscriptionDataSet":[{"topic":%q,"subString":"*"}]}]}`, m.id, m.group, kind, model,
-		m.topic)
-	_, errBeat := r.Call(ctx, beat)
+	heartbeat := func() *remoting.Command {
+		beat := remoting.NewRequest(remoting.HeartBeat)
+		beat.Body = fmt.Appendf(nil, `{"clientID":%q,"consumerDataSet":[{"groupName":%q,"consumeType":%q,`+
+			`"messageModel":%q,"subscriptionDataSet":[{"topic":%q,"subString":"*"}]}]}`, m.id, m.group, kind, model,
+			m.topic)
+		return beat
+	}
+	_, err := r.Call(ctx, heartbeat())
+	m.report(ctx, err)
+	brokers, err := r.Brokers(ctx)
+	m.report(ctx, err)
+	for _, b := range brokers {
+		_, err := r.CallBroker(ctx, b, heartbeat())
+		m.report(ctx, err)
+	}
 	queues, err := r.Queues(ctx, m.topic)
-	m.report(ctx, errors.Join(errBeat, err))
+	m.report(ctx, err)
 	return r, queues
 }
 

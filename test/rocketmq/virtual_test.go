@@ -43,7 +43,8 @@ func openVirtual(t *testing.T, nodes int) *virtualCluster {
 	for node := range nodes {
 		o := config.Options{
 			FS: vfs.NewMemory(), Network: c.Network, DataDir: "data", NodeID: int32(node + 1), SegmentBytes: 3 << 20,
-			MaxMessageBytes: 64 << 10, MemoryBytes: 64 << 20, Logger: slog.New(slog.DiscardHandler),
+			MaxMessageBytes: 64 << 10, MemoryBytes: 64 << 20,
+			Logger: slog.New(slog.NewTextHandler(t.Output(), nil)).With("node", node+1),
 		}
 		for _, p := range slices.Sorted(maps.Keys(virtualPorts)) {
 			if p != config.Controller || nodes > 1 {
