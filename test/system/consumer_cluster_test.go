@@ -21,6 +21,9 @@ import (
 // spread is the topic's partition count, divided evenly among the three nodes.
 const spread = 6
 
+// groupSize is the number of members in each group.
+const groupSize = 3
+
 // owners tracks which group member reads each partition of a topic.
 type owners struct {
 	mu      sync.Mutex
@@ -57,7 +60,24 @@ type ownership struct {
 	changes int
 }
 
-// settle waits until the group has advanced in every partition and ownership has been stable for a while.
+// balanced reports whether each member was the last reader of an equal share of the partitions.
+func (o *owners) balanced() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	shares := map[*consumerProcess]int{}
+	for _, member := range o.last {
+		shares[member]++
+	}
+	for member, share := range shares {
+		if member == nil || share != spread/groupSize {
+			return false
+		}
+	}
+	return true
+}
+
+// settle waits until all members consume, the group has advanced in every partition, and ownership has been stable for
+// a while. Stability alone would also hold while a member's process is still starting.
 func (o *owners) settle(t *testing.T, description string) ownership {
 	t.Helper()
 	before, last := o.state()
@@ -72,7 +92,7 @@ func (o *owners) settle(t *testing.T, description string) ownership {
 				return false
 			}
 		}
-		return time.Since(since) > time.Duration(*changes)*time.Second
+		return o.balanced() && time.Since(since) > time.Duration(*changes)*time.Second
 	})
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -107,7 +127,7 @@ func TestMembersKeepTheirQueues(t *testing.T) {
 	}
 	groups, hands := map[string]*owners{"sharing": {}, "ordered": {}}, map[string]ownership{}
 	for name, o := range groups {
-		for i := range 3 {
+		for i := range groupSize {
 			join(t, role{
 				NameServer: strings.Join(nameServers, ","), Group: name, Topic: topic, Name: fmt.Sprint(name, "-", i),
 				Orderly: name == "ordered", Retries: -1,
