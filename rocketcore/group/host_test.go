@@ -251,7 +251,9 @@ func TestHostCoordinates(t *testing.T) {
 // TestHostRestarts restarts the coordinator at every moment of a rebalance. The group must become stable, its
 // generations must only increase, and static and dynamic members must keep their ids.
 func TestHostRestarts(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 0))
 	for at := time.Duration(0); at < 13*time.Second; at += 300 * time.Millisecond {
+		at := at + time.Duration(rng.IntN(3))*time.Millisecond // also inside a write, which takes a millisecond
 		t.Run(at.String(), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				k := newFakeStorage()
@@ -264,7 +266,7 @@ func TestHostRestarts(t *testing.T) {
 				time.Sleep(10 * time.Second)
 				before := c.mustShare("a", "b")
 				c.start("c", false)
-				time.Sleep(at + time.Duration(rand.IntN(3))*time.Millisecond)
+				time.Sleep(at)
 				h.Close()
 				_, reached, _ := c.all["a"].get()
 				h = openHost(t, k, Options{})

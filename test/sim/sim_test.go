@@ -48,7 +48,7 @@ func TestSim(t *testing.T) {
 			t.Logf("%d faults in %v of virtual time, %v; hash %016x", r.Faults, r.Elapsed.Round(time.Millisecond),
 				time.Since(began).Round(time.Millisecond), r.Hash)
 			if len(r.Violations) > 0 {
-				t.Fatalf("%s\nrun it again: make sim-seed SEED=%d", formatTrace(r), seed)
+				t.Fatalf("%s\nrun it again: %s", formatTrace(r), replayCommand(seed))
 			}
 			var reported strings.Builder
 			if err := r.History.Print(&reported); err != nil {
@@ -57,6 +57,14 @@ func TestSim(t *testing.T) {
 			t.Log(reported.String())
 		})
 	}
+}
+
+// replayCommand returns the command that repeats a seed of TestSim with the same faults.
+func replayCommand(seed uint64) string {
+	if *seedFlag != 0 {
+		return fmt.Sprintf("make sim SEED=%d", seed)
+	}
+	return fmt.Sprintf("go test ./test/sim -run '^TestSim$' -count 20 -failfast -sim.from %d -sim.seeds 1", seed)
 }
 
 // TestSimRestoresCopies checks that a cluster restored from disk copies made at different times can lose any node
