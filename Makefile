@@ -26,6 +26,8 @@ export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS) -trimpath)
 PACKAGES := ./test/... ./... ./examples/go/...
 # Packages that start duolog processes and run in real time.
 SYSTEM   := ./test/system ./test/closing ./test/lab
+# The packages of make test.
+FAST      = $$($(GO) list $(PACKAGES) | grep -vxF "$$($(GO) list $(SYSTEM) ./test/tiered)")
 # Concurrent packages. The race detector would only slow down the others.
 RACY     := ./raftlog ./rocketcore ./rocketcore/group ./rocketcore/txn ./kraft ./protocol/... ./kafkacompat/... \
 	./rocketcompat/... ./service/... ./broker/... ./internal/testing/bubble ./test/kafka
@@ -78,7 +80,7 @@ clean: ## remove bin
 ##@ Checks that CI runs on every commit
 
 test: ## unit and in-process integration tests; needs only Go
-	$(GOTEST) $$($(GO) list $(PACKAGES) | grep -vxF "$$($(GO) list $(SYSTEM) ./test/tiered)")
+	@$(GOTEST) $(FAST) || { echo "To reproduce a failure: make stress PKG=PACKAGE RUN=TEST"; exit 1; }
 
 lint: ## gofmt, go vet and staticcheck
 	@unformatted=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go')); \
@@ -116,6 +118,9 @@ else
 	$(GO) run ./test/sim/exact -seeds $(SEEDS)
 	$(GO) test ./test/sim -run 'TestMirror|TestSim(PartitionMoves|SlotMoves|Tiered|DiskLoss)$$' -count 1 -v -timeout 2h -sim.seeds $(SEEDS)
 endif
+
+stress: ## repeat the tests for ROUNDS (20) under CPU load, shuffled; PKG=./broker RUN=TestName selects some
+	@GO='$(GO)' ROUNDS='$(ROUNDS)' RUN='$(value RUN)' SEED='$(SEED)' PROCS='$(PROCS)' ./.ci/stress $(or $(PKG),$(FAST))
 
 fuzz: ## run every fuzz target for FUZZTIME (10m)
 	@./.ci/fuzz '$(GO)' '$(FUZZTIME)'

@@ -33,6 +33,7 @@ jobs:
       matrix:
         target:
           - sim SEEDS=2000
+          - stress ROUNDS=12
           - fuzz FUZZTIME=2m
           - race RACE_SKIP=
           - conformance # with profile-guided optimisation
