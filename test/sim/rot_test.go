@@ -126,7 +126,6 @@ func TestMetadataRotDuringStart(t *testing.T) {
 			if !w.awaitNodes(n) || operations.Load() < at {
 				return
 			}
-			w.sleep(2 * scrubInterval) // repairs an entry that was corrupted after its replay
 		}
 	})
 }
