@@ -109,21 +109,29 @@ func DeliverNow(ctx context.Context, c *client.Client, topic string, handles []s
 		sum += r.Int64("delivered")
 		return r.Err()
 	}
+	brokers, err := c.Brokers(ctx)
+	if err != nil {
+		return sum, err
+	}
 	for _, handle := range handles {
 		topic, broker, err := readHandle(ctx, c, handle)
-		if err == nil {
-			err = deliver(broker, topic, handle)
-		}
 		if err != nil {
 			return sum, err
+		}
+		// The message's partition may have moved to another shard.
+		others := slices.DeleteFunc(slices.Clone(brokers), func(b client.Broker) bool { return b.Name == broker.Name })
+		before := sum
+		for _, b := range slices.Insert(others, 0, broker) {
+			if err := deliver(b, topic, handle); err != nil {
+				return sum, err
+			}
+			if sum > before {
+				break
+			}
 		}
 	}
 	if topic == "" {
 		return sum, nil
-	}
-	brokers, err := c.Brokers(ctx)
-	if err != nil {
-		return sum, err
 	}
 	for _, b := range brokers {
 		if err := deliver(b, topic, ""); err != nil {

@@ -23,7 +23,7 @@ type PartitionPlacement struct {
 type MoveTarget struct {
 	Shard string
 	Node  *int32
-	// ConfirmRocketMQ accepts that the queue ids of RocketMQ clients change.
+	// ConfirmRocketMQ is read only by nodes of version 0.2.
 	ConfirmRocketMQ bool
 }
 

@@ -415,7 +415,7 @@ paths:
                 partitions: {type: array, items: {type: integer}}
                 shard: {type: string}
                 node: {type: integer, description: Selects a shard with this preferred leader}
-                confirmRocketMQ: {type: boolean, description: Accepts that the queue ids of RocketMQ clients change}
+                confirmRocketMQ: {type: boolean, description: Deprecated; moves need no confirmation}
       responses:
         "200":
           description: OK
@@ -1512,11 +1512,12 @@ components:
               slots: {type: integer}
     PartitionPlacement:
       type: object
-      required: [topic, partition, shard, queueId, replicas, pinned]
+      required: [topic, partition, shard, broker, queueId, replicas, pinned]
       properties:
         topic: {type: string}
         partition: {type: integer}
-        shard: {type: string, description: The broker name for RocketMQ clients}
+        shard: {type: string, description: The shard that stores the partition}
+        broker: {type: string, description: The broker name for RocketMQ clients; a move does not change it}
         queueId: {type: integer, description: The queue id for RocketMQ clients}
         replicas: {type: array, items: {type: integer}}
         pinned: {type: boolean, description: Assigned explicitly; the balancer does not move it}
@@ -1553,7 +1554,7 @@ components:
         blocked: {type: boolean, description: The drain requires operator action}
     ShardPlacement:
       type: object
-      required: [name, replicas, leaving, partitions, slots, bytes, moving, pinned, rackViolation, surplus, closing, blocked]
+      required: [name, replicas, leaving, partitions, slots, bytes, moving, pinned, rackViolation, surplus, closing, blocked, addresses]
       properties:
         name: {type: string}
         replicas: {type: array, items: {type: integer}}
@@ -1567,6 +1568,7 @@ components:
         surplus: {type: boolean, description: The balancer empties and retires it}
         closing: {type: boolean, description: It is surplus and holds only internal topics and coordinator slots}
         blocked: {type: integer, description: Partitions that the balancer may not move}
+        addresses: {type: integer, description: Partitions that RocketMQ clients address by its name; they prevent its retirement}
     ShardMove:
       type: object
       required: [shard, from, to, reason, bytes]

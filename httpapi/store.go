@@ -49,7 +49,7 @@ func (s *store) Queues(ctx context.Context, topic string) (queues []client.Queue
 		return nil, err
 	}
 	for shard := range img.Shards() {
-		partitions := t.OnShard(shard.ID)
+		partitions := t.OnBroker(shard.ID)
 		i := slices.IndexFunc(found.Brokers, func(b route.Broker) bool { return b.Name == shard.Name })
 		if i < 0 {
 			offline += len(partitions)
@@ -190,8 +190,8 @@ func (s *store) convert(broker string, found ...delivery.Message) []client.Messa
 		d := &found[i]
 		out[i] = client.NewMessage(&remoting.Message{
 			Topic: d.Topic, QueueID: d.QueueID, QueueOffset: int64(d.Offset), PhysicalOffset: int64(d.Position),
-			Flag: d.Flag, BornTime: d.BornTime, BornHost: d.BornHost, StoreTime: d.StoreTime, StoreHost: host,
-			ReconsumeTimes: d.ReconsumeTimes, Body: d.Body,
+			Flag: d.Flag, BornTime: d.BornTime, BornHost: d.BornHost, StoreTime: d.StoreTime,
+			StoreHost: cmp.Or(d.HolderHost, host), ReconsumeTimes: d.ReconsumeTimes, Body: d.Body,
 			Properties: string(d.Table) + s.service.Options().DeliveryProperties(d.Batched),
 		}, broker)
 		out[i].Record = d.Record

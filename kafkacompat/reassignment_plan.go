@@ -40,22 +40,22 @@ func reassign(ctx context.Context, node controller.Proposer, img *image.Image, a
 		}
 	}
 	for part := range slices.Chunk(single, controller.MaxQueuesPerCommand) {
-		cmd := &controller.MovePartitions{Reason: image.MoveByOperator}
+		var moves []controller.PartitionMove
 		for _, r := range part {
-			cmd.Moves = append(cmd.Moves,
+			moves = append(moves,
 				controller.PartitionMove{Topic: r.topic.ID, Partition: r.partition, To: image.NoShard, Nodes: r.nodes})
 		}
-		result, err := controller.Propose(ctx, node, cmd)
+		errs, err := controller.ProposeMoves(ctx, node, img, image.MoveByOperator, moves)
 		for i, r := range part {
 			if r.err = err; err == nil {
-				r.err = result.Errs[i]
+				r.err = errs[i]
 			}
 		}
 	}
 }
 
 // splitByShard divides the reassignments of one shard's partitions into those that move the whole shard, and those that
-// move only their partition. The shard moves, which copies less and changes no RocketMQ queue, if the request sends all
+// move only their partition. The shard moves, which copies less and adds no hop for RocketMQ, if the request sends all
 // of its partitions to the same nodes. It also follows its partitions of internal topics, which cannot leave it.
 func splitByShard(img *image.Image, all []*reassignment) (whole, rest []*reassignment) {
 	if !controller.MovesPartitions(img) {

@@ -113,16 +113,16 @@ func (n *Node) startMoves(ctx context.Context, moves []placement.PartitionMove) 
 	if len(moves) == 0 {
 		return nil
 	}
-	cmd := &controller.MovePartitions{Reason: moves[0].Reason}
+	var planned []controller.PartitionMove
 	for _, m := range moves {
-		cmd.Moves = append(cmd.Moves,
+		planned = append(planned,
 			controller.PartitionMove{Topic: m.Topic.ID, Partition: m.Number, From: m.From, To: m.To})
 	}
-	result, err := controller.Propose(ctx, n, cmd)
+	errs, err := controller.ProposeMoves(ctx, n, n.Image(), moves[0].Reason, planned)
 	if err != nil {
 		return err
 	}
-	for i, err := range result.Errs {
+	for i, err := range errs {
 		if err != nil { // the metadata has changed since the plan, and the next round plans again
 			n.cfg.Logger.Info("partition move not started", "topic", moves[i].Topic.Name, "partition", moves[i].Number,
 				"err", err)
@@ -179,12 +179,17 @@ func (n *Node) movePartitions(ctx context.Context, r *placement.Request) error {
 			return err
 		}
 	}
-	cmd := &controller.MovePartitions{Reason: image.MoveByOperator, Confirmed: r.Confirmed}
+	cmd := &controller.MovePartitions{Reason: image.MoveByOperator}
 	for _, number := range r.Partitions {
 		cmd.Moves = append(cmd.Moves, controller.PartitionMove{Topic: t.ID, Partition: number, To: to})
 	}
 	if err := controller.Allowed(img, uint8(cmd.Kind()), 1); err != nil {
 		return err
+	}
+	for i := range cmd.Moves {
+		if err := controller.CheckAddressKept(img, &cmd.Moves[i]); err != nil {
+			return err
+		}
 	}
 	// A request with an invalid partition changes nothing.
 	if _, planned := controller.Decide(img, cmd, n.log.LogTime()); firstError(planned) != nil {
@@ -253,6 +258,7 @@ func (n *Node) reportPartitions(r *placement.Report, img *image.Image, usage usa
 	r.ExcessShards = placement.Excess(c, n.neededShards(img))
 	for i := range c.Shards {
 		s := &c.Shards[i]
+		r.Shards[i].Addresses = s.Addresses
 		r.Shards[i].Surplus = s.ID == c.Surplus
 		r.Shards[i].Closing = s.ID == c.Surplus && s.UserPartitions() == 0
 		s.Pinned = s.Pinned && !unpinned

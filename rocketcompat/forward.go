@@ -12,8 +12,8 @@ import (
 	"github.com/duolog/duolog/service/route"
 )
 
-// dispatch passes a request to its handler, or forwards it to the leader of its target broker.
-func dispatch(r *handler.Request, e entry) remoting.Result {
+// onBroker passes a request to its handler, or forwards it to the leader of its target broker.
+func onBroker(r *handler.Request, e entry) remoting.Result {
 	if e.broker != nil && r.Node.Calls.Clustered() {
 		if leader, ok := r.Node.RemoteLeader(e.broker(r)); ok {
 			return forward(r, leader)
@@ -43,19 +43,17 @@ func forward(r *handler.Request, leader image.NodeID) remoting.Result {
 }
 
 // serveForwarded implements clients.ServeFunc.
-func (f *Front) serveForwarded(
-	ctx context.Context, c *route.Caller, s clients.Session, command *remoting.Command,
-) *remoting.Command {
+func (f *Front) serveForwarded(c *route.Caller, s clients.Session, command *remoting.Command) remoting.Result {
 	r := &handler.Request{Request: &remoting.Request{Command: command}, Node: f.node, Caller: *c, Forwarded: s}
 	r.Caller.VIP = command.Version <= lastVIPVersion
 	entry, ok := table[remoting.RequestCode(command.Code)]
 	if !ok || entry.broker == nil {
-		return notSupported(r.Request)
+		return remoting.Reply(notSupported(r.Request))
 	}
 	if err := authorize(r, entry); err != nil {
-		return r.Fail(err)
+		return remoting.Reply(r.Fail(err))
 	}
-	return throttled(r, entry.handle).Await(ctx)
+	return throttled(r, entry.handle)
 }
 
 // ofLocks returns the broker of the queues in a lock request. Clients send one request per broker.
@@ -70,13 +68,15 @@ func ofLocks(r *handler.Request) (route.Endpoint, string) {
 // ofTransaction returns the broker of a half message. Old clients omit it; in a response to a transaction check, it is
 // derived from the check's number.
 func ofTransaction(r *handler.Request) (route.Endpoint, string) {
-	endpoint, broker := handler.Named(r)
+	_, broker := handler.Named(r)
+	target := route.Target{Caller: r.Caller, Broker: broker}
 	fields := r.Reader()
-	if number := fields.Int64("tranStateTableOffset"); broker == "" &&
-		fields.OptionalBool("fromTransactionCheck", false) && fields.Err() == nil {
-		endpoint.Shard, _ = produce.SplitCheckNumber(number)
+	number := fields.Int64("tranStateTableOffset")
+	if broker == "" && fields.OptionalBool("fromTransactionCheck", false) && fields.Err() == nil {
+		target.Caller.Shard, _ = produce.SplitCheckNumber(number)
 	}
-	return endpoint, broker
+	produce.AddressHolder(&target, number)
+	return target.Caller.Endpoint, target.Broker
 }
 
 // ofRecall returns the broker named in a recall handle.

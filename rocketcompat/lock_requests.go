@@ -19,8 +19,8 @@ import (
 // lockWait is the timeout for persisting a lock. Clients time out after one to three seconds.
 const lockWait = 3 * time.Second
 
-// clientLockLifetime is how long a consumer trusts a lock that it cannot renew. Locks are per broker, so a queue that
-// has moved is not locked for this long: its former owner may still be consuming buffered messages.
+// clientLockLifetime is how long a consumer trusts a lock that it cannot renew. A queue whose address has changed is
+// not locked for this long: its former owner may still be consuming buffered messages.
 const clientLockLifetime = 30 * time.Second
 
 // lockQueues serves LOCK_BATCH_MQ (class AdminBrokerProcessor): it grants a client the queues that no other member of
@@ -76,8 +76,8 @@ func eachLocked(ctx context.Context, r *handler.Request, do func(context.Context
 	}
 	img, shards := r.Node.Image(), map[image.ShardID]*shardLocks{}
 	for _, q := range req.Queues {
-		at, err := r.Node.Find(img, new(r.Ref(q.Topic, q.Broker, q.QueueID)))
-		if err != nil || at.ArrivedSince(at.Store.Now()-clientLockLifetime.Milliseconds()) {
+		at, ok := lockedQueue(r, img, q)
+		if !ok {
 			continue
 		}
 		p := shards[at.Shard.ID]
@@ -93,6 +93,20 @@ func eachLocked(ctx context.Context, r *handler.Request, do func(context.Context
 		}
 	}
 	return nil
+}
+
+// lockedQueue returns a queue with the shard that grants its locks, or false if this node cannot lock it. That shard is
+// the queue's home, so a move does not interrupt a lock.
+func lockedQueue(r *handler.Request, img *image.Image, q remoting.MessageQueue) (route.Queue, bool) {
+	at, err := r.Node.Lookup(img, new(r.Ref(q.Topic, q.Broker, q.QueueID)))
+	if err != nil {
+		return at, false
+	}
+	store, err := r.Node.StoreOf(img, at.Home())
+	if err != nil || at.ReaddressedSince(img, store.Now()-clientLockLifetime.Milliseconds()) {
+		return at, false
+	}
+	return route.Queue{Topic: at.Topic, Shard: at.Home(), Store: store, Queue: at.Queue}, true
 }
 
 // shardLocks is the part of a lock request that concerns one shard.

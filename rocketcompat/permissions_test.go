@@ -207,9 +207,8 @@ func TestForwardedRequestsAreAuthorized(t *testing.T) {
 	n, _, _ := openGuarded(t)
 	n.topic("T", 1)
 	forward := func(principal string, c *remoting.Command) *remoting.Command {
-		return n.front.serveForwarded(t.Context(),
-			&route.Caller{Principal: principal, Endpoint: testEndpoint("ROCKETMQ")},
-			&silentSession{}, c)
+		return n.front.serveForwarded(&route.Caller{Principal: principal, Endpoint: testEndpoint("ROCKETMQ")},
+			&silentSession{}, c).Await(t.Context())
 	}
 	for code, e := range table {
 		if e.broker == nil || code == remoting.EndTransaction {

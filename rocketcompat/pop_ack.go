@@ -22,13 +22,19 @@ func decodeAck(r *handler.Request, fields *remoting.FieldReader) (a *consume.Ack
 	return a, err
 }
 
+// acknowledge applies an acknowledgement where its partition is stored. A batch can have several such places.
+func acknowledge(ctx context.Context, r *handler.Request, a *consume.Ack) error {
+	_, err := r.Node.Acknowledge.Dispatch(a)(ctx)
+	return err
+}
+
 // ackMessage serves ACK_MESSAGE (class AckMessageProcessor).
 func ackMessage(ctx context.Context, r *handler.Request) *remoting.Command {
 	a, err := decodeAck(r, r.Reader())
 	if err != nil {
 		return r.Fail(err)
 	}
-	return r.Done(r.Node.Consume.Acknowledge(ctx, a))
+	return r.Done(acknowledge(ctx, r, a))
 }
 
 // maxAckBits limits the messages in one entry of a batch acknowledgement. A pop delivers at most 32 per queue.
@@ -61,7 +67,7 @@ func ackMessages(ctx context.Context, r *handler.Request) *remoting.Command {
 		if len(a.Offsets) == 0 {
 			continue
 		}
-		if err := r.Node.Consume.Acknowledge(ctx, a); err != nil && fault.KindOf(err) != fault.NotLeased {
+		if err := acknowledge(ctx, r, a); err != nil && fault.KindOf(err) != fault.NotLeased {
 			return r.Fail(err)
 		}
 	}
@@ -81,7 +87,7 @@ func changeInvisibleTime(ctx context.Context, r *handler.Request) *remoting.Comm
 		return r.Fail(fault.New(fault.Invalid, "invalid invisible time: %d ms", invisible))
 	}
 	a.Extend, a.Invisible = true, handler.Milliseconds(invisible)
-	if err := r.Node.Consume.Acknowledge(ctx, a); err != nil {
+	if err := acknowledge(ctx, r, a); err != nil {
 		return r.Fail(err)
 	}
 	until := r.Node.Now().Add(a.Invisible).UnixMilli()

@@ -90,7 +90,7 @@ func partitions(n *handler.Node, name string) map[string][]int32 {
 	img, all := n.Image(), map[string][]int32{}
 	if t := n.Resolve(img, name).Topic; t != nil {
 		for s := range img.Shards() {
-			if on := t.OnShard(s.ID); len(on) > 0 {
+			if on := t.OnBroker(s.ID); len(on) > 0 {
 				all[s.Name] = on
 			}
 		}

@@ -125,6 +125,7 @@ func endTransaction(ctx context.Context, r *handler.Request) *remoting.Command {
 		QueueRef: r.Ref("", fields.OptionalString("bname"), 0), Number: fields.Int64("tranStateTableOffset"),
 		Position: fields.Int64("commitLogOffset"), FromCheck: fields.OptionalBool("fromTransactionCheck", false),
 		Group: fields.String("producerGroup"), Decision: fields.Int32("commitOrRollback"),
+		MessageID: fields.OptionalString("msgId"),
 	}
 	if err := fields.Err(); err != nil {
 		return r.Fail(err)
@@ -148,13 +149,14 @@ func recallMessage(ctx context.Context, r *handler.Request) *remoting.Command {
 	return response
 }
 
-// sendBack serves CONSUMER_SEND_MSG_BACK (class SendMessageProcessor). The message id in the request is not needed.
+// sendBack serves CONSUMER_SEND_MSG_BACK (class SendMessageProcessor).
 func sendBack(ctx context.Context, r *handler.Request) *remoting.Command {
 	fields := r.Reader()
 	b := &deadletter.SendBack{
 		QueueRef: r.Ref(fields.OptionalString("originTopic"), fields.OptionalString("bname"), 0),
 		Group:    fields.String("group"), Position: fields.Int64("offset"), Level: fields.Int32("delayLevel"),
 		MaxReconsumeTimes: fields.OptionalInt32("maxReconsumeTimes", -1),
+		MessageID:         fields.OptionalString("originMsgId"),
 	}
 	if err := fields.Err(); err != nil {
 		return r.Fail(err)

@@ -21,6 +21,8 @@ type entry struct {
 	note   string
 	// broker returns a request's target broker if its leader must serve it. If nil, any node can serve it.
 	broker func(r *handler.Request) (route.Endpoint, string)
+	// queue is set if the request names a queue, and must follow its partition.
+	queue *queueRequest
 }
 
 func serves(h handleFunc, note string) entry { return entry{handle: h, served: true, note: note} }
@@ -28,6 +30,12 @@ func serves(h handleFunc, note string) entry { return entry{handle: h, served: t
 // of restricts the request to the leader of its target broker.
 func (e entry) of(broker func(r *handler.Request) (route.Endpoint, string)) entry {
 	e.broker = broker
+	return e
+}
+
+// on restricts the request to the leader of the shard that stores its queue.
+func (e entry) on(queue *queueRequest) entry {
+	e.broker, e.queue = handler.Named, queue
 	return e
 }
 
@@ -44,9 +52,9 @@ const externalBroker = "the brokers of this cluster are registered in its own me
 // table lists every request code that gets more than the generic REQUEST_CODE_NOT_SUPPORTED response.
 var table = withUnsupported(map[remoting.RequestCode]entry{
 	remoting.SendMessage: serves(send,
-		"sync, async and one-way; delayed by level or timer properties").of(handler.Named),
-	remoting.SendMessageV2:    serves(send, "as SEND_MESSAGE").of(handler.Named),
-	remoting.SendBatchMessage: serves(send, "stored as one batch").of(handler.Named),
+		"sync, async and one-way; delayed by level or timer properties").on(sentQueue),
+	remoting.SendMessageV2:    serves(send, "as SEND_MESSAGE").on(sentQueue),
+	remoting.SendBatchMessage: serves(send, "stored as one batch").on(sentQueue),
 	remoting.RecallMessage:    serves(deferred(recallMessage), "cancels a delayed message").of(ofRecall),
 	remoting.EndTransaction: serves(deferred(endTransaction),
 		"a decided message cannot be decided again").of(ofTransaction),
@@ -57,7 +65,7 @@ var table = withUnsupported(map[remoting.RequestCode]entry{
 	remoting.DeliverDelayed: serves(deferred(admin.DeliverDelayed),
 		"duolog extension: delivers delayed messages immediately").of(handler.Named),
 	remoting.TrimQueue: serves(deferred(admin.TrimQueue),
-		"duolog extension: deletes a queue's messages before an offset").of(handler.Named),
+		"duolog extension: deletes a queue's messages before an offset").on(namedQueue),
 	remoting.OfferBackup: serves(deferred(admin.OfferBackup), "duolog extension: copies every log for a backup"),
 	remoting.ReadBackup:  serves(deferred(admin.ReadBackup), "duolog extension: reads a file of a backup copy"),
 	remoting.ReleasePort: serves(deferred(admin.ReleasePort),
@@ -80,28 +88,28 @@ var table = withUnsupported(map[remoting.RequestCode]entry{
 		"duolog extension: checks a source and creates a mirror"),
 	remoting.AlterMirror: serves(deferred(admin.AlterMirror),
 		"duolog extension: updates, pauses, resumes, promotes or deletes a mirror"),
-	remoting.PullMessage:     serves(pull, "long polling; filters by tag and by SQL92").of(handler.Named),
-	remoting.LitePullMessage: serves(pull, "as PULL_MESSAGE").of(handler.Named),
+	remoting.PullMessage:     serves(pull, "long polling; filters by tag and by SQL92").on(pulledQueue),
+	remoting.LitePullMessage: serves(pull, "as PULL_MESSAGE").on(pulledQueue),
 
 	remoting.PopMessage: serves(pop,
 		"long polling; filters by tag and by SQL92; failed messages are redelivered from their original queue").
-		of(handler.Named),
+		on(poppedQueue),
 	remoting.AckMessage:      serves(deferred(ackMessage), "").of(handler.Named),
 	remoting.BatchAckMessage: serves(deferred(ackMessages), "").of(ofAcks),
 	remoting.ChangeMessageInvisibleTime: serves(deferred(changeInvisibleTime),
 		"the handle does not change").of(handler.Named),
-	remoting.Notification: serves(notification, "").of(handler.Named),
+	remoting.Notification: serves(notification, "").on(poppedQueue),
 	remoting.PollingInfo:  serves(now(pollingInfo), "").of(handler.Named),
 	remoting.ListLeases: serves(now(admin.ListLeases),
 		"duolog extension: lists popped but unacknowledged messages").of(handler.Named),
 
-	remoting.QueryConsumerOffset: serves(deferred(queryOffset), "").of(handler.Named),
+	remoting.QueryConsumerOffset: serves(deferred(queryOffset), "").on(committedQueue),
 	remoting.UpdateConsumerOffset: serves(updateOffset, "one-way commits are coalesced for up to a second").
-		of(handler.Named),
-	remoting.GetMaxOffset: serves(seek(consume.End), "").of(handler.Named),
-	remoting.GetMinOffset: serves(seek(consume.Start), "").of(handler.Named),
+		on(committedQueue),
+	remoting.GetMaxOffset: serves(seek(consume.End), "").on(namedQueue),
+	remoting.GetMinOffset: serves(seek(consume.Start), "").on(namedQueue),
 	remoting.SearchOffsetByTimestamp: serves(seek(consume.AtOrAfter),
-		"by store time; both boundary types").of(handler.Named),
+		"by store time; both boundary types").on(namedQueue),
 
 	remoting.QueryMessage: serves(deferred(queryMessage),
 		"by KEYS, UNIQ_KEY and Kafka record keys; matches the exact key, not only its hash; newest first; a unique "+
@@ -141,7 +149,7 @@ var table = withUnsupported(map[remoting.RequestCode]entry{
 
 	remoting.GetTopicStatsInfo: serves(deferred(admin.TopicStats),
 		"topicPutTps covers the last minute and includes Kafka producers").of(handler.Named),
-	remoting.GetEarliestMessageStoreTime: serves(deferred(admin.EarliestTime), "").of(handler.Named),
+	remoting.GetEarliestMessageStoreTime: serves(deferred(admin.EarliestTime), "").on(namedQueue),
 	remoting.GetConsumeStats: serves(deferred(admin.ConsumeStats),
 		"consumeTps is the rate at which committed offsets advanced in the last minute").of(handler.Named),
 	remoting.QueryTopicConsumeByWho:      serves(deferred(admin.GroupsOfTopic), ""),
@@ -219,7 +227,7 @@ var table = withUnsupported(map[remoting.RequestCode]entry{
 			"BROKER_GET_NUMS").of(handler.Named),
 	remoting.GetBrokerConsumeStats: serves(deferred(admin.BrokerConsumeStats), "").of(handler.Named),
 	remoting.QueryConsumeQueue: serves(deferred(admin.QueueEntries),
-		"physicSize of a batched message is its share of the batch").of(handler.Named),
+		"physicSize of a batched message is its share of the batch").on(namedQueue),
 	remoting.CleanExpiredConsumeQueue: serves(changes(admin.Clean),
 		"runs retention immediately; it also runs automatically").of(handler.Named),
 	remoting.CleanUnusedTopic:       serves(changes(admin.Clean), "as CLEAN_EXPIRED_CONSUMEQUEUE").of(handler.Named),

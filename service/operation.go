@@ -31,13 +31,19 @@ type Operation[T any, P request[T], Result any] struct {
 	start   func(P) Wait[Result]
 	// produced, if not nil, returns the bytes that count against the producer quota.
 	produced func(P) int
+	// relay is set for an operation on a queue, which follows the queue's partition; see route.Router.RelayOf.
+	relay func(P) *route.Relay
+	// empty, if not nil, reports whether a poll has found nothing.
+	empty func(*Result) bool
+	// detach, if not nil, gives a copy of a request its own copy of the parts that an attempt modifies.
+	detach func(P)
 }
 
 // Wait returns the result of an operation that has been started.
 type Wait[Result any] func(context.Context) (Result, error)
 
-// ForwardTimeout limits the wait for a leader's response. Clients time out after three seconds or more.
-const ForwardTimeout = 3 * time.Second
+// ForwardTimeout limits the wait for a leader's response.
+const ForwardTimeout = route.ForwardTimeout
 
 // define registers an operation that does all its work when its result is awaited.
 func (o *Operation[T, P, Result]) define(
@@ -60,12 +66,7 @@ func (o *Operation[T, P, Result]) Start(r P) Wait[Result] {
 	if err := o.authorize(r); err != nil {
 		return func(context.Context) (none Result, _ error) { return none, err }
 	}
-	var wait Wait[Result]
-	if leader, remote := s.RemoteLeader(ref.Caller.Endpoint, ref.Broker); remote && s.Calls.Clustered() {
-		wait = func(ctx context.Context) (Result, error) { return o.forward(ctx, leader, r) }
-	} else {
-		wait = o.start(r)
-	}
+	wait := o.Dispatch(r)
 	meter := s.Guard.Meter(&ref.Caller)
 	if meter == nil {
 		return wait
@@ -74,6 +75,68 @@ func (o *Operation[T, P, Result]) Start(r P) Wait[Result] {
 		meter.Produced(o.produced(r))
 	}
 	return func(ctx context.Context) (Result, error) { return metered(ctx, meter, wait, pollOf(r)) }
+}
+
+// Dispatch is Start for a front that has authorized the request and applies quotas itself.
+func (o *Operation[T, P, Result]) Dispatch(r P) Wait[Result] {
+	if o.relay == nil {
+		return o.onBroker(r)
+	}
+	poll := *pollOf(r)
+	if relay := o.relay(r); relay != nil {
+		return func(ctx context.Context) (Result, error) { return o.follow(ctx, relay, r, poll) }
+	}
+	wait := o.onBroker(r)
+	if poll.Suspend <= 0 {
+		return wait
+	}
+	return func(ctx context.Context) (Result, error) { // a move may begin and end during the poll
+		deadline := time.Now().Add(poll.Suspend)
+		result, err := wait(ctx)
+		if route.OutcomeOf(err) != route.Misdirected {
+			return result, err
+		}
+		relay := o.relay(r)
+		if relay == nil {
+			return result, err
+		}
+		poll.Suspend = time.Until(deadline)
+		return o.follow(ctx, relay, r, poll)
+	}
+}
+
+// onBroker begins the operation on the leader of its broker.
+func (o *Operation[T, P, Result]) onBroker(r P) Wait[Result] {
+	s, ref := o.service, r.Ref()
+	if leader, remote := s.RemoteLeader(ref.Caller.Endpoint, ref.Broker); remote && s.Calls.Clustered() {
+		return func(ctx context.Context) (Result, error) { return o.forward(ctx, leader, r) }
+	}
+	return o.start(r)
+}
+
+// follow runs the operation where its partition is stored.
+func (o *Operation[T, P, Result]) follow(
+	ctx context.Context, relay *route.Relay, r P, poll route.Poll,
+) (result Result, err error) {
+	s := o.service
+	relay.Run(ctx, poll, func(node image.NodeID, suspend time.Duration) route.Outcome {
+		attempt := P(new(*r))
+		if o.detach != nil {
+			o.detach(attempt)
+		}
+		attempt.Ref().Topic = s.Resolve(s.Image(), r.Ref().Topic.Name)
+		pollOf(attempt).Suspend = suspend
+		if node == s.ID() {
+			result, err = o.start(attempt)(ctx)
+		} else {
+			result, err = o.forward(ctx, node, attempt)
+		}
+		if err == nil && o.empty != nil && o.empty(&result) {
+			return route.NoMessages
+		}
+		return route.OutcomeOf(err)
+	})
+	return result, err
 }
 
 // metered awaits a result, and delays it if the caller has exceeded a quota.
@@ -115,9 +178,6 @@ func ForwardError(leader image.NodeID, err error) error {
 // have more information. It never forwards, so requests cannot circulate.
 func (o *Operation[T, P, Result]) serve(ctx context.Context, _ rpc.Origin, r *T) (none Result, err error) {
 	ref, poll := P(r).Ref(), pollOf(r)
-	if err := o.service.AwaitMetadata(ctx, ref.Metadata); err != nil {
-		return none, err
-	}
 	ref.Topic = o.service.Resolve(o.service.Image(), ref.Topic.Name)
 	poll.Suspend = min(poll.Suspend, route.ForwardedPoll)
 	if err := o.authorize(r); err != nil {

@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"slices"
 
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/service/access"
@@ -81,6 +82,21 @@ func (s *Service) defineOperations() {
 			return found, err
 		})
 	s.View.define(s, "view", func(*consume.View) needs { return nil }, s.ViewAuthorized)
+	s.defineRelays()
+}
+
+// defineRelays makes the operations on a queue follow its partition.
+func (s *Service) defineRelays() {
+	s.Send.relay = s.Produce.RelayOfSend
+	s.Send.detach = func(r *produce.Send) { r.Items = slices.Clone(r.Items) }
+	s.Pull.relay = func(r *consume.Pull) *route.Relay { return s.RelayOf(&r.QueueRef) }
+	s.Pull.empty = func(p *consume.Pulled) bool { return p.Outcome == consume.Empty }
+	s.Pop.relay = func(r *consume.Pop) *route.Relay { return s.Consume.RelayOfPop(&r.QueueRef, r.Group) }
+	s.Pop.empty = func(p *consume.Popped) bool { return p.Found == 0 && !p.Full }
+	s.Acknowledge.relay = s.Consume.RelayOfAck
+	s.Commit.relay = func(r *consume.GroupOffset) *route.Relay { return s.RelayOf(&r.QueueRef) }
+	s.Committed.relay = s.Commit.relay
+	s.Seek.relay = func(r *consume.Seek) *route.Relay { return s.RelayOf(&r.QueueRef) }
 }
 
 // ViewAuthorized returns the message at a position on this node, if the caller may read the topic in which it is found.

@@ -11,8 +11,6 @@
 package service
 
 import (
-	"context"
-
 	"github.com/duolog/duolog/internal/metrics"
 	"github.com/duolog/duolog/service/access"
 	"github.com/duolog/duolog/service/consume"
@@ -74,11 +72,8 @@ func New(c Config) (*Service, error) {
 		"Requests forwarded to the node that leads their broker.")
 	s.Moves = move.New(s.Router)
 	s.defineOperations()
-	s.Produce.Redirects = produce.Redirects{Send: s.Send.Do, Recall: s.Recall.Do}
-	s.Consume.RedirectAck = func(ctx context.Context, a *consume.Ack) error {
-		_, err := s.Acknowledge.Do(ctx, a)
-		return err
-	}
+	s.Produce.RecallOn = s.Recall.Do
+	s.Moves.Departed = s.Offsets.Resets.Changed.Notify // all held polls watch it
 	return s, nil
 }
 

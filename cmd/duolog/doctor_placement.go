@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/kraft/placement"
@@ -41,9 +42,32 @@ func (d *doctor) evaluatePartitions(r *placement.Report) {
 			count(len(r.PartitionMoves), "move"))
 	}
 	if r.ExcessShards > 0 && !slices.ContainsFunc(r.Shards, func(s placement.ShardReport) bool { return s.Surplus }) {
-		d.note(verdictOK, "surplus shards", "", "%s kept for pinned partitions or RocketMQ clients; see "+
-			"duolog partition move", count(r.ExcessShards, "shard"))
+		d.note(verdictOK, "surplus shards", "", "%s kept: %s", count(r.ExcessShards, "shard"), keptShards(r))
 	}
+}
+
+// keptShards explains why the balancer retires no shard.
+func keptShards(r *placement.Report) string {
+	var addressed, blocked []string
+	for _, s := range r.Shards[min(1, len(r.Shards)):] { // the first is never retired
+		if s.Addresses > 0 {
+			addressed = append(addressed, s.Name)
+		} else if s.Blocked > 0 {
+			blocked = append(blocked, s.Name)
+		}
+	}
+	var reasons []string
+	if len(addressed) > 0 {
+		reasons = append(reasons, "RocketMQ clients address partitions by the broker names "+strings.Join(addressed, ", "))
+	}
+	if len(blocked) > 0 {
+		reasons = append(reasons, "partitions cannot leave "+strings.Join(blocked, ", ")+
+			" (duolog partition move gives the reason)")
+	}
+	if r.PinnedPartitions > 0 || len(reasons) == 0 {
+		reasons = append(reasons, "partitions are pinned (duolog node rebalance --unpin)")
+	}
+	return strings.Join(reasons, "; ")
 }
 
 func (d *doctor) evaluatePlacement(r *placement.Report) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -19,7 +20,7 @@ func newPartition() *cobra.Command {
 		Short: "Move partitions between shards",
 		Long: `Show which shard holds a partition, and move it to another while clients keep working.
 
-The balancer moves partitions by itself, except those that RocketMQ clients use.`,
+The balancer also moves partitions by itself.`,
 		Example: `  duolog partition list orders
   duolog partition move orders 3 --node 2
   duolog partition moves`,
@@ -35,7 +36,7 @@ The balancer moves partitions by itself, except those that RocketMQ clients use.
 func (d *dial) listPartitions() *cobra.Command {
 	return &cobra.Command{
 		Use:     "list TOPIC",
-		Short:   "List a topic's partitions with their shards and RocketMQ queue ids",
+		Short:   "List a topic's partitions with their shards and RocketMQ addresses",
 		Example: "  duolog partition list orders",
 		Args:    exactly("a topic name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -88,8 +89,8 @@ after any crash. The setting follower.replication.throttled.rate limits the copy
 
 The partitions are pinned: the balancer leaves them there until "duolog node rebalance --unpin".
 
-RocketMQ queue ids are per broker, so a move changes which queue a key selects, and orphans the local offsets of
-broadcast consumers. A topic that RocketMQ clients use therefore moves only with --confirm-rocketmq.`,
+A partition keeps its RocketMQ broker name and queue id. The leader of that broker forwards requests to the partition's
+shard, which costs RocketMQ clients one more hop.`,
 		Example: `  duolog partition move orders 3 --node 2
   duolog partition move orders 4 5 --shard broker-1 --wait 0`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -123,7 +124,7 @@ broadcast consumers. A topic that RocketMQ clients use therefore moves only with
 	cmd.Flags().StringVar(&to.Shard, "shard", "", "the `name` of the target shard")
 	cmd.Flags().Int32Var(&node, "node", 0, "move to a shard whose preferred leader has this `id`")
 	cmd.Flags().BoolVar(&to.ConfirmRocketMQ, "confirm-rocketmq", false,
-		"accept that the queue ids of RocketMQ clients change")
+		"deprecated: moves need no confirmation")
 	cmd.Flags().DurationVar(&wait, "wait", 24*time.Hour, "how long to wait for the moves; 0 returns immediately")
 	return cmd
 }
@@ -197,13 +198,14 @@ func partitionNumbers(args []string) (partitions []int32, err error) {
 
 func (d *dial) printPlacements(cmd *cobra.Command, all []admin.PartitionPlacement) error {
 	return d.print(cmd.OutOrStdout(), all, func(w writer) error {
-		t := newTable(w, "PARTITION", "SHARD", "QUEUE ID", "NODES", "PINNED", "MOVE")
+		t := newTable(w, "PARTITION", "SHARD", "QUEUE ID", "NODES", "PINNED", "ROCKETMQ BROKER", "MOVE")
 		for _, p := range all {
 			move := "-"
 			if p.Move != nil {
 				move = fmt.Sprintf("to %s, %s", p.Move.To, moveProgress(p.Move.Progress))
 			}
-			t.row(p.Partition, p.Shard, p.QueueID, nodeList(p.Replicas), yesNo(p.Pinned), move)
+			broker := cmp.Or(p.Broker, p.Shard) // older nodes report none
+			t.row(p.Partition, p.Shard, p.QueueID, nodeList(p.Replicas), yesNo(p.Pinned), broker, move)
 		}
 		return t.flush()
 	})

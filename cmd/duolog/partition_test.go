@@ -21,10 +21,10 @@ func TestPartitionCommands(t *testing.T) {
 		want    string
 	}{
 		{"topic create orders -p 2", 0, "created"},
-		{"partition move orders 0,1 --shard broker-1", 0, "1 yes -"},
-		{"partition move orders 1 --shard broker-0", 0, "1 broker-0 0 1 yes -"},
-		{"partition list orders", 0, "0 broker-1 0 1 yes - 1 broker-0 0 1 yes -"},
-		{"partition list orders -o json", 0, `"shard": "broker-1", "queueId": 0`},
+		{"partition move orders 0,1 --shard broker-1", 0, "1 yes broker-0 -"},
+		{"partition move orders 1 --shard broker-0 --confirm-rocketmq", 0, "1 broker-0 0 1 yes broker-"},
+		{"partition list orders", 0, "ROCKETMQ BROKER MOVE 0 broker-1 0 1 yes broker-"},
+		{"partition list orders -o json", 0, `"shard": "broker-1", "broker": "broker-`},
 		{"partition moves", 0, "no partition is moving"},
 		{"partition moves -o json", 0, "[]"},
 		{"node rebalance --dry-run", 0, "pinned: 2 partitions"},

@@ -43,7 +43,7 @@ func ConfigOn(configs map[string]string, name, broker string) (string, bool) {
 
 // ServedOn reports whether RocketMQ clients find a topic on a broker: it has queues there, and exposes at least one.
 func ServedOn(t *image.Topic, s *image.Shard) bool {
-	if len(t.OnShard(s.ID)) == 0 {
+	if len(t.OnBroker(s.ID)) == 0 {
 		return false
 	}
 	read, _ := ConfigOn(t.Configs, ReadQueues, s.Name)
@@ -154,7 +154,7 @@ func versionOf(changes []ConfigChange) uint8 {
 // brokersOf returns the names of the brokers on which a topic has queues.
 func brokersOf(img *image.Image, t *image.Topic) (names []string) {
 	for s := range img.Shards() {
-		if len(t.OnShard(s.ID)) > 0 {
+		if len(t.OnBroker(s.ID)) > 0 {
 			names = append(names, s.Name)
 		}
 	}

@@ -95,7 +95,7 @@ func (g *Growth) plan(img *image.Image, budget int) (*image.Topic, int, error) {
 	}
 	have := len(t.Queues)
 	if s, ok := img.ShardByName(g.Broker); ok {
-		have = len(t.OnShard(s.ID))
+		have = len(t.OnBroker(s.ID))
 	}
 	added := int(g.Queues) - have
 	switch {

@@ -1,9 +1,7 @@
 package controller
 
 import (
-	"fmt"
 	"math"
-	"slices"
 
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/kraft/internal/enc"
@@ -86,74 +84,35 @@ func (c *AdvanceMove) decide(d *draft) any {
 	return result
 }
 
-// handoverWait returns why a move cannot switch yet, and withdraws its queue id if that is necessary. An error cancels
-// the move. No queue id may denote another partition while a RocketMQ consumer still has its offset in memory.
+// handoverWait returns why a move cannot switch yet. An error cancels the move.
 func (e *moveEdit) handoverWait(m *image.Move) (string, error) {
-	t := e.before
-	if err := checkMovable(e.img, t, m.Partition, m.Confirmed); err != nil || !t.UsesQueueIDs() {
+	if err := checkMovable(e.img, e.before, m.Partition, m.Confirmed); err != nil || e.img.KeepsAddresses() {
 		return "", err
 	}
-	placed := t.Queues[m.Partition]
-	on := t.OnShard(placed.Shard)
-	if last := on[len(on)-1]; last != m.Partition {
-		if _, moving := t.MoveOf(last); moving {
-			return fmt.Sprintf("partition %d moves first, so that no queue id changes", last), nil
-		}
-		if err := checkWithdrawable(t, m.Partition); err != nil && len(t.Moves) > 1 {
-			return "the topic's other partitions move first", nil
-		} else if err != nil {
-			return "", err
-		}
-		if m.Withdrawn == 0 {
-			m.Withdrawn = e.now
-		}
-		if e.now < m.Withdrawn+image.RouteLifetime {
-			return fmt.Sprintf("RocketMQ consumers get %d s to release queues whose ids change", routeSeconds), nil
-		}
-	}
-	if reusesQueueID(t, m.To, int32(len(t.OnShard(m.To))), m.Partition, e.now) {
-		return fmt.Sprintf("RocketMQ clients get %d s to forget a queue that has left the target", routeSeconds), nil
-	}
-	return "", nil
+	return e.renumberingWait(m)
 }
 
-const routeSeconds = image.RouteLifetime / 1000
-
-// reusesQueueID reports whether clients may still take a queue id on a shard for another partition.
-func reusesQueueID(t *image.Topic, shard image.ShardID, id, partition int32, now int64) bool {
-	return slices.ContainsFunc(t.Departures, func(d image.Departure) bool {
-		return d.From == shard && d.Vacated == id && d.Renumbered != partition && now < d.Time+image.RouteLifetime
-	})
-}
-
-// checkGrowth rejects new partitions that would get a recently vacated queue id.
-func checkGrowth(t *image.Topic, added []image.Placement, now int64) error {
-	for _, p := range added {
-		if t.UsesQueueIDs() && reusesQueueID(t, p.Shard, p.LocalID, -1, now) {
-			return reject(ErrInvalidRequest, "topic %q: RocketMQ clients may still use the queue id of a partition "+
-				"that has just moved; add partitions %d s after the move", t.Name, routeSeconds)
-		}
-	}
-	return nil
-}
-
+// switchShard gives the partition to the move's target. It keeps its RocketMQ address.
 func (e *moveEdit) switchShard(m *image.Move, sealedTerm int64) {
-	t, queues := e.before, e.next.Queues
-	from := queues[m.Partition]
-	on := t.OnShard(from.Shard)
-	last := on[len(on)-1]
-	queues[last].LocalID, queues[last].Since = from.LocalID, e.now
-	queues[m.Partition] = image.Placement{
-		Shard: m.To, LocalID: int32(len(t.OnShard(m.To))), EpochBase: movedEpochBase(e.img, from, sealedTerm, m.To),
+	from := e.next.Queues[m.Partition]
+	to := image.Placement{
+		Shard: m.To, LocalID: from.LocalID, EpochBase: movedEpochBase(e.img, from, sealedTerm, m.To),
 		Since: e.now, Pinned: m.Reason == image.MoveByOperator,
 	}
+	departure := image.Departure{
+		Partition: m.Partition, From: from.Shard, To: m.To, Time: e.now, Version: e.img.Version(),
+		KeptAddress: e.img.KeepsAddresses(),
+	}
+	if !departure.KeptAddress {
+		e.renumber(&to, &departure)
+	} else if m.To != from.Home() {
+		to.Away, to.AwayFrom = true, from.Home()
+	}
+	e.next.Queues[m.Partition] = to
 	delete(e.moves, m.Partition)
 	e.nextEpoch()
-	kept := unexpired(t.Departures, e.now)
-	e.next.Departures = append(kept[max(len(kept)+1-image.MaxQueues, 0):], image.Departure{
-		Partition: m.Partition, From: from.Shard, To: m.To, LocalID: from.LocalID, Vacated: int32(len(on) - 1),
-		Renumbered: last, Time: e.now, Version: e.img.Version(),
-	})
+	kept := unexpired(e.before.Departures, e.now)
+	e.next.Departures = append(kept[max(len(kept)+1-image.MaxQueues, 0):], departure)
 }
 
 // movedEpochBase returns the epoch base that continues a partition's leader epochs on another shard.

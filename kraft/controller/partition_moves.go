@@ -13,7 +13,7 @@ import (
 // carry them out; see AdvanceMove. Its result is *MovePartitionsResult.
 type MovePartitions struct {
 	Reason    image.MoveReason
-	Confirmed bool // the operator accepts the effects on RocketMQ clients
+	Confirmed bool // see image.Move
 	Moves     []PartitionMove
 }
 
@@ -171,7 +171,7 @@ func (c *MovePartitions) check(e *moveEdit, partition int32) error {
 		return reject(ErrInvalidAssignment, "partition %d of %q cannot move: every shard needs its own partition of "+
 			"this internal topic", partition, t.Name)
 	}
-	if !e.several && len(e.moves) == 0 {
+	if !e.img.KeepsAddresses() && !e.several && len(e.moves) == 0 {
 		return checkWithdrawable(t, partition)
 	}
 	return nil
@@ -182,26 +182,10 @@ func checkMovable(img *image.Image, t *image.Topic, partition int32, confirmed b
 	if obstacle := img.MoveObstacle(t); obstacle != "" {
 		return reject(ErrInvalidAssignment, "partition %d of %q cannot move: %s", partition, t.Name, obstacle)
 	}
-	if t.NeedsConfirmation() && !confirmed {
-		return reject(ErrUnconfirmedMove, "RocketMQ clients use topic %q, and their queue ids are per broker. Moving "+
-			"partition %d changes which queue a key selects, so messages of one key can be consumed out of order, and "+
-			"orphans the local offsets of broadcast consumers. To confirm, use duolog partition move "+
-			"--confirm-rocketmq, or set the topic config %s=true", t.Name, partition, image.RocketMQMoves)
+	if !img.KeepsAddresses() {
+		return checkConfirmed(t, partition, confirmed)
 	}
 	return nil
-}
-
-// checkWithdrawable rejects the one move whose queue id cannot be hidden from consumers first: they ignore a route
-// without readable queues.
-func checkWithdrawable(t *image.Topic, partition int32) error {
-	placed := t.Queues[partition]
-	on := t.OnShard(placed.Shard)
-	if !t.UsesQueueIDs() || placed.LocalID > 0 || len(on) == 1 || len(on) < len(t.Queues) {
-		return nil
-	}
-	return reject(ErrInvalidAssignment, "partition %d of %q is queue 0 of the topic's only broker, and RocketMQ "+
-		"consumers cannot be made to release it: move another partition first, such as %d", partition, t.Name,
-		on[len(on)-1])
 }
 
 // shardOnNodes returns an open shard with exactly these replicas, or image.NoShard. It prefers the partition's own

@@ -77,6 +77,9 @@ func describeQueues(t *image.Topic) string {
 	var b strings.Builder
 	for number, p := range t.Queues {
 		fmt.Fprintf(&b, "%d: shard %d queue %d epoch-base %d", number, p.Shard, p.LocalID, p.EpochBase)
+		if p.Away {
+			fmt.Fprintf(&b, " home %d", p.Home())
+		}
 		if p.Pinned {
 			b.WriteString(" pinned")
 		}
@@ -98,7 +101,7 @@ func TestMirroredTopicDoesNotMove(t *testing.T) {
 	img, _, _ = Run(img, &MirrorTopics{Mirror: MirrorRef{Name: "old", ID: number(5)}, Topics: []SourceTopic{
 		{Name: "orders", ID: number(6), Partitions: []SourcePartition{{Broker: "a"}}},
 	}}, 2)
-	if topic, ok := img.Topic("orders"); !ok || !topic.NeedsConfirmation() {
+	if topic, ok := img.Topic("orders"); !ok || !topic.RocketMQ {
 		t.Fatalf("the copy of a RocketMQ topic is %+v", topic)
 	}
 	_, result := Decide(img, &MovePartitions{
@@ -107,5 +110,35 @@ func TestMirroredTopicDoesNotMove(t *testing.T) {
 	if err := result.(*MovePartitionsResult).Errs[0]; !errors.Is(err, ErrInvalidAssignment) ||
 		!strings.Contains(err.Error(), `mirror "old"`) {
 		t.Errorf("the move returned %v", err)
+	}
+}
+
+func TestMoveThatChangesAddressIsNotProposed(t *testing.T) {
+	shards := []NewShard{{UID: number(1), Replicas: []image.NodeID{1}}, {UID: number(2), Replicas: []image.NodeID{2}}}
+	for _, test := range []struct {
+		name     string
+		level    int32
+		topic    image.Topic
+		move     PartitionMove
+		rejected bool
+	}{
+		{"RocketMQ topic", 13, image.Topic{RocketMQ: true}, PartitionMove{To: 1}, true},
+		{"standing confirmation", 13, image.Topic{RocketMQ: true, Configs: map[string]string{image.RocketMQMoves: "true"}},
+			PartitionMove{To: 1}, true},
+		{"retry topic", 13, image.Topic{Internal: true}, PartitionMove{To: 1}, true},
+		{"reassignment", 13, image.Topic{RocketMQ: true}, PartitionMove{To: image.NoShard, Nodes: []image.NodeID{2}}, true},
+		{"cancellation", 13, image.Topic{RocketMQ: true}, PartitionMove{To: image.NoShard}, false},
+		{"own shard", 13, image.Topic{RocketMQ: true}, PartitionMove{To: 0}, false},
+		{"Kafka topic", 13, image.Topic{}, PartitionMove{To: 1}, false},
+		{"finalized", 14, image.Topic{RocketMQ: true}, PartitionMove{To: 1}, false},
+	} {
+		img, _, _ := Run(new(image.Image),
+			&Bootstrap{ClusterID: "c", FeatureLevel: test.level, Slots: 2, Shards: shards}, 1)
+		test.topic.ID, test.topic.Name, test.topic.Queues = number(6), "orders", []image.Placement{{}}
+		test.move.Topic = test.topic.ID
+		err := CheckAddressKept(mustApply(img, &test.topic), &test.move)
+		if (err != nil) != test.rejected || err != nil && !strings.Contains(err.Error(), "duolog upgrade finalize") {
+			t.Errorf("%s: %v", test.name, err)
+		}
 	}
 }

@@ -7,12 +7,12 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// placement distributes queues over the shards round-robin. A topic's local ids on a shard stay dense.
+// placement distributes queues over the shards round-robin. A topic's queue ids on a broker stay dense.
 type placement struct {
 	img    *image.Image
 	shards []image.ShardID
 	turn   int                     // index in shards of the next queue's shard
-	have   map[image.ShardID]int32 // queues of this topic on each shard
+	have   map[image.ShardID]int32 // queues of this topic with their home on each shard
 	even   bool                    // prefer shards with fewer queues
 }
 
@@ -33,10 +33,10 @@ func placeMore(img *image.Image, t *image.Topic) *placement {
 		return nil
 	}
 	for _, placed := range t.Queues {
-		p.have[placed.Shard]++
+		p.have[placed.Home()]++
 	}
 	if len(t.Queues) > 0 {
-		last := t.Queues[len(t.Queues)-1].Shard
+		last := t.Queues[len(t.Queues)-1].Home()
 		p.turn = (slices.Index(p.shards, last) + 1) % len(p.shards)
 	}
 	return p

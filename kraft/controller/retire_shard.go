@@ -50,6 +50,7 @@ func (c *RetireShard) decide(d *draft) any {
 			return reject(ErrStalePlan, "shard %q cannot be removed: %s", s.Name, use)
 		}
 		d.rehomeOffsets(s.ID)
+		d.rehomeMoved(s.ID)
 		d.put(image.RemoveShard(s.ID))
 	}
 	return nil
@@ -68,6 +69,11 @@ func ShardInUse(img *image.Image, id image.ShardID) string {
 		return "it has partitions"
 	case img.SlotsOn(id) > 0:
 		return "it coordinates groups"
+	}
+	for t := range img.Topics() {
+		if t.AnchorsHomes() && len(t.OnBroker(id)) > 0 {
+			return "RocketMQ clients address partitions by its name"
+		}
 	}
 	for t := range img.TopicsWithMoves() {
 		if slices.ContainsFunc(t.Moves, func(m image.Move) bool { return m.To == id }) {
@@ -94,4 +100,23 @@ func (d *draft) rehomeOffsets(id image.ShardID) {
 		}
 	}
 	e.save()
+}
+
+// rehomeMoved gives the partitions that have left a shard a new address, on the shard that stores them. The shard's name
+// is never reused, so the old addresses denote no partition afterwards.
+func (d *draft) rehomeMoved(id image.ShardID) {
+	for t := range d.img.Topics() {
+		if len(t.OnBroker(id)) == 0 {
+			continue
+		}
+		e := newMoveEdit(d, t)
+		added := map[image.ShardID]int{}
+		for _, partition := range t.OnBroker(id) {
+			p := &e.next.Queues[partition]
+			p.Away, p.AwayFrom = false, 0
+			p.LocalID = int32(len(t.OnBroker(p.Shard)) + added[p.Shard])
+			added[p.Shard]++
+		}
+		e.save()
+	}
 }

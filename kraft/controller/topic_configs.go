@@ -132,9 +132,7 @@ var topicConfigs = newConfigTable(append([]ConfigDef{
 		Doc: "The number of the topic's queues per broker that RocketMQ producers write to. -1 means all.",
 	}, {
 		Name: image.RocketMQMoves, Type: TypeBoolean, Default: "false", Level: partitionMovesLevel, check: checkBool,
-		Doc: "Whether the balancer and Kafka's reassignment tools may move partitions to other shards although " +
-			"RocketMQ clients use the topic. A move changes which queue a key selects, and orphans the local offsets " +
-			"of broadcast consumers.",
+		Doc: "Deprecated and without effect: a partition keeps its RocketMQ broker name and queue id when it moves.",
 	}, {
 		Name: image.SegmentBytes, Type: TypeInt, Default: "1073741824", Synonym: "log.segment.bytes",
 		check: intAtLeast(32, 14),

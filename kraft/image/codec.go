@@ -42,6 +42,9 @@ const (
 // slotEpochVersion of a slot adds Epoch, Phase and Peer.
 const slotEpochVersion = 2
 
+// homesVersion of a topic adds the homes of moved partitions to movesVersion.
+const homesVersion = 3
+
 // versionOf returns the oldest version that can represent a record.
 func versionOf(r Record) uint64 {
 	switch r := r.(type) {
@@ -53,6 +56,9 @@ func versionOf(r Record) uint64 {
 			return floorVersion
 		}
 	case *Topic:
+		if r.needsHomesVersion() {
+			return homesVersion
+		}
 		if r.needsMovesVersion() {
 			return movesVersion
 		}
@@ -106,7 +112,7 @@ func newestVersion(kind Kind) uint64 {
 	case KindNode:
 		return drainedVersion
 	case KindTopic:
-		return movesVersion
+		return homesVersion
 	case KindUser:
 		return disabledVersion
 	default:
@@ -316,6 +322,9 @@ func (t *Topic) fields(e *enc.Codec) {
 	})
 	if e.Version >= movesVersion {
 		t.moveFields(e)
+	}
+	if e.Version >= homesVersion {
+		t.homeFields(e)
 	}
 }
 

@@ -167,7 +167,10 @@ func describeTopic(t *Topic) string {
 	fmt.Fprintf(&b, "topic %q id=%s alias=%q origin=%v internal=%v created=%d%s queues=%d",
 		t.Name, FormatUUID(t.ID), t.Alias, t.Origin, t.Internal, t.Created, describeConfigs(t.Configs), len(t.Queues))
 	for p, h := range t.Queues {
-		fmt.Fprintf(&b, " %d=%d/%d", p, h.Shard, h.LocalID)
+		fmt.Fprintf(&b, " %d=%d/%d", p, h.Home(), h.LocalID)
+		if h.Away {
+			fmt.Fprintf(&b, ">%d", h.Shard)
+		}
 		if h.EpochBase != 0 {
 			fmt.Fprintf(&b, "+%d", h.EpochBase)
 		}

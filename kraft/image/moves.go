@@ -17,10 +17,9 @@ type Move struct {
 	ID        uint64 // a value of Topic.MoveEpoch
 	To        ShardID
 	Reason    MoveReason
-	Confirmed bool  // the operator accepts the effects on RocketMQ clients
 	Started   int64 // log time, ms
-	// Withdrawn is the log time since which routes hide the partition's queue id, and all higher ones of its broker,
-	// from RocketMQ consumers. 0 means that they do not.
+	// Confirmed and Withdrawn apply only below PermanentAddressesLevel; see legacy_moves.go.
+	Confirmed bool
 	Withdrawn int64
 	// Attempt is the only handover that may switch the partition, or 0 if there is none. It is a value of
 	// Topic.MoveEpoch.
@@ -42,28 +41,30 @@ const (
 // MoveReasons lists all reasons.
 var MoveReasons = []MoveReason{MoveByOperator, MoveToRetire, MoveForCount, MoveForTraffic, MoveForBytes}
 
-// Departure is a completed move. It is kept while clients may still use routes from before it.
+// Departure is a completed move. It is kept for RouteLifetime, for requests that were sent before it.
 type Departure struct {
 	Partition int32
 	From, To  ShardID
-	LocalID   int32 // the partition's queue id on From
-	// Vacated is the queue id that From has lost, its highest. Renumbered is the partition that had this id: Partition
-	// itself, or the one that took over LocalID.
-	Vacated, Renumbered int32
-	Time                int64  // log time, ms
-	Version             uint64 // the last image version without the move
+	// LocalID, Vacated and Renumbered apply only unless KeptAddress is set; see legacy_moves.go.
+	LocalID, Vacated, Renumbered int32
+	Time                         int64  // log time, ms
+	Version                      uint64 // the last image version without the move
+	KeptAddress                  bool   // set from PermanentAddressesLevel on
 }
 
-// RouteLifetime is how long a RocketMQ client may use a queue after it has left the route, in ms. Clients refresh
-// routes every 30 s and rebalance every 20 s, and an orderly consumer keeps a queue for 20 s more.
+// RouteLifetime is how long clients normally take to learn of a move, in ms. No guarantee depends on it.
 const RouteLifetime = 90_000
 
-// Topic configs that determine whether partitions can move.
+// PermanentAddressesLevel is the feature level from which a partition keeps its RocketMQ address when it moves.
+const PermanentAddressesLevel = 14
+
+// KeepsAddresses reports whether partitions keep their RocketMQ addresses when they move.
+func (i *Image) KeepsAddresses() bool { return i.FeatureLevel() >= PermanentAddressesLevel }
+
+// Topic configs that affect partition moves.
 const (
-	// RocketMQMoves is the operator's standing confirmation that partitions may move under RocketMQ clients.
-	RocketMQMoves = "rocketmq.partition.moves.enable"
-	ReadQueues    = "rocketmq.read.queues"
-	WriteQueues   = "rocketmq.write.queues"
+	ReadQueues  = "rocketmq.read.queues"
+	WriteQueues = "rocketmq.write.queues"
 	// TakesDeadLetters makes a topic grow to every shard that stores a dead letter in it.
 	TakesDeadLetters = "errors.deadletterqueue.group.enable"
 )
@@ -89,13 +90,11 @@ func (t *Topic) OnEveryShard() bool { return t.Internal || t.Configs[TakesDeadLe
 // UsesQueueIDs reports whether RocketMQ clients may address the topic's partitions by broker and queue id.
 func (t *Topic) UsesQueueIDs() bool { return t.RocketMQ || t.Internal }
 
-// NeedsConfirmation reports whether a move requires the operator's confirmation. Retry and dead-letter topics need
-// none, because no key selects their queues and broadcast consumers do not use them.
-func (t *Topic) NeedsConfirmation() bool {
-	return t.RocketMQ && !t.Internal && !strings.EqualFold(t.Configs[RocketMQMoves], "true")
-}
+// AnchorsHomes reports whether the homes of the topic's partitions must not be retired, because keys select its queues
+// and clients may store offsets by address. Neither applies to retry and dead-letter topics.
+func (t *Topic) AnchorsHomes() bool { return t.RocketMQ && !t.Internal }
 
-// MoveObstacle explains why no partition of a topic can move, even with a confirmation, or returns "".
+// MoveObstacle explains why no partition of a topic can move, or returns "".
 func (i *Image) MoveObstacle(t *Topic) string {
 	if t.Name == OffsetsTopic {
 		return "each of its partitions presents the groups of one shard"
@@ -109,10 +108,8 @@ func (i *Image) MoveObstacle(t *Topic) string {
 	if t.Configs[MessageType] == PriorityMessages {
 		return "its queue ids are message priorities (message.type=PRIORITY)"
 	}
-	for name, value := range t.Configs {
-		if value != "-1" && (strings.HasPrefix(name, ReadQueues) || strings.HasPrefix(name, WriteQueues)) {
-			return fmt.Sprintf("it hides queues from RocketMQ clients by their id (%s, %s)", ReadQueues, WriteQueues)
-		}
+	if !i.KeepsAddresses() {
+		return hiddenQueuesObstacle(t)
 	}
 	return ""
 }
@@ -129,6 +126,11 @@ func (i *Image) MoveEpochs() uint64 { return i.moveEpochs }
 // needsMovesVersion reports whether the record has a field that the first version lacks.
 func (t *Topic) needsMovesVersion() bool {
 	return t.RocketMQ || t.MoveEpoch > 0 || slices.ContainsFunc(t.Queues, func(p Placement) bool { return p.Pinned })
+}
+
+// needsHomesVersion reports whether the record has a field that movesVersion lacks.
+func (t *Topic) needsHomesVersion() bool {
+	return t.hasAwayQueues() || slices.ContainsFunc(t.Departures, func(d Departure) bool { return d.KeptAddress })
 }
 
 // maxReasonBytes bounds a MoveReason.
@@ -165,6 +167,19 @@ func (t *Topic) moveFields(e *enc.Codec) {
 		enc.Int(e, &d.Time)
 		enc.Uint(e, &d.Version)
 	})
+}
+
+func (t *Topic) homeFields(e *enc.Codec) {
+	for i := range t.Queues {
+		p := &t.Queues[i]
+		enc.Bool(e, &p.Away)
+		if p.Away {
+			enc.NonNegative(e, &p.AwayFrom)
+		}
+	}
+	for i := range t.Departures {
+		enc.Bool(e, &t.Departures[i].KeptAddress)
+	}
 }
 
 func describeMoves(b *strings.Builder, t *Topic) {

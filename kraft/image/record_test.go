@@ -106,8 +106,13 @@ func moveSamples() []Record {
 		&Topic{
 			ID: id(4), Name: "moving", RocketMQ: true, MoveEpoch: 12,
 			Queues:     []Placement{{Shard: 2, Since: 8, Pinned: true}, {}},
-			Moves:      []Move{{1, 11, 2, MoveForCount, true, 9, 10, 12}},
-			Departures: []Departure{{0, 1, 2, 3, 4, 1, 8, 7}},
+			Moves:      []Move{{1, 11, 2, MoveForCount, 9, true, 10, 12}},
+			Departures: []Departure{{0, 1, 2, 3, 4, 1, 8, 7, false}},
+		},
+		&Topic{
+			ID: id(5), Name: "moved", MoveEpoch: 3,
+			Queues:     []Placement{{Shard: 2, Away: true, AwayFrom: 1, Since: 8}, {Shard: 1, LocalID: 1}},
+			Departures: []Departure{{From: 1, To: 2, Time: 8, Version: 7, KeptAddress: true}},
 		},
 		&Retirement{Shard: 2, UID: id(3), Name: "broker-2"},
 	}

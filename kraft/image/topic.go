@@ -27,14 +27,17 @@ type Topic struct {
 	// Derived when the topic enters an image.
 	overrides overrides
 	onShard   map[ShardID][]int32
+	onBroker  map[ShardID][]int32
 }
 
-// Placement is the location of a queue on a shard.
+// Placement is the location of a queue on a shard, and its RocketMQ address: Home and LocalID.
 type Placement struct {
 	Shard ShardID
-	// LocalID is the RocketMQ queueId: a topic's queues on one shard are 0..n-1, in partition order unless
-	// partitions have moved.
+	// LocalID is the RocketMQ queueId: the queues of a topic with the same home are 0..n-1.
 	LocalID int32
+	// Away is set while the queue is on another shard than its home, which is then AwayFrom.
+	Away     bool
+	AwayFrom ShardID
 	// EpochBase is added to the shard's term to give Kafka's leader epoch, so that the epoch never decreases for a
 	// topic name. Clients cache it by name, even if the topic is deleted and recreated.
 	EpochBase int32
@@ -42,6 +45,14 @@ type Placement struct {
 	Since int64
 	// Pinned partitions were placed by an operator. The balancer does not move them.
 	Pinned bool
+}
+
+// Home returns the shard whose name RocketMQ clients use for the queue. A move does not change it.
+func (h Placement) Home() ShardID {
+	if h.Away {
+		return h.AwayFrom
+	}
+	return h.Shard
 }
 
 // Origin is the protocol through which a topic was created.
@@ -66,12 +77,17 @@ func (o Origin) String() string {
 	}
 }
 
-// OnShard returns the topic's partitions on a shard, indexed by local id. The caller must not modify the slice.
+// OnShard returns the partitions that a shard stores. Those that are at home come first, in the order of their queue
+// ids. The caller must not modify the slice.
 func (t *Topic) OnShard(shard ShardID) []int32 { return t.onShard[shard] }
 
-// Partition translates a RocketMQ queue (shard, queueId) to the Kafka partition number.
-func (t *Topic) Partition(shard ShardID, localID int32) (int32, bool) {
-	on := t.onShard[shard]
+// OnBroker returns the partitions that have their RocketMQ address on a shard, indexed by queue id, wherever they are
+// stored. The caller must not modify the slice.
+func (t *Topic) OnBroker(home ShardID) []int32 { return t.onBroker[home] }
+
+// Partition translates a RocketMQ address to the Kafka partition number.
+func (t *Topic) Partition(home ShardID, localID int32) (int32, bool) {
+	on := t.onBroker[home]
 	if localID < 0 || int(localID) >= len(on) {
 		return 0, false
 	}
@@ -102,12 +118,37 @@ func (t *Topic) legalName(legal func(string) bool) (string, bool) {
 func (t *Topic) derive() *Topic {
 	c := *t
 	c.overrides = parseOverrides(t.Configs)
-	c.onShard = make(map[ShardID][]int32)
+	c.onBroker = make(map[ShardID][]int32)
 	for p, placed := range t.Queues {
-		c.onShard[placed.Shard] = append(c.onShard[placed.Shard], int32(p))
+		c.onBroker[placed.Home()] = append(c.onBroker[placed.Home()], int32(p))
 	}
-	for _, on := range c.onShard {
+	for _, on := range c.onBroker {
 		slices.SortStableFunc(on, func(a, b int32) int { return cmp.Compare(t.Queues[a].LocalID, t.Queues[b].LocalID) })
 	}
+	c.onShard = c.onBroker
+	if t.hasAwayQueues() {
+		c.onShard = c.groupByShard()
+	}
 	return &c
+}
+
+func (t *Topic) hasAwayQueues() bool {
+	return slices.ContainsFunc(t.Queues, func(p Placement) bool { return p.Away })
+}
+
+func (t *Topic) groupByShard() map[ShardID][]int32 {
+	onShard := make(map[ShardID][]int32)
+	for home, on := range t.onBroker {
+		for _, p := range on {
+			if !t.Queues[p].Away {
+				onShard[home] = append(onShard[home], p)
+			}
+		}
+	}
+	for p, placed := range t.Queues {
+		if placed.Away {
+			onShard[placed.Shard] = append(onShard[placed.Shard], int32(p))
+		}
+	}
+	return onShard
 }

@@ -26,6 +26,8 @@ const (
 	// minGain is the least improvement of imbalance for which data is copied. Loads fluctuate, and a smaller gain
 	// might be reversed by the next measurement.
 	minGain = 0.05
+	// hopDiscount reduces the gain of an exchange that makes RocketMQ clients take an extra hop.
+	hopDiscount = 0.5
 	// Heaviest is the number of a node's partitions that are considered for each kind of load.
 	Heaviest = 32
 	// lightestNodes is the number of nodes that are considered as targets.
@@ -86,7 +88,11 @@ func (l *partitionLayout) bestExchange(d dimension, mean Load, from *leader, tar
 		for _, out := range heavy {
 			for _, back := range backs {
 				x := exchange{from: from, to: to, out: out, back: back}
-				if x.gain = x.improvement(mean); x.gain > best.gain && to.hostFor(out) != nil {
+				x.gain = x.improvement(mean)
+				if x.addedHops() > 0 {
+					x.gain *= hopDiscount
+				}
+				if x.gain > best.gain && to.hostFor(out) != nil {
 					best = x
 				}
 			}
@@ -120,6 +126,14 @@ func (l *partitionLayout) keepsCounts(from, to *leader) bool {
 		}
 	}
 	return high-low <= l.countTolerance()
+}
+
+func (x *exchange) addedHops() int {
+	hops := addedHops(x.out.Partition, x.from, x.to)
+	if x.back.Partition != nil {
+		hops += addedHops(x.back.Partition, x.to, x.from)
+	}
+	return hops
 }
 
 // improvement is the decrease in imbalance: the sum of the nodes' squared loads, each relative to the mean or, if that

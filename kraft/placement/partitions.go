@@ -27,6 +27,7 @@ type PartitionShard struct {
 	Closing    bool
 	Free       int64 // bytes that all of its nodes have available, or Unlimited
 	Partitions []Partition
+	Addresses  int // see ShardReport
 }
 
 // Partition is a partition and its load.
@@ -34,8 +35,10 @@ type Partition struct {
 	Topic  *image.Topic
 	Number int32
 	Load
-	// Blocked partitions cannot move without the operator, or not at all. They are left out of the counts, so that
-	// they do not crowd the other topics onto the remaining nodes. The same holds for internal topics.
+	// Home is the shard of its RocketMQ address.
+	Home image.ShardID
+	// Blocked partitions cannot move. They are left out of the counts, so that they do not crowd the other topics onto
+	// the remaining nodes. The same holds for internal topics.
 	Blocked bool
 	Pinned  bool
 	Recent  bool // it has moved recently, so its load does not move it again
@@ -71,9 +74,12 @@ func PartitionsFromImage(img *image.Image) Partitions {
 		if t.Name == image.OffsetsTopic {
 			continue
 		}
-		blocked := t.NeedsConfirmation() || img.MoveObstacle(t) != ""
+		blocked := !img.KeepsAddresses() && t.UsesQueueIDs() || img.MoveObstacle(t) != ""
 		for number, placed := range t.Queues {
-			p := Partition{Topic: t, Number: int32(number), Blocked: blocked, Pinned: placed.Pinned}
+			p := Partition{Topic: t, Number: int32(number), Home: placed.Home(), Blocked: blocked, Pinned: placed.Pinned}
+			if t.AnchorsHomes() {
+				c.Shards[at[p.Home]].Addresses++
+			}
 			if m, moving := t.MoveOf(p.Number); moving {
 				placed.Shard, p.Pinned = m.To, true
 			}
@@ -181,7 +187,6 @@ func (n *leader) index() {
 		}
 	}
 	for _, share := range n.shares {
-		// Among equals, the highest queue id leaves first, which renumbers no other queue.
 		slices.SortStableFunc(share.movable, func(a, b candidate) int { return cmp.Compare(b.Bytes, a.Bytes) })
 	}
 }
@@ -205,14 +210,53 @@ func (n *leader) countOf(t *image.Topic) int {
 	return 0
 }
 
-// hostFor returns the node's shard for a partition, or nil if none has enough replicas and disk space.
+// hostFor returns the node's shard for a partition, or nil if none has enough replicas and disk space. It prefers the
+// partition's home.
 func (n *leader) hostFor(c candidate) (best *host) {
 	for _, h := range n.shards {
-		if len(h.Nodes) >= len(c.from.Nodes) && h.free > c.Bytes && (best == nil || h.partitions < best.partitions) {
+		switch {
+		case len(h.Nodes) < len(c.from.Nodes) || h.free <= c.Bytes:
+		case h.ID == c.Home:
+			return h
+		case best == nil || h.partitions < best.partitions:
 			best = h
 		}
 	}
 	return best
+}
+
+// leadsHome reports whether RocketMQ clients reach a partition on this node without being forwarded.
+func (n *leader) leadsHome(p *Partition) bool {
+	return slices.ContainsFunc(n.led, func(h *host) bool { return h.ID == p.Home })
+}
+
+// addedHops is how a move between two nodes changes the path of a partition's RocketMQ clients: by -1, 0 or 1 hops.
+func addedHops(p *Partition, from, to *leader) int {
+	switch {
+	case !p.Topic.RocketMQ:
+		return 0
+	case to.leadsHome(p):
+		return -1
+	case from.leadsHome(p):
+		return 1
+	}
+	return 0
+}
+
+// next returns the index in movable of the partition to give to another node: the smallest of those that add the fewest
+// hops.
+func (s *topicShare) next(from, to *leader) (index, hops int) {
+	index = len(s.movable) - 1
+	hops = addedHops(s.movable[index].Partition, from, to)
+	if !s.topic.RocketMQ || s.topic.MoveEpoch == 0 { // all are equal
+		return index, hops
+	}
+	for i, c := range slices.Backward(s.movable) {
+		if added := addedHops(c.Partition, from, to); added < hops {
+			index, hops = i, added
+		}
+	}
+	return index, hops
 }
 
 // place plans a move to a node that has a shard for it. from is nil for a partition of the surplus shard.
@@ -313,8 +357,9 @@ func countStep(nodes []*leader, gap int) (PartitionMove, bool) {
 				break
 			}
 			if share := from.mostUneven(to); share != nil {
-				c := share.movable[len(share.movable)-1]
-				share.movable = share.movable[:len(share.movable)-1]
+				at, _ := share.next(from, to)
+				c := share.movable[at]
+				share.movable = slices.Delete(share.movable, at, at+1)
 				m := place(c, from, to, image.MoveForCount)
 				reposition(nodes[j+1:], i-j-1) // from still has at least as many as to had
 				reposition(nodes, j)
@@ -329,11 +374,28 @@ func countStep(nodes []*leader, gap int) (PartitionMove, bool) {
 // number of topics.
 const comparedTopics = 32
 
-// mostUneven returns the topic of which the node has the most partitions more than another, so that each topic spreads
-// too. Successive calls take turns through the node's topics. It is nil if no partition can move there.
+// preference ranks the topics from which a partition can move to another node.
+type preference struct {
+	lead  int // how many more partitions of the topic the source has than the target
+	hops  int
+	bytes int64
+}
+
+// exceeds avoids hops as long as that concentrates no topic on the target.
+func (p preference) exceeds(q preference) bool {
+	return cmp.Or(
+		cmp.Compare(min(p.lead, 1), min(q.lead, 1)),
+		cmp.Compare(q.hops, p.hops),
+		cmp.Compare(p.lead, q.lead),
+		cmp.Compare(q.bytes, p.bytes),
+	) > 0
+}
+
+// mostUneven returns the topic from which to give a partition to another node, so that each topic spreads too.
+// Successive calls take turns through the node's topics. It is nil if no partition can move there.
 func (n *leader) mostUneven(to *leader) (best *topicShare) {
 	n.index()
-	bestLead, bestBytes, compared := 0, int64(0), 0
+	highest, compared := preference{}, 0
 	for range n.shares {
 		if compared >= comparedTopics && best != nil {
 			break
@@ -343,9 +405,11 @@ func (n *leader) mostUneven(to *leader) (best *topicShare) {
 			continue
 		}
 		compared++
-		c, lead := share.movable[len(share.movable)-1], share.count-to.countOf(share.topic)
-		if (best == nil || lead > bestLead || lead == bestLead && c.Bytes < bestBytes) && to.hostFor(c) != nil {
-			best, bestLead, bestBytes = share, lead, c.Bytes
+		at, hops := share.next(n, to)
+		c := share.movable[at]
+		p := preference{lead: share.count - to.countOf(share.topic), hops: hops, bytes: c.Bytes}
+		if (best == nil || p.exceeds(highest)) && to.hostFor(c) != nil {
+			best, highest = share, p
 		}
 	}
 	return best

@@ -124,6 +124,28 @@ func TestPartitionPlansConverge(t *testing.T) {
 	}
 }
 
+func TestPlanAvoidsRocketMQHops(t *testing.T) {
+	kafka, rocket := &image.Topic{Name: "kafka"}, &image.Topic{Name: "rocket", RocketMQ: true, MoveEpoch: 1}
+	for _, test := range []struct {
+		name string
+		last Partition // the largest partition of the first node, whose others are RocketMQ partitions at home
+	}{
+		{"a topic without RocketMQ clients", Partition{Topic: kafka}},
+		{"a partition whose home is the target", Partition{Topic: rocket, Home: 1}},
+	} {
+		c := shardsWith(6, 0)
+		all := c.Shards[0].Partitions
+		for i := range all {
+			all[i] = Partition{Topic: rocket, Number: int32(i)}
+		}
+		test.last.Number, test.last.Bytes = 5, 1000
+		all[5] = test.last
+		if moves := slices.Collect(PlanPartitions(c)); len(moves) != 3 || *moves[0].Partition != test.last {
+			t.Errorf("%s does not move first: %+v", test.name, moves)
+		}
+	}
+}
+
 func TestSurplus(t *testing.T) {
 	for _, test := range []struct {
 		name   string
@@ -134,7 +156,8 @@ func TestSurplus(t *testing.T) {
 		{"none", 4, func([]PartitionShard) {}, image.NoShard},
 		{"the smallest but the first", 3, func([]PartitionShard) {}, 2},
 		{"closing", 3, func(s []PartitionShard) { s[3].Closing = true }, 3},
-		{"RocketMQ partition", 3, func(s []PartitionShard) { s[2].Partitions[0].Blocked = true }, 1},
+		{"RocketMQ address", 3, func(s []PartitionShard) { s[2].Addresses = 1 }, 1},
+		{"blocked partition", 3, func(s []PartitionShard) { s[2].Partitions[0].Blocked = true }, 1},
 		{"pinned", 3, func(s []PartitionShard) { s[2].Pinned = true }, image.NoShard},
 		{"pinned and empty", 3, func(s []PartitionShard) { s[3].Pinned, s[3].Partitions = true, nil }, 3},
 	} {

@@ -38,7 +38,7 @@ type Request struct {
 	// Topic is the topic whose partitions are moved, and reported in Response.Topic.
 	Topic      string  `json:"topic,omitempty"`
 	Partitions []int32 `json:"partitions,omitempty"`
-	// Confirmed accepts the effects of a partition move on RocketMQ clients.
+	// Confirmed is read only by nodes of version 0.2, whose moves change RocketMQ addresses.
 	Confirmed bool `json:"confirmed,omitempty"`
 }
 
@@ -96,6 +96,7 @@ type TopicReport struct {
 type PartitionReport struct {
 	Partition int32          `json:"partition"`
 	Shard     string         `json:"shard"`
+	Broker    string         `json:"broker"` // with QueueID, the RocketMQ address
 	QueueID   int32          `json:"queueId"`
 	Replicas  []image.NodeID `json:"replicas"`
 	Pinned    bool           `json:"pinned"`
@@ -110,7 +111,11 @@ func ReportTopic(img *image.Image, name string) *TopicReport {
 	r := &TopicReport{Name: t.Name}
 	for number, p := range t.Queues {
 		s, _ := img.Shard(p.Shard)
-		r.Partitions = append(r.Partitions, PartitionReport{int32(number), s.Name, p.LocalID, s.Nodes(), p.Pinned})
+		home, _ := img.Shard(p.Home())
+		r.Partitions = append(r.Partitions, PartitionReport{
+			Partition: int32(number), Shard: s.Name, Broker: home.Name, QueueID: p.LocalID, Replicas: s.Nodes(),
+			Pinned: p.Pinned,
+		})
 	}
 	return r
 }
@@ -159,6 +164,9 @@ type ShardReport struct {
 	Surplus       bool           `json:"surplus"` // the balancer empties and retires it
 	Closing       bool           `json:"closing"` // it is surplus, and only internal topics and slots are left
 	Blocked       int            `json:"blocked"` // partitions that the balancer may not move
+	// Addresses is the number of partitions that RocketMQ clients address by the shard's name, wherever they are
+	// stored. A shard with such addresses is not retired.
+	Addresses int `json:"addresses"`
 }
 
 // MoveReport is a planned move.

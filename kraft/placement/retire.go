@@ -42,9 +42,9 @@ func Excess(c Partitions, needed int) int {
 	return max(-needed, 0)
 }
 
-// held reports whether the shard has a partition that the balancer may not take away.
+// held reports whether the shard has a partition or a RocketMQ address that the balancer may not take away.
 func (s *PartitionShard) held() bool {
-	return slices.ContainsFunc(s.Partitions, func(p Partition) bool { return p.Blocked || p.Pinned })
+	return s.Addresses > 0 || slices.ContainsFunc(s.Partitions, func(p Partition) bool { return p.Blocked || p.Pinned })
 }
 
 // UserPartitions is the number of the shard's partitions, without those of internal topics.

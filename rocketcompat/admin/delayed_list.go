@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -118,7 +117,7 @@ func describeDelayed(
 		return remoting.DelayedMessage{}, false, nil
 	}
 	out := remoting.DelayedMessage{
-		Topic: t.Name, QueueID: int32(slices.Index(t.OnShard(shard.ID), d.Queue.Number)), Partition: &d.Queue.Number,
+		Topic: t.Name, QueueID: route.LocalID(t, d.Queue), Partition: &d.Queue.Number,
 		Due: d.Due, Records: d.Records, Bytes: d.Bytes,
 		CommitLogOffset: int64(d.Position),
 	}
@@ -158,7 +157,7 @@ func DeliverDelayed(ctx context.Context, r *handler.Request) *remoting.Command {
 		if h, err = produce.ParseRecallHandle(handle); err != nil {
 			return r.Fail(err)
 		}
-		topic, broker = h.Topic, h.Broker
+		topic, broker = h.Topic, cmp.Or(broker, h.Broker) // the partition may have left the broker of the handle
 	}
 	t, unknown := r.Node.Require(&r.Caller, r.Resolve(topic))
 	shard, store, err := r.Led(broker)
@@ -181,6 +180,9 @@ func DeliverDelayed(ctx context.Context, r *handler.Request) *remoting.Command {
 func deliverNamed(
 	ctx context.Context, store *rocketcore.Store, queues []message.Queue, h produce.DelayedRef,
 ) (int, error) {
+	if len(queues) == 0 { // no queues would select all
+		return 0, nil
+	}
 	found, err := produce.FindDelayed(ctx, store, queues, h)
 	if err != nil || found == nil {
 		return 0, err
@@ -191,6 +193,9 @@ func deliverNamed(
 // deliverAll delivers all delayed messages of the queues. Messages that arrive during the call have later positions,
 // but may be delivered too.
 func deliverAll(ctx context.Context, store *rocketcore.Store, queues []message.Queue) (sum int, err error) {
+	if len(queues) == 0 { // no queues would select all
+		return 0, nil
+	}
 	o := rocketcore.DelayedOptions{Queues: queues}
 	for {
 		list, err := store.Delayed(ctx, o)

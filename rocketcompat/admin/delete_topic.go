@@ -59,8 +59,13 @@ func empty(ctx context.Context, f *handler.Node, t *image.Topic, s *image.Shard)
 		return err
 	}
 	var all []rocketcore.TrimRequest
-	for _, q := range route.QueuesOn(t, s.ID) {
-		if b, err := store.Bounds(q); err == nil {
+	for _, number := range t.OnBroker(s.ID) {
+		q := message.Queue{Topic: message.TopicID(t.ID), Number: number}
+		if t.MoveEpoch > 0 { // any shard may store the queue
+			if err := f.Consume.Empty(ctx, q); err != nil && fault.KindOf(err) != fault.UnknownTopic {
+				return err
+			}
+		} else if b, err := store.Bounds(q); err == nil {
 			all = append(all, rocketcore.TrimRequest{Queue: q, To: b.End})
 		}
 	}
@@ -95,5 +100,5 @@ func TrimQueue(ctx context.Context, r *handler.Request) *remoting.Command {
 		return r.Fail(rocketcore.ErrReadOnly)
 	}
 	trimmed := at.Store.TrimAll(ctx, []rocketcore.TrimRequest{{Queue: at.Queue, To: message.Offset(to)}})[0]
-	return r.WithOffset(int64(trimmed.Start), trimmed.Err)
+	return r.WithOffset(int64(trimmed.Start), at.Explain(trimmed.Err))
 }

@@ -126,7 +126,7 @@ func authorizeClone(r *handler.Request, img *image.Image, offsets map[message.Qu
 // isOn reports whether a queue is on a broker; nil matches any broker. A queue of a deleted topic matches every broker.
 func isOn(img *image.Image, q message.Queue, s *image.Shard) bool {
 	t, ok := img.TopicByID(image.UUID(q.Topic))
-	return !ok || s == nil || slices.Contains(t.OnShard(s.ID), q.Number)
+	return !ok || s == nil || route.IsHome(t, s, q)
 }
 
 // AllOffsets serves GET_ALL_CONSUMER_OFFSET: the offsets of every group in this broker's queues, by topic@group and
@@ -157,7 +157,7 @@ func allOffsets(ctx context.Context, r *handler.Request, view *access.View) *rem
 		for q, offset := range offsets {
 			at, ok := route.Locate(img, q)
 			t := at.Topic
-			if !ok || at.Shard.ID != s.ID {
+			if !ok || at.Home().ID != s.ID {
 				continue
 			}
 			name, ok := f.NameOn(t, s)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/rocketcompat/handler"
-	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/service/fault"
 	"github.com/duolog/duolog/service/route"
@@ -29,7 +28,7 @@ func ResetOffset(ctx context.Context, r *handler.Request) *remoting.Command {
 	if !groupKnown(f, img, reset.group, "") {
 		return r.Fail(noGroup(reset.group))
 	}
-	s, store, err := f.Led(img, r.Caller.Endpoint, fields.OptionalString("bname"))
+	s, _, err := f.Led(img, r.Caller.Endpoint, fields.OptionalString("bname"))
 	if err != nil {
 		return r.Fail(err)
 	}
@@ -38,7 +37,7 @@ func ResetOffset(ctx context.Context, r *handler.Request) *remoting.Command {
 		if reset.queueID >= 0 && name.QueueID != reset.queueID {
 			return
 		}
-		at, err := reset.target(ctx, store, q)
+		at, err := reset.target(ctx, f, q)
 		wrong = cmp.Or(wrong, err)
 		table[name], queues[q] = at, at
 	})
@@ -49,7 +48,7 @@ func ResetOffset(ctx context.Context, r *handler.Request) *remoting.Command {
 		return r.Fail(fault.New(fault.Internal, "topic %q has no queue %d on broker %q", reset.topic,
 			reset.queueID, s.Name))
 	}
-	if err := f.Offsets.Reset(ctx, reset.group, queues); err != nil {
+	if err := f.Consume.Reset(ctx, reset.group, queues); err != nil {
 		return r.Fail(err)
 	}
 	notifyReset(f, reset, table)
@@ -68,8 +67,8 @@ type offsetReset struct {
 }
 
 // target returns the offset to which a queue is reset.
-func (r *offsetReset) target(ctx context.Context, store *rocketcore.Store, q message.Queue) (int64, error) {
-	b, err := store.Bounds(q)
+func (r *offsetReset) target(ctx context.Context, f *handler.Node, q message.Queue) (int64, error) {
+	b, err := f.Consume.Bounds(ctx, q)
 	switch {
 	case err != nil:
 		return 0, err
@@ -82,7 +81,7 @@ func (r *offsetReset) target(ctx context.Context, store *rocketcore.Store, q mes
 	case r.time < 0:
 		return int64(b.Stable), nil
 	}
-	offset, _, err := store.OffsetAtStoreTime(ctx, q, r.time)
+	offset, err := f.Consume.OffsetAt(ctx, q, r.time)
 	return int64(offset), err
 }
 

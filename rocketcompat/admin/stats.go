@@ -13,6 +13,7 @@ import (
 	"github.com/duolog/duolog/rocketcompat/handler"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/service/fault"
 	"github.com/duolog/duolog/service/route"
 	"github.com/duolog/duolog/service/traffic"
 )
@@ -26,20 +27,18 @@ func TopicStats(ctx context.Context, r *handler.Request) *remoting.Command {
 	fields := r.Reader()
 	f, topic := r.Node, fields.String("topic")
 	t, unknown := r.Topic(f.Image(), topic)
-	s, store, err := r.Led("")
+	s, _, err := r.Led("")
 	if err := cmp.Or(fields.Err(), unknown, err); err != nil {
 		return r.Fail(err)
 	}
 	table := map[remoting.MessageQueue]remoting.TopicOffset{}
-	queuesOn(t, s, topic, func(name remoting.MessageQueue, q message.Queue) {
-		if b, err := store.Bounds(q); err == nil {
-			table[name] = remoting.TopicOffset{
-				Min: int64(b.Start), Max: int64(b.Stable), LastUpdate: storeTime(ctx, store, q, b.Stable-1),
-			}
+	err = withBounds(ctx, f, t, s, topic, func(name remoting.MessageQueue, q message.Queue, b rocketcore.Bounds) {
+		table[name] = remoting.TopicOffset{
+			Min: int64(b.Start), Max: int64(b.Stable), LastUpdate: f.Consume.StoreTime(ctx, q, b.Stable-1),
 		}
 	})
 	return r.WithBody(remoting.AppendTopicStats(nil, table,
-		f.Traffic.PerSecond(traffic.Flow{Shard: s.ID, Topic: t.ID})), nil)
+		f.Traffic.PerSecond(traffic.Flow{Shard: s.ID, Topic: t.ID})), err)
 }
 
 // EarliestTime serves GET_EARLIEST_MSG_STORETIME: the store time of a queue's first retained message, in ms, or -1 if
@@ -52,11 +51,11 @@ func EarliestTime(ctx context.Context, r *handler.Request) *remoting.Command {
 	}
 	b, err := at.Store.Bounds(at.Queue)
 	if err != nil {
-		return r.Fail(err)
+		return r.Fail(at.Explain(err))
 	}
 	first := int64(-1)
 	if b.Start < b.Stable {
-		first = storeTime(ctx, at.Store, at.Queue, b.Start)
+		first = r.Node.Consume.StoreTime(ctx, at.Queue, b.Start)
 	}
 	return r.OK().IntField("timestamp", first)
 }
@@ -81,7 +80,7 @@ func consumeStats(
 	ctx context.Context, r *handler.Request, group string, names []string, all bool,
 ) (map[remoting.MessageQueue]remoting.ConsumeOffset, float64, error) {
 	f, img, view := r.Node, r.Node.Image(), r.View()
-	s, store, err := r.Led("")
+	s, _, err := r.Led("")
 	if err := cmp.Or(route.CheckGroup(group), err); err != nil {
 		return nil, 0, err
 	}
@@ -106,17 +105,16 @@ func consumeStats(
 			continue
 		}
 		perSecond += f.Traffic.PerSecond(traffic.Flow{Shard: s.ID, Topic: t.ID, Group: group})
-		queuesOn(t, s, name, func(mq remoting.MessageQueue, q message.Queue) {
-			b, err := store.Bounds(q)
-			if err != nil {
-				return
-			}
+		err := withBounds(ctx, f, t, s, name, func(mq remoting.MessageQueue, q message.Queue, b rocketcore.Bounds) {
 			at := offsets[q]
 			table[mq] = remoting.ConsumeOffset{
 				Broker: int64(b.Stable), Consumer: at, Pull: at,
-				LastTime: storeTime(ctx, store, q, message.Offset(at)-1),
+				LastTime: f.Consume.StoreTime(ctx, q, message.Offset(at)-1),
 			}
 		})
+		if err != nil {
+			return nil, 0, err
+		}
 	}
 	return table, perSecond, nil
 }
@@ -248,7 +246,7 @@ func TimeSpans(ctx context.Context, r *handler.Request) *remoting.Command {
 	fields := r.Reader()
 	f, topic, group := r.Node, fields.String("topic"), fields.String("group")
 	t, unknown := r.Topic(f.Image(), topic)
-	s, store, err := r.Led("")
+	s, _, err := r.Led("")
 	if err := cmp.Or(fields.Err(), unknown, route.CheckGroup(group), err); err != nil {
 		return r.Fail(err)
 	}
@@ -257,50 +255,49 @@ func TimeSpans(ctx context.Context, r *handler.Request) *remoting.Command {
 		return r.Fail(err)
 	}
 	spans := []remoting.TimeSpan{}
-	queuesOn(t, s, topic, func(name remoting.MessageQueue, q message.Queue) {
-		b, err := store.Bounds(q)
-		if err != nil {
-			return
-		}
-		span := remoting.TimeSpan{Queue: name, Min: storeTime(ctx, store, q, b.Start),
-			Max: storeTime(ctx, store, q, b.Stable-1)}
+	err = withBounds(ctx, f, t, s, topic, func(name remoting.MessageQueue, q message.Queue, b rocketcore.Bounds) {
+		span := remoting.TimeSpan{Queue: name, Min: f.Consume.StoreTime(ctx, q, b.Start),
+			Max: f.Consume.StoreTime(ctx, q, b.Stable-1)}
 		at := message.Offset(offsets[q])
-		if span.Consumed = storeTime(ctx, store, q, at-1); at <= b.Start {
+		if span.Consumed = f.Consume.StoreTime(ctx, q, at-1); at <= b.Start {
 			span.Consumed = span.Min
 		}
 		if at < b.Stable {
-			span.Delay = max(f.Now().UnixMilli()-storeTime(ctx, store, q, max(at, b.Start)), 0)
+			span.Delay = max(f.Now().UnixMilli()-f.Consume.StoreTime(ctx, q, max(at, b.Start)), 0)
 		}
 		spans = append(spans, span)
 	})
-	return r.WithBody(remoting.EncodeBody(remoting.TimeSpans{Spans: spans}), nil)
+	return r.WithBody(remoting.EncodeBody(remoting.TimeSpans{Spans: spans}), err)
 }
 
-// queuesOn visits a topic's queues on a shard. name is the client's name for the topic.
+// queuesOn visits a topic's queues on a broker. name is the client's name for the topic.
 func queuesOn(t *image.Topic, s *image.Shard, name string, visit func(remoting.MessageQueue, message.Queue)) {
 	if !controller.ServedOn(t, s) {
 		return
 	}
-	for id, number := range t.OnShard(s.ID) {
+	for id, number := range t.OnBroker(s.ID) {
 		visit(remoting.MessageQueue{Broker: s.Name, QueueID: int32(id), Topic: name},
 			message.Queue{Topic: message.TopicID(t.ID), Number: number})
 	}
 }
 
-// storeTime returns the store time of the message at an offset, in ms, or 0 if there is none.
-func storeTime(ctx context.Context, store *rocketcore.Store, q message.Queue, offset message.Offset) int64 {
-	if offset < 0 {
-		return 0
-	}
-	if _, remote := store.RemoteTerm(q, offset); remote { // statistics must not wait for the object store
-		at, _, _ := store.StoredAt(ctx, q, offset)
-		return at
-	}
-	got, err := store.Read(ctx, q, offset, rocketcore.ReadOptions{MaxBytes: 1, MinOne: true, MaxBatches: 1})
-	if err != nil || len(got.Batches) == 0 {
-		return 0
-	}
-	return got.Batches[0].Time
+// withBounds is queuesOn with the offset range of each queue, wherever it is stored. It omits queues that are not open
+// yet. Any other failure is an error, because tools would take a missing queue for one without lag.
+func withBounds(
+	ctx context.Context, f *handler.Node, t *image.Topic, s *image.Shard, name string,
+	visit func(remoting.MessageQueue, message.Queue, rocketcore.Bounds),
+) (failed error) {
+	queuesOn(t, s, name, func(mq remoting.MessageQueue, q message.Queue) {
+		if failed != nil {
+			return
+		}
+		if b, err := f.Consume.Bounds(ctx, q); err == nil {
+			visit(mq, q, b)
+		} else if fault.KindOf(err) != fault.UnknownTopic {
+			failed = err
+		}
+	})
+	return failed
 }
 
 // groupOffsets returns a group's committed offsets, including every commit made before the call.

@@ -181,7 +181,7 @@ func (t *topicSetup) shapeConfigs(queues int32) map[string]string {
 func (t *topicSetup) shapeOps(img *image.Image, have *image.Topic, broker string) (ops []controller.ConfigOp) {
 	queues := int32((len(have.Queues) + img.ShardCount() - 1) / max(img.ShardCount(), 1))
 	if s, ok := img.ShardByName(broker); ok {
-		queues = int32(len(have.OnShard(s.ID)))
+		queues = int32(len(have.OnBroker(s.ID)))
 	}
 	configs := t.shapeConfigs(queues)
 	for _, name := range []string{controller.ReadQueues, controller.WriteQueues, controller.Perm, controller.Order} {

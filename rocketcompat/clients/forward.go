@@ -10,13 +10,14 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/rocketcore/group"
 	"github.com/duolog/duolog/service/route"
+	"github.com/duolog/duolog/service/rpc"
 )
 
 // Clients refresh routes every thirty seconds. After a leader change, some keep sending to the previous leader, which
 // forwards their requests.
 
-// ServeFunc serves a client's request that another node has forwarded.
-type ServeFunc func(ctx context.Context, c *route.Caller, s Session, request *remoting.Command) *remoting.Command
+// ServeFunc starts a client's request that another node has forwarded.
+type ServeFunc func(c *route.Caller, s Session, request *remoting.Command) remoting.Result
 
 // Forward prepares to send a client's request to another node, and returns the function that sends it. The request may
 // be released meanwhile. s is nil if the client has no session.
@@ -44,15 +45,54 @@ func (f *Registry) Forward(
 	}
 }
 
-func (n *peers) serveForwarded(ctx context.Context, from image.NodeID, l *peerMessage) *remoting.Command {
+// ForwardAll sends requests of one client to another node, which starts them in order. It returns their responses.
+func (f *Registry) ForwardAll(
+	ctx context.Context, to image.NodeID, c *route.Caller, s *LocalSession, requests []*remoting.Command,
+) ([]*remoting.Command, error) {
+	l := &peerMessage{
+		About: aboutRequests, Client: c.Remote, Local: c.Local, Listener: c.Listener, Shard: c.Shard,
+		Principal: c.Principal, Session: s.number, commands: requests,
+	}
+	encoded, err := l.encode()
+	if err != nil {
+		return nil, err
+	}
+	frames, err := f.peers.calls.Bulk().CallNode(ctx, to, (*rpc.Bytes)(&encoded))
+	if err != nil {
+		return nil, err
+	}
+	responses, err := decodeCommands(frames)
+	if err == nil && len(responses) != len(requests) {
+		err = errPeerMessage
+	}
+	return responses, err
+}
+
+// startForwarded starts a request of the client that a message describes.
+func (n *peers) startForwarded(from image.NodeID, l *peerMessage, request *remoting.Command) remoting.Result {
 	s, known := n.registry.remoteSessionOf(group.ClientKey{Node: int32(from), Session: l.Session})
 	if !known {
 		s = &remoteSession{n, from, l.Session, l.Client, l.Listener}
 	}
-	return n.serve(ctx, &route.Caller{
+	return n.serve(&route.Caller{
 		Principal: cmp.Or(l.Principal, sasl.Anonymous), Remote: l.Client,
 		Endpoint: route.Endpoint{Listener: l.Listener, Local: l.Local, Shard: l.Shard},
-	}, s, l.command)
+	}, s, request)
+}
+
+// serveAll serves the requests of ForwardAll.
+func (n *peers) serveAll(ctx context.Context, from image.NodeID, l *peerMessage) (frames []byte, err error) {
+	results := make([]remoting.Result, len(l.commands))
+	for i, request := range l.commands {
+		results[i] = n.startForwarded(from, l, request)
+	}
+	for _, result := range results {
+		response := result.Await(ctx)
+		if err == nil {
+			frames, err = appendCommand(frames, response)
+		}
+	}
+	return frames, err
 }
 
 // withSubscription returns the pull with the subscription that the client registered on this node, because the leader

@@ -93,9 +93,10 @@ func (n *peers) spawn(f func()) bool {
 type subject string
 
 const (
-	aboutRequest subject = "request" // a client request forwarded to the leader
-	aboutClient  subject = "client"  // a command for a client connected to the receiver
-	aboutClients subject = "clients" // an announcement of the sender's clients
+	aboutRequest  subject = "request"  // a client request forwarded to the leader
+	aboutRequests subject = "requests" // several requests of one client, in order
+	aboutClient   subject = "client"   // a command for a client connected to the receiver
+	aboutClients  subject = "clients"  // an announcement of the sender's clients
 )
 
 // A peerMessage is sent from one node's registry to another's. It is encoded as JSON, followed by a remoting command.
@@ -120,18 +121,24 @@ type peerMessage struct {
 	Clients []json.RawMessage `json:"clients,omitempty"`
 	Compat  bool              `json:"answers,omitempty"` // the sender announces only because legacy nodes do
 
-	command *remoting.Command
+	command  *remoting.Command
+	commands []*remoting.Command // in place of command, for aboutRequests
 }
 
 var errPeerMessage = errors.New("truncated peer message")
 
-// encode writes the length of the JSON (4 bytes), the JSON, and the command's frame if there is one.
+// encode writes the length of the JSON (4 bytes), the JSON, and the frames of its commands.
 func (l *peerMessage) encode() ([]byte, error) {
 	head, err := json.Marshal(l)
 	if err != nil {
 		return nil, err
 	}
 	b := append(binary.BigEndian.AppendUint32(nil, uint32(len(head))), head...)
+	for _, c := range l.commands {
+		if b, err = appendCommand(b, c); err != nil {
+			return nil, err
+		}
+	}
 	return appendCommand(b, l.command)
 }
 
@@ -144,7 +151,11 @@ func decodePeerMessage(b []byte) (*peerMessage, error) {
 		return nil, err
 	}
 	var err error
-	l.command, err = decodeCommand(b[4+size:])
+	if l.About == aboutRequests {
+		l.commands, err = decodeCommands(b[4+size:])
+	} else {
+		l.command, err = decodeCommand(b[4+size:])
+	}
 	return l, err
 }
 
@@ -165,6 +176,22 @@ func decodeCommand(b []byte) (*remoting.Command, error) {
 		return nil, errPeerMessage
 	}
 	return remoting.Decode(b[4:])
+}
+
+// decodeCommands decodes consecutive frames.
+func decodeCommands(b []byte) (commands []*remoting.Command, err error) {
+	for len(b) > 0 {
+		if len(b) < 4 || int64(binary.BigEndian.Uint32(b)) > int64(len(b)-4) {
+			return nil, errPeerMessage
+		}
+		end := 4 + int(binary.BigEndian.Uint32(b))
+		c, err := decodeCommand(b[:end:end])
+		if err != nil {
+			return nil, err
+		}
+		commands, b = append(commands, c), b[end:]
+	}
+	return commands, nil
 }
 
 // send sends a message to another node and returns the command in its response, or nil if there is none.
@@ -198,6 +225,8 @@ func (n *peers) servePeer(ctx context.Context, origin rpc.Origin, b *rpc.Bytes) 
 
 	case l.About == aboutClients:
 		return nil, n.applyAnnouncement(from, l)
+	case l.About == aboutRequests:
+		return n.serveAll(ctx, from, l)
 	case l.command == nil:
 		return nil, errPeerMessage
 	case l.About == aboutClient:
@@ -207,7 +236,7 @@ func (n *peers) servePeer(ctx context.Context, origin rpc.Origin, b *rpc.Bytes) 
 		}
 		return appendCommand(nil, response)
 	case l.About == aboutRequest:
-		return appendCommand(nil, n.serveForwarded(ctx, from, l))
+		return appendCommand(nil, n.startForwarded(from, l, l.command).Await(ctx))
 	}
 	return nil, fmt.Errorf("unknown peer message type %q", l.About)
 }

@@ -154,8 +154,8 @@ func (*fakeConnection) Listener() *wire.Listener { return new(wire.Listener) }
 // a principal is anonymous.
 func TestBadPeerMessages(t *testing.T) {
 	f := testRegistry(t, nil)
-	f.peers = newPeers(f, func(_ context.Context, c *route.Caller, _ Session, r *remoting.Command) *remoting.Command {
-		return r.Response(remoting.Success, c.Principal)
+	f.peers = newPeers(f, func(c *route.Caller, _ Session, r *remoting.Command) remoting.Result {
+		return remoting.Reply(r.Response(remoting.Success, c.Principal))
 	})
 	whole, err := (&peerMessage{About: aboutRequest, Session: 1, command: pullCommand("T", "1")}).encode()
 	must.OK(t, err)

@@ -7,6 +7,7 @@ import (
 	v2 "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 
 	"github.com/duolog/duolog/internal/rocketfmt"
+	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/service/consume"
 	"github.com/duolog/duolog/service/deadletter"
 )
@@ -126,11 +127,14 @@ func (c *client) setInvisible(ctx context.Context, l *lease, lasts time.Duration
 // the dead letter is stored only once.
 func (c *client) deadLetter(ctx context.Context, l *lease) error {
 	a, err := c.ackOf(l)
-	if err == nil {
-		_, err = onLeader(ctx, c.server, c.server.service.SendBack.Do,
-			&deadletter.SendBack{QueueRef: a.QueueRef, Group: l.group, Position: a.Handle.Position, Level: -1})
-	}
 	if err != nil {
+		return err
+	}
+	b := &deadletter.SendBack{QueueRef: a.QueueRef, Group: l.group, Position: a.Handle.Position, Level: -1}
+	if a.Handle.Retry == rocketfmt.PopNormal {
+		b.Offset = new(message.Offset(a.Handle.Offset))
+	}
+	if _, err := onLeader(ctx, c.server, c.server.service.SendBack.Do, b); err != nil {
 		return err
 	}
 	return c.ack(ctx, l)

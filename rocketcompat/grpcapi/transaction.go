@@ -71,11 +71,13 @@ func (c *client) endTransaction(ctx context.Context, r *v2.EndTransactionRequest
 	case v2.TransactionResolution_ROLLBACK:
 		decision = rocketfmt.SysTransactionRollback
 	}
+	e := &produce.EndTransaction{
+		QueueRef: c.ref(nameOf(r.GetTopic()), t.broker, 0), Group: nameOf(r.GetTopic()), Number: t.number,
+		Position: t.position, Decision: decision, FromCheck: t.fromCheck, MessageID: r.GetMessageId(),
+	}
+	produce.AddressHolder(&e.Target, e.Number)
 	_, err = follow(ctx, c.server, leaderMoved, func() (service.None, error) {
-		return c.server.service.EndTransaction.Do(ctx, &produce.EndTransaction{
-			QueueRef: c.ref(nameOf(r.GetTopic()), t.broker, 0), Group: nameOf(r.GetTopic()), Number: t.number,
-			Position: t.position, Decision: decision, FromCheck: t.fromCheck,
-		})
+		return c.server.service.EndTransaction.Do(ctx, e)
 	})
 	return err
 }

@@ -20,6 +20,7 @@ type Node struct {
 	Host
 	Clients *clients.Registry
 	Locks   *locks.Manager
+	Lanes   Lanes
 	Started time.Time
 }
 

@@ -38,6 +38,9 @@ func (r *Request) Resolve(name string) route.Resource {
 	return r.topic
 }
 
+// Refresh makes the next call of Resolve use the current metadata.
+func (r *Request) Refresh() { r.topic = route.Resource{} }
+
 // Topic resolves a topic name and requires the topic to exist.
 func (r *Request) Topic(img *image.Image, name string) (*image.Topic, error) {
 	return r.Node.Topic(&r.Caller, img, name)

@@ -1,6 +1,7 @@
 package translate
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 
@@ -94,9 +95,9 @@ func wireMessage(o *env.Options, m *delivery.Message, host netip.AddrPort) remot
 	}
 	return remoting.Message{
 		QueueID: m.QueueID, Flag: m.Flag, QueueOffset: int64(m.Offset), PhysicalOffset: int64(m.Position),
-		SysFlag: m.SysFlag, BornTime: m.BornTime, BornHost: m.BornHost, StoreTime: m.StoreTime, StoreHost: host,
-		ReconsumeTimes: m.ReconsumeTimes, PreparedOffset: int64(m.PreparedPosition), Body: m.Body, Topic: m.Topic,
-		Properties: properties,
+		SysFlag: m.SysFlag, BornTime: m.BornTime, BornHost: m.BornHost, StoreTime: m.StoreTime,
+		StoreHost: cmp.Or(m.HolderHost, host), ReconsumeTimes: m.ReconsumeTimes,
+		PreparedOffset: int64(m.PreparedPosition), Body: m.Body, Topic: m.Topic, Properties: properties,
 	}
 }
 

@@ -27,10 +27,6 @@ type Ack struct {
 	Undelivered bool
 	// Abandoned marks a release by the node itself. It needs no authorization, which the consumer may have lost.
 	Abandoned bool
-	// Redirected means that the queue is named by its current address, and not by the one in the handle.
-	Redirected bool `json:",omitempty"`
-
-	retried bool
 }
 
 // Acknowledge applies an acknowledgement. Duplicate acknowledgements are not errors.
@@ -38,24 +34,18 @@ func (s *Service) Acknowledge(ctx context.Context, a *Ack) error {
 	if err := route.CheckGroup(a.Group); err != nil {
 		return err
 	}
-	// Some clients name the retry topic; others indicate it only in the handle.
-	img, ref := s.Image(), a.QueueRef
-	if topic, named := route.PopRetryOrigin(a.Group, a.Topic.Name); named || a.Handle.Retry == rocketfmt.PopRetryV1 ||
-		a.Handle.Retry == rocketfmt.PopRetryV2 {
-		ref.Topic = route.ResolvePopRetry(img, a.Group, s.Resolve(img, topic), a.Handle.Retry)
-	}
-	if t := ref.Topic.Topic; t != nil && t.MoveEpoch > 0 && !a.Redirected {
-		if moved, err := s.redirectAck(ctx, img, a, ref); moved || err != nil {
-			return err
-		}
-	}
-	at, err := s.Find(img, &ref)
+	img := s.Image()
+	at, err := s.Find(img, s.queueOf(img, a))
 	if err != nil || len(a.Offsets) == 0 {
 		return err
 	}
+	if at.ReaddressedSince(img, a.Handle.PopTime) {
+		return fault.New(fault.NotLeased, "the receipt handle is older than the move of a partition that changed "+
+			"queue %d of topic %q; the message will be delivered again", a.QueueID, at.Topic.Name)
+	}
 	b, err := at.Store.Bounds(at.Queue)
 	if err != nil {
-		return err
+		return at.Explain(err)
 	}
 	if first := message.Offset(a.Offsets[0]); len(a.Offsets) == 1 && (first < b.Start || first >= b.End) {
 		return fault.New(fault.NotLeased, "queue %d of topic %q has offsets %d to %d; there is no message at offset %d",
@@ -72,17 +62,11 @@ func (s *Service) Acknowledge(ctx context.Context, a *Ack) error {
 		}
 	}
 	errs, _, err := at.Store.Acknowledge(ctx, a.Group, at.Queue, items)
-	if errors.Is(err, rocketcore.ErrMoving) && !a.retried {
-		route.AwaitHandover(ctx, at.Store, at.Queue)
-		again := *a
-		again.Topic, again.retried = s.Resolve(s.Image(), a.Topic.Name), true
-		return s.Acknowledge(ctx, &again)
-	}
 	switch {
 	case errors.Is(err, rocketcore.ErrNotLeased):
 		errs = []error{err}
 	case err != nil:
-		return err
+		return at.Explain(err)
 	default:
 		s.leases.CommitAcknowledged(&at, a.Group)
 	}
@@ -96,19 +80,21 @@ func (s *Service) Acknowledge(ctx context.Context, a *Ack) error {
 	return nil
 }
 
-// redirectAck passes an acknowledgement on if a move has changed the address of its partition since the pop. ref is the
-// queue that the handle names.
-func (s *Service) redirectAck(ctx context.Context, img *image.Image, a *Ack, ref route.QueueRef) (bool, error) {
-	shard, err := s.Shard(img, ref.Caller.Endpoint, ref.Broker)
-	if err != nil {
-		return false, err
+// queueOf returns the queue of the acknowledged messages. Some clients name a retry topic; others indicate it only in
+// the handle.
+func (s *Service) queueOf(img *image.Image, a *Ack) *route.QueueRef {
+	ref := a.QueueRef
+	if topic, named := route.PopRetryOrigin(a.Group, a.Topic.Name); named || a.Handle.Retry == rocketfmt.PopRetryV1 ||
+		a.Handle.Retry == rocketfmt.PopRetryV2 {
+		ref.Topic = route.ResolvePopRetry(img, a.Group, s.Resolve(img, topic), a.Handle.Retry)
 	}
-	number, moved, err := route.PartitionAt(ref.Topic.Topic, shard, ref.QueueID, a.Handle.PopTime)
-	if !moved {
-		return false, err
-	}
-	redirected := *a
-	redirected.Redirected, redirected.Partition = true, nil
-	s.Readdress(img, &redirected.QueueRef, ref.Topic.Topic, number)
-	return true, s.RedirectAck(ctx, &redirected)
+	return &ref
+}
+
+// RelayOfAck is route.Router.RelayOf for an acknowledgement.
+func (s *Service) RelayOfAck(a *Ack) *route.Relay {
+	ref := s.queueOf(s.Image(), a)
+	relay := s.RelayOf(ref)
+	a.Target = ref.Target
+	return relay
 }

@@ -94,7 +94,7 @@ func (p *puller) readLimited(ctx context.Context) (Pulled, error) {
 	if !o.Enable || route.ToolGroups[p.Group] {
 		return p.read(ctx, p.Offset)
 	}
-	threshold, own := ColdThreshold(route.GroupConfigs(s.Image(), p.Group), p.at.Shard.Name)
+	threshold, own := ColdThreshold(route.GroupConfigs(s.Image(), p.Group), p.at.Home().Name)
 	if !own {
 		threshold = o.GroupThreshold
 	}

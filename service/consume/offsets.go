@@ -29,7 +29,7 @@ func (s *Service) Committed(ctx context.Context, r *GroupOffset) (int64, error) 
 	if err := route.CheckGroup(r.Group); err != nil {
 		return 0, err
 	}
-	at, _, err := s.FindFormer(s.Image(), &r.QueueRef)
+	at, err := s.Find(s.Image(), &r.QueueRef)
 	if isUnknown(err) {
 		err = fault.New(fault.NotFound,
 			"group %q has no committed offset in queue %d of topic %q: the queue does not exist",
@@ -49,7 +49,7 @@ func (s *Service) Committed(ctx context.Context, r *GroupOffset) (int64, error) 
 	}
 	b, err := at.Store.Bounds(at.Queue)
 	if err != nil || r.ZeroIfNone && s.startsAtZero(&at, r.Group, b) {
-		return 0, err
+		return 0, at.Explain(err)
 	}
 	return 0, fault.New(fault.NotFound, "group %q has no committed offset in queue %d of topic %q", r.Group, r.QueueID,
 		at.Topic.Name)
@@ -57,7 +57,7 @@ func (s *Service) Committed(ctx context.Context, r *GroupOffset) (int64, error) 
 
 // startsAtZero reports whether a new group reads a queue from its start, regardless of the client's setting.
 func (s *Service) startsAtZero(at *route.Queue, group string, b rocketcore.Bounds) bool {
-	return route.GroupSettings(s.Image(), group, at.Shard.Name).FromMin && b.Start == 0 &&
+	return route.GroupSettings(s.Image(), group, at.Home().Name).FromMin && b.Start == 0 &&
 		b.Bytes <= s.Options().YoungQueueBytes
 }
 
@@ -71,12 +71,11 @@ func (s *Service) Commit(r *GroupOffset) error {
 	if err := route.CheckGroup(r.Group); err != nil {
 		return err
 	}
-	// The last commit for a queue that has moved may come after its next consumer has made progress.
-	at, moved, err := s.FindFormer(s.Image(), &r.QueueRef)
+	at, err := s.Find(s.Image(), &r.QueueRef)
 	if err != nil {
 		return err
 	}
-	rewind := !moved && (!r.Routine || !s.leases.FollowsLeases(&at, r.Group, r.Offset))
+	rewind := !r.Routine || !s.leases.FollowsLeases(&at, r.Group, r.Offset)
 	return s.leases.CommitPulled(&at, r.Group, r.Offset, rewind)
 }
 
@@ -119,6 +118,7 @@ func (s *Service) Seek(ctx context.Context, r *Seek) (int64, error) {
 	var offset message.Offset
 	if err == nil {
 		offset, err = seek(ctx, &at, r)
+		err = at.Explain(err)
 	}
 	if isUnknown(err) {
 		return 0, nil

@@ -3,6 +3,7 @@ package consume
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -92,6 +93,9 @@ func (s *Service) Pop(ctx context.Context, r *Pop) (Popped, error) {
 	if err == nil && p.Found == 0 {
 		err = p.err
 	}
+	for _, q := range p.queues {
+		err = q.at.Explain(err)
+	}
 	return p.Popped, err
 }
 
@@ -128,12 +132,11 @@ func (s *Service) popper(ctx context.Context, r *Pop) (*popper, error) {
 		return nil,
 			fault.New(fault.Unavailable, "POP consumption %s", controller.NeedsHigherLevel)
 	}
-	first, err := s.open(ctx, &r.Read, max(r.QueueID, 0))
+	first, err := s.open(ctx, &r.Read, max(r.QueueID, 0), route.QueueAt)
 	if err != nil {
 		return nil, err
 	}
-	t, shard := first.at.Topic, first.at.Shard
-	settings := route.GroupSettings(img, r.Group, shard.Name)
+	settings := route.GroupSettings(img, r.Group, first.at.Home().Name)
 	p := &popper{Pop: r, service: s, request: rocketcore.Acquisition{
 		Member: r.Caller.ClientID, For: r.Invisible, Ordered: r.Ordered, ByMessageGroup: r.ByMessageGroup,
 		Attempt: attemptNumber(r.Attempt), Limit: s.Options().MaxPopped, Want: first.Filter.WantsHash,
@@ -142,28 +145,55 @@ func (s *Service) popper(ctx context.Context, r *Pop) (*popper, error) {
 	if p.request.Member == "" {
 		p.request.Member = r.Caller.Remote.String()
 	}
-	add := func(at route.Queue, id int32, retry route.PopRetry) {
-		q := &popQueue{reader: first, rank: len(p.queues), retry: retry}
-		q.at, q.queueID, q.access = at, id, s.guard.Copies(&r.Caller, at.Topic)
-		q.source.Source = deadletter.Source{Queue: at, Group: r.Group, Called: r.Topic, Endpoint: r.Caller.Endpoint}
+	if err := p.addQueues(img, &first); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// addQueues adds the requested queues that this node leads. A route.Relay takes the pop to the leaders of the others.
+func (p *popper) addQueues(img *image.Image, first *reader) error {
+	s, t, home := p.service, first.at.Topic, first.at.Home()
+	var elsewhere error
+	add := func(t *image.Topic, id int32, retry route.PopRetry) {
+		at, err := s.QueueOn(img, t, home, id)
+		if err != nil {
+			elsewhere = cmp.Or(elsewhere, err)
+			return
+		}
+		q := &popQueue{reader: *first, rank: len(p.queues), retry: retry}
+		q.at, q.queueID, q.access = at, id, s.guard.Copies(&p.Caller, t)
+		q.host = s.HolderHost(img, p.Caller.Endpoint, &at)
+		q.source.Source = deadletter.Source{Queue: at, Group: p.Group, Called: p.Topic, Endpoint: p.Caller.Endpoint}
 		p.queues = append(p.queues, q)
 	}
-	add(first.at, first.queueID, route.PopRetry{})
-	for id, n := int32(1), route.ShapeOf(t, shard).Read; r.QueueID < 0 && int(id) < n; id++ {
-		at, err := s.QueueOn(img, t, shard, id)
-		if err != nil {
-			return nil, err
-		}
-		add(at, id, route.PopRetry{})
+	add(t, first.queueID, route.PopRetry{})
+	for id, n := 1, route.ShapeOf(t, home).Read; p.QueueID < 0 && id < n; id++ {
+		add(t, int32(id), route.PopRetry{})
+	}
+	if errors.Is(elsewhere, rocketcore.ErrMoving) { // the pop would wait without a queue that is about to be here
+		return elsewhere
 	}
 	// Failed messages are redelivered from their original queue, so the group's retry topic (class KeyBuilder) holds
 	// only messages sent by operators, mainly resent dead letters. They are delivered under the original topic's name.
-	for _, retry := range route.PopRetries(img, r.Group, r.Topic) {
-		if at, err := s.QueueOn(img, retry.Topic, shard, 0); err == nil {
-			add(at, 0, retry)
+	for _, retry := range route.PopRetries(img, p.Group, p.Topic) {
+		for id := range retry.Topic.OnBroker(home.ID) {
+			add(retry.Topic, int32(id), retry)
 		}
 	}
-	return p, nil
+	if len(p.queues) == 0 {
+		return elsewhere
+	}
+	return nil
+}
+
+// RelayOfPop is route.Router.RelayOf for a pop, which also reads the group's retry topics on the broker.
+func (s *Service) RelayOfPop(ref *route.QueueRef, group string) *route.Relay {
+	relay := s.RelayOf(ref)
+	if relay != nil {
+		relay.IncludeHome = len(route.PopRetries(s.Image(), group, ref.Topic)) > 0
+	}
+	return relay
 }
 
 // Sources starts at a random queue or, in a priority topic, at the highest priority (class PopMessageProcessor).
@@ -238,7 +268,8 @@ func (p *popper) Acquisition(i int) (rocketcore.Acquisition, bool) {
 func (p *popper) markRetry(q *popQueue, d *delivery.Message) {
 	h := p.Handle
 	h.StartOffset, h.Offset, h.Position = int64(d.Offset), int64(d.Offset), int64(d.Position)
-	h.InvisibleMillis, h.Retry, h.Broker = p.Invisible.Milliseconds(), q.retry.Format, q.at.Shard.Name
+	h.InvisibleMillis, h.Retry, h.Broker = p.Invisible.Milliseconds(), q.retry.Format, q.at.Home().Name
+	h.QueueID = q.queueID
 	table := d.Table
 	if len(d.Properties) > 0 {
 		table, d.Properties = d.AppendTable(nil), nil

@@ -24,6 +24,7 @@ import (
 	"github.com/duolog/duolog/service/lease"
 	"github.com/duolog/duolog/service/offsets"
 	"github.com/duolog/duolog/service/route"
+	"github.com/duolog/duolog/service/rpc"
 	"github.com/duolog/duolog/service/traffic"
 )
 
@@ -31,8 +32,6 @@ import (
 type Service struct {
 	*route.Router
 	Claimer Claimer // may be nil
-	// RedirectAck runs an acknowledgement on the leader of its broker, for a partition that has moved there.
-	RedirectAck func(context.Context, *Ack) error
 
 	guard   *access.Guard
 	offsets *offsets.Service
@@ -40,6 +39,8 @@ type Service struct {
 	meter   *traffic.Meter
 	cold    sync.Map // image.ShardID → *coldReads
 	pops    pops
+	queries *rpc.Method[shardQuery, Queried]
+	queueMethods
 
 	oversized, declined, coldHeld metrics.Counter
 }
@@ -49,7 +50,7 @@ func New(guard *access.Guard, committed *offsets.Service, leases *lease.Manager,
 	m := committed.Metrics
 	// Released metrics stay, so that existing queries keep working.
 	m.Counter("duolog_rocketmq_pulls_read_ahead_total", "Deprecated and always 0: pulls are not prefetched.")
-	return &Service{
+	s := &Service{
 		Router: committed.Router, guard: guard, offsets: committed, leases: leases, meter: meter,
 		pops: pops{polling: map[pollKey]int{}},
 		oversized: m.Counter("duolog_rocketmq_oversized_records_total",
@@ -59,6 +60,9 @@ func New(guard *access.Guard, committed *offsets.Service, leases *lease.Manager,
 		coldHeld: m.Counter("duolog_rocketmq_cold_pulls_held_total",
 			"Cold data pulls delayed because their group or broker exceeded its threshold."),
 	}
+	s.queries = rpc.Provide(s.Calls, "query shard", s.serveShardQuery).Bulk()
+	s.provideQueueMethods()
+	return s
 }
 
 // Read is the common part of a pull and a pop.
@@ -187,9 +191,10 @@ func (d Denial) because(format string, args ...any) error {
 // Pull reads messages and, where the client allows it, waits for some.
 func (s *Service) Pull(ctx context.Context, r *Pull) (pulled Pulled, err error) {
 	p := &puller{Pull: r}
-	if p.reader, err = s.open(ctx, &r.Read, r.QueueID); err != nil {
+	if p.reader, err = s.open(ctx, &r.Read, r.QueueID, s.QueueOn); err != nil {
 		return pulled, err
 	}
+	defer func() { err = p.at.Explain(err) }()
 	if err := s.claim(ctx, &r.Read, p.at.Topic, false); err != nil {
 		return pulled, err
 	}
@@ -230,8 +235,11 @@ func (s *Service) Pull(ctx context.Context, r *Pull) (pulled Pulled, err error) 
 	return pulled, err
 }
 
+// locator returns the queue with an id on a broker.
+type locator func(img *image.Image, t *image.Topic, home *image.Shard, queueID int32) (route.Queue, error)
+
 // open validates a read and resolves its queue and filter. The order of the checks is that of PullMessageProcessor.
-func (s *Service) open(ctx context.Context, r *Read, queueID int32) (out reader, err error) {
+func (s *Service) open(ctx context.Context, r *Read, queueID int32, locate locator) (out reader, err error) {
 	img := s.Image()
 	if err := s.RequireGroup(img, r.Group); err != nil {
 		return out, err
@@ -250,9 +258,10 @@ func (s *Service) open(ctx context.Context, r *Read, queueID int32) (out reader,
 	}
 	if err == nil {
 		s.NoteClient(t, &r.QueueRef, r.Group)
-		out.at, err = s.QueueOn(img, t, shard, queueID)
+		out.at, err = locate(img, t, shard, queueID)
 	}
 	if err == nil {
+		out.host = s.HolderHost(img, r.Caller.Endpoint, &out.at)
 		out.access, err = s.guard.Copies(&r.Caller, t), checkReadable(t, shard, queueID)
 	}
 	switch {

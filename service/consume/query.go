@@ -13,6 +13,7 @@ import (
 	"github.com/duolog/duolog/service/delivery"
 	"github.com/duolog/duolog/service/fault"
 	"github.com/duolog/duolog/service/route"
+	"github.com/duolog/duolog/service/rpc"
 )
 
 // Query is a request for the messages with a given key, in one topic on one broker (class
@@ -54,7 +55,7 @@ func (s *Service) Query(ctx context.Context, q *Query) (Queried, error) {
 	if err != nil {
 		return Queried{}, fault.New(fault.NotFound, "%v", err)
 	}
-	on, store, err := s.Led(img, q.Caller.Endpoint, q.Broker)
+	home, _, err := s.Led(img, q.Caller.Endpoint, q.Broker)
 	if err != nil {
 		return Queried{}, err
 	}
@@ -63,36 +64,112 @@ func (s *Service) Query(ctx context.Context, q *Query) (Queried, error) {
 		return Queried{}, err
 	}
 	var out Queried
-	out.LastPosition, out.LastTime = store.Applied()
-	find, begins := store.FindByKey, []int64{q.Begin}
-	if q.Unique {
-		find, begins = store.FindByUniqueID, []int64{q.Begin, 0}
-	}
-	for _, begin := range begins {
-		if q.End < max(begin, 1) || len(out.Messages) > 0 {
-			continue
-		}
-		found, err := find(ctx, message.TopicID(t.ID), q.Key, rocketcore.FindOptions{
-			Begin: begin, End: q.End, Max: s.queryMax(q.Max), MaxBytes: queryBytes,
-		})
-		if err != nil {
-			return Queried{}, err
-		}
-		found = slices.DeleteFunc(found, func(m rocketcore.Match) bool { return !route.Holds(t, on, m.Batch.Queue) })
-		if out.Messages, err = s.matches(t, q, found); err != nil {
-			return Queried{}, err
-		}
+	err = route.Retry(ctx, func() (err error) {
+		out, err = s.queryHolders(ctx, q, home)
+		return err
+	})
+	if err != nil {
+		return Queried{}, err
 	}
 	if len(out.Messages) == 0 {
 		return out, fault.New(fault.NotFound,
 			"topic %q has no message with key %q on broker %q that was stored from %d to %d",
-			t.Name, fault.Clip(q.Key), on.Name, q.Begin, q.End)
+			t.Name, fault.Clip(q.Key), home.Name, q.Begin, q.End)
 	}
 	size := 0
 	for i := range out.Messages {
 		size += sizeOf(&out.Messages[i])
 	}
 	budget.Settle(size)
+	return out, nil
+}
+
+// shardQuery is the part of a query that concerns one of the shards that store the broker's partitions.
+type shardQuery struct {
+	Query
+	Shard     image.ShardID
+	MoveEpoch uint64 // of the topic, so that all shards agree on where its partitions are
+}
+
+// queryHolders searches the shards that store a broker's partitions, and merges the results.
+func (s *Service) queryHolders(ctx context.Context, q *Query, home *image.Shard) (out Queried, err error) {
+	img := s.Image()
+	t := s.Resolve(img, q.Topic.Name).Topic
+	if t == nil {
+		return out, nil
+	}
+	for _, holder := range route.Holders(img, t, home) {
+		part := &shardQuery{Query: *q, Shard: holder.ID, MoveEpoch: t.MoveEpoch}
+		part.Broker = home.Name
+		found, err := route.CallLeader(ctx, s.Router, s.queries, holder, part)
+		if err != nil {
+			return out, err
+		}
+		out.Messages = append(out.Messages, found.Messages...)
+		if holder.ID == home.ID {
+			out.LastTime, out.LastPosition = found.LastTime, found.LastPosition
+		}
+	}
+	if t.MoveEpoch == 0 {
+		return out, nil
+	}
+	slices.SortStableFunc(out.Messages, func(a, b delivery.Message) int { return cmp.Compare(b.StoreTime, a.StoreTime) })
+	bytes := 0
+	for i := range out.Messages {
+		bytes += sizeOf(&out.Messages[i])
+		if i == s.queryMax(q.Max) || i > 0 && bytes > queryBytes {
+			out.Messages = out.Messages[:i]
+			break
+		}
+	}
+	return out, nil
+}
+
+func (s *Service) serveShardQuery(ctx context.Context, from rpc.Origin, q *shardQuery) (out Queried, err error) {
+	img := s.Image()
+	t := s.Resolve(img, q.Topic.Name).Topic
+	holder, exists := img.Shard(q.Shard)
+	home, known := img.ShardByName(q.Broker)
+	if t == nil || t.MoveEpoch != q.MoveEpoch || !exists || !known {
+		return out, rocketcore.ErrMoving
+	}
+	store, err := s.StoreOf(img, holder)
+	if err != nil {
+		return out, err
+	}
+	out.LastPosition, out.LastTime = store.Applied()
+	find, begins := store.FindByKey, []int64{q.Begin}
+	if q.Unique {
+		find, begins = store.FindByUniqueID, []int64{q.Begin, 0}
+	}
+	options := rocketcore.FindOptions{End: q.End, Max: s.queryMax(q.Max), MaxBytes: queryBytes}
+	if t.MoveEpoch > 0 { // some matches may belong to other brokers
+		options.Max = s.Options().QueryMessages
+	}
+	for _, options.Begin = range begins {
+		if q.End < max(options.Begin, 1) || len(out.Messages) > 0 {
+			continue
+		}
+		found, err := find(ctx, message.TopicID(t.ID), q.Key, options)
+		if err != nil {
+			return out, err
+		}
+		found = slices.DeleteFunc(found, func(m rocketcore.Match) bool {
+			return !route.Holds(t, holder, m.Batch.Queue) || !route.IsHome(t, home, m.Batch.Queue)
+		})
+		if out.Messages, err = s.matches(t, &q.Query, found); err != nil {
+			return out, err
+		}
+	}
+	for i := range out.Messages {
+		m := &out.Messages[i]
+		if holder.ID != home.ID {
+			m.HolderHost = s.ShardHost(img, q.Caller.Endpoint, holder)
+		}
+		if from.Node != s.ID() {
+			*m = m.Clone()
+		}
+	}
 	return out, nil
 }
 

@@ -2,6 +2,7 @@ package consume
 
 import (
 	"bytes"
+	"net/netip"
 	"strings"
 
 	"github.com/duolog/duolog/internal/rocketfmt"
@@ -18,6 +19,7 @@ type reader struct {
 	request *Read
 	at      route.Queue
 	queueID int32
+	host    netip.AddrPort // see delivery.Message.HolderHost
 	access  *access.Copies
 	limit   int // messages
 	bytes   int
@@ -38,6 +40,7 @@ type Matcher struct {
 // show converts a record to the message that a consumer receives. The result is valid until the next call.
 func (m *reader) show(found *rocketcore.Found, r *message.Record, a *message.Attributes) *delivery.Message {
 	m.last.Set(m.Service.Env, m.request.Topic.Name, m.queueID, found, r, a)
+	m.last.HolderHost = m.host
 	if m.request.WithRecord {
 		m.last.Record = delivery.View(m.Service.Env, found, r, a)
 	}

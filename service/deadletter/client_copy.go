@@ -32,7 +32,7 @@ type Copy struct {
 func (d *Service) StoreCopy(ctx context.Context, m *Copy) (rocketcore.Appended, int32, error) {
 	img := d.Image()
 	c := &failure{
-		group: m.Group, endpoint: m.Caller.Endpoint, shard: m.Shard,
+		group: m.Group, endpoint: m.Caller.Endpoint, shard: m.Shard, broker: m.Shard.Name,
 		settings: route.GroupSettings(img, m.Group, m.Shard.Name),
 		message:  m.Message, level: cmp.Or(m.Level, noDelay), limit: m.Limit, fromKafka: m.FromKafka,
 	}
@@ -78,16 +78,18 @@ func (d *Service) redirectResent(ctx context.Context, img *image.Image, c *failu
 		return err
 	}
 	leased, shared, popped := false, false, false
-	for _, number := range t.OnShard(c.shard.ID) {
-		at, err := d.QueueByID(img, message.Queue{Topic: message.TopicID(t.ID), Number: number})
+	for _, number := range t.OnBroker(c.shard.ID) {
+		q := message.Queue{Topic: message.TopicID(t.ID), Number: number}
+		if offset := committed[q]; offset == nil || !offset.Leased {
+			continue
+		}
+		holder, err := d.leaseHolder.Call(ctx, q, c.group)
 		if err != nil {
 			return err
 		}
-		if offset := committed[at.Queue]; offset != nil && offset.Leased {
-			q, _ := at.Store.LeaseProgress(c.group, at.Queue)
-			leased, shared, popped = true, shared || q.Holder >= MaxPopHolder, popped ||
-				q.Holder > 0 && q.Holder < MaxPopHolder
-		}
+		leased = true
+		shared = shared || holder >= MaxPopHolder
+		popped = popped || holder > 0 && holder < MaxPopHolder
 	}
 	switch {
 	case shared && !popped:
@@ -98,4 +100,10 @@ func (d *Service) redirectResent(ctx context.Context, img *image.Image, c *failu
 		c.popRetryTopic, c.settings.RetryQueues = controller.PopRetryTopicOf(img, c.group, t, name), 1
 	}
 	return nil
+}
+
+// serveLeaseHolder returns the id of the last holder of a group's leases in a queue.
+func serveLeaseHolder(_ context.Context, at *route.Queue, group string) (uint64, error) {
+	progress, _ := at.Store.LeaseProgress(group, at.Queue)
+	return progress.Holder, nil
 }

@@ -69,6 +69,9 @@ func (d *Service) moveToNamed(
 		record.Headers = append(record.Headers, message.Header{Key: delivery.SourceTopic, Value: []byte(source)})
 	}
 	t, err := topics.Grow(ctx, d.Router, img, t, 1, "") // the record and its dead letter must be on the same shard
+	if err == nil {
+		t, err = topics.EnsureOnShard(ctx, d.Router, t, q.Shard)
+	}
 	if err != nil {
 		return err
 	}

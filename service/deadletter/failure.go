@@ -21,6 +21,7 @@ import (
 	"github.com/duolog/duolog/service/fault"
 	"github.com/duolog/duolog/service/offsets"
 	"github.com/duolog/duolog/service/route"
+	"github.com/duolog/duolog/service/rpc"
 	"github.com/duolog/duolog/service/topics"
 	"github.com/duolog/duolog/service/traffic"
 )
@@ -31,6 +32,10 @@ type Service struct {
 	offsets                 *offsets.Service
 	meter                   *traffic.Meter
 	retries, dead, repeated metrics.Counter
+
+	byPosition  *rpc.Method[shardSendBack, bool]
+	leaseHolder *route.QueueMethod[string, uint64]
+	byOffset    *route.QueueMethod[SendBack, struct{}]
 }
 
 // New returns the service and starts its background work.
@@ -43,6 +48,9 @@ func New(g *access.Guard, committed *offsets.Service, meter *traffic.Meter) *Ser
 		repeated: g.Metrics.Counter("duolog_rocketmq_retries_repeated_total",
 			"Duplicate consumption failure reports for messages already stored for retry."),
 	}
+	d.byPosition = rpc.Provide(g.Calls, "send back on shard", d.serveByPosition)
+	d.byOffset = route.ProvideOnQueue(g.Router, "send back by offset", d.serveByOffset)
+	d.leaseHolder = route.ProvideOnQueue(g.Router, "lease holder", serveLeaseHolder)
 	g.Every(g.Options().SweepInterval(), d.forgetFailures)
 	return d
 }
@@ -57,7 +65,8 @@ const firstRetryLevel = 3
 type failure struct {
 	group         string
 	endpoint      route.Endpoint
-	shard         *image.Shard
+	shard         *image.Shard // stores the message, and then its copy
+	broker        string       // whose group settings apply
 	settings      controller.GroupSettings
 	message       message.Message // the copy to store
 	origin        origin
@@ -150,6 +159,9 @@ func (d *Service) prepare(ctx context.Context, c *failure) (a rocketcore.Append,
 		name, queues = controller.DeadLetterTopicOf(d.Image(), c.group), 1
 	}
 	topic, err := topics.EnsureInternal(ctx, d.Router, name, queues)
+	if err == nil {
+		topic, err = topics.EnsureOnShard(ctx, d.Router, topic, c.shard)
+	}
 	if err != nil {
 		return a, at, err
 	}
@@ -161,9 +173,8 @@ func (d *Service) prepare(ctx context.Context, c *failure) (a rocketcore.Append,
 		return a, at, fault.New(fault.Unavailable, "topic %q has no queues on broker %q", name, c.shard.Name)
 	}
 	img := d.Image()
-	if at, err = d.Find(img, &route.QueueRef{
-		Target: route.Target{Broker: c.shard.Name}, Topic: d.Resolve(img, name), QueueID: rand.Int32N(int32(n)),
-	}); err != nil {
+	q := message.Queue{Topic: message.TopicID(topic.ID), Number: topic.OnShard(c.shard.ID)[rand.IntN(n)]}
+	if at, err = d.QueueByID(img, q); err != nil {
 		return a, at, err
 	}
 	due := d.scheduleRetry(c, at.LocalID(), at.Store.Now())
@@ -221,7 +232,7 @@ func addProperty(m *message.Message, name, value string) {
 // retryLimit returns the maximum number of retries for a message. As in Apache RocketMQ (SendMessageProcessor), the
 // client's limit takes precedence, unless it is the client default and the group has an explicit limit.
 func (c *failure) retryLimit(img *image.Image) int32 {
-	_, set := controller.ConfigOn(route.GroupConfigs(img, c.group), controller.RetryMax, c.shard.Name)
+	_, set := controller.ConfigOn(route.GroupConfigs(img, c.group), controller.RetryMax, c.broker)
 	if c.limit < 0 || set && c.limit == clientRetryMax {
 		return c.settings.RetryMax
 	}

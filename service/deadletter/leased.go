@@ -55,8 +55,8 @@ func (d *Service) moveOne(ctx context.Context, q *Source, s *rocketcore.Exhauste
 	}
 	found := &got.Batches[0]
 	c := &failure{
-		group: q.Group, endpoint: q.Endpoint, shard: q.Shard, settings: route.GroupSettings(img, q.Group, q.Shard.Name),
-		level: -1, limit: -1,
+		group: q.Group, endpoint: q.Endpoint, shard: q.Shard, broker: q.Home().Name,
+		settings: route.GroupSettings(img, q.Group, q.Home().Name), level: -1, limit: -1,
 	}
 	if err := d.copyFailed(img, c, q.Store, found, int(s.Offset-found.BaseOffset), q.Called, nil); err != nil {
 		return err

@@ -21,6 +21,10 @@ type SendBack struct {
 	route.QueueRef // Topic is the consumer's name for the message's topic, and may be empty
 	Group          string
 	Position       int64 // the message's physical offset, as delivered to consumers
+	// MessageID is the consumer's id for the message, and Offset its offset in the queue with QueueID. Either may be
+	// missing. They identify the message if partitions have moved; see moved.go.
+	MessageID string          `json:",omitempty"`
+	Offset    *message.Offset `json:",omitempty"`
 
 	// Level is a delay level, 0 to let the server choose, or negative for the dead-letter topic.
 	Level int32
@@ -39,24 +43,13 @@ func (d *Service) SendBack(ctx context.Context, b *SendBack) error {
 	if err != nil {
 		return err
 	}
-	settings := route.GroupSettings(img, b.Group, shard.Name)
-	if settings.RetryQueues <= 0 {
+	if route.GroupSettings(img, b.Group, shard.Name).RetryQueues <= 0 {
 		return nil // the group is configured to drop failed messages
 	}
-	c := &failure{
-		group: b.Group, endpoint: b.Caller.Endpoint, shard: shard, settings: settings, level: b.Level,
-		limit: b.MaxReconsumeTimes,
+	if mayHaveMoved(img, b) {
+		return d.sendBackMoved(ctx, *b, shard)
 	}
-	if err := d.readFailed(ctx, img, c, b); err != nil {
-		return err
-	}
-	_, _, err = d.storeFailure(ctx, c)
-	return err
-}
-
-// readFailed reads the failed message and builds the copy to store.
-func (d *Service) readFailed(ctx context.Context, img *image.Image, c *failure, b *SendBack) error {
-	store, err := d.StoreOf(img, c.shard)
+	store, err := d.StoreOf(img, shard)
 	if err != nil {
 		return err
 	}
@@ -64,15 +57,33 @@ func (d *Service) readFailed(ctx context.Context, img *image.Image, c *failure, 
 	if err != nil {
 		return notSent(b.Position, err)
 	}
+	return d.sendBackFound(ctx, b, shard, store, &found, ordinal)
+}
+
+// sendBackFound stores the copy of one record of a batch, on the shard that stores the batch.
+func (d *Service) sendBackFound(
+	ctx context.Context, b *SendBack, shard *image.Shard, store *rocketcore.Store, found *rocketcore.Found, ordinal int,
+) error {
+	img := d.Image()
+	c := &failure{
+		group: b.Group, endpoint: b.Caller.Endpoint, shard: shard, broker: shard.Name, level: b.Level,
+		limit: b.MaxReconsumeTimes,
+	}
 	var copies *access.Copies
 	// The position can be in any topic, and the group receives a copy.
-	if topic, ok := img.TopicByID(image.UUID(found.Queue.Topic)); ok {
-		if err := d.AuthorizeFound(&b.Caller, image.Read, topic.Name); err != nil {
+	if at, ok := route.Locate(img, found.Queue); ok {
+		if err := d.AuthorizeFound(&b.Caller, image.Read, at.Topic.Name); err != nil {
 			return err
 		}
-		copies = d.Copies(&b.Caller, topic)
+		copies = d.Copies(&b.Caller, at.Topic)
+		c.broker = at.Home().Name
 	}
-	return d.copyFailed(img, c, store, &found, ordinal, b.Topic, copies)
+	c.settings = route.GroupSettings(img, b.Group, c.broker)
+	if err := d.copyFailed(img, c, store, found, ordinal, b.Topic, copies); err != nil {
+		return err
+	}
+	_, _, err := d.storeFailure(ctx, c)
+	return err
 }
 
 // copyFailed builds the copy of one record of a batch. called is the consumer's name for its topic.
@@ -110,7 +121,11 @@ func (d *Service) copyFailed(
 		})
 	}
 	c.message.ReconsumeTimes++
-	id := rocketfmt.OffsetMessageID(d.StoreHost(img, c.endpoint), position)
+	host := d.StoreHost(img, c.endpoint)
+	if c.broker != c.shard.Name {
+		host = d.ShardHost(img, c.endpoint, c.shard)
+	}
+	id := rocketfmt.OffsetMessageID(host, position)
 	c.origin = origin{
 		id: originOf(&c.message, id), known: true, position: at, queue: found.Queue,
 		offset: found.BaseOffset + message.Offset(records[i].OffsetDelta),

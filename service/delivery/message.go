@@ -4,6 +4,7 @@ package delivery
 
 import (
 	"bytes"
+	"net/netip"
 	"slices"
 
 	"github.com/duolog/duolog/internal/recordview"
@@ -24,8 +25,10 @@ type Message struct {
 	Partition int32 // Kafka partition number
 	Offset    message.Offset
 	Position  message.Position
-	StoreTime int64 // ms
-	Batched   bool  // sent as part of a batch
+	// HolderHost, if valid, replaces the store host; see route.Router.HolderHost.
+	HolderHost netip.AddrPort `json:",omitzero"`
+	StoreTime  int64          // ms
+	Batched    bool           // sent as part of a batch
 	// Record is the stored record, which properties cannot always represent. It is nil unless the read requested it.
 	Record *recordview.Record `json:",omitempty"`
 }

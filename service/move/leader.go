@@ -140,6 +140,9 @@ func (l *leader) resolve(ctx context.Context, img *image.Image, q message.Queue,
 		return err
 	}
 	defer l.after(stepDeparted)
+	if l.Departed != nil {
+		defer l.Departed()
+	}
 	return l.store.Depart(ctx, q, state, leaving)
 }
 
@@ -180,7 +183,7 @@ func (l *leader) startCopiers(ctx context.Context, img *image.Image) {
 		}
 	}
 	for t := range img.TopicsWithMoves() {
-		for _, m := range slices.Backward(t.Moves) { // a broker's last queue has to go first
+		for _, m := range slices.Backward(t.Moves) { // below feature level 14, a broker's last queue goes first
 			q := message.Queue{Topic: message.TopicID(t.ID), Number: m.Partition}
 			if m.To != l.shard || l.copiers[q] != nil || busy >= maxCopiers {
 				continue

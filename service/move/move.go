@@ -32,6 +32,8 @@ type Service struct {
 	*route.Router
 	// Attachments may be nil. It must be set before Lead is called.
 	Attachments Attachments
+	// Departed, if not nil, is called when a queue has left a shard, to wake the requests that wait for it there.
+	Departed func()
 	// AfterStep, if not nil, is called after each of Steps, so that a simulation can crash the node there.
 	AfterStep func(step string)
 

@@ -3,71 +3,59 @@ package produce
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
+	"slices"
 
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/service/delivery"
 	"github.com/duolog/duolog/service/fault"
 	"github.com/duolog/duolog/service/route"
 )
 
-// Redirects run an operation on the leader of its broker, for partitions that have moved there.
-type Redirects struct {
-	Send   func(context.Context, *Send) (Sent, error)
-	Recall func(context.Context, *Recall) (string, error)
+// RelayOfSend is route.Router.RelayOf for a send. The queue determines the node, so it sets the queue id of a send that
+// leaves the choice to the broker or has a priority.
+func (p *Service) RelayOfSend(s *Send) *route.Relay {
+	t := s.Topic.Topic
+	if t == nil || t.MoveEpoch == 0 {
+		return nil
+	}
+	if _, retry := route.RetryGroup(s.Topic.Name); retry { // stored on the broker, whichever queue it names
+		return nil
+	}
+	home, err := p.Shard(p.Image(), s.Caller.Endpoint, s.Broker)
+	if err != nil {
+		return nil
+	}
+	probe := *s
+	probe.Items = slices.Clone(s.Items)
+	if probe.takePriority() != nil {
+		return nil
+	}
+	if s.QueueID = probe.chooseQueue(t, home); s.QueueID < 0 {
+		return nil
+	}
+	return p.RelayOf(&s.QueueRef)
 }
 
-// mayHaveMoved reports whether a partition move may be the reason why a send stored nothing.
-func (s *PendingSend) mayHaveMoved(err error) bool {
-	t, ok := s.service.Image().TopicByID(s.send.Topic.Topic.ID)
-	return errors.Is(err, rocketcore.ErrMoving) ||
-		ok && len(t.Departures) > 0 &&
-			(fault.KindOf(err) == fault.NotLeader || errors.Is(err, rocketcore.ErrUnknownQueue))
+// chooseQueue returns the id of the requested queue, or of a random one on the broker. A priority takes precedence.
+func (s *Send) chooseQueue(t *image.Topic, home *image.Shard) int32 {
+	if s.QueueID >= 0 && s.priority == 0 {
+		return s.QueueID
+	}
+	switch n := route.ShapeOf(t, home).Write; {
+	case n == 0:
+		return s.QueueID
+	case s.priority > 0:
+		return int32(min(s.priority, n) - 1)
+	default:
+		return rand.Int32N(int32(n))
+	}
 }
 
-// followMove repeats a send once its partition is handed over, on the broker that has it then. A producer would use its
-// old route for up to 30 seconds. It returns cause if the producer has to find the partition itself.
-func (s *PendingSend) followMove(ctx context.Context, cause error) (Sent, error) {
-	p, send := s.service, s.send
-	if errors.Is(cause, rocketcore.ErrMoving) {
-		route.AwaitHandover(ctx, s.to.Store, s.to.Queue)
-	}
-	img := p.Image()
-	t, exists := img.TopicByID(send.Topic.Topic.ID)
-	shard, err := p.Shard(img, send.Caller.Endpoint, send.Broker)
-	if !exists || err != nil {
-		return Sent{}, cause
-	}
-	number, known := s.to.Queue.Number, s.pending != nil
-	if !known {
-		number, known = route.Vacated(t, shard, send.QueueID)
-	}
-	if !known {
-		return Sent{}, cause
-	}
-	send.Topic.Topic = t
-	return s.resend(ctx, img, shard, number, cause)
-}
-
-func (s *PendingSend) resend(
-	ctx context.Context, img *image.Image, shard *image.Shard, number int32, cause error,
-) (Sent, error) {
-	p, send := s.service, s.send
-	at, _ := route.PartitionOf(img, send.Topic.Topic, number)
-	// The decision about a transactional message goes to the broker that the producer chose. Tools refresh their route.
-	if at.Shard.ID != shard.ID && (send.prepared != nil || send.source != nil || send.Partition != nil) {
-		return Sent{}, fault.New(fault.NotLeader, "%v: partition %d of topic %q is now on broker %q; refresh routes",
-			cause, number, send.Topic.Name, at.Shard.Name)
-	}
-	p.Readdress(img, &send.QueueRef, send.Topic.Topic, number)
-	if at.Shard.ID != shard.ID {
-		return p.Redirects.Send(ctx, send)
-	}
-	s.append(img)
-	return s.stored(ctx)
-}
-
-// recallElsewhere looks for a delayed message on the other brokers to which partitions of its topic have moved. found
-// is false if none of them knows the message.
+// recallElsewhere looks for a delayed message on the other shards to which partitions of its topic have moved. found is
+// false if none of them knows the message.
 func (p *Service) recallElsewhere(
 	ctx context.Context, r *Recall, t *image.Topic, own *image.Shard,
 ) (found bool, err error) {
@@ -77,9 +65,92 @@ func (p *Service) recallElsewhere(
 		}
 		other := *r
 		other.Broker, other.Moved = s.Name, true
-		if _, err := p.Redirects.Recall(ctx, &other); fault.KindOf(err) != fault.NotFound {
+		if _, err := p.RecallOn(ctx, &other); fault.KindOf(err) != fault.NotFound {
 			return true, err
 		}
+	}
+	return false, nil
+}
+
+// awayMark is set in the number of a half message that is stored away from its broker. The number then includes the
+// shard, as that of a TransactionCheck does, because the producer sends its decision to the broker.
+const awayMark = 1 << 62
+
+// halfNumber returns the number that the producer of a half message receives.
+func halfNumber(at *route.Queue, number int64) int64 {
+	if !at.IsAway() {
+		return number
+	}
+	return awayMark | int64(at.Shard.ID)<<shardShift | number
+}
+
+// splitHalfNumber reverses halfNumber. away is false if the number names no shard.
+func splitHalfNumber(number int64) (shard image.ShardID, own int64, away bool) {
+	if number < awayMark {
+		return image.NoShard, number, false
+	}
+	shard, own = SplitCheckNumber(number - awayMark)
+	return shard, own, true
+}
+
+// AddressHolder makes a target name the shard that stores the half message with a number, if that is not its broker.
+func AddressHolder(target *route.Target, number int64) {
+	if shard, _, away := splitHalfNumber(number); away {
+		target.Broker, target.Caller.Shard = "", shard
+	}
+}
+
+// movedDecision is a decision about a half message that has a new position, because its partition has moved.
+type movedDecision struct {
+	Caller           route.Caller
+	Group, MessageID string
+	Outcome          rocketcore.Outcome
+}
+
+// endMoved applies a decision in the partitions that have recently left a shard, so that the message does not wait for
+// a transaction check. It returns false if none of them has the message.
+func (p *Service) endMoved(ctx context.Context, from image.ShardID, d movedDecision) (found bool, err error) {
+	for t := range p.Image().TopicsWithMoves() {
+		for _, departure := range t.Departures {
+			if departure.From != from || !departure.KeptAddress {
+				continue
+			}
+			q := message.Queue{Topic: message.TopicID(t.ID), Number: departure.Partition}
+			found, failed := p.endByID.Call(ctx, q, d)
+			if found {
+				return true, nil
+			}
+			err = errors.Join(err, failed)
+		}
+	}
+	return false, err
+}
+
+// serveEndByID decides the half message of a queue that has a unique id.
+func (p *Service) serveEndByID(ctx context.Context, at *route.Queue, d movedDecision) (found bool, err error) {
+	for _, h := range at.Store.PreparedIn(at.Queue) {
+		if h.Group != d.Group {
+			continue
+		}
+		batch, err := at.Store.ReadPrepared(ctx, h)
+		if IsDecided(err) {
+			continue
+		}
+		if err != nil {
+			return false, err
+		}
+		m, err := delivery.First(at.Store, &batch)
+		if err != nil {
+			return false, err
+		}
+		if m.UniqKey() != d.MessageID {
+			continue
+		}
+		if err := p.dead.AuthorizeFound(&d.Caller, image.Write, at.Topic.Name); err != nil {
+			return false, err
+		}
+		err = at.Store.Decide(ctx, h.Position, d.Outcome, message.Queue{})
+		return err == nil, err
 	}
 	return false, nil
 }

@@ -4,6 +4,7 @@
 package produce
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -28,13 +29,15 @@ import (
 // Service stores messages. It is safe for concurrent use.
 type Service struct {
 	*route.Router
-	Verifier  Verifier // verifies transactional record batches
-	Redirects Redirects
+	Verifier Verifier // verifies transactional record batches
+	// RecallOn runs a recall on the leader of its broker, for partitions that have moved there.
+	RecallOn func(context.Context, *Recall) (string, error)
 
 	dead  *deadletter.Service
 	meter *traffic.Meter
 	ids   *rocketfmt.UniqueIDs
 
+	endByID      *route.QueueMethod[movedDecision, bool]
 	delayHeaders delayHeaderLog
 
 	checks, checksUnsent, undecided metrics.Counter // for half messages; the engine counts stored and decided ones
@@ -45,7 +48,7 @@ type Service struct {
 // New returns the service.
 func New(dead *deadletter.Service, meter *traffic.Meter) *Service {
 	m := dead.Metrics
-	return &Service{
+	p := &Service{
 		Router: dead.Router, dead: dead, meter: meter,
 		ids:    rocketfmt.NewUniqueIDs(netip.Addr{}, int(dead.ID()), rand.Uint32(), dead.Now),
 		checks: m.Counter("duolog_rocketmq_transaction_questions_total", "Transaction checks sent to producers."),
@@ -58,6 +61,8 @@ func New(dead *deadletter.Service, meter *traffic.Meter) *Service {
 		schemaRejections: m.Counter("duolog_schema_rejected_batches_total",
 			"Batches rejected because a record has no schema id that is registered for its topic."),
 	}
+	p.endByID = route.ProvideOnQueue(p.Router, "end moved transaction", p.serveEndByID)
+	return p
 }
 
 // Send is a request to store one message, or one batch of messages, in a queue. A negative QueueID selects any queue.
@@ -131,9 +136,7 @@ func (s *PendingSend) Wait(ctx context.Context) (sent Sent, err error) {
 	case s.err == nil && topic.Topic == nil:
 		err = topics.AutoCreate(ctx, p.Router, &s.send.Caller, topic, s.send.Template)
 	default:
-		if sent, err = s.stored(ctx); err != nil && topic.Topic != nil && s.mayHaveMoved(err) {
-			return s.followMove(ctx, err)
-		}
+		sent, err = s.stored(ctx)
 		if topic.Topic == nil || !errors.Is(err, rocketcore.ErrUnknownQueue) {
 			return sent, err
 		}
@@ -174,7 +177,7 @@ func (s *PendingSend) append(img *image.Image) {
 	if s.to, s.err = p.sendQueue(img, s.send); s.err != nil {
 		return
 	}
-	s.host = p.StoreHost(img, s.send.Caller.Endpoint)
+	s.host = cmp.Or(p.HolderHost(img, s.send.Caller.Endpoint, &s.to), p.StoreHost(img, s.send.Caller.Endpoint))
 	if s.batch, s.err = p.buildBatch(s.send, s.to, s.host); s.err != nil {
 		return
 	}
@@ -207,7 +210,7 @@ func (s *PendingSend) stored(ctx context.Context) (Sent, error) {
 	}
 	appended, err := s.pending.Wait(ctx)
 	if err != nil {
-		return Sent{}, err
+		return Sent{}, s.to.Explain(err)
 	}
 	s.service.meter.Sent.Add(int64(len(s.send.Items)))
 	ids := len(s.send.Items)
@@ -224,9 +227,10 @@ func (s *PendingSend) stored(ctx context.Context) (Sent, error) {
 	switch {
 	case appended.Delayed:
 		sent.QueueOffset = 0 // no offset is assigned yet
-		sent.RecallHandle = RecallHandle(s.send.Topic.Name, s.to.Shard.Name, s.batch.due, s.batch.uniqueID)
+		sent.RecallHandle = RecallHandle(s.send.Topic.Name, s.to.Home().Name, s.batch.due, s.batch.uniqueID)
 	case s.send.prepared != nil:
-		sent.QueueOffset = appended.Number // no offset yet; the producer returns this number in END_TRANSACTION
+		// There is no offset yet. The producer returns this number in END_TRANSACTION.
+		sent.QueueOffset = halfNumber(&s.to, appended.Number)
 	}
 	return sent, nil
 }
@@ -312,7 +316,7 @@ func (p *Service) checkSend(s *Send) error {
 	return nil
 }
 
-// sendQueue selects the requested queue, or a random one on the shard. A message's priority takes precedence.
+// sendQueue locates the queue of a send.
 func (p *Service) sendQueue(img *image.Image, s *Send) (at route.Queue, err error) {
 	t, err := p.Require(&s.Caller, s.Topic)
 	if err != nil {
@@ -326,16 +330,7 @@ func (p *Service) sendQueue(img *image.Image, s *Send) (at route.Queue, err erro
 		return at, err
 	}
 	p.NoteClient(t, &s.QueueRef, s.ProducerGroup)
-	queueID := s.QueueID
-	if queueID < 0 || s.priority > 0 {
-		switch n := route.ShapeOf(t, shard).Write; {
-		case n > 0 && s.priority > 0:
-			queueID = int32(min(s.priority, n) - 1)
-		case n > 0:
-			queueID = rand.Int32N(int32(n))
-		}
-	}
-	at, err = p.QueueOn(img, t, shard, queueID)
+	at, err = p.QueueOn(img, t, shard, s.chooseQueue(t, shard))
 	if err == nil && t.Configs[controller.Order] == "true" && !p.IsWritable(shard.Name) {
 		// Other topics rely on routes alone. For an ordered topic, one more message could arrive out of order.
 		err = fault.New(fault.Forbidden,

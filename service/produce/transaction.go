@@ -24,6 +24,8 @@ type EndTransaction struct {
 	Decision int32
 	// FromCheck is set if the decision responds to a transaction check.
 	FromCheck bool
+	// MessageID is the message's unique id, if the client states it. It finds a message whose partition has moved.
+	MessageID string `json:",omitempty"`
 }
 
 // decisions maps a producer's decisions to outcomes (class MessageSysFlag).
@@ -48,15 +50,7 @@ func (p *Service) EndTransaction(ctx context.Context, e *EndTransaction) error {
 	case !message.Position(e.Position).Valid():
 		return fault.New(fault.Invalid, "commitLogOffset %d is not a valid message position", e.Position)
 	}
-	e, stores, err := p.preparedIn(*e)
-	if err != nil {
-		return err
-	}
-	for _, store := range stores {
-		if err = p.endIn(ctx, store, e, outcome); err == nil || !errors.Is(err, rocketcore.ErrNotPrepared) {
-			break
-		}
-	}
+	err := p.end(ctx, *e, outcome)
 	if err != nil && fault.KindOf(err) != fault.Unauthorized {
 		level := slog.LevelWarn
 		if errors.Is(err, rocketcore.ErrNotLeader) || errors.Is(err, rocketcore.ErrUnknownOutcome) {
@@ -68,24 +62,56 @@ func (p *Service) EndTransaction(ctx context.Context, e *EndTransaction) error {
 	return err
 }
 
-// preparedIn returns the stores that may hold the prepared message: that of the broker identified by name or port or,
-// for old clients that give neither, all stores that this node leads.
-// It also returns the decision with the message's own number.
-func (p *Service) preparedIn(e EndTransaction) (_ *EndTransaction, stores []*rocketcore.Store, err error) {
+// end applies a decision on the shard that has the prepared message.
+func (p *Service) end(ctx context.Context, e EndTransaction, outcome rocketcore.Outcome) error {
+	AddressHolder(&e.Target, e.Number)
+	_, e.Number, _ = splitHalfNumber(e.Number)
 	if e.FromCheck {
 		e.Caller.Shard, e.Number = SplitCheckNumber(e.Number)
 	}
-	img := p.Image()
-	if _, named := img.ShardByName(e.Broker); !named && e.Caller.Shard == image.NoShard {
-		for _, store := range p.LedShards(img) {
-			stores = append(stores, store)
+	shards, err := p.preparedIn(&e)
+	for _, s := range shards {
+		err = p.endIn(ctx, s.store, &e, outcome)
+		if errors.Is(err, rocketcore.ErrMoving) { // the handover ends with the message here or on the target
+			err = route.Retry(ctx, func() error { return p.endIn(ctx, s.store, &e, outcome) })
+		}
+		if !errors.Is(err, rocketcore.ErrNotPrepared) {
+			return err
+		}
+		if e.MessageID == "" {
+			continue
+		}
+		found, failed := p.endMoved(ctx, s.id, movedDecision{e.Caller, e.Group, e.MessageID, outcome})
+		if found || failed != nil {
+			return failed
 		}
 	}
-	if len(stores) > 0 {
-		return &e, stores, nil
+	return err
+}
+
+// ledShard is a shard that this node leads.
+type ledShard struct {
+	id    image.ShardID
+	store *rocketcore.Store
+}
+
+// preparedIn returns the shards that may hold the prepared message: that of the broker identified by name or port or,
+// for old clients that give neither, all that this node leads.
+func (p *Service) preparedIn(e *EndTransaction) (shards []ledShard, err error) {
+	img := p.Image()
+	if _, named := img.ShardByName(e.Broker); !named && e.Caller.Shard == image.NoShard {
+		for s, store := range p.LedShards(img) {
+			shards = append(shards, ledShard{s.ID, store})
+		}
 	}
-	_, store, err := p.Led(img, e.Caller.Endpoint, e.Broker)
-	return &e, []*rocketcore.Store{store}, err
+	if len(shards) > 0 {
+		return shards, nil
+	}
+	s, store, err := p.Led(img, e.Caller.Endpoint, e.Broker)
+	if err != nil {
+		return nil, err
+	}
+	return []ledShard{{s.ID, store}}, nil
 }
 
 // endIn applies the decision on one shard. It authorizes the topic of the stored half message, because the topic in a

@@ -110,6 +110,9 @@ func (p *Service) discard(
 	ctx context.Context, s *image.Shard, store *rocketcore.Store, due []rocketcore.PreparedMessage,
 ) error {
 	t, err := topics.EnsureInternal(ctx, p.Router, route.DiscardTopic, 1)
+	if err == nil {
+		t, err = topics.EnsureOnShard(ctx, p.Router, t, s)
+	}
 	if err != nil {
 		return err
 	}
@@ -194,7 +197,7 @@ func (p *Service) ReadPrepared(
 		name = t.Name
 	}
 	d := delivery.Message{
-		Message: m, Topic: name, QueueID: int32(slices.Index(t.OnShard(s.ID), h.Key.Number)),
+		Message: m, Topic: name, QueueID: route.LocalID(t, h.Key),
 		Offset: message.Offset(h.Number), Position: h.Position, StoreTime: h.Prepared,
 	}
 	d.SysFlag &^= rocketfmt.SysTransactional

@@ -45,8 +45,6 @@ type QueueRef struct {
 	QueueID int32
 	// Partition is the partition that the queue id must denote. Only duolog's tools state it.
 	Partition *int32 `json:",omitempty"`
-	// Metadata is the version of the metadata in which the queue has this address, if a move has just given it that.
-	Metadata uint64 `json:",omitempty"`
 }
 
 // Ref returns the reference itself, from a request that embeds it.

@@ -2,6 +2,8 @@ package route
 
 import (
 	"context"
+	"errors"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -12,10 +14,6 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/service/fault"
 )
-
-// A partition move changes the broker and queue id of the partition, and possibly the queue id of one other. Clients
-// learn of it with their next route, so requests that use a former address are redirected where that is safe. See
-// docs/decisions/partition-moves.md.
 
 // HandoverWait limits how long a request waits for the handover of its partition.
 const HandoverWait = time.Second
@@ -59,7 +57,7 @@ func Holds(t *image.Topic, s *image.Shard, q message.Queue) bool {
 	return int(q.Number) < len(t.Queues) && t.Queues[q.Number].Shard == s.ID
 }
 
-// MovedShards returns the shards that have received or renumbered a partition of a topic.
+// MovedShards returns the shards that have received a partition of a topic.
 func MovedShards(img *image.Image, t *image.Topic) (shards []*image.Shard) {
 	if t.MoveEpoch == 0 {
 		return nil
@@ -72,81 +70,48 @@ func MovedShards(img *image.Image, t *image.Topic) (shards []*image.Shard) {
 	return shards
 }
 
-// ArrivedSince reports whether a queue has come to its shard at or after a time, in ms, within image.RouteLifetime.
-func (q *Queue) ArrivedSince(ms int64) bool {
-	return slices.ContainsFunc(q.Topic.Departures, func(d image.Departure) bool {
-		return d.Partition == q.Queue.Number && d.Time >= ms
-	})
-}
-
-// withdrawn returns how many of a topic's queues on a shard are hidden from consumers, because a move will give one of
-// their ids to another partition. They are the last ones.
-func withdrawn(t *image.Topic, s *image.Shard) (n int) {
-	for i := range t.Moves {
-		if p := t.Queues[t.Moves[i].Partition]; t.Moves[i].Withdrawn != 0 && p.Shard == s.ID {
-			n = max(n, len(t.OnShard(s.ID))-int(p.LocalID))
+// Holders returns the shards that store the partitions of a broker, by id. The broker's own shard is always included.
+func Holders(img *image.Image, t *image.Topic, home *image.Shard) []*image.Shard {
+	var shards []*image.Shard
+	for s := range img.Shards() {
+		if s.ID == home.ID || slices.ContainsFunc(t.OnShard(s.ID), func(number int32) bool {
+			return t.Queues[number].Home() == home.ID
+		}) {
+			shards = append(shards, s)
 		}
 	}
-	return n
+	return shards
 }
 
-// Vacated returns the partition that had a queue id which a shard has recently lost.
-func Vacated(t *image.Topic, s *image.Shard, queueID int32) (int32, bool) {
-	if len(t.Departures) == 0 || int(queueID) < len(t.OnShard(s.ID)) {
-		return 0, false
-	}
-	for _, d := range slices.Backward(t.Departures) {
-		if d.From == s.ID && d.Vacated == queueID {
-			return d.Renumbered, true
-		}
-	}
-	return 0, false
+// IsHome reports whether a queue of a topic has its RocketMQ address on a broker.
+func IsHome(t *image.Topic, home *image.Shard, q message.Queue) bool {
+	return int(q.Number) < len(t.Queues) && t.Queues[q.Number].Home() == home.ID
 }
 
-// FindFormer is Find for a request that needs only the partition and not its records. It also accepts a vacated queue
-// id; the result then has the store of the request's shard, which may lack the queue.
-func (r *Router) FindFormer(img *image.Image, ref *QueueRef) (at Queue, former bool, err error) {
-	if t := ref.Topic.Topic; t != nil && len(t.Departures) > 0 && ref.Partition == nil {
-		s, store, err := r.Led(img, ref.Caller.Endpoint, ref.Broker)
-		if err != nil {
-			return at, false, err
-		}
-		if number, ok := Vacated(t, s, ref.QueueID); ok {
-			return Queue{t, s, store, message.Queue{Topic: message.TopicID(t.ID), Number: number}}, true, nil
-		}
+// Explain returns rocketcore.ErrMoving if an error of the queue's store means that the queue has left it, and the error
+// itself otherwise.
+func (q *Queue) Explain(err error) error {
+	if errors.Is(err, rocketcore.ErrUnknownQueue) && q.Store.MoveOf(q.Queue).Phase != rocketcore.NotMoving {
+		return rocketcore.ErrMoving
 	}
-	at, err = r.Find(img, ref)
-	return at, false, err
+	return err
 }
 
-// PartitionAt returns the partition that had a queue id on a shard at a time, in ms. moved is false if the id has not
-// changed its partition since. The error means that it has, and that the former partition is no longer known.
-func PartitionAt(t *image.Topic, s *image.Shard, queueID int32, ms int64) (number int32, moved bool, err error) {
-	for _, d := range t.Departures {
-		switch {
-		case d.From != s.ID || d.Time < ms:
-		case d.LocalID == queueID:
-			return d.Partition, true, nil
-		case d.Vacated == queueID:
-			return d.Renumbered, true, nil
-		}
+// HolderHost returns the store host for the messages of a queue that is away from its home, and the zero value for any
+// other queue. A position belongs to the shard that stores the message, so message ids must have that shard's port.
+func (r *Router) HolderHost(img *image.Image, endpoint Endpoint, q *Queue) netip.AddrPort {
+	if !q.IsAway() {
+		return netip.AddrPort{}
 	}
-	if number, ok := t.Partition(s.ID, queueID); ok && t.Queues[number].Since > ms {
-		return 0, false, fault.New(fault.NotLeased, "the receipt handle is older than the move of a partition that "+
-			"changed queue %d of topic %q on broker %q; the message will be delivered again", queueID, t.Name, s.Name)
-	}
-	return 0, false, nil
+	return r.ShardHost(img, endpoint, q.Shard)
 }
 
-// Readdress makes a reference name a partition by its current broker and queue id, as if the client had connected to
-// that broker's port: message ids contain the port.
-func (r *Router) Readdress(img *image.Image, ref *QueueRef, t *image.Topic, number int32) {
-	at, _ := PartitionOf(img, t, number)
-	if r.ClientProtocol(img, ref.Caller.Endpoint) == ProtocolRemoting {
-		ref.Caller.Listener = image.ShardListener(image.BaseListener(ref.Caller.Listener), at.Shard.ID)
+// ShardHost is StoreHost as if the client had connected to a shard's port.
+func (r *Router) ShardHost(img *image.Image, endpoint Endpoint, s *image.Shard) netip.AddrPort {
+	if r.ClientProtocol(img, endpoint) == ProtocolRemoting {
+		endpoint.Listener = image.ShardListener(image.BaseListener(endpoint.Listener), s.ID)
 	}
-	ref.Broker, ref.QueueID, ref.Caller.Shard = at.Shard.Name, at.placement.LocalID, at.Shard.ID
-	ref.Metadata = img.Version()
+	return r.findStoreHost(img, endpoint)
 }
 
 // AwaitMetadata waits until this node's metadata has reached a version.
@@ -161,20 +126,8 @@ func (r *Router) AwaitMetadata(ctx context.Context, version uint64) error {
 	return nil
 }
 
-// CheckPartition rejects a reference whose queue id no longer denotes the partition that it names.
-func CheckPartition(t *image.Topic, s *image.Shard, ref *QueueRef) error {
-	if ref.Partition == nil || t.MoveEpoch == 0 {
-		return nil
-	}
-	if number, ok := t.Partition(s.ID, ref.QueueID); ok && number == *ref.Partition {
-		return nil
-	}
-	return fault.New(fault.NotLeader, "partition %d of topic %q is not queue %d of broker %q; refresh routes",
-		*ref.Partition, t.Name, ref.QueueID, s.Name)
-}
-
-// NoteRocketMQ records that a RocketMQ client uses a topic, so that its partitions move only with the operator's
-// confirmation. It does not wait.
+// NoteRocketMQ records that a RocketMQ client uses a topic, so that the brokers of its addresses are not
+// retired and the balancer avoids the extra hop. It does not wait.
 func (r *Router) NoteRocketMQ(t *image.Topic) {
 	if t.UsesQueueIDs() {
 		return

@@ -1,10 +1,12 @@
 // Package route resolves the names of all protocols to resources, and resources to queues, shards, leaders and
 // addresses. No other package of the service layer or a front reads a partition's placement.
 //
-// A broker name is a shard's name, and a queue id is a queue's number within its shard.
+// A RocketMQ address consists of the name of a queue's home shard and a queue id. It stays the same when the queue
+// moves to another shard, its holder; see relay.go.
 package route
 
 import (
+	"cmp"
 	"iter"
 	"sync"
 	"sync/atomic"
@@ -31,6 +33,7 @@ type Router struct {
 	marking  sync.Map // ids of the topics that NoteRocketMQ is recording
 	deferred deferredMarks
 	host     atomic.Pointer[knownHost]
+	polls    sync.Map // image.NodeID → *atomic.Int32, the long polls that relays hold open on that node
 }
 
 // New returns a router, and starts following the route configs.
@@ -45,10 +48,18 @@ func New(e *env.Env) *Router {
 // Queue is a located queue, with the replica of its shard on this node.
 type Queue struct {
 	Topic *image.Topic
-	Shard *image.Shard
+	Shard *image.Shard // stores the queue
 	Store *rocketcore.Store
 	Queue message.Queue
+
+	home *image.Shard // nil if it is Shard
 }
+
+// Home returns the shard that RocketMQ clients know as the queue's broker. Per-broker configs refer to it.
+func (q *Queue) Home() *image.Shard { return cmp.Or(q.home, q.Shard) }
+
+// IsAway reports whether the queue is stored on another shard than its home.
+func (q *Queue) IsAway() bool { return q.home != nil }
 
 // LocalID returns the queue's id on its broker.
 func (q *Queue) LocalID() int32 { return LocalID(q.Topic, q.Queue) }
@@ -56,8 +67,17 @@ func (q *Queue) LocalID() int32 { return LocalID(q.Topic, q.Queue) }
 // LocalID returns the id of a topic's queue on its broker.
 func LocalID(t *image.Topic, q message.Queue) int32 { return t.Queues[q.Number].LocalID }
 
-// Find locates a queue on a request's target shard, which this node must lead.
+// Find locates the queue at an address. This node must lead the shard that stores it.
 func (r *Router) Find(img *image.Image, ref *QueueRef) (Queue, error) {
+	at, err := r.Lookup(img, ref)
+	if err != nil {
+		return at, err
+	}
+	return r.WithStore(img, at)
+}
+
+// Lookup is Find for any node. Store is nil.
+func (r *Router) Lookup(img *image.Image, ref *QueueRef) (Queue, error) {
 	t, err := r.Require(&ref.Caller, ref.Topic)
 	if err != nil {
 		return Queue{}, err
@@ -69,17 +89,44 @@ func (r *Router) Find(img *image.Image, ref *QueueRef) (Queue, error) {
 	if err != nil {
 		return Queue{}, err
 	}
-	return r.QueueOn(img, t, s, ref.QueueID)
+	return QueueAt(img, t, s, ref.QueueID)
 }
 
-// QueueOn locates a queue by its id on a shard, which this node must lead.
-func (r *Router) QueueOn(img *image.Image, t *image.Topic, s *image.Shard, queueID int32) (Queue, error) {
-	number, ok := t.Partition(s.ID, queueID)
-	if !ok || len(t.Configs) > 0 && int(queueID) >= ShapeOf(t, s).named() {
-		return Queue{}, noQueue(t, s, queueID)
+// QueueAt returns the queue with an id on a broker. Store is nil.
+func QueueAt(img *image.Image, t *image.Topic, home *image.Shard, queueID int32) (Queue, error) {
+	number, ok := t.Partition(home.ID, queueID)
+	if !ok || len(t.Configs) > 0 && int(queueID) >= ShapeOf(t, home).named() {
+		return Queue{}, noQueue(t, home, queueID)
 	}
-	store, err := r.StoreOf(img, s)
-	return Queue{t, s, store, message.Queue{Topic: message.TopicID(t.ID), Number: number}}, err
+	at := Queue{Topic: t, Shard: home, Queue: message.Queue{Topic: message.TopicID(t.ID), Number: number}}
+	if placed := &t.Queues[number]; placed.Away {
+		at.home = home
+		if at.Shard, ok = img.Shard(placed.Shard); !ok {
+			return Queue{}, rocketcore.ErrMoving // t is older than img
+		}
+	}
+	return at, nil
+}
+
+// QueueOn is QueueAt for a queue whose shard this node must lead.
+func (r *Router) QueueOn(img *image.Image, t *image.Topic, home *image.Shard, queueID int32) (Queue, error) {
+	at, err := QueueAt(img, t, home, queueID)
+	if err != nil {
+		return at, err
+	}
+	return r.WithStore(img, at)
+}
+
+// WithStore returns a queue with its store, or an error unless this node leads the shard and the queue is in place.
+func (r *Router) WithStore(img *image.Image, at Queue) (_ Queue, err error) {
+	at.Store, err = r.StoreOf(img, at.Shard)
+	if err != nil || at.Topic.MoveEpoch == 0 {
+		return at, err
+	}
+	if phase := at.Store.MoveOf(at.Queue).Phase; phase == rocketcore.Departed || phase == rocketcore.Incoming {
+		return at, rocketcore.ErrMoving // the metadata and the store disagree for a moment
+	}
+	return at, nil
 }
 
 // Locate returns the topic and shard of a queue, or false if it does not exist. Store is nil.
@@ -88,8 +135,13 @@ func Locate(img *image.Image, q message.Queue) (Queue, bool) {
 	if !ok || q.Number < 0 || int(q.Number) >= len(t.Queues) {
 		return Queue{}, false
 	}
-	s, ok := img.Shard(t.Queues[q.Number].Shard)
-	return Queue{Topic: t, Shard: s, Queue: q}, ok
+	placed := &t.Queues[q.Number]
+	at := Queue{Topic: t, Queue: q}
+	if placed.Away {
+		at.home, _ = img.Shard(placed.AwayFrom) // a home is not removed
+	}
+	at.Shard, ok = img.Shard(placed.Shard)
+	return at, ok
 }
 
 // QueueByID locates a queue that this node leads.
@@ -176,7 +228,7 @@ func (r *Router) Led(img *image.Image, endpoint Endpoint, broker string) (*image
 // noQueue returns the error for an unknown queue id on a broker. If the broker lacks the topic entirely, the code makes
 // producers retry on another broker.
 func noQueue(t *image.Topic, s *image.Shard, queueID int32) error {
-	if _, moved := Vacated(t, s, queueID); moved {
+	if isVacated(t, s, queueID) {
 		return fault.New(fault.NotLeader, "queue %d of topic %q has left broker %q; refresh routes", queueID, t.Name,
 			s.Name)
 	}
@@ -198,7 +250,7 @@ func (r *Router) RemoteLeader(endpoint Endpoint, broker string) (image.NodeID, b
 	return LeaderOf(s), ok && !node.Fenced
 }
 
-// QueuesOn are a topic's queues on a shard.
+// QueuesOn returns the queues of a topic that a shard stores.
 func QueuesOn(t *image.Topic, shard image.ShardID) []message.Queue {
 	var queues []message.Queue
 	for _, number := range t.OnShard(shard) {

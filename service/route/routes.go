@@ -19,7 +19,7 @@ type Route struct {
 type Broker struct {
 	Name, Address string
 	Shape
-	// Withdrawn is the number of readable queues, the last ones, to hide from consumers that keep offsets by queue id.
+	// Withdrawn is the number of readable queues, the last ones, to hide from consumers; see legacy_moves.go.
 	Withdrawn int
 }
 
@@ -49,7 +49,7 @@ func (r *Router) Route(img *image.Image, c *Caller, res Resource) (Route, error)
 	route := Route{OrderConf: r.orderConf(res.Name)}
 	for s, shape := range r.Shapes(img, t) {
 		if address, ok := r.BrokerAddress(img, endpoint, s); ok {
-			route.Brokers = append(route.Brokers, Broker{s.Name, address, shape, min(withdrawn(t, s), shape.Read)})
+			route.Brokers = append(route.Brokers, Broker{s.Name, address, shape, min(withdrawn(img, t, s), shape.Read)})
 		}
 	}
 	if len(route.Brokers) == 0 {

@@ -18,7 +18,7 @@ type Shape struct {
 
 // ShapeOf is a topic's shape on a shard.
 func ShapeOf(t *image.Topic, s *image.Shard) Shape {
-	n := len(t.OnShard(s.ID))
+	n := len(t.OnBroker(s.ID))
 	out := Shape{Read: n, Write: n, Perm: rocketfmt.PermRead | rocketfmt.PermWrite}
 	if len(t.Configs) == 0 {
 		return out

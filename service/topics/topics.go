@@ -82,7 +82,7 @@ func PerBroker(img *image.Image, queues int32) int32 {
 // added after the topic was created.
 func missingQueues(img *image.Image, t *image.Topic, queues int32) (n int32) {
 	for s := range img.OpenShards() {
-		n += max(queues-int32(len(t.OnShard(s.ID))), 0)
+		n += max(queues-int32(len(t.OnBroker(s.ID))), 0)
 	}
 	return n
 }
@@ -92,7 +92,7 @@ func Grow(
 	ctx context.Context, r *route.Router, img *image.Image, t *image.Topic, queues int32, broker string,
 ) (*image.Topic, error) {
 	if s, ok := img.ShardByName(broker); ok {
-		if int(queues) <= len(t.OnShard(s.ID)) {
+		if int(queues) <= len(t.OnBroker(s.ID)) {
 			return t, nil
 		}
 		return controller.GrowTopic(ctx, r.Node, controller.Growth{Name: t.Name, Queues: queues, Broker: broker})
@@ -102,6 +102,16 @@ func Grow(
 		return t, nil
 	}
 	return controller.GrowTopic(ctx, r.Node, controller.Growth{Name: t.Name, Queues: int32(len(t.Queues)) + n})
+}
+
+// EnsureOnShard adds a queue to a topic if all of those that a shard had have moved away.
+func EnsureOnShard(ctx context.Context, r *route.Router, t *image.Topic, s *image.Shard) (*image.Topic, error) {
+	if len(t.OnShard(s.ID)) > 0 || len(t.OnBroker(s.ID)) == 0 {
+		return t, nil
+	}
+	ctx, cancel := r.WithMetadataWait(ctx)
+	defer cancel()
+	return Grow(ctx, r, r.Image(), t, int32(len(t.OnBroker(s.ID))+1), s.Name)
 }
 
 // EnsureInternal creates a group's topic with the given number of queues per broker, or adds missing queues. A failed

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -34,11 +33,11 @@ func (s *scenario) partitionsOf(topic string) []admin.PartitionPlacement {
 
 // startMove starts to move the topic's partition to another shard.
 func (s *scenario) startMove() (target string) {
+	source := s.partitionsOf(s.kafkaName)[0].Shard
 	shards := slices.DeleteFunc(s.placement().Shards,
-		func(shard placement.ShardReport) bool { return shard.Name == s.queue.Broker })
+		func(shard placement.ShardReport) bool { return shard.Name == source })
 	target = shards[s.random.IntN(len(shards))].Name
-	_, err := s.cluster().MovePartitions(s.ctx, s.kafkaName, []int32{0},
-		admin.MoveTarget{Shard: target, ConfirmRocketMQ: true})
+	_, err := s.cluster().MovePartitions(s.ctx, s.kafkaName, []int32{0}, admin.MoveTarget{Shard: target})
 	s.ok(err)
 	return target
 }
@@ -52,13 +51,14 @@ func (s *scenario) awaitMoves() {
 	bubble.Sleep(100 * time.Millisecond) // all nodes learn of the switch
 }
 
-// move moves the topic's partition, and refreshes the route of the RocketMQ clients.
+// move moves the topic's partition, which keeps its RocketMQ address.
 func (s *scenario) move() {
 	target := s.startMove()
 	s.awaitMoves()
 	s.dialRemoting() // the connection may have been idle for too long
-	if s.queue = s.queuesOf(s.rocketName)[0]; s.queue.Broker != target {
-		s.t.Fatalf("the queue is on %s, want %s", s.queue.Broker, target)
+	q, shard := s.queuesOf(s.rocketName)[0], s.partitionsOf(s.kafkaName)[0].Shard
+	if q.Broker != s.queue.Broker || shard != target {
+		s.t.Fatalf("the queue of %s is on %s, want %s and %s", q.Broker, shard, s.queue.Broker, target)
 	}
 	s.moves++
 }
@@ -76,26 +76,6 @@ func (s *scenario) answerChecks(records []*record, commit bool) {
 			s.ok(err)
 		}
 	}
-}
-
-func TestRocketMQTopicMovesOnlyWhenConfirmed(t *testing.T) {
-	scripted(t, func(s *scenario) {
-		move := func(topic string) error {
-			to := map[string]string{"broker-0": "broker-1"}[s.partitionsOf(topic)[0].Shard]
-			if to == "" {
-				to = "broker-0"
-			}
-			_, err := s.cluster().MovePartitions(s.ctx, topic, []int32{0}, admin.MoveTarget{Shard: to})
-			return err
-		}
-		s.writers[1].write([]*record{s.newRecord(false)}, false)
-		bubble.Sleep(time.Second)
-		if err := move(s.kafkaName); admin.Kind(err) != admin.ErrConflict ||
-			!strings.Contains(err.Error(), "which queue a key selects") {
-			s.t.Errorf("an unconfirmed move returned %v", err)
-		}
-		s.ok(move(neighbourTopic)) // only Kafka clients use it
-	}, moves)
 }
 
 // Handles from before a move find their message, and an offset message id finds no other.

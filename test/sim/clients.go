@@ -74,6 +74,9 @@ func (c *clients) start() {
 	for range c.w.profile.retriers {
 		c.running.Go(newRetrier(c, 51).run)
 	}
+	if c.w.profile.movesPartitions() {
+		c.running.Go(newSleeper(c, 23).run)
+	}
 	if c.w.profile.smallSegments {
 		c.running.Go(c.writeScratch)
 	}

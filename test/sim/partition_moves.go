@@ -12,13 +12,15 @@ import (
 
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/internal/testing/faults"
-	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/kraft/placement"
 	"github.com/duolog/duolog/protocol/mqtt/rules"
+	"github.com/duolog/duolog/protocol/remoting"
+	"github.com/duolog/duolog/protocol/remoting/client"
 	"github.com/duolog/duolog/service/move"
+	"github.com/duolog/duolog/test/harness/history"
 )
 
-// movesPartitions reports whether the simulation confirms moves of the topics that RocketMQ clients use.
+// movesPartitions reports whether an operator moves partitions during the simulation.
 func (p *Profile) movesPartitions() bool { return p.enables("move partitions", "crash partition move") }
 
 // movePartitions moves a partition of each topic to a random shard, and sometimes cancels the moves.
@@ -58,7 +60,7 @@ func startMoves(ctx context.Context, c admin.Cluster, rng *rand.Rand) (started [
 			continue
 		}
 		r := placement.Request{
-			Operation: placement.MovePartitions, Topic: *t.Topic, Confirmed: true,
+			Operation: placement.MovePartitions, Topic: *t.Topic,
 			Partitions: []int32{rng.Int32N(int32(len(t.Partitions)))}, Shard: faults.Pick(rng, report.Shards...).Name,
 		}
 		_, failed := c.ChangePlacement(ctx, r)
@@ -73,20 +75,74 @@ func (w *World) crashPartitionMove(rng *rand.Rand) {
 	w.movePartitions(rng)
 }
 
-// checkMoves succeeds when no partition is moving. It cancels the moves that wait for RocketMQ clients, except in one
-// simulation in eight, because the wait is long.
-func (w *World) checkMoves(ctx context.Context, c admin.Cluster, report *placement.Report) error {
-	for _, m := range report.Moving {
-		if m.State == placement.Waiting && m.Reason == image.MoveByOperator && w.seed%8 != 0 {
-			if _, err := c.ChangePlacement(ctx, placement.Request{
-				Operation: placement.CancelMoves, Topic: m.Topic, Partitions: []int32{m.Partition},
-			}); err != nil {
-				return err
-			}
-		}
-	}
+// checkMoves succeeds when no partition is moving.
+func checkMoves(report *placement.Report) error {
 	if len(report.Moving) > 0 {
 		return fmt.Errorf("%w: partitions are moving: %+v", errNotYet, report.Moving)
 	}
 	return nil
+}
+
+// sleeper is a RocketMQ consumer that keeps its first route and its own offsets, and pauses for long enough to miss
+// whole moves. Its reads agree with the audit only if no address ever denotes another partition.
+type sleeper struct{ *rocket }
+
+func newSleeper(c *clients, number int) sleeper { return sleeper{newRocket(c, "sleeper", number)} }
+
+func (s sleeper) run() {
+	defer s.close()
+	w := s.c.w
+	var queues []client.Queue
+	for len(queues) == 0 && !s.c.over() && w.sleep(w.profile.think) {
+		queues, _ = s.queues(topic)
+	}
+	next := make([]int64, len(queues))
+	for _, q := range queues {
+		w.log(s.name, history.Event{Op: history.Start, Queue: queueName(q.Partition)})
+	}
+	for !s.c.over() && w.sleep(time.Duration(s.rng.Int64N(int64(4*time.Second)))) {
+		for i, q := range queues {
+			s.read(q, &next[i])
+		}
+	}
+}
+
+// read pulls from any node, and names the queue as RocketMQ's clients do: without its partition.
+func (s sleeper) read(q client.Queue, next *int64) {
+	_ = s.with(s.anyNode(), func(ctx context.Context, b *client.Client) error { // the next round retries
+		messages, err := pullByAddress(ctx, b, q, *next, 0)
+		for _, m := range messages {
+			*next = m.Offset + 1
+			s.c.w.log(s.name, history.Event{
+				Op: history.Read, Queue: queueName(q.Partition), Offset: m.Offset, Record: s.c.recordOf(&m),
+			})
+		}
+		return err
+	})
+}
+
+// pullByAddress pulls from the node of a connection.
+func pullByAddress(
+	ctx context.Context, b *client.Client, q client.Queue, offset int64, wait time.Duration,
+) (messages []client.Message, err error) {
+	response, err := b.Call(ctx, remoting.NewRequest(remoting.PullMessage).Field("consumerGroup", "sleepers").
+		Field("topic", q.Topic).Field("bname", q.Broker).IntField("queueId", int64(q.Number)).
+		IntField("queueOffset", offset).IntField("maxMsgNums", 32).IntField("commitOffset", 0).
+		IntField("sysFlag", int64(remoting.PullSubscription|remoting.PullSuspend)).IntField("subVersion", 0).
+		IntField("suspendTimeoutMillis", wait.Milliseconds()).Field("subscription", "*"))
+	if err != nil {
+		return nil, err
+	}
+	return decodeMessages(response.Body, q.Broker)
+}
+
+func decodeMessages(body []byte, broker string) (messages []client.Message, err error) {
+	for len(body) > 0 {
+		var m remoting.Message
+		if m, body, err = remoting.DecodeMessage(body); err != nil {
+			return nil, err
+		}
+		messages = append(messages, client.NewMessage(&m, broker))
+	}
+	return messages, nil
 }

@@ -40,7 +40,7 @@ func (w *World) converges() bool {
 			if report.Paused != "" || len(report.Moves) > 0 {
 				return fmt.Errorf("%w: %d moves are planned; %s", errNotYet, len(report.Moves), report.Paused)
 			}
-			if err := w.checkMoves(ctx, c, report); err != nil {
+			if err := checkMoves(report); err != nil {
 				return err
 			}
 			shards, err := shardsOf(ctx, c, report.Shards)

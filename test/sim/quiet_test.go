@@ -52,7 +52,6 @@ func TestRoutineOperationsLogNoWarnings(t *testing.T) {
 		}},
 		"move all replicas of a partition": {3, func(r *routine) {
 			r.join(3)
-			r.confirmMoves()
 			r.reassign(0, r.nodes()[3:])
 		}},
 		"drain and remove a voter": {3, func(r *routine) {
@@ -210,24 +209,6 @@ func (r *routine) setVoter(n *node, voter bool) {
 		return errors.Join(c.SetVoter(ctx, int32(n.host), voter), errNotYet)
 	})
 	r.settle()
-}
-
-// confirmMoves allows the partitions of the topic to move, although RocketMQ clients use it.
-func (r *routine) confirmMoves() {
-	request := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	request.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-			{Name: "rocketmq.partition.moves.enable", Value: new("true")},
-		},
-	}}
-	r.operator.until("moves are confirmed", func(ctx context.Context, c admin.Cluster) error {
-		response, err := request.RequestWith(ctx, c)
-		if err != nil {
-			return err
-		}
-		return kerr.ErrorForCode(response.Resources[0].ErrorCode)
-	})
 }
 
 func (r *routine) reassign(partition int32, to []*node) {

@@ -75,7 +75,7 @@ func (r *retrier) missing() (copies []history.Record) {
 	return copies
 }
 
-// rocketQueueName names a queue by its partition, because a move changes its broker and id.
+// rocketQueueName names a queue by its partition, because a retry queue gets a new address if its shard is retired.
 func rocketQueueName(q client.Queue) string { return fmt.Sprint("queue-", q.Partition) }
 
 // visit consumes from one queue.

@@ -1,0 +1,156 @@
+package deadletter
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/duolog/duolog/internal/rocketfmt"
+	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/service/fault"
+	"github.com/duolog/duolog/service/route"
+	"github.com/duolog/duolog/service/rpc"
+)
+
+// A send-back names a broker and a position. The position belongs to the shard that stored the partition when the
+// message was read, and on any other shard it can denote another message. After a move, the message at the position
+// must therefore also match the request's topic and message id. If no shard has such a message, the send-back fails,
+// and clients send the copy themselves.
+
+// sourcesOf returns the existing topics from which a failed message can come: the one that the consumer names, and the
+// group's retry topic, whose messages consumers see under their original topic's name.
+func sourcesOf(img *image.Image, b *SendBack) (topics []*image.Topic) {
+	if t, ok := img.Resolve(b.Topic.Name); ok {
+		topics = append(topics, t)
+	}
+	if t, ok := img.Topic(route.RetryTopic(b.Group)); ok {
+		topics = append(topics, t)
+	}
+	return topics
+}
+
+func mayHaveMoved(img *image.Image, b *SendBack) bool {
+	return img.KeepsAddresses() &&
+		slices.ContainsFunc(sourcesOf(img, b), func(t *image.Topic) bool { return t.MoveEpoch > 0 })
+}
+
+// shardSendBack is a send-back for one of the shards that store a broker's partitions.
+type shardSendBack struct {
+	SendBack
+	Shard image.ShardID
+	Probe bool // only report whether the shard has the message
+}
+
+func (d *Service) sendBackMoved(ctx context.Context, b SendBack, home *image.Shard) error {
+	img := d.Image()
+	b.Broker = home.Name
+	if b.Offset != nil {
+		at, err := d.Lookup(img, &b.QueueRef)
+		if err == nil {
+			_, err = d.byOffset.Call(ctx, at.Queue, b)
+		}
+		return err
+	}
+	holders := map[image.ShardID]bool{}
+	var matching []*image.Shard
+	var failed error
+	for _, t := range sourcesOf(img, &b) {
+		for _, s := range route.Holders(img, t, home) {
+			if holders[s.ID] {
+				continue
+			}
+			holders[s.ID] = true
+			has, err := route.CallLeader(ctx, d.Router, d.byPosition, s, &shardSendBack{b, s.ID, true})
+			if has {
+				matching = append(matching, s)
+			}
+			failed = errors.Join(failed, err)
+		}
+	}
+	switch {
+	case failed != nil && (len(matching) == 0 || b.MessageID == ""):
+		return failed
+	case len(matching) > 1:
+		return fault.New(fault.Internal, "several shards have a message at position %d to send back: the request "+
+			"must have its id (originMsgId)", b.Position)
+	case len(matching) == 1:
+		s := matching[0]
+		has, err := route.CallLeader(ctx, d.Router, d.byPosition, s, &shardSendBack{b, s.ID, false})
+		if has || err != nil {
+			return err
+		}
+	}
+	return fault.New(fault.Internal,
+		"there is no message at position %d to send back: it was deleted, or its partition has moved", b.Position)
+}
+
+// serveByPosition reports whether a shard has the failed message and, unless it is a probe, stores the copy.
+func (d *Service) serveByPosition(ctx context.Context, _ rpc.Origin, b *shardSendBack) (bool, error) {
+	img := d.Image()
+	shard, ok := img.Shard(b.Shard)
+	if !ok {
+		return false, nil
+	}
+	store, err := d.StoreOf(img, shard)
+	if err != nil {
+		return false, err
+	}
+	found, ordinal, err := store.Lookup(ctx, message.Position(b.Position))
+	if errors.Is(err, rocketcore.ErrNotFound) || errors.Is(err, rocketcore.ErrUnknownQueue) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	b.Topic = d.Resolve(img, b.Topic.Name)
+	matches, err := d.isFailedMessage(img, b, store, &found, ordinal)
+	if !matches || b.Probe {
+		return matches, err
+	}
+	return true, d.sendBackFound(ctx, &b.SendBack, shard, store, &found, ordinal)
+}
+
+// isFailedMessage reports whether a record is the one that a send-back describes.
+func (d *Service) isFailedMessage(
+	img *image.Image, b *shardSendBack, store *rocketcore.Store, found *rocketcore.Found, ordinal int,
+) (bool, error) {
+	at, ok := route.Locate(img, found.Queue)
+	if !ok || at.Shard.ID != b.Shard {
+		return false, nil
+	}
+	if b.Topic.Topic != nil && at.Topic.ID != b.Topic.Topic.ID && !image.GroupTopic(at.Topic.Name) {
+		return false, nil
+	}
+	if b.MessageID == "" {
+		return at.Home().Name == b.Broker, nil
+	}
+	records, err := store.Records(found)
+	i := slices.IndexFunc(records, func(r message.Record) bool { return int(r.OffsetDelta) == ordinal })
+	if err != nil || i < 0 {
+		return false, err
+	}
+	if m := message.FromRecord(records[i], nil); m.UniqKey() == b.MessageID {
+		return true, nil
+	}
+	// Without a unique id, clients use the offset message id, whose port names the shard.
+	host, position, err := rocketfmt.ParseOffsetMessageID(b.MessageID)
+	return err == nil && position == b.Position &&
+		host.Port() == d.ShardHost(img, b.Caller.Endpoint, at.Shard).Port(), nil
+}
+
+// serveByOffset stores the copy of the message at an offset, which no move changes.
+func (d *Service) serveByOffset(ctx context.Context, at *route.Queue, b SendBack) (struct{}, error) {
+	got, err := at.Store.Read(ctx, at.Queue, *b.Offset, rocketcore.ReadOptions{MinOne: true, MaxBatches: 1})
+	if err != nil {
+		return struct{}{}, err
+	}
+	defer got.Release()
+	if len(got.Batches) == 0 || got.Batches[0].BaseOffset > *b.Offset {
+		return struct{}{}, notSent(b.Position, rocketcore.ErrNotFound)
+	}
+	found := &got.Batches[0]
+	b.Topic = d.Resolve(d.Image(), b.Topic.Name)
+	return struct{}{}, d.sendBackFound(ctx, &b, at.Shard, at.Store, found, int(*b.Offset-found.BaseOffset))
+}
