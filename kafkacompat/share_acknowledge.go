@@ -302,15 +302,11 @@ func settlement(kind int8, rules *shareRules) (rocketcore.Acknowledgement, error
 }
 
 // closeSession closes the member's session and releases its unacknowledged records. opened identifies a session
-// whose connection was lost; it is 0 if the member closes the session. Only a lost connection counts as a delivery
-// attempt, so that a record that crashes its consumers becomes a dead letter.
+// whose connection was lost; it is 0 if the member closes the session. The deliveries count in both cases
+// (KAFKA-19972), so that a record that makes its consumers crash or close becomes a dead letter.
 func (m *shareMember) closeSession(ctx context.Context, opened uint64) {
 	f, key := m.front, m.key
-	img, holder := f.svc.Image(), shareHolder(key.Member)
-	back := rocketcore.Return
-	if opened != 0 {
-		back = rocketcore.Release
-	}
+	img, holder, limit := f.svc.Image(), shareHolder(key.Member), f.shareRules(key.Group).deliveries
 	for _, q := range f.shares.Close(key, opened) {
 		topic, err := topicWithID(img, image.UUID(q.Topic))
 		if err != nil {
@@ -321,18 +317,32 @@ func (m *shareMember) closeSession(ctx context.Context, opened uint64) {
 			continue // the partition's leader releases the records when their locks expire
 		}
 		var items []rocketcore.Acknowledgement
+		var exhausted []rocketcore.ExhaustedRecord
 		for _, open := range p.store.OpenLeases(key.Group, q, 0, math.MaxInt64-1) {
-			if open.Holder == holder {
-				items = append(items, rocketcore.Acknowledgement{Offset: open.Offset, Holder: holder, Do: back})
+			if open.Holder != holder {
+				continue
+			}
+			items = append(items, rocketcore.Acknowledgement{Offset: open.Offset, Holder: holder, Do: rocketcore.Release})
+			if open.DeliveryCount >= limit {
+				exhausted = append(exhausted,
+					rocketcore.ExhaustedRecord{Offset: open.Offset, DeliveryCount: open.DeliveryCount})
 			}
 		}
-		if len(items) == 0 {
-			continue
-		}
-		if _, _, err := p.store.Acknowledge(ctx, key.Group, q, items); err != nil && ctx.Err() == nil {
-			f.log.Warn("cannot release records of departed share group member; they stay locked until the lock expires",
-				"group", key.Group, "topic", p.name,
-				"partition", q.Number, "reason", err)
+		if m.giveBack(ctx, &p, items) && len(exhausted) > 0 {
+			f.svc.Leases.Settle(ctx, new(m.source(&p)), exhausted) // there may be no further fetch
 		}
 	}
+}
+
+// giveBack ends the leases of a member that has left, and reports whether the change was stored.
+func (m *shareMember) giveBack(ctx context.Context, p *partition, items []rocketcore.Acknowledgement) bool {
+	if len(items) == 0 {
+		return false
+	}
+	_, _, err := p.store.Acknowledge(ctx, m.key.Group, p.queue, items)
+	if err != nil && ctx.Err() == nil {
+		m.front.log.Warn("cannot release records of departed share group member; they stay locked until the lock expires",
+			"group", m.key.Group, "topic", p.name, "partition", p.queue.Number, "reason", err)
+	}
+	return err == nil
 }

@@ -188,3 +188,15 @@ func (x *shareFetch) finish(p *sharePartition) {
 		p.partition.store.Delivered(p.queue, x.key.Group, len(got.Records), len(p.batches))
 	}
 }
+
+// returnAcquired gives back the records of a response that will not be sent. Their deliveries do not count.
+func (x *shareFetch) returnAcquired(ctx context.Context) {
+	holder := shareHolder(x.key.Member)
+	for _, p := range x.readable {
+		var items []rocketcore.Acknowledgement
+		for _, r := range p.source.Acquired.Records {
+			items = append(items, rocketcore.Acknowledgement{Offset: r.Offset, Holder: holder, Do: rocketcore.Return})
+		}
+		x.giveBack(ctx, &p.partition, items)
+	}
+}

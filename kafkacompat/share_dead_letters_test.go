@@ -95,3 +95,29 @@ func TestShareGroupDeadLetters(t *testing.T) {
 		})
 	}
 }
+
+// A record whose consumers close without acknowledging it becomes a dead letter with the last close.
+func TestClosingShareSessionCountsDelivery(t *testing.T) {
+	t.Parallel()
+	d := openNode(t, setup{})
+	s := &shareClient{t: t, c: d.dial(t), topic: d.node.create("orders", 1)}
+	configureGroup(d, "billing", controller.ShareReset, "earliest")
+	mustProduce(t, s.c, s.topic, 0, aBatchNow(message.BuildOptions{}, "poison"))
+	for attempt := 1; attempt <= 5; attempt++ {
+		member := fmt.Sprint("member-", attempt)
+		if got, want := s.fetch(member, 0, "", nil), fmt.Sprint("0-0×", attempt); got != want {
+			t.Fatalf("got %q, want %q", got, want)
+		}
+		if got := s.acknowledge(member, -1, ""); got != "" {
+			t.Fatalf("closing the session: %q", got)
+		}
+	}
+	pollRecords(t, franz(t, d, kgo.ConsumeTopics("dlq.billing")), 1, func(r *kgo.Record) {
+		if string(r.Value) != "poison" {
+			t.Errorf("the dead letter is %q", r.Value)
+		}
+	})
+	if got := s.fetch("last", 0, "", nil); got != "" {
+		t.Errorf("got %q after the delivery limit", got)
+	}
+}

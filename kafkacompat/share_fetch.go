@@ -80,6 +80,7 @@ func (f *Front) shareFetch(r *kafka.Request) kafka.Reply {
 		result := x.run(ctx, r.Interrupted())
 		r.RequestedWait = time.Since(began)
 		if err := ctx.Err(); err != nil {
+			x.returnAcquired(f.ctx)
 			result.Release()
 			return nil, err
 		}

@@ -224,7 +224,7 @@ func TestShareFetchAndAcknowledge(t *testing.T) {
 		{"release", fetch(s, "a", 13, "2-2:2"), "2-2×2"},
 		{"reject, and a gap where there was a record", ack("a", 14, "4-5:3,0"), ""},
 		{"closing a session releases its records", fetch(s, "a", -1, ""), ""},
-		{"as if it had never been delivered", fetch(other, "b", 2, ""), "2-2×2"},
+		{"and their delivery counts", fetch(other, "b", 2, ""), "2-2×3"},
 		{"no session any more", fetch(s, "a", 15, ""), "!122"},
 	} {
 		if got := step.do(); got != step.want {

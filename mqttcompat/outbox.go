@@ -95,6 +95,20 @@ func (s *session) settle(d *outgoing, outcome leaseOutcome) {
 	d.publication, d.lease = nil, nil
 }
 
+// returnMessages frees the messages of a connection that has ended. The delivery of a leased message counts if it was
+// sent, so that a message that makes its subscribers crash does not return forever.
+func (s *session) returnMessages() {
+	unacknowledged := leaseAbandoned
+	for _, d := range append(s.inFlight, s.queue...) {
+		if !d.sent || d.lease == nil {
+			s.settle(d, leaseReturned)
+			continue
+		}
+		s.settle(d, unacknowledged)
+		unacknowledged = leaseInterrupted
+	}
+}
+
 // send queues a control packet. The reason string in props is omitted if the packet would be too large with it.
 func (s *session) send(p mqtt.Packet, props *mqtt.Properties) {
 	start := len(s.control)

@@ -264,9 +264,7 @@ func (s *session) end() {
 	for _, c := range s.cursors {
 		c.release()
 	}
-	for _, d := range append(s.inFlight, s.queue...) {
-		s.settle(d, leaseReturned)
-	}
+	s.returnMessages()
 	s.cursors, s.queue, s.inFlight = nil, nil, nil
 	owner := s.owner
 	if !s.front.cluster.Go(func(ctx context.Context) { s.storeEnd(ctx, owner, &update, groups) }) {

@@ -79,10 +79,11 @@ type pump struct {
 	holder uint64
 	wake   notify.Signal // of the settling goroutine
 
-	mu       sync.Mutex // guards the fields below
-	held     map[message.Offset]int
-	outcomes []rocketcore.Acknowledgement
-	stopped  bool
+	mu          sync.Mutex // guards the fields below
+	held        map[message.Offset]int
+	outcomes    []rocketcore.Acknowledgement
+	interrupted []message.Offset // among the outcomes
+	stopped     bool
 }
 
 // lease is a message that a member holds.
@@ -95,9 +96,11 @@ type lease struct {
 type leaseOutcome uint8
 
 const (
-	leaseAccepted leaseOutcome = iota
-	leaseReleased              // the member cannot receive the message
-	leaseReturned              // the member has left or has no room
+	leaseAccepted    leaseOutcome = iota
+	leaseReleased                 // the member cannot receive the message
+	leaseReturned                 // the message was not sent: the member has left or has no room
+	leaseAbandoned                // the member has left, and this is the first message that it did not acknowledge
+	leaseInterrupted              // the same for a later message; see cluster.Settlement.Interrupted
 )
 
 const (
@@ -116,8 +119,13 @@ func (l *lease) settle(outcome leaseOutcome) {
 		item.Do, item.For = rocketcore.Release, releaseDelay.Milliseconds()
 	case leaseReturned:
 		item.Do = rocketcore.Return
+	case leaseAbandoned, leaseInterrupted:
+		item.Do = rocketcore.Release
 	}
 	p.mu.Lock()
+	if outcome == leaseInterrupted {
+		p.interrupted = append(p.interrupted, l.offset)
+	}
 	if p.held[l.offset]--; p.held[l.offset] == 0 {
 		delete(p.held, l.offset)
 	}
@@ -261,8 +269,9 @@ func (p *pump) settle(ctx context.Context) {
 			return
 		}
 		p.mu.Lock()
-		items := p.outcomes
-		p.outcomes, done = nil, p.stopped && len(p.held) == 0
+		items, interrupted := p.outcomes, p.interrupted
+		p.outcomes, p.interrupted = nil, nil
+		done = p.stopped && len(p.held) == 0
 		if renew {
 			for offset := range p.held {
 				items = append(items, rocketcore.Acknowledgement{
@@ -273,7 +282,7 @@ func (p *pump) settle(ctx context.Context) {
 		p.mu.Unlock()
 		deadline := time.Now().Add(cluster.LeaseTime)
 		for some := range slices.Chunk(items, 4*maxAcquired) {
-			settlement := &cluster.Settlement{Group: p.name, Queue: p.queue, Items: some}
+			settlement := &cluster.Settlement{Group: p.name, Queue: p.queue, Items: some, Interrupted: interrupted}
 			for p.front.cluster.Settle(ctx, settlement) != nil && time.Now().Before(deadline) &&
 				cluster.Sleep(ctx, shareRetry) {
 			}

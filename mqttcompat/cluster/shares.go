@@ -25,7 +25,8 @@ import (
 // LeaseTime is how long a message stays with a member whose node does not renew the lease.
 const LeaseTime = 15 * time.Second
 
-// maxDeliveries drops a message that no member is able to receive. A member's disconnect does not count.
+// maxDeliveries makes a dead letter of a message that no member is able to receive or acknowledge. It is high, because
+// a lost connection counts, and devices lose theirs often.
 const maxDeliveries = 32
 
 func memberKey(o Owner, group string) string {
@@ -158,7 +159,9 @@ func (c *Cluster) serveAcquire(ctx context.Context, from rpc.Origin, a *Acquisit
 	_, filter, _ := mqtt.SplitShared(a.Group)
 	m := &member{
 		cluster: c, request: a, filter: filter, name: fmt.Sprint("MQTT clients of node ", from.Node),
-		source: lease.Source{Source: deadletter.Source{Queue: at, Group: a.Group}},
+		source: lease.Source{Source: deadletter.Source{
+			Queue: at, Group: a.Group, Called: route.Resource{Name: at.Topic.Name, Topic: at.Topic},
+		}},
 	}
 	fetch := &lease.Fetch{Consumer: m}
 	done, err := c.svc.Leases.Try(ctx, fetch)
@@ -198,7 +201,7 @@ func (m *member) Acquisition(int) (rocketcore.Acquisition, bool) {
 	m.taken = map[message.Offset]message.Record{}
 	return rocketcore.Acquisition{
 		Holder: m.request.Holder, Member: m.name, For: LeaseTime, Records: m.request.Records,
-		MaxDeliveries: maxDeliveries, Drop: true, Limit: m.cluster.svc.Options().MaxPopped,
+		MaxDeliveries: maxDeliveries, Limit: m.cluster.svc.Options().MaxPopped,
 		Take: func(_ *rocketcore.Found, r *message.Record, _ *message.Attributes, at message.Offset,
 			_ int) rocketcore.Choice {
 			name, named := mapping.Name(m.source.Topic.Name, r.Key)
@@ -230,6 +233,23 @@ type Settlement struct {
 	Group string
 	Queue Queue
 	Items []rocketcore.Acknowledgement
+	// Interrupted lists released messages that were sent after another unacknowledged one. Clients acknowledge in
+	// order, so these keep their last attempt, and a poison message does not take them into the dead-letter topic.
+	Interrupted []message.Offset `json:",omitempty"`
+}
+
+// keepLastAttempts changes the releases of interrupted messages that have reached the delivery limit.
+func (s *Settlement) keepLastAttempts(at *route.Queue) {
+	last := map[message.Offset]bool{}
+	for _, offset := range s.Interrupted {
+		count, _ := at.Store.DeliveryCount(s.Group, at.Queue, offset)
+		last[offset] = count >= maxDeliveries
+	}
+	for i := range s.Items {
+		if item := &s.Items[i]; item.Do == rocketcore.Release && last[item.Offset] {
+			item.Do = rocketcore.Return
+		}
+	}
 }
 
 // Settle stores a settlement. It ignores messages that are no longer leased to the holder.
@@ -241,6 +261,7 @@ func (c *Cluster) Settle(ctx context.Context, s *Settlement) error {
 func (c *Cluster) serveSettle(ctx context.Context, _ rpc.Origin, s *Settlement) (service.None, error) {
 	at, err := c.svc.QueueByID(c.svc.Image(), message.Queue(s.Queue))
 	if err == nil {
+		s.keepLastAttempts(&at)
 		_, _, err = at.Store.Acknowledge(ctx, s.Group, at.Queue, s.Items)
 	}
 	if err == nil {

@@ -89,15 +89,18 @@ func (r *renewals) stop(handle string) bool {
 	return l != nil
 }
 
-// due returns the leases that must be renewed now, and those that must be released because the consumer presumably
-// never received them. It drops the latter, and those that have reached their limit.
-func (r *renewals) due(now time.Time) (due []*renewal, lost []held) {
+// due returns the leases that must be renewed now, and those of doubtful responses, which must be released. These are
+// lost if the consumer has continued to receive, and otherwise abandoned: the messages may have made it crash. due
+// drops both, and the leases that have reached their limit.
+func (r *renewals) due(now time.Time) (due []*renewal, lost, abandoned []held) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for handle, l := range r.leases {
 		switch {
-		case l.receipt.presumedLost(now):
+		case l.receipt.presumedLost(now) && r.receiveBegan.After(l.receipt.sent):
 			lost = append(lost, r.remove(handle).held)
+		case l.receipt.presumedLost(now):
+			abandoned = append(abandoned, r.remove(handle).held)
 		case l.until.Sub(now) >= renewBefore:
 		case now.After(l.limit):
 			r.remove(handle)
@@ -105,7 +108,7 @@ func (r *renewals) due(now time.Time) (due []*renewal, lost []held) {
 			due = append(due, l)
 		}
 	}
-	return due, lost
+	return due, lost, abandoned
 }
 
 // renew extends a lease with f. A lost or denied lease is dropped; other failures are retried on the next tick.
@@ -186,9 +189,12 @@ func (s *Server) renewAll(ctx context.Context) {
 	defer cancel()
 	var renewing sync.WaitGroup
 	for _, found := range s.sessions.all() {
-		due, lost := found.renewals.due(time.Now())
+		due, lost, abandoned := found.renewals.due(time.Now())
 		if len(lost) > 0 {
 			renewing.Go(func() { s.release(lost, true) })
+		}
+		if len(abandoned) > 0 {
+			renewing.Go(func() { s.release(abandoned, false) })
 		}
 		if len(due) == 0 {
 			continue

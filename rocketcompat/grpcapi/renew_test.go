@@ -27,7 +27,7 @@ func TestRenewalEnds(t *testing.T) {
 			r.finish(p, []held{{Handle: "a"}, {Handle: "settled"}})
 			r.stop("settled")
 			for ; len(r.leases) > 0; bubble.Sleep(renewTick) {
-				due, _ := r.due(time.Now())
+				due, _, _ := r.due(time.Now())
 				for _, l := range due {
 					if l.Handle != "a" || time.Now().After(expires) {
 						t.Fatalf("%q is due after %v", l.Handle, time.Since(began))
@@ -38,6 +38,29 @@ func TestRenewalEnds(t *testing.T) {
 			}
 			if took := time.Since(began); took < tc.lasts || took > tc.lasts+renewedFor || len(r.unconfirmed) > 0 {
 				t.Errorf("with result %v, renewal ended after %v with %d receipts", tc.result, took, len(r.unconfirmed))
+			}
+		})
+	}
+}
+
+// A response that is followed by a broken connection counts as a delivery, unless the consumer continues to receive.
+func TestDoubtfulResponseCountsAfterCrash(t *testing.T) {
+	for _, survives := range []bool{false, true} {
+		bubble.Test(t, func(t *testing.T) {
+			var r renewals
+			p := &receipt{began: time.Now()}
+			r.begin(p)
+			r.finish(p, []held{{Handle: "a"}})
+			bubble.Sleep(time.Millisecond)
+			r.disconnected(time.Now(), false)
+			bubble.Sleep(time.Second)
+			if survives {
+				r.observe(receiveID{}, time.Now(), false)
+			}
+			bubble.Sleep(doubtfulLimit)
+			_, lost, abandoned := r.due(time.Now())
+			if len(lost)+len(abandoned) != 1 || (len(lost) == 1) != survives {
+				t.Errorf("consumer survives: %v; %d lost and %d abandoned leases", survives, len(lost), len(abandoned))
 			}
 		})
 	}

@@ -210,6 +210,21 @@ func TestSharedSubscription(t *testing.T) {
 	})
 }
 
+// A message that makes each member disconnect becomes a dead letter. The messages that were sent after it do not.
+func TestSharedSubscriptionCountsDeliveries(t *testing.T) {
+	const deliveryLimit = 32
+	run(t, 1, nil, func(c *cluster) {
+		c.connect(0, "member", persistent).subscribe("$share/g/#", 1).disconnect()
+		c.connect(0, "p").publish(1, "a=poison", "a=sent", "a=queued")
+		for range deliveryLimit {
+			c.resume(0, "member", window(2)).expect("a=poison q1", "a=sent q1").drop()
+			bubble.Sleep(time.Second)
+		}
+		c.resume(0, "member").receive("a=sent q1", "a=queued q1")
+		c.api("GET /dlq", `"$share/g/#"`)
+	})
+}
+
 // A member that subscribes before the topic exists receives its first message.
 func TestSharedSubscriptionBeforeTopic(t *testing.T) {
 	run(t, 3, nil, func(c *cluster) {
