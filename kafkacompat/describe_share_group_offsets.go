@@ -34,7 +34,7 @@ func (f *Front) describeShareGroupOffsets(ctx context.Context, r *kafka.Request)
 		case err != nil:
 			out.ErrorCode, out.ErrorMessage = coordinatorCode(err), errorMessage(err)
 		case requested.Topics == nil:
-			out.Topics = x.allShareOffsets(requested.GroupID, host.Storage().GroupOffsets(requested.GroupID))
+			out.Topics = x.allShareOffsets(requested.GroupID, f.svc.Coordinators.Positions(x.img, host, requested.GroupID))
 		default:
 			for _, t := range requested.Topics {
 				out.Topics = append(out.Topics, x.shareTopic(host, requested.GroupID, &t))
@@ -76,8 +76,9 @@ func (x *offsetLookup) shareTopic(
 	for _, n := range requested.Partitions {
 		p := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopicPartition()
 		p.Partition, p.StartOffset, p.Lag = n, -1, -1
-		if err == nil {
-			if stored, ok := host.Storage().Progress(group, message.Queue{Topic: topic.ID, Number: n}); ok {
+		if err == nil && int(n) < len(topic.Queues) {
+			q := message.Queue{Topic: topic.ID, Number: n}
+			if stored, ok := x.front.svc.Coordinators.Position(host, group, q); ok {
 				p = x.shareOffset(group, &stored)
 			}
 		}

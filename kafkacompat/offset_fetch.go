@@ -1,14 +1,18 @@
 package kafkacompat
 
 import (
+	"cmp"
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/kafka"
 	"github.com/duolog/duolog/rocketcore/group"
 	"github.com/duolog/duolog/rocketcore/message"
+	groupoffsets "github.com/duolog/duolog/service/offsets"
 	"github.com/duolog/duolog/service/route"
 )
 
@@ -21,6 +25,9 @@ import (
 //
 // Every response includes all commits submitted before the request, acknowledged or not, as Kafka does for requests
 // that require stable offsets.
+//
+// A partition that was added after the group began to consume its topic has an offset before the first commit: its
+// start offset if the request names it, as consumers do, and 0 in a list of all offsets, from which tools compute lag.
 
 func (f *Front) offsetFetch(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.OffsetFetchRequest)
@@ -44,7 +51,7 @@ func (f *Front) offsetFetch(r *kafka.Request) kafka.Reply {
 			if errs[i] == nil && req.Version >= 9 {
 				errs[i] = hosts[i].CheckFetch(groups[i].Group, deref(groups[i].MemberID), groups[i].MemberEpoch)
 			}
-			resp.Groups[i] = x.group(hosts[i], errs[i], &groups[i])
+			resp.Groups[i] = x.group(ctx, hosts[i], errs[i], &groups[i])
 		}
 		if req.Version < 8 {
 			resp = oneGroup(req, resp.Groups[0])
@@ -98,6 +105,9 @@ type offsetLookup struct {
 	stable   bool                  // reject offsets with a pending transactional commit
 	barriers map[*group.Host]error // barrier result per coordinator
 	pending  map[string]map[message.Queue]bool
+	// added has the entries for the current group's added partitions, which still need their start offsets.
+	added     []addedEntry
+	refreshed bool // the request has waited for current metadata
 }
 
 // unstable returns a group's partitions with a pending transactional commit. It collects them once per request, which
@@ -128,7 +138,7 @@ func (x *offsetLookup) barrier(ctx context.Context, host *group.Host) error {
 }
 
 func (x *offsetLookup) group(
-	host *group.Host, err error, requested *kmsg.OffsetFetchRequestGroup,
+	ctx context.Context, host *group.Host, err error, requested *kmsg.OffsetFetchRequestGroup,
 ) kmsg.OffsetFetchResponseGroup {
 	out := kmsg.NewOffsetFetchResponseGroup()
 	out.Group, out.ErrorCode = requested.Group, coordinatorCode(err)
@@ -140,11 +150,14 @@ func (x *offsetLookup) group(
 	switch {
 	case err != nil:
 	case requested.Topics == nil:
-		out.Topics = allOffsets(x.img, host.Storage().GroupOffsets(requested.Group), unstable)
+		out.Topics = allOffsets(x.img, x.front.svc.Coordinators.Positions(x.img, host, requested.Group), unstable)
 	default:
 		out.Topics = make([]kmsg.OffsetFetchResponseGroupTopic, len(requested.Topics))
 		for i := range requested.Topics {
-			x.topic(&out.Topics[i], host, requested.Group, &requested.Topics[i], unstable)
+			x.topic(ctx, &out.Topics[i], host, requested.Group, &requested.Topics[i], unstable)
+		}
+		if !x.startAdded(ctx) {
+			out.Topics, out.ErrorCode = nil, coordinatorLoading // clients retry, and apply no reset policy meanwhile
 		}
 	}
 	if now, _ := x.front.svc.Coordinators.GroupHost(requested.Group); err == nil && now != host {
@@ -155,9 +168,10 @@ func (x *offsetLookup) group(
 
 // topic looks up the partitions of one topic. An unknown topic has no offsets; that is an error only if it was
 // requested by id.
-func (x *offsetLookup) topic(out *kmsg.OffsetFetchResponseGroupTopic, host *group.Host, name string,
-	requested *kmsg.OffsetFetchRequestGroupTopic,
-	unstable map[message.Queue]bool) {
+func (x *offsetLookup) topic(
+	ctx context.Context, out *kmsg.OffsetFetchResponseGroupTopic, host *group.Host, name string,
+	requested *kmsg.OffsetFetchRequestGroupTopic, unstable map[message.Queue]bool,
+) {
 	out.Topic, out.TopicID = requested.Topic, requested.TopicID
 	out.Partitions = make([]kmsg.OffsetFetchResponseGroupTopicPartition, len(requested.Partitions))
 	topic, err := x.front.topicOf(x.img, requested.Topic, requested.TopicID, x.version >= 10)
@@ -168,6 +182,11 @@ func (x *offsetLookup) topic(out *kmsg.OffsetFetchResponseGroupTopic, host *grou
 	case err != nil && x.version >= 10:
 		absent = codeOf(err)
 	}
+	if err == nil {
+		if called, _ := kafkaTopic(x.img, topic.ID); host.Subscribes(name, cmp.Or(requested.Topic, called)) {
+			x.front.svc.Offsets.NoteConsumer(ctx, name, topic.ID)
+		}
+	}
 	for i, number := range requested.Partitions {
 		out.Partitions[i] = noOffset(number, absent)
 		if err != nil {
@@ -176,10 +195,56 @@ func (x *offsetLookup) topic(out *kmsg.OffsetFetchResponseGroupTopic, host *grou
 		q := message.Queue{Topic: topic.ID, Number: number}
 		if unstable[q] {
 			out.Partitions[i] = noOffset(number, unstableOffsetCommit)
-		} else if p, ok := host.Storage().Progress(name, q); ok {
+			continue
+		}
+		switch p, ok := x.front.svc.Coordinators.Position(host, name, q); {
+		case ok && groupoffsets.IsAdded(p.Offset, p.Metadata):
+			x.added = append(x.added, addedEntry{q, &out.Partitions[i]})
+		case ok:
 			out.Partitions[i] = offsetOf(p)
 		}
 	}
+}
+
+// addedEntry is the response for a partition that is new to a group. The partition may not exist.
+type addedEntry struct {
+	queue message.Queue
+	out   *kmsg.OffsetFetchResponseGroupTopicPartition
+}
+
+// startAdded gives the added partitions their start offsets, and reports whether it could. A consumer that got an
+// offset below the start would apply its reset policy.
+func (x *offsetLookup) startAdded(ctx context.Context) bool {
+	svc, entries := x.front.svc, x.added
+	x.added = nil
+	if len(entries) == 0 {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, x.front.options().RequestTimeout)
+	defer cancel()
+	unknown := func(e addedEntry) bool {
+		_, ok := route.Locate(svc.Image(), e.queue)
+		return !ok
+	}
+	if !x.refreshed && slices.ContainsFunc(entries, unknown) { // another node may have told the client of the partition
+		if svc.Barrier(ctx) != nil {
+			return false
+		}
+		x.refreshed = true
+	}
+	entries = slices.DeleteFunc(entries, unknown)
+	queues := make([]message.Queue, len(entries))
+	for i, e := range entries {
+		queues[i] = e.queue
+	}
+	bounds, err := svc.Offsets.Bounds(ctx, queues)
+	if err != nil && controller.Baselines(svc.Image()) { // otherwise the nodes may be too old to answer, and 0 must do
+		return false
+	}
+	for _, e := range entries {
+		*e.out = offsetOf(group.Progress{Queue: e.queue, Offset: bounds[e.queue].Start, LeaderEpoch: -1})
+	}
+	return true
 }
 
 func noOffset(partition int32, code Code) kmsg.OffsetFetchResponseGroupTopicPartition {
@@ -189,6 +254,9 @@ func noOffset(partition int32, code Code) kmsg.OffsetFetchResponseGroupTopicPart
 }
 
 func offsetOf(p group.Progress) kmsg.OffsetFetchResponseGroupTopicPartition {
+	if groupoffsets.IsAdded(p.Offset, p.Metadata) {
+		p.Metadata = "" // clients parse the metadata as their own
+	}
 	return kmsg.OffsetFetchResponseGroupTopicPartition{
 		Partition: p.Queue.Number, Offset: int64(p.Offset), LeaderEpoch: p.LeaderEpoch, Metadata: &p.Metadata,
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/duolog/duolog/mqttcompat/cluster"
 	"github.com/duolog/duolog/protocol/mqtt"
 	"github.com/duolog/duolog/protocol/mqtt/rules"
+	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/service/access"
 	"github.com/duolog/duolog/service/fault"
 )
@@ -238,7 +239,7 @@ func (s *session) locateSubscriptions(request *subscribing) ([]cluster.Result, e
 	var joins []func() ([]cluster.Result, error)
 	for _, sub := range request.added {
 		if sub.shared() {
-			joins = append(joins, s.locate(startsAt(s.layout.partitions(sub.Topics), cluster.AtEnd), sub, nil))
+			joins = append(joins, s.joinGroup(sub))
 		} else {
 			topics = append(topics, sub.Topics...)
 		}
@@ -254,6 +255,36 @@ func (s *session) locateSubscriptions(request *subscribing) ([]cluster.Result, e
 		err = cmp.Or(err, joinErr)
 	}
 	return found, err
+}
+
+// joinGroup begins to make the session a member of a shared subscription, and returns the function that waits for the
+// result. A new group starts at the ends of its partitions. An existing group starts at the beginning of partitions
+// that were added while none of its members was connected.
+func (s *session) joinGroup(sub *subscription) func() ([]cluster.Result, error) {
+	offsets, starts := s.front.svc.Offsets, startsAt(s.layout.partitions(sub.Topics), cluster.AtEnd)
+	if slices.ContainsFunc(starts, func(start cluster.Start) bool { return start.Queue.Number > 0 }) {
+		positions, err := offsets.Committed(s.ctx, sub.Filter)
+		if err != nil {
+			return func() ([]cluster.Result, error) {
+				return nil, fault.New(fault.Unavailable, "cannot read the offsets of the shared subscription: %v", err)
+			}
+		}
+		for i := range starts {
+			if p := positions[message.Queue(starts[i].Queue)]; p != nil && p.Added {
+				starts[i].Time = cluster.AtStart
+			}
+		}
+	}
+	wait := s.locate(starts, sub, nil)
+	return func() ([]cluster.Result, error) {
+		results, err := wait()
+		for _, start := range starts {
+			if err == nil && start.Queue.Number == 0 {
+				offsets.NoteConsumer(s.ctx, sub.Filter, start.Queue.Topic)
+			}
+		}
+		return results, err
+	}
 }
 
 // firstPage is the first page of a subscription's retained messages in one shard.

@@ -172,7 +172,7 @@ func newCoalesced(limit int) *coalescedCommits {
 func (l *coalescedCommits) put(c state.Commit) bool {
 	k := state.OffsetKey{Group: c.Group, Queue: c.Queue}
 	if old, ok := l.pending[k]; ok {
-		if c.Offset < old.Offset && !c.Rewind || c.FromLeases && !old.FromLeases {
+		if yields(&c, old.Offset) || c.FromLeases && !old.FromLeases {
 			return len(l.pending) >= l.limit
 		}
 		c.Rewind = c.Rewind || old.Rewind
@@ -202,7 +202,7 @@ func (l *coalescedCommits) len() int { return len(l.pending) }
 func (l *coalescedCommits) take(stored func(state.OffsetKey) (state.Offset, bool)) []state.Commit {
 	var out []state.Commit
 	for k, c := range l.pending {
-		if old, ok := stored(k); ok && (sameOffset(&c, &old) || c.Offset < old.Offset && !c.Rewind) {
+		if old, ok := stored(k); ok && (sameOffset(&c, &old) || yields(&c, old.Offset)) {
 			continue
 		}
 		out = append(out, c)
@@ -212,6 +212,14 @@ func (l *coalescedCommits) take(stored func(state.OffsetKey) (state.Offset, bool
 		return cmp.Or(strings.Compare(a.Group, b.Group), a.Queue.Compare(b.Queue))
 	})
 	return out
+}
+
+// yields reports whether a commit leaves an earlier value in place.
+func yields(c *state.Commit, earlier message.Offset) bool {
+	if IsBaseline(c.Queue) {
+		return c.Offset > earlier
+	}
+	return c.Offset < earlier && !c.Rewind
 }
 
 // sameOffset reports whether a commit would change only the commit time.

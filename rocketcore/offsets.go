@@ -118,10 +118,15 @@ func committedOffset(q message.Queue, item state.Offset) CommittedOffset {
 }
 
 // GroupOffsets returns all committed offsets of a group, in order of queues.
-func (s *Store) GroupOffsets(group string) []CommittedOffset {
+func (s *Store) GroupOffsets(group string) []CommittedOffset { return s.groupRows(group, false) }
+
+// groupRows returns either the baselines or the committed offsets of a group.
+func (s *Store) groupRows(group string, baselines bool) []CommittedOffset {
 	s.machine.mu.RLock()
 	defer s.machine.mu.RUnlock()
-	queues := s.machine.state.Offsets.Queues(group)
+	queues := slices.DeleteFunc(s.machine.state.Offsets.Queues(group), func(q message.Queue) bool {
+		return IsBaseline(q) != baselines
+	})
 	out := make([]CommittedOffset, len(queues))
 	for i, q := range queues {
 		item, _ := s.machine.state.Offsets.Get(state.OffsetKey{Group: group, Queue: q})
@@ -142,7 +147,9 @@ func (s *Store) Groups() []string {
 	s.machine.mu.RLock()
 	defer s.machine.mu.RUnlock()
 	st := s.machine.state
-	return slices.DeleteFunc(st.Offsets.Groups(), func(group string) bool { return !st.Slots.Holds(group) })
+	return slices.DeleteFunc(st.Offsets.Groups(), func(group string) bool {
+		return !st.Slots.Holds(group) || !st.Offsets.Has(group)
+	})
 }
 
 // DeleteOffsets deletes a group's committed offsets in the given queues, or in all queues if queues is nil.

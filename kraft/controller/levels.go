@@ -103,6 +103,8 @@ const (
 
 	// FinalizationLevel: nodes take part in the finalization of an upgrade, and record the level in their directories.
 	FinalizationLevel = 14
+	// Shards store the number of partitions that a topic had when a group began to consume it.
+	baselinesLevel = 14
 
 	// FeatureLevel is the highest level that this version supports.
 	FeatureLevel = 14
@@ -180,6 +182,9 @@ func ConsumerGroups(img *image.Image) bool { return img.FeatureLevel() >= consum
 
 // Leases reports whether all nodes support the commands that lease records to group members.
 func Leases(img *image.Image) bool { return img.FeatureLevel() >= leasesLevel }
+
+// Baselines reports whether all nodes support the baselines of groups; see rocketcore.Baseline.
+func Baselines(img *image.Image) bool { return img.FeatureLevel() >= baselinesLevel }
 
 // MemberLookups reports whether all group coordinators answer lookups and claims about their members.
 func MemberLookups(img *image.Image) bool { return img.FeatureLevel() >= memberLookupsLevel }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/mqtt"
 	"github.com/duolog/duolog/rocketcore"
@@ -114,6 +115,7 @@ func (r *round) disown(key string) {
 // forgetGroup deletes the leases and committed offsets of a group that has ended. If that fails, they are harmless: a
 // new group of the same name skips the records before its own first offsets.
 func (l *leader) forgetGroup(group string, starts Positions) {
+	l.forgetBaselines(group, starts)
 	// Members settle their last leases meanwhile.
 	if !Sleep(l.ctx, LeaseTime) || storedStarts(l.store, group) != nil {
 		return
@@ -128,6 +130,24 @@ func (l *leader) forgetGroup(group string, starts Positions) {
 	if offsets, err := l.svc.Offsets.Of(group); err == nil && len(queues) > 0 {
 		_ = offsets.Delete(ctx, group, queues)
 	}
+}
+
+// forgetBaselines makes a group that has ended new to its topics. Only the shard of a topic's first partition does
+// this, because every member has joined there.
+func (l *leader) forgetBaselines(group string, starts Positions) {
+	var baselines []message.Queue
+	for _, at := range starts {
+		if at.Queue.Number == 0 {
+			baselines = append(baselines, rocketcore.BaselineQueue(at.Queue.Topic))
+		}
+	}
+	offsets, err := l.svc.Offsets.Of(group)
+	if err != nil || len(baselines) == 0 || !controller.Baselines(l.svc.Image()) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(l.ctx, callTimeout)
+	defer cancel()
+	_ = offsets.Delete(ctx, group, baselines) // otherwise they end with the group's offsets
 }
 
 // Acquisition is a request to lease the next messages of a shared subscription in a partition.

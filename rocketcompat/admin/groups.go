@@ -260,7 +260,7 @@ func DeleteGroup(ctx context.Context, r *handler.Request) error {
 		return err
 	}
 	s := addressed(f, img, endpoint)
-	if s == nil {
+	if s == nil || len(offsets) == 0 { // a group without offsets may have baselines
 		return store.Delete(ctx, name, nil)
 	}
 	maps.DeleteFunc(offsets, func(q message.Queue, _ int64) bool { return !isOn(img, q, s) })

@@ -23,8 +23,8 @@ type GroupOffset struct {
 	ZeroIfNone bool
 }
 
-// Committed returns a group's committed offset in a queue. If there is none, the error is of kind NotFound, and the
-// client uses its configured start position.
+// Committed returns a group's committed offset in a queue, or the start of an added queue. If there is neither, the
+// error is of kind NotFound, and the client uses its configured start position.
 func (s *Service) Committed(ctx context.Context, r *GroupOffset) (int64, error) {
 	if err := route.CheckGroup(r.Group); err != nil {
 		return 0, err
@@ -43,11 +43,17 @@ func (s *Service) Committed(ctx context.Context, r *GroupOffset) (int64, error) 
 		return 0, err
 	}
 	s.leases.CommitAcknowledged(&at, r.Group)
-	had, ok, err := store.One(ctx, r.Group, at.Queue)
-	if err != nil || ok && had >= 0 { // Kafka's clients may commit -1 for "none"
-		return had, err
+	had, err := store.One(ctx, r.Group, at.Queue)
+	if err != nil {
+		return 0, err
+	}
+	if had != nil && !had.Added && had.Offset >= 0 { // Kafka's clients may commit -1 for "none"
+		return had.Offset, nil
 	}
 	b, err := at.Store.Bounds(at.Queue)
+	if had != nil && had.Added {
+		return int64(b.Start), err
+	}
 	if err != nil || r.ZeroIfNone && s.startsAtZero(&at, r.Group, b) {
 		return 0, at.Explain(err)
 	}

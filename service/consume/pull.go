@@ -198,6 +198,9 @@ func (s *Service) Pull(ctx context.Context, r *Pull) (pulled Pulled, err error) 
 	if err := s.claim(ctx, &r.Read, p.at.Topic, false); err != nil {
 		return pulled, err
 	}
+	if !r.broadcasting() {
+		s.offsets.NoteConsumer(ctx, r.Group, p.at.Queue.Topic)
+	}
 	if r.MaxBytes > 0 {
 		p.bytes = min(p.bytes, r.MaxBytes)
 	}

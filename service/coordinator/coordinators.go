@@ -74,6 +74,7 @@ func (c *Service) Start() {
 	c.reconcile()
 	c.Every(shardsInterval, func(context.Context) { c.reconcile() })
 	c.Go(c.runSlotMoves)
+	c.Go(c.maintainBaselines)
 }
 
 // shardsInterval is the period of the scan for new shards. A request for a new shard opens its hosts immediately.

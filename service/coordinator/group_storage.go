@@ -14,6 +14,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/service/env"
+	"github.com/duolog/duolog/service/offsets"
 )
 
 // groupStorage adapts a shard to the storage interface of the group coordinator.
@@ -94,6 +95,7 @@ func (k groupStorage) Locks(yield func(name string, record []byte) error) error 
 // Store applies the steps atomically, as one command.
 func (k groupStorage) Store(ctx context.Context, term uint64, steps []group.Step) error {
 	c := rocketcore.NewChange(term)
+	commits := offsets.Committer{Image: k.node.Image(), Store: k.store, Change: c}
 	for _, s := range steps {
 		switch s := s.(type) {
 		case group.PutRecord:
@@ -113,7 +115,7 @@ func (k groupStorage) Store(ctx context.Context, term uint64, steps []group.Step
 		case group.DeleteLocks:
 			c.Delete(group.LocksKey(s.Shard, s.Group))
 		case group.PutProgress:
-			c.Commit(s.Group, rocketcore.CommittedOffset{
+			commits.Commit(s.Group, rocketcore.CommittedOffset{
 				Queue: s.Progress.Queue, Offset: s.Progress.Offset, LeaderEpoch: s.Progress.LeaderEpoch,
 				Metadata: s.Progress.Metadata, Expires: s.Progress.Expires,
 			})

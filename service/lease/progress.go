@@ -82,7 +82,8 @@ func (g *progress) enter(ctx context.Context) error {
 func (g *progress) leave() { <-g.turn }
 
 // SetStartOffsets sets the offset at which a group starts in each source if it has no lease state there. It first
-// reconciles leases with committed offsets. first is called for queues without a committed offset.
+// reconciles leases with committed offsets. first is called for queues without a committed offset, unless they were
+// added after the group began to consume the topic.
 func (m *Manager) SetStartOffsets(ctx context.Context, sources []*Source, first func(*Source) (int64, error)) error {
 	parts := map[progressKey][]*Source{}
 	for _, s := range sources {
@@ -118,6 +119,7 @@ func (m *Manager) startPart(
 		for q, offset := range begin {
 			g.begin[q], g.checked[q] = offset, now
 		}
+		m.offsets.NoteConsumer(ctx, k.group, k.topic)
 	}
 	for _, s := range sources {
 		s.begin = g.begin[s.Queue.Queue]
@@ -142,6 +144,13 @@ func (m *Manager) reconcileLeases(
 				return nil, err
 			}
 			c = &offsets.Offset{Offset: first}
+		}
+		if c.Added {
+			b, err := at.Store.Bounds(at.Queue)
+			if err != nil {
+				return nil, err
+			}
+			c.Offset = int64(b.Start)
 		}
 		if !c.Leased {
 			taken[at.Queue] = c.Offset

@@ -51,6 +51,10 @@ func (c *remoteCommits) put(shard image.ShardID, group string, item rocketcore.C
 
 // mergeCommits returns the result of two consecutive commits to a queue.
 func mergeCommits(before, item rocketcore.CommittedOffset) rocketcore.CommittedOffset {
+	if rocketcore.IsBaseline(item.Queue) {
+		item.Offset = min(item.Offset, before.Offset)
+		return item
+	}
 	if !item.Rewind && item.Offset < before.Offset || item.FromLeases && !before.FromLeases {
 		return before
 	}
@@ -125,7 +129,8 @@ func (s *Service) flushCommits(ctx context.Context, shard image.ShardID) (moved 
 	m := &offsetsMessage{Do: commitOffsets}
 	for key, item := range all {
 		m.Queues = append(m.Queues, Offset{
-			key.group, key.queue.Topic[:], key.queue.Number, int64(item.Offset), item.Rewind, item.FromLeases,
+			Group: key.group, Topic: key.queue.Topic[:], Queue: key.queue.Number, Offset: int64(item.Offset),
+			Rewind: item.Rewind, Leased: item.FromLeases,
 		})
 	}
 	response, err := Store{service: s, shard: on}.call(ctx, m)

@@ -21,11 +21,13 @@ import (
 // Service stores the committed offsets of consumer groups.
 type Service struct {
 	*route.Router
-	Resets   Resets
-	calls    *rpc.Method[offsetsMessage, offsetsMessage]
-	commits  remoteCommits
-	routes   routes
-	flushing chan struct{} // holds a token while commits are being flushed
+	Resets      Resets
+	calls       *rpc.Method[offsetsMessage, offsetsMessage]
+	boundsCalls *rpc.Method[boundsRequest, []Bounds]
+	noted       recentNotes
+	commits     remoteCommits
+	routes      routes
+	flushing    chan struct{} // holds a token while commits are being flushed
 }
 
 // New returns the service and starts its background work.
@@ -33,6 +35,7 @@ func New(r *route.Router) *Service {
 	s := &Service{Router: r, flushing: make(chan struct{}, 1)}
 	s.commits.shards = map[image.ShardID]map[remoteCommit]rocketcore.CommittedOffset{}
 	s.calls = rpc.Provide(r.Calls, "offsets", s.serveOffsets)
+	s.boundsCalls = rpc.Provide(r.Calls, "queue bounds", s.serveBounds)
 	r.Every(r.Options().SweepInterval(), func(context.Context) { s.Resets.expire(s.Now()) })
 	s.routes.init(r.Image())
 	r.OnSlotMoves(func(ctx context.Context) { _ = s.reroute(ctx) }) // fails only when the node stops
@@ -42,7 +45,8 @@ func New(r *route.Router) *Service {
 	return s
 }
 
-// Committed returns a group's committed offsets by queue, including every commit made before the call.
+// Committed returns a group's committed offsets by queue, including every commit made before the call, and its
+// positions in added partitions.
 func (s *Service) Committed(ctx context.Context, group string) (map[message.Queue]*Offset, error) {
 	store, err := s.Of(group)
 	if err != nil {
@@ -91,7 +95,8 @@ func (s *Service) storeOn(on *image.Shard, group string) Store {
 	return Store{service: s, group: group, shard: on, local: store}
 }
 
-// All returns a group's committed offsets, including every commit made before the call.
+// All returns a group's committed offsets, including every commit made before the call, and its positions in added
+// partitions.
 func (o Store) All(ctx context.Context, group string) (map[message.Queue]int64, error) {
 	list, err := o.List(ctx, group)
 	offsets := make(map[message.Queue]int64, len(list))
@@ -101,47 +106,64 @@ func (o Store) All(ctx context.Context, group string) (map[message.Queue]int64, 
 	return offsets, err
 }
 
-// List is like All, but also reports which offsets were committed from leases.
-func (o Store) List(ctx context.Context, group string) (list []Offset, err error) {
-	err = o.follow(ctx, func(o Store) error {
+// List is like All, but also reports which offsets were committed from leases, and which partitions were added.
+func (o Store) List(ctx context.Context, group string) ([]Offset, error) {
+	var committed, baselines []rocketcore.CommittedOffset
+	err := o.follow(ctx, func(o Store) (err error) {
 		if o.local == nil {
-			list, err = o.listRemote(ctx)
+			committed, baselines, err = o.listRemote(ctx)
+			return err
+		}
+		return o.read(ctx, func() { committed, baselines = o.local.GroupOffsets(group), o.local.Baselines(group) })
+	})
+	if err != nil {
+		return nil, err
+	}
+	if o.forwarded { // the caller's metadata may have partitions that this node does not know yet
+		return offsetsOf(append(committed, baselines...)), nil
+	}
+	return offsetsOf(withAdded(o.service.Image(), committed, baselines)), nil
+}
+
+func (o Store) listRemote(ctx context.Context) (committed, baselines []rocketcore.CommittedOffset, err error) {
+	if err := o.flush(ctx); err != nil {
+		return nil, nil, err
+	}
+	response, err := o.call(ctx, &offsetsMessage{Do: listOffsets, Group: o.group})
+	for _, q := range response.Queues {
+		item := rocketcore.CommittedOffset{Queue: q.QueueID(), Offset: message.Offset(q.Offset), FromLeases: q.Leased}
+		if q.Added {
+			item.Metadata = AddedMetadata
+		}
+		if rocketcore.IsBaseline(item.Queue) {
+			baselines = append(baselines, item)
+		} else {
+			committed = append(committed, item)
+		}
+	}
+	return committed, baselines, err
+}
+
+// One is like List for one queue. It returns nil if the group has no position there.
+func (o Store) One(ctx context.Context, group string, q message.Queue) (found *Offset, err error) {
+	err = o.follow(ctx, func(o Store) error {
+		found = nil
+		if o.local == nil {
+			committed, baselines, err := o.listRemote(ctx)
+			for _, p := range withAdded(o.service.Image(), committed, baselines) {
+				if p.Queue == q {
+					found = new(offsetOf(&p))
+				}
+			}
 			return err
 		}
 		return o.read(ctx, func() {
-			list = nil
-			for _, p := range o.local.GroupOffsets(group) {
-				list = append(list, Offset{
-					Topic: p.Queue.Topic[:], Queue: p.Queue.Number, Offset: int64(p.Offset), Leased: p.FromLeases,
-				})
+			if p, ok := Position(o.local, group, q); ok {
+				found = new(offsetOf(&p))
 			}
 		})
 	})
-	return list, err
-}
-
-func (o Store) listRemote(ctx context.Context) ([]Offset, error) {
-	if err := o.flush(ctx); err != nil {
-		return nil, err
-	}
-	response, err := o.call(ctx, &offsetsMessage{Do: listOffsets, Group: o.group})
-	return response.Queues, err
-}
-
-// One returns a group's committed offset in a queue, including every commit made before the call.
-func (o Store) One(ctx context.Context, group string, q message.Queue) (at int64, ok bool, err error) {
-	err = o.follow(ctx, func(o Store) error {
-		if o.local == nil {
-			list, err := o.listRemote(ctx)
-			at, ok = (&offsetsMessage{Queues: list}).offsets()[q]
-			return err
-		}
-		return o.read(ctx, func() {
-			had, found := o.local.CommittedOffset(group, q)
-			at, ok = int64(had.Offset), found
-		})
-	})
-	return at, ok && err == nil, err
+	return found, err
 }
 
 // read calls f when this node's replica has applied every commit made before the call.
@@ -164,7 +186,14 @@ func (o Store) CommitLater(group string, item rocketcore.CommittedOffset) {
 	s.routes.mu.RLock()
 	defer s.routes.mu.RUnlock()
 	img := s.Image()
-	s.buffer(img, s.routes.of(img, group, o.shard.ID), group, item)
+	shard := s.routes.of(img, group, o.shard.ID)
+	s.buffer(img, shard, group, item)
+	if item.FromLeases || rocketcore.IsBaseline(item.Queue) { // a commit from leases must not revive a deleted group
+		return
+	}
+	if partitions, missing := missingBaseline(img, o.local, group, item.Queue.Topic); missing {
+		s.buffer(img, shard, group, rocketcore.Baseline(item.Queue.Topic, partitions))
+	}
 }
 
 // Flush persists the offsets queued by CommitLater.
@@ -222,12 +251,12 @@ func (o Store) Put(ctx context.Context, group string, offsets map[message.Queue]
 				&offsetsMessage{Do: setOffsets, Group: group, Queues: queueOffsets(offsets), Leased: leased})
 			return err
 		}
-		change := rocketcore.NewChange(0)
+		c := Committer{Image: o.service.Image(), Store: o.local, Change: rocketcore.NewChange(0)}
 		for q, at := range offsets {
-			change.Commit(group,
+			c.Commit(group,
 				rocketcore.CommittedOffset{Queue: q, Offset: message.Offset(at), LeaderEpoch: -1, FromLeases: leased})
 		}
-		return o.local.Coordinate(ctx, change)
+		return o.local.Coordinate(ctx, c.Change)
 	})
 }
 
@@ -274,6 +303,22 @@ type Offset struct {
 	Offset int64  `json:"offset,omitempty"`
 	Rewind bool   `json:"rewind,omitempty"`
 	Leased bool   `json:"lent,omitempty"`
+	// Added marks the position in an added partition in which the group has not committed an offset.
+	Added bool `json:"added,omitempty"`
+}
+
+func offsetOf(p *rocketcore.CommittedOffset) Offset {
+	return Offset{
+		Topic: p.Queue.Topic[:], Queue: p.Queue.Number, Offset: int64(p.Offset), Leased: p.FromLeases,
+		Added: IsAdded(p.Offset, p.Metadata),
+	}
+}
+
+func offsetsOf(positions []rocketcore.CommittedOffset) (list []Offset) {
+	for i := range positions {
+		list = append(list, offsetOf(&positions[i]))
+	}
+	return list
 }
 
 // QueueID returns the queue of the offset.

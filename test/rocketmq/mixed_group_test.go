@@ -39,12 +39,18 @@ type groupMember struct {
 }
 
 func (c *virtualCluster) startMember(kind, id, group, topic string, node int) *groupMember {
+	return c.startConsumer(consumerKinds[kind], id, group, topic, node)
+}
+
+func (c *virtualCluster) startConsumer(
+	consume func(*groupMember, context.Context), id, group, topic string, node int,
+) *groupMember {
 	ctx, cancel := context.WithCancel(c.t.Context())
 	m, done := &groupMember{virtualCluster: c, id: id, group: group, topic: topic, node: node}, make(chan struct{})
 	m.stop = func() { cancel(); <-done }
 	go func() {
 		defer close(done)
-		consumerKinds[kind](m, ctx)
+		consume(m, ctx)
 	}()
 	return m
 }

@@ -37,7 +37,7 @@ var virtualPorts = map[config.Protocol]int{
 	config.Kafka: 1000, config.RocketMQ: 2000, config.GRPC: 3000, config.HTTP: 4000, config.Controller: 5000,
 }
 
-func openVirtual(t *testing.T, nodes int) *virtualCluster {
+func openVirtual(t *testing.T, nodes int, changes ...func(*config.Options)) *virtualCluster {
 	c := &virtualCluster{Network: new(memnet.Network), t: t, nodes: nodes}
 	var starting errgroup.Group
 	for node := range nodes {
@@ -54,6 +54,9 @@ func openVirtual(t *testing.T, nodes int) *virtualCluster {
 		}
 		for i := 0; i < nodes && nodes > 1; i++ {
 			o.Voters = append(o.Voters, config.Voter{NodeID: int32(i + 1), Address: c.address(config.Controller, i)})
+		}
+		for _, change := range changes {
+			change(&o)
 		}
 		starting.Go(func() error {
 			b, err := broker.Open(t.Context(), o, httpapi.New)

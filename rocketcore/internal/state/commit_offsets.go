@@ -88,6 +88,10 @@ func (c *CommitOffsets) apply(s *applyContext) (result any) {
 			continue
 		}
 		k := OffsetKey{Group: c.Group, Queue: c.Queue}
+		if k.IsBaseline() {
+			s.commitBaseline(k, c.Offset)
+			continue
+		}
 		if before, ok := s.Offsets.Get(k); c.FromLeases && (!ok || before.Metadata != LeaseMetadata) {
 			continue
 		}

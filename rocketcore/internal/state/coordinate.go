@@ -118,10 +118,25 @@ func (c *Coordinate) apply(s *applyContext) any {
 			return ErrSlotMoved
 		}
 	}
+	var deleted []OffsetKey
 	for i := range c.Steps {
-		c.Steps[i].apply(s)
+		step := &c.Steps[i]
+		if step.forgets(s) {
+			deleted = append(deleted, OffsetKey{Group: step.Name, Queue: step.Queue})
+		}
+		step.apply(s)
 	}
+	s.adjustBaselines(deleted)
 	return nil
+}
+
+// forgets reports whether the step is a StepForget whose condition holds.
+func (c *Step) forgets(s *applyContext) bool {
+	if c.Kind != StepForget {
+		return false
+	}
+	had, ok := s.Offsets.Get(OffsetKey{Group: c.Name, Queue: c.Queue})
+	return c.Time == 0 || ok && c.Time == had.Time
 }
 
 func (c *Step) apply(s *applyContext) {
@@ -138,6 +153,10 @@ func (c *Step) apply(s *applyContext) {
 			s.changed(Change{Record: c.Name, Gone: true})
 		}
 	case StepCommit:
+		if k.IsBaseline() {
+			s.commitBaseline(k, c.Offset)
+			return
+		}
 		o := Offset{
 			Offset: c.Offset, LeaderEpoch: c.LeaderEpoch, order: s.nextOrder(), Time: s.time, Expires: c.Expires,
 			Metadata: c.Metadata,
@@ -147,7 +166,7 @@ func (c *Step) apply(s *applyContext) {
 		s.mix(uint64(c.Expires))
 		s.changed(Change{Key: k, Committed: o})
 	case StepForget:
-		if had, ok := s.Offsets.Get(k); ok && (c.Time == 0 || c.Time == had.Time) {
+		if c.forgets(s) {
 			s.forget(k)
 		}
 	case StepForgetAll:

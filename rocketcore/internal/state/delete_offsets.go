@@ -30,9 +30,12 @@ func (c *DeleteOffsets) apply(s *applyContext) any {
 	if c.All {
 		queues = s.Offsets.Queues(c.Group)
 	}
-	for _, q := range queues {
-		s.forget(OffsetKey{Group: c.Group, Queue: q})
+	deleted := make([]OffsetKey, len(queues))
+	for i, q := range queues {
+		deleted[i] = OffsetKey{Group: c.Group, Queue: q}
+		s.forget(deleted[i])
 	}
+	s.adjustBaselines(deleted)
 	return nil
 }
 
@@ -41,7 +44,9 @@ func (s *applyContext) forget(k OffsetKey) {
 		s.mixBytes(k.Group)
 		s.mixBytes(string(k.Queue.Topic[:]))
 		s.mix(uint64(k.Queue.Number), ^uint64(0))
-		s.changed(Change{Key: k, Gone: true})
+		if !k.IsBaseline() {
+			s.changed(Change{Key: k, Gone: true})
+		}
 	}
 }
 

@@ -183,7 +183,7 @@ func (t *Offsets) Get(k OffsetKey) (Offset, bool) {
 	return Offset{}, false
 }
 
-// Queues lists the queues in which a group has an offset, in order.
+// Queues lists the queues in which a group has an offset or a baseline, in order.
 func (t *Offsets) Queues(group string) []message.Queue {
 	g := t.groups[group]
 	if g == nil {
@@ -197,8 +197,24 @@ func (t *Offsets) Queues(group string) []message.Queue {
 	return queues
 }
 
-// Has reports whether a group has offsets.
-func (t *Offsets) Has(group string) bool { return t.groups[group] != nil }
+// Has reports whether a group has offsets. Baselines do not count.
+func (t *Offsets) Has(group string) bool {
+	return t.hasAny(group, func(message.Queue) bool { return true })
+}
 
-// Groups lists the groups that have offsets, in order.
+// hasAny reports whether a group has an offset in a selected queue.
+func (t *Offsets) hasAny(group string, selected func(message.Queue) bool) bool {
+	g := t.groups[group]
+	if g == nil {
+		return false
+	}
+	for r := t.first(&g.chain); r != nil; r = t.next(r) {
+		if !r.key.IsBaseline() && selected(r.key.Queue) {
+			return true
+		}
+	}
+	return false
+}
+
+// Groups lists the groups that have offsets or baselines, in order.
 func (t *Offsets) Groups() []string { return slices.Sorted(maps.Keys(t.groups)) }
