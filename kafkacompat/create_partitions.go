@@ -36,7 +36,11 @@ func (f *Front) createPartitions(r *kafka.Request) kafka.Reply {
 			if err == nil {
 				err = checkNotInternal(topic.Name)
 			}
-			if err = cmp.Or(checkCount(len(req.Topics), controller.MaxTopicsPerCommand, "topics"), err); err != nil {
+			err = cmp.Or(checkCount(len(req.Topics), controller.MaxTopicsPerCommand, "topics"), err)
+			if err == nil && int(requested.Count) > len(topic.Queues) {
+				err = f.svc.Ordering.BeforeGrowth(ctx, topic, req.ValidateOnly)
+			}
+			if err != nil {
 				setResult(i, err)
 				continue
 			}

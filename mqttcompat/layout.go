@@ -83,6 +83,12 @@ func (f *Front) layout() *layout {
 // mappable excludes the topics whose records need more authorization than that of the topic.
 func mappable(t *image.Topic) bool { return !t.Internal && !delivery.HoldsCopies(t) }
 
+// storesMessages reports whether the rules map topic names to a topic.
+func (f *Front) storesMessages(t *image.Topic) bool {
+	_, mapped := f.layout().topics[t.Name]
+	return mapped
+}
+
 // maxRefreshing limits the sessions that follow a change of the layout at once.
 const maxRefreshing = 1024
 

@@ -159,7 +159,7 @@ func (f *Front) route(
 	if err := f.svc.Produce.CheckRecordSchemas(t, &op.Record); err != nil {
 		return image.NoShard, err
 	}
-	op.Queue = cluster.Queue{Topic: message.TopicID(t.ID), Number: partitionOf(op.Record.Key, len(t.Queues))}
+	op.Queue = cluster.Queue{Topic: message.TopicID(t.ID), Number: partitionOf(op.Record.Key, t.OrderedPartitions())}
 	shard := f.cluster.ShardOfQueue(op.Queue)
 	if shard == image.NoShard {
 		return shard, fault.New(fault.Unavailable, "the topic was deleted")
@@ -168,7 +168,7 @@ func (f *Front) route(
 		return shard, nil
 	}
 	op.Name = name
-	for other := range f.svc.Image().Shards() { // the name had another partition before the topic grew
+	for other := range f.svc.Image().Shards() { // the name may have had another partition with fewer ordered ones
 		if other.ID != shard && len(t.OnShard(other.ID)) > 0 {
 			f.cluster.Submit(other.ID,
 				&cluster.Call{Op: cluster.Op{Kind: cluster.Unretain, Name: name, Queue: op.Queue}})

@@ -22,6 +22,7 @@ import (
 	"github.com/duolog/duolog/service/offsets"
 	"github.com/duolog/duolog/service/produce"
 	"github.com/duolog/duolog/service/route"
+	"github.com/duolog/duolog/service/topics"
 	"github.com/duolog/duolog/service/traffic"
 )
 
@@ -44,6 +45,8 @@ type Service struct {
 	Produce     *produce.Service
 	// Coordinators hosts the group and transaction coordinators.
 	Coordinators *coordinator.Service
+	// Ordering keeps messages in order when their topic grows.
+	Ordering *topics.Ordering
 	// Moves moves partitions between shards.
 	Moves *move.Service
 
@@ -70,6 +73,7 @@ func New(c Config) (*Service, error) {
 	s.Produce.Verifier, s.Consume.Claimer = s.Coordinators, s.Coordinators
 	s.Forwarded = e.Metrics.Counter("duolog_rocketmq_relayed_requests_total",
 		"Requests forwarded to the node that leads their broker.")
+	s.Ordering = &topics.Ordering{Offsets: s.Offsets}
 	s.Moves = move.New(s.Router)
 	s.defineOperations()
 	s.Produce.RecallOn = s.Recall.Do

@@ -49,6 +49,20 @@ func fields(text, begin string) string {
 	return ""
 }
 
+func TestAddingPartitionsExplainsOrder(t *testing.T) {
+	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts)
+	v := cliRunner{t, n.addresses["PLAINTEXT"]}
+	for topic, keepsNames := range map[string]bool{"orders": false, "mqtt": true} {
+		v.ok("topic", "create", topic, "--partitions", "2")
+		v.ok("produce", topic, "value")
+		code, _, stderr := command(t, "topic", "alter", topic, "--partitions", "3", "--bootstrap", v.bootstrap)
+		if code != 0 || !strings.Contains(stderr, "keys of "+topic+" will move") ||
+			strings.Contains(stderr, "--delete-config ordering.partitions") != keepsNames {
+			t.Errorf("%s: code %d, %q", topic, code, stderr)
+		}
+	}
+}
+
 func TestTopicIsAltered(t *testing.T) {
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts, "--log-retention-ms", "5000")
 	v := cliRunner{t, n.addresses["PLAINTEXT"]}

@@ -3,16 +3,24 @@ package main
 import (
 	"context"
 	"fmt"
+	"strconv"
 
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/internal/text"
+	"github.com/duolog/duolog/kraft/image"
 )
 
 func (d *dial) alter() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "alter NAME…",
 		Short: "Add partitions to topics or change their configs",
+		Long: `Add partitions to topics or change their configs.
+
+With more partitions, Kafka and RocketMQ producers send most keys to another partition, so a consumer with a
+backlog can receive a key's newer records before its older ones. MQTT topic names and the message groups of gRPC
+clients stay in their partitions until you change the topic's ordering.partitions.`,
 		Example: `  duolog topic alter orders --partitions 8
   duolog topic alter orders refunds --config retention.ms=1d --delete-config max.message.bytes`,
 	}
@@ -30,9 +38,27 @@ func (d *dial) alter() *cobra.Command {
 	return d.each(cmd, topicResource.forChanging(cmd),
 		func(ctx context.Context, c *admin.Client, name string) (result, error) {
 			topic, err := c.ChangeTopic(ctx, name, *partitions, changes)
+			if err == nil && *partitions != 0 {
+				explainGrowth(ctx, cmd.ErrOrStderr(), c, name, len(topic.Partitions))
+			}
 			return resultf(topic, "altered %s: %s, %s changed", name, count(len(topic.Partitions), "partition"),
 				count(len(changes), "config")), err
 		})
+}
+
+// explainGrowth tells the user how added partitions affect the order of a topic's records.
+func explainGrowth(ctx context.Context, w writer, c *admin.Client, name string, partitions int) {
+	shown := text.Name(name)
+	fmt.Fprintf(w, "duolog: keys of %s will move: Kafka and RocketMQ producers now choose among %d partitions, so a "+
+		"consumer with a backlog can receive a key's newer records first\n", shown, partitions)
+	configs, _ := c.TopicConfigs(ctx, name, image.OrderingPartitions) // the user may lack the permission
+	for _, config := range configs {
+		if limit, err := strconv.Atoi(valueOf(config.Value)); err == nil && limit > 0 && limit < partitions {
+			fmt.Fprintf(w, "duolog: MQTT topic names and gRPC message groups stay in the original %s; to spread them "+
+				"when consumers have caught up, run: duolog topic alter %s --delete-config %s\n",
+				count(limit, "partition"), shown, image.OrderingPartitions)
+		}
+	}
 }
 
 func (d *dial) purgeTopic() *cobra.Command {

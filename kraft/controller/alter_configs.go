@@ -112,7 +112,7 @@ func (c *AlterTopicConfigs) plan(img *image.Image, change *ConfigChange) (*image
 		return nil, err
 	}
 	check := configCheck{img: img, topic: t.Name, defaults: c.Defaults}
-	configs, err := change.apply(t.Configs, topicConfigs, &check, brokersOf(img, t))
+	configs, err := change.keepingOrder(t).apply(t.Configs, topicConfigs, &check, brokersOf(img, t))
 	if err != nil {
 		return nil, err
 	}
@@ -127,6 +127,19 @@ func (c *AlterTopicConfigs) plan(img *image.Image, change *ConfigChange) (*image
 		}
 	}
 	return &next, nil
+}
+
+// keepingOrder returns the change so that it does not discard a topic's ordering limit without naming it. A node sets
+// that config, so tools that replace all configs do not know of it.
+func (c *ConfigChange) keepingOrder(t *image.Topic) *ConfigChange {
+	limit, set := t.Configs[image.OrderingPartitions]
+	named := func(op ConfigOp) bool { return op.Name == image.OrderingPartitions }
+	if !set || !c.Replace || c.Broker != "" || slices.ContainsFunc(c.Ops, named) {
+		return c
+	}
+	kept := *c
+	kept.Ops = append(slices.Clip(c.Ops), ConfigOp{Name: image.OrderingPartitions, Value: &limit})
+	return &kept
 }
 
 func (c *AlterGroupConfigs) decide(d *draft) any {

@@ -105,6 +105,8 @@ const (
 	FinalizationLevel = 14
 	// Shards store the number of partitions that a topic had when a group began to consume it.
 	baselinesLevel = 14
+	// Topics can keep MQTT topic names and message groups in their first partitions.
+	orderingLevel = 14
 
 	// FeatureLevel is the highest level that this version supports.
 	FeatureLevel = 14
@@ -185,6 +187,9 @@ func Leases(img *image.Image) bool { return img.FeatureLevel() >= leasesLevel }
 
 // Baselines reports whether all nodes support the baselines of groups; see rocketcore.Baseline.
 func Baselines(img *image.Image) bool { return img.FeatureLevel() >= baselinesLevel }
+
+// KeepsOrder reports whether all nodes follow the topic config image.OrderingPartitions.
+func KeepsOrder(img *image.Image) bool { return img.FeatureLevel() >= orderingLevel }
 
 // MemberLookups reports whether all group coordinators answer lookups and claims about their members.
 func MemberLookups(img *image.Image) bool { return img.FeatureLevel() >= memberLookupsLevel }

@@ -81,6 +81,11 @@ var topicConfigs = newConfigTable(append([]ConfigDef{
 			"record headers are plain data and do not delay delivery. With PRIORITY, POP consumers receive higher " +
 			"priorities first.",
 	}, {
+		Name: image.OrderingPartitions, Type: TypeInt, Default: "-1", Level: orderingLevel, check: checkOrdering,
+		Doc: "The number of partitions over which MQTT topic names and the message groups of gRPC clients are " +
+			"distributed; -1 means all. It is set when partitions are added to a topic with such messages, so that " +
+			"they stay in order. Change it only when consumers have caught up.",
+	}, {
 		Name: image.Alias, Type: TypeString, optional: true, check: checkAlias,
 		Doc: "The name that RocketMQ clients use for a topic whose name is not legal in RocketMQ.",
 	}, {
@@ -283,6 +288,13 @@ func checkMaxMessageBytes(value string, c *configCheck) string {
 		return fmt.Sprintf("the node accepts batches of at most %d bytes", limit)
 	}
 	return ""
+}
+
+func checkOrdering(value string, c *configCheck) string {
+	if value == "-1" || between(1, image.MaxQueues)(value, c) == "" {
+		return ""
+	}
+	return fmt.Sprintf("must be -1 or in 1..%d", image.MaxQueues)
 }
 
 func checkGzipLevel(value string, c *configCheck) string {

@@ -127,6 +127,11 @@ func setTopic(ctx context.Context, f *handler.Node, endpoint route.Endpoint, t t
 		}
 		ops = nil // continue: it may have been created concurrently on another broker
 	}
+	if topics.Lacks(img, have, queues, broker) {
+		if err := f.Ordering.BeforeGrowth(ctx, have, false); err != nil {
+			return err
+		}
+	}
 	if have, err = topics.Grow(ctx, f.Router, img, have, queues, broker); err != nil {
 		return err
 	}

@@ -229,6 +229,9 @@ func (c *client) chooseQueue(ref *route.QueueRef, group string) error {
 		// Include brokers that are electing a leader: a message group must not move, or there is no other broker.
 		found.Brokers = nil
 		for shard, shape := range s.Shapes(img, t) {
+			if group != "" {
+				shape.Write = min(shape.Write, int(route.OrderedQueues(t, shard.ID)))
+			}
 			found.Brokers = append(found.Brokers, route.Broker{Name: shard.Name, Shape: shape})
 		}
 	} else if err != nil { // the send may auto-create the topic from the template

@@ -52,7 +52,7 @@ func (s *Service) Committed(ctx context.Context, r *GroupOffset) (int64, error) 
 	}
 	b, err := at.Store.Bounds(at.Queue)
 	if had != nil && had.Added {
-		return int64(b.Start), err
+		return int64(b.Start), at.Explain(err)
 	}
 	if err != nil || r.ZeroIfNone && s.startsAtZero(&at, r.Group, b) {
 		return 0, at.Explain(err)

@@ -1,4 +1,5 @@
 // Package topics creates the topics that operations need: on a first send, and for retries, dead letters and traces.
+// It also keeps messages in order when a topic grows.
 package topics
 
 import (
@@ -87,20 +88,25 @@ func missingQueues(img *image.Image, t *image.Topic, queues int32) (n int32) {
 	return n
 }
 
+// Lacks reports whether Grow would add queues.
+func Lacks(img *image.Image, t *image.Topic, queues int32, broker string) bool {
+	if s, ok := img.ShardByName(broker); ok {
+		return int(queues) > len(t.OnBroker(s.ID))
+	}
+	return missingQueues(img, t, queues) > 0
+}
+
 // Grow adds a topic's missing queues on one broker, or on every broker if broker is "".
 func Grow(
 	ctx context.Context, r *route.Router, img *image.Image, t *image.Topic, queues int32, broker string,
 ) (*image.Topic, error) {
-	if s, ok := img.ShardByName(broker); ok {
-		if int(queues) <= len(t.OnBroker(s.ID)) {
-			return t, nil
-		}
+	if !Lacks(img, t, queues, broker) {
+		return t, nil
+	}
+	if _, ok := img.ShardByName(broker); ok {
 		return controller.GrowTopic(ctx, r.Node, controller.Growth{Name: t.Name, Queues: queues, Broker: broker})
 	}
 	n := missingQueues(img, t, queues)
-	if n == 0 {
-		return t, nil
-	}
 	return controller.GrowTopic(ctx, r.Node, controller.Growth{Name: t.Name, Queues: int32(len(t.Queues)) + n})
 }
 

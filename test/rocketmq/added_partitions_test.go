@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -205,5 +206,30 @@ func TestIdleGroupExpires(t *testing.T) {
 		c.expectPositions("idle", "[-1 1]")
 		bubble.Sleep(time.Minute)
 		c.expectPositions("idle", "[-1 -1]")
+	})
+}
+
+// Before an upgrade is finalized, groups with offsets or members get ordinary offsets in added partitions, and a topic
+// whose order would be lost cannot grow. Afterwards, both work for groups and topics from before.
+func TestAddedPartitionsDuringUpgrade(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := openVirtual(t, 3, func(o *config.Options) { o.InitialFeatureLevel, o.FinalizeDelay = 13, time.Minute })
+		c.createFIFO(1)
+		c.commitFirst("stopped")
+		idle := c.startConsumer(latestConsumers["classic"], "idle", "idle", "orders", 0)
+		bubble.Sleep(10 * time.Second)
+		c.grow(1, 2)
+		idle.stop()
+		c.commitFirst("late")
+		for group, want := range map[string]string{"stopped": "[0 1]", "idle": "[-1 1]", "late": "[0 -1]"} {
+			c.expectPositions(group, want)
+		}
+		if err := c.setPartitions(3); err == nil || !strings.Contains(err.Error(), "duolog upgrade finalize") {
+			t.Fatalf("growing a FIFO topic with messages: %v", err)
+		}
+		bubble.Sleep(90 * time.Second)
+		c.grow(2, 3)
+		c.expectPositions("stopped", "[0 1 1]")
+		c.expectPositions("late", "[0 -1 1]")
 	})
 }
