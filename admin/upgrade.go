@@ -52,12 +52,17 @@ func (c *Client) UpgradeStatus(ctx context.Context) (*upgrade.Status, error) {
 	if !errors.Is(err, ErrNoUpgradeStatus) {
 		return status, err
 	}
-	for _, broker := range c.kafka.DiscoveredBrokers() {
-		if status, err := (Cluster{broker}).upgradeStatus(ctx); err == nil {
+	known, err := c.metadata(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, b := range known.Brokers {
+		other := Cluster{c.kafka.Broker(int(b.NodeID))}
+		if status, err := other.upgradeStatus(ctx); err == nil {
 			return status, nil
 		}
 	}
-	return nil, err
+	return nil, ErrNoUpgradeStatus
 }
 
 // FinalizeUpgrade raises the feature level to the highest one that the nodes support, and returns the status before
