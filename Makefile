@@ -14,7 +14,7 @@ MINUTES  ?= 60
 N        ?= 10000
 GIB      ?= 1
 # The commit of the previous release.
-OLDER    ?= 6f7fe4a
+OLDER    ?= f896c416
 IMAGE    ?= duolog:latest
 IMAGE_ARCH ?= $(shell $(GO) env GOARCH)
 
@@ -85,8 +85,8 @@ test: ## unit and in-process integration tests; needs only Go
 lint: ## gofmt, go vet and staticcheck
 	@unformatted=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go')); \
 	if [ -n "$$unformatted" ]; then echo "not formatted by gofmt:"; echo "$$unformatted"; exit 1; fi
-	GOGC=400 $(GO) vet $(PACKAGES)
-	GOGC=400 $(GO) tool staticcheck $(PACKAGES)
+	GOGC=400 $(GO) vet -tags upgrade $(PACKAGES)
+	GOGC=400 $(GO) tool staticcheck -tags upgrade $(PACKAGES)
 
 race: ## the concurrent packages under the race detector (SUITE=all: every package); needs a C compiler
 	CGO_ENABLED=1 $(GOTEST) -race $(if $(filter all,$(SUITE)),$(PACKAGES),-skip '$(RACE_SKIP)' $(RACY))
@@ -125,12 +125,12 @@ stress: ## repeat the tests for ROUNDS (20) under CPU load, shuffled; PKG=./brok
 fuzz: ## run every fuzz target for FUZZTIME (10m)
 	@./.ci/fuzz '$(GO)' '$(FUZZTIME)'
 
-upgrade: ## rolling upgrade under load from the commit OLDER (the previous release)
+upgrade: ## upgrade, roll back and finalize under load, from the commit OLDER (the previous release)
 	rm -rf bin/older && mkdir -p bin/older/source
 	git archive $(OLDER) | tar -x -C bin/older/source
 	cd bin/older/source && GOWORK=off $(GO) build -o ../duolog ./cmd/duolog
 	rm -rf bin/older/source
-	$(GO) test ./test/system -run 'TestFaults|TestMembersKeepTheirQueues' -count 1 -v -timeout 30m -rounds 6 -faults restart -older $(CURDIR)/bin/older/duolog
+	$(GO) test ./test/system -tags upgrade -run 'TestUpgrade|TestMembersKeepTheirQueues' -count 1 -v -timeout 30m -older $(CURDIR)/bin/older/duolog
 
 soak: $(if $(SUITE),soak-$(SUITE),soak-load) ## mixed load for MINUTES (60); SUITE=groups|members|faults|starts|scale-out
 

@@ -3,8 +3,9 @@
 //
 //   - crash: a node is killed repeatedly under load, and the offline inspector then verifies its data. Power loss is
 //     tested in raftlog and rocketcore, on the faulty disks of internal/vfs;
-//   - faults: three nodes are killed, paused, partitioned, upgraded or run out of disk space under a load that includes
+//   - faults: three nodes are killed, paused, partitioned, restarted or run out of disk space under a load that includes
 //     transactions;
+//   - upgrade: a cluster and a single node are upgraded, rolled back and finalized under load; see make upgrade;
 //   - nodes: nodes join and leave permanently;
 //   - outage: diagnostics during a node outage;
 //   - balance: a cluster grows, rebalances and shrinks;

@@ -27,7 +27,7 @@ func TestFaults(t *testing.T) {
 	ctx := t.Context()
 	c := startCluster(ctx, t)
 	c.startLoad(ctx)
-	if *older == "" { // MQTT is unavailable until the last node is upgraded
+	if *older == "" { // an older build may lack MQTT
 		c.devices = startDevices(ctx, t, c.addresses(func(n *node.Node) string { return n.MQTT }))
 	}
 	rests := map[string][]time.Duration{}

@@ -31,7 +31,7 @@ func (c *cluster) startLoad(ctx context.Context) {
 		NameServers: c.addresses(func(n *node.Node) string { return n.NameServer }),
 		RocketMQ:    c.addresses(func(n *node.Node) string { return n.RocketMQ }),
 		Replicas:    members, Partitions: 2 * members, Pause: 5 * time.Millisecond,
-		NoTransactions: *older != "", // transactions block until the last node is upgraded
+		NoTransactions: *older != "", // an older build may lack them
 	})
 	must.OK(c.t, err)
 	watching, stop := context.WithCancel(ctx)
