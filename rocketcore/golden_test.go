@@ -22,6 +22,7 @@ func TestGolden(t *testing.T) {
 	kinds := map[uint8]bool{}
 	golden(t, "", goldenSteps, kinds)
 	golden(t, "slots-", slotSteps, kinds)
+	golden(t, "baselines-", baselineSteps, kinds)
 	golden(t, "transactions-", transactionSteps, kinds)
 	golden(t, "leases-", leaseSteps, kinds)
 	golden(t, "tier-", tierSteps, kinds)
@@ -137,6 +138,24 @@ func goldenErrors(errs []error) (text string) {
 type goldenStep struct {
 	time     int64
 	commands []raftlog.Command
+}
+
+// baselineSteps lowers and renews a baseline, raises it by a deletion, and deletes another with the last offset.
+func baselineSteps(*script) (steps []goldenStep) {
+	q := testQueue(1, 0)
+	commit := func(group string, partitions message.Offset) state.Command {
+		return &state.CommitOffsets{Commits: []state.Commit{
+			{Group: group, Queue: BaselineQueue(q.Topic), Offset: partitions}, {Group: group, Queue: q, Offset: 7},
+		}}
+	}
+	for i, c := range []state.Command{
+		commit("a", 3), commit("a", 2), commit("a", 4), commit("b", 1),
+		&state.DeleteOffsets{Group: "a", Queues: []message.Queue{testQueue(1, 2)}},
+		&state.DeleteOffsets{Group: "b", Queues: []message.Queue{q}},
+	} {
+		steps = append(steps, goldenStep{1_700_000_000_000 + int64(i), []raftlog.Command{state.Propose(c)}})
+	}
+	return steps
 }
 
 // slotSteps imports and opens both slots, rejects a stale step, and then closes and drops one slot.

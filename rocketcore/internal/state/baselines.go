@@ -1,6 +1,7 @@
 package state
 
 import (
+	"math"
 	"slices"
 
 	"github.com/duolog/duolog/rocketcore/message"
@@ -10,8 +11,8 @@ import (
 // is a row of the Offsets table, so that it is committed, moved and deleted with the group's offsets. Its queue number
 // is BaselineNumber, and its offset is the partition count. A commit can only lower it, and it yields no Change.
 
-// BaselineNumber is the queue number of a baseline.
-const BaselineNumber = -1
+// BaselineNumber is the queue number of a baseline. Any other number, including -1, is that of a committed offset.
+const BaselineNumber = math.MinInt32
 
 // IsBaseline reports whether the key names a baseline instead of a committed offset.
 func (k OffsetKey) IsBaseline() bool { return k.Queue.Number == BaselineNumber }
