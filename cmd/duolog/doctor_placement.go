@@ -58,7 +58,8 @@ func keptShards(r *placement.Report) string {
 	}
 	var reasons []string
 	if len(addressed) > 0 {
-		reasons = append(reasons, "RocketMQ clients address partitions by the broker names "+strings.Join(addressed, ", "))
+		reasons = append(reasons,
+			"RocketMQ clients address partitions by the broker names "+strings.Join(addressed, ", "))
 	}
 	if len(blocked) > 0 {
 		reasons = append(reasons, "partitions cannot leave "+strings.Join(blocked, ", ")+

@@ -123,10 +123,12 @@ func TestMoveThatChangesAddressIsNotProposed(t *testing.T) {
 		rejected bool
 	}{
 		{"RocketMQ topic", 13, image.Topic{RocketMQ: true}, PartitionMove{To: 1}, true},
-		{"standing confirmation", 13, image.Topic{RocketMQ: true, Configs: map[string]string{image.RocketMQMoves: "true"}},
+		{"standing confirmation", 13,
+			image.Topic{RocketMQ: true, Configs: map[string]string{image.RocketMQMoves: "true"}},
 			PartitionMove{To: 1}, true},
 		{"retry topic", 13, image.Topic{Internal: true}, PartitionMove{To: 1}, true},
-		{"reassignment", 13, image.Topic{RocketMQ: true}, PartitionMove{To: image.NoShard, Nodes: []image.NodeID{2}}, true},
+		{"reassignment", 13, image.Topic{RocketMQ: true},
+			PartitionMove{To: image.NoShard, Nodes: []image.NodeID{2}}, true},
 		{"cancellation", 13, image.Topic{RocketMQ: true}, PartitionMove{To: image.NoShard}, false},
 		{"own shard", 13, image.Topic{RocketMQ: true}, PartitionMove{To: 0}, false},
 		{"Kafka topic", 13, image.Topic{}, PartitionMove{To: 1}, false},

@@ -102,8 +102,8 @@ func (d *draft) rehomeOffsets(id image.ShardID) {
 	e.save()
 }
 
-// rehomeMoved gives the partitions that have left a shard a new address, on the shard that stores them. The shard's name
-// is never reused, so the old addresses denote no partition afterwards.
+// rehomeMoved gives the partitions that have left a shard a new address, on the shard that stores them. The shard's
+// name is never reused, so the old addresses denote no partition afterwards.
 func (d *draft) rehomeMoved(id image.ShardID) {
 	for t := range d.img.Topics() {
 		if len(t.OnBroker(id)) == 0 {

@@ -76,7 +76,9 @@ func PartitionsFromImage(img *image.Image) Partitions {
 		}
 		blocked := !img.KeepsAddresses() && t.UsesQueueIDs() || img.MoveObstacle(t) != ""
 		for number, placed := range t.Queues {
-			p := Partition{Topic: t, Number: int32(number), Home: placed.Home(), Blocked: blocked, Pinned: placed.Pinned}
+			p := Partition{
+				Topic: t, Number: int32(number), Home: placed.Home(), Blocked: blocked, Pinned: placed.Pinned,
+			}
 			if t.AnchorsHomes() {
 				c.Shards[at[p.Home]].Addresses++
 			}

@@ -113,7 +113,9 @@ func (s *Service) queryHolders(ctx context.Context, q *Query, home *image.Shard)
 	if t.MoveEpoch == 0 {
 		return out, nil
 	}
-	slices.SortStableFunc(out.Messages, func(a, b delivery.Message) int { return cmp.Compare(b.StoreTime, a.StoreTime) })
+	slices.SortStableFunc(out.Messages, func(a, b delivery.Message) int {
+		return cmp.Compare(b.StoreTime, a.StoreTime)
+	})
 	bytes := 0
 	for i := range out.Messages {
 		bytes += sizeOf(&out.Messages[i])

@@ -119,8 +119,10 @@ func (r *retrier) consume(q client.Queue, m *client.Message) bool {
 		return true
 	}
 	failed := copyOf(original, m.Reconsumed+1)
-	// A failure that is reported again after its partition has moved is retried twice.
-	if !r.declared[failed.Producer] && !w.profile.movesPartitions() {
+	// A failure that is reported again after its partition has moved is retried twice. The balancer moves
+	// partitions when the nodes or their shards change.
+	mayMove := w.profile.movesPartitions() || w.profile.enables("join", "retire", "reassign")
+	if !r.declared[failed.Producer] && !mayMove {
 		r.declared[failed.Producer] = true
 		w.log(failed.Producer, history.Event{Op: history.Is, Words: history.Once})
 	}

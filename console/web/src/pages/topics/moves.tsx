@@ -8,7 +8,7 @@ import { t } from '../../i18n'
 import { href } from '../../router'
 import { Action, ActionButton } from '../../ui/action'
 import { Meter } from '../../ui/charts'
-import { Checkbox, Select, useForm } from '../../ui/form'
+import { Select, useForm } from '../../ui/form'
 import { Card } from '../../ui/layout'
 import { Failure } from '../../ui/status'
 import { Table } from '../../ui/table'
@@ -60,16 +60,17 @@ export function MovePartition({ topic, partition }: { topic: string; partition: 
     [],
     { poll: false },
   )
-  const { form, bind } = useForm({ shard: '', confirmRocketMQ: false })
+  const { form, bind } = useForm({ shard: '' })
   const current = data?.[1][partition]?.shard ?? ''
+  const broker = data?.[1][partition]?.broker
   const shard = form.shard || current
   const options = Object.fromEntries((data?.[0].shards ?? []).map(({ name, replicas }) => [name, `${name} (${replicas.join(', ')})`]))
   return (
     <Action
       title={t('Move partition {partition}', { partition })}
       label={t('Move')}
-      command={cli('partition move', [topic, partition], { shard, 'confirm-rocketmq': form.confirmRocketMQ, wait: 0 })}
-      run={() => call(api.POST('/topics/{topic}/moves', { params, body: { ...form, shard, partitions: [partition] } }))}
+      command={cli('partition move', [topic, partition], { shard, wait: 0 })}
+      run={() => call(api.POST('/topics/{topic}/moves', { params, body: { shard, partitions: [partition] } }))}
     >
       <Failure error={error} />
       <Select
@@ -79,7 +80,9 @@ export function MovePartition({ topic, partition }: { topic: string; partition: 
         {...bind('shard')}
         value={shard}
       />
-      <Checkbox label={t('Accept that the queue IDs of RocketMQ clients change')} {...bind('confirmRocketMQ')} />
+      {broker && shard !== broker && (
+        <p>{t('RocketMQ clients keep using {broker}, which forwards their requests to this shard.', { broker })}</p>
+      )}
     </Action>
   )
 }
