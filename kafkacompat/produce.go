@@ -235,9 +235,10 @@ func (f *Front) finishAppend(
 	err := a.Err
 	if err == nil {
 		var at rocketcore.Appended
-		if at, err = a.Pending.Wait(ctx); err == nil {
-			queued, stored := a.Pending.Times()
-			r.RecordAppend(wire.Append{Topic: a.partition.name, Bytes: a.Bytes, Queued: queued, Stored: stored})
+		at, err = a.Pending.Wait(ctx)
+		queued, stored := a.Pending.Times()
+		r.RecordAppend(wire.Append{Topic: a.partition.name, Bytes: a.Bytes, Queued: queued, Stored: stored})
+		if err == nil {
 			part.BaseOffset, part.LogStartOffset = int64(at.BaseOffset), int64(at.StartOffset)
 			if a.Delayed {
 				part.BaseOffset = unknownBaseOffset(r.Conn, a.Records)

@@ -260,7 +260,7 @@ func (a *applier) resolveBundle(b *bundle, results []any, err error) {
 	now := time.Now()
 	for i, t := range b.tickets {
 		cost += t.cost()
-		t.stored = now.Sub(t.began) - t.queued
+		t.stored = now.Sub(t.began) - time.Duration(t.queued.Load())
 		if i == 0 {
 			a.l.times.stored.Observe(t.stored.Seconds())
 		}

@@ -417,23 +417,47 @@ func TestTransferToUnreachableVoter(t *testing.T) {
 	})
 }
 
-func TestLeaderWithAStuckDiskHandsOver(t *testing.T) {
+func TestStalledReplicaFailsCommandsAfterTransfer(t *testing.T) {
 	runCluster(t, quietProfile(3), func(t *testing.T, w *simWorld) {
 		old, l := w.awaitLeader(t)
 		w.write(t, l, 10, 10)
 		old.slow.Store(int64(time.Minute))
-		_, ticket := w.propose(l, simKey{3, 1}, nil)
+		_, appended := w.propose(l, simKey{3, 1}, nil)
 		w.sleep(l.opt.SlowAppend + time.Second)
-		leader, _ := w.awaitLeader(t)
-		if leader == old {
-			t.Fatal("a leader whose append takes a minute goes on")
+		_, queued := w.propose(l, simKey{4, 1}, nil)
+		if blocked := l.opt.Activity.Blocked(); !l.Stalled() || blocked < l.opt.SlowAppend {
+			t.Fatalf("stalled: %v, blocked for %v", l.Stalled(), blocked)
+		}
+		must.OK(t, l.Transfer(t.Context(), 0))
+		w.sleep(time.Second)
+		if err := appended.Rejected(); !errors.Is(err, ErrUnknownOutcome) {
+			t.Errorf("the appended command: %v", err)
+		}
+		if _, stored := appended.Times(); stored < l.opt.SlowAppend {
+			t.Errorf("the appended command has waited %v for the disk", stored)
+		}
+		if err := queued.Rejected(); !errors.Is(err, ErrNotLeader) {
+			t.Errorf("the queued command: %v", err)
 		}
 		old.slow.Store(0)
 		w.sleep(2 * time.Minute)
-		if _, err := ticket.Wait(t.Context()); err != nil {
-			t.Fatalf("the command that was on its way: %v", err)
-		}
 		w.agree(t)
+	})
+}
+
+func TestElectionAmongSlowDisks(t *testing.T) {
+	runCluster(t, quietProfile(3), func(t *testing.T, w *simWorld) {
+		_, l := w.awaitLeader(t)
+		w.write(t, l, 10, 10)
+		for _, n := range w.nodes {
+			n.slow.Store(int64(2 * time.Second))
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		must.OK(t, l.Transfer(ctx, 0))
+		for _, n := range w.nodes {
+			n.slow.Store(0)
+		}
 	})
 }
 

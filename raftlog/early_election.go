@@ -40,7 +40,7 @@ func (h *host) peerGone(id uint64) {
 func (h *host) campaignEarly() {
 	switch {
 	case !h.early.gone:
-	case h.role != raft.StateFollower:
+	case h.role != raft.StateFollower, h.l.unfit():
 		h.early.gone = false
 	case h.early.wait > 0:
 		h.early.wait--

@@ -198,15 +198,15 @@ func (h *host) turn(tick bool, next stage) {
 }
 
 func (h *host) tick() {
-	h.rn.Tick()
+	if !h.awaitsVoteSync() {
+		h.rn.Tick()
+	}
 	h.l.inbox.flushLazy(math.MaxUint64) // flush lazy commands
 	h.countVotes()
 	h.campaignEarly()
 	h.checkMajority()
 	h.tickFlow()
-	if h.inFlight > 0 && h.role == raft.StateLeader && time.Since(h.appendAt) > h.l.opt.SlowAppend {
-		h.yieldLeadership("append is taking longer than " + h.l.opt.SlowAppend.String())
-	}
+	h.checkStall()
 	if h.transfer && h.rn.BasicStatus().LeadTransferee == raft.None {
 		h.transferMissed()
 	}
@@ -302,7 +302,8 @@ func (h *host) lastIndex() uint64 { return max(h.l.seg().Last(), h.l.writer.hand
 // commands need this turn to complete. Neither does an inline round.
 func (h *host) propose(afterWrite bool) {
 	h.requeueRetries()
-	if !h.canStartRound() {
+	rejectsAll := h.l.Stalled() && h.followsPeer() // the round in progress may never end
+	if !rejectsAll && !h.canStartRound() {
 		return
 	}
 	urgent := h.l.inbox.takeUrgent()
@@ -354,10 +355,11 @@ func (h *host) observeQueueTime(bundles []*bundle) {
 	now := time.Now()
 	for _, b := range bundles {
 		for _, t := range b.tickets {
-			t.queued = now.Sub(t.began)
+			t.queued.Store(int64(now.Sub(t.began)))
+			t.taken.Store(true)
 		}
 		if !b.internal {
-			h.l.times.queued.Observe(b.tickets[0].queued.Seconds())
+			h.l.times.queued.Observe(now.Sub(b.tickets[0].began).Seconds())
 		}
 	}
 }

@@ -45,6 +45,7 @@ type Log struct {
 
 	view    atomic.Pointer[view] // read by Status and the read path
 	applied atomic.Uint64
+	stalled atomic.Bool // as of the host's last tick
 	waiters applyWaiters
 
 	leaderChanged notify.Broadcast

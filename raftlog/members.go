@@ -306,14 +306,3 @@ func (h *host) bestFollower() (best uint64) {
 	})
 	return best
 }
-
-// yieldLeadership transfers leadership because this replica cannot do the leader's work.
-func (h *host) yieldLeadership(reason string) {
-	if h.transfer {
-		return
-	}
-	if id := h.bestFollower(); id != 0 {
-		h.l.logger.Warn("transferring leadership", "to", id, "reason", reason)
-		_ = h.transferTo(id)
-	}
-}

@@ -20,19 +20,13 @@ func (l *Log) NoMajority() bool {
 }
 
 // checkMajority fails the tickets of entries that this replica appended as leader, once the quorum is considered lost.
-// Entries that commit later are still applied; the others are not proposed again.
 func (h *host) checkMajority() {
 	before := h.noMajority
 	if h.noMajority = h.l.NoMajority(); before || !h.noMajority {
 		return
 	}
 	h.l.leaderChanged.Notify()
-	for _, list := range h.waiting {
-		for _, b := range list {
-			h.failTickets(b.tickets, ErrMajorityLost)
-			b.tickets = nil
-		}
-	}
+	h.failAppended(ErrMajorityLost)
 }
 
 // notLeaderError returns the error for a command proposed on a non-leader.

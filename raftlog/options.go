@@ -63,7 +63,7 @@ type Options struct {
 	ElectionTicks int
 	// HeartbeatTicks is the leader's heartbeat interval. Default 2.
 	HeartbeatTicks int
-	// SlowAppend is how long one append may take before a leader with followers transfers leadership. Default 3 s.
+	// SlowAppend is how long one append may take before the replica counts as stalled; see Log.Stalled. Default 3 s.
 	SlowAppend time.Duration
 	// NoMajorityAfter is how long a replica may be without a leader before it considers the quorum lost. Commands that
 	// it appended as leader then fail with ErrMajorityLost, and new proposals with ErrNoMajority. Default 3 s; negative
@@ -89,6 +89,11 @@ type Options struct {
 	Space *diskspace.Monitor
 	// UseReserve exempts the log from flow control by disk space: it may use the whole reserve.
 	UseReserve bool
+
+	// Activity times the writes and syncs; the logs of a disk share it. Default: one for this log alone.
+	Activity *DiskActivity
+	// Unfit reports whether other replicas should win elections. It must not block. Default: never.
+	Unfit func() bool
 
 	// Now is the wall clock. Default time.Now.
 	Now func() time.Time
@@ -126,6 +131,9 @@ func (o Options) WithDefaults() Options {
 	o.SnapshotBytesPerSecond = cmp.Or(o.SnapshotBytesPerSecond, 64<<20)
 	if o.Integrity == nil {
 		o.Integrity = &Integrity{}
+	}
+	if o.Activity == nil {
+		o.Activity = &DiskActivity{}
 	}
 	if o.Now == nil {
 		o.Now = time.Now

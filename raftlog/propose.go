@@ -27,13 +27,32 @@ type Ticket struct {
 	number uint64 // position in the inbox; 0 if the command is not lazy
 	inline bool
 
-	began          time.Time
-	queued, stored time.Duration // see Times
+	// See Times.
+	began  time.Time
+	taken  atomic.Bool // by a write round
+	queued atomic.Int64
+	stored time.Duration
 }
 
 // Times returns how long the command was queued until a write round took it, and how long it then took to be applied.
-// Both are valid once Done is closed without an error.
-func (t *Ticket) Times() (queued, stored time.Duration) { return t.queued, t.stored }
+// If it has not been applied, the stage that it has reached lasts until now.
+func (t *Ticket) Times() (queued, stored time.Duration) {
+	if t.began.IsZero() {
+		return 0, 0
+	}
+	if !t.taken.Load() {
+		return time.Since(t.began), 0
+	}
+	queued = time.Duration(t.queued.Load())
+	select {
+	case <-t.done:
+		if t.err == nil {
+			return queued, t.stored
+		}
+	default:
+	}
+	return queued, time.Since(t.began) - queued
+}
 
 // Done returns a channel that is closed when the outcome is known. Calling Done flushes a lazy command.
 func (t *Ticket) Done() <-chan struct{} {

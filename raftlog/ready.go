@@ -34,7 +34,9 @@ func (h *host) ready(rd raft.Ready) {
 		case raft.LocalApplyThread:
 			h.toApplier(m)
 		default:
-			h.l.send(h.encode(m), m.GetTo())
+			if !h.withholds(m) {
+				h.l.send(h.encode(m), m.GetTo())
+			}
 		}
 	}
 }

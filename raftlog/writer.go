@@ -236,7 +236,10 @@ func (w *writer) write(work *appendWork) error {
 	if hard == nil && len(work.entries) == 0 {
 		return nil
 	}
-	if err := w.l.seg().Append(clampCommit(hard, work.entries), work.entries); err != nil {
+	err := w.l.opt.Activity.Track(func() error {
+		return w.l.seg().Append(clampCommit(hard, work.entries), work.entries)
+	})
+	if err != nil {
 		return err
 	}
 	w.unsynced.Store(true) // not earlier: a sync that begins during the write would clear it without covering the write
@@ -279,7 +282,7 @@ func (w *writer) sync() error {
 		return nil
 	}
 	start := time.Now()
-	err := w.l.seg().Sync()
+	err := w.l.opt.Activity.Sync(w.l.seg().Sync)
 	if err != nil {
 		w.unsynced.Store(true) // other callers that rely on this sync get the error too
 	}

@@ -30,7 +30,7 @@ func TestTornAppendCommitsNothingSuperseded(t *testing.T) {
 		fs := vfs.NewFault(1)
 		seg, err := segment.Create(options(fs), 1, 1, segment.HardState{Term: old, Commit: 1})
 		must.OK(t, err)
-		l := &Log{}
+		l := &Log{opt: Options{}.WithDefaults()}
 		l.files.Store(&files{seg: seg})
 		w := &writer{l: l}
 		must.OK(t, w.write(&appendWork{entries: []segment.Entry{entry(2, old), entry(3, old), entry(4, old)}}))

@@ -33,10 +33,10 @@ func send(r *handler.Request) remoting.Result {
 	sending := r.Node.Produce.Start(s)
 	result := remoting.Deferred(func(ctx context.Context) *remoting.Command {
 		sent, err := sending.Wait(ctx)
+		r.RecordAppend(wire.Append{Topic: s.Topic.Name, Bytes: sent.Bytes, Queued: sent.Queued, Stored: sent.Stored})
 		if err != nil {
 			return r.Fail(err)
 		}
-		r.RecordAppend(wire.Append{Topic: s.Topic.Name, Bytes: sent.Bytes, Queued: sent.Queued, Stored: sent.Stored})
 		return sentResponse(r, &sent)
 	}).ReuseRequest()
 	if pending := sending.Appending(); pending.StoredInline() {

@@ -298,8 +298,8 @@ func (p *Pending) Then(f func(stored bool)) {
 	p.ticket.Then(f)
 }
 
-// Times returns how long a stored append was queued, and how long the log then took to store it. It is valid after
-// Wait.
+// Times returns how long an append was queued, and how long the log then worked on it. It is valid after Wait, even
+// if that failed.
 func (p *Pending) Times() (queued, stored time.Duration) {
 	if p.ticket == nil {
 		return 0, 0

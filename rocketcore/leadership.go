@@ -25,11 +25,11 @@ func (s *Store) Lead(ctx context.Context, f func(ctx context.Context, term uint6
 	s.log.Lead(ctx, func(ctx context.Context, term raftlog.Term) { f(ctx, uint64(term)) })
 }
 
-// HasLeader reports whether this replica leads the shard or has recently heard from the leader. If so, its applied
-// state lags only by the replication latency.
+// HasLeader reports whether this replica leads the shard or has recently heard from the leader, and its disk is not
+// stalled. If so, its applied state lags only by the replication latency.
 func (s *Store) HasLeader() bool {
 	leader, _ := s.log.Leader()
-	return leader != 0
+	return leader != 0 && !s.log.Stalled()
 }
 
 // CatchesUp reports whether this replica's log has unapplied entries, in which case an offset beyond a queue's end may

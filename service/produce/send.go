@@ -210,7 +210,9 @@ func (s *PendingSend) stored(ctx context.Context) (Sent, error) {
 	}
 	appended, err := s.pending.Wait(ctx)
 	if err != nil {
-		return Sent{}, s.to.Explain(err)
+		failed := Sent{Bytes: len(s.batch.bytes)} // for the slow request log
+		failed.Queued, failed.Stored = s.pending.Times()
+		return failed, s.to.Explain(err)
 	}
 	s.service.meter.Sent.Add(int64(len(s.send.Items)))
 	ids := len(s.send.Items)
