@@ -31,6 +31,7 @@ type Broker struct {
 	log        *slog.Logger
 	metrics    *metrics.Registry
 	health     *health
+	contact    contact
 	dirs       *logDirs
 	disk       *diskWatch // of the data directory
 	integrity  *raftlog.Integrity
@@ -206,6 +207,11 @@ func (b *Broker) open(ctx context.Context) error {
 	}
 	b.meta = meta
 	b.metadata.Store(meta)
+	for _, d := range b.dirs.all {
+		b.run(func(ctx context.Context) { b.sampleDisk(ctx, d) })
+		b.run(func(ctx context.Context) { b.checkDisk(ctx, d) })
+	}
+	b.metrics.Rows(b.reportFitness)
 	stats.RegisterLogStatus(b.metrics, "metadata", meta.Status)
 	b.metrics.GaugeFunc("duolog_metadata_quorum_reached", "1 if this node can reach the leader of the metadata quorum.",
 		func() float64 {
@@ -283,7 +289,11 @@ func (b *Broker) open(ctx context.Context) error {
 	if b.api != nil {
 		b.api.open()
 	}
-	b.health.setReadinessCheck(b.shards.stopBlocker)
+	if b.peers != nil {
+		b.run(b.checkContact)
+		b.run(func(ctx context.Context) { meta.Log().Lead(ctx, b.yieldQuorum) })
+	}
+	b.health.setReadinessCheck(b.shards.stopBlocker, b.dataDirUnusable)
 	b.health.ready()
 	return nil
 }
@@ -315,6 +325,8 @@ func (b *Broker) quorum() kraft.Config {
 	c.Options.Log.Now, c.Options.ShardsPerNode = b.opts.Now, b.opts.ShardsPerNode
 	c.Options.Log.Integrity = b.integrity
 	c.Options.Log.Space, c.Options.Log.UseReserve = b.disk.monitor, true
+	dataDir := b.dirs.all[0]
+	c.Options.Log.Activity, c.Options.Log.Unfit = &dataDir.fitness.activity, b.avoidsElections(dataDir)
 	if b.peers != nil {
 		c.Network, c.Address = b.peers, b.peerAddress()
 	}

@@ -20,6 +20,7 @@ type health struct {
 	failure  error
 	degraded func() string // describes why the serving node is degraded; may be nil
 	unready  func() string // describes why other nodes cannot rely on the serving node yet; may be nil
+	unusable func() bool   // reports whether the node's own fault keeps it from serving clients; may be nil
 }
 
 func newHealth() *health { return &health{began: time.Now(), phase: "starting"} }
@@ -85,11 +86,19 @@ func (h *health) setDegradedCheck(lacks func() string) {
 	h.degraded = lacks
 }
 
-// setReadinessCheck sets the function that describes why a serving node cannot be relied on yet.
-func (h *health) setReadinessCheck(awaits func() string) {
+// setReadinessCheck sets the functions that describe why a serving node cannot be relied on, and report whether it
+// cannot even serve clients.
+func (h *health) setReadinessCheck(awaits func() string, unusable func() bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.unready = awaits
+	h.unready, h.unusable = awaits, unusable
+}
+
+func (h *health) isUnusable() bool {
+	h.mu.Lock()
+	check := h.unusable
+	h.mu.Unlock()
+	return check != nil && check()
 }
 
 // runCheck calls one of the check functions. It returns "" if the function is not set yet.
@@ -136,7 +145,7 @@ func (h *health) serveReadyz(w http.ResponseWriter, r *http.Request) {
 	default:
 		awaits, lacks := h.runCheck(&h.unready), h.runCheck(&h.degraded)
 		switch {
-		case awaits != "" && !r.URL.Query().Has(servesClients):
+		case awaits != "" && (!r.URL.Query().Has(servesClients) || h.isUnusable()):
 			writeText(w, http.StatusServiceUnavailable, "not ready: "+awaits)
 		case cmp.Or(lacks, awaits) != "":
 			writeText(w, http.StatusOK, "ready, but "+cmp.Or(lacks, awaits))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/duolog/duolog/internal/ticks"
@@ -55,13 +56,14 @@ func (l *leadership) reportBehind(ctx context.Context, shard *image.Shard, behin
 // up, no other node with a replica of them may be stopped.
 func (s *shards) catchingUp() string {
 	var names []string
+	unconfirmed := s.unconfirmed()
 	for shard := range s.b.meta.Image().Shards() {
 		replica, ours := shard.ReplicaOn(s.b.id())
 		switch store, open := s.store(shard.ID); {
 		case !ours:
 		case open && store.Log().Fork() != nil:
 			names = append(names, shard.Name+" (log diverged from the leader's)")
-		case !open || shard.Lags(replica):
+		case !open || shard.Lags(replica) || unconfirmed[shard.ID]:
 			names = append(names, shard.Name)
 		}
 	}
@@ -69,6 +71,32 @@ func (s *shards) catchingUp() string {
 		return ""
 	}
 	return "this node is still catching up on " + strings.Join(names, ", ") + "; do not stop another node yet"
+}
+
+// confirmTimeout limits the wait of a readiness probe for the shards' leaders.
+const confirmTimeout = 750 * time.Millisecond
+
+// unconfirmed returns the shards whose local replica cannot prove that it is up to date. Without the quorum, the
+// in-sync sets in the image are frozen, so the replicas ask their leaders.
+func (s *shards) unconfirmed() map[image.ShardID]bool {
+	if s.b.meta.QuorumReachable() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(s.b.ctx, confirmTimeout)
+	defer cancel()
+	failed := map[image.ShardID]bool{}
+	var mu sync.Mutex
+	var barriers sync.WaitGroup
+	for id, store := range *s.open.Load() {
+		barriers.Go(func() {
+			err := awaitLeader(ctx, store)
+			mu.Lock()
+			defer mu.Unlock()
+			failed[id] = err != nil
+		})
+	}
+	barriers.Wait()
+	return failed
 }
 
 // followers tracks the progress of a shard's replicas since this node became leader.

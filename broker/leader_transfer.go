@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/stats"
 	"github.com/duolog/duolog/internal/ticks"
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
-	"github.com/duolog/duolog/protocol/peer"
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore"
 )
@@ -22,6 +22,7 @@ import (
 // A shard's leader transfers leadership in these cases:
 //
 //   - The shard's preferred leader, its first replica, regains leadership once it has been healthy for a while.
+//   - A replica that is unfit to lead (fitness.go) yields to one that is fit, also in the metadata quorum.
 //   - A node whose disk is full rejects writes. A replica with free space leads until the node has space again.
 //   - Kafka clients send requests only to leaders, so a node without a Kafka listener yields to a node that has one.
 //     RocketMQ clients can use any node with a RocketMQ listener, which forwards their requests.
@@ -38,8 +39,8 @@ const (
 	handBackAfter = 3 * time.Second
 	// handBackLag is the maximum lag, in entries, of a transfer target.
 	handBackLag = 100
-	// diskCheckTimeout limits the query of a node's free disk space.
-	diskCheckTimeout = 500 * time.Millisecond
+	// maxTargetSync is the sync time from which a disk is too slow to be worth an election.
+	maxTargetSync = time.Second
 )
 
 // transfer moves the shard's leadership whenever another node should lead.
@@ -51,14 +52,19 @@ func (l *leadership) transfer(ctx context.Context) {
 		if !ok {
 			continue
 		}
-		if l.b.dirs.of(l.id).disk.full() != nil {
-			l.transferToAny(ctx, shard, shard.Replicas, "disk full")
+		if state := l.b.fitness(l.dir); state.persists {
+			l.transferToAny(ctx, shard, shard.Replicas, "node is unfit to lead", state.problem)
+			healthySince = time.Time{}
+			continue
+		}
+		if l.dir.disk.full() != nil {
+			l.transferToAny(ctx, shard, shard.Replicas, "disk full", stats.Problem{})
 		}
 		if !l.hasKafkaListener(l.b.id()) {
 			candidates := slices.DeleteFunc(slices.Clone(shard.Replicas), func(r image.Replica) bool {
 				return !l.hasKafkaListener(r.Node)
 			})
-			l.transferToAny(ctx, shard, candidates, "this node has no Kafka listener")
+			l.transferToAny(ctx, shard, candidates, "this node has no Kafka listener", stats.Problem{})
 			if len(candidates) == 0 && !warned && l.anyKafkaListener() {
 				warned = true
 				l.b.log.Warn("Kafka clients cannot reach shard: none of the nodes with a Kafka listener has a replica",
@@ -69,18 +75,89 @@ func (l *leadership) transfer(ctx context.Context) {
 	}
 }
 
-// transferToAny transfers leadership to the first of the replicas that can lead.
-func (l *leadership) transferToAny(ctx context.Context, shard *image.Shard, replicas []image.Replica, reason string) {
-	for _, r := range replicas {
-		if !l.couldLead(ctx, r, l.store) {
-			continue
-		}
-		ctx, cancel := context.WithTimeout(ctx, transferTimeout)
-		defer cancel()
-		err := l.store.Log().Transfer(ctx, raftlog.ReplicaID(r.ID))
-		l.b.log.Warn(reason+": transferring shard leadership", "shard", shard.Name, "node", r.Node, "err", err)
+// transferToAny transfers leadership to the best of the replicas, if any can lead. problem is this node's, if it has
+// one.
+func (l *leadership) transferToAny(
+	ctx context.Context, shard *image.Shard, replicas []image.Replica, reason string, problem stats.Problem,
+) {
+	log := l.store.Log()
+	to, found := l.b.successor(ctx, log, l.eligible(replicas), problem)
+	if !found {
 		return
 	}
+	err := transferTo(ctx, log, to)
+	l.b.log.Warn(reason+": transferring shard leadership", "shard", shard.Name, "node", to.Node, "err", err)
+}
+
+// transferTo transfers a log's leadership on behalf of a leader task, whose context ends when the transfer succeeds.
+func transferTo(ctx context.Context, log *raftlog.Log, to image.Replica) error {
+	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
+	defer cancel()
+	if err := log.Transfer(ctx, raftlog.ReplicaID(to.ID)); !errors.Is(err, raftlog.ErrNotLeader) {
+		return err
+	}
+	return nil
+}
+
+// yieldQuorum runs while this node leads the metadata quorum, and transfers that leadership if the disk of the data
+// directory cannot keep up. The leader of the quorum has none of the other problems.
+func (b *Broker) yieldQuorum(ctx context.Context, _ raftlog.Term) {
+	log, dir := b.meta.Log(), b.dirs.all[0]
+	for range ticks.Every(ctx, transferInterval) {
+		state := dir.fitness.verdict.state()
+		reason := "node is unfit to lead"
+		switch {
+		case state.persists:
+		case log.Stalled() && dir.disk.monitor.Waiting() > 0:
+			reason = "disk full"
+		default:
+			continue
+		}
+		if to, found := b.successor(ctx, log, b.quorumReplicas(), state.problem); found {
+			err := transferTo(ctx, log, to)
+			b.log.Warn(reason+": transferring metadata quorum leadership", "node", to.Node, "err", err)
+		}
+	}
+}
+
+// quorumReplicas returns the replicas of the metadata log.
+func (b *Broker) quorumReplicas() (replicas []image.Replica) {
+	if q, known := b.meta.Image().Quorum(); known {
+		for _, m := range q.Members {
+			replicas = append(replicas, image.Replica{Node: m.Node, ID: m.Replica})
+		}
+	}
+	return replicas
+}
+
+// successor returns the first of a log's replicas that can take over. One on probation is the last resort. If this
+// node's problem is its disk, the successor's disk must be better.
+func (b *Broker) successor(
+	ctx context.Context, log *raftlog.Log, replicas []image.Replica, problem stats.Problem,
+) (best image.Replica, found bool) {
+	for _, r := range replicas {
+		report, ok := b.candidate(ctx, log, r)
+		switch {
+		case !ok, problem.Dir != "" && report.SyncTime >= maxTargetSync:
+		case !report.Probation:
+			return r, true
+		case !found:
+			best, found = r, true
+		}
+	}
+	return best, found
+}
+
+// candidate returns the report of another replica if it is a voter, is caught up enough to lead immediately, and does
+// not decline.
+func (b *Broker) candidate(ctx context.Context, log *raftlog.Log, r image.Replica) (*fitnessReport, bool) {
+	p := log.Progress()[raftlog.ReplicaID(r.ID)]
+	if r.Node == b.id() || !p.Active || p.Learner || p.Match+handBackLag < log.Last() {
+		return nil, false
+	}
+	uid := log.UID()
+	report, err := b.peers.fitnessOf(ctx, r.Node, fitnessRequest{Log: uid[:]})
+	return report, err == nil && report.Declines == ""
 }
 
 // handBack transfers leadership to the preferred leader once that has been healthy for handBackAfter. It returns the
@@ -96,8 +173,12 @@ func (l *leadership) handBack(ctx context.Context, shard *image.Shard, healthySi
 	case time.Since(healthySince) < handBackAfter:
 		return healthySince
 	}
-	if !l.couldLead(ctx, preferred, l.store) {
+	report, ok := l.couldLead(ctx, preferred, l.store)
+	if !ok || report.Probation || report.SyncTime >= maxTargetSync {
 		return time.Time{}
+	}
+	if farSlower(report.SyncTime, l.dir.fitness.highEstimate()) {
+		return time.Time{} // the preferred leader may not have noticed yet
 	}
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
@@ -107,16 +188,22 @@ func (l *leadership) handBack(ctx context.Context, shard *image.Shard, healthySi
 	return time.Time{} // a failed transfer is not retried immediately
 }
 
-// couldLead reports whether another replica is a voter, is caught up enough to lead immediately, and has free disk
-// space.
-func (s *shards) couldLead(ctx context.Context, r image.Replica, store *rocketcore.Store) bool {
-	node, ok := s.b.meta.Image().Node(r.Node)
-	if !ok || node.Fenced || r.Node == s.b.id() || s.hasKafkaListener(s.b.id()) && !s.hasKafkaListener(r.Node) {
-		return false
+// couldLead is Broker.candidate for an eligible replica of a shard.
+func (s *shards) couldLead(ctx context.Context, r image.Replica, store *rocketcore.Store) (*fitnessReport, bool) {
+	if len(s.eligible([]image.Replica{r})) == 0 {
+		return nil, false
 	}
-	p := store.Log().Progress()[raftlog.ReplicaID(r.ID)]
-	return p.Active && !p.Learner && p.Match+handBackLag >= store.Log().Status().Last &&
-		s.b.peers.hasDiskSpace(ctx, r.Node, store.Log().UID())
+	return s.b.candidate(ctx, store.Log(), r)
+}
+
+// eligible returns the replicas whose nodes clients can reach as well as this one. Stale metadata may show a node as
+// fenced that no longer is; the node's own report then decides.
+func (s *shards) eligible(replicas []image.Replica) []image.Replica {
+	stale := s.b.contact.witnessed.Load() != nil
+	return slices.DeleteFunc(slices.Clone(replicas), func(r image.Replica) bool {
+		node, ok := s.b.meta.Image().Node(r.Node)
+		return !ok || node.Fenced && !stale || s.hasKafkaListener(s.b.id()) && !s.hasKafkaListener(r.Node)
+	})
 }
 
 func (s *shards) anyKafkaListener() bool {
@@ -136,22 +223,6 @@ func (s *shards) hasKafkaListener(id image.NodeID) bool {
 	})
 }
 
-// hasDiskSpace reports whether a node has free disk space and its replica of a log has no corrupt file.
-func (p *peers) hasDiskSpace(ctx context.Context, node image.NodeID, log raftlog.UID) bool {
-	ctx, cancel := context.WithTimeout(ctx, diskCheckTimeout)
-	defer cancel()
-	_, err := p.mesh.Call(ctx, int32(node), serviceDiskSpace, false, log[:])
-	return err == nil
-}
-
-// handleDiskSpace serves hasDiskSpace.
-func (p *peers) handleDiskSpace(_ context.Context, _ peer.Identity, log []byte) ([]byte, error) {
-	if err := p.checkReplica(log); err != nil {
-		return nil, err
-	}
-	return nil, p.b.diskOf(log).full()
-}
-
 // handOver transfers all of this node's leaderships before shutdown. A failure costs one election, and is expected when
 // the other nodes are shutting down too.
 func (s *shards) handOver(ctx context.Context) {
@@ -164,7 +235,11 @@ func (s *shards) handOver(ctx context.Context) {
 			continue
 		}
 		moving.Go(func() {
-			if err := store.Log().HandOver(ctx); err == nil {
+			var replicas []image.Replica
+			if shard, ok := s.b.meta.Image().Shard(id); ok {
+				replicas = s.eligible(shard.Replicas)
+			}
+			if err := s.b.handOverLog(ctx, store.Log(), replicas); err == nil {
 				moved.Store(true)
 			} else {
 				s.b.log.Info("failed to transfer shard leadership before shutdown", "shard", id, "err", err)
@@ -172,8 +247,10 @@ func (s *shards) handOver(ctx context.Context) {
 		})
 	}
 	moving.Wait()
-	if err := s.b.meta.HandOver(ctx); err != nil {
-		s.b.log.Info("failed to transfer metadata quorum leadership before shutdown", "err", err)
+	if status := s.b.meta.Status(); status.IsLeader && len(status.Voters) > 1 {
+		if err := s.b.handOverLog(ctx, s.b.meta.Log(), s.b.quorumReplicas()); err != nil {
+			s.b.log.Info("failed to transfer metadata quorum leadership before shutdown", "err", err)
+		}
 	}
 	if moved.Load() {
 		// Keep serving briefly, so that clients are redirected to the new leaders. A client whose connection closed
@@ -181,6 +258,31 @@ func (s *shards) handOver(ctx context.Context) {
 		<-time.After(s.b.opts.DrainTimeout / redirectShare)
 	}
 }
+
+// handOverLog transfers a log's leadership to a fit replica or, failing that, to any voter.
+func (b *Broker) handOverLog(ctx context.Context, log *raftlog.Log, replicas []image.Replica) error {
+	choosing, cancel := context.WithTimeout(ctx, transferTimeout/4)
+	defer cancel()
+	// A leader periodically resets which followers are active, until they respond to its next heartbeat.
+	for range successorAttempts {
+		if to, found := b.successor(choosing, log, replicas, stats.Problem{}); found {
+			if log.Transfer(ctx, raftlog.ReplicaID(to.ID)) == nil {
+				return nil
+			}
+			break
+		}
+		select {
+		case <-time.After(successorRetry):
+		case <-choosing.Done():
+		}
+	}
+	return log.HandOver(ctx)
+}
+
+const (
+	successorAttempts = 3
+	successorRetry    = 60 * time.Millisecond
+)
 
 // redirectShare gives a tenth of the drain timeout to redirecting clients after the leadership transfers.
 const redirectShare = 10
@@ -199,12 +301,13 @@ func (n node) Elect(ctx context.Context, shard *image.Shard, to image.Replica) (
 		return 0, rocketcore.ErrNotLeader
 	}
 	for range ticks.Every(ctx, electInterval) { // a leader periodically resets which followers are active
-		if n.b.shards.couldLead(ctx, to, store) {
+		if _, ok := n.b.shards.couldLead(ctx, to, store); ok {
 			break
 		}
 	}
 	if ctx.Err() != nil {
-		return 0, errors.New("the replica is down or lagging, its disk is full, or its node has no Kafka listener")
+		return 0, errors.New("the replica is down, lagging or unfit to lead, its disk is full, or its node has no " +
+			"Kafka listener")
 	}
 	others := slices.DeleteFunc(shard.Nodes(), func(id image.NodeID) bool { return id == to.Node })
 	if _, err := n.Propose(ctx,

@@ -16,11 +16,12 @@ type leadership struct {
 	*shards
 	id    image.ShardID
 	store *rocketcore.Store
+	dir   *logDir
 	term  uint64
 }
 
 // leadOne runs the leader's tasks whenever this node leads the shard, until ctx is done or the replica stops.
-func (s *shards) leadOne(ctx context.Context, id image.ShardID, store *rocketcore.Store) {
+func (s *shards) leadOne(ctx context.Context, id image.ShardID, store *rocketcore.Store, dir *logDir) {
 	select {
 	case <-s.ready:
 	case <-ctx.Done():
@@ -28,7 +29,7 @@ func (s *shards) leadOne(ctx context.Context, id image.ShardID, store *rocketcor
 	}
 	store.Lead(ctx, func(ctx context.Context, term uint64) {
 		s.again.Notify() // the previous leader may have left queues to open or delete
-		l := &leadership{s, id, store, term}
+		l := &leadership{s, id, store, dir, term}
 		tasks := append(s.b.remote.leaderTasks(id, store), l.report, l.movePartitions)
 		if s.b.peers != nil {
 			tasks = append(tasks, l.reconfigure, l.reportInSync, l.transfer)
@@ -89,7 +90,7 @@ func (s *shards) reportAll(ctx context.Context) error {
 	for id, store := range *s.open.Load() {
 		for store.Log().Serving() {
 			term, _ := store.Leadership()
-			err := (&leadership{s, id, store, term}).reportOnce(ctx)
+			err := (&leadership{s, id, store, s.b.dirs.of(id), term}).reportOnce(ctx)
 			if err == nil {
 				break
 			}

@@ -31,17 +31,33 @@ const (
 
 // probe returns an error if a directory's disk has failed or was unmounted.
 func (l *logDirs) probe(d *logDir) error {
-	fs := l.b.opts.FS
-	_, err := fs.Size(path.Join(d.path, lockFile))
-	if err == nil {
-		err = vfs.WriteFile(fs, path.Join(d.path, probeFile), []byte("written to detect a failed disk\n"))
-	}
+	err := d.fitness.activity.Track(func() error { return l.writeProbe(d) })
 	for _, exhausted := range []error{vfs.ErrNoSpace, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM} {
 		if errors.Is(err, exhausted) {
 			return nil
 		}
 	}
 	return err
+}
+
+// writeProbe overwrites the probe file in place, so that its sync costs as much as that of a log.
+func (l *logDirs) writeProbe(d *logDir) error {
+	fs, name := l.b.opts.FS, path.Join(d.path, probeFile)
+	if _, err := fs.Size(path.Join(d.path, lockFile)); err != nil {
+		return err
+	}
+	file, err := fs.OpenReadWrite(name)
+	if errors.Is(err, vfs.ErrNotExist) {
+		file, err = fs.Create(name)
+	}
+	if err != nil {
+		return err
+	}
+	_, err = file.WriteAt([]byte("written to detect a failed disk\n"), 0)
+	if err == nil {
+		err = d.fitness.activity.Sync(file.SyncData)
+	}
+	return errors.Join(err, file.Close())
 }
 
 // failsWith takes a directory offline if its disk is the cause of err, and reports whether it is offline.
@@ -214,14 +230,14 @@ func (s *shards) reserve(id image.ShardID, bytes int64) bool {
 	return false
 }
 
-// diskOf returns the disk of a log's local replica, or the data directory's.
-func (b *Broker) diskOf(log []byte) *diskWatch {
+// dirOf returns the directory of a log's local replica, or the data directory.
+func (b *Broker) dirOf(log []byte) *logDir {
 	if meta := b.metadata.Load(); meta != nil && len(log) == len(raftlog.UID{}) {
 		for shard := range meta.Image().Shards() {
 			if shard.UID == image.UUID(log) {
-				return b.dirs.of(shard.ID).disk
+				return b.dirs.of(shard.ID)
 			}
 		}
 	}
-	return b.disk
+	return b.dirs.all[0]
 }

@@ -27,6 +27,7 @@ type logDir struct {
 	lock     io.Closer       // nil if the directory was offline at startup
 	manifest *LogDirManifest // as found at startup; nil if there was none
 	disk     *diskWatch
+	fitness  diskFitness
 	failure  atomic.Pointer[error] // why the directory is offline until the next start
 }
 

@@ -141,7 +141,7 @@ func TestRejoinUnderUnknownLeader(t *testing.T) {
 	await(t, "node 4 votes", func() bool { return len(nodes[0].meta.Status().Voters) == 4 })
 	await(t, "node 4 leads the quorum", func() bool {
 		for _, b := range nodes[:2] {
-			_ = b.meta.HandOver(testContext(t)) // hand over from the current leader; may take several rounds
+			_ = b.meta.Log().HandOver(testContext(t)) // hand over from the current leader; may take several rounds
 		}
 		return fourth.meta.QuorumLeader() == 4
 	})

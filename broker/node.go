@@ -27,7 +27,9 @@ func (n node) ID() image.NodeID { return n.b.id() }
 func (n node) Image() *image.Image { return n.b.shards.image() }
 
 // Barrier waits until Image includes every change committed before the call.
-func (n node) Barrier(ctx context.Context) error { return n.b.meta.Barrier(ctx) }
+func (n node) Barrier(ctx context.Context) error {
+	return n.b.contact.whileFresh(ctx, n.b.meta.Barrier)
+}
 
 // Changed returns a channel that is closed when the metadata is newer than after.
 func (n node) Changed(after uint64) <-chan struct{} { return n.b.meta.Changed(after) }
@@ -57,10 +59,14 @@ func (n node) Propose(ctx context.Context, cmd controller.Command) (any, error) 
 			return nil, err
 		}
 	}
-	result, err := n.b.meta.Propose(ctx, cmd)
-	if err == nil && opensQueues {
-		err = n.awaitQueues(ctx)
-	}
+	var result any
+	err := n.b.contact.whileFresh(ctx, func(ctx context.Context) (err error) {
+		result, err = n.b.meta.Propose(ctx, cmd)
+		if err == nil && opensQueues {
+			err = n.awaitQueues(ctx)
+		}
+		return err
+	})
 	return result, err
 }
 
@@ -102,7 +108,11 @@ func (n node) Quorum() kafkacompat.Quorum {
 
 // AllocateProducerIDs allocates a block of producer ids.
 func (n node) AllocateProducerIDs(ctx context.Context) (first int64, count int, err error) {
-	return n.b.meta.AllocateProducerIDs(ctx)
+	err = n.b.contact.whileFresh(ctx, func(ctx context.Context) (err error) {
+		first, count, err = n.b.meta.AllocateProducerIDs(ctx)
+		return err
+	})
+	return first, count, err
 }
 
 // topicMessageBytes returns the upper bound of a topic's max.message.bytes: the largest message that this node can

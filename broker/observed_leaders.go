@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -18,6 +19,7 @@ import (
 type observedImage struct {
 	of, with *image.Image
 	changed  []*image.Shard // the shards that differ, ordered by id
+	hidden   bool           // this node is shown as fenced
 }
 
 // observeInterval is the polling interval for changes without a notification: peer reachability and the leader
@@ -58,19 +60,27 @@ func (s *shards) observe(ctx context.Context) {
 
 func (s *shards) observeOnce(img *image.Image) {
 	changed := s.overrides(img)
-	if now := s.observed.Load(); now != nil && now.of == img && slices.EqualFunc(now.changed, changed, sameLeadership) {
+	witnessed := s.b.contact.witnessed.Load()
+	hidden := witnessed != nil && witnessed.hidden
+	if now := s.observed.Load(); now != nil && now.of == img && now.hidden == hidden &&
+		slices.EqualFunc(now.changed, changed, sameLeadership) {
 		return
 	}
-	if len(changed) == 0 {
+	var records []image.Record
+	for _, shard := range changed {
+		records = append(records, shard)
+	}
+	if self, registered := img.Node(s.b.id()); registered && hidden {
+		fenced := *self
+		fenced.Fenced = true
+		records = append(records, &fenced)
+	}
+	if len(records) == 0 {
 		s.observed.Store(nil)
 		return
 	}
-	records := make([]image.Record, len(changed))
-	for i, shard := range changed {
-		records[i] = shard
-	}
 	if with, err := img.Apply(records...); err == nil {
-		s.observed.Store(&observedImage{img, with.At(img.Version()), changed})
+		s.observed.Store(&observedImage{img, with.At(img.Version()), changed, hidden})
 	}
 }
 
@@ -88,7 +98,13 @@ func (s *shards) overrides(img *image.Image) (changed []*image.Shard) {
 		if here {
 			next = s.newerLeader(shard, store)
 		}
+		leader, witnessed := s.b.contact.witnessedLeader(shard.ID)
+		_, knownReplica := shard.KeptOn(leader.Node)
 		switch {
+		case witnessed && knownReplica && leader.Term >= cmp.Or(next, shard).Term:
+			corrected := *shard
+			corrected.Leader, corrected.Term = leader.Node, leader.Term
+			next = &corrected
 		case next != nil:
 		case here && store.Log().NoMajority() && !s.b.meta.QuorumReachable():
 			next = s.rotateLeader(img, shard, store.Log().Leaderless())

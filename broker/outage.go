@@ -125,6 +125,9 @@ func (b *Broker) unreachableNodes(img *image.Image) (nodes []image.NodeID) {
 // that it has. A replica that does not may be partitioned, or not a member yet, while the others continue; the metadata
 // then decides, as for remote shards.
 func (s *shards) acceptsWrites(shard *image.Shard, down []image.NodeID) bool {
+	if _, witnessed := s.b.contact.witnessedLeader(shard.ID); witnessed {
+		return true
+	}
 	if store, here := s.store(shard.ID); here {
 		own, member := shard.ReplicaOn(s.b.id())
 		switch {
@@ -205,11 +208,18 @@ func (o *outage) String() string {
 	return description + ": " + describeUnreachable(o.down)
 }
 
-// stopBlocker returns the reason why no other node can safely be stopped, or "": local replicas are lagging, or too few
-// other replicas are left.
+// stopBlocker returns the reason why no other node can safely be stopped, or "": this node is unfit, its replicas are
+// lagging, or too few other replicas are left.
 func (s *shards) stopBlocker() string {
+	var reasons []string
+	if unfit := s.b.unfitReason(); unfit != "" {
+		reasons = append(reasons, unfit)
+	}
 	if o := s.outage.Load(); o != nil && o.local {
-		return o.String()
+		reasons = append(reasons, o.String())
+	}
+	if len(reasons) > 0 {
+		return strings.Join(reasons, "; ")
 	}
 	return s.catchingUp()
 }
@@ -229,7 +239,7 @@ func (b *Broker) degradedReason() string {
 	if partitions != "" && quorum != "" {
 		quorum = leaderlessQuorum // partitions already includes the remedy
 	}
-	reasons := []string{b.dirs.problem(), partitions, quorum, b.connections.problem()}
+	reasons := []string{b.unfitReason(), b.dirs.problem(), partitions, quorum, b.connections.problem()}
 	return strings.Join(slices.DeleteFunc(reasons, func(s string) bool { return s == "" }), "; ")
 }
 

@@ -28,7 +28,7 @@ const (
 	serviceMetadata  peer.Service = 1 // metadata quorum requests
 	serviceFiles     peer.Service = 2 // files of a log's snapshot
 	serviceShard     peer.Service = 3 // commands for a shard's leader
-	serviceDiskSpace peer.Service = 4 // whether a node has disk space for writes
+	serviceDiskSpace peer.Service = 4 // whether a replica can lead, for nodes without serviceFitness
 	serviceAddress   peer.Service = 6 // address lookup of a node
 	serviceBackup    peer.Service = 7 // copies of a shard's log
 
@@ -36,6 +36,7 @@ const (
 	serviceNodes  peer.Service = 14 // ids of the cluster's nodes
 
 	serviceSecurity peer.Service = 20 // the node's security profile
+	serviceFitness  peer.Service = 24 // whether a replica can lead, and the node's view of the cluster
 
 	serviceAnnounce peer.Service = 30 // exchange of the nodes' current addresses
 )
@@ -93,6 +94,7 @@ func newPeers(b *Broker) *peers {
 	p.mesh.Handle(serviceFiles, p.handleFileRead)
 	p.mesh.Handle(serviceRepair, p.serveRepair)
 	p.mesh.Handle(serviceDiskSpace, p.handleDiskSpace)
+	p.mesh.Handle(serviceFitness, p.handleFitness)
 	p.mesh.Handle(serviceAddress, p.handleAddress)
 	p.mesh.Handle(serviceAnnounce, p.handleAnnounce)
 	p.mesh.Handle(serviceNodes, p.handleNodes)

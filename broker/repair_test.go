@@ -221,7 +221,11 @@ func TestCorruptReplicaRejectsLeadership(t *testing.T) {
 	await(t, "the corruption is recorded", func() bool { return s.read(store, 0) != nil && store.Log().Corrupt() })
 	for id, other := range *s.nodes[0].shards.open.Load() {
 		await(t, fmt.Sprintf("node 1 accepts shard %d only if it is sound", id), func() bool {
-			return s.nodes[1].peers.hasDiskSpace(testContext(t), 1, other.Log().UID()) == (other != store)
+			uid := other.Log().UID()
+			report, err := s.nodes[1].peers.fitnessOf(testContext(t), 1, fitnessRequest{Log: uid[:]})
+			legacy := s.nodes[1].peers.legacyFitnessOf(testContext(t), 1, fitnessRequest{Log: uid[:]})
+			sound := other != store
+			return err == nil && (report.Declines == "") == sound && (legacy.Declines == "") == sound
 		})
 	}
 	if s.nodes[0].peers.checkReplica(nil) == nil {

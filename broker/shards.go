@@ -214,6 +214,7 @@ func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
 	}
 	c.Options.Log.Integrity = s.b.integrity
 	c.Options.Log.Space = dir.disk.monitor
+	c.Options.Log.Activity, c.Options.Log.Unfit = &dir.fitness.activity, s.b.avoidsElections(dir)
 	if s.b.peers != nil {
 		c.Transport = s.b.peers.Transport(c.UID, func(id raftlog.ReplicaID) image.NodeID {
 			return s.nodeOf(shard.ID, id)
@@ -255,7 +256,7 @@ func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
 	stats.RegisterLogStatus(s.b.metrics, shard.Name, store.Log().Status)
 	stats.RegisterLogCounters(s.b.metrics, shard.Name, store.Log().Metrics)
 	s.b.run(func(ctx context.Context) { s.watch(ctx, shard, store) })
-	s.b.run(func(ctx context.Context) { s.leadOne(ctx, shard.ID, store) })
+	s.b.run(func(ctx context.Context) { s.leadOne(ctx, shard.ID, store, dir) })
 	if s.b.peers != nil {
 		s.b.run(func(ctx context.Context) { s.watchLeaders(ctx, store.Log()) })
 	}

@@ -21,7 +21,7 @@ func newStats(b *Broker) *stats.Collector {
 			o := cmp.Or(b.shards.outage.Load(), &outage{})
 			return o.count, o.held
 		},
-		Calls: b.calls,
+		Problems: b.problems, Calls: b.calls,
 	})
 }
 

@@ -1402,9 +1402,11 @@ components:
       type: object
       required: [code]
       properties:
-        code: {type: string, enum: [node_down, no_quorum, partitions_offline, under_replicated, disk_nearly_full, disk_full]}
+        code: {type: string, enum: [node_down, no_quorum, partitions_offline, under_replicated, disk_nearly_full, disk_full, disk_hung, disk_slow, fenced, stale_metadata, broken_link]}
         node: {type: integer}
         count: {type: integer, description: Number of affected partitions}
+        dir: {type: string, description: The log directory whose disk is hung or slow}
+        peer: {type: integer, description: The node at the other end of a broken link}
     Rate:
       type: object
       required: [time, kafkaIn, kafkaOut, rocketmqIn, rocketmqOut, mqttIn, mqttOut]

@@ -29,6 +29,8 @@ type problem struct {
 	Code  string `json:"code"`
 	Node  *int32 `json:"node,omitempty"`
 	Count int    `json:"count,omitempty"`
+	Dir   string `json:"dir,omitempty"`
+	Peer  *int32 `json:"peer,omitempty"`
 }
 
 // worstGroups is the number of most-lagging groups in the overview.
@@ -70,6 +72,15 @@ func (o *overview) evaluate(quorum bool, shards []shard, reports []stats.NodeSta
 	for _, n := range o.Nodes {
 		if down[image.NodeID(n.ID)] = !n.Up; !n.Up {
 			warnings = append(warnings, problem{Code: "node_down", Node: &n.ID})
+		}
+	}
+	for _, n := range reports {
+		for _, p := range n.Problems {
+			unfit := problem{Code: string(p.Cause), Node: &n.ID, Dir: p.Dir}
+			if p.Cause == stats.BrokenLink {
+				unfit.Peer = &p.Peer
+			}
+			warnings = append(warnings, unfit)
 		}
 	}
 	offline, under := 0, 0

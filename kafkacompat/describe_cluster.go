@@ -54,8 +54,8 @@ func (f *Front) clusterBrokers(req *kmsg.DescribeClusterRequest, resp *kmsg.Desc
 			NodeID: int32(n.ID), Host: address.Host, Port: int32(address.Port), IsFenced: n.Fenced,
 			Rack: orNull(n.Rack),
 		})
-		if !n.Fenced && (n.ID == f.svc.ID() || resp.ControllerID < 0) {
-			resp.ControllerID = int32(n.ID)
+		if !n.Fenced {
+			resp.ControllerID = f.chooseController(resp.ControllerID, n.ID)
 		}
 	}
 }

@@ -22,6 +22,8 @@ type Node interface {
 	LogDirs() []LogDir
 	// Quorum returns this node's view of the metadata quorum.
 	Quorum() Quorum
+	// Unfit reports whether the node has a problem, such as a slow disk, that makes it unfit to lead.
+	Unfit() bool
 }
 
 // Front serves Kafka clients. Several listeners may use it concurrently.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"iter"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -21,7 +22,7 @@ import (
 // operations; v9 flexible; v10 topic ids in responses, v12 in requests; v13 a top-level error.
 //
 // Addresses are those of the client's listener. Every node accepts admin requests, so this node is reported as the
-// controller. If a topic is auto-created, the response waits until it is ready.
+// controller unless it is unfit. If a topic is auto-created, the response waits until it is ready.
 
 // errNoAddress closes the connection, because an empty broker list makes clients forget the cluster (kafka.md I-45).
 var errNoAddress = errors.New("this node has not registered an address for this listener yet")
@@ -30,6 +31,9 @@ func (f *Front) metadata(ctx context.Context, r *kafka.Request) (kafka.Response,
 	req := r.Body.(*kmsg.MetadataRequest)
 	img := f.createMissing(ctx, req)
 	resp := f.metadataOf(img, r.Conn.Listener())
+	if strings.HasPrefix(r.Conn.ClientID(), toolClientID) && f.node.Unfit() {
+		f.identifySelf(resp, img, r.Conn.Listener())
+	}
 	if len(resp.Brokers) == 0 {
 		return nil, errNoAddress
 	}
@@ -62,9 +66,7 @@ func (f *Front) metadataOf(img *image.Image, listener string) *kmsg.MetadataResp
 		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{
 			NodeID: int32(n.ID), Host: address.Host, Port: int32(address.Port), Rack: orNull(n.Rack),
 		})
-		if n.ID == f.svc.ID() || resp.ControllerID < 0 {
-			resp.ControllerID = int32(n.ID)
-		}
+		resp.ControllerID = f.chooseController(resp.ControllerID, n.ID)
 	}
 	return resp
 }
@@ -86,6 +88,39 @@ func listedBrokers(img *image.Image, listener string, includeFenced bool) []*ima
 		return all
 	}
 	return unfenced
+}
+
+// toolClientID starts the client ids of duolog's command line and HTTP API. They take the controller to be the node
+// that they are connected to, for example to describe and alter its settings.
+const toolClientID = "duolog"
+
+// identifySelf makes this node the controller of a response, even if it is fenced.
+func (f *Front) identifySelf(resp *kmsg.MetadataResponse, img *image.Image, listener string) {
+	self, registered := img.Node(f.svc.ID())
+	if !registered {
+		return
+	}
+	address, ok := self.Listener(listener)
+	if !ok {
+		return
+	}
+	id := int32(self.ID)
+	resp.ControllerID = id
+	if !slices.ContainsFunc(resp.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == id }) {
+		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{
+			NodeID: id, Host: address.Host, Port: int32(address.Port), Rack: orNull(self.Rack),
+		})
+	}
+}
+
+// chooseController returns the better of two nodes for admin requests; chosen is -1 if there is only the candidate.
+// This node is the best, unless it is unfit: admin requests wait for its disks.
+func (f *Front) chooseController(chosen int32, candidate image.NodeID) int32 {
+	self := f.svc.ID()
+	if chosen < 0 || candidate == self && !f.node.Unfit() || chosen == int32(self) && f.node.Unfit() {
+		return int32(candidate)
+	}
+	return chosen
 }
 
 // createMissing auto-creates the missing topics that a request names, if both broker and request allow it, and returns

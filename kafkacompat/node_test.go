@@ -203,6 +203,8 @@ func (n *testNode) Quorum() Quorum {
 	}
 }
 
+func (n *testNode) Unfit() bool { return false }
+
 func (n *testNode) LogDirs() []LogDir {
 	dir := LogDir{Path: "/data", Free: 1 << 30, Total: 4 << 30}
 	for s := range n.Image().Shards() {

@@ -29,6 +29,7 @@ type Node struct {
 	process          [8]byte       // random prefix of this process's proposal marks
 	proposals        atomic.Uint64 // counter for proposal marks
 	lastHeartbeatAck atomic.Int64  // uptime at the last heartbeat response from a remote quorum leader
+	withdrawn        atomic.Bool   // see Withdraw
 
 	watchMu sync.Mutex
 	watch   sessions // guarded by watching; the other nodes' heartbeats, while this one leads the quorum
@@ -213,6 +214,9 @@ func (n *Node) Barrier(ctx context.Context) error {
 // Status returns the status of the metadata log.
 func (n *Node) Status() raftlog.Status { return n.log.Status() }
 
+// Applied returns the last entry of the metadata log that Image includes.
+func (n *Node) Applied() raftlog.Index { return n.log.Applied() }
+
 // Checkpoint saves the image now; otherwise it is saved as the log grows.
 func (n *Node) Checkpoint() error { return n.log.Checkpoint() }
 
@@ -228,13 +232,8 @@ func (n *Node) NewID() image.UUID {
 	return id
 }
 
-// HandOver transfers the quorum's leadership to another voter before a clean stop.
-func (n *Node) HandOver(ctx context.Context) error {
-	if s := n.log.Status(); !s.IsLeader || len(s.Voters) < 2 {
-		return nil
-	}
-	return n.log.HandOver(ctx)
-}
+// Log returns the metadata log, for leadership transfers.
+func (n *Node) Log() *raftlog.Log { return n.log }
 
 // Close stops the heartbeats and closes the metadata log. Pending proposals fail with one of raftlog's errors.
 func (n *Node) Close() error {

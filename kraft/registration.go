@@ -206,7 +206,9 @@ func (n *Node) uptime() time.Duration { return time.Since(n.began) }
 // ownHeartbeat returns this node's heartbeat.
 func (n *Node) ownHeartbeat() heartbeatRequest {
 	identity, wanted := n.registrationState()
-	return heartbeatRequest{Node: n.cfg.NodeID, Incarnation: identity.Incarnation, Shown: wanted == shown}
+	return heartbeatRequest{
+		Node: n.cfg.NodeID, Incarnation: identity.Incarnation, Shown: wanted == shown && !n.withdrawn.Load(),
+	}
 }
 
 // sendHeartbeat sends one heartbeat to the quorum leader. A lost heartbeat is not retried.

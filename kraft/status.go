@@ -37,16 +37,22 @@ func (n *Node) Quorum(ctx context.Context) Quorum {
 	if leader == image.NoNode || leader == n.cfg.NodeID || n.cfg.Network == nil {
 		return n.ownView()
 	}
-	body, err := n.cfg.Network.Call(ctx, leader, []byte{requestQuorum})
-	if err == nil {
-		var q Quorum
-		// An older version that has just lost leadership responds with a follower's view.
-		if q, err = decodeQuorum(body); err == nil && q.Leader == leader {
-			return q
-		}
+	q, err := n.QuorumAt(ctx, leader)
+	// An older version that has just lost leadership responds with a follower's view.
+	if err == nil && q.Leader == leader {
+		return q
 	}
 	n.cfg.Logger.Debug("quorum leader did not return the quorum status", "leader", leader, "err", err)
 	return n.ownView()
+}
+
+// QuorumAt returns another node's view of the quorum.
+func (n *Node) QuorumAt(ctx context.Context, node image.NodeID) (Quorum, error) {
+	body, err := n.cfg.Network.Call(ctx, node, []byte{requestQuorum})
+	if err != nil {
+		return Quorum{}, err
+	}
+	return decodeQuorum(body)
 }
 
 // activityWindow covers one raft heartbeat and its response. Raft clears its activity flags once per election timeout,

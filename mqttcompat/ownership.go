@@ -72,6 +72,7 @@ func (f *Front) watchFencing(ctx context.Context) {
 		}
 		select {
 		case <-f.svc.Changed(img.Version()):
+		case <-time.After(fencingInterval):
 		case <-ctx.Done():
 			return
 		}
@@ -79,6 +80,8 @@ func (f *Front) watchFencing(ctx context.Context) {
 }
 
 const (
+	// fencingInterval is the period of watchFencing on a node with stale metadata, which gets no new image version.
+	fencingInterval = time.Second
 	// probeInterval is the period at which a node checks that it reaches the shards of its sessions.
 	probeInterval = 5 * time.Second
 	// verifyProbes is the number of probes after which it verifies all sessions.

@@ -154,6 +154,7 @@ type Options struct {
 	Remote Remote // tiered storage
 
 	InjectedFaults rocketcore.InjectedFaults // used only by test/sim
+	FitnessFaults  FitnessFaults             // used only by test/sim
 	AfterMoveStep  func(step string)         // used only by tests, to interrupt a move of slots or of a partition
 
 	// Kafka clients.
@@ -399,4 +400,10 @@ func (o Options) Validate() error {
 		return errors.New("listeners: at least one Kafka or RocketMQ listener is required")
 	}
 	return o.validateRole()
+}
+
+// FitnessFaults disable the safeguards against half-failed nodes, to show that the simulation detects the consequences.
+type FitnessFaults struct {
+	AlwaysFit   bool // a node ignores the problems that make it unfit to lead
+	NoProbation bool // a node accepts leadership as soon as a problem is over
 }

@@ -33,6 +33,7 @@ type Node struct {
 	Disk      func() *diskspace.Monitor                  // of the fullest log directory, which DataDir describes
 	DataDir   func() (dir string, free, total int64)
 	Outage    func() (all, local int) // unavailable partitions, and those with a local replica
+	Problems  func() []Problem
 	Listeners func() []Listener
 
 	Calls *rpc.Registry
@@ -99,7 +100,13 @@ type Response struct {
 	Unreachable []int32 `json:"-"`
 }
 
+func (r *Response) hasProblems() bool {
+	return slices.ContainsFunc(r.Nodes, func(n NodeStats) bool { return len(n.Problems) > 0 })
+}
+
 const (
+	// fencedTimeout limits the wait for a fenced node, which is more likely down than unfit.
+	fencedTimeout = 500 * time.Millisecond
 	// statsTimeout limits the wait for a hung node.
 	statsTimeout = 3 * time.Second
 	// Results with at least cacheMinRows rows are cached for cacheTTL, so that many open consoles cost no more than
@@ -147,14 +154,23 @@ func (s *Collector) Collect(ctx context.Context, q Request) *Response {
 	responses := make([]*Response, len(nodes))
 	var wg sync.WaitGroup
 	for i, n := range nodes {
-		if !n.Fenced || n.ID == s.id() || n.Role == image.ControllerRole {
-			// on error, the node is down or runs a build before 0.1.0
-			wg.Go(func() {
-				if response, err := s.Query(ctx, n.ID, q); err == nil {
-					responses[i] = response
-				}
-			})
+		serving := !n.Fenced || n.ID == s.id() || n.Role == image.ControllerRole
+		if !serving && !q.Nodes {
+			continue
 		}
+		wg.Go(func() {
+			ctx := ctx
+			if !serving {
+				limited, cancel := context.WithTimeout(ctx, fencedTimeout)
+				defer cancel()
+				ctx = limited
+			}
+			// on error, the node is down or runs a build before 0.1.0
+			response, err := s.Query(ctx, n.ID, q)
+			if err == nil && (serving || response.hasProblems()) {
+				responses[i] = response
+			}
+		})
 	}
 	wg.Wait()
 	all := &Response{Unreachable: []int32{}}

@@ -18,6 +18,7 @@ type NodeStats struct {
 	Clients                  int
 	Delayed, HalfMessages    int64
 	Rates                    []Rate
+	Problems                 []Problem `json:",omitempty"`
 }
 
 // Rate is the number of messages per second that clients wrote and read.
@@ -36,6 +37,7 @@ func (s *Collector) nodeStats() NodeStats {
 	o, disk := s.node.Options(), s.node.Disk().Refresh()
 	n := NodeStats{ID: o.NodeID, Version: o.Version, DiskFull: disk.Level >= diskspace.Full}
 	n.DataDir, n.DiskFree, n.DiskTotal = s.node.DataDir()
+	n.Problems = s.node.Problems()
 	n.DiskNearlyFull = disk.Level > diskspace.Normal
 	for _, l := range s.node.Listeners() {
 		n.Clients += l.Connections()

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/broker/stats"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/internal/vfs"
 )
@@ -41,6 +42,7 @@ type doctor struct {
 	*dial
 	dataDir  string
 	down     []int32 // nodes unreachable from their peers or from this machine
+	unfit    map[int32][]stats.Problem
 	findings []finding
 	progress *activity
 
@@ -250,17 +252,22 @@ func (d *doctor) visit(ctx context.Context, bootstrap *admin.Client, cluster adm
 		d.note(verdictWarning, fmt.Sprintf("node %d", b.ID), "", "cannot read settings: %v", err)
 		return false
 	}
+	settings := settingsOf(configs)
+	d.nodeSettings[b.ID] = settings
+	v := &nodeCheck{
+		doctor: d, node: fmt.Sprintf("node %d", b.ID), cluster: cluster, settings: settings,
+		remote: isRemote(ctx, b.Address), isUnfit: len(d.unfit[b.ID]) > 0,
+	}
+	v.checkListeners(ctx, configs)
+	return true
+}
+
+func settingsOf(configs []admin.Config) map[string]string {
 	settings := map[string]string{}
 	for _, c := range configs {
 		settings[c.Name] = valueOf(c.Value)
 	}
-	d.nodeSettings[b.ID] = settings
-	v := &nodeCheck{
-		doctor: d, node: fmt.Sprintf("node %d", b.ID), cluster: cluster, settings: settings,
-		remote: isRemote(ctx, b.Address),
-	}
-	v.checkListeners(ctx, configs)
-	return true
+	return settings
 }
 
 // checkDataDir checks the local data directory and its lock. It is used when no node responds.

@@ -33,6 +33,7 @@ func (d *doctor) checkNodes(ctx context.Context, c *admin.Client) clusterState {
 	if err != nil {
 		d.note(verdictWarning, "topics", "", "cannot list topics: %v", err)
 	}
+	d.unfit = d.findUnfit(ctx, nodes)
 	d.classifyNodes(&now, nodes, topics)
 	return now
 }
@@ -72,16 +73,20 @@ func (d *doctor) classifyNodes(now *clusterState, nodes []admin.Node, topics []a
 			}
 		}
 	}
+	down = slices.DeleteFunc(down, func(id int32) bool { return len(d.unfit[id]) > 0 }) // it has just responded
 	slices.Sort(down)
 	d.down = slices.Compact(down)
 	d.reportDownNodes(*now)
 
 	const wait = "do not stop another node until /readyz of this one returns 200; it shows the progress"
 	ids := slices.AppendSeq(slices.Collect(maps.Keys(members)), maps.Keys(behind))
+	ids = slices.AppendSeq(ids, maps.Keys(d.unfit))
 	slices.Sort(ids)
 	for _, id := range slices.Compact(ids) {
 		switch node := fmt.Sprintf("node %d", id); {
 		case d.isDown(id):
+		case len(d.unfit[id]) > 0:
+			d.reportUnfit(id)
 		case members[id].Rejoining:
 			d.note(verdictWarning, node, wait,
 				"rejoining with a new data directory; copying the metadata log, then its replicas")
@@ -131,7 +136,11 @@ func (d *doctor) reportDownNodes(now clusterState) {
 
 // checkQuorum reports whether the metadata quorum is available and whether all its voters are active.
 func (d *doctor) checkQuorum(now clusterState) {
-	const what, start = "metadata quorum", "start the missing nodes (duolog quorum status)"
+	const what = "metadata quorum"
+	start := "start the missing nodes (duolog quorum status)"
+	if slices.ContainsFunc(inactiveVoters(&now.quorum), func(id int32) bool { return len(d.unfit[id]) > 0 }) {
+		start = "repair the nodes that are unfit to lead, and start any that are down (duolog quorum status)"
+	}
 	q := now.quorum
 	if now.denied != nil {
 		d.note(verdictWarning, what, "use --login with a user that has Describe on the cluster", "not checked: %v",

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/broker/stats"
 )
 
 func TestDoctorDistinguishesNodeStates(t *testing.T) {
@@ -17,6 +18,7 @@ func TestDoctorDistinguishesNodeStates(t *testing.T) {
 		fenced     bool
 		inSync     []int32
 		leaderless bool
+		metrics    string   // of the third node
 		want       []string // prefixes of the findings
 	}{
 		"healthy": {third: admin.QuorumNode{Active: true}, inSync: []int32{1, 2, 3}, want: []string{allActive}},
@@ -30,6 +32,16 @@ func TestDoctorDistinguishesNodeStates(t *testing.T) {
 		"stopped while rejoining": {third: admin.QuorumNode{Rejoining: true}, inSync: []int32{1, 2}, want: down},
 		"copying replicas": {third: admin.QuorumNode{Active: true}, inSync: []int32{1, 2},
 			want: []string{"warning node 3, replicas: 1 partition out of sync; copying", allActive}},
+		"hung disk": {third: admin.QuorumNode{Active: true}, inSync: []int32{1, 2},
+			metrics: `duolog_node_unfit{cause="fenced",dir="",peer=""} 0` + "\n" +
+				`duolog_node_unfit{cause="disk_hung",dir="/d",peer=""} 1` + "\n",
+			want: []string{"wrong node 3: running, but unfit to lead: the disk of log directory /d is", allActive}},
+		"cut off from the quorum's leader": {fenced: true, inSync: []int32{1, 2},
+			metrics: `duolog_node_unfit{cause="fenced",dir="",peer=""} 1`,
+			want:    []string{"wrong node 3: running, but unfit to lead: it is fenced", down[1]}},
+		"broken link": {third: admin.QuorumNode{Active: true}, inSync: []int32{1, 2, 3},
+			metrics: `duolog_node_unfit{cause="broken_link",dir="",peer="2"} 1`,
+			want:    []string{"wrong node 3: running, but unfit to lead: it cannot reach node 2", allActive}},
 		"no leader": {inSync: []int32{1, 2}, leaderless: true,
 			want: []string{"wrong cluster: start node 3: ", "wrong metadata quorum: 2 of 3 voters active, no leader"}},
 	} {
@@ -37,6 +49,7 @@ func TestDoctorDistinguishesNodeStates(t *testing.T) {
 			c.third.ID = 3
 			voters := []admin.QuorumNode{{ID: 1, Active: true}, {ID: 2, Active: true}, c.third}
 			d, now := &doctor{}, clusterState{quorum: admin.Quorum{Leader: 1, Voters: voters}}
+			d.unfit = map[int32][]stats.Problem{3: problemsIn(c.metrics)}
 			if c.leaderless {
 				now.quorum.Leader, now.leaderless = -1, errors.New("no leader")
 			}

@@ -27,6 +27,7 @@ type nodeCheck struct {
 	node       string // "node 1"
 	cluster    admin.Members
 	settings   map[string]string
+	isUnfit    bool // reported already
 	remote     bool // the node runs on another machine
 }
 
@@ -50,7 +51,7 @@ func (v *nodeCheck) checkListeners(ctx context.Context, configs []admin.Config) 
 	for i, l := range listeners {
 		address := advertisedAddress(l)
 		check := "listener " + l.Name
-		if v.remote && hostport.IsLoopback(l.Host) && hostport.IsLoopback(l.AdvertisedHost) {
+		if v.isLocalOnly(l) {
 			v.note(verdictOK, check, "", "bound to %s for clients on the node's own machine; not checked", address)
 			continue
 		}
@@ -85,6 +86,11 @@ func (v *nodeCheck) checkListeners(ctx context.Context, configs []admin.Config) 
 			v.checkProcess(ctx, l, address)
 		}
 	}
+}
+
+// isLocalOnly reports whether a listener serves only its own machine, which is not this one.
+func (v *nodeCheck) isLocalOnly(l config.Listener) bool {
+	return v.remote && hostport.IsLoopback(l.Host) && hostport.IsLoopback(l.AdvertisedHost)
 }
 
 // probe performs a client's first request on a listener and describes the result.
@@ -293,11 +299,12 @@ func (v *nodeCheck) checkProcess(ctx context.Context, l config.Listener, address
 	v.checkSchemas(values)
 }
 
+const maxMetricsBytes = 16 << 20
+
 // gauges reads the metrics that have no labels.
 func gauges(text io.Reader) map[string]float64 {
-	const maxBytes = 16 << 20
 	values := map[string]float64{}
-	lines := bufio.NewScanner(io.LimitReader(text, maxBytes))
+	lines := bufio.NewScanner(io.LimitReader(text, maxMetricsBytes))
 	lines.Buffer(nil, 1<<20)
 	for lines.Scan() {
 		name, value, ok := strings.Cut(lines.Text(), " ")

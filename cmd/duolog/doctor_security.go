@@ -123,6 +123,9 @@ func (v *nodeCheck) probeHTTP(ctx context.Context, l config.Listener, address st
 	if err != nil {
 		return "", err
 	}
+	if v.isUnfit {
+		return "responds", nil // it has served the metrics, and would only repeat the problem
+	}
 	return readyVia(ctx, client, listenerURL(l, address), true)
 }
 

@@ -29,6 +29,14 @@ groups:
           summary: "log directory {{ $labels.dir }} of {{ $labels.instance }} has failed"
           description: "replace the disk and restart the node; duolog doctor shows whether its replicas were recreated"
           runbook: docs/disks.md#when-a-disk-fails
+      - alert: DuologNodeUnfit
+        # The window keeps an intermittent fault from resolving and firing again.
+        expr: max_over_time(duolog_node_unfit[2m]) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is unfit to lead: {{ $labels.cause }}{{ with $labels.dir }} in {{ . }}{{ end }}{{ with $labels.peer }} to node {{ . }}{{ end }}"
+          description: "do not stop another node; /readyz of {{ $labels.instance }} and duolog doctor describe the problem"
+          runbook: docs/troubleshooting.md#a-node-is-unfit-to-lead
       - alert: DuologDiskNearlyFull
         expr: duolog_disk_used_ratio > 0.85
         for: 5m

@@ -22,6 +22,30 @@ tests:
               description: "the last line of the node's log gives the cause; /readyz reports startup progress"
               runbook: docs/troubleshooting.md#a-node-is-down
       - {<<: *down, eval_time: 2d}
+  - name: an unfit node alerts with its cause, also between the episodes of an intermittent fault
+    interval: 1m
+    input_series:
+      - {series: 'duolog_node_unfit{instance="one", cause="disk_hung", dir="/data"}', values: '0x4 1 0 1 0x10'}
+      - {series: 'duolog_node_unfit{instance="one", cause="fenced"}', values: '0x20'}
+      - {series: 'duolog_node_unfit{instance="two", cause="broken_link", peer="3"}', values: '_x15 1x5'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: DuologNodeUnfit, exp_alerts: []}
+      - eval_time: 6m
+        alertname: DuologNodeUnfit
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: one, cause: disk_hung, dir: /data}
+            exp_annotations:
+              summary: "one is unfit to lead: disk_hung in /data"
+              description: "do not stop another node; /readyz of one and duolog doctor describe the problem"
+              runbook: docs/troubleshooting.md#a-node-is-unfit-to-lead
+      - eval_time: 17m
+        alertname: DuologNodeUnfit
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: two, cause: broken_link, peer: "3"}
+            exp_annotations:
+              summary: "two is unfit to lead: broken_link to node 3"
+              description: "do not stop another node; /readyz of two and duolog doctor describe the problem"
+              runbook: docs/troubleshooting.md#a-node-is-unfit-to-lead
   - name: a stuck move alerts, a series of moves does not; rack violations and skew alert once per cluster
     interval: 1m
     input_series:

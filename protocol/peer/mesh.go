@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -189,6 +190,22 @@ func (m *Mesh) Disconnect(node int32) {
 			l.disconnect()
 		}
 	}
+}
+
+// Unreachable returns, in ascending order, the nodes to which the last connection attempt failed. Unlike ConnError,
+// it triggers no attempt.
+func (m *Mesh) Unreachable() (nodes []int32) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for key, l := range m.links {
+		l.mu.Lock()
+		if l.down != nil && !key.bulk {
+			nodes = append(nodes, key.node)
+		}
+		l.mu.Unlock()
+	}
+	slices.Sort(nodes)
+	return nodes
 }
 
 // link returns the connection for a node, nil after Close.

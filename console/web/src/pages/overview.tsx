@@ -49,7 +49,7 @@ export function OverviewPage() {
   )
 }
 
-function describe({ code, node = 0, count = 0 }: Schema['Problem']) {
+function describe({ code, node = 0, count = 0, dir = '', peer = 0 }: Schema['Problem']) {
   return {
     node_down: t('Node {node} is down.', { node }),
     no_quorum: t('The metadata quorum has no leader.'),
@@ -57,6 +57,11 @@ function describe({ code, node = 0, count = 0 }: Schema['Problem']) {
     under_replicated: t('Under-replicated partitions: {count}.', { count }),
     disk_nearly_full: t('The disk of node {node} is nearly full.', { node }),
     disk_full: t('The disk of node {node} is full.', { node }),
+    disk_hung: t('The disk of {dir} on node {node} is hung.', { node, dir }),
+    disk_slow: t('The disk of {dir} on node {node} is far slower than those of the other nodes.', { node, dir }),
+    fenced: t('Node {node} is fenced: it cannot reach the leader of the metadata quorum.', { node }),
+    stale_metadata: t('The metadata of node {node} is stale.', { node }),
+    broken_link: t('Node {node} cannot reach node {peer}.', { node, peer }),
   }[code]
 }
 

@@ -1,0 +1,247 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/duolog/duolog/broker/stats"
+	"github.com/duolog/duolog/internal/ticks"
+	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/raftlog"
+)
+
+// A node cannot tell from its own metadata that the metadata is stale, or that the node has been fenced since. It
+// therefore asks a witness: the leader of the metadata quorum, or a node that reaches the leader. While the quorum is
+// lost there is no witness, and all nodes stay fit.
+
+const (
+	// staleChecks is the number of checks after which the node must have applied the metadata that a witness had.
+	staleChecks = 10
+	// linkChecks is the number of checks for which a link must be down. It outlasts a connection attempt.
+	linkChecks = 6
+	// maxWitnesses limits the nodes that one check queries.
+	maxWitnesses = 3
+)
+
+// errStaleMetadata wraps a timeout, which clients of all protocols retry.
+var errStaleMetadata = fmt.Errorf("this node's metadata is stale; use another node: %w", context.DeadlineExceeded)
+
+// contact is the state of this node's contact with the rest of the cluster.
+type contact struct {
+	verdict verdict
+	// witnessed is a witness's latest report while the local metadata is out of date, and otherwise nil.
+	witnessed current[witnessed]
+
+	mu      sync.Mutex      // guards the fields below
+	fresh   context.Context // cancelled while witnessed is set; nil before its first use
+	outdate context.CancelFunc
+}
+
+// witnessed is the information with which a node corrects its stale metadata for clients.
+type witnessed struct {
+	leaders map[image.ShardID]shardLeader // of the shards that accept writes
+	hidden  bool                          // this node leads nothing, and does not advertise itself
+}
+
+func (c *contact) setWitnessed(w *witnessed) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.witnessed.Store(w)
+	if w != nil && c.fresh != nil {
+		c.outdate()
+		c.fresh = nil
+	}
+}
+
+// whileFresh runs an operation that waits for the local metadata, and aborts it if that metadata is or becomes stale.
+func (c *contact) whileFresh(ctx context.Context, operation func(context.Context) error) error {
+	c.mu.Lock()
+	if c.witnessed.Load() != nil {
+		c.mu.Unlock()
+		return errStaleMetadata
+	}
+	if c.fresh == nil {
+		c.fresh, c.outdate = context.WithCancel(context.Background())
+	}
+	fresh := c.fresh
+	c.mu.Unlock()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stop := context.AfterFunc(fresh, func() { cancel(errStaleMetadata) })
+	defer stop()
+	return operation(ctx)
+}
+
+// contactCheck is the state of the periodic check of the node's contact with the cluster.
+type contactCheck struct {
+	b *Broker
+
+	awaited      raftlog.Index // a metadata entry that a witness has applied
+	behindChecks int           // checks since this node should have applied it
+	fencedChecks int
+	linkChecks   map[int32]int // by node
+	nextWitness  int
+}
+
+// checkContact keeps the node's verdict up to date until ctx is done. The node must have unfenced itself.
+func (b *Broker) checkContact(ctx context.Context) {
+	c := &contactCheck{b: b}
+	for range ticks.Every(ctx, fitnessInterval) {
+		witness, responded := c.findWitness(ctx)
+		if b.health.stopping() {
+			return
+		}
+		if witness == nil && !responded && b.contact.verdict.state().persists {
+			continue // isolation is no recovery
+		}
+		problem := c.evaluate(witness)
+		b.recordFitness(&b.contact.verdict, problem, "")
+		c.redirectClients(ctx, witness)
+	}
+}
+
+// findWitness returns the report with the newest metadata, or nil, and whether any node responded.
+func (c *contactCheck) findWitness(ctx context.Context) (witness *fitnessReport, responded bool) {
+	b := c.b
+	leader := b.meta.QuorumLeader()
+	if leader == b.id() {
+		return nil, true
+	}
+	request := fitnessRequest{Leaders: c.behindChecks >= confirmChecks || c.fencedChecks > 0}
+	if b.meta.QuorumReachable() {
+		report, err := b.peers.fitnessOf(ctx, leader, request)
+		if err == nil && report.HasQuorum {
+			return report, true
+		}
+		if err == nil && report.legacy {
+			return b.peers.legacyWitness(ctx, leader), true
+		}
+	}
+	requests := map[image.NodeID]fitnessRequest{}
+	for _, id := range c.candidates() {
+		requests[id] = request
+	}
+	for id, report := range b.peers.fitnessOfAll(ctx, requests) {
+		responded = true
+		if report.legacy {
+			report = b.peers.legacyWitness(ctx, id)
+		}
+		if report != nil && report.HasQuorum && (witness == nil || report.Applied > witness.Applied) {
+			witness = report
+		}
+	}
+	return witness, responded
+}
+
+// candidates returns the next few of the nodes that may be reachable.
+func (c *contactCheck) candidates() (nodes []image.NodeID) {
+	down := c.b.peers.mesh.Unreachable()
+	others := slices.DeleteFunc(c.b.peers.others(), func(id int32) bool { return slices.Contains(down, id) })
+	for range min(len(others), maxWitnesses) {
+		c.nextWitness++
+		nodes = append(nodes, image.NodeID(others[c.nextWitness%len(others)]))
+	}
+	return nodes
+}
+
+// evaluate returns the node's problem, given a witness's report or nil.
+func (c *contactCheck) evaluate(witness *fitnessReport) stats.Problem {
+	b := c.b
+	applied := b.meta.Applied()
+	self, _ := b.meta.Image().Node(b.id())
+	fenced := self == nil || self.Fenced
+	switch {
+	case witness == nil:
+		c.awaited, c.behindChecks = 0, 0
+	case applied >= c.awaited:
+		c.awaited, c.behindChecks = witness.Applied, 0
+	default:
+		c.behindChecks++
+	}
+	if witness != nil && !witness.legacy && witness.Applied > applied {
+		fenced = witness.CallerFenced
+	}
+	c.fencedChecks = countIf(c.fencedChecks, fenced)
+	peer, broken := c.brokenLink(witness)
+
+	current := b.contact.verdict.state().problem.Cause
+	switch {
+	case c.fencedChecks > 0 && current == stats.Fenced:
+		return stats.Problem{Cause: stats.Fenced}
+	case c.behindChecks >= staleChecks, c.fencedChecks > 0 && current == stats.StaleMetadata:
+		return stats.Problem{Cause: stats.StaleMetadata} // which fences the node in turn
+	case c.fencedChecks >= confirmChecks:
+		return stats.Problem{Cause: stats.Fenced}
+	case broken:
+		return stats.Problem{Cause: stats.BrokenLink, Peer: peer}
+	}
+	return stats.Problem{}
+}
+
+// brokenLink returns a serving node that the quorum's leader reaches and this node does not. Neither end of such a link
+// should lead: the other end could not replicate from it, forward requests to it, or complete transactions on it.
+func (c *contactCheck) brokenLink(witness *fitnessReport) (peer int32, found bool) {
+	previous := c.linkChecks
+	c.linkChecks = map[int32]int{}
+	for _, id := range c.b.peers.mesh.Unreachable() {
+		node, known := c.b.meta.Image().Node(image.NodeID(id))
+		switch {
+		case !known || node.Fenced || node.Role == image.ControllerRole || !c.b.isBroker():
+			continue
+		case c.b.peers.mesh.ConnError(id) == nil: // also retries a link that has never been up
+			continue
+		case witness == nil || !witness.LeadsQuorum:
+			c.linkChecks[id] = previous[id]
+		case !slices.Contains(witness.Unreachable, id):
+			c.linkChecks[id] = previous[id] + 1
+		}
+		if !found && witness != nil && c.linkChecks[id] >= linkChecks {
+			peer, found = id, true
+		}
+	}
+	return peer, found
+}
+
+// redirectClients keeps clients away from metadata that is out of date: the node shows them the witness's leaders and,
+// once it leads nothing, hides itself. A node that still leads must stay visible, or its partitions would be offline.
+func (c *contactCheck) redirectClients(ctx context.Context, witness *fitnessReport) {
+	b := c.b
+	outdated := c.behindChecks >= staleChecks || c.behindChecks >= confirmChecks && c.fencedChecks >= confirmChecks
+	if !outdated || !b.contact.verdict.state().unfit() {
+		b.contact.setWitnessed(nil)
+		b.meta.Return()
+		return
+	}
+	w := &witnessed{leaders: witness.Leaders, hidden: !b.shards.leadsAny()}
+	b.contact.setWitnessed(w)
+	b.shards.leaderChanged.Notify()
+	if !w.hidden {
+		b.meta.Return()
+	} else if !witness.CallerFenced {
+		ctx, cancel := context.WithTimeout(ctx, fitnessInterval/2)
+		defer cancel()
+		_ = b.meta.Withdraw(ctx) // the next report shows the outcome
+	}
+}
+
+// leadsAny reports whether this node leads a shard.
+func (s *shards) leadsAny() bool {
+	for _, store := range *s.open.Load() {
+		if store.Log().IsLeader() {
+			return true
+		}
+	}
+	return false
+}
+
+// witnessedLeader returns a shard's leader according to a witness, if the local metadata is out of date.
+func (c *contact) witnessedLeader(id image.ShardID) (shardLeader, bool) {
+	w := c.witnessed.Load()
+	if w == nil {
+		return shardLeader{}, false
+	}
+	leader, ok := w.leaders[id]
+	return leader, ok
+}

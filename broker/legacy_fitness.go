@@ -1,0 +1,42 @@
+package broker
+
+import (
+	"context"
+	"errors"
+
+	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/protocol/peer"
+)
+
+// Nodes up to 0.2.0 serve no fitness requests. They know only serviceDiskSpace, which fails if a replica must not lead.
+
+// legacyFitnessOf implements fitnessOf for such a node.
+func (p *peers) legacyFitnessOf(ctx context.Context, node image.NodeID, r fitnessRequest) *fitnessReport {
+	report := &fitnessReport{legacy: true}
+	if _, err := p.mesh.Call(ctx, int32(node), serviceDiskSpace, false, r.Log); err != nil {
+		report.Declines = err.Error()
+	}
+	return report
+}
+
+// handleDiskSpace keeps such a node from transferring leadership to an unfit replica.
+func (p *peers) handleDiskSpace(_ context.Context, _ peer.Identity, log []byte) ([]byte, error) {
+	switch report := p.replicaReport(log); {
+	case report.Declines != "":
+		return nil, errors.New(report.Declines)
+	case report.Probation:
+		return nil, errors.New("the node has only just recovered")
+	}
+	return nil, nil
+}
+
+// legacyWitness returns the commit index of such a node's metadata log as a report, or nil if it does not respond.
+func (p *peers) legacyWitness(ctx context.Context, node image.NodeID) *fitnessReport {
+	ctx, cancel := context.WithTimeout(ctx, fitnessTimeout)
+	defer cancel()
+	q, err := p.b.meta.QuorumAt(ctx, node)
+	if err != nil {
+		return nil
+	}
+	return &fitnessReport{legacy: true, HasQuorum: true, Applied: q.Commit}
+}
