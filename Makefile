@@ -116,7 +116,7 @@ ifdef SEED
 else
 	$(GO) test ./raftlog -run TestSim -count 1 -v -timeout 2h -sim.seeds $(SEEDS)
 	$(GO) run ./test/sim/exact -seeds $(SEEDS)
-	$(GO) test ./test/sim -run 'TestMirror|TestSim(PartitionMoves|SlotMoves|Tiered|DiskLoss)$$' -count 1 -v -timeout 2h -sim.seeds $(SEEDS)
+	$(GO) test ./test/sim -run 'TestMirror|TestSim(PartitionMoves|SlotMoves|Tiered|DiskLoss|HalfFailures)$$' -count 1 -v -timeout 2h -sim.seeds $(SEEDS)
 endif
 
 stress: ## repeat the tests for ROUNDS (20) under CPU load, shuffled; PKG=./broker RUN=TestName selects some

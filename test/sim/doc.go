@@ -48,6 +48,9 @@
 //   - Mirrors, in simulations of their own that are not replayed bit for bit: after a promotion or failover, every
 //     committed record and the group's offset equal those of the source, and a late message is stored once: migrate.
 //   - Without intervention, the cluster ends fully replicated, rack-safe and balanced: World.converges.
+//   - Half failures, in simulations of their own: 15 seconds after a disk hangs or slows down, or a link breaks, every
+//     partition and coordinator and metadata changes work, through any node. Leadership does not flap, and only the
+//     affected nodes report a problem: World.injectHalfFailure.
 //
 // For most invariants, a test injects a bug that breaks it and expects the simulation to fail.
 //

@@ -48,6 +48,10 @@ var allFaults = []fault{
 
 // injectFaults injects random faults for the profile's duration.
 func (w *World) injectFaults() {
+	if w.profile.halfFailure != nil {
+		w.injectHalfFailure()
+		return
+	}
 	rng := rand.New(rand.NewPCG(w.seed, 3))
 	end := time.Now().Add(w.profile.duration)
 	for time.Now().Before(end) && w.sleep(time.Duration(rng.Int64N(int64(w.profile.pace)))) {

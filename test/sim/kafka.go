@@ -24,7 +24,8 @@ type kafka struct {
 	topic   string
 	leaders map[int32]string // leader address by partition
 
-	isolation int8 // isolation level of its reads
+	bootstrap string // if set, the only node that it asks for metadata
+	isolation int8   // isolation level of its reads
 }
 
 // Isolation levels.
@@ -53,8 +54,11 @@ func (k *kafka) close() {
 	clear(k.conns)
 }
 
-// anyNode returns the address of a random node.
+// anyNode returns the address of a random node, or of the bootstrap node.
 func (k *kafka) anyNode() string {
+	if k.bootstrap != "" {
+		return k.bootstrap
+	}
 	return addressOf(faults.Pick(k.rng, k.w.nodes()...).host, kafkaPort).String()
 }
 

@@ -33,6 +33,8 @@ type node struct {
 	slow atomic.Int64 // duration of a sync, in ns
 	skew atomic.Int64 // offset of its clock from true time, in ns
 
+	diskFault atomic.Pointer[diskFault] // of a half failure
+
 	capacity atomic.Int64 // disk size; see diskBytes
 
 	retired atomic.Bool // it has left the cluster permanently
@@ -181,6 +183,7 @@ func (n *node) options(l *process) config.Options {
 		Transactions: config.Transactions{Timeout: 2 * time.Second, Interval: 2 * time.Second},
 	}
 	o.Scrub = config.ScrubOptions{Interval: scrubInterval, InjectedNoRepair: n.w.profile.noRepair}
+	o.FitnessFaults = n.w.profile.fitnessFaults
 	o.DiskReserve, o.Remote = diskReserve, n.w.remoteOptions()
 	o.AfterMoveStep = func(step string) { n.afterMoveStep(l, step) }
 	if n.w.profile.smallSegments {
@@ -203,9 +206,10 @@ func (n *node) options(l *process) config.Options {
 	return o
 }
 
-// hook slows down log syncs. Goroutines that wait for them block on channels.
+// hook slows down the syncs of logs and test writes. Goroutines that wait for them block on channels.
 func (n *node) hook(op vfs.Op) {
-	if op.Kind == vfs.OpSync && strings.Contains(op.Name, "/log/") {
+	if op.Kind == vfs.OpSync && (strings.Contains(op.Name, "/log/") || strings.HasSuffix(op.Name, "/probe")) {
+		n.diskFault.Load().delay(op.Name)
 		time.Sleep(time.Duration(n.slow.Load()))
 	}
 }

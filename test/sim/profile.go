@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/duolog/duolog/broker/config"
 	"github.com/duolog/duolog/internal/testing/faults"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/group"
@@ -42,6 +43,10 @@ type Profile struct {
 	weights         faults.Weights // fault weights
 	copied          bool           // the cluster starts from copies of its disks; see World.restore
 
+	// halfFailure, if set, replaces the random faults, and occurs episodes times.
+	halfFailure *halfFailure
+	episodes    int
+
 	// extraDisk gives every node a second log directory.
 	extraDisk bool
 	// smallSegments makes logs roll and drop segments, so that there are sidecars and packs.
@@ -54,6 +59,8 @@ type Profile struct {
 	noSync      bool // group commits of shards are not synced
 	noRepair    bool // corruption is detected but not repaired
 	amnesia     bool // nodes restart with their shards as of their previous start, and still vote
+
+	fitnessFaults config.FitnessFaults // injected bugs too
 
 	clockError time.Duration // how early a timer may fire, because clocks may be wrong
 	fillsDisks bool
