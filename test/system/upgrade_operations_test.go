@@ -6,8 +6,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"os/exec"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -34,7 +36,7 @@ const (
 	committedOffset   = 3 // in the initial partitions
 )
 
-func runOperations(t *testing.T, through *node.Node, name string) *operations {
+func runOperations(t *testing.T, through *node.Node, name string, finalized bool) *operations {
 	t.Helper()
 	o := &operations{t, name}
 	ctx, cancel := context.WithTimeout(t.Context(), flowTimeout)
@@ -42,6 +44,14 @@ func runOperations(t *testing.T, through *node.Node, name string) *operations {
 	run := func(args ...string) []byte {
 		t.Helper()
 		return duolog(t, append(args, "-b", through.Kafka)...)
+	}
+	// attempt runs a command that may require a higher feature level.
+	attempt := func(args ...string) {
+		t.Helper()
+		out, err := exec.Command(node.Binary, append(args, "-b", through.Kafka)...).CombinedOutput()
+		if err != nil && (finalized || !strings.Contains(string(out), "duolog upgrade finalize")) {
+			t.Fatalf("duolog %s: %v: %s", strings.Join(args, " "), err, out)
+		}
 	}
 	run("topic", "create", name, "--partitions", strconv.Itoa(initialPartitions))
 	o.produce(ctx, through.Kafka, 0, initialPartitions)
@@ -55,23 +65,30 @@ func runOperations(t *testing.T, through *node.Node, name string) *operations {
 
 	var report placement.Report
 	must.OK(t, json.Unmarshal(run("node", "rebalance", "--dry-run", "-o", "json"), &report))
-	// move takes the partition with the highest queue id, so that RocketMQ clients need no time to adapt.
-	move := func(topic string) (target string) {
+	// lastPartition returns the topic's last partition, and a shard other than its own.
+	lastPartition := func(topic string) (partition, otherShard string) {
 		t.Helper()
 		var partitions []admin.PartitionPlacement
 		must.OK(t, json.Unmarshal(run("partition", "list", topic, "-o", "json"), &partitions))
 		last := partitions[len(partitions)-1]
 		other := slices.IndexFunc(report.Shards, func(s placement.ShardReport) bool { return s.Name != last.Shard })
-		target = report.Shards[other].Name
-		run("partition", "move", topic, fmt.Sprint(last.Partition), "--shard", target, "--confirm-rocketmq")
-		return target
+		return fmt.Sprint(last.Partition), report.Shards[other].Name
 	}
-	run("group", "move", name+"-classic", "--shard", move(name))
+	partition, shard := lastPartition(name)
+	run("partition", "move", name, partition, "--shard", shard)
+	run("group", "move", name+"-classic", "--shard", shard)
 
 	rocket := name + "-rocketmq"
 	run("mqadmin", "updateTopic", "-n", through.NameServer, "-c", "DefaultCluster", "-t", rocket, "-r", "2", "-w", "2")
 	run("topic", "alter", rocket, "--partitions", "9")
-	move(rocket)
+	partition, shard = lastPartition(rocket)
+	attempt("partition", "move", rocket, partition, "--shard", shard)
+
+	ordered := &operations{t, name + "-ordered"}
+	run("topic", "create", ordered.name, "--partitions", "1", "--config", "message.type=MIXED")
+	ordered.produce(ctx, through.Kafka, 0, 1)
+	attempt("topic", "alter", ordered.name, "--partitions", "2")
+
 	run("topic", "create", name+"-deleted")
 	run("topic", "delete", name+"-deleted")
 
@@ -155,6 +172,11 @@ func (o *operations) check(address string) {
 	}
 	offsets, err := kadm.NewClient(k).FetchOffsets(ctx, o.name+"-classic")
 	must.OK(o.t, err)
+	offsets.Each(func(got kadm.OffsetResponse) {
+		if got.Partition < 0 || got.Partition >= grownPartitions {
+			o.t.Errorf("topic %s has an offset for a partition that does not exist: %+v", o.name, got)
+		}
+	})
 	for p := range int32(initialPartitions) {
 		if got, _ := offsets.Lookup(o.name, p); got.At != committedOffset {
 			o.t.Errorf("topic %s, partition %d: the committed offset is %+v", o.name, p, got)

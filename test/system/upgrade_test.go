@@ -249,10 +249,12 @@ func (u *upgradeRun) restoreWithOlder() {
 // operate runs administrative operations through a node, if the older release supports them.
 func (u *upgradeRun) operate(through *node.Node) {
 	u.t.Helper()
-	if u.level < rollbackLevel && upgradeStatus(u.t, through).State != upgrade.Finalized {
+	finalized := upgradeStatus(u.t, through).State == upgrade.Finalized
+	if u.level < rollbackLevel && !finalized {
 		return
 	}
-	u.operations = append(u.operations, runOperations(u.t, through, fmt.Sprint("round-", len(u.operations))))
+	name := fmt.Sprint("round-", len(u.operations))
+	u.operations = append(u.operations, runOperations(u.t, through, name, finalized))
 	u.awaitLoad("the operations are done")
 }
 
