@@ -38,8 +38,8 @@ func (o *Ordering) BeforeGrowth(ctx context.Context, t *image.Topic, validateOnl
 		return nil
 	}
 	if !controller.KeepsOrder(s.Image()) {
-		return fault.New(fault.Invalid, "topic %q stores %s, whose order would be lost if partitions were added now: "+
-			"upgrade all nodes and run duolog upgrade finalize first", t.Name, contents)
+		return fault.New(fault.Invalid, "topic %q stores %s, and adding partitions without changing their order %s",
+			t.Name, contents, controller.NeedsHigherLevel)
 	}
 	if validateOnly {
 		return nil

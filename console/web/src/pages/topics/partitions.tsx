@@ -83,7 +83,9 @@ function AddPartitions({ topic, count }: { topic: string; count: number }) {
     >
       <Input
         label={t('Total partitions')}
-        hint={t('Adding partitions can change the partition of a key. Partitions cannot be removed.')}
+        hint={t(
+          'Keys of Kafka and RocketMQ producers will move to other partitions, so a consumer with a backlog can receive them out of order. MQTT topic names and gRPC message groups stay where they are. Partitions cannot be removed.',
+        )}
         type="number"
         required
         min={count + 1}
