@@ -49,14 +49,15 @@ func (a *availability) prepare() bool {
 	return err == nil
 }
 
-// run records a violation if an operation fails, or if it takes longer than latency for each of its requests.
-func (a *availability) run(latency time.Duration) {
+// run records a violation if an operation fails, or if it takes longer than latency for each of its requests. A
+// metadata change may take metadataLag longer.
+func (a *availability) run(latency, metadataLag time.Duration) {
 	for i, n := range a.w.nodes() {
 		k := a.newClient(n)
-		try := func(description string, requests int, operation func() error) {
+		try := func(description string, limit time.Duration, operation func() error) {
 			began := time.Now()
 			err := operation()
-			if took := time.Since(began); err == nil && took > time.Duration(requests)*latency {
+			if took := time.Since(began); err == nil && took > limit {
 				err = fmt.Errorf("it took %v", took)
 			}
 			if err != nil && a.w.ctx.Err() == nil {
@@ -64,17 +65,17 @@ func (a *availability) run(latency time.Duration) {
 			}
 		}
 		for p := range a.partitions {
-			try(fmt.Sprint("partition ", p), 1, func() error { return writeAndRead(k, p) })
+			try(fmt.Sprint("partition ", p), latency, func() error { return writeAndRead(k, p) })
 		}
 		for key := i; key < canaryKeys+i; key++ {
 			name := fmt.Sprint(canaryTopic, "-", key)
-			try("the coordinator of group "+name, 1, func() error { return commitOffset(k, name) })
+			try("the coordinator of group "+name, latency, func() error { return commitOffset(k, name) })
 		}
 		for key := i; key < canaryKeys; key += len(a.w.nodes()) {
 			name := fmt.Sprint(canaryTopic, "-", key)
-			try("the coordinator of transactional id "+name, 4, func() error { return a.transact(k, name) })
+			try("the coordinator of transactional id "+name, 4*latency, func() error { return a.transact(k, name) })
 		}
-		try("topic creation", 2, func() error { return a.createTopic(k) })
+		try("topic creation", 2*latency+metadataLag, func() error { return a.createTopic(k) })
 		k.close()
 	}
 }

@@ -41,6 +41,8 @@ type episode struct {
 	cause string
 	// latency is the limit of one request. It is below the sync time of a slow disk.
 	latency time.Duration
+	// metadataLag is the additional time that a metadata change may take.
+	metadataLag time.Duration
 }
 
 const usualLatency = 350 * time.Millisecond
@@ -54,7 +56,7 @@ var halfFailures = []halfFailure{
 	{"hung second disk", true, faultyDisk(extraDir, "disk_hung", forever)},
 	{"hung first disk", true, faultyDisk("data", "disk_hung", forever)},
 	{"slow second disk", true, faultyDisk(extraDir, "disk_slow", slowSyncs...)},
-	{"slow first disk", true, faultyDisk("data", "disk_slow", slowSyncs...)},
+	{"slow first disk", true, slowFirstDisk},
 }
 
 var slowSyncs = []time.Duration{400 * time.Millisecond, 700 * time.Millisecond, 2 * time.Second}
@@ -98,6 +100,15 @@ func faultyDisk(dir, cause string, syncTimes ...time.Duration) func(*World, *ran
 			unfit: []*node{victim}, cause: cause, latency: usualLatency,
 		}
 	}
+}
+
+// slowFirstDisk leaves the victim the shards on its second disk. They get the queues of a new topic only after the slow
+// disk has stored the topic, which may have to wait for the sync in progress.
+func slowFirstDisk(w *World, rng *rand.Rand, leader *node, others []*node) episode {
+	syncTime := faults.Pick(rng, slowSyncs[:2]...) // the slowest would exceed requestTimeout
+	e := faultyDisk("data", "disk_slow", syncTime)(w, rng, leader, others)
+	e.metadataLag = 2 * syncTime
+	return e
 }
 
 func allDisksSlow(w *World, _ *rand.Rand, _ *node, _ []*node) episode {
@@ -165,7 +176,7 @@ func (w *World) injectHalfFailure() {
 		w.faults++
 		end := e.begin()
 		if w.sleep(failoverLimit) {
-			check.run(e.latency)
+			check.run(e.latency, e.metadataLag)
 		}
 		end()
 		w.event("the %s ends", w.profile.halfFailure.name)
