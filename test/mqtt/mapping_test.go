@@ -68,11 +68,13 @@ func TestLayoutChanges(t *testing.T) {
 	})
 }
 
-// A name has the partition that a Kafka producer selects for the same key, and one retained message after growth.
+// A name has the partition that a Kafka producer selects for the same key, and one retained message after the names
+// are spread over added partitions.
 func TestPartitioning(t *testing.T) {
 	run(t, 3, nil, func(c *cluster) {
 		p := c.connect(0, "p").retain(numbered("name/%d=old", 20)...)
 		c.api(`PATCH /topics/mqtt {"partitions":6}`)
+		c.api(`PATCH /topics/mqtt {"unset":["ordering.partitions"]}`)
 		p.retain(numbered("name/%d=new", 20)...).idle()
 		c.connect(1, "s").subscribe("#", 1).receiveUnordered(numbered("name/%d=new q1 retain", 20)...)
 		kafka := kgo.StickyKeyPartitioner(nil).ForTopic("mqtt")

@@ -23,7 +23,7 @@ func TestPartitionMoves(t *testing.T) {
 			c.api(fmt.Sprintf(`POST /topics/mqtt/moves {"partitions":[0,1,2],"shard":"broker-%d"}`, round))
 			p.publish(1, after...)
 			bubble.Sleep(5 * time.Second)
-			c.api("GET /topics/mqtt/placement", `!"move"`, fmt.Sprintf("!broker-%d", (round+1)%3))
+			c.api("GET /topics/mqtt/placement", `!"move"`, fmt.Sprintf(`!"shard":"broker-%d"`, (round+1)%3))
 
 			want := append(numbered(format+"-before q1", 10), numbered(format+"-after q1", 10)...)
 			online.receiveUnordered(want...)
