@@ -40,8 +40,11 @@ func (h *Host) Join(j *Join) Future[Joined] {
 }
 
 // ConsumerHeartbeat serves a consumer group member; see Machine.ConsumerHeartbeat. It fills in the group's settings and
-// the topics.
+// the topics, and the id of a member that joins without one, as version 0 of the request does.
 func (h *Host) ConsumerHeartbeat(b *ConsumerHeartbeat) Future[HeartbeatResult] {
+	if b.Member == "" && b.Epoch == 0 {
+		b.Member = newID()
+	}
 	b.Metadata = h.topics()
 	o := h.options()
 	if b.Share {
