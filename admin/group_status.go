@@ -7,10 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/duolog/duolog/kraft/controller"
+	"github.com/duolog/duolog/protocol/mqtt"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/rocketcore"
 )
@@ -69,15 +71,19 @@ func inFlightQueues(ctx context.Context, rocket RocketDialer, g *GroupDescriptio
 	return all, nil
 }
 
-// PauseGroup stops delivery to a RocketMQ consumer group until it is resumed.
+// PauseGroup stops delivery to a RocketMQ consumer group until it is resumed. It rejects the groups of other clients,
+// also while they have no members, because those clients would keep consuming.
 func (c *Client) PauseGroup(ctx context.Context, name string) error {
+	if strings.HasPrefix(name, mqtt.SharePrefix) {
+		return conflict("cannot pause group %q: it is an MQTT shared subscription; disconnect its clients instead", name)
+	}
 	g, err := c.DescribeGroup(ctx, name)
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return fmt.Errorf("group %q: %w", name, err)
 	}
-	if g.Kind != "" && len(g.Members) > 0 {
-		return conflict(
-			"cannot pause group %q: Kafka fetch requests do not identify the group; stop its consumers instead", name)
+	if g.Kind != "" {
+		return conflict("cannot pause group %q: it is a group of Kafka clients, and only RocketMQ consumers can be "+
+			"paused; stop its consumers instead", name)
 	}
 	return c.AlterGroup(ctx, name, ConfigChange{Name: controller.ConsumeEnable, Value: new("false")})
 }

@@ -6,11 +6,13 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/duolog/duolog/protocol/kafka"
+	"github.com/duolog/duolog/protocol/mqtt"
 )
 
 // Group is an entry in a group listing. Kind is the protocol type: "consumer", "share", "connect", or "" for RocketMQ
@@ -368,6 +370,10 @@ func (c *Client) CommitOffsets(ctx context.Context, group string, offsets map[st
 
 // DeleteGroup deletes a group that has no members, with its offsets.
 func (c *Client) DeleteGroup(ctx context.Context, name string) error {
+	if strings.HasPrefix(name, mqtt.SharePrefix) { // its members are unknown to the coordinator
+		return conflict("the group is an MQTT shared subscription, which ends when its last session unsubscribes " +
+			"(duolog mqtt session unsubscribe)")
+	}
 	response, err := c.admin.DeleteGroup(ctx, name)
 	return responseError(err, response.ErrMessage)
 }

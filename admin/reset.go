@@ -29,6 +29,7 @@ type Reset struct {
 
 	rocket  *client.Client // used with Stored; the Kafka protocol has no store time
 	running bool           // set by plan: the group has RocketMQ consumers
+	absent  bool           // set by plan: it may have some that are not members at present
 }
 
 // ResetGroup resets the offsets of a group that has no Kafka members. RocketMQ consumers may keep running.
@@ -52,11 +53,23 @@ func (c *Client) ResetGroup(ctx context.Context, rocket RocketDialer, group stri
 		err = resetRunning(ctx, rocket, group, moves)
 	default:
 		err = c.CommitOffsets(ctx, group, targets(moves))
+		if err == nil && r.absent {
+			redirectAbsent(ctx, rocket, group, moves)
+		}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("group %q: %w", group, err)
 	}
 	return moves, nil
+}
+
+// redirectAbsent protects a stored reset from RocketMQ consumers that have lost their membership, for instance in a
+// long pause, and would return with their old offsets. Errors are expected: the group may belong to Kafka clients that
+// assign partitions themselves, on a topic or a broker that RocketMQ clients cannot read.
+func redirectAbsent(ctx context.Context, dial RocketDialer, group string, moves []Move) {
+	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
+	defer cancel()
+	_ = resetRunning(ctx, dial, group, moves)
 }
 
 // resetRunning resets offsets at the queues' brokers, which redirect the group's RocketMQ consumers. The consumers
@@ -111,6 +124,7 @@ func (r *Reset) plan(ctx context.Context, c *Client, group string) ([]Move, erro
 			text.Count(len(g.Members), "member"))
 	}
 	r.running = len(g.Members) > 0
+	r.absent = g.Kind == "" && len(g.Offsets) > 0
 	wanted := map[string][]int32{}
 	maps.Copy(wanted, r.Topics)
 	committed := map[string]map[int32]int64{}

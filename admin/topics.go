@@ -330,7 +330,12 @@ func (c *Client) deleteRecords(ctx context.Context, name string, partitions []in
 			all.AddOffset(name, p, before, -1)
 		}
 		purged, err := c.admin.DeleteRecords(ctx, all)
-		return cmp.Or(err, purged.Error())
+		err = cmp.Or(err, purged.Error())
+		if errors.Is(err, kerr.PolicyViolation) { // the response has no message
+			return responseError(err, "records cannot be deleted from a topic with cleanup.policy=compact, or from "+
+				"the copy of a mirror that is not promoted")
+		}
+		return err
 	})
 }
 

@@ -75,7 +75,7 @@ func (d *dial) pauseGroup() *cobra.Command {
 		Long: `Pause delivery to a RocketMQ consumer group until it is resumed. Members stay connected, offsets are
 kept, and lag grows.
 
-A group with Kafka consumers cannot be paused, because Kafka fetch requests do not identify the group.`,
+The groups of Kafka clients and MQTT shared subscriptions cannot be paused, even while they have no members.`,
 		Args: exactly("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {

@@ -198,6 +198,9 @@ func (s *Service) RelayOfPop(ref *route.QueueRef, group string) *route.Relay {
 
 // Sources starts at a random queue or, in a priority topic, at the highest priority (class PopMessageProcessor).
 func (p *popper) Sources(ctx context.Context) ([]*lease.Source, error) {
+	if err := p.queues[0].checkStillEnabled(); err != nil {
+		return nil, err
+	}
 	if err := p.service.claim(ctx, &p.Read, p.Topic.Topic, true); err != nil {
 		return nil, err
 	}

@@ -204,6 +204,9 @@ func (s *Service) Pull(ctx context.Context, r *Pull) (pulled Pulled, err error) 
 	if r.MaxBytes > 0 {
 		p.bytes = min(p.bytes, r.MaxBytes)
 	}
+	if err := s.offsets.DropSupersededReset(ctx, r.Group, p.at.Queue); err != nil {
+		return pulled, err
+	}
 	if target, ok := s.offsets.Resets.Pending(r.Group, p.at.Queue, r.Offset); ok {
 		return p.moved(target)
 	}
@@ -252,8 +255,9 @@ func (s *Service) open(ctx context.Context, r *Read, queueID int32, locate locat
 		return out, err
 	}
 	configs := route.GroupConfigs(img, r.Group)
-	if enabled, _ := controller.ConfigOn(configs, controller.ConsumeEnable, shard.Name); enabled == "false" {
-		return out, deniedByGroup.because("group %q may not consume (%s=false)", r.Group, controller.ConsumeEnable)
+	out.broker = shard.Name
+	if err := checkNotPaused(configs, r.Group, out.broker); err != nil {
+		return out, err
 	}
 	t, err := s.Require(&r.Caller, r.Topic)
 	if err == nil {
@@ -283,6 +287,14 @@ func (s *Service) open(ctx context.Context, r *Read, queueID int32, locate locat
 		out.limit = max(out.limit, min(r.MaxMessages, bulkMessages))
 	}
 	return out, err
+}
+
+// checkNotPaused rejects the reads of a paused group. A long poll repeats the check whenever it wakes up.
+func checkNotPaused(configs map[string]string, group, broker string) error {
+	if enabled, _ := controller.ConfigOn(configs, controller.ConsumeEnable, broker); enabled == "false" {
+		return deniedByGroup.because("group %q may not consume (%s=false)", group, controller.ConsumeEnable)
+	}
+	return nil
 }
 
 // checkReadable checks a read against the topic's permission and read queue count.

@@ -193,6 +193,11 @@ func (p *puller) wait(ctx context.Context, empty Pulled, deadline time.Time) (Pu
 			return Pulled{}, ctx.Err()
 		case again:
 			continue
+		}
+		if err := p.checkStillEnabled(); err != nil {
+			return Pulled{}, err
+		}
+		switch {
 		case over:
 			return p.finalRead(ctx, at)
 		case !p.budget.Await(ctx, deadline, p.Draining):

@@ -18,6 +18,7 @@ import (
 type reader struct {
 	request *Read
 	at      route.Queue
+	broker  string // that the client has addressed
 	queueID int32
 	host    netip.AddrPort // see delivery.Message.HolderHost
 	access  *access.Copies
@@ -35,6 +36,11 @@ type Matcher struct {
 	candidate candidate // the last message evaluated
 	encoded   []byte    // buffer for its properties
 	compared  int       // see comparedBytes
+}
+
+// checkStillEnabled fails if the group was paused while the read waited.
+func (m *reader) checkStillEnabled() error {
+	return checkNotPaused(route.GroupConfigs(m.Service.Image(), m.request.Group), m.request.Group, m.broker)
 }
 
 // show converts a record to the message that a consumer receives. The result is valid until the next call.

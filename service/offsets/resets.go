@@ -31,6 +31,7 @@ type resetKey struct {
 type resetTarget struct {
 	offset int64
 	since  time.Time
+	stored bool
 }
 
 const (
@@ -47,7 +48,7 @@ func (r *Resets) set(k resetKey, offset int64, now time.Time) {
 		r.targets = map[resetKey]resetTarget{}
 	}
 	if len(r.targets) < maxResets {
-		r.targets[k] = resetTarget{offset, now}
+		r.targets[k] = resetTarget{offset: offset, since: now}
 		r.some.Store(true)
 	}
 	r.Changed.Notify()
@@ -69,6 +70,37 @@ func (r *Resets) Pending(group string, q message.Queue, at int64) (int64, bool) 
 		return 0, false
 	}
 	return target.offset, ok
+}
+
+// markStored records that the offset of a pending reset is stored.
+func (r *Resets) markStored(k resetKey, offset int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if target, ok := r.targets[k]; ok && target.offset == offset {
+		target.stored = true
+		r.targets[k] = target
+	}
+}
+
+// stored returns a pending reset whose offset has been stored.
+func (r *Resets) stored(k resetKey) (resetTarget, bool) {
+	if !r.some.Load() {
+		return resetTarget{}, false
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	target := r.targets[k]
+	return target, target.stored
+}
+
+// cancel drops a pending reset, unless another has replaced it.
+func (r *Resets) cancel(k resetKey, target resetTarget) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.targets[k] == target {
+		delete(r.targets, k)
+		r.some.Store(len(r.targets) > 0)
+	}
 }
 
 // Voids reports whether a commit predates a pending reset.
@@ -100,5 +132,30 @@ func (s *Service) Reset(ctx context.Context, group string, queues map[message.Qu
 	for q, at := range queues {
 		s.Resets.set(resetKey{group, q}, at, s.Now())
 	}
-	return store.Set(ctx, group, queues)
+	if err := store.Set(ctx, group, queues); err != nil {
+		return err
+	}
+	for q, at := range queues {
+		s.Resets.markStored(resetKey{group, q}, at)
+	}
+	return nil
+}
+
+// DropSupersededReset ends a pending reset if the group's offset has since been changed in another way, such as by a
+// Kafka commit or by the deletion of the group. A consumer would otherwise be sent back to the reset's offset.
+func (s *Service) DropSupersededReset(ctx context.Context, group string, q message.Queue) error {
+	k := resetKey{group, q}
+	target, ok := s.Resets.stored(k)
+	if !ok {
+		return nil
+	}
+	store, err := s.Of(group)
+	if err != nil {
+		return err
+	}
+	committed, err := store.One(ctx, group, q)
+	if err == nil && (committed == nil || committed.Offset != target.offset) {
+		s.Resets.cancel(k, target)
+	}
+	return err
 }

@@ -155,6 +155,23 @@ func TestShareGroupResetDoesNotExpire(t *testing.T) {
 	})
 }
 
+// A reset that no RocketMQ consumer has picked up does not undo a later change of the offset.
+func TestCommitSupersedesPendingReset(t *testing.T) {
+	scripted(t, func(s *scenario) {
+		s.writers[0].write([]*record{s.newRecord(false), s.newRecord(false), s.newRecord(false)}, false)
+		s.startGroup("billing")
+		s.ok(s.remoting.ResetOffset(s.ctx, s.queue, "billing", 1))
+		var offsets kadm.Offsets
+		offsets.AddOffset(s.kafkaName, 0, 2, -1)
+		s.ok(s.admin.CommitAllOffsets(s.ctx, "billing", offsets))
+		page, err := s.remoting.Pull(s.ctx, s.queue, client.PullOptions{Group: "billing", Offset: 2, Max: 1})
+		s.ok(err)
+		if len(page.Messages) != 1 || page.Next != 3 {
+			s.t.Errorf("the pull returns %d messages and the next offset %d, want 1 and 3", len(page.Messages), page.Next)
+		}
+	})
+}
+
 func TestFilterMatchesDeadLetterHeaders(t *testing.T) {
 	scripted(t, func(s *scenario) {
 		_, err := s.admin.CreateTopic(s.ctx, 1, -1,
