@@ -119,6 +119,9 @@ else
 	$(GO) test ./test/sim -run 'TestMirror|TestSim(PartitionMoves|SlotMoves|Tiered|DiskLoss|HalfFailures)$$' -count 1 -v -timeout 2h -sim.seeds $(SEEDS)
 endif
 
+matrix: ## every kind of consumer, in every state, against every action; SEED=n varies the topics and the timing
+	GOGC=400 $(GO) test -vet=off ./test/pairwise -run TestMatrix -count 1 -timeout 2h -matrix.cells . -matrix.seed $(or $(SEED),1)
+
 stress: ## repeat the tests for ROUNDS (20) under CPU load, shuffled; PKG=./broker RUN=TestName selects some
 	@GO='$(GO)' ROUNDS='$(ROUNDS)' RUN='$(value RUN)' SEED='$(SEED)' PROCS='$(PROCS)' ./.ci/stress $(or $(PKG),$(FAST))
 

@@ -33,6 +33,7 @@ jobs:
       matrix:
         target:
           - sim SEEDS=2000
+          - matrix SEED=$GITHUB_RUN_NUMBER
           - stress ROUNDS=12
           - fuzz FUZZTIME=2m
           - race RACE_SKIP=
