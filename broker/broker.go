@@ -401,6 +401,7 @@ func (b *Broker) Close() error {
 func (b *Broker) close() error {
 	var errs []error
 	b.health.setPhase("stopping")
+	b.forwardStaleRoutes()
 	ctx, cancel := context.WithTimeout(context.Background(), b.opts.DrainTimeout)
 	defer cancel()
 	if b.meta != nil && b.Err() == nil {
@@ -413,6 +414,9 @@ func (b *Broker) close() error {
 	if b.shards != nil && b.peers != nil && b.Err() == nil {
 		b.shards.handOver(ctx)
 	}
+	// Without a quorum the steps above can use up their time. Connections still need theirs.
+	ctx, cancel = context.WithTimeout(context.Background(), b.opts.DrainTimeout)
+	defer cancel()
 	if b.api != nil {
 		b.api.close(ctx)
 	}

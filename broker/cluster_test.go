@@ -35,6 +35,7 @@ func someNodes(t *testing.T, count int) []config.Options {
 	for _, v := range voters {
 		o := testOptions(vfs.NewMemory())
 		o.NodeID, o.Voters, o.DrainTimeout = v.NodeID, voters, time.Second
+		o.ShutdownForwarding = -1
 		host, port, _ := net.SplitHostPort(v.Address)
 		var number int
 		if _, err := fmt.Sscan(port, &number); err != nil {

@@ -12,7 +12,7 @@
 # `make image` builds the image. `make cluster-up` starts the cluster and waits until all nodes are healthy.
 x-node: &node
   image: "${DUOLOG_IMAGE:-duolog:latest}"
-  stop_grace_period: 30s
+  stop_grace_period: 60s
   restart: unless-stopped
 x-settings: &settings
   DUOLOG_CONTROLLER_QUORUM_VOTERS: 1@duolog-1:9093,2@duolog-2:9093,3@duolog-3:9093

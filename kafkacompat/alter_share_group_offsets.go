@@ -56,7 +56,7 @@ func (f *Front) alterShareGroupOffsets(ctx context.Context, r *kafka.Request) (k
 	future := host.Commit(&group.Commit{Group: req.GroupID, Generation: -1}, offsets)
 	err, ok := future.Wait(ctx, nil)
 	if !ok {
-		return nil, ctx.Err()
+		err = ctx.Err()
 	}
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage, resp.Topics = coordinatorCode(err), errorMessage(err), nil

@@ -3,6 +3,7 @@ package kafkacompat
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -38,7 +39,7 @@ func (f *Front) deleteGroups(r *kafka.Request) kafka.Reply {
 		for _, d := range deletions {
 			errs, ok := d.future.Wait(ctx, nil)
 			if !ok {
-				return nil, ctx.Err()
+				errs = slices.Repeat([]error{ctx.Err()}, len(d.indexes))
 			}
 			for i, at := range d.indexes {
 				setGroupDeleteResult(&resp.Groups[at], errs[i])

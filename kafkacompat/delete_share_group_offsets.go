@@ -53,7 +53,7 @@ func (f *Front) deleteShareGroupOffsets(ctx context.Context, r *kafka.Request) (
 	future := host.DeleteOffsets(req.GroupID, deletes)
 	deleted, ok := future.Wait(ctx, nil)
 	if !ok {
-		return nil, ctx.Err()
+		deleted.Err = ctx.Err()
 	}
 	if deleted.Err != nil {
 		resp.ErrorCode, resp.ErrorMessage, resp.Topics = coordinatorCode(deleted.Err), errorMessage(deleted.Err), nil

@@ -44,7 +44,7 @@ func (f *Front) offsetCommit(r *kafka.Request) kafka.Reply {
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		err, ok := future.Wait(ctx, nil)
 		if !ok {
-			return nil, ctx.Err()
+			err = ctx.Err()
 		}
 		return c.response(err), nil
 	})

@@ -37,7 +37,7 @@ func (f *Front) offsetDelete(r *kafka.Request) kafka.Reply {
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		deleted, ok := future.Wait(ctx, nil)
 		if !ok {
-			return nil, ctx.Err()
+			deleted.Err = ctx.Err()
 		}
 		if deleted.Err != nil {
 			resp.ErrorCode, resp.Topics = coordinatorCode(deleted.Err), nil

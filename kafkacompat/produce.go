@@ -40,7 +40,7 @@ func (f *Front) produce(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.ProduceRequest)
 	img := f.svc.Image()
 	if img.HasMoves() {
-		img = f.awaitArrivals(r.Conn.Context(), img, req)
+		img = f.awaitArrivals(r.Conn.RequestContext(), img, req)
 	}
 	requestErr := checkProduce(img, req)
 	buffers := &produceBuffers{}

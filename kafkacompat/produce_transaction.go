@@ -30,7 +30,7 @@ func (f *Front) appendHeld(r *kafka.Request, req *kmsg.ProduceRequest, held []*p
 		}
 		return
 	}
-	ctx, cancel := context.WithTimeout(r.Conn.Context(), f.timeout(req.TimeoutMillis))
+	ctx, cancel := context.WithTimeout(r.Conn.RequestContext(), f.timeout(req.TimeoutMillis))
 	defer cancel()
 	f.svc.Produce.AppendHeld(ctx, *req.TransactionID, req.Version >= addPartitionSince, held)
 	for _, a := range held {

@@ -80,7 +80,7 @@ func (f *Front) Serve(c *wire.Conn) error {
 		front: f, conn: c, ended: make(chan struct{}), turn: make(chan struct{}, 1), version: mqtt.V311,
 		maxPacket: mqtt.MaxRemainingLength, maxIncoming: maxConnectBytes, keepAlive: connectTimeout, paused: true,
 	}
-	s.ctx, s.cancel = context.WithCancelCause(c.Context())
+	s.ctx, s.cancel = context.WithCancelCause(c.RequestContext())
 	s.fillFunc = s.fill
 	s.turn <- struct{}{} // until the session is restored
 	defer s.end()

@@ -61,7 +61,7 @@ func (f *Front) Handle(in *remoting.Request) remoting.Result {
 		return remoting.Reply(r.Fail(err))
 	}
 	audit(r)
-	return throttled(r, func(r *handler.Request) remoting.Result { return dispatch(r, entry) })
+	return throttled(r, func(r *handler.Request) remoting.Result { return serve(r, entry) })
 }
 
 // Closed removes the client of a closed connection.

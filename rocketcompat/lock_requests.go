@@ -67,6 +67,12 @@ func eachLocked(ctx context.Context, r *handler.Request, do func(context.Context
 	if err := r.Node.Clients.CheckClientID(nil, req.ClientID, r.Caller.Principal); err != nil {
 		return err
 	}
+	if len(req.Queues) > 0 {
+		// A client keeps its locks after an error, but stops consuming the queues that a response omits.
+		if _, _, err := r.Led(req.Queues[0].Broker); fault.KindOf(err) == fault.NotLeader {
+			return err
+		}
+	}
 	ctx, cancel := context.WithTimeout(ctx, lockWait)
 	defer cancel()
 	// A forwarded client will connect here after its next route refresh, so only its id identifies it.

@@ -95,6 +95,10 @@ type Options struct {
 	RocketMQIdle        time.Duration // idle timeout of RocketMQ connections. Default 2 minutes
 	RequestBytes        int           // maximum size of a Kafka request. Default 100 MiB
 
+	// ShutdownForwarding is how long a stopping node forwards the requests of RocketMQ clients. Default 33 s; negative:
+	// not at all.
+	ShutdownForwarding time.Duration
+
 	// Security.
 
 	TLS TLS // for peer and client connections
@@ -314,6 +318,7 @@ func (o Options) WithDefaults() Options {
 	o.FetchBytes = cmp.Or(o.FetchBytes, maxFetchBytes)
 	o.ProducerExpiry = cmp.Or(o.ProducerExpiry, 24*time.Hour)
 	o.DrainTimeout = cmp.Or(o.DrainTimeout, 10*time.Second)
+	o.ShutdownForwarding = cmp.Or(o.ShutdownForwarding, remoting.RouteLifetime)
 	o.Version = cmp.Or(o.Version, "dev")
 	o.RocketMQTLS.Mode = cmp.Or(o.RocketMQTLS.Mode, TLSPermissive)
 	o.Logins.Mechanisms = cmp.Or(o.Logins.Mechanisms, defaultMechanisms)

@@ -149,6 +149,12 @@ var listenerSection = Section{"Listeners", []Setting{{
 		"30 s.",
 	Aliases: []Alias{{Name: "serverChannelMaxIdleTimeSeconds", Scale: secondMs}},
 }, {
+	Name: "rocketmq.shutdown.forward.ms", Unit: "ms", Max: maxSetting,
+	field: orNone(millis(func(o *Options) *time.Duration { return &o.ShutdownForwarding })),
+	Doc: "How long a stopping node of a cluster forwards the requests of connected RocketMQ clients, which refresh " +
+		"their routes every 30 s. With 0 the node stops at once, and its former queues are unavailable to these " +
+		"clients until it returns or they refresh.",
+}, {
 	Name: "socket.request.max.bytes", Unit: "bytes", Static: true, Min: 1 << 10, Max: maxSetting,
 	field: number(func(o *Options) *int { return &o.RequestBytes }),
 	Doc:   "The maximum size of a Kafka request. A connection that sends a larger request is closed.",

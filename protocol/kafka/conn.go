@@ -91,6 +91,9 @@ func (c *Conn) LocalAddr() netip.AddrPort { return c.wire.LocalAddr() }
 // Context returns a context that is canceled when the connection closes.
 func (c *Conn) Context() context.Context { return c.wire.Context() }
 
+// RequestContext returns the context for the work of requests; see wire.Conn.RequestContext.
+func (c *Conn) RequestContext() context.Context { return c.wire.RequestContext() }
+
 // Draining returns a channel that is closed when the listener starts to shut down. Long polls then respond immediately.
 func (c *Conn) Draining() <-chan struct{} { return c.wire.Draining() }
 

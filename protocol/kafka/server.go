@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -166,7 +168,10 @@ func (s *Server) queue(frame wire.Frame, row *servedAPI, h Header, r *Request, r
 	}
 	return send(conn.wire, frame, r.charge.cover(conn.Context(), func(scratch []byte) (wire.Reply, error) {
 		turn := time.Now()
-		response, err := reply.wait(conn.wire.Context())
+		response, err := reply.wait(conn.RequestContext())
+		if response != nil && errors.Is(err, context.Canceled) {
+			err = conn.Context().Err() // nil if a drain aborted the request: the response has its error code
+		}
 		if err != nil {
 			return wire.Reply{}, fmt.Errorf("%s: %w", row.api.Key.Name(), err)
 		}

@@ -16,6 +16,9 @@ var (
 	ErrTooManyCalls = errors.New("too many pending requests to this client")
 )
 
+// ErrShuttingDown is the remark of a response to a request that a draining connection does not serve.
+var ErrShuttingDown = errors.New("the node is shutting down")
+
 // Conn is one client's connection.
 //
 // mu guards the fields that the read goroutine shares with other goroutines.
@@ -23,10 +26,11 @@ type Conn struct {
 	wire     *wire.Conn
 	server   *Server
 	ctx      context.Context
-	running  sync.WaitGroup // in-flight requests
-	held     atomic.Int64   // weight of the held pulls
-	encoding atomic.Uint32  // encoding of the client's last command
-	opaque   atomic.Int32   // id of the last server-initiated request
+	work     context.Context // of requests; see wire.Conn.RequestContext
+	running  sync.WaitGroup  // in-flight requests
+	held     atomic.Int64    // weight of the held pulls
+	encoding atomic.Uint32   // encoding of the client's last command
+	opaque   atomic.Int32    // id of the last server-initiated request
 
 	awaited pendingRequests
 	freed   chan struct{} // signaled when a request finishes, to wake a reader waiting for capacity
@@ -77,6 +81,13 @@ func (c *Conn) hasCapacity() bool {
 	defer c.mu.Unlock()
 	o := &c.server.opts
 	return c.requests < o.MaxRequests && c.bytes < o.MaxRequestBytes
+}
+
+// isBusy reports whether a request or a held pull is in flight.
+func (c *Conn) isBusy() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.requests > 0 || c.held.Load() > 0
 }
 
 // begin counts a request as in flight until end is called.

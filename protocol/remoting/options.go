@@ -71,3 +71,7 @@ func (o Options) Validate() error {
 	}
 	return nil
 }
+
+// RouteLifetime is how long a client may use a route: RocketMQ's clients refresh their routes every 30 seconds, and
+// need a moment to act on the new ones.
+const RouteLifetime = 33 * time.Second

@@ -23,12 +23,18 @@ type pendingRequests struct {
 	waiting    map[*Request]struct{}
 	ready      []*Request
 	responding bool // a goroutine is running respondReady
+	abandoned  bool // see abandonWaits
 }
 
 // await schedules the response to a request for when its event occurs.
 func (c *Conn) await(r *Request) {
 	a := &c.awaited
 	a.mu.Lock()
+	if a.abandoned {
+		a.mu.Unlock()
+		c.respondAsync(r)
+		return
+	}
 	if a.waiting == nil {
 		a.waiting = map[*Request]struct{}{}
 	}
@@ -56,7 +62,7 @@ func (c *Conn) onEvent(r *Request, quick bool) {
 	}
 }
 
-// abandonWaits ends all waits after the connection's context is canceled. An event can take a long time, and the frames
+// abandonWaits ends all waits after the requests' context is canceled. An event can take a long time, and the frames
 // must be released.
 func (c *Conn) abandonWaits() {
 	a := &c.awaited
@@ -65,7 +71,7 @@ func (c *Conn) abandonWaits() {
 	for r := range a.waiting {
 		c.respondAsync(r)
 	}
-	a.waiting = nil
+	a.waiting, a.abandoned = nil, true
 }
 
 // respondReady responds to requests until none is ready.

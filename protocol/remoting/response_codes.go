@@ -99,3 +99,7 @@ func (c ResponseCode) String() string {
 	}
 	return strconv.Itoa(int(c))
 }
+
+// NotLeaderField is a duolog extension of ServiceNotAvailable responses. It says that the request did not reach the
+// leader and had no effect, so a node that forwarded it may send it again.
+const NotLeaderField = "notLeader"

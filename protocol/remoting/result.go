@@ -45,7 +45,8 @@ type Result struct {
 func Reply(c *Command) Result { return Result{now: c} }
 
 // Deferred returns a Result whose response is produced by f. f runs on its own goroutine (but see After). Its context
-// is canceled when the connection closes, and the response is then dropped. If f returns nil, no response is sent.
+// is canceled when the connection closes, and the response is then dropped, or when a drain aborts the request. If f
+// returns nil, no response is sent.
 func Deferred(f func(ctx context.Context) *Command) Result { return Result{wait: f} }
 
 // After sets the event that a Deferred result waits for, so that no goroutine has to block. The result's function is
@@ -75,6 +76,23 @@ func Hold(f func(ctx context.Context) *Command) Result { return Result{wait: f, 
 
 // Ready reports whether the request is complete, so that Await does not block.
 func (a Result) Ready() bool { return a.wait == nil }
+
+// Held reports whether the Result is that of a long poll.
+func (a Result) Held() bool { return a.held }
+
+// Then returns a deferred Result of the same kind whose response has passed through f. f may block only where the
+// Result's own function may.
+func (a Result) Then(f func(ctx context.Context, response *Command) *Command) Result {
+	now, wait := a.now, a.wait
+	a.now = nil
+	a.wait = func(ctx context.Context) *Command {
+		if wait == nil {
+			return f(ctx, now)
+		}
+		return f(ctx, wait(ctx))
+	}
+	return a
+}
 
 // Instead returns a Result of the same kind whose response is produced by f, which usually wraps a.Await. f may block
 // and must not depend on the request's frame.

@@ -42,12 +42,18 @@ func (s *Server) Held() int64 { return s.held.Load() }
 // wire.Handler.
 func (s *Server) Serve(w *wire.Conn) error {
 	ctx, cancel := context.WithCancel(w.Context())
-	c := &Conn{wire: w, server: s, ctx: ctx, freed: make(chan struct{}, 1), calls: map[int32]chan *Command{}}
+	work, abort := context.WithCancel(w.RequestContext())
+	defer abort()
+	c := &Conn{
+		wire: w, server: s, ctx: ctx, work: work, freed: make(chan struct{}, 1), calls: map[int32]chan *Command{},
+	}
+	stop := context.AfterFunc(work, c.abandonWaits)
+	w.SetBusy(c.isBusy)
 	err := c.read()
 	if !errors.Is(err, wire.ErrDraining) {
 		cancel() // the client can no longer read responses
+		abort()
 	}
-	stop := context.AfterFunc(ctx, c.abandonWaits)
 	c.running.Wait()
 	stop()
 	cancel()
@@ -89,7 +95,11 @@ func (c *Conn) read() error {
 
 // start passes a request to the handler and sends or schedules its response.
 func (c *Conn) start(r *Request, frame wire.Frame) error {
-	r.result = c.server.handler.Handle(r)
+	if c.wire.GraceExpired() {
+		r.result = Reply(r.Response(ServiceNotAvailable, ErrShuttingDown.Error()))
+	} else {
+		r.result = c.server.handler.Handle(r)
+	}
 	switch {
 	case r.result.wait == nil:
 		err := c.send(c.recordRequest(r, r.result.now))
@@ -176,9 +186,13 @@ func (c *Conn) recoverPanic(r *Request) {
 
 // awaitResponse waits for a request's response. It returns nil if none is to be sent.
 func (c *Conn) awaitResponse(r *Request) *Command {
-	response := r.result.wait(c.ctx)
-	if r.completed = true; c.ctx.Err() != nil {
+	response := r.result.wait(c.work)
+	r.completed = true
+	if c.ctx.Err() != nil {
 		return nil
+	}
+	if response == nil && c.work.Err() != nil {
+		response = r.Response(ServiceNotAvailable, ErrShuttingDown.Error())
 	}
 	return c.recordRequest(r, response)
 }

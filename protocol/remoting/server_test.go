@@ -12,8 +12,10 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/duolog/duolog/internal/testing/bubble"
+	"github.com/duolog/duolog/internal/testing/memnet"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/protocol/wire"
 )
@@ -268,6 +270,70 @@ func TestDraining(t *testing.T) {
 		t.Error(err)
 	}
 	<-h.closed
+}
+
+// While a request is in flight, a draining connection answers new ones: first by serving them, then with an error.
+func TestDrainingAnswersLateRequests(t *testing.T) {
+	gate := make(chan struct{})
+	l, h := startServer(t, DefaultOptions(), func(r *Request) Result {
+		if r.Code != 10 {
+			return Reply(r.Response(Success, ""))
+		}
+		return Deferred(func(context.Context) *Command {
+			<-gate
+			return r.Response(Success, "done")
+		})
+	})
+	p := dial(t, l)
+	p.send(&Command{Code: 10, Opaque: 1})
+	p.send(&Command{Code: 11, Opaque: 2})
+	p.receive()
+	closed := make(chan error, 1)
+	go func() { closed <- l.Close(context.Background()) }()
+	for code := Success; code != ServiceNotAvailable; {
+		p.send(&Command{Code: 11, Opaque: 3})
+		code = ResponseCode(p.receive().Code)
+	}
+	close(gate)
+	if got := p.receive(); got.Opaque != 1 || got.Remark != "done" {
+		t.Errorf("response is %+v", got)
+	}
+	p.expectEnd()
+	must.OK(t, <-closed)
+	<-h.closed
+}
+
+// A request that cannot complete, as without a majority, is answered before the drain deadline.
+func TestDrainingAbortsStuckRequests(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		server, err := NewServer(&funcHandler{closed: make(chan *Conn, 1), handle: func(*Request) Result {
+			return Deferred(func(ctx context.Context) *Command {
+				<-ctx.Done()
+				return nil
+			})
+		}}, DefaultOptions())
+		must.OK(t, err)
+		var network memnet.Network
+		socket, err := network.Listen("127.0.0.1:10911")
+		must.OK(t, err)
+		l, err := wire.NewListener(socket, ListenerOptions(wire.Options{Name: "ROCKETMQ"}))
+		must.OK(t, err)
+		go func() { _ = l.Serve(server.Serve) }() // returns on Close
+		c, err := network.Dial(t.Context(), "127.0.0.1:10911")
+		must.OK(t, err)
+		p := &peer{t, c, bufio.NewReader(c)}
+		p.send(&Command{Code: 10, Opaque: 1})
+		synctest.Wait()
+
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		closed := make(chan error)
+		go func() { closed <- l.Close(ctx) }()
+		if got := p.receive(); ResponseCode(got.Code) != ServiceNotAvailable {
+			t.Errorf("response is %+v", got)
+		}
+		must.OK(t, <-closed)
+	})
 }
 
 func TestServerCallsClient(t *testing.T) {

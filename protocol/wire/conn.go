@@ -31,6 +31,9 @@ type Conn struct {
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
 
+	requests      context.Context // see RequestContext
+	abortRequests context.CancelCauseFunc
+
 	in         *input
 	framesRead int64
 	exempt     atomic.Bool  // an unreleased frame has bypassed the budget; see exemptBytes
@@ -44,7 +47,8 @@ type Conn struct {
 	writer func() // method value of write
 
 	mu             sync.Mutex
-	draining       bool
+	draining       bool // reading has stopped
+	grace          grace
 	streamed       bool // see Stream
 	queue          []queued
 	queuedBytes    int64
@@ -62,6 +66,7 @@ func newConn(l *Listener, socket net.Conn) *Conn {
 		opened: time.Now(),
 		ctx:    ctx, cancel: cancel, principal: sasl.Anonymous,
 	}
+	c.requests, c.abortRequests = context.WithCancelCause(ctx)
 	c.writer = c.write
 	return c
 }
@@ -120,6 +125,10 @@ func (c *Conn) Go(f func()) { c.listener.workers.run(f) }
 // it.
 func (c *Conn) Context() context.Context { return c.ctx }
 
+// RequestContext returns the context for the work of requests. It is canceled with Context, or with the cause
+// ErrDraining when a closing listener stops waiting for that work. The requests must then be answered with an error.
+func (c *Conn) RequestContext() context.Context { return c.requests }
+
 // Draining returns a channel that is closed when the listener starts to shut down. Long polls should then respond
 // immediately.
 func (c *Conn) Draining() <-chan struct{} { return c.listener.draining }
@@ -147,22 +156,6 @@ func (c *Conn) Close(cause error) {
 	c.mu.Lock()
 	c.endWriting(cause)
 	c.mu.Unlock()
-}
-
-// drain stops the read side. A partially read frame is abandoned; queued replies are still written.
-func (c *Conn) drain() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.draining = true
-	if !c.streamed {
-		_ = c.socket.SetReadDeadline(time.Unix(1, 0)) // fails only on a closed socket, whose reader stops anyway
-	}
-}
-
-func (c *Conn) isDraining() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.draining
 }
 
 // lingerTime is how long a drained connection waits for the client to read the remaining replies.

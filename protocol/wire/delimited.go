@@ -32,7 +32,7 @@ func (c *Conn) ReadDelimited(idle time.Duration, sizeOf func(head []byte) (int, 
 }
 
 // Interrupt makes the current and all later reads fail with ErrDraining. Replies can still be sent.
-func (c *Conn) Interrupt() { c.drain() }
+func (c *Conn) Interrupt() { c.stopReading() }
 
 // Upgrade puts a transport such as WebSocket between the socket and the frames, if the client begins with an HTTP
 // request. It must precede all reads and writes. The handshake has the time of one frame.

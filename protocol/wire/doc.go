@@ -15,7 +15,8 @@
 // [Listen] binds the address, so the port is known immediately. [Listener.Serve] accepts connections and runs a
 // [Handler] for each on its own goroutine; the handler reads frames and sends replies until it returns. A second
 // goroutine writes, and exists only while there is something to write, so an idle connection costs one small stack and
-// no buffer. [Listener.Close] drains: it stops reading, completes pending requests, and then closes the connections.
+// no buffer. [Listener.Close] drains: it reads until a client is quiet, completes pending requests, and then closes the
+// connection.
 //
 //	l, err := wire.Listen("127.0.0.1:0", wire.Options{Name: "PLAINTEXT", Protocol: wire.Kafka})
 //	go l.Serve(func(c *wire.Conn) error {

@@ -145,10 +145,7 @@ func (c *Conn) awaitInput(idle time.Duration) error {
 			return ErrIdle
 		}
 	}
-	if c.isDraining() {
-		return ErrDraining
-	}
-	return nil
+	return c.admitFrame()
 }
 
 // readMore waits up to limit for more bytes from the client.

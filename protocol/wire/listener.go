@@ -227,15 +227,7 @@ func (l *Listener) logRejection(c *Conn, reason string) {
 func (l *Listener) run(c *Conn, handle Handler) {
 	defer l.running.Done()
 	err := l.handle(c, handle)
-	if !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) && c.ctx.Err() == nil {
-		c.AwaitWritten()
-		c.sendCloseNotify()
-	}
-	if errors.Is(err, ErrDraining) || errors.Is(err, ErrHandshake) || errors.Is(err, ErrAuth) ||
-		errors.Is(err, ErrProtocol) {
-		// let the client read the reason
-		c.linger()
-	}
+	c.finish(err)
 	c.in.free()
 	cause := context.Cause(c.ctx) // set if the writer or Close closed the connection first
 	c.Close(err)
@@ -250,6 +242,23 @@ func (l *Listener) run(c *Conn, handle Handler) {
 		delete(l.perIP, ip)
 	}
 	l.mu.Unlock()
+}
+
+// finish writes the queued replies after the handler has returned err, and prepares the socket for closing.
+func (c *Conn) finish(err error) {
+	if errors.Is(err, ErrDraining) && c.resetOnClose() {
+		c.AwaitWritten()
+		return
+	}
+	if !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) && c.ctx.Err() == nil {
+		c.AwaitWritten()
+		c.sendCloseNotify()
+	}
+	if errors.Is(err, ErrDraining) || errors.Is(err, ErrHandshake) || errors.Is(err, ErrAuth) ||
+		errors.Is(err, ErrProtocol) {
+		// let the client read the reason
+		c.linger()
+	}
 }
 
 // handle runs the handler and turns a panic into an error, so that a bug closes only one connection.
@@ -335,9 +344,10 @@ func isNormalClose(err error) bool {
 	return err == nil
 }
 
-// Close stops accepting, lets every connection finish its pending requests, and closes them. If ctx is done first, the
-// remaining connections are force-closed and ctx's error is returned. All of the listener's goroutines have exited when
-// Close returns.
+// Close stops accepting, lets every connection finish its grace period and its pending requests, and closes them.
+// Halfway to the deadline of ctx it aborts the remaining requests, which leaves time to answer them. When ctx is done,
+// the remaining connections are force-closed and ctx's error is returned. All of the listener's goroutines have exited
+// when Close returns.
 func (l *Listener) Close(ctx context.Context) error {
 	l.mu.Lock()
 	first := !l.closed
@@ -350,8 +360,22 @@ func (l *Listener) Close(ctx context.Context) error {
 	if first {
 		_ = l.socket.Close() // an already closed or broken socket counts as closed
 	}
+	if deadline, ok := ctx.Deadline(); ok {
+		abort := time.AfterFunc(time.Until(deadline)/2, func() {
+			for _, c := range conns {
+				c.abortRequests(ErrDraining)
+			}
+		})
+		defer abort.Stop()
+	}
+	var draining sync.WaitGroup
+	defer draining.Wait()
 	for _, c := range conns {
-		c.drain()
+		if l.opts.Protocol.hasGrace() {
+			draining.Go(c.drain)
+		} else {
+			c.stopReading()
+		}
 	}
 	done := make(chan struct{})
 	go func() { l.running.Wait(); l.workers.stop(); close(done) }()
@@ -364,6 +388,9 @@ func (l *Listener) Close(ctx context.Context) error {
 	l.mu.Lock()
 	conns = slices.Collect(maps.Keys(l.conns)) // before the cancellation, which makes handlers return
 	l.mu.Unlock()
+	for _, c := range conns {
+		c.resetOnClose()
+	}
 	l.cancel()
 	for _, c := range conns {
 		c.Close(ErrDraining)

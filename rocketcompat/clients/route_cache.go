@@ -5,12 +5,9 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/service/route"
 )
-
-// routeLifetime is how long a client may use a route: RocketMQ's clients refresh their routes every 30 seconds, and
-// need a moment to act on the new ones.
-const routeLifetime = 33 * time.Second
 
 // cachedRoutes records when this node last gave a client a route to each node. A drained node must not be stopped
 // while clients still use such a route.
@@ -43,7 +40,7 @@ func (f *Registry) CachedRoutes() map[image.NodeID]time.Duration {
 	defer f.cachedRoutes.mu.Unlock()
 	remaining := map[image.NodeID]time.Duration{}
 	for node, given := range f.cachedRoutes.last {
-		if left := routeLifetime - time.Since(given); left > 0 {
+		if left := remoting.RouteLifetime - time.Since(given); left > 0 {
 			remaining[node] = left
 		}
 	}

@@ -201,6 +201,10 @@ func (s *Server) unary(
 	}
 	defer end()
 	defer s.recoverPanic(info.FullMethod, &err)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stop := context.AfterFunc(connectionOf(ctx).wire.RequestContext(), cancel)
+	defer stop()
 	return next(ctx, r)
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/service/access"
 	"github.com/duolog/duolog/service/delivery"
+	"github.com/duolog/duolog/service/fault"
 	"github.com/duolog/duolog/service/route"
 )
 
@@ -27,7 +28,14 @@ type Request struct {
 	// Draining is closed when the listener starts shutting down. It is nil for a forwarded request.
 	Draining <-chan struct{}
 
-	topic route.Resource // the last result of Resolve
+	topic   route.Resource // the last result of Resolve
+	retried bool
+}
+
+// PrepareRetry prepares to handle the request again, with the current metadata.
+func (r *Request) PrepareRetry() {
+	r.Refresh()
+	r.retried = true
 }
 
 // Resolve resolves a topic name. The permission table and the handler get the same resource.
@@ -93,7 +101,11 @@ func (r *Request) OK() *remoting.Command { return r.Response(remoting.Success, "
 // Fail returns the response for an error.
 func (r *Request) Fail(err error) *remoting.Command {
 	code, remark := translate.Explain(err)
-	return r.Response(code, remark)
+	response := r.Response(code, remark)
+	if fault.KindOf(err) == fault.NotLeader {
+		response.BoolField(remoting.NotLeaderField, true)
+	}
+	return response
 }
 
 // Done returns ok if err is nil, and failure otherwise.
@@ -147,7 +159,7 @@ func Named(r *Request) (route.Endpoint, string) {
 // Poll returns a long poll of the given length in ms.
 func (r *Request) Poll(ms int64) route.Poll {
 	poll := route.Poll{Suspend: Milliseconds(ms), Draining: r.Draining}
-	if r.Forwarded != nil {
+	if r.Forwarded != nil || r.retried { // a retried poll may have used most of the client's timeout
 		poll.Suspend = min(poll.Suspend, route.ForwardedPoll)
 	}
 	return poll

@@ -23,17 +23,19 @@ const (
 
 // BrokerAddress returns the address of a shard's leader; followers do not serve
 // clients. If the leader has no RocketMQ listener, a node that has one is advertised instead and forwards requests to
-// the leader.
+// the leader. The same applies while a fenced leader is being replaced: a client that received a route without the
+// broker would drop its queues until the next refresh.
 //
 // gRPC clients are given only this node, which forwards requests for shards led by other nodes.
 func (r *Router) BrokerAddress(img *image.Image, endpoint Endpoint, s *image.Shard) (string, bool) {
+	leader, known := img.Node(LeaderOf(s))
+	available := known && (!leader.Fenced || canElect(img, s))
 	if r.ClientProtocol(img, endpoint) == protocolGRPC {
-		leader, known := img.Node(LeaderOf(s))
 		broker, ok := r.BrokerAt(img, endpoint, s, r.ID())
-		return broker, ok && known && !leader.Fenced
+		return broker, ok && available
 	}
 	broker, ok := r.BrokerAt(img, endpoint, s, LeaderOf(s))
-	if leader, known := img.Node(LeaderOf(s)); ok || !known || leader.Fenced || speaksRemoting(leader) {
+	if ok || !available || !leader.Fenced && speaksRemoting(leader) {
 		return broker, ok
 	}
 	for node := range nodesFor(img, s) {
@@ -42,6 +44,17 @@ func (r *Router) BrokerAddress(img *image.Image, endpoint Endpoint, s *image.Sha
 		}
 	}
 	return broker, ok
+}
+
+// canElect reports whether most of a shard's replicas are on unfenced nodes.
+func canElect(img *image.Image, s *image.Shard) bool {
+	live := 0
+	for _, r := range s.Replicas {
+		if node, ok := img.Node(r.Node); ok && !node.Fenced {
+			live++
+		}
+	}
+	return live > len(s.Replicas)/2
 }
 
 // nodesFor returns the nodes that can forward requests for a shard whose leader clients cannot reach. Nodes with a

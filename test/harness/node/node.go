@@ -31,6 +31,9 @@ type Options struct {
 // shardPorts is the number of ports reserved after a ROCKETMQ listener, one per shard.
 const shardPorts = 6
 
+// shortForwarding keeps tests from waiting for RocketMQ clients to refresh their routes whenever they stop a node.
+const shortForwarding = "DUOLOG_ROCKETMQ_SHUTDOWN_FORWARD_MS=500"
+
 // FreeListeners returns listeners for all client protocols on FreeAddresses.
 func FreeListeners() (string, error) {
 	a, err := FreeAddresses(5 + shardPorts)
@@ -84,6 +87,9 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	}
 	// Older binaries reject the variable.
 	n.process.Env = append(slices.DeleteFunc(os.Environ(), func(e string) bool { return e == noProfile }), o.Env...)
+	if o.Binary == Binary && strings.Contains(o.Listeners, "CONTROLLER://") {
+		n.process.Env = append(n.process.Env, shortForwarding)
+	}
 	n.process.Stderr = n.log
 	n.process.SysProcAttr = DieWithParent()
 	stdout, err := n.process.StdoutPipe()
@@ -177,8 +183,8 @@ func (n *Node) Pause() error { return n.process.Process.Signal(syscall.SIGSTOP) 
 // Resume continues a paused process.
 func (n *Node) Resume() error { return n.process.Process.Signal(syscall.SIGCONT) }
 
-// stopTimeout is how long Stop lets a node drain before it kills it.
-const stopTimeout = 30 * time.Second
+// stopTimeout is how long Stop lets a node forward requests and drain before it kills it.
+const stopTimeout = 70 * time.Second
 
 // Stop sends SIGTERM and waits for the process to exit. An unclean exit is an error.
 func (n *Node) Stop() error {

@@ -1,0 +1,74 @@
+package broker
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/internal/ticks"
+	"github.com/duolog/duolog/service/route"
+)
+
+// RocketMQ's remoting clients refresh their routes on a timer, and neither an error nor a closed connection makes them
+// refresh earlier. Until then they know no other address for this node's shards. A stopping node therefore transfers
+// its leaderships and then forwards requests for the lifetime of a route. It is not fenced yet, so it serves the other
+// protocols as usual.
+
+const (
+	// staleRouteInterval is the interval between checks of whether forwarding is still useful.
+	staleRouteInterval = 250 * time.Millisecond
+	// leaderlessChecks is the number of consecutive checks without a leader that end forwarding. One can be a timeout.
+	leaderlessChecks = 4
+)
+
+// forwardStaleRoutes returns when no RocketMQ client depends on this node any more.
+func (b *Broker) forwardStaleRoutes() {
+	limit := b.now().ShutdownForwarding
+	if limit <= 0 || b.fronts == nil || b.peers == nil || b.Err() != nil || !b.hasRemotingClients() {
+		return
+	}
+	b.shards.handOver(b.ctx)
+	b.log.Info("forwarding requests until RocketMQ clients have refreshed their routes", "limit", limit)
+	ctx, cancel := context.WithTimeout(b.ctx, limit)
+	defer cancel()
+	leaderless := 0
+	for range ticks.Every(ctx, staleRouteInterval) {
+		leaderless++
+		if b.hasLeaderElsewhere(ctx) {
+			leaderless = 0
+		}
+		if b.Err() != nil || !b.hasRemotingClients() || leaderless == leaderlessChecks {
+			return
+		}
+	}
+}
+
+func (b *Broker) hasRemotingClients() bool {
+	b.mu.Lock()
+	listeners := slices.Concat(b.listeners, b.shardListeners)
+	b.mu.Unlock()
+	return slices.ContainsFunc(listeners, func(d *boundListener) bool {
+		return d.Protocol == config.RocketMQ && d.wire.Connections() > 0
+	})
+}
+
+// hasLeaderElsewhere reports whether one of this node's shards is led by a node that is not stopping too.
+func (b *Broker) hasLeaderElsewhere(ctx context.Context) bool {
+	img := b.shards.image()
+	for id, store := range *b.shards.open.Load() {
+		shard, ok := img.Shard(id)
+		if !ok {
+			continue
+		}
+		leader, uid := route.LeaderOf(shard), store.Log().UID()
+		if leader == b.id() {
+			continue
+		}
+		report, err := b.peers.fitnessOf(ctx, leader, fitnessRequest{Log: uid[:]})
+		if err == nil && report.Declines == "" {
+			return true
+		}
+	}
+	return false
+}
