@@ -135,7 +135,7 @@ upgrade: ## upgrade, roll back and finalize under load, from the commit OLDER (t
 	rm -rf bin/older/source
 	$(GO) test ./test/system -tags upgrade -run 'TestUpgrade|TestMembersKeepTheirQueues' -count 1 -v -timeout 30m -older $(CURDIR)/bin/older/duolog
 
-soak: $(if $(SUITE),soak-$(SUITE),soak-load) ## mixed load for MINUTES (60); SUITE=groups|members|faults|starts|scale-out
+soak: $(if $(SUITE),soak-$(SUITE),soak-load) ## mixed load for MINUTES (60); SUITE=groups|members|faults|starts|scale-out|rolling-restart|partition-moves
 
 bench: $(if $(SUITE),bench-$(SUITE),bench-node) ## benchmarks; SUITE=peers|rocketmq|mqtt|compaction|filtering|schemas|profile
 
@@ -202,6 +202,12 @@ migration: build
 	$(GO) run ./test/lab migration -binary $(BIN) $(MIGRATIONFLAGS)
 conformance-migration: build
 	$(GO) run ./test/lab migration -binary $(BIN) -sources kafka,rocketmq -kills 1
+
+# Planned operations under Java clients with default settings. STALLFLAGS='-only kafka,grpc' selects clients.
+soak-rolling-restart: build
+	$(GO) run ./test/lab rolling-restart -binary $(BIN) $(STALLFLAGS)
+soak-partition-moves: build
+	$(GO) run ./test/lab partition-moves -binary $(BIN) $(STALLFLAGS)
 
 # A mirror against MirrorMaker 2. MIRRORFLAGS='-mb 500' sets the size.
 mirror-speed: build

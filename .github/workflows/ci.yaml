@@ -47,6 +47,8 @@ jobs:
           - conformance-avro
           - migration
           - soak SUITE=scale-out
+          - soak SUITE=rolling-restart
+          - soak SUITE=partition-moves
           - scale
           - upgrade
     steps:

@@ -23,6 +23,7 @@ import (
 	"github.com/duolog/duolog/test/lab/nullbroker"
 	"github.com/duolog/duolog/test/lab/quotas"
 	"github.com/duolog/duolog/test/lab/readme"
+	"github.com/duolog/duolog/test/lab/stalls"
 	"github.com/duolog/duolog/test/lab/suites"
 	"github.com/duolog/duolog/test/lab/tiering"
 )
@@ -68,6 +69,8 @@ var commands = []struct {
 	{"peers", "run Apache Kafka and Apache RocketMQ on 127.0.0.1 until Ctrl-C", runPeers},
 	{"rebalance", "measure the rebalance time of a large group", runRebalance},
 	{"scale-out", "grow a cluster from one node to six under checked load, and measure write pauses", runScaleOut},
+	{"rolling-restart", "restart three nodes in turn under Java clients, and measure stalls", stalls.RollingRestart},
+	{"partition-moves", "move partitions under RocketMQ's Java clients, and measure stalls", stalls.PartitionMoves},
 	{"console-scale", "measure console request latency on a large node, and its effect on a producer", runConsoleScale},
 	{"schema-scale", "measure lookups, memory and start time of a node with many schema versions", runSchemaScale},
 	{"load", "run real clients against a cluster and check their history", runLoad},

@@ -71,6 +71,7 @@ const (
 	Avro                    // Apache Avro's Java library
 	Mosquitto               // Mosquitto alone
 	Migration               // the sources of mirrors, MirrorMaker and Streams
+	Java                    // the Java clients of Kafka, RocketMQ and MQTT
 )
 
 // attempts is the maximum number of download attempts.
@@ -88,14 +89,15 @@ type recipe struct {
 var table = []recipe{
 	{"confluent-kafka", []Scope{Clients}, "python", "requirements.txt", makeVenv},
 	{"kafkajs", []Scope{Clients}, "node", "package.json", npmInstall},
-	{"Apache Kafka", []Scope{Clients, Servers, Ecosystem, Kafka, Librdkafka, Migration}, "kafka", "pom.xml", copyJars},
-	{"RocketMQ's client 4", []Scope{Clients}, "rocketmq-client-4", "pom.xml", copyJars},
-	{"RocketMQ's client 5", []Scope{Clients}, "rocketmq-client-5", "pom.xml", copyJars},
-	{"RocketMQ's gRPC client", []Scope{Clients}, "rocketmq-client-grpc", "pom.xml", copyJars},
+	{"Apache Kafka", []Scope{Clients, Servers, Ecosystem, Kafka, Librdkafka, Migration, Java}, "kafka", "pom.xml",
+		copyJars},
+	{"RocketMQ's client 4", []Scope{Clients, Java}, "rocketmq-client-4", "pom.xml", copyJars},
+	{"RocketMQ's client 5", []Scope{Clients, Java}, "rocketmq-client-5", "pom.xml", copyJars},
+	{"RocketMQ's gRPC client", []Scope{Clients, Java}, "rocketmq-client-grpc", "pom.xml", copyJars},
 	{"RocketMQ's tools", []Scope{Clients}, "rocketmq-tools", "pom.xml", copyJars},
 	{"rocketmq-spring", []Scope{Clients}, "rocketmq-spring", "pom.xml", copyJars},
 	{"the v5 starter", []Scope{Clients}, "rocketmq-spring-grpc", "pom.xml", copyJars},
-	{"HiveMQ's client", []Scope{Clients}, "hivemq", "pom.xml", copyJars},
+	{"HiveMQ's client", []Scope{Clients, Java}, "hivemq", "pom.xml", copyJars},
 	{"Mosquitto", []Scope{Clients, Mosquitto}, "mosquitto", "download.sh", script("download.sh")},
 	{"old confluent-kafka", []Scope{Oldest}, "oldest/python", "requirements.txt", makeVenv},
 	{"old kafkajs", []Scope{Oldest}, "oldest/node", "package.json", npmInstall},
