@@ -125,18 +125,12 @@ func lookUp(c *call, in *selection, limit int) (messagePage, error) {
 		return c.rocketName(m.Topic) != in.Topic || m.Partition != valueOr(in.Partition, m.Partition) ||
 			m.Stored.Before(in.Since) || !in.Until.IsZero() && !m.Stored.Before(in.Until)
 	}
-	found, err := c.store().viewAll(c.ctx, in.ID)
-	q := client.Query{Key: in.Key + in.ID, Max: limit, Begin: in.Since, End: in.Until}
-	switch found = slices.DeleteFunc(found, unwanted); {
-	case len(found) > 0:
-		found, err = found[:min(len(found), limit)], nil
-	case err != nil: // an unavailable shard may have the message
-		return messagePage{}, err
-	case in.ID != "":
-		found, err = admin.FindByID(c.ctx, c.store(), in.Topic, q)
-	default:
-		found, err = admin.FindByKey(c.ctx, c.store(), in.Topic, q)
+	find := admin.FindByKey
+	if in.ID != "" {
+		find = admin.FindByID
 	}
+	q := client.Query{Key: in.Key + in.ID, Max: limit, Begin: in.Since, End: in.Until}
+	found, err := find(c.ctx, c.store(), in.Topic, q)
 	if errors.Is(err, admin.ErrNotFound) {
 		err = nil
 	}

@@ -8,10 +8,8 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/admin"
-	"github.com/duolog/duolog/internal/rocketfmt"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/protocol/remoting/client"
-	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/service"
 	"github.com/duolog/duolog/service/access"
 	"github.com/duolog/duolog/service/consume"
@@ -139,34 +137,22 @@ func (s *store) Find(ctx context.Context, topic string, q client.Query) ([]clien
 	})
 }
 
+// View returns the message with an offset message id. A message that the caller cannot read is not found.
 func (s *store) View(ctx context.Context, id string) (client.Message, error) {
-	found, err := s.viewAll(ctx, id)
-	if len(found) == 0 {
-		return client.Message{}, cmp.Or(err, admin.ErrNotFound)
-	}
-	return found[0], nil
-}
-
-// viewAll returns the readable messages that match an offset message id. The id has a position but no shard, so each
-// shard may have one. The error is that of a shard that could not be searched.
-func (s *store) viewAll(ctx context.Context, id string) (found []client.Message, failed error) {
-	_, at, err := rocketfmt.ParseOffsetMessageID(id)
+	shard, at, err := route.ShardOfID(s.service.Image(), id)
 	if err != nil {
-		return nil, nil
+		return client.Message{}, fmt.Errorf("%w: %s", admin.ErrNotFound, err)
 	}
-	for shard := range s.service.Image().Shards() {
-		d, err := s.service.View.Do(ctx,
-			&consume.View{QueueRef: s.ref(client.Queue{Broker: shard.Name}), Position: message.Position(at)})
-		switch kind := fault.KindOf(err); {
-		case err == nil:
-			m := s.convert(shard.Name, d)[0]
-			m.Partition, m.Queue = d.Partition, d.Partition
-			found = append(found, m)
-		case kind == fault.Throttled, kind == fault.Busy, kind == fault.Unavailable, kind == fault.NotLeader:
-			failed = err
-		}
+	d, err := s.service.View.Do(ctx, &consume.View{QueueRef: s.ref(client.Queue{Broker: shard.Name}), Position: at})
+	switch kind := fault.KindOf(err); {
+	case kind == fault.Throttled, kind == fault.Busy, kind == fault.Unavailable, kind == fault.NotLeader:
+		return client.Message{}, err
+	case err != nil:
+		return client.Message{}, admin.ErrNotFound
 	}
-	return found, failed
+	m := s.convert(shard.Name, d)[0]
+	m.Partition, m.Queue = d.Partition, d.Partition
+	return m, nil
 }
 
 func (s *store) Send(ctx context.Context, q client.Queue, m *client.Outgoing) (int64, error) {
@@ -185,7 +171,8 @@ func (s *store) newSend(q client.Queue, m *client.Outgoing, now time.Time) *prod
 
 // convert returns messages with the same fields as a remoting client reports, and with their records.
 func (s *store) convert(broker string, found ...delivery.Message) []client.Message {
-	out, host := make([]client.Message, len(found)), s.service.StoreHost(s.service.Image(), s.caller.Endpoint)
+	out := make([]client.Message, len(found))
+	host := s.service.BrokerHost(s.service.Image(), s.caller.Endpoint, broker)
 	for i := range found {
 		d := &found[i]
 		out[i] = client.NewMessage(&remoting.Message{

@@ -28,7 +28,9 @@ func pop(r *handler.Request) remoting.Result {
 	}
 	asMember(r, &p.Read)
 	return remoting.Hold(func(ctx context.Context) *remoting.Command {
-		body := poppedBody{Body: translate.Body{Options: r.Node.Options(), Host: r.Host(), Expected: p.MaxMessages}}
+		body := poppedBody{
+			Body: translate.Body{Options: r.Node.Options(), Host: r.Host(h.Broker), Expected: p.MaxMessages},
+		}
 		p.Take = body.take
 		popped, err := r.Node.Consume.Pop(ctx, p)
 		if err = cmp.Or(err, body.Err); err != nil {

@@ -39,7 +39,7 @@ func pull(r *handler.Request) remoting.Result {
 		p.Poll = r.Poll(h.SuspendMillis)
 	}
 	return remoting.Hold(func(ctx context.Context) *remoting.Command {
-		body := translate.Body{Options: r.Node.Options(), Host: r.Host(), Expected: p.MaxMessages}
+		body := translate.Body{Options: r.Node.Options(), Host: r.Host(h.Broker), Expected: p.MaxMessages}
 		p.Take = body.Add
 		pulled, err := r.Node.Consume.Pull(ctx, &p.Pull)
 		if err = cmp.Or(err, body.Err); err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/duolog/duolog/rocketcompat/translate"
 	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/service/consume"
+	"github.com/duolog/duolog/service/route"
 )
 
 // uniqueQuery marks a query by client-assigned message id (MixAll.UNIQUE_MSG_QUERY_FLAG).
@@ -39,7 +40,7 @@ func queryMessage(ctx context.Context, r *handler.Request) *remoting.Command {
 	if err != nil {
 		return queried(r.Fail(err), &found)
 	}
-	body, err := r.Encode(found.Messages...)
+	body, err := r.Encode(q.Broker, found.Messages...)
 	response := r.WithBody(body, err)
 	if err == nil && q.WithRecord {
 		translate.WithRecords(response, found.Messages...)
@@ -62,14 +63,35 @@ func viewMessage(ctx context.Context, r *handler.Request) *remoting.Command {
 	if err := fields.Err(); err != nil {
 		return r.Fail(err)
 	}
+	id, byID := r.Fields.Get(remoting.OffsetIDField)
+	if byID {
+		shard, position, err := route.ShardOfID(r.Node.Image(), id)
+		if err != nil {
+			return r.Fail(err)
+		}
+		broker, at = shard.Name, position
+	}
 	found, err := r.Node.ViewAuthorized(ctx, &consume.View{QueueRef: r.Ref(topic, broker, 0), Position: at})
 	if err != nil {
 		return r.Fail(err)
 	}
-	body, err := r.Encode(found)
+	body, err := r.Encode(broker, found)
 	response := r.WithBody(body, err)
 	if err == nil && withRecords(r) {
 		translate.WithRecords(response, found)
 	}
+	if byID {
+		response.Field("bname", broker)
+	}
 	return response.IntField(remoting.PartitionField, int64(found.Partition))
+}
+
+// ofOffsetID returns the broker that the offset message id of a request names, if it has one.
+func ofOffsetID(r *handler.Request) (route.Endpoint, string) {
+	if id, ok := r.Fields.Get(remoting.OffsetIDField); ok {
+		if shard, _, err := route.ShardOfID(r.Node.Image(), id); err == nil { // otherwise the handler reports the error
+			return r.Caller.Endpoint, shard.Name
+		}
+	}
+	return handler.Named(r)
 }

@@ -114,7 +114,7 @@ var table = withUnsupported(map[remoting.RequestCode]entry{
 	remoting.QueryMessage: serves(deferred(queryMessage),
 		"by KEYS, UNIQ_KEY and Kafka record keys; matches the exact key, not only its hash; newest first; a unique "+
 			"id is found regardless of beginTimestamp").of(handler.Named),
-	remoting.ViewMessageByID: serves(deferred(viewMessage), "").of(handler.Named),
+	remoting.ViewMessageByID: serves(deferred(viewMessage), "").of(ofOffsetID),
 
 	remoting.HeartBeat: serves(deferred(heartbeat), "versions 1 and 2"),
 	remoting.ConsumerSendMessageBack: serves(deferred(sendBack),

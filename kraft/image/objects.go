@@ -130,6 +130,14 @@ func ShardListener(name string, shard ShardID) string {
 // listener's. These clients connect to the advertised port minus two.
 func VIPListener(name string) string { return name + shardMark + "vip" }
 
+// ListenerShard returns the shard that a RocketMQ listener, or its VIP channel, serves.
+func ListenerShard(name string) ShardID {
+	_, suffix, _ := strings.Cut(name, shardMark)
+	number, _, _ := strings.Cut(suffix, shardMark)
+	id, _ := strconv.Atoi(number) // 0 for the listener itself
+	return ShardID(id)
+}
+
 // BaseListener returns the parent of a per-shard listener, or name itself.
 func BaseListener(name string) string {
 	base, _, _ := strings.Cut(name, shardMark)

@@ -120,6 +120,10 @@ const KafkaAddress = "kafkaAddress"
 // In a request that names a queue, it makes the request fail if the queue id denotes another partition.
 const PartitionField = "partition"
 
+// OffsetIDField is an extra field of the VIEW_MESSAGE_BY_ID request: the whole offset message id, so that any node can
+// serve it. The response then names the broker in the field bname.
+const OffsetIDField = "offsetMsgId"
+
 // PartitionsField, if true in a GET_ROUTEINFO_BY_TOPIC request, adds a field of the same name to the response: the
 // Kafka partition numbers of each broker's queues, in queue order, as JSON.
 const PartitionsField = "partitions"

@@ -3,15 +3,16 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/duolog/duolog/internal/rocketfmt"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/rocketcompat/clients"
 	"github.com/duolog/duolog/rocketcompat/handler"
-	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/service/consume"
 	"github.com/duolog/duolog/service/fault"
+	"github.com/duolog/duolog/service/route"
 )
 
 // ConsumeDirectly serves CONSUME_MESSAGE_DIRECTLY: a consumer consumes one message immediately, out of order, and
@@ -19,25 +20,20 @@ import (
 func ConsumeDirectly(ctx context.Context, r *handler.Request) *remoting.Command {
 	fields := r.Reader()
 	group, client, id := fields.String("consumerGroup"), fields.String("clientId"), fields.String("msgId")
-	topic, broker := fields.OptionalString("topic"), fields.OptionalString("brokerName")
+	topic := fields.OptionalString("topic")
 	if err := fields.Err(); err != nil {
 		return r.Fail(err)
 	}
-	_, position, err := rocketfmt.ParseOffsetMessageID(id)
+	f := r.Node
+	s, position, err := route.ShardOfID(f.Image(), id)
 	if err != nil {
-		return r.Response(remoting.InvalidParameter, err.Error())
+		return failWithID(r, err)
 	}
-	f, endpoint := r.Node, r.Caller.Endpoint
-	found, err := f.ViewAuthorized(ctx,
-		&consume.View{QueueRef: r.Ref(topic, broker, 0), Position: message.Position(position)})
-	if err != nil {
-		return r.Fail(err)
-	}
-	encoded, err := r.Encode(found)
+	found, err := f.ViewAuthorized(ctx, &consume.View{QueueRef: r.Ref(topic, s.Name, 0), Position: position})
 	if err != nil {
 		return r.Fail(err)
 	}
-	s, err := f.Shard(f.Image(), endpoint, broker)
+	encoded, err := r.Encode(s.Name, found)
 	if err != nil {
 		return r.Fail(err)
 	}
@@ -79,4 +75,12 @@ func ConsumerStatus(ctx context.Context, r *handler.Request) *remoting.Command {
 		}
 	}
 	return r.WithBody(remoting.AppendConsumerStatus(nil, table), nil)
+}
+
+// failWithID returns the response for an error of route.ShardOfID.
+func failWithID(r *handler.Request, err error) *remoting.Command {
+	if errors.Is(err, rocketfmt.ErrMessageID) {
+		return r.Response(remoting.InvalidParameter, err.Error())
+	}
+	return r.Fail(err)
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/duolog/duolog/internal/rocketfmt"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/rocketcompat/handler"
@@ -94,12 +93,11 @@ func ResumeChecks(ctx context.Context, r *handler.Request) *remoting.Command {
 	if err := fields.Err(); err != nil {
 		return r.Fail(err)
 	}
-	_, offset, err := rocketfmt.ParseOffsetMessageID(id)
+	shard, at, err := route.ShardOfID(r.Node.Image(), id)
 	if err != nil {
-		return r.Response(remoting.InvalidParameter, err.Error())
+		return failWithID(r, err)
 	}
-	at := message.Position(offset)
-	_, store, err := r.Led("")
+	_, store, err := r.Led(shard.Name)
 	if err != nil {
 		return r.Fail(err)
 	}

@@ -24,9 +24,10 @@ import (
 	"github.com/duolog/duolog/service/delivery"
 )
 
-// messageOf converts a message for gRPC clients (class GrpcConverter). host is this node's address as the client
-// sees it. The properties must be in Table.
+// messageOf converts a message for gRPC clients (class GrpcConverter). host is the store host of its
+// broker. The properties must be in Table.
 func messageOf(m *delivery.Message, host netip.AddrPort, topic *v2.Resource) *v2.Message {
+	host = cmp.Or(m.HolderHost, host)
 	p := &v2.SystemProperties{
 		MessageType: v2.MessageType_NORMAL, BodyEncoding: v2.Encoding_IDENTITY,
 		// detects corruption; not a security measure
@@ -143,6 +144,7 @@ func messageIn(body []byte) (*v2.Message, error) {
 	return messageOf(&found[0], found[0].StoreHost, resourceOf(found[0].Topic)), nil
 }
 
-func (c *client) host() netip.AddrPort {
-	return c.server.service.StoreHost(c.server.service.Image(), c.caller.Endpoint)
+// host returns the store host for the messages of a broker.
+func (c *client) host(broker string) netip.AddrPort {
+	return c.server.service.BrokerHost(c.server.service.Image(), c.caller.Endpoint, broker)
 }

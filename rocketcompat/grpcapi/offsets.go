@@ -29,8 +29,9 @@ func (s *messaging) PullMessage(r *v2.PullMessageRequest, stream v2.MessagingSer
 	if err := sendStatus(nil); err != nil {
 		return err
 	}
+	host := c.host(c.queue(r.GetMessageQueue()).Broker)
 	for i := range pulled.Copies {
-		out := messageOf(&pulled.Copies[i], c.host(), r.GetMessageQueue().GetTopic())
+		out := messageOf(&pulled.Copies[i], host, r.GetMessageQueue().GetTopic())
 		content := &v2.PullMessageResponse_Message{Message: out}
 		if err := stream.Send(&v2.PullMessageResponse{Content: content}); err != nil {
 			return err

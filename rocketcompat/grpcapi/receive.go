@@ -148,7 +148,7 @@ func (c *client) acquire(ctx context.Context, r *v2.ReceiveMessageRequest) (*rec
 	if err != nil {
 		return nil, err
 	}
-	got, host, h := &received{}, c.host(), popped.Handle
+	got, host, h := &received{}, c.host(p.Broker), popped.Handle
 	h.InvisibleMillis, h.Retry, h.Broker = invisible.Milliseconds(), rocketfmt.PopNormal, p.Broker
 	for i := range popped.Copies {
 		m := &popped.Copies[i]

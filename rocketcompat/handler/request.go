@@ -87,12 +87,14 @@ func (r *Request) Session() clients.Session {
 	return r.Node.Clients.Session(r.Conn)
 }
 
-// Host returns the store host for the client's messages.
-func (r *Request) Host() netip.AddrPort { return r.Node.StoreHost(r.Node.Image(), r.Caller.Endpoint) }
+// Host returns the store host for the messages of a broker. "" is the broker that the client addressed.
+func (r *Request) Host(broker string) netip.AddrPort {
+	return r.Node.BrokerHost(r.Node.Image(), r.Caller.Endpoint, broker)
+}
 
-// Encode encodes messages for the client.
-func (r *Request) Encode(messages ...delivery.Message) ([]byte, error) {
-	return translate.Messages(r.Node.Options(), messages, r.Host())
+// Encode encodes the messages of a broker for the client.
+func (r *Request) Encode(broker string, messages ...delivery.Message) ([]byte, error) {
+	return translate.Messages(r.Node.Options(), messages, r.Host(broker))
 }
 
 // OK returns an empty success response.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/duolog/duolog/internal/rocketfmt"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
@@ -134,10 +133,9 @@ func (d *Service) isFailedMessage(
 	if m := message.FromRecord(records[i], nil); m.UniqKey() == b.MessageID {
 		return true, nil
 	}
-	// Without a unique id, clients use the offset message id, whose port names the shard.
-	host, position, err := rocketfmt.ParseOffsetMessageID(b.MessageID)
-	return err == nil && position == b.Position &&
-		host.Port() == d.ShardHost(img, b.Caller.Endpoint, at.Shard).Port(), nil
+	// Without a unique id, clients use the offset message id.
+	shard, position, err := route.ShardOfID(img, b.MessageID)
+	return err == nil && int64(position) == b.Position && shard.ID == at.Shard.ID, nil
 }
 
 // serveByOffset stores the copy of the message at an offset, which no move changes.

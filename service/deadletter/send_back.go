@@ -121,11 +121,7 @@ func (d *Service) copyFailed(
 		})
 	}
 	c.message.ReconsumeTimes++
-	host := d.StoreHost(img, c.endpoint)
-	if c.broker != c.shard.Name {
-		host = d.ShardHost(img, c.endpoint, c.shard)
-	}
-	id := rocketfmt.OffsetMessageID(host, position)
+	id := rocketfmt.OffsetMessageID(d.ShardHost(img, c.endpoint, c.shard), position)
 	c.origin = origin{
 		id: originOf(&c.message, id), known: true, position: at, queue: found.Queue,
 		offset: found.BaseOffset + message.Offset(records[i].OffsetDelta),

@@ -27,7 +27,7 @@ func (p *Service) storeFailedCopy(ctx context.Context, s *Send, group string) (S
 	if err != nil {
 		return Sent{}, err
 	}
-	host := p.StoreHost(img, s.Caller.Endpoint)
+	host := p.ShardHost(img, s.Caller.Endpoint, shard)
 	c := &deadletter.Copy{
 		Group: group, Caller: &s.Caller, Shard: shard, Limit: s.MaxReconsumeTimes, FromKafka: s.FromKafka,
 	}

@@ -4,7 +4,6 @@
 package produce
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -167,7 +166,7 @@ type PendingSend struct {
 
 	pending *rocketcore.Pending // nil until submitted to the log
 	to      route.Queue
-	host    netip.AddrPort // see StoreHost
+	host    netip.AddrPort // see ShardHost
 	batch   batch
 }
 
@@ -177,7 +176,7 @@ func (s *PendingSend) append(img *image.Image) {
 	if s.to, s.err = p.sendQueue(img, s.send); s.err != nil {
 		return
 	}
-	s.host = cmp.Or(p.HolderHost(img, s.send.Caller.Endpoint, &s.to), p.StoreHost(img, s.send.Caller.Endpoint))
+	s.host = p.ShardHost(img, s.send.Caller.Endpoint, s.to.Shard)
 	if s.batch, s.err = p.buildBatch(s.send, s.to, s.host); s.err != nil {
 		return
 	}

@@ -216,25 +216,9 @@ func matchingListener(node *image.Node, name, protocol string) (image.Listener, 
 	return found, found.Name != ""
 }
 
-// StoreHost returns the store host to put in messages. Clients connect to it to send messages back, so it is the
-// address at which this client reaches this node.
+// StoreHost returns the address at which a client reaches this node, for messages that are not stored. A stored message
+// has the host of its shard; see ShardHost.
 func (r *Router) StoreHost(img *image.Image, endpoint Endpoint) netip.AddrPort {
-	if last := r.host.Load(); last != nil && last.img == img && last.endpoint == endpoint {
-		return last.host
-	}
-	host := r.findStoreHost(img, endpoint)
-	r.host.Store(&knownHost{img, endpoint, host})
-	return host
-}
-
-// knownHost caches the last result of StoreHost, which is called for every request and rarely changes.
-type knownHost struct {
-	img      *image.Image
-	endpoint Endpoint
-	host     netip.AddrPort
-}
-
-func (r *Router) findStoreHost(img *image.Image, endpoint Endpoint) netip.AddrPort {
 	address, ok := r.Address(img, endpoint, r.ID(), 0)
 	if ok {
 		if host, err := netip.ParseAddrPort(address); err == nil {

@@ -106,14 +106,6 @@ func (r *Router) HolderHost(img *image.Image, endpoint Endpoint, q *Queue) netip
 	return r.ShardHost(img, endpoint, q.Shard)
 }
 
-// ShardHost is StoreHost as if the client had connected to a shard's port.
-func (r *Router) ShardHost(img *image.Image, endpoint Endpoint, s *image.Shard) netip.AddrPort {
-	if r.ClientProtocol(img, endpoint) == ProtocolRemoting {
-		endpoint.Listener = image.ShardListener(image.BaseListener(endpoint.Listener), s.ID)
-	}
-	return r.findStoreHost(img, endpoint)
-}
-
 // AwaitMetadata waits until this node's metadata has reached a version.
 func (r *Router) AwaitMetadata(ctx context.Context, version uint64) error {
 	for known := r.Image().Version(); known < version; known = r.Image().Version() {

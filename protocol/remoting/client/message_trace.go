@@ -158,8 +158,8 @@ func (t *tracer) messages(ctx context.Context) ([]Message, error) {
 			found = append(found, w.Message)
 		}
 	}
-	if _, position, err := rocketfmt.ParseOffsetMessageID(t.key); err == nil && len(found) == 0 {
-		if found, err = t.messagesAt(ctx, position); err != nil {
+	if _, _, err := rocketfmt.ParseOffsetMessageID(t.key); err == nil && len(found) == 0 {
+		if found, err = t.messageByID(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -167,23 +167,16 @@ func (t *tracer) messages(ctx context.Context) ([]Message, error) {
 	return found[:min(len(found), t.options.Max)], nil
 }
 
-// messagesAt returns each broker's message at a position. An offset message id names a node, which may lead several
-// brokers.
-func (t *tracer) messagesAt(ctx context.Context, position int64) (found []Message, _ error) {
-	brokers, err := t.client.Brokers(ctx)
-	if err != nil {
+// messageByID returns the message whose offset message id is the key, if there is one.
+func (t *tracer) messageByID(ctx context.Context) ([]Message, error) {
+	m, err := t.client.View(ctx, t.key)
+	if _, rejected := errors.AsType[*ResponseError](err); rejected {
+		return nil, nil
+	}
+	if err != nil || cmp.Or(t.options.Topic, m.Topic) != m.Topic {
 		return nil, err
 	}
-	for _, b := range brokers {
-		m, err := t.client.viewAt(ctx, b, position)
-		if rejected := new(ResponseError); err != nil && !errors.As(err, &rejected) {
-			return nil, err
-		}
-		if err == nil && cmp.Or(t.options.Topic, m.Topic) == m.Topic {
-			found = append(found, m)
-		}
-	}
-	return found, nil
+	return []Message{m}, nil
 }
 
 // isCopyTopic reports whether a topic is a retry or dead-letter topic.
@@ -323,7 +316,9 @@ func isCopy(c, of *Message) bool {
 	if of.ID != "" {
 		return c.ID == of.ID
 	}
-	return samePosition(c.Properties["ORIGIN_MESSAGE_ID"], of.OffsetID)
+	// Another broker may have a different record at the same position. A copy keeps the record's timestamp.
+	return samePosition(c.Properties["ORIGIN_MESSAGE_ID"], of.OffsetID) &&
+		(c.Broker == of.Broker || c.Born.Equal(of.Born))
 }
 
 // samePosition compares the positions in two offset message ids. It ignores the hosts, which depend on the address

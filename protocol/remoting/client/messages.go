@@ -371,24 +371,32 @@ func (q Query) Run(queues []Queue, search func(at Queue, begin, end int64) ([]Me
 	return found, nil
 }
 
-// View returns the message with an offset message id. It queries the bootstrap broker and ignores the host in the id,
+// View returns the message with an offset message id. The bootstrap node finds the broker from the address in the id,
 // which may be reachable only inside a container network.
 func (c *Client) View(ctx context.Context, id string) (Message, error) {
 	_, at, err := rocketfmt.ParseOffsetMessageID(id)
 	if err != nil {
 		return Message{}, err
 	}
-	return c.viewAt(ctx, Broker{address: c.bootstrap.address}, at)
-}
-
-// viewAt returns the message at a position of a broker.
-func (c *Client) viewAt(ctx context.Context, b Broker, position int64) (Message, error) {
-	response, err := c.CallBroker(ctx, b, remoting.NewRequest(remoting.ViewMessageByID).IntField("offset", position).
-		BoolField(remoting.RecordsField, true))
+	response, err := c.callAddress(ctx, c.bootstrap.address, viewRequest(at).Field(remoting.OffsetIDField, id))
 	if err != nil {
 		return Message{}, err
 	}
-	list, err := messages(response, b.Name)
+	broker, resolved := response.Fields.Get("bname")
+	if !resolved {
+		return c.viewLegacy(ctx, id)
+	}
+	return viewed(response, broker)
+}
+
+func viewRequest(position int64) *remoting.Command {
+	return remoting.NewRequest(remoting.ViewMessageByID).IntField("offset", position).
+		BoolField(remoting.RecordsField, true)
+}
+
+// viewed decodes the response to a viewRequest.
+func viewed(response *remoting.Command, broker string) (Message, error) {
+	list, err := messages(response, broker)
 	if err != nil || len(list) != 1 {
 		return Message{}, errors.Join(ErrProtocol, err)
 	}
