@@ -52,7 +52,8 @@ type Member struct {
 
 // Progress is a group's position in a partition. If the partition no longer exists, End is -1 and Lag is 0. LagMs is
 // the age of the first unconsumed record. If the group has no committed offset, Committed is -1 and Lag counts from the
-// offset at which the group would start.
+// offset at which the group would start. Skipped counts the records after Committed that have been deleted; they are
+// not part of Lag.
 type Progress struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
@@ -60,6 +61,7 @@ type Progress struct {
 	End       int64  `json:"end"`
 	Lag       int64  `json:"lag"`
 	LagMs     int64  `json:"lagMs"`
+	Skipped   int64  `json:"skipped"`
 	Metadata  string `json:"metadata,omitempty"`
 }
 
@@ -87,7 +89,7 @@ func (c *Client) DescribeGroup(ctx context.Context, name string) (GroupDescripti
 	return c.describeGroup(ctx, name, true)
 }
 
-// GroupLag is like DescribeGroup but omits the time lag, which requires reading the log.
+// GroupLag is like DescribeGroup but omits the time lag where that requires reading the log.
 func (c *Client) GroupLag(ctx context.Context, name string) (GroupDescription, error) {
 	return c.describeGroup(ctx, name, false)
 }
@@ -103,24 +105,11 @@ func (c *Client) describeGroup(ctx context.Context, name string, aged bool) (d G
 		}
 		found = true
 		slices.SortFunc(d.Members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
-		committed, err := c.admin.FetchOffsets(ctx, name)
-		err = cmp.Or(err, committed.Error())
-		if d.Protocol == shareGroup && errors.Is(err, kerr.GroupIDNotFound) {
-			// Apache Kafka stores share offsets separately
-			committed, err = c.shareStartOffsets(ctx, name)
-		}
-		if err != nil {
-			return err
-		}
-		for t := range committed {
-			if _, read := reads[t]; !read {
-				reads[t] = false
-			}
-		}
-		var behind []backlog
-		d.Offsets, behind, err = c.progress(ctx, committed, reads)
-		if err == nil && aged {
-			err = c.addAges(ctx, behind)
+		progress, reported, err := c.reportedProgress(ctx, name)
+		if reported {
+			d.Offsets = progress
+		} else if err == nil {
+			err = c.deriveProgress(ctx, &d, reads, aged)
 		}
 		return err
 	})
@@ -205,23 +194,6 @@ func (c *Client) addShareMembers(ctx context.Context, d *GroupDescription) bool 
 	return true
 }
 
-// shareStartOffsets returns a share group's start offsets, below which all records are acknowledged.
-func (c *Client) shareStartOffsets(ctx context.Context, name string) (kadm.OffsetResponses, error) {
-	groups, err := c.admin.DescribeShareGroupOffsets(ctx, name)
-	if err = cmp.Or(err, groups.Error()); err != nil {
-		return nil, err
-	}
-	offsets := kadm.OffsetResponses{}
-	groups[name].Offsets.Each(func(o kadm.ShareOffset) {
-		if o.StartOffset >= 0 {
-			offsets.Add(kadm.OffsetResponse{
-				Offset: kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.StartOffset, LeaderEpoch: -1},
-			})
-		}
-	})
-	return offsets, nil
-}
-
 func numbersOf(set kadm.TopicsSet) map[string][]int32 {
 	numbers := map[string][]int32{}
 	for topic, partitions := range set {
@@ -281,78 +253,6 @@ func subscription(protocolType string, joined *kadm.GroupMemberMetadata) (topics
 	}
 	raw, _ := joined.Raw()
 	return kafka.Subscribed(protocolType, raw)
-}
-
-// backlog is a partition with unconsumed records, starting at offset from.
-type backlog struct {
-	*Progress
-	from int64
-}
-
-// progress returns a group's position in each partition of topics, sorted, and the partitions that have a backlog.
-func (c *Client) progress(
-	ctx context.Context, committed kadm.OffsetResponses, topics map[string]bool,
-) (all []Progress, behind []backlog, err error) {
-	all = []Progress{}
-	if len(topics) == 0 {
-		return all, nil, nil
-	}
-	names := slices.Sorted(maps.Keys(topics))
-	starts, errStarts := c.admin.ListStartOffsets(ctx, names...)
-	ends, errEnds := c.admin.ListEndOffsets(ctx, names...)
-	var begins []int64 // start offset of each element of all
-	for _, topic := range names {
-		partitions := map[int32]bool{}
-		for n := range committed[topic] {
-			partitions[n] = true
-		}
-		for n := range ends[topic] {
-			partitions[n] = true
-		}
-		for _, n := range slices.Sorted(maps.Keys(partitions)) {
-			p := Progress{Topic: topic, Partition: n, Committed: -1, End: -1}
-			if had, ok := committed.Lookup(topic, n); ok && had.At >= 0 {
-				p.Committed, p.Metadata = had.At, had.Metadata
-			}
-			start, end := offsetIn(starts, topic, n), offsetIn(ends, topic, n)
-			begin := p.Committed
-			if begin < 0 && start >= 0 && end >= 0 {
-				begin = kafka.InitialOffset(start, end, topics[topic])
-			}
-			if begin < 0 {
-				continue // leaderless or deleted
-			}
-			if end >= 0 {
-				p.End, p.Lag = end, max(end-begin, 0)
-			}
-			// retention may have passed the committed offset
-			all, begins = append(all, p), append(begins, max(begin, start))
-		}
-	}
-	for i := range all {
-		if all[i].Lag > 0 && begins[i] < all[i].End {
-			behind = append(behind, backlog{&all[i], begins[i]})
-		}
-	}
-	return all, behind, cmp.Or(errStarts, errEnds, retriable(starts), retriable(ends))
-}
-
-// offsetIn returns the listed offset, or -1 if the leader did not respond.
-func offsetIn(listed kadm.ListedOffsets, topic string, partition int32) int64 {
-	if o, ok := listed.Lookup(topic, partition); ok && o.Err == nil {
-		return o.Offset
-	}
-	return -1
-}
-
-// retriable returns an error if a partition's leader is changing. Deleted partitions are ignored.
-func retriable(listed kadm.ListedOffsets) (err error) {
-	listed.Each(func(o kadm.ListedOffset) {
-		if leaderless(o.Err) && !errors.Is(o.Err, kerr.UnknownTopicOrPartition) {
-			err = o.Err
-		}
-	})
-	return err
 }
 
 // CommitOffsets commits offsets for a group that has no members, by topic and partition.

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // None of five nodes has a replica of every queue, but a group's total lag is still exported, exactly once.
@@ -34,5 +36,20 @@ func TestLagInAllQueues(t *testing.T) {
 	})
 	if len(parts) != 5 || len(slices.Compact(parts)) != 5 {
 		t.Errorf("partitions: %v", parts)
+	}
+	// RocketMQ's tools can ask any node, also one without a replica of the coordinator's shard.
+	for _, b := range nodes {
+		svc, total := b.fronts.service, int64(0)
+		positions, err := svc.Lag.Positions(testContext(t), "billing")
+		must.OK(t, err)
+		lags, err := svc.Lag.Measure(testContext(t), positions)
+		must.OK(t, err)
+		for _, l := range lags {
+			total += l.Behind
+		}
+		if total != 4 {
+			t.Errorf("node %d measures a lag of %d", b.NodeID(), total)
+		}
+		await(t, "the node knows the group", func() bool { return svc.Lag.Knows(testContext(t), "billing") })
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/service/lag"
 )
 
 type groupRow struct {
@@ -16,6 +17,7 @@ type groupRow struct {
 	Topics  int    `json:"topics"`
 	Lag     int64  `json:"lag"`
 	LagMs   int64  `json:"lagMs"`
+	Skipped int64  `json:"skipped"`
 	Paused  bool   `json:"paused"`
 	Clash   bool   `json:"clash,omitempty"`
 }
@@ -38,9 +40,10 @@ func listGroups(c *call, in groupsQuery) (page[groupRow], error) {
 			if in.Topic != "" && l.Topic != in.Topic {
 				continue
 			}
-			if row.Topics, row.Lag = row.Topics+1, row.Lag+l.Records; l.Since > 0 {
-				row.LagMs = max(row.LagMs, now-l.Since)
-			}
+			row.Topics++
+			row.Lag += l.Records
+			row.Skipped += l.Skipped
+			row.LagMs = max(row.LagMs, lag.Age(l.Since, now))
 		}
 		row.Paused = isPaused(img, g.Name)
 		if in.Topic == "" || row.Topics > 0 {

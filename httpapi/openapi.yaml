@@ -1852,7 +1852,7 @@ components:
         behind: {type: integer, format: int64}
     GroupRow:
       type: object
-      required: [group, type, state, members, topics, lag, lagMs, paused]
+      required: [group, type, state, members, topics, lag, lagMs, skipped, paused]
       properties:
         group: {type: string}
         type: {type: string, enum: [classic, consumer, share, rocketmq, pop, offsets], description: "consumer is the KIP-848 protocol. A group of type offsets has only committed offsets"}
@@ -1861,6 +1861,7 @@ components:
         topics: {type: integer}
         lag: {type: integer, format: int64}
         lagMs: {type: integer, format: int64}
+        skipped: {type: integer, format: int64, description: Records after the committed offset that were deleted before the group consumed them. They are not part of the lag}
         paused: {type: boolean}
         clash: {type: boolean, description: The members have inconsistent subscriptions}
     Group:
@@ -1935,7 +1936,7 @@ components:
         pattern: {type: string}
     Progress:
       type: object
-      required: [topic, partition, committed, end, lag, lagMs]
+      required: [topic, partition, committed, end, lag, lagMs, skipped]
       properties:
         topic: {type: string}
         partition: {type: integer}
@@ -1943,6 +1944,7 @@ components:
         end: {type: integer, format: int64}
         lag: {type: integer, format: int64}
         lagMs: {type: integer, format: int64}
+        skipped: {type: integer, format: int64, description: Records after the committed offset that were deleted before the group consumed them. They are not part of the lag}
         metadata: {type: string}
     Lent:
       type: object

@@ -7,9 +7,9 @@ import (
 
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/kafka"
-	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/group"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/service/lag"
 	"github.com/duolog/duolog/service/route"
 )
 
@@ -30,14 +30,18 @@ func (f *Front) describeShareGroupOffsets(ctx context.Context, r *kafka.Request)
 		if err == nil {
 			err = x.barrier(ctx, host)
 		}
+		var lags map[message.Queue]*lag.Lag
+		if err == nil {
+			lags = x.measure(ctx, f.svc.Lag.Coordinated(x.img, requested.GroupID))
+		}
 		switch {
 		case err != nil:
 			out.ErrorCode, out.ErrorMessage = coordinatorCode(err), errorMessage(err)
 		case requested.Topics == nil:
-			out.Topics = x.allShareOffsets(requested.GroupID, f.svc.Coordinators.Positions(x.img, host, requested.GroupID))
+			out.Topics = x.allShareOffsets(lags, f.svc.Coordinators.Positions(x.img, host, requested.GroupID))
 		default:
 			for _, t := range requested.Topics {
-				out.Topics = append(out.Topics, x.shareTopic(host, requested.GroupID, &t))
+				out.Topics = append(out.Topics, x.shareTopic(host, requested.GroupID, lags, &t))
 			}
 		}
 		resp.Groups = append(resp.Groups, out)
@@ -46,7 +50,7 @@ func (f *Front) describeShareGroupOffsets(ctx context.Context, r *kafka.Request)
 }
 
 func (x *offsetLookup) allShareOffsets(
-	group string, offsets []group.Progress,
+	lags map[message.Queue]*lag.Lag, offsets []group.Progress,
 ) []kmsg.DescribeShareGroupOffsetsResponseGroupTopic {
 	topics := []kmsg.DescribeShareGroupOffsetsResponseGroupTopic{}
 	for i := range offsets {
@@ -59,13 +63,14 @@ func (x *offsetLookup) allShareOffsets(
 			topics = append(topics, kmsg.DescribeShareGroupOffsetsResponseGroupTopic{Topic: name, TopicID: q.Topic})
 		}
 		last := &topics[len(topics)-1]
-		last.Partitions = append(last.Partitions, x.shareOffset(group, &offsets[i]))
+		last.Partitions = append(last.Partitions, x.shareOffset(&offsets[i], lags[q]))
 	}
 	return topics
 }
 
 func (x *offsetLookup) shareTopic(
-	host *group.Host, group string, requested *kmsg.DescribeShareGroupOffsetsRequestGroupTopic,
+	host *group.Host, group string, lags map[message.Queue]*lag.Lag,
+	requested *kmsg.DescribeShareGroupOffsetsRequestGroupTopic,
 ) kmsg.DescribeShareGroupOffsetsResponseGroupTopic {
 	out := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopic()
 	out.Topic = requested.Topic
@@ -79,7 +84,7 @@ func (x *offsetLookup) shareTopic(
 		if err == nil && int(n) < len(topic.Queues) {
 			q := message.Queue{Topic: topic.ID, Number: n}
 			if stored, ok := x.front.svc.Coordinators.Position(host, group, q); ok {
-				p = x.shareOffset(group, &stored)
+				p = x.shareOffset(&stored, lags[q])
 			}
 		}
 		out.Partitions = append(out.Partitions, p)
@@ -87,9 +92,9 @@ func (x *offsetLookup) shareTopic(
 	return out
 }
 
-// shareOffset describes one partition. The lag is known only if this node has a replica of it.
+// shareOffset describes one partition. l is nil if its lag is unknown.
 func (x *offsetLookup) shareOffset(
-	group string, stored *group.Progress,
+	stored *group.Progress, l *lag.Lag,
 ) kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition {
 	p := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopicPartition()
 	p.Partition, p.StartOffset, p.Lag = stored.Queue.Number, int64(stored.Offset), -1
@@ -102,19 +107,8 @@ func (x *offsetLookup) shareOffset(
 		return p
 	}
 	p.LeaderEpoch = at.Epoch()
-	store, ok := x.front.svc.Store(at.Shard.ID)
-	if !ok {
-		return p
+	if l != nil {
+		p.StartOffset, p.Lag = max(p.StartOffset, int64(l.Next)), l.Behind
 	}
-	b, err := store.Bounds(stored.Queue)
-	if err != nil {
-		return p
-	}
-	if leased, ok := store.LeaseProgress(group, stored.Queue); ok && stored.Metadata == rocketcore.LeaseMetadata {
-		// the committed offset catches up within a second
-		p.StartOffset = max(p.StartOffset, int64(leased.Acknowledged))
-	}
-	p.StartOffset = max(p.StartOffset, int64(b.Start))
-	p.Lag = max(int64(b.End)-p.StartOffset, 0)
 	return p
 }

@@ -53,6 +53,9 @@ func (f *Front) offsetFetch(r *kafka.Request) kafka.Reply {
 			}
 			resp.Groups[i] = x.group(ctx, hosts[i], errs[i], &groups[i])
 		}
+		if queriesLag(req) {
+			x.addLag(ctx, resp)
+		}
 		if req.Version < 8 {
 			resp = oneGroup(req, resp.Groups[0])
 		}

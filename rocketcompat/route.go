@@ -61,7 +61,9 @@ func topicRoute(r *handler.Request) remoting.Result {
 		}
 		return response
 	}
-	if create || topics.OnDemand(n.Router, topic) {
+	_, isRetry := route.RetryGroup(topic.Name)
+	asksCoordinator := isRetry && topic.Topic == nil
+	if create || asksCoordinator || topics.OnDemand(n.Router, topic) {
 		return remoting.Deferred(show)
 	}
 	return remoting.Reply(show(context.Background()))

@@ -127,7 +127,7 @@ var table = withUnsupported(map[remoting.RequestCode]entry{
 	remoting.SendReplyMessageV2:        serves(deferred(sendReply), "as SEND_REPLY_MESSAGE"),
 	remoting.UnregisterClient:          serves(now(unregister), ""),
 	remoting.GetConsumerListByGroup:    serves(consumerList, ""),
-	remoting.GetConsumerConnectionList: serves(now(admin.ConsumerConnections), ""),
+	remoting.GetConsumerConnectionList: serves(deferred(admin.ConsumerConnections), "includes Kafka members"),
 	remoting.GetProducerConnectionList: serves(now(admin.ProducerConnections), ""),
 
 	remoting.GetRouteInfoByTopic: serves(topicRoute,

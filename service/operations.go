@@ -120,7 +120,11 @@ func (s *Service) RouteOf(ctx context.Context, c *route.Caller, res route.Resour
 	if err != nil {
 		return route.Route{}, err
 	}
-	return s.Route(s.Image(), c, res)
+	found, err := s.Route(s.Image(), c, res)
+	if group, ok := route.RetryGroup(res.Name); ok && err != nil && res.Topic == nil && s.Lag.Knows(ctx, group) {
+		return s.GroupRoute(s.Image(), c.Endpoint) // only the group's coordinator knew it
+	}
+	return found, err
 }
 
 // EnsureTopic auto-creates a missing topic before the first send of one of duolog's tools. It needs the permissions of

@@ -17,6 +17,7 @@ import (
 	"github.com/duolog/duolog/service/coordinator"
 	"github.com/duolog/duolog/service/deadletter"
 	"github.com/duolog/duolog/service/env"
+	"github.com/duolog/duolog/service/lag"
 	"github.com/duolog/duolog/service/lease"
 	"github.com/duolog/duolog/service/move"
 	"github.com/duolog/duolog/service/offsets"
@@ -47,6 +48,8 @@ type Service struct {
 	Coordinators *coordinator.Service
 	// Ordering keeps messages in order when their topic grows.
 	Ordering *topics.Ordering
+	// Lag computes the progress of groups.
+	Lag *lag.Service
 	// Moves moves partitions between shards.
 	Moves *move.Service
 
@@ -70,6 +73,7 @@ func New(c Config) (*Service, error) {
 	s.Consume = consume.New(s.Guard, s.Offsets, s.Leases, s.Traffic)
 	s.Produce = produce.New(s.DeadLetters, s.Traffic)
 	s.Coordinators = coordinator.New(s.Router)
+	s.Lag = lag.New(s.Offsets, s.Coordinators)
 	s.Produce.Verifier, s.Consume.Claimer = s.Coordinators, s.Coordinators
 	s.Forwarded = e.Metrics.Counter("duolog_rocketmq_relayed_requests_total",
 		"Requests forwarded to the node that leads their broker.")

@@ -48,7 +48,6 @@ type Collector struct {
 	registry *clients.Registry
 
 	queryStats *rpc.Method[Request, *Response] // nil before Serve
-	queryLag   *rpc.Method[LagRequest, LagResponse]
 
 	history        history
 	topics, groups cachedStats
@@ -68,7 +67,6 @@ func (s *Collector) Serve(serve func(context.Context, Request) (*Response, error
 // Attach adds a broker's fronts, and the metrics that depend on them. It must precede Local and Sample.
 func (s *Collector) Attach(svc *service.Service, kafka *kafkacompat.Front, registry *clients.Registry) {
 	r := svc.Metrics
-	s.queryLag = rpc.Provide(s.node.Calls, "lag", s.serveLag).Bulk()
 	s.service, s.kafka, s.registry = svc, kafka, registry
 	r.Rows(s.collectTopicMetrics)
 	s.registerDashboardMetrics(r)

@@ -23,6 +23,7 @@ type TopicLag struct {
 	Topic   string
 	Records int64 `json:",omitempty"`
 	Since   int64 `json:",omitempty"` // store time of the oldest unconsumed record, in ms
+	Skipped int64 `json:",omitempty"`
 }
 
 // maxReportedLags limits the group-topic pairs that a node reports.
@@ -55,7 +56,7 @@ func (s *Collector) groupStats() (all []GroupStats) {
 	c.countRemote(0)
 	for _, l := range c.lags {
 		g := &all[at[l.group]]
-		g.Lags = append(g.Lags, TopicLag{l.topic, l.records, l.since})
+		g.Lags = append(g.Lags, TopicLag{l.topic, l.records, l.since, l.skipped})
 	}
 	return all
 }

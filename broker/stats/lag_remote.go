@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/kraft/image"
-	"github.com/duolog/duolog/service/rpc"
+	"github.com/duolog/duolog/service/lag"
 )
 
 // In a cluster of more than three nodes, a group's coordinator may have no replica of some queues that the group
@@ -20,10 +20,8 @@ const maxRemoteQueues = 100_000
 
 // remoteProgress is a group's position in a queue without a local replica.
 type remoteProgress struct {
-	Shard image.ShardID
-	queueProgress
-	sum   int // index in scrape.lags
-	topic string
+	lag.Position
+	sum int // index in scrape.lags
 }
 
 // countRemote adds the lag in queues that only other nodes host.
@@ -42,16 +40,18 @@ func (c *scrape) countRemote(limit int) {
 	var mu sync.Mutex // guards c
 	for node, all := range requested {
 		wg.Go(func() {
-			lags, err := c.queryLag.CallNode(ctx, node, new(LagRequest(all)))
-			if err != nil || len(lags) != len(all) {
+			positions := make([]lag.Position, len(all))
+			for i := range all {
+				positions[i] = all[i].Position
+			}
+			lags, err := c.service.Lag.OnNode(ctx, node, positions)
+			if err != nil {
 				return // the node is down or runs a build before 0.1.0
 			}
 			mu.Lock()
 			defer mu.Unlock()
 			for i, u := range lags {
-				if u != nil {
-					c.addLag(all[i].topic, all[i].Queue.Number, *u, &c.lags[all[i].sum], limit)
-				}
+				c.addLag(all[i].Queue.Number, u, &c.lags[all[i].sum], limit)
 			}
 		})
 	}
@@ -66,22 +66,4 @@ func (c *scrape) liveReplica(shard *image.Shard) (image.NodeID, bool) {
 		}
 	}
 	return image.NoNode, false
-}
-
-// LagRequest requests the lag in some queues.
-type LagRequest []remoteProgress
-
-// LagResponse has one element per requested queue, nil for unknown queues.
-type LagResponse []*queueLag
-
-// serveLag computes the lag in queues with a local replica.
-func (s *Collector) serveLag(ctx context.Context, _ rpc.Origin, r *LagRequest) (LagResponse, error) {
-	requested := *r
-	lags := make(LagResponse, len(requested))
-	for i, p := range requested {
-		if u, ok := s.localLag(p.Shard, p.queueProgress); ok {
-			lags[i] = &u
-		}
-	}
-	return lags, nil
 }

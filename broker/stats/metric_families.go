@@ -28,6 +28,8 @@ var (
 		"topic")
 	groupLagTime = gauge("duolog_group_lag_seconds",
 		"Age of the oldest record that a group has not consumed; 0 without lag.", "group", "topic")
+	groupSkipped = gauge("duolog_group_skipped_records",
+		"Records after a group's committed offsets that were deleted before the group consumed them.", "group", "topic")
 	omittedRows = gauge("duolog_metrics_left_out",
 		"Topics, queues and groups omitted from the metrics because of metrics.max.topics.", "what")
 )

@@ -12,6 +12,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/service/lag"
 )
 
 // Topic and group metrics are read from the shards at scrape time. Nothing is counted twice, counters survive a
@@ -73,6 +74,7 @@ type (
 	lagRow struct {
 		group, topic       string
 		committed, records int64
+		skipped            int64
 		since              int64 // store time of the oldest unconsumed record, in ms; 0: no lag
 	}
 	offsetRow struct {
@@ -254,13 +256,12 @@ func (c *scrape) countGroups(limit int) {
 
 // countGroup collects a group's lag in each topic that it consumes.
 func (c *scrape) countGroup(group string, limit int) {
-	store, ok := c.led(c.img.Slot(group))
-	if !ok {
+	if _, ok := c.led(c.img.Slot(group)); !ok {
 		return
 	}
 	at := map[*image.Topic]int{} // index in c.lags
-	for _, p := range c.groupProgress(c.img, store, group) {
-		t, _ := c.img.TopicByID(image.UUID(p.Queue.Topic)) // groupProgress has checked that it exists
+	for _, p := range c.service.Lag.Coordinated(c.img, group) {
+		t := p.Topic
 		i, known := at[t]
 		if !known {
 			if len(c.lags) == limit {
@@ -269,28 +270,30 @@ func (c *scrape) countGroup(group string, limit int) {
 			i = len(c.lags)
 			at[t], c.lags = i, append(c.lags, lagRow{group: group, topic: t.Name})
 		}
-		shard := t.Queues[p.Queue.Number].Shard
-		if _, here := c.node.Stores()[shard]; here {
-			if u, ok := c.localLag(shard, p); ok {
-				c.addLag(t.Name, p.Queue.Number, u, &c.lags[i], queuesPerTopic*limit)
-			}
+		if _, here := c.node.Stores()[p.Shard]; here {
+			c.addLag(p.Queue.Number, c.service.Lag.Local(c.ctx, p), &c.lags[i], queuesPerTopic*limit)
 			continue
 		}
 		if len(c.remote) == maxRemoteQueues {
 			c.remoteOmitted++
 			continue
 		}
-		c.remote = append(c.remote, remoteProgress{shard, p, i, t.Name})
+		c.remote = append(c.remote, remoteProgress{p, i})
 	}
 }
 
-// addLag adds a queue's lag to a group's total.
-func (c *scrape) addLag(topic string, number int32, u queueLag, sum *lagRow, limit int) {
-	sum.committed, sum.records = sum.committed+max(int64(u.Offset), 0), sum.records+u.Behind
+// addLag adds a queue's lag, unless it is nil, to a group's total.
+func (c *scrape) addLag(number int32, u *lag.Lag, sum *lagRow, limit int) {
+	if u == nil {
+		return
+	}
+	sum.committed += max(int64(u.Offset), 0)
+	sum.records += u.Behind
+	sum.skipped += u.Skipped
 	if u.Since != 0 && (sum.since == 0 || u.Since < sum.since) {
 		sum.since = u.Since
 	}
 	if len(c.committed) < limit {
-		c.committed = append(c.committed, offsetRow{sum.group, topic, int(number), int64(u.Offset), u.Behind})
+		c.committed = append(c.committed, offsetRow{sum.group, sum.topic, int(number), int64(u.Offset), u.Behind})
 	}
 }

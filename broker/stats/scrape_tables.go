@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/duolog/duolog/internal/metrics"
+	"github.com/duolog/duolog/service/lag"
 )
 
 // column is a metric with one sample for each row of a table.
@@ -89,23 +90,19 @@ func (c *scrape) emitGroups(rocket func(...string) []string) {
 		return []string{g.name}
 	}, group{groupMembers, members}, group{kafkaGroupMembers, members})
 
-	type lag = column[lagRow]
+	type total = column[lagRow]
 	records := func(l *lagRow) int64 { return l.records }
-	late := func(l *lagRow) int64 {
-		if l.since == 0 {
-			return 0
-		}
-		return max(c.now-l.since, 0)
-	}
+	late := func(l *lagRow) int64 { return lag.Age(l.since, c.now) }
 	byPair := func(l *lagRow) []string { return []string{l.group, l.topic} }
-	emitTable(c.show, c.lags, byPair, lag{groupLag, records}, lag{kafkaLagSum, records},
-		lag{kafkaCommittedSum, func(l *lagRow) int64 { return l.committed }})
+	emitTable(c.show, c.lags, byPair, total{groupLag, records}, total{kafkaLagSum, records},
+		total{groupSkipped, func(l *lagRow) int64 { return l.skipped }},
+		total{kafkaCommittedSum, func(l *lagRow) int64 { return l.committed }})
 	for i := range c.lags {
 		c.show(groupLagTime, float64(late(&c.lags[i]))/1000, byPair(&c.lags[i])...)
 	}
 	emitTable(c.show, c.lags, func(l *lagRow) []string {
 		return rocket(l.topic, l.group)
-	}, lag{rocketLag, records}, lag{rocketLagTime, late})
+	}, total{rocketLag, records}, total{rocketLagTime, late})
 
 	type committed = column[offsetRow]
 	emitTable(c.show, c.committed, func(p *offsetRow) []string {

@@ -119,28 +119,37 @@ func describeAll(
 }
 
 func writeGroups(w writer, groups []listedGroup) error {
-	table := groupTable(w)
+	skips := slices.ContainsFunc(groups, func(g listedGroup) bool {
+		return g.GroupDescription != nil && hasSkipped(g.GroupDescription)
+	})
+	table := newTable(w, withSkipped(skips, "SKIPPED", "GROUP", "KIND", "STATE", "MEMBERS", "LAG", "TIME LAG")...)
 	for _, g := range groups {
-		if g.GroupDescription != nil {
-			addGroup(table, g.GroupDescription)
-		} else {
-			table.row(g.Name, kind(g.Group), g.State, "-", "-", "-")
+		if g.GroupDescription == nil {
+			table.row(withSkipped[any](skips, "-", g.Name, kind(g.Group), g.State, "-", "-", "-")...)
+			continue
 		}
+		var lag, late, skipped int64
+		for _, p := range g.Offsets {
+			lag += p.Lag
+			late = max(late, p.LagMs)
+			skipped += p.Skipped
+		}
+		table.row(withSkipped[any](skips, skipped, g.Name, kind(g.Group), g.State, len(g.Members), lag,
+			lateness(late))...)
 	}
 	return table.flush()
 }
 
-func groupTable(w writer) *table {
-	return newTable(w, "GROUP", "KIND", "STATE", "MEMBERS", "LAG", "TIME LAG")
+func hasSkipped(g *admin.GroupDescription) bool {
+	return slices.ContainsFunc(g.Offsets, func(p admin.Progress) bool { return p.Skipped > 0 })
 }
 
-// addGroup adds a row with a group's total lag and maximum time lag.
-func addGroup(t *table, g *admin.GroupDescription) {
-	lag, late := int64(0), int64(0)
-	for _, p := range g.Offsets {
-		lag, late = lag+p.Lag, max(late, p.LagMs)
+// withSkipped returns the cells of a row. The column SKIPPED comes last, and only in tables with skipped records.
+func withSkipped[T any](shown bool, skipped T, cells ...T) []T {
+	if shown {
+		return append(cells, skipped)
 	}
-	t.row(g.Name, kind(g.Group), g.State, len(g.Members), lag, lateness(late))
+	return cells
 }
 
 // kind formats a group's kind for a table. Only RocketMQ consumers make a group active without a protocol type.
@@ -160,7 +169,7 @@ func (d *dial) describeGroup() *cobra.Command {
 
 LAG is the number of unconsumed records, and TIME LAG is the age of the oldest one. Without a committed offset, LAG
 counts from the group's start position: RocketMQ consumers report it, and Kafka consumers are assumed to start at the
-first record.
+first record. SKIPPED appears if retention or a trim deleted records before the group consumed them; they are not lag.
 
 MEMBER is the partition's consumer. RocketMQ consumers assign partitions on the client side, so the command asks them.
 POP and gRPC consumers share all partitions.`,
@@ -183,18 +192,18 @@ POP and gRPC consumers share all partitions.`,
 }
 
 func writeGroup(w writer, g *admin.GroupDescription) error {
-	summary := groupTable(w)
-	addGroup(summary, g)
-	if err := summary.flush(); err != nil {
+	if err := writeGroups(w, []listedGroup{{g.Group, g}}); err != nil {
 		return err
 	}
 	if len(g.Offsets) > 0 {
-		table := newTable(w, "TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "TIME LAG", "MEMBER")
+		skips := hasSkipped(g)
+		table := newTable(w,
+			withSkipped(skips, "SKIPPED", "TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "TIME LAG", "MEMBER")...)
 		uncommitted, reader := false, readers(g)
 		for _, p := range g.Offsets {
 			uncommitted = uncommitted || p.Committed < 0 && p.Lag > 0
-			table.row(p.Topic, p.Partition, orNone(p.Committed), orNone(p.End), p.Lag, lateness(p.LagMs),
-				cmp.Or(reader[p.Topic][p.Partition], "-"))
+			table.row(withSkipped[any](skips, p.Skipped, p.Topic, p.Partition, orNone(p.Committed), orNone(p.End),
+				p.Lag, lateness(p.LagMs), cmp.Or(reader[p.Topic][p.Partition], "-"))...)
 		}
 		if err := table.flush(); err != nil {
 			return err

@@ -28,12 +28,3 @@ func Assigned(protocolType string, assignment []byte) (partitions map[string][]i
 	}
 	return partitions, true
 }
-
-// InitialOffset returns the offset at which a group starts in a partition without a committed offset. That is the log
-// start offset, or the end offset if fromEnd is set and the partition's first records have already been deleted.
-func InitialOffset(start, end int64, fromEnd bool) int64 {
-	if fromEnd && start > 0 {
-		return end
-	}
-	return start
-}

@@ -115,7 +115,7 @@ func (c *Conn) CheckAuth() error {
 	return c.authCheck()
 }
 
-// ReleaseSlot exempts the connection from the limit of Options.Admit, because its descriptor is accounted for elsewhere.
+// ReleaseSlot exempts the connection from the limit of Options.Admit. Its descriptor must be accounted for elsewhere.
 func (c *Conn) ReleaseSlot() { c.slot.Release() }
 
 // Go runs f, which handles a request, on a pooled goroutine. The handler must not return before f does.

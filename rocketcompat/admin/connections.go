@@ -1,18 +1,21 @@
 package admin
 
 import (
+	"context"
 	"maps"
+	"strings"
 
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/rocketcompat/handler"
 	"github.com/duolog/duolog/rocketcompat/translate"
 	"github.com/duolog/duolog/service/fault"
+	"github.com/duolog/duolog/service/lag"
 )
 
-// ConsumerConnections serves GET_CONSUMER_CONNECTION_LIST (class AdminBrokerProcessor): the clients of a consumer
-// group.
-func ConsumerConnections(r *handler.Request) *remoting.Command {
+// ConsumerConnections serves GET_CONSUMER_CONNECTION_LIST (class AdminBrokerProcessor): the members of a consumer
+// group, of both protocols.
+func ConsumerConnections(ctx context.Context, r *handler.Request) *remoting.Command {
 	fields := r.Reader()
 	group := fields.String("consumerGroup")
 	if err := fields.Err(); err != nil {
@@ -20,6 +23,16 @@ func ConsumerConnections(r *handler.Request) *remoting.Command {
 	}
 	shown, ok := r.Node.Clients.ConsumerConnections(group)
 	if !ok {
+		shown = remoting.ConsumerConnection{
+			From: "CONSUME_FROM_FIRST_OFFSET", Type: remoting.ConsumeActively, Model: remoting.Clustering,
+			Subscriptions: map[string]remoting.SubscriptionInfo{},
+		}
+	}
+	// The RocketMQ members are known even while the group has no coordinator.
+	if members, err := r.Node.Lag.Members(ctx, group); err == nil {
+		addKafkaMembers(&shown, r.Node.Image(), members)
+	}
+	if len(shown.Connections) == 0 {
 		return r.Fail(translate.Reject(remoting.ConsumerNotOnline, "group %q has no members online", fault.Clip(group)))
 	}
 	view := r.View()
@@ -27,6 +40,29 @@ func ConsumerConnections(r *handler.Request) *remoting.Command {
 		return view.HidesTopic(topic)
 	})
 	return r.WithBody(remoting.EncodeBody(shown), nil)
+}
+
+// addKafkaMembers adds a group's Kafka members and their topics.
+func addKafkaMembers(shown *remoting.ConsumerConnection, img *image.Image, members lag.Membership) {
+	if len(members.Kafka) == 0 {
+		return
+	}
+	for _, m := range members.Kafka {
+		shown.Connections = append(shown.Connections,
+			remoting.Connection{Address: strings.TrimPrefix(m.Host, "/"), ClientID: m.ID, Language: "OTHER"})
+	}
+	for topic := range members.Topics {
+		t, ok := img.Resolve(topic)
+		if !ok {
+			continue
+		}
+		name, ok := t.RocketMQName()
+		if _, listed := shown.Subscriptions[name]; ok && !listed {
+			shown.Subscriptions[name] = remoting.SubscriptionInfo{
+				Topic: name, ExpressionType: "TAG", Expression: "*", Codes: []int32{}, Tags: []string{},
+			}
+		}
+	}
 }
 
 // namesHiddenTopic reports whether a producer group has the name of a hidden topic. gRPC producers form one group per

@@ -14,6 +14,7 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/service/fault"
+	"github.com/duolog/duolog/service/lag"
 	"github.com/duolog/duolog/service/route"
 	"github.com/duolog/duolog/service/traffic"
 )
@@ -60,9 +61,9 @@ func EarliestTime(ctx context.Context, r *handler.Request) *remoting.Command {
 	return r.OK().IntField("timestamp", first)
 }
 
-// ConsumeStats serves GET_CONSUME_STATS: a group's progress in the topics where it has committed offsets or, if topics
-// are named, in those, even without offsets. While the group has members, topics to which they do not subscribe are
-// omitted unless they are in topicList.
+// ConsumeStats serves GET_CONSUME_STATS: a group's progress in the topics that it consumes or, if topics are named, in
+// those. While the group has RocketMQ members, a named topic that it does not consume is omitted unless it is in
+// topicList. Tools subtract the consumer offset from the broker offset, so these are the bounds of the group's lag.
 func ConsumeStats(ctx context.Context, r *handler.Request) *remoting.Command {
 	fields := r.Reader()
 	group := fields.String("consumerGroup")
@@ -74,8 +75,8 @@ func ConsumeStats(ctx context.Context, r *handler.Request) *remoting.Command {
 	return r.WithBody(remoting.AppendConsumeStats(nil, table, perSecond), err)
 }
 
-// consumeStats returns a group's offsets and its consume rate in messages per second. If all is set, topics to which no
-// member subscribes are included.
+// consumeStats returns a group's offsets and its consume rate in messages per second. If all is set, topics that the
+// group does not consume are included.
 func consumeStats(
 	ctx context.Context, r *handler.Request, group string, names []string, all bool,
 ) (map[remoting.MessageQueue]remoting.ConsumeOffset, float64, error) {
@@ -84,7 +85,7 @@ func consumeStats(
 	if err := cmp.Or(route.CheckGroup(group), err); err != nil {
 		return nil, 0, err
 	}
-	offsets, err := groupOffsets(ctx, f, group)
+	progress, err := progressOf(ctx, f, group)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -92,7 +93,7 @@ func consumeStats(
 	table := map[remoting.MessageQueue]remoting.ConsumeOffset{}
 	wanted := f.Clients.TopicsOf(group)
 	if names == nil {
-		for _, t := range topicsWith(img, offsets) {
+		for _, t := range progress.sortedTopics() {
 			if name, ok := f.NameOn(t, s); ok {
 				names = append(names, name)
 			}
@@ -101,15 +102,17 @@ func consumeStats(
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) { // a repetition would read from each queue again
 		t := f.Resolve(img, name).Topic
-		if t == nil || len(wanted) > 0 && !wanted[name] && !all || view.HidesTopic(name) {
+		if t == nil || view.HidesTopic(name) {
+			continue
+		}
+		if len(wanted) > 0 && !wanted[name] && progress.topics[t.ID] == nil && !all {
 			continue
 		}
 		perSecond += f.Traffic.PerSecond(traffic.Flow{Shard: s.ID, Topic: t.ID, Group: group})
-		err := withBounds(ctx, f, t, s, name, func(mq remoting.MessageQueue, q message.Queue, b rocketcore.Bounds) {
-			at := offsets[q]
+		err := progress.each(ctx, t, s, name, func(mq remoting.MessageQueue, q message.Queue, l *lag.Lag) {
 			table[mq] = remoting.ConsumeOffset{
-				Broker: int64(b.Stable), Consumer: at, Pull: at,
-				LastTime: f.Consume.StoreTime(ctx, q, message.Offset(at)-1),
+				Broker: int64(l.End), Consumer: int64(l.Next), Pull: int64(l.Next),
+				LastTime: f.Consume.StoreTime(ctx, q, l.Offset-1),
 			}
 		})
 		if err != nil {
@@ -250,7 +253,12 @@ func TimeSpans(ctx context.Context, r *handler.Request) *remoting.Command {
 	if err := cmp.Or(fields.Err(), unknown, route.CheckGroup(group), err); err != nil {
 		return r.Fail(err)
 	}
-	offsets, err := groupOffsets(ctx, f, group)
+	progress, err := progressOf(ctx, f, group)
+	if err != nil {
+		return r.Fail(err)
+	}
+	lags := map[message.Queue]lag.Lag{}
+	err = progress.each(ctx, t, s, topic, func(_ remoting.MessageQueue, q message.Queue, l *lag.Lag) { lags[q] = *l })
 	if err != nil {
 		return r.Fail(err)
 	}
@@ -258,13 +266,11 @@ func TimeSpans(ctx context.Context, r *handler.Request) *remoting.Command {
 	err = withBounds(ctx, f, t, s, topic, func(name remoting.MessageQueue, q message.Queue, b rocketcore.Bounds) {
 		span := remoting.TimeSpan{Queue: name, Min: f.Consume.StoreTime(ctx, q, b.Start),
 			Max: f.Consume.StoreTime(ctx, q, b.Stable-1)}
-		at := message.Offset(offsets[q])
+		at := lags[q].Next
 		if span.Consumed = f.Consume.StoreTime(ctx, q, at-1); at <= b.Start {
 			span.Consumed = span.Min
 		}
-		if at < b.Stable {
-			span.Delay = max(f.Now().UnixMilli()-f.Consume.StoreTime(ctx, q, max(at, b.Start)), 0)
-		}
+		span.Delay = lag.Age(lags[q].Since, f.Now().UnixMilli())
 		spans = append(spans, span)
 	})
 	return r.WithBody(remoting.EncodeBody(remoting.TimeSpans{Spans: spans}), err)

@@ -12,6 +12,13 @@ func (h *Host) Subscribes(name, topic string) (subscribed bool) {
 	return subscribed
 }
 
+// MemberTopics returns the topics that the Kafka members of a group are known to consume.
+func (h *Host) MemberTopics(name string) (topics []string) {
+	// without a machine there are no members
+	_ = h.with(func(l *leadership) { topics = slices.Sorted(maps.Keys(l.machine.groups[name].memberTopics())) })
+	return topics
+}
+
 // Subscriptions returns the names of the topics that the members of each group consume, possibly with duplicates.
 func (h *Host) Subscriptions() (map[string][]string, error) {
 	all := map[string][]string{}

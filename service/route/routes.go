@@ -41,7 +41,7 @@ func (r *Router) Route(img *image.Image, c *Caller, res Resource) (Route, error)
 	}
 	t, err := r.Require(c, res)
 	if group, ok := RetryGroup(res.Name); ok && err != nil && r.knownGroup(img, group) {
-		return r.Uniform(img, endpoint, "", 0, readWrite)
+		return r.GroupRoute(img, endpoint)
 	}
 	if err != nil {
 		return Route{}, err
@@ -86,6 +86,12 @@ func (r *Router) Uniform(img *image.Image, endpoint Endpoint, only string, queue
 		return route, fault.New(fault.UnknownTopic, "no broker is reachable at the moment")
 	}
 	return route, nil
+}
+
+// GroupRoute returns the route of a retry topic that does not exist although its group does: all brokers, without
+// queues.
+func (r *Router) GroupRoute(img *image.Image, endpoint Endpoint) (Route, error) {
+	return r.Uniform(img, endpoint, "", 0, readWrite)
 }
 
 // knownGroup reports whether a group has committed offsets or settings. Tools request the route of its retry topic to

@@ -17,7 +17,7 @@ import { TopicLink, Unauthorized } from '../../ui/values'
 import { useDeadLetters } from '../dead-letters'
 import { Members, Subscriptions } from './members'
 import { ResetOffsets } from './reset'
-import { GroupState, GroupType, LagTrend, timeLag } from './values'
+import { GroupState, GroupType, LagTrend, skippedRecords, timeLag } from './values'
 
 type Group = Schema['Group']
 
@@ -64,6 +64,7 @@ function Totals({ details }: { details: Group }) {
   const { group, type, members, offsets } = details
   const deadLetters = useDeadLetters(group)
   const hidden = offsets.length === 0 && isRestricted()
+  const skipped = sum(offsets.map((row) => row.skipped))
   return (
     <div class="stats">
       {type && (
@@ -79,6 +80,7 @@ function Totals({ details }: { details: Group }) {
         {hidden ? <Unauthorized /> : <LagTrend lag={sum(offsets.map((row) => Math.max(0, row.lag)))} response={details} />}
       </Stat>
       {!hidden && <Stat label={t('Time lag')}>{timeLag({ lagMs: offsets.reduce((max, row) => Math.max(max, row.lagMs), 0) })}</Stat>}
+      {skipped > 0 && <Stat label={t('Skipped')}>{number(skipped)}</Stat>}
       {(deadLetters.row ?? can('read', details)) && (
         <Stat label={t('Dead letters')} to={href(['dlq', group])}>
           <span class="link" aria-busy={deadLetters.query.loading}>
@@ -163,6 +165,7 @@ function Offsets({ group, offsets, lent: inFlight = [] }: Group) {
             { label: t('End offset'), kind: 'number', cell: (row) => known(row.end) },
             { label: t('Lag'), kind: 'number', cell: (row) => <Meter share={row.lag / maxLag}>{known(row.lag)}</Meter> },
             { label: t('Time lag'), kind: 'number', cell: timeLag },
+            { label: t('Skipped'), kind: 'number', cell: skippedRecords },
           ]}
         />
       </Card>

@@ -10,7 +10,7 @@ import { Page } from '../../ui/layout'
 import { List, listParams } from '../../ui/list'
 import { NoneVisible } from '../../ui/status'
 import { Badge, GroupLink, Stacked, Unauthorized } from '../../ui/values'
-import { GroupState, GroupType, LagTrend, timeLag } from './values'
+import { GroupState, GroupType, LagTrend, skippedRecords, timeLag } from './values'
 
 export const GroupsPage = () => (
   <Page title={t('Groups')}>
@@ -56,6 +56,7 @@ export function GroupList({ topic }: { topic?: string }) {
         { label: t('Topics'), kind: 'number', cell: (row) => visible(row, number(row.topics)) },
         { label: t('Lag'), kind: 'number', sort: 'lag', cell: (row) => visible(row, <LagTrend lag={row.lag} response={row} />) },
         { label: t('Time lag'), kind: 'number', sort: 'lagMs', cell: (row) => visible(row, timeLag(row)) },
+        { label: t('Skipped'), kind: 'number', cell: skippedRecords },
       ]}
     />
   )

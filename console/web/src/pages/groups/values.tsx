@@ -27,6 +27,9 @@ export function GroupState({ state, paused }: { state: string; paused?: boolean 
 
 export const timeLag = ({ lagMs }: { lagMs: number }) => (lagMs > 0 ? duration(lagMs) : none)
 
+/** Skipped records were deleted before the group consumed them. */
+export const skippedRecords = ({ skipped }: { skipped: number }) => (skipped > 0 ? number(skipped) : none)
+
 const maxSamples = 60
 
 /** LagTrend plots the lag since the page was opened. Each response adds a sample. */

@@ -1,0 +1,26 @@
+package kafka
+
+// LagQuery extends an OffsetFetch request for all topics of one group, and its response. A node that knows it returns
+// it in the response, and gives each topic a TopicLag instead of partitions.
+type LagQuery struct {
+	Lag bool `json:"lag"`
+	// Incomplete is set in a response that lacks the figures of some partitions, because they have no leader.
+	Incomplete bool `json:"incomplete,omitempty"`
+}
+
+// TopicLag extends a topic of an OffsetFetch response; see LagQuery.
+type TopicLag struct {
+	Topic      string         `json:"topic"` // from version 10, the response itself has only the id
+	Partitions []PartitionLag `json:"partitions"`
+}
+
+// PartitionLag is a group's progress in a partition.
+type PartitionLag struct {
+	Partition int32  `json:"partition"`
+	Committed int64  `json:"committed"` // -1: none
+	End       int64  `json:"end"`       // -1: unknown, as are the following figures
+	Lag       int64  `json:"lag,omitempty"`
+	LagMs     int64  `json:"lagMs,omitempty"`
+	Skipped   int64  `json:"skipped,omitempty"`
+	Metadata  string `json:"metadata,omitempty"`
+}
