@@ -200,7 +200,7 @@ func TestLongPollIgnoresOtherTags(t *testing.T) {
 	}
 }
 
-// A closing listener completes the held pulls.
+// A closing listener answers held pulls with an error, after which a consumer does not pull again at once.
 func TestLongPollEndsWithTheListener(t *testing.T) {
 	n := openNode(t, vfs.NewMemory(), nil)
 	n.topic("T", 1)
@@ -209,7 +209,7 @@ func TestLongPollEndsWithTheListener(t *testing.T) {
 	n.awaitHeld(1)
 	closed := make(chan error, 1)
 	go func() { closed <- n.listeners[0].Close(context.Background()) }()
-	wantCode(t, c.await(pulling), remoting.PullNotFound)
+	wantCode(t, c.await(pulling), remoting.ServiceNotAvailable)
 	if err := <-closed; err != nil {
 		t.Error(err)
 	}
