@@ -39,7 +39,8 @@ func TestDrainingConnectionServesUntilQuiet(t *testing.T) {
 				var network memnet.Network
 				socket, err := network.Listen("127.0.0.1:9092")
 				must.OK(t, err)
-				l, err := NewListener(socket, Options{Name: "TEST", Protocol: Kafka, Logger: slog.New(slog.DiscardHandler)})
+				o := Options{Name: "TEST", Protocol: Kafka, Logger: slog.New(slog.DiscardHandler)}
+				l, err := NewListener(socket, o)
 				must.OK(t, err)
 				go func() {
 					_ = l.Serve(func(c *Conn) error { // returns on Close

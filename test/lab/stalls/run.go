@@ -146,7 +146,8 @@ func (r *run) startCluster(ctx context.Context) error {
 	for _, n := range r.nodes {
 		seeds = append(seeds, n.Kafka)
 	}
-	if r.kafka, err = kadm.NewOptClient(kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(100*time.Millisecond)); err != nil {
+	r.kafka, err = kadm.NewOptClient(kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(100*time.Millisecond))
+	if err != nil {
 		return err
 	}
 	count := strconv.Itoa(partitions)

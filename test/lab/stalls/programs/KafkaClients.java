@@ -63,7 +63,8 @@ public class KafkaClients extends Driver {
 
     private void group(String name, Map<String, String> settings) {
         for (int i = 0; i < MEMBERS; i++) {
-            var member = new KafkaConsumer<>(config(settings), new ByteArrayDeserializer(), new ByteArrayDeserializer());
+            var member = new KafkaConsumer<>(config(settings), new ByteArrayDeserializer(),
+                new ByteArrayDeserializer());
             member.subscribe(List.of(topic));
             spawn(() -> consume(name, () -> member.poll(POLL)));
         }
