@@ -190,6 +190,7 @@ func (m *groupMember) dropAssignment() {
 	m.assigned = nil
 	clear(m.positions)
 	clear(m.outOfRange)
+	m.ledger.rejoin()
 }
 
 func (m *groupMember) leave() {

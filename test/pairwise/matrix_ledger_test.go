@@ -32,6 +32,7 @@ type ledger struct {
 	problems []string
 
 	ordered bool
+	rewound bool
 	// truncated is set once records may be deleted before the consumer reads them.
 	truncated bool
 }
@@ -125,12 +126,23 @@ func (l *ledger) rewind() (restore func()) {
 		e.required, e.settled, e.processed, e.deliveries = true, false, false, 0
 	}
 	clear(l.latest)
+	l.rewound = true
 	return func() {
 		l.update(func(e *entry) {
 			e.required, e.settled = before[e].required, before[e].settled
 			e.processed = e.processed || before[e].processed
 			e.deliveries += before[e].deliveries
 		})
+	}
+}
+
+// rejoin records that a Kafka consumer has lost its positions. After a reset, the order starts again here: a fetch does
+// not name its group, so a member that has timed out reads at its old positions until its next heartbeat.
+func (l *ledger) rejoin() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.rewound {
+		clear(l.latest)
 	}
 }
 
