@@ -295,6 +295,10 @@ func (a *partitionAppend) logStartForError(err error) int64 {
 // logAppendError logs why records were not stored. Routine errors get only debug level: clients with stale metadata
 // find the leader by themselves, and the node logs a lost majority elsewhere.
 func (f *Front) logAppendError(r *kafka.Request, a *partitionAppend, partition int32, err error) {
+	if errors.Is(err, wire.ErrDraining) {
+		f.log.Debug("produce aborted by shutdown", "queue", a.partition.queue, "err", err)
+		return
+	}
 	switch codeOf(err) {
 	case notLeaderOrFollower, unknownTopicOrPartition, unknownTopicID, notEnoughReplicas, notEnoughReplicasAfter:
 		f.log.Debug("produce failed", "queue", a.partition.queue, "err", err)

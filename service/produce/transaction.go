@@ -53,7 +53,7 @@ func (p *Service) EndTransaction(ctx context.Context, e *EndTransaction) error {
 	err := p.end(ctx, *e, outcome)
 	if err != nil && fault.KindOf(err) != fault.Unauthorized {
 		level := slog.LevelWarn
-		if errors.Is(err, rocketcore.ErrNotLeader) || errors.Is(err, rocketcore.ErrUnknownOutcome) {
+		if kind := fault.KindOf(err); kind == fault.NotLeader || kind == fault.UnknownOutcome {
 			level = slog.LevelInfo // leadership has moved; the next leader checks the transaction with its producer
 		}
 		p.Log.Log(ctx, level, "failed to apply transaction decision", "group", fault.Clip(e.Group),
