@@ -400,7 +400,7 @@ func (b *Broker) Close() error {
 
 func (b *Broker) close() error {
 	var errs []error
-	b.health.setPhase("stopping")
+	b.health.setStopping()
 	b.forwardStaleRoutes()
 	ctx, cancel := context.WithTimeout(context.Background(), b.opts.DrainTimeout)
 	defer cancel()

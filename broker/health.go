@@ -12,9 +12,8 @@ import (
 
 // health is the state behind /healthz and /readyz.
 type health struct {
-	began time.Time
-
 	mu       sync.Mutex    // guards the fields below
+	began    time.Time     // when the startup or shutdown began
 	phase    string        // the current startup or shutdown phase; empty: ready
 	progress func() string // describes the progress of the phase; may be nil
 	failure  error
@@ -30,6 +29,20 @@ func (h *health) setPhase(phase string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.phase, h.progress = phase, nil
+}
+
+// setStopping records that the shutdown has begun.
+func (h *health) setStopping() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.phase, h.progress, h.began = "stopping", nil, time.Now()
+}
+
+// elapsed returns the duration of the startup or shutdown so far.
+func (h *health) elapsed() time.Duration {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return time.Since(h.began)
 }
 
 // setRecovering records that a shard's log is being opened.
@@ -137,7 +150,7 @@ func (h *health) serveReadyz(w http.ResponseWriter, r *http.Request) {
 	case failure != nil:
 		writeText(w, http.StatusServiceUnavailable, "failed: "+failure.Error())
 	case phase != "":
-		text := fmt.Sprintf("not ready: %s, for %v so far", phase, time.Since(h.began).Round(time.Millisecond))
+		text := fmt.Sprintf("not ready: %s, for %v so far", phase, h.elapsed().Round(time.Millisecond))
 		if description := h.runCheck(&h.degraded); description != "" {
 			text += "; " + description
 		}

@@ -6,8 +6,10 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog"
@@ -39,7 +41,7 @@ func TestProbes(t *testing.T) {
 			h.setRecovering("broker-0", halfApplied)
 		}, 200, 503, "node is recovering, 50 % of 900 entries applied"},
 		{"ready", h.ready, 200, 200, "ready"},
-		{"stopping", func() { h.setPhase("stopping") }, 200, 503, "stopping"},
+		{"stopping", h.setStopping, 200, 503, "stopping"},
 		{"failed", func() { h.fail(errors.New("no disk")) }, 503, 503, "no disk"},
 	}
 	for _, step := range steps {
@@ -51,6 +53,20 @@ func TestProbes(t *testing.T) {
 			t.Errorf("%s: /readyz returned %d: %s", step.name, code, text)
 		}
 	}
+}
+
+func TestReadyzReportsDurationOfStop(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		h := newHealth()
+		time.Sleep(time.Hour)
+		h.setStopping()
+		time.Sleep(3 * time.Second)
+		w := httptest.NewRecorder()
+		h.serveReadyz(w, httptest.NewRequest("GET", "/readyz", nil))
+		if text := w.Body.String(); !strings.Contains(text, "stopping, for 3s so far") {
+			t.Errorf("/readyz returned %q", text)
+		}
+	})
 }
 
 func halfChecked() raftlog.Recovery {

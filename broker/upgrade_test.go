@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/duolog/duolog/internal/testing/must"
@@ -33,5 +34,15 @@ func TestRocketMQClientsAreRecordedAtFinalization(t *testing.T) {
 	await(t, "the topic is recorded", func() bool { return recorded("orders") })
 	if recorded("clicks") {
 		t.Error("a topic without RocketMQ clients is recorded")
+	}
+}
+
+func TestPlannedStopBlocksFinalization(t *testing.T) {
+	o := testOptions(vfs.NewMemory())
+	o.InitialFeatureLevel = controller.FeatureLevel - 1
+	b := open(t, o)
+	b.health.setStopping()
+	if err := b.FinalizeUpgrade(testContext(t)); !errors.Is(err, controller.ErrUpgradeBlocked) {
+		t.Errorf("finalizing during a stop: %v", err)
 	}
 }

@@ -55,6 +55,8 @@ type Config struct {
 	// FinalizeDelay returns the current time between the upgrade of the last node and automatic finalization; negative:
 	// never. Default upgrade.DefaultDelay.
 	FinalizeDelay func() time.Duration
+	// Stopping reports whether a planned stop of the node has begun. Default: never.
+	Stopping func() bool
 	// InitialLevel is the feature level of a new cluster. Default: the highest. Tests lower it to get a cluster whose
 	// upgrade is not finalized.
 	InitialLevel int32
@@ -163,6 +165,9 @@ func (c Config) withDefaults() Config {
 	c.InitialLevel = cmp.Or(c.InitialLevel, c.maxLevel)
 	if c.FinalizeDelay == nil {
 		c.FinalizeDelay = func() time.Duration { return upgrade.DefaultDelay }
+	}
+	if c.Stopping == nil {
+		c.Stopping = func() bool { return false }
 	}
 	if c.Policy == nil {
 		c.Policy = defaultPolicy

@@ -225,6 +225,9 @@ func (n *Node) handlePrepare(ctx context.Context, data []byte) ([]byte, error) {
 	if level > n.cfg.maxLevel {
 		return nil, fmt.Errorf("the node supports only feature level %d", n.cfg.maxLevel)
 	}
+	if n.cfg.Stopping() {
+		return nil, errors.New("the node is stopping")
+	}
 	return nil, n.updateIdentity(ctx, func(id *Identity) {
 		n.upgrade.prepares.Add(1)
 		id.FeatureLevel = max(id.FeatureLevel, level)

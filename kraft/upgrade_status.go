@@ -101,6 +101,6 @@ func (n *Node) ownLevel() []byte {
 func (n *Node) ownUpgradeReport() upgrade.Report {
 	return upgrade.Report{
 		Level: n.cfg.maxLevel, Version: n.cfg.Version, Age: n.upgradeAge(), Uptime: n.uptime(),
-		Delay: n.cfg.FinalizeDelay(), Finalizing: n.upgrade.finalizing.Load(),
+		Delay: n.cfg.FinalizeDelay(), Finalizing: n.upgrade.finalizing.Load(), Stopping: n.cfg.Stopping(),
 	}
 }

@@ -163,6 +163,30 @@ func TestStoppedNodeBlocksFinalization(t *testing.T) {
 	})
 }
 
+// A planned stop can last half a minute, and may be the first step of a rollback.
+func TestStoppingNodeBlocksFinalization(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var victim, stopping atomic.Int32
+		c := upgradedCluster(t, func(cfg *Config) {
+			thisRelease(cfg)
+			cfg.Stopping = func() bool { return stopping.Load() == int32(cfg.NodeID) }
+			cfg.Network = interceptedNetwork{cfg.Network, func(to image.NodeID, request byte) {
+				if request == requestPrepare && int32(to) == victim.Load() {
+					stopping.Store(int32(to))
+				}
+			}}
+		})
+		defer c.stop(t)
+		leader, follower := c.leader(t)
+		victim.Store(int32(follower.ID()))
+		expectBlocked(t, leader, "did not record feature level") // the stop begins after the node's report
+		expectBlocked(t, leader, "is stopping; wait until it has restarted")
+		time.Sleep(2 * testDelay)
+		c.restart(t, previousRelease, 3, 2, 1)
+		expectLevel(t, c.nodes[1], previousLevel)
+	})
+}
+
 // interceptedNetwork calls a function before each request.
 type interceptedNetwork struct {
 	Network

@@ -29,6 +29,8 @@ type Report struct {
 	Delay time.Duration `json:"delay"`
 	// Finalizing is set while the node, as quorum leader, may still raise the feature level.
 	Finalizing bool `json:"finalizing"`
+	// Stopping is set during a planned stop, which may be the first step of a rollback.
+	Stopping bool `json:"stopping"`
 }
 
 // Member is a node of the cluster with its report.
@@ -48,7 +50,7 @@ type State string
 // The states of an upgrade.
 const (
 	Finalized State = "finalized" // no running node supports a higher level
-	Blocked   State = "blocked"   // a node is down or not upgraded
+	Blocked   State = "blocked"   // a node is down, stopping or not upgraded
 	Ready     State = "ready"     // all nodes are upgraded and running
 )
 
@@ -113,6 +115,8 @@ func blocker(members []Member, target int32) string {
 			return fmt.Sprintf("node %d is down; start it, or remove it with duolog node remove %[1]d", m.ID)
 		case m.Level < target:
 			return fmt.Sprintf("node %d supports only feature level %d; upgrade it", m.ID, m.Level)
+		case m.Stopping:
+			return fmt.Sprintf("node %d is stopping; wait until it has restarted", m.ID)
 		}
 	}
 	return ""
