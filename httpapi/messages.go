@@ -173,6 +173,9 @@ func scan(c *call, in *messagesQuery) (out messagePage, err error) {
 		}
 		c.release()
 		if err := admin.Await(waiting, c.store(), in.Topic, p.Next, time.Until(until)); err != nil {
+			if c.node.Context().Err() != nil && c.ctx.Err() == nil {
+				return out, nil // the node is stopping; with the cursor, the reader continues on another node
+			}
 			return out, err
 		}
 		o.From, o.Backward, o.Limit = p.Next, false, in.limit()

@@ -55,7 +55,7 @@ func TestWaitingForMessages(t *testing.T) {
 	c.want(200, `POST /topics/orders/messages {"messages":[{"body":"other"},{"body":"wanted","tag":"new"}]}`)
 	reader.Wait()
 
-	reader.Go(func() { c.want(503, "GET /topics/orders/messages?after=0-5&waitMs=25000") })
+	reader.Go(func() { c.want(200, "GET /topics/orders/messages?from=latest&waitMs=25000", "0-5", "!wanted") })
 	awaitLongPoll(t)
 	must.OK(t, c.node.Close())
 	reader.Wait()
