@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/internal/ticks"
+	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft/controller"
 )
 
@@ -33,6 +34,16 @@ func checkLevel(what string, level, supported int32) error {
 	}
 	return fmt.Errorf("%w: %s has feature level %d, but this version supports up to %d; a finalized upgrade cannot "+
 		"be rolled back, so use a newer version", ErrTooOld, what, level, supported)
+}
+
+// CheckDirectoryLevel returns ErrTooOld if a newer release has finalized its upgrade in a data directory. A missing or
+// unreadable identity file records no level, and passes.
+func CheckDirectoryLevel(fs vfs.FS, dir string) error {
+	id, _, err := readIdentity(fs, dir)
+	if err != nil {
+		return nil
+	}
+	return checkLevel(dir, id.FeatureLevel, controller.FeatureLevel)
 }
 
 // recordedLevel returns Identity.FeatureLevel for a cluster's feature level.

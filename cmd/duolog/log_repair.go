@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft"
@@ -81,6 +82,9 @@ Exit status 1 means that a log cannot be repaired. That log is left unchanged; r
 				return fmt.Errorf("%s is a backup, which shares files with other backups and is never changed",
 					l.dataDir)
 			}
+			if err := r.checkLevel(); err != nil {
+				return err
+			}
 			_, stop := startActivity(cmd, "checking and repairing "+count(len(names), "log"))
 			defer stop()
 			return l.locked(func() error { return r.run(cmd.OutOrStdout(), names) })
@@ -92,6 +96,21 @@ Exit status 1 means that a log cannot be repaired. That log is left unchanged; r
 	cmd.Flags().BoolVar(&r.options.Truncate, "truncate", false,
 		"truncate a shard's log at a corrupt entry whose effect is unknown, losing all later entries")
 	return cmd
+}
+
+// checkLevel rejects the data of a newer release, whose stored forms this release could mistake for corruption. Only
+// one of a node's log directories has the identity file.
+func (r *repair) checkLevel() error {
+	dirs := []string{r.dataDir}
+	if m, _ := broker.ReadLogDirManifest(r.fs, r.dataDir); m != nil {
+		dirs = append(dirs, m.Dirs...)
+	}
+	for _, dir := range dirs {
+		if err := kraft.CheckDirectoryLevel(r.fs, dir); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (r *repair) run(out writer, names []string) (err error) {

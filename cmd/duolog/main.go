@@ -10,6 +10,7 @@ import (
 	"os/signal"
 	"strings"
 	"syscall"
+	"time"
 	_ "time/tzdata" // time zones for systems without zoneinfo files, such as the image
 
 	"github.com/spf13/cobra"
@@ -29,10 +30,19 @@ var errUsage = admin.ErrUsage
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	context.AfterFunc(ctx, stop) // the first signal stops gracefully, the second kills
+	allowForcedExit(ctx, stop)
 	code := run(ctx, os.Args[1:], os.Stdout, os.Stderr)
 	stop()
 	os.Exit(code)
+}
+
+// duplicateSignalWindow is the time in which further signals count as the first one. A wrapper such as timeout(1)
+// signals both its child and its process group, so one request to stop can arrive twice.
+const duplicateSignalWindow = time.Second
+
+// allowForcedExit calls restore, after which a signal kills the process, once the first signal has canceled ctx.
+func allowForcedExit(ctx context.Context, restore func()) {
+	context.AfterFunc(ctx, func() { time.AfterFunc(duplicateSignalWindow, restore) })
 }
 
 // run executes one command line and returns the exit code.

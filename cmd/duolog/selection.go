@@ -31,7 +31,11 @@ var (
 // explain adds the name to an error and, if the name is unknown, suggests the closest existing one.
 func (r resource) explain(ctx context.Context, c *admin.Client, name string, err error) error {
 	if !errors.Is(err, r.unknown) {
-		return fmt.Errorf("%s %q: %w", r.noun, name, err)
+		subject := fmt.Sprintf("%s %q", r.noun, name)
+		if strings.HasPrefix(err.Error(), subject) {
+			return err
+		}
+		return fmt.Errorf("%s: %w", subject, err)
 	}
 	message := fmt.Sprintf("%s %q does not exist", r.noun, name)
 	names, listing := r.names(ctx, c)

@@ -99,7 +99,7 @@ func TestDynamicLogSettings(t *testing.T) {
 		}
 	}
 	_, stderr := n.stop()
-	if !strings.Contains(stderr, `"msg":"shutting down`) {
+	if !strings.Contains(stderr, `"msg":"shutting down`) || !strings.Contains(stderr, `"msg":"shutdown complete"`) {
 		t.Errorf("log.format=json does not hold:\n%s", stderr)
 	}
 }

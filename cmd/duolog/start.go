@@ -86,7 +86,7 @@ func serve(ctx context.Context, options config.Options, file *settingsFile, bega
 	}
 	select {
 	case <-ctx.Done():
-		options.Logger.Info("shutting down; draining connections", "timeout", options.DrainTimeout)
+		options.Logger.Info("shutting down; a second signal forces an immediate exit")
 	case <-node.Failed():
 	}
 	stop()
@@ -94,7 +94,11 @@ func serve(ctx context.Context, options config.Options, file *settingsFile, bega
 	if node.Err() != nil {
 		return closeAfter(node, node.Err())
 	}
-	return node.Close()
+	if err := node.Close(); err != nil {
+		return err
+	}
+	options.Logger.Info("shutdown complete")
+	return nil
 }
 
 // web serves the HTTP API and the console.
