@@ -100,6 +100,7 @@ func nodeOptions(t *testing.T, node int, peers []string, key string) config.Opti
 		"sasl.enabled.mechanisms":            "PLAIN,SCRAM-SHA-256",
 		"rocketmq.password.key.file":         key,
 		"shards.per.node":                    "1",
+		"balancer.partitions.enable":         "false", // all topics stay on firstBroker
 		"flush":                              "async",
 		"auto.create.topics.enable":          "false",
 		"rocketmq.auto.create.topics.enable": "false",
@@ -115,7 +116,9 @@ func nodeOptions(t *testing.T, node int, peers []string, key string) config.Opti
 	}
 	o, err := config.MergeSettings(given)
 	must.OK(t, err)
-	o.DataDir, o.SegmentBytes, o.Logger = t.TempDir(), 12<<20, slog.New(slog.DiscardHandler)
+	o.DataDir, o.SegmentBytes = t.TempDir(), 12<<20
+	o.Logger = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))
+	o.ShutdownForwarding = -1
 	o.DiskWatermark, o.DiskCleaning, o.DrainTimeout = 100, 100, 1
 	return o
 }

@@ -133,11 +133,13 @@ func httpEntries() []entry {
 		web("DELETE /mqtt/session", clusterOnly, 0, "?client=unknown"),
 		web("DELETE /mqtt/subscription", clusterOnly, 0, "?client=unknown&filter=a"),
 
+		web("GET /cluster", unrelated, 0, "").byCluster(), // the balancer's plan can name any topic
+
 		web("GET /acls", filtered, 0, "").exempt(),
 		web("GET /acls/explain", denied, topic, "?user=blocked&action=read&resource=topic:$topic").exempt(),
 	}
 	for _, route := range []string{
-		"GET /session", "POST /session", "DELETE /session", "GET /openapi.yaml", "GET /cluster",
+		"GET /session", "POST /session", "DELETE /session", "GET /openapi.yaml",
 		"POST /nodes/{node}/drain", "DELETE /nodes/{node}/drain", "DELETE /nodes/{node}", "PUT /quorum/voters/{node}",
 		"DELETE /quorum/voters/{node}", "GET /settings", "PATCH /settings", "GET /clients", "GET /clients/by-id",
 		"DELETE /clients", "GET /upgrade", "POST /upgrade/finalize",

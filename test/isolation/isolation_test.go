@@ -191,6 +191,9 @@ func (c *cluster) restrict(e *entry, t *target, send call, strict bool) {
 
 // control sends a request as the authorized user, until it reaches the data on some node.
 func (c *cluster) control(e *entry, t *target, send call) {
+	if e.want >= unrelated && len(e.granted) > 0 {
+		return // the permission on the cluster covers whatever the response names
+	}
 	if e.want >= unrelated {
 		for node := range c.nodes {
 			send(owner, node, func(r reply) bool {
