@@ -92,7 +92,7 @@ func TestLagTakesFewRequests(t *testing.T) {
 		t.Fatalf("%d offsets, %v", len(g.Offsets), err)
 	}
 	for _, p := range g.Offsets {
-		if p.End != end || p.Lag != end-committed || p.LagMs < time.Hour.Milliseconds() {
+		if p.End != end || p.Lag != end-start || p.Skipped != start-committed || p.LagMs < time.Hour.Milliseconds() {
 			t.Fatalf("got %+v", p)
 		}
 	}
