@@ -137,8 +137,7 @@ func (d *doctor) examine(ctx context.Context) error {
 		return nil
 	}
 	if err != nil && closesConnections(ctx, d.bootstrap) {
-		d.note(verdictWrong, "bootstrap address", connectionLimitRemedy,
-			"%s accepts connections and closes them at once, as a node at its connection limit does", d.bootstrap)
+		d.noteConnectionLimit("bootstrap address", d.bootstrap)
 		return nil
 	}
 	if err != nil {
@@ -197,6 +196,11 @@ func (d *doctor) examine(ctx context.Context) error {
 const connectionLimitRemedy = "the node's log names the limit; close idle clients, or raise max.connections or the " +
 	"open file limit (ulimit -n, LimitNOFILE=, --ulimit nofile=). If the address is a proxy, check that its node runs"
 
+func (d *doctor) noteConnectionLimit(what, address string) {
+	d.note(verdictWrong, what, connectionLimitRemedy,
+		"%s accepts connections and closes them at once, as a node at its connection limit does", address)
+}
+
 // closesConnections reports whether the first of the addresses closes a connection before it has received anything.
 func closesConnections(ctx context.Context, addresses string) bool {
 	address, _, _ := strings.Cut(addresses, ",")
@@ -244,7 +248,11 @@ func (d *doctor) visit(ctx context.Context, bootstrap *admin.Client, cluster adm
 		defer own.Close()
 		from = own
 	} else if len(cluster.Brokers) > 1 {
-		d.noteUnreached(b, err)
+		if closesConnections(ctx, b.Address) {
+			d.noteConnectionLimit(fmt.Sprintf("node %d", b.ID), b.Address)
+		} else {
+			d.noteUnreached(b, err)
+		}
 		return false
 	}
 	configs, err := from.NodeConfigs(ctx)

@@ -3,11 +3,13 @@ package main
 import (
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker/stats"
+	"github.com/duolog/duolog/internal/testing/must"
 )
 
 func TestDoctorDistinguishesNodeStates(t *testing.T) {
@@ -66,5 +68,28 @@ func TestDoctorDistinguishesNodeStates(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestDoctorReportsPeerAtConnectionLimit(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	must.OK(t, err)
+	t.Cleanup(func() { must.OK(t, listener.Close()) })
+	go func() {
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			_ = conn.Close() // nothing was written
+		}
+	}()
+	full := admin.Broker{ID: 2, Address: listener.Addr().String()}
+	d := &doctor{dial: &dial{}}
+	if d.visit(t.Context(), nil, admin.Members{Brokers: []admin.Broker{{ID: 1}, full}}, full) {
+		t.Error("the node counts as responding")
+	}
+	if got := fmt.Sprint(d.findings); len(d.findings) != 1 || !strings.Contains(got, "connection limit") {
+		t.Errorf("findings: %s", got)
 	}
 }
