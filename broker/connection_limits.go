@@ -22,6 +22,7 @@ type connectionLimits struct {
 	b                         *Broker
 	clients, http, handshakes *descriptors.Pool
 	shards                    atomic.Int64 // local shard replicas
+	protected                 atomic.Int64 // HTTP connections that cannot be evicted
 
 	rejected     metrics.Counter
 	lastRejected atomic.Pointer[time.Time]
@@ -160,7 +161,7 @@ func (l *pooledListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	closeConn := func() { _ = conn.Close() } // no request is in flight
+	closeConn := func() { _ = conn.Close() } // the server notices on its next read or write
 	slot, err := l.admit(l.closed, closeConn)
 	if err != nil {
 		closeConn()
@@ -176,7 +177,8 @@ func (l *pooledListener) Close() error {
 
 type pooledConn struct {
 	net.Conn
-	slot *descriptors.Slot
+	slot      *descriptors.Slot
+	protected atomic.Bool // counted in connectionLimits.protected
 }
 
 func (c *pooledConn) Close() error {
@@ -184,12 +186,31 @@ func (c *pooledConn) Close() error {
 	return c.Conn.Close()
 }
 
-// trackIdle implements http.Server.ConnState: a connection can be evicted unless it has a request in flight.
-func trackIdle(conn net.Conn, state http.ConnState) {
+// trackHTTP implements http.Server.ConnState. A request in flight protects its connection from eviction, but a quarter
+// of the pool is never protected: a client decides how long its request takes, by withholding the body, not reading the
+// response or polling, and must not be able to lock out the probes.
+func (c *connectionLimits) trackHTTP(conn net.Conn, state http.ConnState) {
 	if wrapper, ok := conn.(interface{ NetConn() net.Conn }); ok {
 		conn = wrapper.NetConn()
 	}
-	if pooled, ok := conn.(*pooledConn); ok {
-		pooled.slot.SetIdle(state == http.StateNew || state == http.StateIdle)
+	pooled, ok := conn.(*pooledConn)
+	if !ok {
+		return
 	}
+	if pooled.protected.Swap(false) {
+		c.protected.Add(-1)
+	}
+	protected := state == http.StateActive && c.tryProtect()
+	pooled.protected.Store(protected)
+	pooled.slot.SetIdle(!protected)
+}
+
+// tryProtect counts one more protected HTTP connection, unless their share of the pool is used up.
+func (c *connectionLimits) tryProtect() bool {
+	limit := int64(c.plan().HTTP * 3 / 4)
+	if c.protected.Add(1) > limit {
+		c.protected.Add(-1)
+		return false
+	}
+	return true
 }

@@ -1,8 +1,10 @@
 package broker
 
 import (
+	"bufio"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -105,6 +107,47 @@ func TestIdleConnectionsLeaveReserve(t *testing.T) {
 		bubble.Sleep(2 * time.Second)
 		if got, plan := b.connections.clients.Len(), b.connections.plan(); got > plan.Clients+trimTolerance {
 			t.Errorf("%d client connections remain with plan %+v", got, plan)
+		}
+	})
+}
+
+// Requests that their clients never complete do not lock out the probes, and do not evict an earlier request.
+func TestStalledRequestsLeaveRoomForProbes(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		network := &memnet.Network{}
+		o := nodeAt(network, vfs.NewMemory(), 1, 9001, voterAt(1, 9001))
+		o.Listeners = slices.DeleteFunc(o.Listeners, func(l config.Listener) bool { return l.Protocol == config.HTTP })
+		o.Listeners = append(o.Listeners,
+			config.Listener{Name: "HTTP", Protocol: config.HTTP, Host: "127.0.0.1", Port: 8080})
+		o.DescriptorLimit = func() int { return 512 }
+		b := open(t, o)
+
+		var stalled []net.Conn
+		for range b.connections.plan().HTTP + 8 {
+			conn, err := network.Dial(t.Context(), "127.0.0.1:8080")
+			must.OK(t, err)
+			t.Cleanup(func() { _ = conn.Close() }) // the node may have closed it
+			_, err = io.WriteString(conn, "GET /healthz HTTP/1.1\r\nHost: node\r\nContent-Length: 4\r\n\r\n")
+			must.OK(t, err)
+			stalled = append(stalled, conn)
+			bubble.Sleep(10 * time.Millisecond)
+		}
+		if status, text := getInMemory(t, network, "http://127.0.0.1:8080/readyz"); status != http.StatusOK {
+			t.Errorf("/readyz returns %d: %s", status, text)
+		}
+
+		_, err := io.WriteString(stalled[0], "body")
+		must.OK(t, err)
+		response, err := http.ReadResponse(bufio.NewReader(stalled[0]), nil)
+		must.OK(t, err)
+		must.OK(t, response.Body.Close())
+
+		for _, conn := range stalled {
+			_ = conn.Close() // the node may have closed it
+		}
+		bubble.Sleep(time.Second)
+		if n := b.connections.protected.Load(); n != 0 {
+			t.Errorf("%d connections are still counted as protected", n)
 		}
 	})
 }

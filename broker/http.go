@@ -91,7 +91,7 @@ func (b *Broker) serveHTTP() {
 			return context.WithValue(context.Background(), listenerKey{}, l.(*httpListener).of)
 		},
 		ReadTimeout: httpTimeout, WriteTimeout: profileTimeout, IdleTimeout: httpIdleTimeout,
-		MaxHeaderBytes: maxHTTPHeaderBytes, ConnState: trackIdle,
+		MaxHeaderBytes: maxHTTPHeaderBytes, ConnState: b.connections.trackHTTP,
 	}}
 	for _, d := range b.listeners {
 		if d.Protocol != config.HTTP {
