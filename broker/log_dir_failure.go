@@ -85,6 +85,17 @@ func (l *logDirs) problem() string {
 	return strings.Join(problems, "; ")
 }
 
+// fullDisks describes the directories whose disks reject writes for lack of space, or returns "".
+func (l *logDirs) fullDisks() string {
+	var reasons []string
+	for _, d := range l.all {
+		if !d.offline() && d.disk.full() != nil {
+			reasons = append(reasons, fmt.Sprintf("the disk of log directory %s is full", d.absolute))
+		}
+	}
+	return strings.Join(reasons, "; ")
+}
+
 // missing returns an error if a replica has existed on this node and is in no online directory.
 func (l *logDirs) missing(id image.ShardID, replica image.Replica) error {
 	l.mu.Lock()

@@ -221,7 +221,11 @@ func (s *shards) stopBlocker() string {
 	if len(reasons) > 0 {
 		return strings.Join(reasons, "; ")
 	}
-	return s.catchingUp()
+	lagging := s.catchingUp()
+	if full := s.b.dirs.fullDisks(); lagging != "" && full != "" {
+		return full + "; " + lagging // a replica cannot catch up on a full disk
+	}
+	return lagging
 }
 
 // shutdownLevel returns the log level for a failed shutdown step that needs other nodes. Such a failure is expected
@@ -239,7 +243,9 @@ func (b *Broker) degradedReason() string {
 	if partitions != "" && quorum != "" {
 		quorum = leaderlessQuorum // partitions already includes the remedy
 	}
-	reasons := []string{b.unfitReason(), b.dirs.problem(), partitions, quorum, b.connections.problem()}
+	reasons := []string{
+		b.unfitReason(), b.dirs.problem(), b.dirs.fullDisks(), partitions, quorum, b.connections.problem(),
+	}
 	return strings.Join(slices.DeleteFunc(reasons, func(s string) bool { return s == "" }), "; ")
 }
 
