@@ -151,6 +151,7 @@ func (s *store) View(ctx context.Context, id string) (client.Message, error) {
 		return client.Message{}, admin.ErrNotFound
 	}
 	m := s.convert(shard.Name, d)[0]
+	m.Broker = s.service.HomeOf(&d, shard.Name)
 	m.Partition, m.Queue = d.Partition, d.Partition
 	return m, nil
 }

@@ -81,7 +81,7 @@ func viewMessage(ctx context.Context, r *handler.Request) *remoting.Command {
 		translate.WithRecords(response, found)
 	}
 	if byID {
-		response.Field("bname", broker)
+		response.Field("bname", r.Node.HomeOf(&found, broker))
 	}
 	return response.IntField(remoting.PartitionField, int64(found.Partition))
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/service/access"
 	"github.com/duolog/duolog/service/consume"
 	"github.com/duolog/duolog/service/deadletter"
@@ -109,6 +110,21 @@ func (s *Service) ViewAuthorized(ctx context.Context, v *consume.View) (delivery
 		return delivery.Message{}, err
 	}
 	return m.Clone(), nil
+}
+
+// HomeOf returns the broker to which the queue id of a viewed message belongs. After a move, that is not the holder,
+// which the offset message id names.
+func (s *Service) HomeOf(m *delivery.Message, holder string) string {
+	img := s.Image()
+	t := s.Resolve(img, m.Topic).Topic
+	if t == nil {
+		return holder
+	}
+	at, ok := route.Locate(img, message.Queue{Topic: message.TopicID(t.ID), Number: m.Partition})
+	if !ok {
+		return holder
+	}
+	return at.Home().Name
 }
 
 // RouteOf returns a topic's route for an authorized caller. It creates a system topic on first use.

@@ -42,7 +42,7 @@ func ConsumeDirectly(ctx context.Context, r *handler.Request) *remoting.Command 
 	request.Fields = slices.DeleteFunc(slices.Clone(r.Fields), func(f remoting.Field) bool {
 		return f.Name == "brokerName" || f.Name == remoting.AccessKeyField || f.Name == remoting.SignatureField
 	})
-	request.Field("brokerName", s.Name).Body = encoded
+	request.Field("brokerName", f.HomeOf(&found, s.Name)).Body = encoded
 	return r.WithBody(f.Clients.Call(ctx, group, client, request))
 }
 

@@ -227,7 +227,7 @@ func (s *Service) View(ctx context.Context, v *View) (delivery.Message, error) {
 		"broker %q has no message at physical offset %d; it may have been deleted, or its partition has moved",
 		on.Name, int64(at))
 	found, ordinal, err := store.Resolve(ctx, at)
-	if errors.Is(err, rocketcore.ErrNotFound) {
+	if errors.Is(err, rocketcore.ErrNotFound) || errors.Is(err, rocketcore.ErrUnknownQueue) {
 		return delivery.Message{}, missing
 	}
 	if err != nil {

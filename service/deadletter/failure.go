@@ -5,6 +5,7 @@ package deadletter
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -33,7 +34,7 @@ type Service struct {
 	meter                   *traffic.Meter
 	retries, dead, repeated metrics.Counter
 
-	byPosition  *rpc.Method[shardSendBack, bool]
+	byPosition  *rpc.Method[shardSendBack, match]
 	leaseHolder *route.QueueMethod[string, uint64]
 	byOffset    *route.QueueMethod[SendBack, struct{}]
 }
@@ -176,6 +177,12 @@ func (d *Service) prepare(ctx context.Context, c *failure) (a rocketcore.Append,
 	q := message.Queue{Topic: message.TopicID(topic.ID), Number: topic.OnShard(c.shard.ID)[rand.IntN(n)]}
 	if at, err = d.QueueByID(img, q); err != nil {
 		return a, at, err
+	}
+	if _, err := at.Store.Bounds(q); errors.Is(err, rocketcore.ErrUnknownQueue) {
+		// Another request is creating the topic: it is in the metadata, but its queues are not open yet.
+		if err := topics.AwaitQueues(ctx, d.Router, topic); err != nil {
+			return a, at, err
+		}
 	}
 	due := d.scheduleRetry(c, at.LocalID(), at.Store.Now())
 	record, attributes, err := message.ToRecord(c.message)

@@ -8,6 +8,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/service/delivery"
 	"github.com/duolog/duolog/service/fault"
 	"github.com/duolog/duolog/service/route"
 	"github.com/duolog/duolog/service/rpc"
@@ -17,6 +18,9 @@ import (
 // message was read, and on any other shard it can denote another message. After a move, the message at the position
 // must therefore also match the request's topic and message id. If no shard has such a message, the send-back fails,
 // and clients send the copy themselves.
+//
+// A retry has the id of its original, so several shards can match. The consumer then means the latest retry, because it
+// has already reported the earlier failures.
 
 // sourcesOf returns the existing topics from which a failed message can come: the one that the consumer names, and the
 // group's retry topic, whose messages consumers see under their original topic's name.
@@ -42,6 +46,12 @@ type shardSendBack struct {
 	Probe bool // only report whether the shard has the message
 }
 
+// match is a shard's response to a shardSendBack.
+type match struct {
+	Found    bool
+	Failures int32 // the message's retry count
+}
+
 func (d *Service) sendBackMoved(ctx context.Context, b SendBack, home *image.Shard) error {
 	img := d.Image()
 	b.Broker = home.Name
@@ -53,7 +63,8 @@ func (d *Service) sendBackMoved(ctx context.Context, b SendBack, home *image.Sha
 		return err
 	}
 	holders := map[image.ShardID]bool{}
-	var matching []*image.Shard
+	var matching []*image.Shard // the latest retry is first
+	var most int32
 	var failed error
 	for _, t := range sourcesOf(img, &b) {
 		for _, s := range route.Holders(img, t, home) {
@@ -61,8 +72,10 @@ func (d *Service) sendBackMoved(ctx context.Context, b SendBack, home *image.Sha
 				continue
 			}
 			holders[s.ID] = true
-			has, err := route.CallLeader(ctx, d.Router, d.byPosition, s, &shardSendBack{b, s.ID, true})
-			if has {
+			m, err := route.CallLeader(ctx, d.Router, d.byPosition, s, &shardSendBack{b, s.ID, true})
+			if m.Found && m.Failures > most {
+				matching, most = slices.Insert(matching, 0, s), m.Failures
+			} else if m.Found {
 				matching = append(matching, s)
 			}
 			failed = errors.Join(failed, err)
@@ -71,13 +84,13 @@ func (d *Service) sendBackMoved(ctx context.Context, b SendBack, home *image.Sha
 	switch {
 	case failed != nil && (len(matching) == 0 || b.MessageID == ""):
 		return failed
-	case len(matching) > 1:
+	case len(matching) > 1 && b.MessageID == "":
 		return fault.New(fault.Internal, "several shards have a message at position %d to send back: the request "+
 			"must have its id (originMsgId)", b.Position)
-	case len(matching) == 1:
+	case len(matching) > 0:
 		s := matching[0]
-		has, err := route.CallLeader(ctx, d.Router, d.byPosition, s, &shardSendBack{b, s.ID, false})
-		if has || err != nil {
+		m, err := route.CallLeader(ctx, d.Router, d.byPosition, s, &shardSendBack{b, s.ID, false})
+		if m.Found || err != nil {
 			return err
 		}
 	}
@@ -86,56 +99,71 @@ func (d *Service) sendBackMoved(ctx context.Context, b SendBack, home *image.Sha
 }
 
 // serveByPosition reports whether a shard has the failed message and, unless it is a probe, stores the copy.
-func (d *Service) serveByPosition(ctx context.Context, _ rpc.Origin, b *shardSendBack) (bool, error) {
+func (d *Service) serveByPosition(ctx context.Context, _ rpc.Origin, b *shardSendBack) (match, error) {
 	img := d.Image()
 	shard, ok := img.Shard(b.Shard)
 	if !ok {
-		return false, nil
+		return match{}, nil
 	}
 	store, err := d.StoreOf(img, shard)
 	if err != nil {
-		return false, err
+		return match{}, err
 	}
 	found, ordinal, err := store.Lookup(ctx, message.Position(b.Position))
 	if errors.Is(err, rocketcore.ErrNotFound) || errors.Is(err, rocketcore.ErrUnknownQueue) {
-		return false, nil
+		return match{}, nil
 	}
 	if err != nil {
-		return false, err
+		return match{}, err
 	}
 	b.Topic = d.Resolve(img, b.Topic.Name)
-	matches, err := d.isFailedMessage(img, b, store, &found, ordinal)
-	if !matches || b.Probe {
-		return matches, err
+	m, err := matchRecord(img, b, store, &found, ordinal)
+	if !m.Found || b.Probe {
+		return m, err
 	}
-	return true, d.sendBackFound(ctx, &b.SendBack, shard, store, &found, ordinal)
+	return m, d.sendBackFound(ctx, &b.SendBack, shard, store, &found, ordinal)
 }
 
-// isFailedMessage reports whether a record is the one that a send-back describes.
-func (d *Service) isFailedMessage(
+// matchRecord reports whether a record is the one that a send-back describes.
+func matchRecord(
 	img *image.Image, b *shardSendBack, store *rocketcore.Store, found *rocketcore.Found, ordinal int,
-) (bool, error) {
+) (match, error) {
 	at, ok := route.Locate(img, found.Queue)
-	if !ok || at.Shard.ID != b.Shard {
-		return false, nil
-	}
-	if b.Topic.Topic != nil && at.Topic.ID != b.Topic.Topic.ID && !image.GroupTopic(at.Topic.Name) {
-		return false, nil
+	if !ok || at.Shard.ID != b.Shard || !mayComeFrom(&b.SendBack, at.Topic) {
+		return match{}, nil
 	}
 	if b.MessageID == "" {
-		return at.Home().Name == b.Broker, nil
+		return match{Found: at.Home().Name == b.Broker}, nil
 	}
 	records, err := store.Records(found)
 	i := slices.IndexFunc(records, func(r message.Record) bool { return int(r.OffsetDelta) == ordinal })
 	if err != nil || i < 0 {
-		return false, err
+		return match{}, err
 	}
-	if m := message.FromRecord(records[i], nil); m.UniqKey() == b.MessageID {
-		return true, nil
+	attributes, err := delivery.AttributesOf(found)
+	if err != nil {
+		return match{}, err
+	}
+	m := message.FromRecord(records[i], records[i].Attributes(attributes))
+	if m.UniqKey() == b.MessageID {
+		return match{Found: true, Failures: m.ReconsumeTimes}, nil
 	}
 	// Without a unique id, clients use the offset message id.
 	shard, position, err := route.ShardOfID(img, b.MessageID)
-	return err == nil && int64(position) == b.Position && shard.ID == at.Shard.ID, nil
+	named := err == nil && int64(position) == b.Position && shard.ID == at.Shard.ID
+	return match{Found: named, Failures: m.ReconsumeTimes}, nil
+}
+
+// mayComeFrom reports whether the failed message can be in a topic. The retries and dead letters of other groups have
+// the same message ids, but their own retry counts.
+func mayComeFrom(b *SendBack, t *image.Topic) bool {
+	switch {
+	case b.Topic.Topic == nil || b.Topic.Topic.ID == t.ID:
+		return true
+	case b.MessageID == "": // a POP consumer, whose retry topics have several forms
+		return image.GroupTopic(t.Name)
+	}
+	return t.Name == route.RetryTopic(b.Group) || image.IsPopRetryTopic(t.Name)
 }
 
 // serveByOffset stores the copy of the message at an offset, which no move changes.

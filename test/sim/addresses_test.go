@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -40,6 +41,9 @@ func TestRocketMQAddressFollowsPartition(t *testing.T) {
 		"paused consumer":    (*addressTest).pausedConsumer,
 		"queue locks":        (*addressTest).queueLocks,
 		"send-back":          (*addressTest).sendBack,
+		"send-back of twins": (*addressTest).sendBackOfTwins,
+		"first dead letters": (*addressTest).firstDeadLetters,
+		"offset message ids": (*addressTest).offsetMessageIDs,
 		"half messages":      (*addressTest).halfMessages,
 		"tools":              (*addressTest).tools,
 		"many relayed polls": (*addressTest).manyPolls,
@@ -287,6 +291,72 @@ func (a *addressTest) sendBack() {
 	dead, err := a.home.Find(a.ctx, deadTopic, client.Query{Key: "failed"})
 	must.OK(a.t, err)
 	a.wantBodies(dead, "failed")
+}
+
+// store sends a message and returns its position.
+func (a *addressTest) store(request *remoting.Command) int64 {
+	a.t.Helper()
+	_, position, err := rocketfmt.ParseOffsetMessageID(a.call(request).Reader().String("msgId"))
+	must.OK(a.t, err)
+	return position
+}
+
+// sendBackOfTwins sends back a position at which one shard has a message and another shard has a retry of it.
+func (a *addressTest) sendBackOfTwins() {
+	q := a.queues[0]
+	a.move(q, "broker-1")
+	for _, group := range []string{"others", retryGroup} {
+		original := func() int64 { return a.store(sendRequest(q, group)) }
+		retry := func() int64 { return a.store(sendRequest(q.Beside("%RETRY%"+group), group).IntField("j", 1)) }
+		position, twin := original(), retry()
+		for position != twin {
+			if position < twin {
+				position = original()
+			} else {
+				twin = retry()
+			}
+		}
+		a.call(remoting.NewRequest(remoting.ConsumerSendMessageBack).Field("group", retryGroup).
+			IntField("offset", position).IntField("delayLevel", 0).IntField("maxReconsumeTimes", 1).
+			Field("originTopic", topic).Field("originMsgId", group))
+	}
+	// Only the group's own retry has reached the limit.
+	a.wantBodies(a.read(q.Beside(deadTopic), 0), retryGroup)
+}
+
+// firstDeadLetters stores dead letters while another request is creating their topic. With several new topics, the
+// queues of one are opened only after those of the previous one.
+func (a *addressTest) firstDeadLetters() {
+	var senders sync.WaitGroup
+	start := time.Now().Add(3 * time.Second) // after all senders have connected
+	for _, q := range a.queues {
+		for i := range 40 {
+			c := a.dial(q.Address())
+			senders.Go(func() {
+				bubble.Sleep(time.Until(start.Add(time.Duration(i) * time.Millisecond)))
+				retries := q.Beside(fmt.Sprint(retryTopic, i%3))
+				request := sendRequest(retries, fmt.Sprint(i)).IntField("j", 2).IntField("l", 1)
+				if _, err := c.Call(a.ctx, request); err != nil {
+					a.t.Errorf("dead letter %d on %s: %v", i, q.Broker, err)
+				}
+			})
+		}
+	}
+	senders.Wait()
+}
+
+func (a *addressTest) offsetMessageIDs() {
+	q := a.queues[0]
+	delayed := a.call(sendRequest(q, "delayed", "TIMER_DELAY_SEC", "600")).Reader().String("msgId")
+	a.move(q, "broker-1")
+	if _, err := a.home.View(a.ctx, delayed); err == nil || !strings.Contains(err.Error(), "partition has moved") {
+		a.t.Errorf("the id of a delayed message from before the move returned %v", err)
+	}
+	m, err := a.home.View(a.ctx, a.call(sendRequest(q, "moved")).Reader().String("msgId"))
+	must.OK(a.t, err)
+	if m.Broker != q.Broker || m.QueueID != q.Number {
+		a.t.Errorf("the message is in queue %d of %s, want %d of %s", m.QueueID, m.Broker, q.Number, q.Broker)
+	}
 }
 
 func (a *addressTest) halfMessages() {
