@@ -3,7 +3,9 @@ package kafkacompat
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -27,7 +29,10 @@ import (
 // that require stable offsets.
 //
 // A partition that was added after the group began to consume its topic has an offset before the first commit: its
-// start offset if the request names it, as consumers do, and 0 in a list of all offsets, from which tools compute lag.
+// start offset.
+//
+// Tools compute lag from a list of all offsets, so such a list raises offsets whose records were deleted to the start
+// offset. Consumers name their partitions and get the committed offset, so that their reset policy applies.
 
 func (f *Front) offsetFetch(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.OffsetFetchRequest)
@@ -55,6 +60,8 @@ func (f *Front) offsetFetch(r *kafka.Request) kafka.Reply {
 		}
 		if queriesLag(req) {
 			x.addLag(ctx, resp)
+		} else {
+			x.passDeleted(ctx, groups, resp)
 		}
 		if req.Version < 8 {
 			resp = oneGroup(req, resp.Groups[0])
@@ -248,6 +255,48 @@ func (x *offsetLookup) startAdded(ctx context.Context) bool {
 		*e.out = offsetOf(group.Progress{Queue: e.queue, Offset: bounds[e.queue].Start, LeaderEpoch: -1})
 	}
 	return true
+}
+
+// boundsWait limits how long a list of offsets waits for the start offsets of other shards.
+const boundsWait = time.Second
+
+// passDeleted raises the offsets in lists of all offsets to the start offsets of their partitions. If a shard does not
+// respond, the lists keep the committed offsets.
+func (x *offsetLookup) passDeleted(
+	ctx context.Context, requested []kmsg.OffsetFetchRequestGroup, resp *kmsg.OffsetFetchResponse,
+) {
+	listed := map[message.Queue][]*kmsg.OffsetFetchResponseGroupTopicPartition{}
+	for i, g := range resp.Groups {
+		if requested[i].Topics != nil {
+			continue
+		}
+		for _, t := range g.Topics {
+			for j, p := range t.Partitions {
+				q := message.Queue{Topic: t.TopicID, Number: p.Partition}
+				if _, exists := route.Locate(x.img, q); exists && p.Offset >= 0 {
+					listed[q] = append(listed[q], &t.Partitions[j])
+				}
+			}
+		}
+	}
+	if len(listed) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, boundsWait)
+	defer cancel()
+	bounds, err := x.front.svc.Offsets.Bounds(ctx, slices.Collect(maps.Keys(listed)))
+	if err != nil {
+		return
+	}
+	for q, entries := range listed {
+		start := int64(bounds[q].Start)
+		for _, p := range entries {
+			if p.Offset < start {
+				p.Offset = start
+				p.LeaderEpoch = -1
+			}
+		}
+	}
 }
 
 func noOffset(partition int32, code Code) kmsg.OffsetFetchResponseGroupTopicPartition {

@@ -93,8 +93,24 @@ func (s *surfaces) all(group string, share bool) map[string]figures {
 		f := figures{notShown, 0, notShown, notShown}
 		described[group].Offsets.Each(func(o kadm.ShareOffset) { f.lag += o.Lag })
 		all["kafka-share-groups.sh"] = f
+	} else if f, committed := s.kafkaTool(group); committed {
+		all["kafka-consumer-groups.sh"] = f
 	}
 	return all
+}
+
+// kafkaTool does the arithmetic of kafka-consumer-groups.sh, which shows no lag for a group without offsets.
+func (s *surfaces) kafkaTool(group string) (f figures, committed bool) {
+	client := kadm.NewClient(s.kafka)
+	offsets, err := client.FetchOffsets(s.t.Context(), group)
+	must.OK(s.t, err)
+	ends, err := client.ListEndOffsets(s.t.Context(), "orders")
+	must.OK(s.t, err)
+	f = figures{notShown, 0, notShown, notShown}
+	for partition, o := range offsets["orders"] {
+		f.lag += ends["orders"][partition].Offset - o.At
+	}
+	return f, len(offsets) > 0
 }
 
 // mqadmin sends the requests of consumerProgress and consumerConnection, and does their arithmetic.
@@ -238,6 +254,15 @@ func TestFiguresAgreeOnAllSurfaces(t *testing.T) {
 					least, most)
 			}
 		}
+	}
+	// A consumer still learns that records were deleted.
+	named := kmsg.NewPtrOffsetFetchRequest()
+	named.Group = "offsets"
+	named.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: "orders", Partitions: []int32{0}}}
+	fetched, err := named.RequestWith(ctx, s.kafka)
+	must.OK(t, err)
+	if got := fetched.Topics[0].Partitions[0].Offset; got != 2 {
+		t.Errorf("a consumer gets offset %d, want the committed offset 2", got)
 	}
 	table := strings.Join(strings.Fields(s.ok("group", "describe", "offsets")), " ")
 	want := regexp.MustCompile(`SKIPPED offsets - Empty 0 21 \S+ 4 .* SKIPPED orders 0 2 10 4 \S+ - 4 `)
