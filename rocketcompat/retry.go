@@ -27,13 +27,13 @@ func serve(r *handler.Request, e entry) remoting.Result {
 	if e.broker == nil || !r.Node.Calls.Clustered() && !result.Held() {
 		return result
 	}
-	if result.Ready() && !missedLeader(result.Await(context.Background())) {
+	if result.Ready() && !handler.MissedLeader(result.Await(context.Background())) {
 		return result
 	}
 	held := result.Held()
 	// A send that the log rejected is neither inline nor quick, so its retries run on a goroutine of their own.
 	return result.Then(func(ctx context.Context, response *remoting.Command) *remoting.Command {
-		if missedLeader(response) && r.Node.Calls.Clustered() {
+		if handler.MissedLeader(response) && r.Node.Calls.Clustered() {
 			deadline := began.Add(retryLimit) // a relayed request has already used this time
 			if held {
 				deadline = time.Now().Add(retryLimit)
@@ -44,20 +44,11 @@ func serve(r *handler.Request, e entry) remoting.Result {
 	})
 }
 
-// missedLeader reports whether a request had no effect because it did not reach the leader.
-func missedLeader(response *remoting.Command) bool {
-	if response == nil || remoting.ResponseCode(response.Code) != remoting.ServiceNotAvailable {
-		return false
-	}
-	_, marked := response.Fields.Get(remoting.NotLeaderField)
-	return marked
-}
-
 // retry dispatches a request again until it reaches the leader or the deadline, and returns the last response.
 func retry(
 	ctx context.Context, r *handler.Request, e entry, response *remoting.Command, deadline time.Time,
 ) *remoting.Command {
-	for pause := firstRetryPause; missedLeader(response) && time.Until(deadline) > pause; {
+	for pause := firstRetryPause; handler.MissedLeader(response) && time.Until(deadline) > pause; {
 		select {
 		case <-time.After(pause):
 		case <-r.Draining:

@@ -10,7 +10,6 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/rocketcompat/clients"
-	"github.com/duolog/duolog/rocketcompat/translate"
 	"github.com/duolog/duolog/service"
 	"github.com/duolog/duolog/service/route"
 )
@@ -127,7 +126,8 @@ func (l *Lanes) next(current *lane) []*laneRequest {
 	return batch
 }
 
-// serve repeats the requests of a batch that are misdirected, for up to route.RelayLimit after their arrival.
+// serve repeats the requests of a batch that had no effect, for up to route.RelayLimit after their arrival. A send with
+// any other error may have been stored.
 func (l *lane) serve(ctx context.Context, batch []*laneRequest) {
 	l.relay.Run(ctx, route.Poll{}, func(node image.NodeID, _ time.Duration) route.Outcome {
 		if node == l.node.ID() {
@@ -136,7 +136,7 @@ func (l *lane) serve(ctx context.Context, batch []*laneRequest) {
 			l.forward(ctx, node, batch)
 		}
 		batch = slices.DeleteFunc(batch, func(request *laneRequest) bool {
-			if OutcomeOf(request.response) == route.Misdirected && time.Since(request.arrived) < route.RelayLimit {
+			if MissedLeader(request.response) && time.Since(request.arrived) < route.RelayLimit {
 				return false
 			}
 			close(request.done)
@@ -175,7 +175,7 @@ func (l *lane) forward(ctx context.Context, node image.NodeID, batch []*laneRequ
 	responses, err := l.node.Clients.ForwardAll(ctx, node, &l.caller, l.session, commands)
 	for i, request := range batch {
 		if err != nil {
-			request.response = request.command.Response(translate.Explain(service.ForwardError(node, err)))
+			request.response = failure(request.command, service.ForwardError(node, err))
 		} else {
 			request.response = responses[i]
 		}

@@ -101,13 +101,23 @@ func (r *Request) Encode(broker string, messages ...delivery.Message) ([]byte, e
 func (r *Request) OK() *remoting.Command { return r.Response(remoting.Success, "") }
 
 // Fail returns the response for an error.
-func (r *Request) Fail(err error) *remoting.Command {
-	code, remark := translate.Explain(err)
-	response := r.Response(code, remark)
+func (r *Request) Fail(err error) *remoting.Command { return failure(r.Command, err) }
+
+func failure(request *remoting.Command, err error) *remoting.Command {
+	response := request.Response(translate.Explain(err))
 	if fault.KindOf(err) == fault.NotLeader {
 		response.BoolField(remoting.NotLeaderField, true)
 	}
 	return response
+}
+
+// MissedLeader reports whether a request had no effect because it did not reach the leader.
+func MissedLeader(response *remoting.Command) bool {
+	if response == nil || remoting.ResponseCode(response.Code) != remoting.ServiceNotAvailable {
+		return false
+	}
+	_, marked := response.Fields.Get(remoting.NotLeaderField)
+	return marked
 }
 
 // Done returns ok if err is nil, and failure otherwise.
