@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/service/fault"
@@ -46,17 +47,16 @@ func (p *Service) Recall(ctx context.Context, r *Recall) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	queues := route.QueuesOn(t, shard.ID)
-	var found *rocketcore.Delayed
-	if len(queues) > 0 {
-		if found, err = FindDelayed(ctx, store, queues, h); err != nil {
+	found, err := findPending(ctx, store, route.QueuesOn(t, shard.ID), h)
+	if err == nil && found == nil && h.Due > store.Now() {
+		// A message that is missing before it is due counts as recalled, so a stale view must not miss it.
+		if t, err = p.currentTopic(ctx, store, t); err != nil {
 			return "", err
 		}
+		found, err = findPending(ctx, store, route.QueuesOn(t, shard.ID), h)
 	}
-	if found == nil && slices.ContainsFunc(queues, func(q message.Queue) bool {
-		return store.MoveOf(q).Phase == rocketcore.Departed // this node's metadata is behind
-	}) {
-		return "", rocketcore.ErrMoving
+	if err != nil {
+		return "", err
 	}
 	outcome := rocketcore.RecallTooLate
 	if found != nil {
@@ -91,11 +91,43 @@ func (p *Service) Recall(ctx context.Context, r *Recall) (string, error) {
 			if r.Moved {
 				return "", fault.New(fault.NotFound, "broker %q does not have the message", shard.Name)
 			}
+			if len(t.Moves) > 0 { // the message may have moved to a shard that was already searched
+				return "", rocketcore.ErrMoving
+			}
 			return h.UniqKey, nil
 		}
 	}
 	return "", fault.New(fault.Illegal, "message %s is not pending: it has already been recalled or delivered",
 		fault.Clip(h.UniqKey))
+}
+
+// findPending is FindDelayed for the queues that the metadata places on a shard.
+func findPending(
+	ctx context.Context, store *rocketcore.Store, queues []message.Queue, h DelayedRef,
+) (*rocketcore.Delayed, error) {
+	if len(queues) == 0 {
+		return nil, nil
+	}
+	found, err := FindDelayed(ctx, store, queues, h)
+	departed := func(q message.Queue) bool { return store.MoveOf(q).Phase == rocketcore.Departed }
+	if err == nil && found == nil && slices.ContainsFunc(queues, departed) { // this node's metadata is behind
+		return nil, rocketcore.ErrMoving
+	}
+	return found, err
+}
+
+// currentTopic waits until the metadata and a store have applied all earlier changes, and looks the topic up again.
+func (p *Service) currentTopic(ctx context.Context, store *rocketcore.Store, t *image.Topic) (*image.Topic, error) {
+	if err := p.Barrier(ctx); err != nil {
+		return nil, err
+	}
+	if err := store.Barrier(ctx); err != nil {
+		return nil, err
+	}
+	if current, ok := p.Image().TopicByID(t.ID); ok {
+		return current, nil
+	}
+	return t, nil
 }
 
 // RecallHandle returns the RECALL_MESSAGE handle of a delayed message (class RecallMessageHandle): five space-separated
