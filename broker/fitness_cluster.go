@@ -188,6 +188,8 @@ func (c *contactCheck) brokenLink(witness *fitnessReport) (peer int32, found boo
 	for _, id := range c.b.peers.mesh.Unreachable() {
 		node, known := c.b.meta.Image().Node(image.NodeID(id))
 		switch {
+		case image.NodeID(id) == c.b.id(): // a call that was addressed by an outdated leader id
+			continue
 		case !known || node.Fenced || node.Role == image.ControllerRole || !c.b.isBroker():
 			continue
 		case c.b.peers.mesh.ConnError(id) == nil: // also retries a link that has never been up
