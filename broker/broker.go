@@ -427,6 +427,7 @@ func (b *Broker) close() error {
 	}
 	b.stop()
 	b.running.Wait()
+	b.closeShardSockets()
 	b.checkpointForSalvage()
 	if b.shards != nil {
 		errs = append(errs, b.shards.close())

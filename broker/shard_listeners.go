@@ -63,6 +63,15 @@ func (b *Broker) openShardListeners(ctx context.Context) error {
 	return err
 }
 
+// closeShardSockets releases the ports of shards that arrived after the listeners were drained.
+func (b *Broker) closeShardSockets() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, d := range b.shardListeners {
+		_ = d.socket.Close() // most are already closed
+	}
+}
+
 // shardsWithListeners returns the shards that need a local port: those that this node may lead, and those whose own
 // nodes have no RocketMQ listener.
 func (b *Broker) shardsWithListeners() []image.ShardID {
