@@ -21,8 +21,9 @@ import (
 // In the history, each retry copy is a record that the retrier sends: the second failure of a/7 is a~2/7.
 type retrier struct {
 	*rocket
-	declared map[string]bool         // producers whose copies the history expects exactly once
-	received map[history.Record]bool // by copy: false until it has been received
+	declared  map[string]bool         // producers whose copies the history expects exactly once
+	received  map[history.Record]bool // by copy: false until it has been received
+	committed map[history.Queue]bool  // queues in which it has attempted a commit
 }
 
 // The retrier's group, and the topics for its failures.
@@ -34,7 +35,10 @@ const (
 )
 
 func newRetrier(c *clients, number int) *retrier {
-	return &retrier{newRocket(c, "retrier", number), map[string]bool{}, map[history.Record]bool{}}
+	return &retrier{
+		rocket: newRocket(c, "retrier", number), declared: map[string]bool{}, received: map[history.Record]bool{},
+		committed: map[history.Queue]bool{},
+	}
 }
 
 func (r *retrier) run() {
@@ -86,6 +90,9 @@ func (r *retrier) visit(q client.Queue) {
 	if err != nil {
 		return
 	}
+	if next == 0 && q.Topic != topic && !r.committed[queue] {
+		next = -1 // the retry topic has grown with the cluster, and a group starts an added queue at offset 0
+	}
 	w.log(r.name, history.Event{Op: history.FetchedOffset, Group: retryGroup, Queue: queue, Offset: next})
 	next = max(next, 0)
 	w.log(r.name, history.Event{Op: history.Start, Queue: queue, Offset: next})
@@ -106,6 +113,7 @@ func (r *retrier) visit(q client.Queue) {
 	if r.rng.IntN(3) == 0 {
 		return // skip the commit, so that the messages are consumed again
 	}
+	r.committed[queue] = true
 	w.log(r.name, history.Event{Op: history.Commit, Group: retryGroup, Queue: queue, Offset: next})
 	if r.commit(q, next) == nil {
 		w.log(r.name, history.Event{Op: history.Committed, Group: retryGroup, Queue: queue, Offset: next})
