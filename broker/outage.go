@@ -136,9 +136,12 @@ func (s *shards) acceptsWrites(shard *image.Shard, down []image.NodeID) bool {
 		case !s.b.meta.QuorumReachable() || member && !shard.Lags(own):
 			return false
 		}
-	} else if own, kept := shard.KeptOn(s.b.id()); kept && shard.Leader == own.Node &&
-		s.b.dirs.missing(shard.ID, own) != nil {
-		return false // no other replica has taken over
+	} else if own, kept := shard.KeptOn(s.b.id()); kept && s.b.dirs.missing(shard.ID, own) != nil {
+		// A node can stop before it has reported its leadership of a new shard.
+		ledElsewhere := shard.Leader != own.Node && shard.Leader != image.NoNode
+		if !ledElsewhere {
+			return false
+		}
 	}
 	return hasMajority(shard, down)
 }
