@@ -217,7 +217,7 @@ func TestAddedPartitionsDuringUpgrade(t *testing.T) {
 		c.createFIFO(1)
 		c.commitFirst("stopped")
 		idle := c.startConsumer(latestConsumers["classic"], "idle", "idle", "orders", 0)
-		bubble.Sleep(10 * time.Second)
+		bubble.Sleep(15 * time.Second) // between two metadata refreshes, so that the member never reads the partition
 		c.grow(1, 2)
 		idle.stop()
 		c.commitFirst("late")
