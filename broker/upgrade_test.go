@@ -39,7 +39,7 @@ func TestRocketMQClientsAreRecordedAtFinalization(t *testing.T) {
 
 func TestPlannedStopBlocksFinalization(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
-	o.InitialFeatureLevel = controller.FeatureLevel - 1
+	o.InitialFeatureLevel = controller.FinalizationLevel - 1
 	b := open(t, o)
 	b.health.setStopping()
 	if err := b.FinalizeUpgrade(testContext(t)); !errors.Is(err, controller.ErrUpgradeBlocked) {

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	previousLevel = controller.FeatureLevel - 1
+	previousLevel = controller.FinalizationLevel - 1
 	testDelay     = 100 * time.Second
 )
 

@@ -109,7 +109,7 @@ const (
 	orderingLevel = 14
 
 	// FeatureLevel is the highest level that this version supports.
-	FeatureLevel = 14
+	FeatureLevel = 15
 )
 
 // levels lists the commands that require more than the first feature level.
