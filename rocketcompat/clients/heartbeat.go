@@ -3,6 +3,7 @@ package clients
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
@@ -38,6 +39,7 @@ func (f *Registry) Heartbeat(
 	}
 	changes, again := f.heartbeat(s, info, beat)
 	f.notifyChanges(changes)
+	f.awaitCoordinators(ctx, beat.Consumers)
 	ctx, cancel := f.service.WithMetadataWait(ctx)
 	defer cancel()
 	for _, consumer := range beat.Consumers {
@@ -48,6 +50,20 @@ func (f *Registry) Heartbeat(
 		}
 	}
 	return again, nil
+}
+
+// coordinatorWait limits a heartbeat's wait for coordinators. Clients time out after three seconds.
+const coordinatorWait = time.Second
+
+// awaitCoordinators waits until the groups' coordinators know this node's members. A consumer whose heartbeat has
+// succeeded is then described as a member, and keeps its group from being reset or deleted.
+func (f *Registry) awaitCoordinators(ctx context.Context, consumers []remoting.ConsumerData) {
+	ctx, cancel := context.WithTimeout(ctx, coordinatorWait)
+	defer cancel()
+	for _, consumer := range consumers {
+		shard, _ := f.slots.shardsOf(consumer.Group)
+		f.lists.of(shard).AwaitFollower(ctx)
+	}
 }
 
 // notifyChanges notifies the members of groups that changed.

@@ -13,6 +13,11 @@ type Clients struct {
 	mu      sync.Mutex
 	list    *ClientList      // guarded by mu
 	changed notify.Broadcast // wakes followers that wait for a change
+
+	// A node's list has one follower, the coordinator. Each of its polls acknowledges the changes up to the cursor.
+	acknowledged uint64           // number of the last acknowledged change; guarded by mu
+	polledAt     time.Time        // guarded by mu
+	polled       notify.Broadcast // wakes AwaitFollower
 }
 
 // NewClients returns an empty list. id must be unique.
@@ -42,7 +47,40 @@ const FollowTimeout = followWait + time.Second
 // After returns the changes after a cursor. If there are none, it waits up to followWait and may return an empty
 // result.
 func (c *Clients) After(ctx context.Context, p Cursor) (Changes, error) {
+	c.acknowledge(p)
 	return c.afterWhen(ctx, p, func() bool { return true })
+}
+
+func (c *Clients) acknowledge(p Cursor) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.polledAt = time.Now()
+	if p.List == c.list.id {
+		c.acknowledged = max(c.acknowledged, p.Change)
+	}
+	c.polled.Notify()
+}
+
+// AwaitFollower waits until the follower has applied the changes made so far, or ctx is done. It returns at once if the
+// list is not being followed: a coordinator that starts to follow it reports no members until it has a full listing.
+func (c *Clients) AwaitFollower(ctx context.Context) {
+	c.mu.Lock()
+	last := c.list.last
+	c.mu.Unlock()
+	for {
+		polled := c.polled.Next()
+		c.mu.Lock()
+		pending := c.acknowledged < last && time.Since(c.polledAt) < FollowTimeout
+		c.mu.Unlock()
+		if !pending {
+			return
+		}
+		select {
+		case <-polled:
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // afterWhen is After, but returns no changes until ready reports true. The code that makes the list ready must wake the
