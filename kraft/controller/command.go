@@ -57,6 +57,7 @@ const (
 	KindControlMirror  Kind = 77
 	KindReportMirror   Kind = 78
 	KindOwnMirrorRules Kind = 79
+	KindAmendMirror    Kind = 80
 
 	KindMovePartitions   Kind = 85
 	KindAdvanceMove      Kind = 86
@@ -88,7 +89,8 @@ type versioned interface {
 // newestVersion returns the latest version of a kind.
 func newestVersion(kind Kind) uint8 {
 	switch kind {
-	case KindDeleteTopics, KindAlterTopicConfigs, KindAlterGroupConfigs, KindAdmitNode, KindAlterUsers:
+	case KindDeleteTopics, KindAlterTopicConfigs, KindAlterGroupConfigs, KindAdmitNode, KindAlterUsers,
+		KindPutMirror:
 		return 2
 	case KindCreateTopics, KindGrowTopics, KindRegisterNode:
 		return 3
@@ -226,6 +228,7 @@ var commandTypes = map[Kind]reflect.Type{
 	KindControlMirror:  reflect.TypeFor[ControlMirror](),
 	KindReportMirror:   reflect.TypeFor[ReportMirror](),
 	KindOwnMirrorRules: reflect.TypeFor[OwnMirrorRules](),
+	KindAmendMirror:    reflect.TypeFor[AmendMirror](),
 }
 
 // newCommand returns a zero command, or nil for an unknown kind.

@@ -131,6 +131,12 @@ func samples() []Command {
 			TopicID: number(8), Failed: true, Events: []image.MirrorEvent{{Partition: -1, Lost: 2, Text: "lost"}},
 			Stopped: []image.MirrorPartition{{End: 6, Aborted: []image.MirrorTransaction{{Producer: 1, First: 5}}}},
 		}}},
+		&PutMirror{Mirror: image.Mirror{Name: "chosen", ID: number(10), Cluster: "east"}},
+		&AmendMirror{
+			Mirror: MirrorRef{"old", number(7)}, Exclude: pointer("b"), Revoke: []string{"groups"},
+			Accept: []image.MirrorAcceptance{{Finding: "routing:a", Evidence: "1f"}},
+			Topics: []MirrorTopicGroups{{number(8), []image.MirrorGroup{{Name: "g", Offsets: []int64{-1, 4}}}, true}},
+		},
 		&OwnMirrorRules{Mirror: MirrorRef{"old", number(7)}, Owned: []uint64{1, 1 << 63}},
 		&DeleteACLs{Filters: []ACLFilter{
 			{

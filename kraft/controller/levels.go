@@ -108,6 +108,9 @@ const (
 	// Topics can keep MQTT topic names and message groups in their first partitions.
 	orderingLevel = 14
 
+	// Mirrors store accepted findings, the group offsets of their source, and a choice of RocketMQ clusters.
+	verificationLevel = 15
+
 	// FeatureLevel is the highest level that this version supports.
 	FeatureLevel = 15
 )
@@ -143,6 +146,8 @@ var levels = []struct {
 	{KindControlMirror, 1, mirrorsLevel, "changing a mirror"},
 	{KindReportMirror, 1, mirrorsLevel, "reporting the state of a mirror"},
 	{KindOwnMirrorRules, 1, mirrorsLevel, "mirroring ACLs and quotas"},
+	{KindPutMirror, 2, verificationLevel, "choosing the cluster of a mirror's source"},
+	{KindAmendMirror, 1, verificationLevel, "changing the selection of a mirror"},
 	{KindMovePartitions, 1, partitionMovesLevel, "moving a partition to another shard"},
 	{KindAdvanceMove, 1, partitionMovesLevel, "moving a partition to another shard"},
 	{KindExpireDepartures, 1, partitionMovesLevel, "moving a partition to another shard"},
@@ -190,6 +195,9 @@ func Baselines(img *image.Image) bool { return img.FeatureLevel() >= baselinesLe
 
 // KeepsOrder reports whether all nodes follow the topic config image.OrderingPartitions.
 func KeepsOrder(img *image.Image) bool { return img.FeatureLevel() >= orderingLevel }
+
+// Verifies reports whether all nodes support AmendMirror.
+func Verifies(img *image.Image) bool { return img.FeatureLevel() >= verificationLevel }
 
 // MemberLookups reports whether all group coordinators answer lookups and claims about their members.
 func MemberLookups(img *image.Image) bool { return img.FeatureLevel() >= memberLookupsLevel }

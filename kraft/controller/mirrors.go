@@ -19,6 +19,13 @@ type PutMirror struct {
 // Kind implements Command.
 func (*PutMirror) Kind() Kind { return KindPutMirror }
 
+func (c *PutMirror) version() uint8 {
+	if c.Mirror.Cluster != "" {
+		return 2
+	}
+	return 1
+}
+
 func (c *PutMirror) fields(e *enc.Codec) {
 	enc.String(e, &c.Mirror.Name, maxTextBytes)
 	image.MirrorFields(e, &c.Mirror)

@@ -45,6 +45,9 @@ const slotEpochVersion = 2
 // homesVersion of a topic adds the homes of moved partitions to movesVersion.
 const homesVersion = 3
 
+// verifiedVersion adds Cluster and Accepted to a mirror, and Groups and GroupsFinal to a mirror topic.
+const verifiedVersion = 2
+
 // versionOf returns the oldest version that can represent a record.
 func versionOf(r Record) uint64 {
 	switch r := r.(type) {
@@ -61,6 +64,14 @@ func versionOf(r Record) uint64 {
 		}
 		if r.needsMovesVersion() {
 			return movesVersion
+		}
+	case *Mirror:
+		if r.extended() {
+			return verifiedVersion
+		}
+	case *MirrorTopic:
+		if len(r.Groups) > 0 || r.GroupsFinal {
+			return verifiedVersion
 		}
 	case *Slot:
 		if r.Epoch > 0 {
@@ -115,6 +126,8 @@ func newestVersion(kind Kind) uint64 {
 		return homesVersion
 	case KindUser:
 		return disabledVersion
+	case KindMirror, KindMirrorTopic:
+		return verifiedVersion
 	default:
 		return recordVersion
 	}

@@ -3,6 +3,7 @@ package image
 import (
 	"fmt"
 	"iter"
+	"math"
 	"slices"
 	"strings"
 
@@ -32,7 +33,17 @@ type Mirror struct {
 	// Owned holds the hashes of the ACLs and quotas that the mirror has created, in ascending order. It deletes only
 	// these.
 	Owned []uint64
+	// Cluster lists the RocketMQ clusters whose brokers are copied, separated by commas. Empty means all.
+	Cluster string
+	// Accepted holds the findings that operators have accepted, by name.
+	Accepted []MirrorAcceptance
 }
+
+// extended reports whether the mirror needs verifiedVersion of its record.
+func (m *Mirror) extended() bool { return m.Cluster != "" || len(m.Accepted) > 0 }
+
+// MirrorAcceptance is an accepted finding. It applies for as long as the finding has this evidence.
+type MirrorAcceptance struct{ Finding, Evidence string }
 
 // MirrorSource says how to connect to a mirror's source.
 type MirrorSource struct {
@@ -79,6 +90,16 @@ type MirrorTopic struct {
 	Partitions []MirrorPartition
 	Configs    map[string]string // as last read from the source
 	Events     []MirrorEvent     // the latest MaxMirrorEvents, oldest first
+	// Groups holds, by name, the offsets that groups had at the source when they first committed a partition here. With
+	// GroupsFinal, it holds those that all groups had there when the topic was promoted.
+	Groups      []MirrorGroup
+	GroupsFinal bool
+}
+
+// MirrorGroup holds a group's offsets at the source, in the order of MirrorTopic.Partitions; -1 is none.
+type MirrorGroup struct {
+	Name    string
+	Offsets []int64
 }
 
 // MirrorPartition is a partition and its counterpart at the source.
@@ -116,6 +137,7 @@ const (
 	MaxMirrorEvents       = 16
 	MaxMirrorTransactions = 100 // per partition
 	MaxMirrorOwned        = 100_000
+	MaxMirrorAcceptances  = 100_000
 )
 
 // ReadOnly reports whether the topic rejects the writes of clients.
@@ -202,6 +224,25 @@ func (m *Mirror) fields(e *enc.Codec) {
 	enc.UintUpTo(e, &m.State, Promoted)
 	enc.NonNegative(e, &m.ProducerIDs)
 	enc.List(e, &m.Owned, MaxMirrorOwned, func(h *uint64) { enc.Uint(e, h) })
+	if e.Version >= verifiedVersion {
+		MirrorAcceptanceFields(e, &m.Accepted)
+	}
+}
+
+// MirrorAcceptanceFields describes accepted findings, in records and commands.
+func MirrorAcceptanceFields(e *enc.Codec, accepted *[]MirrorAcceptance) {
+	enc.List(e, accepted, MaxMirrorAcceptances, func(a *MirrorAcceptance) {
+		enc.String(e, &a.Finding, MaxMirrorText)
+		enc.String(e, &a.Evidence, MaxNameBytes)
+	})
+}
+
+// MirrorGroupFields describes the offsets of groups, in records and commands.
+func MirrorGroupFields(e *enc.Codec, groups *[]MirrorGroup) {
+	enc.List(e, groups, math.MaxInt32, func(g *MirrorGroup) {
+		enc.String(e, &g.Name, math.MaxInt32)
+		enc.List(e, &g.Offsets, MaxQueues, func(offset *int64) { enc.Int(e, offset) })
+	})
 }
 
 // MirrorFields describes the settings of a mirror, in its record and in the command that creates it.
@@ -220,6 +261,9 @@ func MirrorFields(e *enc.Codec, m *Mirror) {
 	enc.String(e, &s.Secrets, MaxMirrorSecretBytes)
 	enc.List(e, &m.Topics, MaxMirrorNames, func(name *string) { enc.String(e, name, MaxNameBytes) })
 	enc.NonNegative(e, &m.BytesPerSecond)
+	if e.Version >= verifiedVersion {
+		enc.String(e, &m.Cluster, MaxMirrorText)
+	}
 }
 
 func (t *MirrorTopic) fields(e *enc.Codec) {
@@ -234,6 +278,10 @@ func (t *MirrorTopic) fields(e *enc.Codec) {
 	enc.List(e, &t.Partitions, MaxQueues, func(p *MirrorPartition) { MirrorPartitionFields(e, p) })
 	configFields(e, &t.Configs)
 	enc.List(e, &t.Events, MaxMirrorEvents, func(v *MirrorEvent) { MirrorEventFields(e, v) })
+	if e.Version >= verifiedVersion {
+		MirrorGroupFields(e, &t.Groups)
+		enc.Bool(e, &t.GroupsFinal)
+	}
 }
 
 // MirrorPartitionFields describes a partition, in records and commands.
@@ -262,12 +310,16 @@ func MirrorEventFields(e *enc.Codec, v *MirrorEvent) {
 // describeMirror omits the stored secrets.
 func describeMirror(m *Mirror) string {
 	s := &m.Source
-	return fmt.Sprintf("mirror %q id=%s state=%v created=%d source=%v addresses=%q tls=%v insecure=%v any-host=%v "+
+	line := fmt.Sprintf("mirror %q id=%s state=%v created=%d source=%v addresses=%q tls=%v insecure=%v any-host=%v "+
 		"ca-bytes=%d user=%q mechanism=%q secrets=%v topics=%q pattern=%q exclude=%q bytes-per-second=%d no-acls=%v "+
 		"no-quotas=%v keep-broker-names=%v producer-ids=%d owned=%d",
 		m.Name, FormatUUID(m.ID), m.State, m.Created, s.Protocol, s.Addresses, s.TLS, s.TLSInsecure, s.TLSAnyHost,
 		len(s.CA), s.User, s.Mechanism, s.Secrets != "", m.Topics, m.Pattern, m.Exclude, m.BytesPerSecond, m.NoACLs,
 		m.NoQuotas, m.KeepBrokerNames, m.ProducerIDs, len(m.Owned))
+	if m.extended() {
+		line += fmt.Sprintf(" cluster=%q accepted=%q", m.Cluster, m.Accepted)
+	}
+	return line
 }
 
 func describeMirrorTopic(t *MirrorTopic) string {
@@ -284,6 +336,12 @@ func describeMirrorTopic(t *MirrorTopic) string {
 	}
 	for _, v := range t.Events {
 		fmt.Fprintf(&b, " event(%d,%d,%d,%q)", v.Time, v.Partition, v.Lost, v.Text)
+	}
+	for _, g := range t.Groups {
+		fmt.Fprintf(&b, " group(%q,%v)", g.Name, g.Offsets)
+	}
+	if t.GroupsFinal {
+		b.WriteString(" groups-final")
 	}
 	return b.String()
 }

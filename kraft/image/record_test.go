@@ -97,6 +97,11 @@ func samples() []Record {
 			Configs:    map[string]string{"retention.ms": "1"}, Events: []MirrorEvent{{3, -1, 2, "lost"}},
 		},
 		&Slot{Number: 3, Shard: 2, Epoch: 5, Phase: SlotCopying, Peer: 1},
+		&Mirror{Name: "verified", ID: id(9), Cluster: "east", Accepted: []MirrorAcceptance{{"routing:b", "1f"}}},
+		&MirrorTopic{
+			Name: "b", Mirror: "verified", TopicID: id(10), Groups: []MirrorGroup{{"g", []int64{-1, 4}}},
+			GroupsFinal: true,
+		},
 	}
 }
 
