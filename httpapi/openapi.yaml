@@ -2042,6 +2042,7 @@ components:
         noAcls: {type: boolean}
         noQuotas: {type: boolean}
         keepBrokerNames: {type: boolean}
+        cluster: {type: string, description: The clusters of a RocketMQ name server to copy; a comma-separated list}
         dryRun: {type: boolean}
     MirrorUpdate:
       type: object
@@ -2064,10 +2065,11 @@ components:
         configs: {type: object, additionalProperties: {type: string}}
     MirrorPreflight:
       type: object
-      required: [created, topics, groups, acls, quotas, errors, warnings]
+      required: [created, topics, skipped, groups, acls, quotas, errors, warnings]
       properties:
         created: {type: boolean}
         topics: {type: array, items: {$ref: "#/components/schemas/MirrorPlannedTopic"}}
+        skipped: {type: array, items: {$ref: "#/components/schemas/MirrorSkippedTopic"}}
         groups: {type: array, items: {type: string}}
         acls: {type: integer}
         quotas: {type: integer}
@@ -2099,7 +2101,7 @@ components:
         pattern: {type: string}
     MirrorStatus:
       type: object
-      required: [name, protocol, addresses, tls, created, state, topicStates, bytesPerSecond, lag, lagMs, lost, problems, selection, topics, groups, warnings, waiting]
+      required: [name, protocol, addresses, tls, created, state, topicStates, bytesPerSecond, lag, lagMs, lost, problems, selection, topics, groups, warnings, findings, waiting]
       properties:
         name: {type: string}
         protocol: {type: string, enum: [kafka, rocketmq]}
@@ -2121,7 +2123,27 @@ components:
         groups: {type: array, items: {$ref: "#/components/schemas/MirrorGroup"}}
         pending: {$ref: "#/components/schemas/MirrorPending"}
         warnings: {type: array, items: {type: string}}
+        cluster: {type: string}
+        findings: {type: array, items: {$ref: "#/components/schemas/MirrorFinding"}, description: Those that are not accepted}
         waiting: {type: array, items: {type: string}, description: What a promotion waits for}
+    MirrorFinding:
+      type: object
+      required: [name, text, command]
+      properties:
+        name: {type: string}
+        topics: {type: array, items: {type: string}, description: The topics that it concerns; all if absent}
+        text: {type: string}
+        command: {type: string, description: Resolves or explains or accepts the finding}
+        evidence: {type: string, description: A digest of the differing values. An acceptance lapses when it changes}
+        temporary: {type: boolean, description: A promotion waits for it instead of failing}
+        required: {type: boolean, description: It cannot be accepted}
+        accepted: {type: boolean}
+    MirrorSkippedTopic:
+      type: object
+      required: [name, reason]
+      properties:
+        name: {type: string}
+        reason: {type: string}
     MirrorTopic:
       type: object
       required: [name, state, partitions, lag, lagMs, lost]

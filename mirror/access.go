@@ -32,7 +32,7 @@ func quotaHash(e image.QuotaEntity) uint64 {
 
 // readAccess returns the source's ACLs and quotas that a mirror copies. It omits the ACLs of other topics.
 func (s *Service) readAccess(
-	ctx context.Context, from source.Source, img *image.Image, m *image.Mirror, f *findings,
+	ctx context.Context, from source.Source, img *image.Image, m *image.Mirror, f *remarks,
 ) (*source.Access, error) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
@@ -124,7 +124,7 @@ func (p *accessPlan) addACLs(img *image.Image, a *source.Access) {
 	}
 }
 
-func (p *accessPlan) addQuotas(img *image.Image, a *source.Access, f *findings) {
+func (p *accessPlan) addQuotas(img *image.Image, a *source.Access, f *remarks) {
 	set := func(entity image.QuotaEntity, from, to map[string]float64) {
 		change := controller.QuotaChange{Entity: entity}
 		for _, name := range slices.Sorted(maps.Keys(from)) {
@@ -162,7 +162,7 @@ func (p *accessPlan) addQuotas(img *image.Image, a *source.Access, f *findings) 
 
 // copyAccess brings the ACLs and quotas up to date. The mirror owns each from before its creation until after its
 // deletion, so a crash in between orphans none.
-func (g *manager) copyAccess(ctx context.Context, f *findings) error {
+func (g *manager) copyAccess(ctx context.Context, f *remarks) error {
 	m, ok := g.Image().Mirror(g.name)
 	if !ok {
 		return nil

@@ -78,7 +78,7 @@ func (s *Service) preflight(ctx context.Context, img *image.Image, m *image.Mirr
 	if err != nil {
 		return nil, err
 	}
-	var f findings
+	var f remarks
 	img = s.checkCatalog(img, m, catalog, &f)
 	commands, _ := s.planTopics(img, m, catalog, &f)
 	for _, cmd := range commands {
@@ -86,6 +86,7 @@ func (s *Service) preflight(ctx context.Context, img *image.Image, m *image.Mirr
 		img, _, _ = controller.Run(img, cmd, 0)
 	}
 	p := &mirrorapi.Preflight{Topics: []mirrorapi.PlannedTopic{}, Groups: []string{}, Pending: catalog.Pending}
+	p.Skipped = []mirrorapi.SkippedTopic{}
 	for _, t := range catalog.Topics {
 		if planned, ok := img.MirrorTopic(t.Name); ok && planned.Mirror == m.Name {
 			topic := mirrorapi.PlannedTopic{Name: t.Name, Partitions: len(t.Partitions), Configs: planned.Configs}
@@ -114,7 +115,7 @@ func (s *Service) preflight(ctx context.Context, img *image.Image, m *image.Mirr
 }
 
 // checkCatalog makes the checks that only a new mirror needs, and returns the image with the shards that it would add.
-func (s *Service) checkCatalog(img *image.Image, m *image.Mirror, c *source.Catalog, f *findings) *image.Image {
+func (s *Service) checkCatalog(img *image.Image, m *image.Mirror, c *source.Catalog, f *remarks) *image.Image {
 	if c.ClusterID == img.ClusterID() {
 		f.problemf("the source is this cluster")
 	}

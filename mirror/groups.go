@@ -121,7 +121,7 @@ func targetsOf(img *image.Image, mirror string) map[sourceQueue]target {
 // readGroups returns the source's groups that consume a mirrored topic or, if the mirror selects all topics, that have
 // configs.
 func readGroups(
-	ctx context.Context, from source.Source, img *image.Image, m *image.Mirror, f *findings,
+	ctx context.Context, from source.Source, img *image.Image, m *image.Mirror, f *remarks,
 ) ([]source.Group, error) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
@@ -148,7 +148,7 @@ type groupCopy struct {
 
 // copyGroups copies the offsets that have changed at the source, and the configs of groups that do not exist here.
 func (g *manager) copyGroups(
-	ctx context.Context, img *image.Image, m *image.Mirror, progress map[message.Queue]*progress, f *findings,
+	ctx context.Context, img *image.Image, m *image.Mirror, progress map[message.Queue]*progress, f *remarks,
 ) (states []mirrorapi.Group, failed error) {
 	groups, err := readGroups(ctx, g.source, img, m, f)
 	if err != nil {
@@ -233,7 +233,7 @@ func (g *manager) planGroup(
 }
 
 // createGroups copies the configs of the groups that have none here.
-func (g *manager) createGroups(ctx context.Context, img *image.Image, groups []source.Group, f *findings) error {
+func (g *manager) createGroups(ctx context.Context, img *image.Image, groups []source.Group, f *remarks) error {
 	for part := range slices.Chunk(newGroups(img, groups, f), controller.MaxTopicsPerCommand) {
 		if err := g.propose(ctx, &controller.AlterGroupConfigs{Groups: part}); err != nil {
 			return err
@@ -243,7 +243,7 @@ func (g *manager) createGroups(ctx context.Context, img *image.Image, groups []s
 }
 
 // newGroups returns the changes that create the groups, and warns about those that the controller would reject.
-func newGroups(img *image.Image, groups []source.Group, f *findings) (changes []controller.ConfigChange) {
+func newGroups(img *image.Image, groups []source.Group, f *remarks) (changes []controller.ConfigChange) {
 	for _, from := range groups {
 		if _, exists := img.Group(from.Name); exists || from.Configs == nil {
 			continue

@@ -54,33 +54,33 @@ type manager struct {
 	offsets      map[groupQueue]int64     // as last copied
 	groupStates  map[string]string
 	accessCopied time.Time
-	access       findings // of the last copy of ACLs and quotas
+	access       remarks // of the last copy of ACLs and quotas
 
 	mu      sync.Mutex  // guards the fields below, whose contents are immutable
 	seen    observation // of the last round
 	summary *mirrorapi.Summary
 }
 
-// findings are the results of a round that operators should see.
-type findings struct{ problems, warnings []string }
+// remarks are the results of a round that operators should see.
+type remarks struct{ problems, warnings []string }
 
-func (f *findings) problemf(format string, args ...any) {
+func (f *remarks) problemf(format string, args ...any) {
 	f.problems = append(f.problems, text.Message(fmt.Sprintf(format, args...)))
 }
 
-func (f *findings) warnf(format string, args ...any) {
+func (f *remarks) warnf(format string, args ...any) {
 	f.warnings = append(f.warnings, text.Message(fmt.Sprintf(format, args...)))
 }
 
-// maxFindings limits the lines of one list in a report.
-const maxFindings = 200
+// maxRemarks limits the lines of one list in a report.
+const maxRemarks = 200
 
-// clipped returns a list of at most maxFindings+1 lines, which is not nil.
+// clipped returns a list of at most maxRemarks+1 lines, which is not nil.
 func clipped(lines []string) []string {
-	if len(lines) <= maxFindings {
+	if len(lines) <= maxRemarks {
 		return append([]string{}, lines...)
 	}
-	return append(slices.Clone(lines[:maxFindings]), fmt.Sprintf("and %d more", len(lines)-maxFindings))
+	return append(slices.Clone(lines[:maxRemarks]), fmt.Sprintf("and %d more", len(lines)-maxRemarks))
 }
 
 func (s *Service) serveObservation(_ context.Context, _ rpc.Origin, r *mirrorRequest) (observation, error) {
@@ -132,7 +132,7 @@ func topicsIn(img *image.Image, mirror string, state image.MirrorState) (topics 
 
 // round brings the mirror's metadata up to date, publishes what it has seen, and logs changes of the problems.
 func (g *manager) round(ctx context.Context, m *image.Mirror) {
-	var f findings
+	var f remarks
 	seen := g.seen
 	if err := g.follow(ctx, m, &seen, &f); err != nil {
 		f.problemf("the source is unavailable: %v", err)
@@ -160,7 +160,7 @@ func (g *manager) round(ctx context.Context, m *image.Mirror) {
 }
 
 // follow returns an error if the source's topics cannot be listed.
-func (g *manager) follow(ctx context.Context, m *image.Mirror, seen *observation, f *findings) error {
+func (g *manager) follow(ctx context.Context, m *image.Mirror, seen *observation, f *remarks) error {
 	if g.source == nil {
 		opened, err := g.open(m)
 		if err != nil {
@@ -194,11 +194,18 @@ func (g *manager) follow(ctx context.Context, m *image.Mirror, seen *observation
 	}
 	if m.State != image.Paused && m.State != image.Promoted &&
 		(switching || time.Since(g.accessCopied) > accessInterval) {
-		g.access, g.accessCopied = findings{}, time.Now()
+		g.access, g.accessCopied = remarks{}, time.Now()
 		if err := g.copyAccess(ctx, &g.access); err != nil {
 			g.access.problemf("ACLs and quotas are not copied: %v", err)
 			waiting = append(waiting, g.access.problems...)
 		}
+	}
+	c := &comparison{img: img, mirror: m, catalog: catalog, progress: progress, switching: switching}
+	for _, check := range checks {
+		check(g, ctx, c)
+	}
+	for _, found := range c.findings {
+		waiting = append(waiting, found.String())
 	}
 	if seen.Waiting = clipped(waiting); switching && len(waiting) == 0 {
 		cmd := &controller.ControlMirror{

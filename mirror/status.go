@@ -133,9 +133,9 @@ func (s *Service) report(
 		},
 		Selection: mirrorapi.Selection{Topics: m.Topics, Pattern: m.Pattern}, Exclude: m.Exclude,
 		Topics: []mirrorapi.Topic{}, Groups: append([]mirrorapi.Group{}, seen.Groups...), Pending: seen.Pending,
-		Warnings: clipped(seen.Warnings), Waiting: clipped(seen.Waiting),
+		Warnings: clipped(seen.Warnings), Waiting: clipped(seen.Waiting), Findings: []mirrorapi.Finding{},
 	}
-	f := findings{problems: slices.Concat(seen.Problems, problems)}
+	f := remarks{problems: slices.Concat(seen.Problems, problems)}
 	for t := range img.MirrorTopics(m.Name) {
 		if _, exists := img.TopicByID(t.TopicID); !exists && t.State == image.Promoted {
 			continue
@@ -174,7 +174,7 @@ func lagOf(copied, end int64) mirrorapi.Lag {
 
 func (s *Service) reportTopic(
 	m *image.Mirror, t *image.MirrorTopic, seen *observation, progress map[message.Queue]*progress, details bool,
-	f *findings,
+	f *remarks,
 ) mirrorapi.Topic {
 	r := mirrorapi.Topic{Name: t.Name, State: t.State.String(), Failover: t.Forced, Partitions: len(t.Partitions)}
 	var atSwitch mirrorapi.Lag

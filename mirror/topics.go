@@ -18,7 +18,7 @@ import (
 const partitionsPerCommand = controller.MaxQueuesPerCommand
 
 // followTopics creates and updates the copies of a catalog's topics. It reports whether all of them are mirrored.
-func (g *manager) followTopics(ctx context.Context, m *image.Mirror, c *source.Catalog, f *findings) (complete bool) {
+func (g *manager) followTopics(ctx context.Context, m *image.Mirror, c *source.Catalog, f *remarks) (complete bool) {
 	if m.KeepBrokerNames && m.State != image.Promoted {
 		for _, shard := range g.missingShards(g.Image(), c) {
 			if err := g.propose(ctx, shard); err != nil {
@@ -50,7 +50,7 @@ func (g *manager) followTopics(ctx context.Context, m *image.Mirror, c *source.C
 }
 
 // accepted returns the topics of a command that the controller accepts, and records the others as problems.
-func accepted(img *image.Image, cmd *controller.MirrorTopics, f *findings) (topics []controller.SourceTopic) {
+func accepted(img *image.Image, cmd *controller.MirrorTopics, f *remarks) (topics []controller.SourceTopic) {
 	_, decided := controller.Decide(img, cmd, 0)
 	result, ok := decided.(*controller.MirrorTopicsResult)
 	if !ok {
@@ -69,7 +69,7 @@ func accepted(img *image.Image, cmd *controller.MirrorTopics, f *findings) (topi
 
 // planTopics returns the commands that bring the copies up to date, and the reports about recreated topics.
 func (s *Service) planTopics(
-	img *image.Image, m *image.Mirror, c *source.Catalog, f *findings,
+	img *image.Image, m *image.Mirror, c *source.Catalog, f *remarks,
 ) (commands []*controller.MirrorTopics, recreated []controller.MirrorReport) {
 	for _, warning := range c.Warnings {
 		f.warnf("%s", warning)
@@ -131,7 +131,7 @@ func hasNewQueue(old *image.MirrorTopic, t *source.Topic) bool {
 }
 
 // supportedConfigs returns the configs that the copy can have, and warns about the others.
-func supportedConfigs(img *image.Image, t *source.Topic, d controller.Defaults, f *findings) map[string]string {
+func supportedConfigs(img *image.Image, t *source.Topic, d controller.Defaults, f *remarks) map[string]string {
 	configs := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(t.Configs)) {
 		if err := controller.CheckTopicConfig(img, t.Name, name, t.Configs[name], d); err != nil {

@@ -53,6 +53,8 @@ type Create struct {
 	NoQuotas        bool   `json:"noQuotas,omitempty"`
 	KeepBrokerNames bool   `json:"keepBrokerNames,omitempty"`
 	DryRun          bool   `json:"dryRun,omitempty"`
+	// Cluster lists the clusters to copy, separated by commas, if a RocketMQ name server has several.
+	Cluster string `json:"cluster,omitempty"`
 }
 
 // Preflight lists what a mirror would copy.
@@ -60,6 +62,7 @@ type Preflight struct {
 	// Created is false after a dry run, and if there are errors.
 	Created bool           `json:"created"`
 	Topics  []PlannedTopic `json:"topics"`
+	Skipped []SkippedTopic `json:"skipped"`
 	Groups  []string       `json:"groups"`
 	ACLs    int            `json:"acls"`
 	Quotas  int            `json:"quotas"`
@@ -77,8 +80,8 @@ type PlannedTopic struct {
 	Configs    map[string]string `json:"configs,omitempty"`
 }
 
-// Pending counts the messages that a RocketMQ source has not made visible yet. Delayed includes the delay levels of
-// topics that are not mirrored, and Half includes their transactions and those that were decided very recently.
+// Pending counts the messages that a RocketMQ source has not made visible yet. Half includes the transactions that
+// were decided very recently. Until a topic is promoted, both may include messages of topics that are not mirrored.
 type Pending struct {
 	Delayed int64 `json:"delayed"`
 	Half    int64 `json:"half"`
@@ -92,6 +95,8 @@ const (
 	Promote  = "promote"
 	Failover = "failover"
 	Delete   = "delete"
+	Accept   = "accept"
+	Revoke   = "revoke"
 )
 
 // Alter is a request to change a mirror or some of its topics.
@@ -101,7 +106,12 @@ type Alter struct {
 	// For Update. Source replaces all connection settings.
 	Source         *Source `json:"source,omitempty"`
 	BytesPerSecond *int64  `json:"bytesPerSecond,omitempty"`
-	// For Delete. Force gives up the messages that are still pending at a RocketMQ source.
+	Exclude        *string `json:"exclude,omitempty"`
+	Cluster        *string `json:"cluster,omitempty"`
+	// Findings names the findings of Accept and Revoke, and those that Promote and Delete accept first; see
+	// MatchesFinding.
+	Findings []string `json:"findings,omitempty"`
+	// For Delete. Force disregards all findings, including the messages that are still pending at a RocketMQ source.
 	DeleteTopics bool `json:"deleteTopics,omitempty"`
 	Force        bool `json:"force,omitempty"`
 }
@@ -110,6 +120,8 @@ type Alter struct {
 type Query struct {
 	Selection
 	Partitions bool `json:"partitions,omitempty"`
+	// Verify asks for a Verification of the selected topics instead.
+	Verify *Verify `json:"verify,omitempty"`
 }
 
 // States of mirrors and topics.
@@ -135,10 +147,12 @@ type Summary struct {
 	TopicStates    map[string]int `json:"topicStates"` // number of topics by state
 	BytesPerSecond int64          `json:"bytesPerSecond"`
 	Lag
-	Lost int64 `json:"lost"` // offsets that the source deleted before they were copied
+	// Lost counts the offsets that the source deleted before they were copied, and the copied messages that are too
+	// large to be delivered.
+	Lost int64 `json:"lost"`
 	// LastContact is when the source last responded. It is absent if it has not since the mirror's manager started.
 	LastContact time.Time `json:"lastContact,omitzero"`
-	// Problems lists what currently prevents a complete copy.
+	// Problems lists what currently prevents a complete copy, including the open findings that are not temporary.
 	Problems []string `json:"problems"`
 }
 
@@ -156,10 +170,13 @@ type Status struct {
 	Summary
 	Selection Selection `json:"selection"`
 	Exclude   string    `json:"exclude,omitempty"`
+	Cluster   string    `json:"cluster,omitempty"`
 	Topics    []Topic   `json:"topics"`
 	Groups    []Group   `json:"groups"`
 	Pending   *Pending  `json:"pending,omitempty"`
 	Warnings  []string  `json:"warnings"`
+	// Findings holds the findings about the selected topics that are not accepted, as of the latest comparison.
+	Findings []Finding `json:"findings"`
 	// Waiting lists what a promotion is waiting for, or would be.
 	Waiting []string `json:"waiting"`
 }
@@ -207,7 +224,7 @@ type Event struct {
 const (
 	GroupCopied  = "copied"  // the offsets equal those at the source
 	GroupClamped = "clamped" // the group has consumed records that are not copied yet
-	GroupMoved   = "moved"   // the group has members or later offsets here, which are left alone
+	GroupMoved   = "moved"   // the group consumes or has committed some partitions here, which are left alone
 	GroupFailed  = "failed"
 )
 

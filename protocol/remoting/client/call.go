@@ -15,8 +15,8 @@ func (c *Client) Call(ctx context.Context, r *remoting.Command) (*remoting.Comma
 	return callChecked(ctx, c.bootstrap, r)
 }
 
-// Broker is a broker of the cluster and the address of its leader.
-type Broker struct{ Name, address string }
+// Broker is a broker of the cluster and the address of its leader. Cluster is set only by a name server's listing.
+type Broker struct{ Name, Cluster, address string }
 
 // Address returns the address of the broker's leader.
 func (b Broker) Address() string { return b.address }
@@ -31,7 +31,7 @@ type Directory interface {
 func (c *Client) Brokers(ctx context.Context) (all []Broker, _ error) {
 	if c.Directory != nil {
 		for _, name := range c.Directory.BrokerNames() {
-			all = append(all, Broker{name, c.bootstrap.address})
+			all = append(all, Broker{Name: name, address: c.bootstrap.address})
 		}
 		return all, nil
 	}
@@ -41,6 +41,7 @@ func (c *Client) Brokers(ctx context.Context) (all []Broker, _ error) {
 	}
 	var info struct {
 		Brokers map[string]struct {
+			Cluster   string            `json:"cluster"`
 			Addresses map[string]string `json:"brokerAddrs"`
 		} `json:"brokerAddrTable"`
 	}
@@ -48,7 +49,7 @@ func (c *Client) Brokers(ctx context.Context) (all []Broker, _ error) {
 		return nil, errors.Join(ErrProtocol, err)
 	}
 	for name, b := range info.Brokers {
-		all = append(all, Broker{name, b.Addresses["0"]})
+		all = append(all, Broker{Name: name, Cluster: b.Cluster, address: b.Addresses["0"]})
 	}
 	slices.SortFunc(all, func(a, b Broker) int { return cmp.Compare(a.Name, b.Name) })
 	return all, nil

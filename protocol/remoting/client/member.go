@@ -21,7 +21,7 @@ func (c *Client) Heartbeat(ctx context.Context, q Queue, m *Member) ([]string, e
 	if m.SQL != "" {
 		subscription.Expression, subscription.ExpressionType = m.SQL, "SQL92"
 	}
-	b, r := Broker{q.Broker, q.address}, remoting.NewRequest(remoting.HeartBeat)
+	b, r := Broker{Name: q.Broker, address: q.address}, remoting.NewRequest(remoting.HeartBeat)
 	r.Body = remoting.EncodeBody(remoting.Heartbeat{ClientID: m.ID, Consumers: []remoting.ConsumerData{{
 		Group: m.Group, Type: remoting.ConsumeActively, Model: remoting.Clustering, From: "CONSUME_FROM_FIRST_OFFSET",
 		Subscriptions: []remoting.SubscriptionData{subscription},
@@ -44,7 +44,7 @@ func (c *Client) Heartbeat(ctx context.Context, q Queue, m *Member) ([]string, e
 
 // Leave unregisters a member.
 func (c *Client) Leave(ctx context.Context, q Queue, m *Member) error {
-	_, err := c.CallBroker(ctx, Broker{q.Broker, q.address},
+	_, err := c.CallBroker(ctx, Broker{Name: q.Broker, address: q.address},
 		remoting.NewRequest(remoting.UnregisterClient).Field("clientID", m.ID).Field("consumerGroup", m.Group))
 	return err
 }
