@@ -123,9 +123,14 @@ func nodeOptions(t *testing.T, node int, peers []string, key string) config.Opti
 	return o
 }
 
-// balanced reports whether each node leads one shard. Leadership does not move after that.
+// balanced reports whether each node leads one shard, as its preferred leader. Leadership does not move after that.
 func (c *cluster) balanced() bool {
 	for _, n := range c.nodes {
+		for shard := range n.Image().Shards() {
+			if shard.Leader != shard.Replicas[0].Node {
+				return false
+			}
+		}
 		led := 0
 		for range n.Service().LedShards(n.Image()) {
 			led++
