@@ -9,9 +9,6 @@ import (
 	"github.com/duolog/duolog/internal/metrics"
 )
 
-// minRate is the slowest transfer, in bytes per second, that does not exceed a request's deadline.
-const minRate = 1 << 20
-
 // ErrTimeout means that a request exceeded its deadline.
 var ErrTimeout = errors.New("request timed out")
 
@@ -23,8 +20,8 @@ type limited struct {
 	seconds  *metrics.HistogramFamily
 }
 
-// Limit returns a store whose requests time out after timeout plus one second per MiB, are counted in r, and name the
-// operation and object in their errors. r may be nil.
+// Limit returns a store whose requests are counted in r, and name the operation and object in their errors. r may be
+// nil. A request times out after timeout plus one second per MiB, unless the store keeps reporting Progress.
 func Limit(s Store, timeout time.Duration, r *metrics.Registry) Store {
 	l := &limited{
 		store: s, timeout: timeout,
@@ -41,8 +38,7 @@ func Limit(s Store, timeout time.Duration, r *metrics.Registry) Store {
 }
 
 func (l *limited) do(ctx context.Context, operation, name string, bytes int, f func(context.Context) error) error {
-	timeout := l.timeout + time.Duration(bytes/minRate)*time.Second
-	bounded, cancel := context.WithTimeout(ctx, timeout)
+	bounded, cancel := withDeadline(ctx, l.timeout, bytes)
 	defer cancel()
 	began := time.Now()
 	err := f(bounded)
@@ -56,7 +52,7 @@ func (l *limited) do(ctx context.Context, operation, name string, bytes int, f f
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case bounded.Err() != nil:
-		err = fmt.Errorf("%w after %s", ErrTimeout, timeout)
+		err = fmt.Errorf("%w after %s", ErrTimeout, time.Since(began).Round(time.Millisecond))
 	}
 	l.requests.With(operation, "error").Inc()
 	return fmt.Errorf("%s %s: %w", operation, name, err)

@@ -1,5 +1,6 @@
 // Package objectstore abstracts a bucket of immutable objects. Directory stores them as files, package s3 in an
-// S3-compatible service, and Fault in memory with injected failures. Limit adds deadlines and metrics to any of them.
+// S3-compatible service, and Fault in memory with injected failures. Limit adds deadlines and metrics to any of them,
+// and Retry repeats failed requests.
 //
 // The interface is the subset that all such services implement alike. It has no conditional writes and no renames.
 package objectstore
@@ -12,6 +13,9 @@ import (
 
 // ErrNotFound means that an object does not exist.
 var ErrNotFound = errors.New("object not found")
+
+// ErrArchived means that an object exists, but cannot be read until it is restored from an archive storage class.
+var ErrArchived = errors.New("object is archived")
 
 // PageSize is the maximum number of objects in one List or Delete.
 const PageSize = 1000
@@ -27,7 +31,8 @@ type Object struct {
 type Store interface {
 	// Put stores an object atomically and durably. After an error, data may still be in use.
 	Put(ctx context.Context, name string, data []byte) error
-	// Get returns exactly length bytes of an object. length must be positive.
+	// Get returns exactly length bytes of an object. length must be positive. The error is io.ErrUnexpectedEOF only if
+	// the object is too short.
 	Get(ctx context.Context, name string, offset int64, length int) ([]byte, error)
 	// List returns, in ascending order, the first PageSize objects whose names begin with prefix and sort after the
 	// given name. prefix is empty or ends with a slash.

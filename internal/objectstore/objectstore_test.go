@@ -1,6 +1,7 @@
 package objectstore
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -84,6 +85,78 @@ func TestEveryRequestHasDeadline(t *testing.T) {
 				time.Since(began) != c.want {
 				t.Errorf("%s: %v after %s, want a timeout after %s", operation, err, time.Since(began), c.want)
 			}
+		}
+	})
+}
+
+// slowLink is a store whose uploads report progress once per second, and then wait for the response.
+type slowLink struct {
+	Store
+	bytesPerSecond int64
+	response       time.Duration
+}
+
+func (s slowLink) Put(ctx context.Context, _ string, data []byte) error {
+	for sent := int64(0); sent < int64(len(data)) && ctx.Err() == nil; {
+		bubble.Sleep(time.Second)
+		sent = min(sent+s.bytesPerSecond, int64(len(data)))
+		Progress(ctx, sent)
+	}
+	select {
+	case <-time.After(s.response):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func TestProgressPostponesDeadline(t *testing.T) {
+	for name, c := range map[string]struct {
+		link  slowLink
+		bytes int
+		want  error
+		took  time.Duration
+	}{
+		"slow link": {slowLink{bytesPerSecond: 64 << 10}, 64 << 20, nil, 1024 * time.Second},
+		"buffered bytes": {
+			slowLink{bytesPerSecond: 2 << 20, response: 40 * time.Second}, 2 << 20, nil, 41 * time.Second,
+		},
+		"no response": {
+			slowLink{bytesPerSecond: 1 << 20, response: time.Hour}, 8 << 20, ErrTimeout, (8 + 64 + 10) * time.Second,
+		},
+	} {
+		bubble.Test(t, func(t *testing.T) {
+			began := time.Now()
+			err := Limit(c.link, 10*time.Second, nil).Put(t.Context(), "x", make([]byte, c.bytes))
+			if !errors.Is(err, c.want) || time.Since(began) != c.took {
+				t.Errorf("%s: %v after %s, want %v after %s", name, err, time.Since(began), c.want, c.took)
+			}
+		})
+	}
+}
+
+func TestRetryOutlastsOutage(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		bucket, ctx := &Fault{}, t.Context()
+		reports := 0
+		s := Retry(bucket, time.Minute, func(error) { reports++ })
+		failFor := func(d time.Duration) time.Time {
+			began := time.Now()
+			bucket.Inject(func(string, string) Behavior { return Behavior{Fail: time.Since(began) < d} })
+			return began
+		}
+		failFor(50 * time.Second)
+		if err := s.Put(ctx, "x", []byte("data")); err != nil || reports != 1 {
+			t.Errorf("short outage: %v, %d reports", err, reports)
+		}
+		_, missing := s.Get(ctx, "missing", 0, 1)
+		_, short := s.Get(ctx, "x", 0, 5)
+		if missing == nil || short == nil || bucket.Requests("get") != 2 {
+			t.Errorf("permanent errors: %v, %v after %d requests", missing, short, bucket.Requests("get"))
+		}
+		began := failFor(time.Hour)
+		if _, err := s.List(ctx, "", ""); !errors.Is(err, ErrInjected) || time.Since(began) != time.Minute {
+			t.Errorf("long outage: %v after %s", err, time.Since(began))
 		}
 	})
 }

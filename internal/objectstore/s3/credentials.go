@@ -6,21 +6,13 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
-
-	"github.com/duolog/duolog/internal/charset"
-	"github.com/duolog/duolog/internal/vfs"
 )
 
 // rereadAfter is how long the credentials of a file are used before it is read again, so that they can be rotated.
 const rereadAfter = time.Minute
-
-// maxFileBytes limits a file of credentials or certificates.
-const maxFileBytes = 4 << 20
 
 // credentialsOf returns the first source of credentials that is configured. It does not use the library's default
 // chain or its reader of AWS's file, which contact the instance metadata service and SSO portals, and run programs.
@@ -36,11 +28,11 @@ func credentialsOf(c *Config) (*credentials.Credentials, error) {
 	}
 	file := &credentialsFile{
 		name:    cmp.Or(c.CredentialsFile, os.Getenv("AWS_SHARED_CREDENTIALS_FILE")),
-		profile: cmp.Or(os.Getenv("AWS_PROFILE"), "default"),
+		profile: profileName(),
 	}
 	named := file.name != ""
-	if home, _ := os.UserHomeDir(); !named {
-		file.name = filepath.Join(home, ".aws", "credentials")
+	if !named {
+		file.name = homeFile("credentials")
 	}
 	_, err := file.Retrieve()
 	if !named && errors.Is(err, os.ErrNotExist) {
@@ -65,18 +57,11 @@ func (f *credentialsFile) RetrieveWithCredContext(*credentials.CredContext) (cre
 }
 
 func (f *credentialsFile) Retrieve() (credentials.Value, error) {
-	data, err := vfs.ReadFile(vfs.Disk{}, f.name, maxFileBytes)
+	sections, err := readSections(f.name)
 	if err != nil {
 		return credentials.Value{}, err
 	}
-	values, profile := map[string]string{}, ""
-	for line := range strings.Lines(charset.Decode(data)) {
-		if line = strings.TrimSpace(line); strings.HasPrefix(line, "[") {
-			profile = strings.Trim(line, "[] ")
-		} else if key, value, ok := strings.Cut(line, "="); ok && profile == f.profile {
-			values[strings.ToLower(strings.TrimSpace(key))] = strings.TrimSpace(value)
-		}
-	}
+	values := sections[f.profile]
 	v := credentials.Value{
 		AccessKeyID: values["aws_access_key_id"], SecretAccessKey: values["aws_secret_access_key"],
 		SessionToken: values["aws_session_token"], SignerType: credentials.SignatureV4,
