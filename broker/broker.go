@@ -405,11 +405,7 @@ func (b *Broker) close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), b.opts.DrainTimeout)
 	defer cancel()
 	if b.meta != nil && b.Err() == nil {
-		hide, cancel := context.WithTimeout(ctx, b.opts.DrainTimeout/hideShare)
-		defer cancel()
-		if err := b.meta.Hide(hide); err != nil && !errors.Is(err, kraft.ErrNotRegistered) {
-			b.log.Log(ctx, b.shutdownLevel(), "failed to fence this node before shutdown", "err", err)
-		}
+		b.fenceForShutdown(ctx)
 	}
 	if b.shards != nil && b.peers != nil && b.Err() == nil {
 		b.shards.handOver(ctx)
@@ -450,6 +446,22 @@ func (b *Broker) close() error {
 
 // hideShare limits fencing to a fifth of the drain timeout, because the metadata quorum may already have stopped.
 const hideShare = 5
+
+// fenceForShutdown removes this node from the metadata that clients see.
+func (b *Broker) fenceForShutdown(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, b.opts.DrainTimeout/hideShare)
+	defer cancel()
+	err := b.meta.Hide(ctx)
+	if err == nil || errors.Is(err, kraft.ErrNotRegistered) {
+		return
+	}
+	level := b.shutdownLevel()
+	if ctx.Err() != nil {
+		// When all nodes stop together, the timeout can expire before this node notices that the quorum is gone.
+		level = slog.LevelInfo
+	}
+	b.log.Log(ctx, level, "failed to fence this node before shutdown", "err", err)
+}
 
 // current is a value behind a pointer that readers load without a lock.
 type current[T any] struct{ atomic.Pointer[T] }
