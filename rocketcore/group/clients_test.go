@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/duolog/duolog/internal/testing/bubble"
 )
 
 func TestAwaitFollower(t *testing.T) {
@@ -22,7 +24,7 @@ func TestAwaitFollower(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				list := NewClients(1)
 				if test.followed {
 					go NewFollower().Follow(t.Context(), list.After, func(changed []Client) {
