@@ -8,6 +8,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -157,6 +158,7 @@ func TestRequestsRejectedBeforeAuth(t *testing.T) {
 				t.Errorf("after %s a request returned %+v", name, response)
 			}
 		}
+		synctest.Wait() // a connection is logged after it is closed
 		if !strings.Contains(g.log.String(), "wire: authentication failed") {
 			t.Errorf("the log does not say why:\n%s", g.log)
 		}
@@ -266,6 +268,7 @@ func TestLargeFrameRejectedBeforeAuth(t *testing.T) {
 		if response, ok := token(c, make([]byte, maxAuthBytes+1)); ok {
 			t.Errorf("response is %q", response)
 		}
+		synctest.Wait()
 		if !strings.Contains(g.log.String(), wire.ErrFrameTooLarge.Error()) {
 			t.Errorf("the log does not say why:\n%s", g.log)
 		}
