@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -95,6 +96,9 @@ func (t *tailFlags) stream(
 	d := newDecoder(cmd, t.dial, topic, t.raw)
 	defer d.Close()
 	route, err := t.openRoute(cmd.Context(), topic, false)
+	if errors.Is(cmd.Context().Err(), context.Canceled) && err != nil {
+		return nil
+	}
 	if err != nil {
 		return err
 	}
