@@ -46,12 +46,25 @@ func Mirrors(ctx context.Context, c *client.Client) ([]mirrorapi.Summary, error)
 	return callMirror[[]mirrorapi.Summary](ctx, c, remoting.DescribeMirrors, "", nil)
 }
 
+var errNoMirror = fmt.Errorf("%w: the mirror's name is empty", ErrUsage)
+
 // MirrorStatus describes a mirror and its selected topics.
 func MirrorStatus(ctx context.Context, c *client.Client, name string, q mirrorapi.Query) (mirrorapi.Status, error) {
 	if name == "" {
-		return mirrorapi.Status{}, fmt.Errorf("%w: the mirror's name is empty", ErrUsage)
+		return mirrorapi.Status{}, errNoMirror
 	}
 	return callMirror[mirrorapi.Status](ctx, c, remoting.DescribeMirrors, name, q)
+}
+
+// VerifyMirror compares the selected topics of a mirror with the source. If the result has a Next, it is only a part.
+func VerifyMirror(
+	ctx context.Context, c *client.Client, name string, s mirrorapi.Selection, r mirrorapi.Verify,
+) (mirrorapi.Verification, error) {
+	if name == "" {
+		return mirrorapi.Verification{}, errNoMirror
+	}
+	return callMirror[mirrorapi.Verification](ctx, c, remoting.DescribeMirrors, name,
+		mirrorapi.Query{Selection: s, Verify: &r})
 }
 
 // AlterMirror changes a mirror or its selected topics. A promotion or failover continues after it returns.

@@ -1,6 +1,8 @@
 package httpapi
 
 import (
+	"strings"
+
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/protocol/mirrorapi"
 	"github.com/duolog/duolog/protocol/remoting/client"
@@ -43,17 +45,61 @@ func getMirror(c *call, r *client.Client, in mirrorQuery) (mirrorapi.Status, err
 	})
 }
 
+type mirrorVerification struct {
+	ofMirrorTopics
+	Records bool   `query:"records"`
+	Cursor  string `query:"cursor"`
+}
+
+func verifyMirror(c *call, r *client.Client, in mirrorVerification) (mirrorapi.Verification, error) {
+	return admin.VerifyMirror(c.ctx, r, in.Mirror, in.selection(),
+		mirrorapi.Verify{Records: in.Records, Cursor: in.Cursor})
+}
+
+// findingNames splits a list of findings, whose names have no commas.
+func findingNames(list string) []string {
+	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' })
+}
+
+type mirrorAcceptance struct {
+	ofMirror
+	Finding string `query:"finding"`
+	Revoke  bool   `query:"revoke"`
+}
+
+func acceptFindings(c *call, r *client.Client, in mirrorAcceptance) (none, error) {
+	change := mirrorapi.Alter{Action: mirrorapi.Accept, Findings: findingNames(in.Finding)}
+	if in.Revoke {
+		change.Action = mirrorapi.Revoke
+	}
+	return none{}, admin.AlterMirror(c.ctx, r, in.Mirror, change)
+}
+
+type mirrorPromotion struct {
+	ofMirrorTopics
+	Accept string `query:"accept"`
+}
+
+func promoteMirror(c *call, r *client.Client, in mirrorPromotion) (none, error) {
+	return none{}, admin.AlterMirror(c.ctx, r, in.Mirror,
+		mirrorapi.Alter{Action: mirrorapi.Promote, Selection: in.selection(), Findings: findingNames(in.Accept)})
+}
+
 type mirrorUpdate struct {
 	ofMirror
 	Body struct {
 		Source         *mirrorapi.Source `json:"source,omitempty"`
 		BytesPerSecond *int64            `json:"bytesPerSecond,omitempty"`
+		Exclude        *string           `json:"exclude,omitempty"`
+		Cluster        *string           `json:"cluster,omitempty"`
 	}
 }
 
 func updateMirror(c *call, r *client.Client, in mirrorUpdate) (none, error) {
-	return none{}, admin.AlterMirror(c.ctx, r, in.Mirror,
-		mirrorapi.Alter{Action: mirrorapi.Update, Source: in.Body.Source, BytesPerSecond: in.Body.BytesPerSecond})
+	return none{}, admin.AlterMirror(c.ctx, r, in.Mirror, mirrorapi.Alter{
+		Action: mirrorapi.Update, Source: in.Body.Source, BytesPerSecond: in.Body.BytesPerSecond,
+		Exclude: in.Body.Exclude, Cluster: in.Body.Cluster,
+	})
 }
 
 // controlMirror returns the handler of an action without further parameters.
@@ -66,12 +112,14 @@ func controlMirror(action string) func(*call, *client.Client, ofMirrorTopics) (n
 
 type mirrorDeletion struct {
 	ofMirrorTopics
-	DeleteTopics bool `query:"deleteTopics"`
-	Force        bool `query:"force"`
+	DeleteTopics bool   `query:"deleteTopics"`
+	Force        bool   `query:"force"`
+	Accept       string `query:"accept"`
 }
 
 func deleteMirror(c *call, r *client.Client, in mirrorDeletion) (none, error) {
 	return none{}, admin.AlterMirror(c.ctx, r, in.Mirror, mirrorapi.Alter{
 		Action: mirrorapi.Delete, Selection: in.selection(), DeleteTopics: in.DeleteTopics, Force: in.Force,
+		Findings: findingNames(in.Accept),
 	})
 }

@@ -1010,7 +1010,7 @@ paths:
     patch:
       operationId: updateMirror
       tags: [Mirrors]
-      summary: Change the throttle or the connection settings
+      summary: Change the throttle or the selection or the connection settings
       description: Requires Alter on the cluster.
       parameters:
         - {name: mirror, in: path, required: true, schema: {type: string}}
@@ -1032,7 +1032,40 @@ paths:
         - {name: topic, in: query, schema: {type: string}, description: "Only this topic; default: all"}
         - {name: pattern, in: query, schema: {type: string}, description: Only the topics whose whole name matches}
         - {name: deleteTopics, in: query, schema: {type: boolean}, description: Also delete the copies that are not promoted}
-        - {name: force, in: query, schema: {type: boolean}, description: Give up the messages that a RocketMQ source still holds}
+        - {name: force, in: query, schema: {type: boolean}, description: Disregard all findings and give up the messages that a RocketMQ source still holds}
+        - {name: accept, in: query, schema: {type: string}, description: Comma-separated findings to accept if they occur}
+      responses:
+        "204": {description: Done}
+        default: {$ref: "#/components/responses/Error"}
+  /mirrors/{mirror}/verify:
+    get:
+      operationId: verifyMirror
+      tags: [Mirrors]
+      summary: Compare a mirror with its source
+      description: Requires Alter on the cluster. While the result has the field next, repeat the request with it and add up the parts.
+      parameters:
+        - {name: mirror, in: path, required: true, schema: {type: string}}
+        - {name: topic, in: query, schema: {type: string}, description: "Only this topic; default: all"}
+        - {name: pattern, in: query, schema: {type: string}, description: Only the topics whose whole name matches}
+        - {name: records, in: query, schema: {type: boolean}, description: Also compare the contents of all records}
+        - {name: cursor, in: query, schema: {type: string}, description: The field next of the previous part}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/MirrorVerification"}
+        default: {$ref: "#/components/responses/Error"}
+  /mirrors/{mirror}/accept:
+    post:
+      operationId: acceptMirrorFindings
+      tags: [Mirrors]
+      summary: Accept findings
+      description: Requires Alter on the cluster.
+      parameters:
+        - {name: mirror, in: path, required: true, schema: {type: string}}
+        - {name: finding, in: query, schema: {type: string}, description: Comma-separated names. A final * matches any suffix}
+        - {name: revoke, in: query, schema: {type: boolean}, description: Withdraw the acceptance instead}
       responses:
         "204": {description: Done}
         default: {$ref: "#/components/responses/Error"}
@@ -1067,8 +1100,9 @@ paths:
       operationId: promoteMirror
       tags: [Mirrors]
       summary: Make the copies writable once the source is idle and fully copied
-      description: Requires Alter on the cluster. Poll the mirror until the topics are promoted.
+      description: Requires Alter on the cluster. Fails with 409 at findings that are neither accepted nor temporary. Poll the mirror until the topics are promoted.
       parameters:
+        - {name: accept, in: query, schema: {type: string}, description: Comma-separated findings to accept if they occur}
         - {name: mirror, in: path, required: true, schema: {type: string}}
         - {name: topic, in: query, schema: {type: string}, description: "Only this topic; default: all"}
         - {name: pattern, in: query, schema: {type: string}, description: Only the topics whose whole name matches}
@@ -2049,6 +2083,8 @@ components:
       properties:
         source: {$ref: "#/components/schemas/MirrorSource"}
         bytesPerSecond: {type: integer, description: 0 is unlimited}
+        exclude: {type: string}
+        cluster: {type: string}
     MirrorPending:
       type: object
       required: [delayed, half]
@@ -2138,6 +2174,18 @@ components:
         temporary: {type: boolean, description: A promotion waits for it instead of failing}
         required: {type: boolean, description: It cannot be accepted}
         accepted: {type: boolean}
+    MirrorVerification:
+      type: object
+      required: [topics, partitions, groups, records, findings, skipped, warnings]
+      properties:
+        topics: {type: integer}
+        partitions: {type: integer}
+        groups: {type: integer}
+        records: {type: integer}
+        findings: {type: array, items: {$ref: "#/components/schemas/MirrorFinding"}}
+        skipped: {type: array, items: {$ref: "#/components/schemas/MirrorSkippedTopic"}}
+        warnings: {type: array, items: {type: string}}
+        next: {type: string, description: Absent in the last part}
     MirrorSkippedTopic:
       type: object
       required: [name, reason]

@@ -102,9 +102,11 @@ func routes() []endpoint {
 		on("GET /mirrors/{mirror}", withRocketMQ(getMirror)),
 		on("PATCH /mirrors/{mirror}", withRocketMQ(updateMirror)),
 		on("DELETE /mirrors/{mirror}", withRocketMQ(deleteMirror)),
+		on("GET /mirrors/{mirror}/verify", withRocketMQ(verifyMirror)),
+		on("POST /mirrors/{mirror}/accept", withRocketMQ(acceptFindings)),
 		on("POST /mirrors/{mirror}/pause", withRocketMQ(controlMirror(mirrorapi.Pause))),
 		on("POST /mirrors/{mirror}/resume", withRocketMQ(controlMirror(mirrorapi.Resume))),
-		on("POST /mirrors/{mirror}/promote", withRocketMQ(controlMirror(mirrorapi.Promote))),
+		on("POST /mirrors/{mirror}/promote", withRocketMQ(promoteMirror)),
 		on("POST /mirrors/{mirror}/failover", withRocketMQ(controlMirror(mirrorapi.Failover))),
 
 		on("GET /users", withKafka(listUsers)),

@@ -12,6 +12,7 @@ import (
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/mirror/source"
+	"github.com/duolog/duolog/protocol/mirrorapi"
 )
 
 // A mirror creates the ACLs and quotas that do not exist here, and records that it owns them. It changes and deletes
@@ -160,9 +161,33 @@ func (p *accessPlan) addQuotas(img *image.Image, a *source.Access, f *remarks) {
 	}
 }
 
+// accessResult is the outcome of a copy of ACLs and quotas.
+type accessResult struct {
+	remarks
+	deniesACLs, deniesQuotas bool
+}
+
+// checkAccess reports the ACLs and quotas that the mirror is meant to copy, and could not.
+func (g *manager) checkAccess(_ context.Context, c *comparison) {
+	if problems := g.access.problems; len(problems) > 0 {
+		c.add(mirrorapi.Finding{Name: "access", Text: problems[0], Temporary: true})
+	}
+	if g.access.deniesACLs {
+		c.add(mirrorapi.Finding{
+			Name: "acls", Text: "ACLs are not copied: the source denies Describe on the cluster",
+		})
+	}
+	if g.access.deniesQuotas {
+		c.add(mirrorapi.Finding{
+			Name: "quotas", Text: "quotas are not copied: the source denies DescribeConfigs on the cluster",
+		})
+	}
+}
+
 // copyAccess brings the ACLs and quotas up to date. The mirror owns each from before its creation until after its
 // deletion, so a crash in between orphans none.
-func (g *manager) copyAccess(ctx context.Context, f *remarks) error {
+func (g *manager) copyAccess(ctx context.Context, result *accessResult) error {
+	f := &result.remarks
 	m, ok := g.Image().Mirror(g.name)
 	if !ok {
 		return nil
@@ -171,6 +196,7 @@ func (g *manager) copyAccess(ctx context.Context, f *remarks) error {
 	if err != nil {
 		return err
 	}
+	result.deniesACLs, result.deniesQuotas = a.DeniesACLs && !m.NoACLs, a.DeniesQuotas && !m.NoQuotas
 	p := accessPlan{owned: map[uint64]bool{}, kept: map[uint64]bool{}}
 	for _, h := range m.Owned {
 		p.owned[h] = true

@@ -2,9 +2,11 @@ package mirror
 
 import (
 	"context"
+	"slices"
 
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/mirror/source"
 	"github.com/duolog/duolog/protocol/mirrorapi"
 	"github.com/duolog/duolog/service/fault"
 )
@@ -21,8 +23,11 @@ func (s *Service) Alter(ctx context.Context, name string, r *mirrorapi.Alter) er
 	if err != nil {
 		return err
 	}
-	if r.Action == mirrorapi.Update {
+	switch r.Action {
+	case mirrorapi.Update:
 		return s.update(ctx, img, *m, r)
+	case mirrorapi.Accept, mirrorapi.Revoke:
+		return s.changeAcceptance(ctx, m, r)
 	}
 	cmd := &controller.ControlMirror{Mirror: controller.RefOf(m), Do: actions[r.Action], All: r.All()}
 	if cmd.Do == 0 {
@@ -44,8 +49,12 @@ func (s *Service) Alter(ctx context.Context, name string, r *mirrorapi.Alter) er
 					seen.sourceEnd(t, j, progress[queueOf(t, &t.Partitions[j])]))
 			}
 		}
+	case controller.Promote:
+		if err := s.checkPromotion(ctx, img, m, topics, r); err != nil {
+			return err
+		}
 	case controller.Remove:
-		if err := s.checkDrained(ctx, img, m, topics); err != nil && !r.Force {
+		if err := s.checkRemoval(ctx, img, m, topics, r); err != nil {
 			return err
 		}
 		if r.DeleteTopics {
@@ -59,43 +68,87 @@ func (s *Service) Alter(ctx context.Context, name string, r *mirrorapi.Alter) er
 	return nil
 }
 
-// checkDrained returns an error if a RocketMQ source may still have messages for promoted topics.
-func (s *Service) checkDrained(
-	ctx context.Context, img *image.Image, m *image.Mirror, topics []*image.MirrorTopic,
-) error {
-	followed := map[string]bool{}
-	for _, t := range topics {
-		if t.State == image.Promoted && !t.Detached && m.Source.Protocol == image.ByRocketMQ {
-			followed[t.Name] = false
-		}
+func (s *Service) changeAcceptance(ctx context.Context, m *image.Mirror, r *mirrorapi.Alter) error {
+	if len(r.Findings) == 0 || !r.All() {
+		return invalid("name the findings to %s, and no topics", r.Action)
 	}
-	if len(followed) == 0 {
-		return nil
+	request := &verifyRequest{Name: m.Name, Accept: r.Findings, Strict: true}
+	if r.Action == mirrorapi.Revoke {
+		request = &verifyRequest{Name: m.Name, Revoke: r.Findings}
 	}
-	const advice = "; wait, or give the messages up (--force)"
-	status := s.status(ctx, img, m, followed)
-	switch p := status.Pending; {
-	case p == nil || s.Now().Sub(status.LastContact) > roundTimeout:
-		return fault.New(fault.Illegal,
-			"the source does not say whether it still holds delayed or half messages"+advice)
-	case p.Delayed+p.Half > 0:
-		return fault.New(fault.Illegal, "the source still holds %d delayed and %d half messages"+advice, p.Delayed,
-			p.Half)
-	}
-	for _, t := range status.Topics {
-		if t.Offsets != 0 {
-			return fault.New(fault.Illegal, "topic %q has messages at the source that are not copied yet"+advice,
-				t.Name)
-		}
-	}
-	return nil
+	_, err := s.compare(ctx, request)
+	return err
 }
 
-// update changes the throttle or the connection settings, after checking that the new ones work.
-func (s *Service) update(ctx context.Context, img *image.Image, m image.Mirror, r *mirrorapi.Alter) error {
+// checkPromotion refuses a promotion that waiting would not help. If the comparison is slow or fails, the promotion may
+// begin, because the manager compares again before it switches.
+func (s *Service) checkPromotion(
+	ctx context.Context, img *image.Image, m *image.Mirror, topics []*image.MirrorTopic, r *mirrorapi.Alter,
+) error {
+	pending := slices.ContainsFunc(topics, func(t *image.MirrorTopic) bool { return !hasEnded(t) })
+	if m.State == image.Promoted || !pending && !r.All() {
+		return nil
+	}
+	response, err := s.compare(ctx, &verifyRequest{Name: m.Name, Accept: r.Findings})
 	switch {
-	case !r.All() || r.Source == nil && r.BytesPerSecond == nil:
-		return invalid("an update takes a source or a throttle, and applies to the whole mirror")
+	case len(r.Findings) > 0 && err != nil:
+		return err
+	case len(r.Findings) > 0 && response.Seen.Round == 0:
+		return errNotCompared
+	case err != nil || !response.current():
+		return nil
+	}
+	findings := open(response.Seen.Findings, promotionScope(img, m.Name, topics, r.All()))
+	findings = slices.DeleteFunc(findings, func(f mirrorapi.Finding) bool { return f.Temporary })
+	return refusal("the promotion", m, findings)
+}
+
+var errNotCompared = fault.New(fault.Unavailable, "the mirror is still being compared with its source; try again")
+
+// checkRemoval refuses to stop following promoted topics while the source has something that is not here.
+func (s *Service) checkRemoval(
+	ctx context.Context, img *image.Image, m *image.Mirror, topics []*image.MirrorTopic, r *mirrorapi.Alter,
+) error {
+	c := &comparison{img: img, mirror: m}
+	var promoted []*image.MirrorTopic
+	whole, failedOver := r.All(), m.Source.Protocol == image.ByKafka
+	for _, t := range topics {
+		switch {
+		case !c.follows(t):
+		case t.State == image.Promoted:
+			promoted = append(promoted, t)
+			failedOver = failedOver && t.Forced
+		default:
+			whole = false // the migration is abandoned, or the command fails
+		}
+	}
+	if r.Force || len(promoted) == 0 {
+		return nil
+	}
+	response, err := s.compare(ctx, &verifyRequest{Name: m.Name, Accept: r.Findings})
+	// A round may take longer than a request can wait. The next attempt then uses its results.
+	began := response.Seen.Began
+	recent := err == nil && response.current() || s.Now().Sub(began) < 2*roundTimeout &&
+		!slices.ContainsFunc(promoted, func(t *image.MirrorTopic) bool { return t.Changed > began.UnixMilli() })
+	switch {
+	case failedOver && !recent:
+		return nil
+	case err != nil:
+		return err
+	case !recent:
+		return errNotCompared
+	}
+	findings := slices.DeleteFunc(open(response.Seen.Findings, selector(promoted, whole)),
+		func(f mirrorapi.Finding) bool { return failedOver && f.Name == sourceFinding }) // it is known to be lost
+	return refusal("the deletion", m, findings)
+}
+
+// update changes the selection, the throttle or the connection settings, after checking that the new ones work.
+func (s *Service) update(ctx context.Context, img *image.Image, m image.Mirror, r *mirrorapi.Alter) error {
+	selects, connects := r.Exclude != nil || r.Cluster != nil, r.Source != nil || r.BytesPerSecond != nil
+	switch {
+	case !r.All() || !selects && !connects:
+		return invalid("an update takes a source, a throttle, an exclusion or a cluster, and no topics")
 	case r.BytesPerSecond != nil && *r.BytesPerSecond < 0:
 		return invalid("the throttle must not be negative")
 	case r.BytesPerSecond != nil:
@@ -111,21 +164,63 @@ func (s *Service) update(ctx context.Context, img *image.Image, m image.Mirror, 
 				m.Source.Protocol)
 		}
 		m.Source = sealed
-		if err := s.probe(ctx, img, &m); err != nil {
+		if _, err := s.probe(ctx, img, &m); err != nil {
 			return unreadable(&m, err)
+		}
+	}
+	if selects {
+		if err := s.reselect(ctx, img, m, r); err != nil || !connects {
+			return err
 		}
 	}
 	return s.propose(ctx, &controller.PutMirror{Mirror: m, Update: true})
 }
 
-func (s *Service) probe(ctx context.Context, img *image.Image, m *image.Mirror) error {
+// reselect changes the excluded topics or the chosen clusters.
+func (s *Service) reselect(ctx context.Context, img *image.Image, m image.Mirror, r *mirrorapi.Alter) error {
+	cmd := &controller.AmendMirror{Mirror: controller.RefOf(&m), Exclude: r.Exclude, Cluster: r.Cluster}
+	if err := controller.Allowed(img, uint8(cmd.Kind()), 1); err != nil {
+		return fault.New(fault.Illegal, "%v", err)
+	}
+	if r.Exclude != nil {
+		m.Exclude = *r.Exclude
+	}
+	if r.Cluster != nil {
+		m.Cluster = *r.Cluster
+	}
+	if err := checkSelection(&m); err != nil {
+		return err
+	}
+	selection, err := selectionOf(img, &m)
+	if err != nil {
+		return err
+	}
+	c := &comparison{img: img, mirror: &m}
+	for t := range img.MirrorTopics(m.Name) {
+		if c.follows(t) && selection.Excludes(t.SourceName) {
+			return fault.New(fault.Illegal, "topic %q is already mirrored; remove it first: %s", t.Name,
+				c.command("delete", "--topic="+t.Name, "--delete-topics"))
+		}
+	}
+	if r.Cluster != nil {
+		catalog, err := s.probe(ctx, img, &m)
+		if err != nil {
+			return unreadable(&m, err)
+		}
+		if problem := clusterProblem(img, &m, catalog); problem != "" {
+			return invalid("%s", problem)
+		}
+	}
+	return s.propose(ctx, cmd)
+}
+
+func (s *Service) probe(ctx context.Context, img *image.Image, m *image.Mirror) (*source.Catalog, error) {
 	ctx, cancel := context.WithTimeout(ctx, preflightTimeout)
 	defer cancel()
 	from, err := s.open(m)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer from.Close()
-	_, err = readCatalog(ctx, from, img, m)
-	return err
+	return readCatalog(ctx, from, img, m)
 }

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -94,8 +95,8 @@ func (s *Service) open(m *image.Mirror) (source.Source, error) {
 	}
 	c := source.Config{
 		Addresses: m.Source.Addresses, User: m.Source.User, Password: hidden.Password, Mechanism: m.Source.Mechanism,
-		ClientID: "duolog-mirror-" + m.Name,
-		Dial:     func(ctx context.Context, address string) (net.Conn, error) { return s.dial(ctx, address, config) },
+		ClientID: "duolog-mirror-" + m.Name, Clusters: clustersOf(m),
+		Dial: func(ctx context.Context, address string) (net.Conn, error) { return s.dial(ctx, address, config) },
 	}
 	if m.Source.Protocol == image.ByRocketMQ {
 		return rocketsource.New(c), nil
@@ -171,10 +172,12 @@ func matcher(names []string, expression string) (func(string) bool, error) {
 
 // selectionOf returns the topics that a mirror selects, including all that it has already copied.
 func selectionOf(img *image.Image, m *image.Mirror) (*source.Selection, error) {
-	names := append([]string{}, m.Topics...)
+	names, promoted := append([]string{}, m.Topics...), false
 	for t := range img.MirrorTopics(m.Name) {
 		names = append(names, t.SourceName)
+		promoted = promoted || hasEnded(t)
 	}
+	slices.Sort(names)
 	includes, err := matcher(names, m.Pattern)
 	if err != nil {
 		return nil, err
@@ -183,5 +186,8 @@ func selectionOf(img *image.Image, m *image.Mirror) (*source.Selection, error) {
 		includes = func(string) bool { return true }
 	}
 	excludes, err := matcher(nil, m.Exclude)
-	return &source.Selection{Includes: includes, Excludes: excludes}, err
+	return &source.Selection{
+		Includes: includes, Excludes: excludes, Named: slices.Compact(names),
+		Open: len(m.Topics) == 0 || m.Pattern != "", Promoted: promoted,
+	}, err
 }

@@ -106,7 +106,9 @@ func (c *copier) run(ctx context.Context) {
 		began := time.Now()
 		if err := c.session(ctx, retry); err != nil && ctx.Err() == nil {
 			for _, p := range c.assigned {
-				p.setError(err)
+				if err != errReplaced {
+					p.setError(err)
+				}
 			}
 			pause(ctx, retry)
 		}

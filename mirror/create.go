@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -21,18 +22,17 @@ func (s *Service) Create(ctx context.Context, r *mirrorapi.Create) (*mirrorapi.P
 	m := image.Mirror{
 		Name: r.Name, ID: s.NewID(), Topics: r.Topics, Pattern: r.Pattern, Exclude: r.Exclude,
 		BytesPerSecond: r.BytesPerSecond, NoACLs: r.NoACLs, NoQuotas: r.NoQuotas, KeepBrokerNames: r.KeepBrokerNames,
+		Cluster: r.Cluster,
 	}
 	var err error
 	if m.Source, err = s.sealSource(m.ID, &r.Source); err != nil {
 		return nil, err
 	}
-	switch {
-	case r.BytesPerSecond < 0:
+	if r.BytesPerSecond < 0 {
 		return nil, invalid("the throttle must not be negative")
-	case len(r.Topics) > image.MaxMirrorNames || max(len(r.Pattern), len(r.Exclude)) > image.MaxMirrorText,
-		slices.ContainsFunc(r.Topics, func(name string) bool { return len(name) > image.MaxNameBytes }):
-		return nil, invalid("a mirror can list %d topics with names of %d bytes, and a pattern can have %d bytes",
-			image.MaxMirrorNames, image.MaxNameBytes, image.MaxMirrorText)
+	}
+	if err := checkSelection(&m); err != nil {
+		return nil, err
 	}
 	cmd, img := &controller.PutMirror{Mirror: m}, s.current(ctx)
 	if err := controller.Allowed(img, uint8(cmd.Kind()), 1); err != nil {
@@ -52,12 +52,51 @@ func (s *Service) Create(ctx context.Context, r *mirrorapi.Create) (*mirrorapi.P
 	if r.DryRun || len(p.Errors) > 0 {
 		return p, nil
 	}
+	if !controller.Verifies(img) {
+		cmd.Mirror.Cluster = "" // the preflight check has found that it lists all
+	}
 	if err := s.propose(ctx, cmd); err != nil {
 		return nil, err
 	}
 	s.Log.Info("mirror created", "mirror", m.Name, "source", m.Source.Addresses, "topics", len(p.Topics))
 	p.Created = true
 	return p, nil
+}
+
+func checkSelection(m *image.Mirror) error {
+	switch {
+	case len(m.Topics) > image.MaxMirrorNames,
+		max(len(m.Pattern), len(m.Exclude), len(m.Cluster)) > image.MaxMirrorText,
+		slices.ContainsFunc(m.Topics, func(name string) bool { return len(name) > image.MaxNameBytes }):
+		return invalid("a mirror can list %d topics with names of %d bytes, and a pattern can have %d bytes",
+			image.MaxMirrorNames, image.MaxNameBytes, image.MaxMirrorText)
+	case m.Cluster != "" && m.Source.Protocol != image.ByRocketMQ:
+		return invalid("only a RocketMQ source has clusters to choose from")
+	}
+	return nil
+}
+
+// clustersOf returns the RocketMQ clusters that a mirror has chosen.
+func clustersOf(m *image.Mirror) []string {
+	return strings.FieldsFunc(m.Cluster, func(r rune) bool { return r == ',' || r == ' ' })
+}
+
+// clusterProblem says what is wrong with a mirror's choice among the clusters of a name server, or returns "".
+func clusterProblem(img *image.Image, m *image.Mirror, c *source.Catalog) string {
+	chosen, listed := clustersOf(m), strings.Join(c.Clusters, ",")
+	for _, name := range chosen {
+		if !slices.Contains(c.Clusters, name) {
+			return fmt.Sprintf("the name server has no cluster %q, only %s", name, listed)
+		}
+	}
+	omits := slices.ContainsFunc(c.Clusters, func(name string) bool { return !slices.Contains(chosen, name) })
+	switch {
+	case len(chosen) == 0 && len(c.Clusters) > 1:
+		return fmt.Sprintf("the name server has several clusters; choose one or more with --cluster: %s", listed)
+	case len(chosen) > 0 && omits && !controller.Verifies(img):
+		return "leaving out a cluster " + controller.NeedsHigherLevel
+	}
+	return ""
 }
 
 func unreadable(m *image.Mirror, err error) error {
@@ -86,8 +125,13 @@ func (s *Service) preflight(ctx context.Context, img *image.Image, m *image.Mirr
 		img, _, _ = controller.Run(img, cmd, 0)
 	}
 	p := &mirrorapi.Preflight{Topics: []mirrorapi.PlannedTopic{}, Groups: []string{}, Pending: catalog.Pending}
-	p.Skipped = []mirrorapi.SkippedTopic{}
+	var skipped []mirrorapi.SkippedTopic
 	for _, t := range catalog.Topics {
+		if reason, rejected := f.rejected[t.Name]; rejected && isUnusedGroupTopic(&t) {
+			skipped = append(skipped, mirrorapi.SkippedTopic{Name: t.SourceName, Reason: unusedGroupTopic})
+		} else if rejected {
+			f.problemf("topic %q cannot be mirrored: %s", t.SourceName, reason)
+		}
 		if planned, ok := img.MirrorTopic(t.Name); ok && planned.Mirror == m.Name {
 			topic := mirrorapi.PlannedTopic{Name: t.Name, Partitions: len(t.Partitions), Configs: planned.Configs}
 			for _, partition := range t.Partitions {
@@ -96,13 +140,30 @@ func (s *Service) preflight(ctx context.Context, img *image.Image, m *image.Mirr
 			p.Topics = append(p.Topics, topic)
 		}
 	}
+	p.Skipped = sortedSkipped(catalog, skipped)
+	if n := len(p.Skipped); n > maxListed {
+		p.Skipped = p.Skipped[:maxListed]
+		f.warnf("%d more topics are skipped", n-maxListed)
+	}
+	c := &comparison{img: img, mirror: m, catalog: catalog}
+	c.pairTopics()
+	planner := &manager{Service: s, name: m.Name}
+	planner.checkConfigs(ctx, c)
+	planner.checkRouting(ctx, c)
+	for _, found := range slices.Concat(catalog.Gaps, c.findings) {
+		f.warnf("[%s] %s", found.Name, found.Text)
+	}
 	groups, err := readGroups(ctx, from, img, m, &f)
 	if err != nil {
 		return nil, err
 	}
 	newGroups(img, groups, &f)
 	for _, g := range groups {
-		p.Groups = append(p.Groups, g.Name)
+		if g.Denied {
+			f.warnf("group %q cannot be compared: the source denies Describe on it", g.Name)
+		} else {
+			p.Groups = append(p.Groups, g.Name)
+		}
 	}
 	access, err := s.readAccess(ctx, from, img, m, &f)
 	if err != nil {
@@ -119,13 +180,23 @@ func (s *Service) checkCatalog(img *image.Image, m *image.Mirror, c *source.Cata
 	if c.ClusterID == img.ClusterID() {
 		f.problemf("the source is this cluster")
 	}
+	if problem := clusterProblem(img, m, c); problem != "" {
+		f.problemf("%s", problem)
+	}
 	found, replicas, sourceReplicas := map[string]bool{}, 0, 0
 	for _, t := range c.Topics {
 		found[t.SourceName], sourceReplicas = true, max(sourceReplicas, t.Replicas)
 	}
 	for _, name := range m.Topics {
-		if !found[name] {
-			f.problemf("topic %q does not exist at the source, is excluded or internal, or may not be described", name)
+		i := slices.IndexFunc(c.Skipped, func(t mirrorapi.SkippedTopic) bool { return t.Name == name })
+		switch {
+		case found[name]:
+		case slices.Contains(c.Hidden, name):
+			f.problemf("topic %q cannot be mirrored: the source denies Describe on it", name)
+		case i >= 0:
+			f.problemf("topic %q cannot be mirrored: %s", name, c.Skipped[i].Reason)
+		default:
+			f.problemf("topic %q does not exist at the source", name)
 		}
 	}
 	for shard := range img.Shards() {

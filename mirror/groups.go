@@ -3,8 +3,7 @@ package mirror
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
+	"iter"
 	"maps"
 	"slices"
 
@@ -14,222 +13,337 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/mirror/source"
 	"github.com/duolog/duolog/protocol/mirrorapi"
-	"github.com/duolog/duolog/rocketcore/group"
 	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/service/rpc"
 )
 
 const (
-	parallelGroups   = 8
-	offsetsPerCommit = 1000
+	parallelGroups = 8
+	// offsetsPerAmendment limits the offsets of an AmendMirror command, unless one topic has more.
+	offsetsPerAmendment = 50_000
 )
 
-type groupQueue struct {
-	group string
-	queue message.Queue
+// groupOffset is a group's state in one partition, on both sides. It holds only replicated state and the state of the
+// source, so every manager decides alike.
+type groupOffset struct {
+	topic *comparedTopic
+	index int // in the topic's Partitions
+
+	source       int64
+	metadata     string
+	acknowledged int64 // see source.Offset
+	limit        int64 // the end of the copied records
+	recorded     int64 // see image.MirrorTopic.Groups; -1 is none
+	ended, final bool  // the topic is promoted; recorded is as of the promotion
+
+	here    int64 // -1 is none
+	copied  bool  // the mirror has committed here
+	reads   bool  // members here consume the topic
+	members bool  // the group has members here
 }
 
-// offsetsRequest asks a group's coordinator to store copied offsets.
-type offsetsRequest struct {
-	Group   string         `json:"group"`
-	Offsets []copiedOffset `json:"offsets"`
-}
+func (o *groupOffset) partition() int32 { return o.topic.Partitions[o.index].Partition }
 
-type copiedOffset struct {
-	Topic     image.UUID `json:"topic"`
-	Partition int32      `json:"partition"`
-	Offset    int64      `json:"offset"`
-	Metadata  []byte     `json:"metadata,omitempty"`
-	Previous  int64      `json:"previous"` // the offset that was last copied, or -1
-}
+// wanted returns the offset that corresponds to the source's.
+func (o *groupOffset) wanted() int64 { return min(o.source, o.limit) }
 
-func (o *copiedOffset) queue() message.Queue {
-	return message.Queue{Topic: message.TopicID(o.Topic), Number: o.Partition}
-}
+// isLocal reports whether a client of this cluster has committed the offset.
+func (o *groupOffset) isLocal() bool { return o.here >= 0 && !o.copied }
 
-type offsetsResponse struct {
-	Members bool `json:"members,omitempty"` // the group has members, so nothing was stored
-	Ahead   bool `json:"ahead,omitempty"`   // some offsets are higher here
-}
-
-// serveOffsets never interferes with a group that has moved: it leaves a group with members alone, and lowers only an
-// offset that it has copied itself.
-func (s *Service) serveOffsets(ctx context.Context, _ rpc.Origin, r *offsetsRequest) (out offsetsResponse, _ error) {
-	host, err := s.Coordinators.GroupHost(r.Group)
-	if err != nil {
-		return out, err
+// copies reports whether the mirror replaces the offset here.
+func (o *groupOffset) copies() bool {
+	switch {
+	case o.reads, o.here == o.wanted():
+		return false
+	case o.here < 0: // after the promotion, an operator may have deleted it
+		return !o.ended || o.final && o.recorded < 0
+	case o.copied:
+		return !o.ended || o.here < o.wanted()
 	}
-	described, err := host.Describe(r.Group)
-	if err != nil && !errors.Is(err, group.ErrUnknownGroup) {
-		return out, err
+	// The group has tried this cluster, and has gone on at the source since.
+	return !o.ended && !o.members && o.recorded >= 0 && o.source != o.recorded && o.here < o.wanted()
+}
+
+// differs reports whether the group would continue elsewhere than at the source. Members that have moved may be ahead.
+func (o *groupOffset) differs() bool {
+	if from := o.topic.from[o.index]; from != nil && o.limit < min(o.source, from.End) {
+		return true
 	}
-	if out.Members = len(described.Members)+len(described.Consumers) > 0; out.Members {
-		return out, nil
+	return o.here < o.wanted() || o.here > o.wanted() && !o.reads
+}
+
+// toRecord returns the offset that image.MirrorTopic.Groups must hold before the promotion, or -1.
+func (o *groupOffset) toRecord() int64 {
+	switch {
+	case !o.isLocal():
+		return -1
+	case o.recorded >= 0:
+		return o.recorded
 	}
-	committed, err := s.Offsets.Committed(ctx, r.Group)
-	if err != nil {
-		return out, err
-	}
-	var offsets []group.Progress
-	for i := range r.Offsets {
-		switch o, here := &r.Offsets[i], committed[r.Offsets[i].queue()]; {
-		case here == nil, here.Offset < o.Offset, here.Offset == o.Previous:
-			// Without an epoch, consumers do not validate the offset. It must not expire while the group is at the
-			// source.
-			offsets = append(offsets, group.Progress{
-				Queue: o.queue(), Offset: message.Offset(o.Offset), LeaderEpoch: -1, Metadata: string(o.Metadata),
-				Expires: group.Never,
-			})
-		case here.Offset > o.Offset:
-			out.Ahead = true
+	return o.source
+}
+
+// groupCopy is the work on one group in a round.
+type groupCopy struct {
+	source.Group
+	offsets []*groupOffset // by topic name and partition
+	err     error
+}
+
+// byTopic yields the group's offsets in each topic.
+func (g *groupCopy) byTopic() iter.Seq2[*comparedTopic, []*groupOffset] {
+	return func(yield func(*comparedTopic, []*groupOffset) bool) {
+		for rest := g.offsets; len(rest) > 0; {
+			n := 1
+			for n < len(rest) && rest[n].topic == rest[0].topic {
+				n++
+			}
+			if !yield(rest[0].topic, rest[:n]) {
+				return
+			}
+			rest = rest[n:]
 		}
 	}
-	for part := range slices.Chunk(offsets, offsetsPerCommit) {
-		err, done := host.Commit(&group.Commit{Group: r.Group, Generation: -1}, part).Wait(ctx, nil)
-		if out.Members = errors.Is(err, group.ErrUnknownMember); out.Members {
-			break
+}
+
+func groupStates(groups []*groupCopy) (states []mirrorapi.Group) {
+	moved := func(o *groupOffset) bool { return o.reads || o.isLocal() && o.here != o.wanted() }
+	clamped := func(o *groupOffset) bool { return o.source > o.limit }
+	for _, g := range groups {
+		state := mirrorapi.GroupCopied
+		switch {
+		case g.err != nil, g.Denied && len(g.Offsets) == 0:
+			state = mirrorapi.GroupFailed
+		case slices.ContainsFunc(g.offsets, moved):
+			state = mirrorapi.GroupMoved
+		case slices.ContainsFunc(g.offsets, clamped):
+			state = mirrorapi.GroupClamped
 		}
-		if err != nil || !done {
-			return out, cmp.Or(err, ctx.Err())
-		}
+		states = append(states, mirrorapi.Group{Name: g.Name, State: state})
 	}
-	return out, nil
+	return states
 }
 
-// target is the copy of a partition of the source.
-type target struct {
-	topic  *image.MirrorTopic
-	placed *image.MirrorPartition
-}
-
-type sourceQueue struct {
-	topic string
-	queue source.Queue
-}
-
-func targetsOf(img *image.Image, mirror string) map[sourceQueue]target {
-	targets := map[sourceQueue]target{}
-	for t := range img.MirrorTopics(mirror) {
-		for i := range t.Partitions {
-			p := &t.Partitions[i]
-			targets[sourceQueue{t.SourceName, source.Queue{Broker: p.Broker, Number: p.Queue}}] = target{t, p}
-		}
-	}
-	return targets
-}
-
-// readGroups returns the source's groups that consume a mirrored topic or, if the mirror selects all topics, that have
-// configs.
+// readGroups returns the source's groups that consume a mirrored topic or cannot be described and, if the mirror
+// selects all topics, those that have configs.
 func readGroups(
 	ctx context.Context, from source.Source, img *image.Image, m *image.Mirror, f *remarks,
 ) ([]source.Group, error) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	groups, err := from.Groups(ctx)
-	targets := targetsOf(img, m.Name)
-	return slices.DeleteFunc(groups, func(g source.Group) bool {
-		consumes := slices.ContainsFunc(g.Offsets, func(o source.Offset) bool {
-			return targets[sourceQueue{o.Topic, o.Queue}].topic != nil
-		})
-		if g.Warning != "" && (consumes || len(g.Offsets) == 0) {
-			f.warnf("group %q: %s", g.Name, g.Warning)
-		}
-		return !consumes && (g.Configs == nil || len(m.Topics) > 0 || m.Pattern != "")
-	}), err
-}
-
-// groupCopy is the work on one group in a round.
-type groupCopy struct {
-	offsetsRequest
-	clamped  bool
-	response offsetsResponse
-	err      error
-}
-
-// copyGroups copies the offsets that have changed at the source, and the configs of groups that do not exist here.
-func (g *manager) copyGroups(
-	ctx context.Context, img *image.Image, m *image.Mirror, progress map[message.Queue]*progress, f *remarks,
-) (states []mirrorapi.Group, failed error) {
-	groups, err := readGroups(ctx, g.source, img, m, f)
 	if err != nil {
 		return nil, err
 	}
-	if m.State != image.Paused && m.State != image.Promoted {
-		failed = g.createGroups(ctx, img, groups, f)
+	mirrored := map[string]bool{}
+	for t := range img.MirrorTopics(m.Name) {
+		mirrored[t.SourceName] = true
 	}
-	targets, copied := targetsOf(img, m.Name), make(map[groupQueue]int64, len(g.offsets))
-	copies := make([]groupCopy, len(groups))
-	var calls errgroup.Group
-	calls.SetLimit(parallelGroups)
-	for i := range groups {
-		c := &copies[i]
-		if g.planGroup(c, &groups[i], targets, progress, copied); len(c.Offsets) == 0 {
-			continue
-		}
-		calls.Go(func() error {
-			ctx, cancel := context.WithTimeout(ctx, 2*rpc.Timeout)
-			defer cancel()
-			c.response, c.err = g.offsetCalls.Call(ctx, g.Image().Slot(c.Group), &c.offsetsRequest)
-			return nil
-		})
+	hasOffsets := func(g source.Group) bool {
+		return slices.ContainsFunc(g.Offsets, func(o source.Offset) bool { return mirrored[o.Topic] })
 	}
-	_ = calls.Wait() // each copy has its own error
-	before := g.groupStates
-	g.offsets, g.groupStates = copied, map[string]string{}
-	for i := range copies {
-		c, state := &copies[i], mirrorapi.GroupCopied
-		switch {
-		case c.err != nil:
-			state, failed = mirrorapi.GroupFailed, cmp.Or(failed, fmt.Errorf("group %q: %w", c.Group, c.err))
-		case c.response.Members, c.response.Ahead, len(c.Offsets) == 0 && before[c.Group] == mirrorapi.GroupMoved:
-			state = mirrorapi.GroupMoved
-		case c.clamped:
-			state = mirrorapi.GroupClamped
-		}
-		for j := 0; j < len(c.Offsets) && c.err == nil && !c.response.Members; j++ {
-			copied[groupQueue{c.Group, c.Offsets[j].queue()}] = c.Offsets[j].Offset
-		}
-		states, g.groupStates[c.Group] = append(states, mirrorapi.Group{Name: c.Group, State: state}), state
+	all := len(m.Topics) == 0 && m.Pattern == ""
+	// A group without any offsets may be a consumer that has not committed yet, or one that never does.
+	groups = slices.DeleteFunc(groups, func(g source.Group) bool {
+		return len(g.Offsets) > 0 && !hasOffsets(g) && (g.Configs == nil || !all)
+	})
+	if err := from.Members(ctx, groups); err != nil {
+		return nil, err
 	}
-	return states, failed
+	slices.SortFunc(groups, func(a, b source.Group) int { return cmp.Compare(a.Name, b.Name) })
+	return slices.DeleteFunc(groups, func(g source.Group) bool {
+		consumes := hasOffsets(g) || slices.ContainsFunc(g.Reads, func(name string) bool { return mirrored[name] })
+		if g.Warning != "" && (consumes || len(g.Offsets) == 0) {
+			f.warnf("group %q: %s", g.Name, g.Warning)
+		}
+		return !consumes && !g.Denied && (g.Configs == nil || !all)
+	}), nil
 }
 
-// planGroup lists a group's offsets that differ from those last copied, which it carries over to copied.
-func (g *manager) planGroup(
-	c *groupCopy, from *source.Group, targets map[sourceQueue]target, progress map[message.Queue]*progress,
-	copied map[groupQueue]int64,
-) {
-	c.Group = from.Name
-	for _, o := range from.Offsets {
-		to := targets[sourceQueue{o.Topic, o.Queue}]
-		if to.topic == nil {
-			continue
+// copyGroups copies the offsets of all groups, and the configs of groups that do not exist here.
+func (g *manager) copyGroups(ctx context.Context, c *comparison) error {
+	groups, err := readGroups(ctx, g.source, c.img, c.mirror, &c.remarks)
+	if err != nil {
+		return err
+	}
+	if c.mirror.State != image.Paused && c.mirror.State != image.Promoted {
+		if err := g.createGroups(ctx, c.img, groups, &c.remarks); err != nil {
+			return err
 		}
-		key := groupQueue{from.Name, queueOf(to.topic, to.placed)}
-		previous, known := g.offsets[key]
-		if known {
-			copied[key] = previous
-		} else {
-			previous = -1
-		}
-		end := to.placed.End
-		if at := progress[key.queue]; at == nil || to.topic.Detached || to.topic.State == image.Failed {
-			continue // the offset may refer to other records
-		} else if !to.placed.Stopped {
-			end = at.Copied
-		}
-		offset := min(o.Offset, end)
-		c.clamped = c.clamped || offset < o.Offset
-		switch {
-		case offset == previous:
-		case !known && to.topic.State == image.Promoted:
-			copied[key] = offset // only later changes count: an operator may have reset or deleted the group here
-		default:
-			c.Offsets = append(c.Offsets, copiedOffset{
-				to.topic.TopicID, key.queue.Number, offset, []byte(o.Metadata), previous,
+	}
+	c.groups = g.pairGroups(c, groups)
+	var calls errgroup.Group
+	calls.SetLimit(parallelGroups)
+	for _, group := range c.groups {
+		if len(group.offsets) > 0 {
+			calls.Go(func() error {
+				group.err = g.copyOffsets(ctx, group)
+				return nil
 			})
 		}
 	}
+	_ = calls.Wait() // each group has its own error
+	for _, group := range c.groups {
+		if group.err != nil {
+			c.problemf("the offsets of group %q are not copied: %v", group.Name, group.err)
+		}
+	}
+	return g.recordGroups(ctx, c, false)
+}
+
+// pairGroups finds the partitions that the offsets of the source's groups refer to.
+func (g *manager) pairGroups(c *comparison, groups []source.Group) (copies []*groupCopy) {
+	type sourceQueue struct {
+		topic string
+		queue source.Queue
+	}
+	partitions := map[sourceQueue]groupOffset{}
+	for _, t := range c.topics {
+		if t.State == image.Failed || t.recreated {
+			continue // the offsets may refer to other records
+		}
+		final := g.recordedGroups(t).Final
+		for i := range t.Partitions {
+			p := &t.Partitions[i]
+			o := groupOffset{
+				topic: t, index: i, limit: p.End, recorded: -1, here: -1, ended: hasEnded(t.MirrorTopic), final: final,
+			}
+			if !p.Stopped && t.progress[i] != nil {
+				o.limit = t.progress[i].Copied
+			} else if !p.Stopped {
+				continue
+			}
+			partitions[sourceQueue{t.SourceName, sourceQueueOf(p)}] = o
+		}
+	}
+	for _, from := range groups {
+		group := &groupCopy{Group: from}
+		for _, committed := range from.Offsets {
+			if o, ok := partitions[sourceQueue{committed.Topic, committed.Queue}]; ok {
+				o.source, o.metadata, o.acknowledged = committed.Offset, committed.Metadata, committed.Acknowledged
+				group.offsets = append(group.offsets, &o)
+			}
+		}
+		slices.SortFunc(group.offsets, func(a, b *groupOffset) int {
+			return cmp.Or(cmp.Compare(a.topic.Name, b.topic.Name), cmp.Compare(a.index, b.index))
+		})
+		for t, offsets := range group.byTopic() {
+			recorded := offsetsOf(g.recordedGroups(t).Groups, from.Name)
+			for _, o := range offsets {
+				if o.index < len(recorded) {
+					o.recorded = recorded[o.index]
+				}
+			}
+		}
+		copies = append(copies, group)
+	}
+	return copies
+}
+
+// copyOffsets reads a group's state here, and replaces the offsets that follow the source.
+func (g *manager) copyOffsets(ctx context.Context, group *groupCopy) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*rpc.Timeout)
+	defer cancel()
+	coordinator := g.Image().Slot(group.Name)
+	here, err := g.positionsCalls.Call(ctx, coordinator, &positionsRequest{group.Name})
+	if err != nil {
+		return err
+	}
+	committed, request := here.byQueue(), offsetsRequest{Group: group.Name}
+	for _, o := range group.offsets {
+		id := o.topic.TopicID
+		if p, ok := committed[message.Queue{Topic: message.TopicID(id), Number: o.partition()}]; ok {
+			o.here, o.copied = p.Offset, p.Copied
+		}
+		o.members, o.reads = here.Members, slices.Contains(here.Reads, id)
+		if o.copies() {
+			request.Offsets = append(request.Offsets,
+				copiedOffset{id, o.partition(), o.wanted(), []byte(o.metadata), o.here})
+		}
+	}
+	if len(request.Offsets) == 0 {
+		return nil
+	}
+	response, err := g.offsetCalls.Call(ctx, coordinator, &request)
+	if err != nil || response.Members || response.Ahead { // the group has just changed; the next round sees how
+		return err
+	}
+	for _, o := range group.offsets {
+		if o.copies() {
+			o.here, o.copied = o.wanted(), true
+		}
+	}
+	return nil
+}
+
+// recordedGroups returns the offsets of the source that are recorded for a topic.
+func (g *manager) recordedGroups(t *comparedTopic) controller.MirrorTopicGroups {
+	if remembered, ok := g.memory.groupsOf(t.TopicID); ok {
+		return remembered
+	}
+	return controller.MirrorTopicGroups{TopicID: t.TopicID, Groups: t.Groups, Final: t.GroupsFinal}
+}
+
+// offsetsOf returns the recorded offsets of a group, or nil.
+func offsetsOf(groups []image.MirrorGroup, name string) []int64 {
+	i, ok := slices.BinarySearchFunc(groups, name, func(g image.MirrorGroup, name string) int {
+		return cmp.Compare(g.Name, name)
+	})
+	if !ok {
+		return nil
+	}
+	return groups[i].Offsets
+}
+
+// recordGroups brings image.MirrorTopic.Groups up to date. They change only when a group or a topic moves, not with
+// every commit. A topic that was promoted without final offsets, as by a failover, gets those that the source has now.
+func (g *manager) recordGroups(ctx context.Context, c *comparison, switching bool) error {
+	isFinal := func(t *comparedTopic) bool { return hasEnded(t.MirrorTopic) || switching && t.State == image.Promoting }
+	wanted := map[*comparedTopic][]image.MirrorGroup{}
+	for _, group := range c.groups {
+		for t, offsets := range group.byTopic() {
+			values := slices.Repeat([]int64{-1}, len(t.Partitions))
+			copy(values, offsetsOf(g.recordedGroups(t).Groups, group.Name))
+			for _, o := range offsets {
+				if isFinal(t) {
+					values[o.index] = o.source
+				} else if group.err == nil {
+					values[o.index] = o.toRecord()
+				}
+			}
+			if slices.Max(values) >= 0 {
+				wanted[t] = append(wanted[t], image.MirrorGroup{Name: group.Name, Offsets: values})
+			}
+		}
+	}
+	same := func(a, b image.MirrorGroup) bool { return a.Name == b.Name && slices.Equal(a.Offsets, b.Offsets) }
+	var changes []controller.MirrorTopicGroups
+	for _, t := range c.topics {
+		switch old := g.recordedGroups(t); {
+		case hasEnded(t.MirrorTopic) && old.Final, switching && t.State != image.Promoting:
+		case !isFinal(t) && slices.Contains(t.progress, nil): // some offsets were left out
+		case old.Final != isFinal(t) || !slices.EqualFunc(old.Groups, wanted[t], same):
+			changes = append(changes,
+				controller.MirrorTopicGroups{TopicID: t.TopicID, Groups: wanted[t], Final: isFinal(t)})
+		}
+	}
+	return g.storeGroups(ctx, c.mirror, changes)
+}
+
+func (g *manager) storeGroups(ctx context.Context, m *image.Mirror, changes []controller.MirrorTopicGroups) error {
+	for len(changes) > 0 {
+		n := 0
+		for offsets := 0; n < len(changes) && offsets < offsetsPerAmendment; n++ {
+			for _, group := range changes[n].Groups {
+				offsets += len(group.Offsets)
+			}
+		}
+		if err := g.amend(ctx, &controller.AmendMirror{Mirror: controller.RefOf(m), Topics: changes[:n]}); err != nil {
+			return err
+		}
+		changes = changes[n:]
+	}
+	return nil
 }
 
 // createGroups copies the configs of the groups that have none here.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -12,7 +13,6 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/mirror/source"
 	"github.com/duolog/duolog/protocol/mirrorapi"
-	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/service/fault"
 	"github.com/duolog/duolog/service/rpc"
 )
@@ -25,8 +25,6 @@ const (
 	accessInterval = 30 * time.Second
 	// roundTimeout limits one step of a round that reads from the source.
 	roundTimeout = time.Minute
-	// quietPeriod is how long the source's end offsets must be unchanged before a promotion.
-	quietPeriod = 5 * time.Second
 	// completionInterval is the period of the check whether all switching partitions are writable.
 	completionInterval = 100 * time.Millisecond
 )
@@ -36,12 +34,18 @@ type observation struct {
 	LastContact time.Time `json:"lastContact"`
 	// Ends holds the source's last known end offsets by topic id, in the order of MirrorTopic.Partitions; -1 is
 	// unknown.
-	Ends     map[string][]int64 `json:"ends"`
-	Groups   []mirrorapi.Group  `json:"groups"`
-	Pending  *mirrorapi.Pending `json:"pending"`
-	Problems []string           `json:"problems"`
-	Warnings []string           `json:"warnings"`
-	Waiting  []string           `json:"waiting"`
+	Ends     map[string][]int64  `json:"ends"`
+	Groups   []mirrorapi.Group   `json:"groups"`
+	Pending  *mirrorapi.Pending  `json:"pending"`
+	Problems []string            `json:"problems"`
+	Warnings []string            `json:"warnings"`
+	Waiting  []string            `json:"waiting"`
+	Findings []mirrorapi.Finding `json:"findings,omitempty"`
+	Deleted  map[string]bool     `json:"deleted,omitempty"` // the ids of the topics that the source has deleted
+	Round    uint64              `json:"round,omitempty"`   // counts the rounds of the manager
+	Began    time.Time           `json:"began,omitzero"`    // of the round
+
+	skipped []mirrorapi.SkippedTopic
 }
 
 // manager follows the metadata of one mirror's source, and decides its promotions.
@@ -50,19 +54,33 @@ type manager struct {
 	name   string
 	source source.Source
 
-	changed      map[image.UUID]time.Time // when each topic's end offsets were first seen with their current values
-	offsets      map[groupQueue]int64     // as last copied
-	groupStates  map[string]string
+	activity     map[image.UUID]activity
 	accessCopied time.Time
-	access       remarks // of the last copy of ACLs and quotas
+	access       accessResult // of the last copy of ACLs and quotas
+	memory       memory
+	wake         chan struct{} // starts a round early
 
-	mu      sync.Mutex  // guards the fields below, whose contents are immutable
-	seen    observation // of the last round
-	summary *mirrorapi.Summary
+	mu        sync.Mutex  // guards the fields below, whose contents are immutable
+	seen      observation // of the last round
+	summary   *mirrorapi.Summary
+	begun     uint64 // the number of the latest round
+	requested bool   // a verification waits for the next round
+	stopped   bool
+	published chan struct{} // closed and replaced when seen or stopped changes
 }
 
 // remarks are the results of a round that operators should see.
-type remarks struct{ problems, warnings []string }
+type remarks struct {
+	problems, warnings []string
+	rejected           map[string]string // why topics cannot be mirrored, by name
+}
+
+func (f *remarks) reject(topic, reason string) {
+	if f.rejected == nil {
+		f.rejected = map[string]string{}
+	}
+	f.rejected[topic] = reason
+}
 
 func (f *remarks) problemf(format string, args ...any) {
 	f.problems = append(f.problems, text.Message(fmt.Sprintf(format, args...)))
@@ -83,40 +101,73 @@ func clipped(lines []string) []string {
 	return append(slices.Clone(lines[:maxRemarks]), fmt.Sprintf("and %d more", len(lines)-maxRemarks))
 }
 
-func (s *Service) serveObservation(_ context.Context, _ rpc.Origin, r *mirrorRequest) (observation, error) {
-	if m, ok := s.Image().Mirror(r.Name); ok {
+// managerOf returns the manager of a mirror if it runs on this node.
+func (s *Service) managerOf(name string) (*manager, error) {
+	if m, ok := s.Image().Mirror(name); ok {
 		if found, ok := s.managers.Load(m.ID); ok {
-			g := found.(*manager)
-			g.mu.Lock()
-			defer g.mu.Unlock()
-			return g.seen, nil
+			return found.(*manager), nil
 		}
 	}
-	return observation{}, fault.New(fault.NotLeader, "node %d does not manage the mirror yet", s.ID())
+	return nil, fault.New(fault.NotLeader, "node %d does not manage the mirror yet", s.ID())
+}
+
+func (s *Service) serveObservation(_ context.Context, _ rpc.Origin, r *mirrorRequest) (observation, error) {
+	g, err := s.managerOf(r.Name)
+	if err != nil {
+		return observation{}, err
+	}
+	return g.observed(), nil
+}
+
+// observed returns the results of the last round, with the findings that are accepted now.
+func (g *manager) observed() observation {
+	g.mu.Lock()
+	seen := g.seen
+	g.mu.Unlock()
+	seen.Findings = markAccepted(seen.Findings, g.acceptances())
+	return seen
 }
 
 func (s *Service) manage(ctx context.Context, m *image.Mirror) {
-	g := &manager{Service: s, name: m.Name, changed: map[image.UUID]time.Time{}, offsets: map[groupQueue]int64{}}
+	g := &manager{Service: s, name: m.Name, wake: make(chan struct{}, 1), published: make(chan struct{})}
 	g.seen.Waiting = []string{"the source has not been contacted yet"}
 	s.managers.Store(m.ID, g)
 	defer s.managers.CompareAndDelete(m.ID, g)
 	completion := start(ctx, g.completePromotions) // separately, because a failover must not wait for the source
 	defer completion.stop()
-	defer func() {
-		if g.source != nil {
-			g.source.Close()
-		}
-	}()
-	for ctx.Err() == nil {
+	defer g.close()
+	// The second round comes early, because the copiers start at the same time as the first.
+	for interval := promotionInterval; ctx.Err() == nil; interval = roundInterval {
 		began, img := time.Now(), s.Image()
 		if current, ok := img.Mirror(m.Name); ok && current.ID == m.ID {
 			g.round(ctx, current)
 		}
-		next := time.Now().Add(max(roundInterval, 4*time.Since(began)))
-		for pause(ctx, promotionInterval) && time.Now().Before(next) {
-			if now := s.Image(); !now.SharesMirrors(img) || len(topicsIn(now, m.Name, image.Promoting)) > 0 {
-				break
-			}
+		g.rest(ctx, img, time.Now().Add(max(interval, 4*time.Since(began))))
+	}
+}
+
+func (g *manager) close() {
+	if g.source != nil {
+		g.source.Close()
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.stopped = true
+	close(g.published)
+}
+
+// rest waits until the next round is due: at a time, after a change of the mirrors, or on request.
+func (g *manager) rest(ctx context.Context, last *image.Image, until time.Time) {
+	for time.Now().Before(until) {
+		select {
+		case <-ctx.Done():
+			return
+		case <-g.wake:
+			return
+		case <-time.After(promotionInterval):
+		}
+		if img := g.Image(); !img.SharesMirrors(last) || len(topicsIn(img, g.name, image.Promoting)) > 0 {
+			return
 		}
 	}
 }
@@ -132,19 +183,25 @@ func topicsIn(img *image.Image, mirror string, state image.MirrorState) (topics 
 
 // round brings the mirror's metadata up to date, publishes what it has seen, and logs changes of the problems.
 func (g *manager) round(ctx context.Context, m *image.Mirror) {
-	var f remarks
-	seen := g.seen
-	if err := g.follow(ctx, m, &seen, &f); err != nil {
-		f.problemf("the source is unavailable: %v", err)
-		seen.Waiting = f.problems[len(f.problems)-1:]
+	g.mu.Lock()
+	g.begun++
+	seen, requested := g.seen, g.requested
+	seen.Round, g.requested = g.begun, false
+	g.mu.Unlock()
+	seen.Began = g.Now()
+	c := &comparison{img: g.Image(), mirror: m}
+	if err := g.follow(ctx, c, &seen, requested); err != nil {
+		c.addUnavailable(err)
+		seen.Findings, seen.Waiting = c.findings, []string{c.findings[0].String()}
 	} else {
-		seen.Warnings = clipped(append(f.warnings, g.access.warnings...))
+		seen.Warnings = clipped(append(c.warnings, g.access.warnings...))
 	}
 	if ctx.Err() != nil {
 		return
 	}
-	seen.Problems = clipped(append(f.problems, g.access.problems...))
+	seen.Problems = clipped(append(c.problems, g.access.problems...))
 	img := g.Image()
+	seen.Findings = markAccepted(seen.Findings, g.acceptances())
 	progress, unreachable := g.gather(ctx, img, m.Name)
 	summary := &g.report(img, m, &seen, progress, unreachable, nil).Summary
 	g.mu.Lock()
@@ -157,10 +214,27 @@ func (g *manager) round(ctx context.Context, m *image.Mirror) {
 		g.Log.Info("mirror has recovered", "mirror", m.Name)
 	}
 	g.seen, g.summary = seen, summary
+	close(g.published)
+	g.published = make(chan struct{})
 }
 
-// follow returns an error if the source's topics cannot be listed.
-func (g *manager) follow(ctx context.Context, m *image.Mirror, seen *observation, f *remarks) error {
+func (c *comparison) addUnavailable(err error) {
+	c.problemf("the source is unavailable: %v", err)
+	f := mirrorapi.Finding{Name: sourceFinding, Text: c.problems[len(c.problems)-1], Temporary: true}
+	for t := range c.img.MirrorTopics(c.mirror.Name) {
+		f.Required = f.Required || c.follows(t) && !hasEnded(t)
+	}
+	if f.Required {
+		f.Text += "; if it is lost, switch without it"
+		f.Command = c.command("failover")
+	}
+	c.add(f)
+}
+
+// follow copies the source's metadata, compares both sides, and switches the promoting topics if nothing prevents it.
+// It returns an error if the source's topics cannot be listed.
+func (g *manager) follow(ctx context.Context, c *comparison, seen *observation, requested bool) (err error) {
+	m := c.mirror
 	if g.source == nil {
 		opened, err := g.open(m)
 		if err != nil {
@@ -168,57 +242,89 @@ func (g *manager) follow(ctx context.Context, m *image.Mirror, seen *observation
 		}
 		g.source = opened
 	}
+	if err := g.storeMemory(ctx, m); err != nil {
+		c.problemf("accepted findings and group offsets cannot be stored: %v", err)
+	}
 	asked := time.Now()
-	catalog, err := readCatalog(ctx, g.source, g.Image(), m)
-	if err != nil {
+	if c.catalog, err = readCatalog(ctx, g.source, g.Image(), m); err != nil {
 		return err
 	}
-	seen.LastContact, seen.Pending = g.Now(), catalog.Pending
-	complete := g.followTopics(ctx, m, catalog, f)
-	img := g.Image()
-	ends := g.noteEnds(img, catalog, seen)
-	progress, _ := g.gather(ctx, img, m.Name)
-	promoting := topicsIn(img, m.Name, image.Promoting)
-	waiting := g.obstacles(img, m, promoting, ends, progress, asked)
-	if !complete && m.State == image.Promoting {
-		waiting = append(waiting, "some topics of the source are not mirrored yet")
-	}
-	switching := len(waiting) == 0 && (len(promoting) > 0 || m.State == image.Promoting)
+	seen.LastContact, seen.Pending = g.Now(), c.catalog.Pending
+	g.followTopics(ctx, m, c.catalog, &c.remarks)
+	c.img = g.Image()
+	c.progress, _ = g.gather(ctx, c.img, m.Name)
+	c.pairTopics()
+	g.noteEnds(c, seen, asked)
+	promoting := topicsIn(c.img, m.Name, image.Promoting)
+	c.switching = (len(promoting) > 0 || m.State == image.Promoting) &&
+		!slices.ContainsFunc(c.topics, func(t *comparedTopic) bool { return t.State == image.Promoting && !t.idle })
 
 	// The offsets are read after the progress, so those of a switch are at least as new as its records.
-	if groups, err := g.copyGroups(ctx, img, m, progress, f); err != nil {
-		f.problemf("group offsets are not copied: %v", err)
-		waiting = append(waiting, f.problems[len(f.problems)-1])
+	groupsErr := g.copyGroups(ctx, c)
+	if groupsErr != nil {
+		c.problemf("group offsets are not copied: %v", groupsErr)
+		c.add(mirrorapi.Finding{Name: "offsets", Text: c.problems[len(c.problems)-1], Temporary: true})
 	} else {
-		seen.Groups = groups
+		seen.Groups = groupStates(c.groups)
 	}
-	if m.State != image.Paused && m.State != image.Promoted &&
-		(switching || time.Since(g.accessCopied) > accessInterval) {
-		g.access, g.accessCopied = remarks{}, time.Now()
+	if m.State == image.Promoted {
+		g.access = accessResult{}
+	} else if m.State != image.Paused && (c.switching || requested || time.Since(g.accessCopied) > accessInterval) {
+		g.access, g.accessCopied = accessResult{}, time.Now()
 		if err := g.copyAccess(ctx, &g.access); err != nil {
 			g.access.problemf("ACLs and quotas are not copied: %v", err)
-			waiting = append(waiting, g.access.problems...)
 		}
 	}
-	c := &comparison{img: img, mirror: m, catalog: catalog, progress: progress, switching: switching}
 	for _, check := range checks {
 		check(g, ctx, c)
 	}
-	for _, found := range c.findings {
-		waiting = append(waiting, found.String())
-	}
-	if seen.Waiting = clipped(waiting); switching && len(waiting) == 0 {
-		cmd := &controller.ControlMirror{
-			Mirror: controller.RefOf(m), Do: controller.Switch, All: m.State == image.Promoting,
-		}
-		for _, t := range promoting {
-			cmd.Topics = append(cmd.Topics, controller.ControlledTopic{Name: t.Name, SourceEnds: ends[t.TopicID]})
-		}
-		if err := g.propose(ctx, cmd); err != nil {
-			seen.Waiting = []string{text.Message(err.Error())}
+	seen.Findings, seen.skipped = markAccepted(c.findings, g.acceptances()), sortedSkipped(c.catalog, c.skipped)
+	seen.Waiting = c.obstacles(seen.Findings, promoting)
+	if c.switching && len(seen.Waiting) == 0 {
+		if err := g.switchTopics(ctx, c, promoting, groupsErr == nil); err != nil {
+			seen.Waiting = []string{text.Message(fmt.Sprintf("%v: %s", err, c.command("promote")))}
 		}
 	}
 	return nil
+}
+
+func sortedSkipped(c *source.Catalog, more []mirrorapi.SkippedTopic) []mirrorapi.SkippedTopic {
+	all := append(append([]mirrorapi.SkippedTopic{}, c.Skipped...), more...)
+	slices.SortFunc(all, func(a, b mirrorapi.SkippedTopic) int { return strings.Compare(a.Name, b.Name) })
+	return all
+}
+
+// obstacles lists what the promoting topics are waiting for or, if there are none, what all others would.
+func (c *comparison) obstacles(findings []mirrorapi.Finding, promoting []*image.MirrorTopic) (lines []string) {
+	if c.mirror.State == image.Promoted {
+		return nil
+	}
+	all := len(promoting) == 0 || c.mirror.State == image.Promoting
+	scope := promotionScope(c.img, c.mirror.Name, promoting, all)
+	for _, f := range append(open(findings, scope), concerning(c.delays, scope)...) {
+		lines = append(lines, f.String())
+	}
+	return clipped(lines)
+}
+
+// switchTopics ends the copy of the promoting topics. If the groups are known, it first records their offsets.
+func (g *manager) switchTopics(ctx context.Context, c *comparison, promoting []*image.MirrorTopic, known bool) error {
+	if known {
+		if err := g.recordGroups(ctx, c, true); err != nil {
+			return err
+		}
+	}
+	cmd := &controller.ControlMirror{
+		Mirror: controller.RefOf(c.mirror), Do: controller.Switch, All: c.mirror.State == image.Promoting,
+	}
+	for _, t := range promoting {
+		ends := slices.Repeat([]int64{-1}, len(t.Partitions)) // of a topic that was deleted here
+		if last, ok := g.activity[t.TopicID]; ok {
+			ends = last.ends
+		}
+		cmd.Topics = append(cmd.Topics, controller.ControlledTopic{Name: t.Name, SourceEnds: ends})
+	}
+	return g.propose(ctx, cmd)
 }
 
 func readCatalog(ctx context.Context, from source.Source, img *image.Image, m *image.Mirror) (*source.Catalog, error) {
@@ -231,81 +337,24 @@ func readCatalog(ctx context.Context, from source.Source, img *image.Image, m *i
 	return from.Catalog(ctx, selection)
 }
 
-// noteEnds returns the end offsets in a catalog, or -1 for a partition that it lacks, and updates the last known ones.
-func (g *manager) noteEnds(img *image.Image, c *source.Catalog, seen *observation) map[image.UUID][]int64 {
-	topics := map[string]*source.Topic{}
-	for i := range c.Topics {
-		topics[c.Topics[i].SourceName] = &c.Topics[i]
-	}
-	current, known, changed := map[image.UUID][]int64{}, map[string][]int64{}, map[image.UUID]time.Time{}
-	for t := range img.MirrorTopics(g.name) {
-		byQueue := map[source.Queue]int64{}
-		if found := topics[t.SourceName]; found != nil && found.ID == t.SourceID && found.Unsupported == "" {
-			for _, p := range found.Partitions {
-				byQueue[p.Queue] = p.End + 1
-			}
-		}
+// noteEnds updates the last known end offsets, and finds the idle topics. The catalog was requested at the time asked.
+func (g *manager) noteEnds(c *comparison, seen *observation, asked time.Time) {
+	known, deleted, activities := map[string][]int64{}, map[string]bool{}, map[image.UUID]activity{}
+	for _, t := range c.topics {
 		id := image.FormatUUID(t.TopicID)
-		ends, before := make([]int64, len(t.Partitions)), seen.Ends[id]
-		known[id] = make([]int64, len(ends))
-		for i, p := range t.Partitions {
-			ends[i] = byQueue[source.Queue{Broker: p.Broker, Number: p.Queue}] - 1
-			if known[id][i] = ends[i]; ends[i] < 0 && i < len(before) {
-				known[id][i] = before[i]
+		t.lastEnds = t.ends()
+		for i, end := range seen.Ends[id] {
+			if i < len(t.lastEnds) && t.lastEnds[i] < 0 {
+				t.lastEnds[i] = end
 			}
 		}
-		if current[t.TopicID], changed[t.TopicID] = ends, time.Now(); slices.Equal(ends, before) {
-			changed[t.TopicID] = g.changed[t.TopicID]
+		known[id] = t.lastEnds
+		if t.source == nil && len(t.Partitions) > 0 && c.isDeleted(t, 0) {
+			deleted[id] = true
 		}
-		if found := topics[t.SourceName]; found != nil && len(found.Partitions) > len(ends) {
-			changed[t.TopicID] = time.Now() // a new partition is not mirrored yet
-		}
+		activities[t.TopicID], t.idle = g.activity[t.TopicID].next(t, asked, time.Now())
 	}
-	seen.Ends, g.changed = known, changed
-	return current
-}
-
-// obstacles lists what the promoting topics are waiting for or, if there are none, what all others would. ends were
-// read after the time asked.
-func (g *manager) obstacles(
-	img *image.Image, m *image.Mirror, promoting []*image.MirrorTopic, ends map[image.UUID][]int64,
-	progress map[message.Queue]*progress, asked time.Time,
-) (waiting []string) {
-	for t := range img.MirrorTopics(m.Name) {
-		if t.State == image.Switching || t.State == image.Promoted ||
-			len(promoting) > 0 && m.State != image.Promoting && t.State != image.Promoting {
-			continue
-		}
-		if reason := obstacle(t, ends[t.TopicID], progress, asked.Sub(g.changed[t.TopicID])); reason != "" {
-			waiting = append(waiting, fmt.Sprintf("topic %q %s", t.Name, reason))
-		}
-	}
-	return waiting
-}
-
-func obstacle(t *image.MirrorTopic, ends []int64, progress map[message.Queue]*progress, quiet time.Duration) string {
-	if t.State == image.Failed || t.State == image.Paused {
-		return "is " + t.State.String()
-	}
-	if slices.Contains(ends, -1) {
-		return "is not fully available at the source"
-	}
-	for i := range t.Partitions {
-		switch p := progress[queueOf(t, &t.Partitions[i])]; {
-		case p == nil || !p.Verified:
-			return "has partitions that are not being copied"
-		case p.Copied < ends[i]:
-			return "is not fully copied"
-		case p.Copied > ends[i]:
-			quiet = 0
-		case p.Open && quiet >= quietPeriod:
-			return "has an open transaction at the source"
-		}
-	}
-	if quiet < quietPeriod {
-		return fmt.Sprintf("has not been idle at the source for %v", quietPeriod)
-	}
-	return ""
+	seen.Ends, seen.Deleted, g.activity = known, deleted, activities
 }
 
 // completePromotions marks switching topics as promoted once all their queues are writable.

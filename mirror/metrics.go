@@ -21,8 +21,13 @@ var gauges = []struct {
 		func(s *mirrorapi.Summary) float64 { return float64(len(s.Problems)) }},
 	{gauge("failed_topics", "Topics whose copy cannot continue."),
 		func(s *mirrorapi.Summary) float64 { return float64(s.TopicStates[mirrorapi.Failed]) }},
-	{gauge("lost_offsets", "Offsets that the source deleted before they were copied."),
+	{gauge("lost_offsets", "Offsets that the source deleted before they were copied, and undeliverable messages."),
 		func(s *mirrorapi.Summary) float64 { return float64(s.Lost) }},
+}
+
+// unhealthy is exported by every node, so that an alert on it always has data.
+var unhealthy = metrics.Family{
+	Name: "duolog_mirror_unhealthy", Help: "Mirrors that this node manages and that have problems.",
 }
 
 func gauge(name, help string) metrics.Family {
@@ -45,6 +50,13 @@ func (s *Service) registerMetrics() {
 			}
 			g.mu.Unlock()
 		}
+		troubled := 0
+		for _, summary := range summaries {
+			if len(summary.Problems) > 0 {
+				troubled++
+			}
+		}
+		show(&unhealthy, float64(troubled))
 		for i := range gauges {
 			for _, summary := range summaries {
 				show(&gauges[i].Family, gauges[i].value(summary), summary.Name)

@@ -45,6 +45,10 @@ type Service struct {
 	progressCalls    *rpc.Method[mirrorRequest, []progress]
 	observationCalls *rpc.Method[mirrorRequest, observation]
 	offsetCalls      *rpc.Method[offsetsRequest, offsetsResponse]
+	positionsCalls   *rpc.Method[positionsRequest, positions]
+	verifyCalls      *rpc.Method[verifyRequest, verifyResponse]
+	recordsCalls     *rpc.Method[recordsPosition, recordsResponse]
+	defaultsCalls    *rpc.Method[struct{}, map[string]string]
 
 	readers  sync.Map // message.Queue → *partition that is being read
 	managers sync.Map // mirror id → *manager
@@ -56,6 +60,10 @@ func New(c Config) *Service {
 	s.progressCalls = rpc.Provide(c.Calls, "mirror progress", s.serveProgress).Bulk()
 	s.observationCalls = rpc.Provide(c.Calls, "mirror observation", s.serveObservation).Bulk()
 	s.offsetCalls = rpc.Provide(c.Calls, "mirror offsets", s.serveOffsets)
+	s.positionsCalls = rpc.Provide(c.Calls, "mirror positions", s.servePositions).Bulk()
+	s.verifyCalls = rpc.Provide(c.Calls, "mirror verify", s.serveVerify).Bulk()
+	s.recordsCalls = rpc.Provide(c.Calls, "mirror records", s.serveRecords)
+	s.defaultsCalls = rpc.Provide(c.Calls, "mirror defaults", s.serveDefaults)
 	s.registerMetrics()
 	s.Go(s.watchShards)
 	return s
@@ -188,7 +196,7 @@ func (s *Service) plan(
 // sourceKey changes with the mirror's identity and connection settings.
 func sourceKey(m *image.Mirror) string {
 	var key strings.Builder
-	fmt.Fprintf(&key, "%x %+v ", m.ID, m.Source)
+	fmt.Fprintf(&key, "%x %+v %q ", m.ID, m.Source, m.Cluster)
 	key.WriteString(string(m.Source.Secrets)) // fmt redacts them
 	return key.String()
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"sync"
+	"time"
 
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/kraft/controller"
@@ -27,13 +28,25 @@ type partition struct {
 	cursor             source.Cursor
 	writer             *rocketcore.MirrorWriter // only while copying
 	start, sourceStart int64
-	dropped            bool // it has failed in this session
+	dropped            bool      // it has failed in this session
+	lateWrite          time.Time // when it was last reported
 
 	mu        sync.Mutex // guards the fields below, which progress reports
 	sourceEnd int64      // -1 if unknown
 	verified  bool       // the last read has succeeded
 	err       string
+	denied    bool
+	produced  int64 // see progress.Produced
 }
+
+// Parts of the texts of events, by which findings recognize them.
+const (
+	undeliverableEvent = "too large for RocketMQ consumers"
+	lateWriteEvent     = "a producer wrote to the source after the promotion"
+)
+
+// lateWriteInterval is how often a partition reports that producers still write to the source.
+const lateWriteInterval = 5 * time.Second
 
 // begin positions the cursor by the replicated state.
 func (p *partition) begin(ctx context.Context) (err error) {
@@ -81,6 +94,9 @@ func (p *partition) take(ctx context.Context, chunk *source.Chunk) (bytes int, e
 			return 0, err
 		}
 	}
+	if err := p.reportContents(ctx, chunk); err != nil {
+		return 0, err
+	}
 	records := 0
 	for i := range chunk.Batches {
 		bytes, records = bytes+len(chunk.Batches[i].Batch), records+chunk.Batches[i].Batch.Count()
@@ -99,7 +115,28 @@ func (p *partition) take(ctx context.Context, chunk *source.Chunk) (bytes int, e
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.sourceEnd, p.verified, p.err = chunk.End, true, ""
+	p.denied, p.produced = false, max(p.produced, chunk.Produced)
 	return bytes, nil
+}
+
+// reportContents stores the events of a chunk. That precedes storing the chunk, so a crash loses none.
+func (p *partition) reportContents(ctx context.Context, chunk *source.Chunk) error {
+	for _, offset := range chunk.Oversized {
+		err := p.report(ctx, false, 1, fmt.Sprintf("the message at offset %d is %s", offset, undeliverableEvent))
+		if err != nil {
+			return err
+		}
+	}
+	if p.job != trailing || chunk.Produced == 0 || time.Since(p.lateWrite) < lateWriteInterval {
+		return nil
+	}
+	err := p.copier.propose(ctx, &controller.ReportMirror{Reports: []controller.MirrorReport{{
+		TopicID: p.topic.TopicID, Events: []image.MirrorEvent{{Partition: -1, Text: lateWriteEvent}},
+	}}})
+	if err == nil {
+		p.lateWrite = time.Now()
+	}
+	return err
 }
 
 // copy proposes a chunk's batches. The writer's Wait reports errors.
@@ -137,6 +174,7 @@ func (p *partition) setError(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.verified, p.err = false, text.Message(err.Error())
+	p.denied = errors.Is(err, source.ErrDenied)
 }
 
 // report stores an event in the metadata.

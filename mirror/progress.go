@@ -28,6 +28,10 @@ type progress struct {
 	SourceEnd int64      `json:"sourceEnd"`          // as of the last read, or -1
 	Verified  bool       `json:"verified,omitempty"` // the last read has succeeded
 	Err       string     `json:"err,omitempty"`
+	Denied    bool       `json:"denied,omitempty"` // Err is source.ErrDenied
+	Start     int64      `json:"start,omitempty"`
+	// Produced is the last source.Chunk.Produced that the copier has seen. It is nil for a Kafka source.
+	Produced *int64 `json:"produced,omitempty"`
 }
 
 func (s *Service) serveProgress(ctx context.Context, from rpc.Origin, r *mirrorRequest) (all []progress, _ error) {
@@ -50,7 +54,7 @@ func (s *Service) serveProgress(ctx context.Context, from rpc.Origin, r *mirrorR
 			}
 			p := progress{
 				Topic: t.TopicID, Partition: q.Number, Copied: int64(state.Until), Time: state.Time, SourceEnd: -1,
-				Open: state.Active && bounds.Stable < bounds.End, Writable: !state.Active,
+				Open: state.Active && bounds.Stable < bounds.End, Writable: !state.Active, Start: int64(bounds.Start),
 			}
 			if placed.Stopped {
 				p.Copied = lateOffset(store, q, placed)
@@ -59,6 +63,10 @@ func (s *Service) serveProgress(ctx context.Context, from rpc.Origin, r *mirrorR
 				reader := found.(*partition)
 				reader.mu.Lock()
 				p.SourceEnd, p.Verified, p.Err = reader.sourceEnd, reader.verified, reader.err
+				p.Denied = reader.denied
+				if placed.Broker != "" {
+					p.Produced = new(reader.produced)
+				}
 				reader.mu.Unlock()
 			}
 			all = append(all, p)

@@ -17,7 +17,8 @@ import (
 func (s *Service) List(ctx context.Context) ([]mirrorapi.Summary, error) {
 	all, img := []mirrorapi.Summary{}, s.current(ctx)
 	for m := range img.Mirrors() {
-		all = append(all, s.status(ctx, img, m, nil).Summary)
+		seen, progress, problems := s.observe(ctx, img, m)
+		all = append(all, s.report(img, m, seen, progress, problems, nil).Summary)
 	}
 	return all, ctx.Err()
 }
@@ -81,7 +82,11 @@ func (s *Service) Status(ctx context.Context, name string, q *mirrorapi.Query) (
 		return nil, invalid("the topics have %d partitions, and at most %d can be listed: select fewer topics",
 			partitions, maxDetails)
 	}
-	return s.status(ctx, img, m, shown), nil
+	seen, progress, problems := s.observe(ctx, img, m)
+	status := s.report(img, m, seen, progress, problems, shown)
+	findings := open(seen.Findings, selector(topics, q.All()))
+	status.Findings = append(status.Findings, findings[:min(len(findings), maxRemarks)]...)
+	return status, nil
 }
 
 // observe returns what the manager knows, and what the shard leaders do.
@@ -99,13 +104,6 @@ func (s *Service) observe(
 		}
 	}
 	return &seen, progress, problems
-}
-
-func (s *Service) status(
-	ctx context.Context, img *image.Image, m *image.Mirror, shown map[string]bool,
-) *mirrorapi.Status {
-	seen, progress, problems := s.observe(ctx, img, m)
-	return s.report(img, m, seen, progress, problems, shown)
 }
 
 // sourceEnd returns the last known end offset of a topic's i-th partition at the source, or -1.
@@ -131,13 +129,18 @@ func (s *Service) report(
 			TLS: m.Source.TLS, Created: time.UnixMilli(m.Created).UTC(), State: m.State.String(),
 			TopicStates: map[string]int{}, BytesPerSecond: m.BytesPerSecond, LastContact: seen.LastContact.UTC(),
 		},
-		Selection: mirrorapi.Selection{Topics: m.Topics, Pattern: m.Pattern}, Exclude: m.Exclude,
+		Selection: mirrorapi.Selection{Topics: m.Topics, Pattern: m.Pattern}, Exclude: m.Exclude, Cluster: m.Cluster,
 		Topics: []mirrorapi.Topic{}, Groups: append([]mirrorapi.Group{}, seen.Groups...), Pending: seen.Pending,
 		Warnings: clipped(seen.Warnings), Waiting: clipped(seen.Waiting), Findings: []mirrorapi.Finding{},
 	}
 	f := remarks{problems: slices.Concat(seen.Problems, problems)}
+	for _, found := range open(seen.Findings, selector(nil, true)) {
+		if !found.Temporary && !found.Required { // reportTopic describes a copy that has stopped
+			f.problems = append(f.problems, found.String())
+		}
+	}
 	for t := range img.MirrorTopics(m.Name) {
-		if _, exists := img.TopicByID(t.TopicID); !exists && t.State == image.Promoted {
+		if _, exists := img.TopicByID(t.TopicID); !exists {
 			continue
 		}
 		topic := s.reportTopic(m, t, seen, progress, shown[t.Name], &f)
@@ -183,7 +186,8 @@ func (s *Service) reportTopic(
 		placed := &t.Partitions[i]
 		at := progress[queueOf(t, placed)]
 		p := mirrorapi.Partition{
-			Partition: placed.Partition, Source: describeQueue(placed), Copied: -1, SourceEnd: seen.sourceEnd(t, i, at),
+			Partition: placed.Partition, Source: sourceQueueOf(placed).String(), Copied: -1,
+			SourceEnd: seen.sourceEnd(t, i, at),
 		}
 		if at != nil {
 			p.Copied, p.Error = max(at.Copied, placed.Start), at.Err
@@ -221,11 +225,10 @@ func (s *Service) reportTopic(
 	switch {
 	case t.State == image.Failed && len(t.Events) > 0:
 		f.problemf("topic %q has failed: %s; delete the topic to copy it again", t.Name, t.Events[len(t.Events)-1].Text)
+	case t.State == image.Promoted && seen.Deleted[image.FormatUUID(t.TopicID)]: // nothing more can arrive
 	case len(failing) > 0:
 		f.problemf("topic %q: %d of %d partitions are not being copied; partition %d: %s", t.Name, len(failing),
 			len(t.Partitions), failing[0].Partition, failing[0].Error)
-	case t.State == image.Promoted && !t.Detached && m.Source.Protocol == image.ByKafka && r.Offsets > 0:
-		f.problemf("topic %q is promoted, but its source has %d later offsets, which are not copied", t.Name, r.Offsets)
 	}
 	return r
 }

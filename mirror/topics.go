@@ -17,17 +17,16 @@ import (
 // partitionsPerCommand limits the partitions of a MirrorTopics command, unless one topic has more.
 const partitionsPerCommand = controller.MaxQueuesPerCommand
 
-// followTopics creates and updates the copies of a catalog's topics. It reports whether all of them are mirrored.
-func (g *manager) followTopics(ctx context.Context, m *image.Mirror, c *source.Catalog, f *remarks) (complete bool) {
+// followTopics creates and updates the copies of a catalog's topics.
+func (g *manager) followTopics(ctx context.Context, m *image.Mirror, c *source.Catalog, f *remarks) {
 	if m.KeepBrokerNames && m.State != image.Promoted {
 		for _, shard := range g.missingShards(g.Image(), c) {
 			if err := g.propose(ctx, shard); err != nil {
 				f.problemf("the shard for broker %q cannot be created: %v", shard.Shard.Name, err)
-				return false
+				return
 			}
 		}
 	}
-	before := len(f.problems)
 	commands, recreated := g.planTopics(g.Image(), m, c, f)
 	if len(recreated) > 0 {
 		if err := g.propose(ctx, &controller.ReportMirror{Reports: recreated}); err != nil {
@@ -46,10 +45,9 @@ func (g *manager) followTopics(ctx context.Context, m *image.Mirror, c *source.C
 			f.problemf("%d topics cannot be created or updated: %v", len(cmd.Topics), err)
 		}
 	}
-	return len(f.problems) == before
 }
 
-// accepted returns the topics of a command that the controller accepts, and records the others as problems.
+// accepted returns the topics of a command that the controller accepts, and records the others as rejected.
 func accepted(img *image.Image, cmd *controller.MirrorTopics, f *remarks) (topics []controller.SourceTopic) {
 	_, decided := controller.Decide(img, cmd, 0)
 	result, ok := decided.(*controller.MirrorTopicsResult)
@@ -59,7 +57,7 @@ func accepted(img *image.Image, cmd *controller.MirrorTopics, f *remarks) (topic
 	}
 	for i, outcome := range result.Topics {
 		if outcome.Err != nil {
-			f.problemf("topic %q cannot be mirrored: %v", cmd.Topics[i].SourceName, outcome.Err)
+			f.reject(cmd.Topics[i].Name, outcome.Err.Error())
 		} else {
 			topics = append(topics, cmd.Topics[i])
 		}
@@ -84,7 +82,7 @@ func (s *Service) planTopics(
 			_, exists = img.TopicByID(old.TopicID)
 		}
 		switch {
-		case known && (old.State == image.Switching || old.State == image.Promoted):
+		case known && hasEnded(old):
 			continue
 		case exists && old.SourceID != t.ID && old.State != image.Failed && t.ID != (image.UUID{}):
 			recreated = append(recreated, controller.MirrorReport{
@@ -96,12 +94,15 @@ func (s *Service) planTopics(
 			!exists && (m.State == image.Paused || m.State == image.Promoted):
 			continue
 		case t.Unsupported != "":
-			f.problemf("topic %q cannot be mirrored: %s", t.SourceName, t.Unsupported)
+			f.reject(t.Name, t.Unsupported)
 			continue
 		}
 		configs := supportedConfigs(img, t, defaults, f)
+		if exists {
+			keepOwnConfigs(img, old, configs)
+		}
 		if exists && len(old.Partitions) >= len(t.Partitions) && maps.Equal(old.Configs, configs) &&
-			!hasNewQueue(old, t) {
+			len(newQueues(old, t)) == 0 {
 			continue
 		}
 		if slices.ContainsFunc(t.Partitions, func(p source.Partition) bool { return p.End < 0 }) {
@@ -122,12 +123,25 @@ func (s *Service) planTopics(
 	return commands, recreated
 }
 
-func hasNewQueue(old *image.MirrorTopic, t *source.Topic) bool {
+// newQueues returns the partitions of the source that have no copy.
+func newQueues(old *image.MirrorTopic, t *source.Topic) []source.Partition {
 	have := map[source.Queue]bool{}
-	for _, p := range old.Partitions {
-		have[source.Queue{Broker: p.Broker, Number: p.Queue}] = true
+	for i := range old.Partitions {
+		have[sourceQueueOf(&old.Partitions[i])] = true
 	}
-	return slices.ContainsFunc(t.Partitions, func(p source.Partition) bool { return !have[p.Queue] })
+	return slices.DeleteFunc(slices.Clone(t.Partitions), func(p source.Partition) bool { return have[p.Queue] })
+}
+
+// keepOwnConfigs removes from the source's configs the data configs that only an operator has set on the copy. Earlier
+// releases did not copy the source's defaults, so these are not changes of the source.
+func keepOwnConfigs(img *image.Image, t *image.MirrorTopic, configs map[string]string) {
+	topic, _ := img.TopicByID(t.TopicID)
+	for _, name := range source.DataConfigs {
+		_, followed := t.Configs[name]
+		if _, own := topic.Configs[name]; own && !followed {
+			delete(configs, name)
+		}
+	}
 }
 
 // supportedConfigs returns the configs that the copy can have, and warns about the others.
@@ -136,6 +150,9 @@ func supportedConfigs(img *image.Image, t *source.Topic, d controller.Defaults, 
 	for _, name := range slices.Sorted(maps.Keys(t.Configs)) {
 		if err := controller.CheckTopicConfig(img, t.Name, name, t.Configs[name], d); err != nil {
 			f.warnf("a config is not copied: %v", err)
+			if name == image.MaxMessageBytes {
+				configs[name] = fmt.Sprint(d.MaxMessageBytes) // the closest value
+			}
 		} else {
 			configs[name] = t.Configs[name]
 		}
@@ -147,7 +164,7 @@ func supportedConfigs(img *image.Image, t *source.Topic, d controller.Defaults, 
 // same name if there is one. Otherwise brokers map to shards in the order of their names, so that a producer that picks
 // a queue by its index in the route picks the same one.
 func place(img *image.Image, t *source.Topic) (placed []controller.SourcePartition) {
-	shards := slices.SortedFunc(img.Shards(), func(a, b *image.Shard) int { return strings.Compare(a.Name, b.Name) })
+	shards := shardsByName(img)
 	var brokers []string
 	for _, p := range t.Partitions {
 		brokers = append(brokers, p.Broker)
@@ -179,6 +196,10 @@ func place(img *image.Image, t *source.Topic) (placed []controller.SourcePartiti
 	return placed
 }
 
+func shardsByName(img *image.Image) []*image.Shard {
+	return slices.SortedFunc(img.Shards(), func(a, b *image.Shard) int { return strings.Compare(a.Name, b.Name) })
+}
+
 // unknownBrokers returns the RocketMQ brokers of a catalog that no shard is named after.
 func unknownBrokers(img *image.Image, c *source.Catalog) []string {
 	names := map[string]bool{}
@@ -205,9 +226,4 @@ func (s *Service) missingShards(img *image.Image, c *source.Catalog) (commands [
 		}
 	}
 	return commands
-}
-
-// describeQueue names a partition's counterpart in reports.
-func describeQueue(p *image.MirrorPartition) string {
-	return fmt.Sprint(source.Queue{Broker: p.Broker, Number: p.Queue})
 }

@@ -180,6 +180,7 @@ func (d *doctor) examine(ctx context.Context) error {
 	if now.leaderless == nil && now.denied == nil {
 		d.checkPlacement(ctx, c)
 		d.checkUpgrade(ctx, c)
+		d.checkMirrors(ctx)
 	}
 	switch {
 	case now.closed > 0:

@@ -22,7 +22,7 @@ func newMirror() *cobra.Command {
 	}
 	m := &mirrorCommands{}
 	m.flags(cmd)
-	cmd.AddCommand(m.create(), m.list(), m.status(), m.update(),
+	cmd.AddCommand(m.create(), m.list(), m.status(), m.verify(), m.accept(), m.update(),
 		m.control(mirrorapi.Pause, "paused", "Stop copying until resume"),
 		m.control(mirrorapi.Resume, "resumed", "Continue a paused or failed copy, or cancel a waiting promotion"),
 		m.promote(), m.failover(), m.delete())
@@ -77,7 +77,8 @@ func (m *mirrorCommands) delete() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "delete NAME", Short: "Delete a mirror, or remove topics from it",
 		Long: `Delete a mirror, or remove the selected topics from it. Promoted topics stay, and so do copied group offsets,
-ACLs and quotas. The source is not changed.`,
+ACLs and quotas. The source is not changed. The command compares the promoted topics with the source once more, and
+fails if there are findings, such as later writes there, that are not accepted.`,
 		Example: "  duolog mirror delete old\n  duolog mirror delete old --topic scratch --delete-topics",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -90,17 +91,19 @@ ACLs and quotas. The source is not changed.`,
 	addSelection(cmd, &r.Selection)
 	cmd.Flags().BoolVar(&r.DeleteTopics, "delete-topics", false, "also delete the copies that are not promoted")
 	cmd.Flags().BoolVar(&r.Force, "force", false,
-		"give up the delayed and half messages that a RocketMQ source still holds")
+		"disregard all findings, and give up the delayed and half messages that a RocketMQ source still holds")
+	addAccept(cmd, &r.Findings)
 	return cmd
 }
 
 func (m *mirrorCommands) promote() *cobra.Command {
 	return m.takeOver(&cobra.Command{
 		Use: "promote NAME", Short: "Make the copies writable once the source is idle and fully copied",
-		Long: `Make the copies writable without losing or repeating a record. Stop the source's producers first.
-The promotion waits until the source's end offsets have not changed for five seconds, all records and group offsets are
-copied, and no transaction is open. The selected topics then switch together. If this command is interrupted, the
-promotion goes on waiting; duolog mirror resume cancels it.`,
+		Long: `Make the copies writable without losing or repeating a record. Stop the source's clients first.
+The command compares both sides like verify does, and fails at a finding that is not accepted. It waits until
+producers have not written for five seconds, consumers have left, all records and group offsets are copied, and no
+transaction is open. The selected topics then switch together. If this command is interrupted, the promotion goes on
+waiting; duolog mirror resume cancels it.`,
 		Example: "  duolog mirror promote old\n  duolog mirror promote old --pattern 'billing\\..*'",
 	}, mirrorapi.Promote)
 }
@@ -122,6 +125,9 @@ func (m *mirrorCommands) takeOver(cmd *cobra.Command, action string) *cobra.Comm
 	r := mirrorapi.Alter{Action: action}
 	wait := cmd.Flags().Duration("wait", 10*time.Minute, "how long to wait until the topics are writable")
 	addSelection(cmd, &r.Selection)
+	if action == mirrorapi.Promote {
+		addAccept(cmd, &r.Findings)
+	}
 	cmd.Args = cobra.ExactArgs(1)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := m.alter(cmd, args[0], r); err != nil {
@@ -135,16 +141,21 @@ func (m *mirrorCommands) takeOver(cmd *cobra.Command, action string) *cobra.Comm
 			} else if err == nil {
 				waiting, err = waitingFor(&s, r.All())
 			}
+			if waiting != "" && err == nil && action == mirrorapi.Promote {
+				if err := m.checkBlocked(cmd, &s, r.Selection); err != nil {
+					return err
+				}
+			}
 			switch {
 			case waiting == "" && err != nil:
 				return err
 			case waiting == "":
 				return m.print(cmd.OutOrStdout(), s, func(w writer) error { return printMirror(w, &s) })
 			case time.Now().After(until):
-				return fmt.Errorf("after %v, the promotion is still waiting: %s (duolog mirror resume cancels it)",
-					*wait, waiting)
+				return fmt.Errorf("after %v, the promotion is still waiting (to cancel: duolog mirror resume %s): %s",
+					*wait, args[0], waiting)
 			case waiting != shown:
-				fmt.Fprintln(cmd.ErrOrStderr(), "waiting:", waiting)
+				printLabeled(cmd.ErrOrStderr(), "waiting", strings.Split(waiting, "\n"))
 				shown = waiting
 			}
 			select {
@@ -157,7 +168,7 @@ func (m *mirrorCommands) takeOver(cmd *cobra.Command, action string) *cobra.Comm
 	return cmd
 }
 
-// waitingFor returns what a promotion waits for, or "" if it is complete.
+// waitingFor returns what a promotion waits for, one reason per line, or "" if it is complete.
 func waitingFor(s *mirrorapi.Status, all bool) (string, error) {
 	complete := !all || s.State == mirrorapi.Promoted
 	for _, t := range s.Topics {
@@ -166,8 +177,8 @@ func waitingFor(s *mirrorapi.Status, all bool) (string, error) {
 		case mirrorapi.Promoting, mirrorapi.Switching:
 			complete = false
 		default:
-			return "", fmt.Errorf("the promotion has stopped: topic %q is %s; see duolog mirror status", t.Name,
-				t.State)
+			return "", fmt.Errorf("the promotion has stopped: topic %q is %s; see duolog mirror status %s", t.Name,
+				t.State, s.Name)
 		}
 	}
 	switch n := min(len(s.Waiting), 3); {
@@ -176,6 +187,6 @@ func waitingFor(s *mirrorapi.Status, all bool) (string, error) {
 	case n == 0:
 		return "the source is being checked", nil
 	default:
-		return strings.Join(s.Waiting[:n], "; "), nil
+		return strings.Join(s.Waiting[:n], "\n"), nil
 	}
 }

@@ -89,6 +89,11 @@ func sourceOf(cmd *cobra.Command) (*mirrorapi.Source, error) {
 
 var errNoSource = fmt.Errorf("%w: name the source with --from-kafka or --from-rocketmq", errUsage)
 
+const (
+	excludeUsage = "leave out the topics whose whole name matches this regular expression"
+	clusterUsage = "clusters to copy if the RocketMQ name server has several, separated by commas"
+)
+
 // throttleOf returns nil if --throttle is not given.
 func throttleOf(cmd *cobra.Command) (*int64, error) {
 	f := cmd.Flags().Lookup("throttle")
@@ -142,7 +147,8 @@ encrypted, which requires rocketmq.password.key.file on all nodes. For RocketMQ,
 	flags := cmd.Flags()
 	addSourceFlags(flags)
 	addSelection(cmd, &r.Selection)
-	flags.StringVar(&r.Exclude, "exclude", "", "leave out the topics whose whole name matches this regular expression")
+	flags.StringVar(&r.Exclude, "exclude", "", excludeUsage)
+	flags.StringVar(&r.Cluster, "cluster", "", clusterUsage)
 	flags.BoolVar(&r.DryRun, "dry-run", false, "list what would be copied and what cannot be, and change nothing")
 	flags.BoolVar(&r.NoACLs, "no-acls", false, "do not copy ACLs")
 	flags.BoolVar(&r.NoQuotas, "no-quotas", false, "do not copy quotas")
@@ -162,6 +168,7 @@ func printPreflight(w writer, name string, p *mirrorapi.Preflight) error {
 	fmt.Fprintf(w, "\ngroups: %s\n", text.Printable(orDash(strings.Join(p.Groups, ", "))))
 	fmt.Fprintf(w, "ACLs: %d, quotas: %d\n", p.ACLs, p.Quotas)
 	printPending(w, p.Pending)
+	printSkipped(w, p.Skipped)
 	printLabeled(w, "warning", p.Warnings)
 	printLabeled(w, "error", p.Errors)
 	outcome := "nothing was changed"
@@ -173,13 +180,20 @@ func printPreflight(w writer, name string, p *mirrorapi.Preflight) error {
 }
 
 func (m *mirrorCommands) update() *cobra.Command {
+	var exclude, cluster string
 	cmd := &cobra.Command{
-		Use: "update NAME", Short: "Change a mirror's throttle, or the addresses and credentials of its source",
-		Long: `Change a mirror's throttle, or the addresses and credentials of its source. The source flags replace all previous
-ones, so repeat those that stay.`,
+		Use: "update NAME", Short: "Change a mirror's throttle or selection, or how it connects to its source",
+		Long: `Change a mirror's throttle, its excluded topics, its RocketMQ clusters, or the addresses and
+credentials of its source. The source flags replace all previous ones, so repeat those that stay.`,
 		Example: "  duolog mirror update old --throttle 200MiB", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			r := mirrorapi.Alter{Action: mirrorapi.Update}
+			if cmd.Flags().Changed("exclude") {
+				r.Exclude = &exclude
+			}
+			if cmd.Flags().Changed("cluster") {
+				r.Cluster = &cluster
+			}
 			if r.Source, err = sourceOf(cmd); err != nil {
 				return err
 			}
@@ -193,6 +207,8 @@ ones, so repeat those that stay.`,
 		},
 	}
 	addSourceFlags(cmd.Flags())
+	cmd.Flags().StringVar(&exclude, "exclude", "", excludeUsage)
+	cmd.Flags().StringVar(&cluster, "cluster", "", clusterUsage)
 	cmd.MarkFlagsMutuallyExclusive("from-kafka", "from-rocketmq")
 	return cmd
 }

@@ -149,7 +149,13 @@ func printMirror(w writer, s *mirrorapi.Status) error {
 	printPending(w, s.Pending)
 	printLabeled(w, "warning", s.Warnings)
 	printLabeled(w, "problem", s.Problems)
-	printLabeled(w, "a promotion waits", s.Waiting)
+	printLabeled(w, "a promotion waits",
+		slices.DeleteFunc(slices.Clone(s.Waiting), func(line string) bool { return slices.Contains(s.Problems, line) }))
+	for _, f := range s.Findings {
+		if line := f.String(); !slices.Contains(s.Problems, line) && !slices.Contains(s.Waiting, line) {
+			printLabeled(w, "finding", []string{line})
+		}
+	}
 	return nil
 }
 

@@ -170,3 +170,11 @@ groups:
           summary: "{{ $labels.instance }} cannot read, upload, delete or back up in the object store"
           description: "duolog doctor shows the task and its error"
           runbook: docs/tiered-storage.md#troubleshooting
+      - alert: DuologMirrorProblems
+        expr: duolog_mirror_unhealthy > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "a mirror on {{ $labels.instance }} has stopped copying, or differs from its source"
+          description: "duolog doctor shows the first problem and its remedy"
+          runbook: docs/mirroring.md#problems

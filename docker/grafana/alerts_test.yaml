@@ -133,3 +133,17 @@ tests:
               summary: "one:8080 cannot read, upload, delete or back up in the object store"
               description: "duolog doctor shows the task and its error"
               runbook: docs/tiered-storage.md#troubleshooting
+  - name: a mirror alerts only for problems that last
+    interval: 1m
+    input_series:
+      - {series: 'duolog_mirror_unhealthy{instance="one"}', values: '0 1 1 0 2x10'}
+    alert_rule_test:
+      - {eval_time: 6m, alertname: DuologMirrorProblems, exp_alerts: []}
+      - eval_time: 10m
+        alertname: DuologMirrorProblems
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: one}
+            exp_annotations:
+              summary: "a mirror on one has stopped copying, or differs from its source"
+              description: "duolog doctor shows the first problem and its remedy"
+              runbook: docs/mirroring.md#problems

@@ -212,7 +212,7 @@ var limits = message.Limits{MaxBatchBytes: 1 << 30}
 
 // chunkOf validates the batches of a partition. They keep the response's memory.
 func chunkOf(c *source.Cursor, p *kmsg.FetchResponseTopicPartition) source.Chunk {
-	chunk := source.Chunk{Cursor: c, Start: p.LogStartOffset, End: p.HighWatermark, Err: kerr.ErrorForCode(p.ErrorCode)}
+	chunk := source.Chunk{Cursor: c, Start: p.LogStartOffset, End: p.HighWatermark, Err: readError(p.ErrorCode)}
 	framed, err := message.Split(p.RecordBatches) // the last batch may be cut off
 	if chunk.Err != nil || len(framed) == 0 {
 		if chunk.Err == nil && len(p.RecordBatches) > partitionBytes {

@@ -1,6 +1,7 @@
 package kafkasource
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,7 +21,7 @@ const groupsPerRequest = 200
 // Groups implements source.Source.
 func (s *Source) Groups(ctx context.Context) (all []source.Group, _ error) {
 	var names []string
-	warnings := map[string]string{}
+	warnings, lookups := map[string]string{}, map[string]string{}
 	for _, shard := range s.client.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
 		if shard.Err != nil {
 			return nil, fmt.Errorf("list groups: %w", shard.Err)
@@ -30,15 +31,20 @@ func (s *Source) Groups(ctx context.Context) (all []source.Group, _ error) {
 			return nil, fmt.Errorf("list groups: %w", err)
 		}
 		for _, g := range listed.Groups {
-			switch strings.ToLower(g.GroupType) {
-			case "share":
+			kind := cmp.Or(strings.ToLower(g.GroupType), classicType)
+			if !strings.EqualFold(g.GroupState, "Empty") && !strings.EqualFold(g.GroupState, "Dead") {
+				lookups[g.Group] = kind
+			}
+			switch kind {
+			case shareType:
 				group, err := s.shareGroup(ctx, g.Group)
 				if err != nil {
 					return nil, fmt.Errorf("fetch the offsets of share group %q: %w", g.Group, err)
 				}
+				group.Lookup = lookups[g.Group]
 				all = append(all, group)
 				continue
-			case "streams":
+			case streamsType:
 				warnings[g.Group] = "its offsets are copied, but the application must run with group.protocol=classic"
 			}
 			names = append(names, g.Group)
@@ -48,12 +54,12 @@ func (s *Source) Groups(ctx context.Context) (all []source.Group, _ error) {
 	for part := range slices.Chunk(slices.Compact(names), groupsPerRequest) {
 		fetched := s.admin.FetchManyOffsets(ctx, part...)
 		for _, name := range part {
-			g, r := source.Group{Name: name, Warning: warnings[name]}, fetched[name]
+			g, r := source.Group{Name: name, Warning: warnings[name], Lookup: lookups[name]}, fetched[name]
 			switch err := errors.Join(r.Err, r.Fetched.Error()); {
 			case errors.Is(err, kerr.GroupIDNotFound):
 				continue
 			case errors.Is(err, kerr.GroupAuthorizationFailed):
-				g.Warning = "its offsets are not copied: the source denies Describe on the group"
+				g.Denied = true
 			case r.Err != nil, kerr.IsRetriable(r.Fetched.Error()):
 				return nil, fmt.Errorf("fetch the offsets of group %q: %w", name, err)
 			}
@@ -70,45 +76,103 @@ func (s *Source) Groups(ctx context.Context) (all []source.Group, _ error) {
 	return all, nil
 }
 
-// shareGroup returns the start offsets of a share group.
+// shareGroup returns the positions of a share group. Kafka moves a stored start offset only now and then, and reports
+// as the lag how many later records are not acknowledged (KIP-1226).
 func (s *Source) shareGroup(ctx context.Context, name string) (source.Group, error) {
-	g := source.Group{
-		Name: name, Warning: "records that were acknowledged beyond its start offsets are delivered again",
+	g := source.Group{Name: name}
+	started, err := s.shareOffsets(ctx, name)
+	if errors.Is(err, kerr.GroupAuthorizationFailed) {
+		g.Denied = true
+		return g, nil
 	}
+	if err != nil || len(started) == 0 {
+		return g, err
+	}
+	wanted := map[string][]int32{}
+	for p := range started {
+		wanted[p.topic] = append(wanted[p.topic], p.number)
+	}
+	// The lag is read after the ends, so a lag of 0 covers all records before them.
+	ends := s.listOffsets(ctx, wanted, latest)
+	if started, err = s.shareOffsets(ctx, name); err != nil {
+		return g, err
+	}
+	for p, state := range started {
+		o := source.Offset{Topic: p.topic, Queue: source.Queue{Number: p.number}}
+		end, known := ends[p]
+		if !known {
+			end = -1
+		}
+		o.Offset, o.Acknowledged = state.position(end)
+		g.Offsets = append(g.Offsets, o)
+	}
+	return g, nil
+}
+
+// shareState is the state of a share group in a partition. A lag of -1 is unknown.
+type shareState struct{ start, lag int64 }
+
+// position returns the offset at which the group continues, and how many later records it has acknowledged, or -1. end
+// is the partition's end offset, or -1.
+func (s shareState) position(end int64) (offset, acknowledged int64) {
+	switch {
+	case end >= 0 && s.start >= end:
+		return s.start, 0
+	case end < 0 || s.lag < 0:
+		return s.start, -1
+	case s.lag == 0:
+		return end, 0
+	}
+	return s.start, max(end-s.start-s.lag, 0)
+}
+
+func (s *Source) shareOffsets(ctx context.Context, name string) (map[partition]shareState, error) {
 	r := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	r.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: name}}
 	response, err := r.RequestWith(ctx, s.client)
 	if err != nil {
-		return g, err
+		return nil, err
 	}
+	states := map[partition]shareState{}
 	for _, described := range response.Groups {
 		if err := kerr.ErrorForCode(described.ErrorCode); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-			return g, err
+			return nil, err
 		}
 		for _, t := range described.Topics {
 			for _, p := range t.Partitions {
-				if err := kerr.ErrorForCode(p.ErrorCode); kerr.IsRetriable(err) {
-					return g, err
-				} else if err == nil && p.StartOffset >= 0 {
-					g.Offsets = append(g.Offsets,
-						source.Offset{Topic: t.Topic, Queue: source.Queue{Number: p.Partition}, Offset: p.StartOffset})
+				switch err := kerr.ErrorForCode(p.ErrorCode); {
+				case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.TopicAuthorizationFailed):
+				case err != nil:
+					return nil, err
+				case p.StartOffset >= 0:
+					states[partition{t.Topic, p.Partition}] = shareState{p.StartOffset, p.Lag}
 				}
 			}
 		}
 	}
-	return g, nil
+	return states, nil
 }
 
 // Access implements source.Source.
 func (s *Source) Access(ctx context.Context) (*source.Access, error) {
 	a := &source.Access{}
 	for _, part := range []struct {
-		name string
-		add  func(context.Context, *source.Access) error
-	}{{"ACLs", s.addACLs}, {"quotas", s.addQuotas}, {"users", s.addUsers}} {
-		if err := part.add(ctx, a); undisclosed(err) {
+		name, right string
+		add         func(context.Context, *source.Access) error
+		denied      *bool
+	}{
+		{"ACLs", "Describe", s.addACLs, &a.DeniesACLs},
+		{"quotas", "DescribeConfigs", s.addQuotas, &a.DeniesQuotas},
+		{"users", "Describe", s.addUsers, new(bool)},
+	} {
+		switch err := part.add(ctx, a); {
+		case denied(err):
+			*part.denied = true
+			a.Warnings = append(a.Warnings, fmt.Sprintf(
+				"the source's %s cannot be read: the mirror's user lacks %s on the cluster", part.name, part.right))
+		case undisclosed(err):
 			a.Warnings = append(a.Warnings, fmt.Sprintf("the source's %s cannot be read: %v", part.name, err))
-		} else if err != nil {
+		case err != nil:
 			return nil, fmt.Errorf("describe %s: %w", part.name, err)
 		}
 	}
@@ -179,14 +243,21 @@ func (s *Source) addQuotas(ctx context.Context, a *source.Access) error {
 }
 
 func (s *Source) addUsers(ctx context.Context, a *source.Access) error {
-	users, err := s.admin.DescribeUserSCRAMs(ctx)
+	r := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
+	// An empty list also selects all users. Kafka never responds when it denies a request with a null list.
+	r.Users = []kmsg.DescribeUserSCRAMCredentialsRequestUser{}
+	response, err := r.RequestWith(ctx, s.client)
+	if err != nil {
+		return err
+	}
 	var names []string
-	for _, u := range users.Sorted() {
+	for _, u := range response.Results {
 		names = append(names, u.User)
 	}
+	slices.Sort(names)
 	if len(names) > 0 {
 		a.Warnings = append(a.Warnings, "passwords cannot be read from the source; "+
 			"create these users with duolog user add: "+strings.Join(names, ", "))
 	}
-	return err
+	return kerr.ErrorForCode(response.ErrorCode)
 }

@@ -18,7 +18,9 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/mirror/source"
+	"github.com/duolog/duolog/protocol/mirrorapi"
 )
 
 // retryTimeout limits the retries of one request. The mirror reports the failure, and tries again later.
@@ -86,7 +88,13 @@ func (s *Source) Catalog(ctx context.Context, selection *source.Selection) (*sou
 		c.ClusterID = *known.ClusterID
 	}
 	for _, t := range known.Topics {
-		if t.IsInternal || !selection.Selects(*t.Topic) {
+		if t.IsInternal {
+			c.Skipped = append(c.Skipped, mirrorapi.SkippedTopic{Name: *t.Topic, Reason: "internal topic"})
+			c.Gaps = append(c.Gaps, offlineGroups(&t)...)
+			continue
+		}
+		if !selection.Selects(*t.Topic) {
+			c.Skipped = append(c.Skipped, selection.Skipped(*t.Topic))
 			continue
 		}
 		topic := source.Topic{Name: *t.Topic, SourceName: *t.Topic, ID: t.TopicID}
@@ -99,8 +107,8 @@ func (s *Source) Catalog(ctx context.Context, selection *source.Selection) (*sou
 		}
 		c.Topics = append(c.Topics, topic)
 	}
-	if len(c.Topics) == 0 {
-		return c, nil
+	if err := s.addHidden(ctx, selection, c); err != nil || len(c.Topics) == 0 {
+		return c, err
 	}
 	slices.SortFunc(c.Topics, func(a, b source.Topic) int { return cmp.Compare(a.Name, b.Name) })
 	if err := s.addConfigs(ctx, c); err != nil {
@@ -108,6 +116,18 @@ func (s *Source) Catalog(ctx context.Context, selection *source.Selection) (*sou
 	}
 	s.addOffsets(ctx, c.Topics)
 	return c, ctx.Err()
+}
+
+// offlineGroups reports the groups that no broker lists because their coordinator is down.
+func offlineGroups(t *kmsg.MetadataResponseTopic) []mirrorapi.Finding {
+	leaderless := func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 }
+	if *t.Topic != image.OffsetsTopic || !slices.ContainsFunc(t.Partitions, leaderless) {
+		return nil
+	}
+	return []mirrorapi.Finding{{
+		Name: "coordinators", Temporary: true,
+		Text: "partitions of __consumer_offsets have no leader at the source, so their groups cannot be listed",
+	}}
 }
 
 // Timestamps of ListOffsets.
@@ -166,51 +186,14 @@ func (s *Source) listOffsets(ctx context.Context, wanted map[string][]int32, tim
 	return found
 }
 
-// clusterConfigs are the prefixes of the topic configs that describe the source's brokers or storage rather than the
-// topic's data.
-var clusterConfigs = []string{
-	"min.insync.replicas", "unclean.leader.election.enable", "leader.replication.", "follower.replication.",
-	"message.format.version", "message.downconversion.enable", "remote.", "local.retention.", "rocketmq.",
-}
-
-// addConfigs sets the configs that differ from Kafka's defaults, including those that a topic inherits from its broker.
-func (s *Source) addConfigs(ctx context.Context, c *source.Catalog) error {
-	names, byName := make([]string, len(c.Topics)), map[string]*source.Topic{}
-	for i := range c.Topics {
-		names[i], byName[c.Topics[i].Name] = c.Topics[i].Name, &c.Topics[i]
-	}
-	described, err := s.admin.DescribeTopicConfigs(ctx, names...)
-	if err != nil {
-		return err
-	}
-	for _, d := range described {
-		t := byName[d.Name]
-		if t == nil {
-			continue
-		}
-		if d.Err != nil {
-			t.Unsupported = fmt.Sprintf("its configs cannot be read: %v", d.Err)
-			continue
-		}
-		t.Configs = map[string]string{}
-		for _, config := range d.Configs {
-			switch {
-			case config.Value == nil || config.Source == kmsg.ConfigSourceDefaultConfig:
-			case config.Key == "remote.storage.enable" && *config.Value == "true":
-				c.Warnings = append(c.Warnings, fmt.Sprintf("topic %q is tiered at the source: all its records are "+
-					"copied to local disks, unless you set remote.storage.enable on the copy", t.Name))
-			case !slices.ContainsFunc(clusterConfigs, func(p string) bool { return strings.HasPrefix(config.Key, p) }):
-				t.Configs[config.Key] = *config.Value
-			}
-		}
-	}
-	return nil
-}
-
 // undisclosed reports whether a request failed because the source does not offer it to this user.
 func undisclosed(err error) bool {
-	var denied *kadm.AuthError
-	return errors.As(err, &denied) || errors.Is(err, kerr.ClusterAuthorizationFailed) ||
-		errors.Is(err, kerr.UnsupportedVersion) ||
+	return denied(err) || errors.Is(err, kerr.UnsupportedVersion) ||
 		err != nil && strings.Contains(err.Error(), "broker is too old") // franz-go has no sentinel for it
+}
+
+// denied reports whether a request failed because the user lacks a right on the cluster.
+func denied(err error) bool {
+	_, ok := errors.AsType[*kadm.AuthError](err)
+	return ok || errors.Is(err, kerr.ClusterAuthorizationFailed)
 }

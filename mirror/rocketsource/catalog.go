@@ -3,9 +3,9 @@ package rocketsource
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,27 +22,19 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-// System topics that hold the messages that are not visible yet, and the group that checks half messages.
-const (
-	scheduleTopic = "SCHEDULE_TOPIC_XXXX"
-	halfTopic     = "RMQ_SYS_TRANS_HALF_TOPIC"
-	halfGroup     = "CID_RMQ_SYS_TRANS"
-)
-
 // parallelRequests limits the concurrent requests for the offsets of queues.
 const parallelRequests = 16
 
 // brokerState is the metadata of one broker.
 type brokerState struct {
 	broker
-	remoting.TopicConfigTable
-	Static   map[string]json.RawMessage `json:"topicQueueMappingDetailMap"`
+	page
 	offsets  remoting.OffsetTable
 	settings map[string]string // nil if the broker does not disclose them
 }
 
-func (b *brokerState) load(ctx context.Context) error {
-	if err := b.get(ctx, remoting.GetAllTopicConfig, b); err != nil {
+func (b *brokerState) load(ctx context.Context) (err error) {
+	if b.page, err = topicTable.read(ctx, b.call); err != nil {
 		return err
 	}
 	if err := b.get(ctx, remoting.GetAllConsumerOffset, &b.offsets); err != nil {
@@ -66,16 +58,30 @@ func (b *brokerState) load(ctx context.Context) error {
 
 // isSystem reports whether a broker has created a topic for itself (class TopicConfigManager).
 func (b *brokerState) isSystem(name string) bool {
-	t := b.Topics[name]
-	return controller.Reserved(name) && !image.GroupTopic(name) || name == b.Name || name == "BenchmarkTest" ||
-		strings.HasSuffix(name, "_REPLY_TOPIC") || name == b.settings["brokerClusterName"] ||
-		b.settings == nil && t.Perm&rocketfmt.PermInherit != 0
+	return controller.Reserved(name) && !image.GroupTopic(name) || name == "BenchmarkTest" ||
+		name == b.Name || name == b.Cluster || name == b.Cluster+"_REPLY_TOPIC"
+}
+
+// selectBrokers returns the selected brokers, and lists them and all clusters in a catalog.
+func (s *Source) selectBrokers(ctx context.Context, c *source.Catalog) ([]broker, error) {
+	brokers, err := s.allBrokers(ctx)
+	for _, b := range brokers {
+		c.Clusters = append(c.Clusters, b.Cluster)
+	}
+	slices.Sort(c.Clusters)
+	c.Clusters = slices.Compact(c.Clusters)
+	brokers = slices.DeleteFunc(brokers, s.ignores)
+	for _, b := range brokers {
+		c.Brokers = append(c.Brokers, b.Name)
+	}
+	return brokers, err
 }
 
 // Catalog implements source.Source. It also selects the retry and dead-letter topics of the groups that consume a
 // selected topic.
 func (s *Source) Catalog(ctx context.Context, selection *source.Selection) (*source.Catalog, error) {
-	brokers, err := s.brokers(ctx)
+	c := &source.Catalog{}
+	brokers, err := s.selectBrokers(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -109,28 +115,41 @@ func (s *Source) Catalog(ctx context.Context, selection *source.Selection) (*sou
 			delete(groupTopics, image.RetryPrefix+group)
 		}
 	}
-	c, topics := &source.Catalog{Pending: &mirrorapi.Pending{}}, map[string]*source.Topic{}
+	topics, skipped := map[string]*source.Topic{}, map[string]mirrorapi.SkippedTopic{}
 	for i := range states {
 		b := &states[i]
+		var held []string
 		for _, name := range slices.Sorted(maps.Keys(b.Topics)) {
-			if b.isSystem(name) || selection.Excludes(name) || !selected[name] && !selection.Includes(name) {
+			switch {
+			case b.isSystem(name):
+				skipped[name] = mirrorapi.SkippedTopic{Name: name, Reason: "system topic"}
 				continue
-			}
-			if topics[name] == nil {
+			case selection.Excludes(name) || !selected[name] && !selection.Includes(name):
+				skipped[name] = selection.Skipped(name)
+				continue
+			case topics[name] == nil:
 				topics[name] = &source.Topic{Name: cmp.Or(groupTopics[name], name), SourceName: name}
 			}
 			c.Warnings = append(c.Warnings, b.addTo(topics[name])...)
+			held = append(held, topics[name].Name)
 		}
-		if err := b.countPending(ctx, topics, c.Pending); err != nil {
+		if err := s.countPending(ctx, b, selection.Promoted, topics, &c.Unattributed); err != nil {
 			return nil, err
 		}
-		if b.settings == nil {
-			c.Warnings = append(c.Warnings, fmt.Sprintf("broker %q does not disclose its settings, so its retention "+
-				"time is not copied: set retention.ms on the topics before you promote them", b.Name))
+		if b.settings[reservedTime] == "" && len(held) > 0 {
+			c.Gaps = append(c.Gaps, mirrorapi.Finding{
+				Name: mirrorapi.FindingName("settings", b.Name), Topics: held,
+				Text: fmt.Sprintf("broker %q does not disclose its settings, so its retention time and message size "+
+					"are not copied; set retention.ms and max.message.bytes on its topics", b.Name),
+			})
 		}
 	}
+	c.Skipped = slices.Collect(maps.Values(skipped))
+	c.Pending = new(c.Unattributed)
 	for _, t := range topics {
 		c.Topics = append(c.Topics, *t)
+		c.Pending.Delayed += t.Pending.Delayed
+		c.Pending.Half += t.Pending.Half
 	}
 	slices.SortFunc(c.Topics, func(a, b source.Topic) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.SourceName, b.SourceName))
@@ -141,7 +160,7 @@ func (s *Source) Catalog(ctx context.Context, selection *source.Selection) (*sou
 				other.SourceName)
 		}
 	}
-	return c, addOffsets(ctx, brokers, c.Topics)
+	return c, s.addOffsets(ctx, brokers, c.Topics)
 }
 
 // addTo adds the broker's queues and settings of a topic, and returns warnings.
@@ -169,10 +188,22 @@ func (b *brokerState) addTo(t *source.Topic) (warnings []string) {
 			config.ReadQueues)
 	}
 	for id := range int32(min(config.ReadQueues, image.MaxQueues+1)) {
-		t.Partitions = append(t.Partitions, source.Partition{Queue: source.Queue{Broker: b.Name, Number: id}})
+		t.Partitions = append(t.Partitions, source.Partition{
+			Queue:    source.Queue{Broker: b.Name, Number: id},
+			ReadOnly: config.Perm&rocketfmt.PermWrite == 0 || int(id) >= config.WriteQueues,
+		})
 	}
+	b.addConfigs(t, &config)
+	return warnings
+}
+
+// reservedTime is the broker setting with the retention time in hours.
+const reservedTime = "fileReservedTime"
+
+// addConfigs adds the settings that a topic has on the broker. Of the limits of several brokers, the highest counts.
+func (b *brokerState) addConfigs(t *source.Topic, config *remoting.TopicConfig) {
 	if t.Configs == nil {
-		t.Configs = map[string]string{}
+		t.Configs = map[string]string{image.CleanupPolicy: image.DeletePolicy}
 	}
 	if kind := config.Attributes["message.type"]; kind != "" && kind != image.NormalMessages {
 		t.Configs[image.MessageType] = kind // an explicit NORMAL would also change the meaning of Kafka headers
@@ -183,62 +214,84 @@ func (b *brokerState) addTo(t *source.Topic) (warnings []string) {
 	if strings.EqualFold(config.Attributes["cleanup.policy"], "COMPACTION") {
 		t.Configs[image.CleanupPolicy] = image.CompactPolicy
 	}
-	if hours, err := strconv.ParseInt(b.settings["fileReservedTime"], 10, 32); err == nil && hours > 0 {
-		longest, _ := strconv.ParseInt(t.Configs[image.RetentionMs], 10, 64)
-		t.Configs[image.RetentionMs] = fmt.Sprint(max(longest, hours*time.Hour.Milliseconds()))
+	raise := func(name, value string, unit int64) { // a negative limit is none
+		limit, err := strconv.ParseInt(value, 10, 64)
+		old, unset := strconv.ParseInt(t.Configs[name], 10, 64)
+		switch {
+		case err != nil, unset == nil && old < 0:
+		case limit < 0 || limit > math.MaxInt64/unit:
+			t.Configs[name] = "-1"
+		default:
+			t.Configs[name] = strconv.FormatInt(max(old, limit*unit), 10)
+		}
 	}
-	return warnings
+	if _, own := config.Attributes[image.RetentionMs]; own { // see remoting.EffectiveConfigsField
+		for _, name := range []string{image.RetentionMs, image.RetentionBytes, image.MaxMessageBytes} {
+			raise(name, config.Attributes[name], 1)
+		}
+		return
+	}
+	raise(image.RetentionMs, b.settings[reservedTime], time.Hour.Milliseconds())
+	if hours := config.Attributes["reserve.time"]; !strings.HasPrefix(hours, "-") { // of RocketMQ's tiered storage
+		raise(image.RetentionMs, hours, time.Hour.Milliseconds())
+	}
+	raise(image.RetentionBytes, "-1", 1)
+	raise(image.MaxMessageBytes, b.settings["maxMessageSize"], 1)
 }
 
-// addOffsets sets the offsets of all queues.
-func addOffsets(ctx context.Context, brokers []broker, topics []source.Topic) error {
+// addOffsets sets the offsets of all queues, and the times of their first messages.
+func (s *Source) addOffsets(ctx context.Context, brokers []broker, topics []source.Topic) error {
+	s.cache.Lock()
+	defer s.cache.Unlock()
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallelRequests)
 	for _, t := range topics {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
 			b := &brokers[slices.IndexFunc(brokers, func(b broker) bool { return b.Name == p.Broker })]
-			g.Go(func() (err error) {
-				if p.Start, err = b.offset(ctx, remoting.GetMinOffset, t.SourceName, p.Number); err == nil {
-					p.End, err = b.offset(ctx, remoting.GetMaxOffset, t.SourceName, p.Number)
-				}
+			known := s.firsts[queueKey{t.SourceName, p.Queue}]
+			g.Go(func() error {
+				err := b.describeQueue(ctx, t.SourceName, p, known)
 				if rejected(err) {
-					p.Start, p.End, err = -1, -1, nil
+					p.Start, p.End = -1, -1
+					return nil
 				}
 				return err
 			})
 		}
 	}
-	return g.Wait()
+	err := g.Wait()
+	s.firsts = map[queueKey]source.Partition{}
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			s.firsts[queueKey{t.SourceName, p.Queue}] = p
+		}
+	}
+	return err
 }
 
-// countPending adds the broker's delayed and half messages. A broker without timers rejects the request for them.
-func (b *brokerState) countPending(ctx context.Context, topics map[string]*source.Topic, p *mirrorapi.Pending) error {
-	var timers remoting.TimerMetrics
-	var levels remoting.DelayOffsets
-	if err := b.get(ctx, remoting.GetTimerMetrics, &timers); err != nil && !rejected(err) {
+// describeQueue sets a queue's offsets and its oldest store time. known is its state in the previous catalog.
+func (b *broker) describeQueue(ctx context.Context, topic string, p *source.Partition, known source.Partition) error {
+	var err error
+	if p.Start, err = b.offset(ctx, remoting.GetMinOffset, topic, p.Number); err != nil {
 		return err
 	}
-	for name, metric := range timers.Topics {
-		if topics[name] != nil {
-			p.Delayed += max(metric.Count, 0)
-		}
-	}
-	if err := b.get(ctx, remoting.GetAllDelayOffset, &levels); err != nil && !rejected(err) {
+	if p.End, err = b.offset(ctx, remoting.GetMaxOffset, topic, p.Number); err != nil || p.End <= p.Start {
 		return err
 	}
-	count := func(topic string, queue int32, done int64, into *int64) error {
-		end, err := b.offset(ctx, remoting.GetMaxOffset, topic, queue)
-		if *into += max(end-done, 0); rejected(err) {
-			return nil
-		}
+	if known.Oldest > 0 && known.Start == p.Start && known.End <= p.End { // the request reads the broker's disk
+		p.Oldest = known.Oldest
+		return nil
+	}
+	response, err := b.call(ctx, remoting.NewRequest(remoting.GetEarliestMessageStoreTime).
+		Field("topic", topic).IntField("queueId", int64(p.Number)))
+	if rejected(err) { // the broker has just deleted the message
+		return nil
+	}
+	if err != nil {
 		return err
 	}
-	const maxLevels = 64
-	for queue := range int32(min(b.Topics[scheduleTopic].ReadQueues, maxLevels)) {
-		if err := count(scheduleTopic, queue, levels.Offsets[queue+1], &p.Delayed); err != nil {
-			return err
-		}
-	}
-	return count(halfTopic, 0, b.offsets.Offsets[halfTopic+"@"+halfGroup][0], &p.Half)
+	fields := response.Reader()
+	p.Oldest = max(fields.Int64("timestamp"), 0)
+	return fields.Err()
 }

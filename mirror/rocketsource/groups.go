@@ -1,12 +1,14 @@
 package rocketsource
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/mirror/source"
@@ -29,23 +31,23 @@ func (s *Source) Groups(ctx context.Context) (all []source.Group, _ error) {
 	}
 	for _, b := range brokers {
 		var offsets remoting.OffsetTable
-		var table struct {
-			Groups map[string]json.RawMessage `json:"subscriptionGroupTable"`
-		}
 		if err := b.get(ctx, remoting.GetAllConsumerOffset, &offsets); err != nil {
 			return nil, err
 		}
-		if err := b.get(ctx, remoting.GetAllSubscriptionGroupConfig, &table); err != nil {
+		table, err := groupTable.read(ctx, b.call)
+		if err != nil {
 			return nil, err
 		}
 		for name, body := range table.Groups {
 			if config, err := remoting.DecodeSubscriptionGroup(body); err == nil && named(name).Configs == nil {
 				setConfigs(named(name), &config)
+				named(name).Lookup = cmp.Or(named(name).Lookup, b.Name)
 			}
 		}
 		for key, queues := range offsets.Offsets {
 			topic, name, _ := strings.Cut(key, "@")
 			g := named(name)
+			g.Lookup = b.Name
 			for id, offset := range queues {
 				if offset >= 0 {
 					g.Offsets = append(g.Offsets,
@@ -60,6 +62,50 @@ func (s *Source) Groups(ctx context.Context) (all []source.Group, _ error) {
 		}
 	}
 	return all, nil
+}
+
+// Members implements source.Source. Consumers send heartbeats to all brokers of their topics and of their retry topic,
+// so it asks one of them, which is the group's Lookup.
+func (s *Source) Members(ctx context.Context, groups []source.Group) error {
+	brokers, err := s.brokers(ctx)
+	if err != nil {
+		return err
+	}
+	calls, ctx := errgroup.WithContext(ctx)
+	calls.SetLimit(parallelRequests)
+	for i := range groups {
+		g := &groups[i]
+		if at := slices.IndexFunc(brokers, func(b broker) bool { return b.Name == g.Lookup }); at >= 0 {
+			calls.Go(func() error { return brokers[at].addReads(ctx, g) })
+		}
+	}
+	return calls.Wait()
+}
+
+func (b *broker) addReads(ctx context.Context, g *source.Group) error {
+	response, err := b.call(ctx, remoting.NewRequest(remoting.GetConsumerConnectionList).Field("consumerGroup", g.Name),
+		remoting.ConsumerNotOnline, remoting.NoPermission)
+	if err != nil {
+		return err
+	}
+	g.Denied = remoting.ResponseCode(response.Code) == remoting.NoPermission
+	if len(response.Body) == 0 {
+		return nil
+	}
+	var online struct {
+		Connections []struct{}          `json:"connectionSet"`
+		Topics      map[string]struct{} `json:"subscriptionTable"`
+	}
+	if err := remoting.DecodeResponse(response.Body, &online); err != nil || len(online.Connections) == 0 {
+		return err
+	}
+	g.Reads = slices.Collect(maps.Keys(online.Topics))
+	if len(g.Reads) == 0 { // a pull consumer need not subscribe
+		for _, o := range g.Offsets {
+			g.Reads = append(g.Reads, o.Topic)
+		}
+	}
+	return nil
 }
 
 func setConfigs(g *source.Group, c *remoting.SubscriptionGroup) {

@@ -2,14 +2,18 @@ package rocketsource
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/duolog/duolog/internal/rocketfmt"
 	"github.com/duolog/duolog/mirror/source"
 	"github.com/duolog/duolog/protocol/remoting"
+	"github.com/duolog/duolog/protocol/remoting/client"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/service/consume"
+	"github.com/duolog/duolog/service/delivery"
 	"github.com/duolog/duolog/service/route"
 )
 
@@ -89,6 +93,9 @@ func (l *lane) read(ctx context.Context, cursors []*source.Cursor, maxBytes int)
 		l.verified, waitMs = true, 0
 	}
 	response, err := l.pull(ctx, c, c.Offset, max(pullMessages*maxBytes/pullBytes, 1), waitMs)
+	if r, ok := errors.AsType[*client.ResponseError](err); ok && r.Code == remoting.NoPermission {
+		return nil, fmt.Errorf("%w: %w", source.ErrDenied, err)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -120,10 +127,46 @@ func (l *lane) read(ctx context.Context, cursors []*source.Cursor, maxBytes int)
 			return nil, source.Brokenf("the message at offset %d cannot be stored: %v", m.QueueOffset, err)
 		}
 		chunk.Batches = append(chunk.Batches, b)
+		if !isReleased(&m) {
+			chunk.Produced = m.QueueOffset + 1
+		}
+		if isOversized(b.Batch) {
+			chunk.Oversized = append(chunk.Oversized, m.QueueOffset)
+		}
 	}
 	response.Memory.Release()
 	chunk.Next = min(next, chunk.End)
 	return []source.Chunk{chunk}, nil
+}
+
+// checkedAfterMs is the least age at which a broker checks a half message (transactionTimeOut), less a margin.
+const checkedAfterMs = 5000
+
+// isReleased reports whether a broker has held a message back: for a delay, a retry or the check of a transaction. Such
+// messages keep arriving after all clients have stopped.
+func isReleased(m *remoting.Message) bool {
+	if m.ReconsumeTimes > 0 {
+		return true
+	}
+	if m.SysFlag&rocketfmt.SysTransactional != 0 {
+		return m.StoreTime-m.BornTime > checkedAfterMs
+	}
+	for name := range rocketfmt.Properties(m.Properties) {
+		if name == delivery.RealTopic || name == delivery.TimerOut || message.Delays(name) {
+			return true
+		}
+	}
+	return false
+}
+
+// isOversized reports whether a converted message is too large for RocketMQ consumers. The source may deliver it
+// because it keeps the body compressed.
+func isOversized(b message.Batch) bool {
+	if len(b) <= consume.MaxBodyBytes {
+		return false
+	}
+	records, err := b.Records(message.Limits{})
+	return err != nil || len(records[0].Value) > consume.MaxBodyBytes
 }
 
 // deliveryProperties describe the cluster that delivers a message, so this cluster adds its own.

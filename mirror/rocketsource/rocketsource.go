@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/duolog/duolog/mirror/source"
@@ -19,10 +20,16 @@ type Source struct {
 	mu     sync.Mutex // guards the fields below
 	client *client.Client
 	next   int // index of the name server to try next
+
+	cache    sync.Mutex // guards the fields below, which save requests in later catalogs
+	backlogs map[queueKey]backlog
+	firsts   map[queueKey]source.Partition
 }
 
 // New returns a source, which connects on first use.
-func New(c source.Config) *Source { return &Source{config: c} }
+func New(c source.Config) *Source {
+	return &Source{config: c, backlogs: map[queueKey]backlog{}}
+}
 
 // Close implements source.Source.
 func (s *Source) Close() {
@@ -44,8 +51,18 @@ type broker struct {
 	client *client.Client
 }
 
-// brokers asks the name servers in turn for the brokers, sorted by name.
-func (s *Source) brokers(ctx context.Context) (all []broker, err error) {
+// brokers returns the brokers of the selected clusters, sorted by name.
+func (s *Source) brokers(ctx context.Context) ([]broker, error) {
+	all, err := s.allBrokers(ctx)
+	return slices.DeleteFunc(all, s.ignores), err
+}
+
+func (s *Source) ignores(b broker) bool {
+	return len(s.config.Clusters) > 0 && !slices.Contains(s.config.Clusters, b.Cluster)
+}
+
+// allBrokers asks the name servers in turn for the brokers, sorted by name.
+func (s *Source) allBrokers(ctx context.Context) (all []broker, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for range len(s.config.Addresses) + 1 { // the first attempt may find a connection that has failed

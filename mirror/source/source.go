@@ -3,6 +3,7 @@ package source
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"time"
@@ -18,6 +19,7 @@ type Config struct {
 	Dial                      func(ctx context.Context, address string) (net.Conn, error) // includes TLS
 	User, Password, Mechanism string
 	ClientID                  string
+	Clusters                  []string // of a RocketMQ name server; empty means all
 }
 
 // RequestTimeout limits one request to the source.
@@ -29,6 +31,8 @@ type Source interface {
 	Catalog(ctx context.Context, s *Selection) (*Catalog, error)
 	// Groups returns all consumer groups with their committed offsets.
 	Groups(ctx context.Context) ([]Group, error)
+	// Members sets the Reads of groups that Groups has returned.
+	Members(ctx context.Context, groups []Group) error
 	// Access returns the ACLs and quotas.
 	Access(ctx context.Context) (*Access, error)
 	// Lanes divides cursors into groups that are read together. It sets Cursor.Err for those in no lane.
@@ -39,6 +43,17 @@ type Source interface {
 // Selection selects topics by their names at the source.
 type Selection struct {
 	Includes, Excludes func(name string) bool
+	Named              []string // the topics that are selected by name, or already copied
+	Open               bool     // other topics may be selected too
+	Promoted           bool     // some topics are promoted, so their pending messages matter
+}
+
+// Skipped returns the entry of a topic that is not selected.
+func (s *Selection) Skipped(name string) mirrorapi.SkippedTopic {
+	if s.Excludes(name) {
+		return mirrorapi.SkippedTopic{Name: name, Reason: "excluded"}
+	}
+	return mirrorapi.SkippedTopic{Name: name, Reason: "not selected"}
 }
 
 // Selects reports whether a topic is included and not excluded.
@@ -46,10 +61,31 @@ func (s *Selection) Selects(name string) bool { return s.Includes(name) && !s.Ex
 
 // Catalog is the result of Source.Catalog.
 type Catalog struct {
-	ClusterID string  // empty if the source has none
-	Topics    []Topic // by name
-	Pending   *mirrorapi.Pending
-	Warnings  []string
+	ClusterID string                   // empty if the source has none
+	Topics    []Topic                  // by name
+	Skipped   []mirrorapi.SkippedTopic // all other topics
+	Hidden    []string                 // those of Selection.Named that the user may not describe
+	// Brokers and Clusters list, in order, the selected brokers and all clusters that a RocketMQ name server knows.
+	Brokers, Clusters []string
+	// Pending is the total of a RocketMQ source. Unattributed is the part of it whose topics are unknown.
+	Pending      *mirrorapi.Pending
+	Unattributed mirrorapi.Pending
+	// Gaps names the parts of the source that could not be inspected.
+	Gaps     []mirrorapi.Finding
+	Warnings []string
+}
+
+// Unlisted stands, in the topics of a finding, for topics whose names are unknown. Such a finding concerns only the
+// mirror as a whole.
+const Unlisted = "*"
+
+// DataConfigs are the topic configs that decide which records are accepted and kept. A copy gets their effective values
+// as its own configs, so that the defaults of neither cluster matter.
+var DataConfigs = []string{
+	image.CleanupPolicy, image.RetentionMs, image.RetentionBytes, image.SegmentMs, image.SegmentBytes,
+	image.DeleteRetentionMs, image.MinCompactionLagMs, image.MaxCompactionLagMs, image.DirtyRatio,
+	image.MaxMessageBytes, image.CompressionType,
+	image.TimestampType, image.TimestampBeforeMaxMs, image.TimestampAfterMaxMs,
 }
 
 // Topic is a topic of the source.
@@ -61,6 +97,7 @@ type Topic struct {
 	Replicas   int
 	Partitions []Partition // by broker and queue
 	Configs    map[string]string
+	Pending    mirrorapi.Pending
 	// Unsupported, if set, says why the topic cannot be copied.
 	Unsupported string
 }
@@ -83,6 +120,10 @@ func (q Queue) String() string {
 type Partition struct {
 	Queue
 	Start, End int64
+	// Oldest is the store time of a RocketMQ queue's first message in ms, or 0. ReadOnly is set if producers do not
+	// select the queue.
+	Oldest   int64
+	ReadOnly bool
 }
 
 // Group is a consumer group of the source.
@@ -91,6 +132,11 @@ type Group struct {
 	Offsets []Offset
 	Configs map[string]string
 	Warning string
+	Denied  bool // the user may not describe the group
+	// Reads lists the topics that the group's members consume, possibly with duplicates. Lookup is private to the
+	// source, and tells Source.Members how to find them.
+	Reads  []string
+	Lookup string
 }
 
 // Offset is a committed offset.
@@ -99,14 +145,17 @@ type Offset struct {
 	Queue    Queue
 	Offset   int64
 	Metadata string
+	// Acknowledged counts the records from Offset on that a share group has acknowledged; -1 is unknown.
+	Acknowledged int64
 }
 
 // Access is the result of Source.Access. HasACLs and HasQuotas are false if the source does not disclose them.
 type Access struct {
-	ACLs               []image.ACL
-	Quotas             []image.Quota
-	HasACLs, HasQuotas bool
-	Warnings           []string
+	ACLs                     []image.ACL
+	Quotas                   []image.Quota
+	HasACLs, HasQuotas       bool
+	DeniesACLs, DeniesQuotas bool // the user lacks the right to read them
+	Warnings                 []string
 }
 
 // Cursor is a read position in a partition.
@@ -139,7 +188,12 @@ type Chunk struct {
 	Next int64
 	// Start and End are the partition's offsets. If Start is beyond the cursor, there are no batches.
 	Start, End int64
-	Err        error
+	// Produced is the offset after the last RocketMQ message that a producer has just sent, or 0 if the source has only
+	// released delayed messages, retries and checked transactions.
+	Produced int64
+	// Oversized lists the offsets of the messages that are too large for this cluster to deliver.
+	Oversized []int64
+	Err       error
 }
 
 // BrokenError means that the copy of a partition cannot continue, now or later.
@@ -158,3 +212,6 @@ func Truncated(c *Cursor, from int64) error {
 
 // ErrRecreated means that the source's topic has another id than when it was first copied.
 var ErrRecreated = Brokenf("the topic was deleted and recreated at the source")
+
+// ErrDenied means that the mirror's user may not read a topic.
+var ErrDenied = errors.New("the source denies Read on the topic")

@@ -90,6 +90,18 @@ type Verification struct {
 	Next string `json:"next,omitempty"`
 }
 
+// Add adds the next part of a verification.
+func (v *Verification) Add(part *Verification) {
+	v.Topics += part.Topics
+	v.Partitions += part.Partitions
+	v.Groups += part.Groups
+	v.Records += part.Records
+	v.Findings = append(v.Findings, part.Findings...)
+	v.Skipped = append(v.Skipped, part.Skipped...)
+	v.Warnings = append(v.Warnings, part.Warnings...)
+	v.Next = part.Next
+}
+
 // SkippedTopic is a topic of the source that is deliberately not copied.
 type SkippedTopic struct {
 	Name   string `json:"name"`

@@ -100,6 +100,10 @@ type DataVersion struct {
 	Timestamp    int64 `json:"timestamp"`
 }
 
+// EffectiveConfigsField, in a request for the TopicConfigTable, makes duolog add each topic's effective retention.ms,
+// retention.bytes and max.message.bytes to its attributes. Mirrors set it, and Apache RocketMQ ignores it.
+const EffectiveConfigsField = "effectiveConfigs"
+
 // TopicConfigTable lists all topics of a broker (class TopicConfigSerializeWrapper, request code 21).
 type TopicConfigTable struct {
 	Version DataVersion            `json:"dataVersion"`

@@ -11,11 +11,14 @@ import (
 	"github.com/duolog/duolog/service/fault"
 )
 
-// DescribeMirrors serves DUOLOG_DESCRIBE_MIRRORS: the status of the named mirror, or the list of all.
+// DescribeMirrors serves DUOLOG_DESCRIBE_MIRRORS: the status or verification of a mirror, or the list of all.
 func DescribeMirrors(ctx context.Context, r *handler.Request) *remoting.Command {
 	return withMirrorBody(r, func(name string, q *mirrorapi.Query) (any, error) {
 		if name == "" {
 			return r.Node.Mirrors.List(ctx)
+		}
+		if q.Verify != nil {
+			return r.Node.Mirrors.Verify(ctx, name, q)
 		}
 		return r.Node.Mirrors.Status(ctx, name, q)
 	})

@@ -105,3 +105,13 @@ func shownAttributes(t *image.Topic) map[string]string {
 	}
 	return shown
 }
+
+// addLimits adds the attributes of remoting.EffectiveConfigsField.
+func addLimits(attributes map[string]string, s image.Settings) {
+	if s.KeepAll {
+		s.RetentionMs, s.RetentionBytes = -1, -1
+	}
+	attributes[image.RetentionMs] = itoa(s.RetentionMs)
+	attributes[image.RetentionBytes] = itoa(s.RetentionBytes)
+	attributes[image.MaxMessageBytes] = itoa(int64(s.MaxMessageBytes))
+}

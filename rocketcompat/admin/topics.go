@@ -113,6 +113,9 @@ func topicConfigs(_ context.Context, r *handler.Request, view *access.View) *rem
 		if name, ok := t.RocketMQName(); ok && controller.ServedOn(t, s) && !route.IsBuiltinStore(t) &&
 			view.AllowsTopic(image.DescribeConfigs, name) {
 			table.Topics[name] = topicConfig(t, s, name)
+			if _, wanted := r.Fields.Get(remoting.EffectiveConfigsField); wanted {
+				addLimits(table.Topics[name].Attributes, r.Node.SettingsOf(t))
+			}
 		}
 	}
 	return r.WithBody(remoting.EncodeBody(table), nil)

@@ -92,5 +92,6 @@ type Mirrors interface {
 	Create(ctx context.Context, r *mirrorapi.Create) (*mirrorapi.Preflight, error)
 	List(ctx context.Context) ([]mirrorapi.Summary, error)
 	Status(ctx context.Context, name string, q *mirrorapi.Query) (*mirrorapi.Status, error)
+	Verify(ctx context.Context, name string, q *mirrorapi.Query) (*mirrorapi.Verification, error)
 	Alter(ctx context.Context, name string, r *mirrorapi.Alter) error
 }

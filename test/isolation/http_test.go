@@ -123,6 +123,8 @@ func httpEntries() []entry {
 		web("GET /mirrors/{mirror}", clusterOnly, 0, ""),
 		web("PATCH /mirrors/{mirror}", clusterOnly, 0, ` {"bytesPerSecond":1}`),
 		web("DELETE /mirrors/{mirror}", clusterOnly, 0, ""),
+		web("GET /mirrors/{mirror}/verify", clusterOnly, 0, ""),
+		web("POST /mirrors/{mirror}/accept", clusterOnly, 0, ""),
 		web("POST /mirrors/{mirror}/pause", clusterOnly, 0, ""),
 		web("POST /mirrors/{mirror}/resume", clusterOnly, 0, ""),
 		web("POST /mirrors/{mirror}/promote", clusterOnly, 0, ""),

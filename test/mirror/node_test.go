@@ -24,7 +24,7 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-var ports = map[string]int{"PLAINTEXT": 1000, "ROCKETMQ": 2000, "HTTP": 3000, "SASL_SSL": 4000}
+var ports = map[string]int{"PLAINTEXT": 1000, "ROCKETMQ": 2000, "HTTP": 3000, "SASL_SSL": 4000, "CONTROLLER": 5000}
 
 // node is a cluster of one node on an in-memory network.
 type node struct {
@@ -32,6 +32,7 @@ type node struct {
 	network  *memnet.Network
 	number   int
 	settings []string // NAME=VALUE
+	level    int32    // the initial feature level, or 0
 	disk     *vfs.Fault
 	broker   *broker.Broker
 	log      logtext.Text
@@ -82,6 +83,11 @@ func (n *node) listeners(names ...string) string {
 }
 
 func (n *node) start(settings ...string) {
+	must.OK(n.t, n.open(settings...))
+	bubble.Sleep(2 * time.Second) // shards elect their leaders
+}
+
+func (n *node) open(settings ...string) error {
 	n.settings = append(n.settings, settings...)
 	values := map[string]string{}
 	for _, s := range append([]string{"shards.per.node=2", "http.api.access=local",
@@ -94,13 +100,15 @@ func (n *node) start(settings ...string) {
 		given = append(given, config.GivenSetting{Name: name, Value: value, Source: "the test"})
 	}
 	o, err := config.MergeSettings(given)
-	must.OK(n.t, err)
+	if err != nil {
+		return err
+	}
+	o.InitialFeatureLevel = n.level
 	o.FS, o.Network, o.DataDir, o.DrainTimeout = n.disk, n.network, "data", time.Second
 	o.SegmentBytes, o.MaxMessageBytes, o.MemoryBytes = 3<<20, 64<<10, 64<<20
 	o.Logger = slog.New(slog.NewTextHandler(&n.log, nil))
 	n.broker, err = broker.Open(n.t.Context(), o, httpapi.New)
-	must.OK(n.t, err)
-	bubble.Sleep(2 * time.Second) // shards elect their leaders
+	return err
 }
 
 func (n *node) stop() {
@@ -160,9 +168,11 @@ func (n *node) has(topic, want string) {
 	}
 }
 
-func (n *node) commit(group string, offset int64) {
+func (n *node) commit(group string, offset int64) { n.commitIn("orders", group, offset) }
+
+func (n *node) commitIn(topic, group string, offset int64) {
 	offsets := kadm.Offsets{}
-	offsets.AddOffset("orders", 0, offset, -1)
+	offsets.AddOffset(topic, 0, offset, -1)
 	must.OK(n.t, n.admin().CommitAllOffsets(n.t.Context(), group, offsets))
 }
 
@@ -176,20 +186,20 @@ func (n *node) isAt(group string, want int64) {
 
 // api sends "METHOD path [body]" to the HTTP API, and checks that the status and body contain all parts. Without parts,
 // it must succeed. A part that begins with ! must be absent.
-func (n *node) api(request string, parts ...string) {
+func (n *node) api(request string, parts ...string) []byte {
 	n.t.Helper()
 	words := append(strings.SplitN(request, " ", 3), "")
 	r, err := http.NewRequestWithContext(n.t.Context(), words[0], "http://"+n.address("HTTP")+"/api/v1"+words[1],
 		strings.NewReader(words[2]))
 	must.OK(n.t, err)
 	r.Header.Set("Content-Type", "application/json")
-	response, err := (&http.Transport{DialContext: n.network.DialContext, DisableKeepAlives: true}).RoundTrip(r)
+	result, err := (&http.Transport{DialContext: n.network.DialContext, DisableKeepAlives: true}).RoundTrip(r)
 	must.OK(n.t, err)
-	defer func() { _ = response.Body.Close() }() // read-only
-	body, err := io.ReadAll(response.Body)
+	defer func() { _ = result.Body.Close() }() // read-only
+	body, err := io.ReadAll(result.Body)
 	must.OK(n.t, err)
-	got := fmt.Sprintf("%d %s", response.StatusCode, body)
-	if len(parts) == 0 && response.StatusCode >= 300 {
+	got := fmt.Sprintf("%d %s", result.StatusCode, body)
+	if len(parts) == 0 && result.StatusCode >= 300 {
 		n.t.Fatalf("%.200s: %s", request, got)
 	}
 	for _, part := range parts {
@@ -197,6 +207,7 @@ func (n *node) api(request string, parts ...string) {
 			n.t.Fatalf("%.200s: %s\nwant %s", request, got, part)
 		}
 	}
+	return body
 }
 
 // request returns the request that creates the mirror "old" of this node, with further members.

@@ -301,7 +301,11 @@ func (m *migration) audit() error {
 		if m.sleep(6 * time.Second); s.Lost > 0 { // the manager has seen the source's end offsets afterwards
 			return fmt.Errorf("the mirror has lost records: %+v", *s)
 		}
-		return admin.AlterMirror(ctx, c, "old", mirrorapi.Alter{Action: mirrorapi.Delete})
+		r := mirrorapi.Alter{Action: mirrorapi.Delete}
+		if m.action == mirrorapi.Failover || m.protocol == mirrorapi.RocketMQ { // the abort marker, or sendLate
+			r.Findings = []string{"writes:" + mirroredTopic}
+		}
+		return admin.AlterMirror(ctx, c, "old", r)
 	})
 	if err != nil {
 		return err

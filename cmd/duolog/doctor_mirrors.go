@@ -1,0 +1,31 @@
+package main
+
+import (
+	"context"
+
+	"github.com/duolog/duolog/admin"
+)
+
+// checkMirrors reports the problems of mirrors, which include their open findings.
+func (d *doctor) checkMirrors(ctx context.Context) {
+	if !d.hasRocketMQ {
+		return
+	}
+	c, err := d.connectRocketMQ(ctx)
+	if err != nil {
+		return // the checks of the listeners report it
+	}
+	defer func() { _ = c.Close() }() // all responses have been read
+	mirrors, err := admin.Mirrors(ctx, c)
+	if err != nil {
+		return // only administrators may list mirrors, and earlier releases have none
+	}
+	for _, m := range mirrors {
+		if len(m.Problems) == 0 {
+			d.note(verdictOK, "mirror "+m.Name, "", "%s, with lag %s", m.State, mirrorLag(m.Lag))
+		} else {
+			d.note(verdictWarning, "mirror "+m.Name, "list them: duolog mirror status "+m.Name, "%s, such as: %s",
+				count(len(m.Problems), "problem"), m.Problems[0])
+		}
+	}
+}

@@ -1,0 +1,113 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/duolog/duolog/protocol/mirrorapi"
+)
+
+// checkGroups compares each group's offsets per partition, and reports the consumers that remain at the source.
+func (*manager) checkGroups(_ context.Context, c *comparison) {
+	topics := map[string]*comparedTopic{}
+	for _, t := range c.topics {
+		topics[t.SourceName] = t
+	}
+	for _, g := range c.groups {
+		switch {
+		case g.Denied:
+			c.add(mirrorapi.Finding{
+				Name: mirrorapi.FindingName("group", g.Name),
+				Text: fmt.Sprintf("group %q cannot be compared, and its offsets may be missing: the source denies "+
+					"Describe on it", g.Name),
+			})
+		case g.err != nil:
+			c.add(mirrorapi.Finding{
+				Name: mirrorapi.FindingName("offsets", g.Name), Temporary: true,
+				Text: fmt.Sprintf("the offsets of group %q are not copied: %v", g.Name, g.err),
+			})
+		}
+		for _, name := range slices.Compact(slices.Sorted(slices.Values(g.Reads))) {
+			if t := topics[name]; t != nil {
+				f := g.finding("members", t, "has members at the source that consume topic %q; stop them, or let "+
+					"them go on", t.Name)
+				f.Temporary = !hasEnded(t.MirrorTopic)
+				c.add(f)
+			}
+		}
+		for t, offsets := range g.byTopic() {
+			if hasEnded(t.MirrorTopic) {
+				c.checkLaterCommits(g, t, offsets)
+			} else if g.err == nil {
+				c.checkGroupOffsets(g, t, offsets)
+			}
+		}
+	}
+}
+
+func (g *groupCopy) finding(kind string, t *comparedTopic, format string, args ...any) mirrorapi.Finding {
+	return mirrorapi.Finding{
+		Name: mirrorapi.FindingName(kind, g.Name, t.Name), Topics: []string{t.Name},
+		Text: fmt.Sprintf("group %q ", g.Name) + fmt.Sprintf(format, args...),
+	}
+}
+
+// evidenceOf returns a text that changes with the source's offsets.
+func evidenceOf(offsets []*groupOffset) string {
+	var evidence []byte
+	for _, o := range offsets {
+		evidence = fmt.Appendf(evidence, "%d=%d ", o.partition(), o.source)
+	}
+	return string(evidence)
+}
+
+func (c *comparison) checkGroupOffsets(g *groupCopy, t *comparedTopic, offsets []*groupOffset) {
+	var differing, repeating []*groupOffset
+	for _, o := range offsets {
+		if o.differs() {
+			differing = append(differing, o)
+		}
+		if o.acknowledged != 0 && !o.isLocal() {
+			repeating = append(repeating, o)
+		}
+	}
+	if len(differing) > 0 {
+		o, here := differing[0], "has no offset"
+		if o.here >= 0 {
+			here = fmt.Sprint("is at ", o.here)
+		}
+		f := g.finding("offsets", t, "differs in %d partitions of topic %q: in partition %d it is at %d at the "+
+			"source, and %s here", len(differing), t.Name, o.partition(), o.source, here)
+		f.Evidence, f.Temporary = evidenceOf(differing), o.reads || !o.isLocal() || t.lag(t.ends()) > 0
+		if name, ok := t.here.KafkaName(); ok && o.isLocal() && !o.members && o.here < o.wanted() {
+			f.Command = commandLine("group reset", g.Name,
+				fmt.Sprintf("--topic=%s:%d", name, o.partition()), fmt.Sprint("--to-offset=", o.wanted()))
+		}
+		c.add(f)
+	}
+	if len(repeating) > 0 {
+		o, count := repeating[0], "possibly some"
+		if o.acknowledged > 0 {
+			count = fmt.Sprint(o.acknowledged)
+		}
+		f := g.finding("acknowledged", t, "would receive acknowledged records again in %d partitions of topic %q: %s "+
+			"after offset %d of partition %d; let it catch up at the source, or allow that", len(repeating), t.Name,
+			count, o.source, o.partition())
+		f.Temporary = slices.Contains(g.Reads, t.SourceName)
+		c.add(f)
+	}
+}
+
+func (c *comparison) checkLaterCommits(g *groupCopy, t *comparedTopic, offsets []*groupOffset) {
+	later := slices.DeleteFunc(slices.Clone(offsets), func(o *groupOffset) bool {
+		// The position of a share group falls back to its start offset when the source gets further records.
+		return !o.final || o.source == o.recorded || o.source < o.recorded && o.acknowledged != 0
+	})
+	if len(later) > 0 {
+		f := g.finding("commits", t, "has committed at the source since topic %q was promoted, in %d partitions: "+
+			"offset %d in partition %d", t.Name, len(later), later[0].source, later[0].partition())
+		f.Evidence = evidenceOf(later)
+		c.add(f)
+	}
+}
