@@ -33,6 +33,7 @@ const emptyForm = {
   addresses: '',
   pattern: '',
   exclude: '',
+  cluster: '',
   throttle: '',
   user: '',
   password: '',
@@ -42,11 +43,12 @@ const emptyForm = {
   access: true,
 }
 
-function requestOf({ name, pattern, exclude, throttle, access, addresses, ca, ...source }: typeof emptyForm): Schema['NewMirror'] {
+function requestOf({ name, pattern, exclude, cluster, throttle, access, addresses, ca, ...source }: typeof emptyForm): Schema['NewMirror'] {
   return {
     name,
     pattern,
     exclude,
+    cluster: source.protocol === 'rocketmq' ? cluster : '',
     bytesPerSecond: throttleOf(throttle),
     noAcls: !access,
     noQuotas: !access,
@@ -59,6 +61,7 @@ const commandOf = ({ name, source, ...request }: Schema['NewMirror']) =>
     [`from-${source.protocol}`]: source.addresses.join(','),
     pattern: request.pattern,
     exclude: request.exclude,
+    cluster: request.cluster,
     throttle: request.bytesPerSecond || undefined,
     'no-acls': request.noAcls,
     'no-quotas': request.noQuotas,
@@ -100,6 +103,13 @@ export function CreateMirror() {
                 .map(({ name }) => name)
                 .join(', ') + (checked.topics.length > 20 ? ` … (${number(checked.topics.length)})` : ''),
             ],
+            [
+              t('Not copied'),
+              checked.skipped
+                .slice(0, 20)
+                .map(({ name, reason }) => `${name} (${reason})`)
+                .join(', ') + (checked.skipped.length > 20 ? ` … (${number(checked.skipped.length)})` : ''),
+            ],
             [t('Groups'), number(checked.groups.length)],
             [t('ACLs'), number(checked.acls)],
             [t('Quotas'), number(checked.quotas)],
@@ -126,6 +136,7 @@ export function CreateMirror() {
           {...bind('pattern')}
         />
         <Input label={t('Excluded topics')} {...bind('exclude')} />
+        {form.protocol === 'rocketmq' && <Input label={t('Clusters at the source')} {...bind('cluster')} />}
         <ThrottleInput {...bind('throttle')} />
         <Input label={t('User at the source')} {...bind('user')} />
         {form.user && <Input label={t('Password')} type="password" autocomplete="new-password" required {...bind('password')} />}

@@ -38,11 +38,12 @@ export function MirrorPage({ mirror }: { mirror: string }) {
 }
 
 function Overview(status: Status) {
-  const { pending, lastContact, bytesPerSecond } = status
+  const { pending, lastContact, bytesPerSecond, findings = [] } = status
+  const unlisted = (lines: string[]) => lines.filter((line) => !findings.some(({ name }) => line.startsWith(`[${name}]`)))
   return (
     <div class="stack">
-      <Lines tone="bad" lines={status.problems} />
-      {status.state === 'promoting' && <Lines tone="warn" lines={status.waiting} />}
+      <Lines tone="bad" lines={unlisted(status.problems)} />
+      {status.state === 'promoting' && <Lines tone="warn" lines={unlisted(status.waiting)} />}
       <Lines tone="warn" lines={status.warnings} />
       <Details
         entries={[
@@ -54,6 +55,7 @@ function Overview(status: Status) {
           [t('Delayed and half messages at the source'), pending && number(pending.delayed + pending.half)],
         ]}
       />
+      {findings.length > 0 && <Findings mirror={status.name} findings={findings} />}
       <Card title={t('Topics')}>
         <Table
           rows={status.topics}
@@ -85,6 +87,33 @@ function Overview(status: Status) {
         </Card>
       )}
     </div>
+  )
+}
+
+function Findings({ mirror, findings }: { mirror: string; findings: Schema['MirrorFinding'][] }) {
+  return (
+    <Card title={t('Differences from the source')}>
+      <Table
+        rows={findings}
+        rowKey={({ name }) => name}
+        columns={[
+          { label: t('Name'), kind: 'name', cell: ({ name, temporary }) => <Badge tone={temporary ? 'warn' : 'bad'}>{name}</Badge> },
+          { label: t('Details'), kind: 'name', cell: ({ text }) => text },
+          { label: t('Command'), kind: 'name', cell: ({ command }) => <code>{command}</code> },
+        ]}
+        actions={({ name, text, required }) =>
+          !required && (
+            <ActionButton
+              label={t('Accept')}
+              title={`${t('Accept')}: ${name}`}
+              hint={text}
+              command={cli('mirror accept', [mirror, name])}
+              run={() => call(api.POST('/mirrors/{mirror}/accept', { params: { path: { mirror }, query: { finding: name } } }))}
+            />
+          )
+        }
+      />
+    </Card>
   )
 }
 
@@ -191,7 +220,7 @@ function Throttle({ name, bytesPerSecond }: Status) {
   )
 }
 
-function DeleteMirror({ name, state, protocol }: Status) {
+function DeleteMirror({ name, state }: Status) {
   const { form, bind } = useForm({ deleteTopics: false, force: false })
   return (
     <Action
@@ -205,7 +234,7 @@ function DeleteMirror({ name, state, protocol }: Status) {
     >
       <p>{t('Promoted topics and copied group offsets stay. The source is not changed.')}</p>
       {state !== 'promoted' && <Checkbox label={t('Also delete the copies that are not promoted')} {...bind('deleteTopics')} />}
-      {protocol === 'rocketmq' && <Checkbox label={t('Give up the delayed and half messages at the source')} {...bind('force')} />}
+      <Checkbox label={t('Give up the messages and offsets that are only at the source')} {...bind('force')} />
     </Action>
   )
 }
