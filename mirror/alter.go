@@ -100,7 +100,7 @@ func (s *Service) checkPromotion(
 	}
 	findings := open(response.Seen.Findings, promotionScope(img, m.Name, topics, r.All()))
 	findings = slices.DeleteFunc(findings, func(f mirrorapi.Finding) bool { return f.Temporary })
-	return refusal("the promotion", m, findings)
+	return rejection("the promotion", m, findings)
 }
 
 var errNotCompared = fault.New(fault.Unavailable, "the mirror is still being compared with its source; try again")
@@ -140,7 +140,7 @@ func (s *Service) checkRemoval(
 	}
 	findings := slices.DeleteFunc(open(response.Seen.Findings, selector(promoted, whole)),
 		func(f mirrorapi.Finding) bool { return failedOver && f.Name == sourceFinding }) // it is known to be lost
-	return refusal("the deletion", m, findings)
+	return rejection("the deletion", m, findings)
 }
 
 // update changes the selection, the throttle or the connection settings, after checking that the new ones work.

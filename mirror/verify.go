@@ -300,8 +300,8 @@ func promotionScope(img *image.Image, mirror string, topics []*image.MirrorTopic
 	}
 }
 
-// refusal returns the error of an action that findings prevent, or nil if there are none.
-func refusal(action string, m *image.Mirror, findings []mirrorapi.Finding) error {
+// rejection returns the error of an action that findings prevent, or nil if there are none.
+func rejection(action string, m *image.Mirror, findings []mirrorapi.Finding) error {
 	const maxShown = 3
 	if len(findings) == 0 {
 		return nil
