@@ -54,8 +54,13 @@ func encodingOf(file []byte) transform.Transformer {
 // unchanged. The first read waits for more than one byte only if that byte can begin a mark.
 func NewReader(r io.Reader) io.Reader { return &reader{raw: bufio.NewReader(r)} }
 
+// NewTextReader is NewReader for input that cannot be binary, so that a zero byte in the first character is enough to
+// detect UTF-16 and UTF-32.
+func NewTextReader(r io.Reader) io.Reader { return &reader{raw: bufio.NewReader(r), isText: true} }
+
 type reader struct {
 	raw     *bufio.Reader
+	isText  bool
 	decoded io.Reader // nil until the first read
 }
 
@@ -65,11 +70,15 @@ func (r *reader) Read(p []byte) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		if head[0] == 0xef || head[0] >= 0xfe {
+		if r.isText && head[0] != '\n' {
+			head, _ = r.raw.Peek(2) // shorter input is not wide
+		}
+		isWide := r.isText && bytes.IndexByte(head, 0) >= 0
+		if isWide || head[0] == 0xef || head[0] >= 0xfe {
 			_, _ = r.raw.Peek(4) // shorter input has no text after a mark
 		}
 		head, _ = r.raw.Peek(r.raw.Buffered())
-		if r.decoded = r.raw; hasMark(head) || isWideText(head) {
+		if r.decoded = r.raw; isWide || hasMark(head) || isWideText(head) {
 			r.decoded = transform.NewReader(r.raw, encodingOf(head))
 		}
 	}
