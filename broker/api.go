@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 
 	"github.com/duolog/duolog/broker/config"
@@ -35,7 +36,7 @@ var (
 	ErrAPIClosed   = errors.New("the HTTP API is closed")
 	ErrUnknownHost = errors.New("unknown host name")
 	ErrLoginFailed = errors.New("authentication failed")
-	ErrForbidden   = errors.New("run duolog acl explain for details")
+	ErrForbidden   = errors.New("access denied")
 	ErrNotFound    = errors.New("does not exist")
 )
 
@@ -84,6 +85,14 @@ func (a *API) Version() string { return a.b.opts.Version }
 // Addresses are the node's listeners.
 func (a *API) Addresses() []Address { return a.b.Addresses() }
 
+// OffersMechanism reports whether the clients of a listener can authenticate with a SASL mechanism.
+func (a *API) OffersMechanism(listener, mechanism string) bool {
+	o := a.b.now()
+	return slices.ContainsFunc(o.Listeners, func(l config.Listener) bool {
+		return l.Name == listener && o.Offers(l, mechanism)
+	})
+}
+
 // TopicDefaults returns the settings of topics without config overrides.
 func (a *API) TopicDefaults() image.Settings { return a.b.now().TopicDefaults() }
 
@@ -101,7 +110,8 @@ func (a *API) canDescribe(c route.Caller, img *image.Image, t image.ResourceType
 // authorizeCluster returns an error unless the caller is authorized for an operation on the cluster.
 func (a *API) authorizeCluster(c route.Caller, o image.Operation) error {
 	if !a.b.authorizer.Authorize(a.Image(), c.AuthClient(), o, image.ClusterResource, image.ClusterName) {
-		return fmt.Errorf("%q is not authorized to %v the cluster; %w", c.Principal, o, ErrForbidden)
+		return fmt.Errorf("%w: %q is not authorized to %v the cluster; %s", ErrForbidden, c.Principal, o,
+			explainAdvice(c.Principal, o))
 	}
 	return nil
 }

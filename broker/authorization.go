@@ -5,12 +5,14 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/duolog/duolog/broker/config"
 	"github.com/duolog/duolog/internal/metrics"
 	"github.com/duolog/duolog/internal/sasl"
+	"github.com/duolog/duolog/internal/shell"
 	"github.com/duolog/duolog/internal/tokens"
 	"github.com/duolog/duolog/kraft/authorizer"
 	"github.com/duolog/duolog/kraft/image"
@@ -49,13 +51,18 @@ func (b *Broker) requireClusterOp(o image.Operation, serve http.Handler) http.Ha
 			return
 		}
 		if !b.authorizer.Authorize(img, client, o, image.ClusterResource, image.ClusterName) {
-			advice := cmp.Or(b.explainIgnoredCredentials(r), "run duolog acl explain for details")
+			advice := cmp.Or(b.explainIgnoredCredentials(r), explainAdvice(client.Principal, o))
 			writeText(w, http.StatusForbidden,
 				fmt.Sprintf("%q is not authorized to %v the cluster; %s", client.Principal, o, advice))
 			return
 		}
 		serve.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), callerKey{}, &caller)))
 	})
+}
+
+// explainAdvice suggests the command that explains the denial of an operation on the cluster.
+func explainAdvice(principal string, o image.Operation) string {
+	return "for details, run duolog acl explain " + shell.Join(principal, strings.ToLower(o.String()), "cluster")
 }
 
 // callerKey is the context key of the caller that requireClusterOp has authorized.

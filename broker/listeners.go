@@ -83,27 +83,6 @@ func (b *Broker) bindListeners() error {
 	return nil
 }
 
-// portInUse returns the error for a listener whose port is taken, with a command line that moves it to another port.
-func (b *Broker) portInUse(taken config.Listener) error {
-	address := net.JoinHostPort(taken.Host, strconv.Itoa(taken.Port))
-	for _, d := range b.listeners {
-		if d.Port == taken.Port && d.Host == taken.Host {
-			return fmt.Errorf("listeners %s and %s both use %s; give each its own port", d.Name, taken.Name, address)
-		}
-	}
-	var example []string
-	for _, l := range b.opts.Listeners {
-		if l.Name == taken.Name {
-			l.Port = 10_000 + l.Port%50_000
-		}
-		if !l.Implicit {
-			example = append(example, l.Name+"://"+net.JoinHostPort(l.Host, strconv.Itoa(l.Port)))
-		}
-	}
-	return fmt.Errorf("listener %s: %s is in use by another program; stop it, or choose another port, for example "+
-		"with --listeners %s", taken.Name, address, strings.Join(example, ","))
-}
-
 // bind binds a listener's address.
 func (b *Broker) bind(l config.Listener) (net.Listener, error) {
 	if !l.Implicit {

@@ -1401,7 +1401,7 @@ components:
       additionalProperties: {type: string}
     Session:
       type: object
-      required: [principal, loggedIn, loginRequired, permissions, version, node, bootstrap, kafka, nameServer, operations, canCreateTopics, restricted]
+      required: [principal, loggedIn, loginRequired, permissions, version, node, bootstrap, connection, kafka, nameServer, operations, canCreateTopics, restricted]
       properties:
         principal: {type: string, description: "Such as User:alice or User:ANONYMOUS"}
         loggedIn: {type: boolean}
@@ -1410,6 +1410,16 @@ components:
         version: {type: string}
         node: {type: integer}
         bootstrap: {type: string, description: An address for duolog --bootstrap. Empty while loginRequired is true}
+        connection:
+          type: object
+          description: How a command-line tool connects as the caller
+          required: [address, kafka, tls]
+          properties:
+            address: {type: string, description: The same as bootstrap}
+            kafka: {type: boolean, description: The address is a Kafka listener}
+            tls: {type: boolean}
+            user: {type: string, description: Missing if the listener does not authenticate the caller}
+            mechanism: {type: string, description: A SASL mechanism that the user can authenticate with}
         kafka: {type: string, description: "The address for Kafka clients, if any"}
         nameServer: {type: string, description: "The address for RocketMQ clients, if any"}
         operations: {$ref: "#/components/schemas/Operations", description: On the cluster. Empty while loginRequired is true}

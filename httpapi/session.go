@@ -97,6 +97,8 @@ type session struct {
 	Kafka         string `json:"kafka"`
 	NameServer    string `json:"nameServer"`
 
+	Connection commandConnection `json:"connection"`
+
 	Operations      operations `json:"operations"` // on the cluster
 	CanCreateTopics bool       `json:"canCreateTopics"`
 	Restricted      bool       `json:"restricted"`
@@ -118,7 +120,8 @@ func getSession(c *call, _ none) (session, error) {
 		first[a.Protocol] = a.Advertised
 	}
 	s.Kafka, s.NameServer = first[config.Kafka], cmp.Or(first[config.NameServer], first[config.RocketMQ])
-	s.Bootstrap = cmp.Or(s.Kafka, s.NameServer)
+	s.Connection = c.commandConnection()
+	s.Bootstrap = s.Connection.Address
 	return s, nil
 }
 

@@ -105,7 +105,7 @@ var compatTable = []CompatSection{
 	}, {
 		Names:  "cordoned.log.dirs",
 		Unless: isOneOf(""), Action: CompatWarn,
-		Doc: "Directories cannot be cordoned. Use duolog node drain to keep new partitions off the node.",
+		Doc: "Directories cannot be cordoned. Use duolog node drain NODE to keep new partitions off the node.",
 	}, {
 		Names:  "metric.reporters kafka.metrics.reporters",
 		Unless: isOneOf("", "org.apache.kafka.common.metrics.JmxReporter"), Action: CompatWarn,

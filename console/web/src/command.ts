@@ -15,9 +15,33 @@ export const userName = (principal: string) => principal.replace(/^User:/, '')
 
 const login = () => (session.value?.loggedIn ? userName(session.value.principal) : undefined)
 
+/** connectionFlags reach this cluster as the user of the console. duolog asks for the password. */
+function connectionFlags(): Flags {
+  const connection = session.value?.connection
+  return {
+    // The current profile may belong to another cluster. With TLS, it is the usual source of the certificates.
+    profile: connection?.tls ? undefined : 'none',
+    tls: connection?.tls,
+    login: connection?.user,
+    'login-mechanism': connection?.mechanism === 'SCRAM-SHA-256' ? undefined : connection?.mechanism,
+  }
+}
+
+/** kcat builds a kcat command, or returns undefined without a Kafka listener. The password comes from duolog's variable. */
+export function kcat(args: (string | number)[]) {
+  const connection = session.value?.connection
+  if (!connection?.kafka) return undefined
+  const { address, tls, user, mechanism } = connection
+  const protocol = (user ? 'SASL_' : '') + (tls ? 'SSL' : 'PLAINTEXT')
+  const words = ['kcat', '-b', address, ...args.map(String)]
+  if (protocol !== 'PLAINTEXT') words.push('-X', `security.protocol=${protocol}`)
+  if (user) words.push('-X', `sasl.mechanism=${mechanism ?? 'SCRAM-SHA-256'}`, '-X', `sasl.username=${user}`)
+  return words.map(quote).join(' ') + (user ? ' -X sasl.password="${DUOLOG_LOGIN_PASSWORD:?}"' : '')
+}
+
 /** cli builds a duolog command. It omits flags that are empty or false. */
 export function cli(verb: string, args: (string | number)[] = [], flags: Flags = {}) {
-  const all: Flags = { ...flags, bootstrap: flags.bootstrap ?? session.value?.bootstrap, login: login() }
+  const all: Flags = { ...flags, bootstrap: flags.bootstrap ?? session.value?.bootstrap, ...connectionFlags() }
   const options = Object.entries(all).flatMap(([name, value]) => {
     if (value === undefined || value === '' || value === false) return []
     return value === true ? [`--${name}`] : [value].flat().flatMap((each) => [`--${name}`, String(each)])

@@ -15,6 +15,7 @@ const lab = JSON.parse(process.env.CONSOLE_LAB) as {
   clusters: { single: [Node]; empty: [Node]; secured: [Node]; three: [Node, Node, Node] }
 }
 
+export const { binary } = lab
 export const [single] = lab.clusters.single
 export const [empty] = lab.clusters.empty
 export const [secured] = lab.clusters.secured

@@ -1,8 +1,8 @@
 import { useState } from 'preact/hooks'
-import { session, type Schema } from '../../api/client'
+import type { Schema } from '../../api/client'
 import { useQuery } from '../../api/hooks'
 import { topicName } from '../../api/names'
-import { cli, curl, quote, url } from '../../command'
+import { cli, curl, kcat, url } from '../../command'
 import { dateTime } from '../../format'
 import { t } from '../../i18n'
 import { href } from '../../router'
@@ -127,9 +127,10 @@ function Metadata(message: Message) {
 
 function ReadCommands({ topic, partition, offset }: MessageLocation) {
   const [tool, setTool] = useState('duolog')
+  const withKcat = kcat(['-C', '-t', topic, '-p', partition, '-o', offset, '-c', 1])
   const commands: Record<string, string> = {
     duolog: cli('get', [topic], { partition, offset }),
-    kcat: `kcat -C -b ${quote(session.value?.kafka ?? '')} -t ${quote(topic)} -p ${partition} -o ${offset} -c 1`,
+    ...(withKcat && { kcat: withKcat }),
     curl: curl('GET', url(messagePath({ topic, partition, offset }))),
   }
   return (
