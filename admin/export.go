@@ -1,10 +1,6 @@
 package admin
 
 import (
-	"cmp"
-	"encoding/json"
-	"errors"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -56,72 +52,6 @@ func RecordOf(m *client.Message) message.Record {
 		r.Value = m.Body
 	}
 	return r
-}
-
-// imported is an Exported, a Message, or a bare record.
-type imported struct {
-	Message
-	Partition *int32 `json:"partition"`
-
-	Key           *string           `json:"key"`
-	KeyEncoding   string            `json:"keyEncoding"`
-	Value         json.RawMessage   `json:"value"` // absent differs from null
-	ValueEncoding string            `json:"valueEncoding"`
-	Headers       []recordview.Pair `json:"headers"`
-	Timestamp     *int64            `json:"timestamp"`
-}
-
-// Import decodes a JSON object: an Exported, a Message, or a bare record. now is the default timestamp.
-func Import(object []byte, now time.Time) (Input, error) {
-	var m imported
-	if !utf8.Valid(object) {
-		return Input{}, errors.New("the JSON is not valid UTF-8; encode binary data as base64")
-	}
-	if err := json.Unmarshal(object, &m); err != nil {
-		return Input{}, err
-	}
-	view, err := m.view(now)
-	if err != nil {
-		return Input{}, err
-	}
-	in := Input{Flag: m.Flag, Source: -1}
-	if in.Record, err = message.FromView(view); err != nil {
-		return Input{}, err
-	}
-	if in.Timestamp = *cmp.Or(view.Timestamp, new(now.UnixMilli())); in.Timestamp < -1 { // Kafka's value for "none"
-		return Input{}, errors.New("timestamp must not be less than -1")
-	}
-	if m.Partition != nil {
-		in.Source = *m.Partition
-	}
-	in.Kafka = IsKafkaRecord(&m.Message.Message) || !FitsMessage(&in.Record)
-	return in, nil
-}
-
-func (m *imported) view(now time.Time) (*recordview.Record, error) {
-	switch {
-	case m.CutFrom > 0:
-		return nil, errors.New("the value was truncated when it was exported (cutFrom)")
-	case m.Record != nil:
-		return m.Record, nil
-	case m.Value != nil:
-		view := &recordview.Record{Headers: m.Headers, Timestamp: m.Timestamp}
-		view.Key, view.KeyEncoding, view.ValueEncoding = m.Key, m.KeyEncoding, m.ValueEncoding
-		if json.Unmarshal(m.Value, &view.Value) != nil {
-			return nil, errors.New("value must be a string or null; to send each line unchanged, omit --input")
-		}
-		return view, nil
-	case m.Body == nil && m.BodyBase64 == nil:
-		return nil, errors.New("the object has no record, value or body; to send each line unchanged, omit --input")
-	}
-	old := m.Message.Message // as earlier releases wrote it
-	if old.Born, old.Body = cmp.Or(old.Born, now), m.BodyBase64; m.Body != nil {
-		old.Body = []byte(*m.Body)
-	}
-	for _, name := range slices.Sorted(maps.Keys(old.Properties)) {
-		old.Ordered = append(old.Ordered, client.Property{Name: name, Value: old.Properties[name]})
-	}
-	return Show(old).Record, nil
 }
 
 // maxPropertiesBytes is RocketMQ's limit on a message's properties, less space for those that a broker adds.

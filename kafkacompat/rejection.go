@@ -16,7 +16,7 @@ type rejection struct {
 }
 
 // notAllowed is the error message of an authorization failure.
-const notAllowed = "authorization denied (run duolog acl explain for details)"
+const notAllowed = "authorization denied (for details, run duolog acl explain USER ACTION RESOURCE)"
 
 // response rejects a whole request.
 func (x rejection) response(request kmsg.Request) kafka.Response {

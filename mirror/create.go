@@ -209,7 +209,7 @@ func (s *Service) checkCatalog(img *image.Image, m *image.Mirror, c *source.Cata
 		f.warnf("topics have up to %d replicas at the source, but will have %d here", sourceReplicas, replicas)
 	}
 	if found["_schemas"] {
-		f.warnf(`topic "_schemas" is copied as data: to serve its schemas from here, use duolog schema import`)
+		f.warnf(`topic "_schemas" is copied as data: to serve its schemas from here, use duolog schema import URL`)
 	}
 	if !m.KeepBrokerNames {
 		if names := unknownBrokers(img, c); len(names) > 0 {

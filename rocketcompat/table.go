@@ -267,7 +267,7 @@ var table = withUnsupported(map[remoting.RequestCode]entry{
 		"to export/SHARD in the data directory of the broker's leader").of(handler.Named),
 
 	remoting.SwitchTimerEngine: rejects(remoting.RequestCodeNotSupported,
-		"there is only one timer engine; duolog delayed list shows pending messages"),
+		"there is only one timer engine; duolog delay list shows pending messages"),
 
 	remoting.RegisterBroker:            rejects(remoting.NoPermission, externalBroker),
 	remoting.UnregisterBroker:          rejects(remoting.NoPermission, externalBroker),

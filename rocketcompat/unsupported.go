@@ -17,7 +17,7 @@ const (
 	noWhiteList = "address whitelists are not supported, and requests must be signed; an ACL can be limited to an " +
 		"address: duolog acl add NAME read topic:orders --host 10.0.0.7"
 	noPopStore = "POP state is stored only in the log, so there is nothing to roll back: duolog group describe " +
-		"shows it"
+		"GROUP shows it"
 	noPeek         = "peek is not supported: pull the messages instead, which does not acquire them"
 	noStaticTopics = "static topics are not supported: create an ordinary topic, whose queues do not move between " +
 		"brokers"

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -11,6 +10,9 @@ import (
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/internal/text"
 )
+
+// maxACLBytes limits the size of a file of accounts.
+const maxACLBytes = 64 << 20
 
 // importResult is the output of duolog acl import.
 type importResult struct {
@@ -44,11 +46,11 @@ machine or with TLS.`,
 		RunE: func(cmd *cobra.Command, files []string) error {
 			parsed := plainACL{warnings: []string{}}
 			for _, file := range files {
-				content, err := os.ReadFile(file)
+				in, err := readInput(cmd.InOrStdin(), file, maxACLBytes)
 				if err != nil {
 					return err
 				}
-				if err := parsed.parse(file, content); err != nil {
+				if err := parsed.parse(in); err != nil {
 					return err
 				}
 			}

@@ -36,7 +36,7 @@ accounts:
 
 func TestPlainACLEncodings(t *testing.T) {
 	var want plainACL
-	must.OK(t, want.parse("f", []byte(plainACLFile)))
+	must.OK(t, want.parse(input{name: "f", data: []byte(plainACLFile)}))
 	if len(want.accounts) != 2 || want.accounts[0].SecretKey != "00123456" || len(want.warnings) != 3 {
 		t.Fatalf("%+v", want)
 	}
@@ -53,7 +53,7 @@ func TestPlainACLEncodings(t *testing.T) {
 		"GBK comment": []byte(strings.Replace(plainACLFile, "账号", "\xd5\xcb\xba\xc5", 1)),
 	} {
 		var got plainACL
-		if err := got.parse("f", content); err != nil || !reflect.DeepEqual(got, want) {
+		if err := got.parse(input{name: "f", data: content}); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: %+v, %v", name, got, err)
 		}
 	}
@@ -62,7 +62,11 @@ func TestPlainACLEncodings(t *testing.T) {
 func TestPlainACLErrors(t *testing.T) {
 	const account = "accounts:\n- accessKey: shop\n  secretKey: "
 	for content, want := range map[string]string{
-		"":                                 "no accounts",
+		"":                  "is empty",
+		"accounts: []":      "no accounts",
+		"acounts: [CANARY]": `(line 1): the file has the unknown field "acounts"`,
+		account + "CANARY\n  topicPerm: [a=DENY]":            `(line 4): account "shop" has the unknown field "topicPerm"`,
+		"accounts: [{accessKey: a, secretKey: b, c:CANARY}]": "unknown field without a value",
 		"CANARY":                           "must be a mapping",
 		"accounts: CANARY":                 "must be a list",
 		"accounts: [CANARY]":               "must be a mapping",
@@ -76,7 +80,7 @@ func TestPlainACLErrors(t *testing.T) {
 		account + "CANARY\n- {accessKey: shop, secretKey: b}": "duplicate account",
 		account + "CANARY\n- {accessKey: '*', secretKey: b}":  "all users",
 	} {
-		err := new(plainACL).parse("f", []byte(content))
+		err := new(plainACL).parse(input{name: "f", data: []byte(content)})
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "CANARY") {
 			t.Errorf("%q: got %v, want %q", content, err, want)
 		}

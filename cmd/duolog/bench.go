@@ -5,11 +5,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/duolog/duolog/broker/config"
 	"github.com/duolog/duolog/cmd/duolog/workload"
 	"github.com/duolog/duolog/protocol/wire"
 )
@@ -43,7 +45,7 @@ func (b *benchFlags) command(
 ) *cobra.Command {
 	f := cmd.Flags()
 	f.StringVarP(&b.protocol, "protocol", "p", "kafka", "kafka or rocketmq")
-	f.StringVarP(&b.Address, "bootstrap", "b", "", bootstrapUsage+" (default "+localKafka+", or "+localNameServer+")")
+	f.StringVarP(&b.Address, "bootstrap", "b", "", bootstrapUsage+localByDefault)
 	f.StringVar(&b.Topic, "topic", "bench", "topic name")
 	f.IntVar(&b.Topics, "topics", 1, "number of topics, named bench-0, bench-1 and so on")
 	f.IntVar(&b.Queues, "partitions", 4, "partitions (queues) per created topic")
@@ -214,6 +216,18 @@ func (b *benchFlags) listenerAddress(ctx context.Context) (string, error) {
 	case e.Protocol == wanted:
 	case e.Protocol == wire.Kafka && wanted == wire.RocketMQ:
 		other, _ = d.rocketMQAddressOf(ctx, e.address)
+	case e.Protocol == wire.Kafka && wanted == wire.MQTT:
+		listeners, brokers, _ := d.listenersAt(ctx, e.address)
+		listeners = slices.DeleteFunc(listeners, func(l config.Listener) bool { return l.WebSocket })
+		if l, ok := matchingListener(listeners, brokers, config.MQTT); ok {
+			other = advertisedAddress(l)
+		} else if b.options["bootstrap"] == "" {
+			other = defaultAddresses.mqtt // another broker
+		} else {
+			return "", e.lacks(wanted)
+		}
+	case e.Protocol == "" && wanted == wire.MQTT && b.options["bootstrap"] == "":
+		other = defaultAddresses.mqtt
 	case e.Protocol != "":
 		if other, _ = e.find(ctx, wanted); other == "" {
 			return "", e.lacks(wanted)
@@ -233,8 +247,7 @@ func (b *benchFlags) check() error {
 	if b.Protocol == workload.MQTT {
 		return fmt.Errorf("%w: the workloads for -p mqtt are pairs, fanout, fanin and idle", errUsage)
 	}
-	defaults := map[workload.Protocol]string{workload.Kafka: localKafka, workload.RocketMQ: localNameServer}
-	if defaults[b.Protocol] == "" {
+	if b.Protocol != workload.Kafka && b.Protocol != workload.RocketMQ {
 		return fmt.Errorf("%w: invalid --protocol %q; use kafka or rocketmq", errUsage, b.protocol)
 	}
 	if b.GRPC != "" && b.Protocol != workload.RocketMQ {
@@ -244,7 +257,6 @@ func (b *benchFlags) check() error {
 		return fmt.Errorf("%w: --raw sends Kafka batches at maximum rate and cannot be combined with -p rocketmq, "+
 			"--rate, --records or --in-flight", errUsage)
 	}
-	b.Address = cmp.Or(b.Address, defaults[b.Protocol])
 	return checkBounds([]flagBound{
 		{"topics", b.Topics, 10_000}, {"partitions", b.Queues, 100_000}, {"clients", max(b.Clients, 1), 10_000},
 		{"size", max(b.Size, 1), 32 << 20}, {"in-flight", b.InFlight + 1, 1 << 20},

@@ -25,8 +25,8 @@ func (b *benchFlags) mqttCommand(
 	b.mqtt, b.Topics, b.Queues, b.MQTT.Members = &benchMQTTFlags{}, 1, 1, 1
 	f := cmd.Flags()
 	f.StringVarP(&b.protocol, "protocol", "p", "mqtt", "only mqtt")
-	f.StringVarP(&b.Address, "bootstrap", "b", "127.0.0.1:1883",
-		"address of an MQTT broker, or of any listener of a duolog node")
+	f.StringVarP(&b.Address, "bootstrap", "b", "",
+		"address of an MQTT broker, or of any listener of a duolog node"+localByDefault)
 	f.StringSliceVar(&b.MQTT.Addresses, "addresses", nil, "MQTT listeners to spread the connections over, instead of "+
 		"--bootstrap; one address allows about 28,000 connections")
 	f.StringVar(&b.Topic, "topic", "bench", "first levels of the MQTT topic names")

@@ -1,8 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,18 +27,21 @@ type dial struct {
 // newDial adds the flags shared by a command's subcommands.
 func newDial(cmd *cobra.Command) *dial {
 	d := &dial{}
-	d.addFlags(cmd.PersistentFlags(), localKafka)
+	d.addFlags(cmd.PersistentFlags())
 	return d
 }
 
-// addFlags adds the connection and output flags. local is the first address to try if none is configured.
-func (d *dial) addFlags(flags *pflag.FlagSet, local string) {
-	flags.StringVarP(&d.bootstrap, "bootstrap", "b", local, bootstrapUsage)
+// addFlags adds the connection and output flags.
+func (d *dial) addFlags(flags *pflag.FlagSet) {
+	flags.StringVarP(&d.bootstrap, "bootstrap", "b", "", bootstrapUsage+localByDefault)
 	flags.StringVarP(&d.output, "output", "o", "text", "text or json")
 	d.addSecurity(flags)
 }
 
-const bootstrapUsage = "address of any listener of any node, or a list: a:9092,b:9092"
+const (
+	bootstrapUsage = "address of any listener of any node, or a list: a:9092,b:9092"
+	localByDefault = " (default: the local node)"
+)
 
 // call runs a command on a connection to the broker.
 func (d *dial) call(cmd *cobra.Command, do func(ctx context.Context, c *admin.Client) error) error {
@@ -53,10 +59,16 @@ func (d *dial) call(cmd *cobra.Command, do func(ctx context.Context, c *admin.Cl
 
 // print writes a value as JSON, or as text by the given function.
 func (d *dial) print(w writer, value any, text func(w writer) error) error {
-	if d.output != "json" {
+	switch {
+	case d.output == "json":
+		return writeJSON(w, value, "  ")
+	case !d.advises:
 		return text(w)
 	}
-	return writeJSON(w, value, "  ")
+	var report strings.Builder
+	err := text(&report)
+	_, writeErr := io.WriteString(w, d.withConnection(report.String()))
+	return cmp.Or(err, writeErr)
 }
 
 // printf writes value as JSON, or a formatted line in text mode.

@@ -18,11 +18,14 @@ func (d *dial) withCompletion(
 	cmd *cobra.Command, names func(context.Context, *admin.Client) ([]string, error),
 ) *cobra.Command {
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-		if len(args) > 0 && !strings.Contains(cmd.Use, "NAME…") || resolveConnection(cmd.Flags()) != nil {
+		if len(args) > 0 && !strings.Contains(cmd.Use, "NAME…") {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), completeTimeout)
 		defer cancel()
+		if resolveConnection(ctx, cmd.Flags()) != nil {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
 		c, err := d.connect(ctx)
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp

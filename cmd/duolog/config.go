@@ -91,11 +91,14 @@ func loadOptions(name string, file []byte, flags *pflag.FlagSet, environ []strin
 		if err != nil {
 			return o, err
 		}
-		if len(assignments) == 0 {
-			notes = append(notes,
-				config.Note{Level: slog.LevelWarn, Text: "configuration file " + name + " contains no settings"})
-		}
 		isMounted := name == mountedFile(environ)
+		if len(assignments) == 0 {
+			empty := fmt.Errorf("configuration file %s contains no settings", name)
+			if !isMounted { // the user has named it
+				return o, empty
+			}
+			notes = append(notes, config.Note{Level: slog.LevelWarn, Text: empty.Error()})
+		}
 		var inFile []config.GivenSetting
 		for _, a := range assignments {
 			inFile = append(inFile,

@@ -391,7 +391,6 @@ func TestFileEncodingsAndFormats(t *testing.T) {
 // TestFileWarnings checks that suspicious values cause a warning but are applied.
 func TestFileWarnings(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                         "configuration file p contains no settings",
 		"cluster.name=shop # ours": `value "shop # ours" appears to contain a comment`,
 	} {
 		if o, err := load(t, map[string]string{"p": text}, nil, "--config=p"); err != nil || len(o.Notes) != 1 ||
@@ -415,7 +414,7 @@ func TestSettingsFilesOnDisk(t *testing.T) {
 	}
 	dir := t.TempDir()
 	large := filepath.Join(dir, "large")
-	writeFile(t, large, strings.Repeat("#", maxConfigBytes+1))
+	writeFile(t, large, strings.Repeat("#", maxFileBytes+1))
 	for name, want := range map[string]string{dir: "is a directory", filepath.Join(dir, "nowhere"): "no such file",
 		large: "larger than 1048576 bytes"} {
 		if code, _, stderr := command(t, "config", "check", name); code != 1 || !strings.Contains(stderr, want) {

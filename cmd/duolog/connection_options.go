@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"os"
@@ -9,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
 
@@ -30,6 +32,9 @@ var optionNames = []string{
 	"bootstrap", "tls", "tls-ca", "tls-cert", "tls-key", "tls-insecure", "login", passwordOption, "login-password-file",
 	"login-mechanism", "command-config",
 }
+
+// fileOptions lists the options that name a file.
+var fileOptions = []string{"tls-ca", "tls-cert", "tls-key", "login-password-file", "command-config"}
 
 // profileVariable selects a profile.
 const profileVariable = ownPrefix + "PROFILE"
@@ -136,7 +141,7 @@ func resolveOptions(profile string, inFlags connectionOptions) (connectionOption
 		if file := source["command-config"]; file != "" && !replaced {
 			inFile, err := optionsInProperties(file)
 			if err != nil {
-				return nil, fmt.Errorf("%w: --command-config %s: %w", errUsage, file, err)
+				return nil, fmt.Errorf("%w: --command-config: %w", errUsage, err)
 			}
 			merged.override(inFile)
 		}
@@ -152,19 +157,67 @@ func (f profileFlag) String() string        { return f.profile }
 func (f profileFlag) Type() string          { return "string" }
 func (f profileFlag) Set(name string) error { f.profile = name; return nil }
 
-// resolveConnection completes the connection settings of a command, if it has any, after its flags have been parsed.
-func resolveConnection(flags *pflag.FlagSet) (err error) {
-	f := flags.Lookup("profile")
-	if f == nil {
+// connectionOf returns the connection settings that belong to a command's flags, or nil if it has none.
+func connectionOf(flags *pflag.FlagSet) *securityFlags {
+	if f := flags.Lookup("profile"); f != nil {
+		if value, ok := f.Value.(profileFlag); ok {
+			return value.securityFlags
+		}
+	}
+	return nil
+}
+
+// prepareConnection completes the connection settings of a command, if it has any, after its flags have been parsed.
+func prepareConnection(cmd *cobra.Command) error {
+	flags := cmd.Flags()
+	s := connectionOf(flags)
+	if s == nil || s.onDemand && !flags.Changed("profile") && len(optionsInFlags(flags)) == 0 {
 		return nil
 	}
-	s, ok := f.Value.(profileFlag)
-	if !ok || s.onDemand && !f.Changed && len(optionsInFlags(flags)) == 0 {
-		return nil
-	}
-	if s.options, err = resolveOptions(s.profile, optionsInFlags(flags)); err != nil {
+	if err := s.mergeOptions(flags); err != nil || !connects(cmd) {
 		return err
 	}
-	bootstrap := flags.Lookup("bootstrap")
-	return bootstrap.Value.Set(cmp.Or(s.options["bootstrap"], localAddresses(bootstrap.DefValue)))
+	s.advises = slices.Contains(advisingCommands, strings.Fields(cmd.CommandPath())[1])
+	if err := s.askForPassword(cmd.InOrStdin(), cmd.ErrOrStderr()); err != nil {
+		return err
+	}
+	return s.chooseBootstrap(cmd.Context(), flags)
+}
+
+// resolveConnection is prepareConnection for a connection that cannot ask for a password.
+func resolveConnection(ctx context.Context, flags *pflag.FlagSet) error {
+	s := connectionOf(flags)
+	if err := s.mergeOptions(flags); err != nil {
+		return err
+	}
+	return s.chooseBootstrap(ctx, flags)
+}
+
+func (s *securityFlags) mergeOptions(flags *pflag.FlagSet) (err error) {
+	inFlags := optionsInFlags(flags)
+	if s.options, err = resolveOptions(s.profile, inFlags); err != nil {
+		return err
+	}
+	s.arguments = s.connectionArguments(inFlags)
+	return nil
+}
+
+// chooseBootstrap sets the bootstrap flag to the configured address, or else to that of the local node.
+func (s *securityFlags) chooseBootstrap(ctx context.Context, flags *pflag.FlagSet) error {
+	address := s.options["bootstrap"]
+	if address == "" {
+		security, err := s.security()
+		if err != nil {
+			return err
+		}
+		dataDir := ""
+		if flags.Changed("data-dir") {
+			dataDir = flags.Lookup("data-dir").Value.String()
+		}
+		address = localBootstrap(ctx, findOwnNode(dataDir, os.Environ()), security)
+		if dataDir != "" { // most commands have no such flag
+			s.arguments = append(s.arguments, "--bootstrap", address)
+		}
+	}
+	return flags.Lookup("bootstrap").Value.Set(address)
 }

@@ -1,9 +1,9 @@
 package main
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
-	"os"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -11,7 +11,9 @@ import (
 
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/internal/charset"
+	"github.com/duolog/duolog/internal/hostport"
 	"github.com/duolog/duolog/internal/properties"
+	"github.com/duolog/duolog/kraft/image"
 )
 
 // tlsProperties maps the TLS settings of Kafka's Java client and of librdkafka to connection options.
@@ -36,24 +38,92 @@ var (
 	pemMarker = regexp.MustCompile(`\s*(-----(?:BEGIN|END) [A-Z0-9 ]+-----)\s*`)
 )
 
-// optionsInProperties reads the connection settings in a Kafka client's properties file, and ignores all others.
+// connectionProperties lists the settings of a properties file that commands use.
+var connectionProperties = slices.Concat([]string{
+	"bootstrap.servers", "security.protocol", "sasl.mechanism", "sasl.jaas.config", "sasl.username", "sasl.password",
+	"enable.ssl.certificate.verification", "ssl.endpoint.identification.algorithm",
+}, slices.Sorted(maps.Keys(tlsProperties)))
+
+// optionsInProperties reads the connection settings in a Kafka client's properties file. It ignores the settings of
+// producers and consumers. A file without effect is an error, because the command would run on another cluster.
 func optionsInProperties(name string) (connectionOptions, error) {
-	file, err := os.ReadFile(name)
+	const expected = "a properties file of a Kafka client"
+	content, err := readText(nil, name, maxFileBytes, expected)
 	if err != nil {
 		return nil, err
 	}
-	list, err := properties.Parse(charset.Decode(file))
+	if kind := structuredKind(content); kind != "" {
+		return nil, fmt.Errorf("%s is %s, not %s", name, kind, expected)
+	}
+	list, err := properties.Parse(content)
 	if err != nil {
 		line, _, _ := strings.Cut(err.Error(), ":") // the rest may quote a password
-		return nil, errors.New(line + `: invalid \u escape; write a backslash as \\`)
+		return nil, fmt.Errorf(`%s (%s): invalid \u escape; write a backslash as \\`, name, line)
 	}
-	given, o := map[string]string{}, connectionOptions{}
+	given, err := selectProperties(name, list)
+	if err != nil {
+		return nil, err
+	}
+	o, err := optionsOf(given)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	if len(o) == 0 {
+		return nil, fmt.Errorf("%s sets neither bootstrap.servers nor security.protocol, so it has no effect", name)
+	}
+	return o, nil
+}
+
+// selectProperties returns the values of the connection settings in a file.
+func selectProperties(file string, list []properties.Property) (map[string]string, error) {
+	given := map[string]string{}
+	var others []properties.Property
 	for _, p := range list {
-		if alias, ok := propertyAliases[p.Key]; ok {
-			p.Key = alias
+		p.Key = strings.TrimSpace(strings.Map(normalizeRune, p.Key))
+		key := cmp.Or(propertyAliases[p.Key], p.Key)
+		if !slices.Contains(connectionProperties, key) {
+			others = append(others, p)
+			continue
 		}
-		given[p.Key] = p.Value
+		if key == "bootstrap.servers" || key == "security.protocol" || key == "sasl.mechanism" {
+			p.Value = unquoted(strings.TrimSpace(strings.Map(normalizeRune, p.Value)))
+		}
+		switch earlier, repeated := given[key]; {
+		case repeated && earlier != p.Value:
+			return nil, fmt.Errorf("%s%s: %s is set twice, to different values", file, atLine(p.Line), key)
+		case key == "bootstrap.servers" && len(hostport.List(p.Value)) == 0:
+			return nil, fmt.Errorf("%s%s: %s has no value", file, atLine(p.Line), p.Key)
+		case strings.Contains(p.Value, charset.Replacement):
+			return nil, fmt.Errorf("%s%s: %s is not valid UTF-8; use UTF-8 encoding", file, atLine(p.Line), p.Key)
+		}
+		given[key] = p.Value
 	}
+	for _, p := range others {
+		meant := misspelledProperty(p.Key)
+		if _, isGiven := given[meant]; meant != "" && !isGiven {
+			return nil, fmt.Errorf("%s%s: unknown setting %.80q; did you mean %s?", file, atLine(p.Line), p.Key, meant)
+		}
+	}
+	return given, nil
+}
+
+// misspelledProperty returns the connection setting that a key resembles, or "". Only the address may have a prefix,
+// such as Spring's: the same file can hold the credentials of a schema registry.
+func misspelledProperty(key string) string {
+	key = strings.NewReplacer("-", ".", "_", ".").Replace(strings.ToLower(key))
+	if strings.HasSuffix(key, "bootstrap.servers") || strings.HasSuffix(key, "bootstrap.server") {
+		return "bootstrap.servers"
+	}
+	changes := 2
+	if len(key) <= len("ssl.crl.location") { // a setting of librdkafka that resembles ssl.ca.location
+		changes = 1
+	}
+	nearest, _ := image.NearestWithin(changes, key, slices.Values(connectionProperties))
+	return nearest
+}
+
+func optionsOf(given map[string]string) (connectionOptions, error) {
+	o := connectionOptions{}
 	if servers := given["bootstrap.servers"]; servers != "" {
 		o["bootstrap"] = servers
 	}
@@ -79,7 +149,7 @@ func (o connectionOptions) addTLS(given map[string]string) {
 			o[option] = pemMarker.ReplaceAllString(value, "\n$1\n")
 		}
 	}
-	if given["enable.ssl.certificate.verification"] == "false" {
+	if strings.EqualFold(given["enable.ssl.certificate.verification"], "false") {
 		o["tls-insecure"] = "true"
 	}
 	if algorithm, ok := given["ssl.endpoint.identification.algorithm"]; ok && (algorithm == "" || algorithm == "none") {

@@ -29,7 +29,7 @@ func newDelay() *cobra.Command {
 
 // flags adds the connection and output flags of commands that use the RocketMQ protocol.
 func (d *delayCommands) flags(cmd *cobra.Command) {
-	d.addFlags(cmd.PersistentFlags(), localBroker)
+	d.addFlags(cmd.PersistentFlags())
 }
 
 // call runs a command on a connection to the broker.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker/stats"
+	"github.com/duolog/duolog/internal/shell"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/internal/vfs"
 )
@@ -92,6 +93,10 @@ If no node responds, the data directory on this machine is checked.`,
 			if err := d.examine(ctx); err != nil {
 				return err
 			}
+			for i := range d.findings {
+				f := &d.findings[i]
+				f.Message, f.Remedy = d.withConnection(f.Message), d.withConnection(f.Remedy)
+			}
 			if err := d.print(cmd.OutOrStdout(), d.findings, d.write); err != nil {
 				return err
 			}
@@ -102,7 +107,8 @@ If no node responds, the data directory on this machine is checked.`,
 		},
 	}
 	d.dial = newDial(cmd)
-	cmd.Flags().StringVar(&d.dataDir, "data-dir", "data", "data directory to check if no node responds")
+	cmd.Flags().StringVar(&d.dataDir, "data-dir", "data",
+		"data directory of the local node, which is checked if no node responds")
 	return cmd
 }
 
@@ -267,6 +273,9 @@ func (d *doctor) visit(ctx context.Context, bootstrap *admin.Client, cluster adm
 		doctor: d, node: fmt.Sprintf("node %d", b.ID), cluster: cluster, settings: settings,
 		remote: isRemote(ctx, b.Address), isUnfit: len(d.unfit[b.ID]) > 0,
 	}
+	if len(cluster.Brokers) > 1 {
+		v.ownFlags = d.argumentsFor(b.Address)
+	}
 	v.checkListeners(ctx, configs)
 	return true
 }
@@ -328,7 +337,8 @@ func (d *doctor) checkLag(ctx context.Context, c *admin.Client) {
 			behind, worst = lag, g.Name
 		}
 		if lag > 0 && len(described.Members) == 0 {
-			d.note(verdictWarning, "group "+g.Name, "start its consumers, or delete it: duolog group delete "+g.Name,
+			d.note(verdictWarning, "group "+g.Name,
+				"start its consumers, or delete it: duolog group delete "+shell.Operands(g.Name),
 				"%s behind, with no members", count(int(lag), "record"))
 		} else if lag > 0 && !hasCommitted {
 			d.note(verdictWarning, "group "+g.Name,

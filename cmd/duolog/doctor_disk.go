@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/duolog/duolog/broker"
+	"github.com/duolog/duolog/internal/shell"
 )
 
 // topicRow matches the name and labels of the metric for a topic's disk usage.
@@ -21,20 +22,22 @@ type diskUser struct {
 	bytes       float64
 }
 
-// diskKinds has, for each kind of data, its description and the advice for a topic that is named by %[1]s.
+// diskKinds has, for each kind of data, its description and the advice for a topic that is named by %[1]s. In a
+// command, %[2]s is the topic, and %[3]s the topic with a new retention.
 var diskKinds = map[string]struct{ label, advice string }{
 	broker.UsageCompacted: {"compacted",
 		"%[1]s is compacted, so retention.ms alone does not apply: delete keys with tombstones, " +
 			"lower its min.compaction.lag.ms if set, or expire old keys with cleanup.policy=compact,delete"},
 	broker.UsageRetention: {
-		"limited by retention", "shorten the retention of %[1]s: duolog topic alter %[1]s --config retention.ms=…",
+		"limited by retention",
+		"shorten the retention of %[1]s: duolog topic alter %[3]s",
 	},
 	broker.UsageUnlimited: {"unlimited retention",
-		"give %[1]s a retention limit (duolog topic alter %[1]s --config retention.ms=…) " +
-			"or delete its records (duolog topic purge %[1]s)"},
+		"give %[1]s a retention limit (duolog topic alter %[3]s) " +
+			"or delete its records (duolog topic purge %[2]s)"},
 	broker.UsageDelayed: {"delayed messages",
 		"retention does not apply to the delayed messages of %[1]s until they are due: " +
-			"list them (duolog delay list %[1]s), then recall or flush them"},
+			"list them (duolog delay list %[2]s), then recall or flush them"},
 }
 
 func (v *nodeCheck) checkDisk(values map[string]float64) {
@@ -108,7 +111,12 @@ func diskAdvice(values map[string]float64, users []diskUser) string {
 	for _, u := range users {
 		if !advised[u.kind] {
 			advised[u.kind] = true
-			advice = append(advice, fmt.Sprintf(diskKinds[u.kind].advice, u.topic))
+			operand := shell.Operands(u.topic)
+			alter := operand + " --config retention.ms=DURATION"
+			if strings.HasPrefix(u.topic, "-") { // no flag can follow "--"
+				alter = "--config retention.ms=DURATION " + operand
+			}
+			advice = append(advice, fmt.Sprintf(diskKinds[u.kind].advice, u.topic, operand, alter))
 		}
 	}
 	if len(advice) == 0 {

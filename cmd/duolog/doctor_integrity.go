@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"time"
+
+	"github.com/duolog/duolog/internal/shell"
 )
 
 // checkIntegrity reports the node's corrupt files and the state of the scrubber.
@@ -21,8 +23,7 @@ func (v *nodeCheck) checkIntegrity(values map[string]float64, metrics string) {
 		reasons, unreplicated := corruptionReasons(metrics)
 		if unreplicated {
 			remedy = "no other replica exists: stop the node and run duolog log repair --data-dir " +
-				v.settings["data.dir"] +
-				", or restore a backup"
+				shell.Quote(v.settings["data.dir"]) + ", or restore a backup"
 			if extra := v.settings["data.extra.dirs"]; extra != "" {
 				remedy += "; repair " + extra + " in the same way"
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/internal/shell"
 )
 
 // checkMirrors reports the problems of mirrors, which include their open findings.
@@ -24,7 +25,8 @@ func (d *doctor) checkMirrors(ctx context.Context) {
 		if len(m.Problems) == 0 {
 			d.note(verdictOK, "mirror "+m.Name, "", "%s, with lag %s", m.State, mirrorLag(m.Lag))
 		} else {
-			d.note(verdictWarning, "mirror "+m.Name, "list them: duolog mirror status "+m.Name, "%s, such as: %s",
+			d.note(verdictWarning, "mirror "+m.Name, "list them: duolog mirror status "+shell.Operands(m.Name),
+				"%s, such as: %s",
 				count(len(m.Problems), "problem"), m.Problems[0])
 		}
 	}

@@ -17,12 +17,14 @@ import (
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker/config"
 	"github.com/duolog/duolog/internal/hostport"
+	"github.com/duolog/duolog/internal/shell"
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
 // nodeCheck holds the state for checking one node.
 type nodeCheck struct {
 	*doctor
+	ownFlags   string // direct a command to this node, if there are others
 	fullestDir string // of several log directories
 	node       string // "node 1"
 	cluster    admin.Members
@@ -270,9 +272,9 @@ func (v *nodeCheck) addressRemedy(ctx context.Context, listeners []config.Listen
 		}
 		all = append(all, other.Name+"://"+address)
 	}
-	return fmt.Sprintf(
-		"%s: duolog config set advertised.listeners=%s; clients on different networks need one listener each", advice,
-		strings.Join(all, ","))
+	setting := shell.Quote("advertised.listeners=" + strings.Join(all, ","))
+	return fmt.Sprintf("%s: duolog config set %s; clients on different networks need one listener each", advice,
+		strings.TrimSpace(v.ownFlags+" "+setting))
 }
 
 // checkProcess checks the node's metrics.

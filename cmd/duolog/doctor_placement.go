@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/internal/shell"
 	"github.com/duolog/duolog/kraft/placement"
 )
 
@@ -32,7 +33,9 @@ func (d *doctor) evaluatePartitions(r *placement.Report) {
 	})
 	switch {
 	case stalled >= 0:
-		d.note(verdictWarning, check, "if this persists, check both shards, or cancel it: duolog partition cancel",
+		move := shell.Operands(r.Moving[stalled].Topic, fmt.Sprint(r.Moving[stalled].Partition))
+		d.note(verdictWarning, check,
+			"if this persists, check both shards, or cancel it: duolog partition cancel "+move,
 			"%s", summarizeMoves(r.Moving[stalled:stalled+1]))
 	case len(r.Moving) > 0:
 		d.note(verdictOK, check, "", "%s in progress; see duolog partition moves", count(len(r.Moving), "move"))

@@ -19,7 +19,7 @@ import (
 // readFlags holds the connection settings of commands that read messages.
 type readFlags struct{ dial }
 
-func (d *readFlags) flags(cmd *cobra.Command) { d.addFlags(cmd.Flags(), localNameServer) }
+func (d *readFlags) flags(cmd *cobra.Command) { d.addFlags(cmd.Flags()) }
 
 // open connects with a timeout that does not apply to the command itself.
 func (d *readFlags) open(cmd *cobra.Command) (*client.Client, error) {
@@ -112,7 +112,7 @@ func (g *getFlags) check(cmd *cobra.Command, topic string) error {
 	case given != 1:
 		return fmt.Errorf("%w: specify exactly one of --key, --id, --offset and --time; got %d", errUsage, given)
 	case topic == "" && (g.id == "" || notOffsetID != nil):
-		return fmt.Errorf("%w: a topic is required (duolog get TOPIC …), except with an offset message id (32 or 56 "+
+		return fmt.Errorf("%w: a topic is required (duolog get TOPIC), except with an offset message id (32 or 56 "+
 			"hexadecimal digits)", errUsage)
 	case (cmd.Flags().Changed("queue") || cmd.Flags().Changed("partition")) && !cmd.Flags().Changed("offset"):
 		return fmt.Errorf("%w: --queue and --partition require --offset", errUsage)

@@ -12,13 +12,11 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
-	"github.com/duolog/duolog/broker"
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker/config"
 	"github.com/duolog/duolog/internal/hostport"
 	"github.com/duolog/duolog/internal/text"
-	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/protocol/wire"
 )
 
@@ -36,9 +34,8 @@ func newHealth() *cobra.Command {
 		Long: "Check whether a node is ready. Exit status 0 means that it serves clients and has caught up, so " +
 			"that another node can\nbe stopped. Exit status 1 means that it is not ready; the error gives the " +
 			"reason.\n\nWith --clients, the status is 0 as soon as the node serves clients. Use this for supervisors " +
-			"that restart unhealthy\ncontainers, as the image's health check does.\n\nThe node is found through its " +
-			"data directory, which is configured as for duolog start. For a remote node, use --http,\n" +
-			"--bootstrap or --profile; the current profile alone does not apply.",
+			"that restart unhealthy\ncontainers, as the image's health check does.\n\nThe command checks the local " +
+			"node. For another node, use --http, --bootstrap or --profile; the current profile alone\ndoes not apply.",
 		Example: "  duolog health\n  duolog health --data-dir /var/lib/duolog\n  duolog health --http 10.0.0.5:8080 " +
 			"-o json\n  duolog health --http https://10.0.0.5:8443",
 		Args: cobra.NoArgs,
@@ -51,7 +48,7 @@ func newHealth() *cobra.Command {
 					return withDialHint(err)
 				}
 			} else if address == "" {
-				address = httpAddress(dataDir, os.Environ())
+				address = localHTTP(ctx, findOwnNode(dataDir, os.Environ()))
 			}
 			if !strings.Contains(address, "://") {
 				address = reachable(ctx, address)
@@ -67,16 +64,15 @@ func newHealth() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&address, "http", "",
-		"address of the node's HTTP listener (default: the address recorded in the data directory, or 127.0.0.1:8080)")
+		"address of the node's HTTP listener"+localByDefault)
 	cmd.Flags().StringVar(&dataDir, "data-dir", "", "data directory of the node (default: as for duolog start)")
 	cmd.Flags().BoolVar(&clients, "clients", false, "check only whether the node serves clients")
-	d.addFlags(cmd.Flags(), "")
+	d.addFlags(cmd.Flags())
 	return cmd
 }
 
 // webAddress returns the HTTP address of the node at the bootstrap address.
 func (d *dial) webAddress(ctx context.Context) (string, error) {
-	d.bootstrap = cmp.Or(d.bootstrap, localAddresses(localKafka))
 	e, err := d.lookup(ctx)
 	if err != nil {
 		return "", err
@@ -98,26 +94,20 @@ func (d *dial) webAddress(ctx context.Context) (string, error) {
 	return "", e.lacks(wire.HTTP)
 }
 
-// httpAddress returns the HTTP address of the node that uses dataDir. If dataDir is empty, it uses the directory that
-// duolog start would use with this environment.
-func httpAddress(dataDir string, environ []string) string {
-	file, err := openSettingsFile(mountedFile(environ), nil)
-	var o config.Options
-	if err == nil {
-		o, err = loadOptions(file.name, file.text, pflag.NewFlagSet("", pflag.ContinueOnError), environ)
+// localHTTP returns the HTTP address of the node that localBootstrap finds. If the user has configured a node, no other
+// node may pass its health check.
+func localHTTP(ctx context.Context, own ownNode) string {
+	if own.configured || own.http != "" && accepts(ctx, own.http) {
+		return cmp.Or(own.http, defaultAddresses.http)
 	}
-	if err != nil {
-		o, _ = config.MergeSettings(nil) // duolog start reports invalid settings
+	ctx, cancel := context.WithTimeout(ctx, healthTimeout/2)
+	defer cancel()
+	d := dial{bootstrap: localBootstrap(ctx, ownNode{}, &admin.Security{})}
+	address, _ := d.webAddress(ctx)
+	if address == "" || !accepts(ctx, address) { // such as when the Kafka listener requires a login
+		return defaultAddresses.http
 	}
-	if address, ok := broker.HTTPAddress(vfs.Disk{}, cmp.Or(dataDir, o.DataDir)); ok {
-		return address
-	}
-	for _, l := range o.Listeners {
-		if l.Protocol == config.HTTP && l.Port != 0 {
-			return l.LocalURL(l.Port)
-		}
-	}
-	return "127.0.0.1:8080"
+	return address
 }
 
 // health is the JSON output of duolog health.

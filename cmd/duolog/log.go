@@ -97,7 +97,7 @@ func (l *logs) dump() *cobra.Command {
 		Long: `Print every entry of a log, including superseded ones, with all its fields and its decoded commands.
 
 LOG is "metadata" or a shard directory such as "shards/0". By default all logs are printed.`,
-		Example: `  duolog log dump --data-dir data shards/0 --from 1000 --limit 10
+		Example: `  duolog log dump --data-dir data shards/0 --from 1000 --to 1009
   duolog log dump shards/0 --records
   duolog log dump metadata --checkpoint`,
 		Args: cobra.MaximumNArgs(1),

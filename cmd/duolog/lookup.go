@@ -15,20 +15,6 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 )
 
-// The default addresses of a node on this machine.
-const localKafka, localNameServer, localBroker = "127.0.0.1:9092", "127.0.0.1:9876", "127.0.0.1:10911"
-
-// localAddresses returns the list of all default addresses, starting with first. Every command then finds a local node
-// that has any of these listeners.
-func localAddresses(first string) string {
-	if first == "" {
-		return ""
-	}
-	others := slices.DeleteFunc([]string{localKafka, localNameServer, localBroker},
-		func(address string) bool { return address == first })
-	return first + "," + strings.Join(others, ",")
-}
-
 // splitScheme splits an address that is written as a URL, such as http://host:8080/#/topics or PLAINTEXT://host:9092.
 func splitScheme(entry string) (scheme, address string) {
 	scheme, address, ok := strings.Cut(entry, "://")
@@ -87,13 +73,7 @@ func (d *dial) lookup(ctx context.Context) (e *entryPoint, err error) {
 	switch scheme {
 	case "http":
 		e.Directory, err = admin.LookupHTTP(ctx, nil, address)
-		if host, _, _ := net.SplitHostPort(address); e.security.TLS != nil {
-			// The response is not authenticated, so it must not choose the host name that TLS verifies.
-			for i, l := range e.Listeners {
-				_, port, _ := net.SplitHostPort(l.Address)
-				e.Listeners[i].Address = net.JoinHostPort(host, port)
-			}
-		}
+		e.distrustHosts()
 	case "https":
 		e.Directory, err = admin.LookupHTTP(ctx, &admin.Security{TLS: cmp.Or(e.security.TLS, &tls.Config{})}, address)
 	default:
@@ -106,6 +86,18 @@ func (d *dial) lookup(ctx context.Context) (e *entryPoint, err error) {
 		return nil, cmp.Or(d.speaksTLS(ctx, address), notANode(err))
 	}
 	return e, err
+}
+
+// distrustHosts keeps a response that is not authenticated from choosing the host name that TLS verifies.
+func (e *entryPoint) distrustHosts() {
+	if e.security.TLS == nil {
+		return
+	}
+	host, _, _ := net.SplitHostPort(e.address)
+	for i, l := range e.Listeners {
+		_, port, _ := net.SplitHostPort(l.Address)
+		e.Listeners[i].Address = net.JoinHostPort(host, port)
+	}
 }
 
 func notANode(err error) error {

@@ -55,6 +55,7 @@ func run(ctx context.Context, args []string, stdout, stderr writer) int {
 	if err == nil {
 		return 0
 	}
+	err = errorWithConnection(cmd, err)
 	message := text.RedactURLs(strings.ReplaceAll(err.Error(), "\n", "; "))
 	if !cmd.DisableFlagParsing && wantsJSON(args) {
 		_ = writeJSON(stderr, errorOutput{errorCode(err), strings.TrimPrefix(message, "usage: ")}, "")
@@ -99,8 +100,8 @@ var moreCommands []func() *cobra.Command
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "duolog",
-		Short: "One message broker for Kafka clients and RocketMQ clients",
-		Long: "One message broker for Kafka clients and RocketMQ clients, and its tools.\n\nExit status: 0 " +
+		Short: "One message broker for Kafka, RocketMQ and MQTT clients",
+		Long: "One message broker for Kafka, RocketMQ and MQTT clients, and its tools.\n\nExit status: 0 " +
 			"on success, 1 on failure (with a one-line error), 2 on invalid usage.",
 		Example:       "  duolog start\n  duolog produce hello world\n  duolog tail hello\n  duolog doctor",
 		SilenceUsage:  true,
@@ -151,7 +152,10 @@ func newRoot() *cobra.Command {
 		}
 	}
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
-		return cmp.Or(checkOutput(cmd), resolveConnection(cmd.Flags()))
+		if err := checkOutput(cmd); err != nil {
+			return err
+		}
+		return prepareConnection(cmd)
 	}
 	root.Version = version
 	root.SetVersionTemplate("duolog {{.Version}}\n")

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/internal/shell"
 	"github.com/duolog/duolog/protocol/mirrorapi"
 	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
 )
@@ -178,7 +179,7 @@ func waitingFor(s *mirrorapi.Status, all bool) (string, error) {
 			complete = false
 		default:
 			return "", fmt.Errorf("the promotion has stopped: topic %q is %s; see duolog mirror status %s", t.Name,
-				t.State, s.Name)
+				t.State, shell.Operands(s.Name))
 		}
 	}
 	switch n := min(len(s.Waiting), 3); {

@@ -4,14 +4,13 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/duolog/duolog/admin"
-	"github.com/duolog/duolog/internal/charset"
+	"github.com/duolog/duolog/internal/shell"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/protocol/mirrorapi"
 	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
@@ -76,12 +75,12 @@ func sourceOf(cmd *cobra.Command) (*mirrorapi.Source, error) {
 		if *to = o[option+"-pem"]; o[option] == "" {
 			continue
 		}
-		content, err := os.ReadFile(o[option])
+		content, isPEM, err := readCredential(o[option])
 		if err != nil {
 			return nil, fmt.Errorf("%w: --%s%s: %w", errUsage, sourcePrefix, option, err)
 		}
-		if *to = charset.Decode(content); !strings.Contains(*to, "-----BEGIN") {
-			*to = base64.StdEncoding.EncodeToString(content)
+		if *to = content; !isPEM {
+			*to = base64.StdEncoding.EncodeToString([]byte(content))
 		}
 	}
 	return s, nil
@@ -173,7 +172,7 @@ func printPreflight(w writer, name string, p *mirrorapi.Preflight) error {
 	printLabeled(w, "error", p.Errors)
 	outcome := "nothing was changed"
 	if p.Created {
-		outcome = fmt.Sprintf("created mirror %q; watch it with duolog mirror status %s", name, name)
+		outcome = fmt.Sprintf("created mirror %q; watch it with duolog mirror status %s", name, shell.Operands(name))
 	}
 	_, err := fmt.Fprintln(w, outcome)
 	return err

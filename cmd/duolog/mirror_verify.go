@@ -132,7 +132,7 @@ selects all current findings with that prefix. A finding comes back if the value
 
 func addAccept(cmd *cobra.Command, findings *[]string) {
 	cmd.Flags().StringSliceVar(findings, "accept", nil,
-		"findings to accept if they occur, separated by commas; see duolog mirror accept")
+		"findings to accept if they occur, separated by commas; see duolog mirror accept --help")
 }
 
 // checkBlocked returns an error if a waiting promotion has findings that do not end by themselves. Those of a status

@@ -13,6 +13,7 @@ import (
 
 	"github.com/duolog/duolog/broker/config"
 	"github.com/duolog/duolog/internal/hostport"
+	"github.com/duolog/duolog/internal/shell"
 )
 
 // mqadminCommand maps a command of RocketMQ's mqadmin to a duolog command line. In the template, {x} is the value of
@@ -95,13 +96,13 @@ func newMqadmin() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		fmt.Fprintln(cmd.ErrOrStderr(), "=", "duolog", strings.Join(words, " "))
+		fmt.Fprintln(cmd.ErrOrStderr(), "=", "duolog", shell.Join(words...))
 		root := newRoot()
 		root.SetArgs(words)
 		root.SetIn(cmd.InOrStdin())
 		root.SetOut(cmd.OutOrStdout())
 		root.SetErr(cmd.ErrOrStderr())
-		return root.ExecuteContext(cmd.Context())
+		return errorWithConnection(root.ExecuteContextC(cmd.Context()))
 	}
 	return cmd
 }

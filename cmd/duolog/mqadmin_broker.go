@@ -1,9 +1,7 @@
 package main
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -15,6 +13,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/duolog/duolog/internal/rocketfmt"
+	"github.com/duolog/duolog/internal/shell"
+	"github.com/duolog/duolog/internal/strictjson"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
@@ -99,12 +99,16 @@ func runBrokerCommand(cmd *cobra.Command, name string, given options) error {
 	ctx, cancel := context.WithTimeout(cmd.Context(), clientTimeout)
 	defer cancel()
 	d, flags, one := dial{}, pflag.NewFlagSet("", pflag.ContinueOnError), given["b"]
-	d.addFlags(flags, localNameServer)
-	if err := resolveConnection(flags); err != nil {
-		return err
+	d.addFlags(flags)
+	address := given["n"]
+	if strings.Contains(one, ":") {
+		address = one
 	}
-	if d.bootstrap = cmp.Or(given["n"], d.bootstrap); strings.Contains(one, ":") {
-		d.bootstrap = one
+	if address != "" {
+		_ = flags.Set("bootstrap", address) // any text is valid
+	}
+	if err := resolveConnection(ctx, flags); err != nil {
+		return err
 	}
 	c, err := d.connectRocketMQ(ctx)
 	if err != nil {
@@ -150,7 +154,8 @@ func runBrokerCommand(cmd *cobra.Command, name string, given options) error {
 	case !sent && lacking != nil:
 		return lacking
 	case !sent:
-		return fmt.Errorf("broker %q not found; see duolog mqadmin clusterList", one)
+		return fmt.Errorf("broker %q not found; see duolog mqadmin clusterList -n %s", one,
+			shell.Quote(d.bootstrap))
 	}
 	return nil
 }
@@ -233,7 +238,7 @@ func setGroup(_ context.Context, _ brokerCaller, given options) (*remoting.Comma
 		set(n)
 	}
 	if policy, ok := given["p"]; ok {
-		if err := json.Unmarshal([]byte(policy), &g.RetryPolicy); err != nil {
+		if err := strictjson.Decode([]byte(policy), &g.RetryPolicy); err != nil {
 			return nil, fmt.Errorf("%w: -p is not a valid JSON retry policy: %w", errUsage, err)
 		}
 	}

@@ -23,8 +23,8 @@ func (d *dial) drainNode() *cobra.Command {
 		Long: `Move a node's replicas and its vote in the metadata quorum to other nodes, and wait until nothing
 depends on the node. That includes RocketMQ clients, which refresh their routes every 30 seconds.
 
-Afterwards stop the node and run "duolog node remove". The drain continues if this command is interrupted; run it
-again to keep waiting. A drained node receives no replicas until the drain is cancelled.`,
+Afterwards stop the node and run "duolog node remove NODE". The drain continues if this command is interrupted; run
+it again to keep waiting. A drained node receives no replicas until the drain is cancelled.`,
 		Example: "  duolog node drain 2\n  duolog node drain 2 --cancel",
 		Args:    exactly("a node id"),
 		RunE: func(cmd *cobra.Command, args []string) error {

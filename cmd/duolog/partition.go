@@ -163,10 +163,8 @@ func (d *dial) cancelMoves() *cobra.Command {
 
 Cancelling a move of the balancer pins the partition, so that the move does not start again.`,
 		Example: "  duolog partition cancel orders 3",
+		Args:    atLeast("a topic name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return fmt.Errorf("%w: %s takes a topic name", errUsage, cmd.CommandPath())
-			}
 			partitions, err := partitionNumbers(args[1:])
 			if err != nil {
 				return err

@@ -49,10 +49,15 @@ func (p *plainACL) warnAt(n *yaml.Node, format string, args ...any) {
 }
 
 // parse adds the accounts of a file.
-func (p *plainACL) parse(file string, content []byte) error {
+func (p *plainACL) parse(in input) error {
+	content, err := in.text("RocketMQ's plain_acl.yml")
+	if err != nil {
+		return err
+	}
+	file := in.name
 	p.file = file
 	before := len(p.accounts)
-	for documents := yaml.NewDecoder(strings.NewReader(charset.Decode(content))); ; {
+	for documents := yaml.NewDecoder(strings.NewReader(content)); ; {
 		var document yaml.Node
 		err := documents.Decode(&document)
 		switch {
@@ -84,6 +89,10 @@ func (p *plainACL) parseDocument(n *yaml.Node) error {
 	}
 	accounts, err := p.sequence(fields.take("accounts"), "accounts")
 	if err != nil {
+		return err
+	}
+	fields.take("dataVersion") // RocketMQ counts its changes to the file
+	if err := p.checkUnused(fields, "the file"); err != nil {
 		return err
 	}
 	for _, account := range accounts {
@@ -142,11 +151,21 @@ func (p *plainACL) parseAccount(n *yaml.Node) error {
 	if a.Groups, err = p.permissions(fields, "defaultGroupPerm", "groupPerms"); err != nil {
 		return err
 	}
-	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		p.warnAt(fields.take(name), "unknown field of account %q ignored", a.AccessKey)
-	}
 	p.accounts = append(p.accounts, a)
-	return nil
+	return p.checkUnused(fields, fmt.Sprintf("account %q", a.AccessKey))
+}
+
+// checkUnused returns an error for a field that was not taken. A misspelled field could drop a DENY rule.
+func (p *plainACL) checkUnused(fields yamlFields, owner string) error {
+	if len(fields) == 0 {
+		return nil
+	}
+	name := slices.Min(slices.Collect(maps.Keys(fields)))
+	n := fields.take(name)
+	if isEmptyNode(n) { // a missing space turns "secretKey:secret" into a name
+		return p.errorAt(n, "%s has an unknown field without a value", owner)
+	}
+	return p.errorAt(n, "%s has the unknown field %.60q", owner, name)
 }
 
 // key returns the access key or the secret key of an account.

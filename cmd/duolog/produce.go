@@ -98,7 +98,7 @@ A missing topic is created with num.partitions partitions, unless rocketmq.auto.
 	f.BoolVarP(&p.tombstone, "tombstone", "Z", false,
 		"send a null value for --key, for each empty value with --key-separator, or else for each key in the input")
 	f.StringArrayVar(&p.files, "file", nil, "send a file, or - for standard input, as one message; can be repeated")
-	f.StringVar(&p.input, "input", "lines", "format of standard input: lines, or json as duolog consume writes it")
+	f.StringVar(&p.input, "input", "lines", "format of standard input: lines, or json from consume, kcat -J or rpk")
 	f.StringVar(&p.delimiter, "delimiter", "",
 		`split standard input at these bytes, such as \n or \x00, and convert nothing (default: any line ending)`)
 	f.StringVar(&p.valueSchema, "value-schema", "",

@@ -3,16 +3,16 @@ package main
 import (
 	"bufio"
 	"bytes"
-	"encoding/json"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"time"
 
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/internal/charset"
+	"github.com/duolog/duolog/internal/strictjson"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/rocketcore/message"
 )
@@ -66,11 +66,18 @@ func (p *produceFlags) source(stdin io.Reader, messages []string) *messageSource
 		return &messageSource{unit: "message", stream: true, next: p.jsonMessages(stdin)}
 	case len(p.files) > 0:
 		return each("file", p.files, func(name string) (*admin.Input, error) {
-			content, err := readMessageFile(stdin, name)
+			file, err := readInput(stdin, name, maxInputBytes)
 			if err != nil {
 				return nil, err
 			}
-			return p.parse(content)
+			if p.valueSchema == "" {
+				return p.parse(file.data)
+			}
+			value, err := file.text("JSON")
+			if err = cmp.Or(err, file.checkEncoding(value)); err != nil {
+				return nil, err
+			}
+			return p.parse([]byte(value))
 		})
 	case p.isOneTombstone():
 		messages = []string{p.key}
@@ -108,20 +115,10 @@ func (p *produceFlags) parse(data []byte) (*admin.Input, error) {
 	return in, nil
 }
 
-func readMessageFile(stdin io.Reader, name string) ([]byte, error) {
-	if name != "-" {
-		f, err := os.Open(name)
-		if err != nil {
-			return nil, err
-		}
-		defer func() { _ = f.Close() }() // read-only
-		stdin = f
-	}
-	return io.ReadAll(&boundedInput{stdin, maxInputBytes, maxInputBytes})
-}
-
 func (p *produceFlags) lineMessages(stdin io.Reader) func() (*admin.Input, error) {
-	if p.delimiter == "" {
+	if p.delimiter == "" && p.valueSchema != "" {
+		stdin = charset.NewTextReader(stdin)
+	} else if p.delimiter == "" {
 		stdin = charset.NewReader(stdin)
 	}
 	lines := bufio.NewScanner(stdin)
@@ -135,7 +132,7 @@ func (p *produceFlags) lineMessages(stdin io.Reader) func() (*admin.Input, error
 		case more:
 			return p.parse(bytes.Clone(lines.Bytes()))
 		case errors.Is(lines.Err(), bufio.ErrTooLong):
-			return nil, errInputTooLong(maxInputBytes)
+			return nil, fmt.Errorf("input is longer than %s bytes", text.Number(maxInputBytes))
 		case lines.Err() != nil:
 			return nil, lines.Err()
 		}
@@ -177,53 +174,24 @@ func (s *lineSplitter) split(data []byte, atEOF bool) (advance int, line []byte,
 
 // jsonMessages reads a sequence of JSON objects, such as JSON Lines, or one array of them.
 func (p *produceFlags) jsonMessages(stdin io.Reader) func() (*admin.Input, error) {
-	bounded := &boundedInput{in: charset.NewReader(stdin), limit: maxJSONBytes}
-	objects, began, inArray := json.NewDecoder(bounded), false, false
+	objects := strictjson.NewStream(stdin, maxJSONBytes)
 	return func() (*admin.Input, error) {
-		bounded.left = bounded.limit
-		if !began && objects.More() { // More skips white space
-			var first [1]byte
-			_, _ = objects.Buffered().Read(first[:])
-			if began, inArray = true, first[0] == '['; inArray {
-				_, _ = objects.Token() // the bracket is buffered
-			}
-		}
-		if inArray && !objects.More() {
-			if _, err := objects.Token(); err != nil {
-				return nil, errors.New("invalid JSON: the array is not closed")
-			}
-			inArray = false
-		}
-		var object json.RawMessage
-		if err := objects.Decode(&object); err == io.EOF && !inArray {
+		object, err := objects.Next()
+		if err == io.EOF {
 			return nil, err
-		} else if err != nil {
-			return nil, fmt.Errorf("invalid JSON: %w", err)
 		}
-		in, err := admin.Import(object, time.Now())
-		if in.Headers = append(in.Headers, p.common...); p.repartition {
+		var in admin.Input
+		if err == nil {
+			in, err = admin.Import(&object, time.Now())
+		}
+		if err != nil {
+			return nil, fmt.Errorf("standard input, %w", err)
+		}
+		in.Headers = append(in.Headers, p.common...)
+		if p.repartition {
 			in.Source = -1
 		}
 		in.Kafka = in.Kafka || len(p.common) > 0 && !admin.FitsMessage(&in.Record)
-		return &in, err
+		return &in, nil
 	}
-}
-
-// boundedInput fails once more than left bytes have been read.
-type boundedInput struct {
-	in          io.Reader
-	left, limit int
-}
-
-func (b *boundedInput) Read(p []byte) (int, error) {
-	if b.left < 0 {
-		return 0, errInputTooLong(b.limit)
-	}
-	n, err := b.in.Read(p)
-	b.left -= n
-	return n, err
-}
-
-func errInputTooLong(limit int) error {
-	return fmt.Errorf("input is longer than %s bytes", text.Number(limit))
 }

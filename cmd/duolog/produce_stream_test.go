@@ -72,9 +72,10 @@ func TestProduceInput(t *testing.T) {
 		{name: "JSON array", input: ` [{"value":"/w==","valueEncoding":"base64"}, {"value":""}]`,
 			want: `"\xff" ""`, flags: produceFlags{input: "json"}},
 		{name: "truncated JSON", input: `{"value":"a"} {"value":`, flags: produceFlags{input: "json"},
-			want: `"a" message 2: invalid JSON: unexpected EOF`},
+			want: `"a" message 2: standard input, line 1: the JSON is incomplete`},
 		{name: "other JSON", input: `{"amount":1}`, flags: produceFlags{input: "json"},
-			want: "message 1: the object has no record, value or body; to send each line unchanged, omit --input"},
+			want: "message 1: standard input, line 1: the object has no record, value, payload or body; " +
+				"to send each line unchanged, omit --input"},
 	} {
 		for _, split := range []func(io.Reader) io.Reader{iotest.DataErrReader, iotest.OneByteReader} {
 			var got []string

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/duolog/duolog/internal/shell"
 	"github.com/duolog/duolog/internal/text"
 )
 
@@ -100,9 +101,9 @@ func setProfile(cmd *cobra.Command, f *profileFile, name string) (result, error)
 		}
 		changes[passwordOption], changes["login-password-file"] = password, ""
 	}
-	for _, option := range []string{"tls-ca", "tls-cert", "tls-key", "login-password-file", "command-config"} {
+	for _, option := range fileOptions {
 		if file := changes[option]; file != "" {
-			_, err := os.Stat(file)
+			err := checkOptionFile(option, file)
 			if err == nil {
 				changes[option], err = filepath.Abs(file)
 			}
@@ -121,9 +122,22 @@ func setProfile(cmd *cobra.Command, f *profileFile, name string) (result, error)
 	f.Profiles[name] = o
 	advice := ", the current profile"
 	if f.Current != name {
-		advice = "; select it with duolog profile use " + name
+		advice = "; select it with duolog profile use " + shell.Quote(name)
 	}
 	return resultf(f.show(name), "saved %s%s", name, advice), f.write()
+}
+
+// checkOptionFile reads the file of an option as a command would, so that a profile does not refer to a wrong file.
+func checkOptionFile(option, file string) (err error) {
+	switch option {
+	case "command-config":
+		_, err = optionsInProperties(file)
+	case "login-password-file":
+		_, err = readInput(nil, file, maxFileBytes)
+	default:
+		_, _, err = readCredential(file)
+	}
+	return err
 }
 
 // isStream reports whether a file is a pipe or a device.

@@ -18,7 +18,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/duolog/duolog/admin"
-	"github.com/duolog/duolog/internal/charset"
+	"github.com/duolog/duolog/internal/shell"
 )
 
 // noProfile is the profile name that selects no profile.
@@ -33,7 +33,22 @@ type profileFile struct {
 	exposed bool // other users have access to the file
 }
 
-var yamlLine = regexp.MustCompile(`line \d+`)
+var (
+	yamlLine      = regexp.MustCompile(`line \d+`)
+	yamlUnknown   = regexp.MustCompile(`(line \d+): field ([\w-]+) not found`)
+	yamlDuplicate = regexp.MustCompile(`(line \d+): mapping key "([\w.@-]+)" already defined`)
+)
+
+// describeYAMLError returns the position and cause of an error. The parser's message may quote a password.
+func describeYAMLError(err error) string {
+	if found := yamlUnknown.FindStringSubmatch(err.Error()); found != nil {
+		return fmt.Sprintf("%s: unknown field %q; the file has current and profiles", found[1], found[2])
+	}
+	if found := yamlDuplicate.FindStringSubmatch(err.Error()); found != nil {
+		return fmt.Sprintf("%s: duplicate field %q", found[1], found[2])
+	}
+	return cmp.Or(yamlLine.FindString(err.Error()), "an unknown line")
+}
 
 // readProfiles reads the user's profiles. Without a file or a home directory there are none.
 func readProfiles() (*profileFile, error) {
@@ -50,16 +65,18 @@ func readProfiles() (*profileFile, error) {
 		return f, nil
 	}
 	f.exposed = runtime.GOOS != "windows" && info.Mode().Perm()&0o077 != 0
-	content, err := os.ReadFile(f.path)
-	if err != nil {
+	content, err := readText(nil, f.path, maxFileBytes, "a file of profiles")
+	if err != nil && !errors.Is(err, errEmptyInput) {
 		return nil, err
 	}
-	decoder := yaml.NewDecoder(strings.NewReader(charset.Decode(content)))
+	decoder := yaml.NewDecoder(strings.NewReader(content))
 	decoder.KnownFields(true)
 	if err := decoder.Decode(f); err != nil && !errors.Is(err, io.EOF) {
-		// The parser's message may quote a password.
-		return nil, fmt.Errorf("%s: invalid profiles at %s", f.path,
-			cmp.Or(yamlLine.FindString(err.Error()), "an unknown line"))
+		return nil, fmt.Errorf("%s: invalid profiles at %s", f.path, describeYAMLError(err))
+	}
+	var next yaml.Node
+	if err := decoder.Decode(&next); !errors.Is(err, io.EOF) && (err != nil || !isEmptyNode(next.Content[0])) {
+		return nil, fmt.Errorf("%s: multiple YAML documents are not supported", f.path)
 	}
 	if f.Profiles == nil {
 		f.Profiles = map[string]connectionOptions{}
@@ -71,7 +88,7 @@ func readProfiles() (*profileFile, error) {
 func (f *profileFile) get(name string) (connectionOptions, error) {
 	o, ok := f.Profiles[name]
 	if !ok {
-		known := "create it with duolog profile set"
+		known := "create it with duolog profile set " + shell.Operands(name) + " --bootstrap HOST:PORT"
 		if len(f.Profiles) > 0 {
 			known = "available profiles: " + strings.Join(slices.Sorted(maps.Keys(f.Profiles)), ", ")
 		}

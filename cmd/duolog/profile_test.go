@@ -104,15 +104,15 @@ func TestOptionPrecedence(t *testing.T) {
 				t.Setenv(ownPrefix+name, value)
 			}
 			d, flags := &dial{}, pflag.NewFlagSet("", pflag.ContinueOnError)
-			d.addFlags(flags, localNameServer)
+			d.addFlags(flags)
 			must.OK(t, flags.Parse(strings.Fields(test.flags)))
-			must.OK(t, resolveConnection(flags))
+			must.OK(t, resolveConnection(t.Context(), flags))
 			want, _ := keyValues(strings.Fields(test.want))
 			if delete(d.options, "command-config"); !maps.Equal(map[string]string(d.options), want) {
 				t.Errorf("%+v: %v", test, d.options)
 			}
 			if want["bootstrap"] == "" {
-				want["bootstrap"] = "127.0.0.1:9876,127.0.0.1:9092,127.0.0.1:10911"
+				want["bootstrap"] = strings.Join([]string{noNode, noNode, noNode}, ",")
 			}
 			if d.bootstrap != want["bootstrap"] {
 				t.Errorf("%+v: the address is %s", test, d.bootstrap)

@@ -17,6 +17,7 @@ import (
 	"github.com/duolog/duolog/broker/backups"
 	"github.com/duolog/duolog/internal/crc32c"
 	"github.com/duolog/duolog/internal/objectstore"
+	"github.com/duolog/duolog/internal/shell"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft"
@@ -108,13 +109,13 @@ deletes none of them unless remote.log.sole.history says that the original is go
 			}
 			extra := ""
 			if len(r.extraDirs) > 0 {
-				extra = " --data-extra-dirs " + text.Escape(strings.Join(r.extraDirs, ","))
+				extra = " --data-extra-dirs " + shell.Quote(strings.Join(r.extraDirs, ","))
 			}
 			return r.printf(cmd.OutOrStdout(), done,
-				"%s: restored %s of cluster %s as of %s\nstart the node: duolog start --data-dir %[1]s%[6]s "+
+				"%s: restored %s of cluster %s as of %s\nstart the node: duolog start --data-dir %[8]s%[6]s "+
 					"--node-id %[5]d%[7]s",
 				text.Escape(done.Directory), size(done.Bytes), text.Escape(done.Cluster), done.Time.Local().
-					Format(time.DateTime), done.Node, extra, tiered)
+					Format(time.DateTime), done.Node, extra, tiered, shell.Quote(done.Directory))
 		},
 	}
 	cmd.Flags().StringVar(&r.dataDir, "data-dir", "data", "data directory to create; must be empty")
@@ -258,7 +259,7 @@ func (r *restore) choose(ctx context.Context) (backupManifest, error) {
 		}
 		r.from = path.Join(r.from, newest)
 	} else if strings.HasSuffix(path.Clean(r.from), partialSuffix) {
-		return backupManifest{}, fmt.Errorf("%s is incomplete; run duolog backup again or use an older backup", r.from)
+		return backupManifest{}, fmt.Errorf("%s is incomplete; repeat the backup or use an older one", r.from)
 	}
 	return readBackupManifest(r.fs, r.from)
 }

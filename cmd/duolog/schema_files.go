@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"path"
@@ -18,9 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/duolog/duolog/admin"
-	"github.com/duolog/duolog/internal/charset"
 	"github.com/duolog/duolog/internal/text"
-	"github.com/duolog/duolog/internal/vfs"
 )
 
 // maxSchemaFile is above the registry's limit, so that the registry reports it.
@@ -60,13 +57,14 @@ func (f *schemaFile) read(cmd *cobra.Command, name string) (s sr.Schema, err err
 		}
 		s.References = append(s.References, r)
 	}
-	var data []byte
-	if name == "-" {
-		data, err = io.ReadAll(io.LimitReader(cmd.InOrStdin(), maxSchemaFile))
-	} else {
-		data, err = vfs.ReadFile(vfs.Disk{}, name, maxSchemaFile)
+	in, err := readInput(cmd.InOrStdin(), name, maxSchemaFile)
+	if err != nil {
+		return s, err
 	}
-	s.Schema = charset.Decode(data)
+	s.Schema, err = in.text("a schema")
+	if err == nil && s.Type != sr.TypeProtobuf { // protoc accepts any bytes in comments
+		err = in.checkEncoding(s.Schema)
+	}
 	return s, err
 }
 

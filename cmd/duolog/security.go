@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 
@@ -25,6 +24,9 @@ type securityFlags struct {
 	// options is set by resolveConnection. If onDemand is set, that requires a connection flag on the command line.
 	options  connectionOptions
 	onDemand bool
+	// arguments repeats the options in suggested commands. advises is set if the text output suggests any.
+	arguments []string
+	advises   bool
 }
 
 // addSecurity adds the flags that select a profile or override it. flags must also get a bootstrap flag.
@@ -39,7 +41,7 @@ func addSecurityOptions(flags *pflag.FlagSet) {
 	flags.String("tls-cert", "", "PEM file with the client certificate")
 	flags.String("tls-key", "", "PEM file with the client's private key (default: the --tls-cert file)")
 	flags.Bool("tls-insecure", false, "skip verification of the server certificate (insecure)")
-	flags.String("login", "", "user name for authentication")
+	flags.String("login", "", "user name for authentication; a terminal is asked for a missing password")
 	flags.String("login-password-file", "", "file whose first line is the user's password")
 	flags.String("login-mechanism", admin.Mechanisms()[0], strings.Join(admin.Mechanisms(), ", "))
 	flags.String("command-config", "", "Kafka client properties file with the address, TLS and SASL settings")
@@ -59,8 +61,11 @@ func (s *securityFlags) security() (security *admin.Security, err error) {
 	case !slices.Contains(admin.Mechanisms(), security.Mechanism):
 		return nil, fmt.Errorf("%w: invalid --login-mechanism %q; use one of %s", errUsage, o["login-mechanism"],
 			strings.Join(admin.Mechanisms(), ", "))
+	case file == "-":
+		return nil, fmt.Errorf("%w: --login-password-file - works only in duolog profile set; name a file, or set %s",
+			errUsage, variableOf(passwordOption))
 	case o[passwordOption] == "": // read once, because the file may be a pipe
-		if o[passwordOption], err = readPassword(strings.NewReader(""), "--login-password-file", file); err != nil {
+		if o[passwordOption], err = readPassword(nil, "--login-password-file", file); err != nil {
 			return nil, err
 		}
 		fallthrough
@@ -83,8 +88,8 @@ func (o connectionOptions) tlsConfig() (*tls.Config, error) {
 			return certificates.Text{}
 		}
 		if o[option] != "" {
-			content, err := os.ReadFile(o[option])
-			if t.Text = string(content); err != nil {
+			var err error
+			if t.Text, _, err = readCredential(o[option]); err != nil {
 				failed = fmt.Errorf("--%s: %w", option, err)
 			}
 		}

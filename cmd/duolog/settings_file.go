@@ -3,12 +3,10 @@ package main
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"path"
 	"regexp"
 	"slices"
@@ -19,35 +17,17 @@ import (
 	"github.com/spf13/viper"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/duolog/duolog/internal/charset"
 	"github.com/duolog/duolog/internal/properties"
+	"github.com/duolog/duolog/internal/strictjson"
 )
-
-// maxConfigBytes limits the size of a configuration file.
-const maxConfigBytes = 1 << 20
 
 // readSettingsFile returns the contents of a file, which may be a pipe. regular reports whether it can be read again.
 func readSettingsFile(name string) (file []byte, regular bool, err error) {
-	f, err := os.Open(name)
+	in, err := readInput(nil, name, maxFileBytes)
 	if err != nil {
 		return nil, false, fmt.Errorf("configuration file: %w", err)
 	}
-	defer func() { _ = f.Close() }() // read-only
-	info, err := f.Stat()
-	if err != nil {
-		return nil, false, fmt.Errorf("configuration file: %w", err)
-	}
-	if info.IsDir() {
-		return nil, false, fmt.Errorf("configuration file: %s is a directory", name)
-	}
-	file, err = io.ReadAll(io.LimitReader(f, maxConfigBytes+1))
-	if err == nil && len(file) > maxConfigBytes {
-		err = fmt.Errorf("%s is larger than %d bytes", name, maxConfigBytes)
-	}
-	if err != nil {
-		return nil, false, fmt.Errorf("configuration file: %w", err)
-	}
-	return file, info.Mode().IsRegular(), nil
+	return in.data, in.regular, nil
 }
 
 // parseSettings returns the assignments in a file. Nested YAML keys are equivalent to dotted keys.
@@ -55,9 +35,20 @@ func readSettingsFile(name string) (file []byte, regular bool, err error) {
 // Two viper behaviors are worked around: it splits keys at ".", so another delimiter is set; and it lowercases keys, so
 // names are compared case-insensitively everywhere.
 func parseSettings(name string, file []byte) ([]properties.Property, error) {
-	text := strings.Map(normalizeRune, charset.Decode(file))
+	text, err := input{name: name, data: file}.text("a configuration file")
+	if errors.Is(err, errEmptyInput) {
+		return nil, nil // the caller knows whether the file is optional
+	}
+	if err != nil {
+		return nil, err
+	}
+	text = strings.Map(normalizeRune, text)
 	form := settingsFormat(name, text)
 	if form == "" {
+		if kind := structuredKind(text); kind != "" {
+			return nil, fmt.Errorf("%s is %s, but was read as a properties file; for another format, end the name "+
+				"with .yaml, .json or .toml", name, kind)
+		}
 		all, err := properties.Parse(text)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
@@ -68,7 +59,7 @@ func parseSettings(name string, file []byte) ([]properties.Property, error) {
 	v.SetConfigType(form)
 	if err := v.ReadConfig(strings.NewReader(text)); err != nil {
 		return nil, fmt.Errorf("%s: cannot parse as %s: %s", name, strings.ToUpper(form),
-			strings.ReplaceAll(unwrapped(err).Error(), "\n", " "))
+			strings.ReplaceAll(strings.TrimPrefix(unwrapped(err).Error(), "yaml: unmarshal errors:\n  "), "\n", " "))
 	}
 	all, err := flatten("", v.AllSettings())
 	if err != nil {
@@ -229,23 +220,11 @@ func yamlValue(n *yaml.Node) any {
 }
 
 func decodeJSON(file []byte, into map[string]any) error {
-	if len(bytes.TrimSpace(file)) == 0 {
-		return nil
-	}
-	d := json.NewDecoder(bytes.NewReader(file))
-	d.UseNumber()
-	line := func() int { return 1 + bytes.Count(file[:d.InputOffset()], []byte("\n")) }
-	value, err := jsonValue(d, line)
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		err = errors.New("missing closing brace")
-	}
-	if err == nil && d.More() {
-		err = errors.New("unexpected data after the closing brace")
-	}
+	root, err := strictjson.Parse(file)
 	if err != nil {
-		return fmt.Errorf("line %d: %w", line(), err)
+		return err
 	}
-	all, ok := value.(map[string]any)
+	all, ok := jsonValue(root).(map[string]any)
 	if !ok {
 		return errors.New(`expected an object, such as {"num.partitions": 4}`)
 	}
@@ -253,45 +232,24 @@ func decodeJSON(file []byte, into map[string]any) error {
 	return nil
 }
 
-// jsonValue reads the next value.
-func jsonValue(d *json.Decoder, line func() int) (any, error) {
-	token, err := d.Token()
-	if err != nil {
-		return nil, err
-	}
-	switch token {
-	case nil:
-		return nil, nil
-	case json.Delim('['):
-		list := []any{}
-		for d.More() {
-			value, err := jsonValue(d, line)
-			if err != nil {
-				return nil, err
-			}
-			list = append(list, value)
+func jsonValue(v strictjson.Value) any {
+	switch v.Kind {
+	case strictjson.Null:
+		return nil
+	case strictjson.Array:
+		list := make([]any, len(v.Items))
+		for i, item := range v.Items {
+			list[i] = jsonValue(item)
 		}
-		_, err := d.Token()
-		return list, err
-	case json.Delim('{'):
+		return list
+	case strictjson.Object:
 		below := map[string]any{}
-		for d.More() {
-			key, err := d.Token()
-			if err != nil {
-				return nil, err
-			}
-			name := key.(string) // object keys are always strings
-			if _, twice := below[name]; twice {
-				return nil, fmt.Errorf("duplicate key %q", name)
-			}
-			if below[name], err = jsonValue(d, line); err != nil {
-				return nil, err
-			}
+		for _, field := range v.Items {
+			below[field.Name] = jsonValue(field)
 		}
-		_, err := d.Token()
-		return below, err
+		return below
 	}
-	return scalar{fmt.Sprint(token), line()}, nil
+	return scalar{v.Text, v.Line}
 }
 
 // flatten converts a tree of keys to sorted dotted keys. A list becomes a comma-separated value.

@@ -55,7 +55,8 @@ func TestConfigCommands(t *testing.T) {
 	}
 	v.fails(1, "is a static setting", "config", "set", "data.dir=elsewhere")
 	v.fails(1, `nearest "num.partitions"`, "config", "set", "num.partition=3")
-	v.fails(1, "duolog topic config NAME retention.ms", "config", "explain", "retention.ms")
+	v.fails(1, "duolog topic config --bootstrap "+v.bootstrap+" NAME retention.ms",
+		"config", "explain", "retention.ms")
 	v.fails(1, `did you mean "listeners"?`, "config", "get", "listener")
 	v.fails(2, "KEY=VALUE", "config", "set", "num.partitions")
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/duolog/duolog/broker/config"
 	"github.com/duolog/duolog/console"
 	"github.com/duolog/duolog/httpapi"
+	"github.com/duolog/duolog/internal/shell"
 	"github.com/duolog/duolog/internal/vfs"
 )
 
@@ -35,7 +36,7 @@ Every setting is available as a flag, as a key in the --config file and as an en
 --listeners, DUOLOG_LISTENERS or KAFKA_LISTENERS. Conflicting values for a setting are an error that names both
 sources. duolog config explain KEY describes a setting.`,
 		Example: `  duolog start
-  duolog start --data-dir /var/lib/duolog --listeners PLAINTEXT://:9092,ROCKETMQ://:10911,NAMESRV://:9876
+  duolog start --data-dir /var/lib/duolog --listeners PLAINTEXT://:9092,ROCKETMQ://:10911,NAMESRV://:9876,MQTT://:1883
   duolog start --config server.properties`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -172,11 +173,12 @@ func printExamples(w writer, addresses []broker.Address) {
 		switch a.Protocol {
 		case config.Kafka:
 			hints = append(hints,
-				os.Args[0]+" topic create hello --partitions 4 --bootstrap "+a.Advertised,
+				shell.Join(os.Args[0], "topic", "create", "hello", "--partitions", "4", "--bootstrap", a.Advertised)+
+					withoutProfile(),
 				// kcat's default partitioner would choose a different partition for the key than Java clients and
 				// duolog produce.
 				fmt.Sprintf("echo 'order-42:paid' | kcat -b %s -P -t hello -K: -X partitioner=murmur2_random",
-					a.Advertised))
+					shell.Quote(a.Advertised)))
 		case config.NameServer:
 			hints = append(hints,
 				fmt.Sprintf("a RocketMQ client with the name server address %s, subscribed to hello", a.Advertised))
@@ -185,7 +187,7 @@ func printExamples(w writer, addresses []broker.Address) {
 				hints = append(hints, fmt.Sprintf("mosquitto_sub -h %s -p %s -t 'sensors/#' -v", host, port))
 			}
 		case config.HTTP:
-			hints = append(hints, fmt.Sprintf("curl http://%s/metrics", a.Advertised))
+			hints = append(hints, shell.Join("curl", "http://"+a.Advertised+"/metrics"))
 		}
 	}
 	for i, hint := range hints {
@@ -195,6 +197,14 @@ func printExamples(w writer, addresses []broker.Address) {
 		}
 		fmt.Fprintln(w, label+hint)
 	}
+}
+
+// withoutProfile returns the flag that keeps a command from using the TLS settings and login of the current profile.
+func withoutProfile() string {
+	if f, err := readProfiles(); err == nil && f.inUse() == noProfile {
+		return ""
+	}
+	return " --profile " + noProfile
 }
 
 func protocolLabel(a broker.Address) string {

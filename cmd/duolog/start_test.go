@@ -18,8 +18,16 @@ import (
 	"github.com/duolog/duolog/internal/testing/must"
 )
 
-// TestMain hides the developer's profiles and connection variables from the tests; see useProfiles.
+// noNode replaces the default addresses, at which a developer may run a node.
+const noNode = "127.0.0.1:1"
+
+// TestMain hides the developer's node, profiles and connection variables from the tests; see useProfiles.
 func TestMain(m *testing.M) {
+	a := &defaultAddresses
+	a.kafka, a.nameServer, a.broker, a.mqtt, a.http = noNode, noNode, noNode, noNode, noNode
+	if os.Getenv(asProgramVariable) != "" {
+		main()
+	}
 	for _, name := range optionNames {
 		_ = os.Unsetenv(variableOf(name)) // fails only for an invalid name
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/internal/certificates"
-	"github.com/duolog/duolog/internal/charset"
 	"github.com/duolog/duolog/internal/hostport"
 )
 
@@ -143,8 +142,9 @@ func parseHosts(list string) (hosts []string, err error) {
 
 // openCA reads the CA, after creating it if neither of its files exists.
 func (r *generatedCertificates) openCA(now time.Time) (*certificates.Issuer, error) {
-	certificate, certificateErr := os.ReadFile(r.CA)
-	key, keyErr := os.ReadFile(r.CAKey)
+	certificateText, _, certificateErr := readCredential(r.CA)
+	keyText, _, keyErr := readCredential(r.CAKey)
+	certificate, key := []byte(certificateText), []byte(keyText)
 	err := errors.Join(certificateErr, keyErr)
 	if r.CACreated = errors.Is(certificateErr, fs.ErrNotExist) && errors.Is(keyErr, fs.ErrNotExist); r.CACreated {
 		if certificate, key, err = certificates.NewCA(now); err == nil {
@@ -156,7 +156,7 @@ func (r *generatedCertificates) openCA(now time.Time) (*certificates.Issuer, err
 	}
 	var issuer *certificates.Issuer
 	if err == nil {
-		issuer, err = certificates.ParseIssuer([]byte(charset.Decode(certificate)), []byte(charset.Decode(key)))
+		issuer, err = certificates.ParseIssuer(certificate, key)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot use the CA in %s and %s: %w", r.CA, r.CAKey, err)

@@ -159,11 +159,11 @@ func (d *dial) describe() *cobra.Command {
 	return d.each(cmd, topicResource.forReading(cmd),
 		func(ctx context.Context, c *admin.Client, name string) (result, error) {
 			topic, err := c.Describe(ctx, name)
-			return result{topic, func(w writer) error { return writeTopic(w, &topic) }}, err
+			return result{topic, func(w writer) error { return d.writeTopic(w, &topic) }}, err
 		})
 }
 
-func writeTopic(w writer, topic *admin.Topic) error {
+func (d *dial) writeTopic(w writer, topic *admin.Topic) error {
 	fmt.Fprintf(w, "%s   id %s\n", topic.Name, topic.ID)
 	table := newTable(w, "PARTITION", "LEADER", "EPOCH", "REPLICAS", "START", "END", "RECORDS", "IN SYNC")
 	closed := 0
@@ -182,8 +182,8 @@ func writeTopic(w writer, topic *admin.Topic) error {
 		return err
 	}
 	if closed > 0 {
-		fmt.Fprintf(w, "%s of %d unavailable for writes: a majority of replicas is unreachable (see duolog doctor)\n",
-			count(closed, "partition"), len(topic.Partitions))
+		fmt.Fprintf(w, "%s of %d unavailable for writes: a majority of replicas is unreachable (%s)\n",
+			count(closed, "partition"), len(topic.Partitions), d.withConnection("see duolog doctor"))
 	}
 	if topic.Lacks != "" {
 		fmt.Fprintf(w, "some offsets are unavailable: %s\n", text.Escape(topic.Lacks))

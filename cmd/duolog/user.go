@@ -1,13 +1,9 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
-	"io"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -94,32 +90,6 @@ from rocketmq.password.key.file.`,
 		"also allow RocketMQ clients, which sign with the password; the cluster stores it encrypted")
 	cmd.Flags().Int32Var(&iterations, "iterations", scram.MinIterations, "SCRAM iteration count, from 4096 to 16384")
 	return cmd
-}
-
-// maxPasswordBytes limits the length of a password.
-const maxPasswordBytes = 4 << 10
-
-// readPassword returns the first line of a file.
-func readPassword(stdin io.Reader, flag, file string) (string, error) {
-	from := stdin
-	if file != "-" {
-		opened, err := os.Open(file)
-		if err != nil {
-			return "", fmt.Errorf("%s: %w", flag, err)
-		}
-		defer opened.Close()
-		from = opened
-	}
-	line, err := bufio.NewReader(io.LimitReader(from, maxPasswordBytes+1)).ReadString('\n')
-	if err != nil && !errors.Is(err, io.EOF) {
-		return "", fmt.Errorf("%s: %w", flag, err)
-	}
-	password := strings.TrimRight(line, "\r\n")
-	if password == "" || len(password) > maxPasswordBytes {
-		return "", fmt.Errorf("%w: invalid password in the first line of %s: length is %d bytes, must be from 1 to %d",
-			errUsage, flag, len(password), maxPasswordBytes)
-	}
-	return password, nil
 }
 
 func (d *dial) listUsers() *cobra.Command {

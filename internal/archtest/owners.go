@@ -37,6 +37,7 @@ var owners = []owner{
 	{prefix: "github.com/cockroachdb/datadriven", tests: true},
 	{prefix: "go.yaml.in/yaml", dirs: []string{"cmd/duolog"}, tests: true},
 	{prefix: "golang.org/x/text", dirs: []string{"internal/charset"}, tests: true},
+	{prefix: "golang.org/x/term", dirs: []string{"cmd/duolog"}},
 	{prefix: "software.sslmate.com/src/go-pkcs12", dirs: []string{"internal/certificates"}},
 	{prefix: "github.com/go-jose/go-jose", dirs: []string{"internal/tokens"}},
 	{prefix: "github.com/bufbuild/protocompile", dirs: []string{"schema"}},

@@ -17,6 +17,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
+	"github.com/duolog/duolog/internal/charset"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/internal/vfs"
 )
@@ -72,7 +73,7 @@ func (c *Checker) fetch() (map[string]crypto.PublicKey, error) {
 		if err != nil {
 			return nil, err
 		}
-		return parseKeys(text)
+		return parseKeys([]byte(charset.Decode(text)))
 	}
 	response, err := c.opts.Client.Get(c.opts.Keys)
 	if failure, ok := errors.AsType[*url.Error](err); ok { // it quotes the URL, which may contain secrets
@@ -104,7 +105,7 @@ func parseKeys(text []byte) (map[string]crypto.PublicKey, error) {
 		Keys []map[string]any `json:"keys"`
 	}
 	if err := json.Unmarshal(text, &set); err != nil {
-		return nil, fmt.Errorf("not a JSON Web Key Set: %w", err)
+		return nil, errors.New(`not a JSON Web Key Set, which is an object with a list named "keys"`)
 	}
 	keys := map[string]crypto.PublicKey{}
 	for _, members := range set.Keys {

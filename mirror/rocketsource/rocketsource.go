@@ -145,5 +145,6 @@ func (s *Source) Access(context.Context) (*source.Access, error) {
 	if s.config.User == "" {
 		return &source.Access{}, nil
 	}
-	return &source.Access{Warnings: []string{"the source's users and ACLs are not copied: use duolog acl import"}}, nil
+	const warning = "the source's users and ACLs are not copied: use duolog acl import FILE"
+	return &source.Access{Warnings: []string{warning}}, nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"github.com/duolog/duolog/internal/charset"
 	"github.com/duolog/duolog/internal/objectstore"
 	"github.com/duolog/duolog/internal/vfs"
 )
@@ -40,7 +41,7 @@ func trust(file string) (*x509.CertPool, error) {
 	if err != nil {
 		pool = x509.NewCertPool()
 	}
-	if !pool.AppendCertsFromPEM(pem) {
+	if !pool.AppendCertsFromPEM([]byte(charset.Decode(pem))) {
 		return nil, fmt.Errorf("%s contains no PEM certificate", file)
 	}
 	return pool, nil

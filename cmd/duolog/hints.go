@@ -1,0 +1,144 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/duolog/duolog/internal/shell"
+	"github.com/duolog/duolog/internal/text"
+)
+
+// Errors and advice, also those of nodes, name commands without saying how to connect. The command that prints them
+// adds its own connection flags, so that the suggested command reaches the same cluster as the same user.
+
+// advisingCommands are the top-level commands whose text output contains advice, and no payloads.
+var advisingCommands = []string{"backup", "cluster", "mirror", "node", "partition", "quorum", "upgrade"}
+
+// connectionArguments returns the flags that repeat the connection settings of the command line and the environment,
+// which may be set for one command only. It omits passwords, and pipes, which cannot be read again.
+func (s *securityFlags) connectionArguments(inFlags connectionOptions) (arguments []string) {
+	if name := cmp.Or(s.profile, os.Getenv(profileVariable)); name != "" {
+		if f, err := readProfiles(); err != nil || name != cmp.Or(f.Current, noProfile) || s.profile != "" {
+			arguments = append(arguments, "--profile", name)
+		}
+	}
+	inEnvironment, _ := optionsInEnvironment() // resolveOptions has reported the error
+	for _, name := range optionNames {
+		value, given := inFlags[name]
+		if !given {
+			value, given = inEnvironment[name]
+		}
+		switch {
+		case !given, name == passwordOption, value != s.options[name]: // a source with higher precedence replaced it
+		case slices.Contains(fileOptions, name) && isStream(value):
+			if name == "command-config" && s.options["bootstrap"] != "" && !slices.Contains(arguments, "--bootstrap") {
+				arguments = append(arguments, "--bootstrap", text.RedactURLs(s.options["bootstrap"]))
+			}
+		case name != "tls" && name != "tls-insecure":
+			arguments = append(arguments, "--"+name, text.RedactURLs(value))
+		case value == "true":
+			arguments = append(arguments, "--"+name)
+		default:
+			arguments = append(arguments, "--"+name+"=false")
+		}
+	}
+	return arguments
+}
+
+// commandOrQuotation matches the name of a command, or a quotation, which may hold a user's text.
+var commandOrQuotation = regexp.MustCompile(
+	`\b"|"(?:[^"\\\n]|\\.)*"|(?:^|[ =])\$?(?:'[^'\n]*'|\\')+|\bduolog(?: [a-z][a-z-]*)+`)
+
+// withConnection adds the command's connection flags to the commands that a message suggests.
+func (s *securityFlags) withConnection(message string) string {
+	if len(s.arguments) == 0 || !strings.Contains(message, "duolog ") {
+		return message
+	}
+	root := newRoot()
+	var out strings.Builder
+	for {
+		found := commandOrQuotation.FindStringIndex(message)
+		if found == nil {
+			return out.String() + message
+		}
+		cmd, length := commandAt(root, message[found[0]:found[1]])
+		end := found[1]
+		if cmd != nil {
+			end = found[0] + length
+		}
+		out.WriteString(message[:end])
+		message = message[end:]
+		if cmd != nil && connects(cmd) && !isComplete.MatchString(message) {
+			out.WriteString(" " + shell.Join(s.arguments...))
+		}
+	}
+}
+
+// errorWithConnection is withConnection for the error of a command. A usage error only explains the syntax.
+func errorWithConnection(cmd *cobra.Command, err error) error {
+	s := connectionOf(cmd.Flags())
+	if err == nil || s == nil || errors.Is(err, errUsage) {
+		return err
+	}
+	return &rewordedError{s.withConnection(completeDenial(err.Error())), err}
+}
+
+// denial matches the authorization error of a node. Its hint has no arguments, because nodes recognize it by its text.
+var denial = regexp.MustCompile(
+	`(?:(User:\S+) is not authorized to (\w+) (\w+) ("(?:[^"\\]|\\.)*"))? \(duolog acl explain says why\)`)
+
+// completeDenial adds the arguments to the hint of an authorization error.
+func completeDenial(message string) string {
+	found := denial.FindStringSubmatch(message)
+	if found == nil {
+		return message
+	}
+	arguments := "USER ACTION RESOURCE"
+	if name, err := strconv.Unquote(found[4]); err == nil {
+		arguments = shell.Join(found[1], strings.ToLower(found[2]), strings.ToLower(found[3])+":"+name)
+	}
+	return strings.Replace(message, "duolog acl explain says why", "for details, run duolog acl explain "+arguments, 1)
+}
+
+// argumentsFor returns the connection flags for a command that must run on the node at address.
+func (s *securityFlags) argumentsFor(address string) string {
+	arguments := slices.Clone(s.arguments)
+	if i := slices.Index(arguments, "--bootstrap"); i >= 0 {
+		arguments = slices.Delete(arguments, i, i+2)
+	}
+	return shell.Join(append([]string{"--bootstrap", address}, arguments...)...)
+}
+
+// isComplete matches the rest of a command that needs no connection flags.
+var isComplete = regexp.MustCompile(`^(?: [^\s;,)']+)*? (?:--help|--bootstrap|--profile|-b)\b`)
+
+// commandAt returns the subcommand that a text starts with, and the length of its name there.
+func commandAt(root *cobra.Command, line string) (cmd *cobra.Command, length int) {
+	words := strings.Split(line, " ")
+	if words[0] != root.Name() {
+		return nil, 0
+	}
+	parent := root
+	length = len(words[0])
+	for _, word := range words[1:] {
+		i := slices.IndexFunc(parent.Commands(), func(c *cobra.Command) bool { return c.Name() == word })
+		if i < 0 {
+			break
+		}
+		cmd = parent.Commands()[i]
+		parent, length = cmd, length+1+len(word)
+	}
+	return cmd, length
+}
+
+// connects reports whether a command connects to a cluster. duolog config check only inherits the flags.
+func connects(cmd *cobra.Command) bool {
+	return cmd.Flag("profile") != nil && !cmd.HasSubCommands() && cmd.CommandPath() != "duolog config check"
+}
