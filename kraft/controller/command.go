@@ -46,9 +46,10 @@ const (
 	KindMoveReplicas        Kind = 29
 	KindUnpinShards         Kind = 30
 
-	KindRegisterSchema   Kind = 60
-	KindDeleteSchemas    Kind = 61
-	KindConfigureSubject Kind = 62
+	KindRegisterSchema    Kind = 60
+	KindDeleteSchemas     Kind = 61
+	KindConfigureSubject  Kind = 62
+	KindPutMirrorRegistry Kind = 63
 
 	KindBeginHistory Kind = 70
 
@@ -91,6 +92,8 @@ func newestVersion(kind Kind) uint8 {
 	switch kind {
 	case KindDeleteTopics, KindAlterTopicConfigs, KindAlterGroupConfigs, KindAdmitNode, KindAlterUsers,
 		KindPutMirror:
+		return 2
+	case KindRegisterSchema:
 		return 2
 	case KindCreateTopics, KindGrowTopics, KindRegisterNode:
 		return 3
@@ -222,6 +225,7 @@ var commandTypes = map[Kind]reflect.Type{
 	KindRegisterSchema:      reflect.TypeFor[RegisterSchema](),
 	KindDeleteSchemas:       reflect.TypeFor[DeleteSchemas](),
 	KindConfigureSubject:    reflect.TypeFor[ConfigureSubject](),
+	KindPutMirrorRegistry:   reflect.TypeFor[PutMirrorRegistry](),
 
 	KindPutMirror:      reflect.TypeFor[PutMirror](),
 	KindMirrorTopics:   reflect.TypeFor[MirrorTopics](),

@@ -113,6 +113,10 @@ func samples() []Command {
 			Metadata: "{}", RuleSet: "{ }", GUID: number(1), Normalized: number(2),
 		}},
 		&RegisterSchema{SubjectChange: SubjectChange{Subject: "a"}},
+		&RegisterSchema{SubjectChange: subject, Replace: true, Prune: true, Origin: "old:8081", Deleted: true},
+		&PutMirrorRegistry{Mirror: MirrorRef{"old", number(7)}, Source: image.MirrorSource{
+			Addresses: []string{"https://a"}, TLS: true, User: "u", CA: "c", Secrets: "x",
+		}},
 		&DeleteSchemas{SubjectChange: subject, Version: 3, Permanent: true},
 		&ConfigureSubject{SubjectChange: subject, Configs: map[string]string{"mode": "IMPORT"}},
 		&PutMirror{Mirror: image.Mirror{

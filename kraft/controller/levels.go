@@ -82,6 +82,10 @@ const (
 	// The metadata stores schemas, and topics can validate them.
 	schemasLevel = 11
 
+	// Mirrors copy schema registries, and versions record their origin. The registry has further settings, and holds
+	// schemas that earlier releases cannot parse.
+	schemaSyncLevel = 15
+
 	// The metadata stores mirrors, and shards store mirrored queues.
 	mirrorsLevel = 12
 
@@ -158,6 +162,8 @@ var levels = []struct {
 	{KindRegisterSchema, 1, schemasLevel, "registering a schema"},
 	{KindDeleteSchemas, 1, schemasLevel, "deleting a schema"},
 	{KindConfigureSubject, 1, schemasLevel, "configuring the schema registry"},
+	{KindRegisterSchema, 2, schemaSyncLevel, "replacing a version of a subject"},
+	{KindPutMirrorRegistry, 1, schemaSyncLevel, "mirroring a schema registry"},
 }
 
 // Balances reports whether all nodes support the commands that drain nodes and balance shards.
@@ -168,6 +174,9 @@ func MovesPartitions(img *image.Image) bool { return img.FeatureLevel() >= parti
 
 // MovesSlots reports whether all nodes support moving coordinator slots between shards.
 func MovesSlots(img *image.Image) bool { return img.FeatureLevel() >= slotMovesLevel }
+
+// SyncsSchemas reports whether all nodes support the copying of registries, and the registry's features of that level.
+func SyncsSchemas(img *image.Image) bool { return img.FeatureLevel() >= schemaSyncLevel }
 
 // UserTombstones reports whether all nodes keep a tombstone of a removed user.
 func UserTombstones(img *image.Image) bool { return img.FeatureLevel() >= tombstonesLevel }

@@ -96,6 +96,7 @@ func (c *ControlMirror) decide(d *draft) any {
 		records = append(records, c.changeMirror(*m))
 	}
 	d.put(records...)
+	d.releaseRegistry(m)
 	if maxEpoch > 0 {
 		d.raiseEpochFloor(maxEpoch)
 	}

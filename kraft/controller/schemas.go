@@ -59,6 +59,23 @@ type RegisterSchema struct {
 	Content image.SchemaContent
 	ID      int32 // 0: the id that the context has for this content, or else its next id
 	Version int32 // 0: one above the subject's highest
+
+	// The remaining fields require version 2.
+
+	// Replace allows Version to exist. If it has another schema, no schema may reference it.
+	Replace bool
+	// Prune removes the subject's soft-deleted versions that have the same id, unless they are referenced.
+	Prune bool
+	// Origin and Deleted are those of a version that is copied from another registry. Its references need not exist.
+	Origin  string
+	Deleted bool
+}
+
+func (c *RegisterSchema) version() uint8 {
+	if c.Replace || c.Prune || c.Origin != "" || c.Deleted {
+		return 2
+	}
+	return 1
 }
 
 // Kind implements Command.
@@ -71,6 +88,12 @@ func (c *RegisterSchema) fields(e *enc.Codec) {
 	image.SchemaFields(e, &c.Content)
 	enc.NonNegative(e, &c.ID)
 	enc.NonNegative(e, &c.Version)
+	if e.Version >= 2 {
+		enc.Bool(e, &c.Replace)
+		enc.Bool(e, &c.Prune)
+		enc.String(e, &c.Origin, image.MaxNameBytes)
+		enc.Bool(e, &c.Deleted)
+	}
 }
 
 func (c *RegisterSchema) decide(d *draft) any {
@@ -78,20 +101,38 @@ func (c *RegisterSchema) decide(d *draft) any {
 	if err := c.check(all); err != nil {
 		return err
 	}
+	if _, mirrored := d.img.RegistryMirror(); mirrored && c.ID == 0 {
+		return ErrSubjectChanged // the mirror was created after the proposer's check
+	}
 	context, _ := image.SplitSubject(c.Subject)
 	for _, r := range c.Content.References {
-		if _, ok := all.Version(image.QualifySubject(context, r.Subject), r.Version); !ok {
+		if _, ok := all.Version(image.QualifySubject(context, r.Subject), r.Version); !ok && c.Origin == "" {
 			return ErrSubjectChanged
 		}
 	}
-	v := &image.SchemaVersion{Subject: c.Subject, Created: d.now}
+	v := &image.SchemaVersion{Subject: c.Subject, Created: d.now, Origin: c.Origin, Deleted: c.Deleted}
+	// The replaced version is removed from a copy of the draft, so that a rejected command has no records.
+	next := draft{img: d.img, now: d.now}
+	if old, exists := all.Version(c.Subject, c.Version); exists && c.Replace {
+		if old.ID == c.ID && SameSchema(&all.SchemaOf(old).SchemaContent, &c.Content) {
+			v.Version, v.ID, v.Created = old.Version, old.ID, old.Created
+			d.put(v)
+			return v
+		}
+		if hasReferrers(all, old) {
+			return errReferenced(old)
+		}
+		next.removeVersion(old)
+		all = next.img.Schemas()
+	}
 	var err error
-	if v.Version, err = c.version(all); err != nil {
+	if v.Version, err = c.number(all); err != nil {
 		return err
 	}
 	if v.ID, err = c.id(all, context); err != nil {
 		return err
 	}
+	d.put(next.records...)
 	if _, exists := all.Schema(context, v.ID); !exists {
 		d.put(&image.Schema{Context: context, ID: v.ID, SchemaContent: c.Content})
 	}
@@ -99,10 +140,38 @@ func (c *RegisterSchema) decide(d *draft) any {
 		d.put(&image.SchemaContext{Name: context, LastID: v.ID})
 	}
 	d.put(v)
+	if c.Prune {
+		for old := range all.Versions(c.Subject, true) {
+			if old.Deleted && old.ID == v.ID && !hasReferrers(d.img.Schemas(), old) {
+				d.removeVersion(old)
+			}
+		}
+	}
 	return v
 }
 
-func (c *RegisterSchema) version(all *image.Schemas) (int32, error) {
+// removeVersion also removes the version's schema, unless another version has it.
+func (d *draft) removeVersion(v *image.SchemaVersion) {
+	s := d.img.Schemas().SchemaOf(v)
+	d.put(image.Remove(v))
+	if !inUse(d.img.Schemas(), s) {
+		d.put(image.Remove(s))
+	}
+}
+
+func hasReferrers(all *image.Schemas, v *image.SchemaVersion) bool {
+	for range all.Referrers(v) {
+		return true
+	}
+	return false
+}
+
+func errReferenced(v *image.SchemaVersion) error {
+	return reject(ErrSchemaReferenced, "version %d of subject %s is referenced by another schema", v.Version,
+		quoted(v.Subject))
+}
+
+func (c *RegisterSchema) number(all *image.Schemas) (int32, error) {
 	latest, exists := all.Latest(c.Subject, true)
 	_, taken := all.Version(c.Subject, c.Version)
 	switch {
@@ -175,8 +244,7 @@ func (c *DeleteSchemas) decide(d *draft) any {
 			continue
 		}
 		if c.referenced(all, v) {
-			return reject(ErrSchemaReferenced, "version %d of subject %s is referenced by another schema", v.Version,
-				quoted(v.Subject))
+			return errReferenced(v)
 		}
 		versions = append(versions, v)
 	}
@@ -187,10 +255,7 @@ func (c *DeleteSchemas) decide(d *draft) any {
 			d.put(&deleted)
 			continue
 		}
-		d.put(image.Remove(v))
-		if s := all.SchemaOf(v); !inUse(d.img.Schemas(), s) {
-			d.put(image.Remove(s))
-		}
+		d.removeVersion(v)
 	}
 	if s := d.img.Schemas().Subject(c.Subject); len(versions) > 0 && s.Versions == 0 && s.Config != nil {
 		d.put(image.Remove(s.Config))

@@ -53,3 +53,48 @@ func TestSchemaValidationNeedsFeatureLevel(t *testing.T) {
 		}
 	}
 }
+
+func TestRejectedReplacementKeepsVersion(t *testing.T) {
+	img, _, _ := Run(clusterAt(schemaSyncLevel), registration("a", "1"), 1)
+	img, _, _ = Run(img, registration("b", "2"), 1)
+	cmd := registration("a", "3")
+	cmd.Version, cmd.ID, cmd.Replace = 1, 2, true
+	_, records, result := Run(img, cmd, 2)
+	if err, _ := result.(error); !errors.Is(err, ErrSchemaConflict) || len(records) > 0 {
+		t.Errorf("with the id of another schema: %v, %d records", result, len(records))
+	}
+	cmd.ID = 1
+	img, _, result = Run(img, cmd, 2)
+	if s, _ := img.Schemas().Schema(image.DefaultContext, 1); s.Text != "3" {
+		t.Errorf("with the id of the replaced version: %v, text %q", result, s.Text)
+	}
+}
+
+func TestMirroredRegistryReservesIDs(t *testing.T) {
+	for _, action := range []MirrorAction{FailOver, Remove} {
+		m := image.Mirror{Name: "old", ID: number(7)}
+		copied := registration("a", "1")
+		copied.ID = 5
+		img := clusterAt(schemaSyncLevel)
+		for _, cmd := range []Command{
+			&PutMirror{Mirror: m},
+			&PutMirrorRegistry{RefOf(&m), image.MirrorSource{Addresses: []string{"http://a"}}},
+			copied,
+			&ControlMirror{Mirror: RefOf(&m), Do: Pause, All: true},
+		} {
+			img, _, _ = Run(img, cmd, 1)
+		}
+		if _, records, result := Run(img, registration("b", "2"), 1); len(records) > 0 {
+			t.Errorf("a mirrored registry assigned an id: %+v", result)
+		}
+		img, _, _ = Run(img, &ControlMirror{Mirror: RefOf(&m), Do: action, All: true}, 1)
+		img, _, _ = Run(img, &ControlMirror{Mirror: RefOf(&m), Do: Remove, All: true}, 1)
+		_, _, result := Run(img, registration("b", "2"), 1)
+		if v, _ := result.(*image.SchemaVersion); v == nil || v.ID != 5+ReservedSchemaIDs+1 {
+			t.Errorf("after action %d: %+v", action, result)
+		}
+		if _, ok := img.MirrorRegistry("old"); ok {
+			t.Error("the source registry outlives its mirror")
+		}
+	}
+}

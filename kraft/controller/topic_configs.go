@@ -202,6 +202,8 @@ var topicConfigs = newConfigTable(append([]ConfigDef{
 		Doc: "Whether a record is rejected unless its value is null or has the id of a schema of the subject " +
 			"TOPIC-value.",
 	},
+	subjectStrategyConfig(image.KeySubjectStrategy, "key"),
+	subjectStrategyConfig(image.ValueSubjectStrategy, "value"),
 }, tierConfigs...), map[string]string{
 	"message.format.version":        removed,
 	"message.downconversion.enable": removed,
@@ -258,6 +260,17 @@ func noEffectConfig(
 ) ConfigDef {
 	return ConfigDef{
 		Name: name, Type: kind, Default: value, check: since(configsLevel, check, only(value, reason)), Doc: doc,
+	}
+}
+
+// subjectStrategyConfig selects the subjects against which the key or the value of a record is validated.
+func subjectStrategyConfig(name, part string) ConfigDef {
+	return ConfigDef{
+		Name: name, Type: TypeString, Default: image.TopicNameStrategy, Level: schemaSyncLevel,
+		check: oneOf(image.TopicNameStrategy, image.TopicRecordNameStrategy, image.RecordNameStrategy),
+		Doc: "The subjects in which validation looks for the schema of a " + part + ": TOPIC-" + part +
+			" (TopicNameStrategy), those that begin with TOPIC- (TopicRecordNameStrategy), or all " +
+			"(RecordNameStrategy). The value is the full class name.",
 	}
 }
 

@@ -242,7 +242,7 @@ func (i *Image) find(kind Kind, name []byte) Record {
 		if r, ok := i.retirements.Get(ordered.Int(binary.BigEndian.Uint32(name))); ok {
 			return r
 		}
-	case KindSchema, KindSchemaVersion, KindSubjectConfig, KindSchemaContext:
+	case KindSchema, KindSchemaVersion, KindSubjectConfig, KindSchemaContext, KindMirrorRegistry:
 		return i.Schemas().find(kind, name)
 	}
 	return nil

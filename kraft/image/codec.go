@@ -73,6 +73,10 @@ func versionOf(r Record) uint64 {
 		if len(r.Groups) > 0 || r.GroupsFinal {
 			return verifiedVersion
 		}
+	case *SchemaVersion:
+		if r.Origin != "" {
+			return originVersion
+		}
 	case *Slot:
 		if r.Epoch > 0 {
 			return slotEpochVersion
@@ -116,6 +120,8 @@ func newestVersion(kind Kind) uint64 {
 	switch kind {
 	case KindCluster:
 		return historyVersion
+	case KindSchemaVersion:
+		return originVersion
 	case KindSlot:
 		return slotEpochVersion
 	case KindShard:
@@ -192,7 +198,7 @@ func checkKey(kind Kind, name []byte) error {
 	case KindQuota:
 		_, err := entityOf(name)
 		ok = err == nil
-	case KindSchema, KindSchemaVersion, KindSubjectConfig, KindSchemaContext:
+	case KindSchema, KindSchemaVersion, KindSubjectConfig, KindSchemaContext, KindMirrorRegistry:
 		_, ok = newSchemaRecord(kind, name)
 	default:
 		return fmt.Errorf("kind %d: %w", kind, ErrUnknownKind)
@@ -235,7 +241,7 @@ func newRecord(kind Kind, name []byte, version uint64) Record {
 	case KindQuota:
 		entity, _ := entityOf(name) // validated by checkKey
 		return &Quota{Entity: entity, Limits: map[string]float64{}}
-	case KindSchema, KindSchemaVersion, KindSubjectConfig, KindSchemaContext:
+	case KindSchema, KindSchemaVersion, KindSubjectConfig, KindSchemaContext, KindMirrorRegistry:
 		r, _ := newSchemaRecord(kind, name) // validated by checkKey
 		return r
 	default:

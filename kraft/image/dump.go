@@ -64,6 +64,8 @@ func Describe(r Record) string {
 		return describeMirrorTopic(r)
 	case *Quota:
 		return describeQuota(r)
+	case *MirrorRegistry:
+		return describeMirrorRegistry(r)
 	case *Schema, *SchemaVersion, *SubjectConfig, *SchemaContext:
 		return describeSchemaRecord(r)
 	case Removal:

@@ -26,10 +26,11 @@ const (
 	KindRules       Kind = 11
 	KindQuota       Kind = 12
 
-	KindSchema        Kind = 40
-	KindSchemaVersion Kind = 41
-	KindSubjectConfig Kind = 42
-	KindSchemaContext Kind = 43
+	KindSchema         Kind = 40
+	KindSchemaVersion  Kind = 41
+	KindSubjectConfig  Kind = 42
+	KindSchemaContext  Kind = 43
+	KindMirrorRegistry Kind = 44
 
 	KindMirror      Kind = 55
 	KindMirrorTopic Kind = 56
@@ -50,10 +51,11 @@ var kindNames = map[Kind]string{
 	KindRules:       "rules",
 	KindQuota:       "quota",
 
-	KindSchema:        "schema",
-	KindSchemaVersion: "schema-version",
-	KindSubjectConfig: "subject-config",
-	KindSchemaContext: "schema-context",
+	KindSchema:         "schema",
+	KindSchemaVersion:  "schema-version",
+	KindSubjectConfig:  "subject-config",
+	KindSchemaContext:  "schema-context",
+	KindMirrorRegistry: "mirror-registry",
 
 	KindMirror:      "mirror",
 	KindMirrorTopic: "mirror-topic",

@@ -84,8 +84,10 @@ func samples() []Record {
 			GUID: id(5), Normalized: id(6),
 		}},
 		&SchemaVersion{Subject: ":.eu:orders-value", Version: 2, ID: 7, Deleted: true, Created: 9},
+		&SchemaVersion{Subject: ":.eu:orders-value", Version: 3, ID: 7, Origin: "old:8081"},
 		&SubjectConfig{Configs: map[string]string{"compatibility": "FULL"}},
 		&SchemaContext{Name: ".eu", LastID: 7},
+		&MirrorRegistry{Mirror: "old", Source: MirrorSource{Addresses: []string{"https://a"}, TLS: true, Secrets: "x"}},
 		&Mirror{
 			Name: "old", ID: id(7), Created: 1, State: Paused, Topics: []string{"a"}, Pattern: "b.*", NoACLs: true,
 			Source:      MirrorSource{Protocol: ByRocketMQ, Addresses: []string{"a:1"}, User: "u", Secrets: "x"},

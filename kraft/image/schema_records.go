@@ -19,6 +19,9 @@ const (
 // DefaultContext is the schema context of subjects without a qualifier. Each context has its own schema ids.
 const DefaultContext = "."
 
+// GlobalScope is the subject whose settings are the defaults of all contexts.
+const GlobalScope = ":.__GLOBAL:"
+
 // SplitSubject splits a subject of the form :.context:name. The context includes its leading dot.
 func SplitSubject(subject string) (context, name string) {
 	if !strings.HasPrefix(subject, ":.") {
@@ -90,7 +93,12 @@ type SchemaVersion struct {
 	ID      int32 // of a Schema in the subject's context
 	Deleted bool  // soft-deleted
 	Created int64 // log time, ms
+	// Origin names the registry that the version was copied from. Only a copy from there may remove it again.
+	Origin string
 }
+
+// originVersion of a SchemaVersion adds Origin.
+const originVersion = 2
 
 // SubjectConfig holds the settings of a subject, of a context (empty name), or of the registry (empty subject).
 type SubjectConfig struct {
@@ -138,7 +146,7 @@ func splitNumberedKey(key []byte) (name string, n int32, ok bool) {
 }
 
 // isSchemaKind reports whether records of a kind belong to the schema registry.
-func isSchemaKind(kind Kind) bool { return kind >= KindSchema && kind <= KindSchemaContext }
+func isSchemaKind(kind Kind) bool { return kind >= KindSchema && kind <= KindMirrorRegistry }
 
 // newSchemaRecord returns an empty record of the registry, and whether its key is valid.
 func newSchemaRecord(kind Kind, key []byte) (Record, bool) {
@@ -150,6 +158,8 @@ func newSchemaRecord(kind Kind, key []byte) (Record, bool) {
 		return &SchemaVersion{Subject: name, Version: n}, ok
 	case KindSubjectConfig:
 		return &SubjectConfig{Subject: string(key)}, StorableSubject(string(key))
+	case KindMirrorRegistry:
+		return &MirrorRegistry{Mirror: string(key)}, len(key) > 0 && len(key) <= MaxNameBytes
 	default:
 		return &SchemaContext{Name: string(key)}, StorableSubject(string(key))
 	}
@@ -163,6 +173,9 @@ func (v *SchemaVersion) fields(e *enc.Codec) {
 	enc.NonNegative(e, &v.ID)
 	enc.Bool(e, &v.Deleted)
 	enc.Int(e, &v.Created)
+	if e.Version >= originVersion {
+		enc.String(e, &v.Origin, MaxNameBytes)
+	}
 }
 
 // SchemaFields describes a schema's content, in its record and in the command that registers it.
@@ -187,8 +200,12 @@ func describeSchemaRecord(r Record) string {
 		return fmt.Sprintf("schema %d context=%q type=%s bytes=%d guid=%x references=%v", r.ID, r.Context, r.Type,
 			r.Size(), r.GUID, r.References)
 	case *SchemaVersion:
-		return fmt.Sprintf("schema-version %q version=%d id=%d deleted=%v created=%d", r.Subject, r.Version, r.ID,
+		line := fmt.Sprintf("schema-version %q version=%d id=%d deleted=%v created=%d", r.Subject, r.Version, r.ID,
 			r.Deleted, r.Created)
+		if r.Origin != "" {
+			line += fmt.Sprintf(" origin=%q", r.Origin)
+		}
+		return line
 	case *SubjectConfig:
 		return fmt.Sprintf("subject-config %q%s", r.Subject, describeConfigs(r.Configs))
 	default:

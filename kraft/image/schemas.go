@@ -15,6 +15,7 @@ type Schemas struct {
 	versions ordered.Map[schemaKey, *SchemaVersion] // subject, version
 	subjects ordered.Map[ordered.String, *Subject]
 	contexts ordered.Map[ordered.String, *SchemaContext]
+	sources  ordered.Map[ordered.String, *MirrorRegistry] // by mirror
 
 	live       ordered.Map[schemaKey, *SchemaVersion] // as versions, without the soft-deleted ones
 	uses       ordered.Map[schemaKey, *SchemaVersion] // context, id, subject, version
@@ -220,6 +221,10 @@ func (s *Schemas) find(kind Kind, key []byte) Record {
 		if found, ok := s.contexts.Get(ordered.String(key)); ok {
 			return found
 		}
+	case KindMirrorRegistry:
+		if found, ok := s.sources.Get(ordered.String(key)); ok {
+			return found
+		}
 	}
 	return nil
 }
@@ -234,7 +239,7 @@ func (s *Schemas) records(yield func(Record) bool) bool {
 			return false
 		}
 	}
-	return each(s.contexts.Values(), yield)
+	return each(s.contexts.Values(), yield) && each(s.sources.Values(), yield)
 }
 
 // putSchemaRecord replaces or removes a record of the registry.
@@ -284,6 +289,8 @@ func (s *Schemas) update(r Record, by int, hash uint64) {
 		s.putSubject(subject, hash)
 	case *SchemaContext:
 		setOrDelete(&s.contexts, ordered.String(r.Name), r, by)
+	case *MirrorRegistry:
+		setOrDelete(&s.sources, ordered.String(r.Mirror), r, by)
 	}
 }
 

@@ -34,6 +34,15 @@ const (
 const (
 	KeySchemaValidation   = "confluent.key.schema.validation"
 	ValueSchemaValidation = "confluent.value.schema.validation"
+	KeySubjectStrategy    = "confluent.key.subject.name.strategy"
+	ValueSubjectStrategy  = "confluent.value.subject.name.strategy"
+)
+
+// Values of the subject name strategies, which are the names of classes in Confluent's serializers.
+const (
+	TopicNameStrategy       = "io.confluent.kafka.serializers.subject.TopicNameStrategy"
+	RecordNameStrategy      = "io.confluent.kafka.serializers.subject.RecordNameStrategy"
+	TopicRecordNameStrategy = "io.confluent.kafka.serializers.subject.TopicRecordNameStrategy"
 )
 
 // Items of the cleanup.policy list. An empty list keeps all records.

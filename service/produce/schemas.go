@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore/message"
@@ -19,11 +20,11 @@ const (
 )
 
 // recordPart is the key or the value of a record.
-type recordPart struct{ name, header, config string }
+type recordPart struct{ name, header, config, strategy string }
 
 var (
-	keyPart   = recordPart{"key", "__key_schema_id", image.KeySchemaValidation}
-	valuePart = recordPart{"value", "__value_schema_id", image.ValueSchemaValidation}
+	keyPart   = recordPart{"key", "__key_schema_id", image.KeySchemaValidation, image.KeySubjectStrategy}
+	valuePart = recordPart{"value", "__value_schema_id", image.ValueSchemaValidation, image.ValueSubjectStrategy}
 )
 
 // CheckRecordSchemas is checkSchemas for a front that builds its batches after it has admitted each record.
@@ -136,14 +137,45 @@ func (c *partCheck) check(r *message.Record, data []byte) string {
 		name = fmt.Sprintf("GUID %x", data[1:])
 	}
 	c.unknown = true
-	return fmt.Sprintf("schema %s of the %s is not registered under subject %q (%s)", name, c.name,
-		c.topic.Name+"-"+c.name, c.config)
+	subjects := fmt.Sprintf("subject %q", c.topic.Name+"-"+c.name)
+	switch c.topic.Configs[c.strategy] {
+	case image.RecordNameStrategy:
+		subjects = "any subject"
+	case image.TopicRecordNameStrategy:
+		subjects = fmt.Sprintf("a subject that begins with %q", c.topic.Name+"-")
+	}
+	return fmt.Sprintf("schema %s of the %s is not registered under %s (%s)", name, c.name, subjects, c.config)
 }
 
-// registered reports whether the subject of one of the topic's names has a live version with the id.
+// registered reports whether a subject that the topic's strategy selects has a live version with the id.
 func (c *partCheck) registered(id int32) bool {
 	for _, name := range []string{c.topic.Name, c.topic.Alias} {
-		if v, ok := c.all.VersionWithID(name+"-"+c.name, id); ok && name != "" && !v.Deleted {
+		if name == "" {
+			continue
+		}
+		switch c.topic.Configs[c.strategy] {
+		case image.RecordNameStrategy:
+			return c.registeredWithPrefix(id, "")
+		case image.TopicRecordNameStrategy:
+			if c.registeredWithPrefix(id, name+"-") {
+				return true
+			}
+		default:
+			if v, ok := c.all.VersionWithID(name+"-"+c.name, id); ok && !v.Deleted {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (c *partCheck) registeredWithPrefix(id int32, prefix string) bool {
+	s, ok := c.all.Schema(image.DefaultContext, id)
+	if !ok {
+		return false
+	}
+	for v := range c.all.Uses(s) {
+		if !v.Deleted && strings.HasPrefix(v.Subject, prefix) {
 			return true
 		}
 	}
