@@ -289,7 +289,7 @@ func (t *avroType) parseSymbols() (err error) {
 	return nil
 }
 
-// parseFields does not validate defaults. Confluent's registry does not either, so existing schemas have invalid ones.
+// parseFields does not validate defaults; see Schema.CheckDefaults.
 func (p *avroParser) parseFields(t *avroType) (err error) {
 	fields, ok := t.source.values["fields"].([]any)
 	if !ok {

@@ -24,16 +24,18 @@ func parseJSONSchema(text string, references []Reference) (*Schema, error) {
 		kind: JSON, text: printDocument(document), normalized: printDocument(sortedDocument(document)),
 		jsonReferences: references,
 	}
-	compiler := jsonschema.NewCompiler()
-	compiler.UseRegexpEngine(func(text string) (jsonschema.Regexp, error) { return patternText(text), nil })
-	if s.json, err = s.compileJSON(compiler); err != nil {
-		return nil, err
+	for _, s.dialect = range []Dialect{Standard, Lax} {
+		compiler := jsonschema.NewCompiler()
+		compiler.UseRegexpEngine(func(text string) (jsonschema.Regexp, error) { return patternText(text), nil })
+		if s.json, err = s.compileJSON(compiler); err == nil {
+			return s, nil
+		}
 	}
-	return s, nil
+	return nil, err
 }
 
 func (s *Schema) compileJSON(compiler *jsonschema.Compiler) (*jsonschema.Schema, error) {
-	loader := &jsonLoader{references: s.jsonReferences}
+	loader := &jsonLoader{references: s.jsonReferences, dialect: s.dialect}
 	value, err := loader.parse(jsonLocation, s.text)
 	if err != nil {
 		return nil, err
@@ -84,6 +86,7 @@ const (
 // jsonLoader knows only a schema's references.
 type jsonLoader struct {
 	references         []Reference
+	dialect            Dialect
 	objects, pathBytes int
 }
 
@@ -115,6 +118,9 @@ func (l *jsonLoader) parse(address, text string) (any, error) {
 		return nil, fmt.Errorf("the schema and its references have more than %d subschemas", maxJSONObjects)
 	case l.pathBytes > maxJSONPathBytes:
 		return nil, fmt.Errorf("the paths of all subschemas exceed %d bytes: use shorter names", maxJSONPathBytes)
+	}
+	if l.dialect == Lax {
+		repairJSONSchema(value)
 	}
 	return value, err
 }

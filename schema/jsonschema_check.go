@@ -20,15 +20,16 @@ var anything, nothing = &node{Bool: new(true)}, &node{Bool: new(false)}
 // same pairs again.
 type jsonCheck struct {
 	lenient      bool
-	plain        map[*node]*node   // without combinators
-	single       map[*node][]*node // one for each type
+	plain        map[*node]*node    // without combinators
+	single       map[*node][]*node  // one for each type
+	scoped       map[[2]*node]*node // see inScope
 	constantSets map[*node]*constantSet
 	patterns     map[string]*pattern.Pattern // nil if Go does not support the expression
 }
 
 func newJSONCheck(lenient bool) *jsonCheck {
 	return &jsonCheck{
-		lenient: lenient, plain: map[*node]*node{}, single: map[*node][]*node{},
+		lenient: lenient, plain: map[*node]*node{}, single: map[*node][]*node{}, scoped: map[[2]*node]*node{},
 		constantSets: map[*node]*constantSet{}, patterns: map[string]*pattern.Pattern{},
 	}
 }
@@ -76,11 +77,12 @@ func firstMatch(c *jsonPairs, n, likely int, compare func(i int) []Finding) (clo
 // accepts requires that each part of the reader accepts some part of the writer.
 func (j *jsonCheck) accepts(c *jsonPairs, r, w *node) (found []Finding) {
 	read, written := conjuncts(c, r), conjuncts(c, w)
+	scope := j.scopeOf(c, written)
 	for at, part := range read {
 		// Positions count from the end, because a $ref precedes its target.
 		likely := max(len(written)-len(read)+at, 0)
 		found = under(found, "",
-			firstMatch(c, len(written), likely, func(i int) []Finding { return j.part(c, part, written[i]) }))
+			firstMatch(c, len(written), likely, func(i int) []Finding { return j.part(c, part, written[i], scope) }))
 	}
 	return found
 }
@@ -98,24 +100,32 @@ func (j *jsonCheck) partitions(s *node) [][]*node {
 	return slices.DeleteFunc([][]*node{s.OneOf, s.AnyOf, j.single[s]}, func(list []*node) bool { return list == nil })
 }
 
+// onlyRef reports whether a schema's draft ignores the keywords next to its $ref.
+func onlyRef(s *node) bool { return s.Ref != nil && s.DraftVersion < 2019 }
+
 // part compares two schemas without those that they include.
-func (j *jsonCheck) part(c *jsonPairs, r, w *node) []Finding {
+func (j *jsonCheck) part(c *jsonPairs, r, w *node, scope *writerScope) []Finding {
+	if onlyRef(w) {
+		w = anything
+	}
 	switch {
-	case w.Bool != nil && !*w.Bool:
+	case onlyRef(r), w.Bool != nil && !*w.Bool:
 		return nil
 	case r.Bool != nil && !*r.Bool:
 		return finding("allow it in the reader", "the reader rejects every value")
 	}
-	partitions := j.partitions(w)
-	found := j.checkKeywords(c, r, w)
-	if len(found) > 0 && len(w.OneOf)+len(w.AnyOf) > 0 {
-		if j.plain[r] == nil {
-			plain := *r
-			plain.Ref, plain.RecursiveRef, plain.DynamicRef = nil, nil, nil
-			plain.AllOf, plain.AnyOf, plain.OneOf = nil, nil, nil
-			j.plain[r], j.plain[&plain] = &plain, &plain
+	var partitions [][]*node
+	for _, list := range j.partitions(w) {
+		var options []*node
+		for _, option := range list {
+			options = append(options, j.inScope(c, scope, option))
 		}
-		if split := covers(c, []*node{j.plain[r]}, partitions); len(split) == 0 || w.Types == nil {
+		c.charge(len(options))
+		partitions = append(partitions, options)
+	}
+	found := j.checkKeywords(c, r, w, scope)
+	if len(found) > 0 && len(w.OneOf)+len(w.AnyOf) > 0 {
+		if split := covers(c, []*node{j.plainOf(r)}, partitions); len(split) == 0 || w.Types == nil {
 			found = split
 		}
 	}
@@ -123,14 +133,25 @@ func (j *jsonCheck) part(c *jsonPairs, r, w *node) []Finding {
 		if len(readers) == 0 {
 			continue
 		}
-		split := covers(c, readers, partitions)
+		split, whole := covers(c, readers, partitions), [][]*node{{j.inScope(c, scope, w)}}
 		if len(partitions) == 0 {
-			found = under(found, "", covers(c, readers, [][]*node{{w}}))
-		} else if len(split) > 0 && len(covers(c, readers, [][]*node{{w}})) > 0 {
+			found = under(found, "", covers(c, readers, whole))
+		} else if len(split) > 0 && len(covers(c, readers, whole)) > 0 {
 			found = under(found, "", split)
 		}
 	}
 	return found
+}
+
+// plainOf returns a schema without its references and combinators.
+func (j *jsonCheck) plainOf(s *node) *node {
+	if j.plain[s] == nil {
+		plain := *s
+		plain.Ref, plain.RecursiveRef, plain.DynamicRef = nil, nil, nil
+		plain.AllOf, plain.AnyOf, plain.OneOf = nil, nil, nil
+		j.plain[s], j.plain[&plain] = &plain, &plain
+	}
+	return j.plain[s]
 }
 
 // covers returns no findings if, in one of the partitions, each schema is accepted by one of the readers.

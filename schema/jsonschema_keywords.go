@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"maps"
 	"math/big"
+	"regexp"
 	"slices"
+	"strings"
 )
 
 // allows reports whether a schema's keyword type allows values of a type.
@@ -69,6 +71,7 @@ type keywords struct {
 	*jsonCheck
 	c     *jsonPairs
 	r, w  *node
+	scope *writerScope // nil under the strict policy
 	found []Finding
 }
 
@@ -92,8 +95,8 @@ func (k *keywords) counts(suffix string, rMin, wMin, rMax, wMax *int) {
 }
 
 // checkKeywords compares all keywords except $ref and the combinators.
-func (j *jsonCheck) checkKeywords(c *jsonPairs, r, w *node) []Finding {
-	k := keywords{jsonCheck: j, c: c, r: r, w: w}
+func (j *jsonCheck) checkKeywords(c *jsonPairs, r, w *node, scope *writerScope) []Finding {
+	k := keywords{jsonCheck: j, c: c, r: r, w: w, scope: scope}
 	if !c.charge(keywordSteps + breadth(r) + breadth(w)) {
 		return nil
 	}
@@ -200,9 +203,13 @@ func itemsOf(s *node) (first []*node, rest *node) {
 func (k *keywords) arrays() {
 	r, w := k.r, k.w
 	k.counts("Items", r.MinItems, w.MinItems, r.MaxItems, w.MaxItems)
-	k.counts("Contains", r.MinContains, w.MinContains, r.MaxContains, w.MaxContains)
 	k.require(!r.UniqueItems || w.UniqueItems, "uniqueItems")
-	k.require(r.Contains == nil || w.Contains != nil && len(k.c.check(r.Contains, w.Contains)) == 0, "contains")
+	if r.Contains != nil {
+		k.require(w.Contains != nil && len(k.c.check(r.Contains, w.Contains)) == 0, "contains")
+		k.counts("Contains", cmp.Or(r.MinContains, new(1)), cmp.Or(w.MinContains, new(1)), r.MaxContains, w.MaxContains)
+		// A wider schema matches more elements.
+		k.require(r.MaxContains == nil || w.Contains == nil || len(k.c.check(w.Contains, r.Contains)) == 0, "maxContains")
+	}
 	rFirst, rRest := itemsOf(r)
 	wFirst, wRest := itemsOf(w)
 	at := func(first []*node, rest *node, i int) *node {
@@ -216,8 +223,8 @@ func (k *keywords) arrays() {
 			k.nested("items", item, at(wFirst, wRest, i))
 		}
 	}
-	if r.Items2020 == nil && rRest != asSchema(r.UnevaluatedItems) {
-		k.nested("unevaluatedItems", r.UnevaluatedItems, w.UnevaluatedItems)
+	if r.Contains != nil || hasApplicators(r) {
+		k.unevaluated("unevaluatedItems", func(s *node) *node { return s.UnevaluatedItems })
 	}
 }
 
@@ -264,10 +271,18 @@ func sortedKeys[V any](a, b map[string]V) []string {
 
 func (k *keywords) objects() {
 	r, w := k.r, k.w
-	for _, name := range sortedKeys(r.Properties, w.Properties) {
-		k.c.charge(len(name) / 100)
+	names := w.Properties
+	if k.lenient {
+		names = k.scope.names
+	}
+	for _, name := range sortedKeys(r.Properties, names) {
+		k.c.charge(1 + len(name)/100)
 		read, written := k.propertyOf(r, name), k.propertyOf(w, name)
-		if read == anything || k.lenient && (r.Properties[name] == nil || w.Properties[name] == nil) {
+		if read == anything {
+			continue
+		}
+		if k.lenient {
+			k.found = under(k.found, name, k.lenientProperty(name, read))
 			continue
 		}
 		found := k.c.check(read, written)
@@ -302,13 +317,42 @@ func (k *keywords) objects() {
 	}
 	for _, pattern := range sortedKeys(rPatterns, wPatterns) {
 		k.nested(pattern, cmp.Or(rPatterns[pattern], rRest), cmp.Or(wPatterns[pattern], wRest))
+		if rPatterns[pattern] != nil && wPatterns[pattern] == nil {
+			k.addedPattern(pattern, rPatterns[pattern], wPatterns)
+		}
 	}
 	k.counts("Properties", r.MinProperties, w.MinProperties, r.MaxProperties, w.MaxProperties)
 	k.nested("propertyNames", r.PropertyNames, w.PropertyNames)
 	if r.AdditionalProperties == nil && hasApplicators(r) && !k.lenient {
-		k.nested("unevaluatedProperties", r.UnevaluatedProperties, w.UnevaluatedProperties)
+		k.unevaluated("unevaluatedProperties", func(s *node) *node { return s.UnevaluatedProperties })
 	}
 	k.dependencies()
+}
+
+// addedPattern compares a pattern that only the reader has with the writer's properties that it may match. A property
+// must satisfy every pattern that matches its name.
+func (k *keywords) addedPattern(pattern string, read *node, written map[string]*node) {
+	for _, name := range sortedKeys(k.w.Properties, nil) {
+		if k.matches(k.c, pattern, name) {
+			k.nested(name, read, k.w.Properties[name])
+		}
+	}
+	for _, other := range sortedKeys(written, nil) {
+		if a, b := literalPrefix(pattern), literalPrefix(other); k.c.step() &&
+			(strings.HasPrefix(a, b) || strings.HasPrefix(b, a)) {
+			k.nested(pattern, read, written[other])
+		}
+	}
+}
+
+var anchoredLiteral = regexp.MustCompile(`^\^([\w-]*)(?:[^?*{|][^|]*)?$`)
+
+// literalPrefix returns a text with which every match of a pattern begins.
+func literalPrefix(pattern string) string {
+	if match := anchoredLiteral.FindStringSubmatch(pattern); match != nil {
+		return match[1]
+	}
+	return ""
 }
 
 func hasDefault(s *node) bool {

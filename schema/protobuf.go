@@ -27,37 +27,97 @@ const protoFileName = "default"
 var errNotProtobuf = errors.New("the text is neither a .proto file nor a serialized descriptor")
 
 func parseProtobuf(text string, references []Reference) (*Schema, error) {
-	file, err := compileProtobuf(text, references)
+	c, err := compileInAnyDialect(text, references)
 	if err != nil {
 		return nil, err
 	}
-	if text, err = printProtobuf(file, false); err != nil {
+	s := &Schema{kind: Protobuf, dialect: c.dialect, countsEntries: c.shiftsIndexes, printed: isPrinted(text)}
+	// The printer would lose what the repairs have changed, and the position of a map's entry.
+	repaired := c.dialect == Lax && c.isText
+	if repaired || c.shiftsIndexes {
+		s.text = formatTokens(text)
+	} else {
+		if text, err = printProtobuf(c.file, false); err != nil {
+			return nil, err
+		}
+		// The stored text must compile, and the result must not depend on the form in which the schema arrived.
+		if c, err = compileProtobuf(text, references, c.dialect); err != nil {
+			return nil, err
+		}
+		s.text = text
+		if c.dialect != Lax {
+			if s.text, err = printProtobuf(c.file, false); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if c.dialect == Lax {
+		s.normalized = formatTokens(s.text)
+	} else if s.normalized, err = printProtobuf(c.file, true); err != nil {
 		return nil, err
 	}
-	// The stored text must compile, and the result must not depend on the form in which the schema arrived.
-	if file, err = compileProtobuf(text, references); err != nil {
-		return nil, err
-	}
-	s := &Schema{kind: Protobuf, protobuf: file}
+	file := c.file
+	s.protobuf = file
 	s.protoTypes = sync.OnceValue(func() *dynamicpb.Types { return typesOf(file) })
-	var textErr, normalizedErr error
-	s.text, textErr = printProtobuf(file, false)
-	s.normalized, normalizedErr = printProtobuf(file, true)
 	data, err := proto.MarshalOptions{Deterministic: true}.Marshal(protodesc.ToFileDescriptorProto(file))
 	s.serialized = base64.StdEncoding.EncodeToString(data)
-	return s, errors.Join(textErr, normalizedErr, err)
+	return s, err
 }
 
-func compileProtobuf(text string, references []Reference) (protoreflect.FileDescriptor, error) {
-	texts := map[string]string{}
+// compiled is a compiled schema.
+type compiled struct {
+	file          protoreflect.FileDescriptor
+	dialect       Dialect
+	isText        bool // not a serialized descriptor; known only in the dialects that convert texts
+	shiftsIndexes bool // see convertMapEntries
+}
+
+// compileInAnyDialect uses the strictest dialect that accepts a schema. An error is that of the compiler's own rules,
+// which has a position.
+func compileInAnyDialect(text string, references []Reference) (*compiled, error) {
+	c, err := compileProtobuf(text, references, Standard)
+	if err != nil && strings.Contains(err.Error(), "map_entry") {
+		c, err = compileProtobuf(text, references, MapEntries)
+	}
+	if err != nil {
+		if lax, laxErr := compileProtobuf(text, references, Lax); laxErr == nil {
+			return lax, nil
+		}
+	}
+	return c, err
+}
+
+// convert returns the descriptor of a .proto file in a dialect that the compiler does not know.
+func (c *compiled) convert(path, text string, references []Reference) (*descriptorpb.FileDescriptorProto, error) {
+	file, err := parseUnlinked(path, text)
+	if err != nil {
+		return nil, err
+	}
+	shiftsIndexes := convertMapEntries(file.MessageType)
+	if path == protoFileName {
+		c.isText, c.shiftsIndexes = true, shiftsIndexes
+	}
+	if c.dialect == Lax {
+		// A reference can use only those before it.
+		if i := slices.IndexFunc(references, func(r Reference) bool { return r.Name == path }); i >= 0 {
+			references = references[:i]
+		}
+		repairFile(file, text, references)
+	}
+	return file, nil
+}
+
+func compileProtobuf(text string, references []Reference, dialect Dialect) (*compiled, error) {
+	c, texts := &compiled{dialect: dialect}, map[string]string{}
 	for _, r := range references {
 		texts[r.Name] = r.Text
 	}
 	texts[protoFileName] = text
 	var size protoSize
 	find := func(path string) (protocompile.SearchResult, error) {
-		text, ok := texts[path]
-		if !ok {
+		text, given := texts[path]
+		if !given {
+			var ok bool
 			if text, ok = builtInImport(path); !ok {
 				return protocompile.SearchResult{}, fmt.Errorf("import %q is not among the schema's references",
 					shorten(path))
@@ -65,7 +125,11 @@ func compileProtobuf(text string, references []Reference) (protoreflect.FileDesc
 		}
 		data, err := base64.StdEncoding.DecodeString(text)
 		if err != nil || len(data) == 0 {
-			return protocompile.SearchResult{Source: strings.NewReader(text)}, size.addText(text)
+			if err := size.addText(text); err != nil || dialect == Standard || !given {
+				return protocompile.SearchResult{Source: strings.NewReader(text)}, err
+			}
+			file, err := c.convert(path, text, references)
+			return protocompile.SearchResult{Proto: file}, err
 		}
 		file := &descriptorpb.FileDescriptorProto{}
 		if err := (proto.UnmarshalOptions{RecursionLimit: maxProtoDepth}).Unmarshal(data, file); err != nil {
@@ -82,7 +146,8 @@ func compileProtobuf(text string, references []Reference) (protoreflect.FileDesc
 	if err != nil {
 		return nil, protobufError(err)
 	}
-	return files[0], nil
+	c.file = files[0]
+	return c, nil
 }
 
 // protobufError omits protoFileName from the position of an error.
@@ -101,18 +166,23 @@ func protobufError(err error) error {
 func addJSONNames(fields []*descriptorpb.FieldDescriptorProto, messages []*descriptorpb.DescriptorProto) {
 	for _, f := range fields {
 		if f.JsonName == nil {
-			words := strings.Split(f.GetName(), "_")
-			for i, word := range words[1:] {
-				if word != "" {
-					words[i+1] = strings.ToUpper(word[:1]) + word[1:]
-				}
-			}
-			f.JsonName = new(strings.Join(words, ""))
+			f.JsonName = new(jsonName(f.GetName()))
 		}
 	}
 	for _, m := range messages {
 		addJSONNames(slices.Concat(m.Field, m.Extension), m.NestedType)
 	}
+}
+
+// jsonName converts a name with underscores to camel case.
+func jsonName(name string) string {
+	words := strings.Split(name, "_")
+	for i, word := range words[1:] {
+		if word != "" {
+			words[i+1] = strings.ToUpper(word[:1]) + word[1:]
+		}
+	}
+	return strings.Join(words, "")
 }
 
 // printProtobuf never reorders messages, because records identify a message by its position.

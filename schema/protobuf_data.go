@@ -38,10 +38,11 @@ func messagesOf(file pb.FileDescriptor) pb.MessageDescriptors {
 	return file.Messages()
 }
 
-// declared omits the entry types of maps, which Java's serializer does not count in message indexes.
-func declared(all pb.MessageDescriptors) (list []pb.MessageDescriptor) {
+// declared omits the entry types of maps, which Java's serializer does not count in message indexes unless the schema
+// declares them as messages.
+func (s *Schema) declared(all pb.MessageDescriptors) (list []pb.MessageDescriptor) {
 	for i := range all.Len() {
-		if !all.Get(i).IsMapEntry() {
+		if s.countsEntries || !all.Get(i).IsMapEntry() {
 			list = append(list, all.Get(i))
 		}
 	}
@@ -51,15 +52,15 @@ func declared(all pb.MessageDescriptors) (list []pb.MessageDescriptor) {
 var errMessageIndexes = errors.New("the message indexes after the schema id name no message of the schema")
 
 // messageAt reads message indexes: their number and each index as zigzag varints, or only 0 for the first message.
-func messageAt(file pb.FileDescriptor, data []byte) (m pb.MessageDescriptor, rest []byte, err error) {
+func (s *Schema) messageAt(data []byte) (m pb.MessageDescriptor, rest []byte, err error) {
 	count, n := binary.Varint(data)
-	children := messagesOf(file)
+	children := messagesOf(s.protobuf)
 	if n <= 0 || count < 0 || children.Len() == 0 {
 		return nil, nil, errMessageIndexes
 	}
 	for m, data = children.Get(0), data[n:]; count > 0; count-- {
 		index, n := binary.Varint(data)
-		list := declared(children)
+		list := s.declared(children)
 		switch {
 		case n <= 0 || index < 0 || index >= int64(children.Len()):
 			return nil, nil, errMessageIndexes
@@ -74,12 +75,12 @@ func messageAt(file pb.FileDescriptor, data []byte) (m pb.MessageDescriptor, res
 }
 
 // appendIndexes is the inverse of messageAt.
-func appendIndexes(to []byte, m pb.MessageDescriptor) []byte {
+func (s *Schema) appendIndexes(to []byte, m pb.MessageDescriptor) []byte {
 	var indexes []int
 	for d := pb.Descriptor(m); d.Parent() != nil; d = d.Parent() {
 		siblings := d.Parent().(interface{ Messages() pb.MessageDescriptors }).Messages()
-		indexes = append(indexes, slices.IndexFunc(declared(siblings), func(s pb.MessageDescriptor) bool {
-			return s.Name() == d.Name()
+		indexes = append(indexes, slices.IndexFunc(s.declared(siblings), func(other pb.MessageDescriptor) bool {
+			return other.Name() == d.Name()
 		}))
 	}
 	if slices.Equal(indexes, []int{0}) {
@@ -94,7 +95,7 @@ func appendIndexes(to []byte, m pb.MessageDescriptor) []byte {
 
 func (s *Schema) decodeProtobuf(f Framed, limit int) (_ []byte, err error) {
 	defer recoverError(&err)
-	descriptor, rest, err := messageAt(s.protobuf, f.rest)
+	descriptor, rest, err := s.messageAt(f.rest)
 	if err != nil {
 		return nil, err
 	}
@@ -120,18 +121,18 @@ func protoError(err error) error {
 func (s *Schema) protobufEncoder(name string) (func(to, text []byte) ([]byte, error), error) {
 	var found pb.MessageDescriptor
 	var names []string
-	for all, i := declared(messagesOf(s.protobuf)), 0; found == nil && i < len(all); i++ {
+	for all, i := s.declared(messagesOf(s.protobuf)), 0; found == nil && i < len(all); i++ {
 		full := string(all[i].FullName())
 		if name == "" || name == full || string(all[i].ParentFile().Package())+"."+name == full {
 			found = all[i]
 		}
-		names, all = append(names, full), append(all, declared(all[i].Messages())...)
+		names, all = append(names, full), append(all, s.declared(all[i].Messages())...)
 	}
 	if found == nil {
 		return nil, fmt.Errorf("the schema has no message %q; its messages are [%s]", name,
 			shorten(strings.Join(names, ", ")))
 	}
-	indexes := appendIndexes(nil, found)
+	indexes := s.appendIndexes(nil, found)
 	return func(to, text []byte) (_ []byte, err error) {
 		defer recoverError(&err)
 		m := dynamicpb.NewMessage(found)
@@ -246,3 +247,7 @@ func cost(f pb.FieldDescriptor, size int) int {
 	}
 	return n
 }
+
+// CountsEntries reports whether the message indexes of a Protobuf schema differ from those of its normalized text,
+// because it declares the entry of a map before another message.
+func (s *Schema) CountsEntries() bool { return s.countsEntries && s.dialect != Lax }

@@ -73,3 +73,29 @@ func builtInImport(path string) (text string, ok bool) {
 	space := strings.ReplaceAll(name[:strings.LastIndexByte(name, '/')], "/", ".")
 	return `syntax = "proto3"; package ` + space + "; " + text, true
 }
+
+// wellKnownFiles maps the types of google/protobuf to their files, except the wrappers and the options.
+var wellKnownFiles = map[string]string{
+	"Any": "any", "Duration": "duration", "Empty": "empty", "FieldMask": "field_mask", "Timestamp": "timestamp",
+	"Struct": "struct", "Value": "struct", "ListValue": "struct", "NullValue": "struct",
+}
+
+// builtInFileOf returns the built-in file that declares a type of a package.
+func builtInFileOf(space, name string) (path string, ok bool) {
+	directory := strings.ReplaceAll(space, ".", "/") + "/"
+	if space != "google.protobuf" {
+		for file, text := range builtInImports {
+			if strings.HasPrefix(file, directory) && strings.Contains(text, " "+name+" {") {
+				return file + ".proto", true
+			}
+		}
+		return "", false
+	}
+	switch {
+	case wellKnownFiles[name] != "":
+		return directory + wellKnownFiles[name] + ".proto", true
+	case strings.HasSuffix(name, "Value"):
+		return directory + "wrappers.proto", true
+	}
+	return directory + "descriptor.proto", strings.HasSuffix(name, "Options")
+}

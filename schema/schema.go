@@ -5,6 +5,7 @@ package schema
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
@@ -25,15 +26,30 @@ const (
 // Reference is a schema that another one uses under a name: a full name in Avro, an import path, or a $ref.
 type Reference struct{ Name, Text string }
 
+// Dialect says how far a schema and its references depart from the rules of their format.
+type Dialect int
+
+// The dialects, each of which includes those before it.
+const (
+	Standard Dialect = iota
+	// MapEntries writes a Protobuf map as a message with the option map_entry, like Confluent's Java serializer.
+	MapEntries
+	// Lax has faults that Confluent's parsers tolerate, and that protoc or a JSON meta-schema does not.
+	Lax
+)
+
 // Schema is a parsed schema. It is immutable.
 type Schema struct {
 	kind                         Type
 	text, normalized, serialized string
+	dialect                      Dialect
 
 	avro *avroType
 
-	protobuf   protoreflect.FileDescriptor
-	protoTypes func() *dynamicpb.Types // of the file and its imports
+	protobuf      protoreflect.FileDescriptor
+	protoTypes    func() *dynamicpb.Types // of the file and its imports
+	countsEntries bool                    // message indexes include the entries of maps
+	printed       bool
 
 	json           *jsonschema.Schema
 	jsonReferences []Reference
@@ -65,6 +81,29 @@ func recoverError(err *error) {
 // Type returns the schema's format.
 func (s *Schema) Type() Type { return s.kind }
 
+// Dialect returns the strictest dialect in which the parsed text is valid.
+func (s *Schema) Dialect() Dialect { return s.dialect }
+
+// Printed reports whether the parsed text is a .proto file that needs no formatting. Serializers send such a text, and
+// compute their GUIDs from it.
+func (s *Schema) Printed() bool { return s.printed }
+
+// HasField reports whether a top-level record, message or object has a field.
+func (s *Schema) HasField(name string) bool {
+	switch s.kind {
+	case Avro:
+		return slices.ContainsFunc(s.avro.fields, func(f avroField) bool { return f.name == name })
+	case JSON:
+		return s.json.Properties[name] != nil
+	}
+	for i := range s.protobuf.Messages().Len() {
+		if s.protobuf.Messages().Get(i).Fields().ByName(protoreflect.Name(name)) != nil {
+			return true
+		}
+	}
+	return false
+}
+
 // Text returns the schema in canonical formatting. Avro's is that of Apache Avro's Java library.
 func (s *Schema) Text() string { return s.text }
 
@@ -77,6 +116,14 @@ func (s *Schema) Resolved() string {
 		return s.text
 	}
 	return avroPrinter{inline: true}.print(s.avro)
+}
+
+// ResolvedNormalized is Resolved in the order of Normalized.
+func (s *Schema) ResolvedNormalized() string {
+	if s.kind != Avro {
+		return s.normalized
+	}
+	return avroPrinter{inline: true, normalize: true}.print(s.avro)
 }
 
 // Serialized returns a Protobuf schema as a FileDescriptorProto in base64, and "" for other formats.

@@ -118,22 +118,22 @@ func TestParseReadsNoFileOrURL(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
 	must.OK(t, os.WriteFile("a.json", []byte("{}"), 0o600))
-	must.OK(t, os.WriteFile("a.proto", []byte(proto3("")), 0o600))
+	must.OK(t, os.WriteFile("a.proto", []byte(proto3("message A {}")), 0o600))
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		t.Errorf("the parser requested %s", r.URL)
 	}))
 	defer server.Close()
 	for _, place := range []string{"", dir + "/", "file://" + dir + "/", server.URL + "/"} {
 		for text, kind := range map[string]Type{
-			`{"$ref":"` + place + `a.json"}`:                   JSON,
-			`{"$schema":"` + place + `a.json"}`:                JSON,
-			`{"$id":"` + place + `b","not":{"$ref":"a.json"}}`: JSON,
-			proto3(`import "` + place + `a.proto";`):           Protobuf,
+			`{"$ref":"` + place + `a.json"}`:                                JSON,
+			`{"$id":"` + place + `b","not":{"$ref":"a.json"}}`:              JSON,
+			proto3(`import "` + place + `a.proto"; message B { A a = 1; }`): Protobuf,
 		} {
 			if _, err := Parse(kind, text, nil); err == nil || !strings.Contains(err.Error(), "not among") {
 				t.Errorf("%s: %v", text, err)
 			}
 		}
+		mustParse(t, JSON, `{"$schema":"`+place+`a.json"}`)
 	}
 }
 
