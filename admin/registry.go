@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/duolog/duolog/protocol/wire"
+	"github.com/duolog/duolog/registry/schemasync"
 )
 
 // ownRegistry stands for the cluster's registry in requests. It is never resolved.
@@ -23,6 +24,7 @@ const ownRegistry = "http://registry"
 type Registry struct {
 	*sr.Client
 	transport *http.Transport
+	cluster   *Client // nil for a registry in this process
 }
 
 // Registry returns a client of the cluster's schema registry. It uses the bootstrap node's Kafka listener, and so needs
@@ -38,27 +40,19 @@ func (c *Client) Registry() (*Registry, error) {
 		}
 		return conn, nil
 	}
-	return newRegistry(&http.Transport{DialContext: dial}, sr.URLs(ownRegistry))
+	transport := &http.Transport{DialContext: dial, MaxIdleConnsPerHost: schemasync.ParallelReads}
+	client, err := sr.NewClient(sr.URLs(ownRegistry),
+		sr.HTTPClient(&http.Client{Transport: transport, Timeout: changeTimeout}))
+	return &Registry{Client: client, transport: transport, cluster: c}, err
 }
 
-// RegistryAt returns a client of any schema registry. The URL may include a user name and password.
-func RegistryAt(address string) (*Registry, error) {
-	u, err := url.Parse(address)
-	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return nil, fmt.Errorf("%w: the registry's address must be a URL such as http://host:8081", ErrUsage)
+// Topics returns the names of the cluster's topics, or none if they cannot be listed.
+func (r *Registry) Topics(ctx context.Context) []string {
+	if r.cluster == nil {
+		return nil
 	}
-	var options []sr.ClientOpt
-	if u.User != nil {
-		password, _ := u.User.Password()
-		options, u.User = append(options, sr.BasicAuth(u.User.Username(), password)), nil
-	}
-	options = append(options, sr.URLs(strings.TrimSuffix(u.String(), "/")))
-	return newRegistry(&http.Transport{Proxy: http.ProxyFromEnvironment}, options...)
-}
-
-func newRegistry(t *http.Transport, options ...sr.ClientOpt) (*Registry, error) {
-	c, err := sr.NewClient(append(options, sr.HTTPClient(&http.Client{Transport: t, Timeout: changeTimeout}))...)
-	return &Registry{c, t}, err
+	topics, _ := r.cluster.admin.ListTopics(ctx) // they are only a hint
+	return topics.Names()
 }
 
 // Close closes the connections.
@@ -73,19 +67,26 @@ func RegistryError(err error) error {
 		}
 		return fmt.Errorf("schema registry: %w", e.Err)
 	}
-	e, ok := errors.AsType[*sr.ResponseError](err)
-	if !ok {
+	var status int
+	var message string
+	if e, ok := errors.AsType[*sr.ResponseError](err); ok {
+		status, message = e.StatusCode, cmp.Or(e.Message, e.Error())
+	} else if e, ok := errors.AsType[*schemasync.Error](err); ok {
+		status, message = e.Status, err.Error()
+	} else {
 		return err
 	}
 	kind, ok := map[int]error{
 		http.StatusUnauthorized: ErrForbidden, http.StatusForbidden: ErrForbidden, http.StatusNotFound: ErrNotFound,
 		http.StatusConflict: ErrConflict, http.StatusUnprocessableEntity: ErrConflict,
-	}[e.StatusCode]
+	}[status]
 	if !ok {
 		kind = ErrUnavailable
 	}
-	return &messageError{kind, cmp.Or(e.Message, e.Error())}
+	return &messageError{kind, message}
 }
+
+func isNotFound(err error) bool { return errors.Is(RegistryError(err), ErrNotFound) }
 
 // DeleteVersion deletes a version, which may be -1 for the latest, and returns its number.
 func (r *Registry) DeleteVersion(ctx context.Context, subject string, version int, permanent bool) (n int, err error) {

@@ -13,9 +13,17 @@ import (
 	"github.com/duolog/duolog/schema"
 )
 
+// registeredSchema is the part of a response that parsing needs.
+type registeredSchema struct {
+	ID         int                  `json:"id"`
+	Schema     string               `json:"schema"`
+	Type       string               `json:"schemaType"`
+	References []sr.SchemaReference `json:"references"`
+}
+
 // parse fetches the references of a registered schema, whose subjects are relative to its context, and parses it. It
 // also returns the size of all texts.
-func (r *Registry) parse(ctx context.Context, inContext string, v *sourceVersion) (*schema.Schema, int, error) {
+func (r *Registry) parse(ctx context.Context, inContext string, v *registeredSchema) (*schema.Schema, int, error) {
 	var all []schema.Reference
 	seen, size := map[string]bool{}, len(v.Schema)
 	var add func(inContext string, references []sr.SchemaReference) error
@@ -45,8 +53,8 @@ func (r *Registry) parse(ctx context.Context, inContext string, v *sourceVersion
 	return parsed, size, err
 }
 
-func (r *Registry) version(ctx context.Context, subject string, version int) (*sourceVersion, error) {
-	v, path := &sourceVersion{}, fmt.Sprintf("/subjects/%s/versions/%d", url.PathEscape(subject), version)
+func (r *Registry) version(ctx context.Context, subject string, version int) (*registeredSchema, error) {
+	v, path := &registeredSchema{}, fmt.Sprintf("/subjects/%s/versions/%d", url.PathEscape(subject), version)
 	return v, RegistryError(r.Do(ctx, http.MethodGet, path, nil, v))
 }
 
@@ -57,7 +65,7 @@ func (r *Registry) schemaOf(ctx context.Context, id schema.Identifier, subject s
 		ctx = sr.WithParams(ctx, sr.Subject(subject), sr.ShowDeleted)
 		path, usesPath = fmt.Sprint("/schemas/ids/", id.ID), "/versions"
 	}
-	var v sourceVersion
+	var v registeredSchema
 	var uses []struct{ Context, Subject string }
 	err := r.Do(ctx, http.MethodGet, path, nil, &v)
 	if err == nil && len(v.References) > 0 {
@@ -91,5 +99,5 @@ func (r *Registry) Encoder(ctx context.Context, subject string, version int, mes
 // RegistryOver returns a client that sends its requests through a transport, such as to a registry in this process.
 func RegistryOver(t http.RoundTripper) (*Registry, error) {
 	c, err := sr.NewClient(sr.URLs(ownRegistry), sr.HTTPClient(&http.Client{Transport: t}))
-	return &Registry{c, &http.Transport{}}, err
+	return &Registry{Client: c, transport: &http.Transport{}}, err
 }

@@ -51,7 +51,7 @@ func anonymous(r *http.Request) route.Caller {
 // not verified for sources that the API does not serve, so that they cannot guess passwords at /metrics.
 func (b *Broker) identify(r *http.Request) (c route.Caller, err error) {
 	c = anonymous(r)
-	if r.Header.Get("Authorization") != "" && apiAllowsSource(b.now(), r) {
+	if r.Header.Get("Authorization") != "" && !hasEmptyCredentials(r) && apiAllowsSource(b.now(), r) {
 		login, err := b.logInWithHeader(r)
 		c.Principal = login.Principal
 		return c, err

@@ -69,7 +69,7 @@ func (rc *registryConn) admit(r *http.Request) (principal string, status int, er
 	if origins.Check(r) != nil {
 		return "", http.StatusForbidden, errors.New("cross-origin requests may not make changes")
 	}
-	if header := r.Header.Get("Authorization"); header != "" {
+	if header := r.Header.Get("Authorization"); header != "" && !hasEmptyCredentials(r) {
 		if header != rc.header || !rc.b.sessionValid(&rc.login) {
 			rc.header = ""
 			if rc.login, err = rc.b.logInWithHeader(r); err != nil {
@@ -89,6 +89,13 @@ func (rc *registryConn) admit(r *http.Request) (principal string, status int, er
 			ErrUnknownHost, r.Host)
 	}
 	return rc.conn.Principal(), 0, nil
+}
+
+// hasEmptyCredentials reports whether a request has Basic credentials without a name and a password. Some clients send
+// them when they are configured with none, so they count as none.
+func hasEmptyCredentials(r *http.Request) bool {
+	user, password, ok := r.BasicAuth()
+	return ok && user == "" && password == ""
 }
 
 // ServeRegistry serves a schema registry request of an admitted caller. Its path must be relative to the registry.

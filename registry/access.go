@@ -53,6 +53,9 @@ func toChangeSettings(c *call) error {
 
 // require authorizes the caller, and keeps the route's own requirement, which comes first, for the audit log.
 func (c *call) require(n access.Requirement) error {
+	if c.internal {
+		return nil
+	}
 	if c.granted == (access.Requirement{}) {
 		c.granted = n
 	}
@@ -61,15 +64,18 @@ func (c *call) require(n access.Requirement) error {
 
 // audit logs a change.
 func (c *call) audit() {
-	if g, n := c.service.Guard, c.granted; g.Enabled() {
+	if g, n := c.service.Guard, c.granted; g.Enabled() && !c.internal {
 		decision := g.Authorizer.Settings().Decide(g.Image(), c.caller.AuthClient(), n.Operation, n.Resource, n.Name)
 		g.Authorizer.AuditChange(c.caller.AuthClient(), c.route.pattern, c.subject, decision)
 	}
 }
 
 // visible reports whether a response may include a subject.
-func (c *call) visible(subject string) bool {
-	return c.service.Guard.Allows(&c.caller, requirement(image.DescribeOp, subject))
+func (c *call) visible(subject string) bool { return c.allows(requirement(image.DescribeOp, subject)) }
+
+// allows is require without a log of denials.
+func (c *call) allows(n access.Requirement) bool {
+	return c.internal || c.service.Guard.Allows(&c.caller, n)
 }
 
 // visibleUse returns a visible version that has a schema, or nil. With live, it skips soft-deleted versions.

@@ -1,62 +1,114 @@
 package registry
 
 import (
-	"bytes"
+	"cmp"
 	"crypto/md5"
 	"encoding/binary"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/registry/schemasync"
 )
 
 // A schema's metadata and rule set are stored for clients, which run the rules.
 
-// canonicalObject encodes metadata or a rule set so that clients agree on it: with sorted keys, and without null members
-// or empty sections. It is "" if nothing remains.
+// canonicalObject returns the stored form of a request's metadata or rule set, and whether the request has it.
 func canonicalObject(field string, raw json.RawMessage) (encoded string, given bool, err error) {
 	if len(raw) == 0 || string(raw) == "null" {
 		return "", false, nil
 	}
-	var object map[string]any
-	decoder := json.NewDecoder(bytes.NewReader(raw))
+	if len(raw) <= maxAnnotationBytes {
+		if encoded, err = schemasync.CanonicalObject(raw); err == nil {
+			return encoded, true, nil
+		}
+	}
+	return "", false, fail(codeInvalidSchema, "Invalid schema: %s must be a JSON object of at most %s bytes", field,
+		text.Number(maxAnnotationBytes))
+}
+
+// Metadata properties that the registry interprets.
+const (
+	// versionProperty is the number of the version. It gives each version an id of its own.
+	versionProperty = "confluent:version"
+	// reservedProperty lists the names that no field may have.
+	reservedProperty = "confluent:reserved"
+)
+
+func decodeObject(encoded string) map[string]any {
+	object := map[string]any{}
+	decoder := json.NewDecoder(strings.NewReader(encoded))
 	decoder.UseNumber()
-	if len(raw) > maxAnnotationBytes || decoder.Decode(&object) != nil {
-		return "", false, fail(codeInvalidSchema, "Invalid schema: %s must be a JSON object of at most %s bytes", field,
-			text.Number(maxAnnotationBytes))
-	}
-	dropNulls(object)
-	if maps.DeleteFunc(object, func(_ string, section any) bool { return isEmpty(section) }); len(object) == 0 {
-		return "", true, nil
-	}
-	data, err := json.Marshal(object)
-	return string(data), true, err
+	_ = decoder.Decode(&object) // a stored annotation is an object or empty
+	return object
 }
 
-func dropNulls(value any) {
-	switch value := value.(type) {
-	case map[string]any:
-		maps.DeleteFunc(value, func(_ string, member any) bool { return member == nil })
-		for _, member := range value {
-			dropNulls(member)
-		}
-	case []any:
-		for _, element := range value {
-			dropNulls(element)
-		}
-	}
+func encodeObject(object map[string]any) string {
+	data, _ := json.Marshal(object)                // it was decoded from JSON
+	encoded, _ := schemasync.CanonicalObject(data) // likewise
+	return encoded
 }
 
-func isEmpty(value any) bool {
-	switch value := value.(type) {
-	case map[string]any:
-		return len(value) == 0
-	case []any:
-		return len(value) == 0
+// withVersion sets versionProperty in metadata, or removes it for the number 0.
+func withVersion(metadata string, number int32) string {
+	if number == 0 && !strings.Contains(metadata, versionProperty) {
+		return metadata
 	}
-	return value == nil || value == ""
+	object := decodeObject(metadata)
+	properties, ok := object["properties"].(map[string]any)
+	if !ok {
+		properties = map[string]any{}
+	}
+	delete(properties, versionProperty)
+	if number != 0 {
+		properties[versionProperty] = strconv.Itoa(int(number))
+	}
+	object["properties"] = properties
+	return encodeObject(object)
+}
+
+// mergeAnnotations merges metadata or rule sets. A later one replaces the properties, tags and rules of the same name.
+func mergeAnnotations(layers ...string) string {
+	layers = slices.DeleteFunc(layers, func(layer string) bool { return layer == "" })
+	if len(layers) <= 1 {
+		return cmp.Or(layers...)
+	}
+	merged := map[string]any{}
+	for _, layer := range layers {
+		for name, section := range decodeObject(layer) {
+			merged[name] = mergeSection(merged[name], section)
+		}
+	}
+	return encodeObject(merged)
+}
+
+func mergeSection(earlier, later any) any {
+	nameOf := func(element any) string {
+		if rule, ok := element.(map[string]any); ok {
+			element = rule["name"]
+		}
+		return fmt.Sprint(element)
+	}
+	switch later := later.(type) {
+	case map[string]any:
+		if members, ok := earlier.(map[string]any); ok {
+			maps.Copy(members, later)
+			return members
+		}
+	case []any:
+		replaced := map[string]bool{}
+		for _, element := range later {
+			replaced[nameOf(element)] = true
+		}
+		kept, _ := earlier.([]any)
+		return append(slices.DeleteFunc(kept, func(element any) bool { return replaced[nameOf(element)] }), later...)
+	}
+	return later
 }
 
 // propertiesOf returns the properties in a schema's metadata.

@@ -1,7 +1,6 @@
 package registry
 
 import (
-	"errors"
 	"fmt"
 	"iter"
 	"slices"
@@ -9,12 +8,9 @@ import (
 
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/registry/schemasync"
 	"github.com/duolog/duolog/schema"
 )
-
-var levels = []string{
-	"NONE", "BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE",
-}
 
 // lenient is the compatibility policy under which optional JSON properties can be added and removed.
 const lenient = "LENIENT"
@@ -25,7 +21,7 @@ const maxFindings = 20
 // checkedVersions yields the versions with which the subject's level requires a new schema to be compatible, newest
 // first. With a compatibility group, only versions that have the same value of that metadata property count.
 func (c *call) checkedVersions(s *candidate) iter.Seq[*image.SchemaVersion] {
-	transitive, group := strings.HasSuffix(c.level(), "_TRANSITIVE"), c.setting(groupSetting)
+	transitive, group := strings.HasSuffix(c.level(), "_TRANSITIVE"), c.setting(schemasync.Group)
 	own := propertiesOf(&s.SchemaContent)[group]
 	return func(yield func(*image.SchemaVersion) bool) {
 		for v := range c.all.Backward(c.subject, false) {
@@ -42,11 +38,11 @@ func (c *call) checkedVersions(s *candidate) iter.Seq[*image.SchemaVersion] {
 // incompatibilities describes how a schema breaks the subject's level for the first version for which it does.
 func (c *call) incompatibilities(s *candidate, versions iter.Seq[*image.SchemaVersion]) (messages []string, err error) {
 	level := c.level()
-	if level == "NONE" {
-		return nil, nil
+	if messages = c.reservedConflicts(s); len(messages) > 0 || level == "NONE" {
+		return messages, nil
 	}
 	check := schema.Check
-	if c.setting(policySetting) == lenient {
+	if c.setting(schemasync.Policy) == lenient {
 		check = schema.CheckLenient
 	}
 	for v := range versions {
@@ -56,8 +52,12 @@ func (c *call) incompatibilities(s *candidate, versions iter.Seq[*image.SchemaVe
 				"requires compatibility NONE, not %s", v.Version, stored.Type, s.Type, level)}, nil
 		}
 		earlier, err := c.parseStored(stored)
-		if err = errors.Join(err, c.ctx.Err()); err != nil {
-			return nil, err
+		if c.ctx.Err() != nil {
+			return nil, c.ctx.Err()
+		}
+		if err != nil {
+			return []string{fmt.Sprintf("version %d cannot be compared (register with force=true, or set the "+
+				"compatibility to NONE): %v", v.Version, err)}, nil
 		}
 		report := func(findings []schema.Finding, direction string) {
 			for _, f := range findings {
@@ -77,6 +77,54 @@ func (c *call) incompatibilities(s *candidate, versions iter.Seq[*image.SchemaVe
 		}
 	}
 	return nil, nil
+}
+
+// reservedConflicts describes how a schema breaks its list of reserved names, if the subject validates fields.
+func (c *call) reservedConflicts(s *candidate) (messages []string) {
+	if c.setting(schemasync.ValidateFields) != "true" {
+		return nil
+	}
+	reservedBy := func(s *image.SchemaContent) []string {
+		names := strings.Split(propertiesOf(s)[reservedProperty], ",")
+		for i := range names {
+			names[i] = strings.TrimSpace(names[i])
+		}
+		slices.Sort(names)
+		return slices.DeleteFunc(names, func(name string) bool { return name == "" })
+	}
+	reserved := reservedBy(&s.SchemaContent)
+	for _, name := range reserved {
+		if s.parsed.HasField(name) {
+			messages = append(messages, fmt.Sprintf("field %s is listed in %s", clip(name), reservedProperty))
+		}
+	}
+	if v, ok := c.all.Latest(c.subject, false); ok {
+		for _, name := range reservedBy(&c.all.SchemaOf(v).SchemaContent) {
+			if _, kept := slices.BinarySearch(reserved, name); !kept {
+				messages = append(messages, fmt.Sprintf("version %d lists %s in %s, and the new schema does not",
+					v.Version, clip(name), reservedProperty))
+			}
+		}
+	}
+	return messages[:min(len(messages), maxFindings)]
+}
+
+// validate applies the rules that hold for new versions, but not for imported ones.
+func (c *call) validate(s *candidate) error {
+	if s.invalid != nil || c.legacy() {
+		return s.invalid
+	}
+	if c.setting(schemasync.ValidateNewSchemas) != "false" {
+		if err := s.parsed.CheckDefaults(); err != nil {
+			return fail(codeInvalidSchema, "Invalid schema of type %s: %s (correct it, or set validateNewSchemas to "+
+				"false in /config)", s.Type, text.Message(err.Error()))
+		}
+	}
+	if c.setting(schemasync.ValidateFields) == "true" && s.Type == typeProtobuf && s.parsed.Dialect() == schema.Lax {
+		return fail(codeInvalidSchema, "Invalid schema of type %s: with validateFields, it must compile with protoc, "+
+			"and import the files of all its types and options", s.Type)
+	}
+	return checkRuleSet(s.givenRules)
 }
 
 // test checks a schema against one version or, without one, as a registration would.
@@ -99,6 +147,11 @@ func (c *call) test() (any, error) {
 		return nil, err
 	}
 	c.inherit(s)
+	if err := c.validate(s); err != nil && c.flag("verbose") {
+		return map[string]any{"is_compatible": false, "messages": []string{err.Error()}}, nil
+	} else if err != nil {
+		return nil, err
+	}
 	versions := c.checkedVersions(s)
 	if one != nil {
 		versions = slices.Values([]*image.SchemaVersion{one})

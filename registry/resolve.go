@@ -89,7 +89,7 @@ func (c *call) parseStored(s *image.Schema) (*schema.Schema, error) {
 	}
 	parsed, size, err := c.parse(s.Context, &s.SchemaContent, nil)
 	if err != nil && c.ctx.Err() == nil {
-		return nil, fail(codeStore, "Cannot parse the registered schema %d: %v", s.ID, err)
+		return nil, fail(codeInvalidSchema, "Cannot parse the imported schema %d: %v", s.ID, err)
 	} else if err != nil {
 		return nil, err
 	}

@@ -36,7 +36,9 @@ const (
 	codeIDMismatch         = 42207
 	codeInvalidSubject     = 42208
 	codeTooLarge           = 42209
+	codeInvalidRuleSet     = 42210
 	codeStore, codeTimeout = 50001, 50002
+	codeForwarding         = 50003
 	codeNoLeader           = 50004
 )
 

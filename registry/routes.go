@@ -27,6 +27,10 @@ const (
 var endpoints = []endpoint{
 	{"GET /", immutable, unrestricted, func(*call) (any, error) { return struct{}{}, nil }},
 	{"GET /v1/metadata/id", immutable, unrestricted, (*call).clusterID},
+	{"GET /v1/metadata/version", immutable, unrestricted, (*call).serverVersion},
+	{"GET /v1/metadata/deployment", immutable, unrestricted, (*call).deployment},
+	{"GET /sync", reading, unrestricted, (*call).listEntries},
+	{"POST /sync", changing, toSync, (*call).postChange},
 	{"GET /contexts", reading, unrestricted, (*call).listContexts},
 
 	{"GET /schemas", reading, unrestricted, (*call).listSchemas},
@@ -86,6 +90,7 @@ func (c *call) match(r *http.Request) error {
 	}
 	c.context = image.DefaultContext
 	if len(segments) > 2 && segments[0] == "contexts" {
+		c.contextInPath = true
 		c.context, segments = "."+strings.TrimPrefix(strings.Trim(segments[1], ":"), "."), segments[2:]
 	}
 	err := fail(http.StatusNotFound, "HTTP 404 Not Found")
@@ -95,7 +100,8 @@ func (c *call) match(r *http.Request) error {
 		switch {
 		case !ok:
 		case method == r.Method, method == http.MethodGet && r.Method == http.MethodHead:
-			c.route, c.path, c.subject = &endpoints[i], path, image.QualifySubject(c.context, path["subject"])
+			c.route, c.path, c.named = &endpoints[i], path, image.QualifySubject(c.context, path["subject"])
+			c.subject = c.named
 			return nil
 		default:
 			err = fail(http.StatusMethodNotAllowed, "HTTP 405 Method Not Allowed")

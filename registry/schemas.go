@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/duolog/duolog/internal/buildinfo"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/schema"
 )
@@ -25,7 +27,8 @@ type schemaResponse struct {
 	RuleSet    json.RawMessage `json:"ruleSet,omitempty"`
 	Schema     string          `json:"schema"`
 	Created    int64           `json:"ts,omitempty"`
-	Deleted    bool            `json:"deleted,omitempty"`
+	Deleted    *bool           `json:"deleted,omitempty"`
+	Aliases    []string        `json:"aliases,omitempty"`
 	MaxID      int32           `json:"maxId,omitempty"`
 }
 
@@ -42,7 +45,7 @@ func newSchemaResponse(s *image.SchemaContent) *schemaResponse {
 }
 
 func (r *schemaResponse) at(v *image.SchemaVersion) *schemaResponse {
-	r.Subject, r.Version, r.ID, r.Created, r.Deleted = v.Subject, v.Version, v.ID, v.Created, v.Deleted
+	r.Subject, r.Version, r.ID, r.Created, r.Deleted = v.Subject, v.Version, v.ID, v.Created, new(v.Deleted)
 	return r
 }
 
@@ -60,6 +63,11 @@ func (c *call) formatter(s *image.SchemaContent) func(*schema.Schema) string {
 // describeSchema returns a schema in the requested format.
 func (c *call) describeSchema(s *image.Schema) (*schemaResponse, error) {
 	out := newSchemaResponse(&s.SchemaContent)
+	if c.query.Get("referenceFormat") == "qualified" {
+		for i := range out.References {
+			out.References[i].Subject = image.QualifySubject(s.Context, out.References[i].Subject)
+		}
+	}
 	if format := c.formatter(&s.SchemaContent); format != nil {
 		parse := c.parseStored
 		if s.Type == typeAvro {
@@ -98,13 +106,31 @@ func (c *call) clusterID() (any, error) {
 
 func (c *call) listTypes() (any, error) { return slices.Sorted(maps.Keys(formats)), nil }
 
+func (c *call) serverVersion() (any, error) {
+	return map[string]string{"version": buildinfo.Version, "commitId": "duolog"}, nil
+}
+
+func (c *call) deployment() (any, error) {
+	return map[string]any{"attributes": []string{}}, nil
+}
+
 func (c *call) listSchemas() (any, error) {
+	var aliases map[string][]string
+	if c.flag("aliases") {
+		aliases = c.aliases()
+	}
 	return page(c, func(yield func(*schemaResponse) bool) {
-		for s := range c.matchingSubjects() {
+		for s := range c.matchingSubjects(false, aliases) {
 			newest, _ := c.all.Latest(s.Name, c.includes(true))
 			for v := range c.all.Versions(s.Name, c.includes(true)) {
-				if (v == newest || !c.flag("latestOnly")) && c.includes(v.Deleted) &&
-					!yield(newSchemaResponse(&c.all.SchemaOf(v).SchemaContent).at(v)) {
+				content := &c.all.SchemaOf(v).SchemaContent
+				if v != newest && c.flag("latestOnly") || !c.includes(v.Deleted) ||
+					!hasRuleType(content, c.query.Get("ruleType")) {
+					continue
+				}
+				out := newSchemaResponse(content).at(v)
+				out.Aliases = aliases[s.Name]
+				if !yield(out) {
 					return
 				}
 			}
@@ -112,14 +138,30 @@ func (c *call) listSchemas() (any, error) {
 	}), nil
 }
 
-// byID finds the schema of the path's id. The parameter subject selects its context.
+func (c *call) pathID() (id int32, ok bool) {
+	n, err := strconv.ParseInt(c.path["id"], 10, 32)
+	return int32(n), err == nil
+}
+
+func (c *call) pathGUID() (guid image.UUID, ok bool) {
+	decoded, err := hex.DecodeString(strings.ReplaceAll(c.path["guid"], "-", ""))
+	copy(guid[:], decoded)
+	return guid, err == nil && len(decoded) == len(guid)
+}
+
+// querySubject returns the subject that selects the context of the path's id.
+func (c *call) querySubject() string {
+	return c.aliasOf(image.QualifySubject(c.context, c.query.Get("subject")))
+}
+
+// byID finds the schema of the path's id.
 func (c *call) byID() (*image.Schema, error) {
 	notFound := fail(codeNoSchema, "Schema %s not found", clip(c.path["id"]))
-	n, err := strconv.ParseInt(c.path["id"], 10, 32)
-	if err != nil {
+	id, ok := c.pathID()
+	if !ok {
 		return nil, notFound
 	}
-	id, subject := int32(n), image.QualifySubject(c.context, c.query.Get("subject"))
+	subject := c.querySubject()
 	context, name := image.SplitSubject(subject)
 	if _, has := c.all.VersionWithID(subject, id); !has && name != "" && context == image.DefaultContext {
 		// A deserializer knows only the topic, whose subject may be in any context.
@@ -149,10 +191,21 @@ func (c *call) getByID() (any, error) {
 		return nil, err
 	}
 	out, err := c.describeSchema(s)
-	if err == nil && c.flag("fetchMaxId") {
+	if err != nil {
+		return nil, err
+	}
+	_, name := image.SplitSubject(c.querySubject())
+	v, ok := c.all.VersionWithID(image.JoinSubject(s.Context, name), s.ID)
+	if !ok || !c.visible(v.Subject) {
+		v = cmp.Or(c.visibleUse(s, true), c.visibleUse(s, false))
+	}
+	if v != nil { // unless an ACL has just changed
+		out.at(v)
+	}
+	if c.flag("fetchMaxId") {
 		out.MaxID = c.all.LastID(s.Context)
 	}
-	return out, err
+	return out, nil
 }
 
 func (c *call) getTextByID() (any, error) { return textOf(c.getByID()) }
@@ -193,8 +246,8 @@ func (c *call) listSubjectsOfID() (any, error) {
 // byGUID returns the visible schemas that have the path's GUID, at least one.
 func (c *call) byGUID() (visible []*image.Schema, err error) {
 	var all []*image.Schema
-	if guid, err := hex.DecodeString(strings.ReplaceAll(c.path["guid"], "-", "")); err == nil && len(guid) == 16 {
-		all = slices.Collect(c.all.WithGUID(image.UUID(guid)))
+	if guid, ok := c.pathGUID(); ok {
+		all = slices.Collect(c.all.WithGUID(guid))
 	}
 	if len(all) == 0 {
 		return nil, fail(codeNoSchema, "Schema %s not found", clip(c.path["guid"]))

@@ -14,6 +14,7 @@ import (
 	"net/url"
 	"runtime"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -21,6 +22,7 @@ import (
 	"github.com/duolog/duolog/internal/metrics"
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/registry/schemasync"
 	"github.com/duolog/duolog/schema"
 	"github.com/duolog/duolog/service"
 	"github.com/duolog/duolog/service/access"
@@ -44,6 +46,7 @@ type Server struct {
 	// subjects serializes this node's changes of a subject, by its hash, so that only other nodes cause repeats.
 	subjects [64]semaphore
 	seed     maphash.Seed
+	fetch    schemasync.Fetcher
 
 	mu     sync.Mutex
 	parsed *lru.Cache[*image.Schema, *schema.Schema] // guarded by mu
@@ -82,11 +85,16 @@ type call struct {
 	path    map[string]string // the route's parameters
 	query   url.Values
 	context string // of the path /contexts/NAME/…, or the default
-	subject string // in its stored form; for routes without one, the settings of the path's context
+	named   string // the path's subject in its stored form; for routes without one, the settings of the path's context
 	body    []byte
 	granted access.Requirement // the route's, for the audit log
 
+	contextInPath bool
+	internal      bool // made by this node, and so not subject to authorization
+
 	// The state of one attempt.
+	subject  string // named, or the subject that it stands for
+	img      *image.Image
 	all      *image.Schemas
 	expected []controller.SubjectState
 	caughtUp bool  // catchUp has run
@@ -130,6 +138,19 @@ func (c *call) serve(r *http.Request) (any, error) {
 			return nil, err
 		}
 	}
+	out, err := c.run()
+	asked, fetchErr := c.fetchMissing(err)
+	if fetchErr != nil {
+		return nil, fetchErr
+	}
+	if asked {
+		return c.attempt()
+	}
+	return out, err
+}
+
+// run calls the handler until its result does not depend on a subject that has changed.
+func (c *call) run() (any, error) {
 	if c.route.kind == immutable {
 		if out, err := c.attempt(); err == nil {
 			return out, nil
@@ -137,7 +158,7 @@ func (c *call) serve(r *http.Request) (any, error) {
 	}
 	c.caughtUp, c.stale = true, c.catchUp()
 	if c.route.kind == changing {
-		lock := c.subjects[maphash.String(c.seed, c.subject)%uint64(len(c.subjects))]
+		lock := c.subjects[maphash.String(c.seed, c.named)%uint64(len(c.subjects))]
 		if err := lock.acquire(c.ctx); err != nil {
 			return nil, err
 		}
@@ -157,7 +178,14 @@ func (c *call) serve(r *http.Request) (any, error) {
 
 func (c *call) attempt() (any, error) {
 	defer c.stopParsing()
-	c.all, c.expected = c.service.Image().Schemas(), nil
+	c.img = c.service.Image()
+	c.all, c.subject, c.expected = c.img.Schemas(), c.named, nil
+	if alias := c.aliasOf(c.named); alias != c.named && strings.Contains(c.route.pattern, "/subjects/{subject}") {
+		c.subject = alias
+		if err := c.route.authorize(c); err != nil {
+			return nil, err
+		}
+	}
 	return c.route.handle(c)
 }
 

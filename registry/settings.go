@@ -2,78 +2,59 @@ package registry
 
 import (
 	"cmp"
+	"encoding/json"
+	"errors"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/registry/schemasync"
 )
-
-// Names of the stored settings.
-const (
-	levelSetting     = "compatibility"
-	normalizeSetting = "normalize"
-	groupSetting     = "compatibilityGroup"
-	policySetting    = "compatibilityPolicy"
-	modeSetting      = "mode"
-)
-
-// configSettings are those of the route /config.
-var configSettings = []string{levelSetting, normalizeSetting, groupSetting, policySetting}
-
-const (
-	modeReadWrite = "READWRITE"
-	modeReadOnly  = "READONLY"
-	modeOverride  = "READONLY_OVERRIDE" // READONLY, regardless of the modes of narrower scopes
-	modeImport    = "IMPORT"
-)
-
-var modes = []string{modeReadWrite, modeReadOnly, modeOverride, modeImport}
 
 // own returns the settings that a subject or scope has itself. They must not be modified.
-func (c *call) own(subject string) map[string]string {
+func (c *call) own(subject string) schemasync.Settings {
 	if config := c.read(subject).Config; config != nil {
 		return config.Configs
 	}
 	return nil
 }
 
-// values returns a setting of the subject, of its context and of the registry.
-func (c *call) values(name string) []string {
+// values returns a setting of the subject and of the scopes that contain it, narrowest first. The registry's settings
+// are also those of the default context.
+func (c *call) values(name string) (values []string) {
 	context, _ := image.SplitSubject(c.subject)
-	return []string{c.own(c.subject)[name], c.own(image.JoinSubject(context, ""))[name], c.own("")[name]}
+	scopes := []string{c.subject, image.JoinSubject(context, ""), image.GlobalScope, ""}
+	if c.legacy() {
+		scopes = slices.Delete(scopes, 2, 3)
+	}
+	for _, scope := range scopes {
+		values = append(values, c.own(scope)[name])
+	}
+	return values
 }
 
 // setting returns the value that applies to the subject, or "".
 func (c *call) setting(name string) string { return cmp.Or(c.values(name)...) }
 
-func (c *call) level() string { return cmp.Or(c.setting(levelSetting), "BACKWARD") }
-
-func (c *call) mode() string {
-	if slices.Contains(c.values(modeSetting), modeOverride) {
-		return modeOverride
-	}
-	return cmp.Or(c.setting(modeSetting), modeReadWrite)
-}
-
-func (c *call) checkWritable() error {
-	if mode := c.mode(); mode == modeReadOnly || mode == modeOverride {
-		return fail(codeNotPermitted, "Subject %s is in read-only mode", cmp.Or(clip(c.subject), "(all)"))
-	}
-	return nil
-}
+func (c *call) level() string { return cmp.Or(c.setting(schemasync.Level), "BACKWARD") }
 
 // configure changes settings of the subject. An empty value removes one.
-func (c *call) configure(changes map[string]string) error {
-	if err := checkSubject(c.subject); err != nil {
-		return err
+func (c *call) configure(changes schemasync.Settings) (next schemasync.Settings, err error) {
+	if err := cmp.Or(checkSubject(c.subject), c.checkLegacySettings(changes)); err != nil {
+		return nil, err
 	}
-	next := map[string]string{}
+	next = schemasync.Settings{}
 	maps.Copy(next, c.own(c.subject))
 	maps.Copy(next, changes)
+	delete(next, schemasync.Origin)
+	return next, c.storeSettings(next)
+}
+
+// storeSettings replaces the settings of the subject, after it has removed the empty ones from next.
+func (c *call) storeSettings(next schemasync.Settings) error {
 	maps.DeleteFunc(next, func(_, value string) bool { return value == "" })
 	if s := c.read(c.subject); len(next) > 0 && s.Versions == 0 && s.Config == nil &&
 		c.all.Count().Subjects >= maxSubjects {
@@ -85,141 +66,120 @@ func (c *call) configure(changes map[string]string) error {
 
 // has reports whether the subject has one of the settings itself. The registry as a whole has all of them.
 func (c *call) has(names ...string) bool {
-	return c.subject == "" || slices.ContainsFunc(names, func(name string) bool { return c.own(c.subject)[name] != "" })
+	return schemasync.IsRegistryScope(c.subject) ||
+		slices.ContainsFunc(names, func(name string) bool { return c.own(c.subject)[name] != "" })
 }
 
-type configResponse struct {
-	Level     string `json:"compatibilityLevel"`
-	Normalize *bool  `json:"normalize,omitempty"`
-	Group     string `json:"compatibilityGroup,omitempty"`
-	Policy    string `json:"compatibilityPolicy,omitempty"`
-}
-
-func (c *call) config() configResponse {
-	out := configResponse{Level: c.level(), Group: c.setting(groupSetting), Policy: c.setting(policySetting)}
-	if value := c.setting(normalizeSetting); value != "" {
-		out.Normalize = new(value == "true")
+// configMembers returns the settings of the route /config as the members of a JSON object.
+func configMembers(settings schemasync.Settings) map[string]json.RawMessage {
+	members := map[string]json.RawMessage{}
+	for _, name := range schemasync.ConfigSettings {
+		if settings[name] != "" {
+			members[name] = settings.JSON(name)
+		}
 	}
-	return out
+	return members
+}
+
+// config returns the settings that apply to the subject.
+func (c *call) config() map[string]json.RawMessage {
+	settings := schemasync.Settings{}
+	for _, name := range schemasync.ConfigSettings {
+		settings[name] = c.setting(name)
+	}
+	settings[schemasync.Level] = c.level()
+	settings[schemasync.Alias] = c.own(c.subject)[schemasync.Alias] // it is not inherited
+	members := configMembers(settings)
+	members[schemasync.LevelInResponse] = members[schemasync.Level]
+	delete(members, schemasync.Level)
+	return members
 }
 
 func (c *call) getConfig() (any, error) {
-	if !c.has(configSettings...) && !c.flag("defaultToGlobal") {
+	if !c.has(schemasync.ConfigSettings...) && !c.flag("defaultToGlobal") {
 		return nil, fail(codeNoSubjectConfig, "Subject '%s' does not have subject-level compatibility configured",
 			clip(c.subject))
 	}
 	return c.config(), nil
 }
 
-type configRequest struct {
-	Level     *string `json:"compatibility,omitempty"`
-	Normalize *bool   `json:"normalize,omitempty"`
-	Group     *string `json:"compatibilityGroup,omitempty"`
-	Policy    *string `json:"compatibilityPolicy,omitempty"`
-}
+// unsupportedSettings are Confluent's settings that have an effect there. Other unknown members are ignored.
+var unsupportedSettings = []string{"aliasForDeks", "validateRules"}
 
-// unsupportedSettings would change which schemas or rules clients get, so ignoring them is not safe.
-var unsupportedSettings = []string{"alias", "defaultMetadata", "overrideMetadata", "defaultRuleSet", "overrideRuleSet"}
-
+// putConfig returns all settings that the subject has itself.
 func (c *call) putConfig() (any, error) {
-	var r configRequest
-	var fields map[string]any
-	if err := cmp.Or(c.decode(&r), c.decode(&fields), c.checkWritable()); err != nil {
+	var members map[string]json.RawMessage
+	if err := cmp.Or(c.decode(&members), c.checkWritable()); err != nil {
 		return nil, err
 	}
-	for _, name := range unsupportedSettings {
-		if !isEmpty(fields[name]) {
-			return nil, fail(codeNotPermitted, "The setting %s is not supported", name)
+	changes := schemasync.Settings{}
+	for _, name := range slices.Sorted(maps.Keys(members)) {
+		raw := members[name]
+		if strings.EqualFold(name, schemasync.Level) {
+			name = schemasync.Level
 		}
+		value, err := schemasync.ParseSetting(name, raw)
+		switch {
+		case slices.Contains(unsupportedSettings, name) && !schemasync.IsUnset(raw):
+			return nil, fail(codeNotPermitted, "The setting %s is not supported", name)
+		case errors.Is(err, schemasync.ErrUnknownSetting), name == schemasync.Mode:
+			continue
+		case err != nil && name == schemasync.Level:
+			return nil, fail(codeInvalidLevel, "Invalid compatibility level. The field %s %v", name, err)
+		case err != nil:
+			return nil, fail(codeInvalidLevel, "The setting %s %v", name, err)
+		case name == schemasync.DefaultRuleSet, name == schemasync.OverrideRuleSet:
+			if err := checkRuleSet(value); err != nil {
+				return nil, err
+			}
+		case name == schemasync.Alias && value != "":
+			if err := checkSubject(value); err != nil {
+				return nil, err
+			}
+		}
+		changes[name] = value
 	}
-	changes := map[string]string{}
-	if r.Level != nil {
-		*r.Level = strings.ToUpper(*r.Level)
-		changes[levelSetting] = *r.Level
+	if len(changes) == 0 {
+		return nil, fail(codeInvalidLevel, "Invalid compatibility level. Set one of the fields %s",
+			strings.Join(schemasync.ConfigSettings, ", "))
 	}
-	if r.Normalize != nil {
-		changes[normalizeSetting] = strconv.FormatBool(*r.Normalize)
-	}
-	if r.Group != nil {
-		changes[groupSetting] = *r.Group
-	}
-	if r.Policy != nil {
-		*r.Policy = strings.ToUpper(*r.Policy)
-		changes[policySetting] = *r.Policy
-	}
-	switch {
-	case r.Policy != nil && *r.Policy != "STRICT" && *r.Policy != lenient:
-		return nil, fail(codeInvalidLevel, "Invalid compatibility policy. Use STRICT or LENIENT")
-	case len(changes) == 0, r.Level != nil && !slices.Contains(levels, *r.Level):
-		return nil, fail(codeInvalidLevel, "Invalid compatibility level. Set the field compatibility to one of %s",
-			strings.Join(levels, ", "))
-	case len(changes[groupSetting]) > image.MaxNameBytes:
-		return nil, fail(codeInvalidLevel, "compatibilityGroup exceeds %d bytes", image.MaxNameBytes)
-	}
-	return r, c.configure(changes)
+	next, err := c.configure(changes)
+	return configMembers(next), err
 }
 
 // deleteConfig returns the settings that applied before.
 func (c *call) deleteConfig() (any, error) {
-	if !c.has(configSettings...) {
+	if !c.has(schemasync.ConfigSettings...) {
 		return nil, noSubject(c.subject)
 	}
 	if err := c.checkWritable(); err != nil {
 		return nil, err
 	}
-	return c.config(), c.configure(map[string]string{
-		levelSetting: "", normalizeSetting: "", groupSetting: "", policySetting: "",
-	})
+	before, changes := c.config(), schemasync.Settings{}
+	for _, name := range schemasync.ConfigSettings {
+		changes[name] = ""
+	}
+	_, err := c.configure(changes)
+	return before, err
 }
 
-type modeBody struct {
-	Mode string `json:"mode"`
+// aliasOf returns the subject that a name stands for, which is usually the name itself. Aliases do not nest.
+func (c *call) aliasOf(subject string) string {
+	config := c.all.Subject(subject).Config
+	if config == nil || config.Configs[schemasync.Alias] == "" || isScope(subject) {
+		return subject
+	}
+	context, _ := image.SplitSubject(subject)
+	return image.QualifySubject(context, config.Configs[schemasync.Alias])
 }
 
-func (c *call) getMode() (any, error) {
-	if !c.has(modeSetting) && !c.flag("defaultToGlobal") {
-		return nil, fail(codeNoSubjectMode, "Subject '%s' does not have subject-level mode configured", clip(c.subject))
-	}
-	return modeBody{c.mode()}, nil
-}
-
-func (c *call) putMode() (any, error) {
-	var r modeBody
-	if err := c.decode(&r); err != nil {
-		return nil, err
-	}
-	if r.Mode = strings.ToUpper(r.Mode); !slices.Contains(modes, r.Mode) {
-		return nil, fail(codeInvalidMode, "Invalid mode. Set the field mode to one of %s", strings.Join(modes, ", "))
-	}
-	if r.Mode == modeImport {
-		if err := c.require(toImport); err != nil {
-			return nil, err
-		}
-		if c.mode() != modeImport && !c.flag("force") && c.hasLiveVersions() {
-			return nil, fail(codeNotPermitted, "Cannot import since found existing subjects; use force=true to import "+
-				"next to them")
+// aliases returns the visible aliases of each subject.
+func (c *call) aliases() map[string][]string {
+	all := map[string][]string{}
+	for s := range c.all.Subjects("") {
+		if target := c.aliasOf(s.Name); target != s.Name && c.visible(s.Name) {
+			all[target] = append(all[target], s.Name)
 		}
 	}
-	return r, c.configure(map[string]string{modeSetting: r.Mode})
-}
-
-// hasLiveVersions reports whether the subject, or any subject of a scope, has a live version.
-func (c *call) hasLiveVersions() bool {
-	if !isScope(c.subject) {
-		return c.read(c.subject).Live > 0
-	}
-	for s := range c.all.Subjects(c.subject) {
-		if s.Live > 0 {
-			return true
-		}
-	}
-	return false
-}
-
-// deleteMode returns the mode that applied before.
-func (c *call) deleteMode() (any, error) {
-	if !c.has(modeSetting) {
-		return nil, noSubject(c.subject)
-	}
-	return modeBody{c.mode()}, c.configure(map[string]string{modeSetting: ""})
+	return all
 }

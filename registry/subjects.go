@@ -12,20 +12,24 @@ import (
 // allContexts starts a subject prefix that applies to every context.
 const allContexts = ":*:"
 
-// matchingSubjects yields the visible subjects that have versions and match the parameter subjectPrefix.
-func (c *call) matchingSubjects() iter.Seq[*image.Subject] {
+// matchingSubjects yields the visible subjects that have versions and match the parameter subjectPrefix, or have an
+// alias that does. Without the parameter, they are those of the path's context, or with allByDefault of all contexts.
+func (c *call) matchingSubjects(allByDefault bool, aliases map[string][]string) iter.Seq[*image.Subject] {
 	prefix, everywhere := strings.CutPrefix(c.query.Get("subjectPrefix"), allContexts)
-	everywhere = c.context == image.DefaultContext && (everywhere || !c.query.Has("subjectPrefix"))
+	everywhere = !c.contextInPath && (everywhere || allByDefault && !c.query.Has("subjectPrefix"))
 	qualified := image.QualifySubject(c.context, prefix)
 	context, prefix := image.SplitSubject(qualified)
-	if everywhere {
+	if everywhere || len(aliases) > 0 {
 		qualified = ""
+	}
+	matches := func(subject string) bool {
+		in, name := image.SplitSubject(subject)
+		return (everywhere || in == context) && strings.HasPrefix(name, prefix)
 	}
 	return func(yield func(*image.Subject) bool) {
 		for s := range c.all.Subjects(qualified) {
-			in, name := image.SplitSubject(s.Name)
-			matches := s.Versions > 0 && (everywhere || in == context) && strings.HasPrefix(name, prefix)
-			if matches && c.visible(s.Name) && !yield(s) {
+			listed := matches(s.Name) || slices.ContainsFunc(aliases[s.Name], matches)
+			if listed && s.Versions > 0 && c.visible(s.Name) && !yield(s) {
 				return
 			}
 		}
@@ -34,7 +38,7 @@ func (c *call) matchingSubjects() iter.Seq[*image.Subject] {
 
 func (c *call) listSubjects() (any, error) {
 	return page(c, func(yield func(string) bool) {
-		for s := range c.matchingSubjects() {
+		for s := range c.matchingSubjects(true, nil) {
 			if c.includes(s.Live == 0) && !yield(s.Name) {
 				return
 			}
@@ -51,6 +55,7 @@ func (c *call) listContexts() (any, error) {
 			names = append(names, context)
 		}
 	}
+	slices.Sort(names)
 	prefix := c.query.Get("contextPrefix")
 	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, prefix) })
 	return page(c, slices.Values(names)), nil
@@ -65,10 +70,14 @@ func (c *call) checkExists(withDeleted bool) error {
 }
 
 func (c *call) listVersions() (any, error) {
-	withDeleted := c.includes(true)
+	withDeleted, negative := c.includes(true), c.flag("deletedAsNegative")
 	return page(c, func(yield func(int32) bool) {
-		for v := range c.all.Versions(c.subject, withDeleted) {
-			if c.includes(v.Deleted) && !yield(v.Version) {
+		for v := range c.all.Versions(c.subject, withDeleted || negative) {
+			number := v.Version
+			if negative && v.Deleted {
+				number = -number
+			}
+			if (negative || c.includes(v.Deleted)) && !yield(number) {
 				return
 			}
 		}
@@ -104,7 +113,7 @@ func (c *call) version(withDeleted bool) (*image.SchemaVersion, error) {
 }
 
 func (c *call) getVersion() (any, error) {
-	v, err := c.version(c.flag("deleted"))
+	v, err := c.inAnyContext(func() (*image.SchemaVersion, error) { return c.version(c.flag("deleted")) })
 	if err != nil {
 		return nil, err
 	}
@@ -132,12 +141,12 @@ func (c *call) getByMetadata() (any, error) {
 	return nil, fail(codeNoSchema, "Schema not found")
 }
 
-// listReferrers returns the ids of the schemas that reference a version and are in a visible, live version.
+// listReferrers returns the ids of the schemas that reference a version and are in a visible version.
 func (c *call) listReferrers() (any, error) {
-	v, err := c.version(true)
+	v, err := c.inAnyContext(func() (*image.SchemaVersion, error) { return c.version(true) })
 	return page(c, func(yield func(int32) bool) {
 		for s := range c.all.Referrers(v) {
-			if c.visibleUse(s, true) != nil && !yield(s.ID) {
+			if c.visibleUse(s, !c.flag("deleted")) != nil && !yield(s.ID) {
 				return
 			}
 		}

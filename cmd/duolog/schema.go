@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"strconv"
 	"strings"
 
@@ -26,7 +25,7 @@ A subject is a sequence of schema versions. Serializers use the subjects TOPIC-k
 	}
 	d := newDial(cmd)
 	cmd.AddCommand(d.listSchemas(), d.getSchema(), d.registerSchema(), d.checkSchema(), d.diffSchemas(),
-		d.deleteSchema(), d.configureSchemas(), d.importSchemas())
+		d.deleteSchema(), d.configureSchemas(), d.importSchemas(), d.exportSchemas())
 	return cmd
 }
 
@@ -71,14 +70,14 @@ func (d *dial) listSchemas() *cobra.Command {
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return d.callRegistry(cmd, func(ctx context.Context, r *admin.Registry) error {
-				filter := sr.LatestOnly
+				filter := []sr.Param{sr.LatestOnly, sr.SubjectPrefix(":*:")} // all contexts
 				if len(args) > 0 {
 					if _, err := r.SubjectVersions(ctx, args[0]); err != nil {
 						return admin.RegistryError(err)
 					}
-					filter = sr.SubjectPrefix(args[0])
+					filter = []sr.Param{sr.SubjectPrefix(args[0])}
 				}
-				all, err := r.AllSchemas(sr.WithParams(ctx, filter))
+				all, err := r.AllSchemas(sr.WithParams(ctx, filter...))
 				if err != nil {
 					return admin.RegistryError(err)
 				}
@@ -194,45 +193,4 @@ func (d *dial) configureSchemas() *cobra.Command {
 	cmd.Flags().StringVar(&level, "compatibility", "", "none, backward, forward or full, the last three also with "+
 		"_transitive; default removes the subject's own settings")
 	return cmd
-}
-
-func (d *dial) importSchemas() *cobra.Command {
-	return &cobra.Command{
-		Use:   "import URL",
-		Short: "Copy all schemas from another registry, with their ids",
-		Long: `Copy all subjects from a running registry that has Confluent's API. Ids, version numbers, soft deletions and
-compatibility settings are kept, so existing records stay readable. Repeat the command to copy later versions. It lists
-the versions that this cluster rejects, for example because their id is taken, and then exits with status 1.`,
-		Example: "  duolog schema import http://schema-registry:8081",
-		Args:    cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			from, err := admin.RegistryAt(args[0])
-			if err != nil {
-				return err
-			}
-			defer from.Close()
-			return d.callRegistry(cmd, func(_ context.Context, r *admin.Registry) error {
-				done, err := r.ImportSchemas(cmd.Context(), from) // each request has a timeout, the whole import none
-				if err != nil {
-					return err
-				}
-				return d.printImported(cmd.OutOrStdout(), done)
-			})
-		},
-	}
-}
-
-func (d *dial) printImported(out io.Writer, done *admin.Imported) error {
-	lines := []string{"imported " + text.Count(done.Versions, "version") + " of " + text.Count(done.Subjects, "subject")}
-	for _, setting := range done.Ignored {
-		lines = append(lines, "not supported: "+setting)
-	}
-	for _, reason := range done.Rejected {
-		lines = append(lines, "rejected: "+reason)
-	}
-	err := d.print(out, done, func(w writer) error { return printLines(w, lines) })
-	if err == nil && len(done.Rejected) > 0 {
-		err = fmt.Errorf("the import is incomplete: %s rejected", text.Count(len(done.Rejected), "version"))
-	}
-	return err
 }

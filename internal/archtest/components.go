@@ -18,32 +18,34 @@ var belowBroker = []string{
 // implements.
 var allowedImports = map[string][]string{
 	"httpapi": {"admin", "broker", "service", "protocol", "rocketcore/message", "kraft", "internal"},
-	"admin":   {"schema", "protocol", "rocketcore", "kraft", "internal"},
+	"admin":   {"registry/schemasync", "schema", "protocol", "rocketcore", "kraft", "internal"},
 	"cmd/duolog": {
 		"httpapi", "console", "admin", "broker", "schema", "protocol", "rocketcore", "kraft", "raftlog", "internal",
+		"registry/schemasync",
 	},
 	"broker":       belowBroker,
 	"kafkacompat":  {"service", "protocol", "rocketcore", "kraft", "internal"},
 	"rocketcompat": {"service", "protocol", "rocketcore", "kraft", "internal"},
 	"mqttcompat":   {"service", "protocol", "rocketcore", "kraft", "internal"},
-	"mirror":       {"service", "protocol", "rocketcore", "kraft", "internal"},
+	"mirror":       {"registry/schemasync", "service", "protocol", "rocketcore", "kraft", "internal"},
 	"service":      {"rocketcore", "kraft", "internal"}, // no wire types
 	// The gRPC front shares the client registry with the remoting front, and does not call that front.
 	"rocketcompat/grpcapi": {
 		"rocketcompat/clients", "rocketcompat/translate", "service", "protocol", "rocketcore", "kraft", "internal",
 	},
-	"console":    {"internal"},
-	"registry":   {"service", "schema", "kraft", "internal"},
-	"schema":     {"internal"},
-	"rocketcore": {"raftlog", "internal"},
-	"kraft":      {"raftlog", "internal"},
-	"raftlog":    {"internal"},
-	"protocol":   {"internal"},
-	"internal":   {},
-	"release":    {"internal/buildinfo"}, // release packaging
-	"examples":   {},                     // user code
-	".":          {"broker", "internal"}, // the root package, an embedded broker
-	"test":       append([]string{"cmd/duolog", "httpapi", "admin", "broker", "schema"}, belowBroker...),
+	"console":             {"internal"},
+	"registry":            {"service", "schema", "kraft", "internal"},
+	"registry/schemasync": {"schema", "kraft/image", "internal"},
+	"schema":              {"internal"},
+	"rocketcore":          {"raftlog", "internal"},
+	"kraft":               {"raftlog", "internal"},
+	"raftlog":             {"internal"},
+	"protocol":            {"internal"},
+	"internal":            {},
+	"release":             {"internal/buildinfo"}, // release packaging
+	"examples":            {},                     // user code
+	".":                   {"broker", "internal"}, // the root package, an embedded broker
+	"test":                append([]string{"cmd/duolog", "httpapi", "admin", "broker", "schema"}, belowBroker...),
 }
 
 // componentOf returns the component that a directory belongs to.

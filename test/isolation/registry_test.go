@@ -24,6 +24,9 @@ func registryEntries() []entry {
 	entries := []entry{
 		schemas("GET /subjects", filtered, 0, "?deleted=true"),
 		schemas("GET /schemas", filtered, 0, "?deleted=true"),
+		schemas("GET /schemas", filtered, 0, "?subjectPrefix=:*:&aliases=true"),
+		schemas("GET /sync", filtered, 0, ""),
+		schemas("POST /sync", denied, topic, ` {"subject":"{subject}","settings":{}}`).changing(),
 		schemas("GET /contexts", filtered, 0, ""),
 		schemas("GET /schemas/ids/{id}", deniedRead, topic, ""),
 		schemas("GET /schemas/ids/{id}", deniedRead, topic, "?subject="+visibleTopic+"-value"),
@@ -60,7 +63,9 @@ func registryEntries() []entry {
 			schemas("GET "+path, unrelated, 0, ""), schemas("PUT "+path, unrelated, 0, body),
 			schemas("DELETE "+path, unrelated, 0, ""))
 	}
-	for _, route := range []string{"GET /", "GET /v1/metadata/id", "GET /schemas/types"} {
+	for _, route := range []string{
+		"GET /", "GET /v1/metadata/id", "GET /v1/metadata/version", "GET /v1/metadata/deployment", "GET /schemas/types",
+	} {
 		entries = append(entries, schemas(route, unrelated, 0, ""))
 	}
 	return entries

@@ -59,12 +59,16 @@ func TestPermissions(t *testing.T) {
 		{"POST /subjects/other-key/versions" + body(`"int"`), denied},
 		{`PUT /config/orders-key {"compatibility":"NONE"}`, denied},
 		{"DELETE /subjects/orders-key", denied},
+		{"POST /subjects/orders-key/versions?force=true" + body(`"string"`), denied},
 	}, as("writer", "secret"))
 	play(t, b.GRPC, []step{
 		{`PUT /config/orders-key {"compatibility":"NONE"}`, `^200`},
 		{"DELETE /subjects/orders-key", `^200`},
 		{`PUT /config {"compatibility":"NONE"}`, denied},
 		{`PUT /mode/orders-key {"mode":"IMPORT"}`, denied},
+		{`POST /sync {"subject":"orders-key","settings":{}}`, denied},
+		{`PUT /config/orders-key {"alias":"money"}`, `^200`},
+		{"GET /subjects/orders-key/versions/1", denied},
 	}, as("owner", "secret"))
 
 	// A connection that has logged in does not outlive the password.

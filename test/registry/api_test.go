@@ -116,7 +116,7 @@ func TestAPI(t *testing.T) {
 			{"DELETE /subjects/a", `^200 \[1,3\]$`},
 			{"DELETE /subjects/a", `40404`},
 			{"GET /subjects?deleted=true", `\["a"\]`},
-			{"DELETE /subjects/a?permanent=true", `^200 \[1,2,3\]$`},
+			{"DELETE /subjects/a?permanent=true", `^200 \[1,3\]$`},
 			{"GET /schemas/ids/2", `40403`},
 			{"POST /subjects/a/versions" + body(record("x")), `"version":1,"id":3`},
 		},
@@ -144,7 +144,7 @@ func TestAPI(t *testing.T) {
 			{"GET /config/a", `40408`},
 			{"GET /config/a?defaultToGlobal=true", `BACKWARD`},
 			{`PUT /config {"compatibility":"sideways"}`, `42203`},
-			{`PUT /config {"defaultRuleSet":{"domainRules":[1]}}`, `42205`},
+			{`PUT /config {"defaultRuleSet":{"domainRules":[1]}}`, `42210`},
 			{"POST /subjects/a/versions" + body(record("x")), `^200`},
 			{"POST /subjects/a/versions" + body(record("x", "y?")), `^200`},
 			{"POST /compatibility/subjects/a/versions" + body(record("x", "y")), `true`},
@@ -218,7 +218,7 @@ func TestAPI(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := embedded.Open(t, config.Options{})
 			play(t, b.GRPC, steps)
-			const everything = "GET /schemas?deleted=true"
+			const everything = "GET /schemas?deleted=true&subjectPrefix=:*:"
 			before := send(t, b.GRPC, everything)
 			b.Restart()
 			http.DefaultClient.CloseIdleConnections()
@@ -242,5 +242,6 @@ func TestAdmission(t *testing.T) {
 		play(t, address, []step{{"POST /subjects/a/versions" + body(`"int"`), "^403"}},
 			func(r *http.Request) { r.Header.Set("Sec-Fetch-Site", "cross-site") })
 		play(t, address, []step{{"GET /subjects", "^401"}}, func(r *http.Request) { r.SetBasicAuth("alice", "wrong") })
+		play(t, address, []step{{"GET /subjects", "^200"}}, func(r *http.Request) { r.SetBasicAuth("", "") })
 	}
 }

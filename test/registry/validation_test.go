@@ -143,3 +143,31 @@ func TestValidation(t *testing.T) {
 		t.Errorf("orders has %d records, want 5", end)
 	}
 }
+
+func TestValidationFollowsSubjectStrategy(t *testing.T) {
+	b := embedded.Open(t, config.Options{})
+	kafka := kafkaClient(t, b)
+	play(t, b.GRPC, []step{
+		{"POST /subjects/shop.Order/versions" + body(`"int"`), `"id":1`},
+		{"POST /subjects/both-shop.Order/versions" + body(`"long"`), `"id":2`},
+		{"POST /subjects/topic-value/versions" + body(`"string"`), `"id":3`},
+	})
+	for topic, c := range map[string]struct {
+		strategy string
+		valid    [4]bool // for the ids 1 to 4
+	}{
+		"record": {image.RecordNameStrategy, [4]bool{true, true, true, false}},
+		"both":   {image.TopicRecordNameStrategy, [4]bool{false, true, false, false}},
+		"topic":  {image.TopicNameStrategy, [4]bool{false, false, true, false}},
+	} {
+		configs := map[string]*string{image.ValueSchemaValidation: new("true"), image.ValueSubjectStrategy: &c.strategy}
+		_, err := kadm.NewClient(kafka).CreateTopic(t.Context(), 1, 1, configs, topic)
+		must.OK(t, err)
+		for i, valid := range c.valid {
+			record := &kgo.Record{Topic: topic, Value: []byte{0, 0, 0, 0, byte(i + 1)}}
+			if err := kafka.ProduceSync(t.Context(), record).FirstErr(); (err == nil) != valid {
+				t.Errorf("%s, id %d: %v", c.strategy, i+1, err)
+			}
+		}
+	}
+}
