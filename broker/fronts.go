@@ -52,6 +52,7 @@ func newFronts(b *Broker) (_ *fronts, err error) {
 	f.mqtt = mqttcompat.New(s, b.mqttOptions())
 	mirrors := mirror.New(mirror.Config{
 		Service: s, Dial: b.opts.Network.Dial, NewID: b.meta.NewID, MaxMessageBytes: b.topicMessageBytes,
+		Schemas: f.registry,
 	})
 	rocket := rocketcompat.New(rocketcompat.Config{
 		Service: s, Clients: f.clients, Locks: s.Coordinators, Host: handler.Host{

@@ -88,17 +88,19 @@ func promoteMirror(c *call, r *client.Client, in mirrorPromotion) (none, error) 
 type mirrorUpdate struct {
 	ofMirror
 	Body struct {
-		Source         *mirrorapi.Source `json:"source,omitempty"`
-		BytesPerSecond *int64            `json:"bytesPerSecond,omitempty"`
-		Exclude        *string           `json:"exclude,omitempty"`
-		Cluster        *string           `json:"cluster,omitempty"`
+		Source         *mirrorapi.Source   `json:"source,omitempty"`
+		Registry       *mirrorapi.Registry `json:"registry,omitempty"`
+		BytesPerSecond *int64              `json:"bytesPerSecond,omitempty"`
+		Exclude        *string             `json:"exclude,omitempty"`
+		Cluster        *string             `json:"cluster,omitempty"`
 	}
 }
 
 func updateMirror(c *call, r *client.Client, in mirrorUpdate) (none, error) {
 	return none{}, admin.AlterMirror(c.ctx, r, in.Mirror, mirrorapi.Alter{
 		Action: mirrorapi.Update, Source: in.Body.Source, BytesPerSecond: in.Body.BytesPerSecond,
-		Exclude: in.Body.Exclude, Cluster: in.Body.Cluster,
+		Registry: in.Body.Registry,
+		Exclude:  in.Body.Exclude, Cluster: in.Body.Cluster,
 	})
 }
 

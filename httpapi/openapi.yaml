@@ -2073,12 +2073,38 @@ components:
         certificatePassword: {type: string}
         key: {type: string}
         keyPassword: {type: string}
+    MirrorRegistry:
+      type: object
+      description: The schema registry of the source. Secrets are stored encrypted and never reported.
+      required: [urls]
+      properties:
+        urls: {type: array, items: {type: string}}
+        user: {type: string}
+        password: {type: string}
+        token: {type: string, description: A bearer token instead of a user}
+        tlsInsecure: {type: boolean}
+        ca: {type: string, description: PEM text}
+        certificate: {type: string, description: PEM text}
+        key: {type: string, description: PEM text}
+    MirrorRegistryStatus:
+      type: object
+      required: [urls, writable, subjects, versions, differences, warnings]
+      properties:
+        urls: {type: array, items: {type: string}}
+        writable: {type: boolean, description: The mirror is promoted}
+        subjects: {type: integer}
+        versions: {type: integer}
+        differences: {type: integer, description: Versions and settings of the source that are not here}
+        lastContact: {type: string, format: date-time}
+        error: {type: string}
+        warnings: {type: array, items: {type: string}}
     NewMirror:
       type: object
       required: [name, source]
       properties:
         name: {type: string}
         source: {$ref: "#/components/schemas/MirrorSource"}
+        registry: {$ref: "#/components/schemas/MirrorRegistry"}
         topics: {type: array, items: {type: string}}
         pattern: {type: string}
         exclude: {type: string}
@@ -2092,6 +2118,7 @@ components:
       type: object
       properties:
         source: {$ref: "#/components/schemas/MirrorSource"}
+        registry: {$ref: "#/components/schemas/MirrorRegistry"}
         bytesPerSecond: {type: integer, description: 0 is unlimited}
         exclude: {type: string}
         cluster: {type: string}
@@ -2120,6 +2147,7 @@ components:
         acls: {type: integer}
         quotas: {type: integer}
         pending: {$ref: "#/components/schemas/MirrorPending"}
+        registry: {$ref: "#/components/schemas/MirrorRegistryStatus"}
         errors: {type: array, items: {type: string}}
         warnings: {type: array, items: {type: string}}
     MirrorSummary:
@@ -2168,6 +2196,7 @@ components:
         topics: {type: array, items: {$ref: "#/components/schemas/MirrorTopic"}}
         groups: {type: array, items: {$ref: "#/components/schemas/MirrorGroup"}}
         pending: {$ref: "#/components/schemas/MirrorPending"}
+        registry: {$ref: "#/components/schemas/MirrorRegistryStatus"}
         warnings: {type: array, items: {type: string}}
         cluster: {type: string}
         findings: {type: array, items: {$ref: "#/components/schemas/MirrorFinding"}, description: Those that are not accepted}

@@ -147,8 +147,8 @@ func (s *Service) checkRemoval(
 func (s *Service) update(ctx context.Context, img *image.Image, m image.Mirror, r *mirrorapi.Alter) error {
 	selects, connects := r.Exclude != nil || r.Cluster != nil, r.Source != nil || r.BytesPerSecond != nil
 	switch {
-	case !r.All() || !selects && !connects:
-		return invalid("an update takes a source, a throttle, an exclusion or a cluster, and no topics")
+	case !r.All() || !selects && !connects && r.Registry == nil:
+		return invalid("an update takes a source, a registry, a throttle, an exclusion or a cluster, and no topics")
 	case r.BytesPerSecond != nil && *r.BytesPerSecond < 0:
 		return invalid("the throttle must not be negative")
 	case r.BytesPerSecond != nil:
@@ -167,6 +167,9 @@ func (s *Service) update(ctx context.Context, img *image.Image, m image.Mirror, 
 		if _, err := s.probe(ctx, img, &m); err != nil {
 			return unreadable(&m, err)
 		}
+	}
+	if err := s.updateRegistry(ctx, img, &m, r.Registry); err != nil || !selects && !connects {
+		return err
 	}
 	if selects {
 		if err := s.reselect(ctx, img, m, r); err != nil || !connects {

@@ -81,15 +81,11 @@ func invalid(format string, args ...any) error { return fault.New(fault.Invalid,
 
 // open returns a client of a mirror's source.
 func (s *Service) open(m *image.Mirror) (source.Source, error) {
-	var hidden secrets
-	if m.Source.Secrets != "" {
-		text, ok := s.Guard.Passwords.Open(secretsOwner(m.ID), m.Source.Secrets)
-		if !ok || json.Unmarshal([]byte(text), &hidden) != nil {
-			return nil, fmt.Errorf("node %d cannot decrypt the source's secrets: give it the same "+
-				"rocketmq.password.key.file as the other nodes, or set them again with duolog mirror update", s.ID())
-		}
+	hidden, err := s.openSecrets(m.ID, &m.Source)
+	if err != nil {
+		return nil, err
 	}
-	config, err := tlsConfig(&m.Source, &hidden)
+	config, err := tlsConfig(&m.Source, hidden)
 	if err != nil {
 		return nil, err
 	}
@@ -102,6 +98,18 @@ func (s *Service) open(m *image.Mirror) (source.Source, error) {
 		return rocketsource.New(c), nil
 	}
 	return kafkasource.New(c)
+}
+
+func (s *Service) openSecrets(id image.UUID, from *image.MirrorSource) (*secrets, error) {
+	var hidden secrets
+	if from.Secrets != "" {
+		text, ok := s.Guard.Passwords.Open(secretsOwner(id), from.Secrets)
+		if !ok || json.Unmarshal([]byte(text), &hidden) != nil {
+			return nil, fmt.Errorf("node %d cannot decrypt the source's secrets: give it the same "+
+				"rocketmq.password.key.file as the other nodes, or set them again with duolog mirror update", s.ID())
+		}
+	}
+	return &hidden, nil
 }
 
 func (s *Service) dial(ctx context.Context, address string, config *tls.Config) (net.Conn, error) {

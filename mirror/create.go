@@ -49,6 +49,10 @@ func (s *Service) Create(ctx context.Context, r *mirrorapi.Create) (*mirrorapi.P
 	if err != nil {
 		return nil, unreadable(&m, err)
 	}
+	registry, err := s.planRegistry(ctx, img, &m, r.Registry, p)
+	if err != nil {
+		return nil, err
+	}
 	if r.DryRun || len(p.Errors) > 0 {
 		return p, nil
 	}
@@ -56,6 +60,9 @@ func (s *Service) Create(ctx context.Context, r *mirrorapi.Create) (*mirrorapi.P
 		cmd.Mirror.Cluster = "" // the preflight check has found that it lists all
 	}
 	if err := s.propose(ctx, cmd); err != nil {
+		return nil, err
+	}
+	if err := s.attachRegistry(ctx, registry); err != nil {
 		return nil, err
 	}
 	s.Log.Info("mirror created", "mirror", m.Name, "source", m.Source.Addresses, "topics", len(p.Topics))
@@ -209,7 +216,7 @@ func (s *Service) checkCatalog(img *image.Image, m *image.Mirror, c *source.Cata
 		f.warnf("topics have up to %d replicas at the source, but will have %d here", sourceReplicas, replicas)
 	}
 	if found["_schemas"] {
-		f.warnf(`topic "_schemas" is copied as data: to serve its schemas from here, use duolog schema import URL`)
+		f.warnf(`topic "_schemas" is copied as data: to serve its schemas from here, give the mirror --schema-registry`)
 	}
 	if !m.KeepBrokerNames {
 		if names := unknownBrokers(img, c); len(names) > 0 {

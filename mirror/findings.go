@@ -25,6 +25,7 @@ var checks = []func(*manager, context.Context, *comparison){
 	(*manager).checkRouting,
 	(*manager).checkGroups,
 	(*manager).checkAccess,
+	(*manager).checkRegistry,
 }
 
 // sourceFinding is the name of the only finding of a round that has not reached the source.
@@ -38,6 +39,7 @@ type comparison struct {
 	progress map[message.Queue]*progress
 	// switching is set if the round switches the promoting topics, unless a check adds a finding about them.
 	switching bool
+	requested bool // a verification waits for the round
 
 	topics   []*comparedTopic // by name
 	groups   []*groupCopy

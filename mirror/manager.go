@@ -34,16 +34,17 @@ type observation struct {
 	LastContact time.Time `json:"lastContact"`
 	// Ends holds the source's last known end offsets by topic id, in the order of MirrorTopic.Partitions; -1 is
 	// unknown.
-	Ends     map[string][]int64  `json:"ends"`
-	Groups   []mirrorapi.Group   `json:"groups"`
-	Pending  *mirrorapi.Pending  `json:"pending"`
-	Problems []string            `json:"problems"`
-	Warnings []string            `json:"warnings"`
-	Waiting  []string            `json:"waiting"`
-	Findings []mirrorapi.Finding `json:"findings,omitempty"`
-	Deleted  map[string]bool     `json:"deleted,omitempty"` // the ids of the topics that the source has deleted
-	Round    uint64              `json:"round,omitempty"`   // counts the rounds of the manager
-	Began    time.Time           `json:"began,omitzero"`    // of the round
+	Ends     map[string][]int64        `json:"ends"`
+	Groups   []mirrorapi.Group         `json:"groups"`
+	Registry *mirrorapi.RegistryStatus `json:"registry,omitempty"`
+	Pending  *mirrorapi.Pending        `json:"pending"`
+	Problems []string                  `json:"problems"`
+	Warnings []string                  `json:"warnings"`
+	Waiting  []string                  `json:"waiting"`
+	Findings []mirrorapi.Finding       `json:"findings,omitempty"`
+	Deleted  map[string]bool           `json:"deleted,omitempty"` // the ids of the topics that the source has deleted
+	Round    uint64                    `json:"round,omitempty"`   // counts the rounds of the manager
+	Began    time.Time                 `json:"began,omitzero"`    // of the round
 
 	skipped []mirrorapi.SkippedTopic
 }
@@ -55,6 +56,7 @@ type manager struct {
 	source source.Source
 
 	activity     map[image.UUID]activity
+	registry     *registryFollower
 	accessCopied time.Time
 	access       accessResult // of the last copy of ACLs and quotas
 	memory       memory
@@ -131,10 +133,13 @@ func (g *manager) observed() observation {
 func (s *Service) manage(ctx context.Context, m *image.Mirror) {
 	g := &manager{Service: s, name: m.Name, wake: make(chan struct{}, 1), published: make(chan struct{})}
 	g.seen.Waiting = []string{"the source has not been contacted yet"}
+	g.registry = newRegistryFollower()
 	s.managers.Store(m.ID, g)
 	defer s.managers.CompareAndDelete(m.ID, g)
 	completion := start(ctx, g.completePromotions) // separately, because a failover must not wait for the source
 	defer completion.stop()
+	schemas := start(ctx, g.followRegistry)
+	defer schemas.stop()
 	defer g.close()
 	// The second round comes early, because the copiers start at the same time as the first.
 	for interval := promotionInterval; ctx.Err() == nil; interval = roundInterval {
@@ -189,7 +194,7 @@ func (g *manager) round(ctx context.Context, m *image.Mirror) {
 	seen.Round, g.requested = g.begun, false
 	g.mu.Unlock()
 	seen.Began = g.Now()
-	c := &comparison{img: g.Image(), mirror: m}
+	c := &comparison{img: g.Image(), mirror: m, requested: requested}
 	if err := g.follow(ctx, c, &seen, requested); err != nil {
 		c.addUnavailable(err)
 		seen.Findings, seen.Waiting = c.findings, []string{c.findings[0].String()}
@@ -199,6 +204,7 @@ func (g *manager) round(ctx context.Context, m *image.Mirror) {
 	if ctx.Err() != nil {
 		return
 	}
+	seen.Registry = g.registryStatus()
 	seen.Problems = clipped(append(c.problems, g.access.problems...))
 	img := g.Image()
 	seen.Findings = markAccepted(seen.Findings, g.acceptances())

@@ -11,6 +11,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -34,6 +35,7 @@ type Config struct {
 	NewID func() image.UUID
 	// MaxMessageBytes returns the upper bound of a topic's max.message.bytes.
 	MaxMessageBytes func() int32
+	Schemas         SchemaRegistry
 }
 
 // Service runs a node's part of all mirrors, and serves the requests of administrators. It is safe for concurrent use.
@@ -50,6 +52,9 @@ type Service struct {
 	recordsCalls     *rpc.Method[recordsPosition, recordsResponse]
 	defaultsCalls    *rpc.Method[struct{}, map[string]string]
 
+	schemaFetches *semaphore.Weighted
+	schemasBack   atomic.Pointer[schemasBack]
+
 	readers  sync.Map // message.Queue → *partition that is being read
 	managers sync.Map // mirror id → *manager
 }
@@ -64,6 +69,8 @@ func New(c Config) *Service {
 	s.verifyCalls = rpc.Provide(c.Calls, "mirror verify", s.serveVerify).Bulk()
 	s.recordsCalls = rpc.Provide(c.Calls, "mirror records", s.serveRecords)
 	s.defaultsCalls = rpc.Provide(c.Calls, "mirror defaults", s.serveDefaults)
+	s.schemaFetches = semaphore.NewWeighted(maxSchemaFetches)
+	s.Schemas.SetFetcher(s.fetchSchema)
 	s.registerMetrics()
 	s.Go(s.watchShards)
 	return s

@@ -132,6 +132,7 @@ func (s *Service) report(
 		Selection: mirrorapi.Selection{Topics: m.Topics, Pattern: m.Pattern}, Exclude: m.Exclude, Cluster: m.Cluster,
 		Topics: []mirrorapi.Topic{}, Groups: append([]mirrorapi.Group{}, seen.Groups...), Pending: seen.Pending,
 		Warnings: clipped(seen.Warnings), Waiting: clipped(seen.Waiting), Findings: []mirrorapi.Finding{},
+		Registry: seen.Registry,
 	}
 	f := remarks{problems: slices.Concat(seen.Problems, problems)}
 	for _, found := range open(seen.Findings, selector(nil, true)) {

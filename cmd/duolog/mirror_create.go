@@ -23,6 +23,7 @@ func addSourceFlags(flags *pflag.FlagSet) {
 	flags.String("from-kafka", "", "bootstrap servers of a Kafka or duolog source: a:9092,b:9092")
 	flags.String("from-rocketmq", "", "name servers of a RocketMQ or duolog source: a:9876,b:9876")
 	flags.String("throttle", "", "maximum bytes per second for the whole cluster, such as 50MiB; 0 is unlimited")
+	addMirrorRegistryFlags(flags)
 	security := pflag.NewFlagSet("", pflag.ContinueOnError)
 	addSecurityOptions(security)
 	security.VisitAll(func(f *pflag.Flag) {
@@ -125,6 +126,9 @@ encrypted, which requires rocketmq.password.key.file on all nodes. For RocketMQ,
 				return errNoSource
 			}
 			r.Name, r.Source = args[0], *source
+			if r.Registry, err = mirrorRegistryOf(cmd); err != nil {
+				return err
+			}
 			if rate, err := throttleOf(cmd); err != nil {
 				return err
 			} else if rate != nil {
@@ -167,6 +171,7 @@ func printPreflight(w writer, name string, p *mirrorapi.Preflight) error {
 	fmt.Fprintf(w, "\ngroups: %s\n", text.Printable(orDash(strings.Join(p.Groups, ", "))))
 	fmt.Fprintf(w, "ACLs: %d, quotas: %d\n", p.ACLs, p.Quotas)
 	printPending(w, p.Pending)
+	printMirrorRegistry(w, p.Registry)
 	printSkipped(w, p.Skipped)
 	printLabeled(w, "warning", p.Warnings)
 	printLabeled(w, "error", p.Errors)
@@ -194,6 +199,9 @@ credentials of its source. The source flags replace all previous ones, so repeat
 				r.Cluster = &cluster
 			}
 			if r.Source, err = sourceOf(cmd); err != nil {
+				return err
+			}
+			if r.Registry, err = mirrorRegistryOf(cmd); err != nil {
 				return err
 			}
 			if r.BytesPerSecond, err = throttleOf(cmd); err != nil {

@@ -147,6 +147,7 @@ func printMirror(w writer, s *mirrorapi.Status) error {
 		}
 	}
 	printPending(w, s.Pending)
+	printMirrorRegistry(w, s.Registry)
 	printLabeled(w, "warning", s.Warnings)
 	printLabeled(w, "problem", s.Problems)
 	printLabeled(w, "a promotion waits",

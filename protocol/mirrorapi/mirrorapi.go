@@ -46,6 +46,8 @@ func (s *Selection) All() bool { return len(s.Topics) == 0 && s.Pattern == "" }
 type Create struct {
 	Name   string `json:"name"`
 	Source Source `json:"source"`
+	// Registry is the source's schema registry, if that is copied too.
+	Registry *Registry `json:"registry,omitempty"`
 	Selection
 	Exclude         string `json:"exclude,omitempty"`
 	BytesPerSecond  int64  `json:"bytesPerSecond,omitempty"`
@@ -60,13 +62,14 @@ type Create struct {
 // Preflight lists what a mirror would copy.
 type Preflight struct {
 	// Created is false after a dry run, and if there are errors.
-	Created bool           `json:"created"`
-	Topics  []PlannedTopic `json:"topics"`
-	Skipped []SkippedTopic `json:"skipped"`
-	Groups  []string       `json:"groups"`
-	ACLs    int            `json:"acls"`
-	Quotas  int            `json:"quotas"`
-	Pending *Pending       `json:"pending,omitempty"`
+	Created  bool            `json:"created"`
+	Topics   []PlannedTopic  `json:"topics"`
+	Skipped  []SkippedTopic  `json:"skipped"`
+	Groups   []string        `json:"groups"`
+	ACLs     int             `json:"acls"`
+	Quotas   int             `json:"quotas"`
+	Pending  *Pending        `json:"pending,omitempty"`
+	Registry *RegistryStatus `json:"registry,omitempty"`
 	// Errors prevent the mirror. Warnings name the parts of the source that are not copied, or that behave differently.
 	Errors   []string `json:"errors"`
 	Warnings []string `json:"warnings"`
@@ -104,10 +107,11 @@ type Alter struct {
 	Action string `json:"action"`
 	Selection
 	// For Update. Source replaces all connection settings.
-	Source         *Source `json:"source,omitempty"`
-	BytesPerSecond *int64  `json:"bytesPerSecond,omitempty"`
-	Exclude        *string `json:"exclude,omitempty"`
-	Cluster        *string `json:"cluster,omitempty"`
+	Source         *Source   `json:"source,omitempty"`
+	Registry       *Registry `json:"registry,omitempty"`
+	BytesPerSecond *int64    `json:"bytesPerSecond,omitempty"`
+	Exclude        *string   `json:"exclude,omitempty"`
+	Cluster        *string   `json:"cluster,omitempty"`
 	// Findings names the findings of Accept and Revoke, and those that Promote and Delete accept first; see
 	// MatchesFinding.
 	Findings []string `json:"findings,omitempty"`
@@ -176,7 +180,8 @@ type Status struct {
 	Pending   *Pending  `json:"pending,omitempty"`
 	Warnings  []string  `json:"warnings"`
 	// Findings holds the findings about the selected topics that are not accepted, as of the latest comparison.
-	Findings []Finding `json:"findings"`
+	Findings []Finding       `json:"findings"`
+	Registry *RegistryStatus `json:"registry,omitempty"`
 	// Waiting lists what a promotion is waiting for, or would be.
 	Waiting []string `json:"waiting"`
 }
