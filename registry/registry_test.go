@@ -16,7 +16,6 @@ import (
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/kraft/quota"
-	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/service"
 	"github.com/duolog/duolog/service/access"
 	"github.com/duolog/duolog/service/env"
@@ -52,10 +51,9 @@ func newNode(t *testing.T, level int32) *node {
 	return n
 }
 
-func (*node) ID() image.NodeID                              { return 1 }
-func (*node) Barrier(context.Context) error                 { return nil }
-func (*node) Changed(uint64) <-chan struct{}                { return nil }
-func (*node) Store(image.ShardID) (*rocketcore.Store, bool) { return nil, false }
+func (*node) ID() image.NodeID               { return 1 }
+func (*node) Barrier(context.Context) error  { return nil }
+func (*node) Changed(uint64) <-chan struct{} { return nil }
 
 func (n *node) Image() *image.Image {
 	n.mu.Lock()

@@ -204,7 +204,7 @@ func TestMirroredRegistry(t *testing.T) {
 	})
 	source.play(sourceContent...)
 	source.play(step{register("s", `"string"`), ok})
-	const refused = `42205.*mirror \\"old\\"`
+	const rejected = `42205.*mirror \\"old\\"`
 	n.play([]step{
 		{"GET /schemas/ids/2/schema?format=resolved", `KG`},
 		{"GET /schemas/guids/095d71cf-1255-6b9d-5e33-0ad575b3df5d", `string`},
@@ -212,8 +212,8 @@ func TestMirroredRegistry(t *testing.T) {
 		{"GET /schemas/ids/99", `40403`},
 		{"GET /mode", `READONLY`},
 		{register("s", `"string"`), `"id":4,`},
-		{register("s", `"bytes"`), refused}, {"DELETE /subjects/s", refused}, {`PUT /mode {"mode":"IMPORT"}`, refused},
-		{`PUT /config {"compatibility":"NONE"}`, refused}, {`POST /sync {"subject":"s","settings":{}}`, refused},
+		{register("s", `"bytes"`), rejected}, {"DELETE /subjects/s", rejected}, {`PUT /mode {"mode":"IMPORT"}`, rejected},
+		{`PUT /config {"compatibility":"NONE"}`, rejected}, {`POST /sync {"subject":"s","settings":{}}`, rejected},
 	}...)
 	source.intercept = func(string) int { return http.StatusServiceUnavailable }
 	n.play(step{"GET /schemas/ids/99", `^500 .*50003`})

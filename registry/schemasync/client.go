@@ -68,7 +68,7 @@ func hasStatus(err error, statuses ...int) bool {
 
 func isNotFound(err error) bool { return hasStatus(err, http.StatusNotFound) }
 
-// isRejection reports whether a registry has refused one change, and may accept others.
+// isRejection reports whether a registry has rejected one change, and may accept others.
 func isRejection(err error) bool {
 	return hasStatus(err, http.StatusBadRequest, http.StatusNotFound, http.StatusConflict,
 		http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity)

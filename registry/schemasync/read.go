@@ -66,9 +66,9 @@ func isForbidden(err error) bool { return hasStatus(err, http.StatusForbidden) }
 func (c *Client) readEntries(ctx context.Context, previous *Snapshot) (*Snapshot, error) {
 	var entries []Entry
 	err := c.get(ctx, "/sync?state="+url.QueryEscape(previous.state), &entries)
-	refusal, refused := errors.AsType[*Error](err)
+	rejection, rejected := errors.AsType[*Error](err)
 	switch {
-	case refused && refusal.Status <= http.StatusNotImplemented && refusal.Status != http.StatusInternalServerError,
+	case rejected && rejection.Status <= http.StatusNotImplemented && rejection.Status != http.StatusInternalServerError,
 		errors.Is(err, errUnexpected) && !errors.Is(err, io.ErrUnexpectedEOF):
 		return nil, nil
 	case err != nil || len(entries) == 0 || entries[0].State == "":

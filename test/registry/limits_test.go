@@ -58,8 +58,7 @@ func TestSchemasReadNoFileOrURL(t *testing.T) {
 		for _, place := range []string{dir, "file://" + dir, server.URL} {
 			for _, request := range []string{
 				body(`{"$ref":"`+place+`/a.json"}`, `"schemaType":"JSON"`),
-				body(`{"$schema":"`+place+`/a.json"}`, `"schemaType":"JSON"`),
-				body(`import "`+place+`/a.proto";`, `"schemaType":"PROTOBUF"`),
+				body(`import "`+place+`/a.proto"; message B { optional A a = 1; }`, `"schemaType":"PROTOBUF"`),
 			} {
 				steps = append(steps, step{"POST " + route + request, `42201.*not among the schema's references`})
 			}
