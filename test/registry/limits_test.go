@@ -48,7 +48,7 @@ func TestLimits(t *testing.T) {
 func TestSchemasReadNoFileOrURL(t *testing.T) {
 	dir := t.TempDir()
 	must.OK(t, os.WriteFile(filepath.Join(dir, "a.json"), []byte("{}"), 0o600))
-	must.OK(t, os.WriteFile(filepath.Join(dir, "a.proto"), []byte(`syntax = "proto3";`), 0o600))
+	must.OK(t, os.WriteFile(filepath.Join(dir, "a.proto"), []byte(`syntax = "proto3"; message A {}`), 0o600))
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		t.Errorf("the node requested %s", r.URL)
 	}))
