@@ -294,7 +294,15 @@ func (s *Store) isDue(v *view, u *uncompacted, p *RetentionPolicy, now int64, d 
 			return true, nil
 		}
 	}
-	return s.hasOldTombstones(v, now, p.Compact.DeleteRetention.Milliseconds()), nil
+	return s.hasOldTombstones(v, now, p.Compact.DeleteRetention.Milliseconds()) || s.hasTrimmedFile(v, now), nil
+}
+
+// hasTrimmedFile reports whether a compacted file must be rewritten to erase the records below the queue's start.
+func (s *Store) hasTrimmedFile(v *view, now int64) bool {
+	delay := s.options.EraseDelay.Milliseconds()
+	return delay > 0 && v.logged > v.start && slices.ContainsFunc(v.files.Parts(v.id), func(p compacted.Part) bool {
+		return p.From < int64(v.start) && int64(v.start) < p.To && p.Made <= now-delay/2
+	})
 }
 
 // backlog measures the part of a queue below an offset that was never compacted.

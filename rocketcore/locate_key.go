@@ -54,7 +54,7 @@ func (m *Match) Position() message.Position {
 // the parts of the KEYS header, and the UNIQ_KEY header, so it finds records of both protocols. It covers every entry
 // applied on this replica at the time of the call, and waits until their keys are indexed or ctx is done.
 //
-// Errors: ctx's error, ErrClosed, ErrFailed, and ErrCorrupt or ErrRemote if the only candidates are unreadable.
+// Errors: ctx's error, ErrClosed, ErrFailed, and ErrCorrupt or ErrRemote if a candidate is unreadable.
 func (s *Store) FindByKey(ctx context.Context, topic message.TopicID, key string, o FindOptions) ([]Match, error) {
 	return s.find(ctx, topic, key, false, o)
 }
@@ -102,7 +102,7 @@ func (s *Store) find(
 		if !same {
 			continue // a snapshot replaced the log meanwhile
 		}
-		if err == nil && len(f.found) == 0 {
+		if err == nil && (!unique || len(f.found) == 0) {
 			err = f.corruption
 		}
 		if err != nil {

@@ -9,7 +9,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/duolog/duolog/internal/objectstore"
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/internal/tiered"
@@ -24,7 +23,7 @@ func (s *Store) eachRemote(
 ) error {
 	cache, err := s.remoteCache()
 	if err != nil {
-		return fromRemote(ctx, v.key, err)
+		return s.fromRemote(ctx, queueID(v.key), r, err)
 	}
 	blocks, err := cache.Table(ctx, r, nil)
 	for i := blockAt(blocks, v.start); i < len(blocks) && err == nil; i++ {
@@ -42,7 +41,7 @@ func (s *Store) eachRemote(
 			}
 		}
 	}
-	return fromRemote(ctx, v.key, err)
+	return s.fromRemote(ctx, queueID(v.key), r, err)
 }
 
 // offsetInRemote finds the first evicted record with a timestamp at or after timeMs.
@@ -169,7 +168,7 @@ func (s *Store) lookupRemote(ctx context.Context, p message.Position, origins bo
 			return f, ordinal, nil
 		}
 		if !errors.Is(err, ErrNotFound) {
-			if failed = err; !errors.Is(err, tiered.ErrCorrupt) && !errors.Is(err, objectstore.ErrNotFound) {
+			if failed = err; !tiered.IsDamage(err) {
 				break // other objects would fail too
 			}
 		}
@@ -199,7 +198,7 @@ func (s *Store) lookupInQueue(
 				m, err = cache.MatchPosition(ctx, r, p)
 			}
 			if err != nil {
-				return f, 0, fromRemote(ctx, v.key, err)
+				return f, 0, s.fromRemote(ctx, queueID(v.key), r, err)
 			}
 			if !m.In(int(r.Slot)) {
 				continue
@@ -260,8 +259,8 @@ type keyedRange struct {
 	match tiered.Match
 }
 
-// findInRemote searches the evicted records of the topic, newest range first. A failure matters only if the search
-// finds nothing.
+// findInRemote searches the evicted records of the topic, newest range first. It fails if it cannot read a range,
+// because the result would be incomplete.
 func (f *finder) findInRemote() error {
 	ranges, err := f.remoteRanges()
 	if err != nil || len(ranges) == 0 || len(f.found) == f.options.Max || f.unique && len(f.found) > 0 {
@@ -277,7 +276,7 @@ func (f *finder) findInRemote() error {
 		for i := range part {
 			g.Go(func() (err error) {
 				part[i].match, err = cache.MatchKey(f.ctx, part[i].Range, f.key)
-				return err
+				return f.store.fromRemote(f.ctx, f.store.queueName(part[i].view.key), part[i].Range, err)
 			})
 		}
 		err = g.Wait()
@@ -294,8 +293,10 @@ func (f *finder) findInRemote() error {
 	if err != nil && !errors.Is(err, ErrRemote) {
 		err = fmt.Errorf("%w: %w", ErrRemote, err)
 	}
-	f.pass(err)
-	return f.ctx.Err()
+	if f.unique && len(f.found) > 0 { // the message was found
+		err = nil
+	}
+	return cmp.Or(f.ctx.Err(), err)
 }
 
 // remoteRanges lists the topic's evicted ranges that have keys and overlap the search's time range, newest first.
@@ -328,6 +329,7 @@ func (f *finder) remoteRange(r *keyedRange) (more bool, err error) {
 		return true, nil
 	}
 	blocks, err := f.store.cfg.Tier.cache.Table(f.ctx, r.Range, nil)
+	err = f.store.fromRemote(f.ctx, f.store.queueName(r.view.key), r.Range, err)
 	l := loader{store: f.store, view: r.view}
 	for i := len(blocks) - 1; i >= 0 && err == nil && blocks[i].LastTime >= f.options.Begin; i-- {
 		if !r.match.In(i) {

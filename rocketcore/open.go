@@ -9,6 +9,7 @@ import (
 	"path"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/semaphore"
 
@@ -85,6 +86,8 @@ type Store struct {
 	timers        timers
 	compaction    compaction
 	tiering       tiering
+	checks        objectChecks
+	erasure       erasure
 	keys          *keyindex.Index
 	reclaimer     *reclaim.Reclaimer
 	retaining     sync.Mutex // held during a round of retention
@@ -125,6 +128,8 @@ func newStore(cfg Config) *Store {
 	s.timers.init(cfg.Options.TimerWheel)
 	s.compaction.init(cfg.Cleaner)
 	s.tiering.wake, s.tiering.uploading = notify.NewSignal(), map[string]uint64{}
+	s.tiering.verified = map[string]time.Time{}
+	s.checks.init()
 	if cfg.Tier.Tier != nil {
 		s.machine.uploads = uploadFeed{wake: s.tiering.wake, every: cfg.Tier.options.ObjectBytes / 2}
 	}
@@ -174,6 +179,10 @@ func (s *Store) open() error {
 	s.task(s.flushDeferred)
 	if s.cfg.Tier.Tier != nil {
 		s.task(func() { s.Lead(s.ctx, s.runUploads) })
+		s.task(s.checkLoop)
+	}
+	if s.options.EraseDelay > 0 {
+		s.task(s.eraseLoop)
 	}
 	s.task(func() { s.Lead(s.ctx, s.runTimers) })
 	return nil

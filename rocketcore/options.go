@@ -42,6 +42,9 @@ type Options struct {
 	// RetentionInterval is the time between a leader's retention rounds. Default 5 minutes (Kafka's
 	// log.retention.check.interval.ms). If negative, retention runs only on request.
 	RetentionInterval time.Duration
+	// EraseDelay is the time within which deleted records leave the disk. If it is not positive, they stay until their
+	// space is worth freeing.
+	EraseDelay time.Duration
 	// ProducerExpiry is the idle time after which an idempotent producer expires. Default 24 h (Kafka's
 	// producer.id.expiration.ms).
 	ProducerExpiry time.Duration

@@ -32,12 +32,25 @@ func (s *Store) remoteCache() (*tiered.Cache, error) {
 	return s.cfg.Tier.cache, nil
 }
 
-// fromRemote wraps an error of the object store in ErrRemote.
-func fromRemote(ctx context.Context, q message.Queue, err error) error {
+// fromRemote wraps an error in reading a range in ErrRemote, and has a damaged object verified. queue is its name.
+func (s *Store) fromRemote(ctx context.Context, queue string, r *tiered.Range, err error) error {
 	if err == nil || errors.Is(err, ErrLoading) || ctx.Err() != nil {
 		return err
 	}
-	return fmt.Errorf("%w of queue %s: %w", ErrRemote, q, err)
+	if tiered.IsDamage(err) {
+		s.checks.suspect(r.Object)
+	}
+	return fmt.Errorf("%w of %s, offsets %d to %d: %w", ErrRemote, queue, r.From, r.To-1, err)
+}
+
+// queueID names a queue without its topic's name, which the caller of a lookup may not be allowed to see.
+func queueID(q message.Queue) string { return "queue " + q.String() }
+
+func (s *Store) queueName(q message.Queue) string {
+	if s.cfg.Tier.Describe == nil {
+		return queueID(q)
+	}
+	return s.cfg.Tier.Describe(q)
 }
 
 // remoteRead is the state of one Read of evicted records.
@@ -64,7 +77,10 @@ func (s *Store) readRemote(ctx context.Context, v *view, from message.Offset, o 
 	memory.found, result.Batches, result.Next, result.Aborted = r.found, r.found, r.next, r.aborted
 	if err != nil && r.next == from { // otherwise the next read reports the error
 		result.Release()
-		return fromRemote(ctx, v.key, err)
+		if errors.Is(err, ErrLoading) {
+			return err
+		}
+		return s.fromRemote(ctx, s.queueName(v.key), v.rangeAt(from), err)
 	}
 	return nil
 }

@@ -68,7 +68,7 @@ func (s *Store) trimExpired(ctx context.Context) error {
 	if s.cfg.Retention == nil || !s.log.IsLeader() {
 		return nil
 	}
-	return errors.Join(s.retainQueues(ctx), s.retainTiers(ctx))
+	return errors.Join(s.retainQueues(ctx), s.discardRemote(ctx))
 }
 
 // keeps returns a queue's local retention time and size. 0 means unlimited.
@@ -336,10 +336,15 @@ func (s *Store) Dropped() int64 {
 			closed += g.Bytes
 		}
 	}
+	return max(closed-s.retainedBytes(), 0)
+}
+
+// retainedBytes returns the size of the batches that queues need from the log.
+func (s *Store) retainedBytes() (sum int64) {
 	s.machine.mu.RLock()
 	defer s.machine.mu.RUnlock()
 	for _, q := range s.machine.state.Queues.All() {
-		closed -= q.Bytes - max(q.Trimmed, q.Compacted.Before, q.Evicted.Before)
+		sum += q.Bytes - max(q.Trimmed, q.Compacted.Before, q.Evicted.Before)
 	}
-	return max(closed, 0)
+	return sum
 }

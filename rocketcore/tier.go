@@ -32,17 +32,20 @@ type TierOptions struct {
 	Interval time.Duration
 	// MaxWait is how long records wait for an object to fill. Default 10 minutes.
 	MaxWait time.Duration
-	Metrics *metrics.Registry // may be nil
+	// ScrubInterval is the time in which each object is verified once. If it is not positive, there is no scrub.
+	ScrubInterval time.Duration
+	Metrics       *metrics.Registry // may be nil
 }
 
 // Tier holds the resources of tiered storage that the shards of a node share.
 type Tier struct {
-	options TierOptions
-	cache   *tiered.Cache
-	uploads *semaphore.Weighted
-	buffers sync.Pool // of *[]byte, each for one object
+	options  TierOptions
+	cache    *tiered.Cache
+	uploads  *semaphore.Weighted
+	rewrites *semaphore.Weighted // lets rewriting take only one of the uploads
+	buffers  sync.Pool           // of *[]byte, each for one object
 
-	uploaded, failures metrics.Counter
+	uploaded, failures, damaged, rewritten metrics.Counter
 }
 
 // NewTier returns a Tier to pass to a node's shards as Config.Tier. It must be closed after them.
@@ -55,6 +58,11 @@ func NewTier(o TierOptions) *Tier {
 		uploads:  semaphore.NewWeighted(int64(o.Uploads)),
 		uploaded: o.Metrics.Counter("duolog_remote_uploads_total", "Objects that were uploaded and recorded."),
 		failures: o.Metrics.Counter("duolog_remote_upload_failures_total", "Upload rounds that failed."),
+		rewrites: semaphore.NewWeighted(1),
+		damaged: o.Metrics.Counter("duolog_remote_damaged_objects_total",
+			"Needed objects that were found missing or corrupt."),
+		rewritten: o.Metrics.Counter("duolog_remote_rewritten_bytes_total",
+			"Bytes that were uploaded again, to repair an object or to erase its deleted records."),
 	}
 }
 
@@ -72,6 +80,10 @@ type TierConfig struct {
 	// Confirm waits until Config.Retention reflects every change that was committed before the call. It precedes the
 	// deletion of remote data by TierOff, and may be nil.
 	Confirm func(context.Context) error
+	// Rewrites reports whether all replicas support the replacement of ranges. nil means true.
+	Rewrites func() bool
+	// Describe names a queue in the errors of reads. It may be nil.
+	Describe func(message.Queue) string
 }
 
 // TierMode selects whether a queue uses tiered storage.
@@ -95,6 +107,8 @@ type TierPolicy struct {
 	// that is positive (remote.copy.lag.ms and .bytes).
 	CopyLag      time.Duration
 	CopyLagBytes int64
+	// Moving indicates that another shard may be adopting the queue's ranges.
+	Moving bool
 }
 
 // tiering is the leader's upload state.
@@ -102,6 +116,8 @@ type tiering struct {
 	wake notify.Signal // starts a round
 	// round is held during a round.
 	round sync.Mutex
+	// verified holds the times at which objects were read back before an eviction. round guards it.
+	verified map[string]time.Time
 
 	mu sync.Mutex
 	// uploading holds the objects, with their terms, that are not recorded but still may be.
@@ -145,14 +161,19 @@ type TierStatus struct {
 	Lag time.Duration
 	// Failure is the error of the last round, or empty if it succeeded.
 	Failure string
+	// CheckFailures holds the errors of the tasks "evict", "verify" and "rewrite" whose last round failed.
+	CheckFailures map[string]string
 }
 
 // TierStatus returns the state of the shard's uploads.
 func (s *Store) TierStatus() TierStatus {
+	s.checks.mu.Lock()
+	status := TierStatus{CheckFailures: maps.Clone(s.checks.failures)}
+	s.checks.mu.Unlock()
 	t := &s.tiering
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	status := TierStatus{Failure: t.failure}
+	status.Failure = t.failure
 	if t.due > 0 {
 		status.Lag = time.Duration(max(s.Now()-t.due, 0)) * time.Millisecond
 	}

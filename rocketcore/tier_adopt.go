@@ -24,6 +24,30 @@ func (s *Store) TieredRanges(q message.Queue) (ranges []TieredRange, err error) 
 	return ranges, err
 }
 
+// VerifiedRanges returns the leading ranges of a queue that another shard can adopt without losing a good copy: those
+// that are evicted, and those that are intact in the store. It verifies about one object's worth of them.
+func (s *Store) VerifiedRanges(ctx context.Context, q message.Queue, ranges []TieredRange) []TieredRange {
+	v, err := s.machine.view(q)
+	if err != nil {
+		return nil
+	}
+	downloaded := int64(0)
+	for i, r := range ranges {
+		if r.To <= v.evicted.Until {
+			continue
+		}
+		if s.cfg.Tier.Tier == nil || s.cfg.Tier.Prefix() == "" || downloaded >= s.cfg.Tier.options.ObjectBytes {
+			return ranges[:i]
+		}
+		damage, err := s.findDamage(ctx, []tiered.Placed{{Queue: q, Range: r}})
+		if err != nil || len(damage) > 0 {
+			return ranges[:i]
+		}
+		downloaded += r.StoredBytes()
+	}
+	return ranges
+}
+
 // AdoptRanges makes another shard's TieredRanges the content of a queue without local records, from offset start on.
 // The queue then ends where the last range does. No data is copied: the objects are kept as long as any shard names
 // them. The call can be repeated. Errors: ErrUnknownQueue, ErrOffsetOutOfRange if the ranges do not continue the queue,

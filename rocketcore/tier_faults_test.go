@@ -49,7 +49,8 @@ func TestFailedUploadIsRepeatedUnderNewName(t *testing.T) {
 				}
 				bubble.Sleep(30 * time.Second) // no further append prompts the retry
 				w.bucket.Land()
-				if tiers := w.tiers(s, q); tiers.LocalStart != 100 || s.TierStatus() != (TierStatus{}) {
+				if tiers := w.tiers(s, q); tiers.LocalStart != 100 ||
+					s.TierStatus().Failure != "" || s.TierStatus().Lag != 0 {
 					w.Errorf("after the outage: %+v, %+v", tiers, s.TierStatus())
 				}
 				w.wantRecords(s, q, want)
@@ -285,9 +286,9 @@ func TestReadAheadHidesLatency(t *testing.T) {
 		w.offload(s)
 		const latency = 30 * time.Millisecond
 		w.fail("get", objectstore.Behavior{Delay: latency})
-		began := time.Now()
+		began, verifications := time.Now(), w.bucket.Requests("get")
 		w.wantRecords(s, q, want)
-		requests := w.bucket.Requests("get")
+		requests := w.bucket.Requests("get") - verifications
 		if rounds := int(time.Since(began) / latency); rounds > 45 || requests > 260 {
 			w.Errorf("%d requests took %d round trips", requests, rounds)
 		}

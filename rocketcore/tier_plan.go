@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"math/bits"
 	"slices"
 	"time"
 
@@ -37,26 +35,24 @@ type pendingRange struct {
 
 // uploadPlan is the work of one round.
 type uploadPlan struct {
-	// classes holds the ranges to upload by retention class, so that one range does not keep an expired object alive.
-	// In each class, the ranges that are due come first.
+	// classes holds the ranges to upload by uploadClass. In each class, the ranges that are due come first.
 	classes [][]pendingRange
 	now     int64
 	due     int64 // the earliest due time that has passed, or 0
 }
 
-// retentionClass is equal for policies whose retention times differ by less than a factor of two.
-func retentionClass(p *RetentionPolicy) int {
-	class := 2 * bits.Len64(uint64(max(p.MaxAge, 0)/time.Second))
-	if p.MaxBytes > 0 {
-		class++
-	}
-	return class
+// uploadClass is equal for ranges that expire at about the same time, so that expiry rarely causes a rewrite. Small
+// ranges are apart, because their records may have waited much longer.
+type uploadClass struct {
+	maxAge       time.Duration
+	sized, small bool
 }
 
 // planUploads finds the pending ranges of all queues. An error of one queue does not affect the others.
 func (s *Store) planUploads(ctx context.Context) (plan uploadPlan, failed error) {
 	plan.now = s.Now()
-	classes := map[int][]pendingRange{}
+	classes := map[uploadClass][]pendingRange{}
+	var order []uploadClass
 	for _, k := range s.machine.queueKeys() {
 		policy := s.cfg.Retention(k)
 		if policy.Tier.Mode != TierOn || policy.Compact != nil {
@@ -71,11 +67,15 @@ func (s *Store) planUploads(ctx context.Context) (plan uploadPlan, failed error)
 		case err != nil && !errors.Is(err, ErrUnknownQueue):
 			failed = cmp.Or(failed, fmt.Errorf("check queue %s for upload: %w", k, err))
 		case err == nil && p.from < p.to && (p.early || p.due <= plan.now):
-			class := retentionClass(&policy)
+			small := p.bytes < s.cfg.Tier.options.ObjectBytes/smallShare
+			class := uploadClass{maxAge: policy.MaxAge, sized: policy.MaxBytes > 0, small: small}
+			if classes[class] == nil {
+				order = append(order, class)
+			}
 			classes[class] = append(classes[class], p)
 		}
 	}
-	for _, class := range slices.Sorted(maps.Keys(classes)) {
+	for _, class := range order {
 		ranges := classes[class]
 		slices.SortFunc(ranges, func(a, b pendingRange) int {
 			return cmp.Or(cmp.Compare(a.due, b.due), a.key.Compare(b.key))

@@ -1,9 +1,7 @@
 package rocketcore
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sort"
@@ -13,48 +11,17 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Retention decides from the replicated state alone, so it never waits for the object store.
+// Total retention decides from the replicated state alone, so it never waits for the object store.
 
-// retainTiers, on the leader, applies local retention, and discards the remote data of queues with TierOff.
-func (s *Store) retainTiers(ctx context.Context) (failed error) {
-	var evictions []state.NewStart
-	var disabled []message.Queue
-	now := s.Now()
+// discardRemote, on the leader, removes the remote parts of the queues that have TierOff once the policies are
+// confirmed.
+func (s *Store) discardRemote(ctx context.Context) error {
+	var queues []message.Queue
 	for _, remote := range s.machine.remotes() {
-		policy := s.cfg.Retention(remote.Key).Tier
-		if policy.Mode == TierOff {
-			disabled = append(disabled, remote.Key)
-		}
-		if policy.Mode != TierOn || s.cfg.Tier.Tier == nil { // without the store, evicted records are unreadable
-			continue
-		}
-		e := state.NewStart{Queue: remote.Key}
-		err := s.withView(remote.Key, func(whole *view) error {
-			v := whole.local()
-			to, err := s.olderThan(ctx, v, now, policy.LocalAge, policy.LocalBytes)
-			if e.Start = min(to, remote.Last().To); err != nil || e.Start <= v.start {
-				e.Start = 0
-				return err
-			}
-			e.Bytes, err = s.bytesBefore(ctx, v, e.Start)
-			return err
-		})
-		if err == nil && e.Start > 0 {
-			evictions = append(evictions, e)
-		} else if err != nil && !errors.Is(err, ErrUnknownQueue) {
-			failed = cmp.Or(failed, fmt.Errorf("local retention of queue %s: %w", remote.Key, err))
+		if s.cfg.Retention(remote.Key).Tier.Mode == TierOff {
+			queues = append(queues, remote.Key)
 		}
 	}
-	for part := range slices.Chunk(evictions, s.rangesPerCommand(0)) {
-		if _, err := s.run(ctx, &state.Evict{Starts: part}); err != nil {
-			return fmt.Errorf("local retention of %d queues: %w", len(evictions), err)
-		}
-	}
-	return errors.Join(failed, s.discardRemote(ctx, disabled))
-}
-
-// discardRemote removes the remote parts of those queues that still have TierOff once the policies are confirmed.
-func (s *Store) discardRemote(ctx context.Context, queues []message.Queue) error {
 	if len(queues) > 0 && s.cfg.Tier.Confirm != nil {
 		if err := s.cfg.Tier.Confirm(ctx); err != nil {
 			return fmt.Errorf("confirm that tiered storage is disabled: %w", err)

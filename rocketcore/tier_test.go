@@ -17,6 +17,7 @@ import (
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog"
+	"github.com/duolog/duolog/rocketcore/internal/tiered"
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
@@ -180,8 +181,14 @@ func (h *mixedHistory) write(t *testing.T, s *Store, r *rand.Rand, steps int) {
 	bubble.Sleep(2 * time.Second) // the delayed batches are delivered
 }
 
-func describeFound(f *Found) string {
+func describeFound(s *Store, f *Found) string {
 	epoch, _ := f.SourceEpoch()
+	if bounds, _ := s.Bounds(f.Queue); f.BaseOffset < bounds.Start { // an upload omits the trimmed records
+		b := tiered.Batch{Base: f.BaseOffset, Batch: f.Batch, Attributes: f.Attributes}
+		b.DropBelow(bounds.Start)
+		f = new(*f)
+		f.Batch, f.Attributes = b.Batch, b.Attributes
+	}
 	return fmt.Sprint(f.Queue, f.BaseOffset, f.Count, f.Position, f.Prepared, f.OriginalQueue, f.Due, f.Time, f.Term,
 		f.TagHash, f.HasTagHash, f.Size, f.Attributes, f.Batch.CRC(), len(f.Batch), epoch)
 }
@@ -210,7 +217,7 @@ func (h *mixedHistory) answers(t *testing.T, s *Store) (out []string) {
 					if f.IsControl() {
 						delete(aborted, f.Batch.ProducerID())
 					}
-					add("read", o.Isolation, describeFound(f), aborted[f.Batch.ProducerID()])
+					add("read", o.Isolation, describeFound(s, f), aborted[f.Batch.ProducerID()])
 				}
 				from = got.Next
 			}
@@ -229,7 +236,7 @@ func (h *mixedHistory) answers(t *testing.T, s *Store) (out []string) {
 	for _, p := range h.positions {
 		for _, find := range []func(context.Context, message.Position) (Found, int, error){s.Lookup, s.Resolve} {
 			if f, ordinal, err := find(ctx, p); err == nil {
-				add("position", p, describeFound(&f), ordinal)
+				add("position", p, describeFound(s, &f), ordinal)
 			} else {
 				add("position", p, errors.Is(err, ErrNotFound))
 			}

@@ -96,8 +96,13 @@ func (s *Store) Offload(ctx context.Context) error {
 		t.due, t.planning = plan.due, time.Since(began)
 		t.mu.Unlock()
 		u := uploadRound{store: s, ctx: ctx, term: term, prefix: s.cfg.Tier.Prefix(), now: plan.now}
-		err := errors.Join(u.run(plan.classes), s.retainTiers(ctx))
-		if failed = cmp.Or(failed, u.unreadable); err != nil || u.objects < objectsPerRound {
+		err := errors.Join(u.run(plan.classes), s.discardRemote(ctx))
+		more := u.objects >= objectsPerRound
+		if u.prefix != "" { // otherwise the objects may be in a store that the other replicas cannot read
+			backlog, evictErr := s.evict(ctx)
+			more, err = more || backlog, errors.Join(err, evictErr)
+		}
+		if failed = cmp.Or(failed, u.unreadable); err != nil || !more {
 			if err = errors.Join(err, failed); err == nil && u.prefix != "" {
 				plan.due = 0
 			}
@@ -159,9 +164,7 @@ func (u *uploadRound) upload(ranges []pendingRange) ([]pendingRange, error) {
 	}
 	*buffer = slices.Grow((*buffer)[:0], int(min(size, tier.options.ObjectBytes+tier.options.ObjectBytes/16)))
 
-	var random [8]byte
-	_, _ = rand.Read(random[:]) // cannot fail
-	name := fmt.Sprintf("%s%08x-%x", u.prefix, u.term, random)
+	name := objectName(u.prefix, u.term)
 	b := objectBuilder{
 		store: s, writer: tiered.NewWriter(name, *buffer, tier.blockBytes()), maxRanges: s.rangesPerCommand(len(name)),
 	}
@@ -198,20 +201,29 @@ func (u *uploadRound) upload(ranges []pendingRange) ([]pendingRange, error) {
 		if tier.uploads.Release(1); previous != nil {
 			err = cmp.Or(<-previous, err)
 		}
-		done <- u.record(name, command, err)
+		if err = s.recordObject(u.ctx, name, command, err); err == nil {
+			tier.uploaded.Inc()
+		} else {
+			u.failed.Store(true)
+		}
+		done <- err
 	}()
 	return ranges, nil
 }
 
-// record proposes an object's command unless its upload, or an earlier one, has failed.
-func (u *uploadRound) record(name string, command *state.RecordObject, failure error) error {
-	s := u.store
+// objectName returns a name that was never used.
+func objectName(prefix string, term uint64) string {
+	var random [8]byte
+	_, _ = rand.Read(random[:]) // cannot fail
+	return fmt.Sprintf("%s%08x-%x", prefix, term, random)
+}
+
+// recordObject proposes the command of a tracked object unless its upload, or an earlier one, has failed.
+func (s *Store) recordObject(ctx context.Context, name string, command state.Command, failure error) error {
 	if failure == nil {
-		if _, err := s.run(u.ctx, command); err != nil { // the command may still be applied, so the name stays tracked
-			u.failed.Store(true)
+		if _, err := s.run(ctx, command); err != nil { // the command may still be applied, so the name stays tracked
 			return fmt.Errorf("record object %s: %w", name, err)
 		}
-		s.cfg.Tier.uploaded.Inc()
 	}
 	s.tiering.mu.Lock()
 	defer s.tiering.mu.Unlock()
@@ -262,6 +274,7 @@ func (b *objectBuilder) add(ctx context.Context, p *pendingRange) (err error) {
 				b.writer.Begin(p.key, p.from, uint64(f.Term))
 			}
 			batch := tieredBatch(f, ends)
+			batch.DropBelow(p.from)
 			b.writer.Add(&batch, f.keyless)
 			next, open, size = f.End(), true, size+int64(f.Size)
 		}

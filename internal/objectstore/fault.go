@@ -24,6 +24,8 @@ type Behavior struct {
 	LoseResponse bool
 	// Late lets it fail at once, and take effect at the next call of Fault.Land.
 	Late bool
+	// Vanish lets a put succeed without effect, and Rot lets it store a flipped bit.
+	Vanish, Rot bool
 }
 
 // Fault is a store in memory with injected failures, for tests. The zero value is empty and healthy.
@@ -95,8 +97,11 @@ func (f *Fault) do(ctx context.Context, operation, name string, apply func()) er
 	defer f.mu.Unlock()
 	if b.Late {
 		f.late = append(f.late, apply)
-	} else if !b.Fail {
+	} else if !b.Fail && !b.Vanish {
 		apply()
+	}
+	if b.Rot {
+		f.rot(name, int64(len(f.objects[name])/2))
 	}
 	if b.Fail || b.Late || b.LoseResponse {
 		return ErrInjected
@@ -148,4 +153,25 @@ func (f *Fault) Delete(ctx context.Context, names []string) error {
 			delete(f.objects, name)
 		}
 	})
+}
+
+// Lose removes an object at once, as a lifecycle rule would.
+func (f *Fault) Lose(name string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delete(f.objects, name)
+}
+
+// Rot flips a bit of an object, if it exists and has a byte at the offset.
+func (f *Fault) Rot(name string, offset int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.rot(name, offset)
+}
+
+func (f *Fault) rot(name string, offset int64) {
+	if data := bytes.Clone(f.objects[name]); offset < int64(len(data)) {
+		data[offset] ^= 1
+		f.objects[name] = data
+	}
 }

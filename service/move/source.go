@@ -132,7 +132,7 @@ func (s *Service) serveRecords(ctx context.Context, from rpc.Origin, r *recordsR
 		return out, nil
 	}
 	if r.Adopt {
-		if out.Ranges, out.Epochs = src.tiered(r.Queue, r.From); len(out.Ranges) > 0 {
+		if out.Ranges, out.Epochs = src.tiered(ctx, r.Queue, r.From); len(out.Ranges) > 0 {
 			out.Next = out.Ranges[len(out.Ranges)-1].To
 			return out, nil
 		}

@@ -14,10 +14,17 @@ import (
 const maxRanges = 2048
 
 // tiered returns the source's ranges that continue at an offset, and the leader epochs of their records.
-func (src *source) tiered(q message.Queue, from message.Offset) ([]rocketcore.TieredRange, []rocketcore.EpochStart) {
+func (src *source) tiered(
+	ctx context.Context, q message.Queue, from message.Offset,
+) ([]rocketcore.TieredRange, []rocketcore.EpochStart) {
 	ranges, _ := src.store.TieredRanges(q) // without them, the records are copied
 	ranges = slices.DeleteFunc(ranges, func(r rocketcore.TieredRange) bool { return r.To <= from })
 	if ranges = ranges[:min(len(ranges), maxRanges)]; len(ranges) == 0 || ranges[0].From < from {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout/2)
+	defer cancel()
+	if ranges = src.store.VerifiedRanges(ctx, q, ranges); len(ranges) == 0 {
 		return nil, nil
 	}
 	epochs, mirrored := src.store.MirroredEpochs(q)

@@ -370,6 +370,7 @@ func (r *Reclaimer) packPiece(segments []raftlog.SegmentInfo, needed map[uint64]
 		return fmt.Errorf("pack segments %d to %d: %w", segments[0].Sequence, segments[len(segments)-1].Sequence, err)
 	}
 	for _, g := range segments {
+		r.inspections[g.Sequence] = inspection{live: len(needed[g.Sequence].at), packed: true}
 		if v, ok := r.estimates[g.Sequence]; ok {
 			v.written = v.weight()
 			r.estimates[g.Sequence] = v

@@ -4,6 +4,7 @@
 //	r := reclaim.New(cfg)
 //	err := r.Free()       // when the Feed reports that a segment may be free
 //	err = r.Pack(ctx)     // periodically
+//	err = r.Erase(ctx, t) // rarely, to remove all dead data
 //
 // The shard's state and index determine the live data: records that queues retain (see start), delayed batches,
 // undecided transactional messages, and the bytes of delivered batches that a queue still retains. Each replica
@@ -63,6 +64,9 @@ func (f *Feed) Freed(bytes int64, segment bool) {
 	}
 }
 
+// Total returns the sum of the bytes that were freed since the shard was opened.
+func (f *Feed) Total() int64 { return f.freed }
+
 // Reclaimer frees the space of one shard.
 //
 // One live batch, the probe, proves that a segment is still needed. Only when the probe is no longer live is the
@@ -84,12 +88,15 @@ type Reclaimer struct {
 	// Inputs for packing decisions.
 	estimates   map[uint64]liveEstimate
 	rescanShare int64 // of this round
+
+	inspections map[uint64]inspection // by segment
 }
 
 // New returns a Reclaimer for a shard.
 func New(cfg Config) *Reclaimer {
 	return &Reclaimer{
 		cfg: cfg, referred: map[uint64]uint64{}, estimates: map[uint64]liveEstimate{},
+		inspections: map[uint64]inspection{},
 		packs: cfg.Metrics.Counter("duolog_core_packs_total",
 			"Packs written or rewritten with the live data of segments."),
 		packedBytes: cfg.Metrics.Counter("duolog_core_packed_bytes_total",
@@ -104,6 +111,7 @@ func (r *Reclaimer) begin() (end func()) {
 		r.generation, r.dead, r.segment = generation, 0, 0
 		clear(r.referred)
 		clear(r.estimates)
+		clear(r.inspections)
 	}
 	r.rescanShare = rescanShare
 	return func() {
@@ -261,6 +269,7 @@ func (r *Reclaimer) forget() error {
 	gone := func(n uint64) bool { return n < first && !packed[n] }
 	maps.DeleteFunc(r.referred, func(n, _ uint64) bool { return gone(n) })
 	maps.DeleteFunc(r.estimates, func(n uint64, _ liveEstimate) bool { return gone(n) })
+	maps.DeleteFunc(r.inspections, func(n uint64, _ inspection) bool { return gone(n) })
 	r.cfg.Prune(uint64(segments[0].First))
 	return r.cfg.Keys.Drop(first, packed)
 }

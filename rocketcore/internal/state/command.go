@@ -41,6 +41,8 @@ const (
 	KindEvict         = 49
 	KindDiscardRemote = 50
 	KindAdoptRanges   = 51
+	// Proposed only if all nodes support it: controller.RewritesObjects.
+	KindReplaceRanges = 52
 
 	// Proposed only if all nodes support them: controller.Mirrors.
 	KindMirror        = 56
@@ -91,6 +93,7 @@ var commands = [...]struct {
 	KindEvict:         {"evict", func() Command { return new(Evict) }},
 	KindDiscardRemote: {"discard-remote", func() Command { return new(DiscardRemote) }},
 	KindAdoptRanges:   {"adopt-ranges", func() Command { return new(AdoptRanges) }},
+	KindReplaceRanges: {"replace-ranges", func() Command { return new(ReplaceRanges) }},
 
 	KindMirror:        {"mirror", func() Command { return new(Mirror) }},
 	KindControlMirror: {"control-mirror", func() Command { return new(ControlMirror) }},

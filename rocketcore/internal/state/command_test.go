@@ -130,6 +130,7 @@ func samples() []Command {
 		&Acknowledge{Group: "g", Queue: q1, Items: []Acknowledgement{{5, 7, Accept, 0}, {6, 7, Extend, 1000}}},
 		&RecordObject{Term: 3, Ranges: []UploadedRange{{7, tiered.Placed{Queue: q1, Range: rangeOf(5, 9)}}}},
 		&Evict{Starts: []NewStart{{q1, 5, 1000}}}, &DiscardRemote{Queues: queues},
+		&ReplaceRanges{RecordObject{Term: 3, Ranges: []UploadedRange{{7, tiered.Placed{Range: rangeOf(5, 9)}}}}, "old"},
 		&AdoptRanges{Queue: q1, Ranges: []tiered.Range{rangeOf(0, 5), rangeOf(5, 9)}},
 		&Mirror{Append{Queue: q1, Batch: with.Batch, Attributes: with.Attributes, Origin: &Origin{
 			Generation: 2, Base: 9, Span: with.Batch.Span(), Begun: 3, Commit: true, Time: 5, Epoch: -1, Prepared: true,

@@ -26,6 +26,17 @@ func (r *Remote) From(offset message.Offset) []*tiered.Range {
 	return r.Ranges[sort.Search(len(r.Ranges), func(i int) bool { return r.Ranges[i].To > offset }):]
 }
 
+// Ending returns the range that ends at an offset if it is in the given object, and otherwise nil. r may be nil.
+func (r *Remote) Ending(to message.Offset, object string) *tiered.Range {
+	if r == nil {
+		return nil
+	}
+	if rest := r.From(to - 1); len(rest) > 0 && rest[0].To == to && rest[0].Object == object {
+		return rest[0]
+	}
+	return nil
+}
+
 // Last returns the newest range.
 func (r *Remote) Last() *tiered.Range { return r.Ranges[len(r.Ranges)-1] }
 
@@ -92,7 +103,7 @@ func newTiers() Tiers {
 }
 
 func rangeFields(r *tiered.Range) []Field {
-	return []Field{
+	all := []Field{
 		{"from", int64(r.From)}, {"to", int64(r.To)}, {"term", r.Term}, {"first-time", r.FirstTime},
 		{"last-time", r.LastTime}, {"max-time", r.MaxTime}, {"bytes-before", r.Before}, {"bytes", r.Bytes},
 		{"span", r.Span}, {"lowest", r.Lowest.String()}, {"beyond", r.Beyond.String()}, {"adopted", r.Adopted},
@@ -100,6 +111,10 @@ func rangeFields(r *tiered.Range) []Field {
 		{"table-bytes", r.TableBytes}, {"key-bytes", r.KeyBytes}, {"table-crc", r.TableCRC},
 		{"positions-at", r.PositionsAt}, {"position-bytes", r.PositionBytes},
 	}
+	if r.Damaged {
+		all = append(all, Field{"damaged", true})
+	}
+	return all
 }
 
 func (t *Tiers) hasAdoptions() bool             { return t.Adoptions > 0 }
@@ -149,6 +164,30 @@ func (t *Tiers) extend(k message.Queue, q *Queue, r tiered.Range) {
 	t.objects[r.Object]++
 }
 
+// replace exchanges one of a queue's ranges.
+func (t *Tiers) replace(q *Queue, old *tiered.Range, r tiered.Range) {
+	before := t.remote[q.ID]
+	next := &Remote{before.Key, slices.Clone(before.Ranges)}
+	next.Ranges[len(before.Ranges)-len(before.From(old.From))] = &r
+	t.remote[q.ID] = next
+	if r.From == old.From {
+		*t.change(rangeKey{q.ID, r.From}) = &r
+	} else {
+		t.remove(rangeKey{q.ID, old.From})
+		t.add(rangeKey{q.ID, r.From}, &r)
+	}
+	t.objects[r.Object]++
+	t.forget(old.Object)
+}
+
+// forget records that an object has one range less.
+func (t *Tiers) forget(object string) {
+	t.objects[object]--
+	if t.objects[object] == 0 {
+		delete(t.objects, object)
+	}
+}
+
 // evict records that the log no longer holds a part of a queue.
 func (t *Tiers) evict(q *Queue, e Eviction) {
 	if q.Evicted = e; t.evictions.get(q.ID) == nil {
@@ -167,9 +206,7 @@ func (t *Tiers) drop(q *Queue, below message.Offset) {
 	rest := old.From(below)
 	for _, r := range old.Ranges[:len(old.Ranges)-len(rest)] {
 		t.remove(rangeKey{q.ID, r.From})
-		if t.objects[r.Object]--; t.objects[r.Object] == 0 {
-			delete(t.objects, r.Object)
-		}
+		t.forget(r.Object)
 	}
 	if t.remote[q.ID] = (&Remote{old.Key, rest}); len(rest) == 0 {
 		delete(t.remote, q.ID)

@@ -5,7 +5,6 @@ import (
 	"container/list"
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
 
@@ -248,7 +247,7 @@ func (c *Cache) download(parts []part, length int) []downloaded {
 		if value, cost, ok := p.parse(data); ok {
 			results[i] = downloaded{value: value, cost: cost}
 		} else {
-			results[i].err = fmt.Errorf("object %s, %d bytes at %d: %w", p.object, p.length, p.at, ErrCorrupt)
+			results[i].err = p.corrupt()
 		}
 	}
 	return results

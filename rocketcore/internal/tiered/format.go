@@ -54,6 +54,8 @@ type Range struct {
 	// Adopted indicates that another shard wrote the object. The records then have consecutive positions from Lowest
 	// on, and those in the object do not apply.
 	Adopted bool
+	// Damaged indicates that a leader has found evicted records of the range unreadable.
+	Damaged bool
 
 	Object string
 	Slot   uint32 // number of the range in the object
@@ -76,7 +78,7 @@ func (r *Range) Fields(f *fields.Codec) {
 	fields.Int64(f, &r.FirstTime, &r.LastTime, &r.MaxTime, &r.Before, &r.Bytes, &r.At, &r.PositionsAt)
 	fields.Int64(f, &r.Lowest, &r.Beyond)
 	fields.Int32(f, &r.Span, &r.Slot, &r.DataBytes, &r.TableBytes, &r.KeyBytes, &r.TableCRC, &r.PositionBytes)
-	f.Flags(1, &r.Adopted)
+	f.Flags(1, &r.Adopted, &r.Damaged)
 	f.Text(&r.Object)
 	f.Require(0 <= r.From && r.From < r.To && 0 < r.Span && r.Span <= MaxSpan && r.Bytes >= 0 && r.TableBytes > 0)
 }

@@ -42,6 +42,13 @@ func blockPart(r *Range, k *Block) part {
 	}}
 }
 
+func pagePart(object string, at int64, length int) part {
+	return part{key{object, at}, length, func(data []byte) (any, int64, bool) {
+		page := data[:length-4]
+		return page, int64(length), pageCRC(object, at, page) == le.Uint32(data[length-4:])
+	}}
+}
+
 // Table returns the blocks of a range.
 func (c *Cache) Table(ctx context.Context, r *Range, loaded notify.Signal) ([]Block, error) {
 	value, err := c.get(ctx, tablePart(r), loaded)
@@ -61,11 +68,7 @@ func (c *Cache) match(ctx context.Context, object string, at int64, size int, ha
 		return Match{}, nil
 	}
 	offset, length := pageOf(hash, size)
-	at += int64(offset)
-	value, err := c.get(ctx, part{key{object, at}, length, func(data []byte) (any, int64, bool) {
-		page := data[:length-4]
-		return page, int64(length), pageCRC(object, at, page) == le.Uint32(data[length-4:])
-	}}, nil)
+	value, err := c.get(ctx, pagePart(object, at+int64(offset), length), nil)
 	page, _ := value.([]byte)
 	return Match{hash, page}, err
 }
