@@ -70,6 +70,7 @@ func (r *Restoration) Read() ([]RestoredShard, error) {
 	restored := *cluster
 	if restored.ID = r.identity.ClusterID; restored.Histories != "" {
 		restored.BeginHistory(r.identity.Directory) // the original may still run, and must keep its objects
+		restored.Store = ""                         // the store may have been replaced since the backup
 	}
 	changes = append(changes, &restored)
 	// The copy of a move's target may be newer than that of its source.

@@ -52,6 +52,7 @@ const (
 	KindPutMirrorRegistry Kind = 63
 
 	KindBeginHistory Kind = 70
+	KindBindStore    Kind = 71
 
 	KindPutMirror      Kind = 75
 	KindMirrorTopics   Kind = 76
@@ -207,6 +208,7 @@ var commandTypes = map[Kind]reflect.Type{
 	KindSettleReplicas:      reflect.TypeFor[SettleReplicas](),
 	KindRenewReplica:        reflect.TypeFor[RenewReplica](),
 	KindBeginHistory:        reflect.TypeFor[BeginHistory](),
+	KindBindStore:           reflect.TypeFor[BindStore](),
 	KindRaiseLevel:          reflect.TypeFor[RaiseLevel](),
 	KindReportInSync:        reflect.TypeFor[ReportInSync](),
 	KindAlterUsers:          reflect.TypeFor[AlterUsers](),

@@ -76,7 +76,7 @@ func samples() []Command {
 		&PlaceReplicas{Shard: 1, Nodes: []image.NodeID{1, 3, 4}},
 		&SettleReplicas{Shard: 1, Version: 2},
 		&RenewReplica{Shard: 1, Node: 2, Replica: 3},
-		&RaiseLevel{Level: 2}, &BeginHistory{ID: image.UUID{15: 1}},
+		&RaiseLevel{Level: 2}, &BeginHistory{ID: image.UUID{15: 1}}, &BindStore{Previous: "a", ID: "b"},
 		&DrainNode{Node: 2, Cancel: true, ReplicationFactor: 5},
 		&MoveReplicas{Shard: 1, Version: 7, Nodes: []image.NodeID{1, 3, 4}, Optional: true},
 		&UnpinShards{},

@@ -115,6 +115,11 @@ const (
 	// Mirrors store accepted findings, the group offsets of their source, and a choice of RocketMQ clusters.
 	verificationLevel = 15
 
+	// The metadata stores the identity of the object store.
+	storeLevel = 15
+	// Shards replace the ranges of tiered objects.
+	rewritesLevel = 15
+
 	// FeatureLevel is the highest level that this version supports.
 	FeatureLevel = 15
 )
@@ -145,6 +150,7 @@ var levels = []struct {
 	{KindMoveReplicas, 1, placementLevel, "balancing shards"},
 	{KindUnpinShards, 1, placementLevel, "unpinning shards"},
 	{KindBeginHistory, 1, tiersLevel, "tiered storage"},
+	{KindBindStore, 1, storeLevel, "binding the cluster to an object store"},
 	{KindPutMirror, 1, mirrorsLevel, "creating a mirror"},
 	{KindMirrorTopics, 1, mirrorsLevel, "mirroring a topic"},
 	{KindControlMirror, 1, mirrorsLevel, "changing a mirror"},

@@ -27,6 +27,33 @@ func (c *BeginHistory) decide(d *draft) any {
 	return nil
 }
 
+// BindStore records the identity of the cluster's object store. It has no effect unless the current identity is
+// Previous. Its result is nil.
+type BindStore struct{ Previous, ID string }
+
+// Kind implements Command.
+func (*BindStore) Kind() Kind { return KindBindStore }
+
+func (c *BindStore) fields(e *enc.Codec) {
+	enc.String(e, &c.Previous, image.MaxStoreBytes)
+	enc.String(e, &c.ID, image.MaxStoreBytes)
+}
+
+func (c *BindStore) decide(d *draft) any {
+	if cluster, _ := d.img.Cluster(); cluster.Store == c.Previous {
+		next := *cluster
+		next.Store = c.ID
+		d.put(&next)
+	}
+	return nil
+}
+
+// BindsStore reports whether all nodes support BindStore.
+func BindsStore(img *image.Image) bool { return img.FeatureLevel() >= storeLevel }
+
+// RewritesObjects reports whether all nodes support the replacement of tiered objects.
+func RewritesObjects(img *image.Image) bool { return img.FeatureLevel() >= rewritesLevel }
+
 // Tiers reports whether all nodes support tiered storage.
 func Tiers(img *image.Image) bool { return img.FeatureLevel() >= tiersLevel }
 

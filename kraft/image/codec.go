@@ -35,6 +35,7 @@ const (
 	movesVersion    = 2 // topic: adds the fields of partition moves
 	floorVersion    = 2 // cluster: adds EpochFloor
 	historyVersion  = 3 // cluster: adds EpochFloor and Histories
+	storeVersion    = 4 // cluster: as historyVersion, and adds Store
 	signerVersion   = 2 // user: adds Password
 	disabledVersion = 3 // user: adds Password, even if empty, and implies Disabled
 )
@@ -52,6 +53,9 @@ const verifiedVersion = 2
 func versionOf(r Record) uint64 {
 	switch r := r.(type) {
 	case *Cluster:
+		if r.Store != "" {
+			return storeVersion
+		}
 		if r.Histories != "" {
 			return historyVersion
 		}
@@ -119,7 +123,7 @@ func versionOf(r Record) uint64 {
 func newestVersion(kind Kind) uint64 {
 	switch kind {
 	case KindCluster:
-		return historyVersion
+		return storeVersion
 	case KindSchemaVersion:
 		return originVersion
 	case KindSlot:
@@ -264,6 +268,9 @@ func (c *Cluster) fields(e *enc.Codec) {
 	}
 	if e.Version >= historyVersion {
 		enc.String(e, &c.Histories, maxHistoryBytes)
+	}
+	if e.Version >= storeVersion {
+		enc.String(e, &c.Store, MaxStoreBytes)
 	}
 }
 

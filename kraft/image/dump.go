@@ -33,6 +33,9 @@ func Describe(r Record) string {
 		if r.Histories != "" {
 			text += fmt.Sprintf(" histories=%q", r.Histories)
 		}
+		if r.Store != "" {
+			text += fmt.Sprintf(" store=%q", r.Store)
+		}
 		return text
 	case *Node:
 		return describeNode(r)

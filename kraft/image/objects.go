@@ -32,6 +32,8 @@ type Cluster struct {
 	// Histories lists ids in the object store of tiered storage, separated by spaces: the one under which the cluster
 	// writes, and those of the clusters that it was restored from. It is empty until a node has such a store.
 	Histories string
+	// Store is the identity of the object store that the cluster is bound to, or empty if there is none yet.
+	Store string
 }
 
 // Role is a node's role, Kafka's process.roles. Every node replicates the metadata.

@@ -62,3 +62,14 @@ func (i *Image) Histories() []string {
 	}
 	return nil
 }
+
+// MaxStoreBytes limits Cluster.Store.
+const MaxStoreBytes = 64
+
+// Store returns the identity of the cluster's object store, or "" if it is not bound to one.
+func (i *Image) Store() string {
+	if c, ok := i.Cluster(); ok {
+		return c.Store
+	}
+	return ""
+}
