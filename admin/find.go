@@ -51,7 +51,8 @@ func FindByID(ctx context.Context, c MessageStore, topic string, q client.Query)
 	}
 	m, err := c.View(ctx, q.Key)
 	var rejection *client.ResponseError
-	if errors.As(err, &rejection) && rejection.Code != remoting.NoPermission {
+	if errors.As(err, &rejection) && rejection.Code != remoting.NoPermission &&
+		rejection.Code != remoting.ServiceNotAvailable {
 		err = notFound("message with id %q not found: %s", q.Key, rejection.Remark)
 	}
 	if err != nil {

@@ -3,7 +3,6 @@ package broker
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -16,16 +15,20 @@ import (
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/service/rpc"
 )
 
 // remote is the node's connection to the object store of tiered storage.
 type remote struct {
-	b       *Broker
-	store   objectstore.Store // nil if tiered storage is disabled
-	tier    *rocketcore.Tier  // likewise
-	bucket  *s3.Store         // nil unless the store is a bucket
-	objects *rpc.Method[objectsRequest, tiering.Page]
+	b         *Broker
+	store     objectstore.Store // nil if tiered storage is disabled
+	unguarded objectstore.Store // the store without its tiering.Guard
+	tier      *rocketcore.Tier  // likewise
+	bucket    *s3.Store         // nil unless the store is a bucket
+	objects   *rpc.Method[objectsRequest, tiering.Page]
+	repairs   *rpc.Method[tiering.Repairs, struct{}]
+	exists    *rpc.Method[existsRequest, bool]
 
 	// shared is set while the store is known to be the cluster's. Records in any other store would be lost to the other
 	// nodes, so nothing is uploaded until then.
@@ -41,7 +44,10 @@ type remote struct {
 func openRemote(b *Broker) (*remote, error) {
 	r, o := &remote{b: b}, &b.opts.Remote
 	r.objects = rpc.Provide(b.calls, "tiering.objects", r.serveObjects).Bulk()
+	r.repairs = rpc.Provide(b.calls, "tiering.repairs", r.serveRepairs).Bulk()
+	r.exists = rpc.Provide(b.calls, "tiering.exists", r.serveExists)
 	b.metrics.Rows(r.report)
+	b.metrics.Rows(r.reportErasure)
 	if !o.Enable || !b.isBroker() {
 		return r, nil
 	}
@@ -55,10 +61,14 @@ func openRemote(b *Broker) (*remote, error) {
 	} else if store == nil {
 		store = objectstore.Directory(b.opts.FS, location)
 	}
-	r.store = objectstore.Limit(store, o.Timeout, b.metrics)
+	r.unguarded = objectstore.Limit(store, o.Timeout, b.metrics)
+	r.store = &tiering.Guard{
+		Store: r.unguarded, Marker: func() string { return r.binding().marker },
+		ReadOnly: func() bool { return b.now().Remote.ReadOnly },
+	}
 	r.tier = rocketcore.NewTier(rocketcore.TierOptions{
 		Store: r.store, ObjectBytes: o.ObjectBytes, Uploads: o.Uploads, CacheBytes: o.CacheBytes, Interval: o.Interval,
-		MaxWait: o.UploadWait, Metrics: b.metrics,
+		MaxWait: o.UploadWait, ScrubInterval: o.ScrubInterval, Metrics: b.metrics,
 	})
 	r.deleted = b.metrics.Counter("duolog_remote_deleted_objects_total",
 		"Objects that this node deleted because no partition or backup needs them.")
@@ -84,12 +94,24 @@ func (r *remote) history() string {
 
 // shardConfig connects a shard to the store.
 func (r *remote) shardConfig(id image.ShardID) rocketcore.TierConfig {
-	return rocketcore.TierConfig{Tier: r.tier, Confirm: r.b.meta.Barrier, Prefix: func() string {
-		if history := r.history(); history != "" && r.shared.Load() {
-			return tiering.ShardPrefix(history, int32(id))
-		}
-		return ""
-	}}
+	return rocketcore.TierConfig{
+		Tier: r.tier, Confirm: r.b.meta.Barrier, Describe: r.describe,
+		Rewrites: func() bool { return controller.RewritesObjects(r.b.meta.Image()) },
+		Prefix: func() string {
+			if b := r.binding(); b.marker == "" || b.readOnly || !r.shared.Load() {
+				return ""
+			}
+			return tiering.ShardPrefix(r.history(), int32(id))
+		},
+	}
+}
+
+// describe names a queue in errors.
+func (r *remote) describe(q message.Queue) string {
+	if topic, ok := r.b.meta.Image().TopicByID(image.UUID(q.Topic)); ok {
+		return fmt.Sprintf("topic %q, partition %d", topic.Name, q.Number)
+	}
+	return "queue " + q.String()
 }
 
 // tierPolicy converts a topic's configs. total is its retention policy.
@@ -121,6 +143,7 @@ func tierPolicy(t image.Tiering, total *rocketcore.RetentionPolicy) (p rocketcor
 
 // start gives the cluster a history, at once if its feature level allows, and starts the probes.
 func (r *remote) start(ctx context.Context) {
+	r.b.run(r.logProblems)
 	if r.store == nil {
 		return
 	}
@@ -143,32 +166,6 @@ func (r *remote) beginHistory(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 		defer cancel()
 		_, _ = meta.Propose(ctx, &controller.BeginHistory{ID: meta.NewID()}) // the caller repeats it
-	}
-}
-
-// probe checks the store periodically. A failure is reported once it has lasted for a few quick attempts, because the
-// first heartbeat may not be written yet.
-func (r *remote) probe(ctx context.Context) {
-	const attempts = 5
-	for failures := 0; ; {
-		err, pause := tiering.Probe(ctx, r.store, r.history()), r.b.opts.Remote.Interval
-		if err == nil || errors.Is(err, tiering.ErrForeignStore) {
-			r.shared.Store(err == nil)
-		}
-		if failures++; err == nil {
-			failures = 0
-		}
-		if failures == attempts && ctx.Err() == nil {
-			r.b.log.Warn("cannot read from the object store", "store", r.b.opts.RemoteLocation(), "err", err)
-		}
-		if failures == 0 || failures >= attempts {
-			r.probed.Store(&err)
-		} else {
-			pause = min(pause, 100*time.Millisecond<<failures)
-		}
-		if !sleep(ctx, pause) {
-			return
-		}
 	}
 }
 

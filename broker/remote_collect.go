@@ -9,6 +9,7 @@ import (
 
 	"github.com/duolog/duolog/broker/backups"
 	"github.com/duolog/duolog/broker/tiering"
+	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/service/rpc"
@@ -30,17 +31,11 @@ func (r *remote) leaderTasks(id image.ShardID, store *rocketcore.Store) []func(c
 	return nil
 }
 
-// awaitHistory waits until the cluster has a history, and reports whether ctx is still not done.
+// awaitHistory waits until the cluster has a history and this node has the cluster's store, and reports whether ctx is
+// still not done.
 func (r *remote) awaitHistory(ctx context.Context) bool {
-	for ctx.Err() == nil {
-		changed := r.b.meta.Changed(r.b.meta.Image().Version())
-		if r.history() != "" {
-			break
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-		}
+	for !r.shared.Load() && ctx.Err() == nil {
+		sleep(ctx, bindingPoll)
 	}
 	return ctx.Err() == nil
 }
@@ -65,7 +60,7 @@ func (r *remote) collect(ctx context.Context, clock *rocketcore.Store) {
 		} else if pause = min(pause, sweepRetry<<min(failures-1, 10)); failures == 1 {
 			err = nil // usually another shard has no leader yet
 		} else if ctx.Err() == nil {
-			r.b.log.Warn("cannot delete unused objects, will retry", "err", err)
+			r.b.log.Warn("sweep of the object store failed, will retry", "err", err)
 		}
 		if r.sweepError.Store(&err); !sleep(ctx, pause) {
 			return
@@ -74,14 +69,21 @@ func (r *remote) collect(ctx context.Context, clock *rocketcore.Store) {
 }
 
 func (r *remote) sweep(ctx context.Context, c *tiering.Collector, now time.Time) error {
-	o := r.b.now().Remote
+	o, eraseDelay, claimFor := r.b.now().Remote, r.b.opts.EraseDelay, time.Duration(0)
+	if controller.RewritesObjects(r.b.meta.Image()) {
+		claimFor = o.BackupRetention
+	}
 	swept, err := c.Sweep(ctx, tiering.SweepOptions{
+		ReadOnly: o.ReadOnly, EraseDelay: eraseDelay, ClaimFor: claimFor,
 		Now: now, KeepNewestHold: o.BackupInterval > 0, Sole: o.SoleHistory == c.Histories[0],
 	})
 	if err != nil {
 		return err
 	}
 	r.deleted.Add(float64(swept.Deleted))
+	if swept.Split != nil {
+		r.b.log.Error("needed objects are in the store of another node", "err", swept.Split)
+	}
 	if last := r.swept.Swap(&swept); len(swept.InUse) > 0 && (last == nil || !slices.Equal(last.InUse, swept.InUse)) {
 		r.b.log.Info("keeping the objects of earlier histories until the heartbeats of their clusters have stopped",
 			"histories", swept.InUse)
@@ -99,16 +101,40 @@ type objectsRequest struct {
 	Limit int    `json:"limit"`
 }
 
-func (r *remote) serveObjects(ctx context.Context, from rpc.Origin, request *objectsRequest) (tiering.Page, error) {
+// replica returns this node's replica of a shard for a request of the collector.
+func (r *remote) replica(id image.ShardID) (*rocketcore.Store, error) {
 	if r.b.serving.Load() == nil { // the shards may not be open yet
-		return tiering.Page{}, rocketcore.ErrNotLeader
+		return nil, rocketcore.ErrNotLeader
 	}
-	store, ok := r.b.shards.store(from.Shard)
+	store, ok := r.b.shards.store(id)
 	if !ok {
-		return tiering.Page{}, rocketcore.ErrNotLeader
+		return nil, rocketcore.ErrNotLeader
+	}
+	return store, nil
+}
+
+func (r *remote) serveObjects(ctx context.Context, from rpc.Origin, request *objectsRequest) (tiering.Page, error) {
+	store, err := r.replica(from.Shard)
+	if err != nil {
+		return tiering.Page{}, err
 	}
 	names, adoptions, err := store.TieredObjects(ctx)
-	return tiering.PageOf(names, adoptions, request.After, max(request.Limit, 0)), err
+	page := tiering.PageOf(names, adoptions, request.After, max(request.Limit, 0))
+	if len(page.Names) > 0 {
+		uses := store.ObjectUses()
+		for _, name := range page.Names {
+			page.Uses = append(page.Uses, tiering.Use(uses[name]))
+		}
+	}
+	return page, err
+}
+
+func (r *remote) serveRepairs(_ context.Context, from rpc.Origin, request *tiering.Repairs) (struct{}, error) {
+	store, err := r.replica(from.Shard)
+	if err != nil || r.store == nil {
+		return struct{}{}, err
+	}
+	return struct{}{}, store.RepairObjects(request.Suspects, request.Wasteful)
 }
 
 // clusterCallTimeout bounds a request of the collector to the metadata quorum or to a shard.
@@ -128,6 +154,12 @@ func (r *remote) Shards(ctx context.Context) (ids []int32, err error) {
 // Objects implements tiering.Cluster.
 func (r *remote) Objects(ctx context.Context, shard int32, after string, limit int) (tiering.Page, error) {
 	return r.objects.CallAny(ctx, image.ShardID(shard), clusterCallTimeout, &objectsRequest{after, limit})
+}
+
+// Repair implements tiering.Cluster.
+func (r *remote) Repair(ctx context.Context, shard int32, request *tiering.Repairs) error {
+	_, err := r.repairs.CallAny(ctx, image.ShardID(shard), clusterCallTimeout, request)
+	return err
 }
 
 // TieredObjects returns the objects of tiered storage that the cluster's shards need.

@@ -1,7 +1,11 @@
 package broker
 
 import (
+	"fmt"
+	"maps"
+	"slices"
 	"strconv"
+	"time"
 
 	"github.com/duolog/duolog/internal/metrics"
 	"github.com/duolog/duolog/internal/text"
@@ -11,11 +15,29 @@ var (
 	remoteInfo = &metrics.Family{Name: "duolog_remote_info", Labels: []string{"store", "history"},
 		Help: "The location of this node's object store, and the cluster's history in it. Always 1."}
 	remoteUp = &metrics.Family{Name: "duolog_remote_up",
-		Help: "1 if this node can read the cluster's heartbeat from the object store."}
+		Help: "1 if this node can read its object store, and that is the cluster's."}
+	remoteIdentity = &metrics.Family{Name: "duolog_remote_identity_info", Labels: []string{"identity"},
+		Help: "The identity of the cluster's object store. Always 1."}
+	remoteLost = &metrics.Family{Name: "duolog_remote_lost_offsets",
+		Labels: []string{"topic", "partition", "first", "end", "object", "cause"},
+		Help: "The offsets from first to end, exclusive, that enclose a partition's records whose objects are " +
+			"missing or corrupt, and that have no local copy."}
+	remoteDamaged = &metrics.Family{Name: "duolog_remote_damaged_offsets", Labels: remoteLost.Labels,
+		Help: "Like duolog_remote_lost_offsets, for records that can be uploaded again."}
+	remoteStopped = &metrics.Family{Name: "duolog_remote_uploads_stopped", Labels: []string{"topic", "reason"},
+		Help: "1 for each tiered topic whose records this node does not upload because of a setting."}
+	erasurePending = &metrics.Family{Name: "duolog_erasure_pending_bytes", Labels: []string{"place"},
+		Help: "An estimate of the deleted records that are still stored: in this node's logs (disk) or, reported by " +
+			"one node, in objects that wait for a rewrite (shared) or a sweep (unused), that a backup or a " +
+			"restored cluster needs (held), or that belong to the original of a restored cluster (inherited)."}
+	erasureOverdue = &metrics.Family{Name: "duolog_erasure_overdue_seconds", Labels: []string{"place"},
+		Help: "The time by which deleted records have exceeded log.erase.delay.ms, on this node's disks (disk) or in " +
+			"shared objects (shared)."}
 	remoteLag = &metrics.Family{Name: "duolog_remote_upload_lag_seconds", Labels: []string{"shard"},
 		Help: "How long the most overdue record of a shard that this node leads has been due for upload."}
 	remoteFailure = &metrics.Family{Name: "duolog_remote_failure", Labels: []string{"task", "error"},
-		Help: "1 for each task whose last attempt failed: probe, upload, sweep or backup."}
+		Help: "1 for each task whose last attempt failed: probe, upload, evict, verify, rewrite, sweep, compare or " +
+			"backup."}
 	remoteFailing = &metrics.Family{Name: "duolog_remote_failing_tasks",
 		Help: "The number of rows of duolog_remote_failure."}
 	remoteObjects = &metrics.Family{Name: "duolog_remote_stored_objects",
@@ -39,6 +61,7 @@ func (r *remote) report(show metrics.Show) {
 	}
 	if history := r.history(); r.store != nil {
 		show(remoteInfo, 1, r.b.opts.RemoteLocation(), history)
+		show(remoteIdentity, 1, r.identity())
 	} else if history != "" { // other nodes have a store, or this one had
 		show(remoteInfo, 1, "", history)
 	}
@@ -55,20 +78,28 @@ func (r *remote) report(show metrics.Show) {
 		}
 		show(remoteUp, up)
 	}
-	upload := ""
+	byTask := map[string]string{}
 	for shard := range meta.Image().Shards() {
-		if store, ok := r.b.shards.store(shard.ID); ok && store.Log().IsLeader() {
-			status := store.TierStatus()
-			if show(remoteLag, status.Lag.Seconds(), shard.Name); status.Failure != "" {
-				upload = "shard " + strconv.Quote(shard.Name) + ": " + status.Failure
-			}
+		store, ok := r.b.shards.store(shard.ID)
+		if !ok || !store.Log().IsLeader() {
+			continue
+		}
+		status, prefix := store.TierStatus(), "shard "+strconv.Quote(shard.Name)+": "
+		show(remoteLag, status.Lag.Seconds(), shard.Name)
+		if status.Failure != "" {
+			byTask["upload"] = prefix + status.Failure
+		}
+		for task, failure := range status.CheckFailures {
+			byTask[task] = prefix + failure
 		}
 	}
-	if upload != "" {
-		failures = append(failures, [2]string{"upload", upload})
+	for _, task := range slices.Sorted(maps.Keys(byTask)) {
+		failures = append(failures, [2]string{task, byTask[task]})
 	}
+	r.reportProblems(show)
 	failed("sweep", r.sweepError.Load())
 	if swept := r.swept.Load(); swept != nil {
+		failed("compare", &swept.Split)
 		show(remoteObjects, float64(swept.Objects))
 		show(remoteBytes, float64(swept.Bytes))
 	}
@@ -80,5 +111,51 @@ func (r *remote) report(show metrics.Show) {
 	show(remoteFailing, float64(len(failures)))
 	for _, f := range failures {
 		show(remoteFailure, 1, f[0], text.Short(f[1], maxErrorLabel))
+	}
+}
+
+func (r *remote) reportProblems(show metrics.Show) {
+	if r.history() == "" {
+		return
+	}
+	for _, d := range r.damagedPartitions() {
+		family := remoteDamaged
+		if d.lost {
+			family = remoteLost
+		}
+		show(family, float64(d.to-d.from), d.topic, fmt.Sprint(d.partition), fmt.Sprint(d.from), fmt.Sprint(d.to),
+			d.object, text.Short(d.cause, maxErrorLabel))
+	}
+	for _, s := range r.stoppedTopics() {
+		show(remoteStopped, 1, s.topic, s.reason)
+	}
+}
+
+// reportErasure shows the deleted records that are still on this node's disks or in the store.
+func (r *remote) reportErasure(show metrics.Show) {
+	meta := r.b.metadata.Load()
+	if meta == nil || r.b.serving.Load() == nil {
+		return
+	}
+	var pending int64
+	var overdue time.Duration
+	for shard := range meta.Image().Shards() {
+		if store, ok := r.b.shards.store(shard.ID); ok {
+			status := store.ErasureStatus()
+			pending += status.PendingBytes
+			overdue = max(overdue, status.Overdue)
+		}
+	}
+	swept := r.swept.Load()
+	show(erasurePending, float64(pending), "disk")
+	if swept != nil {
+		show(erasurePending, float64(swept.Pending.Rewrite), "shared")
+		show(erasurePending, float64(swept.Pending.Sweep), "unused")
+		show(erasurePending, float64(swept.Pending.Held), "held")
+		show(erasurePending, float64(swept.Pending.History), "inherited")
+	}
+	show(erasureOverdue, overdue.Seconds(), "disk")
+	if swept != nil {
+		show(erasureOverdue, swept.Pending.Overdue.Seconds(), "shared")
 	}
 }

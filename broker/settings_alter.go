@@ -17,6 +17,9 @@ func (s *settings) AlterSettings(ctx context.Context, on image.NodeID, change co
 		if err := s.b.now().Resolve(&change.Ops[i], on); err != nil {
 			return err
 		}
+		if err := checkSettingLevel(s.b.meta.Image(), &change.Ops[i]); err != nil {
+			return err
+		}
 	}
 	change.Ops = dedupeOps(change.Ops)
 	if err := s.validateChange(on, change); err != nil || dry {

@@ -337,14 +337,20 @@ func (s *shards) retention(id image.ShardID, q message.Queue) rocketcore.Retenti
 	if !ok || !belongs(img, id, q) {
 		return rocketcore.RetentionPolicy{} // the queue is about to be deleted, or follows the source of its move
 	}
-	o := s.b.now()
+	policy := topicPolicy(img, topic, s.b.now())
+	if _, moving := topic.MoveOf(q.Number); moving {
+		policy.Compact = nil // otherwise the copy would have to start again
+		policy.Tier.Moving = true
+	}
+	return policy
+}
+
+// topicPolicy returns the retention policy of a topic's queues, given the node's defaults.
+func topicPolicy(img *image.Image, topic *image.Topic, o *config.Options) rocketcore.RetentionPolicy {
 	policy := retentionPolicy(topic.Settings(o.TopicDefaults()))
 	policy.Tier = tierPolicy(topic.Tiering(o.Remote.LocalMs, o.Remote.LocalBytes), &policy)
 	if img.IsReadOnlyMirror(topic) { // it follows the start offsets of its source
 		policy.MaxAge, policy.MaxBytes, policy.KeepNothing = 0, 0, false
-	}
-	if _, moving := topic.MoveOf(q.Number); moving {
-		policy.Compact = nil // otherwise the copy would have to start again
 	}
 	if !controller.Compacts(img) { // a node without compaction support might receive a copy
 		policy.Compact = nil

@@ -148,6 +148,7 @@ type Options struct {
 	NoDirectWrites    bool                      // write the whole commitlog through the page cache
 	HashInterval      int                       // entries between state hash comparisons of replicas. Default 4096
 	RetentionInterval time.Duration             // interval between retention checks. Default 5 minutes
+	EraseDelay        time.Duration             // for deleted records. Default 7 days; negative: no erasure
 	Cleaner           rocketcore.CleanerOptions // resource limits of compaction
 	Scrub             ScrubOptions              // background verification of stored files
 
@@ -269,6 +270,7 @@ func (o Options) WithDefaults() Options {
 	o.RetentionTime = cmp.Or(o.RetentionTime, 7*24*time.Hour)
 	o.RetentionBytes = cmp.Or(o.RetentionBytes, -1)
 	o.RetentionInterval = cmp.Or(o.RetentionInterval, 5*time.Minute)
+	o.EraseDelay = cmp.Or(o.EraseDelay, 7*24*time.Hour)
 	topics := image.DefaultSettings()
 	o.SegmentMs = cmp.Or(o.SegmentMs, topics.SegmentMs)
 	o.Compaction = cmp.Or(o.Compaction, topics.Compaction)

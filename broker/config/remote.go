@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"path"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -29,6 +30,11 @@ type Remote struct {
 	Interval            time.Duration // between checks for uploads and local retention
 	UploadWait          time.Duration
 	DeleteDelay         time.Duration
+	ScrubInterval       time.Duration // default 30 days; negative: no scrub
+	// ReadOnly stops all changes of the store.
+	ReadOnly bool
+	// Replace, if it equals the identity of the cluster's store, binds the cluster to the store that its nodes use now.
+	Replace string
 	// SoleHistory, if it equals the cluster's history, allows deleting the objects of earlier histories.
 	SoleHistory     string
 	BackupInterval  time.Duration // 0: no scheduled backups
@@ -44,6 +50,7 @@ func (o *Options) remoteDefaults() Remote {
 	r.Timeout, r.Interval = cmp.Or(r.Timeout, 10*time.Second), cmp.Or(r.Interval, 30*time.Second)
 	r.UploadWait, r.DeleteDelay = cmp.Or(r.UploadWait, 10*time.Minute), cmp.Or(r.DeleteDelay, 10*time.Minute)
 	r.BackupRetention = cmp.Or(r.BackupRetention, 7*24*time.Hour)
+	r.ScrubInterval = cmp.Or(r.ScrubInterval, 30*24*time.Hour)
 	return r
 }
 
@@ -65,6 +72,9 @@ func (o *Options) validateRemote() error {
 		if _, _, err := s3.ParseURL(location); err != nil {
 			return fmt.Errorf("remote.log.storage.url: %w", err)
 		}
+	case r.S3.URL != "" && !strings.HasPrefix(r.S3.URL, "file://") && o.resemblesBucket(location):
+		return fmt.Errorf("remote.log.storage.url=%s is ambiguous: write a bucket as s3://BUCKET/PREFIX, and a "+
+			"directory as an absolute path or as ./PATH", location)
 	}
 	if _, err := s3.ParseEndpoint(r.S3.Endpoint); err != nil && r.S3.Endpoint != "" {
 		return fmt.Errorf("remote.log.storage.s3.endpoint: %w", err)
@@ -74,6 +84,27 @@ func (o *Options) validateRemote() error {
 	}
 	return nil
 }
+
+// resemblesBucket reports whether a location without "://" may be a mistyped URL. A relative path is accepted if its
+// directory exists and nothing suggests a bucket, because earlier releases accepted it.
+func (o *Options) resemblesBucket(location string) bool {
+	if filepath.IsAbs(location) || path.IsAbs(location) || strings.HasPrefix(location, ".") {
+		return false
+	}
+	first, _, _ := strings.Cut(location, "/")
+	s := &o.Remote.S3
+	if strings.Contains(first, ":") || s.Endpoint != "" || s.Region != "" || s.AccessKey != "" || s.Role {
+		return true
+	}
+	_, err := o.FS.List(location)
+	return err != nil
+}
+
+// The settings with which an operator changes the store.
+const (
+	ReadOnlyStore = "remote.log.storage.read.only"
+	ReplaceStore  = "remote.log.storage.replace"
+)
 
 var remoteSection = Section{"Tiered storage", []Setting{{
 	Name: "remote.log.storage.system.enable", Static: true,
@@ -157,6 +188,18 @@ var remoteSection = Section{"Tiered storage", []Setting{{
 	Name: "remote.log.delete.delay.ms", Static: true, Unit: "ms", Min: 100, Max: 30 * 24 * hourMs,
 	field: millis(func(o *Options) *time.Duration { return &o.Remote.DeleteDelay }),
 	Doc:   "The interval between sweeps of the object store. An object is deleted when two sweeps find it unused.",
+}, {
+	Name: "remote.log.scrub.interval.ms", Static: true, Unit: "ms", Min: 100, Max: MaxRetentionMs, AllowUnlimited: true,
+	field: millis(func(o *Options) *time.Duration { return &o.Remote.ScrubInterval }),
+	Doc:   "The time in which every needed object is downloaded and verified once. -1 disables the scrub.",
+}, {
+	Name: ReadOnlyStore, field: boolean(func(o *Options) *bool { return &o.Remote.ReadOnly }),
+	Doc: "Stop uploads, evictions, deletions and backups in the object store, so that it can be copied. Set it on " +
+		"all nodes.",
+}, {
+	Name: ReplaceStore, field: text(func(o *Options) *string { return &o.Remote.Replace }),
+	Doc: "Set this to the identity of the cluster's object store, which duolog doctor prints, to bind the cluster " +
+		"to the store that most brokers use now. That store gets a new identity. Set it on all nodes.",
 }, {
 	Name: "remote.log.sole.history", field: text(func(o *Options) *string { return &o.Remote.SoleHistory }),
 	Doc: "Set this to a restored cluster's own history id, which duolog restore prints, to declare that the original " +

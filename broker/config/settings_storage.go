@@ -87,6 +87,12 @@ var topicSection = Section{"Topics", []Setting{{
 	field: millis(func(o *Options) *time.Duration { return &o.RetentionInterval }),
 	Doc:   "How often the node checks for expired records.",
 }, {
+	Name: "log.erase.delay.ms", Static: true, Unit: "ms", Min: 1000, Max: MaxRetentionMs, AllowUnlimited: true,
+	field: millis(func(o *Options) *time.Duration { return &o.EraseDelay }),
+	Doc: "The time within which deleted, trimmed and expired records are erased from the disks and the object " +
+		"store, even if they share files with retained records. A shorter time causes more copying. With -1, they " +
+		"stay until their space is worth freeing. Set it on all nodes.",
+}, {
 	Name: "log.message.timestamp.type", Choices: []string{image.CreateTime, image.LogAppendTime},
 	field: choice(image.CreateTime, image.LogAppendTime, func(o *Options) *bool { return &o.LogAppendTime }),
 	Doc: "Whether a record's timestamp is the producer's time or the append time. A topic's " +

@@ -62,6 +62,7 @@ var partitionsField = field{controller.TypeLong, func(o *Options) string {
 func (o *Options) StoreOptions() rocketcore.Options {
 	s := rocketcore.Options{}.With(o.ShardLimits())
 	s.Log.CommandBytes, s.ProducerExpiry = o.commandBytes(), o.ProducerExpiry
+	s.EraseDelay = o.EraseDelay
 	s.Log.Now, s.Log.HashInterval = o.Now, o.HashInterval
 	s.Log.ProposalBytes = o.proposalBytes(runtime.GOMAXPROCS(0))
 	s.Log.TailBytes = o.memoryShare(64, 2<<20, 8<<20)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"path"
@@ -13,8 +14,8 @@ import (
 	"github.com/duolog/duolog/internal/objectstore"
 )
 
-// Collector deletes the objects that no shard names and no hold lists. It keeps no durable state, and several may run
-// at once. It is not safe for concurrent use.
+// Collector deletes the objects that no shard names and no hold or claim lists, and requests repairs. It keeps no
+// durable state, and several may run at once. It is not safe for concurrent use.
 type Collector struct {
 	Store   objectstore.Store
 	Cluster Cluster
@@ -26,6 +27,9 @@ type Collector struct {
 
 	unused map[string]*unusedObject
 	beats  map[string]observedBeat // of other clusters, by object
+	// wasteful holds the times since which needed objects have held deleted records. It is nil before the first sweep.
+	wasteful map[string]time.Time
+	claimed  time.Time // of the last renewal
 }
 
 type unusedObject struct {
@@ -54,6 +58,13 @@ type SweepOptions struct {
 	KeepNewestHold bool
 	// Sole indicates that an operator has declared the clusters of the earlier histories gone.
 	Sole bool
+	// ReadOnly limits the sweep to comparing.
+	ReadOnly bool
+	// EraseDelay is the time within which deleted records must leave objects that are still needed. If it is not
+	// positive, they stay.
+	EraseDelay time.Duration
+	// ClaimFor is how long the cluster's claims stay valid. If it is 0, the cluster writes none.
+	ClaimFor time.Duration
 }
 
 // Swept is the result of a sweep.
@@ -62,6 +73,9 @@ type Swept struct {
 	Deleted        int64
 	// Inherited lists the earlier histories that were swept, and InUse those that another cluster may still use.
 	Inherited, InUse []string
+	Pending          Pending
+	// Split is set if needed objects were found in the store of another node only.
+	Split error
 }
 
 // Beat writes the cluster's heartbeats. Sweep also does.
@@ -73,24 +87,60 @@ func (c *Collector) Beat(ctx context.Context) error {
 	return err
 }
 
-// Sweep lists the objects and deletes those that an earlier sweep, at least Delay ago, also found unused.
+// Sweep compares the store with the objects that the shards need. It deletes those that an earlier sweep, at least
+// Delay ago, also found unused, and requests the repair of those that are missing or hold deleted records.
 func (c *Collector) Sweep(ctx context.Context, o SweepOptions) (swept Swept, err error) {
-	if err := c.Beat(ctx); err != nil {
-		return swept, err
+	if !o.ReadOnly {
+		if err := c.Beat(ctx); err != nil {
+			return swept, err
+		}
 	}
-	if swept.Inherited, swept.InUse, err = c.inherit(ctx, o.Sole); err != nil {
+	if swept.Inherited, swept.InUse, err = c.inherit(ctx, o.Sole && !o.ReadOnly); err != nil {
 		return swept, err
 	}
 	histories, began := append([]string{c.Histories[0]}, swept.Inherited...), time.Now()
-	named, err := Named(ctx, c.Cluster)
+	needed, err := survey(ctx, c.Cluster)
 	if err != nil {
 		return swept, err
 	}
+	due, err := c.list(ctx, histories, needed, began, &swept)
+	if err != nil {
+		return swept, err
+	}
+	repairs, missing := c.planRepairs(needed, histories, o, &swept.Pending)
+	swept.Split = c.findSplit(ctx, missing)
+	err = c.repair(ctx, repairs)
+	if o.ReadOnly {
+		return swept, err
+	}
+	err = errors.Join(err, c.renewClaims(ctx, needed, o), c.deleteUnused(ctx, histories, due, o, &swept))
+	return swept, err
+}
+
+// list records the sizes of the needed objects, and returns the objects of the swept histories that are due for
+// deletion. began is the time before the shards were asked.
+func (c *Collector) list(
+	ctx context.Context, histories []string, needed map[string]*need, began time.Time, swept *Swept,
+) (due map[string]int64, err error) {
+	used := map[string]bool{}
+	for name := range needed {
+		used[historyOf(name)] = true
+	}
 	unused, due := map[string]*unusedObject{}, map[string]int64{}
-	for _, history := range histories {
+	for _, history := range c.Histories {
+		own := slices.Contains(histories, history)
+		if !own && !used[history] {
+			continue
+		}
 		if err := objectstore.Walk(ctx, c.Store, dataPrefix(history), func(object objectstore.Object) error {
-			swept.Objects, swept.Bytes = swept.Objects+1, swept.Bytes+object.Bytes
-			if named[object.Name] {
+			if own {
+				swept.Objects, swept.Bytes = swept.Objects+1, swept.Bytes+object.Bytes
+			}
+			if n := needed[object.Name]; n != nil {
+				n.listed = object.Bytes
+				return nil
+			}
+			if !own {
 				return nil
 			}
 			// An object that is new to this sweep may have been uploaded after the shards were asked.
@@ -101,23 +151,47 @@ func (c *Collector) Sweep(ctx context.Context, o SweepOptions) (swept Swept, err
 				due[object.Name] = object.Bytes
 			}
 			unused[object.Name] = u
+			swept.Pending.Sweep += object.Bytes
 			return nil
 		}); err != nil {
-			return swept, err
+			return nil, err
 		}
 	}
 	c.unused = unused
+	return due, nil
+}
+
+// deleteUnused deletes the due objects that no hold or claim lists.
+func (c *Collector) deleteUnused(
+	ctx context.Context, histories []string, due map[string]int64, o SweepOptions, swept *Swept,
+) error {
+	dueBytes := sum(due)
 	expired, err := c.dropHeld(ctx, histories, due, o)
-	if err == nil {
-		err = objectstore.DeleteAll(ctx, c.Store, append(slices.Sorted(maps.Keys(due)), expired...))
-	}
 	if err != nil {
-		return swept, err
+		return err
 	}
-	for _, bytes := range due {
-		swept.Objects, swept.Bytes, swept.Deleted = swept.Objects-1, swept.Bytes-bytes, swept.Deleted+1
+	claims, err := c.dropClaimed(ctx, histories, due, o.Now)
+	if err != nil {
+		return err
 	}
-	return swept, nil
+	names := slices.Concat(slices.Sorted(maps.Keys(due)), expired, claims)
+	if err := objectstore.DeleteAll(ctx, c.Store, names); err != nil {
+		return err
+	}
+	deletedBytes := sum(due)
+	swept.Deleted = int64(len(due))
+	swept.Objects -= swept.Deleted
+	swept.Bytes -= deletedBytes
+	swept.Pending.Sweep -= dueBytes
+	swept.Pending.Held = dueBytes - deletedBytes
+	return nil
+}
+
+func sum(sizes map[string]int64) (total int64) {
+	for _, bytes := range sizes {
+		total += bytes
+	}
+	return total
 }
 
 // dropHeld removes the objects that a hold lists from due, and returns the expired holds.

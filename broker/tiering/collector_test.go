@@ -22,7 +22,10 @@ type world struct {
 	collector Collector
 	options   SweepOptions
 	named     [2][]string
+	uses      [2]map[string]Use
 	adoptions [2]uint64
+	repairs   [2]Repairs
+	swept     Swept
 	asked     func(shard int32) error // runs after a shard has computed its answer
 }
 
@@ -30,12 +33,22 @@ func (w *world) Shards(context.Context) ([]int32, error) { return []int32{0, 1},
 
 func (w *world) Objects(_ context.Context, shard int32, after string, limit int) (Page, error) {
 	page := PageOf(slices.Sorted(slices.Values(w.named[shard])), w.adoptions[shard], after, min(limit, 2))
+	for _, name := range page.Names {
+		page.Uses = append(page.Uses, w.uses[shard][name])
+	}
 	return page, w.asked(shard)
 }
 
+func (w *world) Repair(_ context.Context, shard int32, r *Repairs) error {
+	w.repairs[shard] = *r
+	return nil
+}
+
+func (w *world) NodesWith(context.Context, string) []int32 { return nil }
+
 func collectorTest(t *testing.T, test func(w *world)) {
 	bubble.Test(t, func(t *testing.T) {
-		w := &world{T: t, asked: func(int32) error { return nil }}
+		w := &world{T: t, uses: [2]map[string]Use{{}, {}}, asked: func(int32) error { return nil }}
 		w.collector = Collector{Store: &w.bucket, Cluster: w, Histories: []string{"new", "old"}, Delay: time.Minute}
 		test(w)
 	})
@@ -51,7 +64,8 @@ func (w *world) put(names ...string) []string {
 
 func (w *world) trySweep() error {
 	w.options.Now = time.Now()
-	_, err := w.collector.Sweep(w.Context(), w.options)
+	swept, err := w.collector.Sweep(w.Context(), w.options)
+	w.swept = swept
 	bubble.Sleep(time.Minute)
 	return err
 }
@@ -163,15 +177,5 @@ func TestRestoredClusterKeepsObjectsOfRunningOriginal(t *testing.T) {
 			w.sweep(2, "old/newer old/shared")
 		}
 		w.sweep(missedBeats+2, "old/shared")
-	})
-}
-
-func TestProbeDetectsOtherStore(t *testing.T) {
-	collectorTest(t, func(w *world) {
-		must.OK(w, w.collector.Beat(w.Context()))
-		must.OK(w, Probe(w.Context(), &w.bucket, "new"))
-		if err := Probe(w.Context(), &objectstore.Fault{}, "new"); !errors.Is(err, ErrForeignStore) {
-			w.Errorf("another store: %v", err)
-		}
 	})
 }

@@ -1,5 +1,6 @@
-// Package tiering manages a cluster's part of the object store: it names objects, deletes those that are no longer
-// needed, and protects those of backups and of other clusters. docs/format/tiered.md specifies the layout.
+// Package tiering manages a cluster's part of the object store: it identifies the store, names objects, deletes those
+// that are no longer needed, finds those that need repairs, and protects those of backups and of other clusters.
+// docs/format/tiered.md specifies the layout.
 //
 // Everything that a cluster writes is under its history, a random id that changes when the cluster is restored.
 package tiering
@@ -9,8 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-
-	"github.com/duolog/duolog/internal/objectstore"
 )
 
 func dataPrefix(history string) string  { return "data/" + history + "/" }
@@ -27,6 +26,29 @@ type Page struct {
 	Names     []string `json:"names"`
 	More      bool     `json:"more"`
 	Adoptions uint64   `json:"adoptions"`
+	// Uses has an element for each name, which is zero for an upload in progress. Older nodes send none.
+	Uses []Use `json:"uses,omitempty"`
+}
+
+// Use is a rocketcore.ObjectUse.
+type Use struct {
+	Bytes   int64 `json:"bytes"`
+	Live    int64 `json:"live"`
+	Expires int64 `json:"expires"`
+}
+
+// need is the sum of the uses of an object.
+type need struct {
+	Use
+	shards []int32 // that have reported a use
+	listed int64   // size in the store, or 0 if it is not there
+}
+
+func (n *need) add(shard int32, u Use) {
+	if u.Bytes > 0 {
+		n.Use = Use{Bytes: u.Bytes, Live: n.Live + u.Live, Expires: max(n.Expires, u.Expires)}
+		n.shards = append(n.shards, shard)
+	}
 }
 
 // PageOf returns at most limit of the sorted names that follow after.
@@ -45,6 +67,10 @@ type Cluster interface {
 	Shards(ctx context.Context) ([]int32, error)
 	// Objects asks a shard's leader for a page of its objects.
 	Objects(ctx context.Context, shard int32, after string, limit int) (Page, error)
+	// Repair sends a request to a shard's leader.
+	Repair(ctx context.Context, shard int32, r *Repairs) error
+	// NodesWith lists the other nodes that find an object in their store.
+	NodesWith(ctx context.Context, name string) []int32
 }
 
 // pageNames is the number of names in one response.
@@ -55,11 +81,24 @@ var errMoved = errors.New("a partition moved while the objects of the shards wer
 
 // Named returns the objects that the cluster needs. An object that existed before the call and is not included will
 // never be needed again.
+func Named(ctx context.Context, c Cluster) (map[string]bool, error) {
+	needed, err := survey(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	named := make(map[string]bool, len(needed))
+	for name := range needed {
+		named[name] = true
+	}
+	return named, nil
+}
+
+// survey is Named with the uses of the objects.
 //
 // The shards are asked one after another, so an object that moves to a shard that has answered, from one that has not,
 // would be missed. A second round detects that by the shards' adoption counts.
-func Named(ctx context.Context, c Cluster) (map[string]bool, error) {
-	named, adoptions := map[string]bool{}, map[int32]uint64{}
+func survey(ctx context.Context, c Cluster) (map[string]*need, error) {
+	named, adoptions := map[string]*need{}, map[int32]uint64{}
 	for round := range 2 {
 		shards, err := c.Shards(ctx)
 		if err != nil {
@@ -76,25 +115,18 @@ func Named(ctx context.Context, c Cluster) (map[string]bool, error) {
 				} else if page.Adoptions != adoptions[shard] {
 					return nil, errMoved
 				}
-				for _, after = range page.Names {
-					named[after] = true
+				for i, name := range page.Names {
+					if named[name] == nil {
+						named[name] = &need{}
+					}
+					if i < len(page.Uses) {
+						named[name].add(shard, page.Uses[i])
+					}
+					after = name
 				}
 				more = page.More && len(page.Names) > 0
 			}
 		}
 	}
 	return named, nil
-}
-
-// ErrForeignStore means that a node's store lacks the heartbeat that the cluster's collector writes.
-var ErrForeignStore = errors.New("the object store has no heartbeat of this cluster: all nodes must use the same " +
-	"bucket and prefix, or the same shared directory")
-
-// Probe checks that a store responds and is the one that the cluster with this history uses.
-func Probe(ctx context.Context, store objectstore.Store, history string) error {
-	_, err := store.Get(ctx, usersPrefix(history)+history, 0, 1)
-	if errors.Is(err, objectstore.ErrNotFound) {
-		return ErrForeignStore
-	}
-	return err
 }

@@ -295,6 +295,7 @@ func (v *nodeCheck) checkProcess(ctx context.Context, l config.Listener, address
 	v.checkLogDirs(values, page.String())
 	v.checkDisk(values)
 	v.checkRemote(values, page.String())
+	v.checkErasure(values)
 	v.checkFiles(values)
 	v.checkMemory(values)
 	v.checkCertificate(values)

@@ -1,9 +1,14 @@
 package main
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/tiering"
+	"github.com/duolog/duolog/internal/shell"
 )
 
 // uploadLagLimit is the upload lag that doctor and the alert DuologUploadLag report.
@@ -14,7 +19,7 @@ const remoteRunbook = "docs/tiered-storage.md#troubleshooting"
 // checkRemote reports the node's access to the object store, its uploads, and the scheduled backups.
 func (v *nodeCheck) checkRemote(values map[string]float64, metrics string) {
 	const what = "object store"
-	store, tiered := "", false
+	store, identity, tiered := "", "", false
 	lag, failures := 0., 0
 	for name, value := range values {
 		if strings.HasPrefix(name, "duolog_remote_upload_lag_seconds{") {
@@ -25,10 +30,13 @@ func (v *nodeCheck) checkRemote(values map[string]float64, metrics string) {
 		switch {
 		case strings.HasPrefix(line, "duolog_remote_info{"):
 			store, tiered = labelIn(line, "store"), true
-		case strings.HasPrefix(line, "duolog_remote_failure{"):
+		case strings.HasPrefix(line, "duolog_remote_identity_info{"):
+			identity = labelIn(line, "identity")
+		}
+	}
+	for line := range strings.Lines(metrics) {
+		if v.noteRemoteProblem(line, identity) {
 			failures++
-			v.note(verdictWrong, what, "check the bucket, the credentials and their permissions ("+remoteRunbook+")",
-				"%s failed: %s", labelIn(line, "task"), labelIn(line, "error"))
 		}
 	}
 	const enable = "set remote.log.storage.system.enable=true and remote.log.storage.url on this node"
@@ -48,7 +56,8 @@ func (v *nodeCheck) checkRemote(values map[string]float64, metrics string) {
 		v.note(verdictWarning, what, "see duolog upgrade status, or run duolog doctor again in a minute",
 			"%s has not been checked yet", store)
 	default:
-		v.note(verdictOK, what, "", "%s is readable, and no upload or deletion is failing", store)
+		v.note(verdictOK, what, "", "%s is readable, and no upload, check or deletion is failing; its identity is %s",
+			store, identity)
 	}
 	if interval, ok := values["duolog_remote_backup_interval_seconds"]; ok {
 		last := time.Unix(int64(values["duolog_remote_backup_timestamp_seconds"]), 0)
@@ -64,9 +73,73 @@ func (v *nodeCheck) checkRemote(values map[string]float64, metrics string) {
 	}
 }
 
+// noteRemoteProblem reports whether a line of metrics describes a problem of tiered storage, and notes it.
+func (v *nodeCheck) noteRemoteProblem(line, identity string) bool {
+	const what = "object store"
+	family, _, _ := strings.Cut(line, "{")
+	topic, partition, end := labelIn(line, "topic"), labelIn(line, "partition"), labelIn(line, "end")
+	last, _ := strconv.ParseInt(end, 10, 64)
+	records := fmt.Sprintf("topic %q, partition %s, offsets %s to %d", topic, partition, labelIn(line, "first"), last-1)
+	switch family {
+	case "duolog_remote_failure":
+		advice, failure := "check the bucket, the credentials and their permissions ("+remoteRunbook+")",
+			labelIn(line, "error")
+		if strings.Contains(failure, tiering.ErrForeignStore.Error()) {
+			advice = "correct remote.log.storage.url or the mount on this node; only if the cluster's store is " +
+				"replaced or lost, run: duolog config set --all-nodes " + config.ReplaceStore + "=" + identity
+		} else if labelIn(line, "task") == "compare" || strings.Contains(failure, tiering.ErrUnbound.Error()) {
+			advice = "compare remote.log.storage.url and the mounts of the nodes (" + remoteRunbook + ")"
+		}
+		v.note(verdictWrong, what, advice, "%s failed: %s", labelIn(line, "task"), failure)
+	case "duolog_remote_lost_offsets":
+		v.note(verdictWrong, what, fmt.Sprintf("restore %s and any other missing object, for example from the "+
+			"bucket's versions; or delete these and all earlier records with: duolog topic trim --offset %s -p %s %s",
+			labelIn(line, "object"), end, partition, shell.Operands(topic)),
+			"%s have unreadable records without a local copy: %s", records, labelIn(line, "cause"))
+	case "duolog_remote_damaged_offsets":
+		v.note(verdictWarning, what,
+			"the node uploads them again; if it does not, see its log and duolog upgrade status",
+			"%s have a damaged object: %s", records, labelIn(line, "cause"))
+	case "duolog_remote_uploads_stopped":
+		reason, advice, _ := strings.Cut(labelIn(line, "reason"), "; ")
+		v.note(verdictWarning, what, advice, "tiered topic %q is not uploaded: %s", topic, reason)
+	default:
+		return false
+	}
+	return true
+}
+
+// checkErasure reports the deleted records that are still stored.
+func (v *nodeCheck) checkErasure(values map[string]float64) {
+	pending := func(place string) int64 {
+		return int64(values[`duolog_erasure_pending_bytes{place="`+place+`"}`])
+	}
+	disk, shared := pending("disk"), pending("shared")+pending("unused")
+	held := pending("held") + pending("inherited")
+	overdue := max(values[`duolog_erasure_overdue_seconds{place="disk"}`],
+		values[`duolog_erasure_overdue_seconds{place="shared"}`])
+	if disk+shared+held == 0 && overdue == 0 {
+		return
+	}
+	summary := fmt.Sprintf("about %s of deleted records wait on this node's disks", size(disk))
+	if shared+held > 0 {
+		summary += fmt.Sprintf(", %s in the object store, and %s more for backups or other clusters", size(shared),
+			size(held))
+	}
+	if overdue > 0 {
+		v.note(verdictWarning, "erasure", "see docs/erasure.md, this node's log and duolog upgrade status",
+			"%s; some are %s overdue", summary, time.Duration(overdue)*time.Second)
+		return
+	}
+	v.note(verdictOK, "erasure", "", "%s", summary)
+}
+
 // labelIn returns the value of a label in a line of metrics.
 func labelIn(line, name string) string {
-	_, rest, _ := strings.Cut(line, name+`="`)
+	_, rest, found := strings.Cut(line, "{"+name+`="`)
+	if !found {
+		_, rest, _ = strings.Cut(line, ","+name+`="`)
+	}
 	quoted, _ := strconv.QuotedPrefix(`"` + rest)
 	value, _ := strconv.Unquote(quoted)
 	return value

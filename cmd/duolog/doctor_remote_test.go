@@ -4,10 +4,15 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/duolog/duolog/broker/tiering"
 )
 
 func TestDoctorReportsObjectStore(t *testing.T) {
 	const healthy = "duolog_remote_info{store=\"s3://b\",history=\"h\"} 1\nduolog_remote_up 1\n"
+	const lost = `duolog_remote_lost_offsets{topic="a|b",partition="2",first="5",end="9",object="o",cause="c"} 4` + "\n"
+	foreign := fmt.Sprintf("duolog_remote_failure{task=\"probe\",error=%q} 1\n", tiering.ErrForeignStore) +
+		`duolog_remote_identity_info{identity="abc"} 1`
 	for metrics, want := range map[string]string{
 		"":      "",
 		healthy: "s3://b is readable",
@@ -15,9 +20,16 @@ func TestDoctorReportsObjectStore(t *testing.T) {
 		healthy + `duolog_remote_failure{task="upload",error="put \"x\": denied"} 1`: `upload failed: put "x": denied`,
 		healthy + `duolog_remote_upload_lag_seconds{shard="a"} 3600`:                 "1h0m0s behind",
 		healthy + "duolog_remote_backup_interval_seconds 60\n":                       "no scheduled backup",
+		healthy + lost: `topic "a|b", partition 2, offsets 5 to 8 have unreadable records`,
+		lost + healthy: "duolog topic trim --offset 9 -p 2 'a|b'",
+		healthy + `duolog_remote_uploads_stopped{topic="t",reason="why; how"} 1`: `"t" is not uploaded: why`,
+		healthy + foreign: "duolog config set --all-nodes remote.log.storage.replace=abc",
+		`duolog_erasure_pending_bytes{place="disk"} 100`:    "about 100 bytes of deleted records wait",
+		`duolog_erasure_overdue_seconds{place="shared"} 60`: "1m0s overdue",
 	} {
 		v := &nodeCheck{doctor: &doctor{}}
 		v.checkRemote(gauges(strings.NewReader(metrics)), metrics)
+		v.checkErasure(gauges(strings.NewReader(metrics)))
 		if got := fmt.Sprint(v.findings); !strings.Contains(got, want) || want == "" && len(v.findings) > 0 {
 			t.Errorf("%s: got %s, want %q", metrics, got, want)
 		}

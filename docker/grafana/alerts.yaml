@@ -162,6 +162,38 @@ groups:
           summary: "uploads of shard {{ $labels.shard }} on {{ $labels.instance }} are {{ $value | humanizeDuration }} behind"
           description: "records stay on local disks until they are uploaded; duolog doctor shows the last error"
           runbook: docs/tiered-storage.md#troubleshooting
+      - alert: DuologTieredRecordsLost
+        expr: duolog_remote_lost_offsets > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "tiered records of topic {{ $labels.topic }}, partition {{ $labels.partition }}, between offsets {{ $labels.first }} and {{ $labels.end }} are unreadable"
+          description: "restore {{ $labels.object }} and any other missing object, or delete these and all earlier records: duolog topic trim '{{ $labels.topic }}' --offset {{ $labels.end }} -p {{ $labels.partition }}"
+          runbook: docs/tiered-storage.md#missing-and-corrupt-objects
+      - alert: DuologTieredObjectDamaged
+        expr: duolog_remote_damaged_offsets > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "a damaged object of topic {{ $labels.topic }}, partition {{ $labels.partition }}, has not been uploaded again"
+          description: "offsets from {{ $labels.first }} on stay on local disks meanwhile; duolog doctor shows the error"
+          runbook: docs/tiered-storage.md#missing-and-corrupt-objects
+      - alert: DuologUploadsStopped
+        expr: duolog_remote_uploads_stopped > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not upload the tiered topic {{ $labels.topic }}"
+          description: "{{ $labels.reason }}"
+          runbook: docs/tiered-storage.md#configure-a-topic
+      - alert: DuologErasureOverdue
+        expr: duolog_erasure_overdue_seconds > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "deleted records have not been erased in time ({{ $labels.place }}, reported by {{ $labels.instance }})"
+          description: "the log of the node has the error; objects are rewritten only after the upgrade is finalized"
+          runbook: docs/erasure.md#what-still-waits
       - alert: DuologObjectStoreFailing
         expr: duolog_remote_failing_tasks > 0
         for: 15m

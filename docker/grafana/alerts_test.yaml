@@ -114,7 +114,47 @@ tests:
     input_series:
       - {series: 'duolog_remote_upload_lag_seconds{instance="one:8080",shard="broker-0"}', values: '0+60x100'}
       - {series: 'duolog_remote_failing_tasks{instance="one:8080"}', values: '0 1x100'}
+      - {series: 'duolog_remote_lost_offsets{instance="one:8080",topic="orders",partition="2",first="5",end="9",object="data/h/0/a"}', values: '1x100'}
+      - {series: 'duolog_remote_damaged_offsets{instance="one:8080",topic="orders",partition="2",first="5"}', values: '1x100'}
+      - {series: 'duolog_remote_uploads_stopped{instance="one:8080",topic="orders",reason="a setting"}', values: '1x100'}
+      - {series: 'duolog_erasure_overdue_seconds{instance="one:8080",place="shared"}', values: '1x100'}
     alert_rule_test:
+      - {eval_time: 0m, alertname: DuologTieredRecordsLost, exp_alerts: []}
+      - eval_time: 65m
+        alertname: DuologTieredRecordsLost
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: "one:8080", topic: "orders", partition: "2", first: "5", end: "9", object: "data/h/0/a"}
+            exp_annotations:
+              summary: "tiered records of topic orders, partition 2, between offsets 5 and 9 are unreadable"
+              description: "restore data/h/0/a and any other missing object, or delete these and all earlier records: duolog topic trim 'orders' --offset 9 -p 2"
+              runbook: docs/tiered-storage.md#missing-and-corrupt-objects
+      - {eval_time: 0m, alertname: DuologTieredObjectDamaged, exp_alerts: []}
+      - eval_time: 65m
+        alertname: DuologTieredObjectDamaged
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: "one:8080", topic: "orders", partition: "2", first: "5"}
+            exp_annotations:
+              summary: "a damaged object of topic orders, partition 2, has not been uploaded again"
+              description: "offsets from 5 on stay on local disks meanwhile; duolog doctor shows the error"
+              runbook: docs/tiered-storage.md#missing-and-corrupt-objects
+      - {eval_time: 0m, alertname: DuologUploadsStopped, exp_alerts: []}
+      - eval_time: 65m
+        alertname: DuologUploadsStopped
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: "one:8080", topic: "orders", reason: "a setting"}
+            exp_annotations:
+              summary: "one:8080 does not upload the tiered topic orders"
+              description: "a setting"
+              runbook: docs/tiered-storage.md#configure-a-topic
+      - {eval_time: 0m, alertname: DuologErasureOverdue, exp_alerts: []}
+      - eval_time: 65m
+        alertname: DuologErasureOverdue
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: "one:8080", place: "shared"}
+            exp_annotations:
+              summary: "deleted records have not been erased in time (shared, reported by one:8080)"
+              description: "the log of the node has the error; objects are rewritten only after the upgrade is finalized"
+              runbook: docs/erasure.md#what-still-waits
       - {eval_time: 35m, alertname: DuologUploadLag, exp_alerts: []}
       - eval_time: 45m
         alertname: DuologUploadLag

@@ -1,7 +1,6 @@
 package pairwise
 
 import (
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -143,7 +142,11 @@ func TestHungBucketDelaysNoLocalRead(t *testing.T) {
 func TestMissingObjectResetsNoOffset(t *testing.T) {
 	singleNode(t, func(s *scenario) {
 		s.widen(1)
-		s.ok(s.bucket.Delete(s.ctx, slices.Collect(maps.Keys(s.bucket.Objects()))))
+		for name := range s.bucket.Objects() {
+			if strings.HasPrefix(name, "data/") {
+				s.bucket.Lose(name)
+			}
+		}
 		if _, err := s.fetchWide(time.Second, 0); err != kerr.KafkaStorageError {
 			s.t.Errorf("fetch: %v", err)
 		}

@@ -92,6 +92,12 @@ func TestQueriedMetricsExist(t *testing.T) {
 	b := embedded.Start(t)
 	useBoth(t, b)
 	shown := scrape(t, b)
+	// These have rows only while there is a problem. The tests of package broker check them.
+	for _, name := range []string{
+		"duolog_remote_lost_offsets", "duolog_remote_damaged_offsets", "duolog_remote_uploads_stopped",
+	} {
+		shown[name] = nil
+	}
 	queries := slices.Concat(thirdPartyQueries, dashboardQueries(t), alerts(t))
 	if len(queries) < 60 {
 		t.Fatalf("only %d queries were found", len(queries))

@@ -89,6 +89,8 @@ func runOperations(t *testing.T, through *node.Node, name string, finalized bool
 	ordered.produce(ctx, through.Kafka, 0, 1)
 	attempt("topic", "alter", ordered.name, "--partitions", "2")
 
+	attempt("config", "set", "--all-nodes", "remote.log.storage.read.only=false")
+
 	run("topic", "create", name+"-deleted")
 	run("topic", "delete", name+"-deleted")
 

@@ -1,0 +1,140 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/duolog/duolog/internal/shell"
+	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/rocketcore/message"
+)
+
+// Problems of single topics, for the log and the metrics: damaged objects, and settings that stop uploads.
+
+// maxProblems limits each list of problems.
+const maxProblems = 100
+
+// damagedPartition summarizes the lost records of a partition, or those that wait for a repair.
+type damagedPartition struct {
+	topic     string
+	partition int32
+	lost      bool
+	from, to  message.Offset // enclose all of them
+	object    string         // the first one
+	cause     string
+}
+
+// trimCommand returns the command that gives up the lost records, with all earlier ones.
+func (d *damagedPartition) trimCommand() string {
+	return fmt.Sprintf("duolog topic trim --offset %d -p %d %s", d.to, d.partition, shell.Operands(d.topic))
+}
+
+// damagedPartitions returns the damage that this node's replicas know of, with the losses first.
+func (r *remote) damagedPartitions() []damagedPartition {
+	var lost, repairable []damagedPartition
+	img := r.b.meta.Image()
+	for shard := range img.Shards() {
+		store, ok := r.b.shards.store(shard.ID)
+		if !ok {
+			continue
+		}
+		for _, d := range store.TierDamage() {
+			topic, ok := img.TopicByID(image.UUID(d.Queue.Topic))
+			if !ok || !belongs(img, shard.ID, d.Queue) {
+				continue
+			}
+			list := &repairable
+			if d.Lost {
+				list = &lost
+			}
+			if n := len(*list); n > 0 && (*list)[n-1].topic == topic.Name && (*list)[n-1].partition == d.Queue.Number {
+				(*list)[n-1].to = d.To
+				continue
+			}
+			*list = append(*list, damagedPartition{
+				topic: topic.Name, partition: d.Queue.Number, lost: d.Lost, from: d.From, to: d.To, object: d.Object,
+				cause: d.Cause.Error(),
+			})
+		}
+	}
+	all := append(lost, repairable...)
+	return all[:min(len(all), maxProblems)]
+}
+
+// stoppedTopic is a topic with remote.storage.enable=true whose records this node would not upload.
+type stoppedTopic struct{ topic, reason string }
+
+func (r *remote) stoppedTopics() (all []stoppedTopic) {
+	img, o := r.b.meta.Image(), r.b.now()
+	for topic := range img.Topics() {
+		tiering := topic.Tiering(o.Remote.LocalMs, o.Remote.LocalBytes)
+		if !tiering.Enabled || !r.b.isBroker() || len(all) == maxProblems {
+			continue
+		}
+		policy := topicPolicy(img, topic, o)
+		reason := uploadObstacle(tiering, &policy)
+		switch {
+		case reason != "" || tiering.CopyDisabled:
+		case r.store == nil:
+			reason = "the node has remote.log.storage.system.enable=false; enable it"
+		case o.Remote.ReadOnly:
+			reason = "the node has remote.log.storage.read.only=true; unset it when the store has been changed"
+		}
+		if reason != "" {
+			all = append(all, stoppedTopic{topic.Name, reason})
+		}
+	}
+	return all
+}
+
+// uploadObstacle explains why a tiered topic's effective configs keep its records from being uploaded although its
+// user has not asked for that, or returns "".
+func uploadObstacle(t image.Tiering, p *rocketcore.RetentionPolicy) string {
+	lag := p.Tier
+	switch {
+	case p.Compact != nil:
+		return "the topic inherits log.cleanup.policy=compact, and compacted topics stay local; set " +
+			"cleanup.policy=delete on the topic"
+	case t.CopyDisabled && (t.LocalMs >= 0 && (p.MaxAge <= 0 || t.LocalMs < p.MaxAge.Milliseconds()) ||
+		t.LocalBytes >= 0 && (p.MaxBytes <= 0 || t.LocalBytes < p.MaxBytes)):
+		return "remote.log.copy.disable=true keeps new records on local disks beyond the local retention; unset it, " +
+			"or set local.retention.ms and local.retention.bytes to -2 on the topic"
+	case lag.CopyLag > 0 && p.MaxAge > 0 && lag.CopyLag >= p.MaxAge &&
+		(lag.CopyLagBytes <= 0 || p.MaxBytes > 0 && lag.CopyLagBytes >= p.MaxBytes):
+		return "retention deletes the records before remote.copy.lag.ms has passed; set a lower remote.copy.lag.ms " +
+			"on the topic"
+	}
+	return ""
+}
+
+// logProblems logs each problem when it appears or changes, until ctx is done.
+func (r *remote) logProblems(ctx context.Context) {
+	var damaged []damagedPartition
+	var stopped []stoppedTopic
+	for sleep(ctx, r.b.opts.Remote.Interval) {
+		if r.history() == "" {
+			continue
+		}
+		knownDamaged, knownStopped := damaged, stopped
+		damaged, stopped = r.damagedPartitions(), r.stoppedTopics()
+		for _, d := range damaged {
+			log := r.b.log.With("topic", d.topic, "partition", d.partition, "first", d.from, "last", d.to-1,
+				"object", d.object, "err", d.cause)
+			switch {
+			case slices.Contains(knownDamaged, d):
+			case d.lost:
+				log.Error("tiered records are unreadable; restore their objects, or delete the partition's records "+
+					"up to there", "command", d.trimCommand())
+			default:
+				log.Warn("tiered records have a damaged object, which waits to be uploaded again")
+			}
+		}
+		for _, s := range stopped {
+			if !slices.Contains(knownStopped, s) {
+				r.b.log.Warn("a tiered topic is not uploaded", "topic", s.topic, "reason", s.reason)
+			}
+		}
+	}
+}
