@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -21,10 +22,10 @@ const (
 )
 
 // remoteOptions returns a node's settings of tiered storage.
-func (w *World) remoteOptions() config.Remote {
+func (w *World) remoteOptions(n *node) config.Remote {
 	return config.Remote{
-		Enable: w.profile.tiered, Store: &w.bucket, ObjectBytes: 16 << 10, Timeout: 700 * time.Millisecond,
-		Interval: 100 * time.Millisecond, DeleteDelay: sweepDelay,
+		Enable: w.profile.tiered, Store: w.storeOf(n), ObjectBytes: 16 << 10, Timeout: 700 * time.Millisecond,
+		Interval: 100 * time.Millisecond, DeleteDelay: sweepDelay, ScrubInterval: 8 * time.Second,
 	}
 }
 
@@ -38,8 +39,11 @@ func (w *World) tierSettings() [][2]string {
 
 // breakBucket makes the bucket unreliable until calm.
 func (w *World) breakBucket() {
+	if w.profile.tiered {
+		w.spawnPending(w.rotFilters)
+	}
 	rng := rand.New(rand.NewPCG(w.seed, 77))
-	w.bucket.Inject(func(string, string) objectstore.Behavior {
+	w.bucket.Inject(func(operation, name string) objectstore.Behavior {
 		if span := uint64(time.Since(w.start) / outageSpan); rand.NewPCG(w.seed, span).Uint64()%5 == 0 {
 			return objectstore.Behavior{Hang: true}
 		}
@@ -55,6 +59,10 @@ func (w *World) breakBucket() {
 			b.Late = true
 		case 4: // long enough for a leader change
 			b.Delay *= 10
+		case 5, 6:
+			b.Vanish = operation == "put" && strings.HasPrefix(name, "data/")
+		case 7, 8:
+			b.Rot = operation == "put" && strings.HasPrefix(name, "data/")
 		}
 		return b
 	})
@@ -66,20 +74,23 @@ func (w *World) auditBucket() {
 		return
 	}
 	w.bucket.Land()
+	if strays := dataObjects(&w.wrongBucket); len(strays) > 0 {
+		w.violate("the wrong store has objects: %v", strays)
+	}
+	if !w.auditErasure() {
+		return
+	}
+	if losses := w.reportedLosses(); len(losses) > 0 {
+		w.violate("records were lost although a good copy existed: %s", losses[0])
+	}
 	deadline := time.Now().Add(w.profile.recoveryTimeout)
 	for w.sleep(sweepDelay) {
-		stored := slices.DeleteFunc(slices.Sorted(maps.Keys(w.bucket.Objects())), func(name string) bool {
-			return !strings.HasPrefix(name, "data/")
-		})
-		named, err := w.nodes()[0].tieredObjects()
-		for _, n := range w.nodes()[1:] {
-			if err != nil {
-				named, err = n.tieredObjects()
-			}
-		}
+		stored := dataObjects(&w.bucket)
+		named, err := w.tieredObjects()
 		if err == nil && len(named) > 0 && slices.Equal(stored, slices.Sorted(maps.Keys(named))) {
 			w.event("the bucket has %d objects after %d uploads and %d downloads", len(stored),
 				w.bucket.Requests("put"), w.bucket.Requests("get"))
+			w.auditLoss(stored[int(w.seed%uint64(len(stored)))])
 			return
 		}
 		if time.Now().After(deadline) {
@@ -89,9 +100,13 @@ func (w *World) auditBucket() {
 	}
 }
 
-func (n *node) tieredObjects() (map[string]bool, error) {
-	if p := n.running(); p != nil && p.broker.Load() != nil {
-		return p.broker.Load().TieredObjects(n.w.ctx)
+// tieredObjects asks the nodes in turn for the objects that the shards name.
+func (w *World) tieredObjects() (named map[string]bool, err error) {
+	err = errors.New("no node serves")
+	for _, n := range w.nodes() {
+		if p := n.running(); err != nil && p != nil && p.broker.Load() != nil {
+			named, err = p.broker.Load().TieredObjects(w.ctx)
+		}
 	}
-	return nil, nil
+	return named, err
 }

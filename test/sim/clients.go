@@ -54,6 +54,9 @@ func (c *clients) retry(description string, try func() error) bool {
 }
 
 func (c *clients) start() {
+	if c.w.profile.tiered {
+		c.running.Go(c.useScratchTopic)
+	}
 	for i := range c.w.profile.producers {
 		c.running.Go(newProducer(c, i+1).run)
 	}

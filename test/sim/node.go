@@ -39,6 +39,8 @@ type node struct {
 
 	retired atomic.Bool // it has left the cluster permanently
 
+	wrongStore atomic.Bool // its process does not use the cluster's bucket
+
 	mu          sync.Mutex // guards the fields below
 	disk        *vfs.Fault
 	past        *vfs.Fault // the disk at process start, for the amnesia bug
@@ -184,7 +186,10 @@ func (n *node) options(l *process) config.Options {
 	}
 	o.Scrub = config.ScrubOptions{Interval: scrubInterval, InjectedNoRepair: n.w.profile.noRepair}
 	o.FitnessFaults = n.w.profile.fitnessFaults
-	o.DiskReserve, o.Remote = diskReserve, n.w.remoteOptions()
+	o.DiskReserve, o.Remote = diskReserve, n.w.remoteOptions(n)
+	if n.w.profile.tiered {
+		o.EraseDelay = eraseDelay
+	}
 	o.AfterMoveStep = func(step string) { n.afterMoveStep(l, step) }
 	if n.w.profile.smallSegments {
 		o.SegmentBytes, o.RetentionInterval = 64<<10, time.Second

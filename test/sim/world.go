@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing/synctest"
 	"time"
 
@@ -20,23 +21,25 @@ import (
 
 // World is one simulation. It runs in a synctest bubble.
 type World struct {
-	seed           uint64
-	profile        *Profile
-	net            *network
-	random         *sharedRand // for node events; other components have their own sources
-	operator       *operator
-	mover          *operator // reassigns partitions concurrently with operator
-	slotMover      *operator // moves coordinator slots concurrently with both
-	partitionMover *operator // moves single partitions concurrently with all of them
-	stepCrash      stepCrash
-	history        *history.Log
-	historyText    bytes.Buffer // the encoded history
-	start          time.Time
-	faults         int
-	bulk           *bulkWriter // set once the disks have been shrunk
-	corruption     rotState
-	nodeLost       bool // a machine's data has been, or will be, lost or removed
-	bucket         objectstore.Fault
+	seed            uint64
+	profile         *Profile
+	net             *network
+	random          *sharedRand // for node events; other components have their own sources
+	operator        *operator
+	mover           *operator // reassigns partitions concurrently with operator
+	slotMover       *operator // moves coordinator slots concurrently with both
+	partitionMover  *operator // moves single partitions concurrently with all of them
+	stepCrash       stepCrash
+	history         *history.Log
+	historyText     bytes.Buffer // the encoded history
+	start           time.Time
+	faults          int
+	bulk            *bulkWriter // set once the disks have been shrunk
+	corruption      rotState
+	nodeLost        bool // a machine's data has been, or will be, lost or removed
+	bucket          objectstore.Fault
+	wrongBucket     objectstore.Fault
+	storesCorrected atomic.Bool
 
 	ctx   context.Context // canceled when the simulation ends or fails
 	stop  context.CancelFunc
@@ -163,6 +166,7 @@ func (w *World) calm() {
 			break
 		}
 	}
+	w.correctStores()
 	deadline := time.Now().Add(w.profile.recoveryTimeout)
 	for _, n := range w.nodes() {
 		n.calm() // a restart may have been in progress
