@@ -127,7 +127,9 @@ func (p *partition) reportContents(ctx context.Context, chunk *source.Chunk) err
 			return err
 		}
 	}
-	if p.job != trailing || chunk.Produced == 0 || time.Since(p.lateWrite) < lateWriteInterval {
+	// A failover may have left earlier messages behind.
+	late := p.job == trailing && chunk.Produced > max(p.placed.SourceEnd, 0)
+	if !late || time.Since(p.lateWrite) < lateWriteInterval {
 		return nil
 	}
 	err := p.copier.propose(ctx, &controller.ReportMirror{Reports: []controller.MirrorReport{{

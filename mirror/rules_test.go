@@ -142,6 +142,19 @@ func TestOffsetFindings(t *testing.T) {
 	}
 }
 
+func TestAbsentBrokerIsNoDeletion(t *testing.T) {
+	topic := onePartition(5, progress{Copied: 5})
+	topic.Partitions[0].Broker, topic.from[0] = "broker-b", nil
+	c := &comparison{
+		mirror:  &image.Mirror{Name: "old"},
+		catalog: &source.Catalog{Brokers: []string{"broker-a"}}, topics: []*comparedTopic{topic},
+	}
+	new(manager).checkBrokers(t.Context(), c)
+	if len(c.findings) != 1 || c.findings[0].Name != "broker:broker-b" || c.isDeleted(topic, 0) {
+		t.Errorf("got %v", c.findings)
+	}
+}
+
 func TestRetentionOfOldMessages(t *testing.T) {
 	now := time.UnixMilli(10_000)
 	for retention, want := range map[string]int{"8000": 1, "9000": 0, "-1": 0} {

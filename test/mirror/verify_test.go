@@ -62,6 +62,17 @@ func (n *node) join(group, topic string, options ...kgo.Opt) *kgo.Client {
 	return k
 }
 
+// heartbeat registers a RocketMQ consumer, which creates its group's retry topic.
+func (n *node) heartbeat(group, topic string) *client.Client {
+	c, _ := n.queue()
+	queues, err := c.Queues(n.t.Context(), topic)
+	must.OK(n.t, err)
+	_, err = c.Heartbeat(n.t.Context(), queues[0], &client.Member{Group: group, ID: "consumer"})
+	must.OK(n.t, err)
+	settle()
+	return c
+}
+
 func TestCopiesDefaultsByValue(t *testing.T) {
 	eachProtocol(t, func(t *testing.T, source, target *node, protocol string) {
 		target.stop()
@@ -98,6 +109,7 @@ func TestGroupMovesOneTopicAtATime(t *testing.T) {
 	members := map[string]func(target *node){
 		"classic":  func(target *node) { target.join("billing", "first") },
 		"consumer": func(target *node) { target.join("billing", "first", kgo.ServerSideBalancer()) },
+		"rocketmq": func(target *node) { target.heartbeat("billing", "first") },
 		"share": func(target *node) {
 			target.kafka(kgo.ShareGroup("billing"), kgo.ConsumeTopics("first"))
 			settle()
@@ -257,6 +269,40 @@ func TestPromotesDespiteDeletedTopics(t *testing.T) {
 		target.has("there", "0=a")
 		target.has("here", "0=a")
 		target.api("DELETE /mirrors/old")
+	})
+}
+
+func TestPromotesAfterAConsumerRanOnBothSides(t *testing.T) {
+	pair(t, func(t *testing.T, source, target *node) {
+		source.start()
+		target.start()
+		source.api(`POST /topics {"name":"orders","partitions":1}`)
+		target.mirror(source, "rocketmq")
+		target.heartbeat("billing", "orders")
+		consumer := source.heartbeat("billing", "orders")
+		v := target.verify("", "members:billing:orders")
+		if !slices.ContainsFunc(v.Skipped, func(s mirrorapi.SkippedTopic) bool { return s.Name == "%RETRY%billing" }) {
+			t.Errorf("the skipped topics are %v", v.Skipped)
+		}
+		must.OK(t, consumer.Close())
+		target.promote("")
+	})
+}
+
+func TestFailoverAppendsTheRestOfARocketMQSource(t *testing.T) {
+	pair(t, func(t *testing.T, source, target *node) {
+		source.start()
+		target.start()
+		source.api(`POST /topics {"name":"orders","partitions":1}`)
+		target.mirror(source, "rocketmq")
+		target.api("POST /mirrors/old/pause")
+		settle()
+		source.produce("orders", "a")
+		settle()
+		target.api("POST /mirrors/old/failover")
+		settle()
+		target.has("orders", "0=a")
+		target.verify("")
 	})
 }
 
