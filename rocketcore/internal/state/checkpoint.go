@@ -62,6 +62,15 @@ func (s *State) Restore(key, value []byte) (known bool, err error) {
 	return true, k.restore(key[1:], value)
 }
 
+// RestoreTiers is Restore for readers that need only the queues and their tiered ranges. It ignores other records.
+func (s *State) RestoreTiers(key, value []byte) error {
+	switch k := s.kindOf(key); k {
+	case &s.Queues, &s.Tiers, &s.Tiers.evictions:
+		return k.restore(key[1:], value)
+	}
+	return nil
+}
+
 // Restored completes a restore.
 func (s *State) Restored() {
 	for _, k := range s.kinds {
