@@ -10,7 +10,9 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
+	"github.com/duolog/duolog/broker/backups"
 	"github.com/duolog/duolog/kraft"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/peer"
@@ -22,27 +24,6 @@ import (
 // Each copy contains the entries committed before it was made. The metadata log is copied last, so it contains every
 // topic and producer id that a shard refers to. Shards are copied at different times, so a committed offset may lie
 // beyond the end of a queue in another shard; see broker/restore.go.
-
-// Backup describes the log copies that a node offers.
-type Backup struct {
-	Cluster string      `json:"cluster"`
-	Version string      `json:"version"` // the node's version
-	Logs    []BackupLog `json:"logs"`    // the metadata log is last
-	// History is the cluster's history, if it has tiered storage. Warning explains why the backup's tiered data may be
-	// deleted.
-	History string `json:"history,omitempty"`
-	Warning string `json:"warning,omitempty"`
-}
-
-// BackupLog is the copy of one log.
-type BackupLog struct {
-	Log  string `json:"log"`  // path relative to the data directory
-	Name string `json:"name"` // shard name
-	// Node is the node that holds the replica. It is nil if that node, or the forwarding node, runs a build before
-	// 0.1.0.
-	Node *int32 `json:"node,omitempty"`
-	raftlog.Copy
-}
 
 // backupRequest is a backup request from a client or from another node.
 type backupRequest struct {
@@ -63,17 +44,18 @@ type copySource interface {
 	ReleaseCopy(id string)
 }
 
-// OfferBackup creates copies of all logs and returns their description as JSON.
-func (b *Broker) OfferBackup(ctx context.Context) ([]byte, error) {
-	backup, err := b.remote.offerHeld(ctx)
+// OfferBackup creates copies of all logs and returns their description as JSON. The cluster keeps their tiered data
+// for at least hold.
+func (b *Broker) OfferBackup(ctx context.Context, hold time.Duration) ([]byte, error) {
+	backup, err := b.remote.offerHeld(ctx, hold, time.Time{})
 	if err != nil {
 		return nil, err
 	}
 	return json.Marshal(backup)
 }
 
-func (b *Broker) offer(ctx context.Context) (*Backup, error) {
-	backup := &Backup{Cluster: b.ClusterID(), Version: b.opts.Version}
+func (b *Broker) offer(ctx context.Context) (*backups.Offer, error) {
+	backup := &backups.Offer{Cluster: b.ClusterID(), Version: b.opts.Version}
 	for placed := placementVersion(b.meta.Image()); ; {
 		shards, err := b.copyShards(ctx, backup.Logs)
 		backup.Logs = append(backup.Logs, shards...)
@@ -92,7 +74,9 @@ func (b *Broker) offer(ctx context.Context) (*Backup, error) {
 			b.endCopies(ctx, backup.Logs)
 			backup.Logs, placed = nil, now
 		} else if len(backup.Logs) == b.meta.Image().ShardCount() {
-			last := BackupLog{Log: kraft.MetadataDir, Name: kraft.MetadataDir, Node: &b.opts.NodeID, Copy: *metadata}
+			last := backups.OfferedLog{
+				Log: kraft.MetadataDir, Name: kraft.MetadataDir, Node: &b.opts.NodeID, Copy: *metadata,
+			}
 			backup.Logs = append(backup.Logs, last)
 			return backup, nil
 		}
@@ -105,7 +89,7 @@ func (b *Broker) offer(ctx context.Context) (*Backup, error) {
 func placementVersion(img *image.Image) uint64 { return img.SlotEpochs() + img.MoveEpochs() }
 
 // endCopies unpins the files of an offer that has failed, so that they do not hold up retention and packing.
-func (b *Broker) endCopies(ctx context.Context, logs []BackupLog) {
+func (b *Broker) endCopies(ctx context.Context, logs []backups.OfferedLog) {
 	for _, l := range logs {
 		if l.ID != "" {
 			_, _ = b.backup(ctx, &backupRequest{Log: l.Log, Copy: l.ID}) // otherwise it expires
@@ -114,17 +98,17 @@ func (b *Broker) endCopies(ctx context.Context, logs []BackupLog) {
 }
 
 // copyShards concurrently copies the shards that are not in done.
-func (b *Broker) copyShards(ctx context.Context, done []BackupLog) (copies []BackupLog, err error) {
+func (b *Broker) copyShards(ctx context.Context, done []backups.OfferedLog) (copies []backups.OfferedLog, err error) {
 	var errs []error
 	var mu sync.Mutex
 	var copying sync.WaitGroup
 	for shard := range b.meta.Image().Shards() {
 		log := shardLog(shard.ID)
-		if slices.ContainsFunc(done, func(l BackupLog) bool { return l.Log == log }) {
+		if slices.ContainsFunc(done, func(l backups.OfferedLog) bool { return l.Log == log }) {
 			continue
 		}
 		copying.Go(func() {
-			c := BackupLog{Log: log, Name: shard.Name}
+			c := backups.OfferedLog{Log: log, Name: shard.Name}
 			response, err := b.backup(ctx, &backupRequest{Log: log})
 			if err == nil {
 				err = json.Unmarshal(response, &c)
@@ -137,7 +121,7 @@ func (b *Broker) copyShards(ctx context.Context, done []BackupLog) (copies []Bac
 		})
 	}
 	copying.Wait()
-	slices.SortFunc(copies, func(a, b BackupLog) int { return strings.Compare(a.Log, b.Log) })
+	slices.SortFunc(copies, func(a, b backups.OfferedLog) int { return strings.Compare(a.Log, b.Log) })
 	return copies, errors.Join(errs...)
 }
 
@@ -149,7 +133,11 @@ func (b *Broker) ReadBackup(ctx context.Context, log, id, file string, off int64
 	if id == "" {
 		return nil, errors.New("backup request has no copy id")
 	}
-	return b.backup(ctx, &backupRequest{Log: log, Copy: id, File: file, Offset: off, Bytes: bytes})
+	request := &backupRequest{Log: log, Copy: id, File: file, Offset: off, Bytes: bytes}
+	if log == backups.GetObject || log == backups.ListObjects || log == backups.ReleaseHold {
+		return b.remote.serveBackup(ctx, request)
+	}
+	return b.backup(ctx, request)
 }
 
 // backup handles a request for a local log, or forwards it to a node that has a replica.

@@ -2,204 +2,122 @@ package broker
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"path"
-	"slices"
+	"maps"
+	"path/filepath"
 	"time"
 
 	"github.com/duolog/duolog/broker/backups"
-	"github.com/duolog/duolog/internal/vfs"
-	"github.com/duolog/duolog/raftlog"
-	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/broker/tiering"
 )
 
-const (
-	// schedulePoll is how often the schedule is checked, because its interval can change.
-	schedulePoll = time.Second
-	// backupRetry is the longest delay after a failed backup.
-	backupRetry = time.Minute
-	// offerTimeout bounds the creation of the copies.
-	offerTimeout = 2 * time.Minute
-)
+// A backup refers to tiered objects. The node that serves it protects them with a hold, and lets the backup read them.
 
-// backupStatus is the state of the scheduled backups.
-type backupStatus struct {
-	last time.Time // of the newest backup; zero if there is none
-	err  error     // of the last attempt
-}
+// holdPatience is how long an offer waits for what its hold needs: a node that has just started has not checked its
+// store yet, and a moving partition interrupts the listing of objects.
+const holdPatience = 3 * time.Second
 
-// schedule backs up the cluster to the store at the configured interval, until ctx is done. The time of the last backup
-// comes from the store, so restarts and leader changes do not affect the schedule.
-func (r *remote) schedule(ctx context.Context, clock *rocketcore.Store) {
-	defer r.lastBackup.Store(nil)
-	var last, retryAt time.Time
-	for listed := false; r.awaitHistory(ctx) && sleep(ctx, schedulePoll); {
-		o, now := r.b.now().Remote, time.UnixMilli(clock.Now())
-		if o.BackupInterval <= 0 {
-			r.lastBackup.Store(nil)
-			continue
+var errUncheckedStore = errors.New("this node's object store is not known to be the cluster's; see duolog doctor")
+
+// offerHeld creates the copies of a backup, and keeps the tiered data that they refer to for hold, or for the backup
+// retention if that is longer. scheduled is the time of a scheduled backup, or zero. If only the hold fails, the offer
+// has a warning, because a backup to a directory must work without the store.
+func (r *remote) offerHeld(ctx context.Context, hold time.Duration, scheduled time.Time) (*backups.Offer, error) {
+	history := r.history()
+	if history == "" || r.store == nil {
+		offer, err := r.b.offer(ctx)
+		if err == nil && history != "" {
+			offer.Warning = "the backup's tiered data is not protected from deletion: this node has no object store"
 		}
-		if time.Now().Before(retryAt) || listed && now.Sub(last) < o.BackupInterval {
-			continue
-		}
-		all, err := backups.List(ctx, r.store, r.history())
-		if listed = err == nil; len(all) > 0 {
-			last = all[len(all)-1].Time
-		}
-		if err == nil && now.Sub(last) >= o.BackupInterval {
-			if err = r.backUp(ctx, now); err == nil {
-				last = now
-				err = backups.Prune(ctx, r.store, r.history(), now, o.BackupRetention, true)
-			}
-		}
-		if r.lastBackup.Store(&backupStatus{last, err}); err != nil && ctx.Err() == nil {
-			r.b.log.Warn("scheduled backup failed, will retry", "err", err)
-			retryAt = time.Now().Add(min(o.BackupInterval, backupRetry))
-		}
+		return offer, err
 	}
-}
-
-// backUp uploads one backup, directly from the replicas.
-func (r *remote) backUp(ctx context.Context, now time.Time) error {
-	limited, cancel := context.WithTimeout(ctx, offerTimeout)
-	defer cancel()
-	offer, err := r.offerHeld(limited)
+	// A copy may name an object that is released just after it, or recorded just before it.
+	named := map[string]bool{}
+	holdErr := r.addNamed(ctx, named)
+	offer, err := r.b.offer(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer func() {
-		ctx, cancel := context.WithTimeout(r.b.ctx, clusterCallTimeout) // also after the leadership has ended
-		defer cancel()
-		r.b.endCopies(ctx, offer.Logs)
-	}()
-	if offer.Warning != "" {
-		return errors.New(offer.Warning)
+	if holdErr == nil {
+		holdErr = r.addNamed(ctx, named)
 	}
-	m := offer.Manifest(now.UTC())
-	done, err := backups.Upload(ctx, r.store, &m, &offerSource{b: r.b, offer: offer, touched: time.Now()})
-	if err == nil {
-		r.b.log.Info("backup complete", "backup", done.ID, "bytes", m.Bytes(), "uploaded", done.Bytes)
+	until := time.UnixMilli(max(offer.Logs[0].Time, r.b.opts.Now().UnixMilli()))
+	until = until.Add(max(hold, r.b.now().Remote.BackupRetention))
+	// A scheduled backup's hold is written even if it is empty, because it supersedes the holds of version 0.2.0.
+	if holdErr == nil && (len(named) > 0 || !scheduled.IsZero()) {
+		offer.Hold = tiering.HoldName(history, until, scheduled)
+		holdErr = tiering.Hold(ctx, r.store, offer.Hold, named)
 	}
-	return err
+	offer.History, offer.Store = history, r.describeStore()
+	if holdErr != nil {
+		offer.Warning = fmt.Sprintf("the backup's tiered data is not protected from deletion: %v", holdErr)
+	} else if len(named) > 0 {
+		offer.Store.HeldUntil = until.UTC()
+	}
+	return offer, nil
 }
 
-// Manifest returns the manifest of a backup of the copies, without checksums.
-func (b *Backup) Manifest(at time.Time) backups.Manifest {
-	m := backups.Manifest{Format: backups.Format, Cluster: b.Cluster, History: b.History, Version: b.Version, Time: at}
-	for _, l := range b.Logs {
-		log := backups.Log{Log: l.Log, Name: l.Name, Source: l.Source, Index: l.Index}
-		for _, f := range l.Files {
-			log.Files = append(log.Files, backups.File{Name: f.Name, Bytes: f.Bytes})
+// addNamed adds the objects that the cluster needs to a set.
+func (r *remote) addNamed(ctx context.Context, set map[string]bool) error {
+	for deadline := time.Now().Add(holdPatience); ; {
+		named, err := r.b.TieredObjects(ctx)
+		if len(named) > 0 && !r.shared.Load() {
+			err = errUncheckedStore
 		}
-		m.Logs = append(m.Logs, log)
-	}
-	return m
-}
-
-// offerSource is a backups.Source that reads the copies of an offer.
-type offerSource struct {
-	b       *Broker
-	offer   *Backup
-	touched time.Time // when all copies were last read
-}
-
-func (s *offerSource) find(l *backups.Log, f *backups.File) (*BackupLog, *raftlog.CopiedFile) {
-	log := &s.offer.Logs[slices.IndexFunc(s.offer.Logs, func(o BackupLog) bool { return o.Log == l.Log })]
-	return log, &log.Files[slices.IndexFunc(log.Files, func(o raftlog.CopiedFile) bool { return o.Name == f.Name })]
-}
-
-func (s *offerSource) ReadAt(ctx context.Context, l *backups.Log, f *backups.File, buf []byte, offset int64) error {
-	if time.Since(s.touched) > time.Minute { // an idle copy expires
-		for _, l := range s.offer.Logs {
-			_, _ = s.read(ctx, &l, l.Files[len(l.Files)-1].Name, 0, 1) // a failure shows when the log is copied
+		if err == nil {
+			maps.Copy(set, named)
+			return nil
 		}
-		s.touched = time.Now()
-	}
-	log, file := s.find(l, f)
-	if file.Text != nil {
-		copy(buf, file.Text[offset:])
-		return nil
-	}
-	for len(buf) > 0 {
-		part, err := s.read(ctx, log, f.Name, offset, min(len(buf), maxFilePart))
-		if err == nil && len(part) == 0 {
-			err = io.ErrUnexpectedEOF
-		}
-		if err != nil {
+		if time.Now().After(deadline) || !sleep(ctx, holdPatience/10) {
 			return err
 		}
-		n := copy(buf, part)
-		buf, offset = buf[n:], offset+int64(n)
 	}
-	return nil
 }
 
-func (s *offerSource) read(ctx context.Context, l *BackupLog, file string, offset int64, bytes int) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, offerTimeout)
-	defer cancel()
-	return s.b.ReadBackup(ctx, l.Log, l.ID, file, offset, bytes)
-}
-
-// Check verifies a file as duolog backup does, and asks its replica to repair it if it is corrupt.
-func (s *offerSource) Check(ctx context.Context, l *backups.Log, f *backups.File) error {
-	log, file := s.find(l, f)
-	if file.Text != nil {
-		return nil // generated for this copy
+// describeStore tells a restore where to find the tiered objects.
+func (r *remote) describeStore() *backups.Store {
+	store := &backups.Store{URL: r.b.opts.RemoteLocation()}
+	if r.bucket != nil {
+		store.Endpoint, store.Region = r.bucket.Endpoint(), r.bucket.Region()
+	} else if r.b.opts.Remote.Store == nil {
+		store.URL = realPath(store.URL)
+		relative, err := filepath.Rel(realPath(r.b.opts.DataDir), store.URL)
+		store.InDataDir = err == nil && filepath.IsLocal(relative)
 	}
-	view := &fileView{size: f.Bytes, read: func(buf []byte, at int64) error { return s.ReadAt(ctx, l, f, buf, at) }}
-	checker, err := raftlog.NewCopyChecker(viewFS{vfs.NewMemory(), view}, path.Join("backup", l.Log), &log.Copy)
-	if err != nil {
-		return err
+	return store
+}
+
+// realPath makes a path absolute and resolves its symbolic links, as far as that is possible.
+func realPath(name string) string {
+	if absolute, err := filepath.Abs(name); err == nil {
+		name = absolute
 	}
-	checker.MachineFile = rocketcore.VerifyCompactedFile
-	if err = checker.File(f.Name); err != nil && view.failed == nil {
-		_, _ = s.read(ctx, log, f.Name, 0, 0)
-		return fmt.Errorf("the replica is corrupt: %w", err)
+	if resolved, err := filepath.EvalSymlinks(name); err == nil {
+		name = resolved
 	}
-	return view.failed
+	return name
 }
 
-// viewFS presents one file of a copy, under any name, to the code that verifies files.
-type viewFS struct {
-	vfs.FS
-	file *fileView
-}
-
-func (v viewFS) Open(string) (vfs.File, error) { return v.file, nil }
-func (v viewFS) Size(string) (int64, error)    { return v.file.size, nil }
-
-// fileView is a read-only vfs.File. It reads in large pieces, because the file may be on another node.
-type fileView struct {
-	vfs.File // nil: the other methods are not called
-	size     int64
-	read     func(buf []byte, at int64) error
-	failed   error
-	piece    []byte
-	at       int64 // of piece
-}
-
-func (f *fileView) ReadAt(buf []byte, at int64) (n int, err error) {
-	for ; n < len(buf) && at < f.size && f.failed == nil; at = f.at + int64(len(f.piece)) {
-		if at < f.at || at >= f.at+int64(len(f.piece)) {
-			size := int(min(f.size-at, maxFilePart/4))
-			f.piece, f.at = slices.Grow(f.piece[:0], size)[:size], at
-			f.failed = f.read(f.piece, at)
+// serveBackup serves a backup's operations on the store.
+func (r *remote) serveBackup(ctx context.Context, request *backupRequest) ([]byte, error) {
+	switch {
+	case r.store == nil:
+		return nil, errors.New("this node has no object store")
+	case request.Log == backups.ReleaseHold:
+		return nil, tiering.Release(ctx, r.store, r.history(), request.Copy)
+	case request.Log == backups.ListObjects && tiering.IsData(request.Copy):
+		page, err := r.store.List(ctx, request.Copy, request.File)
+		if err != nil {
+			return nil, err
 		}
-		n += copy(buf[n:], f.piece[at-f.at:])
+		return json.Marshal(page)
+	case request.Log != backups.GetObject || !tiering.IsData(request.File):
+		return nil, errors.New("a backup can list and read only the objects with tiered data")
+	case request.Offset < 0 || request.Bytes <= 0 || request.Bytes > maxFilePart:
+		return nil, fmt.Errorf("invalid read of %d bytes at %d: must be 1 to %d bytes", request.Bytes, request.Offset,
+			maxFilePart)
 	}
-	if f.failed != nil {
-		return 0, f.failed
-	}
-	if n < len(buf) {
-		return n, io.EOF
-	}
-	return n, nil
-}
-
-func (f *fileView) Size() (int64, error) { return f.size, nil }
-func (f *fileView) Close() error         { return nil }
-func (f *fileView) DataRanges(from, to int64) ([]vfs.Range, error) {
-	return []vfs.Range{{From: from, To: min(to, f.size)}}, nil
+	return r.store.Get(ctx, request.File, request.Offset, request.Bytes)
 }

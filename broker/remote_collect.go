@@ -2,12 +2,9 @@ package broker
 
 import (
 	"context"
-	"fmt"
-	"maps"
 	"slices"
 	"time"
 
-	"github.com/duolog/duolog/broker/backups"
 	"github.com/duolog/duolog/broker/tiering"
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
@@ -75,7 +72,7 @@ func (r *remote) sweep(ctx context.Context, c *tiering.Collector, now time.Time)
 	}
 	swept, err := c.Sweep(ctx, tiering.SweepOptions{
 		ReadOnly: o.ReadOnly, EraseDelay: eraseDelay, ClaimFor: claimFor,
-		Now: now, KeepNewestHold: o.BackupInterval > 0, Sole: o.SoleHistory == c.Histories[0],
+		Now: now, Schedule: r.scheduleState(), Sole: o.SoleHistory == c.Histories[0],
 	})
 	if err != nil {
 		return err
@@ -87,11 +84,6 @@ func (r *remote) sweep(ctx context.Context, c *tiering.Collector, now time.Time)
 	if last := r.swept.Swap(&swept); len(swept.InUse) > 0 && (last == nil || !slices.Equal(last.InUse, swept.InUse)) {
 		r.b.log.Info("keeping the objects of earlier histories until the heartbeats of their clusters have stopped",
 			"histories", swept.InUse)
-	}
-	for _, history := range swept.Inherited {
-		if err := backups.Prune(ctx, r.store, history, now, o.BackupRetention, false); err != nil {
-			return err
-		}
 	}
 	return nil
 }
@@ -165,34 +157,4 @@ func (r *remote) Repair(ctx context.Context, shard int32, request *tiering.Repai
 // TieredObjects returns the objects of tiered storage that the cluster's shards need.
 func (b *Broker) TieredObjects(ctx context.Context) (map[string]bool, error) {
 	return tiering.Named(ctx, b.remote)
-}
-
-// offerHeld creates the copies of a backup, and keeps the tiered data that they refer to from being deleted. If only
-// that fails, the backup is returned with a warning, because a backup to a directory must work without the store.
-func (r *remote) offerHeld(ctx context.Context) (*Backup, error) {
-	history := r.history()
-	if history == "" || r.store == nil {
-		return r.b.offer(ctx)
-	}
-	// A copy may name an object that is released just after it, or recorded just before it.
-	before, _ := r.b.TieredObjects(ctx)
-	backup, err := r.b.offer(ctx)
-	if err != nil {
-		return nil, err
-	}
-	backup.History = history
-	named, err := r.b.TieredObjects(ctx)
-	if err == nil {
-		if maps.Copy(named, before); len(named) > 0 {
-			until := time.UnixMilli(backup.Logs[0].Time)
-			if now := r.b.opts.Now(); now.After(until) {
-				until = now
-			}
-			err = tiering.Hold(ctx, r.store, history, named, until.Add(r.b.now().Remote.BackupRetention))
-		}
-	}
-	if err != nil {
-		backup.Warning = fmt.Sprintf("the backup's tiered data is not protected from deletion: %v", err)
-	}
-	return backup, nil
 }

@@ -27,8 +27,9 @@ var ErrBackup = errors.New("the directory holds a backup")
 // Restoration creates a single node's data directory from a cluster's metadata. The node holds the only replica of
 // every shard. Other nodes join it with empty directories and receive replicas as in any cluster.
 type Restoration struct {
-	FS        vfs.FS
+	FromFS    vfs.FS // default: FS
 	From      string // the metadata log of a backup
+	FS        vfs.FS
 	Dir       string // the data directory
 	Node      image.NodeID
 	ClusterID string // "": keep the backup's id
@@ -51,7 +52,7 @@ type RestoredShard struct {
 // Read reads the metadata and returns the shards that it requires.
 func (r *Restoration) Read() ([]RestoredShard, error) {
 	m := newMachine()
-	c := &savedImage{fs: r.FS, dir: r.From}
+	c := &savedImage{fs: cmp.Or(r.FromFS, r.FS), dir: r.From}
 	if err := m.Restore(c); err != nil {
 		return nil, err
 	}
@@ -155,8 +156,8 @@ func (r *Restoration) Write() error {
 // Cluster returns the id of the restored cluster.
 func (r *Restoration) Cluster() string { return r.identity.ClusterID }
 
-// Histories returns the histories of the restored cluster; see image.Image.Histories.
-func (r *Restoration) Histories() []string { return r.img.Histories() }
+// Image returns the metadata of the restored cluster.
+func (r *Restoration) Image() *image.Image { return r.img }
 
 // savedImage is a checkpoint in a directory that no node uses.
 type savedImage struct {

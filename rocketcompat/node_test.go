@@ -376,8 +376,10 @@ type standalone struct{}
 
 var errStandalone = errors.New("this is a standalone node")
 
-func (standalone) QuorumLeader() image.NodeID                  { return 1 }
-func (standalone) OfferBackup(context.Context) ([]byte, error) { return nil, errStandalone }
+func (standalone) QuorumLeader() image.NodeID { return 1 }
+func (standalone) OfferBackup(context.Context, time.Duration) ([]byte, error) {
+	return nil, errStandalone
+}
 
 func (standalone) Elect(context.Context, *image.Shard, image.Replica) (int64, error) {
 	return 0, errStandalone

@@ -44,6 +44,8 @@ type Remote struct {
 func (o *Options) remoteDefaults() Remote {
 	r := o.Remote
 	r.S3.Addressing = cmp.Or(r.S3.Addressing, "auto")
+	r.S3.DualStack = cmp.Or(r.S3.DualStack, "auto")
+	r.S3.Encryption = cmp.Or(r.S3.Encryption, "none")
 	r.LocalMs, r.LocalBytes = cmp.Or(r.LocalMs, -2), cmp.Or(r.LocalBytes, -2)
 	r.ObjectBytes = cmp.Or(r.ObjectBytes, o.memoryShare(32, 4<<20, 64<<20))
 	r.CacheBytes, r.Uploads = cmp.Or(r.CacheBytes, o.memoryShare(16, 16<<20, 128<<20)), cmp.Or(r.Uploads, 2)
@@ -78,6 +80,9 @@ func (o *Options) validateRemote() error {
 	}
 	if _, err := s3.ParseEndpoint(r.S3.Endpoint); err != nil && r.S3.Endpoint != "" {
 		return fmt.Errorf("remote.log.storage.s3.endpoint: %w", err)
+	}
+	if err := r.S3.CheckOptions(); err != nil {
+		return fmt.Errorf("remote.log.storage.s3: %w", err)
 	}
 	if (r.S3.AccessKey == "") != (r.S3.SecretKey == "") {
 		return errors.New("remote.log.storage.s3.access.key and remote.log.storage.s3.secret.key must be set together")
@@ -117,20 +122,40 @@ var remoteSection = Section{"Tiered storage", []Setting{{
 }, {
 	Name: "remote.log.storage.s3.endpoint", Static: true,
 	field: text(func(o *Options) *string { return &o.Remote.S3.Endpoint }),
-	Doc:   "The URL of an S3-compatible service. The default is AWS_ENDPOINT_URL, or else Amazon S3.",
+	Doc: "The URL of an S3-compatible service. The default comes from AWS_ENDPOINT_URL or ~/.aws/config, or else " +
+		"is Amazon S3.",
 }, {
 	Name: "remote.log.storage.s3.region", Static: true,
 	field: text(func(o *Options) *string { return &o.Remote.S3.Region }),
-	Doc:   "The bucket's region. The default is AWS_REGION, or else us-east-1.",
+	Doc: "The bucket's region. The default comes from the endpoint, AWS_REGION or ~/.aws/config, or else is " +
+		"detected.",
 }, {
-	Name: "remote.log.storage.s3.addressing", Static: true, Choices: []string{"auto", "path", "virtual"},
+	Name: "remote.log.storage.s3.addressing", Static: true, Choices: s3.Addressings,
 	field: text(func(o *Options) *string { return &o.Remote.S3.Addressing }),
 	Doc: "Whether the bucket's name is part of the path or of the host name. auto uses the host name for Amazon, " +
 		"Google and Alibaba.",
 }, {
 	Name: "remote.log.storage.s3.ca.location", Static: true,
 	field: text(func(o *Options) *string { return &o.Remote.S3.CAFile }),
-	Doc:   "A PEM file with certificates to trust for the endpoint, in addition to the system's.",
+	Doc: "A PEM file with certificates to trust for the endpoint, in addition to the system's. The default is " +
+		"AWS_CA_BUNDLE.",
+}, {
+	Name: "remote.log.storage.s3.dualstack", Static: true, Choices: s3.DualStacks,
+	field: text(func(o *Options) *string { return &o.Remote.S3.DualStack }),
+	Doc: "Whether to use Amazon's host names for IPv4 and IPv6. auto follows the endpoint if one is set, then " +
+		"AWS_USE_DUALSTACK_ENDPOINT, and otherwise uses them.",
+}, {
+	Name: "remote.log.storage.s3.sse", Static: true, Choices: s3.Encryptions,
+	field: text(func(o *Options) *string { return &o.Remote.S3.Encryption }),
+	Doc:   "The server-side encryption that uploads request. With none, the bucket's default encryption applies.",
+}, {
+	Name: "remote.log.storage.s3.sse.kms.key.id", Static: true,
+	field: text(func(o *Options) *string { return &o.Remote.S3.KMSKey }),
+	Doc:   "The id, alias or ARN of the KMS key for uploads. It implies aws:kms unless aws:kms:dsse is set.",
+}, {
+	Name: "remote.log.storage.s3.storage.class", Static: true,
+	field: text(func(o *Options) *string { return &o.Remote.S3.StorageClass }),
+	Doc:   "The storage class of new objects, such as INTELLIGENT_TIERING. It must allow immediate reads.",
 }, {
 	Name: "remote.log.storage.s3.access.key", Static: true,
 	field: secret(func(o *Options) *string { return &o.Remote.S3.AccessKey }),
@@ -152,7 +177,8 @@ var remoteSection = Section{"Tiered storage", []Setting{{
 }, {
 	Name: "remote.log.storage.request.timeout.ms", Static: true, Unit: "ms", Min: 100, Max: hourMs,
 	field: millis(func(o *Options) *time.Duration { return &o.Remote.Timeout }),
-	Doc:   "The deadline of a request to the object store. One second is added for each MiB transferred.",
+	Doc: "How long a request to the object store may make no progress. One second is added for each MiB, and up " +
+		"to a minute for an upload to leave the network's buffers.",
 }, {
 	Name: "log.local.retention.ms", Unit: "ms", Min: -2, Max: math.MaxInt64,
 	field: number(func(o *Options) *int64 { return &o.Remote.LocalMs }),
@@ -212,6 +238,6 @@ var remoteSection = Section{"Tiered storage", []Setting{{
 }, {
 	Name: "remote.backup.retention.ms", Unit: "ms", Min: 1000, Max: 100 * 365 * 24 * hourMs,
 	field: millis(func(o *Options) *time.Duration { return &o.Remote.BackupRetention }),
-	Doc: "How long scheduled backups are kept, and how long any backup keeps the tiered data that it refers to from " +
-		"being deleted. The newest scheduled backup is always kept.",
+	Doc: "How long scheduled backups are kept, and how long any backup at least keeps the tiered data that it " +
+		"refers to. The newest scheduled backup is always kept, and so is its tiered data while the schedule is on.",
 }}}

@@ -53,9 +53,8 @@ const missedBeats = 6
 
 // SweepOptions are the inputs of a sweep that can change.
 type SweepOptions struct {
-	Now time.Time // by the cluster's clock, for the expiry of holds
-	// KeepNewestHold keeps the cluster's last hold beyond its expiry, like the last scheduled backup.
-	KeepNewestHold bool
+	Now      time.Time // by the cluster's clock, for the expiry of holds
+	Schedule Schedule
 	// Sole indicates that an operator has declared the clusters of the earlier histories gone.
 	Sole bool
 	// ReadOnly limits the sweep to comparing.
@@ -201,20 +200,17 @@ func (c *Collector) dropHeld(
 	var holds []objectstore.Object // newest first
 	valid := map[string]bool{}
 	for i, history := range histories {
-		all, err := objectstore.All(ctx, c.Store, holdPrefix(history))
+		schedule := o.Schedule
+		schedule.Enabled = schedule.Enabled && i == 0
+		current, past, err := listHolds(ctx, c.Store, history, schedule, o.Now)
 		if err != nil {
 			return nil, err
 		}
-		keep := i == 0 && o.KeepNewestHold
-		for _, hold := range slices.Backward(all) {
-			switch expiry := holdExpiry(hold.Name); {
-			case expiry.UnixMilli() == 0: // it may be a write in progress
-			case keep || expiry.After(o.Now):
-				holds, valid[hold.Name], keep = append(holds, hold), true, false
-			default:
-				expired = append(expired, hold.Name)
-			}
-		}
+		holds = append(holds, current...)
+		expired = append(expired, past...)
+	}
+	for _, hold := range holds {
+		valid[hold.Name] = true
 	}
 	maps.DeleteFunc(due, func(name string, _ int64) bool { return valid[c.unused[name].hold] })
 	for i := 0; i < len(holds) && len(due) > 0 && err == nil; i++ {

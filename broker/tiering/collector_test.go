@@ -143,14 +143,14 @@ func TestHoldKeepsObjectsUntilItExpires(t *testing.T) {
 		names := w.put("new/a", "new/b", "new/c")
 		for i, name := range names[:2] {
 			until := time.Now().Add(time.Duration(i+1) * 10 * time.Minute)
-			must.OK(w, Hold(w.Context(), &w.bucket, "new", map[string]bool{name: true}, until))
+			must.OK(w, Hold(w.Context(), &w.bucket, HoldName("new", until, time.Time{}), map[string]bool{name: true}))
 		}
-		w.options.KeepNewestHold = true
+		w.options.Schedule.Enabled = true
 		if w.sweep(9, "new/a new/b"); w.bucket.Requests("get") > 2 {
 			w.Errorf("the two holds were read %d times", w.bucket.Requests("get"))
 		}
 		w.sweep(20, "new/b")
-		w.options.KeepNewestHold = false
+		w.options.Schedule.Enabled = false
 		if w.sweep(1, ""); len(w.bucket.Objects()) != 2 {
 			w.Errorf("more than the heartbeats are left: %v", slices.Collect(maps.Keys(w.bucket.Objects())))
 		}

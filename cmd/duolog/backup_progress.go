@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/duolog/duolog/broker/backups"
 	"github.com/duolog/duolog/internal/text"
 )
 
@@ -33,64 +34,46 @@ type backupProgress struct {
 	every time.Duration
 	limit byteRate
 
-	current     string // description of the current log
-	done, total int64
-	copied      int64 // bytes read from nodes, in all attempts
-
 	next       time.Time // when the bytes requested so far are paid off
 	due        time.Time // time of the next progress line
 	lastReport time.Time
 	lastCopied int64
 }
 
-// begin starts an attempt. The first line comes early, to show that the backup is under way.
-func (p *backupProgress) begin(done, total int64) {
-	p.done, p.total = done, total
-	if p.lastReport.IsZero() {
-		p.lastReport = time.Now()
-		p.due = p.lastReport.Add(min(p.every, time.Second))
-	}
-}
-
-// advance counts bytes as done, and prints a line if one is due.
-func (p *backupProgress) advance(bytes int64) {
-	p.done += bytes
+// report prints a line if one is due. The first one comes early, to show that the backup is under way.
+func (p *backupProgress) report(state backups.Progress) {
 	now := time.Now()
+	if p.lastReport.IsZero() {
+		p.lastReport = now
+		p.due = now.Add(min(p.every, time.Second))
+	}
 	if p.every <= 0 || now.Before(p.due) {
 		return
 	}
-	done := min(p.done, p.total)
-	rate := float64(p.copied-p.lastCopied) / max(now.Sub(p.lastReport), time.Millisecond).Seconds()
+	done := min(state.Done, state.Total)
+	rate := float64(max(state.Copied-p.lastCopied, 0)) / max(now.Sub(p.lastReport), time.Millisecond).Seconds()
 	status := fmt.Sprintf("%s of %s (%d%%), %s/s, %s",
-		size(done), size(p.total), 100*done/max(p.total, 1), size(int64(rate)), text.Escape(p.current))
-	if p.line.set("%s", status); p.line == nil {
+		size(done), size(state.Total), 100*done/max(state.Total, 1), size(int64(rate)), text.Escape(state.Activity))
+	p.line.set("%s", status)
+	if p.line == nil {
 		fmt.Fprintln(p.out, status)
 	}
-	p.lastReport, p.lastCopied, p.due = now, p.copied, now.Add(p.every)
+	p.lastReport, p.lastCopied = now, state.Copied
+	p.due = now.Add(p.every)
 }
 
-func (p *backupProgress) warn(format string, args ...any) {
-	fmt.Fprintln(p.out, "warning: "+text.Escape(fmt.Sprintf(format, args...)))
-}
-
-// chunk returns the read size: at most a quarter of the per-second limit, so that a low limit does not cause bursts.
-func (p *backupProgress) chunk() int64 {
+// throttle waits until the rate limit allows a read, and returns its size: at most a quarter of the per-second limit,
+// so that a low limit does not cause bursts. Idle time earns no credit.
+func (p *backupProgress) throttle(ctx context.Context, wanted int64) (int64, error) {
 	if p.limit == 0 {
-		return backupChunk
+		return wanted, context.Cause(ctx)
 	}
-	return min(backupChunk, max(int64(p.limit)/4, 1))
-}
-
-// throttle waits until the rate limit allows reading bytes. Idle time earns no credit.
-func (p *backupProgress) throttle(ctx context.Context, bytes int64) error {
-	if p.limit == 0 {
-		return context.Cause(ctx)
-	}
-	cost := time.Duration(bytes * int64(time.Second) / int64(p.limit))
-	if p.next = p.next.Add(cost); p.next.Before(time.Now()) {
+	bytes := min(wanted, max(int64(p.limit)/4, 1))
+	p.next = p.next.Add(time.Duration(bytes * int64(time.Second) / int64(p.limit)))
+	if p.next.Before(time.Now()) {
 		p.next = time.Now()
 	}
-	return pause(ctx, time.Until(p.next))
+	return bytes, pause(ctx, time.Until(p.next))
 }
 
 // pause waits for d or until ctx is done.

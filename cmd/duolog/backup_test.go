@@ -15,11 +15,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/duolog/duolog/broker"
+	"github.com/duolog/duolog/broker/backups"
 	"github.com/duolog/duolog/internal/crc32c"
 	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/testing/must"
-	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/raftlog"
 )
@@ -56,12 +55,12 @@ func backUp(t *testing.T, dir, bootstrap string, flags ...string) (made backupRe
 	must.OK(t, json.Unmarshal([]byte(stdout), &made))
 	restored := filepath.Join(t.TempDir(), "data")
 	for _, args := range [][]string{{"log", "verify", "--data-dir", made.Directory},
-		{"restore", dir, "--data-dir", restored}} {
+		{"backup", "verify", made.Directory}, {"restore", dir, "--data-dir", restored}} {
 		if code, stdout, stderr := command(t, args...); code != 0 {
 			t.Fatalf("%s: code %d: %s%s", args, code, stdout, stderr)
 		}
 	}
-	if partial, _ := filepath.Glob(dir + "/*" + partialSuffix); len(partial) > 0 {
+	if partial, _ := filepath.Glob(dir + "/*" + backups.PartialSuffix); len(partial) > 0 {
 		t.Errorf("%s is left", partial)
 	}
 	return made, stderr
@@ -70,7 +69,7 @@ func backUp(t *testing.T, dir, bootstrap string, flags ...string) (made backupRe
 // fakeReplica serves the files of a backup, like a node that cannot repair itself.
 type fakeReplica struct {
 	address string
-	offer   broker.Backup
+	offer   backups.Offer
 
 	mu        sync.Mutex
 	files     map[string][]byte
@@ -81,9 +80,9 @@ type fakeReplica struct {
 
 func newFakeReplica(t *testing.T, backupDir string, id int32) *fakeReplica {
 	t.Helper()
-	facts, err := readBackupManifest(vfs.Disk{}, backupDir)
+	facts, err := (&backups.Directory{Path: backupDir}).Open(t.Context(), backups.Backup{})
 	must.OK(t, err)
-	f := &fakeReplica{offer: broker.Backup{Cluster: facts.Cluster}, files: map[string][]byte{}, failAfter: -1}
+	f := &fakeReplica{offer: backups.Offer{Cluster: facts.Cluster}, files: map[string][]byte{}, failAfter: -1}
 	for _, l := range facts.Logs {
 		c := raftlog.Copy{ID: "copy", Source: fmt.Sprint(l.Source, id), Index: l.Index}
 		for _, file := range l.Files {
@@ -95,7 +94,7 @@ func newFakeReplica(t *testing.T, backupDir string, id int32) *fakeReplica {
 			}
 			c.Files = append(c.Files, raftlog.CopiedFile{Name: file.Name, Bytes: file.Bytes, Text: data})
 		}
-		f.offer.Logs = append(f.offer.Logs, broker.BackupLog{Log: l.Log, Name: l.Name, Node: &id, Copy: c})
+		f.offer.Logs = append(f.offer.Logs, backups.OfferedLog{Log: l.Log, Name: l.Name, Node: &id, Copy: c})
 	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	must.OK(t, err)
@@ -249,7 +248,7 @@ func TestBackupVerifies(t *testing.T) {
 	// Builds before 0.1.0 recorded the checksum of corrupt bytes, so the recorded checksum matches in these cases.
 	for name, c := range map[string]struct{ pattern, suffix string }{
 		"corrupt earlier segment": {firstSegment, ""}, "corrupt earlier run": {"shards/0/1/ckpt/*.run", ""},
-		"corrupt partial segment": {firstSegment, partialSuffix},
+		"corrupt partial segment": {firstSegment, backups.PartialSuffix},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a, dir := newFakeReplica(t, original.Directory, 1), t.TempDir()
@@ -314,8 +313,10 @@ func TestBackupRateLimit(t *testing.T) {
 		p := backupProgress{limit: 1 << 20}
 		read := func(bytes int64) time.Duration {
 			began := time.Now()
-			for ; bytes > 0; bytes -= p.chunk() {
-				must.OK(t, p.throttle(t.Context(), p.chunk()))
+			for bytes > 0 {
+				allowed, err := p.throttle(t.Context(), bytes)
+				must.OK(t, err)
+				bytes -= allowed
 			}
 			return time.Since(began)
 		}

@@ -140,5 +140,5 @@ func commandAt(root *cobra.Command, line string) (cmd *cobra.Command, length int
 
 // connects reports whether a command connects to a cluster. duolog config check only inherits the flags.
 func connects(cmd *cobra.Command) bool {
-	return cmd.Flag("profile") != nil && !cmd.HasSubCommands() && cmd.CommandPath() != "duolog config check"
+	return cmd.Flag("profile") != nil && !isCommandGroup(cmd) && cmd.CommandPath() != "duolog config check"
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/broker"
+	"github.com/duolog/duolog/broker/backups"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft"
@@ -207,7 +208,7 @@ func below(dir, file string) string { return strings.TrimPrefix(file, path.Clean
 // apply makes the originals and the report durable before it changes anything, because a second run after a crash
 // cannot find the batches that the first run removed.
 func (r *repair) apply(report *repairReport) error {
-	report.Originals = path.Join(r.dataDir, corruptDir, time.Now().UTC().Format(backupLayout))
+	report.Originals = path.Join(r.dataDir, corruptDir, time.Now().UTC().Format(backups.TimeLayout))
 	for _, l := range report.Logs {
 		for _, name := range append(l.Rewritten, l.Removed...) {
 			if err := r.keep(path.Join(r.dataDir, name), path.Join(report.Originals, name)); err != nil {
@@ -220,7 +221,7 @@ func (r *repair) apply(report *repairReport) error {
 		err = vfs.WriteFile(r.fs, path.Join(report.Originals, "report.json"), data)
 	}
 	if err == nil {
-		err = errors.Join(syncTree(r.fs, report.Originals), r.fs.SyncDir(path.Dir(report.Originals)),
+		err = errors.Join(backups.SyncTree(r.fs, report.Originals), r.fs.SyncDir(path.Dir(report.Originals)),
 			r.fs.SyncDir(r.dataDir))
 	}
 	for _, l := range report.Logs {

@@ -250,7 +250,7 @@ func checkMessage(root *cobra.Command, message string) (count int, problems []er
 		var err error
 		switch {
 		case cmd == nil && resemblesCommand(root, rest),
-			cmd != nil && cmd.HasSubCommands() && len(rest) > 0 && plainWord.MatchString(rest[0]) &&
+			cmd != nil && isCommandGroup(cmd) && len(rest) > 0 && plainWord.MatchString(rest[0]) &&
 				!article.MatchString(before):
 			err = fmt.Errorf("unknown command")
 		case cmd != nil && !cmd.DisableFlagParsing:
@@ -305,7 +305,7 @@ func checkArguments(cmd *cobra.Command, words []string, isInstruction bool) erro
 		operands = operands[:len(operands)-1]
 	}
 	switch {
-	case cmd.HasSubCommands(), slices.Contains(operands, anyValues), cmd.ValidateArgs(operands) == nil:
+	case isCommandGroup(cmd), slices.Contains(operands, anyValues), cmd.ValidateArgs(operands) == nil:
 		return nil
 	case len(operands) > 0:
 		return fmt.Errorf("wrong arguments; the syntax is %s", cmd.UseLine())

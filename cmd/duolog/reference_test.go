@@ -31,7 +31,7 @@ func describeCommand(w *strings.Builder, cmd *cobra.Command, heading string) {
 	}
 	escape := strings.NewReplacer("|", `\|`, "<", "&lt;", "*", `\*`, "[", `\[`).Replace
 	fmt.Fprintf(w, "\n%s %s\n\n%s.\n", heading, cmd.CommandPath(), escape(cmd.Short))
-	if !cmd.HasSubCommands() {
+	if !isCommandGroup(cmd) {
 		fmt.Fprintf(w, "\n```text\nUsage: %s\n", cmd.UseLine())
 		if cmd.Long != "" && cmd.Name() != "start" { // the help of start lists settings, which have their own page
 			fmt.Fprintf(w, "\n%s\n", strings.TrimSpace(cmd.Long))

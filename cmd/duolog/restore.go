@@ -1,21 +1,18 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
 	"path"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/broker/backups"
-	"github.com/duolog/duolog/internal/crc32c"
 	"github.com/duolog/duolog/internal/objectstore"
 	"github.com/duolog/duolog/internal/shell"
 	"github.com/duolog/duolog/internal/text"
@@ -29,27 +26,25 @@ import (
 type restore struct {
 	dial
 	fs        vfs.Disk
-	from      string
 	dataDir   string
 	extraDirs []string
 	node      int32
 	clusterID string
 
-	bucket bucketFlags
-	store  objectstore.Store // nil if from is a backup directory
-	id     string            // of the backup in the store; "": the newest
+	place  backupPlace
+	tiered tieredFlags
+	id     string // of the backup; "": the newest
 	list   bool
 
-	progress      *activity
-	copied, total int64
+	progress *activity
 }
 
 // restoringFile marks a directory in which a restore is in progress. Until the identity file exists, no node starts
 // from it.
 const restoringFile = "restoring"
 
-// stagedMetadata is the directory that holds the metadata log of a backup from an object store during the restore.
-const stagedMetadata = "restoring.metadata"
+// defaultStoreDir is the directory of the default object store in a data directory.
+const defaultStoreDir = "remote"
 
 // restoreResult is the output of duolog restore.
 type restoreResult struct {
@@ -61,6 +56,10 @@ type restoreResult struct {
 	Shards    int       `json:"shards"`
 	// History is the restored cluster's own history, if it has tiered storage.
 	History string `json:"history,omitempty"`
+	// Tiered describes the tiered objects that the backup refers to. Store is set if they were copied to it.
+	Tiered  *backups.TieredReport `json:"tiered,omitempty"`
+	Store   string                `json:"store,omitempty"`
+	Warning string                `json:"warning,omitempty"`
 }
 
 func newRestore() *cobra.Command {
@@ -75,9 +74,12 @@ is verified. The node that starts on the data directory forms a single-node clus
 and settings, regardless of the size of the original cluster. More nodes can then join with empty directories and
 receive replicas.
 
-BACKUP can also be a bucket, or the directory of an object store with scheduled backups. Tiered data is not downloaded:
-start the node with the original's remote.log.storage settings. The restored cluster reads the original's objects, and
-deletes none of them unless remote.log.sole.history says that the original is gone.`,
+BACKUP can also be a bucket, or the directory of an object store with scheduled backups. An interrupted restore is
+resumed.
+
+The tiered objects that the backup refers to are checked first. They stay in the object store, unless that was inside
+the data directory: start the node with the original's remote.log.storage settings. The restored cluster reads the
+original's objects, and deletes none of them unless remote.log.sole.history says that the original is gone.`,
 		Example: "  duolog restore /backups/orders --data-dir /var/lib/duolog\n  duolog start --data-dir " +
 			"/var/lib/duolog\n  duolog restore s3://backups/orders --list",
 		Args: exactly("a backup"),
@@ -85,37 +87,8 @@ deletes none of them unless remote.log.sole.history says that the original is go
 			if r.node < 0 {
 				return fmt.Errorf("%w: --node-id is %d, must not be negative", errUsage, r.node)
 			}
-			r.from = args[0]
-			closeStore, err := r.openStore(cmd.Context())
-			if err != nil {
-				return err
-			}
-			defer closeStore()
-			if r.list {
-				return r.listStored(cmd.Context(), cmd.OutOrStdout())
-			}
-			progress, stop := startActivity(cmd, "reading the backup")
-			defer stop()
-			r.progress = progress
-			done, err := r.make(cmd.Context())
-			if err != nil {
-				return err
-			}
-			tiered := ""
-			if done.History != "" {
-				tiered = "\ntiered data stays in the object store: give the node the original's remote.log.storage " +
-					"settings\nif the original cluster is gone for good: duolog config set --all-nodes " +
-					"remote.log.sole.history=" + done.History
-			}
-			extra := ""
-			if len(r.extraDirs) > 0 {
-				extra = " --data-extra-dirs " + shell.Quote(strings.Join(r.extraDirs, ","))
-			}
-			return r.printf(cmd.OutOrStdout(), done,
-				"%s: restored %s of cluster %s as of %s\nstart the node: duolog start --data-dir %[8]s%[6]s "+
-					"--node-id %[5]d%[7]s",
-				text.Escape(done.Directory), size(done.Bytes), text.Escape(done.Cluster), done.Time.Local().
-					Format(time.DateTime), done.Node, extra, tiered, shell.Quote(done.Directory))
+			defer r.place.close()
+			return r.run(cmd, args[0])
 		},
 	}
 	cmd.Flags().StringVar(&r.dataDir, "data-dir", "data", "data directory to create; must be empty")
@@ -124,71 +97,157 @@ deletes none of them unless remote.log.sole.history says that the original is go
 	cmd.Flags().Int32Var(&r.node, "node-id", 1, "id of the node that will use the directory")
 	cmd.Flags().StringVar(&r.clusterID, "cluster-id", "",
 		"new cluster id, for use if the original cluster is still running (default: unchanged)")
-	cmd.Flags().StringVar(&r.id, "backup", "", "id of the backup in a bucket (default: the newest)")
-	cmd.Flags().BoolVar(&r.list, "list", false, "list the backups in a bucket instead of restoring one")
-	r.bucket.add(cmd)
+	cmd.Flags().StringVar(&r.id, "backup", "", "id of the backup (default: the newest)")
+	cmd.Flags().BoolVar(&r.list, "list", false, "list the backups instead of restoring one")
+	r.tiered.addFlags(cmd, backups.CheckAuto)
+	r.place.addReadFlags(cmd)
 	cmd.Flags().StringVarP(&r.output, "output", "o", "text", "text or json")
 	return cmd
 }
 
-func (r *restore) make(ctx context.Context) (*restoreResult, error) {
-	manifest, err := r.choose(ctx)
+func (r *restore) run(cmd *cobra.Command, location string) error {
+	ctx := cmd.Context()
+	all, err := r.place.openExisting(cmd, location)
+	if err != nil {
+		return err
+	}
+	if r.list {
+		return r.printList(ctx, cmd.OutOrStdout(), all)
+	}
+	chosen, err := r.place.choose(all, r.id)
+	if err != nil {
+		return err
+	}
+	progress, stop := startActivity(cmd, "reading the backup")
+	defer stop()
+	r.progress = progress
+	done, err := r.make(ctx, chosen)
+	if errors.Is(err, backups.ErrCorrupt) || errors.Is(err, objectstore.ErrNotFound) {
+		return fmt.Errorf("backup %s: %w; use an older backup, and find one with duolog backup verify", chosen.ID, err)
+	}
+	if err != nil {
+		return err
+	}
+	if done.Warning != "" {
+		r.place.warn(done.Warning)
+	}
+	return r.printf(cmd.OutOrStdout(), done, "%s", r.describe(done))
+}
+
+// describe returns the summary of a restore, with the next steps.
+func (r *restore) describe(done *restoreResult) string {
+	summary := fmt.Sprintf("%s: restored %s of cluster %s as of %s", text.Escape(done.Directory), size(done.Bytes),
+		text.Escape(done.Cluster), done.Time.Local().Format(time.DateTime))
+	if done.Tiered != nil {
+		summary += "; " + describeTiered(done.Tiered)
+	}
+	summary += "\nstart the node: duolog start --data-dir " + shell.Quote(done.Directory)
+	if len(r.extraDirs) > 0 {
+		summary += " --data-extra-dirs " + shell.Quote(strings.Join(r.extraDirs, ","))
+	}
+	summary += fmt.Sprintf(" --node-id %d", done.Node)
+	sole := "duolog config set --all-nodes remote.log.sole.history=" + done.History
+	switch {
+	case done.Store != "":
+		summary += " --remote-log-storage-system-enable=true\ntiered data is in the default object store, " +
+			text.Escape(done.Store) + "; so that the node also deletes it when it expires: " + sole
+	case done.History != "":
+		summary += "\ntiered data stays in the object store: give the node the original's remote.log.storage " +
+			"settings\nif the original cluster is gone for good: " + sole
+	}
+	return summary
+}
+
+func (r *restore) printList(ctx context.Context, w writer, all []backups.Backup) error {
+	rows, err := r.place.describe(ctx, all)
+	if err != nil {
+		return err
+	}
+	return r.print(w, rows, func(w writer) error {
+		table := newTable(w, "BACKUP", "TIME", "CLUSTER", "SIZE", "ORIGIN")
+		for _, row := range rows {
+			at := row.Time.Local().Format(time.DateTime)
+			if row.Error != "" {
+				table.row(row.ID, at, "-", "-", "unreadable")
+				r.place.warn(row.Error)
+			} else {
+				table.row(row.ID, at, row.Cluster, size(row.Bytes), cmp.Or(string(row.Origin), "-"))
+			}
+		}
+		return table.flush()
+	})
+}
+
+func (r *restore) make(ctx context.Context, chosen backups.Backup) (*restoreResult, error) {
+	for _, dir := range r.logDirs() {
+		if err := r.checkUnused(dir); err != nil {
+			return nil, err
+		}
+	}
+	contents, err := r.place.target.Open(ctx, chosen)
 	if err != nil {
 		return nil, err
 	}
+	metadata := &kraft.Restoration{FS: r.fs, Dir: r.dataDir, Node: image.NodeID(r.node), ClusterID: r.clusterID}
+	plan, err := contents.Plan(ctx, metadata)
+	if err != nil {
+		return nil, err
+	}
+	done := &restoreResult{
+		Directory: r.dataDir, Cluster: metadata.Cluster(), Node: r.node, Time: contents.Time, Bytes: contents.Bytes(),
+		Shards: contents.Shards(),
+	}
+	if histories := metadata.Image().Histories(); len(histories) > 0 {
+		done.History = histories[0]
+	}
+	objects, err := r.checkTiered(ctx, contents, plan, done)
+	if err != nil {
+		return nil, fmt.Errorf("%v; if the objects are elsewhere, use --store; to restore the other records "+
+			"regardless, use --check-tiered none", err)
+	}
+
 	for _, dir := range r.logDirs() {
-		if err := r.claim(dir); err != nil {
-			return nil, err
-		}
-		lock, err := r.fs.Lock(path.Join(dir, "lock"), "a restore (duolog restore)")
+		lock, err := r.claim(dir)
 		if err != nil {
-			return nil, fmt.Errorf("data directory: %w", err)
+			return nil, err
 		}
 		defer func() { _ = lock.Close() }()
 	}
-	done := &restoreResult{Directory: r.dataDir, Node: r.node, Time: manifest.Time, Shards: len(manifest.Logs) - 1}
-	done.Bytes = manifest.Bytes()
-	r.total = done.Bytes
-	if free, _, err := r.fs.Space(r.dataDir); err == nil && free < uint64(done.Bytes) && len(r.extraDirs) == 0 {
-		return nil, fmt.Errorf("%s has %s free, but the backup needs %s: %w", r.dataDir, size(int64(free)),
-			size(done.Bytes), vfs.ErrNoSpace)
-	}
-	from, staged := r.from, path.Join(r.dataDir, stagedMetadata)
-	for i := range manifest.Logs {
-		if l := &manifest.Logs[i]; r.store != nil && l.Log == kraft.MetadataDir {
-			if from, err = staged, r.copyLog(ctx, l, staged); err != nil {
-				return nil, err
-			}
-		}
-	}
-	metadata, shards, err := planRestore(r.fs, from, &manifest, restoreTarget{r.dataDir, r.node, r.clusterID})
+	assigned, err := r.distribute(plan.Shards)
 	if err != nil {
 		return nil, err
 	}
-	assigned, err := r.distribute(shards)
-	if err != nil {
+	if err := r.removeLeftovers(plan.Shards, assigned); err != nil {
 		return nil, err
 	}
-	for _, s := range shards {
-		name := s.log.Log
-		if err := r.copyLog(ctx, s.log, assigned[s.ID]); err != nil {
+	copied := int64(0)
+	advance := func(bytes int64) {
+		copied += bytes
+		r.progress.set("%s of %s", size(copied), size(max(copied, done.Bytes)))
+	}
+	for _, s := range plan.Shards {
+		if err := contents.CopyLog(ctx, s.Log, r.fs, assigned[s.ID], advance); err != nil {
 			return nil, err
 		}
+	}
+	if objects != nil {
+		done.Store = path.Join(r.dataDir, defaultStoreDir)
+		if err := plan.CopyTiered(ctx, objects, objectstore.Directory(r.fs, done.Store), advance); err != nil {
+			return nil, err
+		}
+	}
+
+	// This changes the files, so it follows all downloads: a resumed restore keeps only unchanged ones.
+	for _, s := range plan.Shards {
 		config := raftlog.Config{
-			FS: r.fs, Dir: path.Join(assigned[s.ID], name), UID: s.UID, Replica: s.Replica,
+			FS: r.fs, Dir: path.Join(assigned[s.ID], s.Log.Log), UID: s.UID, Replica: s.Replica,
 			Logger: slog.New(slog.DiscardHandler),
 		}
 		if err := raftlog.Restore(config, s.Term); err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
+			return nil, fmt.Errorf("%s: %w", s.Log.Log, err)
 		}
 	}
-	if done.Cluster = metadata.Cluster(); len(metadata.Histories()) > 0 {
-		done.History = metadata.Histories()[0]
-	}
-	if err := r.fs.RemoveAll(staged); err != nil {
-		return nil, err
-	}
-	if err := r.finishDirs(done.Cluster, shards, assigned); err != nil {
+	if err := r.finishDirs(done.Cluster, plan.Shards, assigned); err != nil {
 		return nil, err
 	}
 	if err := metadata.Write(); err != nil {
@@ -200,130 +259,50 @@ func (r *restore) make(ctx context.Context) (*restoreResult, error) {
 	return done, err
 }
 
-// restoreTarget is the node that a backup is restored to.
-type restoreTarget struct {
-	dataDir   string
-	node      int32
-	clusterID string
-}
-
-// restoreShard is a shard of a backup's metadata, with its files.
-type restoreShard struct {
-	kraft.RestoredShard
-	log *backupLog
-}
-
-// planRestore reads a backup's metadata and finds the log of every shard. It writes nothing, so duolog backup uses it
-// as a final check.
-func planRestore(
-	fs vfs.FS, from string, manifest *backupManifest, to restoreTarget,
-) (*kraft.Restoration, []restoreShard, error) {
-	metadata := &kraft.Restoration{
-		FS: fs, From: path.Join(from, kraft.MetadataDir), Dir: to.dataDir, Node: image.NodeID(to.node),
-		ClusterID: to.clusterID, Rand: rand.Reader,
+// checkTiered checks the backup's tiered objects. It returns their store if they belong in the new data directory.
+func (r *restore) checkTiered(
+	ctx context.Context, contents *backups.Contents, plan *backups.Plan, done *restoreResult,
+) (objectstore.Store, error) {
+	if !plan.HasTiered() {
+		return nil, nil
 	}
-	needed, err := metadata.Read()
+	done.Tiered = plan.Unchecked()
+	inDataDir := contents.Store != nil && contents.Store.InDataDir
+	if contents.Store == nil { // a backup of version 0.2.0
+		inDataDir = r.isDefaultStore(cmp.Or(r.tiered.store, r.place.location))
+	}
+	if backups.Check(r.tiered.level) == backups.CheckNone && !inDataDir {
+		return nil, nil
+	}
+	checker, location, err := r.tiered.locate(ctx, &r.place, contents)
+	if errors.Is(err, errUnknownStore) {
+		done.Warning = "the tiered objects were not checked, and their records may be lost: " + err.Error()
+		return nil, nil
+	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("%s: %w", metadata.From, err)
+		return nil, err
 	}
-	var shards []restoreShard
-	for _, s := range needed {
-		name := path.Join(kraft.ShardsDir, fmt.Sprint(s.ID))
-		i := slices.IndexFunc(manifest.Logs, func(l backupLog) bool { return l.Log == name })
-		if i < 0 {
-			return nil, nil, fmt.Errorf("%s: shard %s is missing from the backup", from, s.Name)
-		}
-		shards = append(shards, restoreShard{s, &manifest.Logs[i]})
+	checked := int64(0)
+	done.Tiered, err = checker.Run(ctx, plan, func(bytes int64) {
+		checked += bytes
+		r.progress.set("%s of tiered data verified", size(checked))
+	})
+	for _, problem := range done.Tiered.Problems {
+		r.place.warn(problem.String())
 	}
-	return metadata, shards, nil
+	if err := cmp.Or(err, done.Tiered.Err()); err != nil {
+		return nil, fmt.Errorf("%s: %w", location, err)
+	}
+	if inDataDir {
+		return checker.Store, nil
+	}
+	done.Warning = holdWarning(contents, done.Tiered)
+	return nil, nil
 }
 
-// choose finds the backup: the newest one if r.from contains several.
-func (r *restore) choose(ctx context.Context) (backupManifest, error) {
-	if r.store != nil {
-		return r.chooseStored(ctx)
-	}
-	if _, err := r.fs.Size(path.Join(r.from, kraft.BackupFile)); errors.Is(err, vfs.ErrNotExist) {
-		names, err := r.fs.List(r.from)
-		if err != nil {
-			return backupManifest{}, err
-		}
-		newest := ""
-		for _, name := range names {
-			if _, err := time.Parse(backupLayout, name); err == nil {
-				newest = name
-			}
-		}
-		if newest == "" {
-			return backupManifest{}, fmt.Errorf("%s contains no complete backup", r.from)
-		}
-		r.from = path.Join(r.from, newest)
-	} else if strings.HasSuffix(path.Clean(r.from), partialSuffix) {
-		return backupManifest{}, fmt.Errorf("%s is incomplete; repeat the backup or use an older one", r.from)
-	}
-	return readBackupManifest(r.fs, r.from)
-}
-
-// claim marks a directory as being restored. The directory must be empty or left by an interrupted restore.
-func (r *restore) claim(dir string) error {
-	if err := r.fs.MkdirAll(dir); err != nil {
-		return err
-	}
-	names, err := r.fs.List(dir)
-	if err != nil {
-		return err
-	}
-	names = slices.DeleteFunc(names, func(name string) bool { return name == "lost+found" })
-	interrupted := slices.Contains(names, restoringFile) && !slices.Contains(names, kraft.IdentityFile)
-	if len(names) > 0 && !interrupted {
-		return fmt.Errorf("%s is not empty; use another --data-dir or move its contents away", dir)
-	}
-	if err := vfs.WriteFile(r.fs, path.Join(dir, restoringFile), []byte("from "+r.from+"\n")); err != nil {
-		return err
-	}
-	return errors.Join(r.fs.RemoveAll(path.Join(dir, kraft.ShardsDir)),
-		r.fs.RemoveAll(path.Join(dir, broker.LogDirManifestFile)),
-		r.fs.RemoveAll(path.Join(dir, stagedMetadata)), r.fs.RemoveAll(path.Join(dir, kraft.MetadataDir)))
-}
-
-// copyLog copies a log's files below dir and verifies them against the manifest.
-func (r *restore) copyLog(ctx context.Context, l *backupLog, dir string) error {
-	for _, f := range l.Files {
-		if !backups.CleanName(l.Log) || !backups.CleanName(f.Name) {
-			return fmt.Errorf("invalid file name %q in the backup", path.Join(l.Log, f.Name))
-		}
-		from, to := path.Join(r.from, l.Log, f.Name), path.Join(dir, l.Log, f.Name)
-		if err := r.fs.MkdirAll(path.Dir(to)); err != nil {
-			return err
-		}
-		file, err := r.fs.Create(to)
-		if err != nil {
-			return err
-		}
-		at, sum := int64(0), uint32(0)
-		put := func(p []byte) error {
-			_, err := file.WriteAt(p, at)
-			at, sum = at+int64(len(p)), crc32c.Update(sum, p)
-			r.copied += int64(len(p))
-			r.progress.set("%s of %s, %s", size(r.copied), size(r.total), l.Log)
-			return err
-		}
-		if r.store != nil {
-			from, err = path.Join(l.Log, f.Name), backups.Download(ctx, r.store, &f, put)
-		} else {
-			err = readParts(r.fs, from, put)
-		}
-		if err == nil && (at != f.Bytes || sum != f.CRC) {
-			err = fmt.Errorf(
-				"%s is corrupt: %d bytes with checksum %08x, expected %d bytes with checksum %08x; use an older backup",
-				from, at, sum, f.Bytes, f.CRC)
-		}
-		if err == nil {
-			err = file.Sync()
-		}
-		if err = errors.Join(err, file.Close()); err != nil {
-			return err
-		}
-	}
-	return nil
+// isDefaultStore reports whether a location is the default object store of a data directory.
+func (r *restore) isDefaultStore(location string) bool {
+	dir := path.Clean(location)
+	_, err := r.fs.Size(path.Join(path.Dir(dir), kraft.IdentityFile))
+	return err == nil && path.Base(dir) == defaultStoreDir
 }

@@ -17,7 +17,7 @@ import (
 
 // addSuggestions makes cmd and its subcommands suggest the closest match for an unknown subcommand or flag.
 func addSuggestions(cmd *cobra.Command) {
-	if cmd.HasSubCommands() {
+	if isCommandGroup(cmd) {
 		cmd.Args = rejectUnknownCommand
 	} else if check := cmd.Args; check != nil {
 		cmd.Args = func(cmd *cobra.Command, args []string) error { return wrongArguments(cmd, args, check(cmd, args)) }
@@ -26,6 +26,11 @@ func addSuggestions(cmd *cobra.Command) {
 	for _, c := range cmd.Commands() {
 		addSuggestions(c)
 	}
+}
+
+// isCommandGroup reports whether a command has subcommands and, unlike duolog backup, no arguments of its own.
+func isCommandGroup(cmd *cobra.Command) bool {
+	return cmd.HasSubCommands() && !strings.Contains(cmd.Use, " ")
 }
 
 // wrongArguments converts cobra's argument error into a usage error.
@@ -96,7 +101,7 @@ func similarCommands(cmd *cobra.Command, args []string) (paths []string) {
 var unknownFlag = regexp.MustCompile(`^unknown (?:flag: --([^=]+)|shorthand flag: '(.)')`)
 
 func wrongFlag(cmd *cobra.Command, err error) error {
-	if args := cmd.Flags().Args(); cmd.HasSubCommands() && len(args) > 0 {
+	if args := cmd.Flags().Args(); isCommandGroup(cmd) && len(args) > 0 {
 		return rejectUnknownCommand(cmd, args) // the flag may be valid for the intended command
 	}
 	if found := unknownFlag.FindStringSubmatch(err.Error()); found != nil {

@@ -41,8 +41,9 @@ type Host struct {
 
 // Backups creates and reads backups of the cluster's logs.
 type Backups interface {
-	// OfferBackup creates copies of all logs and returns their manifest as JSON.
-	OfferBackup(ctx context.Context) ([]byte, error)
+	// OfferBackup creates copies of all logs and returns their manifest as JSON. Their tiered data is kept for at
+	// least hold.
+	OfferBackup(ctx context.Context, hold time.Duration) ([]byte, error)
 	// ReadBackup reads part of a file of such a copy. If file is empty, it releases the copy.
 	ReadBackup(ctx context.Context, log, id, file string, off int64, bytes int) ([]byte, error)
 }
