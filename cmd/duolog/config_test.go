@@ -260,10 +260,10 @@ func TestSettingErrors(t *testing.T) {
 			want: []string{"contains itself"},
 		},
 		{name: "broken json", file: "p.json", text: "{\"num.partitions\": 5,\n}", want: []string{"p.json", "line 2"}},
-		{name: "cut json", file: "p.json", text: "{\"num.partitions\": 5,", want: []string{"missing closing brace"}},
+		{name: "cut json", file: "p.json", text: "{\"num.partitions\": 5,", want: []string{"the JSON is incomplete"}},
 		{
 			name: "twice in json", file: "p.json", text: "{\"node.id\": 5,\n\"node.id\": 6}",
-			want: []string{`line 2: duplicate key "node.id"`},
+			want: []string{`line 2: duplicate field "node.id"`},
 		},
 		{
 			name: "a legacy code page", file: "p", text: "\ncluster.name=caf\xe9",
