@@ -82,20 +82,17 @@ func (r *remote) describeStore() *backups.Store {
 	if r.bucket != nil {
 		store.Endpoint, store.Region = r.bucket.Endpoint(), r.bucket.Region()
 	} else if r.b.opts.Remote.Store == nil {
-		store.URL = realPath(store.URL)
-		relative, err := filepath.Rel(realPath(r.b.opts.DataDir), store.URL)
+		store.URL = absolutePath(store.URL)
+		relative, err := filepath.Rel(absolutePath(r.b.opts.DataDir), store.URL)
 		store.InDataDir = err == nil && filepath.IsLocal(relative)
 	}
 	return store
 }
 
-// realPath makes a path absolute and resolves its symbolic links, as far as that is possible.
-func realPath(name string) string {
+// absolutePath returns its argument if the working directory is unknown.
+func absolutePath(name string) string {
 	if absolute, err := filepath.Abs(name); err == nil {
-		name = absolute
-	}
-	if resolved, err := filepath.EvalSymlinks(name); err == nil {
-		name = resolved
+		return absolute
 	}
 	return name
 }
