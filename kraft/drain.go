@@ -20,8 +20,8 @@ func (n *Node) Change(ctx context.Context, r placement.Request) error {
 		return n.drain(ctx, r.Node, r.Operation == placement.CancelDrain)
 	case placement.Rebalance:
 		return n.Rebalance(ctx)
-	case placement.MovePartitions, placement.CancelMoves:
-		return n.movePartitions(ctx, &r)
+	case placement.MovePartitions, placement.CancelMoves, placement.MoveUnpinned, placement.UnpinPartitions:
+		return n.changePartitions(ctx, &r)
 	case placement.MoveCoordinators:
 		return n.moveCoordinators(ctx, r.Groups, r.Shard)
 	case placement.Unpin:

@@ -63,7 +63,7 @@ func (n *Node) partitions(img *image.Image) placement.Partitions {
 // balancerMoving reports whether a partition move that the balancer has started is in progress.
 func balancerMoving(img *image.Image) bool {
 	for t := range img.TopicsWithMoves() {
-		if slices.ContainsFunc(t.Moves, func(m image.Move) bool { return m.Reason != image.MoveByOperator }) {
+		if slices.ContainsFunc(t.Moves, func(m image.Move) bool { return m.Reason.ByBalancer() }) {
 			return true
 		}
 	}
@@ -162,8 +162,8 @@ func (n *Node) retire(ctx context.Context, img *image.Image, step *controller.Re
 	return err
 }
 
-// movePartitions executes an operator's request to move partitions of a topic, or to cancel their moves.
-func (n *Node) movePartitions(ctx context.Context, r *placement.Request) error {
+// changePartitions executes an operator's request about partitions of a topic.
+func (n *Node) changePartitions(ctx context.Context, r *placement.Request) error {
 	img := n.Image()
 	t, ok := img.Resolve(r.Topic)
 	if !ok {
@@ -173,8 +173,26 @@ func (n *Node) movePartitions(ctx context.Context, r *placement.Request) error {
 		return fmt.Errorf("%w: a request must name 1 to %d partitions", controller.ErrInvalidRequest,
 			controller.MaxQueuesPerCommand)
 	}
+	if r.Operation == placement.MovePartitions || r.Operation == placement.CancelMoves {
+		return n.movePartitions(ctx, img, t, r)
+	}
+	unpin := &controller.UnpinPartitions{Topic: t.ID, Partitions: r.Partitions}
+	if err := controller.Allowed(img, uint8(unpin.Kind()), 1); err != nil {
+		return err
+	}
+	if r.Operation == placement.MoveUnpinned {
+		if err := n.movePartitions(ctx, img, t, r); err != nil {
+			return err
+		}
+	}
+	_, err := n.Propose(ctx, unpin)
+	return err
+}
+
+// movePartitions starts or cancels moves.
+func (n *Node) movePartitions(ctx context.Context, img *image.Image, t *image.Topic, r *placement.Request) error {
 	to, err := image.NoShard, error(nil)
-	if r.Operation == placement.MovePartitions {
+	if r.Operation != placement.CancelMoves {
 		if to, err = targetShard(img, t, r); err != nil {
 			return err
 		}

@@ -66,6 +66,7 @@ const (
 	KindExpireDepartures Kind = 87
 	KindMarkRocketMQ     Kind = 88
 	KindRetireShard      Kind = 89
+	KindUnpinPartitions  Kind = 90
 	KindMoveSlots        Kind = 95
 	KindAdvanceSlots     Kind = 96
 )
@@ -218,6 +219,7 @@ var commandTypes = map[Kind]reflect.Type{
 	KindDisableUser:         reflect.TypeFor[DisableUser](),
 	KindDrainNode:           reflect.TypeFor[DrainNode](),
 	KindMoveReplicas:        reflect.TypeFor[MoveReplicas](),
+	KindUnpinPartitions:     reflect.TypeFor[UnpinPartitions](),
 	KindUnpinShards:         reflect.TypeFor[UnpinShards](),
 	KindMovePartitions:      reflect.TypeFor[MovePartitions](),
 	KindAdvanceMove:         reflect.TypeFor[AdvanceMove](),

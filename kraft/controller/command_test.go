@@ -86,6 +86,7 @@ func samples() []Command {
 		}},
 		&AdvanceMove{Topic: number(3), Partition: 2, Move: 4, Step: SwitchShard, Attempt: 5, Term: 6},
 		&ExpireDepartures{},
+		&UnpinPartitions{Topic: number(3), Partitions: []int32{0, 2}},
 		&MarkRocketMQ{Topic: number(3)},
 		&RetireShard{Shard: 1, Step: RemoveShard},
 		&ReportInSync{Shard: 1, Node: 2, Term: 3, Behind: []uint64{4, 5}},

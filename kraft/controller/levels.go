@@ -102,6 +102,9 @@ const (
 	// RecordSendsLevel: every node accepts record batches from duolog's tools over the remoting protocol.
 	RecordSendsLevel = 11
 
+	// Single partitions can be unpinned, also while they move.
+	unpinLevel = 15
+
 	// Coordinator slots move between shards.
 	slotMovesLevel = 13
 
@@ -163,6 +166,7 @@ var levels = []struct {
 	{KindExpireDepartures, 1, partitionMovesLevel, "moving a partition to another shard"},
 	{KindMarkRocketMQ, 1, partitionMovesLevel, "recording the protocols of a topic's clients"},
 	{KindRetireShard, 1, partitionMovesLevel, "retiring a shard"},
+	{KindUnpinPartitions, 1, unpinLevel, "unpinning a partition, or moving it without a pin,"},
 	{KindMoveSlots, 1, slotMovesLevel, "moving a coordinator"},
 	{KindAdvanceSlots, 1, slotMovesLevel, "moving a coordinator"},
 	{KindRegisterSchema, 1, schemasLevel, "registering a schema"},

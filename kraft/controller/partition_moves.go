@@ -127,7 +127,7 @@ func (c *MovePartitions) decideOne(e *moveEdit, m *PartitionMove) error {
 		}
 		delete(e.moves, m.Partition)
 		// Otherwise the balancer would start the same move again.
-		placed.Pinned = placed.Pinned || c.Reason == image.MoveByOperator && current.Reason != image.MoveByOperator
+		placed.Pinned = placed.Pinned || c.Reason == image.MoveByOperator && current.Reason.ByBalancer()
 		return nil
 	}
 	if c.Reason != image.MoveByOperator &&

@@ -32,14 +32,18 @@ type MoveReason string
 // The reasons. They are stored in records.
 const (
 	MoveByOperator MoveReason = "operator"
-	MoveToRetire   MoveReason = "retire" // its shard is surplus
+	MoveUnpinned   MoveReason = "unpinned" // by an operator, without a pin
+	MoveToRetire   MoveReason = "retire"   // its shard is surplus
 	MoveForCount   MoveReason = "count"
 	MoveForTraffic MoveReason = "traffic"
 	MoveForBytes   MoveReason = "bytes"
 )
 
 // MoveReasons lists all reasons.
-var MoveReasons = []MoveReason{MoveByOperator, MoveToRetire, MoveForCount, MoveForTraffic, MoveForBytes}
+var MoveReasons = []MoveReason{MoveByOperator, MoveUnpinned, MoveToRetire, MoveForCount, MoveForTraffic, MoveForBytes}
+
+// ByBalancer reports whether a move was started without an operator.
+func (r MoveReason) ByBalancer() bool { return r != MoveByOperator && r != MoveUnpinned }
 
 // Departure is a completed move. It is kept for RouteLifetime, for requests that were sent before it.
 type Departure struct {

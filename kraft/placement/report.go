@@ -21,6 +21,10 @@ const (
 
 	MovePartitions Operation = "move-partitions" // to Shard or, if that is empty, to a shard that Node leads
 	CancelMoves    Operation = "cancel-moves"
+	// MoveUnpinned is MovePartitions and UnpinPartitions. It is not an option of the former, which older nodes would
+	// ignore.
+	MoveUnpinned    Operation = "move-unpinned"
+	UnpinPartitions Operation = "unpin-partitions"
 
 	// MoveCoordinators moves the coordinator slots of Request.Groups to Request.Shard.
 	MoveCoordinators Operation = "move-coordinators"
