@@ -23,11 +23,14 @@ type constant struct{ value }
 
 func (n *constant) evaluate(Properties) value { return n.value }
 
-type property struct{ name string }
+type property struct {
+	name  string
+	field bool // see ParseFields
+}
 
 func (n *property) evaluate(p Properties) value {
-	if v := p.Property(n.name); len(v) > 0 {
-		return value{kind: text, text: v}
+	if v := p.Property(n.name); len(v) > 0 || n.field && v != nil {
+		return value{kind: text, text: v, field: n.field}
 	}
 	return value{}
 }
@@ -36,10 +39,11 @@ func (n *property) evaluate(p Properties) value {
 type textAsCondition struct{ of *property }
 
 func (n *textAsCondition) evaluate(p Properties) value {
-	if v := n.of.evaluate(p); v.kind == null {
+	v := n.of.evaluate(p)
+	if v.kind == null {
 		return v
 	}
-	return truth(false)
+	return truth(v.field && string(v.text) == "true")
 }
 
 // negation is unary minus. A property's text is not a number, so negating it yields null.
@@ -122,7 +126,7 @@ func (n *equal) evaluate(p Properties) value {
 	}
 	order, ok := compare(l, r)
 	if !ok {
-		return value{kind: failed}
+		return incomparable(l, r)
 	}
 	return truth(order == 0 != n.not)
 }
@@ -145,14 +149,13 @@ func ordered(operator string, l, r value) value {
 	if r.kind == null || r.kind == failed {
 		return r
 	}
+	left := l
 	if l.kind == text && r.kind == text {
-		if l = l.as(double); l.kind == failed {
-			return l
-		}
+		left = l.as(double)
 	}
-	order, ok := compare(l, r)
+	order, ok := compare(left, r)
 	if !ok {
-		return value{kind: failed}
+		return incomparable(l, r)
 	}
 	switch operator {
 	case "<":

@@ -71,7 +71,7 @@ func (p *parser) advance() {
 	}
 	switch c := rest[0]; {
 	case isLetter(c):
-		p.take(tokenName, 1+countWhile(rest[1:], func(c byte) bool { return isLetter(c) || isDigit(c) }))
+		p.take(tokenName, 1+countWhile(rest[1:], p.isNamePart))
 		if word := strings.ToUpper(p.token.text); keywords[word] {
 			p.token.kind = word
 		}

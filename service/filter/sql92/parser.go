@@ -21,10 +21,11 @@ type Expression struct {
 }
 
 // Parse parses an expression. Errors are of type *Error.
-func Parse(text string) (*Expression, error) {
-	p := &parser{text: text}
-	if len(text) > MaxBytes {
-		p.fail(0, "an expression can have at most %d bytes, but this one has %d", MaxBytes, len(text))
+func Parse(text string) (*Expression, error) { return parse(&parser{text: text}) }
+
+func parse(p *parser) (*Expression, error) {
+	if len(p.text) > MaxBytes {
+		p.fail(0, "an expression can have at most %d bytes, but this one has %d", MaxBytes, len(p.text))
 		return nil, p.err
 	}
 	p.advance()
@@ -53,7 +54,8 @@ type parser struct {
 	terms int
 	err   error
 
-	quotedNames bool // a quoted name was read
+	quotedNames bool     // a quoted name was read
+	roots       []string // set by ParseFields
 }
 
 // operand is a subexpression and its start offset.
@@ -294,7 +296,7 @@ func (p *parser) unary() operand {
 		p.expect(")")
 		return operand{inner.node, t.at}
 	case p.accept(tokenName):
-		return p.newOperand(t.at, &property{t.text})
+		return p.newOperand(t.at, p.property(t))
 	case p.accept(tokenString):
 		return p.newOperand(t.at, &constant{value{kind: text, text: []byte(t.text)}})
 	case p.accept("TRUE"):

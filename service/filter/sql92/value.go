@@ -25,6 +25,7 @@ const (
 // value is the result of evaluating a subexpression for one message.
 type value struct {
 	kind    kind
+	field   bool  // the text of a field; see ParseFields
 	whole   int64 // of an integer or a long; 1 for true
 	decimal float64
 	text    []byte
@@ -99,6 +100,9 @@ func compareDoubles(a, b float64) int {
 
 // as converts a string to another type, using Java's syntax.
 func (v value) as(wanted kind) value {
+	if v.field && wanted != boolean {
+		return v.asNumber()
+	}
 	became := value{kind: wanted}
 	var err error
 	switch wanted {

@@ -1,0 +1,48 @@
+package sql92
+
+import (
+	"strings"
+	"testing"
+)
+
+type fields map[string]string
+
+func (f fields) Property(name string) []byte {
+	if text, ok := f[name]; ok {
+		return append([]byte{}, text...)
+	}
+	return nil
+}
+
+func TestFieldVerdicts(t *testing.T) {
+	data := fields{
+		"value.total": "129.90", "value.id": "9007199254740993", "value.parent": "9007199254740992", "value.note": "",
+		"value.paid": "false", "value.items.0.sku": "A-1", "value.名": "x",
+	}
+	for text, want := range map[string]bool{
+		"value.total > 100":                     true,
+		"value.total BETWEEN 129 AND 130":       true,
+		"value.total = 129.9":                   true,
+		"value.id > 5":                          true,
+		"value.id = 9007199254740993":           true,
+		"value.id = 9007199254740992":           false,
+		"value.id > value.parent":               true,
+		"value.note = ''":                       true,
+		"value.note IS NULL":                    false,
+		"value.other IS NULL":                   true,
+		"value.paid = FALSE":                    true,
+		"NOT value.paid":                        true,
+		"value.items.0.sku IN ('A-1')":          true,
+		"value.items.0.sku > 1":                 false,
+		`"value.名" = 'x'`:                       true,
+		"value.items.0.sku = 1 OR value.id > 5": true,
+	} {
+		e, err := ParseFields(text, "value", "key")
+		if err != nil || e.Matches(data) != want {
+			t.Errorf("%s: error %v, want %v", text, err, want)
+		}
+	}
+	if _, err := ParseFields("total > 1", "value", "key"); err == nil || !strings.Contains(err.Error(), "value.total") {
+		t.Errorf("a field without a root gave %v", err)
+	}
+}
