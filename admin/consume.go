@@ -22,9 +22,10 @@ const (
 
 // ConsumeOptions selects the messages for Consume. Only committed messages are read.
 type ConsumeOptions struct {
-	Partitions []int32 // nil: all
-	Group      string  // if set, partitions are shared with the group's members, and start at the committed offsets
-	Tag, SQL   string  // tag expression and SQL92 filter
+	Partitions []int32      // nil: all
+	Group      string       // if set, partitions are shared with the group's members, and start at the committed offsets
+	Tag, SQL   string       // tag expression and SQL92 filter
+	Fields     *FieldFilter // nil: no filter
 
 	// A partition starts at its entry in From, or else at Since if that is set, or else at Offset. With FromEnd, Offset
 	// is relative to the end. A partition that is added later starts at its first message.
@@ -44,6 +45,8 @@ type ConsumeOptions struct {
 	// Withheld, if set, receives the first message of a pull that the node could not deliver. Nodes do not report these
 	// to a group. Calls are not concurrent with each other or with deliver.
 	Withheld func(partition int32, offset int64, reason string)
+	// Undecodable receives each message that Fields cannot evaluate, in the same way. It is required with Fields.
+	Undecodable func(Undecodable)
 }
 
 // errConsumed is the cause with which an end condition stops Consume.
@@ -251,7 +254,7 @@ func (c *consumer) seek(ctx context.Context, cl *client.Client, q client.Queue, 
 
 func (c *consumer) pull(ctx context.Context, cl *client.Client, q client.Queue, pos *position) (client.Page, error) {
 	o := client.PullOptions{Offset: pos.at, Max: pollMessages, Tag: c.Tag, SQL: c.SQL, Wait: pollWait, Group: c.Group}
-	if c.Count > 0 {
+	if c.Count > 0 && c.Fields == nil {
 		o.Max = min(o.Max, c.Count)
 	}
 	if left := time.Until(c.Until); !pos.dated && left > 0 {
@@ -294,8 +297,20 @@ func (c *consumer) deliverPage(
 	if ctx.Err() != nil || c.Count > 0 && c.delivered == c.Count {
 		return pos.at, false, errConsumed
 	}
+	messages, undecodable, err := c.Fields.Select(ctx, messages)
+	if err != nil {
+		return pos.at, false, err
+	}
 	if left := c.Count - c.delivered; c.Count > 0 && len(messages) >= left {
 		messages, next, last = messages[:left], messages[left-1].Offset+1, true
+	}
+	for _, u := range undecodable {
+		if u.Offset < next {
+			c.Undecodable(u)
+		}
+	}
+	if len(messages) == 0 {
+		return next, false, nil
 	}
 	if c.idle != nil { // time spent on a slow output is not idle
 		c.idle.Stop()

@@ -25,11 +25,15 @@ type DecodedPart struct {
 	SchemaID   int             `json:"schemaId,omitempty"`
 	SchemaGUID string          `json:"schemaGuid,omitempty"`
 	SchemaType string          `json:"schemaType,omitempty"`
+	Message    string          `json:"message,omitempty"` // the full name of a Protobuf message
 	Data       json.RawMessage `json:"data,omitempty"`
 	Error      string          `json:"error,omitempty"`
 
 	Text    string `json:"text,omitempty"`    // set by ToText
 	CutFrom int    `json:"cutFrom,omitempty"` // the size of a truncated Text
+
+	schema *schema.Schema // nil if the lookup has failed
+	framed schema.Framed
 }
 
 // Parts returns the key and the value, each of which can be nil. d can be nil.
@@ -46,6 +50,26 @@ func (p *DecodedPart) Or(raw []byte) []byte {
 		return raw
 	}
 	return p.Data
+}
+
+// err returns the reason why the part cannot be decoded. p can be nil.
+func (p *DecodedPart) err() error {
+	if p == nil || p.Error == "" {
+		return nil
+	}
+	return errors.New(p.Error)
+}
+
+// Err returns the reason why the value or the key cannot be decoded. d can be nil.
+func (d *Decoded) Err() error {
+	key, value := d.Parts()
+	if err := value.err(); err != nil {
+		return fmt.Errorf("value: %w", err)
+	}
+	if err := key.err(); err != nil {
+		return fmt.Errorf("key: %w", err)
+	}
+	return nil
 }
 
 // ToText replaces Data with a string of at most size bytes, for clients whose JSON parser rounds 64-bit integers. p can
@@ -152,7 +176,8 @@ func (d *Decoder) decode(
 	s, err := d.schema(ctx, part, framed.Identifier)
 	if err == nil {
 		limit := min(d.limit, d.budget)
-		out.SchemaType = string(s.Type())
+		out.SchemaType, out.Message = string(s.Type()), s.MessageName(framed)
+		out.schema, out.framed = s, framed
 		if out.Data, err = s.Decode(framed, limit); errors.Is(err, schema.ErrTooLarge) {
 			d.budget -= limit
 		}

@@ -23,7 +23,7 @@ type Exported struct {
 	Flag     int32  `json:"flag,omitempty"`
 
 	Record  *recordview.Record `json:"record"`
-	Decoded *Decoded           `json:"decoded,omitempty"` // Import ignores it
+	Decoded *Decoded           `json:"decoded,omitempty"` // see Encoder.UseDecoded
 }
 
 // Export returns the form of a message that Import reads.

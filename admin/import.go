@@ -102,6 +102,7 @@ func Import(object *strictjson.Value, now time.Time) (Input, error) {
 	}
 	f.text("topic") // checked only, because a payload may have fields with these names
 	f.number("offset", 64, 0)
+	f.text("undecodable") // of an export of the HTTP API
 	origin := client.Message{ID: f.text("uniqueId"), BornHost: f.text("bornHost"), Flag: int32(f.number("flag", 32, 0))}
 	in := Input{Flag: origin.Flag, Source: int32(f.number("partition", 32, -1))}
 	advice := "a message has key, value, headers, timestamp and partition; " + sendUnchanged

@@ -23,6 +23,8 @@ type PartitionPlacement struct {
 type MoveTarget struct {
 	Shard string
 	Node  *int32
+	// Unpinned lets the balancer move the partitions again.
+	Unpinned bool
 	// ConfirmRocketMQ is read only by nodes of version 0.2.
 	ConfirmRocketMQ bool
 }
@@ -52,6 +54,9 @@ func (c Cluster) MovePartitions(
 		Operation: placement.MovePartitions, Topic: topic, Partitions: partitions, Shard: to.Shard,
 		Confirmed: to.ConfirmRocketMQ,
 	}
+	if to.Unpinned {
+		r.Operation = placement.MoveUnpinned
+	}
 	if to.Node != nil {
 		r.Node = image.NodeID(*to.Node)
 	}
@@ -76,6 +81,20 @@ func (c Cluster) CancelMoves(ctx context.Context, topic string, partitions ...in
 		return nil, conflict("no partition of topic %q is moving", topic)
 	}
 	return c.changeMoves(ctx, placement.Request{Operation: placement.CancelMoves, Topic: topic, Partitions: partitions})
+}
+
+// UnpinPartitions lets the balancer move the given partitions of a topic again, or all if there are none, and returns
+// their placement.
+func (c Cluster) UnpinPartitions(ctx context.Context, topic string, partitions ...int32) ([]PartitionPlacement, error) {
+	current, err := c.PartitionPlacements(ctx, topic, partitions...)
+	if err != nil {
+		return nil, err
+	}
+	r := placement.Request{Operation: placement.UnpinPartitions, Topic: topic}
+	for _, p := range current {
+		r.Partitions = append(r.Partitions, p.Partition)
+	}
+	return c.changeMoves(ctx, r)
 }
 
 func (c Cluster) changeMoves(ctx context.Context, r placement.Request) ([]PartitionPlacement, error) {

@@ -28,8 +28,9 @@ type ReadOptions struct {
 	Partition *int32 // nil: all
 	Limit     int    // maximum number of messages
 
-	Tag, Filter string // tag expression and SQL92 filter, as in a subscription
-	Contains    string // substring of the body or of a property value
+	Tag, Filter string       // tag expression and SQL92 filter, as in a subscription
+	Contains    string       // substring of the body or of a property value
+	Fields      *FieldFilter // nil: no filter
 
 	// MaxRecords and MaxBytes stop the scan once they are reached. 0 means no limit.
 	MaxRecords, MaxBytes int64
@@ -43,7 +44,9 @@ type Page struct {
 	Previous, Next Cursor
 	Older, Newer   bool  // whether records exist before Previous, and from Next on
 	Records, Bytes int64 // amount scanned
-	Exhausted      bool  // the scan stopped at MaxRecords, MaxBytes or ThrottleDeadline
+	// Undecodable are the messages between the cursors that Fields cannot evaluate.
+	Undecodable []Undecodable
+	Exhausted   bool // the scan stopped at MaxRecords, MaxBytes or ThrottleDeadline
 }
 
 const (
@@ -67,12 +70,13 @@ type scan struct {
 
 // partitionScan is the scan state of one partition. The offsets between began and at have been scanned.
 type partitionScan struct {
-	queue      client.Queue
-	first, end int64
-	began, at  int64
-	stop       int64 // first or end
-	step       int64
-	found      []client.Message // matches not yet added to the page, in scan order
+	queue       client.Queue
+	first, end  int64
+	began, at   int64
+	stop        int64 // first or end
+	step        int64
+	found       []client.Message // matches not yet added to the page, in scan order
+	undecodable []Undecodable
 }
 
 // Read returns a page of a topic's messages. It joins no group and does not wait.
@@ -238,7 +242,13 @@ func (s *scan) advance(ctx context.Context, p *partitionScan) error {
 	} else {
 		s.page.Records += int64(len(got)) // compaction gaps do not count
 	}
-	p.at, p.found = to, slices.DeleteFunc(got, func(m client.Message) bool { return !contains(&m, s.Contains) })
+	got = slices.DeleteFunc(got, func(m client.Message) bool { return !contains(&m, s.Contains) })
+	found, undecodable, err := s.Fields.Select(ctx, got)
+	if err != nil {
+		return err
+	}
+	p.at, p.found = to, found
+	p.undecodable = append(p.undecodable, undecodable...)
 	if s.Backward {
 		p.at = from
 		slices.Reverse(p.found)
@@ -294,6 +304,11 @@ func (s *scan) finish() Page {
 		}
 		page.Previous[p.queue.Partition], page.Next[p.queue.Partition] = low, high
 		page.Older, page.Newer = page.Older || low > p.first, page.Newer || high < p.end
+		for _, u := range p.undecodable {
+			if low <= u.Offset && u.Offset < high { // the scan has read ahead of the page
+				page.Undecodable = append(page.Undecodable, u)
+			}
+		}
 	}
 	if s.Backward {
 		slices.Reverse(page.Messages)

@@ -82,20 +82,6 @@ func (r *Registry) schemaOf(ctx context.Context, id schema.Identifier, subject s
 	return r.parse(ctx, inContext, &v)
 }
 
-// Encoder returns an encoder for a version of a subject, which may be -1 for the latest.
-func (r *Registry) Encoder(ctx context.Context, subject string, version int, message string) (*schema.Encoder, error) {
-	v, err := r.version(ctx, subject, version)
-	if err != nil {
-		return nil, err
-	}
-	inContext, _ := image.SplitSubject(subject)
-	parsed, _, err := r.parse(ctx, inContext, v)
-	if err != nil {
-		return nil, err
-	}
-	return parsed.NewEncoder(v.ID, message)
-}
-
 // RegistryOver returns a client that sends its requests through a transport, such as to a registry in this process.
 func RegistryOver(t http.RoundTripper) (*Registry, error) {
 	c, err := sr.NewClient(sr.URLs(ownRegistry), sr.HTTPClient(&http.Client{Transport: t}))

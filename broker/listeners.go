@@ -44,6 +44,7 @@ type Address struct {
 	Protocol          config.Protocol
 	TLS, SASL         bool // see Listener
 	WebSocket         bool
+	RocketMQTLS       bool   // tls.server.mode requires TLS on this listener
 	Bound, Advertised string // host:port
 }
 
@@ -242,6 +243,7 @@ func (b *Broker) Addresses() []Address {
 		all = append(all, Address{
 			Name: d.Name, Protocol: d.Protocol, TLS: d.TLS, SASL: d.SASL, Bound: d.socket.Addr().String(),
 			Advertised: net.JoinHostPort(host, strconv.Itoa(port)), WebSocket: d.WebSocket,
+			RocketMQTLS: d.ForRocketMQ() && b.opts.RocketMQTLS.Mode == config.TLSEnforcing,
 		})
 	}
 	return all

@@ -28,13 +28,21 @@ func (q decoding) checkDecode() error {
 	return nil
 }
 
-// decodeMessages reads the schemas as the caller, whose ACLs apply.
+// registry returns a client that reads schemas as the caller, whose ACLs apply. It holds no connection.
+func (c *call) registry(context.Context) (*admin.Registry, error) {
+	return admin.RegistryOver(localRegistry{c})
+}
+
+// scanDecoder returns a decoder for any number of messages, whose results the caller does not keep.
+func (c *call) scanDecoder(topic string) *admin.Decoder {
+	return admin.NewDecoder(c.canonicalName(topic), maxDecodedBytes, math.MaxInt, c.registry)
+}
+
 func (c *call) decodeMessages(q decoding, topic string, messages []admin.Message, maxBytes *int) {
 	if q.Decode == "" {
 		return
 	}
-	connect := func(context.Context) (*admin.Registry, error) { return admin.RegistryOver(localRegistry{c}) }
-	d := admin.NewDecoder(c.canonicalName(topic), maxDecodedBytes, maxDecodedPageBytes, connect)
+	d := admin.NewDecoder(c.canonicalName(topic), maxDecodedBytes, maxDecodedPageBytes, c.registry)
 	defer d.Close()
 	for i := 0; i < len(messages) && c.ctx.Err() == nil; i++ {
 		m := &messages[i]

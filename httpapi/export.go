@@ -28,11 +28,15 @@ const (
 	exportPageBytes    = 2 << 20
 	// exportStallTimeout is the time that a client has to receive one page.
 	exportStallTimeout = 2 * time.Minute
+	// undecodableTrailer counts the messages of an export that cannot be decoded, whether or not it includes them.
+	undecodableTrailer = "Duolog-Undecodable"
 )
 
 type exportQuery struct {
 	selection
-	Format string `query:"format"`
+	decoding
+	Format      string `query:"format"`
+	Undecodable string `query:"undecodable"`
 }
 
 // exportedRecord is one line of an export.
@@ -45,6 +49,9 @@ type exportedRecord struct {
 	BornHost string `json:"bornHost,omitempty"`
 	Flag     int32  `json:"flag,omitempty"`
 	*recordview.Record
+	Decoded *admin.Decoded `json:"decoded,omitempty"`
+	// Undecodable is why the message cannot be decoded, or be evaluated by a filter.
+	Undecodable string `json:"undecodable,omitempty"`
 }
 
 type exportFormat struct {
@@ -52,12 +59,17 @@ type exportFormat struct {
 	write               func(*bytes.Buffer, *exportedRecord)
 }
 
+// csvColumns starts with a byte-order mark, which Excel needs to read UTF-8.
+const csvColumns = "\ufefftopic,partition,offset,timestamp,key,keyEncoding,value,valueEncoding,tombstone,headers"
+
+const csvType = "text/csv; charset=utf-8"
+
+// decodedCSV replaces the format csv in an export that decodes.
+var decodedCSV = exportFormat{csvType, csvColumns + ",decodedKey,decodedValue,undecodable\r\n", writeDecodedCSVRow}
+
 var exportFormats = map[string]exportFormat{
 	"jsonl": {"application/jsonl", "", writeJSONLine},
-	// Excel needs the byte-order mark to read UTF-8.
-	"csv": {"text/csv; charset=utf-8",
-		"\ufefftopic,partition,offset,timestamp,key,keyEncoding,value,valueEncoding,tombstone,headers\r\n",
-		writeCSVRow},
+	"csv":   {csvType, csvColumns + "\r\n", writeCSVRow},
 }
 
 // exporter writes the response of one export.
@@ -67,6 +79,10 @@ type exporter struct {
 	format exportFormat
 	name   string // of the topic
 	buffer bytes.Buffer
+
+	decoder     *admin.Decoder // nil: the export does not decode
+	fields      *admin.FieldFilter
+	undecodable int
 }
 
 // exportMessages streams all selected messages, one partition after another.
@@ -84,6 +100,10 @@ func exportMessages(c *call, in exportQuery) (file, error) {
 		return file{}, tooManyRequests("the limit of %d concurrent exports is reached", maxExports)
 	}
 	e := &exporter{call: c, exportQuery: &in, format: format, name: c.canonicalName(in.Topic)}
+	if err := e.prepareDecoding(); err != nil {
+		return file{}, err
+	}
+	defer e.reportUndecodable()
 	if in.Topic = c.rocketName(in.Topic); in.ID != "" {
 		found, err := lookUp(c, &in.selection, defaultLimit)
 		if err != nil {
@@ -97,6 +117,55 @@ func exportMessages(c *call, in exportQuery) (file, error) {
 	defer context.AfterFunc(c.node.Context(), cancel)()
 	c.ctx = c.node.UntilRevoked(ctx, c.caller)
 	return file{}, e.run()
+}
+
+// prepareDecoding sets up an export that decodes, which a filter on decoded data implies.
+func (e *exporter) prepareDecoding() (err error) {
+	decodes := e.Decode+e.Where+e.Search != ""
+	switch {
+	case e.Decode != "" && e.Decode != "json":
+		return invalid("decode is %.100q, must be json", e.Decode)
+	case e.Undecodable != "" && e.Undecodable != "include" && e.Undecodable != "skip":
+		return invalid("undecodable is %.100q, must be include or skip", e.Undecodable)
+	case e.Undecodable != "" && !decodes:
+		return invalid("undecodable requires decode, where or search")
+	case !decodes:
+		return nil
+	}
+	if e.Format == "csv" {
+		e.format = decodedCSV
+	}
+	e.decoder = e.scanDecoder(e.Topic)
+	e.fields, err = admin.NewFieldFilter(e.Where, e.Search, e.decoder)
+	return err
+}
+
+// decodeRecord completes a record, and reports whether it belongs in the export.
+func (e *exporter) decodeRecord(m *client.Message, r *exportedRecord) bool {
+	if e.decoder == nil {
+		return true
+	}
+	r.Decoded = e.decoder.Decode(e.ctx, m)
+	cause := r.Decoded.Err()
+	if e.fields != nil {
+		matches, err := e.fields.Matches(m, r.Decoded)
+		if !matches && err == nil {
+			return false
+		}
+		cause = cmp.Or(err, cause)
+	}
+	if cause == nil {
+		return true
+	}
+	e.undecodable++
+	r.Undecodable = cause.Error()
+	return e.Undecodable != "skip"
+}
+
+func (e *exporter) reportUndecodable() {
+	if e.streaming && e.decoder != nil {
+		e.w.Header().Set(undecodableTrailer, strconv.Itoa(e.undecodable))
+	}
 }
 
 // snapshot is a store with one partition whose bounds do not move, so that an export of a busy topic ends.
@@ -182,16 +251,39 @@ func (e *exporter) exportPartition(s *snapshot) error {
 
 // write sends messages. Until its first call, an error can still be reported with a status.
 func (e *exporter) write(messages []admin.Message) error {
-	if e.buffer.Reset(); !e.streaming {
+	if !e.streaming {
 		e.streaming = true
 		setHeaders(e.w.Header())
 		(&file{contentType: e.format.contentType, name: e.name + "." + e.Format}).setHeaders(e.w.Header())
+		if e.decoder != nil {
+			e.w.Header().Set("Trailer", undecodableTrailer)
+		}
 		e.buffer.WriteString(e.format.header)
 	}
 	for i := range messages {
 		m := &messages[i]
-		e.format.write(&e.buffer, &exportedRecord{e.name, m.Partition, m.Offset, m.ID, m.BornHost, m.Flag, m.Record})
+		r := &exportedRecord{
+			Topic: e.name, Partition: m.Partition, Offset: m.Offset, ID: m.ID, BornHost: m.BornHost, Flag: m.Flag,
+			Record: m.Record,
+		}
+		selected := e.decodeRecord(&m.Message, r)
+		if err := e.ctx.Err(); err != nil {
+			return err
+		}
+		if selected {
+			e.format.write(&e.buffer, r)
+		}
+		if e.buffer.Len() > exportPageBytes { // decoded data can be far larger than the page
+			if err := e.flush(); err != nil {
+				return err
+			}
+		}
 	}
+	return e.flush()
+}
+
+func (e *exporter) flush() error {
+	defer e.buffer.Reset()
 	response := http.NewResponseController(e.w)
 	_ = response.SetWriteDeadline(time.Now().Add(exportStallTimeout)) // on error, the server's deadline applies
 	if _, err := e.w.Write(e.buffer.Bytes()); err != nil {
@@ -209,8 +301,14 @@ func writeJSONLine(to *bytes.Buffer, r *exportedRecord) {
 // formula matches a cell that spreadsheets evaluate, even if it is quoted. A leading apostrophe prevents that.
 var formula = regexp.MustCompile(`^([\s\p{Z}\x{FEFF}]*[=+\-@＝＋－＠]|[\t\r\n])`)
 
-// writeCSVRow does not use package csv, which would change the line endings inside values.
-func writeCSVRow(to *bytes.Buffer, r *exportedRecord) {
+func writeCSVRow(to *bytes.Buffer, r *exportedRecord) { writeCSVCells(to, csvCells(r)) }
+
+func writeDecodedCSVRow(to *bytes.Buffer, r *exportedRecord) {
+	key, value := r.Decoded.Parts()
+	writeCSVCells(to, append(csvCells(r), string(key.Or(nil)), string(value.Or(nil)), r.Undecodable))
+}
+
+func csvCells(r *exportedRecord) []string {
 	var timestamp, headers string
 	if ms := valueOr(r.Timestamp, -1); ms >= 0 {
 		timestamp = time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z")
@@ -219,10 +317,15 @@ func writeCSVRow(to *bytes.Buffer, r *exportedRecord) {
 		encoded, _ := json.Marshal(r.Headers) // strings always encode
 		headers = string(encoded)
 	}
-	for i, cell := range []string{
+	return []string{
 		r.Topic, strconv.Itoa(int(r.Partition)), strconv.FormatInt(r.Offset, 10), timestamp, valueOr(r.Key, ""),
 		r.KeyEncoding, valueOr(r.Value, ""), r.ValueEncoding, strconv.FormatBool(r.Value == nil), headers,
-	} {
+	}
+}
+
+// writeCSVCells does not use package csv, which would change the line endings inside values.
+func writeCSVCells(to *bytes.Buffer, cells []string) {
+	for i, cell := range cells {
 		if i > 0 {
 			to.WriteByte(',')
 		}

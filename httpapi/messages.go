@@ -40,6 +40,8 @@ type selection struct {
 	Tag       string `query:"tag"`
 	Filter    string `query:"filter"`
 	Contains  string `query:"contains"`
+	Where     string `query:"where"`
+	Search    string `query:"search"`
 }
 
 type messagesQuery struct {
@@ -64,6 +66,9 @@ type messagePage struct {
 	ScannedBytes int64           `json:"scannedBytes"`
 	Exhausted    bool            `json:"exhausted"`
 	TopicNames   topicNames      `json:"topicNames,omitempty"`
+	// Undecodable counts the messages between the cursors that where or search cannot evaluate.
+	Undecodable      int                `json:"undecodable,omitempty"`
+	FirstUndecodable *admin.Undecodable `json:"firstUndecodable,omitempty"`
 }
 
 func (q *messagesQuery) check() error {
@@ -92,8 +97,8 @@ func (q *selection) check() error {
 		return invalid("offset requires partition")
 	case q.Tag != "" && q.Filter != "":
 		return invalid("specify tag or filter, not both; a filter can test TAGS = 'paid'")
-	case q.Key+q.ID != "" && q.Tag+q.Filter+q.Contains != "":
-		return invalid("key and id cannot be combined with tag, filter or contains")
+	case q.Key+q.ID != "" && q.Tag+q.Filter+q.Contains+q.Where+q.Search != "":
+		return invalid("key and id cannot be combined with tag, filter, contains, where or search")
 	}
 	return nil
 }
@@ -167,6 +172,10 @@ func scan(c *call, in *messagesQuery) (out messagePage, err error) {
 			out.Previous = formatCursor(p.Previous)
 		}
 		out.Scanned, out.ScannedBytes = out.Scanned+p.Records, out.ScannedBytes+p.Bytes
+		out.Undecodable += len(p.Undecodable)
+		if out.FirstUndecodable == nil && len(p.Undecodable) > 0 {
+			out.FirstUndecodable = &p.Undecodable[0]
+		}
 		if len(p.Messages) > 0 || in.Before != "" || out.Scanned >= maxScannedRecords ||
 			out.ScannedBytes >= maxScannedBytes || time.Until(until) <= 0 {
 			return out, nil
@@ -185,6 +194,9 @@ func scan(c *call, in *messagesQuery) (out messagePage, err error) {
 func (q *messagesQuery) options(c *call) (o admin.ReadOptions, err error) {
 	o = admin.ReadOptions{
 		Time: q.Time, Partition: q.Partition, Limit: q.limit(), Tag: q.Tag, Filter: q.Filter, Contains: q.Contains,
+	}
+	if o.Fields, err = admin.NewFieldFilter(q.Where, q.Search, c.scanDecoder(q.Topic)); err != nil {
+		return o, err
 	}
 	switch {
 	case q.After+q.Before != "":

@@ -415,6 +415,7 @@ paths:
                 partitions: {type: array, items: {type: integer}}
                 shard: {type: string}
                 node: {type: integer, description: Selects a shard with this preferred leader}
+                unpinned: {type: boolean, description: "Let the balancer move the partitions again. By default they are pinned"}
                 confirmRocketMQ: {type: boolean, description: Deprecated; moves need no confirmation}
       responses:
         "200":
@@ -430,6 +431,21 @@ paths:
       parameters:
         - {name: topic, in: path, required: true, schema: {type: string}}
         - {name: partition, in: query, schema: {type: integer}, description: Defaults to all moving partitions}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/PartitionPlacement"}}
+        default: {$ref: "#/components/responses/Error"}
+  /topics/{topic}/pins:
+    delete:
+      operationId: unpinPartitions
+      tags: [topics]
+      summary: Let the balancer move partitions again
+      parameters:
+        - {name: topic, in: path, required: true, schema: {type: string}}
+        - {name: partition, in: query, schema: {type: integer}, description: Defaults to all partitions}
       responses:
         "200":
           description: OK
@@ -459,6 +475,8 @@ paths:
         - {name: tag, in: query, schema: {type: string}, description: "One tag, or several as in a || b"}
         - {name: filter, in: query, schema: {type: string}, description: SQL92 over properties and headers}
         - {name: contains, in: query, schema: {type: string}, description: "Text in the key, a property or the body"}
+        - {name: where, in: query, schema: {type: string}, description: "SQL92 over the fields of decoded or JSON keys and values, as in value.total > 100"}
+        - {name: search, in: query, schema: {type: string}, description: "As contains, and also in the decoded key and value"}
         - {name: limit, in: query, schema: {type: integer}, description: Default 50 and at most 1000}
         - {name: waitMs, in: query, schema: {type: integer}, description: How long to wait for the first message. At most 25000}
         - {name: maxBodyBytes, in: query, schema: {type: integer}, description: Truncate longer bodies and record values. By default bodies are complete}
@@ -487,6 +505,8 @@ paths:
               properties:
                 messages: {type: array, items: {$ref: "#/components/schemas/NewMessage"}, description: At most 1000}
                 partitioner: {type: string, enum: [murmur2, crc32, fnv1a]}
+                keySchema: {$ref: "#/components/schemas/SchemaRef", description: "Each key is JSON text, to be encoded with this schema"}
+                valueSchema: {$ref: "#/components/schemas/SchemaRef", description: "The same for each body or value. If one does not match, no message is stored"}
       responses:
         "200":
           description: OK
@@ -515,6 +535,10 @@ paths:
         - {name: tag, in: query, schema: {type: string}, description: "One tag, or several as in a || b"}
         - {name: filter, in: query, schema: {type: string}, description: SQL92 over properties and headers}
         - {name: contains, in: query, schema: {type: string}, description: "Text in the key, a property or the body"}
+        - {name: where, in: query, schema: {type: string}, description: "SQL92 over the fields of decoded or JSON keys and values, as in value.total > 100"}
+        - {name: search, in: query, schema: {type: string}, description: "As contains, and also in the decoded key and value"}
+        - {name: decode, in: query, schema: {type: string, enum: [json]}, description: "Add decoded keys and values. Implied by where and search"}
+        - {name: undecodable, in: query, schema: {type: string, enum: [include, skip]}, description: "By default, a message that cannot be decoded is included, with the reason in the field undecodable. The trailer Duolog-Undecodable counts such messages"}
       responses:
         "200": {description: OK, content: {application/jsonl: {}, text/csv: {}}}
         default: {$ref: "#/components/responses/Error"}
@@ -563,6 +587,25 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Sent"}
+        default: {$ref: "#/components/responses/Error"}
+  /schemas/template:
+    get:
+      operationId: getTemplate
+      tags: [messages]
+      summary: Get a JSON value with a placeholder for each field of a schema
+      description: The parameters are the fields of a SchemaRef.
+      parameters:
+        - {name: subject, in: query, schema: {type: string}}
+        - {name: version, in: query, schema: {type: integer}}
+        - {name: id, in: query, schema: {type: integer}}
+        - {name: guid, in: query, schema: {type: string}}
+        - {name: message, in: query, schema: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Template"}
         default: {$ref: "#/components/responses/Error"}
   /trace:
     get:
@@ -1422,9 +1465,20 @@ components:
             mechanism: {type: string, description: A SASL mechanism that the user can authenticate with}
         kafka: {type: string, description: "The address for Kafka clients, if any"}
         nameServer: {type: string, description: "The address for RocketMQ clients, if any"}
+        addresses: {type: array, items: {$ref: "#/components/schemas/ClientAddress"}, description: Absent while loginRequired is true}
         operations: {$ref: "#/components/schemas/Operations", description: On the cluster. Empty while loginRequired is true}
         canCreateTopics: {type: boolean, description: The caller can create at least some topics}
         restricted: {type: boolean, description: ACLs may hide topics or groups from the caller}
+    ClientAddress:
+      type: object
+      required: [service, listener, address, tls, sasl, webSocket]
+      properties:
+        service: {type: string, enum: [kafka, nameServer, grpc, mqtt, registry]}
+        listener: {type: string}
+        address: {type: string, description: The advertised host and port}
+        tls: {type: boolean, description: Clients must use TLS}
+        sasl: {type: boolean, description: Kafka or MQTT clients must authenticate}
+        webSocket: {type: boolean}
     Overview:
       type: object
       required: [health, problems, nodes, topics, partitions, bytes, groups, clients, delayed, halfMessages, deadLetters, worstLag, rates]
@@ -1576,7 +1630,7 @@ components:
         partition: {type: integer}
         from: {type: string}
         to: {type: string}
-        reason: {type: string, enum: [operator, retire, count, traffic, bytes]}
+        reason: {type: string, enum: [operator, unpinned, retire, count, traffic, bytes]}
         started: {type: integer, format: int64, description: Unix time in milliseconds}
         state: {type: string, enum: [planned, queued, copying, waiting, switching]}
         bytes: {type: integer, format: int64, description: The size of the partition}
@@ -1716,6 +1770,11 @@ components:
         retentionMs: {type: integer, format: int64, description: Negative means unlimited}
         compacted: {type: boolean}
         messageType: {type: string, description: Empty if the caller lacks DescribeConfigs on the topic. Then retentionMs and compacted are unknown}
+        readOnly: {$ref: "#/components/schemas/ReadOnly"}
+    ReadOnly:
+      type: string
+      enum: [mirror, system]
+      description: Why a topic rejects the writes of all clients. Absent for other topics
     Topic:
       type: object
       required: [name, id, internal, partitions]
@@ -1728,7 +1787,7 @@ components:
     TopicDetails:
       type: object
       description: A Topic with its names, its size and the caller's operations
-      required: [name, id, internal, partitions, bytes, operations]
+      required: [name, id, internal, partitions, bytes, operations, movable]
       properties:
         name: {type: string, description: The name for Kafka clients}
         id: {type: string}
@@ -1738,6 +1797,9 @@ components:
         alias: {type: string, description: As in the topic list}
         bytes: {type: integer, format: int64}
         operations: {$ref: "#/components/schemas/Operations", description: On the topic}
+        readOnly: {$ref: "#/components/schemas/ReadOnly"}
+        mirror: {type: string, description: "The mirror that has created the topic, until the mirror is deleted. Requires Describe on the cluster"}
+        movable: {type: boolean, description: The partitions can move to other shards}
         topicNames: {$ref: "#/components/schemas/TopicNames"}
     Partition:
       type: object
@@ -1809,10 +1871,29 @@ components:
         schemaId: {type: integer}
         schemaGuid: {type: string, description: Instead of schemaId if the record names its schema by GUID}
         schemaType: {type: string, enum: [AVRO, PROTOBUF, JSON]}
+        message: {type: string, description: The full name of a Protobuf message}
         data: {description: The decoded value with decode=json}
         text: {type: string, description: "The decoded value as JSON text with decode=text, for parsers that round 64-bit integers"}
         cutFrom: {type: integer, description: The original size of a text that maxBodyBytes truncated}
         error: {type: string, description: Why the data cannot be decoded}
+    SchemaRef:
+      type: object
+      description: A version of a subject, an id or a GUID. The caller needs the permission to read it from the registry
+      properties:
+        subject: {type: string, description: "With id or guid, it only selects the context"}
+        version: {type: integer, description: Defaults to the latest}
+        id: {type: integer}
+        guid: {type: string}
+        message: {type: string, description: A message of a Protobuf schema. Defaults to the first}
+    Template:
+      type: object
+      required: [schemaId, schemaType, text]
+      properties:
+        schemaId: {type: integer}
+        schemaType: {type: string, enum: [AVRO, PROTOBUF, JSON]}
+        message: {type: string, description: The selected message of a Protobuf schema}
+        messages: {type: array, items: {type: string}, description: All messages of a Protobuf schema}
+        text: {type: string, description: "JSON text, which may violate constraints such as patterns"}
     Record:
       type: object
       description: A record as a Kafka consumer receives it. Every message in a response has one
@@ -1844,6 +1925,14 @@ components:
         scanned: {type: integer, format: int64, description: Number of records scanned}
         scannedBytes: {type: integer, format: int64}
         exhausted: {type: boolean, description: The scan stopped at its limit}
+        undecodable: {type: integer, description: The number of messages between the cursors that where or search cannot evaluate}
+        firstUndecodable:
+          type: object
+          required: [partition, offset, reason]
+          properties:
+            partition: {type: integer}
+            offset: {type: integer, format: int64}
+            reason: {type: string}
         topicNames: {$ref: "#/components/schemas/TopicNames"}
     NewMessage:
       type: object

@@ -87,8 +87,10 @@ func (b *newMessages) decode(d *json.Decoder) error {
 }
 
 type produceBody struct {
-	Messages    newMessages `json:"messages"`
-	Partitioner string      `json:"partitioner,omitempty"`
+	Messages    newMessages      `json:"messages"`
+	Partitioner string           `json:"partitioner,omitempty"`
+	KeySchema   *admin.SchemaRef `json:"keySchema,omitempty"`
+	ValueSchema *admin.SchemaRef `json:"valueSchema,omitempty"`
 }
 
 // decode reads the body field by field. With an UnmarshalJSON method, encoding/json would scan each message twice more.
@@ -101,6 +103,10 @@ func (b *produceBody) decode(d *json.Decoder) error {
 		case err != nil:
 		case strings.EqualFold(name, "messages"):
 			err = b.Messages.decode(d)
+		case strings.EqualFold(name, "keySchema"):
+			err = decodeSchemaRef(d, name, &b.KeySchema)
+		case strings.EqualFold(name, "valueSchema"):
+			err = decodeSchemaRef(d, name, &b.ValueSchema)
 		case !strings.EqualFold(name, "partitioner"):
 			err = fmt.Errorf("unknown field %q", name)
 		case d.Decode(&b.Partitioner) != nil:
@@ -113,12 +119,23 @@ func (b *produceBody) decode(d *json.Decoder) error {
 	return err
 }
 
+func decodeSchemaRef(d *json.Decoder, name string, into **admin.SchemaRef) error {
+	if d.Decode(into) != nil {
+		return fmt.Errorf("%s must be an object with the texts subject, guid and message, and the numbers version "+
+			"and id, all of which are optional", name)
+	}
+	return nil
+}
+
 type produceRequest struct {
 	ofTopic
 	Body produceBody
 }
 
 func produceMessages(c *call, in produceRequest) ([]admin.Sent, error) {
+	if err := c.encodeMessages(&in.Body); err != nil {
+		return nil, err
+	}
 	b := batcher{store: c.store(), now: time.Now(), batches: map[client.Queue][]*batch{}}
 	p, err := admin.NewProducer(c.ctx, b.store, c.rocketName(in.Topic), cmp.Or(in.Body.Partitioner, defaultPartitioner))
 	if err != nil {

@@ -57,6 +57,7 @@ func routes() []endpoint {
 		on("GET /topics/{topic}/placement", withKafka(getPartitionPlacements)),
 		on("POST /topics/{topic}/moves", withKafka(movePartitions)),
 		on("DELETE /topics/{topic}/moves", withKafka(cancelPartitionMoves)),
+		on("DELETE /topics/{topic}/pins", withKafka(unpinPartitions)),
 
 		on("GET /topics/{topic}/messages", readMessages),
 		frequent(on("POST /topics/{topic}/messages", produceMessages)),
@@ -64,6 +65,7 @@ func routes() []endpoint {
 		on("GET "+message, showMessage),
 		on("GET "+message+"/body", downloadBody),
 		on("POST "+message+"/resend", resendMessage),
+		on("GET /schemas/template", getTemplate),
 		on("GET /trace", withRocketMQ(trace)),
 
 		on("GET /groups", listGroups),

@@ -98,6 +98,7 @@ type session struct {
 	NameServer    string `json:"nameServer"`
 
 	Connection commandConnection `json:"connection"`
+	Addresses  []clientAddress   `json:"addresses,omitempty"`
 
 	Operations      operations `json:"operations"` // on the cluster
 	CanCreateTopics bool       `json:"canCreateTopics"`
@@ -115,6 +116,7 @@ func getSession(c *call, _ none) (session, error) {
 	}
 	s.Operations = c.operationsOn(image.ClusterResource, image.ClusterName)
 	s.CanCreateTopics, s.Restricted = c.canCreateTopics(), c.isRestricted()
+	s.Addresses = clientAddresses(c.node.Addresses())
 	first := map[config.Protocol]string{}
 	for _, a := range slices.Backward(c.node.Addresses()) {
 		first[a.Protocol] = a.Advertised

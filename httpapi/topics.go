@@ -4,6 +4,7 @@ import (
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/service/access"
+	"github.com/duolog/duolog/service/produce"
 )
 
 type topicRow struct {
@@ -17,6 +18,7 @@ type topicRow struct {
 	RetentionMs int64   `json:"retentionMs"`
 	Compacted   bool    `json:"compacted"`
 	MessageType string  `json:"messageType"`
+	ReadOnly    string  `json:"readOnly,omitempty"`
 }
 
 type topicsQuery struct {
@@ -26,6 +28,17 @@ type topicsQuery struct {
 
 func isInternal(t *image.Topic) bool { return t.Internal || t.Name == image.OffsetsTopic }
 
+// readOnlyCause returns why a topic rejects the writes of all clients, or "".
+func readOnlyCause(img *image.Image, t *image.Topic) string {
+	switch {
+	case img.IsReadOnlyMirror(t):
+		return "mirror"
+	case produce.ClosedTopics[t.Name]:
+		return "system"
+	}
+	return ""
+}
+
 func listTopics(c *call, in topicsQuery) (page[topicRow], error) {
 	stats, unreachable := c.node.Topics(c.caller)
 	img := c.node.Image()
@@ -34,7 +47,7 @@ func listTopics(c *call, in topicsQuery) (page[topicRow], error) {
 		if f := stats[t.Name]; (in.Internal || !isInternal(t)) && c.node.CanDescribeTopic(c.caller, img, t.Name) {
 			rows = append(rows, topicRow{
 				Name: t.Name, Alias: t.Alias, Internal: isInternal(t), Partitions: len(t.Queues), Records: f.Records,
-				Bytes: f.Bytes, Rate: f.Rate,
+				Bytes: f.Bytes, Rate: f.Rate, ReadOnly: readOnlyCause(img, t),
 			})
 		}
 	}
@@ -124,14 +137,23 @@ type topicDetails struct {
 	Bytes      int64      `json:"bytes"`
 	Operations operations `json:"operations"`
 	TopicNames topicNames `json:"topicNames,omitempty"`
+	ReadOnly   string     `json:"readOnly,omitempty"`
+	Mirror     string     `json:"mirror,omitempty"`
+	Movable    bool       `json:"movable"`
 }
 
 func getTopic(c *call, k *admin.Client, in ofTopic) (out topicDetails, err error) {
 	if out.Topic, err = described(k.Describe(c.ctx, c.kafkaName(in.Topic))); err != nil {
 		return out, err
 	}
-	if t, ok := c.node.Image().Resolve(in.Topic); ok {
+	img := c.node.Image()
+	if t, ok := img.Resolve(in.Topic); ok {
 		out.Alias = t.Alias
+		out.ReadOnly = readOnlyCause(img, t)
+		out.Movable = !t.Internal && img.MoveObstacle(t) == ""
+		if m, ok := img.MirrorOf(t); ok && c.allows(access.OnCluster(image.DescribeOp)) {
+			out.Mirror = m.Mirror
+		}
 		c.addNames(&out.TopicNames, t.Name, t.Alias)
 	}
 	out.Operations = c.topicOperations(in.Topic)

@@ -45,7 +45,7 @@ func (s *Schema) messageOf(f Framed) pb.MessageDescriptor {
 	if s.kind != Protobuf {
 		return nil
 	}
-	m, _, _ := messageAt(s.protobuf, f.rest) // Decode reports invalid indexes
+	m, _, _ := s.messageAt(f.rest) // Decode reports invalid indexes
 	return m
 }
 

@@ -51,12 +51,16 @@ at the committed offsets, and commits the messages that it has printed.
 A key or value that was written with a registered schema is printed as JSON, unless --raw is given. -o json adds it as
 "decoded", beside the stored bytes.
 
+--where selects by the fields of such data, or of plain JSON: value.customer.name, value.items.0.sku or key. Messages
+that it cannot decode are skipped and counted, and the exit status is then 1.
+
 Given only flags that duolog tail also has, the command behaves as tail: it starts with the latest -n messages.
 Add --from-beginning or --exit-at-end to read the whole topic.`,
 		Example: `  duolog consume orders --from-beginning
   duolog consume orders --since 2h --exit-at-end --format '%p@%o %k %v\n'
   duolog consume orders -p 0 --offset 42 -n 1
   duolog consume orders --group billing --sql 'amount > 100' --idle-timeout 10s
+  duolog consume orders --exit-at-end --where "value.total > 100 AND value.state = 'PAID'"
   duolog consume orders --exit-at-end -o json > orders.jsonl`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 && cmd.Flags().Changed("follow") {
@@ -171,6 +175,7 @@ func (c *consumeFlags) run(cmd *cobra.Command, topic string) error {
 		incomplete = errors.New("the output is incomplete: some messages were skipped")
 	}
 	return c.stream(cmd, topic, write, func(ctx context.Context, route *admin.TopicRoute, show messagePrinter) error {
+		c.options.Fields, c.options.Undecodable = c.fields.filter, c.fields.skip
 		if err := admin.Consume(ctx, route, c.options, show); err != nil {
 			return err
 		}

@@ -26,7 +26,7 @@ The balancer also moves partitions by itself.`,
   duolog partition moves`,
 	}
 	d := newDial(cmd)
-	for _, sub := range []*cobra.Command{d.listPartitions(), d.movePartitions(), d.cancelMoves()} {
+	for _, sub := range []*cobra.Command{d.listPartitions(), d.movePartitions(), d.cancelMoves(), d.unpinPartitions()} {
 		cmd.AddCommand(d.withCompletion(sub, topicNames))
 	}
 	cmd.AddCommand(d.listMoves())
@@ -87,7 +87,7 @@ func (d *dial) movePartitions() *cobra.Command {
 messages and in-flight records. Writes pause briefly at the end. The move continues if this command is interrupted, and
 after any crash. The setting follower.replication.throttled.rate limits the copy.
 
-The partitions are pinned: the balancer leaves them there until "duolog node rebalance --unpin".
+Without --unpinned, the partitions are pinned: the balancer leaves them there until "duolog partition unpin".
 
 A partition keeps its RocketMQ broker name and queue id. The leader of that broker forwards requests to the partition's
 shard, which costs RocketMQ clients one more hop.`,
@@ -123,6 +123,7 @@ shard, which costs RocketMQ clients one more hop.`,
 	}
 	cmd.Flags().StringVar(&to.Shard, "shard", "", "the `name` of the target shard")
 	cmd.Flags().Int32Var(&node, "node", 0, "move to a shard whose preferred leader has this `id`")
+	cmd.Flags().BoolVar(&to.Unpinned, "unpinned", false, "let the balancer move the partitions again")
 	cmd.Flags().BoolVar(&to.ConfirmRocketMQ, "confirm-rocketmq", false,
 		"deprecated: moves need no confirmation")
 	cmd.Flags().DurationVar(&wait, "wait", 24*time.Hour, "how long to wait for the moves; 0 returns immediately")
@@ -164,19 +165,36 @@ func (d *dial) cancelMoves() *cobra.Command {
 Cancelling a move of the balancer pins the partition, so that the move does not start again.`,
 		Example: "  duolog partition cancel orders 3",
 		Args:    atLeast("a topic name"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			partitions, err := partitionNumbers(args[1:])
+		RunE:    d.changePartitions((*admin.Client).CancelMoves),
+	}
+}
+
+func (d *dial) unpinPartitions() *cobra.Command {
+	return &cobra.Command{
+		Use:     "unpin TOPIC [PARTITION…]",
+		Short:   "Let the balancer move some or all of a topic's partitions again",
+		Example: "  duolog partition unpin orders 3",
+		Args:    atLeast("a topic name"),
+		RunE:    d.changePartitions((*admin.Client).UnpinPartitions),
+	}
+}
+
+// changePartitions runs a command whose arguments are a topic and any number of its partitions.
+func (d *dial) changePartitions(
+	change func(*admin.Client, context.Context, string, ...int32) ([]admin.PartitionPlacement, error),
+) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		partitions, err := partitionNumbers(args[1:])
+		if err != nil {
+			return err
+		}
+		return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			placed, err := change(c, ctx, args[0], partitions...)
 			if err != nil {
 				return err
 			}
-			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
-				placed, err := c.CancelMoves(ctx, args[0], partitions...)
-				if err != nil {
-					return err
-				}
-				return d.printPlacements(cmd, placed)
-			})
-		},
+			return d.printPlacements(cmd, placed)
+		})
 	}
 }
 

@@ -38,6 +38,8 @@ type produceFlags struct {
 	codec       message.Codec
 	common      []message.Header // added to every message
 	repartition bool
+
+	encoder admin.Encoder // set by loadSchemas
 }
 
 // interruptGrace is how long an interrupted producer waits for the messages that it has already read.
@@ -61,7 +63,8 @@ a topic must use the same partitioner. --partitioner is murmur2 (Kafka's Java cl
 fnv1a (sarama). With --input json, messages keep their partition unless --partition or --partitioner is given.
 
 With --value-schema, each value is JSON, which is checked and encoded as Confluent's serializers do. The default
-version is the latest, and the default message of a Protobuf schema is the first.
+version is the latest, and the default message of a Protobuf schema is the first. "duolog schema template" prints a
+value to start from. With --input json, a message's "decoded" value is encoded if it has one.
 
 A missing topic is created with num.partitions partitions, unless rocketmq.auto.create.topics.enable is false.`,
 		Example: `  duolog produce orders 'paid' --key order-42 --tag paid
@@ -165,8 +168,7 @@ func (p *produceFlags) isOneTombstone() bool { return p.tombstone && p.key != ""
 
 func (p *produceFlags) run(cmd *cobra.Command, topic string, messages []string) error {
 	defer catchBrokenPipe()()
-	encoders, err := p.encoders(cmd)
-	if err != nil {
+	if err := p.loadSchemas(cmd); err != nil {
 		return err
 	}
 	route, err := p.openRoute(cmd.Context(), topic, true)
@@ -198,7 +200,7 @@ func (p *produceFlags) run(cmd *cobra.Command, topic string, messages []string) 
 		}).stop
 	}
 	began, read := time.Now(), make(chan error, 1)
-	go func() { read <- source.read(encoders.encode, w.Add) }() // a read of standard input cannot be cancelled
+	go func() { read <- source.read(p.encode, w.Add) }() // a read of standard input cannot be cancelled
 	var inputErr error
 	select {
 	case inputErr = <-read:

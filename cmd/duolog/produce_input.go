@@ -184,6 +184,9 @@ func (p *produceFlags) jsonMessages(stdin io.Reader) func() (*admin.Input, error
 		if err == nil {
 			in, err = admin.Import(&object, time.Now())
 		}
+		if err == nil {
+			err = p.encoder.UseDecoded(&in.Record, &object)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("standard input, %w", err)
 		}

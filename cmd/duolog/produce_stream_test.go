@@ -79,7 +79,8 @@ func TestProduceInput(t *testing.T) {
 	} {
 		for _, split := range []func(io.Reader) io.Reader{iotest.DataErrReader, iotest.OneByteReader} {
 			var got []string
-			err := tt.flags.source(split(strings.NewReader(tt.input)), nil).read(encoders{}.encode, func(in *admin.Input) error {
+			source := tt.flags.source(split(strings.NewReader(tt.input)), nil)
+			err := source.read(tt.flags.encode, func(in *admin.Input) error {
 				shown := fmt.Sprintf("%q", in.Value)
 				if in.Value == nil {
 					shown = "null"

@@ -25,7 +25,7 @@ A subject is a sequence of schema versions. Serializers use the subjects TOPIC-k
 	}
 	d := newDial(cmd)
 	cmd.AddCommand(d.listSchemas(), d.getSchema(), d.registerSchema(), d.checkSchema(), d.diffSchemas(),
-		d.deleteSchema(), d.configureSchemas(), d.importSchemas(), d.exportSchemas())
+		d.schemaTemplate(), d.deleteSchema(), d.configureSchemas(), d.importSchemas(), d.exportSchemas())
 	return cmd
 }
 

@@ -12,7 +12,6 @@ import (
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/protocol/remoting/client"
-	"github.com/duolog/duolog/schema"
 )
 
 // maxDecodedBytes limits the JSON of one key or value. With the record itself, both fit in maxJSONBytes.
@@ -61,50 +60,56 @@ func (d *messageDecoder) decode(m *client.Message) *admin.Decoded {
 // schemaFlag matches SUBJECT[@VERSION][#MESSAGE].
 var schemaFlag = regexp.MustCompile(`^(?s)(.*?)(?:@([1-9]\d{0,8}|latest))?(?:#([\w.]+))?$`)
 
-// encoders holds the encoders of --key-schema and --value-schema, each of which can be nil.
-type encoders struct{ key, value *schema.Encoder }
-
-func (p *produceFlags) encoders(cmd *cobra.Command) (e encoders, err error) {
-	if p.keySchema+p.valueSchema == "" {
-		return e, nil
+// parseSchemaRef returns nil for an empty text.
+func parseSchemaRef(value string) *admin.SchemaRef {
+	if value == "" {
+		return nil
 	}
-	d := p.dial // connecting changes it
-	err = d.callRegistry(cmd, func(ctx context.Context, r *admin.Registry) error {
-		load := func(flag, value string) (*schema.Encoder, error) {
-			if value == "" {
-				return nil, nil
-			}
-			parts := schemaFlag.FindStringSubmatch(value)
-			version, err := strconv.Atoi(parts[2])
-			if err != nil {
-				version = latestVersion
-			}
-			encoder, err := r.Encoder(ctx, parts[1], version, parts[3])
-			if err != nil {
-				return nil, fmt.Errorf("--%s: %w", flag, err)
-			}
-			return encoder, nil
-		}
-		if e.key, err = load("key-schema", p.keySchema); err == nil {
-			e.value, err = load("value-schema", p.valueSchema)
-		}
-		return err
-	})
-	return e, err
+	parts := schemaFlag.FindStringSubmatch(value)
+	version, _ := strconv.Atoi(parts[2]) // 0 is the latest
+	return &admin.SchemaRef{Subject: parts[1], Version: version, Message: parts[3]}
 }
 
-// encode replaces the JSON of a message's key and value. Null stays null, so that tombstones can be written.
-func (e encoders) encode(in *admin.Input) (err error) {
-	if e.value != nil && in.Value != nil {
-		if in.Value, err = e.value.Encode(in.Value); err != nil {
-			return fmt.Errorf("the value does not match --value-schema: %w", err)
-		}
+// loadSchemas reads the schemas of --key-schema and --value-schema.
+func (p *produceFlags) loadSchemas(cmd *cobra.Command) error {
+	if p.keySchema+p.valueSchema == "" {
+		return nil
 	}
-	if e.key != nil && in.Key != nil {
-		if in.Key, err = e.key.Encode(in.Key); err != nil {
-			return fmt.Errorf("the key does not match --key-schema: %w", err)
-		}
+	d := p.dial // connecting changes it
+	return d.callRegistry(cmd, func(ctx context.Context, r *admin.Registry) (err error) {
+		p.encoder, err = r.Encoder(ctx, parseSchemaRef(p.keySchema), parseSchemaRef(p.valueSchema))
+		return err
+	})
+}
+
+func (p *produceFlags) encode(in *admin.Input) error {
+	if p.keySchema != "" && in.Key != nil {
 		in.Kafka = true // a RocketMQ message has no binary key
 	}
-	return nil
+	return p.encoder.Encode(&in.Record)
+}
+
+// fieldSelection is the filter of --where and --search, and counts the messages that it cannot evaluate.
+type fieldSelection struct {
+	filter      *admin.FieldFilter // nil without these flags
+	cmd         *cobra.Command
+	undecodable int
+}
+
+// skip counts a message, and warns of the first.
+func (s *fieldSelection) skip(u admin.Undecodable) {
+	s.undecodable++
+	if s.undecodable == 1 {
+		fmt.Fprintf(s.cmd.ErrOrStderr(), "duolog: cannot filter %d@%d: %s. Such messages are skipped and counted\n",
+			u.Partition, u.Offset, text.Message(u.Reason))
+	}
+}
+
+// result returns an error if messages were skipped.
+func (s *fieldSelection) result() error {
+	if s.undecodable == 0 {
+		return nil
+	}
+	return fmt.Errorf("the output may be incomplete: skipped %s that could not be decoded",
+		count(s.undecodable, "message"))
 }

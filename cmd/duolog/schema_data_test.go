@@ -45,7 +45,8 @@ func TestProduceAndConsumeWithSchemas(t *testing.T) {
 	expect("keys 7   "+order, "tail", "orders", "--follow=false")
 	expect("11 bytes, PROTOBUF schema 3: "+order, "get", "orders", "--offset", "0")
 	expect(`"cents": 5`, "get", "orders", "--offset", "0", "-o", "json")
-	expect(`"value":{"schemaId":3,"schemaType":"PROTOBUF","data":`+order, "consume", "orders", "-e", "-o", "json")
+	expect(`"value":{"schemaId":3,"schemaType":"PROTOBUF","message":"Order","data":`+order,
+		"consume", "orders", "-e", "-o", "json")
 
 	pipe(v.ok("consume", "orders", "-e", "-o", "json"), "produce", "copy", "--input", "json")
 	for _, topic := range []string{"orders", "copy"} {
@@ -53,9 +54,26 @@ func TestProduceAndConsumeWithSchemas(t *testing.T) {
 			"consume", topic, "-e", "--raw", "-F", `%k=%v\n`)
 	}
 
-	v.fails(1, `message 1: the value does not match --value-schema`, "produce", "orders", `{"sum":1}`,
+	v.fails(1, `message 1: the value does not match its schema`, "produce", "orders", `{"sum":1}`,
 		"--value-schema", "orders-value#Order")
 	v.fails(1, "Version 2 not found", "produce", "orders", "{}", "--value-schema", "orders-value@2")
+
+	expect("{\n  \"total\": {\n    \"cents\": 0", "schema", "template", "orders-value#Order")
+	edited := strings.Replace(v.ok("consume", "orders", "-n", "1", "-e", "-o", "json"), `"cents":5`, `"cents":900`, 1)
+	pipe(edited+edited, "produce", "orders", "--input", "json", "--value-schema", "orders-value#Order")
+	for _, test := range []struct{ want, flags string }{
+		{"2 3 ", "--where value.total.cents>100"},
+		{"2 ", "--where value.total.cents>100 --count 1"},
+		{"1 ", "--where key=8"},
+		{"0 ", `--search "cents":5`},
+	} {
+		args := append([]string{"consume", "orders", "-e", "-F", "%o "}, strings.Fields(test.flags)...)
+		if got := v.ok(args...); got != test.want {
+			t.Errorf("%s selected %q, want %q", test.flags, got, test.want)
+		}
+	}
+	expect("0@0 ", "tail", "orders", "--follow=false", "-n", "1", "--where", "value.total.cents = 5")
+	v.fails(2, "as in value.total", "consume", "orders", "-e", "--where", "total > 1")
 
 	// Ids in another context, whose references are relative to it.
 	register(":.eu:unit", "unit.avsc", `{"type":"enum","name":"Unit","symbols":["KG"]}`)
@@ -69,4 +87,6 @@ func TestProduceAndConsumeWithSchemas(t *testing.T) {
 	if code != 0 || stdout != unknown+"\n"+unknown+"\n" || strings.Count(stderr, "schema id 99: not found") != 1 {
 		t.Errorf("exit code %d, output %q, errors %q", code, stdout, stderr)
 	}
+	v.fails(1, "skipped 2 messages that could not be decoded", "consume", "unknown", "-e", "--where", "value.a = 1")
+	v.fails(1, "skipped 2 messages", "tail", "unknown", "--follow=false", "--search", "absent")
 }

@@ -20,6 +20,9 @@ type tailFlags struct {
 	records int
 	follow  bool
 	raw     bool
+
+	where, search string
+	fields        fieldSelection // set by stream
 }
 
 func newTail() *cobra.Command {
@@ -45,6 +48,9 @@ func (t *tailFlags) flags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&t.filter, "filter", "",
 		"only messages whose properties, or a Kafka record's headers, match an SQL92 expression")
 	cmd.MarkFlagsMutuallyExclusive("tag", "filter")
+	cmd.Flags().StringVar(&t.where, "where", "",
+		"only messages whose decoded or JSON fields match an SQL92 expression, such as 'value.total > 100'")
+	cmd.Flags().StringVar(&t.search, "search", "", "only messages that contain this text, as stored or as decoded")
 	cmd.Flags().IntVarP(&t.records, "records", "n", 10, "number of existing messages to show")
 	cmd.Flags().BoolVarP(&t.follow, "follow", "f", true, "follow new messages")
 	cmd.Flags().BoolVar(&t.raw, "raw", false, rawUsage)
@@ -66,12 +72,15 @@ func (t *tailFlags) tail(cmd *cobra.Command, topic string, truncated func()) err
 		return err
 	}
 	return t.stream(cmd, topic, write, func(ctx context.Context, route *admin.TopicRoute, show messagePrinter) error {
-		o := admin.ReadOptions{Backward: true, Limit: t.records, Tag: t.tag, Filter: t.filter}
+		o := admin.ReadOptions{Backward: true, Limit: t.records, Tag: t.tag, Filter: t.filter, Fields: t.fields.filter}
 		// This bounds the backward scan when filtering.
 		o.MaxRecords = max(100*int64(t.records), 10_000) * int64(len(route.Queues()))
 		last, err := admin.Read(ctx, route.Client(), topic, o)
 		if err != nil {
 			return err
+		}
+		for _, u := range last.Undecodable {
+			t.fields.skip(u)
 		}
 		if last.Older {
 			truncated()
@@ -79,8 +88,10 @@ func (t *tailFlags) tail(cmd *cobra.Command, topic string, truncated func()) err
 		if err := show(last.Messages); err != nil || !t.follow {
 			return err
 		}
-		return admin.Consume(ctx, route,
-			admin.ConsumeOptions{From: last.Next, FromEnd: true, Tag: t.tag, SQL: t.filter}, show)
+		return admin.Consume(ctx, route, admin.ConsumeOptions{
+			From: last.Next, FromEnd: true, Tag: t.tag, SQL: t.filter, Fields: t.fields.filter,
+			Undecodable: t.fields.skip,
+		}, show)
 	})
 }
 
@@ -95,6 +106,11 @@ func (t *tailFlags) stream(
 	defer catchBrokenPipe()()
 	d := newDecoder(cmd, t.dial, topic, t.raw)
 	defer d.Close()
+	filter, err := admin.NewFieldFilter(t.where, t.search, d.Decoder)
+	if err != nil {
+		return err
+	}
+	t.fields = fieldSelection{filter: filter, cmd: cmd}
 	route, err := t.openRoute(cmd.Context(), topic, false)
 	if errors.Is(cmd.Context().Err(), context.Canceled) && err != nil {
 		return nil
@@ -115,7 +131,7 @@ func (t *tailFlags) stream(
 		return outputErr
 	})
 	if cmd.Context().Err() != nil || isBrokenPipe(outputErr) {
-		return nil
+		err = nil
 	}
-	return err
+	return errors.Join(err, t.fields.result())
 }

@@ -18,7 +18,7 @@ var belowBroker = []string{
 // implements.
 var allowedImports = map[string][]string{
 	"httpapi": {"admin", "broker", "service", "protocol", "rocketcore/message", "kraft", "internal"},
-	"admin":   {"registry/schemasync", "schema", "protocol", "rocketcore", "kraft", "internal"},
+	"admin":   {"registry/schemasync", "schema", "service/filter/sql92", "protocol", "rocketcore", "kraft", "internal"},
 	"cmd/duolog": {
 		"httpapi", "console", "admin", "broker", "schema", "protocol", "rocketcore", "kraft", "raftlog", "internal",
 		"registry/schemasync",

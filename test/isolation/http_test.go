@@ -47,6 +47,8 @@ func httpEntries() []entry {
 		web("GET /topics/{topic}/placement", denied, topic, "").byCluster(),
 		web("POST /topics/{topic}/moves", denied, topic, ` {"partitions":[0],"shard":"$broker"}`).byCluster(),
 		web("DELETE /topics/{topic}/moves", denied, topic, "").byCluster().accepting("is moving"),
+		web("DELETE /topics/{topic}/pins", denied, topic, "").byCluster(),
+		web("GET /schemas/template", denied, topic, "?subject=$topic-value"),
 
 		web("GET /topics/{topic}/messages", deniedRead, topic, ""),
 		web("GET /topics/{topic}/messages", deniedRead, topic, "?key=qzkey"),

@@ -35,6 +35,8 @@ var exempt = map[string]string{
 	"duolog config explain":  readOnly,
 	"duolog config get":      readOnly,
 
+	"duolog partition unpin":                                    "affects only the balancer",
+	"DELETE /topics/{topic}/pins":                               "affects only the balancer",
 	"duolog config unset":                                       "the request of config set, with another value",
 	"duolog mirror create":                                      "starts the consumers of the kind mirror",
 	"POST /mirrors":                                             "starts the consumers of the kind mirror",

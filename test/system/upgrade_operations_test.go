@@ -83,6 +83,7 @@ func runOperations(t *testing.T, through *node.Node, name string, finalized bool
 	run("topic", "alter", rocket, "--partitions", "9")
 	partition, shard = lastPartition(rocket)
 	attempt("partition", "move", rocket, partition, "--shard", shard)
+	attempt("partition", "unpin", rocket, partition)
 
 	ordered := &operations{t, name + "-ordered"}
 	run("topic", "create", ordered.name, "--partitions", "1", "--config", "message.type=MIXED")
