@@ -89,3 +89,10 @@ export async function submit(page: Page, values: Record<string, string> = {}) {
   await dialog(page).locator('[type=submit]').click()
   await expect(dialog(page)).toHaveText([]) // unlike a count, this reports the dialog's error
 }
+
+/** denials collects the requests that the node rejects as unauthorized. */
+export function denials(page: Page) {
+  const urls: string[] = []
+  page.on('response', (response) => response.status() === 403 && urls.push(response.url()))
+  return urls
+}

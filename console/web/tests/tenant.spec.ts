@@ -1,7 +1,7 @@
 // The console of a user who may read and write one topic and consume it in one group. The node has many others.
-import { expect, type Page } from '@playwright/test'
+import { expect } from '@playwright/test'
 import { desktop, inspect, phone } from './inspect'
-import { button, dialog, download, fill, loaded, logIn, open, password, rows, secured, submit, test, visit } from './lab'
+import { button, denials, dialog, download, fill, loaded, logIn, open, password, rows, secured, submit, test, visit } from './lab'
 
 const pages: [string, string, string][] = [
   ['topics', '', 'parcels_v1'],
@@ -9,6 +9,7 @@ const pages: [string, string, string][] = [
   ['message', 'topics/parcels.v1/messages/0/1', 'order-701'],
   ['partitions', 'topics/parcels.v1/partitions', '1 / 1'],
   ['topic-groups', 'topics/parcels.v1/groups', 'tracker'],
+  ['topic-schemas', 'topics/parcels.v1/schemas', 'parcels.v1'],
   ['groups', 'groups', 'tracker'],
   ['group', 'groups/tracker', 'parcels.v1'],
   ['group-members', 'groups/tracker/members', 'tracker-paid'],
@@ -23,13 +24,6 @@ const pages: [string, string, string][] = [
 ]
 
 const hidden = /orders|payments|reminders|refund|invoices|ledger|billing|shipping|analytics/
-
-/** denials collects the requests that the node rejects as unauthorized. */
-function denials(page: Page) {
-  const urls: string[] = []
-  page.on('response', (response) => response.status() === 403 && urls.push(response.url()))
-  return urls
-}
 
 for (const [locale, colorScheme, viewport] of [
   ['en', 'dark', desktop],
@@ -67,7 +61,7 @@ test('the user is offered only actions that succeed', async ({ page }) => {
 
   await page.getByRole('link', { name: 'parcels.v1' }).click()
   await expect(actions).toHaveText(['Produce'])
-  await expect(page.locator('.tabs a')).toHaveText(['Messages', 'Partitions', 'Groups'])
+  await expect(page.locator('.tabs a')).toHaveText(['Messages', 'Partitions', 'Groups', 'Schemas'])
   await button(page, 'Export').click()
   expect(String(await download(page)).match(/order-70\d/g)).toHaveLength(6)
 

@@ -12,6 +12,7 @@ const pages: [string, string, string][] = [
   ['message', 'topics/invoices/messages/0/41', '李雷'],
   ['partitions', 'topics/invoices/partitions', '120'],
   ['topic-groups', 'topics/orders/groups', 'shipping'],
+  ['topic-schemas', 'topics/shipments/schemas', 'shipments-value'],
   ['topic-settings', 'topics/customers/settings?search=cleanup', 'compact'],
   ['groups', 'groups', markup],
   ['group', 'groups/analytics', 'orders'],

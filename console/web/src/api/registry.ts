@@ -1,6 +1,7 @@
 // The schema registry has Confluent's API, which is not part of the OpenAPI file.
 import { url } from '../command'
 import { call, requestTimeoutMs, type Schema } from './client'
+import { topicName } from './names'
 
 export type SchemaType = 'AVRO' | 'PROTOBUF' | 'JSON'
 
@@ -48,3 +49,14 @@ export function registry<T>(method: string, path: (string | number)[], { query, 
 
 export const readVersion = (subject: string, version: number | 'latest', signal?: AbortSignal) =>
   registry<SchemaVersion>('GET', ['subjects', subject, 'versions', version], { signal })
+
+export const listSubjects = (signal?: AbortSignal) => registry<string[]>('GET', ['subjects'], { signal })
+
+/** subjectRole says what a subject of any context describes, if it is named after a topic as serializers do. */
+export function subjectRole(subject: string, topic: string) {
+  const name = subject.replace(/^:\.[^:]*:/, '')
+  const prefix = [topic, topicName(topic)].find((each) => name.startsWith(`${each}-`))
+  const rest = prefix === undefined ? '' : name.slice(prefix.length + 1)
+  if (rest === 'key' || rest === 'value') return rest
+  return /^[A-Za-z_][\w.]*$/.test(rest) ? 'record' : undefined
+}

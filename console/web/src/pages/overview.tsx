@@ -1,15 +1,15 @@
-import { api, call, session, type Schema } from '../api/client'
+import { api, call, type Schema } from '../api/client'
 import { useQuery } from '../api/hooks'
 import { cli } from '../command'
 import { bytes, dateTime, number, rate } from '../format'
 import { t } from '../i18n'
 import { href } from '../router'
 import { Chart } from '../ui/charts'
-import { Copyable } from '../ui/copyable'
 import { Card, Page, Stat } from '../ui/layout'
 import { Loaded, NoneVisible, Notice } from '../ui/status'
 import { Table } from '../ui/table'
 import { GroupLink, protocolNames, protocolTones } from '../ui/values'
+import { Addresses } from './addresses'
 import { Disk, NodeState } from './cluster'
 import { GroupType, timeLag } from './groups/values'
 
@@ -161,28 +161,6 @@ function Nodes({ nodes }: Overview) {
           { label: t('Disk'), kind: 'number', cell: (node) => <Disk {...node} /> },
         ]}
       />
-    </Card>
-  )
-}
-
-function Addresses() {
-  const addresses = [
-    [t('Kafka bootstrap server'), session.value?.kafka],
-    [t('RocketMQ name server'), session.value?.nameServer],
-  ]
-  return (
-    <Card title={t('Connect a client')}>
-      <div class="columns padded">
-        {addresses.map(
-          ([label, address]) =>
-            address && (
-              <div key={label} class="field">
-                <small>{label}</small>
-                <Copyable text={address} />
-              </div>
-            ),
-        )}
-      </div>
     </Card>
   )
 }

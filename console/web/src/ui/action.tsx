@@ -21,6 +21,8 @@ interface ActionProps<Result> {
   /** back returns to the previous step. */
   back?: () => void
   danger?: boolean
+  /** The input is not complete yet. */
+  disabled?: boolean
   /** The name that the user must type to confirm an irreversible action. */
   confirm?: string
   children?: ComponentChildren
@@ -35,6 +37,7 @@ export function Action<Result>({
   done = () => toast(t('Done.')),
   back,
   danger,
+  disabled,
   confirm,
   children,
 }: ActionProps<Result>) {
@@ -73,7 +76,7 @@ export function Action<Result>({
             type="submit"
             class={danger ? 'primary danger' : 'primary'}
             aria-busy={busy}
-            disabled={confirm !== undefined && showControls(typed) !== showControls(confirm)}
+            disabled={disabled || (confirm !== undefined && showControls(typed) !== showControls(confirm))}
           >
             {label}
           </button>

@@ -74,23 +74,34 @@ export function Input({ label, hint, onChange, ...input }: InputProps) {
   )
 }
 
-export function TextArea({ label, hint, value, onChange }: Control<string>) {
+export function TextArea({ label, hint, code, value, onChange }: Control<string> & { code?: boolean }) {
   return (
     <Field label={label} hint={hint}>
-      {(ids) => <textarea {...ids} rows={5} spellcheck={false} value={value} onInput={(event) => onChange(event.currentTarget.value)} />}
+      {(ids) => (
+        <textarea
+          {...ids}
+          class={code ? 'code' : undefined}
+          rows={code ? 9 : 5}
+          spellcheck={false}
+          value={value}
+          onInput={(event) => onChange(event.currentTarget.value)}
+        />
+      )}
     </Field>
   )
 }
 
-/** Select accepts options as a map from value to label, or as an array of values that are also the labels. */
+/** Select accepts options as a map from value to label, or as an array of such pairs or of values that are also the labels. */
 export function Select<T extends string>({
   label,
   hint,
   value,
   onChange,
   options,
-}: Control<T> & { options: NoInfer<Record<T, string> | T[]> }) {
-  const entries = Array.isArray(options) ? options.map((option) => [option, option]) : Object.entries<string>(options)
+}: Control<T> & { options: NoInfer<Record<T, string> | (T | readonly [T, string])[]> }) {
+  const entries = Array.isArray(options)
+    ? options.map((option) => (typeof option === 'string' ? [option, option] : option))
+    : Object.entries<string>(options)
   return (
     <Field label={label} hint={hint}>
       {(ids) => (

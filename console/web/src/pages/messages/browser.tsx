@@ -4,7 +4,7 @@ import { useQuery } from '../../api/hooks'
 import { cli } from '../../command'
 import { bytes, number } from '../../format'
 import { t } from '../../i18n'
-import { param, setParams } from '../../router'
+import { href, param, setParams } from '../../router'
 import { DialogButton } from '../../ui/dialog'
 import { Card } from '../../ui/layout'
 import { NoMatch } from '../../ui/list'
@@ -12,6 +12,7 @@ import { Empty, Loaded, Notice } from '../../ui/status'
 import { Table, type Column } from '../../ui/table'
 import { Time } from '../../ui/values'
 import { Export } from './export'
+import { messagePath } from './location'
 import { MessageLink, Source } from './message'
 import { filters, pageLimits, pageQuery, SearchForm } from './search'
 import { useTail } from './tail'
@@ -35,7 +36,7 @@ export const messageColumns = (topic: string, writable: boolean) =>
     offset: { label: t('Offset'), kind: 'number', cell: (message) => <MessageLink {...message} topic={topic} writable={writable} /> },
     partition: { label: t('Partition'), kind: 'number', cell: (message) => message.partition },
     stored: { label: t('Stored at'), cell: (message) => <Time at={message.stored} /> },
-    source: { label: t('Format'), cell: (message) => <Source {...message} /> },
+    source: { label: t('Protocol'), cell: (message) => <Source {...message} /> },
     key: { label: t('Key'), kind: 'name', cell: (message) => shorten(preview(keyOf(message), chosenDecoder('keyAs'))) },
     tag: { label: t('Tag'), cell: (message) => shorten(message.tag) },
     value: { label: t('Value'), kind: 'preview', cell: valueCell },
@@ -96,17 +97,30 @@ function Results({ topic, writable, columns, tools }: Props) {
               <button onClick={() => setParams({ live: 1, start: '', at: '', until: '', before: '', after: '' })}>{t('Live tail')}</button>
               {(page.messages.length > 0 || page.exhausted) && (
                 <DialogButton label={t('Export')}>
-                  <Export topic={topic} />
+                  <Export topic={topic} hasSchemas={page.messages.some((message) => message.decoded)} />
                 </DialogButton>
               )}
               <Paging {...page} />
             </div>
           </div>
           {page.exhausted && <Notice tone="warn">{t('The search reached the scan limit. Select Older or Newer to continue.')}</Notice>}
+          <Undecodable topic={topic} count={page.undecodable} first={page.firstUndecodable} />
           <Table rows={param('start') ? page.messages : page.messages.toReversed()} columns={columns} rowKey={rowKey} empty={empty} />
         </>
       )}
     </Loaded>
+  )
+}
+
+function Undecodable({ topic, count, first }: { topic: string; count?: number; first: Schema['MessagePage']['firstUndecodable'] }) {
+  if (!count || !first) return null
+  return (
+    <Notice tone="warn">
+      {t('Messages that were skipped because they cannot be decoded: {count}.', { count: number(count) })}
+      <p>
+        <a href={href(messagePath({ topic, ...first }))}>{t('Partition {partition}, offset {offset}', first)}</a>: {first.reason}
+      </p>
+    </Notice>
   )
 }
 
@@ -140,6 +154,7 @@ function LiveTail({ topic, writable, columns }: Props) {
           </button>
         </div>
       </div>
+      <Undecodable topic={topic} count={tail.undecodable} first={tail.firstUndecodable} />
       <Loaded query={tail}>
         {(messages) => (
           <Table

@@ -43,6 +43,12 @@ export function jsonTokens(json: string): Token[] | undefined {
   })
 }
 
+/** indentJSON leaves a large text, or one that is not JSON, as it is. */
+export function indentJSON(json: string) {
+  const tokens = json.length <= maxShownBytes ? jsonTokens(json) : undefined
+  return tokens?.map((token) => token.text).join('') ?? json
+}
+
 export function hexDump(data: Uint8Array) {
   const lines = []
   for (let at = 0; at < data.length; at += 16) {

@@ -14,14 +14,14 @@ import { Loaded } from '../../ui/status'
 import { Protocol } from '../../ui/values'
 import { messagePath, readMessage, type MessageLocation } from './location'
 import { Produce, Resend } from './produce'
-import { headerName, headerValue, isRocketMQ, Key, Value } from './value'
+import { headerName, headerValue, Key, protocolOf, Value } from './value'
 
 type Message = Schema['Message']
 
 /** writable says whether the user may produce to the message's topic. */
 type Target = MessageLocation & { writable: boolean }
 
-export const Source = (message: Message) => <Protocol name={isRocketMQ(message) ? 'rocketmq' : 'kafka'} />
+export const Source = (message: Message) => <Protocol name={protocolOf(message)} />
 
 /** A click opens the message in a drawer over the list. The link target is the message's own page. */
 export function MessageLink(target: Target) {
@@ -113,7 +113,7 @@ function Metadata(message: Message) {
         [t('Tag'), message.tag],
         [t('Partition'), message.partition],
         [t('Offset'), message.offset],
-        [t('Format'), <Source {...message} />],
+        [t('Protocol'), <Source {...message} />],
         [t('Created at'), dateTime(message.born)],
         [t('Stored at'), dateTime(message.stored)],
         [t('Producer'), message.bornHost],

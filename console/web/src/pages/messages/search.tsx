@@ -1,4 +1,5 @@
 // The message search form, and the API query derived from the URL.
+import { useState } from 'preact/hooks'
 import type { operations } from '../../api/schema'
 import { isoTime, optionalNumber } from '../../format'
 import { t } from '../../i18n'
@@ -17,7 +18,8 @@ export function filters(): MessageQuery {
   return {
     partition: optionalNumber(param('partition')),
     tag: param('tag') || undefined,
-    contains: param('contains') || undefined,
+    search: param('contains') || undefined,
+    where: param('where') || undefined,
     filter: param('filter') || undefined,
   }
 }
@@ -42,13 +44,16 @@ export function pageQuery(): MessageQuery {
 }
 
 export function SearchForm() {
-  const { form, bind, setForm, onSubmit } = useSearchForm(['start', 'at', 'until', 'partition', 'tag', 'contains', 'filter'], {
+  const { form, bind, setForm, onSubmit } = useSearchForm(['start', 'at', 'until', 'partition', 'tag', 'contains', 'where', 'filter'], {
     before: '',
     after: '',
     live: '',
   })
+  // On a phone, the filters would push the first message off the screen.
+  const [expanded, setExpanded] = useState(false)
+  const collapsed = !expanded && form.start !== 'offset' && Object.values(filters()).every((value) => value === undefined)
   return (
-    <form class="filters" role="search" onSubmit={onSubmit}>
+    <form class={collapsed ? 'filters collapsed' : 'filters'} role="search" onSubmit={onSubmit}>
       <Select
         label={t('Show')}
         value={form.start}
@@ -72,7 +77,7 @@ export function SearchForm() {
       {form.start === 'key' && <Input label={t('Key')} required {...bind('at')} />}
       {form.start === 'id' && <Input label={t('Message ID')} required {...bind('at')} />}
       {!isLookup(form.start) && (
-        <>
+        <div class="optional">
           <Input
             label={t('Partition')}
             type="number"
@@ -83,7 +88,13 @@ export function SearchForm() {
           <Input label={t('Tag')} {...bind('tag')} />
           <Input label={t('Contains')} {...bind('contains')} />
           <Input label={t('SQL92 filter')} placeholder="region = 'eu'" {...bind('filter')} />
-        </>
+          <Input label={t('Field filter')} placeholder="value.total > 100" {...bind('where')} />
+        </div>
+      )}
+      {collapsed && !isLookup(form.start) && (
+        <button type="button" class="expand" onClick={() => setExpanded(true)}>
+          {t('Filters')}
+        </button>
       )}
       <button>{t('Search')}</button>
     </form>

@@ -3,13 +3,17 @@ import { api, call, type Schema } from '../../api/client'
 import { refreshMs, type Query } from '../../api/hooks'
 import { pageLimits, type MessageQuery } from './search'
 
+interface Tail extends Query<Schema['Message'][]>, Pick<Schema['MessagePage'], 'undecodable' | 'firstUndecodable'> {
+  skipped?: boolean
+}
+
 const maxMessages = 200
 const longPollMs = 20_000
 const pauseMs = 500
 
 /** useTail follows a topic, newest first. It skips to the end when it lags, so a busy topic causes two reads per second. */
 export function useTail(topic: string, filters: MessageQuery) {
-  const [state, setState] = useState<Query<Schema['Message'][]> & { skipped?: boolean }>({ loading: true })
+  const [state, setState] = useState<Tail>({ loading: true })
 
   useEffect(() => {
     const abort = new AbortController()
@@ -25,6 +29,8 @@ export function useTail(topic: string, filters: MessageQuery) {
       setState((old) => ({
         loading: false,
         skipped: old.skipped || behind,
+        undecodable: (following ? (old.undecodable ?? 0) : 0) + (page.undecodable ?? 0),
+        firstUndecodable: (following ? old.firstUndecodable : undefined) ?? page.firstUndecodable,
         data: [...page.messages.toReversed(), ...(following ? (old.data ?? []) : [])].slice(0, maxMessages),
       }))
     }

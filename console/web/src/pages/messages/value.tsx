@@ -14,6 +14,14 @@ type Message = Schema['Message']
 /** Only messages in RocketMQ format have a born host. The CLI and the HTTP API also write that format. */
 export const isRocketMQ = (message: Message) => message.bornHost !== undefined
 
+/** The node adds this header to every message of an MQTT client. */
+export const mqttPublisher = 'mqtt.client.id'
+
+export function protocolOf(message: Message) {
+  if (isRocketMQ(message)) return 'rocketmq'
+  return message.record?.headers?.some(({ key }) => key === mqttPublisher) ? 'mqtt' : 'kafka'
+}
+
 /** A RocketMQ message with several keys has no record key. */
 export const keyOf = (message: Message): Field => ({
   text: message.record?.key ?? (isRocketMQ(message) ? (message.keys ?? null) : null),

@@ -14,9 +14,9 @@ export const canChangeSchemas = () => !isRestricted() && canOnCluster('alterConf
 const files: Record<SchemaType, string> = { AVRO: 'schema.avsc', PROTOBUF: 'schema.proto', JSON: 'schema.json' }
 
 /** Register starts from a base version, whose references it keeps, or creates a subject. */
-export function Register({ base }: { base?: SchemaVersion }) {
+export function Register({ base, subject: suggested = '' }: { base?: SchemaVersion; subject?: string }) {
   const { form, bind } = useForm({
-    subject: base?.subject ?? '',
+    subject: base?.subject ?? suggested,
     schemaType: base?.schemaType ?? 'AVRO',
     schema: base ? schemaText(base) : '',
   })
@@ -34,7 +34,7 @@ export function Register({ base }: { base?: SchemaVersion }) {
     >
       {!base && <Input label={t('Subject')} hint={t('Serializers use TOPIC-key and TOPIC-value.')} required {...bind('subject')} />}
       <Select label={t('Type')} options={typeNames} {...bind('schemaType')} />
-      <TextArea label={t('Schema')} {...bind('schema')} />
+      <TextArea label={t('Schema')} code {...bind('schema')} />
     </Action>
   )
 }

@@ -1,5 +1,5 @@
 import { useQuery } from '../../api/hooks'
-import { readVersion, registry, typeNames, type SchemaVersion } from '../../api/registry'
+import { listSubjects, readVersion, typeNames, type SchemaVersion } from '../../api/registry'
 import { cli } from '../../command'
 import { t } from '../../i18n'
 import { href } from '../../router'
@@ -7,16 +7,28 @@ import { DialogButton } from '../../ui/dialog'
 import { Page } from '../../ui/layout'
 import { List, listParams } from '../../ui/list'
 import { NoneVisible } from '../../ui/status'
+import type { Column } from '../../ui/table'
 import { Time } from '../../ui/values'
 import { canChangeSchemas, Register } from './actions'
 
-type Row = Partial<SchemaVersion> & { subject: string }
+export type SubjectRow = Partial<SchemaVersion> & { subject: string }
+
+export const readLatest = (subject: string, signal: AbortSignal): Promise<SubjectRow> =>
+  readVersion(subject, 'latest', signal).catch(() => ({ subject }))
+
+export const subjectColumns = (): Column<SubjectRow>[] => [
+  { label: t('Subject'), kind: 'name', cell: ({ subject }) => <a href={href(['schemas', subject])}>{subject}</a> },
+  { label: t('Type'), cell: ({ schemaType }) => schemaType && typeNames[schemaType] },
+  { label: t('Latest version'), kind: 'number', cell: (row) => row.version },
+  { label: t('Schema ID'), kind: 'number', cell: (row) => row.id },
+  { label: t('Registered at'), cell: ({ ts }) => ts && <Time at={ts} /> },
+]
 
 /** The registry's list of schemas has their texts, so only the subjects of one page are read. */
 async function readPage({ search = '', offset, limit }: ReturnType<typeof listParams>, signal: AbortSignal) {
-  const all = await registry<string[]>('GET', ['subjects'], { signal })
+  const all = await listSubjects(signal)
   const matching = all.filter((subject) => subject.toLowerCase().includes(search.toLowerCase()))
-  const latest = (subject: string): Promise<Row> => readVersion(subject, 'latest', signal).catch(() => ({ subject }))
+  const latest = (subject: string) => readLatest(subject, signal)
   return { items: await Promise.all(matching.slice(offset, offset + limit).map(latest)), total: matching.length, silent: [] }
 }
 
@@ -44,13 +56,7 @@ export function SchemasPage() {
             command={cli('schema register', ['orders-value', 'order.avsc'])}
           />
         }
-        columns={[
-          { label: t('Subject'), kind: 'name', cell: ({ subject }) => <a href={href(['schemas', subject])}>{subject}</a> },
-          { label: t('Type'), cell: ({ schemaType }) => schemaType && typeNames[schemaType] },
-          { label: t('Latest version'), kind: 'number', cell: (row) => row.version },
-          { label: t('Schema ID'), kind: 'number', cell: (row) => row.id },
-          { label: t('Registered at'), cell: ({ ts }) => ts && <Time at={ts} /> },
-        ]}
+        columns={subjectColumns()}
       />
     </Page>
   )

@@ -12,6 +12,7 @@ import { Card, Details, Page } from '../../ui/layout'
 import { Empty, Loaded } from '../../ui/status'
 import { canChangeSchemas, Register, SetCompatibility } from './actions'
 import { diff, schemaText } from './diff'
+import { Highlighted } from './highlight'
 
 /** The URL selects a version, by default the latest, and the one to compare it with, by default its predecessor. */
 async function readSubject(subject: string, signal: AbortSignal) {
@@ -103,7 +104,7 @@ function Version({ shown, versions, level }: Subject) {
     >
       <div class="columns padded">
         <pre class="body" tabIndex={0}>
-          {text}
+          <Highlighted text={text} type={shown.schemaType} />
         </pre>
         <Details
           entries={[
@@ -137,7 +138,10 @@ function Changes({ base, shown, versions }: Subject) {
         <div class="padded">
           <pre class="body" tabIndex={0}>
             {lines.map(({ sign, text }) => (
-              <span class={lineClasses[sign]}>{`${sign} ${text}\n`}</span>
+              <span class={lineClasses[sign]}>
+                {`${sign} `}
+                <Highlighted text={`${text}\n`} type={(sign === '-' ? base : shown).schemaType} />
+              </span>
             ))}
           </pre>
         </div>

@@ -45,7 +45,8 @@ export function TopicsPage() {
             sort: 'name',
             cell: (topic) => (
               <Stacked note={aliasNote(topic.name, topic.alias)}>
-                <TopicLink topic={topic.name} />
+                <TopicLink topic={topic.name} />{' '}
+                {topic.readOnly && <Badge tone="warn">{topic.readOnly === 'mirror' ? t('Read-only mirror') : t('Read-only')}</Badge>}
               </Stacked>
             ),
           },

@@ -1,3 +1,4 @@
+import { useState } from 'preact/hooks'
 import { canOnCluster } from '../../access'
 import { api, call, type Schema } from '../../api/client'
 import { useQuery } from '../../api/hooks'
@@ -8,9 +9,9 @@ import { t } from '../../i18n'
 import { href } from '../../router'
 import { Action, ActionButton } from '../../ui/action'
 import { Meter } from '../../ui/charts'
-import { Select, useForm } from '../../ui/form'
+import { Checkbox, Select } from '../../ui/form'
 import { Card } from '../../ui/layout'
-import { Failure } from '../../ui/status'
+import { Failure, Notice } from '../../ui/status'
 import { Table } from '../../ui/table'
 import { Stacked } from '../../ui/values'
 
@@ -53,35 +54,82 @@ export function PartitionMoves({ moves }: { moves: Move[] }) {
   )
 }
 
-export function MovePartition({ topic, partition }: { topic: string; partition: number }) {
+/** Below this feature level, every move pins its partition, and only all pins together can be removed. */
+const unpinLevel = 15
+
+/** useCanUnpin returns undefined until the feature level is known. */
+export function useCanUnpin() {
+  const { data } = useQuery(async (signal) => (canOnCluster('alter') ? call(api.GET('/upgrade', { signal })) : undefined), [], {
+    poll: false,
+  })
+  return data && data.featureLevel >= unpinLevel
+}
+
+interface Props {
+  topic: string
+  partition: number
+}
+
+export function UnpinButton({ topic, partition }: Props) {
+  return (
+    <ActionButton
+      label={t('Unpin')}
+      title={t('Unpin partition {partition}', { partition })}
+      hint={t('The balancer may then move the partition to another shard.')}
+      command={cli('partition unpin', [topic, partition])}
+      run={() => call(api.DELETE('/topics/{topic}/pins', { params: { path: { topic }, query: { partition } } }))}
+    />
+  )
+}
+
+function describeShard({ name, leader }: Schema['Shard'], current?: string) {
+  const text = leader < 0 ? t('{name}, no leader', { name }) : t('{name}, led by node {leader}', { name, leader })
+  return name === current ? t('{shard} (current)', { shard: text }) : text
+}
+
+export function MovePartition({ topic, partition }: Props) {
   const params = { path: { topic } }
-  const { data, error } = useQuery(
+  const { data, error, loading } = useQuery(
     (signal) => Promise.all([call(api.GET('/cluster', { signal })), call(api.GET('/topics/{topic}/placement', { params, signal }))]),
     [],
     { poll: false },
   )
-  const { form, bind } = useForm({ shard: '' })
-  const current = data?.[1][partition]?.shard ?? ''
-  const broker = data?.[1][partition]?.broker
-  const shard = form.shard || current
-  const options = Object.fromEntries((data?.[0].shards ?? []).map(({ name, replicas }) => [name, `${name} (${replicas.join(', ')})`]))
+  const canUnpin = useCanUnpin()
+  const placement = data?.[1][partition]
+  const [shard, setShard] = useState('')
+  const [chosenPin, setPin] = useState<boolean>()
+  const pin = chosenPin ?? placement?.pinned ?? false
+  const stays = shard === placement?.shard
+  const unchanged = stays && pin === placement.pinned && !placement.move
+  const needsPin = canUnpin === false && !pin
+  const unpinned = !pin || undefined
   return (
     <Action
       title={t('Move partition {partition}', { partition })}
-      label={t('Move')}
-      command={cli('partition move', [topic, partition], { shard, wait: 0 })}
-      run={() => call(api.POST('/topics/{topic}/moves', { params, body: { shard, partitions: [partition] } }))}
+      label={stays && pin ? t('Pin') : t('Move')}
+      disabled={!shard || unchanged || needsPin}
+      command={cli('partition move', [topic, partition], { shard: shard || 'SHARD', unpinned, wait: 0 })}
+      run={() => call(api.POST('/topics/{topic}/moves', { params, body: { shard, partitions: [partition], unpinned } }))}
     >
       <Failure error={error} />
-      <Select
-        label={t('Target shard')}
-        hint={t('Clients keep working during the move. The balancer will leave the partition in this shard.')}
-        options={options}
-        {...bind('shard')}
-        value={shard}
-      />
-      {broker && shard !== broker && (
-        <p>{t('RocketMQ clients keep using {broker}, which forwards their requests to this shard.', { broker })}</p>
+      <div aria-busy={loading}>
+        <Select
+          label={t('Target shard')}
+          hint={stays ? t('The partition is already in this shard.') : t('Clients keep working during the move.')}
+          options={[
+            ['', t('Select a shard')],
+            ...(data?.[0].shards ?? []).map((each) => [each.name, describeShard(each, placement?.shard)] as const),
+          ]}
+          value={shard}
+          onChange={setShard}
+        />
+      </div>
+      <Checkbox label={t('Pin the partition, so that the balancer does not move it')} value={pin} onChange={setPin} />
+      {needsPin && (
+        <Notice tone="warn">{t('Until the upgrade is finalized, every move pins its partition. Select the checkbox above.')}</Notice>
+      )}
+      {placement && shard && !stays && shard !== placement.broker && (
+        <p>{t('RocketMQ clients keep using {broker}, which forwards their requests to this shard.', { broker: placement.broker })}</p>
       )}
     </Action>
   )

@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks'
 import { can, canOnCluster } from '../../access'
 import { api, call, type Schema } from '../../api/client'
+import { useQuery } from '../../api/hooks'
 import { topicName } from '../../api/names'
 import { cli } from '../../command'
 import { bytes, known, number, percent, sum } from '../../format'
@@ -11,15 +12,24 @@ import { Meter } from '../../ui/charts'
 import { DialogButton } from '../../ui/dialog'
 import { Input } from '../../ui/form'
 import { Card } from '../../ui/layout'
+import { Failure } from '../../ui/status'
 import { Table } from '../../ui/table'
+import { Badge, Stacked } from '../../ui/values'
 import { replicaColumns } from '../cluster'
-import { MovePartition } from './moves'
+import { MovePartition, UnpinButton, useCanUnpin } from './moves'
 
 type Partition = Schema['Partition']
 
 export const records = ({ start, end }: Partition) => (start < 0 || end < 0 ? 0 : end - start)
 
 export function Partitions({ name: topic, partitions, ...details }: Schema['TopicDetails']) {
+  const placements = useQuery(
+    async (signal) => (canOnCluster('describe') ? call(api.GET('/topics/{topic}/placement', { params: { path: { topic } }, signal })) : []),
+    [topic],
+  )
+  const canUnpin = useCanUnpin()
+  const canMove = canOnCluster('alter') && details.movable
+  const canPurge = can('delete', details) && !details.readOnly
   const counts = partitions.map(records)
   const largest = counts.reduce((a, b) => Math.max(a, b), 0)
   const mean = sum(counts) / counts.length
@@ -29,18 +39,21 @@ export function Partitions({ name: topic, partitions, ...details }: Schema['Topi
     <Card
       title={t('Partitions (queues)')}
       actions={
-        can('alter', details) && (
+        can('alter', details) &&
+        !details.readOnly && (
           <DialogButton label={t('Add partitions')}>
             <AddPartitions topic={topic} count={partitions.length} />
           </DialogButton>
         )
       }
     >
+      <Failure error={placements.error} />
       <Table<Partition>
         rows={partitions}
         rowKey={(p) => p.partition}
         columns={[
           { label: t('Partition'), cell: ({ partition }) => <a href={href(['topics', topicName(topic)], { partition })}>{partition}</a> },
+          canOnCluster('describe') && { label: t('Shard'), cell: (p) => shardCell(placements.data?.[p.partition]) },
           ...replicaColumns(),
           { label: t('Start offset'), kind: 'number', cell: (p) => known(p.start) },
           { label: t('End offset'), kind: 'number', cell: (p) => known(p.end) },
@@ -51,15 +64,16 @@ export function Partitions({ name: topic, partitions, ...details }: Schema['Topi
           tiered && { label: t('Remote size'), kind: 'number', cell: (p) => bytes(p.tiers?.remoteBytes ?? 0) },
         ]}
         actions={
-          (can('delete', details) || canOnCluster('alter')) &&
+          (canPurge || canMove) &&
           ((p) => (
             <>
-              {canOnCluster('alter') && (
+              {canMove && canUnpin && placements.data?.[p.partition]?.pinned && <UnpinButton topic={topic} partition={p.partition} />}
+              {canMove && (
                 <DialogButton label={t('Move')}>
                   <MovePartition topic={topic} partition={p.partition} />
                 </DialogButton>
               )}
-              {can('delete', details) && (
+              {canPurge && (
                 <DialogButton label={t('Purge')} kind="danger">
                   <PurgePartition topic={topic} {...p} />
                 </DialogButton>
@@ -69,6 +83,16 @@ export function Partitions({ name: topic, partitions, ...details }: Schema['Topi
         }
       />
     </Card>
+  )
+}
+
+function shardCell(placement?: Schema['PartitionPlacement']) {
+  if (!placement) return undefined
+  const { shard, pinned, move } = placement
+  return (
+    <Stacked note={move && t('Moving to {shard}', { shard: move.to })}>
+      {shard} {pinned && <Badge tone="accent">{t('Pinned')}</Badge>}
+    </Stacked>
   )
 }
 

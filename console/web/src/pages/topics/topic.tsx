@@ -1,4 +1,4 @@
-import { can } from '../../access'
+import { can, canOnCluster, canProduce } from '../../access'
 import { api, call, session, type Schema } from '../../api/client'
 import { useQuery } from '../../api/hooks'
 import { topicName } from '../../api/names'
@@ -18,6 +18,7 @@ import { MessageView } from '../messages/message'
 import { Produce } from '../messages/produce'
 import { CloneTopic } from './create'
 import { Partitions, records } from './partitions'
+import { TopicSubjects } from './subjects'
 
 type Topic = Schema['TopicDetails']
 
@@ -35,6 +36,7 @@ export function TopicPage({ topic, path: [requested, ...subpath] }: { topic: str
         {(details) => (
           <>
             {details.lacks && <Notice tone="warn">{details.lacks}</Notice>}
+            <Restriction {...details} />
             <Totals {...details} />
             <Tabs
               base={['topics', topicName(topic)]}
@@ -43,6 +45,7 @@ export function TopicPage({ topic, path: [requested, ...subpath] }: { topic: str
                 ...(can('read', details) && { messages: t('Messages') }),
                 partitions: t('Partitions'),
                 groups: t('Groups'),
+                schemas: t('Schemas'),
                 ...(can('describeConfigs', details) && { settings: t('Settings') }),
               }}
             />
@@ -57,21 +60,37 @@ export function TopicPage({ topic, path: [requested, ...subpath] }: { topic: str
 function content(topic: Topic, tab: string, [partition, offset]: string[]) {
   switch (tab) {
     case 'messages':
-      if (!offset) return <MessageBrowser topic={topic.name} writable={can('write', topic)} />
+      if (!offset) return <MessageBrowser topic={topic.name} writable={canProduce(topic)} />
       return (
         <div class="card stack padded">
-          <MessageView topic={topic.name} partition={Number(partition)} offset={Number(offset)} writable={can('write', topic)} />
+          <MessageView topic={topic.name} partition={Number(partition)} offset={Number(offset)} writable={canProduce(topic)} />
         </div>
       )
     case 'partitions':
       return <Partitions {...topic} />
     case 'groups':
       return <GroupList topic={topic.name} />
+    case 'schemas':
+      return <TopicSubjects topic={topic.name} />
     case 'settings':
       return <TopicConfigs topic={topic.name} editable={can('alterConfigs', topic)} />
     default:
       return <NoSuchPage />
   }
+}
+
+function Restriction({ readOnly, mirror }: Topic) {
+  if (!readOnly) return null
+  const explanations = {
+    mirror: t('A mirror copies this topic from another cluster. It accepts no messages, purges or new partitions until it is promoted.'),
+    system: t('This is a system topic. Clients cannot produce to it.'),
+  }
+  return (
+    <Notice tone="warn">
+      <strong>{t('Read-only.')}</strong> {explanations[readOnly]}{' '}
+      {mirror && canOnCluster('alter') && <a href={href(['mirrors', mirror])}>{t('Open the mirror {name}', { name: mirror })}</a>}
+    </Notice>
+  )
 }
 
 function Totals({ partitions, bytes: size }: Topic) {
@@ -99,7 +118,7 @@ function TopicActions(details: Topic) {
   const params = { path: { topic } }
   return (
     <>
-      {can('write', details) && (
+      {canProduce(details) && (
         <DialogButton label={t('Produce')} kind="primary">
           <Produce topic={topic} />
         </DialogButton>
@@ -111,15 +130,17 @@ function TopicActions(details: Topic) {
       )}
       {can('delete', details) && (
         <>
-          <ActionButton
-            label={t('Purge')}
-            title={t('Purge {name}', { name })}
-            hint={t('All messages will be permanently deleted. The topic and its settings are kept.')}
-            danger
-            confirm={name}
-            command={cli('topic purge', [topic])}
-            run={() => call(api.POST('/topics/{topic}/purge', { params }))}
-          />
+          {!details.readOnly && (
+            <ActionButton
+              label={t('Purge')}
+              title={t('Purge {name}', { name })}
+              hint={t('All messages will be permanently deleted. The topic and its settings are kept.')}
+              danger
+              confirm={name}
+              command={cli('topic purge', [topic])}
+              run={() => call(api.POST('/topics/{topic}/purge', { params }))}
+            />
+          )}
           <ActionButton
             label={t('Delete')}
             title={t('Delete {name}', { name })}
