@@ -162,7 +162,7 @@ func (s *Service) attachRegistry(ctx context.Context, cmd *controller.PutMirrorR
 	}
 	if err := s.propose(ctx, cmd); err != nil {
 		return fmt.Errorf("the mirror was created without its schema registry; add it with duolog mirror update "+
-			"--schema-registry: %w", err)
+			"NAME --schema-registry URL: %w", err)
 	}
 	return nil
 }

@@ -210,7 +210,7 @@ func (c *call) fetchMissing(notFound error) (asked bool, err error) {
 	if err := c.fetch(c.ctx, c.path["guid"], id, c.querySubject()); err != nil {
 		// The cause may name other subjects. The mirror's status reports it.
 		return true, fail(codeForwarding, "The schema is not copied yet, and the source registry of the mirror did not "+
-			"provide it; see duolog mirror status")
+			"provide it; see duolog mirror status NAME")
 	}
 	return true, c.catchUp()
 }

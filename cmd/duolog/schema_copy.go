@@ -6,14 +6,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/duolog/duolog/admin"
-	"github.com/duolog/duolog/internal/charset"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/protocol/mirrorapi"
 	"github.com/duolog/duolog/registry/schemasync"
@@ -74,11 +72,14 @@ func registryAt(cmd *cobra.Command, urls string) (r *mirrorapi.Registry, err err
 		if o[option] == "" {
 			continue
 		}
-		content, err := os.ReadFile(o[option])
+		content, isPEM, err := readCredential(o[option])
+		if err == nil && !isPEM {
+			err = fmt.Errorf("%s is not a PEM file", o[option])
+		}
 		if err != nil {
 			return nil, fmt.Errorf("%w: --%s-%s: %w", errUsage, registryFlag, option, err)
 		}
-		*to = charset.Decode(content)
+		*to = content
 	}
 	if r.User == "" && r.Password != "" || r.User != "" && r.Token != "" {
 		return nil, fmt.Errorf("%w: give the registry either a user and a password, or a token", errUsage)
