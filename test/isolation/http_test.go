@@ -48,7 +48,10 @@ func httpEntries() []entry {
 		web("POST /topics/{topic}/moves", denied, topic, ` {"partitions":[0],"shard":"$broker"}`).byCluster(),
 		web("DELETE /topics/{topic}/moves", denied, topic, "").byCluster().accepting("is moving"),
 		web("DELETE /topics/{topic}/pins", denied, topic, "").byCluster(),
-		web("GET /schemas/template", denied, topic, "?subject=$topic-value"),
+		{request: "GET /schemas/template", want: denied, hide: topic, build: func(t *target) call {
+			t.registerSchema()
+			return t.httpCall("GET /schemas/template?subject=" + t.topic + "-value")
+		}},
 
 		web("GET /topics/{topic}/messages", deniedRead, topic, ""),
 		web("GET /topics/{topic}/messages", deniedRead, topic, "?key=qzkey"),
