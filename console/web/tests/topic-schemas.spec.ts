@@ -26,7 +26,7 @@ const cli = (args: string) => duolog(args, secured)
 const stored = (topic: string, offset: number) => (JSON.parse(cli(`get ${topic} --offset ${offset} -o json`)) as Schema['Message'][])[0]!
 const printed = (topic: string, offset: number) => cli(`consume ${topic} --offset ${offset} --count 1 --format '%k %v'`)
 const offsets = (page: Page) => page.locator('.row-link')
-const editor = (page: Page, part: string) => dialog(page).getByRole('group', { name: `Schema of: ${part}` })
+const editor = (page: Page, part: string) => dialog(page).getByRole('group', { name: `${part} schema` })
 
 const sale = JSON.stringify({
   type: 'record',

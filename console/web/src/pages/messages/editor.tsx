@@ -69,7 +69,7 @@ export function SchemaEditor({ label, subjects, original, value: draft, onChange
   const messages = query.data?.messages ?? []
   return (
     <fieldset class="stack editor" aria-busy={query.loading}>
-      <legend>{t('Schema of: {part}', { part: label })}</legend>
+      <legend>{t('{part} schema', { part: label })}</legend>
       <div class="pair">
         <Select
           label={t('Subject')}
