@@ -14,7 +14,7 @@ import (
 func (d *dial) schemaTemplate() *cobra.Command {
 	return &cobra.Command{
 		Use:   "template SUBJECT[@VERSION][#MESSAGE]",
-		Short: "Print a JSON value to fill in for duolog produce --value-schema",
+		Short: "Print a JSON value to fill in for the --value-schema flag of duolog produce",
 		Long: `Print a JSON value with a placeholder for each field of a schema, to fill in for duolog produce
 --value-schema. The default version is the latest, and the default message of a Protobuf schema is the first.`,
 		Example: "  duolog schema template orders-value > order.json",
