@@ -5,7 +5,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// ControlMirror begins, restarts or ends the mirroring of a queue. Its result is nil or an error.
+// ControlMirror begins, restarts or ends the mirroring of a queue, or freezes it. Its result is nil or an error.
 type ControlMirror struct {
 	storesNothing
 	Do         MirrorAction
@@ -28,6 +28,9 @@ const (
 	PromoteMirror MirrorAction = 3
 	// PromoteMirrorOpen is PromoteMirror for a queue whose open transactions have a coordinator in this cluster.
 	PromoteMirrorOpen MirrorAction = 4
+	// FreezeQueue and ThawQueue set and clear MirroredQueue.Frozen, whatever the queue's generation and end.
+	FreezeQueue MirrorAction = 5
+	ThawQueue   MirrorAction = 6
 )
 
 // Kind returns the command's kind.
@@ -38,7 +41,7 @@ func (c *ControlMirror) fields(f *fields.Codec) {
 	c.Queue.Fields(f)
 	fields.Int64(f, &c.Generation)
 	fields.Int64(f, &c.End, &c.Start)
-	f.Require(c.Do >= BeginMirror && c.Do <= PromoteMirrorOpen && c.Generation > 0 && c.Start >= 0)
+	f.Require(c.Do >= BeginMirror && c.Do <= ThawQueue && c.Generation > 0 && c.Start >= 0)
 }
 
 func (c *ControlMirror) apply(s *applyContext) any {
@@ -48,6 +51,8 @@ func (c *ControlMirror) apply(s *applyContext) any {
 		err = c.begin(s, q, m)
 	case q == nil:
 		err = ErrUnknownQueue
+	case c.Do == FreezeQueue, c.Do == ThawQueue:
+		c.freeze(s, m)
 	case m == nil || !m.Active || m.Generation != c.Generation || q.End != c.End:
 		err = ErrStaleMirror
 	case c.Do == RestartMirror:
@@ -79,6 +84,15 @@ func (c *ControlMirror) begin(s *applyContext, q *Queue, m *MirroredQueue) error
 	return nil
 }
 
+func (c *ControlMirror) freeze(s *applyContext, m *MirroredQueue) {
+	switch {
+	case m != nil:
+		s.Mirrors.change(c.Queue).Frozen = c.Do == FreezeQueue
+	case c.Do == FreezeQueue:
+		s.Mirrors.add(c.Queue, MirroredQueue{Generation: c.Generation, Frozen: true})
+	}
+}
+
 func (c *ControlMirror) open(s *applyContext) {
 	(&OpenQueues{Queues: []message.Queue{c.Queue}}).apply(s)
 	s.Mirrors.add(c.Queue, MirroredQueue{Generation: c.Generation, Active: true})
@@ -96,7 +110,7 @@ func (c *ControlMirror) restart(s *applyContext, q *Queue) {
 }
 
 func (c *ControlMirror) describe(d *Description, _ []byte, _ bool) {
-	d.add("do", [...]string{"", "begin", "restart", "promote", "promote-open"}[c.Do])
+	d.add("do", [...]string{"", "begin", "restart", "promote", "promote-open", "freeze", "thaw"}[c.Do])
 	d.Fields = append(append(d.Fields, queueFields(c.Queue)...), Field{"generation", c.Generation},
 		Field{"end", int64(c.End)}, Field{"start", int64(c.Start)})
 }

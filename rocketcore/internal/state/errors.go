@@ -46,6 +46,17 @@ type movingError struct{}
 func (movingError) Error() string { return "the partition is moving to another shard" }
 func (movingError) Unwrap() error { return ErrNotLeader }
 
+var errFrozen error = frozenError{}
+
+// frozenError is ErrReadOnly for a frozen queue.
+type frozenError struct{}
+
+func (frozenError) Error() string {
+	return "the topic is read-only: it has been handed to another cluster (duolog mirror reverse)"
+}
+
+func (frozenError) Unwrap() error { return ErrReadOnly }
+
 // TooManyPreparedError is ErrTooManyPrepared with a message for users.
 type TooManyPreparedError struct{ Limit int }
 

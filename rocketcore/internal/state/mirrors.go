@@ -3,6 +3,7 @@ package state
 import (
 	"iter"
 	"slices"
+	"strings"
 
 	"github.com/duolog/duolog/internal/fields"
 	"github.com/duolog/duolog/rocketcore/message"
@@ -13,6 +14,7 @@ import (
 type MirroredQueue struct {
 	Generation uint64
 	Active     bool           // the queue accepts only Mirror commands
+	Frozen     bool           // the queue accepts no new messages; it need not have been a copy
 	Promoted   message.Offset // the queue's end when it was promoted
 	Time       int64          // store time of the last batch at the source, ms
 	Epochs     []EpochStart   // ascending; copy-on-write
@@ -38,7 +40,7 @@ func (m *MirroredQueue) note(o *Origin, start message.Offset) {
 
 func (m *MirroredQueue) fields(f *fields.Codec) {
 	fields.Int64(f, &m.Generation)
-	f.Flags(1, &m.Active)
+	f.Flags(1, &m.Active, &m.Frozen)
 	fields.Int64(f, &m.Promoted)
 	fields.Int64(f, &m.Time)
 	fields.Rest(f, &m.Epochs, func(e *EpochStart) {
@@ -59,6 +61,9 @@ func newMirrors() Mirrors {
 		describe: func(k message.Queue, m *MirroredQueue) Description {
 			d := Description{Name: "mirror", Fields: append(queueFields(k), Field{"generation", m.Generation},
 				Field{"active", m.Active}, Field{"promoted", int64(m.Promoted)}, Field{"time", m.Time})}
+			if m.Frozen {
+				d.add("frozen", true)
+			}
 			for _, e := range m.Epochs {
 				d.part("epoch", Field{"leader-epoch", e.Epoch}, Field{"start", int64(e.Start)})
 			}
@@ -104,6 +109,17 @@ func (s *State) writable(k message.Queue) error {
 		return ErrReadOnly
 	}
 	return nil
+}
+
+// LateKeyPrefix begins the keys of the Once commands that a frozen queue accepts.
+const LateKeyPrefix = "mirror.late/"
+
+// acceptsNew is writable for a new message, as opposed to the outcome of a transaction.
+func (s *applyContext) acceptsNew(k message.Queue) error {
+	if m := s.Mirrors.Get(k); m != nil && m.Frozen && !strings.HasPrefix(s.onceKey, LateKeyPrefix) {
+		return errFrozen
+	}
+	return s.writable(k)
 }
 
 // OpenIn yields the producers with an open transaction in a queue, oldest transaction first.

@@ -82,7 +82,7 @@ func (c *Prepare) stores(r *entryReader) error {
 	return nil
 }
 
-func (c *Prepare) apply(s *applyContext) any { return c.store(s, s.writable(c.Append.Queue)) }
+func (c *Prepare) apply(s *applyContext) any { return c.store(s, s.acceptsNew(c.Append.Queue)) }
 
 // store stores the message unless there is a rejection.
 func (c *Prepare) store(s *applyContext, rejection error) any {

@@ -206,7 +206,7 @@ func (s *applyContext) offer(q *queueRow, b *Batch, count int, base message.Offs
 	var err error
 	if stored, done := s.done(); done {
 		before = stored
-	} else if err = s.writable(b.Queue); err == nil {
+	} else if err = s.acceptsNew(b.Queue); err == nil {
 		before, err = s.checkProducer(q, b, count, base)
 	}
 	if err == nil && before == nil {

@@ -1,0 +1,33 @@
+package rocketcore
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/duolog/duolog/rocketcore/internal/state"
+	"github.com/duolog/duolog/rocketcore/message"
+)
+
+// LateKeyPrefix begins the idempotency keys of the messages that a mirror appends after its promotion.
+const LateKeyPrefix = state.LateKeyPrefix
+
+// SetFrozen freezes or thaws a queue. A frozen queue rejects new messages with ErrReadOnly, except those under a key
+// with LateKeyPrefix. Its open transactions can still end, and its delayed messages are still delivered.
+func (s *Store) SetFrozen(ctx context.Context, q message.Queue, frozen bool) error {
+	c := &state.ControlMirror{Do: state.ThawQueue, Queue: q, Generation: 1}
+	if frozen {
+		c.Do = state.FreezeQueue
+	}
+	if _, err := s.propose(state.Propose(c)).Wait(ctx); err != nil {
+		return fmt.Errorf("freeze or thaw queue %s: %w", q, fromLog(err))
+	}
+	return nil
+}
+
+// IsFrozen reports whether a queue is frozen, as applied on this replica.
+func (s *Store) IsFrozen(q message.Queue) bool {
+	s.machine.mu.RLock()
+	defer s.machine.mu.RUnlock()
+	m := s.machine.state.Mirrors.Get(q)
+	return m != nil && m.Frozen
+}
