@@ -61,6 +61,9 @@ const (
 	KindOwnMirrorRules Kind = 79
 	KindAmendMirror    Kind = 80
 
+	KindPutReversal       Kind = 83
+	KindReplaceWithMirror Kind = 84
+
 	KindMovePartitions   Kind = 85
 	KindAdvanceMove      Kind = 86
 	KindExpireDepartures Kind = 87
@@ -230,6 +233,9 @@ var commandTypes = map[Kind]reflect.Type{
 	KindDeleteSchemas:       reflect.TypeFor[DeleteSchemas](),
 	KindConfigureSubject:    reflect.TypeFor[ConfigureSubject](),
 	KindPutMirrorRegistry:   reflect.TypeFor[PutMirrorRegistry](),
+
+	KindPutReversal:       reflect.TypeFor[PutReversal](),
+	KindReplaceWithMirror: reflect.TypeFor[ReplaceWithMirror](),
 
 	KindPutMirror:      reflect.TypeFor[PutMirror](),
 	KindMirrorTopics:   reflect.TypeFor[MirrorTopics](),

@@ -143,6 +143,12 @@ func samples() []Command {
 			Topics: []MirrorTopicGroups{{number(8), []image.MirrorGroup{{Name: "g", Offsets: []int64{-1, 4}}}, true}},
 		},
 		&OwnMirrorRules{Mirror: MirrorRef{"old", number(7)}, Owned: []uint64{1, 1 << 63}},
+		&PutReversal{Mirror: MirrorRef{"old", number(7)}, Reversal: image.Reversal{
+			Revision: 1, All: true, Topics: []image.ReversedTopic{{Name: "a", TopicID: number(8), SourceName: "a"}},
+		}},
+		&ReplaceWithMirror{
+			Put: PutMirror{Mirror: image.Mirror{Name: "new", ID: number(7)}}, Topics: []ReplacedTopic{{number(8), "b"}},
+		},
 		&DeleteACLs{Filters: []ACLFilter{
 			{
 				Type: image.AnyResource, Match: image.MatchPattern, Operation: image.AnyOperation,

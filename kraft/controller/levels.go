@@ -89,6 +89,9 @@ const (
 	// The metadata stores mirrors, and shards store mirrored queues.
 	mirrorsLevel = 12
 
+	// The metadata stores the reversals of mirrors, and shards freeze queues.
+	reversalsLevel = 15
+
 	// Joining nodes report their security settings.
 	joinSecurityLevel = 10
 
@@ -154,6 +157,8 @@ var levels = []struct {
 	{KindUnpinShards, 1, placementLevel, "unpinning shards"},
 	{KindBeginHistory, 1, tiersLevel, "tiered storage"},
 	{KindBindStore, 1, storeLevel, "binding the cluster to an object store"},
+	{KindPutReversal, 1, reversalsLevel, "reversing a mirror"},
+	{KindReplaceWithMirror, 1, reversalsLevel, "swapping the roles of two clusters"},
 	{KindPutMirror, 1, mirrorsLevel, "creating a mirror"},
 	{KindMirrorTopics, 1, mirrorsLevel, "mirroring a topic"},
 	{KindControlMirror, 1, mirrorsLevel, "changing a mirror"},

@@ -97,6 +97,7 @@ func (c *ControlMirror) decide(d *draft) any {
 	}
 	d.put(records...)
 	d.releaseRegistry(m)
+	c.dropReversed(d)
 	if maxEpoch > 0 {
 		d.raiseEpochFloor(maxEpoch)
 	}

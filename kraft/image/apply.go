@@ -69,6 +69,8 @@ func (i *Image) put(r Record) error {
 		i.mirrors = i.mirrors.Set(ordered.String(r.Name), r)
 	case *MirrorTopic:
 		i.mirrorTopics = i.mirrorTopics.Set(ordered.String(r.Name), r)
+	case *Reversal:
+		i.reversals = i.reversals.Set(ordered.String(r.Mirror), r)
 	case *Retirement:
 		i.retirements = i.retirements.Set(ordered.Int(r.Shard), r)
 	case Removal:
@@ -87,6 +89,8 @@ func (i *Image) remove(r Removal) error {
 		i.shards = i.shards.Delete(ordered.Int(binary.BigEndian.Uint32(r.key())))
 	case KindRetirement:
 		i.retirements = i.retirements.Delete(ordered.Int(binary.BigEndian.Uint32(r.key())))
+	case KindReversal:
+		i.reversals = i.reversals.Delete(ordered.String(r.name))
 	case KindTopic:
 		i.dropTopic(r.name)
 	case KindGroup:
@@ -238,6 +242,10 @@ func (i *Image) find(kind Kind, name []byte) Record {
 		if t, ok := i.MirrorTopic(string(name)); ok {
 			return t
 		}
+	case KindReversal:
+		if r, ok := i.Reversal(string(name)); ok {
+			return r
+		}
 	case KindRetirement:
 		if r, ok := i.retirements.Get(ordered.Int(binary.BigEndian.Uint32(name))); ok {
 			return r
@@ -259,7 +267,7 @@ func (i *Image) Records() iter.Seq[Record] {
 			each(i.users.Values(), yield) && each(i.AllRules(), yield) && each(i.Quotas(), yield) &&
 			i.Schemas().records(yield) &&
 			each(i.Mirrors(), yield) && each(i.mirrorTopics.Values(), yield) &&
-			each(i.Retirements(), yield)
+			each(i.reversals.Values(), yield) && each(i.Retirements(), yield)
 	}
 }
 

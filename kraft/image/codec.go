@@ -195,7 +195,7 @@ func checkKey(kind Kind, name []byte) error {
 		ok = len(name) == 4 && name[0] < 0x80
 	case KindSettings:
 		ok = len(name) == 0 || len(name) == 4 && name[0] < 0x80
-	case KindTopic, KindGroup, KindUser, KindMirror, KindMirrorTopic:
+	case KindTopic, KindGroup, KindUser, KindMirror, KindMirrorTopic, KindReversal:
 		ok = len(name) > 0 && len(name) <= MaxNameBytes
 	case KindRules:
 		ok = len(name) > 2 && len(name) <= 2+MaxNameBytes
@@ -236,6 +236,8 @@ func newRecord(kind Kind, name []byte, version uint64) Record {
 		return &Mirror{Name: string(name)}
 	case KindMirrorTopic:
 		return &MirrorTopic{Name: string(name)}
+	case KindReversal:
+		return &Reversal{Mirror: string(name)}
 	case KindQuorum:
 		return &Quorum{}
 	case KindUser:

@@ -61,6 +61,8 @@ func Describe(r Record) string {
 		return describeRules(r)
 	case *RuleSet:
 		return describeRules(r.Rules())
+	case *Reversal:
+		return describeReversal(r)
 	case *Mirror:
 		return describeMirror(r)
 	case *MirrorTopic:
@@ -200,7 +202,7 @@ func describeConfigs(configs map[string]string) string {
 
 func describeRemoval(r Removal) string {
 	switch r.kind {
-	case KindTopic, KindGroup, KindUser, KindMirror, KindMirrorTopic:
+	case KindTopic, KindGroup, KindUser, KindMirror, KindMirrorTopic, KindReversal:
 		return fmt.Sprintf("%v %q removed", r.kind, r.name)
 	case KindRules:
 		return fmt.Sprintf("rules %v %v %q removed", ResourceType(r.name[0]), PatternType(r.name[1]), r.name[2:])

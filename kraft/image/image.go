@@ -24,6 +24,7 @@ type Image struct {
 	queuesByShard ordered.Map[ordered.Int, int]     // number of queues per shard
 	moving        ordered.Map[ordered.UUID, *Topic] // see Topic.HasMoves
 	moveEpochs    uint64                            // the sum of Topic.MoveEpoch
+	reversals     ordered.Map[ordered.String, *Reversal]
 	retirements   ordered.Map[ordered.Int, *Retirement]
 	slots         []*Slot // by number; nil if unassigned
 	slotEpochs    uint64

@@ -191,7 +191,7 @@ func (i *Image) MirrorTopics(mirror string) iter.Seq[*MirrorTopic] {
 // SharesMirrors reports whether two images have the identical mirror records. It takes constant time, and may be false
 // for equal records.
 func (i *Image) SharesMirrors(other *Image) bool {
-	return i.mirrors == other.mirrors && i.mirrorTopics == other.mirrorTopics
+	return i.mirrors == other.mirrors && i.mirrorTopics == other.mirrorTopics && i.reversals == other.reversals
 }
 
 // LowestProducerID returns the lowest producer id that a node may hand out. Lower ones may be in use at the source of a

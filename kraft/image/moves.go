@@ -106,6 +106,9 @@ func (i *Image) MoveObstacle(t *Topic) string {
 	if m, ok := i.MirrorOf(t); ok {
 		return fmt.Sprintf("its topic belongs to mirror %q; promote the topic and delete the mirror first", m.Mirror)
 	}
+	if r, _ := i.Reversed(t.ID); r != nil {
+		return fmt.Sprintf("mirror %q copies its topic back; delete the mirror first", r.Mirror)
+	}
 	if t.Internal {
 		return ""
 	}

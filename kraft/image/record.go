@@ -34,6 +34,7 @@ const (
 
 	KindMirror      Kind = 55
 	KindMirrorTopic Kind = 56
+	KindReversal    Kind = 59
 	KindRetirement  Kind = 60
 )
 
@@ -59,6 +60,7 @@ var kindNames = map[Kind]string{
 
 	KindMirror:      "mirror",
 	KindMirrorTopic: "mirror-topic",
+	KindReversal:    "reversal",
 	KindRetirement:  "retirement",
 }
 

@@ -98,6 +98,10 @@ func samples() []Record {
 			Partitions: []MirrorPartition{{Broker: "b", Stopped: true, Aborted: []MirrorTransaction{{1, 5}}}},
 			Configs:    map[string]string{"retention.ms": "1"}, Events: []MirrorEvent{{3, -1, 2, "lost"}},
 		},
+		&Reversal{Mirror: "old", Revision: 2, All: true, Topics: []ReversedTopic{{
+			Name: "a", TopicID: id(8), SourceName: "a", State: Finishing, Forced: true,
+			Added: []AddedPartition{{1, "b", 2}},
+		}}},
 		&Slot{Number: 3, Shard: 2, Epoch: 5, Phase: SlotCopying, Peer: 1},
 		&Mirror{Name: "verified", ID: id(9), Cluster: "east", Accepted: []MirrorAcceptance{{"routing:b", "1f"}}},
 		&MirrorTopic{
