@@ -72,3 +72,12 @@ func AlterMirror(ctx context.Context, c *client.Client, name string, r mirrorapi
 	_, err := callMirror[any](ctx, c, remoting.AlterMirror, name, r)
 	return err
 }
+
+// ReverseMirror sends promoted topics back to a mirror's source, unless the plan has errors or the request is a dry
+// run.
+func ReverseMirror(
+	ctx context.Context, c *client.Client, name string, topics mirrorapi.Selection, r mirrorapi.Reverse,
+) (mirrorapi.ReversePlan, error) {
+	return callMirror[mirrorapi.ReversePlan](ctx, c, remoting.AlterMirror, name,
+		mirrorapi.Alter{Action: mirrorapi.ReverseAction, Selection: topics, Reverse: &r})
+}

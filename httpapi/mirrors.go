@@ -125,3 +125,12 @@ func deleteMirror(c *call, r *client.Client, in mirrorDeletion) (none, error) {
 		Findings: findingNames(in.Accept),
 	})
 }
+
+type mirrorReversal struct {
+	ofMirrorTopics
+	Body mirrorapi.Reverse
+}
+
+func reverseMirror(c *call, r *client.Client, in mirrorReversal) (mirrorapi.ReversePlan, error) {
+	return admin.ReverseMirror(c.ctx, r, in.Mirror, in.selection(), in.Body)
+}

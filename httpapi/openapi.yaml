@@ -1165,6 +1165,28 @@ paths:
       responses:
         "204": {description: Done}
         default: {$ref: "#/components/responses/Error"}
+  /mirrors/{mirror}/reverse:
+    post:
+      operationId: reverseMirror
+      tags: [Mirrors]
+      summary: Copy promoted topics back to the source, or swap roles with a duolog source
+      description: Requires Alter on the cluster. Writes to the source. After finish, poll the mirror until the topics are finished.
+      parameters:
+        - {name: mirror, in: path, required: true, schema: {type: string}}
+        - {name: topic, in: query, schema: {type: string}, description: "Only this topic; default: all"}
+        - {name: pattern, in: query, schema: {type: string}, description: Only the topics whose whole name matches}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/MirrorReverse"}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/MirrorReversePlan"}
+        default: {$ref: "#/components/responses/Error"}
   /mqtt/sessions:
     get:
       operationId: listMqttSessions
@@ -2203,6 +2225,7 @@ components:
         keepBrokerNames: {type: boolean}
         cluster: {type: string, description: The clusters of a RocketMQ name server to copy; a comma-separated list}
         dryRun: {type: boolean}
+        replace: {type: array, items: {$ref: "#/components/schemas/MirrorReplaced"}, description: Set by a cluster that swaps roles with this one}
     MirrorUpdate:
       type: object
       properties:
@@ -2225,6 +2248,7 @@ components:
         partitions: {type: integer}
         offsets: {type: integer}
         configs: {type: object, additionalProperties: {type: string}}
+        change: {type: string, description: Of a replaced topic}
     MirrorPreflight:
       type: object
       required: [created, topics, skipped, groups, acls, quotas, errors, warnings]
@@ -2257,6 +2281,7 @@ components:
         lost: {type: integer, description: Offsets that the source deleted before they were copied}
         lastContact: {type: string, format: date-time}
         problems: {type: array, items: {type: string}}
+        reverseLag: {type: integer, description: Offsets that are not copied back or -1 if unknown}
     MirrorSelection:
       type: object
       properties:
@@ -2290,6 +2315,8 @@ components:
         cluster: {type: string}
         findings: {type: array, items: {$ref: "#/components/schemas/MirrorFinding"}, description: Those that are not accepted}
         waiting: {type: array, items: {type: string}, description: What a promotion waits for}
+        reverseLag: {type: integer, description: Offsets that are not copied back or -1 if unknown}
+        reverse: {$ref: "#/components/schemas/MirrorReversal"}
     MirrorFinding:
       type: object
       required: [name, text, command]
@@ -2320,6 +2347,76 @@ components:
       properties:
         name: {type: string}
         reason: {type: string}
+    MirrorReverse:
+      type: object
+      properties:
+        dryRun: {type: boolean}
+        finish: {type: boolean, description: Reject writes here and complete the copy}
+        cancel: {type: boolean, description: Make finishing topics writable again}
+        force: {type: boolean, description: Finish although records would be missed or repeated}
+        copy: {type: boolean, description: Copy back to a duolog source instead of swapping roles}
+        self: {$ref: "#/components/schemas/MirrorSource"}
+        registry: {$ref: "#/components/schemas/MirrorRegistry"}
+    MirrorReversePlan:
+      type: object
+      required: [mode, addresses, applied, topics, groups, errors, warnings]
+      properties:
+        mode: {type: string, enum: [copy, swap]}
+        addresses: {type: array, items: {type: string}}
+        applied: {type: boolean}
+        topics: {type: array, items: {$ref: "#/components/schemas/MirrorPlannedReversal"}}
+        groups: {type: array, items: {type: string}}
+        errors: {type: array, items: {type: string}}
+        warnings: {type: array, items: {type: string}}
+    MirrorPlannedReversal:
+      type: object
+      required: [name, partitions, offsets]
+      properties:
+        name: {type: string}
+        partitions: {type: integer}
+        offsets: {type: integer, description: To be copied or -1 if the copy has begun}
+        change: {type: string, description: Of the topic at the source}
+    MirrorReversal:
+      type: object
+      required: [lag, delayed, topics, groups, waiting]
+      properties:
+        lag: {type: integer, description: Offsets that are not copied back or -1 if unknown}
+        delayed: {type: integer, description: Messages here that are not due yet}
+        topics: {type: array, items: {$ref: "#/components/schemas/MirrorReversedTopic"}}
+        groups: {type: array, items: {$ref: "#/components/schemas/MirrorReversedGroup"}}
+        waiting: {type: array, items: {type: string}, description: What the finishing topics wait for}
+    MirrorReversedTopic:
+      type: object
+      required: [name, state, partitions, lag, lost, foreign, duplicates]
+      properties:
+        name: {type: string}
+        state: {type: string, enum: [reversing, finishing, finished]}
+        partitions: {type: integer}
+        lag: {type: integer}
+        lost: {type: integer, description: Offsets that never reached the source}
+        foreign: {type: integer, description: Records of other producers at the source that are not here}
+        duplicates: {type: integer, description: Records that the source has stored twice}
+    MirrorReversedGroup:
+      type: object
+      required: [name, state]
+      properties:
+        name: {type: string}
+        state: {type: string, enum: [copied, clamped, active, ahead, inexact, failed]}
+    MirrorReplaced:
+      type: object
+      required: [name, partitions]
+      properties:
+        name: {type: string}
+        id: {type: string}
+        partitions: {type: array, items: {$ref: "#/components/schemas/MirrorReplacedPartition"}}
+    MirrorReplacedPartition:
+      type: object
+      required: [queue, start, end]
+      properties:
+        broker: {type: string}
+        queue: {type: integer}
+        start: {type: integer}
+        end: {type: integer}
     MirrorTopic:
       type: object
       required: [name, state, partitions, lag, lagMs, lost]

@@ -110,6 +110,7 @@ func routes() []endpoint {
 		on("POST /mirrors/{mirror}/resume", withRocketMQ(controlMirror(mirrorapi.Resume))),
 		on("POST /mirrors/{mirror}/promote", withRocketMQ(promoteMirror)),
 		on("POST /mirrors/{mirror}/failover", withRocketMQ(controlMirror(mirrorapi.Failover))),
+		on("POST /mirrors/{mirror}/reverse", withRocketMQ(reverseMirror)),
 
 		on("GET /users", withKafka(listUsers)),
 		on("POST /users", withKafka(setUser)),

@@ -48,8 +48,9 @@ func eachRoute(do func(r endpoint, request string)) {
 		"PATCH /quotas":     ` {"entity":{"user":"x"},"set":{"producer_byte_rate":1}}`,
 		"GET /mqtt/session": "?client=c", "DELETE /mqtt/session": "?client=c",
 		"DELETE /mqtt/subscription": "?client=c&filter=a", "DELETE /mqtt/retained": "?name=a",
-		"POST /mirrors":      ` {"name":"old","source":{"protocol":"kafka","addresses":[]}}`,
-		"PATCH /mirrors/old": ` {"bytesPerSecond":1}`,
+		"POST /mirrors":             ` {"name":"old","source":{"protocol":"kafka","addresses":[]}}`,
+		"PATCH /mirrors/old":        ` {"bytesPerSecond":1}`,
+		"POST /mirrors/old/reverse": ` {"dryRun":true}`,
 	}
 	names := strings.NewReplacer("{topic}", "orders", "{node}", "1", "{partition}", "0", "{offset}", "0",
 		"{mirror}", "old")

@@ -57,6 +57,9 @@ func (s *Service) Alter(ctx context.Context, name string, r *mirrorapi.Alter) er
 		if err := s.checkRemoval(ctx, img, m, topics, r); err != nil {
 			return err
 		}
+		if err := s.reverse.CheckRemovable(ctx, img, m, selector(topics, r.All())); err != nil && !r.Force {
+			return err
+		}
 		if r.DeleteTopics {
 			cmd.Do = controller.RemoveWithTopics
 		}

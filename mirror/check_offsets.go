@@ -208,7 +208,7 @@ func (c *comparison) checkPromoted(t *comparedTopic) {
 		for i, p := range t.Partitions {
 			later += max(ends[i]-max(p.End, p.Start), 0)
 		}
-		if later > 0 {
+		if later > 0 && !isReversed(c.img, t.MirrorTopic) { // see checkForeign
 			f := t.finding("writes", "is promoted, but its source has %d later offsets, which are not copied", later)
 			f.Evidence = fmt.Sprint(ends)
 			c.add(f)

@@ -81,23 +81,31 @@ func invalid(format string, args ...any) error { return fault.New(fault.Invalid,
 
 // open returns a client of a mirror's source.
 func (s *Service) open(m *image.Mirror) (source.Source, error) {
-	hidden, err := s.openSecrets(m.ID, &m.Source)
+	c, err := s.sourceConfig(m)
 	if err != nil {
 		return nil, err
 	}
+	if m.Source.Protocol == image.ByRocketMQ {
+		return rocketsource.New(c), nil
+	}
+	return kafkasource.New(c)
+}
+
+func (s *Service) sourceConfig(m *image.Mirror) (source.Config, error) {
+	hidden, err := s.openSecrets(m.ID, &m.Source)
+	if err != nil {
+		return source.Config{}, err
+	}
 	config, err := tlsConfig(&m.Source, hidden)
 	if err != nil {
-		return nil, err
+		return source.Config{}, err
 	}
 	c := source.Config{
 		Addresses: m.Source.Addresses, User: m.Source.User, Password: hidden.Password, Mechanism: m.Source.Mechanism,
 		ClientID: "duolog-mirror-" + m.Name, Clusters: clustersOf(m),
 		Dial: func(ctx context.Context, address string) (net.Conn, error) { return s.dial(ctx, address, config) },
 	}
-	if m.Source.Protocol == image.ByRocketMQ {
-		return rocketsource.New(c), nil
-	}
-	return kafkasource.New(c)
+	return c, nil
 }
 
 func (s *Service) openSecrets(id image.UUID, from *image.MirrorSource) (*secrets, error) {

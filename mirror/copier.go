@@ -67,6 +67,9 @@ func (s *Service) newCopier(img *image.Image, m *image.Mirror, shard image.Shard
 	reading, readingHere := int64(0), int64(0)
 	for t := range img.MirrorTopics(m.Name) {
 		job := jobOf(m, t)
+		if hasReturned(img, t) {
+			job = none
+		}
 		for i := 0; i < len(t.Partitions) && job != none; i++ {
 			p := &partition{
 				copier: c, job: job, topic: t, placed: &t.Partitions[i], queue: queueOf(t, &t.Partitions[i]),

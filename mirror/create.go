@@ -34,6 +34,9 @@ func (s *Service) Create(ctx context.Context, r *mirrorapi.Create) (*mirrorapi.P
 	if err := checkSelection(&m); err != nil {
 		return nil, err
 	}
+	if len(r.Replace) > 0 {
+		return s.replace(ctx, &m, r)
+	}
 	cmd, img := &controller.PutMirror{Mirror: m}, s.current(ctx)
 	if err := controller.Allowed(img, uint8(cmd.Kind()), 1); err != nil {
 		return nil, fault.New(fault.Illegal, "%v", err)

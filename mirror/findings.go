@@ -26,6 +26,7 @@ var checks = []func(*manager, context.Context, *comparison){
 	(*manager).checkGroups,
 	(*manager).checkAccess,
 	(*manager).checkRegistry,
+	(*manager).checkForeign,
 }
 
 // sourceFinding is the name of the only finding of a round that has not reached the source.
@@ -140,7 +141,7 @@ func (c *comparison) add(f mirrorapi.Finding) {
 // follows reports whether a topic is compared with its source.
 func (c *comparison) follows(t *image.MirrorTopic) bool {
 	_, exists := c.img.TopicByID(t.TopicID)
-	return exists && !t.Detached
+	return exists && !t.Detached && !hasReturned(c.img, t)
 }
 
 // command returns a command line of duolog mirror for this mirror.

@@ -199,7 +199,7 @@ func (g *manager) pairGroups(c *comparison, groups []source.Group) (copies []*gr
 	}
 	partitions := map[sourceQueue]groupOffset{}
 	for _, t := range c.topics {
-		if t.State == image.Failed || t.recreated {
+		if t.State == image.Failed || t.recreated || isReversed(c.img, t.MirrorTopic) {
 			continue // the offsets may refer to other records
 		}
 		final := g.recordedGroups(t).Final

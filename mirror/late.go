@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/mirror/reverse"
 	"github.com/duolog/duolog/mirror/source"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
@@ -16,7 +17,7 @@ import (
 // They are appended as ordinary messages, each under an idempotency key. One change then advances the read position and
 // deletes the keys. Both are coordinator records of the queue's shard; see docs/format/coordinate.md.
 
-const latePrefix = "mirror.late/"
+const latePrefix = rocketcore.LateKeyPrefix
 
 func lateKey(q message.Queue) string {
 	return fmt.Sprintf("%s%s/%d", latePrefix, image.FormatUUID(image.UUID(q.Topic)), q.Number)
@@ -37,6 +38,10 @@ func (p *partition) appendLate(ctx context.Context, chunk *source.Chunk) error {
 	var pending []*rocketcore.Pending
 	for _, b := range chunk.Batches {
 		if int64(b.Base) < p.cursor.Offset {
+			continue
+		}
+		if _, own := reverse.Origin(p.queue, &b); own { // it was copied back from here
+			next = max(next, int64(b.Base)+1)
 			continue
 		}
 		if err := ctx.Err(); err != nil { // another leader may have deleted the keys by now

@@ -209,7 +209,9 @@ func (g *manager) round(ctx context.Context, m *image.Mirror) {
 	img := g.Image()
 	seen.Findings = markAccepted(seen.Findings, g.acceptances())
 	progress, unreachable := g.gather(ctx, img, m.Name)
-	summary := &g.report(img, m, &seen, progress, unreachable, nil).Summary
+	status := g.report(img, m, &seen, progress, unreachable, nil)
+	g.addReversal(ctx, img, m, status)
+	summary := &status.Summary
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch had := g.summary != nil && len(g.summary.Problems) > 0; {
@@ -255,6 +257,7 @@ func (g *manager) follow(ctx context.Context, c *comparison, seen *observation, 
 	if c.catalog, err = readCatalog(ctx, g.source, g.Image(), m); err != nil {
 		return err
 	}
+	hideAdded(g.Image(), m, c.catalog)
 	seen.LastContact, seen.Pending = g.Now(), c.catalog.Pending
 	g.followTopics(ctx, m, c.catalog, &c.remarks)
 	c.img = g.Image()

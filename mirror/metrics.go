@@ -1,6 +1,8 @@
 package mirror
 
 import (
+	"cmp"
+
 	"github.com/duolog/duolog/internal/metrics"
 	"github.com/duolog/duolog/protocol/mirrorapi"
 )
@@ -17,6 +19,8 @@ var gauges = []struct {
 		func(s *mirrorapi.Summary) float64 { return float64(s.Offsets) }},
 	{gauge("lag_seconds", "Age of the last copied record of the partition that is furthest behind."),
 		func(s *mirrorapi.Summary) float64 { return float64(s.Ms) / 1000 }},
+	{gauge("reverse_lag_offsets", "Offsets that are not copied back to the source; -1 if unknown."),
+		func(s *mirrorapi.Summary) float64 { return float64(*cmp.Or(s.ReverseLag, new(int64))) }},
 	{gauge("problems", "Problems that duolog mirror status lists."),
 		func(s *mirrorapi.Summary) float64 { return float64(len(s.Problems)) }},
 	{gauge("failed_topics", "Topics whose copy cannot continue."),

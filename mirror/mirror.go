@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/mirror/reverse"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/service"
 	"github.com/duolog/duolog/service/rpc"
@@ -52,8 +53,10 @@ type Service struct {
 	recordsCalls     *rpc.Method[recordsPosition, recordsResponse]
 	defaultsCalls    *rpc.Method[struct{}, map[string]string]
 
-	schemaFetches *semaphore.Weighted
-	schemasBack   atomic.Pointer[schemasBack]
+	schemaFetches   *semaphore.Weighted
+	schemasBack     atomic.Pointer[schemasBack]
+	reverse         *reverse.Service
+	inspectionCalls *rpc.Method[inspectionRequest, []queueState]
 
 	readers  sync.Map // message.Queue → *partition that is being read
 	managers sync.Map // mirror id → *manager
@@ -71,6 +74,8 @@ func New(c Config) *Service {
 	s.defaultsCalls = rpc.Provide(c.Calls, "mirror defaults", s.serveDefaults)
 	s.schemaFetches = semaphore.NewWeighted(maxSchemaFetches)
 	s.Schemas.SetFetcher(s.fetchSchema)
+	s.inspectionCalls = rpc.Provide(c.Calls, "mirror inspection", s.serveInspection).Bulk()
+	s.reverse = s.newReverse()
 	s.registerMetrics()
 	s.Go(s.watchShards)
 	return s
@@ -142,6 +147,7 @@ func (s *Service) lead(ctx context.Context, shard image.ShardID, store *rocketco
 				}
 			}
 			s.dropLateRecords(ctx, store)
+			s.reverse.Clean(ctx, store)
 		}
 		last = img
 		select {
@@ -196,6 +202,7 @@ func (s *Service) plan(
 		if shard == firstShard(img) {
 			tasks["manage "+sourceKey(m)] = func(ctx context.Context) { s.manage(ctx, m) }
 		}
+		s.planReversal(tasks, img, m, shard, store)
 	}
 	return tasks
 }

@@ -195,7 +195,7 @@ func schemaCommand(action string, from *image.MirrorSource) string {
 // checkRegistry reports the differences between the registries. Before the whole mirror switches, it copies once more.
 func (g *manager) checkRegistry(ctx context.Context, c *comparison) {
 	record, ok := c.img.MirrorRegistry(g.name)
-	if !ok {
+	if !ok || allReturned(c.img, c.mirror) {
 		return
 	}
 	promoted := c.mirror.State == image.Promoted

@@ -18,7 +18,9 @@ func (s *Service) List(ctx context.Context) ([]mirrorapi.Summary, error) {
 	all, img := []mirrorapi.Summary{}, s.current(ctx)
 	for m := range img.Mirrors() {
 		seen, progress, problems := s.observe(ctx, img, m)
-		all = append(all, s.report(img, m, seen, progress, problems, nil).Summary)
+		status := s.report(img, m, seen, progress, problems, nil)
+		s.addReversal(ctx, img, m, status)
+		all = append(all, status.Summary)
 	}
 	return all, ctx.Err()
 }
@@ -84,6 +86,7 @@ func (s *Service) Status(ctx context.Context, name string, q *mirrorapi.Query) (
 	}
 	seen, progress, problems := s.observe(ctx, img, m)
 	status := s.report(img, m, seen, progress, problems, shown)
+	s.addReversal(ctx, img, m, status)
 	findings := open(seen.Findings, selector(topics, q.All()))
 	status.Findings = append(status.Findings, findings[:min(len(findings), maxRemarks)]...)
 	return status, nil
@@ -222,6 +225,9 @@ func (s *Service) reportTopic(
 	}
 	if t.State == image.Promoted {
 		r.LagAtSwitch = &atSwitch.Offsets
+	}
+	if isReversed(s.Image(), t) { // the source's later offsets are mostly copies from here
+		r.Lag, r.Late = mirrorapi.Lag{}, 0
 	}
 	switch {
 	case t.State == image.Failed && len(t.Events) > 0:

@@ -26,7 +26,7 @@ func newMirror() *cobra.Command {
 	cmd.AddCommand(m.create(), m.list(), m.status(), m.verify(), m.accept(), m.update(),
 		m.control(mirrorapi.Pause, "paused", "Stop copying until resume"),
 		m.control(mirrorapi.Resume, "resumed", "Continue a paused or failed copy, or cancel a waiting promotion"),
-		m.promote(), m.failover(), m.delete())
+		m.promote(), m.failover(), m.reverse(), m.delete())
 	return cmd
 }
 

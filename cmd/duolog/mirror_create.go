@@ -20,9 +20,13 @@ import (
 const sourcePrefix = "source-"
 
 func addSourceFlags(flags *pflag.FlagSet) {
+	flags.String("throttle", "", "maximum bytes per second for the whole cluster, such as 50MiB; 0 is unlimited")
+	addConnectionToSource(flags)
+}
+
+func addConnectionToSource(flags *pflag.FlagSet) {
 	flags.String("from-kafka", "", "bootstrap servers of a Kafka or duolog source: a:9092,b:9092")
 	flags.String("from-rocketmq", "", "name servers of a RocketMQ or duolog source: a:9876,b:9876")
-	flags.String("throttle", "", "maximum bytes per second for the whole cluster, such as 50MiB; 0 is unlimited")
 	addMirrorRegistryFlags(flags)
 	security := pflag.NewFlagSet("", pflag.ContinueOnError)
 	addSecurityOptions(security)

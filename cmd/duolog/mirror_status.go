@@ -146,6 +146,9 @@ func printMirror(w writer, s *mirrorapi.Status) error {
 			printLabeled(w, "group "+text.Name(g.Name), []string{"has consumed records that are not copied"})
 		}
 	}
+	if err := printReversal(w, s.Reverse); err != nil {
+		return err
+	}
 	printPending(w, s.Pending)
 	printMirrorRegistry(w, s.Registry)
 	printLabeled(w, "warning", s.Warnings)

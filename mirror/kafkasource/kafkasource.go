@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
@@ -41,22 +42,34 @@ func New(c source.Config) (*Source, error) {
 		kgo.RetryBackoffFn(func(int) time.Duration { return retryTimeout / 8 }),
 		kgo.MetadataMinAge(100 * time.Millisecond),
 	}
-	switch credentials := (scram.Auth{User: c.User, Pass: c.Password}); {
-	case c.User == "":
-	case c.Mechanism == "PLAIN":
-		options = append(options, kgo.SASL(plain.Auth{User: c.User, Pass: c.Password}.AsMechanism()))
-	case c.Mechanism == "SCRAM-SHA-512":
-		options = append(options, kgo.SASL(credentials.AsSha512Mechanism()))
-	case c.Mechanism == "SCRAM-SHA-256", c.Mechanism == "":
-		options = append(options, kgo.SASL(credentials.AsSha256Mechanism()))
-	default:
-		return nil, fmt.Errorf("the SASL mechanism is %.50q; use SCRAM-SHA-256, SCRAM-SHA-512 or PLAIN", c.Mechanism)
+	mechanism, err := mechanismOf(&c)
+	if err != nil {
+		return nil, err
+	}
+	if mechanism != nil {
+		options = append(options, kgo.SASL(mechanism))
 	}
 	client, err := kgo.NewClient(options...)
 	if err != nil {
 		return nil, err
 	}
 	return &Source{client, kadm.NewClient(client)}, nil
+}
+
+// mechanismOf returns nil for a source without SASL.
+func mechanismOf(c *source.Config) (sasl.Mechanism, error) {
+	credentials := scram.Auth{User: c.User, Pass: c.Password}
+	switch {
+	case c.User == "":
+		return nil, nil
+	case c.Mechanism == "PLAIN":
+		return plain.Auth{User: c.User, Pass: c.Password}.AsMechanism(), nil
+	case c.Mechanism == "SCRAM-SHA-512":
+		return credentials.AsSha512Mechanism(), nil
+	case c.Mechanism == "SCRAM-SHA-256", c.Mechanism == "":
+		return credentials.AsSha256Mechanism(), nil
+	}
+	return nil, fmt.Errorf("the SASL mechanism is %.50q; use SCRAM-SHA-256, SCRAM-SHA-512 or PLAIN", c.Mechanism)
 }
 
 // Close implements source.Source.

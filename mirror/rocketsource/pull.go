@@ -143,7 +143,7 @@ func (l *lane) read(ctx context.Context, cursors []*source.Cursor, maxBytes int)
 const checkedAfterMs = 5000
 
 // isReleased reports whether a broker has held a message back: for a delay, a retry or the check of a transaction. Such
-// messages keep arriving after all clients have stopped.
+// messages keep arriving after all clients have stopped, and so do those that a reversed mirror sends.
 func isReleased(m *remoting.Message) bool {
 	if m.ReconsumeTimes > 0 {
 		return true
@@ -152,7 +152,8 @@ func isReleased(m *remoting.Message) bool {
 		return m.StoreTime-m.BornTime > checkedAfterMs
 	}
 	for name := range rocketfmt.Properties(m.Properties) {
-		if name == delivery.RealTopic || name == delivery.TimerOut || message.Delays(name) {
+		if name == delivery.RealTopic || name == delivery.TimerOut || message.Delays(name) ||
+			name == source.OriginProperty {
 			return true
 		}
 	}

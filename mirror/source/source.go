@@ -1,4 +1,5 @@
-// Package source defines the view of another cluster that a mirror needs. A Source only reads.
+// Package source defines the view of another cluster that a mirror needs. A Source only reads; a
+// reversed mirror writes through a Destination.
 package source
 
 import (

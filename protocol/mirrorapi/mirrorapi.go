@@ -55,6 +55,8 @@ type Create struct {
 	NoQuotas        bool   `json:"noQuotas,omitempty"`
 	KeepBrokerNames bool   `json:"keepBrokerNames,omitempty"`
 	DryRun          bool   `json:"dryRun,omitempty"`
+	// Replace is set by a cluster that swaps roles with this one. It lists the topics that give way to copies.
+	Replace []Replaced `json:"replace,omitempty"`
 	// Cluster lists the clusters to copy, separated by commas, if a RocketMQ name server has several.
 	Cluster string `json:"cluster,omitempty"`
 }
@@ -81,6 +83,7 @@ type PlannedTopic struct {
 	Partitions int               `json:"partitions"`
 	Offsets    int64             `json:"offsets"` // between the start and end offsets, including gaps
 	Configs    map[string]string `json:"configs,omitempty"`
+	Change     string            `json:"change,omitempty"` // of a replaced topic
 }
 
 // Pending counts the messages that a RocketMQ source has not made visible yet. Half includes the transactions that
@@ -118,6 +121,8 @@ type Alter struct {
 	// For Delete. Force disregards all findings, including the messages that are still pending at a RocketMQ source.
 	DeleteTopics bool `json:"deleteTopics,omitempty"`
 	Force        bool `json:"force,omitempty"`
+	// For ReverseAction.
+	Reverse *Reverse `json:"reverse,omitempty"`
 }
 
 // Query selects the details of a Status.
@@ -154,6 +159,8 @@ type Summary struct {
 	// Lost counts the offsets that the source deleted before they were copied, and the copied messages that are too
 	// large to be delivered.
 	Lost int64 `json:"lost"`
+	// ReverseLag is Reversal.Lag, if the mirror copies topics back.
+	ReverseLag *int64 `json:"reverseLag,omitempty"`
 	// LastContact is when the source last responded. It is absent if it has not since the mirror's manager started.
 	LastContact time.Time `json:"lastContact,omitzero"`
 	// Problems lists what currently prevents a complete copy, including the open findings that are not temporary.
@@ -184,6 +191,8 @@ type Status struct {
 	Registry *RegistryStatus `json:"registry,omitempty"`
 	// Waiting lists what a promotion is waiting for, or would be.
 	Waiting []string `json:"waiting"`
+	// Reverse is set if the mirror copies topics back to the source.
+	Reverse *Reversal `json:"reverse,omitempty"`
 }
 
 // Topic is the state of a mirrored topic.

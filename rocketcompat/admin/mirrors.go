@@ -35,6 +35,9 @@ func CreateMirror(ctx context.Context, r *handler.Request) *remoting.Command {
 // AlterMirror serves DUOLOG_ALTER_MIRROR.
 func AlterMirror(ctx context.Context, r *handler.Request) *remoting.Command {
 	return withMirrorBody(r, func(name string, a *mirrorapi.Alter) (any, error) {
+		if a.Action == mirrorapi.ReverseAction {
+			return r.Node.Mirrors.Reverse(ctx, name, a)
+		}
 		return nil, r.Node.Mirrors.Alter(ctx, name, a)
 	})
 }

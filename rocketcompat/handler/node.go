@@ -95,4 +95,5 @@ type Mirrors interface {
 	Status(ctx context.Context, name string, q *mirrorapi.Query) (*mirrorapi.Status, error)
 	Verify(ctx context.Context, name string, q *mirrorapi.Query) (*mirrorapi.Verification, error)
 	Alter(ctx context.Context, name string, r *mirrorapi.Alter) error
+	Reverse(ctx context.Context, name string, r *mirrorapi.Alter) (*mirrorapi.ReversePlan, error)
 }

@@ -134,6 +134,7 @@ func httpEntries() []entry {
 		web("POST /mirrors/{mirror}/resume", clusterOnly, 0, ""),
 		web("POST /mirrors/{mirror}/promote", clusterOnly, 0, ""),
 		web("POST /mirrors/{mirror}/failover", clusterOnly, 0, ""),
+		web("POST /mirrors/{mirror}/reverse", clusterOnly, 0, ` {"dryRun":true}`),
 
 		web("GET /mqtt/sessions", clusterOnly, 0, ""),
 		web("GET /mqtt/session", clusterOnly, 0, "?client="+ownersClient),

@@ -30,6 +30,7 @@ var ports = map[string]int{"PLAINTEXT": 1000, "ROCKETMQ": 2000, "HTTP": 3000, "S
 type node struct {
 	t        *testing.T
 	network  *memnet.Network
+	outgoing *faultyNetwork
 	number   int
 	settings []string // NAME=VALUE
 	level    int32    // the initial feature level, or 0
@@ -46,6 +47,7 @@ func pair(t *testing.T, test func(t *testing.T, source, target *node)) {
 		var nodes [2]*node
 		for i := range nodes {
 			n := &node{t: t, network: network, number: i, disk: vfs.NewFault(uint64(i))}
+			n.outgoing = &faultyNetwork{Network: network}
 			nodes[i] = n
 			t.Cleanup(func() {
 				if n.stop(); t.Failed() {
@@ -104,7 +106,7 @@ func (n *node) open(settings ...string) error {
 		return err
 	}
 	o.InitialFeatureLevel = n.level
-	o.FS, o.Network, o.DataDir, o.DrainTimeout = n.disk, n.network, "data", time.Second
+	o.FS, o.Network, o.DataDir, o.DrainTimeout = n.disk, n.outgoing, "data", time.Second
 	o.SegmentBytes, o.MaxMessageBytes, o.MemoryBytes = 3<<20, 64<<10, 64<<20
 	o.Logger = slog.New(slog.NewTextHandler(&n.log, nil))
 	n.broker, err = broker.Open(n.t.Context(), o, httpapi.New)

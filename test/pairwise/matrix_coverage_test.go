@@ -42,6 +42,8 @@ var exempt = map[string]string{
 	"POST /mirrors":                                             "starts the consumers of the kind mirror",
 	"duolog mirror update":                                      "changes only how a mirror connects",
 	"PATCH /mirrors/{mirror}":                                   "changes only how a mirror connects",
+	"duolog mirror reverse":                                     "moves consumers to another cluster; see test/mirror",
+	"POST /mirrors/{mirror}/reverse":                            "moves consumers to another cluster; see test/mirror",
 	"duolog mirror verify":                                      readOnly,
 	"duolog mirror accept":                                      "changes only whether a promotion is allowed",
 	"POST /mirrors/{mirror}/accept":                             "changes only whether a promotion is allowed",
