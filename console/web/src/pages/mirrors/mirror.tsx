@@ -56,6 +56,7 @@ function Overview(status: Status) {
         ]}
       />
       {findings.length > 0 && <Findings mirror={status.name} findings={findings} />}
+      {status.reverse && <Reversal {...status.reverse} />}
       <Card title={t('Topics')}>
         <Table
           rows={status.topics}
@@ -87,6 +88,32 @@ function Overview(status: Status) {
         </Card>
       )}
     </div>
+  )
+}
+
+function Reversal({ topics, waiting }: Schema['MirrorReversal']) {
+  const states: Record<Schema['MirrorReversedTopic']['state'], [string, Tone]> = {
+    reversing: [t('Copying back'), 'good'],
+    finishing: [t('Finishing'), 'warn'],
+    finished: [t('Clients can return'), 'accent'],
+  }
+  return (
+    <>
+      <Lines tone="warn" lines={waiting} />
+      <Card title={t('Copied back to the source')}>
+        <Table
+          rows={topics}
+          rowKey={({ name }) => name}
+          columns={[
+            { label: t('Topic'), kind: 'name', cell: ({ name }) => <TopicLink topic={name} /> },
+            { label: t('State'), cell: ({ state }) => <Badge tone={states[state][1]}>{states[state][0]}</Badge> },
+            { label: t('Partitions'), kind: 'number', cell: ({ partitions }) => number(partitions) },
+            { label: t('Lag'), kind: 'number', cell: ({ lag }) => known(lag) },
+            { label: t('Lost offsets'), kind: 'number', cell: ({ lost }) => (lost > 0 ? <Badge tone="bad">{number(lost)}</Badge> : '') },
+          ]}
+        />
+      </Card>
+    </>
   )
 }
 
