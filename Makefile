@@ -197,11 +197,11 @@ conformance-ecosystem: ecosystem
 ecosystem: build
 	$(GO) run ./test/lab ecosystem -binary $(BIN) $(ECOSYSTEMFLAGS)
 
-# The migration guides with Apache Kafka and Apache RocketMQ 5 and 4.9 as sources. The second target is the short form.
+# The migration guides, there and back, with Apache Kafka and RocketMQ 5 and 4.9. The second target is the short form.
 migration: build
 	$(GO) run ./test/lab migration -binary $(BIN) $(MIGRATIONFLAGS)
 conformance-migration: build
-	$(GO) run ./test/lab migration -binary $(BIN) -sources kafka,rocketmq -kills 1
+	$(GO) run ./test/lab migration -binary $(BIN) -sources kafka,rocketmq -short -kills 1
 
 # Planned operations under Java clients with default settings. STALLFLAGS='-only kafka,grpc' selects clients.
 soak-rolling-restart: build

@@ -55,7 +55,8 @@ rootLogger.appenderRef.out.ref=out
 `
 
 // StartKafka formats a data directory below dir and runs Apache Kafka on it. Port 0 selects a free port. Settings are
-// additional configuration lines that take precedence; {broker} and {controller} expand to the listener addresses.
+// additional configuration lines that take precedence; {broker} and {controller} expand to the listener addresses, and
+// {second} to a free address for another listener.
 func StartKafka(
 	ctx context.Context, home *clients.Installation, dir string, wanted int, settings ...string,
 ) (*Process, error) {
@@ -81,14 +82,14 @@ func kafkaID(description string, number int) string {
 func startKafkas(
 	ctx context.Context, home *clients.Installation, dir string, count, wanted int, settings ...string,
 ) (_ []*Process, err error) {
-	addresses, err := node.FreeAddresses(2 * count)
+	addresses, err := node.FreeAddresses(3 * count)
 	if err != nil {
 		return nil, err
 	}
 	if wanted != 0 {
 		addresses[0] = fmt.Sprint("127.0.0.1:", wanted)
 	}
-	brokers, controllers := addresses[:count], addresses[count:]
+	brokers, controllers, second := addresses[:count], addresses[count:2*count], addresses[2*count:]
 	var voters []string
 	for i, address := range controllers {
 		voters = append(voters, fmt.Sprintf("%d@%s:%s", i+1, address, kafkaID("dirs", i+1)))
@@ -106,8 +107,8 @@ func startKafkas(
 			conf := filepath.Join(home, "server.properties")
 			properties := fmt.Appendf(nil, kafkaProperties, i+1, strings.Join(controllers, ","), brokers[i],
 				controllers[i], filepath.Join(home, "data"), count)
-			properties = append(properties, strings.NewReplacer("{broker}", brokers[i], "{controller}", controllers[i]).
-				Replace(strings.Join(settings, "\n"))...)
+			expand := strings.NewReplacer("{broker}", brokers[i], "{controller}", controllers[i], "{second}", second[i])
+			properties = append(properties, expand.Replace(strings.Join(settings, "\n"))...)
 			if errs[i] = errors.Join(os.MkdirAll(home, 0o755), os.WriteFile(conf, properties, 0o644)); errs[i] != nil {
 				return
 			}
@@ -121,6 +122,9 @@ func startKafkas(
 			}
 			args := slices.Concat([]string{"-Xms512m", "-Xmx1g", "-XX:+UseG1GC"}, flags, []string{"kafka.Kafka", conf})
 			nodes[i], errs[i] = start(ctx, "kafka", brokers[i], home, nil, args)
+			if errs[i] == nil {
+				nodes[i].Second = second[i]
+			}
 		})
 	}
 	starting.Wait()

@@ -20,6 +20,7 @@ import (
 type Process struct {
 	Name    string
 	Address string // client address
+	Second  string // the address that {second} stands for in Kafka's settings
 	Log     string // path of the output file
 
 	command *exec.Cmd
@@ -115,6 +116,12 @@ func (p *Process) Stop() error {
 		<-p.exited
 		return fmt.Errorf("%s did not stop within %v", p.Name, stopTimeout)
 	}
+}
+
+// Kill ends the server without a shutdown.
+func (p *Process) Kill() {
+	_ = p.command.Process.Kill() // it may have exited
+	<-p.exited
 }
 
 // StopAll stops servers concurrently and skips nil entries.

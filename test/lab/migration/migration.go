@@ -1,5 +1,5 @@
-// Package migration moves workloads from Apache Kafka and Apache RocketMQ to duolog by running the commands of the
-// migration guides, and measures a mirror against MirrorMaker 2. All servers listen on 127.0.0.1.
+// Package migration moves workloads from Apache Kafka and Apache RocketMQ to duolog and back by running the commands of
+// the migration guides, and measures a mirror against MirrorMaker 2. All servers listen on 127.0.0.1.
 package migration
 
 import (
@@ -23,15 +23,16 @@ import (
 )
 
 // patience limits each wait for a condition.
-const patience = 3 * time.Minute
+const patience = 5 * time.Minute
 
-// lab is one scenario with its own directory and duolog node. Its methods panic with a failure.
+// lab is one scenario with its own directory and duolog nodes. Its methods panic with a failure.
 type lab struct {
 	ctx      context.Context
 	home     *clients.Installation
 	binary   string
 	dir      string
-	node     *node.Node
+	node     *node.Node   // a running one, for the command line
+	nodes    []*node.Node // of a cluster
 	began    time.Time
 	cleanups []func()
 }
@@ -74,8 +75,9 @@ func protect(f func()) (err error) {
 func run(ctx context.Context, binary, name string, scenario func(*lab)) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	l := &lab{ctx: ctx, binary: binary, began: time.Now()}
+	l := &lab{ctx: ctx, began: time.Now()}
 	err := protect(func() {
+		l.binary = must(filepath.Abs(binary))
 		l.home = must(clients.Install(ctx, clients.Migration, ".cache/conformance", os.Stderr))
 		l.dir = must(os.MkdirTemp("", "duolog-migration-"))
 		l.logf("%s", name)
@@ -91,19 +93,31 @@ func run(ctx context.Context, binary, name string, scenario func(*lab)) error {
 	return os.RemoveAll(l.dir)
 }
 
+type options struct {
+	kills int
+	short bool
+}
+
 // Run is the command `migration`.
 func Run(ctx context.Context, args []string) error {
 	flags := flag.NewFlagSet("migration", flag.ContinueOnError)
 	binary := flags.String("binary", "bin/duolog", "the binary to test")
 	sources := flags.String("sources", "kafka,rocketmq,rocketmq4", "the sources to migrate from")
-	kills := flags.Int("kills", 10, "how often the node is killed during the copy")
+	var o options
+	flags.IntVar(&o.kills, "kills", 3, "how many nodes are killed during the copy, and again during the copy back")
+	flags.BoolVar(&o.short, "short", false,
+		"leave out Kafka Streams, share groups, the restart of a source's broker, and the kills during the first copy")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
+	// The servers run too briefly to repay an optimizing compiler.
+	if err := os.Setenv("JDK_JAVA_OPTIONS", "-XX:TieredStopAtLevel=1"); err != nil {
+		return err
+	}
 	scenarios := map[string]func(*lab){
-		"kafka":     func(l *lab) { l.fromKafka(*kills) },
-		"rocketmq":  func(l *lab) { l.fromRocketMQ(l.home.RocketMQ, true, *kills) },
-		"rocketmq4": func(l *lab) { l.fromRocketMQ(l.home.RocketMQ4Servers, false, *kills) },
+		"kafka":     func(l *lab) { l.fromKafka(o) },
+		"rocketmq":  func(l *lab) { l.fromRocketMQ(o, 5) },
+		"rocketmq4": func(l *lab) { l.fromRocketMQ(o, 4) },
 	}
 	var errs []error
 	for name := range strings.SplitSeq(*sources, ",") {
@@ -170,39 +184,82 @@ func (l *lab) startNode() {
 	})
 }
 
-// restartNode kills the node and starts it again.
-func (l *lab) restartNode() {
-	l.node.Kill()
-	l.node = must(node.Start(l.ctx, l.node.Again()))
-}
-
-// killRepeatedly kills and restarts the node, each time after the copy has advanced.
-func (l *lab) killRepeatedly(times int) {
-	copied := func() (total int64) {
-		for _, t := range l.status().Topics {
-			for _, p := range t.Details {
-				require(p.Copied >= 0, "%s/%d has no leader", t.Name, p.Partition)
-				total += p.Copied
-			}
+// startCluster starts three empty nodes, which evaluate the ACLs that a mirror copies.
+func (l *lab) startCluster() {
+	key := l.file("passwords.key", "the key of this run")
+	settings := l.file("duolog.properties", "rocketmq.password.key.file="+key,
+		"group.initial.rebalance.delay.ms=0", authorizer, superUsers)
+	log := must(os.Create(filepath.Join(l.dir, "duolog.log")))
+	l.nodes = must(node.StartCluster(l.ctx,
+		node.Options{Binary: l.binary, DataDir: l.dir, Log: log, Args: []string{"--config", settings}}, 3))
+	l.node = l.nodes[0]
+	l.cleanup(func() {
+		for _, n := range l.nodes {
+			n.Kill()
 		}
-		return total
-	}
-	for range times {
-		var before int64
-		l.eventually(func() { before = copied() })
-		l.eventually(func() { require(copied() > before, "the copy stays at %d offsets", before) })
-		l.restartNode()
-	}
-	l.logf("killed the node %d times during the copy", times)
+		_ = log.Close() // only for diagnosis
+	})
 }
 
-// duolog runs the command line against the node, and returns its standard output.
+// file writes lines to a file in the lab's directory, and returns its path.
+func (l *lab) file(name string, lines ...string) string {
+	path := filepath.Join(l.dir, name)
+	check(os.WriteFile(path, []byte(strings.Join(lines, "\n")+"\n"), 0o600))
+	return path
+}
+
+// addresses returns one address of each node, separated by commas.
+func (l *lab) addresses(of func(*node.Node) string) string {
+	var all []string
+	for _, n := range l.nodes {
+		all = append(all, of(n))
+	}
+	return strings.Join(all, ",")
+}
+
+// killNodes kills one node after another. Each restarts when progress has grown without it.
+func (l *lab) killNodes(times int, during string, progress func() int64) {
+	for i := range times {
+		l.awaitProgress(progress)
+		victim := i % len(l.nodes)
+		l.nodes[victim].Kill()
+		l.node = l.nodes[(victim+1)%len(l.nodes)]
+		l.awaitProgress(progress)
+		l.nodes[victim] = must(node.Start(l.ctx, l.nodes[victim].Again()))
+	}
+	l.logf("killed %d nodes during %s", times, during)
+}
+
+func (l *lab) awaitProgress(progress func() int64) {
+	var before int64
+	l.eventually(func() { before = progress() })
+	l.eventually(func() { require(progress() > before, "the copy stays at %d offsets", before) })
+}
+
+// copied returns the offsets that the mirror has copied. It fails while a partition has no leader.
+func (l *lab) copied() (total int64) {
+	for _, t := range l.status().Topics {
+		for _, p := range t.Details {
+			require(p.Copied >= 0, "%s/%d has no leader", t.Name, p.Partition)
+			total += p.Copied
+		}
+	}
+	return total
+}
+
+// requireLanes fails while a partition is not copied back because it has no leader.
+func (l *lab) requireLanes() {
+	s := l.status()
+	require(s.ReverseLag != nil && *s.ReverseLag >= 0, "some partitions are not being copied back: %q", s.Problems)
+}
+
+// duolog runs the command line against a node, in the lab's directory, and returns its standard output.
 func (l *lab) duolog(args ...string) []byte {
 	ctx, cancel := context.WithTimeout(l.ctx, patience)
 	defer cancel()
 	var stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, l.binary, append(args, "--bootstrap", l.node.RocketMQ)...)
-	cmd.Stderr = &stderr
+	cmd := exec.CommandContext(ctx, l.binary, append(args, "--bootstrap", l.node.Kafka)...)
+	cmd.Dir, cmd.Stderr = l.dir, &stderr
 	out, err := cmd.Output()
 	require(err == nil, "duolog %s: %v\n%s%s", strings.Join(args, " "), err, out, &stderr)
 	return out
@@ -213,37 +270,12 @@ func (l *lab) status() (s mirrorapi.Status) {
 	return s
 }
 
-// guide holds the commands of a guide that have not been run yet.
-type guide struct {
-	*lab
-	commands []string
-}
-
-// readGuide returns the lines of a page that start with `duolog mirror`, with the example address replaced.
-func (l *lab) readGuide(page, example, address string) *guide {
-	g := &guide{lab: l}
-	for line := range strings.Lines(string(must(os.ReadFile(filepath.Join("docs", page))))) {
-		if strings.HasPrefix(line, "duolog mirror ") {
-			require(!strings.Contains(line, "--from-") || strings.Contains(line, example), "unknown source in %s", line)
-			g.commands = append(g.commands, strings.ReplaceAll(strings.TrimSpace(line), example, address))
-		}
-	}
-	return g
-}
-
-// before runs the commands that precede the first one with the given verb.
-func (g *guide) before(verb string) {
-	n := slices.IndexFunc(g.commands, func(c string) bool { return strings.Fields(c)[2] == verb })
-	require(n >= 0, "the guide has no further command %q", verb)
-	for range n {
-		g.next()
-	}
-}
-
-// next runs the next command.
-func (g *guide) next() {
-	g.logf("$ %s\n%s", g.commands[0], g.duolog(strings.Fields(g.commands[0])[1:]...))
-	g.commands = g.commands[1:]
+// requireHealthy waits until the mirror reports no problem.
+func (l *lab) requireHealthy() {
+	l.eventually(func() {
+		s := l.status()
+		require(len(s.Problems) == 0, "the mirror has problems: %q", s.Problems)
+	})
 }
 
 // java starts a program of Kafka's ecosystem with a properties file, and returns its process id and a function that

@@ -2,198 +2,213 @@ package migration
 
 import (
 	"fmt"
-	"maps"
-	"os"
-	"path/filepath"
-	"slices"
-	"strconv"
 	"strings"
 	"time"
 
-	"github.com/duolog/duolog/protocol/mirrorapi"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/protocol/remoting/client"
+	"github.com/duolog/duolog/test/harness/node"
 	"github.com/duolog/duolog/test/harness/peers"
 )
 
-func (l *lab) rocket(address string) *client.Client {
-	c := must(client.Dial(l.ctx, address))
-	l.cleanup(func() { _ = c.Close() }) // all responses have been read
-	return c
+const (
+	rocketQueues = 4 // of each topic, on two brokers
+	// lateDelay outlasts the promotion.
+	lateDelay = 20 * time.Second
+)
+
+var administrator = client.Identity{AccessKey: "admin", Secret: "correct-horse"}
+
+// rocketRun is the state of the scenario with Apache RocketMQ.
+type rocketRun struct {
+	*lab
+	options
+	version        int
+	servers        *peers.RocketMQCluster
+	source, target rocketCluster
+	guide          *guide
+
+	// orders moves first, and has retries, dead letters and late messages. payments has a group that lags.
+	orders, payments *application
 }
 
-func outgoing(body string, properties ...string) *client.Outgoing {
-	m := &client.Outgoing{Body: []byte(body), Flag: int32(len(body))}
-	for _, p := range properties {
-		name, value, _ := strings.Cut(p, "=")
-		m.Properties = append(m.Properties, client.Property{Name: name, Value: value})
+// fromRocketMQ moves applications to duolog one after another, and back together. version is RocketMQ's major version.
+func (l *lab) fromRocketMQ(o options, version int) {
+	r := &rocketRun{
+		lab: l, options: o, version: version,
+		orders: l.newApplication("orders", "billing", 32), payments: l.newApplication("payments", "audit", 1),
 	}
-	return m
+	r.startServers()
+	stopOrders, stopPayments := r.run(r.orders, r.source, "before"), r.run(r.payments, r.source, "before")
+	r.orders.awaitSeen()
+	r.fail(r.source)
+
+	r.guide.check()
+	r.guide.before("status")
+	if !r.short {
+		r.killNodes(r.kills, "the copy", r.copied)
+	}
+	r.requireHealthy()
+	r.guide.before("verify")
+	stopOrders()
+	r.guide.check()
+	late, commitHalf := r.sendLate()
+	r.guide.through("promote")
+	r.compareQueues(r.rocket(r.source), r.rocket(r.target), "orders")
+	stopOrders = r.run(r.orders, r.target, "moved")
+	r.guide.through("reverse")
+	commitHalf(true)
+
+	r.guide.before("promote")
+	stopPayments()
+	r.guide.next()
+	r.compareQueues(r.rocket(r.source), r.rocket(r.target), "payments")
+	stopPayments = r.run(r.payments, r.target, "moved")
+	r.fail(r.target)
+	r.disturb()
+	r.orders.awaitSeen(late...)
+
+	r.guide.before("--finish")
+	stopOrders()
+	stopPayments()
+	r.send(r.target, 3, "pending", "TIMER_DELAY_SEC=8") // it falls due after the return
+	r.guide.next()
+	r.checkReturn()
+	r.guide.end()
 }
 
-// fromRocketMQ moves a topic and a group with its retries and dead letters, and
-// then delayed and half messages that the source delivers late.
-func (l *lab) fromRocketMQ(jars string, timers bool, kills int) {
-	home := *l.home
-	home.RocketMQ = jars
-	conf := filepath.Join(l.dir, "rocketmq", "conf")
-	check(os.MkdirAll(conf, 0o755))
-	for _, name := range []string{"logback_namesrv.xml", "logback_broker.xml"} { // version 4 requires them
-		const quiet = `<configuration><root level="OFF"/></configuration>`
-		check(os.WriteFile(filepath.Join(conf, name), []byte(quiet), 0o644))
+func (r *rocketRun) startServers() {
+	home := *r.home
+	settings := []string{
+		fmt.Sprint("messageDelayLevel=1s ", lateDelay), "transactionTimeOut=600000", "mappedFileSizeCommitLog=67108864",
+		"traceTopicEnable=false", "autoCreateTopicEnable=true",
 	}
-	const lateDelay = 20 * time.Second // outlasts the promotion
-	servers := must(peers.StartRocketMQ(l.ctx, &home, l.dir, 0, fmt.Sprint("messageDelayLevel=1s ", lateDelay),
-		"transactionTimeOut=600000", "mappedFileSizeCommitLog=67108864"))
-	l.cleanup(func() { _ = servers.Stop() }) // its data is discarded
-	l.startNode()
-	source := l.rocket(servers.NameServer.Address)
-	check(source.CreateTopic(l.ctx, "orders", 4))
-	queues := must(source.Queues(l.ctx, "orders"))
-	for _, q := range queues {
-		check(source.StartGroup(l.ctx, q, "billing", 0))
+	if r.version == 4 {
+		home.RocketMQ = home.RocketMQ4Servers
+	} else {
+		const auth = "org.apache.rocketmq.auth."
+		settings = append(settings, "authenticationEnabled=true", "authorizationEnabled=true",
+			"authenticationMetadataProvider="+auth+"authentication.provider.LocalAuthenticationMetadataProvider",
+			"authorizationMetadataProvider="+auth+"authorization.provider.LocalAuthorizationMetadataProvider",
+			fmt.Sprintf(`initAuthenticationUser={"username":%q,"password":%q}`, administrator.AccessKey,
+				administrator.Secret),
+			fmt.Sprintf(`innerClientAuthenticationCredentials={"accessKey":%q,"secretKey":%q}`, administrator.AccessKey,
+				administrator.Secret))
 	}
-	stopLoad := l.repeat(func(round int) {
-		q := queues[round%len(queues)]
-		must(source.Send(l.ctx, q, outgoing(fmt.Sprint("order ", round), fmt.Sprint("TAGS=tag", round%3),
-			fmt.Sprint("KEYS=key-", round), fmt.Sprint("round=", round))))
-		switch round % 50 {
-		case 0:
-			must(source.Send(l.ctx, q, outgoing(fmt.Sprint("delayed ", round), "DELAY=1")))
-		case 1, 2:
-			l.sendHalf(servers.Broker.Address, fmt.Sprint("transaction ", round))(round%50 == 1)
+	r.servers = must(peers.StartRocketMQCluster(r.ctx, &home, r.dir, settings...))
+	r.cleanup(r.servers.Kill)
+	r.source = rocketCluster{r.servers.NameServer.Address, administrator}
+	r.startCluster()
+	r.target = rocketCluster{nameServers: r.addresses(func(n *node.Node) string { return n.NameServer })}
+
+	c := r.rocket(r.source)
+	r.eventually(func() { require(len(must(c.Brokers(r.ctx))) == 2, "a broker has not registered") })
+	for _, a := range []*application{r.orders, r.payments} {
+		r.eventually(func() {
+			check(c.CreateTopic(r.ctx, a.topic, rocketQueues/2))
+			require(len(must(c.Queues(r.ctx, a.topic))) == rocketQueues, "a broker lacks %s", a.topic)
+		})
+		for _, q := range must(c.Queues(r.ctx, a.topic)) {
+			check(c.StartGroup(r.ctx, q, a.group, 0))
 		}
-		l.sleep(time.Millisecond)
-	})
-	billing := map[string]int{}
-	stopBilling := l.repeat(func(int) {
-		l.consumeQueues(source, billing)
-		l.sleep(100 * time.Millisecond)
-	})
+	}
+	r.file("secret-key", administrator.Secret)
+	r.guide = r.readGuide("migrate-from-rocketmq.md", "namesrv-1:9876", r.source.nameServers)
+}
 
-	g := l.readGuide("migrate-from-rocketmq.md", "namesrv-1:9876", servers.NameServer.Address)
-	g.before("status")
-	l.killRepeatedly(kills)
-	failed := l.messages(source, queues[1], 0)[0]
-	for _, level := range []int64{1, -1} { // a retry and a dead letter
-		must(l.rocket(servers.Broker.Address).Call(l.ctx, remoting.NewRequest(remoting.ConsumerSendMessageBack).
+func (r *rocketRun) run(a *application, at rocketCluster, stage string) (stop func()) {
+	stopProducing, stopConsuming := a.produceMessages(at, stage), a.consumeMessages(at)
+	return func() {
+		a.awaitSeen()
+		stopConsuming() // first, so that the group has a backlog
+		r.sleep(200 * time.Millisecond)
+		stopProducing()
+	}
+}
+
+// send sends a message to a queue of "orders".
+func (r *rocketRun) send(at rocketCluster, queue int, body string, properties ...string) {
+	c := r.rocket(at)
+	must(c.Send(r.ctx, must(c.Queues(r.ctx, "orders"))[queue], outgoing(body, properties...)))
+	r.orders.produced(acknowledged, body)
+}
+
+// sendLate sends the messages that the source delivers after the promotion.
+func (r *rocketRun) sendLate() (bodies []string, decideHalf func(commit bool)) {
+	bodies = []string{"late half", "late level"}
+	decideHalf = r.sendHalf(r.source, must(r.rocket(r.source).Queues(r.ctx, "orders"))[0], bodies[0])
+	r.orders.produced(acknowledged, bodies[0])
+	r.send(r.source, 1, bodies[1], "DELAY=2")
+	if r.version > 4 {
+		bodies = append(bodies, "late timer")
+		r.send(r.source, 2, bodies[2], fmt.Sprint("TIMER_DELAY_MS=", lateDelay.Milliseconds()))
+	}
+	return bodies, decideHalf
+}
+
+// fail makes a retry and a dead letter of the last two messages of a queue.
+func (r *rocketRun) fail(at rocketCluster) {
+	c := r.rocket(at)
+	q := must(c.Queues(r.ctx, "orders"))[3]
+	var all []client.Message
+	r.eventually(func() {
+		all = r.messages(c, q, 0)
+		require(len(all) >= 2, "the queue has %d messages", len(all))
+	})
+	broker := r.rocket(rocketCluster{q.Address(), at.as})
+	for i, level := range []int64{1, -1} {
+		failed := all[len(all)-1-i]
+		must(broker.Call(r.ctx, remoting.NewRequest(remoting.ConsumerSendMessageBack).
 			Field("group", "billing").IntField("offset", positionOf(failed.OffsetID)).IntField("delayLevel", level).
-			Field("originMsgId", failed.ID).Field("originTopic", "orders").IntField("maxReconsumeTimes", 16)))
-	}
-	g.before("promote")
-	stopBilling() // before the producers, so that the group has a backlog
-	l.sleep(500 * time.Millisecond)
-	stopLoad()
-	late := []string{"late half", "late level"}
-	commit := l.sendHalf(servers.Broker.Address, late[0])
-	must(source.Send(l.ctx, queues[1], outgoing(late[1], "DELAY=2")))
-	if timers {
-		late = append(late, "late timer")
-		must(source.Send(l.ctx, queues[2], outgoing(late[2], fmt.Sprint("TIMER_DELAY_MS=", lateDelay.Milliseconds()))))
-	}
-	g.next()
-
-	status, target := l.status(), l.rocket(l.node.NameServer)
-	require(status.Pending.Delayed >= int64(len(late)-1) && status.Pending.Half > 0, "pending: %+v", *status.Pending)
-	for _, topic := range []string{"%RETRY%billing", "%DLQ%billing"} {
-		require(l.compareQueues(source, target, topic) == 1, "%s must have one message", topic)
-	}
-	total := l.compareQueues(source, target, "orders")
-	for _, q := range must(target.Queues(l.ctx, "orders")) {
-		must(target.Send(l.ctx, q, outgoing(fmt.Sprint("after ", q.Partition))))
-	}
-	total += len(queues) + len(late)
-	commit(true)
-	l.eventually(func() {
-		require(slices.ContainsFunc(l.status().Topics, func(t mirrorapi.Topic) bool { return t.Late > 0 }),
-			"the late half message has not arrived")
-	})
-	l.restartNode()
-	target, before := l.rocket(l.node.NameServer), len(billing)
-	l.eventually(func() {
-		l.consumeQueues(target, billing)
-		require(len(billing) >= total, "the group consumed %d of %d messages", len(billing), total)
-	})
-	for body, times := range billing {
-		require(times == 1, "the group consumed %q %d times", body, times)
-	}
-	for _, body := range late {
-		require(billing[body] == 1, "the group did not consume %q", body)
-	}
-	require(0 < before && len(billing) == total, "the group consumed %d messages, want %d", len(billing), total)
-	l.logf("the group consumed each of %d messages once, %d at the source and %d late", total, before, len(late))
-	g.before("delete")
-	l.eventually(g.next) // until the source has noticed that its half messages are decided
-}
-
-// sendHalf sends a half message to queue 0, and returns the function that decides it.
-func (l *lab) sendHalf(broker, body string) (end func(commit bool)) {
-	const prepared, committed, rolledBack = 4, 8, 12
-	c := must(client.Dial(l.ctx, broker))
-	send := remoting.NewRequest(remoting.SendMessage).Field("producerGroup", "payer").Field("topic", "orders").
-		Field("defaultTopic", "TBW102").IntField("defaultTopicQueueNums", 4).IntField("queueId", 0).
-		IntField("sysFlag", prepared).IntField("bornTimestamp", time.Now().UnixMilli()).IntField("flag", 0).
-		Field("properties", fmt.Sprintf("TRAN_MSG\x01true\x02PGROUP\x01payer\x02UNIQ_KEY\x01%X\x02", body))
-	send.Body = []byte(body)
-	fields := must(c.Call(l.ctx, send)).Reader()
-	position := positionOf(fields.String("msgId"))
-	return func(commit bool) {
-		decision := map[bool]int64{true: committed, false: rolledBack}[commit]
-		must(c.Call(l.ctx, remoting.NewRequest(remoting.EndTransaction).Field("producerGroup", "payer").
-			Field("topic", "orders").IntField("tranStateTableOffset", fields.Int64("queueOffset")).
-			IntField("commitLogOffset", position).IntField("commitOrRollback", decision).
-			Field("msgId", fmt.Sprintf("%X", body))))
-		check(c.Close())
+			Field("originMsgId", failed.ID).Field("originTopic", "orders").IntField("maxReconsumeTimes", 16).
+			Field("bname", q.Broker)))
 	}
 }
 
-// positionOf returns the commit log position in an offset message id with an IPv4 address.
-func positionOf(id string) int64 { return must(strconv.ParseInt(id[16:], 16, 64)) }
-
-// messages reads a queue from an offset to its end.
-func (l *lab) messages(c *client.Client, q client.Queue, offset int64) (all []client.Message) {
-	for _, end, err := c.Bounds(l.ctx, q); offset < end || err != nil; {
-		check(err)
-		page := must(c.Pull(l.ctx, q, client.PullOptions{Offset: offset, Max: 32}))
-		all, offset = append(all, page.Messages...), page.Next
-	}
-	return all
-}
-
-// consumeQueues continues the group "billing" from its committed offsets, and counts how often it has seen each body.
-func (l *lab) consumeQueues(c *client.Client, seen map[string]int) {
-	for _, q := range must(c.Queues(l.ctx, "orders")) {
-		if got := l.messages(c, q, must(c.Committed(l.ctx, q, "billing"))); len(got) > 0 {
-			check(c.Commit(l.ctx, q, "billing", got[len(got)-1].Offset+1))
-			for _, m := range got {
-				seen[string(m.Body)]++
+// disturb kills servers while the applications run on duolog.
+func (r *rocketRun) disturb() {
+	returned := func() (total int64) {
+		r.requireLanes()
+		c := r.dial(r.source)
+		defer func() { _ = c.Close() }() // all responses have been read
+		for _, topic := range []string{"orders", "payments"} {
+			for _, q := range must(c.Queues(r.ctx, topic)) {
+				_, end, err := c.Bounds(r.ctx, q)
+				check(err)
+				total += end
 			}
 		}
+		return total
 	}
+	r.killNodes(r.kills, "the copy back", returned)
+	if !r.short {
+		r.orders.awaitSeen("late level") // a broker that is killed may repeat its own delayed messages
+		check(r.servers.Brokers[1].Stop())
+		r.servers.Brokers[1] = must(r.servers.Brokers[1].Again(r.ctx))
+		r.awaitProgress(returned)
+		r.logf("restarted a broker of the source")
+	}
+	r.requireHealthy()
 }
 
-// compareQueues checks that each message of the source is at the same offset here, and returns their number.
-func (l *lab) compareQueues(source, target *client.Client, topic string) (total int) {
-	describe := func(m client.Message) string {
-		maps.DeleteFunc(m.Properties, func(name, _ string) bool { // these describe the cluster that serves the message
-			return name == "CLUSTER" || name == "MSG_REGION" || name == "TRACE_ON"
-		})
-		if level, delayed := m.Properties["DELAY"]; delayed { // see docs/delayed-messages.md
-			m.Properties["DELAY"] = strings.TrimPrefix(level, "+0")
-		}
-		return fmt.Sprintf("%d %q %s %q %q %d %s %d %d %d %v", m.Offset, m.Body, m.ID, m.Tag, m.Keys,
-			m.Born.UnixMilli(), m.BornHost, m.Stored.UnixMilli(), m.Flag, m.Reconsumed, m.Properties)
+// checkReturn runs the groups on the source again, and checks the whole history.
+func (r *rocketRun) checkReturn() {
+	source, target := r.rocket(r.source), r.rocket(r.target)
+	_, err := target.Send(r.ctx, must(target.Queues(r.ctx, "orders"))[0], outgoing("forgotten"))
+	require(strings.Contains(fmt.Sprint(err), "read-only"), "a forgotten producer of duolog got %v", err)
+	for _, topic := range []string{"%RETRY%billing", "%DLQ%billing"} {
+		bodies := r.compareReturnedQueues(source, target, topic)
+		require(len(bodies) == 2, "%s has %q, want a message from each cluster", topic, bodies)
 	}
-	copies := must(target.Queues(l.ctx, topic))
-	for i, q := range must(source.Queues(l.ctx, topic)) {
-		want, got := l.messages(source, q, 0), l.messages(target, copies[i], 0)
-		require(len(got) == len(want), "queue %d has %d messages, but %d at the source", i, len(got), len(want))
-		for j := range want {
-			a, b := describe(got[j]), describe(want[j])
-			require(a == b, "queue %d has %s, but the source has %s", i, a, b)
-		}
-		total += len(want)
+	for _, a := range []*application{r.payments, r.orders} {
+		a.pace = 32
+		stop := a.consumeMessages(r.source)
+		a.awaitAll()
+		var stored []string
+		r.eventually(func() { stored = r.compareReturnedQueues(source, target, a.topic) })
+		a.awaitSeen(stored...)
+		stop()
+		a.verify(stored)
 	}
-	l.logf("%s: %d messages are equal, with their properties and store times", topic, total)
-	return total
+	r.requireHealthy()
 }
