@@ -43,7 +43,9 @@ func (r *Registry) syncClient() *schemasync.Client {
 	return &schemasync.Client{URLs: []string{ownRegistry}, Transport: r.transport}
 }
 
-func copySchemas(ctx context.Context, from, to *schemasync.Client, candidates []string, removes bool) (*Imported, error) {
+func copySchemas(
+	ctx context.Context, from, to *schemasync.Client, candidates []string, removes bool,
+) (*Imported, error) {
 	target, err := to.Read(ctx, nil, nil)
 	if err != nil {
 		return nil, fmt.Errorf("reading the destination registry: %w", err)

@@ -35,7 +35,7 @@ const (
 
 // registryPass is the result of one copy or, after the promotion and during a pause, of one comparison.
 type registryPass struct {
-	began, read time.Time
+	read        time.Time
 	promoted    bool
 	source      *schemasync.Snapshot // the last one that was read
 	differences []schemasync.Difference
@@ -80,11 +80,11 @@ func (g *manager) passRegistry(ctx context.Context, m *image.Mirror, thorough bo
 		return &registryPass{err: errors.New("a copy is still running")}
 	}
 	defer f.turn.Release(1)
-	pass := registryPass{}
+	var pass registryPass
 	if last := f.last.Load(); last != nil {
 		pass = *last
 	}
-	pass.began, pass.promoted = time.Now(), m.State == image.Promoted
+	pass.promoted = m.State == image.Promoted
 	pass.err = g.copyRegistry(ctx, m, &record.Source, &pass, thorough)
 	f.last.Store(&pass)
 	return &pass

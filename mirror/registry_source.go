@@ -76,7 +76,9 @@ func (s *Service) openRegistry(m *image.Mirror, from *image.MirrorSource) (*regi
 	}
 	transport := &http.Transport{
 		TLSClientConfig: config, TLSHandshakeTimeout: dialTimeout, MaxIdleConnsPerHost: schemasync.ParallelReads,
-		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return s.dial(ctx, address, nil) },
+		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+			return s.dial(ctx, address, nil)
+		},
 	}
 	c := &schemasync.Client{URLs: from.Addresses, Transport: transport, User: from.User, Password: hidden.Password}
 	if from.Mechanism == bearerMechanism {
@@ -113,7 +115,8 @@ func (s *Service) preflightRegistry(
 			"the schema registry is too large to compare now; duolog mirror status reports its conflicts",
 		}}, nil, nil
 	}
-	pass := registryPass{source: source, differences: schemasync.Compare(source, schemasync.SnapshotOf(img.Schemas()), "")}
+	target := schemasync.SnapshotOf(img.Schemas())
+	pass := registryPass{source: source, differences: schemasync.Compare(source, target, "")}
 	for _, d := range pass.differences {
 		if d.Kind == schemasync.Conflict {
 			conflicts = append(conflicts, d.Text)

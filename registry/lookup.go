@@ -36,8 +36,8 @@ func (c *call) lookUpVersion() (*image.SchemaVersion, error) {
 	return v, err
 }
 
-// inAnyContext repeats a search that fails in the default context in the other contexts that have the subject, because a
-// client may know only the topic. A name has the same ACLs in all contexts.
+// inAnyContext repeats a search that fails in the default context in the other contexts that have the subject, because
+// a client may know only the topic. A name has the same ACLs in all contexts.
 func (c *call) inAnyContext(search func() (*image.SchemaVersion, error)) (*image.SchemaVersion, error) {
 	v, err := search()
 	context, name := image.SplitSubject(c.subject)
@@ -129,7 +129,8 @@ func (c *call) findInlined(s *candidate, withDeleted bool) (*image.SchemaVersion
 	return nil, c.ctx.Err()
 }
 
-// sameAnnotations reports whether the schema of a version has the candidate's type, and its metadata and rules if given.
+// sameAnnotations reports whether the schema of a version has the candidate's type, and its metadata and rules if
+// given.
 func (c *call) sameAnnotations(s *candidate, stored *image.Schema, v *image.SchemaVersion) bool {
 	switch {
 	case stored.Type != s.Type || s.hasRuleSet && stored.RuleSet != s.RuleSet:

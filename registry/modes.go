@@ -27,10 +27,9 @@ func (c *call) mode() string {
 // imports reports whether a mode takes the ids of new versions from the requests.
 func imports(mode string) bool { return mode == modeImport || mode == modeForward }
 
-func (c *call) checkWritable() error {
-	if err := c.checkNotMirrored(); err != nil {
-		return err
-	}
+func (c *call) checkWritable() error { return cmp.Or(c.checkNotMirrored(), c.checkMode()) }
+
+func (c *call) checkMode() error {
 	if mode := c.mode(); mode == modeReadOnly || mode == modeOverride {
 		return fail(codeNotPermitted, "Subject %s is in read-only mode", cmp.Or(clip(c.subject), "(all)"))
 	}
@@ -40,8 +39,8 @@ func (c *call) checkWritable() error {
 // checkNotMirrored rejects the changes of clients while a mirror copies another registry.
 func (c *call) checkNotMirrored() error {
 	if m, ok := c.img.RegistryMirror(); ok {
-		return fail(codeNotPermitted, "The registry is in read-only mode while mirror %q copies it: make the change at "+
-			"the source, or promote the whole mirror first", m.Name)
+		return fail(codeNotPermitted, "The registry is in read-only mode while mirror %q copies it: make the "+
+			"change at the source, or promote the whole mirror first", m.Name)
 	}
 	return nil
 }

@@ -191,6 +191,8 @@ func TestRequests(t *testing.T) {
 			{"GET /subjects/a/versions/1", `"subject":":.eu:a"`},
 			{"GET /subjects/:.us:a/versions/1", `40401`},
 			{"DELETE /subjects/a/versions/1", `40401`},
+			{"DELETE /contexts/.eu", `42211`},
+			{"DELETE /contexts/.us", `^204 $`},
 			{"GET /schemas", `^200 \[\]$`},
 			{"GET /contexts/./subjects", `^200 \[\]$`},
 			{"GET /schemas?subjectPrefix=:*:", `:.eu:a`},

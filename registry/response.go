@@ -37,6 +37,7 @@ const (
 	codeInvalidSubject     = 42208
 	codeTooLarge           = 42209
 	codeInvalidRuleSet     = 42210
+	codeContextNotEmpty    = 42211
 	codeStore, codeTimeout = 50001, 50002
 	codeForwarding         = 50003
 	codeNoLeader           = 50004
@@ -90,6 +91,9 @@ func errorOf(err error) *apiError {
 // plainText is a response that is not encoded as JSON.
 type plainText string
 
+// noContent is a response without a body.
+type noContent struct{}
+
 // responseType returns the first of the registry's media types that a client names, and contentType by default.
 func responseType(r *http.Request) string {
 	for _, kind := range jsonTypes {
@@ -106,6 +110,10 @@ func respond(w http.ResponseWriter, r *http.Request, out any, err error) (status
 	if err != nil {
 		e := errorOf(err)
 		out, status = e, e.status()
+	}
+	if _, empty := out.(noContent); empty {
+		w.WriteHeader(http.StatusNoContent)
+		return http.StatusNoContent
 	}
 	w.Header().Set("Content-Type", responseType(r))
 	w.Header().Set("X-Content-Type-Options", "nosniff")

@@ -32,6 +32,7 @@ var endpoints = []endpoint{
 	{"GET /sync", reading, unrestricted, (*call).listEntries},
 	{"POST /sync", changing, toSync, (*call).postChange},
 	{"GET /contexts", reading, unrestricted, (*call).listContexts},
+	{"DELETE /contexts/{context}", reading, toChangeSettings, (*call).deleteContext},
 
 	{"GET /schemas", reading, unrestricted, (*call).listSchemas},
 	{"GET /schemas/types", immutable, unrestricted, (*call).listTypes},
@@ -91,7 +92,7 @@ func (c *call) match(r *http.Request) error {
 	c.context = image.DefaultContext
 	if len(segments) > 2 && segments[0] == "contexts" {
 		c.contextInPath = true
-		c.context, segments = "."+strings.TrimPrefix(strings.Trim(segments[1], ":"), "."), segments[2:]
+		c.context, segments = contextNamed(segments[1]), segments[2:]
 	}
 	err := fail(http.StatusNotFound, "HTTP 404 Not Found")
 	for i := range endpoints {
@@ -109,6 +110,9 @@ func (c *call) match(r *http.Request) error {
 	}
 	return err
 }
+
+// contextNamed accepts a name with or without its dot and its colons.
+func contextNamed(name string) string { return "." + strings.TrimPrefix(strings.Trim(name, ":"), ".") }
 
 func splitPath(path string) []string {
 	return strings.FieldsFunc(path, func(r rune) bool { return r == '/' })

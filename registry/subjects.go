@@ -61,6 +61,18 @@ func (c *call) listContexts() (any, error) {
 	return page(c, slices.Values(names)), nil
 }
 
+// deleteContext only checks that a context is empty, because an empty one is not listed. As in Confluent's registry,
+// its settings stay.
+func (c *call) deleteContext() (any, error) {
+	context := contextNamed(c.path["context"])
+	for s := range c.all.Subjects(image.JoinSubject(context, "")) {
+		if in, _ := image.SplitSubject(s.Name); in == context && s.Versions > 0 {
+			return nil, fail(codeContextNotEmpty, "The specified context '%s' is not empty.", clip(context))
+		}
+	}
+	return noContent{}, nil
+}
+
 // checkExists returns an error unless the subject has a version.
 func (c *call) checkExists(withDeleted bool) error {
 	if s := c.read(c.subject); s.Versions == 0 || s.Live == 0 && !withDeleted {
@@ -191,7 +203,18 @@ func (c *call) deleteVersion() (any, error) {
 }
 
 func (c *call) delete(version int32, permanent bool) error {
-	if err := c.checkWritable(); err != nil {
+	// A version that was registered here can be deleted from a mirrored registry, which resolves its conflicts.
+	copied := false
+	for v := range c.all.Versions(c.subject, true) {
+		if v.Origin != "" && (version == 0 || v.Version == version) {
+			copied = true
+		}
+	}
+	check := c.checkMode
+	if copied {
+		check = c.checkWritable
+	}
+	if err := check(); err != nil {
 		return err
 	}
 	_, err := c.propose(&controller.DeleteSchemas{SubjectChange: c.change(), Version: version, Permanent: permanent})

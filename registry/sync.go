@@ -100,7 +100,8 @@ func (c *call) apply(change *schemasync.Change) error {
 	return fail(http.StatusBadRequest, "The change needs one of the fields put, remove and settings")
 }
 
-// putCopy stores the text as it is, even if it cannot be parsed: records carry its id, and serving that needs no parser.
+// putCopy stores the text as it is, even if it cannot be parsed: records carry its id, and serving that needs no
+// parser.
 func (c *call) putCopy(v *schemasync.Version, origin string) error {
 	if err := c.require(requirement(image.Write, c.subject)); err != nil {
 		return err
@@ -209,8 +210,8 @@ func (c *call) fetchMissing(notFound error) (asked bool, err error) {
 	}
 	if err := c.fetch(c.ctx, c.path["guid"], id, c.querySubject()); err != nil {
 		// The cause may name other subjects. The mirror's status reports it.
-		return true, fail(codeForwarding, "The schema is not copied yet, and the source registry of the mirror did not "+
-			"provide it; see duolog mirror status NAME")
+		return true, fail(codeForwarding, "The schema is not copied yet, and the source registry of the mirror "+
+			"did not provide it; see duolog mirror status NAME")
 	}
 	return true, c.catchUp()
 }

@@ -7,8 +7,8 @@ import (
 	"strconv"
 )
 
-// CheckDefaults returns an error if the default of an Avro field is not a value of its type. A reader fails when it needs
-// such a default. Parse accepts it, because existing schemas have them. The types of references are not checked.
+// CheckDefaults returns an error if the default of an Avro field is not a value of its type. A reader fails when it
+// needs such a default. Parse accepts it, because existing schemas have them. The types of references are not checked.
 func (s *Schema) CheckDefaults() error {
 	if s.kind != Avro {
 		return nil

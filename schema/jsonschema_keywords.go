@@ -208,7 +208,8 @@ func (k *keywords) arrays() {
 		k.require(w.Contains != nil && len(k.c.check(r.Contains, w.Contains)) == 0, "contains")
 		k.counts("Contains", cmp.Or(r.MinContains, new(1)), cmp.Or(w.MinContains, new(1)), r.MaxContains, w.MaxContains)
 		// A wider schema matches more elements.
-		k.require(r.MaxContains == nil || w.Contains == nil || len(k.c.check(w.Contains, r.Contains)) == 0, "maxContains")
+		k.require(r.MaxContains == nil || w.Contains == nil || len(k.c.check(w.Contains, r.Contains)) == 0,
+			"maxContains")
 	}
 	rFirst, rRest := itemsOf(r)
 	wFirst, wRest := itemsOf(w)

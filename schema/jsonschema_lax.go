@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Confluent's registry does not validate a JSON schema against its meta-schema. The compiler does, so it gets a repaired
-// copy of a schema that it has rejected. The repairs keep the set of valid documents.
+// Confluent's registry does not validate a JSON schema against its meta-schema. The compiler does, so it gets a
+// repaired copy of a schema that it has rejected. The repairs keep the set of valid documents.
 
 var (
 	knownDraft = regexp.MustCompile(`^https?://json-schema\.org/(draft-0[467]/|draft/(2019-09|2020-12)/)?schema#?$`)

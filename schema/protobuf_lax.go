@@ -168,7 +168,8 @@ func putZeroFirst(e *descriptorpb.EnumDescriptorProto) {
 
 var builtInName = regexp.MustCompile(`\b(google\.protobuf|google\.type|confluent\.type)\.(\w+)`)
 
-// repairImports removes the imports of unknown files. It adds the references, and the built-in files that the text uses.
+// repairImports removes the imports of unknown files. It adds the references, and the built-in files that the text
+// uses.
 func repairImports(file *descriptorpb.FileDescriptorProto, text string, references []Reference) {
 	known := map[string]bool{file.GetName(): true} // a cycle remains an error
 	var needed []string
@@ -228,11 +229,10 @@ var protoToken = regexp.MustCompile(`"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|[\w.+-]
 
 // isPrinted reports whether a .proto file has no comments and one declaration on each line, as a serializer prints it.
 func isPrinted(text string) bool {
-	tokens := protoToken.FindAllStringIndex(text, -1)
-	for _, at := range tokens {
-		if text[at[0]:at[1]] == ";" && !strings.HasPrefix(text[at[1]:], "\n") {
+	for _, at := range protoToken.FindAllStringIndex(text, -1) {
+		if text[at[0]:at[1]] == ";" && at[1] < len(text) && text[at[1]] != '\n' {
 			return false
 		}
 	}
-	return len(tokens) > 1 && strings.HasSuffix(text, "\n") && blankComments(text) == text
+	return strings.Contains(text, ";\n") && blankComments(text) == text
 }

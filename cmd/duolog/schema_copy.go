@@ -31,7 +31,8 @@ func addRegistryFlags(flags *pflag.FlagSet) {
 	} {
 		flags.String(registryFlag+"-"+f[0], "", "for the other registry: "+f[1])
 	}
-	flags.Bool(registryFlag+"-tls-insecure", false, "for the other registry: skip verification of its certificate (insecure)")
+	flags.Bool(registryFlag+"-tls-insecure", false,
+		"for the other registry: skip verification of its certificate (insecure)")
 }
 
 // registryOptions returns the given flags of the connection to another registry, without their prefix.
@@ -199,7 +200,9 @@ func (d *dial) copySchemas(
 }
 
 func (d *dial) printCopied(out io.Writer, action string, done *admin.Imported) error {
-	lines := []string{action + "ed " + text.Count(done.Versions, "version") + " of " + text.Count(done.Subjects, "subject")}
+	lines := []string{
+		action + "ed " + text.Count(done.Versions, "version") + " of " + text.Count(done.Subjects, "subject"),
+	}
 	add := func(label string, texts []string) {
 		for _, line := range texts {
 			lines = append(lines, label+": "+line)

@@ -67,6 +67,12 @@ func TestSchemaCommands(t *testing.T) {
 	if code != 1 || !strings.Contains(stdout, `rejected: version 1 of subject "late"`) {
 		t.Errorf("import of a taken id: exit code %d, output %q", code, stdout)
 	}
+	expect(target, "has id 5", "register", "back", file(`{"name":"c","type":"int"}`))
+	code, stdout, _ = command(t, "schema", "export", url, "--bootstrap", target.bootstrap)
+	if code != 1 || !strings.Contains(stdout, `rejected: version 1 of subject "new"`) {
+		t.Errorf("export of a taken id: exit code %d, output %q", code, stdout)
+	}
+	expect(v, "TYPE back 1 5 AVRO", "list", "back")
 	expect(target, "deleted 1 version", "delete", "orders-value", "1", "--permanent")
 	target.fails(1, "not found", "schema", "get", "--id", "1")
 }

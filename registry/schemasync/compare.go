@@ -142,8 +142,9 @@ func (c *comparison) compareTarget() {
 		}
 	}
 	if len(obsolete) == copied && live > maxTotalLoss {
-		c.found = append(c.found, Difference{Kind: Conflict, Text: fmt.Sprintf("the source has none of the %d versions "+
-			"that were copied from it; they are kept, in case it has lost its data", copied)})
+		text := fmt.Sprintf("the source has none of the %d versions that were copied from it; they are kept, in case "+
+			"it has lost its data", copied)
+		c.found = append(c.found, Difference{Kind: Conflict, Text: text})
 		return
 	}
 	for _, v := range obsolete {

@@ -12,8 +12,8 @@ type Target interface {
 	Apply(ctx context.Context, change *Change) error
 }
 
-// Fetcher copies a schema from a mirror's source, if that has it. The schema is named by its GUID, or else by its id and
-// a subject that selects the context.
+// Fetcher copies a schema from a mirror's source, if that has it. The schema is named by its GUID, or else by its id
+// and a subject that selects the context.
 type Fetcher func(ctx context.Context, guid string, id int32, subject string) error
 
 // Copy is a copy between two registries. Target must have been read before Source, so that it has nothing newer.
@@ -78,8 +78,8 @@ func (c *Copy) Run(ctx context.Context) (*Result, error) {
 	return result, nil
 }
 
-// confirm asks the source again before something is removed only because it was not listed. Lists omit the subjects that
-// a user may not see.
+// confirm asks the source again before something is removed only because it was not listed. Lists omit the subjects
+// that a user may not see.
 func (c *Copy) confirm(ctx context.Context, change *Change) (bool, error) {
 	removes := change.Remove > 0 || change.Settings != nil && len(change.Settings) == 0
 	if !removes || c.Source.subjects[change.Subject] || IsRegistryScope(change.Subject) {

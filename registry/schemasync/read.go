@@ -68,7 +68,7 @@ func (c *Client) readEntries(ctx context.Context, previous *Snapshot) (*Snapshot
 	err := c.get(ctx, "/sync?state="+url.QueryEscape(previous.state), &entries)
 	rejection, rejected := errors.AsType[*Error](err)
 	switch {
-	case rejected && rejection.Status <= http.StatusNotImplemented && rejection.Status != http.StatusInternalServerError,
+	case rejected && rejection.Status < http.StatusInternalServerError, hasStatus(err, http.StatusNotImplemented),
 		errors.Is(err, errUnexpected) && !errors.Is(err, io.ErrUnexpectedEOF):
 		return nil, nil
 	case err != nil || len(entries) == 0 || entries[0].State == "":
@@ -84,8 +84,8 @@ func (c *Client) readEntries(ctx context.Context, previous *Snapshot) (*Snapshot
 	return s, nil
 }
 
-// ReadSchema returns the subjects that have a schema, and those that they reference. It names the schema by its GUID, or
-// else by its id and a subject that selects the context. The result is empty if the registry has no such schema.
+// ReadSchema returns the subjects that have a schema, and those that they reference. It names the schema by its GUID,
+// or else by its id and a subject that selects the context. The result is empty if the registry has no such schema.
 func (c *Client) ReadSchema(ctx context.Context, guid string, id int32, subject string) (*Snapshot, error) {
 	r := reader{Client: c, previous: newSnapshot(), result: newSnapshot()}
 	r.result.partial = true

@@ -128,8 +128,8 @@ func describeScope(subject string) string {
 	return fmt.Sprintf("subject %q", subject)
 }
 
-// CanonicalObject encodes metadata or a rule set so that clients agree on it: with sorted keys, and without null members
-// or empty sections. It is "" if nothing remains.
+// CanonicalObject encodes metadata or a rule set so that clients agree on it: with sorted keys, and without null
+// members or empty sections. It is "" if nothing remains.
 func CanonicalObject(raw json.RawMessage) (string, error) {
 	if len(raw) == 0 {
 		return "", nil

@@ -1,9 +1,9 @@
 // Package schemasync copies one schema registry into another, with the same ids. Mirrors, duolog schema import and
 // duolog schema export all use it.
 //
-// A copy reads a Snapshot of each side, compares them, and applies the Changes. Any registry with Confluent's API can be
-// either side. duolog's registry also has the route /sync, which lists everything at once, applies a change regardless
-// of modes, and records the origin of what it stores. A copy removes only what has its own origin.
+// A copy reads a Snapshot of each side, compares them, and applies the Changes. Any registry with Confluent's API can
+// be either side. duolog's registry also has the route /sync, which lists everything at once, applies a change
+// regardless of modes, and records the origin of what it stores. A copy removes only what has its own origin.
 package schemasync
 
 import (
@@ -159,7 +159,8 @@ func (s *Snapshot) Except(origin string) *Snapshot {
 	return out
 }
 
-// ordered returns the versions that a function includes, each after those that it references. A nil function includes all.
+// ordered returns the versions that a function includes, each after those that it references. A nil function includes
+// all.
 func (s *Snapshot) ordered(includes func(*Version) bool) []*Version {
 	sorted := slices.SortedFunc(maps.Values(s.versions), func(a, b *Version) int {
 		return cmp.Or(cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Version, b.Version))

@@ -25,6 +25,7 @@ func registryEntries() []entry {
 		schemas("GET /subjects", filtered, 0, "?deleted=true"),
 		schemas("GET /schemas", filtered, 0, "?deleted=true"),
 		schemas("GET /schemas", filtered, 0, "?subjectPrefix=:*:&aliases=true"),
+		schemas("DELETE /contexts/{context}", unrelated, 0, ""),
 		schemas("GET /sync", filtered, 0, ""),
 		schemas("POST /sync", denied, topic, ` {"subject":"{subject}","settings":{}}`).changing(),
 		schemas("GET /contexts", filtered, 0, ""),

@@ -75,11 +75,12 @@ func TestSchemaConflictPreventsPromotion(t *testing.T) {
 		target.mirror(source, "kafka")
 		target.api("PATCH /mirrors/old {" + source.withRegistry() + "}")
 		target.api("POST /mirrors/old/promote", "409", "schema:orders-value")
-		target.api("POST /mirrors/old/accept?finding=schema:orders-value")
+		target.api("DELETE /registry/subjects/own")
+		target.api("DELETE /registry/subjects/own?permanent=true")
 		target.api("POST /mirrors/old/promote")
 		settle()
 		target.status(`"state":"promoted"`)
-		target.api("GET /registry/schemas/ids/1", "string")
+		target.api("GET /registry/schemas/ids/1", "int")
 	})
 }
 
