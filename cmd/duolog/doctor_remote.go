@@ -56,8 +56,10 @@ func (v *nodeCheck) checkRemote(values map[string]float64, metrics string) {
 		v.note(verdictWarning, what, "see duolog upgrade status, or run duolog doctor again in a minute",
 			"%s has not been checked yet", store)
 	default:
-		v.note(verdictOK, what, "", "%s is readable, and no upload, check or deletion is failing; its identity is %s",
-			store, identity)
+		v.note(verdictOK, what, "", "%s is readable, and no upload, check or deletion is failing", store)
+	}
+	if identity != "" {
+		v.note(verdictOK, "store identity", "", "the identity of the cluster's store is %s", identity)
 	}
 	if interval, ok := values["duolog_remote_backup_interval_seconds"]; ok {
 		last := time.Unix(int64(values["duolog_remote_backup_timestamp_seconds"]), 0)

@@ -26,6 +26,7 @@ func TestDoctorReportsObjectStore(t *testing.T) {
 		healthy + foreign: "duolog config set --all-nodes remote.log.storage.replace=abc",
 		`duolog_erasure_pending_bytes{place="disk"} 100`:    "about 100 bytes of deleted records wait",
 		`duolog_erasure_overdue_seconds{place="shared"} 60`: "1m0s overdue",
+		foreign: "the identity of the cluster's store is abc",
 	} {
 		v := &nodeCheck{doctor: &doctor{}}
 		v.checkRemote(gauges(strings.NewReader(metrics)), metrics)
