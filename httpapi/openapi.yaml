@@ -1795,7 +1795,7 @@ components:
         readOnly: {$ref: "#/components/schemas/ReadOnly"}
     ReadOnly:
       type: string
-      enum: [mirror, system]
+      enum: [mirror, reversed, system]
       description: Why a topic rejects the writes of all clients. Absent for other topics
     Topic:
       type: object

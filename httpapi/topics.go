@@ -30,9 +30,12 @@ func isInternal(t *image.Topic) bool { return t.Internal || t.Name == image.Offs
 
 // readOnlyCause returns why a topic rejects the writes of all clients, or "".
 func readOnlyCause(img *image.Image, t *image.Topic) string {
+	_, reversed := img.Reversed(t.ID)
 	switch {
 	case img.IsReadOnlyMirror(t):
 		return "mirror"
+	case reversed != nil && reversed.State != image.Reversing:
+		return "reversed"
 	case produce.ClosedTopics[t.Name]:
 		return "system"
 	}

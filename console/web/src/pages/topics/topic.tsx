@@ -83,6 +83,7 @@ function Restriction({ readOnly, mirror }: Topic) {
   if (!readOnly) return null
   const explanations = {
     mirror: t('A mirror copies this topic from another cluster. It accepts no messages, purges or new partitions until it is promoted.'),
+    reversed: t('Clients are returning to the source of a mirror. The topic accepts no messages here.'),
     system: t('This is a system topic. Clients cannot produce to it.'),
   }
   return (
