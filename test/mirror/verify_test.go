@@ -142,7 +142,9 @@ func trio(t *testing.T, source *node) (nodes []*node) {
 	var voters []string
 	for i := range 3 {
 		n := &node{t: t, network: source.network, number: 2 + i, disk: vfs.NewFault(uint64(i))}
-		nodes, voters = append(nodes, n), append(voters, fmt.Sprint(i+1, "@", n.address("CONTROLLER")))
+		n.outgoing = &faultyNetwork{Network: source.network}
+		nodes = append(nodes, n)
+		voters = append(voters, fmt.Sprint(i+1, "@", n.address("CONTROLLER")))
 		t.Cleanup(n.stop)
 	}
 	var starting errgroup.Group
