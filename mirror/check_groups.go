@@ -3,9 +3,12 @@ package mirror
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
+	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/mirrorapi"
+	"github.com/duolog/duolog/service/route"
 )
 
 // checkGroups compares each group's offsets per partition, and reports the consumers that remain at the source.
@@ -43,6 +46,59 @@ func (*manager) checkGroups(_ context.Context, c *comparison) {
 				c.checkGroupOffsets(g, t, offsets)
 			}
 		}
+	}
+}
+
+// checkGroupConfigs compares the configs of the Kafka groups that consume a topic that is not promoted yet.
+func (g *manager) checkGroupConfigs(_ context.Context, c *comparison) {
+	if c.mirror.Source.Protocol != image.ByKafka {
+		return
+	}
+	img := g.Image() // the round may have created groups
+	for _, group := range c.groups {
+		var topics []string
+		for t := range group.byTopic() {
+			if !hasEnded(t.MirrorTopic) {
+				topics = append(topics, t.Name)
+			}
+		}
+		if len(topics) > 0 {
+			c.compareGroupConfigs(group, route.GroupConfigs(img, group.Name), topics)
+		}
+	}
+}
+
+// compareGroupConfigs compares the configs that are set on either side.
+func (c *comparison) compareGroupConfigs(g *groupCopy, own map[string]string, topics []string) {
+	// The configs of other groups only tune their timing, so a warning is enough.
+	if g.Share && g.ConfigsErr != nil {
+		c.add(mirrorapi.Finding{
+			Name: mirrorapi.FindingName("group-config", g.Name), Topics: topics,
+			Text: fmt.Sprintf("the configs of share group %q, such as its isolation level, cannot be compared: %v",
+				g.Name, g.ConfigsErr),
+		})
+	}
+	wanted := map[string]string{}
+	maps.Copy(wanted, g.Configs)
+	for name := range own {
+		if value, ok := g.Defaults[name]; ok {
+			wanted[name] = value
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(wanted)) {
+		there := wanted[name]
+		here, set := own[name]
+		if !set {
+			here = groupDefaults()[name]
+		}
+		if compareConfig(name, there, here) == equal {
+			continue
+		}
+		c.add(mirrorapi.Finding{
+			Name: mirrorapi.FindingName("group-config", g.Name, name), Topics: topics, Evidence: there + " " + here,
+			Text:    fmt.Sprintf("group %q has %s=%s at the source, and %s here", g.Name, name, there, here),
+			Command: commandLine("group alter", g.Name, "--config="+name+"="+there),
+		})
 	}
 }
 

@@ -24,6 +24,7 @@ var checks = []func(*manager, context.Context, *comparison){
 	(*manager).checkConfigs,
 	(*manager).checkRouting,
 	(*manager).checkGroups,
+	(*manager).checkGroupConfigs,
 	(*manager).checkAccess,
 	(*manager).checkRegistry,
 	(*manager).checkForeign,

@@ -6,6 +6,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -151,14 +152,52 @@ func readGroups(
 		return nil, err
 	}
 	slices.SortFunc(groups, func(a, b source.Group) int { return cmp.Compare(a.Name, b.Name) })
-	return slices.DeleteFunc(groups, func(g source.Group) bool {
+	groups = slices.DeleteFunc(groups, func(g source.Group) bool {
 		consumes := hasOffsets(g) || slices.ContainsFunc(g.Reads, func(name string) bool { return mirrored[name] })
 		if g.Warning != "" && (consumes || len(g.Offsets) == 0) {
 			f.warnf("group %q: %s", g.Name, g.Warning)
 		}
 		return !consumes && !g.Denied && (g.Configs == nil || !all)
-	}), nil
+	})
+	if m.Source.Protocol == image.ByKafka {
+		omitGroupConfigs(groups, f)
+	}
+	return groups, nil
 }
+
+// omitGroupConfigs removes the configs that duolog does not have, and warns about all configs that are not copied.
+func omitGroupConfigs(groups []source.Group, f *remarks) {
+	supported := groupDefaults()
+	var unknown []*source.Group
+	for i := range groups {
+		g := &groups[i]
+		if g.ConfigsErr != nil {
+			unknown = append(unknown, g)
+		}
+		for _, name := range slices.Sorted(maps.Keys(g.Configs)) {
+			if _, ok := supported[name]; !ok {
+				f.warnf("group %q: config %s=%s is not supported, and is not copied", g.Name, name, g.Configs[name])
+				delete(g.Configs, name)
+			}
+		}
+		if len(g.Configs) == 0 {
+			g.Configs = nil
+		}
+	}
+	if len(unknown) > 0 {
+		f.warnf("the configs of %d groups are not copied, such as %q: %v", len(unknown), unknown[0].Name,
+			unknown[0].ConfigsErr)
+	}
+}
+
+// groupDefaults returns the built-in defaults of all group configs. Callers must not change the map.
+var groupDefaults = sync.OnceValue(func() map[string]string {
+	defaults := map[string]string{}
+	for _, def := range controller.GroupConfigs() {
+		defaults[def.Name] = def.Default
+	}
+	return defaults
+})
 
 // copyGroups copies the offsets of all groups, and the configs of groups that do not exist here.
 func (g *manager) copyGroups(ctx context.Context, c *comparison) error {

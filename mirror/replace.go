@@ -49,6 +49,10 @@ func (s *Service) replace(ctx context.Context, m *image.Mirror, r *mirrorapi.Cre
 	if err != nil {
 		return nil, unreadable(m, err)
 	}
+	selection, err := selectionOf(trial, m)
+	if err != nil {
+		return nil, err
+	}
 	registry, err := s.planRegistry(ctx, trial, m, r.Registry, p)
 	if err != nil {
 		return nil, err
@@ -65,8 +69,30 @@ func (s *Service) replace(ctx context.Context, m *image.Mirror, r *mirrorapi.Cre
 	for i := range p.Topics {
 		p.Topics[i].Change = plan.changes[p.Topics[i].Name]
 	}
-	p.Warnings = clipped(append(plan.warnings, p.Warnings...))
+	p.Warnings = clipped(slices.Concat(plan.warnings, leftBehind(trial, selection, plan, p), p.Warnings))
 	return p, nil
+}
+
+// leftBehind warns about the selected topics that only the former primary has: those created just before a failover,
+// and those that the new primary has deleted. trial is the image after the replacement.
+func leftBehind(
+	trial *image.Image, selection *source.Selection, plan *replacement, p *mirrorapi.Preflight,
+) (warnings []string) {
+	if len(p.Errors) > 0 { // they name the topics that both clusters have
+		return nil
+	}
+	replaced := map[image.UUID]bool{}
+	for _, t := range plan.cmd.Topics {
+		replaced[t.ID] = true
+	}
+	for t := range trial.Topics() {
+		if !t.Internal && !replaced[t.ID] && selection.Selects(t.Name) {
+			warnings = append(warnings, fmt.Sprintf("topic %q exists only at the source, because this cluster never "+
+				"received it or has deleted it; it stays there, and is writable", t.Name))
+		}
+	}
+	slices.Sort(warnings)
+	return warnings
 }
 
 // applyReplacement freezes the topics before it decides which to delete, so that it deletes no later record.

@@ -110,15 +110,22 @@ func (s *Service) startReversal(
 	}
 	defer to.Close()
 	_, copying := img.Reversal(m.Name)
-	if copying && r.Self != nil {
+	swapOnly := r.Self != nil || r.Registry != nil
+	if copying && swapOnly {
 		return fault.New(fault.Illegal, "mirror %q already copies records back, so the roles cannot be swapped", m.Name)
 	}
-	topics := topicsIn(img, m.Name, image.Promoted)
-	if copying || r.Copy || len(topics) == 0 {
+	// Topics that are not promoted count too: a copy back that starts before a failover would prevent the swap.
+	var topics []string
+	for t := range img.MirrorTopics(m.Name) {
+		topics = append(topics, t.SourceName)
+	}
+	if copying || r.Copy || len(topics) == 0 && !swapOnly {
 		return s.reverse.Start(ctx, img, m, to, r, p)
 	}
-	probe := topics[max(slices.IndexFunc(topics, func(t *image.MirrorTopic) bool { return !t.Detached }), 0)]
-	primary, err := to.Tools(ctx, probe.SourceName, r.Self != nil)
+	primary, err := to.Tools(ctx, topics, r.Self != nil)
+	if errors.Is(err, source.ErrNotDuolog) && swapOnly {
+		return invalid("the source is not a duolog cluster; omit --schema-registry to copy records and schemas back")
+	}
 	if errors.Is(err, source.ErrNotDuolog) {
 		return s.reverse.Start(ctx, img, m, to, r, p)
 	}

@@ -155,6 +155,9 @@ func (s *Service) report(
 			r.Topics = append(r.Topics, topic)
 		}
 	}
+	if m.State == image.Promoted { // the last round may be older than a failover
+		r.Waiting = []string{}
+	}
 	if r.TopicStates[mirrorapi.Switching] > 0 {
 		r.Waiting = append(r.Waiting, "partitions are becoming writable")
 	}

@@ -240,13 +240,23 @@ func invalidCursor(cursor string) error {
 }
 
 func summarize(v *mirrorapi.Verification, img *image.Image, r *verifyResponse, topics []*image.MirrorTopic, all bool) {
+	var notes remarks
 	for _, t := range topics {
-		if _, exists := img.TopicByID(t.TopicID); exists && !t.Detached {
-			v.Topics++
-			v.Partitions += len(t.Partitions)
+		if _, exists := img.TopicByID(t.TopicID); !exists || t.Detached {
+			continue
 		}
+		if hasReturned(img, t) {
+			notes.warnf("topic %q has returned to the source, and is not compared", t.Name)
+			continue
+		}
+		if isReversed(img, t) {
+			notes.warnf("topic %q is compared only up to its promotion; for the copy back, see %s", t.Name,
+				commandLine("mirror status", t.Mirror))
+		}
+		v.Topics++
+		v.Partitions += len(t.Partitions)
 	}
-	v.Groups, v.Warnings = len(r.Seen.Groups), clipped(r.Seen.Warnings)
+	v.Groups, v.Warnings = len(r.Seen.Groups), clipped(slices.Concat(r.Seen.Warnings, notes.warnings))
 	findings := concerning(r.Seen.Findings, selector(topics, all))
 	v.Findings = append(v.Findings, findings[:min(len(findings), maxListed)]...)
 	if all {

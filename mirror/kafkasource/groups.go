@@ -22,6 +22,7 @@ const groupsPerRequest = 200
 func (s *Source) Groups(ctx context.Context) (all []source.Group, _ error) {
 	var names []string
 	warnings, lookups := map[string]string{}, map[string]string{}
+	typed := map[string]bool{} // a broker that reports no group types has no group configs either
 	for _, shard := range s.client.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
 		if shard.Err != nil {
 			return nil, fmt.Errorf("list groups: %w", shard.Err)
@@ -32,6 +33,7 @@ func (s *Source) Groups(ctx context.Context) (all []source.Group, _ error) {
 		}
 		for _, g := range listed.Groups {
 			kind := cmp.Or(strings.ToLower(g.GroupType), classicType)
+			typed[g.Group] = g.GroupType != ""
 			if !strings.EqualFold(g.GroupState, "Empty") && !strings.EqualFold(g.GroupState, "Dead") {
 				lookups[g.Group] = kind
 			}
@@ -73,13 +75,22 @@ func (s *Source) Groups(ctx context.Context) (all []source.Group, _ error) {
 			all = append(all, g)
 		}
 	}
+	var configurable []*source.Group
+	for i := range all {
+		if typed[all[i].Name] && !all[i].Denied {
+			configurable = append(configurable, &all[i])
+		}
+	}
+	if err := s.addGroupConfigs(ctx, configurable); err != nil {
+		return nil, err
+	}
 	return all, nil
 }
 
 // shareGroup returns the positions of a share group. Kafka moves a stored start offset only now and then, and reports
 // as the lag how many later records are not acknowledged (KIP-1226).
 func (s *Source) shareGroup(ctx context.Context, name string) (source.Group, error) {
-	g := source.Group{Name: name}
+	g := source.Group{Name: name, Share: true}
 	started, err := s.shareOffsets(ctx, name)
 	if errors.Is(err, kerr.GroupAuthorizationFailed) {
 		g.Denied = true

@@ -17,15 +17,26 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// Tools implements source.Destination. Only duolog has topic configs for RocketMQ.
-func (d *Destination) Tools(ctx context.Context, topic string, assume bool) (c *client.Client, err error) {
-	if !assume {
-		configs, err := d.configsOf(ctx, topic)
-		if err != nil {
-			return nil, err
+// isDuolog inspects the first of the topics that exists. Only duolog has topic configs for RocketMQ.
+func (d *Destination) isDuolog(ctx context.Context, topics []string) (found bool, err error) {
+	var configs map[string]string
+	for _, topic := range topics {
+		configs, err = d.configsOf(ctx, topic)
+		if !errors.Is(err, kerr.UnknownTopicOrPartition) {
+			break
 		}
-		for name := range configs {
-			assume = assume || strings.HasPrefix(name, "rocketmq.")
+	}
+	for name := range configs {
+		found = found || strings.HasPrefix(name, "rocketmq.")
+	}
+	return found, err
+}
+
+// Tools implements source.Destination.
+func (d *Destination) Tools(ctx context.Context, topics []string, assume bool) (c *client.Client, err error) {
+	if !assume {
+		if assume, err = d.isDuolog(ctx, topics); err != nil {
+			return nil, err
 		}
 	}
 	if !assume {

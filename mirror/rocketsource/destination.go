@@ -274,7 +274,7 @@ func (b *broker) createGroup(ctx context.Context, g *remoting.SubscriptionGroup)
 }
 
 // Tools implements source.Destination. Only duolog serves the requests about mirrors.
-func (d *Destination) Tools(ctx context.Context, _ string, assume bool) (*client.Client, error) {
+func (d *Destination) Tools(ctx context.Context, _ []string, assume bool) (*client.Client, error) {
 	brokers, err := d.brokers(ctx)
 	if err != nil {
 		return nil, err

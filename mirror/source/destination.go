@@ -30,7 +30,7 @@ type Destination interface {
 	Commit(ctx context.Context, g *GroupAt, offsets []Offset) error
 	// Tools returns a client for duolog's own requests. Unless assume is set, it returns ErrNotDuolog for another
 	// product, which it recognizes by a topic.
-	Tools(ctx context.Context, topic string, assume bool) (*client.Client, error)
+	Tools(ctx context.Context, topics []string, assume bool) (*client.Client, error)
 	Close()
 }
 

@@ -131,9 +131,13 @@ type Partition struct {
 type Group struct {
 	Name    string
 	Offsets []Offset
-	Configs map[string]string
-	Warning string
-	Denied  bool // the user may not describe the group
+	Share   bool              // it is a share group
+	Configs map[string]string // to copy; nil if there are none
+	// Defaults holds the values of a Kafka group's other configs. ConfigsErr says why its configs are unknown.
+	Defaults   map[string]string
+	ConfigsErr error
+	Warning    string
+	Denied     bool // the user may not describe the group
 	// Reads lists the topics that the group's members consume, possibly with duplicates. Lookup is private to the
 	// source, and tells Source.Members how to find them.
 	Reads  []string

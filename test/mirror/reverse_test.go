@@ -584,6 +584,37 @@ func TestSwapFailsBackAndKeepsDivergedRecords(t *testing.T) {
 	})
 }
 
+func TestSwapRequiresPromotionAndNamesTopicsLeftBehind(t *testing.T) {
+	eachProtocol(t, func(t *testing.T, primary, standby *node, protocol string) {
+		primary.api(`POST /topics {"name":"dropped","partitions":1}`)
+		primary.commit("billing", 0)
+		standby.mirror(primary, protocol)
+		standby.api("POST /mirrors/old/reverse {}", "409", "promote the whole mirror")
+		standby.api("POST /mirrors/old/pause")
+		settle()
+		primary.api(`POST /topics {"name":"late","partitions":1}`)
+		primary.api("DELETE /topics/dropped")
+		primary.produce("late", "a")
+		standby.status("[paused:orders]")
+		standby.api("POST /mirrors/old/failover")
+		standby.status(`!"waiting":["[paused`)
+		settle()
+		standby.api("POST /mirrors/old/reverse {}", applied, `"mode":"swap"`, `late\" exists only`,
+			`!orders\" exists only`, `!offsets\" exists only`)
+		primary.has("late", "0=a")
+	})
+}
+
+func TestVerifyDisclosesReversedTopics(t *testing.T) {
+	reversed(t, func(t *testing.T, _, target *node, _ string) {
+		target.api("GET /mirrors/old/verify?topic=orders", `"topics":1`, "only up to its promotion")
+		target.api(finish, applied)
+		settle()
+		target.status(finished)
+		target.api("GET /mirrors/old/verify?topic=orders", `"topics":0`, "is not compared")
+	})
+}
+
 func TestReverseWaitsForFeatureLevel(t *testing.T) {
 	pair(t, func(t *testing.T, source, target *node) {
 		target.level = 13
