@@ -128,7 +128,6 @@ func TestJoinWithOnlySubscriptionIsAccepted(t *testing.T) {
 	t.Parallel()
 	n := openGroupNode(t, setup{Groups: quickGroups()})
 	n.node.create("orders", 4)
-	n.loaded()
 	r := beat(t, n.dial(), consumerHeartbeat("a", 0, func(r *kmsg.ConsumerGroupHeartbeatRequest) {
 		r.RebalanceTimeoutMillis, r.Topics = -1, nil
 	}))
@@ -143,7 +142,6 @@ func TestConsumerGroupsAreDescribed(t *testing.T) {
 	t.Parallel()
 	n := openGroupNode(t, setup{Groups: quickGroups()})
 	n.node.create("orders", 2)
-	n.loaded()
 	c := n.dial()
 	if r := beat(t, c, consumerHeartbeat("a", 0, nil)); r.ErrorCode != none {
 		t.Fatalf("%+v", r)
@@ -237,7 +235,6 @@ func TestOffsetsOfConsumerGroups(t *testing.T) {
 func TestConsumerProtocolRejectedWithOlderNodes(t *testing.T) {
 	t.Parallel()
 	n := openGroupNode(t, setup{Groups: quickGroups()})
-	n.loaded()
 	cluster, _ := n.node.Image().Cluster()
 	old := *cluster
 	old.FeatureLevel = 3
@@ -260,7 +257,6 @@ func TestGroupTimeoutOverrides(t *testing.T) {
 	t.Parallel()
 	n := openGroupNode(t, setup{Groups: quickGroups()})
 	n.node.create("orders", 1)
-	n.loaded()
 	c := n.dial()
 	alter := func(name, value string) Code {
 		req := kmsg.NewPtrIncrementalAlterConfigsRequest()

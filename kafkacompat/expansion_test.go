@@ -130,7 +130,6 @@ func TestDescribeCostCoversOverrides(t *testing.T) {
 
 func TestLongGroupNameLimitsOffsets(t *testing.T) {
 	n := openGroupNode(t, setup{Groups: quickGroups()})
-	n.loaded()
 	n.node.create("orders", 1)
 	c, name := n.dial(), strings.Repeat("g", 1<<15-1)
 	for _, tc := range []struct {

@@ -61,6 +61,7 @@ func openGroupNode(t *testing.T, o setup) *groupNode {
 	}
 	n.serve()
 	t.Cleanup(n.stop)
+	n.loaded()
 	return n
 }
 

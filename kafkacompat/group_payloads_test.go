@@ -16,7 +16,6 @@ import (
 // TestOffsetMetadataRoundTrips: any metadata text is returned unchanged (I-31).
 func TestOffsetMetadataRoundTrips(t *testing.T) {
 	n := openGroupNode(t, setup{Groups: quickGroups()})
-	n.loaded()
 	orders := n.node.create("orders", 1)
 	c := n.dial()
 	for _, text := range []string{"", "so far", "grüße 消息 \x00", strings.Repeat("m", 4096)} {
@@ -60,7 +59,6 @@ func joinTwo(t *testing.T, n *groupNode, name string) (a, b net.Conn, first, sec
 // TestAssignmentsAreUntouched: the leader's assignment bytes are opaque to the broker (I-33).
 func TestAssignmentsAreUntouched(t *testing.T) {
 	n := openGroupNode(t, setup{Groups: quickGroups()})
-	n.loaded()
 	for name, given := range map[string][]byte{
 		"a word": []byte("yours"), "empty": {}, "cut short": {0, 0, 0, 0, 0, 9, 1},
 		"large": bytes.Repeat([]byte{0, 255}, 50_000),
@@ -88,7 +86,6 @@ func TestAssignmentsAreUntouched(t *testing.T) {
 // (I-36).
 func TestSubscriptionsAreNotValidated(t *testing.T) {
 	n := openGroupNode(t, setup{Groups: quickGroups()})
-	n.loaded()
 	c := n.dial()
 	for i, metadata := range [][]byte{
 		{0, 1, 0, 0, 0, 1, 0, 6, 'o', 'r', 'd', 'e', 'r', 's', 0xff, 0xff, 0xff, 0xff}, {}, nil, {0},

@@ -69,7 +69,6 @@ func syncRequest(j *kmsg.JoinGroupResponse, groupID string) *kmsg.SyncGroupReque
 // TestGroupRequestsInEveryVersion covers one member's life cycle in every version of every request.
 func TestGroupRequestsInEveryVersion(t *testing.T) {
 	n := openGroupNode(t, setup{Groups: quickGroups()})
-	n.loaded()
 	orders := n.node.create("orders", 2)
 	for level := int16(0); level <= 10; level++ {
 		t.Run(fmt.Sprint(level), func(t *testing.T) {
@@ -346,7 +345,6 @@ func listInVersion(t *testing.T, c net.Conn, version int16, name string) {
 // TestGroupErrors checks rejected requests in different versions.
 func TestGroupErrors(t *testing.T) {
 	n := openGroupNode(t, setup{Groups: quickGroups()})
-	n.loaded()
 	n.node.create("orders", 1)
 	c := n.dial()
 	for _, version := range []int16{0, 6, 7, 9} {
@@ -420,7 +418,6 @@ func TestGroupErrors(t *testing.T) {
 // TestOffsetDelete: each partition has its own result.
 func TestOffsetDelete(t *testing.T) {
 	n := openGroupNode(t, setup{Groups: quickGroups()})
-	n.loaded()
 	n.node.create("orders", 2)
 	c := n.dial()
 	commit := kmsg.NewPtrOffsetCommitRequest()
@@ -454,7 +451,6 @@ func TestOffsetDelete(t *testing.T) {
 func TestOldRetention(t *testing.T) {
 	now := time.UnixMilli(1_000_000)
 	n := openGroupNode(t, setup{Groups: quickGroups(), Now: func() time.Time { return now }})
-	n.loaded()
 	orders := n.node.create("orders", 1)
 	c := n.dial()
 	for version, want := range map[int16]int64{1: group.ByGroup, 2: 1_005_000, 4: 1_005_000, 5: group.ByGroup} {
@@ -502,7 +498,6 @@ func TestHungMember(t *testing.T) {
 // same member ids, the same generation, and the responses that they were waiting for.
 func TestRestartMidRebalance(t *testing.T) {
 	n := openGroupNode(t, setup{Groups: quickGroups()})
-	n.loaded()
 	leader, follower := n.dial(), n.dial()
 	a := mustJoin(t, leader, 9, joinRequest("g", ""))
 	roundTrip(t, leader, syncRequest(a, "g"), 5, kmsg.NewPtrSyncGroupResponse())

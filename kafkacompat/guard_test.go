@@ -348,7 +348,6 @@ func TestRegexMatchesOnlyAuthorizedTopics(t *testing.T) {
 	n := openGroupNode(t, setup{Groups: quickGroups(), Authorizer: a})
 	n.node.create("orders-eu", 1)
 	n.node.create("orders-us", 1)
-	n.loaded()
 	a.Configure(authorizer.Settings{On: true})
 	n.node.allow("ANONYMOUS Read Group billing")
 	c := n.dial()

@@ -110,7 +110,6 @@ func commitOffset(
 // across a node restart. A consumer that starts later sees the latest record per key.
 func TestMonitorsReadGroups(t *testing.T) {
 	n := openGroupNode(t, setup{Groups: quickGroups()})
-	n.loaded()
 	orders := n.node.create("orders", 2)
 	c := n.dial()
 	follower := watchGroups(t, n)
@@ -158,7 +157,6 @@ func TestMonitorsReadGroups(t *testing.T) {
 // TestEveryVersionReadsGroups: Fetch, ListOffsets and OffsetForLeaderEpoch agree on the topic's start and end offsets.
 func TestEveryVersionReadsGroups(t *testing.T) {
 	n := openGroupNode(t, setup{Groups: quickGroups()})
-	n.loaded()
 	orders := n.node.create("orders", 1)
 	n.front.ensureOffsetsTopic(t.Context())
 	topic, _ := n.node.Image().Topic(offsetsTopic)

@@ -23,7 +23,6 @@ func TestShareGroupHeartbeat(t *testing.T) {
 	t.Parallel()
 	n := openGroupNode(t, setup{Groups: quickGroups()})
 	n.node.create("orders", 4)
-	n.loaded()
 	c := n.dial()
 	for i, step := range []struct {
 		member string
