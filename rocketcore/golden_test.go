@@ -26,7 +26,9 @@ func TestGolden(t *testing.T) {
 	golden(t, "transactions-", transactionSteps, kinds)
 	golden(t, "leases-", leaseSteps, kinds)
 	golden(t, "tier-", tierSteps, kinds)
+	golden(t, "replace-", replaceSteps, kinds)
 	golden(t, "mirror-", mirrorSteps, kinds)
+	golden(t, "freeze-", freezeSteps, kinds)
 	golden(t, "move-", moveSteps, kinds)
 	golden(t, "repair-", repairSteps, kinds)
 	for kind := range uint8(128) {

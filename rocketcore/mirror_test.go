@@ -253,3 +253,18 @@ func mirrorSteps(*script) []goldenStep {
 		}},
 	}
 }
+
+// freezeSteps appends to a promoted queue while it is frozen, and after it has thawed.
+func freezeSteps(*script) []goldenStep {
+	q := testQueue(1, 0)
+	control := func(do state.MirrorAction) raftlog.Command {
+		return state.Propose(&state.ControlMirror{Do: do, Queue: q, Generation: 3})
+	}
+	write := state.Propose(&state.Append{Queue: q, Batch: batchOf(1, "a")})
+	return []goldenStep{
+		{1000, []raftlog.Command{control(state.BeginMirror), control(state.PromoteMirror)}},
+		{1001, []raftlog.Command{control(state.FreezeQueue), write}},
+		{1002, []raftlog.Command{control(state.ThawQueue), write}},
+		{1003, []raftlog.Command{control(state.FreezeQueue)}},
+	}
+}

@@ -71,3 +71,29 @@ func tierSteps(*script) []goldenStep {
 		}},
 	}
 }
+
+// replaceSteps marks an uploaded range as damaged, and then replaces it by a copy in another object.
+func replaceSteps(*script) []goldenStep {
+	q := testQueue(1, 0)
+	_, placed := goldenObject()
+	original := placed[0].Range
+	damaged, copied := original, original
+	damaged.Damaged = true
+	copied.Object = "data/h/0/00000001-02"
+	record := func(term uint64, r tiered.Range) *state.RecordObject {
+		return &state.RecordObject{Term: term, Ranges: []state.UploadedRange{
+			{QueueID: 1, Placed: tiered.Placed{Queue: q, Range: r}},
+		}}
+	}
+	replace := func(term uint64, object string, r tiered.Range) raftlog.Command {
+		return state.Propose(&state.ReplaceRanges{RecordObject: *record(term, r), Object: object})
+	}
+	return []goldenStep{
+		{1000, []raftlog.Command{state.Propose(&state.OpenQueues{Queues: []message.Queue{q}})}},
+		{1001, []raftlog.Command{state.Propose(&state.Append{Queue: q, Batch: batchOf(1, "a", "b")})}},
+		{1002, []raftlog.Command{state.Propose(record(1, original))}},
+		{1003, []raftlog.Command{replace(99, original.Object, copied), replace(1, "other", copied)}},
+		{1004, []raftlog.Command{replace(1, original.Object, damaged)}},
+		{1005, []raftlog.Command{replace(1, original.Object, copied)}},
+	}
+}
