@@ -49,6 +49,7 @@ func eachRoute(do func(r endpoint, request string)) {
 		"GET /mqtt/session": "?client=c", "DELETE /mqtt/session": "?client=c",
 		"DELETE /mqtt/subscription": "?client=c&filter=a", "DELETE /mqtt/retained": "?name=a",
 		"POST /mirrors":             ` {"name":"old","source":{"protocol":"kafka","addresses":[]}}`,
+		"GET /schemas/template":     "?subject=orders-value",
 		"PATCH /mirrors/old":        ` {"bytesPerSecond":1}`,
 		"POST /mirrors/old/reverse": ` {"dryRun":true}`,
 	}

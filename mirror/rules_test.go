@@ -129,7 +129,7 @@ func TestOffsetFindings(t *testing.T) {
 		change(topic)
 		c := &comparison{
 			mirror:  &image.Mirror{Name: "old", Source: image.MirrorSource{Protocol: image.ByKafka}},
-			catalog: &source.Catalog{}, topics: []*comparedTopic{topic},
+			catalog: &source.Catalog{}, topics: []*comparedTopic{topic}, img: new(image.Image),
 		}
 		new(manager).checkOffsets(t.Context(), c)
 		var got []string

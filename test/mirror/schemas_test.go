@@ -145,3 +145,19 @@ func TestSecuredRegistry(t *testing.T) {
 		}
 	})
 }
+
+func TestReverseCopiesNewSchemas(t *testing.T) {
+	withSchemas(t, func(source, target *node) {
+		target.api(source.request("kafka", ","+source.withRegistry()), `"created":true`)
+		target.api("POST /mirrors/old/promote")
+		settle()
+		source.api(`PUT /registry/mode {"mode":"READONLY"}`)
+		target.register("orders-value", "long", `"id":1000002`)
+		target.api(copyBack, applied)
+		settle()
+		target.register("new", "string", `"id":1000003`)
+		settle()
+		source.api("GET /registry/subjects/orders-value/versions/2", `"id":1000002`)
+		source.api("GET /registry/schemas/ids/1000003", "200", "string")
+	})
+}
