@@ -1,6 +1,9 @@
 package sql92
 
-import "bytes"
+import (
+	"bytes"
+	"math"
+)
 
 // Properties gives access to a message's properties.
 type Properties interface {
@@ -52,6 +55,10 @@ type negation struct{ of node }
 func (n *negation) evaluate(p Properties) value {
 	v := n.of.evaluate(p)
 	switch {
+	case v.whole == math.MinInt64: // the bits of both 2^63 and -2^63
+		v.unsigned = !v.unsigned
+	case v.unsigned:
+		return value{kind: double, decimal: -v.float()}
 	case v.isNumber():
 		v.whole, v.decimal = -v.whole, -v.decimal
 	case v.kind != failed:

@@ -12,6 +12,7 @@ import (
 //   - Only a nil value is absent, so a field can equal the empty string.
 //   - A field is compared with a number by its value, whatever the number's type: 5.5 is greater than 5. If the
 //     field is not a number, the comparison is unknown.
+//   - Integers can be as large as an unsigned 64-bit field.
 //   - A field that is true is a true condition.
 func ParseFields(text string, roots ...string) (*Expression, error) {
 	return parse(&parser{text: text, roots: roots})
@@ -36,6 +37,9 @@ func (p *parser) property(t token) *property {
 func (v value) asNumber() value {
 	if whole, err := strconv.ParseInt(string(v.text), 10, 64); err == nil {
 		return value{kind: long, whole: whole}
+	}
+	if whole, err := strconv.ParseUint(string(v.text), 10, 64); err == nil {
+		return value{kind: long, unsigned: true, whole: int64(whole)}
 	}
 	if decimal, ok := parseDouble(string(v.text)); ok {
 		return value{kind: double, decimal: decimal}

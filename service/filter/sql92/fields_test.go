@@ -46,3 +46,27 @@ func TestFieldVerdicts(t *testing.T) {
 		t.Errorf("a field without a root gave %v", err)
 	}
 }
+
+func TestFieldsCompareAll64BitIntegers(t *testing.T) {
+	data := fields{
+		"value.min": "-9223372036854775808", "value.half": "9223372036854775808", "value.max": "18446744073709551615",
+	}
+	for text, want := range map[string]bool{
+		"value.min = -9223372036854775808":  true,
+		"value.min = 9223372036854775808":   false,
+		"value.min < -9223372036854775807":  true,
+		"value.min > -18446744073709551615": true,
+		"value.min < value.half":            true,
+		"value.half > 9223372036854775807":  true,
+		"value.half = 9223372036854775809":  false,
+		"value.max = 18446744073709551615":  true,
+		"value.max > 18446744073709551614":  true,
+		"value.max = -1":                    false,
+		"value.max > 1.5":                   true,
+	} {
+		e, err := ParseFields(text, "value")
+		if err != nil || e.Matches(data) != want {
+			t.Errorf("%s: error %v, want %v", text, err, want)
+		}
+	}
+}

@@ -317,15 +317,19 @@ func (p *parser) unary() operand {
 // integer returns a 32-bit constant if the value fits, and otherwise a 64-bit one. A property compared with it must fit
 // the same type.
 func (p *parser) integer() node {
-	n, err := strconv.ParseInt(strings.TrimRight(p.token.text, "lL"), 10, 64)
-	if err != nil {
-		p.fail(p.token.at, "the largest integer is %d", math.MaxInt64)
+	largest := uint64(math.MaxInt64)
+	if p.roots != nil {
+		largest = math.MaxUint64
+	}
+	n, err := strconv.ParseUint(strings.TrimRight(p.token.text, "lL"), 10, 64)
+	if err != nil || n > largest {
+		p.fail(p.token.at, "the largest integer is %d", largest)
 	}
 	p.advance()
 	if n > math.MaxInt32 {
-		return &constant{value{kind: long, whole: n}}
+		return &constant{value{kind: long, unsigned: n > math.MaxInt64, whole: int64(n)}}
 	}
-	return &constant{value{kind: integer, whole: n}}
+	return &constant{value{kind: integer, whole: int64(n)}}
 }
 
 func (p *parser) decimal() node {

@@ -24,11 +24,12 @@ const (
 
 // value is the result of evaluating a subexpression for one message.
 type value struct {
-	kind    kind
-	field   bool  // the text of a field; see ParseFields
-	whole   int64 // of an integer or a long; 1 for true
-	decimal float64
-	text    []byte
+	kind     kind
+	field    bool  // the text of a field; see ParseFields
+	unsigned bool  // whole is a uint64 above math.MaxInt64, which only ParseFields allows
+	whole    int64 // of an integer or a long; 1 for true
+	decimal  float64
+	text     []byte
 }
 
 func truth(is bool) value {
@@ -71,6 +72,10 @@ func compare(l, r value) (order int, ok bool) {
 		return -1, true
 	case l.kind == double || r.kind == double:
 		return compareDoubles(l.float(), r.float()), true
+	case l.unsigned && !r.unsigned:
+		return 1, true
+	case r.unsigned && !l.unsigned:
+		return -1, true
 	}
 	return cmp.Compare(l.whole, r.whole), true
 }
@@ -79,6 +84,9 @@ func compare(l, r value) (order int, ok bool) {
 func (v *value) float() float64 {
 	if v.kind == double {
 		return v.decimal
+	}
+	if v.unsigned {
+		return float64(uint64(v.whole))
 	}
 	return float64(v.whole)
 }
