@@ -94,6 +94,9 @@ func (rc *registryConn) admit(r *http.Request) (principal string, status int, er
 // hasEmptyCredentials reports whether a request has Basic credentials without a name and a password. Some clients send
 // them when they are configured with none, so they count as none.
 func hasEmptyCredentials(r *http.Request) bool {
+	if strings.EqualFold(strings.TrimSpace(r.Header.Get("Authorization")), "Basic") { // not even a colon
+		return true
+	}
 	user, password, ok := r.BasicAuth()
 	return ok && user == "" && password == ""
 }

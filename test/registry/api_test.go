@@ -243,5 +243,8 @@ func TestAdmission(t *testing.T) {
 			func(r *http.Request) { r.Header.Set("Sec-Fetch-Site", "cross-site") })
 		play(t, address, []step{{"GET /subjects", "^401"}}, func(r *http.Request) { r.SetBasicAuth("alice", "wrong") })
 		play(t, address, []step{{"GET /subjects", "^200"}}, func(r *http.Request) { r.SetBasicAuth("", "") })
+		play(t, address, []step{{"GET /subjects", "^200"}}, func(r *http.Request) {
+			r.Header.Set("Authorization", "Basic ")
+		})
 	}
 }
