@@ -110,7 +110,13 @@ func (r *Registry) Template(ctx context.Context, ref *SchemaRef) (Template, erro
 
 // Encoder converts the keys and values of records from JSON to Confluent's wire format. It is not safe for concurrent
 // use. Its zero value changes nothing.
-type Encoder struct{ key, value *schema.Encoder }
+type Encoder struct{ key, value *partEncoder }
+
+// partEncoder encodes keys or values.
+type partEncoder struct {
+	*schema.Encoder
+	messages []string // of a Protobuf schema whose first message is used by default; otherwise nil
+}
 
 // Encoder returns an encoder for the schemas of keys and of values, each of which can be nil.
 func (r *Registry) Encoder(ctx context.Context, key, value *SchemaRef) (e Encoder, err error) {
@@ -123,7 +129,7 @@ func (r *Registry) Encoder(ctx context.Context, key, value *SchemaRef) (e Encode
 	return e, nil
 }
 
-func (r *Registry) partEncoder(ctx context.Context, ref *SchemaRef) (*schema.Encoder, error) {
+func (r *Registry) partEncoder(ctx context.Context, ref *SchemaRef) (*partEncoder, error) {
 	if ref == nil {
 		return nil, nil
 	}
@@ -135,7 +141,20 @@ func (r *Registry) partEncoder(ctx context.Context, ref *SchemaRef) (*schema.Enc
 	if err != nil {
 		return nil, &messageError{ErrUsage, err.Error()}
 	}
-	return e, nil
+	part := &partEncoder{Encoder: e}
+	if ref.Message == "" {
+		part.messages = s.Messages()
+	}
+	return part, nil
+}
+
+// checkMessage prevents the default message from replacing another one of its schema whose fields happen to fit.
+func (e *partEncoder) checkMessage(p *DecodedPart) error {
+	if e == nil || p == nil || slices.Index(e.messages, p.Message) <= 0 {
+		return nil
+	}
+	return fmt.Errorf("the message type is %[1]s, but the schema's default is %[2]s; add #%[1]s to the subject, or "+
+		"#%[2]s to convert it", p.Message, e.messages[0])
 }
 
 // Encode replaces the JSON of a record's key and value. Null stays null, so that tombstones can be written.
@@ -175,6 +194,9 @@ func (e Encoder) UseDecoded(r *message.Record, object *strictjson.Value) error {
 		return object.Errorf(`"decoded" must be as duolog consume writes it`)
 	}
 	key, value := exported.Decoded.Parts()
+	if err := cmp.Or(e.value.checkMessage(value), e.key.checkMessage(key)); err != nil {
+		return object.Errorf("%v", err)
+	}
 	if e.key != nil {
 		r.Key = key.Or(r.Key)
 	}

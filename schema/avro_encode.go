@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"math"
 	"math/big"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // avroEncoder converts a JSON document to binary data.
@@ -37,7 +39,7 @@ func inField(name string, err error) error {
 }
 
 func encodeAvro(to []byte, t *avroType, text []byte) ([]byte, error) {
-	document, err := parseDocument(string(text))
+	document, err := parseData(text)
 	if err != nil {
 		return nil, err
 	}
@@ -74,6 +76,11 @@ func (e *avroEncoder) text(s string) {
 func (e *avroEncoder) value(t *avroType, value any, depth int) error {
 	if e.steps--; e.steps < 0 || depth > maxDepth { // a default can refer to itself
 		return errTooComplex
+	}
+	if !e.inDefault {
+		if err := checkLogicalType(t, value); err != nil {
+			return err
+		}
 	}
 	switch t.kind {
 	case "union":
@@ -125,6 +132,35 @@ func (e *avroEncoder) value(t *avroType, value any, depth int) error {
 		}
 	}
 	return mismatch(t.String(), value)
+}
+
+var uuidText = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
+
+// checkLogicalType rejects a value that fits the underlying type, but that deserializers fail to convert.
+func checkLogicalType(t *avroType, value any) error {
+	if t.source == nil {
+		return nil
+	}
+	switch logical, _ := t.source.text("logicalType"); {
+	case logical == "uuid" && t.kind == "string":
+		if text, _ := value.(string); !uuidText.MatchString(text) {
+			return mismatch("a UUID such as "+zeroUUID, value)
+		}
+	case logical == "time-millis" && t.kind == "int":
+		return checkTimeOfDay(value, "milliseconds", time.Millisecond)
+	case logical == "time-micros" && t.kind == "long":
+		return checkTimeOfDay(value, "microseconds", time.Microsecond)
+	}
+	return nil
+}
+
+func checkTimeOfDay(value any, unitName string, unit time.Duration) error {
+	text, _ := value.(json.Number)
+	last := int64(24*time.Hour/unit) - 1
+	if n, err := text.Int64(); err != nil || n < 0 || n > last {
+		return mismatch(fmt.Sprintf("0 to %d %s after midnight", last, unitName), value)
+	}
+	return nil
 }
 
 func (e *avroEncoder) block(n int, item func(int) error) error {

@@ -83,10 +83,16 @@ func endOfString(text string, start int) int {
 	return i
 }
 
-func parseDocument(text string) (any, error) {
+// parseDocument keeps the last of the members that have the same name, as Confluent's parsers of schemas do.
+func parseDocument(text string) (any, error) { return parseJSON(text, false) }
+
+// parseData parses a value to encode. It rejects duplicate members, because one of them would be lost.
+func parseData(text []byte) (any, error) { return parseJSON(string(text), true) }
+
+func parseJSON(text string, unique bool) (any, error) {
 	d := json.NewDecoder(strings.NewReader(text))
 	d.UseNumber()
-	value, err := parseValue(d, 0)
+	value, err := parseValue(d, 0, unique)
 	if err == nil {
 		if _, end := d.Token(); end != io.EOF {
 			err = errors.New("text follows the value")
@@ -101,7 +107,7 @@ func parseDocument(text string) (any, error) {
 	return value, nil
 }
 
-func parseValue(d *json.Decoder, depth int) (any, error) {
+func parseValue(d *json.Decoder, depth int, unique bool) (any, error) {
 	if depth > maxDepth {
 		return nil, fmt.Errorf("nested more than %d levels deep", maxDepth)
 	}
@@ -123,11 +129,14 @@ func parseValue(d *json.Decoder, depth int) (any, error) {
 				return nil, err
 			}
 		}
-		value, err := parseValue(d, depth+1)
+		value, err := parseValue(d, depth+1, unique)
 		if err != nil {
 			return nil, err
 		}
 		if name, ok := key.(string); ok {
+			if _, exists := members.values[name]; exists && unique {
+				return nil, fmt.Errorf("duplicate field %q", shorten(name))
+			}
 			members.set(name, value)
 		} else {
 			elements = append(elements, value)

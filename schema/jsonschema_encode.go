@@ -39,7 +39,7 @@ func (s *Schema) jsonEncoder() (func(to, text []byte) ([]byte, error), error) {
 				panic(p)
 			}
 		}()
-		if _, err := parseDocument(string(text)); err != nil {
+		if _, err := parseData(text); err != nil {
 			return nil, err
 		}
 		value, _ := jsonschema.UnmarshalJSON(bytes.NewReader(text)) // parsed above

@@ -58,6 +58,17 @@ func (s *Schema) Template(message string) (Template, error) {
 	return out, nil
 }
 
+// Messages returns the full names of the messages of a Protobuf schema. The first is the default of NewEncoder.
+func (s *Schema) Messages() (names []string) {
+	if s.kind != Protobuf {
+		return nil
+	}
+	for _, m := range allMessages(messagesOf(s.protobuf)) {
+		names = append(names, string(m.FullName()))
+	}
+	return names
+}
+
 // allMessages lists messages and, after them, those nested in them, without the entries of maps.
 func allMessages(top pb.MessageDescriptors) (all []pb.MessageDescriptor) {
 	for pending := []pb.MessageDescriptors{top}; len(pending) > 0; pending = pending[1:] {
