@@ -132,6 +132,10 @@ func (d *dial) explainACL() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				is, err := c.Explain(ctx, args[0], args[1], args[2], from)
+				if admin.Kind(err) == admin.ErrForbidden { // the usual hint would suggest this command again
+					return &rewordedError{"reading the ACLs requires describe and describe-configs on the cluster; " +
+						"ask an administrator to run this command with their login", err}
+				}
 				if err != nil {
 					return err
 				}

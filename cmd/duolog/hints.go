@@ -92,7 +92,7 @@ func errorWithConnection(cmd *cobra.Command, err error) error {
 
 // denial matches the authorization error of a node. Its hint has no arguments, because nodes recognize it by its text.
 var denial = regexp.MustCompile(
-	`(?:(User:\S+) is not authorized to (\w+) (\w+) ("(?:[^"\\]|\\.)*"))? \(duolog acl explain says why\)`)
+	`(?:(User:[^"\n]+?) is not authorized to (\w+) (\w+) ("(?:[^"\\]|\\.)*"))? \(duolog acl explain says why\)`)
 
 // completeDenial adds the arguments to the hint of an authorization error.
 func completeDenial(message string) string {

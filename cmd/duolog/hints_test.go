@@ -126,6 +126,17 @@ func TestDenialHintRuns(t *testing.T) {
 	follow(t, "duolog get orders --offset 0 "+
 		shell.Join("-b", n.addresses["SASL_PLAINTEXT"], "--login", "o'brien", "--login-password-file", password),
 		`run (duolog acl explain .*)\)`, "may not describe topic:orders")
+
+	v.ok("user", "add", "billing", "--password-file", password)
+	cliRunner{t, n.addresses["SASL_PLAINTEXT"]}.fails(1, "ask an administrator", "acl", "explain", "billing", "read",
+		"topic:orders", "--login", "billing", "--login-password-file", password)
+}
+
+func TestDenialHintQuotesPrincipal(t *testing.T) {
+	got := completeDenial(`User:CN=Order Service is not authorized to Write Topic "a" (duolog acl explain says why)`)
+	if want := "duolog acl explain 'User:CN=Order Service' write topic:a)"; !strings.HasSuffix(got, want) {
+		t.Errorf("got %s, want the suffix %s", got, want)
+	}
 }
 
 func TestPortHintStartsAllProtocols(t *testing.T) {

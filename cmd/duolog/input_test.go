@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/binary"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -40,7 +41,7 @@ func savedForms(clean string) map[string]string {
 // produced returns the messages that duolog produce makes of an input.
 func produced(p produceFlags, stdin string) (string, error) {
 	var all []string
-	err := p.source(strings.NewReader(stdin), nil).read(func(*admin.Input) error { return nil },
+	err := p.source(strings.NewReader(stdin), io.Discard, nil).read(func(*admin.Input) error { return nil },
 		func(in *admin.Input) error {
 			shown := fmt.Sprintf("%s=%s", orNull(in.Key), orNull(in.Value))
 			for _, h := range in.Headers {

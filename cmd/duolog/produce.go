@@ -180,7 +180,7 @@ func (p *produceFlags) run(cmd *cobra.Command, topic string, messages []string) 
 	defer abandon()
 	defer context.AfterFunc(cmd.Context(), func() { time.AfterFunc(interruptGrace, abandon) })()
 
-	source := p.source(cmd.InOrStdin(), messages)
+	source := p.source(cmd.InOrStdin(), cmd.ErrOrStderr(), messages)
 	stdin, _ := cmd.InOrStdin().(writer)
 	bulk := source.stream && !isTerminal(stdin)
 	o := admin.WriterOptions{Partitioner: p.partitioner, Partition: p.queue, Broker: p.broker, Codec: p.codec}

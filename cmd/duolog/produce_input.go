@@ -50,7 +50,7 @@ func (s *messageSource) read(encode, add func(*admin.Input) error) error {
 	}
 }
 
-func (p *produceFlags) source(stdin io.Reader, messages []string) *messageSource {
+func (p *produceFlags) source(stdin io.Reader, stderr io.Writer, messages []string) *messageSource {
 	each := func(unit string, list []string, convert func(string) (*admin.Input, error)) *messageSource {
 		return &messageSource{unit: unit, next: func() (*admin.Input, error) {
 			if len(list) == 0 {
@@ -63,7 +63,7 @@ func (p *produceFlags) source(stdin io.Reader, messages []string) *messageSource
 	}
 	switch {
 	case p.input == "json":
-		return &messageSource{unit: "message", stream: true, next: p.jsonMessages(stdin)}
+		return &messageSource{unit: "message", stream: true, next: p.jsonMessages(stdin, stderr)}
 	case len(p.files) > 0:
 		return each("file", p.files, func(name string) (*admin.Input, error) {
 			file, err := readInput(stdin, name, maxInputBytes)
@@ -173,7 +173,8 @@ func (s *lineSplitter) split(data []byte, atEOF bool) (advance int, line []byte,
 }
 
 // jsonMessages reads a sequence of JSON objects, such as JSON Lines, or one array of them.
-func (p *produceFlags) jsonMessages(stdin io.Reader) func() (*admin.Input, error) {
+func (p *produceFlags) jsonMessages(stdin io.Reader, stderr io.Writer) func() (*admin.Input, error) {
+	warned := p.quiet
 	objects := strictjson.NewStream(stdin, maxJSONBytes)
 	return func() (*admin.Input, error) {
 		object, err := objects.Next()
@@ -189,6 +190,9 @@ func (p *produceFlags) jsonMessages(stdin io.Reader) func() (*admin.Input, error
 		}
 		if err != nil {
 			return nil, fmt.Errorf("standard input, %w", err)
+		}
+		if !warned {
+			warned = p.warnOfIgnoredDecoded(stderr, &object)
 		}
 		in.Headers = append(in.Headers, p.common...)
 		if p.repartition {

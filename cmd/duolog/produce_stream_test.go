@@ -79,7 +79,7 @@ func TestProduceInput(t *testing.T) {
 	} {
 		for _, split := range []func(io.Reader) io.Reader{iotest.DataErrReader, iotest.OneByteReader} {
 			var got []string
-			source := tt.flags.source(split(strings.NewReader(tt.input)), nil)
+			source := tt.flags.source(split(strings.NewReader(tt.input)), io.Discard, nil)
 			err := source.read(tt.flags.encode, func(in *admin.Input) error {
 				shown := fmt.Sprintf("%q", in.Value)
 				if in.Value == nil {

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -155,7 +156,7 @@ command with --permanent to remove them; records that carry those ids can then n
 					versions[0], err = r.DeleteVersion(ctx, args[0], version, permanent)
 				}
 				if err != nil {
-					return admin.RegistryError(err)
+					return deletionError(err)
 				}
 				return d.printf(cmd.OutOrStdout(), map[string]any{"subject": args[0], "versions": versions},
 					"deleted %s of %s: %v", text.Count(len(versions), "version"), text.Escape(args[0]), versions)
@@ -164,6 +165,26 @@ command with --permanent to remove them; records that carry those ids can then n
 	}
 	cmd.Flags().BoolVar(&permanent, "permanent", false, "remove versions that are already deleted")
 	return cmd
+}
+
+// deletionError names the command's flag where the registry would name its parameter.
+func deletionError(err error) error {
+	cause := admin.RegistryError(err)
+	switch registryCode(err) {
+	case sr.ErrSubjectSoftDeleted.Code, sr.ErrSchemaVersionSoftDeleted.Code:
+		return &rewordedError{"already deleted; add --permanent to remove it", cause}
+	case sr.ErrSubjectNotSoftDeleted.Code, sr.ErrSchemaVersionNotSoftDeleted.Code:
+		return &rewordedError{"not deleted yet; run the command without --permanent first", cause}
+	}
+	return cause
+}
+
+// registryCode returns the code of a registry's error response, or 0 for another error.
+func registryCode(err error) int {
+	if e, ok := errors.AsType[*sr.ResponseError](err); ok {
+		return e.ErrorCode
+	}
+	return 0
 }
 
 func (d *dial) configureSchemas() *cobra.Command {

@@ -3,13 +3,16 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"math"
 	"regexp"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/internal/strictjson"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
@@ -87,6 +90,23 @@ func (p *produceFlags) encode(in *admin.Input) error {
 		in.Kafka = true // a RocketMQ message has no binary key
 	}
 	return p.encoder.Encode(&in.Record)
+}
+
+// warnOfIgnoredDecoded reports whether it has warned that an edit of a message's field "decoded" would have no effect.
+func (p *produceFlags) warnOfIgnoredDecoded(stderr io.Writer, object *strictjson.Value) (warned bool) {
+	for _, field := range object.Items {
+		if !strings.EqualFold(field.Name, "decoded") {
+			continue
+		}
+		for _, part := range field.Items {
+			if part.Name == "key" && p.keySchema == "" || part.Name == "value" && p.valueSchema == "" {
+				fmt.Fprintf(stderr, "duolog: each %[1]s is copied as it was stored; to send edits of decoded.%[1]s, "+
+					"add --%[1]s-schema SUBJECT\n", part.Name)
+				warned = true
+			}
+		}
+	}
+	return warned
 }
 
 // fieldSelection is the filter of --where and --search, and counts the messages that it cannot evaluate.

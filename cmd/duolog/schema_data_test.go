@@ -18,13 +18,20 @@ func TestProduceAndConsumeWithSchemas(t *testing.T) {
 		must.OK(t, os.WriteFile(file, []byte(text), 0o600))
 		v.ok(append([]string{"schema", "register", subject, file}, flags...)...)
 	}
+	run := func(input string, args ...string) (string, error) {
+		var stderr bytes.Buffer
+		root := newRoot()
+		root.SetArgs(append(args, "--bootstrap", v.bootstrap))
+		root.SetIn(strings.NewReader(input))
+		root.SetOut(&bytes.Buffer{})
+		root.SetErr(&stderr)
+		err := root.ExecuteContext(t.Context())
+		return stderr.String(), err
+	}
 	pipe := func(input string, args ...string) {
 		t.Helper()
-		root := newRoot()
-		root.SetArgs(append(args, "-q", "--bootstrap", v.bootstrap))
-		root.SetIn(strings.NewReader(input))
-		root.SetErr(&bytes.Buffer{})
-		must.OK(t, root.ExecuteContext(t.Context()))
+		_, err := run(input, append(args, "-q")...)
+		must.OK(t, err)
 	}
 	expect := func(want string, args ...string) {
 		t.Helper()
@@ -60,6 +67,14 @@ func TestProduceAndConsumeWithSchemas(t *testing.T) {
 
 	expect("{\n  \"total\": {\n    \"cents\": 0", "schema", "template", "orders-value#Order")
 	edited := strings.Replace(v.ok("consume", "orders", "-n", "1", "-e", "-o", "json"), `"cents":5`, `"cents":900`, 1)
+	notice, err := run(edited+edited, "produce", "copy", "--input", "json")
+	if err != nil || strings.Count(notice, "add --value-schema") != 1 {
+		t.Errorf("an edit without a schema printed %q, error %v", notice, err)
+	}
+	_, err = run(edited, "produce", "orders", "--input", "json", "--value-schema", "orders-value")
+	if err == nil || !strings.Contains(err.Error(), "add #Order") {
+		t.Errorf("an edit without its message type gave %v", err)
+	}
 	pipe(edited+edited, "produce", "orders", "--input", "json", "--value-schema", "orders-value#Order")
 	for _, test := range []struct{ want, flags string }{
 		{"2 3 ", "--where value.total.cents>100"},

@@ -65,7 +65,27 @@ func (f *schemaFile) read(cmd *cobra.Command, name string) (s sr.Schema, err err
 	if err == nil && s.Type != sr.TypeProtobuf { // protoc accepts any bytes in comments
 		err = in.checkEncoding(s.Schema)
 	}
+	if err == nil && isRegistryObject(s.Schema) {
+		err = fmt.Errorf(`%s is a request or response of a registry, not a schema; use the text of its field "schema"`,
+			in.name)
+	}
 	return s, err
+}
+
+// isRegistryObject reports whether a text wraps a schema as the registry's API does. As a JSON schema, it would have
+// only unknown keywords and so accept every document.
+func isRegistryObject(content string) bool {
+	var fields map[string]any
+	if json.Unmarshal([]byte(content), &fields) != nil {
+		return false
+	}
+	_, hasSchema := fields["schema"].(string)
+	for _, name := range []string{
+		"schema", "schemaType", "references", "metadata", "ruleSet", "subject", "version", "id", "guid", "ts", "deleted",
+	} {
+		delete(fields, name)
+	}
+	return hasSchema && len(fields) == 0
 }
 
 func (f *schemaFile) params(ctx context.Context, params ...sr.Param) context.Context {

@@ -52,6 +52,10 @@ func TestSchemaCommands(t *testing.T) {
 	v.fails(1, "BACKWARD_TRANSITIVE", "schema", "config", "--compatibility", "sideways")
 	v.fails(1, "referenced", "schema", "delete", "unit")
 	expect(v, "deleted 1 version of orders-value: [1]", "delete", "orders-value", "1")
+	v.fails(1, "add --permanent", "schema", "delete", "orders-value", "1")
+	v.fails(1, "without --permanent first", "schema", "delete", "orders-value", "--permanent")
+	response := tempFile(t, `{"subject":"a","version":1,"id":1,"schemaType":"JSON","schema":"{}"}`)
+	v.fails(1, "not a schema", "schema", "register", "a", response, "--type", "json")
 
 	target := cliRunner{t, startNode(t, "--data-dir", t.TempDir(), "--listeners", listeners).addresses["PLAINTEXT"]}
 	url := "http://" + source.addresses["REGISTRY"]
