@@ -16,14 +16,14 @@ import (
 )
 
 // eachRemote visits the evicted batches of a range that end after the queue's start, in the blocks that want accepts,
-// until visit returns false.
+// until visit returns false. queue is the queue's name in errors.
 func (s *Store) eachRemote(
-	ctx context.Context, v *view, r *tiered.Range, want func(i int, k *tiered.Block) bool,
+	ctx context.Context, queue string, v *view, r *tiered.Range, want func(i int, k *tiered.Block) bool,
 	visit func(*tiered.Batch) bool,
 ) error {
 	cache, err := s.remoteCache()
 	if err != nil {
-		return s.fromRemote(ctx, queueID(v.key), r, err)
+		return s.fromRemote(ctx, queue, r, err)
 	}
 	blocks, err := cache.Table(ctx, r, nil)
 	for i := blockAt(blocks, v.start); i < len(blocks) && err == nil; i++ {
@@ -41,7 +41,7 @@ func (s *Store) eachRemote(
 			}
 		}
 	}
-	return s.fromRemote(ctx, queueID(v.key), r, err)
+	return s.fromRemote(ctx, queue, r, err)
 }
 
 // offsetInRemote finds the first evicted record with a timestamp at or after timeMs.
@@ -54,7 +54,8 @@ func (s *Store) offsetInRemote(
 			continue
 		}
 		var failed error
-		err := s.eachRemote(ctx, v, r, func(_ int, k *tiered.Block) bool { return k.MaxTime >= timeMs },
+		err := s.eachRemote(ctx, s.queueName(v.key), v, r,
+			func(_ int, k *tiered.Block) bool { return k.MaxTime >= timeMs },
 			func(b *tiered.Batch) bool {
 				if b.MaxTime() < timeMs {
 					return true
@@ -91,7 +92,8 @@ func (s *Store) maxTimeInRemote(ctx context.Context, v *view, best int64, any bo
 		if any && r.MaxTime <= best {
 			break
 		}
-		err := s.eachRemote(ctx, v, r, func(_ int, k *tiered.Block) bool { return !any || k.MaxTime > best },
+		err := s.eachRemote(ctx, s.queueName(v.key), v, r,
+			func(_ int, k *tiered.Block) bool { return !any || k.MaxTime > best },
 			func(b *tiered.Batch) bool {
 				if b.Base >= v.start {
 					raise(b.MaxTime())
@@ -120,7 +122,8 @@ func (s *Store) storedInRemote(ctx context.Context, v *view, timeMs int64) (offs
 			return 0, false, err
 		}
 	}
-	err = s.eachRemote(ctx, v, r, func(_ int, k *tiered.Block) bool { return k.LastTime >= timeMs },
+	err = s.eachRemote(ctx, s.queueName(v.key), v, r,
+		func(_ int, k *tiered.Block) bool { return k.LastTime >= timeMs },
 		func(b *tiered.Batch) bool {
 			offset, ok = max(b.Base, v.start), b.Time >= timeMs
 			return !ok
@@ -215,7 +218,7 @@ func (s *Store) lookupInRange(
 	ctx context.Context, v *view, r *tiered.Range, p message.Position, origins bool,
 ) (f Found, ordinal int, err error) {
 	l := loader{store: s, view: v}
-	err = s.eachRemote(ctx, v, r, func(_ int, k *tiered.Block) bool {
+	err = s.eachRemote(ctx, queueID(v.key), v, r, func(_ int, k *tiered.Block) bool {
 		if r.Adopted {
 			return r.Lowest+message.Position(k.Ordinal) <= p && p < r.Lowest+message.Position(k.Ordinal+k.Span)
 		}
@@ -329,14 +332,15 @@ func (f *finder) remoteRange(r *keyedRange) (more bool, err error) {
 		return true, nil
 	}
 	blocks, err := f.store.cfg.Tier.cache.Table(f.ctx, r.Range, nil)
-	err = f.store.fromRemote(f.ctx, f.store.queueName(r.view.key), r.Range, err)
+	queue := f.store.queueName(r.view.key)
+	err = f.store.fromRemote(f.ctx, queue, r.Range, err)
 	l := loader{store: f.store, view: r.view}
 	for i := len(blocks) - 1; i >= 0 && err == nil && blocks[i].LastTime >= f.options.Begin; i-- {
 		if !r.match.In(i) {
 			continue
 		}
 		var with []*tiered.Batch
-		err = f.store.eachRemote(f.ctx, r.view, r.Range, func(j int, _ *tiered.Block) bool { return j == i },
+		err = f.store.eachRemote(f.ctx, queue, r.view, r.Range, func(j int, _ *tiered.Block) bool { return j == i },
 			func(b *tiered.Batch) bool {
 				if b.Time >= f.options.Begin && hasKey(b.Batch, f.key) && !f.has(remotePosition(r.Range, b)) {
 					with = append(with, b)

@@ -318,3 +318,28 @@ func TestRewritingCopiesRecordAtMostTwice(t *testing.T) {
 		}
 	})
 }
+
+func TestFailedSearchNamesTopic(t *testing.T) {
+	tierTest(t, func(w *tierWorld) {
+		w.manual = false
+		const name = `topic "orders"`
+		cfg := testConfig(vfs.NewMemory())
+		w.configure(&cfg)
+		cfg.Tier.Describe = func(message.Queue) string { return name }
+		q, s := testQueue(1, 0), openStore(w, cfg)
+		openQueues(w, s, q)
+		at := mustAppend(w, s, Append{Queue: q, Batch: batchWithKeys(0, keyed("k", "", "", "v"))})
+		bubble.Sleep(5 * time.Second)
+		r := w.ranges(s, q)[0]
+		w.bucket.Rot(r.Object, r.At+1)
+		_, err := s.FindByKey(w.Context(), q.Topic, "k", FindOptions{})
+		if !errors.Is(err, ErrRemote) || !strings.Contains(err.Error(), name) {
+			w.Errorf("search by key: %v", err)
+		}
+		// A position may belong to a topic that the caller is not allowed to see.
+		_, _, err = s.Lookup(w.Context(), at.Position)
+		if !errors.Is(err, ErrRemote) || strings.Contains(err.Error(), name) {
+			w.Errorf("lookup by position: %v", err)
+		}
+	})
+}
