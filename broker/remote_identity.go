@@ -48,7 +48,10 @@ func (r *remote) binding() binding {
 
 // checkStore returns nil if this node's store is the cluster's. It binds an unbound cluster if it can.
 func (r *remote) checkStore(ctx context.Context, b binding) error {
-	if b.marker == "" && !b.readOnly {
+	if b.marker == "" && b.readOnly { // binding writes a marker
+		return fmt.Errorf("%w: %w", tiering.ErrUnbound, tiering.ErrReadOnly)
+	}
+	if b.marker == "" {
 		err := r.bind(ctx, b)
 		if b = r.binding(); err != nil && b.marker == "" {
 			return fmt.Errorf("%w: %w", tiering.ErrUnbound, err)
@@ -208,4 +211,20 @@ func checkSettingLevel(img *image.Image, op *controller.ConfigOp) error {
 		}
 	}
 	return nil
+}
+
+// checkReplacement rejects a request to replace a store other than the cluster's, which would have no effect. The value
+// in force is accepted, so that a request can be repeated after the identity has changed.
+func (r *remote) checkReplacement(op *controller.ConfigOp) error {
+	if op.Op != controller.OpSet || op.Name != config.ReplaceStore || op.Value == nil {
+		return nil
+	}
+	value := *op.Value
+	if value == "" || value == r.identity() || value == r.b.now().Remote.Replace {
+		return nil
+	}
+	return &controller.Rejection{
+		Cause:   controller.ErrInvalidConfig,
+		Message: op.Name + " must be the current identity of the cluster's object store, which duolog doctor prints",
+	}
 }

@@ -303,6 +303,32 @@ func TestStoreIsChanged(t *testing.T) {
 	})
 }
 
+func TestReplacementNeedsCurrentIdentity(t *testing.T) {
+	var store objectstore.Fault
+	tieredTest(t, []*objectstore.Fault{&store}, nil, func(c *tieredCluster) {
+		bubble.Sleep(5 * time.Second)
+		remote := c.nodes[0].remote
+		first := remote.identity()
+		must.OK(c, c.set(config.ReadOnlyStore+"=true"))
+		err := c.set(config.ReadOnlyStore + "=false " + config.ReplaceStore + "=typo")
+		if !errors.Is(err, controller.ErrInvalidConfig) || !c.nodes[0].now().Remote.ReadOnly {
+			c.Errorf("a wrong identity did not reject the whole change: %v", err)
+		}
+
+		// A read-only store cannot get its new identity.
+		must.OK(c, c.set(config.ReplaceStore+"="+first))
+		bubble.Sleep(5 * time.Second)
+		c.wantRows("duolog_remote_failure", config.ReadOnlyStore)
+		must.OK(c, c.set(config.ReadOnlyStore+"=false"))
+		second := remote.identity()
+		must.OK(c, c.set(config.ReplaceStore+"="+first))
+		if second == first || remote.identity() != second {
+			c.Errorf("identities: %s, %s, and %s after a repeated request", first, second, remote.identity())
+		}
+		c.wantRows("duolog_remote_failure", "")
+	})
+}
+
 func TestSweepRepairsOrReportsMissingObjects(t *testing.T) {
 	var store objectstore.Fault
 	tieredTest(t, []*objectstore.Fault{&store}, nil, func(c *tieredCluster) {

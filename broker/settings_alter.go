@@ -20,6 +20,9 @@ func (s *settings) AlterSettings(ctx context.Context, on image.NodeID, change co
 		if err := checkSettingLevel(s.b.meta.Image(), &change.Ops[i]); err != nil {
 			return err
 		}
+		if err := s.b.remote.checkReplacement(&change.Ops[i]); err != nil {
+			return err
+		}
 	}
 	change.Ops = dedupeOps(change.Ops)
 	if err := s.validateChange(on, change); err != nil || dry {
