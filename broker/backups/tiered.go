@@ -35,6 +35,9 @@ const autoCheckBytes = 1 << 30
 
 var errMissing = errors.New("the object does not exist")
 
+// ErrTieredDamage means that a backup refers to records that cannot be read from their objects.
+var ErrTieredDamage = errors.New("tiered objects are missing or corrupt")
+
 // IsOutage reports whether a read has failed for a reason other than the state of its file or object, so that further
 // reads would probably fail too.
 func IsOutage(err error) bool {
@@ -91,7 +94,7 @@ func (r *TieredReport) Err() error {
 	if first == nil {
 		return nil
 	}
-	return fmt.Errorf("%d of %d tiered objects are missing or corrupt; the first is %s", len(objects), r.Objects, first)
+	return fmt.Errorf("%d of %d %w; the first is %s", len(objects), r.Objects, ErrTieredDamage, first)
 }
 
 // object is a tiered object with the ranges that a backup has in it.

@@ -327,5 +327,6 @@ func TestBackupChecksTieredObjects(t *testing.T) {
 		expectStatus(t, 0, restoreArgs(t, location, "--check-tiered", "sizes"), "contents not read")
 	}
 	expectStatus(t, 1, restoreArgs(t, dir, "--check-tiered", "sizes", "--store", t.TempDir()), "does not exist")
+	expectStatus(t, 1, []string{"backup", "verify", dir, "--store", t.TempDir()}, "use --store")
 	expectStatus(t, 0, restoreArgs(t, dir, "--check-tiered", "none"), "not checked")
 }

@@ -151,6 +151,9 @@ func (v *backupVerifier) verifyTiered(
 	if row.Tiered, err = checker.Run(ctx, plan, advance); err == nil {
 		err = row.Tiered.Err()
 	}
+	if errors.Is(err, backups.ErrTieredDamage) && !row.Tiered.Included {
+		return fmt.Errorf("%s: %w; if the objects are elsewhere, use --store", location, err)
+	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", location, err)
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/duolog/duolog/broker/backups"
 	"github.com/duolog/duolog/broker/config"
 	"github.com/duolog/duolog/broker/tiering"
 	"github.com/duolog/duolog/internal/shell"
@@ -84,15 +85,9 @@ func (v *nodeCheck) noteRemoteProblem(line, identity string) bool {
 	records := fmt.Sprintf("topic %q, partition %s, offsets %s to %d", topic, partition, labelIn(line, "first"), last-1)
 	switch family {
 	case "duolog_remote_failure":
-		advice, failure := "check the bucket, the credentials and their permissions ("+remoteRunbook+")",
-			labelIn(line, "error")
-		if strings.Contains(failure, tiering.ErrForeignStore.Error()) {
-			advice = "correct remote.log.storage.url or the mount on this node; only if the cluster's store is " +
-				"replaced or lost, run: duolog config set --all-nodes " + config.ReplaceStore + "=" + identity
-		} else if labelIn(line, "task") == "compare" || strings.Contains(failure, tiering.ErrUnbound.Error()) {
-			advice = "compare remote.log.storage.url and the mounts of the nodes (" + remoteRunbook + ")"
-		}
-		v.note(verdictWrong, what, advice, "%s failed: %s", labelIn(line, "task"), failure)
+		task, failure := labelIn(line, "task"), labelIn(line, "error")
+		failure = strings.TrimPrefix(failure, task+" failed: ")
+		v.note(verdictWrong, what, remoteAdvice(task, failure, identity), "%s failed: %s", task, failure)
 	case "duolog_remote_lost_offsets":
 		v.note(verdictWrong, what, fmt.Sprintf("restore %s and any other missing object, for example from the "+
 			"bucket's versions; or delete these and all earlier records with: duolog topic trim --offset %s -p %s %s",
@@ -109,6 +104,24 @@ func (v *nodeCheck) noteRemoteProblem(line, identity string) bool {
 		return false
 	}
 	return true
+}
+
+// remoteAdvice returns the remedy for a failed task of tiered storage.
+func remoteAdvice(task, failure, identity string) string {
+	isCause := func(err error) bool { return strings.Contains(failure, err.Error()) }
+	switch {
+	case isCause(tiering.ErrForeignStore):
+		return "correct remote.log.storage.url or the mount on this node; only if the cluster's store is " +
+			"replaced or lost, run: duolog config set --all-nodes " + config.ReplaceStore + "=" + identity
+	case isCause(tiering.ErrReadOnly):
+		return "when the store may be written to again, run: duolog config set --all-nodes " +
+			config.ReadOnlyStore + "=false"
+	case isCause(backups.ErrTieredDamage):
+		return "restore the objects, or delete their records (docs/tiered-storage.md#missing-and-corrupt-objects)"
+	case task == "compare" || isCause(tiering.ErrUnbound):
+		return "compare remote.log.storage.url and the mounts of the nodes (" + remoteRunbook + ")"
+	}
+	return "check the bucket, the credentials and their permissions (" + remoteRunbook + ")"
 }
 
 // checkErasure reports the deleted records that are still stored.

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/duolog/duolog/broker/backups"
 	"github.com/duolog/duolog/broker/tiering"
 )
 
@@ -33,6 +34,22 @@ func TestDoctorReportsObjectStore(t *testing.T) {
 		v.checkErasure(gauges(strings.NewReader(metrics)))
 		if got := fmt.Sprint(v.findings); !strings.Contains(got, want) || want == "" && len(v.findings) > 0 {
 			t.Errorf("%s: got %s, want %q", metrics, got, want)
+		}
+	}
+}
+
+func TestDoctorAdvisesOnFailedTasks(t *testing.T) {
+	lost := &backups.TieredReport{Objects: 1, Problems: []backups.TieredProblem{{Topic: "t", Object: "o"}}}
+	for _, test := range []struct{ task, failure, want string }{
+		{"probe", tiering.ErrUnbound.Error(), "compare remote.log.storage.url"},
+		{"probe", fmt.Sprintf("%v: %v", tiering.ErrUnbound, tiering.ErrReadOnly), "storage.read.only=false"},
+		{"backup", lost.Err().Error(), "#missing-and-corrupt-objects"},
+		{"backup", "backup failed: denied", "check the bucket"},
+	} {
+		v := &nodeCheck{doctor: &doctor{}}
+		v.noteRemoteProblem(fmt.Sprintf("duolog_remote_failure{task=%q,error=%q} 1", test.task, test.failure), "abc")
+		if got := fmt.Sprint(v.findings); !strings.Contains(got, test.want) || strings.Count(got, "failed:") != 1 {
+			t.Errorf("%s: got %s, want %q", test.failure, got, test.want)
 		}
 	}
 }
