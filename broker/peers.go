@@ -369,13 +369,21 @@ func newCalls(b *Broker) *rpc.Registry {
 // send implements rpc.Transport.
 func (p *peers) send(ctx context.Context, to image.NodeID, channel uint8, bulk bool, message []byte) ([]byte, error) {
 	response, err := p.mesh.Call(ctx, int32(to), peer.Service(channel), bulk, message)
+	return response, transportError(err)
+}
+
+// transportError classifies the error of a call. Callers repeat a request after rocketcore.ErrNotLeader, so that error
+// must mean that the request had no effect.
+func transportError(err error) error {
+	// A call whose connection breaks after it was sent matches both ErrUnreachable and ErrNoResponse.
+	notSent := errors.Is(err, peer.ErrUnreachable) && !errors.Is(err, peer.ErrNoResponse)
 	switch {
+	case err == nil:
+		return nil
 	case peer.NotServed(err, rpc.Channel):
-		err = rpc.ErrLegacyNode
-	case errors.Is(err, peer.ErrUnreachable), errors.Is(err, peer.ErrBusy):
-		err = fmt.Errorf("%w: %w", rocketcore.ErrNotLeader, err)
-	case err != nil:
-		err = fmt.Errorf("%w: %w", rocketcore.ErrUnknownOutcome, err)
+		return rpc.ErrLegacyNode
+	case notSent, errors.Is(err, peer.ErrBusy):
+		return fmt.Errorf("%w: %w", rocketcore.ErrNotLeader, err)
 	}
-	return response, err
+	return fmt.Errorf("%w: %w", rocketcore.ErrUnknownOutcome, err)
 }
