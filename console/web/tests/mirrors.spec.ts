@@ -1,6 +1,6 @@
 import { expect } from '@playwright/test'
 import { inspect } from './inspect'
-import { button, dialog, duolog, field, fill, rows, single, submit, test, three, visit } from './lab'
+import { button, dialog, duolog, field, fill, single, submit, test, three, visit } from './lab'
 
 test('a mirror is checked, created, failed over and deleted', async ({ page }) => {
   duolog('topic create mirrored-orders', three[0])
