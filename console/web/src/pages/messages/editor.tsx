@@ -1,5 +1,5 @@
 // The key or the value of a message that is being written.
-import { useEffect, useRef } from 'preact/hooks'
+import { useLayoutEffect, useRef } from 'preact/hooks'
 import { api, call, type Schema } from '../../api/client'
 import { useQuery } from '../../api/hooks'
 import { registry, subjectRole, typeNames } from '../../api/registry'
@@ -61,7 +61,8 @@ export function SchemaEditor({ label, subjects, original, value: draft, onChange
     inserted.current = indentJSON(template?.text ?? '')
     onChange({ ...draft, text: inserted.current })
   }
-  useEffect(() => {
+  // A deferred effect could run after the user has selected another schema, and would restore this draft.
+  useLayoutEffect(() => {
     if (template && (draft.text === '' || draft.text === inserted.current)) insertTemplate()
   }, [template])
 
