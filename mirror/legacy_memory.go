@@ -11,7 +11,7 @@ import (
 )
 
 // memory stands in for controller.AmendMirror while the feature level is too low for it. A new manager starts without
-// its contents, so accepted findings come back, and group offsets are recorded anew.
+// its contents, so accepted findings come back, and group offsets are recorded again.
 type memory struct {
 	mu       sync.Mutex
 	accepted map[string]image.MirrorAcceptance

@@ -39,7 +39,8 @@ type defaultCheck struct{ steps int }
 
 // fits follows Apache Avro 1.12, which accepts any string for an enum or a fixed, and any branch of a union.
 func (c *defaultCheck) fits(t *avroType, value any) bool {
-	if c.steps--; c.steps < 0 {
+	c.steps--
+	if c.steps < 0 {
 		return false
 	}
 	text, isText := value.(string)

@@ -138,7 +138,8 @@ func (l *lab) records(address, topic string, isolation kgo.IsolationLevel) (all 
 	defer k.Close()
 	starts, unread := must(kadm.NewClient(k).ListStartOffsets(l.ctx, topic)), map[int32]int64{}
 	for p, end := range must(kadm.NewClient(k).ListEndOffsets(l.ctx, topic))[topic] {
-		if check(end.Err); end.Offset > starts[topic][p].Offset {
+		check(end.Err)
+		if end.Offset > starts[topic][p].Offset {
 			unread[p] = end.Offset
 		}
 	}
