@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/duolog/duolog/broker/config"
@@ -30,6 +31,8 @@ func newStaleClient(t *testing.T) *staleClient {
 	c.conn, err = client.DialBy(t.Context(), c.network.Dial, c.address(c.node, config.RocketMQ))
 	must.OK(t, err)
 	t.Cleanup(func() { _ = c.conn.Close() }) // the node may have closed it
+	// A node that stops before it has accepted the connection has no client to forward for.
+	synctest.Wait()
 	return c
 }
 
